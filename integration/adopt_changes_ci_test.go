@@ -12,8 +12,9 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	warren "warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge/bridgetest"
+	"warren/dataplane/door"
 	"warren/dataplane/info"
 	"warren/integration/cluster"
 )
@@ -136,18 +137,18 @@ func TestHTTPCarriesBytes(t *testing.T) {
 	}
 	nc, err := net.Dial("tcp", c.Address(1))
 	must(err)
-	conn, err := warren.Connect(nc, warren.Login{VHost: "/", User: "guest", Password: "guest", Mechanisms: []string{"PLAIN"}})
+	conn, err := outbound.Connect(nc, outbound.Login{VHost: "/", User: "guest", Password: "guest", Mechanisms: []string{"PLAIN"}})
 	must(err)
 	defer conn.Close(hang)
 	ch, err := conn.Channel()
 	must(firstOf(err, ch.Confirm()))
 	for _, name := range []string{"from", "to"} {
-		_, err = ch.QueueDeclare(warren.QueueDeclare{Name: name, Durable: true})
+		_, err = ch.QueueDeclare(door.QueueDeclare{Name: name, Durable: true})
 		must(err)
 	}
 	all := bridgetest.Awkward()[:5] // a client cannot send the last
 	for _, properties := range all {
-		must(ch.Publish(warren.Content{RoutingKey: "from", Properties: properties}, false))
+		must(ch.Publish(outbound.Content{RoutingKey: "from", Properties: properties}, false))
 		_, err = ch.AwaitVerdict(t.Context())
 		must(err)
 	}

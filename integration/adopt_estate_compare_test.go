@@ -17,7 +17,8 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/door"
 	"warren/dataplane/info"
 	"warren/integration/cluster"
 )
@@ -111,7 +112,7 @@ func moveEstates(t *testing.T, p *singlePeer, c *cluster.Cluster, first, last in
 
 // compare takes all messages from RabbitMQ, and ends the adoption.
 func (v *tenant) compare(c *cluster.Cluster, address string) {
-	drain := func(ch *amqp.OutboundChannel) {
+	drain := func(ch *outbound.Channel) {
 		for _, q := range v.queues {
 			v.drain(ch, q)
 		}
@@ -138,10 +139,10 @@ func (v *tenant) compare(c *cluster.Cluster, address string) {
 
 // awaitRetries comes before RabbitMQ is killed, so that no retry is due while it is down. A classic queue dead-letters at most once: when
 // RabbitMQ starts, it sends what has expired to a quorum queue that has no leader yet, and those messages are lost without any move.
-func (v *tenant) awaitRetries(ch *amqp.OutboundChannel) {
+func (v *tenant) awaitRetries(ch *outbound.Channel) {
 	for _, name := range v.retried {
 		cluster.Eventually(v.t, hang, v.name+": the retries of "+name+" have come due", func() bool {
-			q, err := ch.QueueDeclare(amqp.QueueDeclare{Name: name + ".retry", Passive: true})
+			q, err := ch.QueueDeclare(door.QueueDeclare{Name: name + ".retry", Passive: true})
 			v.must(err)
 			return q.Messages == 0
 		})

@@ -12,7 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/door"
 )
 
 // starved returns the longest time for which the consumer of a queue has got nothing since the last call.
@@ -29,11 +30,11 @@ func (v *tenant) fillLarge(address string, queues, messages int) []int {
 	for lane := range min(lanes, queues) {
 		lengths[lane] += (messages - messages/10/queues*queues) / lanes
 		filling.Go(func() {
-			v.with(address, func(ch *amqp.OutboundChannel) {
+			v.with(address, func(ch *outbound.Channel) {
 				for i := lane; i < queues; i += lanes {
-					_, err := ch.QueueDeclare(amqp.QueueDeclare{Name: fmt.Sprint("many", i), Durable: true})
+					_, err := ch.QueueDeclare(door.QueueDeclare{Name: fmt.Sprint("many", i), Durable: true})
 					v.must(err)
-					m := amqp.Content{RoutingKey: fmt.Sprint("many", i), Properties: []byte{0x10, 0, 2}, Body: make([]byte, 1024)}
+					m := outbound.Content{RoutingKey: fmt.Sprint("many", i), Properties: []byte{0x10, 0, 2}, Body: make([]byte, 1024)}
 					for left := lengths[i]; left > 0; left -= 1000 {
 						if !v.publish(ch, slices.Repeat([]*sentMessage{{Content: m}}, min(left, 1000))...) {
 							v.t.Fatal(ch.Err())
@@ -92,9 +93,9 @@ func TestAdoptLargeEstate(t *testing.T) {
 		if t.Log(strings.Join(progress, "\n")); len(progress) < 3 {
 			t.Errorf("%s shows no progress:\n%s", verb, out)
 		}
-		v.with(o.c.Address(1), func(ch *amqp.OutboundChannel) {
+		v.with(o.c.Address(1), func(ch *outbound.Channel) {
 			for i, want := range lengths {
-				if q, err := ch.QueueDeclare(amqp.QueueDeclare{Name: fmt.Sprint("many", i), Passive: true}); err != nil || int(q.Messages) != want {
+				if q, err := ch.QueueDeclare(door.QueueDeclare{Name: fmt.Sprint("many", i), Passive: true}); err != nil || int(q.Messages) != want {
 					t.Fatalf("after %s: %+v, %v; want %d messages", verb, q, err, want)
 				}
 			}

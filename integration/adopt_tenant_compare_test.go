@@ -18,7 +18,9 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/door"
+	"warren/dataplane/message/property"
 	"warren/integration/cluster"
 )
 
@@ -42,18 +44,18 @@ type tenant struct {
 
 // sentMessage is one whose order counts within its line: a queue and priority, or a key of the hash exchange.
 type sentMessage struct {
-	amqp.Content
+	outbound.Content
 	line, queue        string
 	number             int
 	confirmed, arrived bool
 }
 
-func (v *tenant) dial(address string) (*amqp.OutboundChannel, error) {
+func (v *tenant) dial(address string) (*outbound.Channel, error) {
 	nc, err := net.Dial("tcp", address)
 	if err != nil {
 		return nil, err
 	}
-	conn, err := amqp.Connect(nc, amqp.Login{VHost: v.name, User: "guest", Password: "guest", Mechanisms: []string{"PLAIN"}, CallTimeout: hang})
+	conn, err := outbound.Connect(nc, outbound.Login{VHost: v.name, User: "guest", Password: "guest", Mechanisms: []string{"PLAIN"}, CallTimeout: hang})
 	if err != nil {
 		return nil, err
 	}
@@ -74,7 +76,7 @@ func (v *tenant) must(err error) {
 	}
 }
 
-func (v *tenant) with(address string, f func(*amqp.OutboundChannel)) {
+func (v *tenant) with(address string, f func(*outbound.Channel)) {
 	ch, err := v.dial(address)
 	v.must(err)
 	defer ch.Connection().Close(hang)
@@ -85,23 +87,23 @@ func randomField(r *rand.Rand, depth int) any {
 	n := r.Uint64()
 	all := []any{
 		n%2 == 0, int8(n), uint8(n), int16(n), uint16(n), int32(n), uint32(n), int64(n), r.Float32(), r.NormFloat64(), nil, fmt.Sprint("é", n), "",
-		amqp.Decimal{Scale: uint8(n % 9), Value: uint32(n)}, amqp.Timestamp(n >> 32), []byte{0, 255, byte(n)}, amqp.Table{}, []any{},
+		door.Decimal{Scale: uint8(n % 9), Value: uint32(n)}, door.Timestamp(n >> 32), []byte{0, 255, byte(n)}, door.Table{}, []any{},
 	}
 	if depth < 3 && n%5 == 0 {
-		return []any{randomField(r, depth+1), amqp.Table{"inner": randomField(r, depth+1)}}
+		return []any{randomField(r, depth+1), door.Table{"inner": randomField(r, depth+1)}}
 	}
 	return all[r.IntN(len(all))]
 }
 
 // message makes the next message of a line, with a random choice of properties. queue is "" where an exchange chooses it.
-func (v *tenant) message(exchange, key, queue, line string, priority int, more amqp.Table) *sentMessage {
+func (v *tenant) message(exchange, key, queue, line string, priority int, more door.Table) *sentMessage {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	r := v.random
-	p := amqp.Properties{
-		Present:      uint16(r.Uint32())&^(amqp.PropUserID|amqp.PropExpiration) | amqp.PropHeaders | amqp.PropDeliveryMode | amqp.PropPriority,
+	p := property.List{
+		Present:      uint16(r.Uint32())&^(property.UserID|property.Expiration) | property.Headers | property.DeliveryMode | property.Priority,
 		DeliveryMode: 2, Priority: uint8(priority), ContentType: "a/b", CorrelationID: "c", ReplyTo: "r", MessageID: "m", Type: "t", AppID: "app",
-		ClusterID: "cluster", Timestamp: amqp.Timestamp(r.Uint32()), Headers: amqp.Table{},
+		ClusterID: "cluster", Timestamp: door.Timestamp(r.Uint32()), Headers: door.Table{},
 	}
 	for i := range 1 + r.IntN(6) {
 		p.Headers[fmt.Sprint("h", i)] = randomField(r, 0)
@@ -112,8 +114,8 @@ func (v *tenant) message(exchange, key, queue, line string, priority int, more a
 	for name, value := range more {
 		p.Headers[name] = value
 	}
-	m := &sentMessage{line: line, queue: queue, number: len(v.sent) + 1, Content: amqp.Content{Exchange: exchange, RoutingKey: key}}
-	m.Properties, _ = amqp.AppendProperties(nil, p) // its fields all have a form
+	m := &sentMessage{line: line, queue: queue, number: len(v.sent) + 1, Content: outbound.Content{Exchange: exchange, RoutingKey: key}}
+	m.Properties, _ = property.Append(nil, p) // its fields all have a form
 	id := strconv.Itoa(m.number)
 	m.Body = append([]byte(id+"\n"), bytes.Repeat([]byte{byte(m.number)}, []int{0, 10, 100, 1000}[r.IntN(4)]+200_000*(r.IntN(500)/499))...)
 	v.sent[id] = m
@@ -121,7 +123,7 @@ func (v *tenant) message(exchange, key, queue, line string, priority int, more a
 }
 
 // publish reports whether all of the messages were answered.
-func (v *tenant) publish(ch *amqp.OutboundChannel, all ...*sentMessage) bool {
+func (v *tenant) publish(ch *outbound.Channel, all ...*sentMessage) bool {
 	for _, m := range all {
 		if ch.Publish(m.Content, false) != nil {
 			return false
@@ -133,23 +135,23 @@ func (v *tenant) publish(ch *amqp.OutboundChannel, all ...*sentMessage) bool {
 			return false
 		}
 		v.mu.Lock()
-		m.confirmed = verdict == amqp.Confirmed
+		m.confirmed = verdict == outbound.Confirmed
 		v.mu.Unlock()
 	}
 	return true
 }
 
-func (v *tenant) declare(ch *amqp.OutboundChannel, name string, args amqp.Table, classic bool) {
+func (v *tenant) declare(ch *outbound.Channel, name string, args door.Table, classic bool) {
 	if !classic && v.random.IntN(2) == 0 {
 		args["x-queue-type"] = "quorum"
 	}
-	_, err := ch.QueueDeclare(amqp.QueueDeclare{Name: name, Durable: true, Arguments: args})
+	_, err := ch.QueueDeclare(door.QueueDeclare{Name: name, Durable: true, Arguments: args})
 	v.must(err)
 	v.queues = append(v.queues, name)
 }
 
 // build makes the estate in RabbitMQ.
-func (v *tenant) build(ch *amqp.OutboundChannel) {
+func (v *tenant) build(ch *outbound.Channel) {
 	r := v.random
 	fill := func(n int, next func() *sentMessage) {
 		var all []*sentMessage
@@ -160,15 +162,15 @@ func (v *tenant) build(ch *amqp.OutboundChannel) {
 			v.t.Fatalf("%s: %v", v.name, ch.Err())
 		}
 	}
-	v.must(ch.ExchangeDeclare(amqp.ExchangeDeclare{Name: "hash", Type: "x-consistent-hash", Durable: true}))
+	v.must(ch.ExchangeDeclare(door.ExchangeDeclare{Name: "hash", Type: "x-consistent-hash", Durable: true}))
 	weight := 1 // RabbitMQ sorts the bindings when it restarts, and would itself give keys other queues if they came in another order
 	for i := range 2 + r.IntN(3) {
 		weight += r.IntN(3)
-		v.declare(ch, fmt.Sprint("shard", i), amqp.Table{}, false)
-		v.must(ch.QueueBind(amqp.Binding{Source: "hash", Destination: fmt.Sprint("shard", i), RoutingKey: fmt.Sprint(weight)}, false))
+		v.declare(ch, fmt.Sprint("shard", i), door.Table{}, false)
+		v.must(ch.QueueBind(door.Binding{Source: "hash", Destination: fmt.Sprint("shard", i), RoutingKey: fmt.Sprint(weight)}, false))
 	}
 	fill(100, v.hashed)
-	v.declare(ch, "live", amqp.Table{}, false)
+	v.declare(ch, "live", door.Table{}, false)
 	for i := range 5 + r.IntN(6) {
 		name, limit, count, priorities := fmt.Sprint("q", i), int32(5+r.IntN(20)), r.IntN(60), 1
 		target, line := name, name
@@ -177,17 +179,17 @@ func (v *tenant) build(ch *amqp.OutboundChannel) {
 			count, v.backlog = count+1500, true
 			fallthrough
 		case 1:
-			v.declare(ch, name, amqp.Table{}, false)
+			v.declare(ch, name, door.Table{}, false)
 			v.halved = append(v.halved, name)
 		case 2:
 			priorities = 4
-			v.declare(ch, name, amqp.Table{"x-max-priority": int32(3)}, true)
+			v.declare(ch, name, door.Table{"x-max-priority": int32(3)}, true)
 		case 3:
 			count = int(limit) + 5
-			v.declare(ch, name, amqp.Table{"x-max-length": limit, "x-overflow": "reject-publish"}, false)
+			v.declare(ch, name, door.Table{"x-max-length": limit, "x-overflow": "reject-publish"}, false)
 		case 4:
 			count = int(limit)
-			v.declare(ch, name, amqp.Table{"x-max-length": limit}, false)
+			v.declare(ch, name, door.Table{"x-max-length": limit}, false)
 		case 5:
 			if target = name + ".retry"; v.retryLoop(ch, name) {
 				line = ""
@@ -195,7 +197,7 @@ func (v *tenant) build(ch *amqp.OutboundChannel) {
 				name = target
 			}
 		}
-		v.must(ch.QueueBind(amqp.Binding{Source: "amq.topic", Destination: target, RoutingKey: target + ".#"}, false))
+		v.must(ch.QueueBind(door.Binding{Source: "amq.topic", Destination: target, RoutingKey: target + ".#"}, false))
 		fill(count, func() *sentMessage {
 			priority := r.IntN(priorities)
 			if line == "" {
@@ -211,13 +213,13 @@ func (v *tenant) build(ch *amqp.OutboundChannel) {
 
 // retryLoop declares a queue and its retry queue, and reports whether retries come due before, during and after the moves. Otherwise they
 // wait through all moves and kills, and are taken from the retry queue.
-func (v *tenant) retryLoop(ch *amqp.OutboundChannel, name string) (due bool) {
-	v.declare(ch, name, amqp.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": name + ".retry"}, false)
+func (v *tenant) retryLoop(ch *outbound.Channel, name string) (due bool) {
+	v.declare(ch, name, door.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": name + ".retry"}, false)
 	ttl := int32(v.random.IntN(20_000))
 	if due = ttl%3 > 0; !due {
 		ttl = int32(24 * time.Hour / time.Millisecond)
 	}
-	v.declare(ch, name+".retry", amqp.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": name, "x-message-ttl": ttl}, true)
+	v.declare(ch, name+".retry", door.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": name, "x-message-ttl": ttl}, true)
 	if due {
 		v.queues, v.retried = v.queues[:len(v.queues)-1], append(v.retried, name)
 	}
@@ -225,7 +227,7 @@ func (v *tenant) retryLoop(ch *amqp.OutboundChannel, name string) (due bool) {
 }
 
 // addRetries comes before a move, by which time the first retries may all have come due.
-func (v *tenant) addRetries(ch *amqp.OutboundChannel) {
+func (v *tenant) addRetries(ch *outbound.Channel) {
 	for _, name := range v.retried {
 		var all []*sentMessage
 		for range 20 {
@@ -243,14 +245,14 @@ func (v *tenant) hashed() *sentMessage {
 }
 
 // inWarren takes some messages while Warren serves. RabbitMQ's releases come without the plugin for delayed messages, so these begin here.
-func (v *tenant) inWarren(ch *amqp.OutboundChannel) {
+func (v *tenant) inWarren(ch *outbound.Channel) {
 	for _, q := range v.halved {
 		v.take(ch, q, 30)
 	}
-	v.must(ch.ExchangeDeclare(amqp.ExchangeDeclare{Name: "later", Type: "x-delayed-message", Durable: true, Arguments: amqp.Table{"x-delayed-type": "fanout"}}))
-	v.must(ch.QueueBind(amqp.Binding{Source: "later", Destination: "live"}, false))
+	v.must(ch.ExchangeDeclare(door.ExchangeDeclare{Name: "later", Type: "x-delayed-message", Durable: true, Arguments: door.Table{"x-delayed-type": "fanout"}}))
+	v.must(ch.QueueBind(door.Binding{Source: "later", Destination: "live"}, false))
 	for delay := range int32(10) {
-		v.publish(ch, v.message("later", "", "live", "", 0, amqp.Table{"x-delay": 1 + 2000*delay}))
+		v.publish(ch, v.message("later", "", "live", "", 0, door.Table{"x-delay": 1 + 2000*delay}))
 	}
 }
 
@@ -261,7 +263,7 @@ func (v *tenant) startLoad(c *cluster.Cluster) {
 	v.stopLoad = func() { cancel(); clients.Wait() }
 	v.t.Cleanup(v.stopLoad)
 	addresses := []string{c.Address(1), c.Address(2), c.Address(3)}
-	client := func(step func(*amqp.OutboundChannel, bool) bool) {
+	client := func(step func(*outbound.Channel, bool) bool) {
 		clients.Go(func() {
 			for ; ctx.Err() == nil; time.Sleep(250 * time.Millisecond) {
 				if ch, err := v.dial(addresses[rand.IntN(3)]); err == nil {
@@ -276,7 +278,7 @@ func (v *tenant) startLoad(c *cluster.Cluster) {
 		})
 	}
 	var pending *sentMessage
-	client(func(ch *amqp.OutboundChannel, _ bool) bool {
+	client(func(ch *outbound.Channel, _ bool) bool {
 		if pending == nil || pending.confirmed {
 			if pending = nil; rand.IntN(2) == 0 {
 				pending = v.hashed()
@@ -286,7 +288,7 @@ func (v *tenant) startLoad(c *cluster.Cluster) {
 		}
 		return v.publish(ch, pending)
 	})
-	client(func(ch *amqp.OutboundChannel, first bool) bool {
+	client(func(ch *outbound.Channel, first bool) bool {
 		if first {
 			_, _ = ch.Consume("live", "", 100, nil) // then the channel has an error
 		}
@@ -299,7 +301,7 @@ func (v *tenant) startLoad(c *cluster.Cluster) {
 	})
 }
 
-func (v *tenant) take(ch *amqp.OutboundChannel, queue string, most int) {
+func (v *tenant) take(ch *outbound.Channel, queue string, most int) {
 	for range most {
 		d, ok, err := ch.Get(queue)
 		if v.must(err); !ok {
@@ -311,8 +313,8 @@ func (v *tenant) take(ch *amqp.OutboundChannel, queue string, most int) {
 }
 
 // drain consumes what a queue has, because each get from a quorum queue waits for the disk. Only a get shows that nothing is left.
-func (v *tenant) drain(ch *amqp.OutboundChannel, queue string) {
-	q, err := ch.QueueDeclare(amqp.QueueDeclare{Name: queue, Passive: true})
+func (v *tenant) drain(ch *outbound.Channel, queue string) {
+	q, err := ch.QueueDeclare(door.QueueDeclare{Name: queue, Passive: true})
 	if v.must(err); q.Messages > 0 {
 		tag, err := ch.Consume(queue, "", math.MaxUint16, nil)
 		v.must(err)
@@ -335,7 +337,7 @@ func (v *tenant) drain(ch *amqp.OutboundChannel, queue string) {
 
 // withoutBrokerHeaders takes out what brokers add for deliveries, delays, dead letters and the way back.
 func withoutBrokerHeaders(properties []byte) []byte {
-	p := amqp.EditProperties(properties)
+	p := property.Edit(properties)
 	for _, name := range strings.Fields("x-delivery-count x-delay x-original-exchange x-death x-first-death-queue x-first-death-reason " +
 		"x-first-death-exchange x-last-death-queue x-last-death-reason x-last-death-exchange") {
 		p.DeleteHeader(name)
@@ -344,7 +346,7 @@ func withoutBrokerHeaders(properties []byte) []byte {
 	return out
 }
 
-func (v *tenant) arrived(queue string, d amqp.Received) {
+func (v *tenant) arrived(queue string, d outbound.Received) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	id, _, _ := bytes.Cut(d.Body, []byte("\n"))
@@ -356,7 +358,7 @@ func (v *tenant) arrived(queue string, d amqp.Received) {
 	if got, want := withoutBrokerHeaders(d.Properties), withoutBrokerHeaders(m.Properties); !bytes.Equal(got, want) || cmp.Or(m.queue, queue) != queue {
 		v.t.Errorf("%s: message %s for queue %q is in %s with the properties\n%.600q, want\n%.600q", v.name, id, m.queue, queue, got, want)
 	}
-	exchange, _ := amqp.EditProperties(d.Properties).Header("x-original-exchange")
+	exchange, _ := property.Edit(d.Properties).Header("x-original-exchange")
 	if m.line != "" && (d.RoutingKey != m.RoutingKey || d.Exchange != m.Exchange && exchange != m.Exchange) {
 		v.t.Errorf("%s: message %s has exchange %q and key %q, want %q and %q", v.name, id, d.Exchange, d.RoutingKey, m.Exchange, m.RoutingKey)
 	}

@@ -60,6 +60,7 @@ func forbidden(from, to string) string {
 		"warren/dataplane/exchange", "warren/dataplane/broker/declare", "warren/dataplane/broker/transfer", "warren/metadata/forecast",
 	}
 	timed := []string{"warren/dataplane/broker/mastership"} // see TestClocksAreArguments
+	servers := []string{"warren/dataplane/amqp", "warren/dataplane/amqp10", "warren/dataplane/stomp"}
 	impure := []string{"net", "os", "time", "sync", "math/rand", "math/rand/v2", "log", "log/slog"}
 	switch {
 	case slices.Contains(pure, from) && slices.Contains(impure, to):
@@ -77,6 +78,9 @@ func forbidden(from, to string) string {
 		return "of the metadata plane the data plane sees only state's types and the limits; broker alone sees all"
 	case !under(from, "warren/dataplane/broker") && under(from, "warren/dataplane") && under(to, "warren/dataplane/broker"):
 		return "broker stands on top of the data plane"
+	case slices.Contains(servers, to) && under(from, "warren/dataplane") && !strings.HasSuffix(from, "test") &&
+		from != "warren/dataplane/broker/clients":
+		return "only the listeners know the servers of the protocols"
 	case to == "warren/ctl/command" && from != "warren/ctl/warren":
 		return "the server does not import the command line tool: main alone knows both"
 	case from != to && under(from, "warren/dataplane/broker") && to == "warren/dataplane/broker":
@@ -108,6 +112,7 @@ func TestForbiddenEdgesAreSeen(t *testing.T) {
 		{"warren/metadata/raftstore", "warren/dataplane/link"},
 		{"warren/dataplane/mirror", "warren/metadata/raftstore"},
 		{"warren/ctl/command", "warren/bench"},
+		{"warren/dataplane/mqtt", "warren/dataplane/amqp"},
 		{"warren/dataplane/link", "warren/dataplane/broker"},
 		{"warren/ctl/node", "warren/ctl/command"},
 		{"warren/dataplane/broker/declare", "warren/dataplane/broker"},

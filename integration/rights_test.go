@@ -18,7 +18,7 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	server "warren/dataplane/amqp"
+	"warren/dataplane/door"
 	"warren/integration/cluster"
 )
 
@@ -158,7 +158,7 @@ func TestRightsMatrixIsComplete(t *testing.T) {
 			covered = append(covered, r.route)
 		}
 	}
-	for method := range reflect.TypeFor[server.ChannelBackend]().Methods() {
+	for method := range reflect.TypeFor[door.ChannelBackend]().Methods() {
 		if !slices.Contains(covered, method.Name) {
 			t.Errorf("no operation reaches amqp.ChannelBackend.%s", method.Name)
 		}

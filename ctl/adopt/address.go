@@ -12,8 +12,10 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
+	"warren/dataplane/door"
+	"warren/dataplane/message/property"
 	"warren/dataplane/stream"
 	"warren/metadata/state"
 )
@@ -70,13 +72,13 @@ func (a *addresser) noteExpiry(expiration string) {
 }
 
 // open returns a channel for the queue's messages. The declaration also tells Warren which queue they are for.
-func (a *addresser) open() (*amqp.OutboundChannel, error) {
+func (a *addresser) open() (*outbound.Channel, error) {
 	l := looker{conn: a.to}
 	_, err := l.look(a.queue.Name)
-	if amqp.Refused(err, amqp.NotFound) && a.queue.reserved() && !a.to.URI.Local {
+	if outbound.Refused(err, door.NotFound) && a.queue.reserved() && !a.to.URI.Local {
 		return nil, fmt.Errorf("RabbitMQ cannot declare queues whose names begin with 'amq.'; %s: %w", cureForReserved, err)
 	}
-	if amqp.Refused(err, amqp.NotFound) {
+	if outbound.Refused(err, door.NotFound) {
 		return nil, fmt.Errorf("the cluster to which it moves has no such queue; declare it there, or start its node: %w", err)
 	}
 	if err != nil {
@@ -91,14 +93,14 @@ func (a *addresser) open() (*amqp.OutboundChannel, error) {
 
 func (a *addresser) close() {
 	for _, name := range slices.Sorted(maps.Keys(a.inlets)) {
-		_ = a.to.Do(func(ch *amqp.OutboundChannel) error { return ch.ExchangeDelete(amqp.ExchangeDelete{Name: name}) }) // or the next attempt does
+		_ = a.to.Do(func(ch *outbound.Channel) error { return ch.ExchangeDelete(door.ExchangeDelete{Name: name}) }) // or the next attempt does
 	}
 }
 
-func (a *addresser) address(d *amqp.Received) bridge.Letter {
+func (a *addresser) address(d *outbound.Received) bridge.Letter {
 	l := bridge.Letter{Content: d.Content, Mandatory: true}
-	p := amqp.EditProperties(d.Properties)
-	a.noteExpiry(p.Text(amqp.PropExpiration))
+	p := property.Edit(d.Properties)
+	a.noteExpiry(p.Text(property.Expiration))
 	// A quorum queue adds this header to each delivery. Its destination counts anew.
 	if count, counted := p.Header(deliveryCountHeader); counted && a.queue.Type == quorum && (d.Redelivered || count == int64(0)) {
 		p.DeleteHeader(deliveryCountHeader)
@@ -123,7 +125,7 @@ const foreignHeader = ".federated"
 
 // backward addresses a message to one queue of the old cluster, or to the hash exchange that chooses it, and keeps its routing key. Its own
 // exchange might lead to other queues, too.
-func (a *addresser) backward(l *bridge.Letter, p *amqp.PropertyEditor) {
+func (a *addresser) backward(l *bridge.Letter, p *property.Editor) {
 	_, cc := p.Header("CC")
 	_, bcc := p.Header("BCC")
 	direct := l.Exchange == "" && l.RoutingKey == a.queue.Name && !cc && !bcc
@@ -136,9 +138,9 @@ func (a *addresser) backward(l *bridge.Letter, p *amqp.PropertyEditor) {
 		}
 		l.Exchange = inlet
 	}
-	if user, _ := a.to.URI.Credentials(); cmp.Or(p.Text(amqp.PropUserID), user) != user && !a.impersonates {
-		p.SetHeader("x-original-user-id", p.Text(amqp.PropUserID))
-		p.Delete(amqp.PropUserID)
+	if user, _ := a.to.URI.Credentials(); cmp.Or(p.Text(property.UserID), user) != user && !a.impersonates {
+		p.SetHeader("x-original-user-id", p.Text(property.UserID))
+		p.Delete(property.UserID)
 	}
 	if state.IsSessionQueue(a.queue.Name) {
 		dateIfExpiring(l.Properties, p)
@@ -152,7 +154,7 @@ func (a *addresser) backward(l *bridge.Letter, p *amqp.PropertyEditor) {
 const longestFilter = 4096
 
 // renameUnfitFilter moves a filter value to another header if it is no text. RabbitMQ 3.13.7 crashes the channel that publishes one.
-func renameUnfitFilter(p *amqp.PropertyEditor) {
+func renameUnfitFilter(p *property.Editor) {
 	value, has := p.Header(stream.FilterHeader)
 	text, isString := value.(string)
 	if has && (!isString || len(text) > longestFilter || !utf8.ValidString(text) || strings.ContainsRune(text, 0)) {
@@ -163,29 +165,29 @@ func renameUnfitFilter(p *amqp.PropertyEditor) {
 
 // dateIfExpiring gives a message with an expiration a timestamp. RabbitMQ 3.13.7 counts MQTT's expiry from that, and without one
 // crashes the subscriber's connection at each delivery.
-func dateIfExpiring(properties []byte, p *amqp.PropertyEditor) {
-	scan, _ := amqp.ScanProperties(properties) // the editor reports what cannot be read
-	if scan.Present&(amqp.PropExpiration|amqp.PropTimestamp) == amqp.PropExpiration {
-		p.Replace(amqp.Properties{Present: amqp.PropTimestamp, Timestamp: amqp.Timestamp(time.Now().Unix())})
+func dateIfExpiring(properties []byte, p *property.Editor) {
+	scan, _ := property.Scan(properties) // the editor reports what cannot be read
+	if scan.Present&(property.Expiration|property.Timestamp) == property.Expiration {
+		p.Replace(property.List{Present: property.Timestamp, Timestamp: door.Timestamp(time.Now().Unix())})
 	}
 }
 
 // prepare sets Warren's channel to a letter's hash exchange, or declares its inlet in the old cluster.
-func (a *addresser) prepare(ch *amqp.OutboundChannel, l *bridge.Letter) (err error) {
+func (a *addresser) prepare(ch *outbound.Channel, l *bridge.Letter) (err error) {
 	switch {
 	case !a.to.URI.Local && ofMover(l.Exchange) && !a.inlets[l.Exchange]:
-		err = ch.ExchangeDeclare(amqp.ExchangeDeclare{Name: l.Exchange, Type: "fanout", AutoDelete: true})
+		err = ch.ExchangeDeclare(door.ExchangeDeclare{Name: l.Exchange, Type: "fanout", AutoDelete: true})
 		if err == nil && l.Via != "" {
-			err = ch.ExchangeBind(amqp.Binding{Source: l.Exchange, Destination: l.Via})
+			err = ch.ExchangeBind(door.Binding{Source: l.Exchange, Destination: l.Via})
 		} else if err == nil {
-			err = ch.QueueBind(amqp.Binding{Source: l.Exchange, Destination: a.queue.Name}, false)
+			err = ch.QueueBind(door.Binding{Source: l.Exchange, Destination: a.queue.Name}, false)
 		}
 		a.inlets[l.Exchange] = err == nil
 	case !a.to.URI.Local, l.Via == a.via:
 	case l.Via == "":
-		_, err = ch.QueueDeclare(amqp.QueueDeclare{Name: a.queue.Name, Passive: true})
+		_, err = ch.QueueDeclare(door.QueueDeclare{Name: a.queue.Name, Passive: true})
 	default:
-		err = ch.ExchangeDeclare(amqp.ExchangeDeclare{Name: l.Via, Passive: true})
+		err = ch.ExchangeDeclare(door.ExchangeDeclare{Name: l.Via, Passive: true})
 	}
 	a.via = l.Via
 	return err

@@ -4,8 +4,10 @@ import (
 	"strings"
 	"testing"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	bt "warren/dataplane/broker/bridge/bridgetest"
+	"warren/dataplane/door"
+	"warren/dataplane/message/property"
 )
 
 // RabbitMQ refuses the user_id of others, unless the publisher is an impersonator.
@@ -20,11 +22,11 @@ func TestMessagesOfOtherUsersGoBack(t *testing.T) {
 			keptID       string
 			header       any
 		}{{"alice", false, "", "alice"}, {"alice", true, "alice", nil}, {own, false, own, nil}} {
-			var d amqp.Received
-			properties, err := amqp.AppendProperties(nil, amqp.Properties{Present: amqp.PropUserID, UserID: tc.user})
+			var d outbound.Received
+			properties, err := property.Append(nil, property.List{Present: property.UserID, UserID: tc.user})
 			bt.Check(t, err)
 			d.Exchange, d.RoutingKey, d.Properties, back.impersonates = "x", "k", properties, tc.impersonates
-			p, err := amqp.DecodeProperties(back.addresser("q").address(&d).Properties)
+			p, err := property.Decode(back.addresser("q").address(&d).Properties)
 			if bt.Check(t, err); p.UserID != tc.keptID || p.Headers["x-original-user-id"] != tc.header || p.Headers["x-original-exchange"] != "x" {
 				t.Errorf("%+v: user_id %q, headers %v", tc, p.UserID, p.Headers)
 			}
@@ -35,20 +37,20 @@ func TestMessagesOfOtherUsersGoBack(t *testing.T) {
 func TestExpiringMessagesOfDevicesGoBackWithATimestamp(t *testing.T) {
 	withClusters(t, func(t *testing.T, c *clusters) {
 		const session = "mqtt-subscription-dqos1"
-		expiring := amqp.Properties{Present: amqp.PropExpiration, Expiration: "1000"}
-		dated := amqp.Properties{Present: amqp.PropExpiration | amqp.PropTimestamp, Expiration: "1000", Timestamp: 7}
+		expiring := property.List{Present: property.Expiration, Expiration: "1000"}
+		dated := property.List{Present: property.Expiration | property.Timestamp, Expiration: "1000", Timestamp: 7}
 		for _, tc := range []struct {
 			queue string
-			amqp.Properties
+			property.List
 			getsOne bool
-		}{{session, expiring, true}, {session, dated, false}, {session, amqp.Properties{}, false}, {"q", expiring, false}} {
+		}{{session, expiring, true}, {session, dated, false}, {session, property.List{}, false}, {"q", expiring, false}} {
 			to := c.carrier(false).addresser(tc.queue)
 			to.queue.Name = tc.queue
-			var d amqp.Received
-			properties, err := amqp.AppendProperties(nil, tc.Properties)
+			var d outbound.Received
+			properties, err := property.Append(nil, tc.List)
 			bt.Check(t, err)
 			d.Exchange, d.RoutingKey, d.Properties = "amq.topic", "k", properties
-			p, err := amqp.DecodeProperties(to.address(&d).Properties)
+			p, err := property.Decode(to.address(&d).Properties)
 			if bt.Check(t, err); p.Timestamp != tc.Timestamp != tc.getsOne || p.Expiration != tc.Expiration {
 				t.Errorf("%+v goes back as %+v", tc, p)
 			}
@@ -61,11 +63,11 @@ func TestOnlyTextGoesBackAsAFilterValue(t *testing.T) {
 		to := c.carrier(false).addresser("s")
 		to.queue = queue{Name: "s", Type: "stream"}
 		for value, kept := range map[any]bool{"é": true, int64(7): false, "\xff": false, "a\x00": false, strings.Repeat("a", 4097): false} {
-			var d amqp.Received
-			properties, err := amqp.AppendProperties(nil, amqp.Properties{Present: amqp.PropHeaders, Headers: amqp.Table{"x-stream-filter-value": value}})
+			var d outbound.Received
+			properties, err := property.Append(nil, property.List{Present: property.Headers, Headers: door.Table{"x-stream-filter-value": value}})
 			bt.Check(t, err)
 			d.RoutingKey, d.Properties = "s", properties
-			p, err := amqp.DecodeProperties(to.address(&d).Properties)
+			p, err := property.Decode(to.address(&d).Properties)
 			if bt.Check(t, err); p.Headers["x-stream-filter-value"] == value != kept || p.Headers["x-original-stream-filter-value"] == value == kept {
 				t.Errorf("%.9v goes back as %.40v", value, p.Headers)
 			}

@@ -6,7 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/door"
 	"warren/metadata/policy"
 )
 
@@ -216,7 +217,7 @@ func (c *carrier) checkArrival(p passage) {
 	q, err := c.to.Inspect(t.Name)
 	hashes, _ := c.shards.hashesOf(t.Name)
 	// Clients take messages, hash exchanges send them elsewhere, and RabbitMQ's figures of a stream are seconds old.
-	countable := (err == nil || amqp.Refused(err, amqp.NotFound)) && !c.sweeping && q.Consumers == 0 &&
+	countable := (err == nil || outbound.Refused(err, door.NotFound)) && !c.sweeping && q.Consumers == 0 &&
 		len(hashes) == 0 && (c.to.URI.Local || !p.to.isStream())
 	var dropped uint64
 	if countable {

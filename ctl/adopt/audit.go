@@ -6,8 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
+	"warren/dataplane/door"
 	"warren/retry"
 )
 
@@ -80,7 +81,7 @@ func (c *carrier) auditCopies(ctx context.Context, queues []string) error {
 		}
 		err := whole(c.from, name)
 		t := c.ledger.update(name, func(t *tally) { t.awaitsCopy = errors.Is(err, bridge.ErrAwaitsCopy) })
-		if t.awaitsCopy || amqp.Refused(err, amqp.NotFound) { // the account names it, or it is gone
+		if t.awaitsCopy || outbound.Refused(err, door.NotFound) { // the account names it, or it is gone
 			return nil
 		}
 		return err
@@ -89,7 +90,7 @@ func (c *carrier) auditCopies(ctx context.Context, queues []string) error {
 
 // whole may return bridge.ErrAwaitsCopy. Only Warren gets messages back from a copy.
 func whole(conn *bridge.Connection, name string) (err error) {
-	if amqp.TakesResends(conn.Server) {
+	if outbound.TakesResends(conn.Server) {
 		_, err = conn.InspectWhole(name)
 	}
 	return err

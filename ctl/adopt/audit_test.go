@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/dataplane/amqp"
 	bt "warren/dataplane/broker/bridge/bridgetest"
+	"warren/dataplane/door"
 	"warren/metadata/parameter"
 )
 
@@ -79,7 +79,7 @@ func TestAuditWaitsForTheFiguresOfDeadLetters(t *testing.T) {
 		c.declare("q", nil)
 		renewed := time.Now().Add(5 * time.Second)
 		old := counting{list: func() []queue {
-			q := queue{Name: "q", Type: quorum, Policy: amqp.Table{"dead-letter-strategy": "at-least-once"}.Describe()}
+			q := queue{Name: "q", Type: quorum, Policy: door.Table{"dead-letter-strategy": "at-least-once"}.Describe()}
 			if time.Now().After(renewed) {
 				q.Messages = 2
 			}

@@ -8,7 +8,7 @@ import (
 	"math"
 	"time"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/transfer"
 	"warren/retry"
@@ -47,7 +47,7 @@ func (c *carrier) close() {
 }
 
 // carry moves count messages of a queue, the first of which may have been got on source already.
-func (c *carrier) carry(ctx context.Context, source *amqp.OutboundChannel, name string, count int, got []amqp.Received) error {
+func (c *carrier) carry(ctx context.Context, source *outbound.Channel, name string, count int, got []outbound.Received) error {
 	to := c.addresser(name)
 	defer to.close()
 	most, release, err := c.makeRoom(c.ledger.tally(name), count)
@@ -66,7 +66,7 @@ func (c *carrier) carry(ctx context.Context, source *amqp.OutboundChannel, name 
 			Attempts: publishAttempts, Refused: c.refused,
 			Started: func() { started = true; c.ledger.update(name, func(t *tally) { t.touched = true }) },
 			Moved:   func(n int) { moved += n; c.ledger.moved(name, n); c.moved(n) },
-			Address: func(d *amqp.Received) bridge.Letter {
+			Address: func(d *outbound.Received) bridge.Letter {
 				largest = max(largest, len(d.Body)+len(d.Properties))
 				taken = load{taken.messages + 1, taken.bytes + uint64(len(d.Body))}
 				deliveries.take(d)

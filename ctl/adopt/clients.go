@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
 	"warren/dataplane/info"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
@@ -27,7 +27,7 @@ type client struct {
 	Mechanism  string         `json:"auth_mechanism"`
 	Properties info.Arguments `json:"client_properties"`
 	Protocol   string         `json:"protocol"`
-	// via is "" for a client of its own; otherwise amqp.ViaMover, viaLink, or anything else for one that Warren passes through.
+	// via is "" for a client of its own; otherwise door.ViaMover, viaLink, or anything else for one that Warren passes through.
 	via string
 }
 
@@ -81,7 +81,7 @@ func (o old) clients(ctx context.Context) (all []client, err error) {
 	}
 	all = append(all, except(registered, func(c client) bool { return c.VHost != o.vhost || listed[c.Name] })...)
 	for i, c := range all {
-		all[i].via = textOf(c.Properties, amqp.ViaProperty)
+		all[i].via = textOf(c.Properties, door.ViaProperty)
 	}
 	if !slices.ContainsFunc(all, func(c client) bool { return c.via == "" }) {
 		return all, nil

@@ -5,7 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/message/property"
 	"warren/metadata/parameter"
 )
 
@@ -27,17 +28,17 @@ type deliveryCounts struct {
 
 func (c *carrier) deliveryCounts(q queue) *deliveryCounts {
 	limit, limited := q.limit("delivery-limit")
-	if !limited || q.Type != quorum || amqp.TakesResends(c.from.Server) { // a Warren counts no delivery to a mover
+	if !limited || q.Type != quorum || outbound.TakesResends(c.from.Server) { // a Warren counts no delivery to a mover
 		limit = -1
 	}
 	return &deliveryCounts{limit: int64(limit)}
 }
 
-func (d *deliveryCounts) take(r *amqp.Received) {
+func (d *deliveryCounts) take(r *outbound.Received) {
 	if d.limit < 0 {
 		return
 	}
-	header, _ := amqp.EditProperties(r.Properties).Header(deliveryCountHeader)
+	header, _ := property.Edit(r.Properties).Header(deliveryCountHeader)
 	count, _ := header.(int64)
 	if !r.Redelivered { // the header is the publisher's
 		count = 0

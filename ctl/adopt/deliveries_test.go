@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
 	bt "warren/dataplane/broker/bridge/bridgetest"
+	"warren/dataplane/door"
 	"warren/metadata/parameter"
 )
 
@@ -23,7 +23,7 @@ func (c *clusters) refusedSweeper(limit int) *carrier {
 	sweeper := c.carrier(true)
 	sweeper.sweeping = true
 	for b, conn := range map[*bt.Broker]**bridge.Connection{c.old: &sweeper.from, c.here: &sweeper.to} {
-		dialer := bridge.Dialer{Local: bt.Local(b), Properties: map[string]any{amqp.Resends: false}}
+		dialer := bridge.Dialer{Local: bt.Local(b), Properties: map[string]any{door.Resends: false}}
 		plain, err := dialer.Dial(c.t.Context(), parameter.URI{Local: true}, "/", "")
 		bt.Check(c.t, err)
 		c.t.Cleanup(plain.Close)

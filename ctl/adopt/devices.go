@@ -10,8 +10,8 @@ import (
 	"strings"
 	"sync"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/info"
+	"warren/dataplane/message/field"
 	"warren/dataplane/mqtt"
 	"warren/metadata/state"
 )
@@ -118,11 +118,11 @@ func (s *searches) translate(ctx context.Context, all []binding) error {
 			return err
 		}
 		o := s.optionsOf(b)
-		encoded, err := amqp.AppendTable(nil, mqtt.OptionArguments(o.noLocal, o.retainAsPublished, o.id))
+		encoded, err := field.AppendTable(nil, mqtt.OptionArguments(o.noLocal, o.retainAsPublished, o.id))
 		if err != nil {
 			return fmt.Errorf("encode the options of a subscription of '%s': %w", b.Destination, err)
 		}
-		all[i].Arguments, all[i].optionsLost = amqp.DescribeTable(encoded), !o.known
+		all[i].Arguments, all[i].optionsLost = field.DescribeTable(encoded), !o.known
 	}
 	return nil
 }

@@ -5,8 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
+	"warren/dataplane/door"
 	"warren/retry"
 )
 
@@ -57,7 +58,7 @@ func (j *job) keep(ctx context.Context, r record) {
 		}
 		_ = eachQueue(ctx, conn, queues, func(l *looker, name string) error { // a round reports failures
 			_, err := l.look(name)
-			if err == nil || amqp.Refused(err, amqp.NotFound) {
+			if err == nil || outbound.Refused(err, door.NotFound) {
 				j.ledger.update(name, func(t *tally) { t.used = time.Now() })
 			}
 			return err

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"warren/dataplane/amqp"
 	bt "warren/dataplane/broker/bridge/bridgetest"
+	"warren/dataplane/door"
 	"warren/metadata/parameter"
 )
 
@@ -29,7 +29,7 @@ func TestQueueThatTheDestinationHasLostIsInTheAccount(t *testing.T) {
 }
 
 func TestQueueThatHasExpiredAtItsSourceIsInTheAccount(t *testing.T) {
-	expires := amqp.Table{"x-expires": int64(1000)}.Describe()
+	expires := door.Table{"x-expires": int64(1000)}.Describe()
 	c := &clusters{t: t, ledger: newLedger()}
 	c.ledger.list([]queue{{Name: "withheld", Arguments: expires}, {Name: "waiting", Arguments: expires}, {Name: "empty", Arguments: expires}}, true)
 	c.ledger.counted("waiting", 3)
@@ -47,6 +47,6 @@ func TestQueueThatHasExpiredAtItsSourceIsInTheAccount(t *testing.T) {
 }
 
 func TestQuorumQueueThatExpiresIsARisk(t *testing.T) {
-	e := estate{stock: stock{queues: []queue{{Name: "q", Type: quorum, Arguments: amqp.Table{"x-expires": int64(3_600_000)}.Describe()}}}}
+	e := estate{stock: stock{queues: []queue{{Name: "q", Type: quorum, Arguments: door.Table{"x-expires": int64(3_600_000)}.Describe()}}}}
 	bt.Says(t, e.accepted(nil), "lets these quorum queues expire")
 }

@@ -12,9 +12,9 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/definitions"
 	"warren/ctl/definitions/check"
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/info"
+	"warren/dataplane/message/field"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -100,7 +100,7 @@ func (h here) topology(ctx context.Context) (t topology, err error) {
 	}
 	t.Exchanges, err = admin.ListExchanges.All(ctx, h.Node(h.Self), admin.Named{VHost: h.vhost})
 	for _, b := range h.bindings() {
-		table, _ := amqp.DecodeTable(b.Arguments) // no bytes are no arguments
+		table, _ := field.DecodeTable(b.Arguments) // no bytes are no arguments
 		t.Bindings = append(t.Bindings, binding{Binding: describe(b), table: table})
 	}
 	return t.moving(), err
@@ -114,7 +114,7 @@ func (h here) bindings() (all []*state.Binding) {
 func describe(b *state.Binding) info.Binding {
 	return info.Binding{
 		VHost: b.Vhost, Source: b.Source, Destination: b.Destination, DestinationKind: string(b.Kind), RoutingKey: b.RoutingKey,
-		Arguments: amqp.DescribeTable(b.Arguments),
+		Arguments: field.DescribeTable(b.Arguments),
 	}
 }
 

@@ -13,8 +13,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
+	"warren/dataplane/door"
 	"warren/metadata/parameter"
 	"warren/retry"
 )
@@ -65,7 +66,7 @@ func (o old) recognise(ctx context.Context, conn *bridge.Connection) error {
 		return o.checkID(ctx)
 	}
 	name, remove, err := declareProbe(conn)
-	if amqp.Refused(err, amqp.AccessRefused) {
+	if outbound.Refused(err, door.AccessRefused) {
 		return nil // such a user cannot begin a move
 	}
 	if err != nil {
@@ -137,12 +138,12 @@ func (o old) listsAll(ctx context.Context, probes map[string]string) error {
 // declareProbe declares an exchange that no other cluster has, and that no move takes along.
 func declareProbe(conn *bridge.Connection) (name string, remove func(), err error) {
 	name = inletPrefix + "probe." + rand.Text()
-	err = conn.Do(func(ch *amqp.OutboundChannel) error {
-		return ch.ExchangeDeclare(amqp.ExchangeDeclare{Name: name, Type: "fanout", Internal: true})
+	err = conn.Do(func(ch *outbound.Channel) error {
+		return ch.ExchangeDeclare(door.ExchangeDeclare{Name: name, Type: "fanout", Internal: true})
 	})
 	return name, func() {
 		// If this fails, an exchange without bindings stays until the old cluster restarts.
-		_ = conn.Do(func(ch *amqp.OutboundChannel) error { return ch.ExchangeDelete(amqp.ExchangeDelete{Name: name}) })
+		_ = conn.Do(func(ch *outbound.Channel) error { return ch.ExchangeDelete(door.ExchangeDelete{Name: name}) })
 	}, err
 }
 

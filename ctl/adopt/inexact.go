@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
 	"warren/dataplane/exchange"
 	"warren/dataplane/info"
 )
@@ -67,7 +67,7 @@ func (t topology) matchingHeaders() map[string]bool {
 func (t topology) exact(b binding) bool {
 	values := b.table
 	if values == nil {
-		values = amqp.TableOf(b.Arguments)
+		values = door.TableOf(b.Arguments)
 	}
 	withX := strings.HasSuffix(textOf(b.Arguments, "x-match"), "-with-x")
 	for name, v := range values {
@@ -81,11 +81,11 @@ func (t topology) exact(b binding) bool {
 // survives judges a value of Warren's, or with listed one that the old cluster's HTTP API has written.
 func survives(value any, listed bool) bool {
 	switch v := value.(type) {
-	case nil, amqp.Table, []any: // within lists and tables, the types must be equal, too
+	case nil, door.Table, []any: // within lists and tables, the types must be equal, too
 		return false
-	case amqp.Decimal, float32, float64: // a decimal is listed as a float, and a whole float is read as an integer
+	case door.Decimal, float32, float64: // a decimal is listed as a float, and a whole float is read as an integer
 		return false
-	case amqp.Timestamp: // RabbitMQ matches none
+	case door.Timestamp: // RabbitMQ matches none
 		return false
 	case string:
 		return isText(v) && (!listed || v != listedVoid && !strings.HasPrefix(v, listedBinary))

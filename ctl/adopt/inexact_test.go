@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"warren/dataplane/amqp"
 	bt "warren/dataplane/broker/bridge/bridgetest"
+	"warren/dataplane/door"
 	"warren/dataplane/info"
 )
 
@@ -29,18 +29,18 @@ func TestListedBindingsThatMayHaveLostTheirType(t *testing.T) {
 	}
 }
 
-func boundBy(source, destination string, table amqp.Table) binding {
+func boundBy(source, destination string, table door.Table) binding {
 	return binding{Binding: info.Binding{Source: source, Destination: destination, DestinationKind: kindQueue, Arguments: table.Describe()}, table: table}
 }
 
 func TestWarrensBindingsThatJSONWouldChange(t *testing.T) {
-	delayed := info.Exchange{Name: "h", Type: "x-delayed-message", Arguments: amqp.Table{"x-delayed-type": "headers"}.Describe()}
+	delayed := info.Exchange{Name: "h", Type: "x-delayed-message", Arguments: door.Table{"x-delayed-type": "headers"}.Describe()}
 	for want, values := range [][]any{
 		{"undefined", []byte("ab"), int8(1)},
-		{nil, amqp.Timestamp(1), amqp.Decimal{Scale: 1, Value: 15}, []byte{0xff}, "\xff", float32(1), 1.5, []any{}, amqp.Table{}},
+		{nil, door.Timestamp(1), door.Decimal{Scale: 1, Value: 15}, []byte{0xff}, "\xff", float32(1), 1.5, []any{}, door.Table{}},
 	} {
 		for _, v := range values {
-			ours := topology{Exchanges: []info.Exchange{delayed}, Bindings: []binding{boundBy("h", "q", amqp.Table{"a": v})}}
+			ours := topology{Exchanges: []info.Exchange{delayed}, Bindings: []binding{boundBy("h", "q", door.Table{"a": v})}}
 			if got := ours.inexact(); len(got) != want {
 				t.Errorf("%#v: %q are inexact", v, got)
 			}
@@ -49,7 +49,7 @@ func TestWarrensBindingsThatJSONWouldChange(t *testing.T) {
 }
 
 func TestWhatRabbitMQWouldRefuseStaysBehind(t *testing.T) {
-	void := amqp.Table{"a": nil}
+	void := door.Table{"a": nil}
 	ours := topology{
 		Exchanges: []info.Exchange{{Name: "h", Type: "headers"}, {Name: "f", Type: "fanout"}},
 		Bindings:  []binding{boundBy("h", "q", void), boundBy("f", "q", void), boundBy("f", "amq.gen-new", nil), boundBy("f", "amq.gen-old", nil)},
@@ -63,7 +63,7 @@ func TestWhatRabbitMQWouldRefuseStaysBehind(t *testing.T) {
 }
 
 func TestNumbersInBindingsAreNoted(t *testing.T) {
-	ours := topology{Bindings: []binding{boundBy("h", "numbered", amqp.Table{"a": int8(1)}), boundBy("h", "named", amqp.Table{"a": "b", "c": true})}}
+	ours := topology{Bindings: []binding{boundBy("h", "numbered", door.Table{"a": int8(1)}), boundBy("h", "named", door.Table{"a": "b", "c": true})}}
 	if got := (estate{topology: ours}).findings(); len(got) != 1 || got[0].risk != "" || !slices.Equal(got[0].about, []string{"from 'h' to 'numbered'"}) {
 		t.Errorf("findings: %v", got)
 	}

@@ -10,9 +10,11 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
+	"warren/dataplane/door"
 	"warren/dataplane/info"
+	"warren/dataplane/message/field"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -228,7 +230,7 @@ func (l *Ledger) failed(name string, err error) (skipped bool) {
 
 // lasting reports whether the destination will refuse a message again until somebody does something.
 func lasting(cause error, q queue) bool {
-	return errors.Is(cause, amqp.ErrUnsendable) || amqp.Refused(cause, amqp.PreconditionFailed) || amqp.Refused(cause, amqp.AccessRefused) ||
+	return errors.Is(cause, field.ErrUnsendable) || outbound.Refused(cause, door.PreconditionFailed) || outbound.Refused(cause, door.AccessRefused) ||
 		errors.Is(cause, bridge.ErrNacked) && q.rejects()
 }
 

@@ -9,8 +9,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
+	"warren/dataplane/door"
 	"warren/dataplane/stream"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
@@ -75,7 +76,7 @@ func readsStream(ctx context.Context, home side, s parameter.Shovel) (bool, erro
 	}
 	defer c.Close()
 	is, err := c.IsStream(*s.Source.Queue)
-	if amqp.Refused(err, amqp.NotFound) {
+	if outbound.Refused(err, door.NotFound) {
 		return false, nil
 	}
 	return is, err

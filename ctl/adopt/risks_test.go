@@ -3,15 +3,15 @@ package adopt
 import (
 	"testing"
 
-	"warren/dataplane/amqp"
 	bt "warren/dataplane/broker/bridge/bridgetest"
+	"warren/dataplane/door"
 )
 
 // RabbitMQ's shovel from an exchange has a server-named queue that goes with its connection.
 func TestShovelsOfOthersAreARisk(t *testing.T) {
 	e := estate{links: []link{{Component: "shovel", Name: "own"}}}
 	for _, name := range []string{"Shovel own", "Shovel far", "application"} {
-		e.clients = append(e.clients, client{Properties: amqp.Table{"connection_name": name}.Describe()})
+		e.clients = append(e.clients, client{Properties: door.Table{"connection_name": name}.Describe()})
 	}
 	bt.Check(t, e.accepted(nil))
 	e.queues = []queue{{Name: "amq.gen-1", Exclusive: true}}

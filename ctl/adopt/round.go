@@ -9,8 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
+	"warren/dataplane/door"
 	"warren/retry"
 )
 
@@ -46,27 +47,27 @@ func eachQueue(ctx context.Context, c *bridge.Connection, queues []string, f fun
 // looker asks for the sizes of queues on a channel that it opens again after a refusal.
 type looker struct {
 	conn *bridge.Connection
-	ch   *amqp.OutboundChannel
+	ch   *outbound.Channel
 }
 
-func (l *looker) look(name string) (q amqp.QueueInfo, err error) {
+func (l *looker) look(name string) (q door.QueueInfo, err error) {
 	if l.ch == nil || l.ch.Err() != nil {
 		if l.ch, err = l.conn.Channel(); err != nil {
 			return q, err
 		}
 	}
-	return l.ch.QueueDeclare(amqp.QueueDeclare{Name: name, Passive: true})
+	return l.ch.QueueDeclare(door.QueueDeclare{Name: name, Passive: true})
 }
 
 // verify finds out whether a quorum queue is as empty as it is said to be: RabbitMQ says that, too, when the leader is slow or away. Only the
 // leader can answer a get. A message that it gives is on the looker's channel.
-func (l *looker) verify(name string) (q amqp.QueueInfo, got []amqp.Received, err error) {
+func (l *looker) verify(name string) (q door.QueueInfo, got []outbound.Received, err error) {
 	d, ok, err := l.ch.Get(name)
 	switch {
-	case amqp.Refused(err, amqp.ResourceLocked): // the leader has answered that it has a single active consumer
+	case outbound.Refused(err, door.ResourceLocked): // the leader has answered that it has a single active consumer
 		q, err = l.look(name)
 	case ok:
-		q.Messages, got = d.Remaining+1, []amqp.Received{d}
+		q.Messages, got = d.Remaining+1, []outbound.Received{d}
 	}
 	return q, got, err
 }
@@ -117,7 +118,7 @@ func (c *carrier) visit(ctx context.Context, l *looker, name string, verify bool
 	for err == nil && q.Consumers > 0 && time.Since(c.ledger.tally(name).carried) < lingering && retry.Sleep(ctx, glance/5) {
 		q, err = l.look(name)
 	}
-	var got []amqp.Received
+	var got []outbound.Received
 	if t := c.ledger.tally(name); err == nil && verify && q.Messages == 0 && q.Consumers == 0 && t.Type == quorum && !t.halted {
 		q, got, err = l.verify(name)
 	}
@@ -174,7 +175,7 @@ func (c *carrier) count(ctx context.Context, queues []string) error {
 	})
 	return cmp.Or(errSource, c.each(ctx, c.to, queues, func(l *looker, name string) error {
 		_, err := l.look(name)
-		if t := c.ledger.tally(name); amqp.Refused(err, amqp.NotFound) && t.reserved() && t.left == 0 && !c.to.URI.Local {
+		if t := c.ledger.tally(name); outbound.Refused(err, door.NotFound) && t.reserved() && t.left == 0 && !c.to.URI.Local {
 			return nil // it stays behind, and nothing is to be moved
 		}
 		return err

@@ -11,11 +11,13 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
 	bt "warren/dataplane/broker/bridge/bridgetest"
 	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/door"
 	"warren/dataplane/info"
+	"warren/dataplane/message/property"
 	"warren/metadata/parameter"
 )
 
@@ -38,7 +40,7 @@ func (c *clusters) declare(name string, args rabbit.Table) {
 	c.old.Declare(name, args)
 	c.here.Declare(name, args)
 	kind, _ := args["x-queue-type"].(string)
-	c.listed = append(c.listed, queue{Name: name, Type: kind, Arguments: amqp.Table(args).Describe()})
+	c.listed = append(c.listed, queue{Name: name, Type: kind, Arguments: door.Table(args).Describe()})
 }
 
 // carrier is one to Warren or back, with connections of its own.
@@ -49,7 +51,7 @@ func (c *clusters) carrier(toWarren bool) *carrier {
 		c.t.Cleanup(conn.Close)
 		return conn
 	}
-	old, here := dial(c.old, nil), dial(c.here, map[string]any{amqp.ViaProperty: amqp.ViaMover})
+	old, here := dial(c.old, nil), dial(c.here, map[string]any{door.ViaProperty: door.ViaMover})
 	old.URI.Local = false
 	c.ledger.begin(parameter.Adoption{Here: !toWarren, Phase: parameter.Cutting})
 	c.ledger.list(c.listed, true)
@@ -92,7 +94,7 @@ func TestMessagesGoThereAndBackAsBytes(t *testing.T) {
 		c.old.Bind("q", "x", "#")
 		all := bt.Awkward()[2:]
 		for _, properties := range all {
-			c.old.Send(amqp.Content{Exchange: "x", RoutingKey: "k", Properties: properties})
+			c.old.Send(outbound.Content{Exchange: "x", RoutingKey: "k", Properties: properties})
 		}
 		c.cut(true)
 		c.cut(false)
@@ -145,10 +147,10 @@ func TestOneQueueHoldsUpOnlyItself(t *testing.T) {
 		}
 		c.here.Publish("", "plain", "xyz")
 		c.here.Publish("", "blocked", "ab")
-		forged, _ := amqp.AppendProperties(nil, amqp.Properties{Present: amqp.PropReplyTo | amqp.PropMessageID, ReplyTo: "amq.rabbitmq.reply-to", MessageID: "m7"})
+		forged, _ := property.Append(nil, property.List{Present: property.ReplyTo | property.MessageID, ReplyTo: "amq.rabbitmq.reply-to", MessageID: "m7"})
 		mover, err := c.carrier(true).addresser("blocked").open()
 		bt.Check(t, err)
-		bt.Check(t, mover.Publish(amqp.Content{RoutingKey: "blocked", Properties: forged, Body: []byte("!")}, true))
+		bt.Check(t, mover.Publish(outbound.Content{RoutingKey: "blocked", Properties: forged, Body: []byte("!")}, true))
 		mover.Close()
 		c.here.Publish("", "blocked", "cd")
 		ch, _ := c.here.Channel()
@@ -272,7 +274,7 @@ func TestSmallAndLargeMessagesGoBackInTurns(t *testing.T) {
 				from, to = to, from
 			}
 			for _, size := range row.sizes {
-				from.Send(amqp.Content{RoutingKey: "q", Properties: []byte{0x10, 0, 2}, Body: make([]byte, size-3)})
+				from.Send(outbound.Content{RoutingKey: "q", Properties: []byte{0x10, 0, 2}, Body: make([]byte, size-3)})
 			}
 			id, mover := to.ID("q"), c.carrier(row.toWarren)
 			to.Queues.Hold(id)
@@ -329,7 +331,7 @@ func TestEmptyServerNamedQueueDoesNotHoldUpTheWayBack(t *testing.T) {
 func TestOnlyAForeignSourceGetsTimeForTheLastAcknowledgement(t *testing.T) {
 	withClusters(t, func(t *testing.T, c *clusters) {
 		c.declare("q", nil)
-		c.old.Send(amqp.Content{RoutingKey: "q", Properties: []byte{0, 0}})
+		c.old.Send(outbound.Content{RoutingKey: "q", Properties: []byte{0, 0}})
 		for _, toWarren := range []bool{true, false} {
 			var acknowledged time.Time
 			mover := c.carrier(toWarren)

@@ -15,8 +15,8 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
+	"warren/dataplane/door"
 	"warren/dataplane/info"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
@@ -81,7 +81,7 @@ func (r record) home() string {
 
 func (s *Service) dialer() bridge.Dialer {
 	d := s.Dialer
-	d.Properties = map[string]any{amqp.ViaProperty: amqp.ViaMover}
+	d.Properties = map[string]any{door.ViaProperty: door.ViaMover}
 	d.CallTimeout = callTimeout
 	return d
 }

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
+	"warren/dataplane/door"
 	"warren/dataplane/info"
 )
 
@@ -72,7 +72,7 @@ func takeStock(ctx context.Context, of side) (s stock, err error) {
 	}
 	for _, c := range s.clients {
 		switch c.via {
-		case amqp.ViaMover, viaLink:
+		case door.ViaMover, viaLink:
 		case "":
 			if s.Clients++; s.Clients <= mostNamed {
 				s.Named = append(s.Named, fmt.Sprintf("%s (%s)", c.User, c.Name))

@@ -13,7 +13,8 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/definitions"
 	"warren/ctl/definitions/check"
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/door"
 	"warren/dataplane/info"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
@@ -229,7 +230,7 @@ func (s *Service) start(ctx context.Context, q admin.AdoptionStart) (report admi
 		}
 		r, err := s.look(ctx, e.VHost, a, settings, &report)
 		if err == nil && len(all) == 0 { // the addresses are the same for all
-			if err = s.old(r).oneCluster(ctx); amqp.Refused(err, amqp.AccessRefused) {
+			if err = s.old(r).oneCluster(ctx); outbound.Refused(err, door.AccessRefused) {
 				err = nil // a user who may only read can look and start; the switch asks again
 			}
 		}

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"warren/dataplane/amqp"
 	bt "warren/dataplane/broker/bridge/bridgetest"
+	"warren/dataplane/door"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -39,7 +39,7 @@ func listing(t *testing.T, answers map[string]string) old {
 		vhost: "v", record: parameter.Adoption{URIs: []string{"amqp://127.0.0.1:1"}, Management: []string{web.URL}}, last: new(answered),
 		takesLinks: true, searches: new(searches),
 		outgoing: func(context.Context) map[string]string {
-			return map[string]string{"w:1": "client", "w:2": amqp.ViaMover}
+			return map[string]string{"w:1": "client", "w:2": door.ViaMover}
 		},
 	}
 }

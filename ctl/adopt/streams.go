@@ -9,9 +9,11 @@ import (
 	"sync"
 	"time"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/transfer"
+	"warren/dataplane/door"
+	"warren/dataplane/message/property"
 	"warren/dataplane/stream"
 )
 
@@ -26,9 +28,9 @@ var (
 )
 
 // markOf leaves out the headers and the exchange, which change on the way back.
-func markOf(d *amqp.Received) mark {
+func markOf(d *outbound.Received) mark {
 	offset, _ := bridge.Offset(d)
-	id := amqp.EditProperties(d.Properties).Text(amqp.PropMessageID)
+	id := property.Edit(d.Properties).Text(property.MessageID)
 	both := [2]uint64{maphash.Bytes(fingerprintSeed, d.Body), maphash.String(fingerprintSeed, id)}
 	return mark{offset, maphash.Comparable(fingerprintSeed, both)}
 }
@@ -84,7 +86,7 @@ func (c *carrier) examineStream(ctx context.Context, name string) (p *streamPair
 	asking.Go(func() { p.destinationEnd, errDestination = c.to.StreamEnd(ctx, name, idle) })
 	p.sourceEnd, err = c.from.StreamEnd(ctx, name, idle)
 	asking.Wait()
-	if c.sweeping && (amqp.Refused(errDestination, amqp.NotFound) || amqp.Refused(errDestination, amqp.PreconditionFailed)) { // or it is a queue now
+	if c.sweeping && (outbound.Refused(errDestination, door.NotFound) || outbound.Refused(errDestination, door.PreconditionFailed)) { // or it is a queue now
 		errDestination = nil
 	}
 	if err = errors.Join(err, errDestination); err != nil {
@@ -140,7 +142,7 @@ func (p *streamPair) reader(ctx context.Context, c *bridge.Connection, end int64
 			return nil, nil
 		}
 		flow := bridge.Flow{Window: min(most, window), Open: c.Channel, Moved: func(int) {}, Refused: func(error) {}}
-		err = p.follow(ctx, c, from, flow, func(d *amqp.Received) (_ bridge.Letter, enough bool) {
+		err = p.follow(ctx, c, from, flow, func(d *outbound.Received) (_ bridge.Letter, enough bool) {
 			m := markOf(d)
 			if m.offset >= from && m.offset < end && len(marks) < most {
 				marks = append(marks, m)
@@ -155,15 +157,15 @@ func (p *streamPair) reader(ctx context.Context, c *bridge.Connection, end int64
 // follow runs a flow from an offset of the stream until address has had enough. What is under way then is still handled.
 func (p *streamPair) follow(
 	ctx context.Context, c *bridge.Connection, from int64, flow bridge.Flow,
-	address func(*amqp.Received) (l bridge.Letter, enough bool),
+	address func(*outbound.Received) (l bridge.Letter, enough bool),
 ) error {
 	reached, done := make(chan struct{}), false
-	flow.Queue, flow.Arguments = p.name, amqp.Table{stream.OffsetHeader: from}
-	if c == p.from && amqp.TakesResends(c.Server) { // a message that is passed over would not count as left
+	flow.Queue, flow.Arguments = p.name, door.Table{stream.OffsetHeader: from}
+	if c == p.from && outbound.TakesResends(c.Server) { // a message that is passed over would not count as left
 		flow.Arguments[stream.AwaitCopies] = true
 	}
 	flow.Count, flow.Mode, flow.Idle, flow.Pause = -1, transfer.OnConfirm, bridge.StreamPatience, reached
-	flow.Address = func(d *amqp.Received) bridge.Letter {
+	flow.Address = func(d *outbound.Received) bridge.Letter {
 		l, enough := address(d)
 		if enough && !done {
 			done = true
@@ -171,7 +173,7 @@ func (p *streamPair) follow(
 		}
 		return l
 	}
-	err := c.Do(func(ch *amqp.OutboundChannel) error {
+	err := c.Do(func(ch *outbound.Channel) error {
 		flow.Source = ch
 		return flow.Run(ctx)
 	})
@@ -202,7 +204,7 @@ func (p *streamPair) copy(ctx context.Context) error {
 				"were lacking follow behind them, at new offsets", p.name))
 		}
 	}
-	err := p.follow(ctx, p.from, p.lacking[0].first, flow, func(d *amqp.Received) (bridge.Letter, bool) {
+	err := p.follow(ctx, p.from, p.lacking[0].first, flow, func(d *outbound.Received) (bridge.Letter, bool) {
 		at.last = markOf(d)
 		enough, lacks := at.last.offset >= p.sourceEnd-1, p.lacks(at.last.offset)
 		if underWay = append(underWay, lacks); !lacks {
@@ -211,7 +213,7 @@ func (p *streamPair) copy(ctx context.Context) error {
 		l := to.address(d)
 		if at.last.offset < next && l.Err == nil {
 			displaced = true
-			edited := amqp.EditProperties(l.Properties)
+			edited := property.Edit(l.Properties)
 			edited.SetHeader(stream.OffsetHeader, next)
 			l.Properties, l.Err = edited.Bytes()
 		}

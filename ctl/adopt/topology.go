@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/federation"
 	"warren/dataplane/broker/shovel"
+	"warren/dataplane/door"
 	"warren/dataplane/info"
 	"warren/metadata/state"
 )
@@ -100,7 +100,7 @@ type binding struct {
 	// optionsLost: it is a subscription of MQTT 5 whose options could not be read.
 	optionsLost bool
 	// table has the arguments with their exact types, if the binding is Warren's.
-	table amqp.Table
+	table door.Table
 }
 
 // identity is the same for equal bindings of both clusters, whatever the order of their arguments and the width of their numbers.

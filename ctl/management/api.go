@@ -17,8 +17,9 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/rights"
+	"warren/dataplane/door"
 	"warren/dataplane/info"
 	pools "warren/dataplane/memory"
 )
@@ -36,11 +37,11 @@ type Node interface {
 	// LogIn checks a login. Error: admin.CodeDenied.
 	LogIn(ctx context.Context, l admin.Login) (*rights.Principal, error)
 	// Dial opens an AMQP connection to this node for a user who has logged in. The client offers the mechanism EXTERNAL.
-	Dial(user amqp.User) (net.Conn, error)
+	Dial(user door.User) (net.Conn, error)
 	// Follow lists a long-lived request among the connections until done. end is called if somebody closes it.
-	Follow(about info.Connection, user amqp.User, end func(reason string)) (done func())
+	Follow(about info.Connection, user door.User, end func(reason string)) (done func())
 	// Budget is the memory that traces share with the node's shovels and links.
-	Budget() *amqp.Budget
+	Budget() *outbound.Budget
 	// Answers is the memory for large answers that hold messages.
 	Answers() *pools.Pool
 }

@@ -6,19 +6,21 @@ import (
 	"strings"
 	"time"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/door"
 	"warren/dataplane/info"
+	"warren/dataplane/message/field"
 )
 
 // closeTimeout is how long the end of a request's connection is waited for.
 const closeTimeout = 10 * time.Second
 
 // withChannel runs f on an AMQP channel of the user's own, so that permissions, limits and refusals are those of any client.
-func (r *request) withChannel(f func(*amqp.OutboundChannel) error) error {
-	return r.withChannelAs(amqp.Table{}, f)
+func (r *request) withChannel(f func(*outbound.Channel) error) error {
+	return r.withChannelAs(door.Table{}, f)
 }
 
-func (r *request) withChannelAs(properties amqp.Table, f func(*amqp.OutboundChannel) error) error {
+func (r *request) withChannelAs(properties door.Table, f func(*outbound.Channel) error) error {
 	if !r.principal.MayEnter(r.path["vhost"]) { // an administrator gets this far without permissions
 		return unauthorised("Access refused.")
 	}
@@ -33,7 +35,7 @@ func (r *request) withChannelAs(properties amqp.Table, f func(*amqp.OutboundChan
 	limit := time.AfterFunc(time.Until(deadline), func() { _ = nc.Close() })
 	defer limit.Stop()
 	properties["connection_name"], properties["product"] = "HTTP API", "Warren"
-	conn, err := amqp.Connect(nc, amqp.Login{
+	conn, err := outbound.Connect(nc, outbound.Login{
 		VHost: r.path["vhost"], Mechanisms: []string{"EXTERNAL"}, Local: true, Properties: properties, Budget: r.api.node.Budget(),
 	})
 	if err != nil {
@@ -44,14 +46,14 @@ func (r *request) withChannelAs(properties amqp.Table, f func(*amqp.OutboundChan
 	if err == nil {
 		err = f(ch)
 	}
-	if errors.Is(err, amqp.ErrUnsendable) {
-		return badRequest("%s", strings.TrimPrefix(err.Error(), amqp.ErrUnsendable.Error()+": "))
+	if errors.Is(err, field.ErrUnsendable) {
+		return badRequest("%s", strings.TrimPrefix(err.Error(), field.ErrUnsendable.Error()+": "))
 	}
 	return err
 }
 
 // plainTable returns a table with values that have a form in JSON.
-func plainTable(t amqp.Table) map[string]any {
+func plainTable(t door.Table) map[string]any {
 	out := make(map[string]any, len(t))
 	for name, v := range t {
 		out[name] = plainField(v)
@@ -61,7 +63,7 @@ func plainTable(t amqp.Table) map[string]any {
 
 func plainField(v any) any {
 	switch v := v.(type) {
-	case amqp.Table:
+	case door.Table:
 		return plainTable(v)
 	case []any:
 		out := make([]any, len(v))
@@ -75,7 +77,7 @@ func plainField(v any) any {
 		return info.JSONNumber(v)
 	case float64:
 		return info.JSONNumber(v)
-	case amqp.Decimal:
+	case door.Decimal:
 		return fmt.Sprint(v)
 	}
 	return v

@@ -7,7 +7,8 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/door"
 	"warren/dataplane/info"
 )
 
@@ -111,9 +112,9 @@ func (r *request) putExchange() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return changed(existed), r.change("declare_exchange", func(ch *amqp.OutboundChannel) error {
-		return ch.ExchangeDeclare(amqp.ExchangeDeclare{
-			Name: exchangeOf(r.path["name"]), Type: kind, Durable: durable, AutoDelete: autoDelete, Internal: internal, Arguments: amqp.TableOf(args),
+	return changed(existed), r.change("declare_exchange", func(ch *outbound.Channel) error {
+		return ch.ExchangeDeclare(door.ExchangeDeclare{
+			Name: exchangeOf(r.path["name"]), Type: kind, Durable: durable, AutoDelete: autoDelete, Internal: internal, Arguments: door.TableOf(args),
 		})
 	})
 }
@@ -130,8 +131,8 @@ func (r *request) deleteExchange() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return done, r.change("delete_exchange", func(ch *amqp.OutboundChannel) error {
-		return ch.ExchangeDelete(amqp.ExchangeDelete{Name: exchangeOf(r.path["name"]), IfUnused: ifUnused})
+	return done, r.change("delete_exchange", func(ch *outbound.Channel) error {
+		return ch.ExchangeDelete(door.ExchangeDelete{Name: exchangeOf(r.path["name"]), IfUnused: ifUnused})
 	})
 }
 
@@ -272,11 +273,11 @@ func (r *request) bind() (any, error) {
 		return nil, err
 	}
 	destination, source := r.path["destination"], exchangeOf(r.path["source"])
-	err = r.change("bind", func(ch *amqp.OutboundChannel) error {
+	err = r.change("bind", func(ch *outbound.Channel) error {
 		if r.path["kind"] == "e" {
-			return ch.ExchangeBind(amqp.Binding{Destination: exchangeOf(destination), RoutingKey: key, Source: source, Arguments: amqp.TableOf(args)})
+			return ch.ExchangeBind(door.Binding{Destination: exchangeOf(destination), RoutingKey: key, Source: source, Arguments: door.TableOf(args)})
 		}
-		return ch.QueueBind(amqp.Binding{Destination: destination, RoutingKey: key, Source: source, Arguments: amqp.TableOf(args)}, false)
+		return ch.QueueBind(door.Binding{Destination: destination, RoutingKey: key, Source: source, Arguments: door.TableOf(args)}, false)
 	})
 	if err != nil {
 		return nil, err
@@ -318,8 +319,8 @@ func (r *request) unbind() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return done, r.change("unbind", func(ch *amqp.OutboundChannel) error {
-		bound := amqp.Binding{Destination: b.Destination, RoutingKey: b.RoutingKey, Source: b.Source, Arguments: amqp.TableOf(b.Arguments)}
+	return done, r.change("unbind", func(ch *outbound.Channel) error {
+		bound := door.Binding{Destination: b.Destination, RoutingKey: b.RoutingKey, Source: b.Source, Arguments: door.TableOf(b.Arguments)}
 		if b.DestinationKind == "exchange" {
 			return ch.ExchangeUnbind(bound)
 		}

@@ -13,9 +13,10 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/rights"
+	"warren/dataplane/door"
 	"warren/dataplane/info"
 	pools "warren/dataplane/memory"
 )
@@ -30,23 +31,23 @@ func (f *fakeNode) Peer(string) admin.Node { return f.Self() }
 
 func (*fakeNode) RefreshRights(context.Context) error { return nil }
 
-func (*fakeNode) Budget() *amqp.Budget { return nil }
-func (*fakeNode) Answers() *pools.Pool { return nil }
+func (*fakeNode) Budget() *outbound.Budget { return nil }
+func (*fakeNode) Answers() *pools.Pool     { return nil }
 
-func (*fakeNode) Follow(info.Connection, amqp.User, func(string)) func() { return func() {} }
+func (*fakeNode) Follow(info.Connection, door.User, func(string)) func() { return func() {} }
 
-func (*fakeNode) Dial(amqp.User) (net.Conn, error) { return nil, errors.New("no AMQP here") }
+func (*fakeNode) Dial(door.User) (net.Conn, error) { return nil, errors.New("no AMQP here") }
 
 func (*fakeNode) LogIn(_ context.Context, l admin.Login) (*rights.Principal, error) {
 	if l.Name != l.Password {
 		return nil, admin.Errorf(admin.CodeDenied, "wrong")
 	}
-	return rights.New(amqp.User{Name: l.Name, Rights: defaultVHostOnly{}}, []string{l.Name}, rights.Metadata{}), nil
+	return rights.New(door.User{Name: l.Name, Rights: defaultVHostOnly{}}, []string{l.Name}, rights.Metadata{}), nil
 }
 
 type defaultVHostOnly struct{}
 
-func (defaultVHostOnly) Allows(q amqp.Question) bool { return q.VHost == "/" }
+func (defaultVHostOnly) Allows(q door.Question) bool { return q.VHost == "/" }
 
 func (f *fakeNode) Self() admin.Node {
 	return admin.NewHandlers(nil, f.handlers, []admin.Handler{

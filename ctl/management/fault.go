@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
 	"warren/metadata/bounds"
 )
 
@@ -56,7 +56,7 @@ func unauthorised(reason string) *fault {
 func faultOf(err error) *fault {
 	var f *fault
 	var refused *admin.Error
-	var exception *amqp.Error
+	var exception *door.Error
 	switch {
 	case errors.As(err, &f):
 		return f
@@ -95,16 +95,16 @@ func refusal(e *admin.Error) *fault {
 }
 
 // exceptionFault is the answer for what AMQP refuses: the text without the name of the code.
-func exceptionFault(e *amqp.Error) *fault {
+func exceptionFault(e *door.Error) *fault {
 	text := e.Text
 	switch e.Code {
-	case amqp.AccessRefused:
+	case door.AccessRefused:
 		f := unauthorised("Access refused.")
 		f.more = map[string]any{"detail": text}
 		return f
-	case amqp.NotFound:
+	case door.NotFound:
 		return missing(text)
-	case amqp.InternalError, amqp.ConnectionForced:
+	case door.InternalError, door.ConnectionForced:
 		return &fault{status: http.StatusServiceUnavailable, kind: "unavailable", reason: text}
 	}
 	return badRequest("%s", text)

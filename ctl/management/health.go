@@ -10,8 +10,9 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/health"
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/rights"
+	"warren/dataplane/door"
 	"warren/dataplane/info"
 )
 
@@ -263,11 +264,11 @@ func (r *request) checkAliveness() (any, error) {
 			return unhealthy("the node turns clients away: "+refusal.Text, nil)
 		}
 	}
-	err = r.withChannel(func(ch *amqp.OutboundChannel) error {
-		if _, err := ch.QueueDeclare(amqp.QueueDeclare{Name: queue}); err != nil {
+	err = r.withChannel(func(ch *outbound.Channel) error {
+		if _, err := ch.QueueDeclare(door.QueueDeclare{Name: queue}); err != nil {
 			return err
 		}
-		if err := ch.Publish(amqp.Content{RoutingKey: queue, Body: []byte("test_message")}, false); err != nil {
+		if err := ch.Publish(outbound.Content{RoutingKey: queue, Body: []byte("test_message")}, false); err != nil {
 			return err
 		}
 		d, ok, err := ch.Get(queue)

@@ -6,14 +6,14 @@ import (
 	"testing"
 
 	"warren/ctl/admin"
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
 	"warren/dataplane/info"
 )
 
 func TestExpressionSeesTheBeginningOfAProvidedName(t *testing.T) {
 	name := strings.Repeat("a", 254) + "bc"
 	a := newAPI(t, nil, admin.ListConnections.By(func(_ context.Context, _ admin.None, row func(info.Connection) error) error {
-		return row(info.Connection{Properties: amqp.Table{"connection_name": name}.Describe()})
+		return row(info.Connection{Properties: door.Table{"connection_name": name}.Describe()})
 	}))
 	for filter, found := range map[string]string{"ab&use_regex=true": "1", "bc&use_regex=true": "0", "bc": "1"} {
 		w := ask(a, "GET", "/api/connections?page=1&columns=name&match_provided_name=true&name="+filter, "administrator", "")

@@ -7,8 +7,10 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/door"
 	"warren/dataplane/info"
+	"warren/dataplane/message/property"
 )
 
 // mostMessages is how many messages one request gets at most.
@@ -54,7 +56,7 @@ func (r *request) getMessages() (any, error) {
 		return nil, badRequest("count and truncate must not be negative")
 	}
 	messages := []message{}
-	err = r.withChannel(func(ch *amqp.OutboundChannel) error {
+	err = r.withChannel(func(ch *outbound.Channel) error {
 		var last uint64
 		answer := fetched{request: r}
 		for range min(count, mostMessages) {
@@ -88,10 +90,10 @@ func (r *request) getMessages() (any, error) {
 	return messages, err
 }
 
-func describeMessage(d amqp.Received, encoding string, truncate int) (message, error) {
-	p, err := amqp.DecodeProperties(d.Properties)
+func describeMessage(d outbound.Received, encoding string, truncate int) (message, error) {
+	p, err := property.Decode(d.Properties)
 	if len(p.Headers) == 0 {
-		p.Present &^= amqp.PropHeaders
+		p.Present &^= property.Headers
 	}
 	m := message{
 		PayloadBytes: len(d.Body), Redelivered: d.Redelivered, Exchange: d.Exchange, RoutingKey: d.RoutingKey, MessageCount: d.Remaining,
@@ -132,7 +134,7 @@ func (r *request) publish() (any, error) {
 	}
 	var routed bool
 	p.Exchange, p.RoutingKey = exchangeOf(r.path["name"]), key
-	err = r.withChannel(func(ch *amqp.OutboundChannel) (err error) {
+	err = r.withChannel(func(ch *outbound.Channel) (err error) {
 		if err = ch.Confirm(); err == nil {
 			routed, err = publishConfirmed(r.Context(), ch, p)
 		}
@@ -149,7 +151,7 @@ func exchangeOf(name string) string {
 	return name
 }
 
-func publishing(b body) (p amqp.Content, err error) {
+func publishing(b body) (p outbound.Content, err error) {
 	payload, err := b.text("payload")
 	if err != nil {
 		return p, err
@@ -180,8 +182,8 @@ func publishing(b body) (p amqp.Content, err error) {
 
 // encodeProperties leaves out empty texts and the delivery mode 0: forms send these for "none".
 func encodeProperties(given body) (_ []byte, err error) {
-	named := amqp.Table{}
-	for name := range (amqp.Properties{Present: math.MaxUint16}).Named() {
+	named := door.Table{}
+	for name := range (property.List{Present: math.MaxUint16}).Named() {
 		if !given.has(name) {
 			continue
 		}
@@ -189,7 +191,7 @@ func encodeProperties(given body) (_ []byte, err error) {
 		case "headers":
 			var headers info.Arguments
 			if err = given.read(name, &headers); len(headers) > 0 {
-				named[name] = amqp.TableOf(headers)
+				named[name] = door.TableOf(headers)
 			}
 		case "delivery_mode", "priority", "timestamp":
 			named[name], err = given.number(name)
@@ -208,10 +210,10 @@ func encodeProperties(given body) (_ []byte, err error) {
 			return nil, badRequest("delivery_mode and priority must be between 0 and 255")
 		}
 	}
-	p, err := amqp.NamedProperties(named)
+	p, err := property.FromNamed(named)
 	var encoded []byte
 	if err == nil {
-		encoded, err = amqp.AppendProperties(nil, p)
+		encoded, err = property.Append(nil, p)
 	}
 	if err != nil {
 		return nil, badRequest("a name, routing key or property has more than 255 bytes")

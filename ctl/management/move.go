@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/door"
 	"warren/dataplane/info"
+	"warren/dataplane/message/property"
 	"warren/metadata/bounds"
 )
 
@@ -20,15 +22,15 @@ const (
 )
 
 // publishConfirmed waits until the message is confirmed, and reports whether it reached a queue.
-func publishConfirmed(ctx context.Context, ch *amqp.OutboundChannel, m amqp.Content) (routed bool, err error) {
+func publishConfirmed(ctx context.Context, ch *outbound.Channel, m outbound.Content) (routed bool, err error) {
 	if err := ch.Publish(m, true); err != nil {
 		return false, err
 	}
 	verdict, err := ch.AwaitVerdict(ctx)
-	if refusal := new(amqp.Error); errors.As(err, &refusal) {
+	if refusal := new(door.Error); errors.As(err, &refusal) {
 		err = badRequest("%d %s", refusal.Code, refusal)
 	}
-	return verdict == amqp.Confirmed, err
+	return verdict == outbound.Confirmed, err
 }
 
 // moved says how many messages left a queue, and how many stayed because there was no queue for them.
@@ -65,7 +67,7 @@ func (r *request) move() (any, error) {
 	}
 	var result moved
 	// A message that is refused stays where it is, so the refusal must not make a dead letter of it.
-	err = r.withChannelAs(amqp.Table{amqp.Resends: true}, func(ch *amqp.OutboundChannel) error {
+	err = r.withChannelAs(door.Table{door.Resends: true}, func(ch *outbound.Channel) error {
 		if err := ch.Confirm(); err != nil {
 			return err
 		}
@@ -118,10 +120,10 @@ func (r *request) makesDeadLetters(name string) (makes bool, err error) {
 
 // forgetLaterDeaths takes a dead letter's history back to its last death in a queue, or to before its first. When it dies there
 // again, the queues that it passed later would be taken for a cycle, and it would be dropped.
-func forgetLaterDeaths(p *amqp.PropertyEditor, queue string) {
+func forgetLaterDeaths(p *property.Editor, queue string) {
 	header, _ := p.Header("x-death")
 	deaths, _ := header.([]any)
-	switch i := slices.IndexFunc(deaths, func(d any) bool { t, _ := d.(amqp.Table); return t["queue"] == queue }); {
+	switch i := slices.IndexFunc(deaths, func(d any) bool { t, _ := d.(door.Table); return t["queue"] == queue }); {
 	case i > 0:
 		p.SetHeader("x-death", deaths[i:])
 	case i < 0 && len(deaths) > 0:
@@ -129,10 +131,10 @@ func forgetLaterDeaths(p *amqp.PropertyEditor, queue string) {
 	}
 }
 
-func (r *request) moveOne(ch *amqp.OutboundChannel, d amqp.Received, to string, forgets bool) (bool, error) {
-	p := amqp.EditProperties(d.Properties)
+func (r *request) moveOne(ch *outbound.Channel, d outbound.Received, to string, forgets bool) (bool, error) {
+	p := property.Edit(d.Properties)
 	if deaths, _ := p.Header("x-death"); to == "" {
-		to = originOf(amqp.Table{"x-death": deaths})
+		to = originOf(door.Table{"x-death": deaths})
 	}
 	if forgets {
 		forgetLaterDeaths(p, to)
@@ -140,27 +142,27 @@ func (r *request) moveOne(ch *amqp.OutboundChannel, d amqp.Received, to string, 
 	if to == "" || to == r.path["name"] {
 		return false, nil
 	}
-	if deaths, _ := p.Header("x-death"); originOf(amqp.Table{"x-death": deaths}) == to {
-		p.SetHeader(amqp.SentBack, to)
+	if deaths, _ := p.Header("x-death"); originOf(door.Table{"x-death": deaths}) == to {
+		p.SetHeader(property.SentBack, to)
 	}
 	p.DeleteHeader("CC") // it was routed to these queues when it was published
-	if p.Text(amqp.PropUserID) != r.user.Name && !r.principal.User().MayImpersonate() {
-		p.Delete(amqp.PropUserID) // a node refuses those of others
+	if p.Text(property.UserID) != r.user.Name && !r.principal.User().MayImpersonate() {
+		p.Delete(property.UserID) // a node refuses those of others
 	}
 	properties, err := p.Bytes()
 	if err != nil {
 		return false, err
 	}
-	return publishConfirmed(r.Context(), ch, amqp.Content{RoutingKey: to, Properties: properties, Body: d.Body})
+	return publishConfirmed(r.Context(), ch, outbound.Content{RoutingKey: to, Properties: properties, Body: d.Body})
 }
 
 // originOf returns the queue that a dead letter came from last; "" for other messages.
-func originOf(headers amqp.Table) string {
+func originOf(headers door.Table) string {
 	deaths, _ := headers["x-death"].([]any)
 	if len(deaths) == 0 {
 		return ""
 	}
-	last, _ := deaths[0].(amqp.Table)
+	last, _ := deaths[0].(door.Table)
 	queue, _ := last["queue"].(string)
 	return queue
 }

@@ -8,7 +8,8 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/door"
 	"warren/dataplane/info"
 )
 
@@ -281,8 +282,8 @@ func (r *request) putQueue() (any, error) {
 			return nil, err
 		}
 	}
-	return changed(existed), r.change("declare_queue", func(ch *amqp.OutboundChannel) error {
-		_, err := ch.QueueDeclare(amqp.QueueDeclare{Name: r.path["name"], Durable: durable, AutoDelete: autoDelete, Arguments: amqp.TableOf(args)})
+	return changed(existed), r.change("declare_queue", func(ch *outbound.Channel) error {
+		_, err := ch.QueueDeclare(door.QueueDeclare{Name: r.path["name"], Durable: durable, AutoDelete: autoDelete, Arguments: door.TableOf(args)})
 		return err
 	})
 }
@@ -321,8 +322,8 @@ func (r *request) deleteQueue() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return done, r.change("delete_queue", func(ch *amqp.OutboundChannel) error {
-		return ch.QueueDelete(amqp.QueueDelete{Name: r.path["name"], IfUnused: ifUnused, IfEmpty: ifEmpty})
+	return done, r.change("delete_queue", func(ch *outbound.Channel) error {
+		return ch.QueueDelete(door.QueueDelete{Name: r.path["name"], IfUnused: ifUnused, IfEmpty: ifEmpty})
 	})
 }
 
@@ -330,7 +331,7 @@ func (r *request) purgeQueue() (any, error) {
 	if err := r.needQueue(); err != nil {
 		return nil, err
 	}
-	return done, r.change("purge_queue", func(ch *amqp.OutboundChannel) error {
+	return done, r.change("purge_queue", func(ch *outbound.Channel) error {
 		return ch.QueuePurge(r.path["name"])
 	})
 }

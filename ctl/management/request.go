@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/rights"
+	"warren/dataplane/door"
 	"warren/dataplane/info"
 	pools "warren/dataplane/memory"
 )
@@ -33,7 +33,7 @@ type request struct {
 	home string
 	// What the user has to keep while the request waits, or goes on until its client leaves.
 	right right
-	needs []amqp.Question
+	needs []door.Question
 }
 
 func (r *request) node() admin.Node { return r.api.node.Self() }
@@ -194,7 +194,7 @@ func (r *request) findVisible(all bool) error {
 // may checks the user's permission for a queue of the path's virtual host where no AMQP connection does it.
 func (r *request) may(permission, queue string) error {
 	vhost := r.path["vhost"]
-	question := amqp.Question{Kind: amqp.KindQueue, VHost: vhost, Permission: permission, Name: queue}
+	question := door.Question{Kind: door.KindQueue, VHost: vhost, Permission: permission, Name: queue}
 	if !r.principal.MayEnter(vhost) || r.principal.Check(question) != nil {
 		return unauthorised("Access refused.")
 	}

@@ -7,8 +7,9 @@ import (
 	"net/http"
 	"time"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/rights"
+	"warren/dataplane/door"
 	"warren/metadata/state"
 )
 
@@ -41,10 +42,10 @@ func (r *request) trace() (any, error) {
 	if err == nil && !v.Tracing {
 		err = badRequest("tracing is off in vhost '%s'; an administrator turns it on with rabbitmqctl trace_on", v.Name)
 	}
-	r.needs = []amqp.Question{
-		{Kind: amqp.KindVHost, VHost: v.Name},
-		{Kind: amqp.KindExchange, VHost: v.Name, Permission: rights.Read, Name: state.TraceExchange},
-		{Kind: amqp.KindTopic, VHost: v.Name, Permission: rights.Read, Name: state.TraceExchange, RoutingKey: "#"},
+	r.needs = []door.Question{
+		{Kind: door.KindVHost, VHost: v.Name},
+		{Kind: door.KindExchange, VHost: v.Name, Permission: rights.Read, Name: state.TraceExchange},
+		{Kind: door.KindTopic, VHost: v.Name, Permission: rights.Read, Name: state.TraceExchange, RoutingKey: "#"},
 	}
 	return traceStream{r}, err
 }
@@ -61,7 +62,7 @@ func (t traceStream) serve(a *API, w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	defer context.AfterFunc(a.ctx, cancel)()
 	t.request.Request = r.WithContext(ctx)
-	err := t.request.withChannel(func(ch *amqp.OutboundChannel) error {
+	err := t.request.withChannel(func(ch *outbound.Channel) error {
 		window := ch.OpenWindow()
 		defer window.Close()
 		err := consumeTrace(ch)
@@ -75,12 +76,12 @@ func (t traceStream) serve(a *API, w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func consumeTrace(ch *amqp.OutboundChannel) error {
-	q, err := ch.QueueDeclare(amqp.QueueDeclare{Exclusive: true, Arguments: amqp.Table{
+func consumeTrace(ch *outbound.Channel) error {
+	q, err := ch.QueueDeclare(door.QueueDeclare{Exclusive: true, Arguments: door.Table{
 		"x-queue-type": "classic", "x-max-length": traceBacklog, "x-max-length-bytes": traceBytes,
 	}})
 	if err == nil {
-		err = ch.QueueBind(amqp.Binding{Source: state.TraceExchange, Destination: q.Name, RoutingKey: "#"}, false)
+		err = ch.QueueBind(door.Binding{Source: state.TraceExchange, Destination: q.Name, RoutingKey: "#"}, false)
 	}
 	if err == nil {
 		_, err = ch.Consume(q.Name, "", tracePrefetch, nil)
@@ -88,7 +89,7 @@ func consumeTrace(ch *amqp.OutboundChannel) error {
 	return err
 }
 
-func (t traceStream) send(ctx context.Context, s *eventStream, ch *amqp.OutboundChannel, window *amqp.Window) {
+func (t traceStream) send(ctx context.Context, s *eventStream, ch *outbound.Channel, window *outbound.Window) {
 	defer s.close()
 	heartbeat := time.NewTicker(liveHeartbeat)
 	defer heartbeat.Stop()

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/clienttls"
+	"warren/dataplane/door"
 	"warren/dataplane/info"
 )
 
@@ -69,7 +69,7 @@ func (e watched) describe(r *http.Request) info.Connection {
 	c := info.Connection{
 		Protocol: info.ProtocolHTTP, User: e.request.user.Name, VHost: e.request.path["vhost"], State: "running",
 		Mechanism: "HTTP", ConnectedAt: time.Now().UnixMilli(),
-		Properties: amqp.Table{"connection_name": r.Method + " " + r.URL.EscapedPath()}.Describe(),
+		Properties: door.Table{"connection_name": r.Method + " " + r.URL.EscapedPath()}.Describe(),
 	}
 	c.PeerHost, c.PeerPort = hostAndPort(r.RemoteAddr)
 	if local, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr); ok {

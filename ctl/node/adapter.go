@@ -5,9 +5,9 @@ import (
 	"errors"
 
 	"warren/ctl/admin"
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker"
 	"warren/dataplane/broker/proposer"
+	"warren/dataplane/door"
 	"warren/dataplane/link"
 	"warren/metadata/policy"
 	"warren/metadata/state"
@@ -60,7 +60,7 @@ func (a *adapter) audit(by, request string, what []any, err error) {
 func refusal(err error) error {
 	var invalid *policy.ValidationError
 	var refused *state.Error
-	var exception *amqp.Error
+	var exception *door.Error
 	switch {
 	case err == nil:
 		return nil
@@ -71,7 +71,7 @@ func refusal(err error) error {
 	case errors.As(err, &refused):
 		return admin.Errorf(codeOf(refused), "%s", refused.Error())
 	case errors.As(err, &exception):
-		if exception.Code == amqp.NotFound {
+		if exception.Code == door.NotFound {
 			return admin.Errorf(admin.CodeNotFound, "%s", exception.Text)
 		}
 		return admin.Errorf(admin.CodeRefused, "%s", exception.Text)

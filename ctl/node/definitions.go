@@ -7,8 +7,8 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
-	"warren/dataplane/amqp"
 	"warren/dataplane/info"
+	"warren/dataplane/message/field"
 	"warren/metadata/state"
 )
 
@@ -146,7 +146,7 @@ func (e *exporter) topology(queues []*state.Queue, exchanges []*state.Exchange, 
 		exclusive[q.Name] = q.Exclusive
 		if _, holding := q.HoldsFor(); !holding && !q.Exclusive && !q.IsTable() { // an exchange brings its own queue
 			e.add(admin.SectionQueues, check.QueueJSON{
-				Arguments: amqp.DescribeTable(q.Arguments), AutoDelete: q.AutoDelete, Durable: q.Durable, Name: q.Name, Type: q.DeclaredType().String(), VHost: q.Vhost,
+				Arguments: field.DescribeTable(q.Arguments), AutoDelete: q.AutoDelete, Durable: q.Durable, Name: q.Name, Type: q.DeclaredType().String(), VHost: q.Vhost,
 			})
 		}
 	}

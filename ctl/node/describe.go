@@ -8,8 +8,8 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/health"
-	"warren/dataplane/amqp"
 	"warren/dataplane/info"
+	"warren/dataplane/message/field"
 	"warren/metadata/policy"
 	"warren/metadata/state"
 )
@@ -34,7 +34,7 @@ func (a *adapter) describer(ctx context.Context, queues []*state.Queue) *describ
 // queueInfo describes a queue by its record and what its master said.
 func (d *describer) queueInfo(q *state.Queue, f info.Figures) info.Queue {
 	if !bytes.Equal(q.Arguments, d.encoded) {
-		d.encoded, d.arguments = q.Arguments, amqp.DescribeTable(q.Arguments)
+		d.encoded, d.arguments = q.Arguments, field.DescribeTable(q.Arguments)
 	}
 	pid := func(node string) info.PID {
 		m, _ := q.Member(node)
@@ -96,14 +96,14 @@ func confirmsOf(q *state.Queue) string {
 func exchangeInfo(x *state.Exchange) info.Exchange {
 	return info.Exchange{
 		Name: x.Name, VHost: x.Vhost, Type: x.Type, Durable: x.Durable, AutoDelete: x.AutoDelete, Internal: x.Internal,
-		Arguments: amqp.DescribeTable(x.Arguments), Policy: x.Policy,
+		Arguments: field.DescribeTable(x.Arguments), Policy: x.Policy,
 	}
 }
 
 func bindingInfo(b *state.Binding) info.Binding {
 	return info.Binding{
 		VHost: b.Vhost, Source: b.Source, Destination: b.Destination, DestinationKind: string(b.Kind), RoutingKey: b.RoutingKey,
-		Arguments: amqp.DescribeTable(b.Arguments),
+		Arguments: field.DescribeTable(b.Arguments),
 	}
 }
 

@@ -7,9 +7,9 @@ import (
 	"fmt"
 
 	"warren/ctl/admin"
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/masters"
 	"warren/dataplane/info"
+	"warren/dataplane/message/property"
 	"warren/dataplane/stream"
 	"warren/metadata/state"
 )
@@ -50,7 +50,7 @@ func (a *adapter) peek(ctx context.Context, p admin.PeekQuery) ([]admin.PeekedMe
 
 // propertiesJSON writes the properties that a message has, by RabbitMQ's names.
 func propertiesJSON(encoded []byte) (info.JSON, error) {
-	p, err := amqp.DecodeProperties(encoded)
+	p, err := property.Decode(encoded)
 	if err != nil {
 		return "", err
 	}
@@ -60,12 +60,12 @@ func propertiesJSON(encoded []byte) (info.JSON, error) {
 		name  string
 		value any
 	}{
-		{amqp.PropContentType, "content_type", p.ContentType}, {amqp.PropContentEncoding, "content_encoding", p.ContentEncoding},
-		{amqp.PropHeaders, "headers", p.Headers.Describe()}, {amqp.PropDeliveryMode, "delivery_mode", p.DeliveryMode},
-		{amqp.PropPriority, "priority", p.Priority}, {amqp.PropCorrelationID, "correlation_id", p.CorrelationID},
-		{amqp.PropReplyTo, "reply_to", p.ReplyTo}, {amqp.PropExpiration, "expiration", p.Expiration}, {amqp.PropMessageID, "message_id", p.MessageID},
-		{amqp.PropTimestamp, "timestamp", p.Timestamp}, {amqp.PropType, "type", p.Type}, {amqp.PropUserID, "user_id", p.UserID},
-		{amqp.PropAppID, "app_id", p.AppID}, {amqp.PropClusterID, "cluster_id", p.ClusterID},
+		{property.ContentType, "content_type", p.ContentType}, {property.ContentEncoding, "content_encoding", p.ContentEncoding},
+		{property.Headers, "headers", p.Headers.Describe()}, {property.DeliveryMode, "delivery_mode", p.DeliveryMode},
+		{property.Priority, "priority", p.Priority}, {property.CorrelationID, "correlation_id", p.CorrelationID},
+		{property.ReplyTo, "reply_to", p.ReplyTo}, {property.Expiration, "expiration", p.Expiration}, {property.MessageID, "message_id", p.MessageID},
+		{property.Timestamp, "timestamp", p.Timestamp}, {property.Type, "type", p.Type}, {property.UserID, "user_id", p.UserID},
+		{property.AppID, "app_id", p.AppID}, {property.ClusterID, "cluster_id", p.ClusterID},
 	} {
 		if p.Present&one.flag != 0 {
 			out[one.name] = one.value

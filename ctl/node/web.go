@@ -21,11 +21,12 @@ import (
 	"warren/ctl/past"
 	"warren/ctl/series"
 	"warren/ctl/signon"
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/clients"
 	"warren/dataplane/broker/clienttls"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/rights"
+	"warren/dataplane/door"
 	"warren/dataplane/info"
 	"warren/dataplane/memory"
 	"warren/dataplane/places"
@@ -277,18 +278,18 @@ func (n *webNode) LogIn(ctx context.Context, l admin.Login) (*rights.Principal, 
 }
 
 // Budget implements management.Node.
-func (n *webNode) Budget() *amqp.Budget { return n.a.n.Dialer().Budget }
+func (n *webNode) Budget() *outbound.Budget { return n.a.n.Dialer().Budget }
 
 // Answers implements management.Node.
 func (n *webNode) Answers() *memory.Pool { return n.a.n.Alarms.Pools.HTTP }
 
 // Follow implements management.Node.
-func (n *webNode) Follow(about info.Connection, user amqp.User, end func(reason string)) (done func()) {
+func (n *webNode) Follow(about info.Connection, user door.User, end func(reason string)) (done func()) {
 	return n.a.n.Clients.Follow(about, user, end)
 }
 
 // Dial implements management.Node.
-func (n *webNode) Dial(user amqp.User) (c net.Conn, err error) {
+func (n *webNode) Dial(user door.User) (c net.Conn, err error) {
 	err = clients.ErrNotServing
 	if s := n.a.n.Clients.Server(); s != nil {
 		c, err = s.DialAs(user)

@@ -6,6 +6,9 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"warren/dataplane/amqp/codec"
+	"warren/dataplane/door"
 )
 
 // patience is short, so that the tests are.
@@ -64,10 +67,10 @@ func TestDescriptorsAreKept(t *testing.T) {
 	first := dial(t, addr)
 	for range 10 * connections { // what earlier tests had open may make more room than that
 		r := rawDial(t, addr)
-		r.write([]byte(protocolHeader))
+		r.write([]byte(codec.ProtocolHeader))
 		answered := make(chan error, 1)
 		go func() {
-			_, err := r.fr.br.Peek(1)
+			_, err := r.fr.In.Peek(1)
 			answered <- err
 		}()
 		select {
@@ -96,14 +99,14 @@ func TestRefusedLoginsAreSlowed(t *testing.T) {
 	_, addr := serve(t, newFakeBroker(), Config{RefusalDelay: delay})
 	for _, able := range []bool{true, false} {
 		r := rawDial(t, addr)
-		r.write([]byte(protocolHeader))
-		expect[*connectionStart](r)
+		r.write([]byte(codec.ProtocolHeader))
+		expect[*codec.ConnectionStart](r)
 		began := time.Now()
-		r.send(0, &connectionStartOk{ClientProperties: Table{"capabilities": Table{"authentication_failure_close": able}},
+		r.send(0, &codec.ConnectionStartOk{ClientProperties: door.Table{"capabilities": door.Table{"authentication_failure_close": able}},
 			Mechanism: "PLAIN", Response: "\x00guest\x00wrong", Locale: "en_US"})
 		if able {
-			expect[*connectionClose](r)
-			r.send(0, &connectionCloseOk{})
+			expect[*codec.ConnectionClose](r)
+			r.send(0, &codec.ConnectionCloseOk{})
 		}
 		r.wantEnd()
 		if took := time.Since(began); took < delay {

@@ -9,59 +9,64 @@ import (
 	"sync"
 	"testing"
 
+	"warren/dataplane/amqp/codec"
+	"warren/dataplane/door"
 	"warren/dataplane/message"
+	"warren/dataplane/message/field"
 )
 
 // nullBackend confirms every publish at once and delivers one message for ever, so that what is measured is this package.
 type nullBackend struct {
-	Backend
+	door.Backend
 	msg message.Message
 }
 
 type nullChannel struct {
-	ChannelBackend
+	door.ChannelBackend
 	b    *nullBackend
-	sink Sink
+	sink door.Sink
 	seq  [1]uint64
 	mu   sync.Mutex
-	ds   []Delivery
+	ds   []door.Delivery
 	left int
 }
 
-func (b *nullBackend) Authenticate(context.Context, Credentials) (User, error) { return User{}, nil }
-func (b *nullBackend) Open(context.Context, ConnectionInfo) (Session, error) {
+func (b *nullBackend) Authenticate(context.Context, door.Credentials) (door.User, error) {
+	return door.User{}, nil
+}
+func (b *nullBackend) Open(context.Context, door.ConnectionInfo) (door.Session, error) {
 	return nullSession{b: b}, nil
 }
 
 type nullSession struct {
-	Session
+	door.Session
 	b *nullBackend
 }
 
-func (s nullSession) OpenChannel(_ context.Context, _ ChannelInfo, sink Sink) (ChannelBackend, error) {
+func (s nullSession) OpenChannel(_ context.Context, _ door.ChannelInfo, sink door.Sink) (door.ChannelBackend, error) {
 	return &nullChannel{b: s.b, sink: sink}, nil
 }
 func (s nullSession) Close(context.Context) {}
 
 func (c *nullChannel) Close(context.Context) {}
-func (c *nullChannel) Publish(p Publish) (<-chan struct{}, error) {
+func (c *nullChannel) Publish(p door.Publish) (<-chan struct{}, error) {
 	if c.seq[0] = p.Seq; p.Seq != 0 {
 		c.sink.Confirm(c.seq[:], true)
 	}
 	return nil, nil
 }
-func (c *nullChannel) Settle(Outcome, []Token) {}
-func (c *nullChannel) Flush()                  {}
+func (c *nullChannel) Settle(door.Outcome, []door.Token) {}
+func (c *nullChannel) Flush()                            {}
 func (c *nullChannel) QueuePurge(context.Context, string) (uint32, error) {
 	return 0, nil
 }
 
 // Consume takes the number of deliveries to make from the prefetch's place.
-func (c *nullChannel) Consume(_ context.Context, x Consume) error {
+func (c *nullChannel) Consume(_ context.Context, x door.Consume) error {
 	c.left = int(x.Arguments["n"].(int64))
-	c.ds = make([]Delivery, x.WindowMessages)
+	c.ds = make([]door.Delivery, x.WindowMessages)
 	for i := range c.ds {
-		c.ds[i] = Delivery{ConsumerTag: x.Tag, Message: c.b.msg}
+		c.ds[i] = door.Delivery{ConsumerTag: x.Tag, Message: c.b.msg}
 	}
 	c.more(x.WindowMessages)
 	return nil
@@ -102,26 +107,26 @@ func publishAll(r *rawClient, n, size int) {
 	var batch []byte
 	const per = 50
 	for range per {
-		batch = appendMethodFrame(batch, 1, &basicPublish{Exchange: "x", RoutingKey: "some.key"})
-		batch = appendHeaderFrame(batch, 1, size, []byte{0x10, 0, 2})
+		batch = codec.AppendMethodFrame(batch, 1, &codec.BasicPublish{Exchange: "x", RoutingKey: "some.key"})
+		batch = codec.AppendHeaderFrame(batch, 1, size, []byte{0x10, 0, 2})
 		start := len(batch)
-		batch = closeFrame(append(openFrame(batch, frameBody, 1), make([]byte, size)...), start)
+		batch = codec.CloseFrame(append(codec.OpenFrame(batch, codec.FrameBody, 1), make([]byte, size)...), start)
 	}
 	for range n / per {
 		r.write(batch)
 	}
-	r.send(1, &queuePurge{Queue: "q"})
+	r.send(1, &codec.QueuePurge{Queue: "q"})
 	for {
-		f, err := r.fr.next()
+		f, err := r.fr.Next()
 		if err != nil {
 			r.t.Fatal(err)
 		}
-		b, err := r.fr.payload(f)
+		b, err := r.fr.Payload(f)
 		if err != nil {
 			r.t.Fatal(err)
 		}
-		d := decoder{b: b}
-		if d.long() == idQueuePurgeOk {
+		d := field.Decoder{Rest: b}
+		if d.Long() == codec.IDQueuePurgeOk {
 			return
 		}
 	}
@@ -129,16 +134,16 @@ func publishAll(r *rawClient, n, size int) {
 
 // consumeAll takes n deliveries of a no-ack consumer.
 func consumeAll(r *rawClient, n int) {
-	r.send(1, &basicConsume{Queue: "q", ConsumerTag: "tag", NoAck: true, Arguments: Table{"n": int64(n)}})
+	r.send(1, &codec.BasicConsume{Queue: "q", ConsumerTag: "tag", NoAck: true, Arguments: door.Table{"n": int64(n)}})
 	for bodies := 0; bodies < n; {
-		f, err := r.fr.next()
+		f, err := r.fr.Next()
 		if err != nil {
 			r.t.Fatal(err)
 		}
-		if _, err := r.fr.payload(f); err != nil {
+		if _, err := r.fr.Payload(f); err != nil {
 			r.t.Fatal(err)
 		}
-		if f.typ == frameBody {
+		if f.Type == codec.FrameBody {
 			bodies++
 		}
 	}
@@ -157,8 +162,8 @@ func mallocs(f func()) uint64 {
 func TestHotPathAllocations(t *testing.T) {
 	const n = 20000
 	r := nullServer(t, 100)
-	r.send(1, &confirmSelect{})
-	expect[*confirmSelectOk](r)
+	r.send(1, &codec.ConfirmSelect{})
+	expect[*codec.ConfirmSelectOk](r)
 	publishAll(r, n, 100) // warm
 	if got := float64(mallocs(func() { publishAll(r, n, 100) })) / n; got > 1.5 {
 		t.Errorf("%.3f allocations per publish", got)
@@ -173,8 +178,8 @@ func BenchmarkPublish(b *testing.B) {
 	for _, size := range []int{100, 10_000} {
 		b.Run(map[int]string{100: "size=100", 10_000: "size=10k"}[size], func(b *testing.B) {
 			r := nullServer(b, size)
-			r.send(1, &confirmSelect{})
-			expect[*confirmSelectOk](r)
+			r.send(1, &codec.ConfirmSelect{})
+			expect[*codec.ConfirmSelectOk](r)
 			b.SetBytes(int64(size))
 			b.ReportAllocs()
 			b.ResetTimer()

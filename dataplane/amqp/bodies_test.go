@@ -11,6 +11,7 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
+	"warren/dataplane/amqp/codec"
 	"warren/dataplane/door"
 	"warren/dataplane/memory"
 )
@@ -25,10 +26,10 @@ func TestUnfinishedBodiesAreLimited(t *testing.T) {
 		const channels = 10
 		for n := range uint16(channels) {
 			r.openChannel(n + 1)
-			r.write(appendHeaderFrame(appendMethodFrame(nil, n+1, &basicPublish{RoutingKey: "q"}), n+1, largest, nil))
+			r.write(codec.AppendHeaderFrame(codec.AppendMethodFrame(nil, n+1, &codec.BasicPublish{RoutingKey: "q"}), n+1, largest, nil))
 		}
-		part := openFrame(nil, frameBody, 0)
-		part = closeFrame(append(part, make([]byte, frame-frameOverhead)...), 0)
+		part := codec.OpenFrame(nil, codec.FrameBody, 0)
+		part = codec.CloseFrame(append(part, make([]byte, frame-codec.FrameOverhead)...), 0)
 		if err := r.nc.SetWriteDeadline(time.Now().Add(time.Second)); err != nil {
 			t.Fatal(err)
 		}
@@ -42,24 +43,24 @@ func TestUnfinishedBodiesAreLimited(t *testing.T) {
 		if !errors.Is(err, os.ErrDeadlineExceeded) || taken > limit+largest {
 			t.Errorf("%d bytes of unfinished bodies were taken, and then: %v", taken, err)
 		}
-		if m := expect[*connectionBlocked](r); m.Reason != "low on memory" {
+		if m := expect[*codec.ConnectionBlocked](r); m.Reason != "low on memory" {
 			t.Errorf("%+v", m)
 		}
 		other := piped(t, s)
 		other.begin(usualTune, nil)
 		other.openChannel(1)
-		other.send(1, &queueDeclare{Queue: "q"})
-		expect[*queueDeclareOk](other)
+		other.send(1, &codec.QueueDeclare{Queue: "q"})
+		expect[*codec.QueueDeclareOk](other)
 		body := bytes.Repeat([]byte("x"), 1000)
 		publishParts(other, body[:500], body[500:])
-		other.send(1, &queueDeclare{Queue: "q", Passive: true})
-		if m := expect[*queueDeclareOk](other); m.MessageCount != 1 {
+		other.send(1, &codec.QueueDeclare{Queue: "q", Passive: true})
+		if m := expect[*codec.QueueDeclareOk](other); m.MessageCount != 1 {
 			t.Errorf("%d messages were published beside the large ones", m.MessageCount)
 		}
 		began := time.Now()
 		for closed := false; !closed; {
 			_, m := r.receive()
-			_, closed = m.(*connectionClose)
+			_, closed = m.(*codec.ConnectionClose)
 		}
 		if took := time.Since(began); took > 20*time.Second {
 			t.Errorf("the connection was closed after %v", took)
@@ -77,10 +78,10 @@ func publishParts(r *rawClient, parts ...[]byte) {
 	for _, p := range parts {
 		size += len(p)
 	}
-	b := appendHeaderFrame(appendMethodFrame(nil, 1, &basicPublish{RoutingKey: "q"}), 1, size, nil)
+	b := codec.AppendHeaderFrame(codec.AppendMethodFrame(nil, 1, &codec.BasicPublish{RoutingKey: "q"}), 1, size, nil)
 	for _, p := range parts {
 		start := len(b)
-		b = closeFrame(append(openFrame(b, frameBody, 1), p...), start)
+		b = codec.CloseFrame(append(codec.OpenFrame(b, codec.FrameBody, 1), p...), start)
 	}
 	r.write(b)
 }

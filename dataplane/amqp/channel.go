@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"warren/dataplane/amqp/codec"
 	"warren/dataplane/door"
 	"warren/dataplane/logcategory"
 )
@@ -14,7 +15,7 @@ import (
 // channel is one open channel. Its goroutine, run, carries out the methods in order; the reader feeds its inbox.
 type channel struct {
 	conn    *conn
-	info    ChannelInfo
+	info    door.ChannelInfo
 	in      inbox
 	out     outbox
 	backend *door.Channel
@@ -32,13 +33,13 @@ type channel struct {
 	tx         *tx
 	prefetch   uint16
 	lastQueue  string
-	tokens     []Token
+	tokens     []door.Token
 	entries    []door.Unsettled
 
 	shown shown
 }
 
-func newChannel(c *conn, info ChannelInfo) *channel {
+func newChannel(c *conn, info door.ChannelInfo) *channel {
 	ch := &channel{conn: c, info: info, in: newInbox(), done: make(chan struct{}), failed: make(chan struct{})}
 	ch.out = outbox{w: c.w, channel: info.Number, consumers: make(map[string]*consumer),
 		room: make(chan struct{}, 1), window: c.limits.WindowMessages}
@@ -60,7 +61,7 @@ func (ch *channel) run(ctx context.Context) {
 	}
 	ch.backend = backend
 	ch.out.drained = backend.Drained
-	ch.out.reply(&channelOpenOk{}, false)
+	ch.out.reply(&codec.ChannelOpenOk{}, false)
 
 	closed, err := false, ch.defaultQos(ctx)
 	if err == nil {
@@ -73,7 +74,7 @@ func (ch *channel) run(ctx context.Context) {
 	case err != nil:
 		ch.exception(err)
 	case closed:
-		ch.out.reply(&channelCloseOk{}, true)
+		ch.out.reply(&codec.ChannelCloseOk{}, true)
 	}
 }
 
@@ -98,7 +99,7 @@ func (ch *channel) loop(ctx context.Context) (closed bool, err error) {
 		}
 		for i := range cmds {
 			c := &cmds[i]
-			if c.id == idChannelClose {
+			if c.id == codec.IDChannelClose {
 				return true, nil
 			}
 			if err := ch.handle(ctx, c); err != nil {
@@ -125,7 +126,7 @@ func (ch *channel) exception(err error) {
 		return
 	}
 	ch.log(slog.LevelDebug, "channel closed by the server", "reason", e.Error())
-	ch.out.reply(&channelClose{ReplyCode: e.Code, ReplyText: e.Error(), ClassId: uint16(e.Cause >> 16), MethodId: uint16(e.Cause)}, true)
+	ch.out.reply(&codec.ChannelClose{ReplyCode: e.Code, ReplyText: e.Error(), ClassId: uint16(e.Cause >> 16), MethodId: uint16(e.Cause)}, true)
 }
 
 func (ch *channel) log(level slog.Level, text string, args ...any) {
@@ -143,14 +144,14 @@ func (ch *channel) handle(ctx context.Context, c *command) error {
 	}
 	var err error
 	switch c.id {
-	case idBasicPublish:
+	case codec.IDBasicPublish:
 		err = ch.publish(ctx, c)
-	case idBasicAck:
-		err = ch.settle(Acked, c.tag, c.multiple)
-	case idBasicNack, idBasicReject:
-		o := Rejected
+	case codec.IDBasicAck:
+		err = ch.settle(door.Acked, c.tag, c.multiple)
+	case codec.IDBasicNack, codec.IDBasicReject:
+		o := door.Rejected
 		if c.requeue {
-			o = Requeued
+			o = door.Requeued
 		}
 		err = ch.settle(o, c.tag, c.multiple)
 	default:
@@ -170,7 +171,7 @@ func withMethod(err error, id uint32) error {
 	if err == nil {
 		return nil
 	}
-	var e *Error
+	var e *door.Error
 	if !errors.As(err, &e) {
 		return err
 	}

@@ -1,5 +1,9 @@
 package amqp
 
+import (
+	"warren/dataplane/amqp/codec"
+)
+
 // States of a publish in the tracker.
 const (
 	confirmWaiting uint8 = iota
@@ -14,11 +18,11 @@ type confirmFrame struct {
 	multiple, nack bool
 }
 
-func (f confirmFrame) method() method {
+func (f confirmFrame) method() codec.Method {
 	if f.nack {
-		return &basicNack{DeliveryTag: f.tag, Multiple: f.multiple}
+		return &codec.BasicNack{DeliveryTag: f.tag, Multiple: f.multiple}
 	}
-	return &basicAck{DeliveryTag: f.tag, Multiple: f.multiple}
+	return &codec.BasicAck{DeliveryTag: f.tag, Multiple: f.multiple}
 }
 
 // confirms turns confirms that come in any order into few frames. What has been answered without a gap goes out as one

@@ -9,7 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"warren/dataplane/amqp/codec"
 	"warren/dataplane/door"
+	"warren/dataplane/message/field"
 )
 
 // The reader's buffer has quietReadSize until the client fills it, since there may be very many connections that say
@@ -29,18 +31,18 @@ type conn struct {
 	// These are the client's.
 	nc     *door.Meter
 	log    *slog.Logger
-	info   *ConnectionInfo
-	local  *User
+	info   *door.ConnectionInfo
+	local  *door.User
 	ctx    context.Context
 	limits *door.Config
 
-	fr    frameReader
-	names interner
+	fr    codec.FrameReader
+	names field.Interner
 	caps  capabilities
 	w     *writer
-	ended chan struct{}     // signalled when a channel's goroutine ends
-	login connectionStartOk // until the vhost is open
-	far   *far              // if the connection is passed through
+	ended chan struct{}           // signalled when a channel's goroutine ends
+	login codec.ConnectionStartOk // until the vhost is open
+	far   *far                    // if the connection is passed through
 
 	// Of Serve alone.
 	channels  map[uint16]*slot
@@ -56,7 +58,7 @@ type conn struct {
 	mu       sync.Mutex
 	passing  bool          // pass has the connection
 	answered bool          // close-ok is sent, and only the socket is left
-	failure  *Error        // why we close it
+	failure  *door.Error   // why we close it
 	stopping chan struct{} // closed with failure
 	linger   *time.Timer   // cuts the connection if close-ok does not come
 }
@@ -101,9 +103,9 @@ func (c *conn) Read(b []byte) (int, error) {
 
 // enlargeBuffer gives the reader its full buffer, unless it has that.
 func (c *conn) enlargeBuffer() {
-	if small := c.fr.br; small.Size() < readSize {
+	if small := c.fr.In; small.Size() < readSize {
 		c.unread, _ = small.Peek(small.Buffered()) // cannot fail: it reads nothing
-		c.fr.br = bufio.NewReaderSize(c, readSize)
+		c.fr.In = bufio.NewReaderSize(c, readSize)
 	}
 }
 
@@ -117,7 +119,7 @@ func (c *conn) handshakeAside() (err error) {
 
 // Fail closes the connection with an exception: the client is told, channels end, and the reader discards what comes until
 // close-ok. The first failure counts. It may be called from any goroutine and does not wait.
-func (c *conn) Fail(e *Error) {
+func (c *conn) Fail(e *door.Error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.answered {
@@ -140,11 +142,11 @@ func (c *conn) Fail(e *Error) {
 	c.w.send(closeMethod(e), true)
 }
 
-func closeMethod(e *Error) *connectionClose {
-	return &connectionClose{ReplyCode: e.Code, ReplyText: e.Error(), ClassId: uint16(e.Cause >> 16), MethodId: uint16(e.Cause)}
+func closeMethod(e *door.Error) *codec.ConnectionClose {
+	return &codec.ConnectionClose{ReplyCode: e.Code, ReplyText: e.Error(), ClassId: uint16(e.Cause >> 16), MethodId: uint16(e.Cause)}
 }
 
-func (c *conn) failed() *Error {
+func (c *conn) failed() *door.Error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.failure
@@ -158,9 +160,9 @@ func (c *conn) Blocked(reason string) {
 	switch {
 	case !c.caps.connectionBlocked:
 	case reason != "":
-		c.w.send(&connectionBlocked{Reason: reason}, false)
+		c.w.send(&codec.ConnectionBlocked{Reason: reason}, false)
 	default:
-		c.w.send(&connectionUnblocked{}, false)
+		c.w.send(&codec.ConnectionUnblocked{}, false)
 	}
 }
 
@@ -173,7 +175,7 @@ func (c *conn) Serve() {
 		}
 		c.mu.Unlock()
 	}()
-	c.fr = frameReader{br: bufio.NewReaderSize(c, quietReadSize), max: c.srv.cfg.InitialFrameMax}
+	c.fr = codec.FrameReader{In: bufio.NewReaderSize(c, quietReadSize), Max: c.srv.cfg.InitialFrameMax}
 	if err := c.handshakeAside(); err != nil {
 		c.client.ReturnTicket()
 		c.refuse(err)
@@ -240,5 +242,5 @@ func (c *conn) teardown(err error) {
 		return
 	}
 	c.client.LogEnd(failure, nil)
-	c.w.send(&connectionCloseOk{}, true)
+	c.w.send(&codec.ConnectionCloseOk{}, true)
 }

@@ -3,35 +3,36 @@ package amqp
 import (
 	"context"
 
+	"warren/dataplane/amqp/codec"
 	"warren/dataplane/door"
 	"warren/dataplane/outgoing"
 )
 
-func (ch *channel) basicMethod(ctx context.Context, m method) error {
+func (ch *channel) basicMethod(ctx context.Context, m codec.Method) error {
 	switch m := m.(type) {
-	case *basicQos:
+	case *codec.BasicQos:
 		return ch.qos(ctx, m)
-	case *basicConsume:
+	case *codec.BasicConsume:
 		return ch.consume(ctx, m)
-	case *basicCancel:
+	case *codec.BasicCancel:
 		return ch.cancel(ctx, m)
-	case *basicGet:
+	case *codec.BasicGet:
 		return ch.get(ctx, m)
-	case *basicRecover:
+	case *codec.BasicRecover:
 		if err := ch.recover(m.Requeue); err != nil {
 			return err
 		}
-		ch.out.reply(&basicRecoverOk{}, false)
+		ch.out.reply(&codec.BasicRecoverOk{}, false)
 		return nil
-	case *basicRecoverAsync:
+	case *codec.BasicRecoverAsync:
 		return ch.recover(m.Requeue)
 	}
-	return Errorf(CommandInvalid, "unimplemented method")
+	return door.Errorf(door.CommandInvalid, "unimplemented method")
 }
 
-func (ch *channel) qos(ctx context.Context, m *basicQos) error {
+func (ch *channel) qos(ctx context.Context, m *codec.BasicQos) error {
 	if m.PrefetchSize != 0 {
-		return Errorf(NotImplemented, "prefetch_size!=0 (%d)", m.PrefetchSize)
+		return door.Errorf(door.NotImplemented, "prefetch_size!=0 (%d)", m.PrefetchSize)
 	}
 	global := m.PrefetchCount
 	if !m.Global {
@@ -45,7 +46,7 @@ func (ch *channel) qos(ctx context.Context, m *basicQos) error {
 		ch.prefetch = m.PrefetchCount
 		ch.shown.prefetch.Store(uint32(m.PrefetchCount))
 	}
-	ch.out.reply(&basicQosOk{}, false)
+	ch.out.reply(&codec.BasicQosOk{}, false)
 	return nil
 }
 
@@ -57,7 +58,7 @@ func (ch *channel) defaultQos(ctx context.Context) error {
 	return err
 }
 
-func (ch *channel) consume(ctx context.Context, m *basicConsume) error {
+func (ch *channel) consume(ctx context.Context, m *codec.BasicConsume) error {
 	queue, err := ch.queueName(m.Queue)
 	if err != nil {
 		return err
@@ -72,9 +73,9 @@ func (ch *channel) consume(ctx context.Context, m *basicConsume) error {
 	}
 	o.mu.Unlock()
 	if used {
-		return Errorf(NotAllowed, "attempt to reuse consumer tag '%s'", tag)
+		return door.Errorf(door.NotAllowed, "attempt to reuse consumer tag '%s'", tag)
 	}
-	err = ch.backend.Consume(ctx, Consume{Queue: queue, Tag: tag, NoLocal: m.NoLocal, NoAck: m.NoAck, Exclusive: m.Exclusive,
+	err = ch.backend.Consume(ctx, door.Consume{Queue: queue, Tag: tag, NoLocal: m.NoLocal, NoAck: m.NoAck, Exclusive: m.Exclusive,
 		Prefetch: ch.prefetch, Arguments: m.Arguments}, others)
 	ch.consuming(c, err, m.NoWait)
 	return err
@@ -97,7 +98,7 @@ func (ch *channel) consuming(c *consumer, err error, noWait bool) {
 		delete(o.consumers, c.tag)
 	} else {
 		if !noWait {
-			o.push(item{kind: itemReply, m: &basicConsumeOk{ConsumerTag: c.tag}})
+			o.push(item{kind: itemReply, m: &codec.BasicConsumeOk{ConsumerTag: c.tag}})
 		}
 		for i := range c.held {
 			o.deliver(c, &c.held[i])
@@ -117,7 +118,7 @@ func (ch *channel) consuming(c *consumer, err error, noWait bool) {
 	o.ready()
 }
 
-func (ch *channel) cancel(ctx context.Context, m *basicCancel) error {
+func (ch *channel) cancel(ctx context.Context, m *codec.BasicCancel) error {
 	o := &ch.out
 	o.mu.Lock()
 	c := o.consumers[m.ConsumerTag]
@@ -131,10 +132,10 @@ func (ch *channel) cancel(ctx context.Context, m *basicCancel) error {
 		delete(o.consumers, m.ConsumerTag)
 		o.mu.Unlock()
 	}
-	return ch.answer(nil, m.NoWait, &basicCancelOk{ConsumerTag: m.ConsumerTag})
+	return ch.answer(nil, m.NoWait, &codec.BasicCancelOk{ConsumerTag: m.ConsumerTag})
 }
 
-func (ch *channel) get(ctx context.Context, m *basicGet) error {
+func (ch *channel) get(ctx context.Context, m *codec.BasicGet) error {
 	queue, err := ch.queueName(m.Queue)
 	if err != nil {
 		return err
@@ -144,7 +145,7 @@ func (ch *channel) get(ctx context.Context, m *basicGet) error {
 		return err
 	}
 	if !ok {
-		ch.out.reply(&basicGetEmpty{}, false)
+		ch.out.reply(&codec.BasicGetEmpty{}, false)
 		return nil
 	}
 	o := &ch.out
@@ -162,11 +163,11 @@ func (ch *channel) get(ctx context.Context, m *basicGet) error {
 // recover requeues everything that is not settled.
 func (ch *channel) recover(requeue bool) error {
 	if !requeue {
-		return Errorf(NotImplemented, "requeue=false")
+		return door.Errorf(door.NotImplemented, "requeue=false")
 	}
 	ch.out.mu.Lock()
 	entries, _ := ch.out.unacked.Take(0, true, nil)
 	ch.out.mu.Unlock()
-	ch.settleNow(Requeued, entries)
+	ch.settleNow(door.Requeued, entries)
 	return nil
 }

@@ -1,9 +1,9 @@
-// Package amqp speaks AMQP 0-9-1 with clients as RabbitMQ does: the codec, connections and channels. The rules that hold
+// Package amqp speaks AMQP 0-9-1 with clients as RabbitMQ does: its connections and channels. The rules that hold
 // for all protocols are in package door; this package knows no queue, no exchange and no storage.
 //
 // # Where to start
 //
-// [Server] is a [door.Protocol]. [door.Client], [door.Channel] and [Sink] are the whole boundary:
+// [Server] is a [door.Protocol]. [door.Client], [door.Channel] and [door.Sink] are the whole boundary:
 //
 //	client ── connection ── channel ──calls──▶ door.Channel      publish, consume, declare, settle, …
 //	                                ◀──calls── Sink              deliver, confirm, return, cancel, fail
@@ -15,13 +15,9 @@
 // (channel.go) from a bounded inbox. When an inbox is full, because the backend holds the channel back or the client does
 // not read its replies, the reader stops reading, and TCP carries the back-pressure to the client.
 //
-// What the backend tells a channel through its [Sink] goes into the channel's outbox (outbox.go) and never blocks the
+// What the backend tells a channel through its [door.Sink] goes into the channel's outbox (outbox.go) and never blocks the
 // backend: deliveries are bounded by a window per consumer, confirms are bits that are coalesced when the writer gets to
 // them, and replies are bounded because a channel handles no further method while its outbox is too full.
 //
-// # Codec
-//
-// spec.txt is the table of classes, methods and fields; internal/gen makes spec_gen.go of it (go generate). Content
-// properties stay the bytes that the publisher sent; [ScanProperties] finds the few that matter on the way, and
-// [DecodeProperties] decodes them all. Field tables are [Table].
+// Frames and methods are in package codec, and the other side of the protocol is package outbound.
 package amqp

@@ -6,8 +6,10 @@ import (
 	"slices"
 	"sync"
 
+	"warren/dataplane/door"
 	"warren/dataplane/exchange"
 	"warren/dataplane/message"
+	"warren/dataplane/message/property"
 )
 
 // fakeBroker is a Backend in memory: one lock, classic queues, prefetch, windows.
@@ -30,7 +32,7 @@ type fakeBroker struct {
 }
 
 type heldConfirm struct {
-	sink Sink
+	sink door.Sink
 	seq  uint64
 }
 
@@ -52,7 +54,7 @@ type fakeQueue struct {
 type fakeConsumer struct {
 	ch       *fakeChannel
 	q        *fakeQueue
-	c        Consume
+	c        door.Consume
 	unacked  int
 	inFlight int
 	bytes    int64
@@ -60,13 +62,13 @@ type fakeConsumer struct {
 
 type fakeSession struct {
 	b    *fakeBroker
-	info ConnectionInfo
+	info door.ConnectionInfo
 }
 
 type fakeChannel struct {
 	s         *fakeSession
-	info      ChannelInfo
-	sink      Sink
+	info      door.ChannelInfo
+	sink      door.Sink
 	scratch   exchange.Scratch
 	consumers map[string]*fakeConsumer
 	unacked   map[*fakeUnacked]struct{}
@@ -95,19 +97,19 @@ func newFakeBroker() *fakeBroker {
 	return b
 }
 
-func (b *fakeBroker) Authenticate(_ context.Context, c Credentials) (User, error) {
+func (b *fakeBroker) Authenticate(_ context.Context, c door.Credentials) (door.User, error) {
 	if c.Username == "broken" {
-		return User{}, errors.New("the user store is on fire")
+		return door.User{}, errors.New("the user store is on fire")
 	}
 	if c.Username != "guest" || c.Password != "guest" {
-		return User{}, Errorf(AccessRefused, "user '%s' - invalid credentials", c.Username)
+		return door.User{}, door.Errorf(door.AccessRefused, "user '%s' - invalid credentials", c.Username)
 	}
-	return User{Name: c.Username}, nil
+	return door.User{Name: c.Username}, nil
 }
 
-func (b *fakeBroker) Open(_ context.Context, c ConnectionInfo) (Session, error) {
+func (b *fakeBroker) Open(_ context.Context, c door.ConnectionInfo) (door.Session, error) {
 	if c.VHost != "/" {
-		return nil, Errorf(NotAllowed, "vhost %s not found", c.VHost)
+		return nil, door.Errorf(door.NotAllowed, "vhost %s not found", c.VHost)
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -115,7 +117,7 @@ func (b *fakeBroker) Open(_ context.Context, c ConnectionInfo) (Session, error) 
 	return &fakeSession{b, c}, nil
 }
 
-func (s *fakeSession) OpenChannel(_ context.Context, c ChannelInfo, sink Sink) (ChannelBackend, error) {
+func (s *fakeSession) OpenChannel(_ context.Context, c door.ChannelInfo, sink door.Sink) (door.ChannelBackend, error) {
 	s.b.mu.Lock()
 	defer s.b.mu.Unlock()
 	s.b.channels++
@@ -170,28 +172,28 @@ func (b *fakeBroker) count(f func() int) int {
 	return f()
 }
 
-func (c *fakeChannel) Check(p Publish) error {
+func (c *fakeChannel) Check(p door.Publish) error {
 	m := exchange.Message{Exchange: p.Message.Exchange, Key: p.Message.RoutingKey}
 	c.s.b.mu.Lock()
 	defer c.s.b.mu.Unlock()
 	if _, err := c.s.b.tab.Route(&c.scratch, m); err != nil {
-		return Errorf(NotFound, "no exchange '%s' in vhost '/'", p.Message.Exchange)
+		return door.Errorf(door.NotFound, "no exchange '%s' in vhost '/'", p.Message.Exchange)
 	}
 	return nil
 }
 
-func (c *fakeChannel) Publish(p Publish) (<-chan struct{}, error) {
+func (c *fakeChannel) Publish(p door.Publish) (<-chan struct{}, error) {
 	b := c.s.b
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.published++
 	m := exchange.Message{Exchange: p.Message.Exchange, Key: p.Message.RoutingKey, Headers: func() map[string]any {
-		t, _ := HeadersOf(p.Message.Properties)
+		t, _ := property.HeadersOf(p.Message.Properties)
 		return t
 	}}
 	names, err := b.tab.Route(&c.scratch, m)
 	if err != nil {
-		return nil, Errorf(NotFound, "no exchange '%s' in vhost '/'", p.Message.Exchange)
+		return nil, door.Errorf(door.NotFound, "no exchange '%s' in vhost '/'", p.Message.Exchange)
 	}
 	taken, ok := false, true
 	for _, name := range names {
@@ -209,7 +211,7 @@ func (c *fakeChannel) Publish(p Publish) (<-chan struct{}, error) {
 		q.dispatch()
 	}
 	if !taken && p.Mandatory {
-		c.sink.Return(NoRoute, "NO_ROUTE", p.Message)
+		c.sink.Return(door.NoRoute, "NO_ROUTE", p.Message)
 	}
 	switch {
 	case p.Seq != 0 && b.holdConfirms:
@@ -241,16 +243,16 @@ func (q *fakeQueue) dispatch() {
 		idle = 0
 		m := q.messages[0]
 		q.messages = q.messages[1:]
-		d := Delivery{ConsumerTag: c.c.Tag, Redelivered: m.redelivered, Message: m.m}
+		d := door.Delivery{ConsumerTag: c.c.Tag, Redelivered: m.redelivered, Message: m.m}
 		c.inFlight++
 		c.bytes += int64(len(m.m.Body))
 		if !c.c.NoAck {
 			u := &fakeUnacked{q, c, m}
 			c.ch.unacked[u] = struct{}{}
 			c.unacked++
-			d.Token = Token{Ref: u}
+			d.Token = door.Token{Ref: u}
 		}
-		c.ch.sink.Deliver([]Delivery{d})
+		c.ch.sink.Deliver([]door.Delivery{d})
 	}
 }
 
@@ -267,7 +269,7 @@ func (c *fakeConsumer) room() bool {
 	return c.inFlight < c.c.WindowMessages && c.bytes < c.c.WindowBytes
 }
 
-func (c *fakeChannel) Settle(o Outcome, tokens []Token) {
+func (c *fakeChannel) Settle(o door.Outcome, tokens []door.Token) {
 	b := c.s.b
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -276,7 +278,7 @@ func (c *fakeChannel) Settle(o Outcome, tokens []Token) {
 		if _, ok := c.unacked[u]; !ok {
 			panic("settled twice")
 		}
-		c.settle(u, o == Requeued)
+		c.settle(u, o == door.Requeued)
 	}
 }
 
@@ -293,39 +295,39 @@ func (c *fakeChannel) settle(u *fakeUnacked, requeue bool) {
 	u.q.dispatch()
 }
 
-func (c *fakeChannel) ExchangeDeclare(_ context.Context, d ExchangeDeclare) error {
+func (c *fakeChannel) ExchangeDeclare(_ context.Context, d door.ExchangeDeclare) error {
 	b := c.s.b
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if d.Passive || b.tab.Has(d.Name) {
 		if !b.tab.Has(d.Name) {
-			return Errorf(NotFound, "no exchange '%s' in vhost '/'", d.Name)
+			return door.Errorf(door.NotFound, "no exchange '%s' in vhost '/'", d.Name)
 		}
 		return nil
 	}
 	if err := b.tab.Declare(exchange.Exchange{Name: d.Name, Type: d.Type, Args: d.Arguments}); err != nil {
-		return Errorf(CommandInvalid, "unknown exchange type '%s'", d.Type)
+		return door.Errorf(door.CommandInvalid, "unknown exchange type '%s'", d.Type)
 	}
 	return nil
 }
 
-func (c *fakeChannel) ExchangeDelete(_ context.Context, d ExchangeDelete) error {
+func (c *fakeChannel) ExchangeDelete(_ context.Context, d door.ExchangeDelete) error {
 	b := c.s.b
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if d.IfUnused && b.tab.Bindings(d.Name) > 0 {
-		return Errorf(PreconditionFailed, "exchange '%s' in vhost '/' in use", d.Name)
+		return door.Errorf(door.PreconditionFailed, "exchange '%s' in vhost '/' in use", d.Name)
 	}
 	b.tab.Delete(d.Name)
 	return nil
 }
 
-func (c *fakeChannel) bind(x Binding, toExchange, unbind bool) error {
+func (c *fakeChannel) bind(x door.Binding, toExchange, unbind bool) error {
 	b := c.s.b
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if !toExchange && b.queues[x.Destination] == nil {
-		return Errorf(NotFound, "no queue '%s' in vhost '/'", x.Destination)
+		return door.Errorf(door.NotFound, "no queue '%s' in vhost '/'", x.Destination)
 	}
 	eb := exchange.Binding{Source: x.Source, Destination: x.Destination, ToExchange: toExchange, Key: x.RoutingKey, Args: x.Arguments}
 	if unbind {
@@ -333,23 +335,29 @@ func (c *fakeChannel) bind(x Binding, toExchange, unbind bool) error {
 		return nil
 	}
 	if b.tab.Bind(eb) != nil {
-		return Errorf(NotFound, "no exchange '%s' in vhost '/'", x.Source)
+		return door.Errorf(door.NotFound, "no exchange '%s' in vhost '/'", x.Source)
 	}
 	return nil
 }
 
-func (c *fakeChannel) ExchangeBind(_ context.Context, x Binding) error { return c.bind(x, true, false) }
-func (c *fakeChannel) ExchangeUnbind(_ context.Context, x Binding) error {
+func (c *fakeChannel) ExchangeBind(_ context.Context, x door.Binding) error {
+	return c.bind(x, true, false)
+}
+func (c *fakeChannel) ExchangeUnbind(_ context.Context, x door.Binding) error {
 	return c.bind(x, true, true)
 }
-func (c *fakeChannel) QueueBind(_ context.Context, x Binding) error   { return c.bind(x, false, false) }
-func (c *fakeChannel) QueueUnbind(_ context.Context, x Binding) error { return c.bind(x, false, true) }
+func (c *fakeChannel) QueueBind(_ context.Context, x door.Binding) error {
+	return c.bind(x, false, false)
+}
+func (c *fakeChannel) QueueUnbind(_ context.Context, x door.Binding) error {
+	return c.bind(x, false, true)
+}
 
-func (c *fakeChannel) QueueDeclare(ctx context.Context, d QueueDeclare) (QueueInfo, error) {
+func (c *fakeChannel) QueueDeclare(ctx context.Context, d door.QueueDeclare) (door.QueueInfo, error) {
 	b := c.s.b
 	if b.declareHook != nil {
 		if err := b.declareHook(ctx, d.Name); err != nil {
-			return QueueInfo{}, err
+			return door.QueueInfo{}, err
 		}
 	}
 	b.mu.Lock()
@@ -357,7 +365,7 @@ func (c *fakeChannel) QueueDeclare(ctx context.Context, d QueueDeclare) (QueueIn
 	q := b.queues[d.Name]
 	if q == nil {
 		if d.Passive {
-			return QueueInfo{}, Errorf(NotFound, "no queue '%s' in vhost '/'", d.Name)
+			return door.QueueInfo{}, door.Errorf(door.NotFound, "no queue '%s' in vhost '/'", d.Name)
 		}
 		q = &fakeQueue{name: d.Name, autoDelete: d.AutoDelete}
 		if d.Exclusive {
@@ -366,12 +374,12 @@ func (c *fakeChannel) QueueDeclare(ctx context.Context, d QueueDeclare) (QueueIn
 		b.queues[d.Name] = q
 	}
 	if q.owner != nil && q.owner != c.s {
-		return QueueInfo{}, Errorf(ResourceLocked, "cannot obtain exclusive access to locked queue '%s' in vhost '/'", d.Name)
+		return door.QueueInfo{}, door.Errorf(door.ResourceLocked, "cannot obtain exclusive access to locked queue '%s' in vhost '/'", d.Name)
 	}
-	return QueueInfo{Name: q.name, Messages: uint32(len(q.messages)), Consumers: uint32(len(q.consumers))}, nil
+	return door.QueueInfo{Name: q.name, Messages: uint32(len(q.messages)), Consumers: uint32(len(q.consumers))}, nil
 }
 
-func (c *fakeChannel) QueueDelete(_ context.Context, d QueueDelete) (uint32, error) {
+func (c *fakeChannel) QueueDelete(_ context.Context, d door.QueueDelete) (uint32, error) {
 	b := c.s.b
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -380,7 +388,7 @@ func (c *fakeChannel) QueueDelete(_ context.Context, d QueueDelete) (uint32, err
 		return 0, nil
 	}
 	if d.IfEmpty && len(q.messages) > 0 {
-		return 0, Errorf(PreconditionFailed, "queue '%s' in vhost '/' not empty", d.Name)
+		return 0, door.Errorf(door.PreconditionFailed, "queue '%s' in vhost '/' not empty", d.Name)
 	}
 	b.drop(d.Name)
 	return uint32(len(q.messages)), nil
@@ -390,7 +398,7 @@ func (c *fakeChannel) queue(name string) (*fakeQueue, error) {
 	if q := c.s.b.queues[name]; q != nil {
 		return q, nil
 	}
-	return nil, Errorf(NotFound, "no queue '%s' in vhost '/'", name)
+	return nil, door.Errorf(door.NotFound, "no queue '%s' in vhost '/'", name)
 }
 
 func (c *fakeChannel) QueuePurge(_ context.Context, name string) (uint32, error) {
@@ -405,7 +413,7 @@ func (c *fakeChannel) QueuePurge(_ context.Context, name string) (uint32, error)
 	return uint32(n), nil
 }
 
-func (c *fakeChannel) Consume(_ context.Context, x Consume) error {
+func (c *fakeChannel) Consume(_ context.Context, x door.Consume) error {
 	c.s.b.mu.Lock()
 	defer c.s.b.mu.Unlock()
 	q, err := c.queue(x.Queue)
@@ -435,20 +443,20 @@ func (c *fakeChannel) cancel(tag string) {
 	cons.q.consumers = slices.DeleteFunc(cons.q.consumers, func(x *fakeConsumer) bool { return x == cons })
 }
 
-func (c *fakeChannel) Get(_ context.Context, name string, noAck bool) (Got, bool, error) {
+func (c *fakeChannel) Get(_ context.Context, name string, noAck bool) (door.Got, bool, error) {
 	c.s.b.mu.Lock()
 	defer c.s.b.mu.Unlock()
 	q, err := c.queue(name)
 	if err != nil || len(q.messages) == 0 {
-		return Got{}, false, err
+		return door.Got{}, false, err
 	}
 	m := q.messages[0]
 	q.messages = q.messages[1:]
-	g := Got{Redelivered: m.redelivered, Message: m.m, Messages: uint32(len(q.messages))}
+	g := door.Got{Redelivered: m.redelivered, Message: m.m, Messages: uint32(len(q.messages))}
 	if !noAck {
 		u := &fakeUnacked{q: q, m: m}
 		c.unacked[u] = struct{}{}
-		g.Token = Token{Ref: u}
+		g.Token = door.Token{Ref: u}
 	}
 	return g, true, nil
 }

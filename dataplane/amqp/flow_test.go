@@ -19,11 +19,12 @@ import (
 
 	"warren/dataplane/door"
 
+	"warren/dataplane/amqp/codec"
 	"warren/dataplane/message"
 )
 
 // pipe starts a connection over net.Pipe and does the handshake, for tests in a bubble of time.
-func pipe(t *testing.T, b *fakeBroker, cfg Config, tune connectionTuneOk) (*Server, *rawClient) {
+func pipe(t *testing.T, b *fakeBroker, cfg Config, tune codec.ConnectionTuneOk) (*Server, *rawClient) {
 	t.Helper()
 	cfg.Logger = slog.New(slog.NewTextHandler(io.Discard, nil))
 	s := NewServer(cfg, b)
@@ -33,7 +34,7 @@ func pipe(t *testing.T, b *fakeBroker, cfg Config, tune connectionTuneOk) (*Serv
 		}
 	})
 	r := piped(t, s)
-	r.begin(tune, Table{"connection.blocked": true})
+	r.begin(tune, door.Table{"connection.blocked": true})
 	return s, r
 }
 
@@ -43,29 +44,29 @@ func piped(t *testing.T, s *Server) *rawClient {
 	client, server := net.Pipe()
 	s.Enter(server, s, nil)
 	t.Cleanup(func() { _ = client.Close() })
-	return &rawClient{t: t, nc: client, fr: frameReader{br: bufio.NewReader(client), max: 1 << 20}}
+	return &rawClient{t: t, nc: client, fr: codec.FrameReader{In: bufio.NewReader(client), Max: 1 << 20}}
 }
 
 func TestHeartbeats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFakeBroker()
-		_, r := pipe(t, b, Config{}, connectionTuneOk{ChannelMax: 1, FrameMax: 4096, Heartbeat: 10})
+		_, r := pipe(t, b, Config{}, codec.ConnectionTuneOk{ChannelMax: 1, FrameMax: 4096, Heartbeat: 10})
 		start := time.Now()
 		for i := range 5 { // sent while nothing else is, and received: the connection stays
-			f, err := r.fr.next()
-			if err != nil || f.typ != frameHeartbeat {
+			f, err := r.fr.Next()
+			if err != nil || f.Type != codec.FrameHeartbeat {
 				t.Fatalf("heartbeat %d: %+v, %v", i, f, err)
 			}
-			if _, err := r.fr.payload(f); err != nil {
+			if _, err := r.fr.Payload(f); err != nil {
 				t.Fatal(err)
 			}
-			r.write([]byte(heartbeatPayload))
+			r.write([]byte(codec.HeartbeatPayload))
 		}
 		if since := time.Since(start); since < 25*time.Second || since > 50*time.Second {
 			t.Errorf("five heartbeats of 10 s took %s", since)
 		}
 		start = time.Now()
-		if n, err := io.Copy(io.Discard, r.fr.br); err != nil || n == 0 {
+		if n, err := io.Copy(io.Discard, r.fr.In); err != nil || n == 0 {
 			t.Errorf("until the end: %d octets, %v", n, err)
 		}
 		if since := time.Since(start); since < 15*time.Second || since > 21*time.Second {
@@ -80,12 +81,12 @@ func TestHeartbeats(t *testing.T) {
 
 func TestNoHeartbeats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, r := pipe(t, newFakeBroker(), Config{}, connectionTuneOk{ChannelMax: 1, FrameMax: 4096})
+		_, r := pipe(t, newFakeBroker(), Config{}, codec.ConnectionTuneOk{ChannelMax: 1, FrameMax: 4096})
 		if err := r.nc.SetReadDeadline(time.Now().Add(time.Hour)); err != nil {
 			t.Fatal(err)
 		}
 		var timeout net.Error
-		if f, err := r.fr.next(); !errors.As(err, &timeout) || !timeout.Timeout() {
+		if f, err := r.fr.Next(); !errors.As(err, &timeout) || !timeout.Timeout() {
 			t.Errorf("heartbeat 0: %+v, %v", f, err)
 		}
 	})
@@ -119,7 +120,7 @@ func TestShutdownForcesConnections(t *testing.T) {
 		t.Error(err)
 	}
 	wantClosed(t, "shutdown", closed, 320, "CONNECTION_FORCED - broker forced connection closure with reason 'shutdown'")
-	if m := expect[*connectionClose](mute); m.ReplyCode != 320 {
+	if m := expect[*codec.ConnectionClose](mute); m.ReplyCode != 320 {
 		t.Errorf("%+v", m)
 	}
 	if _, err := net.Dial("tcp", addr); err == nil {
@@ -165,8 +166,8 @@ func TestSlowReaderHoldsUpNobody(t *testing.T) {
 	c := dial(t, addr)
 	ch := open(t, c)
 	declare(t, ch, "q")
-	slow.send(1, &basicConsume{Queue: "q", NoAck: true})
-	expect[*basicConsumeOk](slow)
+	slow.send(1, &codec.BasicConsume{Queue: "q", NoAck: true})
+	expect[*codec.BasicConsumeOk](slow)
 	const n, size = 400, 100_000
 	ds := must(ch.Consume("q", "", true, false, false, false, nil))(t)
 	got := make(chan int)
@@ -215,21 +216,21 @@ func TestBackendGateHoldsTheClientBack(t *testing.T) {
 	r.begin(usualTune, nil)
 	r.openChannel(1)
 	r.openChannel(2)
-	one := appendHeaderFrame(appendMethodFrame(nil, 1, &basicPublish{}), 1, 0, nil)
+	one := codec.AppendHeaderFrame(codec.AppendMethodFrame(nil, 1, &codec.BasicPublish{}), 1, 0, nil)
 	r.write(one)
 	eventually(t, "one publish", func() bool { return b.count(func() int { return b.published }) == 1 })
 	// The other channel still answers: the inbox of the held one takes some more before the reader stops.
 	r.write(one)
-	r.send(2, &queueDeclare{Queue: "q"})
-	expect[*queueDeclareOk](r)
+	r.send(2, &codec.QueueDeclare{Queue: "q"})
+	expect[*codec.QueueDeclareOk](r)
 	for range 2 * maxInbox {
 		r.write(one)
 	}
-	r.send(2, &queueDeclare{Queue: "q"})
+	r.send(2, &codec.QueueDeclare{Queue: "q"})
 	if err := r.nc.SetReadDeadline(time.Now().Add(100 * time.Millisecond)); err != nil {
 		t.Fatal(err)
 	}
-	if f, err := r.fr.next(); err == nil {
+	if f, err := r.fr.Next(); err == nil {
 		t.Errorf("the connection is still read: %+v", f)
 	}
 	if n := b.count(func() int { return b.published }); n != 1 {
@@ -239,7 +240,7 @@ func TestBackendGateHoldsTheClientBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	close(b.gate)
-	expect[*queueDeclareOk](r)
+	expect[*codec.QueueDeclareOk](r)
 	eventually(t, "all publishes", func() bool { return b.count(func() int { return b.published }) == 2+2*maxInbox })
 }
 
@@ -271,13 +272,13 @@ func TestBlockedConnections(t *testing.T) {
 	b := newFakeBroker()
 	s, addr := serve(t, b, Config{CloseTimeout: 200 * time.Millisecond})
 	r := rawDial(t, addr)
-	r.begin(usualTune, Table{"connection.blocked": true})
+	r.begin(usualTune, door.Table{"connection.blocked": true})
 	r.openChannel(1)
 	s.Block("low on memory")
-	r.send(1, &queueDeclare{Queue: "q"}) // what does not publish goes on
-	expect[*queueDeclareOk](r)
-	r.write(appendHeaderFrame(appendMethodFrame(nil, 1, &basicPublish{RoutingKey: "q"}), 1, 0, nil))
-	if m := expect[*connectionBlocked](r); m.Reason != "low on memory" {
+	r.send(1, &codec.QueueDeclare{Queue: "q"}) // what does not publish goes on
+	expect[*codec.QueueDeclareOk](r)
+	r.write(codec.AppendHeaderFrame(codec.AppendMethodFrame(nil, 1, &codec.BasicPublish{RoutingKey: "q"}), 1, 0, nil))
+	if m := expect[*codec.ConnectionBlocked](r); m.Reason != "low on memory" {
 		t.Errorf("%+v", m)
 	}
 	if b.count(func() int { return b.published }) != 0 {
@@ -285,22 +286,22 @@ func TestBlockedConnections(t *testing.T) {
 	}
 	s.Unblock()
 	s.Unblock()
-	expect[*connectionUnblocked](r)
+	expect[*codec.ConnectionUnblocked](r)
 	eventually(t, "published", func() bool { return b.count(func() int { return b.published }) == 1 })
 	s.Block("again") // the server can be shut down while it blocks
-	r.write(appendHeaderFrame(appendMethodFrame(nil, 1, &basicPublish{RoutingKey: "q"}), 1, 0, nil))
-	expect[*connectionBlocked](r)
+	r.write(codec.AppendHeaderFrame(codec.AppendMethodFrame(nil, 1, &codec.BasicPublish{RoutingKey: "q"}), 1, 0, nil))
+	expect[*codec.ConnectionBlocked](r)
 }
 
 // What a blocked client holds may be what keeps the alarm on.
 func TestBlockedConnectionEndsWhenItIsReset(t *testing.T) {
 	s, addr := serve(t, newFakeBroker(), Config{ConsumerTimeout: 40 * time.Millisecond})
 	r := rawDial(t, addr)
-	r.begin(usualTune, Table{"connection.blocked": true})
+	r.begin(usualTune, door.Table{"connection.blocked": true})
 	r.openChannel(1)
 	s.Block("low on memory")
-	r.write(appendHeaderFrame(appendMethodFrame(nil, 1, &basicPublish{RoutingKey: "q"}), 1, 0, nil))
-	expect[*connectionBlocked](r)
+	r.write(codec.AppendHeaderFrame(codec.AppendMethodFrame(nil, 1, &codec.BasicPublish{RoutingKey: "q"}), 1, 0, nil))
+	expect[*codec.ConnectionBlocked](r)
 	if err := errors.Join(r.nc.(*net.TCPConn).SetLinger(0), r.nc.Close()); err != nil {
 		t.Fatal(err)
 	}
@@ -325,10 +326,10 @@ func TestSlowRequestHoldsUpOnlyItsChannel(t *testing.T) {
 	r.begin(usualTune, nil)
 	r.openChannel(1)
 	r.openChannel(2)
-	r.send(1, &queueDeclare{Queue: "slow"})
+	r.send(1, &codec.QueueDeclare{Queue: "slow"})
 	await(t, began)
-	r.send(2, &queueDeclare{Queue: "quick"})
-	expect[*queueDeclareOk](r)
+	r.send(2, &codec.QueueDeclare{Queue: "quick"})
+	expect[*codec.QueueDeclareOk](r)
 	_ = r.nc.Close()
 	await(t, ended)
 }
@@ -459,7 +460,7 @@ func TestChannelsOpenedWithoutReading(t *testing.T) {
 	c.mu.Unlock()
 	var one []byte
 	for range 1000 {
-		one = appendMethodFrame(appendMethodFrame(one, 1, &channelOpen{}), 1, &channelClose{})
+		one = codec.AppendMethodFrame(codec.AppendMethodFrame(one, 1, &codec.ChannelOpen{}), 1, &codec.ChannelClose{})
 	}
 	for rest, last, still := one, -1, 0; still < 3; {
 		if err := r.nc.SetWriteDeadline(time.Now().Add(300 * time.Millisecond)); err != nil {
@@ -489,8 +490,8 @@ func TestDeadClientThatDidNotRead(t *testing.T) {
 	r := rawDial(t, addr)
 	r.begin(usualTune, nil)
 	r.openChannel(1)
-	r.send(1, &queueDeclare{Queue: "q"})
-	expect[*queueDeclareOk](r)
+	r.send(1, &codec.QueueDeclare{Queue: "q"})
+	expect[*codec.QueueDeclareOk](r)
 	b.mu.Lock()
 	b.queues["q"].messages = slices.Repeat([]fakeMessage{{m: message.Message{Body: make([]byte, 100_000)}}}, 5000)
 	b.mu.Unlock()
@@ -499,7 +500,7 @@ func TestDeadClientThatDidNotRead(t *testing.T) {
 	}
 	var many []byte
 	for range 1000 {
-		many = appendMethodFrame(many, 1, &basicGet{Queue: "q", NoAck: true})
+		many = codec.AppendMethodFrame(many, 1, &codec.BasicGet{Queue: "q", NoAck: true})
 	}
 	for err := error(nil); err == nil; { // until nothing moves
 		if err := r.nc.SetWriteDeadline(time.Now().Add(500 * time.Millisecond)); err != nil {

@@ -8,27 +8,29 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"warren/dataplane/amqp/codec"
 )
 
 // FuzzConnection sends arbitrary octets on a connection that has a channel open. Whatever they are, the server neither
 // panics nor keeps anything once the client is gone.
 func FuzzConnection(f *testing.F) {
-	pub := appendMethodFrame(nil, 1, &basicPublish{RoutingKey: "q"})
-	whole := appendHeaderFrame(append([]byte{}, pub...), 1, 3, []byte{0x10, 0, 2})
+	pub := codec.AppendMethodFrame(nil, 1, &codec.BasicPublish{RoutingKey: "q"})
+	whole := codec.AppendHeaderFrame(append([]byte{}, pub...), 1, 3, []byte{0x10, 0, 2})
 	start := len(whole)
-	whole = closeFrame(append(openFrame(whole, frameBody, 1), "abc"...), start)
+	whole = codec.CloseFrame(append(codec.OpenFrame(whole, codec.FrameBody, 1), "abc"...), start)
 	f.Add(whole)
-	for _, m := range []method{&queueDeclare{Queue: "q"}, &basicConsume{Queue: "q"}, &basicGet{Queue: "q"}, &basicAck{Multiple: true},
-		&channelClose{}, &channelOpen{}, &confirmSelect{}, &txSelect{}, &txCommit{}, &basicRecover{Requeue: true}, &exchangeDeclare{Exchange: "e", Type: "fanout"}} {
-		f.Add(append(appendMethodFrame(nil, 1, m), whole...))
+	for _, m := range []codec.Method{&codec.QueueDeclare{Queue: "q"}, &codec.BasicConsume{Queue: "q"}, &codec.BasicGet{Queue: "q"}, &codec.BasicAck{Multiple: true},
+		&codec.ChannelClose{}, &codec.ChannelOpen{}, &codec.ConfirmSelect{}, &codec.TxSelect{}, &codec.TxCommit{}, &codec.BasicRecover{Requeue: true}, &codec.ExchangeDeclare{Exchange: "e", Type: "fanout"}} {
+		f.Add(append(codec.AppendMethodFrame(nil, 1, m), whole...))
 	}
-	f.Add(appendMethodFrame(nil, 0, &connectionClose{}))
+	f.Add(codec.AppendMethodFrame(nil, 0, &codec.ConnectionClose{}))
 	f.Fuzz(func(t *testing.T, octets []byte) {
 		b := newFakeBroker()
 		s := NewServer(Config{Logger: slog.New(slog.NewTextHandler(io.Discard, nil)), CloseTimeout: 5 * time.Second}, b)
 		client, server := net.Pipe()
 		s.Enter(server, s, nil)
-		r := &rawClient{t: t, nc: client, fr: frameReader{max: 1 << 20, br: bufio.NewReader(client)}}
+		r := &rawClient{t: t, nc: client, fr: codec.FrameReader{Max: 1 << 20, In: bufio.NewReader(client)}}
 		r.begin(usualTune, nil)
 		r.openChannel(1)
 		drained := make(chan struct{})

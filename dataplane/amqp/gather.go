@@ -1,6 +1,10 @@
 package amqp
 
-import "time"
+import (
+	"time"
+
+	"warren/dataplane/amqp/codec"
+)
 
 // Most client libraries write each publish and each acknowledgement by itself. A node that keeps up with such a stream is woken for every
 // one, and so is every stage behind it, on all nodes of the queue. So the reader lets them gather for a moment, but only while the client
@@ -56,9 +60,9 @@ func (ch *channel) depth(id uint32) int {
 	ch.out.mu.Lock()
 	defer ch.out.mu.Unlock()
 	switch id {
-	case idBasicPublish:
+	case codec.IDBasicPublish:
 		return ch.out.confirms.open
-	case idBasicAck:
+	case codec.IDBasicAck:
 		return ch.out.unacked.Len()
 	}
 	return 0

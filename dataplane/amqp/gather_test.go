@@ -1,6 +1,8 @@
 package amqp
 
-import "testing"
+import (
+	"testing"
+)
 
 func TestGathering(t *testing.T) {
 	type run struct {

@@ -10,7 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"warren/dataplane/amqp/codec"
 	"warren/dataplane/door"
+	"warren/dataplane/message/field"
 )
 
 // errQuiet ends a connection without connection.close: nobody would understand it.
@@ -28,17 +30,17 @@ func (c *conn) handshake() error {
 		return c.failed()
 	}
 	var header [8]byte
-	if _, err := io.ReadFull(c.fr.br, header[:]); err != nil {
+	if _, err := io.ReadFull(c.fr.In, header[:]); err != nil {
 		return fmt.Errorf("read the protocol header: %w: %w", errQuiet, err)
 	}
-	if given := string(header[:]); given != protocolHeader && given != olderHeader {
-		_, _ = io.WriteString(c.nc, protocolHeader)                 // the connection ends in any case
+	if given := string(header[:]); given != codec.ProtocolHeader && given != olderHeader {
+		_, _ = io.WriteString(c.nc, codec.ProtocolHeader)           // the connection ends in any case
 		if header[0] == 22 && header[1] == 3 && c.info.TLS == nil { // a TLS record: a handshake, version 3.x (RFC 8446, section 5.1)
 			return fmt.Errorf("%w: the client speaks TLS, and this listener (%v) does not; connect to a port of listeners.ssl", errQuiet, c.info.Local)
 		}
 		return fmt.Errorf("%w: not AMQP 0-9-1: the client began with %q", errQuiet, header[:])
 	}
-	start := &connectionStart{VersionMajor: 0, VersionMinor: 9, ServerProperties: c.serverProperties(),
+	start := &codec.ConnectionStart{VersionMajor: 0, VersionMinor: 9, ServerProperties: c.serverProperties(),
 		Mechanisms: strings.Join(c.mechanisms(), " "), Locales: "en_US"}
 	if err := c.write(start); err != nil {
 		return err
@@ -52,7 +54,7 @@ func (c *conn) handshake() error {
 	if err := c.openVHost(); err != nil {
 		return err
 	}
-	if err := c.write(&connectionOpenOk{}); err != nil {
+	if err := c.write(&codec.ConnectionOpenOk{}); err != nil {
 		c.closeSession()
 		return err
 	}
@@ -89,55 +91,55 @@ func (c *conn) closeSession() {
 	c.client.Close()
 }
 
-func (c *conn) write(m method) error {
-	if _, err := c.nc.Write(appendMethodFrame(nil, 0, m)); err != nil {
-		return fmt.Errorf("send %s: %w", m.name(), err)
+func (c *conn) write(m codec.Method) error {
+	if _, err := c.nc.Write(codec.AppendMethodFrame(nil, 0, m)); err != nil {
+		return fmt.Errorf("send %s: %w", m.Name(), err)
 	}
 	return nil
 }
 
 // receive reads the next method of the handshake, which must be one of want's kind; m is decoded into it.
-func (c *conn) receive(want method, state string) error {
+func (c *conn) receive(want codec.Method, state string) error {
 	for {
-		f, err := c.fr.next()
+		f, err := c.fr.Next()
 		if err != nil {
 			return err
 		}
-		b, err := c.fr.payload(f)
+		b, err := c.fr.Payload(f)
 		if err != nil {
 			return err
 		}
-		if f.typ == frameHeartbeat {
+		if f.Type == codec.FrameHeartbeat {
 			continue
 		}
-		if f.channel != 0 || f.typ != frameMethod {
-			return Errorf(UnexpectedFrame, "expected a method on channel 0 in connection state %s", state)
+		if f.Channel != 0 || f.Type != codec.FrameMethod {
+			return door.Errorf(door.UnexpectedFrame, "expected a method on channel 0 in connection state %s", state)
 		}
-		d := decoder{b: b, arguments: true}
-		switch id := d.long(); {
-		case d.err != nil:
-			return Errorf(FrameError, "cannot decode a method: %v", d.err)
-		case id == idConnectionClose:
-			_ = c.write(&connectionCloseOk{}) // the connection ends in any case
+		d := field.Decoder{Rest: b, Arguments: true}
+		switch id := d.Long(); {
+		case d.Err != nil:
+			return door.Errorf(door.FrameError, "cannot decode a method: %v", d.Err)
+		case id == codec.IDConnectionClose:
+			_ = c.write(&codec.ConnectionCloseOk{}) // the connection ends in any case
 			return fmt.Errorf("%w: closed by the client", errQuiet)
-		case id != want.id():
-			return Errorf(ChannelError, "unexpected method in connection state %s", state)
+		case id != want.ID():
+			return door.Errorf(door.ChannelError, "unexpected method in connection state %s", state)
 		}
-		if want.decode(&d); d.err != nil || len(d.b) > 0 {
-			return Errorf(FrameError, "cannot decode %s", want.name())
+		if want.Decode(&d); d.Err != nil || len(d.Rest) > 0 {
+			return door.Errorf(door.FrameError, "cannot decode %s", want.Name())
 		}
 		return nil
 	}
 }
 
-func (c *conn) serverProperties() Table {
-	caps := Table{}
+func (c *conn) serverProperties() door.Table {
+	caps := door.Table{}
 	for _, name := range append([]string{"publisher_confirms", "exchange_exchange_bindings", "basic.nack",
 		"consumer_cancel_notify", "connection.blocked", "authentication_failure_close", "per_consumer_qos"}, c.srv.cfg.Capabilities...) {
 		caps[name] = true
 	}
 	cfg := &c.srv.cfg
-	p := Table{"product": cfg.Product.Name, "version": cfg.Product.Version,
+	p := door.Table{"product": cfg.Product.Name, "version": cfg.Product.Version,
 		"platform":    "Warren " + cfg.Version + ", Go " + strings.TrimPrefix(runtime.Version(), "go"),
 		"information": "Warren speaks AMQP 0-9-1 as RabbitMQ does", "copyright": "The authors of Warren; Apache License 2.0",
 		"capabilities": caps}
@@ -148,11 +150,11 @@ func (c *conn) serverProperties() Table {
 }
 
 func (c *conn) authenticate() error {
-	var ok connectionStartOk
+	var ok codec.ConnectionStartOk
 	if err := c.receive(&ok, "starting"); err != nil {
 		return err
 	}
-	caps, _ := ok.ClientProperties["capabilities"].(Table)
+	caps, _ := ok.ClientProperties["capabilities"].(door.Table)
 	has := func(name string) bool { v, _ := caps[name].(bool); return v }
 	c.caps = capabilities{has("consumer_cancel_notify"), has("connection.blocked"), has("authentication_failure_close")}
 	c.info.ClientProperties = ok.ClientProperties
@@ -166,50 +168,50 @@ func (c *conn) authenticate() error {
 	}
 	c.refused = true
 	c.log.Warn("login refused", "user", cred.Username, "mechanism", ok.Mechanism, "error", err)
-	if e, internal := door.AsError(err); internal || e.Code != AccessRefused {
+	if e, internal := door.AsError(err); internal || e.Code != door.AccessRefused {
 		return e
 	}
 	if !c.caps.authenticationFailure {
 		return fmt.Errorf("%w: login refused", errQuiet)
 	}
-	return Errorf(AccessRefused, "Login was refused using authentication mechanism %s. For details see the broker logfile.", ok.Mechanism)
+	return door.Errorf(door.AccessRefused, "Login was refused using authentication mechanism %s. For details see the broker logfile.", ok.Mechanism)
 }
 
 // parsePlain reads a PLAIN response (RFC 4616); an authorisation identity is ignored, as RabbitMQ does.
 func parsePlain(b []byte) (user, password string, err error) {
 	parts := bytes.Split(b, []byte{0})
 	if len(parts) != 3 {
-		return "", "", Errorf(SyntaxError, "response of mechanism PLAIN invalid")
+		return "", "", door.Errorf(door.SyntaxError, "response of mechanism PLAIN invalid")
 	}
 	return string(parts[1]), string(parts[2]), nil
 }
 
 // parseAMQPlain reads an AMQPLAIN response: a field table without its length.
 func parseAMQPlain(response string) (user, password string, err error) {
-	t, err := DecodeTable(appendLongstr(nil, response))
+	t, err := field.DecodeTable(field.AppendLongstr(nil, response))
 	if err != nil {
-		return "", "", Errorf(SyntaxError, "response of mechanism AMQPLAIN invalid")
+		return "", "", door.Errorf(door.SyntaxError, "response of mechanism AMQPLAIN invalid")
 	}
 	user, okUser := t["LOGIN"].(string)
 	password, okPassword := t["PASSWORD"].(string)
 	if !okUser || !okPassword {
-		return "", "", Errorf(SyntaxError, "AMQPLAIN auth info lacks LOGIN or PASSWORD")
+		return "", "", door.Errorf(door.SyntaxError, "AMQPLAIN auth info lacks LOGIN or PASSWORD")
 	}
 	return user, password, nil
 }
 
 func (c *conn) tune() error {
 	cfg := &c.srv.cfg
-	offer := connectionTune{ChannelMax: cfg.ChannelMax, FrameMax: cfg.FrameMax, Heartbeat: uint16(max(0, cfg.Heartbeat/time.Second))}
+	offer := codec.ConnectionTune{ChannelMax: cfg.ChannelMax, FrameMax: cfg.FrameMax, Heartbeat: uint16(max(0, cfg.Heartbeat/time.Second))}
 	if err := c.write(&offer); err != nil {
 		return err
 	}
-	var ok connectionTuneOk
+	var ok codec.ConnectionTuneOk
 	if err := c.receive(&ok, "tuning"); err != nil {
 		return err
 	}
-	if ok.FrameMax != 0 && ok.FrameMax < frameMinSize {
-		return Errorf(NotAllowed, "negotiated frame_max = %d is lower than the minimum allowed value (%d)", ok.FrameMax, frameMinSize)
+	if ok.FrameMax != 0 && ok.FrameMax < codec.FrameMinSize {
+		return door.Errorf(door.NotAllowed, "negotiated frame_max = %d is lower than the minimum allowed value (%d)", ok.FrameMax, codec.FrameMinSize)
 	}
 	if err := negotiated("frame_max", ok.FrameMax, cfg.FrameMax); err != nil {
 		return err
@@ -218,8 +220,8 @@ func (c *conn) tune() error {
 		return err
 	}
 	c.info.FrameMax, c.info.ChannelMax, c.info.HeartbeatSeconds = ok.FrameMax, ok.ChannelMax, ok.Heartbeat
-	if c.fr.max = ok.FrameMax; c.local != nil && c.info.Resends() { // it carries what another broker has accepted
-		c.fr.max = max(c.fr.max, maxOutboundFrame)
+	if c.fr.Max = ok.FrameMax; c.local != nil && c.info.Resends() { // it carries what another broker has accepted
+		c.fr.Max = max(c.fr.Max, codec.LargestFrame)
 	}
 	return nil
 }
@@ -228,22 +230,22 @@ func (c *conn) tune() error {
 func negotiated(field string, client, server uint32) error {
 	switch {
 	case client == 0:
-		return Errorf(NotAllowed, "negotiated %s = 0 (no limit) is higher than the maximum allowed value (%d)", field, server)
+		return door.Errorf(door.NotAllowed, "negotiated %s = 0 (no limit) is higher than the maximum allowed value (%d)", field, server)
 	case client > server:
-		return Errorf(NotAllowed, "negotiated %s = %d is higher than the maximum allowed value (%d)", field, client, server)
+		return door.Errorf(door.NotAllowed, "negotiated %s = %d is higher than the maximum allowed value (%d)", field, client, server)
 	}
 	return nil
 }
 
 func (c *conn) openVHost() error {
-	var open connectionOpen
+	var open codec.ConnectionOpen
 	if err := c.receive(&open, "opening"); err != nil {
 		return err
 	}
 	refusal := c.client.Open(open.VirtualHost, c.openFar)
-	c.login = connectionStartOk{} // it has the password
+	c.login = codec.ConnectionStartOk{} // it has the password
 	if refusal != nil {
-		return withMethod(refusal, idConnectionOpen)
+		return withMethod(refusal, codec.IDConnectionOpen)
 	}
 	return nil
 }
@@ -264,7 +266,7 @@ func (c *conn) refuse(err error) {
 	if c.refused {
 		defer c.penalise(time.Now().Add(c.limits.RefusalDelay))
 	}
-	var e *Error
+	var e *door.Error
 	if !errors.As(err, &e) {
 		if c.refused { // a reset is all that RabbitMQ tells a client that cannot read a refusal
 			c.nc.ResetOnClose()
@@ -284,27 +286,27 @@ func (c *conn) penalise(until time.Time) {
 	if err := c.nc.SetReadDeadline(until); err != nil || c.failed() != nil {
 		return
 	}
-	_, _ = io.Copy(io.Discard, c.fr.br) // how it ends does not matter
+	_, _ = io.Copy(io.Discard, c.fr.In) // how it ends does not matter
 }
 
 // drain reads until close-ok or the end: unread octets at the close would reset the connection, and that could destroy what
 // was sent last. The caller has set a limit.
 func (c *conn) drain() {
 	for {
-		f, err := c.fr.next()
+		f, err := c.fr.Next()
 		var b []byte
 		if err == nil {
-			b, err = c.fr.payload(f)
+			b, err = c.fr.Payload(f)
 		}
 		if err != nil {
-			var e *Error
+			var e *door.Error
 			if errors.As(err, &e) { // no more frames, only octets
-				_, _ = io.Copy(io.Discard, c.fr.br) // how it ends does not matter
+				_, _ = io.Copy(io.Discard, c.fr.In) // how it ends does not matter
 			}
 			return
 		}
-		d := decoder{b: b}
-		if f.typ == frameMethod && f.channel == 0 && d.long() == idConnectionCloseOk {
+		d := field.Decoder{Rest: b}
+		if f.Type == codec.FrameMethod && f.Channel == 0 && d.Long() == codec.IDConnectionCloseOk {
 			return
 		}
 	}

@@ -3,6 +3,7 @@ package amqp
 import (
 	"sync"
 
+	"warren/dataplane/amqp/codec"
 	"warren/dataplane/message"
 )
 
@@ -10,7 +11,7 @@ import (
 // without m.
 type command struct {
 	id        uint32
-	m         method
+	m         codec.Method
 	tag       uint64 // ack, nack, reject
 	multiple  bool
 	requeue   bool

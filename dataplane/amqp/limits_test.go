@@ -8,6 +8,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"warren/dataplane/amqp/codec"
+	"warren/dataplane/door"
 )
 
 // The figures in these tests are those of docs/reference/limits.md.
@@ -17,14 +20,14 @@ func TestTransactionOf65536Publishes(t *testing.T) {
 	r := rawDial(t, addr)
 	r.begin(usualTune, nil)
 	r.openChannel(1)
-	r.send(1, &txSelect{})
-	expect[*txSelectOk](r)
-	one := appendHeaderFrame(appendMethodFrame(nil, 1, &basicPublish{RoutingKey: "q"}), 1, 0, nil)
+	r.send(1, &codec.TxSelect{})
+	expect[*codec.TxSelectOk](r)
+	one := codec.AppendHeaderFrame(codec.AppendMethodFrame(nil, 1, &codec.BasicPublish{RoutingKey: "q"}), 1, 0, nil)
 	r.write(bytes.Repeat(one, 65536))
-	r.send(1, &basicQos{})
-	expect[*basicQosOk](r)
+	r.send(1, &codec.BasicQos{})
+	expect[*codec.BasicQosOk](r)
 	r.write(one)
-	if m := expect[*channelClose](r); m.ReplyCode != PreconditionFailed || !strings.Contains(m.ReplyText, "more than 65536 messages") {
+	if m := expect[*codec.ChannelClose](r); m.ReplyCode != door.PreconditionFailed || !strings.Contains(m.ReplyText, "more than 65536 messages") {
 		t.Errorf("closed with %d %s", m.ReplyCode, m.ReplyText)
 	}
 	r.openChannel(2)
@@ -39,25 +42,25 @@ func beforeLogin(t *testing.T) *rawClient {
 		}
 	})
 	r := piped(t, s)
-	r.write([]byte(protocolHeader))
-	expect[*connectionStart](r)
+	r.write([]byte(codec.ProtocolHeader))
+	expect[*codec.ConnectionStart](r)
 	return r
 }
 
 func TestFrameOf8KiBBeforeTheLogin(t *testing.T) {
 	login := func(size int) []byte {
-		m := &connectionStartOk{Mechanism: "PLAIN", Response: "\x00guest\x00guest", ClientProperties: Table{"padding": ""}}
-		m.ClientProperties["padding"] = strings.Repeat("x", size-len(appendMethodFrame(nil, 0, m)))
-		return appendMethodFrame(nil, 0, m)
+		m := &codec.ConnectionStartOk{Mechanism: "PLAIN", Response: "\x00guest\x00guest", ClientProperties: door.Table{"padding": ""}}
+		m.ClientProperties["padding"] = strings.Repeat("x", size-len(codec.AppendMethodFrame(nil, 0, m)))
+		return codec.AppendMethodFrame(nil, 0, m)
 	}
 	synctest.Test(t, func(t *testing.T) {
 		r := beforeLogin(t)
 		r.write(login(8192))
-		expect[*connectionTune](r)
+		expect[*codec.ConnectionTune](r)
 
 		r = beforeLogin(t)
-		r.write(login(8192 + 1 + frameOverhead)[:100])
-		if m := expect[*connectionClose](r); m.ReplyCode != FrameError {
+		r.write(login(8192 + 1 + codec.FrameOverhead)[:100])
+		if m := expect[*codec.ConnectionClose](r); m.ReplyCode != door.FrameError {
 			t.Errorf("closed with %d %s", m.ReplyCode, m.ReplyText)
 		}
 	})
@@ -66,7 +69,7 @@ func TestFrameOf8KiBBeforeTheLogin(t *testing.T) {
 func TestRefusedConnectionIsKeptForThreeSeconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, began := beforeLogin(t), time.Now()
-		r.send(0, &connectionStartOk{Mechanism: "PLAIN", Response: "\x00guest\x00wrong"})
+		r.send(0, &codec.ConnectionStartOk{Mechanism: "PLAIN", Response: "\x00guest\x00wrong"})
 		if r.wantEnd(); time.Since(began) != 3*time.Second {
 			t.Errorf("the connection ended after %v", time.Since(began))
 		}

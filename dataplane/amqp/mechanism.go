@@ -3,6 +3,7 @@ package amqp
 import (
 	"slices"
 
+	"warren/dataplane/amqp/codec"
 	"warren/dataplane/door"
 )
 
@@ -26,10 +27,10 @@ func (c *conn) mechanisms() []string {
 }
 
 // credentials reads what the client offers. The error is an *Error; AccessRefused if it is a refusal.
-func (c *conn) credentials(ok *connectionStartOk) (cred Credentials, err error) {
-	cred = Credentials{Mechanism: ok.Mechanism}
+func (c *conn) credentials(ok *codec.ConnectionStartOk) (cred door.Credentials, err error) {
+	cred = door.Credentials{Mechanism: ok.Mechanism}
 	if !slices.Contains(c.mechanisms(), ok.Mechanism) {
-		return cred, Errorf(CommandInvalid, "unknown authentication mechanism '%s'", ok.Mechanism)
+		return cred, door.Errorf(door.CommandInvalid, "unknown authentication mechanism '%s'", ok.Mechanism)
 	}
 	switch ok.Mechanism {
 	case plain:

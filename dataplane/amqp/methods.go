@@ -3,78 +3,79 @@ package amqp
 import (
 	"context"
 
+	"warren/dataplane/amqp/codec"
 	"warren/dataplane/door"
 )
 
 // method handles everything but basic.publish, ack, nack and reject.
-func (ch *channel) method(ctx context.Context, m method) error {
+func (ch *channel) method(ctx context.Context, m codec.Method) error {
 	switch m := m.(type) {
-	case *exchangeDeclare, *exchangeDelete, *exchangeBind, *exchangeUnbind:
+	case *codec.ExchangeDeclare, *codec.ExchangeDelete, *codec.ExchangeBind, *codec.ExchangeUnbind:
 		return ch.exchangeMethod(ctx, m)
-	case *queueDeclare, *queueDelete, *queuePurge, *queueBind, *queueUnbind:
+	case *codec.QueueDeclare, *codec.QueueDelete, *codec.QueuePurge, *codec.QueueBind, *codec.QueueUnbind:
 		return ch.queueMethod(ctx, m)
-	case *basicQos, *basicConsume, *basicCancel, *basicGet, *basicRecover, *basicRecoverAsync:
+	case *codec.BasicQos, *codec.BasicConsume, *codec.BasicCancel, *codec.BasicGet, *codec.BasicRecover, *codec.BasicRecoverAsync:
 		return ch.basicMethod(ctx, m)
-	case *basicCancelOk, *channelFlowOk:
+	case *codec.BasicCancelOk, *codec.ChannelFlowOk:
 		return nil // the client's answer to what we asked without waiting
-	case *channelFlow:
+	case *codec.ChannelFlow:
 		if !m.Active {
-			return Errorf(NotImplemented, "active=false")
+			return door.Errorf(door.NotImplemented, "active=false")
 		}
-		ch.out.reply(&channelFlowOk{Active: true}, false)
+		ch.out.reply(&codec.ChannelFlowOk{Active: true}, false)
 		return nil
-	case *confirmSelect:
+	case *codec.ConfirmSelect:
 		return ch.confirmSelect(m)
-	case *txSelect:
+	case *codec.TxSelect:
 		return ch.txSelect()
-	case *txCommit:
+	case *codec.TxCommit:
 		return ch.txCommit(ctx)
-	case *txRollback:
+	case *codec.TxRollback:
 		return ch.txRollback()
-	case *accessRequest:
-		ch.out.reply(&accessRequestOk{Ticket: 1}, false)
+	case *codec.AccessRequest:
+		ch.out.reply(&codec.AccessRequestOk{Ticket: 1}, false)
 		return nil
 	}
-	return Errorf(CommandInvalid, "unimplemented method")
+	return door.Errorf(door.CommandInvalid, "unimplemented method")
 }
 
-func (ch *channel) confirmSelect(m *confirmSelect) error {
+func (ch *channel) confirmSelect(m *codec.ConfirmSelect) error {
 	if ch.tx != nil {
-		return Errorf(PreconditionFailed, "cannot switch from tx to confirm mode")
+		return door.Errorf(door.PreconditionFailed, "cannot switch from tx to confirm mode")
 	}
 	ch.confirming = true
 	ch.shown.confirm.Store(true)
 	if !m.Nowait {
-		ch.out.reply(&confirmSelectOk{}, false)
+		ch.out.reply(&codec.ConfirmSelectOk{}, false)
 	}
 	return nil
 }
 
 // answer sends ok unless the request failed or asked for no answer.
-func (ch *channel) answer(err error, noWait bool, ok method) error {
+func (ch *channel) answer(err error, noWait bool, ok codec.Method) error {
 	if err == nil && !noWait {
 		ch.out.reply(ok, false)
 	}
 	return err
 }
 
-func (ch *channel) exchangeMethod(ctx context.Context, m method) error {
+func (ch *channel) exchangeMethod(ctx context.Context, m codec.Method) error {
 	switch m := m.(type) {
-	case *exchangeDeclare:
-		d := ExchangeDeclare{Name: m.Exchange, Type: m.Type, Passive: m.Passive, Durable: m.Durable,
+	case *codec.ExchangeDeclare:
+		d := door.ExchangeDeclare{Name: m.Exchange, Type: m.Type, Passive: m.Passive, Durable: m.Durable,
 			AutoDelete: m.AutoDelete, Internal: m.Internal, Arguments: m.Arguments}
-		return ch.answer(ch.backend.ExchangeDeclare(ctx, d), m.NoWait, &exchangeDeclareOk{})
-	case *exchangeDelete:
-		err := ch.backend.ExchangeDelete(ctx, ExchangeDelete{Name: m.Exchange, IfUnused: m.IfUnused})
-		return ch.answer(err, m.NoWait, &exchangeDeleteOk{})
-	case *exchangeBind:
-		b := Binding{Destination: m.Destination, Source: m.Source, RoutingKey: m.RoutingKey, Arguments: m.Arguments}
-		return ch.answer(ch.backend.ExchangeBind(ctx, b), m.NoWait, &exchangeBindOk{})
-	case *exchangeUnbind:
-		b := Binding{Destination: m.Destination, Source: m.Source, RoutingKey: m.RoutingKey, Arguments: m.Arguments}
-		return ch.answer(ch.backend.ExchangeUnbind(ctx, b), m.NoWait, &exchangeUnbindOk{})
+		return ch.answer(ch.backend.ExchangeDeclare(ctx, d), m.NoWait, &codec.ExchangeDeclareOk{})
+	case *codec.ExchangeDelete:
+		err := ch.backend.ExchangeDelete(ctx, door.ExchangeDelete{Name: m.Exchange, IfUnused: m.IfUnused})
+		return ch.answer(err, m.NoWait, &codec.ExchangeDeleteOk{})
+	case *codec.ExchangeBind:
+		b := door.Binding{Destination: m.Destination, Source: m.Source, RoutingKey: m.RoutingKey, Arguments: m.Arguments}
+		return ch.answer(ch.backend.ExchangeBind(ctx, b), m.NoWait, &codec.ExchangeBindOk{})
+	case *codec.ExchangeUnbind:
+		b := door.Binding{Destination: m.Destination, Source: m.Source, RoutingKey: m.RoutingKey, Arguments: m.Arguments}
+		return ch.answer(ch.backend.ExchangeUnbind(ctx, b), m.NoWait, &codec.ExchangeUnbindOk{})
 	}
-	return Errorf(CommandInvalid, "unimplemented method")
+	return door.Errorf(door.CommandInvalid, "unimplemented method")
 }
 
 // queueName resolves "", which means the queue that the channel declared last.
@@ -83,64 +84,64 @@ func (ch *channel) queueName(name string) (string, error) {
 		return door.CleanName(name), nil
 	}
 	if ch.lastQueue == "" {
-		return "", Errorf(NotFound, "no previously declared queue")
+		return "", door.Errorf(door.NotFound, "no previously declared queue")
 	}
 	return ch.lastQueue, nil
 }
 
-func (ch *channel) queueMethod(ctx context.Context, m method) error {
+func (ch *channel) queueMethod(ctx context.Context, m codec.Method) error {
 	switch m := m.(type) {
-	case *queueDeclare:
+	case *codec.QueueDeclare:
 		return ch.queueDeclare(ctx, m)
-	case *queueDelete:
+	case *codec.QueueDelete:
 		name, err := ch.queueName(m.Queue)
 		if err != nil {
 			return err
 		}
-		n, err := ch.backend.QueueDelete(ctx, QueueDelete{Name: name, IfUnused: m.IfUnused, IfEmpty: m.IfEmpty})
-		return ch.answer(err, m.NoWait, &queueDeleteOk{MessageCount: n})
-	case *queuePurge:
+		n, err := ch.backend.QueueDelete(ctx, door.QueueDelete{Name: name, IfUnused: m.IfUnused, IfEmpty: m.IfEmpty})
+		return ch.answer(err, m.NoWait, &codec.QueueDeleteOk{MessageCount: n})
+	case *codec.QueuePurge:
 		name, err := ch.queueName(m.Queue)
 		if err != nil {
 			return err
 		}
 		n, err := ch.backend.QueuePurge(ctx, name)
-		return ch.answer(err, m.NoWait, &queuePurgeOk{MessageCount: n})
-	case *queueBind:
+		return ch.answer(err, m.NoWait, &codec.QueuePurgeOk{MessageCount: n})
+	case *codec.QueueBind:
 		b, err := ch.queueBinding(m.Queue, m.Exchange, m.RoutingKey, m.Arguments)
 		if err != nil {
 			return err
 		}
-		return ch.answer(ch.backend.QueueBind(ctx, b), m.NoWait, &queueBindOk{})
-	case *queueUnbind:
+		return ch.answer(ch.backend.QueueBind(ctx, b), m.NoWait, &codec.QueueBindOk{})
+	case *codec.QueueUnbind:
 		b, err := ch.queueBinding(m.Queue, m.Exchange, m.RoutingKey, m.Arguments)
 		if err != nil {
 			return err
 		}
-		return ch.answer(ch.backend.QueueUnbind(ctx, b), false, &queueUnbindOk{})
+		return ch.answer(ch.backend.QueueUnbind(ctx, b), false, &codec.QueueUnbindOk{})
 	}
-	return Errorf(CommandInvalid, "unimplemented method")
+	return door.Errorf(door.CommandInvalid, "unimplemented method")
 }
 
 // queueBinding: queue and routing key both empty mean the last declared queue for both (AMQP 0-9-1, queue.bind).
-func (ch *channel) queueBinding(queue, exchange, key string, args Table) (Binding, error) {
+func (ch *channel) queueBinding(queue, exchange, key string, args door.Table) (door.Binding, error) {
 	name, err := ch.queueName(queue)
 	if err != nil {
-		return Binding{}, err
+		return door.Binding{}, err
 	}
 	if queue == "" && key == "" {
 		key = name
 	}
-	return Binding{Destination: name, Source: exchange, RoutingKey: key, Arguments: args}, nil
+	return door.Binding{Destination: name, Source: exchange, RoutingKey: key, Arguments: args}, nil
 }
 
-func (ch *channel) queueDeclare(ctx context.Context, m *queueDeclare) error {
+func (ch *channel) queueDeclare(ctx context.Context, m *codec.QueueDeclare) error {
 	// A passive declaration without a name means no queue, also not the one declared last.
-	info, err := ch.backend.QueueDeclare(ctx, QueueDeclare{Name: m.Queue, Passive: m.Passive, Durable: m.Durable,
+	info, err := ch.backend.QueueDeclare(ctx, door.QueueDeclare{Name: m.Queue, Passive: m.Passive, Durable: m.Durable,
 		Exclusive: m.Exclusive, AutoDelete: m.AutoDelete, Arguments: m.Arguments})
 	if err != nil {
 		return err
 	}
 	ch.lastQueue = info.Name
-	return ch.answer(nil, m.NoWait, &queueDeclareOk{Queue: info.Name, MessageCount: info.Messages, ConsumerCount: info.Consumers})
+	return ch.answer(nil, m.NoWait, &codec.QueueDeclareOk{Queue: info.Name, MessageCount: info.Messages, ConsumerCount: info.Consumers})
 }

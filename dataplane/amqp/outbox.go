@@ -3,6 +3,7 @@ package amqp
 import (
 	"sync"
 
+	"warren/dataplane/amqp/codec"
 	"warren/dataplane/door"
 	"warren/dataplane/message"
 	"warren/dataplane/outgoing"
@@ -25,7 +26,7 @@ type item struct {
 	count       uint32
 	tag         uint64
 	text        string
-	m           method
+	m           codec.Method
 	consumer    *consumer
 	msg         message.Message
 }
@@ -38,8 +39,8 @@ type consumer struct {
 	messages int
 	bytes    int64
 	gone     bool
-	waiting  bool       // consume-ok was not queued yet
-	held     []Delivery // that came before it
+	waiting  bool            // consume-ok was not queued yet
+	held     []door.Delivery // that came before it
 	// Of the writer alone: what was written and not yet given back.
 	drained      int
 	drainedBytes int64
@@ -113,7 +114,7 @@ func (o *outbox) ready() {
 }
 
 // reply sends a method on the channel.
-func (o *outbox) reply(m method, last bool) {
+func (o *outbox) reply(m codec.Method, last bool) {
 	o.mu.Lock()
 	o.push(item{kind: itemReply, m: m, last: last})
 	o.mu.Unlock()
@@ -164,7 +165,7 @@ func (o *outbox) sent(c *consumer, messages int, bytes int64) {
 }
 
 // deliver queues a delivery to c under the next delivery tag; the caller holds mu.
-func (o *outbox) deliver(c *consumer, d *Delivery) {
+func (o *outbox) deliver(c *consumer, d *door.Delivery) {
 	o.nextTag++
 	if !c.noAck {
 		o.unacked.Add(o.nextTag, d.Token)

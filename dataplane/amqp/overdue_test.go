@@ -3,6 +3,9 @@ package amqp
 import (
 	"testing"
 	"time"
+
+	"warren/dataplane/amqp/codec"
+	"warren/dataplane/door"
 )
 
 func TestConsumerTimeout(t *testing.T) {
@@ -11,26 +14,26 @@ func TestConsumerTimeout(t *testing.T) {
 	r.begin(usualTune, nil)
 	r.openChannel(1)
 	r.openChannel(2)
-	r.send(1, &queueDeclare{Queue: "q"})
-	expect[*queueDeclareOk](r)
-	r.write(appendHeaderFrame(appendMethodFrame(nil, 1, &basicPublish{RoutingKey: "q"}), 1, 0, nil))
-	r.send(1, &basicConsume{Queue: "q", ConsumerTag: "c"})
-	expect[*basicConsumeOk](r)
-	expect[*basicDeliver](r)
-	f, err := r.fr.next() // its header; there is no body
+	r.send(1, &codec.QueueDeclare{Queue: "q"})
+	expect[*codec.QueueDeclareOk](r)
+	r.write(codec.AppendHeaderFrame(codec.AppendMethodFrame(nil, 1, &codec.BasicPublish{RoutingKey: "q"}), 1, 0, nil))
+	r.send(1, &codec.BasicConsume{Queue: "q", ConsumerTag: "c"})
+	expect[*codec.BasicConsumeOk](r)
+	expect[*codec.BasicDeliver](r)
+	f, err := r.fr.Next() // its header; there is no body
 	if err == nil {
-		_, err = r.fr.payload(f)
+		_, err = r.fr.Payload(f)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
 	const want = "PRECONDITION_FAILED - delivery acknowledgement on channel 1 timed out. Timeout value used: 100 ms. " +
 		"This timeout value can be configured, see consumers doc guide to learn more"
-	if m := expect[*channelClose](r); m.ReplyCode != PreconditionFailed || m.ReplyText != want {
+	if m := expect[*codec.ChannelClose](r); m.ReplyCode != door.PreconditionFailed || m.ReplyText != want {
 		t.Errorf("%d %s", m.ReplyCode, m.ReplyText)
 	}
-	r.send(2, &queueDeclare{Queue: "q", Passive: true})
-	if m := expect[*queueDeclareOk](r); m.MessageCount != 1 {
+	r.send(2, &codec.QueueDeclare{Queue: "q", Passive: true})
+	if m := expect[*codec.QueueDeclareOk](r); m.MessageCount != 1 {
 		t.Errorf("%d messages are back in the queue", m.MessageCount)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"warren/dataplane/amqp/codec"
 	"warren/dataplane/door"
 )
 
@@ -24,42 +25,7 @@ const (
 )
 
 // absentQueues are names that no client can declare, by the request to a withheld queue that their passive declaration stands in for.
-var absentQueues = map[uint32]string{idQueueDelete: "amq.warren.no-delete", idQueuePurge: "amq.warren.no-purge"}
-
-// packet is a frame with its payload, which is good until the next one is read.
-type packet struct {
-	frame
-	body []byte
-}
-
-func readPacket(r *frameReader) (p packet, err error) {
-	if p.frame, err = r.next(); err == nil {
-		p.body, err = r.payload(p.frame)
-	}
-	return p, err
-}
-
-func packetOf(channel uint16, m method) packet {
-	return packet{frame{typ: frameMethod, channel: channel}, m.append(nil)}
-}
-
-// method is the number of the packet's method; 0 if it has none.
-func (p packet) method() uint32 {
-	if p.typ != frameMethod || len(p.body) < 4 {
-		return 0
-	}
-	return binary.BigEndian.Uint32(p.body)
-}
-
-// is decodes the packet into m if it is such a method.
-func (p packet) is(m method) bool {
-	if p.method() != m.id() {
-		return false
-	}
-	d := decoder{b: p.body[4:]}
-	m.decode(&d)
-	return d.err == nil
-}
+var absentQueues = map[uint32]string{codec.IDQueueDelete: "amq.warren.no-delete", codec.IDQueuePurge: "amq.warren.no-purge"}
 
 // lane is one direction of a passage. After connection.close it carries only close-ok.
 type lane struct {
@@ -68,19 +34,19 @@ type lane struct {
 	closed bool
 }
 
-func (l *lane) send(p packet, flush bool) error {
+func (l *lane) send(p codec.Packet, flush bool) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	id := p.method()
-	if l.closed && id != idConnectionCloseOk {
+	id := p.Method()
+	if l.closed && id != codec.IDConnectionCloseOk {
 		return nil
 	}
-	l.closed = id == idConnectionClose || id == idConnectionCloseOk
-	head := openFrame(l.w.AvailableBuffer(), p.typ, p.channel)
-	binary.BigEndian.PutUint32(head[3:], uint32(len(p.body)))
+	l.closed = id == codec.IDConnectionClose || id == codec.IDConnectionCloseOk
+	head := codec.OpenFrame(l.w.AvailableBuffer(), p.Type, p.Channel)
+	binary.BigEndian.PutUint32(head[3:], uint32(len(p.Body)))
 	_, _ = l.w.Write(head) // the writer keeps its first error
-	_, _ = l.w.Write(p.body)
-	if err := l.w.WriteByte(frameEnd); err != nil || !flush && !l.closed {
+	_, _ = l.w.Write(p.Body)
+	if err := l.w.WriteByte(codec.FrameEnd); err != nil || !flush && !l.closed {
 		return err
 	}
 	return l.w.Flush()
@@ -105,7 +71,7 @@ func (c *conn) pass() {
 	both.Go(func() {
 		p.fromClient()
 		ended <- struct{}{}
-		_ = p.toFar.send(packetOf(0, &connectionClose{ReplyCode: 200, ReplyText: "the client has disconnected"}), true) // fromFar notices a failure
+		_ = p.toFar.send(codec.PacketOf(0, &codec.ConnectionClose{ReplyCode: 200, ReplyText: "the client has disconnected"}), true) // fromFar notices a failure
 	})
 	select {
 	case <-ended:
@@ -117,21 +83,21 @@ func (c *conn) pass() {
 	_ = c.nc.SetReadDeadline(time.Now().Add(passGrace))
 	if failure := c.failed(); failure != nil {
 		_ = c.nc.SetWriteDeadline(time.Now().Add(passGrace))
-		_ = p.toClient.send(packetOf(0, closeMethod(failure)), true)
+		_ = p.toClient.send(codec.PacketOf(0, closeMethod(failure)), true)
 	}
 	both.Wait()
 }
 
 func (p *passage) fromClient() {
 	for {
-		next, err := readPacket(&p.fr)
+		next, err := codec.ReadPacket(&p.fr)
 		if err == nil && len(p.client.Ticket.Withheld) > 0 {
 			next, err = p.withhold(next)
 		}
-		if err != nil || next.method() == idConnectionCloseOk && p.failed() != nil {
+		if err != nil || next.Method() == codec.IDConnectionCloseOk && p.failed() != nil {
 			return
 		}
-		if p.toFar.send(next, p.fr.br.Buffered() == 0) != nil || next.method() == idConnectionCloseOk {
+		if p.toFar.send(next, p.fr.In.Buffered() == 0) != nil || next.Method() == codec.IDConnectionCloseOk {
 			return
 		}
 	}
@@ -140,16 +106,16 @@ func (p *passage) fromClient() {
 // fromFar reads on when the client is gone: the other broker's close-ok says that it is done with the connection.
 func (p *passage) fromFar() {
 	for {
-		next, err := readPacket(&p.far.fr)
+		next, err := codec.ReadPacket(&p.far.fr)
 		if err != nil {
-			_ = p.toClient.send(packetOf(0, closeMethod(Errorf(ConnectionForced, "the connection to the old cluster was lost"))), true)
+			_ = p.toClient.send(codec.PacketOf(0, closeMethod(door.Errorf(door.ConnectionForced, "the connection to the old cluster was lost"))), true)
 			return
 		}
-		last := next.method() == idConnectionCloseOk
+		last := next.Method() == codec.IDConnectionCloseOk
 		if last && p.failed() != nil {
 			return
 		}
-		if _ = p.toClient.send(answerWithheld(next), p.far.fr.br.Buffered() == 0); last { // fromClient notices a failure
+		if _ = p.toClient.send(answerWithheld(next), p.far.fr.In.Buffered() == 0); last { // fromClient notices a failure
 			return
 		}
 	}
@@ -158,62 +124,62 @@ func (p *passage) fromFar() {
 // withhold turns a request for messages of a withheld queue into the cancellation of a consumer that does not exist. The other broker answers
 // that in its turn among the channel's other frames, which an answer from here could cut in two. A purge or deletion becomes a request that
 // closes the channel there.
-func (p *passage) withhold(next packet) (packet, error) {
+func (p *passage) withhold(next codec.Packet) (codec.Packet, error) {
 	withheld := func(queue string) bool {
 		if queue == "" {
-			queue = p.declared[next.channel]
+			queue = p.declared[next.Channel]
 		}
 		return p.client.Ticket.Withholds(door.CleanName(queue))
 	}
-	switch next.method() {
-	case idQueueDeclare:
-		if m := (queueDeclare{}); next.is(&m) {
-			p.declared[next.channel] = m.Queue
+	switch next.Method() {
+	case codec.IDQueueDeclare:
+		if m := (codec.QueueDeclare{}); next.Is(&m) {
+			p.declared[next.Channel] = m.Queue
 		}
-	case idQueueDelete, idQueuePurge:
-		if d, purge := (queueDelete{}), (queuePurge{}); next.is(&d) && withheld(d.Queue) || next.is(&purge) && withheld(purge.Queue) {
-			return packetOf(next.channel, &queueDeclare{Queue: absentQueues[next.method()], Passive: true}), nil
+	case codec.IDQueueDelete, codec.IDQueuePurge:
+		if d, purge := (codec.QueueDelete{}), (codec.QueuePurge{}); next.Is(&d) && withheld(d.Queue) || next.Is(&purge) && withheld(purge.Queue) {
+			return codec.PacketOf(next.Channel, &codec.QueueDeclare{Queue: absentQueues[next.Method()], Passive: true}), nil
 		}
-	case idBasicGet:
-		if m := (basicGet{}); next.is(&m) && withheld(m.Queue) {
-			return packetOf(next.channel, &basicCancel{ConsumerTag: forGet}), nil
+	case codec.IDBasicGet:
+		if m := (codec.BasicGet{}); next.Is(&m) && withheld(m.Queue) {
+			return codec.PacketOf(next.Channel, &codec.BasicCancel{ConsumerTag: forGet}), nil
 		}
-	case idBasicConsume:
-		if m := (basicConsume{}); next.is(&m) && withheld(m.Queue) {
+	case codec.IDBasicConsume:
+		if m := (codec.BasicConsume{}); next.Is(&m) && withheld(m.Queue) {
 			if len(forConsume+m.ConsumerTag) > math.MaxUint8 {
 				return next, errors.New("the consumer tag is too long while the queue is moving; use a shorter tag")
 			}
-			return packetOf(next.channel, &basicCancel{ConsumerTag: forConsume + m.ConsumerTag, NoWait: m.NoWait}), nil
+			return codec.PacketOf(next.Channel, &codec.BasicCancel{ConsumerTag: forConsume + m.ConsumerTag, NoWait: m.NoWait}), nil
 		}
 	}
 	return next, nil
 }
 
 // answerWithheld turns the answer to what withhold sent into the one that the client waits for.
-func answerWithheld(next packet) packet {
-	if next.method() == idChannelClose {
+func answerWithheld(next codec.Packet) codec.Packet {
+	if next.Method() == codec.IDChannelClose {
 		return refuseWithheld(next)
 	}
-	if next.method() != idBasicCancelOk {
+	if next.Method() != codec.IDBasicCancelOk {
 		return next
 	}
-	var m basicCancelOk
-	if next.is(&m) && m.ConsumerTag == forGet {
-		return packetOf(next.channel, &basicGetEmpty{})
+	var m codec.BasicCancelOk
+	if next.Is(&m) && m.ConsumerTag == forGet {
+		return codec.PacketOf(next.Channel, &codec.BasicGetEmpty{})
 	}
 	if tag, ok := strings.CutPrefix(m.ConsumerTag, forConsume); ok {
-		return packetOf(next.channel, &basicConsumeOk{ConsumerTag: consumerTag(tag)})
+		return codec.PacketOf(next.Channel, &codec.BasicConsumeOk{ConsumerTag: consumerTag(tag)})
 	}
 	return next
 }
 
 // refuseWithheld gives a channel.close that withhold has provoked its true reason.
-func refuseWithheld(next packet) packet {
-	var m channelClose
+func refuseWithheld(next codec.Packet) codec.Packet {
+	var m codec.ChannelClose
 	for request, name := range absentQueues {
-		if next.is(&m) && strings.Contains(m.ReplyText, name) {
+		if next.Is(&m) && strings.Contains(m.ReplyText, name) {
 			why := closeMethod(door.QueueIsMoving())
-			return packetOf(next.channel, &channelClose{
+			return codec.PacketOf(next.Channel, &codec.ChannelClose{
 				ReplyCode: why.ReplyCode, ReplyText: why.ReplyText, ClassId: uint16(request >> 16), MethodId: uint16(request),
 			})
 		}

@@ -8,6 +8,9 @@ import (
 	"maps"
 	"net"
 	"time"
+
+	"warren/dataplane/amqp/codec"
+	"warren/dataplane/door"
 )
 
 // farTimeout is how long one node of the other broker has to let a client in, before the next one is asked.
@@ -16,30 +19,30 @@ const farTimeout = 3 * time.Second
 // far is the connection to the broker that a client is passed through to.
 type far struct {
 	net.Conn
-	fr frameReader
+	fr codec.FrameReader
 }
 
 // openFar logs in at the other broker as the client did here. The error is an *Error.
 func (c *conn) openFar() (err error) {
 	switch vhost := c.info.VHost; {
 	case c.local != nil:
-		return Errorf(NotAllowed, "vhost '%s' is served by the old cluster: see warren adopt status", vhost)
+		return door.Errorf(door.NotAllowed, "vhost '%s' is served by the old cluster: see warren adopt status", vhost)
 	case c.info.Mechanism == external:
-		return Errorf(NotAllowed, "vhost '%s' is served by the old cluster, and a login by certificate cannot be passed on", vhost)
+		return door.Errorf(door.NotAllowed, "vhost '%s' is served by the old cluster, and a login by certificate cannot be passed on", vhost)
 	}
 	answered := true
 	if c.client.Ticket.Passed != nil {
 		defer func() { c.client.Ticket.Passed(answered) }()
 	}
 	for _, dial := range c.client.Ticket.Elsewhere {
-		var refused *Error
-		if err = c.tryFar(dial); err == nil || errors.As(err, &refused) && refused.Code != InternalError && refused.Code != ConnectionForced {
+		var refused *door.Error
+		if err = c.tryFar(dial); err == nil || errors.As(err, &refused) && refused.Code != door.InternalError && refused.Code != door.ConnectionForced {
 			return err
 		}
 	}
 	answered = c.ctx.Err() != nil // a client that has left says nothing about the other broker
 	c.log.Warn("cannot pass a connection through", "vhost", c.info.VHost, "error", err)
-	return Errorf(ConnectionForced, "vhost '%s' is served by the old cluster, which cannot be reached; connect again", c.info.VHost)
+	return door.Errorf(door.ConnectionForced, "vhost '%s' is served by the old cluster, which cannot be reached; connect again", c.info.VHost)
 }
 
 func (c *conn) tryFar(dial func(context.Context) (net.Conn, error)) error {
@@ -50,7 +53,7 @@ func (c *conn) tryFar(dial func(context.Context) (net.Conn, error)) error {
 		return err
 	}
 	stop := context.AfterFunc(ctx, func() { _ = nc.Close() }) // also after a failure, by cancel
-	f := &far{nc, frameReader{br: bufio.NewReaderSize(nc, readSize), max: max(c.info.FrameMax, initialFrameMax)}}
+	f := &far{nc, codec.FrameReader{In: bufio.NewReaderSize(nc, readSize), Max: max(c.info.FrameMax, codec.InitialFrameMax)}}
 	if err := f.logIn(c.login, c.info); err != nil {
 		return err
 	}
@@ -62,34 +65,34 @@ func (c *conn) tryFar(dial func(context.Context) (net.Conn, error)) error {
 }
 
 // logIn agrees on what the client has agreed on, so that frames and heartbeats can pass as they are.
-func (f *far) logIn(login connectionStartOk, client *ConnectionInfo) error {
-	login.ClientProperties = Table{ViaProperty: client.Remote.String()}
+func (f *far) logIn(login codec.ConnectionStartOk, client *door.ConnectionInfo) error {
+	login.ClientProperties = door.Table{door.ViaProperty: client.Remote.String()}
 	maps.Copy(login.ClientProperties, client.ClientProperties)
-	if _, err := io.WriteString(f, protocolHeader); err != nil {
+	if _, err := io.WriteString(f, codec.ProtocolHeader); err != nil {
 		return err
 	}
-	if err := f.call(&connectionStart{}); err != nil {
+	if err := f.call(&codec.ConnectionStart{}); err != nil {
 		return err
 	}
-	var offer connectionTune
+	var offer codec.ConnectionTune
 	if err := f.call(&offer, &login); err != nil {
 		return err
 	}
 	if offer.FrameMax != 0 && offer.FrameMax < client.FrameMax {
-		return Errorf(NotAllowed, "the old cluster accepts frames of %d bytes at most: give Warren the same frame_max", offer.FrameMax)
+		return door.Errorf(door.NotAllowed, "the old cluster accepts frames of %d bytes at most: give Warren the same frame_max", offer.FrameMax)
 	}
-	tuned := connectionTuneOk{ChannelMax: client.ChannelMax, FrameMax: client.FrameMax, Heartbeat: client.HeartbeatSeconds}
+	tuned := codec.ConnectionTuneOk{ChannelMax: client.ChannelMax, FrameMax: client.FrameMax, Heartbeat: client.HeartbeatSeconds}
 	if offer.ChannelMax != 0 {
 		tuned.ChannelMax = min(tuned.ChannelMax, offer.ChannelMax)
 	}
-	return f.call(&connectionOpenOk{}, &tuned, &connectionOpen{VirtualHost: client.VHost})
+	return f.call(&codec.ConnectionOpenOk{}, &tuned, &codec.ConnectionOpen{VirtualHost: client.VHost})
 }
 
 // call sends methods and reads the answer into want. A refusal is an *Error.
-func (f *far) call(want method, send ...method) error {
-	err := exchangeMethods(f, &f.fr, want, send...)
-	if refusal, ok := err.(*Error); ok {
-		return Errorf(refusal.Code, "the old cluster says: %v", refusal)
+func (f *far) call(want codec.Method, send ...codec.Method) error {
+	err := codec.ExchangeMethods(f, &f.fr, want, send...)
+	if refusal, ok := err.(*door.Error); ok {
+		return door.Errorf(refusal.Code, "the old cluster says: %v", refusal)
 	}
 	return err
 }

@@ -5,18 +5,19 @@ import (
 	"errors"
 
 	"warren/dataplane/door"
+	"warren/dataplane/message/property"
 )
 
 // publish handles basic.publish: it completes the message from its properties and hands it over.
 func (ch *channel) publish(ctx context.Context, c *command) error {
 	if c.immediate {
-		return Errorf(NotImplemented, "immediate=true")
+		return door.Errorf(door.NotImplemented, "immediate=true")
 	}
-	scan, err := ScanProperties(c.msg.Properties)
+	scan, err := property.Scan(c.msg.Properties)
 	if err != nil {
-		return Errorf(FrameError, "%v", err)
+		return door.Errorf(door.FrameError, "%v", err)
 	}
-	p := Publish{Mandatory: c.mandatory, Message: c.msg}
+	p := door.Publish{Mandatory: c.mandatory, Message: c.msg}
 	p.Message.Persistent = scan.DeliveryMode == 2
 	p.Message.Priority = scan.Priority
 	accepted, err := ch.backend.Accept(p, door.Claims{UserID: scan.UserID, Expiration: scan.Expiration})
@@ -57,7 +58,7 @@ func (ch *channel) publishNow(ctx context.Context, accepted *door.Accepted) erro
 }
 
 // settle handles basic.ack, nack, reject.
-func (ch *channel) settle(o Outcome, tag uint64, multiple bool) error {
+func (ch *channel) settle(o door.Outcome, tag uint64, multiple bool) error {
 	entries := ch.entries[:0]
 	if ch.tx != nil {
 		entries = nil // they are kept
@@ -66,7 +67,7 @@ func (ch *channel) settle(o Outcome, tag uint64, multiple bool) error {
 	entries, ok := ch.out.unacked.Take(tag, multiple, entries)
 	ch.out.mu.Unlock()
 	if !ok {
-		return Errorf(PreconditionFailed, "unknown delivery tag %d", tag)
+		return door.Errorf(door.PreconditionFailed, "unknown delivery tag %d", tag)
 	}
 	if ch.tx != nil {
 		ch.tx.settled = append(ch.tx.settled, txSettled{o, entries})
@@ -81,7 +82,7 @@ func (ch *channel) settle(o Outcome, tag uint64, multiple bool) error {
 	return nil
 }
 
-func (ch *channel) settleNow(o Outcome, entries []door.Unsettled) {
+func (ch *channel) settleNow(o door.Outcome, entries []door.Unsettled) {
 	if len(entries) == 0 {
 		return
 	}

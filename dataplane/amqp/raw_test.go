@@ -13,13 +13,18 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"warren/dataplane/amqp/codec"
+	"warren/dataplane/door"
+	"warren/dataplane/message/field"
+	"warren/dataplane/message/property"
 )
 
 // rawClient speaks frames by hand.
 type rawClient struct {
 	t  testing.TB
 	nc net.Conn
-	fr frameReader
+	fr codec.FrameReader
 }
 
 func rawDial(t testing.TB, addr string) *rawClient {
@@ -32,7 +37,7 @@ func rawDial(t testing.TB, addr string) *rawClient {
 	if err := nc.SetDeadline(time.Now().Add(limit)); err != nil {
 		t.Fatal(err)
 	}
-	return &rawClient{t: t, nc: nc, fr: frameReader{br: bufio.NewReader(nc), max: 1 << 20}}
+	return &rawClient{t: t, nc: nc, fr: codec.FrameReader{In: bufio.NewReader(nc), Max: 1 << 20}}
 }
 
 func (r *rawClient) write(b []byte) {
@@ -42,81 +47,81 @@ func (r *rawClient) write(b []byte) {
 	}
 }
 
-func (r *rawClient) send(channel uint16, ms ...method) {
+func (r *rawClient) send(channel uint16, ms ...codec.Method) {
 	r.t.Helper()
 	var b []byte
 	for _, m := range ms {
-		b = appendMethodFrame(b, channel, m)
+		b = codec.AppendMethodFrame(b, channel, m)
 	}
 	r.write(b)
 }
 
 // receive reads the next frame's method, heartbeats excepted.
-func (r *rawClient) receive() (uint16, method) {
+func (r *rawClient) receive() (uint16, codec.Method) {
 	r.t.Helper()
 	for {
-		f, err := r.fr.next()
+		f, err := r.fr.Next()
 		if err != nil {
 			r.t.Fatalf("receive: %v", err)
 		}
-		b, err := r.fr.payload(f)
+		b, err := r.fr.Payload(f)
 		if err != nil {
 			r.t.Fatal(err)
 		}
-		if f.typ == frameHeartbeat {
+		if f.Type == codec.FrameHeartbeat {
 			continue
 		}
-		d := decoder{b: b}
-		m := newMethod(d.long())
-		if f.typ != frameMethod || m == nil {
-			r.t.Fatalf("frame type %d: % x", f.typ, b)
+		d := field.Decoder{Rest: b}
+		m := codec.NewMethod(d.Long())
+		if f.Type != codec.FrameMethod || m == nil {
+			r.t.Fatalf("frame type %d: % x", f.Type, b)
 		}
-		if m.decode(&d); d.err != nil {
-			r.t.Fatal(d.err)
+		if m.Decode(&d); d.Err != nil {
+			r.t.Fatal(d.Err)
 		}
-		return f.channel, m
+		return f.Channel, m
 	}
 }
 
-func expect[M method](r *rawClient) M {
+func expect[M codec.Method](r *rawClient) M {
 	r.t.Helper()
 	_, m := r.receive()
 	got, ok := m.(M)
 	if !ok {
-		r.t.Fatalf("received %s %+v, want %T", m.name(), m, got)
+		r.t.Fatalf("received %s %+v, want %T", m.Name(), m, got)
 	}
 	return got
 }
 
 // begin does the handshake with the given tune-ok.
-func (r *rawClient) begin(tune connectionTuneOk, caps Table) {
+func (r *rawClient) begin(tune codec.ConnectionTuneOk, caps door.Table) {
 	r.t.Helper()
-	r.write([]byte(protocolHeader))
+	r.write([]byte(codec.ProtocolHeader))
 	r.begun(tune, caps)
 }
 
 // begun is begin after the protocol header.
-func (r *rawClient) begun(tune connectionTuneOk, caps Table) {
+func (r *rawClient) begun(tune codec.ConnectionTuneOk, caps door.Table) {
 	r.t.Helper()
-	expect[*connectionStart](r)
-	r.send(0, &connectionStartOk{ClientProperties: Table{"capabilities": caps}, Mechanism: "PLAIN", Response: "\x00guest\x00guest", Locale: "en_US"})
-	expect[*connectionTune](r)
-	r.send(0, &tune, &connectionOpen{VirtualHost: "/"})
-	expect[*connectionOpenOk](r)
+	expect[*codec.ConnectionStart](r)
+	r.send(0, &codec.ConnectionStartOk{ClientProperties: door.Table{"capabilities": caps}, Mechanism: "PLAIN", Response: "\x00guest\x00guest", Locale: "en_US"})
+	expect[*codec.ConnectionTune](r)
+	r.send(0, &tune, &codec.ConnectionOpen{VirtualHost: "/"})
+	expect[*codec.ConnectionOpenOk](r)
 }
 
-var usualTune = connectionTuneOk{ChannelMax: 2047, FrameMax: 131072, Heartbeat: 60}
+var usualTune = codec.ConnectionTuneOk{ChannelMax: 2047, FrameMax: 131072, Heartbeat: 60}
 
 func (r *rawClient) openChannel(n uint16) {
 	r.t.Helper()
-	r.send(n, &channelOpen{})
-	expect[*channelOpenOk](r)
+	r.send(n, &codec.ChannelOpen{})
+	expect[*codec.ChannelOpenOk](r)
 }
 
 // wantEnd expects nothing more but the end of the connection.
 func (r *rawClient) wantEnd() {
 	r.t.Helper()
-	b, err := io.ReadAll(r.fr.br)
+	b, err := io.ReadAll(r.fr.In)
 	var timeout net.Error
 	if len(b) > 0 || errors.As(err, &timeout) && timeout.Timeout() {
 		r.t.Errorf("want the end of the connection: % x, %v", b, err)
@@ -129,7 +134,7 @@ func TestOtherProtocols(t *testing.T) {
 		r := rawDial(t, addr)
 		r.write([]byte(header))
 		got, err := io.ReadAll(io.LimitReader(r.nc, 8))
-		if err != nil || string(got) != protocolHeader {
+		if err != nil || string(got) != codec.ProtocolHeader {
 			t.Errorf("%q was answered with %q, %v", header, got, err)
 		}
 		r.wantEnd()
@@ -139,10 +144,10 @@ func TestOtherProtocols(t *testing.T) {
 func TestRefusalWithoutTheCapabilityIsAReset(t *testing.T) {
 	_, addr := serve(t, newFakeBroker(), Config{RefusalDelay: time.Millisecond})
 	r := rawDial(t, addr)
-	r.write([]byte(protocolHeader))
-	expect[*connectionStart](r)
-	r.send(0, &connectionStartOk{Mechanism: "PLAIN", Response: "\x00guest\x00wrong"})
-	if _, err := r.fr.br.ReadByte(); !errors.Is(err, syscall.ECONNRESET) {
+	r.write([]byte(codec.ProtocolHeader))
+	expect[*codec.ConnectionStart](r)
+	r.send(0, &codec.ConnectionStartOk{Mechanism: "PLAIN", Response: "\x00guest\x00wrong"})
+	if _, err := r.fr.In.ReadByte(); !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("the connection ended with %v", err)
 	}
 }
@@ -158,52 +163,52 @@ func TestHeaderOfVersion09(t *testing.T) {
 func TestConfiguredFrameBeforeTheLogin(t *testing.T) {
 	_, addr := serve(t, newFakeBroker(), Config{InitialFrameMax: 32 << 10})
 	r := rawDial(t, addr)
-	r.write([]byte(protocolHeader))
-	expect[*connectionStart](r)
-	padded := Table{"padding": make([]byte, 30<<10)}
-	r.send(0, &connectionStartOk{Mechanism: "PLAIN", Response: "\x00guest\x00guest", ClientProperties: padded})
-	expect[*connectionTune](r)
+	r.write([]byte(codec.ProtocolHeader))
+	expect[*codec.ConnectionStart](r)
+	padded := door.Table{"padding": make([]byte, 30<<10)}
+	r.send(0, &codec.ConnectionStartOk{Mechanism: "PLAIN", Response: "\x00guest\x00guest", ClientProperties: padded})
+	expect[*codec.ConnectionTune](r)
 }
 
 func TestHandshakeErrors(t *testing.T) {
 	_, addr := serve(t, newFakeBroker(), Config{HandshakeTimeout: 5 * time.Second, RefusalDelay: time.Millisecond})
-	login := func(mechanism, response string, caps Table) *connectionStartOk {
-		return &connectionStartOk{ClientProperties: Table{"capabilities": caps}, Mechanism: mechanism, Response: response, Locale: "en_US"}
+	login := func(mechanism, response string, caps door.Table) *codec.ConnectionStartOk {
+		return &codec.ConnectionStartOk{ClientProperties: door.Table{"capabilities": caps}, Mechanism: mechanism, Response: response, Locale: "en_US"}
 	}
 	guest := login("PLAIN", "\x00guest\x00guest", nil)
 	tests := []struct {
 		name string
-		send []method
+		send []codec.Method
 		want string // the reply text; "": nothing is said
 	}{
-		{"wrong password, able", []method{login("PLAIN", "\x00guest\x00wrong", Table{"authentication_failure_close": true})},
+		{"wrong password, able", []codec.Method{login("PLAIN", "\x00guest\x00wrong", door.Table{"authentication_failure_close": true})},
 			"ACCESS_REFUSED - Login was refused using authentication mechanism PLAIN. For details see the broker logfile."},
-		{"wrong password, not able", []method{login("PLAIN", "\x00guest\x00wrong", nil)}, ""},
-		{"mechanism", []method{login("MAGIC", "", nil)}, "COMMAND_INVALID - unknown authentication mechanism 'MAGIC'"},
-		{"bad response", []method{login("PLAIN", "guest", nil)}, "SYNTAX_ERROR - response of mechanism PLAIN invalid"},
-		{"backend fails", []method{login("PLAIN", "\x00broken\x00x", nil)}, "INTERNAL_ERROR"},
-		{"wrong state", []method{guest, &connectionOpen{VirtualHost: "/"}}, "CHANNEL_ERROR - unexpected method in connection state tuning"},
-		{"small frames", []method{guest, &connectionTuneOk{ChannelMax: 1, FrameMax: 100}},
+		{"wrong password, not able", []codec.Method{login("PLAIN", "\x00guest\x00wrong", nil)}, ""},
+		{"mechanism", []codec.Method{login("MAGIC", "", nil)}, "COMMAND_INVALID - unknown authentication mechanism 'MAGIC'"},
+		{"bad response", []codec.Method{login("PLAIN", "guest", nil)}, "SYNTAX_ERROR - response of mechanism PLAIN invalid"},
+		{"backend fails", []codec.Method{login("PLAIN", "\x00broken\x00x", nil)}, "INTERNAL_ERROR"},
+		{"wrong state", []codec.Method{guest, &codec.ConnectionOpen{VirtualHost: "/"}}, "CHANNEL_ERROR - unexpected method in connection state tuning"},
+		{"small frames", []codec.Method{guest, &codec.ConnectionTuneOk{ChannelMax: 1, FrameMax: 100}},
 			"NOT_ALLOWED - negotiated frame_max = 100 is lower than the minimum allowed value (4096)"},
-		{"large frames", []method{guest, &connectionTuneOk{ChannelMax: 1, FrameMax: 200000}},
+		{"large frames", []codec.Method{guest, &codec.ConnectionTuneOk{ChannelMax: 1, FrameMax: 200000}},
 			"NOT_ALLOWED - negotiated frame_max = 200000 is higher than the maximum allowed value (131072)"},
-		{"many channels", []method{guest, &connectionTuneOk{ChannelMax: 0, FrameMax: 4096}},
+		{"many channels", []codec.Method{guest, &codec.ConnectionTuneOk{ChannelMax: 0, FrameMax: 4096}},
 			"NOT_ALLOWED - negotiated channel_max = 0 (no limit) is higher than the maximum allowed value (2047)"},
-		{"vhost", []method{guest, &usualTune, &connectionOpen{VirtualHost: "nope"}}, "NOT_ALLOWED - vhost nope not found"},
+		{"vhost", []codec.Method{guest, &usualTune, &codec.ConnectionOpen{VirtualHost: "nope"}}, "NOT_ALLOWED - vhost nope not found"},
 	}
 	for _, tt := range tests {
 		r := rawDial(t, addr)
-		r.write([]byte(protocolHeader))
-		expect[*connectionStart](r)
+		r.write([]byte(codec.ProtocolHeader))
+		expect[*codec.ConnectionStart](r)
 		r.send(0, tt.send...)
 		if len(tt.send) > 1 {
-			expect[*connectionTune](r)
+			expect[*codec.ConnectionTune](r)
 		}
 		if tt.want != "" {
-			if m := expect[*connectionClose](r); m.ReplyText != tt.want {
+			if m := expect[*codec.ConnectionClose](r); m.ReplyText != tt.want {
 				t.Errorf("%s: %q, want %q", tt.name, m.ReplyText, tt.want)
 			}
-			r.send(0, &connectionCloseOk{})
+			r.send(0, &codec.ConnectionCloseOk{})
 		}
 		r.wantEnd()
 	}
@@ -211,22 +216,22 @@ func TestHandshakeErrors(t *testing.T) {
 
 func TestAMQPlain(t *testing.T) {
 	_, addr := serve(t, newFakeBroker(), Config{})
-	response, err := AppendTable(nil, Table{"LOGIN": "guest", "PASSWORD": "guest"})
+	response, err := field.AppendTable(nil, door.Table{"LOGIN": "guest", "PASSWORD": "guest"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	r := rawDial(t, addr)
-	r.write([]byte(protocolHeader))
-	start := expect[*connectionStart](r)
+	r.write([]byte(codec.ProtocolHeader))
+	start := expect[*codec.ConnectionStart](r)
 	if start.Mechanisms != "PLAIN AMQPLAIN" || start.ServerProperties["product"] != "RabbitMQ" {
 		t.Errorf("start: %+v", start)
 	}
-	r.send(0, &connectionStartOk{Mechanism: "AMQPLAIN", Response: string(response[4:])})
-	expect[*connectionTune](r)
-	r.send(0, &usualTune, &connectionOpen{VirtualHost: "/"})
-	expect[*connectionOpenOk](r)
-	r.send(0, &connectionClose{ReplyCode: 200})
-	expect[*connectionCloseOk](r)
+	r.send(0, &codec.ConnectionStartOk{Mechanism: "AMQPLAIN", Response: string(response[4:])})
+	expect[*codec.ConnectionTune](r)
+	r.send(0, &usualTune, &codec.ConnectionOpen{VirtualHost: "/"})
+	expect[*codec.ConnectionOpenOk](r)
+	r.send(0, &codec.ConnectionClose{ReplyCode: 200})
+	expect[*codec.ConnectionCloseOk](r)
 	r.wantEnd()
 }
 
@@ -234,24 +239,24 @@ func TestAMQPlain(t *testing.T) {
 func TestBadFrames(t *testing.T) {
 	_, addr := serve(t, newFakeBroker(), Config{CloseTimeout: time.Second})
 	running := goleak.IgnoreCurrent()
-	m := func(channel uint16, ms ...method) []byte {
+	m := func(channel uint16, ms ...codec.Method) []byte {
 		var b []byte
 		for _, m := range ms {
-			b = appendMethodFrame(b, channel, m)
+			b = codec.AppendMethodFrame(b, channel, m)
 		}
 		return b
 	}
 	body := func(channel uint16, n int) []byte {
-		return closeFrame(append(openFrame(nil, frameBody, channel), make([]byte, n)...), 0)
+		return codec.CloseFrame(append(codec.OpenFrame(nil, codec.FrameBody, channel), make([]byte, n)...), 0)
 	}
 	header := func(class byte, size int) []byte {
-		b := appendHeaderFrame(nil, 1, size, nil)
+		b := codec.AppendHeaderFrame(nil, 1, size, nil)
 		b[8] = class
 		return b
 	}
-	badEnd := m(1, &basicQos{})
+	badEnd := m(1, &codec.BasicQos{})
 	badEnd[len(badEnd)-1] = 0
-	pub := &basicPublish{RoutingKey: "q"}
+	pub := &codec.BasicPublish{RoutingKey: "q"}
 	tests := []struct {
 		name string
 		send []byte
@@ -267,18 +272,18 @@ func TestBadFrames(t *testing.T) {
 		{"short publish", []byte{1, 0, 1, 0, 0, 0, 5, 0, 60, 0, 40, 1, 0xCE}, 501, "cannot decode"},
 		{"long method", []byte{1, 0, 1, 0, 0, 0, 6, 0, 20, 0, 20, 1, 1, 0xCE}, 501, "octets follow"},
 		{"empty method frame", []byte{1, 0, 1, 0, 0, 0, 0, 0xCE}, 501, "cannot decode"},
-		{"queue name not UTF-8", m(1, &queueDeclare{Queue: "q\xff"}), 501, "FRAME_ERROR - Malformed UTF-8 in shortstr"},
-		{"exchange name not UTF-8", m(1, &basicPublish{Exchange: "x\xff"}), 501, "FRAME_ERROR - Malformed UTF-8 in shortstr"},
+		{"queue name not UTF-8", m(1, &codec.QueueDeclare{Queue: "q\xff"}), 501, "FRAME_ERROR - Malformed UTF-8 in shortstr"},
+		{"exchange name not UTF-8", m(1, &codec.BasicPublish{Exchange: "x\xff"}), 501, "FRAME_ERROR - Malformed UTF-8 in shortstr"},
 		{"heartbeat on a channel", []byte{8, 0, 1, 0, 0, 0, 0, 0xCE}, 505, "type 8"},
-		{"closed channel", m(7, &basicQos{}), 504, "CHANNEL_ERROR - expected 'channel.open'"},
+		{"closed channel", m(7, &codec.BasicQos{}), 504, "CHANNEL_ERROR - expected 'channel.open'"},
 		{"body on a closed channel", body(7, 3), 504, "CHANNEL_ERROR - expected 'channel.open'"},
-		{"opened twice", m(1, &channelOpen{}), 504, "CHANNEL_ERROR - second 'channel.open' seen"},
-		{"channel method on 0", m(0, &basicQos{}), 504, "CHANNEL_ERROR - unexpected method in connection state running"},
-		{"start-ok again", m(0, &connectionStartOk{}), 504, "CHANNEL_ERROR - unexpected method in connection state running"},
+		{"opened twice", m(1, &codec.ChannelOpen{}), 504, "CHANNEL_ERROR - second 'channel.open' seen"},
+		{"channel method on 0", m(0, &codec.BasicQos{}), 504, "CHANNEL_ERROR - unexpected method in connection state running"},
+		{"start-ok again", m(0, &codec.ConnectionStartOk{}), 504, "CHANNEL_ERROR - unexpected method in connection state running"},
 		{"body on 0", body(0, 3), 505, "UNEXPECTED_FRAME"},
-		{"server's method", m(1, &basicDeliver{}), 503, "COMMAND_INVALID - unimplemented method"},
-		{"server's answer", m(1, &queueDeclareOk{}), 503, "COMMAND_INVALID - unimplemented method"},
-		{"connection's method on a channel", m(1, &connectionOpen{}), 503, "COMMAND_INVALID - unimplemented method"},
+		{"server's method", m(1, &codec.BasicDeliver{}), 503, "COMMAND_INVALID - unimplemented method"},
+		{"server's answer", m(1, &codec.QueueDeclareOk{}), 503, "COMMAND_INVALID - unimplemented method"},
+		{"connection's method on a channel", m(1, &codec.ConnectionOpen{}), 503, "COMMAND_INVALID - unimplemented method"},
 		{"body first", body(1, 3), 505, "UNEXPECTED_FRAME - expected method frame, got non method frame instead"},
 		{"header first", header(60, 3), 505, "UNEXPECTED_FRAME - expected method frame, got non method frame instead"},
 		{"no header", m(1, pub, pub), 505, "UNEXPECTED_FRAME - expected content header for class 60, got non content header frame instead"},
@@ -287,19 +292,19 @@ func TestBadFrames(t *testing.T) {
 		{"header twice", append(append(m(1, pub), header(60, 3)...), header(60, 3)...), 505, "UNEXPECTED_FRAME - expected content body, got non content body frame instead"},
 		{"method for body", append(append(m(1, pub), header(60, 3)...), m(1, pub)...), 505, "UNEXPECTED_FRAME - expected content body, got non content body frame instead"},
 		{"body too long", append(append(m(1, pub), header(60, 3)...), body(1, 4)...), 501, "the body is longer than its header says"},
-		{"bad properties", append(m(1, pub), closeFrame(append(openFrame(nil, frameHeader, 1), 0, 60, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff), 0)...), 501, "read content properties"},
-		{"short header", append(m(1, pub), closeFrame(append(openFrame(nil, frameHeader, 1), 0, 60), 0)...), 501, "content header too short: 2 octets"},
+		{"bad properties", append(m(1, pub), codec.CloseFrame(append(codec.OpenFrame(nil, codec.FrameHeader, 1), 0, 60, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff), 0)...), 501, "read content properties"},
+		{"short header", append(m(1, pub), codec.CloseFrame(append(codec.OpenFrame(nil, codec.FrameHeader, 1), 0, 60), 0)...), 501, "content header too short: 2 octets"},
 	}
 	for _, tt := range tests {
 		r := rawDial(t, addr)
 		r.begin(usualTune, nil)
 		r.openChannel(1)
 		r.write(tt.send)
-		c := expect[*connectionClose](r)
-		if c.ReplyCode != tt.code || !strings.Contains(c.ReplyText, tt.text) || !strings.HasPrefix(c.ReplyText, CodeName(tt.code)) {
+		c := expect[*codec.ConnectionClose](r)
+		if c.ReplyCode != tt.code || !strings.Contains(c.ReplyText, tt.text) || !strings.HasPrefix(c.ReplyText, door.CodeName(tt.code)) {
 			t.Errorf("%s: %d %q, want %d with %q", tt.name, c.ReplyCode, c.ReplyText, tt.code, tt.text)
 		}
-		r.send(0, &connectionCloseOk{})
+		r.send(0, &codec.ConnectionCloseOk{})
 		_ = r.nc.(*net.TCPConn).CloseWrite() // where frames cannot be told apart any more the server waits for the end
 		r.wantEnd()
 	}
@@ -318,14 +323,14 @@ func TestBadFrames(t *testing.T) {
 func TestChannelMax(t *testing.T) {
 	_, addr := serve(t, newFakeBroker(), Config{})
 	r := rawDial(t, addr)
-	r.begin(connectionTuneOk{ChannelMax: 2, FrameMax: 4096}, nil)
+	r.begin(codec.ConnectionTuneOk{ChannelMax: 2, FrameMax: 4096}, nil)
 	r.openChannel(1)
 	r.openChannel(2)
-	r.send(2, &channelClose{})
-	expect[*channelCloseOk](r)
+	r.send(2, &codec.ChannelClose{})
+	expect[*codec.ChannelCloseOk](r)
 	r.openChannel(2)
-	r.send(3, &channelOpen{})
-	if c := expect[*connectionClose](r); c.ReplyCode != 530 ||
+	r.send(3, &codec.ChannelOpen{})
+	if c := expect[*codec.ConnectionClose](r); c.ReplyCode != 530 ||
 		c.ReplyText != "NOT_ALLOWED - number of channels opened (2) has reached the negotiated channel_max (2)" {
 		t.Errorf("%+v", c)
 	}
@@ -340,17 +345,17 @@ func TestChannelExceptionDiscards(t *testing.T) {
 	r.begin(usualTune, nil)
 	r.openChannel(1)
 	r.openChannel(2)
-	r.send(1, &basicAck{DeliveryTag: 9})
-	if n, m := r.receive(); n != 1 || m.(*channelClose).ReplyCode != 406 || m.(*channelClose).ClassId != 60 || m.(*channelClose).MethodId != 80 {
+	r.send(1, &codec.BasicAck{DeliveryTag: 9})
+	if n, m := r.receive(); n != 1 || m.(*codec.ChannelClose).ReplyCode != 406 || m.(*codec.ChannelClose).ClassId != 60 || m.(*codec.ChannelClose).MethodId != 80 {
 		t.Errorf("channel %d: %+v", n, m)
 	}
-	r.send(1, &basicPublish{}, &queueDeclare{Queue: "ignored"}, &basicAck{DeliveryTag: 10})
-	r.send(2, &queueDeclare{Queue: "q"})
-	expect[*queueDeclareOk](r)
-	r.send(1, &channelCloseOk{})
+	r.send(1, &codec.BasicPublish{}, &codec.QueueDeclare{Queue: "ignored"}, &codec.BasicAck{DeliveryTag: 10})
+	r.send(2, &codec.QueueDeclare{Queue: "q"})
+	expect[*codec.QueueDeclareOk](r)
+	r.send(1, &codec.ChannelCloseOk{})
 	r.openChannel(1)
-	r.send(1, &channelClose{}, &channelCloseOk{}) // a stray close-ok harms nothing
-	expect[*channelCloseOk](r)
+	r.send(1, &codec.ChannelClose{}, &codec.ChannelCloseOk{}) // a stray close-ok harms nothing
+	expect[*codec.ChannelCloseOk](r)
 	r.openChannel(1)
 	if b.count(func() int { return len(b.queues) }) != 1 {
 		t.Error("a discarded method was carried out")
@@ -363,45 +368,45 @@ func TestChannelCloseCrossing(t *testing.T) {
 	r := rawDial(t, addr)
 	r.begin(usualTune, nil)
 	r.openChannel(1)
-	r.send(1, &basicAck{DeliveryTag: 9})
-	expect[*channelClose](r)
-	r.send(1, &channelClose{})
-	expect[*channelCloseOk](r)
-	r.send(1, &channelCloseOk{})
+	r.send(1, &codec.BasicAck{DeliveryTag: 9})
+	expect[*codec.ChannelClose](r)
+	r.send(1, &codec.ChannelClose{})
+	expect[*codec.ChannelCloseOk](r)
+	r.send(1, &codec.ChannelCloseOk{})
 	r.openChannel(1)
 }
 
 func TestFramesKeepFrameMax(t *testing.T) {
 	_, addr := serve(t, newFakeBroker(), Config{})
 	r := rawDial(t, addr)
-	r.begin(connectionTuneOk{ChannelMax: 1, FrameMax: 4096}, nil)
-	r.fr.max = 4096
+	r.begin(codec.ConnectionTuneOk{ChannelMax: 1, FrameMax: 4096}, nil)
+	r.fr.Max = 4096
 	r.openChannel(1)
-	r.send(1, &queueDeclare{Queue: "q"})
-	expect[*queueDeclareOk](r)
+	r.send(1, &codec.QueueDeclare{Queue: "q"})
+	expect[*codec.QueueDeclareOk](r)
 	content := bytes.Repeat([]byte("x"), 10_000)
-	b := appendMethodFrame(nil, 1, &basicPublish{RoutingKey: "q"})
-	b = appendHeaderFrame(b, 1, len(content), []byte{0, 0})
+	b := codec.AppendMethodFrame(nil, 1, &codec.BasicPublish{RoutingKey: "q"})
+	b = codec.AppendHeaderFrame(b, 1, len(content), []byte{0, 0})
 	for rest := content; len(rest) > 0; {
 		n := min(len(rest), 3000)
 		start := len(b)
-		b = closeFrame(append(openFrame(b, frameBody, 1), rest[:n]...), start)
+		b = codec.CloseFrame(append(codec.OpenFrame(b, codec.FrameBody, 1), rest[:n]...), start)
 		rest = rest[n:]
 	}
 	r.write(b)
-	r.send(1, &basicGet{Queue: "q", NoAck: true})
-	expect[*basicGetOk](r)
+	r.send(1, &codec.BasicGet{Queue: "q", NoAck: true})
+	expect[*codec.BasicGetOk](r)
 	var got []byte
 	for len(got) < len(content) {
-		f, err := r.fr.next()
+		f, err := r.fr.Next()
 		if err != nil {
 			t.Fatal(err)
 		}
-		p, err := r.fr.payload(f)
+		p, err := r.fr.Payload(f)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if f.typ == frameBody {
+		if f.Type == codec.FrameBody {
 			got = append(got, p...)
 		}
 	}
@@ -415,20 +420,20 @@ func TestRecover(t *testing.T) {
 	r := rawDial(t, addr)
 	r.begin(usualTune, nil)
 	r.openChannel(1)
-	r.send(1, &queueDeclare{Queue: "q"}, &basicPublish{RoutingKey: "q"})
-	expect[*queueDeclareOk](r)
-	r.write(appendHeaderFrame(nil, 1, 0, nil))
-	r.send(1, &basicGet{Queue: "q"}, &basicGet{Queue: "q"}, &basicRecover{Requeue: true}, &basicRecoverAsync{Requeue: true}, &basicGet{Queue: "q"})
-	expect[*basicGetOk](r)
-	if _, err := r.fr.next(); err != nil { // the content header
+	r.send(1, &codec.QueueDeclare{Queue: "q"}, &codec.BasicPublish{RoutingKey: "q"})
+	expect[*codec.QueueDeclareOk](r)
+	r.write(codec.AppendHeaderFrame(nil, 1, 0, nil))
+	r.send(1, &codec.BasicGet{Queue: "q"}, &codec.BasicGet{Queue: "q"}, &codec.BasicRecover{Requeue: true}, &codec.BasicRecoverAsync{Requeue: true}, &codec.BasicGet{Queue: "q"})
+	expect[*codec.BasicGetOk](r)
+	if _, err := r.fr.Next(); err != nil { // the content header
 		t.Fatal(err)
 	}
-	if err := r.fr.into(frame{}, make([]byte, headerFixed+2)); err != nil {
+	if err := r.fr.Into(codec.Frame{}, make([]byte, codec.HeaderFixed+2)); err != nil {
 		t.Fatal(err)
 	}
-	expect[*basicGetEmpty](r)
-	expect[*basicRecoverOk](r)
-	if m := expect[*basicGetOk](r); !m.Redelivered || m.DeliveryTag != 2 {
+	expect[*codec.BasicGetEmpty](r)
+	expect[*codec.BasicRecoverOk](r)
+	if m := expect[*codec.BasicGetOk](r); !m.Redelivered || m.DeliveryTag != 2 {
 		t.Errorf("after recover: %+v", m)
 	}
 }
@@ -438,8 +443,8 @@ func TestUpdateSecret(t *testing.T) {
 	_, addr := serve(t, b, Config{})
 	r := rawDial(t, addr)
 	r.begin(usualTune, nil)
-	r.send(0, &connectionUpdateSecret{NewSecret: "new", Reason: "old"})
-	expect[*connectionUpdateSecretOk](r)
+	r.send(0, &codec.ConnectionUpdateSecret{NewSecret: "new", Reason: "old"})
+	expect[*codec.ConnectionUpdateSecretOk](r)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.secret != "new" {
@@ -453,9 +458,9 @@ func TestUnfinishedPublishIsForgotten(t *testing.T) {
 	r := rawDial(t, addr)
 	r.begin(usualTune, nil)
 	r.openChannel(1)
-	r.send(1, &basicPublish{RoutingKey: "q"})
-	r.write(appendHeaderFrame(nil, 1, 1<<27, []byte{0, 0})) // promises 128 MiB
-	r.write(closeFrame(append(openFrame(nil, frameBody, 1), 1, 2, 3), 0))
+	r.send(1, &codec.BasicPublish{RoutingKey: "q"})
+	r.write(codec.AppendHeaderFrame(nil, 1, 1<<27, []byte{0, 0})) // promises 128 MiB
+	r.write(codec.CloseFrame(append(codec.OpenFrame(nil, codec.FrameBody, 1), 1, 2, 3), 0))
 	_ = r.nc.Close()
 	eventually(t, "the session is closed", func() bool { return b.count(func() int { return b.sessions }) == 0 })
 	if b.published != 0 {
@@ -468,20 +473,20 @@ func TestChannelNumbersAreUsedAgain(t *testing.T) {
 	b := newFakeBroker()
 	_, addr := serve(t, b, Config{})
 	r := rawDial(t, addr)
-	r.begin(connectionTuneOk{ChannelMax: 3, FrameMax: 4096}, nil)
+	r.begin(codec.ConnectionTuneOk{ChannelMax: 3, FrameMax: 4096}, nil)
 	r.openChannel(2)
 	var many []byte
 	const n = 500
 	for range n {
-		many = appendMethodFrame(appendMethodFrame(many, 1, &channelOpen{}), 1, &channelClose{})
+		many = codec.AppendMethodFrame(codec.AppendMethodFrame(many, 1, &codec.ChannelOpen{}), 1, &codec.ChannelClose{})
 	}
 	r.write(many)
 	opened, closed := 0, 0 // in no order: such a client does not wait for close-ok, as it should
 	for range 2 * n {
 		switch _, m := r.receive(); m.(type) {
-		case *channelOpenOk:
+		case *codec.ChannelOpenOk:
 			opened++
-		case *channelCloseOk:
+		case *codec.ChannelCloseOk:
 			closed++
 		}
 	}
@@ -498,13 +503,13 @@ func TestChannelNumbersAreUsedAgain(t *testing.T) {
 func TestCancelFollowsTheReply(t *testing.T) {
 	_, addr := serve(t, newFakeBroker(), Config{})
 	r := rawDial(t, addr)
-	r.begin(usualTune, Table{"consumer_cancel_notify": true})
+	r.begin(usualTune, door.Table{"consumer_cancel_notify": true})
 	r.openChannel(1)
-	r.send(1, &queueDeclare{Queue: "q"}, &basicConsume{Queue: "q", ConsumerTag: "c"}, &queueDelete{Queue: "q"})
-	expect[*queueDeclareOk](r)
-	expect[*basicConsumeOk](r)
-	expect[*queueDeleteOk](r)
-	if m := expect[*basicCancel](r); m.ConsumerTag != "c" {
+	r.send(1, &codec.QueueDeclare{Queue: "q"}, &codec.BasicConsume{Queue: "q", ConsumerTag: "c"}, &codec.QueueDelete{Queue: "q"})
+	expect[*codec.QueueDeclareOk](r)
+	expect[*codec.BasicConsumeOk](r)
+	expect[*codec.QueueDeleteOk](r)
+	if m := expect[*codec.BasicCancel](r); m.ConsumerTag != "c" {
 		t.Errorf("%+v", m)
 	}
 }
@@ -513,20 +518,20 @@ func TestCancelFollowsTheReply(t *testing.T) {
 func TestExpirationCountsFromTheCommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFakeBroker()
-		_, r := pipe(t, b, Config{}, connectionTuneOk{ChannelMax: 1, FrameMax: 4096})
+		_, r := pipe(t, b, Config{}, codec.ConnectionTuneOk{ChannelMax: 1, FrameMax: 4096})
 		r.openChannel(1)
-		r.send(1, &queueDeclare{Queue: "q"})
-		expect[*queueDeclareOk](r)
-		r.send(1, &txSelect{})
-		expect[*txSelectOk](r)
-		properties, err := AppendProperties(nil, Properties{Present: PropExpiration, Expiration: "1000"})
+		r.send(1, &codec.QueueDeclare{Queue: "q"})
+		expect[*codec.QueueDeclareOk](r)
+		r.send(1, &codec.TxSelect{})
+		expect[*codec.TxSelectOk](r)
+		properties, err := property.Append(nil, property.List{Present: property.Expiration, Expiration: "1000"})
 		if err != nil {
 			t.Fatal(err)
 		}
-		r.write(appendHeaderFrame(appendMethodFrame(nil, 1, &basicPublish{RoutingKey: "q"}), 1, 0, properties))
+		r.write(codec.AppendHeaderFrame(codec.AppendMethodFrame(nil, 1, &codec.BasicPublish{RoutingKey: "q"}), 1, 0, properties))
 		time.Sleep(5 * time.Second)
-		r.send(1, &txCommit{})
-		expect[*txCommitOk](r)
+		r.send(1, &codec.TxCommit{})
+		expect[*codec.TxCommitOk](r)
 		if got, want := b.queues["q"].messages[0].m.Expiry, time.Now().UnixMilli()+1000; got != want {
 			t.Errorf("the message expires %d ms too early", want-got)
 		}

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"io"
 
+	"warren/dataplane/amqp/codec"
 	"warren/dataplane/door"
 	"warren/dataplane/large"
 	"warren/dataplane/message"
+	"warren/dataplane/message/field"
 )
 
 // States of a channel's content assembly.
@@ -35,19 +37,19 @@ func (c *conn) read() error {
 		if c.filled {
 			c.enlargeBuffer()
 		}
-		f, err := c.fr.next()
+		f, err := c.fr.Next()
 		if err == nil {
 			err = c.frame(f)
 		}
 		if err == nil {
 			continue
 		}
-		var e *Error
+		var e *door.Error
 		if !errors.As(err, &e) {
 			return err
 		}
 		c.Fail(e)
-		if e.Code == FrameError {
+		if e.Code == door.FrameError {
 			c.timeout = 0
 			c.drain() // until the linger timer cuts: frames can no longer be told apart
 			return err
@@ -56,43 +58,43 @@ func (c *conn) read() error {
 }
 
 // frame handles one frame; an AMQP error closes the connection.
-func (c *conn) frame(f frame) error {
+func (c *conn) frame(f codec.Frame) error {
 	switch {
-	case f.typ == frameHeartbeat:
-		if _, err := c.fr.payload(f); err != nil {
+	case f.Type == codec.FrameHeartbeat:
+		if _, err := c.fr.Payload(f); err != nil {
 			return err
 		}
-		if f.channel != 0 {
-			return Errorf(UnexpectedFrame, "type 8, all octets = <<>>")
+		if f.Channel != 0 {
+			return door.Errorf(door.UnexpectedFrame, "type 8, all octets = <<>>")
 		}
 		return nil
-	case f.channel == 0:
+	case f.Channel == 0:
 		return c.control(f)
 	case c.failed() != nil:
-		_, err := c.fr.payload(f)
+		_, err := c.fr.Payload(f)
 		return err
 	}
-	s := c.channels[f.channel]
+	s := c.channels[f.Channel]
 	if s != nil && s.ch.ended.Load() {
 		return c.endedFrame(f, s)
 	}
-	switch f.typ {
-	case frameMethod:
+	switch f.Type {
+	case codec.FrameMethod:
 		return c.methodFrame(f, s)
-	case frameHeader:
+	case codec.FrameHeader:
 		return c.headerFrame(f, s)
 	}
 	return c.bodyFrame(f, s)
 }
 
 // control handles channel 0.
-func (c *conn) control(f frame) error {
-	b, err := c.fr.payload(f)
+func (c *conn) control(f codec.Frame) error {
+	b, err := c.fr.Payload(f)
 	if err != nil {
 		return err
 	}
-	if f.typ != frameMethod {
-		return Errorf(UnexpectedFrame, "expected a method on channel 0")
+	if f.Type != codec.FrameMethod {
+		return door.Errorf(door.UnexpectedFrame, "expected a method on channel 0")
 	}
 	m, err := c.decode(b)
 	if err != nil {
@@ -100,13 +102,13 @@ func (c *conn) control(f frame) error {
 	}
 	failing := c.failed() != nil
 	switch m := m.(type) {
-	case *connectionClose:
+	case *codec.ConnectionClose:
 		return errClosed
-	case *connectionCloseOk:
+	case *codec.ConnectionCloseOk:
 		if failing {
 			return io.EOF
 		}
-	case *connectionUpdateSecret:
+	case *codec.ConnectionUpdateSecret:
 		if failing {
 			return nil
 		}
@@ -114,17 +116,17 @@ func (c *conn) control(f frame) error {
 			return err
 		}
 		c.w.waitRoom(c.stopping)
-		c.w.send(&connectionUpdateSecretOk{}, false)
+		c.w.send(&codec.ConnectionUpdateSecretOk{}, false)
 		return nil
 	}
 	if failing {
 		return nil
 	}
-	return withMethod(Errorf(ChannelError, "unexpected method in connection state running"), m.id())
+	return withMethod(door.Errorf(door.ChannelError, "unexpected method in connection state running"), m.ID())
 }
 
 // updateSecret: a channel's error would have no channel to close, so a refusal closes the connection in any case.
-func (c *conn) updateSecret(m *connectionUpdateSecret) error {
+func (c *conn) updateSecret(m *codec.ConnectionUpdateSecret) error {
 	err := c.client.Session.UpdateSecret(c.ctx, m.NewSecret, m.Reason)
 	if err == nil {
 		return nil
@@ -133,29 +135,29 @@ func (c *conn) updateSecret(m *connectionUpdateSecret) error {
 	if internal {
 		c.log.Error("cannot update the secret", "error", err)
 	}
-	out := &Error{Code: e.Code, Text: e.Text}
+	out := &door.Error{Code: e.Code, Text: e.Text}
 	if !out.Hard() {
-		out.Code = NotAllowed
+		out.Code = door.NotAllowed
 	}
-	return withMethod(out, m.id())
+	return withMethod(out, m.ID())
 }
 
 // decode decodes any method.
-func (c *conn) decode(b []byte) (method, error) {
-	d := decoder{b: b, names: &c.names, arguments: true}
-	id := d.long()
-	m := newMethod(id)
-	if d.err != nil || m == nil {
-		return nil, Errorf(FrameError, "cannot decode a method of class %d, id %d", id>>16, id&0xffff)
+func (c *conn) decode(b []byte) (codec.Method, error) {
+	d := field.Decoder{Rest: b, Names: &c.names, Arguments: true}
+	id := d.Long()
+	m := codec.NewMethod(id)
+	if d.Err != nil || m == nil {
+		return nil, door.Errorf(door.FrameError, "cannot decode a method of class %d, id %d", id>>16, id&0xffff)
 	}
-	if m.decode(&d); d.err == nil && len(d.b) > 0 {
-		d.fail(errTrailing)
+	if m.Decode(&d); d.Err == nil && len(d.Rest) > 0 {
+		d.Fail(errTrailing)
 	}
-	if errors.Is(d.err, errNotUTF8) {
-		return nil, Errorf(FrameError, "%v", d.err)
+	if errors.Is(d.Err, field.ErrNotUTF8) {
+		return nil, door.Errorf(door.FrameError, "%v", d.Err)
 	}
-	if d.err != nil {
-		return nil, withMethod(Errorf(FrameError, "cannot decode %s: %v", m.name(), d.err), id)
+	if d.Err != nil {
+		return nil, withMethod(door.Errorf(door.FrameError, "cannot decode %s: %v", m.Name(), d.Err), id)
 	}
 	return m, nil
 }
@@ -164,19 +166,19 @@ var errTrailing = errors.New("octets follow the last field")
 
 // endedFrame handles a frame on a channel for which channel.close is on its way to the client: only the client's
 // close-ok, or a channel.close that crossed ours, counts.
-func (c *conn) endedFrame(f frame, s *slot) error {
-	b, err := c.fr.payload(f)
-	if err != nil || f.typ != frameMethod {
+func (c *conn) endedFrame(f codec.Frame, s *slot) error {
+	b, err := c.fr.Payload(f)
+	if err != nil || f.Type != codec.FrameMethod {
 		return err
 	}
-	d := decoder{b: b}
-	switch d.long() {
-	case idChannelClose:
-		c.forget(f.channel, s)
+	d := field.Decoder{Rest: b}
+	switch d.Long() {
+	case codec.IDChannelClose:
+		c.forget(f.Channel, s)
 		c.w.waitRoom(c.stopping)
-		c.w.sendOn(f.channel, &channelCloseOk{})
-	case idChannelCloseOk:
-		c.forget(f.channel, s)
+		c.w.sendOn(f.Channel, &codec.ChannelCloseOk{})
+	case codec.IDChannelCloseOk:
+		c.forget(f.Channel, s)
 	}
 	return nil
 }
@@ -189,8 +191,8 @@ func (c *conn) forget(number uint16, s *slot) {
 	s.ch.in.close()
 }
 
-func (c *conn) methodFrame(f frame, s *slot) error {
-	b, err := c.fr.payload(f)
+func (c *conn) methodFrame(f codec.Frame, s *slot) error {
+	b, err := c.fr.Payload(f)
 	if err != nil {
 		return err
 	}
@@ -200,39 +202,39 @@ func (c *conn) methodFrame(f frame, s *slot) error {
 	a := &s.asm
 	switch a.state {
 	case wantHeader:
-		return withMethod(Errorf(UnexpectedFrame, "expected content header for class 60, got non content header frame instead"), a.cmd.id)
+		return withMethod(door.Errorf(door.UnexpectedFrame, "expected content header for class 60, got non content header frame instead"), a.cmd.id)
 	case wantBody, skipBody:
-		return withMethod(Errorf(UnexpectedFrame, "expected content body, got non content body frame instead"), a.cmd.id)
+		return withMethod(door.Errorf(door.UnexpectedFrame, "expected content body, got non content body frame instead"), a.cmd.id)
 	}
-	d := decoder{b: b, names: &c.names}
-	a.cmd = command{id: d.long()}
+	d := field.Decoder{Rest: b, Names: &c.names}
+	a.cmd = command{id: d.Long()}
 	switch a.cmd.id {
-	case idBasicPublish:
-		var m basicPublish
-		m.decode(&d)
+	case codec.IDBasicPublish:
+		var m codec.BasicPublish
+		m.Decode(&d)
 		a.cmd.mandatory, a.cmd.immediate = m.Mandatory, m.Immediate
 		a.cmd.msg = message.Message{Exchange: m.Exchange, RoutingKey: m.RoutingKey}
 		a.state = wantHeader
-	case idBasicAck:
-		var m basicAck
-		m.decode(&d)
+	case codec.IDBasicAck:
+		var m codec.BasicAck
+		m.Decode(&d)
 		a.cmd.tag, a.cmd.multiple = m.DeliveryTag, m.Multiple
-	case idBasicNack:
-		var m basicNack
-		m.decode(&d)
+	case codec.IDBasicNack:
+		var m codec.BasicNack
+		m.Decode(&d)
 		a.cmd.tag, a.cmd.multiple, a.cmd.requeue = m.DeliveryTag, m.Multiple, m.Requeue
-	case idBasicReject:
-		var m basicReject
-		m.decode(&d)
+	case codec.IDBasicReject:
+		var m codec.BasicReject
+		m.Decode(&d)
 		a.cmd.tag, a.cmd.requeue = m.DeliveryTag, m.Requeue
 	default:
 		return c.plainMethod(f, s, b)
 	}
-	if errors.Is(d.err, errNotUTF8) {
-		return Errorf(FrameError, "%v", d.err)
+	if errors.Is(d.Err, field.ErrNotUTF8) {
+		return door.Errorf(door.FrameError, "%v", d.Err)
 	}
-	if d.err != nil || len(d.b) > 0 {
-		return withMethod(Errorf(FrameError, "cannot decode a method of class 60, id %d", a.cmd.id&0xffff), a.cmd.id)
+	if d.Err != nil || len(d.Rest) > 0 {
+		return withMethod(door.Errorf(door.FrameError, "cannot decode a method of class 60, id %d", a.cmd.id&0xffff), a.cmd.id)
 	}
 	if a.state == wantHeader {
 		return nil
@@ -242,46 +244,46 @@ func (c *conn) methodFrame(f frame, s *slot) error {
 }
 
 // plainMethod handles the methods that are not on the hot path.
-func (c *conn) plainMethod(f frame, s *slot, b []byte) error {
+func (c *conn) plainMethod(f codec.Frame, s *slot, b []byte) error {
 	m, err := c.decode(b)
 	if err != nil {
 		return err
 	}
 	switch {
-	case m.id() == idChannelOpen:
-		return withMethod(Errorf(ChannelError, "second 'channel.open' seen"), m.id())
-	case hasContent(m.id()):
-		return withMethod(Errorf(CommandInvalid, "unimplemented method"), m.id())
+	case m.ID() == codec.IDChannelOpen:
+		return withMethod(door.Errorf(door.ChannelError, "second 'channel.open' seen"), m.ID())
+	case codec.HasContent(m.ID()):
+		return withMethod(door.Errorf(door.CommandInvalid, "unimplemented method"), m.ID())
 	}
 	s.asm.cmd.m = m
 	c.deliver(s)
-	if m.id() == idChannelClose {
-		delete(c.channels, f.channel)
+	if m.ID() == codec.IDChannelClose {
+		delete(c.channels, f.Channel)
 	}
 	return nil
 }
 
 // unopened handles a method on a channel that is not open.
-func (c *conn) unopened(f frame, b []byte) error {
+func (c *conn) unopened(f codec.Frame, b []byte) error {
 	m, err := c.decode(b)
 	if err != nil {
 		return err
 	}
-	switch m.id() {
-	case idChannelOpen:
-	case idChannelCloseOk:
+	switch m.ID() {
+	case codec.IDChannelOpen:
+	case codec.IDChannelCloseOk:
 		return nil // ours had crossed the client's channel.close
 	default:
-		return withMethod(Errorf(ChannelError, "expected 'channel.open'"), m.id())
+		return withMethod(door.Errorf(door.ChannelError, "expected 'channel.open'"), m.ID())
 	}
 	c.reap()
 	c.w.waitRoom(c.stopping)
 	if n := len(c.channels); n >= int(c.info.ChannelMax) {
-		return Errorf(NotAllowed, "number of channels opened (%d) has reached the negotiated channel_max (%d)", n, c.info.ChannelMax)
+		return door.Errorf(door.NotAllowed, "number of channels opened (%d) has reached the negotiated channel_max (%d)", n, c.info.ChannelMax)
 	}
 	c.channelID++
-	ch := newChannel(c, ChannelInfo{Connection: c.info.ID, Number: f.channel, ID: c.channelID})
-	c.channels[f.channel] = &slot{ch: ch}
+	ch := newChannel(c, door.ChannelInfo{Connection: c.info.ID, Number: f.Channel, ID: c.channelID})
+	c.channels[f.Channel] = &slot{ch: ch}
 	c.running = append(c.running, ch)
 	go ch.run(c.ctx)
 	return nil
@@ -316,26 +318,26 @@ func (c *conn) reap() {
 	}
 }
 
-func (c *conn) headerFrame(f frame, s *slot) error {
-	b, err := c.fr.payload(f)
+func (c *conn) headerFrame(f codec.Frame, s *slot) error {
+	b, err := c.fr.Payload(f)
 	if err != nil {
 		return err
 	}
 	if s == nil {
-		return Errorf(ChannelError, "expected 'channel.open'")
+		return door.Errorf(door.ChannelError, "expected 'channel.open'")
 	}
 	a := &s.asm
 	switch a.state {
 	case wantMethod:
-		return Errorf(UnexpectedFrame, "expected method frame, got non method frame instead")
+		return door.Errorf(door.UnexpectedFrame, "expected method frame, got non method frame instead")
 	case wantBody, skipBody:
-		return withMethod(Errorf(UnexpectedFrame, "expected content body, got non content body frame instead"), a.cmd.id)
+		return withMethod(door.Errorf(door.UnexpectedFrame, "expected content body, got non content body frame instead"), a.cmd.id)
 	}
-	if len(b) < headerFixed+2 {
-		return withMethod(Errorf(FrameError, "content header too short: %d octets", len(b)), a.cmd.id)
+	if len(b) < codec.HeaderFixed+2 {
+		return withMethod(door.Errorf(door.FrameError, "content header too short: %d octets", len(b)), a.cmd.id)
 	}
-	if class := binary.BigEndian.Uint16(b); class != basicClass {
-		return withMethod(Errorf(UnexpectedFrame, "expected content header for class 60, got one for class %d instead", class), a.cmd.id)
+	if class := binary.BigEndian.Uint16(b); class != codec.BasicClass {
+		return withMethod(door.Errorf(door.UnexpectedFrame, "expected content header for class 60, got one for class %d instead", class), a.cmd.id)
 	}
 	size := binary.BigEndian.Uint64(b[4:])
 	if err := c.client.CheckSize(size); err != nil {
@@ -347,7 +349,7 @@ func (c *conn) headerFrame(f frame, s *slot) error {
 	if size > 0 { // what is not read yet takes no memory
 		c.client.AwaitAlarm()
 	}
-	a.props = append(a.props[:0], b[headerFixed:]...)
+	a.props = append(a.props[:0], b[codec.HeaderFixed:]...)
 	if size == 0 {
 		a.allocate(0)
 		c.publish(s)
@@ -384,28 +386,28 @@ func (a *assembly) room(n int) int64 {
 	return large.Room(int64(n), int64(len(a.cmd.msg.Body))+a.remaining)
 }
 
-func (c *conn) bodyFrame(f frame, s *slot) error {
+func (c *conn) bodyFrame(f codec.Frame, s *slot) error {
 	if s == nil || s.asm.state != wantBody {
-		if _, err := c.fr.payload(f); err != nil {
+		if _, err := c.fr.Payload(f); err != nil {
 			return err
 		}
 		return c.strayBody(f, s)
 	}
 	a := &s.asm
-	if int64(f.size) > a.remaining {
-		return withMethod(Errorf(FrameError, "the body is longer than its header says"), a.cmd.id)
+	if int64(f.Size) > a.remaining {
+		return withMethod(door.Errorf(door.FrameError, "the body is longer than its header says"), a.cmd.id)
 	}
-	if !c.makeRoom(a, int(f.size)) {
-		_, err := c.fr.payload(f) // what comes until the end is discarded
+	if !c.makeRoom(a, int(f.Size)) {
+		_, err := c.fr.Payload(f) // what comes until the end is discarded
 		return err
 	}
 	body := a.cmd.msg.Body
-	n := len(body) + int(f.size)
-	if err := c.fr.into(f, body[len(body):n]); err != nil {
+	n := len(body) + int(f.Size)
+	if err := c.fr.Into(f, body[len(body):n]); err != nil {
 		return err
 	}
 	a.cmd.msg.Body = body[:n]
-	if a.remaining -= int64(f.size); a.remaining == 0 {
+	if a.remaining -= int64(f.Size); a.remaining == 0 {
 		c.freeBody(a)
 		c.publish(s)
 	}
@@ -457,19 +459,19 @@ func (c *conn) freeBody(a *assembly) {
 }
 
 // strayBody handles a body frame that is not part of a content, or of one that is skipped.
-func (c *conn) strayBody(f frame, s *slot) error {
+func (c *conn) strayBody(f codec.Frame, s *slot) error {
 	switch {
 	case s == nil:
-		return Errorf(ChannelError, "expected 'channel.open'")
+		return door.Errorf(door.ChannelError, "expected 'channel.open'")
 	case s.asm.state == skipBody:
-		if s.asm.remaining -= int64(f.size); s.asm.remaining <= 0 {
+		if s.asm.remaining -= int64(f.Size); s.asm.remaining <= 0 {
 			s.asm.state = wantMethod
 		}
 		return nil
 	case s.asm.state == wantHeader:
-		return withMethod(Errorf(UnexpectedFrame, "expected content header for class 60, got non content header frame instead"), s.asm.cmd.id)
+		return withMethod(door.Errorf(door.UnexpectedFrame, "expected content header for class 60, got non content header frame instead"), s.asm.cmd.id)
 	}
-	return Errorf(UnexpectedFrame, "expected method frame, got non method frame instead")
+	return door.Errorf(door.UnexpectedFrame, "expected method frame, got non method frame instead")
 }
 
 // publish hands a complete publish to its channel, after the wait that an alarm imposes.

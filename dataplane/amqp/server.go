@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"warren/dataplane/amqp/codec"
 	"warren/dataplane/door"
 )
 
@@ -46,7 +47,7 @@ type Config struct {
 	// QueueTimeout, if not nil, is what replaces ConsumerTimeout for deliveries with a Token.Ref.
 	QueueTimeout func(ref any) (timeout time.Duration, ok bool)
 	// Admit is asked when a client that has logged in opens a vhost, and may make it wait. nil: all get the zero Ticket.
-	Admit func(ctx context.Context, vhost string) (Ticket, error)
+	Admit func(ctx context.Context, vhost string) (door.Ticket, error)
 	// InitialFrameMax bounds frames before FrameMax is agreed on; at least 8192.
 	InitialFrameMax uint32
 	// HostName, if not nil, returns the name by which an IP address is shown, or "". It is asked after the login.
@@ -77,10 +78,10 @@ func (c Config) withDefaults() Config {
 		c.Product.Version = DefaultProduct().Version
 	}
 	if c.FrameMax == 0 {
-		c.FrameMax = defaultFrameMax
+		c.FrameMax = codec.DefaultFrameMax
 	}
-	c.FrameMax = max(c.FrameMax, initialFrameMax)
-	c.InitialFrameMax = max(c.InitialFrameMax, initialFrameMax)
+	c.FrameMax = max(c.FrameMax, codec.InitialFrameMax)
+	c.InitialFrameMax = max(c.InitialFrameMax, codec.InitialFrameMax)
 	if c.ChannelMax == 0 {
 		c.ChannelMax = 2047
 	}
@@ -114,7 +115,7 @@ type Server struct {
 }
 
 // NewServer makes a server with a door of its own; Serve gives it listeners.
-func NewServer(cfg Config, b Backend) *Server { return ServerAt(door.New(cfg.Door(), b), cfg) }
+func NewServer(cfg Config, b door.Backend) *Server { return ServerAt(door.New(cfg.Door(), b), cfg) }
 
 // ServerAt makes a server at a door that other protocols may share.
 func ServerAt(d *door.Door, cfg Config) *Server {
@@ -135,12 +136,12 @@ func (s *Server) Serve(l net.Listener) error { return s.Door.Serve(l, s) }
 
 // ServeLocal serves a connection from within this process that acts for a user who is logged in already. Its client offers the
 // mechanism EXTERNAL. Such connections are not listed, and are logged at the level debug only.
-func (s *Server) ServeLocal(nc net.Conn, user User) { s.Enter(nc, s, &user) }
+func (s *Server) ServeLocal(nc net.Conn, user door.User) { s.Enter(nc, s, &user) }
 
 // SystemUser is the name of the broker itself where users are named.
 const SystemUser = "none"
 
 // ServeSystem is ServeLocal for the broker itself, which may do everything: shovels, for example.
 func (s *Server) ServeSystem(nc net.Conn) {
-	s.ServeLocal(nc, User{Name: SystemUser, Impersonator: true, System: true})
+	s.ServeLocal(nc, door.User{Name: SystemUser, Impersonator: true, System: true})
 }

@@ -11,6 +11,8 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 	"go.uber.org/goleak"
+
+	"warren/dataplane/door"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -40,7 +42,7 @@ func serve(t testing.TB, b *fakeBroker, cfg Config) (*Server, string) {
 		if err := s.Shutdown(ctx, "the test is over"); err != nil {
 			t.Errorf("shutdown: %v", err)
 		}
-		if err := <-served; !errors.Is(err, ErrServerClosed) {
+		if err := <-served; !errors.Is(err, door.ErrClosed) {
 			t.Errorf("serve: %v", err)
 		}
 		if b.sessions != 0 || b.channels != 0 {

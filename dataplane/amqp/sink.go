@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"warren/dataplane/amqp/codec"
 	"warren/dataplane/door"
 	"warren/dataplane/message"
 )
@@ -12,7 +13,7 @@ import (
 var _ door.Front = (*channel)(nil)
 
 // Deliver implements Sink.
-func (ch *channel) Deliver(ds []Delivery) {
+func (ch *channel) Deliver(ds []door.Delivery) {
 	o := &ch.out
 	o.mu.Lock()
 	over := false
@@ -35,7 +36,7 @@ func (ch *channel) Deliver(ds []Delivery) {
 	o.mu.Unlock()
 	o.ready()
 	if over {
-		ch.Fail(Errorf(InternalError, "more deliveries in flight than the window allows"))
+		ch.Fail(door.Errorf(door.InternalError, "more deliveries in flight than the window allows"))
 	}
 }
 
@@ -91,7 +92,7 @@ func (ch *channel) ConsumerCancelled(tag string) {
 
 // call carries out a method. Consumers that end meanwhile, such as those of a queue that the method deletes, are cancelled after
 // its reply: clients that wait for a reply take a basic.cancel before it for a failure.
-func (ch *channel) call(ctx context.Context, m method) error {
+func (ch *channel) call(ctx context.Context, m codec.Method) error {
 	o := &ch.out
 	o.mu.Lock()
 	o.calling = true
@@ -117,7 +118,7 @@ func (ch *channel) call(ctx context.Context, m method) error {
 func (ch *channel) cancelled(c *consumer) {
 	delete(ch.out.consumers, c.tag)
 	if ch.conn.caps.consumerCancelNotify {
-		ch.out.push(item{kind: itemReply, m: &basicCancel{ConsumerTag: c.tag, NoWait: true}})
+		ch.out.push(item{kind: itemReply, m: &codec.BasicCancel{ConsumerTag: c.tag, NoWait: true}})
 	}
 }
 

@@ -3,6 +3,7 @@ package amqp
 import (
 	"context"
 
+	"warren/dataplane/amqp/codec"
 	"warren/dataplane/door"
 )
 
@@ -16,7 +17,7 @@ type tx struct {
 }
 
 type txSettled struct {
-	outcome Outcome
+	outcome door.Outcome
 	entries []door.Unsettled
 }
 
@@ -38,7 +39,7 @@ func (t *txWait) check(c *confirms) {
 
 func (ch *channel) txSelect() error {
 	if ch.confirming {
-		return Errorf(PreconditionFailed, "cannot switch from confirm to tx mode")
+		return door.Errorf(door.PreconditionFailed, "cannot switch from confirm to tx mode")
 	}
 	if ch.tx == nil {
 		ch.tx = &tx{}
@@ -47,7 +48,7 @@ func (ch *channel) txSelect() error {
 		ch.out.tx.active = true
 		ch.out.mu.Unlock()
 	}
-	ch.out.reply(&txSelectOk{}, false)
+	ch.out.reply(&codec.TxSelectOk{}, false)
 	return nil
 }
 
@@ -67,7 +68,7 @@ func (ch *channel) txPublish(accepted door.Accepted) error {
 func (ch *channel) txCommit(ctx context.Context) error {
 	t := ch.tx
 	if t == nil {
-		return Errorf(PreconditionFailed, "channel is not transactional")
+		return door.Errorf(door.PreconditionFailed, "channel is not transactional")
 	}
 	ch.tx = &tx{}
 	ch.shown.transaction(ch.tx)
@@ -98,16 +99,16 @@ func (ch *channel) txCommit(ctx context.Context) error {
 	o.tx.nacked = false
 	o.mu.Unlock()
 	if nacked {
-		return Errorf(PreconditionFailed, "partial tx completion")
+		return door.Errorf(door.PreconditionFailed, "partial tx completion")
 	}
-	o.reply(&txCommitOk{}, false)
+	o.reply(&codec.TxCommitOk{}, false)
 	return nil
 }
 
 func (ch *channel) txRollback() error {
 	t := ch.tx
 	if t == nil {
-		return Errorf(PreconditionFailed, "channel is not transactional")
+		return door.Errorf(door.PreconditionFailed, "channel is not transactional")
 	}
 	ch.tx = &tx{}
 	ch.shown.transaction(ch.tx)
@@ -118,6 +119,6 @@ func (ch *channel) txRollback() error {
 	ch.out.mu.Lock()
 	ch.out.unacked.PutBack(back)
 	ch.out.mu.Unlock()
-	ch.out.reply(&txRollbackOk{}, false)
+	ch.out.reply(&codec.TxRollbackOk{}, false)
 	return nil
 }

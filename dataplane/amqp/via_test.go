@@ -3,13 +3,15 @@ package amqp
 import (
 	"context"
 	"testing"
+
+	"warren/dataplane/door"
 )
 
 func TestOtherBrokerLearnsTheAddressOfAPassedClient(t *testing.T) {
 	old, home := serve(t, newFakeBroker(), Config{})
-	var ticket Ticket
+	var ticket door.Ticket
 	ticket.Elsewhere = append(ticket.Elsewhere, dialerOf(&home))
-	_, front := serve(t, newFakeBroker(), Config{Admit: func(context.Context, string) (Ticket, error) { return ticket, nil }})
+	_, front := serve(t, newFakeBroker(), Config{Admit: func(context.Context, string) (door.Ticket, error) { return ticket, nil }})
 	r := rawDial(t, front)
 	r.begin(usualTune, nil)
 	r.openChannel(1)

@@ -5,8 +5,10 @@ import (
 	"sync"
 	"time"
 
+	"warren/dataplane/amqp/codec"
 	"warren/dataplane/door"
 	"warren/dataplane/message"
+	"warren/dataplane/message/property"
 	"warren/dataplane/outgoing"
 )
 
@@ -31,8 +33,8 @@ type writer struct {
 
 	mu      sync.Mutex
 	waiting []*outbox
-	control []method // on channel 0
-	final   bool     // connection.close or close-ok is in control; nothing follows it
+	control []codec.Method // on channel 0
+	final   bool           // connection.close or close-ok is in control; nothing follows it
 	wake    chan struct{}
 	room    chan struct{} // the backlog fell
 	broken  func()
@@ -70,7 +72,7 @@ func (w *writer) enqueue(o *outbox) {
 }
 
 // send queues a method on channel 0. After a final one nothing more is taken.
-func (w *writer) send(m method, final bool) {
+func (w *writer) send(m codec.Method, final bool) {
 	w.mu.Lock()
 	if !w.final {
 		w.control = append(w.control, m)
@@ -114,7 +116,7 @@ func (w *writer) run(heartbeat time.Duration) {
 		case <-w.wake:
 		case <-tick:
 			if !w.wrote && !w.ended {
-				_, w.err = w.nc.Write([]byte(heartbeatPayload))
+				_, w.err = w.nc.Write([]byte(codec.HeartbeatPayload))
 			}
 			w.wrote = false
 		case <-w.stop:
@@ -157,7 +159,7 @@ func (w *writer) serve() {
 		}
 		for _, m := range control {
 			if !w.ended {
-				w.buf = appendMethodFrame(w.buf, 0, m)
+				w.buf = codec.AppendMethodFrame(w.buf, 0, m)
 			}
 		}
 		w.ended = w.ended || final && len(control) > 0
@@ -239,35 +241,35 @@ func (w *writer) item(o *outbox, it *item) {
 	start := len(w.buf)
 	switch it.kind {
 	case itemReply:
-		w.buf = appendMethodFrame(w.buf, o.channel, it.m)
+		w.buf = codec.AppendMethodFrame(w.buf, o.channel, it.m)
 		return
 	case itemDeliver:
-		m := basicDeliver{ConsumerTag: it.consumer.tag, DeliveryTag: it.tag, Redelivered: it.redelivered,
+		m := codec.BasicDeliver{ConsumerTag: it.consumer.tag, DeliveryTag: it.tag, Redelivered: it.redelivered,
 			Exchange: it.msg.Exchange, RoutingKey: it.msg.RoutingKey}
-		w.buf = closeFrame(m.append(openFrame(w.buf, frameMethod, o.channel)), start)
+		w.buf = codec.CloseFrame(m.Append(codec.OpenFrame(w.buf, codec.FrameMethod, o.channel)), start)
 		it.consumer.drained++
 		it.consumer.drainedBytes += int64(len(it.msg.Body))
 	case itemGet:
-		m := basicGetOk{DeliveryTag: it.tag, Redelivered: it.redelivered,
+		m := codec.BasicGetOk{DeliveryTag: it.tag, Redelivered: it.redelivered,
 			Exchange: it.msg.Exchange, RoutingKey: it.msg.RoutingKey, MessageCount: it.count}
-		w.buf = closeFrame(m.append(openFrame(w.buf, frameMethod, o.channel)), start)
+		w.buf = codec.CloseFrame(m.Append(codec.OpenFrame(w.buf, codec.FrameMethod, o.channel)), start)
 	case itemReturn:
-		m := basicReturn{ReplyCode: it.code, ReplyText: it.text, Exchange: it.msg.Exchange, RoutingKey: it.msg.RoutingKey}
-		w.buf = closeFrame(m.append(openFrame(w.buf, frameMethod, o.channel)), start)
+		m := codec.BasicReturn{ReplyCode: it.code, ReplyText: it.text, Exchange: it.msg.Exchange, RoutingKey: it.msg.RoutingKey}
+		w.buf = codec.CloseFrame(m.Append(codec.OpenFrame(w.buf, codec.FrameMethod, o.channel)), start)
 	}
 	w.content(o.channel, &it.msg)
 }
 
 // content writes the header and the body; no frame is larger than frame-max.
 func (w *writer) content(channel uint16, m *message.Message) {
-	w.buf = appendHeaderFrame(w.buf, channel, len(m.Body), visible(m.Properties))
+	w.buf = codec.AppendHeaderFrame(w.buf, channel, len(m.Body), property.Visible(m.Properties))
 	for body := m.Body; len(body) > 0; {
-		part := body[:min(len(body), w.frameMax-frameOverhead)]
+		part := body[:min(len(body), w.frameMax-codec.FrameOverhead)]
 		body = body[len(part):]
 		start := len(w.buf)
-		w.buf = openFrame(w.buf, frameBody, channel)
+		w.buf = codec.OpenFrame(w.buf, codec.FrameBody, channel)
 		if len(part) < directSize {
-			if w.buf = closeFrame(append(w.buf, part...), start); len(w.buf) >= writeSize && len(body) > 0 {
+			if w.buf = codec.CloseFrame(append(w.buf, part...), start); len(w.buf) >= writeSize && len(body) > 0 {
 				w.flush() // small frames must not add up to a copy of the body
 			}
 			continue
@@ -277,23 +279,23 @@ func (w *writer) content(channel uint16, m *message.Message) {
 		if w.err == nil {
 			w.err = w.nc.WriteParts(net.Buffers{w.buf, part})
 		}
-		w.buf, w.wrote = append(w.buf[:0], frameEnd), true
+		w.buf, w.wrote = append(w.buf[:0], codec.FrameEnd), true
 	}
 }
 
 func (w *writer) confirm(b []byte, channel uint16, c confirmFrame) []byte {
 	start := len(b)
-	b = openFrame(b, frameMethod, channel)
+	b = codec.OpenFrame(b, codec.FrameMethod, channel)
 	if c.nack {
-		m := basicNack{DeliveryTag: c.tag, Multiple: c.multiple}
-		return closeFrame(m.append(b), start)
+		m := codec.BasicNack{DeliveryTag: c.tag, Multiple: c.multiple}
+		return codec.CloseFrame(m.Append(b), start)
 	}
-	m := basicAck{DeliveryTag: c.tag, Multiple: c.multiple}
-	return closeFrame(m.append(b), start)
+	m := codec.BasicAck{DeliveryTag: c.tag, Multiple: c.multiple}
+	return codec.CloseFrame(m.Append(b), start)
 }
 
 // sendOn sends a method on a channel that has no outbox any more.
-func (w *writer) sendOn(channel uint16, m method) {
+func (w *writer) sendOn(channel uint16, m codec.Method) {
 	o := &outbox{w: w, channel: channel, room: make(chan struct{}, 1)}
 	o.reply(m, true)
 }

@@ -5,14 +5,15 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
+	"warren/dataplane/message/field"
 	"warren/metadata/state"
 )
 
 func TestBindingStoredWithFieldTypeLCanBeRemoved(t *testing.T) {
 	inCluster(t, 1, "", func(t *testing.T, n []*member) {
 		c := n[0].client().declare("q", nil)
-		stored, err := amqp.AppendTable(nil, amqp.Table{"id": uint64(1 << 40)})
+		stored, err := field.AppendTable(nil, door.Table{"id": uint64(1 << 40)})
 		check(t, err)
 		n[0].do(&state.Bind{Binding: state.Binding{Vhost: "/", Source: "amq.match", Kind: state.KindQueue, Destination: "q", Arguments: stored}})
 		bindings := func() (count int) {

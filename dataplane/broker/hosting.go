@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/alarms"
 	"warren/dataplane/broker/clients"
@@ -16,6 +15,7 @@ import (
 	"warren/dataplane/exchange"
 	"warren/dataplane/logcategory"
 	"warren/dataplane/message"
+	"warren/dataplane/message/property"
 	"warren/dataplane/queue/protocol"
 	"warren/dataplane/stream"
 	"warren/metadata/state"
@@ -151,11 +151,11 @@ func (inc *incarnation) readStream(ctx context.Context, q *state.Queue, start st
 func (inc *incarnation) peek(ctx context.Context, q *state.Queue, count int) (out []message.Message, err error) {
 	all, err := inc.node.Masters.ReadHistory(ctx, q, count)
 	for _, p := range all {
-		scan, _ := amqp.ScanProperties(p.Properties) // they were checked when the message was published
+		scan, _ := property.Scan(p.Properties) // they were checked when the message was published
 		m := message.Message{
 			Exchange: p.Exchange, RoutingKey: p.RoutingKey, Properties: p.Properties, Body: p.Body, Persistent: scan.DeliveryMode == 2, Priority: scan.Priority,
 		}
-		if ttl, err := amqp.ParseExpiration(scan.Expiration); err == nil && scan.Present&amqp.PropExpiration != 0 {
+		if ttl, err := door.ParseExpiration(scan.Expiration); err == nil && scan.Present&property.Expiration != 0 {
 			m.Expiry = inc.node.detector.Time() + ttl
 		}
 		out = append(out, m)

@@ -7,12 +7,12 @@ import (
 	"slices"
 	"time"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/alarms"
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/clients"
 	"warren/dataplane/broker/federation"
 	"warren/dataplane/broker/shovel"
+	"warren/dataplane/door"
 	"warren/metadata/parameter"
 	"warren/metadata/policy"
 	"warren/metadata/state"
@@ -111,7 +111,7 @@ func (n *Node) MoverDialer() bridge.Dialer {
 	d := n.Dialer()
 	d.Opened = func(nc net.Conn) net.Conn {
 		if inc := n.current.Load(); inc != nil {
-			return inc.gate.Track(nc, amqp.ViaMover)
+			return inc.gate.Track(nc, door.ViaMover)
 		}
 		return nc
 	}

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/accounts"
 	"warren/dataplane/broker/alarms"
 	"warren/dataplane/broker/clients"
@@ -83,7 +83,7 @@ type Node struct {
 	data   *datadir.Dir
 	began  time.Time
 	// transfers is the memory for messages that shovels, links, adoptions and traces hold.
-	transfers *amqp.Budget
+	transfers *outbound.Budget
 
 	// linkChain is the certificate that links show. It is read only at the start, as linkAuthorities are.
 	linkChain       [][]byte

@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/brokertest"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/datadir"
+	"warren/dataplane/door"
 	"warren/dataplane/vfs"
 	"warren/metadata/state"
 )
@@ -83,7 +83,7 @@ func TestNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	declare, err := sessions.QueueCommand("/", amqp.QueueDeclare{Name: "q", Durable: true}, state.Owner{})
+	declare, err := sessions.QueueCommand("/", door.QueueDeclare{Name: "q", Durable: true}, state.Owner{})
 	if err == nil {
 		_, err = n.Propose(ctx, declare)
 	}

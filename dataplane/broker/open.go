@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/backingqueue/store"
 	"warren/dataplane/broker/accounts"
 	"warren/dataplane/broker/alarms"
@@ -100,7 +100,7 @@ func (n *Node) openStorage(messages string) error {
 	flood := make(chan struct{}, 1)
 	others := []string{n.cfg.DataDir, filepath.Join(n.cfg.DataDir, "raft")}
 	pools, disk := alarms.NewPools(alarms.Bytes(n.cfg.MemoryLimit)), &spool{node: n}
-	n.transfers = &amqp.Budget{Pool: pools.Transfers, Short: n.shortOfMemory, Spool: disk}
+	n.transfers = &outbound.Budget{Pool: pools.Transfers, Short: n.shortOfMemory, Spool: disk}
 	n.backups.Pool = pools.Backups
 	opening := storage.New(storage.Config{
 		Dir: messages, OtherDirs: others, Files: n.files, InPlace: n.anchor.Check, Log: n.log, Low: wake(flood),

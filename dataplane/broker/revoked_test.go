@@ -6,9 +6,9 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/federation"
 	"warren/dataplane/broker/shovel"
+	"warren/dataplane/door"
 	"warren/metadata/state"
 )
 
@@ -211,7 +211,7 @@ func TestWaitingRequestsEndWithTheirPermission(t *testing.T) {
 func TestLoginsEndWithTheAbsenceOfTheirNode(t *testing.T) {
 	inCluster(t, 3, "", func(t *testing.T, n []*member) {
 		n[0].permit(".*")
-		logIn := func(m *member) amqp.User { return m.Accounts.LogIn(t.Context(), "app", "app").User() }
+		logIn := func(m *member) door.User { return m.Accounts.LogIn(t.Context(), "app", "app").User() }
 		healthy, absent := logIn(n[1]), logIn(n[2])
 		heal := n[2].cutOff()
 		until(t, "the node is declared down", func() bool { return !n[0].sees(n[2]).Status.Up() })

@@ -10,7 +10,7 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
 	"warren/metadata/parameter"
 	"warren/metadata/policy"
@@ -338,7 +338,7 @@ func TestShovelWindowIsBoundedInBytes(t *testing.T) {
 		c.publish("from", bodies...)
 		setShovel(n, sourceHere+`,"src-queue":"from"`)
 		time.Sleep(5 * time.Minute)
-		if held := n[0].transfers.Used(); held > window || held < window/2 || window > amqp.MaxWindow {
+		if held := n[0].transfers.Used(); held > window || held < window/2 || window > outbound.MaxWindow {
 			t.Errorf("the shovel holds %d bytes, and its window has %d", held, window)
 		}
 		for i := range bodies {

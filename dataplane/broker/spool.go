@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"path"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/alarms"
 	"warren/dataplane/vfs"
 )
@@ -20,15 +20,15 @@ type spool struct {
 	mu   vfs.DiskLock // for the one name that each file has at first
 }
 
-// HasRoom implements amqp.Spool.
+// HasRoom implements outbound.Spool.
 func (s *spool) HasRoom(bytes int64) bool {
 	space, err := s.node.machine.Files().Space(s.node.cfg.DataDir)
 	_, limit := s.node.Alarms.Limits()
 	return err == nil && space.Free > uint64(bytes)+alarms.Bytes(limit)+spoolMargin
 }
 
-// Create implements amqp.Spool.
-func (s *spool) Create() (amqp.SpoolFile, error) {
+// Create implements outbound.Spool.
+func (s *spool) Create() (outbound.SpoolFile, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	files, name := s.node.machine.Files(), path.Join(s.node.cfg.DataDir, "spool")

@@ -87,3 +87,7 @@ func (c *Client) awaitChannels() {
 		<-ch.closed
 	}
 }
+
+// PrefetchBytes is an argument of a consumer. A Warren stops delivering on the channel soon after so many bytes are
+// unacknowledged, so that it holds no message that the client has no room for.
+const PrefetchBytes = "x-prefetch-bytes"

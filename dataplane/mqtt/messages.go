@@ -10,9 +10,9 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/door"
 	"warren/dataplane/message"
+	"warren/dataplane/message/property"
 	"warren/dataplane/mqtt/packet"
 )
 
@@ -56,7 +56,7 @@ func (e *extras) encode() []byte {
 
 // extrasOf passes over a header that it cannot read: any client of AMQP can send one.
 func extrasOf(m *message.Message) extras {
-	b, _ := amqp.Header(m.Properties, headerExtras).([]byte)
+	b, _ := property.Header(m.Properties, headerExtras).([]byte)
 	if len(b) < 2 || b[0] != extrasVersion {
 		return extras{}
 	}
@@ -73,7 +73,7 @@ func extrasOf(m *message.Message) extras {
 
 // qos is that with which a message was published.
 func (e *extras) qos(m *message.Message) byte {
-	if scan, _ := amqp.ScanProperties(m.Properties); scan.DeliveryMode != 2 { // they were checked when it was published
+	if scan, _ := property.Scan(m.Properties); scan.DeliveryMode != 2 { // they were checked when it was published
 		return 0
 	}
 	if e.identity != "" {
@@ -84,11 +84,11 @@ func (e *extras) qos(m *message.Message) byte {
 
 // publishOf makes the message of a PUBLISH or a will.
 func (cfg *Config) publishOf(p *packet.Packet, key string, e extras) (door.Publish, door.Claims, error) {
-	stored := amqp.Properties{Present: amqp.PropDeliveryMode, DeliveryMode: 1 + min(p.QoS, 1)}
+	stored := property.List{Present: property.DeliveryMode, DeliveryMode: 1 + min(p.QoS, 1)}
 	var claims door.Claims
 	if seconds, expires := p.Properties.Find(packet.MessageExpiry); expires {
 		stored.Expiration = strconv.FormatInt(min(1000*int64(seconds.Number), door.MaxExpiration), 10)
-		stored.Present |= amqp.PropExpiration
+		stored.Present |= property.Expiration
 		claims.Expiration = []byte(stored.Expiration)
 	}
 	if own := forSubscribers(p.Properties); len(own) > 0 {
@@ -104,7 +104,7 @@ func (cfg *Config) publishOf(p *packet.Packet, key string, e extras) (door.Publi
 	if e.retain || e.identity != "" || e.publisher != "" || e.properties != nil {
 		setHeader(&stored, headerExtras, e.encode())
 	}
-	encoded, err := amqp.AppendProperties(nil, stored)
+	encoded, err := property.Append(nil, stored)
 	return door.Publish{Retain: p.Retain, Message: message.Message{
 		Exchange: cfg.Exchange, RoutingKey: key, Persistent: p.QoS > 0, Properties: encoded, Body: p.Payload,
 	}}, claims, err
@@ -137,28 +137,28 @@ func makeSafe(own packet.Properties) {
 	}
 }
 
-func setHeader(p *amqp.Properties, name string, value any) {
+func setHeader(p *property.List, name string, value any) {
 	if p.Headers == nil {
-		p.Headers = amqp.Table{}
+		p.Headers = door.Table{}
 	}
 	p.Headers[name] = value
-	p.Present |= amqp.PropHeaders
+	p.Present |= property.Headers
 }
 
 // storeProperties translates what AMQP 0-9-1 can express.
-func (cfg *Config) storeProperties(stored *amqp.Properties, own packet.Properties) {
+func (cfg *Config) storeProperties(stored *property.List, own packet.Properties) {
 	for _, p := range own {
 		short := len(p.Text) <= maxKey
 		_, taken := stored.Headers[p.Text]
 		switch {
 		case p.ID == packet.ContentType && short && isASCII(p.Text):
 			stored.ContentType = p.Text
-			stored.Present |= amqp.PropContentType
+			stored.Present |= property.ContentType
 		case p.ID == packet.ResponseTopic:
 			setHeader(stored, headerResponseTopic, cfg.keyOf(p.Text))
 		case p.ID == packet.CorrelationData && short && packet.IsText(p.Text):
 			stored.CorrelationID = p.Text
-			stored.Present |= amqp.PropCorrelationID
+			stored.Present |= property.CorrelationID
 		case p.ID == packet.CorrelationData:
 			setHeader(stored, headerCorrelation, p.Text)
 		case p.ID == packet.UserProperty && short && utf8.ValidString(p.Text) && !taken && !isReserved(p.Text):
@@ -177,8 +177,8 @@ func isASCII(s string) bool {
 }
 
 // storedProperties is the opposite of storeProperties, and also takes the messages of other protocols.
-func (cfg *Config) storedProperties(stored *amqp.Properties) (out packet.Properties) {
-	if stored.Present&amqp.PropContentType != 0 && packet.IsText(stored.ContentType) {
+func (cfg *Config) storedProperties(stored *property.List) (out packet.Properties) {
+	if stored.Present&property.ContentType != 0 && packet.IsText(stored.ContentType) {
 		out = append(out, packet.Property{ID: packet.ContentType, Text: stored.ContentType})
 	}
 	used := map[string]bool{}
@@ -186,7 +186,7 @@ func (cfg *Config) storedProperties(stored *amqp.Properties) (out packet.Propert
 		out = append(out, packet.Property{ID: packet.ResponseTopic, Text: cfg.TopicOf(key)})
 		used[headerResponseTopic] = true
 	}
-	if stored.Present&amqp.PropCorrelationID != 0 {
+	if stored.Present&property.CorrelationID != 0 {
 		out = append(out, packet.Property{ID: packet.CorrelationData, Text: stored.CorrelationID})
 	} else if data, ok := stored.Headers[headerCorrelation].(string); ok && len(data) <= 0xFFFF {
 		out = append(out, packet.Property{ID: packet.CorrelationData, Text: data})
@@ -215,8 +215,8 @@ func headerText(value any) (string, bool) {
 
 // propertiesOf are those with which a client of MQTT 5 gets a message at a time, in Unix milliseconds.
 func (cfg *Config) propertiesOf(m *message.Message, e *extras, now func() int64) packet.Properties {
-	scan, _ := amqp.ScanProperties(m.Properties) // they were checked when it was published
-	if scan.Present&^amqp.PropDeliveryMode == 0 {
+	scan, _ := property.Scan(m.Properties) // they were checked when it was published
+	if scan.Present&^property.DeliveryMode == 0 {
 		return nil
 	}
 	out, exact := packet.Properties(nil), false
@@ -226,10 +226,10 @@ func (cfg *Config) propertiesOf(m *message.Message, e *extras, now func() int64)
 		makeSafe(out) // any client of AMQP can send the header
 	}
 	if !exact {
-		stored, _ := amqp.DecodeProperties(m.Properties)
+		stored, _ := property.Decode(m.Properties)
 		out = cfg.storedProperties(&stored)
 	}
-	if scan.Present&amqp.PropExpiration != 0 && m.Expiry != 0 {
+	if scan.Present&property.Expiration != 0 && m.Expiry != 0 {
 		left := (max(m.Expiry-now(), 0) + 999) / 1000
 		out = append(out, packet.Property{ID: packet.MessageExpiry, Number: uint32(left)})
 	}
@@ -238,7 +238,7 @@ func (cfg *Config) propertiesOf(m *message.Message, e *extras, now func() int64)
 
 // withTopic is for a message that a link, a shovel or an operator has sent to a queue whose name is no topic. A link notes the original one.
 func withTopic(m message.Message) *message.Message {
-	if original, _ := amqp.Header(m.Properties, "x-original-routing-key").(string); isTopic(original) && len(original) <= math.MaxUint8 {
+	if original, _ := property.Header(m.Properties, "x-original-routing-key").(string); isTopic(original) && len(original) <= math.MaxUint8 {
 		m.RoutingKey = original
 	} else {
 		m.RoutingKey = withoutWildcards.Replace(m.RoutingKey)

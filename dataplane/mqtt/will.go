@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/door"
+	"warren/dataplane/message/property"
 	"warren/dataplane/mqtt/packet"
 )
 
@@ -47,9 +47,9 @@ func (c *conn) restampWill() {
 		return
 	}
 	m := c.will.message.Message()
-	e := amqp.EditProperties(m.Properties)
-	e.Delete(amqp.PropTimestamp)
-	e.DeleteHeader(amqp.HeaderTimestamp)
+	e := property.Edit(m.Properties)
+	e.Delete(property.Timestamp)
+	e.DeleteHeader(property.HeaderTimestamp)
 	unstamped, err := e.Bytes()
 	if err == nil {
 		ctx, cancel := c.lastSteps()

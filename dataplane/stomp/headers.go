@@ -6,42 +6,42 @@ import (
 	"slices"
 	"strconv"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/door"
 	"warren/dataplane/message"
+	"warren/dataplane/message/property"
 )
 
 // textProperty finds the property that a header of text stands for; nil if there is none.
-func textProperty(p *amqp.Properties, name string) (field *string, flag uint16) {
+func textProperty(p *property.List, name string) (field *string, flag uint16) {
 	switch name {
 	case "content-type":
-		return &p.ContentType, amqp.PropContentType
+		return &p.ContentType, property.ContentType
 	case "content-encoding":
-		return &p.ContentEncoding, amqp.PropContentEncoding
+		return &p.ContentEncoding, property.ContentEncoding
 	case "correlation-id":
-		return &p.CorrelationID, amqp.PropCorrelationID
+		return &p.CorrelationID, property.CorrelationID
 	case "reply-to":
-		return &p.ReplyTo, amqp.PropReplyTo
+		return &p.ReplyTo, property.ReplyTo
 	case "expiration":
-		return &p.Expiration, amqp.PropExpiration
+		return &p.Expiration, property.Expiration
 	case "amqp-message-id":
-		return &p.MessageID, amqp.PropMessageID
+		return &p.MessageID, property.MessageID
 	case "type":
-		return &p.Type, amqp.PropType
+		return &p.Type, property.Type
 	case "user-id":
-		return &p.UserID, amqp.PropUserID
+		return &p.UserID, property.UserID
 	case "app-id":
-		return &p.AppID, amqp.PropAppID
+		return &p.AppID, property.AppID
 	}
 	return nil, 0
 }
 
 // propertiesOf translates the headers of a SEND. Those that are no property become headers of text, as in RabbitMQ,
 // receipt and content-length among them.
-func propertiesOf(f *frame) (p amqp.Properties, err error) {
-	p = amqp.Properties{Present: amqp.PropHeaders, Headers: amqp.Table{}}
+func propertiesOf(f *frame) (p property.List, err error) {
+	p = property.List{Present: property.Headers, Headers: door.Table{}}
 	if f.flag("persistent", false) {
-		p.DeliveryMode, p.Present = 2, p.Present|amqp.PropDeliveryMode
+		p.DeliveryMode, p.Present = 2, p.Present|property.DeliveryMode
 	}
 	for _, h := range f.headers {
 		if err != nil {
@@ -57,10 +57,10 @@ func propertiesOf(f *frame) (p amqp.Properties, err error) {
 			*field, p.Present = h.value, p.Present|flag
 		case h.name == "priority":
 			n, err = nearest(h.name, h.value, 0, math.MaxUint8)
-			p.Priority, p.Present = uint8(n), p.Present|amqp.PropPriority
+			p.Priority, p.Present = uint8(n), p.Present|property.Priority
 		case h.name == "timestamp":
 			n, err = nearest(h.name, h.value, 0, math.MaxInt64)
-			p.Timestamp, p.Present = amqp.Timestamp(n), p.Present|amqp.PropTimestamp
+			p.Timestamp, p.Present = door.Timestamp(n), p.Present|property.Timestamp
 		case h.name == "message-id":
 			err = complain("Invalid header", "'message-id' is not allowed on 'SEND'.\n")
 		case len(h.name) > maxName:
@@ -73,15 +73,15 @@ func propertiesOf(f *frame) (p amqp.Properties, err error) {
 }
 
 // publishOf makes the message of a SEND, and names what the door has to check.
-func publishOf(to destination, p amqp.Properties, body []byte) (door.Publish, door.Claims, error) {
+func publishOf(to destination, p property.List, body []byte) (door.Publish, door.Claims, error) {
 	var claims door.Claims
-	if p.Present&amqp.PropUserID != 0 {
+	if p.Present&property.UserID != 0 {
 		claims.UserID = []byte(p.UserID)
 	}
-	if p.Present&amqp.PropExpiration != 0 {
+	if p.Present&property.Expiration != 0 {
 		claims.Expiration = []byte(p.Expiration)
 	}
-	encoded, err := amqp.AppendProperties(make([]byte, 0, 64), p)
+	encoded, err := property.Append(make([]byte, 0, 64), p)
 	return door.Publish{Message: message.Message{
 		Exchange: to.exchange, RoutingKey: to.key, Persistent: p.DeliveryMode == 2, Priority: p.Priority,
 		Properties: encoded, Body: body,
@@ -91,7 +91,7 @@ func publishOf(to destination, p amqp.Properties, body []byte) (door.Publish, do
 // addProperties gives a MESSAGE the headers of a message's properties, in RabbitMQ's order. Only texts and integers of
 // 32 and 64 bits have a form in STOMP. No header replaces one that the frame has, so a publisher cannot forge those.
 func (f *frame) addProperties(encoded []byte) {
-	p, _ := amqp.DecodeProperties(encoded) // they were checked when the message was published
+	p, _ := property.Decode(encoded) // they were checked when the message was published
 	own := frame{headers: f.headers}
 	add := func(name, value string) {
 		if name == "reply-to" {
@@ -126,17 +126,17 @@ func (f *frame) addProperties(encoded []byte) {
 	}
 }
 
-func propertyText(p *amqp.Properties, name string) (value string, present bool) {
+func propertyText(p *property.List, name string) (value string, present bool) {
 	switch name {
 	case "timestamp":
-		return strconv.FormatUint(uint64(p.Timestamp), 10), p.Present&amqp.PropTimestamp != 0
+		return strconv.FormatUint(uint64(p.Timestamp), 10), p.Present&property.Timestamp != 0
 	case "priority":
-		return strconv.Itoa(int(p.Priority)), p.Present&amqp.PropPriority != 0
+		return strconv.Itoa(int(p.Priority)), p.Present&property.Priority != 0
 	case "persistent":
 		if p.DeliveryMode == 2 {
 			return "true", true
 		}
-		return strconv.Itoa(int(p.DeliveryMode)), p.Present&amqp.PropDeliveryMode != 0
+		return strconv.Itoa(int(p.DeliveryMode)), p.Present&property.DeliveryMode != 0
 	}
 	field, flag := textProperty(p, name)
 	return *field, p.Present&flag != 0

@@ -3,8 +3,8 @@ package stomp
 import (
 	"strings"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/door"
+	"warren/dataplane/message/property"
 )
 
 // maxDeclared is how many queues of /queue a connection remembers. It declares the others again.
@@ -129,7 +129,7 @@ func (c *conn) publish(m *sending) error {
 }
 
 // resolveReplyTo replaces a /temp-queue by a queue of this connection, to which it subscribes the client.
-func (c *conn) resolveReplyTo(p *amqp.Properties) error {
+func (c *conn) resolveReplyTo(p *property.List) error {
 	if !strings.HasPrefix(p.ReplyTo, toTempQueue+"/") {
 		return nil
 	}

@@ -3,10 +3,10 @@ package stream
 import (
 	"slices"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/memory"
 	"warren/dataplane/message"
+	"warren/dataplane/message/property"
 )
 
 // Headers of messages.
@@ -44,7 +44,7 @@ func (f *Filter) takes(m *message.Message) bool {
 	if f == nil {
 		return true
 	}
-	value, has := amqp.Header(m.Properties, FilterHeader).(string)
+	value, has := property.Header(m.Properties, FilterHeader).(string)
 	if !has {
 		return f.Unfiltered
 	}
@@ -63,7 +63,7 @@ type Record struct {
 // Message is the record as a consumer gets it, with its offset as a header.
 func (r *Record) Message() message.Message {
 	m := message.Message{Exchange: r.Exchange, RoutingKey: r.RoutingKey, Properties: r.Properties, Body: r.Body, Persistent: true}
-	return amqp.WithIntegerHeader(m, OffsetHeader, Offset(r.Position))
+	return property.WithIntegerHeader(m, OffsetHeader, Offset(r.Position))
 }
 
 // Batch is a piece of a stream. The next one begins at position Next.

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
 )
 
 // Broker is where scripts run, as user guest, one at a time in each virtual host.
@@ -204,7 +204,7 @@ func (r *run) settle() error {
 func (r *run) depths() (state string, quiet bool, err error) {
 	names := slices.Sorted(maps.Keys(r.queues))
 	for _, name := range names {
-		if err := r.control.send(queueDeclare, uint16(0), name, byte(1), amqp.Table{}); err != nil {
+		if err := r.control.send(queueDeclare, uint16(0), name, byte(1), door.Table{}); err != nil {
 			return "", false, err
 		}
 	}

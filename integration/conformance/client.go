@@ -9,7 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
+	"warren/dataplane/message/field"
 )
 
 // Methods of AMQP 0-9-1: the class in the upper half, the method in the lower.
@@ -81,7 +82,7 @@ func dial(address, vhost string) (*client, error) {
 		_, err = c.read()
 	}
 	if err == nil {
-		_, err = c.call(connectionStartOK, amqp.Table{}, "PLAIN", longString("\x00guest\x00guest"), "en_US")
+		_, err = c.call(connectionStartOK, door.Table{}, "PLAIN", longString("\x00guest\x00guest"), "en_US")
 	}
 	if err == nil {
 		err = c.send(connectionTuneOK, uint16(1), uint32(131072), uint16(0))
@@ -125,8 +126,8 @@ func (c *client) send(method uint32, args ...any) (err error) {
 			b = append(append(b, byte(len(v))), v...)
 		case longString:
 			b = append(binary.BigEndian.AppendUint32(b, uint32(len(v))), v...)
-		case amqp.Table:
-			b, err = amqp.AppendTable(b, v)
+		case door.Table:
+			b, err = field.AppendTable(b, v)
 		default:
 			b, err = binary.Append(b, binary.BigEndian, v)
 		}

@@ -7,12 +7,14 @@ import (
 	"strconv"
 	"strings"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
+	"warren/dataplane/message/field"
+	"warren/dataplane/message/property"
 )
 
 // parseTable reads words of the form NAME=VALUE.
-func parseTable(words []string) (amqp.Table, error) {
-	table := amqp.Table{}
+func parseTable(words []string) (door.Table, error) {
+	table := door.Table{}
 	for _, word := range words {
 		name, text, _ := strings.Cut(word, "=")
 		value, err := parseField(text)
@@ -54,7 +56,7 @@ func parseField(word string) (any, error) {
 	n, err := strconv.ParseInt(text, 10, 64)
 	value, known := map[string]any{
 		"b": int8(n), "B": uint8(n), "s": int16(n), "u": uint16(n), "I": int32(n), "i": uint32(n), "l": n, "L": uint64(n),
-		"T": amqp.Timestamp(n), "D": amqp.Decimal{Scale: 1, Value: uint32(n)},
+		"T": door.Timestamp(n), "D": door.Decimal{Scale: 1, Value: uint32(n)},
 	}[tag]
 	if !known {
 		return nil, fmt.Errorf("unknown type %q", tag)
@@ -90,9 +92,9 @@ func formatField(value any) string {
 		return "V:"
 	case []byte:
 		return "x:" + string(v)
-	case amqp.Decimal:
+	case door.Decimal:
 		return fmt.Sprint("D:", v.Value)
-	case amqp.Table:
+	case door.Table:
 		return "F:{" + strings.Join(formatTable(v), ",") + "}"
 	case []any:
 		var parts []string
@@ -101,10 +103,10 @@ func formatField(value any) string {
 		}
 		return "A:[" + strings.Join(parts, ",") + "]"
 	}
-	return fmt.Sprint(typeTags[amqp.TypeName(value)], ":", value)
+	return fmt.Sprint(typeTags[field.TypeName(value)], ":", value)
 }
 
-func formatTable(table amqp.Table) (words []string) {
+func formatTable(table door.Table) (words []string) {
 	for _, name := range slices.Sorted(maps.Keys(table)) {
 		words = append(words, name+"="+formatField(table[name]))
 	}
@@ -112,30 +114,30 @@ func formatTable(table amqp.Table) (words []string) {
 }
 
 // parseProperties takes the fields whose names begin with @ for properties, and the others for headers.
-func parseProperties(words []string) (p amqp.Properties, err error) {
+func parseProperties(words []string) (p property.List, err error) {
 	if p.Headers, err = parseTable(words); err != nil {
 		return p, err
 	}
 	for name, value := range p.Headers {
 		text, _ := value.(string)
-		number, _ := amqp.Integer(value)
+		number, _ := field.Integer(value)
 		switch name {
 		case "@delivery_mode":
-			p.Present, p.DeliveryMode = p.Present|amqp.PropDeliveryMode, uint8(number)
+			p.Present, p.DeliveryMode = p.Present|property.DeliveryMode, uint8(number)
 		case "@priority":
-			p.Present, p.Priority = p.Present|amqp.PropPriority, uint8(number)
+			p.Present, p.Priority = p.Present|property.Priority, uint8(number)
 		case "@timestamp":
-			p.Present, p.Timestamp = p.Present|amqp.PropTimestamp, amqp.Timestamp(number)
+			p.Present, p.Timestamp = p.Present|property.Timestamp, door.Timestamp(number)
 		case "@expiration":
-			p.Present, p.Expiration = p.Present|amqp.PropExpiration, text
+			p.Present, p.Expiration = p.Present|property.Expiration, text
 		case "@message_id":
-			p.Present, p.MessageID = p.Present|amqp.PropMessageID, text
+			p.Present, p.MessageID = p.Present|property.MessageID, text
 		case "@user_id":
-			p.Present, p.UserID = p.Present|amqp.PropUserID, text
+			p.Present, p.UserID = p.Present|property.UserID, text
 		case "@headers": // a table, though it may be empty
-			p.Present |= amqp.PropHeaders
+			p.Present |= property.Headers
 		default:
-			p.Present |= amqp.PropHeaders
+			p.Present |= property.Headers
 			continue
 		}
 		delete(p.Headers, name)
@@ -145,18 +147,18 @@ func parseProperties(words []string) (p amqp.Properties, err error) {
 
 // formatProperties describes the properties of a message that was received, without what differs on purpose or by the clock.
 func formatProperties(encoded []byte) (string, error) {
-	properties, err := amqp.PropertyTable(encoded)
+	properties, err := property.Table(encoded)
 	if err != nil {
 		return "", err
 	}
 	if text, ok := properties["expiration"].(string); ok {
-		ms, _ := amqp.ParseExpiration([]byte(text)) // RabbitMQ writes the number anew; Warren leaves properties as they are
+		ms, _ := door.ParseExpiration([]byte(text)) // RabbitMQ writes the number anew; Warren leaves properties as they are
 		properties["expiration"] = fmt.Sprint(ms)
 	}
-	headers, _ := properties["headers"].(amqp.Table)
+	headers, _ := properties["headers"].(door.Table)
 	deaths, _ := headers["x-death"].([]any)
 	for _, death := range deaths {
-		if table, ok := death.(amqp.Table); ok {
+		if table, ok := death.(door.Table); ok {
 			delete(table, "time")
 		}
 		delete(headers, "CC") // Warren removes it with a dead-letter routing key, as RabbitMQ's documentation says

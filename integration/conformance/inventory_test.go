@@ -13,8 +13,8 @@ import (
 	"strings"
 	"testing"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/config"
+	"warren/dataplane/door"
 )
 
 const basicConsume = 60<<16 | 20
@@ -130,7 +130,7 @@ func session(t *testing.T, b Broker) *client {
 	const exclusive = byte(4)
 	c, err := dial(b.AMQP, b.VHost)
 	if err == nil {
-		_, err = c.call(queueDeclare, uint16(0), "q", exclusive, amqp.Table{})
+		_, err = c.call(queueDeclare, uint16(0), "q", exclusive, door.Table{})
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -142,7 +142,7 @@ func checksConsumerArgument(t *testing.T, b Broker, name string) bool {
 	t.Helper()
 	c := session(t, b)
 	defer c.close()
-	_, err := c.call(basicConsume, uint16(0), "q", "tag", byte(0), amqp.Table{name: []any{}})
+	_, err := c.call(basicConsume, uint16(0), "q", "tag", byte(0), door.Table{name: []any{}})
 	return errors.As(err, new(*closedError))
 }
 
@@ -153,7 +153,7 @@ func answerFields(t *testing.T, b Broker, before ...func()) (all []string) {
 	defer c.close()
 	put(t, b, "queues/v/idle", `{"durable":true}`)
 	put(t, b, "policies/v/fields", `{"pattern":"^idle$","definition":{"ha-mode":"all"}}`)
-	if _, err := c.call(basicConsume, uint16(0), "q", "tag", byte(0), amqp.Table{}); err != nil {
+	if _, err := c.call(basicConsume, uint16(0), "q", "tag", byte(0), door.Table{}); err != nil {
 		t.Fatal(err)
 	}
 	for _, f := range before {

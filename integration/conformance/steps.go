@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/message/property"
 )
 
 // step plays one line. "-" stands for an empty name or key, and FIELDS are NAME=VALUE.
@@ -170,7 +170,7 @@ func (r *run) publishFields(exchange, key, body string, mandatory bool, fields [
 	if err != nil {
 		return "", err
 	}
-	encoded, err := amqp.AppendProperties(nil, properties)
+	encoded, err := property.Append(nil, properties)
 	if err != nil {
 		return "", err
 	}
@@ -181,7 +181,7 @@ func (r *run) retry(exchange, key string) (string, error) {
 	if r.last.properties == nil {
 		return "nothing to publish", nil
 	}
-	editor := amqp.EditProperties(r.last.properties)
+	editor := property.Edit(r.last.properties)
 	if _, dead := editor.Header("x-death"); dead {
 		editor.DeleteHeader("CC") // as in formatProperties
 	}

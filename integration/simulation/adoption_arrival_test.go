@@ -10,7 +10,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
 	"warren/dataplane/info"
 )
 
@@ -163,7 +163,7 @@ func TestStagedMoveNamesAnExchangeThatLosesItsAlternate(t *testing.T) {
 
 func TestStagedFinishWaitsForTheClientsOfANodeThatMissedTheSwitch(t *testing.T) {
 	afterSwitch(t, func(t *testing.T, c *Cluster, old *Node, _ *rabbit.Channel) {
-		passed, err := old.dialWith(rabbit.Table{amqp.ViaProperty: "192.0.2.1:1234"})
+		passed, err := old.dialWith(rabbit.Table{door.ViaProperty: "192.0.2.1:1234"})
 		must(t, err)
 		finish := func() error {
 			return c.Nodes[0].askWithin(recovery, func(ctx context.Context, a admin.Node) error {

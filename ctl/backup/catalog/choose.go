@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"warren/ctl/definitions/check"
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/declare"
+	"warren/dataplane/message/field"
 	"warren/metadata/parameter"
 	"warren/metadata/policy"
 	"warren/metadata/state"
@@ -101,7 +101,7 @@ func dropDeadLettering(q *state.DeclareQueue) error {
 	}
 	maps.DeleteFunc(args, func(key string, _ any) bool { return letters(key) })
 	q.Compared = slices.DeleteFunc(q.Compared, func(a state.Argument) bool { return letters(a.Key) })
-	q.Arguments, err = amqp.AppendTable(nil, args)
+	q.Arguments, err = field.AppendTable(nil, args)
 	return err
 }
 

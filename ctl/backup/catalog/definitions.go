@@ -8,8 +8,8 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/declare"
+	"warren/dataplane/door"
 	"warren/dataplane/info"
 	"warren/metadata/state"
 )
@@ -93,7 +93,7 @@ func (c *converter) declare(d admin.Definition) error {
 	if err := json.Unmarshal([]byte(d.JSON), &q); err != nil {
 		return err
 	}
-	declaration := amqp.QueueDeclare{Name: q.Name, Durable: q.Durable, AutoDelete: q.AutoDelete, Arguments: amqp.TableOf(q.Arguments)}
+	declaration := door.QueueDeclare{Name: q.Name, Durable: q.Durable, AutoDelete: q.AutoDelete, Arguments: door.TableOf(q.Arguments)}
 	named := slices.ContainsFunc(q.Arguments, func(a info.Argument) bool { return a.Name == state.ArgQueueType })
 	if t, _ := state.ParseQueueType(q.Type); t != state.Classic && !named {
 		declaration = declare.WithType(declaration, t)
@@ -106,9 +106,9 @@ func (c *converter) declare(d admin.Definition) error {
 }
 
 func (c *converter) declareExchange(x info.Exchange) error {
-	cmd, err := declare.Exchange(x.VHost, amqp.ExchangeDeclare{
+	cmd, err := declare.Exchange(x.VHost, door.ExchangeDeclare{
 		Name: x.Name, Type: x.Type, Durable: x.Durable, AutoDelete: x.AutoDelete, Internal: x.Internal,
-		Arguments: amqp.TableOf(x.Arguments),
+		Arguments: door.TableOf(x.Arguments),
 	}, false)
 	if err != nil {
 		return err

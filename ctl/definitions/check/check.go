@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/declare"
+	"warren/dataplane/door"
 	"warren/metadata/bounds"
 	"warren/metadata/policy"
 	"warren/metadata/state"
@@ -341,7 +341,7 @@ func explain(err error) (reason, cure string) {
 	var own *admin.Error
 	var invalid *policy.ValidationError
 	var refused *state.Error
-	var exception *amqp.Error
+	var exception *door.Error
 	reason, cure = err.Error(), "correct it in the file"
 	switch {
 	case errors.Is(err, errHomeless):

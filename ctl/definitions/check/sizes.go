@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"warren/ctl/admin"
-	"warren/dataplane/amqp"
+	"warren/dataplane/message/field"
 	"warren/metadata/bounds"
 	"warren/metadata/state"
 )
@@ -37,7 +37,7 @@ func checkSizes(cmd state.Command) error {
 	case *state.Bind:
 		arguments = c.Binding.Arguments
 	}
-	for _, err := range []error{bounds.Bytes("the name", name, bounds.ShortName), amqp.CheckArguments(arguments), state.CheckSizes(cmd)} {
+	for _, err := range []error{bounds.Bytes("the name", name, bounds.ShortName), field.CheckArguments(arguments), state.CheckSizes(cmd)} {
 		if err != nil {
 			return sized(err)
 		}

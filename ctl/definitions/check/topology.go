@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/declare"
+	"warren/dataplane/door"
 	"warren/dataplane/info"
 	"warren/metadata/placement"
 	"warren/metadata/state"
@@ -42,8 +42,8 @@ func (c *checker) exchange(d admin.Definition) error {
 		return nil
 	}
 	_, exists := c.s.Exchange(x.VHost, x.Name)
-	cmd, err := declare.Exchange(x.VHost, amqp.ExchangeDeclare{
-		Name: x.Name, Type: x.Type, Durable: x.Durable, AutoDelete: x.AutoDelete, Internal: x.Internal, Arguments: amqp.TableOf(x.Arguments),
+	cmd, err := declare.Exchange(x.VHost, door.ExchangeDeclare{
+		Name: x.Name, Type: x.Type, Durable: x.Durable, AutoDelete: x.AutoDelete, Internal: x.Internal, Arguments: door.TableOf(x.Arguments),
 	}, false)
 	if exists {
 		if err == nil {
@@ -93,7 +93,7 @@ func (c *checker) queue(d admin.Definition) error {
 		c.leaveOut(o, errors.New("its name is reserved for MQTT"), "nothing: the broker declares it when a client needs it")
 		return nil
 	}
-	declaration := amqp.QueueDeclare{Name: q.Name, Durable: q.Durable, AutoDelete: q.AutoDelete, Arguments: amqp.TableOf(q.Arguments)}
+	declaration := door.QueueDeclare{Name: q.Name, Durable: q.Durable, AutoDelete: q.AutoDelete, Arguments: door.TableOf(q.Arguments)}
 	_, named := declaration.Arguments[state.ArgQueueType]
 	t, known := state.ParseQueueType(q.Type)
 	switch {
@@ -173,7 +173,7 @@ func (c *checker) binding(d admin.Definition) error {
 			return nil
 		}
 	}
-	declared := amqp.Binding{Source: b.Source, Destination: b.Destination, RoutingKey: b.RoutingKey, Arguments: amqp.TableOf(b.Arguments)}
+	declared := door.Binding{Source: b.Source, Destination: b.Destination, RoutingKey: b.RoutingKey, Arguments: door.TableOf(b.Arguments)}
 	if x, ok := c.s.Exchange(b.VHost, b.Source); ok {
 		if err := declare.CheckBinding(x.Type, declared); err != nil {
 			return err

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
 )
 
 const (
@@ -19,19 +19,19 @@ const (
 type Account struct {
 	Name string
 	Tags []string
-	// Rights are the user's if another service than the cluster's metadata says what the user may do; see amqp.User.
-	Rights amqp.Rights
+	// Rights are the user's if another service than the cluster's metadata says what the user may do; see door.User.
+	Rights door.Rights
 	// Pass is what the user logged in with if it expires.
-	Pass amqp.Pass
+	Pass door.Pass
 
 	sources []tagSource // of Tags
-	login   amqp.Standing
+	login   door.Standing
 }
 
 // User is the account as the AMQP server knows it.
-func (a *Account) User() amqp.User {
-	return amqp.User{
-		Name: a.Name, Impersonator: slices.Contains(a.Tags, amqp.TagImpersonator), Rights: a.Rights, Pass: a.Pass, Standing: a.login,
+func (a *Account) User() door.User {
+	return door.User{
+		Name: a.Name, Impersonator: slices.Contains(a.Tags, door.TagImpersonator), Rights: a.Rights, Pass: a.Pass, Standing: a.login,
 	}
 }
 

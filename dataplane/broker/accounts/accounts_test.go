@@ -17,8 +17,8 @@ import (
 	ber "github.com/go-asn1-ber/asn1-ber"
 	"github.com/go-ldap/ldap/v3"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/config"
+	"warren/dataplane/door"
 	"warren/metadata/state"
 )
 
@@ -195,9 +195,9 @@ func TestPermissionsOfAService(t *testing.T) {
 		if a == nil || !a.User().Impersonator || a.Rights == nil {
 			t.Fatalf("account %+v", a)
 		}
-		for _, q := range []amqp.Question{
-			{Kind: amqp.KindVHost, VHost: "/", Address: "10.0.0.1"}, {Kind: amqp.KindQueue, VHost: "/", Permission: "read", Name: "q"},
-			{Kind: amqp.KindTopic, VHost: "/", Permission: "write", Name: "x", RoutingKey: "k"},
+		for _, q := range []door.Question{
+			{Kind: door.KindVHost, VHost: "/", Address: "10.0.0.1"}, {Kind: door.KindQueue, VHost: "/", Permission: "read", Name: "q"},
+			{Kind: door.KindTopic, VHost: "/", Permission: "write", Name: "x", RoutingKey: "k"},
 		} {
 			for range 3 {
 				if !a.Rights.Allows(q) {
@@ -214,7 +214,7 @@ func TestPermissionsOfAService(t *testing.T) {
 	if !slices.Equal(asked, want) {
 		t.Errorf("asked\n%s\nnot\n%s", strings.Join(asked, "\n"), strings.Join(want, "\n"))
 	}
-	if c.LogIn(t.Context(), "a", "right").Rights.Allows(amqp.Question{Kind: amqp.KindQueue, VHost: "/", Permission: "read", Name: "closed"}) {
+	if c.LogIn(t.Context(), "a", "right").Rights.Allows(door.Question{Kind: door.KindQueue, VHost: "/", Permission: "read", Name: "closed"}) {
 		t.Error("allowed what the service denies")
 	}
 

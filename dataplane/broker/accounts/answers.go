@@ -4,8 +4,8 @@ import (
 	"sync"
 	"time"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/rights"
+	"warren/dataplane/door"
 )
 
 // maxAnswers bounds the permissions that are remembered for one login.
@@ -14,7 +14,7 @@ const maxAnswers = 1024
 // answers are the permissions that a login was found to have. They are asked for with each message.
 type answers struct {
 	mu  sync.Mutex
-	all map[amqp.Question]grant
+	all map[door.Question]grant
 }
 
 // grant is a permission that a login was given.
@@ -25,28 +25,28 @@ type grant struct {
 	unanswered time.Time
 }
 
-func (a *answers) has(q amqp.Question) bool {
+func (a *answers) has(q door.Question) bool {
 	g, _ := a.get(q)
 	return time.Now().Before(g.until)
 }
 
 // get also returns a grant that is due for renewal.
-func (a *answers) get(q amqp.Question) (grant, bool) {
+func (a *answers) get(q door.Question) (grant, bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	g, ok := a.all[q]
 	return g, ok
 }
 
-func (a *answers) add(q amqp.Question, until time.Time) {
+func (a *answers) add(q door.Question, until time.Time) {
 	a.put(q, grant{given: time.Now(), until: until})
 }
 
-func (a *answers) put(q amqp.Question, g grant) {
+func (a *answers) put(q door.Question, g grant) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.all == nil {
-		a.all = map[amqp.Question]grant{}
+		a.all = map[door.Question]grant{}
 	}
 	if _, known := a.all[q]; !known && len(a.all) >= maxAnswers {
 		a.evict()
@@ -57,19 +57,19 @@ func (a *answers) put(q amqp.Question, g grant) {
 // evict drops one grant, if possible that of a routing key: the other keys need the grant of their exchange.
 // Grants to read go last, because their loss has to be noticed for the consumers' sake.
 func (a *answers) evict() {
-	var victim amqp.Question
+	var victim door.Question
 	for q := range a.all {
-		if victim.Kind == "" || q.Permission != rights.Read || q.Kind == amqp.KindTopic {
+		if victim.Kind == "" || q.Permission != rights.Read || q.Kind == door.KindTopic {
 			victim = q
 		}
-		if victim.Kind == amqp.KindTopic {
+		if victim.Kind == door.KindTopic {
 			break
 		}
 	}
 	delete(a.all, victim)
 }
 
-func (a *answers) drop(q amqp.Question) (had bool) {
+func (a *answers) drop(q door.Question) (had bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	_, had = a.all[q]

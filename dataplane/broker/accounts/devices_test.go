@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/config"
+	"warren/dataplane/door"
 )
 
 func TestServiceIsAskedAboutEachDevice(t *testing.T) {
@@ -18,8 +18,8 @@ func TestServiceIsAskedAboutEachDevice(t *testing.T) {
 	})
 	for _, id := range []string{"one", "two", "one"} {
 		a := c.LogInFrom(t.Context(), "u", "p", Device{ClientID: id, VHost: "v"})
-		for _, kind := range []string{amqp.KindVHost, amqp.KindQueue, amqp.KindTopic} {
-			a.Rights.Allows(amqp.Question{Kind: kind, VHost: "v", ClientID: id})
+		for _, kind := range []string{door.KindVHost, door.KindQueue, door.KindTopic} {
+			a.Rights.Allows(door.Question{Kind: kind, VHost: "v", ClientID: id})
 		}
 	}
 	c.LogInFrom(t.Context(), "u", "p", Device{ClientID: "one", VHost: "w"})
@@ -47,15 +47,15 @@ func TestDirectoryQueriesSeeTheClientIdentifier(t *testing.T) {
 	d := &directory{cfg: config.LDAP{
 		ResourceQuery: match("${name}", "^${client_id}$"), TopicQuery: match("${routing_key}", "^${variable_map.client_id}$"),
 	}}
-	for _, kind := range []string{amqp.KindQueue, amqp.KindTopic} {
+	for _, kind := range []string{door.KindQueue, door.KindTopic} {
 		for id, want := range map[string]bool{"a.b": true, "other": false, ".*": false} {
-			q := amqp.Question{Kind: kind, Name: "a.b", RoutingKey: "a.b", ClientID: id}
+			q := door.Question{Kind: kind, Name: "a.b", RoutingKey: "a.b", ClientID: id}
 			if got, err := d.decider(directoryUser{name: "u"})(t.Context(), q); got != want || err != nil {
 				t.Errorf("%s, client %q: %v, %v", kind, id, got, err)
 			}
 		}
 	}
-	wildcard := amqp.Question{Kind: amqp.KindTopic, Permission: "read", RoutingKey: "#", ClientID: "#"}
+	wildcard := door.Question{Kind: door.KindTopic, Permission: "read", RoutingKey: "#", ClientID: "#"}
 	if got, err := d.decider(directoryUser{name: "u"})(t.Context(), wildcard); got || err != nil {
 		t.Errorf("the client # may read all topics: %v, %v", got, err)
 	}

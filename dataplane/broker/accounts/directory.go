@@ -10,9 +10,9 @@ import (
 
 	"github.com/go-ldap/ldap/v3"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/clienttls"
 	"warren/dataplane/broker/config"
+	"warren/dataplane/door"
 )
 
 // directory logs users in at an LDAP server, and evaluates the queries that say what they may do.
@@ -116,20 +116,20 @@ func (d *directory) lookUp(s *ldapSession, as config.LDAPBind, vars variables) (
 }
 
 // decider answers the questions about a user's permissions.
-func (d *directory) decider(user directoryUser) func(context.Context, amqp.Question) (bool, error) {
+func (d *directory) decider(user directoryUser) func(context.Context, door.Question) (bool, error) {
 	var stale staleBind
-	return func(ctx context.Context, q amqp.Question) (bool, error) {
+	return func(ctx context.Context, q door.Question) (bool, error) {
 		vars := userVariables(user.name, user.dn)
 		vars["vhost"] = q.VHost
 		if q.FillsClientID() {
 			vars[clientIDVariable(q)] = q.ClientID
 		}
 		query := d.cfg.VHostQuery
-		if q.Kind != amqp.KindVHost {
+		if q.Kind != door.KindVHost {
 			vars["resource"], vars["name"], vars["permission"] = q.Kind, q.Name, q.Permission
 			query = d.cfg.ResourceQuery
 		}
-		if q.Kind == amqp.KindTopic {
+		if q.Kind == door.KindTopic {
 			vars["routing_key"], vars["variable_map.username"], vars["variable_map.vhost"] = q.RoutingKey, user.name, q.VHost
 			query = d.cfg.TopicQuery
 		}

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"testing"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/config"
+	"warren/dataplane/door"
 )
 
 // Active Directory's names are sent as they were typed; in a distinguished name they are escaped.
@@ -42,7 +42,7 @@ func TestSplitBackendsAndCertificates(t *testing.T) {
 	cfg := config.Auth{Backends: backends("internal/http"), HTTP: config.AuthHTTP{UserPath: server.URL, VHostPath: server.URL + "/vhost"}}
 	c, _ := newChecker(t, cfg, "a", "banned")
 	a := c.Certified(t.Context(), "a")
-	if a == nil || !slices.Equal(a.Tags, []string{"management"}) || a.Rights == nil || !a.Rights.Allows(amqp.Question{Kind: amqp.KindVHost}) {
+	if a == nil || !slices.Equal(a.Tags, []string{"management"}) || a.Rights == nil || !a.Rights.Allows(door.Question{Kind: door.KindVHost}) {
 		t.Errorf("got %+v, want the cluster's tag and the service's permissions", a)
 	}
 	for _, name := range []string{"banned", "stranger"} {

@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/tokens"
+	"warren/dataplane/door"
 )
 
 // issuer accepts access tokens as passwords.
@@ -46,8 +46,8 @@ type heldToken struct {
 	answers answers
 }
 
-// Allows implements amqp.Rights.
-func (h *holder) Allows(q amqp.Question) bool {
+// Allows implements door.Rights.
+func (h *holder) Allows(q door.Question) bool {
 	token := h.token.Load()
 	if token.answers.has(q) {
 		return true
@@ -59,10 +59,10 @@ func (h *holder) Allows(q amqp.Question) bool {
 	return true
 }
 
-// Expires implements amqp.Pass.
+// Expires implements door.Pass.
 func (h *holder) Expires() time.Time { return h.token.Load().Expires }
 
-// Renew implements amqp.Pass.
+// Renew implements door.Pass.
 func (h *holder) Renew(ctx context.Context, secret string) error {
 	ctx, cancel := context.WithTimeout(ctx, maxWait)
 	defer cancel()

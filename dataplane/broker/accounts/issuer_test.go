@@ -15,8 +15,8 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/config"
+	"warren/dataplane/door"
 )
 
 func pemFile(t *testing.T, kind string, der []byte) string {
@@ -52,8 +52,8 @@ func withIssuer(t *testing.T, entries ...string) (cfg config.Auth, issue func(us
 	}
 }
 
-func reading(queue string) amqp.Question {
-	return amqp.Question{Kind: amqp.KindQueue, VHost: "/", Permission: "read", Name: queue}
+func reading(queue string) door.Question {
+	return door.Question{Kind: door.KindQueue, VHost: "/", Permission: "read", Name: queue}
 }
 
 // A token names its user, and nothing that was remembered outlasts it.

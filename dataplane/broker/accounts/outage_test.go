@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/config"
+	"warren/dataplane/door"
 )
 
 // The manners of a fickle service besides HTTP statuses.
@@ -61,7 +61,7 @@ func withFickleService(t *testing.T, ttl time.Duration) (*Checker, *fickle) {
 	return c, f
 }
 
-func holding(t *testing.T, c *Checker, queue string) amqp.Rights {
+func holding(t *testing.T, c *Checker, queue string) door.Rights {
 	t.Helper()
 	a := c.LogIn(t.Context(), "a", "p")
 	if a == nil || !a.Rights.Allows(reading(queue)) {
@@ -157,7 +157,7 @@ func TestManyRoutingKeysDoNotDisplaceTheGrantOfAQueue(t *testing.T) {
 		c, service := withFickleService(t, 0)
 		rights := holding(t, c, "q")
 		for i := range 3 * maxAnswers {
-			rights.Allows(amqp.Question{Kind: amqp.KindTopic, RoutingKey: fmt.Sprint(i)})
+			rights.Allows(door.Question{Kind: door.KindTopic, RoutingKey: fmt.Sprint(i)})
 		}
 		if service.manner.Store(hangingUp); !rights.Allows(reading("q")) {
 			t.Error("the grant is gone")

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
 )
 
 // renewalPause is how long a grant holds at least after the service has failed to renew it, before it is asked again.
@@ -22,20 +22,20 @@ type serviceRights struct {
 	// identity is what else the service's answers depend on, besides the name.
 	identity string
 	// decide returns an error if the service has given no answer, and none for a refusal.
-	decide  func(context.Context, amqp.Question) (bool, error)
+	decide  func(context.Context, door.Question) (bool, error)
 	answers answers
-	lost    atomic.Pointer[func(amqp.Question)]
+	lost    atomic.Pointer[func(door.Question)]
 }
 
 // OnLoss has f called when a login loses a permission that a service had granted it. f must not wait.
-func OnLoss(user amqp.User, f func(amqp.Question)) {
+func OnLoss(user door.User, f func(door.Question)) {
 	if r, ok := user.Rights.(*serviceRights); ok {
 		r.lost.Store(&f)
 	}
 }
 
 // withdraw ends a grant, if there is one.
-func (r *serviceRights) withdraw(q amqp.Question) {
+func (r *serviceRights) withdraw(q door.Question) {
 	if lost := r.lost.Load(); r.answers.drop(q) && lost != nil {
 		(*lost)(q)
 	}
@@ -46,8 +46,8 @@ func (r *serviceRights) forLogin() *serviceRights {
 	return &serviceRights{asked: r.asked, name: r.name, identity: r.identity, decide: r.decide}
 }
 
-// Allows implements amqp.Rights.
-func (r *serviceRights) Allows(q amqp.Question) bool {
+// Allows implements door.Rights.
+func (r *serviceRights) Allows(q door.Question) bool {
 	g, granted := r.answers.get(q)
 	if time.Now().Before(g.until) {
 		return true
@@ -87,7 +87,7 @@ func (r *serviceRights) Allows(q amqp.Question) bool {
 }
 
 // prolong keeps a grant that the service has failed to renew, and reports whether the grace period allows that.
-func (r *serviceRights) prolong(q amqp.Question, g grant, failure error, pause time.Duration) bool {
+func (r *serviceRights) prolong(q door.Question, g grant, failure error, pause time.Duration) bool {
 	now := time.Now()
 	g.unanswered = r.asked.watch.awaySince(g.unanswered)
 	if stale := new(staleBindError); errors.As(failure, &stale) {
@@ -100,7 +100,7 @@ func (r *serviceRights) prolong(q amqp.Question, g grant, failure error, pause t
 }
 
 // ask asks the service, whose connection would be waited for in any case: a client that is gone does not cut it short.
-func (r *serviceRights) ask(q amqp.Question) (bool, error) {
+func (r *serviceRights) ask(q door.Question) (bool, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), maxWait)
 	defer cancel()
 	done, ok := r.asked.turn(ctx)
@@ -117,8 +117,8 @@ func (r *serviceRights) ask(q amqp.Question) (bool, error) {
 }
 
 // clientIDVariable is the name under which RabbitMQ gives a service the client identifier of a question.
-func clientIDVariable(q amqp.Question) string {
-	if q.Kind == amqp.KindTopic {
+func clientIDVariable(q door.Question) string {
+	if q.Kind == door.KindTopic {
 		return "variable_map.client_id"
 	}
 	return "client_id"

@@ -7,8 +7,8 @@ import (
 	"golang.org/x/text/cases"
 	"golang.org/x/text/unicode/norm"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/config"
+	"warren/dataplane/door"
 )
 
 // ignoresSpelling says whether an entry of auth_backends takes several spellings of a name for one user. If the
@@ -40,7 +40,7 @@ func significant(r rune) rune {
 }
 
 // HasName says whether a name means the user who has logged in. A user of a directory has it in any spelling.
-func HasName(user amqp.User, name string) bool {
+func HasName(user door.User, name string) bool {
 	if user.Name == name {
 		return true
 	}
@@ -54,7 +54,7 @@ type Identity struct {
 }
 
 // IdentityOf is a user's.
-func IdentityOf(user amqp.User) Identity {
+func IdentityOf(user door.User) Identity {
 	if OfDirectory(user) {
 		return Identity{user.Standing.(*login).inDirectory, true}
 	}
@@ -67,7 +67,7 @@ func IdentitiesNamed(name string) [2]Identity {
 }
 
 // OfDirectory says whether other spellings of the user's name mean the same user.
-func OfDirectory(user amqp.User) bool {
+func OfDirectory(user door.User) bool {
 	l, ok := user.Standing.(*login)
 	return ok && l.inDirectory != ""
 }

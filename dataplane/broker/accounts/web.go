@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/clienttls"
 	"warren/dataplane/broker/config"
+	"warren/dataplane/door"
 )
 
 // web asks an HTTP service as RabbitMQ's plugin does. Its answer begins with allow or deny.
@@ -66,7 +66,7 @@ func (w *web) logIn(ctx context.Context, name, password string, from Device) (*A
 // rights are those of a user, whose tags the service is told with each question.
 func (w *web) rights(name string, tags []string) *serviceRights {
 	joined := strings.Join(tags, " ")
-	return &serviceRights{asked: w.asked, name: name, identity: joined, decide: func(ctx context.Context, q amqp.Question) (bool, error) {
+	return &serviceRights{asked: w.asked, name: name, identity: joined, decide: func(ctx context.Context, q door.Question) (bool, error) {
 		path, values := w.question(name, joined, q)
 		_, ok, err := w.ask(ctx, path, values)
 		if refusesByStatus(err) {
@@ -122,19 +122,19 @@ func (w *web) ask(ctx context.Context, path string, values url.Values) (more []s
 }
 
 // question is where and how the service is asked.
-func (w *web) question(name, tags string, q amqp.Question) (path string, values url.Values) {
+func (w *web) question(name, tags string, q door.Question) (path string, values url.Values) {
 	values = url.Values{"username": {name}, "vhost": {q.VHost}, "tags": {tags}}
 	if q.ClientID != "" {
 		values.Set(clientIDVariable(q), q.ClientID)
 	}
-	if q.Kind == amqp.KindVHost {
+	if q.Kind == door.KindVHost {
 		values.Set("ip", q.Address)
 		return w.cfg.VHostPath, values
 	}
 	values.Set("resource", q.Kind)
 	values.Set("name", q.Name)
 	values.Set("permission", q.Permission)
-	if q.Kind != amqp.KindTopic {
+	if q.Kind != door.KindTopic {
 		return w.cfg.ResourcePath, values
 	}
 	values.Set("routing_key", q.RoutingKey)

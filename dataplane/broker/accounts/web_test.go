@@ -13,8 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/config"
+	"warren/dataplane/door"
 	"warren/metadata/state"
 )
 
@@ -87,7 +87,7 @@ func TestAnswersAreNotMixedUp(t *testing.T) {
 	if c.LogIn(t.Context(), "a", "bc") != nil || c.LogIn(t.Context(), "ab", "d") != nil || other.Rights.Allows(reading("q")) {
 		t.Error("an answer counts for another user or password")
 	}
-	for i := range reflect.TypeFor[amqp.Question]().NumField() {
+	for i := range reflect.TypeFor[door.Question]().NumField() {
 		q := reading("q")
 		reflect.ValueOf(&q).Elem().Field(i).SetString("other")
 		if a.Rights.Allows(q) {

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 )
 
 // alarmEvery is how often a run looks whether its destination blocks publishers, beside each of its own steps.
@@ -18,10 +18,10 @@ const confirmPatience = 30 * time.Second
 // write to the socket.
 type alarmWatch struct {
 	refused func(error)
-	source  *amqp.Window
+	source  *outbound.Window
 
 	mu          sync.Mutex
-	destination *amqp.Outbound
+	destination *outbound.Conn
 	reported    string    // the alarm, until ended has seen it go
 	awaited     time.Time // since when a confirm is due; zero: none is
 }
@@ -45,7 +45,7 @@ func (w *alarmWatch) answered(more bool) {
 	}
 }
 
-func (w *alarmWatch) follow(destination *amqp.Outbound) {
+func (w *alarmWatch) follow(destination *outbound.Conn) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.destination = destination

@@ -13,7 +13,8 @@ import (
 	"sync"
 	"time"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/door"
 	"warren/metadata/parameter"
 )
 
@@ -30,7 +31,7 @@ type Dialer struct {
 	// CallTimeout, if not 0, is how long a channel waits for an answer.
 	CallTimeout time.Duration
 	// Budget, if not nil, is the memory that the messages under way on all connections may take.
-	Budget *amqp.Budget
+	Budget *outbound.Budget
 	// CatchUp, if not nil, returns when this node knows of every change of the metadata before the call.
 	CatchUp func(context.Context) error
 	// Opened, if not nil, may wrap each connection to another broker before the handshake.
@@ -69,7 +70,7 @@ func (d Dialer) LeadsTo(ctx context.Context, all []parameter.URI, vhost string, 
 	if other.VHost != c.VHost || other.Cluster() != c.Cluster() {
 		return false, nil
 	}
-	if _, err = other.Inspect(queue); amqp.Refused(err, amqp.NotFound) {
+	if _, err = other.Inspect(queue); outbound.Refused(err, door.NotFound) {
 		return false, nil
 	}
 	return err == nil, err
@@ -85,11 +86,11 @@ func vhostOf(to parameter.URI, otherwise string) string {
 
 // Connection is a connection to a broker. Close it.
 type Connection struct {
-	*amqp.Outbound
+	*outbound.Conn
 	URI   parameter.URI
 	VHost string
 
-	budget *amqp.Budget
+	budget *outbound.Budget
 	guard  func() error // see Dialer.Guard; may be nil
 
 	mu    sync.Mutex
@@ -108,9 +109,9 @@ func (c *Connection) cutAfter(ctx context.Context, nc net.Conn) {
 
 func (c *Connection) open(ctx context.Context, d Dialer, name string) (err error) {
 	o := c.URI.Options()
-	login := amqp.Login{
+	login := outbound.Login{
 		VHost: c.VHost, Mechanisms: o.Mechanisms, Heartbeat: o.Heartbeat, FrameMax: uint32(o.FrameMax), ChannelMax: uint16(o.ChannelMax),
-		Properties: amqp.Table{"product": d.Product, "version": d.Version, "connection_name": name, amqp.Resends: true}, CallTimeout: d.CallTimeout,
+		Properties: door.Table{"product": d.Product, "version": d.Version, "connection_name": name, door.Resends: true}, CallTimeout: d.CallTimeout,
 		Budget: d.Budget,
 	}
 	maps.Copy(login.Properties, d.Properties)
@@ -129,7 +130,7 @@ func (c *Connection) open(ctx context.Context, d Dialer, name string) (err error
 		return err
 	}
 	c.cutAfter(ctx, nc)
-	c.Outbound, err = amqp.Connect(nc, login)
+	c.Conn, err = outbound.Connect(nc, login)
 	return err
 }
 
@@ -146,7 +147,7 @@ func (c *Connection) release() {
 
 // Close closes the connection in order: the other broker has read all that was sent when it returns, unless the connection was cut.
 func (c *Connection) Close() {
-	c.Outbound.Close(finishTimeout) // whatever is lost with it is delivered again
+	c.Conn.Close(finishTimeout) // whatever is lost with it is delivered again
 	c.release()
 }
 
@@ -186,9 +187,9 @@ func explain(err error, to parameter.URI) error {
 		}
 	}
 	switch {
-	case amqp.Refused(cause, amqp.AccessRefused):
+	case outbound.Refused(cause, door.AccessRefused):
 		return fmt.Errorf("the user or the password in the URI is refused: %w", err)
-	case amqp.Refused(cause, amqp.NotAllowed):
+	case outbound.Refused(cause, door.NotAllowed):
 		return fmt.Errorf("the virtual host does not exist, or the user has no access to it: %w", err)
 	}
 	return err

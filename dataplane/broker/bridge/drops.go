@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 )
 
 // With the modes on-publish and no-ack, the source forgets a message whatever the destination does with it. A run still
@@ -35,7 +35,7 @@ func (r *run) readWatched() {
 		if !ok {
 			break
 		}
-		if lastRefused = v != amqp.Confirmed; lastRefused {
+		if lastRefused = v != outbound.Confirmed; lastRefused {
 			refused++
 		} else {
 			r.taken++

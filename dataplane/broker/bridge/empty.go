@@ -8,7 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/door"
 	"warren/retry"
 )
 
@@ -26,9 +27,9 @@ var (
 
 // Backlog is what a queue that is retired still holds.
 type Backlog struct {
-	Source *amqp.OutboundChannel
+	Source *outbound.Channel
 	Ready  int64
-	got    []amqp.Received // taken on Source already
+	got    []outbound.Received // taken on Source already
 }
 
 // Retire empties a queue that gets no more messages, and deletes it. move is called until there is none. If it wants no
@@ -43,7 +44,7 @@ func (c *Connection) Retire(name string, move func(Backlog) (more bool, err erro
 			return fmt.Errorf("queue '%s' is to be replaced, and still has a consumer", name)
 		}
 		left := Backlog{Ready: int64(q.Messages)}
-		err = c.Do(func(in *amqp.OutboundChannel) (err error) {
+		err = c.Do(func(in *outbound.Channel) (err error) {
 			if left.Source = in; left.Ready == 0 {
 				if left.got, err = straggler(in, name); err != nil || left.got == nil {
 					return err
@@ -83,13 +84,13 @@ func (c *Connection) RetireWhole(ctx context.Context, name string, p *Progress, 
 
 // straggler takes a message from a queue that was counted as empty, if it has one. Messages may still have been on their
 // way to it, and RabbitMQ gives 0 as the length of a quorum queue that is slow to answer.
-func straggler(in *amqp.OutboundChannel, queue string) ([]amqp.Received, error) {
+func straggler(in *outbound.Channel, queue string) ([]outbound.Received, error) {
 	time.Sleep(stragglerTime)
 	d, ok, err := in.Get(queue)
 	if ok {
-		return []amqp.Received{d}, nil
+		return []outbound.Received{d}, nil
 	}
-	if amqp.Refused(err, amqp.ResourceLocked) { // a quorum queue with a single active consumer allows no get
+	if outbound.Refused(err, door.ResourceLocked) { // a quorum queue with a single active consumer allows no get
 		return nil, nil
 	}
 	return nil, err

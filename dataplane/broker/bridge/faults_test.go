@@ -10,7 +10,7 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	bt "warren/dataplane/broker/bridge/bridgetest"
 	"warren/dataplane/broker/brokertest"
 	"warren/metadata/parameter"
@@ -39,7 +39,10 @@ func (h *history) attempt(ctx context.Context, p *Progress) error {
 	}
 	f := Flow{
 		Queue: "q", Open: ends[1].Channel, Window: h.window, Count: -1, Moved: p.Moved, Refused: p.Refused,
-		Address: func(d *amqp.Received) Letter { d.Exchange = "x"; return Letter{Content: d.Content, Mandatory: true} },
+		Address: func(d *outbound.Received) Letter {
+			d.Exchange = "x"
+			return Letter{Content: d.Content, Mandatory: true}
+		},
 	}
 	var err error
 	if f.Source, err = ends[0].Channel(); err != nil {

@@ -5,7 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/door"
 	"warren/retry"
 )
 
@@ -17,7 +18,7 @@ const redialEvery = 2 * time.Second
 type keeper struct {
 	flow *Flow
 	// consuming is the run's window while it takes itself for a consumer.
-	consuming atomic.Pointer[amqp.Window]
+	consuming atomic.Pointer[outbound.Window]
 	spare     *Connection
 	dialled   time.Time
 }
@@ -34,11 +35,11 @@ func (k *keeper) touch(ctx context.Context) {
 		if !k.redial(ctx) {
 			return
 		}
-		conn = k.spare.Outbound
+		conn = k.spare.Conn
 	}
 	if ch, err := conn.Channel(); err == nil {
 		defer ch.Close()
-		_, _ = ch.QueueDeclare(amqp.QueueDeclare{Name: k.flow.Queue, Passive: true})
+		_, _ = ch.QueueDeclare(door.QueueDeclare{Name: k.flow.Queue, Passive: true})
 	}
 }
 

@@ -8,8 +8,11 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/transfer"
+	"warren/dataplane/door"
+	"warren/dataplane/message/field"
+	"warren/dataplane/message/property"
 )
 
 const (
@@ -25,7 +28,7 @@ const (
 
 // Letter is a message as it is published.
 type Letter struct {
-	amqp.Content
+	outbound.Content
 	Drop      bool // acknowledge it, and do not publish it
 	Mandatory bool // it must reach a queue, also through an exchange
 	// StoredApart: the destination stores it apart from the letters without this mark, and a crash may keep the one kind and lose the other.
@@ -42,19 +45,19 @@ type Letter struct {
 // Flow is a run from a queue to a destination.
 type Flow struct {
 	// Source is an open channel. The run consumes Queue on it, with Tag and Arguments, and has at most Window messages under way.
-	// An amqp.Window bounds their bytes.
-	Source     *amqp.OutboundChannel
+	// An outbound.Window bounds their bytes.
+	Source     *outbound.Channel
 	Queue, Tag string
-	Arguments  amqp.Table
+	Arguments  door.Table
 	Window     int
 	// Sizes, if not nil, are those of the job's earlier messages. Such a job's bodies may be spooled, so Address leaves them as they are.
 	Sizes *Sizes
 	// CaughtUp: the source is a stream that has nothing new.
 	CaughtUp bool
 	// Got are messages that were taken on Source before the run. They come first.
-	Got []amqp.Received
+	Got []outbound.Received
 	// Open makes the destination's channel: at the start, and when that was closed or has lost its queue. The run closes it.
-	Open func() (*amqp.OutboundChannel, error)
+	Open func() (*outbound.Channel, error)
 	// Redial, if not nil, opens another connection to the source, over which a run that has lost its own keeps the queue from expiring.
 	Redial func(context.Context) (*Connection, error)
 	// Patient: the run keeps its messages while Open fails.
@@ -74,8 +77,8 @@ type Flow struct {
 	Pause <-chan struct{}
 
 	// Address makes of a delivery what is published. Prepare, if not nil, is called before each publish.
-	Address func(*amqp.Received) Letter
-	Prepare func(*amqp.OutboundChannel, *Letter) error
+	Address func(*outbound.Received) Letter
+	Prepare func(*outbound.Channel, *Letter) error
 	// Started, if not nil, is called when both ends are open.
 	Started func()
 	// Moved is called with how many more messages the source has been told to forget.
@@ -145,8 +148,8 @@ type run struct {
 	*Flow
 	retries
 	transfer   *transfer.Transfer[Letter]
-	held       *amqp.Window
-	to         *amqp.OutboundChannel
+	held       *outbound.Window
+	to         *outbound.Channel
 	consumer   string // its tag; "" when there is none any more
 	prefetch   int
 	acked      int64
@@ -154,7 +157,7 @@ type run struct {
 	ending     bool
 	overflowed bool // the window has thrown away deliveries behind those that were taken
 	alarm      alarmWatch
-	answered   func() // see amqp.Budget.Ask
+	answered   func() // see outbound.Budget.Ask
 	// watched are the publishes without an answer that the source has forgotten. taken are those confirmed and not counted
 	// yet; it is negative while returned ones lack their confirms. queueGone: the destination queue has to be declared again.
 	watched, taken int
@@ -314,16 +317,16 @@ func (r *run) advance() error {
 }
 
 // take adds deliveries to the transfer. held: the window has counted them.
-func (r *run) take(deliveries []amqp.Received, held bool) {
+func (r *run) take(deliveries []outbound.Received, held bool) {
 	for i := range deliveries {
 		d := &deliveries[i]
 		r.Sizes.note(int64(len(d.Properties) + d.BodySize()))
-		if d.Redelivered && !amqp.TakesResends(r.Source.Connection().Server) {
+		if d.Redelivered && !outbound.TakesResends(r.Source.Connection().Server) {
 			r.lastRepeat = d.Tag
 		}
 		l := r.Address(d)
 		// Warren would close the whole connection, and the sources of all its runs would count their messages as returned.
-		if l.Err == nil && !utf8.ValidString(l.RoutingKey) && amqp.TakesResends(r.to.Connection().Server) {
+		if l.Err == nil && !utf8.ValidString(l.RoutingKey) && outbound.TakesResends(r.to.Connection().Server) {
 			l.Err = errKeyNotUTF8
 		}
 		if held {
@@ -344,7 +347,7 @@ func (r *run) await(ctx context.Context) error {
 	pause, then := r.Pause, r.unsubscribe
 	var turn <-chan time.Time
 	if !r.turnWanted.IsZero() {
-		turn = time.After(amqp.LookAgain)
+		turn = time.After(outbound.LookAgain)
 	}
 	switch {
 	case r.consumer == "":
@@ -376,7 +379,7 @@ func (r *run) endIfEmpty() error {
 		}
 		return r.unsubscribe()
 	}
-	q, err := r.Source.QueueDeclare(amqp.QueueDeclare{Name: r.Queue, Passive: true})
+	q, err := r.Source.QueueDeclare(door.QueueDeclare{Name: r.Queue, Passive: true})
 	if err != nil || q.Messages > 0 && q.Consumers == 1 {
 		return closed("source", err)
 	}
@@ -409,9 +412,9 @@ func (r *run) publish() error {
 			r.watched++
 			r.release(l)
 		case err == nil:
-		case errors.Is(err, amqp.ErrSpool):
+		case errors.Is(err, outbound.ErrSpool):
 			return err
-		case r.Mode != transfer.OnConfirm && errors.Is(err, amqp.ErrUnsendable):
+		case r.Mode != transfer.OnConfirm && errors.Is(err, field.ErrUnsendable):
 			return r.stuck(l, err)
 		case r.Mode != transfer.OnConfirm:
 			return closed("destination", err)
@@ -428,13 +431,13 @@ func (r *run) hidesMissingQueue(l Letter) bool {
 	if r.Depth == nil || r.Mode != transfer.OnConfirm || l.Err != nil {
 		return false
 	}
-	_, copied := amqp.EditProperties(l.Properties).Header("CC")
+	_, copied := property.Edit(l.Properties).Header("CC")
 	return copied
 }
 
 // findQueue asks for the destination queue. If that is gone, it is opened again when all publishes have their answers.
 func (r *run) findQueue() bool {
-	if _, err := r.Depth(); !amqp.Refused(err, amqp.NotFound) {
+	if _, err := r.Depth(); !outbound.Refused(err, door.NotFound) {
 		return true // the publish meets any other failure, too
 	}
 	if r.transfer.Unanswered() == 0 {
@@ -451,12 +454,12 @@ func (r *run) novel(l Letter) bool {
 }
 
 func kindOf(l Letter) [2]string {
-	return [2]string{l.Exchange, amqp.EditProperties(l.Properties).Text(amqp.PropUserID)}
+	return [2]string{l.Exchange, property.Edit(l.Properties).Text(property.UserID)}
 }
 
 func (r *run) send(l *Letter) error {
 	if l.Err != nil {
-		return fmt.Errorf("%w: %w", amqp.ErrUnsendable, l.Err)
+		return fmt.Errorf("%w: %w", field.ErrUnsendable, l.Err)
 	}
 	if r.Prepare != nil {
 		if err := r.Prepare(r.to, l); err != nil {

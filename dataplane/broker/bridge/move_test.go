@@ -10,10 +10,11 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	bt "warren/dataplane/broker/bridge/bridgetest"
 	"warren/dataplane/broker/brokertest"
 	"warren/dataplane/broker/transfer"
+	"warren/dataplane/message/field"
 )
 
 // move is a flow from the queue q of one broker, which drops what it gets back twice, to that of another.
@@ -40,7 +41,7 @@ func withMoveTo(t *testing.T, broker func(*testing.T, string) *bt.Broker, destin
 		m.to.Declare("q", destination)
 		m.Flow = Flow{
 			Source: m.from.Outbound(), Queue: "q", Open: m.to.Outbound().Connection().Channel, Window: 4, Count: -1,
-			Address: func(d *amqp.Received) Letter { return Letter{Content: d.Content, Drop: string(d.Body) == "-"} },
+			Address: func(d *outbound.Received) Letter { return Letter{Content: d.Content, Drop: string(d.Body) == "-"} },
 			Moved:   func(n int) { m.mu.Lock(); defer m.mu.Unlock(); m.moved += n },
 			Refused: func(why error) { m.mu.Lock(); defer m.mu.Unlock(); m.refusals = append(m.refusals, why) },
 		}
@@ -94,7 +95,7 @@ func (m *move) waitsFor(reason string) {
 }
 
 func (m *move) through(exchange string) {
-	m.Address = func(d *amqp.Received) Letter { d.Exchange = exchange; return Letter{Content: d.Content} }
+	m.Address = func(d *outbound.Received) Letter { d.Exchange = exchange; return Letter{Content: d.Content} }
 }
 
 func TestCountIsMovedInOrder(t *testing.T) {
@@ -130,7 +131,7 @@ func TestSourceWaitsForConfirms(t *testing.T) {
 func TestLettersThatAreStoredApartTakeTurns(t *testing.T) {
 	for _, bodies := range []string{"abCd", "ABcD"} {
 		withMove(t, nil, func(t *testing.T, m *move) {
-			m.Address = func(d *amqp.Received) Letter { return Letter{Content: d.Content, StoredApart: d.Body[0] < 'a'} }
+			m.Address = func(d *outbound.Received) Letter { return Letter{Content: d.Content, StoredApart: d.Body[0] < 'a'} }
 			m.to.Queues.Hold(m.to.ID("q"))
 			m.start(bodies)
 			if n := m.to.Queues.Len(m.to.ID("q")); n != 2 {
@@ -166,7 +167,7 @@ func TestFullDestination(t *testing.T) {
 // was taken behind it does not come twice.
 func TestRefusalUnderALaterConfirm(t *testing.T) {
 	withMove(t, rabbit.Table{"x-max-length-bytes": int64(4), "x-overflow": "reject-publish"}, func(t *testing.T, m *move) {
-		m.Address = func(d *amqp.Received) Letter {
+		m.Address = func(d *outbound.Received) Letter {
 			d.Body = []byte(strings.NewReplacer("b", "bbbb", "0", "0000").Replace(string(d.Body)))
 			return Letter{Content: d.Content}
 		}
@@ -214,7 +215,7 @@ func TestRefusalThatClosesTheChannel(t *testing.T) {
 
 func TestMessageThatCannotBeSent(t *testing.T) {
 	withMove(t, nil, func(t *testing.T, m *move) {
-		m.Address = func(*amqp.Received) Letter { return Letter{Err: errors.New("odd")} }
+		m.Address = func(*outbound.Received) Letter { return Letter{Err: errors.New("odd")} }
 		m.start("ab")
 		bt.Pass(time.Minute)
 		m.waitsFor("odd")
@@ -349,7 +350,7 @@ func TestCountUsesUpNoDeliveries(t *testing.T) {
 func TestMessageInTheWay(t *testing.T) {
 	withMove(t, nil, func(t *testing.T, m *move) {
 		m.Attempts, m.Window = 3, 100
-		m.Address = func(d *amqp.Received) Letter {
+		m.Address = func(d *outbound.Received) Letter {
 			if string(d.Body) == "X" {
 				d.Body = make([]byte, bt.MaxMessageSize+1)
 			}
@@ -402,7 +403,7 @@ func TestCostlyRefusalsStop(t *testing.T) {
 // A destination that is away for long costs the source no delivery.
 func TestPatientRunKeepsItsMessages(t *testing.T) {
 	withMove(t, bt.Full(1), func(t *testing.T, m *move) {
-		m.Patient, m.Open = true, func() (*amqp.OutboundChannel, error) {
+		m.Patient, m.Open = true, func() (*outbound.Channel, error) {
 			if m.to.Away.Load() {
 				return nil, errors.New("it is away")
 			}
@@ -426,7 +427,7 @@ func TestPatientRunKeepsItsMessages(t *testing.T) {
 func TestAlarmIsReportedWhileAWriteWaits(t *testing.T) {
 	withMove(t, nil, func(t *testing.T, m *move) {
 		m.Mode = transfer.OnPublish
-		m.Address = func(d *amqp.Received) Letter {
+		m.Address = func(d *outbound.Received) Letter {
 			d.Body = []byte(strings.Repeat("a", bt.MaxMessageSize))
 			return Letter{Content: d.Content}
 		}
@@ -473,7 +474,7 @@ func TestStoppedRunWaitsForOwedDeliveries(t *testing.T) {
 func TestKeyThatIsNotUTF8IsInTheWay(t *testing.T) {
 	withMove(t, nil, func(t *testing.T, m *move) {
 		m.Attempts = 3
-		m.Address = func(d *amqp.Received) Letter {
+		m.Address = func(d *outbound.Received) Letter {
 			if string(d.Body) == "X" {
 				d.RoutingKey = "\xff"
 			}
@@ -481,7 +482,7 @@ func TestKeyThatIsNotUTF8IsInTheWay(t *testing.T) {
 		}
 		m.start("abXc")
 		err := m.end()
-		if bt.Says(t, err, `routing key "\xff") is in the way`); !errors.Is(err, amqp.ErrUnsendable) {
+		if bt.Says(t, err, `routing key "\xff") is in the way`); !errors.Is(err, field.ErrUnsendable) {
 			t.Errorf("%v does not count as lasting", err)
 		}
 		m.hold("Xc", "ab")

@@ -5,7 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/door"
 	"warren/retry"
 )
 
@@ -46,7 +47,7 @@ func (r *Rebinder) Due(bindings int) bool {
 }
 
 // Rebind calls bind. A failure is only logged and shown in the job's state: the job still has to move the messages that wait.
-func (r *Rebinder) Rebind(ctx context.Context, bind func(*amqp.OutboundChannel) error) {
+func (r *Rebinder) Rebind(ctx context.Context, bind func(*outbound.Channel) error) {
 	c, err := r.connection(ctx)
 	if err == nil {
 		err = c.Do(bind)
@@ -58,7 +59,7 @@ func (r *Rebinder) Rebind(ctx context.Context, bind func(*amqp.OutboundChannel) 
 	r.logged = fmt.Sprint(err)
 	if err == nil {
 		r.Bound()
-	} else if amqp.Refused(err, amqp.NotFound) { // any other failure leaves open whether the binding is there
+	} else if outbound.Refused(err, door.NotFound) { // any other failure leaves open whether the binding is there
 		r.show(err)
 	}
 }

@@ -7,7 +7,8 @@ import (
 	"math"
 	"time"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/message/property"
 	"warren/retry"
 )
 
@@ -43,7 +44,7 @@ func (s *Stuck) Unwrap() error { return s.Cause }
 
 func (r *run) stuck(l Letter, cause error) *Stuck {
 	about := fmt.Sprintf("%d bytes, routing key %q", l.BodySize(), l.RoutingKey)
-	if id := amqp.EditProperties(l.Properties).Text(amqp.PropMessageID); id != "" {
+	if id := property.Edit(l.Properties).Text(property.MessageID); id != "" {
 		about += fmt.Sprintf(", message_id %q", id)
 	}
 	return &Stuck{Queue: r.Queue, Message: about, Cause: cause}
@@ -67,13 +68,13 @@ func (r *run) readVerdicts() {
 		case !ok:
 			r.held.TakeBack(r.transfer.Refused().Spooled)
 			r.refusal, r.broken = closed("destination", ended), true
-		case v == amqp.Confirmed:
+		case v == outbound.Confirmed:
 			r.release(r.transfer.Confirmed())
 			if r.failures > 0 {
 				r.failures = 0
 				r.Refused(nil)
 			}
-		case v == amqp.Returned:
+		case v == outbound.Returned:
 			r.held.TakeBack(r.transfer.Refused().Spooled)
 			r.refusal, r.broken = errUnroutable, true
 		default:
@@ -104,7 +105,7 @@ func (r *run) retry(ctx context.Context) error {
 		}
 	}
 	r.failures++
-	costly := errors.Is(r.refusal, ErrNacked) && !amqp.TakesResends(r.to.Connection().Server)
+	costly := errors.Is(r.refusal, ErrNacked) && !outbound.TakesResends(r.to.Connection().Server)
 	if r.Attempts > 0 && (r.failures >= r.Attempts || costly) {
 		return stuck
 	}

@@ -6,7 +6,8 @@ import (
 	"maps"
 	"time"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/door"
 	"warren/dataplane/stream"
 )
 
@@ -66,7 +67,7 @@ func (r *run) prepareSource(ctx context.Context) (answered func()) {
 	if !source.Local() || source.Budget() == nil || r.CaughtUp {
 		return func() {}
 	}
-	q, err := r.Source.QueueDeclare(amqp.QueueDeclare{Name: r.Queue, Passive: true})
+	q, err := r.Source.QueueDeclare(door.QueueDeclare{Name: r.Queue, Passive: true})
 	if err != nil || q.Messages == 0 { // the consumer meets the error, too
 		return func() {}
 	}
@@ -74,13 +75,13 @@ func (r *run) prepareSource(ctx context.Context) (answered func()) {
 }
 
 // consumerArguments keep a Warren from reading messages that the window would leave with it.
-func (r *run) consumerArguments() amqp.Table {
+func (r *run) consumerArguments() door.Table {
 	source := r.Source.Connection()
 	holdsAcksBack := r.Count >= 0 && r.Idle > 0 && r.Drained == nil // until the source has delivered all
-	if r.Sizes == nil || source.Budget() == nil || !amqp.TakesResends(source.Server) || holdsAcksBack {
+	if r.Sizes == nil || source.Budget() == nil || !outbound.TakesResends(source.Server) || holdsAcksBack {
 		return r.Arguments
 	}
-	args := amqp.Table{amqp.PrefetchBytes: r.held.Size() / 2}
+	args := door.Table{door.PrefetchBytes: r.held.Size() / 2}
 	maps.Copy(args, r.Arguments)
 	return args
 }

@@ -9,23 +9,24 @@ import (
 	"sync"
 	"testing"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	bt "warren/dataplane/broker/bridge/bridgetest"
+	"warren/dataplane/door"
 	"warren/dataplane/memory"
 	"warren/metadata/parameter"
 )
 
 // withLargeMessages gives a move a window of 1 MiB, and a source with 20 messages of 400 KiB. The destination confirms nothing yet.
-func withLargeMessages(t *testing.T, test func(t *testing.T, m *move, budget *amqp.Budget)) {
+func withLargeMessages(t *testing.T, test func(t *testing.T, m *move, budget *outbound.Budget)) {
 	withMove(t, nil, func(t *testing.T, m *move) {
-		budget := &amqp.Budget{Pool: memory.NewPool(4 << 20)}
+		budget := &outbound.Budget{Pool: memory.NewPool(4 << 20)}
 		c, err := Dialer{Local: throughBuffer(t, m.from), Budget: budget}.Dial(t.Context(), parameter.URI{Local: true}, "/", "")
 		bt.Check(t, err)
 		t.Cleanup(c.Close)
 		m.Source, err = c.Channel()
 		bt.Check(t, err)
 		for i := range 20 {
-			m.from.Send(amqp.Content{RoutingKey: "q", Body: slices.Repeat([]byte{'a' + byte(i)}, 400<<10)})
+			m.from.Send(outbound.Content{RoutingKey: "q", Body: slices.Repeat([]byte{'a' + byte(i)}, 400<<10)})
 		}
 		m.Window = 1000
 		m.to.Queues.Hold(m.to.ID("q"))
@@ -78,7 +79,7 @@ func initials(b *bt.Broker) (letters string) {
 
 // The source's answer to a cancel comes behind what it has sent. What does not fit is neither kept nor acknowledged.
 func TestOverflowGoesBackToTheSource(t *testing.T) {
-	withLargeMessages(t, func(t *testing.T, m *move, budget *amqp.Budget) {
+	withLargeMessages(t, func(t *testing.T, m *move, budget *outbound.Budget) {
 		pause := make(chan struct{})
 		m.Pause = pause
 		m.start("")
@@ -104,11 +105,11 @@ func TestOverflowGoesBackToTheSource(t *testing.T) {
 
 // A job that knows its messages to be large asks for no more than fit, and for more when they have become small.
 func TestPrefetchFollowsTheSizes(t *testing.T) {
-	withLargeMessages(t, func(t *testing.T, m *move, _ *amqp.Budget) {
+	withLargeMessages(t, func(t *testing.T, m *move, _ *outbound.Budget) {
 		m.Sizes = &Sizes{mean: 400 << 10}
 		m.start("")
 		bt.Settle()
-		if q, err := m.from.Outbound().QueueDeclare(amqp.QueueDeclare{Name: "q", Passive: true}); err != nil || q.Messages != 18 {
+		if q, err := m.from.Outbound().QueueDeclare(door.QueueDeclare{Name: "q", Passive: true}); err != nil || q.Messages != 18 {
 			t.Errorf("%d messages are ready, want 18 (%v)", q.Messages, err)
 		}
 		m.to.Queues.Release(m.to.ID("q"))

@@ -6,7 +6,10 @@ import (
 	"fmt"
 	"time"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/door"
+	"warren/dataplane/message/field"
+	"warren/dataplane/message/property"
 	"warren/dataplane/stream"
 )
 
@@ -17,8 +20,8 @@ const StreamPatience = 5 * time.Second
 var ErrSilentStream = errors.New("the stream has messages, and does not deliver its last one")
 
 // Offset is the place of a delivery in its stream; ok is false if it does not name one.
-func Offset(d *amqp.Received) (offset int64, ok bool) {
-	return amqp.Integer(amqp.Header(d.Properties, stream.OffsetHeader))
+func Offset(d *outbound.Received) (offset int64, ok bool) {
+	return field.Integer(property.Header(d.Properties, stream.OffsetHeader))
 }
 
 // IsStream finds out whether a queue is a stream. AMQP has no method for that, but other queues refuse a consumer that
@@ -27,12 +30,12 @@ func (c *Connection) IsStream(name string) (bool, error) {
 	if !c.hasStreams() { // it would ignore the offset, and deliver a message
 		return false, nil
 	}
-	err := c.Do(func(ch *amqp.OutboundChannel) error {
+	err := c.Do(func(ch *outbound.Channel) error {
 		ch.DiscardDeliveries()
-		_, err := ch.Consume(name, "", 1, amqp.Table{stream.OffsetHeader: "next"})
+		_, err := ch.Consume(name, "", 1, door.Table{stream.OffsetHeader: "next"})
 		return err
 	})
-	if amqp.Refused(err, amqp.PreconditionFailed) {
+	if outbound.Refused(err, door.PreconditionFailed) {
 		return false, nil
 	}
 	if err != nil {
@@ -46,21 +49,21 @@ func (c *Connection) hasStreams() bool {
 	var major, minor int
 	_, err := fmt.Sscanf(fmt.Sprint(c.Server["version"]), "%d.%d", &major, &minor)
 	recent := err == nil && (major > 3 || major == 3 && minor >= 9)
-	return amqp.TakesResends(c.Server) || c.Server["product"] == "RabbitMQ" && recent
+	return outbound.TakesResends(c.Server) || c.Server["product"] == "RabbitMQ" && recent
 }
 
 // StreamEnd returns the offset behind a stream's last message. RabbitMQ's count of messages may be old, so a stream
 // that it calls empty has the time doubt to deliver one.
 func (c *Connection) StreamEnd(ctx context.Context, name string, doubt time.Duration) (end int64, err error) {
 	q, err := c.Inspect(name)
-	if err != nil || q.Messages == 0 && amqp.TakesResends(c.Server) {
+	if err != nil || q.Messages == 0 && outbound.TakesResends(c.Server) {
 		return 0, err
 	}
 	if q.Messages > 0 {
 		doubt = StreamPatience
 	}
-	var got []amqp.Received
-	err = c.Do(func(ch *amqp.OutboundChannel) (err error) {
+	var got []outbound.Received
+	err = c.Do(func(ch *outbound.Channel) (err error) {
 		got, err = messagesFrom(ctx, ch, name, "last", doubt)
 		return err
 	})
@@ -78,8 +81,8 @@ func (c *Connection) StreamEnd(ctx context.Context, name string, doubt time.Dura
 
 // StreamStart returns the offset at which a consumer with an x-stream-offset begins now; end if it has nothing to read yet.
 func (c *Connection) StreamStart(ctx context.Context, name string, start any, end int64) (int64, error) {
-	var got []amqp.Received
-	err := c.Do(func(ch *amqp.OutboundChannel) (err error) {
+	var got []outbound.Received
+	err := c.Do(func(ch *outbound.Channel) (err error) {
 		got, err = messagesFrom(ctx, ch, name, start, StreamPatience)
 		return err
 	})
@@ -91,9 +94,9 @@ func (c *Connection) StreamStart(ctx context.Context, name string, start any, en
 }
 
 // StreamMessage returns the message at an offset before a stream's end; nil if the stream has lost or removed it.
-func (c *Connection) StreamMessage(ctx context.Context, name string, offset int64) (*amqp.Received, error) {
-	var got []amqp.Received
-	err := c.Do(func(ch *amqp.OutboundChannel) (err error) {
+func (c *Connection) StreamMessage(ctx context.Context, name string, offset int64) (*outbound.Received, error) {
+	var got []outbound.Received
+	err := c.Do(func(ch *outbound.Channel) (err error) {
 		got, err = messagesFrom(ctx, ch, name, offset, StreamPatience)
 		return err
 	})
@@ -107,14 +110,14 @@ func (c *Connection) StreamMessage(ctx context.Context, name string, offset int6
 
 // messagesFrom returns the first deliveries of a consumer that starts at an x-stream-offset.
 func messagesFrom(
-	ctx context.Context, ch *amqp.OutboundChannel, name string, start any, wait time.Duration,
-) ([]amqp.Received, error) {
+	ctx context.Context, ch *outbound.Channel, name string, start any, wait time.Duration,
+) ([]outbound.Received, error) {
 	defer ch.Connection().Budget().Ask(ctx)()
-	tag, err := ch.Consume(name, "", 1, amqp.Table{stream.OffsetHeader: start})
+	tag, err := ch.Consume(name, "", 1, door.Table{stream.OffsetHeader: start})
 	if err != nil {
 		return nil, err
 	}
-	var got []amqp.Received
+	var got []outbound.Received
 	for late := time.After(wait); late != nil && len(got) == 0 && ch.Err() == nil; got, _ = ch.Deliveries() {
 		select {
 		case <-ch.News():

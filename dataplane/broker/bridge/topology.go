@@ -10,7 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/door"
 	"warren/dataplane/queue"
 	"warren/retry"
 )
@@ -19,7 +20,7 @@ import (
 const copiesEvery = 2 * time.Second
 
 // Do runs f on a channel of its own, which a refusal may close.
-func (c *Connection) Do(f func(*amqp.OutboundChannel) error) error {
+func (c *Connection) Do(f func(*outbound.Channel) error) error {
 	ch, err := c.Channel()
 	if err != nil {
 		return err
@@ -29,14 +30,14 @@ func (c *Connection) Do(f func(*amqp.OutboundChannel) error) error {
 }
 
 // Declare declares a queue, or finds it.
-func (c *Connection) Declare(d amqp.QueueDeclare) (q amqp.QueueInfo, err error) {
-	err = c.Do(func(ch *amqp.OutboundChannel) (err error) { q, err = ch.QueueDeclare(d); return err })
+func (c *Connection) Declare(d door.QueueDeclare) (q door.QueueInfo, err error) {
+	err = c.Do(func(ch *outbound.Channel) (err error) { q, err = ch.QueueDeclare(d); return err })
 	return q, err
 }
 
 // Inspect counts a queue's ready messages and its consumers.
-func (c *Connection) Inspect(name string) (amqp.QueueInfo, error) {
-	q, err := c.Declare(amqp.QueueDeclare{Name: name, Passive: true})
+func (c *Connection) Inspect(name string) (door.QueueInfo, error) {
+	q, err := c.Declare(door.QueueDeclare{Name: name, Passive: true})
 	if err != nil {
 		return q, fmt.Errorf("inspect queue '%s': %w", name, err)
 	}
@@ -48,13 +49,13 @@ var ErrAwaitsCopy = errors.New("it may get lost messages back from a copy that i
 	"start that copy's node, or give the copy up")
 
 // InspectWhole is Inspect for those who take a queue's length for all that it will deliver. It may return ErrAwaitsCopy.
-func (c *Connection) InspectWhole(name string) (amqp.QueueInfo, error) {
+func (c *Connection) InspectWhole(name string) (door.QueueInfo, error) {
 	q, err := c.Inspect(name) // this waits for a master
-	if err != nil || !amqp.TakesResends(c.Server) {
+	if err != nil || !outbound.TakesResends(c.Server) {
 		return q, err
 	}
-	q, err = c.Declare(amqp.QueueDeclare{Name: name, Passive: true, Arguments: amqp.Table{queue.IfWhole: true}})
-	if amqp.Refused(err, amqp.PreconditionFailed) {
+	q, err = c.Declare(door.QueueDeclare{Name: name, Passive: true, Arguments: door.Table{queue.IfWhole: true}})
+	if outbound.Refused(err, door.PreconditionFailed) {
 		err = ErrAwaitsCopy
 	}
 	if err != nil {
@@ -82,12 +83,12 @@ func (c *Connection) AwaitCopies(ctx context.Context, name string, progress *Pro
 }
 
 // EnsureQueue finds a queue, or declares a durable one unless it has to be there already.
-func (c *Connection) EnsureQueue(name string, predeclared bool, args map[string]any) (amqp.QueueInfo, error) {
+func (c *Connection) EnsureQueue(name string, predeclared bool, args map[string]any) (door.QueueInfo, error) {
 	q, err := c.Inspect(name)
-	if predeclared || !amqp.Refused(err, amqp.NotFound) {
+	if predeclared || !outbound.Refused(err, door.NotFound) {
 		return q, err
 	}
-	if q, err = c.Declare(amqp.QueueDeclare{Name: name, Durable: true, Arguments: Table(args)}); err != nil {
+	if q, err = c.Declare(door.QueueDeclare{Name: name, Durable: true, Arguments: Table(args)}); err != nil {
 		return q, fmt.Errorf("declare queue '%s': %w", name, err)
 	}
 	return q, nil
@@ -98,7 +99,7 @@ func (c *Connection) DeleteQueue(name string) error {
 	if err := c.MayRemove(); err != nil {
 		return fmt.Errorf("delete queue '%s': %w", name, err)
 	}
-	if err := c.Do(func(ch *amqp.OutboundChannel) error { return ch.QueueDelete(amqp.QueueDelete{Name: name}) }); err != nil {
+	if err := c.Do(func(ch *outbound.Channel) error { return ch.QueueDelete(door.QueueDelete{Name: name}) }); err != nil {
 		return fmt.Errorf("delete queue '%s': %w", name, err)
 	}
 	return nil
@@ -113,15 +114,15 @@ func FitName(name string) string {
 }
 
 // Table makes arguments of a decoded JSON object. Whole numbers become longs, others doubles.
-func Table(object map[string]any) amqp.Table {
-	t := amqp.Table{}
+func Table(object map[string]any) door.Table {
+	t := door.Table{}
 	for name, v := range object {
-		t[name] = field(v)
+		t[name] = fieldOf(v)
 	}
 	return t
 }
 
-func field(v any) any {
+func fieldOf(v any) any {
 	switch v := v.(type) {
 	case json.Number:
 		if n, err := v.Int64(); err == nil {
@@ -132,7 +133,7 @@ func field(v any) any {
 	case []any:
 		list := make([]any, len(v))
 		for i, e := range v {
-			list[i] = field(e)
+			list[i] = fieldOf(e)
 		}
 		return list
 	case map[string]any:

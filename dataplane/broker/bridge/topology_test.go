@@ -7,15 +7,16 @@ import (
 	"strings"
 	"testing"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	bt "warren/dataplane/broker/bridge/bridgetest"
 	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/door"
 )
 
 func TestEnsureQueue(t *testing.T) {
 	brokertest.Run(t, func(t *testing.T) {
 		b := bt.New(t, "b")
-		c := &Connection{Outbound: b.Outbound().Connection()}
+		c := &Connection{Conn: b.Outbound().Connection()}
 		_, err := c.EnsureQueue("q", true, nil)
 		bt.Says(t, err, "inspect queue 'q'")
 		_, err = c.EnsureQueue("q", false, map[string]any{"x-max-length": "many"})
@@ -32,7 +33,7 @@ func TestEnsureQueue(t *testing.T) {
 }
 
 func TestArgumentsKeepTheirTypes(t *testing.T) {
-	want := amqp.Table{"n": int64(1 << 60), "f": 0.5, "list": []any{"a", true, nil, amqp.Table{"n": int64(-1)}}}
+	want := door.Table{"n": int64(1 << 60), "f": 0.5, "list": []any{"a", true, nil, door.Table{"n": int64(-1)}}}
 	got := Table(map[string]any{
 		"n": json.Number("1152921504606846976"), "f": json.Number("0.5"), "list": []any{"a", true, nil, map[string]any{"n": json.Number("-1")}},
 	})
@@ -48,7 +49,7 @@ func TestMessagesArriveByteForByte(t *testing.T) {
 		m.start("")
 		for i, properties := range bt.Awkward() {
 			body := bytes.Repeat([]byte{byte(i)}, i*100_000)
-			m.from.Send(amqp.Content{RoutingKey: "q", Properties: properties, Body: body})
+			m.from.Send(outbound.Content{RoutingKey: "q", Properties: properties, Body: body})
 			if got := m.to.Take("q"); !bytes.Equal(got.Properties, properties) || !bytes.Equal(got.Body, body) {
 				t.Errorf("message %d arrived with %d bytes and properties %.80q, want %d and %.80q", i, len(got.Body), got.Properties, len(body), properties)
 			}
@@ -60,7 +61,7 @@ func TestRetireKeepsAMessageThatTheCountHasMissed(t *testing.T) {
 	brokertest.Run(t, func(t *testing.T) {
 		b := bt.New(t, "b")
 		b.Declare("q", nil)
-		c := &Connection{Outbound: b.Outbound().Connection()}
+		c := &Connection{Conn: b.Outbound().Connection()}
 		retired := make(chan error)
 		go func() { retired <- c.Retire("q", func(Backlog) (bool, error) { return false, ErrEmptying }) }()
 		bt.Pass(stragglerTime / 2)

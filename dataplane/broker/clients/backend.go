@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/accounts"
 	"warren/dataplane/broker/devices"
 	"warren/dataplane/broker/rights"
@@ -18,8 +17,8 @@ import (
 // backend is what the AMQP server serves.
 type backend struct{ s *Server }
 
-// Authenticate implements amqp.Backend.
-func (b backend) Authenticate(ctx context.Context, c amqp.Credentials) (amqp.User, error) {
+// Authenticate implements door.Backend.
+func (b backend) Authenticate(ctx context.Context, c door.Credentials) (door.User, error) {
 	user, err := b.authenticate(ctx, c)
 	b.s.cfg.Cluster.Logins.count(c, err)
 	name := "user.authentication.success"
@@ -30,7 +29,7 @@ func (b backend) Authenticate(ctx context.Context, c amqp.Credentials) (amqp.Use
 	return user, err
 }
 
-func (b backend) authenticate(ctx context.Context, c amqp.Credentials) (amqp.User, error) {
+func (b backend) authenticate(ctx context.Context, c door.Credentials) (door.User, error) {
 	var user *accounts.Account
 	if c.Mechanism == "EXTERNAL" {
 		user = b.s.cfg.Accounts.Certified(ctx, c.Username)
@@ -38,14 +37,14 @@ func (b backend) authenticate(ctx context.Context, c amqp.Credentials) (amqp.Use
 		user = b.s.cfg.Accounts.LogInFrom(ctx, c.Username, c.Password, accounts.Device{ClientID: c.ClientID, VHost: c.VHost})
 	}
 	if user == nil {
-		return amqp.User{}, amqp.Errorf(amqp.AccessRefused, "user '%s' is not known or the password is wrong", c.Username)
+		return door.User{}, door.Errorf(door.AccessRefused, "user '%s' is not known or the password is wrong", c.Username)
 	}
 	login := user.User()
 	if tcp, ok := c.Remote.(*net.TCPAddr); ok {
 		login.Address = tcp.IP.String()
 	}
 	if !rights.MayLogInFrom(b.s.cfg.LoopbackUsers, user.HasName, login.Address) {
-		return amqp.User{}, amqp.Errorf(amqp.AccessRefused, "user '%s' can only connect via localhost", user.Name)
+		return door.User{}, door.Errorf(door.AccessRefused, "user '%s' can only connect via localhost", user.Name)
 	}
 	return login, nil
 }
@@ -57,8 +56,8 @@ func addressText(a net.Addr) string {
 	return a.String()
 }
 
-// Open implements amqp.Backend.
-func (b backend) Open(ctx context.Context, info amqp.ConnectionInfo) (amqp.Session, error) {
+// Open implements door.Backend.
+func (b backend) Open(ctx context.Context, info door.ConnectionInfo) (door.Session, error) {
 	s, err := b.s.cfg.Sessions.Open(info)
 	if err != nil {
 		return nil, err
@@ -71,7 +70,7 @@ func (b backend) Open(ctx context.Context, info amqp.ConnectionInfo) (amqp.Sessi
 	if info.User.Ended() { // from here on it is among those that endLogins closes
 		b.s.open.remove(c)
 		s.Close(ctx)
-		return nil, amqp.Errorf(amqp.NotAllowed, "the login of user '%s' was ended by an operator; log in again", info.User.Name)
+		return nil, door.Errorf(door.NotAllowed, "the login of user '%s' was ended by an operator; log in again", info.User.Name)
 	}
 	accounts.OnLoss(info.User, c.permissionLost)
 	c.event("connection.created", "name", info.Name(), "node", b.s.cfg.Self.Name)
@@ -111,12 +110,12 @@ func (c *connection) CheckConsumers() {
 
 // permissionLost ends the consumers that needed what a service no longer grants. It does not wait, because the check
 // waits for operations such as the one that has just been refused.
-func (c *connection) permissionLost(q amqp.Question) {
+func (c *connection) permissionLost(q door.Question) {
 	if q.Permission != rights.Read {
 		return
 	}
 	c.server.cfg.Go(func() {
-		if q.Kind != amqp.KindQueue { // exchanges and topics guard some of the broker's own queues
+		if q.Kind != door.KindQueue { // exchanges and topics guard some of the broker's own queues
 			c.CheckConsumers()
 			return
 		}
@@ -147,7 +146,7 @@ func (c *connection) expire() {
 	}
 }
 
-// UpdateSecret implements amqp.Session.
+// UpdateSecret implements door.Session.
 func (c *connection) UpdateSecret(ctx context.Context, secret, reason string) error {
 	info := c.Info()
 	if info.User.Pass == nil { // passwords do not expire
@@ -155,7 +154,7 @@ func (c *connection) UpdateSecret(ctx context.Context, secret, reason string) er
 	}
 	if err := info.User.Pass.Renew(ctx, secret); err != nil {
 		c.server.cfg.Log.Warn("new secret refused", "user", info.User.Name, "peer", addressText(info.Remote), "reason", reason, "error", err)
-		return amqp.Errorf(amqp.NotAllowed, "New secret was refused by one of the backends")
+		return door.Errorf(door.NotAllowed, "New secret was refused by one of the backends")
 	}
 	c.ending.Reset(time.Until(info.User.Pass.Expires()))
 	c.CheckConsumers() // the new token may allow less
@@ -167,8 +166,8 @@ func (c *connection) event(name string, fields ...any) {
 	c.server.cfg.Node.Event(name, append([]any{"user", info.User.Name, "vhost", info.VHost, "peer", addressText(info.Remote)}, fields...)...)
 }
 
-// OpenChannel implements amqp.Session.
-func (c *connection) OpenChannel(ctx context.Context, info amqp.ChannelInfo, sink amqp.Sink) (amqp.ChannelBackend, error) {
+// OpenChannel implements door.Session.
+func (c *connection) OpenChannel(ctx context.Context, info door.ChannelInfo, sink door.Sink) (door.ChannelBackend, error) {
 	ch, err := c.Session.OpenChannel(ctx, info, sink)
 	if err != nil {
 		return nil, err
@@ -181,7 +180,7 @@ func (c *connection) OpenChannel(ctx context.Context, info amqp.ChannelInfo, sin
 	return ch, nil
 }
 
-// Close implements amqp.Session.
+// Close implements door.Session.
 func (c *connection) Close(ctx context.Context) {
 	if c.ending != nil {
 		c.ending.Stop()

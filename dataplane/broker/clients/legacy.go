@@ -4,8 +4,9 @@ import (
 	"net"
 	"strconv"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
 	"warren/dataplane/info"
+	"warren/dataplane/message/field"
 )
 
 // Nodes of the previous version know callLegacyList, with short names, in place of callList. Delete this file when clusters of
@@ -90,7 +91,7 @@ func (c legacyConnection) now() Client {
 	pid := info.PID{Node: c.Node, Creation: c.Incarnation, ID: c.Number}
 	out := Client{Connection: info.Connection{
 		PID: pid, User: c.User, VHost: c.Vhost, State: c.State, Channels: c.Count, Mechanism: c.Mechanism, FrameMax: c.FrameMax,
-		ChannelMax: c.ChannelMax, Heartbeat: c.Heartbeat, ConnectedAt: c.ConnectedAt, Properties: amqp.DescribeTable(c.Properties),
+		ChannelMax: c.ChannelMax, Heartbeat: c.Heartbeat, ConnectedAt: c.ConnectedAt, Properties: field.DescribeTable(c.Properties),
 		Received: c.Received, Reads: c.Reads, Sent: c.Sent, Writes: c.Writes, Pending: c.Pending,
 	}}
 	if c.TLS != nil {
@@ -109,7 +110,7 @@ func (c legacyConnection) now() Client {
 		for _, k := range ch.Consuming {
 			out.Consumers = append(out.Consumers, info.Consumer{
 				Queue: k.Queue, VHost: c.Vhost, Channel: pid, Tag: k.Tag, Ack: !k.NoAck, Prefetch: k.Prefetch,
-				Arguments: amqp.DescribeTable(k.Arguments), Number: k.ID,
+				Arguments: field.DescribeTable(k.Arguments), Number: k.ID,
 			})
 		}
 	}
@@ -127,7 +128,7 @@ func splitAddress(text string) (host string, port uint16) {
 
 // encodedTable leaves out what cannot be encoded, which a table from a client always can.
 func encodedTable(args info.Arguments) []byte {
-	b, err := amqp.AppendTable(nil, amqp.TableOf(args))
+	b, err := field.AppendTable(nil, door.TableOf(args))
 	if err != nil {
 		return nil
 	}

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"sync"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/accounts"
+	"warren/dataplane/door"
 	"warren/metadata/state"
 )
 
@@ -100,7 +100,7 @@ func (s *Server) count(q countQuestion) (n counts) {
 }
 
 // limitsOwner is the name whose limits hold for a user. A user of a directory does not escape them by another spelling.
-func limitsOwner(st *state.State, user amqp.User) string {
+func limitsOwner(st *state.State, user door.User) string {
 	if !accounts.OfDirectory(user) || st.UserLimits(user.Name) != nil {
 		return user.Name
 	}
@@ -131,9 +131,9 @@ func (s *Server) admit(ctx context.Context, c *connection) error {
 	var err error
 	switch {
 	case hasVhost && n.OfVhost > ofVhost:
-		err = amqp.Errorf(amqp.NotAllowed, "access to vhost '%s' refused for user '%s': connection limit (%d) is reached", vhost, user, ofVhost)
+		err = door.Errorf(door.NotAllowed, "access to vhost '%s' refused for user '%s': connection limit (%d) is reached", vhost, user, ofVhost)
 	case hasUser && n.OfUser > ofUser:
-		err = amqp.Errorf(amqp.NotAllowed, "connection refused for user '%s': user connection limit (%d) is reached", user, ofUser)
+		err = door.Errorf(door.NotAllowed, "connection refused for user '%s': user connection limit (%d) is reached", user, ofUser)
 	}
 	if err != nil {
 		s.open.remove(c)
@@ -145,7 +145,7 @@ func (s *Server) admit(ctx context.Context, c *connection) error {
 func (s *Server) admitChannel(ctx context.Context, c *connection) error {
 	vhost, user := c.Info().VHost, c.Info().User.Name
 	if most := s.cfg.AMQP.MaxChannels; most > 0 && !c.Info().User.System && s.open.channels() > most {
-		return amqp.Errorf(amqp.NotAllowed, "number of channels opened on node '%s' has reached the maximum allowed limit of (%d)", s.cfg.Self.Name, most)
+		return door.Errorf(door.NotAllowed, "number of channels opened on node '%s' has reached the maximum allowed limit of (%d)", s.cfg.Self.Name, most)
 	}
 	var limit int64
 	var limited bool
@@ -158,7 +158,7 @@ func (s *Server) admitChannel(ctx context.Context, c *connection) error {
 		return nil
 	}
 	if n := s.cfg.Cluster.count(ctx, countQuestion{User: owner, Vhost: vhost}); n.Channels > limit {
-		return amqp.Errorf(amqp.NotAllowed, "number of channels opened for user '%s' has reached the maximum allowed user limit of (%d)", user, limit)
+		return door.Errorf(door.NotAllowed, "number of channels opened for user '%s' has reached the maximum allowed user limit of (%d)", user, limit)
 	}
 	return nil
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"slices"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/accounts"
 	"warren/dataplane/broker/clienttls"
 	"warren/dataplane/door"
@@ -38,7 +37,7 @@ func (s *Server) Clients() (out []Client) {
 // Briefs is Clients for who takes only names and figures, and does so often; see door.Door.Briefs.
 func (s *Server) Briefs(each func(Client)) {
 	if v := s.current(); v != nil {
-		v.amqp.Briefs(func(d amqp.Description) { each(s.client(d, Channels)) })
+		v.amqp.Briefs(func(d door.Description) { each(s.client(d, Channels)) })
 	}
 }
 
@@ -66,7 +65,7 @@ func (s *Server) atDoor() []*door.Client {
 }
 
 // client completes a connection's description.
-func (s *Server) client(d amqp.Description, detail Detail) Client {
+func (s *Server) client(d door.Description, detail Detail) Client {
 	c := d.Session.(*connection)
 	out := Client{Connection: d.Info}
 	out.Connection.PID = s.pid(c)
@@ -123,7 +122,7 @@ func (s *Server) pid(c *connection) info.PID {
 	return info.PID{Node: s.cfg.Self.Name, Creation: s.cfg.Self.Incarnation, ID: c.Number()}
 }
 
-func (which Selection) selects(pid info.PID, user amqp.User, vhost string) bool {
+func (which Selection) selects(pid info.PID, user door.User, vhost string) bool {
 	switch {
 	case which.Number != 0:
 		return which.Incarnation == pid.Creation && which.Number == pid.ID
@@ -133,7 +132,7 @@ func (which Selection) selects(pid info.PID, user amqp.User, vhost string) bool 
 	return !which.ByVhost || vhost == which.Vhost
 }
 
-func (which Selection) selectsUser(user amqp.User) bool {
+func (which Selection) selectsUser(user door.User) bool {
 	if which.asSpelled {
 		return user.Name == which.User
 	}

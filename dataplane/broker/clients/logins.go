@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
 )
 
 // LoginCount counts clients' attempts to log in. Source and User are empty in the sum over all.
@@ -28,7 +28,7 @@ type Logins struct {
 	bySource map[source]*LoginCount // nil: not tracked
 }
 
-func (l *Logins) count(c amqp.Credentials, err error) {
+func (l *Logins) count(c door.Credentials, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	to := []*LoginCount{&l.sum}
@@ -45,7 +45,7 @@ func (l *Logins) count(c amqp.Credentials, err error) {
 }
 
 // source is the counter of a login's source; nil: it is not counted separately. Called with mu held.
-func (l *Logins) source(c amqp.Credentials) *LoginCount {
+func (l *Logins) source(c door.Credentials) *LoginCount {
 	if l.bySource == nil {
 		return nil
 	}

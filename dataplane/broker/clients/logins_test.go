@@ -6,15 +6,15 @@ import (
 	"net"
 	"testing"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/machine"
+	"warren/dataplane/door"
 )
 
 func TestLoginSourcesAreBounded(t *testing.T) {
 	var l Logins
-	from := func(n int) amqp.Credentials {
-		return amqp.Credentials{Username: fmt.Sprint(n), Remote: &net.TCPAddr{IP: net.IPv4(10, 0, 0, 1)}}
+	from := func(n int) door.Credentials {
+		return door.Credentials{Username: fmt.Sprint(n), Remote: &net.TCPAddr{IP: net.IPv4(10, 0, 0, 1)}}
 	}
 	l.count(from(0), nil)
 	if _, by := l.Counts(); by != nil {

@@ -10,8 +10,8 @@ import (
 
 	client "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/door"
 )
 
 // pass is a login that expires. Its secrets say for how long they last.
@@ -36,7 +36,7 @@ func TestSecretsEndConnections(t *testing.T) {
 		p := &pass{}
 		p.until.Store(new(time.Now().Add(time.Hour)))
 		near, far := net.Pipe()
-		r.server.current().amqp.ServeLocal(far, amqp.User{Name: "guest", Pass: p})
+		r.server.current().amqp.ServeLocal(far, door.User{Name: "guest", Pass: p})
 		c, err := client.Open(near, client.Config{Vhost: "/", SASL: []client.Authentication{&client.ExternalAuth{}}})
 		if err != nil {
 			t.Fatal(err)

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
 	"warren/dataplane/info"
 )
 
@@ -22,12 +22,12 @@ type Requests struct {
 
 type request struct {
 	about info.Connection
-	user  amqp.User
+	user  door.User
 	end   func(reason string)
 }
 
 // Follow lists a request until it is closed or done is called. end must not wait.
-func (c *Cluster) Follow(about info.Connection, user amqp.User, end func(reason string)) (done func()) {
+func (c *Cluster) Follow(about info.Connection, user door.User, end func(reason string)) (done func()) {
 	about.PID.Node = c.Self
 	if s := c.Server(); s != nil {
 		about.PID.Creation = s.cfg.Self.Incarnation

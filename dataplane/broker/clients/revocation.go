@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
 )
 
 // revocations are the closings and checks that changes of the metadata have begun, and that are not finished yet.
@@ -60,7 +60,7 @@ func (s *Server) UserDeleted(user string) {
 func (s *Server) VhostDeleted(vhost string) {
 	which := Selection{Vhost: vhost, ByVhost: true, Reason: "vhost '" + vhost + "' is deleted"}
 	s.closeAside(which)
-	s.revoke(func() { s.closeUnlisted(which.Reason, func(c amqp.ConnectionInfo) bool { return c.VHost == vhost }) })
+	s.revoke(func() { s.closeUnlisted(which.Reason, func(c door.ConnectionInfo) bool { return c.VHost == vhost }) })
 }
 
 func (s *Server) closeAside(which Selection) {
@@ -79,11 +79,11 @@ func (s *Server) endLogins(which Selection) {
 	} else {
 		s.cfg.Accounts.EndLogins(which.User)
 	}
-	s.closeUnlisted(which.Reason, func(c amqp.ConnectionInfo) bool { return which.selectsUser(c.User) && c.User.Ended() })
+	s.closeUnlisted(which.Reason, func(c door.ConnectionInfo) bool { return which.selectsUser(c.User) && c.User.Ended() })
 }
 
 // closeUnlisted also reaches the connections that CloseSelected does not see, such as those of shovels.
-func (s *Server) closeUnlisted(reason string, selects func(amqp.ConnectionInfo) bool) {
+func (s *Server) closeUnlisted(reason string, selects func(door.ConnectionInfo) bool) {
 	v := s.current()
 	for _, c := range s.open.list() {
 		if info := c.Info(); v != nil && selects(info) {

@@ -18,6 +18,8 @@ import (
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/devices"
 	"warren/dataplane/broker/session"
+	"warren/dataplane/door"
+	"warren/dataplane/message/property"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
 )
@@ -90,7 +92,7 @@ type serving struct {
 // New makes a server that serves nobody before Start, and nobody new once ctx has ended.
 func New(ctx context.Context, cfg Config) *Server {
 	if s := cfg.Listeners.cfg.Stamps; s.Time.On || s.Node.On {
-		stamps := amqp.Stamps{Time: s.Time.On, OverwriteTime: s.Time.Overwrite, OverwriteNode: s.Node.Overwrite}
+		stamps := property.Stamps{Time: s.Time.On, OverwriteTime: s.Time.Overwrite, OverwriteNode: s.Node.Overwrite}
 		if s.Node.On {
 			stamps.Node = cfg.Self.Name
 		}
@@ -138,25 +140,25 @@ func (s *Server) current() *serving {
 	return s.serving
 }
 
-// Dial opens a connection for a user, whose password it checks; see amqp.Server.ServeLocal. Errors: ErrNotServing; an *amqp.Error if the
+// Dial opens a connection for a user, whose password it checks; see amqp.Server.ServeLocal. Errors: ErrNotServing; an *door.Error if the
 // password is wrong.
 func (s *Server) Dial(ctx context.Context, user, password string) (net.Conn, error) {
 	if !s.Serving() {
 		return nil, ErrNotServing
 	}
 	if password == "" {
-		return nil, amqp.Errorf(amqp.AccessRefused, "the URI names user '%s' without a password; "+
+		return nil, door.Errorf(door.AccessRefused, "the URI names user '%s' without a password; "+
 			"add the password, or leave the user out, as in amqp://", user)
 	}
 	account := s.cfg.Accounts.LogIn(ctx, user, password)
 	if account == nil {
-		return nil, amqp.Errorf(amqp.AccessRefused, "user '%s' is not known or the password is wrong", user)
+		return nil, door.Errorf(door.AccessRefused, "user '%s' is not known or the password is wrong", user)
 	}
 	return s.DialAs(account.User())
 }
 
 // DialAs is Dial for a user who has logged in already.
-func (s *Server) DialAs(user amqp.User) (net.Conn, error) {
+func (s *Server) DialAs(user door.User) (net.Conn, error) {
 	v := s.current()
 	if v == nil {
 		return nil, ErrNotServing
@@ -233,7 +235,7 @@ func (s *Server) accept(v *serving) (err error) {
 	}
 	for _, ln := range v.listeners {
 		v.accepting.Go(func() {
-			if err := v.amqp.Serve(ln); !errors.Is(err, amqp.ErrServerClosed) && !v.suspended.Load() {
+			if err := v.amqp.Serve(ln); !errors.Is(err, door.ErrClosed) && !v.suspended.Load() {
 				s.cfg.Fail(err)
 			}
 		})
@@ -295,7 +297,7 @@ func (s *Server) Resume() error {
 }
 
 // Connections are the clients' connections, those that have not opened a virtual host yet included.
-func (s *Server) Connections() []amqp.ConnectionInfo {
+func (s *Server) Connections() []door.ConnectionInfo {
 	if v := s.current(); v != nil {
 		return v.amqp.Connections()
 	}
@@ -311,7 +313,7 @@ func AMQPConfig(cfg *config.Config) amqp.Config {
 		TLSTimeout: cfg.TLSHandshakeTimeout, Mechanisms: cfg.AuthMechanisms,
 		Prefetch: cfg.Prefetch, GlobalPrefetch: cfg.GlobalPrefetch, InitialFrameMax: cfg.InitialFrameMax,
 		CertUser:     func(cert *x509.Certificate) (string, error) { return clienttls.User(cert, cfg.CertLogin) },
-		Capabilities: []string{"consumer_priorities", "direct_reply_to", amqp.Resends},
+		Capabilities: []string{"consumer_priorities", "direct_reply_to", door.Resends},
 	}
 	if cfg.ReverseDNS {
 		c.HostName = hostName

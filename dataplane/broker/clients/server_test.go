@@ -15,7 +15,6 @@ import (
 
 	client "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/accounts"
 	"warren/dataplane/broker/brokertest"
@@ -25,6 +24,7 @@ import (
 	"warren/dataplane/broker/queueproxy"
 	"warren/dataplane/broker/routing"
 	"warren/dataplane/broker/session"
+	"warren/dataplane/door"
 	"warren/dataplane/link"
 	"warren/dataplane/message"
 	"warren/dataplane/queue/protocol"
@@ -405,17 +405,17 @@ func TestAuthenticate(t *testing.T) {
 	}
 	here, there := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}, &net.TCPAddr{IP: net.IPv4(10, 0, 0, 1)}
 	for _, c := range []struct {
-		amqp.Credentials
+		door.Credentials
 		ok bool
 	}{
-		{amqp.Credentials{Username: "other", Password: "p", Remote: there}, true},
-		{amqp.Credentials{Username: "other", Password: "q", Remote: there}, false},
-		{amqp.Credentials{Username: "other", Remote: there}, false},
-		{amqp.Credentials{Username: "other", Mechanism: "EXTERNAL", Remote: there}, true}, // its certificate was checked
-		{amqp.Credentials{Username: "nobody", Mechanism: "EXTERNAL", Remote: there}, false},
-		{amqp.Credentials{Username: "local", Password: "p", Remote: here}, true},
-		{amqp.Credentials{Username: "local", Password: "p", Remote: there}, false},
-		{amqp.Credentials{Username: "local", Password: "p"}, false},
+		{door.Credentials{Username: "other", Password: "p", Remote: there}, true},
+		{door.Credentials{Username: "other", Password: "q", Remote: there}, false},
+		{door.Credentials{Username: "other", Remote: there}, false},
+		{door.Credentials{Username: "other", Mechanism: "EXTERNAL", Remote: there}, true}, // its certificate was checked
+		{door.Credentials{Username: "nobody", Mechanism: "EXTERNAL", Remote: there}, false},
+		{door.Credentials{Username: "local", Password: "p", Remote: here}, true},
+		{door.Credentials{Username: "local", Password: "p", Remote: there}, false},
+		{door.Credentials{Username: "local", Password: "p"}, false},
 	} {
 		u, err := backend{r.server}.Authenticate(context.Background(), c.Credentials)
 		if (err == nil) != c.ok || c.ok && (u.Name != c.Username || !u.Impersonator) {

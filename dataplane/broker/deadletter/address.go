@@ -4,12 +4,13 @@ import (
 	"slices"
 	"time"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/routing"
 	"warren/dataplane/broker/tables"
+	"warren/dataplane/door"
 	"warren/dataplane/exchange"
 	"warren/dataplane/message"
+	"warren/dataplane/message/property"
 	"warren/dataplane/queue"
 	"warren/metadata/state"
 )
@@ -55,13 +56,13 @@ func (o *Outbox) route(l *queue.Letter, died time.Time) addressed {
 		return o.addressDue(l)
 	}
 	reason := reasons[l.Reason]
-	m, err := amqp.DeadLetter(&l.Message, amqp.Death{
-		Queue: q.Name, Reason: reason, Time: amqp.Timestamp(died.Unix()), Exchange: to.Exchange, HasKey: to.HasKey, Key: to.Key,
+	m, err := property.DeadLetter(&l.Message, property.Death{
+		Queue: q.Name, Reason: reason, Time: door.Timestamp(died.Unix()), Exchange: to.Exchange, HasKey: to.HasKey, Key: to.Key,
 	})
 	if err != nil {
 		return undeliverable(o.losses.malformed.miss("message cannot be dead-lettered and is dropped", "reason", reason, "error", err))
 	}
-	headers, _ := amqp.HeadersOf(m.Properties)
+	headers, _ := property.HeadersOf(m.Properties)
 	a := addressed{message: m}
 	var passed []string
 	var all []*state.Queue
@@ -69,7 +70,7 @@ func (o *Outbox) route(l *queue.Letter, died time.Time) addressed {
 		if m.Exchange == "" && routing.IsBridgeQueue(t.Name) { // no user is there whose rights could be asked
 			return
 		}
-		if l.Reason != queue.ReasonRejected && amqp.Cycles(headers, t.Name) {
+		if l.Reason != queue.ReasonRejected && property.Cycles(headers, t.Name) {
 			a.misses = append(a.misses, o.losses.cycle.miss("dead letter dropped: its x-death header shows a cycle without a rejection; "+
 				"a client that publishes a message again should remove that header", "reason", reason, "target", t.Name))
 			passed = append(passed, t.Name)
@@ -102,9 +103,9 @@ func (o *Outbox) route(l *queue.Letter, died time.Time) addressed {
 // addressDue makes a message that was held back as it goes on through its exchange, and finds the queues that it goes to.
 func (o *Outbox) addressDue(l *queue.Letter) (a addressed) {
 	name := o.to.Exchange
-	headers, err := amqp.HeadersOf(l.Message.Properties)
+	headers, err := property.HeadersOf(l.Message.Properties)
 	if err == nil {
-		a.message, err = amqp.Due(&l.Message, exchange.Delay(headers))
+		a.message, err = property.Due(&l.Message, exchange.Delay(headers))
 	}
 	if err != nil {
 		return undeliverable(o.losses.malformed.miss("delayed message cannot be read and is dropped", "exchange", name, "error", err))

@@ -8,11 +8,12 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/declare"
+	"warren/dataplane/door"
 	"warren/dataplane/exchange"
 	"warren/dataplane/message"
+	"warren/dataplane/message/property"
 	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
@@ -187,7 +188,7 @@ func TestLettersThatGoNowhere(t *testing.T) {
 
 // A delayed message that is due is no dead letter: it goes on through the exchange that held it, as it was published, and waits no more.
 func TestDueMessage(t *testing.T) {
-	properties, err := amqp.AppendProperties(nil, amqp.Properties{Present: amqp.PropHeaders, Headers: amqp.Table{"x-delay": int32(500)}})
+	properties, err := property.Append(nil, property.List{Present: property.Headers, Headers: door.Table{"x-delay": int32(500)}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -202,7 +203,7 @@ func TestDueMessage(t *testing.T) {
 	}
 	f.expect(t, "publish 5/2.30 to 1", "publish 5/2.30 to 2")
 	m := f.sent[0]
-	if headers, err := amqp.HeadersOf(m.Properties); m.Exchange != "first" || m.RoutingKey != "k" || fmt.Sprint(headers) != "map[x-delay:-500]" {
+	if headers, err := property.HeadersOf(m.Properties); m.Exchange != "first" || m.RoutingKey != "k" || fmt.Sprint(headers) != "map[x-delay:-500]" {
 		t.Errorf("published %+v with %v, %v", m, headers, err)
 	}
 }
@@ -221,7 +222,7 @@ func TestExpiredLetterOverTheEndOfATerm(t *testing.T) {
 }
 
 func TestDueMessageIsRoutedAnewWhenItsSilentTargetIsDeleted(t *testing.T) {
-	properties, err := amqp.AppendProperties(nil, amqp.Properties{})
+	properties, err := property.Append(nil, property.List{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,7 +3,8 @@ package deadletter
 import (
 	"slices"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
+	"warren/dataplane/message/property"
 	"warren/metadata/state"
 )
 
@@ -15,10 +16,10 @@ const mostWays = 1000
 
 // storms says whether a letter has multiplied too often to go on to further queues that dead-letter. onward is their number.
 // passed are the queues that it would come to again; those count that it has reached through the same exchange before.
-func storms(headers amqp.Table, exchange string, passed []string, onward int) bool {
+func storms(headers door.Table, exchange string, passed []string, onward int) bool {
 	ways, rounds := onward, 0
 	for _, name := range passed {
-		if amqp.CameBy(headers, name, exchange) {
+		if property.CameBy(headers, name, exchange) {
 			rounds++
 			if ways *= onward + rounds; ways > mostWays {
 				return true

@@ -5,8 +5,10 @@ import (
 	"math"
 	"strings"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
 	"warren/dataplane/message"
+	"warren/dataplane/message/field"
+	"warren/dataplane/message/property"
 	"warren/dataplane/queue"
 	"warren/metadata/policy"
 	"warren/metadata/state"
@@ -19,7 +21,7 @@ type queueArgument struct {
 	// compared: a second declaration must give the same value.
 	compared bool
 	// check says what is wrong with a value, in RabbitMQ's words; "" is nothing. Nil: any value will do.
-	check func(v any, args amqp.Table) (fault string)
+	check func(v any, args door.Table) (fault string)
 	// set and fix carry the meaning over to the queue process: set with the policies taken into account, fix from the argument alone.
 	set func(s *Settings, v merged)
 	fix func(o *queue.Options, v any)
@@ -52,7 +54,7 @@ var queueArguments = []queueArgument{
 	{key: "x-max-length-bytes", types: anyType, compared: true, check: number(0, math.MaxInt64),
 		set: func(s *Settings, v merged) { s.MaxBytes = v.limit() }},
 	{key: "x-max-priority", types: classic | quorum, compared: true, check: priority, fix: func(o *queue.Options, v any) {
-		if n, ok := amqp.Integer(v); ok && n >= 0 && n <= maxPriority {
+		if n, ok := field.Integer(v); ok && n >= 0 && n <= maxPriority {
 			o.Priorities = max(int(n), 1) + 1 // RabbitMQ reads 0 as 1
 		}
 	}},
@@ -63,11 +65,11 @@ var queueArguments = []queueArgument{
 		}
 		s.Overflow = overflows[word]
 	}},
-	{key: "x-queue-mode", types: classic, compared: true, check: func(v any, _ amqp.Table) string {
+	{key: "x-queue-mode", types: classic, compared: true, check: func(v any, _ door.Table) string {
 		return oneOf(v, fmt.Sprintf(`"unsupported queue mode '%v'"`, v), "default", "lazy")
 	}},
-	{key: "x-queue-version", types: classic, check: func(v any, args amqp.Table) string {
-		if n, ok := amqp.Integer(v); ok && (n == 0 || n > 2) {
+	{key: "x-queue-version", types: classic, check: func(v any, args door.Table) string {
+		if n, ok := field.Integer(v); ok && (n == 0 || n > 2) {
 			return fmt.Sprintf(`"unsupported queue version '%d'"`, n)
 		}
 		return number(1, 2)(v, args)
@@ -80,7 +82,7 @@ var queueArguments = []queueArgument{
 		set: func(s *Settings, v merged) { s.DeliveryLimit = v.limit() }},
 	{key: initialSize, types: quorum, compared: true, check: number(1, math.MaxInt64)},
 	{key: queueType, types: anyType, compared: true}, // checkQueue checks it before all others
-	{key: "x-dead-letter-strategy", types: quorum, check: func(v any, _ amqp.Table) string {
+	{key: "x-dead-letter-strategy", types: quorum, check: func(v any, _ door.Table) string {
 		return oneOf(v, "invalid_dlx_strategy", "at-most-once", atLeastOnce)
 	}, set: func(s *Settings, v merged) {
 		word, _ := v.text()
@@ -89,7 +91,7 @@ var queueArguments = []queueArgument{
 	{key: "x-max-in-memory-bytes", types: quorum, check: number(0, math.MaxInt64)},
 	{key: "x-max-in-memory-length", types: quorum, check: number(0, math.MaxInt64)},
 	{key: targetSize, types: anyType}, // RabbitMQ lets other types have it
-	{key: leaderLocator, types: anyType, check: func(v any, _ amqp.Table) string {
+	{key: leaderLocator, types: anyType, check: func(v any, _ door.Table) string {
 		return oneOf(v, "invalid_queue_locator_arg", "client-local", "balanced", "random", "least-leaders", "min-masters")
 	}},
 	{key: maxAge, types: stream, compared: true, check: age},
@@ -111,9 +113,9 @@ const atLeastOnce = "at-least-once"
 
 // deliveryLimit allows negative numbers, by which clients of RabbitMQ 4 ask for no limit. Text sets no limit, as in
 // RabbitMQ; Ineffective reports it.
-func deliveryLimit(v any, _ amqp.Table) string {
+func deliveryLimit(v any, _ door.Table) string {
 	_, isText := v.(string)
-	if _, ok := amqp.Integer(v); !ok && !isText {
+	if _, ok := field.Integer(v); !ok && !isText {
 		return notInteger(v)
 	}
 	return ""
@@ -123,18 +125,18 @@ var overflows = map[string]queue.Overflow{
 	"drop-head": queue.DropHead, "reject-publish": queue.RejectPublish, "reject-publish-dlx": queue.RejectPublishDLX,
 }
 
-func overflow(v any, _ amqp.Table) string {
+func overflow(v any, _ door.Table) string {
 	return oneOf(v, "invalid_overflow", "drop-head", "reject-publish", "reject-publish-dlx")
 }
 
-func priority(v any, args amqp.Table) string {
-	if n, ok := amqp.Integer(v); ok && n > maxPriority {
+func priority(v any, args door.Table) string {
+	if n, ok := field.Integer(v); ok && n > maxPriority {
 		return fmt.Sprintf("{max_value_exceeded,%d}", n)
 	}
 	return number(0, maxPriority)(v, args)
 }
 
-func deadLetterKey(v any, args amqp.Table) string {
+func deadLetterKey(v any, args door.Table) string {
 	_, there := args["x-dead-letter-exchange"]
 	if _, ok := v.(string); !ok {
 		return unacceptable(v)
@@ -146,7 +148,7 @@ func deadLetterKey(v any, args amqp.Table) string {
 }
 
 func invalidArgument(key, queue, vhost, fault string) error {
-	return amqp.Errorf(amqp.PreconditionFailed, "invalid arg '%s' for queue '%s' in vhost '%s': %s", key, queue, vhost, fault)
+	return door.Errorf(door.PreconditionFailed, "invalid arg '%s' for queue '%s' in vhost '%s': %s", key, queue, vhost, fault)
 }
 
 // Settings are what the arguments of a queue and the policies that apply to it say; they may change while the queue runs.
@@ -172,7 +174,7 @@ type DeadLetters struct {
 // merged is one setting as an argument (x-max-length) and the policies (max-length) give it.
 type merged struct {
 	key      string
-	args     amqp.Table
+	args     door.Table
 	policies policy.Definition
 	// policyFirst: for expires and overflow the policy overrides the argument, as in RabbitMQ's quorum queues.
 	policyFirst bool
@@ -183,7 +185,7 @@ func (m merged) policyKey() string { return strings.TrimPrefix(m.key, "x-") }
 func (m merged) limit() queue.Limit {
 	n, ok := m.policies.Int(m.policyKey())
 	ok = ok && n >= 0
-	if a, given := amqp.Integer(m.args[m.key]); given && a >= 0 && (!ok || a < n) {
+	if a, given := field.Integer(m.args[m.key]); given && a >= 0 && (!ok || a < n) {
 		n, ok = a, true
 	}
 	return queue.Limit{Set: ok, Value: n}
@@ -209,12 +211,12 @@ func (deliveryCount) Mark(m message.Message, attempts int) message.Message {
 	if attempts == 0 {
 		return m
 	}
-	return amqp.WithDeliveryCount(m, attempts)
+	return property.WithDeliveryCount(m, attempts)
 }
 
 // appendCompared renders an argument that a second declaration is compared by. A queue of type classic is the same as one that
 // names no type.
-func appendCompared(out []state.Argument, args amqp.Table, key string) []state.Argument {
+func appendCompared(out []state.Argument, args door.Table, key string) []state.Argument {
 	v, given := args[key]
 	if !given || key == queueType && v == state.Classic.String() {
 		return out

@@ -3,19 +3,20 @@ package declare
 import (
 	"math"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
+	"warren/dataplane/message/field"
 	"warren/dataplane/origin"
 	"warren/metadata/state"
 )
 
 // Consumer is ConsumerOf for a classic queue.
-func Consumer(vhost string, r amqp.Consume, client amqp.Table) (origin.Consume, error) {
+func Consumer(vhost string, r door.Consume, client door.Table) (origin.Consume, error) {
 	return ConsumerOf(vhost, state.Classic, r, client)
 }
 
 // ConsumerOf translates a basic.consume from a queue of the vhost; client are the properties of the client that sends it. The error is
-// an *amqp.Error.
-func ConsumerOf(vhost string, t state.QueueType, r amqp.Consume, client amqp.Table) (origin.Consume, error) {
+// an *door.Error.
+func ConsumerOf(vhost string, t state.QueueType, r door.Consume, client door.Table) (origin.Consume, error) {
 	foreign := []string{"x-stream-offset"}
 	if t == state.Stream {
 		foreign = []string{"x-cancel-on-ha-failover", "x-priority"}
@@ -25,13 +26,13 @@ func ConsumerOf(vhost string, t state.QueueType, r amqp.Consume, client amqp.Tab
 			return origin.Consume{}, foreignArgument(key, r.Queue, vhost, t)
 		}
 	}
-	args, err := amqp.AppendTable(nil, r.Arguments)
+	args, err := field.AppendTable(nil, r.Arguments)
 	if err != nil {
-		return origin.Consume{}, amqp.Errorf(amqp.SyntaxError, "arguments of consumer '%s': %v", r.Tag, err)
+		return origin.Consume{}, door.Errorf(door.SyntaxError, "arguments of consumer '%s': %v", r.Tag, err)
 	}
 	c := origin.Consume{Tag: r.Tag, Prefetch: uint32(r.Prefetch), NoAck: r.NoAck, Exclusive: r.Exclusive, Args: args}
 	if v, ok := r.Arguments["x-priority"]; ok {
-		n, isInt := amqp.Integer(v)
+		n, isInt := field.Integer(v)
 		if !isInt {
 			return origin.Consume{}, invalidArgument("x-priority", r.Queue, vhost, notInteger(v))
 		}
@@ -49,8 +50,8 @@ func ConsumerOf(vhost string, t state.QueueType, r amqp.Consume, client amqp.Tab
 }
 
 // announces says whether a client's properties announce a capability.
-func announces(client amqp.Table, capability string) bool {
-	capabilities, _ := client["capabilities"].(amqp.Table)
+func announces(client door.Table, capability string) bool {
+	capabilities, _ := client["capabilities"].(door.Table)
 	on, _ := capabilities[capability].(bool)
 	return on
 }

@@ -5,7 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
+	"warren/dataplane/message/field"
 	"warren/metadata/policy"
 	"warren/metadata/state"
 )
@@ -14,8 +15,8 @@ import (
 func TestCancelOnFailover(t *testing.T) {
 	for _, asks := range []bool{false, true} {
 		for _, announced := range []any{true, false, "true", nil} {
-			client := amqp.Table{"capabilities": amqp.Table{"consumer_cancel_notify": announced}}
-			c, err := Consumer("/", amqp.Consume{Arguments: amqp.Table{"x-cancel-on-ha-failover": asks}}, client)
+			client := door.Table{"capabilities": door.Table{"consumer_cancel_notify": announced}}
+			c, err := Consumer("/", door.Consume{Arguments: door.Table{"x-cancel-on-ha-failover": asks}}, client)
 			if err != nil || c.CancelOnFailover != (asks && announced == true) {
 				t.Errorf("asks %v, announces %#v: %v, %v", asks, announced, c.CancelOnFailover, err)
 			}
@@ -27,7 +28,7 @@ func TestCancelOnFailover(t *testing.T) {
 func TestConsumerPrioritiesDoNotWrap(t *testing.T) {
 	var got []int32
 	for _, p := range []int64{math.MinInt64, math.MinInt32 - 1, -1, 0, 1, math.MaxInt32 + 1, math.MaxInt64} {
-		c, err := Consumer("/", amqp.Consume{Arguments: amqp.Table{"x-priority": p}}, nil)
+		c, err := Consumer("/", door.Consume{Arguments: door.Table{"x-priority": p}}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -56,7 +57,7 @@ func TestConsumerTimeout(t *testing.T) {
 		{int32(-5), "7", 7},
 		{int64(math.MaxInt64), "", maxTimer},
 	} {
-		args, err := amqp.AppendTable(nil, amqp.Table{"x-consumer-timeout": tc.argument})
+		args, err := field.AppendTable(nil, door.Table{"x-consumer-timeout": tc.argument})
 		if err != nil {
 			t.Fatal(err)
 		}

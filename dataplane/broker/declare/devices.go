@@ -5,8 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/tables"
+	"warren/dataplane/door"
+	"warren/dataplane/message/field"
 	"warren/dataplane/queue"
 	"warren/metadata/state"
 )
@@ -15,8 +16,8 @@ import (
 const sessionCopies = 2
 
 // SessionArguments are those of a persistent session's queue that is deleted after so many milliseconds without use; 0: never.
-func SessionArguments(t state.QueueType, expires int64) amqp.Table {
-	args := amqp.Table{queueType: t.String()}
+func SessionArguments(t state.QueueType, expires int64) door.Table {
+	args := door.Table{queueType: t.String()}
 	if t == state.Classic {
 		args[state.ArgCopies] = int64(sessionCopies)
 	}
@@ -34,7 +35,7 @@ func SessionExpiry(q *state.Queue, expires int64) (*state.SetArguments, error) {
 		return nil, fmt.Errorf("read the arguments of queue '%s': %w", q.Name, err)
 	}
 	if args == nil {
-		args = amqp.Table{}
+		args = door.Table{}
 	}
 	wanted, compared := SessionArguments(q.DeclaredType(), expires), slices.Clone(q.Compared)
 	for _, key := range []string{"x-expires", state.ArgCopies} {
@@ -49,14 +50,14 @@ func SessionExpiry(q *state.Queue, expires int64) (*state.SetArguments, error) {
 	if slices.Equal(compared, q.Compared) {
 		return nil, nil
 	}
-	encoded, err := amqp.AppendTable(nil, args)
+	encoded, err := field.AppendTable(nil, args)
 	return &state.SetArguments{Queue: q.ID, Arguments: encoded, Compared: compared}, err
 }
 
 // TableDeclaration declares one of the queues for which state.IsTable holds.
-func TableDeclaration(name string) amqp.QueueDeclare {
-	return amqp.QueueDeclare{
-		Name: name, Durable: true, Arguments: amqp.Table{queueType: state.Classic.String(), state.ArgMirrored: true},
+func TableDeclaration(name string) door.QueueDeclare {
+	return door.QueueDeclare{
+		Name: name, Durable: true, Arguments: door.Table{queueType: state.Classic.String(), state.ArgMirrored: true},
 	}
 }
 

@@ -4,23 +4,24 @@ import (
 	"fmt"
 	"strconv"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
 	"warren/dataplane/exchange"
+	"warren/dataplane/message/field"
 	"warren/metadata/state"
 )
 
 // Exchange makes the command that declares an exchange. The arguments of one that exists are not checked: RabbitMQ reports what
-// differs first, and the metadata find that. The error is an *amqp.Error.
-func Exchange(vhost string, d amqp.ExchangeDeclare, exists bool) (*state.DeclareExchange, error) {
+// differs first, and the metadata find that. The error is an *door.Error.
+func Exchange(vhost string, d door.ExchangeDeclare, exists bool) (*state.DeclareExchange, error) {
 	if d.Type == "" {
-		return nil, amqp.Errorf(amqp.PreconditionFailed, "invalid exchange type ''")
+		return nil, door.Errorf(door.PreconditionFailed, "invalid exchange type ''")
 	}
 	if !exchange.ValidType(d.Type) {
-		return nil, amqp.Errorf(amqp.PreconditionFailed, "unknown exchange type '%s'", d.Type)
+		return nil, door.Errorf(door.PreconditionFailed, "unknown exchange type '%s'", d.Type)
 	}
-	args, err := amqp.AppendTable(nil, d.Arguments)
+	args, err := field.AppendTable(nil, d.Arguments)
 	if err != nil {
-		return nil, amqp.Errorf(amqp.SyntaxError, "arguments of exchange '%s': %v", d.Name, err)
+		return nil, door.Errorf(door.SyntaxError, "arguments of exchange '%s': %v", d.Name, err)
 	}
 	if !exists {
 		if err := checkExchange(vhost, d); err != nil {
@@ -33,11 +34,11 @@ func Exchange(vhost string, d amqp.ExchangeDeclare, exists bool) (*state.Declare
 	}, nil
 }
 
-func checkExchange(vhost string, d amqp.ExchangeDeclare) error {
+func checkExchange(vhost string, d door.ExchangeDeclare) error {
 	if v, ok := d.Arguments["alternate-exchange"]; ok {
 		if _, isName := v.(string); !isName {
 			kind, _ := rendered(v)
-			return amqp.Errorf(amqp.PreconditionFailed, "invalid type '%s' for arg 'alternate-exchange' in exchange '%s' in vhost '%s'",
+			return door.Errorf(door.PreconditionFailed, "invalid type '%s' for arg 'alternate-exchange' in exchange '%s' in vhost '%s'",
 				kind, d.Name, vhost)
 		}
 	}
@@ -48,10 +49,10 @@ func checkExchange(vhost string, d amqp.ExchangeDeclare) error {
 	if d.Type == exchange.Delayed {
 		inner, isName := d.Arguments["x-delayed-type"].(string)
 		if !isName || state.OwnQueue(d.Name, inner) != "" {
-			return amqp.Errorf(amqp.PreconditionFailed, "Invalid argument, 'x-delayed-type' must be an existing exchange type")
+			return door.Errorf(door.PreconditionFailed, "Invalid argument, 'x-delayed-type' must be an existing exchange type")
 		}
 		if !exchange.ValidType(inner) {
-			return amqp.Errorf(amqp.PreconditionFailed, "unknown exchange type '%s'", inner)
+			return door.Errorf(door.PreconditionFailed, "unknown exchange type '%s'", inner)
 		}
 		d.Type = inner
 	}
@@ -61,31 +62,31 @@ func checkExchange(vhost string, d amqp.ExchangeDeclare) error {
 	_, byHeader := d.Arguments["hash-header"]
 	property, byProperty := d.Arguments["hash-property"]
 	if byHeader && byProperty {
-		return amqp.Errorf(amqp.PreconditionFailed, "hash-header and hash-property are mutually exclusive")
+		return door.Errorf(door.PreconditionFailed, "hash-header and hash-property are mutually exclusive")
 	}
 	if byProperty {
 		switch property {
 		case "correlation_id", "message_id", "timestamp":
 		default:
-			return amqp.Errorf(amqp.PreconditionFailed, "Unsupported property: %v", property)
+			return door.Errorf(door.PreconditionFailed, "Unsupported property: %v", property)
 		}
 	}
 	return nil
 }
 
-// Binding makes the metadata's binding to a queue or an exchange. The error is an *amqp.Error.
-func Binding(vhost string, b amqp.Binding, kind state.Kind) (state.Binding, error) {
-	args, err := amqp.AppendTable(nil, b.Arguments)
+// Binding makes the metadata's binding to a queue or an exchange. The error is an *door.Error.
+func Binding(vhost string, b door.Binding, kind state.Kind) (state.Binding, error) {
+	args, err := field.AppendTable(nil, b.Arguments)
 	if err != nil {
-		return state.Binding{}, amqp.Errorf(amqp.SyntaxError, "arguments of a binding: %v", err)
+		return state.Binding{}, door.Errorf(door.SyntaxError, "arguments of a binding: %v", err)
 	}
 	return state.Binding{
 		Vhost: vhost, Source: b.Source, Kind: kind, Destination: b.Destination, RoutingKey: b.RoutingKey, Arguments: args,
 	}, nil
 }
 
-// CheckBinding refuses a binding that makes no sense for the type of its source, with an *amqp.Error.
-func CheckBinding(exchangeType string, b amqp.Binding) error {
+// CheckBinding refuses a binding that makes no sense for the type of its source, with an *door.Error.
+func CheckBinding(exchangeType string, b door.Binding) error {
 	fault := ""
 	switch exchangeType {
 	case exchange.ConsistentHash:
@@ -94,7 +95,7 @@ func CheckBinding(exchangeType string, b amqp.Binding) error {
 		fault = matchFault(b.Arguments)
 	}
 	if fault != "" {
-		return amqp.Errorf(amqp.PreconditionFailed, "%s", fault)
+		return door.Errorf(door.PreconditionFailed, "%s", fault)
 	}
 	return nil
 }
@@ -112,7 +113,7 @@ func weightFault(key string) string {
 	return ""
 }
 
-func matchFault(args amqp.Table) string {
+func matchFault(args door.Table) string {
 	v, ok := args["x-match"]
 	if !ok {
 		return ""

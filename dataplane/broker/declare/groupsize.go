@@ -4,7 +4,7 @@ import (
 	"maps"
 	"strconv"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
 	"warren/metadata/state"
 )
 
@@ -12,7 +12,7 @@ import (
 // metadata look for it, but not among those that are shown: tools compare these with what they have declared.
 
 // withGroupSize names a size in the declaration of a quorum queue that has none. A size of 0 changes nothing.
-func withGroupSize(d amqp.QueueDeclare, size int) amqp.QueueDeclare {
+func withGroupSize(d door.QueueDeclare, size int) door.QueueDeclare {
 	if _, given := d.Arguments[initialSize]; given || size == 0 || d.Arguments[queueType] != state.Quorum.String() {
 		return d
 	}

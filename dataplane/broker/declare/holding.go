@@ -3,9 +3,11 @@ package declare
 import (
 	"fmt"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
 	"warren/dataplane/exchange"
 	"warren/dataplane/message"
+	"warren/dataplane/message/field"
+	"warren/dataplane/message/property"
 	"warren/dataplane/queue"
 	"warren/metadata/state"
 )
@@ -18,15 +20,15 @@ const (
 	historyBytes   = 128 << 20
 )
 
-// historyLength reads the arguments of an x-recent-history exchange. The error is an *amqp.Error.
-func historyLength(args amqp.Table) (int64, error) {
+// historyLength reads the arguments of an x-recent-history exchange. The error is an *door.Error.
+func historyLength(args door.Table) (int64, error) {
 	v, given := args[argHistory]
 	if !given {
 		return usualHistory, nil
 	}
-	n, ok := amqp.Integer(v)
+	n, ok := field.Integer(v)
 	if !ok || n < 1 || n > longestHistory {
-		return 0, amqp.Errorf(amqp.PreconditionFailed, "Invalid argument, '%s' must be an integer from 1 to %d", argHistory, longestHistory)
+		return 0, door.Errorf(door.PreconditionFailed, "Invalid argument, '%s' must be an integer from 1 to %d", argHistory, longestHistory)
 	}
 	return n, nil
 }
@@ -34,7 +36,7 @@ func historyLength(args amqp.Table) (int64, error) {
 // HoldingQueue makes the command that declares an exchange's own queue; see state.OwnQueue.
 func HoldingQueue(x *state.DeclareExchange, at Node, seed uint64) (*state.DeclareQueue, error) {
 	vhost, name := x.Vhost, x.Name
-	args := amqp.Table{state.ArgHolding: name}
+	args := door.Table{state.ArgHolding: name}
 	if x.Type == exchange.History {
 		own, err := Arguments(x.Arguments)
 		if err == nil {
@@ -45,7 +47,7 @@ func HoldingQueue(x *state.DeclareExchange, at Node, seed uint64) (*state.Declar
 		}
 		args["x-max-length-bytes"] = int64(historyBytes)
 	}
-	encoded, err := amqp.AppendTable(nil, args)
+	encoded, err := field.AppendTable(nil, args)
 	if err != nil {
 		return nil, fmt.Errorf("arguments of the queue of exchange '%s': %w", name, err)
 	}
@@ -64,7 +66,7 @@ func holdingSettings(exchange string) Settings {
 type headerDelay struct{}
 
 func (headerDelay) Of(m *message.Message) int64 {
-	headers, err := amqp.HeadersOf(m.Properties)
+	headers, err := property.HeadersOf(m.Properties)
 	if err != nil {
 		return 0 // it was routed by them, so they can be read
 	}

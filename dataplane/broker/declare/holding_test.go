@@ -5,9 +5,10 @@ import (
 	"strings"
 	"testing"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
 	"warren/dataplane/exchange"
 	"warren/dataplane/message"
+	"warren/dataplane/message/property"
 	"warren/dataplane/queue"
 	"warren/metadata/policy"
 	"warren/metadata/state"
@@ -15,17 +16,17 @@ import (
 
 func TestDelayedExchange(t *testing.T) {
 	for _, tc := range []struct {
-		args amqp.Table
+		args door.Table
 		want string
 	}{
-		{amqp.Table{"x-delayed-type": "topic"}, "<nil>"},
+		{door.Table{"x-delayed-type": "topic"}, "<nil>"},
 		{nil, "must be an existing exchange type"},
-		{amqp.Table{"x-delayed-type": int32(1)}, "must be an existing exchange type"},
-		{amqp.Table{"x-delayed-type": exchange.Delayed}, "must be an existing exchange type"},
-		{amqp.Table{"x-delayed-type": "other"}, "unknown exchange type 'other'"},
-		{amqp.Table{"x-delayed-type": exchange.ConsistentHash, "hash-property": "type"}, "Unsupported property"},
+		{door.Table{"x-delayed-type": int32(1)}, "must be an existing exchange type"},
+		{door.Table{"x-delayed-type": exchange.Delayed}, "must be an existing exchange type"},
+		{door.Table{"x-delayed-type": "other"}, "unknown exchange type 'other'"},
+		{door.Table{"x-delayed-type": exchange.ConsistentHash, "hash-property": "type"}, "Unsupported property"},
 	} {
-		_, err := Exchange("/", amqp.ExchangeDeclare{Name: "x", Type: exchange.Delayed, Arguments: tc.args}, false)
+		_, err := Exchange("/", door.ExchangeDeclare{Name: "x", Type: exchange.Delayed, Arguments: tc.args}, false)
 		if !strings.Contains(fmt.Sprint(err), tc.want) {
 			t.Errorf("%v: %v, want %s", tc.args, err, tc.want)
 		}
@@ -45,7 +46,7 @@ func TestHoldingQueue(t *testing.T) {
 	if got := SettingsOf(q, nil); got != want {
 		t.Errorf("settings %+v", got)
 	}
-	properties, err := amqp.AppendProperties(nil, amqp.Properties{Present: amqp.PropHeaders, Headers: amqp.Table{"x-delay": int16(500)}})
+	properties, err := property.Append(nil, property.List{Present: property.Headers, Headers: door.Table{"x-delay": int16(500)}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,8 +59,8 @@ func TestHoldingQueue(t *testing.T) {
 
 // A holding queue publishes without anybody's permission, so a client cannot make one by giving its argument.
 func TestClientsMakeNoHoldingQueue(t *testing.T) {
-	args := amqp.Table{state.ArgHolding: "x"}
-	cmd, err := Queue("/", amqp.QueueDeclare{Name: "q", Arguments: args}, state.Owner{}, Node{}, 1)
+	args := door.Table{state.ArgHolding: "x"}
+	cmd, err := Queue("/", door.QueueDeclare{Name: "q", Arguments: args}, state.Owner{}, Node{}, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,8 +71,8 @@ func TestClientsMakeNoHoldingQueue(t *testing.T) {
 
 // A history is a plain queue with limits: it drops its oldest messages, and sends none of them through its exchange again.
 func TestHistoryQueue(t *testing.T) {
-	for want, args := range map[int64]amqp.Table{usualHistory: nil, 1: {argHistory: int8(1)}, longestHistory: {argHistory: int32(longestHistory)}} {
-		x, err := Exchange("/", amqp.ExchangeDeclare{Name: "x", Type: exchange.History, Arguments: args}, false)
+	for want, args := range map[int64]door.Table{usualHistory: nil, 1: {argHistory: int8(1)}, longestHistory: {argHistory: int32(longestHistory)}} {
+		x, err := Exchange("/", door.ExchangeDeclare{Name: "x", Type: exchange.History, Arguments: args}, false)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -94,7 +95,7 @@ func TestHistoryQueue(t *testing.T) {
 // A bind reads the whole history into memory, so its length has a limit, also where the exchange comes from an import.
 func TestHistoryLengthIsChecked(t *testing.T) {
 	for _, length := range []any{int32(0), int8(-1), int32(longestHistory + 1), "20", 2.5, nil} {
-		d := amqp.ExchangeDeclare{Name: "x", Type: exchange.History, Arguments: amqp.Table{argHistory: length}}
+		d := door.ExchangeDeclare{Name: "x", Type: exchange.History, Arguments: door.Table{argHistory: length}}
 		if _, err := Exchange("/", d, false); !strings.Contains(fmt.Sprint(err), "from 1 to 10000") {
 			t.Errorf("an exchange with %#v: %v", length, err)
 		}

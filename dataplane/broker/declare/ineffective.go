@@ -6,7 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
+	"warren/dataplane/message/field"
 	"warren/metadata/state"
 )
 
@@ -15,10 +16,10 @@ type Note struct{ Argument, Reason string }
 
 // Ineffective returns a note for each argument that looks like a request, and that neither RabbitMQ nor Warren acts on. Other unknown
 // arguments are the application's own.
-func Ineffective(args amqp.Table) (notes []Note) {
+func Ineffective(args door.Table) (notes []Note) {
 	for _, key := range slices.Sorted(maps.Keys(args)) {
 		meant := "x-" + strings.TrimPrefix(strings.ToLower(strings.ReplaceAll(key, "_", "-")), "x-")
-		_, isInteger := amqp.Integer(args[key])
+		_, isInteger := field.Integer(args[key])
 		switch {
 		case key == "x-consumer-timeout" && !isInteger:
 			notes = append(notes, Note{key, "it must be an integer, in milliseconds"})

@@ -5,7 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
+	"warren/dataplane/message/field"
 	"warren/metadata/state"
 )
 
@@ -18,33 +19,33 @@ type Node struct {
 	QuorumAsMirrored bool
 }
 
-// Queue makes the command that declares a queue. Seed decides where chance does. The error is an *amqp.Error.
-func Queue(vhost string, d amqp.QueueDeclare, owner state.Owner, at Node, seed uint64) (*state.DeclareQueue, error) {
+// Queue makes the command that declares a queue. Seed decides where chance does. The error is an *door.Error.
+func Queue(vhost string, d door.QueueDeclare, owner state.Owner, at Node, seed uint64) (*state.DeclareQueue, error) {
 	at.Types.QuorumAsMirrored = at.Types.QuorumAsMirrored || at.QuorumAsMirrored
 	if err := checkQueue(vhost, d, at.Types); err != nil {
 		return nil, err
 	}
-	args, err := amqp.AppendTable(nil, d.Arguments)
+	args, err := field.AppendTable(nil, d.Arguments)
 	if err != nil {
-		return nil, amqp.Errorf(amqp.SyntaxError, "arguments of queue '%s': %v", d.Name, err)
+		return nil, door.Errorf(door.SyntaxError, "arguments of queue '%s': %v", d.Name, err)
 	}
 	cmd := queueCommand(vhost, withGroupSize(d, at.Types.GroupSize), owner)
 	cmd.Arguments, cmd.Node, cmd.Locator, cmd.DefaultLocator, cmd.Seed = args, at.Name, locator(d.Arguments), at.Locator, seed
 	return cmd, nil
 }
 
-func queueCommand(vhost string, d amqp.QueueDeclare, owner state.Owner) *state.DeclareQueue {
+func queueCommand(vhost string, d door.QueueDeclare, owner state.Owner) *state.DeclareQueue {
 	return &state.DeclareQueue{
 		Vhost: vhost, Name: d.Name, Durable: d.Durable, AutoDelete: d.AutoDelete, Exclusive: d.Exclusive, Owner: owner,
 		Compared: comparedArguments(d.Arguments),
 	}
 }
 
-func checkQueue(vhost string, d amqp.QueueDeclare, types TypeSettings) error {
+func checkQueue(vhost string, d door.QueueDeclare, types TypeSettings) error {
 	if v, ok := d.Arguments["x-dead-letter-exchange"]; ok {
 		if _, isName := v.(string); !isName {
 			kind, _ := rendered(v)
-			return amqp.Errorf(amqp.PreconditionFailed,
+			return door.Errorf(door.PreconditionFailed,
 				"invalid type '%s' for arg 'x-dead-letter-exchange' in queue '%s' in vhost '%s'", kind, d.Name, vhost)
 		}
 	}
@@ -68,7 +69,7 @@ func checkQueue(vhost string, d amqp.QueueDeclare, types TypeSettings) error {
 }
 
 // locator is the master locator that arguments name; one that nobody knows is ignored, as with RabbitMQ.
-func locator(args amqp.Table) (locator string) {
+func locator(args door.Table) (locator string) {
 	for _, key := range []string{"x-queue-master-locator", leaderLocator} {
 		if v, ok := args[key].(string); ok {
 			locator = strings.NewReplacer("balanced", "min-masters", "least-leaders", "min-masters").Replace(v)
@@ -81,7 +82,7 @@ func locator(args amqp.Table) (locator string) {
 }
 
 // comparedArguments are those that a second declaration is compared by, in the order of their keys.
-func comparedArguments(args amqp.Table) []state.Argument {
+func comparedArguments(args door.Table) []state.Argument {
 	var out []state.Argument
 	for _, a := range queueArguments {
 		if a.compared {
@@ -94,7 +95,7 @@ func comparedArguments(args amqp.Table) []state.Argument {
 
 // SameQueue says whether a declaration fits the queue that is there: nil, or a *state.Error with what differs. RabbitMQ reports a
 // difference before it checks whether the arguments are valid.
-func SameQueue(q *state.Queue, d amqp.QueueDeclare, owner state.Owner) error {
+func SameQueue(q *state.Queue, d door.QueueDeclare, owner state.Owner) error {
 	r := state.Redeclare(q, queueCommand(q.Vhost, withGroupSize(d, configuredSize(q)), owner))
 	if r.Err != nil && r.Err.Key != queueType {
 		return r.Err
@@ -113,15 +114,15 @@ func SameQueue(q *state.Queue, d amqp.QueueDeclare, owner state.Owner) error {
 }
 
 // sameArgument compares what a queue was declared with, and is declared with now.
-func sameArgument(key string, have, want amqp.Table) *state.Error {
+func sameArgument(key string, have, want door.Table) *state.Error {
 	h, hasIt := have[key]
 	w, wantsIt := want[key]
 	hKind, hText := rendered(h)
 	wKind, wText := rendered(w)
 	e := &state.Error{Code: state.CodeInequivalent, Kind: state.KindQueue, Key: key}
 	typed := func(kind, text string) string { return fmt.Sprintf("the value '%s' of type '%s'", text, kind) }
-	_, hInt := amqp.Integer(h)
-	_, wInt := amqp.Integer(w)
+	_, hInt := field.Integer(h)
+	_, wInt := field.Integer(w)
 	switch {
 	case !hasIt && !wantsIt, len(appendCompared(appendCompared(nil, have, key), want, key)) == 0:
 		return nil

@@ -8,19 +8,19 @@ import (
 	"slices"
 	"testing"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
 	"warren/dataplane/queue"
 	"warren/metadata/policy"
 	"warren/metadata/state"
 )
 
 // randomArguments has values of all types, sensible and odd, for arguments that mean something.
-func randomArguments(r *rand.Rand) amqp.Table {
+func randomArguments(r *rand.Rand) door.Table {
 	values := []any{
 		int8(-1), uint8(0), int16(1), uint16(2), int32(3), uint32(10), int64(300), int64(1) << 50, 2.5, true, false, "", "x", "classic", "quorum",
-		"lazy", "reject-publish", "drop-head", "random", nil, []any{int32(1)}, amqp.Table{"a": "b"}, []byte("b"),
+		"lazy", "reject-publish", "drop-head", "random", nil, []any{int32(1)}, door.Table{"a": "b"}, []byte("b"),
 	}
-	args := amqp.Table{}
+	args := door.Table{}
 	for range r.IntN(4) {
 		key := "x-queue-master-locator"
 		if i := r.IntN(len(queueArguments) + 1); i < len(queueArguments) {
@@ -36,11 +36,11 @@ func TestRandomDeclarations(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	taken := 0
 	for range 20_000 {
-		d := amqp.QueueDeclare{Name: "q", Durable: r.IntN(2) == 0, AutoDelete: r.IntN(4) == 0, Arguments: randomArguments(r)}
+		d := door.QueueDeclare{Name: "q", Durable: r.IntN(2) == 0, AutoDelete: r.IntN(4) == 0, Arguments: randomArguments(r)}
 		cmd, err := Queue("/", d, state.Owner{}, Node{Name: "n", Types: TypeSettings{RefuseQuorum: r.IntN(2) == 0}}, 1)
 		if err != nil {
-			var e *amqp.Error
-			if !errors.As(err, &e) || e.Code != amqp.PreconditionFailed || e.Text == "" {
+			var e *door.Error
+			if !errors.As(err, &e) || e.Code != door.PreconditionFailed || e.Text == "" {
 				t.Fatalf("%v: refused with %v", d.Arguments, err)
 			}
 			continue
@@ -80,7 +80,7 @@ func TestSmallerLimit(t *testing.T) {
 		"delivery-limit": func(s Settings) queue.Limit { return s.DeliveryLimit },
 	}
 	for range 2000 {
-		args, want := amqp.Table{}, map[string]queue.Limit{}
+		args, want := door.Table{}, map[string]queue.Limit{}
 		var policies policy.Definition
 		for _, key := range slices.Sorted(maps.Keys(limits)) {
 			for _, set := range []func(n int64){

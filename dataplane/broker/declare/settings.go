@@ -3,14 +3,14 @@ package declare
 import (
 	"strings"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
 	"warren/dataplane/queue"
 	"warren/metadata/state"
 )
 
 // SettingsOf merges the arguments of a queue, which are args, with its policies: of two limits the smaller one, else the argument
 // (RabbitMQ's rabbit_queue_type_util:args_policy_lookup).
-func SettingsOf(q *state.Queue, args amqp.Table) (s Settings) {
+func SettingsOf(q *state.Queue, args door.Table) (s Settings) {
 	if q.IsTable() {
 		return tableSettings()
 	}
@@ -38,7 +38,7 @@ func SettingsOf(q *state.Queue, args amqp.Table) (s Settings) {
 }
 
 // OptionsOf is what the arguments of a queue, which are args, say and policies cannot change.
-func OptionsOf(q *state.Queue, args amqp.Table) queue.Options {
+func OptionsOf(q *state.Queue, args door.Table) queue.Options {
 	if q.IsTable() {
 		return tableOptions(q.Name)
 	}

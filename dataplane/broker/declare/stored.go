@@ -3,7 +3,7 @@ package declare
 import (
 	"bytes"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/message/field"
 	"warren/metadata/state"
 )
 
@@ -21,7 +21,7 @@ func StoredBinding(s *state.State, b state.Binding) state.Binding {
 		if err != nil {
 			continue
 		}
-		if encoded, err := amqp.AppendTable(nil, args); err == nil && bytes.Equal(encoded, b.Arguments) {
+		if encoded, err := field.AppendTable(nil, args); err == nil && bytes.Equal(encoded, b.Arguments) {
 			return *stored
 		}
 	}

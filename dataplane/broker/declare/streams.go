@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"math"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
 	"warren/dataplane/message"
+	"warren/dataplane/message/field"
+	"warren/dataplane/message/property"
 	"warren/dataplane/queue"
 	streams "warren/dataplane/stream"
 	"warren/metadata/policy"
@@ -28,7 +30,7 @@ const (
 	maxFilterSize  = 255
 )
 
-func age(v any, _ amqp.Table) string {
+func age(v any, _ door.Table) string {
 	text, ok := v.(string)
 	if !ok {
 		return unacceptable(v)
@@ -40,25 +42,25 @@ func age(v any, _ amqp.Table) string {
 }
 
 // checkStream refuses the sizes that RabbitMQ refuses, after all other checks as it does.
-func checkStream(args amqp.Table) error {
-	if n, _ := amqp.Integer(args[segmentSize]); n > maxSegmentSize {
-		return amqp.Errorf(amqp.PreconditionFailed, "Exceeded max value for %s", segmentSize)
+func checkStream(args door.Table) error {
+	if n, _ := field.Integer(args[segmentSize]); n > maxSegmentSize {
+		return door.Errorf(door.PreconditionFailed, "Exceeded max value for %s", segmentSize)
 	}
-	if n, given := amqp.Integer(args[filterSize]); given && (n < minFilterSize || n > maxFilterSize) {
-		return amqp.Errorf(amqp.PreconditionFailed, "Invalid value for  %s", filterSize)
+	if n, given := field.Integer(args[filterSize]); given && (n < minFilterSize || n > maxFilterSize) {
+		return door.Errorf(door.PreconditionFailed, "Invalid value for  %s", filterSize)
 	}
 	return nil
 }
 
 // retention is how much of a stream is kept. A policy overrides an argument, as in RabbitMQ.
-func retention(args amqp.Table, policies policy.Definition) (r queue.Retention) {
+func retention(args door.Table, policies policy.Definition) (r queue.Retention) {
 	text, ok := policies.String("max-age")
 	if !ok {
 		text, _ = args[maxAge].(string)
 	}
 	r.MaxAge.Value, r.MaxAge.Set = policy.ParseAge(text)
 	if r.MaxBytes.Value, r.MaxBytes.Set = policies.Int("max-length-bytes"); !r.MaxBytes.Set {
-		r.MaxBytes.Value, r.MaxBytes.Set = amqp.Integer(args["x-max-length-bytes"])
+		r.MaxBytes.Value, r.MaxBytes.Set = field.Integer(args["x-max-length-bytes"])
 	}
 	return r
 }
@@ -67,11 +69,11 @@ func retention(args amqp.Table, policies policy.Definition) (r queue.Retention) 
 type offsetHeader struct{}
 
 func (offsetHeader) PositionOf(m *message.Message) (uint64, bool) {
-	offset, ok := amqp.Integer(amqp.Header(m.Properties, streams.OffsetHeader))
+	offset, ok := field.Integer(property.Header(m.Properties, streams.OffsetHeader))
 	return streams.Position(offset), ok
 }
 
-func streamNotes(args amqp.Table, policies policy.Definition) (notes []Note) {
+func streamNotes(args door.Table, policies policy.Definition) (notes []Note) {
 	for _, n := range []Note{
 		{segmentSize, "retention removes single messages, not segments"},
 		{filterSize, "filters compare each message's value, and need no Bloom filter"},
@@ -84,8 +86,8 @@ func streamNotes(args amqp.Table, policies policy.Definition) (notes []Note) {
 }
 
 // StreamConsumer checks a basic.consume from a stream, and returns where the consumer starts and what it wants. globalPrefetch: its
-// channel has one. The error is an *amqp.Error.
-func StreamConsumer(q *state.Queue, r amqp.Consume, globalPrefetch bool) (streams.Start, *streams.Filter, error) {
+// channel has one. The error is an *door.Error.
+func StreamConsumer(q *state.Queue, r door.Consume, globalPrefetch bool) (streams.Start, *streams.Filter, error) {
 	start, ok := streamStart(r.Arguments)
 	start.Patient = r.Arguments[streams.AwaitCopies] == true
 	filter, err := filterOf(q, r.Arguments)
@@ -97,11 +99,11 @@ func StreamConsumer(q *state.Queue, r amqp.Consume, globalPrefetch bool) (stream
 		}
 		err = invalidArgument(streams.OffsetHeader, q.Name, q.Vhost, fmt.Sprintf("{invalid_stream_offset_arg,{%s,%s}}", kind, text))
 	case r.Prefetch == 0:
-		err = amqp.Errorf(amqp.PreconditionFailed, "consumer prefetch count is not set for '%s'", where)
+		err = door.Errorf(door.PreconditionFailed, "consumer prefetch count is not set for '%s'", where)
 	case r.NoAck:
 		err = NotForStreams("automatic acknowledgement", q)
 	case globalPrefetch:
-		err = amqp.Errorf(amqp.NotImplemented, "%s does not support global qos", where)
+		err = door.Errorf(door.NotImplemented, "%s does not support global qos", where)
 	}
 	return start, filter, err
 }
@@ -111,15 +113,15 @@ func NotForStreams(what string, q *state.Queue) error {
 	if q.Type != state.Stream {
 		return nil
 	}
-	return amqp.Errorf(amqp.NotImplemented, "%s not supported by stream queues queue '%s' in vhost '%s'", what, q.Name, q.Vhost)
+	return door.Errorf(door.NotImplemented, "%s not supported by stream queues queue '%s' in vhost '%s'", what, q.Name, q.Vhost)
 }
 
-func streamStart(args amqp.Table) (start streams.Start, ok bool) {
+func streamStart(args door.Table) (start streams.Start, ok bool) {
 	v, given := args[streams.OffsetHeader]
 	if raw, isBytes := v.([]byte); isBytes {
 		v = string(raw)
 	}
-	if seconds, isTime := v.(amqp.Timestamp); isTime {
+	if seconds, isTime := v.(door.Timestamp); isTime {
 		return streams.Start{Kind: streams.AtTime, Value: int64(min(seconds, math.MaxInt64/1000)) * 1000}, true
 	}
 	switch text, isText := v.(string); {
@@ -134,13 +136,13 @@ func streamStart(args amqp.Table) (start streams.Start, ok bool) {
 		start.Value, ok = policy.ParseAge(text)
 	default:
 		start.Kind = streams.AtOffset
-		start.Value, ok = amqp.Integer(v)
+		start.Value, ok = field.Integer(v)
 	}
 	return start, ok
 }
 
 // filterOf refuses values of other types, with which RabbitMQ would deliver what the consumer did not ask for.
-func filterOf(q *state.Queue, args amqp.Table) (*streams.Filter, error) {
+func filterOf(q *state.Queue, args door.Table) (*streams.Filter, error) {
 	given, filters := args[streamFilter]
 	if !filters {
 		return nil, nil

@@ -6,7 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
+	"warren/dataplane/message/field"
 	"warren/metadata/state"
 )
 
@@ -55,7 +56,7 @@ type TypeSettings struct {
 
 // Resolve returns a declaration with the type that it gets, and the node with what the metadata say about types. Every way to declare a
 // queue passes here before Queue and SameQueue. The error is a *state.Error.
-func Resolve(s *state.State, vhost string, d amqp.QueueDeclare, at Node) (amqp.QueueDeclare, Node, error) {
+func Resolve(s *state.State, vhost string, d door.QueueDeclare, at Node) (door.QueueDeclare, Node, error) {
 	at.Types.Pending = !s.FeatureEnabled(state.FeatureQueueTypes)
 	existing, _ := s.Queue(vhost, d.Name)
 	if existing != nil {
@@ -75,7 +76,7 @@ func Resolve(s *state.State, vhost string, d amqp.QueueDeclare, at Node) (amqp.Q
 
 // withoutIdleArguments leaves out of a second declaration the arguments that RabbitMQ's queues of that type do not
 // have: it compares only the others. One that the queue was declared with still counts.
-func withoutIdleArguments(d amqp.QueueDeclare, existing *state.Queue) amqp.QueueDeclare {
+func withoutIdleArguments(d door.QueueDeclare, existing *state.Queue) door.QueueDeclare {
 	if existing == nil {
 		return d
 	}
@@ -109,7 +110,7 @@ func DefaultType(s *state.State, vhost string, ofNode state.QueueType) state.Que
 
 // withDefaultType names the default type in a declaration that has none. Queues that cannot be of that type are classic ones, and so is a
 // queue that was declared without a type before the default was set: its clients must go on working.
-func withDefaultType(d amqp.QueueDeclare, t state.QueueType, existing *state.Queue) amqp.QueueDeclare {
+func withDefaultType(d door.QueueDeclare, t state.QueueType, existing *state.Queue) door.QueueDeclare {
 	d.Arguments = maps.Clone(d.Arguments)
 	delete(d.Arguments, queueType)
 	if t == state.Classic {
@@ -127,8 +128,8 @@ func withDefaultType(d amqp.QueueDeclare, t state.QueueType, existing *state.Que
 }
 
 // WithType returns the declaration with a type.
-func WithType(d amqp.QueueDeclare, t state.QueueType) amqp.QueueDeclare {
-	args := amqp.Table{}
+func WithType(d door.QueueDeclare, t state.QueueType) door.QueueDeclare {
+	args := door.Table{}
 	maps.Copy(args, d.Arguments)
 	args[queueType] = t.String()
 	d.Arguments = args
@@ -137,7 +138,7 @@ func WithType(d amqp.QueueDeclare, t state.QueueType) amqp.QueueDeclare {
 
 // relaxed compares the declaration of a classic queue with the quorum queue of its name by the arguments that both types have, and returns
 // the quorum queue's own declaration.
-func relaxed(q *state.Queue, d amqp.QueueDeclare) (amqp.QueueDeclare, error) {
+func relaxed(q *state.Queue, d door.QueueDeclare) (door.QueueDeclare, error) {
 	have, err := Arguments(q.Arguments)
 	if err != nil {
 		return d, fmt.Errorf("compare queue '%s' in vhost '%s' with its declaration: %w", q.Name, q.Vhost, err)
@@ -150,11 +151,11 @@ func relaxed(q *state.Queue, d amqp.QueueDeclare) (amqp.QueueDeclare, error) {
 			return d, e
 		}
 	}
-	return amqp.QueueDeclare{Name: q.Name, Durable: true, Arguments: have}, nil
+	return door.QueueDeclare{Name: q.Name, Durable: true, Arguments: have}, nil
 }
 
 // typeOf is the type that a declaration names.
-func typeOf(vhost string, d amqp.QueueDeclare) (state.QueueType, error) {
+func typeOf(vhost string, d door.QueueDeclare) (state.QueueType, error) {
 	v, given := d.Arguments[queueType]
 	if !given {
 		return state.Classic, nil
@@ -171,7 +172,7 @@ func typeOf(vhost string, d amqp.QueueDeclare) (state.QueueType, error) {
 }
 
 // checkType refuses a type that this cluster does not offer, and properties that the type does not allow.
-func checkType(vhost string, d amqp.QueueDeclare, t state.QueueType, settings TypeSettings) error {
+func checkType(vhost string, d door.QueueDeclare, t state.QueueType, settings TypeSettings) error {
 	if why := settings.refusal(t); why != "" {
 		return invalidArgument(queueType, d.Name, vhost, why)
 	}
@@ -180,14 +181,14 @@ func checkType(vhost string, d amqp.QueueDeclare, t state.QueueType, settings Ty
 		return nil
 	}
 	if d.ServerNamed {
-		return amqp.Errorf(amqp.PreconditionFailed, "Cannot declare a server-named queue for type %s", rule.module)
+		return door.Errorf(door.PreconditionFailed, "Cannot declare a server-named queue for type %s", rule.module)
 	}
 	for _, p := range []struct {
 		name string
 		has  bool
 	}{{"auto-delete", d.AutoDelete}, {"exclusive-owner", d.Exclusive}, {"non-durable", !d.Durable}} {
 		if p.has {
-			return amqp.Errorf(amqp.PreconditionFailed, "invalid property '%s' for queue '%s' in vhost '%s'", p.name, d.Name, vhost)
+			return door.Errorf(door.PreconditionFailed, "invalid property '%s' for queue '%s' in vhost '%s'", p.name, d.Name, vhost)
 		}
 	}
 	if t == state.Stream {
@@ -210,7 +211,7 @@ func (s TypeSettings) refusal(t state.QueueType) string {
 }
 
 // checkForeign refuses arguments that only other types of queues have; it names the first by name.
-func checkForeign(vhost string, d amqp.QueueDeclare, t state.QueueType) error {
+func checkForeign(vhost string, d door.QueueDeclare, t state.QueueType) error {
 	rule := typeRules[t]
 	var foreign []string
 	for _, a := range queueArguments {
@@ -225,7 +226,7 @@ func checkForeign(vhost string, d amqp.QueueDeclare, t state.QueueType) error {
 }
 
 func foreignArgument(key, queue, vhost string, t state.QueueType) error {
-	return amqp.Errorf(amqp.PreconditionFailed, "invalid arg '%s' for queue '%s' in vhost '%s' of queue type %s", key, queue, vhost, typeRules[t].module)
+	return door.Errorf(door.PreconditionFailed, "invalid arg '%s' for queue '%s' in vhost '%s' of queue type %s", key, queue, vhost, typeRules[t].module)
 }
 
 // SettingsWithoutEffect returns the arguments and policy keys that a queue of its type may have, and that have no effect on this one.
@@ -257,8 +258,8 @@ func SettingsWithoutEffect(q *state.Queue) (notes []Note) {
 }
 
 // WithoutEffect returns the arguments of a declaration that have no effect unless a policy gives them one.
-func WithoutEffect(d amqp.QueueDeclare) (keys []string) {
-	args, _ := amqp.AppendTable(nil, d.Arguments) // Queue refuses those that cannot be encoded
+func WithoutEffect(d door.QueueDeclare) (keys []string) {
+	args, _ := field.AppendTable(nil, d.Arguments) // Queue refuses those that cannot be encoded
 	for _, note := range SettingsWithoutEffect(&state.Queue{Arguments: args, Compared: comparedArguments(d.Arguments)}) {
 		keys = append(keys, "x-"+strings.TrimPrefix(note.Argument, "x-"))
 	}

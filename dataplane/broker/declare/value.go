@@ -6,15 +6,16 @@ import (
 	"strconv"
 	"strings"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
+	"warren/dataplane/message/field"
 )
 
 // Arguments decodes a field table as the metadata keep it.
-func Arguments(b []byte) (amqp.Table, error) {
+func Arguments(b []byte) (door.Table, error) {
 	if len(b) == 0 {
 		return nil, nil
 	}
-	t, err := amqp.DecodeTable(b)
+	t, err := field.DecodeTable(b)
 	if err != nil {
 		return nil, fmt.Errorf("decode arguments from the metadata: %w", err)
 	}
@@ -26,14 +27,14 @@ func rendered(v any) (kind, text string) {
 	if v == nil {
 		return "void", "undefined"
 	}
-	return amqp.TypeName(v), fmt.Sprint(v)
+	return field.TypeName(v), fmt.Sprint(v)
 }
 
 // The checks below give RabbitMQ's words for what is wrong with a value; "" is nothing.
 
-func number(low, high int64) func(v any, _ amqp.Table) string {
-	return func(v any, _ amqp.Table) string {
-		n, ok := amqp.Integer(v)
+func number(low, high int64) func(v any, _ door.Table) string {
+	return func(v any, _ door.Table) string {
+		n, ok := field.Integer(v)
 		switch {
 		case !ok:
 			return notInteger(v)
@@ -64,7 +65,7 @@ func oneOf(v any, fault string, words ...string) string {
 	return fault
 }
 
-func boolean(v any, _ amqp.Table) string {
+func boolean(v any, _ door.Table) string {
 	if _, ok := v.(bool); ok {
 		return ""
 	}

@@ -7,11 +7,11 @@ import (
 	"sync"
 	"time"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/door"
 	"warren/dataplane/exchange"
 	"warren/dataplane/info"
 	"warren/dataplane/message"
+	"warren/dataplane/message/property"
 	"warren/dataplane/outgoing"
 	"warren/metadata/state"
 )
@@ -263,7 +263,7 @@ func (h *hub) fanOut(scratch *exchange.Scratch) {
 
 func (h *hub) offer(s *outgoing.Shared, scratch *exchange.Scratch) {
 	m := &s.Message
-	cc, bcc, _ := amqp.ExtraKeys(m.Properties) // it was routed by them
+	cc, bcc, _ := property.ExtraKeys(m.Properties) // it was routed by them
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	keys, _ := h.table.Route(scratch, exchange.Message{Exchange: h.exchange, Key: m.RoutingKey, More: append(cc, bcc...)})

@@ -8,8 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
+	"warren/dataplane/door"
 	"warren/metadata/state"
 )
 
@@ -22,7 +23,7 @@ const interims = 4
 // buffer is the queue at the upstream in which the messages for a federated exchange wait.
 type buffer struct {
 	name    string
-	control *amqp.OutboundChannel // for its bindings
+	control *outbound.Channel // for its bindings
 	bound   map[binding]bool
 	// interim: it stands in until the queue of the proper name, which has other arguments, is gone.
 	interim bool
@@ -56,7 +57,7 @@ func (l *link) bufferNames(site, upstreamVHost string) (names []string, legacy s
 }
 
 // openBuffer binds a buffer, and only then unbinds its predecessors. Each step can be repeated after a failure.
-func (l *link) openBuffer(ctx context.Context, control *amqp.OutboundChannel) (*buffer, error) {
+func (l *link) openBuffer(ctx context.Context, control *outbound.Channel) (*buffer, error) {
 	before := l.site.Name()
 	names, legacy := l.bufferNames(l.presentSite(), l.up.VHost)
 	b, err := l.chooseBuffer(ctx, names)
@@ -90,7 +91,7 @@ func (l *link) openBuffer(ctx context.Context, control *amqp.OutboundChannel) (*
 // arguments cannot be changed.
 func (l *link) chooseBuffer(ctx context.Context, names []string) (*buffer, error) {
 	for i, name := range names {
-		_, err := l.up.Declare(amqp.QueueDeclare{Name: name, Durable: true, Arguments: l.Upstream.QueueArgs})
+		_, err := l.up.Declare(door.QueueDeclare{Name: name, Durable: true, Arguments: l.Upstream.QueueArgs})
 		if err == nil {
 			return &buffer{name: name, interim: i > 0}, l.refuseStream(name)
 		}
@@ -150,7 +151,7 @@ func (l *link) siblings() (all []Link) {
 }
 
 func inequivalent(err error) bool {
-	return amqp.Refused(err, amqp.PreconditionFailed) && strings.Contains(err.Error(), "inequivalent")
+	return outbound.Refused(err, door.PreconditionFailed) && strings.Contains(err.Error(), "inequivalent")
 }
 
 // existing are those of some queues that the upstream has, each once. A queue that the user may not see was never declared.
@@ -162,7 +163,7 @@ func (l *link) existing(names []string) (found []string, err error) {
 		switch _, err := l.up.Inspect(name); {
 		case err == nil:
 			found = append(found, name)
-		case !amqp.Refused(err, amqp.NotFound) && !amqp.Refused(err, amqp.AccessRefused):
+		case !outbound.Refused(err, door.NotFound) && !outbound.Refused(err, door.AccessRefused):
 			return nil, err
 		}
 	}
@@ -170,7 +171,7 @@ func (l *link) existing(names []string) (found []string, err error) {
 }
 
 // unbind ends the supply of queues that are to be retired.
-func (l *link) unbind(queues []string, control *amqp.OutboundChannel) error {
+func (l *link) unbind(queues []string, control *outbound.Channel) error {
 	for _, name := range queues {
 		if err := l.bind(&buffer{name: name, control: control, bound: l.bindings()}, nil); err != nil {
 			return err
@@ -183,8 +184,8 @@ func (l *link) unbind(queues []string, control *amqp.OutboundChannel) error {
 // dropInlets deletes the exchanges through which a link of RabbitMQ has bound the queue. They would keep its bindings for ever.
 func (l *link) dropInlets(queue string) {
 	for _, suffix := range []string{" A", " B"} {
-		inlet := amqp.ExchangeDelete{Name: queue + suffix}
-		_ = l.up.Do(func(ch *amqp.OutboundChannel) error { return ch.ExchangeDelete(inlet) }) // whoever may not has declared none
+		inlet := door.ExchangeDelete{Name: queue + suffix}
+		_ = l.up.Do(func(ch *outbound.Channel) error { return ch.ExchangeDelete(inlet) }) // whoever may not has declared none
 	}
 }
 
@@ -208,7 +209,7 @@ func (l *link) retireEarlier(ctx context.Context, b *buffer) error {
 // then overtake older ones. Only a consumer keeps RabbitMQ's quorum queues from expiring. It lasts until ctx ends.
 func (l *link) readBeforeExpiry(ctx context.Context, b *buffer, since time.Time) error {
 	var due <-chan time.Time
-	if ms, expires := l.Upstream.QueueArgs["x-expires"].(int64); expires && !amqp.TakesResends(l.up.Server) {
+	if ms, expires := l.Upstream.QueueArgs["x-expires"].(int64); expires && !outbound.TakesResends(l.up.Server) {
 		due = time.After(time.Duration(min(ms/2, time.Hour.Milliseconds()))*time.Millisecond - time.Since(since))
 	}
 	select {
@@ -216,7 +217,7 @@ func (l *link) readBeforeExpiry(ctx context.Context, b *buffer, since time.Time)
 	case <-ctx.Done():
 		return nil
 	}
-	err := l.up.Do(func(in *amqp.OutboundChannel) error {
+	err := l.up.Do(func(in *outbound.Channel) error {
 		flow := l.flow(in, b.name, l.forward)
 		flow.Sizes = &bridge.Sizes{} // the link's own belong to the other run
 		return flow.Run(ctx)

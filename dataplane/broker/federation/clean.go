@@ -7,8 +7,9 @@ import (
 	"reflect"
 	"slices"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
+	"warren/dataplane/door"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -55,7 +56,7 @@ func (l *cleaner) clean(ctx context.Context, emptying *bridge.Progress) (err err
 		return nil
 	}
 	l.up, err = l.Dialer.DialAny(ctx, l.Upstream.URIs, 0, l.VHost, l.name())
-	if amqp.Refused(err, amqp.NotAllowed) {
+	if outbound.Refused(err, door.NotAllowed) {
 		return nil // the virtual host is gone
 	}
 	if err != nil {
@@ -78,8 +79,8 @@ func (l *cleaner) clean(ctx context.Context, emptying *bridge.Progress) (err err
 	if err := l.up.MayRemove(); err != nil {
 		return err
 	}
-	err = l.up.Do(func(ch *amqp.OutboundChannel) error { return l.unbind(queues, ch) })
-	if err != nil && !amqp.Refused(err, amqp.NotFound) { // the exchange may be gone
+	err = l.up.Do(func(ch *outbound.Channel) error { return l.unbind(queues, ch) })
+	if err != nil && !outbound.Refused(err, door.NotFound) { // the exchange may be gone
 		return err
 	}
 	if l.progress = emptying; emptying == nil {
@@ -104,7 +105,7 @@ func (l *cleaner) inherited(ctx context.Context, heirs [][]parameter.URI, queue 
 
 func (l *cleaner) delete(ctx context.Context, queues []string) error {
 	for _, name := range queues {
-		if err := l.up.DeleteUnshared(ctx, name); err != nil && !amqp.Refused(err, amqp.AccessRefused) { // then it was never declared
+		if err := l.up.DeleteUnshared(ctx, name); err != nil && !outbound.Refused(err, door.AccessRefused) { // then it was never declared
 			return err
 		}
 	}

@@ -8,9 +8,11 @@ import (
 	"slices"
 	"time"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/declare"
+	"warren/dataplane/door"
+	"warren/dataplane/message/property"
 	"warren/metadata/state"
 	"warren/retry"
 )
@@ -55,32 +57,32 @@ func (l *link) followExchange(ctx context.Context) error {
 func (l *link) connected() { l.progress.Connected(l.up.URI.Redacted(), l.Name) }
 
 // forward addresses a message to the exchange here, unless it has come far enough or has been here before.
-func (l *link) forward(d *amqp.Received) bridge.Letter {
-	p := amqp.EditProperties(d.Properties)
+func (l *link) forward(d *outbound.Received) bridge.Letter {
+	p := property.Edit(d.Properties)
 	header, _ := p.Header(receivedFrom)
 	visits, _ := header.([]any)
 	returns := slices.ContainsFunc(visits, func(v any) bool {
-		visit, _ := v.(amqp.Table)
+		visit, _ := v.(door.Table)
 		return visit["cluster-name"] == l.Cluster && visit["vhost"] == l.VHost && visit["exchange"] == l.Name
 	})
 	if returns || len(visits) >= l.Upstream.MaxHops {
 		return bridge.Letter{Drop: true}
 	}
-	return l.letter(d, p, l.Name, d.RoutingKey, amqp.Table{"exchange": l.Source(), "cluster-name": l.up.Cluster(), "vhost": l.up.VHost})
+	return l.letter(d, p, l.Name, d.RoutingKey, door.Table{"exchange": l.Source(), "cluster-name": l.up.Cluster(), "vhost": l.up.VHost})
 }
 
 // ensureExchange declares an exchange like the one here unless there is one.
 func (l *link) ensureExchange() error {
-	d := amqp.ExchangeDeclare{Name: l.Source(), Durable: true, Passive: true}
+	d := door.ExchangeDeclare{Name: l.Source(), Durable: true, Passive: true}
 	var args []byte
 	l.View(func(s *state.State) {
 		if x, ok := s.Exchange(l.VHost, l.Name); ok {
 			d.Type, d.Durable, d.AutoDelete, args = x.Type, x.Durable, x.AutoDelete, x.Arguments
 		}
 	})
-	send := func(ch *amqp.OutboundChannel) error { return ch.ExchangeDeclare(d) }
+	send := func(ch *outbound.Channel) error { return ch.ExchangeDeclare(d) }
 	err := l.up.Do(send)
-	if !amqp.Refused(err, amqp.NotFound) {
+	if !outbound.Refused(err, door.NotFound) {
 		return err
 	}
 	d.Passive = false
@@ -116,7 +118,7 @@ func (l *link) followBindings(ctx context.Context, b *buffer, waiting []string) 
 			return err
 		}
 		if again.Due(len(b.bound)) {
-			again.Rebind(ctx, func(ch *amqp.OutboundChannel) error { return l.bind(&buffer{name: b.name, control: ch}, b.bound) })
+			again.Rebind(ctx, func(ch *outbound.Channel) error { return l.bind(&buffer{name: b.name, control: ch}, b.bound) })
 			var links int // several upstreams may lead to one broker
 			l.View(func(s *state.State) { links = len(linksOfExchange(s, l.VHost, l.Name)) })
 			again.FindRivals(ctx, b.name, max(links, 1))
@@ -151,10 +153,10 @@ func isMark(b *state.Binding) bool {
 
 // bind gives a buffer the wanted bindings. What an earlier link bound and nobody here wants any more brings messages that the exchange drops.
 func (l *link) bind(b *buffer, wanted map[binding]bool) error {
-	change := func(id binding, verb string, f func(amqp.Binding) error) error {
+	change := func(id binding, verb string, f func(door.Binding) error) error {
 		args, err := declare.Arguments([]byte(id.arguments))
 		if err == nil {
-			err = f(amqp.Binding{Source: l.Source(), Destination: b.name, RoutingKey: id.key, Arguments: args})
+			err = f(door.Binding{Source: l.Source(), Destination: b.name, RoutingKey: id.key, Arguments: args})
 		}
 		if err != nil {
 			return fmt.Errorf("%s with key '%s' at the upstream: %w", verb, id.key, err)
@@ -165,7 +167,7 @@ func (l *link) bind(b *buffer, wanted map[binding]bool) error {
 		if b.bound[id] {
 			continue
 		}
-		if err := change(id, "bind", func(x amqp.Binding) error { return b.control.QueueBind(x, l.Upstream.BindNoWait) }); err != nil {
+		if err := change(id, "bind", func(x door.Binding) error { return b.control.QueueBind(x, l.Upstream.BindNoWait) }); err != nil {
 			return err
 		}
 	}

@@ -6,9 +6,12 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	warren "warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
 	bt "warren/dataplane/broker/bridge/bridgetest"
+	"warren/dataplane/door"
+	"warren/dataplane/message/field"
+	"warren/dataplane/message/property"
 	"warren/metadata/state"
 )
 
@@ -54,7 +57,7 @@ func TestUpstreamKeepsMessagesWhileTheLinkIsDown(t *testing.T) {
 	withSites(t, func(t *testing.T, here, up *site) {
 		here.Bind("q", "x", "#")
 		here.federate("x", `,"expires":900000,"message-ttl":600000`)
-		args := warren.TableOf(warren.DescribeTable(up.Meta.Queue(up.ID(bufferName)).Arguments))
+		args := door.TableOf(field.DescribeTable(up.Meta.Queue(up.ID(bufferName)).Arguments))
 		bt.Says(t, args, "x-expires:900000 x-internal-purpose:federation x-message-ttl:600000")
 		for _, end := range []*site{up, here} {
 			end.Disconnect()
@@ -95,7 +98,7 @@ func TestChangedSettings(t *testing.T) {
 		up.Publish("x", "k", "d")
 		here.Holds("q", "abcd")
 		up.lacks(bufferName + " (interim)")
-		args := warren.TableOf(warren.DescribeTable(up.Meta.Queue(up.ID(bufferName)).Arguments))
+		args := door.TableOf(field.DescribeTable(up.Meta.Queue(up.ID(bufferName)).Arguments))
 		bt.Says(t, args, "map[x-expires:7200000 x-internal-purpose:federation x-queue-type:quorum]")
 	})
 }
@@ -154,8 +157,8 @@ func TestPropertiesStayBytes(t *testing.T) {
 		here.Bind("q", "x", "#")
 		here.federate("x", "")
 		for i, want := range bt.Awkward()[2:] {
-			up.Send(warren.Content{Exchange: "x", Properties: want})
-			p := warren.EditProperties(here.Take("q").Properties)
+			up.Send(outbound.Content{Exchange: "x", Properties: want})
+			p := property.Edit(here.Take("q").Properties)
 			p.DeleteHeader(receivedFrom)
 			if got, err := p.Bytes(); err != nil || !bytes.Equal(got, want) {
 				t.Errorf("message %d: got %.80q (%v), want %.80q", i, got, err, want)

@@ -8,9 +8,12 @@ import (
 	"slices"
 	"time"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/declare"
+	"warren/dataplane/door"
+	"warren/dataplane/message/field"
+	"warren/dataplane/message/property"
 	"warren/dataplane/queue"
 	"warren/metadata/state"
 	"warren/retry"
@@ -70,10 +73,10 @@ func (l *link) followQueue(ctx context.Context) error {
 // ensureQueue declares a queue like the one here unless there is one, so that the application's own declaration fits it.
 func (l *link) ensureQueue(like *state.Queue) error {
 	_, err := l.up.Inspect(l.Source())
-	if !amqp.Refused(err, amqp.NotFound) {
+	if !outbound.Refused(err, door.NotFound) {
 		return err
 	}
-	d := amqp.QueueDeclare{Name: l.Source(), Durable: like.Durable, AutoDelete: like.AutoDelete}
+	d := door.QueueDeclare{Name: l.Source(), Durable: like.Durable, AutoDelete: like.AutoDelete}
 	if d.Arguments, err = declare.Arguments(like.Arguments); err == nil {
 		_, err = l.up.Declare(d)
 	}
@@ -115,14 +118,14 @@ func (l *link) drain(ctx context.Context) error {
 		}
 		watched <- err
 	}()
-	flow := l.flow(in, l.Source(), func(d *amqp.Received) bridge.Letter {
+	flow := l.flow(in, l.Source(), func(d *outbound.Received) bridge.Letter {
 		select {
 		case arrived <- struct{}{}:
 		default:
 		}
 		return l.enqueue(d)
 	})
-	flow.Arguments, flow.Pause = amqp.Table{"x-priority": int32(upstreamPriority)}, enough
+	flow.Arguments, flow.Pause = door.Table{"x-priority": int32(upstreamPriority)}, enough
 	err = flow.Run(run)
 	stop()
 	return cmp.Or(<-watched, err)
@@ -149,8 +152,8 @@ func (l *link) watch(ctx context.Context, arrived <-chan struct{}) error {
 }
 
 // enqueue addresses a message to the queue here. A message may cross a link many times, and has one entry for it.
-func (l *link) enqueue(d *amqp.Received) bridge.Letter {
-	p := amqp.EditProperties(d.Properties)
+func (l *link) enqueue(d *outbound.Received) bridge.Letter {
+	p := property.Edit(d.Properties)
 	if _, ok := p.Header("x-original-exchange"); !ok {
 		p.SetHeader("x-original-exchange", d.Exchange)
 		p.SetHeader("x-original-routing-key", d.RoutingKey)
@@ -162,13 +165,13 @@ func (l *link) enqueue(d *amqp.Received) bridge.Letter {
 	header, _ := p.Header(receivedFrom)
 	visits, _ := header.([]any)
 	i := slices.IndexFunc(visits, func(v any) bool {
-		visit, _ := v.(amqp.Table)
+		visit, _ := v.(door.Table)
 		return visit["uri"] == l.up.URI.Redacted() && visit["queue"] == l.Source()
 	})
 	var before int64
 	if i >= 0 {
-		before, _ = amqp.Integer(visits[i].(amqp.Table)["visit-count"])
+		before, _ = field.Integer(visits[i].(door.Table)["visit-count"])
 		p.SetHeader(receivedFrom, slices.Delete(visits, i, i+1))
 	}
-	return l.letter(d, p, "", l.Name, amqp.Table{"queue": l.Source(), "visit-count": before + 1})
+	return l.letter(d, p, "", l.Name, door.Table{"queue": l.Source(), "visit-count": before + 1})
 }

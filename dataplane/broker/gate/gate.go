@@ -9,8 +9,8 @@ import (
 	"slices"
 	"sync"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/bridge"
+	"warren/dataplane/door"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -92,8 +92,8 @@ func (g *Gate) Obeys(name string, version uint64) bool {
 	return v.revoked == 0
 }
 
-// Admit is amqp.Config.Admit. It waits while neither cluster serves the virtual host.
-func (g *Gate) Admit(ctx context.Context, name string) (amqp.Ticket, error) {
+// Admit is door.Config.Admit. It waits while neither cluster serves the virtual host.
+func (g *Gate) Admit(ctx context.Context, name string) (door.Ticket, error) {
 	for {
 		t, record := g.issue(name)
 		if record.Phase != parameter.Cutting {
@@ -107,12 +107,12 @@ func (g *Gate) Admit(ctx context.Context, name string) (amqp.Ticket, error) {
 			t.Return()
 		case <-ctx.Done():
 			t.Return()
-			return amqp.Ticket{}, amqp.Errorf(amqp.ConnectionForced, "vhost '%s' is moving; connect again", name)
+			return door.Ticket{}, door.Errorf(door.ConnectionForced, "vhost '%s' is moving; connect again", name)
 		}
 	}
 }
 
-func (g *Gate) issue(name string) (amqp.Ticket, parameter.Adoption) {
+func (g *Gate) issue(name string) (door.Ticket, parameter.Adoption) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	v := g.vhosts[name]
@@ -124,7 +124,7 @@ func (g *Gate) issue(name string) (amqp.Ticket, parameter.Adoption) {
 	g.follow(name, v)
 	v.tickets++
 	valid := v.valid
-	return amqp.Ticket{Adopted: v.version != 0, Withheld: v.record.Withheld, Revoked: valid, Return: func() {
+	return door.Ticket{Adopted: v.version != 0, Withheld: v.record.Withheld, Revoked: valid, Return: func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		if valid != v.valid {

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -29,7 +29,7 @@ func TestGateThroughAMove(t *testing.T) {
 		if set(3, false, parameter.Cutting); passed.Revoked.Err() == nil || g.Obeys("/", 3) {
 			t.Fatal("a cut does not wait for a client")
 		}
-		admitted := make(chan amqp.Ticket, 1)
+		admitted := make(chan door.Ticket, 1)
 		go func() { ticket, _ := g.Admit(t.Context(), "/"); admitted <- ticket }()
 		passed.Return()
 		if synctest.Wait(); len(admitted) > 0 || !g.Obeys("/", 3) {

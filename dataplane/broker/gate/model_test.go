@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -19,7 +19,7 @@ import (
 // ticket from before the last change that matters to clients: the move relies on it when it copies messages.
 func TestGateAgainstAModel(t *testing.T) {
 	type held struct {
-		amqp.Ticket
+		door.Ticket
 		stale bool
 	}
 	r := rand.New(rand.NewPCG(1, 0))
@@ -79,8 +79,8 @@ func TestUnreadableRecord(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		var refused *amqp.Error
-		if _, err := g.Admit(ctx, "moving"); !errors.As(err, &refused) || refused.Code != amqp.ConnectionForced {
+		var refused *door.Error
+		if _, err := g.Admit(ctx, "moving"); !errors.As(err, &refused) || refused.Code != door.ConnectionForced {
 			t.Errorf("a new client: %v", err)
 		}
 		if inside.Return(); len(g.vhosts) != 1 {

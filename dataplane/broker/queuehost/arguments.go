@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"sync/atomic"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/declare"
+	"warren/dataplane/door"
 )
 
 // arguments remembers the table that was read last. Queues that come by the thousand have the same arguments, and share it.
@@ -13,11 +13,11 @@ type arguments struct{ last atomic.Pointer[readArguments] }
 
 type readArguments struct {
 	encoded []byte
-	table   amqp.Table
+	table   door.Table
 }
 
 // read returns a table that must not be changed.
-func (a *arguments) read(encoded []byte) (amqp.Table, error) {
+func (a *arguments) read(encoded []byte) (door.Table, error) {
 	if last := a.last.Load(); last != nil && bytes.Equal(last.encoded, encoded) {
 		return last.table, nil
 	}

@@ -8,10 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/mastership"
+	"warren/dataplane/door"
 	"warren/dataplane/gm"
 	"warren/dataplane/gm/driver"
 	"warren/dataplane/mirror"
@@ -69,7 +69,7 @@ type queueCopy struct {
 
 	log         *slog.Logger
 	q           *state.Queue
-	args        amqp.Table // q's; other copies may share it
+	args        door.Table // q's; other copies may share it
 	replica     *mirror.Replica
 	store       backingqueue.Queue // the replica's
 	found       bool               // the store had something of this queue when it was opened

@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/info"
+	"warren/dataplane/message/property"
 )
 
 // figuresTimeout is how long a node waits for its queues, all together. A queue that hangs on its disk costs a list no more than that,
@@ -138,6 +138,6 @@ func timestampOf(properties []byte) int64 {
 	if len(properties) == 0 {
 		return 0
 	}
-	p, _ := amqp.DecodeProperties(properties) // they were checked when the message was published
+	p, _ := property.Decode(properties) // they were checked when the message was published
 	return int64(p.Timestamp)
 }

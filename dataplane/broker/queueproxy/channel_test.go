@@ -11,10 +11,11 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/door"
 	"warren/dataplane/message"
+	"warren/dataplane/message/field"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
@@ -155,7 +156,7 @@ func TestConfirmWaitsForEveryQueue(t *testing.T) {
 // If one of several queues does not take a message, the publisher is told that it is not safe, whatever the others say, and once.
 func TestOneRefusalRefuses(t *testing.T) {
 	r, c := newRig(t), newClient()
-	args, err := amqp.AppendTable(nil, amqp.Table{"x-max-length": int32(0), "x-overflow": "reject-publish"})
+	args, err := field.AppendTable(nil, door.Table{"x-max-length": int32(0), "x-overflow": "reject-publish"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,22 +3,22 @@ package rights
 import (
 	"strings"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
 	"warren/metadata/state"
 )
 
 // checkOwners guards the queues that the broker keeps for an exchange, a shovel or a link. Their names are not the
 // operator's choice, so a pattern such as ^amq\. may include them by accident.
-func (p *Principal) checkOwners(q amqp.Question) error {
-	if q.Kind != amqp.KindQueue || p.user.System {
+func (p *Principal) checkOwners(q door.Question) error {
+	if q.Kind != door.KindQueue || p.user.System {
 		return nil
 	}
 	queue := q.Name
 	if state.IsTable(queue) || strings.HasPrefix(queue, state.FanOutPrefix) { // they hold the messages of all topics
-		return amqp.Errorf(amqp.AccessRefused, "%s access to queue '%s' in vhost '%s' refused for user '%s': it is the broker's own",
+		return door.Errorf(door.AccessRefused, "%s access to queue '%s' in vhost '%s' refused for user '%s': it is the broker's own",
 			q.Permission, queue, q.VHost, p.user.Name)
 	}
-	q.Kind = amqp.KindExchange
+	q.Kind = door.KindExchange
 	for _, prefix := range []string{state.HoldingQueue(""), state.HistoryQueue("")} {
 		if exchange, own := strings.CutPrefix(queue, prefix); own {
 			q.Name = exchange
@@ -44,12 +44,12 @@ func (p *Principal) checkOwners(q amqp.Question) error {
 
 // checkBoundKeys asks for the topic permissions that the user would need to make the bindings of a queue.
 func (p *Principal) checkBoundKeys(vhost, queue string) error {
-	var questions []amqp.Question
+	var questions []door.Question
 	p.meta.View(func(s *state.State) {
 		for _, b := range s.BindingsTo(vhost, state.KindQueue, queue) {
 			if x, ok := s.Exchange(vhost, b.Source); ok && x.Type == "topic" {
-				questions = append(questions, amqp.Question{
-					Kind: amqp.KindTopic, VHost: vhost, Permission: Read, Name: b.Source, RoutingKey: b.RoutingKey,
+				questions = append(questions, door.Question{
+					Kind: door.KindTopic, VHost: vhost, Permission: Read, Name: b.Source, RoutingKey: b.RoutingKey,
 				})
 			}
 		}

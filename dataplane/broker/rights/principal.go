@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
 	"warren/metadata/state"
 )
 
@@ -25,7 +25,7 @@ type Metadata struct {
 
 // Principal is a user who has logged in, or the broker itself. All methods may be called from any goroutine.
 type Principal struct {
-	user amqp.User
+	user door.User
 	tags []string
 	meta Metadata
 
@@ -34,12 +34,12 @@ type Principal struct {
 }
 
 // New returns the principal of a login.
-func New(user amqp.User, tags []string, meta Metadata) *Principal {
+func New(user door.User, tags []string, meta Metadata) *Principal {
 	return &Principal{user: user, tags: tags, meta: meta}
 }
 
 // User is the login as the AMQP server knows it.
-func (p *Principal) User() amqp.User { return p.user }
+func (p *Principal) User() door.User { return p.user }
 
 // Tags are the user's tags.
 func (p *Principal) Tags() []string { return p.tags }
@@ -49,35 +49,35 @@ func (p *Principal) Tags() []string { return p.tags }
 func (p *Principal) Internal() bool { return p.user.Rights == nil && !p.user.System }
 
 // Check decides whether the principal may use a virtual host, a queue, an exchange, or a routing key with a topic exchange. The error is an
-// *amqp.Error in RabbitMQ's words.
-func (p *Principal) Check(q amqp.Question) error {
+// *door.Error in RabbitMQ's words.
+func (p *Principal) Check(q door.Question) error {
 	q.ClientID = p.user.ClientID
 	switch {
-	case q.Kind == amqp.KindVHost:
+	case q.Kind == door.KindVHost:
 		q.Address = p.user.Address
-	case q.Kind == amqp.KindExchange && q.Name == "":
+	case q.Kind == door.KindExchange && q.Name == "":
 		q.Name = "amq.default"
 	}
 	if p.allows(q) {
 		return p.checkOwners(q)
 	}
 	switch q.Kind {
-	case amqp.KindVHost:
-		return amqp.Errorf(amqp.NotAllowed, "access to vhost '%s' refused for user '%s'", q.VHost, p.user.Name)
-	case amqp.KindTopic:
-		return amqp.Errorf(amqp.AccessRefused, "%s access to topic '%s' in exchange '%s' in vhost '%s' refused for user '%s'",
+	case door.KindVHost:
+		return door.Errorf(door.NotAllowed, "access to vhost '%s' refused for user '%s'", q.VHost, p.user.Name)
+	case door.KindTopic:
+		return door.Errorf(door.AccessRefused, "%s access to topic '%s' in exchange '%s' in vhost '%s' refused for user '%s'",
 			q.Permission, q.RoutingKey, q.Name, q.VHost, p.user.Name)
 	}
-	return amqp.Errorf(amqp.AccessRefused, "%s access to %s '%s' in vhost '%s' refused for user '%s'",
+	return door.Errorf(door.AccessRefused, "%s access to %s '%s' in vhost '%s' refused for user '%s'",
 		q.Permission, q.Kind, q.Name, q.VHost, p.user.Name)
 }
 
 // MayEnter is Check for a virtual host.
 func (p *Principal) MayEnter(vhost string) bool {
-	return p.Check(amqp.Question{Kind: amqp.KindVHost, VHost: vhost}) == nil
+	return p.Check(door.Question{Kind: door.KindVHost, VHost: vhost}) == nil
 }
 
-func (p *Principal) allows(q amqp.Question) bool {
+func (p *Principal) allows(q door.Question) bool {
 	if !p.Internal() {
 		return p.user.System || p.user.Rights.Allows(q) && !p.user.Ended() // the login may end while a service thinks
 	}

@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/door"
 	"warren/metadata/state"
 )
 
@@ -14,8 +14,8 @@ func permit(m *brokertest.Metadata, configure, write, read string) {
 	m.Must(&state.SetPermission{Permission: state.Permission{User: "guest", Vhost: "/", Configure: configure, Write: write, Read: read}})
 }
 
-func readQueue(name string) amqp.Question {
-	return amqp.Question{Kind: amqp.KindQueue, VHost: "/", Permission: Read, Name: name}
+func readQueue(name string) door.Question {
+	return door.Question{Kind: door.KindQueue, VHost: "/", Permission: Read, Name: name}
 }
 
 func TestStoredPermissions(t *testing.T) {
@@ -23,22 +23,22 @@ func TestStoredPermissions(t *testing.T) {
 	permit(m, "", `^amq\.default$`, "^r")
 	m.Must(&state.AddVhost{Name: "other"})
 	m.Must(&state.SetTopicPermission{Permission: state.TopicPermission{User: "guest", Vhost: "/", Exchange: "x", Write: "^{username}-{vhost}$"}})
-	p := New(amqp.User{Name: "guest"}, nil, Metadata{View: m.View})
-	for q, want := range map[amqp.Question]bool{
-		{Kind: amqp.KindVHost, VHost: "/"}:                                                      true,
-		{Kind: amqp.KindVHost, VHost: "other"}:                                                  false,
-		{Kind: amqp.KindQueue, VHost: "/", Permission: Read, Name: "r1"}:                        true,
-		{Kind: amqp.KindQueue, VHost: "other", Permission: Read, Name: "r1"}:                    false,
-		{Kind: amqp.KindQueue, VHost: "/", Permission: Write, Name: "r1"}:                       false,
-		{Kind: amqp.KindQueue, VHost: "/", Permission: Configure, Name: "r1"}:                   false,
-		{Kind: amqp.KindQueue, VHost: "/", Permission: "unknown", Name: "r1"}:                   false,
-		{Kind: amqp.KindExchange, VHost: "/", Permission: Write, Name: ""}:                      true,
-		{Kind: amqp.KindExchange, VHost: "/", Permission: Configure, Name: ""}:                  false,
-		{Kind: amqp.KindTopic, VHost: "/", Permission: Write, Name: "x", RoutingKey: "guest-/"}: true,
-		{Kind: amqp.KindTopic, VHost: "/", Permission: Write, Name: "x", RoutingKey: "ada-/"}:   false,
-		{Kind: amqp.KindTopic, VHost: "/", Permission: Read, Name: "x", RoutingKey: "#"}:        false,
-		{Kind: amqp.KindTopic, VHost: "/", Permission: Read, Name: "x", RoutingKey: ""}:         true,
-		{Kind: amqp.KindTopic, VHost: "/", Permission: Read, Name: "y", RoutingKey: "#"}:        true,
+	p := New(door.User{Name: "guest"}, nil, Metadata{View: m.View})
+	for q, want := range map[door.Question]bool{
+		{Kind: door.KindVHost, VHost: "/"}:                                                      true,
+		{Kind: door.KindVHost, VHost: "other"}:                                                  false,
+		{Kind: door.KindQueue, VHost: "/", Permission: Read, Name: "r1"}:                        true,
+		{Kind: door.KindQueue, VHost: "other", Permission: Read, Name: "r1"}:                    false,
+		{Kind: door.KindQueue, VHost: "/", Permission: Write, Name: "r1"}:                       false,
+		{Kind: door.KindQueue, VHost: "/", Permission: Configure, Name: "r1"}:                   false,
+		{Kind: door.KindQueue, VHost: "/", Permission: "unknown", Name: "r1"}:                   false,
+		{Kind: door.KindExchange, VHost: "/", Permission: Write, Name: ""}:                      true,
+		{Kind: door.KindExchange, VHost: "/", Permission: Configure, Name: ""}:                  false,
+		{Kind: door.KindTopic, VHost: "/", Permission: Write, Name: "x", RoutingKey: "guest-/"}: true,
+		{Kind: door.KindTopic, VHost: "/", Permission: Write, Name: "x", RoutingKey: "ada-/"}:   false,
+		{Kind: door.KindTopic, VHost: "/", Permission: Read, Name: "x", RoutingKey: "#"}:        false,
+		{Kind: door.KindTopic, VHost: "/", Permission: Read, Name: "x", RoutingKey: ""}:         true,
+		{Kind: door.KindTopic, VHost: "/", Permission: Read, Name: "y", RoutingKey: "#"}:        true,
 	} {
 		if err := p.Check(q); (err == nil) != want {
 			t.Errorf("%+v: got %v, want allowed = %v", q, err, want)
@@ -49,7 +49,7 @@ func TestStoredPermissions(t *testing.T) {
 func TestCachedAnswersFollowTheMetadataAndAreBounded(t *testing.T) {
 	m := brokertest.NewMetadata(t)
 	var version atomic.Uint64
-	p := New(amqp.User{Name: "guest"}, nil, Metadata{View: m.View, Version: &version})
+	p := New(door.User{Name: "guest"}, nil, Metadata{View: m.View, Version: &version})
 	for i := range 3 * maxAnswers {
 		if err := p.Check(readQueue(fmt.Sprint(i))); err != nil {
 			t.Fatal(err)

@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
 	"warren/metadata/policy"
 	"warren/metadata/state"
 )
@@ -36,7 +36,7 @@ type pattern struct {
 	invalid error
 }
 
-func loadPermissions(meta Metadata, login amqp.User, vhost string, version uint64) *storedPermissions {
+func loadPermissions(meta Metadata, login door.User, vhost string, version uint64) *storedPermissions {
 	user := login.Name
 	s := &storedPermissions{version: version, vhost: vhost, answers: map[resource]bool{}}
 	var permission *state.Permission
@@ -59,20 +59,20 @@ func loadPermissions(meta Metadata, login amqp.User, vhost string, version uint6
 }
 
 // variables fills those of a topic permission.
-func variables(login amqp.User, vhost, permission string) *strings.Replacer {
+func variables(login door.User, vhost, permission string) *strings.Replacer {
 	pairs := []string{"{username}", login.Name, "{vhost}", vhost}
-	q := amqp.Question{Kind: amqp.KindTopic, Permission: permission, ClientID: login.ClientID}
+	q := door.Question{Kind: door.KindTopic, Permission: permission, ClientID: login.ClientID}
 	if q.FillsClientID() { // the client chooses it, so it must not be a pattern
 		pairs = append(pairs, "{client_id}", regexp.QuoteMeta(login.ClientID))
 	}
 	return strings.NewReplacer(pairs...)
 }
 
-func (s *storedPermissions) allows(q amqp.Question) bool {
+func (s *storedPermissions) allows(q door.Question) bool {
 	switch q.Kind {
-	case amqp.KindVHost:
+	case door.KindVHost:
 		return s.resources != nil
-	case amqp.KindTopic:
+	case door.KindTopic:
 		rule, restricted := s.topics[q.Name]
 		if !restricted {
 			return true

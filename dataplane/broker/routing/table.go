@@ -9,10 +9,11 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/declare"
+	"warren/dataplane/door"
 	"warren/dataplane/exchange"
 	"warren/dataplane/message"
+	"warren/dataplane/message/property"
 	"warren/metadata/policy"
 	"warren/metadata/state"
 )
@@ -142,13 +143,13 @@ func (t *Table) declare(x *state.Exchange) {
 }
 
 // withPolicy adds what a policy sets for an exchange. The exchange's own arguments come first.
-func withPolicy(args amqp.Table, p policy.Definition) amqp.Table {
+func withPolicy(args door.Table, p policy.Definition) door.Table {
 	const key = "alternate-exchange"
 	name, ok := p.String(key)
 	if _, own := args[key]; own || !ok {
 		return args
 	}
-	all := amqp.Table{key: name}
+	all := door.Table{key: name}
 	maps.Copy(all, args)
 	return all
 }
@@ -202,7 +203,7 @@ func (t *Table) Exchange(vhost, name string) (Exchange, bool) {
 }
 
 // Route calls each for every queue that a message published in a virtual host goes to, once per queue. The table does not change
-// meanwhile: each must not wait, nor use the table. Errors: *exchange.UnknownExchangeError, or an *amqp.Error for a message whose headers cannot be read,
+// meanwhile: each must not wait, nor use the table. Errors: *exchange.UnknownExchangeError, or an *door.Error for a message whose headers cannot be read,
 // or that cannot be delayed.
 func (t *Table) Route(vhost string, m *message.Message, s *exchange.Scratch, each func(*state.Queue)) error {
 	t.mu.RLock()
@@ -211,7 +212,7 @@ func (t *Table) Route(vhost string, m *message.Message, s *exchange.Scratch, eac
 	if v == nil {
 		return &exchange.UnknownExchangeError{Name: m.Exchange}
 	}
-	cc, bcc, err := amqp.ExtraKeys(m.Properties)
+	cc, bcc, err := property.ExtraKeys(m.Properties)
 	if err != nil {
 		if _, exists := v.exchanges[m.Exchange]; !exists && m.Exchange != "" {
 			return &exchange.UnknownExchangeError{Name: m.Exchange} // RabbitMQ looks for the exchange first
@@ -247,10 +248,10 @@ func IsBridgeQueue(name string) bool {
 func (v *vhost) route(m *message.Message, more []string, s *exchange.Scratch, each func(*state.Queue)) error {
 	var unreadable error
 	names, err := v.table.Route(s, exchange.Message{Exchange: m.Exchange, Key: m.RoutingKey, More: more, Headers: func() map[string]any {
-		t, err := amqp.HeadersOf(m.Properties)
+		t, err := property.HeadersOf(m.Properties)
 		unreadable = err
 		return t
-	}, Property: func(name string) string { return property(m, name) }})
+	}, Property: func(name string) string { return propertyOf(m, name) }})
 	if err != nil {
 		return err
 	}
@@ -259,7 +260,7 @@ func (v *vhost) route(m *message.Message, more []string, s *exchange.Scratch, ea
 	}
 	for _, exchange := range s.Held() {
 		if v.queues[state.HoldingQueue(exchange)] == nil {
-			return amqp.Errorf(amqp.NotFound, "exchange '%s' has lost its queue for delayed messages; publish again when it has a new one", exchange)
+			return door.Errorf(door.NotFound, "exchange '%s' has lost its queue for delayed messages; publish again when it has a new one", exchange)
 		}
 	}
 	for _, name := range names {
@@ -278,9 +279,9 @@ func (v *vhost) route(m *message.Message, more []string, s *exchange.Scratch, ea
 	return nil
 }
 
-// property is one that consistent-hash exchanges may route by, as text.
-func property(m *message.Message, name string) string {
-	p, err := amqp.DecodeProperties(m.Properties)
+// propertyOf is one that consistent-hash exchanges may route by, as text.
+func propertyOf(m *message.Message, name string) string {
+	p, err := property.Decode(m.Properties)
 	switch {
 	case err != nil:
 		return ""

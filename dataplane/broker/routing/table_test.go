@@ -7,10 +7,12 @@ import (
 	"strings"
 	"testing"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/door"
 	"warren/dataplane/exchange"
 	"warren/dataplane/message"
+	"warren/dataplane/message/field"
+	"warren/dataplane/message/property"
 	"warren/metadata/policy"
 	"warren/metadata/state"
 )
@@ -32,18 +34,18 @@ func queue(m *brokertest.Metadata, name string) uint64 {
 	return m.Must(&state.DeclareQueue{Vhost: "/", Name: name, Durable: true, Node: brokertest.Self}).Queue
 }
 
-func exchangeOf(t *testing.T, m *brokertest.Metadata, name, kind string, args amqp.Table) {
+func exchangeOf(t *testing.T, m *brokertest.Metadata, name, kind string, args door.Table) {
 	t.Helper()
-	b, err := amqp.AppendTable(nil, args)
+	b, err := field.AppendTable(nil, args)
 	if err != nil {
 		t.Fatal(err)
 	}
 	m.Must(&state.DeclareExchange{Vhost: "/", Name: name, Type: kind, Durable: true, Internal: name == "internal", Arguments: b})
 }
 
-func bind(t *testing.T, m *brokertest.Metadata, source, key, queue string, args amqp.Table) state.Binding {
+func bind(t *testing.T, m *brokertest.Metadata, source, key, queue string, args door.Table) state.Binding {
 	t.Helper()
-	b, err := amqp.AppendTable(nil, args)
+	b, err := field.AppendTable(nil, args)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,9 +54,9 @@ func bind(t *testing.T, m *brokertest.Metadata, source, key, queue string, args 
 	return binding
 }
 
-func properties(t *testing.T, p amqp.Properties) []byte {
+func properties(t *testing.T, p property.List) []byte {
 	t.Helper()
-	b, err := amqp.AppendProperties(nil, p)
+	b, err := property.Append(nil, p)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -167,33 +169,33 @@ func TestRouteByPropertiesAndHeaders(t *testing.T) {
 		queue(m, name)
 	}
 	exchangeOf(t, m, "headers", exchange.Headers, nil)
-	bind(t, m, "headers", "", "a", amqp.Table{"x-match": "all", "colour": "red"})
-	exchangeOf(t, m, "hash", exchange.ConsistentHash, amqp.Table{"hash-property": "message_id"})
+	bind(t, m, "headers", "", "a", door.Table{"x-match": "all", "colour": "red"})
+	exchangeOf(t, m, "hash", exchange.ConsistentHash, door.Table{"hash-property": "message_id"})
 	for _, name := range []string{"a", "b", "c"} {
 		bind(t, m, "hash", "10", name, nil)
 	}
 
-	red := properties(t, amqp.Properties{Present: amqp.PropHeaders, Headers: amqp.Table{"colour": "red"}})
-	blue := properties(t, amqp.Properties{Present: amqp.PropHeaders, Headers: amqp.Table{"colour": "blue"}})
+	red := properties(t, property.List{Present: property.Headers, Headers: door.Table{"colour": "red"}})
+	blue := properties(t, property.List{Present: property.Headers, Headers: door.Table{"colour": "blue"}})
 	if got := routed(t, table, "headers", "", red) + "/" + routed(t, table, "headers", "", blue); got != "a/" {
 		t.Errorf("by headers: %q", got)
 	}
 
 	// CC and BCC are further routing keys, of the default exchange as well.
-	copies := properties(t, amqp.Properties{Present: amqp.PropHeaders, Headers: amqp.Table{"CC": []any{"b", "a"}, "BCC": []any{"c"}}})
+	copies := properties(t, property.List{Present: property.Headers, Headers: door.Table{"CC": []any{"b", "a"}, "BCC": []any{"c"}}})
 	if got := routed(t, table, "", "a", copies); got != "a b c" {
 		t.Errorf("CC and BCC: %q", got)
 	}
-	odd := properties(t, amqp.Properties{Present: amqp.PropHeaders, Headers: amqp.Table{"CC": "b"}})
-	var refused *amqp.Error
-	if _, err := route(table, "", "a", odd); !errors.As(err, &refused) || refused.Code != amqp.PreconditionFailed {
+	odd := properties(t, property.List{Present: property.Headers, Headers: door.Table{"CC": "b"}})
+	var refused *door.Error
+	if _, err := route(table, "", "a", odd); !errors.As(err, &refused) || refused.Code != door.PreconditionFailed {
 		t.Errorf("CC that is no list: %v", err)
 	}
 
 	// The hash is of the property, not of the routing key.
 	targets := map[string]bool{}
 	for i := range 50 {
-		id := properties(t, amqp.Properties{Present: amqp.PropMessageID, MessageID: string(rune('a' + i))})
+		id := properties(t, property.List{Present: property.MessageID, MessageID: string(rune('a' + i))})
 		first := routed(t, table, "hash", "1", id)
 		if again := routed(t, table, "hash", "2", id); again != first {
 			t.Fatalf("message id %d goes to %q, then to %q", i, first, again)
@@ -224,7 +226,7 @@ func TestAlternateExchangeByPolicy(t *testing.T) {
 	exchangeOf(t, m, "x-before", exchange.Direct, nil)
 	set(`{"alternate-exchange":"to-a"}`)
 	exchangeOf(t, m, "x-after", exchange.Direct, nil)
-	exchangeOf(t, m, "x-own", exchange.Direct, amqp.Table{"alternate-exchange": "to-b"})
+	exchangeOf(t, m, "x-own", exchange.Direct, door.Table{"alternate-exchange": "to-b"})
 	want := func(when, before, after, own string) {
 		t.Helper()
 		for name, want := range map[string]string{"x-before": before, "x-after": after, "x-own": own} {
@@ -243,7 +245,7 @@ func TestAlternateExchangeByPolicy(t *testing.T) {
 // A policy adds an alternate exchange, and neither replaces the exchange's own nor drops its other arguments.
 func TestPolicyKeepsArguments(t *testing.T) {
 	p := policy.Definition{{Key: "alternate-exchange", Value: `"other"`}}
-	if got := withPolicy(amqp.Table{"hash-header": "h"}, p); got["hash-header"] != "h" || got["alternate-exchange"] != "other" {
+	if got := withPolicy(door.Table{"hash-header": "h"}, p); got["hash-header"] != "h" || got["alternate-exchange"] != "other" {
 		t.Errorf("%v", got)
 	}
 	if got := withPolicy(nil, nil); len(got) > 0 {
@@ -256,7 +258,7 @@ func TestDeletedQueueIsNotFoundByName(t *testing.T) {
 	table, m := follow(t)
 	queue(m, "a")
 	m.Must(&state.DeleteQueue{Vhost: "/", Name: "a"})
-	cc := properties(t, amqp.Properties{Present: amqp.PropHeaders, Headers: amqp.Table{"CC": []any{"a"}}})
+	cc := properties(t, property.List{Present: property.Headers, Headers: door.Table{"CC": []any{"a"}}})
 	if got := routed(t, table, "", "a", nil) + routed(t, table, "", "b", cc); got != "" {
 		t.Errorf("routed to %q", got)
 	}
@@ -267,7 +269,7 @@ func TestOnlyBindingsLeadToTheQueueOfMQTTSubscribers(t *testing.T) {
 	table, m := follow(t)
 	queue(m, name)
 	bind(t, m, "amq.topic", "dev.#", name, nil)
-	copied := properties(t, amqp.Properties{Headers: amqp.Table{"BCC": []any{name}}})
+	copied := properties(t, property.List{Headers: door.Table{"BCC": []any{name}}})
 	if got := routed(t, table, "", "dev.cmd", copied) + routed(t, table, "", name, nil); got != "" {
 		t.Errorf("the default exchange leads to %s", got)
 	}

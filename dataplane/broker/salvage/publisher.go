@@ -7,13 +7,14 @@ import (
 	"sync"
 	"time"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/backingqueue/store"
 	"warren/dataplane/broker/proposer"
 	"warren/dataplane/broker/queueproxy"
+	"warren/dataplane/door"
 	"warren/dataplane/exchange"
 	"warren/dataplane/message"
+	"warren/dataplane/message/property"
 	"warren/dataplane/origin"
 	"warren/metadata/state"
 )
@@ -85,9 +86,9 @@ func (p *publisher) publish(ctx context.Context, e *backingqueue.Entry) error {
 	} else if key == "" {
 		key = e.Message.RoutingKey
 	}
-	m, err := amqp.Salvaged(&e.Message, amqp.Salvage{
+	m, err := property.Salvaged(&e.Message, property.Salvage{
 		Node: p.cfg.Self, VHost: set.VHost, Queue: set.Label.Name, Set: set.Name, Reason: set.Why, Position: e.Seq,
-		Time: amqp.Timestamp(set.When.Unix()),
+		Time: door.Timestamp(set.When.Unix()),
 	}, exchange, key)
 	if err != nil {
 		return err
@@ -112,10 +113,10 @@ func (p *publisher) route(m *message.Message) (targets []*queueproxy.Proxy, err 
 	})
 	var unknown *exchange.UnknownExchangeError
 	if errors.As(err, &unknown) {
-		return nil, amqp.Errorf(amqp.NotFound, "no %s", p.target)
+		return nil, door.Errorf(door.NotFound, "no %s", p.target)
 	}
 	if err == nil && (len(targets) == 0 || m.Exchange != "" && len(targets) == len(p.scratch.Remembered())) { // a history is not a destination
-		err = amqp.Errorf(amqp.NoRoute, "no queue is bound for routing key '%s' from %s", m.RoutingKey, p.target)
+		err = door.Errorf(door.NoRoute, "no queue is bound for routing key '%s' from %s", m.RoutingKey, p.target)
 	}
 	return targets, err
 }

@@ -8,12 +8,12 @@ import (
 	"log/slog"
 	"time"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/backingqueue/store"
 	"warren/dataplane/broker/proposer"
 	"warren/dataplane/broker/queueproxy"
 	"warren/dataplane/broker/routing"
+	"warren/dataplane/door"
 	"warren/metadata/state"
 )
 
@@ -99,7 +99,7 @@ func (s *Salvager) name(set *store.AsideSet) {
 
 // Publish publishes a set of messages again, in order, each with a header x-salvaged, waits until all are confirmed, and removes
 // the set. Every 512 messages it writes down how far it is: a later call continues there, and what a crash can double is less than
-// that. The error says how far it came and what to do; ctx ends it like a crash. Errors: proposer.ErrNotUp, an *amqp.Error about the
+// that. The error says how far it came and what to do; ctx ends it like a crash. Errors: proposer.ErrNotUp, an *door.Error about the
 // target, backingqueue.ErrNotFound, ErrOpen.
 func (s *Salvager) Publish(ctx context.Context, r Request) (out Result, err error) {
 	up, ok := s.cfg.Present()
@@ -166,11 +166,11 @@ func (r *Request) complete(set *store.AsideSet, routes *routing.Table) (target s
 		r.Queue = set.Label.Name
 	}
 	if r.Queue == "" {
-		return "", amqp.Errorf(amqp.PreconditionFailed, "the original queue of %s is unknown: name a queue or an exchange", r.Set)
+		return "", door.Errorf(door.PreconditionFailed, "the original queue of %s is unknown: name a queue or an exchange", r.Set)
 	}
 	target = fmt.Sprintf("queue '%s' in vhost '%s'", r.Queue, r.VHost)
 	if _, ok := routes.Queue(r.VHost, r.Queue); !ok {
-		return "", amqp.Errorf(amqp.NotFound, "no %s", target)
+		return "", door.Errorf(door.NotFound, "no %s", target)
 	}
 	return target, nil
 }

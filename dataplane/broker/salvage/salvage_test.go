@@ -13,14 +13,15 @@ import (
 	"testing/synctest"
 	"time"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/backingqueue/store"
 	"warren/dataplane/broker/brokertest"
 	"warren/dataplane/broker/proposer"
 	"warren/dataplane/broker/queueproxy"
 	"warren/dataplane/broker/routing"
+	"warren/dataplane/door"
 	"warren/dataplane/message"
+	"warren/dataplane/message/field"
 	"warren/dataplane/queue/protocol"
 	"warren/dataplane/vfs"
 	"warren/metadata/state"
@@ -168,15 +169,15 @@ func TestTargets(t *testing.T) {
 			code uint16
 			text string
 		}{
-			{"its queue is not known", Request{Set: unknown}, amqp.PreconditionFailed, "name a queue or an exchange"},
-			{"its queue was deleted and the set does not name it", Request{Set: nameless}, amqp.PreconditionFailed, "name a queue or an exchange"},
-			{"no such queue", Request{Set: named, Queue: "x"}, amqp.NotFound, "no queue 'x' in vhost '/'"},
-			{"no such exchange", Request{Set: named, Exchange: "x"}, amqp.NotFound, "no exchange 'x' in vhost '/'"},
-			{"no binding for its old key", Request{Set: named, Exchange: "amq.topic"}, amqp.NoRoute, "no queue is bound for routing key 'old'"},
-			{"only a history", Request{Set: named, Exchange: "h"}, amqp.NoRoute, "no queue is bound"},
+			{"its queue is not known", Request{Set: unknown}, door.PreconditionFailed, "name a queue or an exchange"},
+			{"its queue was deleted and the set does not name it", Request{Set: nameless}, door.PreconditionFailed, "name a queue or an exchange"},
+			{"no such queue", Request{Set: named, Queue: "x"}, door.NotFound, "no queue 'x' in vhost '/'"},
+			{"no such exchange", Request{Set: named, Exchange: "x"}, door.NotFound, "no exchange 'x' in vhost '/'"},
+			{"no binding for its old key", Request{Set: named, Exchange: "amq.topic"}, door.NoRoute, "no queue is bound for routing key 'old'"},
+			{"only a history", Request{Set: named, Exchange: "h"}, door.NoRoute, "no queue is bound"},
 		} {
 			out, err := r.Publish(t.Context(), tc.r)
-			var refused *amqp.Error
+			var refused *door.Error
 			if !errors.As(err, &refused) || refused.Code != tc.code || !strings.Contains(err.Error(), tc.text) || out.Published != 0 {
 				t.Errorf("%s: %+v, %v", tc.name, out, err)
 			}
@@ -297,7 +298,7 @@ func TestUnconfirmedMessages(t *testing.T) {
 func TestRefusedMessages(t *testing.T) {
 	brokertest.Run(t, func(t *testing.T) {
 		r := newRig(t)
-		args, err := amqp.AppendTable(nil, amqp.Table{"x-max-length": int32(2), "x-overflow": "reject-publish"})
+		args, err := field.AppendTable(nil, door.Table{"x-max-length": int32(2), "x-overflow": "reject-publish"})
 		r.must(err)
 		id := r.meta.Must(&state.DeclareQueue{Vhost: "/", Name: "orders", Durable: true, Node: brokertest.Self, Arguments: args}).Queue
 		set := r.setAside(id, ofOrders, 5)

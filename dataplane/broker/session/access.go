@@ -4,10 +4,11 @@ import (
 	"maps"
 	"slices"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/rights"
+	"warren/dataplane/door"
 	"warren/dataplane/exchange"
 	"warren/dataplane/message"
+	"warren/dataplane/message/property"
 	"warren/metadata/state"
 )
 
@@ -24,7 +25,7 @@ func (a *access) enter() error {
 	if !a.principal.Internal() && a.principal.User().Pass == nil || a.principal.MayEnter(a.vhost) {
 		return nil
 	}
-	return amqp.Errorf(amqp.AccessRefused, "access to vhost '%s' refused for user '%s'", a.vhost, a.principal.User().Name)
+	return door.Errorf(door.AccessRefused, "access to vhost '%s' refused for user '%s'", a.vhost, a.principal.User().Name)
 }
 
 // configure and read are about queues; see exchange.
@@ -50,7 +51,7 @@ func (a *access) targets(kind state.Kind, name string, to any) error {
 }
 
 func (a *access) check(act string, kind state.Kind, name string) error {
-	return a.principal.Check(amqp.Question{Kind: string(kind), VHost: a.vhost, Permission: act, Name: name})
+	return a.principal.Check(door.Question{Kind: string(kind), VHost: a.vhost, Permission: act, Name: name})
 }
 
 // buffer is whether the user may publish to a shovel's or link's queue by its name. The message goes on as if it had come
@@ -78,7 +79,7 @@ func (a *access) topics(m *message.Message) error {
 	if err := a.routingKey(rights.Write, m.Exchange, m.RoutingKey); err != nil {
 		return err
 	}
-	cc, bcc, err := amqp.ExtraKeys(m.Properties)
+	cc, bcc, err := property.ExtraKeys(m.Properties)
 	if err != nil {
 		return err
 	}
@@ -108,7 +109,7 @@ func (a *access) restricted(name string) bool {
 }
 
 func (a *access) routingKey(act, name, key string) error {
-	return a.principal.Check(amqp.Question{Kind: amqp.KindTopic, VHost: a.vhost, Permission: act, Name: name, RoutingKey: key})
+	return a.principal.Check(door.Question{Kind: door.KindTopic, VHost: a.vhost, Permission: act, Name: name, RoutingKey: key})
 }
 
 // CheckConsumers closes the channels that consume from a queue which the user may no longer read, and gives up the

@@ -4,9 +4,10 @@ import (
 	"context"
 	"testing"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/door"
 	"warren/dataplane/message"
+	"warren/dataplane/message/property"
 	"warren/metadata/state"
 )
 
@@ -18,8 +19,8 @@ func TestOpen(t *testing.T) {
 			{"guest", "nosuch", "vhost nosuch not found"},
 			{"nobody", "/", "access to vhost '/' refused for user 'nobody'"},
 		} {
-			_, err := r.service.Open(amqp.ConnectionInfo{User: amqp.User{Name: c.user}, VHost: c.vhost})
-			refused(t, c.user+" opens "+c.vhost, err, amqp.NotAllowed, c.text)
+			_, err := r.service.Open(door.ConnectionInfo{User: door.User{Name: c.user}, VHost: c.vhost})
+			refused(t, c.user+" opens "+c.vhost, err, door.NotAllowed, c.text)
 		}
 		if a, b := r.connect("guest"), r.connect("guest"); a.Number() == b.Number() || a.Info().VHost != "/" {
 			t.Errorf("connections %d and %d of vhost %q", a.Number(), b.Number(), a.Info().VHost)
@@ -35,7 +36,7 @@ func TestPermissions(t *testing.T) {
 		all := r.client()
 		for _, name := range []string{"c", "w", "r"} {
 			all.declare(name, nil)
-			if err := all.ExchangeDeclare(context.Background(), amqp.ExchangeDeclare{Name: name, Type: "direct", Durable: true}); err != nil {
+			if err := all.ExchangeDeclare(context.Background(), door.ExchangeDeclare{Name: name, Type: "direct", Durable: true}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -43,24 +44,24 @@ func TestPermissions(t *testing.T) {
 		ctx := context.Background()
 		do := map[string]func(name string) error{
 			"declare a queue": func(name string) error {
-				_, err := c.QueueDeclare(ctx, amqp.QueueDeclare{Name: name, Durable: true})
+				_, err := c.QueueDeclare(ctx, door.QueueDeclare{Name: name, Durable: true})
 				return err
 			},
 			"delete a queue": func(name string) error {
-				_, err := c.QueueDelete(ctx, amqp.QueueDelete{Name: name + "-not-there"})
+				_, err := c.QueueDelete(ctx, door.QueueDelete{Name: name + "-not-there"})
 				return err
 			},
 			"declare an exchange": func(name string) error {
-				return c.ExchangeDeclare(ctx, amqp.ExchangeDeclare{Name: name, Type: "direct", Durable: true})
+				return c.ExchangeDeclare(ctx, door.ExchangeDeclare{Name: name, Type: "direct", Durable: true})
 			},
 			"delete an exchange": func(name string) error {
-				return c.ExchangeDelete(ctx, amqp.ExchangeDelete{Name: name + "-not-there"})
+				return c.ExchangeDelete(ctx, door.ExchangeDelete{Name: name + "-not-there"})
 			},
 			"publish": func(name string) error {
-				_, err := c.Publish(amqp.Publish{Message: message.Message{Exchange: name}})
+				_, err := c.Publish(door.Publish{Message: message.Message{Exchange: name}})
 				return err
 			},
-			"consume": func(name string) error { return c.Consume(ctx, amqp.Consume{Queue: name, Tag: name}) },
+			"consume": func(name string) error { return c.Consume(ctx, door.Consume{Queue: name, Tag: name}) },
 			"get": func(name string) error {
 				_, _, err := c.Get(ctx, name, true)
 				return err
@@ -69,10 +70,10 @@ func TestPermissions(t *testing.T) {
 				_, err := c.QueuePurge(ctx, name)
 				return err
 			},
-			"bind a queue":      func(name string) error { return c.QueueBind(ctx, amqp.Binding{Source: "r", Destination: name}) },
-			"unbind a queue":    func(name string) error { return c.QueueUnbind(ctx, amqp.Binding{Source: "r", Destination: name}) },
-			"bind an exchange":  func(name string) error { return c.ExchangeBind(ctx, amqp.Binding{Source: "r", Destination: name}) },
-			"bind to an source": func(name string) error { return c.ExchangeBind(ctx, amqp.Binding{Source: name, Destination: "w"}) },
+			"bind a queue":      func(name string) error { return c.QueueBind(ctx, door.Binding{Source: "r", Destination: name}) },
+			"unbind a queue":    func(name string) error { return c.QueueUnbind(ctx, door.Binding{Source: "r", Destination: name}) },
+			"bind an exchange":  func(name string) error { return c.ExchangeBind(ctx, door.Binding{Source: "r", Destination: name}) },
+			"bind to an source": func(name string) error { return c.ExchangeBind(ctx, door.Binding{Source: name, Destination: "w"}) },
 		}
 		needs := map[string]string{
 			"declare a queue": "c", "delete a queue": "c", "declare an exchange": "c", "delete an exchange": "c",
@@ -88,7 +89,7 @@ func TestPermissions(t *testing.T) {
 					}
 					continue
 				}
-				refused(t, what+" "+name, err, amqp.AccessRefused, "in vhost '/' refused for user 'u'")
+				refused(t, what+" "+name, err, door.AccessRefused, "in vhost '/' refused for user 'u'")
 			}
 		}
 	})
@@ -102,15 +103,15 @@ func TestPermissionsOfTargets(t *testing.T) {
 		c := r.open(r.connect("u"))
 		ctx := context.Background()
 		queue := func(name, exchange string) error {
-			_, err := c.QueueDeclare(ctx, amqp.QueueDeclare{Name: name, Arguments: amqp.Table{"x-dead-letter-exchange": exchange}})
+			_, err := c.QueueDeclare(ctx, door.QueueDeclare{Name: name, Arguments: door.Table{"x-dead-letter-exchange": exchange}})
 			return err
 		}
 		exchange := func(name, alternate string) error {
-			return c.ExchangeDeclare(ctx, amqp.ExchangeDeclare{Name: name, Type: "fanout", Arguments: amqp.Table{"alternate-exchange": alternate}})
+			return c.ExchangeDeclare(ctx, door.ExchangeDeclare{Name: name, Type: "fanout", Arguments: door.Table{"alternate-exchange": alternate}})
 		}
 		for what, f := range map[string]func(name, target string) error{"queue": queue, "exchange": exchange} {
-			refused(t, what+" that he may not read", f("x", "w"), amqp.AccessRefused, "access to "+what+" 'x'")
-			refused(t, what+" with a target that he may not write", f("r", "x"), amqp.AccessRefused, "access to exchange 'x'")
+			refused(t, what+" that he may not read", f("x", "w"), door.AccessRefused, "access to "+what+" 'x'")
+			refused(t, what+" with a target that he may not write", f("r", "x"), door.AccessRefused, "access to exchange 'x'")
 			for range 2 {
 				if err := f("r", "w"); err != nil {
 					t.Errorf("%s: %v", what, err)
@@ -126,8 +127,8 @@ func TestTargetThatIsNoName(t *testing.T) {
 		r := newRig(t)
 		r.user("u", ".*", "", "")
 		c := r.open(r.connect("u"))
-		_, err := c.QueueDeclare(context.Background(), amqp.QueueDeclare{Name: "q", Arguments: amqp.Table{"x-dead-letter-exchange": int32(1)}})
-		refused(t, "a number", err, amqp.PreconditionFailed, "invalid type 'signedint' for arg 'x-dead-letter-exchange'")
+		_, err := c.QueueDeclare(context.Background(), door.QueueDeclare{Name: "q", Arguments: door.Table{"x-dead-letter-exchange": int32(1)}})
+		refused(t, "a number", err, door.PreconditionFailed, "invalid type 'signedint' for arg 'x-dead-letter-exchange'")
 	})
 }
 
@@ -141,7 +142,7 @@ func TestPermissionPatterns(t *testing.T) {
 			r := newRig(t)
 			r.meta.Must(&state.PutUser{User: state.User{Name: "u"}})
 			r.meta.Must(&state.SetPermission{Permission: state.Permission{User: "u", Vhost: "/", Write: c.write}})
-			_, err := r.open(r.connect("u")).Publish(amqp.Publish{Message: message.Message{RoutingKey: "nosuch"}})
+			_, err := r.open(r.connect("u")).Publish(door.Publish{Message: message.Message{RoutingKey: "nosuch"}})
 			if (err == nil) != c.allowed {
 				t.Errorf("pattern %q: %v", c.write, err)
 			}
@@ -156,20 +157,20 @@ func TestPermissionsChange(t *testing.T) {
 		r.user("u", ".*", ".*", ".*")
 		c := r.open(r.connect("u"))
 		publish := func() error {
-			_, err := c.Publish(amqp.Publish{Message: message.Message{Exchange: "amq.fanout"}})
+			_, err := c.Publish(door.Publish{Message: message.Message{Exchange: "amq.fanout"}})
 			return err
 		}
 		if err := publish(); err != nil {
 			t.Fatal(err)
 		}
 		r.user("u", ".*", "^other$", ".*")
-		refused(t, "publish without permission", publish(), amqp.AccessRefused, "access to exchange 'amq.fanout' in vhost '/' refused for user 'u'")
+		refused(t, "publish without permission", publish(), door.AccessRefused, "access to exchange 'amq.fanout' in vhost '/' refused for user 'u'")
 		c.declare("q", nil)
 		r.user("u", "^other$", ".*", ".*")
-		_, err := c.QueueDeclare(context.Background(), amqp.QueueDeclare{Name: "q"})
-		refused(t, "declare without permission", err, amqp.AccessRefused, "configure access to queue 'q'")
+		_, err := c.QueueDeclare(context.Background(), door.QueueDeclare{Name: "q"})
+		refused(t, "declare without permission", err, door.AccessRefused, "configure access to queue 'q'")
 		r.meta.Must(&state.ClearPermission{User: "u", Vhost: "/"})
-		refused(t, "publish without any permission", publish(), amqp.AccessRefused, "access to exchange 'amq.fanout'")
+		refused(t, "publish without any permission", publish(), door.AccessRefused, "access to exchange 'amq.fanout'")
 	})
 }
 
@@ -193,7 +194,7 @@ func TestTopicPermissions(t *testing.T) {
 		ctx := context.Background()
 		c.declare("q", nil)
 		publish := func(exchange, key string) error {
-			_, err := c.Publish(amqp.Publish{Message: message.Message{Exchange: exchange, RoutingKey: key}})
+			_, err := c.Publish(door.Publish{Message: message.Message{Exchange: exchange, RoutingKey: key}})
 			return err
 		}
 		for _, key := range [][2]string{{"amq.topic", "u.x"}, {"amq.direct", "v.x"}, {"amq.fanout", "v.x"}, {"", "q"}, {"free", "v.x"}, {"z", "z"}} {
@@ -201,20 +202,20 @@ func TestTopicPermissions(t *testing.T) {
 				t.Errorf("publish to %q: %v", key, err)
 			}
 		}
-		refused(t, "a pattern that is none", publish("odd", "x"), amqp.AccessRefused, "access to topic 'x' in exchange 'odd'")
-		refused(t, "publish", publish("amq.topic", "v.x"), amqp.AccessRefused, "access to topic 'v.x' in exchange 'amq.topic' in vhost '/' refused for user 'u'")
+		refused(t, "a pattern that is none", publish("odd", "x"), door.AccessRefused, "access to topic 'x' in exchange 'odd'")
+		refused(t, "publish", publish("amq.topic", "v.x"), door.AccessRefused, "access to topic 'v.x' in exchange 'amq.topic' in vhost '/' refused for user 'u'")
 		for _, header := range []string{"CC", "BCC"} {
-			p, err := amqp.AppendProperties(nil, amqp.Properties{Present: amqp.PropHeaders, Headers: amqp.Table{header: []any{"u.y", "v.x"}}})
+			p, err := property.Append(nil, property.List{Present: property.Headers, Headers: door.Table{header: []any{"u.y", "v.x"}}})
 			if err != nil {
 				t.Fatal(err)
 			}
-			_, err = c.Publish(amqp.Publish{Message: message.Message{Exchange: "amq.topic", RoutingKey: "u.x", Properties: p}})
-			refused(t, header, err, amqp.AccessRefused, "access to topic 'v.x' in exchange 'amq.topic' in vhost '/' refused for user 'u'")
+			_, err = c.Publish(door.Publish{Message: message.Message{Exchange: "amq.topic", RoutingKey: "u.x", Properties: p}})
+			refused(t, header, err, door.AccessRefused, "access to topic 'v.x' in exchange 'amq.topic' in vhost '/' refused for user 'u'")
 		}
-		if err := c.QueueBind(ctx, amqp.Binding{Source: "amq.topic", Destination: "q", RoutingKey: "read.#"}); err != nil {
+		if err := c.QueueBind(ctx, door.Binding{Source: "amq.topic", Destination: "q", RoutingKey: "read.#"}); err != nil {
 			t.Errorf("bind: %v", err)
 		}
-		err := c.QueueBind(ctx, amqp.Binding{Source: "amq.topic", Destination: "q", RoutingKey: "u.#"})
-		refused(t, "bind", err, amqp.AccessRefused, "read access to topic 'u.#'")
+		err := c.QueueBind(ctx, door.Binding{Source: "amq.topic", Destination: "q", RoutingKey: "u.#"})
+		refused(t, "bind", err, door.AccessRefused, "read access to topic 'u.#'")
 	})
 }

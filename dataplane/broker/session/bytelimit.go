@@ -4,41 +4,42 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
+	"warren/dataplane/message/field"
 )
 
-// byteLimit is amqp.PrefetchBytes, for the channel of a shovel or link. While that many bytes are not settled, what the
+// byteLimit is door.PrefetchBytes, for the channel of a shovel or link. While that many bytes are not settled, what the
 // client has read is not reported to the queues. So they run out of credit, and read no further message from their disks.
 type byteLimit struct {
-	amqp.Sink
+	door.Sink
 	limit atomic.Int64 // 0: none
 
 	mu        sync.Mutex
-	sizes     map[amqp.Token]int64
+	sizes     map[door.Token]int64
 	unsettled int64
 	withheld  map[string]int // deliveries that were read, by consumer tag
 }
 
 // consume takes the limit from a consumer's arguments.
-func (b *byteLimit) consume(r amqp.Consume) {
-	if bytes, ok := amqp.Integer(r.Arguments[amqp.PrefetchBytes]); ok && bytes > 0 && !r.NoAck {
+func (b *byteLimit) consume(r door.Consume) {
+	if bytes, ok := field.Integer(r.Arguments[door.PrefetchBytes]); ok && bytes > 0 && !r.NoAck {
 		b.limit.Store(bytes)
 	}
 }
 
-// Deliver implements amqp.Sink.
-func (b *byteLimit) Deliver(ds []amqp.Delivery) {
+// Deliver implements door.Sink.
+func (b *byteLimit) Deliver(ds []door.Delivery) {
 	if b.limit.Load() > 0 {
 		b.count(ds)
 	}
 	b.Sink.Deliver(ds)
 }
 
-func (b *byteLimit) count(ds []amqp.Delivery) {
+func (b *byteLimit) count(ds []door.Delivery) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.sizes == nil {
-		b.sizes = map[amqp.Token]int64{}
+		b.sizes = map[door.Token]int64{}
 	}
 	for i := range ds {
 		size := int64(len(ds[i].Message.Properties) + len(ds[i].Message.Body))
@@ -65,7 +66,7 @@ func (b *byteLimit) withholds(tag string, messages int) bool {
 }
 
 // settled returns what is to be reported now. b may be nil.
-func (b *byteLimit) settled(tokens []amqp.Token) (read map[string]int) {
+func (b *byteLimit) settled(tokens []door.Token) (read map[string]int) {
 	if b == nil || b.limit.Load() == 0 {
 		return nil
 	}

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"sync"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/queueproxy"
+	"warren/dataplane/door"
 	"warren/dataplane/exchange"
 	"warren/dataplane/info"
 	"warren/dataplane/message"
@@ -21,8 +21,8 @@ import (
 // channel is one client channel: it routes publishes, and hands deliveries on as far as the client's prefetch allows.
 type channel struct {
 	topology
-	info    amqp.ChannelInfo
-	sink    amqp.Sink
+	info    door.ChannelInfo
+	sink    door.Sink
 	replies replyConsumer
 	bytes   *byteLimit // nil unless the client is a shovel or link
 
@@ -58,7 +58,7 @@ type untaken struct {
 	ack      uint64 // the delivery to acknowledge when the client has read it; 0: none
 }
 
-func newChannel(s *Session, i amqp.ChannelInfo, sink amqp.Sink) *channel {
+func newChannel(s *Session, i door.ChannelInfo, sink door.Sink) *channel {
 	c := &channel{
 		topology: topology{service: s.service, sess: s, vhost: s.info.VHost, access: s.access}, info: i, sink: sink,
 		consumers: map[string]consumer{}, untaken: map[string]*deque.Deque[untaken]{}, selfAcked: map[string]bool{},
@@ -94,7 +94,7 @@ func (c *channel) ConsumerCancelled(tag string) {
 
 // Deliver implements queueproxy.Receiver: it hands deliveries to the client, as far as the channel's global prefetch allows.
 func (c *channel) Deliver(from *queueproxy.Proxy, ds []origin.Delivery) {
-	out := make([]amqp.Delivery, 0, len(ds))
+	out := make([]door.Delivery, 0, len(ds))
 	c.meters.delivered(from, ds)
 	c.mu.Lock()
 	if c.traced() {
@@ -106,8 +106,8 @@ func (c *channel) Deliver(from *queueproxy.Proxy, ds []origin.Delivery) {
 			u.ack = d.ID
 		}
 		c.untakenBy(d.Tag).Push(u)
-		delivery := amqp.Delivery{
-			ConsumerTag: d.Tag, Token: amqp.Token{Ref: from, Pos: d.ID}, Redelivered: d.Redelivered, Message: d.Message,
+		delivery := door.Delivery{
+			ConsumerTag: d.Tag, Token: door.Token{Ref: from, Pos: d.ID}, Redelivered: d.Redelivered, Message: d.Message,
 		}
 		if c.global.admit(delivery, d.NoAck || u.ack != 0) {
 			out = append(out, delivery)
@@ -159,7 +159,7 @@ func (c *channel) ended(tag string) {
 	c.dropIdleLine(tag)
 }
 
-// Drained implements amqp.ChannelBackend. It runs on the connection's writer and must not wait for long.
+// Drained implements door.ChannelBackend. It runs on the connection's writer and must not wait for long.
 func (c *channel) Drained(tag string, messages int, _ int64) {
 	type credit struct {
 		from         *queueproxy.Proxy
@@ -202,12 +202,12 @@ func (c *channel) Drained(tag string, messages int, _ int64) {
 	}
 }
 
-var outcomes = map[amqp.Outcome]protocol.Outcome{
-	amqp.Acked: protocol.Acked, amqp.Rejected: protocol.Rejected, amqp.Requeued: protocol.Requeued,
+var outcomes = map[door.Outcome]protocol.Outcome{
+	door.Acked: protocol.Acked, door.Rejected: protocol.Rejected, door.Requeued: protocol.Requeued,
 }
 
-// Settle implements amqp.ChannelBackend.
-func (c *channel) Settle(o amqp.Outcome, tokens []amqp.Token) {
+// Settle implements door.ChannelBackend.
+func (c *channel) Settle(o door.Outcome, tokens []door.Token) {
 	for tag, messages := range c.bytes.settled(tokens) {
 		c.Drained(tag, messages, 0)
 	}
@@ -218,7 +218,7 @@ func (c *channel) Settle(o amqp.Outcome, tokens []amqp.Token) {
 			ids = append(ids, tokens[end].Pos)
 		}
 		acked := 0
-		if o == amqp.Acked {
+		if o == door.Acked {
 			acked = len(ids)
 		}
 		if s, isStream := from.(*streamConsumer); isStream {
@@ -236,11 +236,11 @@ func (c *channel) Settle(o amqp.Outcome, tokens []amqp.Token) {
 	c.deliverWaiting()
 }
 
-// Flush implements amqp.ChannelBackend.
+// Flush implements door.ChannelBackend.
 func (c *channel) Flush() { c.queues.Flush() }
 
-// Publish implements amqp.ChannelBackend.
-func (c *channel) Publish(p amqp.Publish) (<-chan struct{}, error) {
+// Publish implements door.ChannelBackend.
+func (c *channel) Publish(p door.Publish) (<-chan struct{}, error) {
 	if err := c.replies.name(&p.Message); err != nil && c.into == nil { // a mover's message keeps the name that it has
 		return nil, err
 	}
@@ -263,7 +263,7 @@ func (c *channel) Publish(p amqp.Publish) (<-chan struct{}, error) {
 	}
 	if p.Mandatory && p.Message.Exchange != "" && len(targets) == len(c.scratch.Remembered()) { // a history is not a destination
 		c.meters.unroutable(info.Returned)
-		c.sink.Return(amqp.NoRoute, "NO_ROUTE", p.Message)
+		c.sink.Return(door.NoRoute, "NO_ROUTE", p.Message)
 	}
 	var wait <-chan struct{}
 	if p.Mandatory && c.sess.info.Protocol == "" { // a device's publish does not depend on its subscribers
@@ -293,7 +293,7 @@ func (c *channel) route(m *message.Message) ([]*queueproxy.Proxy, error) {
 	}
 	if m.Exchange != "" {
 		if x, _ := c.service.cfg.Routes.Exchange(c.vhost, m.Exchange); x.Internal {
-			return nil, amqp.Errorf(amqp.AccessRefused, "cannot publish to internal exchange '%s' in vhost '%s'", m.Exchange, c.vhost)
+			return nil, door.Errorf(door.AccessRefused, "cannot publish to internal exchange '%s' in vhost '%s'", m.Exchange, c.vhost)
 		}
 	}
 	c.targets, c.scratch.Pick = c.targets[:0], rand.Uint64()
@@ -307,7 +307,7 @@ func (c *channel) route(m *message.Message) ([]*queueproxy.Proxy, error) {
 }
 
 // unrouted deals with a message that goes to no queue.
-func (c *channel) unrouted(p *amqp.Publish) (wait <-chan struct{}) {
+func (c *channel) unrouted(p *door.Publish) (wait <-chan struct{}) {
 	replied := false
 	if isReply(&p.Message) {
 		c.Flush() // another node may have to be asked
@@ -317,7 +317,7 @@ func (c *channel) unrouted(p *amqp.Publish) (wait <-chan struct{}) {
 	case replied:
 	case p.Mandatory:
 		c.meters.unroutable(info.Returned)
-		c.sink.Return(amqp.NoRoute, "NO_ROUTE", p.Message)
+		c.sink.Return(door.NoRoute, "NO_ROUTE", p.Message)
 	default:
 		c.meters.unroutable(info.Dropped)
 	}
@@ -327,8 +327,8 @@ func (c *channel) unrouted(p *amqp.Publish) (wait <-chan struct{}) {
 	return wait
 }
 
-// Check implements amqp.ChannelBackend.
-func (c *channel) Check(p amqp.Publish) error {
+// Check implements door.ChannelBackend.
+func (c *channel) Check(p door.Publish) error {
 	if err := c.replies.name(&p.Message); err != nil {
 		return err
 	}

@@ -5,9 +5,10 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/door"
 	"warren/dataplane/message"
+	"warren/dataplane/message/property"
 	"warren/metadata/state"
 )
 
@@ -18,7 +19,7 @@ func TestPublishToSeveralQueues(t *testing.T) {
 		c := r.client()
 		for _, name := range []string{"a", "b"} {
 			c.declare(name, nil)
-			if err := c.QueueBind(context.Background(), amqp.Binding{Source: "amq.fanout", Destination: name}); err != nil {
+			if err := c.QueueBind(context.Background(), door.Binding{Source: "amq.fanout", Destination: name}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -42,7 +43,7 @@ func TestPublishNowhere(t *testing.T) {
 		c := r.client()
 		c.publish(1, "", "nosuch", "x")
 		c.expect("1 true")
-		if _, err := c.Publish(amqp.Publish{Seq: 2, Mandatory: true, Message: message.Message{RoutingKey: "nosuch", Body: []byte("y")}}); err != nil {
+		if _, err := c.Publish(door.Publish{Seq: 2, Mandatory: true, Message: message.Message{RoutingKey: "nosuch", Body: []byte("y")}}); err != nil {
 			t.Fatal(err)
 		}
 		c.expect("returned 312 NO_ROUTE y", "2 true")
@@ -52,10 +53,10 @@ func TestPublishNowhere(t *testing.T) {
 			code uint16
 			text string
 		}{
-			"nosuch": {amqp.NotFound, "no exchange 'nosuch' in vhost '/'"},
-			"inner":  {amqp.AccessRefused, "cannot publish to internal exchange 'inner' in vhost '/'"},
+			"nosuch": {door.NotFound, "no exchange 'nosuch' in vhost '/'"},
+			"inner":  {door.AccessRefused, "cannot publish to internal exchange 'inner' in vhost '/'"},
 		} {
-			p := amqp.Publish{Message: message.Message{Exchange: exchange}}
+			p := door.Publish{Message: message.Message{Exchange: exchange}}
 			_, err := c.Publish(p)
 			refused(t, "publish to "+exchange, err, want.code, want.text)
 			refused(t, "check "+exchange, c.Check(p), want.code, want.text)
@@ -91,7 +92,7 @@ func TestConsume(t *testing.T) {
 		c.Flush()
 		c.consume("q", "t", 2)
 		c.expect("t: 1", "t: 2")
-		c.settle(amqp.Acked, "1")
+		c.settle(door.Acked, "1")
 		c.expect("t: 3")
 		if got := c.sess.Consumers(c.info.ID); len(got) != 1 || got[0].Tag != "t" || got[0].Queue != "q" || got[0].Prefetch != 2 || got[0].Number == 0 {
 			t.Errorf("consumers: %+v", got)
@@ -102,8 +103,8 @@ func TestConsume(t *testing.T) {
 		if got := c.sess.Consumers(c.info.ID); len(got) != 0 {
 			t.Errorf("consumers after cancel: %+v", got)
 		}
-		c.settle(amqp.Requeued, "2") // stays valid after the cancel
-		c.settle(amqp.Rejected, "3")
+		c.settle(door.Requeued, "2") // stays valid after the cancel
+		c.settle(door.Rejected, "3")
 		got, ok, err := c.Get(ctx, "q", true)
 		if err != nil || !ok || string(got.Message.Body) != "2" || !got.Redelivered || got.Messages != 1 {
 			t.Errorf("got %+v, %t, %v", got, ok, err)
@@ -146,17 +147,17 @@ func TestExclusiveConsumers(t *testing.T) {
 		c, other := r.client(), r.client()
 		ctx := context.Background()
 		c.declare("q", nil)
-		c.declare("single", amqp.Table{"x-single-active-consumer": true})
-		if err := c.Consume(ctx, amqp.Consume{Queue: "q", Tag: "t", Exclusive: true}); err != nil {
+		c.declare("single", door.Table{"x-single-active-consumer": true})
+		if err := c.Consume(ctx, door.Consume{Queue: "q", Tag: "t", Exclusive: true}); err != nil {
 			t.Fatal(err)
 		}
-		err := other.Consume(ctx, amqp.Consume{Queue: "q", Tag: "t"})
-		refused(t, "a second consumer", err, amqp.AccessRefused, "queue 'q' in vhost '/' in exclusive use")
+		err := other.Consume(ctx, door.Consume{Queue: "q", Tag: "t"})
+		refused(t, "a second consumer", err, door.AccessRefused, "queue 'q' in vhost '/' in exclusive use")
 		if got := other.sess.Consumers(other.info.ID); len(got) != 0 {
 			t.Errorf("a consumer that was refused is listed: %+v", got)
 		}
-		err = c.Consume(ctx, amqp.Consume{Queue: "single", Tag: "u", Exclusive: true})
-		refused(t, "an exclusive consumer where one is active at a time", err, amqp.AccessRefused, "in exclusive use")
+		err = c.Consume(ctx, door.Consume{Queue: "single", Tag: "u", Exclusive: true})
+		refused(t, "an exclusive consumer where one is active at a time", err, door.AccessRefused, "in exclusive use")
 		c.consume("single", "v", 0)
 		other.consume("single", "v", 0)
 	})
@@ -182,7 +183,7 @@ func TestGlobalPrefetch(t *testing.T) {
 		c.expect("ta: a1", "ta: a2", "ta: a3")
 		c.consume("b", "tb", 0)
 		c.expect()
-		c.settle(amqp.Acked, "a1", "a2")
+		c.settle(door.Acked, "a1", "a2")
 		c.expect("tb: b1", "tb: b2")
 
 		// What waits for a consumer that is cancelled goes back to its queue.
@@ -190,7 +191,7 @@ func TestGlobalPrefetch(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.Flush()
-		c.settle(amqp.Acked, "a3")
+		c.settle(door.Acked, "a3")
 		c.expect()
 		other := r.client()
 		got, ok, err := other.Get(ctx, "b", true)
@@ -259,13 +260,13 @@ func TestCheck(t *testing.T) {
 		r := newRig(t)
 		c := r.client()
 		properties := replyProperties(t, replyTo)
-		refused(t, "reply-to without a consumer", c.Check(amqp.Publish{Message: message.Message{Properties: properties}}), amqp.PreconditionFailed, "fast reply consumer")
-		odd, err := amqp.AppendProperties(nil, amqp.Properties{Present: amqp.PropHeaders, Headers: amqp.Table{"CC": "q"}})
+		refused(t, "reply-to without a consumer", c.Check(door.Publish{Message: message.Message{Properties: properties}}), door.PreconditionFailed, "fast reply consumer")
+		odd, err := property.Append(nil, property.List{Present: property.Headers, Headers: door.Table{"CC": "q"}})
 		if err != nil {
 			t.Fatal(err)
 		}
-		refused(t, "CC that is no list", c.Check(amqp.Publish{Message: message.Message{Properties: odd}}), amqp.PreconditionFailed, "unacceptable_type_in_header")
-		if err := c.Check(amqp.Publish{Message: message.Message{RoutingKey: "nosuch"}}); err != nil {
+		refused(t, "CC that is no list", c.Check(door.Publish{Message: message.Message{Properties: odd}}), door.PreconditionFailed, "unacceptable_type_in_header")
+		if err := c.Check(door.Publish{Message: message.Message{RoutingKey: "nosuch"}}); err != nil {
 			t.Errorf("a message that goes nowhere: %v", err)
 		}
 		if r.asked != 0 || len(c.sink.told) != 0 {
@@ -278,7 +279,7 @@ func TestCheck(t *testing.T) {
 func TestConsumerTimeoutOfADeletedQueue(t *testing.T) {
 	brokertest.Run(t, func(t *testing.T) {
 		r := newRig(t)
-		r.client().declare("q", amqp.Table{"x-consumer-timeout": int32(5)})
+		r.client().declare("q", door.Table{"x-consumer-timeout": int32(5)})
 		q, _ := r.service.cfg.Routes.Queue("/", "q")
 		proxy := r.service.proxy(q)
 		if timeout, _ := r.service.ConsumerTimeout(proxy); timeout != 5*time.Millisecond {

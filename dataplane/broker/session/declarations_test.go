@@ -7,8 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/door"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
 )
@@ -18,9 +18,9 @@ func TestQueueDeclare(t *testing.T) {
 		r := newRig(t)
 		c := r.client()
 		ctx := context.Background()
-		_, err := c.QueueDeclare(ctx, amqp.QueueDeclare{Name: "q", Passive: true})
-		refused(t, "passive, not there", err, amqp.NotFound, "no queue 'q' in vhost '/'")
-		c.declare("q", amqp.Table{"x-max-length": int32(9)})
+		_, err := c.QueueDeclare(ctx, door.QueueDeclare{Name: "q", Passive: true})
+		refused(t, "passive, not there", err, door.NotFound, "no queue 'q' in vhost '/'")
+		c.declare("q", door.Table{"x-max-length": int32(9)})
 		c.publish(1, "", "q", "x")
 		c.Flush()
 		c.expect("1 true")
@@ -28,17 +28,17 @@ func TestQueueDeclare(t *testing.T) {
 		c.publish(2, "", "q", "y")
 		c.Flush()
 		c.expect("t: x", "2 true")
-		got, err := c.QueueDeclare(ctx, amqp.QueueDeclare{Name: "q", Passive: true})
-		if err != nil || got != (amqp.QueueInfo{Name: "q", Messages: 1, Consumers: 1}) {
+		got, err := c.QueueDeclare(ctx, door.QueueDeclare{Name: "q", Passive: true})
+		if err != nil || got != (door.QueueInfo{Name: "q", Messages: 1, Consumers: 1}) {
 			t.Errorf("passive: %+v, %v", got, err)
 		}
-		_, err = c.QueueDeclare(ctx, amqp.QueueDeclare{Name: "q", Durable: true, Arguments: amqp.Table{"x-max-length": int32(8)}})
-		refused(t, "another length", err, amqp.PreconditionFailed, "inequivalent arg 'x-max-length' for queue 'q' in vhost '/': received '8' but current is '9'")
-		_, err = c.QueueDeclare(ctx, amqp.QueueDeclare{Name: "new", Arguments: amqp.Table{"x-max-length": "x"}})
-		refused(t, "a length that is no number", err, amqp.PreconditionFailed, "invalid arg 'x-max-length'")
+		_, err = c.QueueDeclare(ctx, door.QueueDeclare{Name: "q", Durable: true, Arguments: door.Table{"x-max-length": int32(8)}})
+		refused(t, "another length", err, door.PreconditionFailed, "inequivalent arg 'x-max-length' for queue 'q' in vhost '/': received '8' but current is '9'")
+		_, err = c.QueueDeclare(ctx, door.QueueDeclare{Name: "new", Arguments: door.Table{"x-max-length": "x"}})
+		refused(t, "a length that is no number", err, door.PreconditionFailed, "invalid arg 'x-max-length'")
 		failed := errors.New("no leader")
 		r.meta.Fail(func(state.Command) error { return failed })
-		if _, err := c.QueueDeclare(ctx, amqp.QueueDeclare{Name: "new"}); !errors.Is(err, failed) {
+		if _, err := c.QueueDeclare(ctx, door.QueueDeclare{Name: "new"}); !errors.Is(err, failed) {
 			t.Errorf("without a leader: %v", err)
 		}
 	})
@@ -53,12 +53,12 @@ func TestQueueDelete(t *testing.T) {
 		c.publish(1, "", "q", "x")
 		c.Flush()
 		c.expect("1 true")
-		_, err := c.QueueDelete(ctx, amqp.QueueDelete{Name: "q", IfEmpty: true})
-		refused(t, "if-empty", err, amqp.PreconditionFailed, "queue 'q' in vhost '/' not empty")
+		_, err := c.QueueDelete(ctx, door.QueueDelete{Name: "q", IfEmpty: true})
+		refused(t, "if-empty", err, door.PreconditionFailed, "queue 'q' in vhost '/' not empty")
 		c.consume("q", "t", 0)
 		c.expect("t: x")
-		_, err = c.QueueDelete(ctx, amqp.QueueDelete{Name: "q", IfUnused: true})
-		refused(t, "if-unused", err, amqp.PreconditionFailed, "queue 'q' in vhost '/' in use")
+		_, err = c.QueueDelete(ctx, door.QueueDelete{Name: "q", IfUnused: true})
+		refused(t, "if-unused", err, door.PreconditionFailed, "queue 'q' in vhost '/' in use")
 		c.publish(2, "", "q", "y")
 		c.Flush()
 		c.expect("2 true", "t: y")
@@ -66,7 +66,7 @@ func TestQueueDelete(t *testing.T) {
 		// While the metadata decide, the queue takes nothing; it goes on if they refuse.
 		failed := errors.New("no leader")
 		r.meta.Fail(func(state.Command) error { return failed })
-		if _, err := c.QueueDelete(ctx, amqp.QueueDelete{Name: "q"}); !errors.Is(err, failed) {
+		if _, err := c.QueueDelete(ctx, door.QueueDelete{Name: "q"}); !errors.Is(err, failed) {
 			t.Errorf("without a leader: %v", err)
 		}
 		r.meta.Fail(nil)
@@ -74,16 +74,16 @@ func TestQueueDelete(t *testing.T) {
 		c.Flush()
 		c.expect("3 true", "t: z")
 
-		c.settle(amqp.Requeued, "x", "y", "z")
+		c.settle(door.Requeued, "x", "y", "z")
 		c.expect("t: x", "t: y", "t: z")
 		if err := c.Cancel(ctx, "t"); err != nil {
 			t.Fatal(err)
 		}
-		c.settle(amqp.Requeued, "x", "y", "z")
-		if n, err := c.QueueDelete(ctx, amqp.QueueDelete{Name: "q"}); n != 3 || err != nil {
+		c.settle(door.Requeued, "x", "y", "z")
+		if n, err := c.QueueDelete(ctx, door.QueueDelete{Name: "q"}); n != 3 || err != nil {
 			t.Errorf("deleted %d messages, %v", n, err)
 		}
-		if n, err := c.QueueDelete(ctx, amqp.QueueDelete{Name: "q"}); n != 0 || err != nil {
+		if n, err := c.QueueDelete(ctx, door.QueueDelete{Name: "q"}); n != 0 || err != nil {
 			t.Errorf("again: %d, %v", n, err)
 		}
 	})
@@ -97,13 +97,13 @@ func TestQueueIsDown(t *testing.T) {
 		ctx := context.Background()
 		r.meta.Must(&state.DeclareQueue{Vhost: "/", Name: "q", Durable: true, Node: "rabbit@b"})
 		r.meta.Must(&state.NodesDown{Nodes: []state.DownNode{{Node: "rabbit@b", Incarnation: 1, Reason: state.ReasonFailure}}})
-		_, err := c.QueueDeclare(ctx, amqp.QueueDeclare{Name: "q", Passive: true})
-		refused(t, "declare", err, amqp.NotFound, "home node 'rabbit@b' of durable queue 'q' in vhost '/' is down or inaccessible")
+		_, err := c.QueueDeclare(ctx, door.QueueDeclare{Name: "q", Passive: true})
+		refused(t, "declare", err, door.NotFound, "home node 'rabbit@b' of durable queue 'q' in vhost '/' is down or inaccessible")
 		_, _, err = c.Get(ctx, "q", true)
-		refused(t, "get", err, amqp.NotFound, "is down or inaccessible")
-		_, err = c.QueueDelete(ctx, amqp.QueueDelete{Name: "q", IfEmpty: true})
-		refused(t, "delete if empty", err, amqp.PreconditionFailed, "cannot check whether it is empty")
-		if _, err := c.QueueDelete(ctx, amqp.QueueDelete{Name: "q"}); err != nil {
+		refused(t, "get", err, door.NotFound, "is down or inaccessible")
+		_, err = c.QueueDelete(ctx, door.QueueDelete{Name: "q", IfEmpty: true})
+		refused(t, "delete if empty", err, door.PreconditionFailed, "cannot check whether it is empty")
+		if _, err := c.QueueDelete(ctx, door.QueueDelete{Name: "q"}); err != nil {
 			t.Errorf("delete: %v", err)
 		}
 	})
@@ -115,26 +115,26 @@ func TestExclusiveQueues(t *testing.T) {
 		r := newRig(t)
 		owner, other := r.client(), r.client()
 		ctx := context.Background()
-		if _, err := owner.QueueDeclare(ctx, amqp.QueueDeclare{Name: "mine", Exclusive: true}); err != nil {
+		if _, err := owner.QueueDeclare(ctx, door.QueueDeclare{Name: "mine", Exclusive: true}); err != nil {
 			t.Fatal(err)
 		}
 		second := r.open(owner.sess)
-		if _, err := second.QueueDeclare(ctx, amqp.QueueDeclare{Name: "mine", Exclusive: true}); err != nil {
+		if _, err := second.QueueDeclare(ctx, door.QueueDeclare{Name: "mine", Exclusive: true}); err != nil {
 			t.Errorf("another channel of the same connection: %v", err)
 		}
 		const locked = "cannot obtain exclusive access to locked queue 'mine' in vhost '/'"
-		_, err := other.QueueDeclare(ctx, amqp.QueueDeclare{Name: "mine", Exclusive: true})
-		refused(t, "declare", err, amqp.ResourceLocked, locked)
-		_, err = other.QueueDeclare(ctx, amqp.QueueDeclare{Name: "mine", Passive: true})
-		refused(t, "declare passively", err, amqp.ResourceLocked, locked)
-		refused(t, "consume", other.Consume(ctx, amqp.Consume{Queue: "mine", Tag: "t"}), amqp.ResourceLocked, locked)
+		_, err := other.QueueDeclare(ctx, door.QueueDeclare{Name: "mine", Exclusive: true})
+		refused(t, "declare", err, door.ResourceLocked, locked)
+		_, err = other.QueueDeclare(ctx, door.QueueDeclare{Name: "mine", Passive: true})
+		refused(t, "declare passively", err, door.ResourceLocked, locked)
+		refused(t, "consume", other.Consume(ctx, door.Consume{Queue: "mine", Tag: "t"}), door.ResourceLocked, locked)
 		_, _, err = other.Get(ctx, "mine", true)
-		refused(t, "get", err, amqp.ResourceLocked, locked)
+		refused(t, "get", err, door.ResourceLocked, locked)
 		_, err = other.QueuePurge(ctx, "mine")
-		refused(t, "purge", err, amqp.ResourceLocked, locked)
-		_, err = other.QueueDelete(ctx, amqp.QueueDelete{Name: "mine"})
-		refused(t, "delete", err, amqp.ResourceLocked, locked)
-		refused(t, "bind", other.QueueBind(ctx, amqp.Binding{Source: "amq.direct", Destination: "mine"}), amqp.ResourceLocked, locked)
+		refused(t, "purge", err, door.ResourceLocked, locked)
+		_, err = other.QueueDelete(ctx, door.QueueDelete{Name: "mine"})
+		refused(t, "delete", err, door.ResourceLocked, locked)
+		refused(t, "bind", other.QueueBind(ctx, door.Binding{Source: "amq.direct", Destination: "mine"}), door.ResourceLocked, locked)
 
 		other.sess.Close(ctx)
 		if _, ok := r.service.cfg.Routes.Queue("/", "mine"); !ok {
@@ -142,7 +142,7 @@ func TestExclusiveQueues(t *testing.T) {
 		}
 		owner.declare("shared", nil)
 		for i := range 3 * deletions { // more than are deleted at a time
-			if _, err := owner.QueueDeclare(ctx, amqp.QueueDeclare{Name: fmt.Sprint(i), Exclusive: true}); err != nil {
+			if _, err := owner.QueueDeclare(ctx, door.QueueDeclare{Name: fmt.Sprint(i), Exclusive: true}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -161,7 +161,7 @@ func TestAutoDelete(t *testing.T) {
 		r := newRig(t)
 		ctx := context.Background()
 		c := r.client()
-		if _, err := c.QueueDeclare(ctx, amqp.QueueDeclare{Name: "q", AutoDelete: true}); err != nil {
+		if _, err := c.QueueDeclare(ctx, door.QueueDeclare{Name: "q", AutoDelete: true}); err != nil {
 			t.Fatal(err)
 		}
 		c.consume("q", "t", 0)
@@ -196,7 +196,7 @@ func TestDeclarationOutlivesADeletion(t *testing.T) {
 		}
 		answered := make(chan error)
 		go func() {
-			_, err := c.QueueDeclare(ctx, amqp.QueueDeclare{Name: "q", Durable: old.Durable})
+			_, err := c.QueueDeclare(ctx, door.QueueDeclare{Name: "q", Durable: old.Durable})
 			answered <- err
 		}()
 		synctest.Wait()
@@ -232,7 +232,7 @@ func TestOperatorsQueues(t *testing.T) {
 			t.Errorf("deleted with %d messages, %v", n, err)
 		}
 		_, err := r.service.PurgeQueue(ctx, q)
-		refused(t, "purge a queue that is gone", err, amqp.NotFound, "no queue 'q' in vhost '/'")
+		refused(t, "purge a queue that is gone", err, door.NotFound, "no queue 'q' in vhost '/'")
 	})
 }
 
@@ -241,29 +241,29 @@ func TestExchanges(t *testing.T) {
 		r := newRig(t)
 		c := r.client()
 		ctx := context.Background()
-		refused(t, "passive, not there", c.ExchangeDeclare(ctx, amqp.ExchangeDeclare{Name: "x", Passive: true}), amqp.NotFound, "no exchange 'x' in vhost '/'")
-		x := amqp.ExchangeDeclare{Name: "x", Type: "headers", Durable: true}
+		refused(t, "passive, not there", c.ExchangeDeclare(ctx, door.ExchangeDeclare{Name: "x", Passive: true}), door.NotFound, "no exchange 'x' in vhost '/'")
+		x := door.ExchangeDeclare{Name: "x", Type: "headers", Durable: true}
 		for range 2 {
 			if err := c.ExchangeDeclare(ctx, x); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if err := c.ExchangeDeclare(ctx, amqp.ExchangeDeclare{Name: "x", Passive: true}); err != nil {
+		if err := c.ExchangeDeclare(ctx, door.ExchangeDeclare{Name: "x", Passive: true}); err != nil {
 			t.Error(err)
 		}
 		x.Type = "topic"
-		refused(t, "another type", c.ExchangeDeclare(ctx, x), amqp.PreconditionFailed,
+		refused(t, "another type", c.ExchangeDeclare(ctx, x), door.PreconditionFailed,
 			"inequivalent arg 'type' for exchange 'x' in vhost '/': received 'topic' but current is 'headers'")
 
-		b := amqp.Binding{Source: "x", Destination: "q", Arguments: amqp.Table{"x-match": "most"}}
-		refused(t, "bind a queue that is not there", c.QueueBind(ctx, b), amqp.NotFound, "no queue 'q' in vhost '/'")
+		b := door.Binding{Source: "x", Destination: "q", Arguments: door.Table{"x-match": "most"}}
+		refused(t, "bind a queue that is not there", c.QueueBind(ctx, b), door.NotFound, "no queue 'q' in vhost '/'")
 		c.declare("q", nil)
-		refused(t, "bind with an odd argument", c.QueueBind(ctx, b), amqp.PreconditionFailed, "Invalid x-match field value")
-		b.Arguments = amqp.Table{"x-match": "all"}
+		refused(t, "bind with an odd argument", c.QueueBind(ctx, b), door.PreconditionFailed, "Invalid x-match field value")
+		b.Arguments = door.Table{"x-match": "all"}
 		if err := c.QueueBind(ctx, b); err != nil {
 			t.Fatal(err)
 		}
-		refused(t, "delete if unused", c.ExchangeDelete(ctx, amqp.ExchangeDelete{Name: "x", IfUnused: true}), amqp.PreconditionFailed, "exchange 'x' in vhost '/' in use")
+		refused(t, "delete if unused", c.ExchangeDelete(ctx, door.ExchangeDelete{Name: "x", IfUnused: true}), door.PreconditionFailed, "exchange 'x' in vhost '/' in use")
 		c.publish(1, "x", "", "by headers")
 		c.Flush()
 		c.expect("1 true")
@@ -272,12 +272,12 @@ func TestExchanges(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		e := amqp.Binding{Source: "x", Destination: "amq.direct"}
+		e := door.Binding{Source: "x", Destination: "amq.direct"}
 		if err := errors.Join(c.ExchangeBind(ctx, e), c.ExchangeUnbind(ctx, e)); err != nil {
 			t.Error(err)
 		}
 		for range 2 {
-			if err := c.ExchangeDelete(ctx, amqp.ExchangeDelete{Name: "x", IfUnused: true}); err != nil {
+			if err := c.ExchangeDelete(ctx, door.ExchangeDelete{Name: "x", IfUnused: true}); err != nil {
 				t.Error(err)
 			}
 		}
@@ -297,12 +297,12 @@ func TestDelayedExchangeHasItsQueue(t *testing.T) {
 			return ok
 		}
 		for range 2 {
-			err := c.ExchangeDeclare(t.Context(), amqp.ExchangeDeclare{Name: "x", Type: "x-delayed-message", Arguments: amqp.Table{"x-delayed-type": "direct"}})
+			err := c.ExchangeDeclare(t.Context(), door.ExchangeDeclare{Name: "x", Type: "x-delayed-message", Arguments: door.Table{"x-delayed-type": "direct"}})
 			if err != nil || !holds() {
 				t.Fatalf("declared: %v; it has a queue: %v", err, holds())
 			}
 		}
-		if err := c.ExchangeDelete(t.Context(), amqp.ExchangeDelete{Name: "x"}); err != nil || holds() {
+		if err := c.ExchangeDelete(t.Context(), door.ExchangeDelete{Name: "x"}); err != nil || holds() {
 			t.Errorf("deleted: %v; it has a queue: %v", err, holds())
 		}
 	})
@@ -314,7 +314,7 @@ func TestDeclarationCreatesItsQueueOnce(t *testing.T) {
 		c := r.client()
 		r.service.cfg.Node = deletingNode{r.service.cfg.Node}
 		before := r.meta.Applied()
-		if _, err := c.QueueDeclare(t.Context(), amqp.QueueDeclare{Name: "q"}); err != nil {
+		if _, err := c.QueueDeclare(t.Context(), door.QueueDeclare{Name: "q"}); err != nil {
 			t.Errorf("the declaration is refused: %v", err)
 		}
 		if commands := r.meta.Applied() - before; commands != 2 {

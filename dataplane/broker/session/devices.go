@@ -3,8 +3,8 @@ package session
 import (
 	"context"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/queueproxy"
+	"warren/dataplane/door"
 	"warren/dataplane/info"
 	"warren/metadata/state"
 )
@@ -12,10 +12,10 @@ import (
 // What package devices needs of a session.
 
 // publishForDevice ends the Publish of a message that is retained or deferred; targets are the queues that it is routed to.
-func (c *channel) publishForDevice(targets []*queueproxy.Proxy, p *amqp.Publish) (<-chan struct{}, error) {
+func (c *channel) publishForDevice(targets []*queueproxy.Proxy, p *door.Publish) (<-chan struct{}, error) {
 	if len(targets) == 0 && p.Mandatory {
 		c.meters.unroutable(info.Returned)
-		c.sink.Return(amqp.NoRoute, "NO_ROUTE", p.Message)
+		c.sink.Return(door.NoRoute, "NO_ROUTE", p.Message)
 	}
 	if p.Deferred {
 		targets = targets[:0]
@@ -36,8 +36,8 @@ func (c *channel) publishForDevice(targets []*queueproxy.Proxy, p *amqp.Publish)
 }
 
 // May refuses what the user may not do in the session's virtual host.
-func (s *Session) May(q amqp.Question) error {
-	if q.Kind == amqp.KindTopic {
+func (s *Session) May(q door.Question) error {
+	if q.Kind == door.KindTopic {
 		return s.access.topic(q.Permission, q.Name, q.RoutingKey)
 	}
 	return s.access.check(q.Permission, state.Kind(q.Kind), q.Name)
@@ -54,7 +54,7 @@ func (s *Session) CountUnqueued(deliveries int) {
 	}
 }
 
-// Propose has a command executed for the connection; a refusal is an *amqp.Error. The caller has asked for the rights.
+// Propose has a command executed for the connection; a refusal is an *door.Error. The caller has asked for the rights.
 func (s *Session) Propose(ctx context.Context, cmd state.Command) error {
 	_, err := s.service.cfg.Node.Propose(ctx, cmd)
 	return refusal(err)

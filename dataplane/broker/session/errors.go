@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/door"
 	"warren/dataplane/exchange"
 	"warren/dataplane/message"
@@ -14,27 +13,27 @@ import (
 )
 
 func noQueue(name, vhost string) error {
-	return amqp.Errorf(amqp.NotFound, "no queue '%s' in vhost '%s'", name, vhost)
+	return door.Errorf(door.NotFound, "no queue '%s' in vhost '%s'", name, vhost)
 }
 
 func locked(name, vhost string) error {
 	e := &state.Error{Code: state.CodeLocked, Kind: state.KindQueue, Name: name, Vhost: vhost}
-	return amqp.Errorf(amqp.ResourceLocked, "%s", e.Error())
+	return door.Errorf(door.ResourceLocked, "%s", e.Error())
 }
 
 // down is RabbitMQ's answer for a queue whose master's node is down and that nobody may take over.
 func down(q *state.Queue) error {
 	e := &state.Error{Code: state.CodeQueueDown, Kind: state.KindQueue, Name: q.Name, Vhost: q.Vhost, Have: q.Master}
-	return amqp.Errorf(amqp.NotFound, "%s", e.Error())
+	return door.Errorf(door.NotFound, "%s", e.Error())
 }
 
 // unroutable translates an error of routing.Table.Route.
 func unroutable(vhost string, m *message.Message, err error) error {
 	var unknown *exchange.UnknownExchangeError
 	if errors.As(err, &unknown) {
-		return amqp.Errorf(amqp.NotFound, "no exchange '%s' in vhost '%s'", m.Exchange, vhost)
+		return door.Errorf(door.NotFound, "no exchange '%s' in vhost '%s'", m.Exchange, vhost)
 	}
-	var e *amqp.Error
+	var e *door.Error
 	if errors.As(err, &e) {
 		return e
 	}
@@ -49,13 +48,13 @@ func refusal(err error) error {
 	}
 	switch e.Code {
 	case state.CodeNotFound, state.CodeQueueDown:
-		return amqp.Errorf(amqp.NotFound, "%s", e.Error())
+		return door.Errorf(door.NotFound, "%s", e.Error())
 	case state.CodeInequivalent, state.CodeInUse, state.CodeInvalid, state.CodeExists, state.CodePattern:
-		return amqp.Errorf(amqp.PreconditionFailed, "%s", e.Error())
+		return door.Errorf(door.PreconditionFailed, "%s", e.Error())
 	case state.CodeLimit:
-		return amqp.Errorf(amqp.PreconditionFailed, "%s", e.Error()).OfKind(door.LimitReached)
+		return door.Errorf(door.PreconditionFailed, "%s", e.Error()).OfKind(door.LimitReached)
 	case state.CodeLocked:
-		return amqp.Errorf(amqp.ResourceLocked, "%s", e.Error())
+		return door.Errorf(door.ResourceLocked, "%s", e.Error())
 	}
 	return err
 }
@@ -68,11 +67,11 @@ func callError(q *state.Queue, err error) error {
 	where := fmt.Sprintf("queue '%s' in vhost '%s'", q.Name, q.Vhost)
 	switch {
 	case errors.Is(err, protocol.ErrExclusiveConsumer):
-		return amqp.Errorf(amqp.AccessRefused, "%s in exclusive use", where)
+		return door.Errorf(door.AccessRefused, "%s in exclusive use", where)
 	case errors.Is(err, protocol.ErrInUse):
-		return amqp.Errorf(amqp.PreconditionFailed, "%s in use", where)
+		return door.Errorf(door.PreconditionFailed, "%s in use", where)
 	case errors.Is(err, protocol.ErrNotEmpty):
-		return amqp.Errorf(amqp.PreconditionFailed, "%s not empty", where)
+		return door.Errorf(door.PreconditionFailed, "%s not empty", where)
 	case errors.Is(err, protocol.ErrDown):
 		return down(q)
 	case errors.Is(err, protocol.ErrDeleted), errors.Is(err, origin.ErrClosed):

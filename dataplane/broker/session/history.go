@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/queueproxy"
+	"warren/dataplane/door"
 	"warren/dataplane/exchange"
 	"warren/dataplane/message"
 	"warren/dataplane/origin"
@@ -110,7 +110,7 @@ func (c *topology) history(ctx context.Context, name string) ([]message.Message,
 	// The depth is no bound: it lacks the messages that are being fetched from another copy after damage.
 	all, err := c.service.cfg.Peek(ctx, q, int(settingsOf(q).MaxLength.Value))
 	if err != nil {
-		return nil, amqp.Errorf(amqp.NotFound, "the history of exchange '%s' cannot be read at present; bind again: %v", name, err)
+		return nil, door.Errorf(door.NotFound, "the history of exchange '%s' cannot be read at present; bind again: %v", name, err)
 	}
 	return all, nil
 }
@@ -181,7 +181,7 @@ func settingsOf(q *state.Queue) declare.Settings {
 }
 
 func replayFailed(b *state.Binding, why string) error {
-	return amqp.Errorf(amqp.NotFound, "the history of exchange '%s' cannot be replayed at present; bind again: %s", b.Source, why)
+	return door.Errorf(door.NotFound, "the history of exchange '%s' cannot be replayed at present; bind again: %s", b.Source, why)
 }
 
 func await(ctx context.Context, done <-chan struct{}) error {

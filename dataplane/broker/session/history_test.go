@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/door"
 	"warren/dataplane/exchange"
 	"warren/dataplane/message"
 	"warren/metadata/state"
@@ -33,26 +33,26 @@ func TestHistoryIsReplayedOnce(t *testing.T) {
 			}
 		}
 		c := r.client()
-		must(c.ExchangeDeclare(ctx, amqp.ExchangeDeclare{Name: "h", Type: exchange.History, Durable: true}))
+		must(c.ExchangeDeclare(ctx, door.ExchangeDeclare{Name: "h", Type: exchange.History, Durable: true}))
 		for _, q := range []string{"a", "b"} {
 			c.declare(q, nil)
 			c.consume(q, q, 0)
 		}
-		_, err := c.Publish(amqp.Publish{Mandatory: true, Message: message.Message{Exchange: "h", Properties: []byte{0, 0}, Body: []byte("1")}})
+		_, err := c.Publish(door.Publish{Mandatory: true, Message: message.Message{Exchange: "h", Properties: []byte{0, 0}, Body: []byte("1")}})
 		must(err)
 		c.expect("returned 312 NO_ROUTE 1") // the history is no receiver
 		c.publish(0, "", state.HistoryQueue("h"), "smuggled")
 
-		toA := amqp.Binding{Source: "h", Destination: "a"}
-		refused(t, "bind", c.QueueBind(ctx, toA), amqp.NotFound, "bind again")
+		toA := door.Binding{Source: "h", Destination: "a"}
+		refused(t, "bind", c.QueueBind(ctx, toA), door.NotFound, "bind again")
 		unreadable = nil
 		must(c.QueueBind(ctx, toA))
 		c.expect("a: 1")
 		must(c.QueueBind(ctx, toA))
 		c.expect()
 
-		must(c.QueueBind(ctx, amqp.Binding{Source: "amq.fanout", Destination: "b"}))
-		must(c.ExchangeBind(ctx, amqp.Binding{Source: "h", Destination: "amq.fanout"}))
+		must(c.QueueBind(ctx, door.Binding{Source: "amq.fanout", Destination: "b"}))
+		must(c.ExchangeBind(ctx, door.Binding{Source: "h", Destination: "amq.fanout"}))
 		c.expect("b: 1")
 		c.publish(0, "h", "", "2")
 		c.Flush()
@@ -81,7 +81,7 @@ func TestBindAnswersAfterTheReplay(t *testing.T) {
 				}
 				r.other.cfg.Peek = r.service.cfg.Peek
 				c := r.client()
-				if err := c.ExchangeDeclare(t.Context(), amqp.ExchangeDeclare{Name: "h", Type: exchange.History, Durable: true}); err != nil {
+				if err := c.ExchangeDeclare(t.Context(), door.ExchangeDeclare{Name: "h", Type: exchange.History, Durable: true}); err != nil {
 					t.Fatal(err)
 				}
 				c.declare("q", nil)
@@ -91,9 +91,9 @@ func TestBindAnswersAfterTheReplay(t *testing.T) {
 				defer cancel()
 				first, second := make(chan error, 1), make(chan error, 1)
 				other := r.open(r.connectTo(r.other, "guest"))
-				go func() { first <- other.QueueBind(ctx, amqp.Binding{Source: "h", Destination: "q"}) }()
+				go func() { first <- other.QueueBind(ctx, door.Binding{Source: "h", Destination: "q"}) }()
 				time.Sleep(10 * time.Second) // virtual time
-				go func() { second <- c.QueueBind(t.Context(), amqp.Binding{Source: "h", Destination: "q"}) }()
+				go func() { second <- c.QueueBind(t.Context(), door.Binding{Source: "h", Destination: "q"}) }()
 				tc.interrupt(r, cancel)
 				time.Sleep(time.Second)
 				if len(second) > 0 {

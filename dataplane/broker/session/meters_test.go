@@ -5,8 +5,8 @@ import (
 	"maps"
 	"testing"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/door"
 	"warren/dataplane/info"
 	"warren/dataplane/message"
 )
@@ -30,12 +30,12 @@ func busy(c *client) {
 	}
 	c.publish(0, "amq.fanout", "", "5") // to both
 	c.publish(5, "", "nosuch", "dropped")
-	if _, err := c.Publish(amqp.Publish{Mandatory: true, Message: message.Message{RoutingKey: "nosuch", Body: []byte("back")}}); err != nil {
+	if _, err := c.Publish(door.Publish{Mandatory: true, Message: message.Message{RoutingKey: "nosuch", Body: []byte("back")}}); err != nil {
 		c.t.Fatal(err)
 	}
 	c.Flush()
 	c.expect("1 true", "2 true", "3 true", "4 true", "5 true", "returned 312 NO_ROUTE back")
-	get := func(queue string, noAck bool) amqp.Got {
+	get := func(queue string, noAck bool) door.Got {
 		c.t.Helper()
 		got, _, err := c.Get(ctx, queue, noAck)
 		if err != nil {
@@ -43,17 +43,17 @@ func busy(c *client) {
 		}
 		return got
 	}
-	c.Settle(amqp.Requeued, []amqp.Token{get("q", false).Token})
+	c.Settle(door.Requeued, []door.Token{get("q", false).Token})
 	c.Flush()
 	get("q", true) // the same again
 	get("r", true)
 	get("r", true) // it is empty
 	c.consume("q", "t", 2)
 	c.expect("t: 2", "t: 3")
-	c.settle(amqp.Acked, "2")
-	c.settle(amqp.Rejected, "3")
+	c.settle(door.Acked, "2")
+	c.settle(door.Rejected, "3")
 	c.expect("t: 4", "t: 5")
-	if err := c.Consume(ctx, amqp.Consume{Queue: "r", Tag: "u", NoAck: true}); err != nil {
+	if err := c.Consume(ctx, door.Consume{Queue: "r", Tag: "u", NoAck: true}); err != nil {
 		c.t.Fatal(err)
 	}
 	c.publish(0, "", "r", "6")
@@ -69,10 +69,10 @@ func TestMeters(t *testing.T) {
 		c := r.client()
 		c.declare("q", nil)
 		c.declare("r", nil)
-		if err := c.QueueBind(ctx, amqp.Binding{Source: "amq.fanout", Destination: "q"}); err != nil {
+		if err := c.QueueBind(ctx, door.Binding{Source: "amq.fanout", Destination: "q"}); err != nil {
 			t.Fatal(err)
 		}
-		if err := c.QueueBind(ctx, amqp.Binding{Source: "amq.fanout", Destination: "r"}); err != nil {
+		if err := c.QueueBind(ctx, door.Binding{Source: "amq.fanout", Destination: "r"}); err != nil {
 			t.Fatal(err)
 		}
 		busy(c)

@@ -3,8 +3,8 @@ package session
 import (
 	"context"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/queueproxy"
+	"warren/dataplane/door"
 	"warren/dataplane/message"
 	"warren/dataplane/queue"
 	"warren/metadata/state"
@@ -13,7 +13,7 @@ import (
 // What is different for the channels of an adoption's mover (adoption.md, Moving messages), and of shovels and links.
 
 // marksOf tells the queues what kind of publisher a connection is.
-func marksOf(c *amqp.ConnectionInfo) (marks uint64) {
+func marksOf(c *door.ConnectionInfo) (marks uint64) {
 	if c.Resends() {
 		marks |= queue.ResendMark
 	}
@@ -23,14 +23,14 @@ func marksOf(c *amqp.ConnectionInfo) (marks uint64) {
 	return marks
 }
 
-// QueueDeclare implements amqp.ChannelBackend.
-func (c *channel) QueueDeclare(ctx context.Context, d amqp.QueueDeclare) (amqp.QueueInfo, error) {
+// QueueDeclare implements door.ChannelBackend.
+func (c *channel) QueueDeclare(ctx context.Context, d door.QueueDeclare) (door.QueueInfo, error) {
 	c.via = ""
 	return c.topology.QueueDeclare(ctx, d)
 }
 
-// ExchangeDeclare implements amqp.ChannelBackend.
-func (c *channel) ExchangeDeclare(ctx context.Context, d amqp.ExchangeDeclare) error {
+// ExchangeDeclare implements door.ChannelBackend.
+func (c *channel) ExchangeDeclare(ctx context.Context, d door.ExchangeDeclare) error {
 	if c.into != nil {
 		c.via = d.Name
 	}

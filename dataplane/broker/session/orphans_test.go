@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/door"
 	"warren/metadata/state"
 )
 
@@ -21,7 +21,7 @@ func TestOrphansAreDeleted(t *testing.T) {
 		owner, other := r.client(), r.client()
 		ctx, cancel := context.WithCancel(context.Background())
 		for _, c := range []*client{owner, other} {
-			if _, err := c.QueueDeclare(ctx, amqp.QueueDeclare{Name: fmt.Sprint("of-", c.sess.Number()), Exclusive: true}); err != nil {
+			if _, err := c.QueueDeclare(ctx, door.QueueDeclare{Name: fmt.Sprint("of-", c.sess.Number()), Exclusive: true}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -67,7 +67,7 @@ func TestDeleteAtOnce(t *testing.T) {
 			var wg sync.WaitGroup
 			for _, c := range clients {
 				wg.Go(func() {
-					if _, err := c.QueueDelete(context.Background(), amqp.QueueDelete{Name: name}); err != nil {
+					if _, err := c.QueueDelete(context.Background(), door.QueueDelete{Name: name}); err != nil {
 						t.Errorf("delete %s: %v", name, err)
 					}
 				})
@@ -89,7 +89,7 @@ func TestGlobalPrefetchWithoutAcks(t *testing.T) {
 		c.declare("a", nil)
 		c.declare("b", nil)
 		c.consume("a", "ta", 0)
-		if err := c.Consume(ctx, amqp.Consume{Queue: "b", Tag: "tb", NoAck: true}); err != nil {
+		if err := c.Consume(ctx, door.Consume{Queue: "b", Tag: "tb", NoAck: true}); err != nil {
 			t.Fatal(err)
 		}
 		c.publish(0, "", "a", "a1")
@@ -100,7 +100,7 @@ func TestGlobalPrefetchWithoutAcks(t *testing.T) {
 		}
 		c.Flush()
 		c.expect()
-		c.settle(amqp.Acked, "a1")
+		c.settle(door.Acked, "a1")
 		c.expect("tb: b1")
 		q, _ := r.service.cfg.Routes.Queue("/", "b")
 		if n := r.queues.Len(q.ID); n != 3 {
@@ -125,7 +125,7 @@ func TestLateExclusiveQueueIsDeleted(t *testing.T) {
 		r := newRig(t)
 		c := r.client()
 		r.meta.Fail(func(state.Command) error { return errors.New("no answer") })
-		if _, err := c.QueueDeclare(t.Context(), amqp.QueueDeclare{Name: "late", Exclusive: true}); err == nil {
+		if _, err := c.QueueDeclare(t.Context(), door.QueueDeclare{Name: "late", Exclusive: true}); err == nil {
 			t.Fatal("it was declared")
 		}
 		r.meta.Fail(nil)
@@ -158,7 +158,7 @@ func TestOrphanOfALongOutageIsDeleted(t *testing.T) {
 		defer cancel()
 		wg.Go(func() { r.service.DeleteOrphans(ctx) })
 		r.meta.Fail(func(state.Command) error { return errors.New("no majority") })
-		if _, err := owner.QueueDeclare(ctx, amqp.QueueDeclare{Name: "late", Exclusive: true}); err == nil {
+		if _, err := owner.QueueDeclare(ctx, door.QueueDeclare{Name: "late", Exclusive: true}); err == nil {
 			t.Fatal("a queue is declared without a majority")
 		}
 		owner.sess.Close(ctx)

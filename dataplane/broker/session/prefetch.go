@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
 	"warren/dataplane/message"
 	"warren/dataplane/outgoing"
 )
@@ -17,7 +17,7 @@ import (
 // stays in its queue, the node acknowledges for it what the client has read (see channel.Drained).
 type globalPrefetch struct {
 	limit     int // 0: none
-	unsettled map[amqp.Token]bool
+	unsettled map[door.Token]bool
 	waiting   []heldDelivery
 	pager     *outgoing.Pager
 	// stopLoading is not nil while the first message that waits is read from the spool.
@@ -26,7 +26,7 @@ type globalPrefetch struct {
 
 // heldDelivery has its message in parked.
 type heldDelivery struct {
-	amqp.Delivery
+	door.Delivery
 	noAck  bool
 	parked *outgoing.Parked
 }
@@ -40,7 +40,7 @@ func (g *globalPrefetch) share(own uint32) uint32 {
 }
 
 // admit says whether a delivery may go to the client now; otherwise it keeps it.
-func (g *globalPrefetch) admit(d amqp.Delivery, noAck bool) bool {
+func (g *globalPrefetch) admit(d door.Delivery, noAck bool) bool {
 	if len(g.waiting) > 0 || !g.hasRoom() {
 		parked := g.pager.Park(d.Message)
 		d.Message = message.Message{}
@@ -53,18 +53,18 @@ func (g *globalPrefetch) admit(d amqp.Delivery, noAck bool) bool {
 
 func (g *globalPrefetch) hasRoom() bool { return g.limit == 0 || len(g.unsettled) < g.limit }
 
-func (g *globalPrefetch) count(t amqp.Token, noAck bool) {
+func (g *globalPrefetch) count(t door.Token, noAck bool) {
 	if noAck || g.limit == 0 {
 		return
 	}
 	if g.unsettled == nil {
-		g.unsettled = map[amqp.Token]bool{}
+		g.unsettled = map[door.Token]bool{}
 	}
 	g.unsettled[t] = true
 }
 
 // settled forgets deliveries.
-func (g *globalPrefetch) settled(tokens []amqp.Token) {
+func (g *globalPrefetch) settled(tokens []door.Token) {
 	if g.limit > 0 {
 		for _, t := range tokens {
 			delete(g.unsettled, t)
@@ -73,7 +73,7 @@ func (g *globalPrefetch) settled(tokens []amqp.Token) {
 }
 
 // drop takes back what waits from a queue for one consumer, or for all if tag is empty: the client will not see it.
-func (g *globalPrefetch) drop(from any, tag string) (dropped []amqp.Delivery) {
+func (g *globalPrefetch) drop(from any, tag string) (dropped []door.Delivery) {
 	g.waiting = slices.DeleteFunc(g.waiting, func(d heldDelivery) bool {
 		if d.Token.Ref != from || tag != "" && d.ConsumerTag != tag {
 			return false
@@ -123,7 +123,7 @@ func (c *channel) deliverFirst(s *outgoing.Shared) {
 	g.waiting[0], g.waiting = heldDelivery{}, g.waiting[1:]
 	g.count(d.Token, d.noAck)
 	d.Message = s.Message
-	c.sink.Deliver([]amqp.Delivery{d.Delivery})
+	c.sink.Deliver([]door.Delivery{d.Delivery})
 	d.parked.Release()
 	s.Release()
 }

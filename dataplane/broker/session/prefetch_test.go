@@ -7,8 +7,8 @@ import (
 	"slices"
 	"testing"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/door"
 	"warren/dataplane/memory"
 	"warren/dataplane/message"
 	"warren/dataplane/outgoing"
@@ -28,11 +28,11 @@ func TestGlobalPrefetchShare(t *testing.T) {
 
 // deliverTo is a sink that takes only deliveries.
 type deliverTo struct {
-	amqp.Sink
-	see func([]amqp.Delivery)
+	door.Sink
+	see func([]door.Delivery)
 }
 
-func (d deliverTo) Deliver(ds []amqp.Delivery) { d.see(ds) }
+func (d deliverTo) Deliver(ds []door.Delivery) { d.see(ds) }
 
 // Whatever a client does: it never has more than the limit unsettled, gets everything once and in order, and what waits does so for a reason.
 func TestGlobalPrefetchAtRandom(t *testing.T) {
@@ -42,9 +42,9 @@ func TestGlobalPrefetchAtRandom(t *testing.T) {
 		pager := outgoing.NewPager(outgoing.Config{Pools: memory.Pools{Small: pool}})
 		c := &channel{global: globalPrefetch{limit: 1 + r.IntN(4), pager: pager}}
 		g := &c.global
-		var arrived, seen, open, dropped []amqp.Token
-		acks := map[amqp.Token]bool{}
-		see := func(ds []amqp.Delivery) {
+		var arrived, seen, open, dropped []door.Token
+		acks := map[door.Token]bool{}
+		see := func(ds []door.Delivery) {
 			for _, d := range ds {
 				if seen = append(seen, d.Token); acks[d.Token] {
 					open = append(open, d.Token)
@@ -58,10 +58,10 @@ func TestGlobalPrefetchAtRandom(t *testing.T) {
 		for i := range 200 {
 			switch r.IntN(7) {
 			case 0, 1, 2:
-				d := amqp.Delivery{ConsumerTag: fmt.Sprint(r.IntN(3)), Token: amqp.Token{Pos: uint64(i)}, Message: message.Message{}}
+				d := door.Delivery{ConsumerTag: fmt.Sprint(r.IntN(3)), Token: door.Token{Pos: uint64(i)}, Message: message.Message{}}
 				arrived, acks[d.Token] = append(arrived, d.Token), r.IntN(4) > 0
 				if g.admit(d, !acks[d.Token]) {
-					see([]amqp.Delivery{d})
+					see([]door.Delivery{d})
 				}
 			case 3, 4, 5:
 				if len(open) > 0 {
@@ -84,7 +84,7 @@ func TestGlobalPrefetchAtRandom(t *testing.T) {
 		if c.deliverWaiting(); pool.Used() != 0 {
 			t.Fatalf("seed %d: %d bytes are still counted", seed, pool.Used())
 		}
-		want := slices.DeleteFunc(arrived, func(t amqp.Token) bool { return slices.Contains(dropped, t) })
+		want := slices.DeleteFunc(arrived, func(t door.Token) bool { return slices.Contains(dropped, t) })
 		if !slices.Equal(seen, want) {
 			t.Fatalf("seed %d: %d messages came to the client of %d, or in another order", seed, len(seen), len(want))
 		}
@@ -106,7 +106,7 @@ func TestTagOfAConsumerWithoutAcks(t *testing.T) {
 			q, _ := r.service.cfg.Routes.Queue("/", name)
 			return r.queues.Len(q.ID)
 		}
-		if err := c.Consume(ctx, amqp.Consume{Queue: "a", Tag: "before", NoAck: true}); err != nil {
+		if err := c.Consume(ctx, door.Consume{Queue: "a", Tag: "before", NoAck: true}); err != nil {
 			t.Fatal(err)
 		}
 		c.expect("before: a")
@@ -116,7 +116,7 @@ func TestTagOfAConsumerWithoutAcks(t *testing.T) {
 		if err := c.Qos(ctx, 5); err != nil {
 			t.Fatal(err)
 		}
-		if err := c.Consume(ctx, amqp.Consume{Queue: "a", Tag: "t", NoAck: true}); err != nil {
+		if err := c.Consume(ctx, door.Consume{Queue: "a", Tag: "t", NoAck: true}); err != nil {
 			t.Fatal(err)
 		}
 		if err := c.Cancel(ctx, "t"); err != nil {

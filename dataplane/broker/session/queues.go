@@ -3,16 +3,16 @@ package session
 import (
 	"context"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/queueproxy"
+	"warren/dataplane/door"
 	"warren/dataplane/info"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
 )
 
-// Consume implements amqp.ChannelBackend.
-func (c *channel) Consume(ctx context.Context, r amqp.Consume) error {
+// Consume implements door.ChannelBackend.
+func (c *channel) Consume(ctx context.Context, r door.Consume) error {
 	if c.bytes != nil {
 		c.bytes.consume(r)
 	}
@@ -27,13 +27,13 @@ func (c *channel) Consume(ctx context.Context, r amqp.Consume) error {
 	return refusalOr(ctx, c.consume(ctx, r))
 }
 
-func (c *channel) consume(ctx context.Context, r amqp.Consume) error {
+func (c *channel) consume(ctx context.Context, r door.Consume) error {
 	q, from, err := c.readable(r.Queue)
 	if err != nil {
 		return err
 	}
 	if q.IsTable() { // a local shovel needs no permission, and would run without ever getting a message
-		return amqp.Errorf(amqp.AccessRefused, "queue '%s' in vhost '%s' takes no consumers: it is the broker's own", q.Name, q.Vhost)
+		return door.Errorf(door.AccessRefused, "queue '%s' in vhost '%s' takes no consumers: it is the broker's own", q.Name, q.Vhost)
 	}
 	args, err := declare.ConsumerOf(q.Vhost, q.DeclaredType(), r, c.sess.info.ClientProperties)
 	if err != nil {
@@ -87,7 +87,7 @@ func (c *channel) readable(name string) (*state.Queue, *queueproxy.Proxy, error)
 	return q, c.service.proxy(q), nil
 }
 
-// Cancel implements amqp.ChannelBackend. What waits for the consumer because of the channel's global prefetch goes back: the client will
+// Cancel implements door.ChannelBackend. What waits for the consumer because of the channel's global prefetch goes back: the client will
 // not see it.
 func (c *channel) Cancel(ctx context.Context, tag string) error {
 	k, consumes := c.forget(tag)
@@ -103,8 +103,8 @@ func (c *channel) Cancel(ctx context.Context, tag string) error {
 	return err
 }
 
-// Get implements amqp.ChannelBackend.
-func (c *channel) Get(ctx context.Context, name string, noAck bool) (amqp.Got, bool, error) {
+// Get implements door.ChannelBackend.
+func (c *channel) Get(ctx context.Context, name string, noAck bool) (door.Got, bool, error) {
 	ctx, done := c.sess.whileAllowed(ctx, name, c.access.read)
 	defer done()
 	q, from, err := c.readable(name)
@@ -112,25 +112,25 @@ func (c *channel) Get(ctx context.Context, name string, noAck bool) (amqp.Got, b
 		err = declare.NotForStreams("basic.get", q)
 	}
 	if err != nil {
-		return amqp.Got{}, false, err
+		return door.Got{}, false, err
 	}
 	d, remaining, err := c.queues.Get(ctx, from, noAck)
 	if err != nil || d == nil {
 		if err == nil {
 			c.meters.consumed(from, info.GotNothing, 1)
 		}
-		return amqp.Got{}, false, refusalOr(ctx, callError(q, err))
+		return door.Got{}, false, refusalOr(ctx, callError(q, err))
 	}
 	c.meters.got(from, noAck, d.Redelivered)
 	if c.traced() {
 		c.service.cfg.Tap.Delivered(c.tapChannel(), d.Message, name, d.Redelivered)
 	}
-	return amqp.Got{
-		Token: amqp.Token{Ref: from, Pos: d.ID}, Redelivered: d.Redelivered, Message: d.Message, Messages: uint32(remaining),
+	return door.Got{
+		Token: door.Token{Ref: from, Pos: d.ID}, Redelivered: d.Redelivered, Message: d.Message, Messages: uint32(remaining),
 	}, true, nil
 }
 
-// QueuePurge implements amqp.ChannelBackend.
+// QueuePurge implements door.ChannelBackend.
 func (c *channel) QueuePurge(ctx context.Context, name string) (uint32, error) {
 	if err := c.service.cfg.Node.CatchUp(ctx); err != nil { // a node that was stalled may not know that the right is gone
 		return 0, err
@@ -153,7 +153,7 @@ func purge(ctx context.Context, c *queueproxy.Channel, q *state.Queue, at *queue
 	return n, callError(q, err)
 }
 
-// Qos implements amqp.ChannelBackend.
+// Qos implements door.ChannelBackend.
 func (c *channel) Qos(_ context.Context, globalPrefetch uint16) error {
 	type share struct {
 		consumer
@@ -181,7 +181,7 @@ func (c *channel) Qos(_ context.Context, globalPrefetch uint16) error {
 	return nil
 }
 
-// Close implements amqp.ChannelBackend: publishes that were taken go on, what was not settled goes back to its queues.
+// Close implements door.ChannelBackend: publishes that were taken go on, what was not settled goes back to its queues.
 func (c *channel) Close(ctx context.Context) {
 	defer c.sess.closedChannel(c)
 	c.replies.end("")

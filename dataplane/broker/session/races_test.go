@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/door"
 	"warren/dataplane/message"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
@@ -20,7 +20,7 @@ func TestClientVanishesBeforeItConsumes(t *testing.T) {
 		r := newRig(t)
 		ctx := context.Background()
 		c := r.client()
-		for _, d := range []amqp.QueueDeclare{{Name: "shared", AutoDelete: true}, {Name: "own", AutoDelete: true, Exclusive: true}} {
+		for _, d := range []door.QueueDeclare{{Name: "shared", AutoDelete: true}, {Name: "own", AutoDelete: true, Exclusive: true}} {
 			if _, err := c.QueueDeclare(ctx, d); err != nil {
 				t.Fatal(err)
 			}
@@ -45,7 +45,7 @@ func TestConsumeWithoutAMaster(t *testing.T) {
 		r.meta.Must(&state.DeclareQueue{Vhost: "/", Name: "q", Durable: true, Node: "rabbit@b"})
 		consume := func(ctx context.Context) (*client, <-chan error) {
 			c, done := r.client(), make(chan error, 1)
-			go func() { done <- c.Consume(ctx, amqp.Consume{Queue: "q", Tag: "t"}) }()
+			go func() { done <- c.Consume(ctx, door.Consume{Queue: "q", Tag: "t"}) }()
 			time.Sleep(time.Minute)
 			select {
 			case err := <-done:
@@ -65,7 +65,7 @@ func TestConsumeWithoutAMaster(t *testing.T) {
 		}
 		_, done = consume(t.Context())
 		r.meta.Must(&state.DeleteQueue{Vhost: "/", Name: "q"})
-		refused(t, "the queue is gone", <-done, amqp.NotFound, "no queue 'q' in vhost '/'")
+		refused(t, "the queue is gone", <-done, door.NotFound, "no queue 'q' in vhost '/'")
 	})
 }
 
@@ -77,7 +77,7 @@ func TestDeletedMeanwhile(t *testing.T) {
 		c := r.client()
 		c.declare("q", nil)
 		r.meta.Fail(func(state.Command) error { return state.ErrNotFound }) // another's command was executed just before the client's
-		if _, err := c.QueueDelete(ctx, amqp.QueueDelete{Name: "q"}); err != nil {
+		if _, err := c.QueueDelete(ctx, door.QueueDelete{Name: "q"}); err != nil {
 			t.Errorf("the client: %v", err)
 		}
 		q, _ := r.service.cfg.Routes.Queue("/", "q")
@@ -96,14 +96,14 @@ func TestMandatoryMeetsDeletion(t *testing.T) {
 	brokertest.Run(t, func(t *testing.T) {
 		r := newRig(t)
 		c := r.client()
-		c.must(c.ExchangeDeclare(t.Context(), amqp.ExchangeDeclare{Name: "x", Type: "fanout"}))
+		c.must(c.ExchangeDeclare(t.Context(), door.ExchangeDeclare{Name: "x", Type: "fanout"}))
 		publish := func(seq uint64, mandatory bool, want string) {
 			t.Helper()
 			c.declare("doomed", nil)
-			c.must(c.QueueBind(t.Context(), amqp.Binding{Source: "x", Destination: "doomed"}))
+			c.must(c.QueueBind(t.Context(), door.Binding{Source: "x", Destination: "doomed"}))
 			q, _ := r.service.cfg.Routes.Queue("/", "doomed")
 			r.queues.Hold(q.ID)
-			_, err := c.Publish(amqp.Publish{Seq: seq, Mandatory: mandatory, Message: message.Message{Exchange: "x", Properties: []byte{0, 0}}})
+			_, err := c.Publish(door.Publish{Seq: seq, Mandatory: mandatory, Message: message.Message{Exchange: "x", Properties: []byte{0, 0}}})
 			c.must(err)
 			c.Flush()
 			c.expect()
@@ -113,7 +113,7 @@ func TestMandatoryMeetsDeletion(t *testing.T) {
 		publish(1, false, "1 true")
 		publish(2, true, "2 false")
 		c.declare("stays", nil)
-		c.must(c.QueueBind(t.Context(), amqp.Binding{Source: "x", Destination: "stays"}))
+		c.must(c.QueueBind(t.Context(), door.Binding{Source: "x", Destination: "stays"}))
 		publish(3, true, "3 true")
 	})
 }
@@ -124,7 +124,7 @@ func TestWaitingDeclarationRenewsQueue(t *testing.T) {
 		brokertest.Run(t, func(t *testing.T) {
 			r := newRig(t)
 			c := r.client()
-			args := amqp.Table{"x-expires": int32(2000)}
+			args := door.Table{"x-expires": int32(2000)}
 			c.declare("q", args)
 			c.publish(1, "", "q", "kept")
 			c.Flush()
@@ -137,7 +137,7 @@ func TestWaitingDeclarationRenewsQueue(t *testing.T) {
 				}
 			}
 			r.stall = idle
-			about, err := c.QueueDeclare(t.Context(), amqp.QueueDeclare{Name: "q", Passive: passive, Durable: true, Arguments: args})
+			about, err := c.QueueDeclare(t.Context(), door.QueueDeclare{Name: "q", Passive: passive, Durable: true, Arguments: args})
 			if err != nil || about.Messages != 1 {
 				t.Fatalf("passive %t: %+v, %v", passive, about, err)
 			}

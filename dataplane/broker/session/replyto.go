@@ -8,8 +8,9 @@ import (
 	"strings"
 	"sync"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
 	"warren/dataplane/message"
+	"warren/dataplane/message/property"
 	"warren/dataplane/message/wire"
 	"warren/dataplane/queue/protocol"
 )
@@ -29,7 +30,7 @@ var replyMark = []byte("\x15" + replyTo)
 // replyConsumer is the one consumer of replies that a channel may have.
 type replyConsumer struct {
 	service *Service
-	sink    amqp.Sink
+	sink    door.Sink
 	origin  []byte // what the name begins with: node, incarnation, connection, channel
 
 	mu     sync.Mutex
@@ -46,14 +47,14 @@ func (r *replyConsumer) init(c *channel) {
 }
 
 // consume makes the consumer.
-func (r *replyConsumer) consume(from amqp.Consume) error {
+func (r *replyConsumer) consume(from door.Consume) error {
 	if !from.NoAck {
-		return amqp.Errorf(amqp.PreconditionFailed, "reply consumer cannot acknowledge")
+		return door.Errorf(door.PreconditionFailed, "reply consumer cannot acknowledge")
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.full != "" {
-		return amqp.Errorf(amqp.PreconditionFailed, "reply consumer already set")
+		return door.Errorf(door.PreconditionFailed, "reply consumer already set")
 	}
 	var secret [16]byte
 	if _, err := rand.Read(secret[:]); err != nil {
@@ -82,17 +83,17 @@ func (r *replyConsumer) name(m *message.Message) error {
 	if !bytes.Contains(m.Properties, replyMark) {
 		return nil
 	}
-	p, err := amqp.DecodeProperties(m.Properties)
-	if err != nil || p.Present&amqp.PropReplyTo == 0 || p.ReplyTo != replyTo {
+	p, err := property.Decode(m.Properties)
+	if err != nil || p.Present&property.ReplyTo == 0 || p.ReplyTo != replyTo {
 		return err
 	}
 	r.mu.Lock()
 	p.ReplyTo = r.full
 	r.mu.Unlock()
 	if p.ReplyTo == "" {
-		return amqp.Errorf(amqp.PreconditionFailed, "fast reply consumer does not exist")
+		return door.Errorf(door.PreconditionFailed, "fast reply consumer does not exist")
 	}
-	m.Properties, err = amqp.AppendProperties(nil, p)
+	m.Properties, err = property.Append(nil, p)
 	return err
 }
 
@@ -117,7 +118,7 @@ func (r *replyConsumer) take(m *message.Message) bool {
 	r.unread++
 	tag := r.tag
 	r.mu.Unlock()
-	r.sink.Deliver([]amqp.Delivery{{ConsumerTag: tag, Message: *m}})
+	r.sink.Deliver([]door.Delivery{{ConsumerTag: tag, Message: *m}})
 	return true
 }
 
@@ -151,7 +152,7 @@ func isReply(m *message.Message) bool {
 func isReplyName(name string) bool { return name == replyTo || strings.HasPrefix(name, replyToPrefix) }
 
 // reply sends a reply on its way; ok says whether there seems to be somebody to take it. For a mandatory one the other node is asked. wait is
-// as for amqp.ChannelBackend's Publish.
+// as for door.ChannelBackend's Publish.
 func (s *Service) reply(m *message.Message, mandatory bool) (ok bool, wait <-chan struct{}) {
 	node, ok := s.replyNode(m.RoutingKey)
 	switch {

@@ -4,15 +4,16 @@ import (
 	"context"
 	"testing"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/door"
 	"warren/dataplane/message"
+	"warren/dataplane/message/property"
 	"warren/metadata/state"
 )
 
 func replyProperties(t *testing.T, to string) []byte {
 	t.Helper()
-	b, err := amqp.AppendProperties(nil, amqp.Properties{Present: amqp.PropReplyTo, ReplyTo: to})
+	b, err := property.Append(nil, property.List{Present: property.ReplyTo, ReplyTo: to})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -22,7 +23,7 @@ func replyProperties(t *testing.T, to string) []byte {
 // request publishes a request and returns the name that its receiver is to reply to.
 func request(t *testing.T, c, server *client) string {
 	t.Helper()
-	p := amqp.Publish{Message: message.Message{RoutingKey: "requests", Properties: replyProperties(t, replyTo)}}
+	p := door.Publish{Message: message.Message{RoutingKey: "requests", Properties: replyProperties(t, replyTo)}}
 	if _, err := c.Publish(p); err != nil {
 		t.Fatal(err)
 	}
@@ -31,7 +32,7 @@ func request(t *testing.T, c, server *client) string {
 	if err != nil || !ok {
 		t.Fatal(ok, err)
 	}
-	q, err := amqp.DecodeProperties(got.Message.Properties)
+	q, err := property.Decode(got.Message.Properties)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,17 +50,17 @@ func TestReplyTo(t *testing.T) {
 			at   *Service
 		}{{"on the same node", r.service}, {"on another node", r.other}} {
 			k := r.open(r.connectTo(c.at, "guest"))
-			refused(t, "a consumer with acknowledgements", k.Consume(ctx, amqp.Consume{Queue: replyTo, Tag: "t"}), amqp.PreconditionFailed, "reply consumer cannot acknowledge")
-			p := amqp.Publish{Message: message.Message{RoutingKey: "requests", Properties: replyProperties(t, replyTo)}}
+			refused(t, "a consumer with acknowledgements", k.Consume(ctx, door.Consume{Queue: replyTo, Tag: "t"}), door.PreconditionFailed, "reply consumer cannot acknowledge")
+			p := door.Publish{Message: message.Message{RoutingKey: "requests", Properties: replyProperties(t, replyTo)}}
 			_, err := k.Publish(p)
-			refused(t, "a request without a consumer", err, amqp.PreconditionFailed, "fast reply consumer does not exist")
-			if err := k.Consume(ctx, amqp.Consume{Queue: replyTo, Tag: "t", NoAck: true}); err != nil {
+			refused(t, "a request without a consumer", err, door.PreconditionFailed, "fast reply consumer does not exist")
+			if err := k.Consume(ctx, door.Consume{Queue: replyTo, Tag: "t", NoAck: true}); err != nil {
 				t.Fatal(err)
 			}
-			refused(t, "a second consumer", k.Consume(ctx, amqp.Consume{Queue: replyTo, Tag: "u", NoAck: true}), amqp.PreconditionFailed, "reply consumer already set")
+			refused(t, "a second consumer", k.Consume(ctx, door.Consume{Queue: replyTo, Tag: "u", NoAck: true}), door.PreconditionFailed, "reply consumer already set")
 
 			name := request(t, k, server)
-			if got, err := server.QueueDeclare(ctx, amqp.QueueDeclare{Name: name, Passive: true}); err != nil || got.Consumers != 1 {
+			if got, err := server.QueueDeclare(ctx, door.QueueDeclare{Name: name, Passive: true}); err != nil || got.Consumers != 1 {
 				t.Errorf("%s: the name is declared: %+v, %v", c.name, got, err)
 			}
 			server.publish(1, "", name, "answer")
@@ -77,12 +78,12 @@ func TestReplyTo(t *testing.T) {
 			if err := k.Cancel(ctx, "t"); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := server.Publish(amqp.Publish{Mandatory: true, Message: message.Message{RoutingKey: name, Body: []byte("late")}}); err != nil {
+			if _, err := server.Publish(door.Publish{Mandatory: true, Message: message.Message{RoutingKey: name, Body: []byte("late")}}); err != nil {
 				t.Fatal(err)
 			}
 			server.expect("returned 312 NO_ROUTE late")
-			_, err = server.QueueDeclare(ctx, amqp.QueueDeclare{Name: name, Passive: true})
-			refused(t, "the name of a consumer that is gone", err, amqp.NotFound, "no queue '"+name+"' in vhost '/'")
+			_, err = server.QueueDeclare(ctx, door.QueueDeclare{Name: name, Passive: true})
+			refused(t, "the name of a consumer that is gone", err, door.NotFound, "no queue '"+name+"' in vhost '/'")
 		}
 	})
 }
@@ -94,7 +95,7 @@ func TestNoReply(t *testing.T) {
 		server := r.client()
 		server.declare("requests", nil)
 		k := r.open(r.connectTo(r.other, "guest"))
-		if err := k.Consume(context.Background(), amqp.Consume{Queue: replyTo, Tag: "t", NoAck: true}); err != nil {
+		if err := k.Consume(context.Background(), door.Consume{Queue: replyTo, Tag: "t", NoAck: true}); err != nil {
 			t.Fatal(err)
 		}
 		name := request(t, k, server)
@@ -106,8 +107,8 @@ func TestNoReply(t *testing.T) {
 		if r.asked != 0 {
 			t.Error("another node was asked about a reply that need not arrive")
 		}
-		given := amqp.Properties{Present: amqp.PropReplyTo | amqp.PropHeaders, ReplyTo: "mine", Headers: amqp.Table{"x": string(replyMark)}}
-		p, err := amqp.AppendProperties(nil, given)
+		given := property.List{Present: property.ReplyTo | property.Headers, ReplyTo: "mine", Headers: door.Table{"x": string(replyMark)}}
+		p, err := property.Append(nil, given)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -126,7 +127,7 @@ func TestReplyToNobody(t *testing.T) {
 		server := r.client()
 		server.declare("requests", nil)
 		k := r.open(r.connectTo(r.other, "guest"))
-		if err := k.Consume(ctx, amqp.Consume{Queue: replyTo, Tag: "t", NoAck: true}); err != nil {
+		if err := k.Consume(ctx, door.Consume{Queue: replyTo, Tag: "t", NoAck: true}); err != nil {
 			t.Fatal(err)
 		}
 		name := request(t, k, server)
@@ -137,7 +138,7 @@ func TestReplyToNobody(t *testing.T) {
 		r.meta.Must(&state.NodesDown{Nodes: []state.DownNode{{Node: "rabbit@b", Incarnation: 1, Reason: state.ReasonFailure}}})
 		r.asked = 0
 		for _, key := range []string{name, replyToPrefix + "nonsense", replyToPrefix} {
-			p := amqp.Publish{Seq: 1, Mandatory: true, Message: message.Message{RoutingKey: key, Body: []byte("x")}}
+			p := door.Publish{Seq: 1, Mandatory: true, Message: message.Message{RoutingKey: key, Body: []byte("x")}}
 			if _, err := server.Publish(p); err != nil {
 				t.Fatal(err)
 			}
@@ -146,7 +147,7 @@ func TestReplyToNobody(t *testing.T) {
 		if r.asked != 0 {
 			t.Error("a node that is down was asked")
 		}
-		if got, err := server.QueueDeclare(ctx, amqp.QueueDeclare{Name: replyTo, Passive: true}); err != nil || got.Name != replyTo {
+		if got, err := server.QueueDeclare(ctx, door.QueueDeclare{Name: replyTo, Passive: true}); err != nil || got.Name != replyTo {
 			t.Errorf("%+v, %v", got, err)
 		}
 	})

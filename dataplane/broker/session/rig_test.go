@@ -11,12 +11,12 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/brokertest"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/queueproxy"
 	"warren/dataplane/broker/routing"
+	"warren/dataplane/door"
 	"warren/dataplane/message"
 	"warren/dataplane/queue/protocol"
 	"warren/dataplane/traffic"
@@ -116,7 +116,7 @@ func (r *rig) connect(user string) *Session { return r.connectTo(r.service, user
 
 func (r *rig) connectTo(s *Service, user string) *Session {
 	r.t.Helper()
-	c, err := s.Open(amqp.ConnectionInfo{User: amqp.User{Name: user}, VHost: "/"})
+	c, err := s.Open(door.ConnectionInfo{User: door.User{Name: user}, VHost: "/"})
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -139,8 +139,8 @@ type client struct {
 
 func (r *rig) open(s *Session) *client {
 	r.t.Helper()
-	k := &sink{tokens: map[string]amqp.Token{}}
-	c, err := s.OpenChannel(context.Background(), amqp.ChannelInfo{Number: 1, ID: uint64(s.Channels() + 1)}, k)
+	k := &sink{tokens: map[string]door.Token{}}
+	c, err := s.OpenChannel(context.Background(), door.ChannelInfo{Number: 1, ID: uint64(s.Channels() + 1)}, k)
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -150,16 +150,16 @@ func (r *rig) open(s *Session) *client {
 // client opens a connection of guest and a channel.
 func (r *rig) client() *client { return r.open(r.connect("guest")) }
 
-func (c *client) declare(name string, args amqp.Table) {
+func (c *client) declare(name string, args door.Table) {
 	c.t.Helper()
-	if _, err := c.QueueDeclare(context.Background(), amqp.QueueDeclare{Name: name, Durable: true, Arguments: args}); err != nil {
+	if _, err := c.QueueDeclare(context.Background(), door.QueueDeclare{Name: name, Durable: true, Arguments: args}); err != nil {
 		c.t.Fatalf("declare %s: %v", name, err)
 	}
 }
 
 func (c *client) publish(seq uint64, exchange, key, body string) (wait <-chan struct{}) {
 	c.t.Helper()
-	wait, err := c.Publish(amqp.Publish{Seq: seq, Message: message.Message{
+	wait, err := c.Publish(door.Publish{Seq: seq, Message: message.Message{
 		Exchange: exchange, RoutingKey: key, Properties: []byte{0, 0}, Body: []byte(body),
 	}})
 	if err != nil {
@@ -170,7 +170,7 @@ func (c *client) publish(seq uint64, exchange, key, body string) (wait <-chan st
 
 func (c *client) consume(queue, tag string, prefetch uint16) {
 	c.t.Helper()
-	if err := c.Consume(context.Background(), amqp.Consume{Queue: queue, Tag: tag, Prefetch: prefetch}); err != nil {
+	if err := c.Consume(context.Background(), door.Consume{Queue: queue, Tag: tag, Prefetch: prefetch}); err != nil {
 		c.t.Fatalf("consume from %s: %v", queue, err)
 	}
 }
@@ -179,7 +179,7 @@ func (c *client) consume(queue, tag string, prefetch uint16) {
 type sink struct {
 	mu     sync.Mutex
 	told   []string
-	tokens map[string]amqp.Token // by body
+	tokens map[string]door.Token // by body
 }
 
 func (k *sink) note(format string, args ...any) {
@@ -188,7 +188,7 @@ func (k *sink) note(format string, args ...any) {
 	k.told = append(k.told, fmt.Sprintf(format, args...))
 }
 
-func (k *sink) Deliver(ds []amqp.Delivery) {
+func (k *sink) Deliver(ds []door.Delivery) {
 	for _, d := range ds {
 		k.mu.Lock()
 		k.tokens[string(d.Message.Body)] = d.Token
@@ -231,9 +231,9 @@ func (c *client) expect(want ...string) {
 }
 
 // settle decides about deliveries with these bodies.
-func (c *client) settle(o amqp.Outcome, bodies ...string) {
+func (c *client) settle(o door.Outcome, bodies ...string) {
 	c.t.Helper()
-	var tokens []amqp.Token
+	var tokens []door.Token
 	c.sink.mu.Lock()
 	for _, body := range bodies {
 		tokens = append(tokens, c.sink.tokens[body])
@@ -246,7 +246,7 @@ func (c *client) settle(o amqp.Outcome, bodies ...string) {
 // refused checks the error that a client gets; text is a part of it.
 func refused(t *testing.T, what string, err error, code uint16, text string) {
 	t.Helper()
-	var e *amqp.Error
+	var e *door.Error
 	if !errors.As(err, &e) || e.Code != code || !strings.Contains(e.Text, text) {
 		t.Errorf("%s: %v, want %d %q", what, err, code, text)
 	}

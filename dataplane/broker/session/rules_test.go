@@ -8,11 +8,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/door"
 	"warren/dataplane/exchange"
 	"warren/dataplane/info"
 	"warren/dataplane/message"
+	"warren/dataplane/message/property"
 	"warren/metadata/state"
 )
 
@@ -36,8 +37,8 @@ func (c *client) must(err error) {
 // A mover's messages go to the queue that it declared last, whatever their exchange is. A client that claims to be one gains nothing.
 func TestOnlyMoversBypassRouting(t *testing.T) {
 	withQueue(t, func(t *testing.T, r *rig, c *client) {
-		claim := func(u amqp.User) *client {
-			s, err := r.service.Open(amqp.ConnectionInfo{User: u, VHost: "/", ClientProperties: amqp.Table{amqp.ViaProperty: amqp.ViaMover}})
+		claim := func(u door.User) *client {
+			s, err := r.service.Open(door.ConnectionInfo{User: u, VHost: "/", ClientProperties: door.Table{door.ViaProperty: door.ViaMover}})
 			c.must(err)
 			k := r.open(s)
 			k.declare("earlier", nil)
@@ -45,19 +46,19 @@ func TestOnlyMoversBypassRouting(t *testing.T) {
 			return k
 		}
 		c.consume("q", "t", 0)
-		p := amqp.Publish{Message: message.Message{Exchange: "gone", Properties: []byte{0, 0}}}
-		refused(t, "an impostor", claim(amqp.User{Name: "guest"}).Check(p), amqp.NotFound, "no exchange 'gone'")
+		p := door.Publish{Message: message.Message{Exchange: "gone", Properties: []byte{0, 0}}}
+		refused(t, "an impostor", claim(door.User{Name: "guest"}).Check(p), door.NotFound, "no exchange 'gone'")
 
-		mover := claim(amqp.User{System: true})
+		mover := claim(door.User{System: true})
 		mover.publish(1, "gone", "k", "x")
 		mover.Flush()
 		mover.expect("1 true")
 		c.expect("t: x")
 
-		_, err := c.QueueDelete(t.Context(), amqp.QueueDelete{Name: "q"})
+		_, err := c.QueueDelete(t.Context(), door.QueueDelete{Name: "q"})
 		c.must(err)
 		_, err = mover.Publish(p)
-		refused(t, "after the queue was deleted", err, amqp.NotFound, "no queue 'q'") // a confirm would lose the message
+		refused(t, "after the queue was deleted", err, door.NotFound, "no queue 'q'") // a confirm would lose the message
 	})
 }
 
@@ -73,21 +74,21 @@ func (b behind) Refresh(context.Context) error { return b.catchUp() }
 // A node neither refuses a declaration nor confirms a deletion from metadata that may be stale.
 func TestStaleMetadataDecideNothing(t *testing.T) {
 	withQueue(t, func(t *testing.T, r *rig, c *client) {
-		ctx, noLeader, transient := t.Context(), errors.New("no leader"), amqp.QueueDeclare{Name: "q"}
+		ctx, noLeader, transient := t.Context(), errors.New("no leader"), door.QueueDeclare{Name: "q"}
 		r.service.cfg.Node = behind{node{r}, func() error { return noLeader }}
 		if _, err := c.QueueDeclare(ctx, transient); !errors.Is(err, noLeader) {
 			t.Errorf("declare: %v", err)
 		}
-		if _, err := c.QueueDelete(ctx, amqp.QueueDelete{Name: "unknown"}); !errors.Is(err, noLeader) {
+		if _, err := c.QueueDelete(ctx, door.QueueDelete{Name: "unknown"}); !errors.Is(err, noLeader) {
 			t.Errorf("delete: %v", err)
 		}
-		if err := c.ExchangeDeclare(ctx, amqp.ExchangeDeclare{Name: "amq.topic", Passive: true}); !errors.Is(err, noLeader) {
+		if err := c.ExchangeDeclare(ctx, door.ExchangeDeclare{Name: "amq.topic", Passive: true}); !errors.Is(err, noLeader) {
 			t.Errorf("passive declaration of an exchange: %v", err)
 		}
 
 		elsewhere := r.open(r.connectTo(r.other, "guest"))
 		r.service.cfg.Node = behind{node{r}, func() error {
-			_, err := elsewhere.QueueDelete(ctx, amqp.QueueDelete{Name: "q"})
+			_, err := elsewhere.QueueDelete(ctx, door.QueueDelete{Name: "q"})
 			return err
 		}}
 		_, err := c.QueueDeclare(ctx, transient)
@@ -97,7 +98,7 @@ func TestStaleMetadataDecideNothing(t *testing.T) {
 			r.meta.Declare("late", brokertest.Self)
 			return nil
 		}}
-		_, err = c.QueueDelete(ctx, amqp.QueueDelete{Name: "late"})
+		_, err = c.QueueDelete(ctx, door.QueueDelete{Name: "late"})
 		if _, exists := r.service.cfg.Routes.Queue("/", "late"); exists || err != nil {
 			t.Errorf("the queue still exists: %v, %v", exists, err)
 		}
@@ -107,10 +108,10 @@ func TestStaleMetadataDecideNothing(t *testing.T) {
 func TestInvalidExchangesAreNotCreated(t *testing.T) {
 	withQueue(t, func(t *testing.T, r *rig, c *client) {
 		before := r.meta.Applied()
-		refused(t, "type", c.ExchangeDeclare(t.Context(), amqp.ExchangeDeclare{Name: "x", Type: "round"}), amqp.PreconditionFailed,
+		refused(t, "type", c.ExchangeDeclare(t.Context(), door.ExchangeDeclare{Name: "x", Type: "round"}), door.PreconditionFailed,
 			"unknown exchange type")
-		d := amqp.ExchangeDeclare{Name: "x", Type: exchange.History, Arguments: amqp.Table{"x-recent-history-length": int32(0)}}
-		refused(t, "length", c.ExchangeDeclare(t.Context(), d), amqp.PreconditionFailed, "must be an integer from 1")
+		d := door.ExchangeDeclare{Name: "x", Type: exchange.History, Arguments: door.Table{"x-recent-history-length": int32(0)}}
+		refused(t, "length", c.ExchangeDeclare(t.Context(), d), door.PreconditionFailed, "must be an integer from 1")
 		if r.meta.Applied() != before {
 			t.Error("the metadata changed")
 		}
@@ -119,7 +120,7 @@ func TestInvalidExchangesAreNotCreated(t *testing.T) {
 
 func TestUnbindFromNothing(t *testing.T) {
 	withQueue(t, func(t *testing.T, r *rig, c *client) {
-		b := amqp.Binding{Source: "gone", Destination: "q"}
+		b := door.Binding{Source: "gone", Destination: "q"}
 		c.must(c.QueueUnbind(t.Context(), b))
 		r.meta.Fail(func(state.Command) error { return &state.Error{Code: state.CodeNotFound} })
 		c.must(c.QueueUnbind(t.Context(), b))
@@ -137,8 +138,8 @@ func TestListOfConsumers(t *testing.T) {
 			c.consume("q", tag, 0)
 		}
 		c.must(c.Cancel(t.Context(), "c"))
-		stream := amqp.Consume{Queue: "q", Tag: "s", Arguments: amqp.Table{"x-stream-offset": "first"}}
-		refused(t, "an offset", c.Consume(t.Context(), stream), amqp.PreconditionFailed, "x-stream-offset")
+		stream := door.Consume{Queue: "q", Tag: "s", Arguments: door.Table{"x-stream-offset": "first"}}
+		refused(t, "an offset", c.Consume(t.Context(), stream), door.PreconditionFailed, "x-stream-offset")
 		tags := ""
 		for _, k := range c.sess.Consumers(c.info.ID) {
 			tags += k.Tag
@@ -152,8 +153,8 @@ func TestListOfConsumers(t *testing.T) {
 func TestForgedReplyNameIsNoQueue(t *testing.T) {
 	withQueue(t, func(t *testing.T, r *rig, c *client) {
 		for _, rest := range []string{"!", "AAAA", "lQ"} { // not base64, not an array, truncated
-			_, err := c.QueueDeclare(t.Context(), amqp.QueueDeclare{Name: replyToPrefix + rest})
-			refused(t, rest, err, amqp.NotFound, "no queue")
+			_, err := c.QueueDeclare(t.Context(), door.QueueDeclare{Name: replyToPrefix + rest})
+			refused(t, rest, err, door.NotFound, "no queue")
 		}
 		if r.asked > 0 {
 			t.Error("another node was asked")
@@ -169,12 +170,12 @@ func TestReplayWaitsForTheQueue(t *testing.T) {
 			history[i] = message.Message{Properties: []byte{0, 0}, Body: body}
 		}
 		r.service.cfg.Peek = func(context.Context, *state.Queue, int) ([]message.Message, error) { return history, nil }
-		c.must(c.ExchangeDeclare(t.Context(), amqp.ExchangeDeclare{Name: "h", Type: exchange.History}))
+		c.must(c.ExchangeDeclare(t.Context(), door.ExchangeDeclare{Name: "h", Type: exchange.History}))
 		q, _ := r.service.cfg.Routes.Queue("/", "q")
 		r.queues.Hold(q.ID)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if err := c.QueueBind(ctx, amqp.Binding{Source: "h", Destination: "q"}); !errors.Is(err, context.DeadlineExceeded) {
+		if err := c.QueueBind(ctx, door.Binding{Source: "h", Destination: "q"}); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("bind: %v", err)
 		}
 	})
@@ -186,7 +187,7 @@ func TestDeclareWithoutAnAnswer(t *testing.T) {
 		r.queues.Lose(brokertest.Self)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if got, err := c.QueueDeclare(ctx, amqp.QueueDeclare{Name: "q", Passive: true}); !errors.Is(err, context.DeadlineExceeded) {
+		if got, err := c.QueueDeclare(ctx, door.QueueDeclare{Name: "q", Passive: true}); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("%+v, %v", got, err)
 		}
 	})
@@ -196,18 +197,18 @@ func TestDeclareWithoutAnAnswer(t *testing.T) {
 func TestWhatIsNotReturned(t *testing.T) {
 	withQueue(t, func(t *testing.T, r *rig, c *client) {
 		mandatory := func(exchange, key string) {
-			_, err := c.Publish(amqp.Publish{Mandatory: true, Message: message.Message{Exchange: exchange, RoutingKey: key, Properties: []byte{0, 0}}})
+			_, err := c.Publish(door.Publish{Mandatory: true, Message: message.Message{Exchange: exchange, RoutingKey: key, Properties: []byte{0, 0}}})
 			c.must(err)
 		}
-		c.must(c.ExchangeDeclare(t.Context(), amqp.ExchangeDeclare{Name: "h", Type: exchange.History}))
-		c.must(c.QueueBind(t.Context(), amqp.Binding{Source: "amq.fanout", Destination: "q"}))
+		c.must(c.ExchangeDeclare(t.Context(), door.ExchangeDeclare{Name: "h", Type: exchange.History}))
+		c.must(c.QueueBind(t.Context(), door.Binding{Source: "amq.fanout", Destination: "q"}))
 		c.publish(0, "h", "", "only remembered")
 		mandatory("", "q")
 		mandatory("amq.fanout", "")
 		c.declare("requests", nil)
 		for _, at := range []*Service{r.service, r.other} {
 			k := r.open(r.connectTo(at, "guest"))
-			k.must(k.Consume(t.Context(), amqp.Consume{Queue: replyTo, Tag: "t", NoAck: true}))
+			k.must(k.Consume(t.Context(), door.Consume{Queue: replyTo, Tag: "t", NoAck: true}))
 			mandatory("", request(t, k, c))
 			k.expect("t: ")
 		}
@@ -220,7 +221,7 @@ func TestReplyConsumerIsOnItsOwn(t *testing.T) {
 	withQueue(t, func(t *testing.T, r *rig, c *client) {
 		c.declare("requests", nil)
 		c.consume("q", "other", 0)
-		c.must(c.Consume(t.Context(), amqp.Consume{Queue: replyTo, Tag: "t", NoAck: true}))
+		c.must(c.Consume(t.Context(), door.Consume{Queue: replyTo, Tag: "t", NoAck: true}))
 		name := request(t, c, c)
 		for _, body := range []string{"1", "2", "3"} {
 			c.publish(0, "", name, body)
@@ -247,9 +248,9 @@ func TestCancelUnderGlobalPrefetch(t *testing.T) {
 		}
 		c.must(c.Cancel(t.Context(), "b"))
 		c.expect("a: a")
-		c.settle(amqp.Acked, "a")
+		c.settle(door.Acked, "a")
 		c.expect("c: c")
-		c.settle(amqp.Requeued, "c")
+		c.settle(door.Requeued, "c")
 		c.expect("c: c")
 		if n := counts(c.sess.MessageStats(c.info.ID))[info.Redelivered]; n != 1 {
 			t.Errorf("%d redeliveries, want 1", n)
@@ -260,7 +261,7 @@ func TestCancelUnderGlobalPrefetch(t *testing.T) {
 // Only the first consumer of an auto-delete queue needs a metadata leader.
 func TestConsumersNeedNoLeader(t *testing.T) {
 	withQueue(t, func(t *testing.T, r *rig, c *client) {
-		_, err := c.QueueDeclare(t.Context(), amqp.QueueDeclare{Name: "auto", AutoDelete: true})
+		_, err := c.QueueDeclare(t.Context(), door.QueueDeclare{Name: "auto", AutoDelete: true})
 		c.must(err)
 		c.consume("auto", "first", 0)
 		r.meta.Fail(func(state.Command) error { return errors.New("no leader") })
@@ -272,7 +273,7 @@ func TestConsumersNeedNoLeader(t *testing.T) {
 // An exclusive queue is deleted however long the cluster has no leader.
 func TestOrphanOutlastsAnOutage(t *testing.T) {
 	withQueue(t, func(t *testing.T, r *rig, c *client) {
-		_, err := c.QueueDeclare(t.Context(), amqp.QueueDeclare{Name: "own", Exclusive: true})
+		_, err := c.QueueDeclare(t.Context(), door.QueueDeclare{Name: "own", Exclusive: true})
 		c.must(err)
 		r.meta.Fail(func(state.Command) error { return errors.New("no leader") })
 		c.sess.Close(t.Context())
@@ -289,13 +290,13 @@ func TestOrphanOutlastsAnOutage(t *testing.T) {
 // A message whose further routing keys cannot be read is refused, with and without topic permissions.
 func TestUnreadableRoutingKeys(t *testing.T) {
 	withQueue(t, func(t *testing.T, r *rig, c *client) {
-		cc, err := amqp.AppendProperties(nil, amqp.Properties{Present: amqp.PropHeaders, Headers: amqp.Table{"CC": "secret"}})
+		cc, err := property.Append(nil, property.List{Present: property.Headers, Headers: door.Table{"CC": "secret"}})
 		c.must(err)
-		s, err := r.service.Open(amqp.ConnectionInfo{User: amqp.User{Rights: &openRights{}}, VHost: "/"})
+		s, err := r.service.Open(door.ConnectionInfo{User: door.User{Rights: &openRights{}}, VHost: "/"})
 		c.must(err)
 		for _, k := range []*client{c, r.open(s)} {
-			_, err := k.Publish(amqp.Publish{Message: message.Message{Exchange: "amq.topic", Properties: cc}})
-			refused(t, "publish", err, amqp.PreconditionFailed, "unacceptable_type_in_header")
+			_, err := k.Publish(door.Publish{Message: message.Message{Exchange: "amq.topic", Properties: cc}})
+			refused(t, "publish", err, door.PreconditionFailed, "unacceptable_type_in_header")
 		}
 	})
 }

@@ -8,12 +8,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/queueproxy"
 	"warren/dataplane/broker/routing"
 	"warren/dataplane/broker/tap"
+	"warren/dataplane/door"
 	"warren/dataplane/memory"
 	"warren/dataplane/message"
 	"warren/dataplane/outgoing"
@@ -98,8 +98,8 @@ func New(cfg Config) *Service {
 // UsersChanged says that users or permissions are not what they were.
 func (s *Service) UsersChanged() { s.users.Add(1) }
 
-// QueueCommand makes the command that declares a queue through this node. The error is an *amqp.Error.
-func (s *Service) QueueCommand(vhost string, d amqp.QueueDeclare, owner state.Owner) (*state.DeclareQueue, error) {
+// QueueCommand makes the command that declares a queue through this node. The error is an *door.Error.
+func (s *Service) QueueCommand(vhost string, d door.QueueDeclare, owner state.Owner) (*state.DeclareQueue, error) {
 	d, at, err := s.resolve(vhost, d)
 	if err != nil {
 		return nil, err
@@ -108,7 +108,7 @@ func (s *Service) QueueCommand(vhost string, d amqp.QueueDeclare, owner state.Ow
 }
 
 // resolve gives a declaration its type.
-func (s *Service) resolve(vhost string, d amqp.QueueDeclare) (_ amqp.QueueDeclare, at declare.Node, err error) {
+func (s *Service) resolve(vhost string, d door.QueueDeclare) (_ door.QueueDeclare, at declare.Node, err error) {
 	s.cfg.Node.View(func(st *state.State) { d, at, err = declare.Resolve(st, vhost, d, s.cfg.Declare) })
 	return d, at, refusal(err)
 }
@@ -136,7 +136,7 @@ func (s *Service) PurgeQueue(ctx context.Context, q *state.Queue) (uint64, error
 }
 
 // DeleteQueue deletes a queue for an operator, and returns how many ready messages it had. Errors:
-// protocol.ErrInUse (ifUnused), protocol.ErrNotEmpty (ifEmpty), an *amqp.Error where a client would get one.
+// protocol.ErrInUse (ifUnused), protocol.ErrNotEmpty (ifEmpty), an *door.Error where a client would get one.
 func (s *Service) DeleteQueue(ctx context.Context, q *state.Queue, ifUnused, ifEmpty bool) (uint64, error) {
 	messages, _, err := s.DeleteCounting(ctx, q, ifUnused, ifEmpty)
 	return messages, err
@@ -170,7 +170,7 @@ func (s *Service) deleteQueue(
 		prepared = err == nil
 	}
 	if !prepared && ifEmpty {
-		return 0, false, amqp.Errorf(amqp.PreconditionFailed,
+		return 0, false, door.Errorf(door.PreconditionFailed,
 			"queue '%s' in vhost '%s' is down: cannot check whether it is empty", q.Name, q.Vhost)
 	}
 	return messages, prepared, s.proposeDeletion(ctx, c, q, state.DeleteQueue{Owner: owner}, prepared)
@@ -204,7 +204,7 @@ func (s *Service) proxy(q *state.Queue) *queueproxy.Proxy {
 	return s.cfg.Queues.Proxy(backingqueue.ID(q.ID))
 }
 
-// ConsumerTimeout is amqp.Config.QueueTimeout.
+// ConsumerTimeout is door.Config.QueueTimeout.
 func (s *Service) ConsumerTimeout(ref any) (timeout time.Duration, ok bool) {
 	var q *state.Queue
 	s.cfg.Node.View(func(st *state.State) { q, ok = st.QueueByID(uint64(queueOf(ref).ID())) })

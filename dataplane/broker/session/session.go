@@ -5,7 +5,6 @@ import (
 	"slices"
 	"sync"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/rights"
 	"warren/dataplane/door"
 	"warren/dataplane/info"
@@ -15,7 +14,7 @@ import (
 // Session is one client connection's use of one virtual host. All methods may be called from any goroutine.
 type Session struct {
 	service *Service
-	info    amqp.ConnectionInfo
+	info    door.ConnectionInfo
 	number  uint64
 	access  *access
 
@@ -29,10 +28,10 @@ type Session struct {
 	waiting       map[*waitingCall]bool
 }
 
-var _ amqp.Session = (*Session)(nil)
+var _ door.Session = (*Session)(nil)
 
 // Info describes the connection.
-func (s *Session) Info() amqp.ConnectionInfo { return s.info }
+func (s *Session) Info() door.ConnectionInfo { return s.info }
 
 // Number is the connection's, unique in the node's incarnation.
 func (s *Session) Number() uint64 { return s.number }
@@ -42,8 +41,8 @@ func (s *Session) owner() state.Owner {
 	return state.Owner{Node: self.Name, Incarnation: self.Incarnation, Connection: s.number}
 }
 
-// OpenChannel implements amqp.Session.
-func (s *Session) OpenChannel(_ context.Context, c amqp.ChannelInfo, sink amqp.Sink) (amqp.ChannelBackend, error) {
+// OpenChannel implements door.Session.
+func (s *Session) OpenChannel(_ context.Context, c door.ChannelInfo, sink door.Sink) (door.ChannelBackend, error) {
 	ch := newChannel(s, c, sink)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -76,7 +75,7 @@ func (s *Session) Channels() int {
 	return len(s.channels)
 }
 
-// Consumers are the consumers of a channel (amqp.ChannelInfo.ID) by their tags.
+// Consumers are the consumers of a channel (door.ChannelInfo.ID) by their tags.
 func (s *Session) Consumers(channel uint64) []info.Consumer {
 	s.mu.Lock()
 	c := s.channels[channel]
@@ -87,7 +86,7 @@ func (s *Session) Consumers(channel uint64) []info.Consumer {
 	return c.list()
 }
 
-// MessageStats is what a channel (amqp.ChannelInfo.ID) has done with messages.
+// MessageStats is what a channel (door.ChannelInfo.ID) has done with messages.
 func (s *Session) MessageStats(channel uint64) (m info.Messages) {
 	s.mu.Lock()
 	c := s.channels[channel]
@@ -98,10 +97,10 @@ func (s *Session) MessageStats(channel uint64) (m info.Messages) {
 	return m
 }
 
-// UpdateSecret implements amqp.Session: who knows how the user logged in renews the login before.
+// UpdateSecret implements door.Session: who knows how the user logged in renews the login before.
 func (s *Session) UpdateSecret(context.Context, string, string) error { return nil }
 
-// Close implements amqp.Session: the connection's exclusive queues go with it. Those that cannot be deleted now are left to
+// Close implements door.Session: the connection's exclusive queues go with it. Those that cannot be deleted now are left to
 // Service.DeleteOrphans.
 func (s *Session) Close(ctx context.Context) {
 	defer s.service.owners.remove(s.number)
@@ -169,14 +168,14 @@ func (s *Session) queue(name string) (*state.Queue, error) {
 }
 
 // Open begins the use of a virtual host by a connection, until Session.Close. The user has been authenticated.
-func (s *Service) Open(c amqp.ConnectionInfo) (*Session, error) {
+func (s *Service) Open(c door.ConnectionInfo) (*Session, error) {
 	var exists bool
 	s.cfg.Node.View(func(st *state.State) { _, exists = st.Vhost(c.VHost) })
 	if !exists {
-		return nil, amqp.Errorf(amqp.NotAllowed, "vhost %s not found", c.VHost).OfKind(door.NoSuchVHost)
+		return nil, door.Errorf(door.NotAllowed, "vhost %s not found", c.VHost).OfKind(door.NoSuchVHost)
 	}
 	principal := rights.New(c.User, nil, rights.Metadata{View: s.cfg.Node.View, Version: &s.users})
-	if err := principal.Check(amqp.Question{Kind: amqp.KindVHost, VHost: c.VHost}); err != nil {
+	if err := principal.Check(door.Question{Kind: door.KindVHost, VHost: c.VHost}); err != nil {
 		return nil, err
 	}
 	number := s.connections.Add(1)

@@ -5,9 +5,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/queueproxy"
+	"warren/dataplane/door"
 	"warren/dataplane/info"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue/protocol"
@@ -53,7 +53,7 @@ type streamConsumer struct {
 }
 
 // consumeStream carries out a basic.consume from a stream.
-func (c *channel) consumeStream(ctx context.Context, q *state.Queue, from *queueproxy.Proxy, r amqp.Consume, args origin.Consume) error {
+func (c *channel) consumeStream(ctx context.Context, q *state.Queue, from *queueproxy.Proxy, r door.Consume, args origin.Consume) error {
 	s := &streamConsumer{channel: c, tag: r.Tag, queue: from, prefetch: int64(r.Prefetch), room: make(chan struct{}, 1)}
 	s.meter = c.service.cfg.Traffic.Streams.Of(q.Vhost, q.Name)
 	k := consumer{info.Consumer{Queue: r.Queue, Tag: r.Tag, Ack: true, Prefetch: r.Prefetch, Arguments: r.Arguments.Describe()}, from, s}
@@ -148,9 +148,9 @@ func (s *streamConsumer) run(reader StreamReader) {
 
 func (s *streamConsumer) deliver(records []stream.Record) {
 	c := s.channel
-	out := make([]amqp.Delivery, len(records))
+	out := make([]door.Delivery, len(records))
 	for i := range records {
-		out[i] = amqp.Delivery{ConsumerTag: s.tag, Token: amqp.Token{Ref: s, Pos: records[i].Position}, Message: records[i].Message()}
+		out[i] = door.Delivery{ConsumerTag: s.tag, Token: door.Token{Ref: s, Pos: records[i].Position}, Message: records[i].Message()}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -194,7 +194,7 @@ func (s *streamConsumer) wake() {
 	}
 }
 
-// queueOf is the queue that a delivery with this amqp.Token.Ref came from.
+// queueOf is the queue that a delivery with this door.Token.Ref came from.
 func queueOf(ref any) *queueproxy.Proxy {
 	if s, ok := ref.(*streamConsumer); ok {
 		return s.queue

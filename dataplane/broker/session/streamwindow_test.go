@@ -4,8 +4,8 @@ import (
 	"context"
 	"testing"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/door"
 	"warren/dataplane/origin"
 	"warren/dataplane/stream"
 	"warren/metadata/state"
@@ -38,7 +38,7 @@ func TestStreamWaitsForAClientThatDoesNotRead(t *testing.T) {
 			c.declare("s", nil) // the rig has no streams, and their masters only count the consumers
 			q, from, err := c.readable("s")
 			if err == nil {
-				err = c.consumeStream(t.Context(), q, from, amqp.Consume{Queue: "s", Tag: "t", Prefetch: 1000}, origin.Consume{Tag: "t"})
+				err = c.consumeStream(t.Context(), q, from, door.Consume{Queue: "s", Tag: "t", Prefetch: 1000}, origin.Consume{Tag: "t"})
 			}
 			if err != nil {
 				t.Fatal(err)

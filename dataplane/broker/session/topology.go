@@ -6,9 +6,9 @@ import (
 	"errors"
 	"math/rand/v2"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/queueproxy"
+	"warren/dataplane/door"
 	"warren/dataplane/exchange"
 	"warren/dataplane/info"
 	"warren/dataplane/logcategory"
@@ -34,8 +34,8 @@ func (c *topology) propose(ctx context.Context, cmd state.Command) (state.Result
 	return c.service.cfg.Node.Propose(ctx, cmd)
 }
 
-// ExchangeDeclare implements amqp.ChannelBackend.
-func (c *topology) ExchangeDeclare(ctx context.Context, d amqp.ExchangeDeclare) error {
+// ExchangeDeclare implements door.ChannelBackend.
+func (c *topology) ExchangeDeclare(ctx context.Context, d door.ExchangeDeclare) error {
 	if d.Passive {
 		if err := c.access.enter(); err != nil {
 			return err
@@ -75,8 +75,8 @@ func (c *topology) declareWithQueue(ctx context.Context, cmd *state.DeclareExcha
 	return err
 }
 
-// ExchangeDelete implements amqp.ChannelBackend; deleting what does not exist is no error (RabbitMQ since 3.2).
-func (c *topology) ExchangeDelete(ctx context.Context, d amqp.ExchangeDelete) error {
+// ExchangeDelete implements door.ChannelBackend; deleting what does not exist is no error (RabbitMQ since 3.2).
+func (c *topology) ExchangeDelete(ctx context.Context, d door.ExchangeDelete) error {
 	if err := c.access.exchange("configure", d.Name); err != nil {
 		return err
 	}
@@ -87,27 +87,27 @@ func (c *topology) ExchangeDelete(ctx context.Context, d amqp.ExchangeDelete) er
 	return refusal(err)
 }
 
-// ExchangeBind implements amqp.ChannelBackend.
-func (c *topology) ExchangeBind(ctx context.Context, b amqp.Binding) error {
+// ExchangeBind implements door.ChannelBackend.
+func (c *topology) ExchangeBind(ctx context.Context, b door.Binding) error {
 	return c.bind(ctx, b, state.KindExchange)
 }
 
-// ExchangeUnbind implements amqp.ChannelBackend.
-func (c *topology) ExchangeUnbind(ctx context.Context, b amqp.Binding) error {
+// ExchangeUnbind implements door.ChannelBackend.
+func (c *topology) ExchangeUnbind(ctx context.Context, b door.Binding) error {
 	return c.unbind(ctx, b, state.KindExchange)
 }
 
-// QueueBind implements amqp.ChannelBackend.
-func (c *topology) QueueBind(ctx context.Context, b amqp.Binding) error {
+// QueueBind implements door.ChannelBackend.
+func (c *topology) QueueBind(ctx context.Context, b door.Binding) error {
 	return c.bind(ctx, b, state.KindQueue)
 }
 
-// QueueUnbind implements amqp.ChannelBackend.
-func (c *topology) QueueUnbind(ctx context.Context, b amqp.Binding) error {
+// QueueUnbind implements door.ChannelBackend.
+func (c *topology) QueueUnbind(ctx context.Context, b door.Binding) error {
 	return c.unbind(ctx, b, state.KindQueue)
 }
 
-func (c *topology) bind(ctx context.Context, b amqp.Binding, kind state.Kind) error {
+func (c *topology) bind(ctx context.Context, b door.Binding, kind state.Kind) error {
 	binding, err := c.checkedBinding(b, kind)
 	if err != nil {
 		return err
@@ -158,12 +158,12 @@ func (c *topology) missingDestination(name string, kind state.Kind) error {
 		return err
 	}
 	if _, exists := c.service.cfg.Routes.Exchange(c.vhost, name); !exists {
-		return amqp.Errorf(amqp.NotFound, "no exchange '%s' in vhost '%s'", name, c.vhost)
+		return door.Errorf(door.NotFound, "no exchange '%s' in vhost '%s'", name, c.vhost)
 	}
 	return nil
 }
 
-func (c *topology) unbind(ctx context.Context, b amqp.Binding, kind state.Kind) error {
+func (c *topology) unbind(ctx context.Context, b door.Binding, kind state.Kind) error {
 	binding, err := c.checkedBinding(b, kind)
 	if err != nil {
 		return err
@@ -175,7 +175,7 @@ func (c *topology) unbind(ctx context.Context, b amqp.Binding, kind state.Kind) 
 	return refusal(err)
 }
 
-func (c *topology) checkedBinding(b amqp.Binding, kind state.Kind) (state.Binding, error) {
+func (c *topology) checkedBinding(b door.Binding, kind state.Kind) (state.Binding, error) {
 	a := c.access
 	if err := a.check("write", kind, b.Destination); err != nil {
 		return state.Binding{}, err
@@ -191,24 +191,24 @@ func (c *topology) checkedBinding(b amqp.Binding, kind state.Kind) (state.Bindin
 	return binding, err
 }
 
-// QueueDeclare implements amqp.ChannelBackend.
-func (c *topology) QueueDeclare(ctx context.Context, d amqp.QueueDeclare) (amqp.QueueInfo, error) {
+// QueueDeclare implements door.ChannelBackend.
+func (c *topology) QueueDeclare(ctx context.Context, d door.QueueDeclare) (door.QueueInfo, error) {
 	c.service.cfg.Traffic.Node.Count(info.QueueDeclared, 1)
 	if isReplyName(d.Name) { // clients ask so whether the requester is still there
 		if !c.service.awaitsReplies(ctx, d.Name) {
-			return amqp.QueueInfo{}, noQueue(d.Name, c.vhost)
+			return door.QueueInfo{}, noQueue(d.Name, c.vhost)
 		}
-		return amqp.QueueInfo{Name: d.Name, Consumers: 1}, nil
+		return door.QueueInfo{Name: d.Name, Consumers: 1}, nil
 	}
 	for attempt := 1; ; attempt++ {
 		created, err := c.provideQueue(ctx, d)
 		if err != nil {
-			return amqp.QueueInfo{}, err
+			return door.QueueInfo{}, err
 		}
 		about, gone, err := c.describeQueue(ctx, d)
 		// A second declaration would undo the deletion. Only a mover needs a queue to be there for what it sends next.
 		if gone && created && !c.sess.info.Mover() {
-			return amqp.QueueInfo{Name: d.Name}, nil
+			return door.QueueInfo{Name: d.Name}, nil
 		}
 		if !gone || d.Passive || attempt == declareAttempts {
 			return about, err
@@ -220,7 +220,7 @@ func (c *topology) QueueDeclare(ctx context.Context, d amqp.QueueDeclare) (amqp.
 const declareAttempts = 5
 
 // provideQueue creates a queue, or finds it for a passive declaration.
-func (c *topology) provideQueue(ctx context.Context, d amqp.QueueDeclare) (created bool, err error) {
+func (c *topology) provideQueue(ctx context.Context, d door.QueueDeclare) (created bool, err error) {
 	defer c.renewWhileWaiting(ctx, d.Name)()
 	if !d.Passive {
 		return c.createQueue(ctx, d)
@@ -232,31 +232,31 @@ func (c *topology) provideQueue(ctx context.Context, d amqp.QueueDeclare) (creat
 }
 
 // describeQueue answers a declaration. With an error, gone says whether the queue has been deleted meanwhile.
-func (c *topology) describeQueue(ctx context.Context, d amqp.QueueDeclare) (_ amqp.QueueInfo, gone bool, _ error) {
+func (c *topology) describeQueue(ctx context.Context, d door.QueueDeclare) (_ door.QueueInfo, gone bool, _ error) {
 	q, err := c.sess.queue(d.Name)
 	if err != nil {
-		var e *amqp.Error
-		return amqp.QueueInfo{}, errors.As(err, &e) && e.Code == amqp.NotFound, err
+		var e *door.Error
+		return door.QueueInfo{}, errors.As(err, &e) && e.Code == door.NotFound, err
 	}
 	if c.sess.info.Mover() {
 		c.into = q
 	}
 	if q.Status == state.QueueDown {
-		return amqp.QueueInfo{}, false, down(q)
+		return door.QueueInfo{}, false, down(q)
 	}
 	// This comes before the count, which then includes what a copy has brought back.
 	if err := c.checkWhole(ctx, q, d); err != nil {
-		return amqp.QueueInfo{}, false, err
+		return door.QueueInfo{}, false, err
 	}
 	messages, consumers, err := c.queues.Depth(ctx, c.service.proxy(q))
 	if err != nil {
-		return amqp.QueueInfo{}, errors.Is(err, protocol.ErrDeleted) || errors.Is(err, origin.ErrClosed), callError(q, err)
+		return door.QueueInfo{}, errors.Is(err, protocol.ErrDeleted) || errors.Is(err, origin.ErrClosed), callError(q, err)
 	}
-	return amqp.QueueInfo{Name: d.Name, Messages: uint32(messages), Consumers: uint32(consumers)}, false, nil
+	return door.QueueInfo{Name: d.Name, Messages: uint32(messages), Consumers: uint32(consumers)}, false, nil
 }
 
 // checkWhole refuses a passive declaration with the argument queue.IfWhole while lost messages may still come back.
-func (c *topology) checkWhole(ctx context.Context, q *state.Queue, d amqp.QueueDeclare) error {
+func (c *topology) checkWhole(ctx context.Context, q *state.Queue, d door.QueueDeclare) error {
 	if !d.Passive || d.Arguments[queue.IfWhole] != true || len(q.Members) < 2 {
 		return nil
 	}
@@ -268,12 +268,12 @@ func (s *Service) whole(ctx context.Context, q *state.Queue) error {
 	if err != nil || !awaits {
 		return refusal(err)
 	}
-	return amqp.Errorf(amqp.PreconditionFailed,
+	return door.Errorf(door.PreconditionFailed,
 		"queue '%s' in vhost '%s' may get lost messages back from another copy", q.Name, q.Vhost)
 }
 
 // mayDeclare says what is wrong with a declaration, as far as this node knows the queue.
-func (c *topology) mayDeclare(d amqp.QueueDeclare) error {
+func (c *topology) mayDeclare(d door.QueueDeclare) error {
 	if q, ok := c.service.cfg.Routes.Queue(c.vhost, d.Name); ok {
 		d, _, err := c.service.resolve(c.vhost, d)
 		if err != nil {
@@ -285,7 +285,7 @@ func (c *topology) mayDeclare(d amqp.QueueDeclare) error {
 }
 
 // createQueue proposes the queue; one that is the same already is fine.
-func (c *topology) createQueue(ctx context.Context, d amqp.QueueDeclare) (created bool, _ error) {
+func (c *topology) createQueue(ctx context.Context, d door.QueueDeclare) (created bool, _ error) {
 	if err := c.access.configure(d.Name); err != nil {
 		return false, err
 	}
@@ -322,8 +322,8 @@ func (c *topology) createQueue(ctx context.Context, d amqp.QueueDeclare) (create
 	return r.Created, nil
 }
 
-// QueueDelete implements amqp.ChannelBackend.
-func (c *topology) QueueDelete(ctx context.Context, d amqp.QueueDelete) (uint32, error) {
+// QueueDelete implements door.ChannelBackend.
+func (c *topology) QueueDelete(ctx context.Context, d door.QueueDelete) (uint32, error) {
 	ctx, done := c.sess.whileAllowed(ctx, d.Name, c.access.configure)
 	defer done()
 	if err := c.access.configure(d.Name); err != nil {
@@ -334,8 +334,8 @@ func (c *topology) QueueDelete(ctx context.Context, d amqp.QueueDelete) (uint32,
 	}
 	q, err := c.sess.queue(d.Name)
 	if err != nil {
-		var e *amqp.Error
-		if errors.As(err, &e) && e.Code == amqp.NotFound {
+		var e *door.Error
+		if errors.As(err, &e) && e.Code == door.NotFound {
 			return 0, nil // RabbitMQ since 3.2
 		}
 		return 0, err

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
 )
 
 // waitingCall is an operation on a queue that may wait for its master, for the length of a failover.
@@ -55,7 +55,7 @@ func (s *Session) checkWaiting(of func(queue string) bool) {
 
 // refusalOr returns the refusal that has ended a context of whileAllowed, in place of the error that followed from it.
 func refusalOr(ctx context.Context, err error) error {
-	if refusal, refused := context.Cause(ctx).(*amqp.Error); refused && err != nil {
+	if refusal, refused := context.Cause(ctx).(*door.Error); refused && err != nil {
 		return refusal
 	}
 	return err

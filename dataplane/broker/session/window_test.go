@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"testing"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/door"
 )
 
 // However many messages a client reads at a time, it gets all of them: each that it has read makes room for another.
@@ -64,7 +64,7 @@ func TestTagIsUsedAgain(t *testing.T) {
 func TestDrainedAfterTheEnd(t *testing.T) {
 	brokertest.Run(t, func(t *testing.T) {
 		c := newRig(t).client()
-		if err := c.Consume(context.Background(), amqp.Consume{Queue: replyTo, Tag: "t", NoAck: true}); err != nil {
+		if err := c.Consume(context.Background(), door.Consume{Queue: replyTo, Tag: "t", NoAck: true}); err != nil {
 			t.Fatal(err)
 		}
 		if err := c.Cancel(context.Background(), "t"); err != nil {

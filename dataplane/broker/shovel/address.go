@@ -3,13 +3,15 @@ package shovel
 import (
 	"time"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
+	"warren/dataplane/door"
+	"warren/dataplane/message/property"
 	"warren/metadata/parameter"
 )
 
 // address says where a message goes, and with which properties.
-func (s *shovel) address(d *amqp.Received) bridge.Letter {
+func (s *shovel) address(d *outbound.Received) bridge.Letter {
 	l, to := bridge.Letter{Content: d.Content}, s.Destination
 	if to.Exchange != nil {
 		l.Exchange = *to.Exchange
@@ -23,7 +25,7 @@ func (s *shovel) address(d *amqp.Received) bridge.Letter {
 	if s.properties.Present == 0 && !s.AddForwardHeaders && !s.AddTimestamp {
 		return l
 	}
-	p := amqp.EditProperties(d.Properties)
+	p := property.Edit(d.Properties)
 	p.Replace(s.properties)
 	if s.AddForwardHeaders {
 		p.PrependHeader("x-shovelled", s.entry())
@@ -36,8 +38,8 @@ func (s *shovel) address(d *amqp.Received) bridge.Letter {
 }
 
 // entry is what the header x-shovelled says of this shovel.
-func (s *shovel) entry() amqp.Table {
-	t := amqp.Table{
+func (s *shovel) entry() door.Table {
+	t := door.Table{
 		"shovelled-by": s.Cluster, "shovel-type": s.Type, "shovel-name": s.key.Name, "src-uri": s.from.URI.Redacted(), "dest-uri": s.to.URI.Redacted(),
 	}
 	if s.Type == Static {

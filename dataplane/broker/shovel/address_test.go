@@ -6,9 +6,11 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
 	bt "warren/dataplane/broker/bridge/bridgetest"
+	"warren/dataplane/door"
+	"warren/dataplane/message/property"
 	"warren/metadata/parameter"
 )
 
@@ -21,24 +23,24 @@ func opened(t *testing.T, value string) *shovel {
 	}
 	s := &shovel{Config: Config{Cluster: "warren@here"}, Definition: Definition{settings, Dynamic}, key: bridge.Key{VHost: "/", Name: "s"}}
 	s.from, s.to = &bridge.Connection{URI: settings.Source.URIs[0]}, &bridge.Connection{URI: settings.Destination.URIs[1]}
-	s.properties, err = amqp.NamedProperties(bridge.Table(s.Properties))
+	s.properties, err = property.FromNamed(bridge.Table(s.Properties))
 	bt.Check(t, err)
 	return s
 }
 
 const ends = `"src-uri":"amqp://u:secret@old","dest-uri":["amqp://one","amqp://u:secret@two"]`
 
-func delivery(t *testing.T, named amqp.Table) *amqp.Received {
-	p, err := amqp.NamedProperties(named)
+func delivery(t *testing.T, named door.Table) *outbound.Received {
+	p, err := property.FromNamed(named)
 	bt.Check(t, err)
-	encoded, err := amqp.AppendProperties(nil, p)
+	encoded, err := property.Append(nil, p)
 	bt.Check(t, err)
-	return &amqp.Received{Content: amqp.Content{Exchange: "orders", RoutingKey: "eu.new", Properties: encoded}}
+	return &outbound.Received{Content: outbound.Content{Exchange: "orders", RoutingKey: "eu.new", Properties: encoded}}
 }
 
 // A message keeps its exchange, its key and its properties as far as the shovel does not name others.
 func TestAddress(t *testing.T) {
-	d := delivery(t, amqp.Table{"content_type": "text/plain", "priority": uint8(3), "headers": amqp.Table{"a": "b"}})
+	d := delivery(t, door.Table{"content_type": "text/plain", "priority": uint8(3), "headers": door.Table{"a": "b"}})
 	for _, c := range []struct{ more, exchange, key string }{
 		{`"src-queue":"q"`, "orders", "eu.new"},
 		{`"src-queue":"q","dest-queue":"there"`, "", "there"},
@@ -53,10 +55,10 @@ func TestAddress(t *testing.T) {
 	}
 	const replaced = `{"delivery_mode":2,"priority":0,"timestamp":7,"cluster_id":"c","headers":{"n":1}}`
 	l := opened(t, "{"+ends+`,"src-queue":"q","dest-queue":"r","dest-publish-properties":`+replaced+"}").address(d)
-	got, err := amqp.DecodeProperties(l.Properties)
-	want := amqp.Table{
-		"content_type": "text/plain", "delivery_mode": uint8(2), "priority": uint8(0), "timestamp": amqp.Timestamp(7), "cluster_id": "c",
-		"headers": amqp.Table{"n": int64(1)},
+	got, err := property.Decode(l.Properties)
+	want := door.Table{
+		"content_type": "text/plain", "delivery_mode": uint8(2), "priority": uint8(0), "timestamp": door.Timestamp(7), "cluster_id": "c",
+		"headers": door.Table{"n": int64(1)},
 	}
 	if err != nil || !reflect.DeepEqual(got.Named(), want) {
 		t.Errorf("with other properties: %v, %v\nwant %v", got.Named(), err, want)
@@ -66,14 +68,14 @@ func TestAddress(t *testing.T) {
 // The header x-shovelled names each shovel that a message went through, the last one first, and no password. The delivery's own headers stay.
 func TestForwardHeaders(t *testing.T) {
 	s := opened(t, "{"+ends+`,"src-queue":"q","dest-exchange":"all","dest-add-forward-headers":true,"dest-add-timestamp-header":true}`)
-	d := delivery(t, amqp.Table{"headers": amqp.Table{"x-shovelled": []any{amqp.Table{"shovel-name": "first"}}}})
+	d := delivery(t, door.Table{"headers": door.Table{"x-shovelled": []any{door.Table{"shovel-name": "first"}}}})
 	before := bytes.Clone(d.Properties)
-	h, err := amqp.HeadersOf(s.address(d).Properties)
+	h, err := property.HeadersOf(s.address(d).Properties)
 	visits, _ := h["x-shovelled"].([]any)
 	if err != nil || len(visits) != 2 || !bytes.Equal(d.Properties, before) {
 		t.Fatalf("headers %v (%v), of the delivery %q", h, err, d.Properties)
 	}
-	visit := visits[0].(amqp.Table)
+	visit := visits[0].(door.Table)
 	for name, want := range map[string]string{
 		"shovelled-by": "warren@here", "shovel-type": "dynamic", "shovel-name": "s", "shovel-vhost": "/", "src-queue": "q", "dest-exchange": "all",
 		"src-uri": "amqp://old", "dest-uri": "amqp://two",

@@ -9,8 +9,10 @@ import (
 	"strings"
 	"time"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
+	"warren/dataplane/door"
+	"warren/dataplane/message/field"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 	"warren/retry"
@@ -40,8 +42,8 @@ func (s *shovel) bufferName(site string) string {
 	return bridge.FitName(fmt.Sprintf("%s%s -> %s:%s", BufferPrefix, s.key.Name, site, s.key.VHost))
 }
 
-func bindingOf(source parameter.End, queue string) amqp.Binding {
-	b := amqp.Binding{Source: *source.Exchange, Destination: queue}
+func bindingOf(source parameter.End, queue string) door.Binding {
+	b := door.Binding{Source: *source.Exchange, Destination: queue}
 	if source.Key != nil {
 		b.RoutingKey = *source.Key
 	}
@@ -107,7 +109,7 @@ func (s *shovel) moveBuffer(ctx context.Context, b buffer, chosen *terms) (next 
 		}
 		watched <- s.atSource(err)
 	}()
-	err = s.from.Do(func(in *amqp.OutboundChannel) error {
+	err = s.from.Do(func(in *outbound.Channel) error {
 		flow := s.flow(run, in, b.name)
 		flow.Pause = replaced
 		return flow.Run(run)
@@ -144,7 +146,7 @@ func (s *shovel) rebinder() *bridge.Rebinder {
 
 func (s *shovel) keepBound(ctx context.Context, b buffer, again *bridge.Rebinder) {
 	if want := bindingOf(s.Source, b.name); s.mayLack(want, again) {
-		again.Rebind(ctx, func(ch *amqp.OutboundChannel) error { return ch.QueueBind(want, false) })
+		again.Rebind(ctx, func(ch *outbound.Channel) error { return ch.QueueBind(want, false) })
 		if !s.from.URI.Local && s.Type == Dynamic && !b.exclusive {
 			again.FindRivals(ctx, b.name, 1)
 		}
@@ -154,7 +156,7 @@ func (s *shovel) keepBound(ctx context.Context, b buffer, again *bridge.Rebinder
 }
 
 // mayLack looks a binding up in this cluster. Another broker cannot be asked.
-func (s *shovel) mayLack(want amqp.Binding, again *bridge.Rebinder) (lacks bool) {
+func (s *shovel) mayLack(want door.Binding, again *bridge.Rebinder) (lacks bool) {
 	if !s.from.URI.Local {
 		return again.Due(1)
 	}
@@ -178,7 +180,7 @@ func (s *shovel) bindBuffer(present buffer) (b buffer, err error) {
 	if present.name != "" && present.name != b.name && !slices.Contains(b.earlier, present.name) {
 		b.earlier = append(b.earlier, present.name)
 	}
-	return b, s.from.Do(func(ch *amqp.OutboundChannel) error {
+	return b, s.from.Do(func(ch *outbound.Channel) error {
 		if err := ch.QueueBind(bindingOf(s.Source, b.name), false); err != nil {
 			return fmt.Errorf("bind to exchange '%s': %w", *s.Source.Exchange, err)
 		}
@@ -196,7 +198,7 @@ func (s *shovel) bindBuffer(present buffer) (b buffer, err error) {
 func (s *shovel) declareBuffer(present buffer) (buffer, error) {
 	if s.enabled(state.FeatureBridges) {
 		q, err := s.declareDurable()
-		if !amqp.Refused(err, amqp.AccessRefused) {
+		if !outbound.Refused(err, door.AccessRefused) {
 			return buffer{name: q.Name}, err
 		}
 		s.progress.Warn("shovel may not declare a durable queue, and loses what waits when it is interrupted", err)
@@ -204,19 +206,19 @@ func (s *shovel) declareBuffer(present buffer) (buffer, error) {
 	if present.exclusive {
 		return buffer{name: present.name, exclusive: true}, nil
 	}
-	q, err := s.from.Declare(amqp.QueueDeclare{Exclusive: true})
+	q, err := s.from.Declare(door.QueueDeclare{Exclusive: true})
 	return buffer{name: q.Name, exclusive: true}, err
 }
 
 // declareDurable makes a queue that, in this cluster, outlasts the shovel's own node. It is mirrored, because a quorum
 // queue without a majority would hold up all publishers of the exchange; nodes of the release before know only that.
-func (s *shovel) declareDurable() (amqp.QueueInfo, error) {
-	ensure := func(site string, defaults map[string]any) (amqp.QueueInfo, error) {
+func (s *shovel) declareDurable() (door.QueueInfo, error) {
+	ensure := func(site string, defaults map[string]any) (door.QueueInfo, error) {
 		args := map[string]any{"x-expires": bufferExpiry.Milliseconds()}
 		maps.Copy(args, defaults)
 		maps.Copy(args, s.Source.QueueArgs)
 		if err := s.checkUnused(s.bufferName(site), bridge.Table(args)); err != nil {
-			return amqp.QueueInfo{}, err
+			return door.QueueInfo{}, err
 		}
 		return s.from.EnsureQueue(s.bufferName(site), false, args)
 	}
@@ -225,15 +227,15 @@ func (s *shovel) declareDurable() (amqp.QueueInfo, error) {
 	}
 	if s.enabled(state.FeatureRelease3) {
 		q, err := ensure(localSite, map[string]any{state.ArgQueueType: "classic", state.ArgMirrored: true})
-		if amqp.Refused(err, amqp.PreconditionFailed) { // src-queue-args are those of another type
+		if outbound.Refused(err, door.PreconditionFailed) { // src-queue-args are those of another type
 			q, err = ensure(localSite, map[string]any{state.ArgQueueType: "quorum"})
 		}
-		if !amqp.Refused(err, amqp.AccessRefused) { // the user's permissions may spell the name out
+		if !outbound.Refused(err, door.AccessRefused) { // the user's permissions may spell the name out
 			return q, err
 		}
 	}
 	q, err := ensure(s.site.Name(), map[string]any{state.ArgQueueType: "quorum"})
-	if amqp.Refused(err, amqp.PreconditionFailed) { // quorum queues are switched off
+	if outbound.Refused(err, door.PreconditionFailed) { // quorum queues are switched off
 		return ensure(s.site.Name(), nil)
 	}
 	return q, err
@@ -241,7 +243,7 @@ func (s *shovel) declareDurable() (amqp.QueueInfo, error) {
 
 // checkUnused refuses a queue of this cluster that somebody has declared in the shovel's place, with arguments that may
 // drop or divert its messages. One that the shovel has bound before is its own, whatever was edited since.
-func (s *shovel) checkUnused(name string, want amqp.Table) (err error) {
+func (s *shovel) checkUnused(name string, want door.Table) (err error) {
 	if !s.from.URI.Local {
 		return nil
 	}
@@ -250,7 +252,7 @@ func (s *shovel) checkUnused(name string, want amqp.Table) (err error) {
 		if !exists || slices.Contains(st.SourcesOf(q.Vhost, name), *s.Source.Exchange) {
 			return
 		}
-		args, _ := amqp.DecodeTable(q.Arguments) // they were checked at the declaration
+		args, _ := field.DecodeTable(q.Arguments) // they were checked at the declaration
 		for _, key := range slices.Sorted(maps.Keys(args)) {
 			if key != state.ArgQueueType && key != state.ArgMirrored && fmt.Sprint(args[key]) != fmt.Sprint(want[key]) {
 				err = fmt.Errorf("queue '%s' exists with another %s than the shovel's; delete it, or put that into src-queue-args", name, key)

@@ -5,8 +5,8 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
-	"warren/dataplane/amqp"
 	bt "warren/dataplane/broker/bridge/bridgetest"
+	"warren/dataplane/message/field"
 	"warren/metadata/state"
 )
 
@@ -18,10 +18,10 @@ func TestBufferTakesItsArgumentsAndExpiresAfterAWeek(t *testing.T) {
 		if q == nil {
 			t.Fatal("the shovel has no buffer")
 		}
-		args, err := amqp.DecodeTable(q.Arguments)
+		args, err := field.DecodeTable(q.Arguments)
 		bt.Check(t, err)
-		expires, _ := amqp.Integer(args["x-expires"])
-		if length, _ := amqp.Integer(args["x-max-length"]); !q.Durable || expires != 7*24*3600*1000 || length != 5 {
+		expires, _ := field.Integer(args["x-expires"])
+		if length, _ := field.Integer(args["x-max-length"]); !q.Durable || expires != 7*24*3600*1000 || length != 5 {
 			t.Errorf("durable: %t, arguments %v", q.Durable, args)
 		}
 	})

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"reflect"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
+	"warren/dataplane/door"
+	"warren/dataplane/message/property"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -41,7 +43,7 @@ func (s *cleaner) clean(ctx context.Context, emptying *bridge.Progress) error {
 		return nil
 	}
 	c, err := s.dial(ctx, s.Source.URIs)
-	if amqp.Refused(err, amqp.NotAllowed) {
+	if outbound.Refused(err, door.NotAllowed) {
 		return nil // the virtual host is gone
 	}
 	if err != nil {
@@ -55,7 +57,7 @@ func (s *cleaner) clean(ctx context.Context, emptying *bridge.Progress) error {
 	}
 	for _, name := range names {
 		err := s.cleanBuffer(ctx, c, name, now)
-		if err != nil && !amqp.Refused(err, amqp.AccessRefused) && !amqp.Refused(err, amqp.NotFound) { // then it was never declared
+		if err != nil && !outbound.Refused(err, door.AccessRefused) && !outbound.Refused(err, door.NotFound) { // then it was never declared
 			return fmt.Errorf("queue '%s' at %s: %w", name, c.URI.Redacted(), err)
 		}
 	}
@@ -80,10 +82,10 @@ func (s *cleaner) cleanBuffer(ctx context.Context, c *bridge.Connection, name st
 		return err
 	}
 	if used { // what both bindings match must always find one; the shovel reports it if this one cannot be made
-		_ = c.Do(func(ch *amqp.OutboundChannel) error { return ch.QueueBind(bindingOf(*now, name), false) })
+		_ = c.Do(func(ch *outbound.Channel) error { return ch.QueueBind(bindingOf(*now, name), false) })
 	}
-	err := c.Do(func(ch *amqp.OutboundChannel) error { return ch.QueueUnbind(was) })
-	if used || now.Queue != nil && *now.Queue == name || err != nil && !amqp.Refused(err, amqp.NotFound) { // the exchange may be gone
+	err := c.Do(func(ch *outbound.Channel) error { return ch.QueueUnbind(was) })
+	if used || now.Queue != nil && *now.Queue == name || err != nil && !outbound.Refused(err, door.NotFound) { // the exchange may be gone
 		return err
 	}
 	return s.empty(ctx, c, name)
@@ -113,7 +115,7 @@ func (s *cleaner) empty(ctx context.Context, c *bridge.Connection, name string) 
 	last := s.shovel
 	last.from, last.progress = c, s.emptying
 	last.count, last.position = &count{left: -1, known: true}, &position{}
-	if last.properties, err = amqp.NamedProperties(bridge.Table(s.Properties)); err != nil {
+	if last.properties, err = property.FromNamed(bridge.Table(s.Properties)); err != nil {
 		return err
 	}
 	defer last.closeDestination()

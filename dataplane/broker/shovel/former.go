@@ -4,8 +4,9 @@ import (
 	"context"
 	"fmt"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
+	"warren/dataplane/door"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -29,13 +30,13 @@ func (s *shovel) unbindFormer(ctx context.Context, buffer string) error {
 	note := bridge.NoteOf(p)
 	note.Unbound = true
 	for _, b := range p.Former {
-		err := c.Do(func(ch *amqp.OutboundChannel) error {
-			return ch.QueueUnbind(amqp.Binding{Source: b.Exchange, Destination: buffer, RoutingKey: b.Key})
+		err := c.Do(func(ch *outbound.Channel) error {
+			return ch.QueueUnbind(door.Binding{Source: b.Exchange, Destination: buffer, RoutingKey: b.Key})
 		})
-		if err == nil || amqp.Refused(err, amqp.NotFound) {
+		if err == nil || outbound.Refused(err, door.NotFound) {
 			continue
 		}
-		if err = fmt.Errorf("unbind queue '%s' from exchange '%s' with key '%s': %w", buffer, b.Exchange, b.Key, err); !amqp.Refused(err, amqp.AccessRefused) {
+		if err = fmt.Errorf("unbind queue '%s' from exchange '%s' with key '%s': %w", buffer, b.Exchange, b.Key, err); !outbound.Refused(err, door.AccessRefused) {
 			return err
 		}
 		// It may be gone already, or have been made by another user at another broker.

@@ -4,8 +4,9 @@ import (
 	"context"
 	"errors"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
+	"warren/dataplane/door"
 	"warren/dataplane/stream"
 )
 
@@ -25,7 +26,7 @@ func (s *shovel) noteLacking(queue string) error {
 	switch {
 	case errors.Is(err, bridge.ErrAwaitsCopy):
 		s.count.lacking = true
-	case !amqp.Refused(err, amqp.NotFound): // the shovel may be about to declare it
+	case !outbound.Refused(err, door.NotFound): // the shovel may be about to declare it
 		return err
 	}
 	return nil
@@ -38,7 +39,7 @@ func (s *shovel) awaitLacking(ctx context.Context, queue string) error {
 	}
 	waited, err := s.from.AwaitCopies(ctx, queue, s.progress)
 	s.count.lacking = s.count.lacking || waited
-	if amqp.Refused(err, amqp.NotFound) && !s.count.lacking { // an auto-delete queue has gone with the consumer
+	if outbound.Refused(err, door.NotFound) && !s.count.lacking { // an auto-delete queue has gone with the consumer
 		return nil
 	}
 	return s.atSource(err)

@@ -7,9 +7,11 @@ import (
 	"math"
 	"time"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/transfer"
+	"warren/dataplane/door"
+	"warren/dataplane/message/property"
 	"warren/dataplane/stream"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
@@ -152,7 +154,7 @@ type count struct {
 }
 
 // learn takes the count from the length of the source queue, if that is still to be done.
-func (c *count) learn(q amqp.QueueInfo) {
+func (c *count) learn(q door.QueueInfo) {
 	if !c.known {
 		c.left, c.known = min(int64(q.Messages), c.most), true
 	}
@@ -173,11 +175,11 @@ type shovel struct {
 	sizes      *bridge.Sizes
 	cursor     *streamCursor // nil unless the source is a stream
 	from, to   *bridge.Connection
-	properties amqp.Properties // that replace those of the messages
+	properties property.List // that replace those of the messages
 }
 
 func (s *shovel) run(ctx context.Context) (err error) {
-	if s.properties, err = amqp.NamedProperties(bridge.Table(s.Properties)); err != nil {
+	if s.properties, err = property.FromNamed(bridge.Table(s.Properties)); err != nil {
 		return fmt.Errorf("dest-publish-properties: %w", err)
 	}
 	if s.from, err = s.dial(ctx, s.Source.URIs); err != nil {
@@ -227,7 +229,7 @@ func (s *shovel) followQueue(ctx context.Context) error {
 	isStream, err := s.isStream(q.Name)
 	start := s.ConsumerArgs[stream.OffsetHeader]
 	readsBacklog := isStream && s.WholeQueue && start != nil && start != "next"
-	if readsBacklog && !s.count.known && !amqp.TakesResends(s.from.Server) { // RabbitMQ's count of a stream is seconds old
+	if readsBacklog && !s.count.known && !outbound.TakesResends(s.from.Server) { // RabbitMQ's count of a stream is seconds old
 		q.Messages, err = s.streamLength(ctx, q.Name)
 	}
 	if err != nil {
@@ -269,18 +271,18 @@ func (s *shovel) streamLength(ctx context.Context, name string) (uint32, error) 
 }
 
 // flow leads from a queue at the source to the destination.
-func (s *shovel) flow(ctx context.Context, in *amqp.OutboundChannel, queue string) *bridge.Flow {
+func (s *shovel) flow(ctx context.Context, in *outbound.Channel, queue string) *bridge.Flow {
 	flow := &bridge.Flow{
 		Source: in, Queue: queue, Arguments: bridge.Table(s.ConsumerArgs), Window: s.Prefetch, Sizes: s.sizes,
 		Mode: transfer.ModeOf(s.AckMode), Count: s.count.left, Patient: s.ReconnectDelay > 0,
 		Moved: s.moved, Progress: s.progress, Refused: s.progress.Refused,
-		Open:   func() (*amqp.OutboundChannel, error) { return s.openDestination(ctx) },
+		Open:   func() (*outbound.Channel, error) { return s.openDestination(ctx) },
 		Redial: func(ctx context.Context) (*bridge.Connection, error) { return s.dial(ctx, s.Source.URIs) },
 		Started: func() {
 			s.position.noStream = false
 			s.progress.Connected(s.from.URI.Redacted(), s.to.URI.Redacted())
 		},
-		Address: func(d *amqp.Received) bridge.Letter {
+		Address: func(d *outbound.Received) bridge.Letter {
 			s.delivered(ctx, d)
 			return s.address(d)
 		},
@@ -310,7 +312,7 @@ func (s *shovel) dial(ctx context.Context, all []parameter.URI) (*bridge.Connect
 }
 
 // openDestination connects again if the connection was lost. The source keeps its consumer meanwhile, and gets no message back.
-func (s *shovel) openDestination(ctx context.Context) (*amqp.OutboundChannel, error) {
+func (s *shovel) openDestination(ctx context.Context) (*outbound.Channel, error) {
 	if s.to == nil || s.to.Err() != nil {
 		to, err := s.dial(ctx, s.Destination.URIs)
 		if err != nil {
@@ -332,22 +334,22 @@ func (s *shovel) openDestination(ctx context.Context) (*amqp.OutboundChannel, er
 }
 
 // declared opens a channel and makes declarations on it. It returns the last queue, which is what the name "" stands for.
-func declared(c *bridge.Connection, all []parameter.Declaration) (ch *amqp.OutboundChannel, last string, err error) {
+func declared(c *bridge.Connection, all []parameter.Declaration) (ch *outbound.Channel, last string, err error) {
 	if ch, err = c.Channel(); err != nil {
 		return nil, "", err
 	}
 	for _, d := range all {
 		args := bridge.Table(d.Arguments)
-		binding := amqp.Binding{Source: d.Source, Destination: d.Name, RoutingKey: d.Key, Arguments: args}
+		binding := door.Binding{Source: d.Source, Destination: d.Name, RoutingKey: d.Key, Arguments: args}
 		switch d.Method {
 		case "queue.declare":
-			var q amqp.QueueInfo
-			q, err = ch.QueueDeclare(amqp.QueueDeclare{
+			var q door.QueueInfo
+			q, err = ch.QueueDeclare(door.QueueDeclare{
 				Name: d.Name, Passive: d.Passive, Durable: d.Durable, Exclusive: d.Exclusive, AutoDelete: d.AutoDelete, Arguments: args,
 			})
 			last = q.Name
 		case "exchange.declare":
-			err = ch.ExchangeDeclare(amqp.ExchangeDeclare{
+			err = ch.ExchangeDeclare(door.ExchangeDeclare{
 				Name: d.Name, Type: d.Type, Passive: d.Passive, Durable: d.Durable, AutoDelete: d.AutoDelete, Internal: d.Internal, Arguments: args,
 			})
 		case "queue.bind":

@@ -7,9 +7,9 @@ package tables
 import (
 	"fmt"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/door"
 	"warren/dataplane/message"
+	"warren/dataplane/message/property"
 	"warren/dataplane/queue"
 )
 
@@ -36,7 +36,7 @@ type Sessions struct{}
 
 // Of implements queue.Keys. A message that is not of Wrap changes nothing.
 func (Sessions) Of(m *message.Message) (string, queue.Change) {
-	mark, _ := amqp.Header(m.Properties, header).([]byte)
+	mark, _ := property.Header(m.Properties, header).([]byte)
 	if len(mark) < headLength || mark[0] != version {
 		return "", 0
 	}
@@ -46,7 +46,7 @@ func (Sessions) Of(m *message.Message) (string, queue.Change) {
 // AsSend implements queue.HoldingKeys.
 func (s Sessions) AsSend(hold message.Message) (message.Message, error) {
 	key, _ := s.Of(&hold)
-	mark, _ := amqp.Header(hold.Properties, header).([]byte)
+	mark, _ := property.Header(hold.Properties, header).([]byte)
 	return Wrap(Change{Key: key, Kind: queue.Send, Retained: isRetained(mark), Message: hold})
 }
 
@@ -64,10 +64,10 @@ type Change struct {
 // Wrap makes the message of a change.
 func Wrap(c Change) (message.Message, error) {
 	m := c.Message
-	var p amqp.Properties
+	var p property.List
 	var err error
 	if len(m.Properties) > 0 {
-		if p, err = amqp.DecodeProperties(m.Properties); err != nil {
+		if p, err = property.Decode(m.Properties); err != nil {
 			return m, fmt.Errorf("store a message in the table of sessions: %w", err)
 		}
 	}
@@ -76,31 +76,31 @@ func Wrap(c Change) (message.Message, error) {
 		mark[2] = flagRetained
 	}
 	if p.Headers == nil {
-		p.Headers = amqp.Table{}
+		p.Headers = door.Table{}
 	}
 	p.Headers[header] = append(mark, c.Key...)
-	p.Present |= amqp.PropHeaders
+	p.Present |= property.Headers
 	m.Persistent = true
-	m.Properties, err = amqp.AppendProperties(nil, p)
+	m.Properties, err = property.Append(nil, p)
 	return m, err
 }
 
 // Unwrap returns a message that is released at a time, in Unix milliseconds. The life of a will begins then.
 func Unwrap(stored *message.Message, now int64) (m message.Message, retained bool, err error) {
 	m = *stored
-	p, err := amqp.DecodeProperties(m.Properties)
+	p, err := property.Decode(m.Properties)
 	if err != nil {
 		return m, false, fmt.Errorf("release a message from the table of sessions: %w", err)
 	}
 	mark, _ := p.Headers[header].([]byte)
 	delete(p.Headers, header)
 	if len(p.Headers) == 0 {
-		p.Present &^= amqp.PropHeaders
+		p.Present &^= property.Headers
 	}
 	if ttl, err := door.ParseExpiration([]byte(p.Expiration)); err == nil && m.Expiry == 0 {
 		m.Expiry = now + ttl
 	}
 	m.Persistent = p.DeliveryMode == 2
-	m.Properties, err = amqp.AppendProperties(nil, p)
+	m.Properties, err = property.Append(nil, p)
 	return m, isRetained(mark), err
 }

@@ -1,9 +1,10 @@
 package tap
 
 import (
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/events"
+	"warren/dataplane/door"
 	"warren/dataplane/message"
+	"warren/dataplane/message/property"
 	"warren/metadata/state"
 )
 
@@ -35,12 +36,12 @@ func (p *Publisher) trace(ch Channel, m message.Message, key, header string, val
 		return // or reading the trace would feed it
 	}
 	p.enqueue(pending{vhost: ch.VHost, size: int64(len(m.Body) + len(m.Properties)), build: func() (message.Message, error) {
-		properties, err := amqp.PropertyTable(m.Properties)
+		properties, err := property.Table(m.Properties)
 		if err != nil {
 			return m, err
 		}
-		cc, bcc, _ := amqp.ExtraKeys(m.Properties) // the publish was refused if they are malformed
-		encoded, err := amqp.AppendProperties(nil, amqp.Properties{Present: amqp.PropHeaders, Headers: amqp.Table{
+		cc, bcc, _ := property.ExtraKeys(m.Properties) // the publish was refused if they are malformed
+		encoded, err := property.Append(nil, property.List{Present: property.Headers, Headers: door.Table{
 			"exchange_name": m.Exchange, "routing_keys": fieldArray([]string{m.RoutingKey}, cc, bcc), "properties": properties,
 			"node": p.cfg.Node, "vhost": ch.VHost, "connection": ch.Connection, "channel": int32(ch.Number), "user": ch.User, header: value,
 		}})
@@ -66,16 +67,16 @@ func (p *Publisher) WantsEvents(shared bool) bool {
 // PublishEvent implements events.Exchange.
 func (p *Publisher) PublishEvent(e events.Event) {
 	build := func() (message.Message, error) {
-		headers := amqp.Table{"timestamp_in_ms": e.At.UnixMilli()}
+		headers := door.Table{"timestamp_in_ms": e.At.UnixMilli()}
 		for _, f := range e.Fields {
 			headers[f.Name] = f.Value
 			if n, ok := f.Value.(uint64); ok {
 				headers[f.Name] = int64(n) // not all clients read the field type of a uint64
 			}
 		}
-		encoded, err := amqp.AppendProperties(nil, amqp.Properties{
-			Present: amqp.PropHeaders | amqp.PropDeliveryMode | amqp.PropTimestamp,
-			Headers: headers, DeliveryMode: 2, Timestamp: amqp.Timestamp(e.At.Unix()),
+		encoded, err := property.Append(nil, property.List{
+			Present: property.Headers | property.DeliveryMode | property.Timestamp,
+			Headers: headers, DeliveryMode: 2, Timestamp: door.Timestamp(e.At.Unix()),
 		})
 		return message.Message{Exchange: state.EventExchange, RoutingKey: e.Name, Properties: encoded, Persistent: true}, err
 	}

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/config"
+	"warren/dataplane/door"
 )
 
 const (
@@ -31,7 +31,7 @@ type Token struct {
 }
 
 // Allows says whether the token's scopes permit something.
-func (t *Token) Allows(q amqp.Question) bool {
+func (t *Token) Allows(q door.Question) bool {
 	return slices.ContainsFunc(t.scopes, func(s scope) bool { return s.allows(q, t.claims) })
 }
 

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/config"
+	"warren/dataplane/door"
 )
 
 // Every short pattern matches what the regular expression of the same meaning does.
@@ -63,7 +63,7 @@ func TestWhatGrants(t *testing.T) {
 			t.Fatal(err)
 		}
 		token, err := read(&cfg, claims, time.Unix(0, 0))
-		if got := err == nil && token.Allows(amqp.Question{Kind: amqp.KindQueue, Permission: "read", VHost: "v", Name: "q"}); got != want {
+		if got := err == nil && token.Allows(door.Question{Kind: door.KindQueue, Permission: "read", VHost: "v", Name: "q"}); got != want {
 			t.Errorf("%s: allowed %v, %v", text, got, err)
 		}
 	}

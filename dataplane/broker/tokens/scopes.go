@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/door"
 )
 
 // scope is a permission: PERMISSION:VHOST/NAME or PERMISSION:VHOST/NAME/ROUTING_KEY, where * stands for any text.
@@ -66,12 +66,12 @@ func parseScope(text string) (s scope, ok bool) {
 }
 
 // allows answers a question. Topics need a scope that names routing keys, and only for them are variables replaced, as in RabbitMQ.
-func (s scope) allows(q amqp.Question, claims map[string]string) bool {
-	if q.Kind == amqp.KindTopic {
+func (s scope) allows(q door.Question, claims map[string]string) bool {
+	if q.Kind == door.KindTopic {
 		matches := func(p pattern, text string) bool { return p.expand(q.VHost, claims).match(text) }
 		return s.hasKey && s.permission == q.Permission && matches(s.vhost, q.VHost) && matches(s.name, q.Name) && matches(s.key, q.RoutingKey)
 	}
-	return s.vhost.match(q.VHost) && (q.Kind == amqp.KindVHost || s.permission == q.Permission && s.name.match(q.Name))
+	return s.vhost.match(q.VHost) && (q.Kind == door.KindVHost || s.permission == q.Permission && s.name.match(q.Name))
 }
 
 var variable = regexp.MustCompile(`\{[^{}.*]+\}`)

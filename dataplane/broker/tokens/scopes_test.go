@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/config"
+	"warren/dataplane/door"
 )
 
 func TestVariablesInTopicScopes(t *testing.T) {
@@ -16,13 +16,13 @@ func TestVariablesInTopicScopes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	topic := func(exchange, key string) amqp.Question {
-		return amqp.Question{Kind: amqp.KindTopic, VHost: "v", Permission: "write", Name: exchange, RoutingKey: key}
+	topic := func(exchange, key string) door.Question {
+		return door.Question{Kind: door.KindTopic, VHost: "v", Permission: "write", Name: exchange, RoutingKey: key}
 	}
-	for q, want := range map[amqp.Question]bool{
+	for q, want := range map[door.Question]bool{
 		topic("x-v", "user.ada.note"): true, topic("x-v", "user.bob.note"): false, topic("x-v", "user.{sub}.note"): false,
 		topic("x-w", "user.ada.note"): false, topic("teams", "a*"): true, topic("teams", "ab"): false, topic("other", "level.missing"): true,
-		{Kind: amqp.KindQueue, VHost: "v", Permission: "configure", Name: "q-ada"}: false, // RabbitMQ 3.13 has variables for topics only
+		{Kind: door.KindQueue, VHost: "v", Permission: "configure", Name: "q-ada"}: false, // RabbitMQ 3.13 has variables for topics only
 	} {
 		if got := token.Allows(q); got != want {
 			t.Errorf("%+v: got %v, want %v", q, got, want)

@@ -22,18 +22,18 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
 
-	"warren/dataplane/amqp"
 	"warren/dataplane/broker/config"
+	"warren/dataplane/door"
 )
 
 func TestScopes(t *testing.T) {
-	vhost := amqp.Question{Kind: amqp.KindVHost, VHost: "/"}
-	ask := func(kind, permission, vhost, name, key string) amqp.Question {
-		return amqp.Question{Kind: kind, Permission: permission, VHost: vhost, Name: name, RoutingKey: key}
+	vhost := door.Question{Kind: door.KindVHost, VHost: "/"}
+	ask := func(kind, permission, vhost, name, key string) door.Question {
+		return door.Question{Kind: kind, Permission: permission, VHost: vhost, Name: name, RoutingKey: key}
 	}
 	for _, tc := range []struct {
 		scope string
-		q     amqp.Question
+		q     door.Question
 		want  bool
 	}{
 		{"read:*/*", vhost, true},

@@ -19,6 +19,7 @@ import (
 	"warren/dataplane/broker/queueproxy"
 	"warren/dataplane/broker/routing"
 	"warren/dataplane/broker/session"
+	"warren/dataplane/door"
 	"warren/dataplane/message"
 	"warren/dataplane/queue/protocol"
 	"warren/dataplane/traffic"
@@ -44,7 +45,7 @@ const Password = "s3cret"
 const MaxMessageSize = 1 << 20
 
 // New starts a cluster of that name.
-func New(t *testing.T, name string) *Broker { return start(t, name, amqp.Resends) }
+func New(t *testing.T, name string) *Broker { return start(t, name, door.Resends) }
 
 // NewForeign starts one that, like RabbitMQ, does nothing special for publishers that repeat what is refused.
 func NewForeign(t *testing.T, name string) *Broker { return start(t, name) }
@@ -117,14 +118,14 @@ type backend struct {
 	foreign  bool
 }
 
-func (backend) Authenticate(_ context.Context, c amqp.Credentials) (amqp.User, error) {
+func (backend) Authenticate(_ context.Context, c door.Credentials) (door.User, error) {
 	if c.Password != Password {
-		return amqp.User{}, amqp.Errorf(amqp.AccessRefused, "wrong password")
+		return door.User{}, door.Errorf(door.AccessRefused, "wrong password")
 	}
-	return amqp.User{Name: c.Username}, nil
+	return door.User{Name: c.Username}, nil
 }
 
-func (b backend) Open(_ context.Context, c amqp.ConnectionInfo) (amqp.Session, error) {
+func (b backend) Open(_ context.Context, c door.ConnectionInfo) (door.Session, error) {
 	if b.foreign {
 		c.ClientProperties = nil
 	}

@@ -5,13 +5,15 @@ import (
 	"strings"
 	"time"
 
-	"warren/dataplane/amqp"
+	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/door"
+	"warren/dataplane/message/property"
 )
 
 // Outbound opens a connection of the node's own client with one channel. It is closed with the test.
-func (b *Broker) Outbound() *amqp.OutboundChannel {
+func (b *Broker) Outbound() *outbound.Channel {
 	b.t.Helper()
-	c, err := amqp.Connect(b.pipe(), amqp.Login{VHost: "/", Mechanisms: []string{"EXTERNAL"}, Local: true, Properties: amqp.Table{amqp.Resends: true}})
+	c, err := outbound.Connect(b.pipe(), outbound.Login{VHost: "/", Mechanisms: []string{"EXTERNAL"}, Local: true, Properties: door.Table{door.Resends: true}})
 	Check(b.t, err)
 	b.t.Cleanup(func() { c.Close(time.Second) })
 	ch, err := c.Channel()
@@ -20,7 +22,7 @@ func (b *Broker) Outbound() *amqp.OutboundChannel {
 }
 
 // Send publishes messages as they are, and lets things settle.
-func (b *Broker) Send(all ...amqp.Content) {
+func (b *Broker) Send(all ...outbound.Content) {
 	b.t.Helper()
 	ch := b.Outbound()
 	for _, m := range all {
@@ -31,7 +33,7 @@ func (b *Broker) Send(all ...amqp.Content) {
 }
 
 // Take returns the next message of a queue as it is.
-func (b *Broker) Take(queue string) amqp.Content {
+func (b *Broker) Take(queue string) outbound.Content {
 	b.t.Helper()
 	ch := b.Outbound()
 	d, ok, err := ch.Get(queue)
@@ -52,7 +54,7 @@ func Awkward() [][]byte {
 	for range 200 {
 		nested = "A" + sized(nested)
 	}
-	empty, _ := amqp.AppendProperties(nil, amqp.Properties{Present: ^(amqp.PropExpiration | amqp.PropUserID | amqp.PropDeliveryMode)})
+	empty, _ := property.Append(nil, property.List{Present: ^(property.Expiration | property.UserID | property.DeliveryMode)})
 	return [][]byte{
 		{0, 0}, empty,
 		headers("\x01zt\x02\x01yb\xff\x01xB\xff\x01ws\xff\xfe\x01vu\xff\xfe\x01uI\x80\x00\x00\x00\x01ti\xff\xff\xff\xff" +

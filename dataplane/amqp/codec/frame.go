@@ -1,0 +1,136 @@
+package codec
+
+import (
+	"bufio"
+	"encoding/binary"
+	"io"
+
+	"warren/dataplane/door"
+	"warren/dataplane/message/field"
+)
+
+// Frame types and sizes (AMQP 0-9-1 section 4.2.3).
+const (
+	FrameMethod    = 1
+	FrameHeader    = 2
+	FrameBody      = 3
+	FrameHeartbeat = 8
+	FrameEnd       = 0xCE
+
+	FrameOverhead    = 8    // header and end octet
+	FrameMinSize     = 4096 // the least a peer may negotiate
+	InitialFrameMax  = 8192 // before tune-ok
+	BasicClass       = 60
+	HeaderFixed      = 12 // class, weight, body size
+	ProtocolHeader   = "AMQP\x00\x00\x09\x01"
+	DefaultFrameMax  = 131072
+	HeartbeatPayload = "\x08\x00\x00\x00\x00\x00\x00\xCE"
+)
+
+// Frame is one frame's header; its payload has not been read yet.
+type Frame struct {
+	Type    uint8
+	Channel uint16
+	Size    uint32
+}
+
+// FrameReader cuts frames. It allocates at most max octets, and that only for frames that say that they are so large.
+type FrameReader struct {
+	In  *bufio.Reader
+	Max uint32 // frame-max
+	buf []byte
+	hdr [7]byte
+}
+
+// Next reads a frame's header and refuses what no frame can be, before anything is allocated for it.
+func (r *FrameReader) Next() (Frame, error) {
+	if _, err := io.ReadFull(r.In, r.hdr[:]); err != nil {
+		return Frame{}, err
+	}
+	f := Frame{Type: r.hdr[0], Channel: binary.BigEndian.Uint16(r.hdr[1:]), Size: binary.BigEndian.Uint32(r.hdr[3:])}
+	switch f.Type {
+	case FrameMethod, FrameHeader, FrameBody, FrameHeartbeat:
+	default:
+		return f, door.Errorf(door.FrameError, "type %d, octets = <<>>: {invalid_frame_type,%d}", f.Type, f.Type)
+	}
+	if f.Size > r.Max-FrameOverhead {
+		return f, door.Errorf(door.FrameError, "type %d, all octets = <<>>: {frame_too_large,%d,%d}", f.Type, f.Size, r.Max-FrameOverhead)
+	}
+	return f, nil
+}
+
+// Payload reads f's payload into a buffer that is good until the next call.
+func (r *FrameReader) Payload(f Frame) ([]byte, error) {
+	if uint32(cap(r.buf)) < f.Size {
+		r.buf = make([]byte, f.Size)
+	}
+	b := r.buf[:f.Size]
+	if err := r.Into(f, b); err != nil {
+		return nil, err
+	}
+	return b, nil
+}
+
+// Into reads f's payload into b, which has its size, and the end octet.
+func (r *FrameReader) Into(f Frame, b []byte) error {
+	if _, err := io.ReadFull(r.In, b); err != nil {
+		return noEOF(err)
+	}
+	end, err := r.In.ReadByte()
+	if err != nil {
+		return noEOF(err)
+	}
+	if end != FrameEnd {
+		return door.Errorf(door.FrameError, "type %d, octets = <<>>: {invalid_frame_end_marker,%d}", f.Type, end)
+	}
+	return nil
+}
+
+// noEOF: in the middle of a frame the end of the stream is never expected.
+func noEOF(err error) error {
+	if err == io.EOF {
+		return io.ErrUnexpectedEOF
+	}
+	return err
+}
+
+// OpenFrame begins a frame; closeFrame, with the position where it began, ends it.
+func OpenFrame(b []byte, typ uint8, channel uint16) []byte {
+	return append(b, typ, byte(channel>>8), byte(channel), 0, 0, 0, 0)
+}
+
+func CloseFrame(b []byte, start int) []byte {
+	binary.BigEndian.PutUint32(b[start+3:], uint32(len(b)-start-7))
+	return append(b, FrameEnd)
+}
+
+func AppendMethodFrame(b []byte, channel uint16, m Method) []byte {
+	start := len(b)
+	return CloseFrame(m.Append(OpenFrame(b, FrameMethod, channel)), start)
+}
+
+// AppendHeaderFrame: properties are the flags and the list as the publisher sent them.
+func AppendHeaderFrame(b []byte, channel uint16, size int, properties []byte) []byte {
+	start := len(b)
+	b = OpenFrame(b, FrameHeader, channel)
+	b = append(b, 0, BasicClass, 0, 0)
+	b = field.AppendLonglong(b, uint64(size))
+	if len(properties) < 2 {
+		b = append(b, 0, 0)
+	} else {
+		b = append(b, properties...)
+	}
+	return CloseFrame(b, start)
+}
+
+// Method is one AMQP method; spec_gen.go has them all.
+type Method interface {
+	ID() uint32
+	Name() string
+	Append(b []byte) []byte  // class id, method id and arguments
+	Decode(d *field.Decoder) // the arguments
+}
+
+// LargestFrame is the largest one that a node reads from another broker. RabbitMQ sends a content header in one
+// Frame, whatever frame_max is.
+const LargestFrame = 16 << 20

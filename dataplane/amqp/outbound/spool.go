@@ -1,0 +1,207 @@
+package outbound
+
+import (
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"time"
+
+	"warren/dataplane/amqp/codec"
+	"warren/dataplane/outgoing"
+)
+
+// A body for which a window has no memory is written to a file as it arrives, and published from there frame by frame.
+// The source still has the message, so the file need not outlast the process.
+
+// ErrSpool means that a spooled body cannot be read.
+var ErrSpool = errors.New("a message that waited on this node's disk cannot be read; the source delivers it again")
+
+// Spool is disk space for bodies.
+type Spool = outgoing.Disk
+
+// SpoolFile is a file of a Spool.
+type SpoolFile = outgoing.File
+
+// spoolFile has the bodies of one window, up to about the window's size.
+type spoolFile struct {
+	SpoolFile
+	end    int64
+	bodies int // that are still needed
+}
+
+// Spooled is a body in a file.
+type Spooled struct {
+	file     *spoolFile
+	at, size int64
+	sum      uint32
+
+	// Guarded by the lock of the window's connection.
+	lent      bool      // it counts as being in memory; see Window.Lend
+	refused   bool      // it has been lent before
+	waitsFrom time.Time // zero unless it waits for a turn
+}
+
+// BodySize is the length of the body, wherever that is.
+func (c *Content) BodySize() int {
+	if c.Spooled != nil {
+		return int(c.Spooled.size)
+	}
+	return len(c.Body)
+}
+
+// BodySum is the body's CRC-32 (IEEE).
+func (c *Content) BodySum() uint32 {
+	if c.Spooled != nil {
+		return c.Spooled.sum
+	}
+	return crc32.ChecksumIEEE(c.Body)
+}
+
+// UseSpool lets the window put bodies into the budget's Spool. Its user passes each such body to Unspool in the end.
+func (w *Window) UseSpool() {
+	w.ch.conn.mu.Lock()
+	defer w.ch.conn.mu.Unlock()
+	if w.budget.Spool != nil {
+		w.spooled = map[*Spooled]struct{}{}
+	}
+}
+
+// spool finds a place on disk for a delivery's body; nil if there is none. It is called with conn.mu held.
+func (w *Window) spool(properties, body int64) *Spooled {
+	if w.spooled == nil || body == 0 || w.held+properties > 2*minWindow && body < max(minWindow, properties) ||
+		!w.budget.Spool.HasRoom(body) {
+		return nil
+	}
+	if w.file == nil || w.file.end >= w.size {
+		f, err := w.budget.Spool.Create()
+		if err != nil {
+			return nil // the message takes its turn in memory
+		}
+		w.file = &spoolFile{SpoolFile: f}
+	}
+	s := &Spooled{file: w.file, at: w.file.end, size: body}
+	w.file.end += body
+	w.file.bodies++
+	w.spooled[s] = struct{}{}
+	w.onDisk += body
+	w.add(properties)
+	return s
+}
+
+// write stores the next piece of a body. If it cannot, the window overflows. It is called with conn.mu held.
+func (w *Window) write(s *Spooled, offset int64, piece []byte) (ok bool) {
+	if _, open := w.spooled[s]; !open {
+		return false
+	}
+	if _, err := s.file.WriteAt(piece, s.at+offset); err != nil {
+		w.overflow()
+		return false
+	}
+	s.sum = crc32.Update(s.sum, crc32.IEEETable, piece)
+	return true
+}
+
+// Lend reports whether a spooled body may be published to this node now, where it takes memory until it is answered.
+// If not, the caller asks again after LookAgain. TakeBack or Unspool ends the loan.
+func (w *Window) Lend(s *Spooled) bool {
+	w.ch.conn.mu.Lock()
+	defer w.ch.conn.mu.Unlock()
+	if s.lent {
+		return true
+	}
+	if s.waitsFrom.IsZero() {
+		s.waitsFrom = time.Now()
+	}
+	// Blocked windows may fill the budget for good, so loans have a window's size on top of it.
+	within := w.lent+s.size <= minWindow || s.size <= w.size && w.budget.Used()+s.size <= w.budget.Limit()+w.size
+	if !within && !w.budget.takeTurn(s, s.refused && time.Since(s.waitsFrom) < longestYield) {
+		return false
+	}
+	s.lent, s.waitsFrom = true, time.Time{}
+	w.lent += s.size
+	w.budget.Add(s.size)
+	return true
+}
+
+// TakeBack ends the loan for a body that was refused. s may be nil.
+func (w *Window) TakeBack(s *Spooled) {
+	if s == nil {
+		return
+	}
+	w.ch.conn.mu.Lock()
+	defer w.ch.conn.mu.Unlock()
+	w.takeBack(s)
+}
+
+func (w *Window) takeBack(s *Spooled) {
+	if !s.lent {
+		return
+	}
+	s.lent, s.refused = false, true
+	w.lent -= s.size
+	w.budget.Give(s.size)
+	w.budget.endTurn(s)
+}
+
+// Unspool says that a body is not needed any more. s may be nil.
+func (w *Window) Unspool(s *Spooled) {
+	if s == nil {
+		return
+	}
+	w.ch.conn.mu.Lock()
+	defer w.ch.conn.mu.Unlock()
+	w.unspool(s)
+	w.ch.conn.drained.Broadcast()
+}
+
+func (w *Window) unspool(s *Spooled) {
+	w.takeBack(s)
+	delete(w.spooled, s)
+	w.onDisk -= s.size
+	if s.file.bodies--; s.file.bodies > 0 {
+		return
+	}
+	_ = s.file.Close() // nothing in it is needed
+	if w.file == s.file {
+		w.file = nil
+	}
+}
+
+// sendSpooled sends the frames of a body as fast as the broker reads them. It is called with conn.mu held.
+func (ch *Channel) sendSpooled(s *Spooled, room int) error {
+	c := ch.conn
+	buffer := make([]byte, min(int64(room), s.size, maxOutboundBuffer))
+	var sum uint32
+	for at := int64(0); at < s.size; {
+		piece := buffer[:min(int64(len(buffer)), s.size-at)]
+		c.mu.Unlock()
+		_, err := s.file.ReadAt(piece, s.at+at)
+		at += int64(len(piece))
+		if sum = crc32.Update(sum, crc32.IEEETable, piece); err == nil && at == s.size && sum != s.sum {
+			err = errors.New("its checksum is wrong")
+		}
+		if err != nil {
+			err = fmt.Errorf("%w: %w", ErrSpool, err)
+			c.fail(err) // nothing else takes back a message that has begun
+		}
+		c.mu.Lock()
+		if err != nil {
+			return err
+		}
+		if err := ch.awaitBuffer(); err != nil {
+			return err
+		}
+		start := len(c.out)
+		c.out = codec.CloseFrame(append(codec.OpenFrame(c.out, codec.FrameBody, ch.id), piece...), start)
+		notify(c.pending)
+	}
+	return nil
+}
+
+// awaitBuffer waits until more may be written. It is called with conn.mu held.
+func (ch *Channel) awaitBuffer() error {
+	for len(ch.conn.out) > maxOutboundBuffer && ch.usable() == nil {
+		ch.conn.drained.Wait()
+	}
+	return ch.usable()
+}

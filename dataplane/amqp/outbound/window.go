@@ -1,0 +1,210 @@
+package outbound
+
+import (
+	"time"
+
+	"warren/dataplane/memory"
+)
+
+// A prefetch count bounds how many deliveries an Channel holds, and says nothing of their size. A window bounds
+// their bytes: the connection is not read while the window is full, so the rest waits at the broker.
+
+const (
+	// MaxWindow is the size of a window, unless that is more than a quarter of the Budget.
+	MaxWindow = 32 << 20
+	// minWindow is what a window may hold however much the others do, so that no stuck one stops them.
+	minWindow = 256 << 10
+	// localCredit is how much this node may deliver beyond PrefetchBytes, apart from one message.
+	localCredit = 4 << 20
+	// LookAgain is how often a window that waits for other windows, or for memory, looks whether it may go on.
+	LookAgain = 20 * time.Millisecond
+)
+
+// Window counts the bytes of a channel's deliveries until its user releases them. An empty window takes one message of
+// any size: into the spool, or else when it is its turn.
+//
+// An answer comes behind the deliveries that the broker has sent before. So while one is awaited, the window takes
+// twice its size, and beyond that overflows: this and all later deliveries are thrown away unacknowledged, and the
+// broker gets them back when the channel is closed.
+type Window struct {
+	ch     *Channel
+	budget *Budget
+	size   int64
+
+	// Guarded by ch.conn.mu.
+	held       int64 // bytes in memory
+	onDisk     int64
+	lent       int64                 // of those on disk
+	spooled    map[*Spooled]struct{} // nil: the window does not spool
+	file       *spoolFile            // for the next body
+	overflowed bool
+	starved    bool // a delivery waits for the end of a memory alarm
+}
+
+// Size is what a message takes of a Window's memory. A spooled body takes none.
+func (c *Content) Size() int64 { return int64(len(c.Properties) + len(c.Body)) }
+
+// OpenWindow bounds what the channel's consumers are given from now on. The caller closes the window.
+func (ch *Channel) OpenWindow() *Window {
+	w := &Window{ch: ch, budget: ch.conn.budget}
+	if w.budget == nil {
+		w.budget = &Budget{Pool: memory.NewPool(4 * MaxWindow)}
+	}
+	w.size = max(minWindow, min(MaxWindow, w.budget.Limit()/4))
+	ch.conn.mu.Lock()
+	defer ch.conn.mu.Unlock()
+	ch.window = w
+	return w
+}
+
+// DiscardDeliveries is for a consumer that only keeps messages from others: the channel stores none of them.
+func (ch *Channel) DiscardDeliveries() {
+	ch.conn.mu.Lock()
+	defer ch.conn.mu.Unlock()
+	ch.window = &Window{ch: ch, overflowed: true}
+}
+
+// Size is how many bytes the window holds when it is full.
+func (w *Window) Size() int64 { return w.size }
+
+// Release says that deliveries of so many bytes are not needed any more.
+func (w *Window) Release(bytes int64) {
+	w.ch.conn.mu.Lock()
+	defer w.ch.conn.mu.Unlock()
+	w.add(-min(bytes, w.held))
+	w.ch.conn.drained.Broadcast()
+}
+
+// Overflowed reports whether deliveries were thrown away.
+func (w *Window) Overflowed() bool {
+	w.ch.conn.mu.Lock()
+	defer w.ch.conn.mu.Unlock()
+	return w.overflowed
+}
+
+// Starved reports whether a delivery waits because the node has a memory alarm.
+func (w *Window) Starved() bool {
+	w.ch.conn.mu.Lock()
+	defer w.ch.conn.mu.Unlock()
+	return w.starved
+}
+
+// Close releases all that the window holds. Later deliveries are thrown away.
+func (w *Window) Close() {
+	w.ch.conn.mu.Lock()
+	defer w.ch.conn.mu.Unlock()
+	w.overflowed = true
+	w.add(-w.held)
+	for s := range w.spooled {
+		w.unspool(s)
+	}
+	w.ch.conn.drained.Broadcast()
+}
+
+func (w *Window) add(bytes int64) {
+	w.held += bytes
+	if w.budget.Add(bytes); w.held == 0 {
+		w.budget.endTurn(w)
+	}
+}
+
+// fits reports whether a delivery has room in the memory of a window that is enlarged by a factor.
+func (w *Window) fits(bytes, factor int64) bool {
+	after := w.held + w.onDisk + bytes
+	return after <= minWindow || after <= factor*w.size && w.budget.Used()+bytes <= factor*w.budget.Limit()
+}
+
+// admit waits until a delivery has room, and says whether to keep it, and where on disk if not in memory. The
+// connection's reader calls it with conn.mu held.
+func (w *Window) admit(properties, body int64) (s *Spooled, keep bool) {
+	c := w.ch.conn
+	defer func() { w.starved = false }()
+	for !w.overflowed && w.ch.usable() == nil {
+		factor := int64(1)
+		if c.awaited > 0 {
+			factor = 2
+		}
+		used := w.held + w.onDisk
+		full := used >= factor*w.size
+		if c.local && w.spooled != nil { // what is not read stays in this node's memory
+			full = used >= factor*w.size+localCredit
+		}
+		w.starved = !full && c.awaited == 0 && !c.local && w.budget.Short != nil && w.budget.Short()
+		if !full && !w.starved {
+			if s, keep = w.place(properties, body, factor); keep {
+				return s, true
+			}
+		}
+		switch {
+		case c.awaited > 0:
+			w.overflow()
+		case used > 0 && !w.starved:
+			c.drained.Wait()
+		default:
+			c.mu.Unlock()
+			time.Sleep(LookAgain)
+			c.mu.Lock()
+		}
+	}
+	w.overflow()
+	return nil, false
+}
+
+// place finds room for a delivery in a window that is not full.
+func (w *Window) place(properties, body, factor int64) (s *Spooled, found bool) {
+	bytes := properties + body
+	if !w.fits(bytes, 1) {
+		if s = w.spool(properties, body); s != nil {
+			return s, true
+		}
+	}
+	// An answer cannot wait for a turn, and throwing away the only message would cost it an attempt each time.
+	alone, awaited := w.held+w.onDisk == 0, factor > 1
+	if w.fits(bytes, factor) || alone && (awaited || w.budget.Used()+bytes <= w.budget.Limit() || w.budget.takeTurn(w, false)) {
+		w.add(bytes)
+		return nil, true
+	}
+	return nil, false
+}
+
+func (w *Window) overflow() {
+	w.overflowed = true
+	notify(w.ch.news)
+}
+
+// expectAnswer keeps the connection read, however full its windows are, until the result is called.
+func (c *Conn) expectAnswer() (answered func()) {
+	count := func(n int) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.awaited += n
+		c.drained.Broadcast()
+	}
+	count(1)
+	return func() { count(-1) }
+}
+
+// expectAnswer is that of the connection, but also ends when the reader takes the answer. Deliveries that follow it at
+// once would otherwise overflow the window before the caller wakes.
+func (ch *Channel) expectAnswer() (answered func()) {
+	ch.conn.mu.Lock()
+	defer ch.conn.mu.Unlock()
+	ch.setAwaits(len(ch.answers) == 0)
+	return func() {
+		ch.conn.mu.Lock()
+		defer ch.conn.mu.Unlock()
+		ch.setAwaits(false)
+	}
+}
+
+// setAwaits is called with conn.mu held.
+func (ch *Channel) setAwaits(awaits bool) {
+	switch {
+	case awaits && !ch.awaits:
+		ch.conn.awaited++
+		ch.conn.drained.Broadcast()
+	case !awaits && ch.awaits:
+		ch.conn.awaited--
+	}
+	ch.awaits = awaits
+}

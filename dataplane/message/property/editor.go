@@ -1,0 +1,227 @@
+package property
+
+import (
+	"bytes"
+	"fmt"
+	"math/bits"
+	"slices"
+
+	"warren/dataplane/door"
+	"warren/dataplane/message/field"
+)
+
+// Editor changes some of a message's properties and headers. All others keep their bytes, their types and their order.
+type Editor struct {
+	fields [16][]byte // encoded, by the position of the property's flag; nil: absent
+	err    error
+}
+
+// Edit splits property flags and list. It does not look into the headers, and never changes b.
+func Edit(b []byte) *Editor {
+	e := &Editor{}
+	if len(b) == 0 {
+		return e
+	}
+	d := field.Decoder{Rest: b}
+	present := d.Short()
+	for flag := ContentType; flag >= ClusterID; flag >>= 1 {
+		if present&flag == 0 {
+			continue
+		}
+		before := d.Rest
+		switch flag {
+		case Headers:
+			d.Take(uint64(d.Long()))
+		case DeliveryMode, Priority:
+			d.Take(1)
+		case Timestamp:
+			d.Take(8)
+		default:
+			d.Take(uint64(d.Octet()))
+		}
+		if d.Err != nil {
+			e.err = d.Err
+			break
+		}
+		*e.field(flag) = before[:len(before)-len(d.Rest)]
+	}
+	return e
+}
+
+func (e *Editor) field(flag uint16) *[]byte { return &e.fields[bits.LeadingZeros16(flag)] }
+
+// Bytes encodes the properties. It reports the first failure of any earlier call.
+func (e *Editor) Bytes() ([]byte, error) {
+	if e.err != nil {
+		return nil, fmt.Errorf("edit content properties: %w", e.err)
+	}
+	var present uint16
+	for i, f := range e.fields {
+		if f != nil {
+			present |= ContentType >> i
+		}
+	}
+	return append(field.AppendShort(nil, present), bytes.Join(e.fields[:], nil)...), nil
+}
+
+// Text is a property that is a short string; "" if it is absent.
+func (e *Editor) Text(flag uint16) string {
+	d := field.Decoder{Rest: *e.field(flag)}
+	return d.Shortstr()
+}
+
+// Delete removes a property.
+func (e *Editor) Delete(flag uint16) { *e.field(flag) = nil }
+
+// Replace sets the properties that are present in p.
+func (e *Editor) Replace(p List) {
+	b, err := Append(nil, p)
+	if err != nil {
+		e.err = err
+	}
+	for i, f := range Edit(b).fields {
+		if f != nil {
+			e.fields[i] = f
+		}
+	}
+}
+
+// cut returns the headers' entries without those of a name, where the first of these was, and its encoded value.
+func (e *Editor) cut(name string) (others []byte, at int, value []byte) {
+	table := *e.field(Headers)
+	d := field.Decoder{Rest: table[min(4, len(table)):]}
+	for len(d.Rest) > 0 {
+		entry := d.Rest
+		key := d.Take(uint64(d.Octet()))
+		encoded := d.Rest
+		if len(d.Rest) > 0 && (d.Rest[0] == 'A' || d.Rest[0] == 'F') { // skipped by its length, however deep it is
+			d.Octet()
+			d.Take(uint64(d.Long()))
+		} else {
+			d.CheckValue()
+		}
+		switch {
+		case d.Err != nil:
+			e.err = d.Err
+		case string(key) != name:
+			others = append(others, entry[:len(entry)-len(d.Rest)]...)
+		case value == nil:
+			at, value = len(others), encoded[:len(encoded)-len(d.Rest)]
+		}
+	}
+	if value == nil {
+		at = len(others)
+	}
+	return others, at, value
+}
+
+// Header decodes one header. Its value is nil if it cannot be decoded.
+func (e *Editor) Header(name string) (v any, present bool) {
+	if !bytes.Contains(*e.field(Headers), []byte(name)) {
+		return nil, false
+	}
+	_, _, value := e.cut(name)
+	d := field.Decoder{Rest: value}
+	return d.Value(), value != nil
+}
+
+// DeleteHeader removes a header, and the table with its last one.
+func (e *Editor) DeleteHeader(name string) {
+	switch others, _, value := e.cut(name); {
+	case value == nil:
+	case len(others) == 0:
+		e.Delete(Headers)
+	default:
+		*e.field(Headers) = field.AppendLongstr(nil, string(others))
+	}
+}
+
+// SetHeader adds a header, or replaces its value.
+func (e *Editor) SetHeader(name string, v any) {
+	others, at, _ := e.cut(name)
+	e.insert(others, at, name, e.encode(v))
+}
+
+// PrependHeader puts v in front of a header that is an array. Any other value of the header is replaced by an array of v.
+func (e *Editor) PrependHeader(name string, v any) {
+	others, at, value := e.cut(name)
+	elements := e.encode(v)
+	if len(value) > 0 && value[0] == 'A' {
+		elements = append(elements, value[5:]...)
+	}
+	e.insert(others, at, name, field.AppendLongstr([]byte{'A'}, string(elements)))
+}
+
+func (e *Editor) encode(v any) []byte {
+	b, err := field.AppendValue(nil, v)
+	if err != nil {
+		e.err = err
+	}
+	return b
+}
+
+func (e *Editor) insert(others []byte, at int, name string, value []byte) {
+	*e.field(Headers) = field.AppendLongstr(nil, string(slices.Concat(others[:at], field.AppendShortstr(nil, name), value, others[at:])))
+}
+
+// propertyNames are RabbitMQ's names of the properties, in the order of their flags.
+var propertyNames = []string{
+	"content_type", "content_encoding", "headers", "delivery_mode", "priority", "correlation_id", "reply_to", "expiration", "message_id",
+	"timestamp", "type", "user_id", "app_id", "cluster_id",
+}
+
+// Named returns the properties that are present, by RabbitMQ's names for them.
+func (p List) Named() door.Table {
+	t := door.Table{}
+	for i, name := range propertyNames {
+		switch flag := ContentType >> i; flag & p.Present {
+		case 0:
+		case Headers:
+			t[name] = p.Headers
+		case DeliveryMode:
+			t[name] = p.DeliveryMode
+		case Priority:
+			t[name] = p.Priority
+		case Timestamp:
+			t[name] = p.Timestamp
+		default:
+			t[name] = *p.stringField(flag)
+		}
+	}
+	return t
+}
+
+// FromNamed is the opposite of List.Named. Numbers may have any integer type; other names are passed over.
+func FromNamed(t door.Table) (p List, err error) {
+	for i, name := range propertyNames {
+		v, given := t[name]
+		if !given {
+			continue
+		}
+		flag := ContentType >> i
+		n, ok := field.Integer(v)
+		switch flag {
+		case Headers:
+			p.Headers, ok = v.(door.Table)
+		case DeliveryMode:
+			p.DeliveryMode, ok = uint8(n), ok && n>>8 == 0
+		case Priority:
+			p.Priority, ok = uint8(n), ok && n>>8 == 0
+		case Timestamp:
+			if p.Timestamp = door.Timestamp(n); !ok {
+				p.Timestamp, ok = v.(door.Timestamp)
+			}
+		default:
+			*p.stringField(flag), ok = v.(string)
+			err = field.CheckShort(nil, *p.stringField(flag))
+		}
+		if !ok {
+			err = fmt.Errorf("%w: property %s cannot be %v", field.ErrUnsendable, name, v)
+		}
+		if err != nil {
+			return p, err
+		}
+		p.Present |= flag
+	}
+	return p, nil
+}

@@ -1,0 +1,63 @@
+package property
+
+import (
+	"bytes"
+
+	"warren/dataplane/door"
+	"warren/dataplane/message/field"
+)
+
+// The headers CC and BCC hold further routing keys (RabbitMQ's sender-selected distribution). BCC stays in the properties while
+// a message is in a queue, since a dead letter goes to those keys again, and is taken out on the way to a client.
+
+var ccMark, bccMark = []byte("\x02CC"), []byte("\x03BCC")
+
+// ExtraKeys are the routing keys that the headers of message.Message.Properties add. What has no such headers costs a search. The
+// error is an *Error: a header of another type than an array; elements that are no strings are passed over, as in RabbitMQ.
+func ExtraKeys(properties []byte) (cc, bcc []string, err error) {
+	if !bytes.Contains(properties, ccMark) && !bytes.Contains(properties, bccMark) {
+		return nil, nil, nil
+	}
+	headers, err := HeadersOf(properties)
+	if err != nil {
+		return nil, nil, err
+	}
+	if cc, err = keysIn(headers, "CC"); err == nil {
+		bcc, err = keysIn(headers, "BCC")
+	}
+	return cc, bcc, err
+}
+
+func keysIn(headers door.Table, name string) (keys []string, err error) {
+	v, ok := headers[name]
+	if !ok {
+		return nil, nil
+	}
+	list, ok := v.([]any)
+	if !ok {
+		return nil, door.Errorf(door.PreconditionFailed, `invalid message: {unacceptable_type_in_header,"%s",%s}`, name, field.TypeName(v))
+	}
+	for _, e := range list {
+		if key, ok := e.(string); ok {
+			keys = append(keys, key)
+		}
+	}
+	return keys, nil
+}
+
+// Visible is what a client gets to see of properties: all but BCC.
+func Visible(properties []byte) []byte {
+	if !bytes.Contains(properties, bccMark) {
+		return properties
+	}
+	p, err := Decode(properties)
+	if err != nil || p.Headers["BCC"] == nil {
+		return properties
+	}
+	delete(p.Headers, "BCC")
+	b, err := Append(nil, p)
+	if err != nil {
+		return properties // what was decoded can be encoded
+	}
+	return b
+}

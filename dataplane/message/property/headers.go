@@ -1,0 +1,64 @@
+package property
+
+import (
+	"bytes"
+	"encoding/binary"
+
+	"warren/dataplane/message"
+	"warren/dataplane/message/field"
+)
+
+// Header returns one header of message.Message.Properties; nil if there is none, or if they cannot be read.
+func Header(properties []byte, name string) any {
+	if !bytes.Contains(properties, []byte(name)) {
+		return nil
+	}
+	headers, _ := HeadersOf(properties)
+	return headers[name]
+}
+
+// WithIntegerHeader is the message with one more header, which replaces another of that name. A message whose properties cannot be read
+// stays as it is.
+func WithIntegerHeader(m message.Message, name string, value int64) message.Message {
+	properties := m.Properties
+	if len(properties) == 0 {
+		properties = []byte{0, 0}
+	}
+	if bytes.Contains(properties, []byte(name)) {
+		properties = withoutHeader(properties, name)
+	}
+	d := field.Decoder{Rest: properties}
+	present := d.Short()
+	for _, flag := range [...]uint16{ContentType, ContentEncoding} {
+		if present&flag != 0 {
+			d.Take(uint64(d.Octet()))
+		}
+	}
+	headersAt := len(properties) - len(d.Rest)
+	var headers []byte
+	if present&Headers != 0 {
+		headers = d.Take(uint64(d.Long()))
+	}
+	if d.Err != nil {
+		return m
+	}
+	entry := 1 + len(name) + 1 + 8
+	b := field.AppendShort(make([]byte, 0, len(properties)+4+entry), present|Headers)
+	b = binary.BigEndian.AppendUint32(append(b, properties[2:headersAt]...), uint32(len(headers)+entry))
+	b = field.AppendLonglong(append(field.AppendShortstr(append(b, headers...), name), 'l'), uint64(value))
+	m.Properties = append(b, d.Rest...)
+	return m
+}
+
+func withoutHeader(properties []byte, name string) []byte {
+	p, err := Decode(properties)
+	if err != nil {
+		return properties
+	}
+	delete(p.Headers, name)
+	b, err := Append(nil, p)
+	if err != nil {
+		return properties
+	}
+	return b
+}

@@ -1,0 +1,194 @@
+package property
+
+import (
+	"errors"
+	"fmt"
+
+	"warren/dataplane/door"
+	"warren/dataplane/message/field"
+)
+
+// Property flags of the basic class's content header (AMQP 0-9-1 sections 1.8 and 4.2.6.1).
+const (
+	ContentType     uint16 = 1 << 15
+	ContentEncoding uint16 = 1 << 14
+	Headers         uint16 = 1 << 13
+	DeliveryMode    uint16 = 1 << 12
+	Priority        uint16 = 1 << 11
+	CorrelationID   uint16 = 1 << 10
+	ReplyTo         uint16 = 1 << 9
+	Expiration      uint16 = 1 << 8
+	MessageID       uint16 = 1 << 7
+	Timestamp       uint16 = 1 << 6
+	Type            uint16 = 1 << 5
+	UserID          uint16 = 1 << 4
+	AppID           uint16 = 1 << 3
+	ClusterID       uint16 = 1 << 2
+)
+
+// List are a message's properties, decoded. A field counts if its flag is in Present.
+type List struct {
+	Present         uint16
+	ContentType     string
+	ContentEncoding string
+	Headers         door.Table
+	DeliveryMode    uint8
+	Priority        uint8
+	CorrelationID   string
+	ReplyTo         string
+	Expiration      string
+	MessageID       string
+	Timestamp       door.Timestamp
+	Type            string
+	UserID          string
+	AppID           string
+	ClusterID       string
+}
+
+// Scanned is what a broker looks at in every message. Slices alias the scanned octets.
+type Scanned struct {
+	Present      uint16
+	DeliveryMode uint8
+	Priority     uint8
+	Expiration   []byte
+	UserID       []byte
+	Headers      []byte // an encoded table with its length in front, for DecodeTable; its structure has been checked
+}
+
+var errFlags = errors.New("unknown property flags")
+
+// Scan reads property flags and list (message.Message.Properties) without allocating. It fails if they are not
+// well formed to the last octet, headers included.
+func Scan(b []byte) (Scanned, error) {
+	d := field.Decoder{Rest: b}
+	s := Scanned{Present: d.Short()}
+	if s.Present&3 != 0 {
+		d.Fail(errFlags)
+	}
+	for flag := ContentType; flag >= ClusterID && d.Err == nil; flag >>= 1 {
+		if s.Present&flag == 0 {
+			continue
+		}
+		switch flag {
+		case Headers:
+			before := d.Rest
+			d.CheckTable()
+			s.Headers = before[:len(before)-len(d.Rest)]
+		case DeliveryMode:
+			s.DeliveryMode = d.Octet()
+		case Priority:
+			s.Priority = d.Octet()
+		case Timestamp:
+			d.Take(8)
+		case Expiration:
+			s.Expiration = d.Take(uint64(d.Octet()))
+		case UserID:
+			s.UserID = d.Take(uint64(d.Octet()))
+		default:
+			d.Take(uint64(d.Octet()))
+		}
+	}
+	if d.Err == nil && len(d.Rest) > 0 {
+		d.Fail(fmt.Errorf("%d octets follow the properties", len(d.Rest)))
+	}
+	if d.Err != nil {
+		return Scanned{}, fmt.Errorf("read content properties: %w", d.Err)
+	}
+	return s, nil
+}
+
+// strings gives the string field of each flag that has one, nil for the others.
+func (p *List) stringField(flag uint16) *string {
+	switch flag {
+	case ContentType:
+		return &p.ContentType
+	case ContentEncoding:
+		return &p.ContentEncoding
+	case CorrelationID:
+		return &p.CorrelationID
+	case ReplyTo:
+		return &p.ReplyTo
+	case Expiration:
+		return &p.Expiration
+	case MessageID:
+		return &p.MessageID
+	case Type:
+		return &p.Type
+	case UserID:
+		return &p.UserID
+	case AppID:
+		return &p.AppID
+	case ClusterID:
+		return &p.ClusterID
+	}
+	return nil
+}
+
+// Decode decodes everything in message.Message.Properties.
+func Decode(b []byte) (List, error) {
+	d := field.Decoder{Rest: b}
+	p := List{Present: d.Short()}
+	if p.Present&3 != 0 {
+		d.Fail(errFlags)
+	}
+	for flag := ContentType; flag >= ClusterID && d.Err == nil; flag >>= 1 {
+		if p.Present&flag == 0 {
+			continue
+		}
+		switch flag {
+		case Headers:
+			p.Headers = d.Table()
+		case DeliveryMode:
+			p.DeliveryMode = d.Octet()
+		case Priority:
+			p.Priority = d.Octet()
+		case Timestamp:
+			p.Timestamp = door.Timestamp(d.Longlong())
+		default:
+			*p.stringField(flag) = d.Shortstr()
+		}
+	}
+	if d.Err == nil && len(d.Rest) > 0 {
+		d.Fail(fmt.Errorf("%d octets follow the properties", len(d.Rest)))
+	}
+	if d.Err != nil {
+		return List{}, fmt.Errorf("decode content properties: %w", d.Err)
+	}
+	return p, nil
+}
+
+// Append encodes the fields that are Present, as Decode reads them.
+func Append(b []byte, p List) ([]byte, error) {
+	present := p.Present &^ 3
+	b = field.AppendShort(b, present)
+	for flag := ContentType; flag >= ClusterID; flag >>= 1 {
+		if present&flag == 0 {
+			continue
+		}
+		switch flag {
+		case Headers:
+			var err error
+			if b, err = field.AppendTable(b, p.Headers); err != nil {
+				return nil, fmt.Errorf("encode content properties: %w", err)
+			}
+		case DeliveryMode:
+			b = append(b, p.DeliveryMode)
+		case Priority:
+			b = append(b, p.Priority)
+		case Timestamp:
+			b = field.AppendLonglong(b, uint64(p.Timestamp))
+		default:
+			b = field.AppendShortstr(b, *p.stringField(flag))
+		}
+	}
+	return b, nil
+}
+
+// HeadersOf decodes only the headers of message.Message.Properties: nil if there are none.
+func HeadersOf(properties []byte) (door.Table, error) {
+	s, err := Scan(properties)
+	if err != nil || s.Headers == nil {
+		return nil, err
+	}
+	return field.DecodeTable(s.Headers)
+}

@@ -1,0 +1,2 @@
+// Package propertytest has samples for the tests of the packages that encode properties.
+package propertytest

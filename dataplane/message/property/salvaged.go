@@ -1,0 +1,49 @@
+package property
+
+import (
+	"fmt"
+
+	"warren/dataplane/door"
+	"warren/dataplane/message"
+)
+
+// Salvage says where a message that is published again comes from.
+type Salvage struct {
+	Node, VHost, Queue, Set, Reason string
+	Position                        uint64
+	Time                            door.Timestamp // when it was set aside
+}
+
+// Salvaged is a message as it is published again to an exchange with a routing key: the header x-salvaged says where it comes from
+// (set and position together are one message's, for consumers that must not take it twice), it does not expire by itself any more,
+// and no other routing key of its publisher counts.
+func Salvaged(m *message.Message, s Salvage, exchange, key string) (message.Message, error) {
+	var p List
+	if len(m.Properties) > 0 {
+		var err error
+		if p, err = Decode(m.Properties); err != nil {
+			return message.Message{}, fmt.Errorf("prepare a salvaged message: %w", err)
+		}
+	}
+	if p.Headers == nil || p.Present&Headers == 0 {
+		p.Headers = door.Table{}
+	}
+	from := door.Table{
+		"node": s.Node, "vhost": s.VHost, "queue": s.Queue, "set": s.Set, "reason": s.Reason, "position": int64(s.Position), "time": s.Time,
+		"exchange": m.Exchange, "routing-key": m.RoutingKey,
+	}
+	if p.Present&Expiration != 0 {
+		from["original-expiration"] = p.Expiration
+	}
+	p.Headers["x-salvaged"] = from
+	delete(p.Headers, "CC")
+	delete(p.Headers, "BCC")
+	p.Present = p.Present&^Expiration | Headers
+	b, err := Append(nil, p)
+	if err != nil {
+		return message.Message{}, fmt.Errorf("prepare a salvaged message: %w", err)
+	}
+	out := *m
+	out.Exchange, out.RoutingKey, out.Expiry, out.Properties = exchange, key, 0, b
+	return out, nil
+}

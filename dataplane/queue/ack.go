@@ -10,35 +10,27 @@ import (
 	"warren/dataplane/queue/protocol"
 )
 
-// ackBatch is an Ack until it is stable.
-type ackBatch struct {
-	op      Op
-	items   int
-	missing int // of its messages, those whose repeat may still come
-}
-
 type missingKey struct {
 	origin backingqueue.OriginID
 	number uint64
 }
 
-// missing is a message that a node acknowledged, has outstanding or gave back, and that this master does not have: if the
-// publisher's node sends it again, it must not become ready as if it were new (mirroring.md, Failover, as a client sees it).
+// missing is a message that a node acknowledged, has outstanding or gave back, and that this master does not have: if
+// the publisher's node sends it again, it must not become ready as if it were new (mirroring.md, Failover, as a client
+// sees it).
 type missing struct {
-	node     *node
+	ackRef                    // who has spoken of it, and the Ack that waits for it
 	outcome  protocol.Outcome // 0: outstanding
 	consumer *consumer        // outstanding
 	carried  bool             // see unacked
-	session  uint64
-	ack      uint64 // the Ack that waits for it, of session; 0: none
 }
 
 // ack ends deliveries.
 func (p *Process) ack(n *node, m *protocol.Ack) {
 	if m.Number != 0 {
 		if m.Number != n.firstAck+uint64(n.acks.Len()) {
-			p.defects++
-			p.resync(n)
+			p.stats.defects++
+			n.resync()
 			return
 		}
 		n.acks.Push(ackBatch{})
@@ -57,7 +49,7 @@ func (p *Process) ack(n *node, m *protocol.Ack) {
 		rs = p.settleNamed(rs, n, m, &m.Named[i])
 	}
 	if m.Outcome == protocol.Rejected {
-		p.reject(rs, n, n.session, m.Number)
+		p.letters.reject(rs, ackRef{n, n.session, m.Number})
 	} else {
 		p.remove(rs, ReasonAcked)
 	}
@@ -67,7 +59,7 @@ func (p *Process) ack(n *node, m *protocol.Ack) {
 		b.op, b.items = p.lastOp, items
 		n.unstable += items
 		n.throttled = n.throttled || n.unstable >= p.opt.UnstableAcks
-		p.releaseAcks(n)
+		n.releaseAcks()
 		if n.throttled && p.state == serving {
 			p.recordMissingLetters()
 		}
@@ -81,7 +73,7 @@ func (p *Process) endDelivery(seq uint64, u unacked) {
 	p.unpin(u.pin)
 	if c := u.consumer; c != nil {
 		c.unacked--
-		p.activate(c)
+		c.activate()
 	}
 	if p.set.Majority && !p.inUse() {
 		p.used()
@@ -93,13 +85,13 @@ func (p *Process) settle(rs []backingqueue.Range, seq uint64, u unacked, m *prot
 	p.endDelivery(seq, u)
 	if m.Outcome == protocol.Requeued {
 		if m.Unseen && !u.carried {
-			p.withdrawAttempt(seq)
+			p.attempts.withdraw(seq)
 		}
 		p.requeue(seq, m.Asked, u.carried || m.Unseen)
 		return rs
 	}
 	if m.Outcome == protocol.Acked {
-		p.tally[info.Acked]++
+		p.stats.tally[info.Acked]++
 		p.fail("note an acknowledgement", p.b.Consumed(seq))
 	}
 	return addRange(rs, seq)
@@ -123,7 +115,7 @@ func (p *Process) settleNamed(rs []backingqueue.Range, n *node, m *protocol.Ack,
 		p.fail("note an acknowledgement", p.b.Consumed(nm.Seq))
 	}
 	if p.mayCome(nm) {
-		p.note(missing{node: n, outcome: m.Outcome, session: n.session, ack: m.Number}, nm)
+		p.note(missing{ackRef: ackRef{n, n.session, m.Number}, outcome: m.Outcome}, nm)
 	}
 	return rs
 }
@@ -160,9 +152,7 @@ func (p *Process) note(m missing, nm *protocol.Named) {
 		p.unnote(k, old)
 	}
 	p.missing[k] = &m
-	if m.ack != 0 {
-		m.node.acks.At(int(m.ack-m.node.firstAck)).missing++
-	}
+	m.block()
 	if m.consumer != nil {
 		m.consumer.unacked++
 	}
@@ -174,14 +164,9 @@ func (p *Process) unnote(k missingKey, m *missing) {
 	delete(p.missing, k)
 	if m.consumer != nil {
 		m.consumer.unacked--
-		p.activate(m.consumer)
+		m.consumer.activate()
 	}
-	if m.ack != 0 && m.session == m.node.session && p.nodes[m.node.id] == m.node {
-		b := m.node.acks.At(int(m.ack - m.node.firstAck))
-		b.missing--
-		b.op = p.lastOp
-		p.releaseAcks(m.node)
-	}
+	m.unblock()
 }
 
 // arrived is called for each publish while something is missing: number of o came and is at seq if stored.
@@ -201,29 +186,20 @@ func (p *Process) arrived(o *originState, number, seq uint64, stored bool) {
 			if m.consumer != nil {
 				m.consumer.unacked++
 			}
-			p.mark(seq, m.carried)
+			p.attempts.mark(seq, m.carried)
 		case protocol.Requeued:
 			p.ready.redelivered[seq] = struct{}{}
-			p.mark(seq, m.carried)
+			p.attempts.mark(seq, m.carried)
 		default:
 			rs := []backingqueue.Range{{First: seq, Last: seq}}
 			if m.outcome == protocol.Rejected {
-				p.reject(rs, m.node, m.session, m.ack)
+				p.letters.reject(rs, m.ackRef)
 			} else {
 				p.remove(rs, ReasonAcked)
 			}
 		}
 	}
 	p.unnote(k, m)
-}
-
-func (p *Process) mark(seq uint64, carried bool) {
-	rs := []backingqueue.Range{{First: seq, Last: seq}}
-	if carried {
-		p.markCarried(rs)
-		return
-	}
-	p.fail("mark a message delivered", p.b.Delivered(rs))
 }
 
 // voidMissing forgets messages that cannot come any more.
@@ -252,8 +228,8 @@ func (p *Process) voidUpTo(id backingqueue.OriginID, number uint64) {
 	}
 }
 
-// voidUnattached forgets the messages of origins that no node has named. Dead letters are remembered, since the next master of their
-// source may send them at any time, or never.
+// voidUnattached forgets the messages of origins that no node has named. Dead letters are remembered, since the next
+// master of their source may send them at any time, or never.
 func (p *Process) voidUnattached() {
 	p.voidMissing(func(k missingKey) bool { return p.origins[k.origin] == nil && !IsLetter(k.origin) })
 	p.recordMissingLetters()
@@ -265,11 +241,13 @@ func (p *Process) recordMissingLetters() {
 	}
 }
 
-// recordMissingLetter makes sure that later masters know what became of a dead letter which this one lacks, and which no node is sending.
+// recordMissingLetter makes sure that later masters know what became of a dead letter which this one lacks, and which
+// no node is sending.
 //
-// An acknowledged letter counts as taken in the table of origins, so its repeat is not stored. A rejected one is still needed for this
-// queue's own dead letter exchange. Its Ack stays unstable, so the node tells each new master, until the letter comes or its source has
-// forgotten it (ForgetSources). Only when that would stop the node's deliveries is it left to this master's memory.
+// An acknowledged letter counts as taken in the table of origins, so its repeat is not stored. A rejected one is still
+// needed for this queue's own dead letter exchange. Its Ack stays unstable, so the node tells each new master, until
+// the letter comes or its source has forgotten it (ForgetSources). Only when that would stop the node's deliveries is
+// it left to this master's memory.
 func (p *Process) recordMissingLetter(k missingKey) {
 	m := p.missing[k]
 	if m == nil || p.state != serving || !IsLetter(k.origin) || p.origins[k.origin] != nil {
@@ -283,7 +261,7 @@ func (p *Process) recordMissingLetter(k missingKey) {
 		p.unnote(k, m)
 	case m.ack != 0 && m.node.throttled:
 		p.unnote(k, m)
-		m.ack, p.missing[k] = 0, m
+		p.missing[k] = m
 	case m.ack != 0:
 		p.sources = true
 		p.fail("record a dead letter as awaited", p.b.AttachOrigin(k.origin, k.number))
@@ -294,19 +272,6 @@ func compareMissing(a, b missingKey) int {
 	x, y := a.origin, b.origin
 	return cmp.Or(cmp.Compare(a.number, b.number), cmp.Compare(x.Node, y.Node), cmp.Compare(x.Incarnation, y.Incarnation),
 		cmp.Compare(x.Connection, y.Connection), cmp.Compare(x.Channel, y.Channel))
-}
-
-func (p *Process) remove(rs []backingqueue.Range, reason Reason) {
-	if len(rs) == 0 || !p.active() {
-		return
-	}
-	p.countRemovals(rs, reason)
-	op, err := p.b.Remove(rs, reason)
-	if err != nil {
-		p.fail("remove messages", err)
-		return
-	}
-	p.lastOp = max(p.lastOp, op)
 }
 
 // OpStable implements Events.
@@ -320,9 +285,9 @@ func (p *Process) OpStable(op Op) {
 		return
 	}
 	for _, n := range p.order {
-		p.releaseAcks(n)
+		n.releaseAcks()
 	}
-	p.confirmLetters()
+	p.letters.confirm()
 	p.answerPurges()
 }
 
@@ -333,26 +298,4 @@ func (p *Process) hold(seq uint64, u unacked) {
 	}
 	p.unacked[seq] = u
 	p.unackedBytes += u.size
-}
-
-// releaseAcks tells n which of its Acks are stable, in order.
-func (p *Process) releaseAcks(n *node) {
-	released := false
-	for n.acks.Len() > 0 {
-		b := n.acks.At(0)
-		if b.missing > 0 || b.op > p.stable {
-			break
-		}
-		n.unstable -= b.items
-		n.acks.Pop()
-		n.firstAck++
-		released = true
-	}
-	if released {
-		p.confirmOf(n).AckStable = n.firstAck - 1
-	}
-	if n.throttled && n.unstable <= p.opt.UnstableAcks/2 {
-		n.throttled = false
-		p.activateNode(n)
-	}
 }

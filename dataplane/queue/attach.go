@@ -29,15 +29,9 @@ func (p *Process) hello(n *node, h *protocol.Hello) {
 		c.stale = true
 	}
 	p.dropWhere(func(c pendingCall) bool { return c.node == n }) // it makes them again
-	p.toNode(n, &protocol.Welcome{
-		Header: p.head(n), Publish: p.opt.PublishWindow, Consumer: p.opt.ConsumerWindow,
+	n.send(&protocol.Welcome{
+		Header: n.head(), Publish: p.opt.PublishWindow, Consumer: p.opt.ConsumerWindow,
 	})
-}
-
-// resync asks n to begin another session: what was sent in this one may not have been taken.
-func (p *Process) resync(n *node) {
-	n.open, n.attached = false, false
-	p.toNode(n, &protocol.Ready{Header: protocol.Header{Epoch: p.epoch}})
 }
 
 func (p *Process) attach(n *node, m *protocol.Attach) {
@@ -60,7 +54,7 @@ func (p *Process) attach(n *node, m *protocol.Attach) {
 
 func (p *Process) attachOrigin(n *node, a protocol.AttachOrigin) {
 	if a.Lowest == 0 {
-		p.defects++
+		p.stats.defects++
 		return
 	}
 	p.sources = p.sources || IsLetter(a.ID)
@@ -82,17 +76,17 @@ func (p *Process) attachOrigin(n *node, a protocol.AttachOrigin) {
 func (p *Process) attachOutstanding(n *node, d *protocol.Outstanding) {
 	c := n.consumers[d.Consumer]
 	if c == nil && d.Consumer != 0 && p.opt.SingleActive {
-		c = p.consumers.formerConsumer()
+		c = p.turns.formerConsumer()
 	}
 	seq, ok := p.locate(&d.Named)
 	if !ok {
 		if p.mayCome(&d.Named) {
-			p.note(missing{node: n, consumer: c, session: n.session, carried: d.Carried}, &d.Named)
+			p.note(missing{ackRef: ackRef{node: n, session: n.session}, consumer: c, carried: d.Carried}, &d.Named)
 		}
 		return
 	}
 	u, held := p.unacked[seq]
-	_, dead := p.deadLetters[seq]
+	_, dead := p.letters.pending[seq]
 	switch {
 	case dead || held && u.node != n:
 		return
@@ -113,7 +107,7 @@ func (p *Process) attachOutstanding(n *node, d *protocol.Outstanding) {
 		p.unpin(u.pin)
 		p.closeUnpinned()
 	} else {
-		p.mark(seq, d.Carried)
+		p.attempts.mark(seq, d.Carried)
 	}
 }
 
@@ -134,7 +128,7 @@ func (p *Process) nodeAttached(n *node) {
 	for _, o := range p.originsWhere(func(o *originState) bool { return o.node == n && o.session != n.session }) {
 		p.loseOrigin(o)
 	}
-	p.activateNode(n)
+	n.activate()
 	p.openGate()
 }
 
@@ -147,7 +141,7 @@ func (p *Process) nodeDown(n *node) {
 			break
 		}
 	}
-	n.open, n.attached, n.awaited = false, false, false
+	n.gone, n.open, n.attached, n.awaited = true, false, false, false
 	p.dropWhere(func(c pendingCall) bool { return c.node == n })
 	p.returnOutstanding(n, func(unacked) bool { return true })
 	for _, c := range sortedConsumers(n) {
@@ -192,15 +186,15 @@ func (p *Process) returnOutstanding(n *node, which func(unacked) bool) {
 	for _, seq := range seqs {
 		u := p.unacked[seq]
 		if p.endDelivery(seq, u); !u.carried {
-			p.countReturn(seq)
+			p.attempts.countReturn(seq)
 		}
-		p.giveBack(seq)
+		p.ready.giveBack(seq)
 	}
 	p.closeUnpinned()
 }
 
-// openGate begins to serve once no node is awaited: everything that was not claimed is ready (mirroring.md, Failover, as a
-// client sees it).
+// openGate begins to serve once no node is awaited: everything that was not claimed is ready (mirroring.md, Failover,
+// as a client sees it).
 func (p *Process) openGate() {
 	if p.state != gathering {
 		p.closeOrphans()
@@ -212,7 +206,7 @@ func (p *Process) openGate() {
 		}
 	}
 	p.state = serving
-	p.resumeTurns()
+	p.turns.resume()
 	p.voidUnattached()
 	for _, o := range p.originsWhere(func(o *originState) bool { return o.closing }) {
 		p.closeIfStable(o)
@@ -224,6 +218,6 @@ func (p *Process) openGate() {
 func (p *Process) unfreeze() {
 	p.frozenBy = nil
 	for _, n := range p.order {
-		p.resync(n)
+		n.resync()
 	}
 }

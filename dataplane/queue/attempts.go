@@ -5,14 +5,15 @@ import (
 	"warren/dataplane/message"
 )
 
-// Quorum queues count the attempts to deliver a message: clients see the earlier ones in x-delivery-count, and a message
-// that comes back more often than Settings.DeliveryLimit allows is poison and becomes a dead letter.
+// Quorum queues count the attempts to deliver a message: clients see the earlier ones in x-delivery-count, and a
+// message that comes back more often than Settings.DeliveryLimit allows is poison and becomes a dead letter.
 //
-// An attempt is counted when it begins, so that it outlives a master that dies together with its consumer. The first one
-// costs nothing: the message's mark as delivered stands for it. Later ones are counts, which the Backing keeps. A mark that
-// was made in doubt stands for no attempt, and DoubtLine tells the two apart (mirroring.md, Delivery counts).
+// An attempt is counted when it begins, so that it outlives a master that dies together with its consumer. The first
+// one costs nothing: the message's mark as delivered stands for it. Later ones are counts, which the Backing keeps. A
+// mark that was made in doubt stands for no attempt, and DoubtLine tells the two apart (mirroring.md, Delivery counts).
 //
-// A delivery to a shovel, a link or a mover is no attempt: it processes nothing, and gives back only what it could not pass on.
+// A delivery to a shovel, a link or a mover is no attempt: it processes nothing, and gives back only what it could not
+// pass on.
 //
 // Without Settings.CountDeliveries an attempt is counted when the message comes back, as older versions expect.
 
@@ -37,10 +38,20 @@ type try struct {
 	number int
 }
 
-// attempts is how often a ready message is known to have been delivered.
-func (p *Process) attempts(e *backingqueue.Entry) int {
-	n := p.b.Returns(e.Seq)
-	if n == 0 && e.Delivered && !p.inDoubt(e.Seq) {
+// attempts keeps the marks and counts that say whether, and how often, a message was delivered.
+type attempts struct {
+	*term
+	doubtful, doubtsRepeats bool // see Doubt and DoubtRepeats
+	// What leaves with this Flush is stored at its end.
+	marks   []backingqueue.Range // to be marked delivered
+	carried []backingqueue.Range // the same, without an attempt
+	tries   []try
+}
+
+// made is how often a ready message is known to have been delivered.
+func (a *attempts) made(e *backingqueue.Entry) int {
+	n := a.b.Returns(e.Seq)
+	if n == 0 && e.Delivered && !a.inDoubt(e.Seq) {
 		n = 1
 	}
 	return n
@@ -49,110 +60,130 @@ func (p *Process) attempts(e *backingqueue.Entry) int {
 // Doubt says, right after Promote, that the last master may have delivered messages without telling anybody: those that
 // this copy holds, and those that nodes publish again in this term. They get the redelivered flag, and lose no attempt.
 func (p *Process) Doubt() error {
-	p.doubtful, p.doubtsRepeats = true, true
+	p.attempts.doubtful, p.attempts.doubtsRepeats = true, true
 	if next := p.b.Stats().NextSeq; next > 1 && p.opt.Log == nil {
-		p.markInDoubt([]backingqueue.Range{{First: 1, Last: next - 1}})
+		p.attempts.markInDoubt([]backingqueue.Range{{First: 1, Last: next - 1}})
 	}
 	return p.err
 }
 
-// DoubtRepeats is Doubt for what nodes publish again only. The master in between has marked what it held, but may have left before
-// the repeats arrived.
-func (p *Process) DoubtRepeats() { p.doubtsRepeats = true }
+// DoubtRepeats is Doubt for what nodes publish again only. The master in between has marked what it held, but may have
+// left before the repeats arrived.
+func (p *Process) DoubtRepeats() { p.attempts.doubtsRepeats = true }
 
 // inDoubt reports whether the mark of a message may have been made without a delivery.
-func (p *Process) inDoubt(seq uint64) bool {
-	line := uint64(p.b.Returns(DoubtLine))
-	return seq < line || line == 0 && p.doubtful // without Settings.CountDeliveries only this term knows
+func (a *attempts) inDoubt(seq uint64) bool {
+	line := uint64(a.b.Returns(DoubtLine))
+	return seq < line || line == 0 && a.doubtful // without Settings.CountDeliveries only this term knows
 }
 
 // markInDoubt marks messages, given in ascending order, that may or may not have been delivered.
-func (p *Process) markInDoubt(rs []backingqueue.Range) {
-	if p.opt.Attempts != nil && p.set.CountDeliveries {
-		p.raiseDoubtLine(rs[len(rs)-1].Last + 1)
+func (a *attempts) markInDoubt(rs []backingqueue.Range) {
+	if a.opt.Attempts != nil && a.set.CountDeliveries {
+		a.raiseDoubtLine(rs[len(rs)-1].Last + 1)
 	}
-	p.fail("mark messages delivered", p.b.Delivered(rs))
+	a.fail("mark messages delivered", a.b.Delivered(rs))
 }
 
 // markCarried marks messages as delivered so that the marks stand for no attempt.
-func (p *Process) markCarried(rs []backingqueue.Range) {
-	if len(rs) == 0 || !p.active() {
+func (a *attempts) markCarried(rs []backingqueue.Range) {
+	if len(rs) == 0 || !a.active() {
 		return
 	}
 	var last uint64
 	for _, r := range rs {
 		last = max(last, r.Last)
 	}
-	if p.opt.Attempts != nil && p.set.CountDeliveries && last >= uint64(p.b.Returns(DoubtLine)) {
-		p.raiseDoubtLine(last + doubtAhead)
+	if a.opt.Attempts != nil && a.set.CountDeliveries && last >= uint64(a.b.Returns(DoubtLine)) {
+		a.raiseDoubtLine(last + doubtAhead)
 	}
-	p.fail("mark messages delivered", p.b.Delivered(rs))
+	a.fail("mark messages delivered", a.b.Delivered(rs))
 }
 
 // raiseDoubtLine turns the marks below end that stand for an attempt into counts.
-func (p *Process) raiseDoubtLine(end uint64) {
-	from := uint64(p.b.Returns(DoubtLine))
+func (a *attempts) raiseDoubtLine(end uint64) {
+	from := uint64(a.b.Returns(DoubtLine))
 	if end <= from {
 		return
 	}
-	p.b.SetReturns(DoubtLine, int(end))
+	a.b.SetReturns(DoubtLine, int(end))
 	for range mostUnderWay {
-		seq, held := p.b.Next(from)
+		seq, held := a.b.Next(from)
 		if !held || seq >= end {
 			return
 		}
-		marked := p.b.Marked(seq)
-		if !marked && p.opt.Priorities == 0 { // messages are delivered in order
+		marked := a.b.Marked(seq)
+		if !marked && a.opt.Priorities == 0 { // messages are delivered in order
 			return
 		}
-		if marked && p.b.Returns(seq) == 0 {
-			p.b.SetReturns(seq, 1)
+		if marked && a.b.Returns(seq) == 0 {
+			a.b.SetReturns(seq, 1)
 		}
 		from = seq + 1
 	}
 }
 
 // counted is the message as a client gets it.
-func (p *Process) counted(e *backingqueue.Entry) message.Message {
-	if p.opt.Attempts == nil {
+func (a *attempts) counted(e *backingqueue.Entry) message.Message {
+	if a.opt.Attempts == nil {
 		return e.Message
 	}
-	return p.opt.Attempts.Mark(e.Message, p.attempts(e))
+	return a.opt.Attempts.Mark(e.Message, a.made(e))
 }
 
 // attempt notes a delivery for which the message's mark cannot stand.
-func (p *Process) attempt(e *backingqueue.Entry) {
-	switch n := p.attempts(e); {
-	case !p.set.CountDeliveries:
-		if n > p.b.Returns(e.Seq) { // its consumer ended with the last master
-			p.tries = append(p.tries, try{e.Seq, n})
+func (a *attempts) attempt(e *backingqueue.Entry) {
+	switch n := a.made(e); {
+	case !a.set.CountDeliveries:
+		if n > a.b.Returns(e.Seq) { // its consumer ended with the last master
+			a.tries = append(a.tries, try{e.Seq, n})
 		}
-	case n > 0, p.inDoubt(e.Seq) && (p.set.DeliveryLimit.Set || !e.Delivered):
+	case n > 0, a.inDoubt(e.Seq) && (a.set.DeliveryLimit.Set || !e.Delivered):
 		// Without a limit, a whole backlog that was marked in doubt is not worth the counts.
-		p.tries = append(p.tries, try{e.Seq, min(n+1, DeathMark)})
+		a.tries = append(a.tries, try{e.Seq, min(n+1, DeathMark)})
 	}
 }
 
-// countAttempts stores the attempts that leave now.
-func (p *Process) countAttempts() {
-	for _, t := range p.tries {
-		if p.active() {
-			p.b.SetReturns(t.seq, t.number)
+// give notes a delivery that has to be acknowledged.
+func (a *attempts) give(e *backingqueue.Entry, carried bool) {
+	if carried && a.opt.Attempts != nil {
+		if !e.Delivered {
+			a.carried = addRange(a.carried, e.Seq)
 		}
-	}
-	p.tries = nil
-}
-
-// withdrawAttempt takes back the count of a delivery that ended at the consumer's node.
-func (p *Process) withdrawAttempt(seq uint64) {
-	if p.opt.Attempts == nil || !p.set.CountDeliveries || !p.active() {
 		return
 	}
-	if seq >= uint64(p.b.Returns(DoubtLine)) { // its mark must stand for no attempt
-		p.raiseDoubtLine(seq + doubtAhead)
+	if !e.Delivered {
+		a.marks = addRange(a.marks, e.Seq)
 	}
-	if n := p.b.Returns(seq); n > 0 && n < DeathMark {
-		p.b.SetReturns(seq, n-1)
+	if a.opt.Attempts != nil {
+		a.attempt(e)
+	}
+}
+
+// store tells the Backing what leaves now.
+func (a *attempts) store() {
+	if len(a.marks) > 0 && a.active() {
+		a.fail("mark messages delivered", a.b.Delivered(a.marks))
+	}
+	for _, t := range a.tries {
+		if a.active() {
+			a.b.SetReturns(t.seq, t.number)
+		}
+	}
+	a.markCarried(a.carried)
+	a.marks, a.carried, a.tries = nil, nil, nil
+}
+
+// withdraw takes back the count of a delivery that ended at the consumer's node.
+func (a *attempts) withdraw(seq uint64) {
+	if a.opt.Attempts == nil || !a.set.CountDeliveries || !a.active() {
+		return
+	}
+	if seq >= uint64(a.b.Returns(DoubtLine)) { // its mark must stand for no attempt
+		a.raiseDoubtLine(seq + doubtAhead)
+	}
+	if n := a.b.Returns(seq); n > 0 && n < DeathMark {
+		a.b.SetReturns(seq, n-1)
 	}
 }
 
@@ -168,58 +199,57 @@ func (p *Process) returns(seq uint64) int {
 	return n
 }
 
-// requeue takes a message back. Without a delivery limit, one that a client asked to requeue goes to the tail, so that a poison message
-// does not block the queue; any other goes to its old position.
+// requeue takes a message back. Without a delivery limit, one that a client asked to requeue goes to the tail, so that
+// a poison message does not block the queue; any other goes to its old position.
 func (p *Process) requeue(seq uint64, asked, untried bool) {
 	switch {
 	case untried:
-		p.giveBack(seq)
+		p.ready.giveBack(seq)
 	case p.returned(seq):
 	case asked && p.opt.Attempts != nil && !p.set.DeliveryLimit.Set:
-		p.giveBackBehind(seq)
+		p.ready.giveBackBehind(seq)
 	default:
-		p.giveBack(seq)
+		p.ready.giveBack(seq)
 	}
 }
 
-// DeathMark and a Reason stand in place of the count of a message whose letter is parked: the next master makes a letter of it again, and
-// does not deliver it.
+// DeathMark and a Reason stand in place of the count of a message whose letter is parked: the next master makes a
+// letter of it again, and does not deliver it.
 const DeathMark = 1 << 30
 
-// doomed reports whether a message at the head must die instead of being delivered, and why.
-func (p *Process) doomed(e *backingqueue.Entry) (Reason, bool) {
-	if p.opt.Attempts != nil {
-		if n := p.b.Returns(e.Seq); n > DeathMark {
-			return Reason(n - DeathMark), true
-		}
-	}
-	return ReasonExpired, p.expired(e)
-}
-
 // countReturn counts a message that has come back, and returns its attempts so far.
-func (p *Process) countReturn(seq uint64) int {
-	if p.opt.Attempts == nil {
+func (a *attempts) countReturn(seq uint64) int {
+	if a.opt.Attempts == nil {
 		return 0
 	}
-	n := p.b.Returns(seq)
-	if n == 0 || !p.set.CountDeliveries {
+	n := a.b.Returns(seq)
+	if n == 0 || !a.set.CountDeliveries {
 		n = min(n+1, DeathMark)
-		p.b.SetReturns(seq, n)
+		a.b.SetReturns(seq, n)
 	}
 	return n
 }
 
 // returned counts a message that was given back. It reports whether that was once too often, and ends the message then.
 func (p *Process) returned(seq uint64) (over bool) {
-	n := p.countReturn(seq)
+	n := p.attempts.countReturn(seq)
 	if limit := p.set.DeliveryLimit; n == 0 || !limit.Set || int64(n) <= limit.Value {
 		return false
 	}
 	if p.set.DeadLetter {
-		p.addDeadLetter(seq, pendingLetter{reason: ReasonDeliveryLimit, size: p.sizeOf(seq)})
+		p.letters.add(seq, pendingLetter{reason: ReasonDeliveryLimit, size: p.sizeOf(seq)})
 	} else {
-		p.died(ReasonDeliveryLimit, false, 1)
+		p.letters.died(ReasonDeliveryLimit, false, 1)
 		p.remove([]backingqueue.Range{{First: seq, Last: seq}}, ReasonDropped)
 	}
 	return true
+}
+
+func (a *attempts) mark(seq uint64, carried bool) {
+	rs := []backingqueue.Range{{First: seq, Last: seq}}
+	if carried {
+		a.markCarried(rs)
+		return
+	}
+	a.fail("mark a message delivered", a.b.Delivered(rs))
 }

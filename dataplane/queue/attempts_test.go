@@ -8,6 +8,7 @@ import (
 	"warren/dataplane/message"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue"
+	"warren/dataplane/queue/protocol"
 )
 
 type inBody struct{}
@@ -57,7 +58,7 @@ func TestClosingCountsOnce(t *testing.T) {
 
 // What a shovel or a mover gives back has lost no attempt, also under the next master. A client's delivery still counts.
 func TestCarryingIsNoAttempt(t *testing.T) {
-	const carrier = 1 | queue.ResendMark
+	const carrier = 1 | protocol.ResendMark
 	r := newRig(t, queue.Options{Attempts: inBody{}})
 	r.set(queue.Settings{DeliveryLimit: limit(0), CountDeliveries: true})
 	r.pub("b", 1, "m")

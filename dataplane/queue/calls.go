@@ -5,7 +5,6 @@ import (
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/info"
-
 	"warren/dataplane/queue/protocol"
 )
 
@@ -44,7 +43,7 @@ func (p *Process) serveCalls() (served bool) {
 	p.calls = nil
 	for _, c := range calls {
 		switch {
-		case !p.active() || !c.node.open || c.node.session != c.session || p.ending:
+		case !p.active() || !c.node.open || c.node.session != c.session || p.life.ending:
 		case p.frozenBy != nil:
 			if c.node == p.frozenBy && c.call.Op == protocol.OpAbortDelete {
 				p.unfreeze()
@@ -93,7 +92,7 @@ func (p *Process) serve(n *node, m *protocol.Call) {
 		p.prepareDelete(n, m)
 	case protocol.OpAbortDelete: // nothing is frozen, but it may be about to be
 		if p.dropWhere(func(c pendingCall) bool { return c.node == n && c.call.Op == protocol.OpPrepareDelete }) {
-			p.resync(n) // another channel's may be among them
+			n.resync() // another channel's may be among them
 		}
 	default:
 		p.reply(n, m.ID, protocol.ErrUnknownCall, 0)
@@ -102,8 +101,8 @@ func (p *Process) serve(n *node, m *protocol.Call) {
 
 func (p *Process) reply(n *node, id uint64, code protocol.Code, messages int) {
 	if id != 0 {
-		p.toNode(n, &protocol.Reply{
-			Header: p.head(n), ID: id, Code: code,
+		n.send(&protocol.Reply{
+			Header: n.head(), ID: id, Code: code,
 			Messages: uint64(messages), Consumers: uint64(p.consumers.count),
 		})
 	}
@@ -125,18 +124,18 @@ func (p *Process) someGet() bool {
 // It reports false if the call has to wait for memory.
 func (p *Process) get(n *node, m *protocol.Call) (served bool) {
 	p.used()
-	r := &protocol.Reply{Header: p.head(n), ID: m.ID}
+	r := &protocol.Reply{Header: n.head(), ID: m.ID}
 	var e backingqueue.Entry
 	ok := p.fits(n) // if not, the queue is empty for that node
 	t := taker{node: n}
 	if ok {
-		e, ok = p.next(&t)
+		e, ok = p.plain.next(&t)
 	}
 	if p.err != nil || t.waits {
 		return !t.waits
 	}
 	if ok {
-		p.count(m.NoAck, info.Got, info.GotNoAck, e.Delivered)
+		p.stats.countDelivery(m.NoAck, info.Got, info.GotNoAck, e.Delivered)
 		n.deliverRefs = n.deliverRefs[:0]
 		r.Get = &protocol.Deliver{Header: r.Header}
 		r.Get.Items = []protocol.DeliverItem{p.item(n, r.Get, 0, &e)}
@@ -147,20 +146,21 @@ func (p *Process) get(n *node, m *protocol.Call) (served bool) {
 		}
 	}
 	if !ok {
-		p.tally[info.GotNothing]++
+		p.stats.tally[info.GotNothing]++
 	}
-	p.expireHeads() // what comes next is not counted if it expired
+	p.nextExpiry = p.kind.expire() // what comes next is not counted if it expired
 	r.Messages, r.Consumers = uint64(p.readyCount()), uint64(p.consumers.count)
-	p.toNode(n, r)
+	n.send(r)
 	return true
 }
 
 // prepareDelete checks the conditions; where they hold the queue stands still until the metadata decide.
 func (p *Process) prepareDelete(n *node, m *protocol.Call) {
 	switch count := p.readyCount(); {
-	case m.IfUnused && p.consumers.count > 0, m.IfExpired() && !p.expiredUnused:
+	case m.IfUnused && p.consumers.count > 0, m.IfExpired() && !p.life.expiredUnused:
 		p.reply(n, m.ID, protocol.ErrInUse, count)
-	case m.IfEmpty && (count > 0 || len(p.deadLetters) > 0): // the call has waited for the letters that are only on their way
+	case m.IfEmpty && (count > 0 || len(p.letters.pending) > 0):
+		// The call has waited for the letters that are only on their way.
 		p.reply(n, m.ID, protocol.ErrNotEmpty, count)
 	default:
 		p.frozenBy = n

@@ -29,9 +29,9 @@ type consumer struct {
 type consumers struct {
 	count     int
 	exclusive *consumer
-	groups    []*group // descending priority
-	turns
-	busy float64 // the share of the recent time in which none had room
+	groups    []*group    // descending priority
+	passed    []*consumer // they have room, but the next message could not go to them
+	busy      float64     // the share of the recent time in which none had room
 }
 
 type group struct {
@@ -49,7 +49,8 @@ func sortedConsumers(n *node) []*consumer {
 	return cs
 }
 
-// consume adds a consumer, takes over one of the node's former session, or changes the prefetch of one; call is 0 if no reply is wanted.
+// consume adds a consumer, takes over one of the node's former session, or changes the prefetch of one; call is 0 if no
+// reply is wanted.
 func (p *Process) consume(n *node, args *protocol.Consumer, call uint64) {
 	if c := n.consumers[args.ID]; c != nil {
 		if c.stale {
@@ -57,10 +58,10 @@ func (p *Process) consume(n *node, args *protocol.Consumer, call uint64) {
 		}
 		c.args.Prefetch = args.Prefetch
 		if args.Turn != c.args.Turn { // what told the node may have been lost with a link
-			p.tellTurn(c)
+			c.tellTurn()
 		}
 		p.consumed(n, args.ID, call, 0)
-		p.activate(c)
+		c.activate()
 		return
 	}
 	if p.consumers.exclusive != nil || (args.Exclusive && p.consumers.count > 0) {
@@ -70,7 +71,7 @@ func (p *Process) consume(n *node, args *protocol.Consumer, call uint64) {
 	c := &consumer{node: n, args: *args, credit: p.opt.ConsumerWindow}
 	n.consumers[args.ID] = c
 	if p.opt.SingleActive {
-		p.joinTurns(c)
+		p.turns.join(c)
 	}
 	c.group = p.consumers.groupOf(args.Priority)
 	c.group.members++
@@ -78,28 +79,26 @@ func (p *Process) consume(n *node, args *protocol.Consumer, call uint64) {
 	if args.Exclusive {
 		p.consumers.exclusive = c
 	}
-	p.had = true
-	if p.opt.AutoDelete && !p.toldHad {
-		p.toldHad = true
+	p.life.had = true
+	if p.opt.AutoDelete && !p.life.toldHad {
+		p.life.toldHad = true
 		p.outs = append(p.outs, Output{Kind: FirstConsumer})
 	}
 	p.consumed(n, args.ID, call, 0)
-	p.activate(c)
+	c.activate()
 }
 
 func (p *Process) consumed(n *node, id, call uint64, code protocol.Code) {
 	switch {
 	case call != 0:
-		p.toNode(n, &protocol.Reply{
-			Header: p.head(n), ID: call, Code: code,
-			Messages: uint64(p.readyCount()), Consumers: uint64(p.consumers.count),
-		})
+		p.reply(n, call, code, p.readyCount())
 	case code != 0:
-		p.toNode(n, &protocol.Cancelled{Header: p.head(n), Consumer: id, Code: code})
+		n.send(&protocol.Cancelled{Header: n.head(), Consumer: id, Code: code})
 	}
 }
 
-// dropConsumer ends a consumer; what it has outstanding stays with its node, and still names the consumer, which has no room any more.
+// dropConsumer ends a consumer; what it has outstanding stays with its node, and still names the consumer, which has no
+// room any more.
 func (p *Process) dropConsumer(c *consumer) {
 	c.gone = true
 	delete(c.node.consumers, c.args.ID)
@@ -111,7 +110,7 @@ func (p *Process) dropConsumer(c *consumer) {
 		p.consumers.drop(c.group)
 	}
 	if p.opt.SingleActive {
-		p.leaveTurns(c)
+		p.turns.leave(c)
 	}
 	if p.consumers.count == 0 {
 		p.used()
@@ -162,22 +161,16 @@ func (c *consumer) hasRoom() bool {
 }
 
 // activate puts c at the end of the line if it has room.
-func (p *Process) activate(c *consumer) {
+func (c *consumer) activate() {
 	if !c.queued && c.hasRoom() {
 		c.queued = true
 		c.group.line.Push(c)
 	}
 }
 
-func (p *Process) activateNode(n *node) {
-	for _, c := range sortedConsumers(n) {
-		p.activate(c)
-	}
-}
-
-// nextConsumer takes the next consumer with room out of the line of the highest priority that has one.
-func (p *Process) nextConsumer() *consumer {
-	for _, g := range p.consumers.groups {
+// next takes the next consumer with room out of the line of the highest priority that has one.
+func (cs *consumers) next() *consumer {
+	for _, g := range cs.groups {
 		for g.line.Len() > 0 {
 			c := g.line.Pop()
 			c.queued = false
@@ -198,7 +191,7 @@ func (p *Process) grant(n *node, m *protocol.CreditGrant) {
 			c.overdrawn = false
 			c.credit.Count += g.Count
 			c.credit.Bytes += g.Bytes
-			p.activate(c)
+			c.activate()
 		}
 	}
 }
@@ -206,69 +199,60 @@ func (p *Process) grant(n *node, m *protocol.CreditGrant) {
 // dispatch delivers what is ready to the consumers in turn. It reports whether it stopped only because
 // it did enough for one Flush.
 func (p *Process) dispatch() (more bool) {
-	p.beginTurn()
-	passed := p.passed
-	p.passed = nil
+	if p.turns.begin() {
+		p.ready.recallBehind() // what its predecessors gave back comes first
+	}
+	passed := p.consumers.passed
+	p.consumers.passed = nil
 	for _, c := range passed {
-		p.activate(c)
+		c.activate()
 	}
 	for budget := flushBudget; p.active(); {
-		c := p.nextConsumer()
+		c := p.consumers.next()
 		if c == nil {
 			break
 		}
 		if budget == 0 {
-			p.unget(c)
+			c.unget()
 			more = true
 			break
 		}
 		if !p.fits(c.node) {
-			p.passed = append(p.passed, c)
+			p.consumers.passed = append(p.consumers.passed, c)
 			continue
 		}
 		t := taker{node: c.node, unacked: c.unacked, overdrawn: c.overdrawn}
-		e, ok := p.next(&t)
+		e, ok := p.plain.next(&t)
 		if t.waits {
-			p.passed = append(p.passed, c)
+			p.consumers.passed = append(p.consumers.passed, c)
 			continue
 		}
 		if !ok {
-			p.unget(c)
+			c.unget()
 			break
 		}
 		c.overdrawn = t.overdrawn
 		budget--
 		p.deliver(c, &e)
-		p.activate(c)
+		c.activate()
 	}
 	return more
 }
 
-// delivered tells the Backing what leaves now.
-func (p *Process) delivered() {
-	if len(p.marks) > 0 && p.active() {
-		p.fail("mark messages delivered", p.b.Delivered(p.marks))
-	}
-	p.countAttempts()
-	p.markCarried(p.carried)
-	p.remove(p.drops.ranges, ReasonAcked)
-	p.marks, p.carried, p.drops = nil, nil, drops{}
-}
-
 // unget puts c back at the head of its line: it was not its fault.
-func (p *Process) unget(c *consumer) {
+func (c *consumer) unget() {
 	c.queued = true
 	c.group.line.Unpop(c)
 }
 
 func (p *Process) deliver(c *consumer, e *backingqueue.Entry) {
 	n := c.node
-	p.count(c.args.NoAck, info.Delivered, info.DeliveredNoAck, e.Delivered)
+	p.stats.countDelivery(c.args.NoAck, info.Delivered, info.DeliveredNoAck, e.Delivered)
 	size := protocol.Size(&e.Message)
 	c.credit.Count--
 	c.credit.Bytes -= size
 	if n.deliver == nil || len(n.deliver.Items) >= protocol.MaxItems || n.deliverBytes >= protocol.BatchBytes {
-		n.deliver, n.deliverBytes, n.deliverRefs = &protocol.Deliver{Header: p.head(n)}, 0, n.deliverRefs[:0]
+		n.deliver, n.deliverBytes, n.deliverRefs = &protocol.Deliver{Header: n.head()}, 0, n.deliverRefs[:0]
 		n.deliver.Items = make([]protocol.DeliverItem, 0, n.deliverItems)
 		p.outs = append(p.outs, Output{Kind: ToNode, Node: n.id, Message: n.deliver})
 	}
@@ -282,17 +266,6 @@ func (p *Process) deliver(c *consumer, e *backingqueue.Entry) {
 	}
 	c.unacked++
 	p.give(n, c, e, carries(&c.args))
-}
-
-// count notes a delivery, by whether it has to be acknowledged.
-func (p *Process) count(noAck bool, acked, free info.Deed, again bool) {
-	if noAck {
-		acked = free
-	}
-	p.tally[acked]++
-	if again {
-		p.tally[info.Redelivered]++
-	}
 }
 
 // drops are messages that are acknowledged as soon as they leave.
@@ -311,30 +284,19 @@ func (d *drops) add(e *backingqueue.Entry) {
 // give notes that n has the message.
 func (p *Process) give(n *node, c *consumer, e *backingqueue.Entry, carried bool) {
 	p.hold(e.Seq, unacked{node: n, consumer: c, session: n.session, size: int64(len(e.Message.Body)), carried: carried})
-	if carried && p.opt.Attempts != nil {
-		if !e.Delivered {
-			p.carried = addRange(p.carried, e.Seq)
-		}
-		return
-	}
-	if !e.Delivered {
-		p.marks = addRange(p.marks, e.Seq)
-	}
-	if p.opt.Attempts != nil {
-		p.attempt(e)
-	}
+	p.attempts.give(e, carried)
 }
 
 func (p *Process) item(n *node, d *protocol.Deliver, consumer uint64, e *backingqueue.Entry) protocol.DeliverItem {
 	return protocol.DeliverItem{
 		Consumer: consumer, Position: protocol.Position{Epoch: p.b.EpochOf(e.Seq), Seq: e.Seq},
-		Origin: p.originIndex(n, d, e.Ref), Number: e.Number, Redelivered: e.Delivered, Message: p.counted(e),
+		Origin: p.originIndex(n, d, e.Ref), Number: e.Number, Redelivered: e.Delivered, Message: p.attempts.counted(e),
 	}
 }
 
 // originIndex names the origin ref in d. It looks a few entries back only; one that is named twice does no harm.
 func (p *Process) originIndex(n *node, d *protocol.Deliver, ref uint64) uint32 {
-	if ref == 0 || p.table == nil {
+	if ref == 0 || p.originTable == nil {
 		return 0
 	}
 	for i := len(n.deliverRefs) - 1; i >= max(0, len(n.deliverRefs)-16); i-- {
@@ -342,27 +304,11 @@ func (p *Process) originIndex(n *node, d *protocol.Deliver, ref uint64) uint32 {
 			return uint32(i + 1)
 		}
 	}
-	id, ok := p.table.OriginOf(ref)
+	id, ok := p.originTable.OriginOf(ref)
 	if !ok {
 		return 0
 	}
 	d.Origins = append(d.Origins, id)
 	n.deliverRefs = append(n.deliverRefs, ref)
 	return uint32(len(d.Origins))
-}
-
-// endIfUnused ends an auto-delete queue that has lost its last consumer: from then on it is as good as deleted. It reports whether the
-// queue ends.
-func (p *Process) endIfUnused() bool {
-	if p.opt.AutoDelete && p.had && p.consumers.count == 0 && p.delivers() && !p.awaitsLetters() {
-		p.ending = true
-		p.tellEnd()
-	}
-	return p.ending
-}
-
-// tellEnd has the owner delete the queue that has ended.
-func (p *Process) tellEnd() {
-	p.endTold = p.now
-	p.outs = append(p.outs, Output{Kind: LastConsumerGone})
 }

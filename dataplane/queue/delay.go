@@ -4,13 +4,16 @@ import (
 	"container/heap"
 	"slices"
 
+	"warren/dataplane/backingqueue"
 	"warren/dataplane/message"
 )
 
-// A queue in which an exchange holds messages back (Options.Delays) gives them to nobody. When a message is due it leaves as a dead letter does,
-// so that its targets get it once, whoever dies meanwhile. The time when it is due is its Expiry, which every mirror has with it.
+// A queue in which an exchange holds messages back (Options.Delays) gives them to nobody. When a message is due it
+// leaves as a dead letter does, so that its targets get it once, whoever dies meanwhile. The time when it is due is its
+// Expiry, which every mirror has with it.
 //
-// Each message that waits costs 16 bytes here; the message itself is in the store. A new master makes the heap again from what is there.
+// Each message that waits costs 16 bytes here; the message itself is in the store. A new master makes the heap again
+// from what is there.
 
 // Delays says how many milliseconds a message is held back.
 type Delays interface{ Of(*message.Message) int64 }
@@ -35,68 +38,87 @@ func (h *laterHeap) Pop() any {
 	return x
 }
 
-func (p *Process) holding() bool { return p.opt.Delays != nil }
+// delayLine is the kind of queue that sends each message on when it is due.
+type delayLine struct {
+	defaults
+	*term
+	letters forwarder
+	later   laterHeap
+	cursor  uint64 // the first position that load has not read
+	loaded  bool
+}
 
-// scanWaiting finds the messages that were there when the term began; it reports whether there is more to read.
-func (p *Process) scanWaiting() (more bool) {
-	r := &p.ready
-	if !p.holding() || r.scanned {
-		return false
+// stamp has a message kept as safely as the queue can until it is due.
+func (d *delayLine) stamp(m *message.Message) {
+	m.Expiry, m.Persistent = d.now+d.opt.Delays.Of(m), true
+}
+
+func (d *delayLine) stampRestored(_ backingqueue.OriginID, m *Restoring) error {
+	if m.Message.Expiry == 0 { // else it stays due when it was
+		d.stamp(&m.Message)
 	}
-	for range scanBatch {
-		seq, ok := p.b.Next(r.cursor)
-		if !ok {
-			r.scanned = true
-			return false
-		}
-		r.cursor = seq + 1
-		p.schedule(seq)
-		if !p.active() {
-			return false
+	return nil
+}
+
+func (d *delayLine) stored(seq uint64, m *message.Message) {
+	if d.loaded {
+		heap.Push(&d.later, later{m.Expiry, seq})
+	}
+}
+
+func (d *delayLine) regained(seq uint64) {
+	if d.loaded || seq < d.cursor { // else load finds it
+		d.schedule(seq)
+	}
+}
+
+func (d *delayLine) load() (more bool) {
+	for i := 0; i < scanBatch && !d.loaded && d.active(); i++ {
+		seq, ok := d.b.Next(d.cursor)
+		if d.loaded = !ok; ok {
+			d.cursor = seq + 1
+			d.schedule(seq)
 		}
 	}
-	return true
+	return !d.loaded && d.active()
 }
 
 // schedule notes when a stored message is due.
-func (p *Process) schedule(seq uint64) {
-	e, ok, err := p.b.Get(seq)
-	p.fail("read a message", err)
-	if ok {
-		heap.Push(&p.later, later{e.Message.Expiry, seq})
+func (d *delayLine) schedule(seq uint64) {
+	if e, ok := d.read(seq); ok {
+		heap.Push(&d.later, later{e.Message.Expiry, seq})
 	}
 }
 
-// release lets go of what is due, and notes when the next message will be.
-func (p *Process) release() {
-	p.nextExpiry = 0
-	for len(p.later) > 0 && p.active() {
-		next := p.later[0]
-		if next.at > p.now {
-			p.nextExpiry = next.at
-			return
+// expire lets go of what is due.
+func (d *delayLine) expire() int64 {
+	for len(d.later) > 0 && d.active() {
+		next := d.later[0]
+		if next.at > d.now {
+			return next.at
 		}
-		if !p.canDiscard() {
-			return // until others have left
+		if !d.letters.canDiscard() {
+			break // until others have left
 		}
-		heap.Pop(&p.later)
-		if p.stillHolds(next) {
-			p.addDeadLetter(next.seq, pendingLetter{reason: ReasonExpired})
-			p.discarded++
+		heap.Pop(&d.later)
+		if d.stillHolds(next) {
+			d.letters.forward(next.seq, 0)
+			d.discarded++
 		}
 	}
+	return 0
 }
 
 // stillHolds is false for a message that was purged.
-func (p *Process) stillHolds(l later) bool {
-	at, there := p.b.Next(l.seq)
+func (d *delayLine) stillHolds(l later) bool {
+	at, there := d.b.Next(l.seq)
 	return there && at == l.seq
 }
 
-// overdue are the messages that are due, and that release has not come to yet.
-func (p *Process) overdue() (seqs []uint64) {
-	for _, l := range p.later {
-		if l.at <= p.now && p.deadLetters[l.seq] == nil && p.stillHolds(l) {
+// overdue are the messages that are due, and that expire has not come to yet.
+func (d *delayLine) overdue() (seqs []uint64) {
+	for _, l := range d.later {
+		if l.at <= d.now && !d.letters.has(l.seq) && d.stillHolds(l) {
 			seqs = append(seqs, l.seq)
 		}
 	}

@@ -13,7 +13,11 @@
 // (attach.go), and only when every node that is up has attached does anything become ready (mirroring.md, "Failover, as a client sees
 // it").
 //
-// What arguments and policies say comes as Options (what never changes) and Settings (what may): time to live (expiry.go),
-// limits (limits.go), priorities (priority.go), single active consumer (turns.go), dead letters (letters.go). Time is an
-// input (SetTime), and Wake says when the process wants to be asked again.
+// What arguments and policies say comes as Options (what never changes) and Settings (what may). Time is an input
+// (SetTime), and Wake says when the process wants to be asked again.
+//
+// The parts of a Process share its term. Its kind says what becomes of stored
+// messages: plain, table, delayLine or stream. ready orders them, attempts counts their deliveries, letters sends the
+// dead ones on, and restores counts those of backups. node is the session with one node, and consumers and turns choose
+// who gets the next message. A [Restore] fills the queue from outside.
 package queue

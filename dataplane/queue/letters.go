@@ -2,18 +2,21 @@ package queue
 
 import (
 	"warren/dataplane/backingqueue"
+	"warren/dataplane/info"
 	"warren/dataplane/message"
+	"warren/dataplane/queue/deque"
 	"warren/dataplane/queue/protocol"
+	"warren/dataplane/traffic"
 )
 
-// Dead letters. A message that dies while there is a dead letter exchange stays where it is, neither ready nor outstanding,
-// until its Letter is stable in all targets; its Remove follows, and when that is stable as well the targets may forget
-// where the letter came from. So a failover of either side repeats the letter, which the targets recognise by its source,
-// or the death, and nothing is lost or doubled (mirroring.md, Origins).
+// Dead letters. A message that dies while there is a dead letter exchange stays where it is, neither ready nor
+// outstanding, until its Letter is stable in all targets; its Remove follows, and when that is stable as well the
+// targets may forget where the letter came from. So a failover of either side repeats the letter, which the targets
+// recognise by its source, or the death, and nothing is lost or doubled (mirroring.md, Origins).
 //
-// At most a window of letters is under way. Beyond it messages wait for their letters as positions, out of the way of what is ready, so
-// that a target that is down delays nobody. Only when very many wait do the others stay at the head, and the publishers wait in the end
-// (field report B56).
+// At most a window of letters is under way. Beyond it messages wait for their letters as positions, out of the way of
+// what is ready, so that a target that is down delays nobody. Only when very many wait do the others stay at the head,
+// and the publishers wait in the end (field report B56).
 
 // Letter is a message that died and is to be published to the dead letter exchange.
 type Letter struct {
@@ -21,7 +24,8 @@ type Letter struct {
 	Again    bool // an earlier master may have sent it
 	Reason   Reason
 	Message  message.Message
-	// Restored: the message is of a restore that has not ended. Its targets are to keep it on disk, also if it is transient.
+	// Restored: the message is of a restore that has not ended. Its targets are to keep it on disk, also if it is
+	// transient.
 	Restored bool
 }
 
@@ -41,10 +45,8 @@ type pendingLetter struct {
 	sent   bool
 	parked bool // sent, and takes no room in the window
 	lost   bool // no queue has taken it
-	// The Ack that rejected it, if any: it is stable only when the message is removed.
-	node    *node
-	session uint64
-	ack     uint64
+	// rejection is the Ack that rejected it, if any. That is stable only when the message is removed.
+	rejection ackRef
 }
 
 // removedLetter are letters that all targets have; op removes their messages.
@@ -57,251 +59,267 @@ const (
 	// letterCount and letterBytes are how much may be under way to the dead letter exchange.
 	letterCount = 512
 	letterBytes = 4 << 20
-	// pendingLetters is how many messages may wait for their letters. Each costs some 200 bytes of memory; the message is in the store.
+	// pendingLetters is how many messages may wait for their letters. Each costs some 200 bytes of memory; the message
+	// is in the store.
 	pendingLetters = 1 << 20
 	// discardBudget is how many messages become letters in one Flush.
 	discardBudget = 4096
 )
 
+// letters keeps the messages that have died until their targets have them.
+type letters struct {
+	*term
+	stats *statistics
+	// left, if not nil, is told of each message whose letter has ended.
+	left func(seq uint64)
+
+	pending       map[uint64]*pendingLetter
+	bytes         int64               // of the bodies of pending
+	unsent        deque.Deque[uint64] // positions of pending
+	held          []uint64            // positions that a restore keeps from being sent, in their order
+	behindBarrier int                 // of unsent, from the front: those that wait for barrier
+	barrier       Op
+	out           int // letters in the window
+	outBytes      int64
+	removed       deque.Deque[removedLetter]
+	awaited       bool // see LettersAwaited
+}
+
 // canDiscard tells whether messages may be dropped from the head now: without a dead letter exchange always.
-func (p *Process) canDiscard() bool {
-	return !p.set.DeadLetter || len(p.deadLetters) < p.opt.PendingLetters && p.discarded < discardBudget
+func (l *letters) canDiscard() bool {
+	return !l.set.DeadLetter || len(l.pending) < l.opt.PendingLetters && l.discarded < discardBudget
 }
 
-// discard ends a message that was taken off the head: it is added to what is to be removed, or becomes a dead letter.
-func (p *Process) discard(rs []backingqueue.Range, e *backingqueue.Entry, reason Reason) []backingqueue.Range {
-	if !p.set.DeadLetter {
-		p.died(reason, false, 1)
-		return addRange(rs, e.Seq)
-	}
-	p.addDeadLetter(e.Seq, pendingLetter{reason: reason, size: int64(len(e.Message.Body))})
-	if reason == ReasonDropped && !e.Delivered {
-		p.marks = addRange(p.marks, e.Seq) // the next master may have room for it, and deliver it besides its letter
-	}
-	p.discarded++
-	return rs
-}
-
-// addDeadLetter makes a dead letter of a message.
-func (p *Process) addDeadLetter(seq uint64, d pendingLetter) {
-	if old, again := p.deadLetters[seq]; again {
+// add makes a dead letter of a message.
+func (l *letters) add(seq uint64, d pendingLetter) {
+	unmarked := l.b.Returns(seq) <= DeathMark // else a master has parked its letter, and counted it
+	if old, again := l.pending[seq]; again {
 		// A node repeats its rejections in a new session, and must keep them for as long as in the old one.
-		if old.reason == ReasonRejected && !p.holdsRejection(old) && p.b.Returns(seq) <= DeathMark {
-			old.node, old.session, old.ack = d.node, d.session, d.ack
-			p.holdRejection(old)
+		if old.reason == ReasonRejected && !old.rejection.current() && unmarked {
+			old.rejection = d.rejection
+			old.rejection.block()
 		}
 		return
 	}
-	p.holdRejection(&d)
-	if p.b.Returns(seq) <= DeathMark { // else the master that parked its letter has counted it
-		p.died(d.reason, true, 1)
+	d.rejection.block()
+	if unmarked {
+		l.died(d.reason, true, 1)
 	}
-	p.deadLetters[seq] = &d
-	p.deadLetterBytes += d.size
-	p.unsentLetters.Push(seq)
+	l.enqueue(seq, &d)
 }
 
-// reject ends what n rejected with the Ack ack: it is removed, or becomes letters.
-func (p *Process) reject(rs []backingqueue.Range, n *node, session, ack uint64) {
-	if !p.set.DeadLetter {
+// forward implements forwarder.
+func (l *letters) forward(seq uint64, size int64) {
+	if !l.has(seq) {
+		l.enqueue(seq, &pendingLetter{reason: ReasonExpired, size: size})
+	}
+}
+
+func (l *letters) has(seq uint64) bool { return len(l.pending) > 0 && l.pending[seq] != nil }
+
+func (l *letters) enqueue(seq uint64, d *pendingLetter) {
+	l.pending[seq] = d
+	l.bytes += d.size
+	l.unsent.Push(seq)
+}
+
+// died counts messages that are given up.
+func (l *letters) died(reason Reason, lettered bool, n uint64) {
+	cause := [...]info.Cause{
+		ReasonExpired: info.Expired, ReasonDropped: info.OverLength, ReasonRejected: info.Rejected,
+		ReasonDeliveryLimit: info.OverDeliveryLimit,
+	}[reason]
+	fate := traffic.Lettered
+	if !lettered {
+		fate = traffic.Dropped
+	} else if l.set.KeepLetters {
+		fate = traffic.Kept
+	}
+	l.opt.Deaths.Count(cause, l.opt.Attempts != nil, fate, n)
+	l.stats.discards.Count(cause, lettered, n)
+}
+
+// reject ends what an Ack has rejected: it is removed, or becomes letters.
+func (l *letters) reject(rs []backingqueue.Range, by ackRef) {
+	if !l.set.DeadLetter {
 		for _, r := range rs {
-			p.died(ReasonRejected, false, r.Last-r.First+1)
+			l.died(ReasonRejected, false, r.Last-r.First+1)
 		}
-		p.remove(rs, ReasonRejected)
+		l.remove(rs, ReasonRejected)
 		return
 	}
 	for _, r := range rs {
 		for seq := r.First; seq <= r.Last; seq++ {
-			p.addDeadLetter(seq, pendingLetter{reason: ReasonRejected, size: p.sizeOf(seq), node: n, session: session, ack: ack})
+			l.add(seq, pendingLetter{reason: ReasonRejected, size: l.sizeOf(seq), rejection: by})
 		}
 	}
 }
 
-// sizeOf is the size of a body where it matters.
-func (p *Process) sizeOf(seq uint64) int64 {
-	if !p.set.MaxBytes.Set {
-		return 0
+// send gives letters to the owner as far as the window allows, once everything that was broadcast before they died is
+// stable: else a failover might lose the message here alone, and its publisher's repeat would die again at another
+// position.
+func (l *letters) send() {
+	if l.behindBarrier == 0 && l.unsent.Len() > 0 {
+		l.behindBarrier = l.unsent.Len()
+		l.remove(emptyRemoval(), ReasonDropped)
+		l.barrier = l.lastOp
 	}
-	e, _, err := p.b.Get(seq)
-	if err != nil {
-		p.fail("read a message", err)
-	}
-	return int64(len(e.Message.Body))
-}
-
-// sendLetters gives letters to the owner as far as the window allows, once everything that was broadcast before they died is
-// stable: else a failover might lose the message here alone, and its publisher's repeat would die again at another position.
-func (p *Process) sendLetters() {
-	if p.behindBarrier == 0 && p.unsentLetters.Len() > 0 {
-		p.behindBarrier = p.unsentLetters.Len()
-		p.remove(emptyRemoval(), ReasonDropped)
-		p.barrier = p.lastOp
-	}
-	for p.active() && p.lettersDue() {
-		seq := p.unsentLetters.Pop()
-		p.behindBarrier--
-		d := p.deadLetters[seq]
+	for l.active() && l.due() {
+		seq := l.unsent.Pop()
+		l.behindBarrier--
+		d := l.pending[seq]
 		if d == nil || d.sent {
 			continue
 		}
-		restore := p.restoreOf(seq)
+		restore := l.restores.of(seq)
 		if restore != nil && restore.holds && !d.byConsumer() {
-			p.heldLetters = append(p.heldLetters, seq)
+			l.held = append(l.held, seq)
 			continue
 		}
-		e, ok, err := p.b.Get(seq)
+		e, ok, err := l.b.Get(seq)
 		if err != nil {
-			p.fail("read a message", err)
+			l.fail("read a message", err)
 			return
 		}
 		if !ok { // somebody else acknowledged it
-			p.forgetDeadLetter(seq, d)
+			l.forget(seq, d)
 			continue
 		}
 		d.sent, d.weight = true, int64(message.Size(&e.Message))
-		p.letterBytes += d.weight
-		p.lettersOut++
-		epoch := p.b.EpochOf(seq)
-		p.outs = append(p.outs, Output{Kind: DeadLetter, Letter: Letter{
-			Position: protocol.Position{Epoch: epoch, Seq: seq}, Again: epoch != p.epoch, Reason: d.reason, Message: e.Message,
-			Restored: restore != nil,
+		l.outBytes += d.weight
+		l.out++
+		epoch := l.b.EpochOf(seq)
+		l.outs = append(l.outs, Output{Kind: DeadLetter, Letter: Letter{
+			Position: protocol.Position{Epoch: epoch, Seq: seq}, Again: epoch != l.epoch, Reason: d.reason,
+			Message: e.Message, Restored: restore != nil,
 		}})
 	}
 }
 
-// lettersDue tells whether a letter may be sent now.
-func (p *Process) lettersDue() bool {
-	return p.behindBarrier > 0 && p.barrier <= p.stable && p.lettersOut < p.opt.Letters && p.letterBytes < letterBytes
+// due tells whether a letter may be sent now.
+func (l *letters) due() bool {
+	return l.behindBarrier > 0 && l.barrier <= l.stable && l.out < l.opt.Letters && l.outBytes < letterBytes
 }
 
-// emptyRemoval is a barrier: once it is stable, so is everything that was broadcast before it.
-func emptyRemoval() []backingqueue.Range { return []backingqueue.Range{{}} }
-
-// forgetDeadLetter drops the letter of a message that is gone; the Ack that waits for it is stable with everything removed so far.
-func (p *Process) forgetDeadLetter(seq uint64, d *pendingLetter) {
-	delete(p.deadLetters, seq)
-	p.deadLetterBytes -= d.size
-	p.leaveWindow(d)
-	p.releaseRejection(d)
-	if p.keyed() {
-		p.rowLeft(seq)
+// forget drops the letter of a message that is gone; the Ack that waits for it is stable with everything removed so
+// far.
+func (l *letters) forget(seq uint64, d *pendingLetter) {
+	delete(l.pending, seq)
+	l.bytes -= d.size
+	l.leaveWindow(d)
+	d.rejection.unblock()
+	if l.left != nil {
+		l.left(seq)
 	}
 }
 
-func (p *Process) leaveWindow(d *pendingLetter) {
+func (l *letters) leaveWindow(d *pendingLetter) {
 	if d.sent && !d.parked {
 		d.parked = true
-		p.letterBytes -= d.weight
-		p.lettersOut--
+		l.outBytes -= d.weight
+		l.out--
 	}
 }
 
-// holdRejection keeps the Ack that rejected a message from becoming stable, unless its session has ended: then the node sends
-// it again.
-func (p *Process) holdRejection(d *pendingLetter) {
-	if p.holdsRejection(d) {
-		d.node.acks.At(int(d.ack-d.node.firstAck)).missing++
-	}
-}
+// LettersParked says that letters of this term wait for their targets: the owner has let go of their messages, and
+// reads them with LetterAt.
+func (p *Process) LettersParked(positions []protocol.Position) { p.letters.park(positions) }
 
-// holdsRejection tells whether an Ack of a present session waits for the letter.
-func (p *Process) holdsRejection(d *pendingLetter) bool {
-	return d.ack != 0 && d.session == d.node.session && p.nodes[d.node.id] == d.node
-}
-
-// releaseRejection lets the Ack that rejected a message become stable with everything removed so far.
-func (p *Process) releaseRejection(d *pendingLetter) {
-	defer func() { d.ack = 0 }()
-	if p.holdsRejection(d) {
-		b := d.node.acks.At(int(d.ack - d.node.firstAck))
-		b.missing--
-		b.op = p.lastOp
-		p.releaseAcks(d.node)
-	}
-}
-
-// LettersParked says that letters of this term wait for their targets: the owner has let go of their messages, and reads them with LetterAt.
-func (p *Process) LettersParked(positions []protocol.Position) {
+func (l *letters) park(positions []protocol.Position) {
 	var marked []*pendingLetter
 	for _, at := range positions {
-		d := p.deadLetters[at.Seq]
-		if d == nil || !d.sent || !p.active() {
+		d := l.pending[at.Seq]
+		if d == nil || !d.sent || !l.active() {
 			continue
 		}
-		p.leaveWindow(d)
-		if p.set.KeepLetters && p.set.Majority && d.reason != ReasonExpired {
-			p.b.SetReturns(at.Seq, DeathMark+int(d.reason))
+		l.leaveWindow(d)
+		if l.set.KeepLetters && l.set.Majority && d.reason != ReasonExpired {
+			l.b.SetReturns(at.Seq, DeathMark+int(d.reason))
 			marked = append(marked, d)
 		}
 	}
 	if len(marked) > 0 {
-		p.remove(emptyRemoval(), ReasonDropped) // a node may forget its rejection only when every copy has the mark
+		l.remove(emptyRemoval(), ReasonDropped) // a node may forget its rejection only when every copy has the mark
 	}
 	for _, d := range marked {
-		if p.active() {
-			p.releaseRejection(d)
+		if l.active() {
+			d.rejection.unblock()
 		}
 	}
 }
 
 // LetterAt reads a letter that was sent in this term; ok is false if the queue does not hold its message any more.
-func (p *Process) LetterAt(at protocol.Position) (l Letter, ok bool) {
-	d := p.deadLetters[at.Seq]
-	if d == nil || !p.active() {
-		return l, false
+func (p *Process) LetterAt(at protocol.Position) (l Letter, ok bool) { return p.letters.reread(at) }
+
+func (l *letters) reread(at protocol.Position) (Letter, bool) {
+	d := l.pending[at.Seq]
+	if d == nil || !l.active() {
+		return Letter{}, false
 	}
-	e, ok, err := p.b.Get(at.Seq)
-	if p.fail("read a message", err); !ok {
-		p.forgetDeadLetter(at.Seq, d)
-		return l, false
+	e, ok := l.read(at.Seq)
+	if !ok {
+		l.forget(at.Seq, d)
+		return Letter{}, false
 	}
-	return Letter{Position: at, Again: true, Reason: d.reason, Message: e.Message, Restored: p.restoreOf(at.Seq) != nil}, true
+	restored := l.restores.of(at.Seq) != nil
+	return Letter{Position: at, Again: true, Reason: d.reason, Message: e.Message, Restored: restored}, true
 }
 
-// LettersDone says that letters of this term are stable in all their targets, or have none. LettersBuried follows for each.
+// LettersDone says that letters of this term are stable in all their targets, or have none. LettersConfirmed follows
+// for each.
 func (p *Process) LettersDone(positions []protocol.Position) error {
 	if !p.active() {
 		return p.err
 	}
-	p.countLetters(positions)
+	for _, at := range positions {
+		if d := p.letters.pending[at.Seq]; d != nil && d.sent {
+			p.letterArrived(at.Seq)
+		}
+	}
+	p.letters.finish(positions)
+	return p.err
+}
+
+// finish removes the messages of letters that all targets have.
+func (l *letters) finish(positions []protocol.Position) {
+	l.countRestored(positions)
 	byReason := map[Reason][]backingqueue.Range{}
 	for _, at := range positions {
-		if d := p.deadLetters[at.Seq]; d != nil && d.sent {
+		if d := l.pending[at.Seq]; d != nil && d.sent {
 			reason := d.reason
 			// A restored message that was rejected before its backup must not count as consumed since.
-			if reason == ReasonDeliveryLimit || reason == ReasonRejected && !d.byConsumer() && p.restoreOf(at.Seq) != nil {
+			if reason == ReasonDeliveryLimit ||
+				reason == ReasonRejected && !d.byConsumer() && l.restores.of(at.Seq) != nil {
 				reason = ReasonDropped
 			}
 			byReason[reason] = addRange(byReason[reason], at.Seq)
 		}
 	}
 	for _, reason := range []Reason{ReasonRejected, ReasonExpired, ReasonDropped} {
-		p.remove(byReason[reason], reason)
+		l.remove(byReason[reason], reason)
 	}
 	for _, at := range positions {
-		if d := p.deadLetters[at.Seq]; d != nil && d.sent {
-			p.forgetDeadLetter(at.Seq, d)
-			p.letterArrived(at.Seq)
+		if d := l.pending[at.Seq]; d != nil && d.sent {
+			l.forget(at.Seq, d)
 		}
 	}
-	if p.lastOp > p.stable {
-		p.removedLetters.Push(removedLetter{p.lastOp, positions})
+	if l.lastOp > l.stable {
+		l.removed.Push(removedLetter{l.lastOp, positions})
 	} else {
-		p.outs = append(p.outs, Output{Kind: LettersConfirmed, Positions: positions})
-	}
-	return p.err
-}
-
-// confirmLetters reports the letters that nobody will ever send again.
-func (p *Process) confirmLetters() {
-	for p.removedLetters.Len() > 0 && p.removedLetters.At(0).op <= p.stable {
-		p.outs = append(p.outs, Output{Kind: LettersConfirmed, Positions: p.removedLetters.At(0).positions})
-		p.removedLetters.Pop()
+		l.outs = append(l.outs, Output{Kind: LettersConfirmed, Positions: positions})
 	}
 }
 
-// Forgotten tells, of positions of letters that a target remembers, which this master does not hold any more and so never
-// sends again. ok is false if it cannot tell now.
+// confirm reports the letters that nobody will ever send again.
+func (l *letters) confirm() {
+	for l.removed.Len() > 0 && l.removed.At(0).op <= l.stable {
+		l.outs = append(l.outs, Output{Kind: LettersConfirmed, Positions: l.removed.At(0).positions})
+		l.removed.Pop()
+	}
+}
+
+// Forgotten tells, of positions of letters that a target remembers, which this master does not hold any more and so
+// never sends again. ok is false if it cannot tell now.
 func (p *Process) Forgotten(positions []protocol.Position) (gone []protocol.Position, ok bool) {
 	if p.state != serving || p.err != nil || p.stable < p.lastOp {
 		return nil, false
@@ -315,33 +333,20 @@ func (p *Process) Forgotten(positions []protocol.Position) (gone []protocol.Posi
 	return gone, true
 }
 
-// Sources are the letters that this queue, as their target, remembers.
-func (p *Process) Sources() (ids []backingqueue.OriginID) {
-	if p.table == nil || p.state != serving || !p.sources {
-		return nil
-	}
-	p.sources = false
-	for _, line := range p.table.Origins() {
-		if IsLetter(line.ID) {
-			p.sources = true
-			ids = append(ids, line.ID)
-		}
-	}
-	return ids
+func (l *letters) underWay() bool {
+	return l.unsent.Len() > 0 || l.out > 0 || l.awaited || l.set.KeepLetters && len(l.pending) > 0
 }
 
-// ForgetSources drops letters' origins that will never send again.
-func (p *Process) ForgetSources(ids []backingqueue.OriginID) error {
-	for _, id := range ids {
-		if p.state != serving || p.err != nil || !IsLetter(id) {
-			continue
-		}
-		if o := p.origins[id]; o != nil {
-			p.detachOrigin(o)
-		} else if p.mayClose(id) {
-			p.voidUpTo(id, 1)
-			p.fail("close an origin", p.b.CloseOrigin(id))
-		}
+// LettersAwaited says whether parked letters are on their way to a target that is only silent. It reports whether that
+// is news, after which the owner flushes again.
+func (p *Process) LettersAwaited(awaited bool) (changed bool) {
+	changed, p.letters.awaited = p.letters.awaited != awaited, awaited
+	return changed
+}
+
+// LetterLost says, before LettersDone, that no queue has taken a letter.
+func (p *Process) LetterLost(at protocol.Position) {
+	if d := p.letters.pending[at.Seq]; d != nil {
+		d.lost = true
 	}
-	return p.err
 }

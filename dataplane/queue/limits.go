@@ -10,14 +10,14 @@ import (
 func (p *Process) limited() bool { return p.set.MaxLength.Set || p.set.MaxBytes.Set }
 
 func (p *Process) readyBytes() int64 {
-	return max(0, p.b.Stats().Bytes-p.unackedBytes-p.deadLetterBytes-p.drops.bytes)
+	return max(0, p.b.Stats().Bytes-p.unackedBytes-p.letters.bytes-p.drops.bytes)
 }
 
 // exceeded tells whether so many messages and bytes more than are ready would be too much.
 func (p *Process) exceeded(messages int, bytes int64) bool {
 	s := &p.set
 	if s.KeepLetters {
-		messages, bytes = messages+len(p.deadLetters), bytes+p.deadLetterBytes
+		messages, bytes = messages+len(p.letters.pending), bytes+p.letters.bytes
 	}
 	return s.MaxLength.Set && int64(p.readyCount()+messages) > s.MaxLength.Value ||
 		s.MaxBytes.Set && p.readyBytes()+bytes > s.MaxBytes.Value
@@ -30,15 +30,15 @@ func (p *Process) trim() {
 	}
 	var rs []backingqueue.Range
 	gone, bytes := 0, int64(0)
-	for p.active() && p.canDiscard() && p.exceeded(-gone, -bytes) {
-		l, e, ok := p.first()
+	for p.active() && p.letters.canDiscard() && p.exceeded(-gone, -bytes) {
+		l, e, ok := p.ready.first()
 		if !ok {
 			break
 		}
-		p.popHead(l, e.Seq)
-		before := len(p.deadLetters)
-		rs = p.discard(rs, &e, ReasonDropped)
-		if len(p.deadLetters) == before { // else it does not count as ready any more
+		p.ready.popHead(l, e.Seq)
+		before := len(p.letters.pending)
+		rs = p.plain.discard(rs, &e, ReasonDropped)
+		if len(p.letters.pending) == before { // else it does not count as ready any more
 			gone, bytes = gone+1, bytes+int64(len(e.Message.Body))
 		}
 	}
@@ -61,7 +61,7 @@ func (p *Process) crowded(item *protocol.PublishItem) bool {
 	if !p.exceeded(1, int64(len(item.Message.Body))) {
 		return false
 	}
-	room := int64(p.opt.PendingLetters - len(p.deadLetters))
+	room := int64(p.opt.PendingLetters - len(p.letters.pending))
 	return room <= 0 || p.set.MaxLength.Set && int64(p.readyCount())+1-p.set.MaxLength.Value > room
 }
 
@@ -74,22 +74,20 @@ func (p *Process) judge(o *originState, item *protocol.PublishItem) verdict {
 		return wait // its source keeps it, and would take a refusal for the end
 	case p.short:
 		return refuse
-	case p.adoptedTwice(o, &item.Message):
-		return refuse
-	case p.keyed():
-		return p.judgeChange(&item.Message)
+	case p.ready.closed:
+		return p.kind.admit(o, &item.Message)
 	case p.ready.bias.holds() && !IsLetter(o.id):
 		return wait
 	case !p.limited():
 		return accept
-	case o.marked(AdoptMark):
+	case o.marked(protocol.AdoptMark):
 		p.spared = p.limits()
 		return accept
 	}
 	p.spared = limits{}
 	if p.set.Overflow == DropHead {
-		// What is to be dropped stays until its letters have left; only other queues' dead letters may come meanwhile, or two
-		// full queues might wait for each other for ever.
+		// What is to be dropped stays until its letters have left; only other queues' dead letters may come meanwhile,
+		// or two full queues might wait for each other for ever.
 		if p.set.DeadLetter && !IsLetter(o.id) && p.crowded(item) {
 			return waitLong
 		}
@@ -100,8 +98,13 @@ func (p *Process) judge(o *originState, item *protocol.PublishItem) verdict {
 		return accept
 	case p.state == gathering || p.someRoom() && p.readyCount() > 0:
 		return wait // nobody knows yet what is ready, or it is about to be delivered
-	case p.set.Overflow == RejectPublishDLX && p.set.DeadLetter && !o.marked(ResendMark) && !o.kept:
+	case p.set.Overflow == RejectPublishDLX && p.set.DeadLetter && !o.marked(protocol.ResendMark) && !o.kept:
 		return deadLetter
 	}
 	return refuse
 }
+
+// limits are those of a queue's length and of its bytes.
+type limits [2]Limit
+
+func (p *Process) limits() limits { return limits{p.set.MaxLength, p.set.MaxBytes} }

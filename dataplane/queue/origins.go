@@ -7,10 +7,10 @@ import (
 	"warren/dataplane/queue/protocol"
 )
 
-// When an origin may be closed. Its line in the table does two things: it recognises repeats, which a channel that is gone
-// does not send; and it finds, by origin and number, a message that a node knows by the position which it had under an
-// earlier master. So it stays as long as a node has such a message outstanding (a pin), and before every node has attached,
-// when nobody knows who has what.
+// When an origin may be closed. Its line in the table does two things: it recognises repeats, which a channel that is
+// gone does not send; and it finds, by origin and number, a message that a node knows by the position which it had
+// under an earlier master. So it stays as long as a node has such a message outstanding (a pin), and before every node
+// has attached, when nobody knows who has what.
 
 // pin keeps the origin open for a message that is outstanding under another position than it has here.
 func (p *Process) pin(id backingqueue.OriginID) *backingqueue.OriginID {
@@ -49,10 +49,10 @@ func (p *Process) mayClose(id backingqueue.OriginID) bool {
 
 // closeOrphans drops origins that no channel here belongs to: their node is down, or has attached without them.
 func (p *Process) closeOrphans() {
-	if p.table == nil || p.state != serving {
+	if p.originTable == nil || p.state != serving {
 		return
 	}
-	for _, line := range p.table.Origins() {
+	for _, line := range p.originTable.Origins() {
 		id := protocol.NodeID{Name: line.ID.Node, Incarnation: line.ID.Incarnation}
 		n := p.nodes[id]
 		if line.ID.Node == "" || p.origins[line.ID] != nil || (p.isUp(id) && (n == nil || !n.attached)) || !p.mayClose(line.ID) {
@@ -74,4 +74,35 @@ func (p *Process) originsWhere(which func(*originState) bool) []*originState {
 		return compareMissing(missingKey{origin: os[i].id}, missingKey{origin: os[j].id}) < 0
 	})
 	return os
+}
+
+// Sources are the letters that this queue, as their target, remembers.
+func (p *Process) Sources() (ids []backingqueue.OriginID) {
+	if p.originTable == nil || p.state != serving || !p.sources {
+		return nil
+	}
+	p.sources = false
+	for _, line := range p.originTable.Origins() {
+		if IsLetter(line.ID) {
+			p.sources = true
+			ids = append(ids, line.ID)
+		}
+	}
+	return ids
+}
+
+// ForgetSources drops letters' origins that will never send again.
+func (p *Process) ForgetSources(ids []backingqueue.OriginID) error {
+	for _, id := range ids {
+		if p.state != serving || p.err != nil || !IsLetter(id) {
+			continue
+		}
+		if o := p.origins[id]; o != nil {
+			p.detachOrigin(o)
+		} else if p.mayClose(id) {
+			p.voidUpTo(id, 1)
+			p.fail("close an origin", p.b.CloseOrigin(id))
+		}
+	}
+	return p.err
 }

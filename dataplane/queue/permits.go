@@ -31,16 +31,16 @@ type taker struct {
 
 // mayRead asks for room before a large message is read. Small messages mostly follow each other, and are spared the
 // look into the index.
-func (t *taker) mayRead(p *Process) bool {
-	permits := p.opt.Permits
+func (t *taker) mayRead(r *ready) bool {
+	permits := r.opt.Permits
 	if permits == nil {
 		return true
 	}
-	if t.waits = t.unacked >= memory.Hoard && !permits.MayHoard(t.node.id); t.waits || p.ready.small {
+	if t.waits = t.unacked >= memory.Hoard && !permits.MayHoard(t.node.id); t.waits || r.small {
 		return !t.waits
 	}
-	for l := p.ready.count() - 1; l >= 0; l-- {
-		if seq, _, ok := p.headOf(l); ok {
+	for l := r.count() - 1; l >= 0; l-- {
+		if seq, _, ok := r.headOf(l); ok {
 			body := permits.BodySize(seq)
 			t.waits = body > memory.Allowance && !permits.Room(t.node.id, body)
 			break
@@ -50,16 +50,16 @@ func (t *taker) mayRead(p *Process) bool {
 }
 
 // take counts a message that was read, if there is room for it.
-func (t *taker) take(p *Process, e *backingqueue.Entry) bool {
-	permits := p.opt.Permits
+func (t *taker) take(r *ready, e *backingqueue.Entry) bool {
+	permits := r.opt.Permits
 	if permits == nil {
 		return true
 	}
 	body, size := int64(len(e.Message.Body)), protocol.Size(&e.Message)
-	p.ready.small = !memory.IsLarge(body)
+	r.small = !memory.IsLarge(body)
 	room := permits.Room(t.node.id, body)
 	if t.waits = !room && (t.overdrawn || size > memory.Allowance); t.waits {
-		p.ready.small = body <= memory.Allowance
+		r.small = body <= memory.Allowance
 		return false
 	}
 	t.overdrawn = !room

@@ -6,46 +6,45 @@ import (
 	"warren/dataplane/backingqueue"
 )
 
-// Priority queues. Each level's ready messages are known by position: eight bytes or less each. After a promotion the levels
-// are made again from what is there before anything is delivered.
+// Priority queues. Each level's ready messages are known by position: eight bytes or less each. After a promotion the
+// levels are made again from what is there before anything is delivered.
 
 // scanBatch is how many messages one Flush reads to make the levels.
 const scanBatch = 2048
 
-func (p *Process) levelOf(priority uint8) int { return min(int(priority), len(p.ready.levels)-1) }
+func (r *ready) levelOf(priority uint8) int { return min(int(priority), len(r.levels)-1) }
 
 // scan makes the levels; it reports whether there is more to read.
-func (p *Process) scan() (more bool) {
-	r := &p.ready
+func (r *ready) scan() (more bool) {
 	if r.levels == nil || r.scanned {
 		return false
 	}
 	for range scanBatch {
-		seq, ok := p.b.Next(r.cursor)
+		seq, ok := r.b.Next(r.cursor)
 		if !ok {
 			r.scanned = true
 			return false
 		}
 		r.cursor = seq + 1
-		if p.taken(seq) {
+		if r.takers.taken(seq) {
 			continue
 		}
-		e, ok, err := p.b.Get(seq)
+		e, ok, err := r.b.Get(seq)
 		if err != nil {
-			p.fail("read a message", err)
+			r.fail("read a message", err)
 			return false
 		}
 		if ok {
-			p.ready.add(p.levelOf(e.Message.Priority), seq)
+			r.add(r.levelOf(e.Message.Priority), seq)
 		}
 	}
 	return true
 }
 
 // published makes a new message ready.
-func (p *Process) published(seq uint64, priority uint8) {
-	if r := &p.ready; r.levels != nil && r.scanned {
-		r.add(p.levelOf(priority), seq)
+func (r *ready) published(seq uint64, priority uint8) {
+	if r.levels != nil && r.scanned {
+		r.add(r.levelOf(priority), seq)
 		r.cursor = seq + 1
 	}
 }
@@ -59,26 +58,22 @@ func (r *ready) add(l int, seq uint64) {
 	line.Push(backingqueue.Range{First: seq, Last: seq})
 }
 
-func (p *Process) giveBackLevel(seq uint64) {
-	r := &p.ready
+func (r *ready) giveBackLevel(seq uint64) {
 	if !r.scanned && seq >= r.cursor {
 		r.redelivered[seq] = struct{}{} // scan finds it
 		return
 	}
-	e, ok, err := p.b.Get(seq)
-	if err != nil {
-		p.fail("read a message", err)
-	} else if ok {
+	if e, ok := r.read(seq); ok {
 		r.redelivered[seq] = struct{}{}
-		heap.Push(&r.levels[p.levelOf(e.Message.Priority)].returned, seq)
+		heap.Push(&r.levels[r.levelOf(e.Message.Priority)].returned, seq)
 	}
 }
 
-func (p *Process) headOfLevel(l int) (seq uint64, again, ok bool) {
-	v := &p.ready.levels[l]
+func (r *ready) headOfLevel(l int) (seq uint64, again, ok bool) {
+	v := &r.levels[l]
 	for len(v.returned) > 0 {
 		seq = v.returned[0]
-		if at, held := p.b.Next(seq); held && at == seq && !p.taken(seq) {
+		if at, held := r.b.Next(seq); held && at == seq && !r.takers.taken(seq) {
 			ok = true
 			break
 		}
@@ -86,13 +81,13 @@ func (p *Process) headOfLevel(l int) (seq uint64, again, ok bool) {
 	}
 	for v.line.Len() > 0 {
 		first := v.line.At(0)
-		at, held := p.b.Next(first.First)
+		at, held := r.b.Next(first.First)
 		if !held || at > first.Last {
 			v.line.Pop()
 			continue
 		}
-		if first.First = at; p.taken(at) {
-			p.dropFirst(l)
+		if first.First = at; r.takers.taken(at) {
+			r.dropFirst(l)
 			continue
 		}
 		if !ok || at < seq {
@@ -100,14 +95,14 @@ func (p *Process) headOfLevel(l int) (seq uint64, again, ok bool) {
 		}
 		break
 	}
-	if ok && len(p.ready.redelivered) > 0 {
-		_, again = p.ready.redelivered[seq]
+	if ok && len(r.redelivered) > 0 {
+		_, again = r.redelivered[seq]
 	}
 	return seq, again, ok
 }
 
-func (p *Process) dropFirst(l int) {
-	line := &p.ready.levels[l].line
+func (r *ready) dropFirst(l int) {
+	line := &r.levels[l].line
 	if first := line.At(0); first.First < first.Last {
 		first.First++
 	} else {
@@ -115,14 +110,13 @@ func (p *Process) dropFirst(l int) {
 	}
 }
 
-func (p *Process) popHeadOfLevel(l int, seq uint64) {
-	r := &p.ready
+func (r *ready) popHeadOfLevel(l int, seq uint64) {
 	v := &r.levels[l]
 	if len(v.returned) > 0 && v.returned[0] == seq {
 		heap.Pop(&v.returned)
 	}
 	if v.line.Len() > 0 && v.line.At(0).First == seq {
-		p.dropFirst(l)
+		r.dropFirst(l)
 	}
 	if len(r.redelivered) > 0 {
 		delete(r.redelivered, seq)

@@ -2,25 +2,22 @@ package queue
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"slices"
-	"sort"
 
 	"warren/dataplane/backingqueue"
-	"warren/dataplane/info"
-	"warren/dataplane/queue/deque"
 	"warren/dataplane/queue/protocol"
 	"warren/dataplane/traffic"
 )
 
 // Options of a Process. Zero windows mean the defaults.
 type Options struct {
-	// AutoDelete: tell LastConsumerGone. HadConsumers: the metadata remember that there was one (so that the queue goes even if
-	// its only consumer died with the old master).
+	// AutoDelete: tell LastConsumerGone. HadConsumers: the metadata remember that there was one (so that the queue goes
+	// even if its only consumer died with the old master).
 	AutoDelete   bool
 	HadConsumers bool
-	// PublishWindow is how much of publishes one node may have under way: what the ring does not take at once waits here.
+	// PublishWindow is how much of publishes one node may have under way: what the ring does not take at once waits
+	// here.
 	PublishWindow protocol.Credit
 	// ConsumerWindow is how much may be under way to one consumer whose channel does not take it.
 	ConsumerWindow protocol.Credit
@@ -30,12 +27,12 @@ type Options struct {
 	SingleActive bool
 	// Delays is not nil if an exchange holds messages back here (delay.go).
 	Delays Delays
-	// Keys is not nil if the queue is a table (keyed.go).
+	// Keys is not nil if the queue is a table (table.go).
 	Keys Keys
 	// Copies and Permits may be nil.
 	Copies  Copies
 	Permits Permits
-	// Log is not nil if the queue is a stream (log.go). Its Backing is a LogBacking then.
+	// Log is not nil if the queue is a stream (stream.go). Its Backing is a LogBacking then.
 	Log Log
 	// Letters is how many dead letters may be under way.
 	Letters int
@@ -66,11 +63,14 @@ type OutputKind uint8
 const (
 	// ToNode: hand Message to the attachment of this queue on Node. Messages to one node keep their order.
 	ToNode OutputKind = iota + 1
-	// FirstConsumer: an auto-delete queue has had a consumer; the metadata should remember it (once per term, unless known).
+	// FirstConsumer: an auto-delete queue has had a consumer; the metadata should remember it (once per term, unless
+	// known).
 	FirstConsumer
-	// LastConsumerGone: an auto-delete queue has lost its last consumer and takes nothing more: delete it. Told again after a while.
+	// LastConsumerGone: an auto-delete queue has lost its last consumer and takes nothing more: delete it. Told again
+	// after a while.
 	LastConsumerGone
-	// Unused: nobody has used the queue for Settings.Expires: delete it if it has no consumer. Told again after a while.
+	// Unused: nobody has used the queue for Settings.Expires: delete it if it has no consumer. Told again after a
+	// while.
 	Unused
 	// DeadLetter: publish Letter to where the queue's dead letters go, and say LettersDone once all targets have it.
 	DeadLetter
@@ -85,136 +85,50 @@ type Output struct {
 	Message protocol.Message
 
 	Letter    Letter              // DeadLetter
-	Positions []protocol.Position // LettersBuried
+	Positions []protocol.Position // LettersConfirmed
 }
 
-type state uint8
-
-const (
-	idle      state = iota // no master here
-	gathering              // promoted; waits for the nodes
-	serving
-	suspended // a planned move is under way
-)
-
-// Process is the queue process. All methods are called by its owner's goroutine.
+// Process is the queue process: it takes the nodes' publishes, acknowledgements and calls, and delivers to their
+// consumers. All methods are called by its owner's goroutine.
 type Process struct {
-	opt   Options
-	b     Backing
-	table OriginTable
-	epoch uint64
-	err   error // the Backing failed
-
-	expiringBelow uint64 // see expiryAwaitsLetters
-
-	// The small fields stand together, which saves a node with many queues some memory.
-	state         state
-	short         bool // too few members are synchronised (SetInSync); it outlives a term
-	doubtful      bool // see Doubt
-	doubtsRepeats bool // see DoubtRepeats
-	expiring      bool // there may be messages that expire
-	waiting       bool // held publishes wait for something else than the ring's window
-	// letterbound: they wait for dead letters to leave or for a majority, which may take long.
-	letterbound    bool
-	sources        bool  // letters may have come here
-	lettersUntil   int64 // how long a deletion waits for dead letters, Unix milliseconds; 0: none has waited
-	lettersAwaited bool  // see LettersAwaited
-	ending         bool  // an auto-delete queue that has lost its last consumer: it only waits for its deletion
-	had            bool
-	toldHad        bool
+	term
+	kind      kind
+	plain     plain // the kind of most queues
+	ready     ready
+	attempts  attempts
+	letters   letters
+	consumers consumers
+	turns     turns
+	life      lifetime
+	stats     statistics
 
 	up      []protocol.NodeID         // sorted
-	largest map[protocol.NodeID]int64 // of nodes of older versions: bytes of a message
-	passed  []*consumer               // that wait because of it
+	largest map[protocol.NodeID]int64 // see Largest
 	nodes   map[protocol.NodeID]*node
 	order   []*node // by name, then incarnation
 
-	origins map[backingqueue.OriginID]*originState
-	missing map[missingKey]*missing
-
+	origins  map[backingqueue.OriginID]*originState
+	missing  map[missingKey]*missing
 	pins     map[backingqueue.OriginID]int
 	unpinned []backingqueue.OriginID
+	sources  bool // letters may have come here
 
-	set     Settings
-	now     int64 // Unix milliseconds
-	lastUse int64 // of the queue
-	// expiredUnused: the owner was told Unused, and nobody has used the queue since.
-	expiredUnused bool
-	tried         uint64 // positions below it had a chance to be delivered
-	nextExpiry    int64
+	waiting     bool // held publishes wait for something else than the ring's window
+	letterbound bool // they wait for dead letters to leave or for a majority, which may take long
+	nextHeldRun int
 	// spared are the limits that adopted messages may exceed, until they change or anybody else publishes.
 	spared limits
 
-	ready        ready
-	later        laterHeap
-	rows         *rows
-	log          logState
 	unacked      map[uint64]unacked
 	unackedBytes int64
+	drops        drops // delivered without acknowledgement
+	stableDue    Op    // as the Backing reported, but a majority is missing
+	nextExpiry   int64 // see kind.expire
 
-	deadLetters     map[uint64]*pendingLetter
-	deadLetterBytes int64
-	discarded       int                 // messages that became letters in this Flush
-	unsentLetters   deque.Deque[uint64] // positions of deadLetters that were not sent
-	behindBarrier   int                 // of unsentLetters, from the front: those that wait for barrier
-	barrier         Op
-	lettersOut      int
-	letterBytes     int64
-	removedLetters  deque.Deque[removedLetter]
-
-	tally  traffic.Tally
-	window traffic.Window
-	growth traffic.Growth
-
-	discards info.Discards
-	restores []openRestore
-	// heldLetters are the positions of deadLetters that a restore keeps from being sent, in their order.
-	heldLetters []uint64
-
-	consumers   consumers
-	moments     uint64 // see moment; it outlives a term
-	calls       []pendingCall
-	purges      []purgeAnswer
-	delayed     int   // Flushes in a row that had more to deliver and left calls waiting
-	frozenBy    *node // a PrepareDelete holds
-	endTold     int64 // when the owner was told that it is ending, Unix milliseconds
-	lastOp      Op
-	stable      Op
-	stableDue   Op // as the Backing reported, but a majority is missing
-	outs        []Output
-	marks       []backingqueue.Range // to be marked delivered
-	carried     []backingqueue.Range // to be marked delivered without an attempt
-	tries       []try                // attempts that leave with this Flush
-	drops       drops                // delivered without acknowledgement
-	defects     uint64
-	nextHeldRun int
-}
-
-// node is what the process knows of one node.
-type node struct {
-	id          protocol.NodeID
-	session     uint64
-	open        bool // Welcome was sent
-	attached    bool
-	awaited     bool // nothing is ready before it has attached
-	refs        map[uint64]*originState
-	held        deque.Deque[protocol.PublishItem]
-	heldLetters deque.Deque[protocol.PublishItem]
-
-	consumers map[uint64]*consumer
-
-	acks      deque.Deque[ackBatch] // numbers firstAck, firstAck+1, …
-	firstAck  uint64
-	unstable  int
-	throttled bool
-	room      int64 // bytes that the link to it takes now
-	crowded   bool  // a consumer waited for room
-
-	confirm      *protocol.Confirm // newest in outs, may still grow
-	deliver      *protocol.Deliver
-	deliverBytes int64
-	deliverItems int      // of the newest batch: the next one is likely to have as many
-	deliverRefs  []uint64 // of deliver.Origins
+	calls    []pendingCall
+	purges   []purgeAnswer
+	delayed  int   // Flushes in a row that had more to deliver and left calls waiting
+	frozenBy *node // a PrepareDelete holds
 }
 
 // unacked is a message that somebody has outstanding. consumer is nil for a get or a consumer that ended.
@@ -244,44 +158,46 @@ func New(opt Options) *Process {
 	if opt.Letters <= 0 {
 		opt.Letters = letterCount
 	}
-	return &Process{opt: opt} // its tables come with its first term: most copies are mirrors for all their lives
+	// Its parts come with its first term: most copies are mirrors for all their lives.
+	return &Process{term: term{opt: opt}}
 }
 
+// reset ends a term. The Backing stays, and all parts stay usable: Resign may be called from within one of its methods.
 func (p *Process) reset() {
-	p.state, p.err = idle, nil // the Backing stays: Resign may be called from within one of its methods
+	t := &p.term
+	t.state, t.err, t.lastOp, t.stable, t.outs = idle, nil, 0, 0, nil
+	t.restores.term = t
+	p.ready = ready{term: t, takers: p, redelivered: map[uint64]struct{}{}}
+	if p.opt.Priorities > 0 {
+		p.ready.levels = make([]level, p.opt.Priorities)
+	}
+	p.attempts = attempts{term: t}
+	p.letters = letters{term: t, stats: &p.stats, pending: map[uint64]*pendingLetter{}}
+	p.plain = plain{term: t, ready: &p.ready, letters: &p.letters, attempts: &p.attempts}
+	p.kind = &p.plain
+	p.consumers, p.turns = consumers{}, turns{term: t, moments: p.turns.moments}
+	p.life = lifetime{had: p.life.had}
+
+	for _, n := range p.order {
+		n.gone = true
+	}
 	p.nodes, p.order = map[protocol.NodeID]*node{}, nil
 	p.origins = map[backingqueue.OriginID]*originState{}
 	p.missing = map[missingKey]*missing{}
 	p.pins, p.unpinned = map[backingqueue.OriginID]int{}, nil
-	p.ready = ready{redelivered: map[uint64]struct{}{}}
-	p.later = nil
-	if p.keyed() {
-		p.rows = newRows()
-	}
-	if p.opt.Priorities > 0 {
-		p.ready.levels = make([]level, p.opt.Priorities)
-	}
-	p.unacked, p.unackedBytes = map[uint64]unacked{}, 0
-	p.deadLetters, p.deadLetterBytes = map[uint64]*pendingLetter{}, 0
-	p.behindBarrier, p.barrier, p.heldLetters = 0, 0, nil
-	p.unsentLetters, p.lettersOut, p.letterBytes = deque.Deque[uint64]{}, 0, 0
-	p.removedLetters = deque.Deque[removedLetter]{}
-	p.tried, p.expiring, p.nextExpiry, p.waiting = 0, false, 0, false
-	p.consumers, p.passed = consumers{}, nil
-	p.calls, p.purges, p.delayed, p.frozenBy, p.ending = nil, nil, 0, nil, false
-	p.lastOp, p.stable, p.stableDue = 0, 0, 0
-	p.outs = nil
-	p.marks, p.carried, p.tries, p.drops = nil, nil, nil, drops{}
-	p.toldHad, p.doubtful, p.doubtsRepeats, p.lettersAwaited, p.lettersUntil = false, false, false, false, 0
+	p.unacked, p.unackedBytes, p.drops = map[uint64]unacked{}, 0, drops{}
+	p.nextExpiry, p.stableDue, p.waiting = 0, 0, false
+	p.calls, p.purges, p.delayed, p.frozenBy = nil, nil, 0, nil
 }
 
-// SetNodes says which nodes (incarnations) the metadata count as up, the own one included. Messages of others are ignored.
-// What a node that went down had outstanding becomes ready again. The process may keep the list, and does not change it.
+// SetNodes says which nodes (incarnations) the metadata count as up, the own one included. Messages of others are
+// ignored. What a node that went down had outstanding becomes ready again. The process may keep the list, and does not
+// change it.
 func (p *Process) SetNodes(up []protocol.NodeID) error {
 	p.up = sortedNodes(up)
 	for _, id := range p.up {
 		if p.active() && p.nodes[id] == nil {
-			p.toNode(p.node(id), &protocol.Ready{Header: protocol.Header{Epoch: p.epoch}})
+			p.node(id).send(&protocol.Ready{Header: protocol.Header{Epoch: p.epoch}})
 		}
 	}
 	if !p.active() {
@@ -295,28 +211,27 @@ func (p *Process) SetNodes(up []protocol.NodeID) error {
 	return p.err
 }
 
-// Promote begins the term of epoch on b. Everything known of an earlier term, outputs included, is forgotten. Unless fresh
-// (nobody can have been given a message of this queue), nothing becomes ready before every node that is up has attached or
-// is down.
+// Promote begins the term of epoch on b. Everything known of an earlier term, outputs included, is forgotten. Unless
+// fresh (nobody can have been given a message of this queue), nothing becomes ready before every node that is up has
+// attached or is down.
 func (p *Process) Promote(b Backing, epoch uint64, fresh bool) error {
 	p.reset()
 	p.b, p.epoch, p.state = b, epoch, gathering
-	p.table, _ = b.(OriginTable)
-	p.had = p.had || p.opt.HadConsumers
-	p.toldHad = p.opt.HadConsumers
-	p.stable = 0
+	p.originTable, _ = b.(OriginTable)
+	p.life.had = p.life.had || p.opt.HadConsumers
+	p.life.toldHad = p.opt.HadConsumers
 	p.used()
-	p.tried, p.expiring = b.Stats().NextSeq, !fresh
+	p.plain.tried, p.plain.expiring = b.Stats().NextSeq, !fresh
 	p.sources = !fresh
-	p.beginLog()
-	p.findRestores()
+	p.chooseKind()
+	p.restores.load()
 	if !fresh { // a mirror may lack the last removals of the term before, so what is gone here is not stable yet
 		p.remove(emptyRemoval(), ReasonDropped)
 	}
 	for _, id := range p.up {
 		n := p.node(id)
 		n.awaited = !fresh
-		p.toNode(n, &protocol.Ready{Header: protocol.Header{Epoch: epoch}, Wait: !fresh})
+		n.send(&protocol.Ready{Header: protocol.Header{Epoch: epoch}, Wait: !fresh})
 	}
 	p.openGate()
 	return p.err
@@ -325,18 +240,18 @@ func (p *Process) Promote(b Backing, epoch uint64, fresh bool) error {
 // anew begins the term again. Its operations go on where they are: what was done may not be stable yet.
 func (p *Process) anew() error {
 	last, stable, due := p.lastOp, p.stable, p.stableDue
-	doubtful, repeats := p.doubtful, p.doubtsRepeats
+	doubtful, repeats := p.attempts.doubtful, p.attempts.doubtsRepeats
 	err := p.Promote(p.b, p.epoch, false)
-	p.doubtful, p.doubtsRepeats = doubtful, repeats
+	p.attempts.doubtful, p.attempts.doubtsRepeats = doubtful, repeats
 	p.lastOp, p.stable, p.stableDue = max(p.lastOp, last), max(p.stable, stable), due
 	return err
 }
 
 // HadConsumers says that the metadata remember a consumer of an auto-delete queue.
-func (p *Process) HadConsumers() { p.opt.HadConsumers, p.had = true, true }
+func (p *Process) HadConsumers() { p.opt.HadConsumers, p.life.had = true, true }
 
-// Suspend stops taking operations because a planned move of the master begins; what is not flushed yet is dropped, since
-// the nodes keep it. Promote (the move failed: KeepMaster) or Resign follows.
+// Suspend stops taking operations because a planned move of the master begins; what is not flushed yet is dropped,
+// since the nodes keep it. Promote (the move failed: KeepMaster) or Resign follows.
 func (p *Process) Suspend() {
 	if p.state != idle {
 		p.state, p.outs, p.calls = suspended, nil, nil
@@ -344,15 +259,16 @@ func (p *Process) Suspend() {
 	}
 }
 
-// Resign forgets everything: another node is master, or the queue is deleted or down. The attachments answer the channels.
+// Resign forgets everything: another node is master, or the queue is deleted or down. The attachments answer the
+// channels.
 func (p *Process) Resign() {
 	if p.b != nil {
 		p.reset()
 	}
 }
 
-// Handle takes a message from a node. Stale epochs and sessions are ignored; messages of a node belong to their receiver.
-// An error comes from the Backing and is final for this term.
+// Handle takes a message from a node. Stale epochs and sessions are ignored; messages of a node belong to their
+// receiver. An error comes from the Backing and is final for this term.
 func (p *Process) Handle(from protocol.NodeID, m protocol.Message) error {
 	if !p.active() || !p.isUp(from) || m.Head().Epoch != p.epoch {
 		return p.err
@@ -365,7 +281,7 @@ func (p *Process) Handle(from protocol.NodeID, m protocol.Message) error {
 	if !n.open || m.Head().Session != n.session {
 		return nil
 	}
-	if p.ending {
+	if p.life.ending {
 		return nil // the queue's deletion answers
 	}
 	if p.frozenBy != nil {
@@ -393,27 +309,28 @@ func (p *Process) Handle(from protocol.NodeID, m protocol.Message) error {
 	return p.err
 }
 
-// LinkUp says that messages can be sent to a node: if it has not attached, it is asked to (what said so before may be lost).
+// LinkUp says that messages can be sent to a node: if it has not attached, it is asked to (what said so before may be
+// lost).
 func (p *Process) LinkUp(id protocol.NodeID) {
 	if !p.active() || !p.isUp(id) {
 		return
 	}
 	if n := p.node(id); !n.attached {
-		p.toNode(n, &protocol.Ready{Header: protocol.Header{Epoch: p.epoch}, Wait: n.awaited})
+		n.send(&protocol.Ready{Header: protocol.Header{Epoch: p.epoch}, Wait: n.awaited})
 	}
 }
 
-// LinkDown says that the link to a node broke: nothing is delivered to it until it attaches again. The node says so itself
-// by its next Hello; this only spares deliveries that would be lost, and given back redelivered.
+// LinkDown says that the link to a node broke: nothing is delivered to it until it attaches again. The node says so
+// itself by its next Hello; this only spares deliveries that would be lost, and given back redelivered.
 func (p *Process) LinkDown(id protocol.NodeID) {
 	if n := p.nodes[id]; n != nil {
 		n.open, n.attached = false, false
 	}
 }
 
-// Room says how many bytes the way to a node takes now. Beyond that its consumers are given nothing until the next call, and others are
-// served. It is to be called after messages were sent to the node, and when a way that was full has room again. It returns whether
-// consumers were waiting for this room: then Flush must be called again.
+// Room says how many bytes the way to a node takes now. Beyond that its consumers are given nothing until the next
+// call, and others are served. It is to be called after messages were sent to the node, and when a way that was full
+// has room again. It returns whether consumers were waiting for this room: then Flush must be called again.
 func (p *Process) Room(id protocol.NodeID, bytes int64) (waited bool) {
 	n := p.nodes[id]
 	if n == nil {
@@ -423,32 +340,15 @@ func (p *Process) Room(id protocol.NodeID, bytes int64) (waited bool) {
 		return false
 	}
 	n.crowded = false
-	p.activateNode(n)
+	n.activate()
 	return true
 }
 
-// Largest says that a node of an older version takes no larger messages: they wait for consumers of other nodes.
-func (p *Process) Largest(id protocol.NodeID, bytes int64) {
-	if p.largest == nil {
-		p.largest = map[protocol.NodeID]int64{}
-	}
-	p.largest[id] = bytes
-}
-
-// fits says whether the node takes the message that is to be delivered next.
-func (p *Process) fits(n *node) bool {
-	most := p.largest[n.id]
-	if most == 0 {
-		return true
-	}
-	_, e, ok := p.first()
-	return !ok || protocol.Size(&e.Message) <= most
-}
-
 // Flush returns the outputs in order, after having delivered what is ready as far as consumers have room. allowed is
-// false while the master does not hold its leases: then nothing is delivered and the outputs wait. Reading messages may take
-// longer than a lease lasts, so still is asked whether the leases are held before what was delivered leaves; if not, nothing
-// leaves, the outputs are forgotten, and the nodes attach anew, as after a promotion. more: there is more to deliver at once; call again.
+// false while the master does not hold its leases: then nothing is delivered and the outputs wait. Reading messages may
+// take longer than a lease lasts, so still is asked whether the leases are held before what was delivered leaves; if
+// not, nothing leaves, the outputs are forgotten, and the nodes attach anew, as after a promotion. more: there is more
+// to deliver at once; call again.
 func (p *Process) Flush(allowed bool, still func() bool) (outs []Output, more bool, err error) {
 	if p.err != nil || !allowed {
 		return nil, false, p.err
@@ -465,8 +365,10 @@ func (p *Process) Flush(allowed bool, still func() bool) (outs []Output, more bo
 		if p.err == nil && len(p.outs) > 0 && !still() {
 			return nil, false, p.anew()
 		}
-		p.delivered()
-	} else if p.ending && p.now >= p.endTold+retryUnused {
+		p.attempts.store()
+		p.remove(p.drops.ranges, ReasonAcked)
+		p.drops = drops{}
+	} else if p.life.ending && p.now >= p.life.endTold+retryUnused {
 		p.tellEnd()
 	}
 	if p.err != nil {
@@ -479,7 +381,7 @@ func (p *Process) Flush(allowed bool, still func() bool) (outs []Output, more bo
 
 // Due tells whether an event of the Backing since the last Flush gave something to do: then Flush must be called again.
 func (p *Process) Due() bool {
-	return p.err == nil && (len(p.outs) > 0 || p.delivers() && p.lettersDue())
+	return p.err == nil && (len(p.outs) > 0 || p.delivers() && p.letters.due())
 }
 
 // maxDelayed is how many Flushes calls wait where consumers take a long backlog.
@@ -487,12 +389,12 @@ const maxDelayed = 4
 
 // work delivers, serves calls, and delivers again what these have changed.
 func (p *Process) work() (more bool) {
-	if p.scan() || p.scanWaiting() || p.readRows() {
+	if p.kind.load() {
 		return true
 	}
 	p.discarded = 0
-	if !p.lettersUnderWay() {
-		p.lettersUntil = 0
+	if !p.letters.underWay() {
+		p.life.lettersUntil = 0
 	}
 	more = p.offer()
 	if len(p.calls) > 0 {
@@ -503,13 +405,13 @@ func (p *Process) work() (more bool) {
 			}
 		}
 	}
-	p.sendLetters()
+	p.letters.send()
 	return more || p.discarded >= discardBudget
 }
 
 // offer delivers, and does what follows from what could not be delivered.
 func (p *Process) offer() (more bool) {
-	p.expireHeads()
+	p.nextExpiry = p.kind.expire()
 	if more = p.dispatch(); !more && p.active() {
 		if p.waiting {
 			p.waiting, p.letterbound = false, false
@@ -518,8 +420,8 @@ func (p *Process) offer() (more bool) {
 			more = p.heldCount() < before
 		}
 		if !more {
-			p.tried = p.b.Stats().NextSeq
-			p.expireHeads()
+			p.plain.tried = p.b.Stats().NextSeq
+			p.nextExpiry = p.kind.expire()
 			p.trim()
 		}
 	}
@@ -538,62 +440,56 @@ func (p *Process) Serving() bool { return p.state == serving }
 
 // delivers reports whether messages may be given to consumers: a deletion that is prepared or under way holds them.
 func (p *Process) delivers() bool {
-	return p.active() && p.state == serving && p.frozenBy == nil && !p.ending
-}
-
-func (p *Process) active() bool {
-	return p.err == nil && (p.state == gathering || p.state == serving)
-}
-
-// fail notes that the Backing failed: nothing that was not flushed yet may be believed.
-func (p *Process) fail(what string, err error) {
-	if err != nil && p.active() { // once the term has ended, the Backing refuses everything
-		p.err = fmt.Errorf("queue process, epoch %d: %s: %w", p.epoch, what, err)
-	}
+	return p.active() && p.state == serving && p.frozenBy == nil && !p.life.ending
 }
 
 func (p *Process) node(id protocol.NodeID) *node {
 	n := p.nodes[id]
 	if n == nil {
-		n = &node{id: id, room: math.MaxInt64, refs: map[uint64]*originState{}, consumers: map[uint64]*consumer{}}
+		n = &node{term: &p.term, id: id, room: math.MaxInt64, consumers: map[uint64]*consumer{}}
 		p.nodes[id] = n
 		p.order = append(p.order, n)
-		sort.Slice(p.order, func(i, j int) bool { return less(p.order[i].id, p.order[j].id) })
+		slices.SortFunc(p.order, func(a, b *node) int { return compareNodes(a.id, b.id) })
 	}
 	return n
 }
 
-func less(a, b protocol.NodeID) bool {
-	if a.Name != b.Name {
-		return a.Name < b.Name
-	}
-	return a.Incarnation < b.Incarnation
+func compareNodes(a, b protocol.NodeID) int {
+	return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Incarnation, b.Incarnation))
 }
 
 func sortedNodes(ids []protocol.NodeID) []protocol.NodeID {
-	order := func(a, b protocol.NodeID) int {
-		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Incarnation, b.Incarnation))
-	}
-	if slices.IsSortedFunc(ids, order) {
+	if slices.IsSortedFunc(ids, compareNodes) {
 		return ids
 	}
-	return slices.SortedFunc(slices.Values(ids), order)
+	return slices.SortedFunc(slices.Values(ids), compareNodes)
 }
 
 func (p *Process) isUp(id protocol.NodeID) bool { return slices.Contains(p.up, id) }
-
-func (p *Process) head(n *node) protocol.Header {
-	return protocol.Header{Epoch: p.epoch, Session: n.session}
-}
-
-// toNode adds a message that must not be overtaken by batches begun before it.
-func (p *Process) toNode(n *node, m protocol.Message) {
-	n.confirm, n.deliver = nil, nil
-	p.outs = append(p.outs, Output{Kind: ToNode, Node: n.id, Message: m})
-}
 
 func (p *Process) seal() {
 	for _, n := range p.order {
 		n.confirm, n.deliver = nil, nil
 	}
+}
+
+// Wake is when, in Unix milliseconds, the next Flush is due though nothing else happens; 0: never.
+func (p *Process) Wake() int64 {
+	if p.life.ending && p.active() {
+		return p.life.endTold + retryUnused
+	}
+	if !p.delivers() {
+		return 0
+	}
+	at := p.ready.bias.wake(p.nextExpiry)
+	if e := p.set.Expires; e.Set && !p.inUse() && (at == 0 || p.life.lastUse+e.Value < at) {
+		at = p.life.lastUse + e.Value
+	}
+	if p.life.lettersUntil > p.now && (at == 0 || p.life.lettersUntil < at) {
+		at = p.life.lettersUntil
+	}
+	if len(p.purges) > 0 && (at == 0 || p.purges[0].until < at) {
+		at = p.purges[0].until
+	}
+	return at
 }

@@ -1,8 +1,6 @@
 package queue
 
 import (
-	"container/heap"
-
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/info"
 	"warren/dataplane/queue/protocol"
@@ -28,8 +26,8 @@ type originState struct {
 // publish takes what it can; the rest waits in order until the ring's window opens.
 func (p *Process) publish(n *node, m *protocol.Publish) {
 	if int64(n.held.Len()+len(m.Items)) > p.opt.PublishWindow.Count {
-		p.defects++
-		p.resync(n)
+		p.stats.defects++
+		n.resync()
 		return
 	}
 	for i := range m.Items {
@@ -85,7 +83,7 @@ func (p *Process) take(n *node, item *protocol.PublishItem) bool {
 	}
 	o := n.refs[item.Ref]
 	if o == nil { // confirmed while its repeat waited here, and then closed
-		p.credit(n, nil, item)
+		n.credit(nil, item)
 	}
 	if o == nil || o.node != n || IsLetter(o.id) && item.Ref != o.ref { // or a letter whose later attempt gets the answer
 		return true
@@ -103,10 +101,10 @@ func (p *Process) take(n *node, item *protocol.PublishItem) bool {
 	if item.Void || ruling == refuse {
 		if taken, err = p.b.Refuse(o.id, item.Number); taken == TakenNew && !item.Void {
 			taken = TakenRefused
-			p.discards.Refused++
+			p.stats.discards.Refused++
 		}
 	} else {
-		p.stamp(&item.Message)
+		p.kind.stamp(&item.Message)
 		taken, seq, err = p.b.Publish(o.id, backingqueue.Entry{Number: item.Number, Message: item.Message})
 	}
 	if err != nil {
@@ -116,55 +114,31 @@ func (p *Process) take(n *node, item *protocol.PublishItem) bool {
 	if taken == TakenFull {
 		return false
 	}
-	p.credit(n, o, item)
+	n.credit(o, item)
 	if taken == TakenGap {
-		p.defects++
+		p.stats.defects++
 	} else {
 		o.taken, o.heard = max(o.taken, item.Number), item.Number
 	}
 	if taken == TakenNew && !item.Void {
-		p.tally[info.Published]++
+		p.stats.tally[info.Published]++
 		p.ready.bias.countPublish(item.Message.Body)
-		if p.doubtsRepeats && item.Number <= o.tried {
-			p.markInDoubt([]backingqueue.Range{{First: seq, Last: seq}})
+		if p.attempts.doubtsRepeats && item.Number <= o.tried {
+			p.attempts.markInDoubt([]backingqueue.Range{{First: seq, Last: seq}})
 		}
-		if p.holding() && p.ready.scanned {
-			heap.Push(&p.later, later{item.Message.Expiry, seq})
-			p.ready.cursor = seq + 1
-		}
-		if p.keyed() {
-			p.change(seq, &item.Message)
-		}
-		p.published(seq, item.Message.Priority)
+		p.kind.stored(seq, &item.Message)
 		if ruling == deadLetter {
-			p.addDeadLetter(seq, pendingLetter{reason: ReasonDropped, size: int64(len(item.Message.Body))})
+			p.letters.add(seq, pendingLetter{reason: ReasonDropped, size: int64(len(item.Message.Body))})
 			if !IsLetter(o.id) { // an older node does not say that it keeps its letters, and each attempt would die here once more
 				taken = TakenRefused
 			}
 		}
 	}
-	p.answer(n, o, item, taken)
+	n.answer(o, item, taken)
 	if len(p.missing) > 0 {
 		p.arrived(o, item.Number, seq, taken == TakenNew && !item.Void)
 	}
 	return true
-}
-
-func (p *Process) answer(n *node, o *originState, item *protocol.PublishItem, taken Taken) {
-	switch taken {
-	case TakenNew, TakenRepeat:
-		if item.Void {
-			return
-		}
-		o.stored = max(o.stored, item.Number)
-		if o.confirmed >= item.Number {
-			p.result(n, protocol.Result{Ref: o.ref, Last: item.Number})
-		}
-	case TakenLost, TakenGap, TakenRefused:
-		if !item.Void {
-			p.result(n, protocol.Result{Ref: o.ref, First: item.Number, Last: item.Number, Nack: true})
-		}
-	}
 }
 
 // Confirmable implements Events.
@@ -178,62 +152,29 @@ func (p *Process) Confirmable(id backingqueue.OriginID, number uint64) {
 		return
 	}
 	o.confirmed = number
-	// What the node has not sent again in this session is answered when it comes: one may have been refused, and that answer lost.
+	// What the node has not sent again in this session is answered when it comes: one may have been refused, and that
+	// answer lost.
 	if last := min(number, o.heard); last > 0 && o.session == o.node.session && !o.closing {
-		p.result(o.node, protocol.Result{Ref: o.ref, Last: last})
+		o.node.result(protocol.Result{Ref: o.ref, Last: last})
 	}
 	p.closeIfStable(o)
 }
 
-// SetInSync says whether as many members of the queue are synchronised as a confirm needs (metadata.md, Promotion). While they are
-// not, what is published is refused before it is stored (with Settings.Majority it waits), and what is stored already is confirmed later.
-// The owner tells it before the view in which they are too few takes effect.
+// SetInSync says whether as many members of the queue are synchronised as a confirm needs (metadata.md, Promotion).
+// While they are not, what is published is refused before it is stored (with Settings.Majority it waits), and what is
+// stored already is confirmed later. The owner tells it before the view in which they are too few takes effect.
 func (p *Process) SetInSync(enough bool) {
 	if p.short = !enough; p.short {
 		return
 	}
-	p.advanceSafe()
+	if s, ok := p.kind.(*stream); ok {
+		s.advanceSafe()
+	}
 	for _, o := range p.originsWhere(func(o *originState) bool { return o.due > o.confirmed }) {
 		p.Confirmable(o.id, o.due)
 	}
 	if p.stableDue > p.stable {
 		p.OpStable(p.stableDue)
-	}
-}
-
-// confirmOf is the Confirm to n that may still grow.
-func (p *Process) confirmOf(n *node) *protocol.Confirm {
-	if n.confirm == nil || len(n.confirm.Results) >= protocol.MaxItems {
-		c := &protocol.Confirm{Header: p.head(n)}
-		p.outs = append(p.outs, Output{Kind: ToNode, Node: n.id, Message: c})
-		n.confirm = c
-	}
-	return n.confirm
-}
-
-func (p *Process) result(n *node, r protocol.Result) {
-	c := p.confirmOf(n)
-	if k := len(c.Results); k > 0 && c.Results[k-1].Ref == r.Ref && c.Results[k-1].Nack == r.Nack {
-		last := &c.Results[k-1]
-		if !r.Nack || last.Last+1 == r.First {
-			last.Last = max(last.Last, r.Last)
-			return
-		}
-	}
-	c.Results = append(c.Results, r)
-}
-
-// credit gives back what a publish took of the node's window; letters take none.
-func (p *Process) credit(n *node, o *originState, item *protocol.PublishItem) {
-	if o != nil && IsLetter(o.id) {
-		return
-	}
-	c := p.confirmOf(n)
-	c.Credit.Count++
-	if item.Void {
-		c.Credit.Bytes += protocol.Overhead
-	} else {
-		c.Credit.Bytes += protocol.Size(&item.Message)
 	}
 }
 
@@ -247,8 +188,8 @@ func (p *Process) detachOrigin(o *originState) {
 	p.closeIfStable(o)
 }
 
-// loseOrigin: the node speaks of the origin no more. A letter's source may be master elsewhere by now, so its line stays until
-// that one says that it never sends it again.
+// loseOrigin: the node speaks of the origin no more. A letter's source may be master elsewhere by now, so its line
+// stays until that one says that it never sends it again.
 func (p *Process) loseOrigin(o *originState) {
 	if !IsLetter(o.id) {
 		p.detachOrigin(o)

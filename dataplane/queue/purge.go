@@ -4,12 +4,11 @@ import (
 	"slices"
 
 	"warren/dataplane/backingqueue"
-	"warren/dataplane/queue/deque"
 )
 
-// purgePatience is how many milliseconds the answer to a purge waits for the copies' disks. It cannot wait for ever, because a purge is
-// also the cure for a queue whose disks are full.
-const purgePatience = 1000
+// purgeTimeout is how many milliseconds the answer to a purge waits for the copies' disks. It cannot wait for ever,
+// because a purge is also the remedy for a queue whose disks are full.
+const purgeTimeout = 1000
 
 // purgeAnswer waits until the removal op is stable, so that no crash brings back what was reported as purged.
 type purgeAnswer struct {
@@ -21,12 +20,12 @@ type purgeAnswer struct {
 }
 
 func (p *Process) servePurge(n *node, id uint64) {
-	messages := p.purge(p.overdue()...)
+	messages := p.purge(p.kind.overdue()...)
 	if messages == 0 {
 		p.reply(n, id, 0, 0)
 		return
 	}
-	p.purges = append(p.purges, purgeAnswer{n, n.session, id, messages, p.lastOp, p.now + purgePatience})
+	p.purges = append(p.purges, purgeAnswer{n, n.session, id, messages, p.lastOp, p.now + purgeTimeout})
 	p.answerPurges()
 }
 
@@ -40,9 +39,10 @@ func (p *Process) answerPurges() {
 	}
 }
 
-// purge removes what is ready: everything but the unacked, what leaves with this Flush, and the ready messages that are spared.
+// purge removes what is ready: everything but the unacked, what leaves with this Flush, and the ready messages that are
+// spared.
 func (p *Process) purge(spared ...uint64) int {
-	letters := p.purgeHeldLetters(func(*openRestore) bool { return true })
+	letters := p.letters.purgeHeld(func(*openRestore) bool { return true })
 	return letters + p.purgeReady(spared)
 }
 
@@ -52,7 +52,7 @@ func (p *Process) purgeReady(spared []uint64) int {
 	if count == 0 {
 		return 0
 	}
-	held := make([]uint64, 0, len(p.unacked)+len(p.deadLetters)+p.drops.messages+len(spared))
+	held := make([]uint64, 0, len(p.unacked)+len(p.letters.pending)+p.drops.messages+len(spared))
 	held = append(held, spared...)
 	for _, r := range p.drops.ranges {
 		for seq := r.First; seq <= r.Last; seq++ {
@@ -62,7 +62,7 @@ func (p *Process) purgeReady(spared []uint64) int {
 	for seq := range p.unacked {
 		held = append(held, seq)
 	}
-	for seq := range p.deadLetters {
+	for seq := range p.letters.pending {
 		held = append(held, seq)
 	}
 	slices.Sort(held)
@@ -78,16 +78,8 @@ func (p *Process) purgeReady(spared []uint64) int {
 		rs = append(rs, backingqueue.Range{First: first, Last: stats.LastSeq})
 	}
 	p.remove(rs, ReasonPurged)
-	p.discards.Purged += uint64(count)
-	p.ready.returned, p.ready.behind = nil, deque.Deque[requeued]{}
-	clear(p.ready.redelivered)
-	p.ready.cursor = max(p.ready.cursor, stats.LastSeq+1)
-	for l := range p.ready.levels {
-		p.ready.levels[l] = level{}
-	}
-	p.ready.scanned = p.ready.levels != nil
-	if p.keyed() {
-		p.rereadRows()
-	}
+	p.stats.discards.Purged += uint64(count)
+	p.ready.purged(stats.LastSeq)
+	p.kind.purged()
 	return count
 }

@@ -1,15 +1,17 @@
 package queue
 
 import (
-	"container/heap"
+	"slices"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/info"
 	"warren/dataplane/message"
+	"warren/dataplane/queue/protocol"
 )
 
-// A restore of a backup publishes under an origin of its own, which belongs to no node and so outlives every crash. The origin's number
-// is stored and replicated together with the messages. It therefore says exactly how far the restore has come (backup.md, Restore).
+// A restore of a backup publishes under an origin of its own, which belongs to no node and so outlives every crash. The
+// origin's number is stored and replicated together with the messages. It therefore says exactly how far the restore
+// has come (backup.md, Restore).
 
 // RestoreOrigin is the origin under which a run of a restore publishes the messages of the backed-up queue source.
 func RestoreOrigin(run, source uint64) backingqueue.OriginID {
@@ -39,99 +41,101 @@ type RestoreState struct {
 // would delete it while other queues are filled.
 const restoreLease = 24 * 60 * 60 * 1000
 
-// RestoreState returns how the restore with this origin stands. Error: ErrIdle.
-func (p *Process) RestoreState(id backingqueue.OriginID) (RestoreState, error) {
-	if !p.delivers() || p.table == nil {
+// Restore is one restore's access to a queue. Its other methods may be called after State has succeeded, in the same
+// event.
+type Restore struct {
+	p  *Process
+	id backingqueue.OriginID
+}
+
+// Restore returns the access of the restore with an origin.
+func (p *Process) Restore(id backingqueue.OriginID) Restore { return Restore{p, id} }
+
+// State returns how the restore stands. Error: ErrIdle.
+func (re Restore) State() (RestoreState, error) {
+	if !re.p.delivers() || re.p.originTable == nil {
 		return RestoreState{}, ErrIdle
 	}
-	s := RestoreState{Messages: p.b.Stats().Messages, Short: p.short}
-	for _, line := range p.table.Origins() {
-		if line.ID == id {
+	s := RestoreState{Messages: re.p.b.Stats().Messages, Short: re.p.short}
+	for _, line := range re.p.originTable.Origins() {
+		if line.ID == re.id {
 			s.Begun, s.Number = true, line.Number
 		}
 	}
 	return s, nil
 }
 
-// BeginRestore opens the origin, after RestoreState has succeeded. With purge the ready messages are dropped first, and unfinished
+// Begin opens the origin. With purge the ready messages are dropped first, and unfinished
 // restores lose their progress. With hold the dead letters of its messages wait for ReleaseLetters.
-func (p *Process) BeginRestore(id backingqueue.OriginID, purge, hold bool) error {
+func (re Restore) Begin(purge, hold bool) error {
 	if purge {
-		p.purge()
-		for _, line := range p.table.Origins() {
+		re.p.purge()
+		for _, line := range re.p.originTable.Origins() {
 			if IsRestore(line.ID) {
-				p.fail("close an origin", p.b.CloseOrigin(line.ID))
+				re.p.fail("close an origin", re.p.b.CloseOrigin(line.ID))
 			}
 		}
 	}
-	p.lastUse, p.expiredUnused = p.now+restoreLease, false
+	re.p.life.lastUse, re.p.life.expiredUnused = re.p.now+restoreLease, false
 	if hold { // first, so that no crash leaves the restore open without it
-		p.fail("hold the dead letters of a restore", p.b.AttachOrigin(counterOf(id, holdMark), 1))
+		re.p.fail("hold the dead letters of a restore", re.p.b.AttachOrigin(counterOf(re.id, protocol.HoldMark), 1))
 	}
-	p.fail("begin a restore", p.b.AttachOrigin(id, 1))
-	p.findRestores()
-	return p.err
+	re.p.fail("begin a restore", re.p.b.AttachOrigin(re.id, 1))
+	re.reload()
+	return re.p.err
 }
 
-// Restore appends messages with the numbers from first on, after RestoreState has succeeded with a lower number. It returns how many it
-// took: fewer while the ring or the disk is full. A limit that refuses publishes does not refuse these.
-func (p *Process) Restore(id backingqueue.OriginID, first uint64, messages []Restoring) (taken int, err error) {
-	p.lastUse, p.expiredUnused = p.now+restoreLease, false
-	p.fail("continue a restore", p.b.AttachOrigin(id, first))
-	p.readAllRows()
+// Append appends messages with the numbers from first on, after State has returned a lower number. It returns how many
+// it took: fewer while the ring or the disk is full. A limit that refuses publishes does not refuse these.
+func (re Restore) Append(first uint64, messages []Restoring) (taken int, err error) {
+	re.p.life.lastUse, re.p.life.expiredUnused = re.p.now+restoreLease, false
+	re.p.fail("continue a restore", re.p.b.AttachOrigin(re.id, first))
+	var m Restoring // a copy, since what is not taken is offered again
 	var delivered []backingqueue.Range
-	for ; taken < len(messages) && p.active(); taken++ {
-		m, number := messages[taken], first+uint64(taken)
-		if m.Message, err = p.restoredChange(id, m.Message); err != nil {
+	for ; taken < len(messages) && re.p.active(); taken++ {
+		m = messages[taken]
+		number := first + uint64(taken)
+		if err := re.p.kind.stampRestored(re.id, &m); err != nil {
 			return taken, err
 		}
-		if p.opt.Log != nil && m.Message.Expiry != 0 {
-			p.keepPosition(m.Position)
-			p.stampTime(&m.Message, min(m.Message.Expiry, p.now))
-		} else if !p.holding() || m.Message.Expiry == 0 { // a delayed message stays due when it was
-			p.stamp(&m.Message)
-		}
-		result, seq, err := p.b.Publish(id, backingqueue.Entry{Number: number, Message: m.Message})
-		if p.fail("store a restored message", err); result == TakenRefused {
+		result, seq, err := re.p.b.Publish(re.id, backingqueue.Entry{Number: number, Message: m.Message})
+		if re.p.fail("store a restored message", err); result == TakenRefused {
 			return taken, backingqueue.ErrTooLarge
 		} else if result != TakenNew {
 			break
 		}
-		p.tally[info.Published]++
+		re.p.stats.tally[info.Published]++
 		if m.Delivered {
 			delivered = addRange(delivered, seq)
 		}
 		// A dead letter that waited goes on as one only where letters are kept, too. Elsewhere it is a message again.
-		if dead := m.Returns > DeathMark; m.Returns > 0 && (!dead || p.set.KeepLetters) {
-			p.b.SetReturns(seq, m.Returns)
-			p.expiring = p.expiring || dead
+		if dead := m.Returns > DeathMark; m.Returns > 0 && (!dead || re.p.set.KeepLetters) {
+			re.p.b.SetReturns(seq, m.Returns)
 		}
-		if p.holding() && p.ready.scanned {
-			heap.Push(&p.later, later{m.Message.Expiry, seq})
-			p.ready.cursor = seq + 1
-		}
-		p.published(seq, m.Message.Priority)
-		if len(p.missing) > 0 {
-			p.arrived(&originState{id: id}, number, seq, true)
+		re.p.kind.stored(seq, &m.Message)
+		if len(re.p.missing) > 0 {
+			re.p.arrived(&originState{id: re.id}, number, seq, true)
 		}
 	}
-	if len(delivered) > 0 && p.active() {
-		p.markInDoubt(delivered) // a backup does not say which marks stand for a delivery
+	if len(delivered) > 0 && re.p.active() {
+		re.p.attempts.markInDoubt(delivered) // a backup does not say which marks stand for a delivery
 	}
-	p.readAllRows() // now, while the restore is open and a table can tell its changes from others
-	return taken, p.err
+	if re.p.active() {
+		re.p.kind.load() // a table removes what is needless now, while the restore is open and counts it
+	}
+	return taken, re.p.err
 }
 
 // RoomFor returns how many of the messages a restore can append before a limit drops a message of another source. The
 // backup has only the restore's own.
-func (p *Process) RoomFor(id backingqueue.OriginID, messages []Restoring) int {
-	stats, bytes := p.b.Stats(), int64(0)
+func (re Restore) RoomFor(messages []Restoring) int {
+	stats, bytes := re.p.b.Stats(), int64(0)
 	for i := range messages {
 		bytes += int64(len(messages[i].Message.Body))
 		retained := stats.Bytes + bytes + int64(stats.Messages+i+1)*RetainedOverhead
-		most := p.set.Retention.MaxBytes
-		if p.set.Overflow == DropHead && p.exceeded(i+1, bytes) || most.Set && retained > most.Value {
-			if p.holdsOthers(id) {
+		most := re.p.set.Retention.MaxBytes
+		if re.p.set.Overflow == DropHead && re.p.exceeded(i+1, bytes) || most.Set && retained > most.Value {
+			if re.holdsOthers() {
 				return i
 			}
 			break
@@ -141,48 +145,125 @@ func (p *Process) RoomFor(id backingqueue.OriginID, messages []Restoring) int {
 }
 
 // holdsOthers reports whether messages are ready that are not of a restore.
-func (p *Process) holdsOthers(id backingqueue.OriginID) bool {
-	r, _ := p.openRestore(id)
-	runs, own := p.restoredIn(r, allPositions)
-	for seq := range p.unacked {
+func (re Restore) holdsOthers() bool {
+	r, _ := re.p.restores.byID(re.id)
+	runs, own := re.p.restores.within(r, allPositions)
+	for seq := range re.p.unacked {
 		if inRuns(runs, seq) {
 			own--
 		}
 	}
-	for seq := range p.deadLetters {
+	for seq := range re.p.letters.pending {
 		if inRuns(runs, seq) {
 			own--
 		}
 	}
-	return int64(p.readyCount()) > int64(own)
+	return int64(re.p.readyCount()) > int64(own)
 }
 
-// EndRestore forgets the origin and its counts, after RestoreState has succeeded.
-func (p *Process) EndRestore(id backingqueue.OriginID) error {
-	for _, mark := range []uint64{holdMark, purgedMark, passedOnMark, unroutedMark, consumedMark, droppedMark, 0} {
-		p.fail("end a restore", p.b.CloseOrigin(counterOf(id, mark)))
+// End forgets the origin and its counts.
+func (re Restore) End() error {
+	for _, mark := range protocol.RestoreMarks {
+		re.p.fail("end a restore", re.p.b.CloseOrigin(counterOf(re.id, mark)))
 	}
-	p.used()
-	p.findRestores()
-	return p.err
+	re.p.fail("end a restore", re.p.b.CloseOrigin(re.id))
+	re.p.used()
+	re.reload()
+	return re.p.err
 }
 
-// Barrier is a point in a master's term.
-type Barrier struct {
-	epoch uint64
-	op    Op
+// RestoreCounts is what has become of the messages that a restore has given the queue.
+type RestoreCounts struct {
+	Held, Consumed, Dropped uint64
+	// Of the Dropped, the dead letters of PassedOn have reached a queue, those of Unrouted none, and Waiting are still
+	// here.
+	PassedOn, Unrouted, Waiting uint64
+	// Purged are not accounted for, like those that a crash has lost.
+	Purged uint64
+	// Delivering: consumers have messages of the queue that they have not acknowledged.
+	Delivering bool
+	// Holding: the dead letters wait for ReleaseLetters.
+	Holding bool
 }
 
-// Barrier marks all that was done so far.
-func (p *Process) Barrier() Barrier {
-	p.remove(emptyRemoval(), ReasonDropped)
-	return Barrier{p.epoch, p.lastOp}
-}
-
-// Passed reports whether all copies have on disk what was done before b. Error: ErrIdle, if the term has ended.
-func (p *Process) Passed(b Barrier) (bool, error) {
-	if !p.active() || p.epoch != b.epoch {
-		return false, ErrIdle
+// Count counts the messages of a restore. Those that wait for their dead
+// letters count as having left.
+func (re Restore) Count() RestoreCounts {
+	r, ok := re.p.restores.byID(re.id)
+	if !ok {
+		return RestoreCounts{}
 	}
-	return p.stable >= b.op, nil
+	runs, held := re.p.restores.within(r, allPositions)
+	a := RestoreCounts{
+		Held: held, Consumed: r.consumed, Dropped: r.dropped, PassedOn: r.passedOn, Unrouted: r.unrouted,
+		Purged: r.purged, Delivering: len(re.p.unacked) > 0, Holding: r.holds,
+	}
+	for seq, letter := range re.p.letters.pending {
+		switch {
+		case !inRuns(runs, seq):
+		case letter.reason == ReasonRejected && letter.byConsumer():
+			a.Held, a.Consumed = a.Held-1, a.Consumed+1
+		default:
+			a.Held, a.Dropped, a.Waiting = a.Held-1, a.Dropped+1, a.Waiting+1
+		}
+	}
+	return a
+}
+
+// Locate returns how many messages the queue holds that are not of a restore, and the position of the newest one
+// that is, or 0.
+func (re Restore) Locate() (others, newest uint64) {
+	others = uint64(re.p.b.Stats().Messages)
+	r, ok := re.p.restores.byID(re.id)
+	if !ok {
+		return others, 0
+	}
+	runs, held := re.p.restores.within(r, allPositions)
+	if held > 0 {
+		newest = runs[len(runs)-1].Last
+	}
+	return others - min(others, held), newest
+}
+
+// Rewind removes the ready messages of a restore and begins it anew. Other
+// messages stay.
+func (re Restore) Rewind(hold bool) error {
+	r, ok := re.p.restores.byID(re.id)
+	if !ok {
+		return re.p.err
+	}
+	re.p.letters.purgeHeld(func(of *openRestore) bool { return of.id == re.id })
+	runs, _ := re.p.restores.within(r, allPositions)
+	var ready []backingqueue.Range
+	for _, run := range runs {
+		for seq := run.First; seq <= run.Last; seq++ {
+			if !re.p.taken(seq) {
+				ready = addRange(ready, seq)
+			}
+		}
+	}
+	re.p.remove(ready, ReasonPurged)
+	re.p.kind.purged()
+	if err := re.End(); err != nil {
+		return err
+	}
+	return re.Begin(false, hold)
+}
+
+// ReleaseLetters ends the holds of all restores but those of some runs. So it also
+// ends the hold of a restore that was given up.
+func (re Restore) ReleaseLetters(exceptRuns []uint64) error {
+	for _, r := range re.p.restores.open {
+		if r.holds && !slices.Contains(exceptRuns, r.id.Connection) {
+			re.p.fail("release the dead letters of a restore", re.p.b.CloseOrigin(counterOf(r.id, protocol.HoldMark)))
+		}
+	}
+	re.reload()
+	return re.p.err
+}
+
+// reload follows each change of the origins of restores.
+func (re Restore) reload() {
+	re.p.restores.load()
+	re.p.letters.reviewHeld()
 }

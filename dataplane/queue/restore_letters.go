@@ -11,53 +11,31 @@ import (
 // targets are restored. The messages die as usual, so they reach no consumer and hold up no other message. The hold is
 // an origin, and so outlives every crash (backup.md, Messages that move on).
 
-// ReleaseLetters ends the holds of all restores but those of some runs, after RestoreState has succeeded. So it also
-// ends the hold of a restore that was given up.
-func (p *Process) ReleaseLetters(exceptRuns []uint64) error {
-	for _, r := range p.restores {
-		if r.holds && !slices.Contains(exceptRuns, r.id.Connection) {
-			p.fail("release the dead letters of a restore", p.b.CloseOrigin(counterOf(r.id, holdMark)))
-		}
-	}
-	p.findRestores()
-	return p.err
-}
-
-// restoreOf returns the open restore that has brought a message, or nil.
-func (p *Process) restoreOf(seq uint64) *openRestore {
-	for i := range p.restores {
-		if _, n := p.restoredIn(p.restores[i], backingqueue.Range{First: seq, Last: seq}); n > 0 {
-			return &p.restores[i]
-		}
-	}
-	return nil
-}
-
 // byConsumer reports whether a consumer has rejected the message in this term. Its node waits for the letter.
-func (d *pendingLetter) byConsumer() bool { return d.node != nil }
+func (d *pendingLetter) byConsumer() bool { return d.rejection.node != nil }
 
-// reviewHeldLetters has sendLetters look at the held letters again, ahead of younger ones.
-func (p *Process) reviewHeldLetters() {
-	if len(p.heldLetters) == 0 {
+// reviewHeld has send look at the held letters again, ahead of younger ones.
+func (l *letters) reviewHeld() {
+	if len(l.held) == 0 {
 		return
 	}
-	for p.unsentLetters.Len() > 0 {
-		p.heldLetters = append(p.heldLetters, p.unsentLetters.Pop())
+	for l.unsent.Len() > 0 {
+		l.held = append(l.held, l.unsent.Pop())
 	}
-	for _, seq := range p.heldLetters {
-		p.unsentLetters.Push(seq)
+	for _, seq := range l.held {
+		l.unsent.Push(seq)
 	}
-	p.heldLetters, p.behindBarrier = nil, 0
+	l.held, l.behindBarrier = nil, 0
 }
 
-// purgeHeldLetters removes the messages whose letters are under the holds that chosen accepts, and counts them.
-func (p *Process) purgeHeldLetters(chosen func(*openRestore) bool) (count int) {
-	if len(p.restores) == 0 {
+// purgeHeld removes the messages whose letters are under the holds that chosen accepts, and counts them.
+func (l *letters) purgeHeld(chosen func(*openRestore) bool) (count int) {
+	if len(l.restores.open) == 0 {
 		return 0
 	}
 	var held []uint64
-	for seq, d := range p.deadLetters {
-		if r := p.restoreOf(seq); r != nil && r.holds && chosen(r) && !d.sent && !d.byConsumer() {
+	for seq, d := range l.pending {
+		if r := l.restores.of(seq); r != nil && r.holds && chosen(r) && !d.sent && !d.byConsumer() {
 			held = append(held, seq)
 		}
 	}
@@ -66,27 +44,20 @@ func (p *Process) purgeHeldLetters(chosen func(*openRestore) bool) (count int) {
 	for _, seq := range held {
 		rs = addRange(rs, seq)
 	}
-	p.remove(rs, ReasonPurged)
+	l.remove(rs, ReasonPurged)
 	for _, seq := range held {
-		if d := p.deadLetters[seq]; d != nil { // the removal may have ended the term
-			p.forgetDeadLetter(seq, d)
+		if d := l.pending[seq]; d != nil { // the removal may have ended the term
+			l.forget(seq, d)
 		}
 	}
 	return len(held)
 }
 
-// LetterLost says, before LettersDone, that no queue has taken a letter.
-func (p *Process) LetterLost(at protocol.Position) {
-	if d := p.deadLetters[at.Seq]; d != nil {
-		d.lost = true
-	}
-}
-
-// countLetters notes what has become of the letters of restored messages, before those are removed.
-func (p *Process) countLetters(positions []protocol.Position) {
-	before := slices.Clone(p.restores)
+// countRestored notes what has become of the letters of restored messages, before those are removed.
+func (l *letters) countRestored(positions []protocol.Position) {
+	before := slices.Clone(l.restores.open)
 	for _, at := range positions {
-		d, r := p.deadLetters[at.Seq], p.restoreOf(at.Seq)
+		d, r := l.pending[at.Seq], l.restores.of(at.Seq)
 		switch {
 		case r == nil || d == nil || !d.sent || d.reason == ReasonRejected && d.byConsumer():
 		case d.lost:
@@ -96,15 +67,15 @@ func (p *Process) countLetters(positions []protocol.Position) {
 		}
 	}
 	for i, was := range before {
-		if !p.active() {
+		if !l.active() {
 			return
 		}
-		r := p.restores[i]
+		r := l.restores.open[i]
 		if r.passedOn > was.passedOn {
-			p.storeCount(r.id, passedOnMark, r.passedOn)
+			l.restores.storeCount(r.id, protocol.PassedOnMark, r.passedOn)
 		}
 		if r.unrouted > was.unrouted {
-			p.storeCount(r.id, unroutedMark, r.unrouted)
+			l.restores.storeCount(r.id, protocol.UnroutedMark, r.unrouted)
 		}
 	}
 }

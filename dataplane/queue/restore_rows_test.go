@@ -46,17 +46,17 @@ func TestHeldMessagesOfABackupMeetThoseOfATable(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r, id := newRig(t, queue.Options{Keys: spelled{}}), queue.RestoreOrigin(7, 1)
-			r.must(r.proc.BeginRestore(id, false, true))
+			r.must(r.proc.Restore(id).Begin(false, true))
 			for i, change := range strings.Split(c.changes, ",") {
 				if body, restored := strings.CutPrefix(change, "*"); restored {
-					_, err := r.proc.Restore(id, uint64(i+1), []queue.Restoring{{Message: message.Message{Body: []byte(body)}}})
+					_, err := r.proc.Restore(id).Append(uint64(i+1), []queue.Restoring{{Message: message.Message{Body: []byte(body)}}})
 					r.must(err)
 				} else {
 					r.pub("c", 1, body)
 				}
 				r.stable()
 			}
-			r.must(r.proc.EndRestore(id))
+			r.must(r.proc.Restore(id).End())
 			if c.failover {
 				r.failover("b", len(r.b.log), true)
 			}

@@ -57,8 +57,8 @@ func (p *Process) SetTime(now int64) {
 	p.consumers.elapse(now - p.now)
 	p.now = now
 	p.ready.bias.advance(now)
-	p.window.Roll(now, &p.tally)
-	if p.growth.Due(now) && p.active() {
-		p.growth.Measure(now, p.readyCount(), len(p.unacked))
+	p.stats.window.Roll(now, &p.stats.tally)
+	if p.stats.growth.Due(now) && p.active() {
+		p.stats.growth.Measure(now, p.readyCount(), len(p.unacked))
 	}
 }

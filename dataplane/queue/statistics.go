@@ -8,6 +8,15 @@ import (
 	"warren/dataplane/traffic"
 )
 
+// statistics counts what has happened to the queue's messages at this node, over all its terms.
+type statistics struct {
+	tally    traffic.Tally
+	window   traffic.Window
+	growth   traffic.Growth
+	discards info.Discards
+	defects  uint64
+}
+
 // Counters are what lists of queues show.
 type Counters struct {
 	Ready, Unacked, Consumers int
@@ -34,18 +43,19 @@ type Consumer struct {
 // Counters are as of now.
 func (p *Process) Counters() Counters {
 	c := Counters{
-		Unacked: len(p.unacked), Consumers: p.consumers.count, Defects: p.defects, DeadLetters: len(p.deadLetters), Held: p.heldCount(),
-		UnackedBytes: p.unackedBytes, Messages: p.window.Messages(&p.tally), Discards: p.discards,
+		Unacked: len(p.unacked), Consumers: p.consumers.count, Defects: p.stats.defects,
+		DeadLetters: len(p.letters.pending), Held: p.heldCount(),
+		UnackedBytes: p.unackedBytes, Messages: p.stats.window.Messages(&p.stats.tally), Discards: p.stats.discards,
 	}
 	if p.set.KeepLetters {
 		c.KeptLetters = c.DeadLetters
 	}
 	c.Capacity, c.Steady = p.consumers.capacity()
-	c.Steady = c.Steady && p.window.Still(&p.tally)
+	c.Steady = c.Steady && p.stats.window.Still(&p.stats.tally)
 	if e := p.consumers.exclusive; e != nil {
 		c.Exclusive = &Consumer{e.args, e.node.id}
 	}
-	if s := p.consumers.sole; s != nil {
+	if s := p.turns.sole; s != nil {
 		c.Sole = &Consumer{s.args, s.node.id}
 	}
 	for _, n := range p.order {
@@ -55,8 +65,8 @@ func (p *Process) Counters() Counters {
 	}
 	if p.active() {
 		c.Ready = p.readyCount()
-		c.Messages.Growth = new(p.growth.Rates())
-		c.Steady = c.Steady && p.growth.Still(c.Ready, c.Unacked)
+		c.Messages.Growth = new(p.stats.growth.Rates())
+		c.Steady = c.Steady && p.stats.growth.Still(c.Ready, c.Unacked)
 	}
 	return c
 }
@@ -86,7 +96,8 @@ func (cs *consumers) elapse(millis int64) {
 	}
 }
 
-// capacity is the share of the recent time in which a message could have been delivered at once; steady: time alone does not change it.
+// capacity is the share of the recent time in which a message could have been delivered at once; steady: time alone
+// does not change it.
 func (cs *consumers) capacity() (share float64, steady bool) {
 	if cs.count == 0 {
 		return 0, true
@@ -94,23 +105,13 @@ func (cs *consumers) capacity() (share float64, steady bool) {
 	return 1 - cs.busy, cs.busy == cs.busyNow()
 }
 
-// died counts messages that are given up. Those that an exchange has held back only go on.
-func (p *Process) died(reason Reason, lettered bool, n uint64) {
-	causes := [...]info.Cause{
-		ReasonExpired: info.Expired, ReasonDropped: info.OverLength, ReasonRejected: info.Rejected, ReasonDeliveryLimit: info.OverDeliveryLimit,
+// countDelivery notes a delivery, by whether it has to be acknowledged.
+func (s *statistics) countDelivery(noAck bool, acked, free info.Deed, again bool) {
+	if noAck {
+		acked = free
 	}
-	if !p.holding() && !p.keyed() {
-		p.opt.Deaths.Count(causes[reason], p.opt.Attempts != nil, p.fate(lettered), n)
-		p.discards.Count(causes[reason], lettered, n)
+	s.tally[acked]++
+	if again {
+		s.tally[info.Redelivered]++
 	}
-}
-
-func (p *Process) fate(lettered bool) traffic.Fate {
-	switch {
-	case !lettered:
-		return traffic.Dropped
-	case p.set.KeepLetters:
-		return traffic.Kept
-	}
-	return traffic.Lettered
 }

@@ -9,41 +9,42 @@ import (
 )
 
 // In a queue with a single active consumer the consumers take turns (mirroring.md, Single active consumers). Each one's
-// node keeps its place (protocol.Turn), so the next master goes on where this one was. A consumer that becomes active is
-// given nothing while an earlier one holds messages.
+// node keeps its place (protocol.Turn), so the next master goes on where this one was. A consumer that becomes active
+// is given nothing while an earlier one holds messages.
 
 // turns is who is active, and who is next.
 type turns struct {
+	*term
+	moments uint64    // see moment; it outlives a term
 	sole    *consumer // the active one; nil while the nodes attach
 	waiting waiting
 	former  []*consumer // those that may still hold messages, and are not active
 }
 
 // moment is later than all that any master of the queue has made before.
-func (p *Process) moment() protocol.Moment {
-	p.moments++
-	return protocol.Moment{Epoch: p.epoch, Count: p.moments}
+func (t *turns) moment() protocol.Moment {
+	t.moments++
+	return protocol.Moment{Epoch: t.epoch, Count: t.moments}
 }
 
 // tellTurn has the consumer's node keep its place.
-func (p *Process) tellTurn(c *consumer) {
-	p.toNode(c.node, &protocol.Reply{Header: p.head(c.node), Consumer: c.args.ID, Turn: c.args.Turn})
+func (c *consumer) tellTurn() {
+	c.node.send(&protocol.Reply{Header: c.node.head(), Consumer: c.args.ID, Turn: c.args.Turn})
 }
 
-// joinTurns adds a consumer behind the others, or in the place that it had under the last master.
-func (p *Process) joinTurns(c *consumer) {
+// join adds a consumer behind the others, or in the place that it had under the last master.
+func (t *turns) join(c *consumer) {
 	if c.args.Turn.Came == (protocol.Moment{}) {
-		c.args.Turn.Came = p.moment()
-		p.tellTurn(c)
+		c.args.Turn.Came = t.moment()
+		c.tellTurn()
 	}
 	c.idle = true
-	heap.Push(&p.consumers.waiting, c)
-	p.nextSole()
+	heap.Push(&t.waiting, c)
+	t.nextSole()
 }
 
-// leaveTurns takes out a consumer that has ended.
-func (p *Process) leaveTurns(c *consumer) {
-	t := &p.consumers.turns
+// leave takes out a consumer that has ended.
+func (t *turns) leave(c *consumer) {
 	if c.unacked > 0 {
 		t.former = append(t.former, c)
 	}
@@ -52,34 +53,34 @@ func (p *Process) leaveTurns(c *consumer) {
 		return
 	}
 	t.sole = nil
-	p.nextSole()
+	t.nextSole()
 }
 
-// nextSole makes the first waiting consumer active if none is. While the nodes attach, the active one may be yet to come.
-func (p *Process) nextSole() {
-	if t := &p.consumers.turns; t.sole == nil && len(t.waiting) > 0 && p.state == serving {
-		p.makeSole(t.waiting[0])
+// nextSole makes the first waiting consumer active if none is. While the nodes attach, the active one may be yet to
+// come.
+func (t *turns) nextSole() {
+	if t.sole == nil && len(t.waiting) > 0 && t.state == serving {
+		t.makeSole(t.waiting[0])
 	}
 }
 
-func (p *Process) makeSole(c *consumer) {
-	heap.Remove(&p.consumers.waiting, c.at)
-	p.consumers.sole = c
-	c.args.Turn.Active = p.moment()
-	p.tellTurn(c)
+func (t *turns) makeSole(c *consumer) {
+	heap.Remove(&t.waiting, c.at)
+	t.sole = c
+	c.args.Turn.Active = t.moment()
+	c.tellTurn()
 }
 
-// resumeTurns finds the active consumer once all nodes have attached: the one that holds messages, or else the one that
+// resume finds the active consumer once all nodes have attached: the one that holds messages, or else the one that
 // was made active last. Where a node runs an older version, only the first can be known.
-func (p *Process) resumeTurns() {
-	t := &p.consumers.turns
+func (t *turns) resume() {
 	if len(t.waiting) == 0 {
 		return
 	}
 	last := slices.MaxFunc(t.waiting, func(a, b *consumer) int {
 		return cmp.Or(cmp.Compare(min(a.unacked, 1), min(b.unacked, 1)), a.args.Turn.Active.Compare(b.args.Turn.Active))
 	})
-	p.makeSole(last) // of equals it is the first, whose turn is next
+	t.makeSole(last) // of equals it is the first, whose turn is next
 	for _, c := range t.waiting {
 		if c.unacked > 0 { // a master of an older version has served several
 			t.former = append(t.former, c)
@@ -95,19 +96,18 @@ func (t *turns) formerConsumer() *consumer {
 	return t.former[len(t.former)-1]
 }
 
-// beginTurn lets the active consumer begin once its predecessors hold nothing. What they gave back comes first.
-func (p *Process) beginTurn() {
-	t := &p.consumers.turns
+// begin lets the active consumer begin once its predecessors hold nothing.
+func (t *turns) begin() (began bool) {
 	if t.sole == nil || !t.sole.idle {
-		return
+		return false
 	}
 	t.former = slices.DeleteFunc(t.former, func(c *consumer) bool { return c.unacked == 0 })
 	if len(t.former) > 0 {
-		return
+		return false
 	}
-	p.recallBehind()
 	t.sole.idle = false
-	p.activate(t.sole)
+	t.sole.activate()
+	return true
 }
 
 // waiting is a heap of the consumers that are not active. First is, of the highest priority, who has waited longest.

@@ -33,6 +33,9 @@ type restoring struct {
 	origin backingqueue.OriginID
 }
 
+// restore may be called in events of the copy only.
+func (re restoring) restore() queue.Restore { return re.c.process.Restore(re.origin) }
+
 // Restore carries out one step of a restore on a queue whose master is here.
 func (b Backups) Restore(ctx context.Context, r snapshot.RestoreRequest) (snapshot.Progress, error) {
 	c := b.Host.copy(backingqueue.ID(r.Queue))
@@ -52,16 +55,16 @@ func (b Backups) Restore(ctx context.Context, r snapshot.RestoreRequest) (snapsh
 				return nil
 			}
 			c.restoreTurn++
-			return c.process.BeginRestore(re.origin, r.Step == snapshot.StepReplace, r.Hold)
+			return re.restore().Begin(r.Step == snapshot.StepReplace, r.Hold)
 		})
 	case snapshot.StepWrite:
 		return re.write(ctx, r)
 	case snapshot.StepSettle:
 		return re.settle(ctx, func(queue.RestoreState) error { return nil })
 	case snapshot.StepRewind:
-		return re.settle(ctx, func(queue.RestoreState) error { return c.process.RewindRestore(re.origin, r.Hold) })
+		return re.settle(ctx, func(queue.RestoreState) error { return re.restore().Rewind(r.Hold) })
 	case snapshot.StepForward:
-		return re.settle(ctx, func(queue.RestoreState) error { return c.process.ReleaseLetters(r.Unfinished) })
+		return re.settle(ctx, func(queue.RestoreState) error { return re.restore().ReleaseLetters(r.Unfinished) })
 	case snapshot.StepCount, snapshot.StepEnd:
 		return re.count(ctx, r.Step == snapshot.StepEnd)
 	}
@@ -74,15 +77,15 @@ func (re restoring) look(ctx context.Context) (snapshot.Progress, error) {
 		if !re.c.acting() {
 			return snapshot.Progress{}, errNotMaster
 		}
-		s, err := re.c.process.RestoreState(re.origin)
+		s, err := re.restore().State()
 		if err != nil {
 			return snapshot.Progress{}, err
 		}
 		stats := re.c.replica.Store().Stats()
-		others, _ := re.c.process.LocateRestore(re.origin)
+		others, _ := re.restore().Locate()
 		return snapshot.Progress{
 			Begun: s.Begun, Number: s.Number, Messages: s.Messages, Others: others, Bytes: stats.Bytes,
-			Next: stats.NextSeq, Turn: re.c.restoreTurn, Account: snapshot.Account(re.c.process.CountRestore(re.origin)),
+			Next: stats.NextSeq, Turn: re.c.restoreTurn, Account: snapshot.Account(re.restore().Count()),
 		}, nil
 	})
 }
@@ -90,14 +93,14 @@ func (re restoring) look(ctx context.Context) (snapshot.Progress, error) {
 // count returns the progress with its account. With end the queue forgets the restore afterwards.
 func (re restoring) count(ctx context.Context, end bool) (snapshot.Progress, error) {
 	var begun bool
-	var account queue.RestoreAccount
+	var account queue.RestoreCounts
 	var newest uint64
 	p, err := re.change(ctx, func(s queue.RestoreState) error {
-		begun, account = s.Begun, re.c.process.CountRestore(re.origin)
-		_, newest = re.c.process.LocateRestore(re.origin)
+		begun, account = s.Begun, re.restore().Count()
+		_, newest = re.restore().Locate()
 		if end {
 			re.c.restoreTurn++
-			return re.c.process.EndRestore(re.origin)
+			return re.restore().End()
 		}
 		return nil
 	})
@@ -118,7 +121,7 @@ func (re restoring) change(ctx context.Context, f func(queue.RestoreState) error
 		if !re.c.acting() {
 			return snapshot.Progress{}, errNotMaster
 		}
-		s, err := re.c.process.RestoreState(re.origin)
+		s, err := re.restore().State()
 		if err == nil && re.c.replica.Blocked() {
 			return snapshot.Progress{Begun: s.Begun, Number: s.Number, Messages: s.Messages, Waiting: "the queue is being synchronised"}, nil
 		}
@@ -126,7 +129,7 @@ func (re restoring) change(ctx context.Context, f func(queue.RestoreState) error
 			err = f(s)
 		}
 		if err == nil {
-			s, err = re.c.process.RestoreState(re.origin)
+			s, err = re.restore().State()
 		}
 		return snapshot.Progress{Begun: s.Begun, Number: s.Number, Messages: s.Messages}, err
 	})
@@ -187,7 +190,7 @@ func (re restoring) write(ctx context.Context, r snapshot.RestoreRequest) (p sna
 			}
 			rest := messages[next-r.First:]
 			if r.Spare {
-				rest = rest[:re.c.process.RoomFor(re.origin, rest)]
+				rest = rest[:re.restore().RoomFor(rest)]
 			}
 			full = len(rest) == 0
 			return re.take(next, rest)
@@ -225,7 +228,7 @@ func (re restoring) take(first uint64, messages []queue.Restoring) error {
 		for bytes := 0; n < len(messages) && bytes < restoreStep; n++ {
 			bytes += len(messages[n].Message.Body) + len(messages[n].Message.Properties)
 		}
-		taken, err := c.process.Restore(re.origin, first, messages[:n])
+		taken, err := re.restore().Append(first, messages[:n])
 		if err != nil || taken == 0 {
 			return err
 		}

@@ -6,7 +6,7 @@ import (
 	"warren/dataplane/broker/queueproxy"
 	"warren/dataplane/door"
 	"warren/dataplane/message"
-	"warren/dataplane/queue"
+	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
 )
 
@@ -15,10 +15,10 @@ import (
 // marksOf tells the queues what kind of publisher a connection is.
 func marksOf(c *door.ConnectionInfo) (marks uint64) {
 	if c.Resends() {
-		marks |= queue.ResendMark
+		marks |= protocol.ResendMark
 	}
 	if c.Mover() {
-		marks |= queue.AdoptMark
+		marks |= protocol.AdoptMark
 	}
 	return marks
 }

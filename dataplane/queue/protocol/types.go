@@ -133,9 +133,6 @@ type Outstanding struct {
 	Carried bool
 }
 
-// ResendMark is set in the channel numbers of shovels, links and movers (amqp.Resends).
-const ResendMark = 1 << 62
-
 // Named identifies a message for a master that may not know its position: by the position, and by who published it.
 // Origin is zero where the deliverer did not know it any more (then every member has the message).
 type Named struct {

@@ -1,9 +1,11 @@
 package queue
 
-// A release with a time leaves its client that long to come back and delete the row. Nobody can come back while the table does not
-// serve, so after an interruption the rows that were held before it are not released for Settings.Respite.
+// A release with a time leaves its client that long to come back and delete the row. Nobody can come back while the
+// table does not serve, so after an interruption the rows that were held before it are not released for
+// Settings.Respite.
 
-// respiteLook is every how many milliseconds a table looks whether it serves while a row is nearly due. An idle one would not notice.
+// respiteLook is every how many milliseconds a table looks whether it serves while a row is nearly due. An idle one
+// would not notice.
 const respiteLook = 500
 
 // respite is what a table's master knows of the last interruption. The beginning of its term is one.
@@ -14,12 +16,14 @@ type respite struct {
 	until   int64  // Unix milliseconds
 }
 
-// NoteService tells a table, before each Flush, whether clients can use it: its master holds its leases, and the node is not paused.
+// NoteService tells a table, before each Flush, whether clients can use it: its master holds its leases, and the node
+// is not paused.
 func (p *Process) NoteService(usable bool) {
-	if !p.keyed() || !p.active() {
+	t, ok := p.kind.(*table)
+	if !ok || !p.active() {
 		return
 	}
-	r := &p.rows.respite
+	r := &t.respite
 	serves := usable && p.delivers()
 	if !r.known || r.serving && !serves {
 		*r = respite{known: true, before: p.b.Stats().NextSeq}
@@ -30,17 +34,17 @@ func (p *Process) NoteService(usable bool) {
 }
 
 // releaseTime is when a row that is due for its release may leave.
-func (p *Process) releaseTime(of *row) int64 {
-	switch r := p.rows.respite; {
+func (t *table) releaseTime(of *row) int64 {
+	switch r := t.respite; {
 	case of.seq >= r.before:
 		return of.due
 	case r.serving:
 		return r.until
 	}
-	return p.now + p.set.Respite
+	return t.now + t.set.Respite
 }
 
 // nextLook is when a table wakes whose first row is due at a time.
-func (p *Process) nextLook(due int64) int64 {
-	return min(due, max(due-p.set.Respite, p.now+respiteLook))
+func (t *table) nextLook(due int64) int64 {
+	return min(due, max(due-t.set.Respite, t.now+respiteLook))
 }

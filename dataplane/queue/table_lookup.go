@@ -45,14 +45,18 @@ type Page struct {
 
 // Lookup returns rows of a table in the order of their keys. ErrIdle: ask again in a moment, perhaps at another node.
 func (p *Process) Lookup(q Query) (page Page, err error) {
-	if !p.keyed() || !p.delivers() || !p.readAll() {
-		return page, ErrIdle
+	if t, ok := p.kind.(*table); ok && p.delivers() && t.readAll() {
+		return t.lookup(q)
 	}
+	return page, ErrIdle
+}
+
+func (t *table) lookup(q Query) (page Page, err error) {
 	owner, _, _ := strings.Cut(q.Prefix, KeySeparator)
-	page.Leaving = p.rows.leaving[owner] > 0
+	page.Leaving = t.leaving[owner] > 0
 	keys, bytes := 0, int64(0)
 	var seqs []uint64 // of the rows; 0: its message is not wanted
-	p.rows.byKey.Ascend(max(q.Prefix, q.From), func(key string, r *row) bool {
+	t.byKey.Ascend(max(q.Prefix, q.From), func(key string, r *row) bool {
 		if !strings.HasPrefix(key, q.Prefix) {
 			return false
 		}
@@ -62,7 +66,7 @@ func (p *Process) Lookup(q Query) (page Page, err error) {
 		}
 		keys++
 		selected, withMessage := q.Match(key, r.held)
-		if !selected || r.release == 0 && r.due != 0 && r.due <= p.now {
+		if !selected || r.release == 0 && r.due != 0 && r.due <= t.now {
 			return true
 		}
 		page.Rows, seqs = append(page.Rows, Row{Key: key, Releasing: r.release != 0}), append(seqs, 0)
@@ -74,7 +78,7 @@ func (p *Process) Lookup(q Query) (page Page, err error) {
 	if q.Most > 0 && bytes > q.Most {
 		return Page{Needs: bytes}, nil
 	}
-	page.Rows, err = withMessages(p.b, page.Rows, seqs)
+	page.Rows, err = withMessages(t.b, page.Rows, seqs)
 	return page, err
 }
 

@@ -12,9 +12,10 @@ import (
 	"warren/dataplane/message"
 )
 
-// A table (Options.Keys) is a queue whose messages are changes of rows, and which gives them to no consumer. Its master removes
-// what later changes have made needless, so the queue holds about one message for each row. Mirrors know nothing of that: a new
-// master reads the messages that are left, in their order, and arrives at the same rows (docs/design/mqtt.md, Tables).
+// A table (Options.Keys) is a queue whose messages are changes of rows, and which gives them to no consumer. Its master
+// removes what later changes have made needless, so the queue holds about one message for each row. Mirrors know
+// nothing of that: a new master reads the messages that are left, in their order, and arrives at the same rows
+// (docs/design/mqtt.md, Tables).
 
 // Keys says what the messages of a table mean.
 type Keys interface {
@@ -38,8 +39,8 @@ const (
 	Hold Change = 2
 	// Delete removes the row.
 	Delete Change = 3
-	// Release has a held message leave as a dead letter does, so that each target gets it once. If the change has an Expiry,
-	// the row stays until then, and can still be deleted.
+	// Release has a held message leave as a dead letter does, so that each target gets it once. If the change has an
+	// Expiry, the row stays until then, and can still be deleted.
 	Release Change = 4
 	// End removes the row and its children, and releases those that are held.
 	End Change = 5
@@ -61,7 +62,8 @@ type row struct {
 	at      int    // in rows.timed, if due is not 0
 }
 
-// cause are the changes that have released messages. They stay until those have left, so that the next master releases them, too.
+// cause are the changes that have released messages. They stay until those have left, so that the next master releases
+// them, too.
 type cause struct {
 	seqs  []uint64
 	open  int    // letters
@@ -70,14 +72,14 @@ type cause struct {
 
 // rows is a table as its master has read it so far.
 type rows struct {
-	byKey   btree.Map[string, *row]
-	bytes   int64
-	cursor  uint64 // the first position that was not read
-	timed   dueRows
-	spent   []backingqueue.Range // to be removed together: a later master must not find a row without the change that ended it
-	causes  map[uint64]*cause    // by the position of a letter
-	leaving map[string]int       // causes, by owner
-	respite respite
+	byKey  btree.Map[string, *row]
+	bytes  int64
+	cursor uint64 // the first position that was not read
+	timed  dueRows
+	// To be removed together: a later master must not find a row without the change that ended it.
+	spent   []backingqueue.Range
+	causes  map[uint64]*cause // by the position of a letter
+	leaving map[string]int    // causes, by owner
 	// tombstones are the positions of changes that stay because they may concern a lost row.
 	tombstones []uint64
 }
@@ -105,8 +107,6 @@ func (h *dueRows) Pop() any {
 	old[len(old)-1], *h = nil, old[:len(old)-1]
 	return r
 }
-
-func (p *Process) keyed() bool { return p.opt.Keys != nil }
 
 // setDue changes when a row is due.
 func (t *rows) setDue(r *row, due int64) {
@@ -141,73 +141,87 @@ func (t *rows) drop(r *row) {
 	}
 }
 
+// table is the kind of queue whose messages are changes of rows.
+type table struct {
+	defaults
+	*term
+	*rows
+	letters forwarder
+	respite respite
+}
+
+func (t *table) regained(seq uint64) {
+	if seq < t.cursor {
+		t.purged()
+	}
+}
+
 // readAll reports whether the rows are those of all messages in the store.
-func (p *Process) readAll() bool {
-	_, more := p.b.Next(p.rows.cursor)
+func (t *table) readAll() bool {
+	_, more := t.b.Next(t.cursor)
 	return !more
 }
 
-// readRows reads the changes that this master has not taken itself; it reports whether there are more.
-func (p *Process) readRows() (more bool) {
-	for i := 0; p.keyed() && p.active(); i++ {
-		seq, ok := p.b.Next(p.rows.cursor)
+// load reads the changes that this master has not taken itself; it reports whether there are more.
+func (t *table) load() (more bool) {
+	for i := 0; t.active(); i++ {
+		seq, ok := t.b.Next(t.cursor)
 		if !ok || i == scanBatch {
-			p.removeSpent()
+			t.removeSpent()
 			return ok
 		}
-		e, ok, err := p.b.Get(seq)
-		p.fail("read a message", err)
-		p.rows.cursor = seq + 1
+		e, ok := t.read(seq)
+		t.cursor = seq + 1
 		if ok {
-			p.change(seq, &e.Message)
+			t.stored(seq, &e.Message)
 		}
 	}
 	return false
 }
 
-func (p *Process) removeSpent() {
-	spent := p.rows.spent
-	p.rows.spent = nil
-	p.remove(spent, ReasonAcked)
+func (t *table) removeSpent() {
+	spent := t.spent
+	t.spent = nil
+	t.remove(spent, ReasonAcked)
 }
 
-// change carries out the message at a position.
-func (p *Process) change(seq uint64, m *message.Message) {
-	t := p.rows
+// stored carries out the message at a position.
+func (t *table) stored(seq uint64, m *message.Message) {
 	t.cursor = seq + 1
-	key, change := p.opt.Keys.Of(m)
+	key, change := t.opt.Keys.Of(m)
 	old, _ := t.byKey.Get(key)
 	switch {
 	case change == Send:
-		p.sendRows([]*row{{key: strings.Clone(key), seq: seq, size: rowSize(m)}}, 0)
-	case old != nil && p.restoreOf(seq) != nil && p.restoreOf(seq) != p.restoreOf(old.seq): // a backup is older than any row
+		t.sendRows([]*row{{key: strings.Clone(key), seq: seq, size: rowSize(m)}}, 0)
+	case old != nil && t.restores.of(seq) != nil && t.restores.of(seq) != t.restores.of(old.seq):
+		// A backup is older than any row.
 		t.spend(seq)
 	case change == Put || change == Hold:
 		var next *message.Message
 		if change == Hold {
 			next = m
 		}
-		p.displace(old, seq, next)
+		t.displace(old, seq, next)
 		r := &row{key: strings.Clone(key), seq: seq, size: rowSize(m), held: change == Hold}
 		t.byKey.Set(r.key, r)
 		t.bytes += r.size
 		t.setDue(r, m.Expiry)
 	case change == Delete:
 		t.drop(old)
-		p.spendOrKeep(seq)
+		t.spendOrKeep(seq)
 	case change == End:
 		t.drop(old)
-		if held := p.endChildren(key); len(held) > 0 {
-			p.releaseRows(held, seq)
+		if held := t.endChildren(key); len(held) > 0 {
+			t.releaseRows(held, seq)
 		} else {
-			p.spendOrKeep(seq)
+			t.spendOrKeep(seq)
 		}
 	case change == Release && old == nil:
-		p.spendOrKeep(seq)
+		t.spendOrKeep(seq)
 	case change != Release || !old.held:
 		t.spend(seq)
 	case m.Expiry == 0:
-		p.releaseRows([]*row{old}, seq)
+		t.releaseRows([]*row{old}, seq)
 	case old.release != 0: // the first time holds
 		t.spend(seq)
 	default:
@@ -219,11 +233,12 @@ func (p *Process) change(seq uint64, m *message.Message) {
 // maxTombstones bounds how many changes a table keeps for rows that may come back.
 const maxTombstones = 100_000
 
-func (p *Process) mayRegain() bool { return p.opt.Copies != nil && p.opt.Copies.MayRegain() }
+func (t *table) mayRegain() bool { return t.opt.Copies != nil && t.opt.Copies.MayRegain() }
 
-// spendOrKeep is for a change that ends rows. A row that comes back takes its old position, and must then meet the change.
-func (p *Process) spendOrKeep(seq uint64) {
-	if t := p.rows; len(t.tombstones) < maxTombstones && p.mayRegain() {
+// spendOrKeep is for a change that ends rows. A row that comes back takes its old position, and must then meet the
+// change.
+func (t *table) spendOrKeep(seq uint64) {
+	if len(t.tombstones) < maxTombstones && t.mayRegain() {
 		t.tombstones = append(t.tombstones, seq)
 	} else {
 		t.spend(seq)
@@ -235,10 +250,10 @@ func rowSize(m *message.Message) int64 {
 }
 
 // endChildren drops the children of a key, and returns those that have to be released instead, oldest first.
-func (p *Process) endChildren(key string) (held []*row) {
+func (t *table) endChildren(key string) (held []*row) {
 	var children []*row
 	prefix := key + KeySeparator
-	p.rows.byKey.Ascend(prefix, func(key string, r *row) bool {
+	t.byKey.Ascend(prefix, func(key string, r *row) bool {
 		if !strings.HasPrefix(key, prefix) {
 			return false
 		}
@@ -249,7 +264,7 @@ func (p *Process) endChildren(key string) (held []*row) {
 		if r.held {
 			held = append(held, r)
 		} else {
-			p.rows.drop(r)
+			t.drop(r)
 		}
 	}
 	slices.SortFunc(held, func(a, b *row) int { return cmp.Compare(a.seq, b.seq) })
@@ -257,16 +272,15 @@ func (p *Process) endChildren(key string) (held []*row) {
 }
 
 // releaseRows makes letters of held rows, because of the message at a position, or 0.
-func (p *Process) releaseRows(held []*row, because uint64) {
+func (t *table) releaseRows(held []*row, because uint64) {
 	for _, r := range held {
-		p.rows.unlist(r)
+		t.unlist(r)
 	}
-	p.sendRows(held, because)
+	t.sendRows(held, because)
 }
 
 // sendRows is releaseRows for rows that are not listed.
-func (p *Process) sendRows(held []*row, because uint64) {
-	t := p.rows
+func (t *table) sendRows(held []*row, because uint64) {
 	if len(held) == 0 {
 		t.spend(because)
 		return
@@ -277,13 +291,12 @@ func (p *Process) sendRows(held []*row, because uint64) {
 	for _, r := range held {
 		c.seqs = append(c.seqs, r.release)
 		t.causes[r.seq] = c
-		p.addDeadLetter(r.seq, pendingLetter{reason: ReasonExpired, size: r.size})
+		t.letters.forward(r.seq, r.size)
 	}
 }
 
 // rowLeft notes that a released message is removed.
-func (p *Process) rowLeft(seq uint64) {
-	t := p.rows
+func (t *table) rowLeft(seq uint64) {
 	c := t.causes[seq]
 	if c == nil {
 		return
@@ -303,66 +316,63 @@ func (p *Process) rowLeft(seq uint64) {
 // restoreRecheck is after how many milliseconds an expired row looks again whether its restore is whole.
 const restoreRecheck = 500
 
-// mayGetChildren reports whether a row has come from a restore that may still bring children, which must end with it. A key
-// without a separator is taken to have none.
-func (p *Process) mayGetChildren(r *row) bool {
-	return p.awaitsRestore(r) && strings.Contains(r.key, KeySeparator)
+// mayGetChildren reports whether a row has come from a restore that may still bring children, which must end with it. A
+// key without a separator is taken to have none.
+func (t *table) mayGetChildren(r *row) bool {
+	return t.awaitsRestore(r) && strings.Contains(r.key, KeySeparator)
 }
 
-// expireRows ends or releases the rows that are due, and notes when the next one will be.
-func (p *Process) expireRows() {
-	t := p.rows
-	if len(t.tombstones) > 0 && !p.mayRegain() {
+// expire ends or releases the rows that are due.
+func (t *table) expire() (next int64) {
+	if len(t.tombstones) > 0 && !t.mayRegain() {
 		t.spend(t.tombstones...)
 		t.tombstones = nil
 	}
-	for len(t.timed) > 0 && t.timed[0].due <= p.now && p.discarded < discardBudget && p.readAll() {
-		p.discarded++
+	for len(t.timed) > 0 && t.timed[0].due <= t.now && t.discarded < discardBudget && t.readAll() {
+		t.discarded++
 		switch r := t.timed[0]; {
-		case r.release != 0 && p.releaseTime(r) > p.now:
-			t.setDue(r, p.releaseTime(r))
+		case r.release != 0 && t.releaseTime(r) > t.now:
+			t.setDue(r, t.releaseTime(r))
 		case r.release != 0:
-			p.releaseRows([]*row{r}, 0)
+			t.releaseRows([]*row{r}, 0)
 		case r.held:
 			t.drop(r)
-		case p.mayGetChildren(r):
-			t.setDue(r, p.now+restoreRecheck)
+		case t.mayGetChildren(r):
+			t.setDue(r, t.now+restoreRecheck)
 		default:
 			t.unlist(r)
-			p.releaseRows(p.endChildren(r.key), r.seq)
+			t.releaseRows(t.endChildren(r.key), r.seq)
 		}
 	}
-	p.removeSpent()
-	p.nextExpiry = 0
+	t.removeSpent()
 	if len(t.timed) > 0 {
-		p.nextExpiry = p.nextLook(t.timed[0].due)
+		next = t.nextLook(t.timed[0].due)
 	}
+	return next
 }
 
-// rereadRows has the table read from its beginning, after its messages have changed in another way than by a publish.
-func (p *Process) rereadRows() {
-	p.removeSpent()
-	kept := p.rows.respite
-	p.rows = newRows()
-	p.rows.respite = kept
+// purged has the table read from its beginning, after its messages have changed in another way than by a publish.
+func (t *table) purged() {
+	t.removeSpent()
+	t.rows = newRows()
 }
 
-// judgeChange refuses a row that would take the table beyond its limits. Rows can always be removed, or made smaller.
-func (p *Process) judgeChange(m *message.Message) verdict {
-	if !p.readAll() {
+// admit refuses a row that would take the table beyond its limits. Rows can always be removed, or made smaller.
+func (t *table) admit(_ *originState, m *message.Message) verdict {
+	if !t.readAll() {
 		return wait
 	}
-	key, change := p.opt.Keys.Of(m)
+	key, change := t.opt.Keys.Of(m)
 	if change != Put && change != Hold {
 		return accept
 	}
 	growth := rowSize(m)
-	if old, replaces := p.rows.byKey.Get(key); replaces {
+	if old, replaces := t.byKey.Get(key); replaces {
 		growth -= old.size
-	} else if most := p.set.MaxLength; most.Set && int64(p.rows.byKey.Len()) >= most.Value {
+	} else if most := t.set.MaxLength; most.Set && int64(t.byKey.Len()) >= most.Value {
 		return refuse
 	}
-	if most := p.set.MaxBytes; most.Set && growth > 0 && p.rows.bytes+growth > most.Value {
+	if most := t.set.MaxBytes; most.Set && growth > 0 && t.bytes+growth > most.Value {
 		return refuse
 	}
 	return accept

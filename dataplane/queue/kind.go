@@ -1,0 +1,65 @@
+package queue
+
+import (
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/message"
+)
+
+// kind is what a queue does with the messages that it stores. A plain queue has them delivered. A table, a delay line
+// and a stream deliver nothing.
+type kind interface {
+	// load reads some of the messages that were there when the term began. Nothing is served while there are more.
+	load() (more bool)
+	// admit judges a publish to a kind that delivers nothing, and so has no ready messages for limits to count.
+	admit(o *originState, m *message.Message) verdict
+	// stamp prepares a publish for the store, and stampRestored a message of a backup.
+	stamp(m *message.Message)
+	stampRestored(restore backingqueue.OriginID, m *Restoring) error
+	// stored takes a new message, and regained one that the disk had lost.
+	stored(seq uint64, m *message.Message)
+	regained(seq uint64)
+	// expire does what is due, and returns when the next thing will be, in Unix milliseconds; 0: never.
+	expire() (next int64)
+	// overdue are the messages that a purge spares. purged follows the purge.
+	overdue() []uint64
+	purged()
+}
+
+// forwarder sends messages on in the way of dead letters, so that each target gets them once.
+type forwarder interface {
+	forward(seq uint64, size int64)
+	has(seq uint64) bool
+	canDiscard() bool
+}
+
+// chooseKind is called when a term begins.
+func (p *Process) chooseKind() {
+	switch {
+	case p.opt.Log != nil:
+		p.kind = newStream(&p.term)
+	case p.opt.Keys != nil:
+		t := &table{term: &p.term, rows: newRows(), letters: &p.letters}
+		p.kind, p.letters.left = t, t.rowLeft
+	case p.opt.Delays != nil:
+		p.kind = &delayLine{term: &p.term, letters: &p.letters}
+	}
+	p.ready.closed = p.kind != &p.plain
+}
+
+// Restored implements Events.
+func (p *Process) Restored(seq uint64) {
+	if p.active() {
+		p.kind.regained(seq)
+	}
+}
+
+// defaults are the methods of a kind that has nothing to do in them.
+type defaults struct{}
+
+func (defaults) load() bool                                   { return false }
+func (defaults) admit(*originState, *message.Message) verdict { return accept }
+func (defaults) stamp(*message.Message)                       {}
+func (defaults) stored(uint64, *message.Message)              {}
+func (defaults) regained(uint64)                              {}
+func (defaults) overdue() []uint64                            { return nil }
+func (defaults) purged()                                      {}

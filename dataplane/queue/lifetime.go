@@ -1,0 +1,125 @@
+package queue
+
+import (
+	"slices"
+
+	"warren/dataplane/queue/protocol"
+)
+
+// lifetime is what decides when a queue ends by its own rules, auto-delete and x-expires. Times are Unix milliseconds.
+type lifetime struct {
+	had           bool // a consumer
+	toldHad       bool
+	ending        bool  // an auto-delete queue has lost its last consumer, and only waits for its deletion
+	expiredUnused bool  // the owner was told Unused, and nobody has used the queue since
+	endTold       int64 // when the owner was told that it is ending
+	lastUse       int64
+	lettersUntil  int64  // how long a deletion waits for dead letters; 0: none has waited
+	expiringBelow uint64 // see expiryAwaitsLetters
+}
+
+// retryUnused is how many milliseconds the owner has to delete a queue that is unused or has ended before it is told
+// again.
+const retryUnused = 5000
+
+// retryExpiry is after how many milliseconds a queue looks again whose expiry waits for dead letters.
+const retryExpiry = 100
+
+// used restarts the queue's own time to live.
+func (p *Process) used() {
+	p.life.lastUse, p.life.expiredUnused, p.life.expiringBelow = p.now, false, 0
+}
+
+// NoteOutage says until when no client could use the queue. Its own time to live starts again there, as after a
+// promotion.
+func (p *Process) NoteOutage(until int64) {
+	if until > p.life.lastUse {
+		p.life.lastUse, p.life.expiredUnused, p.life.expiringBelow = until, false, 0
+	}
+}
+
+// inUse keeps a queue from expiring. As in RabbitMQ, a client that holds a message of a quorum queue counts as its
+// consumer.
+func (p *Process) inUse() bool { return p.consumers.count > 0 || p.set.Majority && len(p.unacked) > 0 }
+
+// unused tells that nobody has used the queue for so long that it expires.
+func (p *Process) unused() {
+	e := p.set.Expires
+	if !e.Set || p.inUse() || p.now < p.life.lastUse+e.Value {
+		return
+	}
+	if p.expiryAwaitsLetters() {
+		p.life.lastUse = p.now - e.Value + retryExpiry
+		return
+	}
+	p.life.lastUse, p.life.expiredUnused = p.now-e.Value+retryUnused, true
+	p.outs = append(p.outs, Output{Kind: Unused})
+}
+
+// endIfUnused ends an auto-delete queue that has lost its last consumer: from then on it is as good as deleted. It
+// reports whether the queue ends.
+func (p *Process) endIfUnused() bool {
+	if p.opt.AutoDelete && p.life.had && p.consumers.count == 0 && p.delivers() && !p.awaitsLetters() {
+		p.life.ending = true
+		p.tellEnd()
+	}
+	return p.life.ending
+}
+
+// tellEnd has the owner delete the queue that has ended.
+func (p *Process) tellEnd() {
+	p.life.endTold = p.now
+	p.outs = append(p.outs, Output{Kind: LastConsumerGone})
+}
+
+// A dead letter stays in its queue until its targets have it, so it would be deleted with the queue. Consumers often
+// reject a message and leave at once, which ends an exclusive or auto-delete queue. Every deletion therefore waits for
+// the letters that are on their way, also to a silent target. Only a queue that keeps its letters waits for a target
+// that is down or refuses: a connection may end many others in turn.
+
+// lettersTimeout is how many milliseconds a deletion waits for dead letters; new ones may come for ever.
+const lettersTimeout = 5000
+
+// awaitsLetters says whether the queue's deletion has to wait now. The first call that says so starts the timeout.
+func (p *Process) awaitsLetters() bool {
+	if !p.letters.underWay() {
+		return false
+	}
+	if p.life.lettersUntil == 0 || p.now >= p.life.lettersUntil+lettersTimeout {
+		// The deletion that has waited then did not happen.
+		p.life.lettersUntil = p.now + lettersTimeout
+	}
+	return p.now < p.life.lettersUntil
+}
+
+// expiryAwaitsLetters is awaitsLetters for a queue that is about to expire. No client waits for that, so the timeout
+// begins anew with each letter of the messages that the queue has now.
+func (p *Process) expiryAwaitsLetters() bool {
+	if p.life.expiringBelow == 0 {
+		p.life.expiringBelow = p.b.Stats().NextSeq
+	}
+	return p.awaitsLetters()
+}
+
+// letterArrived renews the timeout of an expiry.
+func (p *Process) letterArrived(seq uint64) {
+	if seq < p.life.expiringBelow && len(p.calls) == 0 {
+		p.life.lettersUntil = p.now + lettersTimeout
+	}
+}
+
+// deletes says whether a call would end the queue, or freeze it for its deletion.
+func (p *Process) deletes(m *protocol.Call) bool {
+	return m.Op == protocol.OpPrepareDelete || m.Op == protocol.OpCancel && p.opt.AutoDelete && p.consumers.count == 1
+}
+
+// aboutToGo says whether an auto-delete queue's last consumer has left, or waits to leave. A declaration must not find
+// such a queue: it waits for the deletion, and then makes a new one.
+func (p *Process) aboutToGo() bool {
+	if !p.opt.AutoDelete || !p.life.had {
+		return false
+	}
+	return p.consumers.count == 0 || slices.ContainsFunc(p.calls, func(c pendingCall) bool {
+		return c.call.Op == protocol.OpCancel && p.deletes(c.call) && p.due(&c)
+	})
+}

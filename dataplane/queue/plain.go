@@ -1,0 +1,136 @@
+package queue
+
+import (
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/message"
+)
+
+// Messages expire at the head of the queue, as in RabbitMQ, and never before they had one chance to be delivered: a
+// message with a time to live of 0 reaches a consumer that has room.
+
+// plain is the kind of queue whose messages are ready for consumers until they expire.
+type plain struct {
+	defaults
+	*term
+	ready    *ready
+	letters  *letters
+	attempts *attempts
+	tried    uint64 // positions below it had a chance to be delivered
+	expiring bool   // there may be messages that expire
+}
+
+func (q *plain) load() (more bool) { return q.ready.scan() }
+
+func (q *plain) stored(seq uint64, m *message.Message) { q.ready.published(seq, m.Priority) }
+
+func (q *plain) regained(seq uint64) {
+	q.ready.giveBack(seq)
+	q.expiring = true // it may have a time to live; expire finds out
+}
+
+func (q *plain) stampRestored(_ backingqueue.OriginID, m *Restoring) error {
+	q.stamp(&m.Message)
+	q.expiring = q.expiring || m.Returns > DeathMark
+	return nil
+}
+
+// stamp gives a publish the queue's time to live.
+func (q *plain) stamp(m *message.Message) {
+	if q.set.TTL.Set {
+		if at := q.now + q.set.TTL.Value; m.Expiry == 0 || at < m.Expiry {
+			m.Expiry = at
+		}
+	}
+	q.expiring = q.expiring || m.Expiry != 0
+}
+
+// expired: of what had its chance.
+func (q *plain) expired(e *backingqueue.Entry) bool {
+	return e.Message.Expiry != 0 && e.Message.Expiry <= q.now && e.Seq < q.tried
+}
+
+// expire drops what has expired at the head (of a priority queue: of each level).
+func (q *plain) expire() (next int64) {
+	if !q.expiring || !q.active() {
+		return 0
+	}
+	if q.b.Stats().Messages == 0 {
+		q.expiring = false
+		return 0
+	}
+	var rs []backingqueue.Range
+	for l := range q.ready.count() {
+		for q.active() && q.letters.canDiscard() {
+			e, ok := q.ready.peek(l)
+			reason, dies := q.doomed(&e)
+			if !ok || !dies {
+				if ok && e.Message.Expiry != 0 && (next == 0 || e.Message.Expiry < next) {
+					next = e.Message.Expiry
+				}
+				break
+			}
+			q.ready.popHead(l, e.Seq)
+			rs = q.discard(rs, &e, reason)
+		}
+	}
+	q.remove(rs, ReasonExpired)
+	return next
+}
+
+// doomed reports whether a message at the head must die instead of being delivered, and why.
+func (q *plain) doomed(e *backingqueue.Entry) (Reason, bool) {
+	if q.opt.Attempts != nil {
+		if n := q.b.Returns(e.Seq); n > DeathMark {
+			return Reason(n - DeathMark), true
+		}
+	}
+	return ReasonExpired, q.expired(e)
+}
+
+// discard ends a message that was taken off the head: it is added to what is to be removed, or becomes a dead letter.
+func (q *plain) discard(rs []backingqueue.Range, e *backingqueue.Entry, reason Reason) []backingqueue.Range {
+	if !q.set.DeadLetter {
+		q.letters.died(reason, false, 1)
+		return addRange(rs, e.Seq)
+	}
+	q.letters.add(e.Seq, pendingLetter{reason: reason, size: int64(len(e.Message.Body))})
+	if reason == ReasonDropped && !e.Delivered {
+		// The next master may have room for it, and deliver it besides its letter.
+		q.attempts.marks = addRange(q.attempts.marks, e.Seq)
+	}
+	q.discarded++
+	return rs
+}
+
+// next takes the ready message with the highest priority and the lowest position; what has expired on the way is
+// dropped. It stays if the taker has to wait for memory.
+func (q *plain) next(t *taker) (backingqueue.Entry, bool) {
+	var rs []backingqueue.Range
+	for q.active() && t.mayRead(q.ready) {
+		l, e, ok := q.ready.first()
+		if !ok {
+			q.remove(rs, ReasonExpired)
+			q.ready.bias.caughtUp()
+			return e, false
+		}
+		if reason, dies := q.doomed(&e); dies {
+			if !q.letters.canDiscard() {
+				return e, false // until letters have left
+			}
+			q.ready.popHead(l, e.Seq)
+			rs = q.discard(rs, &e, reason)
+			continue
+		}
+		if !t.take(q.ready, &e) {
+			break
+		}
+		q.ready.popHead(l, e.Seq)
+		q.remove(rs, ReasonExpired)
+		q.ready.bias.countDelivery(e.Message.Body)
+		return e, true
+	}
+	if t.waits {
+		q.remove(rs, ReasonExpired)
+	}
+	return backingqueue.Entry{}, false
+}

@@ -1,0 +1,137 @@
+package queue
+
+import (
+	"math"
+	"slices"
+
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/queue/protocol"
+)
+
+// While a restore is open, the queue counts the messages of it that consumers take and that its own rules drop. Each
+// count is the number of a further origin, so it is stored and replicated in order with the removals. A message that
+// is neither held nor counted so was purged or lost (backup.md, The account).
+
+// OriginIndex is what a Backing offers to restores.
+type OriginIndex interface {
+	// PublishedBy returns the positions within a range that hold messages of the origin with a Ref, ascending.
+	PublishedBy(ref uint64, within backingqueue.Range) []backingqueue.Range
+}
+
+// restores knows which messages the open restores have brought, and counts what becomes of them.
+type restores struct {
+	*term
+	open []openRestore
+}
+
+// openRestore is a restore that has begun in the queue and has not ended.
+type openRestore struct {
+	id                backingqueue.OriginID
+	ref               uint64
+	consumed, dropped uint64
+	// passedOn and unrouted are those of dropped whose dead letters have reached a queue, or none.
+	passedOn, unrouted uint64
+	purged             uint64
+	holds              bool
+}
+
+func counterOf(id backingqueue.OriginID, mark uint64) backingqueue.OriginID {
+	id.Channel |= mark
+	return id
+}
+
+// load reads the open restores from the table of origins.
+func (s *restores) load() {
+	s.open = nil
+	if s.originTable == nil {
+		return
+	}
+	lines := slices.DeleteFunc(s.originTable.Origins(), func(o backingqueue.Origin) bool { return !IsRestore(o.ID) })
+	numbers := map[backingqueue.OriginID]uint64{}
+	for _, line := range lines {
+		numbers[line.ID] = line.Number
+	}
+	for _, line := range lines {
+		if !protocol.HasRestoreMark(line.ID.Channel) {
+			_, holds := numbers[counterOf(line.ID, protocol.HoldMark)]
+			count := func(mark uint64) uint64 { return numbers[counterOf(line.ID, mark)] }
+			s.open = append(s.open, openRestore{
+				id: line.ID, ref: line.Ref, holds: holds, purged: count(protocol.PurgedMark),
+				consumed: count(protocol.ConsumedMark), dropped: count(protocol.DroppedMark),
+				passedOn: count(protocol.PassedOnMark), unrouted: count(protocol.UnroutedMark),
+			})
+		}
+	}
+}
+
+func (s *restores) byID(id backingqueue.OriginID) (r openRestore, ok bool) {
+	i := slices.IndexFunc(s.open, func(r openRestore) bool { return r.id == id })
+	if i < 0 {
+		return r, false
+	}
+	return s.open[i], true
+}
+
+// within returns the positions in the ranges that hold messages of a restore, and how many they are.
+func (s *restores) within(r openRestore, rs ...backingqueue.Range) (runs []backingqueue.Range, n uint64) {
+	index, ok := s.b.(OriginIndex)
+	if !ok {
+		return nil, 0
+	}
+	for _, within := range rs {
+		runs = append(runs, index.PublishedBy(r.ref, within)...)
+	}
+	for _, run := range runs {
+		n += run.Last - run.First + 1
+	}
+	return runs, n
+}
+
+var allPositions = backingqueue.Range{First: 1, Last: math.MaxUint64}
+
+// countRemovals is called before messages are removed. A crash between the two must not look like a loss.
+func (s *restores) countRemovals(rs []backingqueue.Range, reason Reason) {
+	for i := range s.open {
+		r := &s.open[i]
+		_, n := s.within(*r, rs...)
+		if n == 0 {
+			continue
+		}
+		count, mark := &r.dropped, uint64(protocol.DroppedMark)
+		switch reason {
+		case ReasonAcked, ReasonRejected:
+			count, mark = &r.consumed, protocol.ConsumedMark
+		case ReasonPurged:
+			count, mark = &r.purged, protocol.PurgedMark
+		}
+		*count += n
+		s.storeCount(r.id, mark, *count)
+	}
+}
+
+func (s *restores) storeCount(id backingqueue.OriginID, mark, count uint64) {
+	s.fail("count the messages of a restore", s.b.AttachOrigin(counterOf(id, mark), count+1))
+}
+
+func inRuns(runs []backingqueue.Range, seq uint64) bool {
+	_, found := slices.BinarySearchFunc(runs, seq, func(run backingqueue.Range, seq uint64) int {
+		switch {
+		case run.Last < seq:
+			return -1
+		case run.First > seq:
+			return 1
+		}
+		return 0
+	})
+	return found
+}
+
+// of returns the open restore that has brought a message, or nil.
+func (s *restores) of(seq uint64) *openRestore {
+	for i := range s.open {
+		if _, n := s.within(s.open[i], backingqueue.Range{First: seq, Last: seq}); n > 0 {
+			return &s.open[i]
+		}
+	}
+	return nil
+}

@@ -1,0 +1,179 @@
+package queue
+
+import (
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/message"
+	"warren/dataplane/queue/protocol"
+)
+
+// The master of a stream delivers nothing: consumers read the copies (streams.md). It stamps messages with the time,
+// says how far they are safe, and removes the oldest.
+
+// Log is what a stream needs to know of its messages' format.
+type Log interface {
+	// PositionOf is the position that a message had in the stream from which it was delivered.
+	PositionOf(m *message.Message) (position uint64, ok bool)
+}
+
+// LogBacking is what a Backing offers to a stream.
+type LogBacking interface {
+	// WatchLog has stored called, for the rest of the term, whenever all of the view have persisted the positions
+	// before end.
+	WatchLog(stored func(end uint64))
+	// SetSafe lets consumers read the positions before end.
+	SetSafe(end uint64)
+	// SkipTo leaves the positions below seq unused.
+	SkipTo(seq uint64) error
+	// BodySize reads nothing from the disk; 0 if the message is not there.
+	BodySize(seq uint64) int64
+}
+
+// Retention is how much of a stream is kept.
+type Retention struct {
+	// MaxAge is in milliseconds. MaxBytes counts the bodies, and RetainedOverhead for each.
+	MaxAge, MaxBytes Limit
+}
+
+const (
+	// RetainedOverhead makes MaxBytes a limit for empty bodies, too.
+	RetainedOverhead = 32
+	// retentionPause is the time in milliseconds between two removals. A message stays at least that long after it
+	// became safe.
+	retentionPause = 1000
+	// retentionBudget is how many messages one Flush removes.
+	retentionBudget = 1 << 16
+)
+
+// stream is the kind of queue that keeps its messages, in the order of their times, until its retention ends.
+type stream struct {
+	defaults
+	*term
+	log             LogBacking
+	persisted, safe uint64 // see WatchLog and SetSafe
+	newest          int64  // the time of the last message
+	removable       uint64 // positions below it have been safe for retentionPause
+	pausedUntil     int64
+}
+
+func newStream(t *term) *stream {
+	last, _ := t.read(t.b.Stats().LastSeq)
+	s := &stream{term: t, log: t.b.(LogBacking), newest: last.Message.Expiry}
+	s.log.WatchLog(func(end uint64) {
+		s.persisted = max(s.persisted, end)
+		s.advanceSafe()
+	})
+	return s
+}
+
+// advanceSafe follows the rule of confirms: nothing becomes safe while a majority is missing.
+func (s *stream) advanceSafe() {
+	if s.persisted > s.safe && !s.short && s.active() {
+		s.safe = s.persisted
+		s.log.SetSafe(s.safe)
+	}
+}
+
+// SafeEnd is the position before which this master has made a stream safe; 0 until it knows.
+func (p *Process) SafeEnd() uint64 {
+	if s, ok := p.kind.(*stream); ok {
+		return s.safe
+	}
+	return 0
+}
+
+func (s *stream) stamp(m *message.Message) { s.stampTime(m, s.now) }
+
+func (s *stream) stampRestored(_ backingqueue.OriginID, m *Restoring) error {
+	at := s.now
+	if m.Message.Expiry != 0 {
+		s.keepPosition(m.Position)
+		at = min(at, m.Message.Expiry)
+	}
+	s.stampTime(&m.Message, at)
+	return nil
+}
+
+// stampTime gives a message its time, which never falls from one message to the next, whatever the masters' clocks do.
+func (s *stream) stampTime(m *message.Message, at int64) {
+	s.newest = max(s.newest, at)
+	m.Expiry = s.newest
+}
+
+// keepPosition lets a message from elsewhere have the position that it had there, unless the stream has passed that.
+func (s *stream) keepPosition(position uint64) (kept bool) {
+	next := max(s.b.Stats().NextSeq, 1)
+	if position > next {
+		s.fail("continue at a given offset", s.log.SkipTo(position))
+	}
+	return position >= next
+}
+
+// admit places a message of an adoption at its offset, and refuses it if the stream has that offset already.
+func (s *stream) admit(o *originState, m *message.Message) verdict {
+	if o.marked(protocol.AdoptMark) {
+		if position, has := s.opt.Log.PositionOf(m); has && !s.keepPosition(position) {
+			return refuse
+		}
+	}
+	return accept
+}
+
+// expire removes what is too old or too much. The newest message stays.
+func (s *stream) expire() (next int64) {
+	keep := s.set.Retention
+	if keep == (Retention{}) || !s.active() {
+		return 0
+	}
+	if s.now < s.pausedUntil {
+		return s.pausedUntil
+	}
+	stats := s.b.Stats()
+	if stats.Messages < 2 {
+		return 0
+	}
+	limit := min(s.removable, stats.LastSeq, stats.FirstSeq+retentionBudget)
+	end := max(s.excessEnd(stats, limit), s.agedEnd(limit))
+	if end > stats.FirstSeq {
+		s.remove([]backingqueue.Range{{First: 1, Last: end - 1}}, ReasonDropped)
+	}
+	if end == stats.FirstSeq+retentionBudget {
+		return s.now
+	}
+	s.pausedUntil = s.now + retentionPause
+	if s.removable < s.safe {
+		s.removable, next = s.safe, s.pausedUntil
+	} else if keep.MaxAge.Set && s.active() {
+		oldest, _, err := s.b.Get(s.b.Stats().FirstSeq)
+		s.fail("read the oldest message", err)
+		next = max(s.pausedUntil, oldest.Message.Expiry+keep.MaxAge.Value)
+	}
+	return next
+}
+
+// excessEnd is the position, up to limit, from which on the stream fits MaxBytes.
+func (s *stream) excessEnd(stats backingqueue.Stats, limit uint64) uint64 {
+	most, end := s.set.Retention.MaxBytes, stats.FirstSeq
+	excess := stats.Bytes + int64(stats.Messages)*RetainedOverhead - most.Value
+	for most.Set && excess > 0 && end < limit {
+		excess -= s.log.BodySize(end) + RetainedOverhead
+		next, held := s.b.Next(end + 1)
+		if !held { // the disk has lost the newest
+			break
+		}
+		end = next
+	}
+	return min(end, max(limit, stats.FirstSeq))
+}
+
+// agedEnd is the position, up to limit, from which on messages are younger than MaxAge.
+func (s *stream) agedEnd(limit uint64) uint64 {
+	age := s.set.Retention.MaxAge
+	if !age.Set {
+		return 0
+	}
+	end, err := backingqueue.Since(s.b, limit, s.now-age.Value)
+	if s.fail("find the messages that are too old", err); err != nil {
+		return 0
+	}
+	return end
+}

@@ -1,0 +1,111 @@
+package queue
+
+import (
+	"fmt"
+
+	"warren/dataplane/backingqueue"
+)
+
+type state uint8
+
+const (
+	idle      state = iota // no master here
+	gathering              // promoted; waits for the nodes
+	serving
+	suspended // a planned move is under way
+)
+
+// term is what all parts of a Process work with: the Backing and its first error, the rules and the time, and the
+// outputs so far.
+type term struct {
+	opt Options
+	set Settings
+	now int64 // Unix milliseconds
+
+	b           Backing
+	originTable OriginTable
+	epoch       uint64
+	err         error // the Backing failed
+	state       state
+	short       bool // too few members are synchronised (SetInSync); it outlives a term
+
+	lastOp, stable Op
+	restores       restores // they count what is removed
+	discarded      int      // in this Flush; see discardBudget
+	outs           []Output
+}
+
+// read returns a message, if it is there and can be read.
+func (t *term) read(seq uint64) (e backingqueue.Entry, ok bool) {
+	e, ok, err := t.b.Get(seq)
+	if err != nil {
+		t.fail("read a message", err)
+		return e, false
+	}
+	return e, ok
+}
+
+func (t *term) active() bool {
+	return t.err == nil && (t.state == gathering || t.state == serving)
+}
+
+// fail notes that the Backing failed: nothing that was not flushed yet may be believed.
+func (t *term) fail(what string, err error) {
+	if err != nil && t.active() { // once the term has ended, the Backing refuses everything
+		t.err = fmt.Errorf("queue process, epoch %d: %s: %w", t.epoch, what, err)
+	}
+}
+
+func (t *term) remove(rs []backingqueue.Range, reason Reason) {
+	if len(rs) == 0 || !t.active() {
+		return
+	}
+	t.restores.countRemovals(rs, reason)
+	op, err := t.b.Remove(rs, reason)
+	if err != nil {
+		t.fail("remove messages", err)
+		return
+	}
+	t.lastOp = max(t.lastOp, op)
+}
+
+// emptyRemoval is a barrier: once it is stable, so is everything that was broadcast before it.
+func emptyRemoval() []backingqueue.Range { return []backingqueue.Range{{}} }
+
+// sizeOf is the size of a body where it matters.
+func (t *term) sizeOf(seq uint64) int64 {
+	if !t.set.MaxBytes.Set {
+		return 0
+	}
+	e, _ := t.read(seq)
+	return int64(len(e.Message.Body))
+}
+
+// addRange adds seq to the ranges, growing the last where it can.
+func addRange(rs []backingqueue.Range, seq uint64) []backingqueue.Range {
+	if k := len(rs); k > 0 && rs[k-1].Last+1 == seq {
+		rs[k-1].Last = seq
+		return rs
+	}
+	return append(rs, backingqueue.Range{First: seq, Last: seq})
+}
+
+// Barrier is a point in a master's term.
+type Barrier struct {
+	epoch uint64
+	op    Op
+}
+
+// Barrier marks all that was done so far.
+func (t *term) Barrier() Barrier {
+	t.remove(emptyRemoval(), ReasonDropped)
+	return Barrier{t.epoch, t.lastOp}
+}
+
+// Passed reports whether all copies have on disk what was done before b. Error: ErrIdle, if the term has ended.
+func (t *term) Passed(b Barrier) (bool, error) {
+	if !t.active() || t.epoch != b.epoch {
+		return false, ErrIdle
+	}
+	return t.stable >= b.op, nil
+}

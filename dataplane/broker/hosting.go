@@ -65,8 +65,7 @@ func (c clientSide) NoteConsumer(ctx context.Context, q *state.Queue) error {
 
 // DeleteUnused implements queuehost.Clients.
 func (c clientSide) DeleteUnused(ctx context.Context, q *state.Queue) error {
-	c.inc.node.meta.View(c.inc.kept.follow)
-	if q.Protected || c.inc.kept.has(q) {
+	if q.Protected {
 		return queuehost.ErrKept
 	}
 	err := c.inc.sessions.DeleteExpired(ctx, q)

@@ -16,6 +16,7 @@ import (
 	"warren/dataplane/broker/devices"
 	"warren/dataplane/broker/events"
 	"warren/dataplane/broker/gate"
+	"warren/dataplane/broker/holds"
 	"warren/dataplane/broker/membership"
 	"warren/dataplane/broker/queuehost"
 	"warren/dataplane/broker/queueproxy"
@@ -65,8 +66,6 @@ type incarnation struct {
 	reopened atomic.Bool
 	// voteless: the node may serve clients, but is not ready, because whoever sees it ready may stop the next one.
 	voteless atomic.Bool
-
-	kept keptQueues
 }
 
 var errLeapt = errors.New("this node was so far behind that it was given a snapshot of the metadata")
@@ -275,6 +274,7 @@ func (inc *incarnation) load() (unknown []backingqueue.ID) {
 func (inc *incarnation) takeOver(s *state.State) (unknown []backingqueue.ID) {
 	inc.loaded.Store(s.Index())
 	inc.routes.Reload(s)
+	inc.queues.SetHolds(holds.Read(s))
 	for _, node := range s.Nodes() {
 		inc.nodeChanged(node)
 	}
@@ -322,6 +322,9 @@ func (inc *incarnation) apply(index uint64, changes []state.Change) {
 		}
 		inc.routes.Apply(c)
 		inc.node.Events.Apply(c)
+		if c.Kind == state.GlobalsChanged || c.Kind == state.ParametersChanged || c.Kind == state.VhostDeleted {
+			inc.node.meta.View(func(s *state.State) { inc.queues.SetHolds(inc.queues.Holds().After(s, c)) })
+		}
 		if changesJobs(c) {
 			inc.tasks.Go(inc.assignJobs)
 		}

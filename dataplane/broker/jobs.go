@@ -11,6 +11,7 @@ import (
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/clients"
 	"warren/dataplane/broker/federation"
+	"warren/dataplane/broker/holds"
 	"warren/dataplane/broker/shovel"
 	"warren/dataplane/door"
 	"warren/metadata/parameter"
@@ -34,7 +35,6 @@ func (n *Node) Jobs() *bridge.Runner {
 func (inc *incarnation) assignJobs() {
 	inc.assigning.Lock()
 	defer inc.assigning.Unlock()
-	inc.node.meta.View(inc.kept.follow) // the records that hold jobs also keep queues
 	var all []bridge.Job
 	if inc.node.Paused() == "" {
 		inc.node.meta.View(func(s *state.State) { all = inc.assigned(s) })
@@ -67,7 +67,7 @@ func (inc *incarnation) assigned(s *state.State) (all []bridge.Job) {
 	for _, l := range links {
 		all = append(all, fed.Job(l))
 	}
-	holdForRestores(s, all)
+	holds.Read(s).Stop(all)
 	for _, p := range s.AllParameters() {
 		if p.Component != state.ComponentAdoption {
 			continue

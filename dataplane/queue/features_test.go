@@ -380,3 +380,49 @@ func TestOnlyOtherSettingsCountAsAUse(t *testing.T) {
 		t.Fatalf("wakes at %d", got)
 	}
 }
+
+func TestHeldQueueExpiresOnlyAfterItsHold(t *testing.T) {
+	for name, c := range map[string]struct {
+		held          queue.Held
+		restoring     bool
+		during, after int64 // when it is to expire
+	}{
+		"by name":                      {queue.HeldByName, false, 0, 1900},
+		"by its restore":               {queue.HeldIfRestoring, true, 0, 1900},
+		"another queue is restored":    {queue.HeldIfRestoring, false, 1500, 1500},
+		"its restore has no owner now": {queue.NotHeld, true, 1500, 1500},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, queue.Options{})
+			r.at(1000)
+			r.set(queue.Settings{Expires: limit(500)})
+			if c.restoring {
+				r.must(r.proc.Restore(queue.RestoreOrigin(7, 1)).Begin(false, false))
+			}
+			r.at(1200)
+			r.set(queue.Settings{Expires: limit(500), Held: c.held})
+			during := r.proc.Wake()
+			r.at(1400)
+			r.set(queue.Settings{Expires: limit(500)})
+			if after := r.proc.Wake(); during != c.during || after != c.after {
+				t.Errorf("it is to expire at %d and then at %d, want %d and %d", during, after, c.during, c.after)
+			}
+		})
+	}
+}
+
+func TestHoldStopsAnExpiryThatIsUnderWay(t *testing.T) {
+	r := newRig(t, queue.Options{})
+	r.at(1000)
+	r.set(queue.Settings{Expires: limit(500)})
+	r.at(1500)
+	r.want("expires")
+	r.set(queue.Settings{Expires: limit(500), Held: queue.HeldByName})
+	_, err := r.atts["a"].PrepareExpiry(ch(2))
+	r.must(err)
+	r.run()
+	r.want("a2 failed: queue in use")
+	r.failover("b", len(r.b.log), true)
+	r.at(1_000_000)
+	r.want()
+}

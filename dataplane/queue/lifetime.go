@@ -40,7 +40,13 @@ func (p *Process) NoteOutage(until int64) {
 
 // inUse keeps a queue from expiring. As in RabbitMQ, a client that holds a message of a quorum queue counts as its
 // consumer.
-func (p *Process) inUse() bool { return p.consumers.count > 0 || p.set.Majority && len(p.unacked) > 0 }
+func (p *Process) inUse() bool {
+	return p.consumers.count > 0 || p.set.Majority && len(p.unacked) > 0 || p.held()
+}
+
+func (p *Process) held() bool {
+	return p.set.Held == HeldByName || p.set.Held == HeldIfRestoring && len(p.restores.open) > 0
+}
 
 // unused tells that nobody has used the queue for so long that it expires.
 func (p *Process) unused() {

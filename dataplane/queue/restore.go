@@ -37,10 +37,6 @@ type RestoreState struct {
 	Short    bool   // too few copies are in sync for a confirm
 }
 
-// restoreLease is for how many milliseconds after a restore's last step the queue counts as used. Otherwise x-expires
-// would delete it while other queues are filled.
-const restoreLease = 24 * 60 * 60 * 1000
-
 // Restore is one restore's access to a queue. Its other methods may be called after State has succeeded, in the same
 // event.
 type Restore struct {
@@ -76,7 +72,7 @@ func (re Restore) Begin(purge, hold bool) error {
 			}
 		}
 	}
-	re.p.life.lastUse, re.p.life.expiredUnused = re.p.now+restoreLease, false
+	re.p.used()
 	if hold { // first, so that no crash leaves the restore open without it
 		re.p.fail("hold the dead letters of a restore", re.p.b.AttachOrigin(counterOf(re.id, protocol.HoldMark), 1))
 	}
@@ -88,7 +84,7 @@ func (re Restore) Begin(purge, hold bool) error {
 // Append appends messages with the numbers from first on, after State has returned a lower number. It returns how many
 // it took: fewer while the ring or the disk is full. A limit that refuses publishes does not refuse these.
 func (re Restore) Append(first uint64, messages []Restoring) (taken int, err error) {
-	re.p.life.lastUse, re.p.life.expiredUnused = re.p.now+restoreLease, false
+	re.p.used()
 	re.p.fail("continue a restore", re.p.b.AttachOrigin(re.id, first))
 	var m Restoring // a copy, since what is not taken is offered again
 	var delivered []backingqueue.Range

@@ -19,12 +19,27 @@ const (
 	RejectPublishDLX
 )
 
-// Settings are what arguments and policies say of a queue and may change while it runs.
+// Held says whether a restore or an adoption holds a queue (backup.md, Holds).
+type Held uint8
+
+// The values of Held.
+const (
+	NotHeld Held = iota
+	// HeldIfRestoring: a restore is unfinished, and holds the queues that it has begun to fill.
+	HeldIfRestoring
+	// HeldByName: a hold names the queue or its virtual host.
+	HeldByName
+)
+
+// Settings are what arguments, policies and holds say of a queue and may change while it runs.
 type Settings struct {
-	// TTL is how long a message lives in the queue, in milliseconds; it holds for messages that are published from now on.
+	// TTL is how long a message lives in the queue, in milliseconds; it holds for messages that are published from now
+	// on.
 	TTL Limit
 	// Expires is after how many milliseconds without use the queue is deleted.
 	Expires Limit
+	// Held keeps it from expiring. Its whole time begins when the hold ends.
+	Held Held
 	// MaxLength and MaxBytes limit the ready messages: their number, and the size of their bodies.
 	MaxLength, MaxBytes Limit
 	Overflow            Overflow
@@ -36,17 +51,21 @@ type Settings struct {
 	DeadLetter bool
 	// KeepLetters: letters may wait for long, so they count towards the limits and hold up no acknowledgement.
 	KeepLetters bool
-	// Majority: while too few members are synchronised, publishes wait instead of being refused, and no removal counts as stable.
+	// Majority: while too few members are synchronised, publishes wait instead of being refused, and no removal counts
+	// as stable.
 	Majority bool
 	// Retention needs Options.Log.
 	Retention Retention
-	// Respite is for how many milliseconds after an interruption a table releases no row by its time (respite.go).
+	// Respite is for how many milliseconds after an interruption a table releases no row by its time
+	// (table_respite.go).
 	Respite int64
 }
 
 // Configure changes the settings; what follows from it happens at the next Flush.
 func (p *Process) Configure(s Settings) {
-	if s != p.set { // as in RabbitMQ, another policy counts as a use
+	wasHeld := p.held()
+	p.set.Held = s.Held
+	if s != p.set || p.held() != wasHeld { // as in RabbitMQ, another policy counts as a use
 		p.used()
 	}
 	p.set = s

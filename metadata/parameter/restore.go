@@ -17,10 +17,13 @@ type Restore struct {
 	// Options are those with which warren backup restore goes on with it.
 	Options []string `json:"options,omitempty"`
 	// Holds say, by virtual host, which shovels and links may not run.
-	Holds map[string]*Hold `json:"holds,omitempty"`
+	Holds Holds `json:"holds,omitempty"`
 	// Keeps say, by virtual host, which queues do not expire. They have no Movers.
-	Keeps map[string]*Hold `json:"keeps,omitempty"`
+	Keeps Holds `json:"keeps,omitempty"`
 }
+
+// Holds name queues, shovels and upstreams by their virtual hosts.
+type Holds map[string]*Hold
 
 // Hold is what an unfinished restore keeps still in one virtual host.
 type Hold struct {
@@ -43,20 +46,19 @@ func ParseRestore(name, value string) (r Restore, ok bool) {
 
 // HoldsMover reports whether a shovel or an upstream waits for the restore, whatever it reads.
 func (r Restore) HoldsMover(vhost, component, name string) bool {
-	h := r.Holds[vhost]
+	return r.Holds.HasMover(vhost, component, name)
+}
+
+// HasMover reports whether a shovel or an upstream is named.
+func (hs Holds) HasMover(vhost, component, name string) bool {
+	h := hs[vhost]
 	return h != nil && slices.Contains(h.Movers, MoverName(component, name))
 }
 
-// HoldsQueue reports whether the restore keeps shovels and links away from a queue for which is holds.
-func (r Restore) HoldsQueue(vhost string, is func(queue string) bool) bool {
-	h := r.Holds[vhost]
-	return h != nil && (h.AllQueues || slices.ContainsFunc(h.Queues, is))
-}
-
-// KeepsQueue reports whether the restore keeps a queue from expiring.
-func (r Restore) KeepsQueue(vhost, name string) bool {
-	h := r.Keeps[vhost]
-	return h != nil && (h.AllQueues || slices.Contains(h.Queues, name))
+// HasQueue reports whether one of the named queues matches.
+func (hs Holds) HasQueue(vhost string, matches func(queue string) bool) bool {
+	h := hs[vhost]
+	return h != nil && (h.AllQueues || slices.ContainsFunc(h.Queues, matches))
 }
 
 // VHostOr is the virtual host to which an address leads. own is that of the shovel, and remote the one that an address

@@ -120,5 +120,5 @@ type Config struct {
 	Behind func() bool
 }
 
-// ErrKept means that an unused queue stays, because it is protected, a restore keeps it, or it has just been used again.
+// ErrKept means that an unused queue stays, because it is protected, or has just been used again.
 var ErrKept = errors.New("the queue is kept from expiring")

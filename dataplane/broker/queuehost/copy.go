@@ -47,6 +47,7 @@ type (
 	evLinkDown struct{ node protocol.NodeID }
 	evDurable  struct{} // the store's watermark has moved
 	evWake     struct{} // a time has come that the queue process asked for
+	evHolds    struct{} // they have changed
 	evFlush    struct{} // there is more to do
 
 	// step is any other event. An error means that the copy has failed.
@@ -191,6 +192,8 @@ func (c *queueCopy) HandleEvent(ev any) {
 	case evFlush:
 	case evAssign:
 		err = c.assign(ev.q)
+	case evHolds:
+		c.configure()
 	case evDeleted:
 		err = c.deleted()
 	case evNodes:

@@ -13,6 +13,7 @@ import (
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/deadletter"
 	"warren/dataplane/broker/events"
+	"warren/dataplane/broker/holds"
 	"warren/dataplane/broker/replacement"
 	"warren/dataplane/broker/tasks"
 	"warren/dataplane/broker/throttle"
@@ -47,6 +48,7 @@ type Host struct {
 	copies map[backingqueue.ID]*queueCopy
 	nodes  map[string]*state.Node
 	up     []protocol.NodeID // of nodes; replaced, never changed
+	holds  holds.Set
 }
 
 // New makes a host without copies. It works until ctx ends.
@@ -151,6 +153,24 @@ func (h *Host) takesMasters(node string) bool {
 	defer h.mu.RUnlock()
 	n := h.nodes[node]
 	return n != nil && n.Status == state.NodeRunning && !h.cfg.Leaving(node, n.Incarnation)
+}
+
+// Holds are those that the copies obey.
+func (h *Host) Holds() holds.Set {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	return h.holds
+}
+
+// SetHolds tells the copies of the holds, if they have changed.
+func (h *Host) SetHolds(set holds.Set) {
+	if set.Equal(h.Holds()) {
+		return
+	}
+	h.mu.Lock()
+	h.holds = set
+	h.mu.Unlock()
+	h.cfg.Rings.Announce(evHolds{})
 }
 
 // QueueChanged brings this node's copy of a queue in line with its record, and makes one if the record has a place for it.

@@ -22,11 +22,14 @@ func (c *queueCopy) readArguments(q *state.Queue) {
 	c.args = args
 }
 
-// configure tells the queue process what arguments and policies say now.
+// configure tells the queue process what arguments, policies and holds say now.
 func (c *queueCopy) configure() {
 	settings := declare.SettingsOf(c.q, c.args)
 	if c.q.IsTable() {
 		c.host.limitTable(c.q.Name, &settings.Settings)
+	}
+	if settings.Expires.Set {
+		settings.Held = c.host.Holds().Of(c.q)
 	}
 	c.letters.to = settings.DeadLetters
 	settings.CountDeliveries = c.q.DeclaredType().ByMajority() && c.host.enabled(state.FeatureRelease3)

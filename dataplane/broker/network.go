@@ -43,12 +43,6 @@ func (n *Node) hello() link.Hello {
 	}
 }
 
-// acceptsV1 says whether connections of an older version are taken, which anybody between the two ends can relay: as long as the
-// cluster may have nodes of that version. A node that was never up may be about to join such a cluster; it takes no tools of them.
-func (n *Node) acceptsV1(proto link.Proto) bool {
-	return !n.identified.Load() && (n.data.Found() > 0 || proto != link.ProtoAdmin)
-}
-
 // enterCluster is raftstore's Config.SetCluster. Links to nodes of other clusters, which were made while this one was in none, end.
 func (n *Node) enterCluster(id string) error {
 	if err := n.data.SetCluster(id); err != nil {

@@ -287,15 +287,7 @@ func (n *Node) applied(index uint64, at time.Time, changes []state.Change) {
 		reset = reset || c.Kind == state.Reset
 	}
 	n.meta.View(func(s *state.State) {
-		if s.FeatureEnabled(state.FeatureIdentity) {
-			n.identified.Store(true)
-		}
-		if s.FeatureEnabled(state.FeatureEncryptedLinks) {
-			n.links.RequireEncryption()
-		}
-		if s.FeatureEnabled(state.FeatureStorage) {
-			n.storage.Store().Upgrade()
-		}
+		n.followFlags(s)
 		if reset {
 			for _, node := range s.Nodes() {
 				n.detector.SetNode(node)

@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	// authVersion is the version of the handshake that both sides speak; version 1 (auth_v1.go) is for nodes and tools before it.
+	// authVersion is the version of the handshake that both sides speak; version 1 (older.go) is for nodes and tools before it.
 	authVersion = 2
 	authLabel   = "warren-auth-2\x00"
 	nonceSize   = 32

@@ -24,15 +24,6 @@ type PeerInfo struct {
 	Encrypted bool
 }
 
-// messageRest is what a frame with one large message holds besides it, at most.
-const messageRest = 1 << 20
-
-// Limited says whether the peer is of an older version, which takes no large messages.
-func (p *PeerInfo) Limited() bool { return p.Protocol < protocolPieces }
-
-// LargestMessage is how many bytes one message for the peer may have.
-func (p *PeerInfo) LargestMessage() int64 { return int64(p.MaxFrame - messageRest) }
-
 type answer struct {
 	code int
 	body []byte

@@ -34,7 +34,7 @@
 // 4 too many connections in handshake, 5 another cluster, 6 another node than the one expected. All sizes are limited; the whole
 // handshake, TLS included, has [HandshakeTimeout].
 //
-// Version 1, that of earlier releases, proves the cookie alone (auth_v1.go). A client falls back to it where the server knows no
+// Version 1, that of earlier releases, proves the cookie alone (older.go). A client falls back to it where the server knows no
 // other; a server accepts it only as [Config.AcceptV1] says.
 //
 // # Peer links

@@ -167,14 +167,6 @@ func (a *Attachment) Blocked() bool {
 // linkFull: publishes wait for the link to the master, and not for the master.
 func (a *Attachment) linkFull() bool { return a.state == open && a.room <= 0 }
 
-// Largest says that a node of an older version takes no larger messages. Larger publishes are nacked while it is master.
-func (a *Attachment) Largest(node protocol.NodeID, bytes int64) {
-	if a.largest == nil {
-		a.largest = map[protocol.NodeID]int64{}
-	}
-	a.largest[node] = bytes
-}
-
 // Room says how many bytes the way to the queue process on node takes now. Publishes beyond that wait for the next call. It is to be
 // called after messages were sent, and when a way that was full has room again. It may cause outputs.
 func (a *Attachment) Room(node protocol.NodeID, bytes int64) {

@@ -5,11 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"sync"
-	"time"
 
 	"github.com/hashicorp/raft"
-
-	"warren/metadata/state"
 )
 
 // Two groups with nodes of the same names must never exchange a vote or an entry: each message of Raft names the cluster that it
@@ -78,20 +75,6 @@ func (s *Store) setCluster(id string) error {
 	s.cluster.mu.Unlock()
 	s.trans.CloseStreams()
 	return nil
-}
-
-// learnCluster follows the state, for a node that was let in by one of an earlier version, or was of one itself.
-func (s *Store) learnCluster(uint64, time.Time, []state.Change) {
-	id := ""
-	s.View(func(st *state.State) { id = st.ClusterID() })
-	if id == "" || id == s.cluster.get() {
-		return
-	}
-	s.wg.Go(func() {
-		if err := s.setCluster(id); err != nil {
-			s.log.Error("could not store the cluster's ID, trying again at the next change", "error", err)
-		}
-	})
 }
 
 // EncodePeer implements raft.Transport.

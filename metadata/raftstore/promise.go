@@ -167,12 +167,6 @@ func (p *promises) extend(node string, until time.Time) {
 	}
 }
 
-// promising says whether every node that may become leader keeps the promises of its predecessor.
-func (s *Store) promising() (enabled bool) {
-	s.View(func(st *state.State) { enabled = st.FeatureEnabled(state.FeatureRelease3) })
-	return enabled
-}
-
 // withdraw returns when no node trusts a promise. None is given until resume is called, which must be when the fate
 // of cmd is known.
 func (s *Store) withdraw(cmd state.Command) (resume func()) {

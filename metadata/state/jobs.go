@@ -2,7 +2,6 @@ package state
 
 import (
 	"cmp"
-	"encoding/json"
 	"slices"
 	"strings"
 
@@ -26,21 +25,6 @@ type Position struct {
 
 // UnknownPosition stands for the position of a shovel that may have read from its queue without noting how far.
 func UnknownPosition(queue string) Position { return Position{Source: "unknown in " + queue} }
-
-// markUnknownPositions tells the shovels that are older than the feature flag from those that have not begun.
-func (s *State) markUnknownPositions() {
-	for _, was := range s.parameters.all() {
-		var source struct {
-			Queue string `json:"src-queue"`
-		}
-		if was.Component != "shovel" || json.Unmarshal([]byte(was.Value), &source) != nil || source.Queue == "" {
-			continue
-		}
-		now := *was
-		now.Position = new(UnknownPosition(source.Queue))
-		s.parameters.put(parameterKey(&now), &now)
-	}
-}
 
 // NoteProgress is from a node that runs or ran the job of a parameter's Version, as the runner of a Term. The present
 // runner sets the position; an earlier one can only advance it. CodeNotFound: the parameter.

@@ -42,33 +42,6 @@ func lifecycleCommands() []Command {
 	return []Command{&SetDraining{}, &ForgetNode{}, &EnableFeature{}, &AddMember{}, &DeleteMember{}, &MarkDeparting{}}
 }
 
-func (s *State) enableFeature(index uint64, c *EnableFeature) Result {
-	for _, name := range c.Names {
-		if node, missing := s.Unsupported(name); missing {
-			return Result{Err: &Error{Code: CodeFeature, Kind: KindFeature, Name: name, Detail: "not supported by node " + node}}
-		}
-	}
-	if s.enablesTypes(c) {
-		if r, ok := s.plansFit(c.Vhosts); !ok {
-			return r
-		}
-		s.adoptTypes(index, c.Vhosts)
-	}
-	if slices.Contains(c.Names, FeatureRelease3) && !s.FeatureEnabled(FeatureRelease3) {
-		s.markUnknownPositions()
-	}
-	s.addFeatures(c.Names)
-	for _, v := range s.vhosts.all() {
-		s.addTraceExchange(v.Name)
-	}
-	for _, q := range s.queues.all() {
-		if s.lostForGood(q) {
-			s.dropQueue(q)
-		}
-	}
-	return Result{}
-}
-
 func (s *State) addFeatures(names []string) {
 	all := append(slices.Clone(s.features), names...)
 	slices.Sort(all)

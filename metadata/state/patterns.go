@@ -1,28 +1,9 @@
 package state
 
-import (
-	"fmt"
-	"slices"
-
-	"warren/metadata/policy"
-)
+import "fmt"
 
 // FeaturePatterns: permissions and policies may have patterns that older versions refuse or read in another way than PCRE.
 const FeaturePatterns = "warren_pcre_patterns"
-
-// needsPCRE reports whether a command stores such a pattern.
-func needsPCRE(cmd Command) bool {
-	var patterns []string
-	switch c := cmd.(type) {
-	case *SetPolicy:
-		patterns = c.Policy.patterns()
-	case *SetPermission:
-		patterns = c.Permission.patterns()
-	case *SetTopicPermission:
-		patterns = c.Permission.patterns()
-	}
-	return slices.ContainsFunc(patterns, policy.NeedsPCRE)
-}
 
 func (p *Permission) patterns() []string      { return []string{p.Configure, p.Write, p.Read} }
 func (p *TopicPermission) patterns() []string { return []string{p.Write, p.Read} }

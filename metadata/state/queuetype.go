@@ -149,22 +149,6 @@ func withGroup(d policy.Definition, size int) policy.Definition {
 	return out
 }
 
-// adoptTypes gives the queues that were declared before FeatureQueueTypes their types, and all queues the policies of their types. A quorum
-// queue keeps the copies that an ha-mode policy has given it.
-func (s *State) adoptTypes(index uint64, plans []VhostPlan) {
-	for _, was := range s.queues.all() {
-		if t := was.DeclaredType(); t.ByMajority() {
-			q := was.clone()
-			q.Type, q.GroupSize = t, max(declaredSize(q.Compared), q.seats())
-			q.Voters = min(q.GroupSize, s.dataNodes(), max(q.seats(), 1))
-			s.putQueue(q)
-		}
-	}
-	for _, v := range plans {
-		s.replan(index, v.Name, v.Plan)
-	}
-}
-
 // plansFit refuses plans that do not cover every virtual host as it is now.
 func (s *State) plansFit(plans []VhostPlan) (Result, bool) {
 	if len(plans) != len(s.vhosts.all()) {
@@ -179,26 +163,4 @@ func (s *State) plansFit(plans []VhostPlan) (Result, bool) {
 		}
 	}
 	return Result{}, true
-}
-
-// enablesTypes reports whether the command switches FeatureQueueTypes on.
-func (s *State) enablesTypes(c *EnableFeature) bool {
-	return slices.Contains(c.Names, FeatureQueueTypes) && !s.FeatureEnabled(FeatureQueueTypes)
-}
-
-// completeTypes matches the queues of all virtual hosts against the policies of their types.
-func (p *Preparation) completeTypes(c *EnableFeature) (Command, error) {
-	s, out := p.image.State(), EnableFeature{Names: c.Names}
-	for _, v := range s.Vhosts() {
-		one := &Preparation{
-			vhost: v, policies: s.Policies(v.Name, false), operators: s.Policies(v.Name, true), queues: s.VhostQueues(v.Name),
-			byType: true, check: p.check,
-		}
-		plan, err := one.plan()
-		if err != nil {
-			return nil, err
-		}
-		out.Vhosts = append(out.Vhosts, VhostPlan{Name: v.Name, Plan: plan, Rematch: true})
-	}
-	return &out, nil
 }

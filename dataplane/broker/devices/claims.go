@@ -253,11 +253,6 @@ func (s *Service) nodesChanged() (index uint64) {
 	return index
 }
 
-func (s *Service) enabled(feature string) (enabled bool) {
-	s.cfg.Node.View(func(st *state.State) { enabled = st.FeatureEnabled(feature) })
-	return enabled
-}
-
 func (s *Service) permitsFor(node string) chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()

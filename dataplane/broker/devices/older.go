@@ -66,3 +66,8 @@ func (s *Service) evictAllAt(ctx context.Context, node protocol.NodeID, id ident
 	}
 	return nil
 }
+
+func (s *Service) enabled(feature string) (enabled bool) {
+	s.cfg.Node.View(func(st *state.State) { enabled = st.FeatureEnabled(feature) })
+	return enabled
+}

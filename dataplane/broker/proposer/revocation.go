@@ -31,13 +31,3 @@ func (p *Proposer) revocationUnderWay() bool {
 	index := p.cfg.Metadata.RightsChanged()
 	return slices.ContainsFunc(p.others(), func(n *state.Node) bool { return p.lags(n, Serving, index, false) })
 }
-
-// warnOfOlderNodes is for an upgrade: nodes of the last release confirm a change without ending what their clients do.
-func (p *Proposer) warnOfOlderNodes() {
-	var upgraded bool
-	p.View(func(s *state.State) { upgraded = s.FeatureEnabled(state.FeatureRelease3) })
-	if !upgraded && slices.ContainsFunc(p.others(), func(n *state.Node) bool { return n.Status.Up() }) {
-		p.cfg.Log.Warn("a right was taken away during an upgrade; consumers and traces on nodes of the older version " +
-			"keep it until their connections end")
-	}
-}

@@ -24,7 +24,7 @@ const LaneSync = 3
 const (
 	callGrants     = "detector.grants-clear"
 	callOffer      = "mirror.offer"
-	callFigures    = "queue.figures" // of the previous version; see legacy.go
+	callFigures    = "queue.figures" // of older nodes
 	callQueues     = "queue.info"
 	callLetters    = "queue.letters-forgotten"
 	callMove       = "mirror.move"
@@ -118,11 +118,7 @@ func (r Remote) Figures(ctx context.Context, node string, queues []uint64) (f []
 	defer cancel()
 	err = r.ask(ctx, node, callQueues, queues, &f)
 	if errors.Is(err, link.ErrUnknownMethod) {
-		var legacy []legacyFigures
-		err = r.ask(ctx, node, callFigures, queues, &legacy)
-		for _, l := range legacy {
-			f = append(f, l.now())
-		}
+		f, err = r.legacyFigures(ctx, node, queues)
 	}
 	if err == nil && len(f) != len(queues) {
 		err = fmt.Errorf("%s answered for %d queues of %d", node, len(f), len(queues))

@@ -286,13 +286,6 @@ func (c *queueCopy) EndBatch() {
 	}
 }
 
-// limit tells the process of a node that takes no large messages because its version is older.
-func (c *queueCopy) limit(node protocol.NodeID) {
-	if info, ok := c.host.cfg.Peers.Peer(node.Name); ok && info.Limited() {
-		c.process.Largest(node, info.LargestMessage())
-	}
-}
-
 // setWake asks to be woken when the queue process wants it.
 func (c *queueCopy) setWake() {
 	at := c.process.Wake()

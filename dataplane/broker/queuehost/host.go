@@ -303,16 +303,3 @@ func (h *Host) propose(ctx context.Context, cmd state.Command) error {
 	}
 	return r.Refusal()
 }
-
-// canBatch says whether every node knows state.Batch and the frames of probes.
-func (h *Host) canBatch() bool {
-	if !h.batches.Load() {
-		h.batches.Store(h.enabled(state.FeatureBatches))
-	}
-	return h.batches.Load()
-}
-
-func (h *Host) enabled(feature string) (enabled bool) {
-	h.cfg.Metadata.View(func(s *state.State) { enabled = s.FeatureEnabled(feature) })
-	return enabled
-}

@@ -2,7 +2,6 @@ package queuehost
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"maps"
@@ -143,12 +142,8 @@ func (o *offers) call(master string, ids []uint64) (used []uint64) {
 	ctx, cancel := context.WithTimeout(h.ctx, callTimeout)
 	defer cancel()
 	err := Remote{Caller: h.cfg.Peers}.ask(ctx, master, callOffers, ids, &used)
-	if errors.Is(err, link.ErrUnknownMethod) { // a node of the previous version
-		var calls sync.WaitGroup
-		for _, id := range ids {
-			calls.Go(func() { _, _ = h.cfg.Peers.Call(ctx, master, callOffer, binary.AppendUvarint(nil, id)) }) // it is repeated
-		}
-		calls.Wait()
+	if errors.Is(err, link.ErrUnknownMethod) {
+		h.offerSingly(ctx, master, ids)
 	} else if err != nil && h.ctx.Err() == nil {
 		h.cfg.Log.Debug("could not offer copies to their masters", "peer", master, "copies", len(ids), "error", err)
 	}

@@ -7,7 +7,6 @@ import (
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/memory"
 	"warren/dataplane/queue/protocol"
-	"warren/metadata/state"
 )
 
 // smallStep is how much room a queue takes at a time for small messages, in bytes.
@@ -196,12 +195,4 @@ func (h *Host) Resume(queue backingqueue.ID) {
 	if c := h.copy(queue); c != nil {
 		c.post(evFlush{})
 	}
-}
-
-// KnowsRelease4 reports whether state.FeatureRelease4 is enabled. It may be called by the reader of a link.
-func (h *Host) KnowsRelease4() bool {
-	if !h.release4.Load() {
-		h.release4.Store(h.enabled(state.FeatureRelease4))
-	}
-	return h.release4.Load()
 }

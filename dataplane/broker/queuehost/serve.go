@@ -171,18 +171,6 @@ func (s Server) figures(ctx context.Context, _ link.PeerID, body []byte) ([]byte
 	return link.Marshal(figures(ctx, s.Host(), ids))
 }
 
-func (s Server) legacyFigures(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
-	ids, err := questionedQueues(body)
-	if err != nil {
-		return nil, err
-	}
-	var out []legacyFigures
-	for _, f := range figures(ctx, s.Host(), ids) {
-		out = append(out, toLegacy(f))
-	}
-	return link.Marshal(out)
-}
-
 func questionedQueues(body []byte) (ids []uint64, err error) {
 	if err := link.Unmarshal(body, &ids); err != nil {
 		return nil, fmt.Errorf("read a request for queues: %w", err)

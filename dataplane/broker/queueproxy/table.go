@@ -164,17 +164,6 @@ func (t *Table) LinkUp(node protocol.NodeID) {
 	}
 }
 
-// Largest says that a node of an older version takes no larger messages, before LinkUp says that it is linked.
-func (t *Table) Largest(node protocol.NodeID, bytes int64) {
-	t.mu.Lock()
-	t.largest[node] = bytes
-	all := slices.Collect(maps.Values(t.proxies))
-	t.mu.Unlock()
-	for _, p := range all {
-		p.do(func(core *origin.Attachment) { core.Largest(node, bytes) })
-	}
-}
-
 // LinkDown says that what was under way to and from a node is lost.
 func (t *Table) LinkDown(node protocol.NodeID) {
 	t.mu.Lock()

@@ -1,14 +1,18 @@
 package queuehost
 
 import (
+	"context"
+	"encoding/binary"
+	"sync"
 	"time"
 
 	"warren/dataplane/info"
+	"warren/dataplane/link"
+	"warren/dataplane/queue/protocol"
+	"warren/metadata/state"
 )
 
-// Nodes of the previous version know callFigures, with short names for the figures, in place of callQueues. Delete this file when
-// clusters of that version can no longer be upgraded node by node.
-
+// legacyFigures answers callFigures, which older nodes know in place of callQueues.
 type legacyFigures struct {
 	Queue           uint64        `msgpack:"q"`
 	Known           bool          `msgpack:"k"`
@@ -58,4 +62,62 @@ func toLegacy(f info.Figures) legacyFigures {
 		ExclusiveTag: f.ExclusiveConsumerTag, Syncing: f.Syncing, SyncDone: f.SyncMessages, SyncToGo: f.SyncToGo, SyncBytes: f.SyncBytes,
 		SyncBytesToGo: f.SyncBytesToGo, SyncRate: f.SyncRate, SyncTimeToGo: time.Duration(f.SyncTimeToGo * float64(time.Second)),
 	}
+}
+
+func (r Remote) legacyFigures(ctx context.Context, node string, queues []uint64) (f []info.Figures, err error) {
+	var legacy []legacyFigures
+	err = r.ask(ctx, node, callFigures, queues, &legacy)
+	for _, l := range legacy {
+		f = append(f, l.now())
+	}
+	return f, err
+}
+
+func (s Server) legacyFigures(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
+	ids, err := questionedQueues(body)
+	if err != nil {
+		return nil, err
+	}
+	var out []legacyFigures
+	for _, f := range figures(ctx, s.Host(), ids) {
+		out = append(out, toLegacy(f))
+	}
+	return link.Marshal(out)
+}
+
+// offerSingly is for a master that does not know callOffers. An offer that fails is repeated later.
+func (h *Host) offerSingly(ctx context.Context, master string, ids []uint64) {
+	var calls sync.WaitGroup
+	for _, id := range ids {
+		calls.Go(func() { _, _ = h.cfg.Peers.Call(ctx, master, callOffer, binary.AppendUvarint(nil, id)) })
+	}
+	calls.Wait()
+}
+
+// limit tells the process of a node that takes no large messages because its version is older.
+func (c *queueCopy) limit(node protocol.NodeID) {
+	if info, ok := c.host.cfg.Peers.Peer(node.Name); ok && info.Limited() {
+		c.process.Largest(node, info.LargestMessage())
+	}
+}
+
+// canBatch says whether every node knows state.Batch and the frames of probes.
+func (h *Host) canBatch() bool {
+	if !h.batches.Load() {
+		h.batches.Store(h.enabled(state.FeatureBatches))
+	}
+	return h.batches.Load()
+}
+
+func (h *Host) enabled(feature string) (enabled bool) {
+	h.cfg.Metadata.View(func(s *state.State) { enabled = s.FeatureEnabled(feature) })
+	return enabled
+}
+
+// KnowsRelease4 reports whether state.FeatureRelease4 is enabled. It may be called by the reader of a link.
+func (h *Host) KnowsRelease4() bool {
+	if !h.release4.Load() {
+		h.release4.Store(h.enabled(state.FeatureRelease4))
+	}
+	return h.release4.Load()
 }

@@ -10,7 +10,8 @@ import (
 	"net"
 )
 
-// Version 1 of the handshake, which proves the cookie only. It is spoken with nodes and tools of the version before (doc.go).
+// Version 1 of the handshake, which proves the cookie only. It is spoken with nodes and tools of the version before
+// (doc.go).
 
 const (
 	authVersion1 = 1
@@ -99,3 +100,12 @@ func (a *acceptor) acceptV1(rw net.Conn, proto Proto, nonceC []byte) error {
 	}
 	return nil
 }
+
+// messageRest is what a frame with one large message holds besides it, at most.
+const messageRest = 1 << 20
+
+// Limited says whether the peer is of an older version, which takes no large messages.
+func (p *PeerInfo) Limited() bool { return p.Protocol < protocolPieces }
+
+// LargestMessage is how many bytes one message for the peer may have.
+func (p *PeerInfo) LargestMessage() int64 { return int64(p.MaxFrame - messageRest) }

@@ -20,8 +20,8 @@ func legacyMatcher(pattern string) *Matcher {
 	return &Matcher{pattern: pattern, re: re}
 }
 
-// StoredMatcher is NewMatcher for a pattern in the metadata. One that only an older version could have accepted keeps the meaning that it
-// had there: a policy that does not compile would stop all declarations in its virtual host.
+// StoredMatcher is NewMatcher for a pattern in the metadata. One that only an older version could have accepted keeps
+// the meaning that it had there: a policy that does not compile would stop all declarations in its virtual host.
 func StoredMatcher(pattern string) (*Matcher, error) {
 	m, err := NewMatcher(pattern)
 	if err != nil {
@@ -38,8 +38,8 @@ func NeedsPCRE(pattern string) bool {
 	return fault == nil && (dialect || legacyMatcher(pattern) == nil)
 }
 
-// DialectChange says how a pattern that an older version has stored differs in PCRE; "" if it does not. names are those that the pattern
-// is applied to.
+// DialectChange says how a pattern that an older version has stored differs in PCRE; "" if it does not. names are those
+// that the pattern is applied to.
 func DialectChange(pattern string, names []string) string {
 	legacy := legacyMatcher(pattern)
 	now, dialect, fault := compilePattern(pattern)

@@ -1,0 +1,181 @@
+package state
+
+import (
+	"encoding/json"
+	"slices"
+
+	"warren/metadata/policy"
+)
+
+// Which commands older nodes must not see, and how their state is converted when a flag is enabled. A rule that a flag
+// has changed asks for the flag where it stands, since old logs must replay to the same state.
+
+// FeatureOf is the flag that has to be enabled before the command may be proposed; "" if none has to be. EnableFeature
+// needs none: it is refused by a node that does not know it before any node applies it.
+func FeatureOf(cmd Command) string {
+	if remembersJobs(cmd) || servesDevices(cmd) {
+		return FeatureRelease3
+	}
+	if d, ok := cmd.(*DeclareQueue); ok && declaredType(d.Compared) == Quorum {
+		return FeatureQuorum
+	}
+	if x, ok := cmd.(*DeclareExchange); ok && (x.Type == DelayedExchange || x.Type == "x-random") {
+		return FeatureImport // an older node could not route through it
+	}
+	if x, ok := cmd.(*DeclareExchange); ok && x.Type == HistoryExchange {
+		return FeatureAdoption
+	}
+	if p, ok := cmd.(*SetPolicy); ok && p.Policy.ApplyTo.OfOneType() {
+		return FeatureImport // an older leader would match no queue
+	}
+	if u, ok := cmd.(*MirrorUnsynchronised); ok && (u.Unwritten || u.Written) {
+		return FeatureUnwritten
+	}
+	if g, ok := cmd.(*SetGlobalParameter); ok && g.Once {
+		return FeatureRelease3
+	}
+	if d, ok := cmd.(*DeleteMember); ok && d.View != 0 {
+		return FeatureRelease3
+	}
+	switch n := cmd.number(); {
+	case n == numPromoteMirror, n >= numPutVhost && n <= numSetUserPassword:
+		return FeatureOperators
+	case n == numSetDraining, n == numForgetNode:
+		return FeatureLifecycle
+	case n == numSetParameter, n == numClearParameter:
+		return FeatureParameters
+	case n == numReplaceParameter:
+		return FeatureAdoption
+	case n == numAddMember, n == numDeleteMember:
+		return FeatureQueueTypes
+	case n == numBatch, n == numLeaveOutMirror:
+		return FeatureBatches
+	case n == numSetZone:
+		return FeatureZones
+	case n == numMoveMirror:
+		return FeatureMoves
+	case n == numSetTracing:
+		return FeatureTracing
+	case n == numReplayHistory:
+		return FeatureReplay
+	case n == numProtect:
+		return FeatureProtection
+	case n == numImport:
+		return FeatureImport
+	}
+	return ""
+}
+
+// FeaturesOf are the flags that have to be enabled before the command may be proposed: that of FeatureOf, and those of
+// an import's parts.
+func FeaturesOf(cmd Command) (names []string) {
+	all := []Command{cmd}
+	if c, ok := cmd.(*Import); ok {
+		if parts, err := c.decode(); err == nil {
+			all = append(all, parts...)
+		}
+	}
+	for _, one := range all {
+		if f := FeatureOf(one); f != "" && !slices.Contains(names, f) {
+			names = append(names, f)
+		}
+		if !slices.Contains(names, FeaturePatterns) && needsPCRE(one) {
+			names = append(names, FeaturePatterns)
+		}
+	}
+	return names
+}
+
+// needsPCRE reports whether a command stores such a pattern.
+func needsPCRE(cmd Command) bool {
+	var patterns []string
+	switch c := cmd.(type) {
+	case *SetPolicy:
+		patterns = c.Policy.patterns()
+	case *SetPermission:
+		patterns = c.Permission.patterns()
+	case *SetTopicPermission:
+		patterns = c.Permission.patterns()
+	}
+	return slices.ContainsFunc(patterns, policy.NeedsPCRE)
+}
+
+func (s *State) enableFeature(index uint64, c *EnableFeature) Result {
+	for _, name := range c.Names {
+		if node, missing := s.Unsupported(name); missing {
+			return Result{Err: &Error{Code: CodeFeature, Kind: KindFeature, Name: name, Detail: "not supported by node " + node}}
+		}
+	}
+	if s.enablesTypes(c) {
+		if r, ok := s.plansFit(c.Vhosts); !ok {
+			return r
+		}
+		s.adoptTypes(index, c.Vhosts)
+	}
+	if slices.Contains(c.Names, FeatureRelease3) && !s.FeatureEnabled(FeatureRelease3) {
+		s.markUnknownPositions()
+	}
+	s.addFeatures(c.Names)
+	for _, v := range s.vhosts.all() {
+		s.addTraceExchange(v.Name)
+	}
+	for _, q := range s.queues.all() {
+		if s.lostForGood(q) {
+			s.dropQueue(q)
+		}
+	}
+	return Result{}
+}
+
+// enablesTypes reports whether the command switches FeatureQueueTypes on.
+func (s *State) enablesTypes(c *EnableFeature) bool {
+	return slices.Contains(c.Names, FeatureQueueTypes) && !s.FeatureEnabled(FeatureQueueTypes)
+}
+
+// completeTypes matches the queues of all virtual hosts against the policies of their types.
+func (p *Preparation) completeTypes(c *EnableFeature) (Command, error) {
+	s, out := p.image.State(), EnableFeature{Names: c.Names}
+	for _, v := range s.Vhosts() {
+		one := &Preparation{
+			vhost: v, policies: s.Policies(v.Name, false), operators: s.Policies(v.Name, true), queues: s.VhostQueues(v.Name),
+			byType: true, check: p.check,
+		}
+		plan, err := one.plan()
+		if err != nil {
+			return nil, err
+		}
+		out.Vhosts = append(out.Vhosts, VhostPlan{Name: v.Name, Plan: plan, Rematch: true})
+	}
+	return &out, nil
+}
+
+// adoptTypes gives the queues that were declared before FeatureQueueTypes their types, and all queues the policies of
+// their types. A quorum queue keeps the copies that an ha-mode policy has given it.
+func (s *State) adoptTypes(index uint64, plans []VhostPlan) {
+	for _, was := range s.queues.all() {
+		if t := was.DeclaredType(); t.ByMajority() {
+			q := was.clone()
+			q.Type, q.GroupSize = t, max(declaredSize(q.Compared), q.seats())
+			q.Voters = min(q.GroupSize, s.dataNodes(), max(q.seats(), 1))
+			s.putQueue(q)
+		}
+	}
+	for _, v := range plans {
+		s.replan(index, v.Name, v.Plan)
+	}
+}
+
+// markUnknownPositions tells the shovels that are older than the feature flag from those that have not begun.
+func (s *State) markUnknownPositions() {
+	for _, was := range s.parameters.all() {
+		var source struct {
+			Queue string `json:"src-queue"`
+		}
+		if was.Component != "shovel" || json.Unmarshal([]byte(was.Value), &source) != nil || source.Queue == "" {
+			continue
+		}
+		now := *was
+		now.Position = new(UnknownPosition(source.Queue))
+		s.parameters.put(parameterKey(&now), &now)
+	}
+}

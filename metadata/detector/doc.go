@@ -10,11 +10,4 @@
 // connection, or when nothing was heard for three seconds. The node is fenced, so that nobody waits for its leases, only if it is
 // known to have ended (ProcessEnded, or a newer incarnation on the same disk). A new leader judges all nodes before it lets a
 // change through (Gone, which is metadata/raftstore's Prober).
-//
-//	message.go   the heartbeat's layout
-//	core.go      who was heard when, leases given and held; pure, time is an argument
-//	judge.go     what the leader makes of it, and when a node has to pause; pure
-//	crash.go     the fast path: asking the voters, and for a proof
-//	time.go      the time that all nodes share, by which messages expire
-//	detector.go  the loop around it, and what the node calls
 package detector

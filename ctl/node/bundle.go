@@ -14,6 +14,7 @@ import (
 	"warren/ctl/history"
 	"warren/ctl/past"
 	"warren/ctl/redact"
+	"warren/dataplane/broker/machine"
 	"warren/metadata/state"
 	"warren/retry"
 )
@@ -92,6 +93,9 @@ func (b *bundle) addProcess(ctx context.Context, p process) {
 		log.WriteString(redact.Text(line) + "\n")
 	}
 	b.add("log.txt", []byte(log.String()), nil)
+	if !machine.IsReal(p.cfg.Machine) {
+		return
+	}
 	var stacks, heap, processor bytes.Buffer
 	err := pprof.Lookup("goroutine").WriteTo(&stacks, 1)
 	b.add("goroutines.txt", stacks.Bytes(), err)

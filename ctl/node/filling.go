@@ -24,7 +24,7 @@ const (
 // diskWatch measures how fast the disk of a node fills, and how much of that is the node's doing.
 type diskWatch struct{ trend alarms.Trend }
 
-// run takes samples until ctx ends. own are the node's data directory, and its log files.
+// run takes samples until ctx ends. own are the node's data directory, and its log files; none: they cannot be measured.
 func (w *diskWatch) run(ctx context.Context, of *alarms.Alarms, own []string) {
 	var s, walked alarms.DiskSample
 	var rested time.Time
@@ -44,7 +44,7 @@ func (w *diskWatch) run(ctx context.Context, of *alarms.Alarms, own []string) {
 		switch change := max(s.Free-walked.Free, walked.Free-s.Free); {
 		case !s.OwnAt.IsZero() && change <= max(0, s.Free-int64(r.DiskFreeLimit))/walkStep:
 			s.OwnAt = s.At
-		case s.At.After(rested):
+		case len(own) > 0 && s.At.After(rested):
 			if size, err := awaitSpaceOf(ctx, own); err == nil {
 				s.Own, s.OwnAt, walked = size, s.At, s
 			}

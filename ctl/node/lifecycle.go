@@ -13,6 +13,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/locate"
 	"warren/dataplane/broker/config"
+	"warren/dataplane/broker/machine"
 	"warren/dataplane/broker/maintenance"
 	"warren/dataplane/broker/offline"
 	"warren/dataplane/info"
@@ -115,7 +116,7 @@ func (p *stopped) node() admin.Node {
 func (p *stopped) status(context.Context, admin.None) (admin.NodeStatus, error) {
 	return admin.NodeStatus{
 		Name: p.cfg.Node, Version: p.cfg.Version, GoVersion: runtime.Version(), OS: runtime.GOOS + "/" + runtime.GOARCH,
-		PID: os.Getpid(), State: stoppedState, DataDir: p.cfg.DataDir,
+		PID: p.cfg.Machine.Usage().PID, State: stoppedState, DataDir: p.cfg.DataDir,
 	}, nil
 }
 
@@ -147,8 +148,10 @@ func (p *stopped) addressOf(node string) string {
 			return peer.Address
 		}
 	}
-	if e, err := locate.UserRegistry(os.Getenv).Find(node); err == nil {
-		return e.Address
+	if machine.IsReal(p.cfg.Machine) {
+		if e, err := locate.UserRegistry(os.Getenv).Find(node); err == nil {
+			return e.Address
+		}
 	}
 	return net.JoinHostPort(hostOf(node), strconv.Itoa(config.DefaultInternodePort))
 }

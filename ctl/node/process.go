@@ -16,6 +16,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/redact"
+	"warren/dataplane/broker/machine"
 	"warren/dataplane/info"
 )
 
@@ -24,10 +25,12 @@ func (p process) describe(context.Context, admin.None) (admin.ProcessInfo, error
 	if p.cfg.Cookies != nil {
 		cookie = p.cfg.Cookies()[0]
 	}
-	out := admin.ProcessInfo{
-		Arguments: redact.Arguments(os.Args), Environment: environment(os.Environ()), CookieHash: cookieHash(cookie),
-		Resolver: resolver(), Certificates: p.certificates(), CPU: threads(), Waiting: stuck(),
+	out := admin.ProcessInfo{CookieHash: cookieHash(cookie), Certificates: p.certificates()}
+	if !machine.IsReal(p.cfg.Machine) {
+		return out, nil
 	}
+	out.Arguments, out.Environment = redact.Arguments(os.Args), environment(os.Environ())
+	out.Resolver, out.CPU, out.Waiting = resolver(), threads(), stuck()
 	var err error
 	out.Interfaces, err = interfaces()
 	return out, err

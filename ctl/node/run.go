@@ -148,7 +148,9 @@ func runNode(ctx context.Context, settings *broker.Config, anchor *vfs.Anchored,
 	loading, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var notifying sync.WaitGroup
-	notifying.Go(func() { a.notify(loading) })
+	if machine.IsReal(a.cfg.Machine) {
+		notifying.Go(func() { a.notify(loading) })
+	}
 	notifying.Go(func() { a.reportPatterns(loading) })
 	defer notifying.Wait()
 	loaded := make(chan error, 1)

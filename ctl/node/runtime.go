@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"runtime/debug"
 	"time"
 
 	"warren/ctl/admin"
@@ -69,7 +68,7 @@ func (p process) rotateLogs(context.Context, admin.None) error {
 }
 
 func (p process) collectGarbage(context.Context, admin.None) error {
-	debug.FreeOSMemory()
+	p.cfg.Machine.ReturnMemory()
 	return nil
 }
 

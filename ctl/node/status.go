@@ -4,12 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"runtime"
 	"strconv"
 	"strings"
-	"syscall"
 
 	"warren/ctl/admin"
 	"warren/dataplane/amqp"
@@ -22,23 +20,20 @@ import (
 )
 
 func (a *adapter) status(context.Context, admin.None) (admin.NodeStatus, error) {
-	var mem runtime.MemStats
-	runtime.ReadMemStats(&mem)
-	now := a.serviceState()
+	now, used := a.serviceState(), a.cfg.Machine.Usage()
 	s := admin.NodeStatus{
 		Name: a.cfg.Node, Version: a.cfg.Version, RabbitMQ: a.rabbitVersion(), GoVersion: runtime.Version(), OS: runtime.GOOS + "/" + runtime.GOARCH,
-		PID: os.Getpid(), Uptime: a.n.Uptime(),
+		PID: used.PID, Uptime: a.n.Uptime(),
 		Running: now.Running, State: now.State, Waiting: now.Waiting, Maintenance: now.Maintenance, Suspended: now.Suspended, Witness: now.Witness,
 		Plugins: a.n.Plugins(), ClosedPorts: a.closedPorts(), ClosedHTTPPorts: a.web.closedPorts(),
 		QueueLimit: a.cfg.Config.Replication.MaxQueues(),
 		DataDir:    a.cfg.DataDir, RaftDir: filepath.Join(a.cfg.DataDir, "raft"),
-		MemoryTotal: mem.Sys - mem.HeapReleased,
 		MemoryBreakdown: []admin.MemoryShare{
-			{Name: "heap_in_use", Bytes: mem.HeapInuse}, {Name: "heap_idle", Bytes: mem.HeapIdle - mem.HeapReleased},
-			{Name: "stacks", Bytes: mem.StackInuse}, {Name: "runtime", Bytes: mem.Sys - mem.HeapSys - mem.StackInuse},
+			{Name: "heap_in_use", Bytes: used.HeapInUse}, {Name: "heap_idle", Bytes: used.HeapIdle},
+			{Name: "stacks", Bytes: used.Stacks}, {Name: "runtime", Bytes: used.Runtime},
 		},
-		Processors: runtime.GOMAXPROCS(0), UnreachableAfter: a.cfg.Config.Timing.UnreachableAfter, AuthMechanisms: a.cfg.Config.AuthMechanisms,
-		Goroutines: uint64(runtime.NumGoroutine()), Connections: a.connections(), Listeners: a.listeners(),
+		Processors: used.Processors, UnreachableAfter: a.cfg.Config.Timing.UnreachableAfter, AuthMechanisms: a.cfg.Config.AuthMechanisms,
+		Goroutines: used.Goroutines, Connections: a.connections(), Listeners: a.listeners(),
 	}
 	s.ConfigFiles, s.Knowledge = a.cfg.ConfigFiles, a.knowledge()
 	s.LogFiles, s.MQTT = a.cfg.LogFiles, a.mqttStatus()
@@ -49,12 +44,8 @@ func (a *adapter) status(context.Context, admin.None) (admin.NodeStatus, error) 
 	a.n.View(func(st *state.State) {
 		s.VHosts, s.Queues = uint64(len(st.Vhosts())), uint64(len(st.Queues()))
 	})
-	var files syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err == nil {
-		s.FilesLimit = files.Cur
-	}
-	s.FilesUsed, s.SocketsUsed = openFiles("/proc/self/fd")
-	s.SocketsLimit = clients.Descriptors()
+	s.FilesUsed, s.SocketsUsed = used.Files, used.Sockets
+	s.FilesLimit, s.SocketsLimit = used.FileLimit, clients.DescriptorsOf(used.FileLimit)
 	r, err := a.n.Alarms.Resources()
 	if err != nil {
 		return s, err
@@ -119,20 +110,6 @@ func (a *adapter) connections() uint64 {
 		return 0
 	}
 	return uint64(len(s.Connections()))
-}
-
-// openFiles counts the descriptors in a directory of /proc, and those of them that are sockets.
-func openFiles(dir string) (files, sockets uint64) {
-	open, err := os.ReadDir(dir)
-	if err != nil {
-		return 0, 0
-	}
-	for _, e := range open {
-		if to, err := os.Readlink(filepath.Join(dir, e.Name())); err == nil && strings.HasPrefix(to, "socket:") {
-			sockets++
-		}
-	}
-	return uint64(len(open)), sockets
 }
 
 func setting(l config.Limit) string {

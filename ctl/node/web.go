@@ -25,6 +25,7 @@ import (
 	"warren/dataplane/broker/clients"
 	"warren/dataplane/broker/clienttls"
 	"warren/dataplane/broker/config"
+	"warren/dataplane/broker/machine"
 	"warren/dataplane/broker/rights"
 	"warren/dataplane/door"
 	"warren/dataplane/info"
@@ -332,7 +333,11 @@ func serveWeb(a *adapter) (stop func(), err error) {
 	a.web.wg.Go(a.recordSeries)
 	a.web.wg.Go(a.followEvents)
 	a.web.wg.Go(a.followConditions)
-	a.web.wg.Go(func() { a.web.disk.run(a.web.ctx, a.n.Alarms, append([]string{a.cfg.DataDir}, a.cfg.LogFiles...)) })
+	var own []string
+	if machine.IsReal(a.cfg.Machine) {
+		own = append([]string{a.cfg.DataDir}, a.cfg.LogFiles...)
+	}
+	a.web.wg.Go(func() { a.web.disk.run(a.web.ctx, a.n.Alarms, own) })
 	a.web.wg.Go(func() { followExpiries(a.web.ctx, a.process, a.web.past.Events) })
 	a.web.wg.Go(a.fetchPast)
 	a.web.wg.Go(a.storePast)

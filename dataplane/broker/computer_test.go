@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"warren/dataplane/broker/machine"
 	"warren/dataplane/vfs"
 	"warren/metadata/raftstore"
 )
@@ -116,6 +117,7 @@ func (c *computer) Files() vfs.FS               { return sparse{c.disk} }
 func (c *computer) Now() time.Time              { return time.Now() }
 func (c *computer) BootTime() time.Duration     { return time.Since(time.Unix(0, 0)) }
 func (c *computer) MemoryUsed() (uint64, error) { return c.memory.Load(), nil }
+func (c *computer) Usage() machine.Usage        { return machine.Usage{} }
 func (c *computer) ReturnMemory()               {}
 func (c *computer) CollectFrom(int64)           {}
 

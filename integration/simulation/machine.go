@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"warren/dataplane/broker/machine"
 	"warren/dataplane/vfs"
 	"warren/metadata/raftstore"
 )
@@ -209,6 +210,11 @@ func (p *process) BootTime() time.Duration { return p.on.clock() }
 
 // MemoryUsed implements machine.Machine.
 func (p *process) MemoryUsed() (uint64, error) { return 64<<20 + p.on.ballast.Load(), nil }
+
+// Usage implements machine.Machine.
+func (p *process) Usage() machine.Usage {
+	return machine.Usage{PID: 1, Processors: 1, FileLimit: 1 << 20, HeapInUse: 64<<20 + p.on.ballast.Load()}
+}
 
 // ReturnMemory implements machine.Machine.
 func (p *process) ReturnMemory() {}

@@ -336,8 +336,13 @@ const reservedDescriptors = 128
 // messages on disk, for other nodes and for operators' tools: a node that cannot open a file has to stop.
 func Descriptors() uint64 {
 	var files syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil || files.Cur > math.MaxInt32 {
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
 		return math.MaxInt32
 	}
-	return files.Cur - min(max(files.Cur/4, reservedDescriptors), files.Cur/2)
+	return DescriptorsOf(files.Cur)
+}
+
+// DescriptorsOf is Descriptors for a given ulimit -n.
+func DescriptorsOf(limit uint64) uint64 {
+	return min(limit-min(max(limit/4, reservedDescriptors), limit/2), math.MaxInt32)
 }

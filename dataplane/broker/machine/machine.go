@@ -31,6 +31,8 @@ type Machine interface {
 	BootTime() time.Duration
 	// MemoryUsed is what the process has in RAM, in bytes.
 	MemoryUsed() (uint64, error)
+	// Usage measures the process for its status. It costs much more than MemoryUsed.
+	Usage() Usage
 	// ReturnMemory gives back what is free.
 	ReturnMemory()
 	// CollectFrom sets from how many bytes on the garbage collector works harder.
@@ -44,6 +46,10 @@ func Or(m Machine) Machine {
 	}
 	return m
 }
+
+// IsReal says whether m is this computer. Only then may a node look at what Machine does not offer, such as the
+// process's threads and environment: a simulated history must depend on nothing but its seed.
+func IsReal(m Machine) bool { return m == Real{} }
 
 // Real is this computer.
 type Real struct{}

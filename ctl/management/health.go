@@ -264,6 +264,14 @@ func (r *request) checkAliveness() (any, error) {
 			return unhealthy("the node turns clients away: "+refusal.Text, nil)
 		}
 	}
+	cluster, err := admin.ClusterStatus.Ask(r.Context(), r.node(), admin.None{})
+	if err != nil {
+		return nil, err
+	}
+	if len(cluster.Alarms) > 0 { // the test's own publish would wait for the end of the alarm
+		return unhealthy("publishers are blocked: "+cluster.Alarms[0].Text, nil)
+	}
+
 	err = r.withChannel(func(ch *outbound.Channel) error {
 		if _, err := ch.QueueDeclare(door.QueueDeclare{Name: queue}); err != nil {
 			return err

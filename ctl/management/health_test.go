@@ -1,0 +1,36 @@
+package management
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"strings"
+	"testing"
+
+	"warren/ctl/admin"
+	"warren/dataplane/broker/config"
+	"warren/dataplane/info"
+)
+
+type alarmedNode struct{ fakeNode }
+
+func (n *alarmedNode) Self() admin.Node { return n }
+
+func (n *alarmedNode) Call(ctx context.Context, request string, args any, row func(any) error) error {
+	switch request {
+	case string(admin.Refusals):
+		return nil
+	case string(admin.ClusterStatus):
+		return row(admin.Cluster{Alarms: []info.NodeText{{Node: "b", Text: "Free disk space alarm on node b"}}})
+	}
+	return n.fakeNode.Self().Call(ctx, request, args, row)
+}
+
+func TestAlivenessNamesTheAlarmOfAnyNode(t *testing.T) {
+	a := New(&alarmedNode{}, Config{Management: config.Default().Management}, slog.New(slog.DiscardHandler))
+	defer a.Close()
+	w := ask(a, http.MethodGet, "/api/aliveness-test/%2F", "administrator", "")
+	if w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), "alarm on node b") {
+		t.Errorf("%d %s", w.Code, w.Body)
+	}
+}

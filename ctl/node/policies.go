@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"slices"
+	"time"
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
@@ -61,9 +62,14 @@ func (a *adapter) setPolicy(ctx context.Context, p info.Policy, operator bool) e
 	return err
 }
 
+// tiesTimeout keeps the slow pattern of another policy from holding up the answer to set_policy.
+const tiesTimeout = time.Second
+
 // policyTies finds policies of equal priority that match the same queue: the first by name applies (metadata.md, effective policy), which
 // an operator may not expect.
 func (a *adapter) policyTies(ctx context.Context, t admin.PolicyTrial) (ties []admin.PolicyTie, err error) {
+	ctx, cancel := context.WithTimeout(ctx, tiesTimeout)
+	defer cancel()
 	p := t.Policy
 	if policy.ApplyTo(p.ApplyTo) == policy.ApplyToExchanges {
 		return nil, nil

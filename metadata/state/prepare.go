@@ -20,6 +20,7 @@ type Preparation struct {
 	image     *Image // of an import, or where FeatureQueueTypes is enabled
 	byType    bool   // policies with keys of other types of queues are passed over
 	check     func() error
+	edit      *policyEdit // nil unless the command sets or clears one policy
 }
 
 // Rematches says whether cmd changes policies: if an object is created between Gather and its commit, it is refused as stale,
@@ -73,13 +74,13 @@ func (p *Preparation) Complete(check func() error) (Command, error) {
 	p.check = check
 	switch c := p.cmd.(type) {
 	case *SetPolicy:
-		p.change(c.Operator, func(ps []*Policy) []*Policy { return append(without(ps, c.Policy.Name), &c.Policy) })
+		p.change(c.Operator, c.Policy.Name, &c.Policy)
 		plan, err := p.plan()
 		out := *c
 		out.Plan = plan
 		return &out, err
 	case *ClearPolicy:
-		p.change(c.Operator, func(ps []*Policy) []*Policy { return without(ps, c.Name) })
+		p.change(c.Operator, c.Name)
 		plan, err := p.plan()
 		out := *c
 		out.Plan = plan
@@ -108,12 +109,49 @@ func (p *Preparation) Complete(check func() error) (Command, error) {
 	return p.cmd, nil
 }
 
-func (p *Preparation) change(operator bool, f func([]*Policy) []*Policy) {
+// change replaces the policy of a name, or removes it.
+func (p *Preparation) change(operator bool, name string, replacement ...*Policy) {
+	list := &p.policies
 	if operator {
-		p.operators = f(p.operators)
-	} else {
-		p.policies = f(p.policies)
+		list = &p.operators
 	}
+	p.edit = &policyEdit{name: name, operator: operator, priorities: map[string]int64{}}
+	for _, old := range *list {
+		p.edit.priorities[old.Name] = old.Priority
+	}
+	*list = append(without(*list, name), replacement...)
+}
+
+// policyEdit is the change of one policy.
+type policyEdit struct {
+	name       string
+	operator   bool
+	priorities map[string]int64 // of the policies of its kind, before the change
+}
+
+// rematch is rules.match for an object that had the match m before the edit. It runs no pattern whose result follows
+// from m, so that a slow one does not hold up the changes of other policies.
+func (e *policyEdit) rematch(r rules, kind policy.ApplyTo, name string, m Match) (Match, error) {
+	if e == nil || name == TraceExchange { // Apply creates that exchange without a match
+		return r.match(kind, name)
+	}
+	sorted, chosen, has := r.user[kind], &m.Policy, &m.HasPolicy
+	if e.operator {
+		sorted, chosen, has = r.operator[kind], &m.Operator, &m.HasOperator
+	}
+	was, had, priority := *chosen, *has, e.priorities[*chosen]
+	*chosen, *has = "", false
+	var err error
+	for i := 0; i < len(sorted) && !*has && err == nil; i++ {
+		rule := sorted[i]
+		untried := had && (rule.Priority < priority || rule.Priority == priority && rule.Name > was)
+		if rule.Name == e.name || untried {
+			*chosen, *has, err = policy.Choose(sorted[i:i+1], kind, name)
+		} else if had && rule.Name == was {
+			*chosen, *has = was, true
+		}
+	}
+	return m, tooLong(name, err)
 }
 
 func without(ps []*Policy, name string) []*Policy {
@@ -181,7 +219,7 @@ func (p *Preparation) plan() (Plan, error) {
 		if err := p.check(); err != nil {
 			return plan, err
 		}
-		now, err := m.match(q.DeclaredType().PolicyKind(), q.Name)
+		now, err := p.edit.rematch(m, q.DeclaredType().PolicyKind(), q.Name, q.match())
 		if err != nil {
 			return plan, err
 		}
@@ -193,7 +231,7 @@ func (p *Preparation) plan() (Plan, error) {
 		if err := p.check(); err != nil {
 			return plan, err
 		}
-		now, err := m.match(policy.ApplyToExchanges, x.Name)
+		now, err := p.edit.rematch(m, policy.ApplyToExchanges, x.Name, x.match())
 		if err != nil {
 			return plan, err
 		}

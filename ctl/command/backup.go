@@ -164,11 +164,11 @@ func (c *backupCall) dial() (backup.Dial, error) {
 		t := named
 		if node != "" {
 			t = other
-			t.Node, t.Address = node, address
+			t.Node, t.Address, t.Unnamed = node, address, false
 		}
 		client, err := c.env.Dial(ctx, t)
 		if err != nil && !errors.As(err, new(*unreachableError)) {
-			err = &unreachableError{Node: t.Node, Reasons: []string{err.Error()}}
+			err = &unreachableError{Node: t.label(), Reasons: []string{err.Error()}}
 		}
 		return client, err
 	}, nil

@@ -147,3 +147,19 @@ func TestDialExplainsFailure(t *testing.T) {
 		})
 	}
 }
+
+func TestErrorsNameTheAddressOfAnUnnamedNode(t *testing.T) {
+	address, _ := listen(t, recordedState("queues"), locate.NewRegistry(filepath.Join(t.TempDir(), "run")))
+	strange := Dialer{Registry: locate.NewRegistry(filepath.Join(t.TempDir(), "none")), Cookie: "not the node's cookie"}
+	for _, line := range []string{"ctl status", "ctl status --timeout 0", "doctor"} {
+		var out strings.Builder
+		env := Env{
+			Stdout: &out, Stderr: &out, Dial: strange.Dial, Hostname: os.Hostname,
+			Getenv: func(string) string { return "" },
+		}
+		status := Main(t.Context(), strings.Fields("warren "+line+" --address "+address), env)
+		if status == exitOK || strings.Contains(out.String(), "rabbit@") || !strings.Contains(out.String(), address) {
+			t.Errorf("%s: status %d: %s", line, status, &out)
+		}
+	}
+}

@@ -120,7 +120,7 @@ func localNode(c *call) string {
 
 // startCommand starts the node that the tool has failed to reach.
 func startCommand(c *call) string {
-	if own, err := c.env.Hostname(); err == nil && strings.HasSuffix(c.node, "@"+own) {
+	if own, err := c.env.Hostname(); c.assumed != "" || err == nil && strings.HasSuffix(c.node, "@"+own) {
 		return doctor.StartCommand("")
 	}
 	return doctor.StartCommand(c.node)

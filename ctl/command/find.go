@@ -40,7 +40,7 @@ func (d Dialer) find(ctx context.Context, t Target) (p place, err error) {
 		p.entry, p.known, p.address = entry, true, entry.Address
 	case !errors.Is(err, locate.ErrNotRegistered) && (t.Address == "" || t.CookieFile == ""):
 		return p, err
-	case t.Address != "" && t.CookieFile != "":
+	case t.Unnamed, t.Address != "" && t.CookieFile != "":
 		p.notes = []string{"asked at " + t.Address + ", as --address says"}
 	default:
 		p.notes = d.notRegistered(t.Node)
@@ -139,7 +139,7 @@ func (e *strangerError) Error() string {
 func (d Dialer) Dial(ctx context.Context, t Target) (Client, error) {
 	p, err := d.find(ctx, t)
 	if err != nil {
-		return nil, &unreachableError{Node: t.Node, Reasons: []string{err.Error()}, Err: err}
+		return nil, &unreachableError{Node: t.label(), Reasons: []string{err.Error()}, Err: err}
 	}
 	c, cookieFile, err := d.connect(ctx, t, p)
 	if err == nil && p.guessed {
@@ -155,11 +155,11 @@ func (d Dialer) Dial(ctx context.Context, t Target) (Client, error) {
 	case err == nil:
 		return c, nil
 	case ctx.Err() != nil:
-		return nil, fmt.Errorf("connect to %s: %w", t.Node, ctx.Err())
+		return nil, fmt.Errorf("connect to %s: %w", t.label(), ctx.Err())
 	case errors.As(err, &dial):
-		return nil, &unreachableError{Node: t.Node, Reasons: append(p.notes, explain(err, p.address, cookieFile)...), Err: err}
+		return nil, &unreachableError{Node: t.label(), Reasons: append(p.notes, explain(err, p.address, cookieFile)...), Err: err}
 	}
-	return nil, &unreachableError{Node: t.Node, Reasons: append(p.notes, err.Error()), Err: err}
+	return nil, &unreachableError{Node: t.label(), Reasons: append(p.notes, err.Error()), Err: err}
 }
 
 // notRegistered says which nodes there are instead.

@@ -171,7 +171,7 @@ func cookieSourcesCommand() command {
 		file := c.text["cookie-file"]
 		switched := file != ""
 		if c.env.CookieFile != nil {
-			found, err := c.env.CookieFile(Target{Node: c.node, CookieFile: file})
+			found, err := c.env.CookieFile(Target{Node: c.target().Node, CookieFile: file})
 			if err != nil {
 				return errorf(exitUnavailable, "%v", err)
 			}

@@ -113,7 +113,7 @@ func (r retirement) members(ctx context.Context) (nodes []info.Node, err error) 
 // on runs a step on another node, with a connection of its own: connections end when the application stops.
 func (c *call) on(ctx context.Context, n info.Node, step func(context.Context, *call, Client) error) error {
 	there := *c
-	there.node, there.dialled, there.text = n.Name, nil, map[string]string{"address": n.Address}
+	there.node, there.assumed, there.dialled, there.text = n.Name, "", nil, map[string]string{"address": n.Address}
 	for name, value := range c.text {
 		if name != "address" {
 			there.text[name] = value

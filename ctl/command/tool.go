@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,6 +48,16 @@ type Target struct {
 	Address    string
 	CookieFile string
 	TLS        locate.TLS
+	// Unnamed: the user gave only Address. Node is the default name then, which serves to find a cookie.
+	Unnamed bool
+}
+
+// label is what errors call the node.
+func (t Target) label() string {
+	if t.Unnamed {
+		return t.Address
+	}
+	return t.Node
 }
 
 // command is one command of the tools. Functions that are nil do nothing.
@@ -87,6 +98,8 @@ type call struct {
 	timeout time.Duration
 	format  format.Format
 	dialled Client
+	// assumed is the default name while node is the value of --address, which lasts until the node has told its name.
+	assumed string
 }
 
 // tool is one of the command line tools.
@@ -192,7 +205,9 @@ func (c *call) execute(ctx context.Context) error {
 		c.printBanner()
 		return nil
 	}
-	c.learnName(ctx)
+	if c.assumed != "" {
+		_, _ = c.client(ctx) // the banner needs the name; the command reports what fails
+	}
 	if c.command.running {
 		if err := c.requireRunning(ctx); err != nil {
 			return err
@@ -274,28 +289,20 @@ func (c *call) resolve() error {
 		return err
 	}
 	c.node = node
+	if address := c.text["address"]; address != "" && !ok {
+		c.node, c.assumed = address, node
+	}
 	if c.timeout == 0 {
 		return c.timedOut()
 	}
 	return nil
 }
 
-// learnName asks a node that is named by its address alone. The default name may be that of another member.
-func (c *call) learnName(ctx context.Context) {
-	if _, named := c.text["node"]; named || c.text["address"] == "" {
-		return
-	}
-	if client, err := c.client(ctx); err == nil { // the command reports what fails
-		if status, err := admin.Status.Ask(ctx, client, admin.None{}); err == nil && status.Name != "" {
-			c.node = status.Name
-		}
-	}
-}
-
 // target is the node that the command line names.
 func (c *call) target() Target {
 	return Target{
-		Node: c.node, Address: c.text["address"], CookieFile: c.text["cookie-file"],
+		Node: cmp.Or(c.assumed, c.node), Unnamed: c.assumed != "",
+		Address: c.text["address"], CookieFile: c.text["cookie-file"],
 		TLS: locate.TLS{CACertFile: c.text["tls-cacertfile"], CertFile: c.text["tls-certfile"], KeyFile: c.text["tls-keyfile"]},
 	}
 }
@@ -314,6 +321,11 @@ func (c *call) client(ctx context.Context) (Client, error) {
 		return nil, &unreachableError{Node: c.node, Reasons: []string{err.Error()}}
 	}
 	c.dialled = client
+	if c.assumed != "" {
+		if status, err := admin.Status.Ask(ctx, client, admin.None{}); err == nil && status.Name != "" {
+			c.node, c.assumed = status.Name, ""
+		}
+	}
 	return client, nil
 }
 

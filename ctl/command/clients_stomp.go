@@ -84,10 +84,6 @@ func (l protocolListing) run(ctx context.Context, c *call, node Client) error {
 		if err != nil || found {
 			return err
 		}
-		// A version without forecasts passes on the connections of upgraded nodes as those of AMQP 0-9-1.
-		if _, err := admin.Forecast.Ask(ctx, node, admin.Plan{}); admin.CodeOf(err) == admin.CodeUnsupported {
-			return errorf(exitUnavailable, "node %s runs a version without %s: ask a node that is upgraded", c.node, l.protocol)
-		}
-		return nil
+		return c.requireProtocol(ctx, node, l.protocol)
 	})
 }

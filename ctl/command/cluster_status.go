@@ -26,11 +26,9 @@ func clusterStatusCommand() command {
 			if err != nil {
 				return err
 			}
-			switch all, err := admin.ListListeners.All(ctx, node, admin.None{}); admin.CodeOf(err) {
-			case "":
+			if all, err := admin.ListListeners.All(ctx, node, admin.None{}); err == nil {
 				s.Listeners = all
-			case admin.CodeUnsupported, admin.CodeUnavailable: // an earlier version, or the application is stopped
-			default:
+			} else if optional(err) != nil && admin.CodeOf(err) != admin.CodeUnavailable { // as after stop_app
 				return err
 			}
 			if c.format == format.FormatJSON {

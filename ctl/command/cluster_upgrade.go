@@ -14,7 +14,6 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/localcluster"
 	"warren/dataplane/info"
-	"warren/metadata/state"
 )
 
 // upgradeStepLimit bounds each wait of an upgrade.
@@ -152,18 +151,6 @@ func queueNames(queues []admin.QueueName) string {
 		names = append(names, fmt.Sprintf("and %d more", more))
 	}
 	return strings.Join(names, ", ")
-}
-
-// lacking lets a step be left out that the version on the node does not have, or that a flag does not allow yet: a stop in good
-// order hands masters over without it, too. Any other refusal ends the upgrade.
-func lacking(r *localcluster.Runner, n localcluster.Node, step string, err error) error {
-	code := admin.CodeOf(err)
-	// Released versions tell a missing flag from other refusals only by naming it.
-	if code == admin.CodeUnsupported || code == admin.CodeRefused && strings.Contains(err.Error(), state.FeatureLifecycle) {
-		r.Progress("%s: no %s in this version (%v); skipping this step", n.Name, step, err)
-		return nil
-	}
-	return err
 }
 
 func withNode(ctx context.Context, env Env, n localcluster.Node, do func(Client) error) error {

@@ -231,7 +231,7 @@ func checkPortConnectivityCommand() command {
 			}
 			// The system completes a connection that the node has no descriptor for.
 			short, err := admin.ShortOfDescriptors.All(ctx, node, admin.Named{Name: s.Name})
-			if err != nil && admin.CodeOf(err) != admin.CodeUnsupported {
+			if optional(err) != nil {
 				return err
 			}
 			if len(short) > 0 && !short[0].Silent {

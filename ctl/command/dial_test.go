@@ -157,7 +157,7 @@ func TestErrorsNameTheAddressOfAnUnnamedNode(t *testing.T) {
 			Stdout: &out, Stderr: &out, Dial: strange.Dial, Hostname: os.Hostname,
 			Getenv: func(string) string { return "" },
 		}
-		status := Main(t.Context(), strings.Fields("warren "+line+" --address "+address), env)
+		status := Main(t.Context(), strings.Fields("warren "+line+" --address "+address), env, nil)
 		if status == exitOK || strings.Contains(out.String(), "rabbit@") || !strings.Contains(out.String(), address) {
 			t.Errorf("%s: status %d: %s", line, status, &out)
 		}

@@ -98,12 +98,7 @@ func examine(ctx context.Context, c *call) (diagnosis admin.Diagnosis, node Clie
 		return doctor.Unavailable(c.node, "It closed the connection before it answered, so it has stopped or is restarting.",
 			"Read in its log why, or ask another node with --node.", "journalctl --unit warren"), nil, nil
 	}
-	if admin.CodeOf(err) == admin.CodeUnsupported {
-		return doctor.Unavailable(c.node, "It runs an earlier version, which cannot examine its cluster.",
-			"Ask a node that is upgraded with --node, or look at this one with rabbitmqctl.",
-			doctor.Command("rabbitmqctl", c.node, "cluster_status")), nil, nil
-	}
-	return diagnosis, node, err
+	return c.diagnosisOrOlder(diagnosis, node, err)
 }
 
 // localNode is a node on this machine that may stand in for the default one; "" if the user has named a node.

@@ -8,38 +8,12 @@ import (
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/health"
 	"warren/dataplane/info"
 )
 
 // What commands that take nodes or copies away do with the forecast.
 
 func clauses(costs []string) string { return strings.Join(costs, ", and ") }
-
-// foresee asks for a forecast. A node of an earlier version has none; the operator is told, and the outcome is empty.
-func (c *call) foresee(ctx context.Context, node admin.Node, plan admin.Plan) (admin.StopOutcome, error) {
-	outcome, err := admin.Forecast.Ask(ctx, node, plan)
-	if admin.CodeOf(err) == admin.CodeUnsupported {
-		c.warn("the node runs an older version, which cannot say what this step costs")
-		return outcome, nil
-	}
-	c.warnOfUnchecked(outcome.Unchecked)
-	return outcome, err
-}
-
-// guardOlderNode stands in for the refusal that a node of an earlier version lacks when it is to forget another one.
-func (c *call) guardOlderNode(ctx context.Context, node admin.Node, gone string) error {
-	c.warn("the node runs an older version, which cannot say what this step costs")
-	if c.set["force"] {
-		return nil
-	}
-	waiting, err := health.AwaitedBy(ctx, node, gone)
-	if err == nil && len(waiting) > 0 {
-		err = errorf(exitUnavailable, "%s may have the last complete copies of %d queues that are down, such as '%s' in vhost '%s'. "+
-			"Start it, or accept the loss with --force", gone, len(waiting), waiting[0].Name, waiting[0].VHost)
-	}
-	return err
-}
 
 func (c *call) warnOfUnchecked(unchecked []string) {
 	if len(unchecked) > 0 {

@@ -148,9 +148,5 @@ func (c *call) switchEventExchange(ctx context.Context, on bool) error {
 		}
 		return nil
 	}
-	err := admin.SetEventExchange.Do(ctx, c.dialled, admin.Switch{On: on})
-	if admin.CodeOf(err) == admin.CodeUnsupported && (!on || c.set["all"]) {
-		return nil // an older node has no such function
-	}
-	return err
+	return c.unlessNeeded(admin.SetEventExchange.Do(ctx, c.dialled, admin.Switch{On: on}), on)
 }

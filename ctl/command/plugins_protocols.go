@@ -95,11 +95,8 @@ func (c *call) switchProtocols(ctx context.Context, unsaved error) error {
 	}
 	_, before := c.enabledProtocols(ctx)
 	on, err := admin.SwitchPlugins.Ask(ctx, c.dialled, change)
-	if admin.CodeOf(err) == admin.CodeUnsupported && (len(change.Enable) == 0 || c.set["all"]) {
-		return nil // an older node has no such protocol
-	}
 	if err != nil {
-		return err
+		return c.unlessNeeded(err, len(change.Enable) > 0)
 	}
 	if unsaved != nil && (len(byName) > 0 || !slices.Equal(before, on)) {
 		c.warn("the change lasts until the node stops, since the list of plugins cannot be written")

@@ -103,10 +103,10 @@ func setPolicy(ctx context.Context, c *call, node Client, w policyWords) error {
 	return c.done()
 }
 
-// warnOfTies warns that another policy of the same priority matches the same queue. A node of an earlier version is not able to say.
+// warnOfTies warns that another policy of the same priority matches the same queue.
 func warnOfTies(ctx context.Context, c *call, node Client, t admin.PolicyTrial) {
 	ties, err := admin.PolicyTies.Ask(ctx, node, t)
-	if err != nil && admin.CodeOf(err) != admin.CodeUnsupported {
+	if optional(err) != nil {
 		print(c.env.Stderr, fmt.Sprintf("Warning: the policy is set, but its priority could not be compared with that of others: %v\n", err))
 	}
 	for _, tie := range ties {

@@ -19,7 +19,7 @@ const DescriptorAlarm = "File descriptor limit"
 func Alarms(ctx context.Context, node admin.Node, of string) ([]info.NodeText, admin.Knowledge, error) {
 	began := time.Now()
 	short, err := admin.ShortOfDescriptors.All(ctx, node, admin.Named{Name: of})
-	if err != nil && admin.CodeOf(err) != admin.CodeUnsupported {
+	if err != nil && !admin.Unsupported(err) {
 		return nil, admin.Knowledge{}, err
 	}
 	c, err := admin.ClusterStatus.Ask(ctx, node, admin.None{}) // after the wait for the peers, so that it is current
@@ -122,19 +122,7 @@ func (v Verdict) Safe() bool { return len(v.Queues)+len(v.Cluster) == 0 }
 // Critical asks a node what forbids stopping it: admin.CriticalQueues or admin.QuorumCritical. Nothing does if the cluster has no
 // other node.
 func Critical(ctx context.Context, node admin.Node, request admin.Query[admin.None, admin.Critical]) (Verdict, error) {
-	critical, err := request.Ask(ctx, node, admin.None{})
-	if request == admin.QuorumCritical && admin.CodeOf(err) == admin.CodeUnsupported {
-		critical, err = admin.Critical{}, nil // a node of an earlier version: no queue needs a majority yet
-	}
-	if err == nil && !critical.Alone && !critical.Counted {
-		critical.Cluster, err = majorityCosts(ctx, node)
-		critical.Costs = critical.Cluster
-		critical.Unchecked = []string{"the disks of the other nodes, the links between them and whether they take clients, " +
-			"since this node runs an older version"}
-		if err == nil && request == admin.CriticalQueues {
-			err = addRefusing(ctx, node, &critical)
-		}
-	}
+	critical, err := askCritical(ctx, node, request)
 	if err != nil || critical.Alone {
 		return Verdict{Critical: admin.Critical{Alone: critical.Alone}}, err
 	}

@@ -23,16 +23,6 @@ func RefusalsOfState(s admin.NodeStatus) []admin.Refusal {
 	return []admin.Refusal{{Kind: admin.RefusalState, Text: "it is " + state}}
 }
 
-// Refusals asks a node why it turns clients away. Of one that does not know the question, the status has to do.
-func Refusals(ctx context.Context, node admin.Node) ([]admin.Refusal, error) {
-	all, err := admin.Refusals.All(ctx, node, admin.None{})
-	if admin.CodeOf(err) != admin.CodeUnsupported {
-		return all, err
-	}
-	s, err := admin.Status.Ask(ctx, node, admin.None{})
-	return RefusalsOfState(s), err
-}
-
 // VHostTrouble says why a virtual host cannot be used on a node; "" if all can. As in RabbitMQ, they count as running
 // on a node that an operator has taken out of service.
 func VHostTrouble(ctx context.Context, node admin.Node, s admin.NodeStatus) (string, error) {
@@ -44,16 +34,6 @@ func VHostTrouble(ctx context.Context, node admin.Node, s admin.NodeStatus) (str
 		return "the node turns clients away: " + all[i].Text, err
 	}
 	return "", err
-}
-
-// InService asks a node whether a load balancer should send it clients. An older version fails for any refusal.
-func InService(ctx context.Context, node admin.Node) (admin.Service, error) {
-	s, err := admin.InService.Ask(ctx, node, admin.None{})
-	if admin.CodeOf(err) == admin.CodeUnsupported {
-		s.Refusals, err = Refusals(ctx, node)
-		s.InService = len(s.Refusals) == 0
-	}
-	return s, err
 }
 
 // SharedTrouble describes a node that is in service although it has refusals.

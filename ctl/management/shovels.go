@@ -27,7 +27,7 @@ func ofAllNodes[T any](r *request, ask, defined admin.List[admin.None, T], ident
 		listed[name] = true
 	}
 	expected, err := defined.All(r.Context(), r.node(), admin.None{})
-	if err != nil && admin.CodeOf(err) != admin.CodeUnsupported {
+	if err != nil {
 		return nil, err
 	}
 	for _, one := range expected {

@@ -15,7 +15,7 @@ import (
 // scrapeOf scrapes a node of a cluster in which "leader" and "follower" run and "dead" does not.
 func scrapeOf(self, path string, queues ...info.Queue) string {
 	nodes := []info.Node{{Name: "leader", Status: "running", Leader: true}, {Name: "follower", Status: "running"}, {Name: "dead", Status: "down"}}
-	n := admin.NewHandlers(nil, []admin.Handler{
+	n := admin.NewHandlers(nil, withoutFaults(), []admin.Handler{
 		admin.Activity.By(func(context.Context, admin.None) (a admin.NodeActivity, _ error) { return a, nil }),
 		admin.Status.By(func(context.Context, admin.None) (admin.NodeStatus, error) { return admin.NodeStatus{Name: self}, nil }),
 		admin.ClusterStatus.By(func(context.Context, admin.None) (admin.Cluster, error) {

@@ -13,9 +13,6 @@ func (c *collector) certificates() error {
 		return nil
 	}
 	all, err := admin.Certificates.All(c.ctx, c.node, admin.None{})
-	if admin.CodeOf(err) == admin.CodeUnsupported {
-		return nil
-	}
 	first, due := map[string]int64{}, map[string]int64{}
 	for _, one := range all {
 		if one.Unused {

@@ -51,10 +51,10 @@ func (c *collector) collect() error {
 	if f.NodeStatus, err = admin.Status.Ask(c.ctx, c.node, admin.None{}); err != nil {
 		return err
 	}
-	if f.prospects, err = admin.Prospects.All(c.ctx, c.node, admin.None{}); err != nil && admin.CodeOf(err) != admin.CodeUnsupported {
+	if f.prospects, err = admin.Prospects.All(c.ctx, c.node, admin.None{}); err != nil {
 		return err
 	}
-	if f.refusals, err = admin.Refusals.All(c.ctx, c.node, admin.None{}); err != nil && admin.CodeOf(err) != admin.CodeUnsupported {
+	if f.refusals, err = admin.Refusals.All(c.ctx, c.node, admin.None{}); err != nil {
 		return err
 	}
 	if f.clients, err = c.countClients(); err != nil {

@@ -48,6 +48,8 @@ func node() admin.Node {
 			return admin.NodeStatus{DiskFilling: &admin.DiskFilling{}, Name: "n", Connections: 2, AlarmResources: []string{"memory"},
 				MemoryPlan: &admin.MemoryPlan{Pools: []admin.MemoryPool{{Name: "incoming", Used: 1, Limit: 2}}}}, nil
 		}),
+		admin.Prospects.From(func(context.Context, admin.None) ([]admin.Prospect, error) { return nil, nil }),
+		admin.Refusals.From(func(context.Context, admin.None) ([]admin.Refusal, error) { return nil, nil }),
 		admin.LoginFaults.From(func(context.Context, admin.None) ([]admin.LoginFault, error) { return make([]admin.LoginFault, 1), nil }),
 		admin.ClusterStatus.By(func(context.Context, admin.None) (admin.Cluster, error) {
 			return admin.Cluster{Node: "n", Nodes: []info.Node{{Name: "n", Leader: true}}}, nil
@@ -176,7 +178,7 @@ func TestOwnQueuesAreNoOrphans(t *testing.T) {
 func TestNothingToCount(t *testing.T) {
 	for _, path := range []string{"/metrics", "/metrics/per-object", "/metrics/detailed?family=queue_metrics&family=channel_metrics"} {
 		r, w := httptest.NewRequest("GET", path, nil), httptest.NewRecorder()
-		empty := admin.NewHandlers(nil, []admin.Handler{
+		empty := admin.NewHandlers(nil, withoutFaults(), []admin.Handler{
 			admin.Activity.By(func(context.Context, admin.None) (a admin.NodeActivity, _ error) { return a, nil }),
 			admin.Status.By(func(context.Context, admin.None) (s admin.NodeStatus, _ error) { return s, nil }),
 			admin.ClusterStatus.By(func(context.Context, admin.None) (c admin.Cluster, _ error) { return c, nil }),
@@ -240,4 +242,15 @@ func TestPackagedRulesFindTheirMetrics(t *testing.T) {
 			}
 		}
 	}
+}
+
+// withoutFaults answers for a node at whose ports, login services and certificates there is nothing to report.
+func withoutFaults() []admin.Handler {
+	return []admin.Handler{
+		noRows(admin.Prospects), noRows(admin.Refusals), noRows(admin.LoginFaults), noRows(admin.Certificates),
+	}
+}
+
+func noRows[R any](list admin.List[admin.None, R]) admin.Handler {
+	return list.From(func(context.Context, admin.None) ([]R, error) { return nil, nil })
 }

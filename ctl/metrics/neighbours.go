@@ -15,8 +15,5 @@ func (c *collector) neighbours(f *figures) error {
 	if err == nil {
 		c.sendAs("warren_login_services_down", "Services of auth_backends that the node cannot use", float64(len(faults)), nil)
 	}
-	if admin.CodeOf(err) == admin.CodeUnsupported {
-		return nil
-	}
 	return err
 }

@@ -91,15 +91,9 @@ func restorable(cmd state.Command) bool {
 
 // fit fills in what a command needs to know of this cluster.
 func (c *checker) fit(subject string, cmd state.Command) error {
+	c.fitOlder(subject, cmd)
 	var needs []string
 	switch cmd := cmd.(type) {
-	case *state.SetParameter:
-		if !c.s.FeatureEnabled(state.FeatureRelease3) {
-			c.dropUnknownPosition(subject, cmd)
-		}
-		if !c.s.FeatureEnabled(state.FeatureRelease3) && cmd.Position == nil {
-			c.dropSite(subject, cmd)
-		}
 	case *state.SetPolicy:
 		c.mapNodes(subject, cmd.Policy.Definition)
 	case *state.Bind:
@@ -115,9 +109,6 @@ func (c *checker) fit(subject string, cmd state.Command) error {
 			}
 		}
 		cmd.Node, cmd.Locator = c.o.Node.Name, placement.MinMasters
-		if !c.s.FeatureEnabled(state.FeatureRelease3) {
-			cmd.GroupSize = 0
-		}
 		switch (&state.Queue{Compared: cmd.Compared}).DeclaredType() {
 		case state.Stream:
 			needs = append(needs, state.FeatureQueueTypes)
@@ -149,30 +140,6 @@ func ShovelSource(p *state.SetParameter) (vhost, name string, local bool) {
 	}
 	local = !slices.ContainsFunc(s.Source.URIs, func(u parameter.URI) bool { return !u.Local })
 	return s.Source.URIs[0].VHostOr(p.Vhost, "/"), *s.Source.Queue, local
-}
-
-// dropUnknownPosition lets a cluster that cannot store positions have a shovel, unless that surely reads a stream.
-func (c *checker) dropUnknownPosition(subject string, cmd *state.SetParameter) {
-	vhost, name, local := ShovelSource(cmd)
-	if cmd.Position == nil || *cmd.Position != state.UnknownPosition(name) {
-		return
-	}
-	if q, ok := c.s.Queue(vhost, name); ok && local && q.Type == state.Stream {
-		return
-	}
-	if cmd.Position = nil; !local {
-		c.note(admin.ImportChanged, subject, "if it reads a stream, it skips what it had not copied at the time of the backup",
-			"first run rabbitmqctl enable_feature_flag "+state.FeatureRelease3)
-	}
-}
-
-// dropSite lets a cluster that cannot store the site of a parameter use its own name.
-func (c *checker) dropSite(subject string, cmd *state.SetParameter) {
-	if cmd.Site != "" && cmd.Site != c.s.ClusterName() {
-		c.note(admin.ImportChanged, subject, fmt.Sprintf("it will not find its queues at other brokers, which are named after "+
-			"the cluster %q", cmd.Site), "first run rabbitmqctl enable_feature_flag "+state.FeatureRelease3)
-	}
-	cmd.Site = ""
 }
 
 // mapNodes is checker.nodes for a definition, which it changes.

@@ -11,7 +11,7 @@ import (
 	"warren/metadata/state"
 )
 
-// A node of an earlier version makes no forecast. These take from its listings what can be told from there.
+// The questions that a node of an older release does not know, with what its other answers tell instead.
 
 // majorityCosts says what the stop of a node of an earlier version, which does not count votes itself, would cost the
 // cluster as a whole.
@@ -78,4 +78,44 @@ func AwaitedBy(ctx context.Context, node admin.Node, gone string) (names []admin
 		}
 	})
 	return names, err
+}
+
+// askCritical asks what forbids a stop, and completes the answer of a node that makes no forecast.
+func askCritical(
+	ctx context.Context, node admin.Node, request admin.Query[admin.None, admin.Critical],
+) (admin.Critical, error) {
+	critical, err := request.Ask(ctx, node, admin.None{})
+	if request == admin.QuorumCritical && admin.CodeOf(err) == admin.CodeUnsupported {
+		critical, err = admin.Critical{}, nil // a node of an earlier version: no queue needs a majority yet
+	}
+	if err == nil && !critical.Alone && !critical.Counted {
+		critical.Cluster, err = majorityCosts(ctx, node)
+		critical.Costs = critical.Cluster
+		critical.Unchecked = []string{"the disks of the other nodes, the links between them and whether they take clients, " +
+			"since this node runs an older version"}
+		if err == nil && request == admin.CriticalQueues {
+			err = addRefusing(ctx, node, &critical)
+		}
+	}
+	return critical, err
+}
+
+// Refusals asks a node why it turns clients away. Of one that does not know the question, the status has to do.
+func Refusals(ctx context.Context, node admin.Node) ([]admin.Refusal, error) {
+	all, err := admin.Refusals.All(ctx, node, admin.None{})
+	if admin.CodeOf(err) != admin.CodeUnsupported {
+		return all, err
+	}
+	s, err := admin.Status.Ask(ctx, node, admin.None{})
+	return RefusalsOfState(s), err
+}
+
+// InService asks a node whether a load balancer should send it clients. An older version fails for any refusal.
+func InService(ctx context.Context, node admin.Node) (admin.Service, error) {
+	s, err := admin.InService.Ask(ctx, node, admin.None{})
+	if admin.CodeOf(err) == admin.CodeUnsupported {
+		s.Refusals, err = Refusals(ctx, node)
+		s.InService = len(s.Refusals) == 0
+	}
+	return s, err
 }

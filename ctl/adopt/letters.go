@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"warren/ctl/reach"
 )
 
 // A message that is copied ahead can expire at the destination, and no listing shows its expiration. Its dead letter then reaches queues
@@ -12,27 +14,27 @@ import (
 // briefLife is the time to live below which a dead letter may not outlast a move.
 const briefLife = 24 * time.Hour
 
+func (o object) node() reach.Node { return reach.Node{Name: o.name, Exchange: o.kind == kindExchange} }
+
 // letterRoutes says where a dead letter can go next from each queue and exchange, whatever the bindings' keys.
-func (e estate) letterRoutes(s shards) map[object][]object {
-	next := map[object][]object{}
-	for to, exchanges := range s.feeders {
-		for _, x := range exchanges {
-			next[object{kindExchange, x}] = append(next[object{kindExchange, x}], to)
+func (e estate) letterRoutes(s shards) reach.Graph {
+	g, exchange := reach.Graph{}, func(name string) reach.Node { return object{kindExchange, name}.node() }
+	for to, feeders := range s.feeders {
+		for _, x := range feeders {
+			g[exchange(x)] = append(g[exchange(x)], reach.Edge{To: to.node()})
 		}
 	}
 	for x, alternates := range e.alternates {
 		for _, to := range alternates {
-			next[object{kindExchange, x}] = append(next[object{kindExchange, x}], object{kindExchange, to})
+			g[exchange(x)] = append(g[exchange(x)], reach.Edge{To: exchange(to)})
 		}
 	}
 	for _, q := range e.queues {
-		if x := q.setting(deadLetterKey); x != "" {
-			next[object{kindQueue, q.Name}] = []object{{kindExchange, x}}
-		} else if q.has(deadLetterKey) {
-			next[object{kindQueue, q.Name}] = []object{{kindQueue, q.setting("dead-letter-routing-key")}}
+		if x, key := q.setting(deadLetterKey), q.setting("dead-letter-routing-key"); q.has(deadLetterKey) {
+			g[reach.Node{Name: q.Name}] = []reach.Edge{{To: exchange(x), Key: key, HasKey: x == ""}}
 		}
 	}
-	return next
+	return g
 }
 
 func (e estate) letterFindings(add func(risk, text string, about []string), s shards, ahead []string) {
@@ -40,17 +42,14 @@ func (e estate) letterFindings(add func(risk, text string, about []string), s sh
 		"length or age; raise their limits in both clusters, unless no message expires during the move", e.endangeredTargets(s, ahead))
 }
 
-// lettersFrom says how much each queue and exchange can get if all messages of some queues die.
-func (e estate) lettersFrom(s shards, dying []queue) map[object]load {
-	next, incoming := e.letterRoutes(s), map[object]load{}
+// lettersFrom says how much each queue can get if all messages of some queues die.
+func (e estate) lettersFrom(s shards, dying []queue) map[string]load {
+	g, incoming := e.letterRoutes(s), map[string]load{}
 	for _, q := range dying {
-		source := object{kindQueue, q.Name}
-		seen := map[object]bool{source: true}
-		for pending := slices.Clone(next[source]); len(pending) > 0; pending = pending[1:] {
-			if o := pending[0]; !seen[o] {
-				seen[o], pending = true, append(pending, next[o]...)
-				incoming[o] = load{incoming[o].messages + q.Messages, incoming[o].bytes + cmp.Or(q.Bytes, q.Messages*messageBytes)}
-			}
+		source := reach.Node{Name: q.Name}
+		for to := range g.Copies(source, g[source]) {
+			sum := incoming[to.Name]
+			incoming[to.Name] = load{sum.messages + q.Messages, sum.bytes + cmp.Or(q.Bytes, q.Messages*messageBytes)}
 		}
 	}
 	return incoming
@@ -65,7 +64,7 @@ func (e estate) endangeredTargets(s shards, ahead []string) []string {
 		targets = append(targets, p.to)
 	}
 	return names(targets, func(q queue) bool {
-		letters, reached := incoming[object{kindQueue, q.Name}]
+		letters, reached := incoming[q.Name]
 		below := func(key string, most uint64) bool { n, limited := q.limit(key); return limited && uint64(n) < most }
 		return reached && (below("max-length", q.Messages+2*letters.messages) || below("max-length-bytes", q.Bytes+2*letters.bytes) ||
 			q.expires() && below("message-ttl", uint64(briefLife.Milliseconds())))

@@ -45,7 +45,7 @@ func (c *carrier) noteLetters(held map[string]uint64) {
 	}
 	incoming := e.lettersFrom(c.shards, died)
 	for name, length := range held {
-		letters := incoming[object{kindQueue, name}].messages
+		letters := incoming[name].messages
 		c.ledger.update(name, func(t *tally) { t.mixed = letters > 0 && length < t.moved+letters })
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"warren/ctl/admin"
+	"warren/ctl/backup/analysis"
 	"warren/ctl/backup/catalog"
 	"warren/ctl/definitions"
 	"warren/ctl/definitions/check"
@@ -30,62 +31,24 @@ func (a *adapter) backupObjects(ctx context.Context, _ admin.None) ([]admin.Back
 }
 
 func (a *adapter) backupDefine(ctx context.Context, d admin.BackupDefinitions) (out admin.BackupDefined, _ error) {
-	objects, err := catalog.Unpack(d.Packed)
-	if err != nil {
-		return out, admin.Errorf(admin.CodeBadRequest, "%v", err)
-	}
 	sessions, err := a.n.Sessions()
 	if err != nil {
 		return out, admin.Errorf(admin.CodeUnavailable, "%v", err)
 	}
-	o := check.Options{
-		Node: sessions.DeclareNode(), MapNodes: d.MapNodes, Memory: max(a.n.Alarms.MemoryLimit(), definitions.LeastMemory),
-		MaxQueues: a.cfg.Config.Replication.MaxQueues(),
-	}
+	cluster := analysis.Cluster{Quotas: a.cfg.Config.Quotas, Figures: a.n.Masters.Figures, Options: check.Options{
+		Node: sessions.DeclareNode(), MapNodes: d.MapNodes, MaxQueues: a.cfg.Config.Replication.MaxQueues(),
+		Memory: max(a.n.Alarms.MemoryLimit(), definitions.LeastMemory),
+	}}
 	for attempt := 1; ; attempt++ {
 		now, err := a.currentImage(ctx)
 		if err != nil {
 			return out, err
 		}
-		absent := objects
-		if !d.DryRun {
-			if absent, out.Kept, err = catalog.StillAbsent(objects, now.State(), d.MapNodes, d.OverDefaults); err != nil {
-				return out, accessRefusal(err)
-			}
-		}
-		r, err := a.checkRestore(ctx, absent, now, o)
-		if err != nil {
+		var commands []state.Command
+		if out, commands, err = cluster.Analyse(ctx, now, d); err != nil || d.DryRun {
 			return out, accessRefusal(err)
 		}
-		if d.Survey {
-			queues, err := check.QueuesAfter(r, now, d.VHosts, d.Queue, ctx.Err)
-			if err != nil {
-				return out, accessRefusal(err)
-			}
-			check.NoteShortQueues(&r, queues)
-			out.Limited, out.Moving = limitedQueues(queues), movingQueues(queues)
-		}
-		if len(d.Senders) > 0 {
-			after, err := check.StateAfter(r, now, ctx.Err)
-			if err != nil {
-				return out, accessRefusal(err)
-			}
-			out.Targets = newWays(after).targets(d.Senders)
-		}
-		if d.Origins != nil {
-			origins, err := catalog.Unpack(d.Origins)
-			if err != nil {
-				return out, admin.Errorf(admin.CodeBadRequest, "%v", err)
-			}
-			if out.Reached, err = a.reached(ctx, origins, r, now); err != nil {
-				return out, accessRefusal(err)
-			}
-		}
-		out.Report, out.Refused = r.Report, r.Refused
-		if d.DryRun {
-			return out, nil
-		}
-		err = a.execute(ctx, r.Commands)
+		err = a.execute(ctx, commands)
 		var refused *state.Error
 		switch {
 		case err == nil:

@@ -16,6 +16,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup"
+	"warren/ctl/backup/analysis"
 	"warren/ctl/backup/archive"
 	"warren/ctl/backup/catalog"
 	"warren/ctl/node"
@@ -109,7 +110,7 @@ func describe(s *state.State, o Options) (b *archive.Backup, err error) {
 	b = &archive.Backup{
 		Version: o.Version, Cluster: s.ClusterID(), ClusterName: s.ClusterName(), FromData: true, Queues: []archive.Queue{},
 		Index:        newestID(s),
-		Predecessors: node.Predecessors(s),
+		Predecessors: analysis.Predecessors(s),
 		VHosts:       slices.Compact(slices.Sorted(slices.Values(o.VHosts))),
 	}
 	for _, vhost := range b.VHosts {
@@ -137,7 +138,7 @@ func describe(s *state.State, o Options) (b *archive.Backup, err error) {
 
 func copyQueues(ctx context.Context, w *archive.Writer, nodes []*dataDir, out *backup.Created, progress func(done, total uint64)) error {
 	s := nodes[0].metadata
-	queues := slices.DeleteFunc(node.BackupQueues(s.Queues(), s.AllParameters()), func(q admin.BackupQueue) bool { return !out.Covers(q.VHost) })
+	queues := slices.DeleteFunc(analysis.Queues(s.Queues(), s.AllParameters()), func(q admin.BackupQueue) bool { return !out.Covers(q.VHost) })
 	slices.SortFunc(queues, func(a, b admin.BackupQueue) int {
 		return cmp.Or(cmp.Compare(a.VHost, b.VHost), cmp.Compare(a.Name, b.Name))
 	})

@@ -190,17 +190,6 @@ func StateAfter(r Result, now *state.Image, interrupted func() error) (*state.St
 	return trial.State(), err
 }
 
-// QueuesAfter returns the queues of StateAfter. Only those of vhosts and of the name queue count, unless these are empty.
-func QueuesAfter(r Result, now *state.Image, vhosts []string, queue string, interrupted func() error) ([]*state.Queue, error) {
-	s, err := StateAfter(r, now, interrupted)
-	if err != nil {
-		return nil, err
-	}
-	return slices.DeleteFunc(slices.Clone(s.Queues()), func(q *state.Queue) bool {
-		return len(vhosts) > 0 && !slices.Contains(vhosts, q.Vhost) || queue != "" && q.Name != queue
-	}), nil
-}
-
 // NoteShortQueues adds a line to a result's report for each policy whose queues have fewer members than ha-min-in-sync
 // asks for.
 func NoteShortQueues(r *Result, queues []*state.Queue) {

@@ -1,4 +1,4 @@
-package node
+package analysis
 
 import (
 	"context"
@@ -14,13 +14,13 @@ import (
 // they move on. Nobody knows their routing keys here, so any queue or exchange of their virtual host may be on their way.
 
 // waitingMessages names, for each virtual host that has such messages, one queue in which they wait.
-func (a *adapter) waitingMessages(ctx context.Context, s *state.State) (map[string]string, error) {
+func (c Cluster) waitingMessages(ctx context.Context, s *state.State) (map[string]string, error) {
 	delays := func(q *state.Queue) bool { _, holds := q.HoldsFor(); return holds }
 	senders := slices.DeleteFunc(slices.Clone(s.Queues()), func(q *state.Queue) bool {
 		return state.IsHistoryQueue(q.Name) || !delays(q) && !settingsOf(q).DeadLetter
 	})
 	waiting := map[string]string{}
-	_, err := a.n.Masters.Figures(ctx, senders, func(q *state.Queue, f info.Figures) error {
+	_, err := c.Figures(ctx, senders, func(q *state.Queue, f info.Figures) error {
 		if !f.Known || f.MessagesDLX > 0 || f.Messages > 0 && (delays(q) || settingsOf(q).TTL.Set) {
 			waiting[q.Vhost] = q.Name
 		}

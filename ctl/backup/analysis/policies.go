@@ -1,4 +1,4 @@
-package node
+package analysis
 
 import (
 	"context"
@@ -19,16 +19,16 @@ import (
 
 // checkRestore is check.Restore, but holds back the policies that would drop or endanger messages, and names what the
 // others change in the cluster.
-func (a *adapter) checkRestore(ctx context.Context, objects []catalog.Object, now *state.Image, o check.Options) (check.Result, error) {
+func (c Cluster) checkRestore(ctx context.Context, objects []catalog.Object, now *state.Image) (check.Result, error) {
 	var withheld []admin.ImportLine
 	t := policyTrial{before: now.State()}
 	for { // without one policy, another may apply
-		r := check.Restore(catalog.Named(objects), now, a.cfg.Config.Quotas, o)
+		r := check.Restore(catalog.Named(objects), now, c.Quotas, c.Options)
 		t.begin(objects)
 		if len(t.policies) == 0 && len(withheld) == 0 || t.isEmpty() {
 			return r, nil
 		}
-		if err := a.tryPolicies(ctx, &t, r, now); err != nil {
+		if err := c.tryPolicies(ctx, &t, r, now); err != nil {
 			return r, err
 		}
 		if len(t.harms) == 0 {
@@ -50,7 +50,8 @@ func (a *adapter) checkRestore(ctx context.Context, objects []catalog.Object, no
 			}
 			withheld = append(withheld, admin.ImportLine{
 				Outcome: admin.ImportRefused, Subject: catalog.Describe(object), Reason: t.harms[i],
-				Cure: "consume or move those messages, and restore again with --if-not-empty skip; or set the policy yourself",
+				Cure: "consume or move those messages, and restore again with --if-not-empty skip; " +
+					"or set the policy yourself",
 			})
 		}
 		objects = kept
@@ -84,7 +85,7 @@ func (t *policyTrial) isEmpty() bool {
 }
 
 // tryPolicies finds the harms of the new policies.
-func (a *adapter) tryPolicies(ctx context.Context, t *policyTrial, r check.Result, now *state.Image) (err error) {
+func (c Cluster) tryPolicies(ctx context.Context, t *policyTrial, r check.Result, now *state.Image) (err error) {
 	if t.after, err = check.StateAfter(r, now, ctx.Err); err != nil {
 		return err
 	}
@@ -97,12 +98,12 @@ func (a *adapter) tryPolicies(ctx context.Context, t *policyTrial, r check.Resul
 			changed = append(changed, was)
 		}
 	}
-	waiting, err := a.waitingMessages(ctx, t.before)
+	waiting, err := c.waitingMessages(ctx, t.before)
 	if err != nil {
 		return err
 	}
 	t.findLostAlternates(waiting)
-	_, err = a.n.Masters.Figures(ctx, changed, func(was *state.Queue, figures info.Figures) error {
+	_, err = c.Figures(ctx, changed, func(was *state.Queue, figures info.Figures) error {
 		q, _ := t.after.QueueByID(was.ID)
 		if harm := harmOf(t.before, was, q, figures); harm != "" {
 			t.blame(was, q, fmt.Sprintf("%s of queue %q, which is in the cluster already", harm, q.Name))
@@ -156,7 +157,8 @@ func (t *policyTrial) changes() (lines []admin.ImportLine) {
 			continue
 		}
 		got := slices.Concat(
-			succession(catalog.Policy, was.Policy, q.Policy), succession(catalog.OperatorPolicy, was.OperatorPolicy, q.OperatorPolicy))
+			succession(catalog.Policy, was.Policy, q.Policy),
+			succession(catalog.OperatorPolicy, was.OperatorPolicy, q.OperatorPolicy))
 		if len(got) > 0 {
 			add("queue", q.Name, q.Vhost, strings.Join(got, " and "), was.Effective, q.Effective)
 		}

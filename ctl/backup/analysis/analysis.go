@@ -1,0 +1,65 @@
+// Package analysis finds out what a restore would do to a cluster: which policies of the backup endanger messages that
+// are there, and which queues restored messages can reach (backup.md, Restore). It runs on a node, on a copy of the
+// metadata, and changes nothing.
+package analysis
+
+import (
+	"context"
+	"slices"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup/catalog"
+	"warren/ctl/definitions/check"
+	"warren/dataplane/info"
+	"warren/metadata/state"
+)
+
+// Cluster is what an analysis needs beside the metadata.
+type Cluster struct {
+	Quotas  state.Quotas
+	Options check.Options
+	// Figures asks the masters of queues, and calls row for each. One that does not answer is not Known.
+	Figures func(ctx context.Context, queues []*state.Queue, row func(*state.Queue, info.Figures) error) (bool, error)
+}
+
+// Analyse answers a request to define objects, and returns the commands that create those which the cluster takes.
+func (c Cluster) Analyse(
+	ctx context.Context, now *state.Image, d admin.BackupDefinitions,
+) (out admin.BackupDefined, _ []state.Command, _ error) {
+	objects, err := catalog.Unpack(d.Packed)
+	var origins []catalog.Object
+	if err == nil && d.Origins != nil {
+		origins, err = catalog.Unpack(d.Origins)
+	}
+	if err != nil {
+		return out, nil, admin.Errorf(admin.CodeBadRequest, "%v", err)
+	}
+	if !d.DryRun {
+		if objects, out.Kept, err = catalog.StillAbsent(objects, now.State(), d.MapNodes, d.OverDefaults); err != nil {
+			return out, nil, err
+		}
+	}
+	r, err := c.checkRestore(ctx, objects, now)
+	var after *state.State
+	if err == nil && (d.Survey || len(d.Senders)+len(origins) > 0) {
+		after, err = check.StateAfter(r, now, ctx.Err)
+	}
+	if err != nil {
+		return out, nil, err
+	}
+	if d.Survey {
+		queues := slices.DeleteFunc(slices.Clone(after.Queues()), func(q *state.Queue) bool {
+			return len(d.VHosts) > 0 && !slices.Contains(d.VHosts, q.Vhost) || d.Queue != "" && q.Name != d.Queue
+		})
+		check.NoteShortQueues(&r, queues)
+		out.Limited, out.Moving = limitedQueues(queues), movingQueues(queues)
+	}
+	if len(d.Senders) > 0 {
+		out.Targets = newRoutes(after).targets(d.Senders)
+	}
+	if len(origins) > 0 {
+		out.Reached, err = c.reached(ctx, origins, now.State(), after)
+	}
+	out.Report, out.Refused = r.Report, r.Refused
+	return out, r.Commands, err
+}

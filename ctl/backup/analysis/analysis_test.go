@@ -1,0 +1,116 @@
+package analysis
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup/catalog"
+	"warren/dataplane/info"
+	"warren/metadata/parameter"
+	"warren/metadata/state"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// metadata are those of one node with the queues "from" and "to", after some commands.
+func metadata(t *testing.T, commands ...state.Command) *state.State {
+	trial, features := state.NewTrial(state.New().Image()), state.SupportedFeatures()
+	for _, c := range append([]state.Command{
+		&state.InitCluster{ID: "id", User: "guest", Features: features},
+		&state.NodeUp{Node: "n", Incarnation: 1, Versions: state.Versions{Features: features}},
+		&state.DeclareQueue{Vhost: "/", Name: "from", Durable: true},
+		&state.DeclareQueue{Vhost: "/", Name: "to", Durable: true},
+	}, commands...) {
+		_, err := trial.Do(c)
+		must(t, err)
+	}
+	return trial.State()
+}
+
+func policyFor(queue, definition string) admin.Definition {
+	text := fmt.Sprintf(`{"vhost":"/","name":%q,"pattern":%[1]q,"definition":{%s}}`, queue, definition)
+	return admin.Definition{Section: admin.SectionPolicies, JSON: text}
+}
+
+// analyse restores policies and the queue "from" into a cluster whose queue "to" has these figures.
+func analyse(t *testing.T, s *state.State, to info.Figures, policies ...admin.Definition) admin.BackupDefined {
+	vhost := admin.Definition{Section: admin.SectionVHosts, JSON: `{"name":"/"}`}
+	objects, _, err := catalog.FromDefinitions(append([]admin.Definition{vhost}, policies...), "old")
+	must(t, err)
+	request := admin.BackupDefinitions{Senders: []admin.QueueName{{VHost: "/", Name: "from"}}}
+	request.Packed, err = catalog.Pack(objects)
+	must(t, err)
+	request.Origins, err = catalog.Pack([]catalog.Object{{Kind: catalog.Queue, VHost: "/", Name: "from"}})
+	must(t, err)
+	var c Cluster
+	c.Figures = func(_ context.Context, all []*state.Queue, row func(*state.Queue, info.Figures) error) (bool, error) {
+		for _, q := range all {
+			must(t, row(q, map[string]info.Figures{"from": {Known: true}, "to": to}[q.Name]))
+		}
+		return true, nil
+	}
+	out, _, err := c.Analyse(t.Context(), s.Image(), request)
+	must(t, err)
+	return out
+}
+
+func TestPolicyThatEndangersMessagesIsRefused(t *testing.T) {
+	five := info.Figures{Known: true, Messages: 5}
+	for _, c := range []struct {
+		definition string
+		figures    info.Figures
+		want       string
+	}{
+		{`"max-length":4`, five, "its max-length would drop"},
+		{`"max-length":5`, five, ""},
+		{`"max-length":5`, info.Figures{}, "its max-length would drop"},
+		{`"max-length":4,"overflow":"reject-publish"`, five, ""},
+		{`"expires":1000`, five, "its expires would delete"},
+		{`"expires":1000`, info.Figures{Known: true}, ""},
+	} {
+		out := analyse(t, metadata(t), c.figures, policyFor("to", c.definition))
+		if got := out.Report.Refusals(); !strings.Contains(got, c.want) || (len(out.Refused) == 0) != (c.want == "") {
+			t.Errorf("%s: refused with %q, want %q", c.definition, got, c.want)
+		}
+	}
+}
+
+func TestRoutesOfRestoredMessages(t *testing.T) {
+	const direct = `"dead-letter-exchange":"amq.direct","dead-letter-routing-key":`
+	bind := &state.Bind{Binding: state.Binding{
+		Vhost: "/", Source: "amq.direct", Kind: state.KindQueue, Destination: "to", RoutingKey: "k",
+	}}
+	shovel := func(uri string) state.Command {
+		value := `{"src-uri":"amqp://","src-queue":"from","dest-uri":"` + uri + `","dest-queue":"to"}`
+		return &state.SetParameter{Vhost: "/", Component: parameter.ComponentShovel, Name: "s", Value: value}
+	}
+	for name, c := range map[string]struct {
+		route            state.Command
+		definition       string
+		byAll, byLetters int
+	}{
+		"the binding's key":    {bind, direct + `"k"`, 0, 1},
+		"another key":          {bind, direct + `"l"`, 0, 0},
+		"all messages expire":  {bind, direct + `"k","message-ttl":1`, 1, 0},
+		"the default exchange": {bind, `"dead-letter-exchange":""`, 0, 1},
+		"a local shovel":       {shovel("amqp://"), `"max-length":9`, 1, 0},
+		"a shovel that leaves": {shovel("amqp://far.invalid"), `"max-length":9`, 0, 0},
+	} {
+		out := analyse(t, metadata(t, c.route), info.Figures{Known: true, Messages: 1},
+			policyFor("from", c.definition), policyFor("to", `"max-length":9`))
+		reached := append(out.Reached, admin.BackupReached{})[0]
+		isTarget := slices.ContainsFunc(out.Targets, func(q admin.BackupQueue) bool { return q.Name == "to" })
+		if len(reached.ByAll) != c.byAll || len(reached.ByLetters) != c.byLetters || isTarget != (len(out.Reached) > 0) {
+			t.Errorf("%s: %+v", name, out)
+		}
+	}
+}

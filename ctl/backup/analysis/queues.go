@@ -1,0 +1,107 @@
+package analysis
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+
+	"warren/ctl/admin"
+	"warren/dataplane/queue"
+	"warren/metadata/parameter"
+	"warren/metadata/state"
+)
+
+// Queues describes those of the queues that belong in a backup. parameters are all runtime parameters.
+func Queues(queues []*state.Queue, parameters []*state.Parameter) (all []admin.BackupQueue) {
+	// By name alone: a shovel may reach its own cluster under any address, and a false match costs little.
+	shovelled := map[string]bool{}
+	for _, p := range parameters {
+		if p.Component != parameter.ComponentShovel {
+			continue
+		}
+		if s, err := parameter.ParseShovel(p.Value); err == nil && s.Source.Queue != nil {
+			shovelled[*s.Source.Queue] = true
+		}
+	}
+	for _, q := range queues {
+		if q.Durable && !q.Exclusive {
+			b := backupQueue(q)
+			b.Moves = b.Moves || shovelled[q.Name]
+			all = append(all, b)
+		}
+	}
+	return all
+}
+
+func backupQueue(q *state.Queue) admin.BackupQueue {
+	b := admin.BackupQueue{
+		ID: q.ID, VHost: q.Vhost, Name: q.Name, Type: q.DeclaredType().String(),
+		Down: q.Status == state.QueueDown, LossEpoch: q.LastLossEpoch,
+	}
+	settings := settingsOf(q)
+	b.Moves = settings.DeadLetter
+	b.TTL, b.MaxAge = limitValue(settings.TTL), limitValue(settings.Retention.MaxAge)
+	switch {
+	case q.Type == state.Stream:
+		b.MaxBytes = limitValue(settings.Retention.MaxBytes)
+	case settings.Overflow == queue.DropHead:
+		b.MaxLength, b.MaxBytes = limitValue(settings.MaxLength), limitValue(settings.MaxBytes)
+	default:
+		b.FullLength, b.FullBytes = limitValue(settings.MaxLength), limitValue(settings.MaxBytes)
+	}
+	for _, m := range q.Members {
+		place := admin.BackupCopy{Node: m.Node, JoinIndex: m.JoinIndex}
+		switch {
+		case m.State == state.MemberAway || b.Down:
+		case m.Node == q.Master:
+			b.Master, b.Term = place, fmt.Sprintf("%d %s %d %d", q.Epoch, m.Node, m.Incarnation, m.JoinIndex)
+		case m.Synchronised:
+			b.Mirrors = append(b.Mirrors, place)
+		default:
+			b.Behind++
+		}
+	}
+	return b
+}
+
+func limitValue(l queue.Limit) *int64 {
+	if !l.Set {
+		return nil
+	}
+	return &l.Value
+}
+
+// limitedQueues describes those of the queues that have a limit of length or age.
+func limitedQueues(queues []*state.Queue) (limited []admin.BackupQueue) {
+	for _, q := range queues {
+		b := backupQueue(q)
+		limit := cmp.Or(b.MaxLength, b.MaxBytes, b.FullLength, b.FullBytes, b.TTL, b.MaxAge)
+		if limit != nil && len(limited) < admin.MaxImportLines {
+			limited = append(limited, admin.BackupQueue{
+				VHost: b.VHost, Name: b.Name, MaxLength: b.MaxLength, MaxBytes: b.MaxBytes, TTL: b.TTL, MaxAge: b.MaxAge,
+				FullLength: b.FullLength, FullBytes: b.FullBytes, Moves: b.Moves,
+			})
+		}
+	}
+	return limited
+}
+
+// movingQueues names those of the queues that pass messages on by themselves.
+func movingQueues(queues []*state.Queue) (names []admin.QueueName) {
+	for _, q := range queues {
+		if settingsOf(q).DeadLetter {
+			names = append(names, admin.QueueName{VHost: q.Vhost, Name: q.Name})
+		}
+	}
+	return names
+}
+
+// Predecessors are the IDs of the clusters whose backups were restored into this one as a whole.
+func Predecessors(s *state.State) (ids []string) {
+	for _, g := range s.Globals() {
+		if g.Name == admin.PredecessorsParameter && json.Unmarshal([]byte(g.Value), &ids) != nil {
+			return nil // an operator has overwritten it
+		}
+	}
+	return ids
+}

@@ -2,79 +2,20 @@ package backup
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"slices"
 
-	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
-	"warren/dataplane/snapshot"
 	"warren/metadata/state"
 )
 
-// maxRewinds is how often one call begins a queue anew that has lost messages.
-const maxRewinds = 3
-
-// count asks a queue what has become of its messages. If some are not accounted for, the queue is to be filled anew:
-// they were purged, or were transient when all its nodes stopped, or a failover or a disk has lost them.
-func (r *restoration) count(ctx context.Context, q *destination) error {
-	p, err := r.step(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepCount})
-	if err != nil {
-		return err
-	}
-	q.account, q.newest = p.Account, p.Newest
-	if p.Account.Total() >= q.readable() {
-		return nil
-	}
-	lost := q.readable() - p.Account.Total()
-	if q.rewinds >= maxRewinds {
-		return admin.Errorf(admin.CodeRefused, "it has lost %d messages of the backup again, after %d new beginnings", lost, maxRewinds)
-	}
-	q.rewind()
-	r.noteLoss(q)
-	note := fmt.Sprintf("%s had lost %d of its restored messages, by a purge or a crash, so it was restored anew", q.Name, lost)
-	if p.Account.Consumed > 0 {
-		note += fmt.Sprintf("; %d that were consumed come again, as redelivered", p.Account.Consumed)
-	}
-	if p.Account.PassedOn > 0 || q.rules.Moves && !p.Account.Holding {
-		note += "; what it had passed on reaches its targets again"
-	}
-	if isStream(q.source.Type) {
-		note += "; its readers get the messages again, at new offsets"
-	}
-	r.note("%s", note)
-	return nil
-}
-
-// rewind has a queue that was counted filled anew.
-func (q *destination) rewind() {
-	q.rewinds++
-	q.claimed, q.filled = false, false
-	q.redelivered = q.redelivered || q.account.Consumed > 0 || q.account.Delivering
-}
-
-// countFailed asks the queues that were given up how many messages of the backup they have so far.
-func (r *restoration) countFailed(ctx context.Context) {
-	failed := filter(r.queues, func(q *destination) bool { return q.failure != nil && (q.claimed || q.earlier.Begun) })
-	ctx, cancel := context.WithTimeout(ctx, lookPatience)
-	defer cancel()
-	// One that does not answer keeps its last count, and its failure says why.
-	_ = each(ctx, queuesAtOnce, failed, func(ctx context.Context, q *destination) error {
-		p, err := r.ask(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepCount})
-		if err == nil && p.Begun && p.Waiting == "" {
-			q.account, q.newest, q.number = p.Account, p.Newest, p.Number
-		}
-		return nil
-	})
-}
-
 // account completes the result with a line for each queue, and with the reasons for what is lacking.
 func (r *restoration) account() {
-	slices.SortFunc(r.queues, func(a, b *destination) int {
+	slices.SortFunc(r.queues.all, func(a, b *destination) int {
 		return cmp.Or(cmp.Compare(a.VHost, b.VHost), cmp.Compare(a.Name.Name, b.Name.Name))
 	})
-	for _, q := range r.queues {
+	for _, q := range r.queues.all {
 		if q.skipped && q.refusal == "" {
 			continue
 		}
@@ -93,7 +34,7 @@ func (r *restoration) account() {
 			r.out.Rival = "Another restore has taken some of the queues, so let it end; " + rivalCure
 		}
 		r.noteOffsets(q)
-		r.accountForLetters(q, line)
+		r.forwarder.accountForLetters(q, line)
 		if dropped := line.Dropped - line.Unrouted; dropped > q.excess && !r.rehearsal && !state.IsHoldingQueue(q.Name.Name) {
 			r.note("%s has dropped %d messages of the backup that no warning has named: they have expired, or other "+
 				"publishes have pushed them over its limit; the backup still has them", q.Name, dropped-q.excess)
@@ -102,8 +43,8 @@ func (r *restoration) account() {
 			r.out.Losses = append(r.out.Losses, q.damage()...)
 		}
 	}
-	if r.out.Failures = append(r.out.Failures, r.waits...); r.ForwardAnyway {
-		r.accountForGaps()
+	if r.out.Failures = append(r.out.Failures, r.forwarder.waits...); r.ForwardAnyway {
+		r.forwarder.accountForGaps()
 	}
 }
 

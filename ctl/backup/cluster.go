@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -12,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"warren/ctl/admin"
+	"warren/dataplane/info"
 	"warren/retry"
 )
 
@@ -20,9 +22,10 @@ const (
 	callTimeout = 15 * time.Second
 	// slowTimeout is for requests about all queues or definitions.
 	slowTimeout = 5 * time.Minute
-	// patience is how long a queue or a cluster may fail to answer before it is given up. A failover takes far less.
-	patience   = time.Minute
-	retryPause = 250 * time.Millisecond
+	// failureTimeout is how long a queue or a cluster may fail to answer before it is given up. A failover takes far
+	// less.
+	failureTimeout = time.Minute
+	retryPause     = 250 * time.Millisecond
 	// redialAfter is how long a node that could not be dialled is asked through another.
 	redialAfter = 30 * time.Second
 )
@@ -48,7 +51,7 @@ type cluster struct {
 }
 
 func connect(ctx context.Context, dial Dial) (*cluster, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, failureTimeout)
 	defer cancel()
 	conn, err := dial(ctx, "", "")
 	if err != nil {
@@ -255,7 +258,7 @@ func final(err error) bool {
 		!slices.Contains([]admin.Code{admin.CodeUnavailable, admin.CodeUnreachable, admin.CodeTimeout, admin.CodeInternal}, refused.Code)
 }
 
-// repeat calls try until it succeeds, fails for good, or has failed for longer than patience.
+// repeat calls try until it succeeds, fails for good, or has failed for longer than failureTimeout.
 func repeat(ctx context.Context, try func() error) error {
 	var failing time.Time
 	for {
@@ -263,7 +266,7 @@ func repeat(ctx context.Context, try func() error) error {
 		if failing.IsZero() {
 			failing = time.Now()
 		}
-		if err == nil || final(err) || time.Since(failing) > patience {
+		if err == nil || final(err) || time.Since(failing) > failureTimeout {
 			return err
 		}
 		if !retry.Sleep(ctx, retryPause) {
@@ -286,4 +289,35 @@ func each[T any](ctx context.Context, atOnce int, items []T, f func(context.Cont
 		return err
 	}
 	return ctx.Err()
+}
+
+func (c *cluster) globals(ctx context.Context) (all []info.Parameter, err error) {
+	err = c.anywhere(ctx, func(ctx context.Context, n admin.Node) (err error) {
+		all, err = admin.ListGlobalParameters.All(ctx, n, admin.None{})
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("look for an unfinished restore: %w", err)
+	}
+	return all, nil
+}
+
+func (c *cluster) setGlobal(ctx context.Context, name string, value any) error {
+	text, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	return c.anywhere(ctx, func(ctx context.Context, n admin.Node) error {
+		return admin.SetGlobalParameter.Do(ctx, n, info.Parameter{Name: name, Value: info.JSON(text)})
+	})
+}
+
+func (c *cluster) clearGlobal(ctx context.Context, name string) error {
+	err := c.anywhere(ctx, func(ctx context.Context, n admin.Node) error {
+		return admin.ClearGlobalParameter.Do(ctx, n, admin.Named{Name: name})
+	})
+	if admin.CodeOf(err) == admin.CodeNotFound {
+		return nil
+	}
+	return err
 }

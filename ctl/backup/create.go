@@ -247,7 +247,7 @@ func (c *creation) judge(cut bool) (faults bool) {
 		case q.failing.IsZero():
 			q.failing = time.Now()
 		}
-		if q.spoiled >= maxCuts || !cut && (time.Since(q.failing) > patience || final(fault)) {
+		if q.spoiled >= maxCuts || !cut && (time.Since(q.failing) > failureTimeout || final(fault)) {
 			q.givenUp = fault
 		}
 	}

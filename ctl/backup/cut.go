@@ -33,8 +33,8 @@ var (
 
 // cut leaves each queue with the blocks of the backup, or at least one queue with a fault.
 func (c *creation) cut(ctx context.Context, b *archive.Backup) error {
-	earlier, err := exportCatalog(ctx, c.cluster)
-	if err != nil && admin.CodeOf(err) != admin.CodeUnsupported {
+	earlier, _, err := catalogIfAny(ctx, c.cluster)
+	if err != nil {
 		return err
 	}
 	defer c.unwatch(ctx)

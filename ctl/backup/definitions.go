@@ -99,24 +99,6 @@ func vhostsIn(b *archive.Backup) (names []string, _ error) {
 	return names, nil
 }
 
-// exportCatalog asks each node at most once: during an upgrade, some may not know the request. Error: CodeUnsupported
-// if none does.
-func exportCatalog(ctx context.Context, c *cluster) (all []catalog.Object, err error) {
-	for range c.info.Addresses {
-		err = c.anywhere(ctx, func(ctx context.Context, n admin.Node) (err error) {
-			all, err = admin.BackupObjects.All(ctx, n, admin.None{})
-			return err
-		})
-		if admin.CodeOf(err) != admin.CodeUnsupported {
-			break
-		}
-	}
-	if err != nil {
-		return nil, fmt.Errorf("export the metadata: %w", err)
-	}
-	return all, nil
-}
-
 // saveDefinitions gives a backup the cluster's definitions in both forms. earlier are its objects before the cut.
 func (c *creation) saveDefinitions(ctx context.Context, b *archive.Backup, earlier []catalog.Object) error {
 	all, err := exportDefinitions(ctx, c.cluster)
@@ -126,47 +108,13 @@ func (c *creation) saveDefinitions(ctx context.Context, b *archive.Backup, earli
 	if b.Definitions, err = EncodeDefinitions(all, b.VHosts, c.Version); err != nil {
 		return err
 	}
-	objects, err := exportCatalog(ctx, c.cluster)
-	if admin.CodeOf(err) == admin.CodeUnsupported {
-		b.Catalog = nil
-		return nil
+	objects, has, err := catalogIfAny(ctx, c.cluster)
+	if b.Catalog = nil; !has {
+		return err
 	}
-	if err == nil {
-		err = catalog.SetPositions(objects, earlier)
-	}
-	if err != nil {
+	if err := catalog.SetPositions(objects, earlier); err != nil {
 		return err
 	}
 	b.Catalog, err = catalog.Pack(catalog.OfVHosts(objects, b.VHosts))
 	return err
-}
-
-// catalogOf returns the objects of a backup, and names the definitions of an older one that cannot be read.
-func catalogOf(b *archive.Backup) (objects []catalog.Object, lost []string, err error) {
-	if b.Catalog != nil {
-		objects, err = catalog.Unpack(b.Catalog)
-	} else {
-		var all []admin.Definition
-		if all, err = definitions.Parse(b.Definitions); err == nil {
-			objects, lost, err = catalog.FromDefinitions(all, b.ClusterName)
-		}
-	}
-	if err != nil {
-		return nil, nil, fmt.Errorf("backup %s: %w", b.ID, err)
-	}
-	return objects, lost, nil
-}
-
-// presentObjects returns the cluster's objects in a form that compares with those of b. JSON has lost the types of
-// arguments, so that a binding would otherwise be made a second time.
-func presentObjects(ctx context.Context, c *cluster, b *archive.Backup) ([]catalog.Object, error) {
-	if b.Catalog != nil {
-		return exportCatalog(ctx, c)
-	}
-	all, err := exportDefinitions(ctx, c)
-	if err != nil {
-		return nil, err
-	}
-	objects, _, err := catalog.FromDefinitions(all, c.info.Name)
-	return objects, err
 }

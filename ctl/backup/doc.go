@@ -2,5 +2,6 @@
 // in the operator's tool, and asks the nodes through package admin.
 //
 // Package archive is the directory of backups, and package catalog their metadata. Package cold makes a backup from
-// data directories, and package scratch runs the temporary node of a rehearsal.
+// data directories, and package scratch runs the temporary node of a rehearsal. Package analysis is the nodes' part
+// of a restore's plan.
 package backup

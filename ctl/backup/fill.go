@@ -2,7 +2,9 @@ package backup
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"sync"
 
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
@@ -18,13 +20,24 @@ const (
 	longQueuesAtOnce = 2
 )
 
+// filler gives the queues their messages, counts them, and begins a queue anew that has lost some.
+type filler struct {
+	*attempt
+	queues  *queueSet
+	objects *objectSet
+
+	losing sync.Mutex // guards emptied within a round
+	// emptied are the virtual hosts in which a queue has lost messages since resendPassedOn last ran.
+	emptied map[string]loss
+}
+
 // fill gives the queues their messages, round after round.
-func (r *restoration) fill(ctx context.Context) error {
+func (f *filler) fill(ctx context.Context) error {
 	for {
-		if err := r.fillRound(ctx); err != nil || len(r.unfilled()) == 0 {
+		if err := f.fillRound(ctx); err != nil || len(f.queues.unfilled()) == 0 {
 			return err
 		}
-		if err := r.rest(ctx); err != nil {
+		if err := f.queues.backOff(ctx); err != nil {
 			return err
 		}
 	}
@@ -32,9 +45,9 @@ func (r *restoration) fill(ctx context.Context) error {
 
 // fillRound claims the queues first, since a running shovel or a consumer's rejection moves messages from one to another.
 // For the same reason it fills those last that pass messages on, and only when no queue is left to be purged.
-func (r *restoration) fillRound(ctx context.Context) error {
-	unclaimed := filter(r.unfilled(), func(q *destination) bool { return !q.claimed })
-	unclaimed, err := r.round(ctx, queuesAtOnce, unclaimed, patience, r.claim)
+func (f *filler) fillRound(ctx context.Context) error {
+	unclaimed := filter(f.queues.unfilled(), func(q *destination) bool { return !q.claimed })
+	unclaimed, err := f.queues.round(ctx, queuesAtOnce, unclaimed, failureTimeout, f.claim)
 	if err != nil {
 		return err
 	}
@@ -42,15 +55,15 @@ func (r *restoration) fillRound(ctx context.Context) error {
 		moves, long bool
 		atOnce      int
 	}{{false, false, queuesAtOnce}, {false, true, longQueuesAtOnce}, {true, false, queuesAtOnce}, {true, true, longQueuesAtOnce}} {
-		if group.moves && slices.ContainsFunc(unclaimed, r.purges) {
+		if group.moves && slices.ContainsFunc(unclaimed, f.purges) {
 			break
 		}
-		queues := filter(r.unfilled(), func(q *destination) bool {
+		queues := filter(f.queues.unfilled(), func(q *destination) bool {
 			blocks := q.source.Blocks
 			long := len(blocks) > 1 || blocks[0].Size > snapshot.BlockBytes
 			return q.claimed && q.source.Moves == group.moves && long == group.long
 		})
-		if _, err := r.round(ctx, group.atOnce, queues, patience, r.fillQueue); err != nil {
+		if _, err := f.queues.round(ctx, group.atOnce, queues, failureTimeout, f.fillQueue); err != nil {
 			return err
 		}
 	}
@@ -59,18 +72,20 @@ func (r *restoration) fillRound(ctx context.Context) error {
 
 // claim begins the restore in a queue, or finds out how far it has come there. What has arrived in a queue since the
 // plan found it empty, such as events, stays in front, unless another restore has brought it.
-func (r *restoration) claim(ctx context.Context, q *destination) error {
+func (f *filler) claim(ctx context.Context, q *destination) error {
 	step := snapshot.StepAppend
 	switch {
 	case q.rewinds > 0:
 		step = snapshot.StepRewind
-	case r.purges(q):
+	case f.purges(q):
 		step = snapshot.StepReplace
-	case q.unknown && r.IfNotEmpty != Append:
+	case q.unknown && f.IfNotEmpty != Append:
 		step = snapshot.StepBegin
 	}
-	alone := step == snapshot.StepAppend && r.IfNotEmpty != Append
-	p, err := r.ask(ctx, q, snapshot.RestoreRequest{Step: step, Alone: alone, Turn: q.turn, Hold: r.moves(q)})
+	alone := step == snapshot.StepAppend && f.IfNotEmpty != Append
+	p, err := f.queues.ask(ctx, q, snapshot.RestoreRequest{
+		Step: step, Alone: alone, Turn: q.turn, Hold: f.queues.current(q).Moves,
+	})
 	switch {
 	case err != nil:
 		return err
@@ -79,16 +94,16 @@ func (r *restoration) claim(ctx context.Context, q *destination) error {
 	case p.Begun:
 		q.claimed, q.number, q.account = true, p.Number, snapshot.Account{}
 		if step == snapshot.StepReplace && p.Number == 0 && p.Messages > 0 {
-			r.note("%s keeps %d unacknowledged messages beside those of the backup", q.Name, p.Messages)
+			f.note("%s keeps %d unacknowledged messages beside those of the backup", q.Name, p.Messages)
 		}
 	case step == snapshot.StepRewind:
 		return errForgotten
-	case r.IfNotEmpty == Skip:
+	case f.IfNotEmpty == Skip:
 		q.skipped = true
-		r.note("%s has got other messages meanwhile: skip", q.Name)
+		f.note("%s has got other messages meanwhile: skip", q.Name)
 	case alone:
 		return errOvertaken
-	case r.IfNotEmpty == Replace:
+	case f.IfNotEmpty == Replace:
 		return errUnpurged
 	default:
 		return admin.Errorf(admin.CodeRefused, "it has %d messages; say what to do with --if-not-empty", p.Messages)
@@ -98,13 +113,13 @@ func (r *restoration) claim(ctx context.Context, q *destination) error {
 
 // fillQueue returns when all copies have the queue's messages on disk. After a failover the new master may lack the last
 // of them.
-func (r *restoration) fillQueue(ctx context.Context, q *destination) error {
+func (f *filler) fillQueue(ctx context.Context, q *destination) error {
 	for !q.filled {
-		last, err := r.writeBlocks(ctx, q)
+		last, err := f.writeBlocks(ctx, q)
 		if err != nil {
 			return err
 		}
-		if _, err := r.step(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepSettle}); err != nil {
+		if _, err := f.queues.step(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepSettle}); err != nil {
 			return err
 		}
 		q.filled = q.number >= last
@@ -114,7 +129,7 @@ func (r *restoration) fillQueue(ctx context.Context, q *destination) error {
 
 // writeBlocks sends what the queue lacks, and returns the number that the queue is to reach. Blocks that an earlier call
 // has restored are read as well, so that the last call names all damage.
-func (r *restoration) writeBlocks(ctx context.Context, q *destination) (last uint64, _ error) {
+func (f *filler) writeBlocks(ctx context.Context, q *destination) (last uint64, _ error) {
 	var buffer []byte
 	next := uint64(1)
 	for i, b := range q.source.Blocks {
@@ -122,11 +137,11 @@ func (r *restoration) writeBlocks(ctx context.Context, q *destination) (last uin
 		next += count
 		wanted := q.number < next-1 && q.number >= last
 		if q.damaged[i] == nil && (wanted || i >= q.checked) {
-			data, err := r.dir.Read(b, buffer)
+			data, err := f.dir.Read(b, buffer)
 			if err != nil {
 				q.damaged[i] = err
 			} else if buffer = data; wanted {
-				if err := r.write(ctx, q, b, data, last, first); err != nil {
+				if err := f.write(ctx, q, b, data, last, first); err != nil {
 					return 0, err
 				}
 			}
@@ -136,7 +151,7 @@ func (r *restoration) writeBlocks(ctx context.Context, q *destination) (last uin
 		}
 		if i >= q.checked {
 			q.checked = i + 1
-			r.meter.advance(count)
+			f.meter.advance(count)
 		}
 		if q.number < last { // the queue has fallen back: settling finds out how far
 			return q.source.Messages(), nil
@@ -145,16 +160,102 @@ func (r *restoration) writeBlocks(ctx context.Context, q *destination) (last uin
 	return last, nil
 }
 
-func (r *restoration) write(ctx context.Context, q *destination, b archive.Block, data []byte, after, first uint64) error {
+func (f *filler) write(ctx context.Context, q *destination, b archive.Block, data []byte, after, first uint64) error {
 	if q.redelivered {
 		b.Redelivered = b.Positions
 	}
-	_, err := r.step(ctx, q, snapshot.RestoreRequest{
+	_, err := f.queues.step(ctx, q, snapshot.RestoreRequest{
 		Step: snapshot.StepWrite, After: after, First: first, Positions: b.Positions, Redelivered: b.Redelivered, Counts: b.Counts,
-		Data: data, Spare: !r.rehearsal && !r.AllowOverflow && !state.IsHistoryQueue(q.Name.Name),
+		Data: data, Spare: !f.rehearsal && !f.AllowOverflow && !state.IsHistoryQueue(q.Name.Name),
 	})
 	if err != nil {
 		return err
 	}
-	return r.meter.throttle(ctx, b.Size)
+	return f.meter.throttle(ctx, b.Size)
+}
+
+func (f *filler) fillAndCount(ctx context.Context) error {
+	for len(f.queues.unfilled()) > 0 {
+		if err := f.fill(ctx); err != nil {
+			return err
+		}
+		if err := f.queues.synchronise(ctx); err != nil {
+			return err
+		}
+		if err := f.queues.insist(ctx, f.queues.active(), failureTimeout, f.count); err != nil {
+			return err
+		}
+		f.resendPassedOn()
+	}
+	return nil
+}
+
+// release has the queues forget a restore that has ended. One that does not hear of it keeps a few bytes.
+func (f *filler) release(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, failureTimeout)
+	defer cancel()
+	_ = each(ctx, queuesAtOnce, f.queues.active(), func(ctx context.Context, q *destination) error {
+		_, _ = f.queues.ask(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepEnd})
+		return nil
+	})
+}
+
+// maxRewinds is how often one call begins a queue anew that has lost messages.
+const maxRewinds = 3
+
+// count asks a queue what has become of its messages. If some are not accounted for, the queue is to be filled anew:
+// they were purged, or were transient when all its nodes stopped, or a failover or a disk has lost them.
+func (f *filler) count(ctx context.Context, q *destination) error {
+	p, err := f.queues.step(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepCount})
+	if err != nil {
+		return err
+	}
+	q.account, q.newest = p.Account, p.Newest
+	if p.Account.Total() >= q.readable() {
+		return nil
+	}
+	lost := q.readable() - p.Account.Total()
+	if q.rewinds >= maxRewinds {
+		return admin.Errorf(admin.CodeRefused, "it has lost %d messages of the backup again, after %d new beginnings",
+			lost, maxRewinds)
+	}
+	q.rewind()
+	f.noteLoss(q)
+	note := fmt.Sprintf("%s had lost %d of its restored messages, by a purge or a crash, so it was restored anew",
+		q.Name, lost)
+	if p.Account.Consumed > 0 {
+		note += fmt.Sprintf("; %d that were consumed come again, as redelivered", p.Account.Consumed)
+	}
+	if p.Account.PassedOn > 0 || q.rules.Moves && !p.Account.Holding {
+		note += "; what it had passed on reaches its targets again"
+	}
+	if isStream(q.source.Type) {
+		note += "; its readers get the messages again, at new offsets"
+	}
+	f.note("%s", note)
+	return nil
+}
+
+// rewind has a queue that was counted filled anew.
+func (q *destination) rewind() {
+	q.rewinds++
+	q.claimed, q.filled = false, false
+	q.redelivered = q.redelivered || q.account.Consumed > 0 || q.account.Delivering
+}
+
+// countFailed asks the queues that were given up how many messages of the backup they have so far.
+func (f *filler) countFailed(ctx context.Context) {
+	failed := filter(f.queues.all, func(q *destination) bool {
+		return q.failure != nil && (q.claimed || q.earlier.Begun)
+	})
+	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	defer cancel()
+	// One that does not answer keeps its last count, and its failure says why.
+	_ = each(ctx, queuesAtOnce, failed, func(ctx context.Context, q *destination) error {
+		p, err := f.queues.ask(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepCount})
+		if err == nil && p.Begun && p.Waiting == "" {
+			q.account, q.newest, q.number = p.Account, p.Newest, p.Number
+		}
+		return nil
+	})
 }

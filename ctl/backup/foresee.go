@@ -21,10 +21,10 @@ type contents struct {
 }
 
 // scan reads a queue's messages in the backup, and notes the damaged blocks.
-func (r *restoration) scan(ctx context.Context, q *destination, visit func(*message.Message)) error {
+func (a *attempt) scan(ctx context.Context, q *destination, visit func(*message.Message)) error {
 	var buffer []byte
 	for i, b := range q.source.Blocks {
-		data, err := r.dir.Read(b, buffer)
+		data, err := a.dir.Read(b, buffer)
 		if err == nil {
 			buffer = data
 			err = snapshot.Decode(data, b.Positions, func(_ uint64, m message.Message) { visit(&m) })
@@ -40,13 +40,13 @@ func (r *restoration) scan(ctx context.Context, q *destination, visit func(*mess
 }
 
 // readAhead fills in q.contents, once.
-func (r *restoration) readAhead(ctx context.Context, q *destination) error {
+func (a *attempt) readAhead(ctx context.Context, q *destination) error {
 	if q.contents != nil {
 		return nil
 	}
 	c, now := &contents{}, time.Now().UnixMilli()
 	q.contents = c
-	return r.scan(ctx, q, func(m *message.Message) {
+	return a.scan(ctx, q, func(m *message.Message) {
 		c.bytes += int64(len(m.Body))
 		switch {
 		case m.Expiry == 0:
@@ -58,7 +58,7 @@ func (r *restoration) readAhead(ctx context.Context, q *destination) error {
 }
 
 // announceDrops names the queues whose rules drop messages of the backup.
-func (r *restoration) announceDrops(ctx context.Context, survey admin.BackupDefined) error {
+func (c *limitCheck) announceDrops(ctx context.Context, survey admin.BackupDefined) error {
 	rules := map[archive.Name]admin.BackupQueue{}
 	for _, q := range survey.Moving {
 		rules[archive.Name{VHost: q.VHost, Name: q.Name}] = admin.BackupQueue{Moves: true}
@@ -66,10 +66,10 @@ func (r *restoration) announceDrops(ctx context.Context, survey admin.BackupDefi
 	for _, l := range survey.Limited {
 		rules[archive.Name{VHost: l.VHost, Name: l.Name}] = l
 	}
-	for _, q := range r.active() {
+	for _, q := range c.queues.active() {
 		q.rules = rules[q.Name]
 		for _, foresee := range []func(context.Context, *destination, admin.BackupQueue) error{
-			r.foreseeLength, r.foreseeBytes, r.foreseeExpiry, r.foreseeAge, r.foreseeFull,
+			c.foreseeLength, c.foreseeBytes, c.foreseeExpiry, c.foreseeAge, c.foreseeFull,
 		} {
 			if err := foresee(ctx, q, q.rules); err != nil {
 				return err
@@ -80,7 +80,7 @@ func (r *restoration) announceDrops(ctx context.Context, survey admin.BackupDefi
 }
 
 // announceExcess says that a limit drops the oldest n messages.
-func (r *restoration) announceExcess(q *destination, key string, limit int64, n uint64) {
+func (c *limitCheck) announceExcess(q *destination, key string, limit int64, n uint64) {
 	if isStream(q.source.Type) && n > 0 && n == q.readable() {
 		n-- // a stream keeps its newest message
 	}
@@ -88,18 +88,18 @@ func (r *restoration) announceExcess(q *destination, key string, limit int64, n 
 		return
 	}
 	q.excess = max(q.excess, n)
-	r.announce(fmt.Sprintf("%s: its %s is %d, so it drops the oldest %d of its %d messages unless consumers take "+
+	c.announce(fmt.Sprintf("%s: its %s is %d, so it drops the oldest %d of its %d messages unless consumers take "+
 		"them (raise the limit, and restore it with --if-not-empty replace)", q.Name, key, limit, n, q.readable()))
 }
 
-func (r *restoration) foreseeLength(_ context.Context, q *destination, rules admin.BackupQueue) error {
+func (c *limitCheck) foreseeLength(_ context.Context, q *destination, rules admin.BackupQueue) error {
 	if most := rules.MaxLength; most != nil {
-		r.announceExcess(q, "max-length", *most, q.readable()-min(q.readable(), uint64(*most)))
+		c.announceExcess(q, "max-length", *most, q.readable()-min(q.readable(), uint64(*most)))
 	}
 	return nil
 }
 
-func (r *restoration) foreseeBytes(ctx context.Context, q *destination, rules admin.BackupQueue) error {
+func (c *limitCheck) foreseeBytes(ctx context.Context, q *destination, rules admin.BackupQueue) error {
 	overhead := overheadOf(q.source.Type)
 	atMost := overhead * int64(q.source.Messages())
 	for _, b := range q.source.Blocks {
@@ -108,7 +108,7 @@ func (r *restoration) foreseeBytes(ctx context.Context, q *destination, rules ad
 	if rules.MaxBytes == nil || atMost <= *rules.MaxBytes {
 		return nil
 	}
-	if err := r.readAhead(ctx, q); err != nil {
+	if err := c.readAhead(ctx, q); err != nil {
 		return err
 	}
 	over := q.contents.bytes + overhead*int64(q.readable()) - *rules.MaxBytes
@@ -116,74 +116,74 @@ func (r *restoration) foreseeBytes(ctx context.Context, q *destination, rules ad
 		return nil
 	}
 	var n uint64
-	err := r.scan(ctx, q, func(m *message.Message) {
+	err := c.scan(ctx, q, func(m *message.Message) {
 		if over > 0 {
 			over -= int64(len(m.Body)) + overhead
 			n++
 		}
 	})
-	r.announceExcess(q, "max-length-bytes", *rules.MaxBytes, n)
+	c.announceExcess(q, "max-length-bytes", *rules.MaxBytes, n)
 	return err
 }
 
-func (r *restoration) foreseeAge(ctx context.Context, q *destination, rules admin.BackupQueue) error {
+func (c *limitCheck) foreseeAge(ctx context.Context, q *destination, rules admin.BackupQueue) error {
 	if rules.MaxAge == nil {
 		return nil
 	}
 	var n uint64
 	oldest := time.Now().UnixMilli() - *rules.MaxAge
-	err := r.scan(ctx, q, func(m *message.Message) {
+	err := c.scan(ctx, q, func(m *message.Message) {
 		if m.Expiry < oldest { // of a stream's message, that is its time
 			n++
 		}
 	})
-	r.announceExcess(q, "max-age in seconds", *rules.MaxAge/1000, n)
+	c.announceExcess(q, "max-age in seconds", *rules.MaxAge/1000, n)
 	return err
 }
 
 // foreseeExpiry finds messages with an expiration of their own only in a queue that is read ahead for another reason.
-func (r *restoration) foreseeExpiry(ctx context.Context, q *destination, rules admin.BackupQueue) error {
+func (c *limitCheck) foreseeExpiry(ctx context.Context, q *destination, rules admin.BackupQueue) error {
 	if isStream(q.source.Type) || state.IsHoldingQueue(q.Name.Name) || rules.TTL == nil && q.contents == nil {
 		return nil
 	}
-	if err := r.readAhead(ctx, q); err != nil {
+	if err := c.readAhead(ctx, q); err != nil {
 		return err
 	}
 	if n := min(q.contents.expired, q.readable()); n > 0 {
 		q.excess = max(q.excess, n)
-		r.announce(fmt.Sprintf("%s: %d of its %d messages have expired since the backup, so it drops them (a dead letter "+
-			"exchange of the queue gets them)", q.Name, n, q.readable()))
+		c.announce(fmt.Sprintf("%s: %d of its %d messages have expired since the backup, so it drops them (a dead "+
+			"letter exchange of the queue gets them)", q.Name, n, q.readable()))
 	}
 	if n := q.readable() - min(q.contents.expired, q.readable()); n > 0 && rules.TTL != nil && *rules.TTL == 0 {
 		q.excess = q.readable()
-		r.announce(fmt.Sprintf("%s: its message-ttl is 0, so it drops %d messages that no consumer takes at once (remove the "+
-			"TTL, and restore it again)", q.Name, n))
+		c.announce(fmt.Sprintf("%s: its message-ttl is 0, so it drops %d messages that no consumer takes at once "+
+			"(remove the TTL, and restore it again)", q.Name, n))
 	} else if n := q.contents.timeless; n > 0 && rules.TTL != nil {
-		r.announce(fmt.Sprintf("%s: its message-ttl is %d, so %d messages that had no expiry get one (remove the TTL first)",
-			q.Name, *rules.TTL, n))
+		c.announce(fmt.Sprintf("%s: its message-ttl is %d, so %d messages that had no expiry get one "+
+			"(remove the TTL first)", q.Name, *rules.TTL, n))
 	}
 	return nil
 }
 
 // foreseeFull names a queue that takes the backup's messages beyond a limit at which it refuses those of others.
-func (r *restoration) foreseeFull(ctx context.Context, q *destination, rules admin.BackupQueue) error {
+func (c *limitCheck) foreseeFull(ctx context.Context, q *destination, rules admin.BackupQueue) error {
 	const text = "%s: its %s is %d; it gets all %d messages, and refuses publishes and dead letters until it is below " +
 		"that (raise the limit)"
 	messages, bytes := int64(q.readable()), int64(0)
-	if !r.purges(q) {
+	if !c.purges(q) {
 		messages, bytes = messages+int64(q.occupied), q.bytes
 	}
 	if most := rules.FullLength; most != nil && messages > *most {
-		r.announce(fmt.Sprintf(text, q.Name, "max-length", *most, q.readable()))
+		c.announce(fmt.Sprintf(text, q.Name, "max-length", *most, q.readable()))
 	}
 	if rules.FullBytes == nil {
 		return nil
 	}
-	if err := r.readAhead(ctx, q); err != nil {
+	if err := c.readAhead(ctx, q); err != nil {
 		return err
 	}
 	if bytes+q.contents.bytes > *rules.FullBytes {
-		r.announce(fmt.Sprintf(text, q.Name, "max-length-bytes", *rules.FullBytes, q.readable()))
+		c.announce(fmt.Sprintf(text, q.Name, "max-length-bytes", *rules.FullBytes, q.readable()))
 	}
 	return nil
 }

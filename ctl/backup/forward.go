@@ -17,8 +17,8 @@ import (
 // hold their dead letters and due messages, and the shovels that read them do not run (backup.md, Messages that move on).
 
 const (
-	// lettersPatience is how long dead letters may stand still before they count as waiting for their targets.
-	lettersPatience = 3 * time.Second
+	// lettersTimeout is how long dead letters may stand still before they count as waiting for their targets.
+	lettersTimeout = 3 * time.Second
 	// gapsNamed is how many gaps of a virtual host a sentence names.
 	gapsNamed  = 3
 	anywayCure = "--forward-anyway accepts that messages may reach no queue"
@@ -78,91 +78,103 @@ func readBy(t catalog.Transfer, queues []*destination) []*destination {
 	return filter(queues, func(q *destination) bool { return t.Reads(q.VHost, q.Name.Name) })
 }
 
+// forwarder decides when restored messages may move on, and lets them go.
+type forwarder struct {
+	*attempt
+	run     *run
+	queues  *queueSet
+	objects *objectSet
+	filler  *filler
+	targets *targetWatch
+	gaps    gaps
+	waits   []string // say what does not run because of gaps
+}
+
 // foreseeGaps names what is going to wait for an obstacle. refused are the descriptions of the objects that the cluster
 // does not take.
-func (r *restoration) foreseeGaps(ctx context.Context, refused []string) error {
+func (f *forwarder) foreseeGaps(ctx context.Context, refused []string) error {
 	isRefused, undeclared := map[string]bool{}, map[archive.Name]bool{}
 	for _, subject := range refused {
 		isRefused[subject] = true
 	}
-	present := slices.Clone(r.present)
-	for _, o := range r.early {
+	present := slices.Clone(f.objects.present)
+	for _, o := range f.objects.early {
 		if len(refused) == 0 || !isRefused[catalog.Describe(o)] {
 			present = append(present, o)
 		} else if name, ok := catalog.DeclaredQueue(o); ok {
 			undeclared[archive.Name{VHost: o.VHost, Name: name}] = true
 		}
 	}
-	for _, q := range r.active() {
-		if _, exists := r.records[q.Name]; !exists && undeclared[q.Name] {
+	for _, q := range f.queues.active() {
+		if _, exists := f.queues.records[q.Name]; !exists && undeclared[q.Name] {
 			q.failure = errNoQueue
 		}
 	}
-	r.gaps = gapsOf(r.routes, present)
-	if r.ForwardAnyway {
+	f.gaps = gapsOf(f.objects.routes, present)
+	if f.ForwardAnyway {
 		return nil
 	}
-	r.holdBackShovelled()
-	if err := r.holdBackExpiring(ctx); err != nil {
+	f.holdBackShovelled()
+	if err := f.holdBackExpiring(ctx); err != nil {
 		return err
 	}
-	waits, err := r.waitsForGaps(ctx)
+	waits, err := f.waitsForGaps(ctx)
 	for _, text := range waits {
-		r.announce(text)
+		f.announce(text)
 	}
-	if r.DryRun {
-		r.out.Failures = append(r.out.Failures, waits...)
+	if f.DryRun {
+		f.out.Failures = append(f.out.Failures, waits...)
 	}
 	return err
 }
 
 // holdBackShovelled gives no message to a queue from which a shovel that is not held would pour it into a gap.
-func (r *restoration) holdBackShovelled() {
-	if r.Queue == "" {
+func (f *forwarder) holdBackShovelled() {
+	if f.Queue == "" {
 		return
 	}
-	for _, t := range transfersOf(r.present) {
-		gap := r.gaps.in(t.VHosts...)
+	for _, t := range transfersOf(f.objects.present) {
+		gap := f.gaps.in(t.VHosts...)
 		if gap == "" {
 			continue
 		}
-		for _, q := range readBy(t, r.active()) {
-			r.postpone(q, catalog.Describe(t.Object)+" is running, and this is "+gap)
+		for _, q := range readBy(t, f.queues.active()) {
+			f.postpone(q, catalog.Describe(t.Object)+" is running, and this is "+gap)
 		}
 	}
 }
 
 // holdBackExpiring gives no message to a queue that would drop it for want of the policy with its dead letter exchange.
-func (r *restoration) holdBackExpiring(ctx context.Context) error {
-	for _, q := range r.active() {
-		i := slices.IndexFunc(r.gaps[q.VHost], catalog.IsPolicy)
+func (f *forwarder) holdBackExpiring(ctx context.Context) error {
+	for _, q := range f.queues.active() {
+		i := slices.IndexFunc(f.gaps[q.VHost], catalog.IsPolicy)
 		if i < 0 || !q.source.Moves || q.rules.Moves || isStream(q.source.Type) || state.IsHoldingQueue(q.Name.Name) {
 			continue
 		}
-		if err := r.readAhead(ctx, q); err != nil {
+		if err := f.readAhead(ctx, q); err != nil {
 			return err
 		}
 		if q.letters(q.rules) > 0 {
-			r.postpone(q, "its dead letters may need "+catalog.Describe(r.gaps[q.VHost][i])+", which is not restored")
+			f.postpone(q, "its dead letters may need "+catalog.Describe(f.gaps[q.VHost][i])+", which is not restored")
 		}
 	}
 	return nil
 }
 
 // postpone leaves a queue to a later attempt.
-func (r *restoration) postpone(q *destination, reason string) {
+func (f *forwarder) postpone(q *destination, reason string) {
 	q.failure = fmt.Errorf("it is held back, because %s (%s)", reason, anywayCure)
-	r.announce(fmt.Sprintf("%s: %v", q.Name, q.failure))
+	f.announce(fmt.Sprintf("%s: %v", q.Name, q.failure))
 }
 
 // waitsForGaps has a sentence for each queue, shovel and upstream whose messages could fall into a gap.
-func (r *restoration) waitsForGaps(ctx context.Context) (waits []string, _ error) {
-	for _, q := range r.active() {
-		gap := r.gaps.in(q.VHost)
+func (f *forwarder) waitsForGaps(ctx context.Context) (waits []string, _ error) {
+	for _, q := range f.queues.active() {
+		gap := f.gaps.in(q.VHost)
 		if gap == "" {
 			continue
 		}
-		sends, err := r.sendsLetters(ctx, q)
+		sends, err := f.sendsLetters(ctx, q)
 		if err != nil {
 			return nil, err
 		}
@@ -170,12 +182,12 @@ func (r *restoration) waitsForGaps(ctx context.Context) (waits []string, _ error
 			waits = append(waits, fmt.Sprintf("%s keeps what is due or dead, because this is %s (%s)", q.Name, gap, anywayCure))
 		}
 	}
-	movers := transfersOf(r.late)
-	if r.Queue == "" {
-		movers = append(movers, r.readers(r.present)...)
+	movers := transfersOf(f.objects.late)
+	if f.Queue == "" {
+		movers = append(movers, f.readers(f.objects.present)...)
 	}
 	for _, t := range movers {
-		if gap := r.gaps.in(t.VHosts...); gap != "" {
+		if gap := f.gaps.in(t.VHosts...); gap != "" {
 			waits = append(waits, fmt.Sprintf("%s does not run yet, because this is %s (%s)",
 				catalog.Describe(t.Object), gap, anywayCure))
 		}
@@ -184,7 +196,7 @@ func (r *restoration) waitsForGaps(ctx context.Context) (waits []string, _ error
 }
 
 // sendsLetters reports whether restored messages leave a queue for others without a client's doing, now or later.
-func (r *restoration) sendsLetters(ctx context.Context, q *destination) (bool, error) {
+func (f *forwarder) sendsLetters(ctx context.Context, q *destination) (bool, error) {
 	switch {
 	case q.claimed && !q.account.Holding, !q.claimed && !q.rules.Moves && !q.source.Moves, isStream(q.source.Type):
 		return false, nil
@@ -193,72 +205,68 @@ func (r *restoration) sendsLetters(ctx context.Context, q *destination) (bool, e
 	case q.account.Waiting > 0, q.rules.Moves && q.rules.TTL != nil:
 		return true, nil
 	}
-	if err := r.readAhead(ctx, q); err != nil {
+	if err := f.readAhead(ctx, q); err != nil {
 		return false, err
 	}
 	return q.letters(q.rules) > 0, nil
 }
 
 // findGaps looks at the cluster again: clients may have deleted or declared something since the plan.
-func (r *restoration) findGaps(ctx context.Context) error {
-	holds := slices.ContainsFunc(r.queues, func(q *destination) bool { return q.account.Holding })
-	if r.rehearsal || len(r.wanted) == 0 || !holds && r.Queue != "" {
+func (f *forwarder) findGaps(ctx context.Context) error {
+	holds := slices.ContainsFunc(f.queues.all, func(q *destination) bool { return q.account.Holding })
+	if f.rehearsal || len(f.objects.wanted) == 0 || !holds && f.Queue != "" {
 		return nil
 	}
-	present, err := presentObjects(ctx, r.cluster, r.out.Backup)
+	present, err := presentObjects(ctx, f.cluster, f.out.Backup)
 	if err != nil {
 		return err
 	}
-	r.present, r.gaps = present, gapsOf(r.routes, present)
+	f.objects.present, f.gaps = present, gapsOf(f.objects.routes, present)
 	return nil
 }
 
 // forward lets the messages move on if the restore is whole, and counts where they go. Queues may be unfilled afterwards.
-func (r *restoration) forward(ctx context.Context) (err error) {
-	if err := r.findGaps(ctx); err != nil {
+func (f *forwarder) forward(ctx context.Context) (err error) {
+	if err := f.findGaps(ctx); err != nil {
 		return err
 	}
-	if r.waits = nil; !r.ForwardAnyway {
-		if r.waits, err = r.waitsForGaps(ctx); err != nil || r.unfinished() {
+	if f.waits = nil; !f.ForwardAnyway {
+		if f.waits, err = f.waitsForGaps(ctx); err != nil || f.unfinished() {
 			return err
 		}
 	}
-	holding := filter(r.active(), func(q *destination) bool { return q.account.Holding })
+	holding := filter(f.queues.active(), func(q *destination) bool { return q.account.Holding })
 	// A queue that is left as it is may hold the letters of a restore that was given up.
-	left := filter(r.queues, func(q *destination) bool { return q.skipped && q.occupied > 0 && r.moves(q) })
+	left := filter(f.queues.all, func(q *destination) bool {
+		return q.skipped && q.occupied > 0 && f.queues.current(q).Moves
+	})
 	if len(holding)+len(left) > 0 {
-		r.watchTargets(ctx)
-		if err := r.releaseLetters(ctx, slices.Concat(holding, left)); err != nil {
+		f.targets.start(ctx)
+		if err := f.releaseLetters(ctx, slices.Concat(holding, left)); err != nil {
 			return err
 		}
 	}
-	if err := r.awaitLetters(ctx); err != nil {
+	if err := f.awaitLetters(ctx); err != nil {
 		return err
 	}
-	return r.insist(ctx, filter(r.active(), func(q *destination) bool { return q.filled && q.account.PassedOn > 0 }),
-		patience, r.saveCounts)
+	sent := filter(f.queues.active(), func(q *destination) bool { return q.filled && q.account.PassedOn > 0 })
+	return f.queues.insist(ctx, sent, failureTimeout, f.saveCounts)
 }
 
 // saveCounts returns when the queue's counts are on disk. Nothing else hurries them there if the messages were transient,
 // and a crash would have those passed on a second time.
-func (r *restoration) saveCounts(ctx context.Context, q *destination) error {
-	_, err := r.step(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepSettle})
+func (f *forwarder) saveCounts(ctx context.Context, q *destination) error {
+	_, err := f.queues.step(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepSettle})
 	return err
 }
 
-func (r *restoration) moves(q *destination) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.records[q.Name].Moves
-}
-
-func (r *restoration) releaseLetters(ctx context.Context, queues []*destination) error {
-	others, err := r.otherRuns(ctx)
+func (f *forwarder) releaseLetters(ctx context.Context, queues []*destination) error {
+	others, err := f.run.otherRuns(ctx)
 	if err != nil {
 		return err
 	}
-	return r.insist(ctx, queues, patience, func(ctx context.Context, q *destination) error {
-		p, err := r.ask(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepForward, Unfinished: others})
+	return f.queues.insist(ctx, queues, failureTimeout, func(ctx context.Context, q *destination) error {
+		p, err := f.queues.ask(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepForward, Unfinished: others})
 		if q.skipped {
 			return nil // it holds up no restore, and its own line says that it was left
 		}
@@ -270,22 +278,24 @@ func (r *restoration) releaseLetters(ctx context.Context, queues []*destination)
 }
 
 // awaitLetters counts the queues that have dead letters until those have left, or stand still.
-func (r *restoration) awaitLetters(ctx context.Context) error {
+func (f *forwarder) awaitLetters(ctx context.Context) error {
 	gone := func(q *destination) uint64 { return q.account.PassedOn + q.account.Unrouted }
 	due := map[*destination]uint64{} // what falls due later does not make the restore longer
-	for _, q := range r.active() {
+	for _, q := range f.queues.active() {
 		due[q] = gone(q) + q.account.Waiting
 	}
 	var most uint64
-	for since := time.Now(); time.Since(since) < lettersPatience; {
-		sending := filter(r.active(), func(q *destination) bool { return q.filled && q.account.Waiting > 0 && gone(q) < due[q] })
+	for since := time.Now(); time.Since(since) < lettersTimeout; {
+		sending := filter(f.queues.active(), func(q *destination) bool {
+			return q.filled && q.account.Waiting > 0 && gone(q) < due[q]
+		})
 		if len(sending) == 0 {
 			break
 		}
 		if !retry.Sleep(ctx, retryPause) {
 			return ctx.Err()
 		}
-		if err := r.insist(ctx, sending, patience, r.count); err != nil {
+		if err := f.queues.insist(ctx, sending, failureTimeout, f.filler.count); err != nil {
 			return err
 		}
 		var sum uint64
@@ -300,61 +310,67 @@ func (r *restoration) awaitLetters(ctx context.Context) error {
 }
 
 // waitsForGap reports whether an object is a shovel or an upstream that could lead into a gap.
-func (r *restoration) waitsForGap(o catalog.Object) bool {
+func (f *forwarder) waitsForGap(o catalog.Object) bool {
 	t, ok := catalog.TransferOf(o)
-	return ok && !r.ForwardAnyway && r.gaps.in(t.VHosts...) != ""
+	return ok && !f.ForwardAnyway && f.gaps.in(t.VHosts...) != ""
 }
 
 // withholds reports whether an object is a shovel that reads a queue of an unfinished restore.
-func (r *restoration) withholds(o catalog.Object) bool {
+func (f *forwarder) withholds(o catalog.Object) bool {
 	t, ok := catalog.TransferOf(o)
-	if !ok || !r.unfinished() {
+	if !ok || !f.unfinished() {
 		return false
 	}
-	queues := r.toBeFilled()
-	if r.ForwardAnyway {
+	queues := f.queues.toBeFilled()
+	if f.ForwardAnyway {
 		return slices.ContainsFunc(readBy(t, queues), func(q *destination) bool { return q.failure != nil })
 	}
 	return len(readBy(t, queues)) > 0
 }
 
 // accountForLetters says what has become of the dead letters and due messages that no other queue has got.
-func (r *restoration) accountForLetters(q *destination, line RestoredQueue) {
+func (f *forwarder) accountForLetters(q *destination, line RestoredQueue) {
 	switch {
-	case line.Waiting == 0 || r.DryRun:
+	case line.Waiting == 0 || f.DryRun:
 	case q.account.Holding:
-		r.note("%s keeps %d due or dead messages until the restore is finished; %s", q.Name, line.Waiting, anywayCure)
+		f.note("%s keeps %d due or dead messages until the restore is finished; %s", q.Name, line.Waiting, anywayCure)
 	default:
-		r.note("%s keeps %d due or dead messages until their targets take them; if that lasts, those are missing, "+
+		f.note("%s keeps %d due or dead messages until their targets take them; if that lasts, those are missing, "+
 			"down, full or short of copies", q.Name, line.Waiting)
 	}
 	if n := min(q.earlier.Account.PassedOn, line.PassedOn); n > 0 && q.rewinds == 0 {
-		r.note("%s had passed %d messages on in the earlier attempt; if their targets were purged since, restore it again "+
-			"with --queue", q.Name, n)
+		f.note("%s had passed %d messages on in the earlier attempt; if their targets were purged since, restore it "+
+			"again with --queue", q.Name, n)
 	}
 	if line.Unrouted == 0 {
 		return
 	}
 	// MQTT promises nothing for a topic without subscribers. But those of a table that is restored alone may only be missing still.
-	if state.IsTable(q.Name.Name) && r.Queue == "" {
-		r.note("%d wills or messages with QoS 2 of %s have found no subscriber", line.Unrouted, q.Name)
+	if state.IsTable(q.Name.Name) && f.Queue == "" {
+		f.note("%d wills or messages with QoS 2 of %s have found no subscriber", line.Unrouted, q.Name)
 		return
 	}
 	text := fmt.Sprintf("%d due or dead messages of %s have reached no queue: their exchange leads to none, or that is full; "+
 		"the backup still has them (make a way for them, and restore it again with --queue)", line.Unrouted, q.Name)
-	if r.rehearsal { // its node has the backup's own routes, so no restore would do better
-		r.note("%s", text)
+	if f.rehearsal { // its node has the backup's own routes, so no restore would do better
+		f.note("%s", text)
 	} else {
-		r.out.Losses = append(r.out.Losses, text)
+		f.out.Losses = append(f.out.Losses, text)
 	}
 }
 
 // accountForGaps names the gaps that --forward-anyway has passed over.
-func (r *restoration) accountForGaps() {
+func (f *forwarder) accountForGaps() {
 	var texts []string
-	for vhost := range r.gaps {
-		texts = append(texts, "messages that move on may miss a queue, because this is "+r.gaps.in(vhost))
+	for vhost := range f.gaps {
+		texts = append(texts, "messages that move on may miss a queue, because this is "+f.gaps.in(vhost))
 	}
 	slices.Sort(texts)
-	r.out.Losses = append(r.out.Losses, texts...)
+	f.out.Losses = append(f.out.Losses, texts...)
+}
+
+func (f *forwarder) unfinished() bool {
+	return len(f.waits) > 0 || slices.ContainsFunc(f.queues.all, func(q *destination) bool {
+		return !q.skipped && (q.failure != nil || q.behind || !q.filled)
+	})
 }

@@ -21,16 +21,16 @@ const (
 )
 
 // hold makes the holds of the record. A restore of one queue has none: it brings no routes that could be missing.
-func (r *restoration) hold(queues []*destination, movers []catalog.Object) {
-	r.run.holds = map[string]*parameter.Hold{}
+func (r *run) hold(queues []*destination, movers []catalog.Object) {
+	r.holds = map[string]*parameter.Hold{}
 	if r.Queue != "" {
 		return
 	}
 	in := func(vhost string) *parameter.Hold {
-		if r.run.holds[vhost] == nil {
-			r.run.holds[vhost] = &parameter.Hold{}
+		if r.holds[vhost] == nil {
+			r.holds[vhost] = &parameter.Hold{}
 		}
-		return r.run.holds[vhost]
+		return r.holds[vhost]
 	}
 	size := 0
 	for i, q := range queues {
@@ -50,48 +50,50 @@ func (r *restoration) hold(queues []*destination, movers []catalog.Object) {
 }
 
 // toBeFilled are the queues that get messages from this attempt or a later one.
-func (r *restoration) toBeFilled() []*destination {
-	return filter(r.queues, func(q *destination) bool { return !q.skipped })
+func (s *queueSet) toBeFilled() []*destination {
+	return filter(s.all, func(q *destination) bool { return !q.skipped })
 }
 
 // loosen lets the shovels and links run that have nothing to wait for. waiting are those that were not set.
 func (r *restoration) loosen(ctx context.Context, waiting []catalog.Object) error {
 	held := len(r.run.holds) > 0
-	queues := filter(r.toBeFilled(), func(q *destination) bool {
-		return r.unfinished() && (!r.ForwardAnyway || q.failure != nil)
+	queues := filter(r.queues.toBeFilled(), func(q *destination) bool {
+		return r.forwarder.unfinished() && (!r.ForwardAnyway || q.failure != nil)
 	})
-	if r.hold(queues, waiting); !held {
+	if r.run.hold(queues, waiting); !held {
 		return nil
 	}
-	if err := r.record(ctx); err != nil {
+	if err := r.run.record(ctx); err != nil {
 		return fmt.Errorf("let the shovels and links run: %w", err)
 	}
 	return nil
 }
 
 // owes reports whether an earlier attempt has held a shovel or upstream, and has not got to set it.
-func (r *restoration) owes(o catalog.Object) bool {
-	return slices.ContainsFunc(r.run.earlier, func(e parameter.Restore) bool { return e.HoldsMover(o.VHost, o.Detail, o.Name) })
+func (r *run) owes(o catalog.Object) bool {
+	return slices.ContainsFunc(r.earlier, func(e parameter.Restore) bool {
+		return e.HoldsMover(o.VHost, o.Detail, o.Name)
+	})
 }
 
 // readers are the cluster's shovels that read a restored queue, and that the restore does not set itself.
-func (r *restoration) readers(present []catalog.Object) []catalog.Transfer {
-	all := transfersOf(catalog.Without(slices.Clone(present), r.late))
-	return slices.DeleteFunc(all, func(t catalog.Transfer) bool { return len(readBy(t, r.toBeFilled())) == 0 })
+func (f *forwarder) readers(present []catalog.Object) []catalog.Transfer {
+	all := transfersOf(catalog.Without(slices.Clone(present), f.objects.late))
+	return slices.DeleteFunc(all, func(t catalog.Transfer) bool { return len(readBy(t, f.queues.toBeFilled())) == 0 })
 }
 
-func (r *restoration) tellOfHolds() {
-	if r.Queue != "" {
+func (f *forwarder) tellOfHolds() {
+	if f.Queue != "" {
 		return
 	}
-	for _, t := range r.readers(r.present) {
-		r.tell("%s is in the cluster already, and waits until the restore is whole", catalog.Describe(t.Object))
+	for _, t := range f.readers(f.objects.present) {
+		f.tell("%s is in the cluster already, and waits until the restore is whole", catalog.Describe(t.Object))
 	}
 }
 
 // noteOtherRestores names the unfinished restores that this one neither continues nor gives up.
-func (r *restoration) noteOtherRestores() {
-	for _, other := range r.run.others {
+func (r *run) noteOtherRestores() {
+	for _, other := range r.others {
 		var options []string
 		for _, option := range other.Options {
 			options = append(options, why.Quote(option))
@@ -103,8 +105,8 @@ func (r *restoration) noteOtherRestores() {
 }
 
 // options choose the backup and the queues of the run.
-func (r *restoration) options() []string {
-	options := []string{"--id", r.run.Backup}
+func (r *run) options() []string {
+	options := []string{"--id", r.Backup}
 	for _, vhost := range r.VHosts {
 		options = append(options, "--vhost", vhost)
 	}

@@ -15,7 +15,7 @@ import (
 func (r *restoration) planKeeps() {
 	r.run.keeps = map[string]*parameter.Hold{}
 	size := 0
-	for i, q := range catalog.Expiring(r.wanted, r.present) {
+	for i, q := range catalog.Expiring(r.objects.wanted, r.objects.present) {
 		if r.run.keeps[q.VHost] == nil {
 			r.run.keeps[q.VHost] = &parameter.Hold{}
 		}
@@ -27,34 +27,34 @@ func (r *restoration) planKeeps() {
 		}
 	}
 	if r.out.Resumed { // the earlier attempt may have created any of them
-		absent := catalog.Without(slices.Clone(r.wanted), r.present)
-		r.created = catalog.Without(slices.Clone(r.wanted), absent)
+		absent := catalog.Without(slices.Clone(r.objects.wanted), r.objects.present)
+		r.objects.created = catalog.Without(slices.Clone(r.objects.wanted), absent)
 	}
 }
 
 // noteCreated adds the objects to those that must be there at the end. refused describes those that were left out.
-func (r *restoration) noteCreated(objects []catalog.Object, refused []string) {
+func (s *objectSet) noteCreated(objects []catalog.Object, refused []string) {
 	isRefused := map[string]bool{}
 	for _, subject := range refused {
 		isRefused[subject] = true
 	}
 	for _, o := range objects {
 		if len(refused) == 0 || !isRefused[catalog.Describe(o)] {
-			r.created = append(r.created, o)
+			s.created = append(s.created, o)
 		}
 	}
 }
 
 // findGone names the objects that the restore has created, and that the cluster does not have any more.
-func (r *restoration) findGone(ctx context.Context) (gone []string, _ error) {
-	if r.rehearsal || len(r.created) == 0 { // a rehearsal compares everything
+func (s *objectSet) findGone(ctx context.Context) (gone []string, _ error) {
+	if s.rehearsal || len(s.created) == 0 { // a rehearsal compares everything
 		return nil, nil
 	}
-	present, err := presentObjects(ctx, r.cluster, r.out.Backup)
+	present, err := presentObjects(ctx, s.cluster, s.out.Backup)
 	if err != nil {
 		return nil, err
 	}
-	for _, o := range catalog.Without(slices.Clone(r.created), present) {
+	for _, o := range catalog.Without(slices.Clone(s.created), present) {
 		if !catalog.Retires(o) {
 			gone = append(gone, catalog.Describe(o)+" was restored and has gone again: somebody has deleted it, or it "+
 				"was auto-delete or transient, or belonged to something that was")

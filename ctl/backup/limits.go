@@ -12,95 +12,101 @@ import (
 	"warren/metadata/state"
 )
 
-// What a restore does about queues that drop their oldest messages beyond a limit.
+// limitCheck predicts which messages the queues' limits will drop, and holds back what would cost messages that no
+// backup has.
+type limitCheck struct {
+	*attempt
+	queues  *queueSet
+	objects *objectSet
+}
 
 // foreseeLimits announces what the policies of the backup do to the queues that the cluster has, before they are
 // created. It gives the records of those queues the limits that they will have.
-func (r *restoration) foreseeLimits(ctx context.Context) error {
-	if r.rehearsal || !slices.ContainsFunc(r.early, catalog.IsPolicy) {
+func (c *limitCheck) foreseeLimits(ctx context.Context) error {
+	if c.rehearsal || !slices.ContainsFunc(c.objects.early, catalog.IsPolicy) {
 		return nil
 	}
-	defined, err := r.askToDefine(ctx, r.early, true, true)
-	r.announceReport(defined.Report)
+	defined, err := c.objects.askToDefine(ctx, c.objects.early, true, true)
+	c.announceReport(defined.Report)
 	for _, l := range defined.Limited {
 		name := archive.Name{VHost: l.VHost, Name: l.Name}
-		if record, exists := r.records[name]; exists {
+		if record, exists := c.queues.records[name]; exists {
 			record.MaxLength, record.MaxBytes = l.MaxLength, l.MaxBytes
-			r.records[name] = record
+			c.queues.records[name] = record
 		}
 	}
 	return err
 }
 
 // checkRoom refuses to append to a queue whose own messages would be pushed out: no backup has those.
-func (r *restoration) checkRoom(ctx context.Context) error {
-	if r.AllowOverflow {
+func (c *limitCheck) checkRoom(ctx context.Context) error {
+	if c.AllowOverflow {
 		return nil
 	}
-	for _, q := range r.active() {
-		if err := r.checkRoomForRest(ctx, q); err != nil {
+	for _, q := range c.queues.active() {
+		if err := c.checkRoomForRest(ctx, q); err != nil {
 			return err
 		}
-		if r.choice(q) != Append || q.occupied == 0 {
+		if c.choice(q) != Append || q.occupied == 0 {
 			continue
 		}
-		now := r.records[q.Name]
+		now := c.queues.records[q.Name]
 		if now.MaxLength != nil && int64(q.occupied+q.readable()) > *now.MaxLength {
-			r.lacksRoom(q, "max-length", *now.MaxLength)
+			c.lacksRoom(q, "max-length", *now.MaxLength)
 			continue
 		}
 		if now.MaxBytes == nil {
 			continue
 		}
-		if err := r.readAhead(ctx, q); err != nil {
+		if err := c.readAhead(ctx, q); err != nil {
 			return err
 		}
 		bytes := q.contents.bytes + overheadOf(now.Type)*int64(q.occupied+q.readable())
 		if q.bytes+bytes > *now.MaxBytes {
-			r.lacksRoom(q, "max-length-bytes", *now.MaxBytes)
+			c.lacksRoom(q, "max-length-bytes", *now.MaxBytes)
 		}
 	}
 	return nil
 }
 
 // lacksRoom leaves a queue as it is. A spared one keeps the restore unfinished: a new restore would purge it.
-func (r *restoration) lacksRoom(q *destination, key string, limit int64) {
+func (c *limitCheck) lacksRoom(q *destination, key string, limit int64) {
 	reason := fmt.Sprintf("the backup's %d messages would push its own %d out, since its %s is %d",
 		q.readable(), q.occupied, key, limit)
 	if q.spared && !state.IsHistoryQueue(q.Name.Name) {
-		r.holdBack(q, reason+"; raise its length limit, or consume its messages; --allow-overflow accepts the loss")
+		c.holdBack(q, reason+"; raise its length limit, or consume its messages; --allow-overflow accepts the loss")
 		return
 	}
-	r.refuse(q, "%s; raise the limit, or use --queue with --to-queue, or --if-not-empty replace; "+
+	c.refuse(q, "%s; raise the limit, or use --queue with --to-queue, or --if-not-empty replace; "+
 		"--allow-overflow accepts the loss", reason)
 }
 
 // checkRoomForRest gives a queue up that has got messages of others since an earlier attempt, if the rest of the backup
 // would push those out. The restore stays unfinished, so that it can go on when there is room.
-func (r *restoration) checkRoomForRest(ctx context.Context, q *destination) error {
-	p, now := q.earlier, r.records[q.Name]
+func (c *limitCheck) checkRoomForRest(ctx context.Context, q *destination) error {
+	p, now := q.earlier, c.queues.records[q.Name]
 	if !p.Begun || p.Others == 0 || q.remaining() == 0 || now.MaxLength == nil && now.MaxBytes == nil {
 		return nil
 	}
-	if err := r.readAhead(ctx, q); err != nil { // a damaged block must not look like a loss
+	if err := c.readAhead(ctx, q); err != nil { // a damaged block must not look like a loss
 		return err
 	}
-	fits, err := r.restFits(ctx, q, now)
+	fits, err := c.restFits(ctx, q, now)
 	if err != nil || fits || q.remaining() == 0 {
 		return err
 	}
 	reason := fmt.Sprintf("the remaining %d messages of the backup would push its own out", q.remaining())
 	if state.IsHistoryQueue(q.Name.Name) { // it never gets room, so the restore must be able to end without it
-		r.refuse(q, "%s; a restore with --queue, --if-not-empty append and --allow-overflow accepts the loss", reason)
+		c.refuse(q, "%s; a restore with --queue, --if-not-empty append and --allow-overflow accepts the loss", reason)
 		return nil
 	}
-	r.holdBack(q, fmt.Sprintf("%s; raise its length limit, or consume the %d messages of others; "+
+	c.holdBack(q, fmt.Sprintf("%s; raise its length limit, or consume the %d messages of others; "+
 		"--allow-overflow accepts the loss", reason, p.Others))
 	return nil
 }
 
 // restFits reports whether a queue in which an earlier attempt has begun stays within its limits until it is filled.
-func (r *restoration) restFits(ctx context.Context, q *destination, limits admin.BackupQueue) (bool, error) {
+func (c *limitCheck) restFits(ctx context.Context, q *destination, limits admin.BackupQueue) (bool, error) {
 	p, skip := q.earlier, q.readableOf(q.kept())
 	// A queue that is filled anew gives up the messages of the backup that it still has.
 	var given uint64
@@ -117,7 +123,7 @@ func (r *restoration) restFits(ctx context.Context, q *destination, limits admin
 	}
 	// Those that it gives up are taken to be the newest that it has got.
 	got, bytes, number := q.readableOf(p.Number), p.Bytes+overheadOf(limits.Type)*messages, uint64(0)
-	err := r.scan(ctx, q, func(m *message.Message) {
+	err := c.scan(ctx, q, func(m *message.Message) {
 		number++
 		if held := number <= got && number+given > got; number > skip && !held {
 			bytes += int64(len(m.Body))

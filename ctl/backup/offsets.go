@@ -8,7 +8,7 @@ const movedOffsets = "an offset that a reader or a shovel has stored means anoth
 
 // foreseeOffsets names the streams that have passed the offset of the next message that they are to get.
 func (r *restoration) foreseeOffsets() {
-	for _, q := range r.active() {
+	for _, q := range r.queues.active() {
 		remaining := q.remaining()
 		if !isStream(q.source.Type) || remaining == 0 {
 			continue

@@ -17,16 +17,16 @@ import (
 	"warren/metadata/state"
 )
 
-// lookPatience is how long the plan waits for a queue to say whether it is empty. All others wait with it.
-const lookPatience = 10 * time.Second
+// lookTimeout is how long the plan waits for a queue to say whether it is empty. All others wait with it.
+const lookTimeout = 10 * time.Second
 
 // plan finds out what is to be done, and changes nothing.
 func (r *restoration) plan(ctx context.Context, sh *shelf) error {
-	if err := r.list(ctx); err != nil {
+	if err := r.queues.list(ctx); err != nil {
 		return err
 	}
 	if !r.out.Resumed {
-		for _, record := range r.records {
+		for _, record := range r.queues.records {
 			r.run.Newest = max(r.run.Newest, record.ID)
 		}
 	}
@@ -49,38 +49,38 @@ func (r *restoration) plan(ctx context.Context, sh *shelf) error {
 	if err := r.planObjects(ctx); err != nil {
 		return err
 	}
-	if err := r.planResend(ctx); err != nil {
+	if err := r.filler.planResend(ctx); err != nil {
 		return err
 	}
-	if err := r.foreseeLimits(ctx); err != nil {
+	if err := r.limits.foreseeLimits(ctx); err != nil {
 		return err
 	}
-	if err := r.checkRoom(ctx); err != nil {
+	if err := r.limits.checkRoom(ctx); err != nil {
 		return err
 	}
-	if err := r.planSites(); err != nil {
+	if err := r.takeover.planSites(); err != nil {
 		return err
 	}
-	if err := r.checkReach(ctx); err != nil {
+	if err := r.limits.checkReach(ctx); err != nil {
 		return err
 	}
-	if err := r.planPositions(); err != nil {
+	if err := r.takeover.planPositions(); err != nil {
 		return err
 	}
-	if err := r.foreseeTargets(ctx); err != nil {
+	if err := r.targets.foresee(ctx); err != nil {
 		return err
 	}
 	r.planKeeps()
-	r.tellOfHolds()
-	r.tellOfRivals()
-	r.noteOtherRestores()
+	r.forwarder.tellOfHolds()
+	r.takeover.tellOfRivals()
+	r.run.noteOtherRestores()
 	r.foreseeOffsets()
 	return nil
 }
 
 // checkHome refuses messages that an adoption would carry on to the old cluster, whose queues and limits the restore cannot see.
 func (r *restoration) checkHome() error {
-	for _, q := range r.queues {
+	for _, q := range r.queues.all {
 		if slices.Contains(r.cluster.info.Away, q.VHost) {
 			return admin.Errorf(admin.CodeRefused, "nothing was restored: vhost %q is served by the old cluster, or is moving (warren adopt status). "+
 				"Restore after the switch, or choose other virtual hosts with --vhost", q.VHost)
@@ -94,7 +94,7 @@ func (r *restoration) checkNewName() error {
 	if r.ToQueue == "" {
 		return nil
 	}
-	if _, exists := r.records[archive.Name{VHost: r.VHosts[0], Name: r.ToQueue}]; exists {
+	if _, exists := r.queues.records[archive.Name{VHost: r.VHosts[0], Name: r.ToQueue}]; exists {
 		return nil
 	}
 	if strings.HasPrefix(r.ToQueue, "amq.") {
@@ -107,25 +107,12 @@ func (r *restoration) checkNewName() error {
 	return nil
 }
 
-func (r *restoration) note(format string, args ...any) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.out.Notes = append(r.out.Notes, fmt.Sprintf(format, args...))
-}
-
-// tell says at once what the restore is going to change.
-func (r *restoration) tell(format string, args ...any) {
-	if r.Change != nil {
-		r.Change(fmt.Sprintf(format, args...))
-	}
-}
-
 func (r *restoration) selectQueues(sh *shelf) {
 	b, total := r.out.Backup, uint64(0)
 	for i := range b.Queues {
 		if q := &b.Queues[i]; r.includes(q.Name) && len(q.Blocks) > 0 {
 			name := archive.Name{VHost: q.VHost, Name: cmp.Or(r.ToQueue, q.Name.Name)}
-			r.queues = append(r.queues, &destination{Name: name, source: q, damaged: map[int]error{}})
+			r.queues.all = append(r.queues.all, &destination{Name: name, source: q, damaged: map[int]error{}})
 			total += q.Messages()
 		}
 	}
@@ -136,7 +123,7 @@ func (r *restoration) selectQueues(sh *shelf) {
 	if r.Queue == "" {
 		return
 	}
-	if len(r.queues) == 0 {
+	if len(r.queues.all) == 0 {
 		r.note("the backup has no message of the queue; %s", sh.earlierMessages(b, archive.Name{VHost: r.VHosts[0], Name: r.Queue}))
 	}
 	if hint := r.elsewhere(b); hint != "" {
@@ -144,16 +131,10 @@ func (r *restoration) selectQueues(sh *shelf) {
 	}
 }
 
-// refuse leaves a queue as it is.
-func (r *restoration) refuse(q *destination, format string, args ...any) {
-	q.skipped, q.refusal = true, fmt.Sprintf("%s is left as it is: ", q.Name)+fmt.Sprintf(format, args...)
-	r.announce(q.refusal)
-}
-
 // checkTypes refuses to mix streams and queues: a stream's messages have their time where others have their expiry.
 func (r *restoration) checkTypes() {
-	for _, q := range r.queues {
-		if now, exists := r.records[q.Name]; exists && isStream(now.Type) != isStream(q.source.Type) {
+	for _, q := range r.queues.all {
+		if now, exists := r.queues.records[q.Name]; exists && isStream(now.Type) != isStream(q.source.Type) {
 			r.refuse(q, "it is of type %s, and the messages are from one of type %s; delete it and restore it with --queue, or "+
 				"use --queue with --to-queue and a new name", cmp.Or(now.Type, "classic"), cmp.Or(q.source.Type, "classic"))
 		}
@@ -174,9 +155,9 @@ func isStream(queueType string) bool { return queueType == state.Stream.String()
 
 // checkEmpty applies IfNotEmpty to the queues that have messages of others than this restore.
 func (r *restoration) checkEmpty(ctx context.Context) error {
-	existing := filter(r.active(), func(q *destination) bool { _, ok := r.records[q.Name]; return ok })
-	err := r.insist(ctx, existing, lookPatience, func(ctx context.Context, q *destination) error {
-		p, err := r.ask(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepLook})
+	existing := filter(r.queues.active(), func(q *destination) bool { _, ok := r.queues.records[q.Name]; return ok })
+	err := r.queues.insist(ctx, existing, lookTimeout, func(ctx context.Context, q *destination) error {
+		p, err := r.queues.ask(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepLook})
 		if err == nil && !p.Begun {
 			q.occupied, q.bytes = uint64(p.Messages), p.Bytes
 		}
@@ -225,7 +206,7 @@ func (r *restoration) checkEmpty(ctx context.Context) error {
 // spare reports whether a repeat with replace must keep the messages of a queue that does not know the run. They may
 // have been published since the first attempt.
 func (r *restoration) spare(q *destination) bool {
-	renewed := q.id > r.run.Newest || r.records[q.Name].LossEpoch > 0
+	renewed := q.id > r.run.Newest || r.queues.records[q.Name].LossEpoch > 0
 	switch {
 	case renewed && q.turn == 0: // else the messages may be those of another restore
 		q.spared = true
@@ -240,22 +221,9 @@ func (r *restoration) spare(q *destination) bool {
 	return true
 }
 
-// choice is IfNotEmpty as it holds for a queue.
-func (r *restoration) choice(q *destination) IfNotEmpty {
-	if q.spared {
-		return Append
-	}
-	return r.IfNotEmpty
-}
-
-// purges reports whether the restore is going to drop the messages that a queue has. A repeat drops none unseen.
-func (r *restoration) purges(q *destination) bool {
-	return r.choice(q) == Replace && (q.occupied > 0 || q.unknown && !r.out.Resumed)
-}
-
 // verify reads the messages of the queues that are to be purged, and in a dry run those of all.
 func (r *restoration) verify(ctx context.Context) error {
-	queues := filter(r.active(), func(q *destination) bool { return r.DryRun || r.purges(q) })
+	queues := filter(r.queues.active(), func(q *destination) bool { return r.DryRun || r.purges(q) })
 	err := each(ctx, readers, queues, r.readAhead)
 	if err != nil {
 		return err
@@ -281,8 +249,9 @@ func (r *restoration) verify(ctx context.Context) error {
 func (r *restoration) planObjects(ctx context.Context) error {
 	b := r.out.Backup
 	if r.Queue != "" {
-		if _, exists := r.records[archive.Name{VHost: r.VHosts[0], Name: cmp.Or(r.ToQueue, r.Queue)}]; exists && !r.out.Resumed {
-			return cmp.Or(r.noteDifferences(nil, false), r.noteGuards(ctx))
+		name := archive.Name{VHost: r.VHosts[0], Name: cmp.Or(r.ToQueue, r.Queue)}
+		if _, exists := r.queues.records[name]; exists && !r.out.Resumed {
+			return cmp.Or(r.objects.noteDifferences(nil, false), r.objects.noteGuards(ctx))
 		}
 	}
 	all, lost, err := catalogOf(b)
@@ -290,11 +259,11 @@ func (r *restoration) planObjects(ctx context.Context) error {
 		return err
 	}
 	if r.Queue == "" {
-		r.wanted = catalog.OfVHosts(all, r.VHosts)
+		r.objects.wanted = catalog.OfVHosts(all, r.VHosts)
 		r.out.Losses = append(r.out.Losses, lost...)
 	} else {
 		hasVHost := slices.Contains(r.cluster.info.VHosts, r.VHosts[0])
-		if r.wanted, err = catalog.OfQueue(all, r.VHosts[0], r.Queue, r.ToQueue, hasVHost); err != nil {
+		if r.objects.wanted, err = catalog.OfQueue(all, r.VHosts[0], r.Queue, r.ToQueue, hasVHost); err != nil {
 			return err
 		}
 	}
@@ -302,50 +271,34 @@ func (r *restoration) planObjects(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.leaveOutSuperseded(present)
-	r.present, r.routes = present, routesOf(all, r.wanted, r.VHosts)
+	r.objects.leaveOutSuperseded(present)
+	r.objects.present, r.objects.routes = present, routesOf(all, r.objects.wanted, r.VHosts)
 	foreign := b.Cluster != r.cluster.info.ID
-	absent, _ := catalog.Compare(r.wanted, present, foreign)
-	if err := r.noteDifferences(present, foreign); err != nil {
+	absent, _ := catalog.Compare(r.objects.wanted, present, foreign)
+	if err := r.objects.noteDifferences(present, foreign); err != nil {
 		return err
 	}
 	r.checkTransient(present)
 	r.checkBound(slices.Concat(present, absent))
-	if err := r.findTwins(ctx); err != nil {
+	if err := r.takeover.findTwins(ctx); err != nil {
 		return err
 	}
-	r.planRights(all, present, absent)
+	r.objects.planRights(all, present, absent)
 	for _, o := range absent {
 		r.tellOfShovel(o)
 		if catalog.Publishes(o) {
-			r.late = append(r.late, o)
+			r.objects.late = append(r.objects.late, o)
 		} else {
-			r.early = append(r.early, o)
+			r.objects.early = append(r.objects.early, o)
 		}
 	}
 	if !r.out.Resumed {
 		return nil
 	}
-	lacking := len(r.early)
-	r.early, err = catalog.AroundLimits(r.early, r.wanted, present)
-	r.out.Definitions -= len(r.early) - lacking // the limits exist, and do not count as created
+	lacking := len(r.objects.early)
+	r.objects.early, err = catalog.AroundLimits(r.objects.early, r.objects.wanted, present)
+	r.out.Definitions -= len(r.objects.early) - lacking // the limits exist, and do not count as created
 	return err
-}
-
-// noteDifferences names the wanted objects that the cluster has in another form, and what --map-node does not find.
-func (r *restoration) noteDifferences(present []catalog.Object, foreign bool) error {
-	mapped, unused, err := catalog.WithNodes(r.wanted, r.MapNodes)
-	if err != nil {
-		return err
-	}
-	for _, old := range unused {
-		r.tell("--map-node has no effect for %s: no policy that is restored names that node", old)
-	}
-	_, differing := catalog.Compare(mapped, present, foreign)
-	for _, o := range differing {
-		r.note("%s differs from the backup, and stays as it is", catalog.Describe(o))
-	}
-	return nil
 }
 
 // checkTransient gives up the queues whose names belong to transient ones.
@@ -356,7 +309,7 @@ func (r *restoration) checkTransient(present []catalog.Object) {
 			transient[archive.Name{VHost: o.VHost, Name: o.Name}] = true
 		}
 	}
-	for _, q := range r.active() {
+	for _, q := range r.queues.active() {
 		if transient[q.Name] {
 			q.failure = errTransient
 			r.announce(fmt.Sprintf("%s gets no message, because a transient queue has its name (delete that and restore again, "+
@@ -373,7 +326,7 @@ func (r *restoration) checkBound(objects []catalog.Object) {
 			bound[archive.Name{VHost: o.VHost, Name: state.HoldingQueue(source)}] = true
 		}
 	}
-	for _, q := range r.active() {
+	for _, q := range r.queues.active() {
 		if holdsDelayed(q.Name.Name) && !bound[q.Name] {
 			r.announce(fmt.Sprintf("%s: its exchange has no binding, so messages that are due reach no queue, except through "+
 				"an alternate exchange (bind the queues, and restore it again)", q.Name))
@@ -389,7 +342,7 @@ func holdsDelayed(name string) bool {
 // tellOfShovel names the queues of the cluster that a new shovel is going to use.
 func (r *restoration) tellOfShovel(o catalog.Object) {
 	for _, name := range catalog.QueuesOf(o) {
-		if _, exists := r.records[archive.Name{VHost: o.VHost, Name: name}]; exists && !r.out.Resumed {
+		if _, exists := r.queues.records[archive.Name{VHost: o.VHost, Name: name}]; exists && !r.out.Resumed {
 			r.tell("%s is created, and moves messages from or to queue %q, which is in the cluster already",
 				catalog.Describe(o), name)
 		}

@@ -18,30 +18,32 @@ const overflowCure = "raise that limit or consume those messages, and restore ag
 
 // checkReach holds back the objects and the queues whose messages could push out those of a queue in the cluster.
 // Objects come first, since a shovel that is held back carries no restored message either.
-func (r *restoration) checkReach(ctx context.Context) error {
-	if r.rehearsal || r.AllowOverflow {
+func (c *limitCheck) checkReach(ctx context.Context) error {
+	if c.rehearsal || c.AllowOverflow {
 		return nil
 	}
-	if err := r.holdBackFeeders(ctx); err != nil {
+	if err := c.holdBackFeeders(ctx); err != nil {
 		return err
 	}
-	return r.holdBackQueues(ctx)
+	return c.holdBackQueues(ctx)
 }
 
 // askForReach leaves the queues out that will have nothing but messages of the backup.
-func (r *restoration) askForReach(ctx context.Context, origins []catalog.Object) (defined admin.BackupDefined, err error) {
+func (c *limitCheck) askForReach(
+	ctx context.Context, origins []catalog.Object,
+) (defined admin.BackupDefined, err error) {
 	if len(origins) == 0 {
 		return defined, nil
 	}
-	request := r.definitions(true, true)
+	request := c.objects.definitions(true, true)
 	if request.Origins, err = catalog.Pack(origins); err != nil {
 		return defined, err
 	}
-	defined, err = r.send(ctx, slices.Concat(r.early, r.late), request)
+	defined, err = c.objects.send(ctx, slices.Concat(c.objects.early, c.objects.late), request)
 	onlyRestored := map[archive.Name]bool{}
-	for _, q := range r.active() {
+	for _, q := range c.queues.active() {
 		resumed := q.earlier.Begun && q.earlier.Others == 0
-		onlyRestored[q.Name] = r.purges(q) || resumed || q.unknown && r.out.Resumed
+		onlyRestored[q.Name] = c.purges(q) || resumed || q.unknown && c.out.Resumed
 	}
 	defined.Reached = slices.DeleteFunc(defined.Reached, func(to admin.BackupReached) bool {
 		return onlyRestored[nameOf(to.Queue)]
@@ -52,9 +54,11 @@ func (r *restoration) askForReach(ctx context.Context, origins []catalog.Object)
 func nameOf(q admin.BackupQueue) archive.Name { return archive.Name{VHost: q.VHost, Name: q.Name} }
 
 // holdBackFeeders is about shovels and the like, of which nobody knows how much they bring.
-func (r *restoration) holdBackFeeders(ctx context.Context) error {
-	feeders := slices.DeleteFunc(slices.Concat(r.early, r.late), func(o catalog.Object) bool { return !catalog.Feeds(o) })
-	defined, err := r.askForReach(ctx, feeders)
+func (c *limitCheck) holdBackFeeders(ctx context.Context) error {
+	feeders := slices.DeleteFunc(slices.Concat(c.objects.early, c.objects.late), func(o catalog.Object) bool {
+		return !catalog.Feeds(o)
+	})
+	defined, err := c.askForReach(ctx, feeders)
 	if err != nil {
 		return err
 	}
@@ -62,19 +66,12 @@ func (r *restoration) holdBackFeeders(ctx context.Context) error {
 	for _, to := range defined.Reached {
 		for _, i := range to.ByAll {
 			held = append(held, feeders[i])
-			r.lose("%s is held back: its messages could push out %s; %s",
+			c.lose("%s is held back: its messages could push out %s; %s",
 				catalog.Describe(feeders[i]), endangered(to), overflowCure)
 		}
 	}
-	r.early, r.late = catalog.Without(r.early, held), catalog.Without(r.late, held)
+	c.objects.early, c.objects.late = catalog.Without(c.objects.early, held), catalog.Without(c.objects.late, held)
 	return nil
-}
-
-// lose names at once what the restore will not give back.
-func (r *restoration) lose(format string, args ...any) {
-	text := fmt.Sprintf(format, args...)
-	r.announce(text)
-	r.out.Losses = append(r.out.Losses, text)
 }
 
 func endangered(to admin.BackupReached) string {
@@ -117,13 +114,13 @@ func (q *destination) outstanding() uint64 {
 }
 
 // holdBackQueues adds up, for each queue with a limit, what all restored queues can pass on to it.
-func (r *restoration) holdBackQueues(ctx context.Context) error {
-	queues := filter(r.active(), func(q *destination) bool { return q.outstanding() > 0 })
+func (c *limitCheck) holdBackQueues(ctx context.Context) error {
+	queues := filter(c.queues.active(), func(q *destination) bool { return q.outstanding() > 0 })
 	origins, byName := make([]catalog.Object, len(queues)), map[archive.Name]*destination{}
 	for i, q := range queues {
 		origins[i], byName[q.Name] = catalog.Object{Kind: catalog.Queue, VHost: q.VHost, Name: q.Name.Name}, q
 	}
-	defined, err := r.askForReach(ctx, origins)
+	defined, err := c.askForReach(ctx, origins)
 	if err != nil {
 		return err
 	}
@@ -136,7 +133,7 @@ func (r *restoration) holdBackQueues(ctx context.Context) error {
 		for n, i := range slices.Concat(to.ByAll, to.ByLetters) {
 			q := queues[i]
 			copies[q] = int64(to.Copies[i])
-			if err := r.readAhead(ctx, q); err != nil {
+			if err := c.readAhead(ctx, q); err != nil {
 				return err
 			}
 			if senders[q] = q.outstanding(); n >= len(to.ByAll) {
@@ -145,7 +142,7 @@ func (r *restoration) holdBackQueues(ctx context.Context) error {
 		}
 		self := byName[nameOf(to.Queue)]
 		if self != nil {
-			if err := r.readAhead(ctx, self); err != nil {
+			if err := c.readAhead(ctx, self); err != nil {
 				return err
 			}
 			senders[self] = self.remaining()
@@ -153,9 +150,9 @@ func (r *restoration) holdBackQueues(ctx context.Context) error {
 		if fits(to, senders, copies) {
 			continue
 		}
-		for _, q := range r.active() {
+		for _, q := range c.queues.active() {
 			if q != self && senders[q] > 0 {
-				r.holdBack(q, fmt.Sprintf("%d of its messages can move on and push out %s; %s",
+				c.holdBack(q, fmt.Sprintf("%d of its messages can move on and push out %s; %s",
 					senders[q], endangered(to), overflowCure))
 			}
 		}
@@ -194,14 +191,4 @@ func fits(to admin.BackupReached, senders map[*destination]uint64, copies map[*d
 	bytes += overheadOf(to.Queue.Type) * messages
 	within := func(amount int64, limit *int64) bool { return limit == nil || amount <= *limit }
 	return to.Known && within(messages, to.Queue.MaxLength) && within(bytes, to.Queue.MaxBytes)
-}
-
-// holdBack leaves a restore that has begun in the queue unfinished, so that it can go on later.
-func (r *restoration) holdBack(q *destination, reason string) {
-	if !q.earlier.Begun && !q.spared {
-		r.refuse(q, "%s", reason)
-		return
-	}
-	q.failure = fmt.Errorf("it is held back: %s", reason)
-	r.announce(fmt.Sprintf("%s: %v", q.Name, q.failure))
 }

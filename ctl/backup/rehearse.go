@@ -21,8 +21,9 @@ type RehearseOptions struct {
 // Rehearse restores a backup into an empty cluster, and compares that with the manifest. Shovels and federation
 // upstreams are checked, and not created. Whatever does not come back is among the result's Losses or Failures.
 func Rehearse(ctx context.Context, dir *archive.Dir, o RehearseOptions) (*Restored, error) {
-	r := &restoration{dir: dir, rehearsal: true, RestoreOptions: RestoreOptions{Selection: Selection{ID: o.ID}, Meter: o.Meter}}
-	r.warnOfTarget = o.Warn
+	options := RestoreOptions{Selection: Selection{ID: o.ID}, Meter: o.Meter}
+	r := newRestoration(&attempt{RestoreOptions: options, dir: dir, rehearsal: true})
+	r.targets.warnOfTarget = o.Warn
 	sh, err := r.look(dir)
 	if err != nil {
 		return nil, err
@@ -34,17 +35,17 @@ func Rehearse(ctx context.Context, dir *archive.Dir, o RehearseOptions) (*Restor
 }
 
 // compare reads the metadata back from the cluster of a rehearsal.
-func (r *restoration) compare(ctx context.Context) error {
-	present, err := presentObjects(ctx, r.cluster, r.out.Backup)
+func (s *objectSet) compare(ctx context.Context) error {
+	present, err := presentObjects(ctx, s.cluster, s.out.Backup)
 	if err != nil {
 		return err
 	}
-	absent, differing := catalog.Compare(slices.DeleteFunc(r.wanted, catalog.Transfers), present, false)
+	absent, differing := catalog.Compare(slices.DeleteFunc(s.wanted, catalog.Transfers), present, false)
 	for _, o := range absent {
-		r.out.Losses = append(r.out.Losses, catalog.Describe(o)+" has not come back")
+		s.out.Losses = append(s.out.Losses, catalog.Describe(o)+" has not come back")
 	}
 	for _, o := range differing {
-		r.out.Losses = append(r.out.Losses, catalog.Describe(o)+" has come back in another form")
+		s.out.Losses = append(s.out.Losses, catalog.Describe(o)+" has come back in another form")
 	}
 	return nil
 }

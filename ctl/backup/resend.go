@@ -20,63 +20,63 @@ const (
 )
 
 // noteLoss is for a queue whose count has fallen short.
-func (r *restoration) noteLoss(q *destination) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+func (f *filler) noteLoss(q *destination) {
+	f.losing.Lock()
+	defer f.losing.Unlock()
 	lost := transientMessages
-	if q.account.Purged > 0 || r.records[q.Name].LossEpoch > 0 {
+	if q.account.Purged > 0 || f.queues.current(q).LossEpoch > 0 {
 		lost = anyMessages
 	}
-	r.emptied[q.VHost] = max(r.emptied[q.VHost], lost)
+	f.emptied[q.VHost] = max(f.emptied[q.VHost], lost)
 }
 
 // planResend is about the queues that have gone since an earlier attempt, or are going to be purged.
-func (r *restoration) planResend(ctx context.Context) error {
-	r.emptied = map[string]loss{}
-	if !slices.ContainsFunc(r.active(), func(q *destination) bool {
+func (f *filler) planResend(ctx context.Context) error {
+	if !slices.ContainsFunc(f.queues.active(), func(q *destination) bool {
 		return q.earlier.Account.PassedOn+q.earlier.Account.Consumed > 0
 	}) {
 		return nil
 	}
-	defined, err := r.askToDefine(ctx, r.early, true, false)
+	defined, err := f.objects.askToDefine(ctx, f.objects.early, true, false)
 	if err != nil {
 		return err
 	}
-	for _, o := range r.early {
+	for _, o := range f.objects.early {
 		if _, declares := catalog.DeclaredQueue(o); declares && !slices.Contains(defined.Refused, catalog.Describe(o)) {
-			r.emptied[o.VHost] = anyMessages
+			f.emptied[o.VHost] = anyMessages
 		}
 	}
-	for _, q := range r.active() {
+	for _, q := range f.queues.active() {
 		q.account = q.earlier.Account
-		if r.purges(q) {
-			r.emptied[q.VHost] = anyMessages
+		if f.purges(q) {
+			f.emptied[q.VHost] = anyMessages
 		}
 	}
-	r.resendPassedOn()
+	f.resendPassedOn()
 	return nil
 }
 
 // resendPassedOn begins the queues anew whose messages may have gone to a queue that was emptied.
-func (r *restoration) resendPassedOn() {
-	if len(r.emptied) == 0 {
+func (f *filler) resendPassedOn() {
+	if len(f.emptied) == 0 {
 		return
 	}
+	hasLost := func(vhost string) bool { return f.emptied[vhost] >= transientMessages }
 	shovelled := map[*destination]bool{}
-	for _, t := range transfersOf(r.present) {
-		if t.Local && slices.ContainsFunc(t.Near, func(vhost string) bool { return r.emptied[vhost] >= transientMessages }) {
-			for _, q := range readBy(t, r.active()) {
+	for _, t := range transfersOf(f.objects.present) {
+		if t.Local && slices.ContainsFunc(t.Near, hasLost) {
+			for _, q := range readBy(t, f.queues.active()) {
 				shovelled[q] = q.account.Consumed > 0
 			}
 		}
 	}
-	for _, q := range r.active() {
+	for _, q := range f.queues.active() {
 		rewinding := q.rewinds > 0 && !q.claimed
-		if !rewinding && (shovelled[q] || r.emptied[q.VHost] == anyMessages && q.account.PassedOn > 0) {
+		if !rewinding && (shovelled[q] || f.emptied[q.VHost] == anyMessages && q.account.PassedOn > 0) {
 			q.rewind()
-			r.note("%s is restored anew, since what it had passed on may have been in a queue that has lost messages; "+
+			f.note("%s is restored anew, since what it had passed on may have been in a queue that has lost messages; "+
 				"some may come twice", q.Name)
 		}
 	}
-	clear(r.emptied)
+	clear(f.emptied)
 }

@@ -1,18 +1,14 @@
 package backup
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
-	"time"
 
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
 	"warren/ctl/backup/catalog"
-	"warren/metadata/state"
 )
 
 // IfNotEmpty is what a restore does with a queue that has messages.
@@ -99,46 +95,33 @@ func (e *NotEmptyError) Error() string {
 	return b.String() + "nothing was restored: say what to do with --if-not-empty append, replace or skip, or use --queue with --to-queue"
 }
 
-// restoration is one call of Restore.
+// restoration is one call of Restore: it makes the plan, and has its parts carry that out in order.
 type restoration struct {
-	RestoreOptions
-	// rehearsal: the cluster is a temporary one, in which no shovel or federation link may run.
-	rehearsal bool
-	endIsDue  bool // the restore is whole, and its record waits for Report
-	cluster   *cluster
-	dir       *archive.Dir
-	meter     *meter
-	run       run
-	queues    []*destination
-	// wanted are the objects of the selection. The cluster lacks early and late; late would publish to the queues.
-	wanted, early, late []catalog.Object
-	// present are the cluster's objects as they were last seen, and the late ones once they are created.
-	present []catalog.Object
-	// created are the objects that must still be there at the end.
-	created []catalog.Object
-	targets targetWatch
-	// warnOfTarget, if not nil, gets the warnings of targets in place of Obstacle.
-	warnOfTarget func(text string)
-	// routes are the wanted objects, and those of the other virtual hosts to which their shovels lead.
-	routes []catalog.Object
-	// emptied are the virtual hosts in which a queue has lost messages since resendPassedOn last ran.
-	emptied map[string]loss
-	// waits say what is not set going because of gaps.
-	gaps  gaps
-	waits []string
-	// twins are the shovels and upstreams that the cluster has already.
-	twins []catalog.Twin
-	// revokes: guest is to lose the permission that a new cluster gives it.
-	revokes bool
-	// announced are the obstacles that were told. Definitions are checked more than once.
-	announced map[string]bool
+	*attempt
+	run       *run
+	queues    *queueSet
+	objects   *objectSet
+	filler    *filler
+	targets   *targetWatch
+	limits    *limitCheck
+	takeover  *takeover
+	forwarder *forwarder
+	endIsDue  bool // the restore is complete, and its record waits for Report
+}
 
-	listing sync.Mutex
-	listed  time.Time
-	records map[archive.Name]admin.BackupQueue
-
-	mu  sync.Mutex // guards out, emptied and records while queues are filled
-	out Restored
+func newRestoration(a *attempt) *restoration {
+	r := &restoration{attempt: a}
+	r.run = &run{attempt: a}
+	r.queues = &queueSet{attempt: a, run: r.run}
+	r.objects = &objectSet{attempt: a}
+	r.filler = &filler{attempt: a, queues: r.queues, objects: r.objects, emptied: map[string]loss{}}
+	r.targets = &targetWatch{attempt: a, queues: r.queues, objects: r.objects}
+	r.limits = &limitCheck{attempt: a, queues: r.queues, objects: r.objects}
+	r.takeover = &takeover{attempt: a, run: r.run, queues: r.queues, objects: r.objects}
+	r.forwarder = &forwarder{
+		attempt: a, run: r.run, queues: r.queues, objects: r.objects, filler: r.filler, targets: r.targets,
+	}
+	return r
 }
 
 // Restore brings a backup back into a running cluster. It creates the definitions that the cluster lacks, and changes
@@ -152,7 +135,7 @@ func Restore(ctx context.Context, dir *archive.Dir, o RestoreOptions) (*Restored
 	if err != nil {
 		return nil, err
 	}
-	return (&restoration{RestoreOptions: o, dir: dir}).perform(ctx, sh)
+	return newRestoration(&attempt{RestoreOptions: o, dir: dir}).perform(ctx, sh)
 }
 
 func (r *restoration) perform(ctx context.Context, sh *shelf) (_ *Restored, err error) {
@@ -164,23 +147,24 @@ func (r *restoration) perform(ctx context.Context, sh *shelf) (_ *Restored, err 
 		return nil, err
 	}
 	r.meter, r.announced = r.start(), map[string]bool{}
-	if err := r.findRun(ctx, sh); err != nil {
+	if err := r.run.find(ctx, sh); err != nil {
 		return nil, err
 	}
 	if err := r.plan(ctx, sh); err != nil {
 		return nil, err
 	}
 	if r.DryRun {
-		err = r.define(ctx, slices.Concat(r.early, r.late), defineMode{dryRun: true, announce: true, count: true})
+		err = r.define(ctx, slices.Concat(r.objects.early, r.objects.late),
+			defineMode{dryRun: true, announce: true, count: true})
 	} else {
 		err = r.carryOut(ctx)
-		r.countFailed(ctx)
+		r.filler.countFailed(ctx)
 	}
 	if err == nil && !r.DryRun {
-		r.countTargets(ctx)
+		r.targets.count(ctx)
 	}
 	if err == nil && r.rehearsal {
-		err = r.compare(ctx)
+		err = r.objects.compare(ctx)
 	}
 	if err != nil {
 		return nil, err
@@ -190,24 +174,11 @@ func (r *restoration) perform(ctx context.Context, sh *shelf) (_ *Restored, err 
 		r.Report(&r.out)
 	}
 	if r.endIsDue {
-		if err := r.end(ctx); err != nil {
+		if err := r.run.end(ctx); err != nil {
 			return nil, err
 		}
 	}
 	return &r.out, nil
-}
-
-func checkVersion(c admin.BackupClusterInfo) error {
-	switch {
-	case !c.Restores:
-		return admin.Errorf(admin.CodeRefused,
-			"a restore needs the feature flag %s: upgrade all nodes, and run rabbitmqctl enable_feature_flag all", state.FeatureBackup)
-	case !c.Counts:
-		return admin.Errorf(admin.CodeRefused, "some nodes are older than version 0.3, and cannot count restored messages: "+
-			"finish the upgrade. If you cannot wait, run warren backup restore of their version, which reads this backup, too, "+
-			"but loses the positions of shovels and the protection of queues (docs/restore.md)")
-	}
-	return nil
 }
 
 // carryOut is a restore after its plan. The record of the run goes last, so that every interruption leaves it.
@@ -215,18 +186,18 @@ func (r *restoration) carryOut(ctx context.Context) error {
 	if err := r.begin(ctx); err != nil {
 		return err
 	}
-	if err := r.revoke(ctx); err != nil {
+	if err := r.objects.revoke(ctx); err != nil {
 		return err
 	}
-	if err := r.define(ctx, r.early, defineMode{announce: true, count: true}); err != nil {
+	if err := r.define(ctx, r.objects.early, defineMode{announce: true, count: true}); err != nil {
 		return err
 	}
-	if len(r.late) > 0 {
-		if err := r.define(ctx, r.late, defineMode{dryRun: true, announce: true}); err != nil {
+	if len(r.objects.late) > 0 {
+		if err := r.define(ctx, r.objects.late, defineMode{dryRun: true, announce: true}); err != nil {
 			return err
 		}
 	}
-	if err := r.list(ctx); err != nil {
+	if err := r.queues.list(ctx); err != nil {
 		return err
 	}
 	for before := r.run.Counted; ; {
@@ -236,20 +207,20 @@ func (r *restoration) carryOut(ctx context.Context) error {
 		if err := r.checkAlone(ctx); err != nil {
 			return err
 		}
-		if err := r.defineLate(ctx); err != nil || r.unfinished() {
+		if err := r.defineLate(ctx); err != nil || r.forwarder.unfinished() {
 			return err
 		}
-		if err := r.awaitRetention(ctx); err != nil {
+		if err := r.targets.awaitRetention(ctx); err != nil {
 			return err
 		}
 		if err := r.conclude(ctx); err != nil {
 			return err
 		}
 		// A node may have crashed while the metadata were changed.
-		if err := r.insist(ctx, r.active(), patience, r.count); err != nil {
+		if err := r.queues.insist(ctx, r.queues.active(), failureTimeout, r.filler.count); err != nil {
 			return err
 		}
-		if !r.unfinished() {
+		if !r.forwarder.unfinished() {
 			return r.finish(ctx, before)
 		}
 		if err := r.checkAlone(ctx); err != nil {
@@ -265,78 +236,56 @@ func (r *restoration) carryOut(ctx context.Context) error {
 // finish ends a restore whose queues are counted, unless something that it has created has gone. The record then gets
 // its earlier Counted back, so that a repeat goes on as after any other failure.
 func (r *restoration) finish(ctx context.Context, counted uint64) (err error) {
-	if r.waits, err = r.findGone(ctx); err != nil {
+	if r.forwarder.waits, err = r.objects.findGone(ctx); err != nil {
 		return err
 	}
-	if len(r.waits) > 0 {
+	if len(r.forwarder.waits) > 0 {
 		r.run.Counted = counted
-		return r.record(ctx)
+		return r.run.record(ctx)
 	}
-	r.release(ctx)
+	r.filler.release(ctx)
 	if r.endIsDue = r.Report != nil; r.endIsDue {
 		return nil
 	}
-	return r.end(ctx)
+	return r.run.end(ctx)
 }
 
 // settle returns when each queue has failed, or was counted and has its messages or has passed them on.
 func (r *restoration) settle(ctx context.Context) error {
 	for {
-		if err := r.fillAndCount(ctx); err != nil {
+		if err := r.filler.fillAndCount(ctx); err != nil {
 			return err
 		}
-		if err := r.forward(ctx); err != nil || len(r.unfilled()) == 0 {
+		if err := r.forwarder.forward(ctx); err != nil || len(r.queues.unfilled()) == 0 {
 			return err
 		}
 	}
-}
-
-func (r *restoration) fillAndCount(ctx context.Context) error {
-	for len(r.unfilled()) > 0 {
-		if err := r.fill(ctx); err != nil {
-			return err
-		}
-		if err := r.synchronise(ctx); err != nil {
-			return err
-		}
-		if err := r.insist(ctx, r.active(), patience, r.count); err != nil {
-			return err
-		}
-		r.resendPassedOn()
-	}
-	return nil
-}
-
-func (r *restoration) unfinished() bool {
-	return len(r.waits) > 0 || slices.ContainsFunc(r.queues, func(q *destination) bool {
-		return !q.skipped && (q.failure != nil || q.behind || !q.filled)
-	})
 }
 
 // defineLate creates what publishes to the queues, except what has to wait for an unfinished restore.
 func (r *restoration) defineLate(ctx context.Context) error {
 	failed := map[string]bool{} // by name alone: a shovel's address may lead to any virtual host
-	for _, q := range r.queues {
+	for _, q := range r.queues.all {
 		failed[q.Name.Name] = failed[q.Name.Name] || q.failure != nil
 	}
 	var now, tried, waiting []catalog.Object
-	for _, o := range r.late {
+	for _, o := range r.objects.late {
 		switch {
 		case r.rehearsal && catalog.Transfers(o):
 			tried = append(tried, o)
 		case slices.ContainsFunc(catalog.QueuesOf(o), func(name string) bool { return failed[name] }):
 			r.out.Failures = append(r.out.Failures, catalog.Describe(o)+" starts when its queues have their messages")
 			waiting = append(waiting, o)
-		case r.waitsForGap(o): // the account names it
+		case r.forwarder.waitsForGap(o): // the account names it
 			waiting = append(waiting, o)
-		case r.withholds(o):
+		case r.forwarder.withholds(o):
 			r.out.Failures = append(r.out.Failures, catalog.Describe(o)+" starts when the restore is finished")
 			waiting = append(waiting, o)
 		default:
 			now = append(now, o)
 		}
 	}
-	r.late, r.present = nil, append(r.present, now...)
+	r.objects.late, r.objects.present = nil, append(r.objects.present, now...)
 	if err := r.define(ctx, now, defineMode{count: true}); err != nil {
 		return err
 	}
@@ -359,12 +308,12 @@ func (r *restoration) define(ctx context.Context, objects []catalog.Object, mode
 	if len(objects) == 0 && !survey {
 		return nil
 	}
-	defined, err := r.askToDefine(ctx, objects, mode.dryRun, survey)
+	defined, err := r.objects.askToDefine(ctx, objects, mode.dryRun, survey)
 	if err != nil {
 		return err
 	}
 	if !mode.dryRun {
-		r.noteCreated(objects, slices.Concat(defined.Refused, defined.Kept))
+		r.objects.noteCreated(objects, slices.Concat(defined.Refused, defined.Kept))
 	}
 	for _, subject := range defined.Kept {
 		r.note("%s was set during the restore, differs from the backup, and stays as it is", subject)
@@ -373,10 +322,10 @@ func (r *restoration) define(ctx context.Context, objects []catalog.Object, mode
 		r.announceReport(defined.Report)
 	}
 	if survey {
-		if err := r.announceDrops(ctx, defined); err != nil {
+		if err := r.limits.announceDrops(ctx, defined); err != nil {
 			return err
 		}
-		if err := r.foreseeGaps(ctx, defined.Refused); err != nil {
+		if err := r.forwarder.foreseeGaps(ctx, defined.Refused); err != nil {
 			return err
 		}
 	}
@@ -389,51 +338,4 @@ func (r *restoration) define(ctx context.Context, objects []catalog.Object, mode
 		r.out.Definitions += defined.Report.Created
 	}
 	return nil
-}
-
-func (r *restoration) askToDefine(ctx context.Context, objects []catalog.Object, dryRun, survey bool) (admin.BackupDefined, error) {
-	return r.send(ctx, objects, r.definitions(dryRun, survey))
-}
-
-func (r *restoration) definitions(dryRun, survey bool) admin.BackupDefinitions {
-	return admin.BackupDefinitions{
-		DryRun: dryRun, MapNodes: r.MapNodes, Survey: survey, VHosts: r.VHosts, Queue: cmp.Or(r.ToQueue, r.Queue),
-		OverDefaults: r.out.Backup.Cluster != r.cluster.info.ID,
-	}
-}
-
-func (r *restoration) send(
-	ctx context.Context, objects []catalog.Object, request admin.BackupDefinitions,
-) (defined admin.BackupDefined, err error) {
-	if request.Packed, err = catalog.Pack(objects); err != nil {
-		return defined, err
-	}
-	err = r.cluster.anywhere(ctx, func(ctx context.Context, n admin.Node) (err error) {
-		defined, err = admin.BackupDefine.Ask(ctx, n, request)
-		return err
-	})
-	if err != nil {
-		return defined, fmt.Errorf("create the definitions: %w", err)
-	}
-	return defined, nil
-}
-
-func (r *restoration) announce(obstacle string) {
-	if r.Obstacle != nil && !r.announced[obstacle] {
-		r.announced[obstacle] = true
-		r.Obstacle(obstacle)
-	}
-}
-
-func (r *restoration) announceReport(report admin.ImportReport) {
-	for _, line := range report.Lines {
-		subject := line.Subject
-		if line.Outcome == admin.ImportRefused {
-			subject += " is not restored"
-		}
-		r.announce(fmt.Sprintf("%s: %s (%s)", subject, line.Reason, line.Cure))
-	}
-	if report.More > 0 {
-		r.announce(fmt.Sprintf("%d more warnings are left out (--vhost restores less at a time)", report.More))
-	}
 }

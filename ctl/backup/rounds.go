@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"warren/ctl/admin"
@@ -15,8 +16,8 @@ import (
 // A restore works in rounds. A queue that fails or waits is put off to the next round, so it holds up no other.
 
 const (
-	// waitPatience is how long a queue may wait for an alarm, a synchronisation or a slow disk without taking a message.
-	waitPatience = 10 * time.Minute
+	// waitTimeout is how long a queue may wait for an alarm, a synchronisation or a slow disk without taking a message.
+	waitTimeout = 10 * time.Minute
 	// minAttempts is how often a queue is tried before it is given up, however long the rounds take.
 	minAttempts = 4
 	// rivalCure is the way on when two restores have shared the queues between them.
@@ -95,13 +96,25 @@ func filter(queues []*destination, keep func(*destination) bool) (kept []*destin
 	return kept
 }
 
-// active are the queues that are neither skipped nor given up.
-func (r *restoration) active() []*destination {
-	return filter(r.queues, func(q *destination) bool { return !q.skipped && q.failure == nil })
+// queueSet sends requests to the masters of the restored queues, and retries them across failovers.
+type queueSet struct {
+	*attempt
+	run *run
+	all []*destination
+
+	listing sync.Mutex // is held by the one goroutine that lists within a round
+	mu      sync.Mutex // guards the rest within a round
+	listed  time.Time
+	records map[archive.Name]admin.BackupQueue
 }
 
-func (r *restoration) unfilled() []*destination {
-	return filter(r.active(), func(q *destination) bool { return !q.filled })
+// active are the queues that are neither skipped nor given up.
+func (s *queueSet) active() []*destination {
+	return filter(s.all, func(q *destination) bool { return !q.skipped && q.failure == nil })
+}
+
+func (s *queueSet) unfilled() []*destination {
+	return filter(s.active(), func(q *destination) bool { return !q.filled })
 }
 
 // work is done on a queue, and may be repeated.
@@ -109,7 +122,9 @@ type work func(context.Context, *destination) error
 
 // round does work once on each queue, and returns those that are to be tried again. A queue is given up when its error is
 // final, or it has made no progress for limit.
-func (r *restoration) round(ctx context.Context, atOnce int, queues []*destination, limit time.Duration, w work) ([]*destination, error) {
+func (s *queueSet) round(
+	ctx context.Context, atOnce int, queues []*destination, limit time.Duration, w work,
+) ([]*destination, error) {
 	err := each(ctx, atOnce, queues, func(ctx context.Context, q *destination) error {
 		err := w(ctx, q)
 		switch {
@@ -118,69 +133,69 @@ func (r *restoration) round(ctx context.Context, atOnce int, queues []*destinati
 		case err == nil:
 			q.stall = stall{}
 		default:
-			r.putOff(ctx, q, limit, err)
+			s.putOff(ctx, q, limit, err)
 		}
 		return nil
 	})
 	return filter(queues, func(q *destination) bool { return q.failure == nil && q.stall.attempts > 0 }), err
 }
 
-func (r *restoration) putOff(ctx context.Context, q *destination, limit time.Duration, err error) {
+func (s *queueSet) putOff(ctx context.Context, q *destination, limit time.Duration, err error) {
 	if q.stall.attempts++; q.stall.since.IsZero() {
 		q.stall.since = time.Now()
 	}
 	var reason waitingError
 	if !errors.As(err, &reason) {
-		r.relist(ctx)
+		s.relist(ctx)
 	}
-	if reason == snapshot.WaitingForSync && r.lags(q) {
+	if reason == snapshot.WaitingForSync && s.current(q).Behind > 0 {
 		reason, err = waitingForMirrors, waitingForMirrors
 	}
 	q.stall.needsMirrors = reason == waitingForMirrors
 	if reason != "" {
-		r.sayWaiting(q, string(reason))
+		s.sayWaiting(q, string(reason))
 	}
 	if reason != "" && reason != snapshot.WaitingForSync && reason != snapshot.WaitingForRoom {
-		limit = waitPatience
+		limit = waitTimeout
 	}
 	if final(err) || time.Since(q.stall.since) > limit && q.stall.attempts >= minAttempts {
 		q.failure = err
 	}
 }
 
-func (r *restoration) sayWaiting(q *destination, reason string) {
-	if reason != q.waiting && r.Waiting != nil {
+func (s *queueSet) sayWaiting(q *destination, reason string) {
+	if reason != q.waiting && s.Waiting != nil {
 		q.waiting = reason
-		r.Waiting(q.Name, reason)
+		s.Waiting(q.Name, reason)
 	}
 }
 
 // insist does work on queues, round after round, until it has succeeded on each or that is given up.
-func (r *restoration) insist(ctx context.Context, queues []*destination, limit time.Duration, w work) error {
+func (s *queueSet) insist(ctx context.Context, queues []*destination, limit time.Duration, w work) error {
 	for {
-		left, err := r.round(ctx, queuesAtOnce, queues, limit, w)
+		left, err := s.round(ctx, queuesAtOnce, queues, limit, w)
 		if err != nil || len(left) == 0 {
 			return err
 		}
-		if err := r.rest(ctx); err != nil {
+		if err := s.backOff(ctx); err != nil {
 			return err
 		}
 		queues = left
 	}
 }
 
-// rest is the pause between two rounds. The mirrors that queues wait for are synchronised in it.
-func (r *restoration) rest(ctx context.Context) error {
-	r.syncMirrors(ctx, filter(r.active(), func(q *destination) bool { return q.stall.needsMirrors }))
+// backOff is the pause between two rounds. The mirrors that queues wait for are synchronised in it.
+func (s *queueSet) backOff(ctx context.Context) error {
+	s.syncMirrors(ctx, filter(s.active(), func(q *destination) bool { return q.stall.needsMirrors }))
 	if !retry.Sleep(ctx, retryPause) {
 		return ctx.Err()
 	}
-	return r.list(ctx)
+	return s.list(ctx)
 }
 
 // list brings the records of the queues up to date.
-func (r *restoration) list(ctx context.Context) error {
-	all, err := r.cluster.queues(ctx)
+func (s *queueSet) list(ctx context.Context) error {
+	all, err := s.cluster.queues(ctx)
 	if err != nil {
 		return err
 	}
@@ -188,31 +203,40 @@ func (r *restoration) list(ctx context.Context) error {
 	for _, q := range all {
 		records[archive.Name{VHost: q.VHost, Name: q.Name}] = q
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.records, r.listed = records, time.Now()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.records, s.listed = records, time.Now()
 	return nil
 }
 
+// current is a queue's record as it was listed last.
+func (s *queueSet) current(q *destination) admin.BackupQueue {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.records[q.Name]
+}
+
 // relist is list within a round, in which many queues may fail at once: one of them lists.
-func (r *restoration) relist(ctx context.Context) {
-	if !r.listing.TryLock() {
+func (s *queueSet) relist(ctx context.Context) {
+	if !s.listing.TryLock() {
 		return
 	}
-	defer r.listing.Unlock()
-	r.mu.Lock()
-	stale := time.Since(r.listed) >= time.Second
-	r.mu.Unlock()
+	defer s.listing.Unlock()
+	s.mu.Lock()
+	stale := time.Since(s.listed) >= time.Second
+	s.mu.Unlock()
 	if stale {
-		_ = r.list(ctx) // the queue's own error says more
+		_ = s.list(ctx) // the queue's own error says more
 	}
 }
 
 // ask sends one request to the queue's master, in as many pieces as its data need.
-func (r *restoration) ask(ctx context.Context, q *destination, request snapshot.RestoreRequest) (p snapshot.Progress, err error) {
-	r.mu.Lock()
-	record, exists := r.records[q.Name]
-	r.mu.Unlock()
+func (s *queueSet) ask(
+	ctx context.Context, q *destination, request snapshot.RestoreRequest,
+) (p snapshot.Progress, err error) {
+	s.mu.Lock()
+	record, exists := s.records[q.Name]
+	s.mu.Unlock()
 	switch {
 	case !exists && q.id != 0:
 		return p, errVanished
@@ -227,12 +251,12 @@ func (r *restoration) ask(ctx context.Context, q *destination, request snapshot.
 	case q.id != record.ID:
 		return p, errReplaced
 	}
-	request.Address = snapshot.Address{Node: record.Master.Node, Session: r.run.Run}
+	request.Address = snapshot.Address{Node: record.Master.Node, Session: s.run.Run}
 	request.Queue, request.Source = q.id, q.source.ID
 	data := request.Data
 	for request.Size = len(data); ; {
 		request.Data = data[request.Offset:min(len(data), request.Offset+snapshot.PieceBytes)]
-		err = r.cluster.at(ctx, request.Node, func(ctx context.Context, n admin.Node) (err error) {
+		err = s.cluster.at(ctx, request.Node, func(ctx context.Context, n admin.Node) (err error) {
 			p, err = admin.BackupRestore.Ask(ctx, n, request)
 			return err
 		})
@@ -243,8 +267,10 @@ func (r *restoration) ask(ctx context.Context, q *destination, request snapshot.
 }
 
 // step is ask for a queue that has begun the restore. It notes how far the queue is.
-func (r *restoration) step(ctx context.Context, q *destination, request snapshot.RestoreRequest) (snapshot.Progress, error) {
-	p, err := r.ask(ctx, q, request)
+func (s *queueSet) step(
+	ctx context.Context, q *destination, request snapshot.RestoreRequest,
+) (snapshot.Progress, error) {
+	p, err := s.ask(ctx, q, request)
 	switch {
 	case err != nil:
 		return p, err

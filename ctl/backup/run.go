@@ -13,7 +13,6 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
 	"warren/dataplane/info"
-	"warren/dataplane/snapshot"
 	"warren/metadata/parameter"
 )
 
@@ -33,8 +32,9 @@ type runRecord struct {
 	Replaced bool `json:"replaced,omitempty"`
 }
 
-// run is a restore over all its attempts.
+// run keeps the record in the cluster by which a later attempt continues the restore.
 type run struct {
+	*attempt
 	runRecord
 	// superseded are the names of the records of the same selection from other backups.
 	superseded []string
@@ -62,13 +62,13 @@ func (s *Selection) recordName(b *archive.Backup) string {
 	return admin.RestoreParameters + digest(b.Cluster+" "+b.ID+" "+s.text())
 }
 
-// findRun chooses the backup: that of an unfinished restore of the same selection, unless --id names another.
-func (r *restoration) findRun(ctx context.Context, sh *shelf) error {
-	all, err := r.globals(ctx)
+// find chooses the backup: that of an unfinished restore of the same selection, unless --id names another.
+func (r *run) find(ctx context.Context, sh *shelf) error {
+	all, err := r.cluster.globals(ctx)
 	if err != nil {
 		return err
 	}
-	r.run.runRecord = runRecord{Run: rand.Uint64(), Selection: digest(r.text())}
+	r.runRecord = runRecord{Run: rand.Uint64(), Selection: digest(r.text())}
 	for _, p := range all {
 		if strings.HasPrefix(p.Name, admin.RestoreParameters) {
 			if err := r.consider(p); err != nil {
@@ -93,13 +93,13 @@ func (r *restoration) findRun(ctx context.Context, sh *shelf) error {
 	for _, caveat := range r.out.Backup.Caveats {
 		r.out.Notes = append(r.out.Notes, fmt.Sprintf("backup %s was made with this note: %s", r.out.Backup.ID, caveat))
 	}
-	r.run.Backup = r.out.Backup.ID
+	r.Backup = r.out.Backup.ID
 	return nil
 }
 
 // checkSurpassed has the operator choose if an earlier backup is ahead of the newest. Each may have messages that the
 // other lacks.
-func (r *restoration) checkSurpassed(sh *shelf) error {
+func (r *run) checkSurpassed(sh *shelf) error {
 	s := r.dir.Surpassing(r.out.Backup, r.includes)
 	switch {
 	case s == nil:
@@ -111,24 +111,13 @@ func (r *restoration) checkSurpassed(sh *shelf) error {
 	return nil
 }
 
-func (r *restoration) globals(ctx context.Context) (all []info.Parameter, err error) {
-	err = r.cluster.anywhere(ctx, func(ctx context.Context, n admin.Node) (err error) {
-		all, err = admin.ListGlobalParameters.All(ctx, n, admin.None{})
-		return err
-	})
-	if err != nil {
-		return nil, fmt.Errorf("look for an unfinished restore: %w", err)
-	}
-	return all, nil
-}
-
 // otherRuns returns the runs of the other unfinished restores.
-func (r *restoration) otherRuns(ctx context.Context) (runs []uint64, _ error) {
-	all, err := r.globals(ctx)
+func (r *run) otherRuns(ctx context.Context) (runs []uint64, _ error) {
+	all, err := r.cluster.globals(ctx)
 	for _, p := range all {
 		var record runRecord
 		isRecord := strings.HasPrefix(p.Name, admin.RestoreParameters) && json.Unmarshal([]byte(p.Value), &record) == nil
-		if isRecord && record.Run != r.run.Run {
+		if isRecord && record.Run != r.Run {
 			runs = append(runs, record.Run)
 		}
 	}
@@ -137,12 +126,12 @@ func (r *restoration) otherRuns(ctx context.Context) (runs []uint64, _ error) {
 
 // checkAlone fails if queues have forgotten the run because another tool has ended it. They cannot be counted then.
 func (r *restoration) checkAlone(ctx context.Context) error {
-	if !slices.ContainsFunc(r.queues, func(q *destination) bool {
+	if !slices.ContainsFunc(r.queues.all, func(q *destination) bool {
 		return errors.Is(q.failure, errForgotten) || errors.Is(q.failure, errOvertaken)
 	}) {
 		return nil
 	}
-	all, err := r.globals(ctx)
+	all, err := r.cluster.globals(ctx)
 	if err != nil {
 		return err
 	}
@@ -157,7 +146,7 @@ func (r *restoration) checkAlone(ctx context.Context) error {
 }
 
 // consider looks at the record of an unfinished restore.
-func (r *restoration) consider(p info.Parameter) error {
+func (r *run) consider(p info.Parameter) error {
 	var record runRecord
 	if err := json.Unmarshal([]byte(p.Value), &record); err != nil {
 		return fmt.Errorf("read the global parameter %s: %w; clear it", p.Name, err)
@@ -165,18 +154,18 @@ func (r *restoration) consider(p info.Parameter) error {
 	b, _, err := r.dir.Load(record.Backup)
 	here := err == nil && r.recordName(b) == p.Name
 	found, _ := parameter.ParseRestore(p.Name, string(p.Value)) // one that the nodes cannot read holds nothing
-	if !here && record.Selection != r.run.Selection {
-		r.run.others = append(r.run.others, found)
+	if !here && record.Selection != r.Selection {
+		r.others = append(r.others, found)
 		return nil
 	}
-	r.run.earlier = append(r.run.earlier, found)
+	r.earlier = append(r.earlier, found)
 	switch {
 	case here && !r.out.Resumed && (r.ID == "" || r.ID == b.ID):
 		r.out.Backup, r.out.Resumed = b, true
-		r.run.Run, r.run.Counted = record.Run, record.Counted
-		r.run.Newest, r.run.Replaced = record.Newest, record.Replaced
+		r.Run, r.Counted = record.Run, record.Counted
+		r.Newest, r.Replaced = record.Newest, record.Replaced
 	case here || r.ID != "":
-		r.run.superseded = append(r.run.superseded, p.Name)
+		r.superseded = append(r.superseded, p.Name)
 		r.announce(fmt.Sprintf("this gives up the unfinished restore of backup %q. Unless this backup has the same shovels "+
 			"and queues, its shovels stay missing or start without their offsets, and its due messages stay where they are; "+
 			"restore that backup again to get them", record.Backup))
@@ -187,39 +176,19 @@ func (r *restoration) consider(p info.Parameter) error {
 	return nil
 }
 
-func (r *restoration) setGlobal(ctx context.Context, name string, value any) error {
-	text, err := json.Marshal(value)
-	if err != nil {
-		return err
-	}
-	return r.cluster.anywhere(ctx, func(ctx context.Context, n admin.Node) error {
-		return admin.SetGlobalParameter.Do(ctx, n, info.Parameter{Name: name, Value: info.JSON(text)})
-	})
-}
-
-func (r *restoration) clearGlobal(ctx context.Context, name string) error {
-	err := r.cluster.anywhere(ctx, func(ctx context.Context, n admin.Node) error {
-		return admin.ClearGlobalParameter.Do(ctx, n, admin.Named{Name: name})
-	})
-	if admin.CodeOf(err) == admin.CodeNotFound {
-		return nil
-	}
-	return err
-}
-
-func (r *restoration) record(ctx context.Context) error {
-	return r.setGlobal(ctx, r.recordName(r.out.Backup), storedRun{r.run.runRecord, r.options(), r.run.holds, r.run.keeps})
+func (r *run) record(ctx context.Context) error {
+	return r.cluster.setGlobal(ctx, r.recordName(r.out.Backup), storedRun{r.runRecord, r.options(), r.holds, r.keeps})
 }
 
 // begin clears the records that it gives up last, so that no shovel is free in between.
 func (r *restoration) begin(ctx context.Context) error {
 	r.run.Replaced = r.run.Replaced || r.IfNotEmpty == Replace
-	r.hold(r.toBeFilled(), r.late)
-	if err := r.record(ctx); err != nil {
+	r.run.hold(r.queues.toBeFilled(), r.objects.late)
+	if err := r.run.record(ctx); err != nil {
 		return fmt.Errorf("record the beginning of the restore: %w", err)
 	}
 	for _, name := range r.run.superseded {
-		if err := r.clearGlobal(ctx, name); err != nil {
+		if err := r.cluster.clearGlobal(ctx, name); err != nil {
 			return fmt.Errorf("give up an unfinished restore of another backup: %w", err)
 		}
 	}
@@ -230,42 +199,32 @@ func (r *restoration) begin(ctx context.Context) error {
 // out, this cluster is that one's successor.
 func (r *restoration) conclude(ctx context.Context) error {
 	b, own := r.out.Backup, r.cluster.info
-	counted := !slices.ContainsFunc(r.queues, func(q *destination) bool {
+	counted := !slices.ContainsFunc(r.queues.all, func(q *destination) bool {
 		return q.skipped || len(q.damaged) > 0 || q.account.Unrouted > 0
 	})
 	if counted && len(r.out.Losses) == 0 && len(r.VHosts) == 0 && len(b.VHosts) == 0 && b.Cluster != own.ID {
 		ids := slices.Concat(own.Predecessors, b.Predecessors, []string{b.Cluster, b.Cluster + "/" + b.ID})
 		slices.Sort(ids)
-		if err := r.setGlobal(ctx, admin.PredecessorsParameter, slices.Compact(ids)); err != nil {
+		if err := r.cluster.setGlobal(ctx, admin.PredecessorsParameter, slices.Compact(ids)); err != nil {
 			return fmt.Errorf("record where the cluster's contents are from: %w", err)
 		}
 	}
 	// A repeat takes Counted for a success, so after a loss it has to look at the queues anew.
 	if counted {
-		for _, q := range r.queues {
+		for _, q := range r.queues.all {
 			r.run.Counted = max(r.run.Counted, q.id)
 		}
 	}
-	if err := r.record(ctx); err != nil {
+	if err := r.run.record(ctx); err != nil {
 		return fmt.Errorf("record that the queues were counted: %w", err)
 	}
 	return nil
 }
 
 // end clears the record.
-func (r *restoration) end(ctx context.Context) error {
-	if err := r.clearGlobal(ctx, r.recordName(r.out.Backup)); err != nil {
+func (r *run) end(ctx context.Context) error {
+	if err := r.cluster.clearGlobal(ctx, r.recordName(r.out.Backup)); err != nil {
 		return fmt.Errorf("record the end of the restore: %w", err)
 	}
 	return nil
-}
-
-// release has the queues forget a restore that has ended. One that does not hear of it keeps a few bytes.
-func (r *restoration) release(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	_ = each(ctx, queuesAtOnce, r.active(), func(ctx context.Context, q *destination) error {
-		_, _ = r.ask(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepEnd})
-		return nil
-	})
 }

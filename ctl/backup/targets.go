@@ -36,13 +36,6 @@ type TargetDrops struct {
 	Refused uint64
 }
 
-// targetWatch has the queues that restored messages can reach.
-type targetWatch struct {
-	queues []admin.BackupQueue
-	// before is nil until the restore lets messages go.
-	before map[archive.Name]reading
-}
-
 // reading is a target's counters. Two readings compare only if one master has given them in one term.
 type reading struct {
 	master string
@@ -67,26 +60,40 @@ func rulesOf(q admin.BackupQueue) string {
 	return strings.Join(rules, ", ")
 }
 
-// foreseeTargets finds the targets, and warns of those whose rules can drop what they get.
-func (r *restoration) foreseeTargets(ctx context.Context) error {
-	request := r.definitions(true, false)
-	for _, q := range r.active() {
+// targetWatch counts what the queues drop that restored messages move on to.
+type targetWatch struct {
+	*attempt
+	queues  *queueSet
+	objects *objectSet
+	// warnOfTarget, if not nil, gets the warnings in place of Obstacle.
+	warnOfTarget func(text string)
+	reached      []admin.BackupQueue
+	// before is nil until the restore lets messages go.
+	before map[archive.Name]reading
+}
+
+// foresee finds the targets, and warns of those whose rules can drop what they get.
+func (w *targetWatch) foresee(ctx context.Context) error {
+	request := w.objects.definitions(true, false)
+	for _, q := range w.queues.active() {
 		request.Senders = append(request.Senders, admin.QueueName{VHost: q.VHost, Name: q.Name.Name})
 	}
 	if len(request.Senders) == 0 {
 		return nil
 	}
-	defined, err := r.send(ctx, slices.Concat(r.early, r.late), request)
+	defined, err := w.objects.send(ctx, slices.Concat(w.objects.early, w.objects.late), request)
 	if err != nil {
 		return err
 	}
 	// To keep only the newest messages is the purpose of a history.
-	r.targets.queues = slices.DeleteFunc(defined.Targets, func(q admin.BackupQueue) bool { return state.IsHistoryQueue(q.Name) })
-	warn := r.announce
-	if r.warnOfTarget != nil {
-		warn = r.warnOfTarget
+	w.reached = slices.DeleteFunc(defined.Targets, func(q admin.BackupQueue) bool {
+		return state.IsHistoryQueue(q.Name)
+	})
+	warn := w.announce
+	if w.warnOfTarget != nil {
+		warn = w.warnOfTarget
 	}
-	ruled := slices.DeleteFunc(slices.Clone(r.targets.queues), func(q admin.BackupQueue) bool { return rulesOf(q) == "" })
+	ruled := slices.DeleteFunc(slices.Clone(w.reached), func(q admin.BackupQueue) bool { return rulesOf(q) == "" })
 	for _, q := range ruled[:min(len(ruled), targetsNamed)] {
 		warn(fmt.Sprintf("%s has %s, and restored messages that are due, dead or shovelled can reach it all at once; "+
 			"that can cost those, and restored messages of its own (raise the limit until its consumers have caught up)",
@@ -98,21 +105,21 @@ func (r *restoration) foreseeTargets(ctx context.Context) error {
 	return nil
 }
 
-// readTargets leaves out the targets that do not answer. The account names those.
-func (r *restoration) readTargets(ctx context.Context) map[archive.Name]reading {
+// read leaves out the targets that do not answer. The account names those.
+func (w *targetWatch) read(ctx context.Context) map[archive.Name]reading {
 	readings := map[archive.Name]reading{}
 	var names []admin.QueueName
-	for _, q := range r.targets.queues {
+	for _, q := range w.reached {
 		names = append(names, admin.QueueName{VHost: q.VHost, Name: q.Name})
 	}
-	if len(names) == 0 || r.list(ctx) != nil {
+	if len(names) == 0 || w.queues.list(ctx) != nil {
 		return readings
 	}
-	_ = r.cluster.anywhere(ctx, func(ctx context.Context, n admin.Node) error {
+	_ = w.cluster.anywhere(ctx, func(ctx context.Context, n admin.Node) error {
 		queues, err := admin.DescribeQueues.All(ctx, n, names)
 		for _, q := range queues {
 			if name := (archive.Name{VHost: q.VHost, Name: q.Name}); q.Known {
-				readings[name] = reading{fmt.Sprint(q.PID, r.records[name].Term), q.Figures}
+				readings[name] = reading{fmt.Sprint(q.PID, w.queues.records[name].Term), q.Figures}
 			}
 		}
 		if admin.CodeOf(err) == admin.CodeTimeout {
@@ -123,53 +130,53 @@ func (r *restoration) readTargets(ctx context.Context) map[archive.Name]reading 
 	return readings
 }
 
-// watchTargets takes the first reading, unless an earlier attempt has let messages go, whose fate is not known.
-func (r *restoration) watchTargets(ctx context.Context) {
+// start takes the first reading, unless an earlier attempt has let messages go, whose fate is not known.
+func (w *targetWatch) start(ctx context.Context) {
 	switch {
-	case r.targets.before != nil:
-	case slices.ContainsFunc(r.queues, func(q *destination) bool { return q.earlier.Account.PassedOn > 0 }):
-		r.targets.before = map[archive.Name]reading{}
+	case w.before != nil:
+	case slices.ContainsFunc(w.queues.all, func(q *destination) bool { return q.earlier.Account.PassedOn > 0 }):
+		w.before = map[archive.Name]reading{}
 	default:
-		r.targets.before = r.readTargets(ctx)
+		w.before = w.read(ctx)
 	}
 }
 
 // awaitRetention gives the streams time to drop messages, so that the last count does not call those restored.
-func (r *restoration) awaitRetention(ctx context.Context) error {
+func (w *targetWatch) awaitRetention(ctx context.Context) error {
 	exceeds := func(q *destination) bool { return isStream(q.source.Type) && q.account.Dropped < q.excess }
 	retains := func(q admin.BackupQueue) bool { return isStream(q.Type) && rulesOf(q) != "" }
-	if slices.ContainsFunc(r.active(), exceeds) || r.hasPassedOn() && slices.ContainsFunc(r.targets.queues, retains) {
+	if slices.ContainsFunc(w.queues.active(), exceeds) || w.hasPassedOn() && slices.ContainsFunc(w.reached, retains) {
 		retry.Sleep(ctx, retentionDelay)
 		return ctx.Err()
 	}
 	return nil
 }
 
-func (r *restoration) hasPassedOn() bool {
-	return slices.ContainsFunc(r.queues, func(q *destination) bool { return q.account.PassedOn > 0 })
+func (w *targetWatch) hasPassedOn() bool {
+	return slices.ContainsFunc(w.queues.all, func(q *destination) bool { return q.account.PassedOn > 0 })
 }
 
-// countTargets adds to the result the targets that have dropped messages, or may have.
-func (r *restoration) countTargets(ctx context.Context) {
-	if !r.hasPassedOn() {
+// count adds to the result the targets that have dropped messages, or may have.
+func (w *targetWatch) count(ctx context.Context) {
+	if !w.hasPassedOn() {
 		return
 	}
-	after := r.readTargets(ctx)
+	after := w.read(ctx)
 	sending := func(q admin.BackupQueue) bool { return after[nameOf(q)].MessagesDLX > 0 }
-	for since := time.Now(); slices.ContainsFunc(r.targets.queues, sending) && time.Since(since) < lettersPatience; {
+	for since := time.Now(); slices.ContainsFunc(w.reached, sending) && time.Since(since) < lettersTimeout; {
 		if !retry.Sleep(ctx, retryPause) {
 			break
 		}
-		after = r.readTargets(ctx)
+		after = w.read(ctx)
 	}
-	for _, q := range r.targets.queues {
+	for _, q := range w.reached {
 		line := TargetDrops{Name: nameOf(q), Rules: rulesOf(q)}
-		line.Dropped, line.Known = droppedBetween(q, r.targets.before[line.Name], after[line.Name])
+		line.Dropped, line.Known = droppedBetween(q, w.before[line.Name], after[line.Name])
 		if line.Known {
-			line.Refused = after[line.Name].Discarded.Refused - r.targets.before[line.Name].Discarded.Refused
+			line.Refused = after[line.Name].Discarded.Refused - w.before[line.Name].Discarded.Refused
 		}
 		if line.Dropped > 0 || line.Refused > 0 || !line.Known && line.Rules != "" {
-			r.out.Targets = append(r.out.Targets, line)
+			w.out.Targets = append(w.out.Targets, line)
 		}
 	}
 }

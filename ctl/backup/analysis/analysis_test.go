@@ -109,7 +109,8 @@ func TestRoutesOfRestoredMessages(t *testing.T) {
 			policyFor("from", c.definition), policyFor("to", `"max-length":9`))
 		reached := append(out.Reached, admin.BackupReached{})[0]
 		isTarget := slices.ContainsFunc(out.Targets, func(q admin.BackupQueue) bool { return q.Name == "to" })
-		if len(reached.ByAll) != c.byAll || len(reached.ByLetters) != c.byLetters || isTarget != (len(out.Reached) > 0) {
+		if len(reached.ByAll) != c.byAll || len(reached.ByLetters) != c.byLetters ||
+			isTarget != (len(out.Reached) > 0) {
 			t.Errorf("%s: %+v", name, out)
 		}
 	}

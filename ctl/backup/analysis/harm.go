@@ -28,7 +28,8 @@ func harmOf(s *state.State, was, q *state.Queue, f info.Figures) string {
 	}
 	letters := settingsOf(was).DeadLetters
 	switch now := settingsOf(q).DeadLetters; {
-	case letters.On && (!now.On || letters.Exchange != now.Exchange || letters.Key != now.Key || letters.Keep && !now.Keep):
+	case letters.On && (!now.On || letters.Exchange != now.Exchange || letters.Key != now.Key || letters.Keep &&
+		!now.Keep):
 		return "it would change the dead-lettering"
 	case q.Type.ByMajority() && q.WantedMembers(s) < was.WantedMembers(s):
 		return "it would remove members"
@@ -40,7 +41,8 @@ func harmOf(s *state.State, was, q *state.Queue, f info.Figures) string {
 
 // asSafe reports whether the mirroring now is known to keep messages as safe as before, in a cluster of so many nodes.
 func asSafe(before, now policy.HA, nodes int) bool {
-	copies := map[string]int{"all": nodes, "exactly": min(before.Count, nodes), "nodes": min(len(before.Nodes), nodes)}[before.Mode]
+	copies := map[string]int{"all": nodes, "exactly": min(before.Count, nodes),
+		"nodes": min(len(before.Nodes), nodes)}[before.Mode]
 	leftOut := func(node string) bool { return !slices.Contains(now.Nodes, node) }
 	keepsCopies := now.Mode == "all" || now.Mode == "exactly" && now.Count >= copies ||
 		now.Mode == "nodes" && before.Mode == "nodes" && !slices.ContainsFunc(before.Nodes, leftOut)

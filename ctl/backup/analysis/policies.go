@@ -166,7 +166,8 @@ func (t *policyTrial) changes() (lines []admin.ImportLine) {
 	for _, v := range t.before.Vhosts() {
 		for _, was := range t.before.Exchanges(v.Name) {
 			if x, exists := t.after.Exchange(v.Name, was.Name); exists && was.Policy != "" && x.Policy != was.Policy {
-				add("exchange", x.Name, v.Name, succession(catalog.Policy, was.Policy, x.Policy)[0], was.Effective, x.Effective)
+				add("exchange", x.Name, v.Name, succession(catalog.Policy, was.Policy, x.Policy)[0], was.Effective,
+					x.Effective)
 			}
 		}
 	}

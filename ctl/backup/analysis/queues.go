@@ -78,7 +78,8 @@ func limitedQueues(queues []*state.Queue) (limited []admin.BackupQueue) {
 		limit := cmp.Or(b.MaxLength, b.MaxBytes, b.FullLength, b.FullBytes, b.TTL, b.MaxAge)
 		if limit != nil && len(limited) < admin.MaxImportLines {
 			limited = append(limited, admin.BackupQueue{
-				VHost: b.VHost, Name: b.Name, MaxLength: b.MaxLength, MaxBytes: b.MaxBytes, TTL: b.TTL, MaxAge: b.MaxAge,
+				VHost: b.VHost, Name: b.Name, MaxLength: b.MaxLength, MaxBytes: b.MaxBytes, TTL: b.TTL,
+				MaxAge:     b.MaxAge,
 				FullLength: b.FullLength, FullBytes: b.FullBytes, Moves: b.Moves,
 			})
 		}

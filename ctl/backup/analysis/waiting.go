@@ -10,8 +10,9 @@ import (
 	"warren/metadata/state"
 )
 
-// Messages that wait for their time or their target were confirmed under the policies of today, and meet those of a restore only when
-// they move on. Nobody knows their routing keys here, so any queue or exchange of their virtual host may be on their way.
+// Messages that wait for their time or their target were confirmed under the policies of today, and meet those of a
+// restore only when they move on. Nobody knows their routing keys here, so any queue or exchange of their virtual host
+// may be on their way.
 
 // waitingMessages names, for each virtual host that has such messages, one queue in which they wait.
 func (c Cluster) waitingMessages(ctx context.Context, s *state.State) (map[string]string, error) {
@@ -45,7 +46,8 @@ func (t *policyTrial) findLostAlternates(waiting map[string]string) {
 			}
 			now, _ := x.Effective.String(key)
 			if i, isNew := t.policies[[3]string{catalog.Policy, vhost, x.Policy}]; isNew && now != before {
-				t.harms[i] = fmt.Sprintf("it would change the alternate exchange of exchange %q, %s", x.Name, mayReach(queue))
+				t.harms[i] = fmt.Sprintf("it would change the alternate exchange of exchange %q, %s",
+					x.Name, mayReach(queue))
 			}
 		}
 	}

@@ -138,7 +138,9 @@ func describe(s *state.State, o Options) (b *archive.Backup, err error) {
 
 func copyQueues(ctx context.Context, w *archive.Writer, nodes []*dataDir, out *backup.Created, progress func(done, total uint64)) error {
 	s := nodes[0].metadata
-	queues := slices.DeleteFunc(analysis.Queues(s.Queues(), s.AllParameters()), func(q admin.BackupQueue) bool { return !out.Covers(q.VHost) })
+	queues := slices.DeleteFunc(analysis.Queues(s.Queues(), s.AllParameters()), func(q admin.BackupQueue) bool {
+		return !out.Covers(q.VHost)
+	})
 	slices.SortFunc(queues, func(a, b admin.BackupQueue) int {
 		return cmp.Or(cmp.Compare(a.VHost, b.VHost), cmp.Compare(a.Name, b.Name))
 	})

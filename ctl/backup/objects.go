@@ -1,0 +1,70 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup/catalog"
+)
+
+// objectSet has the definitions that a restore brings, compares them with the cluster's, and sends them there.
+type objectSet struct {
+	*attempt
+	// wanted are the objects of the selection. The cluster lacks early and late; late would publish to the queues.
+	wanted, early, late []catalog.Object
+	// present are the cluster's objects as they were last seen, and the late ones once they are created.
+	present []catalog.Object
+	// created are the objects that must still be there at the end.
+	created []catalog.Object
+	// routes are the wanted objects, and those of the other virtual hosts to which their shovels lead.
+	routes []catalog.Object
+	// revokes: guest is to lose the permission that a new cluster gives it.
+	revokes bool
+}
+
+func (s *objectSet) askToDefine(
+	ctx context.Context, objects []catalog.Object, dryRun, survey bool,
+) (admin.BackupDefined, error) {
+	return s.send(ctx, objects, s.definitions(dryRun, survey))
+}
+
+func (s *objectSet) definitions(dryRun, survey bool) admin.BackupDefinitions {
+	return admin.BackupDefinitions{
+		DryRun: dryRun, MapNodes: s.MapNodes, Survey: survey, VHosts: s.VHosts, Queue: cmp.Or(s.ToQueue, s.Queue),
+		OverDefaults: s.out.Backup.Cluster != s.cluster.info.ID,
+	}
+}
+
+func (s *objectSet) send(
+	ctx context.Context, objects []catalog.Object, request admin.BackupDefinitions,
+) (defined admin.BackupDefined, err error) {
+	if request.Packed, err = catalog.Pack(objects); err != nil {
+		return defined, err
+	}
+	err = s.cluster.anywhere(ctx, func(ctx context.Context, n admin.Node) (err error) {
+		defined, err = admin.BackupDefine.Ask(ctx, n, request)
+		return err
+	})
+	if err != nil {
+		return defined, fmt.Errorf("create the definitions: %w", err)
+	}
+	return defined, nil
+}
+
+// noteDifferences names the wanted objects that the cluster has in another form, and what --map-node does not find.
+func (s *objectSet) noteDifferences(present []catalog.Object, foreign bool) error {
+	mapped, unused, err := catalog.WithNodes(s.wanted, s.MapNodes)
+	if err != nil {
+		return err
+	}
+	for _, old := range unused {
+		s.tell("--map-node has no effect for %s: no policy that is restored names that node", old)
+	}
+	_, differing := catalog.Compare(mapped, present, foreign)
+	for _, o := range differing {
+		s.note("%s differs from the backup, and stays as it is", catalog.Describe(o))
+	}
+	return nil
+}

@@ -41,8 +41,7 @@ type source struct {
 	lostBefore *snapshot.Losses
 
 	faults  int       // in all; each has another copy read
-	spoiled int       // cuts
-	failing time.Time // since when every pass has failed
+	failing time.Time // since when every pass and cut has failed
 	givenUp error
 
 	mu     sync.Mutex      // guards the rest while readers run

@@ -23,7 +23,7 @@ import (
 const (
 	// smallTail is how few bytes a pass must have copied for the cut to follow it.
 	smallTail = 8 << 20
-	// maxCuts is how many cuts a queue may spoil before it is given up.
+	// maxCuts is the number of the last cut. It stands, and the queues that spoil it are named as missing.
 	maxCuts = 20
 )
 
@@ -151,20 +151,15 @@ func caveats(b *archive.Backup, of admin.BackupClusterInfo) (all []string) {
 }
 
 // run copies until little is left, and then takes the cut. After a fault it does so again, with the blocks that it has.
+// Its limits are those of the whole backup: where queues come and go, no single one would ever reach a limit.
 func (c *creation) run(ctx context.Context, b *archive.Backup) error {
-	for before := int64(math.MaxInt64); ; {
-		bytes, err := c.pass(ctx, b)
-		if err != nil {
+	for attempt := 1; ; attempt++ {
+		if err := c.catchUp(ctx, b); err != nil {
 			return err
 		}
-		if !c.judge(false) {
-			if bytes > smallTail && bytes < before/2 { // else more passes would not catch up with the publishers
-				before = bytes
-				continue
-			}
-			if err := c.cut(ctx, b); err != nil || !c.judge(true) {
-				return err
-			}
+		last := attempt >= maxCuts
+		if err := c.cut(ctx, b, last); err != nil || len(c.takeFaults(func(*source) bool { return last })) == 0 {
+			return err
 		}
 		if !retry.Sleep(ctx, retryPause) {
 			return ctx.Err()
@@ -172,11 +167,37 @@ func (c *creation) run(ctx context.Context, b *archive.Backup) error {
 	}
 }
 
-// pass copies what the queues hold and the directory lacks, and returns about how many bytes that were.
-func (c *creation) pass(ctx context.Context, b *archive.Backup) (bytes int64, _ error) {
-	if _, err := c.refresh(ctx, b); err != nil {
-		return 0, err
+// catchUp makes passes while they gain on the publishers, and for a limited time while queues fail that still exist.
+func (c *creation) catchUp(ctx context.Context, b *archive.Backup) error {
+	hopeless := func(q *source) bool { return final(q.fault) || time.Since(q.failing) > failureTimeout }
+	var failing time.Time
+	err := c.refresh(ctx, b)
+	for before := int64(math.MaxInt64); err == nil; {
+		var bytes int64
+		if bytes, err = c.pass(ctx); err != nil {
+			break
+		}
+		failed := c.takeFaults(hopeless)
+		if len(failed) > 0 && !retry.Sleep(ctx, retryPause) {
+			return ctx.Err()
+		}
+		switch err = c.refresh(ctx, b); {
+		case slices.ContainsFunc(failed, func(q *source) bool { return c.queues[q.ID] != nil }):
+			// Twice the timeout, so that a queue which never answers is given up first.
+			if failing = cmp.Or(failing, time.Now()); time.Since(failing) > 2*failureTimeout {
+				return err
+			}
+		case bytes > smallTail && bytes < before/2:
+			before = bytes
+		default:
+			return err
+		}
 	}
+	return err
+}
+
+// pass copies what the queues hold and the directory lacks, and returns about how many bytes that were.
+func (c *creation) pass(ctx context.Context) (bytes int64, _ error) {
 	queues := c.readable()
 	if err := c.survey(ctx, queues, false); err != nil {
 		return 0, err
@@ -184,20 +205,20 @@ func (c *creation) pass(ctx context.Context, b *archive.Backup) (bytes int64, _ 
 	return c.copy(ctx, queues, true)
 }
 
-// refresh brings the list of queues up to date, chooses the copies to read, and returns the queues that are new.
-func (c *creation) refresh(ctx context.Context, b *archive.Backup) (added []*source, _ error) {
+// refresh brings the list of queues up to date, and chooses the copies to read.
+func (c *creation) refresh(ctx context.Context, b *archive.Backup) error {
 	now, err := c.listQueues(ctx, b)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	maps.DeleteFunc(c.queues, func(id uint64, _ *source) bool { _, exists := now[id]; return !exists })
 	for id, record := range now {
 		if c.queues[id] == nil {
-			added = append(added, c.add(record))
+			c.add(record)
 		}
 		c.queues[id].assign(record, c.cluster.info.Node)
 	}
-	return added, nil
+	return nil
 }
 
 func (c *creation) listQueues(ctx context.Context, b *archive.Backup) (map[uint64]admin.BackupQueue, error) {
@@ -228,30 +249,20 @@ func (c *creation) readable() (queues []*source) {
 	return queues
 }
 
-// judge takes the faults of a pass or a cut, gives up queues that have had too many, and reports whether there was any.
-func (c *creation) judge(cut bool) (faults bool) {
+// takeFaults ends a pass or a cut. Of the queues that have failed it gives up the hopeless ones, and returns the
+// others.
+func (c *creation) takeFaults(hopeless func(*source) bool) (again []*source) {
 	for _, q := range c.queues {
-		fault := q.fault
-		if q.fault = nil; fault == nil {
+		if q.fault == nil || errors.Is(q.fault, errDamaged) { // a copy reports each damaged message once, so that ends
 			q.failing = time.Time{}
-			continue
+		} else if q.failing = cmp.Or(q.failing, time.Now()); hopeless(q) {
+			q.givenUp, q.fault = q.fault, nil
 		}
-		faults = true
-		q.faults++
-		switch {
-		case errors.Is(fault, errDamaged): // a copy reports each message once, so this ends
-			q.failing = time.Time{}
-			continue
-		case cut:
-			q.spoiled++
-		case q.failing.IsZero():
-			q.failing = time.Now()
-		}
-		if q.spoiled >= maxCuts || !cut && (time.Since(q.failing) > failureTimeout || final(fault)) {
-			q.givenUp = fault
+		if q.fault != nil {
+			q.fault, q.faults, again = nil, q.faults+1, append(again, q)
 		}
 	}
-	return faults
+	return again
 }
 
 // describe completes the manifest after the cut.

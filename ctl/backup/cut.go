@@ -31,14 +31,15 @@ var (
 	errKeepComing = errors.New("queues that pass messages on are declared faster than they can be watched")
 )
 
-// cut leaves each queue with the blocks of the backup, or at least one queue with a fault.
-func (c *creation) cut(ctx context.Context, b *archive.Backup) error {
+// cut leaves each queue with the blocks of the backup, or at least one queue with a fault. The last one is completed
+// for all queues without a fault.
+func (c *creation) cut(ctx context.Context, b *archive.Backup, last bool) error {
 	earlier, _, err := catalogIfAny(ctx, c.cluster)
 	if err != nil {
 		return err
 	}
 	defer c.unwatch(ctx)
-	if err := c.watch(ctx, b); err != nil || c.faulty() {
+	if err := c.watch(ctx, b); err != nil || c.faulty() && !last {
 		return err
 	}
 	queues := c.readable()
@@ -143,10 +144,8 @@ func (c *creation) judgeDeleted(q *source) {
 	switch {
 	case q.idle:
 		delete(c.queues, q.ID)
-	case q.Moves && c.cuts >= maxCuts:
-		q.fault, q.givenUp = nil, errDeleted
 	case q.Moves || c.cuts <= cutsForDeletions:
-		q.fail(errDeleted)
+		q.fault = errDeleted
 	default:
 		delete(c.queues, q.ID)
 		c.deleted = append(c.deleted, archive.Name{VHost: q.VHost, Name: q.Name})

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -60,6 +61,8 @@ type Restored struct {
 	Failures []string
 	// Rival is the way on if another restore has taken some of those queues, so that a repeat does not go on with them.
 	Rival string
+	// Refused: the one queue that was asked for cannot be declared, and the cluster keeps no unfinished restore.
+	Refused bool
 }
 
 // RestoredQueue is the account of a queue that was to get messages.
@@ -159,6 +162,9 @@ func (r *restoration) perform(ctx context.Context, sh *shelf) (_ *Restored, err 
 	} else {
 		err = r.carryOut(ctx)
 		r.filler.countFailed(ctx)
+		if r.out.Refused = (err == nil || final(err)) && r.nothingToResume(); r.out.Refused {
+			err = cmp.Or(err, r.run.end(ctx))
+		}
 	}
 	if err == nil && !r.DryRun {
 		r.targets.count(ctx)
@@ -179,6 +185,14 @@ func (r *restoration) perform(ctx context.Context, sh *shelf) (_ *Restored, err 
 		}
 	}
 	return &r.out, nil
+}
+
+// nothingToResume reports whether the restore is of one queue, and has found no queue to begin in. Its record then
+// holds nothing, and would stay for ever when the operator goes on with another name.
+func (r *restoration) nothingToResume() bool {
+	return r.Queue != "" && slices.ContainsFunc(r.queues.all, func(q *destination) bool {
+		return q.id == 0 && r.queues.current(q).ID == 0
+	})
 }
 
 // carryOut is a restore after its plan. The record of the run goes last, so that every interruption leaves it.

@@ -290,6 +290,9 @@ func (c *backupCall) sayRestored(r *backup.Restored, dryRun bool) error {
 	c.say("%s %d messages in %d queues, and %d definitions, from backup %s", verb, all.Messages, len(r.Queues), r.Definitions,
 		r.Backup.ID)
 	switch {
+	case r.Refused:
+		return errorf(exitUnavailable, "%s\nNo message was restored",
+			strings.Join(slices.Concat(r.Losses, r.Failures), "\n"))
 	case r.Rival != "":
 		return errorf(exitUnavailable, "%s\n%s", strings.Join(slices.Concat(r.Losses, r.Failures), "\n"), r.Rival)
 	case len(r.Failures) > 0:

@@ -183,3 +183,26 @@ func TestRestoreSaysThatAQueueWasDeleted(t *testing.T) {
 		says(t, r.Failures, "the queue was deleted during the restore")
 	})
 }
+
+func TestRefusedQueueLeavesNoUnfinishedRestore(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		n, b := purgedAfterBackup(t)
+		id, ch := "", n.channel()
+		for _, name := range []string{"transient", "exclusive"} {
+			_, err := ch.QueueDeclare(name, name != "transient", false, name == "exclusive", false, nil)
+			must(t, err)
+		}
+		must(t, n.importDefinitions(
+			`{"parameters":[{"vhost":"/","component":"vhost-limits","name":"limits","value":{"max-queues":3}}]}`))
+		for _, name := range []string{"transient", "exclusive", "beyond the limit"} {
+			aside := backup.Selection{ID: id, Queue: "q", ToQueue: name}
+			r, err := b.tryRestore(t.Context(), backup.RestoreOptions{Selection: aside})
+			must(t, err)
+			says(t, r.Failures, "no durable queue of this name")
+			id = r.Backup.ID
+			if caveats := b.create().Caveats; len(caveats) > 0 {
+				t.Errorf("%s: %q", name, caveats)
+			}
+		}
+	})
+}

@@ -11,6 +11,7 @@ import (
 	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/transfer"
+	"warren/dataplane/door"
 	"warren/retry"
 )
 
@@ -22,6 +23,8 @@ const (
 	windowsPerRun = 50
 	// idle is how long a message is waited for that was counted: it may have expired.
 	idle = 250 * time.Millisecond
+	// recountInterval is how often a run looks whether the messages that it waits for still exist.
+	recountInterval = time.Second
 	// publishAttempts is how often a message is published before it counts as being in the way.
 	publishAttempts = 3
 )
@@ -46,7 +49,8 @@ func (c *carrier) close() {
 	c.to.Close()
 }
 
-// carry moves count messages of a queue, the first of which may have been got on source already.
+// carry moves count messages of a queue, the first of which may have been got on source already. It ends early when the
+// queue is empty, because counted messages can expire or be removed. The caller closes source.
 func (c *carrier) carry(ctx context.Context, source *outbound.Channel, name string, count int, got []outbound.Received) error {
 	to := c.addresser(name)
 	defer to.close()
@@ -63,9 +67,10 @@ func (c *carrier) carry(ctx context.Context, source *outbound.Channel, name stri
 		deliveries := c.deliveryCounts(t.queue)
 		flow := bridge.Flow{
 			Source: source, Queue: name, Got: got, Open: to.open, Prepare: to.prepare, Mode: transfer.OnConfirm, Idle: idle,
-			Attempts: publishAttempts, Refused: c.refused,
-			Started: func() { started = true; c.ledger.update(name, func(t *tally) { t.touched = true }) },
-			Moved:   func(n int) { moved += n; c.ledger.moved(name, n); c.moved(n) },
+			Attempts: publishAttempts, Refused: c.refused, Recount: recountInterval,
+			CancelReorders: t.Type == quorum && deliveries.limit < 0 && !outbound.TakesResends(c.from.Server),
+			Started:        func() { started = true; c.ledger.update(name, func(t *tally) { t.touched = true }) },
+			Moved:          func(n int) { moved += n; c.ledger.moved(name, n); c.moved(n) },
 			Address: func(d *outbound.Received) bridge.Letter {
 				largest = max(largest, len(d.Body)+len(d.Properties))
 				taken = load{taken.messages + 1, taken.bytes + uint64(len(d.Body))}
@@ -82,6 +87,8 @@ func (c *carrier) carry(ctx context.Context, source *outbound.Channel, name stri
 		asked := min(int(flow.Count), moved+flow.Window)
 		orderly := !started || errors.Is(err, ctx.Err()) // a run that is told to end reads what it has asked for
 		unread := err != nil && deliveries.limit >= 0 && (source.Err() != nil || !orderly && len(deliveries.counts) < asked)
+		// A delivery that crosses the cancel of a short run goes back, too. It is fresh, so only a limit of 0 drops it.
+		unread = unread || err == nil && moved < int(flow.Count) && deliveries.limit == 0
 		c.ledger.update(name, func(t *tally) {
 			t.size, t.taken = max(largest, t.size/2), taken
 			if deliveries.giveBack(t, moved); unread {
@@ -92,10 +99,14 @@ func (c *carrier) carry(ctx context.Context, source *outbound.Channel, name stri
 			c.noteFull(t, err)
 			return attemptError{err}
 		}
-		if err != nil || moved < int(flow.Count) {
+		if err != nil || moved < int(flow.Count) || moved == count {
 			return err
 		}
-		count, got = count-moved, nil
+		now, err := source.QueueDeclare(door.QueueDeclare{Name: name, Passive: true})
+		if err != nil {
+			return fmt.Errorf("count it again: %w", err)
+		}
+		count, got = min(count-moved, int(now.Messages)), nil
 	}
 	return nil
 }

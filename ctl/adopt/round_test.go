@@ -343,3 +343,49 @@ func TestOnlyAForeignSourceGetsTimeForTheLastAcknowledgement(t *testing.T) {
 		}
 	})
 }
+
+// Of 5,000 counted messages three are left, and a publisher adds ten a second, so the source is never idle.
+func TestMoveDoesNotWaitForMessagesThatHaveVanished(t *testing.T) {
+	for name, row := range map[string]struct {
+		kind     string
+		size     uint64
+		toWarren bool
+	}{
+		"switch":           {"classic", 1, true},
+		"back":             {"classic", 1, false},
+		"without a cancel": {quorum, 1, true},
+		"in short runs":    {"classic", windowBytes, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withClusters(t, func(t *testing.T, c *clusters) {
+				c.declare("q", rabbit.Table{"x-queue-type": row.kind})
+				c.listed[0].Messages, c.listed[0].Bytes = 1, row.size
+				from, to, sent := c.here, c.old, "abc"
+				if row.toWarren {
+					from, to = to, from
+				}
+				from.Publish("", "q", sent)
+				worker, ended := c.carrier(row.toWarren), make(chan error, 1)
+				source, err := worker.from.Channel()
+				bt.Check(t, err)
+				to.Queues.Hold(to.ID("q")) // more is published while the run waits for its last confirms
+				go func() { ended <- worker.carry(t.Context(), source, "q", 5000, nil) }()
+				ch, _ := from.Channel()
+				for i := 0; len(ended) == 0 && i < 50; i++ {
+					bt.Check(t, ch.Publish("", "q", false, false, rabbit.Publishing{Body: []byte{'A' + byte(i)}}))
+					if sent += string('A' + rune(i)); i == 15 {
+						to.Queues.Release(to.ID("q"))
+					}
+					bt.Pass(100 * time.Millisecond)
+				}
+				if len(ended) == 0 {
+					t.Error("the move still waits after five seconds")
+				}
+				bt.Check(t, <-ended)
+				source.Close()
+				c.cut(row.toWarren)
+				to.Holds("q", sent)
+			})
+		})
+	}
+}

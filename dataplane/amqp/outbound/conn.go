@@ -66,10 +66,12 @@ type Conn struct {
 	drained  *sync.Cond // out has shrunk, a window has room, an answer is awaited, or the connection or a channel has ended
 	out      []byte
 	channels map[uint16]*Channel
-	awaited  int       // answers
-	lastAck  time.Time // of any channel
-	blocked  string
-	err      error
+	awaited  int // answers
+	// admitting: the reader waits in Window.admit.
+	admitting bool
+	lastAck   time.Time // of any channel
+	blocked   string
+	err       error
 }
 
 // Connect logs in over nc, which it closes if it fails. The caller bounds the handshake with a deadline on nc. A refusal is an *Error.

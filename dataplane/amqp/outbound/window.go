@@ -89,6 +89,13 @@ func (w *Window) Starved() bool {
 	return w.starved
 }
 
+// Congested reports whether a delivery waits for room in any window of the connection. A call could overflow that.
+func (w *Window) Congested() bool {
+	w.ch.conn.mu.Lock()
+	defer w.ch.conn.mu.Unlock()
+	return w.ch.conn.admitting
+}
+
 // Close releases all that the window holds. Later deliveries are thrown away.
 func (w *Window) Close() {
 	w.ch.conn.mu.Lock()
@@ -118,7 +125,8 @@ func (w *Window) fits(bytes, factor int64) bool {
 // connection's reader calls it with conn.mu held.
 func (w *Window) admit(properties, body int64) (s *Spooled, keep bool) {
 	c := w.ch.conn
-	defer func() { w.starved = false }()
+	c.admitting = true
+	defer func() { w.starved, c.admitting = false, false }()
 	for !w.overflowed && w.ch.usable() == nil {
 		factor := int64(1)
 		if c.awaited > 0 {

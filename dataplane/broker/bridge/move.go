@@ -73,6 +73,12 @@ type Flow struct {
 	Idle time.Duration
 	// Drained, if not nil, says for Idle whether the queue is empty.
 	Drained func() (bool, error)
+	// Recount, if not 0, is how often the run asks for the queue's length, to end without an error when that is 0.
+	// Counted messages can vanish, and a publisher that makes up for them slowly never lets the run be idle.
+	Recount time.Duration
+	// CancelReorders: the source puts the deliveries that cross a cancel behind all others. A run that ends by Recount
+	// then leaves its consumer to the closing of the channel, which returns them in order.
+	CancelReorders bool
 	// Pause, when it is closed, ends the run without an error as soon as all that was delivered has been moved.
 	Pause <-chan struct{}
 
@@ -102,7 +108,7 @@ var (
 // given before it ends, and keeps a message that the destination refuses.
 func (f *Flow) Run(ctx context.Context) error {
 	r := &run{Flow: f, transfer: transfer.New[Letter](f.Mode, f.Count, f.Window)}
-	r.alarm.refused = f.Refused
+	r.alarm.refused, r.recount = f.Refused, time.Tick(f.Recount)
 	if f.Progress == nil {
 		f.Progress = Unwatched()
 	}
@@ -155,6 +161,8 @@ type run struct {
 	acked      int64
 	lastRepeat uint64 // the tag of the last redelivery, until that is acknowledged; see sendAcks
 	ending     bool
+	recount    <-chan time.Time
+	abandoned  bool // the consumer is left to the closing of the channel, with all further deliveries
 	overflowed bool // the window has thrown away deliveries behind those that were taken
 	alarm      alarmWatch
 	answered   func() // see outbound.Budget.Ask
@@ -318,6 +326,9 @@ func (r *run) advance() error {
 
 // take adds deliveries to the transfer. held: the window has counted them.
 func (r *run) take(deliveries []outbound.Received, held bool) {
+	if r.abandoned {
+		return
+	}
 	for i := range deliveries {
 		d := &deliveries[i]
 		r.Sizes.note(int64(len(d.Properties) + d.BodySize()))
@@ -364,6 +375,8 @@ func (r *run) await(ctx context.Context) error {
 	case <-turn:
 	case <-quiet:
 		return then()
+	case <-r.recount:
+		return r.endIfCaughtUp()
 	case <-pause:
 		return r.unsubscribe()
 	case <-ctx.Done():
@@ -384,6 +397,24 @@ func (r *run) endIfEmpty() error {
 		return closed("source", err)
 	}
 	return r.unsubscribe()
+}
+
+// endIfCaughtUp takes no more from a queue that is empty. It asks only while the run waits for the source.
+func (r *run) endIfCaughtUp() error {
+	if r.consumer == "" || r.transfer.UnderWay() >= r.prefetch || r.held.Congested() {
+		return nil
+	}
+	q, err := r.Source.QueueDeclare(door.QueueDeclare{Name: r.Queue, Passive: true})
+	switch {
+	case err != nil || q.Messages > 0 || q.Consumers == 0: // RabbitMQ answers with zeroes while a leader is slow
+		return closed("source", err)
+	case !r.CancelReorders:
+		return r.unsubscribe()
+	}
+	deliveries, _ := r.Source.Deliveries() // a cancel by the source ends the run no sooner
+	r.take(deliveries, true)
+	r.consumer, r.abandoned = "", true
+	return nil
 }
 
 func (r *run) publish() error {

@@ -44,15 +44,15 @@ type job struct {
 	since    time.Time // when the first step with that version began
 	refused  time.Time // since when the import before the cut has been failing; zero if it has not
 	steady   bool      // the last step has ended well
-	// inDoubtSince is when the job was taken from a node that may still be at work; zero once that holds nothing.
-	inDoubtSince time.Time
+	// takenOver is when the job was taken from a node that may still be at work; zero once that holds nothing.
+	takenOver time.Time
 }
 
 // Job moves the messages of the virtual host of p, whatever the later versions of p ask for.
 func (s *Service) Job(p *state.Parameter, ledgers *Ledgers) bridge.Job {
 	j := &job{Service: s, vhost: p.Vhost, term: p.Term, ledger: ledgers.of(p)}
 	if p.Doubt {
-		j.inDoubtSince = time.Now()
+		j.takenOver = time.Now()
 	}
 	return bridge.Job{
 		Key: bridge.Key{Kind: p.Component, VHost: p.Vhost, Name: p.Name}, Version: strconv.FormatUint(p.Term, 10), Retry: glance, Run: j.run,

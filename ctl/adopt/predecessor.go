@@ -7,44 +7,34 @@ import (
 	"strings"
 	"time"
 
+	"warren/dataplane/broker/bridge"
 	"warren/metadata/parameter"
 )
 
 // A mover that was declared down may hold messages of the old cluster without having a consumer there: it cancels that
 // before it ends. They come back only with the end of its connection, and later messages must not be moved before them.
 
-const (
-	// lastWork is how long after the takeover such a mover may go on, or wake up, before its silence begins to count.
-	lastWork = 20 * time.Second
-	// withoutHeartbeat stands in for the old cluster's patience with a connection that has no heartbeats.
-	withoutHeartbeat = 2 * time.Minute
-)
+// lastWork is how long after the takeover such a mover may go on, or wake up, before its silence begins to count.
+const lastWork = 20 * time.Second
 
 var errPredecessor = errors.New("the mover before this one fell silent, and the old cluster still has its connection")
 
 // predecessorGone refuses while a mover that was declared down may hold messages of the source.
 func (j *job) predecessorGone(ctx context.Context, r record, from side) error {
 	source, isOld := from.(old)
-	if j.inDoubtSince.IsZero() || !isOld || r.Phase != parameter.Copying && r.Phase != parameter.Cutting {
+	if j.takenOver.IsZero() || !isOld || r.Phase != parameter.Copying && r.Phase != parameter.Cutting {
 		return nil
 	}
-	if time.Since(j.inDoubtSince) < lastWork+source.longestSilence() {
+	lost := bridge.LostConnection{At: j.takenOver, Grace: lastWork}
+	if time.Now().Before(lost.ClosedBy(source.firstURI())) {
 		if connected, err := source.hasMover(ctx); err != nil {
 			return err
 		} else if connected {
 			return errPredecessor
 		}
 	}
-	j.inDoubtSince = time.Time{}
+	j.takenOver = time.Time{}
 	return nil
-}
-
-// longestSilence is after how long RabbitMQ has closed a mover's connection.
-func (o old) longestSilence() time.Duration {
-	if heartbeat := o.firstURI().Options().Heartbeat; heartbeat > 0 {
-		return 3 * heartbeat
-	}
-	return withoutHeartbeat
 }
 
 // hasMover reports whether the old cluster has a connection that may be of a mover on a node that is down. Without

@@ -20,12 +20,12 @@ func TestMoverWaitsForTheConnectionOfItsSilentPredecessor(t *testing.T) {
 		"a client":           {`[{"name":"a -> b","vhost":"v","user":"guest","client_properties":{"product":"pika"}}]`, time.Second, nil},
 		"long ago":           {mover, time.Minute, nil},
 	} {
-		j := &job{inDoubtSince: time.Now().Add(-c.since)}
+		j := &job{takenOver: time.Now().Add(-c.since)}
 		var r record
 		r.Phase = parameter.Copying
 		err := j.predecessorGone(t.Context(), r, listing(t, map[string]string{"/api/connections": c.connections}))
-		if !errors.Is(err, c.want) || j.inDoubtSince.IsZero() != (c.want == nil) {
-			t.Errorf("%s: %v; in doubt since %v", name, err, j.inDoubtSince)
+		if !errors.Is(err, c.want) || j.takenOver.IsZero() != (c.want == nil) {
+			t.Errorf("%s: %v; in doubt since %v", name, err, j.takenOver)
 		}
 	}
 }

@@ -86,14 +86,6 @@ func (s *Service) dialer() bridge.Dialer {
 	return d
 }
 
-// upToDate reports whether every node knows the fields of the record that earlier releases drop.
-func (s *Service) upToDate() bool { return s.enabled(state.FeatureBridges) }
-
-func (s *Service) enabled(flag string) (is bool) {
-	s.View(func(st *state.State) { is = st.FeatureEnabled(flag) })
-	return is
-}
-
 func (s *Service) old(r record) old {
 	return old{
 		vhost: r.vhost, record: r.Adoption, dialer: s.dialer(), last: &s.last, searches: &s.searches, outgoing: s.outgoing,

@@ -102,9 +102,9 @@ func complete(j bridge.Job, first shovel, takenOver bool) bridge.Job {
 	counted := &count{left: settings.Count, known: !settings.WholeQueue, most: math.MaxInt64, short: takenOver}
 	first.count, first.sizes = counted, &bridge.Sizes{}
 	attempts := 0
-	var lost lostConnection
+	var lost bridge.LostConnection
 	if takenOver {
-		lost = lostConnection{at: time.Now(), doubt: j.Wait}
+		lost = bridge.LostConnection{At: time.Now(), Grace: j.Wait}
 	}
 	j.Run = func(ctx context.Context, progress *bridge.Progress) error {
 		s := first
@@ -112,7 +112,7 @@ func complete(j bridge.Job, first shovel, takenOver bool) bridge.Job {
 		if attempts == 0 {
 			s.recallPosition()
 			if settings.WholeQueue && s.Type == Dynamic && s.Memory.countsAgain(s.position.tenure, s.Find) {
-				counted.short, takenOver, lost.at = true, true, time.Now()
+				counted.short, takenOver, lost.At = true, true, time.Now()
 			}
 		}
 		attempts++
@@ -133,7 +133,7 @@ func complete(j bridge.Job, first shovel, takenOver bool) bridge.Job {
 		if err != nil && counted.known {
 			counted.short = true
 			if s.from != nil { // an attempt that did not reach the source has taken nothing
-				lost.at = time.Now()
+				lost.At = time.Now()
 			}
 		}
 		return err

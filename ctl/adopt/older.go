@@ -7,8 +7,8 @@ import (
 	"warren/metadata/state"
 )
 
-// currentMover fails if a node of an earlier release does the work for a virtual host. Its account lacks what clients hold,
-// what the destination has lost, and what has reached a stream since.
+// currentMover fails if a node of an earlier release does the work for a virtual host. Its account lacks what clients
+// hold, what the destination has lost, and what has reached a stream since.
 func (s *Service) currentMover(vhost string) (err error) {
 	s.View(func(st *state.State) {
 		p := st.Adoption(vhost)
@@ -20,4 +20,12 @@ func (s *Service) currentMover(vhost string) (err error) {
 		}
 	})
 	return err
+}
+
+// upToDate reports whether every node knows the fields of the record that earlier releases drop.
+func (s *Service) upToDate() bool { return s.enabled(state.FeatureBridges) }
+
+func (s *Service) enabled(flag string) (is bool) {
+	s.View(func(st *state.State) { is = st.FeatureEnabled(flag) })
+	return is
 }

@@ -235,58 +235,10 @@ func (c *carrier) checkArrival(p passage) {
 	}
 	if threats := p.threats(now, most); len(threats) > 0 {
 		c.ledger.update(t.Name, func(t *tally) {
-			t.dropped += dropped
+			t.missing = max(t.missing, dropped)
 			t.threats = strings.Join(threats, ", ")
 		})
 	}
-}
-
-// loss says what limits have done to a queue's messages, or can do; "" if nothing.
-func (t *tally) loss() string {
-	return strings.Trim(t.lossByDeliveries()+"; "+t.lossByLimits(), "; ")
-}
-
-// followLosses notes what the source has lost since the move began. Its count falls when a copy brings messages back.
-func (t *tally) followLosses() {
-	if t.uncounted {
-		return
-	}
-	before := t.lost
-	if t.lostBefore != nil {
-		before = min(before, *t.lostBefore)
-	}
-	t.lostBefore, t.damaged = &before, t.lost-before
-}
-
-// lossRisk is what --accept needs to give the loss up.
-func (t *tally) lossRisk() string {
-	switch {
-	case t.lossByLimits() == "":
-		return "delivery-limit"
-	case t.lossByDeliveries() == "":
-		return "limits"
-	}
-	return "limits,delivery-limit"
-}
-
-// lossByLimits is the part of loss that the risk "limits" stands for.
-func (t *tally) lossByLimits() string {
-	switch {
-	case t.expired:
-		return "it has expired or was deleted at its source, with the messages that waited there"
-	case t.dropped > 0:
-		return fmt.Sprintf("the other cluster has dropped %d of the %d that it had confirmed: it has %s", t.dropped, t.moved, t.threats)
-	case t.missing > 0:
-		return fmt.Sprintf("the other cluster lacks %d of the %d that it had confirmed: they were removed there, or lost with a node", t.missing, t.moved)
-	case t.damaged > 0:
-		return fmt.Sprintf("Warren has lost %d during the move, to a damaged disk or to the promotion of an unsynchronised mirror", t.damaged)
-	case t.crowded:
-		return "it has outgrown its length limit, by new messages or by those that an interruption has copied twice; " +
-			"the other cluster drops its oldest ones for them, at the next publish at the latest"
-	case t.threats != "":
-		return "the other cluster may have dropped some, or can do so: it has " + t.threats
-	}
-	return ""
 }
 
 // displaced names those of a destination's streams whose retention can remove messages that only they have, to make room for the copy.

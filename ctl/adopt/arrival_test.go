@@ -87,7 +87,7 @@ func (unruled) policies(context.Context) (policies, error) { return policies{}, 
 func TestWhatTheDestinationDropsIsCounted(t *testing.T) {
 	for _, toWarren := range []bool{false, true} {
 		withClusters(t, func(t *testing.T, c *clusters) {
-			from, to, want := c.here, c.old, "{q 5 2 0 the other cluster has dropped 3 of the 5 that it had confirmed: it has max-length 2"
+			from, to, want := c.here, c.old, "{q 5 2 0 the other cluster lacks 3 of the 5 that it had confirmed: it has max-length 2"
 			if toWarren {
 				from, to, want = c.old, c.here, "{q 5 5 0 the other cluster may have dropped some, or can do so: it has max-length 2"
 			}

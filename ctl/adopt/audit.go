@@ -14,9 +14,9 @@ import (
 
 // A round finds only what a consumer would be given. The audit, which ends an account, counts the rest (adoption.md, The account).
 
-// auditPatience is how long a queue may still be listed with messages that have left: RabbitMQ renews the figures of a quorum
-// queue every five seconds.
-const auditPatience = 2 * statisticsLag
+// auditTimeout is how long a queue may still be listed with messages that have left: RabbitMQ renews the figures of a
+// quorum queue every five seconds.
+const auditTimeout = 2 * statisticsLag
 
 // audit notes the messages that are left in the source although no round finds them.
 func (c *carrier) audit(ctx context.Context, from side) error {
@@ -49,7 +49,7 @@ func (c *carrier) audit(ctx context.Context, from side) error {
 		return q.moves() && q.Messages > 0
 	}
 	suspects := names(all, holds)
-	for end := time.Now().Add(auditPatience); len(suspects) > 0 && time.Now().Before(end) && retry.Sleep(ctx, rest/2); {
+	for end := time.Now().Add(auditTimeout); len(suspects) > 0 && time.Now().Before(end) && retry.Sleep(ctx, rest/2); {
 		if _, err := c.round(ctx, suspects, false); err != nil { // they may have just arrived
 			return err
 		}

@@ -121,7 +121,7 @@ func (c *carrier) awaitConfirms(ctx context.Context, t tally) error {
 	c.refused(err)
 	defer c.refused(nil)
 	for c.stalls(t.Name) {
-		if !retry.Sleep(ctx, glance) {
+		if !retry.Sleep(ctx, pollInterval) {
 			return fmt.Errorf("%w: %w", err, ctx.Err())
 		}
 	}

@@ -76,7 +76,7 @@ func (t *tally) sparesAtOnce() bool {
 }
 
 // obstacle says why a queue does not move. It must have a problem.
-func (t *tally) obstacle() string {
+func (t *retries) obstacle() string {
 	if t.nearLimit && t.halted {
 		return fmt.Sprintf("%v; it is not tried again, because the source could soon drop a message at its delivery limit: "+
 			"consume the message there, or remove the cause and run the command with --accept delivery-limit", t.problem)
@@ -99,7 +99,7 @@ func (c *carrier) inherit(t tally) tally {
 	c.ledger.note("what the source has dropped at a delivery limit before this mover took over is not counted")
 	return c.ledger.update(t.Name, func(t *tally) {
 		t.seen = true
-		t.perhapsSpent = found.Phase == parameter.Cutting || slices.Contains(found.Withheld, t.Name)
+		t.perhapsSpent = c.ledger.interrupted(t.Name)
 		if found.Phase == parameter.Settled && t.left > 0 {
 			t.problem, t.skipped, t.halted, t.nearLimit = errInherited, true, true, true
 		}
@@ -107,7 +107,7 @@ func (c *carrier) inherit(t tally) tally {
 }
 
 // lossByDeliveries is the part of loss that the risk "delivery-limit" stands for.
-func (t *tally) lossByDeliveries() string {
+func (t *sourceLosses) lossByDeliveries() string {
 	switch {
 	case t.spent > 0:
 		return fmt.Sprintf("the source has dropped or dead-lettered %d at its delivery limit, after the mover had to give them back; "+

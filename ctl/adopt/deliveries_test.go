@@ -184,7 +184,8 @@ func TestUnreadDeliveriesBehindAFreshOneAreSafe(t *testing.T) {
 }
 
 func TestTwoKindsOfLossNameBothRisks(t *testing.T) {
-	both := tally{queue: queue{Name: "q", Durable: true}, moved: 2, dropped: 1, spent: 1}
+	both := tally{queue: queue{Name: "q", Durable: true}, moved: 2}
+	both.missing, both.spent = 1, 1
 	if _, risk := both.row(); risk != "limits,delivery-limit" {
 		t.Errorf("the risk is %q", risk)
 	}

@@ -94,7 +94,8 @@ func (l *Ledger) noteMissing(t topology, withheld []string) {
 	for _, q := range t.without(topology{Queues: t.there}).Queues {
 		l.update(q.Name, func(t *tally) {
 			if q.moves() && (t.moved > 0 || !whole && slices.Contains(withheld, q.Name)) {
-				t.dropped, t.checked, t.threats = t.moved, t.moved, "deleted the queue during the move, or let it expire"
+				t.missing, t.checked, t.threats = t.moved, t.moved,
+					"deleted the queue during the move, or let it expire"
 			}
 		})
 	}

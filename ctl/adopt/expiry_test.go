@@ -18,7 +18,7 @@ func TestQueueThatTheDestinationHasLostIsInTheAccount(t *testing.T) {
 	c.ledger.moved("kept", 3)
 	c.ledger.noteMissing(aligned, nil)
 	c.ledger.moved("lost", 2)
-	bt.Says(t, c.account("lost").Problem, "dropped 3 of the 5 that it had confirmed: it has deleted the queue")
+	bt.Says(t, c.account("lost").Problem, "lacks 3 of the 5 that it had confirmed: it has deleted the queue")
 	if others := c.account("kept").Problem + c.account("new").Problem; others != "" {
 		t.Error(others)
 	}

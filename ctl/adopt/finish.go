@@ -15,8 +15,8 @@ import (
 	"warren/retry"
 )
 
-// recountPatience is how long a finish waits for the mover to count the streams.
-const recountPatience = 2*auditPatience + statusLimit
+// recountTimeout is how long a finish waits for the mover to count the streams.
+const recountTimeout = 2*auditTimeout + statusLimit
 
 // Finish answers admin.FinishAdoption.
 func (s *Service) Finish(ctx context.Context, c admin.AdoptionChange) error {
@@ -159,8 +159,8 @@ func (s *Service) streamsCopied(ctx context.Context, vhost string, streams []str
 // ended, or else compares the streams.
 func (s *Service) leftInStreams(ctx context.Context, vhost string, streams []string) ([]string, error) {
 	account, err := s.askMover(ctx, admin.AdoptionVersion{VHost: vhost, Retry: true})
-	for end := time.Now().Add(recountPatience); err == nil && account.Accounts && !account.Complete; {
-		if time.Now().After(end) || !retry.Sleep(ctx, glance) {
+	for end := time.Now().Add(recountTimeout); err == nil && account.Accounts && !account.Complete; {
+		if time.Now().After(end) || !retry.Sleep(ctx, pollInterval) {
 			return nil, fmt.Errorf("the streams cannot be counted: %s", cmp.Or(account.Problem, "messages are still moving"))
 		}
 		account, err = s.Account(ctx, vhost)

@@ -18,17 +18,18 @@ import (
 )
 
 const (
-	// glance is the time between two looks at the record, and between two attempts while clients wait.
-	glance = 50 * time.Millisecond
+	// pollInterval is the time between two looks at the record, and between two attempts while clients wait.
+	pollInterval = 50 * time.Millisecond
 	// rest is the least time between two sweeps, and between other attempts.
 	rest = time.Second
 	// copyRounds ends the copying where publishers are as fast as the mover.
 	copyRounds = 10
-	// cutPatience is how long a cut may keep failing before publishers are let in again; cutLimit, how long one attempt may take.
-	cutPatience = 5 * time.Second
-	cutLimit    = 30 * time.Second
-	// returnPatience is how long a move that was called off may stand still before it is dropped, at the price of order.
-	returnPatience = 15 * time.Second
+	// cutoverTimeout is how long a cut may keep failing before publishers are let in again; cutLimit, how long one
+	// attempt may take.
+	cutoverTimeout = 5 * time.Second
+	cutLimit       = 30 * time.Second
+	// stallTimeout is how long a move that was called off may stand still before it is dropped, at the price of order.
+	stallTimeout = 15 * time.Second
 	// obeyLimit is how long nodes have to close their clients' connections.
 	obeyLimit = 10 * time.Second
 )
@@ -55,7 +56,8 @@ func (s *Service) Job(p *state.Parameter, ledgers *Ledgers) bridge.Job {
 		j.takenOver = time.Now()
 	}
 	return bridge.Job{
-		Key: bridge.Key{Kind: p.Component, VHost: p.Vhost, Name: p.Name}, Version: strconv.FormatUint(p.Term, 10), Retry: glance, Run: j.run,
+		Key: bridge.Key{Kind: p.Component, VHost: p.Vhost, Name: p.Name}, Version: strconv.FormatUint(p.Term, 10),
+		Retry: pollInterval, Run: j.run,
 		About: j.ledger,
 		Clean: func(context.Context, *bridge.Progress) error {
 			if now := s.parameter(p.Vhost); now == nil || now.Term != p.Term {
@@ -84,7 +86,10 @@ func (j *job) run(ctx context.Context, progress *bridge.Progress) error {
 	return ctx.Err()
 }
 
-var errStandstill = errors.New("the move that was called off makes no progress")
+var (
+	errStalled    = errors.New("the move that was called off makes no progress")
+	errNewResults = errors.New("the record lacks results of the move")
+)
 
 // step does what a version of the record asks for, until there is another version.
 func (j *job) step(ctx context.Context, r record) error {
@@ -96,7 +101,7 @@ func (j *job) step(ctx context.Context, r record) error {
 		if takesOver {
 			j.ledger.takeOver(r.Adoption)
 			j.ledger.note(fmt.Sprintf("node %s has taken the work over: found and moved leave out what was moved before that, "+
-				"and nobody has checked that the destination still has it", j.Self))
+				"and it has not checked that the destination still has it", j.Self))
 		}
 		j.Log.Info("adoption phase begins", "vhost", j.vhost, "home", r.home(), "phase", r.Phase, "withheld", len(r.Withheld))
 	}
@@ -109,43 +114,55 @@ func (j *job) step(ctx context.Context, r record) error {
 		retry.Sleep(ctx, rest)
 	}
 	watching.Go(func() {
-		for retry.Sleep(current, glance) {
+		for retry.Sleep(current, pollInterval) {
 			if p := j.parameter(j.vhost); p == nil || p.Version != r.version {
 				cancel(nil)
-			} else if r.Return && j.ledger.idleFor() > returnPatience {
-				cancel(errStandstill)
+			} else if r.Return && j.ledger.idleFor() > stallTimeout {
+				cancel(errStalled)
 			}
 		}
 	})
 	next, err := j.work(current, r)
 	j.steady = err == nil
 	switch {
-	case err != nil && r.Return && (errors.Is(context.Cause(current), errStandstill) || j.standsStill()):
+	case err != nil && r.Return && (errors.Is(context.Cause(current), errStalled) || j.stalls()):
 		j.Log.Warn("move dropped; its messages return out of order", "vhost", j.vhost, "error", err)
 		next = r.SettledAt(r.Here)
 	case err != nil && current.Err() != nil:
 		return nil
 	case err != nil && j.overdue(r):
 		return errors.Join(err, j.retreat(ctx, r))
+	case errors.Is(err, errNewResults):
+		next = r.Adoption
 	case err != nil:
+		// In the other phases, a new version of the record would begin the move, or the cutover's timeout, anew.
+		if _, differs := j.report(r); differs && (r.Phase == parameter.Copying || r.Phase == parameter.Settled) {
+			return errors.Join(err, j.save(ctx, r))
+		}
 		return err
 	}
 	j.progress.Connected("", "")
 	r.Adoption = next
-	if _, err = j.Propose(ctx, r.update()); errors.Is(err, state.ErrStale) {
-		return nil
-	}
-	return err
+	return j.save(ctx, r)
 }
 
-// standsStill says whether a move comes no nearer to its end. One that cannot import goes on copying.
-func (j *job) standsStill() bool {
-	return j.ledger.idleFor() > returnPatience || !j.refused.IsZero() && time.Since(j.refused) > returnPatience
+// save writes the record with the results so far. If somebody else has changed it, the next step reads that.
+func (j *job) save(ctx context.Context, r record) error {
+	r.Report, _ = j.report(r)
+	if _, err := j.Propose(ctx, r.update()); !errors.Is(err, state.ErrStale) {
+		return err
+	}
+	return nil
+}
+
+// stalls says whether a move comes no nearer to its end. One that cannot import goes on copying.
+func (j *job) stalls() bool {
+	return j.ledger.idleFor() > stallTimeout || !j.refused.IsZero() && time.Since(j.refused) > stallTimeout
 }
 
 // overdue says whether clients have waited long enough for a cut that fails.
 func (j *job) overdue(r record) bool {
-	return r.Phase == parameter.Cutting && time.Since(j.since) > cutPatience
+	return r.Phase == parameter.Cutting && time.Since(j.since) > cutoverTimeout
 }
 
 // work carries out a phase and returns the next one.
@@ -303,7 +320,7 @@ func (j *job) obeyed(ctx context.Context, r record) error {
 			if answer.Obeys {
 				break
 			}
-			if !retry.Sleep(ctx, glance/10) {
+			if !retry.Sleep(ctx, pollInterval/10) {
 				return fmt.Errorf("node %s has not closed its clients' connections yet", n.Name)
 			}
 		}
@@ -334,6 +351,9 @@ func (j *job) sweep(ctx context.Context, c *carrier, from, to side, r record) er
 		}
 		if err != nil {
 			return err
+		}
+		if _, differs := j.report(r); differs { // the report is complete only when it would outlast this node
+			return errNewResults
 		}
 		if audited {
 			done()
@@ -428,6 +448,5 @@ func (j *job) retreat(ctx context.Context, r record) error {
 		split = names(all, queue.moves)
 	}
 	r.Phase, r.Withheld = parameter.Copying, slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.Withheld, split))))
-	_, err := j.Propose(ctx, r.update())
-	return err
+	return j.save(ctx, r)
 }

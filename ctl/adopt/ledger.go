@@ -19,8 +19,8 @@ import (
 	"warren/metadata/state"
 )
 
-// queuePatience is how long a move waits for a queue that is down or has a consumer, before it goes on without it.
-const queuePatience = 20 * time.Second
+// queueTimeout is how long a move waits for a queue that is down or has a consumer, before it goes on without it.
+const queueTimeout = 20 * time.Second
 
 // attemptPauses are the waits between attempts that took messages and gave them back. Each such attempt counts against a delivery limit, so
 // the one after the last pause is the last.
@@ -44,43 +44,36 @@ type Ledger struct {
 
 	inherited *parameter.Adoption // the record when this mover took the move over; nil if it has not
 
-	sweeping  bool      // the destination serves the clients
-	told      bool      // somebody has got the complete account
-	former    []*Ledger // of earlier moves, which nobody has got
-	uncounted *Ledger   // of a move that was dropped, until its destination has been counted
+	sweeping bool // the destination serves the clients
+	shown    bool // somebody has got the complete report
+	// earlier are the results of the workers before this one, and of the moves before former.
+	earlier   []result
+	former    *Ledger // of the move before this one, if nobody has got its report
+	uncounted bool    // former was dropped before its cutover, and its destination has yet to be counted
 }
 
-// tally is one queue's part of the ledger.
+// tally is one queue's part of the ledger: how far its messages have come.
 type tally struct {
-	queue              // as it was listed last
+	queue // as it was listed last
+	retries
+	sourceLosses
+	arrivals
+
 	found, moved, left uint64
 	hidden             uint64      // left where no round finds them; see audit
-	checked, dropped   uint64      // among moved: held against the destination's limits, and missing there; see checkArrivals
-	missing            uint64      // among moved: not at the destination, although the source would have kept them; see noteShortfall
-	shortfall          uint64      // the same, for whatever reason
-	lostBefore         *uint64     // the source's own count of losses when the move first read it; nil: it has not
-	damaged            uint64      // by how much that count has grown
-	spent              uint64      // given back with no delivery left, so the source has dropped them
-	firstLength        uint64      // at the source, when this mover began to take its messages
-	taken              load        // from the source, repeats included
-	crowded            bool        // see crowds
-	perhapsSpent       bool        // such messages may have gone back unseen: unread, or from the mover before this one
-	lastDeliveries     bool        // the last run has met a message that one return would cost
-	seen               bool        // by a mover that has taken over; see inherit
-	sharded            bool        // it has been behind a hash exchange, so it may have got other queues' messages, and they its own
-	unchecked          bool        // the destination could not be counted
-	mixed              bool        // its count there can include dead letters; see noteLetters
-	expiries           expiries    // of the moved messages
-	threats            string      // the destination's limits that drop its messages
-	checkpoint         *checkpoint // of a stream; nil: it has to be compared
 	awaitsCopy         bool        // as of the last audit
-	touched            bool        // its oldest messages may have left
+	checkpoint         *checkpoint // of a stream; nil: it has to be compared
 	size               int         // of its messages, as far as known; 0: unknown
-	carried            time.Time   // when the mover last consumed from it
-	used               time.Time   // when the mover last kept it from expiring
-	expired            bool        // at its source, while messages may have waited there
-	swept              bool        // it was counted after its clients had left, so none of them has emptied or deleted it
+	lastDeliveries     bool        // the last run has met a message that one return would cost
+	seen               bool        // by a worker that has taken over; see inherit
+	touched            bool        // its oldest messages may have left
+	swept              bool        // it was counted after its clients had left, so none of them has emptied it
+	carried            time.Time   // when the worker last consumed from it
+	used               time.Time   // when the worker last kept it from expiring
+}
 
+// retries say whether and when a queue that has failed is tried again.
+type retries struct {
 	problem  error // of the last attempt
 	since    time.Time
 	attempts int // that gave messages back, since the last progress
@@ -99,13 +92,17 @@ func (l *Ledger) locked(f func()) {
 	f()
 }
 
-// begin starts a new account for a new move, or when messages flow the other way.
+// begin starts a new account for a new move, or when messages flow the other way. A new worker continues the record's
+// report.
 func (l *Ledger) begin(a parameter.Adoption) {
 	newMove, sweeping := a.Phase == parameter.Preparing, a.Phase == parameter.Settled
 	toWarren := a.Here == sweeping
 	l.locked(func() {
+		if l.progress.IsZero() {
+			l.toWarren, l.shown, l.earlier = a.Report.ToWarren, a.Report.Shown, slices.Clone(a.Report.Queues)
+		}
 		if newMove || toWarren != l.toWarren {
-			l.keepUntold(sweeping)
+			l.keepUnshown(sweeping)
 			l.toWarren, l.whole, l.queues, l.notes, l.faults = toWarren, newMove, map[string]*tally{}, nil, nil
 			l.delays, l.unseen, l.inherited = nil, nil, nil
 		}
@@ -217,7 +214,7 @@ func (l *Ledger) failed(name string, err error) (skipped bool) {
 		var stuck *bridge.Stuck
 		switch {
 		case !errors.As(err, new(attemptError)):
-			t.skipped = t.skipped || time.Since(t.since) > queuePatience
+			t.skipped = t.skipped || time.Since(t.since) > queueTimeout
 		case t.attempts >= len(attemptPauses), t.sparesAtOnce(), errors.As(err, &stuck) && lasting(stuck.Cause, t.queue):
 			t.skipped, t.halted = true, true
 			t.attempts++
@@ -298,7 +295,7 @@ func (t *tally) row() (row info.QueueAccount, risk string) {
 		return row, risk
 	}
 	left := t.left + t.hidden
-	row = info.QueueAccount{Queue: t.Name, Found: max(t.found, t.moved+left), Moved: t.moved - max(t.dropped, t.missing), Left: left}
+	row = info.QueueAccount{Queue: t.Name, Found: max(t.found, t.moved+left), Moved: t.moved - t.missing, Left: left}
 	switch {
 	case t.problem != nil:
 		row.Problem = t.obstacle()
@@ -311,12 +308,12 @@ func (t *tally) row() (row info.QueueAccount, risk string) {
 	case t.capacity > 0 && t.left > 0:
 		row.Problem = "it is full in the other cluster; its messages follow as there is room"
 	}
-	switch loss := t.loss(); {
-	case loss == "":
+	switch r, _ := t.result(); {
+	case r.Risks == "":
 	case row.Problem != "" || left > 0:
-		row.Problem = strings.TrimPrefix(row.Problem+"; "+loss, "; ")
+		row.Problem = strings.TrimPrefix(row.Problem+"; "+r.Reason, "; ")
 	default:
-		row.Problem, risk = loss, t.lossRisk()
+		row.Problem, risk = r.Reason, r.Risks
 	}
 	return row, risk
 }
@@ -355,14 +352,12 @@ func (l *Ledger) Answer(v admin.AdoptionVersion, out *admin.NodeAdoption) {
 	}
 	if v.Account {
 		out.Queues = append(out.Queues, l.delays.rows()...)
-		out.Notes = slices.Concat(out.Notes, l.delays.notes(), l.vanished(), l.shortfalls())
+		out.Notes = slices.Concat(out.Notes, l.delays.notes(), l.vanished())
 		if l.unseen != nil {
 			out.Notes = append(out.Notes, l.unseen.Error())
 		}
-		for _, former := range l.former {
-			former.addLosses(out)
-		}
-		l.told = l.told || out.Complete
+		l.addResults(out)
+		l.shown = l.shown || out.Complete
 	}
 	if out.Problem == "" && len(l.faults) > 0 {
 		out.Problem = l.faults[0]

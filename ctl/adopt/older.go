@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
 
@@ -16,7 +17,8 @@ func (s *Service) currentMover(vhost string) (err error) {
 			return
 		}
 		if n, ok := st.Node(p.Runner.Node); ok && !slices.Contains(n.Versions.Features, state.FeatureRelease3) {
-			err = fmt.Errorf("node %s moves its messages, and runs an earlier release, which cannot count all of them: upgrade that node first", n.Name)
+			err = fmt.Errorf("node %s moves its messages, and runs an earlier release, which cannot count all of "+
+				"them: upgrade that node first", n.Name)
 		}
 	})
 	return err
@@ -28,4 +30,12 @@ func (s *Service) upToDate() bool { return s.enabled(state.FeatureBridges) }
 func (s *Service) enabled(flag string) (is bool) {
 	s.View(func(st *state.State) { is = st.FeatureEnabled(flag) })
 	return is
+}
+
+// report is Ledger.report, once all nodes keep it in the record. Until then it is only in the worker's memory.
+func (j *job) report(r record) (_ parameter.MoveReport, differs bool) {
+	if !j.enabled(state.FeatureRelease4) {
+		return r.Report, false
+	}
+	return j.ledger.report(r.Report)
 }

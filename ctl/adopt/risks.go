@@ -216,7 +216,7 @@ func (e estate) fateOfStreamShovels() string {
 	return "shovels from a stream lose their offset, and copy the whole stream again so that they skip nothing" + cure
 }
 
-func pick[T any](all []T, f func(T) (name string, ok bool)) (out []string) {
+func pick[T, U any](all []T, f func(T) (U, bool)) (out []U) {
 	for _, one := range all {
 		if name, ok := f(one); ok {
 			out = append(out, name)

@@ -115,7 +115,8 @@ func (c *carrier) round(ctx context.Context, queues []string, verify bool) (int6
 
 func (c *carrier) visit(ctx context.Context, l *looker, name string, verify bool) (found int, err error) {
 	q, err := l.look(name)
-	for err == nil && q.Consumers > 0 && time.Since(c.ledger.tally(name).carried) < lingering && retry.Sleep(ctx, glance/5) {
+	for err == nil && q.Consumers > 0 && time.Since(c.ledger.tally(name).carried) < lingering &&
+		retry.Sleep(ctx, pollInterval/5) {
 		q, err = l.look(name)
 	}
 	var got []outbound.Received

@@ -66,7 +66,7 @@ func (c *clusters) carrier(toWarren bool) *carrier {
 func (c *clusters) cut(toWarren bool) {
 	c.t.Helper()
 	mover := c.carrier(toWarren)
-	for end := time.Now().Add(time.Minute); ; time.Sleep(glance) {
+	for end := time.Now().Add(time.Minute); ; time.Sleep(pollInterval) {
 		err := drain(c.t.Context(), mover, names(c.listed, queue.moves))
 		if err == nil {
 			return

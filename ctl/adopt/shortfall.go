@@ -2,13 +2,25 @@ package adopt
 
 import (
 	"context"
-	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"sync"
 	"time"
 )
+
+// arrivals compare what was sent to a queue with what its destination holds.
+type arrivals struct {
+	shortfall    uint64   // moved, and not there at the last count
+	missing      uint64   // moved and not there, although the source would have kept them
+	unverifiable bool     // its length there is unknown, or can include dead letters
+	expiries     expiries // of the moved messages
+	sharded      bool     // it has been behind a hash exchange, so it may have swapped messages with other queues
+	checked      uint64   // moved, and held against the destination's limits; see checkArrivals
+	threats      string   // those of the limits that drop its messages
+	firstLength  uint64   // at the source, when this worker began to take its messages
+	taken        load     // from the source, repeats included
+	crowded      bool     // see crowds
+}
 
 // noteSharded remembers which of the queues are behind hash exchanges now.
 func (c *carrier) noteSharded(queues []string) {
@@ -46,7 +58,7 @@ func (c *carrier) noteLetters(held map[string]uint64) {
 	incoming := e.lettersFrom(c.shards, died)
 	for name, length := range held {
 		letters := incoming[name].messages
-		c.ledger.update(name, func(t *tally) { t.mixed = letters > 0 && length < t.moved+letters })
+		c.ledger.update(name, func(t *tally) { t.unverifiable = letters > 0 && length < t.moved+letters })
 	}
 }
 
@@ -56,7 +68,7 @@ func (c *carrier) countArrived(ctx context.Context, queues []string) map[string]
 	held := map[string]uint64{}
 	_ = eachQueue(ctx, c.to, queues, func(l *looker, name string) error { // the account names what does not answer
 		q, err := l.look(name)
-		if t := c.ledger.update(name, func(t *tally) { t.unchecked = err != nil || q.Consumers > 0 }); !t.unchecked {
+		if err == nil && q.Consumers == 0 {
 			mu.Lock()
 			defer mu.Unlock()
 			held[name] = uint64(q.Messages)
@@ -73,7 +85,7 @@ func (c *carrier) compareArrived(held map[string]uint64, together ...string) {
 		n, counted := held[name]
 		if !counted {
 			for _, sibling := range together {
-				c.ledger.update(sibling, func(t *tally) { t.unchecked = true })
+				c.ledger.update(sibling, func(t *tally) { t.unverifiable = true })
 			}
 			return
 		}
@@ -87,7 +99,8 @@ func (c *carrier) compareArrived(held map[string]uint64, together ...string) {
 			uncounted := t.Type == quorum && held[name] == 0 && !c.to.URI.Local // RabbitMQ says so while the leader is away
 			expired := t.expiries.due()
 			missing := t.shortfall - min(t.shortfall, expired)
-			if !t.metLimit(held[name]+expired) && !uncounted && (!t.mixed && expired == 0 || missing > t.missing) {
+			if !t.metLimit(held[name]+expired) && !uncounted &&
+				(!t.unverifiable && expired == 0 || missing > t.missing) {
 				t.missing = missing
 			}
 		})
@@ -128,25 +141,4 @@ func (e expiries) due() (n uint64) {
 		}
 	}
 	return n
-}
-
-// shortfalls has the notes about the last counts at the destination.
-func (l *Ledger) shortfalls() (notes []string) {
-	all := slices.Sorted(maps.Keys(l.queues))
-	short := pick(all, func(name string) (string, bool) {
-		return fmt.Sprintf("%s (%d)", name, l.queues[name].shortfall), l.queues[name].shortfall > 0
-	})
-	if len(short) > 0 {
-		notes = append(notes, "messages that were moved are missing at the destination; they expired, met a limit, or were lost with a node there: "+
-			some(short))
-	}
-	if unchecked := except(all, func(name string) bool { return !l.queues[name].unchecked }); len(unchecked) > 0 {
-		notes = append(notes, "these queues could not be counted at the destination, because they were down or had consumers, "+
-			"or are counted together with such a queue behind a hash exchange: "+some(unchecked))
-	}
-	if mixed := except(all, func(name string) bool { return !l.queues[name].mixed }); len(mixed) > 0 {
-		notes = append(notes, "these queues could not be counted at the destination, because dead letters may have taken the place of "+
-			"lost messages; check them if a node there has failed: "+some(mixed))
-	}
-	return notes
 }

@@ -275,6 +275,7 @@ func (s *Service) look(ctx context.Context, vhost string, a parameter.Adoption, 
 			return r, err
 		}
 		a.Here, a.Phase, a.Withheld, a.Return, a.Handover, a.Imported = r.Here, r.Phase, r.Withheld, r.Return, r.Handover, r.Imported
+		a.Report = r.Report
 	}
 	if r.ofAnotherCluster(a) {
 		a.Imported = map[string]string{}

@@ -104,3 +104,28 @@ func TestStagedBacklogIsNotHashedIntoALimitedNewcomer(t *testing.T) {
 		}
 	})
 }
+
+func TestStagedLossOfAMoveOutlastsTheWorkersNode(t *testing.T) {
+	stageOn(t, 1, func(t *testing.T, c *Cluster) {
+		n, old := c.Nodes[0], c.addFar(1).Nodes[0]
+		old.c.fill(old, "q", 3000)
+		c.adopt()
+		n.disk.setSpeed(Speed{Sync: 300 * time.Millisecond})
+		must(t, n.askToMove(admin.AdoptionChange{}))
+		c.Eventually(recovery, "some messages have moved", func() bool { return n.account().Moved > 0 })
+		n.purgeCopied()
+		c.awaitHome()
+		n.Kill()
+		n.Start()
+		must(t, n.Connect().Close())
+		report := n.completeAccount()
+		says(t, []string{fmt.Sprint(report.Queues)}, "that it had confirmed")
+		says(t, []string{fmt.Sprint(report.Risks)}, "limits")
+
+		must(t, n.askToMove(admin.AdoptionChange{Back: true}))
+		c.awaitHome()
+		if risks := n.completeAccount().Risks; len(risks) > 0 {
+			t.Errorf("the next move repeats a loss that was reported: %v", risks)
+		}
+	})
+}

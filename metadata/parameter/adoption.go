@@ -41,6 +41,27 @@ type Adoption struct {
 	Imported map[string]string `json:"imported,omitempty"`
 	// Cluster is the old cluster's internal_cluster_id; "" if it is not known.
 	Cluster string `json:"cluster,omitempty"`
+	// Report outlasts the node that has counted. It needs the feature flag warren_0_4.
+	Report MoveReport `json:"report,omitzero"`
+}
+
+// MoveReport lists the queues of a move that are not verified (adoption.md, Results).
+type MoveReport struct {
+	ToWarren bool `json:"to-warren,omitempty"`
+	// Shown: an operator has got it, so the next move does not repeat it.
+	Shown  bool          `json:"shown,omitempty"`
+	Queues []QueueResult `json:"queues"`
+}
+
+// QueueResult is a queue that is short by a number of messages or, if that is 0, not verifiable.
+type QueueResult struct {
+	Queue string `json:"queue"`
+	Short uint64 `json:"short,omitempty"`
+	// Risks, with commas, must be accepted for the command to succeed, and Reason says why. Without any it is a note.
+	Risks  string `json:"risks,omitempty"`
+	Reason string `json:"reason,omitempty"`
+	// Former: it is of an earlier move, whose report nobody has got.
+	Former bool `json:"former,omitempty"`
 }
 
 // ParseAdoption reads what JSON wrote.
@@ -53,7 +74,7 @@ func ParseAdoption(value string) (a Adoption, err error) {
 
 // JSON is the value of the parameter.
 func (a Adoption) JSON() string {
-	text, _ := json.Marshal(a) // texts and truth values cannot fail
+	text, _ := json.Marshal(a) // texts, integers and truth values cannot fail
 	return string(text)
 }
 

@@ -1,0 +1,202 @@
+package adopt
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"warren/ctl/admin"
+	"warren/dataplane/info"
+	"warren/metadata/parameter"
+)
+
+// Each queue of a move ends as verified, short by a number, or not verifiable (adoption.md, Results).
+
+// result is that of a queue which is not verified.
+type result = parameter.QueueResult
+
+const (
+	// storedResults is how many results the record has at most.
+	storedResults = 100
+	// beforeThisMove marks what a report says about a move that was reversed, and so has printed none.
+	beforeThisMove = "in the move before this one"
+)
+
+// sourceLosses are the messages of a queue that its source has lost during the move.
+type sourceLosses struct {
+	lostBefore   *uint64 // the source's own count of losses when the move first read it; nil: it has not
+	damaged      uint64  // by how much that count has grown
+	spent        uint64  // given back with no delivery left, so the source has dropped them
+	perhapsSpent bool    // such messages may have gone back unseen: unread, or from the worker before this one
+	expired      bool    // the queue has gone, while messages may have waited in it
+}
+
+// followLosses notes what the source has lost since the move began. Its count falls when a copy brings messages back.
+func (t *tally) followLosses() {
+	if t.uncounted {
+		return
+	}
+	before := t.lost
+	if t.lostBefore != nil {
+		before = min(before, *t.lostBefore)
+	}
+	t.lostBefore, t.damaged = &before, t.lost-before
+}
+
+func (t *tally) result() (r result, verified bool) {
+	r = result{Queue: t.Name, Short: t.missing + t.spent + t.damaged, Reason: t.lossByLimits()}
+	if r.Reason != "" {
+		r.Risks = "limits"
+	}
+	if loss := t.lossByDeliveries(); loss != "" {
+		r.Reason, r.Risks = strings.Trim(loss+"; "+r.Reason, "; "), bothRisks(r.Risks, "delivery-limit")
+	}
+	r.Short = cmp.Or(r.Short, t.shortfall)
+	return r, r.Short == 0 && r.Risks == "" && !t.unverifiable
+}
+
+// lossByLimits says why a queue needs the risk "limits"; "" if it does not.
+func (t *tally) lossByLimits() string {
+	lacks := func() string {
+		return fmt.Sprintf("the other cluster lacks %d of the %d that it had confirmed", t.missing, t.moved)
+	}
+	switch {
+	case t.expired:
+		return "it has expired or was deleted at its source, with the messages that waited there"
+	case t.missing > 0 && t.threats != "":
+		return lacks() + ": it has " + t.threats
+	case t.missing > 0:
+		return lacks()
+	case t.damaged > 0:
+		return fmt.Sprintf("Warren has lost %d during the move, to a damaged disk or to the promotion of an "+
+			"unsynchronised mirror", t.damaged)
+	case t.crowded:
+		return "it has outgrown its length limit, by new messages or by those that an interruption has copied twice; " +
+			"the other cluster drops its oldest ones for them, at the next publish at the latest"
+	case t.threats != "":
+		return "the other cluster may have dropped some, or can do so: it has " + t.threats
+	}
+	return ""
+}
+
+// ownResults are those of this worker in this move. The caller holds l.mu.
+func (l *Ledger) ownResults() []result {
+	return pick(slices.Sorted(maps.Keys(l.queues)), func(name string) (result, bool) {
+		r, verified := l.queues[name].result()
+		return r, !verified || l.queues[name].moves() && l.interrupted(name)
+	})
+}
+
+// interrupted reports whether a queue may have been moving when this worker took over. The caller holds l.mu.
+func (l *Ledger) interrupted(name string) bool {
+	return l.inherited != nil && (l.inherited.Phase == parameter.Cutting || slices.Contains(l.inherited.Withheld, name))
+}
+
+// pastResults are all others. The caller holds l.mu.
+func (l *Ledger) pastResults() (all []result) {
+	if l.former != nil {
+		l.former.locked(func() { all = asFormer(l.former.ownResults()) })
+	}
+	return slices.Concat(l.earlier, all)
+}
+
+func asFormer(all []result) []result {
+	return pick(all, func(r result) (result, bool) { r.Former = true; return r, true })
+}
+
+// keepUnshown hands the results on to the next move, unless an operator has got them. The caller holds l.mu.
+func (l *Ledger) keepUnshown(nextIsSweep bool) {
+	if l.shown {
+		l.earlier, l.former, l.uncounted, l.shown = nil, nil, false, false
+		return
+	}
+	former := &Ledger{queues: l.queues, notes: l.notes, inherited: l.inherited}
+	if l.former != nil {
+		former.notes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(l.former.notes, l.notes))))
+	}
+	l.earlier, l.former, l.uncounted = bounded(asFormer(l.pastResults())), former, nextIsSweep && !l.sweeping
+}
+
+// countFormer counts the destination of a move that was dropped before its cutover, before the sweep empties that.
+func (c *carrier) countFormer(ctx context.Context) error {
+	outward, due := &carrier{from: c.to, to: c.from, shards: c.shards}, false
+	if c.ledger.locked(func() { outward.ledger, due = c.ledger.former, c.ledger.uncounted }); !due {
+		return nil
+	}
+	outward.noteShortfall(ctx, names(outward.ledger.queuesListed(), queue.moves))
+	err := cmp.Or(ctx.Err(), c.from.Err())
+	c.ledger.locked(func() { c.ledger.uncounted = err != nil })
+	return err
+}
+
+// bounded puts the results first that fail a command, and sums up those beyond storedResults with all their risks.
+func bounded(all []result) []result {
+	slices.SortStableFunc(all, func(a, b result) int { return cmp.Compare(b.Risks, a.Risks) })
+	if len(all) <= storedResults {
+		return all
+	}
+	sum := result{Queue: "further queues", Reason: "they are too many to be listed"}
+	for _, r := range all[storedResults-1:] {
+		sum.Short, sum.Risks = sum.Short+r.Short, bothRisks(sum.Risks, r.Risks)
+	}
+	return append(all[:storedResults-1], sum)
+}
+
+// report is what the record is to have, and whether it has something else. Reasons do not count for that: they change
+// with each message that moves.
+func (l *Ledger) report(stored parameter.MoveReport) (now parameter.MoveReport, differs bool) {
+	l.locked(func() {
+		if all := bounded(append(l.pastResults(), l.ownResults()...)); len(all) > 0 {
+			now = parameter.MoveReport{ToWarren: l.toWarren, Shown: l.shown, Queues: all}
+		}
+	})
+	same := slices.EqualFunc(now.Queues, stored.Queues, func(a, b result) bool {
+		a.Queue, a.Reason = string([]rune(a.Queue)), b.Reason // JSON replaces what is not UTF-8
+		return a == b
+	})
+	return now, !same || now.Shown != stored.Shown || now.ToWarren != stored.ToWarren
+}
+
+// addResults adds to a report the results that are not in the rows of its queues. The caller holds l.mu.
+func (l *Ledger) addResults(out *admin.NodeAdoption) {
+	past := l.pastResults()
+	var short, unverifiable []string
+	for i, r := range append(past, l.ownResults()...) {
+		if r.Former {
+			r.Queue += " (" + beforeThisMove + ")"
+		} else if i < len(past) {
+			r.Queue += " (before this node took over)"
+		}
+		if r.Short > 0 {
+			short = append(short, fmt.Sprintf("%s (%d)", r.Queue, r.Short))
+		} else if r.Risks == "" {
+			unverifiable = append(unverifiable, r.Queue)
+		}
+		if i < len(past) && r.Risks != "" {
+			out.Queues = append(out.Queues, info.QueueAccount{Queue: r.Queue, Found: r.Short, Problem: r.Reason})
+			out.Risks[r.Queue] = bothRisks(out.Risks[r.Queue], r.Risks)
+		}
+	}
+	if len(short) > 0 {
+		out.Notes = append(out.Notes, "messages are missing at the destination: "+some(short))
+	}
+	if len(unverifiable) > 0 {
+		out.Notes = append(out.Notes, "these queues could not be counted at the destination; "+
+			"check them if a node there has failed: "+some(unverifiable))
+	}
+	if l.former != nil {
+		out.Notes = append(out.Notes, pick(l.former.notes, func(note string) (string, bool) {
+			return beforeThisMove + ": " + note, !slices.Contains(l.notes, note)
+		})...)
+	}
+}
+
+// bothRisks joins two lists of risks.
+func bothRisks(a, b string) string {
+	all := strings.Split(a, ",")
+	more := except(strings.Split(b, ","), func(risk string) bool { return slices.Contains(all, risk) })
+	return strings.Trim(strings.Join(append(all, more...), ","), ",")
+}

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -20,31 +21,31 @@ const (
 	heldNamesSize = 128 << 10
 )
 
+// holdsOn lists queues by virtual host, within the limits of a record.
+func holdsOn[Q any](queues []Q, nameOf func(Q) (vhost, name string)) map[string]*parameter.Hold {
+	holds, size := map[string]*parameter.Hold{}, 0
+	for i, q := range queues {
+		vhost, name := nameOf(q)
+		holds[vhost] = cmp.Or(holds[vhost], &parameter.Hold{})
+		if size += len(name); i >= heldNames || size > heldNamesSize {
+			holds[vhost] = &parameter.Hold{AllQueues: true}
+		} else {
+			holds[vhost].Queues = append(holds[vhost].Queues, name)
+		}
+	}
+	return holds
+}
+
 // hold makes the holds of the record. A restore of one queue has none: it brings no routes that could be missing.
 func (r *run) hold(queues []*destination, movers []catalog.Object) {
-	r.holds = map[string]*parameter.Hold{}
 	if r.Queue != "" {
 		return
 	}
-	in := func(vhost string) *parameter.Hold {
-		if r.holds[vhost] == nil {
-			r.holds[vhost] = &parameter.Hold{}
-		}
-		return r.holds[vhost]
-	}
-	size := 0
-	for i, q := range queues {
-		h := in(q.VHost)
-		if size += len(q.Name.Name); i >= heldNames || size > heldNamesSize {
-			h.Queues, h.AllQueues = nil, true
-		} else {
-			h.Queues = append(h.Queues, q.Name.Name)
-		}
-	}
+	r.holds = holdsOn(queues, func(q *destination) (string, string) { return q.VHost, q.Name.Name })
 	for _, o := range movers {
 		if catalog.Transfers(o) {
-			h := in(o.VHost)
-			h.Movers = append(h.Movers, parameter.MoverName(o.Detail, o.Name))
+			h := cmp.Or(r.holds[o.VHost], &parameter.Hold{})
+			r.holds[o.VHost], h.Movers = h, append(h.Movers, parameter.MoverName(o.Detail, o.Name))
 		}
 	}
 }

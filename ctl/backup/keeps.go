@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"warren/ctl/backup/catalog"
-	"warren/metadata/parameter"
 )
 
 // What a restore has created must be there when it ends. The nodes let no queue expire that its record lists, and the
@@ -13,19 +12,8 @@ import (
 
 // planKeeps lists the queues of the selection that can expire.
 func (r *restoration) planKeeps() {
-	r.run.keeps = map[string]*parameter.Hold{}
-	size := 0
-	for i, q := range catalog.Expiring(r.objects.wanted, r.objects.present) {
-		if r.run.keeps[q.VHost] == nil {
-			r.run.keeps[q.VHost] = &parameter.Hold{}
-		}
-		h := r.run.keeps[q.VHost]
-		if size += len(q.Name); i >= heldNames || size > heldNamesSize {
-			h.Queues, h.AllQueues = nil, true
-		} else {
-			h.Queues = append(h.Queues, q.Name)
-		}
-	}
+	expiring := catalog.Expiring(r.objects.wanted, r.objects.present)
+	r.run.keeps = holdsOn(expiring, func(q catalog.Object) (string, string) { return q.VHost, q.Name })
 	if r.out.Resumed { // the earlier attempt may have created any of them
 		absent := catalog.Without(slices.Clone(r.objects.wanted), r.objects.present)
 		r.objects.created = catalog.Without(slices.Clone(r.objects.wanted), absent)

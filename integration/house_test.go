@@ -37,8 +37,6 @@ var largeTypes = map[string]typeSize{
 	"bench/command.options":                  {60, 35},
 	"ctl/admin.NodeStatus":                   {60, 49},
 	"ctl/adopt.Service":                      {65, 30},
-	"ctl/adopt.tally":                        {60, 39},
-	"ctl/backup.restoration":                 {138, 30},
 	"ctl/command.call":                       {68, 30},
 	"ctl/doctor.examination":                 {74, 30},
 	"ctl/management.request":                 {244, 30},

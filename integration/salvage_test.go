@@ -62,7 +62,7 @@ func salvage(t *testing.T, c *cluster.Cluster, i int, queue string) {
 			t.Errorf("salvage %v: %+v, want %q", args, r, want)
 		}
 	}
-	refused("nothing is set aside as 'nosuch' on this node", "nosuch")
+	refused("nothing is quarantined as 'nosuch' on this node", "nosuch")
 	refused("no queue 'nosuch' in vhost '/'", set, "--to-queue", "nosuch")
 	refused("name a queue or an exchange", asideOf(t, c, i, "").Set) // of the queue that was deleted
 	refused("no exchange 'nosuch' in vhost '/'", set, "--exchange", "nosuch")

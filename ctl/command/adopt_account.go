@@ -30,7 +30,7 @@ func accountFor(ctx context.Context, c *call, node Client, change admin.Adoption
 		return err
 	}
 	if !account.Accounts {
-		c.say("note: the node that moves the messages runs an earlier release, and keeps no account of them")
+		c.say("note: the node that moves the messages runs an earlier release, and keeps no report of them")
 		return judgeAccount(account, change)
 	}
 	return c.sayAccount(account, change)

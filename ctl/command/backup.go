@@ -109,7 +109,7 @@ func backupCommand(env Env, server launch.Run) *cli.Command {
 				text("if-not-empty", "`WHAT` to do with a queue that has messages: append, replace or skip (default: refuse the restore)"),
 				text("map-node", "`OLD=NEW,…` replaces node names in policies"),
 				&cli.BoolFlag{Name: "allow-overflow", Usage: "go on although other messages may be pushed over a length limit"},
-				&cli.BoolFlag{Name: "forward-anyway", Usage: "start shovels and send due messages although the restore is not whole"},
+				&cli.BoolFlag{Name: "forward-anyway", Usage: "start shovels and send due messages although the restore is not complete"},
 				&cli.BoolFlag{Name: "dry-run", Usage: "read the backup, say what would be restored, and change nothing"},
 			})...),
 		},

@@ -241,7 +241,7 @@ func (c *backupCall) sayAccount(r *backup.Restored, restored string) (all backup
 	}
 	for _, q := range r.Queues {
 		c.say("%s: %d messages", q.Name, q.Messages) // scripts read this line
-		c.say("  account: %s", accountText(q, restored))
+		c.say("  report: %s", accountText(q, restored))
 		all.InBackup += q.InBackup
 		all.Messages += q.Messages
 		all.Consumed += q.Consumed
@@ -309,7 +309,7 @@ func (c *backupCall) sayRehearsed(r *backup.Restored) error {
 	problems := strings.Join(slices.Concat(r.Losses, r.Failures), "\n")
 	switch {
 	case len(r.Losses) > 0:
-		return errorf(exitDataErr, "%s\nBackup %s does not come back whole", problems, r.Backup.ID)
+		return errorf(exitDataErr, "%s\nBackup %s cannot be restored completely", problems, r.Backup.ID)
 	case len(r.Failures) > 0:
 		return errorf(exitUnavailable, "%s\nThe temporary node could not take backup %s", problems, r.Backup.ID)
 	}

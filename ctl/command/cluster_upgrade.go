@@ -109,7 +109,7 @@ func awaitMajority(ctx context.Context, node Client, name string) error {
 		return len(costs) == 0, err
 	})
 	if err != nil && len(costs) > 0 {
-		return fmt.Errorf("if %s were stopped, %s; 'warren doctor' says what to mend", name, clauses(costs))
+		return fmt.Errorf("if %s were stopped, %s; 'warren doctor' says what to fix", name, clauses(costs))
 	}
 	return err
 }

@@ -24,7 +24,7 @@ const shownSubjects = 10
 func doctorCommand() command {
 	return command{
 		name: "doctor", tools: []string{toolCtl, toolDiagnostics}, group: groupMonitoring,
-		summary: "Lists what is wrong or risky in the cluster, worst first, each with its cause and cure",
+		summary: "Lists what is wrong or risky in the cluster, worst first, each with its cause and fix",
 		usage:   "[--bundle <file>] [--ignore <kind>,...] [--timeout <timeout>]",
 		details: []string{
 			"--bundle <file>", "also write a .tar.gz archive for a bug report, without secrets or message bodies",
@@ -142,7 +142,7 @@ func diagnosisText(d admin.Diagnosis) string {
 		line("%s: %s (%s)", strings.ToUpper(f.Severity), f.Summary, f.Kind)
 		subjects(f)
 		line("  Cause: %s", f.Cause)
-		line("  Cure:  %s", f.Cure)
+		line("  Fix:   %s", f.Cure)
 		line("  Run:   %s", f.Command)
 		for _, follower := range doctor.Followers(d.Findings, i) {
 			line("  Also:  %s (%s)", follower.Summary, follower.Kind)

@@ -109,5 +109,5 @@ func (f *fakeNode) publishSalvage(_ context.Context, s admin.Salvage) (admin.Sal
 				Damage: f.damage}, f.byHand
 		}
 	}
-	return admin.Salvaged{}, admin.Errorf(admin.CodeNotFound, "nothing is set aside as '%s' on this node", s.Set)
+	return admin.Salvaged{}, admin.Errorf(admin.CodeNotFound, "nothing is quarantined as '%s' on this node", s.Set)
 }

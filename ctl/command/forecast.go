@@ -96,7 +96,7 @@ func (c *call) reportFailovers(lose admin.Fates, node string) {
 	for _, q := range lose.Queues {
 		if q.To != "" {
 			c.warn(fmt.Sprintf("queue '%s' in vhost '%s' goes on from its copy on %s, which may lack messages that %s had confirmed. "+
-				"If a node that is away has them, it sets them aside for 'rabbitmqctl salvage' when it returns", q.Name, q.VHost, q.To, node))
+				"If a node that is away has them, it quarantines them for 'rabbitmqctl salvage' when it returns", q.Name, q.VHost, q.To, node))
 		}
 	}
 	if more := lose.Count - len(lose.Queues); more > 0 {

@@ -117,7 +117,7 @@ func newApp(name string, env Env, server launch.Run) *cli.App {
 			return nil
 		}},
 		shortcut(name, env, "adopt", "take over from a running RabbitMQ cluster"),
-		shortcut(name, env, "doctor", "list what is wrong or risky in the cluster, with causes and cures"),
+		shortcut(name, env, "doctor", "list what is wrong or risky in the cluster, with causes and fixes"),
 		&cli.Command{Name: "version", Usage: "print the version", Action: func(*cli.Context) error {
 			print(env.Stdout, versionText()+"\n")
 			return nil

@@ -97,7 +97,7 @@ func explainPlan(p admin.PromotionPlan) string {
 	}
 	return fmt.Sprintf("The copy on %s %s and was NOT synchronised when the queue went down.\n"+
 		"Messages that only other copies hold%s are lost to the queue; when such a copy\n"+
-		"comes back it is set aside on its node's disk and not merged.\n", p.Node, held, example)
+		"comes back it is quarantined on its node's disk and not merged.\n", p.Node, held, example)
 }
 
 // noQueue is the answer about a queue that does not exist.

@@ -24,7 +24,7 @@ func TestPromoteTellsFirst(t *testing.T) {
 	s.node.plan = admin.PromotionPlan{Name: "plain", Node: "rmq2@localhost", LastMaster: "rmq1@localhost", Messages: 7, ID: 5, Epoch: 2}
 	told := "The copy on rmq2@localhost holds 7 messages and was NOT synchronised when the queue went down.\n" +
 		"Messages that only other copies hold, such as that of its last master rmq1@localhost, are lost to the queue; when such a copy\n" +
-		"comes back it is set aside on its node's disk and not merged.\n"
+		"comes back it is quarantined on its node's disk and not merged.\n"
 	s.run("rabbitmqctl", "-q", "promote", "plain").want(t, exitUnavailable, told, "nothing was changed")
 	if s.node.promoted != (admin.PromotionPlan{}) {
 		t.Error("it was promoted without --yes")

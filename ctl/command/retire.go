@@ -82,7 +82,7 @@ func (r retirement) accept(nodes string, costs []string) error {
 		r.warn("without " + nodes + ", " + clauses(costs))
 		return nil
 	}
-	return errorf(exitUnavailable, "cannot retire %s: %s. 'warren doctor' lists what to mend first; --force goes on regardless",
+	return errorf(exitUnavailable, "cannot retire %s: %s. 'warren doctor' lists what to fix first; --force goes on regardless",
 		nodes, clauses(costs))
 }
 
@@ -201,7 +201,7 @@ func (r retirement) check(ctx context.Context, n info.Node) error {
 		}
 		sets, err := admin.ListSalvage.All(ctx, node, admin.None{})
 		if len(sets) > 0 {
-			return errorf(exitUnavailable, "cannot retire %s: it has messages that were set aside; publish them again with 'salvage'", n.Name)
+			return errorf(exitUnavailable, "cannot retire %s: it has quarantined messages; publish them again with 'salvage'", n.Name)
 		}
 		return err
 	})

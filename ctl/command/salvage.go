@@ -30,7 +30,7 @@ func asideColumns() []column[admin.AsideSet] {
 func salvageCommand() command {
 	return command{
 		name: "salvage", tools: []string{toolCtl}, group: "Queues",
-		summary: "Lists messages that were set aside on a node, or publishes them again",
+		summary: "Lists quarantined messages on a node, or publishes them again",
 		usage:   "[<set>] [--vhost <vhost>] [--to-queue <queue> | --exchange <exchange> [--routing-key <key>]] [--keep] [--restart]",
 		details: []string{
 			"<set>", "name of a set, as the command lists it without this argument",
@@ -51,7 +51,7 @@ func salvageCommand() command {
 		check:   checkSalvage,
 		banner: func(c *call) []string {
 			if len(c.args) == 0 {
-				return []string{fmt.Sprintf("Listing set-aside messages on node %s ...", c.node)}
+				return []string{fmt.Sprintf("Listing quarantined messages on node %s ...", c.node)}
 			}
 			return []string{fmt.Sprintf("Republishing set %s on node %s ...", c.args[0], c.node)}
 		},

@@ -28,7 +28,7 @@ func TestSalvage(t *testing.T) {
 	}
 	s.node.damage = "0000000002.segment from 10 to 20"
 	s.run("rabbitmqctl", "-q", "salvage", "17-queue-9", "--to-queue", "other").want(t, exitUnavailable, "", s.node.damage)
-	s.run("rabbitmqctl", "-q", "salvage", "17").want(t, exitUnavailable, "", "Error:\nnothing is set aside as '17' on this node\n")
+	s.run("rabbitmqctl", "-q", "salvage", "17").want(t, exitUnavailable, "", "Error:\nnothing is quarantined as '17' on this node\n")
 	for _, bad := range [][]string{
 		{"--keep"}, {"17", "--to-queue", "q", "--exchange", "x"}, {"17", "--routing-key", "k"}, {"17", "--exchange", ""}, {"17", "18"},
 	} {

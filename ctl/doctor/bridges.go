@@ -55,7 +55,7 @@ func (e *examination) shovels() {
 		Kind: "shovels_failing", Severity: admin.SeverityWarning,
 		Cause: "The source or the destination cannot be reached, is gone, refuses the shovel or its messages, or blocks it. " +
 			"Or the shovel is held back, because nodes have died while they ran it.",
-		Cure: "Mend what the error names; the shovel then goes on by itself, or after 'rabbitmqctl restart_shovel'.",
+		Cure: "Fix what the error names; the shovel then goes on by itself, or after 'rabbitmqctl restart_shovel'.",
 	}, func(admin.Subject) string { return Command("rabbitmqctl", runner, "shovel_status") })
 }
 
@@ -73,7 +73,7 @@ func (e *examination) links() {
 	e.addAbout(failing, "federation link fails", "federation links fail", admin.Finding{
 		Kind: "links_failing", Severity: admin.SeverityWarning,
 		Cause: "The upstream cannot be reached or refuses the link, or a queue here refuses its messages.",
-		Cure:  "Mend what the error names; the link then goes on by itself.",
+		Cure:  "Fix what the error names; the link then goes on by itself.",
 	}, func(admin.Subject) string { return Command("rabbitmqctl", runner, "federation_status") })
 }
 

@@ -85,7 +85,7 @@ func (e *examination) lostMajority() {
 		Kind: "no_majority", Severity: admin.SeverityCritical, Node: e.Cluster.Node, Command: e.start(missing...),
 		Summary: e.Cluster.Node + " has no majority, and serves no clients",
 		Cause:   fmt.Sprintf("It reaches %d of %d voters, and needs %d. ", e.Votes.Up, e.Votes.Voters, e.Votes.Needed()),
-		Cure:    "Start " + strings.Join(missing, " or ") + ", or mend the network to them; nothing else is needed.",
+		Cure:    "Start " + strings.Join(missing, " or ") + ", or fix the network to them; nothing else is needed.",
 	}
 	recover := e.RecoverCommand + " --dry-run"
 
@@ -199,7 +199,7 @@ func (e *examination) nodes() {
 			e.add(admin.Finding{
 				Kind: "node_starting", Severity: admin.SeverityWarning, Node: n.Name, Summary: n.Name + " runs with an empty disk",
 				Cause: "It has no vote until a majority of the other voters admits it again.",
-				Cure:  "Mend the majority; it then joins by itself.", Command: e.ctl("cluster_status"),
+				Cure:  "Restore the majority; it then joins by itself.", Command: e.ctl("cluster_status"),
 			})
 		case !answers && slices.Contains(e.Apart, n.Name):
 			e.add(admin.Finding{
@@ -241,11 +241,11 @@ func (e *examination) nodes() {
 func (e *examination) paused(node string, k admin.Knowledge) {
 	f := admin.Finding{
 		Kind: "node_paused", Severity: admin.SeverityCritical, Node: node, Summary: node + " is paused, and serves no clients",
-		Cause: "It does not reach a majority of the voters.", Cure: "Mend the network between it and the other nodes.",
+		Cause: "It does not reach a majority of the voters.", Cure: "Fix the network between it and the other nodes.",
 		Command: Command("rabbitmq-diagnostics", node, "log_tail"),
 	}
 	if k.Cause != "" {
-		f.Cause, f.Cure = "It says: "+k.Cause+".", "Mend what the cause names. The node then goes on by itself."
+		f.Cause, f.Cure = "It says: "+k.Cause+".", "Fix what the cause names. The node then goes on by itself."
 	}
 	e.add(f)
 }
@@ -282,7 +282,7 @@ func (e *examination) absent(n info.Node) {
 	silence := "It has not answered for at least " + admin.Span(e.Quiet[n.Name]) + "."
 	f := admin.Finding{
 		Kind: "node_down", Severity: admin.SeverityCritical, Node: n.Name, Summary: n.Name + " does not answer", Cause: silence,
-		Cure: "Start it on its host, or mend the network to it. If its disk is lost, start it empty under its old name.", Command: e.start(n.Name),
+		Cure: "Start it on its host, or fix the network to it. If its disk is lost, start it empty under its old name.", Command: e.start(n.Name),
 	}
 	switch n.Status {
 	case "down":
@@ -316,7 +316,7 @@ func (e *examination) partitions(n info.Node, k admin.Knowledge) {
 			e.add(admin.Finding{
 				Kind: "partition", Severity: admin.SeverityCritical, Node: n.Name, Summary: n.Name + " cannot reach " + silence.Node,
 				Cause: "Both run, but there has been no answer for " + admin.Span(silence.For) + ". Queues with copies on both may stall.",
-				Cure:  "Mend the network between the two.", Command: Command("rabbitmqctl", n.Name, "cluster_status"),
+				Cure:  "Fix the network between the two.", Command: Command("rabbitmqctl", n.Name, "cluster_status"),
 			})
 		}
 	}

@@ -131,7 +131,7 @@ func (e *examination) reportOutages(t queueTroubles) {
 	e.addAbout(t.heldUp, "queue hangs", "queues hang", admin.Finding{
 		Kind: "queues_not_confirming", Severity: admin.SeverityCritical,
 		Cause: "The master's node is paused, or two nodes with copies cannot reach each other, so publishers wait.",
-		Cure:  "Mend the findings about nodes first.",
+		Cure:  "Fix the findings about nodes first.",
 	}, e.explain)
 	e.addAbout(t.lost, "queue has lost messages", "queues have lost messages", admin.Finding{
 		Kind: "messages_lost", Severity: admin.SeverityCritical,
@@ -146,7 +146,7 @@ func (e *examination) reportOutages(t queueTroubles) {
 	e.addAbout(t.unknown, "queue is in an unknown state", "queues are in an unknown state", admin.Finding{
 		Kind: "queues_unknown", Severity: admin.SeverityWarning,
 		Cause: "The master does not answer, or this node has no majority to tell who the master is.",
-		Cure:  "Mend the findings about nodes first. If there are none, the master is overloaded or is being replaced.",
+		Cure:  "Fix the findings about nodes first. If there are none, the master is overloaded or is being replaced.",
 	}, e.explain)
 }
 

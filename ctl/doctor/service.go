@@ -138,7 +138,7 @@ func (e *examination) loginServices() {
 				Summary: n.Name + " cannot use its login service (" + fault.Service + ")",
 				Cause: "The users of that service can log in only from the cache. Connected ones keep their permissions " +
 					"for warren.auth_outage_grace.",
-				Cure:    "Bring the service back, or mend the network or the settings for it. The node notices that by itself.",
+				Cure:    "Bring the service back, or fix the network or the settings for it. The node notices that by itself.",
 				Command: Command("rabbitmq-diagnostics", n.Name, "log_tail"),
 			}
 			if told[fault.Service] = e.allHave(fault); told[fault.Service] {

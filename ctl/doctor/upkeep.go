@@ -66,7 +66,7 @@ func (e *examination) expiring(node string, c admin.Certificate) admin.Finding {
 	}
 	if c.Replaced {
 		f.Cause += " The file has changed, but the node still uses this certificate."
-		f.Cure = "Mend the listener's certificate, key and authorities. The log says which file cannot be used."
+		f.Cure = "Fix the listener's certificate, key and authorities. The log says which file cannot be used."
 		if c.Protocol == "clustering" {
 			f.Cure = "Restart the node, which reads the file only at its start."
 		}
@@ -122,7 +122,7 @@ func (r Report) tells(fault admin.TLSFault, now time.Time) bool {
 func tlsFinding(node string, fault admin.TLSFault) admin.Finding {
 	f := admin.Finding{
 		Kind: "certificate", Severity: admin.SeverityWarning, Node: node, Summary: node + " would not start again",
-		Cause: strings.ReplaceAll(fault.Text, "\n", "; ") + ".", Cure: "Mend the file before the node stops, and check it on that host.",
+		Cause: strings.ReplaceAll(fault.Text, "\n", "; ") + ".", Cure: "Fix the file before the node stops, and check it on that host.",
 		Command: "warren check-config",
 	}
 	switch fault.Kind {
@@ -182,7 +182,7 @@ func (e *examination) logFiles() {
 		for _, fault := range e.Reports[n.Name].Status.LogFaults {
 			e.add(admin.Finding{
 				Kind: "log_file", Severity: admin.SeverityWarning, Node: n.Name, Summary: "A log file of " + n.Name + " takes no lines",
-				Cause: fault + ".", Cure: "Mend its disk, or make room there. The node goes on without the file meanwhile.",
+				Cause: fault + ".", Cure: "Fix its disk, or make room there. The node goes on without the file meanwhile.",
 				Command: Command("rabbitmq-diagnostics", n.Name, "log_tail"),
 			})
 		}

@@ -47,7 +47,7 @@ func (c *collector) bridges() {
 			continue
 		}
 		c.sendAs("warren_adoption_switched", "1 if Warren serves the virtual host, 0 if the old cluster does", is(a.Home == info.HomeWarren), vhost)
-		c.sendAs("warren_adoption_moving", "1 during a switch or the way back", is(a.Phase != string(parameter.Settled)), vhost)
+		c.sendAs("warren_adoption_moving", "1 during a cutover or a rollback", is(a.Phase != string(parameter.Settled)), vhost)
 		c.sendAs("warren_adoption_failing", "1 if the last attempt has failed, or a queue cannot move", is(a.Problem != "" || seen.Refusing), vhost)
 		c.sendAs("warren_adoption_messages_moved", "Messages moved since the last move began", float64(a.Moved), vhost)
 		c.sendAs("warren_adoption_messages_left", "Messages that are known to be in the cluster that they are leaving", float64(a.Left), vhost)

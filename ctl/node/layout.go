@@ -43,7 +43,7 @@ func checkLayout(dataDir string) error {
 func checkEntry(path string, directory bool) error {
 	entry, err := os.Stat(path)
 	if target, linkErr := os.Readlink(path); err != nil && linkErr == nil {
-		return fmt.Errorf("%s is a link to %s, which cannot be used (%w): mount that volume, or mend the link", path, target, err)
+		return fmt.Errorf("%s is a link to %s, which cannot be used (%w): mount that volume, or fix the link", path, target, err)
 	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -71,7 +71,7 @@ func checkMetadata(settings broker.Config, cfg offline.Config, stored *state.Sta
 	case damaged && id.Unused():
 	case damaged && others && id.Cluster != "":
 		return fmt.Errorf("%w. So nothing could be checked against them. Start the node while the other members run: "+
-			"it sets the metadata aside and gets them from those", unread)
+			"it quarantines the metadata and gets them from those", unread)
 	case damaged:
 		return fmt.Errorf("%w. %s", unread, alone)
 	case unread != nil:

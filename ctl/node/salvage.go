@@ -31,7 +31,7 @@ func (a *adapter) salvage(ctx context.Context, s admin.Salvage) (admin.Salvaged,
 	out := admin.Salvaged{Published: done.Published, Before: done.Before, Kept: done.Kept, Damage: done.Damage, Target: done.Target}
 	switch {
 	case errors.Is(err, backingqueue.ErrNotFound):
-		return out, admin.Errorf(admin.CodeNotFound, "nothing is set aside as '%s' on this node", s.Set)
+		return out, admin.Errorf(admin.CodeNotFound, "nothing is quarantined as '%s' on this node", s.Set)
 	case errors.Is(err, backingqueue.ErrOpen):
 		return out, admin.Errorf(admin.CodeInUse, "'%s' is being published by another command", s.Set)
 	}

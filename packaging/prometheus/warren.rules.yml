@@ -81,7 +81,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Prometheus gets no metrics of cluster {{ $labels.rabbitmq_cluster }}"
-          todo: Start the nodes, or mend the targets. For a cluster that was replaced, the alert ends after six hours.
+          todo: Start the nodes, or fix the targets. For a cluster that was replaced, the alert ends after six hours.
           runbook_url: docs/troubleshooting.md#node_unavailable
       - alert: WarrenNoMetrics
         expr: absent(warren_metadata_leader)

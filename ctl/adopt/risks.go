@@ -13,7 +13,7 @@ import (
 	"warren/metadata/state"
 )
 
-// risks are the names that --accept takes (docs/moving.md, What needs care).
+// risks are the names that --accept takes (docs/migrating/adopt.md, Accept a risk).
 var risks = []string{
 	"temporary-queues", "streams", "limits", "delivery-limit", "auto-ack", "delayed", "links", "hash-order", "exchange-types",
 	"stream-shovels", "mqtt", "binding-values",

@@ -1,0 +1,192 @@
+package wire
+
+import (
+	"fmt"
+	"strings"
+)
+
+// Kind is the descriptor of one of the standard's types.
+type Kind uint8
+
+// Performatives.
+const (
+	KindOpen Kind = 0x10 + iota
+	KindBegin
+	KindAttach
+	KindFlow
+	KindTransfer
+	KindDisposition
+	KindDetach
+	KindEnd
+	KindClose
+)
+
+// Their parts, and the frames of SASL.
+const (
+	KindError          Kind = 0x1d
+	KindReceived       Kind = 0x23
+	KindAccepted       Kind = 0x24
+	KindRejected       Kind = 0x25
+	KindReleased       Kind = 0x26
+	KindModified       Kind = 0x27
+	KindSource         Kind = 0x28
+	KindTarget         Kind = 0x29
+	KindDeleteOnClose  Kind = 0x2b
+	KindCoordinator    Kind = 0x30
+	KindTransactional  Kind = 0x34
+	KindSASLMechanisms Kind = 0x40
+	KindSASLInit       Kind = 0x41
+	KindSASLChallenge  Kind = 0x42
+	KindSASLResponse   Kind = 0x43
+	KindSASLOutcome    Kind = 0x44
+)
+
+// The sections of a message, in their order.
+const (
+	KindHeader Kind = 0x70 + iota
+	KindDeliveryAnnotations
+	KindMessageAnnotations
+	KindProperties
+	KindApplicationProperties
+	KindData
+	KindSequence
+	KindValue
+	KindFooter
+)
+
+var kindNames = [...]string{
+	KindOpen: "open", "begin", "attach", "flow", "transfer", "disposition", "detach", "end", "close",
+	KindError:    "error",
+	KindReceived: "received", "accepted", "rejected", "released", "modified", "source", "target",
+	KindDeleteOnClose: "delete-on-close", KindCoordinator: "coordinator", KindTransactional: "transactional-state",
+	KindSASLMechanisms: "sasl-mechanisms", "sasl-init", "sasl-challenge", "sasl-response", "sasl-outcome",
+	KindHeader: "header", "delivery-annotations", "message-annotations", "properties", "application-properties",
+	"data", "amqp-sequence", "amqp-value", "footer",
+	KindUnknown: "a value of an unknown type",
+}
+
+// KindUnknown is any other descriptor.
+const KindUnknown Kind = 0xff
+
+// String is the standard's name.
+func (k Kind) String() string { return kindNames[k] }
+
+// kindOf reads a descriptor, which may also be a symbol such as amqp:open:list.
+func kindOf(descriptor any) Kind {
+	switch d := descriptor.(type) {
+	case uint64:
+		if d < uint64(KindUnknown) && kindNames[d] != "" {
+			return Kind(d)
+		}
+	case Symbol:
+		for k, name := range kindNames {
+			if name != "" && strings.HasPrefix(string(d), "amqp:"+name+":") {
+				return Kind(k)
+			}
+		}
+	}
+	return KindUnknown
+}
+
+// Of is a value with this descriptor.
+func (k Kind) Of(v any) Described { return Described{uint64(k), v} }
+
+// With is a composite of this kind.
+func (k Kind) With(fields ...any) Described {
+	for len(fields) > 0 && fields[len(fields)-1] == nil {
+		fields = fields[:len(fields)-1]
+	}
+	return k.Of(fields)
+}
+
+// Optional is a field that may be null, where that differs from its zero value.
+type Optional[T any] struct {
+	Value T
+	Set   bool
+}
+
+// Some is a field that is not null.
+func Some[T any](v T) Optional[T] { return Optional[T]{v, true} }
+
+// Or is the value, or usual if it is null.
+func (o Optional[T]) Or(usual T) T {
+	if o.Set {
+		return o.Value
+	}
+	return usual
+}
+
+func (o Optional[T]) field() any {
+	if o.Set {
+		return o.Value
+	}
+	return nil
+}
+
+// orNull leaves out a field whose default is its zero value.
+func orNull[T comparable](v T) any {
+	var zero T
+	return Optional[T]{v, v != zero}.field()
+}
+
+func mapOrNull(m Map) any { return Optional[Map]{m, m != nil}.field() }
+
+// composite reads the fields of a described list by their positions, and keeps the first fault in err.
+type composite struct {
+	kind   Kind // 0: null
+	fields []any
+	err    *error
+}
+
+func compositeOf(v any, err *error) composite {
+	c := composite{err: err}
+	if v == nil {
+		return c
+	}
+	d, _ := v.(Described)
+	fields, isList := d.Value.([]any)
+	if c.kind, c.fields = kindOf(d.Descriptor), fields; !isList {
+		c.fail("%v is no described list", c.kind)
+	}
+	return c
+}
+
+func (c composite) fail(format string, args ...any) {
+	if *c.err == nil {
+		*c.err = fmt.Errorf(format, args...)
+	}
+}
+
+func (c composite) at(i int) any {
+	if i < len(c.fields) {
+		return c.fields[i]
+	}
+	return nil
+}
+
+func (c composite) part(i int) composite { return compositeOf(c.at(i), c.err) }
+
+func optional[T any](c composite, i int) Optional[T] {
+	v, ok := c.at(i).(T)
+	if !ok && c.at(i) != nil {
+		c.fail("field %d of %v has the type %T, and must have %T", i+1, c.kind, c.at(i), v)
+	}
+	return Optional[T]{v, ok}
+}
+
+func get[T any](c composite, i int) T { return optional[T](c, i).Value }
+
+func need[T any](c composite, i int) T {
+	if c.at(i) == nil {
+		c.fail("field %d of %v is missing", i+1, c.kind)
+	}
+	return get[T](c, i)
+}
+
+// text takes a string or a symbol, which clients mix up.
+func (c composite) text(i int) Optional[string] {
+	if s, ok := c.at(i).(Symbol); ok {
+		return Some(string(s))
+	}
+	return optional[string](c, i)
+}

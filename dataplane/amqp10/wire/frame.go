@@ -1,0 +1,87 @@
+package wire
+
+import "fmt"
+
+// The protocol headers.
+const (
+	HeaderAMQP = "AMQP\x00\x01\x00\x00"
+	HeaderSASL = "AMQP\x03\x01\x00\x00"
+)
+
+const (
+	// FrameHeadSize is the fixed part of a frame.
+	FrameHeadSize = 8
+	// MinFrameSize is what every peer takes.
+	MinFrameSize = 512
+	// EmptyFrame keeps an idle connection alive.
+	EmptyFrame = "\x00\x00\x00\x08\x02\x00\x00\x00"
+)
+
+// FrameHead says what follows the fixed part of a frame.
+type FrameHead struct {
+	Channel uint16
+	// Size counts the octets that follow. The first Extension of them have no meaning.
+	Size, Extension int
+}
+
+// ParseFrameHead reads FrameHeadSize octets, and refuses a frame that is larger than limit.
+func ParseFrameHead(b []byte, limit uint32) (FrameHead, error) {
+	switch size, offset := order.Uint32(b), 4*uint32(b[4]); {
+	case size > limit:
+		return FrameHead{}, fmt.Errorf("a frame has %d bytes, and the limit is %d", size, limit)
+	case offset < FrameHeadSize || offset > size:
+		return FrameHead{}, fmt.Errorf("the body of a frame of %d bytes cannot begin at byte %d", size, offset)
+	case b[5] > 1:
+		return FrameHead{}, fmt.Errorf("a frame has the unknown type %d", b[5])
+	default:
+		return FrameHead{order.Uint16(b[6:]), int(size - FrameHeadSize), int(offset - FrameHeadSize)}, nil
+	}
+}
+
+// AppendFrame encodes a frame, except for its payload of so many octets.
+func AppendFrame(b []byte, channel uint16, p Performative, payload int) []byte {
+	start, d, frameType := len(b), p.Described(), byte(0)
+	if kindOf(d.Descriptor) >= KindSASLMechanisms {
+		frameType = 1
+	}
+	b = Append(order.AppendUint16(append(b, 0, 0, 0, 0, 2, frameType), channel), d)
+	order.PutUint32(b[start:], uint32(len(b)-start+payload))
+	return b
+}
+
+// ParseFrame reads the body of a frame. The result aliases b.
+func ParseFrame(b []byte) (p Performative, payload []byte, err error) {
+	v, payload, err := Decode(b)
+	if err != nil {
+		return nil, nil, err
+	}
+	switch c := compositeOf(v, &err); c.kind {
+	case KindTransfer:
+		p = readTransfer(c)
+	case KindDisposition:
+		p = readDisposition(c)
+	case KindFlow:
+		p = readFlow(c)
+	case KindAttach:
+		p = readAttach(c)
+	case KindDetach:
+		p = &Detach{need[uint32](c, 0), get[bool](c, 1), readError(c.part(2))}
+	case KindBegin:
+		p = readBegin(c)
+	case KindEnd:
+		p = &End{readError(c.part(0))}
+	case KindOpen:
+		p = readOpen(c)
+	case KindClose:
+		p = &Close{readError(c.part(0))}
+	case KindSASLInit:
+		p = &SASLInit{need[Symbol](c, 0), get[[]byte](c, 1)}
+	case KindSASLResponse:
+		p = &SASLInit{Response: need[[]byte](c, 0)}
+	case KindSASLMechanisms, KindSASLChallenge, KindSASLOutcome:
+		p = v.(Described)
+	default:
+		c.fail("a frame does not begin with a performative")
+	}
+	return p, payload, err
+}

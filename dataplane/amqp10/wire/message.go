@@ -1,0 +1,167 @@
+package wire
+
+import (
+	"errors"
+	"fmt"
+)
+
+// MaxMetadata bounds all of a message but the content of its body, in bytes. Consumers of AMQP 0-9-1 get that in one
+// frame, which has 128 KiB as a rule.
+const MaxMetadata = 120 << 10
+
+// Header is the section that says how a message is delivered.
+type Header struct {
+	Durable       bool
+	Priority      Optional[uint8]
+	TTL           Optional[uint32] // milliseconds
+	FirstAcquirer bool
+	DeliveryCount uint32
+}
+
+// Section is the header as a value.
+func (h Header) Section() Described {
+	return KindHeader.With(h.Durable, h.Priority.field(), h.TTL.field(), h.FirstAcquirer, h.DeliveryCount)
+}
+
+// Positions in the section properties.
+const (
+	MessageID = iota
+	UserID
+	To
+	Subject
+	ReplyTo
+	CorrelationID
+	ContentType
+	ContentEncoding
+	AbsoluteExpiryTime
+	CreationTime
+	GroupID
+	GroupSequence
+	ReplyToGroupID
+	propertyCount
+)
+
+// Properties is that section, by the positions above.
+type Properties [propertyCount]any
+
+// Text is "" for a property that is no string or symbol.
+func (p *Properties) Text(position int) string {
+	text, _ := Text(p[position])
+	return text
+}
+
+// Message is a parsed message. Its slices alias the encoded one.
+type Message struct {
+	Header                Header
+	Annotations           Map
+	Properties            Properties
+	ApplicationProperties Map
+	// BodyKind is KindData, KindSequence or KindValue; 0 if the message has no body, as Qpid Proton sends a null.
+	BodyKind Kind
+	// Data are the sections of a body of KindData.
+	Data []Data
+
+	encoded [KindFooter - KindHeader + 1][]byte
+}
+
+// Data is a section of that kind: all up to its length, and then its bytes.
+type Data struct{ Head, Content []byte }
+
+// Encoded returns all sections of a kind as they were sent.
+func (m *Message) Encoded(k Kind) []byte {
+	if k == 0 {
+		return nil
+	}
+	return m.encoded[k-KindHeader]
+}
+
+// ParseMessage cuts a message into its sections. It does not look into the body.
+func ParseMessage(b []byte) (*Message, error) {
+	m, d := &Message{}, decoder{rest: b}
+	var last Kind
+	for metadata, first := 0, 0; len(d.rest) > 0; {
+		start := len(b) - len(d.rest)
+		if d.octet() != codeDescribed {
+			return nil, errors.New("the message has a value that is no section")
+		}
+		kind, value := kindOf(d.descriptor()), d.rest
+		d.skip()
+		end, isBody := len(b)-len(d.rest), kind >= KindData && kind <= KindValue
+		value = value[:len(value)-len(d.rest)]
+		switch {
+		case d.err != nil:
+			return nil, fmt.Errorf("read the section %v: %w", kind, d.err)
+		case kind < KindHeader || kind > KindFooter:
+			return nil, fmt.Errorf("%v is no section of a message", kind)
+		case kind == last && (kind == KindData || kind == KindSequence):
+		case kind <= last || isBody && m.BodyKind != 0:
+			return nil, fmt.Errorf("the section %v cannot follow %v", kind, last)
+		default:
+			first = start
+		}
+		if metadata += end - start; isBody {
+			m.BodyKind, metadata = kind, metadata-max(0, len(value)-5) // its code and size remain
+		}
+		if metadata > MaxMetadata {
+			return nil, fmt.Errorf("the message has more than %d bytes besides its body", MaxMetadata)
+		}
+		if err := m.read(kind, b[start:end], value); err != nil {
+			return nil, fmt.Errorf("read the section %v: %w", kind, err)
+		}
+		m.encoded[kind-KindHeader], last = b[first:end:end], kind
+	}
+	return m, nil
+}
+
+func (m *Message) read(kind Kind, section, value []byte) error {
+	if kind == KindSequence || kind == KindValue {
+		return nil
+	}
+	v, _, err := Decode(value)
+	if err != nil {
+		return err
+	}
+	switch whole := (composite{kind, []any{v}, &err}); kind {
+	case KindData:
+		content := get[[]byte](whole, 0)
+		m.Data = append(m.Data, Data{section[:len(section)-len(content)], content})
+	case KindHeader:
+		c := composite{kind, get[[]any](whole, 0), &err}
+		m.Header = Header{
+			get[bool](c, 0), optional[uint8](c, 1), optional[uint32](c, 2), get[bool](c, 3), get[uint32](c, 4),
+		}
+	case KindProperties:
+		copy(m.Properties[:], get[[]any](whole, 0))
+	case KindMessageAnnotations:
+		m.Annotations = get[Map](whole, 0)
+	case KindApplicationProperties:
+		m.ApplicationProperties = get[Map](whole, 0)
+	default:
+		get[Map](whole, 0)
+	}
+	return err
+}
+
+// DataHead is the usual Data.Head for so many bytes.
+func DataHead(size int) []byte {
+	return appendSize(append(make([]byte, 0, 8), codeDescribed, codeSmallUlong, byte(KindData)), codeBinary, size)
+}
+
+// SplitData is the opposite of joining the heads and the contents of data sections. It reports false if they do not fit.
+func SplitData(heads, contents []byte) (sections []Data, ok bool) {
+	h, c := decoder{rest: heads}, decoder{rest: contents}
+	for len(h.rest) > 0 {
+		from := h.rest
+		if h.octet() != codeDescribed || kindOf(h.descriptor()) != KindData {
+			return nil, false
+		}
+		var content []byte
+		if code := h.octet(); code&^wide == codeBinary {
+			content = c.take(h.length(code))
+		} else if code != codeNull {
+			return nil, false
+		}
+		sections = append(sections, Data{from[:len(from)-len(h.rest)], content})
+	}
+	return sections, h.err == nil && c.err == nil && len(c.rest) == 0
+}

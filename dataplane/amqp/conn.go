@@ -55,12 +55,13 @@ type conn struct {
 	filled    bool   // the last read took all the room that it had
 	unread    []byte // what the small buffer held when it was replaced
 
-	mu       sync.Mutex
-	passing  bool          // pass has the connection
-	answered bool          // close-ok is sent, and only the socket is left
-	failure  *door.Error   // why we close it
-	stopping chan struct{} // closed with failure
-	linger   *time.Timer   // cuts the connection if close-ok does not come
+	mu        sync.Mutex
+	successor door.Conn     // another protocol has the connection
+	passing   bool          // pass has the connection
+	answered  bool          // close-ok is sent, and only the socket is left
+	failure   *door.Error   // why we close it
+	stopping  chan struct{} // closed with failure
+	linger    *time.Timer   // cuts the connection if close-ok does not come
 }
 
 // slot is what the reader knows of a channel number.
@@ -122,6 +123,10 @@ func (c *conn) handshakeAside() (err error) {
 func (c *conn) Fail(e *door.Error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.successor != nil {
+		c.successor.Fail(e)
+		return
+	}
 	if c.answered {
 		c.client.Cut()
 	}
@@ -153,7 +158,11 @@ func (c *conn) failed() *door.Error {
 }
 
 // Closing implements door.Conn.
-func (c *conn) Closing() bool { return c.failed() != nil }
+func (c *conn) Closing() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.failure != nil || c.successor != nil && c.successor.Closing()
+}
 
 // Blocked implements door.Conn: the client is told if it can take that.
 func (c *conn) Blocked(reason string) {
@@ -179,6 +188,10 @@ func (c *conn) Serve() {
 	if err := c.handshakeAside(); err != nil {
 		c.client.ReturnTicket()
 		c.refuse(err)
+		return
+	}
+	if c.successor != nil {
+		c.successor.Serve()
 		return
 	}
 	if c.far != nil {

@@ -1,12 +1,12 @@
 package amqp
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 
@@ -34,6 +34,9 @@ func (c *conn) handshake() error {
 		return fmt.Errorf("read the protocol header: %w: %w", errQuiet, err)
 	}
 	if given := string(header[:]); given != codec.ProtocolHeader && given != olderHeader {
+		if c.handOver(header[:]) {
+			return nil
+		}
 		_, _ = io.WriteString(c.nc, codec.ProtocolHeader)           // the connection ends in any case
 		if header[0] == 22 && header[1] == 3 && c.info.TLS == nil { // a TLS record: a handshake, version 3.x (RFC 8446, section 5.1)
 			return fmt.Errorf("%w: the client speaks TLS, and this listener (%v) does not; connect to a port of listeners.ssl", errQuiet, c.info.Local)
@@ -63,6 +66,17 @@ func (c *conn) handshake() error {
 		return fmt.Errorf("clear the handshake deadline: %w", err)
 	}
 	return c.started()
+}
+
+// handOver reports whether another protocol has taken the connection.
+func (c *conn) handOver(header []byte) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if takeOver := c.srv.cfg.TakeOver; takeOver != nil && c.failure == nil {
+		buffered, _ := c.fr.In.Peek(c.fr.In.Buffered()) // cannot fail: it reads nothing
+		c.successor = takeOver(c.client, slices.Concat(header, buffered))
+	}
+	return c.successor != nil
 }
 
 // started hands the sending side over to the writer, unless a failure came first.
@@ -175,15 +189,6 @@ func (c *conn) authenticate() error {
 		return fmt.Errorf("%w: login refused", errQuiet)
 	}
 	return door.Errorf(door.AccessRefused, "Login was refused using authentication mechanism %s. For details see the broker logfile.", ok.Mechanism)
-}
-
-// parsePlain reads a PLAIN response (RFC 4616); an authorisation identity is ignored, as RabbitMQ does.
-func parsePlain(b []byte) (user, password string, err error) {
-	parts := bytes.Split(b, []byte{0})
-	if len(parts) != 3 {
-		return "", "", door.Errorf(door.SyntaxError, "response of mechanism PLAIN invalid")
-	}
-	return string(parts[1]), string(parts[2]), nil
 }
 
 // parseAMQPlain reads an AMQPLAIN response: a field table without its length.

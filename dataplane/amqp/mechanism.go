@@ -34,7 +34,7 @@ func (c *conn) credentials(ok *codec.ConnectionStartOk) (cred door.Credentials, 
 	}
 	switch ok.Mechanism {
 	case plain:
-		cred.Username, cred.Password, err = parsePlain([]byte(ok.Response))
+		cred.Username, cred.Password, err = door.ParsePlain([]byte(ok.Response))
 	case amqPlain:
 		cred.Username, cred.Password, err = parseAMQPlain(ok.Response)
 	default:

@@ -54,6 +54,9 @@ type Config struct {
 	HostName func(ctx context.Context, address string) string
 	// CertUser is the user that a client's certificate, which TLS has checked, stands for (mechanism EXTERNAL); nil: nobody.
 	CertUser func(*x509.Certificate) (string, error)
+	// TakeOver, if not nil, is offered each connection with another protocol's header, and all that was read of it. It
+	// returns nil if it does not know that protocol either.
+	TakeOver func(c *door.Client, read []byte) door.Conn
 	// Stamp is door.Config.Stamp.
 	Stamp func(properties []byte, now int64) []byte
 	// AwaitAwake is door.Config.AwaitAwake.

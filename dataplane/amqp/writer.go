@@ -26,6 +26,7 @@ const (
 // writer owns the sending side of a connection once the handshake is done. Channels that have something to say queue up;
 // the writer serves one outbox after the other, so that none holds up the others for longer than one batch.
 type writer struct {
+	visible  func(properties []byte) []byte
 	nc       *door.Meter
 	held     *outgoing.Account
 	frameMax int
@@ -51,8 +52,13 @@ type writer struct {
 
 // newWriter makes a writer, which cancels the client when a write fails.
 func newWriter(c *door.Client, frameMax uint32, bufs *sync.Pool) *writer {
+	visible := property.Visible
+	if c.Info.Resends() {
+		visible = property.Carried
+	}
 	return &writer{
-		nc: c.Socket, held: c.Held, frameMax: int(frameMax), bufs: bufs, broken: c.Cancel,
+		visible: visible,
+		nc:      c.Socket, held: c.Held, frameMax: int(frameMax), bufs: bufs, broken: c.Cancel,
 		wake: make(chan struct{}, 1), room: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}),
 	}
 }
@@ -262,7 +268,7 @@ func (w *writer) item(o *outbox, it *item) {
 
 // content writes the header and the body; no frame is larger than frame-max.
 func (w *writer) content(channel uint16, m *message.Message) {
-	w.buf = codec.AppendHeaderFrame(w.buf, channel, len(m.Body), property.Visible(m.Properties))
+	w.buf = codec.AppendHeaderFrame(w.buf, channel, len(m.Body), w.visible(m.Properties))
 	for body := m.Body; len(body) > 0; {
 		part := body[:min(len(body), w.frameMax-codec.FrameOverhead)]
 		body = body[len(part):]

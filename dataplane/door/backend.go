@@ -183,7 +183,8 @@ type ChannelBackend interface {
 	// Sink.Return precedes it), unless Publish returned an error, which closes the channel ([NotFound] for the exchange).
 	//
 	// Back-pressure: a wait that is not nil holds the channel back: nothing else is taken from this channel until wait is
-	// closed, and soon the client's connection is not read any more. The message itself has been taken.
+	// closed, and soon the client's connection is not read any more. The message itself has been taken. A protocol with
+	// links holds back only the message's link.
 	Publish(p Publish) (wait <-chan struct{}, err error)
 	// Check returns the error that Publish would return now. It is asked when a publish joins a transaction.
 	Check(p Publish) error
@@ -280,6 +281,10 @@ const (
 	Rejected
 	// Requeued: basic.reject or nack with requeue, basic.recover.
 	Requeued
+	// Released goes back to its position in any type of queue.
+	Released
+	// Unseen is Released for a delivery that never reached the client, and so was no attempt.
+	Unseen
 )
 
 // Publish is one message from a client.
@@ -327,6 +332,7 @@ type QueueInfo struct {
 	Name      string
 	Messages  uint32 // ready
 	Consumers uint32
+	Created   bool // by this declaration
 }
 
 // QueueDelete is queue.delete.
@@ -347,4 +353,6 @@ type Consume struct {
 	Arguments                 Table
 	WindowMessages            int
 	WindowBytes               int64
+	// Credited: the consumer gets only what LinkBackend.Allow allows.
+	Credited bool
 }

@@ -83,7 +83,7 @@ func (ch *Channel) ExchangeDeclare(ctx context.Context, d ExchangeDeclare) error
 		err := ch.backend.ExchangeDeclare(ctx, passive)
 		var e *Error
 		if errors.As(err, &e) && e.Code == NotFound {
-			return Errorf(AccessRefused, "exchange name '%s' contains reserved prefix 'amq.*'", d.Name)
+			return reserved("exchange name '%s' contains reserved prefix 'amq.*'", d.Name)
 		}
 		if err != nil {
 			return err
@@ -99,7 +99,7 @@ func (ch *Channel) ExchangeDelete(ctx context.Context, d ExchangeDelete) error {
 		return err
 	}
 	if strings.HasPrefix(d.Name, "amq.") {
-		return Errorf(AccessRefused, "deletion of system exchange '%s' in vhost '%s' not allowed", d.Name, ch.client.Info.VHost)
+		return reserved("deletion of system exchange '%s' in vhost '%s' not allowed", d.Name, ch.client.Info.VHost)
 	}
 	return ch.backend.ExchangeDelete(ctx, d)
 }
@@ -144,7 +144,7 @@ func (ch *Channel) QueueDeclare(ctx context.Context, d QueueDeclare) (QueueInfo,
 	case d.Name == "":
 		d.Name, d.ServerNamed = "amq.gen-"+RandomName(), true
 	case strings.HasPrefix(d.Name, "amq.") && !strings.HasPrefix(d.Name, "amq.rabbitmq.reply-to"):
-		return QueueInfo{}, Errorf(AccessRefused, "queue name '%s' contains reserved prefix 'amq.*'", d.Name)
+		return QueueInfo{}, reserved("queue name '%s' contains reserved prefix 'amq.*'", d.Name)
 	}
 	return ch.backend.QueueDeclare(ctx, d)
 }
@@ -225,9 +225,13 @@ func (ch *Channel) Drained(tag string, messages int, bytes int64) {
 	ch.backend.Drained(tag, messages, bytes)
 }
 
+func reserved(format string, args ...any) error {
+	return Errorf(AccessRefused, format, args...).OfKind(ReservedName)
+}
+
 func notDefault(exchange string) error {
 	if exchange == "" {
-		return Errorf(AccessRefused, "operation not permitted on the default exchange")
+		return reserved("operation not permitted on the default exchange")
 	}
 	return nil
 }

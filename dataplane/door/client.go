@@ -1,6 +1,7 @@
 package door
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -20,6 +21,18 @@ var ErrGone = errors.New("the connection is gone")
 
 // MechanismExternal is the mechanism of a login by certificate.
 const MechanismExternal = "EXTERNAL"
+
+// MechanismAnonymous is that of a login as the user whom the configuration names.
+const MechanismAnonymous = "ANONYMOUS"
+
+// ParsePlain reads a PLAIN response (RFC 4616); an authorisation identity is ignored, as RabbitMQ does.
+func ParsePlain(b []byte) (user, password string, err error) {
+	parts := bytes.Split(b, []byte{0})
+	if len(parts) != 3 {
+		return "", "", Errorf(SyntaxError, "response of mechanism PLAIN invalid")
+	}
+	return string(parts[1]), string(parts[2]), nil
+}
 
 // Client is the door's side of one connection. Its protocol calls, in this order, Handshake, LogIn, Open, Established,
 // OpenChannel, and in the end Close. Unless a method says otherwise, it is called on the goroutine of Conn.Serve.
@@ -280,12 +293,20 @@ func (c *Client) LogEnd(failure *Error, err error) {
 }
 
 // AwaitAlarm holds the reader of a publish while publishers are blocked.
-func (c *Client) AwaitAlarm() {
-	for a := c.alarm(); a != nil && c.Context.Err() == nil; a = c.alarm() {
+func (c *Client) AwaitAlarm() { c.AwaitAlarmWithin(c.Context) }
+
+// Alarmed reports whether AwaitAlarm would wait. It may be called from any goroutine.
+func (c *Client) Alarmed() bool { return c.alarm() != nil }
+
+// AwaitAlarmWithin is AwaitAlarm for a part of the connection that ends with ctx. It may be called from any goroutine
+// on which Conn.Blocked may.
+func (c *Client) AwaitAlarmWithin(ctx context.Context) {
+	for a := c.alarm(); a != nil && ctx.Err() == nil; a = c.alarm() {
 		c.block(a.reason)
 		select {
 		case <-a.over:
-		case <-c.Context.Done():
+		case <-ctx.Done():
+			c.held.Store(false)
 		}
 		if c.alarm() == nil {
 			c.block("")

@@ -48,7 +48,8 @@ type ErrorKind uint8
 const (
 	NoSuchVHost ErrorKind = iota + 1
 	LimitReached
-	Overloaded // the node is at fault and not the client, which may try again
+	Overloaded   // the node is at fault and not the client, which may try again
+	ReservedName // no right would allow it
 )
 
 // OfKind sets the kind, and returns the error.

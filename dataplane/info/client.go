@@ -34,6 +34,9 @@ type Connection struct {
 	Details Arguments `json:"-" msgpack:"details,omitempty"`
 }
 
+// ProtocolAMQP10 is the Protocol of such a connection.
+const ProtocolAMQP10 = "AMQP 1-0"
+
 // A STOMP connection's Protocol is one of these, a space, and the version.
 const (
 	ProtocolSTOMP    = "STOMP"
@@ -52,6 +55,8 @@ func ProtocolLabel(protocol string) string {
 	switch {
 	case protocol == "":
 		return "amqp091"
+	case protocol == ProtocolAMQP10:
+		return "amqp10"
 	case strings.HasPrefix(protocol, ProtocolSTOMP):
 		return "stomp"
 	case strings.HasPrefix(protocol, ProtocolWebSTOMP):
@@ -70,7 +75,7 @@ func ProtocolLabel(protocol string) string {
 
 // ProtocolLabels are those of the protocols in which clients publish and consume.
 func ProtocolLabels() []string {
-	return []string{"amqp091", "stomp", "web_stomp", "mqtt310", "mqtt311", "mqtt50"}
+	return []string{"amqp091", "stomp", "web_stomp", "mqtt310", "mqtt311", "mqtt50", "amqp10"}
 }
 
 // GlobalLabel is the protocol under which RabbitMQ's global counters have one of ProtocolLabels: STOMP counts as amqp091.

@@ -226,7 +226,7 @@ func (cfg *Config) propertiesOf(m *message.Message, e *extras, now func() int64)
 		makeSafe(out) // any client of AMQP can send the header
 	}
 	if !exact {
-		stored, _ := property.Decode(m.Properties)
+		stored, _ := property.Decode(property.Visible(m.Properties))
 		out = cfg.storedProperties(&stored)
 	}
 	if scan.Present&property.Expiration != 0 && m.Expiry != 0 {

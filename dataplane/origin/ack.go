@@ -1,6 +1,8 @@
 package origin
 
 import (
+	"bytes"
+
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/queue/protocol"
 )
@@ -17,6 +19,11 @@ type keptAck struct {
 type verdict struct {
 	outcome       protocol.Outcome
 	asked, unseen bool
+	note          []byte
+}
+
+func (v verdict) matches(ack *protocol.Ack) bool {
+	return v.outcome == ack.Outcome && v.asked == ack.Asked && v.unseen == ack.Unseen && bytes.Equal(v.note, ack.Note)
 }
 
 var neverSeen = verdict{outcome: protocol.Requeued, unseen: true}
@@ -36,6 +43,13 @@ func (a *Attachment) MarkUnseen(key Channel, ids []uint64) {
 	}
 }
 
+// Annotate gives the delivery that the channel settles next a protocol.Ack.Note. Only the present master hears of it.
+func (a *Attachment) Annotate(key Channel, id uint64, note []byte) {
+	if ch := a.channels[key]; ch != nil {
+		ch.noted, ch.note = id, note
+	}
+}
+
 func (a *Attachment) settle(ch *channel, ids []uint64, all verdict) {
 	if ch == nil || a.closed {
 		return
@@ -49,6 +63,9 @@ func (a *Attachment) settle(ch *channel, ids []uint64, all verdict) {
 		v := all
 		if d.unseen {
 			v = neverSeen
+		}
+		if id == ch.noted {
+			v.note, ch.note = ch.note, nil
 		}
 		var batch uint64
 		if a.state == open {
@@ -64,8 +81,8 @@ func (a *Attachment) settle(ch *channel, ids []uint64, all verdict) {
 // sendAck adds to the newest Ack or begins another, and returns its number. bySeq: the master of the session delivered it.
 func (a *Attachment) sendAck(n protocol.Named, v verdict, bySeq bool) uint64 {
 	ack := a.openAck
-	if ack == nil || (verdict{ack.Outcome, ack.Asked, ack.Unseen}) != v || a.openCovered >= protocol.MaxItems {
-		ack = &protocol.Ack{Header: a.head(), Outcome: v.outcome, Asked: v.asked, Unseen: v.unseen}
+	if ack == nil || !v.matches(ack) || a.openCovered >= protocol.MaxItems {
+		ack = &protocol.Ack{Header: a.head(), Outcome: v.outcome, Asked: v.asked, Unseen: v.unseen, Note: v.note}
 		if v.outcome != protocol.Requeued {
 			a.ackNumber++
 			ack.Number = a.ackNumber

@@ -98,7 +98,9 @@ type channel struct {
 	origin      *originState // nil before the first publish
 	outstanding map[uint64]outstanding
 	tags        map[string]*consumer
-	waits       bool // to be told Unblocked
+	waits       bool   // to be told Unblocked
+	noted       uint64 // the delivery that note is about; see Annotate
+	note        []byte
 }
 
 type consumer struct {
@@ -111,6 +113,8 @@ type consumer struct {
 	// Credit: what the channel has to take, what of that belongs to an earlier session, and what is to be granted back.
 	untaken, skip, taken protocol.Credit
 	rationed             bool // a delivery has come while Config.Short
+	// Deliveries in all: how many it may have (see Allow), has had, and had had when this session began.
+	allowed, received, before uint64
 }
 
 type outstanding struct {
@@ -320,6 +324,11 @@ func (a *Attachment) Reject(key Channel, ids []uint64) {
 // Requeue gives deliveries back to the queue because the client asks for it; they come again as redelivered.
 func (a *Attachment) Requeue(key Channel, ids []uint64) {
 	a.settle(a.channels[key], ids, verdict{outcome: protocol.Requeued, asked: true})
+}
+
+// Return is Requeue for deliveries that keep their positions in any type of queue.
+func (a *Attachment) Return(key Channel, ids []uint64) {
+	a.settle(a.channels[key], ids, verdict{outcome: protocol.Requeued})
 }
 
 func (a *Attachment) head() protocol.Header {

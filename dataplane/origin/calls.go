@@ -45,6 +45,19 @@ func (a *Attachment) SetPrefetch(key Channel, tag string, n uint32) {
 			cl.Consumer.Prefetch = n
 		}
 	}
+	a.update(c)
+}
+
+// Allow sets how many deliveries a credited consumer may have had in all. Those under way arrive in any case.
+func (a *Attachment) Allow(key Channel, tag string, total uint64) {
+	if c := a.channel(key).tags[tag]; c != nil {
+		c.allowed = total
+		a.update(c)
+	}
+}
+
+// update tells the master a consumer's limits.
+func (a *Attachment) update(c *consumer) {
 	if a.state == open {
 		wire := c.wire()
 		wire.Call = 0
@@ -208,7 +221,7 @@ func (c *consumer) wire() protocol.Consumer {
 	return protocol.Consumer{
 		ID: c.id, Call: c.pending, Tag: c.args.Tag, Prefetch: c.args.Prefetch, NoAck: c.args.NoAck,
 		Exclusive: c.args.Exclusive, Priority: c.args.Priority, Args: c.args.Args, Connection: c.ch.key.Connection, Channel: c.ch.key.Channel,
-		Turn: c.turn,
+		Turn: c.turn, Credited: c.args.Credited, Quota: c.allowed - min(c.allowed, c.before),
 	}
 }
 
@@ -257,6 +270,7 @@ func (a *Attachment) deliver(m *protocol.Deliver) {
 			c.ch.outstanding[d.ID] = a.outstandingOf(m, item)
 		}
 		c.rationed = c.rationed || short
+		c.received++
 		c.untaken.Count++
 		c.untaken.Bytes += d.Size
 		ds = append(ds, d)

@@ -106,4 +106,6 @@ type Consume struct {
 	// CancelOnFailover: Cancelled with ErrFailover when another node becomes master (x-cancel-on-ha-failover), where the
 	// client can be told so (capability consumer_cancel_notify).
 	CancelOnFailover bool
+	// Credited: it gets only what Allow allows.
+	Credited bool
 }

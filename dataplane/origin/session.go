@@ -225,6 +225,7 @@ func (a *Attachment) attachConsumers() {
 			at = &protocol.Attach{Header: a.head()}
 			a.send(at)
 		}
+		c.before = c.received
 		at.Consumers = append(at.Consumers, c.wire())
 		c.skip, c.taken = c.untaken, protocol.Credit{}
 	}

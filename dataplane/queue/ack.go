@@ -83,6 +83,7 @@ func (p *Process) endDelivery(seq uint64, u unacked) {
 // settle ends one delivery: the message is given back, or added to what is to be removed.
 func (p *Process) settle(rs []backingqueue.Range, seq uint64, u unacked, m *protocol.Ack) []backingqueue.Range {
 	p.endDelivery(seq, u)
+	p.notes.add(seq, m.Note, p.opt.Attempts)
 	if m.Outcome == protocol.Requeued {
 		if m.Unseen && !u.carried {
 			p.attempts.withdraw(seq)
@@ -107,6 +108,7 @@ func (p *Process) settleNamed(rs []backingqueue.Range, n *node, m *protocol.Ack,
 			return p.settle(rs, seq, u, m)
 		case !held && m.Outcome != protocol.Requeued:
 			delete(p.ready.redelivered, seq)
+			p.notes.add(seq, m.Note, p.opt.Attempts)
 			return addRange(rs, seq) // a dead letter included: somebody has dealt with it after all
 		}
 		return rs

@@ -30,6 +30,8 @@ const doubtAhead = 1024
 type Attempts interface {
 	// Mark adds to a message how often it was given back.
 	Mark(m message.Message, attempts int) message.Message
+	// Annotate adds a protocol.Ack.Note to properties, or to an earlier note.
+	Annotate(properties, note []byte) []byte
 }
 
 // try is the number of an attempt to deliver the message at seq.
@@ -128,7 +130,7 @@ func (a *attempts) counted(e *backingqueue.Entry) message.Message {
 	if a.opt.Attempts == nil {
 		return e.Message
 	}
-	return a.opt.Attempts.Mark(e.Message, a.made(e))
+	return a.opt.Attempts.Mark(a.notes.apply(e, a.opt.Attempts), a.made(e))
 }
 
 // attempt notes a delivery for which the message's mark cannot stand.

@@ -106,3 +106,5 @@ func TestDeliveryToAClosedChannelIsNoAttempt(t *testing.T) {
 	r.get("c", 1)
 	r.want("c1 m-0 again")
 }
+
+func (inBody) Annotate(properties, note []byte) []byte { return slices.Concat(properties, note) }

@@ -21,6 +21,12 @@ type pendingCall struct {
 // would be given.
 func (p *Process) call(n *node, m *protocol.Call) {
 	gathering := p.state == gathering && (m.Op == protocol.OpConsume || m.Op == protocol.OpCancel && !p.opt.AutoDelete)
+	if c := n.consumers[m.Consumer.ID]; m.Op == protocol.OpConsume && m.ID == 0 && m.Consumer.Credited {
+		if c != nil { // a new quota holds at once, also for what is given back behind it
+			p.consume(n, &m.Consumer, 0)
+		}
+		return
+	}
 	if gathering || m.Op == protocol.OpCancel && m.ID == 0 {
 		p.serve(n, m)
 		return

@@ -15,6 +15,7 @@ type consumer struct {
 	args    protocol.Consumer
 	unacked int
 	credit  protocol.Credit
+	sent    uint64 // deliveries in its node's session
 	group   *group
 	queued  bool // in its group's line
 	gone    bool
@@ -54,9 +55,9 @@ func sortedConsumers(n *node) []*consumer {
 func (p *Process) consume(n *node, args *protocol.Consumer, call uint64) {
 	if c := n.consumers[args.ID]; c != nil {
 		if c.stale {
-			c.stale, c.credit = false, p.opt.ConsumerWindow
+			c.stale, c.credit, c.sent = false, p.opt.ConsumerWindow, 0
 		}
-		c.args.Prefetch = args.Prefetch
+		c.args.Prefetch, c.args.Quota = args.Prefetch, args.Quota
 		if args.Turn != c.args.Turn { // what told the node may have been lost with a link
 			c.tellTurn()
 		}
@@ -152,7 +153,8 @@ func (cs *consumers) drop(g *group) {
 
 func (c *consumer) hasRoom() bool {
 	ok := !c.gone && !c.stale && !c.idle && c.node.attached && !c.node.throttled &&
-		(c.args.Prefetch == 0 || c.unacked < int(c.args.Prefetch)) && c.credit.Count > 0 && c.credit.Bytes > 0
+		(c.args.Prefetch == 0 || c.unacked < int(c.args.Prefetch)) && c.credit.Count > 0 && c.credit.Bytes > 0 &&
+		(!c.args.Credited || c.sent < c.args.Quota)
 	if ok && c.node.room <= 0 {
 		c.node.crowded = true
 		return false
@@ -249,6 +251,7 @@ func (p *Process) deliver(c *consumer, e *backingqueue.Entry) {
 	n := c.node
 	p.stats.countDelivery(c.args.NoAck, info.Delivered, info.DeliveredNoAck, e.Delivered)
 	size := protocol.Size(&e.Message)
+	c.sent++
 	c.credit.Count--
 	c.credit.Bytes -= size
 	if n.deliver == nil || len(n.deliver.Items) >= protocol.MaxItems || n.deliverBytes >= protocol.BatchBytes {

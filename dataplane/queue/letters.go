@@ -191,7 +191,7 @@ func (l *letters) send() {
 		epoch := l.b.EpochOf(seq)
 		l.outs = append(l.outs, Output{Kind: DeadLetter, Letter: Letter{
 			Position: protocol.Position{Epoch: epoch, Seq: seq}, Again: epoch != l.epoch, Reason: d.reason,
-			Message: e.Message, Restored: restore != nil,
+			Message: l.notes.apply(&e, l.opt.Attempts), Restored: restore != nil,
 		}})
 	}
 }

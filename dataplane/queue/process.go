@@ -166,7 +166,7 @@ func New(opt Options) *Process {
 func (p *Process) reset() {
 	t := &p.term
 	t.state, t.err, t.lastOp, t.stable, t.outs = idle, nil, 0, 0, nil
-	t.restores.term = t
+	t.restores.term, t.notes = t, notes{}
 	p.ready = ready{term: t, takers: p, redelivered: map[uint64]struct{}{}}
 	if p.opt.Priorities > 0 {
 		p.ready.levels = make([]level, p.opt.Priorities)

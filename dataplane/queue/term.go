@@ -32,6 +32,7 @@ type term struct {
 	lastOp, stable Op
 	restores       restores // they count what is removed
 	discarded      int      // in this Flush; see discardBudget
+	notes          notes
 	outs           []Output
 }
 
@@ -61,6 +62,7 @@ func (t *term) remove(rs []backingqueue.Range, reason Reason) {
 		return
 	}
 	t.restores.countRemovals(rs, reason)
+	t.notes.removed(rs)
 	op, err := t.b.Remove(rs, reason)
 	if err != nil {
 		t.fail("remove messages", err)

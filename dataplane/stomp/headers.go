@@ -91,7 +91,7 @@ func publishOf(to destination, p property.List, body []byte) (door.Publish, door
 // addProperties gives a MESSAGE the headers of a message's properties, in RabbitMQ's order. Only texts and integers of
 // 32 and 64 bits have a form in STOMP. No header replaces one that the frame has, so a publisher cannot forge those.
 func (f *frame) addProperties(encoded []byte) {
-	p, _ := property.Decode(encoded) // they were checked when the message was published
+	p, _ := property.Decode(property.Visible(encoded)) // they were checked when the message was published
 	own := frame{headers: f.headers}
 	add := func(name, value string) {
 		if name == "reply-to" {

@@ -207,6 +207,10 @@ func (m merged) text() (string, bool) {
 // deliveryCount implements queue.Attempts for quorum queues.
 type deliveryCount struct{}
 
+func (deliveryCount) Annotate(properties, note []byte) []byte {
+	return property.WithHeadersOf(properties, note)
+}
+
 func (deliveryCount) Mark(m message.Message, attempts int) message.Message {
 	if attempts == 0 {
 		return m

@@ -31,6 +31,7 @@ func ConsumerOf(vhost string, t state.QueueType, r door.Consume, client door.Tab
 		return origin.Consume{}, door.Errorf(door.SyntaxError, "arguments of consumer '%s': %v", r.Tag, err)
 	}
 	c := origin.Consume{Tag: r.Tag, Prefetch: uint32(r.Prefetch), NoAck: r.NoAck, Exclusive: r.Exclusive, Args: args}
+	c.Credited = r.Credited
 	if v, ok := r.Arguments["x-priority"]; ok {
 		n, isInt := field.Integer(v)
 		if !isInt {

@@ -78,6 +78,15 @@ func (r *StreamReader) findStart(ctx context.Context, impatient bool) error {
 // Read waits for the next messages, through failovers. It returns more than the consumer wants only if the node has
 // memory to spare. It fails only when ctx ends or the stream has been deleted.
 func (r *StreamReader) Read(ctx context.Context, wanted int) ([]stream.Record, error) {
+	return r.read(ctx, wanted, true)
+}
+
+// Poll is Read, but returns no messages at the end of the stream.
+func (r *StreamReader) Poll(ctx context.Context, wanted int) ([]stream.Record, error) {
+	return r.read(ctx, wanted, false)
+}
+
+func (r *StreamReader) read(ctx context.Context, wanted int, wait bool) ([]stream.Record, error) {
 	for backoff := (retry.Backoff{First: pollFirst, Max: pollLast}); ctx.Err() == nil; {
 		limit, err := r.room.take(ctx, wanted)
 		if err != nil {
@@ -94,6 +103,8 @@ func (r *StreamReader) Read(ctx context.Context, wanted int) ([]stream.Record, e
 				return b.Records, nil
 			}
 		case err == nil && b.Needs > 0:
+		case !wait:
+			return nil, nil
 		case changed != nil:
 			retry.SleepOr(ctx, time.Minute, changed)
 		default:

@@ -32,7 +32,8 @@ type Channel struct {
 	to    Receiver
 
 	// Of the channel's own goroutine.
-	corked []*Proxy // those that gather what this channel does, until Flush
+	corked    []*Proxy // those that gather what this channel does, until Flush
+	published uint64
 
 	retrying sync.Mutex // one retryHeld at a time
 
@@ -41,9 +42,9 @@ type Channel struct {
 	// votes are the publishes that are mandatory or went to more than one queue, by sequence number.
 	votes   map[uint64]*vote
 	resends *resends // nil unless ExpectResends was called
-	// held is the last publish, for the queues whose proxies could not take it yet; room is closed when they all have.
-	held []heldPublish
-	room chan struct{}
+	// held are publishes, once for each queue whose proxy could not take them yet.
+	held  []heldPublish
+	rooms map[uint64]*room // by heldPublish.number
 }
 
 // use is what a channel keeps of a queue that it has used.
@@ -58,10 +59,17 @@ const maxCorked = 32
 // fenceTimeout bounds how long the close of a channel waits for masters; one that is just being replaced is not waited for.
 const fenceTimeout = time.Second
 
+// room is closed when all queues have taken a publish that was held.
+type room struct {
+	missing int
+	closed  chan struct{}
+}
+
 type heldPublish struct {
-	to  *Proxy
-	seq uint64
-	m   message.Message
+	to     *Proxy
+	number uint64
+	seq    uint64
+	m      message.Message
 }
 
 // NewChannel makes a channel. The key must never be used twice in an incarnation of the node.
@@ -103,7 +111,7 @@ func (t *Table) NewInternalChannel(to Receiver) *Channel {
 }
 
 // Publish hands a message to all the queues that take it. If seq is not 0, one Receiver.Confirm follows, perhaps before Publish returns. The
-// message has been taken also if wait is not nil, but nothing else may be published until wait is closed.
+// message has been taken also if wait is not nil, but what must not overtake it may be published only when wait is closed.
 func (c *Channel) Publish(targets []*Proxy, seq uint64, m message.Message) (wait <-chan struct{}) {
 	if seq != 0 && (len(targets) > 1 || c.resends != nil) {
 		if targets = c.openVote(targets, seq, m); len(targets) == 0 {
@@ -127,8 +135,9 @@ func (c *Channel) PublishMandatory(targets []*Proxy, seq uint64, m message.Messa
 
 func (c *Channel) handOver(targets []*Proxy, seq uint64, m message.Message) (wait <-chan struct{}) {
 	m = m.For(len(targets))
+	c.published++
 	for _, p := range targets {
-		c.publishTo(p, seq, m)
+		c.publishTo(&heldPublish{p, c.published, seq, m})
 		c.cork(p)
 	}
 	if len(c.corked) > maxCorked {
@@ -136,28 +145,35 @@ func (c *Channel) handOver(targets []*Proxy, seq uint64, m message.Message) (wai
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.room
+	if r := c.rooms[c.published]; r != nil {
+		return r.closed
+	}
+	return nil
 }
 
 // publishTo hands a message to a proxy, which has it held where there is no room. A queue that was deleted since the message was routed
 // is passed over.
-func (c *Channel) publishTo(p *Proxy, seq uint64, m message.Message) {
-	if err := p.publish(c, seq, m); err != nil && seq != 0 {
-		c.skipped(seq)
+func (c *Channel) publishTo(h *heldPublish) {
+	if err := h.to.publish(c, h); err != nil && h.seq != 0 {
+		c.skipped(h.seq)
 	}
 }
 
 // hold keeps a publish that a proxy could not take; called under the proxy's lock.
-func (c *Channel) hold(p *Proxy, seq uint64, m message.Message) {
+func (c *Channel) hold(h *heldPublish) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.held = append(c.held, heldPublish{p, seq, m})
-	if c.room == nil {
-		c.room = make(chan struct{})
+	c.held = append(c.held, *h)
+	if c.rooms == nil {
+		c.rooms = map[uint64]*room{}
 	}
+	if c.rooms[h.number] == nil {
+		c.rooms[h.number] = &room{closed: make(chan struct{})}
+	}
+	c.rooms[h.number].missing++
 }
 
-// retryHeld publishes again what was held, and lets the channel go on once nothing is.
+// retryHeld publishes again what was held, and ends the waits of what is taken now.
 func (c *Channel) retryHeld() {
 	c.retrying.Lock()
 	defer c.retrying.Unlock()
@@ -166,14 +182,17 @@ func (c *Channel) retryHeld() {
 	c.held = nil
 	c.mu.Unlock()
 	for _, h := range held {
-		c.publishTo(h.to, h.seq, h.m)
+		c.publishTo(&h)
 		h.to.flush()
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.held) == 0 && c.room != nil {
-		close(c.room)
-		c.room = nil
+	for _, h := range held {
+		r := c.rooms[h.number]
+		if r.missing--; r.missing == 0 {
+			close(r.closed)
+			delete(c.rooms, h.number)
+		}
 	}
 }
 
@@ -181,6 +200,29 @@ func (c *Channel) retryHeld() {
 func (c *Channel) Settle(p *Proxy, o protocol.Outcome, ids []uint64) {
 	p.settle(c, o, ids)
 	c.cork(p)
+}
+
+// Return is Settle for deliveries that go back to their positions. Unseen ones lose no attempt.
+func (c *Channel) Return(p *Proxy, ids []uint64, unseen bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if unseen {
+		p.core.MarkUnseen(c.key, ids)
+	}
+	p.core.Return(c.key, ids)
+	c.cork(p)
+}
+
+// Annotate is origin.Attachment.Annotate.
+func (c *Channel) Annotate(p *Proxy, id uint64, note []byte) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.core.Annotate(c.key, id, note)
+}
+
+// Allow is origin.Attachment.Allow.
+func (c *Channel) Allow(p *Proxy, tag string, total uint64) {
+	p.do(func(core *origin.Attachment) { core.Allow(c.key, tag, total) })
 }
 
 // Ack acknowledges deliveries at once. Unlike Settle it may be called from any goroutine.
@@ -231,11 +273,11 @@ func (c *Channel) output(p *Proxy, o *origin.Output) {
 func (c *Channel) Close(ctx context.Context) {
 	c.Flush()
 	c.mu.Lock()
-	room := c.room
+	rooms := slices.Collect(maps.Values(c.rooms))
 	c.mu.Unlock()
-	if room != nil {
+	for _, r := range rooms {
 		select {
-		case <-room:
+		case <-r.closed:
 		case <-ctx.Done():
 		}
 	}

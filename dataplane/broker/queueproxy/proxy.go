@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 
 	"warren/dataplane/backingqueue"
-	"warren/dataplane/message"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
@@ -67,18 +66,18 @@ func (p *Proxy) admit(c *Channel) {
 
 // publish takes a message of c for this queue. If there is no room, c holds it and tries again when the core says Unblocked (c.hold runs
 // under the lock so that this cannot be missed). What follows from it gathers until flush.
-func (p *Proxy) publish(c *Channel, seq uint64, m message.Message) error {
+func (p *Proxy) publish(c *Channel, h *heldPublish) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.admit(c)
-	_, err := p.core.Publish(c.key, m)
+	_, err := p.core.Publish(c.key, h.m)
 	switch {
 	case errors.Is(err, origin.ErrBlocked):
-		c.hold(p, seq, m)
+		c.hold(h)
 	case err != nil:
 		return fmt.Errorf("publish to queue %d: %w", p.id, err)
 	default:
-		c.notePublished(p, seq)
+		c.notePublished(p, h.seq)
 	}
 	return nil
 }

@@ -224,6 +224,8 @@ func (c *channel) Settle(o door.Outcome, tokens []door.Token) {
 		if s, isStream := from.(*streamConsumer); isStream {
 			s.settled(len(ids))
 			c.meters.read(s, info.Acked, acked)
+		} else if o == door.Released || o == door.Unseen {
+			c.queues.Return(queueOf(from), ids, o == door.Unseen)
 		} else {
 			c.queues.Settle(queueOf(from), outcomes[o], ids)
 			c.meters.consumed(queueOf(from), info.Acked, acked)
@@ -266,7 +268,8 @@ func (c *channel) Publish(p door.Publish) (<-chan struct{}, error) {
 		c.sink.Return(door.NoRoute, "NO_ROUTE", p.Message)
 	}
 	var wait <-chan struct{}
-	if p.Mandatory && c.sess.info.Protocol == "" { // a device's publish does not depend on its subscribers
+	// A device's publish does not depend on its subscribers.
+	if spoken := c.sess.info.Protocol; p.Mandatory && (spoken == "" || spoken == info.ProtocolAMQP10) {
 		wait = c.queues.PublishMandatory(targets, p.Seq, p.Message)
 	} else {
 		wait = c.queues.Publish(targets, p.Seq, p.Message)
@@ -292,8 +295,8 @@ func (c *channel) route(m *message.Message) ([]*queueproxy.Proxy, error) {
 		return nil, err
 	}
 	if m.Exchange != "" {
-		if x, _ := c.service.cfg.Routes.Exchange(c.vhost, m.Exchange); x.Internal {
-			return nil, door.Errorf(door.AccessRefused, "cannot publish to internal exchange '%s' in vhost '%s'", m.Exchange, c.vhost)
+		if err := c.notInternal(m.Exchange); err != nil {
+			return nil, err
 		}
 	}
 	c.targets, c.scratch.Pick = c.targets[:0], rand.Uint64()

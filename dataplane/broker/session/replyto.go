@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/base64"
+	"slices"
 	"strings"
 	"sync"
 
@@ -20,22 +21,26 @@ import (
 // no queue is in between. A reply that the client has no room for is dropped, like one to a client that is gone.
 
 const (
-	replyTo       = "amq.rabbitmq.reply-to"
+	replyTo       = door.DirectReplyTo
 	replyToPrefix = replyTo + "."
 )
 
 // replyMark is the property reply-to with that name, as it stands among the properties.
 var replyMark = []byte("\x15" + replyTo)
 
-// replyConsumer is the one consumer of replies that a channel may have.
+// replyConsumer takes a channel's replies. A channel has one mailbox for them, or one for each link that asks.
 type replyConsumer struct {
 	service *Service
 	sink    door.Sink
 	origin  []byte // what the name begins with: node, incarnation, connection, channel
 
-	mu     sync.Mutex
+	mu    sync.Mutex
+	boxes []*mailbox
+}
+
+type mailbox struct {
 	tag    string
-	full   string // the name that replies come to; empty: there is no consumer
+	name   string // that replies come to
 	unread int64  // replies that the client has not read
 }
 
@@ -53,29 +58,49 @@ func (r *replyConsumer) consume(from door.Consume) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.full != "" {
+	if len(r.boxes) > 0 && !from.Credited {
 		return door.Errorf(door.PreconditionFailed, "reply consumer already set")
 	}
 	var secret [16]byte
 	if _, err := rand.Read(secret[:]); err != nil {
 		return err
 	}
-	r.tag, r.unread = from.Tag, 0
-	r.full = replyToPrefix + base64.RawURLEncoding.EncodeToString(wire.AppendBytes(bytes.Clone(r.origin), secret[:]))
-	r.service.replies.set(r.full, r)
+	name := replyToPrefix + base64.RawURLEncoding.EncodeToString(wire.AppendBytes(bytes.Clone(r.origin), secret[:]))
+	r.boxes = append(r.boxes, &mailbox{tag: from.Tag, name: name})
+	r.service.replies.set(name, r)
 	return nil
 }
 
-// end ends the consumer if it has that tag, or whatever its tag (""); it reports whether there was one.
+// box is the mailbox with that tag, or any for "". It is nil if there is none, and needs the lock.
+func (r *replyConsumer) box(tag string) *mailbox {
+	for _, b := range r.boxes {
+		if tag == "" || b.tag == tag {
+			return b
+		}
+	}
+	return nil
+}
+
+// nameOf is the name of box, or "".
+func (r *replyConsumer) nameOf(tag string) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if b := r.box(tag); b != nil {
+		return b.name
+	}
+	return ""
+}
+
+// end closes the mailbox with that tag, or all for ""; it reports whether there was one.
 func (r *replyConsumer) end(tag string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.full == "" || tag != "" && r.tag != tag {
-		return false
+	before := len(r.boxes)
+	for b := r.box(tag); b != nil; b = r.box(tag) {
+		r.service.replies.set(b.name, nil)
+		r.boxes = slices.DeleteFunc(r.boxes, func(other *mailbox) bool { return other == b })
 	}
-	r.service.replies.set(r.full, nil)
-	r.full = ""
-	return true
+	return len(r.boxes) < before
 }
 
 // name replaces the name that a client may give as reply-to by the consumer's own.
@@ -87,10 +112,7 @@ func (r *replyConsumer) name(m *message.Message) error {
 	if err != nil || p.Present&property.ReplyTo == 0 || p.ReplyTo != replyTo {
 		return err
 	}
-	r.mu.Lock()
-	p.ReplyTo = r.full
-	r.mu.Unlock()
-	if p.ReplyTo == "" {
+	if p.ReplyTo = r.nameOf(""); p.ReplyTo == "" {
 		return door.Errorf(door.PreconditionFailed, "fast reply consumer does not exist")
 	}
 	m.Properties, err = property.Append(nil, p)
@@ -101,22 +123,23 @@ func (r *replyConsumer) name(m *message.Message) error {
 func (r *replyConsumer) drained(tag string, n int) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.full == "" || r.tag != tag {
-		return false
+	b := r.box(tag)
+	if b != nil {
+		b.unread -= int64(n)
 	}
-	r.unread -= int64(n)
-	return true
+	return b != nil
 }
 
 // take gives a reply to the client if it has room.
 func (r *replyConsumer) take(m *message.Message) bool {
 	r.mu.Lock()
-	if r.full != m.RoutingKey || r.unread >= r.service.cfg.ReplyWindow {
+	i := slices.IndexFunc(r.boxes, func(b *mailbox) bool { return b.name == m.RoutingKey })
+	if i < 0 || r.boxes[i].unread >= r.service.cfg.ReplyWindow {
 		r.mu.Unlock()
 		return false
 	}
-	r.unread++
-	tag := r.tag
+	r.boxes[i].unread++
+	tag := r.boxes[i].tag
 	r.mu.Unlock()
 	r.sink.Deliver([]door.Delivery{{ConsumerTag: tag, Message: *m}})
 	return true

@@ -2,8 +2,10 @@ package session
 
 import (
 	"context"
+	"math"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/queueproxy"
@@ -21,6 +23,8 @@ type StreamReader interface {
 	// Read waits for the next messages, of which the consumer takes so many at once. It fails only when ctx ends or the
 	// stream has been deleted.
 	Read(ctx context.Context, wanted int) ([]stream.Record, error)
+	// Poll is Read, but returns no messages instead of waiting for new ones.
+	Poll(ctx context.Context, wanted int) ([]stream.Record, error)
 	// Delivered says that all those messages were handed on, and Close that no more are wanted.
 	Delivered()
 	Close()
@@ -45,16 +49,28 @@ type streamConsumer struct {
 	unsettled atomic.Int64 // deliveries
 	unwritten atomic.Int64 // bytes
 	underWay  atomic.Int64 // deliveries that are not written
+	allowed   atomic.Int64 // deliveries in all; see door.LinkBackend.Allow
 	room      chan struct{}
+	syncs     chan chan struct{} // see sync
 
-	mu     sync.Mutex // held while it delivers, so that nothing follows stop
-	ctx    context.Context
-	cancel context.CancelFunc
+	// Of run.
+	read      []stream.Record
+	delivered int64
+
+	mu        sync.Mutex // held while it delivers, so that nothing follows stop
+	ctx       context.Context
+	cancel    context.CancelFunc
+	interrupt context.CancelFunc // ends the present wait of run; may be nil
 }
 
 // consumeStream carries out a basic.consume from a stream.
 func (c *channel) consumeStream(ctx context.Context, q *state.Queue, from *queueproxy.Proxy, r door.Consume, args origin.Consume) error {
 	s := &streamConsumer{channel: c, tag: r.Tag, queue: from, prefetch: int64(r.Prefetch), room: make(chan struct{}, 1)}
+	if r.Credited {
+		s.syncs = make(chan chan struct{}, 1)
+	} else {
+		s.allowed.Store(math.MaxInt64)
+	}
 	s.meter = c.service.cfg.Traffic.Streams.Of(q.Vhost, q.Name)
 	k := consumer{info.Consumer{Queue: r.Queue, Tag: r.Tag, Ack: true, Prefetch: r.Prefetch, Arguments: r.Arguments.Describe()}, from, s}
 	c.mu.Lock()
@@ -118,31 +134,90 @@ func (s *streamConsumer) stop() {
 	s.cancel()
 }
 
+// run ends when the stream is deleted, too. Its master then cancels the consumers.
 func (s *streamConsumer) run(reader StreamReader) {
 	defer reader.Close()
-	var read []stream.Record
+	defer s.cancel()
 	for s.ctx.Err() == nil {
-		room := min(s.prefetch-s.unsettled.Load(), streamWindowMessages-s.underWay.Load())
-		unwritten := s.unwritten.Load()
-		if room <= 0 || unwritten >= streamWindow || unwritten > 0 && len(read) == 0 && s.channel.service.cfg.Pools.Small.Full() {
-			select {
-			case <-s.room:
-			case <-s.ctx.Done():
+		ctx, interrupt := context.WithCancel(s.ctx)
+		s.mu.Lock()
+		s.interrupt = interrupt
+		s.mu.Unlock()
+		s.answerSync(reader)
+		for ctx.Err() == nil {
+			if room := s.roomNow(); room == 0 {
+				select {
+				case <-s.room:
+				case <-ctx.Done():
+				}
+			} else if s.pass(ctx, reader, reader.Read, room) != nil && ctx.Err() == nil {
+				return
 			}
-			continue
 		}
-		if len(read) == 0 {
-			var err error
-			if read, err = reader.Read(s.ctx, int(room)); err != nil {
-				return // the stream's master cancels the consumers of a deleted stream
-			}
+	}
+}
+
+// roomNow is how many messages the consumer takes now.
+func (s *streamConsumer) roomNow() int {
+	unwritten := s.unwritten.Load()
+	if unwritten >= streamWindow || unwritten > 0 && len(s.read) == 0 && s.channel.service.cfg.Pools.Small.Full() {
+		return 0
+	}
+	room := min(s.prefetch-s.unsettled.Load(), streamWindowMessages-s.underWay.Load(), s.allowed.Load()-s.delivered)
+	return int(max(room, 0))
+}
+
+// pass delivers at most so many messages, and reads some first if it has none left.
+func (s *streamConsumer) pass(
+	ctx context.Context, reader StreamReader, read func(context.Context, int) ([]stream.Record, error), room int,
+) (err error) {
+	if len(s.read) == 0 {
+		s.read, err = read(ctx, room)
+	}
+	if n := min(len(s.read), room); n > 0 {
+		s.deliver(s.read[:n])
+		clear(s.read[:n])
+		s.read, s.delivered = s.read[n:], s.delivered+int64(n)
+	}
+	if len(s.read) == 0 {
+		reader.Delivered()
+	}
+	return err
+}
+
+// syncTimeout is how long a sync waits for memory or for the stream's master.
+const syncTimeout = 5 * time.Second
+
+// sync returns when the consumer has looked at its stream anew.
+func (s *streamConsumer) sync(ctx context.Context) {
+	done := make(chan struct{})
+	select {
+	case s.syncs <- done:
+	default: // one that was given up is still there, so the channel is closing
+		return
+	}
+	s.mu.Lock()
+	if s.interrupt != nil {
+		s.interrupt()
+	}
+	s.mu.Unlock()
+	select {
+	case <-done:
+	case <-s.ctx.Done():
+	case <-ctx.Done():
+	}
+}
+
+func (s *streamConsumer) answerSync(reader StreamReader) {
+	select {
+	case done := <-s.syncs:
+		defer close(done)
+		ctx, cancel := context.WithTimeout(s.ctx, syncTimeout)
+		defer cancel()
+		if room := s.roomNow(); room > 0 {
+			_ = s.pass(ctx, reader, reader.Poll, room) // the next Read meets a lasting error, too
 		}
-		n := min(len(read), int(room))
-		s.deliver(read[:n])
-		clear(read[:n])
-		if read = read[n:]; len(read) == 0 {
-			reader.Delivered()
-		}
+	default:
 	}
 }
 

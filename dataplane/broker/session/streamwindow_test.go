@@ -13,6 +13,7 @@ import (
 
 // endlessStream gives batches of one message.
 type endlessStream struct {
+	StreamReader
 	body []byte
 	last uint64
 }

@@ -206,6 +206,7 @@ func (c *topology) QueueDeclare(ctx context.Context, d door.QueueDeclare) (door.
 			return door.QueueInfo{}, err
 		}
 		about, gone, err := c.describeQueue(ctx, d)
+		about.Created = created
 		// A second declaration would undo the deletion. Only a mover needs a queue to be there for what it sends next.
 		if gone && created && !c.sess.info.Mover() {
 			return door.QueueInfo{Name: d.Name}, nil

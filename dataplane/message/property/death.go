@@ -55,6 +55,7 @@ func DeadLetter(m *message.Message, d Death) (message.Message, error) {
 		}
 	}
 	countDeath(p.Headers, entry)
+	delete(p.Headers, Releases)
 	out.Exchange, out.Expiry = d.Exchange, 0
 	if d.HasKey {
 		out.RoutingKey = d.Key

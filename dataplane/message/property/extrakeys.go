@@ -45,8 +45,7 @@ func keysIn(headers door.Table, name string) (keys []string, err error) {
 	return keys, nil
 }
 
-// Visible is what a client gets to see of properties: all but BCC.
-func Visible(properties []byte) []byte {
+func withoutBCC(properties []byte) []byte {
 	if !bytes.Contains(properties, bccMark) {
 		return properties
 	}

@@ -32,7 +32,7 @@ func samples() []Message {
 		&Hello{h},
 		&Attach{h, []AttachOrigin{{Ref: 1, ID: id, Lowest: 9}}, []Consumer{cons}, []Outstanding{{5, named, false}}, true},
 		&Publish{h, []PublishItem{{1, 2, false, msg}, {1, 3, true, message.Message{Properties: []byte{}, Body: []byte{}}}}},
-		&Ack{h, 4, Rejected, []backingqueue.Range{{First: 1, Last: 3}, {First: 7, Last: 7}}, []Named{named}, false, false},
+		&Ack{h, 4, Rejected, []backingqueue.Range{{First: 1, Last: 3}, {First: 7, Last: 7}}, []Named{named}, false, false, nil},
 		&CreditGrant{h, []ConsumerCredit{{5, Credit{10, 1000}}}},
 		&Call{Header: h, ID: 11, Op: OpPrepareDelete, Consumer: cons, NoAck: true, IfUnused: true, IfEmpty: true},
 		&CloseOrigin{h, 1},

@@ -46,7 +46,10 @@ func Decode(b []byte) (Message, error) {
 	}
 	if ack, is := m.(*Ack); is && n > 0 {
 		ack.Unseen = d.Bool()
-		n--
+		if n--; n > 0 {
+			ack.Note = bytes.Clone(d.Bytes())
+			n--
+		}
 	}
 	d.SkipN(n)
 	if err := d.failed(); err != nil {
@@ -269,7 +272,10 @@ func (d *decoder) consumer() Consumer {
 	}
 	if d.more >= turnFields {
 		c.Turn = d.turn()
-		d.more -= turnFields
+		if d.more -= turnFields; d.more > 0 {
+			c.Credited, c.Quota = true, d.Uint()
+			d.more--
+		}
 	}
 	return c
 }

@@ -41,7 +41,9 @@ func (p *parts) message(b []byte, m *message.Message) []byte {
 func appendMessage(b []byte, m Message, p *parts) []byte {
 	h := m.Head()
 	n := 4
-	if ack, is := m.(*Ack); is && ack.Unseen {
+	if ack, is := m.(*Ack); is && len(ack.Note) > 0 {
+		n += 2
+	} else if is && ack.Unseen {
 		n++
 	}
 	b = wire.AppendArray(b, n+bodyFields[m.Kind()]+laterFields[m.Kind()])
@@ -172,6 +174,9 @@ func appendAck(b []byte, m *Ack) []byte {
 		b = appendNamed(b, &m.Named[i])
 	}
 	b = wire.AppendBool(b, m.Asked)
+	if len(m.Note) > 0 {
+		return wire.AppendBytes(wire.AppendBool(b, m.Unseen), m.Note)
+	}
 	if m.Unseen {
 		b = wire.AppendBool(b, true)
 	}
@@ -288,7 +293,11 @@ func appendNamed(b []byte, n *Named) []byte {
 }
 
 func appendConsumer(b []byte, c *Consumer) []byte {
-	b = wire.AppendArray(b, 10+turnFields)
+	fields := 10 + turnFields
+	if c.Credited {
+		fields++
+	}
+	b = wire.AppendArray(b, fields)
 	b = wire.AppendUint(b, c.ID)
 	b = wire.AppendUint(b, c.Call)
 	b = wire.AppendString(b, c.Tag)
@@ -299,7 +308,10 @@ func appendConsumer(b []byte, c *Consumer) []byte {
 	b = wire.AppendBytes(b, c.Args)
 	b = wire.AppendUint(b, c.Connection)
 	b = wire.AppendUint(b, c.Channel)
-	return appendTurn(b, c.Turn)
+	if b = appendTurn(b, c.Turn); c.Credited {
+		b = wire.AppendUint(b, c.Quota)
+	}
+	return b
 }
 
 const turnFields = 4

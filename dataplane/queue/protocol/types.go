@@ -13,6 +13,8 @@ const (
 	MaxItems = 4096
 	// BatchBytes closes a batch of messages: it takes no further one once its bodies reach this.
 	BatchBytes = 256 << 10
+	// MaxNote bounds Ack.Note.
+	MaxNote = 16 << 10
 )
 
 // NodeID is one incarnation of a node. A restarted node is another one.
@@ -107,6 +109,9 @@ type Consumer struct {
 	Connection, Channel uint64
 	// Turn is what a master last told the node of it.
 	Turn Turn
+	// Credited: it gets no more than Quota deliveries in this session. Both are written only then, and need warren_0_4.
+	Credited bool
+	Quota    uint64
 }
 
 // Turn is a consumer's place in a queue with a single active consumer. Its node keeps it, and tells each new master.
@@ -179,6 +184,9 @@ type Ack struct {
 	// Unseen: with Requeued, no client has got the deliveries, so they were no attempts. It is written only if it is set, and masters
 	// of earlier versions pass over it.
 	Unseen bool
+	// Note has the form of a message's properties. The messages get its headers. It is written only if there is one, and
+	// needs warren_0_4.
+	Note []byte
 }
 
 // CreditGrant returns credit to consumers: the channel has taken that much off the node's hands (node to master).

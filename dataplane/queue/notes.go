@@ -1,0 +1,69 @@
+package queue
+
+import (
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/message"
+	"warren/dataplane/queue/protocol"
+)
+
+const (
+	// maxNoteBytes bounds the notes of one queue. Beyond it messages keep the notes that they have.
+	maxNoteBytes = 4 << 20
+	noteOverhead = 64
+)
+
+// notes are the headers that consumers have added to the messages of a quorum queue when they gave them back. A stored
+// message never changes, so only the master has them, and they end with its term.
+type notes struct {
+	bySeq map[uint64][]byte
+	bytes int
+}
+
+func (n *notes) add(seq uint64, note []byte, with Attempts) {
+	if len(note) == 0 || with == nil {
+		return
+	}
+	merged := with.Annotate(n.bySeq[seq], note)
+	if len(merged) > protocol.MaxNote || n.bytes+len(merged) > maxNoteBytes {
+		return
+	}
+	if n.drop(seq); n.bySeq == nil {
+		n.bySeq = map[uint64][]byte{}
+	}
+	n.bySeq[seq], n.bytes = merged, n.bytes+len(merged)+noteOverhead
+}
+
+func (n *notes) apply(e *backingqueue.Entry, with Attempts) message.Message {
+	m := e.Message
+	if note := n.bySeq[e.Seq]; note != nil {
+		m.Properties = with.Annotate(m.Properties, note)
+	}
+	return m
+}
+
+func (n *notes) drop(seq uint64) {
+	if note := n.bySeq[seq]; note != nil {
+		n.bytes -= len(note) + noteOverhead
+		delete(n.bySeq, seq)
+	}
+}
+
+// removed forgets the notes of messages that leave the queue.
+func (n *notes) removed(rs []backingqueue.Range) {
+	for _, r := range rs {
+		if len(n.bySeq) == 0 {
+			return
+		}
+		if r.Last-r.First < uint64(len(n.bySeq)) {
+			for seq := r.First; seq <= r.Last; seq++ {
+				n.drop(seq)
+			}
+			continue
+		}
+		for seq := range n.bySeq {
+			if r.First <= seq && seq <= r.Last {
+				n.drop(seq)
+			}
+		}
+	}
+}

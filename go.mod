@@ -35,6 +35,8 @@ require golang.org/x/oauth2 v0.37.0
 
 require github.com/tidwall/btree v1.8.2
 
+require github.com/Azure/go-amqp v1.7.0
+
 require (
 	github.com/Azure/go-ntlmssp v0.1.1 // indirect
 	github.com/armon/go-metrics v0.4.1 // indirect

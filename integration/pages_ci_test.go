@@ -29,7 +29,7 @@ type examples struct {
 
 // pagesWithOwnTests have their blocks run by other tests, or are for contributors.
 var pagesWithOwnTests = append([]string{
-	"applications/stomp.md", "benchmarks/README.md", "benchmarks/features.md", "operating/backup.md",
+	"applications/amqp10.md", "applications/stomp.md", "benchmarks/README.md", "benchmarks/features.md", "operating/backup.md",
 	"operating/proxies.md", "start/first-steps.md",
 }, procedurePages...)
 

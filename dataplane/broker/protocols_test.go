@@ -153,13 +153,19 @@ var rules = []struct {
 		r.permit(".*", ".*", "^$")
 		r.fails(s.ended(), "ACCESS_REFUSED")
 	}},
-	{"messages", "max_message_size = 10", func(r ruleTest) {
-		r.fails(r.connect().send(letter{key: r.q, body: "eleven byte"}), "larger than configured max size 10")
+	{"messages", "max_message_size = 100", func(r ruleTest) {
+		tooLarge := "larger than configured max size 100"
+		if r.protocol == "amqp10" { // its client is told the limit; TestAMQP10Refusals has one that ignores it
+			tooLarge = "exceeds max of 100"
+		}
+		r.fails(r.connect().send(letter{key: r.q, body: strings.Repeat("x", 101)}), tooLarge)
 		if r.isMQTT() { // it has no user_id, and its expiry is a number
 			return
 		}
 		r.fails(r.connect().send(letter{key: r.q, user: "guest"}), "user_id property set to 'guest'")
-		r.fails(r.connect().send(letter{key: r.q, expiration: "soon"}), "invalid expiration 'soon'")
+		if r.protocol != "amqp10" { // its time to live is a number
+			r.fails(r.connect().send(letter{key: r.q, expiration: "soon"}), "invalid expiration 'soon'")
+		}
 		s := r.connect()
 		check(r.T, errors.Join(s.send(letter{key: r.q, body: "brief", expiration: "500"}), s.send(letter{key: r.q, body: "x", user: "app"})))
 		time.Sleep(time.Second)

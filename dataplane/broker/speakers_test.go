@@ -46,6 +46,7 @@ var errNothing = errors.New("nothing has happened")
 // speakers connect with each protocol, by its info.ProtocolLabel.
 var speakers = map[string]func(*member, login) (speaker, error){
 	"amqp091":   speakAMQP,
+	"amqp10":    speakAMQP10,
 	"stomp":     func(m *member, l login) (speaker, error) { return speakSTOMP(m, false, l) },
 	"web_stomp": func(m *member, l login) (speaker, error) { return speakSTOMP(m, true, l) },
 	"mqtt310":   speakMQTT(packet.V31),

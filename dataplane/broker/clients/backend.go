@@ -12,6 +12,7 @@ import (
 	"warren/dataplane/broker/rights"
 	"warren/dataplane/broker/session"
 	"warren/dataplane/door"
+	"warren/dataplane/info"
 )
 
 // backend is what the AMQP server serves.
@@ -31,7 +32,7 @@ func (b backend) Authenticate(ctx context.Context, c door.Credentials) (door.Use
 
 func (b backend) authenticate(ctx context.Context, c door.Credentials) (door.User, error) {
 	var user *accounts.Account
-	if c.Mechanism == "EXTERNAL" {
+	if c.Mechanism == door.MechanismExternal || c.Mechanism == door.MechanismAnonymous && c.Password == "" {
 		user = b.s.cfg.Accounts.Certified(ctx, c.Username)
 	} else {
 		user = b.s.cfg.Accounts.LogInFrom(ctx, c.Username, c.Password, accounts.Device{ClientID: c.ClientID, VHost: c.VHost})
@@ -132,17 +133,19 @@ func (c *connection) checkListening() {
 
 // expire closes the connection if nobody has renewed its login.
 func (c *connection) expire() {
-	info := c.Info()
-	if left := time.Until(info.User.Pass.Expires()); left > 0 {
+	about := c.Info()
+	if left := time.Until(about.User.Pass.Expires()); left > 0 {
 		c.ending.Reset(left)
 		return
 	}
 	why := "the access token has expired; connect with a new one"
-	if info.Protocol == "" {
+	if about.Protocol == "" {
 		why += ", or renew it in time with connection.update-secret"
+	} else if about.Protocol == info.ProtocolAMQP10 {
+		why = "credential expired: " + why + ", or renew it in time through the management link"
 	}
 	if v := c.server.current(); v != nil {
-		v.amqp.CloseConnection(info.ID, why)
+		v.amqp.CloseConnection(about.ID, why)
 	}
 }
 

@@ -98,7 +98,9 @@ func New(ctx context.Context, cfg Config) *Server {
 		}
 		cfg.AMQP.Stamp = stamps.Apply
 	}
-	return &Server{ctx: ctx, cfg: cfg, changing: make(chan struct{}, 1)}
+	s := &Server{ctx: ctx, cfg: cfg, changing: make(chan struct{}, 1)}
+	s.cfg.AMQP.TakeOver = s.amqp10Config().TakeOver
+	return s
 }
 
 // change waits until nobody else changes who is served.

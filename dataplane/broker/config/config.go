@@ -106,8 +106,9 @@ type Config struct {
 
 	SyncMaxThroughput uint64 // bytes per second that a queue's synchronisation sends, 0: no limit
 
-	STOMP STOMP
-	MQTT  MQTT
+	STOMP  STOMP
+	AMQP10 AMQP10
+	MQTT   MQTT
 	// Plugins are those of info.ProtocolPlugins that are enabled at the start. Not a key: the list of enabled plugins says it.
 	Plugins []string
 

@@ -11,7 +11,7 @@ import (
 func keys() []key {
 	return slices.Concat(restrictionKeys(), certificateKeys(), ldapKeys(),
 		clientKeys(), tcpKeys("tcp_listen_options", func(c *Config) *TCP { return &c.TCP }), socketKeys(),
-		stompKeys(), mqttKeys(), definitionsKeys(), defaultsKeys(), stampKeys(),
+		stompKeys(), mqttKeys(), amqp10Keys(), definitionsKeys(), defaultsKeys(), stampKeys(),
 		queueTypeKeys(), sslKeys(), clusterKeys(), httpKeys(), authKeys(), oauth2Keys(), signOnKeys(), logKeys(), warrenKeys())
 }
 

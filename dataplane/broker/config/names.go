@@ -8,6 +8,7 @@ var pluginGroups = map[string]string{
 	"kernel":                       "kernel",
 	"rabbitmq_prometheus":          "prometheus",
 	PluginTimestamp:                "message_timestamp",
+	"rabbitmq_amqp1_0":             "amqp1_0",
 	"rabbitmq_stomp":               "stomp",
 	"rabbitmq_web_stomp":           "web_stomp",
 	"rabbitmq_mqtt":                "mqtt",

@@ -127,7 +127,12 @@ func (p *parser) finishMechanisms() {
 		switch p.place = e.place; {
 		case e.value == "EXTERNAL" && !p.c.ClientTLS.VerifyPeer:
 			p.warn("auth_mechanisms.%s has no effect: EXTERNAL trusts client certificates, so it needs ssl_options.verify = verify_peer", e.name)
-		case e.value == "ANONYMOUS" || e.value == "RABBIT-CR-DEMO":
+		case e.value == "ANONYMOUS":
+			if user, _ := p.c.AMQP10.Anonymous(); user == "" {
+				p.warn("auth_mechanisms.%s has no effect: ANONYMOUS is not offered to clients, "+
+					"except to those of AMQP 1.0 if anonymous_login_user is set", e.name)
+			}
+		case e.value == "RABBIT-CR-DEMO":
 			p.warn("auth_mechanisms.%s has no effect: %s is not offered to clients", e.name, e.value)
 		case !slices.Contains(usable, e.value):
 			usable = append(usable, e.value)

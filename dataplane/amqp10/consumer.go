@@ -1,0 +1,237 @@
+package amqp10
+
+import (
+	"sync/atomic"
+
+	"warren/dataplane/amqp10/convert"
+	"warren/dataplane/amqp10/wire"
+	"warren/dataplane/door"
+	"warren/dataplane/message"
+	"warren/dataplane/outgoing"
+	"warren/dataplane/queue/deque"
+)
+
+// consumer is a link on which the client receives. It passes the client's credit on to the queue, so that it takes no
+// message which another consumer could have.
+type consumer struct {
+	linkState
+	tag     string // "" unless it consumes from the broker
+	convert convert.Options
+	maxSize uint64 // 0: no limit
+	settled bool   // the client wants no say in the outcome
+	takes   bool   // its messages leave a queue, and can go back there
+	counts  bool   // its queue counts deliveries, and keeps annotations
+
+	pending deque.Deque[delivery]
+	parked  int  // the first so many of pending are with the pager
+	begun   bool // the first of pending has been sent in part
+	busy    bool // it is in delivering.busy
+	// used counts the deliveries that were begun or given back, and allowed is the total that the queue was last told.
+	used, allowed uint64
+	echo          bool
+
+	draining  atomic.Bool
+	unwritten atomic.Int64 // messages that the writer has
+}
+
+// delivery is a message that waits for credit or for the session's window.
+type delivery struct {
+	receipt
+	redelivered bool
+	message     message.Message  // unless it is parked
+	parked      *outgoing.Parked // may be nil
+	id          uint32
+	sent        int // bytes
+}
+
+func (l *consumer) transfer(*frame) {
+	l.session.refuse(l, wire.Errorf(wire.IllegalState, "a receiver cannot send"))
+}
+
+func (l *consumer) flow(f *wire.Flow) {
+	if f.LinkCredit.Set {
+		l.credit = remaining(f.LinkCredit.Value, l.count-f.DeliveryCount.Value)
+	}
+	l.draining.Store(f.Drain)
+	l.echo = l.echo || f.Echo
+	l.session.delivering.activate(l)
+}
+
+// written is called by the writer.
+func (l *consumer) written(messages int) {
+	if l.tag != "" {
+		l.session.channel.Drained(l.tag, messages, 0)
+	}
+	if l.unwritten.Add(int64(-messages)) == 0 && l.draining.Load() {
+		signal(l.session.inbox.wake)
+	}
+}
+
+// work does all that the link can do now, and reports whether that was all.
+func (l *consumer) work() (idle bool) {
+	l.allow(l.credit)
+	l.send()
+	if l.draining.Load() && !l.ended {
+		l.drain()
+	}
+	if l.echo && !l.ended && !l.begun && !l.draining.Load() {
+		l.echo = false
+		l.sendFlow(false)
+	}
+	for ; l.parked < l.pending.Len(); l.parked++ {
+		l.session.delivering.park(l.pending.At(l.parked))
+	}
+	return l.ended || l.pending.Len() == 0 && !l.draining.Load()
+}
+
+// allow lets the queue deliver so many messages beyond those that were sent. If that is fewer than before, it waits for
+// those under way, and gives back what the client has no credit for.
+func (l *consumer) allow(more uint32) {
+	total, before := l.used+uint64(more), l.allowed
+	if total == before || l.tag == "" {
+		return
+	}
+	l.allowed = total
+	l.session.channel.Links().Allow(l.tag, total)
+	if total < before {
+		l.sync()
+		if l.takes && l.giveBack(int(l.credit)) {
+			l.allow(more)
+		}
+	}
+}
+
+// sync waits until all has arrived that the queue has for the link now.
+func (l *consumer) sync() {
+	s := l.session
+	s.flush()
+	s.channel.Links().Sync(s.ctx, l.tag)
+	s.hear()
+}
+
+// giveBack keeps so many of the deliveries that have not begun, and reports whether there were more.
+func (l *consumer) giveBack(keep int) (some bool) {
+	if l.begun {
+		keep++
+	}
+	for last := l.pending.Len() - 1; last >= keep; last-- {
+		l.session.delivering.giveBack(l.tag, l.pending.At(last))
+		l.pending.PopBack()
+		l.used, l.parked, some = l.used+1, min(l.parked, last), true
+	}
+	return some
+}
+
+// drain uses up the credit once the queue has nothing more for it.
+func (l *consumer) drain() {
+	if l.begun || l.credit > 0 && (l.pending.Len() > 0 || l.unwritten.Load() > 0) {
+		return
+	}
+	if l.credit > 0 {
+		if l.sync(); l.pending.Len() == 0 {
+			l.allow(0)
+		}
+		if l.pending.Len() > 0 || l.ended {
+			l.send() // the writer or the client's window wakes the session for the next round
+			return
+		}
+	}
+	l.count, l.credit, l.echo = l.count+l.credit, 0, false
+	l.draining.Store(false)
+	l.sendFlow(true)
+}
+
+// send sends as much as the credit and the session's window allow.
+func (l *consumer) send() {
+	s := l.session
+	for l.pending.Len() > 0 && (l.credit > 0 || l.begun) && s.remoteWindow > 0 && s.ctx.Err() == nil {
+		d := l.pending.At(0)
+		m, err := s.delivering.load(d)
+		if err != nil {
+			s.inbox.fail(err) // the queue delivers it again
+			return
+		}
+		r := l.render(&m, d.redelivered)
+		s.out.held.Add(&m)
+		if l.maxSize > 0 && uint64(r.Size) > l.maxSize {
+			s.refuse(l, wire.Errorf(wire.MessageSizeExceeded,
+				"a message has %d bytes, and the link's max-message-size is %d", r.Size, l.maxSize))
+			return
+		}
+		if !l.begun {
+			l.begun, l.used, l.count, l.credit = true, l.used+1, l.count+1, l.credit-1
+			d.releases = r.Releases
+			d.id = s.delivering.begin(d.receipt)
+		}
+		if l.sendFrames(d, r); d.sent < r.Size {
+			return
+		}
+		if l.settled {
+			s.delivering.conclude(door.Acked, d.receipt)
+		}
+		s.delivering.release(d)
+		l.pending.Pop()
+		l.begun, l.parked = false, max(0, l.parked-1)
+		l.unwritten.Add(1)
+		if s.out.finish(l); s.out.payload >= 2*writeSize {
+			s.conn.out.push(&s.out)
+		}
+	}
+}
+
+func (l *consumer) render(m *message.Message, redelivered bool) convert.Rendered {
+	if l.management {
+		return convert.Rendered{Parts: [][]byte{m.Body}, Size: len(m.Body)}
+	}
+	return l.convert.Render(m, redelivered)
+}
+
+// sendFrames goes on where the session's window has ended last time.
+func (l *consumer) sendFrames(d *delivery, r convert.Rendered) {
+	s := l.session
+	_, rest := moveBytes(nil, r.Parts, d.sent)
+	for ; d.sent < r.Size && s.remoteWindow > 0; s.remoteWindow, s.nextOutgoing = s.remoteWindow-1, s.nextOutgoing+1 {
+		size := min(r.Size-d.sent, s.conn.maxPayload)
+		d.sent += size
+		t := wire.Transfer{Handle: l.handle, DeliveryID: wire.Some(d.id), Settled: l.settled, More: d.sent < r.Size}
+		s.out.frame(s.number, &t, size)
+		s.out.parts, rest = moveBytes(s.out.parts, rest, size)
+	}
+}
+
+// moveBytes moves the first n bytes of one list of parts to the end of another, without copying them.
+func moveBytes(to, from [][]byte, n int) (_, rest [][]byte) {
+	for n > 0 {
+		k := min(n, len(from[0]))
+		to, n = append(to, from[0][:k]), n-k
+		if from[0] = from[0][k:]; len(from[0]) == 0 {
+			from = from[1:]
+		}
+	}
+	return to, from
+}
+
+// end gives back all that the client has not settled. The link first loses its credit and last its place, so that
+// these messages neither come here again nor are overtaken at the next single active consumer.
+func (l *consumer) end() {
+	s := l.session
+	l.credit = 0
+	l.allow(0)
+	l.giveBack(0)
+	if l.begun {
+		d := l.pending.Pop()
+		if l.begun, l.parked = false, 0; !l.settled {
+			d.receipt = receipt{} // it is among the unsettled ones
+		}
+		s.delivering.giveBack(l.tag, &d)
+	}
+	if l.tag == "" {
+		return
+	}
+	s.delivering.requeueAll(l)
+	delete(s.delivering.byTag, l.tag)
+	s.flush()
+	if err := s.channel.Cancel(s.ctx, l.tag); err != nil {
+		s.inbox.fail(err)
+	}
+}

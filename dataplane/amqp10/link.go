@@ -1,0 +1,168 @@
+package amqp10
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"warren/dataplane/amqp10/wire"
+	"warren/dataplane/door"
+)
+
+// link is a publisher or a consumer. Its methods are called on its session's goroutine.
+type link interface {
+	state() *linkState
+	// attach completes the broker's answer to the client's attach.
+	attach(request, answer *wire.Attach) error
+	transfer(*frame)
+	flow(*wire.Flow)
+	// end is called once, also after a failed attach.
+	end()
+}
+
+// linkState is what links of both directions have.
+type linkState struct {
+	session *session
+	name    string
+	handle  uint32
+	// count and credit are the standard's delivery-count and link-credit.
+	count, credit uint32
+	queue         string // "" if its address names none
+	temporary     bool   // the queue ends with the link
+	management    bool
+	// ended is set when either side has detached. The handle is in use until the client has.
+	ended bool
+}
+
+func (l *linkState) state() *linkState { return l }
+
+func (l *linkState) sendFlow(drain bool) {
+	l.session.sendFlow(&wire.Flow{
+		Handle: wire.Some(l.handle), DeliveryCount: wire.Some(l.count), LinkCredit: wire.Some(l.credit), Drain: drain,
+	})
+}
+
+// declareTemporary gives the link a queue of its own.
+func (l *linkState) declareTemporary() error {
+	q, err := l.session.channel.QueueDeclare(l.session.ctx, door.QueueDeclare{Exclusive: true})
+	l.queue, l.temporary = q.Name, err == nil
+	return err
+}
+
+// provideQueue finds the queue of an address, and declares a missing one if the address asks for that.
+func (l *linkState) provideQueue(to address, durable bool) (door.QueueDetails, error) {
+	s := l.session
+	l.queue = to.key
+	q, err := s.channel.Links().FindQueue(s.ctx, to.key, false)
+	if !to.declares || !hasCode(err, door.NotFound) {
+		return q, err
+	}
+	if _, err = s.channel.QueueDeclare(s.ctx, door.QueueDeclare{Name: to.key, Durable: durable}); err != nil {
+		return q, err
+	}
+	return s.channel.Links().FindQueue(s.ctx, to.key, false)
+}
+
+// link is nil for a handle that the broker has detached. An unknown one fails the session.
+func (s *session) link(handle uint32) link {
+	l := s.links[handle]
+	if l == nil {
+		s.inbox.fail(wire.Errorf(wire.UnattachedHandle, "no link has the handle %d", handle))
+	} else if l.state().ended {
+		return nil
+	}
+	return l
+}
+
+// maxLinkName bounds what a session remembers of a link.
+const maxLinkName = 2048
+
+func (s *session) attach(a *wire.Attach) {
+	if a.Handle > maxHandle || s.links[a.Handle] != nil {
+		s.inbox.fail(wire.Errorf(wire.HandleInUse, "the handle %d is in use, or above %d", a.Handle, maxHandle))
+		return
+	}
+	state := linkState{session: s, handle: a.Handle}
+	var l link = &publisher{linkState: state}
+	if a.Receiver {
+		l = &consumer{linkState: state}
+	}
+	s.links[a.Handle] = l
+	answer := &wire.Attach{
+		Name: a.Name, Handle: a.Handle, Receiver: !a.Receiver, SendMode: a.SendMode, Source: a.Source, Target: a.Target,
+	}
+	err := checkAttach(a)
+	if err == nil {
+		s.flush()
+		l.state().name = a.Name
+		err = l.attach(a, answer)
+	}
+	if err == nil {
+		s.send(answer)
+		if p, publishes := l.(*publisher); publishes {
+			p.grant()
+		}
+		return
+	}
+	if !endsSession(errorOf(err)) {
+		answer.Source, answer.Target = nil, nil
+		s.send(answer)
+	}
+	s.refuse(l, err)
+}
+
+func checkAttach(a *wire.Attach) error {
+	switch {
+	case a.Target != nil && a.Target.Kind == wire.KindCoordinator:
+		return errTransactions
+	case a.Recovers:
+		return errRecovery
+	case a.SettleSecond && a.SendMode != wire.SendSettled:
+		return errSettleSecond
+	case len(a.Name) > maxLinkName:
+		return wire.Errorf(wire.InvalidField, "the name of a link has at most %d bytes", maxLinkName)
+	case a.Receiver && a.Source == nil || !a.Receiver && a.Target == nil:
+		return wire.Errorf(wire.InvalidField, "a receiver needs a source, and a sender a target")
+	}
+	return nil
+}
+
+// refuse ends a link for an error, or the whole session if the error reaches that far.
+func (s *session) refuse(l link, err error) {
+	switch told := errorOf(err); {
+	case endsSession(told) || s.ctx.Err() != nil:
+		s.inbox.fail(err)
+	case !l.state().ended:
+		s.client.Log.Warn("link detached by the server", "link", l.state().name, "error", err)
+		s.detach(l, &wire.Detach{Handle: l.state().handle, Closed: true, Error: told})
+	}
+}
+
+func (s *session) detach(l link, d *wire.Detach) {
+	s.endLink(l)
+	s.send(d)
+}
+
+func (s *session) endLinks() {
+	for _, handle := range slices.Sorted(maps.Keys(s.links)) {
+		s.endLink(s.links[handle])
+	}
+}
+
+func (s *session) endLink(l link) {
+	state := l.state()
+	if state.ended {
+		return
+	}
+	state.ended = true
+	l.end()
+	if !state.temporary || s.client.Context.Err() != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(s.client.Context, s.client.Limits().CloseTimeout)
+	defer cancel()
+	s.flush()
+	if _, err := s.channel.QueueDelete(ctx, door.QueueDelete{Name: state.queue}); err != nil {
+		s.client.Log.Warn("queue of a link stays until its connection ends", "queue", state.queue, "error", err)
+	}
+}

@@ -1,0 +1,237 @@
+package amqp10
+
+import (
+	"bufio"
+	"errors"
+	"io"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"warren/dataplane/amqp10/wire"
+	"warren/dataplane/door"
+	"warren/dataplane/large"
+)
+
+const (
+	readSize = 8 << 10
+	// maxLoginFrame leaves room for an access token.
+	maxLoginFrame = 64 << 10
+	// pieceSize is up to which size the payloads of small frames are joined as they come.
+	pieceSize = 32 << 10
+	// frameWeight is what the node keeps about a frame besides its bytes.
+	frameWeight = 256
+)
+
+// frame is what a client has sent. A transfer reaches its session only as a whole message.
+type frame struct {
+	wire.Performative
+	channel uint16
+	payload []byte // nil if the message was too large to keep
+	size    int64  // of the message, or else of the frame
+	counted int64  // in the door's pool of unfinished bodies
+}
+
+// unfinished is a message whose last frame has not come.
+type unfinished struct {
+	frame
+	pieces [][]byte
+}
+
+type linkID struct {
+	channel uint16
+	handle  uint32
+}
+
+// reader cuts a connection's frames, joins the parts of its messages, and stops while the node holds too many of them.
+type reader struct {
+	conn       *conn
+	buffer     *bufio.Reader
+	unread     []byte // what another protocol has read
+	maxFrame   uint32
+	timeout    time.Duration // for one read; 0 or less: none
+	unfinished map[linkID]*unfinished
+	assembling int64 // bytes that are counted for them
+	// stalled is the size of the messages that wait at blocked links.
+	stalled atomic.Int64
+}
+
+func newReader(c *conn, read []byte) *reader {
+	r := &reader{conn: c, unread: read, maxFrame: maxLoginFrame, unfinished: map[linkID]*unfinished{}}
+	r.buffer = bufio.NewReaderSize(r, readSize)
+	return r
+}
+
+// Read feeds the buffer. It limits the wait for the client, but not the time in which the reader is held back.
+func (r *reader) Read(b []byte) (int, error) {
+	if n := copy(b, r.unread); n > 0 {
+		r.unread = r.unread[n:]
+		return n, nil
+	}
+	client := r.conn.client
+	if r.timeout > 0 {
+		if err := client.Socket.SetReadDeadline(time.Now().Add(r.timeout)); err != nil {
+			return 0, err
+		}
+	}
+	n, err := client.Read(b)
+	switch {
+	case client.Context.Err() != nil:
+		return 0, door.ErrGone
+	case r.timeout > 0 && errors.Is(err, os.ErrDeadlineExceeded):
+		return 0, wire.Errorf(wire.ResourceLimitExceeded, "idle timeout: the client has sent nothing for %v", r.timeout)
+	}
+	return n, err
+}
+
+func (r *reader) take(n int) ([]byte, error) {
+	b := make([]byte, min(n, door.FirstPart))
+	_, err := io.ReadFull(r.buffer, b)
+	for have := len(b); err == nil && have < n; have = len(b) { // an announcement alone takes no memory
+		b = append(b, make([]byte, min(n-have, have))...)
+		_, err = io.ReadFull(r.buffer, b[have:])
+	}
+	return b, err
+}
+
+func (r *reader) header() (string, error) {
+	b, err := r.take(len(wire.HeaderAMQP))
+	return string(b), err
+}
+
+// next passes over empty frames. The result has memory of its own.
+func (r *reader) next() (frame, error) {
+	for {
+		b, err := r.take(wire.FrameHeadSize)
+		if err != nil {
+			return frame{}, err
+		}
+		head, err := wire.ParseFrameHead(b, r.maxFrame)
+		if err != nil {
+			return frame{}, wire.Errorf(wire.FramingError, "%v", err)
+		}
+		if b, err = r.take(head.Size); err != nil {
+			return frame{}, err
+		}
+		if head.Size == head.Extension {
+			continue
+		}
+		f := frame{channel: head.Channel, size: int64(head.Size)}
+		if f.Performative, f.payload, err = wire.ParseFrame(b[head.Extension:]); err != nil {
+			return frame{}, wire.Errorf(wire.DecodeError, "cannot read a frame: %v", err)
+		}
+		return f, nil
+	}
+}
+
+// route hands a frame to its session, which may be nil, and waits until the next one may be read.
+func (r *reader) route(s *session, f frame) error {
+	if s == nil || s.inbox.ended() {
+		return wire.Errorf(wire.IllegalState, "%s on channel %d, which has no session", wire.Name(f.Performative), f.channel)
+	}
+	switch p := f.Performative.(type) {
+	case *wire.Transfer:
+		s.nextIncoming.Add(1)
+		if complete, err := r.join(&f, p); !complete {
+			return err
+		}
+	case *wire.Detach:
+		r.abandon(linkID{f.channel, p.Handle})
+	case *wire.End:
+		for id := range r.unfinished {
+			if id.channel == f.channel {
+				r.abandon(id)
+			}
+		}
+	}
+	client := r.conn.client
+	if !s.inbox.push(f) {
+		free(client, &f)
+	}
+	for s.inbox.full() || r.conn.out.full() || r.stalled.Load() > door.FirstPart && r.short() {
+		select {
+		case <-r.conn.room:
+		case <-client.Context.Done():
+			return door.ErrGone
+		}
+	}
+	return nil
+}
+
+// short reports whether blocked links have to hold up their connections. They leave half of the pool to large messages.
+func (r *reader) short() bool {
+	pool := r.conn.client.Limits().Memory.Incoming
+	return pool.Used() > pool.Limit()/2
+}
+
+// join adds a transfer to its message, and puts that into f once it is complete.
+func (r *reader) join(f *frame, t *wire.Transfer) (complete bool, _ error) {
+	id, client := linkID{f.channel, t.Handle}, r.conn.client
+	u := r.unfinished[id]
+	if u == nil && (!t.More || t.Aborted) {
+		return true, nil
+	}
+	weight := int64(0)
+	if u == nil {
+		u, weight = &unfinished{frame: frame{Performative: t, channel: f.channel}}, frameWeight
+		if r.unfinished[id] = u; r.short() {
+			client.AwaitAlarm()
+		}
+	}
+	first := u.Performative.(*wire.Transfer)
+	if t.DeliveryID.Set && t.DeliveryID != first.DeliveryID {
+		return false, wire.Errorf(wire.InvalidField, "delivery %d begins before the last one has ended", t.DeliveryID.Value)
+	}
+	first.Settled, first.Aborted = first.Settled || t.Settled, t.Aborted
+	u.size += int64(len(f.payload))
+	fits := u.size <= client.Limits().MaxMessageSize+wire.MaxMetadata
+	if fits {
+		weight += int64(len(f.payload))
+		u.add(f.payload)
+	}
+	if r.assembling+weight <= door.FirstPart {
+		client.CountBody(weight)
+	} else if !client.ClaimBody(weight) {
+		return false, door.ErrGone
+	}
+	r.assembling, u.counted = r.assembling+weight, u.counted+weight
+	if t.More && !t.Aborted {
+		return false, nil
+	}
+	delete(r.unfinished, id)
+	r.assembling -= u.counted
+	if *f = u.frame; fits && !t.Aborted {
+		f.payload = make([]byte, 0, u.size)
+		for _, piece := range u.pieces {
+			f.payload = large.Append(f.payload, piece)
+		}
+	}
+	return true, nil
+}
+
+func (u *unfinished) add(payload []byte) {
+	switch last := len(u.pieces) - 1; {
+	case len(payload) >= pieceSize:
+		u.pieces = append(u.pieces, payload)
+	case last >= 0 && len(u.pieces[last]) < pieceSize:
+		u.pieces[last] = append(u.pieces[last], payload...)
+	default:
+		u.pieces = append(u.pieces, append([]byte(nil), payload...))
+	}
+}
+
+func (r *reader) abandon(id linkID) {
+	if u := r.unfinished[id]; u != nil {
+		r.assembling -= u.counted
+		free(r.conn.client, &u.frame)
+		delete(r.unfinished, id)
+	}
+}
+
+// free takes a message out of the door's pool.
+func free(c *door.Client, f *frame) {
+	if f.counted > 0 {
+		c.FreeBody(f.counted)
+		f.counted = 0
+	}
+}

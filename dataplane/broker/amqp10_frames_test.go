@@ -1,0 +1,185 @@
+package broker
+
+import (
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/dataplane/amqp10/wire"
+)
+
+// frameClient speaks AMQP 1.0 frame by frame, for what libraries do not do.
+type frameClient struct {
+	net.Conn
+	t         *testing.T
+	transfers uint32
+	payload   []byte // of all transfers
+}
+
+const anonymousGuests = "anonymous_login_user = guest\n"
+
+// frames begins a session with an incoming window, and frames of the least size.
+func (m *member) frames(window uint32) *frameClient {
+	nc, err := m.dialAMQP()
+	check(m.t, err)
+	c := &frameClient{Conn: nc, t: m.t}
+	c.raw(wire.HeaderAMQP)
+	c.say(&wire.Open{MaxFrameSize: wire.MinFrameSize}, &wire.Begin{IncomingWindow: window})
+	c.take(len(wire.HeaderAMQP))
+	hear[*wire.Begin](c)
+	return c
+}
+
+func (c *frameClient) raw(b string) {
+	_, err := io.WriteString(c, b)
+	check(c.t, err)
+}
+
+func (c *frameClient) say(ps ...wire.Performative) {
+	for _, p := range ps {
+		c.raw(string(wire.AppendFrame(nil, 0, p, 0)))
+	}
+}
+
+func (c *frameClient) transfer(t wire.Transfer, payload []byte) {
+	c.raw(string(append(wire.AppendFrame(nil, 0, &t, len(payload)), payload...)))
+}
+
+func (c *frameClient) take(n int) []byte {
+	c.t.Helper()
+	b := make([]byte, n)
+	check(c.t, c.SetReadDeadline(time.Now().Add(time.Minute)))
+	_, err := io.ReadFull(c, b)
+	check(c.t, err)
+	return b
+}
+
+// hear reads up to the next frame of a type.
+func hear[P wire.Performative](c *frameClient) P {
+	c.t.Helper()
+	for {
+		head, err := wire.ParseFrameHead(c.take(wire.FrameHeadSize), wire.MinFrameSize)
+		check(c.t, err)
+		p, payload, err := wire.ParseFrame(c.take(head.Size))
+		if check(c.t, err); len(payload) > 0 {
+			c.transfers, c.payload = c.transfers+1, append(c.payload, payload...)
+		}
+		if wanted, ok := p.(P); ok {
+			return wanted
+		}
+	}
+}
+
+func receiverOfQ() *wire.Attach {
+	return &wire.Attach{Receiver: true, Source: &wire.Terminus{Kind: wire.KindSource, Address: "/queues/q"}}
+}
+
+func senderToQ() *wire.Attach {
+	return &wire.Attach{SendMode: wire.SendMixed, Target: &wire.Terminus{Kind: wire.KindTarget, Address: "/queues/q"}}
+}
+
+func linkCredit(window, credit uint32) *wire.Flow {
+	return &wire.Flow{IncomingWindow: window, Handle: wire.Some[uint32](0), LinkCredit: wire.Some(credit)}
+}
+
+func TestAMQP10SessionWindow(t *testing.T) {
+	inCluster(t, 1, anonymousGuests, func(t *testing.T, n []*member) {
+		long := strings.Repeat("0123456789", 200)
+		n[0].client().declare("q", rabbit.Table{"x-queue-type": "quorum", "x-delivery-limit": 0}).publish("q", long, "b", "c")
+		c := n[0].frames(2)
+		c.say(receiverOfQ(), linkCredit(2, 3))
+		time.Sleep(time.Second)
+		c.say(&wire.Flow{IncomingWindow: 2, Echo: true})
+		if hear[*wire.Flow](c); c.transfers != 2 {
+			t.Fatalf("%d frames come through a window of 2", c.transfers)
+		}
+		c.say(linkCredit(2, 2)) // what the client no longer wants is free for others, and has lost no attempt
+		time.Sleep(time.Second)
+		n[0].client().empties("q", "c")
+		for more := true; more; more = hear[*wire.Transfer](c).More {
+			c.say(&wire.Flow{NextIncomingID: c.transfers, IncomingWindow: 1})
+		}
+		if m, err := wire.ParseMessage(c.payload); err != nil || string(m.Data[0].Content) != long {
+			t.Errorf("got %q, %v", c.payload, err)
+		}
+		c.say(&wire.End{})
+		hear[*wire.End](c)
+		n[0].client().empties("q", "b")
+		until(t, "no memory is held", func() bool { return n[0].Alarms.Pools.Small.Used() == 0 })
+	})
+}
+
+func TestAMQP10DrainGetsAllThatWaits(t *testing.T) {
+	for _, kind := range []string{"classic", "stream"} {
+		inCluster(t, 2, anonymousGuests, func(t *testing.T, n []*member) {
+			publisher, c := n[0].client().declare("q", rabbit.Table{"x-queue-type": kind}), n[1].frames(1000)
+			c.say(receiverOfQ())
+			hear[*wire.Attach](c)
+			publisher.publish("q", slices.Repeat([]string{"x"}, 600)...)
+			time.Sleep(time.Second)
+			drain := linkCredit(1000, 700)
+			drain.Drain = true
+			c.say(drain)
+			if f := hear[*wire.Flow](c); c.transfers != 600 || f.DeliveryCount.Value != 700 || f.LinkCredit.Value != 0 {
+				t.Errorf("%s: after %d messages comes %+v", kind, c.transfers, f)
+			}
+		})
+	}
+}
+
+func TestAMQP10Refusals(t *testing.T) {
+	inCluster(t, 1, anonymousGuests+"max_message_size = 100\nheartbeat = 10", func(t *testing.T, n []*member) {
+		bystander := n[0].client().declare("q", nil)
+		for want, change := range map[string]func(*wire.Attach){
+			"Transactions":  func(a *wire.Attach) { a.Receiver, a.Target = false, &wire.Terminus{Kind: wire.KindCoordinator} },
+			"Link recovery": func(a *wire.Attach) { a.Recovers = true },
+			"rcv-settle":    func(a *wire.Attach) { a.SettleSecond = true },
+			"Browsing":      func(a *wire.Attach) { a.Source.DistributionMode = "copy" },
+			"The filter":    func(a *wire.Attach) { a.Source.Filter = wire.Map{{Key: wire.Symbol("jms-selector"), Value: "a"}} },
+		} {
+			c, a := n[0].frames(1), receiverOfQ()
+			change(a)
+			c.say(a)
+			fails(t, hear[*wire.Detach](c).Error, "amqp:not-implemented: "+want)
+		}
+		first := wire.Transfer{DeliveryID: wire.Some[uint32](0), More: true}
+		for want, payload := range map[string][]byte{
+			"message size 101 is larger":    wire.Append(nil, wire.KindData.Of(make([]byte, 101))),
+			"message size 130000 is larger": make([]byte, 130000),
+			"amqp:decode-error":             []byte("junk"),
+		} {
+			c := n[0].frames(1)
+			c.say(senderToQ())
+			c.transfer(first, payload)
+			c.transfer(wire.Transfer{}, nil)
+			fails(t, hear[*wire.Detach](c).Error, want)
+		}
+		for want, input := range map[string]string{
+			"framing-error: a frame has 4294967295 bytes": "\xff\xff\xff\xff\x02\x00\x00\x00",
+			"decode-error: cannot read a frame":           "\x00\x00\x00\x09\x02\x00\x00\x00\x01",
+			"channel 5, which has no session":             string(wire.AppendFrame(nil, 5, &wire.End{}, 0)),
+			"has sent nothing for 20s":                    wire.EmptyFrame,
+		} {
+			c := n[0].frames(1)
+			c.raw(input)
+			fails(t, hear[*wire.Close](c).Error, want)
+		}
+		c := n[0].frames(1)
+		c.say(senderToQ())
+		c.transfer(first, wire.Append(nil, wire.KindData.Of([]byte("aborted"))))
+		c.transfer(wire.Transfer{Aborted: true}, nil)
+		c.transfer(wire.Transfer{DeliveryID: wire.Some[uint32](1), Settled: true}, wire.Append(nil, wire.KindData.Of([]byte("last"))))
+		c.say(&wire.Close{})
+		hear[*wire.Close](c)
+		time.Sleep(time.Second)
+		bystander.empties("q", "last")
+		if held := n[0].Alarms.Pools.Incoming.Used(); held != 0 {
+			t.Errorf("%d bytes stay counted", held)
+		}
+	})
+}

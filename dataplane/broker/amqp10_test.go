@@ -1,0 +1,205 @@
+package broker
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	azure "github.com/Azure/go-amqp"
+	rabbit "github.com/rabbitmq/amqp091-go"
+)
+
+var (
+	manualCredit = azure.ReceiverOptions{Credit: -1}
+	fromTheStart = azure.NewLinkFilter("rabbitmq:stream-offset-spec", 0, "first")
+)
+
+func TestAMQP10CreditHoldsThroughAFailover(t *testing.T) {
+	for _, kind := range []string{"classic", "quorum", "stream"} {
+		inCluster(t, 3, "", func(t *testing.T, n []*member) {
+			n[0].client().declare("ha", rabbit.Table{"x-queue-type": kind})
+			n[0].awaitMirrors("ha", 2)
+			c, options := n[1].linkClient(), manualCredit
+			if kind == "stream" {
+				options.Filters = []azure.LinkFilter{fromTheStart}
+			}
+			s, r := c.to("/queues/ha"), c.from("/queues/ha", options)
+			check(t, r.IssueCredit(3))
+			c.put(s, "1", "2")
+			c.gets(r, "1", "2")
+			n[0].cutOff()
+			c.put(s, "3", "4", "5")
+			c.gets(r, "3")
+			time.Sleep(time.Second)
+			if q, err := n[2].client().QueueDeclarePassive("ha", true, false, false, false, nil); kind != "stream" && q.Messages != 2 {
+				t.Errorf("%s: %d messages are left for other consumers, %v", kind, q.Messages, err)
+			}
+			check(t, r.IssueCredit(10))
+			c.gets(r, "4", "5")
+			check(t, r.DrainCredit(c.ctx(), nil))
+			c.put(s, "6")
+			if time.Sleep(time.Second); r.Prefetched() != nil {
+				t.Errorf("%s: a message comes after a drain", kind)
+			}
+			check(t, r.IssueCredit(1))
+			c.gets(r, "6")
+		})
+	}
+}
+
+func TestAMQP10OutcomesOfAQuorumQueue(t *testing.T) {
+	inCluster(t, 2, "", func(t *testing.T, n []*member) {
+		n[0].client().declare("dead", nil).declare("q", rabbit.Table{
+			"x-queue-type": "quorum", "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead",
+		})
+		c := n[1].linkClient()
+		c.put(c.to("/queues/q"), "a", "b")
+		r := c.from("/queues/q", manualCredit)
+		again := func(want string) *azure.Message {
+			t.Helper()
+			check(t, r.IssueCredit(1))
+			m := c.gets(r, "a")
+			if got := fmt.Sprint(m.Header.FirstAcquirer, m.Header.DeliveryCount, m.Annotations["x-opt-try"]); got != want {
+				t.Errorf("got %s, want %s", got, want)
+			}
+			return m
+		}
+		check(t, r.ReleaseMessage(c.ctx(), again("true 0 <nil>")))
+		check(t, r.ModifyMessage(c.ctx(), again("false 0 <nil>"),
+			&azure.ModifyMessageOptions{DeliveryFailed: true, Annotations: azure.Annotations{"x-opt-try": 7}}))
+		again("false 1 7")
+		check(t, r.Close(c.ctx()))
+		r = c.from("/queues/q", manualCredit)
+		check(t, r.ModifyMessage(c.ctx(), again("false 2 7"),
+			&azure.ModifyMessageOptions{UndeliverableHere: true, Annotations: azure.Annotations{"x-opt-why": "bad"}}))
+		dead := c.from("/queues/dead", azure.ReceiverOptions{})
+		if m := c.gets(dead, "a"); m.Annotations["x-opt-why"] != "bad" || !strings.Contains(fmt.Sprint(m.Annotations["x-opt-deaths"]), "reason:rejected") {
+			t.Errorf("the dead letter has %v", m.Annotations)
+		}
+		check(t, dead.Close(c.ctx()))
+		if h := fmt.Sprint(n[0].client().take("dead").Headers); strings.Contains(h, "amqp") || !strings.Contains(h, "x-opt-why:bad") {
+			t.Errorf("a consumer of AMQP 0-9-1 sees %s", h)
+		}
+	})
+}
+
+func TestAMQP10BlockedLinkStopsNoOther(t *testing.T) {
+	inCluster(t, 3, "", func(t *testing.T, n []*member) {
+		n[0].client().declare("stuck", rabbit.Table{"x-queue-type": "quorum", "x-quorum-initial-group-size": 1})
+		n[1].client().declare("free", nil)
+		c := n[1].linkClient()
+		stuck, free, r := c.to("/queues/stuck"), c.to("/queues/free"), c.from("/queues/free", azure.ReceiverOptions{})
+		stopAll(n[0])
+		var bodies []string
+		for i := range 200 {
+			bodies = append(bodies, fmt.Sprint(i, strings.Repeat(".", 128<<10)))
+		}
+		receipts, ctx := make(chan azure.SendReceipt, len(bodies)), c.ctx()
+		go func() {
+			for _, body := range bodies {
+				if receipt, err := stuck.SendWithReceipt(ctx, durable(body), nil); err == nil {
+					receipts <- receipt
+				}
+			}
+		}()
+		if time.Sleep(5 * time.Second); len(receipts) == len(bodies) {
+			t.Fatal("the link is not held back")
+		}
+		c.put(free, "passes")
+		c.gets(r, "passes")
+		startAll(n[0])
+		for range bodies {
+			receipt := next(t, receipts)
+			if state, err := receipt.Wait(ctx); fmt.Sprint(state) != "StateAccepted{}" {
+				t.Fatalf("the outcome is %v, %v", state, err)
+			}
+		}
+		c.gets(c.from("/queues/stuck", azure.ReceiverOptions{Credit: 200}), bodies...)
+		if held := n[1].Alarms.Pools.Incoming.Used(); held != 0 {
+			t.Errorf("%d bytes stay counted", held)
+		}
+	})
+}
+
+func TestAMQP10Replies(t *testing.T) {
+	inCluster(t, 2, "", func(t *testing.T, n []*member) {
+		asker, server := n[0].linkClient(), n[1].linkClient()
+		direct := azure.ReceiverOptions{
+			DynamicAddress: true, SourceCapabilities: []string{"rabbitmq:volatile-queue"},
+			RequestedSenderSettleMode: azure.SenderSettleModeSettled.Ptr(),
+		}
+		for _, r := range []*azure.Receiver{
+			asker.from("", direct), asker.from("", direct), asker.from("", azure.ReceiverOptions{DynamicAddress: true}),
+		} {
+			server.put(server.to(r.Address()), r.Address())
+			asker.gets(r, r.Address())
+			check(t, r.Close(asker.ctx()))
+			_, err := server.NewSender(server.ctx(), r.Address(), nil)
+			fails(t, err, "amqp:not-found")
+		}
+	})
+}
+
+func TestAMQP10Anonymous(t *testing.T) {
+	for conf, admitted := range map[string]bool{
+		"": false, "amqp1_0.default_user = none": false, "amqp1_0.default_user = nobody": false,
+		"amqp1_0.default_user = guest": true, "anonymous_login_user = guest": true,
+		"anonymous_login_user = guest\nanonymous_login_pass = wrong": false,
+	} {
+		inCluster(t, 1, conf, func(t *testing.T, n []*member) {
+			for _, sasl := range []azure.SASLType{azure.SASLTypeAnonymous(), nil} {
+				if _, err := n[0].tryLinks(&azure.ConnOptions{SASLType: sasl}); (err == nil) != admitted {
+					t.Errorf("%q: %v", conf, err)
+				}
+			}
+			if _, err := speakAMQP10(n[0], login{"guest", "", "/"}); err == nil {
+				t.Errorf("%q: an empty password is taken", conf)
+			}
+		})
+	}
+}
+
+func TestAMQP10ManagementLink(t *testing.T) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		c := n[0].linkClient()
+		requests, err := c.NewSender(c.ctx(), "/management", &azure.SenderOptions{Name: "pair"})
+		check(t, err)
+		answers := c.from("/management", azure.ReceiverOptions{Name: "pair", Credit: 100})
+		ask := func(status, method, path string, body any) any {
+			t.Helper()
+			p := &azure.MessageProperties{MessageID: path, Subject: &method, To: &path}
+			check(t, requests.Send(c.ctx(), &azure.Message{Properties: p, Value: body}, nil))
+			m := c.gets(answers, "")
+			if *m.Properties.Subject != status || m.Properties.CorrelationID != path {
+				t.Fatalf("%s %s: %s, %v", method, path, *m.Properties.Subject, m.Value)
+			}
+			return m.Value
+		}
+		type object = map[string]any
+		ask("201", "PUT", "/queues/a%2Fb", object{})
+		ask("200", "PUT", "/queues/a%2Fb", object{})
+		ask("409", "PUT", "/queues/a%2Fb", object{"durable": false})
+		ask("400", "PUT", "/queues/a%2Fb", object{"colour": "red"})
+		ask("403", "PUT", "/queues/amq.mine", object{})
+		ask("204", "PUT", "/exchanges/x", object{})
+		ask("204", "POST", "/bindings", object{"source": "x", "destination_queue": "a/b", "binding_key": "k;", "arguments": object{"n": 1}})
+		s := c.to("/exchanges/x/k%3B")
+		c.put(s, "routed")
+		ask("204", "DELETE", ask("200", "GET", "/bindings?src=x&dstq=a%2Fb&key=k%3B", nil).([]any)[0].(object)["location"].(string), nil)
+		receipt, err := s.SendWithReceipt(c.ctx(), durable("unroutable"), nil)
+		check(t, err)
+		if state, err := receipt.Wait(c.ctx()); fmt.Sprint(state) != "StateReleased{}" {
+			t.Errorf("the outcome is %v, %v", state, err)
+		}
+		check(t, c.read("/queues/a%2Fb"))
+		c.gets(c.receiver, "routed")
+		if q := ask("200", "GET", "/queues/a%2Fb", nil).(object); q["consumer_count"] != uint32(1) || !slices.Contains(q["replicas"].([]string), "rabbit@a") {
+			t.Errorf("the queue is %v", q)
+		}
+		ask("200", "DELETE", "/queues/a%2Fb", nil)
+		fails(t, c.ended(), "amqp:resource-deleted")
+		ask("404", "GET", "/queues/a%2Fb", nil)
+	})
+}

@@ -41,7 +41,6 @@ var largeTypes = map[string]typeSize{
 	"ctl/doctor.examination":                 {74, 30},
 	"ctl/management.request":                 {244, 30},
 	"ctl/management.unmeasured":              {60, 46},
-	"ctl/node.adapter":                       {245, 30},
 	"dataplane/amqp.Config":                  {60, 36},
 	"dataplane/backingqueue/journal.Journal": {90, 36},
 	"dataplane/backingqueue/store.Store":     {99, 34},

@@ -8,11 +8,6 @@ const (
 	Examine Query[Scope, Diagnosis] = "examine"
 	// Certificates lists the certificates of this node's listeners.
 	Certificates List[None, Certificate] = "certificates"
-	// RevocationLists lists the newest revocation list of each authority in this node's directories, and the files that are unusable.
-	RevocationLists List[None, RevocationList] = "revocation_lists"
-	// TLSFaults lists what is wrong with this node's files of TLS and with its next start, beyond what each
-	// certificate or list shows by itself.
-	TLSFaults List[None, TLSFault] = "tls_faults"
 	// BundleFiles lists what a bug report needs of a node, which Name names: its status, configuration, log and profiles,
 	// without secrets. The node asked passes the request on. Error: CodeUnreachable.
 	BundleFiles List[Named, BundleFile] = "bundle_files"

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -79,4 +80,9 @@ func Span(d time.Duration) string {
 		return fmt.Sprintf("%d hours", d/time.Hour)
 	}
 	return fmt.Sprintf("%d days", d/(24*time.Hour))
+}
+
+// Misses says whether a node is among Unreachable.
+func (k Knowledge) Misses(node string) bool {
+	return slices.ContainsFunc(k.Unreachable, func(s Silence) bool { return s.Node == node })
 }

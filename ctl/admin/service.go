@@ -21,9 +21,6 @@ const LoginsProven Query[None, bool] = "logins_proven"
 // refusals only if they leave the node without a port that counts.
 const Prospects List[None, Prospect] = "prospects"
 
-// Protocols lists the kinds of listeners for which a node is configured, whether or not it is in service.
-const Protocols List[None, string] = "protocols"
-
 // TryCredentials asks a running node whether it would let another one in. It changes nothing.
 const TryCredentials Query[NodeCredentials, Admission] = "try_credentials"
 
@@ -53,12 +50,6 @@ type Prospect struct {
 // Serves says whether some new clients are served at the port.
 func (p Prospect) Serves() bool { return p.Refusal.Kind == "" || p.Partly }
 
-// DiskFault has the node make a small synced write now, and says why it could not.
-const DiskFault Query[None, Fault] = "disk_fault"
-
-// TryLinks has the node open a new connection to each member that it hears, and lists those that failed.
-const TryLinks List[None, LinkFault] = "try_links"
-
 // LoginFaults lists the services of auth_backends that the node cannot use.
 const LoginFaults List[None, LoginFault] = "login_faults"
 
@@ -73,11 +64,6 @@ type LoginFault struct {
 // LinkFault is why no new connection to a node could be made.
 type LinkFault struct {
 	Node string `msgpack:"node"`
-	Text string `msgpack:"text"`
-}
-
-// Fault is what has gone wrong; its Text is empty if nothing has.
-type Fault struct {
 	Text string `msgpack:"text"`
 }
 

@@ -45,18 +45,20 @@ func (c *call) guardOlderNode(ctx context.Context, node admin.Node, gone string,
 	}
 	waiting, err := health.AwaitedBy(ctx, node, gone)
 	if err == nil && len(waiting) > 0 {
-		err = errorf(exitUnavailable, "%s may have the last complete copies of %d queues that are down, such as '%s' in vhost '%s'. "+
+		err = errorf(exitUnavailable, "%s may have the last complete copies of %d queues that are down, such "+
+			"as '%s' in vhost '%s'. "+
 			"Start it, or accept the loss with --force", gone, len(waiting), waiting[0].Name, waiting[0].VHost)
 	}
 	return err
 }
 
-// lacking lets a step be left out that the version on the node does not have, or that a flag does not allow yet: a stop in good
-// order hands masters over without it, too. Any other refusal ends the upgrade.
+// lacking lets a step be left out that the version on the node does not have, or that a flag does not allow yet: a stop
+// in good order hands masters over without it, too. Any other refusal ends the upgrade.
 func lacking(r *localcluster.Runner, n localcluster.Node, step string, err error) error {
 	code := admin.CodeOf(err)
 	// Released versions tell a missing flag from other refusals only by naming it.
-	if code == admin.CodeUnsupported || code == admin.CodeRefused && strings.Contains(err.Error(), state.FeatureLifecycle) {
+	if code == admin.CodeUnsupported ||
+		code == admin.CodeRefused && strings.Contains(err.Error(), state.FeatureLifecycle) {
 		r.Progress("%s: no %s in this version (%v); skipping this step", n.Name, step, err)
 		return nil
 	}
@@ -75,7 +77,8 @@ func (c *call) unlessNeeded(err error, enabling bool) error {
 // nodes as those of AMQP 0-9-1.
 func (c *call) requireProtocol(ctx context.Context, node admin.Node, protocol string) error {
 	if _, err := admin.Forecast.Ask(ctx, node, admin.Plan{}); admin.Unsupported(err) {
-		return errorf(exitUnavailable, "node %s runs a version without %s: ask a node that is upgraded", c.node, protocol)
+		return errorf(exitUnavailable, "node %s runs a version without %s: ask a node that is upgraded", c.node,
+			protocol)
 	}
 	return nil
 }

@@ -34,7 +34,7 @@ type Facts struct {
 	// Unlinked are the other members that run and are not heard, each with the failure of the handshake, if it fails.
 	Unlinked map[string]error
 	// Reports are those of the nodes that have answered.
-	Reports map[string]Report
+	Reports map[string]admin.NodeReport
 	// Figures are those of the queues whose masters have answered, by ID.
 	Figures map[uint64]info.Figures
 	// Earlier are the figures of a moment before, of the queues that kept dead letters then.
@@ -61,22 +61,6 @@ type Facts struct {
 	// Limited: only the nodes, and the queues and clients of VHosts, are examined.
 	Limited bool
 	VHosts  []string
-}
-
-// Report is what a node says of itself.
-type Report struct {
-	Status       admin.NodeStatus
-	Refusals     []admin.Refusal
-	Prospects    []admin.Prospect
-	TLSFaults    []admin.TLSFault
-	DiskFault    string // why a test write has just failed
-	DiskUntried  bool   // its version makes no test write
-	LoginFaults  []admin.LoginFault
-	LinkFaults   []admin.LinkFault
-	Certificates []admin.Certificate
-	Lists        []admin.RevocationList
-	Shovels      []info.Shovel
-	Links        []info.FederationLink
 }
 
 // Kinds are the kinds of findings. Among findings of one severity, causes stand before their effects.

@@ -20,7 +20,7 @@ var now = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 // healthy are the facts of the nodes a, b and c, with a queue q that has a copy on each.
 func healthy() Facts {
 	f := Facts{
-		Now: now, LastBackup: now.Add(-time.Hour), Votes: forecast.Votes{Voters: 3, Up: 3}, Reports: map[string]Report{},
+		Now: now, LastBackup: now.Add(-time.Hour), Votes: forecast.Votes{Voters: 3, Up: 3}, Reports: map[string]admin.NodeReport{},
 		Cluster: admin.Cluster{Node: "a", HasLeader: true, FeatureFlags: []admin.FeatureFlag{{Name: "flag", State: "enabled"}}},
 		Figures: map[uint64]info.Figures{1: {Known: true}},
 	}
@@ -31,14 +31,14 @@ func healthy() Facts {
 			Name: name, Status: state.NodeRunning, Versions: state.Versions{Software: "1", Features: []string{"flag"}},
 		})
 		f.Outlook.Voters = append(f.Outlook.Voters, name)
-		f.Reports[name] = Report{Status: admin.NodeStatus{Running: true}}
+		f.Reports[name] = admin.NodeReport{Status: admin.NodeStatus{Running: true}}
 		q.Members = append(q.Members, state.Member{Node: name, State: state.MemberUp, Synchronised: true})
 	}
 	f.Outlook.Queues = []*state.Queue{q}
 	return f
 }
 
-func reporting(change func(*Report)) func(*Facts) {
+func reporting(change func(*admin.NodeReport)) func(*Facts) {
 	return func(f *Facts) {
 		report := f.Reports["b"]
 		change(&report)
@@ -49,7 +49,7 @@ func reporting(change func(*Report)) func(*Facts) {
 func refusing(r admin.Refusal, nodes ...string) func(*Facts) {
 	return func(f *Facts) {
 		for _, node := range nodes {
-			f.Reports[node] = Report{Status: admin.NodeStatus{Running: true}, Refusals: []admin.Refusal{r}}
+			f.Reports[node] = admin.NodeReport{Status: admin.NodeStatus{Running: true}, Refusals: []admin.Refusal{r}}
 		}
 	}
 }
@@ -76,13 +76,15 @@ func TestEmptyNodeIsNotTakenForAnElection(t *testing.T) {
 }
 
 func validFor(d time.Duration) func(*Facts) {
-	return reporting(func(r *Report) { r.Certificates = []admin.Certificate{{File: "cert.pem", NotAfter: now.Add(d)}} })
+	return reporting(func(r *admin.NodeReport) {
+		r.Certificates = []admin.Certificate{{File: "cert.pem", NotAfter: now.Add(d)}}
+	})
 }
 
 // listValidFor is a revocation list that was issued for a day.
 func listValidFor(d time.Duration) func(*Facts) {
 	list := admin.RevocationList{From: now.Add(d - 24*time.Hour), Until: now.Add(d), Needed: true}
-	return reporting(func(r *Report) { r.Lists = []admin.RevocationList{list} })
+	return reporting(func(r *admin.NodeReport) { r.Lists = []admin.RevocationList{list} })
 }
 
 // The findings that faults of nodes bring about are tested on whole nodes, in integration/simulation.
@@ -111,21 +113,21 @@ func TestFindings(t *testing.T) {
 			q.Type, q.Voters, q.Members = state.Quorum, 2, q.Members[:2]
 			f.Outlook.Nodes[2].Witness = true
 		}, "note queues_without_spare"},
-		{reporting(func(r *Report) {
+		{reporting(func(r *admin.NodeReport) {
 			r.Certificates = []admin.Certificate{{NotAfter: now.AddDate(1, 0, 0), Fault: "private key does not match public key"}}
 		}), "warning certificate"},
-		{reporting(func(r *Report) {
+		{reporting(func(r *admin.NodeReport) {
 			r.Certificates = []admin.Certificate{{NotBefore: now.Add(time.Hour), NotAfter: now.AddDate(1, 0, 0)}}
 		}), "critical certificate"},
-		{reporting(func(r *Report) { r.DiskFault = "disk quota exceeded" }), "critical disk_unwritable"},
-		{reporting(func(r *Report) { r.DiskFault, r.Status.Running = "input/output error", false }), "critical disk_unwritable"},
+		{reporting(func(r *admin.NodeReport) { r.DiskFault = "disk quota exceeded" }), "critical disk_unwritable"},
+		{reporting(func(r *admin.NodeReport) { r.DiskFault, r.Status.Running = "input/output error", false }), "critical disk_unwritable"},
 		{refusing(admin.Refusal{Kind: admin.RefusalDescriptors}, "b"), "critical clients_refused"},
 		{refusing(admin.Refusal{Kind: admin.RefusalLogins}, "a", "b", "c"), "critical no_service, critical clients_refused"},
 		{refusing(admin.Refusal{Kind: admin.RefusalAdoption, VHost: "/"}, "a", "b", "c"), "critical adoption_refusing"},
 		{refusing(admin.Refusal{Kind: admin.RefusalNoListener}, "b"), "note no_listener"},
 		{refusing(admin.Refusal{Kind: admin.RefusalClosed}, "a", "b", "c"), "critical no_service, warning node_suspended"},
 		{refusing(admin.Refusal{Kind: admin.RefusalUnknown}, "a", "b", "c"), "warning node_suspended"},
-		{reporting(func(r *Report) { r.Status.FilesUsed, r.Status.SocketsLimit = 81, 100 }), "warning clients_refused"},
+		{reporting(func(r *admin.NodeReport) { r.Status.FilesUsed, r.Status.SocketsLimit = 81, 100 }), "warning clients_refused"},
 		{func(f *Facts) { f.ConnectionLimits = map[string]int64{"/": 1} }, ""},
 		{func(f *Facts) { f.ConnectionLimits = map[string]int64{"/": 0} }, "warning vhost_full"},
 		{func(f *Facts) { f.ConnectionLimits, f.Limited = map[string]int64{"/": 0}, true }, ""},
@@ -136,12 +138,12 @@ func TestFindings(t *testing.T) {
 			}
 			f.Policies = []*state.Policy{{Vhost: "/", Name: "p", ApplyTo: "all", Definition: keys}}
 		}, "warning policy_unmet"},
-		{reporting(func(r *Report) { r.LoginFaults = []admin.LoginFault{{Refuses: true}} }), "critical login_service"},
-		{reporting(func(r *Report) { r.LoginFaults = []admin.LoginFault{{}} }), "warning login_service"},
-		{reporting(func(r *Report) { r.Status.ClosedHTTPPorts = []string{"open port 1"} }), "warning port_closed"},
+		{reporting(func(r *admin.NodeReport) { r.LoginFaults = []admin.LoginFault{{Refuses: true}} }), "critical login_service"},
+		{reporting(func(r *admin.NodeReport) { r.LoginFaults = []admin.LoginFault{{}} }), "warning login_service"},
+		{reporting(func(r *admin.NodeReport) { r.Status.ClosedHTTPPorts = []string{"open port 1"} }), "warning port_closed"},
 		{func(f *Facts) {
 			f.QueueCount = 10
-			reporting(func(r *Report) { r.Status.QueueLimit = 10 })(f)
+			reporting(func(r *admin.NodeReport) { r.Status.QueueLimit = 10 })(f)
 		}, "critical queue_limit"},
 		{keptLetters(3, 3, 0), "warning dead_letters_stuck"},
 		{keptLetters(3, 5, 2), "warning dead_letters_stuck"},
@@ -161,16 +163,19 @@ func TestFindings(t *testing.T) {
 		{func(f *Facts) { f.Figures[1] = info.Figures{Known: true, LostMore: true} }, "critical messages_lost"},
 		{func(f *Facts) { delete(f.Figures, 1) }, "warning queues_unknown"},
 		{func(f *Facts) { delete(f.Reports, "b") }, "warning node_down"},
-		{reporting(func(r *Report) { r.Status.Running = false }), "warning node_starting"},
-		{reporting(func(r *Report) { r.Links = []info.FederationLink{{Error: "refused"}} }), "warning links_failing"},
+		{reporting(func(r *admin.NodeReport) {
+			r.Sections = map[admin.ReportSection]admin.Outcome{admin.ReportDisk: {}}
+		}), "warning node_down"},
+		{reporting(func(r *admin.NodeReport) { r.Status.Running = false }), "warning node_starting"},
+		{reporting(func(r *admin.NodeReport) { r.Links = []info.FederationLink{{Error: "refused"}} }), "warning links_failing"},
 		{func(f *Facts) { f.Restores = []parameter.Restore{{Backup: "b"}} }, "warning restore_unfinished"},
 		{linkQueue("shovel: s -> far:/", info.Figures{Messages: 1}), "warning link_queues_unread"},
 		{linkQueue("federation: x -> far", info.Figures{Messages: 1}), "warning link_queues_unread"},
 		{linkQueue("federation: x -> far", info.Figures{Messages: 1, Consumers: 1}), ""},
 		{linkQueue("federation: x -> far", info.Figures{}), ""},
 		{linkQueue("orders", info.Figures{Messages: 1}), ""},
-		{reporting(func(r *Report) { r.Shovels = []info.Shovel{{State: "running"}} }), ""},
-		{reporting(func(r *Report) { r.Shovels = []info.Shovel{{State: "blocked"}} }), "warning shovels_failing"},
+		{reporting(func(r *admin.NodeReport) { r.Shovels = []info.Shovel{{State: "running"}} }), ""},
+		{reporting(func(r *admin.NodeReport) { r.Shovels = []info.Shovel{{State: "blocked"}} }), "warning shovels_failing"},
 		{func(f *Facts) { f.Shovels = []admin.QueueName{{Name: "nowhere"}} }, "warning shovels_failing"},
 		{func(f *Facts) { f.Shovels, f.Limited = []admin.QueueName{{Name: "nowhere"}}, true }, ""},
 		{func(f *Facts) {
@@ -181,7 +186,7 @@ func TestFindings(t *testing.T) {
 		{func(f *Facts) {
 			f.LastBackup = time.Time{}
 			for name := range f.Reports {
-				f.Reports[name] = Report{Status: admin.NodeStatus{Running: true, Maintenance: true}}
+				f.Reports[name] = admin.NodeReport{Status: admin.NodeStatus{Running: true, Maintenance: true}}
 			}
 		}, "critical no_service, warning node_maintenance, note no_backup"},
 	} {

@@ -80,7 +80,7 @@ func TestStartCommand(t *testing.T) {
 		"rabbit2@localhost": "warren cluster start-node --dir /src/.warren 2",
 	} {
 		f := healthy()
-		f.Reports["a"] = Report{Status: admin.NodeStatus{DataDir: "/src/.warren/rabbit1/data"}}
+		f.Reports["a"] = admin.NodeReport{Status: admin.NodeStatus{DataDir: "/src/.warren/rabbit1/data"}}
 		if got := (&examination{Facts: f}).start(node); got != want {
 			t.Errorf("%s: %s", node, got)
 		}
@@ -97,7 +97,7 @@ func TestCertificatesAreJudgedByTheirLives(t *testing.T) {
 		{3650 * day, 40 * day, false, false}, {3650 * day, 20 * day, false, true}, {3650 * day, -day, true, false},
 	} {
 		f, end := healthy(), now.Add(tc.left)
-		reporting(func(r *Report) {
+		reporting(func(r *admin.NodeReport) {
 			r.Certificates = []admin.Certificate{{NotBefore: end.Add(-tc.life), NotAfter: end, Unused: tc.unused}}
 		})(&f)
 		if d := Examine(f); d.Healthy == tc.found {
@@ -109,7 +109,7 @@ func TestCertificatesAreJudgedByTheirLives(t *testing.T) {
 func TestFillingDisk(t *testing.T) {
 	for own, want := range map[float64]string{0: "filled by another program", 1 << 20: "filled by Warren"} {
 		f := healthy()
-		reporting(func(r *Report) {
+		reporting(func(r *admin.NodeReport) {
 			r.Status.DiskFilling = &admin.DiskFilling{Left: 3 * time.Hour, Period: time.Hour, Rate: 1 << 20, OwnRate: own, OwnKnown: true}
 		})(&f)
 		if d := Examine(f); d.Healthy || !strings.HasSuffix(d.Findings[0].Summary, "3 hours, "+want) {

@@ -15,7 +15,7 @@ func TestFindingsOfMQTT(t *testing.T) {
 		return linkQueue(state.RetainedTable, info.Figures{MessagesReady: count, MessageBytesReady: bytes})
 	}
 	dropped := func(ago time.Duration) func(*Facts) {
-		return reporting(func(r *Report) { r.Status.MQTT.Dropped, r.Status.MQTT.SinceDropped = 1, ago })
+		return reporting(func(r *admin.NodeReport) { r.Status.MQTT.Dropped, r.Status.MQTT.SinceDropped = 1, ago })
 	}
 	overflowed := func(waiting uint64) func(*Facts) {
 		return linkQueue(state.FanOutPrefix+"a", info.Figures{MessagesReady: waiting, Discarded: info.Discards{OverLength: 1}})
@@ -40,7 +40,7 @@ func TestFindingsOfMQTT(t *testing.T) {
 	} {
 		f := healthy()
 		f.Outlook.Features = []string{state.FeatureRelease3}
-		f.Reports["a"] = Report{Status: admin.NodeStatus{
+		f.Reports["a"] = admin.NodeReport{Status: admin.NodeStatus{
 			Running: true, Plugins: []string{info.PluginMQTT}, MQTT: admin.MQTTStatus{SessionLimit: 100, RetainedLimit: 100, RetainedBytes: 1000},
 		}}
 		tc.change(&f)

@@ -12,10 +12,10 @@ import (
 
 func TestFindingsOfPortsFilesAndLimits(t *testing.T) {
 	port := func(p admin.Prospect) func(*Facts) {
-		return reporting(func(r *Report) { r.Prospects = []admin.Prospect{p} })
+		return reporting(func(r *admin.NodeReport) { r.Prospects = []admin.Prospect{p} })
 	}
 	files := func(fault admin.TLSFault, certificates ...admin.Certificate) func(*Facts) {
-		return reporting(func(r *Report) { r.TLSFaults, r.Certificates = []admin.TLSFault{fault}, certificates })
+		return reporting(func(r *admin.NodeReport) { r.TLSFaults, r.Certificates = []admin.TLSFault{fault}, certificates })
 	}
 	full, missing := admin.Refusal{Kind: admin.RefusalPortFull, Text: "full"}, admin.Refusal{Kind: admin.RefusalDefault, Text: "gone"}
 	stops := admin.TLSFault{Kind: admin.TLSStopsStart, Text: "ca.pem is empty"}
@@ -26,7 +26,9 @@ func TestFindingsOfPortsFilesAndLimits(t *testing.T) {
 		{port(admin.Prospect{}), ""},
 		{port(admin.Prospect{Refusal: full}), "critical clients_refused"},
 		{port(admin.Prospect{Refusal: missing, Partly: true}), "warning clients_refused"},
-		{reporting(func(r *Report) { r.Prospects, r.Refusals = []admin.Prospect{{Refusal: full}}, []admin.Refusal{full} }),
+		{reporting(func(r *admin.NodeReport) {
+			r.Prospects, r.Refusals = []admin.Prospect{{Refusal: full}}, []admin.Refusal{full}
+		}),
 			"critical clients_refused"},
 		{files(stops), "warning certificate"},
 		{files(stops, admin.Certificate{File: "ca.pem"}), "warning certificate"},
@@ -35,14 +37,14 @@ func TestFindingsOfPortsFilesAndLimits(t *testing.T) {
 		{files(admin.TLSFault{Kind: admin.TLSUntried}), "note certificate"},
 		{files(admin.TLSFault{Kind: admin.TLSUnlisted}), "warning certificate"},
 		{files(admin.TLSFault{Kind: admin.TLSUnlisted, All: true}), "critical certificate"},
-		{reporting(func(r *Report) {
+		{reporting(func(r *admin.NodeReport) {
 			r.Certificates = []admin.Certificate{{NotAfter: now.Add(-time.Hour), Fault: "no key"}}
 		}),
 			"critical certificate, warning certificate"},
 		{func(f *Facts) { f.QueueLimits = map[string]Fill{"/": {Count: 1, Limit: 2}} }, ""},
 		{func(f *Facts) { f.QueueLimits = map[string]Fill{"/": {Count: 2, Limit: 2}} }, "critical queue_limit"},
-		{reporting(func(r *Report) { r.Status.MemoryPlan = &admin.MemoryPlan{Spooled: 1} }), ""},
-		{reporting(func(r *Report) { r.Status.MemoryPlan = &admin.MemoryPlan{SpoolFault: "full"} }), "warning deliveries_waiting"},
+		{reporting(func(r *admin.NodeReport) { r.Status.MemoryPlan = &admin.MemoryPlan{Spooled: 1} }), ""},
+		{reporting(func(r *admin.NodeReport) { r.Status.MemoryPlan = &admin.MemoryPlan{SpoolFault: "full"} }), "warning deliveries_waiting"},
 		{func(f *Facts) { f.NoUsers = true }, "critical no_users"},
 	} {
 		facts := healthy()

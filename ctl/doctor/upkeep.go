@@ -88,7 +88,7 @@ func (e *examination) tlsFaults() {
 		report := e.Reports[n.Name]
 		for _, fault := range report.TLSFaults {
 			// A peer that is silent or older has a finding of its own.
-			if fault.Kind == admin.TLSUnchecked || report.tells(fault, e.Now) {
+			if fault.Kind == admin.TLSUnchecked || tells(report, fault, e.Now) {
 				continue
 			}
 			if e.Limited && fault.Kind == admin.TLSStopsStart { // the error may quote definitions of any virtual host
@@ -100,7 +100,7 @@ func (e *examination) tlsFaults() {
 }
 
 // tells says whether the finding about a single certificate or list reports a fault already.
-func (r Report) tells(fault admin.TLSFault, now time.Time) bool {
+func tells(r admin.NodeReport, fault admin.TLSFault, now time.Time) bool {
 	switch fault.Kind {
 	case admin.TLSStopsStart:
 		for line := range strings.Lines(fault.Text) { // one for each listener
@@ -245,7 +245,8 @@ func (e *examination) versions() {
 		if len(nodes) == 1 {
 			parts = append(parts, "some of these builds lack feature flags that others have")
 		}
-		if untried := e.nodesThat(func(n info.Node) bool { return e.Reports[n.Name].DiskUntried }); len(untried) > 0 {
+		noProbe := func(n info.Node) bool { return e.Reports[n.Name].Sections[admin.ReportDisk].Unsupported }
+		if untried := e.nodesThat(noProbe); len(untried) > 0 {
 			parts = append(parts, "whether the disk of "+strings.Join(untried, " and of ")+" takes writes is unknown")
 		}
 		e.add(admin.Finding{

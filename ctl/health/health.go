@@ -1,5 +1,5 @@
-// Package health decides the health checks that both rabbitmq-diagnostics and the HTTP API offer, so that they give the same answer. Each
-// words the answer in its own way.
+// Package health judges what nodes report, so that rabbitmq-diagnostics, the HTTP API and the forecast give the same
+// answer, each in its own words. Package probe makes and gathers the reports.
 package health
 
 import (
@@ -34,7 +34,7 @@ func Alarms(ctx context.Context, node admin.Node, of string) ([]info.NodeText, a
 		switch {
 		case !n.Silent:
 			all = append(all, info.NodeText{Node: n.Name, Text: DescriptorAlarm + " alarm on node " + n.Name})
-		case !slices.ContainsFunc(k.Unreachable, func(s admin.Silence) bool { return s.Node == n.Name }):
+		case !k.Misses(n.Name):
 			k.Unreachable = append(k.Unreachable, admin.Silence{Node: n.Name, For: time.Since(began)})
 		}
 	}

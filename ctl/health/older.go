@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"warren/ctl/admin"
 	"warren/dataplane/info"
@@ -43,7 +44,11 @@ func majorityCosts(ctx context.Context, node admin.Node) ([]string, error) {
 func eachQueue(ctx context.Context, node admin.Node, row func(info.Queue)) error {
 	vhosts, err := admin.ListVHosts.All(ctx, node, admin.None{})
 	for _, v := range vhosts {
-		if err := admin.ListQueues.Each(ctx, node, admin.QueueQuery{VHost: v.Name}, func(q info.Queue) error { row(q); return nil }); err != nil {
+		err := admin.ListQueues.Each(ctx, node, admin.QueueQuery{VHost: v.Name}, func(q info.Queue) error {
+			row(q)
+			return nil
+		})
+		if err != nil {
 			return err
 		}
 	}
@@ -60,12 +65,14 @@ func addRefusing(ctx context.Context, node admin.Node, to *admin.Critical) error
 	return eachQueue(ctx, node, func(q info.Queue) {
 		name := admin.QueueName{VHost: q.VHost, Name: q.Name}
 		counts := q.Node == cluster.Node || slices.ContainsFunc(q.InSync, here)
-		if q.Type != "classic" || q.MinCopies < 2 || !counts || q.SynchronisedCopies > q.MinCopies || slices.Contains(to.Queues, name) {
+		if q.Type != "classic" || q.MinCopies < 2 || !counts || q.SynchronisedCopies > q.MinCopies ||
+			slices.Contains(to.Queues, name) {
 			return
 		}
 		to.Refusing = append(to.Refusing, make([]bool, len(to.Queues)-len(to.Refusing))...)
 		to.Queues, to.Refusing = append(to.Queues, name), append(to.Refusing, true)
-		to.Costs = append(slices.Clip(to.Costs), fmt.Sprintf("queue '%s' in vhost '%s' would be below its ha-min-in-sync", q.Name, q.VHost))
+		to.Costs = append(slices.Clip(to.Costs),
+			fmt.Sprintf("queue '%s' in vhost '%s' would be below its ha-min-in-sync", q.Name, q.VHost))
 	})
 }
 
@@ -91,8 +98,8 @@ func askCritical(
 	if err == nil && !critical.Alone && !critical.Counted {
 		critical.Cluster, err = majorityCosts(ctx, node)
 		critical.Costs = critical.Cluster
-		critical.Unchecked = []string{"the disks of the other nodes, the links between them and whether they take clients, " +
-			"since this node runs an older version"}
+		critical.Unchecked = []string{"the disks of the other nodes, the links between them and " +
+			"whether they take clients, since this node runs an older version"}
 		if err == nil && request == admin.CriticalQueues {
 			err = addRefusing(ctx, node, &critical)
 		}
@@ -118,4 +125,19 @@ func InService(ctx context.Context, node admin.Node) (admin.Service, error) {
 		s.InService = len(s.Refusals) == 0
 	}
 	return s, err
+}
+
+// untriedDisks names in a clause the members whose releases make no test write.
+func (s Survey) untriedDisks() []string {
+	var nodes []string
+	for _, n := range s.Nodes {
+		if s.Reports[n.Name].Sections[admin.ReportDisk].Unsupported {
+			nodes = append(nodes, n.Name)
+		}
+	}
+	if len(nodes) == 0 {
+		return nil
+	}
+	of := strings.Join(nodes, " and of ")
+	return []string{"whether the disk of " + of + " takes writes, which an older version cannot say"}
 }

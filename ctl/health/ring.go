@@ -1,8 +1,6 @@
 package health
 
 import (
-	"slices"
-
 	"warren/ctl/admin"
 	"warren/metadata/state"
 )
@@ -16,10 +14,7 @@ func HeldUp(q *state.Queue, known map[string]admin.Knowledge) string {
 	if k := known[q.Master]; k.Stale {
 		return "its master's node " + q.Master + " is paused"
 	}
-	misses := func(from, to string) bool {
-		return slices.ContainsFunc(known[from].Unreachable, func(s admin.Silence) bool { return s.Node == to })
-	}
-	apart := func(a, b string) bool { return misses(a, b) || misses(b, a) }
+	apart := func(a, b string) bool { return known[a].Misses(b) || known[b].Misses(a) }
 	var first, previous string
 	for _, m := range q.Members {
 		switch {

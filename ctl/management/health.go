@@ -95,7 +95,7 @@ func (r *request) checkNode() (any, error) {
 		return unhealthy(cluster.Knowledge.Doubt(), nil)
 	}
 	all, knowledge, err := r.alarms(name)
-	if slices.ContainsFunc(knowledge.Unreachable, func(s admin.Silence) bool { return s.Node == name }) {
+	if knowledge.Misses(name) {
 		return unhealthy(knowledge.Doubt(), nil)
 	}
 	// Orchestrators restart a node that fails this check, which many clients are no reason for.

@@ -5,6 +5,8 @@ import (
 	"errors"
 
 	"warren/ctl/admin"
+	"warren/ctl/health/probe"
+	"warren/ctl/launch"
 	"warren/dataplane/broker"
 	"warren/dataplane/broker/proposer"
 	"warren/dataplane/door"
@@ -13,20 +15,12 @@ import (
 	"warren/metadata/state"
 )
 
-// adapter carries out the requests of operators on a node whose application runs.
+// adapter gives the groups of handlers their node: it looks objects up, proposes changes and reaches the other members.
 type adapter struct {
-	process
-	n   *broker.Node
-	web *web // nil while the node starts
-}
-
-// node is the node for operators.
-func (a *adapter) node() admin.Node {
-	ofMetadata := admin.Guarded(a.caughtUp, a.queueHandlers(), a.mirroringHandlers(), a.memberHandlers(), a.copyHandlers(), a.topologyHandlers(), a.policyHandlers(),
-		a.userHandlers(), a.limitHandlers(), a.parameterHandlers(), a.definitionHandlers(), a.backupHandlers(), a.forecastHandlers(),
-		a.mqttHandlers())
-	return admin.NewHandlers(nil, ofMetadata, a.process.handlers(), a.clusterHandlers(), a.runtimeHandlers(), a.historyHandlers(), a.clientHandlers(),
-		a.jobHandlers(), a.adoptionHandlers(), a.doctorHandlers()).Audited(a.audit)
+	cfg    launch.Config
+	n      *broker.Node
+	prober *probe.Prober
+	self   admin.Node // all handlers
 }
 
 // caughtUp refuses requests until the node has loaded the metadata and its definitions. Before that it would deny that users, virtual hosts and queues exist.
@@ -119,4 +113,45 @@ func (a *adapter) queue(vhost, name string) (q *state.Queue, err error) {
 		return nil, admin.Errorf(admin.CodeNotFound, "no queue '%s' in vhost '%s'", name, vhost)
 	}
 	return q, nil
+}
+
+// propose has one command executed.
+func (a *adapter) propose(ctx context.Context, cmd state.Command) error {
+	_, err := a.n.Propose(ctx, cmd)
+	return accessRefusal(err)
+}
+
+// accessRefusal is refusal, with the names of users and vhosts alone as texts.
+func accessRefusal(err error) error {
+	var refused *state.Error
+	if errors.As(err, &refused) && refused.Code == state.CodeNotFound {
+		switch refused.Kind {
+		case state.KindUser:
+			return &admin.Error{Code: admin.CodeNoSuchUser, Text: refused.Name}
+		case state.KindVhost:
+			return noVhost(refused.Name)
+		}
+	}
+	return refusal(err)
+}
+
+// execute has all commands executed or none. A single one needs no Import, which older nodes do not know.
+func (a *adapter) execute(ctx context.Context, cmds []state.Command) error {
+	switch len(cmds) {
+	case 0:
+		return nil
+	case 1:
+		_, err := a.n.Propose(ctx, cmds[0])
+		return err
+	}
+	all, err := state.NewImport(cmds)
+	if err == nil {
+		_, err = a.n.Propose(ctx, all)
+	}
+	return err
+}
+
+func (a *adapter) hasNode(name string) (known bool) {
+	a.n.View(func(s *state.State) { _, known = s.Node(name) })
+	return known
 }

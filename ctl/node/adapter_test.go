@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"warren/ctl/admin"
+	"warren/ctl/launch"
+	"warren/ctl/past/recorder"
 )
 
 // requests returns the names of the requests that package admin declares: its constants of the types Action, Query and List.
@@ -50,7 +52,7 @@ func requests(t *testing.T) (names []string) {
 }
 
 func TestEveryRequestIsAnswered(t *testing.T) {
-	node := (&adapter{}).node().(*admin.Handlers)
+	node := newApplication(launch.Config{}, nil, recorder.New(launch.Config{})).self.(*admin.Handlers)
 	all := requests(t)
 	if len(all) < 70 {
 		t.Errorf("only %d requests were found", len(all))

@@ -11,7 +11,13 @@ import (
 	"warren/metadata/state"
 )
 
-func (a *adapter) adoptionHandlers() []admin.Handler {
+// adoptionAdmin connects package adopt to this node.
+type adoptionAdmin struct {
+	*adapter
+	definitions definitionAdmin
+}
+
+func (a adoptionAdmin) handlers() []admin.Handler {
 	return []admin.Handler{
 		admin.StartAdoption.Changing(func(ctx context.Context, q admin.AdoptionStart) (admin.AdoptionReport, error) {
 			report, err := a.adoptions().Start(ctx, q)
@@ -76,19 +82,19 @@ func refusedIn(vhost string, err error) error {
 	return nil
 }
 
-func (a *adapter) adoptions() *adopt.Service {
+func (a adoptionAdmin) adoptions() *adopt.Service {
 	return &adopt.Service{
-		Self: a.cfg.Node, Log: a.cfg.Log, Dialer: a.n.MoverDialer(), View: a.n.View, Propose: a.n.Propose, Import: a.apply,
+		Self: a.cfg.Node, Log: a.cfg.Log, Dialer: a.n.MoverDialer(), View: a.n.View, Propose: a.n.Propose, Import: a.definitions.apply,
 		Node: func(name string) admin.Node {
 			if name == a.cfg.Node {
-				return a.node()
+				return a.self
 			}
 			return a.peer(name)
 		},
 	}
 }
 
-func (a *adapter) adoptionOfNode(_ context.Context, v admin.AdoptionVersion) (admin.NodeAdoption, error) {
+func (a adoptionAdmin) adoptionOfNode(_ context.Context, v admin.AdoptionVersion) (admin.NodeAdoption, error) {
 	out := admin.NodeAdoption{Obeys: a.n.Obeys(v.VHost, v.Version), Accounts: true}
 	if v.Connections {
 		out.Connections = a.n.Outgoing()
@@ -104,7 +110,7 @@ func (a *adapter) adoptionOfNode(_ context.Context, v admin.AdoptionVersion) (ad
 	return out, nil
 }
 
-func (a *adapter) adoptionsSeen(ctx context.Context, _ admin.None) (out []admin.SeenAdoption, err error) {
+func (a adoptionAdmin) adoptionsSeen(ctx context.Context, _ admin.None) (out []admin.SeenAdoption, err error) {
 	var all []*state.Parameter
 	a.n.View(func(s *state.State) { all = s.AllParameters() })
 	for _, p := range all {

@@ -14,7 +14,10 @@ import (
 	"warren/metadata/state"
 )
 
-func (a *adapter) backupHandlers() []admin.Handler {
+// backupAdmin serves the tool that creates and restores backups.
+type backupAdmin struct{ *adapter }
+
+func (a backupAdmin) handlers() []admin.Handler {
 	return []admin.Handler{
 		admin.BackupCluster.By(a.backupCluster), admin.BackupQueues.From(a.backupQueues),
 		admin.BackupExpired.By(func(ctx context.Context, _ admin.None) (ids []uint64, _ error) {
@@ -38,7 +41,7 @@ func (a *adapter) backupHandlers() []admin.Handler {
 
 // addressed answers a request that is for this node, and passes on one that is for another.
 func addressed[A interface{ Addressee() string }, R any](
-	a *adapter, forward func(context.Context, admin.Node, A) (R, error), answer func(queuehost.Backups, context.Context, A) (R, error),
+	a backupAdmin, forward func(context.Context, admin.Node, A) (R, error), answer func(queuehost.Backups, context.Context, A) (R, error),
 ) func(context.Context, A) (R, error) {
 	return func(ctx context.Context, request A) (r R, err error) {
 		if node := request.Addressee(); node != a.cfg.Node {
@@ -55,7 +58,7 @@ func addressed[A interface{ Addressee() string }, R any](
 	}
 }
 
-func (a *adapter) restoreStep(b queuehost.Backups, ctx context.Context, r snapshot.RestoreRequest) (snapshot.Progress, error) {
+func (a backupAdmin) restoreStep(b queuehost.Backups, ctx context.Context, r snapshot.RestoreRequest) (snapshot.Progress, error) {
 	var q *state.Queue
 	enabled := false
 	a.n.View(func(s *state.State) {
@@ -79,7 +82,7 @@ func (a *adapter) restoreStep(b queuehost.Backups, ctx context.Context, r snapsh
 	return p, err
 }
 
-func (a *adapter) backupCluster(ctx context.Context, _ admin.None) (c admin.BackupClusterInfo, _ error) {
+func (a backupAdmin) backupCluster(ctx context.Context, _ admin.None) (c admin.BackupClusterInfo, _ error) {
 	if err := a.n.CatchUp(ctx); err != nil {
 		return c, admin.Errorf(admin.CodeUnavailable, "%v", err)
 	}
@@ -109,7 +112,7 @@ func (a *adapter) backupCluster(ctx context.Context, _ admin.None) (c admin.Back
 	return c, nil
 }
 
-func (a *adapter) backupQueues(ctx context.Context, _ admin.None) ([]admin.BackupQueue, error) {
+func (a backupAdmin) backupQueues(ctx context.Context, _ admin.None) ([]admin.BackupQueue, error) {
 	if err := a.n.CatchUp(ctx); err != nil {
 		return nil, admin.Errorf(admin.CodeUnavailable, "%v", err)
 	}

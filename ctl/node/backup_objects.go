@@ -14,7 +14,7 @@ import (
 )
 
 // currentImage is the metadata with every change that was answered before.
-func (a *adapter) currentImage(ctx context.Context) (now *state.Image, _ error) {
+func (a backupAdmin) currentImage(ctx context.Context) (now *state.Image, _ error) {
 	if err := a.n.CatchUp(ctx); err != nil {
 		return nil, admin.Errorf(admin.CodeUnavailable, "%v", err)
 	}
@@ -22,7 +22,7 @@ func (a *adapter) currentImage(ctx context.Context) (now *state.Image, _ error) 
 	return now, nil
 }
 
-func (a *adapter) backupObjects(ctx context.Context, _ admin.None) ([]admin.BackupObject, error) {
+func (a backupAdmin) backupObjects(ctx context.Context, _ admin.None) ([]admin.BackupObject, error) {
 	now, err := a.currentImage(ctx)
 	if err != nil {
 		return nil, err
@@ -30,7 +30,7 @@ func (a *adapter) backupObjects(ctx context.Context, _ admin.None) ([]admin.Back
 	return catalog.Export(now.State())
 }
 
-func (a *adapter) backupDefine(ctx context.Context, d admin.BackupDefinitions) (out admin.BackupDefined, _ error) {
+func (a backupAdmin) backupDefine(ctx context.Context, d admin.BackupDefinitions) (out admin.BackupDefined, _ error) {
 	sessions, err := a.n.Sessions()
 	if err != nil {
 		return out, admin.Errorf(admin.CodeUnavailable, "%v", err)

@@ -28,7 +28,7 @@ func reasonUnknown(runner string) string {
 }
 
 // definedShovels answers admin.DefinedShovels.
-func (a *adapter) definedShovels(context.Context, admin.None) (all []info.Shovel, _ error) {
+func (a bridgeAdmin) definedShovels(context.Context, admin.None) (all []info.Shovel, _ error) {
 	add := func(vhost, name, kind, runner string) {
 		all = append(all, info.Shovel{
 			Node: runner, VHost: vhost, Name: name, Type: kind, State: admin.StateUnknown, Reason: reasonUnknown(runner),
@@ -48,7 +48,7 @@ func (a *adapter) definedShovels(context.Context, admin.None) (all []info.Shovel
 }
 
 // definedLinks answers admin.DefinedLinks.
-func (a *adapter) definedLinks(context.Context, admin.None) (all []info.FederationLink, _ error) {
+func (a bridgeAdmin) definedLinks(context.Context, admin.None) (all []info.FederationLink, _ error) {
 	var links []federation.Link
 	a.n.View(func(s *state.State) { links = federation.Defined(s) })
 	for _, l := range links {
@@ -60,7 +60,7 @@ func (a *adapter) definedLinks(context.Context, admin.None) (all []info.Federati
 }
 
 // shovelsOfNode answers admin.ShovelsOfNode. A paused node lists those that it had to end.
-func (a *adapter) shovelsOfNode(ctx context.Context, none admin.None) (own []info.Shovel, _ error) {
+func (a bridgeAdmin) shovelsOfNode(ctx context.Context, none admin.None) (own []info.Shovel, _ error) {
 	if a.n.Paused() == "" {
 		return a.shovels(), nil
 	}
@@ -75,7 +75,7 @@ func (a *adapter) shovelsOfNode(ctx context.Context, none admin.None) (own []inf
 }
 
 // linksOfNode is shovelsOfNode for federation links.
-func (a *adapter) linksOfNode(ctx context.Context, none admin.None) (own []info.FederationLink, _ error) {
+func (a bridgeAdmin) linksOfNode(ctx context.Context, none admin.None) (own []info.FederationLink, _ error) {
 	if a.n.Paused() == "" {
 		return a.linksWithChannels(ctx, none)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/history"
+	"warren/ctl/launch"
 	"warren/ctl/past"
 	"warren/ctl/redact"
 	"warren/dataplane/broker/machine"
@@ -22,7 +23,7 @@ import (
 // processorSample is for how long the profile of the processor is taken.
 const processorSample = time.Second
 
-func (a *adapter) bundleFiles(ctx context.Context, of admin.Named) ([]admin.BundleFile, error) {
+func (a examiner) bundleFiles(ctx context.Context, of admin.Named) ([]admin.BundleFile, error) {
 	if of.Name != a.cfg.Node {
 		if !a.n.Hears(of.Name) {
 			return nil, admin.Errorf(admin.CodeUnreachable, "it does not answer %s", a.cfg.Node)
@@ -30,11 +31,11 @@ func (a *adapter) bundleFiles(ctx context.Context, of admin.Named) ([]admin.Bund
 		return admin.BundleFiles.All(ctx, a.peer(of.Name), of)
 	}
 	var b bundle
-	status, err := a.status(ctx, admin.None{})
+	status, err := a.prober.Status(ctx, admin.None{})
 	b.addJSON("status.json", status, err)
-	cluster, err := a.clusterStatus(ctx, admin.None{})
+	cluster, err := admin.ClusterStatus.Ask(ctx, a.self, admin.None{})
 	b.addJSON("cluster_status.json", cluster, err)
-	settings, err := a.environment(ctx, admin.None{})
+	settings, err := admin.Environment.All(ctx, a.self, admin.None{})
 	var lines strings.Builder
 	for _, s := range settings {
 		fmt.Fprintf(&lines, "%s = %s\n", s.Name, redact.Setting(s.Name, s.Value))
@@ -46,13 +47,13 @@ func (a *adapter) bundleFiles(ctx context.Context, of admin.Named) ([]admin.Bund
 			everything.VHosts = append(everything.VHosts, v.Name)
 		}
 	})
-	events, err := a.history(ctx, everything)
+	events, err := admin.History.All(ctx, a.self, everything)
 	b.addJSON("history.json", events, err)
-	shovels, ofShovels := a.shovelsOfNode(ctx, admin.None{})
+	shovels, ofShovels := admin.ShovelsOfNode.All(ctx, a.self, admin.None{})
 	b.addJSON("shovels.json", shovels, ofShovels)
-	links, ofLinks := a.linksOfNode(ctx, admin.None{})
+	links, ofLinks := admin.LinksOfNode.All(ctx, a.self, admin.None{})
 	b.addJSON("federation_links.json", links, ofLinks)
-	b.addProcess(ctx, a.process)
+	b.addProcess(ctx, a.cfg)
 	return b.files, nil
 }
 
@@ -63,7 +64,7 @@ func (p *stopped) bundleFiles(ctx context.Context, of admin.Named) ([]admin.Bund
 	var b bundle
 	status, err := p.status(ctx, admin.None{})
 	b.addJSON("status.json", status, err)
-	b.addProcess(ctx, p.process)
+	b.addProcess(ctx, p.cfg)
 	return b.files, nil
 }
 
@@ -87,13 +88,13 @@ func (b *bundle) addJSON(name string, v any, err error) {
 }
 
 // addProcess adds the log and the profiles. Those have stacks and sizes, and nothing of what the memory holds.
-func (b *bundle) addProcess(ctx context.Context, p process) {
+func (b *bundle) addProcess(ctx context.Context, cfg launch.Config) {
 	var log strings.Builder
-	for _, line := range p.cfg.LogTail.Last(math.MaxInt32) {
+	for _, line := range cfg.LogTail.Last(math.MaxInt32) {
 		log.WriteString(redact.Text(line) + "\n")
 	}
 	b.add("log.txt", []byte(log.String()), nil)
-	if !machine.IsReal(p.cfg.Machine) {
+	if !machine.IsReal(cfg.Machine) {
 		return
 	}
 	var stacks, heap, processor bytes.Buffer

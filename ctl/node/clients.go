@@ -9,7 +9,10 @@ import (
 	"warren/dataplane/info"
 )
 
-func (a *adapter) clientHandlers() []admin.Handler {
+// clientAdmin lists and closes the connections of clients.
+type clientAdmin struct{ *adapter }
+
+func (a clientAdmin) handlers() []admin.Handler {
 	return []admin.Handler{
 		admin.ListConnections.By(a.listConnections), admin.ListChannels.By(a.listChannels), admin.ListConsumers.By(a.listConsumers),
 		admin.CloseConnections.Changing(a.closeConnections), admin.ClientsOfNode.By(a.clientsOfNode),
@@ -24,11 +27,11 @@ func silence(nodes int, err error) error {
 	return err
 }
 
-func (a *adapter) listConnections(ctx context.Context, _ admin.None, row func(info.Connection) error) error {
+func (a clientAdmin) listConnections(ctx context.Context, _ admin.None, row func(info.Connection) error) error {
 	return silence(a.n.Clients.List(ctx, clients.Connections, "", func(c clients.Client) error { return row(c.Connection) }))
 }
 
-func (a *adapter) clientsOfNode(_ context.Context, _ admin.None, row func(admin.NodeClients) error) (err error) {
+func (a clientAdmin) clientsOfNode(_ context.Context, _ admin.None, row func(admin.NodeClients) error) (err error) {
 	s := a.n.Clients.Server()
 	if s == nil {
 		return nil
@@ -44,7 +47,7 @@ func (a *adapter) clientsOfNode(_ context.Context, _ admin.None, row func(admin.
 	return err
 }
 
-func (a *adapter) listChannels(ctx context.Context, _ admin.None, row func(info.Channel) error) error {
+func (a clientAdmin) listChannels(ctx context.Context, _ admin.None, row func(info.Channel) error) error {
 	return silence(a.n.Clients.List(ctx, clients.Channels, "", func(c clients.Client) error {
 		for _, ch := range c.Channels {
 			ch.Connection = c.Connection
@@ -56,7 +59,7 @@ func (a *adapter) listChannels(ctx context.Context, _ admin.None, row func(info.
 	}))
 }
 
-func (a *adapter) listConsumers(ctx context.Context, t admin.Named, row func(info.Consumer) error) error {
+func (a clientAdmin) listConsumers(ctx context.Context, t admin.Named, row func(info.Consumer) error) error {
 	activity, complete := a.n.Masters.Activities(ctx, t.VHost)
 	silent, err := a.n.Clients.List(ctx, clients.Consumers, t.VHost, func(c clients.Client) error {
 		for _, k := range c.Consumers {
@@ -73,7 +76,7 @@ func (a *adapter) listConsumers(ctx context.Context, t admin.Named, row func(inf
 	return silence(silent, err)
 }
 
-func (a *adapter) closeConnections(ctx context.Context, q admin.CloseQuery) (uint64, error) {
+func (a clientAdmin) closeConnections(ctx context.Context, q admin.CloseQuery) (uint64, error) {
 	query := clients.Selection{
 		User: q.User, Vhost: q.VHost, ByVhost: q.ByHost, Limit: q.Limit, Delay: q.Delay, Reason: q.Reason,
 		Incarnation: q.PID.Creation, Number: q.PID.ID,

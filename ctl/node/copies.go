@@ -9,14 +9,13 @@ import (
 	"warren/metadata/state"
 )
 
-func (a *adapter) copyHandlers() []admin.Handler {
+func (a replicaAdmin) copyHandlers() []admin.Handler {
 	return []admin.Handler{
 		admin.ListCopies.From(a.listCopies), admin.ListSynchronisations.From(a.listSynchronisations),
-		admin.TryPolicy.By(a.tryPolicy),
 	}
 }
 
-func (a *adapter) listCopies(_ context.Context, t admin.Named) (out []admin.QueueCopies, _ error) {
+func (a replicaAdmin) listCopies(_ context.Context, t admin.Named) (out []admin.QueueCopies, _ error) {
 	var queues []*state.Queue
 	var nodes []*state.Node
 	a.n.View(func(s *state.State) {
@@ -28,7 +27,7 @@ func (a *adapter) listCopies(_ context.Context, t admin.Named) (out []admin.Queu
 		}
 	})
 	out = slices.Grow(out, len(queues))
-	knowledge := a.knowledge()
+	knowledge := a.prober.Knowledge()
 	for _, q := range queues {
 		c := admin.QueueCopies{
 			VHost: q.Vhost, Name: q.Name, Policy: q.Policy, Status: statusAsKnown(q, knowledge), Master: q.Master, Mirrored: q.Mirrored(),
@@ -43,7 +42,7 @@ func (a *adapter) listCopies(_ context.Context, t admin.Named) (out []admin.Queu
 	return out, nil
 }
 
-func (a *adapter) listSynchronisations(ctx context.Context, _ admin.None) (out []admin.Synchronisation, _ error) {
+func (a replicaAdmin) listSynchronisations(ctx context.Context, _ admin.None) (out []admin.Synchronisation, _ error) {
 	mirrors := map[uint64][]string{}
 	var queues []*state.Queue
 	a.n.View(func(s *state.State) {

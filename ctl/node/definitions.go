@@ -50,7 +50,7 @@ func (e *exporter) add(section string, v any) {
 	}
 }
 
-func (a *adapter) exportDefinitions(_ context.Context, _ admin.None, row func(admin.Definition) error) error {
+func (a definitionAdmin) exportDefinitions(_ context.Context, _ admin.None, row func(admin.Definition) error) error {
 	return ExportDefinitions(a.n.View, row)
 }
 

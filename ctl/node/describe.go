@@ -27,8 +27,8 @@ type describer struct {
 }
 
 func (a *adapter) describer(ctx context.Context, queues []*state.Queue) *describer {
-	masters := a.knowledgeOfMasters(ctx, queues)
-	return &describer{knowledge: a.knowledge(), masters: masters}
+	masters := a.prober.KnowledgeOfMasters(ctx, queues)
+	return &describer{knowledge: a.prober.Knowledge(), masters: masters}
 }
 
 // queueInfo describes a queue by its record and what its master said.
@@ -71,7 +71,7 @@ func (d *describer) queueInfo(q *state.Queue, f info.Figures) info.Queue {
 	for _, node := range synchronised {
 		out.InSync = append(out.InSync, pid(node))
 	}
-	doubt(&out, d.knowledge)
+	markUnknown(&out, d.knowledge)
 	if out.State != admin.StateUnknown && health.HeldUp(q, d.masters) != "" {
 		out.Confirms = info.ConfirmsWaiting
 	}

@@ -27,7 +27,7 @@ const (
 	failureAddresses = 10_000
 )
 
-func newFailures() failures { return failures{recent: map[string]*attempts{}} }
+func newFailures() *failures { return &failures{recent: map[string]*attempts{}} }
 
 func (f *failures) wait(ctx context.Context, address string) {
 	if !f.count(address, time.Now()) {

@@ -12,7 +12,7 @@ import (
 	"warren/metadata/state"
 )
 
-func (a *adapter) federationLinks() (out []info.FederationLink) {
+func (a bridgeAdmin) federationLinks() (out []info.FederationLink) {
 	jobs := a.n.Jobs()
 	if jobs == nil {
 		return nil
@@ -25,7 +25,7 @@ func (a *adapter) federationLinks() (out []info.FederationLink) {
 	return out
 }
 
-func (a *adapter) linksWithChannels(context.Context, admin.None) ([]info.FederationLink, error) {
+func (a bridgeAdmin) linksWithChannels(context.Context, admin.None) ([]info.FederationLink, error) {
 	links, server := a.federationLinks(), a.n.Clients.Server()
 	if len(links) == 0 || server == nil {
 		return links, nil
@@ -41,7 +41,7 @@ func (a *adapter) linksWithChannels(context.Context, admin.None) ([]info.Federat
 	return links, nil
 }
 
-func (a *adapter) describeLink(s bridge.Status, l federation.Link) info.FederationLink {
+func (a bridgeAdmin) describeLink(s bridge.Status, l federation.Link) info.FederationLink {
 	out := info.FederationLink{
 		Node: a.cfg.Node, Type: string(l.Kind), VHost: l.VHost, Upstream: l.Upstream.Name, ID: linkID(s.Key), Status: s.State, Error: s.Reason,
 		URI: s.From, Timestamp: rabbitTime(s.Changed), Messages: s.Moved, ConnectionName: l.ConnectionName(),
@@ -65,7 +65,7 @@ func linkID(k bridge.Key) string {
 	return fmt.Sprintf("%08x", crc32.ChecksumIEEE(fmt.Appendf(nil, "%s\x00%s\x00%s", k.Kind, k.VHost, k.Name)))
 }
 
-func (a *adapter) restartLink(_ context.Context, l admin.Named) error {
+func (a bridgeAdmin) restartLink(_ context.Context, l admin.Named) error {
 	if jobs := a.n.Jobs(); jobs != nil {
 		for _, s := range jobs.Statuses(federation.QueueLink, federation.ExchangeLink) {
 			if linkID(s.Key) == l.Name && jobs.Restart(s.Key) {

@@ -103,7 +103,7 @@ func ownFlags() map[string]ownFlag {
 }
 
 // featureFlags are RabbitMQ's and our own, by name.
-func (a *adapter) featureFlags() []admin.FeatureFlag {
+func (a clusterAdmin) featureFlags() []admin.FeatureFlag {
 	flags := historicFlags()
 	own := ownFlags()
 	a.n.View(func(s *state.State) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"warren/ctl/admin"
@@ -15,7 +14,10 @@ import (
 
 // The forecast, in the forms in which the tools ask for it.
 
-func (a *adapter) forecastHandlers() []admin.Handler {
+// forecaster says what the stop or removal of nodes would cost.
+type forecaster struct{ *adapter }
+
+func (a forecaster) handlers() []admin.Handler {
 	return []admin.Handler{
 		admin.Forecast.By(a.forecast), admin.ClaimRemoval.By(a.claimRemoval), admin.TryZone.By(a.tryZone),
 		admin.CriticalQueues.By(func(ctx context.Context, _ admin.None) (admin.Critical, error) {
@@ -38,7 +40,7 @@ func vacated(err error) error {
 	return byHand(err)
 }
 
-func (a *adapter) forecast(ctx context.Context, p admin.Plan) (admin.StopOutcome, error) {
+func (a forecaster) forecast(ctx context.Context, p admin.Plan) (admin.StopOutcome, error) {
 	for _, node := range slices.Concat(p.Drain, p.Fail, p.LoseDisks, p.Stop, p.Remove) {
 		if !a.hasNode(node) {
 			return admin.StopOutcome{}, admin.Errorf(admin.CodeNotFound, "%s", node)
@@ -55,12 +57,12 @@ func (a *adapter) forecast(ctx context.Context, p admin.Plan) (admin.StopOutcome
 	for _, node := range p.Remove {
 		steps = append(steps, forecast.Remove(node))
 	}
-	asked := a.survey(ctx)
-	outlook := asked.outlook(a.n.Masters.Outlook(), slices.Concat(p.Fail, p.LoseDisks, p.Stop, p.Remove)...)
+	asked := a.prober.Survey(ctx, slices.Concat(p.Fail, p.Stop)...)
+	outlook := asked.Complete(a.n.Masters.Outlook(), slices.Concat(p.Fail, p.LoseDisks, p.Stop, p.Remove)...)
 	out := stopOutcome(forecast.Of(outlook, steps...), slices.Concat(p.Fail, p.Stop))
-	restarts, unchecked := a.restartCosts(ctx, slices.Concat(p.Fail, p.Stop)...)
+	restarts, unchecked := asked.RestartCosts()
 	out.Cluster, out.Costs = append(out.Cluster, restarts...), append(out.Costs, restarts...)
-	out.Unchecked = append(asked.unchecked(), unchecked...)
+	out.Unchecked = append(asked.Unchecked(), unchecked...)
 	return unlessCutShort(ctx, out)
 }
 
@@ -122,8 +124,8 @@ func lossesOfReplicated(o forecast.Outcome) []string {
 	return forecast.Outcome{Queues: o.Where(unaccepted)}.Costs()
 }
 
-func (a *adapter) tryZone(ctx context.Context, zone admin.Named) (admin.ZoneOutcome, error) {
-	outlook := a.outlook(ctx)
+func (a forecaster) tryZone(ctx context.Context, zone admin.Named) (admin.ZoneOutcome, error) {
+	outlook := a.prober.Survey(ctx).Complete(a.n.Masters.Outlook())
 	nodes := outlook.Zone(zone.Name)
 	if len(nodes) == 0 || zone.Name == "" {
 		return admin.ZoneOutcome{}, admin.Errorf(admin.CodeNotFound, "no node is in zone '%s'", zone.Name)
@@ -142,17 +144,17 @@ func (a *adapter) tryZone(ctx context.Context, zone admin.Named) (admin.ZoneOutc
 	return out, nil
 }
 
-func (a *adapter) critical(ctx context.Context, judge func(forecast.Cluster) masters.Danger) admin.Critical {
-	asked := a.survey(ctx)
-	danger := judge(asked.outlook(a.n.Masters.Outlook(), a.cfg.Node))
+func (a forecaster) critical(ctx context.Context, judge func(forecast.Cluster) masters.Danger) admin.Critical {
+	asked := a.prober.Survey(ctx, a.cfg.Node)
+	danger := judge(asked.Complete(a.n.Masters.Outlook(), a.cfg.Node))
 	out := admin.Critical{Alone: danger.Alone, Cluster: danger.ClusterCosts(), Unmirrored: danger.Unmirrored.Costs()}
-	out.Costs, out.Counted, out.Unchecked = danger.Costs(), true, asked.unchecked()
+	out.Costs, out.Counted, out.Unchecked = danger.Costs(), true, asked.Unchecked()
 	if why := a.n.Paused(); why != "" && !danger.Alone && len(out.Cluster) == 0 {
 		out.Cluster = []string{"this node is paused (" + why + "), and does not know what its stop would cost"}
 		out.Costs = out.Cluster
 	}
 	if !danger.Alone {
-		restarts, unchecked := a.restartCosts(ctx, a.cfg.Node)
+		restarts, unchecked := asked.RestartCosts()
 		out.Unchecked = append(out.Unchecked, unchecked...)
 		out.Cluster, out.Costs = slices.Concat(out.Cluster, restarts), slices.Concat(out.Costs, restarts)
 	}
@@ -162,43 +164,4 @@ func (a *adapter) critical(ctx context.Context, judge func(forecast.Cluster) mas
 		out.Refusing = append(out.Refusing, f.Refuses() && !f.Loses && !f.Before.Type.ByMajority())
 	}
 	return out
-}
-
-// addForecasts tells, of a queue that runs, what the end of its master's node and the failure of each zone would do to it.
-func (a *adapter) addForecasts(ctx context.Context, ring *admin.RingInfo, q *state.Queue) {
-	if q.Status != state.QueueRunning {
-		return
-	}
-	asked := a.survey(ctx)
-	outlook := asked.outlook(a.n.Masters.OutlookOf(q), q.Master)
-	if len(outlook.Cuts) > 0 {
-		ring.Doubt = strings.TrimSpace(ring.Doubt + " Node " + outlook.Cuts[0].String() +
-			", so queues may hang, and a stop may cost more than is said here.")
-	}
-	ring.OnFailure = successor(q, forecast.Of(outlook, forecast.Fail(q.Master)))
-	ring.OnShutdown = successor(q, forecast.Of(outlook, forecast.Stop(q.Master)))
-	var zones []string
-	a.n.View(func(s *state.State) {
-		zones = s.Zones()
-		_, _, ring.Misplaced = q.Misplaced(s.Placement())
-	})
-	for _, zone := range zones {
-		s := successor(q, forecast.Of(outlook, forecast.Fail(outlook.Zone(zone)...)))
-		ring.Zones = append(ring.Zones, admin.ZoneFate{
-			Zone: zone, Master: s.Node, Loss: s.Loss, Deleted: s.Deleted, Refuse: s.Refuse, NoMajority: s.NoMajority,
-		})
-	}
-}
-
-// successor is what an outcome says of its only queue.
-func successor(q *state.Queue, o forecast.Outcome) admin.Successor {
-	after := q
-	if len(o.Queues) > 0 {
-		after = o.Queues[0].After
-	}
-	s := admin.Successor{NoMajority: o.NoMajority, NoService: o.NoService, Deleted: after == nil}
-	if after != nil && after.Status == state.QueueRunning {
-		s.Node, s.Loss, s.Refuse = after.Master, after.LastLossEpoch > q.LastLossEpoch, !after.HasMinCopies()
-	}
-	return s
 }

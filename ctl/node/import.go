@@ -9,21 +9,26 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/definitions"
 	"warren/ctl/definitions/check"
+	"warren/ctl/definitions/configured"
 	"warren/dataplane/broker/proposer"
+	"warren/dataplane/broker/rights"
 	"warren/metadata/state"
 )
 
 // importAttempts is how often a file is checked anew because the metadata have changed since.
 const importAttempts = 10
 
-func (a *adapter) definitionHandlers() []admin.Handler {
+// definitionAdmin imports and exports definitions.
+type definitionAdmin struct{ *adapter }
+
+func (a definitionAdmin) handlers() []admin.Handler {
 	return []admin.Handler{
 		admin.ExportDefinitions.By(a.exportDefinitions), admin.ImportDefinitions.By(a.importDefinitions), admin.ApplyDefinitions.Changing(a.applyDefinitions),
 	}
 }
 
 // applyDefinitions checks a whole file, and makes it all so or nothing of it.
-func (a *adapter) applyDefinitions(ctx context.Context, f admin.DefinitionsFile) (admin.ImportReport, error) {
+func (a definitionAdmin) applyDefinitions(ctx context.Context, f admin.DefinitionsFile) (admin.ImportReport, error) {
 	text, err := f.Text()
 	if err != nil {
 		return admin.ImportReport{}, err
@@ -44,7 +49,7 @@ func (a *adapter) applyDefinitions(ctx context.Context, f admin.DefinitionsFile)
 
 // applyEverywhere is apply for an operator. What the file has in common with the metadata makes no command, but may stem from an earlier
 // attempt that has not reached every node, or be outdated here.
-func (a *adapter) applyEverywhere(ctx context.Context, all []admin.Definition, dryRun bool, o check.Options) (check.Result, error) {
+func (a definitionAdmin) applyEverywhere(ctx context.Context, all []admin.Definition, dryRun bool, o check.Options) (check.Result, error) {
 	if dryRun {
 		return a.apply(ctx, all, true, o)
 	}
@@ -67,12 +72,12 @@ func setsRights(d admin.Definition) bool {
 }
 
 // apply checks definitions and has them executed as one change with more commands, unless something is refused. Error: the cluster could not do it.
-func (a *adapter) apply(ctx context.Context, all []admin.Definition, dryRun bool, o check.Options, more ...state.Command) (check.Result, error) {
+func (a definitionAdmin) apply(ctx context.Context, all []admin.Definition, dryRun bool, o check.Options, more ...state.Command) (check.Result, error) {
 	sessions, err := a.n.Sessions()
 	if err != nil {
 		return check.Result{}, err
 	}
-	o.Node, o.Hash, o.Defaults = sessions.DeclareNode(), hasher(a.cfg.Config), defaultsOf(a.cfg.Config)
+	o.Node, o.Hash, o.Defaults = sessions.DeclareNode(), configured.Hasher(a.cfg.Config), configured.Defaults(a.cfg.Config)
 	for attempt := 1; ; attempt++ {
 		var now *state.Image
 		var vhosts []*state.Vhost
@@ -105,27 +110,45 @@ func (a *adapter) apply(ctx context.Context, all []admin.Definition, dryRun bool
 	}
 }
 
-// execute has all commands executed or none. A single one needs no Import, which older nodes do not know.
-func (a *adapter) execute(ctx context.Context, cmds []state.Command) error {
-	switch len(cmds) {
-	case 0:
-		return nil
-	case 1:
-		_, err := a.n.Propose(ctx, cmds[0])
-		return err
-	}
-	all, err := state.NewImport(cmds)
-	if err == nil {
-		_, err = a.n.Propose(ctx, all)
-	}
-	return err
-}
-
 // importDefinitions makes what single objects say, as when each was declared on its own: the first that is refused is an error.
-func (a *adapter) importDefinitions(ctx context.Context, all []admin.Definition) error {
+func (a definitionAdmin) importDefinitions(ctx context.Context, all []admin.Definition) error {
 	r, err := a.applyEverywhere(ctx, all, false, check.Options{Single: true})
 	if err == nil {
 		err = r.Fault
 	}
 	return accessRefusal(err)
+}
+
+// grantCreator gives a user of the HTTP API all permissions in the virtual hosts that the commands have created, unless the user has got
+// some there. before are the virtual hosts that existed.
+func (a definitionAdmin) grantCreator(ctx context.Context, before []*state.Vhost, executed []state.Command) error {
+	by := rights.FromContext(ctx)
+	if by == nil || !by.Internal() {
+		return nil
+	}
+	existed := make(map[string]bool, len(before))
+	for _, v := range before {
+		existed[v.Name] = true
+	}
+	var grants []state.Command
+	a.n.View(func(s *state.State) {
+		for _, cmd := range executed {
+			v, ok := cmd.(*state.PutVhost)
+			if !ok || existed[v.Name] {
+				continue
+			}
+			all := state.Permission{User: by.User().Name, Vhost: v.Name, Configure: ".*", Write: ".*", Read: ".*"}
+			if _, granted := s.Permission(all.User, all.Vhost); !granted {
+				grants = append(grants, &state.SetPermission{Permission: all})
+			}
+		}
+	})
+	err := a.execute(ctx, grants)
+	for _, grant := range grants {
+		a.audit("user "+by.User().Name, string(admin.SetPermissions), []any{"vhost", grant.(*state.SetPermission).Permission.Vhost}, err)
+	}
+	if err != nil {
+		return fmt.Errorf("the virtual hosts were created, but user '%s' has no permissions in them: %w", by.User().Name, err)
+	}
+	return nil
 }

@@ -24,12 +24,17 @@ import (
 // stoppedState is the State of a node whose application is stopped.
 const stoppedState = "stopped"
 
-func (a *adapter) clusterHandlers() []admin.Handler {
+// clusterAdmin describes the cluster, and takes its members into and out of service.
+type clusterAdmin struct {
+	*adapter
+	forecasts forecaster
+}
+
+func (a clusterAdmin) handlers() []admin.Handler {
 	runs := admin.Errorf(admin.CodeRefused, "the application is running; stop it with stop_app first")
 	return []admin.Handler{
-		admin.Status.By(a.status), admin.ClusterStatus.By(a.clusterStatus), admin.ListListeners.From(a.listListeners),
-		admin.Freshness.By(func(context.Context, admin.None) (admin.Knowledge, error) { return a.knowledge(), nil }),
-		admin.Refusals.From(a.refusals), admin.ForgetNode.By(a.forgetNode), admin.OnlyCopies.By(a.onlyCopies), admin.EnableFeature.By(a.enableFeature),
+		admin.ClusterStatus.By(a.clusterStatus), admin.ListListeners.From(a.listListeners),
+		admin.ForgetNode.By(a.forgetNode), admin.OnlyCopies.By(a.onlyCopies), admin.EnableFeature.By(a.enableFeature),
 		admin.Stop.By(func(context.Context, admin.None) error { a.n.Stop(); return nil }),
 		admin.StopApp.By(func(context.Context, admin.None) error { a.n.StopApp(); return nil }),
 		admin.StartApp.By(func(context.Context, admin.None) error { return nil }),
@@ -42,7 +47,7 @@ func (a *adapter) clusterHandlers() []admin.Handler {
 }
 
 // revive also opens listeners that an operator has suspended, as in RabbitMQ.
-func (a *adapter) revive(ctx context.Context) error {
+func (a clusterAdmin) revive(ctx context.Context) error {
 	if err := a.n.Maintenance.Revive(ctx); err != nil || a.cfg.Config.Witness {
 		return err
 	}
@@ -50,16 +55,16 @@ func (a *adapter) revive(ctx context.Context) error {
 }
 
 // unlessPaused spares the operator the wait for a leader that a node without a majority cannot have.
-func (a *adapter) unlessPaused(ctx context.Context, change func(context.Context) error) error {
+func (a clusterAdmin) unlessPaused(ctx context.Context, change func(context.Context) error) error {
 	if why := a.n.Paused(); why != "" && !a.n.Votes().Majority() {
 		return admin.Errorf(admin.CodeUnavailable, "node is paused (%s); it serves no clients, and can be stopped as it is", why)
 	}
 	return refusal(change(ctx))
 }
 
-func (a *adapter) forgetNode(ctx context.Context, t admin.Removal) error {
+func (a clusterAdmin) forgetNode(ctx context.Context, t admin.Removal) error {
 	if !t.Force {
-		if err := a.checkRemoval(ctx, t.Name); err != nil {
+		if err := a.forecasts.checkRemoval(ctx, t.Name); err != nil {
 			return err
 		}
 	}
@@ -73,14 +78,14 @@ func (a *adapter) forgetNode(ctx context.Context, t admin.Removal) error {
 	return refusal(err)
 }
 
-func (a *adapter) onlyCopies(_ context.Context, t admin.Named) (out []admin.QueueName, _ error) {
+func (a clusterAdmin) onlyCopies(_ context.Context, t admin.Named) (out []admin.QueueName, _ error) {
 	for _, q := range a.n.Maintenance.OnlyCopies(t.Name) {
 		out = append(out, admin.QueueName{VHost: q.Vhost, Name: q.Name})
 	}
 	return out, nil
 }
 
-func (a *adapter) enableFeature(ctx context.Context, t admin.Named) error {
+func (a clusterAdmin) enableFeature(ctx context.Context, t admin.Named) error {
 	names := []string{t.Name}
 	switch {
 	case t.Name == "all":

@@ -11,7 +11,7 @@ import (
 	"warren/metadata/state"
 )
 
-func (a *adapter) limitHandlers() []admin.Handler {
+func (a parameterAdmin) limitHandlers() []admin.Handler {
 	return []admin.Handler{
 		admin.SetVHostLimits.By(a.setVHostLimits), admin.ListVHostLimits.From(a.listVHostLimits),
 		admin.SetUserLimits.By(a.setUserLimits), admin.ClearUserLimits.By(a.clearUserLimits), admin.ListUserLimits.From(a.listUserLimits),
@@ -28,7 +28,7 @@ func limits(text, what string, known ...string) ([]state.Limit, error) {
 	return all, refusal(err)
 }
 
-func (a *adapter) setVHostLimits(ctx context.Context, l admin.Limits) error {
+func (a parameterAdmin) setVHostLimits(ctx context.Context, l admin.Limits) error {
 	if l.Definition == "" {
 		var now *state.Limits
 		a.n.View(func(s *state.State) { now = s.VhostLimits(l.Owner) })
@@ -44,7 +44,7 @@ func (a *adapter) setVHostLimits(ctx context.Context, l admin.Limits) error {
 	return a.propose(ctx, &state.SetVhostLimits{Vhost: l.Owner, Limits: all})
 }
 
-func (a *adapter) setUserLimits(ctx context.Context, l admin.Limits) error {
+func (a parameterAdmin) setUserLimits(ctx context.Context, l admin.Limits) error {
 	all, err := limits(l.Definition, "user-limits", state.LimitConnections, state.LimitChannels)
 	if err != nil {
 		return err
@@ -52,7 +52,7 @@ func (a *adapter) setUserLimits(ctx context.Context, l admin.Limits) error {
 	return a.propose(ctx, &state.SetUserLimits{User: l.Owner, Limits: all})
 }
 
-func (a *adapter) clearUserLimits(ctx context.Context, l admin.Limits) error {
+func (a parameterAdmin) clearUserLimits(ctx context.Context, l admin.Limits) error {
 	return a.propose(ctx, &state.SetUserLimits{User: l.Owner, Clear: []string{l.Definition}, All: l.Definition == "all"})
 }
 
@@ -79,7 +79,7 @@ func allLimits(all []*state.Limits) (out []admin.Limits) {
 	return out
 }
 
-func (a *adapter) listVHostLimits(_ context.Context, q admin.AccessQuery) (out []admin.Limits, err error) {
+func (a parameterAdmin) listVHostLimits(_ context.Context, q admin.AccessQuery) (out []admin.Limits, err error) {
 	a.n.View(func(s *state.State) {
 		err = exists(s, q)
 		switch {
@@ -93,7 +93,7 @@ func (a *adapter) listVHostLimits(_ context.Context, q admin.AccessQuery) (out [
 	return out, err
 }
 
-func (a *adapter) listUserLimits(_ context.Context, q admin.AccessQuery) (out []admin.Limits, err error) {
+func (a parameterAdmin) listUserLimits(_ context.Context, q admin.AccessQuery) (out []admin.Limits, err error) {
 	a.n.View(func(s *state.State) {
 		err = exists(s, q)
 		switch {
@@ -107,7 +107,7 @@ func (a *adapter) listUserLimits(_ context.Context, q admin.AccessQuery) (out []
 	return out, err
 }
 
-func (a *adapter) setGlobalParameter(ctx context.Context, p info.Parameter) error {
+func (a parameterAdmin) setGlobalParameter(ctx context.Context, p info.Parameter) error {
 	cmd, err := check.Global(p.Name, string(p.Value))
 	if err != nil {
 		return refusal(err)
@@ -121,7 +121,7 @@ func (a *adapter) setGlobalParameter(ctx context.Context, p info.Parameter) erro
 }
 
 // listGlobalParameters: the cluster's identity is shown as RabbitMQ does, besides those that were set.
-func (a *adapter) listGlobalParameters(context.Context, admin.None) (out []info.Parameter, _ error) {
+func (a parameterAdmin) listGlobalParameters(context.Context, admin.None) (out []info.Parameter, _ error) {
 	a.n.View(func(s *state.State) {
 		for _, g := range s.Globals() {
 			out = append(out, info.Parameter{Name: g.Name, Value: info.JSON(g.Value)})

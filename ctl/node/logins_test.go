@@ -1,9 +1,7 @@
 package node
 
 import (
-	"bytes"
 	"log/slog"
-	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -23,7 +21,7 @@ func TestFailedLoginsOverHTTPAreSlowed(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		a := &adapter{n: &broker.Node{Accounts: nobody}, process: process{cfg: launch.Config{Log: log}}, web: &web{failures: newFailures()}}
+		a := accessAdmin{&adapter{n: &broker.Node{Accounts: nobody}, cfg: launch.Config{Log: log}}, newFailures()}
 		fail := func(address string, times int, want time.Duration) {
 			t.Helper()
 			began := time.Now()
@@ -44,19 +42,4 @@ func TestFailedLoginsOverHTTPAreSlowed(t *testing.T) {
 		time.Sleep(time.Minute)
 		fail("first", 10, 0)
 	})
-}
-
-func TestNextCookieFromTheEnvironment(t *testing.T) {
-	cfg := launch.Config{Cookie: []byte("first cookie"), CookieFile: filepath.Join(t.TempDir(), "cookie"), Log: slog.New(slog.DiscardHandler)}
-	t.Setenv("WARREN_NEXT_COOKIE", "short")
-	if followCookies(&cfg) == nil {
-		t.Error("a cookie of five bytes is accepted")
-	}
-	t.Setenv("WARREN_NEXT_COOKIE", "second cookie\n")
-	if err := followCookies(&cfg); err != nil {
-		t.Fatal(err)
-	}
-	if got := string(bytes.Join(cfg.Cookies(), []byte(","))); got != "first cookie,second cookie" {
-		t.Errorf("the node accepts %q", got)
-	}
 }

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
-	"warren/ctl/definitions/check"
 	"warren/dataplane/broker/masters"
 	"warren/dataplane/info"
 	"warren/dataplane/stream"
@@ -17,7 +16,7 @@ import (
 	"warren/metadata/state"
 )
 
-func (a *adapter) memberHandlers() []admin.Handler {
+func (a replicaAdmin) memberHandlers() []admin.Handler {
 	change := func(do memberChange) func(context.Context, admin.Membership) error {
 		return func(ctx context.Context, t admin.Membership) error {
 			q, err := a.queueOfType(t)
@@ -30,32 +29,26 @@ func (a *adapter) memberHandlers() []admin.Handler {
 	return []admin.Handler{
 		admin.MemberStatus.From(a.memberStatus), admin.Grow.Changing(a.grow), admin.Shrink.Changing(a.shrink),
 		admin.AddMember.By(change(a.addMember)), admin.DeleteMember.By(change(a.deleteMember)),
-		admin.PolicyPassedOver.By(a.policyPassedOver),
 	}
 }
 
 // memberChange adds or deletes the member that t names.
 type memberChange func(ctx context.Context, q *state.Queue, t admin.Membership) error
 
-func (a *adapter) addMember(ctx context.Context, q *state.Queue, t admin.Membership) error {
+func (a replicaAdmin) addMember(ctx context.Context, q *state.Queue, t admin.Membership) error {
 	return a.n.Masters.AddMember(ctx, q, t.Node)
 }
 
-func (a *adapter) deleteMember(ctx context.Context, q *state.Queue, t admin.Membership) error {
+func (a replicaAdmin) deleteMember(ctx context.Context, q *state.Queue, t admin.Membership) error {
 	if _, has := q.Member(t.Node); !has && !a.hasNode(t.Node) {
 		return errors.New("node " + t.Node + " is not a member of the cluster")
 	}
 	var doubtful []string
 	if !t.Force {
-		asked := a.survey(ctx).outlook(forecast.Cluster{}, t.Node)
+		asked := a.prober.Survey(ctx).Complete(forecast.Cluster{}, t.Node)
 		doubtful = append(asked.Silent, slices.DeleteFunc(asked.Unwritable, func(node string) bool { return node == t.Node })...)
 	}
 	return a.n.Masters.DeleteMember(ctx, q, t.Node, t.Force, doubtful...)
-}
-
-func (a *adapter) hasNode(name string) (known bool) {
-	a.n.View(func(s *state.State) { _, known = s.Node(name) })
-	return known
 }
 
 // memberRefusal gives the reason alone where the metadata have one: the operator has named the queue.
@@ -69,7 +62,7 @@ func memberRefusal(err error) error {
 	return byHand(err)
 }
 
-func (a *adapter) queueOfType(t admin.Membership) (*state.Queue, error) {
+func (a replicaAdmin) queueOfType(t admin.Membership) (*state.Queue, error) {
 	q, err := a.queue(t.VHost, t.Name)
 	if err == nil && q.DeclaredType().String() != t.Type {
 		return nil, admin.Errorf(admin.CodeQueueType, "%s", q.DeclaredType())
@@ -77,7 +70,7 @@ func (a *adapter) queueOfType(t admin.Membership) (*state.Queue, error) {
 	return q, err
 }
 
-func (a *adapter) memberStatus(ctx context.Context, t admin.Membership) (out []admin.MemberState, _ error) {
+func (a replicaAdmin) memberStatus(ctx context.Context, t admin.Membership) (out []admin.MemberState, _ error) {
 	q, err := a.queueOfType(t)
 	if err != nil {
 		return nil, err
@@ -86,7 +79,7 @@ func (a *adapter) memberStatus(ctx context.Context, t admin.Membership) (out []a
 	for _, mark := range marks {
 		committed = min(committed, mark.Persisted)
 	}
-	readers, knowledge := a.streamReaders(ctx, q), a.knowledge()
+	readers, knowledge := a.streamReaders(ctx, q), a.prober.Knowledge()
 	for _, m := range q.Members {
 		m = memberAsKnown(m, knowledge)
 		one := admin.MemberState{Node: m.Node, Role: "noproc", Term: q.Epoch}
@@ -113,12 +106,12 @@ func (a *adapter) memberStatus(ctx context.Context, t admin.Membership) (out []a
 }
 
 // streamReaders counts the consumers of a stream by the node whose copy they read. Those of nodes that do not answer are missing.
-func (a *adapter) streamReaders(ctx context.Context, q *state.Queue) map[string]int {
+func (a replicaAdmin) streamReaders(ctx context.Context, q *state.Queue) map[string]int {
 	readers := map[string]int{}
 	if q.Type != state.Stream {
 		return readers
 	}
-	_ = a.listConsumers(ctx, admin.Named{VHost: q.Vhost}, func(c info.Consumer) error {
+	_ = admin.ListConsumers.Each(ctx, a.self, admin.Named{VHost: q.Vhost}, func(c info.Consumer) error {
 		if c.Queue != q.Name {
 			return nil
 		}
@@ -152,7 +145,7 @@ func queuePatterns(vhostPattern, queuePattern string) (func(*state.Queue) bool, 
 	}, nil
 }
 
-func (a *adapter) grow(ctx context.Context, g admin.Growth) ([]admin.Resized, error) {
+func (a replicaAdmin) grow(ctx context.Context, g admin.Growth) ([]admin.Resized, error) {
 	matches, err := queuePatterns(g.VHostPattern, g.QueuePattern)
 	if err != nil {
 		return nil, err
@@ -162,12 +155,12 @@ func (a *adapter) grow(ctx context.Context, g admin.Growth) ([]admin.Resized, er
 	})
 }
 
-func (a *adapter) shrink(ctx context.Context, t admin.Removal) ([]admin.Resized, error) {
+func (a replicaAdmin) shrink(ctx context.Context, t admin.Removal) ([]admin.Resized, error) {
 	return a.resize(ctx, admin.Membership{Node: t.Name, Force: t.Force}, -1, a.deleteMember, func(_ *state.Queue, member bool) bool { return member })
 }
 
 // resize changes by one member each of the quorum queues that chosen selects. One that cannot change holds up no other.
-func (a *adapter) resize(ctx context.Context, t admin.Membership, by int, change memberChange,
+func (a replicaAdmin) resize(ctx context.Context, t admin.Membership, by int, change memberChange,
 	chosen func(q *state.Queue, member bool) bool) (out []admin.Resized, _ error) {
 	node := t.Node
 	if !a.hasNode(node) {
@@ -188,29 +181,4 @@ func (a *adapter) resize(ctx context.Context, t admin.Membership, by int, change
 		out = append(out, one)
 	}
 	return out, nil
-}
-
-func (a *adapter) policyPassedOver(_ context.Context, t admin.PolicyTrial) ([]string, error) {
-	set, err := a.policyCommand(t.Policy, t.Operator)
-	if err != nil {
-		return nil, err
-	}
-	return a.passedOver(&set.Policy), nil
-}
-
-// passedOver says for which queues of its virtual host a policy is passed over, and whether its queues refuse every publish.
-func (a *adapter) passedOver(p *state.Policy) (sentences []string) {
-	var queues []*state.Queue
-	var nodes []*state.Node
-	byType := false
-	a.n.View(func(s *state.State) {
-		queues, nodes, byType = s.VhostQueues(p.Vhost), s.Nodes(), s.FeatureEnabled(state.FeatureQueueTypes)
-	})
-	if byType {
-		sentences = check.PassedOver(p, queues)
-	}
-	if sentence, fatal := check.Unmet(p, nodes); fatal {
-		sentences = append(sentences, sentence)
-	}
-	return sentences
 }

@@ -10,7 +10,10 @@ import (
 	"warren/metadata/state"
 )
 
-func (a *adapter) mirroringHandlers() []admin.Handler {
+// replicaAdmin shows and changes where the copies of queues are, and which of them is the master.
+type replicaAdmin struct{ *adapter }
+
+func (a replicaAdmin) handlers() []admin.Handler {
 	return []admin.Handler{
 		admin.SyncQueue.By(a.syncQueue), admin.CancelSyncQueue.By(a.cancelSyncQueue), admin.TransferQueue.By(a.transferQueue),
 		admin.PlanPromotion.By(a.planPromotion), admin.PromoteQueue.By(a.promoteQueue), admin.Rebalance.Changing(a.rebalance),
@@ -27,7 +30,7 @@ func byHand(err error) error {
 	return admin.Errorf(admin.CodeRefused, "%v", err)
 }
 
-func (a *adapter) transferQueue(ctx context.Context, t admin.QueueOnNode) error {
+func (a replicaAdmin) transferQueue(ctx context.Context, t admin.QueueOnNode) error {
 	q, err := a.queue(t.VHost, t.Name)
 	if err != nil {
 		return err
@@ -35,7 +38,7 @@ func (a *adapter) transferQueue(ctx context.Context, t admin.QueueOnNode) error 
 	return byHand(a.n.Masters.Transfer(ctx, q, t.Node))
 }
 
-func (a *adapter) planPromotion(ctx context.Context, t admin.QueueOnNode) (admin.PromotionPlan, error) {
+func (a replicaAdmin) planPromotion(ctx context.Context, t admin.QueueOnNode) (admin.PromotionPlan, error) {
 	q, err := a.queue(t.VHost, t.Name)
 	if err != nil {
 		return admin.PromotionPlan{}, err
@@ -47,14 +50,14 @@ func (a *adapter) planPromotion(ctx context.Context, t admin.QueueOnNode) (admin
 	}, byHand(err)
 }
 
-func (a *adapter) promoteQueue(ctx context.Context, p admin.PromotionPlan) error {
+func (a replicaAdmin) promoteQueue(ctx context.Context, p admin.PromotionPlan) error {
 	return byHand(a.n.Masters.Promote(ctx, masters.Plan{
 		Queue: p.ID, Epoch: p.Epoch, Node: p.Node, Incarnation: p.Incarnation, LastMaster: p.LastMaster, Vouched: p.Vouched,
 		Messages: p.Messages,
 	}))
 }
 
-func (a *adapter) rebalance(ctx context.Context, r admin.Rebalancing) (out []admin.NodeMasters, _ error) {
+func (a replicaAdmin) rebalance(ctx context.Context, r admin.Rebalancing) (out []admin.NodeMasters, _ error) {
 	named, err := queuePatterns(r.VHostPattern, r.QueuePattern)
 	if err != nil {
 		return nil, err
@@ -79,7 +82,7 @@ func (a *adapter) rebalance(ctx context.Context, r admin.Rebalancing) (out []adm
 	return out, byHand(err)
 }
 
-func (a *adapter) syncQueue(ctx context.Context, t admin.Named) error {
+func (a replicaAdmin) syncQueue(ctx context.Context, t admin.Named) error {
 	q, err := a.queue(t.VHost, t.Name)
 	if err != nil {
 		return err
@@ -87,7 +90,7 @@ func (a *adapter) syncQueue(ctx context.Context, t admin.Named) error {
 	return syncRefusal(a.n.Masters.Synchronise(ctx, q))
 }
 
-func (a *adapter) cancelSyncQueue(ctx context.Context, t admin.Named) error {
+func (a replicaAdmin) cancelSyncQueue(ctx context.Context, t admin.Named) error {
 	q, err := a.queue(t.VHost, t.Name)
 	if err != nil {
 		return err

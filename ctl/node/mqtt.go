@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"warren/ctl/admin"
 	"warren/dataplane/broker"
@@ -17,29 +16,20 @@ import (
 	"warren/metadata/state"
 )
 
-func (a *adapter) mqttHandlers() []admin.Handler {
+// mqttAdmin manages what the cluster stores for MQTT: retained messages and sessions.
+type mqttAdmin struct{ *adapter }
+
+func (a mqttAdmin) handlers() []admin.Handler {
 	return []admin.Handler{
 		admin.ListRetained.By(a.listRetained), admin.DeleteRetained.Changing(a.deleteRetained), admin.StoredSession.By(a.storedSession),
 	}
 }
 
-func (a *adapter) mqttStatus() admin.MQTTStatus {
-	c := &a.cfg.Config.MQTT
-	s := admin.MQTTStatus{
-		SessionLimit: c.SessionLimit, RetainedLimit: c.RetainedLimit, RetainedBytes: c.RetainedBytes, Dropped: a.n.DroppedQoS0.Load(),
-	}
-	if s.Dropped > 0 {
-		s.SinceDropped = time.Since(time.UnixMilli(a.n.LastDroppedQoS0.Load()))
-	}
-	a.n.View(func(st *state.State) { s.SessionQueues = st.SessionQueueCount() })
-	return s
-}
-
 // topics translates between topics and keys as this node does for its clients.
-func (a *adapter) topics() *mqtt.Config { return &mqtt.Config{Sparkplug: a.cfg.Config.MQTT.Sparkplug} }
+func (a mqttAdmin) topics() *mqtt.Config { return &mqtt.Config{Sparkplug: a.cfg.Config.MQTT.Sparkplug} }
 
 // retainedOf checks a request about retained messages, and returns its filter as a binding key.
-func (a *adapter) retainedOf(f admin.TopicFilter) (service *devices.Service, key string, err error) {
+func (a mqttAdmin) retainedOf(f admin.TopicFilter) (service *devices.Service, key string, err error) {
 	if !a.hasVhost(f.VHost) {
 		return nil, "", noVhost(f.VHost)
 	}
@@ -53,7 +43,7 @@ func (a *adapter) retainedOf(f admin.TopicFilter) (service *devices.Service, key
 	return service, key, err
 }
 
-func (a *adapter) listRetained(ctx context.Context, f admin.TopicFilter, row func(admin.RetainedMessage) error) error {
+func (a mqttAdmin) listRetained(ctx context.Context, f admin.TopicFilter, row func(admin.RetainedMessage) error) error {
 	service, key, err := a.retainedOf(f)
 	if err != nil {
 		return err
@@ -70,7 +60,7 @@ func (a *adapter) listRetained(ctx context.Context, f admin.TopicFilter, row fun
 	return err
 }
 
-func (a *adapter) deleteRetained(ctx context.Context, f admin.TopicFilter) (uint64, error) {
+func (a mqttAdmin) deleteRetained(ctx context.Context, f admin.TopicFilter) (uint64, error) {
 	service, key, err := a.retainedOf(f)
 	if err != nil {
 		return 0, err
@@ -82,7 +72,7 @@ func (a *adapter) deleteRetained(ctx context.Context, f admin.TopicFilter) (uint
 	return uint64(deleted), nil
 }
 
-func (a *adapter) storedSession(_ context.Context, client admin.Named) (out admin.MQTTSession, _ error) {
+func (a mqttAdmin) storedSession(_ context.Context, client admin.Named) (out admin.MQTTSession, _ error) {
 	topics := a.topics()
 	for queueQoS := range byte(2) {
 		name := mqtt.SessionQueue(client.Name, queueQoS)

@@ -10,7 +10,7 @@ import (
 // notify tells systemd, if it started this process with Type=notify, that the node is up, and what it waits for. A node that has to wait
 // for others counts as up, too: whoever starts the nodes of a cluster one after the other would otherwise wait for ever at the first.
 // ctx ends when the node stops.
-func (a *adapter) notify(ctx context.Context) {
+func (a *application) notify(ctx context.Context) {
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
 	for said := ""; ; {
@@ -33,7 +33,7 @@ func (a *adapter) notify(ctx context.Context) {
 }
 
 // condition is what the node does, in a few words; empty while it starts.
-func (a *adapter) condition() string {
+func (a *application) condition() string {
 	if why := a.n.Paused(); why != "" {
 		return "paused: " + why
 	}

@@ -13,7 +13,10 @@ import (
 	"warren/metadata/state"
 )
 
-func (a *adapter) parameterHandlers() []admin.Handler {
+// parameterAdmin manages runtime parameters, global parameters and limits.
+type parameterAdmin struct{ *adapter }
+
+func (a parameterAdmin) handlers() []admin.Handler {
 	return []admin.Handler{
 		admin.SetParameter.By(a.setParameter), admin.ListParameters.From(a.listParameters),
 		admin.ClearParameter.By(func(ctx context.Context, p admin.ParameterName) error {
@@ -31,7 +34,7 @@ func (a *adapter) parameterHandlers() []admin.Handler {
 	}
 }
 
-func (a *adapter) setParameter(ctx context.Context, p admin.ParameterChange) error {
+func (a parameterAdmin) setParameter(ctx context.Context, p admin.ParameterChange) error {
 	if p.Component == check.ComponentLimits {
 		return a.setVHostLimits(ctx, admin.Limits{Owner: p.VHost, Definition: p.Value})
 	}
@@ -69,7 +72,7 @@ func mayUse(by *rights.Principal, p *state.SetParameter) error {
 	return nil
 }
 
-func (a *adapter) listParameters(_ context.Context, q admin.AccessQuery) (out []info.Parameter, err error) {
+func (a parameterAdmin) listParameters(_ context.Context, q admin.AccessQuery) (out []info.Parameter, err error) {
 	a.n.View(func(s *state.State) {
 		if err = exists(s, q); err != nil {
 			return

@@ -14,7 +14,7 @@ import (
 	"warren/metadata/state"
 )
 
-func (a *adapter) peek(ctx context.Context, p admin.PeekQuery) ([]admin.PeekedMessage, error) {
+func (a queueAdmin) peek(ctx context.Context, p admin.PeekQuery) ([]admin.PeekedMessage, error) {
 	if p.Offset < 0 || p.Count < 0 || p.Truncate < 0 {
 		return nil, admin.Errorf(admin.CodeBadRequest, "offset, count and truncate must not be negative")
 	}

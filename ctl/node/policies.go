@@ -12,7 +12,10 @@ import (
 	"warren/metadata/state"
 )
 
-func (a *adapter) policyHandlers() []admin.Handler {
+// policyAdmin manages policies, and says what one would change.
+type policyAdmin struct{ *adapter }
+
+func (a policyAdmin) handlers() []admin.Handler {
 	set := func(operator bool) func(context.Context, info.Policy) error {
 		return func(ctx context.Context, p info.Policy) error { return a.setPolicy(ctx, p, operator) }
 	}
@@ -25,14 +28,15 @@ func (a *adapter) policyHandlers() []admin.Handler {
 		}
 	}
 	return []admin.Handler{
-		admin.PolicyTies.By(a.policyTies),
+		admin.PolicyTies.By(a.policyTies), admin.TryPolicy.By(a.tryPolicy),
+		admin.PolicyPassedOver.By(a.policyPassedOver),
 		admin.SetPolicy.By(set(false)), admin.ClearPolicy.By(clear(false)), admin.ListPolicies.From(list(false)),
 		admin.SetOperatorPolicy.By(set(true)), admin.ClearOperatorPolicy.By(clear(true)), admin.ListOperatorPolicies.From(list(true)),
 	}
 }
 
 // policyCommand checks a policy, or an operator policy, and returns the command that sets it.
-func (a *adapter) policyCommand(p info.Policy, operator bool) (*state.SetPolicy, error) {
+func (a policyAdmin) policyCommand(p info.Policy, operator bool) (*state.SetPolicy, error) {
 	set, err := check.Policy(p, operator)
 	if err != nil {
 		return nil, refusal(err)
@@ -43,7 +47,7 @@ func (a *adapter) policyCommand(p info.Policy, operator bool) (*state.SetPolicy,
 	return set, nil
 }
 
-func (a *adapter) setPolicy(ctx context.Context, p info.Policy, operator bool) error {
+func (a policyAdmin) setPolicy(ctx context.Context, p info.Policy, operator bool) error {
 	set, err := a.policyCommand(p, operator)
 	if err != nil {
 		return err
@@ -67,7 +71,7 @@ const tiesTimeout = time.Second
 
 // policyTies finds policies of equal priority that match the same queue: the first by name applies (metadata.md, effective policy), which
 // an operator may not expect.
-func (a *adapter) policyTies(ctx context.Context, t admin.PolicyTrial) (ties []admin.PolicyTie, err error) {
+func (a policyAdmin) policyTies(ctx context.Context, t admin.PolicyTrial) (ties []admin.PolicyTie, err error) {
 	ctx, cancel := context.WithTimeout(ctx, tiesTimeout)
 	defer cancel()
 	p := t.Policy
@@ -123,7 +127,7 @@ func matched(ctx context.Context, pattern string, queues []*state.Queue) (out []
 	return out, nil
 }
 
-func (a *adapter) clearPolicy(ctx context.Context, vhost, name string, operator bool) error {
+func (a policyAdmin) clearPolicy(ctx context.Context, vhost, name string, operator bool) error {
 	if !a.hasVhost(vhost) {
 		return noVhost(vhost)
 	}
@@ -131,7 +135,7 @@ func (a *adapter) clearPolicy(ctx context.Context, vhost, name string, operator 
 	return refusal(err)
 }
 
-func (a *adapter) listPolicies(vhost string, operator bool) ([]info.Policy, error) {
+func (a policyAdmin) listPolicies(vhost string, operator bool) ([]info.Policy, error) {
 	if !a.hasVhost(vhost) {
 		return nil, noVhost(vhost)
 	}
@@ -142,4 +146,29 @@ func (a *adapter) listPolicies(vhost string, operator bool) ([]info.Policy, erro
 		}
 	})
 	return out, nil
+}
+
+func (a policyAdmin) policyPassedOver(_ context.Context, t admin.PolicyTrial) ([]string, error) {
+	set, err := a.policyCommand(t.Policy, t.Operator)
+	if err != nil {
+		return nil, err
+	}
+	return a.passedOver(&set.Policy), nil
+}
+
+// passedOver says for which queues of its virtual host a policy is passed over, and whether its queues refuse every publish.
+func (a policyAdmin) passedOver(p *state.Policy) (sentences []string) {
+	var queues []*state.Queue
+	var nodes []*state.Node
+	byType := false
+	a.n.View(func(s *state.State) {
+		queues, nodes, byType = s.VhostQueues(p.Vhost), s.Nodes(), s.FeatureEnabled(state.FeatureQueueTypes)
+	})
+	if byType {
+		sentences = check.PassedOver(p, queues)
+	}
+	if sentence, fatal := check.Unmet(p, nodes); fatal {
+		sentences = append(sentences, sentence)
+	}
+	return sentences
 }

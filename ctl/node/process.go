@@ -2,8 +2,6 @@ package node
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/base64"
 	"fmt"
 	"net"
 	"os"
@@ -15,6 +13,7 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
+	"warren/ctl/node/startup"
 	"warren/ctl/redact"
 	"warren/dataplane/broker/machine"
 	"warren/dataplane/info"
@@ -25,7 +24,7 @@ func (p process) describe(context.Context, admin.None) (admin.ProcessInfo, error
 	if p.cfg.Cookies != nil {
 		cookie = p.cfg.Cookies()[0]
 	}
-	out := admin.ProcessInfo{CookieHash: cookieHash(cookie), Certificates: p.certificates()}
+	out := admin.ProcessInfo{CookieHash: startup.CookieHash(cookie), Certificates: p.certificates.All()}
 	if !machine.IsReal(p.cfg.Machine) {
 		return out, nil
 	}
@@ -49,12 +48,6 @@ func environment(all []string) (out []string) {
 	}
 	slices.Sort(out)
 	return out
-}
-
-// cookieHash tells whether two cookies are the same without giving them away.
-func cookieHash(cookie []byte) string {
-	sum := sha256.Sum256(append([]byte("warren cookie\x00"), cookie...))
-	return base64.StdEncoding.EncodeToString(sum[:16])
 }
 
 func interfaces() (out []admin.NetworkInterface, _ error) {

@@ -11,7 +11,10 @@ import (
 	"warren/metadata/state"
 )
 
-func (a *adapter) queueHandlers() []admin.Handler {
+// queueAdmin lists, inspects, purges and deletes queues.
+type queueAdmin struct{ *adapter }
+
+func (a queueAdmin) handlers() []admin.Handler {
 	return []admin.Handler{
 		admin.ListQueues.By(a.listQueues), admin.DescribeQueues.By(a.describeQueues), admin.Peek.From(a.peek),
 		admin.DeleteQueue.Changing(a.deleteQueue), admin.PurgeQueue.Changing(a.purgeQueue),
@@ -19,7 +22,7 @@ func (a *adapter) queueHandlers() []admin.Handler {
 	}
 }
 
-func (a *adapter) deleteQueue(ctx context.Context, d admin.QueueDeletion) (uint64, error) {
+func (a queueAdmin) deleteQueue(ctx context.Context, d admin.QueueDeletion) (uint64, error) {
 	if err := a.n.CatchUp(ctx); err != nil {
 		return 0, refusal(err)
 	}
@@ -49,7 +52,7 @@ func (a *adapter) deleteQueue(ctx context.Context, d admin.QueueDeletion) (uint6
 	return n, refusal(err)
 }
 
-func (a *adapter) purgeQueue(ctx context.Context, t admin.Named) (uint64, error) {
+func (a queueAdmin) purgeQueue(ctx context.Context, t admin.Named) (uint64, error) {
 	q, err := a.queue(t.VHost, t.Name)
 	if err != nil {
 		return 0, err
@@ -68,7 +71,7 @@ func (a *adapter) purgeQueue(ctx context.Context, t admin.Named) (uint64, error)
 	return n, refusal(err)
 }
 
-func (a *adapter) listQueues(ctx context.Context, query admin.QueueQuery, row func(info.Queue) error) error {
+func (a queueAdmin) listQueues(ctx context.Context, query admin.QueueQuery, row func(info.Queue) error) error {
 	var queues []*state.Queue
 	a.n.View(func(s *state.State) {
 		queues = s.VhostQueues(query.VHost)
@@ -78,7 +81,7 @@ func (a *adapter) listQueues(ctx context.Context, query admin.QueueQuery, row fu
 	})
 	var known admin.Knowledge
 	if query.Online || query.Offline {
-		known = a.knowledge()
+		known = a.prober.Knowledge()
 	}
 	queues = slices.DeleteFunc(queues, func(q *state.Queue) bool {
 		down := q.Status == state.QueueDown || statusAsKnown(q, known) == admin.StateUnknown
@@ -96,7 +99,7 @@ func (a *adapter) listQueues(ctx context.Context, query admin.QueueQuery, row fu
 	return a.measure(ctx, queues, row)
 }
 
-func (a *adapter) listQueueNames(_ context.Context, vhosts []string) (names []admin.QueueName, _ error) {
+func (a queueAdmin) listQueueNames(_ context.Context, vhosts []string) (names []admin.QueueName, _ error) {
 	a.n.View(func(s *state.State) {
 		for _, vhost := range vhosts {
 			for _, q := range s.VhostQueues(vhost) {
@@ -107,7 +110,7 @@ func (a *adapter) listQueueNames(_ context.Context, vhosts []string) (names []ad
 	return names, nil
 }
 
-func (a *adapter) describeQueues(ctx context.Context, names []admin.QueueName, row func(info.Queue) error) error {
+func (a queueAdmin) describeQueues(ctx context.Context, names []admin.QueueName, row func(info.Queue) error) error {
 	var queues []*state.Queue
 	a.n.View(func(s *state.State) {
 		for _, name := range names {
@@ -120,7 +123,7 @@ func (a *adapter) describeQueues(ctx context.Context, names []admin.QueueName, r
 }
 
 // measure describes queues with their figures.
-func (a *adapter) measure(ctx context.Context, queues []*state.Queue, row func(info.Queue) error) error {
+func (a queueAdmin) measure(ctx context.Context, queues []*state.Queue, row func(info.Queue) error) error {
 	var nodes []*state.Node
 	a.n.View(func(s *state.State) { nodes = s.Nodes() })
 	d := a.describer(ctx, queues)

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 
@@ -13,7 +12,7 @@ import (
 
 // claimRemoval is the forecast for a node that is removed next. Removals that began earlier count as done: each of two
 // would otherwise rely on the other's copy. The node's mark stays unless the removal has to be refused.
-func (a *adapter) claimRemoval(ctx context.Context, t admin.Named) (admin.StopOutcome, error) {
+func (a forecaster) claimRemoval(ctx context.Context, t admin.Named) (admin.StopOutcome, error) {
 	if err := a.n.CatchUp(ctx); err != nil {
 		return admin.StopOutcome{}, refusal(err)
 	}
@@ -23,7 +22,7 @@ func (a *adapter) claimRemoval(ctx context.Context, t admin.Named) (admin.StopOu
 	if err := a.markDeparting(ctx, t.Name, true); err != nil {
 		return admin.StopOutcome{}, err
 	}
-	outlook := a.outlook(ctx, t.Name)
+	outlook := a.prober.Survey(ctx).Complete(a.n.Masters.Outlook(), t.Name)
 	earlier := departingBefore(outlook.Nodes, t.Name)
 	var steps []forecast.Step
 	for _, node := range append(earlier, t.Name) {
@@ -43,20 +42,6 @@ func (a *adapter) claimRemoval(ctx context.Context, t admin.Named) (admin.StopOu
 	return out, a.markDeparting(ctx, t.Name, false)
 }
 
-// markDeparting does nothing without the feature flag, and for a node that is up or gone.
-func (a *adapter) markDeparting(ctx context.Context, node string, on bool) error {
-	enabled := false
-	a.n.View(func(s *state.State) { enabled = s.FeatureEnabled(state.FeatureRelease3) })
-	if !enabled {
-		return nil
-	}
-	_, err := a.n.Propose(ctx, &state.MarkDeparting{Node: node, On: on})
-	if errors.Is(err, state.ErrNotFound) || errors.Is(err, state.ErrInUse) {
-		return nil
-	}
-	return refusal(err)
-}
-
 func departingBefore(nodes []*state.Node, name string) (earlier []string) {
 	var own uint64
 	if i := slices.IndexFunc(nodes, func(n *state.Node) bool { return n.Name == name }); i >= 0 {
@@ -72,7 +57,7 @@ func departingBefore(nodes []*state.Node, name string) (earlier []string) {
 
 // checkRemoval refuses to forget a node that has the last complete copy of a replicated queue. A queue that is meant to
 // have one copy goes with its node, as in RabbitMQ.
-func (a *adapter) checkRemoval(ctx context.Context, node string) error {
+func (a forecaster) checkRemoval(ctx context.Context, node string) error {
 	if err := a.n.CatchUp(ctx); err != nil {
 		return refusal(err)
 	}

@@ -4,11 +4,13 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/info"
+	"warren/metadata/forecast"
 	"warren/metadata/state"
 )
 
@@ -20,12 +22,12 @@ func policySetsMode(s *state.State, q *state.Queue) bool {
 	return q.HasPolicy && sets(q.Policy, false) || q.HasOperator && sets(q.OperatorPolicy, true)
 }
 
-func (a *adapter) ring(ctx context.Context, t admin.Named) (admin.RingInfo, error) {
+func (a replicaAdmin) ring(ctx context.Context, t admin.Named) (admin.RingInfo, error) {
 	q, err := a.queue(t.VHost, t.Name)
 	if err != nil {
 		return admin.RingInfo{}, err
 	}
-	ha, knowledge := q.Effective.HA(), a.knowledge()
+	ha, knowledge := q.Effective.HA(), a.prober.Knowledge()
 	ring := admin.RingInfo{
 		Policy: q.Policy, Mode: ha.Mode, Count: ha.Count, Nodes: ha.Nodes, ByHand: ha.SyncMode != "automatic", Status: statusAsKnown(q, knowledge), Master: q.Master,
 		Epoch: q.Epoch, View: q.ViewVersion, Doubt: knowledge.Doubt(),
@@ -79,7 +81,7 @@ func (a *adapter) ring(ctx context.Context, t admin.Named) (admin.RingInfo, erro
 }
 
 // policiesPassedOver names the policies that would apply to a queue if it were of another type.
-func (a *adapter) policiesPassedOver(q *state.Queue) (sentences []string) {
+func (a replicaAdmin) policiesPassedOver(q *state.Queue) (sentences []string) {
 	var policies []*state.Policy
 	a.n.View(func(s *state.State) {
 		if s.FeatureEnabled(state.FeatureQueueTypes) {
@@ -96,4 +98,43 @@ func (a *adapter) policiesPassedOver(q *state.Queue) (sentences []string) {
 		}
 	}
 	return sentences
+}
+
+// addForecasts tells, of a queue that runs, what the end of its master's node and the failure of each zone would do to it.
+func (a replicaAdmin) addForecasts(ctx context.Context, ring *admin.RingInfo, q *state.Queue) {
+	if q.Status != state.QueueRunning {
+		return
+	}
+	asked := a.prober.Survey(ctx)
+	outlook := asked.Complete(a.n.Masters.OutlookOf(q), q.Master)
+	if len(outlook.Cuts) > 0 {
+		ring.Doubt = strings.TrimSpace(ring.Doubt + " Node " + outlook.Cuts[0].String() +
+			", so queues may hang, and a stop may cost more than is said here.")
+	}
+	ring.OnFailure = successor(q, forecast.Of(outlook, forecast.Fail(q.Master)))
+	ring.OnShutdown = successor(q, forecast.Of(outlook, forecast.Stop(q.Master)))
+	var zones []string
+	a.n.View(func(s *state.State) {
+		zones = s.Zones()
+		_, _, ring.Misplaced = q.Misplaced(s.Placement())
+	})
+	for _, zone := range zones {
+		s := successor(q, forecast.Of(outlook, forecast.Fail(outlook.Zone(zone)...)))
+		ring.Zones = append(ring.Zones, admin.ZoneFate{
+			Zone: zone, Master: s.Node, Loss: s.Loss, Deleted: s.Deleted, Refuse: s.Refuse, NoMajority: s.NoMajority,
+		})
+	}
+}
+
+// successor is what an outcome says of its only queue.
+func successor(q *state.Queue, o forecast.Outcome) admin.Successor {
+	after := q
+	if len(o.Queues) > 0 {
+		after = o.Queues[0].After
+	}
+	s := admin.Successor{NoMajority: o.NoMajority, NoService: o.NoService, Deleted: after == nil}
+	if after != nil && after.Status == state.QueueRunning {
+		s.Node, s.Loss, s.Refuse = after.Master, after.LastLossEpoch > q.LastLossEpoch, !after.HasMinCopies()
+	}
+	return s
 }

@@ -5,16 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
-	"net/http/pprof"
 	"sync"
 	"time"
 
 	"warren/ctl/admin"
-	"warren/ctl/adopt"
+	"warren/ctl/definitions/configured"
 	"warren/ctl/launch"
+	"warren/ctl/node/certificates"
+	"warren/ctl/node/startup"
+	"warren/ctl/node/web"
 	"warren/dataplane/broker"
-	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/machine"
 	"warren/dataplane/broker/offline"
 	"warren/dataplane/vfs"
@@ -23,7 +23,7 @@ import (
 
 // Run runs a node until ctx ends and stops it in good order. It is a launch.Run.
 func Run(ctx context.Context, cfg launch.Config) error {
-	if err := followCookies(&cfg); err != nil {
+	if err := startup.FollowCookies(&cfg); err != nil {
 		return err
 	}
 	if cfg.Machine == nil { // the node has the process to itself
@@ -31,28 +31,31 @@ func Run(ctx context.Context, cfg launch.Config) error {
 		defer returnMemoryAtRest(ctx)()
 	}
 	cfg.Machine = machine.Or(cfg.Machine)
-	settings := brokerSettings(cfg)
+	settings := startup.Settings(cfg)
 	switch {
 	case cfg.Recover != nil:
 		return recoverNode(ctx, settings, cfg.Recover)
 	case cfg.Check:
-		return checkStart(ctx, settings, cfg.CookieFile)
+		return startup.Check(ctx, settings, cfg.CookieFile)
 	}
-	definitions, err := definitionsToLoad(ctx, cfg.Config)
+	definitions, err := configured.Load(ctx, cfg.Config)
 	if err != nil {
 		return err
 	}
-	stopDebug, err := serveDebug(cfg)
+	stopDebug, err := web.ServeDebug(cfg)
 	if err != nil {
 		return err
 	}
 	defer stopDebug()
 	serve := func(conn net.Conn, node admin.Node) {
-		if err := admin.Serve(admin.WithActor(ctx, "tool at "+conn.RemoteAddr().String()), conn, node); err != nil && ctx.Err() == nil {
+		err := admin.Serve(admin.WithActor(ctx, "tool at "+conn.RemoteAddr().String()), conn, node)
+		if err != nil && ctx.Err() == nil {
 			cfg.Log.Debug("an operator's connection ended", "error", err)
 		}
 	}
-	lists := plugins{cfg.ListedPlugins, launch.Plugins{Protocols: cfg.Config.Plugins, EventExchange: cfg.Config.EventExchange}}
+	lists := plugins{
+		cfg.ListedPlugins, launch.Plugins{Protocols: cfg.Config.Plugins, EventExchange: cfg.Config.EventExchange},
+	}
 	// The data directory has to stay the same one over stop_app, start_app and the node's own restarts.
 	anchor := vfs.Anchor(cfg.Machine.Files(), cfg.DataDir)
 	defer anchor.Release()
@@ -67,23 +70,14 @@ func Run(ctx context.Context, cfg launch.Config) error {
 				cfg.Config = lists.next(*cfg.Config, last.EnabledPlugins())
 				settings.Config = cfg.Config
 			}
-			w := newWeb(cfg)
-			adapt := func(n *broker.Node) *adapter { return &adapter{process{cfg, certificatesInUse(n, w)}, n, w} }
-			var ledgers adopt.Ledgers
-			settings.Adopt = func(n *broker.Node, p *state.Parameter) bridge.Job { return adapt(n).adoptions().Job(p, &ledgers) }
-			settings.Observe = func(index uint64, at time.Time, changes []state.Change) {
-				w.observe(index, at, changes)
-				if cfg.Observe != nil {
-					cfg.Observe(index, changes)
-				}
-			}
-			settings.Admin = func(n *broker.Node, conn net.Conn) { serve(conn, adapt(n).node()) }
-			settings.Answer = func(ctx context.Context, n *broker.Node, request []byte) ([]byte, error) {
-				return admin.AnswerCall(admin.WithActor(ctx, "another node"), adapt(n).node(), request)
-			}
-			next, err = runNode(ctx, &settings, anchor, func(n *broker.Node) *adapter { last = n; return adapt(n) }, definitions)
+			of := wire(cfg, &settings, serve)
+			adapt := func(n *broker.Node) *application { last = n; return of(n) }
+			next, err = runNode(ctx, &settings, anchor, adapt, definitions)
 		case broker.NextStopped:
-			next, err = runStopped(ctx, settings, anchor, func(s *offline.Stopped, conn net.Conn) { serve(conn, (&stopped{process{cfg: cfg}, s}).node()) })
+			p := process{cfg, certificates.Inventory{Config: cfg.Config}}
+			next, err = runStopped(ctx, settings, anchor, func(s *offline.Stopped, conn net.Conn) {
+				serve(conn, (&stopped{p, s}).node())
+			})
 		default:
 			return nil
 		}
@@ -93,8 +87,8 @@ func Run(ctx context.Context, cfg launch.Config) error {
 	}
 }
 
-// startPatience is how long a node that is told to stop may go on opening its files.
-const startPatience = 30 * time.Second
+// startTimeout is how long a node that is told to stop may go on opening its files.
+const startTimeout = 30 * time.Second
 
 // startNode is broker.Start for a disk that may hang. A start that is given up ends with the process, as in a crash.
 func startNode(ctx context.Context, settings broker.Config) (*broker.Node, error) {
@@ -119,13 +113,14 @@ func startNode(ctx context.Context, settings broker.Config) (*broker.Node, error
 	select {
 	case err := <-started:
 		return n, err
-	case <-time.After(startPatience):
+	case <-time.After(startTimeout):
 		close(givenUp)
-		return nil, fmt.Errorf("the node has not opened its files %s after it was told to stop: exiting without closing them", startPatience)
+		return nil, fmt.Errorf("the node has not opened its files %s after it was told to stop: exiting without "+
+			"closing them", startTimeout)
 	}
 }
 
-func runNode(ctx context.Context, settings *broker.Config, anchor *vfs.Anchored, adapt func(*broker.Node) *adapter,
+func runNode(ctx context.Context, settings *broker.Config, anchor *vfs.Anchored, adapt func(*broker.Node) *application,
 	definitions []admin.Definition,
 ) (broker.Next, error) {
 	settings.HoldClients = len(definitions) > 0 && !settings.Witness
@@ -139,28 +134,32 @@ func runNode(ctx context.Context, settings *broker.Config, anchor *vfs.Anchored,
 		return broker.NextNothing, errors.Join(err, n.Run(ctx))
 	}
 	a := adapt(n)
-	stopWeb, err := serveWeb(a)
+	defer a.prober.Close()
+	defer a.recorder.Close()
+	stopWeb, err := a.serveHTTP()
 	if err != nil {
 		n.Stop()
 		return broker.NextNothing, errors.Join(err, n.Run(ctx))
 	}
 	defer stopWeb()
+	a.recorder.Start()
 	loading, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var notifying sync.WaitGroup
+	var background sync.WaitGroup
 	if machine.IsReal(a.cfg.Machine) {
-		notifying.Go(func() { a.notify(loading) })
+		background.Go(func() { a.notify(loading) })
 	}
-	notifying.Go(func() { a.reportPatterns(loading) })
-	defer notifying.Wait()
+	background.Go(func() { a.reportPatterns(loading) })
+	background.Go(func() { a.prober.WatchDisk(loading) })
+	defer background.Wait()
 	loaded := make(chan error, 1)
 	go func() {
-		err := a.loadDefinitions(loading, definitions)
+		err := a.definitions.loadDefinitions(loading, definitions)
 		if err != nil {
 			n.Stop() // as RabbitMQ does not start then
 		} else if loading.Err() == nil {
 			n.AdmitClients()
-			a.provideEventExchange(loading)
+			a.topology.provideEventExchange(loading)
 		}
 		loaded <- err
 	}()
@@ -173,7 +172,9 @@ func runNode(ctx context.Context, settings *broker.Config, anchor *vfs.Anchored,
 	return n.Next(), nil
 }
 
-func runStopped(ctx context.Context, settings broker.Config, files vfs.FS, serve func(*offline.Stopped, net.Conn)) (broker.Next, error) {
+func runStopped(
+	ctx context.Context, settings broker.Config, files vfs.FS, serve func(*offline.Stopped, net.Conn),
+) (broker.Next, error) {
 	cfg, err := settings.Offline()
 	if err != nil {
 		return broker.NextNothing, err
@@ -189,40 +190,6 @@ func runStopped(ctx context.Context, settings broker.Config, files vfs.FS, serve
 	return broker.NextNode, nil
 }
 
-// serveDebug serves profiles on the loopback address that the configuration names, if any.
-func serveDebug(cfg launch.Config) (stop func(), err error) {
-	if cfg.Config.DebugListen == "" {
-		return func() {}, nil
-	}
-	ln, err := net.Listen("tcp", cfg.Config.DebugListen)
-	if err != nil {
-		return nil, err
-	}
-	mux := http.NewServeMux()
-	mux.HandleFunc("/debug/pprof/", pprof.Index)
-	mux.HandleFunc("/debug/pprof/profile", pprof.Profile)
-	mux.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
-	mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
-	server := &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second}
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		if err := server.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
-			cfg.Log.Error("the debug listener ended", "error", err)
-		}
-	}()
-	return func() { _ = server.Close(); <-done }, nil
-}
-
-// recoverCommand is the command line with which an operator makes this node a cluster of its own, as far as the node knows it.
-func recoverCommand(cfg launch.Config) string {
-	line := fmt.Sprintf("warren recover --node %s --data %s --cookie-file %s", cfg.Node, cfg.DataDir, cfg.CookieFile)
-	if cfg.ConfigFile != "" {
-		line += " --config " + cfg.ConfigFile
-	}
-	return line
-}
-
 // returnMemoryAtRest has free memory given back to the system until stop is called.
 func returnMemoryAtRest(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
@@ -234,9 +201,23 @@ func returnMemoryAtRest(ctx context.Context) (stop func()) {
 	}
 }
 
-func brokerSettings(cfg launch.Config) broker.Config {
-	return broker.Config{
-		Config: cfg.Config, Node: cfg.Node, DataDir: cfg.DataDir, Cookie: cfg.Cookie, Version: cfg.Version, Log: cfg.Log, Machine: cfg.Machine,
-		RecoverCommand: recoverCommand(cfg), Features: cfg.Features, Cookies: cfg.Cookies, CookieKnown: cfg.CookieKnown,
+func recoverNode(ctx context.Context, settings broker.Config, request *launch.Recovery) error {
+	cfg, err := settings.Offline()
+	if err != nil {
+		return err
 	}
+	run := offline.Recover
+	if request.DryRun {
+		run = offline.Preview
+	}
+	r, err := run(ctx, cfg, request.Lost)
+	names := func(queues []*state.Queue) (all [][2]string) {
+		for _, q := range queues {
+			all = append(all, [2]string{q.Vhost, q.Name})
+		}
+		return all
+	}
+	request.Gone, request.Complete = r.Gone, r.Complete
+	request.Queues, request.Incomplete, request.Down = names(r.Queues), names(r.Incomplete), names(r.Down)
+	return err
 }

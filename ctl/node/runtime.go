@@ -1,41 +1,52 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
+	"slices"
 	"time"
 
 	"warren/ctl/admin"
 	"warren/ctl/format"
 	"warren/ctl/launch"
 	"warren/ctl/logtail"
+	"warren/ctl/node/certificates"
+	"warren/ctl/past/recorder"
+	"warren/ctl/redact"
 	"warren/dataplane/broker"
 	"warren/dataplane/broker/clients"
-	"warren/dataplane/broker/clienttls"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/events"
 	"warren/metadata/policy"
+	"warren/metadata/state"
 )
 
 // process is what operators ask of the process itself, whether its application runs or not.
 type process struct {
-	cfg launch.Config
-	// inUse says what the listener of a protocol works with; nil while the application does not run.
-	inUse func(protocol string) clienttls.InUse
+	cfg          launch.Config
+	certificates certificates.Inventory
 }
 
 func (p process) handlers() []admin.Handler {
 	return []admin.Handler{
 		admin.SetLogLevel.By(p.setLogLevel), admin.RotateLogs.By(p.rotateLogs), admin.CollectGarbage.By(p.collectGarbage), admin.Log.By(p.log), admin.Resolve.From(p.resolve),
 		admin.Process.By(p.describe),
-		admin.Certificates.From(func(context.Context, admin.None) ([]admin.Certificate, error) { return p.certificates(), nil }),
-		admin.RevocationLists.From(p.revocationLists),
+		admin.Certificates.From(p.certificates.List),
+		admin.RevocationLists.From(p.certificates.RevocationLists),
 	}
 }
 
-func (a *adapter) runtimeHandlers() []admin.Handler {
+// runtimeAdmin reads and changes the settings and counters that last as long as this node runs.
+type runtimeAdmin struct {
+	*adapter
+	recorder *recorder.Recorder
+}
+
+func (a runtimeAdmin) handlers() []admin.Handler {
 	return []admin.Handler{
 		admin.SetMemoryLimit.By(a.setMemoryLimit), admin.SetDiskFreeLimit.By(a.setDiskFreeLimit), admin.Events.By(a.events), admin.Environment.From(a.environment),
 		admin.SetDiskMonitoring.By(func(_ context.Context, s admin.Switch) error {
@@ -43,7 +54,7 @@ func (a *adapter) runtimeHandlers() []admin.Handler {
 			return nil
 		}),
 		admin.Logins.From(a.logins), admin.ResetLogins.By(a.resetLogins), admin.TrackLoginSources.By(a.trackLoginSources),
-		admin.Activity.By(a.activity), admin.Series.From(a.series), admin.SuspendListeners.By(a.suspendListeners), admin.ResumeListeners.By(a.resumeListeners),
+		admin.Activity.By(a.activity), admin.SuspendListeners.By(a.suspendListeners), admin.ResumeListeners.By(a.resumeListeners),
 		admin.SwitchPlugins.By(a.switchPlugins),
 	}
 }
@@ -114,17 +125,17 @@ func (p process) resolve(ctx context.Context, q admin.HostQuery) (out []string, 
 	return out, nil
 }
 
-func (a *adapter) setMemoryLimit(_ context.Context, t admin.Threshold) error {
+func (a runtimeAdmin) setMemoryLimit(_ context.Context, t admin.Threshold) error {
 	a.n.Alarms.SetMemoryLimit(config.Limit{Absolute: t.Absolute, Relative: t.Relative})
 	return nil
 }
 
-func (a *adapter) setDiskFreeLimit(_ context.Context, t admin.Threshold) error {
+func (a runtimeAdmin) setDiskFreeLimit(_ context.Context, t admin.Threshold) error {
 	a.n.Alarms.SetDiskFreeLimit(config.Limit{Absolute: t.Absolute, Relative: t.Relative})
 	return nil
 }
 
-func (a *adapter) events(ctx context.Context, q admin.EventQuery, row func(admin.Event) error) error {
+func (a runtimeAdmin) events(ctx context.Context, q admin.EventQuery, row func(admin.Event) error) error {
 	pattern, err := policy.NewMatcher(q.Pattern)
 	if err != nil {
 		return admin.Errorf(admin.CodePattern, "%v", err)
@@ -147,7 +158,7 @@ func (a *adapter) events(ctx context.Context, q admin.EventQuery, row func(admin
 	})
 }
 
-func (a *adapter) logins(_ context.Context, s admin.Switch) (out []admin.LoginCount, _ error) {
+func (a runtimeAdmin) logins(_ context.Context, s admin.Switch) (out []admin.LoginCount, _ error) {
 	sum, bySource := a.n.Clients.Logins.Counts()
 	all := []clients.LoginCount{sum}
 	if s.On {
@@ -159,17 +170,17 @@ func (a *adapter) logins(_ context.Context, s admin.Switch) (out []admin.LoginCo
 	return out, nil
 }
 
-func (a *adapter) resetLogins(context.Context, admin.None) error {
+func (a runtimeAdmin) resetLogins(context.Context, admin.None) error {
 	a.n.Clients.Logins.Reset()
 	return nil
 }
 
-func (a *adapter) trackLoginSources(_ context.Context, s admin.Switch) error {
+func (a runtimeAdmin) trackLoginSources(_ context.Context, s admin.Switch) error {
 	a.n.Clients.Logins.Track(s.On)
 	return nil
 }
 
-func (a *adapter) suspendListeners(context.Context, admin.None) error {
+func (a runtimeAdmin) suspendListeners(context.Context, admin.None) error {
 	s := a.n.Clients.Server()
 	if s == nil {
 		return refusal(broker.ErrNotUp)
@@ -178,10 +189,50 @@ func (a *adapter) suspendListeners(context.Context, admin.None) error {
 	return nil
 }
 
-func (a *adapter) resumeListeners(context.Context, admin.None) error {
+func (a runtimeAdmin) resumeListeners(context.Context, admin.None) error {
 	err := a.n.ResumeListeners()
 	if errors.Is(err, broker.ErrStaysClosed) {
 		return admin.Errorf(admin.CodeRefused, "%v", err)
 	}
 	return refusal(err)
+}
+
+// switchPlugins returns the plugins whose protocols the node serves afterwards.
+func (a runtimeAdmin) switchPlugins(_ context.Context, q admin.PluginSwitch) ([]string, error) {
+	err := a.n.SwitchPlugins(q.Enable, q.Disable)
+	if err != nil && !errors.Is(err, broker.ErrNotUp) {
+		return nil, admin.Errorf(admin.CodeRefused, "%v", err)
+	}
+	return a.n.Plugins(), refusal(err)
+}
+
+func (a runtimeAdmin) environment(context.Context, admin.None) (out []admin.Setting, _ error) {
+	c := *a.cfg.Config
+	c.MemoryLimit, c.DiskFree = a.n.Alarms.Limits()
+	c.LogLevel = a.cfg.LogLevel.Level()
+	if !slices.ContainsFunc(a.cfg.OwnLogLevels, func(own *slog.LevelVar) bool { return own.Level() != c.LogLevel }) {
+		c.Log = c.Log.WithoutOwnLevels()
+	}
+	for _, s := range c.Settings() {
+		out = append(out, admin.Setting{Name: s.Key, Value: redact.Setting(s.Key, s.Value)})
+	}
+	return out, nil
+}
+
+func (a runtimeAdmin) activity(context.Context, admin.None) (admin.NodeActivity, error) {
+	out := admin.NodeActivity{Churn: a.n.Traffic.Messages(a.n.Traffic.Node), Traffic: a.n.Traffic.Sums(), Sizes: a.n.Traffic.Sizes()}
+	out.Deaths, out.Protocols = a.n.Traffic.Deaths.All(), a.n.Traffic.Protocols()
+	out.QueueTypes, out.Streams = a.n.Traffic.QueueTypes(), a.n.Traffic.Streams.All()
+	out.ConfiguredNodes = len(a.cfg.Config.Peers)
+	out.Events, out.LastLoss = a.recorder.Counts()
+	a.n.View(func(s *state.State) {
+		out.ClusterID, out.ClusterName, out.LastBackup = s.ClusterID(), s.ClusterName(), lastBackup(s)
+		for _, q := range s.Queues() {
+			if q.Master == a.cfg.Node {
+				out.Masters++
+			}
+		}
+	})
+	out.ClusterID = cmp.Or(out.ClusterID, a.n.ClusterOfData()) // alerts find a node without a majority by it
+	return out, nil
 }

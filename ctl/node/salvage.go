@@ -9,7 +9,7 @@ import (
 	"warren/dataplane/broker/salvage"
 )
 
-func (a *adapter) listSalvage(context.Context, admin.None) (out []admin.AsideSet, _ error) {
+func (a replicaAdmin) listSalvage(context.Context, admin.None) (out []admin.AsideSet, _ error) {
 	sets, err := a.n.Salvage.Sets()
 	for _, s := range sets {
 		set := admin.AsideSet{
@@ -24,7 +24,7 @@ func (a *adapter) listSalvage(context.Context, admin.None) (out []admin.AsideSet
 	return out, byHand(err)
 }
 
-func (a *adapter) salvage(ctx context.Context, s admin.Salvage) (admin.Salvaged, error) {
+func (a replicaAdmin) salvage(ctx context.Context, s admin.Salvage) (admin.Salvaged, error) {
 	done, err := a.n.Salvage.Publish(ctx, salvage.Request{
 		Set: s.Set, VHost: s.VHost, Queue: s.Queue, Exchange: s.Exchange, RoutingKey: s.RoutingKey, Restart: s.Restart, Keep: s.Keep,
 	})

@@ -13,7 +13,10 @@ import (
 	"warren/metadata/state"
 )
 
-func (a *adapter) jobHandlers() []admin.Handler {
+// bridgeAdmin describes and restarts shovels and federation links.
+type bridgeAdmin struct{ *adapter }
+
+func (a bridgeAdmin) handlers() []admin.Handler {
 	return []admin.Handler{
 		admin.ShovelsOfNode.From(a.shovelsOfNode), admin.DefinedShovels.From(a.definedShovels),
 		admin.RestartJob.By(a.restartJob), admin.RestartLink.By(a.restartLink),
@@ -24,7 +27,7 @@ func (a *adapter) jobHandlers() []admin.Handler {
 // rabbitTime is how RabbitMQ writes the time of a change.
 func rabbitTime(t time.Time) string { return t.Local().Format(time.DateTime) }
 
-func (a *adapter) shovels() (out []info.Shovel) {
+func (a bridgeAdmin) shovels() (out []info.Shovel) {
 	jobs := a.n.Jobs()
 	if jobs == nil {
 		return nil
@@ -56,7 +59,7 @@ func describeEnds(out *info.Shovel, s parameter.Shovel) {
 }
 
 // restartJob is passed on to the node that runs the job.
-func (a *adapter) restartJob(ctx context.Context, p admin.ParameterName) error {
+func (a bridgeAdmin) restartJob(ctx context.Context, p admin.ParameterName) error {
 	if jobs := a.n.Jobs(); jobs != nil && jobs.Restart(bridge.Key{Kind: p.Component, VHost: p.VHost, Name: p.Name}) {
 		return nil
 	}

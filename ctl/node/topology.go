@@ -3,14 +3,24 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
+	"time"
 
 	"warren/ctl/admin"
+	"warren/ctl/definitions/configured"
 	"warren/dataplane/info"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
-func (a *adapter) topologyHandlers() []admin.Handler {
+// topologyAdmin manages virtual hosts, and lists their exchanges and bindings.
+type topologyAdmin struct {
+	*adapter
+	definitions definitionAdmin
+}
+
+func (a topologyAdmin) handlers() []admin.Handler {
 	return []admin.Handler{
 		admin.ListExchanges.From(a.listExchanges), admin.ListBindings.From(a.listBindings), admin.ListVHosts.From(a.listVHosts),
 		admin.PutVHost.By(a.putVHost), admin.SetVHostTags.By(a.setVHostTags), admin.SetEventExchange.By(a.setEventExchange),
@@ -24,7 +34,7 @@ func (a *adapter) topologyHandlers() []admin.Handler {
 	}
 }
 
-func (a *adapter) listExchanges(_ context.Context, t admin.Named) (out []info.Exchange, _ error) {
+func (a topologyAdmin) listExchanges(_ context.Context, t admin.Named) (out []info.Exchange, _ error) {
 	a.n.View(func(s *state.State) {
 		for _, x := range s.Exchanges(t.VHost) {
 			out = append(out, exchangeInfo(x))
@@ -33,7 +43,7 @@ func (a *adapter) listExchanges(_ context.Context, t admin.Named) (out []info.Ex
 	return out, nil
 }
 
-func (a *adapter) listBindings(_ context.Context, t admin.Named) (out []info.Binding, _ error) {
+func (a topologyAdmin) listBindings(_ context.Context, t admin.Named) (out []info.Binding, _ error) {
 	a.n.View(func(s *state.State) {
 		for _, q := range s.VhostQueues(t.VHost) {
 			out = append(out, info.Binding{
@@ -47,14 +57,14 @@ func (a *adapter) listBindings(_ context.Context, t admin.Named) (out []info.Bin
 	return out, nil
 }
 
-func (a *adapter) listVHosts(context.Context, admin.None) (out []info.VHost, _ error) {
-	knowledge := a.knowledge()
+func (a topologyAdmin) listVHosts(context.Context, admin.None) (out []info.VHost, _ error) {
+	knowledge := a.prober.Knowledge()
 	a.n.View(func(s *state.State) {
 		var running []info.NodeText
 		for _, n := range s.Nodes() {
 			text := "running"
 			switch {
-			case !n.Status.Up(), unreachable(knowledge, n.Name):
+			case !n.Status.Up(), knowledge.Misses(n.Name):
 				text = "nodedown"
 			case knowledge.Stale:
 				text = "stopped"
@@ -75,15 +85,15 @@ func (a *adapter) listVHosts(context.Context, admin.None) (out []info.VHost, _ e
 	return out, nil
 }
 
-func (a *adapter) putVHost(ctx context.Context, v info.VHost) error {
+func (a topologyAdmin) putVHost(ctx context.Context, v info.VHost) error {
 	if !slices.Contains([]string{"", "classic", "quorum", "stream"}, v.DefaultQueueType) {
 		return admin.Errorf(admin.CodeRefused, "invalid_queue_type")
 	}
 	if a.hasVhost(v.Name) {
 		return nil
 	}
-	if defaults, err := defaultsOf(a.cfg.Config)(v.Name); err != nil || len(defaults) > 0 {
-		return a.importDefinitions(ctx, []admin.Definition{definition(admin.SectionVHosts, jsonObject{
+	if defaults, err := configured.Defaults(a.cfg.Config)(v.Name); err != nil || len(defaults) > 0 {
+		return a.definitions.importDefinitions(ctx, []admin.Definition{configured.Definition(admin.SectionVHosts, map[string]any{
 			"name": v.Name, "description": v.Description, "tags": v.Tags, "default_queue_type": v.DefaultQueueType,
 		})})
 	}
@@ -92,7 +102,7 @@ func (a *adapter) putVHost(ctx context.Context, v info.VHost) error {
 	})
 }
 
-func (a *adapter) setVHostTags(ctx context.Context, v info.VHost) error {
+func (a topologyAdmin) setVHostTags(ctx context.Context, v info.VHost) error {
 	var now *state.Vhost
 	a.n.View(func(s *state.State) { now, _ = s.Vhost(v.Name) })
 	if now == nil {
@@ -101,4 +111,47 @@ func (a *adapter) setVHostTags(ctx context.Context, v info.VHost) error {
 	return a.propose(ctx, &state.PutVhost{
 		Name: now.Name, Description: now.Description, Tags: v.Tags, DefaultQueueType: now.DefaultQueueType,
 	})
+}
+
+// setEventExchange creates the event exchange, or deletes it with its bindings.
+func (a topologyAdmin) setEventExchange(ctx context.Context, to admin.Switch) error {
+	vhost := a.cfg.Config.EventExchangeVhost()
+	if to.On {
+		return a.propose(ctx, state.DeclareEventExchange(vhost))
+	}
+	_, err := a.n.Propose(ctx, &state.DeleteExchange{Vhost: vhost, Name: state.EventExchange})
+	if errors.Is(err, state.ErrNotFound) {
+		return nil
+	}
+	return refusal(err)
+}
+
+// setTracing proposes nothing if there is nothing to change, so that turning tracing off needs no feature flag.
+func (a topologyAdmin) setTracing(ctx context.Context, to info.VHost) error {
+	if err := a.n.CatchUp(ctx); err != nil {
+		return refusal(err)
+	}
+	var now *state.Vhost
+	a.n.View(func(s *state.State) { now, _ = s.Vhost(to.Name) })
+	if now != nil && now.Tracing == to.Tracing {
+		return nil
+	}
+	return a.propose(ctx, &state.SetTracing{Vhost: to.Name, On: to.Tracing})
+}
+
+// provideEventExchange creates the event exchange if the configuration asks for it. It tries until it succeeds or ctx ends.
+func (a topologyAdmin) provideEventExchange(ctx context.Context) {
+	if !a.cfg.Config.EventExchange {
+		return
+	}
+	for backoff := (retry.Backoff{First: 50 * time.Millisecond, Max: time.Minute}); backoff.Wait(ctx); {
+		if !a.n.Joined() {
+			continue
+		}
+		err := a.setEventExchange(ctx, admin.Switch{On: true})
+		if err == nil || ctx.Err() != nil {
+			return
+		}
+		a.cfg.Log.Warn("event exchange not created; trying again", "node", a.cfg.Node, "error", err)
+	}
 }

@@ -16,7 +16,7 @@ import (
 const namedFates = 100
 
 // try returns what a command would change, and the metadata as they would be.
-func (a *adapter) try(ctx context.Context, cmd state.Command) ([]state.Change, *state.State, error) {
+func (a policyAdmin) try(ctx context.Context, cmd state.Command) ([]state.Change, *state.State, error) {
 	var image *state.Image
 	a.n.View(func(s *state.State) { image = s.Image() })
 	s := image.State()
@@ -45,7 +45,7 @@ func fate(all *admin.Fates, q *state.Queue, to string) {
 
 func noFates() admin.Fates { return admin.Fates{Queues: []admin.QueueFate{}} }
 
-func (a *adapter) tryPolicy(ctx context.Context, t admin.PolicyTrial) (admin.PolicyOutcome, error) {
+func (a policyAdmin) tryPolicy(ctx context.Context, t admin.PolicyTrial) (admin.PolicyOutcome, error) {
 	out := admin.PolicyOutcome{Matches: noFates(), Queues: []admin.CopiesMoved{}}
 	set, err := a.policyCommand(t.Policy, t.Operator)
 	if err != nil {

@@ -1,0 +1,149 @@
+package configured
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+
+	"warren/ctl/admin"
+	"warren/ctl/definitions/check"
+	"warren/dataplane/broker/config"
+	"warren/metadata/policy"
+	"warren/metadata/state"
+)
+
+// What default_limits, default_policies and default_users give a new virtual host. They are definitions, which are
+// imported with it as one change.
+
+type jsonObject = map[string]any
+
+// Definition makes one of its fields.
+func Definition(section string, fields jsonObject) admin.Definition {
+	text, _ := json.Marshal(fields) // it has only texts and numbers
+	return admin.Definition{Section: section, JSON: string(text)}
+}
+
+// Defaults is check.Options.Defaults.
+func Defaults(cfg *config.Config) func(vhost string) ([]admin.Definition, error) {
+	return func(vhost string) (all []admin.Definition, faults error) {
+		applies := func(pattern string) bool {
+			m, err := policy.NewMatcher(pattern)
+			matches := false
+			if err == nil {
+				matches, err = m.Match(vhost)
+			}
+			faults = errors.Join(faults, err)
+			return matches
+		}
+		for _, d := range cfg.VHostDefaults.Limits {
+			if applies(d.Pattern("pattern")) {
+				all = append(all, limitsDefinition(d, vhost))
+				break
+			}
+		}
+		for _, d := range cfg.VHostDefaults.Policies {
+			if applies(d.Pattern("vhost_pattern")) {
+				all = append(all, policyDefinition(d, vhost))
+			}
+		}
+		for _, d := range cfg.VHostDefaults.Users {
+			if applies(d.Pattern("vhost_pattern")) {
+				all = append(all, userDefinitions(d, vhost)...)
+			}
+		}
+		return all, faults
+	}
+}
+
+// settingsWithDashes are all values but the patterns, under the names that policies and limits have for them.
+func settingsWithDashes(d config.VHostDefault) jsonObject {
+	all := jsonObject{}
+	for name, value := range d.Values {
+		if !strings.HasSuffix(name, "pattern") {
+			all[strings.ReplaceAll(name, "_", "-")] = value
+		}
+	}
+	return all
+}
+
+func limitsDefinition(d config.VHostDefault, vhost string) admin.Definition {
+	return Definition(admin.SectionParameters, jsonObject{
+		"vhost": vhost, "component": check.ComponentLimits, "name": "limits", "value": settingsWithDashes(d),
+	})
+}
+
+func policyDefinition(d config.VHostDefault, vhost string) admin.Definition {
+	return Definition(admin.SectionParameters, jsonObject{
+		"vhost": vhost, "component": check.ComponentOperator, "name": d.Name,
+		"value": jsonObject{
+			"pattern": d.Pattern("queue_pattern"), "apply-to": "all", "priority": 0,
+			"definition": settingsWithDashes(d),
+		},
+	})
+}
+
+func userDefinitions(d config.VHostDefault, vhost string) []admin.Definition {
+	user := jsonObject{"name": d.Name}
+	for _, name := range []string{"password", "tags"} {
+		if value, set := d.Values[name]; set {
+			user[name] = value
+		}
+	}
+	return []admin.Definition{Definition(admin.SectionUsers, user), Definition(admin.SectionPermissions, jsonObject{
+		"user": d.Name, "vhost": vhost, "configure": d.Pattern("configure"), "write": d.Pattern("write"),
+		"read": d.Pattern("read"),
+	})}
+}
+
+// checkDefaults finds at the start what would make the creation of a virtual host fail.
+func checkDefaults(cfg *config.Config) (faults error) {
+	const vhost = "new"
+	try := func(key string, all ...admin.Definition) {
+		all = append([]admin.Definition{Definition(admin.SectionVHosts, jsonObject{"name": vhost})}, all...)
+		checked := check.File(all, state.New().Image(), check.Options{Alone: true, Hash: Hasher(cfg)})
+		for _, l := range checked.Report.Lines {
+			if l.Outcome == admin.ImportRefused {
+				faults = errors.Join(faults, fmt.Errorf("%s: %s", key, l.Reason))
+			}
+		}
+	}
+	for _, d := range cfg.VHostDefaults.Policies {
+		try("default_policies.operator."+d.Name, policyDefinition(d, vhost))
+	}
+	for _, d := range cfg.VHostDefaults.Users {
+		try("default_users."+d.Name, userDefinitions(d, vhost)...)
+	}
+	return faults
+}
+
+// firstDefinitions are the default user and virtual host of a configuration with Config.ImportsFirstData.
+func firstDefinitions(cfg *config.Config) []admin.Definition {
+	p := cfg.DefaultPermissions
+	return []admin.Definition{
+		Definition(admin.SectionUsers, jsonObject{
+			"name": cfg.DefaultUser, "password": cfg.DefaultPassword, "tags": cfg.DefaultUserTags,
+		}),
+		Definition(admin.SectionVHosts, jsonObject{"name": cfg.DefaultVHost, "description": "Default virtual host"}),
+		Definition(admin.SectionPermissions, jsonObject{
+			"user": cfg.DefaultUser, "vhost": cfg.DefaultVHost, "configure": p.Configure, "write": p.Write,
+			"read": p.Read,
+		}),
+	}
+}
+
+// Hasher returns what checks a new password, and salts and hashes it. An empty one is a password too, with which nobody
+// may log in.
+func Hasher(cfg *config.Config) func(password string) ([]byte, error) {
+	return func(password string) ([]byte, error) {
+		if err := cfg.Passwords.Check(password); err != nil {
+			return nil, admin.Errorf(admin.CodeRefused, "%v", err)
+		}
+		var salt [4]byte
+		if _, err := rand.Read(salt[:]); err != nil {
+			return nil, fmt.Errorf("generate a salt: %w", err)
+		}
+		return state.HashPasswordWith(cfg.Passwords.Hashing, salt, password), nil
+	}
+}

@@ -1,0 +1,76 @@
+package configured
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/url"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/definitions"
+	"warren/dataplane/broker/clienttls"
+	"warren/dataplane/broker/config"
+)
+
+const (
+	// fetchTimeout bounds the download of definitions, and maxFetched their size in bytes.
+	fetchTimeout = 2 * time.Minute
+	maxFetched   = 256 << 20
+	maxRedirects = 10
+)
+
+// fetchDefinitions reads those of definitions.https.url, if that is set.
+func fetchDefinitions(ctx context.Context, from config.DefinitionsServer) ([]admin.Definition, error) {
+	if from.URL == "" {
+		return nil, nil
+	}
+	text, err := download(ctx, from)
+	if quoting := (*url.Error)(nil); errors.As(err, &quoting) { // its query may hold a token
+		err = quoting.Err
+	}
+	var all []admin.Definition
+	if err == nil {
+		all, err = definitions.Parse(text)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("definitions.https.url: fetch %v: %w", from, err)
+	}
+	return all, nil
+}
+
+func download(ctx context.Context, from config.DefinitionsServer) ([]byte, error) {
+	secure, err := clienttls.ServiceConfig("definitions.tls", from.TLS, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return nil, err
+	}
+	client := http.Client{
+		Timeout: fetchTimeout, Transport: &http.Transport{TLSClientConfig: secure, DisableKeepAlives: true},
+		CheckRedirect: func(next *http.Request, before []*http.Request) error {
+			if len(before) > maxRedirects || before[0].URL.Scheme == "https" && next.URL.Scheme != "https" {
+				return errors.New("the server redirects too often, or to an address without TLS")
+			}
+			return nil
+		},
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, from.URL, nil)
+	if err != nil {
+		return nil, err
+	}
+	answer, err := client.Do(request)
+	if err != nil {
+		return nil, err
+	}
+	defer answer.Body.Close()
+	if answer.StatusCode/100 != 2 {
+		return nil, fmt.Errorf("the server answers with the status %d", answer.StatusCode)
+	}
+	text, err := io.ReadAll(io.LimitReader(answer.Body, maxFetched+1))
+	if len(text) > maxFetched {
+		return nil, fmt.Errorf("the answer has more than %d bytes", maxFetched)
+	}
+	return text, err
+}

@@ -1,0 +1,111 @@
+// Package configured makes definitions of a node's configuration: those to load at its start, and the defaults of new
+// virtual hosts.
+package configured
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"warren/ctl/admin"
+	"warren/ctl/definitions"
+	"warren/ctl/definitions/check"
+	"warren/dataplane/broker/config"
+	"warren/metadata/state"
+)
+
+// Load reads and checks the definitions that the configuration names.
+func Load(ctx context.Context, cfg *config.Config) ([]admin.Definition, error) {
+	if err := checkDefaults(cfg); err != nil {
+		return nil, err
+	}
+	if cfg.ImportsFirstData() {
+		return firstDefinitions(cfg), nil
+	}
+	definitions, err := readDefinitions(cfg.Definitions)
+	if err != nil {
+		return nil, err
+	}
+	fetched, err := fetchDefinitions(ctx, cfg.DefinitionsServer)
+	if err != nil {
+		return nil, err
+	}
+	definitions = append(definitions, fetched...)
+	return definitions, checkDefinitions(definitions, cfg)
+}
+
+// readDefinitions reads the file of definitions that the configuration names, or all files of that directory whose
+// names end in .json, in the order of their names. An empty path has none.
+func readDefinitions(path string) (all []admin.Definition, err error) {
+	if path == "" {
+		return nil, nil
+	}
+	files := []string{path}
+	info, err := os.Stat(path)
+	if err != nil {
+		return nil, fmt.Errorf("load_definitions: %w", err)
+	}
+	if info.IsDir() {
+		if files, err = filepath.Glob(filepath.Join(path, "*.json")); err != nil {
+			return nil, fmt.Errorf("load_definitions: %w", err)
+		}
+	}
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			return nil, fmt.Errorf("load_definitions: %w", err)
+		}
+		some, err := definitions.Parse(text)
+		if err != nil {
+			return nil, fmt.Errorf("load_definitions: %s: %w", file, err)
+		}
+		all = append(all, some...)
+	}
+	return all, nil
+}
+
+// checkDefinitions finds what is wrong with definitions whatever the cluster holds, so that a node with a bad file does
+// not even begin to serve clients.
+func checkDefinitions(all []admin.Definition, cfg *config.Config) error {
+	if cfg.DefinitionsSkip {
+		return nil
+	}
+	r := check.File(all, state.New().Image(), check.Options{Alone: true, Hash: Hasher(cfg)})
+	return Refused(&r.Report)
+}
+
+// Refused is an error with a line for each definition that is refused, or nil.
+func Refused(r *admin.ImportReport) error {
+	if r.Refused == 0 {
+		return nil
+	}
+	var b strings.Builder
+	for _, l := range r.Lines {
+		if l.Outcome == admin.ImportRefused {
+			b.WriteString("\n  " + l.String())
+		}
+	}
+	return fmt.Errorf("import the definitions that load_definitions names: nothing was imported, since %d are refused "+
+		"(warren.load_definitions.skip_unsupported leaves them out):%s", r.Refused, b.String())
+}
+
+// ImportMark sets admin.ImportedParameter for definitions.
+func ImportMark(all []admin.Definition, cfg *config.Config) *state.SetGlobalParameter {
+	h := sha256.New()
+	_, _ = fmt.Fprintf(h, "%q", cfg.DefinitionsNodes) // hashes take everything
+	for _, d := range all {
+		_, _ = fmt.Fprintf(h, "%q%q", d.Section, d.JSON)
+	}
+	return &state.SetGlobalParameter{Name: admin.ImportedParameter, Value: fmt.Sprintf(`"%x"`, h.Sum(nil))}
+}
+
+// HasMark says whether the last import has left that mark.
+func HasMark(s *state.State, mark *state.SetGlobalParameter) bool {
+	return slices.ContainsFunc(s.Globals(), func(g *state.Global) bool {
+		return g.Name == mark.Name && g.Value == mark.Value
+	})
+}

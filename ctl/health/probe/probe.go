@@ -1,0 +1,92 @@
+// Package probe makes the admin.NodeReport of a running node, and gathers those of its cluster with one request for
+// each member. Packages health and doctor judge them.
+package probe
+
+import (
+	"context"
+
+	"warren/ctl/admin"
+	"warren/ctl/launch"
+	"warren/ctl/node/certificates"
+	"warren/ctl/node/startup"
+	"warren/ctl/node/web"
+	"warren/dataplane/broker"
+	"warren/dataplane/broker/alarms"
+	"warren/dataplane/info"
+	"warren/dataplane/stall"
+)
+
+// Prober examines its own node, and gathers what the probers of the other members find.
+type Prober struct {
+	// Certificates are those of the node's listeners.
+	Certificates certificates.Inventory
+
+	cfg     launch.Config
+	n       *broker.Node
+	web     *web.Server
+	jobs    Jobs
+	peer    func(name string) admin.Node
+	restart *startup.RestartCheck
+	trend   alarms.Trend
+	stalled stall.Guard // by node and section
+}
+
+// Jobs describe what the node does with other brokers.
+type Jobs struct {
+	Shovels   func(context.Context, admin.None) ([]info.Shovel, error)
+	Links     func(context.Context, admin.None) ([]info.FederationLink, error)
+	Adoptions func(context.Context, admin.None) ([]admin.SeenAdoption, error)
+}
+
+// New returns the Prober of a node, which reaches the other members through peer.
+func New(cfg launch.Config, n *broker.Node, w *web.Server, peer func(name string) admin.Node, jobs Jobs) *Prober {
+	return &Prober{
+		Certificates: certificates.Inventory{Config: cfg.Config, InUse: certificatesInUse(n, w)},
+		cfg:          cfg, n: n, web: w, jobs: jobs, peer: peer, restart: startup.NewRestartCheck(cfg, n, peer),
+	}
+}
+
+// Close waits for the rehearsal of a start that may still run.
+func (p *Prober) Close() { p.restart.Close() }
+
+// Handlers answer the requests about the node's health.
+func (p *Prober) Handlers() []admin.Handler {
+	return append(p.olderHandlers(),
+		admin.Report.By(func(ctx context.Context, q admin.ReportQuery) (admin.NodeReport, error) {
+			return p.reportOf(ctx, p.cfg.Node, q.Sections...), nil
+		}),
+		admin.Status.By(p.Status), admin.Freshness.By(infallible(p.Knowledge)), admin.Refusals.From(p.refusals),
+		admin.Prospects.From(p.prospects), admin.LoginFaults.From(p.loginFaults), admin.InService.By(p.inService),
+		admin.LoginsProven.By(p.loginsProven), admin.ShortOfDescriptors.From(p.shortOfDescriptors),
+		admin.TryCredentials.By(p.restart.TryCredentials),
+	)
+}
+
+func infallible[T any](get func() T) func(context.Context, admin.None) (T, error) {
+	return func(context.Context, admin.None) (T, error) { return get(), nil }
+}
+
+// ownProbes fill the report of this node.
+func (p *Prober) ownProbes(r *admin.NodeReport) probes {
+	return probes{
+		admin.ReportStatus:       into(&r.Status, p.Status),
+		admin.ReportKnowledge:    into(&r.Knowledge, infallible(p.Knowledge)),
+		admin.ReportListeners:    into(&r.Listeners, infallible(p.Listeners)),
+		admin.ReportRefusals:     into(&r.Refusals, p.refusals),
+		admin.ReportProtocols:    into(&r.Protocols, p.protocols),
+		admin.ReportPorts:        into(&r.Prospects, p.prospects),
+		admin.ReportLogins:       into(&r.LoginFaults, p.loginFaults),
+		admin.ReportDisk:         into(&r.DiskFault, p.diskFault),
+		admin.ReportNewLinks:     into(&r.LinkFaults, p.tryLinks),
+		admin.ReportRestart:      into(&r.RestartFaults, p.restartFaults),
+		admin.ReportTLS:          into(&r.TLSFaults, p.tlsFaults),
+		admin.ReportCertificates: into(&r.Certificates, p.Certificates.List),
+		admin.ReportRevocation:   into(&r.Lists, p.Certificates.RevocationLists),
+		admin.ReportShovels:      into(&r.Shovels, p.jobs.Shovels),
+		admin.ReportFederation:   into(&r.Links, p.jobs.Links),
+	}
+}
+
+func (p *Prober) restartFaults(ctx context.Context, _ admin.None) ([]admin.TLSFault, error) {
+	return p.restart.Faults(ctx, fullRehearsal), nil
+}

@@ -1,0 +1,70 @@
+package recorder
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"warren/ctl/history"
+	"warren/dataplane/broker/events"
+	"warren/metadata/state"
+)
+
+// Observe notes what the metadata's changes mean to operators.
+func (r *Recorder) Observe(index uint64, at time.Time, changes []state.Change) {
+	if at.IsZero() { // a Reset
+		return
+	}
+	r.past.Events.Add(history.Of(index, at.UnixMilli(), changes)...)
+	if !at.Before(r.began) { // not found in the log after a start
+		r.tally.Apply(r.cfg.Node, changes)
+	}
+}
+
+func (r *Recorder) history(_ context.Context, q history.Query) ([]history.Event, error) {
+	return r.past.Events.Read(q), nil
+}
+
+// followEvents notes what only this node knows: its alarms, and how many messages were lost.
+func (r *Recorder) followEvents() {
+	_ = r.n.Events.Watch(r.ctx, func(h events.Event) error { // it ends with the context
+		about := map[string]any{}
+		for _, f := range h.Fields {
+			about[f.Name] = f.Value
+		}
+		if about["node"] != r.cfg.Node {
+			return nil
+		}
+		e := history.Event{Time: h.At.UnixMilli(), Node: r.cfg.Node}
+		switch h.Name {
+		case "alarm.set":
+			e.Kind, e.Text = history.Alarm, fmt.Sprintf("%s is short of %v: publishers are blocked", r.cfg.Node,
+				resourceOf(about))
+			e.Reason, e.Subject = history.Begins, resourceOf(about)
+		case "alarm.cleared":
+			e.Kind, e.Text = history.Alarm, fmt.Sprintf("%s has enough %v again", r.cfg.Node, resourceOf(about))
+			e.Reason, e.Subject = history.Ends, resourceOf(about)
+		case "queue.messages.lost":
+			e.Kind, e.VHost, e.Queue = history.Loss, about["vhost"].(string), about["name"].(string)
+			e.Text = fmt.Sprintf("queue '%s' lost %d messages", e.Queue, about["messages"])
+			lost := about["messages"].(int64)
+			if lost < 0 {
+				e.Text = fmt.Sprintf("queue '%s' lost an unknown number of messages", e.Queue)
+				known, _ := about["at_least"].(int64)
+				lost = max(known, 1) // a loss of unknown size must not look like none
+			}
+			r.tally.Add(history.MessagesLost, uint64(lost))
+		default:
+			return nil
+		}
+		r.past.Events.Add(e)
+		return nil
+	})
+}
+
+// resourceOf is an alarm's resource in words: the event has RabbitMQ's.
+func resourceOf(about map[string]any) string {
+	name, _ := about["resource"].(string)
+	return cmp.Or(map[string]string{"Memory": "memory", "Free disk space": "disk space"}[name], name)
+}

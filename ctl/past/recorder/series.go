@@ -1,0 +1,201 @@
+package recorder
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/series"
+	"warren/dataplane/broker/clients"
+	"warren/dataplane/info"
+	"warren/metadata/state"
+)
+
+const (
+	clientSeriesBytes = 16 << 20
+	seriesLimit       = 100_000 // samples in an answer
+	sweepInterval     = time.Minute
+)
+
+// seriesLevels are the figures of each kind of object that rise and fall.
+var seriesLevels = map[string][]string{
+	admin.SeriesNode:  {"mem_used", "fd_used", "sockets_used", "proc_used", "disk_free"},
+	admin.SeriesQueue: {"messages_ready", "messages_unacknowledged"},
+	admin.SeriesVHost: {"messages_ready", "messages_unacknowledged", admin.UnknownQueues},
+}
+
+func seriesKinds() map[string]series.Kind {
+	return map[string]series.Kind{
+		admin.SeriesNode:  {Home: series.Fixed, Levels: len(seriesLevels[admin.SeriesNode]), Vital: true},
+		admin.SeriesQueue: {Home: series.Moving, Levels: len(seriesLevels[admin.SeriesQueue])},
+		admin.SeriesVHost: {Home: series.Everywhere, Levels: len(seriesLevels[admin.SeriesVHost]), Vital: true},
+	}
+}
+
+// seriesColumns are the figures of each kind of object. Where messages are counted, the deeds follow, in their order.
+func seriesColumns(kind string) []string {
+	if kind == admin.SeriesConnection {
+		return []string{"recv_oct", "send_oct"}
+	}
+	columns := slices.Clone(seriesLevels[kind])
+	for d := range info.Deeds {
+		columns = append(columns, d.String())
+	}
+	return columns
+}
+
+// storeOf keeps connections and channels apart. They end with their node, so no other node needs their samples.
+func (r *Recorder) storeOf(kind string) *series.Store {
+	if kind == admin.SeriesConnection || kind == admin.SeriesChannel {
+		return r.clientSeries
+	}
+	return r.past.Series
+}
+
+func (r *Recorder) series(_ context.Context, queries []admin.SeriesQuery) ([]admin.FigureSeries, error) {
+	return r.readSeries(queries, (*series.Store).ReadOwn)
+}
+
+func (r *Recorder) clusterSeries(_ context.Context, queries []admin.SeriesQuery) ([]admin.FigureSeries, error) {
+	ofClients := func(q admin.SeriesQuery) bool { return r.storeOf(q.Kind) == r.clientSeries }
+	if !r.keepsPast() || r.cfg.Config.Witness || slices.ContainsFunc(queries, ofClients) {
+		return nil, admin.Errorf(admin.CodeUnsupported, "%s has no copy of these samples", r.cfg.Node)
+	}
+	return r.readSeries(queries, (*series.Store).Read)
+}
+
+type seriesReader func(*series.Store, series.Range, string, []series.Key) []series.Sample
+
+func (r *Recorder) readSeries(queries []admin.SeriesQuery, read seriesReader) ([]admin.FigureSeries, error) {
+	total := 0
+	for _, q := range queries {
+		if q.Step < time.Second || q.Age < 0 {
+			return nil, admin.Errorf(admin.CodeBadRequest,
+				"samples must be at least a second apart, and their age must not be negative")
+		}
+		total += int(q.Age / q.Step)
+	}
+	if total > seriesLimit {
+		return nil, admin.Errorf(admin.CodeBadRequest, "%d samples requested; the limit is %d", total, seriesLimit)
+	}
+	// The nodes sample by the cluster's time, so that their samples add up whatever their clocks say.
+	now := r.n.Time()
+	ahead := time.Since(time.UnixMilli(now)).Round(2 * series.Tiers()[0].Step)
+	out := make([]admin.FigureSeries, len(queries))
+	for i, q := range queries {
+		keys := make([]series.Key, len(q.Names))
+		for i, name := range q.Names {
+			keys[i] = series.Key{Kind: q.Kind, VHost: q.VHost, Name: name}
+		}
+		span := series.Range{Now: now + ahead.Milliseconds(), Age: q.Age, Step: q.Step, Ahead: ahead}
+		out[i] = admin.FigureSeries{Columns: seriesColumns(q.Kind), Until: span.Newest()}
+		out[i].Samples = read(r.storeOf(q.Kind), span, q.Kind, keys)
+	}
+	return out, nil
+}
+
+// awaitRound waits until a delay after the next multiple of the finest step. It is false once the node ends.
+func (r *Recorder) awaitRound(delay time.Duration) bool {
+	step := series.Tiers()[0].Step.Milliseconds()
+	select {
+	case <-time.After(time.Duration(step-(r.n.Time()-delay.Milliseconds())%step) * time.Millisecond):
+		return true
+	case <-r.ctx.Done():
+		return false
+	}
+}
+
+// earlyMargin keeps a timer that is a little fast, by the cluster's time, from sampling a round twice.
+const earlyMargin = 20 * time.Millisecond
+
+// recordSeries notes the figures of everything on this node every few seconds.
+func (r *Recorder) recordSeries() {
+	sampler, swept := new(queueSampler), time.Now()
+	for r.awaitRound(earlyMargin) {
+		if !r.n.CaughtUp() { // it does not know the cluster's time yet
+			continue
+		}
+		now := r.n.Time()
+		r.recordNow(now, sampler)
+		r.clientSeries.Sweep(now, func(series.Key) bool { return false })
+		if time.Since(swept) >= sweepInterval {
+			r.past.Series.Sweep(now, r.exists)
+			swept = time.Now()
+		}
+	}
+}
+
+// exists says whether the metadata have an object.
+func (r *Recorder) exists(k series.Key) (found bool) {
+	r.n.View(func(s *state.State) {
+		switch k.Kind {
+		case admin.SeriesQueue:
+			_, found = s.Queue(k.VHost, k.Name)
+		case admin.SeriesExchange:
+			if _, found = s.Exchange(k.VHost, k.Name); k.Name == "" {
+				_, found = s.Vhost(k.VHost)
+			}
+		case admin.SeriesVHost:
+			_, found = s.Vhost(k.Name)
+		default: // the rates of the cluster need those of a node that has left it
+			found = true
+		}
+	})
+	return found
+}
+
+// serving is series.Span.Serving.
+func (r *Recorder) serving() (names []string) {
+	if !r.n.Up() || r.n.Paused() != "" || r.cfg.Config.Witness {
+		return nil
+	}
+	r.n.View(func(s *state.State) {
+		for _, n := range s.Nodes() {
+			if n.Status.Up() && !n.Witness {
+				names = append(names, n.Name)
+			}
+		}
+	})
+	slices.Sort(names)
+	return names
+}
+
+func (r *Recorder) recordNow(now int64, sampler *queueSampler) {
+	add := func(kind, vhost, name string, m info.Messages, figures ...int64) {
+		for _, n := range m.Counts {
+			figures = append(figures, int64(n))
+		}
+		r.storeOf(kind).Add(now, series.Key{Kind: kind, VHost: vhost, Name: name}, figures)
+	}
+	serving := r.serving()
+	lengths, all := r.recordQueues(now, serving, sampler, add)
+	for _, t := range r.n.Traffic.Sums() {
+		if t.OfExchange {
+			add(admin.SeriesExchange, t.VHost, t.Exchange, t.Messages)
+			continue
+		}
+		add(admin.SeriesVHost, "", t.VHost, t.Messages, lengths[t.VHost].figures()...)
+		delete(lengths, t.VHost)
+	}
+	for vhost, l := range lengths { // without clients since the node started
+		add(admin.SeriesVHost, "", vhost, info.Messages{}, l.figures()...)
+	}
+	if s := r.n.Clients.Server(); s != nil {
+		s.Briefs(func(c clients.Client) {
+			add(admin.SeriesConnection, "", c.Connection.Name(), info.Messages{}, int64(c.Connection.Received),
+				int64(c.Connection.Sent))
+			for _, ch := range c.Channels {
+				ch.Connection = c.Connection
+				add(admin.SeriesChannel, "", ch.Name(), ch.MessageStats)
+			}
+		})
+	}
+	if s, err := r.from.Status(r.ctx, admin.None{}); err == nil && s.DiskUnmeasured == "" {
+		// what is unknown gives no sample
+		add(admin.SeriesNode, "", r.cfg.Node, r.n.Traffic.Messages(r.n.Traffic.Node),
+			int64(s.MemoryTotal), int64(s.FilesUsed), int64(s.SocketsUsed), int64(s.Goroutines), int64(s.DiskFree))
+	}
+	r.past.Series.EndRound(now, serving, all)
+	r.clientSeries.EndRound(now, serving, true)
+}

@@ -1,0 +1,115 @@
+package recorder
+
+import (
+	"maps"
+	"slices"
+
+	"warren/ctl/admin"
+	"warren/ctl/series"
+	"warren/dataplane/info"
+	"warren/metadata/state"
+)
+
+// A cluster with many queues samples its idle ones less often: one round more lies between two samples for each
+// queuesPerRound queues, up to maxSkippedRounds.
+const (
+	queuesPerRound   = 4000
+	maxSkippedRounds = 23
+)
+
+// addSample notes the figures of one object.
+type addSample func(kind, vhost, name string, m info.Messages, figures ...int64)
+
+// backlog is what some queues hold, and of how many of them that is unknown.
+type backlog struct{ ready, unacknowledged, unknown int64 }
+
+func (b backlog) figures() []int64 { return []int64{b.ready, b.unacknowledged, b.unknown} }
+
+// backlogs are by virtual host.
+type backlogs map[string]backlog
+
+func (all backlogs) add(vhost string, more backlog) {
+	b := all[vhost]
+	all[vhost] = backlog{b.ready + more.ready, b.unacknowledged + more.unacknowledged, b.unknown + more.unknown}
+}
+
+// queueSampler knows which queues have to be sampled in the next round.
+type queueSampler struct {
+	next    int64          // when all queues are sampled again
+	serving []string       // when all were sampled last
+	active  []*state.Queue // those with traffic then
+	idle    backlogs       // of the others
+}
+
+// recordQueues notes the queues whose masters are here, and returns what each virtual host has in them. all is false if
+// idle queues were left out.
+func (r *Recorder) recordQueues(
+	now int64, serving []string, p *queueSampler, add addSample,
+) (lengths backlogs, all bool) {
+	if len(serving) == 0 {
+		*p = queueSampler{}
+		return backlogs{}, true
+	}
+	here := p.active
+	if all = now >= p.next || !slices.Equal(serving, p.serving); all {
+		*p = queueSampler{serving: serving, idle: backlogs{}}
+		here = r.mastersHere(now, p)
+	}
+	lengths = maps.Clone(p.idle)
+	measured := map[*state.Queue]bool{}
+	_, _ = r.n.Masters.Figures(r.ctx, here, func(q *state.Queue, f info.Figures) error {
+		// what does not answer has no sample
+		if !f.Known {
+			return nil
+		}
+		measured[q] = true
+		held := backlog{ready: int64(f.MessagesReady), unacknowledged: int64(f.MessagesUnacknowledged)}
+		add(admin.SeriesQueue, q.Vhost, q.Name, f.MessageStats, held.ready, held.unacknowledged)
+		switch lengths.add(q.Vhost, held); {
+		case !all:
+		case slices.ContainsFunc(f.MessageStats.Rates, func(rate float64) bool { return rate > 0 }):
+			p.active = append(p.active, q)
+		default:
+			p.idle.add(q.Vhost, held)
+		}
+		return nil
+	})
+	for _, q := range here {
+		if measured[q] || !r.exists(keyOf(q)) {
+			continue
+		}
+		r.miss(now, q, lengths)
+		if all {
+			p.active = append(p.active, q)
+		}
+	}
+	return lengths, all
+}
+
+func keyOf(q *state.Queue) series.Key {
+	return series.Key{Kind: admin.SeriesQueue, VHost: q.Vhost, Name: q.Name}
+}
+
+func (r *Recorder) miss(now int64, q *state.Queue, in backlogs) {
+	r.past.Series.Miss(now, keyOf(q))
+	in.add(q.Vhost, backlog{unknown: 1})
+}
+
+// mastersHere returns the queues whose masters are on this node, and plans the sampler's rounds. The first node that
+// serves also notes the queues that are down, so that each is counted once.
+func (r *Recorder) mastersHere(now int64, p *queueSampler) (here []*state.Queue) {
+	var queues []*state.Queue
+	r.n.View(func(s *state.State) { queues = s.Queues() })
+	for _, q := range queues {
+		switch running := q.Status == state.QueueRunning && slices.Contains(p.serving, q.Master); {
+		case running && q.Master == r.cfg.Node:
+			here = append(here, q)
+		case !running && p.serving[0] == r.cfg.Node:
+			r.miss(now, q, p.idle)
+		}
+	}
+	// All nodes sample all queues in the same rounds, so that one which has moved is counted once.
+	period := series.Tiers()[0].Step.Milliseconds() * int64(1+min(len(queues)/queuesPerRound, maxSkippedRounds))
+	p.next = now - now%period + period
+	return here
+}

@@ -18,7 +18,7 @@ export GO
 export GOFLAGS := -trimpath $(GOFLAGS)
 
 .PHONY: build version install uninstall packages packages-test manifests help run test ci-test race race-broker lint lint-go lint-scripts fmt docs record-names api-check clean soak \
-	simulate simulate-fixed simulate-scenarios simulate-coverage replay shrink upgrade-test bench bench-growth bench-full bench-mqtt bench-parts console-test \
+	simulate simulate-fixed simulate-scenarios simulate-coverage replay shrink upgrade-test bench bench-growth bench-full bench-amqp10 bench-mqtt bench-parts console-test \
 	compare compare-generated compare-adopt compare-adopt-large compare-ctl compare-amqp compare-frameworks compare-streams compare-stomp compare-mqtt compare-amqp091 compare-prometheus compare-management
 
 BUILD = $(GO) build -ldflags '$(LDFLAGS)' -o bin/warren ./ctl/warren
@@ -57,6 +57,8 @@ test: build ## run the fast tests, which need nothing but Go
 ci-test: ## run the slower tests with real processes (build tag ci)
 	.ci/need /usr/sbin/slapd=slapd stomp=python3-stomp mosquitto_sub=mosquitto-clients promtool=prometheus /usr/sbin/haproxy=haproxy
 	/usr/bin/python3 -c "import pika" 2>/dev/null || .ci/need pika=python3-pika
+	/usr/bin/python3 -c "import proton" 2>/dev/null || .ci/need proton=python3-qpid-proton,libsasl2-modules
+	.ci/need node=nodejs npm
 	.ci/tagged ci -vet=off -timeout 30m
 
 # The detector makes every process wait a second when it exits, and tests time the command line tools.
@@ -214,6 +216,9 @@ compare-mqtt: build ## adopt the sessions of devices from RabbitMQ, and give the
 
 compare-stomp: build ## adopt a durable subscription from RabbitMQ, and measure STOMP with receipts beside it
 	$(GO) test -tags compare -timeout 1h -count=1 -v -run 'TestSTOMP(Adoption|Figures)' ./integration
+
+bench-amqp10: build ## measure AMQP 1.0 beside a quorum queue of RabbitMQ 4.2.5
+	$(GO) test -tags compare -timeout 1h -count=1 -v -run TestAMQP10Figures ./integration
 
 bench-mqtt: build ## measure MQTT beside RabbitMQ and Mosquitto (ALONE=1: without them)
 	.ci/need /usr/sbin/mosquitto=mosquitto

@@ -35,6 +35,8 @@ func (s *clients) start(seeds *rand.Rand) {
 		publish := s.publish
 		if r.STOMP {
 			publish = s.sendFrames
+		} else if r.AMQP10 {
+			publish = s.transfer
 		}
 		s.senders.Go(func() { publish(fmt.Sprint("p", i), r, rng) })
 		if r.Latecomer != "" {
@@ -54,6 +56,8 @@ func (s *clients) serve(q *Queue, rng *rand.Rand) {
 	case q.Bridged:
 	case q.STOMP:
 		s.subscribe(q, rng)
+	case q.AMQP10:
+		s.receive(q, rng)
 	case q.Stream:
 		s.readStream(q, rng)
 	case q.SingleActive:

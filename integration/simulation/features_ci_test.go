@@ -11,7 +11,7 @@ import (
 
 // TestFeatureHistories plays histories that have only one of the named routes, so that faults meet it often.
 func TestFeatureHistories(t *testing.T) {
-	for _, r := range slices.Concat(newer.Routes, bridged.Routes, spoken.Routes) {
+	for _, r := range slices.Concat(newer.Routes, bridged.Routes, spoken.Routes, linked.Routes) {
 		if r.Name != "" {
 			t.Run(r.Name, func(t *testing.T) { playSeeds(t, plot{kind: queuesKind, nodes: 3, faults: 6, only: r.Name}, 1) })
 		}

@@ -75,7 +75,7 @@ func (s *Span) UnmarshalText(text []byte) error {
 
 func seeded(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 4)) }
 
-func everyRoute() *Topology { return topology.with(&newer).with(&bridged).with(&spoken) }
+func everyRoute() *Topology { return topology.with(&newer).with(&bridged).with(&spoken).with(&linked) }
 
 // fault is the zero value if there is none of that name.
 func (s Strike) fault() Fault {

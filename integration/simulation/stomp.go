@@ -45,30 +45,40 @@ func (c watchedConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// speak runs one STOMP connection after the other, each to another node, until ctx ends.
-func (s *clients) speak(ctx context.Context, rng *rand.Rand, use func(context.Context, *stomptest.Client)) {
+// dialInTurn runs one connection to a port after the other, each to another node, until ctx ends.
+func (s *clients) dialInTurn(ctx context.Context, rng *rand.Rand, port int, use func(life context.Context, nc net.Conn)) {
 	for ctx.Err() == nil {
 		dialling, cancel := context.WithTimeout(ctx, 5*time.Second)
-		nc, err := s.c.client.Dial(dialling, "tcp", fmt.Sprint(oneOf(rng, s.c.Nodes...).Machine.Name, ":", stompPort))
+		nc, err := s.c.client.Dial(dialling, "tcp", fmt.Sprint(oneOf(rng, s.c.Nodes...).Machine.Name, ":", port))
 		cancel()
 		if err == nil {
 			life, end := context.WithCancel(ctx)
-			c := stomptest.New(watchedConn{nc, end})
-			var beating sync.WaitGroup
-			if _, err := c.LogIn(ctx, "heart-beat", "7000,10000"); err == nil {
-				beating.Go(func() {
-					for sleep(life, 5*time.Second) == nil && c.Beat() == nil {
-					}
-					_ = nc.SetWriteDeadline(time.Now().Add(2 * time.Second)) // it is closed next anyway
-				})
-				use(life, c)
-			}
+			use(life, watchedConn{nc, end})
 			end()
-			_ = c.Close() // the broker may have done so
-			beating.Wait()
+			_ = nc.Close() // either side may have done so
 		}
 		_ = sleep(ctx, time.Duration(100+rng.IntN(400))*time.Millisecond)
 	}
+}
+
+// speak is dialInTurn for a client of STOMP that has logged in.
+func (s *clients) speak(ctx context.Context, rng *rand.Rand, use func(context.Context, *stomptest.Client)) {
+	s.dialInTurn(ctx, rng, stompPort, func(life context.Context, nc net.Conn) {
+		life, end := context.WithCancel(life)
+		c := stomptest.New(nc)
+		var beating sync.WaitGroup
+		if _, err := c.LogIn(ctx, "heart-beat", "7000,10000"); err == nil {
+			beating.Go(func() {
+				for sleep(life, 5*time.Second) == nil && c.Beat() == nil {
+				}
+				_ = nc.SetWriteDeadline(time.Now().Add(2 * time.Second)) // it is closed next anyway
+			})
+			use(life, c)
+		}
+		end()
+		_ = c.Close() // the broker may have done so
+		beating.Wait()
+	})
 }
 
 // sendFrames is publish for STOMP. Each message's receipt is its number.

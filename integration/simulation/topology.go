@@ -27,7 +27,7 @@ type Route struct {
 	Transactions  bool          // instead of confirms
 	Transient     bool          // its messages; the queues must keep them all the same
 	Delay         time.Duration // for which the exchange holds messages back, if it is not 0
-	STOMP         bool          // its publisher speaks that
+	STOMP, AMQP10 bool          // its publisher speaks that
 	// Far routes begin in the far cluster.
 	Far bool
 	// Via are the queues from which a bridge moves the messages to Queues. Setup makes the bridge; it may be repeated.
@@ -58,8 +58,8 @@ type Queue struct {
 	Stream bool
 	// Room is how many messages it takes before it refuses more, if it is not 0. No client publishes to it.
 	Room int
-	// STOMP is what its consumer speaks.
-	STOMP bool
+	// STOMP or AMQP10 is what its consumer speaks.
+	STOMP, AMQP10 bool
 	// Far queues are in the far cluster.
 	Far bool
 	// Bridged queues have a bridge as their only consumer.

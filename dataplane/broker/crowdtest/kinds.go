@@ -6,6 +6,7 @@ import (
 	"net"
 	"time"
 
+	azure "github.com/Azure/go-amqp"
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/mqtt/mqtttest"
@@ -29,6 +30,7 @@ var Kinds = []Kind{
 	{Name: "get", before: backlog("classic"), join: (*member).get},
 	{Name: "globalprefetch", before: (*Crowd).pairsOfQueues, join: (*member).consumePair},
 	{Name: "history", before: (*Crowd).history, join: (*member).bindToHistory},
+	{Name: "amqp10", before: backlog("classic"), join: (*member).attach},
 	{Name: "stomp", before: backlog("classic"), join: subscribeSTOMP(STOMP)},
 	{Name: "webstomp", before: backlog("classic"), join: subscribeSTOMP(WebSTOMP)},
 	{Name: "mqtt0", before: nothing, join: subscribeMQTT(MQTT, 0, 1), live: true},
@@ -266,4 +268,29 @@ func subscribeMQTT(p Port, qos byte, messages int) func(*member, context.Context
 		_, err = c.Ask(ctx, subscribe, packet.SubAck)
 		return err
 	}
+}
+
+// attach is consume for AMQP 1.0.
+func (m *member) attach(ctx context.Context) error {
+	nc, err := m.dial(AMQP)
+	if err != nil {
+		return err
+	}
+	conn, err := azure.NewConn(ctx, nc, &azure.ConnOptions{SASLType: azure.SASLTypePlain("guest", "guest")})
+	if err != nil {
+		return err
+	}
+	session, err := conn.NewSession(ctx, nil)
+	if err != nil {
+		return err
+	}
+	receiver, err := session.NewReceiver(ctx, "/queues/"+m.topic, nil)
+	m.receive = func(ctx context.Context) error {
+		d, err := receiver.Receive(ctx, nil)
+		if err != nil {
+			return err
+		}
+		return m.check(d.GetData(), !d.Header.FirstAcquirer)
+	}
+	return err
 }

@@ -28,7 +28,7 @@ func TestBackupOfChosenVirtualHosts(t *testing.T) {
 	c.Ctl(1, "purge_queue", "-p", "second", "q")
 	c.Ctl(1, "set_policy", "-p", "second", "placed", "^changed", `{"max-length":1}`)
 	p.says(p.shell(c, "warren backup restore -n rabbit@host1 /backup/some --map-node rabbit@old=rabbit@host1", 0),
-		"queue \"q\" in vhost \"first\": 1 messages\n  report: 1 in the backup, 1 restored\n", "Restored 2 messages", "differs from the backup, and stays as it is")
+		"queue \"q\" in vhost \"first\": 1 messages\n  account: 1 in the backup, 1 restored\n", "Restored 2 messages", "differs from the backup, and stays as it is")
 	p.says(c.Ctl(1, "list_policies", "-p", "first"), `"ha-params":["`+c.Name(1)+`"]`)
 	p.says(c.Ctl(1, "list_policies", "-p", "second"), "^changed")
 	if listed := c.Ctl(1, "list_vhosts"); strings.Contains(listed, "left-out") {

@@ -241,7 +241,7 @@ func (c *backupCall) sayAccount(r *backup.Restored, restored string) (all backup
 	}
 	for _, q := range r.Queues {
 		c.say("%s: %d messages", q.Name, q.Messages) // scripts read this line
-		c.say("  report: %s", accountText(q, restored))
+		c.say("  account: %s", accountText(q, restored))
 		all.InBackup += q.InBackup
 		all.Messages += q.Messages
 		all.Consumed += q.Consumed

@@ -142,7 +142,7 @@ func diagnosisText(d admin.Diagnosis) string {
 		line("%s: %s (%s)", strings.ToUpper(f.Severity), f.Summary, f.Kind)
 		subjects(f)
 		line("  Cause: %s", f.Cause)
-		line("  Fix:   %s", f.Cure)
+		line("  Cure:  %s", f.Cure)
 		line("  Run:   %s", f.Command)
 		for _, follower := range doctor.Followers(d.Findings, i) {
 			line("  Also:  %s (%s)", follower.Summary, follower.Kind)

@@ -51,7 +51,7 @@ func salvageCommand() command {
 		check:   checkSalvage,
 		banner: func(c *call) []string {
 			if len(c.args) == 0 {
-				return []string{fmt.Sprintf("Listing quarantined messages on node %s ...", c.node)}
+				return []string{fmt.Sprintf("Listing set-aside messages on node %s ...", c.node)}
 			}
 			return []string{fmt.Sprintf("Republishing set %s on node %s ...", c.args[0], c.node)}
 		},

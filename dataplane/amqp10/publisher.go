@@ -3,6 +3,7 @@ package amqp10
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"sync/atomic"
 
 	"warren/dataplane/amqp10/wire"
@@ -300,11 +301,10 @@ func (l *publisher) route(t *wire.Transfer, m *wire.Message) error {
 	case err != nil || t.Settled:
 	case !s.inbox.returned:
 		p.unconfirmed[seq] = unconfirmed{l, t.DeliveryID.Value}
+	case l.queue != "" && !strings.HasPrefix(l.queue, door.DirectReplyTo):
+		return wire.Errorf(wire.ResourceDeleted, "queue '%s' was deleted", l.queue)
 	default:
 		l.answer(t.DeliveryID.Value, 1, wire.Outcome{State: wire.KindReleased})
-		if l.queue != "" {
-			return wire.Errorf(wire.ResourceDeleted, "queue '%s' was deleted", l.queue)
-		}
 	}
 	return err
 }

@@ -45,10 +45,7 @@ func (f *Filter) takes(m *message.Message) bool {
 		return true
 	}
 	value, has := property.Header(m.Properties, FilterHeader).(string)
-	if !has {
-		return f.Unfiltered
-	}
-	return slices.Contains(f.Values, value)
+	return f.Unfiltered && value == "" || has && slices.Contains(f.Values, value) // as in RabbitMQ, an empty value is none
 }
 
 // Record is one message of a stream.

@@ -32,7 +32,6 @@ type conn struct {
 	nc     *door.Meter
 	log    *slog.Logger
 	info   *door.ConnectionInfo
-	local  *door.User
 	ctx    context.Context
 	limits *door.Config
 
@@ -79,7 +78,7 @@ type capabilities struct {
 
 func newConn(s *Server, client *door.Client) *conn {
 	return &conn{
-		srv: s, client: client, nc: client.Socket, log: client.Log, info: &client.Info, local: client.Local, ctx: client.Context,
+		srv: s, client: client, nc: client.Socket, log: client.Log, info: &client.Info, ctx: client.Context,
 		limits: client.Limits(), channels: make(map[uint16]*slot), stopping: make(chan struct{}), ended: make(chan struct{}, 1),
 	}
 }
@@ -208,7 +207,7 @@ func (c *conn) Serve() {
 	_ = c.nc.SetWriteDeadline(time.Now().Add(c.limits.CloseTimeout)) // only fails if it is closed anyway
 	writing.Wait()
 	c.client.ReturnTicket()
-	if errors.Is(err, errClosed) && c.local == nil {
+	if errors.Is(err, errClosed) && c.client.Local == nil {
 		c.awaitHangUp()
 	}
 }

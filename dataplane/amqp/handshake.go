@@ -225,7 +225,7 @@ func (c *conn) tune() error {
 		return err
 	}
 	c.info.FrameMax, c.info.ChannelMax, c.info.HeartbeatSeconds = ok.FrameMax, ok.ChannelMax, ok.Heartbeat
-	if c.fr.Max = ok.FrameMax; c.local != nil && c.info.Resends() { // it carries what another broker has accepted
+	if c.fr.Max = ok.FrameMax; c.client.Local != nil && c.info.Resends() { // it carries what another broker has accepted
 		c.fr.Max = max(c.fr.Max, codec.LargestFrame)
 	}
 	return nil

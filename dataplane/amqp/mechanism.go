@@ -16,7 +16,7 @@ const (
 
 // mechanisms are those that this client is offered: EXTERNAL needs TLS.
 func (c *conn) mechanisms() []string {
-	if c.local != nil {
+	if c.client.Local != nil {
 		return []string{external}
 	}
 	all := c.srv.cfg.Mechanisms

@@ -25,7 +25,7 @@ type far struct {
 // openFar logs in at the other broker as the client did here. The error is an *Error.
 func (c *conn) openFar() (err error) {
 	switch vhost := c.info.VHost; {
-	case c.local != nil:
+	case c.client.Local != nil:
 		return door.Errorf(door.NotAllowed, "vhost '%s' is served by the old cluster: see warren adopt status", vhost)
 	case c.info.Mechanism == external:
 		return door.Errorf(door.NotAllowed, "vhost '%s' is served by the old cluster, and a login by certificate cannot be passed on", vhost)

@@ -95,6 +95,7 @@ func exchangeTypes() []feature {
 		{"topic", "AMQP topic exchange, as per the AMQP specification", true},
 		{"x-consistent-hash", "Consistent Hashing Exchange", true},
 		{"x-delayed-message", "Holds messages back for the time in their x-delay header", true},
+		{"x-local-random", "Routes each message to one queue whose master is on the publisher's node", true},
 		{"x-random", "Routes each message to one binding, chosen at random", true},
 		{"x-recent-history", "A fanout exchange that gives new bindings its last messages", true},
 	}

@@ -215,3 +215,21 @@ func TestSettingsReachClients(t *testing.T) {
 		fails(t, err, "403")
 	})
 }
+
+func TestLocalRandomFollowsTheMasters(t *testing.T) {
+	inCluster(t, 3, "", func(t *testing.T, n []*member) {
+		c := n[0].client().declare("ha", nil)
+		n[0].awaitMirrors("ha", 2)
+		check(t, c.ExchangeDeclare("near", "x-local-random", true, false, false, false, nil))
+		check(t, c.QueueBind("ha", "", "near", false, nil))
+		for len(n) > 1 {
+			for _, m := range n {
+				check(t, m.client().Publish("near", "", false, false, rabbit.Publishing{Body: []byte(m.config.Node)}))
+			}
+			time.Sleep(time.Second)
+			n[1].client().empties("ha", n[1].queue("ha").Master)
+			stopAll(n[0])
+			n = n[1:]
+		}
+	})
+}

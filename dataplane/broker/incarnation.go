@@ -81,6 +81,7 @@ func newIncarnation(n *Node, again bool) *incarnation {
 	n.meta.LimitQueues(n.cfg.Replication.MaxQueues())
 	n.meta.LimitSessions(n.cfg.MQTT.SessionLimit)
 	inc.routes = routing.New(inc.log)
+	inc.routes.Node = inc.self.Name
 	host := inc.hostConfig(again)
 	if n.cfg.Replication.KeepSlowMirrors {
 		host.ReplaceLeader = nil

@@ -12,12 +12,14 @@ const (
 	ConsistentHash = "x-consistent-hash"
 	// Random is a plugin's, too: each message goes to one of the bindings, whatever their keys are (Scratch.Pick).
 	Random = "x-random"
+	// LocalRandom is Random among the queues that Message.Local names. RabbitMQ has it since 4.0.
+	LocalRandom = "x-local-random"
 )
 
 // ValidType tells whether Declare knows the exchange type.
 func ValidType(typ string) bool {
 	switch typ {
-	case Direct, Fanout, Topic, Headers, ConsistentHash, Random, Delayed, History:
+	case Direct, Fanout, Topic, Headers, ConsistentHash, Random, LocalRandom, Delayed, History:
 		return true
 	}
 	return false
@@ -58,6 +60,8 @@ type Message struct {
 	Headers func() map[string]any
 	// Property gives message_id, correlation_id or timestamp as text, "" if it is not there.
 	Property func(name string) string
+	// Local reports whether a queue's master is on the node that routes the message; nil: none is.
+	Local func(queue string) bool
 }
 
 // UnknownExchangeError is what Declare, Bind and Route return for an exchange that the table does not hold.

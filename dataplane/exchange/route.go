@@ -123,6 +123,8 @@ func (e *entry) route(s *Scratch, m *Message) bool {
 			s.addTarget(e.all.list[s.Pick%uint64(n)].target)
 		}
 		return e.all.len() > 0
+	case LocalRandom:
+		return e.routeLocally(s, m)
 	case ConsistentHash:
 		return e.routeHash(s, m)
 	case Headers:
@@ -133,6 +135,19 @@ func (e *entry) route(s *Scratch, m *Message) bool {
 		found = e.routeKey(s, key) || found
 	}
 	return found
+}
+
+func (e *entry) routeLocally(s *Scratch, m *Message) bool {
+	local := make([]string, 0, smallSet)
+	for _, to := range e.all.list {
+		if !to.toExchange && m.Local != nil && m.Local(to.name) {
+			local = append(local, to.name)
+		}
+	}
+	if len(local) > 0 {
+		s.add(local[s.Pick%uint64(len(local))])
+	}
+	return len(local) > 0
 }
 
 func (e *entry) routeKey(s *Scratch, key string) bool {

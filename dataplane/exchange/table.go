@@ -74,7 +74,7 @@ func (t *Table) Bind(b Binding) error {
 	}
 	e.bindings[id] = b
 	switch e.Type {
-	case Fanout, Random, History:
+	case Fanout, Random, LocalRandom, History:
 		e.all.add(id.to)
 	case Direct:
 		if e.direct[b.Key] == nil {
@@ -110,7 +110,7 @@ func (t *Table) Unbind(b Binding) bool {
 	}
 	delete(e.bindings, id)
 	switch e.Type {
-	case Fanout, Random, History:
+	case Fanout, Random, LocalRandom, History:
 		e.all.remove(id.to)
 	case Direct:
 		to := e.direct[b.Key]

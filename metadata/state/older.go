@@ -22,6 +22,9 @@ func FeatureOf(cmd Command) string {
 	if x, ok := cmd.(*DeclareExchange); ok && (x.Type == DelayedExchange || x.Type == "x-random") {
 		return FeatureImport // an older node could not route through it
 	}
+	if x, ok := cmd.(*DeclareExchange); ok && x.Type == "x-local-random" {
+		return FeatureRelease4
+	}
 	if x, ok := cmd.(*DeclareExchange); ok && x.Type == HistoryExchange {
 		return FeatureAdoption
 	}

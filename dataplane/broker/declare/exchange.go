@@ -51,7 +51,7 @@ func checkExchange(vhost string, d door.ExchangeDeclare) error {
 		if !isName || state.OwnQueue(d.Name, inner) != "" {
 			return door.Errorf(door.PreconditionFailed, "Invalid argument, 'x-delayed-type' must be an existing exchange type")
 		}
-		if !exchange.ValidType(inner) {
+		if !exchange.ValidType(inner) || inner == exchange.LocalRandom {
 			return door.Errorf(door.PreconditionFailed, "unknown exchange type '%s'", inner)
 		}
 		d.Type = inner
@@ -91,6 +91,10 @@ func CheckBinding(exchangeType string, b door.Binding) error {
 	switch exchangeType {
 	case exchange.ConsistentHash:
 		fault = weightFault(b.RoutingKey)
+	case exchange.LocalRandom:
+		if b.RoutingKey != "" {
+			fault = fmt.Sprintf("Non empty binding '%s' key not permitted", b.RoutingKey)
+		}
 	case "headers":
 		fault = matchFault(b.Arguments)
 	}

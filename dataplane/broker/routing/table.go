@@ -21,7 +21,9 @@ import (
 // Table holds what routing needs of the metadata. All methods may be called from any goroutine; Reload and Apply in the order of the
 // metadata's log.
 type Table struct {
-	log *slog.Logger
+	// Node is the name of the node that routes. It is set before the first use.
+	Node string
+	log  *slog.Logger
 
 	mu     sync.RWMutex
 	vhosts map[string]*vhost
@@ -229,7 +231,7 @@ func (t *Table) Route(vhost string, m *message.Message, s *exchange.Scratch, eac
 	if m.Exchange == "" { // a shovel passes these headers on, and would feed its own queue without end
 		more = slices.DeleteFunc(more, IsBridgeQueue)
 	}
-	return v.route(m, more, s, each)
+	return v.route(t.Node, m, more, s, each)
 }
 
 // leadsTo says whether routing from an exchange may end in a queue. Only its exchange puts messages into a holding queue. The subscribers
@@ -245,13 +247,16 @@ func IsBridgeQueue(name string) bool {
 }
 
 // route goes through exchanges and bindings; more are the keys of the message beside its routing key.
-func (v *vhost) route(m *message.Message, more []string, s *exchange.Scratch, each func(*state.Queue)) error {
+func (v *vhost) route(node string, m *message.Message, more []string, s *exchange.Scratch, each func(*state.Queue)) error {
 	var unreadable error
 	names, err := v.table.Route(s, exchange.Message{Exchange: m.Exchange, Key: m.RoutingKey, More: more, Headers: func() map[string]any {
 		t, err := property.HeadersOf(m.Properties)
 		unreadable = err
 		return t
-	}, Property: func(name string) string { return propertyOf(m, name) }})
+	}, Property: func(name string) string { return propertyOf(m, name) }, Local: func(queue string) bool {
+		q := v.queues[queue]
+		return q != nil && q.Master == node && q.Status != state.QueueDown
+	}})
 	if err != nil {
 		return err
 	}

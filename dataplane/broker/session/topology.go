@@ -121,6 +121,9 @@ func (c *topology) bind(ctx context.Context, b door.Binding, kind state.Kind) er
 	if err := declare.CheckBinding(source.Type, b); err != nil {
 		return cmp.Or(c.missingDestination(b.Destination, kind), err) // in RabbitMQ's order
 	}
+	if kind == state.KindExchange && source.Type == exchange.LocalRandom {
+		return door.Errorf(door.PreconditionFailed, "only queues can be bound to an exchange of the type %s", source.Type)
+	}
 	if kind == state.KindQueue && state.IsHoldingQueue(b.Destination) {
 		c.service.cfg.Log.Warn("binding has no effect", "queue", b.Destination, "vhost", c.vhost, "reason", "no binding leads to Warren's own queues")
 	}

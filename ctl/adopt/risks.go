@@ -149,8 +149,9 @@ func (e estate) findings() (all []finding) {
 	add("", "the history of exchanges starts empty", e.exchanges(func(_, kind string) bool { return kind == exchange.History }))
 	add("", "logins by certificate cannot be passed through; stop these clients for the switch",
 		pick(e.clients, func(c client) (string, bool) { return c.Name, c.Mechanism == "EXTERNAL" }))
-	add("", e.fateOfSTOMPClients(), e.speaking("STOMP"))
-	add("", "Warren does not speak the protocol of these clients, so they cannot follow the switch", e.speaking("AMQP 1", "stream"))
+	add("", e.fateOfClients("STOMP", "queues and durable subscriptions"), e.speaking("STOMP"))
+	add("", e.fateOfClients("AMQP 1.0", "queues"), e.speaking("AMQP 1"))
+	add("", "Warren does not speak the protocol of these clients, so they cannot follow the switch", e.speaking("stream"))
 	e.deviceFindings(add)
 	add("", "shovels with src-delete-after begin their count again", pick(e.links, func(l link) (string, bool) { return l.Name, l.counts() }))
 	add("", "shovels and federation upstreams move with the virtual host", pick(e.links, func(l link) (string, bool) { return l.Name, true }))
@@ -194,12 +195,12 @@ func (e estate) speaking(protocols ...string) []string {
 	return pick(e.clients, func(c client) (string, bool) { return c.label() + " (" + c.Protocol + ")", c.speaks(protocols...) })
 }
 
-func (e estate) fateOfSTOMPClients() string {
+func (e estate) fateOfClients(protocol, kept string) string {
 	if e.back {
-		return "STOMP clients are closed and cannot be passed through; point them to the old cluster afterwards"
+		return protocol + " clients are closed and cannot be passed through; point them to the old cluster afterwards"
 	}
-	return "STOMP clients cannot be passed through, and Warren refuses them until the switch; stop them for it, and they find " +
-		"their queues and durable subscriptions at Warren's STOMP port afterwards"
+	return protocol + " clients cannot be passed through, and Warren refuses them until the switch; stop them for it, " +
+		"and they find their " + kept + " at Warren's " + protocol + " port afterwards"
 }
 
 func (e estate) fateOfStreamShovels() string {

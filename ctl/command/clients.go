@@ -21,7 +21,7 @@ const groupOperations = "Operations"
 func clientCommands() []command {
 	return []command{
 		listChannelsCommand(), listConnectionsCommand(), listConsumersCommand(), closeAllConnectionsCommand(),
-		closeAllUserConnectionsCommand(), closeConnectionCommand(), listSTOMPCommand(),
+		closeAllUserConnectionsCommand(), closeConnectionCommand(), listAMQP10Command(), listSTOMPCommand(),
 		listMQTTCommand(), listWebMQTTCommand(), decommissionMQTTCommand(), listRetainedCommand(), deleteRetainedCommand(),
 	}
 }
@@ -94,6 +94,9 @@ func connectionColumns() []column[info.Connection] {
 			if name, version, ok := mqttVersion(x); ok {
 				return format.Tuple{format.Atom(name), version}
 			}
+			if x.Protocol == info.ProtocolAMQP10 {
+				return format.Version{1, 0}
+			}
 			if x.Protocol != "" {
 				return x.Protocol
 			}
@@ -106,6 +109,7 @@ func connectionColumns() []column[info.Connection] {
 		fixed("frame_max", func(x x) any { return x.FrameMax }),
 		fixed("channel_max", func(x x) any { return x.ChannelMax }),
 		fixed("client_properties", func(x x) any { return argumentTable(x.Properties) }),
+		fixed("container_id", func(x x) any { return x.Details.Get("container_id").Text }),
 		fixed("connected_at", func(x x) any { return x.ConnectedAt }),
 		fixed("recv_oct", func(x x) any { return x.Received }),
 		fixed("recv_cnt", func(x x) any { return x.Reads }),

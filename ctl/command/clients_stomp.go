@@ -49,7 +49,7 @@ func listSTOMPCommand() command {
 	}.command()
 }
 
-// protocolListing is a command that lists the connections of some plugins.
+// protocolListing is a command that lists the connections of some plugins, or of a protocol that needs none.
 type protocolListing struct {
 	name, protocol, title, summary string
 	plugins, standard              []string
@@ -75,13 +75,13 @@ func (l protocolListing) run(ctx context.Context, c *call, node Client) error {
 	return streamed(c, l.columns(), shown, func(row func(info.Connection) error) error {
 		found := false
 		err := admin.ListConnections.Each(ctx, node, admin.None{}, func(conn info.Connection) error {
-			if !slices.Contains(l.plugins, info.PluginOf(conn.Protocol)) {
+			if conn.Protocol != l.protocol && !slices.Contains(l.plugins, info.PluginOf(conn.Protocol)) {
 				return nil
 			}
 			found = true
 			return row(conn)
 		})
-		if err != nil || found {
+		if err != nil || found || l.plugins == nil {
 			return err
 		}
 		return c.requireProtocol(ctx, node, l.protocol)

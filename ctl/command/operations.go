@@ -219,7 +219,6 @@ func foreignCommands() (all []command) {
 	for _, family := range []struct {
 		tool, names, why string
 	}{
-		{toolCtl, "list_amqp10_connections", "Warren speaks AMQP 0-9-1, MQTT and STOMP only; list_connections shows its clients"},
 		{toolCtl, "add_signing_key add_uaa_key", "signing keys are configured by auth_oauth2.signing_keys.NAME"},
 		{toolCtl, "force_standalone_khepri_boot", "Warren has no Khepri; 'warren recover' starts a node without its lost peers"},
 		{toolDiagnostics, "coordinator_status", "Warren has no stream coordinator; see metadata_store_status"},

@@ -122,19 +122,15 @@ func enabledPluginsFile(configFile string, env Env) string {
 }
 
 func whyNoPlugin(name string) string {
-	for _, p := range []struct{ part, protocol string }{
-		{"amqp1_0", "AMQP 1.0"}, {"rabbitmq_stream", "the stream protocol"},
-	} {
-		if strings.Contains(name, p.part) {
-			return fmt.Sprintf("Warren speaks AMQP 0-9-1, MQTT and STOMP only, so clients of %s cannot connect", p.protocol)
-		}
+	if strings.Contains(name, "rabbitmq_stream") {
+		return "Warren speaks AMQP, MQTT and STOMP only, so clients of the stream protocol cannot connect"
 	}
 	return "Warren has no plugins, and this function is not built in"
 }
 
 // usualPlugins are those that count as explicitly enabled until rabbitmq-plugins changes the list.
 func usualPlugins() []string {
-	return slices.DeleteFunc(info.Plugins(), func(name string) bool { return name == eventPlugin })
+	return slices.DeleteFunc(info.Plugins(), func(name string) bool { return name == eventPlugin || name == info.PluginAMQP10 })
 }
 
 // switchEventExchange creates or deletes the event exchange through the node. If that does not run, the list of plugins is enough.

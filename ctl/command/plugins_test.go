@@ -33,11 +33,13 @@ func TestPlugins(t *testing.T) {
 		{[]string{"list", "prometheus"}, exitOK, "[E*] rabbitmq_prometheus " + Version + "\n", ""},
 		{[]string{"list", "("}, exitUsage, "", "not a regular expression"},
 		{[]string{"is_enabled", "rabbitmq_management"}, exitOK, "Plugin rabbitmq_management is enabled on node rmq1@localhost\n", ""},
-		{[]string{"is_enabled", "rabbitmq_management", "rabbitmq_amqp1_0"}, exitUnavailable, "", "plugin rabbitmq_amqp1_0 is not enabled"},
+		{[]string{"is_enabled", "rabbitmq_management", "rabbitmq_stream"}, exitUnavailable, "", "plugin rabbitmq_stream is not enabled"},
 		{[]string{"enable", "rabbitmq_management", "--offline"}, exitOK, "Plugin configuration unchanged.\n", ""},
-		{[]string{"enable", "rabbitmq_amqp1_0"}, exitSoftware, "", "the function of rabbitmq_amqp1_0 is not built in"},
-		{[]string{"enable"}, exitUsage, "", "name a plugin"},
+		{[]string{"enable", "rabbitmq_stream"}, exitSoftware, "", "the function of rabbitmq_stream is not built in"},
 		{[]string{"disable", "rabbitmq_amqp1_0"}, exitOK, "Plugin configuration unchanged.\n", ""},
+		{[]string{"is_enabled", "rabbitmq_amqp1_0"}, exitOK, "Plugin rabbitmq_amqp1_0 is enabled on node rmq1@localhost\n", ""},
+		{[]string{"enable"}, exitUsage, "", "name a plugin"},
+		{[]string{"disable", "rabbitmq_stream"}, exitOK, "Plugin configuration unchanged.\n", ""},
 	} {
 		s.run(append([]string{"rabbitmq-plugins", "-q"}, c.args...)...).want(t, c.status, c.stdout, c.stderr)
 	}
@@ -67,14 +69,14 @@ func TestExplicitPlugins(t *testing.T) {
 
 func TestEnabledPluginsFile(t *testing.T) {
 	dir := t.TempDir()
-	text := "% was: rabbitmq_stomp\r\n[rabbitmq_management, rabbitmq_prometheus,\r\n rabbitmq_amqp1_0, 'rabbitmq_event_exchange'," +
-		"rabbitmq_message_timestamp]."
+	text := "% was: rabbitmq_stomp\r\n[rabbitmq_management, rabbitmq_prometheus,\r\n rabbitmq_stream, 'rabbitmq_event_exchange'," +
+		"rabbitmq_amqp1_0,rabbitmq_message_timestamp]."
 	if err := os.WriteFile(filepath.Join(dir, "enabled_plugins"), []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	node := &launch.Config{ConfigFile: filepath.Join(dir, "rabbitmq.conf"), Config: config.Default()}
 	warnings, err := readEnabledPlugins(node, Env{Getenv: func(string) string { return "" }})
-	if err != nil || len(warnings) != 1 || !strings.Contains(warnings[0].Text, "clients of AMQP 1.0 cannot connect") || !node.Config.EventExchange {
+	if err != nil || len(warnings) != 1 || !strings.Contains(warnings[0].Text, "clients of the stream protocol cannot connect") || !node.Config.EventExchange {
 		t.Errorf("warnings %v, event exchange %t, error %v", warnings, node.Config.EventExchange, err)
 	}
 	if stamps := node.Config.Stamps; !stamps.Time.On || stamps.Node.On {

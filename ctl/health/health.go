@@ -43,7 +43,7 @@ func Alarms(ctx context.Context, node admin.Node, of string) ([]info.NodeText, a
 
 // protocolAliases are other names of the protocols of listeners.
 var protocolAliases = map[string][]string{
-	"amqp":             {"amqp09", "amqp091", "amqp0.9.1", "amqp0-9-1", "amqp0_9_1", "amqp_0_9_1"},
+	"amqp":             {"amqp09", "amqp091", "amqp0.9.1", "amqp0-9-1", "amqp0_9_1", "amqp_0_9_1", "amqp10", "amqp1.0"},
 	"amqp/ssl":         {"amqps", "amqp091s"},
 	"http":             {"http1", "http1.1", "http_api", "management", "management_ui", "ui"},
 	"http/prometheus":  {"prometheus"},

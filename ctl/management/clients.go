@@ -13,11 +13,12 @@ import (
 // connection is a client's connection.
 type connection struct {
 	info.Connection
-	Name     string `json:"name"`
-	Node     string `json:"node"`
-	Type     string `json:"type"`
-	Protocol string `json:"protocol"`
-	SSL      bool   `json:"ssl"`
+	Name        string `json:"name"`
+	Node        string `json:"node"`
+	Type        string `json:"type"`
+	Protocol    string `json:"protocol"`
+	ContainerID string `json:"container_id,omitempty"`
+	SSL         bool   `json:"ssl"`
 	tlsFacts
 	ProvidedName string `json:"user_provided_name,omitempty"` // by the client, in its property connection_name
 	CreatedBy    string `json:"user_who_performed_action"`
@@ -41,7 +42,8 @@ type tlsFacts struct {
 func describeConnection(c info.Connection) connection {
 	out := connection{
 		Connection: c, Name: c.Name(), Node: c.PID.Node, Type: "network", Protocol: cmp.Or(c.Protocol, "AMQP 0-9-1"),
-		SSL: c.TLS != nil, CreatedBy: c.User,
+		ContainerID: c.Details.Get("container_id").Text,
+		SSL:         c.TLS != nil, CreatedBy: c.User,
 	}
 	if seconds := time.Since(time.UnixMilli(c.ConnectedAt)).Seconds(); seconds > 0 {
 		out.ReceivedDetails.Rate, out.SentDetails.Rate = float64(c.Received)/seconds, float64(c.Sent)/seconds

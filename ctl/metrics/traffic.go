@@ -104,7 +104,7 @@ func (c *collector) globalOf(f *figures, name string) {
 	}
 }
 
-// protocols sends what the metrics with RabbitMQ's names do not tell apart: those count STOMP as amqp091.
+// protocols sends what the metrics with RabbitMQ's names do not tell apart: those count STOMP and AMQP 1.0 as amqp091.
 func (c *collector) protocols(f figures) {
 	connections := f.clients.connections
 	for _, p := range f.Protocols {

@@ -50,7 +50,7 @@ func (a queueAdmin) peek(ctx context.Context, p admin.PeekQuery) ([]admin.Peeked
 
 // propertiesJSON writes the properties that a message has, by RabbitMQ's names.
 func propertiesJSON(encoded []byte) (info.JSON, error) {
-	p, err := property.Decode(encoded)
+	p, err := property.Decode(property.Visible(encoded))
 	if err != nil {
 		return "", err
 	}

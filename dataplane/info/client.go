@@ -78,7 +78,8 @@ func ProtocolLabels() []string {
 	return []string{"amqp091", "stomp", "web_stomp", "mqtt310", "mqtt311", "mqtt50", "amqp10"}
 }
 
-// GlobalLabel is the protocol under which RabbitMQ's global counters have one of ProtocolLabels: STOMP counts as amqp091.
+// GlobalLabel is the protocol under which RabbitMQ's global counters have one of ProtocolLabels. As in 3.13, STOMP
+// and AMQP 1.0 count as amqp091.
 func GlobalLabel(label string) string {
 	if strings.HasPrefix(label, "mqtt") {
 		return label

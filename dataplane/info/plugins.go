@@ -5,9 +5,13 @@ import (
 	"strings"
 )
 
+// PluginAMQP10 is always on, since it has no port of its own.
+const PluginAMQP10 = "rabbitmq_amqp1_0"
+
 // Plugins returns the names of RabbitMQ's plugins whose function is built in.
 func Plugins() []string {
 	return []string{
+		PluginAMQP10,
 		"rabbitmq_auth_backend_cache", "rabbitmq_auth_backend_http", "rabbitmq_auth_backend_ldap", "rabbitmq_auth_backend_oauth2",
 		"rabbitmq_auth_mechanism_ssl", "rabbitmq_consistent_hash_exchange", "rabbitmq_delayed_message_exchange", "rabbitmq_event_exchange",
 		"rabbitmq_federation", "rabbitmq_federation_management", "rabbitmq_management", "rabbitmq_management_agent",

@@ -21,8 +21,8 @@ import (
 
 // RabbitMQ's words for what listeners are for.
 const (
-	purposeAMQP  = "AMQP 0-9-1"
-	purposeAMQPS = "AMQP 0-9-1 over TLS"
+	purposeAMQP  = "AMQP 0-9-1 and AMQP 1.0"
+	purposeAMQPS = "AMQP 0-9-1 and AMQP 1.0 over TLS"
 )
 
 // Listeners are this node's own that are open.

@@ -37,7 +37,7 @@ var largeTypes = map[string]typeSize{
 	"bench/command.options":                  {60, 35},
 	"ctl/admin.NodeStatus":                   {60, 49},
 	"ctl/adopt.Service":                      {65, 30},
-	"ctl/command.call":                       {68, 30},
+	"ctl/command.call":                       {66, 30},
 	"ctl/doctor.examination":                 {74, 30},
 	"ctl/management.request":                 {244, 30},
 	"ctl/management.unmeasured":              {60, 46},

@@ -75,7 +75,7 @@ func TestGeneratedCommands(t *testing.T) {
 		}
 	}
 	page += "\n## Columns\n\n" + recorded.Header("command", "columns") + columns
-	recorded.Section(t, "../../docs/commands.md", "commands", page)
+	recorded.Section(t, "../../docs/reference/commands.md", "commands", page)
 }
 
 func TestReleasedCommands(t *testing.T) {

@@ -65,7 +65,7 @@ func TestShovelSwitchesBeforeTheVHostThatItUses(t *testing.T) {
 	c.Ctl(1, "adopt", "start", old.URI(1), "--management", old.HTTPAddress(1))
 	refused := c.Tool("rabbitmqctl", 1, "adopt", "switch", "--vhost", "/", "--ignore-clients")
 	mentions(t, refused.Stderr, "crossing of vhost 'z' (--accept links)")
-	mentions(t, c.Ctl(1, "adopt", "switch"), "stands still until vhost '/' has switched")
+	mentions(t, c.Ctl(1, "adopt", "switch"), "waits until vhost '/' has switched")
 	c.Ctl(1, "adopt", "back")
 	mentions(t, old.Ctl(1, "list_parameters", "-p", "z"), "crossing")
 }

@@ -84,7 +84,7 @@ func (t *retries) obstacle() string {
 	return t.problem.Error()
 }
 
-var errInherited = errors.New("this mover does not know how often those before it have given its messages back")
+var errInherited = errors.New("this worker does not know how often those before it have given its messages back")
 
 // takeOver notes the record in which a mover has found the work of another one.
 func (l *Ledger) takeOver(a parameter.Adoption) { l.locked(func() { l.inherited = &a }) }
@@ -96,7 +96,7 @@ func (c *carrier) inherit(t tally) tally {
 	if c.ledger.locked(func() { found = c.ledger.inherited }); found == nil || t.seen || c.deliveryCounts(t.queue).limit < 0 {
 		return t
 	}
-	c.ledger.note("what the source has dropped at a delivery limit before this mover took over is not counted")
+	c.ledger.note("what the source has dropped at a delivery limit before this node took over is not counted")
 	return c.ledger.update(t.Name, func(t *tally) {
 		t.seen = true
 		t.perhapsSpent = c.ledger.interrupted(t.Name)
@@ -110,8 +110,8 @@ func (c *carrier) inherit(t tally) tally {
 func (t *sourceLosses) lossByDeliveries() string {
 	switch {
 	case t.spent > 0:
-		return fmt.Sprintf("the source has dropped or dead-lettered %d at its delivery limit, after the mover had to give them back; "+
-			"those that it had sent on may have arrived", t.spent)
+		return fmt.Sprintf("the source has dropped or dead-lettered %d at its delivery limit, after the migration "+
+			"worker had to give them back; those that it had sent on may have arrived", t.spent)
 	case t.perhapsSpent:
 		return "the move was interrupted by the end of a node or a connection; if messages were on their last delivery then, " +
 			"the source has dropped or dead-lettered them, and they cannot be counted"

@@ -112,7 +112,7 @@ func (j *job) takeLinks(ctx context.Context, r record) error {
 func (j *job) prospectOf(l link) string {
 	for _, vhost := range l.otherVHosts(j.vhost) {
 		if r, err := j.record(vhost); !j.knowsVHost(vhost) || err == nil && !r.Here {
-			return fmt.Sprintf("stands still until vhost '%s' has switched, too", vhost)
+			return fmt.Sprintf("waits until vhost '%s' has switched, too", vhost)
 		}
 	}
 	return "runs in Warren if it can connect from there: look at its status"
@@ -132,7 +132,8 @@ func (j *job) returnLinks(ctx context.Context, r record) (faults []string, err e
 	var set []link
 	for _, l := range except(ours, func(l link) bool { return slices.ContainsFunc(theirs, l.same) }) {
 		if awaited := j.awaitedBy(l, r.vhost); len(awaited) > 0 {
-			j.ledger.note(fmt.Sprintf("%s '%s' stands still until vhost '%s' has gone back, too", l.Component, l.Name, awaited[0]))
+			j.ledger.note(fmt.Sprintf("%s '%s' waits until vhost '%s' has gone back, too",
+				l.Component, l.Name, awaited[0]))
 			continue
 		}
 		l, start := j.resumed(ctx, r, l)

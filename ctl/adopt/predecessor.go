@@ -17,7 +17,7 @@ import (
 // lastWork is how long after the takeover such a mover may go on, or wake up, before its silence begins to count.
 const lastWork = 20 * time.Second
 
-var errPredecessor = errors.New("the mover before this one fell silent, and the old cluster still has its connection")
+var errPredecessor = errors.New("the previous worker fell silent, and the old cluster still has its connection")
 
 // predecessorGone refuses while a mover that was declared down may hold messages of the source.
 func (j *job) predecessorGone(ctx context.Context, r record, from side) error {

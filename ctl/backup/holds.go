@@ -88,7 +88,7 @@ func (f *forwarder) tellOfHolds() {
 		return
 	}
 	for _, t := range f.readers(f.objects.present) {
-		f.tell("%s is in the cluster already, and waits until the restore is whole", catalog.Describe(t.Object))
+		f.tell("%s is in the cluster already, and waits until the restore is complete", catalog.Describe(t.Object))
 	}
 }
 

@@ -142,7 +142,7 @@ func (r *restoration) checkAlone(ctx context.Context) error {
 		}
 	}
 	return admin.Errorf(admin.CodeRefused, "another warren backup restore has taken over the same queues, so this one "+
-		"cannot count them; see that one's account; "+rivalCure)
+		"cannot count them; see that one's report; "+rivalCure)
 }
 
 // consider looks at the record of an unfinished restore.

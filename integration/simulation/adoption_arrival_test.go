@@ -126,7 +126,7 @@ func TestStagedAccountNamesAShovelThatWaitsForAnotherVHost(t *testing.T) {
 		old.putTransfer("shovel", "s", `{"src-uri":"amqp:///other","src-queue":"q","dest-uri":"amqp://","dest-queue":"q"}`)
 		c.adopt()
 		must(t, n.askToMove(admin.AdoptionChange{}))
-		says(t, n.completeAccount().Notes, "stands still until vhost 'other' has switched")
+		says(t, n.completeAccount().Notes, "waits until vhost 'other' has switched")
 	})
 }
 

@@ -95,9 +95,9 @@ func TestTwoRestoresAtOnceBringEachMessageOnce(t *testing.T) {
 		second backup.Selection
 		says   string
 	}{
-		"the same, before the claim":      {at: snap.StepAppend, says: "see that one's account"},
-		"the same, before the count":      {at: snap.StepCount, says: "see that one's account"},
-		"the same, before the last count": {at: snap.StepCount, skip: 1, says: "see that one's account"},
+		"the same, before the claim":      {at: snap.StepAppend, says: "see that one's report"},
+		"the same, before the count":      {at: snap.StepCount, says: "see that one's report"},
+		"the same, before the last count": {at: snap.StepCount, skip: 1, says: "see that one's report"},
 		"another, before the claim":       {at: snap.StepAppend, second: backup.Selection{Queue: "q"}, says: "another restore has come first"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -19,7 +19,7 @@ const amqpPort = 5672
 // linked are the routes and queues with clients of AMQP 1.0. Their exchange leads to one consumer of each version.
 var linked = Topology{
 	Routes: []Route{
-		{Name: "amqp10", Exchange: "versions", Queues: []string{"version 1.0", "version 0-9-1"}, AMQP10: true},
+		{Name: "amqp10", Exchange: "both", Queues: []string{"version 1.0", "version 0-9-1"}, AMQP10: true},
 		{Name: "amqp10 quorum", Key: "voted links", Queues: []string{"voted links"}, AMQP10: true},
 	},
 	Queues: []Queue{

@@ -50,7 +50,7 @@ func TestAdoptionOverlooksNothing(t *testing.T) {
 
 	old.Ctl(1, "set_policy", "short", "^q$", `{"max-length":2}`)
 	adopt(false, "q (max-length 2) (--accept limits)", "back", "--vhost", "/")
-	adopt(true, "dropped 3 of the 5", "back", "--vhost", "/", "--accept", "limits")
+	adopt(true, "lacks 3 of the 5", "back", "--vhost", "/", "--accept", "limits")
 	old.Ctl(1, "set_policy", "-p", "later", "short", "^q$", `{"max-length":2}`)
 	adopt(false, "may have dropped some", "back", "--vhost", "later", "--force")
 }

@@ -26,6 +26,8 @@ func shovelColumns() []column[info.Shovel] {
 		fixed("source_protocol", func(s s) any { return s.SrcProtocol }), fixed("source_queue", func(s s) any { return s.SrcQueue }),
 		fixed("state", func(s s) any { return s.State }), fixed("termination_reason", func(s s) any { return s.Reason }),
 		fixed("type", func(s s) any { return s.Type }), fixed("vhost", func(s s) any { return s.VHost }),
+		fixed("source_address", func(s s) any { return s.SrcAddress }),
+		fixed("destination_address", func(s s) any { return s.DestAddress }),
 	}
 }
 

@@ -47,7 +47,8 @@ func (a bridgeAdmin) shovels() (out []info.Shovel) {
 }
 
 func describeEnds(out *info.Shovel, s parameter.Shovel) {
-	out.SrcProtocol, out.DestProtocol = "amqp091", "amqp091"
+	out.SrcProtocol, out.DestProtocol = s.Source.Protocol(), s.Destination.Protocol()
+	out.SrcAddress, out.DestAddress = s.Source.Address, s.Destination.Address
 	for to, v := range map[*string]*string{
 		&out.SrcQueue: s.Source.Queue, &out.SrcExchange: s.Source.Exchange, &out.SrcKey: s.Source.Key,
 		&out.DestQueue: s.Destination.Queue, &out.DestExchange: s.Destination.Exchange, &out.DestKey: s.Destination.Key,

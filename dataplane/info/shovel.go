@@ -22,6 +22,8 @@ type Shovel struct {
 	DestQueue    string `json:"dest_queue,omitempty"`
 	DestExchange string `json:"dest_exchange,omitempty"`
 	DestKey      string `json:"dest_exchange_key,omitempty"`
+	SrcAddress   string `json:"src_address,omitempty"`
+	DestAddress  string `json:"dest_address,omitempty"`
 }
 
 // FederationLink leads from an upstream to a queue or an exchange, as the node that runs it sees it.

@@ -115,35 +115,39 @@ func sharedFields() []field {
 
 func upstreamFields() []field { return append([]field{{"uri", true, uris}}, sharedFields()...) }
 
-func shovelFields() []field {
-	protocol := oneOf("amqp091", "local")
-	return []field{
+func shovelFields(object map[string]any) []field {
+	protocol := oneOf("amqp091", amqp10, "local")
+	shared := []field{
 		{"internal", false, boolean}, {"internal_owner", false, anything},
 		{"reconnect-delay", false, number}, {"ack-mode", false, oneOf("no-ack", "on-publish", "on-confirm")},
 		{"src-protocol", false, protocol}, {"dest-protocol", false, protocol},
-
+	}
+	source := []field{
 		{"src-uri", true, uris}, {"src-exchange", false, short}, {"src-exchange-key", false, short}, {"src-queue", false, short},
 		{"src-queue-args", false, table}, {"src-consumer-args", false, table}, {"prefetch-count", false, number},
 		{"src-prefetch-count", false, number}, {"delete-after", false, deleteAfter}, {"src-delete-after", false, deleteAfter},
 		{"src-predeclared", false, boolean},
-
+	}
+	destination := []field{
 		{"dest-uri", true, uris}, {"dest-exchange", false, short}, {"dest-exchange-key", false, short}, {"dest-queue", false, short},
 		{"dest-queue-args", false, table}, {"add-forward-headers", false, boolean}, {"add-timestamp-header", false, boolean},
 		{"dest-add-forward-headers", false, boolean}, {"dest-add-timestamp-header", false, boolean},
 		{"publish-properties", false, properties}, {"dest-publish-properties", false, properties}, {"dest-predeclared", false, boolean},
 	}
+	if object["src-protocol"] == amqp10 {
+		source = amqp10SourceFields()
+	}
+	if object["dest-protocol"] == amqp10 {
+		destination = amqp10DestinationFields()
+	}
+	return slices.Concat(shared, source, destination)
 }
 
 func checkShovel(name string, v any) (faults []string) {
 	object, _ := v.(map[string]any)
 	has := func(key string) bool { _, ok := object[key]; return ok }
-	for _, end := range []string{"src", "dest"} {
-		if object[end+"-protocol"] == "amqp10" {
-			return []string{fmt.Sprintf("%s-protocol is amqp10, which Warren does not speak. "+
-				"Use amqp091, or run this shovel on the other broker", end)}
-		}
-	}
 	switch {
+	case object["src-protocol"] == amqp10:
 	case has("src-exchange") && has("src-queue"):
 		faults = append(faults, "Cannot specify 'src-exchange' and 'src-queue'")
 	case !has("src-exchange") && !has("src-queue"):
@@ -159,5 +163,5 @@ func checkShovel(name string, v any) (faults []string) {
 	if _, counted := after.(json.Number); counted && object["ack-mode"] == "no-ack" {
 		faults = append(faults, "Cannot specify 'no-ack' and numerical 'delete-after'")
 	}
-	return append(faults, checkObject(name, v, shovelFields())...)
+	return append(faults, checkObject(name, v, shovelFields(object))...)
 }

@@ -22,6 +22,12 @@ func TestCheckTexts(t *testing.T) {
 				"reconnect-delay should be a number, actually was <<\"a\">>"},
 		{"shovel", `{"src-uri":"amqp://","dest-uri":"amqp://","src-queue":"q","src-delete-after":5,"ack-mode":"no-ack"}`,
 			"Cannot specify 'no-ack' and numerical 'delete-after'"},
+		{"shovel", `{"src-protocol":"amqp10","src-uri":"amqp://","src-delete-after":"queue-length","dest-protocol":"amqp10",` +
+			`"dest-uri":"amqp://b?sasl=x","dest-address":"q","dest-queue":"q","dest-properties":{"to":1}}`,
+			"Unrecognised terms [{<<\"dest-queue\">>,<<\"q\">>}] in n\nto should be binary, actually was 1\n" +
+				"\"amqp://b\" not a valid URI: option sasl must be one of plain, anon, external, none\n" +
+				"src-delete-after should be a number greater than or equal to 0 or \"never\", actually was <<\"queue-length\">>\n" +
+				"Key \"src-address\" not found in n\n\"amqp://\" not a valid URI: amqp10 needs a host; use amqp091 for this cluster"},
 		{"federation-upstream", `{}`, "Key \"uri\" not found in n"},
 		{"federation-upstream", `{"uri":"x","prefetch-count":"a","trust-user-id":4,"bogus":4}`,
 			"Unrecognised terms [{<<\"bogus\">>,4}] in n\ntrust-user-id should be boolean, actually was 4\n" +

@@ -86,7 +86,9 @@ func table(name string, v any) string {
 }
 
 // uris is an address or a list of them.
-func uris(name string, v any) string {
+func uris(name string, v any) string { return checkURIs(name, v, false) }
+
+func checkURIs(name string, v any, ofAMQP10 bool) string {
 	list, ok := v.([]any)
 	if one, single := v.(string); single {
 		list, ok = []any{one}, true
@@ -106,6 +108,9 @@ func uris(name string, v any) string {
 		hidden := Redact(address)
 		if err != nil {
 			return fmt.Sprintf(`"%s" not a valid URI: {%v,%q}`, hidden, err, hidden)
+		}
+		if u.amqp10 = ofAMQP10; ofAMQP10 && u.Local {
+			return fmt.Sprintf(`"%s" not a valid URI: amqp10 needs a host; use amqp091 for this cluster`, hidden)
 		}
 		if err := u.CheckOptions(); err != nil {
 			return fmt.Sprintf(`"%s" not a valid URI: %v`, hidden, err)

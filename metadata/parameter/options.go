@@ -26,6 +26,10 @@ type Options struct {
 	SkipVerify bool
 	// Depth is how many intermediate certificates a chain may have.
 	Depth int
+
+	// Only AMQP 1.0 has these. SASL is plain, anon, external or none; an IdleTimeout of 0 is none.
+	Hostname, ContainerID, SASL string
+	IdleTimeout                 time.Duration
 }
 
 var (
@@ -48,14 +52,19 @@ func (u URI) CheckOptions() error {
 
 func (u URI) options() (o Options, err error) {
 	o = Options{Heartbeat: 10 * time.Second, ConnectTimeout: 10 * time.Second, ServerName: u.Host, Depth: 10}
+	known := connectionOptions
+	if u.amqp10 {
+		known = amqp10Options
+		o.setAMQP10Defaults(u)
+	}
 	_, query, _ := strings.Cut(u.text, "?")
 	for pair := range strings.SplitSeq(query, "&") {
 		name, escaped, _ := strings.Cut(pair, "=")
 		value, fault := url.PathUnescape(escaped)
 		switch {
 		case pair == "":
-		case !slices.Contains(connectionOptions, name) && !slices.Contains(tlsOptions, name):
-			fault = fmt.Errorf("it has an unknown option; the options are %s", strings.Join(slices.Concat(connectionOptions, tlsOptions), ", "))
+		case !slices.Contains(known, name) && !slices.Contains(tlsOptions, name):
+			fault = fmt.Errorf("it has an unknown option; the options are %s", strings.Join(slices.Concat(known, tlsOptions), ", "))
 		case slices.Contains(tlsOptions, name) && !u.Secure:
 			fault = fmt.Errorf("option %s needs the scheme amqps", name)
 		case u.Local:
@@ -107,6 +116,17 @@ func (o *Options) set(name, value string) error {
 		if value != "0" {
 			return between(4096, math.MaxInt32, func(n int) { o.FrameMax = n })
 		}
+	case "max_frame_size":
+		return between(1024, math.MaxInt32, func(n int) { o.FrameMax = n })
+	case "idle_time_out":
+		return between(0, math.MaxInt32, func(n int) { o.IdleTimeout = time.Duration(n) * time.Millisecond })
+	case "hostname":
+		o.Hostname = value
+	case "container_id":
+		o.ContainerID = value
+	case "sasl":
+		o.SASL = value
+		return among("plain", "anon", "external", "none")
 	case "depth":
 		return between(0, 255, func(n int) { o.Depth = n })
 	case "auth_mechanism":

@@ -30,6 +30,7 @@ type Shovel struct {
 	Properties        map[string]any
 	AddForwardHeaders bool
 	AddTimestamp      bool
+	Sections          Sections
 }
 
 // End is one side of a shovel: a queue, or an exchange with a key. At the destination both may be left out, and so may the key: messages
@@ -41,6 +42,8 @@ type End struct {
 	Exchange    *string
 	Key         *string
 	Predeclared bool
+	// Address is not empty if the end speaks AMQP 1.0. It then has only that and its URIs.
+	Address string
 	// Declarations are made on each new connection. Only static shovels have them.
 	Declarations []Declaration
 }
@@ -73,6 +76,10 @@ type shovelJSON struct {
 	DestExchange    *string         `json:"dest-exchange"`
 	DestKey         *string         `json:"dest-exchange-key"`
 	DestPredeclared bool            `json:"dest-predeclared"`
+
+	SrcAddress  string `json:"src-address"`
+	DestAddress string `json:"dest-address"`
+	Sections
 
 	AckMode        string   `json:"ack-mode"`
 	ReconnectDelay *float64 `json:"reconnect-delay"`
@@ -114,7 +121,7 @@ func ParseShovel(value string) (Shovel, error) {
 		Destination:  End{Queue: j.DestQueue, QueueArgs: j.DestQueueArgs, Exchange: j.DestExchange, Key: j.DestKey, Predeclared: j.DestPredeclared},
 		ConsumerArgs: j.ConsumerArgs, AckMode: j.AckMode, ReconnectDelay: delay(j.ReconnectDelay),
 		Prefetch: prefetch(or(j.Prefetch, j.OldPrefetch)), AddForwardHeaders: *or(j.ForwardHeaders, &j.OldForward),
-		AddTimestamp: *or(j.TimestampHeader, &j.OldTimestamp), Properties: j.Properties, Count: -1,
+		AddTimestamp: *or(j.TimestampHeader, &j.OldTimestamp), Properties: j.Properties, Count: -1, Sections: j.Sections,
 	}
 	if s.Properties == nil {
 		s.Properties = j.OldProperties
@@ -142,6 +149,8 @@ func ParseShovel(value string) (Shovel, error) {
 	if s.Destination.URIs, err = addresses(j.DestURI); err != nil {
 		return s, fmt.Errorf("dest-uri: %w", err)
 	}
+	s.Source.attachTo(j.SrcAddress)
+	s.Destination.attachTo(j.DestAddress)
 	return s, nil
 }
 

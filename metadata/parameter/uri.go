@@ -23,6 +23,7 @@ type URI struct {
 	// Host and Port are the broker's, unless the URI is local. Secure: the scheme is amqps.
 	Host, Port string
 	Secure     bool
+	amqp10     bool // it has the options of that protocol
 }
 
 // errNoScheme is worded as the term that RabbitMQ prints.

@@ -13,6 +13,9 @@ import (
 // FeatureOf is the flag that has to be enabled before the command may be proposed; "" if none has to be. EnableFeature
 // needs none: it is refused by a node that does not know it before any node applies it.
 func FeatureOf(cmd Command) string {
+	if shovelsAMQP10(cmd) {
+		return FeatureRelease4
+	}
 	if remembersJobs(cmd) || servesDevices(cmd) {
 		return FeatureRelease3
 	}
@@ -181,4 +184,12 @@ func (s *State) markUnknownPositions() {
 		now.Position = new(UnknownPosition(source.Queue))
 		s.parameters.put(parameterKey(&now), &now)
 	}
+}
+
+// shovelsAMQP10 reports whether a command sets a shovel whose addresses an older node would pass over.
+func shovelsAMQP10(cmd Command) bool {
+	set, ok := cmd.(*SetParameter)
+	var keys map[string]any
+	return ok && set.Component == "shovel" && json.Unmarshal([]byte(set.Value), &keys) == nil &&
+		(keys["src-protocol"] == "amqp10" || keys["dest-protocol"] == "amqp10")
 }

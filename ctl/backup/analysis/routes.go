@@ -126,7 +126,7 @@ func (r *routes) sourcesOf(p *state.Parameter, source parameter.End, vhost strin
 		return []string{*source.Queue}
 	}
 	for _, q := range r.s.VhostQueues(vhost) {
-		if strings.HasPrefix(q.Name, shovel.BufferPrefix+p.Name+" -> ") {
+		if source.MayAddress(q.Name) || strings.HasPrefix(q.Name, shovel.BufferPrefix+p.Name+" -> ") {
 			names = append(names, q.Name)
 		}
 	}

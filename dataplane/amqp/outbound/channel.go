@@ -32,6 +32,8 @@ type Received struct {
 	Redelivered bool
 	// Remaining is how many messages the queue has left; only Get sets it.
 	Remaining uint32
+	// Unreadable, if not nil, is why a message of another protocol has no Content.
+	Unreadable error
 }
 
 // Verdict is a broker's answer to a publish.

@@ -57,6 +57,19 @@ func (c *Content) BodySum() uint32 {
 	return crc32.ChecksumIEEE(c.Body)
 }
 
+// ReadBody returns the body, wherever that is.
+func (c *Content) ReadBody() ([]byte, error) {
+	s := c.Spooled
+	if s == nil {
+		return c.Body, nil
+	}
+	body := make([]byte, s.size)
+	if _, err := s.file.ReadAt(body, s.at); err != nil || crc32.ChecksumIEEE(body) != s.sum {
+		return nil, errors.Join(ErrSpool, err)
+	}
+	return body, nil
+}
+
 // UseSpool lets the window put bodies into the budget's Spool. Its user passes each such body to Unspool in the end.
 func (w *Window) UseSpool() {
 	w.ch.conn.mu.Lock()

@@ -50,9 +50,14 @@ func (d Dialer) Dial(ctx context.Context, to parameter.URI, vhost, name string) 
 }
 
 // DialAny connects to the first of several addresses that answers, beginning with number first.
-func (d Dialer) DialAny(ctx context.Context, all []parameter.URI, first int, vhost, name string) (c *Connection, err error) {
+func (d Dialer) DialAny(ctx context.Context, all []parameter.URI, first int, vhost, name string) (*Connection, error) {
+	return FirstOf(all, first, func(u parameter.URI) (*Connection, error) { return d.Dial(ctx, u, vhost, name) })
+}
+
+// FirstOf is DialAny for any kind of connection.
+func FirstOf[C any](all []parameter.URI, first int, dial func(parameter.URI) (C, error)) (c C, err error) {
 	for i := range all {
-		if c, err = d.Dial(ctx, all[(first+i)%len(all)], vhost, name); err == nil {
+		if c, err = dial(all[(first+i)%len(all)]); err == nil {
 			break
 		}
 	}
@@ -92,14 +97,18 @@ type Connection struct {
 
 	budget *outbound.Budget
 	guard  func() error // see Dialer.Guard; may be nil
+	cutter
+}
 
+// cutter closes a socket a while after its context has ended.
+type cutter struct {
 	mu    sync.Mutex
 	stop  func() bool // of the wait for the end of the context
 	timer *time.Timer
 }
 
 // cutAfter keeps an end that hangs from holding up its owner.
-func (c *Connection) cutAfter(ctx context.Context, nc net.Conn) {
+func (c *cutter) cutAfter(ctx context.Context, nc net.Conn) {
 	c.stop = context.AfterFunc(ctx, func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -134,7 +143,7 @@ func (c *Connection) open(ctx context.Context, d Dialer, name string) (err error
 	return err
 }
 
-func (c *Connection) release() {
+func (c *cutter) release() {
 	if c.stop != nil {
 		c.stop()
 	}

@@ -25,6 +25,9 @@ type keeper struct {
 
 // touch uses the queue if the run does not. The next run reports what fails here.
 func (k *keeper) touch(ctx context.Context) {
+	if _, declares := k.flow.Source.(*outbound.Channel); !declares {
+		return
+	}
 	window := k.consuming.Load()
 	deaf := window != nil && window.Starved() // its connection is not read, so the end of the channel would go unnoticed
 	if window != nil && !deaf && k.flow.Source.Err() == nil {

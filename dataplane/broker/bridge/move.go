@@ -44,9 +44,9 @@ type Letter struct {
 
 // Flow is a run from a queue to a destination.
 type Flow struct {
-	// Source is an open channel. The run consumes Queue on it, with Tag and Arguments, and has at most Window messages under way.
+	// Source is an open channel or link. The run consumes Queue on it, with Tag and Arguments, and has at most Window messages under way.
 	// An outbound.Window bounds their bytes.
-	Source     *outbound.Channel
+	Source     Source
 	Queue, Tag string
 	Arguments  door.Table
 	Window     int
@@ -58,6 +58,8 @@ type Flow struct {
 	Got []outbound.Received
 	// Open makes the destination's channel: at the start, and when that was closed or has lost its queue. The run closes it.
 	Open func() (*outbound.Channel, error)
+	// Attach, if not nil, takes the place of Open and Prepare for a destination of AMQP 1.0.
+	Attach func() (*Sender, error)
 	// Redial, if not nil, opens another connection to the source, over which a run that has lost its own keeps the queue from expiring.
 	Redial func(context.Context) (*Connection, error)
 	// Patient: the run keeps its messages while Open fails.
@@ -155,7 +157,7 @@ type run struct {
 	retries
 	transfer   *transfer.Transfer[Letter]
 	held       *outbound.Window
-	to         *outbound.Channel
+	to         destination
 	consumer   string // its tag; "" when there is none any more
 	prefetch   int
 	acked      int64
@@ -179,16 +181,9 @@ type run struct {
 }
 
 func (r *run) open() error {
-	ch, err := r.Open()
+	ch, err := r.openDestination()
 	if err != nil {
 		return err
-	}
-	ask := ch.Observe
-	if r.Mode == transfer.OnConfirm {
-		ask = ch.Confirm
-	}
-	if err := ask(); err != nil {
-		return fmt.Errorf("ask the destination for confirms: %w", err)
 	}
 	r.alarm.follow(ch.Connection())
 	r.to, r.broken, r.largestBody, r.largestProperties, r.kinds = ch, false, 0, 0, map[[2]string]bool{}
@@ -335,7 +330,10 @@ func (r *run) take(deliveries []outbound.Received, held bool) {
 		if d.Redelivered && !outbound.TakesResends(r.Source.Connection().Server) {
 			r.lastRepeat = d.Tag
 		}
-		l := r.Address(d)
+		l := Letter{Err: d.Unreadable}
+		if l.Err == nil {
+			l = r.Address(d)
+		}
 		// Warren would close the whole connection, and the sources of all its runs would count their messages as returned.
 		if l.Err == nil && !utf8.ValidString(l.RoutingKey) && outbound.TakesResends(r.to.Connection().Server) {
 			l.Err = errKeyNotUTF8
@@ -392,7 +390,7 @@ func (r *run) endIfEmpty() error {
 		}
 		return r.unsubscribe()
 	}
-	q, err := r.Source.QueueDeclare(door.QueueDeclare{Name: r.Queue, Passive: true})
+	q, err := r.inspectSource()
 	if err != nil || q.Messages > 0 && q.Consumers == 1 {
 		return closed("source", err)
 	}
@@ -404,7 +402,7 @@ func (r *run) endIfCaughtUp() error {
 	if r.consumer == "" || r.transfer.UnderWay() >= r.prefetch || r.held.Congested() {
 		return nil
 	}
-	q, err := r.Source.QueueDeclare(door.QueueDeclare{Name: r.Queue, Passive: true})
+	q, err := r.inspectSource()
 	switch {
 	case err != nil || q.Messages > 0 || q.Consumers == 0: // RabbitMQ answers with zeroes while a leader is slow
 		return closed("source", err)
@@ -492,8 +490,8 @@ func (r *run) send(l *Letter) error {
 	if l.Err != nil {
 		return fmt.Errorf("%w: %w", field.ErrUnsendable, l.Err)
 	}
-	if r.Prepare != nil {
-		if err := r.Prepare(r.to, l); err != nil {
+	if ch, ok := r.to.(*outbound.Channel); ok && r.Prepare != nil {
+		if err := r.Prepare(ch, l); err != nil {
 			return err
 		}
 	}

@@ -67,7 +67,7 @@ func (r *run) prepareSource(ctx context.Context) (answered func()) {
 	if !source.Local() || source.Budget() == nil || r.CaughtUp {
 		return func() {}
 	}
-	q, err := r.Source.QueueDeclare(door.QueueDeclare{Name: r.Queue, Passive: true})
+	q, err := r.inspectSource()
 	if err != nil || q.Messages == 0 { // the consumer meets the error, too
 		return func() {}
 	}
@@ -86,10 +86,11 @@ func (r *run) consumerArguments() door.Table {
 	return args
 }
 
-// hasMemory reports whether a letter may be published now. A spooled one takes memory if it goes to this node.
+// hasMemory reports whether a letter may be published now. A spooled one takes memory if it goes to this node, or
+// to a Sender.
 func (r *run) hasMemory(l Letter) bool {
 	waited := !r.turnWanted.IsZero() && time.Since(r.turnWanted) > turnPatience && r.failures == 0
-	if l.Spooled == nil || !r.to.Connection().Local() || r.held.Lend(l.Spooled) {
+	if l.Spooled == nil || !r.to.Connection().Local() && r.Attach == nil || r.held.Lend(l.Spooled) {
 		if waited {
 			r.Refused(nil)
 		}

@@ -24,10 +24,13 @@ var shovelKeys = map[string]map[string]string{
 	"source": {
 		"protocol": "src-protocol", "uris": "src-uri", "broker": "src-uri", "brokers": "src-uri", "queue": "src-queue",
 		"prefetch_count": "src-prefetch-count", "delete_after": "src-delete-after", "consumer_args": "src-consumer-args",
+		"source_address": "src-address",
 	},
 	"destination": {
 		"protocol": "dest-protocol", "uris": "dest-uri", "broker": "dest-uri", "brokers": "dest-uri", "publish_properties": "dest-publish-properties",
 		"add_forward_headers": "dest-add-forward-headers", "add_timestamp_header": "dest-add-timestamp-header",
+		"target_address": "dest-address", "properties": "dest-properties",
+		"application_properties": "dest-application-properties", "message_annotations": "dest-message-annotations",
 	},
 	"publish_fields": {"exchange": "dest-exchange", "routing_key": "dest-exchange-key"},
 }
@@ -87,6 +90,14 @@ func staticShovel(t term) (s parameter.StaticShovel, err error) {
 	if err := r.read("", settings); err != nil {
 		return s, err
 	}
+	for end, key := range map[string]string{"source": "src", "destination": "dest"} {
+		if r.value[key+"-protocol"] != "amqp10" {
+			continue
+		}
+		if delete(r.value, key+"-predeclared"); len(r.declarations[end]) > 0 {
+			return s, errors.New("an end with the protocol amqp10 takes no declarations")
+		}
+	}
 	text, _ := json.Marshal(r.value) // it holds only what JSON has
 	value, err := parameter.Check(parameter.ComponentShovel, name, string(text))
 	if err == nil {
@@ -127,8 +138,6 @@ func (r *shovelReader) read(within string, t term) error {
 			r.declarations[within], err = readDeclarations(value)
 		case key == "":
 			err = fmt.Errorf("line %d: Warren's shovels do not have this setting", value.line) // its name may be a misplaced URI
-		case strings.HasSuffix(key, "-protocol") && value.text == "amqp10":
-			err = errors.New("amqp10 is a protocol that Warren does not speak: use amqp091, or run this shovel on the other broker")
 		default:
 			r.value[key], err = shovelValue(key, value)
 		}
@@ -148,6 +157,9 @@ func shovelValue(key string, t term) (any, error) {
 		return all, nil
 	case "src-consumer-args", "headers":
 		return readTable(t)
+	case "dest-properties", "dest-application-properties", "dest-message-annotations":
+		all := map[string]any{}
+		return all, eachPair(t, func(name string, v term) (err error) { all[name], err = shovelValue("", v); return err })
 	case "dest-publish-properties":
 		all := map[string]any{}
 		return all, eachPair(t, func(name string, value term) (err error) { all[name], err = shovelValue(name, value); return err })

@@ -45,7 +45,7 @@ func TestBadStaticShovelsAreReported(t *testing.T) {
 		`{source, [{uris, ["amqp://u:secret@a"]}]}` + to:                    "Must specify",
 		`{source, [{uris, ["amqp://u:secret@a?x=1"]}, {queue, <<>>}]}` + to: "unknown option",
 		`{source, ["amqp://u:secret@a"]}` + to:                              "do not have this setting",
-		`{source, [{protocol, amqp10}]}`:                                    "amqp10 is a protocol that Warren does not speak",
+		`{source, [{protocol, amqp10}]}`:                                    "src-address",
 		`{source, [{declarations, ['queue.purge']}]}`:                       "a declaration is queue.declare",
 		`{source, [{declarations, [{'queue.declare', [{durable, 3}]}]}]}`:   "wrong kind",
 		`{source, nothing}`:                                                 "expected a list",
@@ -54,5 +54,20 @@ func TestBadStaticShovelsAreReported(t *testing.T) {
 		if got := fmt.Sprint(err); !strings.Contains(got, "shovel 'relay' has no effect") || !strings.Contains(got, want) || strings.Contains(got, "secret") {
 			t.Errorf("%s: got %q, want %q and no password", settings, got, want)
 		}
+	}
+}
+
+func TestStaticShovelOfAMQP10(t *testing.T) {
+	c, err := parseShovel(`{source, [{protocol, amqp10}, {uris, ["amqp://a/shop"]}, {source_address, <<"in">>}]},
+		{destination, [{protocol, amqp10}, {uris, ["amqp://u:p@b"]}, {target_address, <<"out">>}, {properties, [{to, <<"t">>}]},
+		{application_properties, [{<<"priority">>, <<"1">>}]}, {message_annotations, [{<<"x-k">>, <<"v">>}]}]}`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := c.Shovels[0]
+	from, to := s.Source.URIs[0].Options(), s.Destination.URIs[0].Options()
+	got := fmt.Sprintln(s.Source.Address, from.Hostname, from.SASL, s.Destination.Address, to.Hostname, to.SASL, s.Sections)
+	if got != "in vhost:shop anon out b plain {map[to:t] map[priority:1] map[x-k:v]}\n" {
+		t.Errorf("got %s", got)
 	}
 }

@@ -107,7 +107,7 @@ func (h hold) stops(j bridge.Job) bool {
 			if name := about.Source.Queue; name != nil {
 				return queue == *name
 			}
-			return strings.HasPrefix(queue, state.ShovelBuffer+j.Key.Name+" -> ")
+			return about.Source.MayAddress(queue) || strings.HasPrefix(queue, state.ShovelBuffer+j.Key.Name+" -> ")
 		}
 		return h.closed.HasMover(j.Key.VHost, parameter.ComponentShovel, j.Key.Name) ||
 			slices.ContainsFunc(about.Source.URIs, func(u parameter.URI) bool {

@@ -13,6 +13,9 @@ import (
 // address says where a message goes, and with which properties.
 func (s *shovel) address(d *outbound.Received) bridge.Letter {
 	l, to := bridge.Letter{Content: d.Content}, s.Destination
+	if to.Address != "" { // see editSections
+		return l
+	}
 	if to.Exchange != nil {
 		l.Exchange = *to.Exchange
 	}
@@ -39,8 +42,9 @@ func (s *shovel) address(d *outbound.Received) bridge.Letter {
 
 // entry is what the header x-shovelled says of this shovel.
 func (s *shovel) entry() door.Table {
+	from, to := s.uris()
 	t := door.Table{
-		"shovelled-by": s.Cluster, "shovel-type": s.Type, "shovel-name": s.key.Name, "src-uri": s.from.URI.Redacted(), "dest-uri": s.to.URI.Redacted(),
+		"shovelled-by": s.Cluster, "shovel-type": s.Type, "shovel-name": s.key.Name, "src-uri": from, "dest-uri": to,
 	}
 	if s.Type == Static {
 		return t

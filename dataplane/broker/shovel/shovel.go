@@ -175,12 +175,20 @@ type shovel struct {
 	sizes      *bridge.Sizes
 	cursor     *streamCursor // nil unless the source is a stream
 	from, to   *bridge.Connection
-	properties property.List // that replace those of the messages
+	receiver   *bridge.Receiver // in the place of from, with AMQP 1.0
+	sender     *bridge.Sender   // in that of to
+	properties property.List    // that replace those of the messages
 }
 
 func (s *shovel) run(ctx context.Context) (err error) {
 	if s.properties, err = property.FromNamed(bridge.Table(s.Properties)); err != nil {
 		return fmt.Errorf("dest-publish-properties: %w", err)
+	}
+	if s.Source.Address+s.Destination.Address != "" && !s.enabled(state.FeatureRelease4) {
+		return fmt.Errorf("the protocol amqp10 needs the feature flag %s", state.FeatureRelease4)
+	}
+	if s.Source.Address != "" {
+		return s.followAddress(ctx)
 	}
 	if s.from, err = s.dial(ctx, s.Source.URIs); err != nil {
 		return fmt.Errorf("source: %w", err)
@@ -271,7 +279,7 @@ func (s *shovel) streamLength(ctx context.Context, name string) (uint32, error) 
 }
 
 // flow leads from a queue at the source to the destination.
-func (s *shovel) flow(ctx context.Context, in *outbound.Channel, queue string) *bridge.Flow {
+func (s *shovel) flow(ctx context.Context, in bridge.Source, queue string) *bridge.Flow {
 	flow := &bridge.Flow{
 		Source: in, Queue: queue, Arguments: bridge.Table(s.ConsumerArgs), Window: s.Prefetch, Sizes: s.sizes,
 		Mode: transfer.ModeOf(s.AckMode), Count: s.count.left, Patient: s.ReconnectDelay > 0,
@@ -280,7 +288,7 @@ func (s *shovel) flow(ctx context.Context, in *outbound.Channel, queue string) *
 		Redial: func(ctx context.Context) (*bridge.Connection, error) { return s.dial(ctx, s.Source.URIs) },
 		Started: func() {
 			s.position.noStream = false
-			s.progress.Connected(s.from.URI.Redacted(), s.to.URI.Redacted())
+			s.progress.Connected(s.uris())
 		},
 		Address: func(d *outbound.Received) bridge.Letter {
 			s.delivered(ctx, d)
@@ -299,6 +307,9 @@ func (s *shovel) flow(ctx context.Context, in *outbound.Channel, queue string) *
 			q, err := s.from.Inspect(queue)
 			return err == nil && q.Messages == 0, err
 		}
+	}
+	if s.Destination.Address != "" {
+		flow.Attach = func() (*bridge.Sender, error) { return s.attachDestination(ctx) }
 	}
 	if name := s.Destination.Queue; name != nil {
 		flow.Depth = func() (int, error) { q, err := s.to.Inspect(*name); return int(q.Messages), err }

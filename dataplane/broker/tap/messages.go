@@ -36,7 +36,7 @@ func (p *Publisher) trace(ch Channel, m message.Message, key, header string, val
 		return // or reading the trace would feed it
 	}
 	p.enqueue(pending{vhost: ch.VHost, size: int64(len(m.Body) + len(m.Properties)), build: func() (message.Message, error) {
-		properties, err := property.Table(property.Visible(m.Properties))
+		properties, err := property.Table(m.Properties)
 		if err != nil {
 			return m, err
 		}

@@ -42,7 +42,8 @@ function end({ defined, running }, side) {
   /** @param {string} what */
   const get = (what) => defined?.value[`${side}-${what}`] ?? running?.[`${side}_${what}`];
   const exchange = get('exchange');
-  const place = get('queue') ?? (exchange === undefined ? get('uri') && 'as published' : `exchange ${exchange || '(default)'}`);
+  const place = get('queue') ?? get('address')
+    ?? (exchange === undefined ? get('uri') && 'as published' : `exchange ${exchange || '(default)'}`);
   return [place, h('small', {}, addresses(get('uri')))];
 }
 

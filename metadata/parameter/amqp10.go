@@ -1,0 +1,117 @@
+package parameter
+
+import (
+	"cmp"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+)
+
+const amqp10 = "amqp10"
+
+var amqp10Options = []string{"hostname", "sasl", "container_id", "idle_time_out", "max_frame_size", "connection_timeout"}
+
+// Sections are the texts that a shovel sets in the messages for a destination of AMQP 1.0.
+type Sections struct {
+	Properties  object `json:"dest-properties"`
+	Application object `json:"dest-application-properties"`
+	Annotations object `json:"dest-message-annotations"`
+}
+
+// Empty reports whether nothing is set.
+func (s Sections) Empty() bool { return len(s.Properties)+len(s.Application)+len(s.Annotations) == 0 }
+
+// TextProperties are the keys of Sections.Properties, at their positions in the section. Numbers have none.
+func TextProperties() []string {
+	return []string{
+		"message_id", "user_id", "to", "subject", "reply_to", "correlation_id", "content_type", "content_encoding", "", "",
+		"group_id", "", "reply_to_group_id",
+	}
+}
+
+// Protocol is amqp091 or amqp10.
+func (e End) Protocol() string {
+	if e.Address != "" {
+		return amqp10
+	}
+	return "amqp091"
+}
+
+// MayAddress reports whether the end's address may be that of a queue.
+func (e End) MayAddress(queue string) bool {
+	plain, _ := url.PathUnescape(e.Address) // older addresses are not encoded
+	return strings.HasSuffix("/"+plain, "/"+queue) || strings.HasSuffix("/"+e.Address, "/"+queue)
+}
+
+// attachTo makes it an end of AMQP 1.0, unless the address is empty.
+func (e *End) attachTo(address string) {
+	e.Address = address
+	for i := range e.URIs {
+		u := &e.URIs[i]
+		u.amqp10 = address != ""
+		if vhost, named := strings.CutPrefix(u.Options().Hostname, "vhost:"); named {
+			u.VHost, u.HasVHost = vhost, true
+		}
+	}
+}
+
+func (o *Options) setAMQP10Defaults(u URI) {
+	o.Hostname, o.SASL, o.IdleTimeout = u.Host, "anon", time.Minute
+	if u.VHost != "" {
+		o.Hostname = "vhost:" + u.VHost
+	}
+	if u.User != "" {
+		o.SASL = "plain"
+	}
+}
+
+func amqp10SourceFields() []field {
+	count := func(name string, v any) string {
+		if v == "queue-length" || deleteAfter(name, v) != "" {
+			return should(name, `a number greater than or equal to 0 or "never"`, v)
+		}
+		return ""
+	}
+	return []field{
+		{"src-uri", true, amqp10URIs}, {"src-address", true, linkAddress}, {"src-prefetch-count", false, number},
+		{"src-delete-after", false, count},
+	}
+}
+
+func amqp10DestinationFields() []field {
+	return []field{
+		{"dest-uri", true, amqp10URIs}, {"dest-address", true, linkAddress}, {"dest-add-forward-headers", false, boolean},
+		{"dest-add-timestamp-header", false, boolean}, {"dest-application-properties", false, textTable},
+		{"dest-message-annotations", false, textTable}, {"dest-properties", false, textProperties},
+	}
+}
+
+func amqp10URIs(name string, v any) string { return checkURIs(name, v, true) }
+
+func linkAddress(name string, v any) string {
+	if v == "" {
+		return should(name, "an address", v)
+	}
+	return text(name, v)
+}
+
+func textTable(name string, v any) string {
+	fault := table(name, v)
+	all, _ := v.(map[string]any)
+	for _, key := range slices.Sorted(maps.Keys(all)) {
+		fault = cmp.Or(fault, text(key, all[key]))
+	}
+	return fault
+}
+
+func textProperties(name string, v any) string {
+	var fields []field
+	for _, key := range TextProperties() {
+		if key != "" {
+			fields = append(fields, field{key, false, text})
+		}
+	}
+	return strings.Join(checkObject(name, v, fields), "\n")
+}

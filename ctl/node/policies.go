@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -148,12 +149,38 @@ func (a policyAdmin) listPolicies(vhost string, operator bool) ([]info.Policy, e
 	return out, nil
 }
 
-func (a policyAdmin) policyPassedOver(_ context.Context, t admin.PolicyTrial) ([]string, error) {
+func (a policyAdmin) policyPassedOver(ctx context.Context, t admin.PolicyTrial) ([]string, error) {
 	set, err := a.policyCommand(t.Policy, t.Operator)
 	if err != nil {
 		return nil, err
 	}
-	return a.passedOver(&set.Policy), nil
+	if t.Operator {
+		return a.passedOver(&set.Policy), nil
+	}
+	return append(a.passedOver(&set.Policy), a.displacedMirrors(ctx, &set.Policy)...), nil
+}
+
+// displacedMirrors names a queue that has no mirrors because this policy, which is set, comes before another one.
+func (a policyAdmin) displacedMirrors(ctx context.Context, p *state.Policy) []string {
+	ctx, cancel := context.WithTimeout(ctx, tiesTimeout)
+	defer cancel()
+	var queues []*state.Queue
+	var others []*state.Policy
+	a.n.View(func(s *state.State) { queues, others = s.VhostQueues(p.Vhost), s.Policies(p.Vhost, false) })
+	queues = slices.DeleteFunc(queues, func(q *state.Queue) bool {
+		_, mirrored := q.Effective.String("ha-mode")
+		return q.Policy != p.Name || mirrored || q.Exclusive || q.DeclaredType() != state.Classic
+	})
+	for _, o := range others {
+		if _, mirrors := o.Definition.String("ha-mode"); !mirrors || !o.ApplyTo.Covers(policy.ApplyToClassic) {
+			continue
+		}
+		if both, _ := matched(ctx, o.Pattern, queues); len(both) > 0 { // a stored pattern is valid
+			return []string{fmt.Sprintf("it replaces policy '%s', so queue '%s' has no mirrors; "+
+				"repeat the ha-* keys to keep them", o.Name, both[0].Name)}
+		}
+	}
+	return nil
 }
 
 // passedOver says for which queues of its virtual host a policy is passed over, and whether its queues refuse every publish.

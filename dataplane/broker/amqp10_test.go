@@ -9,6 +9,8 @@ import (
 
 	azure "github.com/Azure/go-amqp"
 	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/metadata/state"
 )
 
 var (
@@ -201,5 +203,14 @@ func TestAMQP10ManagementLink(t *testing.T) {
 		ask("200", "DELETE", "/queues/a%2Fb", nil)
 		fails(t, c.ended(), "amqp:resource-deleted")
 		ask("404", "GET", "/queues/a%2Fb", nil)
+	})
+}
+
+func TestAMQP10NeedsItsFeatureFlag(t *testing.T) {
+	withComputers(t, 1, "", func(t *testing.T, n []*member) {
+		n[0].config.Features = slices.DeleteFunc(slices.Clone(state.SupportedFeatures()), func(f string) bool { return f == state.FeatureRelease4 })
+		startAll(n...)
+		_, err := speakAMQP10(n[0], login{"guest", "guest", "/"})
+		fails(t, err, "needs the feature flag warren_0_4")
 	})
 }

@@ -10,8 +10,10 @@ import (
 const (
 	// MaxDepth is how deep lists, maps, arrays and descriptors may nest.
 	MaxDepth = 32
-	// MaxElements is how many elements they may have together. An array of nulls takes no octet for each.
+	// MaxElements is how many elements they may have together.
 	MaxElements = 16384
+	// maxEmpty is how many of them may take no octet, as in an array of nulls. So a small frame takes little memory.
+	maxEmpty = 64
 )
 
 var (
@@ -31,6 +33,7 @@ type decoder struct {
 	rest     []byte
 	err      error
 	elements uint64
+	empty    uint64
 }
 
 func (d *decoder) fail(err error) {
@@ -152,6 +155,9 @@ func (d *decoder) items(code byte, content []byte, depth int) []any {
 		for element = d.octet(); element == codeDescribed && d.err == nil; element = d.octet() {
 			d.descriptor()
 		}
+	}
+	if d.empty += count - min(count, uint64(len(d.rest))); d.empty > maxEmpty {
+		d.fail(fmt.Errorf("a value has more than %d elements without an octet", maxEmpty))
 	}
 	if d.err != nil {
 		return nil

@@ -73,6 +73,7 @@ func TestMalformedFrames(t *testing.T) {
 		string(Append(nil, deep)):                     "nest deeper",
 		strings.Repeat("\x00\x44", 100):               "nest deeper",
 		"\xf0\x00\x00\x00\x05\xff\xff\xff\xff\x40":    "more than 16384 elements",
+		"\xe0\x02\xff\x40":                            "without an octet",
 		"\xb0\xff\xff\xff\xff":                        "ends too early",
 		"\xc1\x02\x01\x40":                            "key without a value",
 		"\x57\x00":                                    "is no type",

@@ -179,7 +179,7 @@ const unknownSize = 1 << 62
 func (c *carrier) checkArrivals(ctx context.Context, from, to side, source, there []queue) error {
 	source = except(source, func(q queue) bool {
 		t := c.ledger.tally(q.Name)
-		return t.moved == t.checked && (!t.sharded || c.sweeping)
+		return t.moved == t.checked && (!t.sharded || c.sweeping) && !c.inherits(q.Name)
 	})
 	if len(source) == 0 {
 		return nil
@@ -207,6 +207,12 @@ func (c *carrier) checkArrivals(ctx context.Context, from, to side, source, ther
 	return nil
 }
 
+// inherits reports whether the worker before this one may have moved messages of a queue, which nobody has checked.
+func (c *carrier) inherits(queue string) (may bool) {
+	c.ledger.locked(func() { may = !c.sweeping && c.ledger.interrupted(queue) })
+	return may
+}
+
 func (c *carrier) checkArrival(p passage) {
 	t := c.ledger.tally(p.from.Name)
 	sent := t.moved - t.checked
@@ -218,7 +224,7 @@ func (c *carrier) checkArrival(p passage) {
 	hashes, _ := c.shards.hashesOf(t.Name)
 	// Clients take messages, hash exchanges send them elsewhere, and RabbitMQ's figures of a stream are seconds old.
 	countable := (err == nil || outbound.Refused(err, door.NotFound)) && !c.sweeping && q.Consumers == 0 &&
-		len(hashes) == 0 && (c.to.URI.Local || !p.to.isStream())
+		!c.inherits(t.Name) && len(hashes) == 0 && (c.to.URI.Local || !p.to.isStream())
 	var dropped uint64
 	if countable {
 		dropped = sent - min(sent, uint64(q.Messages))

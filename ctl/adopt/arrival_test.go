@@ -10,6 +10,7 @@ import (
 
 	"warren/ctl/admin"
 	bt "warren/dataplane/broker/bridge/bridgetest"
+	"warren/metadata/parameter"
 )
 
 func TestLimitsOfTheDestinationAreForeseen(t *testing.T) {
@@ -119,4 +120,17 @@ func TestOperatorPolicyIsFoundThatTheListingDoesNotName(t *testing.T) {
 	if most, _ := all[0].limit("max-length"); most != 10 {
 		t.Errorf("the queue is %+v", all[0])
 	}
+}
+
+func TestLimitsAreCheckedForWhatAnEarlierWorkerHasMoved(t *testing.T) {
+	withClusters(t, func(t *testing.T, c *clusters) {
+		c.declare("q", rabbit.Table{"x-max-length": int64(2)})
+		c.here.Publish("", "q", "abcde")
+		there := c.listed
+		c.listed = []queue{{Name: "q"}}
+		c.cut(true)
+		c.ledger.inherited = &parameter.Adoption{Phase: parameter.Cutting}
+		bt.Check(t, c.carrier(true).checkArrivals(t.Context(), unruled{}, unruled{}, c.listed, there))
+		bt.Says(t, c.account("q"), "may have dropped some, or can do so: it has max-length 2")
+	})
 }

@@ -151,8 +151,12 @@ func (c *limitCheck) foreseeExpiry(ctx context.Context, q *destination, rules ad
 	}
 	if n := min(q.contents.expired, q.readable()); n > 0 {
 		q.excess = max(q.excess, n)
-		c.announce(fmt.Sprintf("%s: %d of its %d messages have expired since the backup, so it drops them (a dead "+
-			"letter exchange of the queue gets them)", q.Name, n, q.readable()))
+		fate := "a dead letter exchange of the queue gets them"
+		if !rules.Moves {
+			fate = "the queue has no dead letter exchange; the backup still has them"
+		}
+		c.announce(fmt.Sprintf("%s: %d of its %d messages have expired since the backup, so it drops them (%s)",
+			q.Name, n, q.readable(), fate))
 	}
 	if n := q.readable() - min(q.contents.expired, q.readable()); n > 0 && rules.TTL != nil && *rules.TTL == 0 {
 		q.excess = q.readable()

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -178,6 +179,7 @@ func isASCII(s string) bool {
 
 // storedProperties is the opposite of storeProperties, and also takes the messages of other protocols.
 func (cfg *Config) storedProperties(stored *property.List) (out packet.Properties) {
+	cfg.translateAMQP10(stored)
 	if stored.Present&property.ContentType != 0 && packet.IsText(stored.ContentType) {
 		out = append(out, packet.Property{ID: packet.ContentType, Text: stored.ContentType})
 	}
@@ -244,4 +246,19 @@ func withTopic(m message.Message) *message.Message {
 		m.RoutingKey = withoutWildcards.Replace(m.RoutingKey)
 	}
 	return &m
+}
+
+// translateAMQP10 gives the properties that come from AMQP 1.0 the form of those that come from MQTT.
+func (cfg *Config) translateAMQP10(stored *property.List) {
+	if data, binary := stored.Headers[headerCorrelation].([]byte); binary {
+		stored.Headers[headerCorrelation] = string(data)
+	}
+	if escaped, ok := strings.CutPrefix(stored.ReplyTo, "/exchanges/"+url.PathEscape(cfg.Exchange)+"/"); ok {
+		if key, err := url.PathUnescape(escaped); err == nil {
+			setHeader(stored, headerResponseTopic, key)
+		}
+	}
+	if stored.Type == "amqp-1.0" { // the body is encoded
+		stored.Present, stored.ContentType = stored.Present|property.ContentType, "message/vnd.rabbitmq.amqp"
+	}
 }

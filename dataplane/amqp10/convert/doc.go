@@ -13,6 +13,8 @@ type Options struct {
 	ShowSections bool
 	// KeyAsSubject gives a message of another protocol its routing key as its subject.
 	KeyAsSubject bool
+	// TopicExchange is that of MQTT, through which replies reach its clients.
+	TopicExchange string
 }
 
 // encodedBody is the property type of a message whose body is its encoded sections.

@@ -42,6 +42,7 @@ func (o Options) Render(m *message.Message, redelivered bool) Rendered {
 	properties, application := kept(&p, wire.KindProperties), kept(&p, wire.KindApplicationProperties)
 	native := tag != "" || properties != noSections
 	set := map[string]any{exchangeName: text(m.Exchange), routingKey: text(m.RoutingKey)}
+	delete(p.Headers, "x-mqtt") // only that protocol can read it
 	if native {
 		delete(p.Headers, "x-message-id")
 		delete(p.Headers, "x-correlation-id")
@@ -119,6 +120,13 @@ func (o Options) appendProperties(b []byte, p *property.List, key string) []byte
 	set(property.AppID, wire.GroupID, text(p.AppID))
 	if o.KeyAsSubject {
 		to[wire.Subject] = text(key)
+	}
+	// These two headers are MQTT's response topic and correlation data.
+	if topic, ok := p.Headers["x-reply-to-topic"].(string); ok && to[wire.ReplyTo] == nil {
+		to[wire.ReplyTo], empty = "/exchanges/"+Escape(o.TopicExchange)+"/"+Escape(topic), false
+	}
+	if id, ok := p.Headers["x-correlation-id"].(string); ok && to[wire.CorrelationID] == nil {
+		to[wire.CorrelationID], empty = []byte(id), false
 	}
 	if empty {
 		return b

@@ -22,7 +22,7 @@ var keptSections = map[wire.Kind]string{
 
 // Store returns the stored form of a message, without its exchange and routing key. Its body may alias m.
 func (o Options) Store(m *wire.Message) (message.Message, door.Claims, error) {
-	p := property.List{Present: property.Headers | property.DeliveryMode, DeliveryMode: 1, Headers: door.Table{}}
+	p := property.List{Present: property.Headers, Headers: door.Table{}}
 	if !o.NoHeaders && len(m.ApplicationProperties) > 0 {
 		p.Headers = Table(m.ApplicationProperties)
 		for name := range p.Headers {
@@ -52,7 +52,7 @@ func (o Options) Store(m *wire.Message) (message.Message, door.Claims, error) {
 
 func storeHeader(p *property.List, h wire.Header) (claims door.Claims) {
 	if h.Durable {
-		p.DeliveryMode = 2
+		p.Present, p.DeliveryMode = p.Present|property.DeliveryMode, 2
 	}
 	if h.Priority.Set {
 		p.Present, p.Priority = p.Present|property.Priority, h.Priority.Value

@@ -23,7 +23,7 @@ func (s *Server) amqp10Config() *amqp10.Config {
 		FrameMax:     shared.FrameMax, ChannelMax: shared.ChannelMax, Heartbeat: shared.Heartbeat,
 		Convert: convert.Options{
 			NoHeaders: own.ToHeaders.Off(), NoApplicationProperties: own.ToApplicationProperties.Off(),
-			ShowSections: own.ToHeaders.Given,
+			ShowSections: own.ToHeaders.Given, TopicExchange: node.MQTT.Exchange,
 		},
 	}
 }

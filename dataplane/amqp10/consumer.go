@@ -1,6 +1,7 @@
 package amqp10
 
 import (
+	"math"
 	"sync/atomic"
 
 	"warren/dataplane/amqp10/convert"
@@ -69,7 +70,12 @@ func (l *consumer) written(messages int) {
 
 // work does all that the link can do now, and reports whether that was all.
 func (l *consumer) work() (idle bool) {
-	l.allow(l.credit)
+	if l.allow(l.credit) && l.takes && l.giveBack(int(l.credit)) {
+		l.allow(l.credit)
+	}
+	if l.echo && l.tag != "" {
+		l.sync()
+	}
 	l.send()
 	if l.draining.Load() && !l.ended {
 		l.drain()
@@ -84,42 +90,42 @@ func (l *consumer) work() (idle bool) {
 	return l.ended || l.pending.Len() == 0 && !l.draining.Load()
 }
 
-// allow lets the queue deliver so many messages beyond those that were sent. If that is fewer than before, it waits for
-// those under way, and gives back what the client has no credit for.
-func (l *consumer) allow(more uint32) {
+// allow lets the queue deliver so many messages beyond those that were sent. It reports whether that is fewer than
+// before, and then waits for those that are under way.
+func (l *consumer) allow(more uint32) (fewer bool) {
 	total, before := l.used+uint64(more), l.allowed
 	if total == before || l.tag == "" {
-		return
+		return false
 	}
 	l.allowed = total
-	l.session.channel.Links().Allow(l.tag, total)
-	if total < before {
+	if l.session.channel.Links().Allow(l.tag, total); total < before {
 		l.sync()
-		if l.takes && l.giveBack(int(l.credit)) {
-			l.allow(more)
-		}
 	}
+	return total < before
+}
+
+// giveBack keeps so many of the deliveries that have not begun, and reports whether there were more. The oldest goes
+// first, since the queue may hand each to another consumer at once.
+func (l *consumer) giveBack(keep int) (some bool) {
+	if l.begun {
+		keep++
+	}
+	for i := keep; i < l.pending.Len(); i++ {
+		l.session.delivering.giveBack(l.tag, l.pending.At(i))
+	}
+	for l.parked = min(l.parked, keep); l.pending.Len() > keep; l.used, some = l.used+1, true {
+		l.pending.PopBack()
+	}
+	return some
 }
 
 // sync waits until all has arrived that the queue has for the link now.
 func (l *consumer) sync() {
 	s := l.session
 	s.flush()
-	s.channel.Links().Sync(s.ctx, l.tag)
+	ready, known := s.channel.Links().Sync(s.ctx, l.tag)
+	l.available = wire.Optional[uint32]{Value: uint32(min(ready, math.MaxUint32)), Set: known}
 	s.hear()
-}
-
-// giveBack keeps so many of the deliveries that have not begun, and reports whether there were more.
-func (l *consumer) giveBack(keep int) (some bool) {
-	if l.begun {
-		keep++
-	}
-	for last := l.pending.Len() - 1; last >= keep; last-- {
-		l.session.delivering.giveBack(l.tag, l.pending.At(last))
-		l.pending.PopBack()
-		l.used, l.parked, some = l.used+1, min(l.parked, last), true
-	}
-	return some
 }
 
 // drain uses up the credit once the queue has nothing more for it.
@@ -127,8 +133,11 @@ func (l *consumer) drain() {
 	if l.begun || l.credit > 0 && (l.pending.Len() > 0 || l.unwritten.Load() > 0) {
 		return
 	}
+	if l.sync(); l.ended {
+		return
+	}
 	if l.credit > 0 {
-		if l.sync(); l.pending.Len() == 0 {
+		if l.pending.Len() == 0 {
 			l.allow(0)
 		}
 		if l.pending.Len() > 0 || l.ended {
@@ -217,18 +226,14 @@ func (l *consumer) end() {
 	s := l.session
 	l.credit = 0
 	l.allow(0)
-	l.giveBack(0)
-	if l.begun {
-		d := l.pending.Pop()
-		if l.begun, l.parked = false, 0; !l.settled {
-			d.receipt = receipt{} // it is among the unsettled ones
-		}
-		s.delivering.giveBack(l.tag, &d)
+	s.delivering.requeueAll(l)
+	if l.begun && !l.settled {
+		l.pending.At(0).receipt = receipt{} // it was among the unsettled ones
 	}
-	if l.tag == "" {
+	l.begun = false
+	if l.giveBack(0); l.tag == "" {
 		return
 	}
-	s.delivering.requeueAll(l)
 	delete(s.delivering.byTag, l.tag)
 	s.flush()
 	if err := s.channel.Cancel(s.ctx, l.tag); err != nil {

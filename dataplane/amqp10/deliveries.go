@@ -151,10 +151,11 @@ func (d *delivering) find(wanted func(id uint32, r receipt) bool) (ids []uint32)
 	return ids
 }
 
+// requeueAll counts a failed attempt if the whole session ends, as RabbitMQ does.
 func (d *delivering) requeueAll(l *consumer) {
+	o := wire.Outcome{State: wire.KindModified, Failed: d.session.last != nil || d.session.ctx.Err() != nil}
 	for _, id := range d.find(func(_ uint32, r receipt) bool { return r.link == l }) {
-		d.conclude(door.Released, d.unsettled[id])
-		delete(d.unsettled, id)
+		d.settleOne(id, &o)
 	}
 }
 

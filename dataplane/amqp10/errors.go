@@ -50,8 +50,9 @@ func endsConnection(e *wire.Error) bool {
 }
 
 // endsSession reports whether an error of one link reaches beyond it. A refused right does, as in RabbitMQ.
-func endsSession(e *wire.Error) bool {
-	return e.Condition == wire.UnauthorizedAccess || endsConnection(e)
+func endsSession(err error) bool {
+	e, ok := errors.AsType[*door.Error](err)
+	return ok && e.Code == door.AccessRefused && e.Kind != door.ReservedName || endsConnection(errorOf(err))
 }
 
 func unsupported(what, remedy string) *wire.Error {

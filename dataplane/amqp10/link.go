@@ -27,8 +27,9 @@ type linkState struct {
 	handle  uint32
 	// count and credit are the standard's delivery-count and link-credit.
 	count, credit uint32
-	queue         string // "" if its address names none
-	temporary     bool   // the queue ends with the link
+	available     wire.Optional[uint32] // messages that a consumer's queue had ready when it was last asked
+	queue         string                // "" if its address names none
+	temporary     bool                  // the queue ends with the link
 	management    bool
 	// ended is set when either side has detached. The handle is in use until the client has.
 	ended bool
@@ -38,7 +39,8 @@ func (l *linkState) state() *linkState { return l }
 
 func (l *linkState) sendFlow(drain bool) {
 	l.session.sendFlow(&wire.Flow{
-		Handle: wire.Some(l.handle), DeliveryCount: wire.Some(l.count), LinkCredit: wire.Some(l.credit), Drain: drain,
+		Handle: wire.Some(l.handle), DeliveryCount: wire.Some(l.count), LinkCredit: wire.Some(l.credit),
+		Available: l.available, Drain: drain,
 	})
 }
 
@@ -104,7 +106,7 @@ func (s *session) attach(a *wire.Attach) {
 		}
 		return
 	}
-	if !endsSession(errorOf(err)) {
+	if !endsSession(err) {
 		answer.Source, answer.Target = nil, nil
 		s.send(answer)
 	}
@@ -130,7 +132,7 @@ func checkAttach(a *wire.Attach) error {
 // refuse ends a link for an error, or the whole session if the error reaches that far.
 func (s *session) refuse(l link, err error) {
 	switch told := errorOf(err); {
-	case endsSession(told) || s.ctx.Err() != nil:
+	case endsSession(err) || s.ctx.Err() != nil:
 		s.inbox.fail(err)
 	case !l.state().ended:
 		s.client.Log.Warn("link detached by the server", "link", l.state().name, "error", err)

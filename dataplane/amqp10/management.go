@@ -78,7 +78,7 @@ func refusal(method string, err error) (response, error) {
 	switch {
 	case fromDoor && e.Kind == door.ReservedName:
 		r.status = "403"
-	case endsSession(told):
+	case endsSession(err):
 		return r, err
 	case told.Condition == wire.NotFound && method != "POST":
 		r.status = "404"

@@ -223,7 +223,7 @@ func (l *publisher) publish(f *frame) {
 	if err == nil {
 		return
 	}
-	if told := errorOf(err); !t.Settled && !endsSession(told) {
+	if told := errorOf(err); !t.Settled && !endsSession(err) {
 		if l.anonymous {
 			l.answer(t.DeliveryID.Value, 1, wire.Outcome{State: wire.KindRejected, Error: told})
 			return

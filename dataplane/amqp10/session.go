@@ -6,6 +6,7 @@ import (
 	"math"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"warren/dataplane/amqp10/wire"
 	"warren/dataplane/door"
@@ -38,7 +39,7 @@ type session struct {
 	nextOutgoing uint32
 	remoteWindow uint32 // frames that the client still takes
 	waits        sync.WaitGroup
-	// last is the client's end or close. The session goes on until its blocked links have handed over their messages.
+	// last is the client's end or close. Blocked links then get a moment to hand over their messages.
 	last wire.Performative
 }
 
@@ -82,12 +83,21 @@ func (s *session) run(about door.ChannelInfo) {
 	s.conn.out.push(&s.out)
 }
 
+var errStillBlocked = wire.Errorf(wire.ResourceLimitExceeded,
+	"the last messages were not published, because an alarm or a slow queue still blocks their link")
+
 func (s *session) serve() error {
+	var late <-chan time.Time
 	for s.ctx.Err() == nil {
 		if s.flush(); s.last != nil && len(s.publishing.blocked) == 0 {
 			return nil
 		}
+		if s.last != nil && late == nil {
+			late = time.After(s.client.Limits().CloseTimeout / 2)
+		}
 		select {
+		case <-late:
+			return errStillBlocked
 		case <-s.inbox.wake:
 		case <-s.ctx.Done():
 		}

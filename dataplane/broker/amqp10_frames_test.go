@@ -4,10 +4,12 @@ import (
 	"io"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	azure "github.com/Azure/go-amqp"
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/amqp10/wire"
@@ -125,7 +127,8 @@ func TestAMQP10DrainGetsAllThatWaits(t *testing.T) {
 			drain := linkCredit(1000, 700)
 			drain.Drain = true
 			c.say(drain)
-			if f := hear[*wire.Flow](c); c.transfers != 600 || f.DeliveryCount.Value != 700 || f.LinkCredit.Value != 0 {
+			if f := hear[*wire.Flow](c); c.transfers != 600 || f.DeliveryCount.Value != 700 || f.LinkCredit.Value != 0 ||
+				f.Available.Set != (kind == "classic") {
 				t.Errorf("%s: after %d messages comes %+v", kind, c.transfers, f)
 			}
 		})
@@ -181,5 +184,38 @@ func TestAMQP10Refusals(t *testing.T) {
 		if held := n[0].Alarms.Pools.Incoming.Used(); held != 0 {
 			t.Errorf("%d bytes stay counted", held)
 		}
+	})
+}
+
+func TestAMQP10StalledReceiverGivesBackInOrder(t *testing.T) {
+	inCluster(t, 2, anonymousGuests, func(t *testing.T, n []*member) {
+		var bodies []string
+		for i := range 400 {
+			bodies = append(bodies, strconv.Itoa(i))
+		}
+		n[0].client().declare("q", nil).publish("q", bodies...)
+		c := n[1].frames(2)
+		c.say(receiverOfQ(), linkCredit(2, 200))
+		time.Sleep(time.Second)
+		other := n[0].linkClient()
+		r := other.from("/queues/q", azure.ReceiverOptions{Credit: 400})
+		other.gets(r, bodies[200:]...)
+		check(t, c.Close())
+		other.gets(r, bodies[:200]...)
+	})
+}
+
+func TestAMQP10SessionEndsDuringAnAlarm(t *testing.T) {
+	inCluster(t, 1, anonymousGuests, func(t *testing.T, n []*member) {
+		n[0].client().declare("q", nil)
+		c := n[0].frames(1)
+		c.say(senderToQ())
+		hear[*wire.Flow](c)
+		n[0].memory.Store(2 << 30)
+		until(t, "there is an alarm", func() bool { return n[0].Alarms.All() != 0 })
+		time.Sleep(time.Second)
+		c.transfer(wire.Transfer{DeliveryID: wire.Some[uint32](0)}, wire.Append(nil, wire.KindValue.Of("x")))
+		c.say(&wire.End{})
+		fails(t, hear[*wire.End](c).Error, "were not published")
 	})
 }

@@ -10,6 +10,7 @@ import (
 	azure "github.com/Azure/go-amqp"
 	rabbit "github.com/rabbitmq/amqp091-go"
 
+	"warren/dataplane/mqtt/packet"
 	"warren/metadata/state"
 )
 
@@ -74,7 +75,7 @@ func TestAMQP10OutcomesOfAQuorumQueue(t *testing.T) {
 		again("false 1 7")
 		check(t, r.Close(c.ctx()))
 		r = c.from("/queues/q", manualCredit)
-		check(t, r.ModifyMessage(c.ctx(), again("false 2 7"),
+		check(t, r.ModifyMessage(c.ctx(), again("false 1 7"),
 			&azure.ModifyMessageOptions{UndeliverableHere: true, Annotations: azure.Annotations{"x-opt-why": "bad"}}))
 		dead := c.from("/queues/dead", azure.ReceiverOptions{})
 		if m := c.gets(dead, "a"); m.Annotations["x-opt-why"] != "bad" || !strings.Contains(fmt.Sprint(m.Annotations["x-opt-deaths"]), "reason:rejected") {
@@ -128,6 +129,10 @@ func TestAMQP10BlockedLinkStopsNoOther(t *testing.T) {
 func TestAMQP10Replies(t *testing.T) {
 	inCluster(t, 2, "", func(t *testing.T, n []*member) {
 		asker, server := n[0].linkClient(), n[1].linkClient()
+		n[0].do(&state.AddVhost{Name: "other"},
+			&state.SetPermission{Permission: state.Permission{User: "guest", Vhost: "other", Write: ".*"}})
+		stranger, err := n[0].logIn("guest", "other")
+		check(t, err)
 		direct := azure.ReceiverOptions{
 			DynamicAddress: true, SourceCapabilities: []string{"rabbitmq:volatile-queue"},
 			RequestedSenderSettleMode: azure.SenderSettleModeSettled.Ptr(),
@@ -135,6 +140,7 @@ func TestAMQP10Replies(t *testing.T) {
 		for _, r := range []*azure.Receiver{
 			asker.from("", direct), asker.from("", direct), asker.from("", azure.ReceiverOptions{DynamicAddress: true}),
 		} {
+			stranger.publish(strings.TrimPrefix(r.Address(), "/queues/"), "from another virtual host")
 			server.put(server.to(r.Address()), r.Address())
 			asker.gets(r, r.Address())
 			check(t, r.Close(asker.ctx()))
@@ -212,5 +218,20 @@ func TestAMQP10NeedsItsFeatureFlag(t *testing.T) {
 		startAll(n...)
 		_, err := speakAMQP10(n[0], login{"guest", "guest", "/"})
 		fails(t, err, "needs the feature flag warren_0_4")
+	})
+}
+
+func TestAMQP10AndMQTTAnswerEachOther(t *testing.T) {
+	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
+		c, d := n[0].linkClient(), n[0].device(hello{}).on("answers/me", 1)
+		questions, question := c.from("/topic/ask", azure.ReceiverOptions{}), note("ask", "x", 1)
+		question.Properties = packet.Properties{{ID: packet.ResponseTopic, Text: "answers/me"}, {ID: packet.CorrelationData, Text: "\x00\xff"}}
+		d.put(question)
+		answer := durable("y")
+		answer.Properties = c.gets(questions, "x").Properties
+		check(t, c.to(*answer.Properties.ReplyTo).Send(c.ctx(), answer, nil))
+		if got := d.gets("y")[0].Properties; !slices.Equal(got, question.Properties) {
+			t.Errorf("the answer has %+v", got)
+		}
 	})
 }

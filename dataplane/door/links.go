@@ -19,8 +19,9 @@ type LinkBackend interface {
 
 	// Allow sets how many deliveries a consumer with Consume.Credited may have had in all.
 	Allow(tag string, total uint64)
-	// Sync returns when the queue obeys the last Allow, and has delivered what it can deliver at once.
-	Sync(ctx context.Context, tag string)
+	// Sync returns when the queue obeys the last Allow, and has delivered what it can deliver at once. It tells
+	// how many messages are ready then, if that is known.
+	Sync(ctx context.Context, tag string) (ready uint64, known bool)
 	// Annotate precedes the Settle of a quorum queue's delivery. The message has the headers when it comes again, or
 	// becomes a dead letter.
 	Annotate(t Token, headers Table) error

@@ -56,7 +56,10 @@ func TestInventory(t *testing.T) {
 		"operator-policies": knowsKey("operator-policies"),
 		"parameter": func(entry string) bool {
 			component, key, _ := strings.Cut(entry, " ")
-			return !strings.Contains(put(t, b, "parameters/"+component+"/v/p", `{"value":{%q:[[]]}}`, key), "Unrecognised")
+			knownBeside := func(others string) bool {
+				return !strings.Contains(put(t, b, "parameters/"+component+"/v/p", `{"value":{`+others+`%q:[[]]}}`, key), "Unrecognised")
+			}
+			return knownBeside("") || knownBeside(`"src-protocol":"amqp10","dest-protocol":"amqp10",`)
 		},
 		"field-type": func(value string) bool {
 			return strings.Contains(answers("queue q", "publish - q m h="+value, "get q"), "h="+strings.Replace(value, "L:", "l:", 1))

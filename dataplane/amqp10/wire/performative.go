@@ -154,21 +154,23 @@ func (t *Terminus) field() any {
 // Flow tells the windows of a session, and with a handle also the credit of a link.
 type Flow struct {
 	NextIncomingID, IncomingWindow, NextOutgoingID, OutgoingWindow uint32
-	Handle, DeliveryCount, LinkCredit                              Optional[uint32]
+	Handle, DeliveryCount, LinkCredit, Available                   Optional[uint32]
 	Drain, Echo                                                    bool
 }
 
 func readFlow(c composite) *Flow {
 	return &Flow{
 		get[uint32](c, 0), need[uint32](c, 1), need[uint32](c, 2), need[uint32](c, 3),
-		optional[uint32](c, 4), optional[uint32](c, 5), optional[uint32](c, 6), get[bool](c, 8), get[bool](c, 9),
+		optional[uint32](c, 4), optional[uint32](c, 5), optional[uint32](c, 6), optional[uint32](c, 7),
+		get[bool](c, 8), get[bool](c, 9),
 	}
 }
 
 // Described implements Performative.
 func (f *Flow) Described() Described {
 	return KindFlow.With(f.NextIncomingID, f.IncomingWindow, f.NextOutgoingID, f.OutgoingWindow,
-		f.Handle.field(), f.DeliveryCount.field(), f.LinkCredit.field(), nil, orNull(f.Drain), orNull(f.Echo))
+		f.Handle.field(), f.DeliveryCount.field(), f.LinkCredit.field(), f.Available.field(),
+		orNull(f.Drain), orNull(f.Echo))
 }
 
 // Transfer carries a message, or a part of one. The tag of a delivery is written as its ID.

@@ -22,7 +22,7 @@ var performatives = []Performative{
 		"n", 1, false, SendSettled, true, &Terminus{Kind: KindSource, Address: "a", Filter: Map{{Symbol("f"), nil}}},
 		&Terminus{Kind: KindTarget, Durable: 2, Dynamic: true, Capabilities: Symbol("c")}, true, 3, 4, Map{},
 	},
-	&Flow{1, 2, 3, 4, Some[uint32](0), Some[uint32](6), Some[uint32](0), true, true},
+	&Flow{1, 2, 3, 4, Some[uint32](0), Some[uint32](6), Some[uint32](0), Some[uint32](7), true, true},
 	&Transfer{Handle: 1 << 31, DeliveryID: Some[uint32](1 << 31), Format: 1 << 31, More: true, Resume: true, Aborted: true},
 	&Disposition{true, 1, 2, true, Outcome{State: KindModified, Failed: true, Annotations: Map{}}},
 	&Disposition{Outcome: Outcome{State: KindRejected, Error: Errorf(NotFound, "no")}},

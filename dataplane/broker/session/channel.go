@@ -312,7 +312,7 @@ func (c *channel) route(m *message.Message) ([]*queueproxy.Proxy, error) {
 // unrouted deals with a message that goes to no queue.
 func (c *channel) unrouted(p *door.Publish) (wait <-chan struct{}) {
 	replied := false
-	if isReply(&p.Message) {
+	if isReply(&p.Message) && reachableFrom(c.vhost, p.Message.RoutingKey) {
 		c.Flush() // another node may have to be asked
 		replied, wait = c.service.reply(&p.Message, p.Mandatory)
 	}

@@ -27,7 +27,8 @@ func (c *topology) CheckTarget(ctx context.Context, exchange string) error {
 
 func (c *topology) notInternal(exchange string) error {
 	if x, _ := c.service.cfg.Routes.Exchange(c.vhost, exchange); x.Internal {
-		return door.Errorf(door.AccessRefused, "cannot publish to internal exchange '%s' in vhost '%s'", exchange, c.vhost)
+		return door.Errorf(door.AccessRefused, "cannot publish to internal exchange '%s' in vhost '%s'",
+			exchange, c.vhost).OfKind(door.ReservedName)
 	}
 	return nil
 }
@@ -37,7 +38,7 @@ func (c *topology) FindQueue(ctx context.Context, name string, count bool) (d do
 	if err := c.access.enter(); err != nil {
 		return d, err
 	}
-	if name != replyTo && isReplyName(name) && c.service.awaitsReplies(ctx, name) {
+	if isReplyName(name) && reachableFrom(c.vhost, name) && c.service.awaitsReplies(ctx, name) {
 		return door.QueueDetails{Type: "rabbit_volatile_queue", Exclusive: true, AutoDelete: true, Consumers: 1}, nil
 	}
 	q, exists := c.service.cfg.Routes.Queue(c.vhost, name)
@@ -106,12 +107,14 @@ func (c *channel) Allow(tag string, total uint64) {
 }
 
 // Sync implements door.LinkBackend. A master delivers before it answers calls.
-func (c *channel) Sync(ctx context.Context, tag string) {
+func (c *channel) Sync(ctx context.Context, tag string) (ready uint64, known bool) {
 	if k := c.consumerOf(tag); k.stream != nil {
 		k.stream.sync(ctx)
 	} else if k.queue != nil {
-		_, _, _ = c.queues.Depth(ctx, k.queue) // a queue that cannot answer delivers nothing
+		ready, _, err := c.queues.Depth(ctx, k.queue) // a queue that cannot answer delivers nothing
+		return ready, err == nil
 	}
+	return 0, false
 }
 
 // Annotate implements door.LinkBackend.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"crypto/sha256"
 	"encoding/base64"
 	"slices"
 	"strings"
@@ -32,6 +33,7 @@ var replyMark = []byte("\x15" + replyTo)
 type replyConsumer struct {
 	service *Service
 	sink    door.Sink
+	vhost   string
 	origin  []byte // what the name begins with: node, incarnation, connection, channel
 
 	mu    sync.Mutex
@@ -46,7 +48,7 @@ type mailbox struct {
 
 func (r *replyConsumer) init(c *channel) {
 	self := c.service.cfg.Self
-	r.service, r.sink = c.service, c.sink
+	r.service, r.sink, r.vhost = c.service, c.sink, c.vhost
 	r.origin = wire.AppendUint(wire.AppendString(wire.AppendArray(nil, 5), self.Name), self.Incarnation)
 	r.origin = wire.AppendUint(wire.AppendUint(r.origin, c.sess.number), c.info.ID)
 }
@@ -66,9 +68,24 @@ func (r *replyConsumer) consume(from door.Consume) error {
 		return err
 	}
 	name := replyToPrefix + base64.RawURLEncoding.EncodeToString(wire.AppendBytes(bytes.Clone(r.origin), secret[:]))
+	if from.Credited {
+		name += vhostSuffix(r.vhost)
+	}
 	r.boxes = append(r.boxes, &mailbox{tag: from.Tag, name: name})
 	r.service.replies.set(name, r)
 	return nil
+}
+
+// vhostSuffix ends the name of a link's mailbox, which takes replies only from its own virtual host. Those of
+// AMQP 0-9-1 take any, as in RabbitMQ 3.13.
+func vhostSuffix(vhost string) string {
+	sum := sha256.Sum256([]byte(vhost))
+	return "." + base64.RawURLEncoding.EncodeToString(sum[:12])
+}
+
+// reachableFrom reports whether a client of a virtual host may reply to a name.
+func reachableFrom(vhost, name string) bool {
+	return !strings.Contains(strings.TrimPrefix(name, replyToPrefix), ".") || strings.HasSuffix(name, vhostSuffix(vhost))
 }
 
 // box is the mailbox with that tag, or any for "". It is nil if there is none, and needs the lock.
@@ -191,7 +208,8 @@ func (s *Service) reply(m *message.Message, mandatory bool) (ok bool, wait <-cha
 
 // replyNode is the incarnation of a node that a reply name leads to; ok is false if it is none, or is not up.
 func (s *Service) replyNode(name string) (id protocol.NodeID, ok bool) {
-	b, err := base64.RawURLEncoding.DecodeString(strings.TrimPrefix(name, replyToPrefix))
+	encoded, _, _ := strings.Cut(strings.TrimPrefix(name, replyToPrefix), ".")
+	b, err := base64.RawURLEncoding.DecodeString(encoded)
 	if err != nil {
 		return id, false
 	}

@@ -295,19 +295,21 @@ func TestStagedTransientQueueLosesItsMaster(t *testing.T) {
 func TestStagedNodeIsBehind(t *testing.T) {
 	for name, request := range map[string]func(t *testing.T, leader, behind *Node, lag func()){
 		"delete": func(t *testing.T, leader, behind *Node, lag func()) {
+			ch := behind.channel() // later the node may be down, if the link comes back late
 			lag()
 			leader.c.fill(leader, "q", 0)
-			_, err := behind.channel().QueueDelete("q", false, false, false)
+			_, err := ch.QueueDelete("q", false, false, false)
 			if _, queues, _ := leader.view(); err == nil && len(queues) > 0 {
 				t.Error("the queue is there after its deletion")
 			}
 		},
 		"declare": func(t *testing.T, leader, behind *Node, lag func()) {
 			leader.c.fill(leader, "q", 0)
+			ch := behind.channel()
 			lag()
 			_, err := leader.channel().QueueDelete("q", false, false, false)
 			must(t, err)
-			if _, err := behind.channel().QueueDeclare("q", false, false, false, false, nil); err != nil && strings.Contains(err.Error(), "inequivalent") {
+			if _, err := ch.QueueDeclare("q", false, false, false, false, nil); err != nil && strings.Contains(err.Error(), "inequivalent") {
 				t.Error(err)
 			}
 		},

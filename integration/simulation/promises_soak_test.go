@@ -253,17 +253,21 @@ func TestStagedHeirIsLastInTheRing(t *testing.T) {
 	stageOn(t, 4, func(t *testing.T, c *Cluster) {
 		heir, master, second := c.roles()
 		third := c.Nodes[(slices.Index(c.Nodes, second)+1)%len(c.Nodes)]
-		c.fill(heir, "q", 1)
+		c.fill(heir, "q", 2)
 		for ring, i := []*Node{heir, master, second, third}, 1; i < len(ring); i++ {
 			must(t, setPolicy(heir, placed(ring[:i+1]...)))
 			heir.seesInSync(i)
 		}
 		insist(heir, admin.TransferQueue, admin.QueueOnNode{VHost: "/", Name: "q", Node: master.Name()})
 		second.delay(third, time.Second/2)
-		master.takes("0", false)
+		first, _, err := master.channel().Get("q", false)
+		must(t, err)
+		must(t, first.Ack(false))
 		time.Sleep(50 * time.Millisecond)
 		master.Kill()
-		heir.takes("0", true)
+		if next, _, err := heir.channel().Get("q", false); err != nil || string(next.Body) != "1" {
+			t.Fatalf("the new master delivers %q, error %v; want the message after the acknowledged one", next.Body, err)
+		}
 	})
 }
 

@@ -25,7 +25,7 @@ func TestAMQP10Page(t *testing.T) {
 	}
 	c := cluster.Start(t, 1)
 	text := strings.NewReplacer("127.0.0.1:5672", c.Address(1), "rabbitmqctl ", "bin/rabbitmqctl -n "+c.Name(1)+" ",
-		"rabbitmqadmin ", "bin/rabbitmqadmin --port "+strings.Split(c.HTTPAddress(1), ":")[1]+" ").Replace(string(page))
+		"rabbitmqadmin ", "bin/rabbitmqadmin --port "+strings.Split(c.HTTPAddress(1), ":")[2]+" ").Replace(string(page))
 	blocks := regexp.MustCompile("(?s)```\\w*\n(.*?)```").FindAllStringSubmatch(text, -1)
 	if out, err := c.Shell("set -e\n" + blocks[0][1]).CombinedOutput(); err != nil || len(blocks) != 2 {
 		t.Fatalf("the first of %d blocks: %v:\n%s", len(blocks), err, out)

@@ -178,7 +178,7 @@ func TestExamplesOfThePages(t *testing.T) {
 	e.settings()
 	e.shell(e.take("reference/http-api.md", 0), `"name":"orders"`)
 	e.shell(e.take("reference/limits.md", 0), "Memory")
-	e.shell(e.take("applications/queues.md", 0)+"rabbitmqctl list_policies", "ha-min-in-sync")
+	e.shell(e.take("applications/queues.md", 0, 1)+"rabbitmqctl list_policies", "ha-min-in-sync", "message-ttl")
 	e.shell(e.take("migrating/by-hand.md", 0), "definitions.json")
 	e.shell(e.take("applications/mqtt.md", 3))
 	e.shell(e.take("operating/security.md", 0)+"rabbitmqctl list_permissions -p shop", "billing\t^billing")

@@ -40,8 +40,14 @@ var edits = []edit{
 		"$ replayAllocates(size, typ);",
 	},
 
-	// All keys that are pointers have one hash, so a table of them cannot be split.
-	{"internal/runtime/maps/table.go", "const maxTableCapacity = 1024", "const maxTableCapacity = 1 << 15"},
+	// In a replay all keys that are pointers have one hash, so splitting a table of them makes no room. This is the
+	// largest table whose load the runtime can compute.
+	{"runtime/proc.go", "\tgcinit()", "$; replayPrepare()"},
+	{"internal/runtime/maps/table.go", "const maxTableCapacity = 1024", "const maxTableCapacity = 1 << 13"},
+	{
+		"internal/runtime/maps/table.go", "t.split(typ, m)",
+		`if t.localDepth > 16 { panic("a replay allows at most 7168 pointers as keys of one map") }; $`,
+	},
 
 	// Nodes send each other their process's number, whose length decides when a slow line has carried it.
 	{"os/exec.go", "func Getpid() int {", "$ if runtime.Replaying() { return 1 };"},

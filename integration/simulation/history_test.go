@@ -125,6 +125,17 @@ func TestScenarios(t *testing.T) {
 	}
 }
 
+// A route finds its queues by name, so the second queue of a name would silently get the clients of the first.
+func TestQueuesOfTheRoutesHaveTheirOwnNames(t *testing.T) {
+	seen := map[string]bool{}
+	for _, q := range everyRoute().Queues {
+		if seen[q.Name] {
+			t.Errorf("two queues are named %q", q.Name)
+		}
+		seen[q.Name] = true
+	}
+}
+
 func TestScenariosSurviveTheirFiles(t *testing.T) {
 	for seed := range 60 {
 		kind := []string{queuesKind, devicesKind, adoptionKind, restoreKind, queuesKind}[seed%5]

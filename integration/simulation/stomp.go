@@ -20,10 +20,10 @@ const stompPort = 61613
 // spoken are the routes and queues with clients of STOMP. The exchange both leads to one consumer of each protocol.
 var spoken = Topology{
 	Routes: []Route{
-		{Name: "stomp", Exchange: "both", Queues: []string{"left", "right"}, STOMP: true},
+		{Name: "stomp", Exchange: "both", Queues: []string{"frames", "methods"}, STOMP: true},
 		{Name: "stomp transactions", Key: "voted frames", Queues: []string{"voted frames"}, Transactions: true, STOMP: true},
 	},
-	Queues: []Queue{{Name: "left", STOMP: true}, {Name: "right"}, {Name: "voted frames", Members: 3, STOMP: true}},
+	Queues: []Queue{{Name: "frames", STOMP: true}, {Name: "methods"}, {Name: "voted frames", Members: 3, STOMP: true}},
 }
 
 // watchedConn ends when the broker's heart-beats stay away.

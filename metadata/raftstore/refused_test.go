@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"sync/atomic"
@@ -39,5 +40,26 @@ func TestRefusedRequestStaysRefused(t *testing.T) {
 	}
 	if r, err := c.at(leader).Propose(t.Context(), &state.DeleteVhost{Name: "v"}); err != nil || r.Err != nil {
 		t.Errorf("the late copy has deleted the virtual host: %v, %v", r.Refusal(), err)
+	}
+}
+
+// A leader of an older version would accept the command, so it must not get it.
+func TestProposerChecksFeatureFlagsItself(t *testing.T) {
+	c := newCluster(t, "a", "b", "c")
+	cmd := &state.DeclareExchange{Type: "x-local-random"}
+	c.tune = func(cfg *Config) {
+		forward := cfg.Forward
+		cfg.Forward = func(ctx context.Context, to string, data []byte) ([]byte, error) {
+			if bytes.Contains(data, []byte(cmd.Type)) {
+				t.Error("the command has gone to the leader")
+			}
+			return forward(ctx, to, data)
+		}
+	}
+	c.start("a", "b", "c")
+	c.leader()
+	_, err := c.at(c.follower()).Propose(t.Context(), cmd)
+	if e, ok := errors.AsType[*state.Error](err); !ok || e.Name != state.FeatureRelease4 {
+		t.Errorf("got %v", err)
 	}
 }

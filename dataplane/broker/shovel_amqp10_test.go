@@ -64,7 +64,11 @@ func TestShovel10TakesOnlyItsCount(t *testing.T) {
 			c := n[0].client().declare("q", nil).declare("from", rabbit.Table{"x-queue-type": "quorum", "x-delivery-limit": 0})
 			c.publish("from", "1", "2", "3", "4")
 			n[0].do(n[0].checkedShovel(from10 + to10 + `,"src-delete-after":5,"src-prefetch-count":2,"ack-mode":"` + mode + `"`))
-			time.Sleep(2 * time.Minute) // beyond the idle timeout
+			for second := range 120 { // beyond the idle timeout
+				if time.Sleep(time.Second); n[0].shovelStatus().Reason != "" {
+					t.Fatalf("after %d s: %s", second+1, n[0].shovelStatus().Reason)
+				}
+			}
 			c.publish("from", "5", "6", "7")
 			until(t, "the shovel is done", func() bool { return n[0].shovelRecord() == nil })
 			c.empties("q", "1", "2", "3", "4", "5")

@@ -11,7 +11,9 @@ import (
 
 const amqp10 = "amqp10"
 
-var amqp10Options = []string{"hostname", "sasl", "container_id", "idle_time_out", "max_frame_size", "connection_timeout"}
+var amqp10Options = []string{
+	"hostname", "sasl", "container_id", "idle_time_out", "heartbeat", "max_frame_size", "connection_timeout", "versions",
+}
 
 // Sections are the texts that a shovel sets in the messages for a destination of AMQP 1.0.
 type Sections struct {
@@ -62,7 +64,7 @@ func (o *Options) setAMQP10Defaults(u URI) {
 	if u.VHost != "" {
 		o.Hostname = "vhost:" + u.VHost
 	}
-	if u.User != "" {
+	if parsed, err := url.Parse(u.text); err == nil && parsed.User != nil { // a token needs no name
 		o.SASL = "plain"
 	}
 }

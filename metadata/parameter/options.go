@@ -30,6 +30,8 @@ type Options struct {
 	// Only AMQP 1.0 has these. SASL is plain, anon, external or none; an IdleTimeout of 0 is none.
 	Hostname, ContainerID, SASL string
 	IdleTimeout                 time.Duration
+	// TLSVersions are those that may be used, such as tlsv1.2; nil: all.
+	TLSVersions []string
 }
 
 var (
@@ -65,7 +67,7 @@ func (u URI) options() (o Options, err error) {
 		case pair == "":
 		case !slices.Contains(known, name) && !slices.Contains(tlsOptions, name):
 			fault = fmt.Errorf("it has an unknown option; the options are %s", strings.Join(slices.Concat(known, tlsOptions), ", "))
-		case slices.Contains(tlsOptions, name) && !u.Secure:
+		case (slices.Contains(tlsOptions, name) || name == "versions") && !u.Secure:
 			fault = fmt.Errorf("option %s needs the scheme amqps", name)
 		case u.Local:
 			fault = fmt.Errorf("option %s needs a host: without one, no network is used", name)
@@ -105,7 +107,11 @@ func (o *Options) set(name, value string) error {
 	}
 	switch name {
 	case "heartbeat":
-		return between(0, math.MaxUint16, func(n int) { o.Heartbeat = time.Duration(n) * time.Second })
+		return between(0, math.MaxUint16, func(n int) {
+			if o.Heartbeat = time.Duration(n) * time.Second; o.SASL != "" { // AMQP 1.0 beats twice in its timeout
+				o.IdleTimeout = 2 * o.Heartbeat
+			}
+		})
 	case "connection_timeout":
 		return between(1, math.MaxInt32, func(n int) { o.ConnectTimeout = time.Duration(n) * time.Millisecond })
 	case "channel_max":
@@ -120,6 +126,11 @@ func (o *Options) set(name, value string) error {
 		return between(1024, math.MaxInt32, func(n int) { o.FrameMax = n })
 	case "idle_time_out":
 		return between(0, math.MaxInt32, func(n int) { o.IdleTimeout = time.Duration(n) * time.Millisecond })
+	case "versions":
+		o.TLSVersions = strings.Split(value, ",")
+		if !slices.Contains(o.TLSVersions, "tlsv1.2") && !slices.Contains(o.TLSVersions, "tlsv1.3") {
+			return errors.New("must include tlsv1.2 or tlsv1.3")
+		}
 	case "hostname":
 		o.Hostname = value
 	case "container_id":

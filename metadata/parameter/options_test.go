@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestSettingsWorkOrAreRefused(t *testing.T) {
@@ -37,5 +38,24 @@ func TestStoredOptionsAreRead(t *testing.T) {
 	}
 	if o := u.URIs[0].Options(); o.SkipVerify || o.Heartbeat.Seconds() != 3 || o.ServerName != "h" || u.QueueArgs["x-queue-type"] != nil {
 		t.Errorf("options %+v, arguments %v", o, u.QueueArgs)
+	}
+}
+
+func TestOptionsOfAMQP10(t *testing.T) {
+	options := func(text string) (Options, error) {
+		u, err := ParseURI(text)
+		if u.amqp10 = true; err != nil {
+			t.Fatal(err)
+		}
+		return u.options()
+	}
+	o, err := options("amqps://:token@h?versions=tlsv1.1,tlsv1.2&heartbeat=5")
+	if err != nil || o.SASL != "plain" || o.IdleTimeout != 10*time.Second || len(o.TLSVersions) != 2 {
+		t.Errorf("got %+v, %v", o, err)
+	}
+	for _, text := range []string{"amqps://h?versions=tlsv1.1", "amqp://h?versions=tlsv1.2"} {
+		if _, err := options(text); err == nil {
+			t.Errorf("%s is accepted", text)
+		}
 	}
 }

@@ -15,6 +15,10 @@ import (
 // attachTimeout is how long a broker may take to attach a link, for which it may have to declare a queue.
 const attachTimeout = time.Minute
 
+// endlessWrite stands for no timeout, since a broker with an alarm may not read for hours. With the library's own value
+// for that, each keep-alive fails at once.
+const endlessWrite = 365 * 24 * time.Hour
+
 // link10 is a connection of AMQP 1.0 with one session and one link.
 type link10 struct {
 	*outbound.Mailbox
@@ -56,7 +60,7 @@ func (l *link10) begin(ctx context.Context, d Dialer, name string, attach func(c
 	l.conn, err = azure.NewConn(login, l.socket, &azure.ConnOptions{
 		ContainerID: o.ContainerID, HostName: o.Hostname, SASLType: sasl[o.SASL],
 		MaxFrameSize: uint32(min(o.FrameMax, largestFrame)), IdleTimeout: cmp.Or(o.IdleTimeout, -1),
-		WriteTimeout: -1, // a broker with an alarm may not read for hours
+		WriteTimeout: endlessWrite,
 		Properties:   map[string]any{"product": d.Product, "version": d.Version, "connection_name": name},
 	})
 	if err != nil {

@@ -55,6 +55,11 @@ func (n Network) Connect(ctx context.Context, uri string) (net.Conn, error) {
 func TLSConfig(o parameter.Options) (*tls.Config, error) {
 	// The standard check cannot do without a name, nor limit the depth; verifyChain takes its place.
 	cfg := &tls.Config{ServerName: o.ServerName, MinVersion: tls.VersionTLS12, InsecureSkipVerify: true}
+	if o.TLSVersions != nil && !slices.Contains(o.TLSVersions, "tlsv1.2") {
+		cfg.MinVersion = tls.VersionTLS13
+	} else if o.TLSVersions != nil && !slices.Contains(o.TLSVersions, "tlsv1.3") {
+		cfg.MaxVersion = tls.VersionTLS12
+	}
 	var roots *x509.CertPool
 	if o.CACertFile != "" {
 		pem, err := clienttls.ReadFile(o.CACertFile)

@@ -37,12 +37,12 @@ type Provider struct {
 func New(all []config.SignOnProvider, log *slog.Logger) ([]*Provider, error) {
 	var providers []*Provider
 	for _, cfg := range all {
-		secure, err := clienttls.ServiceConfig("auth_oauth2.https", cfg.TLS, log)
+		secure, err := clienttls.OpenService("auth_oauth2.https", cfg.TLS, log)
 		if err != nil {
 			return nil, err
 		}
 		providers = append(providers, &Provider{cfg: cfg, client: &http.Client{
-			Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: secure, DisableKeepAlives: true},
+			Transport: secure.Transport(&http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}),
 			Timeout:   patience, CheckRedirect: checkRedirect,
 		}})
 	}

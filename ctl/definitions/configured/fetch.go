@@ -43,12 +43,12 @@ func fetchDefinitions(ctx context.Context, from config.DefinitionsServer) ([]adm
 }
 
 func download(ctx context.Context, from config.DefinitionsServer) ([]byte, error) {
-	secure, err := clienttls.ServiceConfig("definitions.tls", from.TLS, slog.New(slog.DiscardHandler))
+	secure, err := clienttls.OpenService("definitions.tls", from.TLS, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return nil, err
 	}
 	client := http.Client{
-		Timeout: fetchTimeout, Transport: &http.Transport{TLSClientConfig: secure, DisableKeepAlives: true},
+		Timeout: fetchTimeout, Transport: &http.Transport{TLSClientConfig: secure.Config(), DisableKeepAlives: true},
 		CheckRedirect: func(next *http.Request, before []*http.Request) error {
 			if len(before) > maxRedirects || before[0].URL.Scheme == "https" && next.URL.Scheme != "https" {
 				return errors.New("the server redirects too often, or to an address without TLS")

@@ -3,7 +3,6 @@ package accounts
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"time"
@@ -18,7 +17,7 @@ import (
 // directory logs users in at an LDAP server, and evaluates the queries that say what they may do.
 type directory struct {
 	cfg    config.LDAP
-	secure *tls.Config
+	secure *clienttls.Service
 	asked  *asked
 
 	// These belong to probe.
@@ -34,7 +33,7 @@ type directoryUser struct {
 }
 
 func newDirectory(cfg config.LDAP, a *asked) (*directory, error) {
-	secure, err := clienttls.ServiceConfig("auth_ldap.ssl_options", cfg.TLS.WithCA(cfg.CAFile), a.log)
+	secure, err := clienttls.OpenService("auth_ldap.ssl_options", cfg.TLS.WithCA(cfg.CAFile), a.log)
 	return &directory{cfg: cfg, secure: secure, asked: a}, err
 }
 

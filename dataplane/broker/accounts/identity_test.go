@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 
+	"warren/dataplane/broker/clienttls"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/door"
 )
@@ -80,7 +81,7 @@ func TestHTTPServiceOverTLS(t *testing.T) {
 		if got := checker.LogIn(t.Context(), "a", "p") != nil; got != c.want {
 			t.Errorf("%s: logs in %v, want %v; log: %s", name, got, c.want, log)
 		}
-		if checker.serviceOf("http").(*web).client.Transport.(*http.Transport).Proxy != nil {
+		if checker.serviceOf("http").(*web).client.Transport.(*clienttls.Transport).Pattern.Proxy != nil {
 			t.Fatal("passwords may go to a proxy")
 		}
 	}

@@ -1,7 +1,6 @@
 package accounts
 
 import (
-	"crypto/tls"
 	"fmt"
 	"log/slog"
 	"net"
@@ -105,8 +104,11 @@ func ldapResult(tag ber.Tag, code int64, more ...*ber.Packet) *ber.Packet {
 
 // inNestedGroup asks whether the user cn=0 is in the group cn=NUMBER.
 func (s *searchServer) inNestedGroup(t *testing.T, number int) (bool, error) {
-	session := &ldapSession{directory: &directory{cfg: directoryAt(s.port, "127.0.0.1").LDAP, secure: &tls.Config{}}, ctx: t.Context()}
-	session.asked = &asked{log: slog.New(slog.DiscardHandler)}
+	d, err := newDirectory(directoryAt(s.port, "127.0.0.1").LDAP, &asked{log: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		return false, err
+	}
+	session := &ldapSession{directory: d, ctx: t.Context()}
 	defer session.close()
 	query := config.LDAPQuery{Kind: config.QueryInNestedGroup, Texts: []string{fmt.Sprint("cn=", number), "member", config.ScopeSubtree}}
 	return evaluate(session, directoryUser{dn: "cn=0", queries: config.LDAPBind{Anonymous: true}}, variables{}, query)

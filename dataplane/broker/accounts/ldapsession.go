@@ -108,7 +108,7 @@ func (s *ldapSession) connect(server string) error {
 	}
 	hangUp := func() { _ = raw.Close() }
 	defer context.AfterFunc(ctx, hangUp)() // a TLS handshake has no time limit of its own
-	secure := s.secure.Clone()
+	secure := s.secure.Config().Clone()
 	secure.ServerName = cmp.Or(secure.ServerName, server)
 	nc := raw
 	if s.cfg.SSL {

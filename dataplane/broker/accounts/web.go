@@ -32,16 +32,16 @@ type web struct {
 // newWeb uses no proxy from the environment, and follows no redirection: a password goes to the configured address only.
 func newWeb(auth config.Auth, a *asked) (*web, error) {
 	cfg := auth.HTTP
-	secure, err := clienttls.ServiceConfig("auth_http.ssl_options", auth.HTTPTLS, a.log)
+	secure, err := clienttls.OpenService("auth_http.ssl_options", auth.HTTPTLS, a.log)
 	if err != nil {
 		return nil, err
 	}
 	authorises := slices.ContainsFunc(auth.Backends, func(b config.AuthBackend) bool { return b.Authz == config.BackendHTTP })
 	return &web{cfg: cfg, asked: a, authorises: authorises, takesOptions: map[string]bool{}, client: &http.Client{
-		Transport: &http.Transport{
-			DialContext: (&net.Dialer{Timeout: cfg.ConnectTimeout}).DialContext, TLSClientConfig: secure,
+		Transport: secure.Transport(&http.Transport{
+			DialContext:         (&net.Dialer{Timeout: cfg.ConnectTimeout}).DialContext,
 			MaxIdleConnsPerHost: maxAsking, IdleConnTimeout: time.Minute,
-		},
+		}),
 		Timeout:       cfg.Timeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}, nil

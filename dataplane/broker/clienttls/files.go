@@ -13,28 +13,18 @@ import (
 	"time"
 
 	"warren/dataplane/broker/config"
-	"warren/dataplane/stall"
 )
-
-// lookInterval is how often at most the files are looked at.
-const lookInterval = time.Second
 
 // Files are the certificates of the TLS listeners. Its methods may be called from any goroutine.
 type Files struct {
-	options config.ClientTLS
+	reloading
 	keys    keyGroups
-	log     *slog.Logger
 	trusted *directory[*x509.Certificate] // nil: there is no trust store
 	revoked *revocation
 	shown   sync.Map // by the name of a stored certificate's issuer: the authorities that clients have sent with it
 	// proven is the last configuration with which a handshake in memory has succeeded.
 	proven atomic.Pointer[tls.Config]
-
-	mu      sync.Mutex
-	current *tls.Config
-	inPool  []*x509.Certificate // the authorities of current
-	looked  time.Time
-	seen    [3]stamp // of the files that current was read from, or that could not be used
+	inPool []*x509.Certificate // the authorities of current, under mu
 }
 
 // keyGroups begin the keys that errors name: those of the certificate with its key, and all others.
@@ -58,7 +48,7 @@ func OpenGroup(group string, o, node config.ClientTLS, log *slog.Logger) (*Files
 }
 
 func open(keys keyGroups, o config.ClientTLS, log *slog.Logger) (*Files, error) {
-	f := &Files{options: o, keys: keys, log: log, seen: atStart.stamps(o), looked: time.Now()}
+	f := &Files{reloading: reloading{options: o, log: log}, keys: keys}
 	var err error
 	if o.TrustStore != "" {
 		if f.trusted, err = openDirectory(o.TrustStore, parseCertificates, dropLast, log); err != nil {
@@ -68,7 +58,7 @@ func open(keys keyGroups, o config.ClientTLS, log *slog.Logger) (*Files, error) 
 	if f.revoked, err = newRevocation(o, log); err != nil {
 		return nil, err
 	}
-	if f.current, err = f.load(atStart); err != nil {
+	if err := f.start(f.load); err != nil {
 		return nil, err
 	}
 	return f, nil
@@ -101,36 +91,6 @@ func (f *Files) InUse() (u InUse) {
 		u.Authorities = append(u.Authorities, c.Raw)
 	}
 	return u
-}
-
-// newest reads the files again if they have changed.
-func (f *Files) newest(now time.Time) *tls.Config {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if now.Sub(f.looked) < lookInterval {
-		return f.current
-	}
-	f.looked = now
-	seen := inService.stamps(f.options)
-	if seen == f.seen {
-		return f.current
-	}
-	f.seen = seen
-	changed, err := f.load(inService)
-	if errors.Is(err, stall.ErrNoAnswer) { // the files may be good, and need not change again
-		f.seen = [3]stamp{}
-	}
-	if err != nil {
-		f.log.Error("cannot load the changed TLS files; keeping the previous certificates", "error", err)
-		return f.current
-	}
-	f.log.Info("TLS certificates reloaded", "file", f.options.CertFile)
-	f.current = changed
-	return f.current
-}
-
-func (d disk) stamps(o config.ClientTLS) [3]stamp {
-	return [3]stamp{d.stampOf(o.CACertFile), d.stampOf(o.CertFile), d.stampOf(o.KeyFile)}
 }
 
 func (f *Files) load(from disk) (*tls.Config, error) {

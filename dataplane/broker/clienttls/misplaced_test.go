@@ -23,7 +23,7 @@ func TestListInCACertFileIsReported(t *testing.T) {
 		f.log = slog.New(slog.NewTextHandler(&log, nil))
 		write(t, filepath.Dir(f.options.CACertFile), "ca", slices.Concat(root.certPEM(), appended))
 		f.newest(time.Now().Add(lookInterval))
-		_, err := ServiceConfig("auth_ldap.ssl_options", config.ServiceTLS{ClientTLS: f.options}, f.log)
+		_, err := OpenService("auth_ldap.ssl_options", config.ServiceTLS{ClientTLS: f.options}, f.log)
 		must(t, err)
 		want := 2 // of the listener, and of the service
 		if appended == nil {

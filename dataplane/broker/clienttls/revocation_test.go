@@ -114,10 +114,10 @@ func TestDownloadedRevocationList(t *testing.T) {
 		}
 		var o config.ServiceTLS
 		fetch(&o.ClientTLS)
-		service, err := ServiceConfig("g", o, slog.New(slog.DiscardHandler))
+		service, err := OpenService("g", o, slog.New(slog.DiscardHandler))
 		must(t, err)
 		state := tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{{peer.Certificate, root.Certificate}}}
-		if err := service.VerifyConnection(state); !errors.Is(err, errRevoked) {
+		if err := service.Config().VerifyConnection(state); !errors.Is(err, errRevoked) {
 			t.Errorf("a service: got %v, want it revoked", err)
 		}
 	}

@@ -61,12 +61,12 @@ func newKeys(cfg config.OAuth2, log *slog.Logger) (*keys, error) {
 			return nil, fmt.Errorf("auth_oauth2.signing_keys.%s: read %s: %w", name, path, err)
 		}
 	}
-	secure, err := clienttls.ServiceConfig("auth_oauth2.https", cfg.TLS.WithCA(cfg.CAFile), log)
+	secure, err := clienttls.OpenService("auth_oauth2.https", cfg.TLS.WithCA(cfg.CAFile), log)
 	if err != nil {
 		return nil, err
 	}
 	k.client = &http.Client{
-		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: secure, DisableKeepAlives: true}, Timeout: fetchTimeout,
+		Transport: secure.Transport(&http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}), Timeout: fetchTimeout,
 		CheckRedirect: func(r *http.Request, via []*http.Request) error {
 			if r.URL.Scheme != "https" || len(via) > 3 {
 				return errors.New("the issuer redirects to a URL without TLS, or too many times")

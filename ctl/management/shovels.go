@@ -47,7 +47,10 @@ func (r *request) shovels() ([]info.Shovel, error) {
 		return s.Node, [2]string{s.VHost, s.Name}
 	})
 	vhost, one := r.path["vhost"]
-	return slices.DeleteFunc(all, func(s info.Shovel) bool { return one && s.VHost != vhost || !r.sees(s.VHost) }), err
+	return slices.DeleteFunc(all, func(s info.Shovel) bool {
+		static := s.VHost == ""
+		return one && s.VHost != vhost || !r.sees(s.VHost) && !(static && has(r.user.Tags, administrator))
+	}), err
 }
 
 func (r *request) listShovels() (any, error) {

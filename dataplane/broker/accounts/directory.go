@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-ldap/ldap/v3"
@@ -19,6 +20,8 @@ type directory struct {
 	cfg    config.LDAP
 	secure *clienttls.Service
 	asked  *asked
+	// answering is the index of the server that has answered last.
+	answering atomic.Int64
 
 	// These belong to probe.
 	tried   bool

@@ -20,7 +20,8 @@ func TestLDAPServersInTurn(t *testing.T) {
 	const unreachable = "no host" // not a name that is looked up
 	port := directoryServer(t, nil, "cn=a", "right")
 	c, log := newChecker(t, directoryAt(port, unreachable, "127.0.0.1", unreachable), "a")
-	if c.LogIn(t.Context(), "a", "right") == nil || c.LogIn(t.Context(), "a", "wrong") != nil || log.Len() > 0 {
+	if c.LogIn(t.Context(), "a", "right") == nil || c.LogIn(t.Context(), "a", "wrong") != nil ||
+		strings.Count(log.String(), "LDAP server "+unreachable) != 1 { // the second login begins with the one that answers
 		t.Errorf("log: %s", log)
 	}
 	c, log = newChecker(t, directoryAt(port, unreachable), "a")

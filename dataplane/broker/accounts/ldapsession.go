@@ -71,13 +71,27 @@ func (s *ldapSession) bind(as config.LDAPBind) error {
 	if s.conn != nil {
 		return s.authenticateAs(as)
 	}
+	return s.open(func() error { return s.authenticateAs(as) }, refusesBind)
+}
+
+// open connects to one server after the other, until ask succeeds or fails with an error that is an answer. It begins
+// with the server that has answered last, or a silent one would cost each question its timeout.
+func (s *ldapSession) open(ask func() error, isAnswer func(error) bool) error {
 	var errs []error
-	for _, server := range s.cfg.Servers {
+	first, count := s.answering.Load(), int64(len(s.cfg.Servers))
+	for i := range count {
+		at := (first + i) % count
+		server := s.cfg.Servers[at]
 		err := s.connect(server)
-		if err == nil {
-			err = s.authenticateAs(as)
+		connected := err == nil
+		if connected {
+			err = ask()
 		}
-		if err == nil || refusesBind(err) {
+		if err == nil || connected && isAnswer(err) {
+			if at != first && s.answering.CompareAndSwap(first, at) {
+				s.asked.log.Warn("LDAP server does not answer; another one is asked from now on",
+					"address", server, "error", errors.Join(errs...))
+			}
 			return err
 		}
 		s.close()

@@ -113,18 +113,11 @@ func refusesPasswords(err error) bool {
 
 // reach connects to the first server that answers.
 func (s *ldapSession) reach() error {
-	var errs []error
-	for _, server := range s.cfg.Servers {
-		err := s.connect(server)
-		if err == nil {
-			if err = s.conn.UnauthenticatedBind(""); err == nil || declines(err) {
-				return nil
-			}
-		}
-		s.close()
-		errs = append(errs, fmt.Errorf("LDAP server %s: %w", server, err))
+	err := s.open(func() error { return s.conn.UnauthenticatedBind("") }, declines)
+	if s.conn != nil {
+		return nil
 	}
-	return errors.Join(errs...)
+	return err
 }
 
 // declines says whether an error is the answer of a directory that works.

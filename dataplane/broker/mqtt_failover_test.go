@@ -46,6 +46,17 @@ func TestMQTTSessionSurvivesItsNode(t *testing.T) {
 	}
 }
 
+func TestMQTTBacklogWithQoS0SurvivesItsNode(t *testing.T) {
+	eachEnd(t, "", func(t *testing.T, n []*member, goes func()) {
+		n[0].device(lasting("zero")).on("a", 0).leave()
+		n[0].device(lasting("one")).on("a", 1).leave()
+		n[2].device(hello{}).put(note("a", "1", 0), note("a", "2", 1))
+		goes()
+		n[1].comeBack(lasting("zero")).gets("1", "2")
+		n[1].comeBack(lasting("one")).gets("1", "2")
+	})
+}
+
 func TestMQTTQoS2FromAPublisherWhoseNodeGoes(t *testing.T) {
 	eachEnd(t, "", func(t *testing.T, n []*member, goes func()) {
 		with := func(id uint16, body string) *packet.Packet {

@@ -167,7 +167,7 @@ func (o *outbox) prepareArrival(a arrival) {
 	case out.flight != nil:
 		out.qos, out.redelivered = 2, true
 		o.launch(out.flight, a.delivery)
-	case !wanted, a.redelivered && (a.delivery == 0 || out.extras.qos(a.message) == 0): // QoS 0 is at most once
+	case !wanted: // QoS 0 goes out even with the flag redelivered, which a failover gives to a whole backlog
 		o.skip(&out, door.Acked)
 	case out.key == "":
 		o.conn.client.Log.Debug("message rejected", "client_id", o.conn.id, "reason", "its routing key is empty")

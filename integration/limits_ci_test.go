@@ -242,8 +242,13 @@ func limitsFetchedBytes(t *testing.T, c *cluster.Cluster) {
 	if err == nil {
 		_, err = ch.QueueDeclare("large", true, false, false, false, nil)
 	}
+	if err == nil { // a flood that outruns the disk would rightly raise the memory alarm
+		err = ch.Confirm(false)
+	}
+	confirms := ch.NotifyPublish(make(chan amqp.Confirmation, 1))
 	for i := 0; i < 100 && err == nil; i++ {
 		err = ch.Publish("", "large", false, false, amqp.Publishing{DeliveryMode: amqp.Persistent, Body: make([]byte, 1_000_000)})
+		<-confirms
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -15,6 +15,6 @@ func TestConsoleShowsThePoolsOfMemory(t *testing.T) {
 	b.signIn("guest", "guest")
 	b.ready()
 	b.open("nodes/" + c.Name(1))
-	b.sees("Memory for messages", "large deliveries", "wait on disk for clients that do not read")
+	b.sees("Memory for messages", "large deliveries", "wait on disk for slow clients")
 	b.showsWell("pools", []string{"nodes/" + c.Name(1)})
 }

@@ -168,7 +168,7 @@ func TestCrowdsOnASmallNode(t *testing.T) {
 			}
 		}
 		n.carriesByOtherMeans(crowd)
-		hasAll(t, n.Tool("rabbitmq-diagnostics", 1, "memory_breakdown").Stdout, "large_deliveries: ", "do not read: ")
+		hasAll(t, n.Tool("rabbitmq-diagnostics", 1, "memory_breakdown").Stdout, "large_deliveries: ", "slow clients: ")
 		if err := crowd.Read(ctx, false); err != nil {
 			t.Fatal(err)
 		}

@@ -3,7 +3,7 @@ package admin
 // MemoryPlan is how a node's pools of memory stand (docs/reference/limits.md, Memory).
 type MemoryPlan struct {
 	Pools []MemoryPool `msgpack:"pools" json:"pools"`
-	// Spooled is how many bytes wait on disk for clients that do not read.
+	// Spooled is how many bytes wait on disk for slow clients.
 	Spooled uint64 `msgpack:"spooled" json:"spooled"`
 	// SpoolFault says why the disk takes no more of them, while other deliveries wait for that.
 	SpoolFault string `msgpack:"spool_fault,omitempty" json:"spool_fault,omitempty"`

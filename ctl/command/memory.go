@@ -36,7 +36,7 @@ func poolText(plan *admin.MemoryPlan, unit string) string {
 		}
 		b.WriteByte('\n')
 	}
-	fmt.Fprintf(&b, "\nOn disk for clients that do not read: %s\n", inUnit(plan.Spooled, unit))
+	fmt.Fprintf(&b, "\nOn disk for slow clients: %s\n", inUnit(plan.Spooled, unit))
 	fmt.Fprintf(&b, "New clients are refused above %s; refused so far: %d\n", inUnit(plan.AdmissionLimit, unit), plan.Refused)
 	return b.String()
 }

@@ -13,7 +13,7 @@ func (c *collector) memory(f *figures) {
 		c.sendAs("warren_memory_pool_waiting", "Queues, connections and requests that wait for room in it",
 			float64(p.Waiting), pool)
 	}
-	c.sendAs("warren_spooled_bytes", "Messages that wait on disk for clients that do not read", float64(plan.Spooled), nil)
+	c.sendAs("warren_spooled_bytes", "Messages that wait on disk for slow clients", float64(plan.Spooled), nil)
 	c.sendAs("warren_memory_admission_limit_bytes", "Memory above which new clients are refused",
 		float64(plan.AdmissionLimit), nil)
 	c.sendAs("warren_memory_refusals_total", "Connections, channels and consumers that were refused for lack of memory",

@@ -2,12 +2,10 @@ package amqp
 
 import (
 	"bytes"
-	"errors"
-	"os"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
@@ -16,8 +14,7 @@ import (
 	"warren/dataplane/memory"
 )
 
-// TestUnfinishedBodiesAreLimited: who begins more large messages than there is room for is not read any more, while others publish; a
-// connection that then does not go on ends, and its memory is free for others.
+// A connection that begins more large messages than it may is closed with the reason, and its memory is free for others.
 func TestUnfinishedBodiesAreLimited(t *testing.T) {
 	const limit, largest, frame = 4 << 20, 8 << 20, 128 << 10
 	synctest.Test(t, func(t *testing.T) {
@@ -30,20 +27,11 @@ func TestUnfinishedBodiesAreLimited(t *testing.T) {
 		}
 		part := codec.OpenFrame(nil, codec.FrameBody, 0)
 		part = codec.CloseFrame(append(part, make([]byte, frame-codec.FrameOverhead)...), 0)
-		if err := r.nc.SetWriteDeadline(time.Now().Add(time.Second)); err != nil {
-			t.Fatal(err)
-		}
-		taken, err := 0, error(nil)
-		for i := 0; err == nil && taken < channels*largest; i++ {
+		for i := range (limit+largest+largest/8)/frame + 2 {
 			part[2] = byte(i%channels + 1)
-			if _, err = r.nc.Write(part); err == nil {
-				taken += frame
-			}
+			r.write(part)
 		}
-		if !errors.Is(err, os.ErrDeadlineExceeded) || taken > limit+largest {
-			t.Errorf("%d bytes of unfinished bodies were taken, and then: %v", taken, err)
-		}
-		if m := expect[*codec.ConnectionBlocked](r); m.Reason != "low on memory" {
+		if m := expect[*codec.ConnectionClose](r); m.ReplyCode != door.ResourceError || !strings.Contains(m.ReplyText, "send fewer") {
 			t.Errorf("%+v", m)
 		}
 		other := piped(t, s)
@@ -56,14 +44,6 @@ func TestUnfinishedBodiesAreLimited(t *testing.T) {
 		other.send(1, &codec.QueueDeclare{Queue: "q", Passive: true})
 		if m := expect[*codec.QueueDeclareOk](other); m.MessageCount != 1 {
 			t.Errorf("%d messages were published beside the large ones", m.MessageCount)
-		}
-		began := time.Now()
-		for closed := false; !closed; {
-			_, m := r.receive()
-			_, closed = m.(*codec.ConnectionClose)
-		}
-		if took := time.Since(began); took > 20*time.Second {
-			t.Errorf("the connection was closed after %v", took)
 		}
 		_ = r.nc.Close()
 		synctest.Wait()

@@ -7,7 +7,7 @@ import (
 
 	"warren/dataplane/amqp/codec"
 	"warren/dataplane/door"
-	"warren/dataplane/large"
+	"warren/dataplane/incoming"
 	"warren/dataplane/message"
 	"warren/dataplane/message/field"
 )
@@ -25,8 +25,8 @@ type assembly struct {
 	state     uint8
 	cmd       command
 	remaining int64
-	props     []byte // of the content whose body begins with the next frame
-	claimed   int64  // of the door's memory for unfinished bodies
+	props     []byte         // of the content whose body begins with the next frame
+	body      *incoming.Body // nil unless the body has begun, and does not come in one ordinary frame
 }
 
 // read handles frames until the client closes the connection (errClosed) or it breaks. After a failure it discards all
@@ -185,7 +185,7 @@ func (c *conn) endedFrame(f codec.Frame, s *slot) error {
 
 // forget makes the channel's number free.
 func (c *conn) forget(number uint16, s *slot) {
-	c.freeBody(&s.asm)
+	s.asm.body.Free()
 	delete(c.channels, number)
 	s.ch.out.shut() // if our channel.close is not queued yet, it must not meet the number's next user
 	s.ch.in.close()
@@ -346,9 +346,7 @@ func (c *conn) headerFrame(f codec.Frame, s *slot) error {
 		return nil
 	}
 	a.state, a.remaining = wantBody, int64(size)
-	if size > 0 { // what is not read yet takes no memory
-		c.client.AwaitAlarm()
-	}
+	c.client.AwaitAlarm() // here, because a body that waited in memory could keep the alarm up
 	a.props = append(a.props[:0], b[codec.HeaderFixed:]...)
 	if size == 0 {
 		a.allocate(0)
@@ -357,33 +355,16 @@ func (c *conn) headerFrame(f codec.Frame, s *slot) error {
 	return nil
 }
 
-// allocate makes memory for the properties and as much of the body as a frame of n octets justifies: a header alone must
-// not make us allocate what the client may never send.
+// allocate makes memory for the properties and a body of n octets.
 func (a *assembly) allocate(n int) {
 	p := len(a.props)
-	buf := make([]byte, p, p+int(min(a.remaining, 2*int64(n))))
+	buf := make([]byte, p+n)
 	copy(buf, a.props)
 	a.cmd.msg.Properties = buf[:p:p]
 	a.cmd.msg.Body = buf[p:]
 	if cap(a.props) > 4096 {
 		a.props = nil
 	}
-}
-
-// grow moves the message to a buffer in which the body has room for n octets, and for some of those that are to come. The
-// properties go along: they would keep the whole old buffer.
-func (a *assembly) grow(n int) {
-	m := &a.cmd.msg
-	p := len(m.Properties)
-	buf := make([]byte, p, p+int(a.room(n)))
-	copy(buf, m.Properties)
-	buf = large.Append(buf, m.Body)
-	m.Properties, m.Body = buf[:p:p], buf[p:]
-}
-
-// room is how large the buffer is made for a body that has n octets by now.
-func (a *assembly) room(n int) int64 {
-	return large.Room(int64(n), int64(len(a.cmd.msg.Body))+a.remaining)
 }
 
 func (c *conn) bodyFrame(f codec.Frame, s *slot) error {
@@ -397,65 +378,45 @@ func (c *conn) bodyFrame(f codec.Frame, s *slot) error {
 	if int64(f.Size) > a.remaining {
 		return withMethod(door.Errorf(door.FrameError, "the body is longer than its header says"), a.cmd.id)
 	}
-	if !c.makeRoom(a, int(f.Size)) {
-		_, err := c.fr.Payload(f) // what comes until the end is discarded
+	if a.body != nil || int64(f.Size) < a.remaining || f.Size > ordinaryFrame {
+		return c.bodyPart(f, s)
+	}
+	a.allocate(int(f.Size))
+	if err := c.fr.Into(f, a.cmd.msg.Body); err != nil {
 		return err
 	}
-	body := a.cmd.msg.Body
-	n := len(body) + int(f.Size)
-	if err := c.fr.Into(f, body[len(body):n]); err != nil {
-		return err
-	}
-	a.cmd.msg.Body = body[:n]
-	if a.remaining -= int64(f.Size); a.remaining == 0 {
-		c.freeBody(a)
-		c.publish(s)
-	}
+	c.publish(s)
 	return nil
 }
 
-// makeRoom makes memory for n more octets of a body. Beyond its first part it waits where unfinished bodies take too much; false: the
-// connection ended meanwhile.
-func (c *conn) makeRoom(a *assembly, n int) bool {
-	body := a.cmd.msg.Body
-	if body == nil {
-		room := min(a.remaining, 2*int64(n))
-		if room > door.FirstPart && !c.claimBody(a, room) {
-			return false
-		}
-		if room <= door.FirstPart && int64(n) < a.remaining { // else it is complete with this frame
-			c.client.CountBody(room)
-			a.claimed += room
-		}
-		a.allocate(n)
-		return true
-	}
-	need := len(body) + n
-	if need <= cap(body) {
-		return true
-	}
-	if !c.claimBody(a, a.room(need)-int64(cap(body))) {
-		return false
-	}
-	a.grow(need)
-	return true
-}
+// ordinaryFrame is up to which size a frame belongs to the cost of its connection.
+const ordinaryFrame = 128 << 10
 
-// claimBody is Client.ClaimBody for an assembly.
-func (c *conn) claimBody(a *assembly, n int64) bool {
-	if !c.client.ClaimBody(n) {
-		return false
+// bodyPart returns only the errors of the socket. After the others the connection is ending, and frames are discarded
+// until the client has heard why.
+func (c *conn) bodyPart(f codec.Frame, s *slot) (readErr error) {
+	a, read := &s.asm, false
+	if a.body == nil {
+		a.body = c.client.Bodies.Begin(a.remaining)
 	}
-	a.claimed += n
-	return true
-}
-
-// freeBody gives back what the assembly has claimed: its message is complete or given up.
-func (c *conn) freeBody(a *assembly) {
-	if a.claimed > 0 {
-		c.client.FreeBody(a.claimed)
-		a.claimed = 0
+	err := a.body.Receive(int(f.Size), func(b []byte) error {
+		read, readErr = true, c.fr.Into(f, b)
+		return readErr
+	})
+	if !read {
+		_, readErr = c.fr.Payload(f)
 	}
+	if a.remaining -= int64(f.Size); err == nil && a.remaining > 0 {
+		return nil
+	}
+	if a.allocate(0); err == nil {
+		a.cmd.msg.Body, err = a.body.Take()
+	}
+	a.body.Free()
+	if a.state, a.body = skipBody, nil; err == nil {
+		c.publish(s)
+	}
+	return readErr
 }
 
 // strayBody handles a body frame that is not part of a content, or of one that is skipped.
@@ -474,10 +435,9 @@ func (c *conn) strayBody(f codec.Frame, s *slot) error {
 	return door.Errorf(door.UnexpectedFrame, "expected method frame, got non method frame instead")
 }
 
-// publish hands a complete publish to its channel, after the wait that an alarm imposes.
+// publish hands a complete publish to its channel.
 func (c *conn) publish(s *slot) {
 	s.asm.state = wantMethod
-	c.client.AwaitAlarm()
 	c.deliver(s)
 }
 

@@ -3,10 +3,12 @@ package amqp10
 import (
 	"math"
 	"sync/atomic"
+	"time"
 
 	"warren/dataplane/amqp10/convert"
 	"warren/dataplane/amqp10/wire"
 	"warren/dataplane/door"
+	"warren/dataplane/large"
 	"warren/dataplane/message"
 	"warren/dataplane/outgoing"
 	"warren/dataplane/queue/deque"
@@ -42,7 +44,8 @@ type delivery struct {
 	message     message.Message  // unless it is parked
 	parked      *outgoing.Parked // may be nil
 	id          uint32
-	sent        int // bytes
+	// Once it has begun, the message is only a body: the encoded rest, of which sent bytes have followed since.
+	sent int64
 }
 
 func (l *consumer) transfer(*frame) {
@@ -84,9 +87,7 @@ func (l *consumer) work() (idle bool) {
 		l.echo = false
 		l.sendFlow(false)
 	}
-	for ; l.parked < l.pending.Len(); l.parked++ {
-		l.session.delivering.park(l.pending.At(l.parked))
-	}
+	l.parkPending()
 	return l.ended || l.pending.Len() == 0 && !l.draining.Load()
 }
 
@@ -119,21 +120,30 @@ func (l *consumer) giveBack(keep int) (some bool) {
 	return some
 }
 
-// sync waits until all has arrived that the queue has for the link now.
-func (l *consumer) sync() {
+// sync waits until all has arrived that the queue has for the link now. It returns door.Backlog.Due.
+func (l *consumer) sync() (due bool) {
 	s := l.session
 	s.flush()
-	ready, known := s.channel.Links().Sync(s.ctx, l.tag)
-	l.available = wire.Optional[uint32]{Value: uint32(min(ready, math.MaxUint32)), Set: known}
+	left := s.channel.Links().Sync(s.ctx, l.tag)
+	l.available = wire.Optional[uint32]{Value: uint32(min(left.Ready, math.MaxUint32)), Set: left.Known}
 	s.hear()
+	return left.Due
 }
+
+// drainRecheck is how often a drain that waits for messages looks whether others have taken them.
+const drainRecheck = 250 * time.Millisecond
 
 // drain uses up the credit once the queue has nothing more for it.
 func (l *consumer) drain() {
 	if l.begun || l.credit > 0 && (l.pending.Len() > 0 || l.unwritten.Load() > 0) {
 		return
 	}
-	if l.sync(); l.ended {
+	due := l.sync()
+	if l.ended {
+		return
+	}
+	if due && l.credit > 0 && l.pending.Len() == 0 {
+		l.session.recheck = time.After(drainRecheck)
 		return
 	}
 	if l.credit > 0 {
@@ -154,25 +164,14 @@ func (l *consumer) drain() {
 func (l *consumer) send() {
 	s := l.session
 	for l.pending.Len() > 0 && (l.credit > 0 || l.begun) && s.remoteWindow > 0 && s.ctx.Err() == nil {
-		d := l.pending.At(0)
-		m, err := s.delivering.load(d)
+		m, at, err := l.load()
 		if err != nil {
 			s.inbox.fail(err) // the queue delivers it again
 			return
 		}
-		r := l.render(&m, d.redelivered)
 		s.out.held.Add(&m)
-		if l.maxSize > 0 && uint64(r.Size) > l.maxSize {
-			s.refuse(l, wire.Errorf(wire.MessageSizeExceeded,
-				"a message has %d bytes, and the link's max-message-size is %d", r.Size, l.maxSize))
-			return
-		}
-		if !l.begun {
-			l.begun, l.used, l.count, l.credit = true, l.used+1, l.count+1, l.credit-1
-			d.releases = r.Releases
-			d.id = s.delivering.begin(d.receipt)
-		}
-		if l.sendFrames(d, r); d.sent < r.Size {
+		d := l.pending.At(0)
+		if l.begun && !l.resume(d, m.Body[d.sent-at:]) || !l.begun && !l.begin(d, &m) {
 			return
 		}
 		if l.settled {
@@ -188,6 +187,43 @@ func (l *consumer) send() {
 	}
 }
 
+// load returns the message of the first delivery, and counts it once more in the connection's account, for the writer
+// to release. Of one that has begun, it may return only what the window takes, from the position at.
+func (l *consumer) load() (m message.Message, at int64, err error) {
+	s, parked, sent := l.session, l.pending.At(0).parked, l.pending.At(0).sent
+	if m = l.pending.At(0).message; parked != nil {
+		shared := parked.Get()
+		if shared == nil {
+			if shared, at, err = l.readSpool(parked, sent); err != nil {
+				return m, 0, err
+			}
+		}
+		defer shared.Release()
+		m = shared.Message
+	}
+	s.delivering.hold(&m)
+	return m, at, nil
+}
+
+func (l *consumer) readSpool(parked *outgoing.Parked, sent int64) (shared *outgoing.Shared, at int64, err error) {
+	s, who := l.session, "connection "+l.session.client.Info.Name()
+	s.delivering.parkDuring(func() {
+		if l.begun {
+			shared, at, err = parked.LoadPart(s.ctx, sent, int64(s.remoteWindow)*int64(s.conn.maxPayload), who)
+		} else {
+			shared, err = parked.Load(s.ctx, who)
+		}
+	})
+	return shared, at, err
+}
+
+func (l *consumer) parkPending() {
+	for ; l.parked < l.pending.Len(); l.parked++ {
+		d := l.pending.At(l.parked)
+		l.session.delivering.park(d, d.message)
+	}
+}
+
 func (l *consumer) render(m *message.Message, redelivered bool) convert.Rendered {
 	if l.management {
 		return convert.Rendered{Parts: [][]byte{m.Body}, Size: len(m.Body)}
@@ -195,17 +231,48 @@ func (l *consumer) render(m *message.Message, redelivered bool) convert.Rendered
 	return l.convert.Render(m, redelivered)
 }
 
-// sendFrames goes on where the session's window has ended last time.
-func (l *consumer) sendFrames(d *delivery, r convert.Rendered) {
-	s := l.session
-	_, rest := moveBytes(nil, r.Parts, d.sent)
-	for ; d.sent < r.Size && s.remoteWindow > 0; s.remoteWindow, s.nextOutgoing = s.remoteWindow-1, s.nextOutgoing+1 {
-		size := min(r.Size-d.sent, s.conn.maxPayload)
-		d.sent += size
-		t := wire.Transfer{Handle: l.handle, DeliveryID: wire.Some(d.id), Settled: l.settled, More: d.sent < r.Size}
-		s.out.frame(s.number, &t, size)
-		s.out.parts, rest = moveBytes(s.out.parts, rest, size)
+// begin sends a delivery as far as the session's window allows, and parks the rest.
+func (l *consumer) begin(d *delivery, m *message.Message) (complete bool) {
+	s, r := l.session, l.render(m, d.redelivered)
+	if l.maxSize > 0 && uint64(r.Size) > l.maxSize {
+		s.refuse(l, wire.Errorf(wire.MessageSizeExceeded,
+			"a message has %d bytes, and the link's max-message-size is %d", r.Size, l.maxSize))
+		return false
 	}
+	l.begun, l.used, l.count, l.credit = true, l.used+1, l.count+1, l.credit-1
+	d.releases = r.Releases
+	d.id = s.delivering.begin(d.receipt)
+	parts, left := l.sendFrames(d, r.Parts, r.Size)
+	if left == 0 {
+		return true
+	}
+	rest := make([]byte, 0, left)
+	for _, part := range parts {
+		rest = large.Append(rest, part)
+	}
+	s.delivering.park(d, message.Message{Body: rest})
+	l.parked = max(l.parked, 1)
+	return false
+}
+
+// resume goes on where the session's window has ended last time.
+func (l *consumer) resume(d *delivery, part []byte) (complete bool) {
+	_, left := l.sendFrames(d, [][]byte{part}, int(d.parked.Bytes()-d.sent))
+	d.sent = d.parked.Bytes() - int64(left)
+	return left == 0
+}
+
+// sendFrames sends parts of a delivery of which so many bytes are left, and returns what the window has not taken.
+func (l *consumer) sendFrames(d *delivery, parts [][]byte, left int) ([][]byte, int) {
+	s := l.session
+	for ; left > 0 && s.remoteWindow > 0; s.remoteWindow, s.nextOutgoing = s.remoteWindow-1, s.nextOutgoing+1 {
+		size := min(left, s.conn.maxPayload)
+		left -= size
+		t := wire.Transfer{Handle: l.handle, DeliveryID: wire.Some(d.id), Settled: l.settled, More: left > 0}
+		s.out.frame(s.number, &t, size)
+		s.out.parts, parts = moveBytes(s.out.parts, parts, size)
+	}
+	return parts, left
 }
 
 // moveBytes moves the first n bytes of one list of parts to the end of another, without copying them.

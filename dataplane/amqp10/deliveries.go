@@ -69,30 +69,36 @@ func (d *delivering) sendAll() {
 	d.busy = append(append(d.busy[:0], starved...), served...)
 }
 
-// park hands a message that has to wait to the pager.
-func (d *delivering) park(of *delivery) {
-	parked := d.session.client.Limits().Memory.Pager.Park(of.message)
+// park hands what has to wait of a delivery to the pager, in place of its message.
+func (d *delivering) park(of *delivery, m message.Message) {
+	parked := d.session.client.Limits().Memory.Pager.Park(m)
 	d.release(of)
 	of.parked = parked
 }
 
-// load returns a delivery's message, and counts it once more in the connection's account, for the writer to release.
-func (d *delivering) load(of *delivery) (message.Message, error) {
-	s, m := d.session, of.message
-	if of.parked != nil {
-		shared := of.parked.Get()
-		if shared == nil {
-			s.flush()
-			var err error
-			if shared, err = of.parked.Load(s.ctx, "connection "+s.client.Info.Name()); err != nil {
-				return m, err
-			}
+// parkDuring runs a wait for room. All that the session holds or gets meanwhile is parked, or sessions would wait for
+// the room that they hold themselves.
+func (d *delivering) parkDuring(wait func()) {
+	s, done := d.session, make(chan struct{})
+	go func() {
+		defer close(done)
+		wait()
+	}()
+	defer signal(s.inbox.wake) // for whatever else has woken it
+	for {
+		for _, from := range s.inbox.takeDeliveries() {
+			d.arrive(&from)
 		}
-		defer shared.Release()
-		m = shared.Message
+		for _, l := range d.busy {
+			l.parkPending()
+		}
+		s.flush()
+		select {
+		case <-done:
+			return
+		case <-s.inbox.wake:
+		}
 	}
-	d.hold(&m)
-	return m, nil
 }
 
 func (d *delivering) hold(m *message.Message) {

@@ -87,6 +87,13 @@ func (in *inbox) takeNews() (n news) {
 	return n
 }
 
+func (in *inbox) takeDeliveries() (ds []door.Delivery) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	ds, in.news.deliveries = in.news.deliveries, nil
+	return ds
+}
+
 func (in *inbox) close() {
 	in.mu.Lock()
 	defer in.mu.Unlock()

@@ -2,12 +2,14 @@ package amqp10
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"strings"
 	"sync/atomic"
 
 	"warren/dataplane/amqp10/wire"
 	"warren/dataplane/door"
+	"warren/dataplane/incoming"
 	"warren/dataplane/message"
 	"warren/dataplane/queue/deque"
 )
@@ -58,7 +60,7 @@ func (p *publishing) answer(sequences []uint64, o wire.Outcome) {
 // resume has the blocked links go on as far as they can.
 func (p *publishing) resume() {
 	p.blocked = slices.DeleteFunc(p.blocked, func(l *publisher) bool {
-		for l.backlog.Len() > 0 && p.session.ctx.Err() == nil && l.mayPublish() {
+		for l.backlog.Len() > 0 && p.session.ctx.Err() == nil && l.ready(l.backlog.At(0)) {
 			f := l.takeBacklog()
 			l.publish(&f)
 		}
@@ -136,21 +138,35 @@ func (l *publisher) transfer(f *frame) {
 	l.window = uint32(min(max(creditBytes/(f.size+frameWeight), minCredit), maxCredit))
 	switch {
 	case t.Aborted:
-	case l.management || l.backlog.Len() == 0 && l.mayPublish():
+	case l.backlog.Len() == 0 && l.ready(f):
 		l.publish(f)
 	default:
-		if f.counted == 0 {
-			f.counted = f.size + frameWeight
-			s.client.CountBody(f.counted)
-		}
-		if !slices.Contains(s.publishing.blocked, l) {
-			s.publishing.blocked = append(s.publishing.blocked, l)
-		}
-		s.conn.in.stalled.Add(f.counted)
-		l.backlog.Push(*f)
-		f.counted = 0
+		l.postpone(f)
 	}
 	l.grant()
+}
+
+// postpone moves a message to the backlog.
+func (l *publisher) postpone(f *frame) {
+	s := l.session
+	if len(f.payload) > 0 {
+		f.body = s.client.Bodies.Begin(int64(len(f.payload)))
+		if err := f.body.Append(f.payload); err != nil {
+			s.inbox.fail(err)
+			return
+		}
+		f.body.End()
+		f.payload = nil
+	}
+	if f.body != nil {
+		f.body.Park()
+	}
+	if !slices.Contains(s.publishing.blocked, l) {
+		s.publishing.blocked = append(s.publishing.blocked, l)
+	}
+	s.conn.in.stalled.Add(f.size + frameWeight)
+	l.backlog.Push(*f)
+	f.body = nil
 }
 
 func (l *publisher) checkTransfer(t *wire.Transfer) error {
@@ -173,8 +189,8 @@ func (l *publisher) checkTransfer(t *wire.Transfer) error {
 
 func (l *publisher) takeBacklog() frame {
 	f, c := l.backlog.Pop(), l.session.conn
-	c.in.stalled.Add(-f.counted)
-	free(c.client, &f)
+	c.in.stalled.Add(-f.size - frameWeight)
+	f.body.Free()
 	signal(c.room)
 	return f
 }
@@ -185,17 +201,24 @@ func (l *publisher) dropBacklog() {
 	}
 }
 
-// mayPublish reports false if the link is blocked. Its session is then woken when that ends.
-func (l *publisher) mayPublish() bool {
+// ready puts a message into its frame's payload, unless the link is blocked. Its session is then woken when that ends.
+func (l *publisher) ready(f *frame) bool {
 	s := l.session
-	if l.waiting.Load() || len(s.publishing.unconfirmed) >= s.client.Limits().MaxUnconfirmed {
+	var err error
+	switch {
+	case l.waiting.Load(), !l.management && len(s.publishing.unconfirmed) >= s.client.Limits().MaxUnconfirmed:
 		return false
+	case !l.management && s.client.Alarmed():
+		err = incoming.ErrAlarm
+	case f.body != nil:
+		f.payload, err = f.body.TryTake()
 	}
-	alarmed := s.client.Alarmed()
-	if alarmed {
+	if errors.Is(err, incoming.ErrAlarm) {
 		l.waitFor(func() { s.client.AwaitAlarmWithin(s.ctx) })
+	} else if err != nil {
+		s.inbox.fail(err)
 	}
-	return !alarmed
+	return err == nil
 }
 
 func (l *publisher) waitFor(wait func()) {
@@ -237,7 +260,7 @@ func (l *publisher) publish(f *frame) {
 }
 
 func (l *publisher) parse(f *frame) (*wire.Message, error) {
-	if f.payload == nil {
+	if f.payload == nil && f.size > 0 {
 		return nil, l.checkSize(f.size)
 	}
 	m, err := wire.ParseMessage(f.payload)

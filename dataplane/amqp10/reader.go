@@ -10,15 +10,15 @@ import (
 
 	"warren/dataplane/amqp10/wire"
 	"warren/dataplane/door"
-	"warren/dataplane/large"
+	"warren/dataplane/incoming"
 )
 
 const (
 	readSize = 8 << 10
 	// maxLoginFrame leaves room for an access token.
 	maxLoginFrame = 64 << 10
-	// pieceSize is up to which size the payloads of small frames are joined as they come.
-	pieceSize = 32 << 10
+	// firstRead is how much memory a frame gets before it has come.
+	firstRead = 128 << 10
 	// frameWeight is what the node keeps about a frame besides its bytes.
 	frameWeight = 256
 )
@@ -27,15 +27,10 @@ const (
 type frame struct {
 	wire.Performative
 	channel uint16
-	payload []byte // nil if the message was too large to keep
-	size    int64  // of the message, or else of the frame
-	counted int64  // in the door's pool of unfinished bodies
-}
-
-// unfinished is a message whose last frame has not come.
-type unfinished struct {
-	frame
-	pieces [][]byte
+	// A message is in payload or in body, unless it was too large to keep.
+	payload []byte
+	body    *incoming.Body
+	size    int64 // of the message, or else of the frame
 }
 
 type linkID struct {
@@ -49,15 +44,14 @@ type reader struct {
 	buffer     *bufio.Reader
 	unread     []byte // what another protocol has read
 	maxFrame   uint32
-	timeout    time.Duration // for one read; 0 or less: none
-	unfinished map[linkID]*unfinished
-	assembling int64 // bytes that are counted for them
+	timeout    time.Duration     // for one read; 0 or less: none
+	unfinished map[linkID]*frame // messages whose last frames have not come
 	// stalled is the size of the messages that wait at blocked links.
 	stalled atomic.Int64
 }
 
 func newReader(c *conn, read []byte) *reader {
-	r := &reader{conn: c, unread: read, maxFrame: maxLoginFrame, unfinished: map[linkID]*unfinished{}}
+	r := &reader{conn: c, unread: read, maxFrame: maxLoginFrame, unfinished: map[linkID]*frame{}}
 	r.buffer = bufio.NewReaderSize(r, readSize)
 	return r
 }
@@ -85,7 +79,7 @@ func (r *reader) Read(b []byte) (int, error) {
 }
 
 func (r *reader) take(n int) ([]byte, error) {
-	b := make([]byte, min(n, door.FirstPart))
+	b := make([]byte, min(n, firstRead))
 	_, err := io.ReadFull(r.buffer, b)
 	for have := len(b); err == nil && have < n; have = len(b) { // an announcement alone takes no memory
 		b = append(b, make([]byte, min(n-have, have))...)
@@ -146,9 +140,9 @@ func (r *reader) route(s *session, f frame) error {
 	}
 	client := r.conn.client
 	if !s.inbox.push(f) {
-		free(client, &f)
+		f.body.Free()
 	}
-	for s.inbox.full() || r.conn.out.full() || r.stalled.Load() > door.FirstPart && r.short() {
+	for s.inbox.full() || r.conn.out.full() || r.stalled.Load() > client.Limits().Memory.Incoming.Limit()/2 {
 		select {
 		case <-r.conn.room:
 		case <-client.Context.Done():
@@ -158,12 +152,6 @@ func (r *reader) route(s *session, f frame) error {
 	return nil
 }
 
-// short reports whether blocked links have to hold up their connections. They leave half of the pool to large messages.
-func (r *reader) short() bool {
-	pool := r.conn.client.Limits().Memory.Incoming
-	return pool.Used() > pool.Limit()/2
-}
-
 // join adds a transfer to its message, and puts that into f once it is complete.
 func (r *reader) join(f *frame, t *wire.Transfer) (complete bool, _ error) {
 	id, client := linkID{f.channel, t.Handle}, r.conn.client
@@ -171,12 +159,9 @@ func (r *reader) join(f *frame, t *wire.Transfer) (complete bool, _ error) {
 	if u == nil && (!t.More || t.Aborted) {
 		return true, nil
 	}
-	weight := int64(0)
 	if u == nil {
-		u, weight = &unfinished{frame: frame{Performative: t, channel: f.channel}}, frameWeight
-		if r.unfinished[id] = u; r.short() {
-			client.AwaitAlarm()
-		}
+		u = &frame{Performative: t, channel: f.channel, body: client.Bodies.Begin(incoming.Unknown)}
+		r.unfinished[id] = u
 	}
 	first := u.Performative.(*wire.Transfer)
 	if t.DeliveryID.Set && t.DeliveryID != first.DeliveryID {
@@ -185,53 +170,24 @@ func (r *reader) join(f *frame, t *wire.Transfer) (complete bool, _ error) {
 	first.Settled, first.Aborted = first.Settled || t.Settled, t.Aborted
 	u.size += int64(len(f.payload))
 	fits := u.size <= client.Limits().MaxMessageSize+wire.MaxMetadata
-	if fits {
-		weight += int64(len(f.payload))
-		u.add(f.payload)
-	}
-	if r.assembling+weight <= door.FirstPart {
-		client.CountBody(weight)
-	} else if !client.ClaimBody(weight) {
+	if fits && u.body.Append(f.payload) != nil {
 		return false, door.ErrGone
 	}
-	r.assembling, u.counted = r.assembling+weight, u.counted+weight
 	if t.More && !t.Aborted {
 		return false, nil
 	}
 	delete(r.unfinished, id)
-	r.assembling -= u.counted
-	if *f = u.frame; fits && !t.Aborted {
-		f.payload = make([]byte, 0, u.size)
-		for _, piece := range u.pieces {
-			f.payload = large.Append(f.payload, piece)
-		}
+	u.body.End()
+	if *f = *u; !fits {
+		f.body.Free()
+		f.body = nil
 	}
 	return true, nil
 }
 
-func (u *unfinished) add(payload []byte) {
-	switch last := len(u.pieces) - 1; {
-	case len(payload) >= pieceSize:
-		u.pieces = append(u.pieces, payload)
-	case last >= 0 && len(u.pieces[last]) < pieceSize:
-		u.pieces[last] = append(u.pieces[last], payload...)
-	default:
-		u.pieces = append(u.pieces, append([]byte(nil), payload...))
-	}
-}
-
 func (r *reader) abandon(id linkID) {
 	if u := r.unfinished[id]; u != nil {
-		r.assembling -= u.counted
-		free(r.conn.client, &u.frame)
+		u.body.Free()
 		delete(r.unfinished, id)
-	}
-}
-
-// free takes a message out of the door's pool.
-func free(c *door.Client, f *frame) {
-	if f.counted > 0 {
-		c.FreeBody(f.counted)
-		f.counted = 0
 	}
 }

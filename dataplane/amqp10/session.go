@@ -30,6 +30,8 @@ type session struct {
 	done   chan struct{}
 	// nextIncoming is counted by the reader.
 	nextIncoming atomic.Uint32
+	// recheck wakes the session for a drain; it may be nil.
+	recheck <-chan time.Time
 
 	channel      *door.Channel
 	links        map[uint32]link // by the client's handle, which is also the broker's
@@ -99,6 +101,7 @@ func (s *session) serve() error {
 		case <-late:
 			return errStillBlocked
 		case <-s.inbox.wake:
+		case <-s.recheck:
 		case <-s.ctx.Done():
 		}
 		frames := s.inbox.takeFrames()
@@ -106,7 +109,7 @@ func (s *session) serve() error {
 			if s.ctx.Err() == nil && s.last == nil {
 				s.handle(&frames[i])
 			}
-			free(s.client, &frames[i])
+			frames[i].body.Free()
 		}
 		s.hear()
 		s.publishing.resume()
@@ -200,7 +203,7 @@ func (s *session) close() {
 	}
 	s.inbox.close()
 	for _, f := range s.inbox.takeFrames() {
-		free(s.client, &f)
+		f.body.Free()
 	}
 	for _, d := range s.inbox.takeNews().deliveries {
 		s.delivering.release(&delivery{message: d.Message})

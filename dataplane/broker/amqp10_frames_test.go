@@ -13,6 +13,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/amqp10/wire"
+	"warren/dataplane/broker/crowdtest"
 )
 
 // frameClient speaks AMQP 1.0 frame by frame, for what libraries do not do.
@@ -217,5 +218,72 @@ func TestAMQP10SessionEndsDuringAnAlarm(t *testing.T) {
 		c.transfer(wire.Transfer{DeliveryID: wire.Some[uint32](0)}, wire.Append(nil, wire.KindValue.Of("x")))
 		c.say(&wire.End{})
 		fails(t, hear[*wire.End](c).Error, "were not published")
+	})
+}
+
+func TestAMQP10WindowGetsItsPartFromTheSpool(t *testing.T) {
+	inCluster(t, 1, anonymousGuests, func(t *testing.T, n []*member) {
+		long, large := string(crowdtest.Body(300_000)), n[0].Alarms.Pools.Large
+		large.SetLimit(100_000)
+		n[0].client().declare("q", nil).publish("q", long)
+		c := n[0].frames(1)
+		c.say(receiverOfQ(), linkCredit(1, 1))
+		until(t, "the rest is spooled", func() bool { return n[0].Alarms.Pager.Spooled() > 0 && large.Used() == 0 })
+		for hear[*wire.Transfer](c).More {
+			if large.Full() {
+				t.Fatalf("%d bytes were read for a small window", large.Used())
+			}
+			if c.transfers%50 == 1 {
+				c.say(&wire.Flow{NextIncomingID: c.transfers, IncomingWindow: 50})
+			}
+		}
+		if m, err := wire.ParseMessage(c.payload); err != nil || string(m.Data[0].Content) != long {
+			t.Errorf("the message has changed: %v", err)
+		}
+		n[0].holdsNothing()
+	})
+}
+
+func TestAMQP10SessionHoldsNoRoomWhileItWaitsForRoom(t *testing.T) {
+	inCluster(t, 1, anonymousGuests, func(t *testing.T, n []*member) {
+		pools, publisher := n[0].Alarms.Pools, n[0].client().declare("q", nil)
+		publisher.publish("q", string(crowdtest.Body(200_000)))
+		c := n[0].frames(0)
+		c.say(receiverOfQ(), linkCredit(0, 2))
+		until(t, "the message waits", func() bool { return pools.Large.Used() > 0 })
+		pools.Large.Add(pools.Large.Limit())
+		until(t, "it is spooled", func() bool { return pools.Large.Used() == pools.Large.Limit() })
+		c.say(&wire.Flow{IncomingWindow: 1000})
+		until(t, "the session waits", func() bool { return pools.Large.Usage().Waiting > 0 })
+		pools.Small.SetLimit(100)
+		publisher.publish("q", "small")
+		if time.Sleep(time.Second); pools.Small.Full() {
+			t.Errorf("the session holds %d bytes", pools.Small.Used())
+		}
+		pools.Large.Give(pools.Large.Limit())
+		for !strings.HasSuffix(string(c.payload), "small") {
+			hear[*wire.Transfer](c)
+		}
+	})
+}
+
+func TestAMQP10DrainWaitsForMemory(t *testing.T) {
+	inCluster(t, 1, anonymousGuests, func(t *testing.T, n []*member) {
+		pool, publisher := n[0].Alarms.Pools.Small, n[0].client().declare("q", nil)
+		for _, purged := range []bool{false, true} {
+			publisher.publish("q", string(crowdtest.Body(20_000)))
+			pool.Add(pool.Limit())
+			c, drain := n[0].frames(1000), linkCredit(1000, 2)
+			drain.Drain = true
+			c.say(receiverOfQ(), drain)
+			if time.Sleep(time.Second); purged {
+				_, err := publisher.QueuePurge("q", false)
+				check(t, err)
+			}
+			pool.Give(pool.Limit())
+			if hear[*wire.Flow](c); (c.transfers == 0) != purged {
+				t.Errorf("purged: %v; the drain ends after %d frames", purged, c.transfers)
+			}
+		}
 	})
 }

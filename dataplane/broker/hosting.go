@@ -221,7 +221,9 @@ func (inc *incarnation) clientsConfig() clients.Config {
 	server := clients.AMQPConfig(n.cfg.Config)
 	server.Logger = logcategory.Connection.Of(inc.log)
 	server.Version = n.cfg.Version
-	server.Memory = door.MemoryPlan{Incoming: n.Alarms.Pools.Incoming, Pager: n.Alarms.Pager, Afford: n.Alarms.Afford}
+	server.Memory = door.MemoryPlan{
+		Incoming: n.Alarms.Pools.Incoming, Pager: n.Alarms.Pager, Afford: n.Alarms.Afford, Measure: n.Alarms.MeasureMemory,
+	}
 	server.Now, server.Admit, server.QueueTimeout = n.detector.Time, inc.gate.Admit, inc.sessions.ConsumerTimeout
 	server.AwaitAwake = inc.stall.await
 	server.CheckCertificate = n.listeners.CheckCertificate

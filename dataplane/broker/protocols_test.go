@@ -18,6 +18,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/broker/clients"
+	"warren/dataplane/broker/crowdtest"
 	"warren/dataplane/info"
 	"warren/dataplane/mqtt/mqtttest"
 	"warren/dataplane/mqtt/packet"
@@ -122,6 +123,32 @@ var rules = []struct {
 	name, conf string
 	test       func(r ruleTest)
 }{
+	{"slow publishers", "", func(r ruleTest) {
+		pool, body := r.Alarms.Pools.Incoming, string(crowdtest.Body(300<<10))
+		pool.Add(pool.Limit()) // as by others who have sent half a message
+		s := r.connect()
+		check(r.T, s.send(letter{key: r.q, body: body}))
+		r.withoutSpool()
+		check(r.T, s.send(letter{key: r.q, body: body}))
+		pool.Give(pool.Limit())
+		for range 2 {
+			if got := r.client().take(r.q).Body; string(got) != body {
+				r.Errorf("the message has changed, to %d bytes", len(got))
+			}
+		}
+		r.holdsNothing()
+	}},
+	{"memory is measured before a publish comes from the spool", "", func(r ruleTest) {
+		pool, s, sent := r.Alarms.Pools.Incoming, r.connect(), make(chan error, 1)
+		pool.Add(pool.Limit())
+		r.memory.Store(2 << 30) // the alarms have not looked yet
+		go func() { sent <- s.send(letter{key: r.q, body: string(make([]byte, 300<<10))}) }()
+		if time.Sleep(10 * time.Millisecond); r.Alarms.Own() == 0 {
+			r.Error("there is no alarm")
+		}
+		r.memory.Store(0)
+		check(r.T, <-sent)
+	}},
 	{"logins", "", func(r ruleTest) {
 		r.do(&state.AddVhost{Name: "other"})
 		for _, l := range []login{{"app", "wrong", "/"}, {"nobody", "x", "/"}, {"app", "app", "other"}, {"app", "app", "missing"}} {

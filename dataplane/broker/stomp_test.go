@@ -3,6 +3,7 @@ package broker
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"slices"
 	"strings"
@@ -345,12 +346,8 @@ func TestSTOMPLogins(t *testing.T) {
 
 func readFor(nc net.Conn, d time.Duration) (text string) {
 	_ = nc.SetReadDeadline(time.Now().Add(d))
-	for b := make([]byte, 4096); ; {
-		n, err := nc.Read(b)
-		if text += string(b[:n]); err != nil {
-			return text
-		}
-	}
+	all, _ := io.ReadAll(nc) // the deadline ends it
+	return string(all)
 }
 
 // Neither a message's receipt nor that of the DISCONNECT behind it comes before the mirrors have the message.

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"warren/dataplane/incoming"
 	"warren/dataplane/outgoing"
 )
 
@@ -40,7 +41,9 @@ type Client struct {
 	Socket *Meter
 	// Held counts the messages that the protocol holds for the client, from their arrival until they are written.
 	Held *outgoing.Account
-	Log  *slog.Logger
+	// Bodies has the messages that the client has begun to send, until they are published.
+	Bodies *incoming.Account
+	Log    *slog.Logger
 	// Info is completed by the protocol and by the methods here. It does not change after Open.
 	Info ConnectionInfo
 	// Local is the user of a connection from within this process; see Door.Enter.
@@ -76,6 +79,7 @@ func newClient(d *Door, nc net.Conn, local *User) *Client {
 	}
 	c.Held = d.cfg.Memory.Pager.Open(c.Socket.backlog)
 	c.Context, c.cancel = context.WithCancelCause(context.Background())
+	c.Bodies = d.intake.Open(c.Context, publisher{c})
 	return c
 }
 

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"warren/dataplane/incoming"
 	"warren/retry"
 )
 
@@ -45,7 +46,7 @@ type Door struct {
 	wg      sync.WaitGroup // connections and watchDeliveries
 	over    chan struct{}  // closed by Shutdown
 	lobby   lobby
-	bodies  bodies
+	intake  *incoming.Intake
 	ended   atomic.Uint64 // connections
 
 	crowdedOut atomic.Int64 // connections, since it was logged
@@ -76,7 +77,7 @@ func New(cfg Config, b Backend) *Door {
 		cfg: cfg, backend: b,
 		over:      make(chan struct{}),
 		lobby:     newLobby(),
-		bodies:    newBodies(cfg.Memory.Incoming, cfg.MaxMessageSize),
+		intake:    cfg.Memory.intake(cfg.MaxMessageSize),
 		listeners: make(map[net.Listener]struct{}),
 		clients:   make(map[uint64]*Client),
 	}
@@ -167,7 +168,7 @@ func (d *Door) Enter(nc net.Conn, p Protocol, local *User) {
 			d.ended.Add(1)
 		}
 		d.lobby.leave(c)
-		d.bodies.drop(c)
+		c.Bodies.Close()
 	})
 }
 

@@ -19,9 +19,8 @@ type LinkBackend interface {
 
 	// Allow sets how many deliveries a consumer with Consume.Credited may have had in all.
 	Allow(tag string, total uint64)
-	// Sync returns when the queue obeys the last Allow, and has delivered what it can deliver at once. It tells
-	// how many messages are ready then, if that is known.
-	Sync(ctx context.Context, tag string) (ready uint64, known bool)
+	// Sync returns when the queue obeys the last Allow, and has delivered what it can deliver at once.
+	Sync(ctx context.Context, tag string) Backlog
 	// Annotate precedes the Settle of a quorum queue's delivery. The message has the headers when it comes again, or
 	// becomes a dead letter.
 	Annotate(t Token, headers Table) error
@@ -46,4 +45,12 @@ func (ch *Channel) AdmitLink() error {
 		return refusal
 	}
 	return nil
+}
+
+// Backlog is what a consumer's queue has left.
+type Backlog struct {
+	Known bool
+	Ready uint64
+	// Due: the consumer may have some of that. If it has credit, the messages only wait for memory.
+	Due bool
 }

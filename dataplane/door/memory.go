@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"warren/dataplane/incoming"
 	"warren/dataplane/memory"
 	"warren/dataplane/outgoing"
 )
@@ -16,6 +17,8 @@ type MemoryPlan struct {
 	Pager *outgoing.Pager
 	// Afford, if not nil, says why the node cannot spare so many bytes for a new connection, channel or consumer.
 	Afford func(bytes int64) error
+	// Measure, if not nil, raises the memory alarm now if it is due.
+	Measure func()
 }
 
 // What a node expects a newcomer to cost, in bytes.
@@ -40,6 +43,28 @@ func (m MemoryPlan) withDefaults() MemoryPlan {
 		m.Pager = outgoing.NewPager(outgoing.Config{})
 	}
 	return m
+}
+
+func (m MemoryPlan) intake(largest int64) *incoming.Intake {
+	return incoming.New(incoming.Config{Pool: m.Incoming, Spool: m.Pager.Spool(), Largest: largest, Measure: m.Measure})
+}
+
+// Unfinished is how many bytes of memory the bodies hold that clients are still sending.
+func (d *Door) Unfinished() int64 { return d.cfg.Memory.Incoming.Used() }
+
+// publisher is a client as an incoming.Publisher.
+type publisher struct{ *Client }
+
+func (p publisher) Name() string { return p.Info.Name() }
+
+func (p publisher) Refuse(why error) { p.conn.Fail(Errorf(ResourceError, "%v", why)) }
+
+func (p publisher) Waits(waits bool) {
+	if waits {
+		p.block("low on memory")
+	} else {
+		p.block("")
+	}
 }
 
 // afford refuses what the client wants to begin, with a code. The node's own connections are bounded otherwise.

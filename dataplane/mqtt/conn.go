@@ -2,13 +2,13 @@ package mqtt
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"io"
 	"sync"
 	"time"
 
 	"warren/dataplane/door"
-	"warren/dataplane/large"
 	"warren/dataplane/mqtt/packet"
 )
 
@@ -18,7 +18,7 @@ const (
 	// smallPacket is up to which size a packet gets its memory before it has come.
 	smallPacket = 4096
 	// maxControl bounds every packet but PUBLISH and CONNECT, in bytes.
-	maxControl = door.FirstPart
+	maxControl = 256 << 10
 )
 
 // Attach implements door.Protocol.
@@ -174,18 +174,12 @@ func (c *conn) readBody(in io.Reader, h packet.Head) (body []byte, err error) {
 		_, err = io.ReadFull(in, body)
 		return body, err
 	}
-	defer func() { c.client.FreeBody(int64(cap(body))) }()
-	for len(body) < h.Size && err == nil {
-		have, want := int64(len(body)), large.Room(int64(max(len(body)+1, smallPacket)), int64(h.Size))
-		if want <= door.FirstPart {
-			c.client.CountBody(want - have)
-		} else if !c.client.ClaimBody(want - have) {
-			return body, door.ErrGone
-		}
-		body = large.Append(make([]byte, 0, want), body)[:want]
-		_, err = io.ReadFull(in, body[have:])
+	if h.Type != packet.Publish { // it must not wait for an alarm
+		var b bytes.Buffer
+		_, err = io.CopyN(&b, in, int64(h.Size))
+		return b.Bytes(), err
 	}
-	return body, err
+	return c.client.Bodies.Read(in, int64(h.Size))
 }
 
 // Read feeds the reader's buffer. It limits the wait for the client, but not the time in which the reader is held back.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"warren/dataplane/queue/deque"
+	"warren/dataplane/spool"
 )
 
 // Conn is a connection whose writer can be relieved of what the peer does not read. While it is diverted, writes go to
@@ -28,7 +29,7 @@ type Conn struct {
 	diverted    bool
 	interrupted bool      // the connection's deadline is in the past, to end a write that waits
 	deadline    time.Time // that its user has set for writes
-	backlog     deque.Deque[extent]
+	backlog     deque.Deque[spool.Extent]
 	err         error         // why nothing more can be sent
 	changed     chan struct{} // nil unless somebody waits
 	whenSent    func()
@@ -161,7 +162,7 @@ func (c *Conn) spool(pager *Pager, b []byte) bool {
 		c.diverted = false
 		return false
 	}
-	c.spooled.Add(e.size)
+	c.spooled.Add(e.Size())
 	if c.backlog.Push(e); c.backlog.Len() == 1 {
 		if c.interrupted { // by a diversion that came while this was written
 			c.interrupted = false
@@ -173,8 +174,8 @@ func (c *Conn) spool(pager *Pager, b []byte) bool {
 }
 
 // sendBacklog runs until the backlog, which begins with e, is empty. After an error it only frees it.
-func (c *Conn) sendBacklog(pager *Pager, e extent) {
-	buffer := make([]byte, pieceSize)
+func (c *Conn) sendBacklog(pager *Pager, e spool.Extent) {
+	buffer := make([]byte, spool.PieceSize)
 	var err error
 	var sent func()
 	for more := true; more; {
@@ -183,13 +184,13 @@ func (c *Conn) sendBacklog(pager *Pager, e extent) {
 				c.fail(err)
 			}
 		}
-		pager.spool.free(e)
+		pager.spool.Free(e)
 		c.mu.Lock()
-		c.spooled.Add(-c.backlog.Pop().size)
+		c.spooled.Add(-c.backlog.Pop().Size())
 		if more = c.backlog.Len() > 0; more {
 			e = *c.backlog.At(0)
 		} else {
-			c.backlog, c.diverted = deque.Deque[extent]{}, false
+			c.backlog, c.diverted = deque.Deque[spool.Extent]{}, false
 			sent, c.whenSent = c.whenSent, nil
 			c.announce()
 		}
@@ -200,9 +201,9 @@ func (c *Conn) sendBacklog(pager *Pager, e extent) {
 	}
 }
 
-func (c *Conn) sendExtent(pager *Pager, e *extent, buffer []byte) error {
-	for i := range e.sums {
-		piece, err := e.read(i, buffer)
+func (c *Conn) sendExtent(pager *Pager, e *spool.Extent, buffer []byte) error {
+	for i := range e.Pieces() {
+		piece, err := e.Read(i, buffer)
 		if err != nil {
 			pager.log.Error("connection closed: what waited for its client is unreadable",
 				"remote", c.RemoteAddr().String(), "error", err)

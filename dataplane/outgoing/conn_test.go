@@ -14,6 +14,7 @@ import (
 
 	"warren/dataplane/memory"
 	"warren/dataplane/message"
+	"warren/dataplane/spool"
 	"warren/dataplane/vfs"
 )
 
@@ -30,7 +31,7 @@ type file struct {
 
 func (d *disk) HasRoom(int64) bool { return !d.full.Load() }
 
-func (d *disk) Create() (File, error) {
+func (d *disk) Create() (spool.File, error) {
 	d.open.Add(1)
 	f, err := vfs.NewMem().Create("/spool")
 	return file{f, d}, err
@@ -133,7 +134,7 @@ func TestFullDiskKeepsTheMessageInMemoryUntilItHasRoom(t *testing.T) {
 func TestAlteredSpoolIsNotSent(t *testing.T) {
 	withStalledWriter(t, false, func(t *testing.T, r *rig) {
 		r.rotten.Store(true)
-		if rest, _ := io.ReadAll(r.client); len(rest) != pieceSize || !bytes.HasPrefix(r.body[100:], rest) {
+		if rest, _ := io.ReadAll(r.client); len(rest) != spool.PieceSize || !bytes.HasPrefix(r.body[100:], rest) {
 			t.Errorf("the client has read %d more bytes", len(rest))
 		}
 	})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"warren/dataplane/memory"
+	"warren/dataplane/spool"
 	"warren/retry"
 )
 
@@ -27,7 +28,7 @@ const (
 type Config struct {
 	Pools memory.Pools
 	// Disk may be nil: then everything stays in memory.
-	Disk Disk
+	Disk spool.Disk
 	// Short, if not nil, reports whether the node has a memory alarm. Pager.Wake has to follow when one begins.
 	Short func() bool
 	Log   *slog.Logger
@@ -37,7 +38,8 @@ type Config struct {
 // called from any goroutine.
 type Pager struct {
 	pools  [classes]*memory.Pool
-	spool  Spool
+	spool  *spool.Spool
+	idle   bool // it has no disk
 	short  func() bool
 	log    *slog.Logger
 	wake   chan struct{}
@@ -50,14 +52,14 @@ type Pager struct {
 	parked   [classes]list.List // of *Parked that are in memory, the oldest first
 	known    map[fingerprint]*Parked
 	seeds    seeds
-	unused   []extent // for Run to free
+	unused   []spool.Extent // for Run to free
 }
 
 // NewPager makes a pager; Run does its work. The zero Config gives one that has no limits and need not run.
 func NewPager(cfg Config) *Pager {
 	p := &Pager{
-		pools: [classes]*memory.Pool{small: cfg.Pools.Small, large: cfg.Pools.Large}, spool: Spool{disk: cfg.Disk},
-		short: cfg.Short, log: cfg.Log, wake: make(chan struct{}, 1),
+		pools: [classes]*memory.Pool{small: cfg.Pools.Small, large: cfg.Pools.Large}, spool: spool.New(cfg.Disk),
+		idle: cfg.Disk == nil, short: cfg.Short, log: cfg.Log, wake: make(chan struct{}, 1),
 		places: map[*Account]*list.Element{}, known: map[fingerprint]*Parked{}, seeds: newSeeds(),
 	}
 	if p.log == nil {
@@ -79,8 +81,11 @@ func (p *Pager) Wake() {
 	}
 }
 
+// Spool is the node's spool.
+func (p *Pager) Spool() *spool.Spool { return p.spool }
+
 // Spooled is how many bytes wait on disk for their clients.
-func (p *Pager) Spooled() int64 { return p.spool.bytes.Load() }
+func (p *Pager) Spooled() int64 { return p.spool.Bytes() }
 
 // Fault says why slow clients keep a pool of deliveries full; it is nil while the spool works or is not needed.
 func (p *Pager) Fault() error {
@@ -92,7 +97,7 @@ func (p *Pager) Fault() error {
 
 // Run works until ctx ends.
 func (p *Pager) Run(ctx context.Context) {
-	if p.spool.disk == nil {
+	if p.idle {
 		return
 	}
 	defer p.freeUnused()
@@ -183,9 +188,9 @@ func (p *Pager) remove(a *Account) {
 	}
 }
 
-// put is Spool.put, and tells operators if that fails.
-func (p *Pager) put(b []byte) (extent, error) {
-	e, err := p.spool.put(b)
+// put is Spool.Put, and tells operators if that fails.
+func (p *Pager) put(b []byte) (spool.Extent, error) {
+	e, err := p.spool.Put(b)
 	if err == nil {
 		p.failed.Store(nil)
 		return e, nil

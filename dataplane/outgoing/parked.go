@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"warren/dataplane/message"
+	"warren/dataplane/spool"
 )
 
 // Shared is a message that is counted once, however many connections hold it.
@@ -50,9 +51,9 @@ type Parked struct {
 	key   fingerprint // zero unless ParkOnce has made it
 
 	holders int
-	shared  *Shared       // nil: it is only in the spool
-	place   *list.Element // in Pager.parked
-	stored  []extent      // properties and body; nil: it was never moved
+	shared  *Shared        // nil: it is only in the spool
+	place   *list.Element  // in Pager.parked
+	stored  []spool.Extent // properties and body; nil: it was never moved
 }
 
 // Park takes a message that may have to wait for long. The caller is its first holder.
@@ -165,13 +166,35 @@ func (k *Parked) Load(ctx context.Context, who string) (*Shared, error) {
 	return s, nil
 }
 
+// LoadPart is Load for at least n bytes of the body from a position on, or for all the rest. The result has nothing but
+// a body, which begins at the position at. Get must have returned nil.
+func (k *Parked) LoadPart(ctx context.Context, from, n int64, who string) (s *Shared, at int64, err error) {
+	p := k.pager
+	p.mu.Lock()
+	body := k.stored[1]
+	p.mu.Unlock()
+	first, last := from/spool.PieceSize, (from+n-1)/spool.PieceSize
+	at = first * spool.PieceSize
+	size := min((last+1)*spool.PieceSize, body.Size()) - at
+	pool := p.pools[k.class]
+	if err := pool.Take(ctx, size, who); err != nil {
+		return nil, 0, err
+	}
+	defer pool.Give(size)
+	part, err := body.Read(int(first), make([]byte, size))
+	if err != nil {
+		return nil, 0, err
+	}
+	return p.Share(message.Message{Body: part}), at, nil
+}
+
 func (k *Parked) read() (m message.Message, err error) {
 	k.pager.mu.Lock()
 	stored := k.stored
 	k.pager.mu.Unlock()
 	m = k.head
 	for i, to := range [...]*[]byte{&m.Properties, &m.Body} {
-		if *to, err = stored[i].read(0, make([]byte, stored[i].size)); err != nil {
+		if *to, err = stored[i].Read(0, make([]byte, stored[i].Size())); err != nil {
 			return m, err
 		}
 	}
@@ -236,10 +259,10 @@ func (p *Pager) pageOut(class int) bool {
 		}
 		body, err := p.put(m.Body)
 		if err != nil {
-			p.spool.free(properties)
+			p.spool.Free(properties)
 			return false
 		}
-		stored = []extent{properties, body}
+		stored = []spool.Extent{properties, body}
 	}
 	p.mu.Lock()
 	k.stored = stored
@@ -256,6 +279,6 @@ func (p *Pager) freeUnused() {
 	p.unused = nil
 	p.mu.Unlock()
 	for _, e := range unused {
-		p.spool.free(e)
+		p.spool.Free(e)
 	}
 }

@@ -53,12 +53,12 @@ type conn struct {
 
 	// busy is held by whoever may call the channel: by the reader, except while it waits for the client. So a connection
 	// that fails gives its messages back at once, whatever its client does. The lock guards the following.
-	busy         chan struct{}
-	released     bool
-	readErr      error
-	timeout      time.Duration // for a read; 0: none
-	loginTimer   *time.Timer
-	claimed      int64 // of the door's memory for unfinished bodies
+	busy       chan struct{}
+	released   bool
+	readErr    error
+	timeout    time.Duration // for a read; 0: none
+	loginTimer *time.Timer
+
 	complaints   int
 	prefetch     uint16
 	declared     map[string]bool // queues of /queue
@@ -114,7 +114,7 @@ func (c *conn) Serve() {
 // read carries out frames until the connection ends.
 func (c *conn) read() error {
 	p := parser{
-		in: bufio.NewReaderSize(c, readSize), maxFrame: c.cfg.MaxFrame, maxBody: c.client.Limits().MaxMessageSize, grow: c.growBody,
+		in: bufio.NewReaderSize(c, readSize), maxFrame: c.cfg.MaxFrame, maxBody: c.client.Limits().MaxMessageSize, bodies: c.client.Bodies,
 	}
 	var f frame
 	for c.ctx.Err() == nil {
@@ -144,23 +144,7 @@ func (c *conn) readFrame(p *parser, f *frame) error {
 	if f.command == "SEND" {
 		c.client.AwaitAlarm()
 	}
-	err := p.readBody(f)
-	if c.claimed > 0 {
-		c.client.FreeBody(c.claimed)
-		c.claimed = 0
-	}
-	return err
-}
-
-// growBody is parser.grow.
-func (c *conn) growBody(have, want int64) error {
-	if want <= door.FirstPart {
-		c.client.CountBody(want - have)
-	} else if !c.client.ClaimBody(want - have) {
-		return door.ErrGone
-	}
-	c.claimed += want - have
-	return nil
+	return p.readBody(f)
 }
 
 // Read feeds the parser. It limits the wait for the client, but not the time in which the reader is held back.

@@ -9,7 +9,7 @@ import (
 	"math"
 	"strings"
 
-	"warren/dataplane/large"
+	"warren/dataplane/incoming"
 )
 
 // Limits of a frame beside Config.MaxFrame (docs/reference/limits.md).
@@ -36,8 +36,7 @@ type parser struct {
 	in       *bufio.Reader
 	maxFrame int64
 	maxBody  int64
-	// grow is asked before an unfinished body's memory grows from have to want bytes.
-	grow func(have, want int64) error
+	bodies   *incoming.Account
 
 	head     []byte
 	headSize int64
@@ -173,6 +172,8 @@ func (p *parser) waiting() ([]byte, error) {
 }
 
 func (p *parser) readUntilNUL(most int64, keep bool) (body []byte, err error) {
+	var unfinished *incoming.Body
+	defer func() { unfinished.Free() }()
 	for size := int64(0); ; {
 		part, err := p.waiting()
 		if err != nil {
@@ -185,13 +186,18 @@ func (p *parser) readUntilNUL(most int64, keep bool) (body []byte, err error) {
 		if size += int64(len(part)); size > most {
 			return nil, tooLarge(size)
 		}
-		if keep && end < 0 && size > int64(cap(body)) {
-			if body, err = p.enlarge(body, min(2*size, most)); err != nil {
-				return nil, err
-			}
+		if keep && end < 0 && unfinished == nil {
+			unfinished = p.bodies.Begin(incoming.Unknown)
 		}
-		if keep {
-			body = large.Append(body, part)
+		if unfinished != nil {
+			if err = unfinished.Append(part); err == nil && end >= 0 {
+				body, err = unfinished.Take()
+			}
+		} else if keep {
+			body = append(body, part...)
+		}
+		if err != nil {
+			return nil, err
 		}
 		if _, err := p.in.Discard(taken); err != nil || end >= 0 {
 			return body, err
@@ -200,34 +206,18 @@ func (p *parser) readUntilNUL(most int64, keep bool) (body []byte, err error) {
 }
 
 func (p *parser) readCounted(size int64) (body []byte, err error) {
-	if size < int64(p.in.Buffered()) { // it is not unfinished
-		body = make([]byte, 0, size)
+	if size <= readSize {
+		body = make([]byte, size)
+		_, err = io.ReadFull(p.in, body)
+	} else {
+		body, err = p.bodies.Read(p.in, size)
 	}
-	for int64(len(body)) < size {
-		if len(body) == cap(body) {
-			part, err := p.waiting()
-			if err != nil {
-				return nil, err
-			}
-			if body, err = p.enlarge(body, large.Room(int64(len(body)+len(part)), size)); err != nil {
-				return nil, err
-			}
-		}
-		n, err := p.in.Read(body[len(body):cap(body)])
-		if body = body[:len(body)+n]; err != nil {
-			return nil, unexpected(err)
-		}
+	if err != nil {
+		return nil, unexpected(err)
 	}
 	end, err := p.in.ReadByte()
 	if err == nil && end != 0 {
 		return nil, malformed("the body is longer than content-length says: it counts bytes, not characters")
 	}
 	return body, unexpected(err)
-}
-
-func (p *parser) enlarge(body []byte, want int64) ([]byte, error) {
-	if err := p.grow(int64(cap(body)), want); err != nil {
-		return nil, err
-	}
-	return large.Append(make([]byte, 0, want), body), nil
 }

@@ -3,21 +3,35 @@ package stomp
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"errors"
 	"io"
+	"math"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
+
+	"warren/dataplane/incoming"
+	"warren/dataplane/memory"
 )
 
 const fuzzFrame = 2000
 
+// bodyOverhead is what the pool counts for a body besides its bytes.
+const bodyOverhead = 512
+
+type readerFunc func([]byte) (int, error)
+
+func (f readerFunc) Read(b []byte) (int, error) { return f(b) }
+
 // parseAll returns the frames of a stream, why it ended, and the most memory that a body has claimed.
 func parseAll(in io.Reader, maxFrame int64) (frames []frame, claimed int64, err error) {
-	p := parser{in: bufio.NewReaderSize(in, 16), maxFrame: maxFrame, maxBody: maxFrame}
-	p.grow = func(_, want int64) error { claimed = max(claimed, want); return nil }
+	pool := memory.NewPool(math.MaxInt32)
+	watched := readerFunc(func(b []byte) (int, error) { claimed = max(claimed, pool.Used()-bodyOverhead); return in.Read(b) })
+	p := parser{in: bufio.NewReaderSize(watched, 16), maxFrame: maxFrame, maxBody: maxFrame}
+	p.bodies = incoming.New(incoming.Config{Pool: pool, Largest: maxFrame}).Open(context.Background(), nil)
 	for {
 		var f frame
 		if err = p.readHead(&f); err == nil {
@@ -86,7 +100,7 @@ func translate(t *testing.T, f *frame) {
 
 func TestAnAnnouncedBodyTakesNoMemory(t *testing.T) {
 	_, claimed, err := parseAll(strings.NewReader("SEND\ncontent-length:100000000\n\nabc"), 1<<30)
-	if !errors.Is(err, io.ErrUnexpectedEOF) || claimed == 0 || claimed > 100 {
+	if !errors.Is(err, io.ErrUnexpectedEOF) || claimed == 0 || claimed > readSize {
 		t.Errorf("%d bytes are claimed for three; %v", claimed, err)
 	}
 }

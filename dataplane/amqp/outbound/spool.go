@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"warren/dataplane/amqp/codec"
-	"warren/dataplane/outgoing"
+	"warren/dataplane/spool"
 )
 
 // A body for which a window has no memory is written to a file as it arrives, and published from there frame by frame.
@@ -17,10 +17,10 @@ import (
 var ErrSpool = errors.New("a message that waited on this node's disk cannot be read; the source delivers it again")
 
 // Spool is disk space for bodies.
-type Spool = outgoing.Disk
+type Spool = spool.Disk
 
 // SpoolFile is a file of a Spool.
-type SpoolFile = outgoing.File
+type SpoolFile = spool.File
 
 // spoolFile has the bodies of one window, up to about the window's size.
 type spoolFile struct {

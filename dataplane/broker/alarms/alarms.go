@@ -18,6 +18,7 @@ import (
 	"warren/dataplane/link"
 	"warren/dataplane/memory"
 	"warren/dataplane/outgoing"
+	"warren/dataplane/spool"
 )
 
 // FrameAlarm is the kind of the frame by which a node tells its Set, one byte.
@@ -59,7 +60,7 @@ type Config struct {
 	Flood <-chan struct{}
 	// Pools come from NewPools, and follow the memory limit. Spool, which may be nil, takes what clients do not read.
 	Pools memory.Pools
-	Spool outgoing.Disk
+	Spool spool.Disk
 	// Changed is called when another Set is in effect than before. It must not wait.
 	Changed func()
 	// Event tells operators who watch; fields are names and values in turn.
@@ -304,7 +305,7 @@ type Resources struct {
 // Plan is how the node's plan for its memory stands.
 type Plan struct {
 	Pools []PoolUsage
-	// Spooled is how many bytes wait on disk for clients that do not read.
+	// Spooled is how many bytes wait on disk for slow clients.
 	Spooled int64
 	// SpoolFault is outgoing.Pager.Fault.
 	SpoolFault error

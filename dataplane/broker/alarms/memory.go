@@ -155,6 +155,13 @@ func (a *Alarms) Afford(bytes int64) error {
 	return nil
 }
 
+// MeasureMemory raises the memory alarm now if it is due.
+func (a *Alarms) MeasureMemory() {
+	if used, err := a.cfg.Machine.MemoryUsed(); err == nil && used > a.MemoryLimit() && a.Own()&Memory == 0 {
+		a.measure()
+	}
+}
+
 // Bytes is what a limit comes to on this machine.
 func Bytes(l config.Limit) uint64 {
 	if l.Absolute > 0 {

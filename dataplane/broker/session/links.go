@@ -107,14 +107,23 @@ func (c *channel) Allow(tag string, total uint64) {
 }
 
 // Sync implements door.LinkBackend. A master delivers before it answers calls.
-func (c *channel) Sync(ctx context.Context, tag string) (ready uint64, known bool) {
+func (c *channel) Sync(ctx context.Context, tag string) door.Backlog {
 	if k := c.consumerOf(tag); k.stream != nil {
 		k.stream.sync(ctx)
 	} else if k.queue != nil {
-		ready, _, err := c.queues.Depth(ctx, k.queue) // a queue that cannot answer delivers nothing
-		return ready, err == nil
+		ready, consumers, err := c.queues.Depth(ctx, k.queue) // a queue that cannot answer delivers nothing
+		return door.Backlog{Known: err == nil, Ready: ready, Due: ready > 0 && (consumers == 1 || c.servesAll(k.Queue))}
 	}
-	return 0, false
+	return door.Backlog{}
+}
+
+// servesAll reports whether each consumer of a queue gets messages.
+func (c *channel) servesAll(queue string) (all bool) {
+	c.service.cfg.Node.View(func(s *state.State) {
+		q, found := s.Queue(c.vhost, queue)
+		all = found && !declare.SingleActive(q)
+	})
+	return all
 }
 
 // Annotate implements door.LinkBackend.

@@ -25,7 +25,7 @@ export function pools(plan) {
   if (!plan) {
     return null;
   }
-  const about = `${bytes(plan.spooled)} wait on disk for clients that do not read. ` +
+  const about = `${bytes(plan.spooled)} wait on disk for slow clients. ` +
     `New clients are refused above ${bytes(plan.admission_limit)} (${count(plan.refused)} so far).`;
   const key = (/** @type {Pool} */ p) => p.name;
   return panel('Memory for messages', { about }, table(columns, plan.pools, { key, label: 'Pools' }));

@@ -1,4 +1,4 @@
-package outgoing
+package spool
 
 import (
 	"errors"
@@ -13,8 +13,8 @@ import (
 const (
 	// fileSize is from which size on a file of the spool takes nothing more. It goes when all that it has was sent.
 	fileSize = 64 << 20
-	// pieceSize is how much is read back at a time. Each piece has a checksum.
-	pieceSize = 16 << 10
+	// PieceSize is how much is read back at a time. Each piece has a checksum.
+	PieceSize = 16 << 10
 )
 
 var errNoRoom = errors.New("the disk has too little free space")
@@ -34,8 +34,8 @@ type File interface {
 	io.Closer
 }
 
-// Spool keeps bytes on disk that clients have yet to read. All connections share its files, so that a crowd needs few
-// descriptors. Nothing in it has to outlast the process.
+// Spool keeps bytes on disk. All connections share its files, so that a crowd needs few descriptors.
+// Nothing in it has to outlast the process.
 type Spool struct {
 	disk  Disk
 	bytes atomic.Int64
@@ -44,46 +44,58 @@ type Spool struct {
 	current *spoolFile
 }
 
+// New makes a spool. Without a disk it takes nothing.
+func New(disk Disk) *Spool { return &Spool{disk: disk} }
+
+// Bytes is how much the spool has.
+func (s *Spool) Bytes() int64 { return s.bytes.Load() }
+
 type spoolFile struct {
 	File
 	end     int64
 	extents int
 }
 
-// extent is a run of bytes in a spool.
-type extent struct {
+// Extent is a run of bytes in a spool.
+type Extent struct {
 	file     *spoolFile
 	at, size int64
 	sums     []uint32
 }
 
-// put writes b. The caller frees the extent.
-func (s *Spool) put(b []byte) (extent, error) {
-	if !s.disk.HasRoom(int64(len(b))) {
-		return extent{}, errNoRoom
+// Size is the extent's length in bytes.
+func (e Extent) Size() int64 { return e.size }
+
+// Pieces is its length in pieces.
+func (e Extent) Pieces() int { return len(e.sums) }
+
+// Put writes b. The caller frees the extent.
+func (s *Spool) Put(b []byte) (Extent, error) {
+	if s.disk == nil || !s.disk.HasRoom(int64(len(b))) {
+		return Extent{}, errNoRoom
 	}
 	e, ok := s.reserve(int64(len(b)), nil)
 	if !ok {
 		f, err := s.disk.Create()
 		if err != nil {
-			return extent{}, err
+			return Extent{}, err
 		}
 		if e, _ = s.reserve(int64(len(b)), f); e.file.File != f {
 			_ = f.Close() // another one was quicker, and this one is empty
 		}
 	}
 	if _, err := e.file.WriteAt(b, e.at); err != nil {
-		s.free(e)
-		return extent{}, fmt.Errorf("write to the spool: %w", err)
+		s.Free(e)
+		return Extent{}, fmt.Errorf("write to the spool: %w", err)
 	}
-	for piece := range slices.Chunk(b, pieceSize) {
+	for piece := range slices.Chunk(b, PieceSize) {
 		e.sums = append(e.sums, crc32.ChecksumIEEE(piece))
 	}
 	return e, nil
 }
 
 // reserve finds a place in the current file, or else in next, which may be nil.
-func (s *Spool) reserve(size int64, next File) (e extent, ok bool) {
+func (s *Spool) reserve(size int64, next File) (e Extent, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.current == nil || s.current.end >= fileSize {
@@ -93,14 +105,15 @@ func (s *Spool) reserve(size int64, next File) (e extent, ok bool) {
 		s.current = &spoolFile{File: next}
 	}
 	f := s.current
-	e = extent{file: f, at: f.end, size: size}
+	e = Extent{file: f, at: f.end, size: size}
 	f.end += size
 	f.extents++
 	s.bytes.Add(size)
 	return e, true
 }
 
-func (s *Spool) free(e extent) {
+// Free gives back the space of an extent.
+func (s *Spool) Free(e Extent) {
 	s.bytes.Add(-e.size)
 	s.mu.Lock()
 	e.file.extents--
@@ -114,14 +127,14 @@ func (s *Spool) free(e extent) {
 	}
 }
 
-// read fills b, which has room for whole pieces or for all the rest, from the piece with a number on.
-func (e *extent) read(first int, b []byte) ([]byte, error) {
-	from := int64(first) * pieceSize
+// Read fills b, which has room for whole pieces or for all the rest, from the piece with a number on.
+func (e Extent) Read(first int, b []byte) ([]byte, error) {
+	from := int64(first) * PieceSize
 	b = b[:min(int64(len(b)), e.size-from)]
 	if n, err := e.file.ReadAt(b, e.at+from); n < len(b) {
 		return nil, fmt.Errorf("read from the spool: %w", err)
 	}
-	for piece := range slices.Chunk(b, pieceSize) {
+	for piece := range slices.Chunk(b, PieceSize) {
 		if crc32.ChecksumIEEE(piece) != e.sums[first] {
 			return nil, errors.New("read from the spool: the disk has altered the data")
 		}

@@ -1,0 +1,158 @@
+package incoming
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"warren/dataplane/memory"
+	"warren/dataplane/spool"
+)
+
+const (
+	// allowance is how much memory a connection has even while the pool is full, and allowanceWithoutDisk how much if
+	// the spool takes nothing either. So ordinary messages pass whatever large ones do.
+	allowance            = 32 << 10
+	allowanceWithoutDisk = 256 << 10
+	// diskRetry is how often a connection that waits for room tries the spool again.
+	diskRetry = time.Second
+)
+
+// Config of an Intake.
+type Config struct {
+	Pool  *memory.Pool
+	Spool *spool.Spool
+	// Largest is the size of the largest message, in bytes.
+	Largest int64
+	// Measure, if not nil, raises the memory alarm now if it is due.
+	Measure func()
+}
+
+// Intake is what the publishers of a node share.
+type Intake struct {
+	cfg Config
+	// loading is held while a body is read from the spool.
+	loading chan struct{}
+	// exemption is held by the connection that goes on beyond the pool while the spool takes nothing. Without it,
+	// unfinished bodies would wait for each other for ever.
+	exemption chan struct{}
+}
+
+// New makes an Intake.
+func New(cfg Config) *Intake {
+	return &Intake{cfg: cfg, loading: make(chan struct{}, 1), exemption: make(chan struct{}, 1)}
+}
+
+// Publisher is the connection that an Account belongs to.
+type Publisher interface {
+	// Name is shown to operators.
+	Name() string
+	// Alarmed reports whether an alarm blocks it, and AwaitAlarm waits until that or the connection has ended.
+	Alarmed() bool
+	AwaitAlarm()
+	// Waits says that it begins or ceases to wait for room.
+	Waits(bool)
+	// Refuse ends it, and tells its client why.
+	Refuse(why error)
+}
+
+// Account counts the bodies of one connection. They may belong to different goroutines.
+type Account struct {
+	intake *Intake
+	ctx    context.Context
+	from   Publisher
+
+	mu         sync.Mutex
+	bodies     map[*Body]struct{}
+	memory     int64 // bytes that the pool counts
+	unfinished int64 // bytes, in memory and in the spool
+	exempt     bool
+}
+
+// Open begins the account of a connection that ends with ctx.
+func (in *Intake) Open(ctx context.Context, from Publisher) *Account {
+	return &Account{intake: in, ctx: ctx, from: from}
+}
+
+// Close frees the bodies that are left. Nobody uses them any more.
+func (a *Account) Close() {
+	for _, b := range slices.Collect(maps.Keys(a.bodies)) {
+		b.Free()
+	}
+}
+
+// charge counts more unfinished bytes, or fewer. The eighth is for what protocols wrap around the largest message.
+func (a *Account) charge(bytes int64) error {
+	cfg := &a.intake.cfg
+	most := cfg.Pool.Limit() + cfg.Largest + cfg.Largest/8
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.unfinished += bytes; a.unfinished > most {
+		return fmt.Errorf("the unfinished messages of this connection exceed %d bytes; send fewer at a time", most)
+	}
+	return nil
+}
+
+// take counts memory if the pool has room, or the connection then has no more than it is allowed in any case.
+func (a *Account) take(bytes, allowed int64) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if pool := a.intake.cfg.Pool; a.exempt || a.memory+bytes <= allowed {
+		pool.Add(bytes)
+	} else if !pool.TryTake(bytes) {
+		return false
+	}
+	a.memory += bytes
+	return true
+}
+
+func (a *Account) give(bytes int64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.memory -= bytes; a.exempt && a.memory <= allowance {
+		a.exempt = false
+		<-a.intake.exemption
+	}
+	a.intake.cfg.Pool.Give(bytes)
+}
+
+// await counts memory once there is room or the connection is exempt. It gives up, and reports false, as soon as
+// spooled succeeds or the connection ends.
+func (a *Account) await(bytes int64, spooled func() bool) (taken bool) {
+	granted := make(chan struct{})
+	ticket := a.intake.cfg.Pool.Enqueue(bytes, "connection "+a.from.Name(), func() { close(granted) })
+	exempt := false
+	select {
+	case a.intake.exemption <- struct{}{}:
+		exempt, taken = true, true
+	default:
+		a.from.Waits(true)
+		defer a.from.Waits(false)
+	}
+	for done := false; !taken && !done; {
+		select {
+		case <-granted:
+			taken = true
+		case a.intake.exemption <- struct{}{}:
+			exempt, taken = true, true
+		case <-time.After(diskRetry):
+			done = spooled()
+		case <-a.ctx.Done():
+			done = true
+		}
+	}
+	if !taken {
+		if !ticket.Cancel() {
+			a.intake.cfg.Pool.Give(bytes)
+		}
+		return false
+	}
+	ticket.Force()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.memory, a.exempt = a.memory+bytes, a.exempt || exempt
+	return true
+}

@@ -1,7 +1,9 @@
 package broker
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"sync"
@@ -44,6 +46,22 @@ func TestMQTTSessionSurvivesItsNode(t *testing.T) {
 			n[1].comeBack(hello{id: "clean"}).on("b", 1).on("kept", 0).peek("old")
 		})
 	}
+}
+
+func TestMQTTQoS0IsSettledBeforeItIsWritten(t *testing.T) {
+	withMQTT(t, 1, "", func(t *testing.T, n []*member) {
+		n[0].device(lasting("d")).on("a", 1).leave()
+		n[0].device(hello{}).put(note("a", string(make([]byte, beyondBuffers)), 0), note("a", "next", 1))
+		nc, err := n[0].Dial(t.Context(), "tcp", n[0].name+":1883")
+		check(t, err)
+		_, err = nc.Write([]byte("\x10\x1b\x00\x04MQTT\x04\xc0\x00\x00\x00\x01d\x00\x05guest\x00\x05guest")) // CONNECT
+		check(t, err)
+		_, err = io.ReadFull(nc, make([]byte, 1000))
+		check(t, errors.Join(err, nc.Close()))
+		if again := n[0].comeBack(lasting("d")).rest(); len(again) != 1 {
+			t.Errorf("%d messages come, want only the one with QoS 1", len(again))
+		}
+	})
 }
 
 func TestMQTTBacklogWithQoS0SurvivesItsNode(t *testing.T) {

@@ -23,6 +23,8 @@ type writer struct {
 	buf   []byte
 	batch []prepared
 	err   error
+	// settled: the channel has settlements that are not flushed.
+	settled bool
 }
 
 // writers have the buffers of those at work, so that an idle connection has none.
@@ -63,8 +65,8 @@ func (w *writer) step() bool {
 	signal(o.changed)
 
 	w.sendBatch()
-	if all := o.takeSettlements(); len(all) > 0 {
-		w.settle(all...)
+	if w.passSettlements(); w.settled {
+		w.settled = false
 		w.flush()
 	}
 	if last || w.err != nil {
@@ -83,6 +85,13 @@ func (w *writer) step() bool {
 	}
 	o.running = o.phase != closed && o.hasWork()
 	return o.running
+}
+
+func (w *writer) passSettlements() {
+	if all := w.out.takeSettlements(); len(all) > 0 {
+		w.settle(all...)
+		w.settled = true
+	}
 }
 
 // hangUp ends the sending side, and wakes the reader.
@@ -131,7 +140,7 @@ func (w *writer) sendBatch() {
 	w.batch = w.batch[:0]
 }
 
-// noteSent gives windows back, and settles what the client will not acknowledge.
+// noteSent gives windows back.
 func (w *writer) noteSent() {
 	unqueued, run, bytes := 0, 0, int64(0)
 	for i := range w.batch {
@@ -141,9 +150,6 @@ func (w *writer) noteSent() {
 				unqueued++
 			}
 			continue
-		}
-		if out.delivery != 0 && out.flight == nil && !out.skipped {
-			w.out.change(func() { w.out.skip(out, door.Acked) })
 		}
 		run++
 		bytes += int64(len(out.message.Body))
@@ -178,6 +184,10 @@ func (w *writer) publish(out *prepared) {
 		w.buf = w.buf[:before]
 		w.out.change(func() { w.out.skip(out, door.Rejected) })
 		return
+	}
+	if out.delivery != 0 && out.flight == nil { // before the client can have it and leave: QoS 0 is at most once
+		w.out.change(func() { w.out.skip(out, door.Acked) })
+		w.passSettlements()
 	}
 	if isNew {
 		w.ownAliases[topic] = uint16(len(w.ownAliases) + 1)

@@ -40,8 +40,13 @@ func (s *Store) propose(ctx context.Context, cmd state.Command) (state.Result, e
 	case <-s.ctx.Done():
 		return state.Result{}, ErrClosed
 	}
-	if err := s.checkFeatures(ctx, cmd); err != nil {
-		return state.Result{}, fmt.Errorf("propose %T: %w", cmd, err)
+	if _, refused := s.unsupported(cmd); refused { // the leader may be too old to know that the command needs a flag
+		if err := s.CatchUp(ctx); err != nil { // the flag may have just been enabled
+			return state.Result{}, err
+		}
+		if rep, refused := s.unsupported(cmd); refused {
+			return state.Result{}, fmt.Errorf("propose %T: %w", cmd, rep.Refused)
+		}
 	}
 	for {
 		r, err := s.request(ctx, cmd)
@@ -49,20 +54,6 @@ func (s *Store) propose(ctx context.Context, cmd state.Command) (state.Result, e
 			return r, err
 		}
 	}
-}
-
-// checkFeatures does not leave the flags to the leader, which may be too old to know that a command needs one.
-func (s *Store) checkFeatures(ctx context.Context, cmd state.Command) error {
-	if _, refused := s.unsupported(cmd); !refused {
-		return nil
-	}
-	if err := s.CatchUp(ctx); err != nil { // the flag may have just been enabled
-		return err
-	}
-	if rep, refused := s.unsupported(cmd); refused {
-		return rep.Refused
-	}
-	return nil
 }
 
 // request proposes a command under a new number.

@@ -49,7 +49,7 @@ func refusal(err error) error {
 	switch e.Code {
 	case state.CodeNotFound, state.CodeQueueDown:
 		return door.Errorf(door.NotFound, "%s", e.Error())
-	case state.CodeInequivalent, state.CodeInUse, state.CodeInvalid, state.CodeExists, state.CodePattern:
+	case state.CodeInequivalent, state.CodeInUse, state.CodeInvalid, state.CodeExists, state.CodePattern, state.CodeFeature:
 		return door.Errorf(door.PreconditionFailed, "%s", e.Error())
 	case state.CodeLimit:
 		return door.Errorf(door.PreconditionFailed, "%s", e.Error()).OfKind(door.LimitReached)

@@ -130,9 +130,6 @@ func (l *consumer) sync() (due bool) {
 	return left.Due
 }
 
-// drainRecheck is how often a drain that waits for messages looks whether others have taken them.
-const drainRecheck = 250 * time.Millisecond
-
 // drain uses up the credit once the queue has nothing more for it.
 func (l *consumer) drain() {
 	if l.begun || l.credit > 0 && (l.pending.Len() > 0 || l.unwritten.Load() > 0) {
@@ -143,7 +140,7 @@ func (l *consumer) drain() {
 		return
 	}
 	if due && l.credit > 0 && l.pending.Len() == 0 {
-		l.session.recheck = time.After(drainRecheck)
+		l.session.recheck = time.After(recheckInterval) // others may take them
 		return
 	}
 	if l.credit > 0 {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"warren/dataplane/amqp10/wire"
 	"warren/dataplane/door"
@@ -65,8 +66,21 @@ func (p *publishing) resume() {
 			l.publish(&f)
 		}
 		l.grant()
+		l.parkBacklog()
 		return l.backlog.Len() == 0
 	})
+}
+
+// parkBacklog is repeated while the link is blocked, since the pool may fill or the disk get room meanwhile.
+func (l *publisher) parkBacklog() {
+	if l.backlog.Len() > 0 {
+		l.session.recheck = time.After(recheckInterval)
+	}
+	for i := range l.backlog.Len() {
+		if b := l.backlog.At(i).body; b != nil && !b.Park() {
+			return
+		}
+	}
 }
 
 // publisher is a link on which the client sends.
@@ -158,9 +172,6 @@ func (l *publisher) postpone(f *frame) {
 		f.body.End()
 		f.payload = nil
 	}
-	if f.body != nil {
-		f.body.Park()
-	}
 	if !slices.Contains(s.publishing.blocked, l) {
 		s.publishing.blocked = append(s.publishing.blocked, l)
 	}
@@ -208,7 +219,7 @@ func (l *publisher) ready(f *frame) bool {
 	switch {
 	case l.waiting.Load(), !l.management && len(s.publishing.unconfirmed) >= s.client.Limits().MaxUnconfirmed:
 		return false
-	case !l.management && s.client.Alarmed():
+	case !l.management && !f.admitted && s.client.Alarmed():
 		err = incoming.ErrAlarm
 	case f.body != nil:
 		f.payload, err = f.body.TryTake()

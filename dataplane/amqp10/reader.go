@@ -31,6 +31,8 @@ type frame struct {
 	payload []byte
 	body    *incoming.Body
 	size    int64 // of the message, or else of the frame
+	// admitted: there was no alarm when the first of its several frames came.
+	admitted bool
 }
 
 type linkID struct {
@@ -161,7 +163,7 @@ func (r *reader) join(f *frame, t *wire.Transfer) (complete bool, _ error) {
 	}
 	if u == nil {
 		u = &frame{Performative: t, channel: f.channel, body: client.Bodies.Begin(incoming.Unknown)}
-		r.unfinished[id] = u
+		r.unfinished[id], u.admitted = u, !client.Alarmed()
 	}
 	first := u.Performative.(*wire.Transfer)
 	if t.DeliveryID.Set && t.DeliveryID != first.DeliveryID {

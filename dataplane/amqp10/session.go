@@ -30,7 +30,7 @@ type session struct {
 	done   chan struct{}
 	// nextIncoming is counted by the reader.
 	nextIncoming atomic.Uint32
-	// recheck wakes the session for a drain; it may be nil.
+	// recheck wakes the session for a drain or a backlog; it may be nil.
 	recheck <-chan time.Time
 
 	channel      *door.Channel
@@ -84,6 +84,8 @@ func (s *session) run(about door.ChannelInfo) {
 	}
 	s.conn.out.push(&s.out)
 }
+
+const recheckInterval = 500 * time.Millisecond
 
 var errStillBlocked = wire.Errorf(wire.ResourceLimitExceeded,
 	"the last messages were not published, because an alarm or a slow queue still blocks their link")

@@ -287,3 +287,28 @@ func TestAMQP10DrainWaitsForMemory(t *testing.T) {
 		}
 	})
 }
+
+func TestAMQP10PublishesDoNotKeepUpTheirAlarm(t *testing.T) {
+	inCluster(t, 1, anonymousGuests, func(t *testing.T, n []*member) {
+		reader, c, pool := n[0].client().declare("q", nil), n[0].frames(1), n[0].Alarms.Pools.Incoming
+		body := strings.Repeat("x", 5000)
+		payload := wire.Append(nil, wire.KindData.Of([]byte(body)))
+		pool.SetLimit(2000)
+		n[0].withoutSpool()
+		c.say(senderToQ())
+		hear[*wire.Flow](c)
+		c.transfer(wire.Transfer{DeliveryID: wire.Some[uint32](0), More: true}, payload[:10])
+		until(t, "the message has begun", func() bool { return pool.Used() > 0 })
+		n[0].memory.Store(2 << 30)
+		time.Sleep(2 * time.Second)
+		c.transfer(wire.Transfer{}, payload[10:])
+		hear[*wire.Disposition](c)
+		c.transfer(wire.Transfer{DeliveryID: wire.Some[uint32](1)}, payload)
+		until(t, "the second message waits", pool.Full)
+		n[0].disk.Limit(1 << 40)
+		until(t, "it has gone to the disk", func() bool { return !pool.Full() && n[0].Alarms.Pager.Spooled() > 0 })
+		n[0].memory.Store(0)
+		hear[*wire.Disposition](c)
+		reader.empties("q", body, body)
+	})
+}

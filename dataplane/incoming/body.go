@@ -177,12 +177,9 @@ func (b *Body) End() {
 	b.charged = 0
 }
 
-// Park precedes a long wait. The body must not keep up the alarm for whose end it waits.
-func (b *Body) Park() {
-	if b.account.intake.cfg.Pool.Full() {
-		b.spool(nil)
-	}
-}
+// Park precedes a long wait: the body must not keep up the alarm for whose end it waits. It reports false if the pool
+// has room, or the disk has none.
+func (b *Body) Park() bool { return b.account.intake.cfg.Pool.Full() && b.spool(nil) }
 
 // Take ends the body and returns it. One that is in the spool waits there during an alarm.
 func (b *Body) Take() ([]byte, error) {

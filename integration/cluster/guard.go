@@ -35,6 +35,7 @@ var guard struct {
 // Main runs the tests of a package that starts clusters, and cleans up after them. Call it first in TestMain, and exit with its
 // result.
 func Main(m *testing.M) (code int) {
+	_ = os.Unsetenv("GOGC") // make sets it for the compiler, but nodes have to pace their collectors as in service
 	if dir := os.Getenv(guardEnv); dir != "" {
 		if err := watch(os.Stdin, dir); err != nil {
 			fmt.Fprintln(os.Stderr, err)

@@ -25,6 +25,10 @@ import (
 // stalledCost is what docs/reference/limits.md says that a connection costs whose client does not read, in bytes.
 const stalledCost = 200_000
 
+// fillingCrowd is how many clients of each kind it takes until pools and garbage have all that the watermark gives them.
+// The peak of a smaller crowd is no measure for that of a larger one.
+const fillingCrowd = 5
+
 // cappedNode is a node that dies if it takes more than memoryCap, and serves every protocol. A second node is
 // there to be synchronised.
 type cappedNode struct {
@@ -176,8 +180,32 @@ func TestCrowdsOnASmallNode(t *testing.T) {
 		peaks = append(peaks, n.peak())
 		t.Logf("%d clients: at most %d MiB", each*len(kinds), peaks[round]>>20)
 	}
-	// Garbage may take what the pools leave of the watermark, however small the crowd is.
-	if most := max(peaks[0], memoryCap*4/10) + 9*each*len(kinds)*stalledCost; peaks[1] > most {
+	if each < fillingCrowd {
+		peaks[0] = max(peaks[0], memoryCap*4/10)
+	}
+	if most := peaks[0] + 9*each*len(kinds)*stalledCost; peaks[1] > most {
 		t.Errorf("ten times the crowd has taken %d MiB, want at most %d", peaks[1]>>20, most>>20)
 	}
+}
+
+func TestPublishersOnASmallNode(t *testing.T) {
+	n, body := startCapped(t), crowdtest.Body(400<<10)
+	declareQueue(t, n.Cluster, 1, "q")
+	channels := make([]*amqp.Channel, 700)
+	for i := range channels {
+		_, channels[i] = channelTo(t, n.URI(1))
+	}
+	var publishers sync.WaitGroup
+	for _, ch := range channels {
+		publishers.Go(func() {
+			if err := ch.Publish("", "q", false, false, amqp.Publishing{Body: body, DeliveryMode: 2}); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	cluster.Eventually(t, 2*time.Minute, "all messages are in the queue", func() bool {
+		_, answer := httpAPI(t, n.Cluster, 1, "GET", "queues/%2F/q?columns=messages", "")
+		return answer == fmt.Sprintf(`{"messages":%d}`, len(channels))
+	})
+	publishers.Wait()
 }

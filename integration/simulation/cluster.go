@@ -127,7 +127,8 @@ func (c *Cluster) build(prefix string, rng *rand.Rand) {
 	}
 	for i := range o.Nodes {
 		conf := config.Default()
-		conf.MemoryLimit, conf.Peers, conf.LoopbackUsers = config.Limit{Absolute: memoryLimit}, peers, nil
+		conf.MemoryLimit = config.Limit{Absolute: memoryLimit, Total: 16 * memoryLimit} // or it asks the real machine
+		conf.Peers, conf.LoopbackUsers = peers, nil
 		conf.STOMP.Listeners = []config.Listener{{Port: stompPort}}
 		conf.MQTT.Listeners = []config.Listener{{Port: mqttPort}}
 		if o.Configure != nil {

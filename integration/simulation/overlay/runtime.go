@@ -22,6 +22,11 @@ var edits = []edit{
 	{"runtime/select.go", "cheaprandn(", "replayRandn("},
 	{"runtime/time.go", "t.rand = cheaprand()", "t.rand = replayRand32()"},
 
+	// A select starts its timers and joins its channels in the order of their addresses, which depend on the collector.
+	{"runtime/chan.go", "\tlock mutex", "$; serial uintptr"},
+	{"runtime/chan.go", "c.dataqsiz = uint(size)", "$; c.serial = replayChannels.Add(1)"},
+	{"runtime/select.go", "return uintptr(unsafe.Pointer(c))", "return c.serial"},
+
 	// The order of goroutines.
 	{"runtime/proc.go", "func runqput(pp *p, gp *g, next bool) {", "$ if replayPut(gp, next) { return };"},
 	{"runtime/proc.go", "func globrunqput(gp *g) {", "$ if replayPut(gp, false) { return };"},
@@ -39,6 +44,9 @@ var edits = []edit{
 		"runtime/malloc.go", "func mallocgc(size uintptr, typ *_type, needzero bool) unsafe.Pointer {",
 		"$ replayAllocates(size, typ);",
 	},
+
+	// A history is too short to earn back a page fault for each 4 KiB of its heap.
+	{"runtime/mem_linux.go", "if debug.disablethp != 0 {", "if replayPrepared { sysHugePageOS(v, n) }; $"},
 
 	// In a replay all keys that are pointers have one hash, so splitting a table of them makes no room. This is the
 	// largest table whose load the runtime can compute.
@@ -104,7 +112,8 @@ func Runtime(goroot, root string) (Files, error) {
 		if text = strings.ReplaceAll(text, "typ.Hasher(", "replayHash(typ, "); strings.Contains(text, ".Hasher(") {
 			return nil, fmt.Errorf("%s hashes keys in a way that is not known", path)
 		}
-		files[path] = text
+		// Whether a pool has to make a new map must not shift the random numbers of all others.
+		files[path] = strings.ReplaceAll(text, "m.seed = uintptr(rand())", "m.seed = 0")
 	}
 	return files, nil
 }

@@ -53,8 +53,10 @@ run: build ## start three nodes on this machine; Ctrl-C stops them
 # Many tests wait rather than compute, so more packages run at once than there are processors. `make lint` runs vet. Only a hang reaches
 # the timeouts in this file.
 JOBS ?= $(shell expr $$(getconf _NPROCESSORS_ONLN) + 2)
+# The longest packages begin first, or the last of them would run alone.
+LONGEST = ./integration/simulation ./integration
 test: build ## run the fast tests, which need nothing but Go
-	$(GO) test -p $(JOBS) -vet=off -timeout 20m ./...
+	$(GO) test -p $(JOBS) -vet=off -timeout 20m $(LONGEST) ./...
 
 ci-test: ## run the slower tests with real processes (build tag ci)
 	.ci/need /usr/sbin/slapd=slapd stomp=python3-stomp mosquitto_sub=mosquitto-clients promtool=prometheus /usr/sbin/haproxy=haproxy

@@ -2,10 +2,13 @@ package amqp
 
 import (
 	"bytes"
+	"errors"
+	"os"
 	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
@@ -27,9 +30,18 @@ func TestUnfinishedBodiesAreLimited(t *testing.T) {
 		}
 		part := codec.OpenFrame(nil, codec.FrameBody, 0)
 		part = codec.CloseFrame(append(part, make([]byte, frame-codec.FrameOverhead)...), 0)
-		for i := range (limit+largest+largest/8)/frame + 2 {
+		if err := r.nc.SetWriteDeadline(time.Now().Add(time.Millisecond)); err != nil {
+			t.Fatal(err)
+		}
+		taken, err := 0, error(nil)
+		for i := 0; err == nil && taken < channels*largest; i++ {
 			part[2] = byte(i%channels + 1)
-			r.write(part)
+			if _, err = r.nc.Write(part); err == nil {
+				taken += frame
+			}
+		}
+		if !errors.Is(err, os.ErrDeadlineExceeded) || taken > limit+largest+largest/8 {
+			t.Errorf("%d bytes of unfinished bodies were taken, and then: %v", taken, err)
 		}
 		if m := expect[*codec.ConnectionClose](r); m.ReplyCode != door.ResourceError || !strings.Contains(m.ReplyText, "send fewer") {
 			t.Errorf("%+v", m)

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"time"
 
 	"warren/dataplane/amqp/codec"
 	"warren/dataplane/door"
@@ -392,8 +393,8 @@ func (c *conn) bodyFrame(f codec.Frame, s *slot) error {
 // ordinaryFrame is up to which size a frame belongs to the cost of its connection.
 const ordinaryFrame = 128 << 10
 
-// bodyPart returns only the errors of the socket. After the others the connection is ending, and frames are discarded
-// until the client has heard why.
+// bodyPart returns only the errors that end the reading. After the others the connection is ending, and frames are
+// discarded until the client has heard why.
 func (c *conn) bodyPart(f codec.Frame, s *slot) (readErr error) {
 	a, read := &s.asm, false
 	if a.body == nil {
@@ -403,8 +404,10 @@ func (c *conn) bodyPart(f codec.Frame, s *slot) (readErr error) {
 		read, readErr = true, c.fr.Into(f, b)
 		return readErr
 	})
-	if !read {
-		_, readErr = c.fr.Payload(f)
+	if !read { // it is beyond its limit, so the rest is not even discarded
+		c.client.Bodies.Close()
+		time.Sleep(c.limits.RefusalDelay) // or the reset could overtake connection.close
+		return err
 	}
 	if a.remaining -= int64(f.Size); err == nil && a.remaining > 0 {
 		return nil

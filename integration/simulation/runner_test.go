@@ -39,7 +39,10 @@ func playHere(t *testing.T, dir string) {
 		steps = startReplay(sc.Seed<<20 ^ sc.Schedule)
 	}
 	synctest.Test(t, func(t *testing.T) {
-		recording = &recorder{file, time.Now()}
+		recording = &recorder{to: file, began: time.Now()}
+		if sc.Kind == queuesKind {
+			recording.patience = time.Hour
+		}
 		players[sc.Kind](t, sc)
 		if steps != nil { // with it, the hash covers what leaves no other line
 			recording.add(trace.Note, "", fmt.Sprintf("the scheduler has taken %d steps", steps()))

@@ -21,10 +21,22 @@ var linked = Topology{
 	Routes: []Route{
 		{Name: "amqp10", Exchange: "both", Queues: []string{"version 1.0", "version 0-9-1"}, AMQP10: true},
 		{Name: "amqp10 quorum", Key: "voted links", Queues: []string{"voted links"}, AMQP10: true},
+		{Name: "amqp10 pushing shovel", Key: "departing", Via: []string{"departing"}, Queues: []string{"departed"},
+			Setup: shovelOverLink(`"src-uri":"amqp://","src-queue":"departing"`, "dest", "departed")},
+		{Name: "amqp10 pulling shovel", Far: true, Key: "arriving", Via: []string{"arriving"}, Queues: []string{"arrived"},
+			Setup: shovelOverLink(`"dest-uri":"amqp://","dest-queue":"arrived"`, "src", "arriving")},
 	},
 	Queues: []Queue{
 		{Name: "version 1.0", AMQP10: true}, {Name: "version 0-9-1"}, {Name: "voted links", Members: 3, AMQP10: true},
+		{Name: "departing", Bridged: true}, {Name: "departed", Far: true, Repeats: true},
+		{Name: "arriving", Far: true, Bridged: true}, {Name: "arrived", Repeats: true, Room: shovelRoom},
 	},
+}
+
+// shovelOverLink sets a shovel whose far end, src or dest, speaks AMQP 1.0.
+func shovelOverLink(near, end, queue string) func(*Cluster) error {
+	far := fmt.Sprintf(`"%s-protocol":"amqp10","%[1]s-uri":%[2]q,"%[1]s-address":"/queues/%[3]s"`, end, farURI, queue)
+	return func(c *Cluster) error { return c.setParameter("shovel", "{"+near+","+far+"}") }
 }
 
 // beginSessions is speak for AMQP 1.0.

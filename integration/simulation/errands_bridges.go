@@ -51,8 +51,11 @@ func (e *errand) moveBacklog() {
 		e.collect(to, nil)
 		e.step("the shovel has removed itself", func() error {
 			left, err := e.parameters(e.name + " ")
-			if len(left) > 0 {
-				return errors.New("it is still there")
+			if len(left) > 0 { // what it repeats after a fault needs room, too
+				return errors.Join(errors.New("it is still there"), e.connect(e.c, func(_ context.Context, ch *rabbit.Channel) error {
+					_, err := ch.QueuePurge(to, false)
+					return err
+				}))
 			}
 			return err
 		})

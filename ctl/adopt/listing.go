@@ -91,7 +91,7 @@ func measure(totals []total, statistics []queue, rules policies) (all []queue) {
 		if q.uncounted = t.Count == nil; t.Count != nil {
 			q.Messages = *t.Count
 		}
-		if q.isStream() { // RabbitMQ's totals call it empty
+		if q.isStream() { // RabbitMQ's totals call it empty, or have no figure for it
 			q.Messages = max(q.Messages, m.Messages)
 		}
 		if m.Messages > 0 {

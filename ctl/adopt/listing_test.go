@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"warren/dataplane/broker/bridge"
 	bt "warren/dataplane/broker/bridge/bridgetest"
 )
 
@@ -59,4 +60,21 @@ func TestQueueDoesNotGoBackIntoAStream(t *testing.T) {
 	bt.Check(t, e.streamsFit())
 	e.back = true
 	bt.Says(t, e.streamsFit(), "are streams in the old cluster")
+}
+
+// RabbitMQ's totals have no figure for a stream, whether it runs or not.
+func TestStreamThatAnswersIsCounted(t *testing.T) {
+	const streams = `[{"name":"well","type":"stream"},{"name":"down","type":"stream"}]`
+	o := listing(t, map[string]string{
+		"/api/queues//?totals": streams,
+		"/api/queues//":        `[{"name":"well","messages":2},{"name":"down","messages":5}]`,
+	})
+	b := bt.NewForeign(t, "old")
+	b.Declare("well", nil)
+	o.vhost, o.record.URIs, o.dialer = "/", []string{"amqp://"}, bridge.Dialer{Local: bt.Local(b)}
+	all, err := o.queues(t.Context(), true)
+	bt.Check(t, err)
+	if all[0].uncounted || all[0].Messages != 2 || !all[1].uncounted || all[1].Messages != 5 {
+		t.Errorf("listed: %+v", all)
+	}
 }

@@ -204,9 +204,10 @@ var uriText = regexp.MustCompile(`amqps?:\\?/\\?/[^\s"]*`)
 // withoutURIs takes the addresses, which may hold passwords, out of a refusal that quotes a parameter.
 func withoutURIs(text string) string { return uriText.ReplaceAllString(text, "amqp://…") }
 
-// recountEmpty asks by AMQP about some of the queues that seem empty: the cluster's statistics may be missing or seconds old.
+// recountEmpty asks by AMQP about some of the queues that seem empty or are uncounted: the cluster's statistics
+// may be missing or seconds old.
 func (o old) recountEmpty(ctx context.Context, all []queue, which func(queue) bool) {
-	seemsEmpty := func(q queue) bool { return q.Messages == 0 && which(q) }
+	seemsEmpty := func(q queue) bool { return (q.Messages == 0 || q.uncounted) && which(q) }
 	if !slices.ContainsFunc(all, seemsEmpty) {
 		return
 	}
@@ -221,7 +222,7 @@ func (o old) recountEmpty(ctx context.Context, all []queue, which func(queue) bo
 		all[i].uncounted = true
 		if err == nil {
 			found, err := c.Inspect(q.Name)
-			all[i].Messages, all[i].uncounted = uint64(found.Messages), err != nil
+			all[i].Messages, all[i].uncounted = max(q.Messages, uint64(found.Messages)), err != nil
 		}
 	}
 }

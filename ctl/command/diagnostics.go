@@ -337,9 +337,13 @@ func memoryBreakdownCommand() command {
 				}
 				document := make(format.Map, len(shares))
 				for i, m := range shares {
-					document[i] = format.Pair{Name: m.Name, Value: map[string]any{"bytes": m.Bytes, "percentage": number(m.Bytes)}}
+					share := map[string]any{"bytes": m.Bytes, "percentage": number(m.Bytes)}
+					if m.Name == "heap_in_use" && s.MemoryPlan != nil { // scripts add up the top level
+						share["pools"] = poolPairs(*s.MemoryPlan, number)
+					}
+					document[i] = format.Pair{Name: m.Name, Value: share}
 				}
-				return c.document(append(document, poolPairs(s.MemoryPlan, number)...))
+				return c.document(document)
 			}
 			unit := "gb"
 			if u, ok := c.text["unit"]; ok {

@@ -8,13 +8,10 @@ import (
 	"warren/ctl/format"
 )
 
-// poolPairs are the pools for the document of memory_breakdown. They lie within heap_in_use. plan may be nil.
-func poolPairs(plan *admin.MemoryPlan, percent func(bytes uint64) float64) (pairs format.Map) {
-	if plan == nil {
-		return nil
-	}
+// poolPairs are the pools for the document of memory_breakdown.
+func poolPairs(plan admin.MemoryPlan, percent func(bytes uint64) float64) (pairs format.Map) {
 	for _, p := range plan.Pools {
-		pairs = append(pairs, format.Pair{Name: "pool_" + p.Name, Value: map[string]any{
+		pairs = append(pairs, format.Pair{Name: p.Name, Value: map[string]any{
 			"bytes": p.Used, "percentage": percent(p.Used), "limit": p.Limit, "waiting": p.Waiting,
 			"waiters": textList(p.Waiters),
 		}})
@@ -22,7 +19,7 @@ func poolPairs(plan *admin.MemoryPlan, percent func(bytes uint64) float64) (pair
 	return pairs
 }
 
-// poolText is the same for people.
+// poolText is the same for people. plan may be nil.
 func poolText(plan *admin.MemoryPlan, unit string) string {
 	if plan == nil {
 		return ""

@@ -17,7 +17,22 @@ func TestPoolsNameWhoWaits(t *testing.T) {
 			t.Errorf("%q lacks %q", text, want)
 		}
 	}
-	if poolText(nil, "bytes") != "" || poolPairs(nil, nil) != nil {
+	if poolText(nil, "bytes") != "" {
 		t.Error("a node of an older version has pools")
+	}
+}
+
+func TestMemoryBreakdownCountsPoolsOnce(t *testing.T) {
+	s := newSession(t)
+	s.node.status.MemoryTotal = 100
+	s.node.status.MemoryBreakdown = []admin.MemoryShare{{Name: "heap_in_use", Bytes: 100}}
+	for plan, pools := range map[*admin.MemoryPlan]string{
+		nil: "",
+		{Pools: []admin.MemoryPool{{Name: "queues", Used: 30, Limit: 50}}}: `,"pools":{"queues":` +
+			`{"bytes":30,"limit":50,"percentage":30,"waiters":[],"waiting":0}}`,
+	} {
+		s.node.status.MemoryPlan = plan
+		s.run("rabbitmq-diagnostics", "memory_breakdown", "--formatter", "json").
+			want(t, exitOK, `{"heap_in_use":{"bytes":100,"percentage":100`+pools+"}}\n", "")
 	}
 }

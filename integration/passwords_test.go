@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -90,5 +91,28 @@ func TestPermissionsKeptElsewhere(t *testing.T) {
 	}
 	if _, err := ch.QueueDeclare("other", true, false, false, false, nil); code(err) != amqp.AccessRefused {
 		t.Errorf("declare a queue that the service denies: %v", err)
+	}
+}
+
+// A service can tie the password of a STOMP client to a virtual host, and the cache keeps its answers apart.
+func TestSTOMPLoginNamesItsVHost(t *testing.T) {
+	t.Parallel()
+	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		answer := "deny"
+		if r.FormValue("vhost") == "/" {
+			answer = "allow"
+		}
+		_, _ = w.Write([]byte(answer))
+	}))
+	defer service.Close()
+	address := loopback(freePort(t))
+	c := cluster.StartConfigured(t, 1, "auth_backends.1.authn = http\nauth_backends.1.authz = internal\n"+
+		"auth_http.user_path = "+service.URL+"\nstomp.listeners.tcp.1 = "+address+"\n")
+	c.Ctl(1, "add_vhost", "other")
+	c.Ctl(1, "set_permissions", "-p", "other", "guest", ".*", ".*", ".*")
+	stompTo(t, address)
+	nc, err := net.Dial("tcp", address)
+	if _, err = stompOver(t, nc, err, "host", "other"); err == nil || !strings.Contains(err.Error(), "Access refused") {
+		t.Errorf("login to the other virtual host: %v", err)
 	}
 }

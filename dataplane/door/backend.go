@@ -35,7 +35,7 @@ type Credentials struct {
 	Username  string
 	Password  string // not with EXTERNAL: the client's certificate proves who it is
 	Remote    net.Addr
-	// ClientID and VHost are known at the login only in MQTT.
+	// ClientID is known at the login only in MQTT, and VHost also in STOMP.
 	ClientID, VHost string
 }
 

@@ -49,7 +49,8 @@ func (c *conn) logIn(f *frame) (*frame, error) {
 	}
 	about := &c.client.Info
 	about.Protocol, about.ChannelMax = c.protocol()+" "+c.version, 1
-	source, err := c.authenticate(f)
+	vhost := strings.Clone(f.text("host", c.cfg.DefaultVHost))
+	source, err := c.authenticate(f, vhost)
 	if err != nil {
 		return nil, err
 	}
@@ -57,7 +58,7 @@ func (c *conn) logIn(f *frame) (*frame, error) {
 	about.HeartbeatSeconds = uint16(min(receive/time.Second, math.MaxUint16))
 	about.ClientProperties = door.Table{"product": "STOMP client"}
 	about.Details = door.Table{"session_id": c.session, "auth_mechanism": source, "implicit_connect": c.cfg.ImplicitConnect}
-	if err := c.open(strings.Clone(f.text("host", c.cfg.DefaultVHost))); err != nil {
+	if err := c.open(vhost); err != nil {
 		return nil, err
 	}
 	c.timeout = missedBeats * receive
@@ -102,9 +103,12 @@ func heartBeats(offer string) (send, receive time.Duration, err error) {
 }
 
 // authenticate returns RabbitMQ's word for where the user's name has come from.
-func (c *conn) authenticate(f *frame) (source string, err error) {
+func (c *conn) authenticate(f *frame, vhost string) (source string, err error) {
 	login, named := f.header("login")
 	cred := door.Credentials{Mechanism: "PLAIN", Username: c.cfg.DefaultUser, Password: f.text("passcode", c.cfg.DefaultPassword)}
+	if validName(vhost) { // open refuses any other
+		cred.VHost = vhost
+	}
 	source = "config"
 	switch state := c.client.Info.TLS; {
 	case c.web != nil && c.cfg.HTTPLogin:

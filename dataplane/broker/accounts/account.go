@@ -35,7 +35,7 @@ func (a *Account) User() door.User {
 	}
 }
 
-// Device is what a client of MQTT has said besides name and password. It is empty for other clients.
+// Device is what a client of MQTT or STOMP has said besides name and password. It is empty for other clients.
 type Device struct{ ClientID, VHost string }
 
 // service knows users. An error is not a refusal: the service could not be asked, or says why a login cannot be right. nil without an error

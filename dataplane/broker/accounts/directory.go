@@ -60,7 +60,7 @@ func (d *directory) logIn(ctx context.Context, name, password string, from Devic
 	}
 	account := &Account{Name: name, Rights: &serviceRights{asked: d.asked, name: name, identity: user.dn, decide: d.decider(user)}}
 	vars := userVariables(name, user.dn)
-	if from.ClientID != "" {
+	if from.VHost != "" {
 		vars["vhost"] = from.VHost
 	}
 	for _, t := range d.cfg.TagQueries {

@@ -54,6 +54,8 @@ func (w *web) logIn(ctx context.Context, name, password string, from Device) (*A
 	}
 	if from.ClientID != "" {
 		values.Set("client_id", from.ClientID)
+	}
+	if from.VHost != "" {
 		values.Set("vhost", from.VHost)
 	}
 	tags, ok, err := w.ask(ctx, w.cfg.UserPath, values)

@@ -58,6 +58,21 @@ func TestShovel10KeepsTheBareMessage(t *testing.T) {
 	}
 }
 
+func TestShovel10KeepsReplyTo(t *testing.T) {
+	inCluster(t, 1, anonymousGuests, func(t *testing.T, n []*member) {
+		c := n[0].client().declare("from", nil).declare("q", nil)
+		check(t, c.Publish("", "from", false, false, rabbit.Publishing{ReplyTo: "replies"}))
+		n[0].do(n[0].checkedShovel(from091 + to10))
+		out := n[0].frames(1000)
+		out.say(receiverOfQ(), linkCredit(1000, 1))
+		hear[*wire.Transfer](out)
+		m, err := wire.ParseMessage(out.payload)
+		if check(t, err); m.Properties[wire.ReplyTo] != "replies" {
+			t.Errorf("reply-to is %v", m.Properties[wire.ReplyTo])
+		}
+	})
+}
+
 func TestShovel10TakesOnlyItsCount(t *testing.T) {
 	for _, mode := range []string{"on-confirm", "on-publish"} {
 		inCluster(t, 1, "", func(t *testing.T, n []*member) {

@@ -13,6 +13,8 @@ type Options struct {
 	ShowSections bool
 	// KeyAsSubject gives a message of another protocol its routing key as its subject.
 	KeyAsSubject bool
+	// PlainReplyTo leaves its reply_to as it is, for another broker, which may not know the addresses of queues.
+	PlainReplyTo bool
 	// TopicExchange is that of MQTT, through which replies reach its clients.
 	TopicExchange string
 }

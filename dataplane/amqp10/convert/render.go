@@ -112,7 +112,11 @@ func (o Options) appendProperties(b []byte, p *property.List, key string) []byte
 	}
 	set(property.MessageID, wire.MessageID, identifier(p.MessageID))
 	set(property.UserID, wire.UserID, []byte(p.UserID))
-	set(property.ReplyTo, wire.ReplyTo, QueueAddress(p.ReplyTo))
+	if o.PlainReplyTo {
+		set(property.ReplyTo, wire.ReplyTo, text(p.ReplyTo))
+	} else {
+		set(property.ReplyTo, wire.ReplyTo, QueueAddress(p.ReplyTo))
+	}
 	set(property.CorrelationID, wire.CorrelationID, identifier(p.CorrelationID))
 	set(property.ContentType, wire.ContentType, wire.Symbol(text(p.ContentType)))
 	set(property.ContentEncoding, wire.ContentEncoding, wire.Symbol(text(p.ContentEncoding)))

@@ -63,7 +63,7 @@ func (s *Sender) Publish(c outbound.Content, _ bool) error {
 		return err
 	}
 	stored := message.Message{Exchange: c.Exchange, RoutingKey: c.RoutingKey, Properties: c.Properties, Body: body}
-	encoded := slices.Concat(convert.Options{}.Render(&stored, false).Parts...)
+	encoded := slices.Concat(convert.Options{PlainReplyTo: true}.Render(&stored, false).Parts...)
 	if s.Edit != nil {
 		if encoded, err = s.Edit(encoded); err != nil {
 			return fmt.Errorf("%w: %w", field.ErrUnsendable, err)

@@ -352,7 +352,9 @@ func memoryBreakdownCommand() command {
 			for _, m := range shares {
 				print(c.env.Stdout, fmt.Sprintf("%s: %s (%s%%)\n", m.Name, inUnit(m.Bytes, unit), percent(m)))
 			}
-			print(c.env.Stdout, poolText(s.MemoryPlan, unit))
+			if !c.set["quiet"] && !c.set["silent"] { // scripts take each line for a share
+				print(c.env.Stdout, poolText(s.MemoryPlan, unit))
+			}
 			return nil
 		})
 	cmd.flags = []flag{{"unit", 0, flagText}}

@@ -34,5 +34,8 @@ func TestMemoryBreakdownCountsPoolsOnce(t *testing.T) {
 		s.node.status.MemoryPlan = plan
 		s.run("rabbitmq-diagnostics", "memory_breakdown", "--formatter", "json").
 			want(t, exitOK, `{"heap_in_use":{"bytes":100,"percentage":100`+pools+"}}\n", "")
+		for _, forScripts := range []string{"-q", "-s"} {
+			s.run("rabbitmq-diagnostics", "memory_breakdown", forScripts).want(t, exitOK, "heap_in_use: 0.0 gb (100.0%)\n", "")
+		}
 	}
 }

@@ -16,7 +16,7 @@ const logo = () => h('svg', { viewBox: '0 0 24 24', fill: 'none', stroke: 'curre
 
 // What the API's short reasons mean to somebody who signs in.
 const refusals = {
-  'Login failed': 'The name or the password is wrong.',
+  'Login failed': 'The name or the password is wrong. If both are right, the node’s log says why it refuses them.',
   'Not management user': 'This user lacks the tag management. An administrator can add it.',
 };
 

@@ -1,10 +1,14 @@
 package accounts
 
 import (
+	"context"
+	"fmt"
+	"net"
 	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"warren/dataplane/broker/config"
 )
@@ -26,6 +30,22 @@ func TestLDAPServersInTurn(t *testing.T) {
 	}
 	c, log = newChecker(t, directoryAt(port, unreachable), "a")
 	if c.LogIn(t.Context(), "a", "right") != nil || !strings.Contains(log.String(), "LDAP server "+unreachable) {
+		t.Errorf("log: %s", log)
+	}
+}
+
+func TestLDAPServerThatUsesUpALoginIsPassedOver(t *testing.T) {
+	port := directoryServer(t, nil, "cn=a", "right")
+	silent, err := net.Listen("tcp", fmt.Sprint("127.0.0.2:", port))
+	if err != nil {
+		t.Skipf("the test needs a second loopback address: %v", err)
+	}
+	defer silent.Close()
+	c, log := newChecker(t, directoryAt(port, "127.0.0.2", "127.0.0.1"), "a")
+	brief, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	defer cancel()
+	if c.LogIn(brief, "a", "right") != nil || c.LogIn(t.Context(), "a", "right") == nil ||
+		strings.Contains(log.String(), "LDAP server 127.0.0.1") {
 		t.Errorf("log: %s", log)
 	}
 }

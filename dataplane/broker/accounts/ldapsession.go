@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"strconv"
+	"time"
 
 	"github.com/go-ldap/ldap/v3"
 
@@ -96,6 +97,11 @@ func (s *ldapSession) open(ask func() error, isAnswer func(error) bool) error {
 		}
 		s.close()
 		errs = append(errs, fmt.Errorf("LDAP server %s: %w", server, err))
+		if end, limited := s.ctx.Deadline(); limited && !time.Now().Before(end) {
+			// The next question goes on with the first server that has not had its full time.
+			s.answering.CompareAndSwap(first, (first+max(i, 1))%count)
+			break
+		}
 	}
 	return errors.Join(errs...)
 }

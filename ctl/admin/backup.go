@@ -73,6 +73,8 @@ type BackupClusterInfo struct {
 	DefaultType string `msgpack:"default_type"`
 	// Predecessors is the value of PredecessorsParameter.
 	Predecessors []string `msgpack:"predecessors"`
+	// Defaults name what a cluster that is not in use yet has from default_limits, default_policies and default_users.
+	Defaults []BackupObject `msgpack:"defaults,omitempty"`
 }
 
 // BackupObject is one thing in the metadata, such as a user or a binding; see package catalog.

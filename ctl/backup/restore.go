@@ -153,6 +153,9 @@ func (r *restoration) perform(ctx context.Context, sh *shelf) (_ *Restored, err 
 	if err := r.run.find(ctx, sh); err != nil {
 		return nil, err
 	}
+	if err := r.objects.clearDefaults(ctx); err != nil {
+		return nil, err
+	}
 	if err := r.plan(ctx, sh); err != nil {
 		return nil, err
 	}

@@ -7,6 +7,8 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup/analysis"
+	"warren/ctl/definitions/check"
+	"warren/ctl/definitions/configured"
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/queuehost"
 	"warren/dataplane/snapshot"
@@ -82,11 +84,15 @@ func (a backupAdmin) restoreStep(b queuehost.Backups, ctx context.Context, r sna
 	return p, err
 }
 
-func (a backupAdmin) backupCluster(ctx context.Context, _ admin.None) (c admin.BackupClusterInfo, _ error) {
+func (a backupAdmin) backupCluster(ctx context.Context, _ admin.None) (c admin.BackupClusterInfo, err error) {
 	if err := a.n.CatchUp(ctx); err != nil {
 		return c, admin.Errorf(admin.CodeUnavailable, "%v", err)
 	}
+	var unused *state.Image
 	a.n.View(func(s *state.State) {
+		if a.cfg.Config.ImportsFirstData() && analysis.Unused(s) {
+			unused = s.Image()
+		}
 		c = admin.BackupClusterInfo{
 			ID: s.ClusterID(), Name: s.ClusterName(), Node: a.cfg.Node, Addresses: map[string]string{},
 			Restores: s.FeatureEnabled(state.FeatureBackup), Sites: s.FeatureEnabled(state.FeatureRelease3),
@@ -109,7 +115,12 @@ func (a backupAdmin) backupCluster(ctx context.Context, _ admin.None) (c admin.B
 			}
 		}
 	})
-	return c, nil
+	if unused != nil {
+		c.Defaults, err = analysis.UntouchedDefaults(unused, check.Options{
+			Defaults: configured.Defaults(a.cfg.Config), Hash: configured.Hasher(a.cfg.Config),
+		})
+	}
+	return c, err
 }
 
 func (a backupAdmin) backupQueues(ctx context.Context, _ admin.None) ([]admin.BackupQueue, error) {

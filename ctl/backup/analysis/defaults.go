@@ -1,0 +1,42 @@
+package analysis
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup/catalog"
+	"warren/ctl/definitions/check"
+	"warren/metadata/state"
+)
+
+// Unused reports whether a cluster still has only its first virtual host, and no queue.
+func Unused(s *state.State) bool { return s.QueueCount() == 0 && len(s.Vhosts()) == 1 }
+
+// UntouchedDefaults names the objects of an Unused cluster that are as o.Defaults makes them.
+func UntouchedDefaults(now *state.Image, o check.Options) (all []catalog.Object, _ error) {
+	defaults, err := o.Defaults(now.State().Vhosts()[0].Name)
+	if err != nil {
+		return nil, fmt.Errorf("find the defaults of the first virtual host: %w", err)
+	}
+	for _, d := range defaults {
+		if check.File([]admin.Definition{d}, now, o).Report.Unchanged == 0 {
+			continue
+		}
+		var of struct{ VHost, Name, User, Component string }
+		if err := json.Unmarshal([]byte(d.JSON), &of); err != nil {
+			return nil, fmt.Errorf("read a default of the section %s: %w", d.Section, err)
+		}
+		switch {
+		case d.Section == admin.SectionUsers:
+			all = append(all, catalog.Object{Kind: catalog.User, Name: of.Name})
+		case d.Section == admin.SectionPermissions:
+			all = append(all, catalog.Object{Kind: catalog.Permission, VHost: of.VHost, Name: of.User})
+		case of.Component == check.ComponentOperator:
+			all = append(all, catalog.Object{Kind: catalog.OperatorPolicy, VHost: of.VHost, Name: of.Name})
+		case of.Component == check.ComponentLimits:
+			all = append(all, catalog.Object{Kind: catalog.VHostLimits, VHost: of.VHost})
+		}
+	}
+	return all, nil
+}

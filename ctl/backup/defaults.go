@@ -1,0 +1,66 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup/catalog"
+	"warren/dataplane/info"
+)
+
+// clearDefaults removes what the configuration has given a new cluster's first virtual host, where the backup says how
+// that should be. Otherwise a first password would win over a later one, and a policy could drop restored messages.
+// It comes before the plan, whose forecasts the nodes make from their metadata.
+func (s *objectSet) clearDefaults(ctx context.Context) error {
+	defaults := s.cluster.info.Defaults
+	if len(defaults) == 0 || s.Queue != "" || s.out.Resumed || s.out.Backup.Cluster == s.cluster.info.ID {
+		return nil
+	}
+	all, _, err := catalogOf(s.out.Backup)
+	if err != nil {
+		return err
+	}
+	wanted := catalog.OfVHosts(all, s.VHosts)
+	for _, o := range slices.Backward(defaults) { // a permission goes before its user
+		if !overrules(all, wanted, o) {
+			continue
+		}
+		if s.DryRun {
+			s.tell("%s: this default of the configuration would be removed first; the other lines still count it",
+				catalog.Describe(o))
+			continue
+		}
+		s.tell("%s: this default of the configuration is removed, so that the backup decides", catalog.Describe(o))
+		err := s.cluster.anywhere(ctx, func(ctx context.Context, n admin.Node) error { return clearDefault(ctx, n, o) })
+		if err != nil {
+			return fmt.Errorf("remove %s: %w", catalog.Describe(o), err)
+		}
+	}
+	return nil
+}
+
+// overrules reports whether the wanted part of a backup, all, decides on a default. A user whom it does not know stays.
+func overrules(all, wanted []catalog.Object, o catalog.Object) bool {
+	isUser := func(of catalog.Object) bool { return of.Kind == catalog.User && of.Name == o.Name }
+	isVHost := func(of catalog.Object) bool { return of.Kind == catalog.VHost && of.VHost == o.VHost }
+	if o.Kind == catalog.User {
+		return slices.ContainsFunc(wanted, isUser)
+	}
+	return slices.ContainsFunc(wanted, isVHost) && (o.Kind != catalog.Permission || slices.ContainsFunc(all, isUser))
+}
+
+func clearDefault(ctx context.Context, n admin.Node, o catalog.Object) error {
+	switch o.Kind {
+	case catalog.User:
+		return admin.DeleteUser.Do(ctx, n, admin.Named{Name: o.Name})
+	case catalog.Permission:
+		return admin.ClearPermissions.Do(ctx, n, info.Permission{User: o.Name, VHost: o.VHost})
+	case catalog.OperatorPolicy:
+		return admin.ClearOperatorPolicy.Do(ctx, n, admin.Named{VHost: o.VHost, Name: o.Name})
+	case catalog.VHostLimits:
+		return admin.SetVHostLimits.Do(ctx, n, admin.Limits{Owner: o.VHost})
+	}
+	return admin.Errorf(admin.CodeRefused, "this tool is older than the node; use the node's version")
+}

@@ -2,7 +2,6 @@ package accounts
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"net/http/httptest"
 	"os"
@@ -35,18 +34,20 @@ func TestLDAPServersInTurn(t *testing.T) {
 }
 
 func TestLDAPServerThatUsesUpALoginIsPassedOver(t *testing.T) {
-	port := directoryServer(t, nil, "cn=a", "right")
-	silent, err := net.Listen("tcp", fmt.Sprint("127.0.0.2:", port))
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
-		t.Skipf("the test needs a second loopback address: %v", err)
+		t.Fatal(err)
 	}
 	defer silent.Close()
-	c, log := newChecker(t, directoryAt(port, "127.0.0.2", "127.0.0.1"), "a")
-	brief, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-	defer cancel()
-	if c.LogIn(brief, "a", "right") != nil || c.LogIn(t.Context(), "a", "right") == nil ||
-		strings.Contains(log.String(), "LDAP server 127.0.0.1") {
-		t.Errorf("log: %s", log)
+	servers := []string{"127.0.0.1", "localhost"}
+	c, log := newChecker(t, directoryAt(uint16(silent.Addr().(*net.TCPAddr).Port), servers...), "a")
+	for i, server := range servers {
+		brief, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+		c.LogIn(brief, "a", "right")
+		cancel()
+		if said := log.String(); !strings.Contains(said, "LDAP server "+server) || strings.Count(said, "LDAP server ") != i+1 {
+			t.Fatalf("login %d has not asked %s alone: %s", i+1, server, said)
+		}
 	}
 }
 

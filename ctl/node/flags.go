@@ -99,6 +99,9 @@ func ownFlags() map[string]ownFlag {
 		state.FeatureRelease4: {
 			"0.4.0", "Everything that version 0.4 stores or sends and older versions cannot read",
 		},
+		state.FeatureRelease5: {
+			"0.5.0", "Everything that version 0.5 stores or sends and older versions cannot read",
+		},
 	}
 }
 

@@ -50,6 +50,8 @@ const (
 	FeatureRelease3 = "warren_0_3"
 	// FeatureRelease4: everything that version 0.4 adds to disk and wire.
 	FeatureRelease4 = "warren_0_4"
+	// FeatureRelease5: everything that version 0.5 adds to disk and wire.
+	FeatureRelease5 = "warren_0_5"
 )
 
 // SupportedFeatures are the flags that this version knows, sorted. A node names them in NodeUp.
@@ -57,6 +59,7 @@ func SupportedFeatures() []string {
 	return []string{
 		FeatureRelease3,
 		FeatureRelease4,
+		FeatureRelease5,
 		FeatureAdoption,
 		FeatureBackup,
 		FeatureBatches,

@@ -15,7 +15,8 @@ TAGS = ci,soak,compare,upgrade,browser,replay
 export CGO_ENABLED = 0
 export GO
 # Builds, tests and the binaries that tests build share these flags, and so the build cache.
-export GOFLAGS := -trimpath $(GOFLAGS)
+# The link discards debugging information, so the compiler need not write it.
+export GOFLAGS := -trimpath -gcflags=all=-dwarf=false $(GOFLAGS)
 # Fewer collections save the compiler, the linters and the simulations a sixth of their time.
 build test ci-test upgrade-test console-test race race-broker lint-go simulate replay: export GOGC ?= 400
 

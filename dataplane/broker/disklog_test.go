@@ -10,7 +10,7 @@ import (
 	"warren/dataplane/vfs"
 )
 
-// Operators search for the lines that docs/design/rules/failures.md quotes.
+// Operators search for the lines that docs/reference/rules/failures.md quotes.
 
 // recordLog has the node write to a log of its own from its next start on.
 func (m *member) recordLog() *recordedLog {

@@ -62,7 +62,7 @@ var (
 			"letter is consumed, is the repeat nacked; an at-least-once source then sends it anew.")
 	rottenCopy = except("rottenCopy",
 		"a node whose disk rots reports lost messages, which the clients must get all the same",
-		"design/rules/failures.md", "continues, whatever the policy says, and asks returning mirrors for what it lost.")
+		"reference/rules/failures.md", "continues, whatever the policy says, and asks returning mirrors for what it lost.")
 	unwritableDisk = except("unwritableDisk",
 		"a node's start fails with EIO or ENOSPC",
 		"known-limits.md", "a node does not start while its disk takes no write")

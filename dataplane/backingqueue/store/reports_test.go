@@ -10,7 +10,7 @@ import (
 	"warren/dataplane/vfs"
 )
 
-// Operators search their logs for the lines that docs/design/rules/failures.md quotes.
+// Operators search their logs for the lines that docs/reference/rules/failures.md quotes.
 func TestDamageIsLoggedInTheDocumentedWords(t *testing.T) {
 	const segment = "data/queues/1/0000000002.segment"
 	for _, tc := range []struct {

@@ -33,7 +33,11 @@ type fakeNode struct {
 
 func (f *fakeNode) node() Node {
 	return NewHandlers(nil, []Handler{
-		SetPolicy.By(f.setPolicy), ListPolicies.From(f.listPolicies), DeleteQueue.By(f.deleteQueue), ListQueues.By(f.listQueues), Status.By(f.status),
+		HandleAction(SetPolicy, f.setPolicy),
+		HandleList(ListPolicies, f.listPolicies),
+		HandleQuery(DeleteQueue, f.deleteQueue),
+		HandleRows(ListQueues, f.listQueues),
+		HandleQuery(Status, f.status),
 	})
 }
 
@@ -223,7 +227,7 @@ func TestClosingCancels(t *testing.T) {
 
 func TestPanicIsAnswered(t *testing.T) {
 	c, _, _ := connect(t, NewHandlers(nil, []Handler{
-		ListUsers.From(func(context.Context, None) ([]info.User, error) { panic("out of cheese") }),
+		HandleList(ListUsers, func(context.Context, None) ([]info.User, error) { panic("out of cheese") }),
 	}))
 	_, err := ListUsers.All(t.Context(), c, None{})
 	if CodeOf(err) != CodeInternal || !strings.Contains(err.Error(), "panic") {

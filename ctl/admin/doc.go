@@ -6,7 +6,7 @@
 //
 // A node answers it with a handler, and whoever has a Node asks:
 //
-//	node := admin.NewHandlers(nil, []admin.Handler{admin.PurgeQueue.By(purge)})
+//	node := admin.NewHandlers(nil, []admin.Handler{admin.HandleQuery(admin.PurgeQueue, purge)})
 //	n, err := admin.PurgeQueue.Ask(ctx, node, admin.Named{VHost: "/", Name: "orders"})
 //
 // Over a network, Serve answers for a node on a connection that the inter-node listener has authenticated (link.ProtoAdmin, with the

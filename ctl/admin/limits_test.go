@@ -16,7 +16,7 @@ import (
 func TestRequestMayTakeAnHour(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var given time.Duration
-		c, conn, _ := connect(t, NewHandlers(nil, []Handler{Status.By(func(ctx context.Context, _ None) (NodeStatus, error) {
+		c, conn, _ := connect(t, NewHandlers(nil, []Handler{HandleQuery(Status, func(ctx context.Context, _ None) (NodeStatus, error) {
 			deadline, _ := ctx.Deadline()
 			given = time.Until(deadline)
 			return NodeStatus{}, nil
@@ -37,7 +37,7 @@ func TestRequestMayTakeAnHour(t *testing.T) {
 func TestLongRequestsKeepTheirConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const each = idleTimeout + idleTimeout/3
-		_, conn, served := connect(t, NewHandlers(nil, []Handler{SetPolicy.By(func(context.Context, info.Policy) error {
+		_, conn, served := connect(t, NewHandlers(nil, []Handler{HandleAction(SetPolicy, func(context.Context, info.Policy) error {
 			time.Sleep(each)
 			return nil
 		})}))

@@ -95,7 +95,8 @@ func as[T any](v any) (t T, err error) {
 	return t, fmt.Errorf("got %T, expected %T", v, t)
 }
 
-// Handler answers one request of a node; the methods By and From make it.
+// Handler answers one request of a node. HandleAction and its siblings make it. They are no methods of the requests,
+// because the compiler would instantiate those for every request, even in packages that only ask.
 type Handler struct {
 	request string
 	// what names what an action is about, for the audit; nil: the request changes nothing.
@@ -113,8 +114,8 @@ func handler[A any](request string, run func(ctx context.Context, args A, row fu
 	}}
 }
 
-// By answers the action with what f returns.
-func (r Action[A]) By(f func(context.Context, A) error) Handler {
+// HandleAction answers the action with what f returns.
+func HandleAction[A any](r Action[A], f func(context.Context, A) error) Handler {
 	h := handler(string(r), func(ctx context.Context, args A, _ func(any) error) error { return f(ctx, args) })
 	h.what = about[A]
 	return h
@@ -129,8 +130,8 @@ func about[A any](v any) []any {
 	return audited(args)
 }
 
-// By answers the query with what f returns.
-func (r Query[A, R]) By(f func(context.Context, A) (R, error)) Handler {
+// HandleQuery answers the query with what f returns.
+func HandleQuery[A, R any](r Query[A, R], f func(context.Context, A) (R, error)) Handler {
 	return handler(string(r), func(ctx context.Context, args A, row func(any) error) error {
 		answer, err := f(ctx, args)
 		if err != nil {
@@ -140,23 +141,23 @@ func (r Query[A, R]) By(f func(context.Context, A) (R, error)) Handler {
 	})
 }
 
-// Changing is By for a query that changes something: the audit sees it.
-func (r Query[A, R]) Changing(f func(context.Context, A) (R, error)) Handler {
-	h := r.By(f)
+// HandleChangingQuery is HandleQuery for a query that changes something: the audit sees it.
+func HandleChangingQuery[A, R any](r Query[A, R], f func(context.Context, A) (R, error)) Handler {
+	h := HandleQuery(r, f)
 	h.what = about[A]
 	return h
 }
 
-// By answers the list with what f gives row. f stops when row returns an error, and returns it.
-func (r List[A, R]) By(f func(ctx context.Context, args A, row func(R) error) error) Handler {
+// HandleRows answers the list with what f gives row. f stops when row returns an error, and returns it.
+func HandleRows[A, R any](r List[A, R], f func(ctx context.Context, args A, row func(R) error) error) Handler {
 	return handler(string(r), func(ctx context.Context, args A, row func(any) error) error {
 		return f(ctx, args, func(answer R) error { return row(answer) })
 	})
 }
 
-// From answers the list with what f returns.
-func (r List[A, R]) From(f func(context.Context, A) ([]R, error)) Handler {
-	return r.By(func(ctx context.Context, args A, row func(R) error) error {
+// HandleList answers the list with what f returns.
+func HandleList[A, R any](r List[A, R], f func(context.Context, A) ([]R, error)) Handler {
+	return HandleRows(r, func(ctx context.Context, args A, row func(R) error) error {
 		all, err := f(ctx, args)
 		for _, answer := range all {
 			if err != nil {
@@ -168,9 +169,9 @@ func (r List[A, R]) From(f func(context.Context, A) ([]R, error)) Handler {
 	})
 }
 
-// Changing is From for a list that changes something: the audit sees it.
-func (r List[A, R]) Changing(f func(context.Context, A) ([]R, error)) Handler {
-	h := r.From(f)
+// HandleChangingList is HandleList for a list that changes something: the audit sees it.
+func HandleChangingList[A, R any](r List[A, R], f func(context.Context, A) ([]R, error)) Handler {
+	h := HandleList(r, f)
 	h.what = about[A]
 	return h
 }

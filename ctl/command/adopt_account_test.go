@@ -71,10 +71,10 @@ func (reversedNode) Close() error { return nil }
 
 func TestAccountOfTheWayBackDoesNotPassForThatOfTheSwitch(t *testing.T) {
 	node := reversedNode{admin.NewHandlers(nil, []admin.Handler{
-		admin.AdoptionAccount.By(func(context.Context, admin.AdoptionQuery) (admin.NodeAdoption, error) {
+		admin.HandleQuery(admin.AdoptionAccount, func(context.Context, admin.AdoptionQuery) (admin.NodeAdoption, error) {
 			return admin.NodeAdoption{Accounts: true, Complete: true}, nil
 		}),
-		admin.ListAdoptions.From(func(context.Context, admin.AdoptionQuery) ([]info.Adoption, error) {
+		admin.HandleList(admin.ListAdoptions, func(context.Context, admin.AdoptionQuery) ([]info.Adoption, error) {
 			return []info.Adoption{{VHost: "/", Home: info.HomeOld, Phase: "settled"}}, nil
 		}),
 	})}

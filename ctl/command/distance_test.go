@@ -17,14 +17,14 @@ func (stuckNode) Close() error { return nil }
 // As in RabbitMQ, the commands succeed.
 func TestMastersThatStayAreReported(t *testing.T) {
 	node := stuckNode{admin.NewHandlers(nil, []admin.Handler{
-		admin.Status.By(func(context.Context, admin.None) (admin.NodeStatus, error) {
+		admin.HandleQuery(admin.Status, func(context.Context, admin.None) (admin.NodeStatus, error) {
 			return admin.NodeStatus{Name: "a", Running: true}, nil
 		}),
-		admin.Drain.By(func(context.Context, admin.None) error { return nil }),
-		admin.Forecast.By(func(context.Context, admin.Plan) (admin.StopOutcome, error) {
+		admin.HandleAction(admin.Drain, func(context.Context, admin.None) error { return nil }),
+		admin.HandleQuery(admin.Forecast, func(context.Context, admin.Plan) (admin.StopOutcome, error) {
 			return admin.StopOutcome{Move: admin.Fates{Count: 7, Queues: []admin.QueueFate{{VHost: "/", Name: "q"}}}}, nil
 		}),
-		admin.Rebalance.From(func(context.Context, admin.Rebalancing) ([]admin.NodeMasters, error) {
+		admin.HandleList(admin.Rebalance, func(context.Context, admin.Rebalancing) ([]admin.NodeMasters, error) {
 			return []admin.NodeMasters{{Node: "a", Masters: 7, Stayed: "a keeps 7 masters"}}, nil
 		}),
 	})}

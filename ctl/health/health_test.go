@@ -11,10 +11,10 @@ import (
 // earlierNode answers as a node that neither counts votes nor knows quorum queues. third is the status of node c.
 func earlierNode(third string, queues ...info.Queue) admin.Node {
 	return admin.NewHandlers(nil, []admin.Handler{
-		admin.ListVHosts.From(func(context.Context, admin.None) ([]info.VHost, error) { return []info.VHost{{Name: "/"}}, nil }),
-		admin.ListQueues.From(func(context.Context, admin.QueueQuery) ([]info.Queue, error) { return queues, nil }),
-		admin.CriticalQueues.By(func(context.Context, admin.None) (admin.Critical, error) { return admin.Critical{}, nil }),
-		admin.ClusterStatus.By(func(context.Context, admin.None) (admin.Cluster, error) {
+		admin.HandleList(admin.ListVHosts, func(context.Context, admin.None) ([]info.VHost, error) { return []info.VHost{{Name: "/"}}, nil }),
+		admin.HandleList(admin.ListQueues, func(context.Context, admin.QueueQuery) ([]info.Queue, error) { return queues, nil }),
+		admin.HandleQuery(admin.CriticalQueues, func(context.Context, admin.None) (admin.Critical, error) { return admin.Critical{}, nil }),
+		admin.HandleQuery(admin.ClusterStatus, func(context.Context, admin.None) (admin.Cluster, error) {
 			return admin.Cluster{Node: "a", Nodes: []info.Node{
 				{Name: "a", Status: "running", Voter: true},
 				{Name: "b", Status: "running", Voter: true},
@@ -38,8 +38,8 @@ func TestVotesOfAnEarlierNodeAreCounted(t *testing.T) {
 // The peer falls silent just before the check, so the node does not count it as silent yet.
 func TestAlarmsOfAPeerThatDidNotAnswerAreUnknown(t *testing.T) {
 	node := admin.NewHandlers(nil, []admin.Handler{
-		admin.ClusterStatus.By(func(context.Context, admin.None) (admin.Cluster, error) { return admin.Cluster{}, nil }),
-		admin.ShortOfDescriptors.From(func(context.Context, admin.Named) ([]admin.Shortage, error) {
+		admin.HandleQuery(admin.ClusterStatus, func(context.Context, admin.None) (admin.Cluster, error) { return admin.Cluster{}, nil }),
+		admin.HandleList(admin.ShortOfDescriptors, func(context.Context, admin.Named) ([]admin.Shortage, error) {
 			return []admin.Shortage{{Name: "b", Silent: true}, {Name: "c"}}, nil
 		}),
 	})
@@ -67,7 +67,7 @@ func TestQueuesOfAnEarlierNodeAreJudgedByItsListing(t *testing.T) {
 
 func TestAlarmOfANodeThatIsDownIsMarkedAsOld(t *testing.T) {
 	node := admin.NewHandlers(nil, []admin.Handler{
-		admin.ClusterStatus.By(func(context.Context, admin.None) (admin.Cluster, error) {
+		admin.HandleQuery(admin.ClusterStatus, func(context.Context, admin.None) (admin.Cluster, error) {
 			return admin.Cluster{
 				Nodes:  []info.Node{{Name: "a", Status: "running"}, {Name: "b", Status: "down"}},
 				Alarms: []info.NodeText{{Node: "a", Text: "Memory"}, {Node: "b", Text: "Memory"}},
@@ -82,7 +82,7 @@ func TestAlarmOfANodeThatIsDownIsMarkedAsOld(t *testing.T) {
 
 func TestEndangeredQueuesKeepTheirTypes(t *testing.T) {
 	node := admin.NewHandlers(nil, []admin.Handler{
-		admin.CriticalQueues.By(func(context.Context, admin.None) (admin.Critical, error) {
+		admin.HandleQuery(admin.CriticalQueues, func(context.Context, admin.None) (admin.Critical, error) {
 			return admin.Critical{Counted: true, Queues: make([]admin.QueueName, 2), Types: []string{"classic", "quorum"}}, nil
 		}),
 	})

@@ -17,7 +17,7 @@ import (
 
 func queueHandlers(queues ...info.Queue) []admin.Handler {
 	return []admin.Handler{
-		admin.ListQueues.By(func(_ context.Context, q admin.QueueQuery, row func(info.Queue) error) error {
+		admin.HandleRows(admin.ListQueues, func(_ context.Context, q admin.QueueQuery, row func(info.Queue) error) error {
 			for _, one := range queues {
 				if one.VHost == q.VHost {
 					if !q.Figures {
@@ -30,7 +30,7 @@ func queueHandlers(queues ...info.Queue) []admin.Handler {
 			}
 			return nil
 		}),
-		admin.ListQueueNames.From(func(_ context.Context, vhosts []string) (names []admin.QueueName, _ error) {
+		admin.HandleList(admin.ListQueueNames, func(_ context.Context, vhosts []string) (names []admin.QueueName, _ error) {
 			for _, one := range queues {
 				if slices.Contains(vhosts, one.VHost) {
 					names = append(names, admin.QueueName{VHost: one.VHost, Name: one.Name})
@@ -38,7 +38,7 @@ func queueHandlers(queues ...info.Queue) []admin.Handler {
 			}
 			return names, nil
 		}),
-		admin.DescribeQueues.By(func(_ context.Context, names []admin.QueueName, row func(info.Queue) error) error {
+		admin.HandleRows(admin.DescribeQueues, func(_ context.Context, names []admin.QueueName, row func(info.Queue) error) error {
 			for _, name := range names {
 				for _, one := range queues {
 					if one.Name == name.Name && one.VHost == name.VHost {
@@ -94,15 +94,15 @@ func TestPageAsksOnlyItsQueues(t *testing.T) {
 	real := admin.NewHandlers(nil, queueHandlers(all...))
 	asked := 0
 	a := newAPI(t, nil,
-		admin.ListQueueNames.From(func(ctx context.Context, vhosts []string) ([]admin.QueueName, error) {
+		admin.HandleList(admin.ListQueueNames, func(ctx context.Context, vhosts []string) ([]admin.QueueName, error) {
 			return admin.ListQueueNames.All(ctx, real, vhosts)
 		}),
-		admin.DescribeQueues.From(func(ctx context.Context, names []admin.QueueName) ([]info.Queue, error) {
+		admin.HandleList(admin.DescribeQueues, func(ctx context.Context, names []admin.QueueName) ([]info.Queue, error) {
 			asked += len(names)
 			return admin.DescribeQueues.All(ctx, real, names)
 		}),
-		admin.ListExchanges.From(func(context.Context, admin.Named) ([]info.Exchange, error) { return nil, nil }),
-		admin.ListConnections.From(func(context.Context, admin.None) ([]info.Connection, error) { return nil, nil }))
+		admin.HandleList(admin.ListExchanges, func(context.Context, admin.Named) ([]info.Exchange, error) { return nil, nil }),
+		admin.HandleList(admin.ListConnections, func(context.Context, admin.None) ([]info.Connection, error) { return nil, nil }))
 	for path, want := range map[string]string{ // the node does not know ListQueues
 		"queues?page=2&page_size=2&columns=messages":                             `"items":[{"messages":2},{"messages":3}]`,
 		"queues?page=1&page_size=2&columns=messages&sort=name&sort_reverse=true": `"items":[{"messages":299},{"messages":298}]`,
@@ -119,12 +119,12 @@ func TestPageAsksOnlyItsQueues(t *testing.T) {
 // Segments that are escaped slashes or empty, and trailing slashes.
 func TestPaths(t *testing.T) {
 	a := newAPI(t, nil, append(queueHandlers(named("a/b", 1)),
-		admin.ListExchanges.From(func(context.Context, admin.Named) ([]info.Exchange, error) {
+		admin.HandleList(admin.ListExchanges, func(context.Context, admin.Named) ([]info.Exchange, error) {
 			return []info.Exchange{{VHost: "/", Type: "direct"}}, nil
 		}),
-		admin.ListBindings.From(func(context.Context, admin.Named) ([]info.Binding, error) { return nil, nil }),
-		admin.ListChannels.By(func(context.Context, admin.None, func(info.Channel) error) error { return nil }),
-		admin.ListConsumers.By(func(context.Context, admin.Named, func(info.Consumer) error) error { return nil }))...)
+		admin.HandleList(admin.ListBindings, func(context.Context, admin.Named) ([]info.Binding, error) { return nil, nil }),
+		admin.HandleRows(admin.ListChannels, func(context.Context, admin.None, func(info.Channel) error) error { return nil }),
+		admin.HandleRows(admin.ListConsumers, func(context.Context, admin.Named, func(info.Consumer) error) error { return nil }))...)
 	for path, want := range map[string]int{
 		"/api/queues/%2F/a%2Fb": 200, "/api/queues/%2F/a%2fb": 200, "/api/queues/%2F/none": 404, "/api/queues/%2F/a/b": 404, "/api/queues/": 200,
 		"/api/exchanges/%2F//bindings/source": 200, "/api/exchanges/%2F/amq.default": 200, "/api/exchanges/%2F/": 200, "/api/nope": 404, "/api": 301,

@@ -13,10 +13,10 @@ import (
 // The node of these tests has no AMQP, so each change is refused.
 func TestChangesOverAChannelAreAudited(t *testing.T) {
 	a := newAPI(t, nil, append(queueHandlers(named("q", 1)),
-		admin.ListExchanges.From(func(context.Context, admin.Named) ([]info.Exchange, error) {
+		admin.HandleList(admin.ListExchanges, func(context.Context, admin.Named) ([]info.Exchange, error) {
 			return []info.Exchange{{VHost: "/", Name: "x", Type: "direct"}}, nil
 		}),
-		admin.ListBindings.From(func(context.Context, admin.Named) ([]info.Binding, error) {
+		admin.HandleList(admin.ListBindings, func(context.Context, admin.Named) ([]info.Binding, error) {
 			return []info.Binding{{VHost: "/", Source: "x", Destination: "q", DestinationKind: "queue"}}, nil
 		}))...)
 	for _, tc := range []struct{ verb, path, body, want string }{

@@ -25,7 +25,7 @@ func placed(name, status string, mirrors ...string) admin.QueueCopies {
 
 func TestCopies(t *testing.T) {
 	a := newAPI(t, nil, append(queueHandlers(named("safe", 5), named("spare", 9), named("risky", 7), named("down", 0)),
-		admin.ListCopies.From(func(context.Context, admin.Named) ([]admin.QueueCopies, error) {
+		admin.HandleList(admin.ListCopies, func(context.Context, admin.Named) ([]admin.QueueCopies, error) {
 			return []admin.QueueCopies{
 				placed("safe", "running", "rabbit@b", "rabbit@c"), placed("spare", "running", "rabbit@b"), placed("risky", "running", "rabbit@b?"),
 				placed("down", "down", "rabbit@b?"), {VHost: "/", Name: "reply", Exclusive: true, Master: "rabbit@a"},
@@ -60,7 +60,7 @@ func TestCopies(t *testing.T) {
 }
 
 func TestSynchronisations(t *testing.T) {
-	a := newAPI(t, nil, admin.ListSynchronisations.From(func(context.Context, admin.None) ([]admin.Synchronisation, error) {
+	a := newAPI(t, nil, admin.HandleList(admin.ListSynchronisations, func(context.Context, admin.None) ([]admin.Synchronisation, error) {
 		running := info.Queue{VHost: "/", Name: "q", Figures: info.Figures{Known: true, Syncing: true, SyncMessages: 5, SyncToGo: 15}}
 		waiting := info.Queue{VHost: "/", Name: "a", Figures: info.Figures{Known: true}}
 		return []admin.Synchronisation{{Queue: waiting, Manual: true}, {Queue: running}, {Queue: info.Queue{VHost: "closed"}}}, nil
@@ -73,7 +73,7 @@ func TestSynchronisations(t *testing.T) {
 
 func TestEvents(t *testing.T) {
 	var last atomic.Pointer[history.Query]
-	a := newAPI(t, nil, admin.History.From(func(_ context.Context, q history.Query) ([]history.Event, error) {
+	a := newAPI(t, nil, admin.HandleList(admin.History, func(_ context.Context, q history.Query) ([]history.Event, error) {
 		last.Store(&q)
 		return []history.Event{{Index: 7, Time: 1_800_000_000_000, Kind: history.Promotion, VHost: "/", Queue: "q", Node: "rabbit@b", Text: "moved"}}, nil
 	}))
@@ -95,10 +95,10 @@ func TestEvents(t *testing.T) {
 func TestPromotionWithLossIsConfirmed(t *testing.T) {
 	promoted := false
 	a := newAPI(t, nil, append(queueHandlers(named("q", 1)),
-		admin.PlanPromotion.By(func(context.Context, admin.QueueOnNode) (admin.PromotionPlan, error) {
+		admin.HandleQuery(admin.PlanPromotion, func(context.Context, admin.QueueOnNode) (admin.PromotionPlan, error) {
 			return admin.PromotionPlan{Node: "rabbit@b", LastMaster: "rabbit@a", Messages: 3}, nil
 		}),
-		admin.PromoteQueue.By(func(context.Context, admin.PromotionPlan) error { promoted = true; return nil }))...)
+		admin.HandleAction(admin.PromoteQueue, func(context.Context, admin.PromotionPlan) error { promoted = true; return nil }))...)
 	w := ask(a, "POST", "/api/queues/%2F/q/actions", "administrator", `{"action":"promote"}`)
 	if w.Code != 400 || !strings.Contains(w.Body.String(), "holds 3 messages, but may lack some that rabbit@a had") || promoted {
 		t.Errorf("%d %s", w.Code, w.Body)

@@ -51,13 +51,13 @@ func (defaultVHostOnly) Allows(q door.Question) bool { return q.VHost == "/" }
 
 func (f *fakeNode) Self() admin.Node {
 	return admin.NewHandlers(nil, f.handlers, []admin.Handler{
-		admin.ListVHosts.From(func(context.Context, admin.None) ([]info.VHost, error) {
+		admin.HandleList(admin.ListVHosts, func(context.Context, admin.None) ([]info.VHost, error) {
 			return []info.VHost{{Name: "/"}, {Name: "closed"}}, nil
 		}),
-		admin.ClusterStatus.By(func(context.Context, admin.None) (admin.Cluster, error) {
+		admin.HandleQuery(admin.ClusterStatus, func(context.Context, admin.None) (admin.Cluster, error) {
 			return admin.Cluster{Node: "rabbit@a", Nodes: []info.Node{{Name: "rabbit@a", Status: "running"}, {Name: "rabbit@b", Status: "running"}}}, nil
 		}),
-		admin.ListPermissions.From(func(_ context.Context, q admin.AccessQuery) ([]info.Permission, error) {
+		admin.HandleList(admin.ListPermissions, func(_ context.Context, q admin.AccessQuery) ([]info.Permission, error) {
 			return []info.Permission{{User: q.User, VHost: "/", Configure: ".*", Write: ".*", Read: ".*"}}, nil
 		}),
 	})

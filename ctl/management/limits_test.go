@@ -58,8 +58,8 @@ func TestCostlyRequestsTakeTurns(t *testing.T) {
 			proceed := make(chan struct{})
 			wait := func() { began.Add(1); <-proceed }
 			a := newAPI(t, nil, append(queueHandlers(named("q", 1)),
-				admin.ApplyDefinitions.By(func(context.Context, admin.DefinitionsFile) (r admin.ImportReport, _ error) { wait(); return r, nil }),
-				admin.Peek.From(func(context.Context, admin.PeekQuery) ([]admin.PeekedMessage, error) { wait(); return nil, nil }))...)
+				admin.HandleQuery(admin.ApplyDefinitions, func(context.Context, admin.DefinitionsFile) (r admin.ImportReport, _ error) { wait(); return r, nil }),
+				admin.HandleList(admin.Peek, func(context.Context, admin.PeekQuery) ([]admin.PeekedMessage, error) { wait(); return nil, nil }))...)
 			for range 2 {
 				begin(t, a, httptest.NewRecorder(), "POST", "/api/"+path, "administrator", strings.NewReader(body))
 			}

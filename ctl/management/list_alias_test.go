@@ -12,7 +12,7 @@ import (
 
 func TestExpressionSeesTheBeginningOfAProvidedName(t *testing.T) {
 	name := strings.Repeat("a", 254) + "bc"
-	a := newAPI(t, nil, admin.ListConnections.By(func(_ context.Context, _ admin.None, row func(info.Connection) error) error {
+	a := newAPI(t, nil, admin.HandleRows(admin.ListConnections, func(_ context.Context, _ admin.None, row func(info.Connection) error) error {
 		return row(info.Connection{Properties: door.Table{"connection_name": name}.Describe()})
 	}))
 	for filter, found := range map[string]string{"ab&use_regex=true": "1", "bc&use_regex=true": "0", "bc": "1"} {

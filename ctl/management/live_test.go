@@ -86,7 +86,7 @@ func (f *follower) want(events ...string) {
 // Live answers come once, and again when they change; who was cut off gets what has changed since.
 func TestLive(t *testing.T) {
 	var length atomic.Uint64
-	a := newAPI(t, nil, admin.ListQueues.By(func(_ context.Context, _ admin.QueueQuery, row func(info.Queue) error) error {
+	a := newAPI(t, nil, admin.HandleRows(admin.ListQueues, func(_ context.Context, _ admin.QueueQuery, row func(info.Queue) error) error {
 		return row(named("q", length.Load()))
 	}))
 	server := httptest.NewServer(a)

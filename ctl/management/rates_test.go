@@ -20,8 +20,8 @@ func TestRates(t *testing.T) {
 	idle := named("idle", 1)
 	idle.MessageStats.Since = 1_800_000_000_000
 	a := newAPI(t, nil, append(queueHandlers(idle, busy),
-		admin.ListChannels.By(func(context.Context, admin.None, func(info.Channel) error) error { return nil }),
-		admin.ListConsumers.By(func(context.Context, admin.Named, func(info.Consumer) error) error { return nil }))...)
+		admin.HandleRows(admin.ListChannels, func(context.Context, admin.None, func(info.Channel) error) error { return nil }),
+		admin.HandleRows(admin.ListConsumers, func(context.Context, admin.Named, func(info.Consumer) error) error { return nil }))...)
 	for path, want := range map[string]string{
 		"/api/queues/%2F/busy?columns=message_stats.publish,message_stats.deliver_get_details.rate": `{"message_stats":{"deliver_get_details":{"rate":2},"publish":9}}`,
 		"/api/queues?columns=name&sort=message_stats.publish_details.rate&sort_reverse=true":        `[{"name":"busy"},{"name":"idle"}]`,
@@ -37,7 +37,7 @@ func TestRates(t *testing.T) {
 
 // seriesHandler has two samples of every object: of one ready message and the ninth publish, and of none of both before.
 func seriesHandler() admin.Handler {
-	return admin.Series.From(func(_ context.Context, queries []admin.SeriesQuery) (out []admin.FigureSeries, _ error) {
+	return admin.HandleList(admin.Series, func(_ context.Context, queries []admin.SeriesQuery) (out []admin.FigureSeries, _ error) {
 		for _, q := range queries {
 			if q.Age != time.Minute || q.Step != 5*time.Second {
 				return nil, errors.New("another range was asked for")
@@ -52,8 +52,8 @@ func TestSamples(t *testing.T) {
 	busy := named("busy", 1)
 	busy.MessageStats = info.Messages{Counts: []uint64{9}, Rates: []float64{3}}
 	a := newAPI(t, nil, append(queueHandlers(busy), seriesHandler(),
-		admin.ListChannels.By(func(context.Context, admin.None, func(info.Channel) error) error { return nil }),
-		admin.ListConsumers.By(func(context.Context, admin.Named, func(info.Consumer) error) error { return nil }))...)
+		admin.HandleRows(admin.ListChannels, func(context.Context, admin.None, func(info.Channel) error) error { return nil }),
+		admin.HandleRows(admin.ListConsumers, func(context.Context, admin.Named, func(info.Consumer) error) error { return nil }))...)
 	// Both nodes answer, so that everything is there twice.
 	const publish = `{"message_stats":{"publish_details":{"avg":9,"avg_rate":3.6,"rate":3,"samples":[{"sample":18,"timestamp":10000},{"sample":0,"timestamp":5000}]}}}`
 	for path, want := range map[string]string{
@@ -75,10 +75,10 @@ func TestSamples(t *testing.T) {
 func TestOverviewRates(t *testing.T) {
 	counts := info.Messages{Counts: []uint64{7}}
 	a := newAPI(t, nil, append(queueHandlers(),
-		admin.ListExchanges.From(func(context.Context, admin.Named) ([]info.Exchange, error) { return nil, nil }),
-		admin.ListConnections.By(func(context.Context, admin.None, func(info.Connection) error) error { return nil }),
-		admin.Status.By(func(context.Context, admin.None) (admin.NodeStatus, error) { return admin.NodeStatus{}, nil }),
-		admin.Activity.By(func(context.Context, admin.None) (admin.NodeActivity, error) {
+		admin.HandleList(admin.ListExchanges, func(context.Context, admin.Named) ([]info.Exchange, error) { return nil, nil }),
+		admin.HandleRows(admin.ListConnections, func(context.Context, admin.None, func(info.Connection) error) error { return nil }),
+		admin.HandleQuery(admin.Status, func(context.Context, admin.None) (admin.NodeStatus, error) { return admin.NodeStatus{}, nil }),
+		admin.HandleQuery(admin.Activity, func(context.Context, admin.None) (admin.NodeActivity, error) {
 			return admin.NodeActivity{Traffic: []info.Traffic{{VHost: "/", Messages: counts}, {VHost: "/", OfExchange: true, Messages: counts}, {VHost: "closed", Messages: counts}}}, nil
 		}))...)
 	w := ask(a, "GET", "/api/overview?columns=message_stats.publish", "management", "")

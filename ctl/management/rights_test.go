@@ -149,7 +149,7 @@ func TestRoutesAgainstTheRowsOfRights(t *testing.T) {
 
 // An administrator sees all virtual hosts without having permissions in them; the tag monitoring shows their totals only.
 func TestListsOfVirtualHostsWithoutPermissions(t *testing.T) {
-	a := newAPI(t, nil, admin.ListPolicies.From(func(_ context.Context, n admin.Named) ([]info.Policy, error) {
+	a := newAPI(t, nil, admin.HandleList(admin.ListPolicies, func(_ context.Context, n admin.Named) ([]info.Policy, error) {
 		return []info.Policy{{VHost: n.VHost, Definition: "{}"}}, nil
 	}))
 	for _, c := range []struct {

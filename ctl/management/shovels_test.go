@@ -16,7 +16,7 @@ func TestOnlyAdministratorsSeeStaticShovels(t *testing.T) {
 	static := func(context.Context, admin.None) ([]info.Shovel, error) {
 		return []info.Shovel{{Name: "from-file"}}, nil
 	}
-	node := &fakeNode{handlers: []admin.Handler{admin.ShovelsOfNode.From(static), admin.DefinedShovels.From(static)}}
+	node := &fakeNode{handlers: []admin.Handler{admin.HandleList(admin.ShovelsOfNode, static), admin.HandleList(admin.DefinedShovels, static)}}
 	a := New(node, Config{Management: config.Default().Management}, slog.New(slog.DiscardHandler))
 	defer a.Close()
 	for user, sees := range map[string]bool{"administrator": true, "monitoring": false} {

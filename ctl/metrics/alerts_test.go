@@ -16,15 +16,15 @@ import (
 func scrapeOf(self, path string, queues ...info.Queue) string {
 	nodes := []info.Node{{Name: "leader", Status: "running", Leader: true}, {Name: "follower", Status: "running"}, {Name: "dead", Status: "down"}}
 	n := admin.NewHandlers(nil, withoutFaults(), []admin.Handler{
-		admin.Activity.By(func(context.Context, admin.None) (a admin.NodeActivity, _ error) { return a, nil }),
-		admin.Status.By(func(context.Context, admin.None) (admin.NodeStatus, error) { return admin.NodeStatus{Name: self}, nil }),
-		admin.ClusterStatus.By(func(context.Context, admin.None) (admin.Cluster, error) {
+		admin.HandleQuery(admin.Activity, func(context.Context, admin.None) (a admin.NodeActivity, _ error) { return a, nil }),
+		admin.HandleQuery(admin.Status, func(context.Context, admin.None) (admin.NodeStatus, error) { return admin.NodeStatus{Name: self}, nil }),
+		admin.HandleQuery(admin.ClusterStatus, func(context.Context, admin.None) (admin.Cluster, error) {
 			return admin.Cluster{Node: self, Nodes: nodes}, nil
 		}),
-		admin.ClientsOfNode.From(func(context.Context, admin.None) (c []admin.NodeClients, _ error) { return c, nil }),
-		admin.Logins.From(func(context.Context, admin.Switch) ([]admin.LoginCount, error) { return nil, nil }),
-		admin.ListVHosts.From(func(context.Context, admin.None) ([]info.VHost, error) { return []info.VHost{{Name: "v"}}, nil }),
-		admin.ListQueues.From(func(_ context.Context, query admin.QueueQuery) (found []info.Queue, _ error) {
+		admin.HandleList(admin.ClientsOfNode, func(context.Context, admin.None) (c []admin.NodeClients, _ error) { return c, nil }),
+		admin.HandleList(admin.Logins, func(context.Context, admin.Switch) ([]admin.LoginCount, error) { return nil, nil }),
+		admin.HandleList(admin.ListVHosts, func(context.Context, admin.None) ([]info.VHost, error) { return []info.VHost{{Name: "v"}}, nil }),
+		admin.HandleList(admin.ListQueues, func(_ context.Context, query admin.QueueQuery) (found []info.Queue, _ error) {
 			for _, q := range queues {
 				if q.VHost = "v"; (!query.Local || q.Node == self) && (!query.Offline || q.State == "down") {
 					found = append(found, q)

@@ -12,7 +12,7 @@ import (
 func TestCrowdIsCountedAndOnlyItsOwnSeriesTakeRoom(t *testing.T) {
 	const crowd = 2000
 	node := admin.NewHandlers(nil, []admin.Handler{
-		admin.ClientsOfNode.By(func(_ context.Context, _ admin.None, row func(admin.NodeClients) error) (err error) {
+		admin.HandleRows(admin.ClientsOfNode, func(_ context.Context, _ admin.None, row func(admin.NodeClients) error) (err error) {
 			for i := 0; i < crowd && err == nil; i++ {
 				err = row(admin.NodeClients{Connections: make([]info.Connection, 1), Channels: []info.Channel{{Consumers: 2}}})
 			}

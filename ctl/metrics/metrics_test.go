@@ -34,7 +34,7 @@ func node() admin.Node {
 		{Name: "b\"", VHost: "v", Figures: info.Figures{Known: true, MessageStats: messages, Messages: 7, MessagesReady: 7}},
 	}
 	return admin.NewHandlers(nil, []admin.Handler{
-		admin.Activity.By(func(context.Context, admin.None) (admin.NodeActivity, error) {
+		admin.HandleQuery(admin.Activity, func(context.Context, admin.None) (admin.NodeActivity, error) {
 			return admin.NodeActivity{
 				Events:    []admin.EventCount{{Counter: history.Counter{Name: "promotions", Reason: "failure"}, Count: 3}, {Counter: history.MessagesLost}, {Counter: history.Counter{Name: "lossy_promotions"}}, {Counter: history.Counter{Name: "mirrors_dropped", Reason: "slow"}}},
 				ClusterID: "id", ClusterName: "name", Churn: info.Messages{Counts: churn}, Masters: 2,
@@ -44,41 +44,41 @@ func node() admin.Node {
 				Traffic:    []info.Traffic{{VHost: "v", Messages: messages}, {VHost: "v", OfExchange: true, Exchange: "x", Messages: messages}},
 			}, nil
 		}),
-		admin.Status.By(func(context.Context, admin.None) (admin.NodeStatus, error) {
+		admin.HandleQuery(admin.Status, func(context.Context, admin.None) (admin.NodeStatus, error) {
 			return admin.NodeStatus{DiskFilling: &admin.DiskFilling{}, Name: "n", Connections: 2, AlarmResources: []string{"memory"},
 				MemoryPlan: &admin.MemoryPlan{Pools: []admin.MemoryPool{{Name: "incoming", Used: 1, Limit: 2}}}}, nil
 		}),
-		admin.Prospects.From(func(context.Context, admin.None) ([]admin.Prospect, error) { return nil, nil }),
-		admin.Refusals.From(func(context.Context, admin.None) ([]admin.Refusal, error) { return nil, nil }),
-		admin.LoginFaults.From(func(context.Context, admin.None) ([]admin.LoginFault, error) { return make([]admin.LoginFault, 1), nil }),
-		admin.ClusterStatus.By(func(context.Context, admin.None) (admin.Cluster, error) {
+		admin.HandleList(admin.Prospects, func(context.Context, admin.None) ([]admin.Prospect, error) { return nil, nil }),
+		admin.HandleList(admin.Refusals, func(context.Context, admin.None) ([]admin.Refusal, error) { return nil, nil }),
+		admin.HandleList(admin.LoginFaults, func(context.Context, admin.None) ([]admin.LoginFault, error) { return make([]admin.LoginFault, 1), nil }),
+		admin.HandleQuery(admin.ClusterStatus, func(context.Context, admin.None) (admin.Cluster, error) {
 			return admin.Cluster{Node: "n", Nodes: []info.Node{{Name: "n", Leader: true}}}, nil
 		}),
-		admin.ClientsOfNode.By(func(_ context.Context, _ admin.None, row func(admin.NodeClients) error) error {
+		admin.HandleRows(admin.ClientsOfNode, func(_ context.Context, _ admin.None, row func(admin.NodeClients) error) error {
 			return row(clients)
 		}),
-		admin.ShovelsOfNode.From(func(context.Context, admin.None) ([]info.Shovel, error) {
+		admin.HandleList(admin.ShovelsOfNode, func(context.Context, admin.None) ([]info.Shovel, error) {
 			return []info.Shovel{{Name: "s", VHost: "v", State: "blocked", Messages: 8}}, nil
 		}),
-		admin.AdoptionsSeen.From(func(context.Context, admin.None) ([]admin.SeenAdoption, error) {
+		admin.HandleList(admin.AdoptionsSeen, func(context.Context, admin.None) ([]admin.SeenAdoption, error) {
 			return []admin.SeenAdoption{{Adoption: info.Adoption{VHost: "v", Phase: "copying", Left: 9}, Mover: true}}, nil
 		}),
-		admin.Certificates.From(func(context.Context, admin.None) ([]admin.Certificate, error) {
+		admin.HandleList(admin.Certificates, func(context.Context, admin.None) ([]admin.Certificate, error) {
 			return []admin.Certificate{{File: "chain", NotAfter: time.Unix(9, 0)}, {File: "chain", NotAfter: time.Unix(5, 0)}}, nil
 		}),
-		admin.ListExchanges.From(func(context.Context, admin.Named) ([]info.Exchange, error) {
+		admin.HandleList(admin.ListExchanges, func(context.Context, admin.Named) ([]info.Exchange, error) {
 			return []info.Exchange{{Name: "x", Type: "topic"}}, nil
 		}),
-		admin.ListBindings.From(func(context.Context, admin.Named) ([]info.Binding, error) {
+		admin.HandleList(admin.ListBindings, func(context.Context, admin.Named) ([]info.Binding, error) {
 			return []info.Binding{{Source: "x"}, {Source: "x"}, {}}, nil
 		}),
-		admin.Logins.From(func(context.Context, admin.Switch) ([]admin.LoginCount, error) {
+		admin.HandleList(admin.Logins, func(context.Context, admin.Switch) ([]admin.LoginCount, error) {
 			return []admin.LoginCount{{Protocol: "amqp091", Failed: 1, Succeeded: 2}}, nil
 		}),
-		admin.ListVHosts.From(func(context.Context, admin.None) ([]info.VHost, error) {
+		admin.HandleList(admin.ListVHosts, func(context.Context, admin.None) ([]info.VHost, error) {
 			return []info.VHost{{Name: "v"}, {Name: "w"}}, nil
 		}),
-		admin.ListQueues.By(func(_ context.Context, q admin.QueueQuery, row func(info.Queue) error) error {
+		admin.HandleRows(admin.ListQueues, func(_ context.Context, q admin.QueueQuery, row func(info.Queue) error) error {
 			if q.VHost != "v" || !q.Local || !q.Figures {
 				return nil
 			}
@@ -89,7 +89,7 @@ func node() admin.Node {
 			}
 			return admin.Errorf(admin.CodeTimeout, "some queues did not answer")
 		}),
-		admin.LogIn.By(func(_ context.Context, l admin.Login) (info.User, error) {
+		admin.HandleQuery(admin.LogIn, func(_ context.Context, l admin.Login) (info.User, error) {
 			if l.Password != l.Name {
 				return info.User{}, admin.Errorf(admin.CodeDenied, "no")
 			}
@@ -164,7 +164,7 @@ func TestMetrics(t *testing.T) {
 // A leader whose disk has just failed does not run, and has counted its own queues already.
 func TestOwnQueuesAreNoOrphans(t *testing.T) {
 	c := collector{ctx: t.Context(), node: admin.NewHandlers(nil, []admin.Handler{
-		admin.ListQueues.From(func(context.Context, admin.QueueQuery) ([]info.Queue, error) {
+		admin.HandleList(admin.ListQueues, func(context.Context, admin.QueueQuery) ([]info.Queue, error) {
 			return []info.Queue{{Name: "own", Node: "n"}, {Name: "orphan", Node: "other"}}, nil
 		}),
 	})}
@@ -179,12 +179,12 @@ func TestNothingToCount(t *testing.T) {
 	for _, path := range []string{"/metrics", "/metrics/per-object", "/metrics/detailed?family=queue_metrics&family=channel_metrics"} {
 		r, w := httptest.NewRequest("GET", path, nil), httptest.NewRecorder()
 		empty := admin.NewHandlers(nil, withoutFaults(), []admin.Handler{
-			admin.Activity.By(func(context.Context, admin.None) (a admin.NodeActivity, _ error) { return a, nil }),
-			admin.Status.By(func(context.Context, admin.None) (s admin.NodeStatus, _ error) { return s, nil }),
-			admin.ClusterStatus.By(func(context.Context, admin.None) (c admin.Cluster, _ error) { return c, nil }),
-			admin.ClientsOfNode.From(func(context.Context, admin.None) (c []admin.NodeClients, _ error) { return c, nil }),
-			admin.Logins.From(func(context.Context, admin.Switch) ([]admin.LoginCount, error) { return nil, nil }),
-			admin.ListVHosts.From(func(context.Context, admin.None) ([]info.VHost, error) { return nil, nil }),
+			admin.HandleQuery(admin.Activity, func(context.Context, admin.None) (a admin.NodeActivity, _ error) { return a, nil }),
+			admin.HandleQuery(admin.Status, func(context.Context, admin.None) (s admin.NodeStatus, _ error) { return s, nil }),
+			admin.HandleQuery(admin.ClusterStatus, func(context.Context, admin.None) (c admin.Cluster, _ error) { return c, nil }),
+			admin.HandleList(admin.ClientsOfNode, func(context.Context, admin.None) (c []admin.NodeClients, _ error) { return c, nil }),
+			admin.HandleList(admin.Logins, func(context.Context, admin.Switch) ([]admin.LoginCount, error) { return nil, nil }),
+			admin.HandleList(admin.ListVHosts, func(context.Context, admin.None) ([]info.VHost, error) { return nil, nil }),
 		})
 		var log strings.Builder
 		New(config.Default().Prometheus, empty, About{Node: "n"}, slog.New(slog.NewTextHandler(&log, nil))).ServeHTTP(w, r)
@@ -252,5 +252,5 @@ func withoutFaults() []admin.Handler {
 }
 
 func noRows[R any](list admin.List[admin.None, R]) admin.Handler {
-	return list.From(func(context.Context, admin.None) ([]R, error) { return nil, nil })
+	return admin.HandleList(list, func(context.Context, admin.None) ([]R, error) { return nil, nil })
 }

@@ -19,17 +19,24 @@ type accessAdmin struct {
 
 func (a accessAdmin) handlers() []admin.Handler {
 	return []admin.Handler{
-		admin.ListUsers.From(a.listUsers), admin.AddUser.By(a.addUser), admin.ChangePassword.By(a.changePassword), admin.Authenticate.By(a.authenticate), admin.LogIn.By(a.logIn),
-		admin.DeleteUser.By(func(ctx context.Context, u admin.Named) error { return a.propose(ctx, &state.DeleteUser{Name: u.Name}) }),
-		admin.ClearPassword.By(func(ctx context.Context, u admin.Named) error {
+		admin.HandleList(admin.ListUsers, a.listUsers),
+		admin.HandleAction(admin.AddUser, a.addUser),
+		admin.HandleAction(admin.ChangePassword, a.changePassword),
+		admin.HandleAction(admin.Authenticate, a.authenticate),
+		admin.HandleQuery(admin.LogIn, a.logIn),
+		admin.HandleAction(admin.DeleteUser, func(ctx context.Context, u admin.Named) error { return a.propose(ctx, &state.DeleteUser{Name: u.Name}) }),
+		admin.HandleAction(admin.ClearPassword, func(ctx context.Context, u admin.Named) error {
 			return a.propose(ctx, &state.SetUserPassword{Name: u.Name})
 		}),
-		admin.SetUserTags.By(func(ctx context.Context, u info.User) error {
+		admin.HandleAction(admin.SetUserTags, func(ctx context.Context, u info.User) error {
 			return a.propose(ctx, &state.SetUserTags{Name: u.Name, Tags: u.Tags})
 		}),
-		admin.SetPermissions.By(a.setPermissions), admin.ClearPermissions.By(a.clearPermissions), admin.ListPermissions.From(a.listPermissions),
-		admin.SetTopicPermissions.By(a.setTopicPermissions), admin.ClearTopicPermissions.By(a.clearTopicPermissions),
-		admin.ListTopicPermissions.From(a.listTopicPermissions),
+		admin.HandleAction(admin.SetPermissions, a.setPermissions),
+		admin.HandleAction(admin.ClearPermissions, a.clearPermissions),
+		admin.HandleList(admin.ListPermissions, a.listPermissions),
+		admin.HandleAction(admin.SetTopicPermissions, a.setTopicPermissions),
+		admin.HandleAction(admin.ClearTopicPermissions, a.clearTopicPermissions),
+		admin.HandleList(admin.ListTopicPermissions, a.listTopicPermissions),
 	}
 }
 

@@ -19,38 +19,39 @@ type adoptionAdmin struct {
 
 func (a adoptionAdmin) handlers() []admin.Handler {
 	return []admin.Handler{
-		admin.StartAdoption.Changing(func(ctx context.Context, q admin.AdoptionStart) (admin.AdoptionReport, error) {
+		admin.HandleChangingQuery(admin.StartAdoption, func(ctx context.Context, q admin.AdoptionStart) (admin.AdoptionReport, error) {
 			report, err := a.adoptions().Start(ctx, q)
 			if err != nil {
 				err = admin.Errorf(admin.CodeRefused, "%v", err)
 			}
 			return report, err
 		}),
-		admin.MoveAdoption.Changing(func(ctx context.Context, c admin.AdoptionChange) (admin.ImportReport, error) {
+		admin.HandleChangingQuery(admin.MoveAdoption, func(ctx context.Context, c admin.AdoptionChange) (admin.ImportReport, error) {
 			report, err := a.adoptions().Move(ctx, c)
 			return report, refusedIn(c.VHost, err)
 		}),
-		admin.CheckAdoptionMove.By(func(ctx context.Context, c admin.AdoptionChange) error {
+		admin.HandleAction(admin.CheckAdoptionMove, func(ctx context.Context, c admin.AdoptionChange) error {
 			return refusedIn(c.VHost, a.adoptions().CheckMove(ctx, c))
 		}),
-		admin.FinishAdoption.By(func(ctx context.Context, c admin.AdoptionChange) error {
+		admin.HandleAction(admin.FinishAdoption, func(ctx context.Context, c admin.AdoptionChange) error {
 			return refusedIn(c.VHost, a.adoptions().Finish(ctx, c))
 		}),
-		admin.ListAdoptions.From(func(ctx context.Context, q admin.AdoptionQuery) ([]info.Adoption, error) {
+		admin.HandleList(admin.ListAdoptions, func(ctx context.Context, q admin.AdoptionQuery) ([]info.Adoption, error) {
 			return a.adoptions().List(ctx, q)
 		}),
-		admin.AdoptionAccount.By(func(ctx context.Context, q admin.AdoptionQuery) (admin.NodeAdoption, error) {
+		admin.HandleQuery(admin.AdoptionAccount, func(ctx context.Context, q admin.AdoptionQuery) (admin.NodeAdoption, error) {
 			account, err := a.adoptions().Account(ctx, q.VHost)
 			return account, refusedIn(q.VHost, err)
 		}),
-		admin.Unadopted.By(func(ctx context.Context, c admin.AdoptionChange) (admin.Remainder, error) {
+		admin.HandleQuery(admin.Unadopted, func(ctx context.Context, c admin.AdoptionChange) (admin.Remainder, error) {
 			remainder, err := a.adoptions().Unadopted(ctx, c)
 			if err != nil {
 				err = admin.Errorf(admin.CodeRefused, "%v", err)
 			}
 			return remainder, err
 		}),
-		admin.AdoptionOfNode.By(a.adoptionOfNode), admin.AdoptionsSeen.From(a.adoptionsSeen),
+		admin.HandleQuery(admin.AdoptionOfNode, a.adoptionOfNode),
+		admin.HandleList(admin.AdoptionsSeen, a.adoptionsSeen),
 	}
 }
 

@@ -21,20 +21,22 @@ type backupAdmin struct{ *adapter }
 
 func (a backupAdmin) handlers() []admin.Handler {
 	return []admin.Handler{
-		admin.BackupCluster.By(a.backupCluster), admin.BackupQueues.From(a.backupQueues),
-		admin.BackupExpired.By(func(ctx context.Context, _ admin.None) (ids []uint64, _ error) {
+		admin.HandleQuery(admin.BackupCluster, a.backupCluster),
+		admin.HandleList(admin.BackupQueues, a.backupQueues),
+		admin.HandleQuery(admin.BackupExpired, func(ctx context.Context, _ admin.None) (ids []uint64, _ error) {
 			if err := a.n.CatchUp(ctx); err != nil {
 				return nil, admin.Errorf(admin.CodeUnavailable, "%v", err)
 			}
 			a.n.View(func(s *state.State) { ids = s.ExpiredQueues() })
 			return ids, nil
 		}),
-		admin.BackupObjects.From(a.backupObjects), admin.BackupDefine.Changing(a.backupDefine),
-		admin.BackupSurvey.From(addressed(a, admin.BackupSurvey.All, queuehost.Backups.Survey)),
-		admin.BackupMark.From(addressed(a, admin.BackupMark.All, queuehost.Backups.Mark)),
-		admin.BackupRead.By(addressed(a, admin.BackupRead.Ask, queuehost.Backups.Read)),
-		admin.BackupRestore.By(addressed(a, admin.BackupRestore.Ask, a.restoreStep)),
-		admin.BackupEnd.By(addressed(a, admin.BackupEnd.Ask, func(b queuehost.Backups, _ context.Context, at snapshot.Address) (admin.None, error) {
+		admin.HandleList(admin.BackupObjects, a.backupObjects),
+		admin.HandleChangingQuery(admin.BackupDefine, a.backupDefine),
+		admin.HandleList(admin.BackupSurvey, addressed(a, admin.BackupSurvey.All, queuehost.Backups.Survey)),
+		admin.HandleList(admin.BackupMark, addressed(a, admin.BackupMark.All, queuehost.Backups.Mark)),
+		admin.HandleQuery(admin.BackupRead, addressed(a, admin.BackupRead.Ask, queuehost.Backups.Read)),
+		admin.HandleQuery(admin.BackupRestore, addressed(a, admin.BackupRestore.Ask, a.restoreStep)),
+		admin.HandleQuery(admin.BackupEnd, addressed(a, admin.BackupEnd.Ask, func(b queuehost.Backups, _ context.Context, at snapshot.Address) (admin.None, error) {
 			b.Sessions.End(at.Session)
 			return admin.None{}, nil
 		})),

@@ -14,8 +14,11 @@ type clientAdmin struct{ *adapter }
 
 func (a clientAdmin) handlers() []admin.Handler {
 	return []admin.Handler{
-		admin.ListConnections.By(a.listConnections), admin.ListChannels.By(a.listChannels), admin.ListConsumers.By(a.listConsumers),
-		admin.CloseConnections.Changing(a.closeConnections), admin.ClientsOfNode.By(a.clientsOfNode),
+		admin.HandleRows(admin.ListConnections, a.listConnections),
+		admin.HandleRows(admin.ListChannels, a.listChannels),
+		admin.HandleRows(admin.ListConsumers, a.listConsumers),
+		admin.HandleChangingQuery(admin.CloseConnections, a.closeConnections),
+		admin.HandleRows(admin.ClientsOfNode, a.clientsOfNode),
 	}
 }
 

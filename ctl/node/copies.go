@@ -11,7 +11,8 @@ import (
 
 func (a replicaAdmin) copyHandlers() []admin.Handler {
 	return []admin.Handler{
-		admin.ListCopies.From(a.listCopies), admin.ListSynchronisations.From(a.listSynchronisations),
+		admin.HandleList(admin.ListCopies, a.listCopies),
+		admin.HandleList(admin.ListSynchronisations, a.listSynchronisations),
 	}
 }
 

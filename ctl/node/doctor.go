@@ -28,7 +28,7 @@ const (
 type examiner struct{ *adapter }
 
 func (a examiner) handlers() []admin.Handler {
-	return []admin.Handler{admin.Examine.By(a.examine), admin.BundleFiles.From(a.bundleFiles)}
+	return []admin.Handler{admin.HandleQuery(admin.Examine, a.examine), admin.HandleList(admin.BundleFiles, a.bundleFiles)}
 }
 
 // reports asks all members, whatever the metadata say of them. One that does not tell its status is left out.

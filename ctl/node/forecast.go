@@ -19,14 +19,16 @@ type forecaster struct{ *adapter }
 
 func (a forecaster) handlers() []admin.Handler {
 	return []admin.Handler{
-		admin.Forecast.By(a.forecast), admin.ClaimRemoval.By(a.claimRemoval), admin.TryZone.By(a.tryZone),
-		admin.CriticalQueues.By(func(ctx context.Context, _ admin.None) (admin.Critical, error) {
+		admin.HandleQuery(admin.Forecast, a.forecast),
+		admin.HandleQuery(admin.ClaimRemoval, a.claimRemoval),
+		admin.HandleQuery(admin.TryZone, a.tryZone),
+		admin.HandleQuery(admin.CriticalQueues, func(ctx context.Context, _ admin.None) (admin.Critical, error) {
 			return unlessCutShort(ctx, a.critical(ctx, a.n.Masters.Critical))
 		}),
-		admin.QuorumCritical.By(func(ctx context.Context, _ admin.None) (admin.Critical, error) {
+		admin.HandleQuery(admin.QuorumCritical, func(ctx context.Context, _ admin.None) (admin.Critical, error) {
 			return unlessCutShort(ctx, a.critical(ctx, a.n.Masters.QuorumCritical))
 		}),
-		admin.Vacate.By(func(ctx context.Context, v admin.Vacancy) error {
+		admin.HandleAction(admin.Vacate, func(ctx context.Context, v admin.Vacancy) error {
 			return vacated(a.n.Masters.Vacate(ctx, v.Node, v.Leaving))
 		}),
 	}

@@ -23,7 +23,9 @@ type definitionAdmin struct{ *adapter }
 
 func (a definitionAdmin) handlers() []admin.Handler {
 	return []admin.Handler{
-		admin.ExportDefinitions.By(a.exportDefinitions), admin.ImportDefinitions.By(a.importDefinitions), admin.ApplyDefinitions.Changing(a.applyDefinitions),
+		admin.HandleRows(admin.ExportDefinitions, a.exportDefinitions),
+		admin.HandleAction(admin.ImportDefinitions, a.importDefinitions),
+		admin.HandleChangingQuery(admin.ApplyDefinitions, a.applyDefinitions),
 	}
 }
 

@@ -33,16 +33,19 @@ type clusterAdmin struct {
 func (a clusterAdmin) handlers() []admin.Handler {
 	runs := admin.Errorf(admin.CodeRefused, "the application is running; stop it with stop_app first")
 	return []admin.Handler{
-		admin.ClusterStatus.By(a.clusterStatus), admin.ListListeners.From(a.listListeners),
-		admin.ForgetNode.By(a.forgetNode), admin.OnlyCopies.By(a.onlyCopies), admin.EnableFeature.By(a.enableFeature),
-		admin.Stop.By(func(context.Context, admin.None) error { a.n.Stop(); return nil }),
-		admin.StopApp.By(func(context.Context, admin.None) error { a.n.StopApp(); return nil }),
-		admin.StartApp.By(func(context.Context, admin.None) error { return nil }),
-		admin.Reset.By(func(context.Context, admin.ResetQuery) error { return runs }),
-		admin.JoinCluster.By(func(context.Context, admin.Named) error { return runs }),
-		admin.Drain.By(func(ctx context.Context, _ admin.None) error { return a.unlessPaused(ctx, a.n.Maintenance.Drain) }),
-		admin.MarkRetiring.By(func(context.Context, admin.None) error { return refusal(a.n.Maintenance.MarkRetiring()) }),
-		admin.Revive.By(func(ctx context.Context, _ admin.None) error { return a.unlessPaused(ctx, a.revive) }),
+		admin.HandleQuery(admin.ClusterStatus, a.clusterStatus),
+		admin.HandleList(admin.ListListeners, a.listListeners),
+		admin.HandleAction(admin.ForgetNode, a.forgetNode),
+		admin.HandleQuery(admin.OnlyCopies, a.onlyCopies),
+		admin.HandleAction(admin.EnableFeature, a.enableFeature),
+		admin.HandleAction(admin.Stop, func(context.Context, admin.None) error { a.n.Stop(); return nil }),
+		admin.HandleAction(admin.StopApp, func(context.Context, admin.None) error { a.n.StopApp(); return nil }),
+		admin.HandleAction(admin.StartApp, func(context.Context, admin.None) error { return nil }),
+		admin.HandleAction(admin.Reset, func(context.Context, admin.ResetQuery) error { return runs }),
+		admin.HandleAction(admin.JoinCluster, func(context.Context, admin.Named) error { return runs }),
+		admin.HandleAction(admin.Drain, func(ctx context.Context, _ admin.None) error { return a.unlessPaused(ctx, a.n.Maintenance.Drain) }),
+		admin.HandleAction(admin.MarkRetiring, func(context.Context, admin.None) error { return refusal(a.n.Maintenance.MarkRetiring()) }),
+		admin.HandleAction(admin.Revive, func(ctx context.Context, _ admin.None) error { return a.unlessPaused(ctx, a.revive) }),
 	}
 }
 
@@ -109,12 +112,16 @@ type stopped struct {
 func (p *stopped) node() admin.Node {
 	refusal := admin.Errorf(admin.CodeUnavailable, "the application is stopped on this node; start it with start_app")
 	return admin.NewHandlers(refusal, p.handlers(), []admin.Handler{
-		admin.Status.By(p.status), admin.ClusterStatus.By(p.clusterStatus), admin.Reset.By(p.reset), admin.JoinCluster.By(p.joinCluster),
-		admin.Examine.By(p.examine), admin.BundleFiles.From(p.bundleFiles),
-		admin.ShortOfDescriptors.From(func(context.Context, admin.Named) ([]admin.Shortage, error) { return nil, nil }),
-		admin.Stop.By(func(context.Context, admin.None) error { p.s.Stop(); return nil }),
-		admin.StartApp.By(func(context.Context, admin.None) error { p.s.StartApp(); return nil }),
-		admin.StopApp.By(func(context.Context, admin.None) error { return nil }),
+		admin.HandleQuery(admin.Status, p.status),
+		admin.HandleQuery(admin.ClusterStatus, p.clusterStatus),
+		admin.HandleAction(admin.Reset, p.reset),
+		admin.HandleAction(admin.JoinCluster, p.joinCluster),
+		admin.HandleQuery(admin.Examine, p.examine),
+		admin.HandleList(admin.BundleFiles, p.bundleFiles),
+		admin.HandleList(admin.ShortOfDescriptors, func(context.Context, admin.Named) ([]admin.Shortage, error) { return nil, nil }),
+		admin.HandleAction(admin.Stop, func(context.Context, admin.None) error { p.s.Stop(); return nil }),
+		admin.HandleAction(admin.StartApp, func(context.Context, admin.None) error { p.s.StartApp(); return nil }),
+		admin.HandleAction(admin.StopApp, func(context.Context, admin.None) error { return nil }),
 	})
 }
 

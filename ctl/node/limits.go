@@ -13,10 +13,14 @@ import (
 
 func (a parameterAdmin) limitHandlers() []admin.Handler {
 	return []admin.Handler{
-		admin.SetVHostLimits.By(a.setVHostLimits), admin.ListVHostLimits.From(a.listVHostLimits),
-		admin.SetUserLimits.By(a.setUserLimits), admin.ClearUserLimits.By(a.clearUserLimits), admin.ListUserLimits.From(a.listUserLimits),
-		admin.SetGlobalParameter.By(a.setGlobalParameter), admin.ListGlobalParameters.From(a.listGlobalParameters),
-		admin.ClearGlobalParameter.By(func(ctx context.Context, p admin.Named) error {
+		admin.HandleAction(admin.SetVHostLimits, a.setVHostLimits),
+		admin.HandleList(admin.ListVHostLimits, a.listVHostLimits),
+		admin.HandleAction(admin.SetUserLimits, a.setUserLimits),
+		admin.HandleAction(admin.ClearUserLimits, a.clearUserLimits),
+		admin.HandleList(admin.ListUserLimits, a.listUserLimits),
+		admin.HandleAction(admin.SetGlobalParameter, a.setGlobalParameter),
+		admin.HandleList(admin.ListGlobalParameters, a.listGlobalParameters),
+		admin.HandleAction(admin.ClearGlobalParameter, func(ctx context.Context, p admin.Named) error {
 			return a.propose(ctx, &state.ClearGlobalParameter{Name: p.Name})
 		}),
 	}

@@ -27,8 +27,11 @@ func (a replicaAdmin) memberHandlers() []admin.Handler {
 		}
 	}
 	return []admin.Handler{
-		admin.MemberStatus.From(a.memberStatus), admin.Grow.Changing(a.grow), admin.Shrink.Changing(a.shrink),
-		admin.AddMember.By(change(a.addMember)), admin.DeleteMember.By(change(a.deleteMember)),
+		admin.HandleList(admin.MemberStatus, a.memberStatus),
+		admin.HandleChangingList(admin.Grow, a.grow),
+		admin.HandleChangingList(admin.Shrink, a.shrink),
+		admin.HandleAction(admin.AddMember, change(a.addMember)),
+		admin.HandleAction(admin.DeleteMember, change(a.deleteMember)),
 	}
 }
 

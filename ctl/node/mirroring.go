@@ -15,10 +15,15 @@ type replicaAdmin struct{ *adapter }
 
 func (a replicaAdmin) handlers() []admin.Handler {
 	return []admin.Handler{
-		admin.SyncQueue.By(a.syncQueue), admin.CancelSyncQueue.By(a.cancelSyncQueue), admin.TransferQueue.By(a.transferQueue),
-		admin.PlanPromotion.By(a.planPromotion), admin.PromoteQueue.By(a.promoteQueue), admin.Rebalance.Changing(a.rebalance),
-		admin.Ring.By(a.ring), admin.ListSalvage.From(a.listSalvage),
-		admin.PublishSalvage.Changing(a.salvage),
+		admin.HandleAction(admin.SyncQueue, a.syncQueue),
+		admin.HandleAction(admin.CancelSyncQueue, a.cancelSyncQueue),
+		admin.HandleAction(admin.TransferQueue, a.transferQueue),
+		admin.HandleQuery(admin.PlanPromotion, a.planPromotion),
+		admin.HandleAction(admin.PromoteQueue, a.promoteQueue),
+		admin.HandleChangingList(admin.Rebalance, a.rebalance),
+		admin.HandleQuery(admin.Ring, a.ring),
+		admin.HandleList(admin.ListSalvage, a.listSalvage),
+		admin.HandleChangingQuery(admin.PublishSalvage, a.salvage),
 	}
 }
 

@@ -21,7 +21,9 @@ type mqttAdmin struct{ *adapter }
 
 func (a mqttAdmin) handlers() []admin.Handler {
 	return []admin.Handler{
-		admin.ListRetained.By(a.listRetained), admin.DeleteRetained.Changing(a.deleteRetained), admin.StoredSession.By(a.storedSession),
+		admin.HandleRows(admin.ListRetained, a.listRetained),
+		admin.HandleChangingQuery(admin.DeleteRetained, a.deleteRetained),
+		admin.HandleQuery(admin.StoredSession, a.storedSession),
 	}
 }
 

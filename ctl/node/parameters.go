@@ -18,8 +18,9 @@ type parameterAdmin struct{ *adapter }
 
 func (a parameterAdmin) handlers() []admin.Handler {
 	return []admin.Handler{
-		admin.SetParameter.By(a.setParameter), admin.ListParameters.From(a.listParameters),
-		admin.ClearParameter.By(func(ctx context.Context, p admin.ParameterName) error {
+		admin.HandleAction(admin.SetParameter, a.setParameter),
+		admin.HandleList(admin.ListParameters, a.listParameters),
+		admin.HandleAction(admin.ClearParameter, func(ctx context.Context, p admin.ParameterName) error {
 			if p.Component == check.ComponentLimits {
 				return a.setVHostLimits(ctx, admin.Limits{Owner: p.VHost})
 			}

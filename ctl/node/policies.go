@@ -29,10 +29,15 @@ func (a policyAdmin) handlers() []admin.Handler {
 		}
 	}
 	return []admin.Handler{
-		admin.PolicyTies.By(a.policyTies), admin.TryPolicy.By(a.tryPolicy),
-		admin.PolicyPassedOver.By(a.policyPassedOver),
-		admin.SetPolicy.By(set(false)), admin.ClearPolicy.By(clear(false)), admin.ListPolicies.From(list(false)),
-		admin.SetOperatorPolicy.By(set(true)), admin.ClearOperatorPolicy.By(clear(true)), admin.ListOperatorPolicies.From(list(true)),
+		admin.HandleQuery(admin.PolicyTies, a.policyTies),
+		admin.HandleQuery(admin.TryPolicy, a.tryPolicy),
+		admin.HandleQuery(admin.PolicyPassedOver, a.policyPassedOver),
+		admin.HandleAction(admin.SetPolicy, set(false)),
+		admin.HandleAction(admin.ClearPolicy, clear(false)),
+		admin.HandleList(admin.ListPolicies, list(false)),
+		admin.HandleAction(admin.SetOperatorPolicy, set(true)),
+		admin.HandleAction(admin.ClearOperatorPolicy, clear(true)),
+		admin.HandleList(admin.ListOperatorPolicies, list(true)),
 	}
 }
 

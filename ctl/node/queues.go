@@ -16,9 +16,12 @@ type queueAdmin struct{ *adapter }
 
 func (a queueAdmin) handlers() []admin.Handler {
 	return []admin.Handler{
-		admin.ListQueues.By(a.listQueues), admin.DescribeQueues.By(a.describeQueues), admin.Peek.From(a.peek),
-		admin.DeleteQueue.Changing(a.deleteQueue), admin.PurgeQueue.Changing(a.purgeQueue),
-		admin.ListQueueNames.From(a.listQueueNames),
+		admin.HandleRows(admin.ListQueues, a.listQueues),
+		admin.HandleRows(admin.DescribeQueues, a.describeQueues),
+		admin.HandleList(admin.Peek, a.peek),
+		admin.HandleChangingQuery(admin.DeleteQueue, a.deleteQueue),
+		admin.HandleChangingQuery(admin.PurgeQueue, a.purgeQueue),
+		admin.HandleList(admin.ListQueueNames, a.listQueueNames),
 	}
 }
 

@@ -33,10 +33,14 @@ type process struct {
 
 func (p process) handlers() []admin.Handler {
 	return []admin.Handler{
-		admin.SetLogLevel.By(p.setLogLevel), admin.RotateLogs.By(p.rotateLogs), admin.CollectGarbage.By(p.collectGarbage), admin.Log.By(p.log), admin.Resolve.From(p.resolve),
-		admin.Process.By(p.describe),
-		admin.Certificates.From(p.certificates.List),
-		admin.RevocationLists.From(p.certificates.RevocationLists),
+		admin.HandleAction(admin.SetLogLevel, p.setLogLevel),
+		admin.HandleAction(admin.RotateLogs, p.rotateLogs),
+		admin.HandleAction(admin.CollectGarbage, p.collectGarbage),
+		admin.HandleRows(admin.Log, p.log),
+		admin.HandleList(admin.Resolve, p.resolve),
+		admin.HandleQuery(admin.Process, p.describe),
+		admin.HandleList(admin.Certificates, p.certificates.List),
+		admin.HandleList(admin.RevocationLists, p.certificates.RevocationLists),
 	}
 }
 
@@ -48,14 +52,21 @@ type runtimeAdmin struct {
 
 func (a runtimeAdmin) handlers() []admin.Handler {
 	return []admin.Handler{
-		admin.SetMemoryLimit.By(a.setMemoryLimit), admin.SetDiskFreeLimit.By(a.setDiskFreeLimit), admin.Events.By(a.events), admin.Environment.From(a.environment),
-		admin.SetDiskMonitoring.By(func(_ context.Context, s admin.Switch) error {
+		admin.HandleAction(admin.SetMemoryLimit, a.setMemoryLimit),
+		admin.HandleAction(admin.SetDiskFreeLimit, a.setDiskFreeLimit),
+		admin.HandleRows(admin.Events, a.events),
+		admin.HandleList(admin.Environment, a.environment),
+		admin.HandleAction(admin.SetDiskMonitoring, func(_ context.Context, s admin.Switch) error {
 			a.n.Alarms.SetDiskMonitoring(s.On)
 			return nil
 		}),
-		admin.Logins.From(a.logins), admin.ResetLogins.By(a.resetLogins), admin.TrackLoginSources.By(a.trackLoginSources),
-		admin.Activity.By(a.activity), admin.SuspendListeners.By(a.suspendListeners), admin.ResumeListeners.By(a.resumeListeners),
-		admin.SwitchPlugins.By(a.switchPlugins),
+		admin.HandleList(admin.Logins, a.logins),
+		admin.HandleAction(admin.ResetLogins, a.resetLogins),
+		admin.HandleAction(admin.TrackLoginSources, a.trackLoginSources),
+		admin.HandleQuery(admin.Activity, a.activity),
+		admin.HandleAction(admin.SuspendListeners, a.suspendListeners),
+		admin.HandleAction(admin.ResumeListeners, a.resumeListeners),
+		admin.HandleQuery(admin.SwitchPlugins, a.switchPlugins),
 	}
 }
 

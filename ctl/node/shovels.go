@@ -18,9 +18,12 @@ type bridgeAdmin struct{ *adapter }
 
 func (a bridgeAdmin) handlers() []admin.Handler {
 	return []admin.Handler{
-		admin.ShovelsOfNode.From(a.shovelsOfNode), admin.DefinedShovels.From(a.definedShovels),
-		admin.RestartJob.By(a.restartJob), admin.RestartLink.By(a.restartLink),
-		admin.LinksOfNode.From(a.linksOfNode), admin.DefinedLinks.From(a.definedLinks),
+		admin.HandleList(admin.ShovelsOfNode, a.shovelsOfNode),
+		admin.HandleList(admin.DefinedShovels, a.definedShovels),
+		admin.HandleAction(admin.RestartJob, a.restartJob),
+		admin.HandleAction(admin.RestartLink, a.restartLink),
+		admin.HandleList(admin.LinksOfNode, a.linksOfNode),
+		admin.HandleList(admin.DefinedLinks, a.definedLinks),
 	}
 }
 

@@ -22,13 +22,17 @@ type topologyAdmin struct {
 
 func (a topologyAdmin) handlers() []admin.Handler {
 	return []admin.Handler{
-		admin.ListExchanges.From(a.listExchanges), admin.ListBindings.From(a.listBindings), admin.ListVHosts.From(a.listVHosts),
-		admin.PutVHost.By(a.putVHost), admin.SetVHostTags.By(a.setVHostTags), admin.SetEventExchange.By(a.setEventExchange),
-		admin.SetTracing.By(a.setTracing),
-		admin.Protect.By(func(ctx context.Context, p admin.Protection) error {
+		admin.HandleList(admin.ListExchanges, a.listExchanges),
+		admin.HandleList(admin.ListBindings, a.listBindings),
+		admin.HandleList(admin.ListVHosts, a.listVHosts),
+		admin.HandleAction(admin.PutVHost, a.putVHost),
+		admin.HandleAction(admin.SetVHostTags, a.setVHostTags),
+		admin.HandleAction(admin.SetEventExchange, a.setEventExchange),
+		admin.HandleAction(admin.SetTracing, a.setTracing),
+		admin.HandleAction(admin.Protect, func(ctx context.Context, p admin.Protection) error {
 			return a.propose(ctx, &state.Protect{Vhost: p.VHost, Queue: p.Queue, On: p.On})
 		}),
-		admin.DeleteVHost.By(func(ctx context.Context, v admin.Named) error {
+		admin.HandleAction(admin.DeleteVHost, func(ctx context.Context, v admin.Named) error {
 			return a.propose(ctx, &state.DeleteVhost{Name: v.Name})
 		}),
 	}

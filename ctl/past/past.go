@@ -43,10 +43,10 @@ func New(node string, now time.Time, kinds map[string]series.Kind) *Past {
 // Handlers answer the Fetch of other nodes.
 func (p *Past) Handlers() []admin.Handler {
 	return []admin.Handler{
-		admin.OfferPast.By(func(_ context.Context, has admin.PastHeld) (admin.PastOffer, error) {
+		admin.HandleQuery(admin.OfferPast, func(_ context.Context, has admin.PastHeld) (admin.PastOffer, error) {
 			return admin.PastOffer{Series: p.Series.Offers(has.Series), Events: p.Events.News(has.Events, eventsAtOnce)}, nil
 		}),
-		admin.SeriesPage.By(func(_ context.Context, q series.PageQuery) ([]series.News, error) {
+		admin.HandleQuery(admin.SeriesPage, func(_ context.Context, q series.PageQuery) ([]series.News, error) {
 			news, ok := p.Series.Page(q)
 			if !ok {
 				return nil, admin.Errorf(admin.CodeNotFound, "the samples of %s are not kept any more", q.Part.Node)

@@ -21,8 +21,10 @@ import (
 // olderHandlers answer a node of release 0.3, which asks for each section by itself.
 func (p *Prober) olderHandlers() []admin.Handler {
 	return []admin.Handler{
-		admin.TryLinks.From(p.tryLinks), admin.Protocols.From(p.protocols), admin.TLSFaults.From(p.tlsFaults),
-		admin.DiskFault.By(func(ctx context.Context, none admin.None) (admin.Fault, error) {
+		admin.HandleList(admin.TryLinks, p.tryLinks),
+		admin.HandleList(admin.Protocols, p.protocols),
+		admin.HandleList(admin.TLSFaults, p.tlsFaults),
+		admin.HandleQuery(admin.DiskFault, func(ctx context.Context, none admin.None) (admin.Fault, error) {
 			text, err := p.diskFault(ctx, none)
 			return admin.Fault{Text: text}, err
 		}),

@@ -52,13 +52,18 @@ func (p *Prober) Close() { p.restart.Close() }
 // Handlers answer the requests about the node's health.
 func (p *Prober) Handlers() []admin.Handler {
 	return append(p.olderHandlers(),
-		admin.Report.By(func(ctx context.Context, q admin.ReportQuery) (admin.NodeReport, error) {
+		admin.HandleQuery(admin.Report, func(ctx context.Context, q admin.ReportQuery) (admin.NodeReport, error) {
 			return p.reportOf(ctx, p.cfg.Node, q.Sections...), nil
 		}),
-		admin.Status.By(p.Status), admin.Freshness.By(infallible(p.Knowledge)), admin.Refusals.From(p.refusals),
-		admin.Prospects.From(p.prospects), admin.LoginFaults.From(p.loginFaults), admin.InService.By(p.inService),
-		admin.LoginsProven.By(p.loginsProven), admin.ShortOfDescriptors.From(p.shortOfDescriptors),
-		admin.TryCredentials.By(p.restart.TryCredentials),
+		admin.HandleQuery(admin.Status, p.Status),
+		admin.HandleQuery(admin.Freshness, infallible(p.Knowledge)),
+		admin.HandleList(admin.Refusals, p.refusals),
+		admin.HandleList(admin.Prospects, p.prospects),
+		admin.HandleList(admin.LoginFaults, p.loginFaults),
+		admin.HandleQuery(admin.InService, p.inService),
+		admin.HandleQuery(admin.LoginsProven, p.loginsProven),
+		admin.HandleList(admin.ShortOfDescriptors, p.shortOfDescriptors),
+		admin.HandleQuery(admin.TryCredentials, p.restart.TryCredentials),
 	)
 }
 

@@ -52,7 +52,7 @@ func TestReportOfASuspendedNodeThatKnowsOnlyItsStatus(t *testing.T) {
 	record := &state.Node{Status: state.NodeRunning, Addresses: state.Addresses{Internode: "b:1", AMQP: "b:2"}}
 	status := func() admin.NodeStatus { return admin.NodeStatus{Running: true, Listeners: RecordedListeners(record)} }
 	o := olderNode{
-		Node: admin.NewHandlers(nil, []admin.Handler{admin.Status.By(infallible(status))}), record: record,
+		Node: admin.NewHandlers(nil, []admin.Handler{admin.HandleQuery(admin.Status, infallible(status))}), record: record,
 		dial: func(context.Context, string, time.Duration) (net.Conn, error) { return nil, syscall.ECONNREFUSED },
 	}
 	var r admin.NodeReport

@@ -69,8 +69,8 @@ func (r *Recorder) Close() {
 
 // Handlers answer the requests for what was recorded.
 func (r *Recorder) Handlers() []admin.Handler {
-	return append(r.past.Handlers(), admin.History.From(r.history), admin.Series.From(r.series),
-		admin.ClusterSeries.From(r.clusterSeries))
+	return append(r.past.Handlers(), admin.HandleList(admin.History, r.history), admin.HandleList(admin.Series, r.series),
+		admin.HandleList(admin.ClusterSeries, r.clusterSeries))
 }
 
 // Counts are the events since the node's start, and the time of its last loss of messages in Unix seconds.

@@ -25,9 +25,13 @@ func zero[A, R any](context.Context, A) (r R, _ error) { return r, nil }
 // node has the masters of 10,000 mirrored queues.
 func node() admin.Node {
 	return admin.NewHandlers(nil, []admin.Handler{
-		admin.Activity.By(zero), admin.Status.By(zero), admin.ClusterStatus.By(zero), admin.ClientsOfNode.From(zero), admin.Logins.From(zero),
-		admin.ListVHosts.From(func(context.Context, admin.None) ([]info.VHost, error) { return []info.VHost{{Name: "/"}}, nil }),
-		admin.ListQueues.By(func(_ context.Context, _ admin.QueueQuery, row func(info.Queue) error) (err error) {
+		admin.HandleQuery(admin.Activity, zero),
+		admin.HandleQuery(admin.Status, zero),
+		admin.HandleQuery(admin.ClusterStatus, zero),
+		admin.HandleList(admin.ClientsOfNode, zero),
+		admin.HandleList(admin.Logins, zero),
+		admin.HandleList(admin.ListVHosts, func(context.Context, admin.None) ([]info.VHost, error) { return []info.VHost{{Name: "/"}}, nil }),
+		admin.HandleRows(admin.ListQueues, func(_ context.Context, _ admin.QueueQuery, row func(info.Queue) error) (err error) {
 			for i := 0; i < 10_000 && err == nil; i++ {
 				err = row(info.Queue{Name: fmt.Sprintf("q%05d", i), VHost: "/", Mirrored: true, Figures: info.Figures{Messages: uint64(i)}})
 			}

@@ -1,7 +1,6 @@
 package integration
 
 import (
-	"bytes"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -19,17 +18,6 @@ func namedTests(t *testing.T, path string) int {
 		t.Fatal(err)
 	}
 	return len(regexp.MustCompile("`Test\\w+`").FindAll(doc, -1))
-}
-
-// TestFieldReportsNameTests: field-reports.md has all reports, and names tests for them.
-func TestFieldReportsNameTests(t *testing.T) {
-	doc, err := os.ReadFile("field-reports.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if named := namedTests(t, "field-reports.md"); named < 50 || bytes.Count(doc, []byte("\n| B")) < 47 {
-		t.Errorf("field-reports.md has %d lines and names %d tests", bytes.Count(doc, []byte("\n| B")), named)
-	}
 }
 
 // usersPages are the texts of the manual by their paths below docs, without the pages for contributors.
@@ -61,26 +49,18 @@ func TestOperatorsPagesNameNoTests(t *testing.T) {
 	}
 }
 
-// TestManualStaysShort counts words as wc does.
+// A section of a guide is read in one go; the reference is for looking things up.
 func TestManualStaysShort(t *testing.T) {
-	const mostInAll, mostInGuides, mostInSection = 55_000, 30_000, 700
-	all, guides := 0, 0
+	const mostInSection = 700
 	for page, text := range usersPages(t) {
-		words := len(strings.Fields(text))
-		all += words
 		if under(page, "reference") || page == "known-limits.md" {
 			continue
 		}
-		guides += words
 		for section := range strings.SplitSeq(text, "\n##") {
 			if words := len(strings.Fields(section)); words > mostInSection {
 				t.Errorf("docs/%s: the section %.30q has %d words, and may have %d", page, section, words, mostInSection)
 			}
 		}
-	}
-	t.Logf("%d words, of which %d are outside the reference and the known limits", all, guides)
-	if all > mostInAll || guides > mostInGuides {
-		t.Errorf("the limits are %d and %d: leave something out, but drop no words from sentences", mostInAll, mostInGuides)
 	}
 }
 

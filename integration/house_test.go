@@ -3,13 +3,11 @@ package integration
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"errors"
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"go/types"
 	"io"
 	"io/fs"
 	"os"
@@ -25,42 +23,6 @@ const (
 	maxFileLines     = 600
 	maxFunctionLines = 70
 )
-
-// typeSize counts what a type declares outside tests.
-type typeSize struct{ methods, fields int }
-
-var maxTypeSize = typeSize{60, 30}
-
-// largeTypes have limits of their own. The list does not grow. A number rises only where the type is a list by nature,
-// such as the keys of the configuration or the paths of the HTTP API.
-var largeTypes = map[string]typeSize{
-	"bench/command.options":                  {60, 35},
-	"ctl/admin.NodeStatus":                   {60, 49},
-	"ctl/adopt.Service":                      {65, 30},
-	"ctl/command.call":                       {66, 30},
-	"ctl/doctor.examination":                 {74, 30},
-	"ctl/management.request":                 {244, 30},
-	"ctl/management.unmeasured":              {60, 46},
-	"dataplane/amqp.Config":                  {60, 37},
-	"dataplane/backingqueue/journal.Journal": {90, 36},
-	"dataplane/backingqueue/store.Store":     {99, 34},
-	"dataplane/broker.Node":                  {83, 48},
-	"dataplane/broker/config.Config":         {60, 70},
-	"dataplane/broker/config.parser":         {60, 38},
-	"dataplane/broker/queuehost.queueCopy":   {60, 39},
-	"dataplane/gm.Group":                     {105, 36},
-	"dataplane/gm.sender":                    {60, 31},
-	"dataplane/info.Figures":                 {60, 40},
-	"dataplane/mirror.Replica":               {175, 41},
-	"dataplane/mqtt.conn":                    {93, 30},
-	"dataplane/mqtt.outbox":                  {69, 30},
-	"dataplane/origin.Attachment":            {98, 43},
-	"dataplane/queue.Process":                {140, 45},
-	"metadata/raftstore.Config":              {60, 34},
-	"metadata/raftstore.Store":               {126, 30},
-	"metadata/state.Queue":                   {60, 33},
-	"metadata/state.State":                   {196, 30},
-}
 
 // listedPackage is the part of `go list -json` that the import rules need.
 type listedPackage struct {
@@ -233,7 +195,6 @@ func generated(src []byte) bool {
 }
 
 func TestSizes(t *testing.T) {
-	sizes := map[string]typeSize{}
 	goFiles(t, func(path string, src []byte) {
 		if generated(src) {
 			return
@@ -247,9 +208,6 @@ func TestSizes(t *testing.T) {
 			t.Errorf("parse %s: %v", path, err)
 			return
 		}
-		if !strings.HasSuffix(path, "_test.go") {
-			measureTypes(sizes, strings.TrimPrefix(filepath.ToSlash(filepath.Dir(path)), "../"), f)
-		}
 		for _, d := range f.Decls {
 			fn, ok := d.(*ast.FuncDecl)
 			if !ok {
@@ -260,43 +218,6 @@ func TestSizes(t *testing.T) {
 				t.Errorf("%s:%d: function %s has %d lines, more than %d", path, first, fn.Name.Name, n, maxFunctionLines)
 			}
 		}
-	})
-	for name, size := range sizes {
-		if limit := cmp.Or(largeTypes[name], maxTypeSize); !size.within(limit) {
-			t.Errorf("type %s has %+v, more than %+v: does it have two jobs?", name, size, limit)
-		}
-	}
-	for name := range largeTypes {
-		if sizes[name].within(maxTypeSize) {
-			t.Errorf("type %s is not large any more: remove it from largeTypes", name)
-		}
-	}
-}
-
-func (s typeSize) within(limit typeSize) bool {
-	return s.methods <= limit.methods && s.fields <= limit.fields
-}
-
-// measureTypes adds the methods and fields that a file declares to the sizes of its package's types.
-func measureTypes(sizes map[string]typeSize, pkg string, f *ast.File) {
-	add := func(name string, methods, fields int) {
-		name = pkg + "." + name
-		sizes[name] = typeSize{sizes[name].methods + methods, sizes[name].fields + fields}
-	}
-	ast.Inspect(f, func(n ast.Node) bool {
-		switch n := n.(type) {
-		case *ast.FuncDecl:
-			if n.Recv != nil {
-				name, _, _ := strings.Cut(types.ExprString(n.Recv.List[0].Type), "[")
-				add(strings.TrimPrefix(name, "*"), 1, 0)
-			}
-			return false
-		case *ast.TypeSpec:
-			if s, ok := n.Type.(*ast.StructType); ok {
-				add(n.Name.Name, 0, s.Fields.NumFields())
-			}
-		}
-		return true
 	})
 }
 

@@ -84,6 +84,6 @@ func (l protocolListing) run(ctx context.Context, c *call, node Client) error {
 		if err != nil || found || l.plugins == nil {
 			return err
 		}
-		return requireProtocol(ctx, c, node, l.protocol)
+		return c.requireProtocol(ctx, node, l.protocol)
 	})
 }

@@ -98,7 +98,7 @@ func examine(ctx context.Context, c *call) (diagnosis admin.Diagnosis, node Clie
 		return doctor.Unavailable(c.node, "It closed the connection before it answered, so it has stopped or is restarting.",
 			"Read in its log why, or ask another node with --node.", "journalctl --unit warren"), nil, nil
 	}
-	return diagnosisOrOlder(c, diagnosis, node, err)
+	return c.diagnosisOrOlder(diagnosis, node, err)
 }
 
 // localNode is a node on this machine that may stand in for the default one; "" if the user has named a node.

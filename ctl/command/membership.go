@@ -218,7 +218,7 @@ func forgetNodeCommand() command {
 			}
 			only, _ := admin.OnlyCopies.Ask(ctx, node, admin.Named{Name: target}) // an older node does not say
 			cost, err := admin.Forecast.Ask(ctx, node, admin.Plan{Remove: []string{target}})
-			if err := guardOlderNode(ctx, c, node, target, err); err != nil {
+			if err := c.guardOlderNode(ctx, node, target, err); err != nil {
 				return err
 			}
 			err = admin.ForgetNode.Do(ctx, node, admin.Removal{Name: target, Force: c.set["force"]})

@@ -35,7 +35,7 @@ func (c *call) foresee(ctx context.Context, node admin.Node, plan admin.Plan) (a
 }
 
 // guardOlderNode stands in for the refusal that a node without forecasts lacks when it is to forget another one.
-func guardOlderNode(ctx context.Context, c *call, node admin.Node, gone string, ofForecast error) error {
+func (c *call) guardOlderNode(ctx context.Context, node admin.Node, gone string, ofForecast error) error {
 	if !admin.Unsupported(ofForecast) {
 		return nil
 	}
@@ -66,7 +66,7 @@ func lacking(r *localcluster.Runner, n localcluster.Node, step string, err error
 }
 
 // unlessNeeded is optional for the switch of a function that an older node lacks: only enabling it by name fails.
-func unlessNeeded(c *call, err error, enabling bool) error {
+func (c *call) unlessNeeded(err error, enabling bool) error {
 	if enabling && !c.set["all"] {
 		return err
 	}
@@ -75,7 +75,7 @@ func unlessNeeded(c *call, err error, enabling bool) error {
 
 // requireProtocol refuses the empty list of a version without forecasts, which passes on the connections of upgraded
 // nodes as those of AMQP 0-9-1.
-func requireProtocol(ctx context.Context, c *call, node admin.Node, protocol string) error {
+func (c *call) requireProtocol(ctx context.Context, node admin.Node, protocol string) error {
 	if _, err := admin.Forecast.Ask(ctx, node, admin.Plan{}); admin.Unsupported(err) {
 		return errorf(exitUnavailable, "node %s runs a version without %s: ask a node that is upgraded", c.node,
 			protocol)
@@ -84,7 +84,7 @@ func requireProtocol(ctx context.Context, c *call, node admin.Node, protocol str
 }
 
 // diagnosisOrOlder turns an older node's refusal to examine its cluster into a finding.
-func diagnosisOrOlder(c *call, diagnosis admin.Diagnosis, node Client, err error) (admin.Diagnosis, Client, error) {
+func (c *call) diagnosisOrOlder(diagnosis admin.Diagnosis, node Client, err error) (admin.Diagnosis, Client, error) {
 	if admin.Unsupported(err) {
 		return doctor.Unavailable(c.node, "It runs an earlier version, which cannot examine its cluster.",
 			"Ask a node that is upgraded with --node, or look at this one with rabbitmqctl.",
@@ -94,7 +94,7 @@ func diagnosisOrOlder(c *call, diagnosis admin.Diagnosis, node Client, err error
 }
 
 // unadopted asks what the old cluster has beside the adoptions.
-func unadopted(ctx context.Context, c *call, node admin.Node) (admin.Remainder, error) {
+func (c *call) unadopted(ctx context.Context, node admin.Node) (admin.Remainder, error) {
 	r, err := admin.Unadopted.Ask(ctx, node, admin.AdoptionChange{IgnoreClients: c.set["ignore-clients"]})
 	if admin.Unsupported(err) {
 		c.say("note: the node runs an earlier release, and does not look for virtual hosts that are not being adopted")

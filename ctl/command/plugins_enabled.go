@@ -144,5 +144,5 @@ func (c *call) switchEventExchange(ctx context.Context, on bool) error {
 		}
 		return nil
 	}
-	return unlessNeeded(c, admin.SetEventExchange.Do(ctx, c.dialled, admin.Switch{On: on}), on)
+	return c.unlessNeeded(admin.SetEventExchange.Do(ctx, c.dialled, admin.Switch{On: on}), on)
 }

@@ -235,26 +235,26 @@ func (e *examination) nodes() {
 			e.partitions(n, status.Knowledge)
 		}
 		e.closedPorts(n.Name, status)
-		if status.Running && len(report.Missing()) > 0 {
-			e.add(incomplete(n.Name, report, e.Limited))
-		}
+		e.incomplete(n.Name, report)
 	}
 }
 
 // incomplete reports the sections that a running node has left without a result.
-func incomplete(node string, report admin.NodeReport, limited bool) admin.Finding {
+func (e *examination) incomplete(node string, report admin.NodeReport) {
 	var missing []string
 	for _, s := range report.Missing() {
 		text := string(s)
-		if !limited { // the reason may have paths and addresses
+		if !e.Limited { // the reason may have paths and addresses
 			text += " (" + report.Sections[s].Reason + ")"
 		}
 		missing = append(missing, text)
 	}
-	return admin.Finding{
-		Kind: "node_down", Severity: admin.SeverityWarning, Node: node, Summary: node + " answers only in part",
-		Cause: "These checks have no result: " + strings.Join(missing, ", ") + ".",
-		Cure:  "Look at its load and its log.", Command: Command("rabbitmq-diagnostics", node, "log_tail"),
+	if len(missing) > 0 && report.Status.Running {
+		e.add(admin.Finding{
+			Kind: "node_down", Severity: admin.SeverityWarning, Node: node, Summary: node + " answers only in part",
+			Cause: "These checks have no result: " + strings.Join(missing, ", ") + ".",
+			Cure:  "Look at its load and its log.", Command: Command("rabbitmq-diagnostics", node, "log_tail"),
+		})
 	}
 }
 

@@ -82,6 +82,8 @@ func forbidden(from, to string) string {
 	case slices.Contains(servers, to) && under(from, "warren/dataplane") && !strings.HasSuffix(from, "test") &&
 		from != "warren/dataplane/broker/clients":
 		return "only the listeners know the servers of the protocols"
+	case under(from, "warren/dataplane/message") && to == "warren/dataplane/door":
+		return "a stored message does not depend on the clients' front"
 	case to == "warren/ctl/command" && from != "warren/ctl/warren":
 		return "the server does not import the command line tool: main alone knows both"
 	case from != to && under(from, "warren/dataplane/broker") && to == "warren/dataplane/broker":
@@ -115,6 +117,7 @@ func TestForbiddenEdgesAreSeen(t *testing.T) {
 		{"warren/ctl/command", "warren/bench"},
 		{"warren/dataplane/mqtt", "warren/dataplane/amqp"},
 		{"warren/dataplane/link", "warren/dataplane/broker"},
+		{"warren/dataplane/message/property", "warren/dataplane/door"},
 		{"warren/ctl/node", "warren/ctl/command"},
 		{"warren/dataplane/broker/declare", "warren/dataplane/broker"},
 	} {

@@ -2,7 +2,6 @@ package adopt
 
 import (
 	"fmt"
-
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -10,6 +9,7 @@ import (
 	"warren/dataplane/door"
 	"warren/dataplane/exchange"
 	"warren/dataplane/info"
+	"warren/dataplane/message/field"
 )
 
 // Bindings travel as JSON, which has fewer types than AMQP. A binding that matches headers can arrive with another value, and
@@ -67,7 +67,7 @@ func (t topology) matchingHeaders() map[string]bool {
 func (t topology) exact(b binding) bool {
 	values := b.table
 	if values == nil {
-		values = door.TableOf(b.Arguments)
+		values = field.TableOf(b.Arguments)
 	}
 	withX := strings.HasSuffix(textOf(b.Arguments, "x-match"), "-with-x")
 	for name, v := range values {

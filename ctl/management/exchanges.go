@@ -10,6 +10,7 @@ import (
 	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/door"
 	"warren/dataplane/info"
+	"warren/dataplane/message/field"
 )
 
 // exchange is an exchange.
@@ -114,7 +115,7 @@ func (r *request) putExchange() (any, error) {
 	}
 	return changed(existed), r.change("declare_exchange", func(ch *outbound.Channel) error {
 		return ch.ExchangeDeclare(door.ExchangeDeclare{
-			Name: exchangeOf(r.path["name"]), Type: kind, Durable: durable, AutoDelete: autoDelete, Internal: internal, Arguments: door.TableOf(args),
+			Name: exchangeOf(r.path["name"]), Type: kind, Durable: durable, AutoDelete: autoDelete, Internal: internal, Arguments: field.TableOf(args),
 		})
 	})
 }
@@ -275,9 +276,9 @@ func (r *request) bind() (any, error) {
 	destination, source := r.path["destination"], exchangeOf(r.path["source"])
 	err = r.change("bind", func(ch *outbound.Channel) error {
 		if r.path["kind"] == "e" {
-			return ch.ExchangeBind(door.Binding{Destination: exchangeOf(destination), RoutingKey: key, Source: source, Arguments: door.TableOf(args)})
+			return ch.ExchangeBind(door.Binding{Destination: exchangeOf(destination), RoutingKey: key, Source: source, Arguments: field.TableOf(args)})
 		}
-		return ch.QueueBind(door.Binding{Destination: destination, RoutingKey: key, Source: source, Arguments: door.TableOf(args)}, false)
+		return ch.QueueBind(door.Binding{Destination: destination, RoutingKey: key, Source: source, Arguments: field.TableOf(args)}, false)
 	})
 	if err != nil {
 		return nil, err
@@ -320,7 +321,7 @@ func (r *request) unbind() (any, error) {
 		return nil, err
 	}
 	return done, r.change("unbind", func(ch *outbound.Channel) error {
-		bound := door.Binding{Destination: b.Destination, RoutingKey: b.RoutingKey, Source: b.Source, Arguments: door.TableOf(b.Arguments)}
+		bound := door.Binding{Destination: b.Destination, RoutingKey: b.RoutingKey, Source: b.Source, Arguments: field.TableOf(b.Arguments)}
 		if b.DestinationKind == "exchange" {
 			return ch.ExchangeUnbind(bound)
 		}

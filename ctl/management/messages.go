@@ -10,6 +10,7 @@ import (
 	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/door"
 	"warren/dataplane/info"
+	"warren/dataplane/message/field"
 	"warren/dataplane/message/property"
 )
 
@@ -191,7 +192,7 @@ func encodeProperties(given body) (_ []byte, err error) {
 		case "headers":
 			var headers info.Arguments
 			if err = given.read(name, &headers); len(headers) > 0 {
-				named[name] = door.TableOf(headers)
+				named[name] = field.TableOf(headers)
 			}
 		case "delivery_mode", "priority", "timestamp":
 			named[name], err = given.number(name)

@@ -11,6 +11,7 @@ import (
 	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/door"
 	"warren/dataplane/info"
+	"warren/dataplane/message/field"
 )
 
 // queue is a queue. What RabbitMQ tells of its own storage and runtime is 0, where clients read it.
@@ -283,7 +284,7 @@ func (r *request) putQueue() (any, error) {
 		}
 	}
 	return changed(existed), r.change("declare_queue", func(ch *outbound.Channel) error {
-		_, err := ch.QueueDeclare(door.QueueDeclare{Name: r.path["name"], Durable: durable, AutoDelete: autoDelete, Arguments: door.TableOf(args)})
+		_, err := ch.QueueDeclare(door.QueueDeclare{Name: r.path["name"], Durable: durable, AutoDelete: autoDelete, Arguments: field.TableOf(args)})
 		return err
 	})
 }

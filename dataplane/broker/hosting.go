@@ -154,7 +154,7 @@ func (inc *incarnation) peek(ctx context.Context, q *state.Queue, count int) (ou
 		m := message.Message{
 			Exchange: p.Exchange, RoutingKey: p.RoutingKey, Properties: p.Properties, Body: p.Body, Persistent: scan.DeliveryMode == 2, Priority: scan.Priority,
 		}
-		if ttl, err := door.ParseExpiration(scan.Expiration); err == nil && scan.Present&property.Expiration != 0 {
+		if ttl, err := property.ParseExpiration(scan.Expiration); err == nil && scan.Present&property.Expiration != 0 {
 			m.Expiry = inc.node.detector.Time() + ttl
 		}
 		out = append(out, m)

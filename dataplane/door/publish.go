@@ -2,10 +2,9 @@ package door
 
 import (
 	"errors"
-	"fmt"
-	"strconv"
 
 	"warren/dataplane/message"
+	"warren/dataplane/message/property"
 )
 
 // Claims are the properties of a message that the broker checks. A nil slice is a property that the message lacks.
@@ -110,34 +109,17 @@ func (a *Accepted) Size() int { return len(a.publish.Message.Body) + len(a.publi
 // Check returns the error that Publish would return now. It is asked when a message joins a transaction.
 func (ch *Channel) Check(a *Accepted) error { return ch.backend.Check(a.publish) }
 
-// MaxExpiration is maxExpiration, for protocols that can express longer times.
-const MaxExpiration = maxExpiration
+// MaxExpiration is the limit of an expiration in milliseconds, for protocols that can express longer times.
+const MaxExpiration = property.MaxExpiration
 
-// maxExpiration is RabbitMQ's limit of an expiration in milliseconds (?MAX_EXPIRY_TIMER: ten years and a little).
-const maxExpiration = 315360000000
+// ParseExpiration reads the expiration of a publish. The error is RabbitMQ's text.
+func ParseExpiration(b []byte) (ms int64, err error) { return property.ParseExpiration(b) }
 
-// ParseExpiration reads the property expiration: a decimal number of milliseconds. The error is RabbitMQ's text.
-func ParseExpiration(b []byte) (ms int64, err error) {
-	digits := 0
-	if len(b) > 0 && (b[0] == '-' || b[0] == '+') {
-		digits = 1
+// ExtraKeys is property.ExtraKeys with the refusal that a publisher gets.
+func ExtraKeys(properties []byte) (cc, bcc []string, err error) {
+	cc, bcc, err = property.ExtraKeys(properties)
+	if errors.Is(err, property.ErrHeaderType) {
+		err = Errorf(PreconditionFailed, "%v", err)
 	}
-	end := digits
-	for end < len(b) && b[end] >= '0' && b[end] <= '9' {
-		end++
-	}
-	if end == digits {
-		return 0, errors.New("no_integer")
-	}
-	if end < len(b) {
-		return 0, fmt.Errorf("{leftover_string,%q}", b[end:])
-	}
-	n, err := strconv.ParseInt(string(b), 10, 64)
-	switch {
-	case b[0] == '-' && (err != nil || n != 0):
-		return 0, fmt.Errorf("{value_negative,%s}", b)
-	case err != nil || n > maxExpiration:
-		return 0, fmt.Errorf("{value_too_large,%s}", b)
-	}
-	return n, nil
+	return cc, bcc, err
 }

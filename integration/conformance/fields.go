@@ -152,7 +152,7 @@ func formatProperties(encoded []byte) (string, error) {
 		return "", err
 	}
 	if text, ok := properties["expiration"].(string); ok {
-		ms, _ := door.ParseExpiration([]byte(text)) // RabbitMQ writes the number anew; Warren leaves properties as they are
+		ms, _ := property.ParseExpiration([]byte(text)) // RabbitMQ writes the number anew; Warren leaves properties as they are
 		properties["expiration"] = fmt.Sprint(ms)
 	}
 	headers, _ := properties["headers"].(door.Table)

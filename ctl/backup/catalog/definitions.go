@@ -11,6 +11,7 @@ import (
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/door"
 	"warren/dataplane/info"
+	"warren/dataplane/message/field"
 	"warren/metadata/state"
 )
 
@@ -93,7 +94,7 @@ func (c *converter) declare(d admin.Definition) error {
 	if err := json.Unmarshal([]byte(d.JSON), &q); err != nil {
 		return err
 	}
-	declaration := door.QueueDeclare{Name: q.Name, Durable: q.Durable, AutoDelete: q.AutoDelete, Arguments: door.TableOf(q.Arguments)}
+	declaration := door.QueueDeclare{Name: q.Name, Durable: q.Durable, AutoDelete: q.AutoDelete, Arguments: field.TableOf(q.Arguments)}
 	named := slices.ContainsFunc(q.Arguments, func(a info.Argument) bool { return a.Name == state.ArgQueueType })
 	if t, _ := state.ParseQueueType(q.Type); t != state.Classic && !named {
 		declaration = declare.WithType(declaration, t)
@@ -108,7 +109,7 @@ func (c *converter) declare(d admin.Definition) error {
 func (c *converter) declareExchange(x info.Exchange) error {
 	cmd, err := declare.Exchange(x.VHost, door.ExchangeDeclare{
 		Name: x.Name, Type: x.Type, Durable: x.Durable, AutoDelete: x.AutoDelete, Internal: x.Internal,
-		Arguments: door.TableOf(x.Arguments),
+		Arguments: field.TableOf(x.Arguments),
 	}, false)
 	if err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/door"
 	"warren/dataplane/info"
+	"warren/dataplane/message/field"
 	"warren/metadata/placement"
 	"warren/metadata/state"
 )
@@ -43,7 +44,7 @@ func (c *checker) exchange(d admin.Definition) error {
 	}
 	_, exists := c.s.Exchange(x.VHost, x.Name)
 	cmd, err := declare.Exchange(x.VHost, door.ExchangeDeclare{
-		Name: x.Name, Type: x.Type, Durable: x.Durable, AutoDelete: x.AutoDelete, Internal: x.Internal, Arguments: door.TableOf(x.Arguments),
+		Name: x.Name, Type: x.Type, Durable: x.Durable, AutoDelete: x.AutoDelete, Internal: x.Internal, Arguments: field.TableOf(x.Arguments),
 	}, false)
 	if exists {
 		if err == nil {
@@ -93,7 +94,7 @@ func (c *checker) queue(d admin.Definition) error {
 		c.leaveOut(o, errors.New("its name is reserved for MQTT"), "nothing: the broker declares it when a client needs it")
 		return nil
 	}
-	declaration := door.QueueDeclare{Name: q.Name, Durable: q.Durable, AutoDelete: q.AutoDelete, Arguments: door.TableOf(q.Arguments)}
+	declaration := door.QueueDeclare{Name: q.Name, Durable: q.Durable, AutoDelete: q.AutoDelete, Arguments: field.TableOf(q.Arguments)}
 	_, named := declaration.Arguments[state.ArgQueueType]
 	t, known := state.ParseQueueType(q.Type)
 	switch {
@@ -173,7 +174,7 @@ func (c *checker) binding(d admin.Definition) error {
 			return nil
 		}
 	}
-	declared := door.Binding{Source: b.Source, Destination: b.Destination, RoutingKey: b.RoutingKey, Arguments: door.TableOf(b.Arguments)}
+	declared := door.Binding{Source: b.Source, Destination: b.Destination, RoutingKey: b.RoutingKey, Arguments: field.TableOf(b.Arguments)}
 	if x, ok := c.s.Exchange(b.VHost, b.Source); ok {
 		if err := declare.CheckBinding(x.Type, declared); err != nil {
 			return err

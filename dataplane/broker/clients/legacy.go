@@ -4,7 +4,6 @@ import (
 	"net"
 	"strconv"
 
-	"warren/dataplane/door"
 	"warren/dataplane/info"
 	"warren/dataplane/message/field"
 )
@@ -128,7 +127,7 @@ func splitAddress(text string) (host string, port uint16) {
 
 // encodedTable leaves out what cannot be encoded, which a table from a client always can.
 func encodedTable(args info.Arguments) []byte {
-	b, err := field.AppendTable(nil, door.TableOf(args))
+	b, err := field.AppendTable(nil, field.TableOf(args))
 	if err != nil {
 		return nil
 	}

@@ -9,7 +9,6 @@ import (
 	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
 	bt "warren/dataplane/broker/bridge/bridgetest"
-	"warren/dataplane/door"
 	"warren/dataplane/message/field"
 	"warren/dataplane/message/property"
 	"warren/metadata/state"
@@ -57,7 +56,7 @@ func TestUpstreamKeepsMessagesWhileTheLinkIsDown(t *testing.T) {
 	withSites(t, func(t *testing.T, here, up *site) {
 		here.Bind("q", "x", "#")
 		here.federate("x", `,"expires":900000,"message-ttl":600000`)
-		args := door.TableOf(field.DescribeTable(up.Meta.Queue(up.ID(bufferName)).Arguments))
+		args := field.TableOf(field.DescribeTable(up.Meta.Queue(up.ID(bufferName)).Arguments))
 		bt.Says(t, args, "x-expires:900000 x-internal-purpose:federation x-message-ttl:600000")
 		for _, end := range []*site{up, here} {
 			end.Disconnect()
@@ -98,7 +97,7 @@ func TestChangedSettings(t *testing.T) {
 		up.Publish("x", "k", "d")
 		here.Holds("q", "abcd")
 		up.lacks(bufferName + " (interim)")
-		args := door.TableOf(field.DescribeTable(up.Meta.Queue(up.ID(bufferName)).Arguments))
+		args := field.TableOf(field.DescribeTable(up.Meta.Queue(up.ID(bufferName)).Arguments))
 		bt.Says(t, args, "map[x-expires:7200000 x-internal-purpose:federation x-queue-type:quorum]")
 	})
 }

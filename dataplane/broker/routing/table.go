@@ -214,7 +214,7 @@ func (t *Table) Route(vhost string, m *message.Message, s *exchange.Scratch, eac
 	if v == nil {
 		return &exchange.UnknownExchangeError{Name: m.Exchange}
 	}
-	cc, bcc, err := property.ExtraKeys(m.Properties)
+	cc, bcc, err := door.ExtraKeys(m.Properties)
 	if err != nil {
 		if _, exists := v.exchanges[m.Exchange]; !exists && m.Exchange != "" {
 			return &exchange.UnknownExchangeError{Name: m.Exchange} // RabbitMQ looks for the exchange first

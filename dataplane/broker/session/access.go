@@ -8,7 +8,6 @@ import (
 	"warren/dataplane/door"
 	"warren/dataplane/exchange"
 	"warren/dataplane/message"
-	"warren/dataplane/message/property"
 	"warren/metadata/state"
 )
 
@@ -79,7 +78,7 @@ func (a *access) topics(m *message.Message) error {
 	if err := a.routingKey(rights.Write, m.Exchange, m.RoutingKey); err != nil {
 		return err
 	}
-	cc, bcc, err := property.ExtraKeys(m.Properties)
+	cc, bcc, err := door.ExtraKeys(m.Properties)
 	if err != nil {
 		return err
 	}

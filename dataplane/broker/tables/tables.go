@@ -97,7 +97,7 @@ func Unwrap(stored *message.Message, now int64) (m message.Message, retained boo
 	if len(p.Headers) == 0 {
 		p.Present &^= property.Headers
 	}
-	if ttl, err := door.ParseExpiration([]byte(p.Expiration)); err == nil && m.Expiry == 0 {
+	if ttl, err := property.ParseExpiration([]byte(p.Expiration)); err == nil && m.Expiry == 0 {
 		m.Expiry = now + ttl
 	}
 	m.Persistent = p.DeliveryMode == 2

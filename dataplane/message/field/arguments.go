@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 
-	"warren/dataplane/door"
 	"warren/metadata/bounds"
 )
 
@@ -43,7 +42,7 @@ func (d *Decoder) checkArgument(v any) any {
 var ErrUnsendable = errors.New("it cannot be sent")
 
 // CheckShort refuses what the encoder would cut or leave out.
-func CheckShort(args door.Table, names ...string) error {
+func CheckShort(args Table, names ...string) error {
 	for _, name := range names {
 		if len(name) > math.MaxUint8 {
 			return fmt.Errorf("%w: a name, routing key or property has more than 255 bytes", ErrUnsendable)

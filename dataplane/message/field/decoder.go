@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"math"
 	"unicode/utf8"
-
-	"warren/dataplane/door"
 )
 
 var (
@@ -99,7 +97,7 @@ func (d *Decoder) Shortstr() string {
 
 func (d *Decoder) Longstr() string { return string(d.Take(uint64(d.Long()))) }
 
-func (d *Decoder) Table() door.Table {
+func (d *Decoder) Table() Table {
 	content := d.Take(uint64(d.Long()))
 	if d.Err != nil {
 		return nil
@@ -109,7 +107,7 @@ func (d *Decoder) Table() door.Table {
 		return nil
 	}
 	in := Decoder{Rest: content, depth: d.depth, Arguments: d.Arguments, values: d.values}
-	t := make(door.Table)
+	t := make(Table)
 	for len(in.Rest) > 0 && in.Err == nil {
 		name := string(in.Take(uint64(in.Octet())))
 		t[name] = in.checkArgument(in.Value())
@@ -165,13 +163,13 @@ func (d *Decoder) Value() any {
 	case 'd':
 		return math.Float64frombits(d.Longlong())
 	case 'D':
-		return door.Decimal{Scale: d.Octet(), Value: d.Long()}
+		return Decimal{Scale: d.Octet(), Value: d.Long()}
 	case 'S':
 		return d.Longstr()
 	case 'x':
 		return append([]byte{}, d.Take(uint64(d.Long()))...)
 	case 'T':
-		return door.Timestamp(d.Longlong())
+		return Timestamp(d.Longlong())
 	case 'A':
 		return d.array()
 	case 'F':

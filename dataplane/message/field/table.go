@@ -6,12 +6,11 @@ import (
 	"math"
 	"slices"
 
-	"warren/dataplane/door"
 	"warren/dataplane/info"
 )
 
 // DecodeTable reads a table with its length in front, as AppendTable writes it. All of b must be used.
-func DecodeTable(b []byte) (door.Table, error) {
+func DecodeTable(b []byte) (Table, error) {
 	d := Decoder{Rest: b}
 	t := d.Table()
 	if d.Err == nil && len(d.Rest) > 0 {
@@ -37,7 +36,7 @@ func DescribeTable(b []byte) info.Arguments {
 
 // AppendTable encodes t, its length in front, keys in order. It fails on a value of a type that Table does not list, and
 // on a name of more than 255 octets.
-func AppendTable(b []byte, t door.Table) ([]byte, error) {
+func AppendTable(b []byte, t Table) ([]byte, error) {
 	start := len(b)
 	b = append(b, 0, 0, 0, 0)
 	for _, name := range slices.Sorted(maps.Keys(t)) {
@@ -60,7 +59,7 @@ func putLength(b []byte, start int) {
 }
 
 // AppendOwnTable is for tables made by this package and for generated code; a value that cannot be encoded leaves it empty.
-func AppendOwnTable(b []byte, t door.Table) []byte {
+func AppendOwnTable(b []byte, t Table) []byte {
 	out, err := AppendTable(b, t)
 	if err != nil {
 		return AppendLong(b, 0)
@@ -83,11 +82,11 @@ func AppendValue(b []byte, v any) ([]byte, error) {
 		return AppendLong(append(b, 'f'), math.Float32bits(v)), nil
 	case float64:
 		return AppendLonglong(append(b, 'd'), math.Float64bits(v)), nil
-	case door.Decimal:
+	case Decimal:
 		return AppendLong(append(b, 'D', v.Scale), v.Value), nil
-	case door.Timestamp:
+	case Timestamp:
 		return AppendLonglong(append(b, 'T'), uint64(v)), nil
-	case door.Table:
+	case Table:
 		return AppendTable(append(b, 'F'), v)
 	case []any:
 		b = append(b, 'A')
@@ -181,11 +180,11 @@ func TypeName(v any) string {
 		return "binary"
 	case []any:
 		return "array"
-	case door.Table:
+	case Table:
 		return "table"
-	case door.Timestamp:
+	case Timestamp:
 		return "timestamp"
-	case door.Decimal:
+	case Decimal:
 		return "decimal"
 	}
 	return fmt.Sprintf("%T", v)

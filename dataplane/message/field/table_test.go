@@ -6,17 +6,16 @@ import (
 	"strings"
 	"testing"
 
-	"warren/dataplane/door"
 	"warren/dataplane/message/field"
 	"warren/dataplane/message/property/propertytest"
 )
 
 func TestDescribedTable(t *testing.T) {
-	table := door.Table{
+	table := field.Table{
 		"void": nil, "text": "é", "binary": []byte{1, 2}, "bool": true, "byte": int8(-1), "short": int16(-2), "int": int32(-3), "long": int64(-4),
-		"time": door.Timestamp(5), "float": float32(0.5), "double": 0.25, "list": []any{int32(1), "x", door.Table{}}, "table": door.Table{"k": "v"},
+		"time": field.Timestamp(5), "float": float32(0.5), "double": 0.25, "list": []any{int32(1), "x", field.Table{}}, "table": field.Table{"k": "v"},
 	}
-	if got := door.TableOf(table.Describe()); !reflect.DeepEqual(got, table) {
+	if got := field.TableOf(table.Describe()); !reflect.DeepEqual(got, table) {
 		t.Errorf("got %#v", got)
 	}
 	b, err := field.AppendTable(nil, table)
@@ -49,20 +48,20 @@ func TestTableRoundTrip(t *testing.T) {
 			t.Errorf("%d of %d octets were decoded without an error", n, len(b))
 		}
 	}
-	if _, err := field.AppendTable(nil, door.Table{"x": struct{}{}}); err == nil {
+	if _, err := field.AppendTable(nil, field.Table{"x": struct{}{}}); err == nil {
 		t.Error("a struct was encoded")
 	}
-	if _, err := field.AppendTable(nil, door.Table{strings.Repeat("x", 256): 1}); err == nil {
+	if _, err := field.AppendTable(nil, field.Table{strings.Repeat("x", 256): 1}); err == nil {
 		t.Error("a name of 256 octets was encoded")
 	}
 }
 
 func TestFieldTypeLIsASignedInteger(t *testing.T) {
-	b, err := field.AppendTable(nil, door.Table{"month": uint64(2592000000), "nested": []any{uint64(1<<64 - 1)}})
+	b, err := field.AppendTable(nil, field.Table{"month": uint64(2592000000), "nested": []any{uint64(1<<64 - 1)}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := door.Table{"month": int64(2592000000), "nested": []any{int64(-1)}}
+	want := field.Table{"month": int64(2592000000), "nested": []any{int64(-1)}}
 	if got, err := field.DecodeTable(b); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %#v, %v; want %#v", got, err, want)
 	}

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 
-	"warren/dataplane/door"
 	"warren/dataplane/message"
 	"warren/dataplane/message/field"
 )
@@ -15,7 +14,7 @@ import (
 type Death struct {
 	Queue  string
 	Reason string // rejected, expired, maxlen
-	Time   door.Timestamp
+	Time   field.Timestamp
 	// Exchange is where the message goes now. HasKey: under Key alone, else under all the keys that it had.
 	Exchange string
 	HasKey   bool
@@ -33,7 +32,7 @@ func DeadLetter(m *message.Message, d Death) (message.Message, error) {
 		}
 	}
 	if p.Headers == nil || p.Present&Headers == 0 {
-		p.Headers = door.Table{}
+		p.Headers = field.Table{}
 	}
 	out := *m
 	out.RoutingKey = restoreKeys(m, p.Headers, d.Queue)
@@ -45,12 +44,12 @@ func DeadLetter(m *message.Message, d Death) (message.Message, error) {
 			}
 		}
 	}
-	entry := door.Table{
+	entry := field.Table{
 		"reason": d.Reason, "queue": d.Queue, "time": d.Time, "exchange": m.Exchange, "routing-keys": keys, "count": int64(1),
 	}
 	if p.Present&Expiration != 0 {
 		entry["original-expiration"] = p.Expiration
-		if ms, err := door.ParseExpiration([]byte(p.Expiration)); err == nil {
+		if ms, err := ParseExpiration([]byte(p.Expiration)); err == nil {
 			entry["original-expiration"] = strconv.FormatInt(ms, 10)
 		}
 	}
@@ -72,7 +71,7 @@ func DeadLetter(m *message.Message, d Death) (message.Message, error) {
 }
 
 // countDeath puts the death in front, or raises the count of the same queue's and reason's, which then stands in front.
-func countDeath(headers, entry door.Table) {
+func countDeath(headers, entry field.Table) {
 	old, diedBefore := headers["x-death"].([]any)
 	for _, field := range []string{"reason", "queue", "exchange"} {
 		headers["x-last-death-"+field] = entry[field]
@@ -81,10 +80,10 @@ func countDeath(headers, entry door.Table) {
 		}
 	}
 	if i := slices.IndexFunc(old, func(e any) bool { return sameDeath(e, entry) }); i >= 0 {
-		maps.Copy(entry, old[i].(door.Table))
+		maps.Copy(entry, old[i].(field.Table))
 		count, _ := field.Integer(entry["count"])
 		entry["count"] = count + 1
-		if _, had := old[i].(door.Table)["original-expiration"]; !had {
+		if _, had := old[i].(field.Table)["original-expiration"]; !had {
 			delete(entry, "original-expiration")
 		}
 		old = slices.Delete(old, i, i+1)
@@ -94,7 +93,7 @@ func countDeath(headers, entry door.Table) {
 
 // wellFormedDeath says whether an element of x-death has all that a broker writes. RabbitMQ drops the others.
 func wellFormedDeath(e any) bool {
-	t, _ := e.(door.Table)
+	t, _ := e.(field.Table)
 	for _, field := range []string{"exchange", "queue", "routing-keys", "reason", "count", "time"} {
 		if _, ok := t[field]; !ok {
 			return false
@@ -104,8 +103,8 @@ func wellFormedDeath(e any) bool {
 }
 
 // sameDeath compares only texts: a client may have put anything there.
-func sameDeath(e any, t door.Table) bool {
-	d, ok := e.(door.Table)
+func sameDeath(e any, t field.Table) bool {
+	d, ok := e.(field.Table)
 	if !ok {
 		return false
 	}
@@ -120,10 +119,10 @@ func sameDeath(e any, t door.Table) bool {
 
 // Cycles tells whether a message that died would come to a queue again without any client having had a hand in it: it was
 // there before, and was rejected nowhere since. RabbitMQ drops it then.
-func Cycles(headers door.Table, queue string) bool {
+func Cycles(headers field.Table, queue string) bool {
 	deaths, _ := headers["x-death"].([]any)
 	for _, e := range deaths {
-		t, ok := e.(door.Table)
+		t, ok := e.(field.Table)
 		if !ok || t["reason"] == "rejected" {
 			return false
 		}
@@ -135,10 +134,10 @@ func Cycles(headers door.Table, queue string) bool {
 }
 
 // CameBy tells whether a message had come through an exchange when it died in a queue.
-func CameBy(headers door.Table, queue, exchange string) bool {
+func CameBy(headers field.Table, queue, exchange string) bool {
 	deaths, _ := headers["x-death"].([]any)
 	return slices.ContainsFunc(deaths, func(e any) bool {
-		t, _ := e.(door.Table)
+		t, _ := e.(field.Table)
 		return t["queue"] == queue && t["exchange"] == exchange
 	})
 }

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"testing"
 
-	"warren/dataplane/door"
 	"warren/dataplane/message"
+	"warren/dataplane/message/field"
 )
 
-func withHeaders(t *testing.T, h door.Table) []byte {
+func withHeaders(t *testing.T, h field.Table) []byte {
 	t.Helper()
 	b, err := Append(nil, List{Present: Headers | Expiration, Headers: h, Expiration: "7"})
 	if err != nil {
@@ -20,7 +20,7 @@ func withHeaders(t *testing.T, h door.Table) []byte {
 
 // TestDeadLetter: recorded from RabbitMQ 3.13.7, the order of a table's fields aside.
 func TestDeadLetter(t *testing.T) {
-	m := message.Message{RoutingKey: "k", Expiry: 9, Properties: withHeaders(t, door.Table{"CC": []any{"c"}, "BCC": []any{"b"}})}
+	m := message.Message{RoutingKey: "k", Expiry: 9, Properties: withHeaders(t, field.Table{"CC": []any{"c"}, "BCC": []any{"b"}})}
 	for i, c := range []struct {
 		death         Death
 		key, x, first string
@@ -56,23 +56,23 @@ func TestDeadLetter(t *testing.T) {
 	}
 	h, _ := HeadersOf(out.Properties)
 	for i, queue := range []string{"s", "q", "r"} {
-		if e := h["x-death"].([]any)[i].(door.Table); e["queue"] != queue {
+		if e := h["x-death"].([]any)[i].(field.Table); e["queue"] != queue {
 			t.Errorf("place %d of x-death is %v, want queue %s", i, e, queue)
 		}
 	}
 	if h["x-last-death-queue"] != "s" || h["x-last-death-reason"] != "rejected" || h["x-last-death-exchange"] != "dlx" {
 		t.Errorf("the last death is not that in s: %v", h)
 	}
-	complete := door.Table{"queue": "x", "reason": "rejected", "count": int32(7), "exchange": "", "routing-keys": []any{}, "time": door.Timestamp(1)}
-	forged := withHeaders(t, door.Table{"x-death": []any{int32(1), door.Table{"queue": "y", "reason": "rejected"}, complete}})
+	complete := field.Table{"queue": "x", "reason": "rejected", "count": int32(7), "exchange": "", "routing-keys": []any{}, "time": field.Timestamp(1)}
+	forged := withHeaders(t, field.Table{"x-death": []any{int32(1), field.Table{"queue": "y", "reason": "rejected"}, complete}})
 	if out, err = DeadLetter(&message.Message{Properties: forged}, Death{Queue: "x", Reason: "rejected"}); err != nil {
 		t.Fatal(err)
 	}
 	h, _ = HeadersOf(out.Properties)
-	if deaths := h["x-death"].([]any); len(deaths) != 1 || deaths[0].(door.Table)["count"] != int64(8) || h["x-first-death-queue"] != nil {
+	if deaths := h["x-death"].([]any); len(deaths) != 1 || deaths[0].(field.Table)["count"] != int64(8) || h["x-first-death-queue"] != nil {
 		t.Errorf("a client's x-death becomes %v", h)
 	}
-	for _, props := range [][]byte{nil, withHeaders(t, door.Table{"x-death": "foo"})} {
+	for _, props := range [][]byte{nil, withHeaders(t, field.Table{"x-death": "foo"})} {
 		out, err := DeadLetter(&message.Message{Properties: props}, Death{Queue: "q", Reason: "rejected"})
 		if err != nil {
 			t.Fatal(err)
@@ -84,7 +84,7 @@ func TestDeadLetter(t *testing.T) {
 }
 
 func TestCycles(t *testing.T) {
-	death := func(queue, reason string) any { return door.Table{"queue": queue, "reason": reason} }
+	death := func(queue, reason string) any { return field.Table{"queue": queue, "reason": reason} }
 	for i, c := range []struct {
 		deaths []any
 		want   bool
@@ -96,14 +96,14 @@ func TestCycles(t *testing.T) {
 		{[]any{death("q", "rejected")}, false},
 		{[]any{"foo", death("q", "expired")}, false},
 	} {
-		if got := Cycles(door.Table{"x-death": c.deaths}, "q"); got != c.want {
+		if got := Cycles(field.Table{"x-death": c.deaths}, "q"); got != c.want {
 			t.Errorf("%d: %t", i, got)
 		}
 	}
 }
 
 func TestExtraKeys(t *testing.T) {
-	props := withHeaders(t, door.Table{"CC": []any{"c", int32(1)}, "BCC": []any{"b"}, "a": "b"})
+	props := withHeaders(t, field.Table{"CC": []any{"c", int32(1)}, "BCC": []any{"b"}, "a": "b"})
 	cc, bcc, err := ExtraKeys(props)
 	if fmt.Sprint(cc, bcc, err) != "[c] [b] <nil>" {
 		t.Error(cc, bcc, err)
@@ -111,9 +111,8 @@ func TestExtraKeys(t *testing.T) {
 	if h, err := HeadersOf(Visible(props)); err != nil || fmt.Sprint(h) != "map[CC:[c 1] a:b]" {
 		t.Errorf("a client sees %v, %v", h, err)
 	}
-	var e *door.Error
-	_, _, err = ExtraKeys(withHeaders(t, door.Table{"BCC": int32(5)}))
-	if !errors.As(err, &e) || e.Text != `invalid message: {unacceptable_type_in_header,"BCC",signedint}` {
+	_, _, err = ExtraKeys(withHeaders(t, field.Table{"BCC": int32(5)}))
+	if !errors.Is(err, ErrHeaderType) || err.Error() != `invalid message: {unacceptable_type_in_header,"BCC",signedint}` {
 		t.Errorf("%v", err)
 	}
 }
@@ -123,7 +122,7 @@ func TestExpirationTexts(t *testing.T) {
 		"5": "5 <nil>", "abc": "0 no_integer", "": "0 no_integer", "-1": "0 {value_negative,-1}", "5.5": `0 {leftover_string,".5"}`,
 		"315360000001": "0 {value_too_large,315360000001}", "315360000000": "315360000000 <nil>",
 	} {
-		n, err := door.ParseExpiration([]byte(in))
+		n, err := ParseExpiration([]byte(in))
 		if got := fmt.Sprint(n, " ", err); got != want {
 			t.Errorf("%q: %s, want %s", in, got, want)
 		}

@@ -5,8 +5,8 @@ import (
 	"math"
 	"strconv"
 
-	"warren/dataplane/door"
 	"warren/dataplane/message"
+	"warren/dataplane/message/field"
 )
 
 // Due is a message that an x-delayed-message exchange held back for delay milliseconds, as it goes on: x-delay is negative from now on, as
@@ -17,7 +17,7 @@ func Due(m *message.Message, delay int64) (message.Message, error) {
 		return message.Message{}, fmt.Errorf("release a delayed message: %w", err)
 	}
 	if p.Headers == nil {
-		p.Headers = door.Table{}
+		p.Headers = field.Table{}
 	}
 	if delay <= math.MaxInt32 {
 		p.Headers["x-delay"] = int32(-delay)

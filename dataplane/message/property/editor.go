@@ -6,7 +6,6 @@ import (
 	"math/bits"
 	"slices"
 
-	"warren/dataplane/door"
 	"warren/dataplane/message/field"
 )
 
@@ -171,8 +170,8 @@ var propertyNames = []string{
 }
 
 // Named returns the properties that are present, by RabbitMQ's names for them.
-func (p List) Named() door.Table {
-	t := door.Table{}
+func (p List) Named() field.Table {
+	t := field.Table{}
 	for i, name := range propertyNames {
 		switch flag := ContentType >> i; flag & p.Present {
 		case 0:
@@ -192,7 +191,7 @@ func (p List) Named() door.Table {
 }
 
 // FromNamed is the opposite of List.Named. Numbers may have any integer type; other names are passed over.
-func FromNamed(t door.Table) (p List, err error) {
+func FromNamed(t field.Table) (p List, err error) {
 	for i, name := range propertyNames {
 		v, given := t[name]
 		if !given {
@@ -202,14 +201,14 @@ func FromNamed(t door.Table) (p List, err error) {
 		n, ok := field.Integer(v)
 		switch flag {
 		case Headers:
-			p.Headers, ok = v.(door.Table)
+			p.Headers, ok = v.(field.Table)
 		case DeliveryMode:
 			p.DeliveryMode, ok = uint8(n), ok && n>>8 == 0
 		case Priority:
 			p.Priority, ok = uint8(n), ok && n>>8 == 0
 		case Timestamp:
-			if p.Timestamp = door.Timestamp(n); !ok {
-				p.Timestamp, ok = v.(door.Timestamp)
+			if p.Timestamp = field.Timestamp(n); !ok {
+				p.Timestamp, ok = v.(field.Timestamp)
 			}
 		default:
 			*p.stringField(flag), ok = v.(string)

@@ -2,8 +2,9 @@ package property
 
 import (
 	"bytes"
+	"errors"
+	"fmt"
 
-	"warren/dataplane/door"
 	"warren/dataplane/message/field"
 )
 
@@ -12,8 +13,11 @@ import (
 
 var ccMark, bccMark = []byte("\x02CC"), []byte("\x03BCC")
 
+// ErrHeaderType says, in RabbitMQ's words, that CC or BCC is no array.
+var ErrHeaderType = errors.New("unacceptable_type_in_header")
+
 // ExtraKeys are the routing keys that the headers of message.Message.Properties add. What has no such headers costs a search. The
-// error is an *Error: a header of another type than an array; elements that are no strings are passed over, as in RabbitMQ.
+// error for a header that is no array wraps ErrHeaderType; elements that are no strings are passed over, as in RabbitMQ.
 func ExtraKeys(properties []byte) (cc, bcc []string, err error) {
 	if !bytes.Contains(properties, ccMark) && !bytes.Contains(properties, bccMark) {
 		return nil, nil, nil
@@ -28,14 +32,14 @@ func ExtraKeys(properties []byte) (cc, bcc []string, err error) {
 	return cc, bcc, err
 }
 
-func keysIn(headers door.Table, name string) (keys []string, err error) {
+func keysIn(headers field.Table, name string) (keys []string, err error) {
 	v, ok := headers[name]
 	if !ok {
 		return nil, nil
 	}
 	list, ok := v.([]any)
 	if !ok {
-		return nil, door.Errorf(door.PreconditionFailed, `invalid message: {unacceptable_type_in_header,"%s",%s}`, name, field.TypeName(v))
+		return nil, fmt.Errorf(`invalid message: {%w,"%s",%s}`, ErrHeaderType, name, field.TypeName(v))
 	}
 	for _, e := range list {
 		if key, ok := e.(string); ok {

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"strings"
 
-	"warren/dataplane/door"
+	"warren/dataplane/message/field"
 )
 
 // A message that was published with AMQP 1.0 has these headers (protocols.md, AMQP 1.0).
@@ -35,7 +35,7 @@ func Visible(properties []byte) []byte {
 	if properties = Carried(properties); !bytes.Contains(properties, []byte(FormatTag)) {
 		return properties
 	}
-	return editHeaders(properties, func(headers door.Table) {
+	return editHeaders(properties, func(headers field.Table) {
 		tag, _ := headers[FormatTag].(string)
 		delete(headers, FormatTag)
 		if tag != "" && tag[0] == SectionsHidden {
@@ -49,23 +49,23 @@ func Carried(properties []byte) []byte {
 	if properties = withoutBCC(properties); !bytes.Contains(properties, []byte(Releases)) {
 		return properties
 	}
-	return editHeaders(properties, func(headers door.Table) { delete(headers, Releases) })
+	return editHeaders(properties, func(headers field.Table) { delete(headers, Releases) })
 }
 
 // WithHeadersOf adds the headers of other properties.
 func WithHeadersOf(properties, other []byte) []byte {
 	more, _ := HeadersOf(other) // none, if they cannot be read
-	return editHeaders(properties, func(headers door.Table) { maps.Copy(headers, more) })
+	return editHeaders(properties, func(headers field.Table) { maps.Copy(headers, more) })
 }
 
 // editHeaders leaves properties that cannot be read as they are.
-func editHeaders(properties []byte, edit func(door.Table)) []byte {
+func editHeaders(properties []byte, edit func(field.Table)) []byte {
 	p, err := Decode(properties)
 	if err != nil && len(properties) > 0 {
 		return properties
 	}
 	if p.Headers == nil {
-		p.Headers = door.Table{}
+		p.Headers = field.Table{}
 	}
 	edit(p.Headers)
 	if p.Present |= Headers; len(p.Headers) == 0 {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 
-	"warren/dataplane/door"
 	"warren/dataplane/message/field"
 )
 
@@ -31,14 +30,14 @@ type List struct {
 	Present         uint16
 	ContentType     string
 	ContentEncoding string
-	Headers         door.Table
+	Headers         field.Table
 	DeliveryMode    uint8
 	Priority        uint8
 	CorrelationID   string
 	ReplyTo         string
 	Expiration      string
 	MessageID       string
-	Timestamp       door.Timestamp
+	Timestamp       field.Timestamp
 	Type            string
 	UserID          string
 	AppID           string
@@ -143,7 +142,7 @@ func Decode(b []byte) (List, error) {
 		case Priority:
 			p.Priority = d.Octet()
 		case Timestamp:
-			p.Timestamp = door.Timestamp(d.Longlong())
+			p.Timestamp = field.Timestamp(d.Longlong())
 		default:
 			*p.stringField(flag) = d.Shortstr()
 		}
@@ -185,7 +184,7 @@ func Append(b []byte, p List) ([]byte, error) {
 }
 
 // HeadersOf decodes only the headers of message.Message.Properties: nil if there are none.
-func HeadersOf(properties []byte) (door.Table, error) {
+func HeadersOf(properties []byte) (field.Table, error) {
 	s, err := Scan(properties)
 	if err != nil || s.Headers == nil {
 		return nil, err

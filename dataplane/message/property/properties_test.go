@@ -5,14 +5,13 @@ import (
 	"strings"
 	"testing"
 
-	"warren/dataplane/door"
 	"warren/dataplane/message/field"
 	"warren/dataplane/message/property"
 	"warren/dataplane/message/property/propertytest"
 )
 
 func TestDeepTablesAreRefused(t *testing.T) {
-	b, err := field.AppendTable(nil, door.Table{})
+	b, err := field.AppendTable(nil, field.Table{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,7 +65,7 @@ func TestPropertiesRoundTrip(t *testing.T) {
 
 func TestParseExpiration(t *testing.T) {
 	for s, ok := range map[string]bool{"0": true, "1000": true, "315360000000": true, "315360000001": false, "-1": false, "": false, "1s": false, "99999999999999999999": false} {
-		if _, err := door.ParseExpiration([]byte(s)); (err == nil) != ok {
+		if _, err := property.ParseExpiration([]byte(s)); (err == nil) != ok {
 			t.Errorf("%q: %v", s, err)
 		}
 	}

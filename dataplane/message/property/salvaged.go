@@ -3,15 +3,15 @@ package property
 import (
 	"fmt"
 
-	"warren/dataplane/door"
 	"warren/dataplane/message"
+	"warren/dataplane/message/field"
 )
 
 // Salvage says where a message that is published again comes from.
 type Salvage struct {
 	Node, VHost, Queue, Set, Reason string
 	Position                        uint64
-	Time                            door.Timestamp // when it was set aside
+	Time                            field.Timestamp // when it was set aside
 }
 
 // Salvaged is a message as it is published again to an exchange with a routing key: the header x-salvaged says where it comes from
@@ -26,9 +26,9 @@ func Salvaged(m *message.Message, s Salvage, exchange, key string) (message.Mess
 		}
 	}
 	if p.Headers == nil || p.Present&Headers == 0 {
-		p.Headers = door.Table{}
+		p.Headers = field.Table{}
 	}
-	from := door.Table{
+	from := field.Table{
 		"node": s.Node, "vhost": s.VHost, "queue": s.Queue, "set": s.Set, "reason": s.Reason, "position": int64(s.Position), "time": s.Time,
 		"exchange": m.Exchange, "routing-key": m.RoutingKey,
 	}

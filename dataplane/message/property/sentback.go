@@ -5,8 +5,8 @@ import (
 	"slices"
 	"unicode/utf8"
 
-	"warren/dataplane/door"
 	"warren/dataplane/message"
+	"warren/dataplane/message/field"
 )
 
 // SentBack is the header of a dead letter that an operator has moved to a queue in which it had died. Its value is that queue's name.
@@ -14,14 +14,14 @@ const SentBack = "x-sent-back-to"
 
 // restoreKeys returns the routing key with which a message dies in a queue, and edits its headers. One that was sent back has come by
 // the queue's name, which its dead letter exchange may not route. So it gets the keys of its last death there again.
-func restoreKeys(m *message.Message, headers door.Table, queue string) (key string) {
+func restoreKeys(m *message.Message, headers field.Table, queue string) (key string) {
 	if to, _ := headers[SentBack].(string); to != queue || m.Exchange != "" || m.RoutingKey != queue {
 		return m.RoutingKey
 	}
 	delete(headers, SentBack)
 	deaths, _ := headers["x-death"].([]any)
 	for _, d := range deaths {
-		death, _ := d.(door.Table)
+		death, _ := d.(field.Table)
 		keys, _ := death["routing-keys"].([]any)
 		if death["queue"] != queue || len(keys) == 0 || slices.ContainsFunc(keys, notAKey) {
 			continue

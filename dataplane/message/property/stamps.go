@@ -3,7 +3,7 @@ package property
 import (
 	"time"
 
-	"warren/dataplane/door"
+	"warren/dataplane/message/field"
 )
 
 // HeaderTimestamp has the time of a stamp in Unix milliseconds.
@@ -27,7 +27,7 @@ func (s Stamps) Apply(properties []byte, now int64) []byte {
 	if s.Time {
 		set(HeaderTimestamp, now, s.OverwriteTime)
 		if s.OverwriteTime || *e.field(Timestamp) == nil {
-			e.Replace(List{Present: Timestamp, Timestamp: door.Timestamp(time.UnixMilli(now).Unix())})
+			e.Replace(List{Present: Timestamp, Timestamp: field.Timestamp(time.UnixMilli(now).Unix())})
 		}
 	}
 	if s.Node != "" {

@@ -1,12 +1,12 @@
 package property
 
 import (
-	"warren/dataplane/door"
+	"warren/dataplane/message/field"
 )
 
 // Table returns the properties of a message as its consumer sees them, by the names and with the types of RabbitMQ's firehose.
-func Table(properties []byte) (door.Table, error) {
-	table := door.Table{}
+func Table(properties []byte) (field.Table, error) {
+	table := field.Table{}
 	if len(properties) == 0 {
 		return table, nil
 	}

@@ -1,16 +1,16 @@
 package propertytest
 
 import (
-	"warren/dataplane/door"
+	"warren/dataplane/message/field"
 	"warren/dataplane/message/property"
 )
 
 // EveryType is a table with a value of each type.
-func EveryType() door.Table {
-	return door.Table{
+func EveryType() field.Table {
+	return field.Table{
 		"t": true, "b": int8(-1), "B": uint8(200), "s": int16(-300), "u": uint16(60000), "I": int32(-70000), "i": uint32(4e9),
-		"l": int64(-5e12), "f": float32(1.5), "d": 2.25, "D": door.Decimal{Scale: 2, Value: 314}, "S": "string", "x": []byte{1, 2},
-		"T": door.Timestamp(1700000000), "A": []any{int32(1), "two", door.Table{"three": nil}}, "F": door.Table{"nested": door.Table{}}, "V": nil,
+		"l": int64(-5e12), "f": float32(1.5), "d": 2.25, "D": field.Decimal{Scale: 2, Value: 314}, "S": "string", "x": []byte{1, 2},
+		"T": field.Timestamp(1700000000), "A": []any{int32(1), "two", field.Table{"three": nil}}, "F": field.Table{"nested": field.Table{}}, "V": nil,
 	}
 }
 

@@ -22,25 +22,25 @@ func (s *State) ClusterName() string { return s.clusterName }
 
 // Queue finds a queue by its name.
 func (s *State) Queue(vhost, name string) (*Queue, bool) {
-	id, ok := s.queueNames.get(key(vhost, name))
+	id, ok := largeGet(&s.queueNames, key(vhost, name))
 	if !ok {
 		return nil, false
 	}
-	return s.queues.get(id)
+	return largeGet(&s.queues, id)
 }
 
 // QueueByID finds a queue by its ID.
-func (s *State) QueueByID(id uint64) (*Queue, bool) { return s.queues.get(id) }
+func (s *State) QueueByID(id uint64) (*Queue, bool) { return largeGet(&s.queues, id) }
 
 // Queues are all queues by ascending ID.
-func (s *State) Queues() []*Queue { return s.queues.all() }
+func (s *State) Queues() []*Queue { return largeAll(&s.queues) }
 
 // VhostQueues are a vhost's queues by ascending name.
 func (s *State) VhostQueues(vhost string) []*Queue {
-	ids := under(&s.queueNames, key(vhost))
+	ids := largeUnder(&s.queueNames, key(vhost))
 	out := make([]*Queue, 0, len(ids))
 	for _, id := range ids {
-		if q, ok := s.queues.get(id); ok {
+		if q, ok := largeGet(&s.queues, id); ok {
 			out = append(out, q)
 		}
 	}
@@ -49,59 +49,61 @@ func (s *State) VhostQueues(vhost string) []*Queue {
 
 // Exchange finds an exchange by its name; "" is the default one.
 func (s *State) Exchange(vhost, name string) (*Exchange, bool) {
-	return s.exchanges.get(key(vhost, name))
+	return largeGet(&s.exchanges, key(vhost, name))
 }
 
 // Exchanges are a vhost's exchanges by ascending name.
-func (s *State) Exchanges(vhost string) []*Exchange { return under(&s.exchanges, key(vhost)) }
+func (s *State) Exchanges(vhost string) []*Exchange { return largeUnder(&s.exchanges, key(vhost)) }
 
 // Bindings are a vhost's bindings by source, kind, destination and routing key. The default exchange's are not among them.
-func (s *State) Bindings(vhost string) []*Binding { return under(&s.bindings, key(vhost)) }
+func (s *State) Bindings(vhost string) []*Binding { return largeUnder(&s.bindings, key(vhost)) }
 
 // BindingsFrom are the bindings that lead from an exchange.
 func (s *State) BindingsFrom(vhost, exchange string) []*Binding {
-	return under(&s.bindings, key(vhost, exchange))
+	return largeUnder(&s.bindings, key(vhost, exchange))
 }
 
 // BindingsTo are the bindings that lead to a queue or an exchange.
 func (s *State) BindingsTo(vhost string, kind Kind, name string) []*Binding {
-	return under(&s.bindingsTo, key(vhost, string(kind), name))
+	return largeUnder(&s.bindingsTo, key(vhost, string(kind), name))
 }
 
 // Node finds a node by its name.
-func (s *State) Node(name string) (*Node, bool) { return s.nodes.get(name) }
+func (s *State) Node(name string) (*Node, bool) { return tableGet(&s.nodes, name) }
 
 // Nodes are all nodes by ascending name.
-func (s *State) Nodes() []*Node { return s.nodes.all() }
+func (s *State) Nodes() []*Node { return tableAll(&s.nodes) }
 
 // Vhost finds a virtual host.
-func (s *State) Vhost(name string) (*Vhost, bool) { return s.vhosts.get(name) }
+func (s *State) Vhost(name string) (*Vhost, bool) { return largeGet(&s.vhosts, name) }
 
 // Vhosts are all virtual hosts by ascending name.
-func (s *State) Vhosts() []*Vhost { return s.vhosts.all() }
+func (s *State) Vhosts() []*Vhost { return largeAll(&s.vhosts) }
 
 // User finds a user.
-func (s *State) User(name string) (*User, bool) { return s.users.get(name) }
+func (s *State) User(name string) (*User, bool) { return largeGet(&s.users, name) }
 
 // Users are all users by ascending name.
-func (s *State) Users() []*User { return s.users.all() }
+func (s *State) Users() []*User { return largeAll(&s.users) }
 
 // Permission finds a user's permissions in a vhost; without any, the user may not enter it.
 func (s *State) Permission(user, vhost string) (*Permission, bool) {
-	return s.permissions.get(key(vhost, user))
+	return largeGet(&s.permissions, key(vhost, user))
 }
 
 // Permissions are all permissions in a vhost by ascending user.
-func (s *State) Permissions(vhost string) []*Permission { return under(&s.permissions, key(vhost)) }
+func (s *State) Permissions(vhost string) []*Permission {
+	return largeUnder(&s.permissions, key(vhost))
+}
 
 // Policy finds a policy or an operator policy.
 func (s *State) Policy(vhost, name string, operator bool) (*Policy, bool) {
-	return s.policyTable(operator).get(key(vhost, name))
+	return tableGet(s.policyTable(operator), key(vhost, name))
 }
 
 // Policies are a vhost's policies or operator policies by ascending priority, then name, as list_policies shows them.
 func (s *State) Policies(vhost string, operator bool) []*Policy {
-	ps := under(s.policyTable(operator), key(vhost))
+	ps := tableUnder(s.policyTable(operator), key(vhost))
 	slices.SortStableFunc(ps, func(a, b *Policy) int { return cmp.Compare(a.Priority, b.Priority) })
 	return ps
 }

@@ -155,7 +155,7 @@ func (s *State) executeTopology(index uint64, cmd Command) Result {
 
 // repeated is the result of a request that was applied before. ok is false for a new one.
 func (s *State) repeated(req Request) (r Result, ok bool) {
-	se, ok := s.sessions.get(req.Session)
+	se, ok := tableGet(&s.sessions, req.Session)
 	if !ok || req.Session == 0 {
 		return Result{}, false
 	}
@@ -183,10 +183,10 @@ func (s *State) remember(req Request, r Result) {
 		}
 		r = Result{Index: r.Index, Err: &Error{Code: CodeRefusedBefore}} // the wording must not become part of the state
 	}
-	se, ok := s.sessions.get(req.Session)
+	se, ok := tableGet(&s.sessions, req.Session)
 	if !ok {
 		se = &session{ID: req.Session, Used: s.index}
-		s.sessions.put(req.Session, se)
+		tablePut(&s.sessions, req.Session, se)
 		s.evictSession()
 	}
 	se.Used = s.index
@@ -224,7 +224,7 @@ func (s *State) evictSession() {
 			oldest = se
 		}
 	}
-	s.sessions.del(oldest.ID)
+	tableDel(&s.sessions, oldest.ID)
 }
 
 func stale(kind Kind, vhost, name, format string, args ...any) Result {

@@ -61,7 +61,7 @@ func (s *State) assign(q *Queue) {
 	add, drop := placement.Adjust(rule, q.Master, q.copies(), s.placementNodes())
 	q.Members = slices.DeleteFunc(q.Members, func(m Member) bool { return slices.Contains(drop, m.Node) })
 	for _, name := range add {
-		n, _ := s.nodes.get(name)
+		n, _ := tableGet(&s.nodes, name)
 		q.Members = append(q.Members, Member{Node: name, Incarnation: n.Incarnation, State: MemberJoining})
 	}
 	for i, m := range q.Members {
@@ -94,7 +94,7 @@ func (s *State) publish(index uint64, q *Queue, damaged ...string) {
 		}
 		return cmp.Compare(a.Node, b.Node)
 	})
-	was, ok := s.queues.get(q.ID)
+	was, ok := largeGet(&s.queues, q.ID)
 	if ok && s.lostForGood(q) {
 		s.dropQueue(was)
 		return

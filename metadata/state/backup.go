@@ -20,6 +20,6 @@ func (q *Queue) LacksMembers() bool { return !q.Type.ByMajority() && q.MinCopies
 
 // OwesHistory reports whether a binding has not got the whole history of its x-recent-history exchange yet.
 func (s *State) OwesHistory(b *Binding) bool {
-	_, owed := s.replays.get(bindingKey(b))
+	_, owed := tableGet(&s.replays, bindingKey(b))
 	return owed
 }

@@ -109,7 +109,7 @@ func (s *State) Lengthy(data []byte) bool {
 	case numImport:
 		return true
 	case numNodeUp, numNodesDown, numSetDraining, numForgetNode, numSetPolicy, numClearPolicy, numDeleteVhost, numDeleteExchange:
-		return s.queues.len()+s.bindings.len() >= manyObjects
+		return s.queues.size+s.bindings.size >= manyObjects
 	}
 	return false
 }

@@ -114,16 +114,16 @@ func TestLargeTableIsATable(t *testing.T) {
 	for i := range 30_000 {
 		k := fmt.Sprint(rng.IntN(4000))
 		if grows := i < 10_000; grows == (rng.IntN(20) > 0) {
-			small.put(k, i)
-			large.put(k, i)
+			tablePut(&small, k, i)
+			largePut(&large, k, i)
 		} else {
-			small.del(k)
-			large.del(k)
+			tableDel(&small, k)
+			largeDel(&large, k)
 		}
-		want, has := small.get(k)
+		want, has := tableGet(&small, k)
 		prefix := k[:1+i%len(k)]
-		if got, ok := large.get(k); got != want || ok != has || large.len() != len(small.keys) ||
-			i%50 == 0 && (!slices.Equal(under(&large, prefix), under(&small, prefix)) || !slices.Equal(large.all(), small.all())) {
+		if got, ok := largeGet(&large, k); got != want || ok != has || large.size != len(small.keys) ||
+			i%50 == 0 && (!slices.Equal(largeUnder(&large, prefix), tableUnder(&small, prefix)) || !slices.Equal(largeAll(&large), tableAll(&small))) {
 			t.Fatalf("step %d: the tables differ at %q", i, k)
 		}
 	}

@@ -16,7 +16,7 @@ type MarkDeparting struct {
 func (*MarkDeparting) number() uint16 { return numMarkDeparting }
 
 func (s *State) markDeparting(index uint64, c *MarkDeparting) Result {
-	was, ok := s.nodes.get(c.Node)
+	was, ok := tableGet(&s.nodes, c.Node)
 	switch {
 	case !ok:
 		return refused(CodeNotFound, KindNode, "", c.Node)

@@ -93,7 +93,7 @@ func (s *State) Features() []string { return slices.Clone(s.features) }
 
 // Unsupported is a node that does not support the flag; ok is false if all that are known do.
 func (s *State) Unsupported(feature string) (node string, ok bool) {
-	for _, n := range s.nodes.all() {
+	for _, n := range tableAll(&s.nodes) {
 		if !slices.Contains(n.Versions.Features, feature) {
 			return n.Name, true
 		}

@@ -87,7 +87,7 @@ func (s *State) spareHoldingSources(lost *Queue) {
 	if !s.FeatureEnabled(FeatureRelease3) {
 		return
 	}
-	for _, b := range under(&s.bindingsTo, key(lost.Vhost, string(KindQueue), lost.Name)) {
+	for _, b := range largeUnder(&s.bindingsTo, key(lost.Vhost, string(KindQueue), lost.Name)) {
 		if x, ok := s.Exchange(b.Vhost, b.Source); ok && OwnQueue(x.Name, x.Type) != "" {
 			s.dropBindingAlone(b)
 		}

@@ -97,7 +97,7 @@ func (s *State) importAll(index uint64, c *Import) Result {
 // importFits refuses an import whose matches were made from other policies or objects than there are now.
 func (s *State) importFits(v *VhostPlan) (Result, bool) {
 	var now Vhost
-	if is, ok := s.vhosts.get(v.Name); ok {
+	if is, ok := largeGet(&s.vhosts, v.Name); ok {
 		now = *is
 	}
 	if now.PolicyVersion != v.Plan.PolicyVersion || v.Rematch && now.ObjectVersion != v.Plan.ObjectVersion {
@@ -131,11 +131,11 @@ func (s *State) importPart(index uint64, cmds []Command) Result {
 func (s *State) importOne(index uint64, cmd Command) Result {
 	switch c := cmd.(type) {
 	case *SetPolicy:
-		if _, ok := s.vhosts.get(c.Policy.Vhost); !ok {
+		if _, ok := largeGet(&s.vhosts, c.Policy.Vhost); !ok {
 			return refused(CodeNotFound, KindVhost, "", c.Policy.Vhost)
 		}
 		p := c.Policy
-		s.policyTable(c.Operator).put(key(p.Vhost, p.Name), &p)
+		tablePut(s.policyTable(c.Operator), key(p.Vhost, p.Name), &p)
 		return Result{}
 	case *DeclareQueue:
 		now := *c
@@ -154,7 +154,7 @@ func (s *State) importOne(index uint64, cmd Command) Result {
 }
 
 func (s *State) policyVersion(vhost string) uint64 {
-	if v, ok := s.vhosts.get(vhost); ok {
+	if v, ok := largeGet(&s.vhosts, vhost); ok {
 		return v.PolicyVersion
 	}
 	return 0
@@ -202,7 +202,7 @@ func (p *Preparation) completeImport(c *Import) (Command, error) {
 	}
 	all := map[string]rules{}
 	for i := range plans {
-		v, ok := trial.s.vhosts.get(plans[i].Name)
+		v, ok := largeGet(&trial.s.vhosts, plans[i].Name)
 		if !ok {
 			continue // Apply says so
 		}
@@ -251,7 +251,7 @@ func planned(cmds []Command, s *State) (plans []VhostPlan) {
 			i = len(plans)
 			at[name] = i
 			plan := VhostPlan{Name: name}
-			if v, ok := s.vhosts.get(name); ok {
+			if v, ok := largeGet(&s.vhosts, name); ok {
 				plan.Plan.PolicyVersion, plan.Plan.ObjectVersion = v.PolicyVersion, v.ObjectVersion
 			}
 			plans = append(plans, plan)

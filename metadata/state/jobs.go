@@ -74,7 +74,7 @@ func (s *State) noteProgress(c *NoteProgress) Result {
 	if present && c.Steady {
 		now.Crashes, now.OnTrial = 0, false
 	}
-	s.parameters.put(parameterKey(&now), &now) // no Change: the jobs of the nodes stay the same
+	tablePut(&s.parameters, parameterKey(&now), &now) // no Change: the jobs of the nodes stay the same
 	return Result{}
 }
 
@@ -93,7 +93,7 @@ func (s *State) rename(name string) {
 	if name == s.clusterName {
 		return
 	}
-	for _, was := range s.parameters.all() {
+	for _, was := range tableAll(&s.parameters) {
 		now := *was
 		if s.FeatureEnabled(FeatureRelease3) {
 			now.Site = s.SiteOf(was)
@@ -106,7 +106,7 @@ func (s *State) rename(name string) {
 // crashed reports whether the process of a parameter's runner has just ended without stopping in order. After the first
 // time, only runners count that had begun: when all nodes restart, each is named in turn before its death is known.
 func (s *State) crashed(p *Parameter) bool {
-	n, known := s.nodes.get(p.Runner.Node)
+	n, known := tableGet(&s.nodes, p.Runner.Node)
 	died := known && n.Status == NodeDown && n.Fenced && n.Incarnation == p.Runner.Incarnation
 	return died && (p.Crashes == 0 || p.OnTrial)
 }

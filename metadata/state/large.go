@@ -17,29 +17,27 @@ type largeTable[K cmp.Ordered, V any] struct {
 	size   int
 }
 
-// leaf is the index of the leaf that holds k, or would hold it. There is at least one leaf.
-func (t *largeTable[K, V]) leaf(k K) int {
+// largeLeaf is the index of the leaf that holds k, or would hold it. There is at least one leaf.
+func largeLeaf[K cmp.Ordered, V any](t *largeTable[K, V], k K) int {
 	return max(sort.Search(len(t.leaves), func(i int) bool { return t.leaves[i].keys[0] > k })-1, 0)
 }
 
-func (t *largeTable[K, V]) len() int { return t.size }
-
-func (t *largeTable[K, V]) get(k K) (v V, ok bool) {
+func largeGet[K cmp.Ordered, V any](t *largeTable[K, V], k K) (v V, ok bool) {
 	if t.size == 0 {
 		return v, false
 	}
-	return t.leaves[t.leaf(k)].get(k)
+	return tableGet(&t.leaves[largeLeaf(t, k)], k)
 }
 
-func (t *largeTable[K, V]) put(k K, v V) {
+func largePut[K cmp.Ordered, V any](t *largeTable[K, V], k K, v V) {
 	if t.size == 0 {
 		t.leaves, t.size = []table[K, V]{{keys: []K{k}, vals: []V{v}}}, 1
 		return
 	}
-	i := t.leaf(k)
+	i := largeLeaf(t, k)
 	l := &t.leaves[i]
 	before := len(l.keys)
-	l.put(k, v)
+	tablePut(l, k, v)
 	if t.size += len(l.keys) - before; len(l.keys) > maxLeaf {
 		const half = maxLeaf / 2
 		upper := table[K, V]{keys: slices.Clone(l.keys[half:]), vals: slices.Clone(l.vals[half:])}
@@ -48,21 +46,21 @@ func (t *largeTable[K, V]) put(k K, v V) {
 	}
 }
 
-func (t *largeTable[K, V]) del(k K) {
+func largeDel[K cmp.Ordered, V any](t *largeTable[K, V], k K) {
 	if t.size == 0 {
 		return
 	}
-	i := t.leaf(k)
+	i := largeLeaf(t, k)
 	l := &t.leaves[i]
 	before := len(l.keys)
-	l.del(k)
+	tableDel(l, k)
 	if t.size -= before - len(l.keys); len(l.keys) == 0 {
 		t.leaves = slices.Delete(t.leaves, i, i+1)
 	}
 }
 
-// all is a copy, so that the caller may change the table while it walks.
-func (t *largeTable[K, V]) all() []V {
+// largeAll is a copy, so that the caller may change the table while it walks.
+func largeAll[K cmp.Ordered, V any](t *largeTable[K, V]) []V {
 	if t.size == 0 {
 		return nil
 	}
@@ -73,14 +71,14 @@ func (t *largeTable[K, V]) all() []V {
 	return out
 }
 
-// runs calls each with the values whose keys begin with prefix, a leaf at a time. K is string.
-func (t *largeTable[K, V]) runs(prefix K, each func([]V)) {
+// largeRuns calls each with the values whose keys begin with prefix, a leaf at a time. K is string.
+func largeRuns[K cmp.Ordered, V any](t *largeTable[K, V], prefix K, each func([]V)) {
 	if t.size == 0 {
 		return
 	}
-	first := t.leaf(prefix)
+	first := largeLeaf(t, prefix)
 	for i := first; i < len(t.leaves); i++ {
-		run := t.leaves[i].run(prefix)
+		run := tableRun(&t.leaves[i], prefix)
 		if len(run) == 0 && i > first {
 			return
 		}
@@ -88,52 +86,63 @@ func (t *largeTable[K, V]) runs(prefix K, each func([]V)) {
 	}
 }
 
-// run is the part of the values whose keys begin with prefix. K is string.
-func (t *table[K, V]) run(prefix K) []V {
+// tableRun is the part of the values whose keys begin with prefix. K is string.
+func tableRun[K cmp.Ordered, V any](t *table[K, V], prefix K) []V {
 	keys, text := any(t.keys).([]string), any(prefix).(string)
 	i, _ := slices.BinarySearch(keys, text)
 	n := sort.Search(len(keys)-i, func(j int) bool { return !strings.HasPrefix(keys[i+j], text) })
 	return t.vals[i : i+n]
 }
 
-func (t *table[K, V]) runs(prefix K, each func([]V)) { each(t.run(prefix)) }
-
-// prefixed is a table of either size with keys that are strings.
-type prefixed[V any] interface {
-	runs(prefix string, each func([]V))
+// tableUnder is a copy of the values whose keys begin with prefix.
+func tableUnder[V any](t *table[string, V], prefix string) []V {
+	return append([]V(nil), tableRun(t, prefix)...)
 }
 
-// under are the values whose keys begin with prefix.
-func under[V any](t prefixed[V], prefix string) (out []V) {
-	t.runs(prefix, func(run []V) { out = append(out, run...) })
+func largeUnder[V any](t *largeTable[string, V], prefix string) (out []V) {
+	largeRuns(t, prefix, func(run []V) { out = append(out, run...) })
 	return out
 }
 
-// countUnder is len(under(t, prefix)) without the copy.
-func countUnder[V any](t prefixed[V], prefix string) (n int) {
-	t.runs(prefix, func(run []V) { n += len(run) })
+// countUnder is len(largeUnder(t, prefix)) without the copy.
+func countUnder[V any](t *largeTable[string, V], prefix string) (n int) {
+	largeRuns(t, prefix, func(run []V) { n += len(run) })
 	return n
 }
 
-// unshare gives the table memory of its own.
-func (t *table[K, V]) unshare() { t.keys, t.vals = slices.Clone(t.keys), slices.Clone(t.vals) }
+// tableUnshare gives the table memory of its own.
+func tableUnshare[K cmp.Ordered, V any](t *table[K, V]) {
+	t.keys, t.vals = slices.Clone(t.keys), slices.Clone(t.vals)
+}
 
-func (t *largeTable[K, V]) unshare() {
+func largeUnshare[K cmp.Ordered, V any](t *largeTable[K, V]) {
 	t.leaves = slices.Clone(t.leaves)
 	for i := range t.leaves {
-		t.leaves[i].unshare()
+		tableUnshare(&t.leaves[i])
 	}
 }
 
 // Clone returns a state with the same content, to which commands may be applied while s is read. The records are shared.
 func (s *State) Clone() *State {
 	c := *s
-	for _, t := range []interface{ unshare() }{
-		&c.nodes, &c.vhosts, &c.users, &c.permissions, &c.exchanges, &c.bindings, &c.policies, &c.operators, &c.queues, &c.sessions,
-		&c.topics, &c.vhostLimits, &c.userLimits, &c.globals, &c.parameters, &c.bindingsTo, &c.queueNames, &c.replays,
-	} {
-		t.unshare()
-	}
+	tableUnshare(&c.nodes)
+	largeUnshare(&c.vhosts)
+	largeUnshare(&c.users)
+	largeUnshare(&c.permissions)
+	largeUnshare(&c.exchanges)
+	largeUnshare(&c.bindings)
+	tableUnshare(&c.policies)
+	tableUnshare(&c.operators)
+	largeUnshare(&c.queues)
+	tableUnshare(&c.sessions)
+	tableUnshare(&c.topics)
+	tableUnshare(&c.vhostLimits)
+	tableUnshare(&c.userLimits)
+	tableUnshare(&c.globals)
+	tableUnshare(&c.parameters)
+	largeUnshare(&c.bindingsTo)
+	largeUnshare(&c.queueNames)
+	tableUnshare(&c.replays)
 	for i, se := range c.sessions.vals {
 		own := *se
 		own.Done = slices.Clone(se.Done)
@@ -144,7 +153,7 @@ func (s *State) Clone() *State {
 }
 
 // QueueCount is how many queues the cluster has.
-func (s *State) QueueCount() int { return s.queues.len() }
+func (s *State) QueueCount() int { return s.queues.size }
 
 // expectChanges makes room for the changes of so many queues: a failover would wait while the lists grow.
 func (s *State) expectChanges(queues int) {

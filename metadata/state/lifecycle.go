@@ -59,7 +59,7 @@ func (s *State) lacks(v Versions) string {
 }
 
 func (s *State) setDraining(index uint64, c *SetDraining) Result {
-	n, ok := s.nodes.get(c.Node)
+	n, ok := tableGet(&s.nodes, c.Node)
 	if !ok {
 		return refused(CodeNotFound, KindNode, "", c.Node)
 	}
@@ -88,7 +88,7 @@ func upStatus(draining bool) NodeStatus {
 
 // reassign brings the mirrors of every queue in line with its policy again.
 func (s *State) reassign(index uint64) {
-	for _, was := range s.queues.all() {
+	for _, was := range largeAll(&s.queues) {
 		q := was.clone()
 		if s.assign(q); !slices.Equal(was.Members, q.Members) {
 			s.publish(index, q)
@@ -101,19 +101,19 @@ func (s *State) reassign(index uint64) {
 func (s *State) ForgottenIncarnation() uint64 { return s.forgotten }
 
 func (s *State) forgetNode(index uint64, c *ForgetNode) Result {
-	n, ok := s.nodes.get(c.Node)
+	n, ok := tableGet(&s.nodes, c.Node)
 	switch {
 	case !ok:
 		return refused(CodeNotFound, KindNode, "", c.Node)
 	case n.Status.Up():
 		return Result{Err: &Error{Code: CodeInUse, Kind: KindNode, Name: c.Node, Detail: fmt.Sprintf("it is %s", n.Status)}}
 	}
-	s.nodes.del(c.Node)
+	tableDel(&s.nodes, c.Node)
 	if s.FeatureEnabled(FeatureIncarnations) {
 		s.forgotten = max(s.forgotten, n.Incarnation)
 	}
 	s.changes = append(s.changes, Change{Kind: NodeForgotten, OldNode: n})
-	for _, was := range s.queues.all() {
+	for _, was := range largeAll(&s.queues) {
 		if !s.wentAlong(was) {
 			s.forgetInQueue(index, was, c.Node)
 		}

@@ -80,7 +80,7 @@ func (q *Queue) seats() (n int) {
 
 // dataNodes is how many nodes of the cluster can carry queues, up or not.
 func (s *State) dataNodes() (n int) {
-	for _, node := range s.nodes.all() {
+	for _, node := range tableAll(&s.nodes) {
 		if !node.Witness {
 			n++
 		}
@@ -157,7 +157,7 @@ func (s *State) addMember(index uint64, c *AddMember) Result {
 	if !ok || q.member(c.Node) != nil {
 		return r
 	}
-	n, known := s.nodes.get(c.Node)
+	n, known := tableGet(&s.nodes, c.Node)
 	switch {
 	case !known || !n.Status.Up():
 		return groupRefusal(q, CodeNoNode, "node %s is not running", c.Node)

@@ -9,7 +9,7 @@ import (
 
 // onQueue finds the queue that a command is about.
 func (s *State) onQueue(id uint64) (*Queue, Result, bool) {
-	q, ok := s.queues.get(id)
+	q, ok := largeGet(&s.queues, id)
 	if !ok {
 		return nil, Result{Err: &Error{Code: CodeNotFound, Kind: KindQueue, Name: formatID(id)}}, false
 	}
@@ -259,7 +259,7 @@ func (s *State) replaceMirror(index uint64, c *ReplaceMirror) Result {
 		return Result{Queue: q.ID, Err: &Error{Code: CodeNoNode, Kind: KindQueue, Vhost: q.Vhost, Name: q.Name,
 			Detail: "no node is left for a replacement of " + c.Node}}
 	}
-	n, _ := s.nodes.get(name)
+	n, _ := tableGet(&s.nodes, name)
 	q.Members = append(q.Members, Member{Node: name, Incarnation: n.Incarnation, State: MemberJoining, Replaces: c.Node})
 	s.publish(index, q)
 	return r
@@ -275,7 +275,7 @@ func (s *State) moveMirror(index uint64, c *MoveMirror) Result {
 		slices.ContainsFunc(q.Members, func(o Member) bool { return o.Leaving }) {
 		return unfit(q, "%s is not a mirror that can leave", c.From)
 	}
-	n, known := s.nodes.get(c.To)
+	n, known := tableGet(&s.nodes, c.To)
 	if !known || n.Status != NodeRunning || n.Witness || q.member(c.To) != nil {
 		return Result{Queue: q.ID, Err: &Error{Code: CodeNoNode, Kind: KindQueue, Vhost: q.Vhost, Name: q.Name,
 			Detail: c.To + " has a copy already, or cannot get one"}}

@@ -7,7 +7,7 @@ import (
 )
 
 func (s *State) nodeUp(index uint64, c *NodeUp) Result {
-	old, known := s.nodes.get(c.Node)
+	old, known := tableGet(&s.nodes, c.Node)
 	if known && c.Incarnation <= old.Incarnation {
 		if c.Incarnation == old.Incarnation && old.Status.Up() {
 			return Result{}
@@ -28,8 +28,8 @@ func (s *State) nodeUp(index uint64, c *NodeUp) Result {
 	draining := known && old.Draining
 	s.putNode(&Node{Name: c.Node, Incarnation: c.Incarnation, Addresses: c.Addresses, Versions: c.Versions,
 		Status: upStatus(draining), Since: index, Witness: c.Witness, Draining: draining, Replaced: replaced, Zone: s.zoneOf(c.Node)})
-	s.expectChanges(s.queues.len())
-	for _, was := range s.queues.all() {
+	s.expectChanges(s.queues.size)
+	for _, was := range largeAll(&s.queues) {
 		q := was.clone()
 		if m := q.member(c.Node); m != nil {
 			m.Incarnation, m.State = c.Incarnation, MemberJoining
@@ -54,7 +54,7 @@ func (s *State) mayStillRun(last *Node, before uint64) bool {
 func (s *State) nodesDown(index uint64, c *NodesDown) Result {
 	var down []DownNode
 	for _, d := range c.Nodes {
-		if n, ok := s.nodes.get(d.Node); ok && n.Incarnation == d.Incarnation && n.Status.Up() {
+		if n, ok := tableGet(&s.nodes, d.Node); ok && n.Incarnation == d.Incarnation && n.Status.Up() {
 			down = append(down, d)
 		}
 	}
@@ -72,7 +72,7 @@ func (s *State) nodesDown(index uint64, c *NodesDown) Result {
 // closeNodes takes incarnations that are up, all gone together, out of every queue (metadata.md, NodesDown).
 func (s *State) closeNodes(index uint64, down []DownNode) {
 	for _, d := range down {
-		n, _ := s.nodes.get(d.Node)
+		n, _ := tableGet(&s.nodes, d.Node)
 		gone := *n
 		gone.Status, gone.Since, gone.Fenced = NodeDown, index, d.Fenced
 		if d.Reason == ReasonShutdown {
@@ -80,8 +80,8 @@ func (s *State) closeNodes(index uint64, down []DownNode) {
 		}
 		s.putNode(&gone)
 	}
-	s.expectChanges(s.queues.len())
-	for _, q := range s.queues.all() {
+	s.expectChanges(s.queues.size)
+	for _, q := range largeAll(&s.queues) {
 		if !s.wentAlong(q) {
 			s.closeInQueue(index, q, down)
 		}

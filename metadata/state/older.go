@@ -122,10 +122,10 @@ func (s *State) enableFeature(index uint64, c *EnableFeature) Result {
 		s.markUnknownPositions()
 	}
 	s.addFeatures(c.Names)
-	for _, v := range s.vhosts.all() {
+	for _, v := range largeAll(&s.vhosts) {
 		s.addTraceExchange(v.Name)
 	}
-	for _, q := range s.queues.all() {
+	for _, q := range largeAll(&s.queues) {
 		if s.lostForGood(q) {
 			s.dropQueue(q)
 		}
@@ -158,7 +158,7 @@ func (p *Preparation) completeTypes(c *EnableFeature) (Command, error) {
 // adoptTypes gives the queues that were declared before FeatureQueueTypes their types, and all queues the policies of
 // their types. A quorum queue keeps the copies that an ha-mode policy has given it.
 func (s *State) adoptTypes(index uint64, plans []VhostPlan) {
-	for _, was := range s.queues.all() {
+	for _, was := range largeAll(&s.queues) {
 		if t := was.DeclaredType(); t.ByMajority() {
 			q := was.clone()
 			q.Type, q.GroupSize = t, max(declaredSize(q.Compared), q.seats())
@@ -173,7 +173,7 @@ func (s *State) adoptTypes(index uint64, plans []VhostPlan) {
 
 // markUnknownPositions tells the shovels that are older than the feature flag from those that have not begun.
 func (s *State) markUnknownPositions() {
-	for _, was := range s.parameters.all() {
+	for _, was := range tableAll(&s.parameters) {
 		var source struct {
 			Queue string `json:"src-queue"`
 		}
@@ -182,7 +182,7 @@ func (s *State) markUnknownPositions() {
 		}
 		now := *was
 		now.Position = new(UnknownPosition(source.Queue))
-		s.parameters.put(parameterKey(&now), &now)
+		tablePut(&s.parameters, parameterKey(&now), &now)
 	}
 }
 

@@ -162,20 +162,20 @@ func (s *State) executeOperator(index uint64, cmd Command) (r Result, ok bool) {
 	case *ClearTopicPermission:
 		return s.clearTopicPermission(c), true
 	case *SetGlobalParameter:
-		if g, set := s.globals.get(c.Name); c.Once && set && g.Value == c.Value {
+		if g, set := tableGet(&s.globals, c.Name); c.Once && set && g.Value == c.Value {
 			return refused(CodeExists, KindParameter, "", c.Name), true
 		}
-		s.globals.put(c.Name, &Global{Name: c.Name, Value: c.Value})
+		tablePut(&s.globals, c.Name, &Global{Name: c.Name, Value: c.Value})
 		s.changes = append(s.changes, Change{Kind: GlobalsChanged})
 		if c.Name == ClusterNameParameter {
 			s.rename(c.Text)
 		}
 		return Result{}, true
 	case *ClearGlobalParameter:
-		if _, ok := s.globals.get(c.Name); !ok {
+		if _, ok := tableGet(&s.globals, c.Name); !ok {
 			return refused(CodeNotFound, KindParameter, "", c.Name), true
 		}
-		s.globals.del(c.Name)
+		tableDel(&s.globals, c.Name)
 		s.changes = append(s.changes, Change{Kind: GlobalsChanged})
 		return Result{}, true
 	case *SetUserTags:
@@ -194,7 +194,7 @@ const SyncThroughputParameter = "warren_sync_throughput"
 
 // SyncThroughput is how many bytes a second each node may send for all its synchronisations together; 0: no limit.
 func (s *State) SyncThroughput() uint64 {
-	g, ok := s.globals.get(SyncThroughputParameter)
+	g, ok := tableGet(&s.globals, SyncThroughputParameter)
 	if !ok {
 		return 0
 	}
@@ -207,14 +207,14 @@ func (s *State) SyncThroughput() uint64 {
 
 func (s *State) putVhost(index uint64, c *PutVhost) Result {
 	created := false
-	if _, ok := s.vhosts.get(c.Name); !ok {
+	if _, ok := largeGet(&s.vhosts, c.Name); !ok {
 		s.createVhost(index, c.Name)
 		created = true
 	}
-	was, _ := s.vhosts.get(c.Name)
+	was, _ := largeGet(&s.vhosts, c.Name)
 	now := *was
 	now.Description, now.Tags, now.DefaultQueueType = c.Description, c.Tags, c.DefaultQueueType
-	s.vhosts.put(c.Name, &now)
+	largePut(&s.vhosts, c.Name, &now)
 	return Result{Created: created}
 }
 
@@ -225,23 +225,23 @@ func sortedLimits(owner string, limits []Limit) *Limits {
 }
 
 func (s *State) setVhostLimits(c *SetVhostLimits) Result {
-	if _, ok := s.vhosts.get(c.Vhost); !ok {
+	if _, ok := largeGet(&s.vhosts, c.Vhost); !ok {
 		return refused(CodeNotFound, KindVhost, "", c.Vhost)
 	}
 	if len(c.Limits) == 0 {
-		s.vhostLimits.del(c.Vhost)
+		tableDel(&s.vhostLimits, c.Vhost)
 		return Result{}
 	}
-	s.vhostLimits.put(c.Vhost, sortedLimits(c.Vhost, c.Limits))
+	tablePut(&s.vhostLimits, c.Vhost, sortedLimits(c.Vhost, c.Limits))
 	return Result{}
 }
 
 func (s *State) setUserLimits(c *SetUserLimits) Result {
-	if _, ok := s.users.get(c.User); !ok {
+	if _, ok := largeGet(&s.users, c.User); !ok {
 		return refused(CodeNotFound, KindUser, "", c.User)
 	}
 	var now []Limit
-	if was, ok := s.userLimits.get(c.User); ok && !c.All {
+	if was, ok := tableGet(&s.userLimits, c.User); ok && !c.All {
 		for _, l := range was.Limits {
 			replaced := slices.ContainsFunc(c.Limits, func(o Limit) bool { return o.Name == l.Name })
 			if !replaced && !slices.Contains(c.Clear, l.Name) {
@@ -250,10 +250,10 @@ func (s *State) setUserLimits(c *SetUserLimits) Result {
 		}
 	}
 	if now = append(now, c.Limits...); len(now) == 0 {
-		s.userLimits.del(c.User)
+		tableDel(&s.userLimits, c.User)
 		return Result{}
 	}
-	s.userLimits.put(c.User, sortedLimits(c.User, now))
+	tablePut(&s.userLimits, c.User, sortedLimits(c.User, now))
 	return Result{}
 }
 
@@ -262,7 +262,7 @@ func (s *State) setTopicPermission(c *SetTopicPermission) Result {
 	if r, ok := s.userInVhost(p.User, p.Vhost); !ok {
 		return r
 	}
-	s.topics.put(key(p.Vhost, p.User, p.Exchange), &p)
+	tablePut(&s.topics, key(p.Vhost, p.User, p.Exchange), &p)
 	s.changes = append(s.changes, Change{Kind: UsersChanged})
 	return Result{}
 }
@@ -272,62 +272,62 @@ func (s *State) clearTopicPermission(c *ClearTopicPermission) Result {
 		return r
 	}
 	if c.All {
-		for _, p := range under(&s.topics, key(c.Vhost, c.User)) {
-			s.topics.del(key(p.Vhost, p.User, p.Exchange))
+		for _, p := range tableUnder(&s.topics, key(c.Vhost, c.User)) {
+			tableDel(&s.topics, key(p.Vhost, p.User, p.Exchange))
 		}
 	} else {
-		s.topics.del(key(c.Vhost, c.User, c.Exchange))
+		tableDel(&s.topics, key(c.Vhost, c.User, c.Exchange))
 	}
 	s.changes = append(s.changes, Change{Kind: UsersChanged})
 	return Result{}
 }
 
 func (s *State) userInVhost(user, vhost string) (Result, bool) {
-	if _, ok := s.vhosts.get(vhost); !ok {
+	if _, ok := largeGet(&s.vhosts, vhost); !ok {
 		return refused(CodeNotFound, KindVhost, "", vhost), false
 	}
-	if _, ok := s.users.get(user); !ok {
+	if _, ok := largeGet(&s.users, user); !ok {
 		return refused(CodeNotFound, KindUser, "", user), false
 	}
 	return Result{}, true
 }
 
 func (s *State) changeUser(name string, change func(*User)) Result {
-	was, ok := s.users.get(name)
+	was, ok := largeGet(&s.users, name)
 	if !ok {
 		return refused(CodeNotFound, KindUser, "", name)
 	}
 	now := *was
 	change(&now)
-	s.users.put(name, &now)
+	largePut(&s.users, name, &now)
 	s.changes = append(s.changes, Change{Kind: UsersChanged})
 	return Result{}
 }
 
 // forgetVhost and forgetUser drop what goes with a vhost and a user.
 func (s *State) forgetVhost(vhost string) {
-	for _, p := range under(&s.topics, key(vhost)) {
-		s.topics.del(key(p.Vhost, p.User, p.Exchange))
+	for _, p := range tableUnder(&s.topics, key(vhost)) {
+		tableDel(&s.topics, key(p.Vhost, p.User, p.Exchange))
 	}
-	s.vhostLimits.del(vhost)
+	tableDel(&s.vhostLimits, vhost)
 	for _, p := range s.Parameters(vhost) {
-		s.parameters.del(parameterKey(p))
+		tableDel(&s.parameters, parameterKey(p))
 		s.parametersChanged(vhost)
 	}
 }
 
 func (s *State) forgetUser(user string) {
-	for _, p := range s.topics.all() {
+	for _, p := range tableAll(&s.topics) {
 		if p.User == user {
-			s.topics.del(key(p.Vhost, p.User, p.Exchange))
+			tableDel(&s.topics, key(p.Vhost, p.User, p.Exchange))
 		}
 	}
-	s.userLimits.del(user)
+	tableDel(&s.userLimits, user)
 }
 
 // queueLimit refuses a queue that a vhost has no room for.
 func (s *State) queueLimit(vhost, name string) (Result, bool) {
-	limits, _ := s.vhostLimits.get(vhost)
+	limits, _ := tableGet(&s.vhostLimits, vhost)
 	limit, ok := limits.Get(LimitQueues)
 	if !ok || int64(countUnder(&s.queueNames, key(vhost))) < limit {
 		return Result{}, true
@@ -339,37 +339,37 @@ func (s *State) queueLimit(vhost, name string) (Result, bool) {
 
 // VhostLimits are the limits of a vhost, nil if it has none.
 func (s *State) VhostLimits(vhost string) *Limits {
-	l, _ := s.vhostLimits.get(vhost)
+	l, _ := tableGet(&s.vhostLimits, vhost)
 	return l
 }
 
 // UserLimits are the limits of a user, nil if it has none.
 func (s *State) UserLimits(user string) *Limits {
-	l, _ := s.userLimits.get(user)
+	l, _ := tableGet(&s.userLimits, user)
 	return l
 }
 
 // AllVhostLimits and AllUserLimits are those of all that have any, by ascending name.
-func (s *State) AllVhostLimits() []*Limits { return s.vhostLimits.all() }
+func (s *State) AllVhostLimits() []*Limits { return tableAll(&s.vhostLimits) }
 
 // AllUserLimits see AllVhostLimits.
-func (s *State) AllUserLimits() []*Limits { return s.userLimits.all() }
+func (s *State) AllUserLimits() []*Limits { return tableAll(&s.userLimits) }
 
 // TopicPermission is a user's topic permission for an exchange.
 func (s *State) TopicPermission(vhost, user, exchange string) (*TopicPermission, bool) {
-	return s.topics.get(key(vhost, user, exchange))
+	return tableGet(&s.topics, key(vhost, user, exchange))
 }
 
 // UserTopics are a user's topic permissions in a vhost by ascending exchange.
 func (s *State) UserTopics(vhost, user string) []*TopicPermission {
-	return under(&s.topics, key(vhost, user))
+	return tableUnder(&s.topics, key(vhost, user))
 }
 
 // TopicPermissions are all topic permissions by vhost, user and exchange.
-func (s *State) TopicPermissions() []*TopicPermission { return s.topics.all() }
+func (s *State) TopicPermissions() []*TopicPermission { return tableAll(&s.topics) }
 
 // AllPermissions are all permissions by vhost and user.
-func (s *State) AllPermissions() []*Permission { return s.permissions.all() }
+func (s *State) AllPermissions() []*Permission { return largeAll(&s.permissions) }
 
 // Globals are the global parameters by ascending name.
-func (s *State) Globals() []*Global { return s.globals.all() }
+func (s *State) Globals() []*Global { return tableAll(&s.globals) }

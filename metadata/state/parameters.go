@@ -91,7 +91,7 @@ func (s *State) executeParameter(index uint64, cmd Command) (r Result, ok bool) 
 }
 
 func (s *State) setParameter(index uint64, c *SetParameter) Result {
-	if _, ok := s.vhosts.get(c.Vhost); !ok {
+	if _, ok := largeGet(&s.vhosts, c.Vhost); !ok {
 		return refused(CodeNotFound, KindVhost, "", c.Vhost)
 	}
 	now := Parameter{Vhost: c.Vhost, Component: c.Component, Name: c.Name}
@@ -135,7 +135,7 @@ func (s *State) clearParameter(c *ClearParameter) Result {
 	case c.Term != 0 && (c.Term != p.Term || c.Version != p.Version):
 		return stale(KindParameter, c.Vhost, c.Name, "version %d and term %d, but it has %d and %d", c.Version, c.Term, p.Version, p.Term)
 	}
-	s.parameters.del(parameterKey(p))
+	tableDel(&s.parameters, parameterKey(p))
 	s.parametersChanged(p.Vhost)
 	return Result{}
 }
@@ -143,7 +143,7 @@ func (s *State) clearParameter(c *ClearParameter) Result {
 func parameterKey(p *Parameter) string { return key(p.Vhost, p.Component, p.Name) }
 
 func (s *State) putParameter(p *Parameter) {
-	s.parameters.put(parameterKey(p), p)
+	tablePut(&s.parameters, parameterKey(p), p)
 	s.parametersChanged(p.Vhost)
 }
 
@@ -172,8 +172,8 @@ func (s *State) nameRunner(index uint64, p *Parameter, doubt bool) {
 
 // reassignRunners names others for the parameters whose runner's incarnation is over, or which have none.
 func (s *State) reassignRunners(index uint64) {
-	for _, was := range s.parameters.all() {
-		n, known := s.nodes.get(was.Runner.Node)
+	for _, was := range tableAll(&s.parameters) {
+		n, known := tableGet(&s.nodes, was.Runner.Node)
 		if known && n.Status == NodeRunning && n.Incarnation == was.Runner.Incarnation {
 			continue
 		}
@@ -192,14 +192,14 @@ func (s *State) reassignRunners(index uint64) {
 
 // Parameter finds a runtime parameter of a vhost.
 func (s *State) Parameter(vhost, component, name string) (*Parameter, bool) {
-	return s.parameters.get(key(vhost, component, name))
+	return tableGet(&s.parameters, key(vhost, component, name))
 }
 
 // Parameters are a vhost's runtime parameters by component and name.
-func (s *State) Parameters(vhost string) []*Parameter { return under(&s.parameters, key(vhost)) }
+func (s *State) Parameters(vhost string) []*Parameter { return tableUnder(&s.parameters, key(vhost)) }
 
 // AllParameters are those of all vhosts.
-func (s *State) AllParameters() []*Parameter { return s.parameters.all() }
+func (s *State) AllParameters() []*Parameter { return tableAll(&s.parameters) }
 
 // Component and name of the parameter that a vhost has while it is taken over from another cluster (adoption.md, The record).
 const (

@@ -37,7 +37,7 @@ func (s *State) StoredPatterns(vhost string) StoredPatterns {
 	for _, p := range s.Permissions(vhost) {
 		out.ByOwner[fmt.Sprintf("permissions of user '%s'", p.User)] = p.patterns()
 	}
-	for _, p := range under(&s.topics, key(vhost)) {
+	for _, p := range tableUnder(&s.topics, key(vhost)) {
 		out.ByOwner[fmt.Sprintf("topic permissions of user '%s' for exchange '%s'", p.User, p.Exchange)] = p.patterns()
 	}
 	return out

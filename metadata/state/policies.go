@@ -11,7 +11,7 @@ func (s *State) setPolicy(index uint64, c *SetPolicy) Result {
 	if r, ok := s.planFits(p.Vhost, p.Name, c.Plan); !ok {
 		return r
 	}
-	s.policyTable(c.Operator).put(key(p.Vhost, p.Name), &p)
+	tablePut(s.policyTable(c.Operator), key(p.Vhost, p.Name), &p)
 	s.replan(index, p.Vhost, c.Plan)
 	return Result{}
 }
@@ -21,16 +21,16 @@ func (s *State) clearPolicy(index uint64, c *ClearPolicy) Result {
 		return r
 	}
 	t := s.policyTable(c.Operator)
-	if _, ok := t.get(key(c.Vhost, c.Name)); !ok {
+	if _, ok := tableGet(t, key(c.Vhost, c.Name)); !ok {
 		return refused(CodeNotFound, KindPolicy, c.Vhost, c.Name)
 	}
-	t.del(key(c.Vhost, c.Name))
+	tableDel(t, key(c.Vhost, c.Name))
 	s.replan(index, c.Vhost, c.Plan)
 	return Result{}
 }
 
 func (s *State) planFits(vhost, name string, p Plan) (Result, bool) {
-	v, ok := s.vhosts.get(vhost)
+	v, ok := largeGet(&s.vhosts, vhost)
 	if !ok {
 		return refused(CodeNotFound, KindVhost, "", vhost), false
 	}
@@ -44,10 +44,10 @@ func (s *State) planFits(vhost, name string, p Plan) (Result, bool) {
 // replan gives every object of the vhost its new effective policy, and every queue its new mirrors, in one command.
 // A match that names a policy that is gone counts as none; only a proposer with a defect sends one.
 func (s *State) replan(index uint64, vhost string, p Plan) {
-	v, _ := s.vhosts.get(vhost)
+	v, _ := largeGet(&s.vhosts, vhost)
 	now := *v
 	now.PolicyVersion = index
-	s.vhosts.put(vhost, &now)
+	largePut(&s.vhosts, vhost, &now)
 	s.changes = append(s.changes, Change{Kind: PoliciesChanged, Vhost: vhost})
 	queues := make(map[uint64]Match, len(p.Queues))
 	for _, m := range p.Queues {

@@ -55,7 +55,7 @@ func Gather(cmd Command, s *State) *Preparation {
 	default:
 		return nil
 	}
-	v, ok := s.vhosts.get(vhost)
+	v, ok := largeGet(&s.vhosts, vhost)
 	if !ok {
 		return nil // Apply says so
 	}

@@ -16,14 +16,14 @@ type Protect struct {
 func (*Protect) number() uint16 { return numProtect }
 
 func (s *State) protect(c *Protect) Result {
-	v, ok := s.vhosts.get(c.Vhost)
+	v, ok := largeGet(&s.vhosts, c.Vhost)
 	if !ok {
 		return refused(CodeNotFound, KindVhost, "", c.Vhost)
 	}
 	if c.Queue == "" {
 		now := *v
 		now.Protected = c.On
-		s.vhosts.put(c.Vhost, &now)
+		largePut(&s.vhosts, c.Vhost, &now)
 		return Result{}
 	}
 	was, ok := s.Queue(c.Vhost, c.Queue)

@@ -9,7 +9,7 @@ import (
 )
 
 func (s *State) declareQueue(index uint64, c *DeclareQueue) Result {
-	v, ok := s.vhosts.get(c.Vhost)
+	v, ok := largeGet(&s.vhosts, c.Vhost)
 	if !ok {
 		return refused(CodeNotFound, KindVhost, "", c.Vhost)
 	}
@@ -74,7 +74,7 @@ func (s *State) placeQueue(index uint64, q *Queue, c *DeclareQueue) *Error {
 	}
 	q.Master = master
 	for _, name := range append([]string{master}, placement.Mirrors(q.rule(), master, nodes)...) {
-		n, _ := s.nodes.get(name)
+		n, _ := tableGet(&s.nodes, name)
 		q.Members = append(q.Members, Member{Node: name, Incarnation: n.Incarnation, JoinIndex: index, Synchronised: true, State: MemberUp})
 	}
 	s.orderByZone(q)
@@ -161,7 +161,7 @@ func typeClass(t string) string {
 }
 
 func (s *State) deleteQueue(c *DeleteQueue) Result {
-	if _, ok := s.vhosts.get(c.Vhost); !ok {
+	if _, ok := largeGet(&s.vhosts, c.Vhost); !ok {
 		return refused(CodeNotFound, KindVhost, "", c.Vhost)
 	}
 	q, ok := s.Queue(c.Vhost, c.Name)
@@ -205,14 +205,14 @@ func (q *Queue) match() Match {
 func (s *State) effective(vhost string, m Match) (d policy.Definition, ok bool) {
 	var user, operator policy.Definition
 	if m.HasPolicy {
-		p, ok := s.policies.get(key(vhost, m.Policy))
+		p, ok := tableGet(&s.policies, key(vhost, m.Policy))
 		if !ok {
 			return nil, false
 		}
 		user = p.Definition
 	}
 	if m.HasOperator {
-		p, ok := s.operators.get(key(vhost, m.Operator))
+		p, ok := tableGet(&s.operators, key(vhost, m.Operator))
 		if !ok {
 			return nil, false
 		}
@@ -225,5 +225,5 @@ func (s *State) effective(vhost string, m Match) (d policy.Definition, ok bool) 
 func (s *State) objectCreated(index uint64, v *Vhost) {
 	now := *v
 	now.ObjectVersion = index
-	s.vhosts.put(v.Name, &now)
+	largePut(&s.vhosts, v.Name, &now)
 }

@@ -151,11 +151,11 @@ func withGroup(d policy.Definition, size int) policy.Definition {
 
 // plansFit refuses plans that do not cover every virtual host as it is now.
 func (s *State) plansFit(plans []VhostPlan) (Result, bool) {
-	if len(plans) != len(s.vhosts.all()) {
-		return stale(KindFeature, "", FeatureQueueTypes, "%d virtual hosts were matched, and there are %d", len(plans), len(s.vhosts.all())), false
+	if len(plans) != len(largeAll(&s.vhosts)) {
+		return stale(KindFeature, "", FeatureQueueTypes, "%d virtual hosts were matched, and there are %d", len(plans), len(largeAll(&s.vhosts))), false
 	}
 	for _, v := range plans {
-		if _, ok := s.vhosts.get(v.Name); !ok {
+		if _, ok := largeGet(&s.vhosts, v.Name); !ok {
 			return stale(KindVhost, "", v.Name, "it was deleted"), false
 		}
 		if r, ok := s.importFits(&v); !ok {

@@ -64,14 +64,14 @@ func (q Quotas) newObject(s *State, cmd Command) (n countedObject, isNew bool) {
 		return q.newObject(s, &PutVhost{Name: c.Name})
 	case *PutVhost:
 		_, exists = s.Vhost(c.Name)
-		n = countedObject{KindVhost, "", c.Name, s.vhosts.len(), q.Vhosts, "vhost limit", "vhost_max"}
+		n = countedObject{KindVhost, "", c.Name, s.vhosts.size, q.Vhosts, "vhost limit", "vhost_max"}
 	case *SetParameter:
 		limit, limited := q.Parameters[c.Component]
 		if _, exists = s.Parameter(c.Vhost, c.Component, c.Name); !limited {
 			return n, false
 		}
 		n = countedObject{KindParameter, c.Vhost, c.Name, 0, limit, "the limit of its component", "runtime_parameters.limits." + c.Component}
-		for _, p := range s.parameters.all() {
+		for _, p := range tableAll(&s.parameters) {
 			if p.Component == c.Component {
 				n.existing++
 			}

@@ -13,7 +13,7 @@ func (s *State) Redundant(cmd Command) (r Result, redundant bool) {
 			r, redundant = redeclareExchange(x, c), true
 		}
 	case *Bind:
-		if _, exists := s.bindings.get(bindingKey(&c.Binding)); exists {
+		if _, exists := largeGet(&s.bindings, bindingKey(&c.Binding)); exists {
 			_, redundant = s.bindable(c.Binding, c.Owner)
 		}
 	case *SetHadConsumers:

@@ -11,7 +11,7 @@ func NewRehearsal(nodes []*Node, features []string, queues []*Queue) *Rehearsal 
 	s := New()
 	s.features = features
 	for _, n := range nodes {
-		s.nodes.put(n.Name, n)
+		tablePut(&s.nodes, n.Name, n)
 	}
 	s.expectChanges(len(queues))
 	for _, q := range queues {
@@ -30,7 +30,7 @@ func (r *Rehearsal) nextIndex() uint64 {
 func (r *Rehearsal) Close(reason Reason, names ...string) {
 	var down []DownNode
 	for _, name := range names {
-		if n, known := r.s.nodes.get(name); known && n.Status.Up() {
+		if n, known := tableGet(&r.s.nodes, name); known && n.Status.Up() {
 			down = append(down, DownNode{Node: name, Incarnation: n.Incarnation, Reason: reason})
 		}
 	}
@@ -50,7 +50,7 @@ func (r *Rehearsal) Forget(node string) { r.s.forgetNode(r.nextIndex(), &ForgetN
 // DeleteMember takes a node's copy of a quorum queue or stream away, after moving a master that is there. What Apply
 // would refuse changes nothing.
 func (r *Rehearsal) DeleteMember(queue uint64, node string) {
-	q, known := r.s.queues.get(queue)
+	q, known := largeGet(&r.s.queues, queue)
 	if !known {
 		return
 	}
@@ -61,11 +61,11 @@ func (r *Rehearsal) DeleteMember(queue uint64, node string) {
 }
 
 // Nodes are the nodes as they are now, by name.
-func (r *Rehearsal) Nodes() []*Node { return r.s.nodes.all() }
+func (r *Rehearsal) Nodes() []*Node { return tableAll(&r.s.nodes) }
 
 // Queue is a queue as it is now; nil if it was deleted.
 func (r *Rehearsal) Queue(id uint64) *Queue {
-	q, _ := r.s.queues.get(id)
+	q, _ := largeGet(&r.s.queues, id)
 	return q
 }
 
@@ -79,18 +79,18 @@ func (q *Queue) NewHome(nodes []placement.Node) (node string, ok bool) {
 func (r *Rehearsal) Recover(self string, hasCopies bool) {
 	s := r.s
 	var names []string
-	for _, n := range s.nodes.all() {
+	for _, n := range tableAll(&s.nodes) {
 		names = append(names, n.Name)
 	}
 	r.Close(ReasonFailure, names...)
-	n, known := s.nodes.get(self)
+	n, known := tableGet(&s.nodes, self)
 	if !known {
 		return
 	}
 	up := &NodeUp{Node: self, Incarnation: n.Incarnation + 1, Before: n.Incarnation, Witness: n.Witness}
 	up.Versions.Features = s.features
 	s.nodeUp(r.nextIndex(), up)
-	for _, was := range s.queues.all() {
+	for _, was := range largeAll(&s.queues) {
 		if !hasCopies {
 			q := was.clone()
 			q.forgetVoucher(self)
@@ -102,7 +102,7 @@ func (r *Rehearsal) Recover(self string, hasCopies bool) {
 	for _, name := range names {
 		r.Forget(name) // it is refused for the node that is up
 	}
-	for _, q := range s.queues.all() {
+	for _, q := range largeAll(&s.queues) {
 		s.recoverQueue(r.nextIndex(), &RecoverQueue{Queue: q.ID, Epoch: q.Epoch, Node: self, Incarnation: up.Incarnation})
 	}
 }

@@ -37,7 +37,7 @@ type replay struct {
 
 // ReplayReleases are the commands that release the replays which connections of an incarnation have claimed.
 func (s *State) ReplayReleases(node string, incarnation uint64) (releases []*ReplayHistory) {
-	for _, r := range s.replays.all() {
+	for _, r := range tableAll(&s.replays) {
 		if r.Owner.Node == node && r.Owner.Incarnation == incarnation {
 			releases = append(releases, &ReplayHistory{Binding: r.Binding, Owner: r.Owner, Step: ReplayRelease})
 		}
@@ -47,14 +47,14 @@ func (s *State) ReplayReleases(node string, incarnation uint64) (releases []*Rep
 
 func (s *State) replayHistory(c *ReplayHistory) Result {
 	k := bindingKey(&c.Binding)
-	owed, unfinished := s.replays.get(k)
+	owed, unfinished := tableGet(&s.replays, k)
 	if c.Step == ReplayRelease || c.Step == ReplayFinish {
 		switch {
 		case !unfinished || owed.Owner != c.Owner:
 		case c.Step == ReplayFinish:
-			s.replays.del(k)
+			tableDel(&s.replays, k)
 		default:
-			s.replays.put(k, &replay{Binding: c.Binding})
+			tablePut(&s.replays, k, &replay{Binding: c.Binding})
 		}
 		return Result{}
 	}
@@ -66,6 +66,6 @@ func (s *State) replayHistory(c *ReplayHistory) Result {
 			return refused(CodeInUse, KindBinding, c.Binding.Vhost, c.Binding.Source)
 		}
 	}
-	s.replays.put(k, &replay{Binding: c.Binding, Owner: c.Owner})
+	tablePut(&s.replays, k, &replay{Binding: c.Binding, Owner: c.Owner})
 	return Result{Created: true}
 }

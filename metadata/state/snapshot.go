@@ -47,11 +47,11 @@ type Image struct{ snap snapshot }
 // Image takes an image of the state.
 func (s *State) Image() *Image {
 	im := &Image{snapshot{Index: s.index, ClusterID: s.clusterID, ClusterName: s.clusterName,
-		Nodes: s.nodes.all(), Vhosts: s.vhosts.all(), Users: s.users.all(), Permissions: s.permissions.all(),
-		Exchanges: s.exchanges.all(), Bindings: s.bindings.all(), Policies: s.policies.all(), Operators: s.operators.all(),
-		Queues: s.queues.all(), Topics: s.topics.all(), VhostLimits: s.vhostLimits.all(), UserLimits: s.userLimits.all(),
-		Globals: s.globals.all(), Parameters: s.parameters.all(), Features: s.Features(), LastQueue: s.lastQueue, Forgotten: s.forgotten}}
-	im.snap.Replays, im.snap.Expired = s.replays.all(), s.ExpiredQueues()
+		Nodes: tableAll(&s.nodes), Vhosts: largeAll(&s.vhosts), Users: largeAll(&s.users), Permissions: largeAll(&s.permissions),
+		Exchanges: largeAll(&s.exchanges), Bindings: largeAll(&s.bindings), Policies: tableAll(&s.policies), Operators: tableAll(&s.operators),
+		Queues: largeAll(&s.queues), Topics: tableAll(&s.topics), VhostLimits: tableAll(&s.vhostLimits), UserLimits: tableAll(&s.userLimits),
+		Globals: tableAll(&s.globals), Parameters: tableAll(&s.parameters), Features: s.Features(), LastQueue: s.lastQueue, Forgotten: s.forgotten}}
+	im.snap.Replays, im.snap.Expired = tableAll(&s.replays), s.ExpiredQueues()
 	for _, se := range s.sessions.vals {
 		c := *se
 		c.Done = append([]answer(nil), se.Done...)
@@ -106,40 +106,40 @@ func (snap *snapshot) state() *State {
 	s := New()
 	s.index, s.clusterID, s.clusterName = snap.Index, snap.ClusterID, snap.ClusterName
 	for _, n := range snap.Nodes {
-		s.nodes.put(n.Name, n)
+		tablePut(&s.nodes, n.Name, n)
 	}
 	for _, v := range snap.Vhosts {
-		s.vhosts.put(v.Name, v)
+		largePut(&s.vhosts, v.Name, v)
 	}
 	for _, u := range snap.Users {
-		s.users.put(u.Name, u)
+		largePut(&s.users, u.Name, u)
 	}
 	for _, p := range snap.Permissions {
-		s.permissions.put(key(p.Vhost, p.User), p)
+		largePut(&s.permissions, key(p.Vhost, p.User), p)
 	}
 	for _, x := range snap.Exchanges {
-		s.exchanges.put(key(x.Vhost, x.Name), x)
+		largePut(&s.exchanges, key(x.Vhost, x.Name), x)
 	}
 	for _, b := range snap.Bindings {
-		s.bindings.put(bindingKey(b), b)
-		s.bindingsTo.put(bindingToKey(b), b)
+		largePut(&s.bindings, bindingKey(b), b)
+		largePut(&s.bindingsTo, bindingToKey(b), b)
 	}
 	for _, r := range snap.Replays {
-		s.replays.put(bindingKey(&r.Binding), r)
+		tablePut(&s.replays, bindingKey(&r.Binding), r)
 	}
 	for _, p := range snap.Policies {
-		s.policies.put(key(p.Vhost, p.Name), p)
+		tablePut(&s.policies, key(p.Vhost, p.Name), p)
 	}
 	for _, p := range snap.Operators {
-		s.operators.put(key(p.Vhost, p.Name), p)
+		tablePut(&s.operators, key(p.Vhost, p.Name), p)
 	}
 	for _, q := range snap.Queues {
-		s.queues.put(q.ID, q)
-		s.queueNames.put(key(q.Vhost, q.Name), q.ID)
+		largePut(&s.queues, q.ID, q)
+		largePut(&s.queueNames, key(q.Vhost, q.Name), q.ID)
 		s.count(q, +1)
 	}
 	for _, se := range snap.Sessions {
-		s.sessions.put(se.ID, &se)
+		tablePut(&s.sessions, se.ID, &se)
 	}
 	s.loadOperators(snap)
 	return s
@@ -149,18 +149,18 @@ func (s *State) loadOperators(snap *snapshot) {
 	s.features, s.lastQueue, s.forgotten = snap.Features, snap.LastQueue, snap.Forgotten
 	s.expired = slices.Clip(snap.Expired)
 	for _, p := range snap.Topics {
-		s.topics.put(key(p.Vhost, p.User, p.Exchange), p)
+		tablePut(&s.topics, key(p.Vhost, p.User, p.Exchange), p)
 	}
 	for _, l := range snap.VhostLimits {
-		s.vhostLimits.put(l.Owner, l)
+		tablePut(&s.vhostLimits, l.Owner, l)
 	}
 	for _, l := range snap.UserLimits {
-		s.userLimits.put(l.Owner, l)
+		tablePut(&s.userLimits, l.Owner, l)
 	}
 	for _, g := range snap.Globals {
-		s.globals.put(g.Name, g)
+		tablePut(&s.globals, g.Name, g)
 	}
 	for _, p := range snap.Parameters {
-		s.parameters.put(key(p.Vhost, p.Component, p.Name), p)
+		tablePut(&s.parameters, key(p.Vhost, p.Component, p.Name), p)
 	}
 }

@@ -45,11 +45,11 @@ func New() *State { return &State{replicas: map[string]int{}, masters: map[strin
 
 // putQueue publishes a new version of a queue. now must be complete and is not written to afterwards.
 func (s *State) putQueue(now *Queue) {
-	was, _ := s.queues.get(now.ID)
+	was, _ := largeGet(&s.queues, now.ID)
 	s.recount(was, now)
-	s.queues.put(now.ID, now)
+	largePut(&s.queues, now.ID, now)
 	if was == nil {
-		s.queueNames.put(key(now.Vhost, now.Name), now.ID)
+		largePut(&s.queueNames, key(now.Vhost, now.Name), now.ID)
 	}
 	if i, ok := s.touched[now.ID]; ok {
 		s.changes[i].Queue = now
@@ -71,7 +71,7 @@ func (s *State) wentAlong(q *Queue) bool {
 	if !IsHoldingQueue(q.Name) {
 		return false
 	}
-	_, exists := s.queues.get(q.ID)
+	_, exists := largeGet(&s.queues, q.ID)
 	return !exists && s.FeatureEnabled(FeatureRelease3)
 }
 
@@ -81,8 +81,8 @@ func (s *State) dropQueue(q *Queue) {
 		return
 	}
 	s.count(q, -1)
-	s.queues.del(q.ID)
-	s.queueNames.del(key(q.Vhost, q.Name))
+	largeDel(&s.queues, q.ID)
+	largeDel(&s.queueNames, key(q.Vhost, q.Name))
 	if i, ok := s.touched[q.ID]; ok {
 		old := s.changes[i].OldQueue
 		if old == nil {
@@ -92,7 +92,7 @@ func (s *State) dropQueue(q *Queue) {
 	} else {
 		s.touch(q.ID, Change{Kind: QueueDeleted, Vhost: q.Vhost, OldQueue: q})
 	}
-	for _, b := range under(&s.bindingsTo, key(q.Vhost, string(KindQueue), q.Name)) {
+	for _, b := range largeUnder(&s.bindingsTo, key(q.Vhost, string(KindQueue), q.Name)) {
 		s.dropBinding(b)
 	}
 }
@@ -131,8 +131,8 @@ func (s *State) count(q *Queue, by int) {
 }
 
 func (s *State) putNode(n *Node) {
-	was, _ := s.nodes.get(n.Name)
-	s.nodes.put(n.Name, n)
+	was, _ := tableGet(&s.nodes, n.Name)
+	tablePut(&s.nodes, n.Name, n)
 	for i := range s.changes {
 		if s.changes[i].Kind == NodeChanged && s.changes[i].Node.Name == n.Name {
 			s.changes[i].Node = n
@@ -143,19 +143,19 @@ func (s *State) putNode(n *Node) {
 }
 
 func (s *State) putExchange(x *Exchange, kind ChangeKind) {
-	s.exchanges.put(key(x.Vhost, x.Name), x)
+	largePut(&s.exchanges, key(x.Vhost, x.Name), x)
 	s.changes = append(s.changes, Change{Kind: kind, Vhost: x.Vhost, Exchange: x})
 }
 
 // dropExchange deletes an exchange and the bindings from and to it.
 func (s *State) dropExchange(x *Exchange) {
-	s.exchanges.del(key(x.Vhost, x.Name))
+	largeDel(&s.exchanges, key(x.Vhost, x.Name))
 	s.changes = append(s.changes, Change{Kind: ExchangeDeleted, Vhost: x.Vhost, Exchange: x})
 	s.dropHolding(x)
-	for _, b := range under(&s.bindings, key(x.Vhost, x.Name)) {
+	for _, b := range largeUnder(&s.bindings, key(x.Vhost, x.Name)) {
 		s.dropBinding(b)
 	}
-	for _, b := range under(&s.bindingsTo, key(x.Vhost, string(KindExchange), x.Name)) {
+	for _, b := range largeUnder(&s.bindingsTo, key(x.Vhost, string(KindExchange), x.Name)) {
 		s.dropBinding(b)
 	}
 }
@@ -169,18 +169,18 @@ func bindingToKey(b *Binding) string {
 }
 
 func (s *State) putBinding(b *Binding) {
-	s.bindings.put(bindingKey(b), b)
-	s.bindingsTo.put(bindingToKey(b), b)
+	largePut(&s.bindings, bindingKey(b), b)
+	largePut(&s.bindingsTo, bindingToKey(b), b)
 	s.changes = append(s.changes, Change{Kind: BindingAdded, Vhost: b.Vhost, Binding: b})
 }
 
 // dropBinding removes a binding, and its source when that was an auto-delete exchange's last one.
 func (s *State) dropBinding(b *Binding) {
-	if _, ok := s.bindings.get(bindingKey(b)); !ok {
+	if _, ok := largeGet(&s.bindings, bindingKey(b)); !ok {
 		return // gone already by the deletion of its source
 	}
 	s.dropBindingAlone(b)
-	x, ok := s.exchanges.get(key(b.Vhost, b.Source))
+	x, ok := largeGet(&s.exchanges, key(b.Vhost, b.Source))
 	if ok && x.AutoDelete && countUnder(&s.bindings, key(b.Vhost, b.Source)) == 0 && s.protectedExchange(x) == nil {
 		s.dropExchange(x)
 	}
@@ -188,9 +188,9 @@ func (s *State) dropBinding(b *Binding) {
 
 func (s *State) dropBindingAlone(b *Binding) {
 	s.noteSource(b)
-	s.bindings.del(bindingKey(b))
-	s.replays.del(bindingKey(b))
-	s.bindingsTo.del(bindingToKey(b))
+	largeDel(&s.bindings, bindingKey(b))
+	tableDel(&s.replays, bindingKey(b))
+	largeDel(&s.bindingsTo, bindingToKey(b))
 	s.changes = append(s.changes, Change{Kind: BindingRemoved, Vhost: b.Vhost, Binding: b})
 }
 

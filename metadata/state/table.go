@@ -7,12 +7,14 @@ import (
 )
 
 // table is an ordered map: keys ascending, so that every walk gives the same order on every node.
+//
+// Neither it nor largeTable has methods: those would be compiled for each table of State again in every package that can reach a State.
 type table[K cmp.Ordered, V any] struct {
 	keys []K
 	vals []V
 }
 
-func (t *table[K, V]) get(k K) (v V, ok bool) {
+func tableGet[K cmp.Ordered, V any](t *table[K, V], k K) (v V, ok bool) {
 	i, ok := slices.BinarySearch(t.keys, k)
 	if !ok {
 		return v, false
@@ -20,7 +22,7 @@ func (t *table[K, V]) get(k K) (v V, ok bool) {
 	return t.vals[i], true
 }
 
-func (t *table[K, V]) put(k K, v V) {
+func tablePut[K cmp.Ordered, V any](t *table[K, V], k K, v V) {
 	i, ok := slices.BinarySearch(t.keys, k)
 	if ok {
 		t.vals[i] = v
@@ -30,15 +32,15 @@ func (t *table[K, V]) put(k K, v V) {
 	t.vals = slices.Insert(t.vals, i, v)
 }
 
-func (t *table[K, V]) del(k K) {
+func tableDel[K cmp.Ordered, V any](t *table[K, V], k K) {
 	if i, ok := slices.BinarySearch(t.keys, k); ok {
 		t.keys = slices.Delete(t.keys, i, i+1)
 		t.vals = slices.Delete(t.vals, i, i+1)
 	}
 }
 
-// all is a copy, so that the caller may change the table while it walks.
-func (t *table[K, V]) all() []V { return slices.Clone(t.vals) }
+// tableAll is a copy, so that the caller may change the table while it walks.
+func tableAll[K cmp.Ordered, V any](t *table[K, V]) []V { return slices.Clone(t.vals) }
 
 // key joins parts so that keys sort as the parts do and no two lists of parts share one: each part ends with 0x00 0x01, and
 // a zero byte within a part is followed by 0xff.

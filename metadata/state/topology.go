@@ -16,16 +16,16 @@ func (s *State) initCluster(index uint64, c *InitCluster) Result {
 		return Result{Created: true}
 	}
 	s.putVhost(index, &PutVhost{Name: d.Vhost, Description: "Default virtual host"})
-	s.users.put(c.User, &User{Name: c.User, PasswordHash: c.PasswordHash, Tags: d.Tags})
+	largePut(&s.users, c.User, &User{Name: c.User, PasswordHash: c.PasswordHash, Tags: d.Tags})
 	p := d.Permission
 	p.User, p.Vhost = c.User, d.Vhost
-	s.permissions.put(key(p.Vhost, p.User), &p)
+	largePut(&s.permissions, key(p.Vhost, p.User), &p)
 	s.changes = append(s.changes, Change{Kind: UsersChanged})
 	return Result{Created: true}
 }
 
 func (s *State) createVhost(index uint64, name string) {
-	s.vhosts.put(name, &Vhost{Name: name, PolicyVersion: index, ObjectVersion: index})
+	largePut(&s.vhosts, name, &Vhost{Name: name, PolicyVersion: index, ObjectVersion: index})
 	s.changes = append(s.changes, Change{Kind: VhostCreated, Vhost: name})
 	for _, x := range []struct{ name, kind string }{{"", "direct"}, {"amq.direct", "direct"}, {"amq.fanout", "fanout"},
 		{"amq.headers", "headers"}, {"amq.match", "headers"}, {"amq.topic", "topic"}} {
@@ -35,7 +35,7 @@ func (s *State) createVhost(index uint64, name string) {
 }
 
 func (s *State) addVhost(index uint64, c *AddVhost) Result {
-	if _, ok := s.vhosts.get(c.Name); ok {
+	if _, ok := largeGet(&s.vhosts, c.Name); ok {
 		return refused(CodeExists, KindVhost, "", c.Name)
 	}
 	s.createVhost(index, c.Name)
@@ -43,7 +43,7 @@ func (s *State) addVhost(index uint64, c *AddVhost) Result {
 }
 
 func (s *State) deleteVhost(c *DeleteVhost) Result {
-	v, ok := s.vhosts.get(c.Name)
+	v, ok := largeGet(&s.vhosts, c.Name)
 	if !ok {
 		return refused(CodeNotFound, KindVhost, "", c.Name)
 	}
@@ -54,43 +54,43 @@ func (s *State) deleteVhost(c *DeleteVhost) Result {
 		s.dropQueue(q)
 	}
 	for _, x := range s.Exchanges(c.Name) {
-		if now, ok := s.exchanges.get(key(x.Vhost, x.Name)); ok { // not gone already as an auto-delete exchange
+		if now, ok := largeGet(&s.exchanges, key(x.Vhost, x.Name)); ok { // not gone already as an auto-delete exchange
 			s.dropExchange(now)
 		}
 	}
 	for _, operator := range []bool{false, true} {
 		for _, p := range s.Policies(c.Name, operator) {
-			s.policyTable(operator).del(key(p.Vhost, p.Name))
+			tableDel(s.policyTable(operator), key(p.Vhost, p.Name))
 		}
 	}
 	for _, p := range s.Permissions(c.Name) {
-		s.permissions.del(key(p.Vhost, p.User))
+		largeDel(&s.permissions, key(p.Vhost, p.User))
 	}
 	s.forgetVhost(c.Name)
-	s.vhosts.del(c.Name)
+	largeDel(&s.vhosts, c.Name)
 	s.changes = append(s.changes, Change{Kind: VhostDeleted, Vhost: c.Name})
 	return Result{}
 }
 
 func (s *State) putUser(c *PutUser) Result {
-	if _, ok := s.users.get(c.User.Name); ok && c.Create {
+	if _, ok := largeGet(&s.users, c.User.Name); ok && c.Create {
 		return refused(CodeExists, KindUser, "", c.User.Name)
 	}
 	u := c.User
-	s.users.put(u.Name, &u)
+	largePut(&s.users, u.Name, &u)
 	s.changes = append(s.changes, Change{Kind: UsersChanged})
 	return Result{Created: c.Create}
 }
 
 func (s *State) deleteUser(c *DeleteUser) Result {
-	if _, ok := s.users.get(c.Name); !ok {
+	if _, ok := largeGet(&s.users, c.Name); !ok {
 		return refused(CodeNotFound, KindUser, "", c.Name)
 	}
-	s.users.del(c.Name)
+	largeDel(&s.users, c.Name)
 	s.forgetUser(c.Name)
-	for _, p := range s.permissions.all() {
+	for _, p := range largeAll(&s.permissions) {
 		if p.User == c.Name {
-			s.permissions.del(key(p.Vhost, p.User))
+			largeDel(&s.permissions, key(p.Vhost, p.User))
 		}
 	}
 	s.changes = append(s.changes, Change{Kind: UsersChanged, User: c.Name})
@@ -99,31 +99,31 @@ func (s *State) deleteUser(c *DeleteUser) Result {
 
 func (s *State) setPermission(c *SetPermission) Result {
 	p := c.Permission
-	if _, ok := s.vhosts.get(p.Vhost); !ok {
+	if _, ok := largeGet(&s.vhosts, p.Vhost); !ok {
 		return refused(CodeNotFound, KindVhost, "", p.Vhost)
 	}
-	if _, ok := s.users.get(p.User); !ok {
+	if _, ok := largeGet(&s.users, p.User); !ok {
 		return refused(CodeNotFound, KindUser, "", p.User)
 	}
-	s.permissions.put(key(p.Vhost, p.User), &p)
+	largePut(&s.permissions, key(p.Vhost, p.User), &p)
 	s.changes = append(s.changes, Change{Kind: UsersChanged})
 	return Result{}
 }
 
 func (s *State) clearPermission(c *ClearPermission) Result {
-	if _, ok := s.vhosts.get(c.Vhost); !ok {
+	if _, ok := largeGet(&s.vhosts, c.Vhost); !ok {
 		return refused(CodeNotFound, KindVhost, "", c.Vhost)
 	}
-	if _, ok := s.users.get(c.User); !ok {
+	if _, ok := largeGet(&s.users, c.User); !ok {
 		return refused(CodeNotFound, KindUser, "", c.User)
 	}
-	s.permissions.del(key(c.Vhost, c.User))
+	largeDel(&s.permissions, key(c.Vhost, c.User))
 	s.changes = append(s.changes, Change{Kind: UsersChanged})
 	return Result{}
 }
 
 func (s *State) declareExchange(index uint64, c *DeclareExchange) Result {
-	v, ok := s.vhosts.get(c.Vhost)
+	v, ok := largeGet(&s.vhosts, c.Vhost)
 	if !ok {
 		return refused(CodeNotFound, KindVhost, "", c.Vhost)
 	}
@@ -158,7 +158,7 @@ func redeclareExchange(x *Exchange, c *DeclareExchange) Result {
 }
 
 func (s *State) deleteExchange(c *DeleteExchange) Result {
-	if _, ok := s.vhosts.get(c.Vhost); !ok {
+	if _, ok := largeGet(&s.vhosts, c.Vhost); !ok {
 		return refused(CodeNotFound, KindVhost, "", c.Vhost)
 	}
 	x, ok := s.Exchange(c.Vhost, c.Name)
@@ -177,7 +177,7 @@ func (s *State) deleteExchange(c *DeleteExchange) Result {
 
 // bindable checks both ends of a binding.
 func (s *State) bindable(b Binding, owner Owner) (Result, bool) {
-	if _, ok := s.vhosts.get(b.Vhost); !ok {
+	if _, ok := largeGet(&s.vhosts, b.Vhost); !ok {
 		return refused(CodeNotFound, KindVhost, "", b.Vhost), false
 	}
 	if _, ok := s.Exchange(b.Vhost, b.Source); !ok {
@@ -203,7 +203,7 @@ func (s *State) bind(c *Bind) Result {
 	if r, ok := s.bindable(c.Binding, c.Owner); !ok {
 		return r
 	}
-	if _, ok := s.bindings.get(bindingKey(&c.Binding)); ok {
+	if _, ok := largeGet(&s.bindings, bindingKey(&c.Binding)); ok {
 		return Result{}
 	}
 	b := c.Binding
@@ -215,14 +215,14 @@ func (s *State) bind(c *Bind) Result {
 // such queue or exchange is told.
 func (s *State) unbind(c *Unbind) Result {
 	if q, ok := s.Queue(c.Binding.Vhost, c.Binding.Destination); ok && c.Binding.Kind == KindQueue && q.Exclusive {
-		if _, ok := s.bindings.get(bindingKey(&c.Binding)); !ok {
+		if _, ok := largeGet(&s.bindings, bindingKey(&c.Binding)); !ok {
 			return Result{}
 		}
 	}
 	if r, ok := s.bindable(c.Binding, c.Owner); !ok {
 		return r
 	}
-	if b, ok := s.bindings.get(bindingKey(&c.Binding)); ok {
+	if b, ok := largeGet(&s.bindings, bindingKey(&c.Binding)); ok {
 		s.dropBinding(b)
 	}
 	return Result{}

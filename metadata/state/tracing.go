@@ -28,13 +28,13 @@ func DeclareEventExchange(vhost string) *DeclareExchange {
 }
 
 func (s *State) setTracing(c *SetTracing) Result {
-	was, ok := s.vhosts.get(c.Vhost)
+	was, ok := largeGet(&s.vhosts, c.Vhost)
 	if !ok {
 		return refused(CodeNotFound, KindVhost, "", c.Vhost)
 	}
 	now := *was
 	now.Tracing = c.On
-	s.vhosts.put(c.Vhost, &now)
+	largePut(&s.vhosts, c.Vhost, &now)
 	kind := TracingStopped
 	if c.On {
 		kind = TracingStarted

@@ -21,7 +21,7 @@ type SetZone struct {
 func (*SetZone) number() uint16 { return numSetZone }
 
 func (s *State) setZone(c *SetZone) Result {
-	was, ok := s.nodes.get(c.Node)
+	was, ok := tableGet(&s.nodes, c.Node)
 	if !ok {
 		return refused(CodeNotFound, KindNode, "", c.Node)
 	}
@@ -33,7 +33,7 @@ func (s *State) setZone(c *SetZone) Result {
 
 // zoneOf is the zone of a node; "" if it has none, or is unknown.
 func (s *State) zoneOf(node string) string {
-	if n, ok := s.nodes.get(node); ok {
+	if n, ok := tableGet(&s.nodes, node); ok {
 		return n.Zone
 	}
 	return ""

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"github.com/vmihailenco/msgpack/v5"
@@ -13,7 +14,7 @@ import (
 // Node answers requests. It is a connection to a node (Client), or a node in its own process (Handlers).
 type Node interface {
 	// Call runs a request. args and what row is given are values of the request's types, or their msgpack encoding. Use the methods of
-	// Action, Query and List instead: they know the types.
+	// Action, Query and List instead: they know the types. row is called for one answer at a time.
 	Call(ctx context.Context, request string, args any, row func(any) error) error
 }
 
@@ -38,61 +39,86 @@ type Named struct {
 
 // Do runs the action on a node.
 func (r Action[A]) Do(ctx context.Context, node Node, args A) error {
-	return node.Call(ctx, string(r), args, func(any) error { return nil })
+	return node.Call(ctx, string(r), args, discard)
 }
 
 // Ask puts the query to a node.
 func (r Query[A, R]) Ask(ctx context.Context, node Node, args A) (answer R, err error) {
-	rows := 0
-	err = node.Call(ctx, string(r), args, func(v any) (err error) {
-		rows++
-		answer, err = as[R](v)
-		return err
-	})
-	if err == nil && rows != 1 {
-		err = fmt.Errorf("%s: %d rows in the answer, expected one", r, rows)
-	}
+	err = ask(ctx, node, string(r), args, &answer)
 	return answer, err
 }
 
 // Each calls row for every answer as it arrives, until row returns an error, which Each returns. An error may follow answers.
+//
+//go:noinline
 func (r List[A, R]) Each(ctx context.Context, node Node, args A, row func(R) error) error {
-	return node.Call(ctx, string(r), args, func(v any) error {
-		answer, err := as[R](v)
-		if err != nil {
-			return fmt.Errorf("%s: read a row: %w", r, err)
-		}
-		return row(answer)
-	})
+	var answer R
+	return each(ctx, node, string(r), args, &answer, func() error { return row(answer) })
 }
 
 // All returns the answers together.
 func (r List[A, R]) All(ctx context.Context, node Node, args A) (all []R, err error) {
-	err = r.Each(ctx, node, args, func(answer R) error {
-		all = append(all, answer)
-		return nil
-	})
+	err = collect(ctx, node, string(r), args, &all)
 	return all, err
 }
 
-// as returns v as a T, which it is or encodes.
-func as[T any](v any) (t T, err error) {
-	switch v := v.(type) {
-	case T:
-		return v, nil
-	case msgpack.RawMessage:
-		if len(v) > 0 {
-			err = link.Unmarshal(v, &t)
+// The methods above are compiled for every request in every package that names it. So they leave their work to these functions,
+// which take pointers to the answers, and Each is not copied into its wrappers.
+
+func discard(any) error { return nil }
+
+func ask(ctx context.Context, node Node, request string, args, answer any) error {
+	rows := 0
+	err := node.Call(ctx, request, args, func(v any) error {
+		rows++
+		return assign(answer, v)
+	})
+	if err == nil && rows != 1 {
+		err = fmt.Errorf("%s: %d rows in the answer, expected one", request, rows)
+	}
+	return err
+}
+
+func each(ctx context.Context, node Node, request string, args, answer any, arrived func() error) error {
+	return node.Call(ctx, request, args, func(v any) error {
+		if err := assign(answer, v); err != nil {
+			return fmt.Errorf("%s: read a row: %w", request, err)
 		}
-		return t, err
+		return arrived()
+	})
+}
+
+func collect(ctx context.Context, node Node, request string, args, all any) error {
+	list := reflect.ValueOf(all).Elem()
+	answer := reflect.New(list.Type().Elem())
+	return each(ctx, node, request, args, answer.Interface(), func() error {
+		list.Set(reflect.Append(list, answer.Elem()))
+		return nil
+	})
+}
+
+// assign replaces what to points at with v, which is or encodes a value of that type.
+func assign(to, v any) error {
+	target := reflect.ValueOf(to).Elem()
+	if reflect.TypeOf(v) == target.Type() {
+		target.Set(reflect.ValueOf(v))
+		return nil
+	}
+	target.SetZero()
+	switch v := v.(type) {
+	case msgpack.RawMessage:
+		if len(v) == 0 {
+			return nil
+		}
+		return link.Unmarshal(v, to)
 	case attached:
-		if a, ok := any(&t).(attacher); ok {
-			err = link.Unmarshal(v.value, &t)
+		if a, ok := to.(attacher); ok {
+			err := link.Unmarshal(v.value, to)
 			a.Attach(v.attachment)
-			return t, err
+			return err
 		}
 	}
-	return t, fmt.Errorf("got %T, expected %T", v, t)
+	return fmt.Errorf("got %T, expected %v", v, target.Type())
 }
 
 // Handler answers one request of a node. HandleAction and its siblings make it. They are no methods of the requests,
@@ -106,8 +132,8 @@ type Handler struct {
 
 func handler[A any](request string, run func(ctx context.Context, args A, row func(any) error) error) Handler {
 	return Handler{request: request, run: func(ctx context.Context, v any, row func(any) error) error {
-		args, err := as[A](v)
-		if err != nil {
+		var args A
+		if err := assign(&args, v); err != nil {
 			return Errorf(CodeBadRequest, "arguments: %v", err)
 		}
 		return run(ctx, args, row)
@@ -123,8 +149,8 @@ func HandleAction[A any](r Action[A], f func(context.Context, A) error) Handler 
 
 // about names what the arguments of a request are about, for the audit.
 func about[A any](v any) []any {
-	args, err := as[A](v)
-	if err != nil {
+	var args A
+	if err := assign(&args, v); err != nil {
 		return nil
 	}
 	return audited(args)

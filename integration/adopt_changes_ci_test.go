@@ -17,6 +17,7 @@ import (
 	"warren/dataplane/door"
 	"warren/dataplane/info"
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 func mentions(t *testing.T, text string, all ...string) {
@@ -36,9 +37,9 @@ func TestAdoptionFollowsTheOldCluster(t *testing.T) {
 		_, err := ch.QueueDeclare(name, true, autoDelete, false, false, args)
 		return err
 	}
-	onChannel(t, old.URI(1), func(ch *amqp.Channel) (err error) {
+	harness.OnChannel(t, old.URI(1), func(ch *amqp.Channel) (err error) {
 		for _, name := range []string{"in", "out", "gone", "changed", "long", "big"} {
-			err = firstOf(err, declare(ch, name, false, nil))
+			err = harness.FirstOf(err, declare(ch, name, false, nil))
 		}
 		return err
 	})
@@ -58,12 +59,12 @@ func TestAdoptionFollowsTheOldCluster(t *testing.T) {
 	old.Ctl(1, "clear_policy", "cap")
 	old.Ctl(1, "delete_queue", "gone")
 	old.Ctl(1, "delete_queue", "changed")
-	onChannel(t, old.URI(1), func(ch *amqp.Channel) error {
-		err := firstOf(declare(ch, "changed", false, amqp.Table{"x-max-priority": int32(3)}), declare(ch, "temporary", true, nil),
+	harness.OnChannel(t, old.URI(1), func(ch *amqp.Channel) error {
+		err := harness.FirstOf(declare(ch, "changed", false, amqp.Table{"x-max-priority": int32(3)}), declare(ch, "temporary", true, nil),
 			ch.Publish("", "temporary", false, false, amqp.Publishing{}), ch.Publish("", "big", false, false, amqp.Publishing{Body: make([]byte, 5000)}))
 		return err
 	})
-	onChannel(t, old.URI(1), func(ch *amqp.Channel) error { publishNumbers(t, ch, "long", 3000); return nil })
+	harness.OnChannel(t, old.URI(1), func(ch *amqp.Channel) error { harness.PublishNumbers(t, ch, "long", 3000); return nil })
 	mentions(t, c.Tool("rabbitmqctl", 1, "adopt", "switch").Stderr, "temporary (--accept temporary-queues)")
 	r := c.Tool("rabbitmqctl", 1, "adopt", "switch", "--accept", "temporary-queues")
 	if mentions(t, r.Stdout+r.Stderr, "served by Warren", `3000      3000         0  "long"`, "queue 'big' (1 left)", "5000 bytes"); r.Code == 0 {
@@ -76,8 +77,8 @@ func TestAdoptionFollowsTheOldCluster(t *testing.T) {
 	c.Ctl(2, "adopt", "switch")
 
 	mentions(t, c.Ctl(1, "adopt", "back"), "shovel 'relay' runs in the old cluster again")
-	onChannel(t, c.URI(1), func(ch *amqp.Channel) error { publishNumbers(t, ch, "in", 5); return nil })
-	checkNumbers(t, old, "out", 5, 0)
+	harness.OnChannel(t, c.URI(1), func(ch *amqp.Channel) error { harness.PublishNumbers(t, ch, "in", 5); return nil })
+	harness.CheckNumbers(t, old, "out", 5, 0)
 	callSwitchOff(t, old, c)
 	loseOldCluster(t, old, c)
 }
@@ -89,9 +90,9 @@ func holdSwitch(t *testing.T, c *cluster.Cluster) {
 	if err := begun.Start(); err != nil {
 		t.Fatal(err)
 	}
-	cluster.Eventually(t, hang, "messages are being copied", func() bool {
+	cluster.Eventually(t, harness.Hang, "messages are being copied", func() bool {
 		var all []info.Adoption
-		return getJSON(t, c.HTTPAddress(1)+"/api/adoptions", &all) && all[0].Phase == "copying"
+		return harness.GetJSON(t, c.HTTPAddress(1)+"/api/adoptions", &all) && all[0].Phase == "copying"
 	})
 	_, _ = begun.Process.Kill(), begun.Wait() // it ends by the signal
 }
@@ -101,18 +102,18 @@ func callSwitchOff(t *testing.T, old, c *cluster.Cluster) {
 	c.Tool("rabbitmqctl", 1, "adopt", "back", "--timeout", "1")
 	c.Ctl(1, "set_disk_free_limit", "50MB")
 	mentions(t, c.Ctl(1, "adopt", "back"), "served by the old cluster")
-	checkNumbers(t, old, "long", 3000, 1000)
+	harness.CheckNumbers(t, old, "long", 3000, 1000)
 }
 
 func loseOldCluster(t *testing.T, old, c *cluster.Cluster) {
 	old.Kill(1)
-	cluster.Eventually(t, hang, "the node says that it refuses clients", func() bool {
+	cluster.Eventually(t, harness.Hang, "the node says that it refuses clients", func() bool {
 		var overview struct {
 			Refusing []string `json:"warren_refusing_vhosts"`
 		}
-		status, ready := httpAPI(t, c, 2, "GET", "health/checks/ready-to-serve-clients", "") // no other node does better
+		status, ready := harness.HTTPAPI(t, c, 2, "GET", "health/checks/ready-to-serve-clients", "") // no other node does better
 		return status == http.StatusOK && strings.Contains(ready, "cannot reach the old cluster") &&
-			getJSON(t, c.HTTPAddress(2)+"/api/overview", &overview) && len(overview.Refusing) == 1
+			harness.GetJSON(t, c.HTTPAddress(2)+"/api/overview", &overview) && len(overview.Refusing) == 1
 	})
 	c.Ctl(1, "adopt", "finish", "--force")
 	mentions(t, c.Ctl(1, "list_parameters"), "!relay")
@@ -139,9 +140,9 @@ func TestHTTPCarriesBytes(t *testing.T) {
 	must(err)
 	conn, err := outbound.Connect(nc, outbound.Login{VHost: "/", User: "guest", Password: "guest", Mechanisms: []string{"PLAIN"}})
 	must(err)
-	defer conn.Close(hang)
+	defer conn.Close(harness.Hang)
 	ch, err := conn.Channel()
-	must(firstOf(err, ch.Confirm()))
+	must(harness.FirstOf(err, ch.Confirm()))
 	for _, name := range []string{"from", "to"} {
 		_, err = ch.QueueDeclare(door.QueueDeclare{Name: name, Durable: true})
 		must(err)
@@ -171,9 +172,9 @@ func TestSwitchThatStandsStill(t *testing.T) {
 		old.Ctl(1, "add_user", user, "secret")
 		old.Ctl(1, "set_permissions", user, ".*", ".*", ".*")
 	}
-	onChannel(t, old.URI(1), func(ch *amqp.Channel) error {
+	harness.OnChannel(t, old.URI(1), func(ch *amqp.Channel) error {
 		_, err := ch.QueueDeclare("long", true, false, false, false, nil)
-		publishNumbers(t, ch, "long", 3000)
+		harness.PublishNumbers(t, ch, "long", 3000)
 		return err
 	})
 	start := []string{"adopt", "start", old.URI(1), "--management", old.HTTPAddress(1)}
@@ -188,11 +189,11 @@ func TestSwitchThatStandsStill(t *testing.T) {
 	old.Ctl(1, "set_policy", "new", "^none$", `{"max-length":1}`)
 	c.Ctl(1, "add_vhost", "apart")
 	c.Ctl(1, "set_permissions", "-p", "apart", "guest", ".*", ".*", ".*")
-	onChannel(t, strings.TrimSuffix(c.URI(1), "/")+"/apart", func(ch *amqp.Channel) error {
+	harness.OnChannel(t, strings.TrimSuffix(c.URI(1), "/")+"/apart", func(ch *amqp.Channel) error {
 		_, err := ch.QueueDeclare("unused", true, false, false, false, amqp.Table{"x-expires": int32(2000)})
 		return err
 	})
-	cluster.Eventually(t, hang, "a queue with a longer time has expired", func() bool {
+	cluster.Eventually(t, harness.Hang, "a queue with a longer time has expired", func() bool {
 		return !strings.Contains(c.Ctl(1, "list_queues", "-p", "apart"), "unused")
 	})
 	mentions(t, c.Ctl(1, "list_queues", "name"), "long")
@@ -205,7 +206,7 @@ func TestSwitchThatStandsStill(t *testing.T) {
 	c.Ctl(1, "set_policy", "brief", "^long$", `{"expires":200000}`)
 	old.Ctl(1, "set_policy", "brief", "^long$", `{"expires":200000}`)
 	mentions(t, c.Tool("rabbitmqctl", 1, "adopt", "back").Stderr, "lets these queues expire")
-	checkNumbers(t, c, "long", 3000, 1000)
+	harness.CheckNumbers(t, c, "long", 3000, 1000)
 }
 
 func TestUserOfTwoVirtualHostsFollowsTheOldCluster(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // TestAdoptionOverlooksNothing: the old cluster gets a virtual host after the start, and each cluster has limits of its own.
@@ -22,9 +23,9 @@ func TestAdoptionOverlooksNothing(t *testing.T) {
 		}
 	}
 	fill := func(uri string, count int) {
-		onChannel(t, uri, func(ch *amqp.Channel) error {
+		harness.OnChannel(t, uri, func(ch *amqp.Channel) error {
 			_, err := ch.QueueDeclare("q", true, false, false, false, nil)
-			publishNumbers(t, ch, "q", count)
+			harness.PublishNumbers(t, ch, "q", count)
 			return err
 		})
 	}

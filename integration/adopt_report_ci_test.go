@@ -10,29 +10,30 @@ import (
 
 	"warren/dataplane/mqtt/packet"
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 func TestAdoptionNamesAllObstaclesAtOnce(t *testing.T) {
 	t.Parallel()
-	old, c := startFleet(t, 1, ""), cluster.Start(t, 1)
+	old, c := harness.StartFleet(t, 1, ""), cluster.Start(t, 1)
 	old.Ctl(1, "add_vhost", "shop")
 	old.Ctl(1, "set_permissions", "-p", "shop", "guest", ".*", ".*", ".*")
 	for _, uri := range []string{old.URI(1), old.URI(1) + "shop"} {
-		onChannel(t, uri, func(ch *amqp.Channel) error {
+		harness.OnChannel(t, uri, func(ch *amqp.Channel) error {
 			_, err := ch.QueueDeclare("q", true, false, false, false, nil)
-			publishNumbers(t, ch, "q", 5)
+			harness.PublishNumbers(t, ch, "q", 5)
 			return err
 		})
 	}
-	declareQueue(t, old.Cluster, 1, "idle")
+	harness.DeclareQueue(t, old.Cluster, 1, "idle")
 	c.Ctl(1, "adopt", "start", old.URI(1), "--management", old.HTTPAddress(1))
-	device := old.connect(t, old.tcp, packet.Login{Version: packet.V5, ClientID: "meter-7", Clean: true})
+	device := old.Connect(t, old.TCP, packet.Login{Version: packet.V5, ClientID: "meter-7", Clean: true})
 	for _, vhost := range []string{"/", "shop"} {
 		c.Ctl(1, "set_policy", "-p", vhost, "brief", "^q$", `{"message-ttl":1}`)
 	}
 
 	refused := c.Tool("rabbitmqctl", 1, "adopt", "switch")
-	hasAll(t, refused.Stderr, "vhost '/': clients left", `device "meter-7"`, "vhost 'shop': ")
+	harness.HasAll(t, refused.Stderr, "vhost '/': clients left", `device "meter-7"`, "vhost 'shop': ")
 	if refused.Code == 0 || strings.Count(refused.Stderr, "q (message-ttl 1)") != 2 {
 		t.Errorf("the switch says: %+v", refused)
 	}
@@ -45,7 +46,7 @@ func TestAdoptionNamesAllObstaclesAtOnce(t *testing.T) {
 		c.Ctl(1, "clear_policy", "-p", vhost, "brief")
 	}
 	said := c.Tool("rabbitmqctl", 1, "adopt", "switch", "--ignore-clients").Stdout
-	if hasAll(t, said, `5         5         0  "q"`, "not listed: 1"); strings.Contains(said, `"idle"`) {
+	if harness.HasAll(t, said, `5         5         0  "q"`, "not listed: 1"); strings.Contains(said, `"idle"`) {
 		t.Errorf("the account has a row of zeros:\n%s", said)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // The node has a fresh certificate for a week, and the system's bundle with its own authority. Then one expires.
@@ -35,7 +36,7 @@ func TestCertificateIsJudgedByItsLife(t *testing.T) {
 	install(week)
 	files.Key = ours.write("mq.key", "PRIVATE KEY", secret)
 	replaceFile(t, files.CA, contentOf(t, "/etc/ssl/certs/ca-certificates.crt")+contentOf(t, files.CA), 0o600)
-	c := cluster.StartConfigured(t, 1, certificateLoginKeys(freeAddress(t), files))
+	c := cluster.StartConfigured(t, 1, certificateLoginKeys(harness.FreeAddress(t), files))
 	if kinds, status := diagnose(t, c, 1); status != 0 || slices.Contains(kinds, "certificate") {
 		t.Errorf("the doctor exits with %d and finds %v", status, kinds)
 	}
@@ -46,8 +47,8 @@ func TestCertificateIsJudgedByItsLife(t *testing.T) {
 
 	incident := func(text string) {
 		t.Helper()
-		cluster.Eventually(t, hang, "the history says: "+text, func() bool {
-			_, all := httpAPI(t, c, 1, "GET", "incidents", "")
+		cluster.Eventually(t, harness.Hang, "the history says: "+text, func() bool {
+			_, all := harness.HTTPAPI(t, c, 1, "GET", "incidents", "")
 			return strings.Contains(all, text)
 		})
 	}
@@ -55,7 +56,7 @@ func TestCertificateIsJudgedByItsLife(t *testing.T) {
 	c.StopNode(1) // the node would read the file only within a minute
 	c.StartNode(1)
 	incident("The certificate CN=mq of " + c.Name(1) + " has expired.")
-	hasAll(t, c.Log(1), "certificate has expired")
+	harness.HasAll(t, c.Log(1), "certificate has expired")
 	install(week)
 	incident("has expired. It ended after")
 }

@@ -11,6 +11,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // TestMemoryIsBounded floods a queue without consumers, on nodes with a small memory limit: bodies are moved to disk, publishers are
@@ -22,7 +23,7 @@ func TestMemoryIsBounded(t *testing.T) {
 	c.StopNode(1)
 	c.Configure(1, "vm_memory_high_watermark.absolute = "+strconv.Itoa(limit))
 	c.StartNode(1)
-	declareQueue(t, c, 1, "flood")
+	harness.DeclareQueue(t, c, 1, "flood")
 	ch := channelOn(t, c, 1)
 	body, peak := make([]byte, size), 0
 	var last *amqp.DeferredConfirmation
@@ -39,14 +40,14 @@ func TestMemoryIsBounded(t *testing.T) {
 	}
 	select {
 	case <-last.Done():
-	case <-time.After(hang):
+	case <-time.After(harness.Hang):
 		t.Fatal("the last publish was not confirmed")
 	}
 	peak = max(peak, c.ResidentMemory(1))
 	if peak > limit*5/4 {
 		t.Errorf("resident memory reached %d MB with a limit of %d MB", peak>>20, limit>>20)
 	}
-	cols := queueColumns(c, 1, "flood", "messages", "message_bytes", "message_bytes_ram")
+	cols := harness.QueueColumns(c, 1, "flood", "messages", "message_bytes", "message_bytes_ram")
 	if cols[0] != strconv.Itoa(messages) || cols[1] != strconv.Itoa(messages*size) {
 		t.Errorf("of %d messages of %d bytes the queue lists %q", messages, size, cols)
 	}

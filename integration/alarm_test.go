@@ -9,6 +9,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // TestDiskAlarmBlocksPublishersEverywhere: one node is short of disk space. Publishers on another node are told so and blocked,
@@ -16,16 +17,16 @@ import (
 func TestDiskAlarmBlocksPublishersEverywhere(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 3)
-	declareQueue(t, c, 1, "orders")
-	p := newPublisher("p1")
-	if p.run(c.URI(1), "orders", 100); p.err != nil {
-		t.Fatal(p.err)
+	harness.DeclareQueue(t, c, 1, "orders")
+	p := harness.NewPublisher("p1")
+	if p.Run(c.URI(1), "orders", 100); p.Err != nil {
+		t.Fatal(p.Err)
 	}
 	c.StopNode(3)
 	c.Configure(3, "disk_free_limit.absolute = 4000000000000000")
 	c.StartNode(3)
 	for i := 1; i <= 3; i++ {
-		cluster.Eventually(t, hang, c.Name(i)+" lists the alarm", func() bool {
+		cluster.Eventually(t, harness.Hang, c.Name(i)+" lists the alarm", func() bool {
 			return strings.Contains(c.Ctl(i, "cluster_status"), "Free disk space alarm on node "+c.Name(3))
 		})
 	}
@@ -51,7 +52,7 @@ func TestDiskAlarmBlocksPublishersEverywhere(t *testing.T) {
 	if b := next(t, blocked, "connection.blocked"); !b.Active || b.Reason != "low on disk" {
 		t.Errorf("got %+v", b)
 	}
-	drain(t, c.URI(2), "orders", map[string]map[int]bool{"p1": p.confirmed}, hang)
+	harness.Drain(t, c.URI(2), "orders", map[string]map[int]bool{"p1": p.Confirmed}, harness.Hang)
 	if held.Acked() {
 		t.Error("a publish was confirmed while publishers are blocked")
 	}
@@ -62,7 +63,7 @@ func TestDiskAlarmBlocksPublishersEverywhere(t *testing.T) {
 	}
 	select {
 	case <-held.Done():
-	case <-time.After(hang):
+	case <-time.After(harness.Hang):
 		t.Fatal("the publish that was held was not confirmed after the alarm")
 	}
 	if !held.Acked() {
@@ -74,8 +75,8 @@ func next[T any](t *testing.T, ch <-chan T, what string) (v T) {
 	t.Helper()
 	select {
 	case v = <-ch:
-	case <-time.After(hang):
-		t.Fatalf("no %s within %v", what, hang)
+	case <-time.After(harness.Hang):
+		t.Fatalf("no %s within %v", what, harness.Hang)
 	}
 	return v
 }

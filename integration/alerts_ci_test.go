@@ -10,12 +10,13 @@ import (
 	"testing"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // sumOfMetric adds up what the first nodes report, as sum() does with the nodes that answer. It is -1 if one of them lacks the metric.
 func sumOfMetric(t *testing.T, c *cluster.Cluster, nodes int, name string) (sum float64) {
 	for i := 1; i <= nodes; i++ {
-		_, rest, _ := strings.Cut(fetch(t, http.DefaultClient, c.MetricsAddress(i)+"/metrics"), "\n"+name+" ")
+		_, rest, _ := strings.Cut(harness.Fetch(t, http.DefaultClient, c.MetricsAddress(i)+"/metrics"), "\n"+name+" ")
 		text, _, _ := strings.Cut(rest, "\n")
 		value, err := strconv.ParseFloat(text, 64)
 		if err != nil {
@@ -32,13 +33,13 @@ func TestOutagesShowInTheMetrics(t *testing.T) {
 	c := cluster.Start(t, 3)
 	c.Ctl(1, "set_policy", "pair", "^pair", `{"ha-mode":"nodes","ha-params":["`+c.Name(1)+`","`+c.Name(3)+`"]}`)
 	c.Ctl(1, "set_policy", "strict", "^strict", `{"ha-mode":"all","ha-min-in-sync":3}`)
-	declareQueue(t, c, 1, "pair")
-	declareQueue(t, c, 1, "strict")
-	declareQueue(t, c, 3, "alone")
+	harness.DeclareQueue(t, c, 1, "pair")
+	harness.DeclareQueue(t, c, 1, "strict")
+	harness.DeclareQueue(t, c, 3, "alone")
 	report := func(nodes int, sums map[string]float64) {
 		t.Helper()
 		for name, want := range sums {
-			cluster.Eventually(t, hang, fmt.Sprintf("%d nodes report warren_%s %v", nodes, name, want), func() bool {
+			cluster.Eventually(t, harness.Hang, fmt.Sprintf("%d nodes report warren_%s %v", nodes, name, want), func() bool {
 				return sumOfMetric(t, c, nodes, "warren_"+name) == want
 			})
 		}

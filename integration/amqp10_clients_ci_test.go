@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // TestAMQP10Page runs the examples of docs/applications/amqp10.md with Debian's Qpid Proton.
@@ -30,13 +31,13 @@ func TestAMQP10Page(t *testing.T) {
 	if out, err := c.Shell("set -e\n" + blocks[0][1]).CombinedOutput(); err != nil || len(blocks) != 2 {
 		t.Fatalf("the first of %d blocks: %v:\n%s", len(blocks), err, out)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), hang)
+	ctx, cancel := context.WithTimeout(t.Context(), harness.Hang)
 	defer cancel()
 	if out, err := exec.CommandContext(ctx, "/usr/bin/python3", "-c", blocks[1][1]).CombinedOutput(); string(out) != "first order\n" {
 		t.Fatalf("%v:\n%s", err, out)
 	}
-	cluster.Eventually(t, hang, "the message is accepted", func() bool {
-		return slices.Equal(queueColumns(c, 1, "orders", "messages", "policy"), []string{"0", "ha-orders"})
+	cluster.Eventually(t, harness.Hang, "the message is accepted", func() bool {
+		return slices.Equal(harness.QueueColumns(c, 1, "orders", "messages", "policy"), []string{"0", "ha-orders"})
 	})
 }
 
@@ -52,30 +53,30 @@ func TestAMQP10ClientsSurviveAKilledMaster(t *testing.T) {
 		t.Run(script, func(t *testing.T) {
 			c := cluster.Start(t, 3)
 			c.Ctl(1, "set_policy", "ha", "^", `{"ha-mode":"all","ha-sync-mode":"automatic"}`)
-			_, ch := channelTo(t, c.URI(1))
+			_, ch := harness.ChannelTo(t, c.URI(1))
 			if _, err := ch.QueueDeclare("q", true, false, false, false, nil); err != nil {
 				t.Fatal(err)
 			}
-			cluster.Eventually(t, hang, "the queue has three copies", func() bool {
-				return slices.Equal(queueColumns(c, 1, "q", "synchronised_copies"), []string{"3"})
+			cluster.Eventually(t, harness.Hang, "the queue has three copies", func() bool {
+				return slices.Equal(harness.QueueColumns(c, 1, "q", "synchronised_copies"), []string{"3"})
 			})
-			ctx, cancel := context.WithTimeout(t.Context(), hang)
+			ctx, cancel := context.WithTimeout(t.Context(), harness.Hang)
 			defer cancel()
 			client := exec.CommandContext(ctx, interpreter, "testdata/amqp10/"+script, c.Address(2), "q", "400")
 			client.Env, client.Stderr = append(os.Environ(), "NODE_PATH="+modules+"/node_modules"), t.Output()
 			input, inErr := client.StdinPipe()
 			output, outErr := client.StdoutPipe()
-			if err := firstOf(inErr, outErr, client.Start()); err != nil {
+			if err := harness.FirstOf(inErr, outErr, client.Start()); err != nil {
 				t.Fatal(err)
 			}
 			_, outErr = fmt.Fscanf(output, "half\n")
 			c.Signal(masterOf(t, c, 1, "q"), syscall.SIGKILL)
 			_, inErr = fmt.Fprintln(input)
-			if err := firstOf(outErr, inErr, input.Close(), client.Wait()); err != nil {
+			if err := harness.FirstOf(outErr, inErr, input.Close(), client.Wait()); err != nil {
 				t.Fatal(err)
 			}
-			cluster.Eventually(t, hang, "all messages are accepted", func() bool {
-				return slices.Equal(queueColumns(c, 2, "q", "messages"), []string{"0"})
+			cluster.Eventually(t, harness.Hang, "all messages are accepted", func() bool {
+				return slices.Equal(harness.QueueColumns(c, 2, "q", "messages"), []string{"0"})
 			})
 		})
 	}

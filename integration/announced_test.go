@@ -14,6 +14,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // toolStep is a command line, with its exit status and a part of what it prints.
@@ -37,10 +38,10 @@ func runToolSteps(t *testing.T, c *cluster.Cluster, steps []toolStep) {
 func TestToolsOfTheAnnouncedRelease(t *testing.T) {
 	t.Parallel()
 	ca := newAuthority(t, "web")
-	files, port := ca.issue("node"), freePort(t)
+	files, port := ca.issue("node"), harness.FreePort(t)
 	c := cluster.StartConfigured(t, 1, fmt.Sprintf("management.listener.ssl = true\nmanagement.listener.port = %d\n"+
 		"management.listener.ssl_opts.certfile = %s\nmanagement.listener.ssl_opts.keyfile = %s", port, files.Cert, files.Key))
-	ch := channelOf(t, dial(t, c.URI(1)))
+	ch := harness.ChannelOf(t, harness.Dial(t, c.URI(1)))
 	if _, err := ch.QueueDeclare("orders", true, false, false, false, amqp.Table{"x-ha-policy": "all", "x-max-length": 0}); err != nil {
 		t.Fatal(err)
 	}
@@ -91,7 +92,7 @@ func TestToolsOfTheAnnouncedRelease(t *testing.T) {
 		c.MetricsAddress(1) + "/metrics":            "warren_queue_messages_maxlen_total 1",
 		c.MetricsAddress(1) + "/metrics/per-object": `warren_exchange_messages_unroutable_dropped_total{exchange="amq.direct",vhost="/"} 1`,
 	} {
-		if got := fetch(t, client, address); !strings.Contains(got, want) {
+		if got := harness.Fetch(t, client, address); !strings.Contains(got, want) {
 			t.Errorf("%s lacks %s: %.2000s", address, want, got)
 		}
 	}
@@ -119,7 +120,7 @@ func TestRabbitmqadminAndTracing(t *testing.T) {
 		t.Fatal(err)
 	}
 	request.SetBasicAuth("guest", "guest")
-	answer, err := (&http.Client{Timeout: hang}).Do(request)
+	answer, err := (&http.Client{Timeout: harness.Hang}).Do(request)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -151,7 +152,7 @@ func TestDefinitionsComeBeforeClients(t *testing.T) {
 	if imported, serving := strings.Index(log, "definitions imported"), strings.Index(log, "serving AMQP"); imported < 0 || serving < imported {
 		t.Errorf("the port was opened before the import had ended:\n%s", log)
 	}
-	if _, err := channelOf(t, dial(t, "amqp://app:pw@"+c.Address(1)+"/")).QueueDeclarePassive("q299", true, false, false, false, nil); err != nil {
+	if _, err := harness.ChannelOf(t, harness.Dial(t, "amqp://app:pw@"+c.Address(1)+"/")).QueueDeclarePassive("q299", true, false, false, false, nil); err != nil {
 		t.Error(err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // The log says who changed what, by a tool or the HTTP API, and what was refused. It has no passwords.
@@ -14,8 +15,8 @@ func TestAudit(t *testing.T) {
 	c := cluster.Start(t, 1)
 	c.Ctl(1, "add_user", "app", "never-to-be-seen")
 	c.Tool("rabbitmqctl", 1, "delete_user", "nobody")
-	httpAPI(t, c, 1, "PUT", "queues/%2F/q", "{}")
-	httpAPI(t, c, 1, "DELETE", "queues/%2F/q/contents", "")
+	harness.HTTPAPI(t, c, 1, "PUT", "queues/%2F/q", "{}")
+	harness.HTTPAPI(t, c, 1, "DELETE", "queues/%2F/q/contents", "")
 	for _, line := range []string{
 		"rabbitmqctl purge_queue q", "rabbitmqctl delete_queue q", "rabbitmqctl close_all_user_connections app why", "rabbitmqctl salvage absent",
 		"rabbitmq-queues rebalance all", "rabbitmq-queues grow " + c.Name(1) + " all", "rabbitmq-queues shrink " + c.Name(1),

@@ -12,6 +12,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // TestDeafConsumers floods a queue with large transient messages while its consumers do not read: the node stays within its memory
@@ -20,18 +21,18 @@ func TestDeafConsumers(t *testing.T) {
 	const limit, publishers, each, size = 120 << 20, 4, 150, 256 << 10
 	cluster.MeasuresMemory(t)
 	c := cluster.StartConfigured(t, 1, "vm_memory_high_watermark.absolute = "+strconv.Itoa(limit))
-	declareQueue(t, c, 1, "flood")
-	declareQueue(t, c, 1, "calm")
+	harness.DeclareQueue(t, c, 1, "flood")
+	harness.DeclareQueue(t, c, 1, "calm")
 	for i := range 4 {
-		deafConsumer(t, c.URI(1), "flood", i%2 == 0)
+		harness.DeafConsumer(t, c.URI(1), "flood", i%2 == 0)
 	}
 	var peak atomic.Int64
 	look := func() { peak.Store(max(peak.Load(), int64(c.ResidentMemory(1)))) }
 	var flood sync.WaitGroup
 	body := make([]byte, size)
 	for range publishers {
-		conn := dial(t, c.URI(1))
-		ch := channelOf(t, conn)
+		conn := harness.Dial(t, c.URI(1))
+		ch := harness.ChannelOf(t, conn)
 		if err := ch.Confirm(false); err != nil {
 			t.Fatal(err)
 		}
@@ -46,7 +47,7 @@ func TestDeafConsumers(t *testing.T) {
 					look()
 				}
 				if i == each-1 {
-					awaitConfirm(t, confirmed)
+					harness.AwaitConfirm(t, confirmed)
 				}
 			}
 		})
@@ -58,13 +59,13 @@ func TestDeafConsumers(t *testing.T) {
 	}
 	t.Logf("peak of resident memory: %d MB, with %d MB of bodies", peak.Load()>>20, publishers*each*size>>20)
 
-	p := newPublisher("p1")
-	if p.run(c.URI(1), "calm", 100); p.err != nil {
-		t.Fatal(p.err)
+	p := harness.NewPublisher("p1")
+	if p.Run(c.URI(1), "calm", 100); p.Err != nil {
+		t.Fatal(p.Err)
 	}
-	drain(t, c.URI(1), "calm", map[string]map[int]bool{"p1": p.confirmed}, hang)
+	harness.Drain(t, c.URI(1), "calm", map[string]map[int]bool{"p1": p.Confirmed}, harness.Hang)
 	began := time.Now()
-	reader := channelOf(t, dial(t, c.URI(1)))
+	reader := harness.ChannelOf(t, harness.Dial(t, c.URI(1)))
 	if err := reader.Qos(10, 0, false); err != nil {
 		t.Fatal(err)
 	}

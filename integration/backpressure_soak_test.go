@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // idleConn opens a connection without a client library, so without its goroutines.
@@ -51,7 +52,7 @@ func readFrame(nc net.Conn) error {
 
 // TestIdleConnections: 10,000 idle connections need less than 500 MB. CONNECTIONS= sets another number.
 func TestIdleConnections(t *testing.T) {
-	n := int(number(t, "CONNECTIONS", 10_000))
+	n := int(harness.Number(t, "CONNECTIONS", 10_000))
 	c := cluster.StartConfigured(t, 1, "log.level = warning")
 	before := c.ResidentMemory(1)
 	conns := make(chan net.Conn, n)
@@ -82,7 +83,7 @@ func TestIdleConnections(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	cluster.Eventually(t, hang, "the node knows that they are gone", func() bool { return !hasRows(c.Ctl(1, "list_connections", "-q", "pid")) })
+	cluster.Eventually(t, harness.Hang, "the node knows that they are gone", func() bool { return !hasRows(c.Ctl(1, "list_connections", "-q", "pid")) })
 }
 
 func hasRows(list string) bool { return len(list) > 0 }
@@ -95,7 +96,7 @@ func TestDeclareRate(t *testing.T) {
 	var wg sync.WaitGroup
 	stop := time.Now().Add(lasting)
 	for i := range channels {
-		ch := channelOf(t, dial(t, c.URI(i%3+1)))
+		ch := harness.ChannelOf(t, harness.Dial(t, c.URI(i%3+1)))
 		wg.Go(func() {
 			for k := 0; time.Now().Before(stop); k++ {
 				name := fmt.Sprintf("q%d.%d", i, k)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // A backup has the virtual hosts that were asked for. Its restore renames nodes, and names what exists in another form.
@@ -18,8 +19,8 @@ func TestBackupOfChosenVirtualHosts(t *testing.T) {
 		c.Ctl(1, "add_vhost", v)
 		c.Ctl(1, "set_permissions", "-p", v, "guest", ".*", ".*", ".*")
 		c.Ctl(1, "set_policy", "-p", v, "placed", "^none", `{"ha-mode":"nodes","ha-params":["rabbit@old"]}`)
-		httpAPI(t, c, 1, "PUT", "queues/"+v+"/q", `{"durable":true}`)
-		httpAPI(t, c, 1, "POST", "exchanges/"+v+"/amq.default/publish", `{"routing_key":"q","properties":{},"payload":"m","payload_encoding":"string"}`)
+		harness.HTTPAPI(t, c, 1, "PUT", "queues/"+v+"/q", `{"durable":true}`)
+		harness.HTTPAPI(t, c, 1, "POST", "exchanges/"+v+"/amq.default/publish", `{"routing_key":"q","properties":{},"payload":"m","payload_encoding":"string"}`)
 	}
 	p.says(p.shell(c, "warren backup create -n rabbit@host1 /backup/some --vhost first --vhost second", 0), "2 messages in 2 queues")
 

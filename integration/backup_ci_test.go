@@ -20,6 +20,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // backupPage runs the blocks of commands of docs/operating/backup.md.
@@ -84,7 +85,7 @@ func (p *backupPage) says(out string, wanted ...string) {
 
 func publishOrders(t *testing.T, c *cluster.Cluster, node, from, to int) {
 	t.Helper()
-	onChannel(t, c.URI(node), func(ch *amqp.Channel) error {
+	harness.OnChannel(t, c.URI(node), func(ch *amqp.Channel) error {
 		err := ch.Confirm(false)
 		for i := from; i < to && err == nil; i++ {
 			var d *amqp.DeferredConfirmation
@@ -100,7 +101,7 @@ func publishOrders(t *testing.T, c *cluster.Cluster, node, from, to int) {
 // hasOrders checks that the queue holds the first n orders in their order, and leaves them there.
 func hasOrders(t *testing.T, c *cluster.Cluster, n int) {
 	t.Helper()
-	onChannel(t, c.URI(1), func(ch *amqp.Channel) error {
+	harness.OnChannel(t, c.URI(1), func(ch *amqp.Channel) error {
 		for i := 0; ; i++ {
 			d, ok, err := ch.Get("orders", false)
 			if err != nil || !ok && i == n {
@@ -161,8 +162,8 @@ func TestBackupPageAsWritten(t *testing.T) {
 	p, old := readBackupPage(t), cluster.Start(t, 3)
 	old.Ctl(1, "set_policy", "ha", "^", `{"ha-mode":"all","ha-sync-mode":"automatic"}`)
 	old.Ctl(1, "add_user", "shop", "secret")
-	declareQueue(t, old, 1, "orders")
-	awaitCopiesAt(t, old, 1, "orders", "both mirrors are synchronised", inSync(2))
+	harness.DeclareQueue(t, old, 1, "orders")
+	harness.AwaitCopiesAt(t, old, 1, "orders", "both mirrors are synchronised", harness.InSync(2))
 	publishOrders(t, old, 1, 0, 20)
 	began := time.Now().Truncate(time.Second)
 	p.says(p.run(old, "Back up every night"), "is complete: 20 messages in 1 queues")
@@ -191,7 +192,7 @@ func TestBackupPageAsWritten(t *testing.T) {
 	}
 	fresh := cluster.Start(t, 2)
 	p.run(fresh, "Restore a lost cluster")
-	if columns := queueColumns(fresh, 1, "orders", "synchronised_slave_pids"); len(columns) == 0 || len(nodesOf(columns[len(columns)-1])) != 1 {
+	if columns := harness.QueueColumns(fresh, 1, "orders", "synchronised_slave_pids"); len(columns) == 0 || len(harness.NodesOf(columns[len(columns)-1])) != 1 {
 		t.Errorf("the restore has returned with the synchronised mirrors %q, want one", columns)
 	}
 	hasOrders(t, fresh, 30)
@@ -244,6 +245,6 @@ func copyNodeByNode(t *testing.T, c *cluster.Cluster, to string) {
 			t.Fatal(err)
 		}
 		c.StartNode(node)
-		awaitCopiesAt(t, c, node, "orders", "both mirrors are synchronised", inSync(2))
+		harness.AwaitCopiesAt(t, c, node, "orders", "both mirrors are synchronised", harness.InSync(2))
 	}
 }

@@ -10,12 +10,13 @@ import (
 	"testing"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // awaitDigests waits until a snapshot of a node's disk tells where its journal ends. A write may be under way.
 func awaitDigests(t *testing.T, c *cluster.Cluster, node int) {
 	t.Helper()
-	cluster.Eventually(t, hang, "the digests have caught up with the journal", func() bool {
+	cluster.Eventually(t, harness.Hang, "the digests have caught up with the journal", func() bool {
 		dir := t.TempDir()
 		if os.CopyFS(filepath.Join(dir, "data"), os.DirFS(c.DataDir(node))) != nil {
 			return false
@@ -35,8 +36,8 @@ func TestBackupFromDataIsCompleteOnlyWithProof(t *testing.T) {
 	}
 	c.Ctl(1, "set_policy", "ha", "^", fmt.Sprintf(`{"ha-mode":"nodes","ha-params":[%q,%q],"ha-sync-mode":"automatic"}`,
 		c.Name(1), c.Name(2)))
-	declareQueue(t, c, 1, "orders")
-	awaitCopiesAt(t, c, 1, "orders", "the mirror is synchronised", inSync(1))
+	harness.DeclareQueue(t, c, 1, "orders")
+	harness.AwaitCopiesAt(t, c, 1, "orders", "the mirror is synchronised", harness.InSync(1))
 	publishOrders(t, c, 1, 0, 20)
 	awaitDigests(t, c, 2)
 	c.Kill(2)
@@ -83,7 +84,7 @@ func TestBackupFromDataDoubtsAJournalThatIsAheadOfItsDigests(t *testing.T) {
 	file := filepath.Join(p.root, "definitions.json")
 	check(os.WriteFile(file, []byte(`{"queues":[`+strings.Join(queues, ",")+`]}`), 0o600))
 	c.Ctl(1, "import_definitions", file) // the IDs of later queues are above the Raft index
-	declareQueue(t, c, 1, "orders")
+	harness.DeclareQueue(t, c, 1, "orders")
 	publishOrders(t, c, 1, 0, 20)
 	p.shell(c, "warren backup create -n rabbit@host1 /backup/nightly", 0)
 	digests := filepath.Join(c.DataDir(1), "queues", "digests")
@@ -106,7 +107,7 @@ func TestBackupFromDataDoubtsAnEarlySnapshot(t *testing.T) {
 	for sign, later := range map[string]func(t *testing.T, c *cluster.Cluster){
 		"a stop in order": func(_ *testing.T, c *cluster.Cluster) { c.StopNode(1) },
 		"a new queue": func(t *testing.T, c *cluster.Cluster) {
-			declareQueue(t, c, 1, "later")
+			harness.DeclareQueue(t, c, 1, "later")
 			c.Kill(1)
 		},
 	} {
@@ -117,9 +118,9 @@ func TestBackupFromDataDoubtsAnEarlySnapshot(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			declareQueue(t, c, 1, "orders")
+			harness.DeclareQueue(t, c, 1, "orders")
 			publishOrders(t, c, 1, 0, 10)
-			cluster.Eventually(t, hang, "no file goes away during the snapshot", func() bool {
+			cluster.Eventually(t, harness.Hang, "no file goes away during the snapshot", func() bool {
 				at := filepath.Join(p.root, "snapshot")
 				return os.RemoveAll(at) == nil && os.CopyFS(at, os.DirFS(c.DataDir(1))) == nil
 			})
@@ -137,7 +138,7 @@ func TestBackupFromDataDoubtsAnEarlySnapshot(t *testing.T) {
 func TestBackupFromDataNotesTheQueuesOfAForgottenNode(t *testing.T) {
 	t.Parallel()
 	p, c := &backupPage{t: t, root: t.TempDir()}, cluster.Start(t, 3)
-	declareQueue(t, c, 3, "orders")
+	harness.DeclareQueue(t, c, 3, "orders")
 	publishOrders(t, c, 3, 0, 5)
 	c.Ctl(3, "stop_app")
 	c.Kill(3)
@@ -151,7 +152,7 @@ func TestBackupFromDataNotesTheQueuesOfAForgottenNode(t *testing.T) {
 func TestBackupFromDataNotesADeletedQueueThatADiskStillHas(t *testing.T) {
 	t.Parallel()
 	p, c := &backupPage{t: t, root: t.TempDir()}, cluster.Start(t, 3)
-	declareQueue(t, c, 3, "orders")
+	harness.DeclareQueue(t, c, 3, "orders")
 	publishOrders(t, c, 3, 0, 5)
 	c.Ctl(3, "stop_app")
 	c.Kill(3)
@@ -165,16 +166,16 @@ func TestBackupFromDataNotesADeletedQueueThatADiskStillHas(t *testing.T) {
 func TestBackupFromDataTellsOfMessagesThatWereSetAside(t *testing.T) {
 	t.Parallel()
 	p, c := &backupPage{t: t, root: t.TempDir()}, cluster.Start(t, 3)
-	declareQueue(t, c, 1, "orders")
+	harness.DeclareQueue(t, c, 1, "orders")
 	publishOrders(t, c, 1, 0, 20)
 	c.Ctl(1, "set_policy", "ha", "^", `{"ha-mode":"all"}`)
-	cluster.Eventually(t, hang, "the queue has mirrors", func() bool {
+	cluster.Eventually(t, harness.Hang, "the queue has mirrors", func() bool {
 		return strings.Count(c.Tool("rabbitmqctl", 1, "-q", "list_queues", "mirror_pids").Stdout, "@") == 2
 	})
 	publishOrders(t, c, 1, 20, 50)
 	c.Kill(1)
 	c.StartNode(1)
-	cluster.Eventually(t, hang, "the old master has set its messages aside", func() bool {
+	cluster.Eventually(t, harness.Hang, "the old master has set its messages aside", func() bool {
 		return strings.Contains(c.Tool("rabbitmqctl", 1, "salvage").Stdout, "orders")
 	})
 	create := "warren backup create /backup/rescue --from-data"

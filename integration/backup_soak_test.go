@@ -19,6 +19,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // BenchmarkBackup backs up and restores a queue of messages of 1 KiB with a copy on each node, while another queue is busy. It compares
@@ -80,7 +81,7 @@ func (r backupBench) channel() *amqp.Channel {
 func (r backupBench) fill(messages int) {
 	_, err := r.channel().QueueDeclare("backlog", true, false, false, false, nil)
 	r.must(err)
-	r.must(fillFast(r.b.Context(), r.c.URI(1), "backlog", 1024, messages))
+	r.must(harness.FillFast(r.b.Context(), r.c.URI(1), "backlog", 1024, messages))
 	r.settle()
 }
 

@@ -1,3 +1,5 @@
+//go:build ci
+
 package integration
 
 import (
@@ -10,6 +12,7 @@ import (
 	"testing"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 var updateBadInput = flag.Bool("update-bad-input", false, "write the answers of testdata/bad-input.txt")
@@ -22,8 +25,8 @@ func refusesBadInput(t *testing.T, c *cluster.Cluster) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	httpAPI(t, c, 1, "PUT", "queues/%2F/here", `{"durable":true}`)
-	defer httpAPI(t, c, 1, "DELETE", "queues/%2F/here", "")
+	harness.HTTPAPI(t, c, 1, "PUT", "queues/%2F/here", `{"durable":true}`)
+	defer harness.HTTPAPI(t, c, 1, "DELETE", "queues/%2F/here", "")
 	tried := map[string]bool{}
 	var now strings.Builder
 	endpoint := ""
@@ -41,7 +44,7 @@ func refusesBadInput(t *testing.T, c *cluster.Cluster) {
 		}
 		verb, path, _ := strings.Cut(line, " ")
 		path, body, _ := strings.Cut(path, " ")
-		status, answer := httpAPI(t, c, 1, verb, path, body)
+		status, answer := harness.HTTPAPI(t, c, 1, verb, path, body)
 		asRabbitMQ := strings.HasPrefix(path, "health") || strings.HasPrefix(path, "queues/quorum") // which refuses with 503 there
 		if status < 400 || status >= 500 && !asRabbitMQ {
 			t.Errorf("%s %s: status %d %s", verb, path, status, answer)
@@ -49,7 +52,7 @@ func refusesBadInput(t *testing.T, c *cluster.Cluster) {
 		fmt.Fprintf(&now, "\t%d %s\n", status, reasonIn(answer))
 		tried[endpoint] = true
 	}
-	for _, e := range endpointsOf(t, c) {
+	for _, e := range harness.EndpointsOf(t, c) {
 		if !tried[e] {
 			t.Errorf("%s has no bad input for %s", file, e)
 		}
@@ -85,17 +88,4 @@ func firstDifference(want, got string) string {
 		}
 	}
 	return fmt.Sprintf("%d lines, want %d", len(g), len(w))
-}
-
-// endpointsOf reads the methods and paths from the page that a node serves about its API.
-func endpointsOf(t *testing.T, c *cluster.Cluster) (all []string) {
-	t.Helper()
-	_, page := httpAPI(t, c, 1, "GET", "index.html", "")
-	for _, m := range regexp.MustCompile(`<code>/api/([^<]*)</code></td><td>([A-Z]+)<`).FindAllStringSubmatch(page, -1) {
-		all = append(all, m[2]+" "+m[1])
-	}
-	if len(all) < 100 {
-		t.Fatalf("the page lists %d methods", len(all))
-	}
-	return all
 }

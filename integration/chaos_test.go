@@ -1,3 +1,5 @@
+//go:build ci || soak
+
 package integration
 
 import (
@@ -13,6 +15,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // healed bounds how long after the last failure every confirmed message must have been delivered.
@@ -43,7 +46,7 @@ func newChaosAt(t *testing.T, c *cluster.Cluster, seed uint64, gap time.Duration
 	x.c.Ctl(1, "set_policy", "ha", "^chaos", chaosPolicy)
 	for i := 1; i <= 3; i++ {
 		queue := fmt.Sprintf("chaos%d", i)
-		declareQueue(t, x.c, i, queue)
+		harness.DeclareQueue(t, x.c, i, queue)
 		x.queues = append(x.queues, queue)
 	}
 	x.ledger = newLedger(x.queues)
@@ -267,8 +270,8 @@ func (x *chaos) keepLogs() {
 func (x *chaos) unsettled() string {
 	for i := 1; i <= x.c.Nodes; i++ {
 		for _, queue := range x.queues {
-			cols := queueColumns(x.c, i, queue, "messages", "state", "synchronised_slave_pids")
-			if cols == nil || cols[0] != "0" || cols[1] != "running" || len(nodesOf(cols[2])) != x.c.Nodes-1 {
+			cols := harness.QueueColumns(x.c, i, queue, "messages", "state", "synchronised_slave_pids")
+			if cols == nil || cols[0] != "0" || cols[1] != "running" || len(harness.NodesOf(cols[2])) != x.c.Nodes-1 {
 				return fmt.Sprintf("%s on node %d: messages, state, synchronised mirrors are %q", queue, i, cols)
 			}
 		}

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 const (
@@ -62,30 +63,30 @@ var churnKinds = []struct {
 		if err != nil {
 			return err
 		}
-		return firstOf(ch.Confirm(false), passMessage(ch, "", l.queue, l.queue), ch.Close())
+		return harness.FirstOf(ch.Confirm(false), passMessage(ch, "", l.queue, l.queue), ch.Close())
 	}},
 	{"queues", func(l *churnLane, name string) error {
-		return firstOf(l.declare(name), passMessage(l.Channel, "", name, name), l.remove(name))
+		return harness.FirstOf(l.declare(name), passMessage(l.Channel, "", name, name), l.remove(name))
 	}},
 	{"exchanges", func(l *churnLane, name string) error {
-		return firstOf(l.ExchangeDeclare(name, "topic", true, false, false, false, nil), l.QueueBind(l.queue, "#", name, false, nil),
+		return harness.FirstOf(l.ExchangeDeclare(name, "topic", true, false, false, false, nil), l.QueueBind(l.queue, "#", name, false, nil),
 			passMessage(l.Channel, name, name, l.queue), l.ExchangeDelete(name, false, false))
 	}},
 	{"bindings", func(l *churnLane, name string) error {
-		return firstOf(l.QueueBind(l.queue, name+".*", "amq.topic", false, nil), passMessage(l.Channel, "amq.topic", name+".x", l.queue),
+		return harness.FirstOf(l.QueueBind(l.queue, name+".*", "amq.topic", false, nil), passMessage(l.Channel, "amq.topic", name+".x", l.queue),
 			l.QueueUnbind(l.queue, name+".*", "amq.topic", nil))
 	}},
 	{"consumers", func(l *churnLane, name string) error {
-		return firstOf(confirmedPublish(l.Channel, "", l.queue), l.consumeOne(l.queue, name))
+		return harness.FirstOf(confirmedPublish(l.Channel, "", l.queue), l.consumeOne(l.queue, name))
 	}},
 	{"shovels", func(l *churnLane, name string) error {
 		value := fmt.Sprintf(`{"value":{"src-uri":"amqp://","src-queue":"%s.in","dest-uri":"amqp://","dest-queue":%[1]q}}`, l.queue)
 		path := "parameters/shovel/%2F/" + name
-		return firstOf(l.ask(http.MethodPut, path, value), confirmedPublish(l.Channel, "", l.queue+".in"), l.consumeOne(l.queue, "moved"),
+		return harness.FirstOf(l.ask(http.MethodPut, path, value), confirmedPublish(l.Channel, "", l.queue+".in"), l.consumeOne(l.queue, "moved"),
 			l.ask(http.MethodDelete, path, ""))
 	}},
 	{"users", func(l *churnLane, name string) error {
-		return firstOf(l.ask(http.MethodPut, "users/"+name, `{"password":"guest","tags":""}`),
+		return harness.FirstOf(l.ask(http.MethodPut, "users/"+name, `{"password":"guest","tags":""}`),
 			l.ask(http.MethodPut, "permissions/%2F/"+name, `{"configure":".*","write":".*","read":".*"}`),
 			l.visit(strings.Replace(l.uri, "guest", name, 1)), l.ask(http.MethodDelete, "users/"+name, ""))
 	}},
@@ -95,7 +96,7 @@ var churnKinds = []struct {
 // then ten times as often. After that the live heap of each node is where it was. PROFILES=DIR keeps the heap profiles.
 func TestChurn(t *testing.T) {
 	cluster.MeasuresMemory(t)
-	count := int(number(t, "COUNT", 500))
+	count := int(harness.Number(t, "COUNT", 500))
 	s := startChurn(t)
 	for _, kind := range churnKinds {
 		t.Run(kind.name, func(t *testing.T) {
@@ -138,11 +139,11 @@ func startChurn(t *testing.T) *churn {
 		s.profiles = append(s.profiles, "http://"+free.Addr().String()+"/debug/pprof/heap?gc=1")
 	}
 	s.c.StartNodes(1, 2, 3)
-	s.c.Ctl(1, "set_policy", "ha", ".", everywhereInSync, "--apply-to", "queues")
+	s.c.Ctl(1, "set_policy", "ha", ".", harness.EverywhereInSync, "--apply-to", "queues")
 	for i := range churnLanes {
 		l := &churnLane{uri: s.c.URI(i%churnNodes + 1), api: s.c.HTTPAddress(i%churnNodes + 1), queue: fmt.Sprint("lane", i)}
-		l.conn, l.Channel = channelTo(t, l.uri)
-		if err := firstOf(l.Confirm(false), l.declare(l.queue), l.declare(l.queue+".in")); err != nil {
+		l.conn, l.Channel = harness.ChannelTo(t, l.uri)
+		if err := harness.FirstOf(l.Confirm(false), l.declare(l.queue), l.declare(l.queue+".in")); err != nil {
 			t.Fatal(err)
 		}
 		s.lanes = append(s.lanes, l)
@@ -154,9 +155,9 @@ func startChurn(t *testing.T) *churn {
 // keepBusy has an application pass persistent messages through a mirrored queue until the test ends. Its confirms also keep
 // the journals committed, which would otherwise gather the records of the churn up to their own limit.
 func (s *churn) keepBusy() {
-	_, ch := channelTo(s.t, s.c.URI(1))
+	_, ch := harness.ChannelTo(s.t, s.c.URI(1))
 	_, err := ch.QueueDeclare("steady", true, false, false, false, nil)
-	if err = firstOf(err, ch.Confirm(false)); err != nil {
+	if err = harness.FirstOf(err, ch.Confirm(false)); err != nil {
 		s.t.Fatal(err)
 	}
 	var app errgroup.Group
@@ -164,10 +165,10 @@ func (s *churn) keepBusy() {
 		for pace := time.Tick(50 * time.Millisecond); s.t.Context().Err() == nil; <-pace {
 			confirm, err := ch.PublishWithDeferredConfirm("", "steady", false, false, amqp.Publishing{DeliveryMode: amqp.Persistent})
 			if err != nil || !confirm.Wait() {
-				return firstOf(err, errors.New("a message was not confirmed"))
+				return harness.FirstOf(err, errors.New("a message was not confirmed"))
 			}
 			if _, ok, err := ch.Get("steady", true); !ok {
-				return firstOf(err, errors.New("a message is missing"))
+				return harness.FirstOf(err, errors.New("a message is missing"))
 			}
 		}
 		return nil
@@ -248,9 +249,9 @@ func (l *churnLane) visit(uri string) error {
 	}
 	ch, err := conn.Channel()
 	if err == nil {
-		err = firstOf(ch.Confirm(false), passMessage(ch, "", l.queue, l.queue))
+		err = harness.FirstOf(ch.Confirm(false), passMessage(ch, "", l.queue, l.queue))
 	}
-	return firstOf(err, conn.Close())
+	return harness.FirstOf(err, conn.Close())
 }
 
 func (l *churnLane) consumeOne(queue, tag string) error {
@@ -260,7 +261,7 @@ func (l *churnLane) consumeOne(queue, tag string) error {
 	}
 	select {
 	case <-deliveries:
-	case <-time.After(hang):
+	case <-time.After(harness.Hang):
 		return fmt.Errorf("queue %s delivers nothing", queue)
 	}
 	return l.Cancel(tag, false)

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"net"
 	"os"
 	"strconv"
 	"strings"
@@ -17,18 +16,8 @@ import (
 	"warren/dataplane/broker/config"
 	"warren/dataplane/link"
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
-
-// freePort returns a port on which nothing listens at the moment.
-func freePort(t *testing.T) int {
-	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ln.Close() // nobody has connected
-	return ln.Addr().(*net.TCPAddr).Port
-}
 
 // clientConfig trusts the authority and shows a certificate, if any.
 func (a *authority) clientConfig(files *link.TLSFiles) *tls.Config {
@@ -70,7 +59,7 @@ func refused(t *testing.T, c *cluster.Cluster, uri string, conf *tls.Config, ext
 	if !strings.Contains(err.Error(), text) {
 		t.Errorf("the client sees %v, not %q", err, text)
 	}
-	cluster.Eventually(t, hang, "the log says: "+reason, func() bool { return strings.Contains(c.Log(1), reason) })
+	cluster.Eventually(t, harness.Hang, "the log says: "+reason, func() bool { return strings.Contains(c.Log(1), reason) })
 }
 
 // TestClientTLS: clients connect over TLS with a password or a certificate. A client with a wrong certificate, or without TLS on a TLS
@@ -78,7 +67,7 @@ func refused(t *testing.T, c *cluster.Cluster, uri string, conf *tls.Config, ext
 func TestClientTLS(t *testing.T) {
 	t.Parallel()
 	ours, theirs := newAuthority(t, "ours"), newAuthority(t, "theirs")
-	server, port := ours.issue("server"), freePort(t)
+	server, port := ours.issue("server"), harness.FreePort(t)
 	c := cluster.StartConfigured(t, 1, fmt.Sprintf(`listeners.ssl.1 = 127.0.0.1:%d
 ssl_options.cacertfile = %s
 ssl_options.certfile = %s
@@ -99,7 +88,7 @@ ssl_cert_login_from = common_name`, port, server.CA, server.Cert, server.Key))
 	}
 	defer conn.Close() // the test is over
 	body := bytes.Repeat([]byte("0123456789abcdef"), 64<<10)
-	ch := channelOf(t, conn)
+	ch := harness.ChannelOf(t, conn)
 	if _, err := ch.QueueDeclare("q", false, false, false, false, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -113,7 +102,7 @@ ssl_cert_login_from = common_name`, port, server.CA, server.Cert, server.Key))
 		t.Fatal(err)
 	}
 	defer certified.Close() // the test is over
-	deliveries, err := channelOf(t, certified).Consume("q", "", true, false, false, false, nil)
+	deliveries, err := harness.ChannelOf(t, certified).Consume("q", "", true, false, false, false, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -156,8 +145,8 @@ func turnedAway(t *testing.T, c *cluster.Cluster, ours, theirs *authority, port 
 		_ = conn.Close()
 		t.Error("EXTERNAL without TLS is let in")
 	}
-	conn := dial(t, plain) // and who is right still comes in
-	channelOf(t, conn)
+	conn := harness.Dial(t, plain) // and who is right still comes in
+	harness.ChannelOf(t, conn)
 }
 
 // renewed replaces the server's certificate: new connections get the new one.
@@ -173,7 +162,7 @@ func renewed(t *testing.T, ours *authority, secure string, server link.TLSFiles)
 			t.Fatal(err)
 		}
 	}
-	cluster.Eventually(t, hang, "a new connection sees the renewed certificate", func() bool {
+	cluster.Eventually(t, harness.Hang, "a new connection sees the renewed certificate", func() bool {
 		conf, name := ours.clientConfig(nil), ""
 		conf.VerifyConnection = func(s tls.ConnectionState) error {
 			name = s.PeerCertificates[0].Subject.CommonName

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 func replaceFile(t *testing.T, file, content string, mode os.FileMode) {
@@ -43,17 +44,17 @@ func contentOf(t *testing.T, file string) string {
 func stopOfFirstCosts(t *testing.T, c *cluster.Cluster, cost, cause string) {
 	t.Helper()
 	ask := func(node int, path string) func() string {
-		return func() string { _, text := httpAPI(t, c, node, "GET", path, ""); return text }
+		return func() string { _, text := harness.HTTPAPI(t, c, node, "GET", path, ""); return text }
 	}
-	comesToHave(t, ask(1, "health/checks/node-is-quorum-critical"), cost)
-	comesToHave(t, ask(2, "what-if/stop/"+c.Name(1)), "cluster_costs", cost)
-	comesToHave(t, ask(2, "findings"), cause)
+	harness.ComesToHave(t, ask(1, "health/checks/node-is-quorum-critical"), cost)
+	harness.ComesToHave(t, ask(2, "what-if/stop/"+c.Name(1)), "cluster_costs", cost)
+	harness.ComesToHave(t, ask(2, "findings"), cause)
 }
 
 func firstMayStop(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
-	cluster.Eventually(t, hang, "the node may stop", func() bool {
-		status, _ := httpAPI(t, c, 1, "GET", "health/checks/node-is-quorum-critical", "")
+	cluster.Eventually(t, harness.Hang, "the node may stop", func() bool {
+		status, _ := harness.HTTPAPI(t, c, 1, "GET", "health/checks/node-is-quorum-critical", "")
 		return status == 200
 	})
 }
@@ -84,12 +85,12 @@ func TestFilesOfTheNextStartAreJudged(t *testing.T) {
 	replaceFile(t, definitions, sound, 0o600)
 	firstMayStop(t, c)
 	replaceFile(t, file, settings+"cluster_queue_limit = 1\n", 0o600)
-	if status, text := httpAPI(t, c, 1, "GET", "health/checks/node-is-quorum-critical", ""); status == 200 && !strings.Contains(text, "unchecked") {
+	if status, text := harness.HTTPAPI(t, c, 1, "GET", "health/checks/node-is-quorum-critical", ""); status == 200 && !strings.Contains(text, "unchecked") {
 		t.Errorf("the verdict on the definitions has outlived the limits that it was for: %s", text)
 	}
 	replaceFile(t, file, settings+"heartbeat = often\n", 0o600)
 	stopOfFirstCosts(t, c, "would not start again", "heartbeat")
-	hasAll(t, c.Tool("rabbitmq-upgrade", 1, "drain").Stderr, "would not start again")
+	harness.HasAll(t, c.Tool("rabbitmq-upgrade", 1, "drain").Stderr, "would not start again")
 }
 
 func TestRunningNodesAreAskedAboutANewAuthority(t *testing.T) {
@@ -112,14 +113,14 @@ func TestLastNodeThatServesMQTTMayNotStop(t *testing.T) {
 		if node == 3 {
 			return ""
 		}
-		return "mqtt.listeners.tcp.1 = " + freeAddress(t) + "\n"
+		return "mqtt.listeners.tcp.1 = " + harness.FreeAddress(t) + "\n"
 	})
 	firstMayStop(t, c)
 	gate := func() cluster.Result { return c.Tool("rabbitmq-queues", 1, "check_if_node_is_quorum_critical") }
 	c.Tool("rabbitmq-upgrade", 2, "drain")
-	refusedWith(t, gate(), 69, "no node would serve clients of mqtt")
+	harness.RefusedWith(t, gate(), 69, "no node would serve clients of mqtt")
 	c.StopNode(2)
-	refusedWith(t, gate(), 69, "no node would serve clients of mqtt")
+	harness.RefusedWith(t, gate(), 69, "no node would serve clients of mqtt")
 }
 
 func TestToolsReachANodeWhoseCertificateNamesOnlyItsHost(t *testing.T) {
@@ -138,7 +139,7 @@ func TestToolsReachANodeWhoseCertificateNamesOnlyItsHost(t *testing.T) {
 		"\nwarren.internode.tls.keyfile = "+ours.write("host.key", "PRIVATE KEY", secret)+"\n")
 	replaceFile(t, h.ConfigFile(1), strings.Replace(contentOf(t, h.ConfigFile(1)), "address = 127.0.0.1", "address = localhost", 1), 0o600)
 	h.Launch(1)
-	cluster.Eventually(t, hang, "a tool reaches the node", func() bool { return h.Command(1, "rabbitmqctl await_startup").Run() == nil })
+	cluster.Eventually(t, harness.Hang, "a tool reaches the node", func() bool { return h.Command(1, "rabbitmqctl await_startup").Run() == nil })
 }
 
 // The command cannot know whether the service names a cookie file.
@@ -151,19 +152,19 @@ func TestCheckConfigOnlyWarnsAMemberWithoutItsCookie(t *testing.T) {
 	if err != nil {
 		t.Errorf("check-config refuses a node that starts: %v", err)
 	}
-	hasAll(t, string(said), "would make a new cookie", "is valid")
+	harness.HasAll(t, string(said), "would make a new cookie", "is valid")
 }
 
 func TestNodeWhoseKeySuitsNoCipherSaysSo(t *testing.T) {
 	t.Parallel()
-	keys := certificateLoginKeys(freeAddress(t), newAuthority(t, "ours").issue("node")) +
+	keys := certificateLoginKeys(harness.FreeAddress(t), newAuthority(t, "ours").issue("node")) +
 		"ssl_options.versions.1 = tlsv1.2\nssl_options.ciphers.1 = ECDHE-RSA-AES256-GCM-SHA384\n"
 	h := outOfServiceWithoutTCP(t, keys, "no handshake succeeds")
 	said, err := h.Command(1, "warren check-config --data "+h.DataDir(1)).CombinedOutput()
 	if err != nil {
 		t.Errorf("check-config refuses a node that starts: %v", err)
 	}
-	hasAll(t, string(said), "does not suit its listeners")
+	harness.HasAll(t, string(said), "does not suit its listeners")
 }
 
 func TestNodeWithTheAddressOfAnotherIsFound(t *testing.T) {
@@ -184,5 +185,5 @@ func TestNodeWithTheAddressOfAnotherIsFound(t *testing.T) {
 			t.Fatalf("the node does not start, with %d attempts left: %v", attempts, err)
 		}
 	}
-	comesToHave(t, func() string { _, text := httpAPI(t, s.Cluster, 1, "GET", "findings", ""); return text }, "no_new_links")
+	harness.ComesToHave(t, func() string { _, text := harness.HTTPAPI(t, s.Cluster, 1, "GET", "findings", ""); return text }, "no_new_links")
 }

@@ -11,12 +11,13 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // exceptionOf is why the server closes a channel on which act is done.
 func exceptionOf(t *testing.T, conn *amqp.Connection, act func(*amqp.Channel) error) *amqp.Error {
 	t.Helper()
-	ch := channelOf(t, conn)
+	ch := harness.ChannelOf(t, conn)
 	closed := ch.NotifyClose(make(chan *amqp.Error, 1))
 	if err := act(ch); err != nil {
 		if e, ok := err.(*amqp.Error); ok {
@@ -25,25 +26,6 @@ func exceptionOf(t *testing.T, conn *amqp.Connection, act func(*amqp.Channel) er
 		t.Fatal(err)
 	}
 	return next(t, closed, "channel.close")
-}
-
-func channelOf(t *testing.T, conn *amqp.Connection) *amqp.Channel {
-	t.Helper()
-	ch, err := conn.Channel()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return ch
-}
-
-func dial(t *testing.T, uri string) *amqp.Connection {
-	t.Helper()
-	conn, err := amqp.Dial(uri)
-	if err != nil {
-		t.Fatalf("%s: %v", uri, err)
-	}
-	t.Cleanup(func() { _ = conn.Close() }) // the server may have closed it
-	return conn
 }
 
 // ipv6Listener is a line for a listener on IPv6, as RabbitMQ writes it; "" where there is no IPv6.
@@ -62,7 +44,7 @@ func ipv6Listener(t *testing.T) string {
 func dialSixth(t *testing.T, line, uri string) {
 	t.Helper()
 	if _, port, ok := strings.Cut(line, "::1:"); ok {
-		if err := dial(t, fmt.Sprintf(uri, port)).Close(); err != nil {
+		if err := harness.Dial(t, fmt.Sprintf(uri, port)).Close(); err != nil {
 			t.Error(err)
 		}
 	}
@@ -85,7 +67,7 @@ func TestConfigurationOfClients(t *testing.T) {
 	}
 	uri := "amqp://ops:s3cret@" + c.Address(1) + "/%2Fprod"
 	dialSixth(t, sixth, "amqp://ops:s3cret@[::1]:%s/%%2Fprod")
-	conn := dial(t, uri)
+	conn := harness.Dial(t, uri)
 	if conn.Config.Heartbeat.Seconds() != 7 || conn.Config.ChannelMax != 5 || conn.Config.FrameSize != 8192 {
 		t.Errorf("tuned %+v", conn.Config)
 	}
@@ -96,7 +78,7 @@ func TestConfigurationOfClients(t *testing.T) {
 		t.Errorf("vhosts: %s", out)
 	}
 	for _, name := range []string{"q", "r"} {
-		if _, err := channelOf(t, conn).QueueDeclare(name, true, false, false, false, nil); err != nil {
+		if _, err := harness.ChannelOf(t, conn).QueueDeclare(name, true, false, false, false, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -112,7 +94,7 @@ func TestConfigurationOfClients(t *testing.T) {
 	if e := exceptionOf(t, conn, publish(1001)); e.Reason != "PRECONDITION_FAILED - message size 1001 is larger than configured max size 1000" {
 		t.Errorf("a message that is too large: %v", e)
 	}
-	if err := publish(1000)(channelOf(t, conn)); err != nil {
+	if err := publish(1000)(harness.ChannelOf(t, conn)); err != nil {
 		t.Fatal(err)
 	}
 	consume := func(ch *amqp.Channel) error {
@@ -125,8 +107,8 @@ func TestConfigurationOfClients(t *testing.T) {
 	if e := exceptionOf(t, conn, consume); e.Code != amqp.PreconditionFailed || !strings.Contains(e.Reason, "timed out. Timeout value used: 400 ms.") {
 		t.Errorf("a consumer that does not acknowledge: %v", e)
 	}
-	dial(t, uri)
-	dial(t, uri)
+	harness.Dial(t, uri)
+	harness.Dial(t, uri)
 	if extra, err := amqp.Dial(uri); err == nil {
 		_ = extra.Close()
 		t.Error("a fourth connection is let in")
@@ -148,9 +130,9 @@ func TestDefinitionsAtTheStart(t *testing.T) {
 		"permissions":[{"user":"app","vhost":"/","configure":".*","write":".*","read":".*"}],
 		"queues":[{"name":"orders","vhost":"/","durable":true,"auto_delete":false,"arguments":{}}]}`)
 	c := cluster.StartConfigured(t, 1, "load_definitions = "+dir)
-	cluster.Eventually(t, hang, "the definitions are imported", func() bool { return strings.Contains(c.Log(1), "definitions imported") })
-	conn := dial(t, "amqp://app:pw@"+c.Address(1)+"/")
-	if _, err := channelOf(t, conn).QueueDeclarePassive("orders", true, false, false, false, nil); err != nil {
+	cluster.Eventually(t, harness.Hang, "the definitions are imported", func() bool { return strings.Contains(c.Log(1), "definitions imported") })
+	conn := harness.Dial(t, "amqp://app:pw@"+c.Address(1)+"/")
+	if _, err := harness.ChannelOf(t, conn).QueueDeclarePassive("orders", true, false, false, false, nil); err != nil {
 		t.Error(err)
 	}
 	if conn, err := amqp.Dial(c.URI(1)); err == nil {
@@ -160,7 +142,7 @@ func TestDefinitionsAtTheStart(t *testing.T) {
 	c.StopNode(1)
 	write(`{"queues":[{"name":"q","vhost":"/nowhere","durable":true}]}`)
 	c.Spawn(1)
-	cluster.Eventually(t, hang, "the node ends and says why", func() bool {
+	cluster.Eventually(t, harness.Hang, "the node ends and says why", func() bool {
 		return !c.Up(1) && strings.Contains(c.Log(1), "import the definitions that load_definitions names")
 	})
 }
@@ -169,8 +151,8 @@ func TestDefinitionsAtTheStart(t *testing.T) {
 // and who takes over.
 func TestListSingleActiveConsumer(t *testing.T) {
 	c := cluster.Start(t, 3)
-	first, second := dial(t, c.URI(2)), channelOf(t, dial(t, c.URI(3)))
-	ch := channelOf(t, first)
+	first, second := harness.Dial(t, c.URI(2)), harness.ChannelOf(t, harness.Dial(t, c.URI(3)))
+	ch := harness.ChannelOf(t, first)
 	if _, err := ch.QueueDeclare("q", true, false, false, false, amqp.Table{"x-single-active-consumer": true}); err != nil {
 		t.Fatal(err)
 	}
@@ -197,5 +179,5 @@ func TestListSingleActiveConsumer(t *testing.T) {
 	if err := first.Close(); err != nil {
 		t.Fatal(err)
 	}
-	cluster.Eventually(t, hang, "the other one is active", func() bool { return strings.Contains(list(), "q\tb\ttrue\tsingle_active\n") })
+	cluster.Eventually(t, harness.Hang, "the other one is active", func() bool { return strings.Contains(list(), "q\tb\ttrue\tsingle_active\n") })
 }

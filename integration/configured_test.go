@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // The lines of the manual come first.
@@ -31,24 +32,24 @@ default_policies.operator.ha.classic_queues.ha_mode = exactly
 default_policies.operator.ha.classic_queues.ha_params = 2
 stomp.listeners.ssl.1 = 61614
 `)
-	cluster.Eventually(t, hang, "the first virtual host exists", func() bool { return strings.Contains(c.Log(1), "definitions imported") })
+	cluster.Eventually(t, harness.Hang, "the first virtual host exists", func() bool { return strings.Contains(c.Log(1), "definitions imported") })
 	c.Ctl(1, "add_vhost", "dev-1")
-	httpAPI(t, c, 1, "PUT", "vhosts/dev-2", "{}")
+	harness.HTTPAPI(t, c, 1, "PUT", "vhosts/dev-2", "{}")
 	for _, vhost := range []string{"dev-1", "dev-2"} {
-		hasAll(t, c.Ctl(1, "list_vhost_limits", "-p", vhost), "max-queues")
-		hasAll(t, c.Ctl(1, "list_operator_policies", "-p", vhost), `"message-ttl":3600000`, `"ha-params":2`)
-		hasAll(t, c.Ctl(1, "list_permissions", "-p", vhost), "ci\t.*", "guest\t.*\t.*\t^public")
+		harness.HasAll(t, c.Ctl(1, "list_vhost_limits", "-p", vhost), "max-queues")
+		harness.HasAll(t, c.Ctl(1, "list_operator_policies", "-p", vhost), `"message-ttl":3600000`, `"ha-params":2`)
+		harness.HasAll(t, c.Ctl(1, "list_permissions", "-p", vhost), "ci\t.*", "guest\t.*\t.*\t^public")
 	}
 	c.Ctl(1, "authenticate_user", "ci", "secret")
-	hasAll(t, c.Ctl(1, "list_vhost_limits"), "max-connections")
-	hasAll(t, c.Ctl(1, "list_users"), "guest\t[administrator]", "watcher\t[monitoring]")
-	_, findings := httpAPI(t, c, 1, "GET", "findings", "")
-	hasAll(t, findings, "STOMP over TLS on :61614: it has no certificate")
+	harness.HasAll(t, c.Ctl(1, "list_vhost_limits"), "max-connections")
+	harness.HasAll(t, c.Ctl(1, "list_users"), "guest\t[administrator]", "watcher\t[monitoring]")
+	_, findings := harness.HTTPAPI(t, c, 1, "GET", "findings", "")
+	harness.HasAll(t, findings, "STOMP over TLS on :61614: it has no certificate")
 
 	c.Ctl(1, "delete_user", "watcher")
 	c.StopNode(1)
 	c.StartNode(1)
-	dial(t, c.URI(1))
+	harness.Dial(t, c.URI(1))
 	if users := c.Ctl(1, "list_users") + c.Ctl(1, "list_permissions"); strings.Contains(users, "watcher") || strings.Count(users, "ci\t") != 1 {
 		t.Errorf("after a restart: %s", users)
 	}
@@ -65,7 +66,7 @@ func TestBackupWinsOverTheDefaultsOfANewCluster(t *testing.T) {
 	}
 	lost.Ctl(1, "add_user", "ci", "rotated")
 	lost.Ctl(1, "add_user", "app", "leaked")
-	declareQueue(t, lost, 1, "orders")
+	harness.DeclareQueue(t, lost, 1, "orders")
 	publishTo(t, lost, 1, "orders", 5)
 	backup(lost, "create")
 
@@ -75,7 +76,7 @@ default_users.ci.password = initial
 default_users.app.password = initial
 default_users.newcomer.password = initial
 `)
-	cluster.Eventually(t, hang, "the defaults exist", func() bool { return strings.Contains(c.Log(1), "definitions imported") })
+	cluster.Eventually(t, harness.Hang, "the defaults exist", func() bool { return strings.Contains(c.Log(1), "definitions imported") })
 	c.Ctl(1, "change_password", "app", "chosen")
 	_ = c.Shell("bin/warren backup restore --dry-run -n " + c.Name(1) + " " + dir).Run() // it counts the limit
 	c.Ctl(1, "authenticate_user", "ci", "initial")
@@ -100,7 +101,7 @@ func TestDefinitionsFromAServer(t *testing.T) {
 	}
 	lines := fmt.Sprintf("definitions.import_backend = https\ndefinitions.https.url = %s/d?token=hunter2\n", server.URL)
 	c := cluster.StartConfigured(t, 1, lines+"default_users.app.read = ^a\ndefinitions.tls.cacertfile = "+authority)
-	cluster.Eventually(t, hang, "the definitions are imported", func() bool { return strings.Contains(c.Log(1), "definitions imported") })
+	cluster.Eventually(t, harness.Hang, "the definitions are imported", func() bool { return strings.Contains(c.Log(1), "definitions imported") })
 	if got := c.Ctl(1, "list_users", "--silent") + c.Ctl(1, "list_permissions", "--silent", "-p", "v"); got != "app\t[]\napp\t.*\t.*\t^a\n" {
 		t.Errorf("users and permissions: %q", got)
 	}

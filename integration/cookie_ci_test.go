@@ -15,6 +15,7 @@ import (
 
 	"warren/dataplane/link"
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // publishUntilClosed publishes to the queue orders, and ends at the first message that is not confirmed.
@@ -37,10 +38,10 @@ func TestCookieIsReplacedUnderLoad(t *testing.T) {
 	t.Parallel()
 	c := cluster.StartConfigured(t, 3, "warren.internode.encryption = always")
 	c.Ctl(1, "set_policy", "all", "^orders$", `{"ha-mode":"all","ha-sync-mode":"automatic"}`)
-	if status, answer := httpAPI(t, c, 1, "PUT", "queues/%2F/orders", `{"durable":true}`); status != 201 {
+	if status, answer := harness.HTTPAPI(t, c, 1, "PUT", "queues/%2F/orders", `{"durable":true}`); status != 201 {
 		t.Fatalf("declare: %d %s", status, answer)
 	}
-	mirrorsListed(t, c, 1, "orders", 2)
+	harness.MirrorsListed(t, c, 1, "orders", 2)
 	conn, err := amqp.Dial(c.URI(2))
 	if err != nil {
 		t.Fatal(err)
@@ -52,7 +53,7 @@ func TestCookieIsReplacedUnderLoad(t *testing.T) {
 	defer stopLoad()
 	goesOn := func(when string) {
 		before := confirmed.Load()
-		cluster.Eventually(t, hang, "confirms come "+when, func() bool { return confirmed.Load() > before+20 })
+		cluster.Eventually(t, harness.Hang, "confirms come "+when, func() bool { return confirmed.Load() > before+20 })
 	}
 	goesOn("at first")
 	linksEnded := strings.Count(c.Log(1), "link down")
@@ -84,7 +85,7 @@ func TestCookieIsReplacedUnderLoad(t *testing.T) {
 	}
 	c.StopNode(3)
 	c.StartNode(3) // it knows only the new cookie
-	mirrorsListed(t, c, 3, "orders", 2)
+	harness.MirrorsListed(t, c, 3, "orders", 2)
 
 	// The flag is enabled in a new cluster, so nobody gets a link in clear text, even with the cookie.
 	_, err = link.DialAuthenticated(t.Context(), c.InternodeAddress(1), link.ProtoPeer, []byte("the next cookie"), nil)

@@ -20,6 +20,7 @@ import (
 
 	"warren/dataplane/broker/crowdtest"
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // stalledCost is what docs/reference/limits.md says that a connection costs whose client does not read, in bytes.
@@ -51,7 +52,7 @@ func startCapped(t *testing.T) cappedNode {
 		crowdtest.STOMP: "stomp.listeners.tcp.1", crowdtest.WebSTOMP: "web_stomp.tcp.port", crowdtest.AMQPS: "listeners.ssl.1",
 		crowdtest.MQTT: "mqtt.listeners.tcp.1", crowdtest.WebMQTT: "web_mqtt.tcp.port",
 	} {
-		number := freePort(t)
+		number := harness.FreePort(t)
 		conf += fmt.Sprintf("%s = %d\n", key, number)
 		n.ports[port] = fmt.Sprint("127.0.0.1:", number)
 	}
@@ -67,7 +68,7 @@ func startCapped(t *testing.T) cappedNode {
 }
 
 func (n cappedNode) crowd(name string, each int) *crowdtest.Crowd {
-	_, home := channelTo(n.t, n.URI(1))
+	_, home := harness.ChannelTo(n.t, n.URI(1))
 	if err := home.Confirm(false); err != nil {
 		n.t.Fatal(err)
 	}
@@ -123,14 +124,14 @@ func (n cappedNode) carriesByOtherMeans(c *crowdtest.Crowd) {
 	})
 	n.Ctl(1, "set_policy", target, "^"+target+"$", `{"ha-mode":"all","ha-sync-mode":"automatic"}`)
 	cluster.Eventually(t, 2*time.Minute, "the mirror is synchronised", func() bool {
-		columns := queueColumns(n.Cluster, 1, target, "synchronised_slave_pids")
-		return columns != nil && len(nodesOf(columns[0])) == 1
+		columns := harness.QueueColumns(n.Cluster, 1, target, "synchronised_slave_pids")
+		return columns != nil && len(harness.NodesOf(columns[0])) == 1
 	})
 	var readers sync.WaitGroup
 	for range c.Each {
 		readers.Go(func() {
 			const get = `{"count":1,"ackmode":"ack_requeue_false","encoding":"auto"}`
-			status, answer := httpAPI(t, n.Cluster, 1, "POST", "queues/%2F/"+target+"/get", get)
+			status, answer := harness.HTTPAPI(t, n.Cluster, 1, "POST", "queues/%2F/"+target+"/get", get)
 			if status != http.StatusOK || !strings.Contains(answer, string(c.Body)) {
 				t.Errorf("get over HTTP: %d %.200s", status, answer)
 			}
@@ -172,7 +173,7 @@ func TestCrowdsOnASmallNode(t *testing.T) {
 			}
 		}
 		n.carriesByOtherMeans(crowd)
-		hasAll(t, n.Tool("rabbitmq-diagnostics", 1, "memory_breakdown").Stdout, "large_deliveries: ", "slow clients: ")
+		harness.HasAll(t, n.Tool("rabbitmq-diagnostics", 1, "memory_breakdown").Stdout, "large_deliveries: ", "slow clients: ")
 		if err := crowd.Read(ctx, false); err != nil {
 			t.Fatal(err)
 		}
@@ -190,10 +191,10 @@ func TestCrowdsOnASmallNode(t *testing.T) {
 
 func TestPublishersOnASmallNode(t *testing.T) {
 	n, body := startCapped(t), crowdtest.Body(400<<10)
-	declareQueue(t, n.Cluster, 1, "q")
+	harness.DeclareQueue(t, n.Cluster, 1, "q")
 	channels := make([]*amqp.Channel, 700)
 	for i := range channels {
-		_, channels[i] = channelTo(t, n.URI(1))
+		_, channels[i] = harness.ChannelTo(t, n.URI(1))
 	}
 	var publishers sync.WaitGroup
 	for _, ch := range channels {
@@ -204,7 +205,7 @@ func TestPublishersOnASmallNode(t *testing.T) {
 		})
 	}
 	cluster.Eventually(t, 2*time.Minute, "all messages are in the queue", func() bool {
-		_, answer := httpAPI(t, n.Cluster, 1, "GET", "queues/%2F/q?columns=messages", "")
+		_, answer := harness.HTTPAPI(t, n.Cluster, 1, "GET", "queues/%2F/q?columns=messages", "")
 		return answer == fmt.Sprintf(`{"messages":%d}`, len(channels))
 	})
 	publishers.Wait()

@@ -4,6 +4,8 @@ package integration
 
 import (
 	"testing"
+
+	"warren/integration/harness"
 )
 
 // B58, B61, B11, and a refusal that looks like a crash: a node that is cut off from both others, while it is master of a queue and leads the metadata, closes its clients and
@@ -14,7 +16,7 @@ func TestLinksAreCut(t *testing.T) {
 	rest := others(x.c, alone)
 	queue := x.queues[alone-1]
 	x.during("the leader, which is master, is cut off", func() { x.net.Isolate(alone) }, func() {
-		awaitCopiesAt(t, x.c, rest[0], queue, "another node is master", func(k copies) bool { return k.master != alone })
+		harness.AwaitCopiesAt(t, x.c, rest[0], queue, "another node is master", func(k harness.Copies) bool { return k.Master != alone })
 		if confirmed, _ := publishTo(t, x.c, rest[1], declaredAt(t, x.c, rest[0], "meanwhile"), 10); confirmed != 10 {
 			t.Errorf("the majority confirmed %d of 10", confirmed)
 		}
@@ -23,7 +25,7 @@ func TestLinksAreCut(t *testing.T) {
 	refused := raftLeader(t, x.c, 1)
 	queue = x.queues[refused-1]
 	x.during("a firewall resets and refuses connections in the name of the leader, which is master and lives", func() { x.net.Refuse(refused) }, func() {
-		awaitCopiesAt(t, x.c, others(x.c, refused)[0], queue, "another node is master", func(k copies) bool { return k.master != refused })
+		harness.AwaitCopiesAt(t, x.c, others(x.c, refused)[0], queue, "another node is master", func(k harness.Copies) bool { return k.Master != refused })
 		x.awaitPaused(refused)
 	})
 }

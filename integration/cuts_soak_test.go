@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // B59, B14: if only two nodes cannot reach each other and one of them leads the metadata, just one of them is out. If neither leads,
@@ -16,7 +17,7 @@ func (x *cuts) twoDoNotMeet() {
 	leader := raftLeader(x.t, x.c, 1)
 	a, b := others(x.c, leader)[0], others(x.c, leader)[1]
 	x.during("a node and the leader do not reach each other", func() { x.net.Part(a, leader) }, func() {
-		cluster.Eventually(x.t, hang, "one of the two is out, the other serves", func() bool { return x.paused(a)+x.paused(leader) == 1 })
+		cluster.Eventually(x.t, harness.Hang, "one of the two is out, the other serves", func() bool { return x.paused(a)+x.paused(leader) == 1 })
 		if x.paused(b) > 0 {
 			x.t.Error("the node that both reach is out as well")
 		}
@@ -24,7 +25,7 @@ func (x *cuts) twoDoNotMeet() {
 	leader = raftLeader(x.t, x.c, 1)
 	a, b = others(x.c, leader)[0], others(x.c, leader)[1]
 	x.during("two nodes that do not lead do not reach each other", func() { x.net.Part(a, b) }, func() {
-		cluster.Eventually(x.t, hang, "a mirror is taken out", func() bool { return logged(x.c, "holds up the queue") > 0 })
+		cluster.Eventually(x.t, harness.Hang, "a mirror is taken out", func() bool { return logged(x.c, "holds up the queue") > 0 })
 		for i := 1; i <= x.c.Nodes; i++ {
 			if x.paused(i) > 0 {
 				x.t.Errorf("%s is out, and reaches the leader", x.c.Name(i))
@@ -42,8 +43,8 @@ func TestLinksAreCutInEveryWay(t *testing.T) {
 		a, b := others(x.c, v)[0], others(x.c, v)[1]
 		name := x.c.Name(v)
 		moves := func() {
-			awaitCopiesAt(t, x.c, a, x.queues[0], "another node is master", func(k copies) bool { return k.master != v })
-			awaitCopiesAt(t, x.c, b, x.queues[v-1], "another node is master", func(k copies) bool { return k.master != v })
+			harness.AwaitCopiesAt(t, x.c, a, x.queues[0], "another node is master", func(k harness.Copies) bool { return k.Master != v })
+			harness.AwaitCopiesAt(t, x.c, b, x.queues[v-1], "another node is master", func(k harness.Copies) bool { return k.Master != v })
 			x.wait(time.Second)
 		}
 		x.during("nobody hears "+name, func() { x.net.Cut(v, a); x.net.Cut(v, b) }, moves)

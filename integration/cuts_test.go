@@ -1,3 +1,5 @@
+//go:build ci || soak
+
 package integration
 
 import (
@@ -7,6 +9,7 @@ import (
 	"time"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // cutLines is configuration with which nodes notice a cut quickly.
@@ -61,7 +64,7 @@ func oneMasterPerEpoch(t *testing.T, c *cluster.Cluster) {
 }
 
 func declaredAt(t *testing.T, c *cluster.Cluster, i int, queue string) string {
-	declareQueue(t, c, i, queue)
+	harness.DeclareQueue(t, c, i, queue)
 	return queue
 }
 
@@ -75,5 +78,5 @@ func (x *cuts) paused(i int) int {
 
 func (x *cuts) awaitPaused(i int) {
 	x.t.Helper()
-	cluster.Eventually(x.t, hang, x.c.Name(i)+" is paused", func() bool { return x.paused(i) == 1 })
+	cluster.Eventually(x.t, harness.Hang, x.c.Name(i)+" is paused", func() bool { return x.paused(i) == 1 })
 }

@@ -9,13 +9,14 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // getOne waits for a message of a queue.
 func getOne(t *testing.T, ch *amqp.Channel, queue string, autoAck bool) amqp.Delivery {
 	t.Helper()
 	var d amqp.Delivery
-	cluster.Eventually(t, hang, "a message in "+queue, func() (ok bool) {
+	cluster.Eventually(t, harness.Hang, "a message in "+queue, func() (ok bool) {
 		var err error
 		if d, ok, err = ch.Get(queue, autoAck); err != nil {
 			t.Fatalf("get from %s: %v", queue, err)
@@ -28,12 +29,12 @@ func getOne(t *testing.T, ch *amqp.Channel, queue string, autoAck bool) amqp.Del
 // TestDeadLetters: what RabbitMQ's dead letters look like, and that a failover neither loses nor doubles one.
 func TestDeadLetters(t *testing.T) {
 	c := cluster.Start(t, 3)
-	c.Ctl(1, mirrorAll...)
+	c.Ctl(1, harness.MirrorAll...)
 	ch := channelOn(t, c, 1)
 	if err := ch.ExchangeDeclare("dlx", "topic", true, false, false, false, nil); err != nil {
 		t.Fatal(err)
 	}
-	declareWith(t, ch, "dlq", nil)
+	harness.DeclareWith(t, ch, "dlq", nil)
 	if err := ch.QueueBind("dlq", "#", "dlx", false, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +47,7 @@ func TestDeadLetters(t *testing.T) {
 
 // deathHeaders: recorded from RabbitMQ 3.10.8.
 func deathHeaders(t *testing.T, ch *amqp.Channel) {
-	declareWith(t, ch, "src", amqp.Table{"x-dead-letter-exchange": "dlx", "x-max-length": int32(1)})
+	harness.DeclareWith(t, ch, "src", amqp.Table{"x-dead-letter-exchange": "dlx", "x-max-length": int32(1)})
 	put(t, ch, "", "src", amqp.Publishing{Body: []byte("m"), Expiration: "5", Priority: 3, Headers: amqp.Table{
 		"a": int32(1), "CC": []any{"other"}, "BCC": []any{"hidden"}}})
 	d := getOne(t, ch, "dlq", true)
@@ -73,7 +74,7 @@ func deathHeaders(t *testing.T, ch *amqp.Channel) {
 	put(t, ch, "", "src", text("last")...)
 	wantDeath(t, getOne(t, ch, "dlq", true).Headers["x-death"], "map[count:2 exchange: queue:src reason:maxlen routing-keys:[src]]")
 
-	declareWith(t, ch, "refusing", amqp.Table{
+	harness.DeclareWith(t, ch, "refusing", amqp.Table{
 		"x-dead-letter-exchange": "dlx", "x-dead-letter-routing-key": "key", "x-max-length": int32(0), "x-overflow": "reject-publish-dlx"})
 	if acks := put(t, ch, "", "refusing", amqp.Publishing{Headers: amqp.Table{"CC": []any{"x"}}}); acks[0] {
 		t.Error("a full queue confirmed")
@@ -102,7 +103,7 @@ func deathAtOnce(t *testing.T, ch *amqp.Channel) {
 		}
 		getOne(t, ch, "brief.dead", true)
 	}
-	if took := time.Since(begin); took > hang {
+	if took := time.Since(begin); took > harness.Hang {
 		t.Errorf("ten letters took %v", took)
 	}
 }
@@ -133,9 +134,9 @@ func wantDeath(t *testing.T, deaths any, want string) {
 
 // deathPolicy: a policy gives a queue its dead letter exchange, and takes it away.
 func deathPolicy(t *testing.T, c *cluster.Cluster, ch *amqp.Channel) {
-	declareWith(t, ch, "by-policy", nil)
+	harness.DeclareWith(t, ch, "by-policy", nil)
 	c.Ctl(2, "set_policy", "dead", "^by-policy", `{"ha-mode":"all","dead-letter-exchange":"dlx","message-ttl":100}`, "--priority", "1")
-	cluster.Eventually(t, hang, "the policy works", func() bool {
+	cluster.Eventually(t, harness.Hang, "the policy works", func() bool {
 		put(t, ch, "", "by-policy", text("m")...)
 		return depth(t, ch, "dlq") > 0
 	})
@@ -146,7 +147,7 @@ func deathPolicy(t *testing.T, c *cluster.Cluster, ch *amqp.Channel) {
 
 // deathCircle: a message that dies by itself in a circle is dropped; one that a client rejects goes round.
 func deathCircle(t *testing.T, ch *amqp.Channel) {
-	declareWith(t, ch, "round", amqp.Table{"x-dead-letter-exchange": "", "x-message-ttl": int32(200)})
+	harness.DeclareWith(t, ch, "round", amqp.Table{"x-dead-letter-exchange": "", "x-message-ttl": int32(200)})
 	put(t, ch, "", "round", text("m")...)
 	if err := getOne(t, ch, "round", false).Reject(false); err != nil {
 		t.Fatal(err)
@@ -158,7 +159,7 @@ func deathCircle(t *testing.T, ch *amqp.Channel) {
 // deathFailover: the node that is master of the source and of the target is killed while messages die.
 func deathFailover(t *testing.T, c *cluster.Cluster, ch *amqp.Channel) {
 	const n = 3000
-	declareWith(t, ch, "dying", amqp.Table{"x-dead-letter-exchange": "dlx", "x-dead-letter-routing-key": "d"})
+	harness.DeclareWith(t, ch, "dying", amqp.Table{"x-dead-letter-exchange": "dlx", "x-dead-letter-routing-key": "d"})
 	var ms []amqp.Publishing
 	for i := range n {
 		ms = append(ms, amqp.Publishing{Body: fmt.Append(nil, i)})
@@ -166,9 +167,9 @@ func deathFailover(t *testing.T, c *cluster.Cluster, ch *amqp.Channel) {
 	put(t, ch, "", "dying", ms...)
 	c.Ctl(2, "set_policy", "short", "^dying$", `{"ha-mode":"all","dead-letter-exchange":"dlx","max-length":0}`, "--priority", "1")
 	survivor := channelOn(t, c, 2)
-	cluster.Eventually(t, hang, "messages die", func() bool { return depth(t, survivor, "dlq") > 100 })
+	cluster.Eventually(t, harness.Hang, "messages die", func() bool { return depth(t, survivor, "dlq") > 100 })
 	c.Kill(1)
-	cluster.Eventually(t, hang, "all have died", func() bool {
+	cluster.Eventually(t, harness.Hang, "all have died", func() bool {
 		return depth(t, survivor, "dlq") >= n && depth(t, survivor, "dying") == 0
 	})
 	seen := map[string]int{}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // TestBackupOfDefinitions exports definitions, empties the node, and imports them: they are the same again.
@@ -34,5 +35,5 @@ func TestBackupOfDefinitions(t *testing.T) {
 	if len(want["queues"]) == 0 || len(want["policies"]) == 0 || len(want["users"]) < 2 {
 		t.Error("the definitions are not worth the name")
 	}
-	mustDial(t, c, 1, "imported", "s3cret", "imp")
+	harness.MustDial(t, c, 1, "imported", "s3cret", "imp")
 }

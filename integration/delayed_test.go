@@ -9,6 +9,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // TestDelayedMessages: an x-delayed-message exchange holds messages back, each for its own time. The node that keeps them is killed
@@ -16,8 +17,8 @@ import (
 func TestDelayedMessages(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 3)
-	first, _ := mustChannel(t, mustDial(t, c, 1, "guest", "guest", "/"))
-	ch, _ := mustChannel(t, mustDial(t, c, 2, "guest", "guest", "/"))
+	first, _ := harness.MustChannel(t, harness.MustDial(t, c, 1, "guest", "guest", "/"))
+	ch, _ := harness.MustChannel(t, harness.MustDial(t, c, 2, "guest", "guest", "/"))
 	if err := first.ExchangeDeclare("later", "x-delayed-message", true, false, false, false, amqp.Table{"x-delayed-type": "topic"}); err != nil {
 		t.Fatal(err)
 	}
@@ -25,7 +26,7 @@ func TestDelayedMessages(t *testing.T) {
 	if _, err := ch.QueueDeclare("q", true, false, false, false, nil); err != nil {
 		t.Fatal(err)
 	}
-	if err := firstOf(ch.QueueBind("q", "a.*", "later", false, nil), ch.Confirm(false)); err != nil {
+	if err := harness.FirstOf(ch.QueueBind("q", "a.*", "later", false, nil), ch.Confirm(false)); err != nil {
 		t.Fatal(err)
 	}
 	const delayed, wait = 60, 8 * time.Second
@@ -70,7 +71,7 @@ func TestDelayedMessages(t *testing.T) {
 				t.Errorf("%s: %v too early, again %v, headers %v, exchange %q", d.Body, early, seen[string(d.Body)], d.Headers, d.Exchange)
 			}
 			seen[string(d.Body)] = true
-		case <-time.After(hang):
+		case <-time.After(harness.Hang):
 			t.Fatalf("%d of %d messages came", len(seen), delayed)
 		}
 	}

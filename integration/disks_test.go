@@ -1,10 +1,11 @@
+//go:build ci || soak
+
 package integration
 
 import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,18 +15,8 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
-
-// freeAddress is a loopback address on which nobody listens.
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ln.Close()
-	return ln.Addr().String()
-}
 
 // restore makes the data directory of a node that does not run a copy of another.
 func restore(t *testing.T, to, from string) {
@@ -85,7 +76,7 @@ func shiftClock(t *testing.T, c *cluster.Cluster, i int, by time.Duration) {
 // live.
 func livesAMinute(t *testing.T, c *cluster.Cluster, through, master int) {
 	t.Helper()
-	declareQueue(t, c, master, "minute")
+	harness.DeclareQueue(t, c, master, "minute")
 	conn, err := amqp.Dial(c.URI(through))
 	if err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // A node whose directories are moved away says so, answers those who only read, and goes on when they are back. After
@@ -31,22 +32,22 @@ func TestNodeWithoutItsDirectories(t *testing.T) {
 		if kinds, _ := diagnose(t, c, 1); !slices.Contains(kinds, "disk_unwritable") && !slices.Contains(kinds, "node_paused") {
 			t.Errorf("without %s, the doctor finds %v", part, kinds)
 		}
-		if code, text := httpAPI(t, c, 1, "GET", "health/checks/is-in-service", ""); code != 503 {
+		if code, text := harness.HTTPAPI(t, c, 1, "GET", "health/checks/is-in-service", ""); code != 503 {
 			t.Errorf("without %s, is-in-service answers %d %s", part, code, text)
 		}
 		if status := c.Ctl(1, "status"); strings.Contains(status, "Free disk space: unknown") != (part == "queues") {
 			t.Errorf("without %s, the status is:\n%s", part, status)
 		}
 		move(dir+".away", dir)
-		cluster.Eventually(t, hang, "the node is in service", func() bool {
-			code, _ := httpAPI(t, c, 1, "GET", "health/checks/is-in-service", "")
+		cluster.Eventually(t, harness.Hang, "the node is in service", func() bool {
+			code, _ := harness.HTTPAPI(t, c, 1, "GET", "health/checks/is-in-service", "")
 			return code == 200
 		})
 	}
 
 	c.Ctl(1, "stop_app")
 	for _, check := range []string{"alarms", "check_alarms", "check_local_alarms", "check_port_connectivity"} {
-		refusedWith(t, c.Tool("rabbitmq-diagnostics", 1, check), 64, "start_app")
+		harness.RefusedWith(t, c.Tool("rabbitmq-diagnostics", 1, check), 64, "start_app")
 	}
 	if status := c.Ctl(1, "cluster_status"); !strings.Contains(status, "Unknown on node "+c.Name(1)) {
 		t.Errorf("after stop_app, the alarms seem known:\n%s", status)

@@ -14,6 +14,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 func diagnose(t *testing.T, c *cluster.Cluster, i int, args ...string) (kinds []string, status int) {
@@ -69,16 +70,16 @@ func TestBadNight(t *testing.T) {
 		t.Errorf("a policy that cannot be met: %+v", r)
 	}
 	c.Ctl(1, "set_policy", "ha", "^orders", `{"ha-mode":"all","ha-sync-mode":"automatic"}`)
-	httpAPI(t, c, 2, "PUT", "queues/%2F/orders", `{"durable":true}`)
-	publishBodies(t, c, 2, "orders", 1, 10, 0)
-	httpAPI(t, c, 2, "PUT", "queues/%2F/votes", `{"durable":true,"arguments":{"x-queue-type":"quorum"}}`)
-	httpAPI(t, c, 2, "PUT", "users/visitor", `{"password":"visitor","tags":"management"}`)
-	cluster.Eventually(t, hang, "the doctor finds nothing wrong", func() bool {
+	harness.HTTPAPI(t, c, 2, "PUT", "queues/%2F/orders", `{"durable":true}`)
+	harness.PublishBodies(t, c, 2, "orders", 1, 10, 0)
+	harness.HTTPAPI(t, c, 2, "PUT", "queues/%2F/votes", `{"durable":true,"arguments":{"x-queue-type":"quorum"}}`)
+	harness.HTTPAPI(t, c, 2, "PUT", "users/visitor", `{"password":"visitor","tags":"management"}`)
+	cluster.Eventually(t, harness.Hang, "the doctor finds nothing wrong", func() bool {
 		_, status := diagnose(t, c, 1)
 		return status == 0
 	})
 	c.Ctl(1, "set_parameter", "shovel", "stuck", `{"src-uri":"amqp://","src-queue":"orders","dest-uri":"amqp:///absent","dest-queue":"q"}`)
-	cluster.Eventually(t, hang, "the doctor finds the shovel", func() bool {
+	cluster.Eventually(t, harness.Hang, "the doctor finds the shovel", func() bool {
 		kinds, _ := diagnose(t, c, 1)
 		return slices.Contains(kinds, "shovels_failing")
 	})
@@ -87,17 +88,17 @@ func TestBadNight(t *testing.T) {
 	c.Kill(3)
 	withOneNodeDown(t, c)
 	c.Kill(2)
-	cluster.Eventually(t, hang, "the survivor pauses", func() bool { return strings.Contains(c.Ctl(1, "cluster_status"), "is paused") })
+	cluster.Eventually(t, harness.Hang, "the survivor pauses", func() bool { return strings.Contains(c.Ctl(1, "cluster_status"), "is paused") })
 	toolsOfAPausedNode(t, c)
 	routesOfAPausedNode(t, c)
 }
 
 func withOneNodeDown(t *testing.T, c *cluster.Cluster) {
 	const majority = "the cluster would be without its majority"
-	refusedWith(t, c.Tool("rabbitmq-upgrade", 2, "await_online_synchronized_mirror", "-t", "1"), 69, majority)
-	refusedWith(t, c.Tool("rabbitmq-queues", 2, "check_if_node_is_quorum_critical"), 69, majority)
-	refusedWith(t, c.Tool("rabbitmqctl", 1, "retire_nodes", c.Name(2)), 69, majority)
-	if status, text := httpAPI(t, c, 2, "GET", "health/checks/node-is-quorum-critical", ""); status != 503 || !strings.Contains(text, majority) {
+	harness.RefusedWith(t, c.Tool("rabbitmq-upgrade", 2, "await_online_synchronized_mirror", "-t", "1"), 69, majority)
+	harness.RefusedWith(t, c.Tool("rabbitmq-queues", 2, "check_if_node_is_quorum_critical"), 69, majority)
+	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, "retire_nodes", c.Name(2)), 69, majority)
+	if status, text := harness.HTTPAPI(t, c, 2, "GET", "health/checks/node-is-quorum-critical", ""); status != 503 || !strings.Contains(text, majority) {
 		t.Errorf("the health check answers %d %s", status, text)
 	}
 	for user, sees := range map[string]bool{"guest": true, "visitor": false} {
@@ -112,8 +113,8 @@ func withOneNodeDown(t *testing.T, c *cluster.Cluster) {
 			t.Errorf("the health check answers %s with %d %s: %v", user, answer.StatusCode, text, err)
 		}
 	}
-	refusedWith(t, c.Tool("rabbitmq-queues", 1, "shrink", c.Name(2)), 69, "unchanged for 1 of the queues")
-	if _, text := httpAPI(t, c, 1, "GET", "what-if/stop/"+c.Name(2), ""); !strings.Contains(text, `"no_majority":true`) {
+	harness.RefusedWith(t, c.Tool("rabbitmq-queues", 1, "shrink", c.Name(2)), 69, "unchanged for 1 of the queues")
+	if _, text := harness.HTTPAPI(t, c, 1, "GET", "what-if/stop/"+c.Name(2), ""); !strings.Contains(text, `"no_majority":true`) {
 		t.Errorf("what-if answers %s", text)
 	}
 	if text := c.Ctl(1, "why", "orders"); !strings.Contains(text, "is stopped by an operator: the cluster loses its majority") {
@@ -158,8 +159,8 @@ func toolsOfAPausedNode(t *testing.T, c *cluster.Cluster) {
 	if got := c.Ctl(1, "-s", "list_queues", "--online", "name"); got != "" {
 		t.Errorf("queues of unknown state are listed as online: %q", got)
 	}
-	refusedWith(t, c.Tool("rabbitmq-diagnostics", 1, "check_alarms"), 69, "is unknown")
-	refusedWith(t, c.Tool("rabbitmqctl", 1, "add_vhost", "new"), 69, "is paused")
+	harness.RefusedWith(t, c.Tool("rabbitmq-diagnostics", 1, "check_alarms"), 69, "is unknown")
+	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, "add_vhost", "new"), 69, "is paused")
 	if kinds, status := diagnose(t, c, 1); status != 69 || kinds[0] != "no_majority" {
 		t.Errorf("the doctor exits with %d and finds %v", status, kinds)
 	}
@@ -177,12 +178,12 @@ func routesOfAPausedNode(t *testing.T, c *cluster.Cluster) {
 		"vhosts/%2F?columns=cluster_state":                             `{"cluster_state":{"` + c.Name(1) + `":"stopped","` + c.Name(2) + `":"nodedown","` + c.Name(3) + `":"nodedown"}}`,
 		"findings?columns=healthy":                                     `{"healthy":false}`,
 	} {
-		if _, got := httpAPI(t, c, 1, "GET", path, ""); got != want {
+		if _, got := harness.HTTPAPI(t, c, 1, "GET", path, ""); got != want {
 			t.Errorf("%s answers %s, want %s", path, got, want)
 		}
 	}
 	for _, path := range []string{"health/checks/alarms", "healthchecks/node", "health/checks/node-is-mirror-sync-critical"} {
-		if status, text := httpAPI(t, c, 1, "GET", path, ""); status != 503 {
+		if status, text := harness.HTTPAPI(t, c, 1, "GET", path, ""); status != 503 {
 			t.Errorf("%s answers %d %s", path, status, text)
 		}
 	}
@@ -194,7 +195,7 @@ func routesOfAPausedNode(t *testing.T, c *cluster.Cluster) {
 	if answer.Header.Get("Warren-Knowledge-Age") == "" {
 		t.Errorf("no header says how old the answer is: %v", answer.Header)
 	}
-	metrics := fetch(t, http.DefaultClient, c.MetricsAddress(1)+"/metrics")
+	metrics := harness.Fetch(t, http.DefaultClient, c.MetricsAddress(1)+"/metrics")
 	for _, line := range []string{"warren_metadata_stale 1", "warren_cluster_nodes_running 1", "warren_cluster_nodes_unreachable 1", "warren_queues_unmeasured 2"} {
 		if !strings.Contains(metrics, "\n"+line+"\n") {
 			t.Errorf("the metrics lack %q", line)
@@ -206,15 +207,15 @@ func routesOfAPausedNode(t *testing.T, c *cluster.Cluster) {
 func TestRetireQuorumMembers(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 4)
-	httpAPI(t, c, 1, "PUT", "queues/%2F/orders", `{"durable":true,"arguments":{"x-queue-type":"quorum"}}`)
-	publishBodies(t, c, 1, "orders", 1, 100, 10_000)
+	harness.HTTPAPI(t, c, 1, "PUT", "queues/%2F/orders", `{"durable":true,"arguments":{"x-queue-type":"quorum"}}`)
+	harness.PublishBodies(t, c, 1, "orders", 1, 100, 10_000)
 	c.Ctl(1, "set_sync_throughput", "500KB")
 	follower := 2
-	if !strings.Contains(queueColumns(c, 1, "orders", "members")[0], c.Name(follower)) {
+	if !strings.Contains(harness.QueueColumns(c, 1, "orders", "members")[0], c.Name(follower)) {
 		follower = 3
 	}
 	c.Ctl(1, "retire_nodes", c.Name(follower))
-	if got := queueColumns(c, 1, "orders", "synchronised_copies", "members"); got[0] != "3" || strings.Contains(got[1], c.Name(follower)) {
+	if got := harness.QueueColumns(c, 1, "orders", "synchronised_copies", "members"); got[0] != "3" || strings.Contains(got[1], c.Name(follower)) {
 		t.Errorf("after the retirement, the complete copies and the members are %v", got)
 	}
 }

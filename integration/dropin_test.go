@@ -16,6 +16,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // TestDeploymentTools does what Puppet, Ansible, the cluster operator and start-up scripts do to a node.
@@ -60,17 +61,17 @@ func TestDeploymentTools(t *testing.T) {
 	c.Ctl(1, "enable_feature_flag", "message_containers")
 
 	const path = "bindings/%2F/e/amq.topic/q/bound"
-	httpAPI(t, c, 1, "PUT", "queues/%2F/bound", "{}")
+	harness.HTTPAPI(t, c, 1, "PUT", "queues/%2F/bound", "{}")
 	for _, key := range []string{"#", "a.*", "a b", "a/b", "a%23", "~"} {
-		httpAPI(t, c, 1, "POST", path, fmt.Sprintf(`{"routing_key":%q,"arguments":{"x-match":"all"}}`, key))
-		_, list := httpAPI(t, c, 1, "GET", path, "")
+		harness.HTTPAPI(t, c, 1, "POST", path, fmt.Sprintf(`{"routing_key":%q,"arguments":{"x-match":"all"}}`, key))
+		_, list := harness.HTTPAPI(t, c, 1, "GET", path, "")
 		properties := regexp.MustCompile(`"properties_key":"(.*?)"`).FindStringSubmatch(list)[1]
-		if status, _ := httpAPI(t, c, 1, "DELETE", path+"/"+properties, ""); status != http.StatusNoContent {
+		if status, _ := harness.HTTPAPI(t, c, 1, "DELETE", path+"/"+properties, ""); status != http.StatusNoContent {
 			t.Fatalf("the binding with the key %q stays: %d", key, status)
 		}
 	}
-	httpAPI(t, c, 1, "PUT", "vhosts/typed", `{"default_queue_type":"quorum"}`)
-	if _, got := httpAPI(t, c, 1, "GET", "vhosts/typed?columns=metadata", ""); !strings.Contains(got, `"default_queue_type":"quorum"`) {
+	harness.HTTPAPI(t, c, 1, "PUT", "vhosts/typed", `{"default_queue_type":"quorum"}`)
+	if _, got := harness.HTTPAPI(t, c, 1, "GET", "vhosts/typed?columns=metadata", ""); !strings.Contains(got, `"default_queue_type":"quorum"`) {
 		t.Errorf("the metadata of a virtual host: %s", got)
 	}
 	closesCleanly(t, c)
@@ -108,7 +109,7 @@ func closesCleanly(t *testing.T, c *cluster.Cluster) {
 	if err := conn.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if _, list := httpAPI(t, c, 1, "GET", "connections", ""); list != "[]" {
+	if _, list := harness.HTTPAPI(t, c, 1, "GET", "connections", ""); list != "[]" {
 		t.Errorf("a closed connection is listed: %s", list)
 	}
 	if err := next(t, socket.ended, "the end of the socket"); !errors.Is(err, io.EOF) || time.Since(began) < time.Second {
@@ -170,18 +171,18 @@ func TestLongRequestsEndWithTheirRights(t *testing.T) {
 		{live, "close_all_user_connections USER bye"},
 	} {
 		user := fmt.Sprint("user", i)
-		httpAPI(t, c, 1, "PUT", "users/"+user, `{"password":"secret","tags":"management"}`)
-		httpAPI(t, c, 1, "PUT", "permissions/%2F/"+user, `{"configure":".*","write":".*","read":".*"}`)
+		harness.HTTPAPI(t, c, 1, "PUT", "users/"+user, `{"password":"secret","tags":"management"}`)
+		harness.HTTPAPI(t, c, 1, "PUT", "permissions/%2F/"+user, `{"configure":".*","write":".*","read":".*"}`)
 		address := strings.Replace(c.HTTPAddress(2), "://", "://"+user+":secret@", 1)
 		answer, err := (&http.Client{Timeout: time.Minute}).Get(address + "/api/" + step.path)
 		if err != nil || answer.StatusCode != http.StatusOK {
 			t.Fatal(step, answer, err)
 		}
-		if _, list := httpAPI(t, c, 1, "GET", "connections/username/"+user, ""); !strings.Contains(list, `"protocol":"HTTP"`) {
+		if _, list := harness.HTTPAPI(t, c, 1, "GET", "connections/username/"+user, ""); !strings.Contains(list, `"protocol":"HTTP"`) {
 			t.Errorf("%s is not listed: %s", step.path, list)
 		}
 		c.Ctl(1, strings.Fields(strings.Replace(step.command, "USER", user, 1))...)
-		httpAPI(t, c, 2, "POST", "exchanges/%2F/amq.fanout/publish",
+		harness.HTTPAPI(t, c, 2, "POST", "exchanges/%2F/amq.fanout/publish",
 			`{"routing_key":"","properties":{},"payload":"confidential","payload_encoding":"string"}`)
 		sent, err := io.ReadAll(answer.Body)
 		_ = answer.Body.Close()

@@ -9,12 +9,13 @@ import (
 	"warren/bench/measure"
 	benchpeer "warren/bench/peer"
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // Each everyday load of the benchmarks gets its work done on a cluster.
 func TestLoadsOfTheBenchmarks(t *testing.T) {
 	c := cluster.Start(t, 3)
-	c.Ctl(1, mirrorAll...)
+	c.Ctl(1, harness.MirrorAll...)
 	named, err := benchpeer.Named("warren", []string{c.URI(1), c.URI(2), c.URI(3)}, nil, nil)
 	if err != nil {
 		t.Fatal(err)

@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 const examplesDir = "../docs/applications/examples/"
@@ -38,7 +39,7 @@ func TestExamplesSurviveAFailover(t *testing.T) {
 func failOverExamples(t *testing.T, command func(name string) []string) {
 	const lines = 400
 	c := cluster.Start(t, 3)
-	ctx, cancel := context.WithTimeout(t.Context(), hang)
+	ctx, cancel := context.WithTimeout(t.Context(), harness.Hang)
 	defer cancel()
 	program := func(name string) *exec.Cmd {
 		words := slices.Concat(command(name), []string{c.URI(1), c.URI(2), c.URI(3)})
@@ -50,7 +51,7 @@ func failOverExamples(t *testing.T, command func(name string) []string) {
 	publisher, consumer := program("publisher"), program("consumer")
 	input, inErr := publisher.StdinPipe()
 	output, outErr := consumer.StdoutPipe()
-	if err := firstOf(inErr, outErr, publisher.Start(), consumer.Start()); err != nil {
+	if err := harness.FirstOf(inErr, outErr, publisher.Start(), consumer.Start()); err != nil {
 		t.Fatal(err)
 	}
 	send := func(from, to int) {
@@ -76,8 +77,10 @@ func failOverExamples(t *testing.T, command func(name string) []string) {
 		}
 	}
 
-	replicated := func() bool { return slices.Equal(queueColumns(c, 1, "tasks", "synchronised_copies"), []string{"3"}) }
-	cluster.Eventually(t, hang, "the queue has three copies", replicated)
+	replicated := func() bool {
+		return slices.Equal(harness.QueueColumns(c, 1, "tasks", "synchronised_copies"), []string{"3"})
+	}
+	cluster.Eventually(t, harness.Hang, "the queue has three copies", replicated)
 	if master := masterOf(t, c, 1, "tasks"); master != 1 {
 		t.Fatalf("the master is on node %d", master)
 	}
@@ -86,7 +89,7 @@ func failOverExamples(t *testing.T, command func(name string) []string) {
 	c.Signal(1, syscall.SIGKILL)
 	send(lines/2+1, lines)
 	await(lines)
-	if err := firstOf(input.Close(), publisher.Wait()); err != nil {
+	if err := harness.FirstOf(input.Close(), publisher.Wait()); err != nil {
 		t.Errorf("the publisher: %v", err)
 	}
 }

@@ -8,14 +8,15 @@ import (
 	"time"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 func TestMirrorIsKilled(t *testing.T) {
 	c := cluster.Start(t, 3)
-	c.Ctl(1, mirrorAll...)
+	c.Ctl(1, harness.MirrorAll...)
 	leader := raftLeader(t, c, 1)
 	mirror := others(c, leader)[0]
-	declareQueue(t, c, leader, "orders")
+	harness.DeclareQueue(t, c, leader, "orders")
 	failover(t, c, "orders", mirror, 2)
 }
 
@@ -28,9 +29,9 @@ func TestMetadataLeaderIsKilledThatIsNeither(t *testing.T) {
 
 func TestMasterThatIsMetadataLeaderIsKilled(t *testing.T) {
 	c := cluster.Start(t, 3)
-	c.Ctl(1, mirrorAll...)
+	c.Ctl(1, harness.MirrorAll...)
 	leader := raftLeader(t, c, 1)
-	declareQueue(t, c, leader, "orders")
+	harness.DeclareQueue(t, c, leader, "orders")
 	failover(t, c, "orders", leader, 2)
 }
 
@@ -38,13 +39,13 @@ func TestMasterThatIsMetadataLeaderIsKilled(t *testing.T) {
 func TestMasterIsSuspended(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 3)
-	c.Ctl(1, mirrorAll...)
+	c.Ctl(1, harness.MirrorAll...)
 	leader := raftLeader(t, c, 1)
 	master := others(c, leader)[0]
-	declareQueue(t, c, master, "orders")
+	harness.DeclareQueue(t, c, master, "orders")
 	l := startLoad(c, "orders", failoverMessages)
-	l.reach(t, failoverMessages/c.Nodes/3)
-	declareQueue(t, c, master, "left")
+	l.Reach(t, failoverMessages/c.Nodes/3)
+	harness.DeclareQueue(t, c, master, "left")
 	if confirmed, _ := publishTo(t, c, master, "left", 1); confirmed != 1 {
 		t.Fatal("the message that is left was not confirmed")
 	}
@@ -53,8 +54,8 @@ func TestMasterIsSuspended(t *testing.T) {
 	asleep := time.Now()
 	late := make(chan string, 1)
 	go func() { late <- get() }()
-	l.underWay(t, master)
-	cluster.Eventually(t, hang, "another master serves and ten seconds have passed", func() bool {
+	l.UnderWay(t, master)
+	cluster.Eventually(t, harness.Hang, "another master serves and ten seconds have passed", func() bool {
 		return time.Since(asleep) > 10*time.Second && masterOf(t, c, leader, "orders") != master
 	})
 	if prepareGet(t, c.URI(leader), "left")() == "" {
@@ -64,11 +65,11 @@ func TestMasterIsSuspended(t *testing.T) {
 	if body := <-late; body != "" {
 		t.Errorf("the old master woke up and delivered %q, which was acknowledged elsewhere meanwhile", body)
 	}
-	confirmed := l.finish(t, failoverMessages, master)
+	confirmed := l.Finish(t, failoverMessages, master)
 	for i := 1; i <= c.Nodes; i++ {
-		mirrorsListed(t, c, i, "orders", 2)
+		harness.MirrorsListed(t, c, i, "orders", 2)
 	}
-	noRepeats(t, drain(t, c.URI(leader), "orders", confirmed, hang))
+	harness.NoRepeats(t, harness.Drain(t, c.URI(leader), "orders", confirmed, harness.Hang))
 	if now := masterOf(t, c, master, "orders"); now == master {
 		t.Errorf("node %d woke up and is still master", master)
 	}

@@ -10,34 +10,35 @@ import (
 	"time"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // TestFailoverTime kills the node that is both master and metadata leader FAILOVERS times (30) and prints how long
 // a publisher on another node waited for its confirms.
 func TestFailoverTime(t *testing.T) {
-	times := int(number(t, "FAILOVERS", 30))
+	times := int(harness.Number(t, "FAILOVERS", 30))
 	c := cluster.Start(t, 3)
-	c.Ctl(1, mirrorAll...)
+	c.Ctl(1, harness.MirrorAll...)
 	var waits []time.Duration
 	for i := range times {
 		queue := fmt.Sprintf("orders%d", i)
 		leader := raftLeader(t, c, 1)
-		declareQueue(t, c, leader, queue)
+		harness.DeclareQueue(t, c, leader, queue)
 		for n := 1; n <= c.Nodes; n++ {
-			mirrorsListed(t, c, n, queue, 2)
+			harness.MirrorsListed(t, c, n, queue, 2)
 		}
-		p := newPublisher("p1")
+		p := harness.NewPublisher("p1")
 		done := make(chan struct{})
-		go func() { defer close(done); p.run(c.URI(others(c, leader)[i%2]), queue, 4*publishRate) }()
-		p.wait(t, hang, "half a second of confirms", func(p *publisher) bool { return len(p.confirmed) >= publishRate/2 })
+		go func() { defer close(done); p.Run(c.URI(others(c, leader)[i%2]), queue, 4*harness.PublishRate) }()
+		p.Wait(t, harness.Hang, "half a second of confirms", func(p *harness.Publisher) bool { return len(p.Confirmed) >= harness.PublishRate/2 })
 		killed := time.Now()
 		c.Kill(leader)
 		<-done
-		if p.err != nil {
-			t.Fatalf("kill %d, of node %d: %v", i+1, leader, p.err)
+		if p.Err != nil {
+			t.Fatalf("kill %d, of node %d: %v", i+1, leader, p.Err)
 		}
-		waits = append(waits, p.longest)
-		t.Logf("kill %d, of node %d at %s: %v", i+1, leader, killed.Format("15:04:05.000"), p.longest.Round(time.Millisecond))
+		waits = append(waits, p.Longest)
+		t.Logf("kill %d, of node %d at %s: %v", i+1, leader, killed.Format("15:04:05.000"), p.Longest.Round(time.Millisecond))
 		c.StartNode(leader)
 		c.Ctl(leader, "delete_queue", queue)
 	}

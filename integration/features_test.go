@@ -9,6 +9,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // channelOn opens a connection and a channel to node i, in confirm mode.
@@ -27,13 +28,6 @@ func channelOn(t *testing.T, c *cluster.Cluster, i int) *amqp.Channel {
 		t.Fatalf("open a channel on %s: %v", c.Name(i), err)
 	}
 	return ch
-}
-
-func declareWith(t *testing.T, ch *amqp.Channel, name string, args amqp.Table) {
-	t.Helper()
-	if _, err := ch.QueueDeclare(name, true, false, false, false, args); err != nil {
-		t.Fatalf("declare %s: %v", name, err)
-	}
 }
 
 // put publishes persistent messages to a queue and returns those that were confirmed.
@@ -73,7 +67,7 @@ func depth(t *testing.T, ch *amqp.Channel, queue string) int {
 
 func depthBecomes(t *testing.T, ch *amqp.Channel, queue string, want int) {
 	t.Helper()
-	cluster.Eventually(t, hang, fmt.Sprintf("%s has %d messages", queue, want), func() bool { return depth(t, ch, queue) == want })
+	cluster.Eventually(t, harness.Hang, fmt.Sprintf("%s has %d messages", queue, want), func() bool { return depth(t, ch, queue) == want })
 }
 
 // bodiesOf takes all messages of a queue and returns their bodies.
@@ -99,7 +93,7 @@ func refusedAs(err error, want string) bool { return err != nil && strings.Conta
 func TestQueueFeatures(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 3)
-	c.Ctl(1, mirrorAll...)
+	c.Ctl(1, harness.MirrorAll...)
 	ch := channelOn(t, c, 1)
 	t.Run("arguments", func(t *testing.T) { argumentsChecked(t, c) })
 	t.Run("expiry", func(t *testing.T) { expiry(t, c, ch) })
@@ -111,7 +105,7 @@ func TestQueueFeatures(t *testing.T) {
 }
 
 func argumentsChecked(t *testing.T, c *cluster.Cluster) {
-	declareWith(t, channelOn(t, c, 1), "equal", amqp.Table{"x-message-ttl": int32(5)})
+	harness.DeclareWith(t, channelOn(t, c, 1), "equal", amqp.Table{"x-message-ttl": int32(5)})
 	for _, bad := range []struct {
 		queue, want string
 		args        amqp.Table
@@ -134,13 +128,13 @@ func argumentsChecked(t *testing.T, c *cluster.Cluster) {
 			t.Errorf("%v: %v, want %s", bad.args, err, bad.want)
 		}
 	}
-	declareWith(t, channelOn(t, c, 3), "equal", amqp.Table{"x-message-ttl": int64(5), "x-unknown": "is ignored"})
+	harness.DeclareWith(t, channelOn(t, c, 3), "equal", amqp.Table{"x-message-ttl": int64(5), "x-unknown": "is ignored"})
 }
 
 // expiry: by argument, by policy (the smaller of both) and by message; a policy that changes takes effect.
 func expiry(t *testing.T, c *cluster.Cluster, ch *amqp.Channel) {
-	declareWith(t, ch, "ttl", amqp.Table{"x-message-ttl": int32(60000)})
-	declareWith(t, ch, "ttl-policy", nil)
+	harness.DeclareWith(t, ch, "ttl", amqp.Table{"x-message-ttl": int32(60000)})
+	harness.DeclareWith(t, ch, "ttl-policy", nil)
 	c.Ctl(2, "set_policy", "ttl", "^ttl", `{"ha-mode":"all","message-ttl":200}`, "--priority", "1")
 	for _, q := range []string{"ttl", "ttl-policy"} {
 		put(t, ch, "", q, text("m1", "m2")...)
@@ -156,23 +150,23 @@ func expiry(t *testing.T, c *cluster.Cluster, ch *amqp.Channel) {
 }
 
 func queueExpires(t *testing.T, c *cluster.Cluster, ch *amqp.Channel) {
-	declareWith(t, ch, "unused", amqp.Table{"x-expires": int32(1500)})
-	declareWith(t, ch, "used", amqp.Table{"x-expires": int32(1500)})
+	harness.DeclareWith(t, ch, "unused", amqp.Table{"x-expires": int32(1500)})
+	harness.DeclareWith(t, ch, "used", amqp.Table{"x-expires": int32(1500)})
 	if _, err := ch.Consume("used", "user", true, false, false, false, nil); err != nil {
 		t.Fatal(err)
 	}
-	cluster.Eventually(t, hang, "the unused queue is gone", func() bool { return queueColumns(c, 2, "unused", "pid") == nil })
-	if queueColumns(c, 2, "used", "pid") == nil {
+	cluster.Eventually(t, harness.Hang, "the unused queue is gone", func() bool { return harness.QueueColumns(c, 2, "unused", "pid") == nil })
+	if harness.QueueColumns(c, 2, "used", "pid") == nil {
 		t.Error("a queue with a consumer expired")
 	}
 	if err := ch.Cancel("user", false); err != nil {
 		t.Fatal(err)
 	}
-	cluster.Eventually(t, hang, "the other is gone as well", func() bool { return queueColumns(c, 3, "used", "pid") == nil })
+	cluster.Eventually(t, harness.Hang, "the other is gone as well", func() bool { return harness.QueueColumns(c, 3, "used", "pid") == nil })
 }
 
 func limits(t *testing.T, c *cluster.Cluster, ch *amqp.Channel) {
-	declareWith(t, ch, "short", amqp.Table{"x-max-length": int32(3)})
+	harness.DeclareWith(t, ch, "short", amqp.Table{"x-max-length": int32(3)})
 	put(t, ch, "", "short", text("m1", "m2", "m3", "m4", "m5")...)
 	if got := bodiesOf(t, ch, "short"); got != "m3 m4 m5" {
 		t.Errorf("drop-head left %q", got)
@@ -180,7 +174,7 @@ func limits(t *testing.T, c *cluster.Cluster, ch *amqp.Channel) {
 	put(t, ch, "", "short", text("m1", "m2", "m3")...)
 	c.Ctl(3, "set_policy", "short", "^short", `{"ha-mode":"all","max-length-bytes":4,"overflow":"reject-publish"}`, "--priority", "1")
 	var acks []bool
-	cluster.Eventually(t, hang, "the policy refuses", func() bool { acks = put(t, ch, "", "short", text("m4")...); return !acks[0] })
+	cluster.Eventually(t, harness.Hang, "the policy refuses", func() bool { acks = put(t, ch, "", "short", text("m4")...); return !acks[0] })
 	c.Ctl(3, "clear_policy", "short")
 	if got := bodiesOf(t, ch, "short"); !strings.HasPrefix(got, "m1 m2 m3") && !strings.HasSuffix(got, "m4") {
 		t.Errorf("reject-publish left %q", got)
@@ -189,11 +183,11 @@ func limits(t *testing.T, c *cluster.Cluster, ch *amqp.Channel) {
 
 // featuresFailover kills the node that is master of queues with each feature.
 func featuresFailover(t *testing.T, c *cluster.Cluster, ch *amqp.Channel) {
-	declareWith(t, ch, "f-ttl", amqp.Table{"x-message-ttl": int32(4000)})
-	declareWith(t, ch, "f-short", amqp.Table{"x-max-length": int32(2)})
-	declareWith(t, ch, "f-full", amqp.Table{"x-max-length": int32(2), "x-overflow": "reject-publish"})
-	declareWith(t, ch, "f-prio", amqp.Table{"x-max-priority": int32(5)})
-	declareWith(t, ch, "f-sole", amqp.Table{"x-single-active-consumer": true})
+	harness.DeclareWith(t, ch, "f-ttl", amqp.Table{"x-message-ttl": int32(4000)})
+	harness.DeclareWith(t, ch, "f-short", amqp.Table{"x-max-length": int32(2)})
+	harness.DeclareWith(t, ch, "f-full", amqp.Table{"x-max-length": int32(2), "x-overflow": "reject-publish"})
+	harness.DeclareWith(t, ch, "f-prio", amqp.Table{"x-max-priority": int32(5)})
+	harness.DeclareWith(t, ch, "f-sole", amqp.Table{"x-single-active-consumer": true})
 	put(t, ch, "", "f-ttl", text("m1", "m2")...)
 	put(t, ch, "", "f-short", text("m1", "m2", "m3")...)
 	put(t, ch, "", "f-prio", amqp.Publishing{Body: []byte("low")}, amqp.Publishing{Body: []byte("mid"), Priority: 3},
@@ -210,7 +204,7 @@ func featuresFailover(t *testing.T, c *cluster.Cluster, ch *amqp.Channel) {
 	c.Kill(1)
 	for _, q := range []string{"f-ttl", "f-short", "f-full", "f-prio"} {
 		if m := masterOf(t, c, 2, q); m == 1 {
-			cluster.Eventually(t, hang, q+" has another master", func() bool { return masterOf(t, c, 2, q) != 1 })
+			cluster.Eventually(t, harness.Hang, q+" has another master", func() bool { return masterOf(t, c, 2, q) != 1 })
 		}
 	}
 	depthBecomes(t, survivor, "f-ttl", 0)
@@ -232,7 +226,7 @@ func featuresFailover(t *testing.T, c *cluster.Cluster, ch *amqp.Channel) {
 			one++
 		case <-second:
 			other++
-		case <-time.After(hang):
+		case <-time.After(harness.Hang):
 			t.Fatal("the single active consumer gets nothing")
 		}
 	}
@@ -244,7 +238,7 @@ func featuresFailover(t *testing.T, c *cluster.Cluster, ch *amqp.Channel) {
 // routing: CC and BCC, alternate exchanges, internal exchanges.
 func routing(t *testing.T, c *cluster.Cluster, ch *amqp.Channel) {
 	for _, q := range []string{"cc", "bcc", "rest"} {
-		declareWith(t, ch, q, nil)
+		harness.DeclareWith(t, ch, q, nil)
 	}
 	put(t, ch, "", "nowhere", amqp.Publishing{Headers: amqp.Table{"CC": []any{"cc"}, "BCC": []any{"bcc"}}})
 	for _, q := range []string{"cc", "bcc"} {
@@ -291,7 +285,7 @@ func directReplyTo(t *testing.T, c *cluster.Cluster) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	declareWith(t, server, "rpc", nil)
+	harness.DeclareWith(t, server, "rpc", nil)
 	put(t, client, "", "rpc", amqp.Publishing{Body: []byte("request"), ReplyTo: "amq.rabbitmq.reply-to"})
 	request := getOne(t, server, "rpc", true)
 	if !strings.HasPrefix(request.ReplyTo, "amq.rabbitmq.reply-to.") {
@@ -304,7 +298,7 @@ func directReplyTo(t *testing.T, c *cluster.Cluster) {
 			if want := fmt.Sprint("reply", i); string(d.Body) != want || d.ConsumerTag != "me" || d.RoutingKey != request.ReplyTo {
 				t.Errorf("got %q for %q with key %q, want %s", d.Body, d.ConsumerTag, d.RoutingKey, want)
 			}
-		case <-time.After(hang):
+		case <-time.After(harness.Hang):
 			t.Fatal("no reply came")
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"warren/dataplane/info"
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // A federated queue takes messages from its upstream when it has a consumer, and leaves them there before; a federated exchange gets what is
@@ -18,8 +19,8 @@ func TestFederation(t *testing.T) {
 	c := cluster.Start(t, 1)
 	c.Ctl(1, "add_vhost", "up")
 	c.Ctl(1, "set_permissions", "-p", "up", "guest", ".*", ".*", ".*")
-	_, here := channelTo(t, c.URI(1))
-	_, up := channelTo(t, c.URI(1)+"up")
+	_, here := harness.ChannelTo(t, c.URI(1))
+	_, up := harness.ChannelTo(t, c.URI(1)+"up")
 	for _, ch := range []*amqp.Channel{here, up} {
 		if _, err := ch.QueueDeclare("fed.q", true, false, false, false, nil); err != nil {
 			t.Fatal(err)
@@ -33,11 +34,11 @@ func TestFederation(t *testing.T) {
 	awaitLinks(t, c)
 
 	const messages = 3000
-	publishNumbers(t, up, "fed.q", messages)
+	harness.PublishNumbers(t, up, "fed.q", messages)
 	if q, err := up.QueueDeclarePassive("fed.q", true, false, false, false, nil); err != nil || q.Messages != messages {
 		t.Errorf("without a consumer here, %d of %d messages stay at the upstream (%v)", q.Messages, messages, err)
 	}
-	checkNumbers(t, c, "fed.q", messages, 0)
+	harness.CheckNumbers(t, c, "fed.q", messages, 0)
 
 	bound, err := here.QueueDeclare("bound", false, false, true, false, nil)
 	if err != nil {
@@ -56,7 +57,7 @@ func TestFederation(t *testing.T) {
 		}
 	}
 	var first amqp.Delivery
-	cluster.Eventually(t, hang, "the binding has reached the upstream", func() bool {
+	cluster.Eventually(t, harness.Hang, "the binding has reached the upstream", func() bool {
 		publish("a.b", nil)
 		select {
 		case first = <-deliveries:
@@ -82,22 +83,22 @@ func TestFederation(t *testing.T) {
 }
 
 func awaitLinks(t *testing.T, c *cluster.Cluster) {
-	cluster.Eventually(t, hang, "both links run", func() bool {
+	cluster.Eventually(t, harness.Hang, "both links run", func() bool {
 		var links []info.FederationLink
-		return getJSON(t, c.HTTPAddress(1)+"/api/federation-links", &links) && len(links) == 2 &&
+		return harness.GetJSON(t, c.HTTPAddress(1)+"/api/federation-links", &links) && len(links) == 2 &&
 			links[0].Status == "running" && links[1].Status == "running"
 	})
 }
 
 func restartLink(t *testing.T, c *cluster.Cluster) {
 	var links []info.FederationLink
-	if !getJSON(t, c.HTTPAddress(1)+"/api/federation-links/state/down", &links) || len(links) > 0 {
+	if !harness.GetJSON(t, c.HTTPAddress(1)+"/api/federation-links/state/down", &links) || len(links) > 0 {
 		t.Errorf("links that are down: %v", links)
 	}
-	if !getJSON(t, c.HTTPAddress(1)+"/api/federation-links", &links) || len(links) == 0 {
+	if !harness.GetJSON(t, c.HTTPAddress(1)+"/api/federation-links", &links) || len(links) == 0 {
 		t.Fatal("there are no links")
 	}
-	if status, text := httpAPI(t, c, 1, "DELETE", "federation-links/vhost/%2F/"+links[0].ID+"/"+links[0].Node+"/restart", ""); status != 204 {
+	if status, text := harness.HTTPAPI(t, c, 1, "DELETE", "federation-links/vhost/%2F/"+links[0].ID+"/"+links[0].Node+"/restart", ""); status != 204 {
 		t.Errorf("restart of a link: %d %s", status, text)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 func TestFieldReports(t *testing.T) {
@@ -42,12 +43,12 @@ func TestFieldReportsFiveNodes(t *testing.T) {
 		}
 		return `{"ha-mode":"nodes","ha-params":[` + strings.Join(names, ",") + `]}`
 	}
-	on := func(want ...int) func(copies) bool {
-		return func(k copies) bool {
-			if k.synced != len(want)-1 || len(k.mirrors) != len(want)-1 {
+	on := func(want ...int) func(harness.Copies) bool {
+		return func(k harness.Copies) bool {
+			if k.Synced != len(want)-1 || len(k.Mirrors) != len(want)-1 {
 				return false
 			}
-			for _, n := range append([]int{k.master}, k.mirrors...) {
+			for _, n := range append([]int{k.Master}, k.Mirrors...) {
 				if n != want[0] && n != want[1] {
 					return false
 				}
@@ -56,7 +57,7 @@ func TestFieldReportsFiveNodes(t *testing.T) {
 		}
 	}
 	// B34: the master ends on a listed node, and changes of the list, and its removal, take effect.
-	declareQueue(t, c, 2, "moving")
+	harness.DeclareQueue(t, c, 2, "moving")
 	c.Ctl(1, "set_policy", "temp", "^moving", nodes(1, 3), "--priority", "200")
 	awaitCopies(t, c, "moving", "copies on nodes 1 and 3", on(1, 3))
 	c.Ctl(1, "set_policy", "temp", "^moving", nodes(3, 5), "--priority", "200")
@@ -70,7 +71,7 @@ func TestFieldReportsFiveNodes(t *testing.T) {
 	c.Kill(5)
 	c.StartNodes(4, 5)
 	for _, name := range names {
-		awaitCopies(t, c, name, "exactly two copies", inSync(1))
+		awaitCopies(t, c, name, "exactly two copies", harness.InSync(1))
 	}
 	majorityGoes(t, c)
 }
@@ -78,22 +79,22 @@ func TestFieldReportsFiveNodes(t *testing.T) {
 // B50: after each orderly stop of the node that is master and leads the metadata, the queue has a master elsewhere.
 func TestTakeOverAfterEachStop(t *testing.T) {
 	c := cluster.Start(t, 3)
-	c.Ctl(1, mirrorAll...)
-	declareQueue(t, c, 1, "orders")
+	c.Ctl(1, harness.MirrorAll...)
+	harness.DeclareQueue(t, c, 1, "orders")
 	for range 3 {
-		k := awaitCopies(t, c, "orders", "two synchronised mirrors", inSync(2))
+		k := awaitCopies(t, c, "orders", "two synchronised mirrors", harness.InSync(2))
 		began := time.Now()
-		c.StopNode(k.master)
-		through := others(c, k.master)[0]
-		cluster.Eventually(t, hang, "another node is master", func() bool {
-			now := copiesOf(c, through, "orders")
-			return now.master > 0 && now.master != k.master
+		c.StopNode(k.Master)
+		through := others(c, k.Master)[0]
+		cluster.Eventually(t, harness.Hang, "another node is master", func() bool {
+			now := harness.CopiesOf(c, through, "orders")
+			return now.Master > 0 && now.Master != k.Master
 		})
 		if confirmed, _ := publishTo(t, c, through, "orders", 1); confirmed != 1 {
 			t.Error("a publish after the stop was not confirmed")
 		}
 		t.Logf("stopped and taken over within %v", time.Since(began))
 		takeAll(t, c, through, "orders", 1)
-		c.StartNode(k.master)
+		c.StartNode(k.Master)
 	}
 }

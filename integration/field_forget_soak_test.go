@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // nodeState is what a node says it is: running, paused, ….
@@ -25,32 +26,32 @@ func TestForgetInEachState(t *testing.T) {
 	}
 	gone := func(i int) {
 		t.Helper()
-		cluster.Eventually(t, hang, c.Name(i)+" is no member", func() bool { return !strings.Contains(c.Ctl(1, "cluster_status"), c.Name(i)) })
+		cluster.Eventually(t, harness.Hang, c.Name(i)+" is no member", func() bool { return !strings.Contains(c.Ctl(1, "cluster_status"), c.Name(i)) })
 	}
-	refusedWith(t, forget(1, c.Name(4)), 69, "must be stopped with 'rabbitmqctl -n "+c.Name(4))
-	refusedWith(t, forget(1, "--offline", c.Name(4)), 64, "requires the target node to be stopped")
+	harness.RefusedWith(t, forget(1, c.Name(4)), 69, "must be stopped with 'rabbitmqctl -n "+c.Name(4))
+	harness.RefusedWith(t, forget(1, "--offline", c.Name(4)), 64, "requires the target node to be stopped")
 	c.Ctl(4, "stop_app")
-	refusedWith(t, forget(4, c.Name(1)), 64, "requires the 'rabbit' app to be running")
-	refusedWith(t, forget(1, c.Name(4)), 0, "")
+	harness.RefusedWith(t, forget(4, c.Name(1)), 64, "requires the 'rabbit' app to be running")
+	harness.RefusedWith(t, forget(1, c.Name(4)), 0, "")
 	gone(4)
 
 	net.Isolate(3)
-	cluster.Eventually(t, hang, "node 3 is paused", func() bool { return nodeState(c, 3) == "paused" })
+	cluster.Eventually(t, harness.Hang, "node 3 is paused", func() bool { return nodeState(c, 3) == "paused" })
 	said := forget(3, c.Name(1)) // it cannot know
 	t.Logf("a paused node said %+v", said)
-	refusedWith(t, said, 69, "")
-	cluster.Eventually(t, hang, "the node that is paused is forgotten", func() bool { return forget(1, c.Name(3)).Code == 0 })
+	harness.RefusedWith(t, said, 69, "")
+	cluster.Eventually(t, harness.Hang, "the node that is paused is forgotten", func() bool { return forget(1, c.Name(3)).Code == 0 })
 	gone(3)
 	net.Heal()
-	cluster.Eventually(t, hang, "it has heard of it", func() bool { return nodeState(c, 3) != "paused" })
+	cluster.Eventually(t, harness.Hang, "it has heard of it", func() bool { return nodeState(c, 3) != "paused" })
 
 	c.Kill(2)
-	cluster.Eventually(t, hang, "node 1 is without a majority", func() bool { return nodeState(c, 1) == "paused" })
+	cluster.Eventually(t, harness.Hang, "node 1 is without a majority", func() bool { return nodeState(c, 1) == "paused" })
 	said = forget(1, c.Name(2))
 	t.Logf("without a majority: %+v", said)
-	refusedWith(t, said, 69, "")
+	harness.RefusedWith(t, said, 69, "")
 	c.StartNode(2)
-	cluster.Eventually(t, hang, "both serve", func() bool { return nodeState(c, 1) == "running" && nodeState(c, 2) == "running" })
+	cluster.Eventually(t, harness.Hang, "both serve", func() bool { return nodeState(c, 1) == "running" && nodeState(c, 2) == "running" })
 	if state := nodeState(c, 3); state == "running" {
 		t.Error("the node that was forgotten serves")
 	}

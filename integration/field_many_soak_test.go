@@ -15,6 +15,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // B04 and B19 with 200 queues on five nodes: every queue can still be declared after nodes restart one after the other without waiting
@@ -28,12 +29,12 @@ func TestFieldReportsManyQueues(t *testing.T) {
 		names = append(names, declareMany(t, c, i, fmt.Sprintf("many%d.", i), queues/c.Nodes)...)
 	}
 	awaitAll(t, c, names, 0)
-	ch := channelOf(t, dial(t, c.URI(1)))
+	ch := harness.ChannelOf(t, harness.Dial(t, c.URI(1)))
 	if err := ch.Confirm(false); err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range names {
-		put(t, ch, "", name, text(numbers(1, each)...)...)
+		put(t, ch, "", name, text(harness.Numbers(1, each)...)...)
 	}
 	for i := 1; i <= 2; i++ {
 		c.StopNode(i)
@@ -64,16 +65,16 @@ func TestFieldReportsManyQueues(t *testing.T) {
 func allAre(t *testing.T, c *cluster.Cluster, state string) {
 	t.Helper()
 	for i := 1; i <= c.Nodes; i++ {
-		cluster.Eventually(t, hang, c.Name(i)+" is "+state, func() bool { return nodeState(c, i) == state })
+		cluster.Eventually(t, harness.Hang, c.Name(i)+" is "+state, func() bool { return nodeState(c, i) == state })
 	}
 }
 
 // allDeclared: a passive declaration of every queue succeeds.
 func allDeclared(t *testing.T, c *cluster.Cluster, names []string) {
 	t.Helper()
-	conn := dial(t, c.URI(3))
+	conn := harness.Dial(t, c.URI(3))
 	for _, name := range names {
-		if _, err := channelOf(t, conn).QueueDeclarePassive(name, true, false, false, false, nil); err != nil {
+		if _, err := harness.ChannelOf(t, conn).QueueDeclarePassive(name, true, false, false, false, nil); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -88,12 +89,12 @@ func awaitAll(t *testing.T, c *cluster.Cluster, names []string, messages int) {
 			t.Logf("the first queue that is not as it should be: %q", wrong)
 		}
 	}()
-	cluster.Eventually(t, 2*hang, fmt.Sprintf("%d queues have their mirrors and %d messages", len(names), messages), func() bool {
+	cluster.Eventually(t, 2*harness.Hang, fmt.Sprintf("%d queues have their mirrors and %d messages", len(names), messages), func() bool {
 		r := c.Tool("rabbitmqctl", 1, "-q", "list_queues", "name", "state", "messages", "synchronised_slave_pids")
 		right := 0
 		for line := range strings.Lines(r.Stdout) {
 			f := strings.Split(strings.TrimRight(line, "\n"), "\t")
-			if len(f) == 4 && f[1] == "running" && f[2] == fmt.Sprint(messages) && len(nodesOf(f[3])) == c.Nodes-1 {
+			if len(f) == 4 && f[1] == "running" && f[2] == fmt.Sprint(messages) && len(harness.NodesOf(f[3])) == c.Nodes-1 {
 				right++
 			} else if len(f) == 4 && f[0] != "name" {
 				wrong = line
@@ -106,8 +107,8 @@ func awaitAll(t *testing.T, c *cluster.Cluster, names []string, messages int) {
 // B17: short-lived queues come and go while the master of all of them dies: no node keeps a file, or an open file, of a deleted queue.
 func TestFieldReportsShortLived(t *testing.T) {
 	c := cluster.Start(t, 3)
-	c.Ctl(1, mirrorAll...)
-	ch := channelOf(t, dial(t, c.URI(2)))
+	c.Ctl(1, harness.MirrorAll...)
+	ch := harness.ChannelOf(t, harness.Dial(t, c.URI(2)))
 	if err := ch.Confirm(false); err != nil {
 		t.Fatal(err)
 	}
@@ -127,14 +128,14 @@ func TestFieldReportsShortLived(t *testing.T) {
 	}
 	var going sync.WaitGroup
 	going.Go(func() { come(51, 1000) })
-	cluster.Eventually(t, hang, "it is under way", func() bool { return len(listAll(c, 3)) > 20 })
+	cluster.Eventually(t, harness.Hang, "it is under way", func() bool { return len(listAll(c, 3)) > 20 })
 	c.Kill(1)
 	c.StartNode(1)
 	going.Wait()
 	deleteMany(t, c, 3, kept(51, 1000))
 	for i := 1; i <= c.Nodes; i++ {
 		var nowFiles, nowOpen int
-		cluster.Eventually(t, hang, c.Name(i)+" has given everything back", func() bool {
+		cluster.Eventually(t, harness.Hang, c.Name(i)+" has given everything back", func() bool {
 			nowFiles, nowOpen = files(t, c.DataDir(i)), c.OpenFiles(i)
 			return nowFiles <= filesBefore[i]+10 && nowOpen <= openBefore[i]+10
 		})

@@ -13,6 +13,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // memoryLimit is the limit of the nodes in these tests.
@@ -59,11 +60,11 @@ func (w *watched) end() {
 func TestMemoryOfSyncingMirrors(t *testing.T) {
 	const messages, size = 32_768, 8 << 10
 	c := cluster.StartConfigured(t, 3, "vm_memory_high_watermark.absolute = "+strconv.Itoa(memoryLimit))
-	declareQueue(t, c, 1, "orders")
-	publishBodies(t, c, 1, "orders", 1, messages, size)
+	harness.DeclareQueue(t, c, 1, "orders")
+	harness.PublishBodies(t, c, 1, "orders", 1, messages, size)
 	w := watchMemory(t, c)
 	c.Ctl(1, "set_policy", "ha", "^", `{"ha-mode":"all","ha-sync-mode":"automatic"}`)
-	cluster.Eventually(t, 3*hang, "both mirrors are in sync", func() bool { k := copiesOf(c, 1, "orders"); return inSync(2)(k) })
+	cluster.Eventually(t, 3*harness.Hang, "both mirrors are in sync", func() bool { k := harness.CopiesOf(c, 1, "orders"); return harness.InSync(2)(k) })
 	w.end()
 	for i := 2; i <= 3; i++ {
 		t.Logf("node %d had %d MB before %d MB were copied to it, and %d MB at most", i, w.before[i]>>20, messages*size>>20, w.peak[i]>>20)
@@ -78,13 +79,13 @@ func TestMemoryOfRefusedPublishes(t *testing.T) {
 	const size, lasting = 10 << 10, 45 * time.Second
 	c := cluster.StartConfigured(t, 3, "vm_memory_high_watermark.absolute = "+strconv.Itoa(memoryLimit))
 	c.Ctl(1, "set_policy", "ha", "^", `{"ha-mode":"all","max-length-bytes":10000000,"overflow":"reject-publish"}`)
-	declareQueue(t, c, 1, "full")
-	awaitCopies(t, c, "full", "its mirrors are in sync", inSync(2))
+	harness.DeclareQueue(t, c, 1, "full")
+	awaitCopies(t, c, "full", "its mirrors are in sync", harness.InSync(2))
 	var sent atomic.Int64
 	var flood sync.WaitGroup
 	end := time.Now().Add(lasting)
 	for i := 1; i <= 2; i++ {
-		ch := channelOf(t, dial(t, c.URI(i)))
+		ch := harness.ChannelOf(t, harness.Dial(t, c.URI(i)))
 		flood.Go(func() {
 			body := make([]byte, size)
 			for time.Now().Before(end) {
@@ -97,7 +98,7 @@ func TestMemoryOfRefusedPublishes(t *testing.T) {
 		})
 	}
 	early := watchMemory(t, c)
-	cluster.Eventually(t, hang, "half the time has passed", func() bool { return time.Until(end) < lasting/2 })
+	cluster.Eventually(t, harness.Hang, "half the time has passed", func() bool { return time.Until(end) < lasting/2 })
 	late := watchMemory(t, c)
 	early.end()
 	flood.Wait()
@@ -118,23 +119,23 @@ func TestMemoryOfRefusedPublishes(t *testing.T) {
 // mirror need at most three times the memory of as many published messages (a dead letter has more headers). MESSAGES sets another
 // number than a million.
 func TestMemoryOfMassDeadLettering(t *testing.T) {
-	n := int(number(t, "MESSAGES", 1_000_000))
+	n := int(harness.Number(t, "MESSAGES", 1_000_000))
 	c := cluster.Start(t, 3)
 	c.Ctl(1, "set_policy", "ha", "^(dead|plain)$", `{"ha-mode":"all"}`)
-	declareQueue(t, c, 2, "plain")
-	awaitCopies(t, c, "plain", "its mirrors are in sync", inSync(2))
+	harness.DeclareQueue(t, c, 2, "plain")
+	awaitCopies(t, c, "plain", "its mirrors are in sync", harness.InSync(2))
 	published := watchMemory(t, c)
-	publishBodies(t, c, 1, "plain", 1, n, 100)
+	harness.PublishBodies(t, c, 1, "plain", 1, n, 100)
 	published.end()
 	c.Ctl(1, "delete_queue", "plain")
-	declareQueue(t, c, 2, "dead")
-	awaitCopies(t, c, "dead", "its mirrors are in sync", inSync(2))
-	declareWith(t, channelOf(t, dial(t, c.URI(1))), "source", amqp.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"})
-	publishBodies(t, c, 1, "source", 1, n, 100)
+	harness.DeclareQueue(t, c, 2, "dead")
+	awaitCopies(t, c, "dead", "its mirrors are in sync", harness.InSync(2))
+	harness.DeclareWith(t, harness.ChannelOf(t, harness.Dial(t, c.URI(1))), "source", amqp.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"})
+	harness.PublishBodies(t, c, 1, "source", 1, n, 100)
 	w := watchMemory(t, c)
 	began := time.Now()
 	c.Ctl(1, "set_policy", "none", "^source$", `{"max-length":0}`)
-	cluster.Eventually(t, 10*hang, "all has been dead-lettered", func() bool {
+	cluster.Eventually(t, 10*harness.Hang, "all has been dead-lettered", func() bool {
 		all := listAll(c, 1)
 		return all["source"].messages == 0 && all["dead"].messages >= n
 	})
@@ -153,7 +154,7 @@ func TestMemoryOfMassDeadLettering(t *testing.T) {
 // takeNumbered consumes a queue to its end: every number from 1 to n once.
 func takeNumbered(t *testing.T, c *cluster.Cluster, queue string, n int) {
 	t.Helper()
-	deliveries, err := channelOf(t, dial(t, c.URI(3))).Consume(queue, "", true, false, false, false, nil)
+	deliveries, err := harness.ChannelOf(t, harness.Dial(t, c.URI(3))).Consume(queue, "", true, false, false, false, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -180,12 +181,12 @@ func TestSlowMirror(t *testing.T) {
 	const slow, size, window = 20 * time.Second, 4 << 10, 500
 	c, net := cluster.StartCut(t, 3, "")
 	c.Ctl(1, "set_policy", "ha", "^", `{"ha-mode":"all","ha-mirror-timeout":60000}`)
-	declareQueue(t, c, 1, "orders")
-	awaitCopies(t, c, "orders", "its mirrors are in sync", inSync(2))
+	harness.DeclareQueue(t, c, 1, "orders")
+	awaitCopies(t, c, "orders", "its mirrors are in sync", harness.InSync(2))
 	var confirmed atomic.Int64
 	stop := make(chan struct{})
 	var flood sync.WaitGroup
-	ch := channelOf(t, dial(t, c.URI(1)))
+	ch := harness.ChannelOf(t, harness.Dial(t, c.URI(1)))
 	if err := ch.Confirm(false); err != nil {
 		t.Fatal(err)
 	}
@@ -198,13 +199,13 @@ func TestSlowMirror(t *testing.T) {
 				return
 			}
 			if waiting = append(waiting, d); len(waiting) == window {
-				awaitConfirm(t, waiting[0])
+				harness.AwaitConfirm(t, waiting[0])
 				confirmed.Add(1)
 				waiting = waiting[1:]
 			}
 			select {
 			case <-stop:
-				awaitConfirm(t, d)
+				harness.AwaitConfirm(t, d)
 				confirmed.Add(window - 1)
 				return
 			default:
@@ -213,7 +214,7 @@ func TestSlowMirror(t *testing.T) {
 	})
 	rate := func(d time.Duration) int {
 		n, began := confirmed.Load(), time.Now()
-		cluster.Eventually(t, 2*hang, "the time has passed", func() bool { return time.Since(began) >= d })
+		cluster.Eventually(t, 2*harness.Hang, "the time has passed", func() bool { return time.Since(began) >= d })
 		return int(float64(confirmed.Load()-n) / time.Since(began).Seconds())
 	}
 	before := rate(3 * time.Second)
@@ -224,7 +225,7 @@ func TestSlowMirror(t *testing.T) {
 	net.Heal()
 	began := time.Now()
 	n := confirmed.Load()
-	cluster.Eventually(t, hang, "publishing goes on", func() bool { return confirmed.Load() > n+4*window })
+	cluster.Eventually(t, harness.Hang, "publishing goes on", func() bool { return confirmed.Load() > n+4*window })
 	resumed := time.Since(began)
 	after := rate(3 * time.Second)
 	close(stop)
@@ -236,7 +237,7 @@ func TestSlowMirror(t *testing.T) {
 	if states := c.Ctl(1, "-q", "list_connections", "state"); strings.Contains(states, "flow") {
 		t.Errorf("a connection is left in flow:\n%s", states)
 	}
-	awaitCopies(t, c, "orders", "its mirrors are in sync", inSync(2))
+	awaitCopies(t, c, "orders", "its mirrors are in sync", harness.InSync(2))
 	if q := listAll(c, 2)["orders"]; int64(q.messages) < confirmed.Load() {
 		t.Errorf("%d were confirmed, %d are there", confirmed.Load(), q.messages)
 	}

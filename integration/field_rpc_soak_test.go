@@ -13,6 +13,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // rpcPatience is how long a caller waits for an answer before it begins anew.
@@ -141,7 +142,7 @@ func (r *rpc) all(t *testing.T, what string, n int64) time.Duration {
 	for k := range r.answered {
 		want[k] = r.answered[k].Load() + n
 	}
-	cluster.Eventually(t, hang, what, func() bool {
+	cluster.Eventually(t, harness.Hang, what, func() bool {
 		for k := range r.answered {
 			if r.answered[k].Load() < want[k] {
 				return false
@@ -157,8 +158,8 @@ func (r *rpc) all(t *testing.T, what string, n int64) time.Duration {
 func TestFieldReportsRPC(t *testing.T) {
 	const callers = 90
 	c := cluster.Start(t, 3)
-	c.Ctl(1, mirrorAll...)
-	declareQueue(t, c, 1, "rpc")
+	c.Ctl(1, harness.MirrorAll...)
+	harness.DeclareQueue(t, c, 1, "rpc")
 	r := startRPC(c, callers)
 	r.all(t, "everyone is answered", 5)
 	for i := 1; i <= c.Nodes; i++ {
@@ -174,7 +175,7 @@ func TestFieldReportsRPC(t *testing.T) {
 		if limit := 5*time.Second + rpcPatience; down > limit || up > limit {
 			t.Errorf("node %d: answers took %v and %v, want less than %v", i, down, up, limit)
 		}
-		awaitCopiesAt(t, c, i, "rpc", "its mirrors are in sync", inSync(2))
+		harness.AwaitCopiesAt(t, c, i, "rpc", "its mirrors are in sync", harness.InSync(2))
 	}
 	before := r.timeouts.Load()
 	r.all(t, "everyone is answered in quiet times", 20)
@@ -183,5 +184,5 @@ func TestFieldReportsRPC(t *testing.T) {
 	}
 	close(r.stop)
 	r.wg.Wait()
-	cluster.Eventually(t, hang, "only the servers' queue is left", func() bool { return len(listAll(c, 1)) == 1 })
+	cluster.Eventually(t, harness.Hang, "only the servers' queue is left", func() bool { return len(listAll(c, 1)) == 1 })
 }

@@ -1,3 +1,5 @@
+//go:build ci || soak
+
 package integration
 
 import (
@@ -10,6 +12,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // The tests of this file are named after the entries of field-reports.md. Those that need no fresh cluster share one.
@@ -17,7 +20,7 @@ import (
 // declareMany declares durable queues prefix1 … prefixN through node i.
 func declareMany(t *testing.T, c *cluster.Cluster, i int, prefix string, n int) (names []string) {
 	t.Helper()
-	conn, ch := dialChannel(t, c, i)
+	conn, ch := harness.DialChannel(t, c, i)
 	defer conn.Close()
 	for k := 1; k <= n; k++ {
 		names = append(names, fmt.Sprintf("%s%d", prefix, k))
@@ -31,7 +34,7 @@ func declareMany(t *testing.T, c *cluster.Cluster, i int, prefix string, n int) 
 // deleteMany deletes queues through node i.
 func deleteMany(t *testing.T, c *cluster.Cluster, i int, names []string) {
 	t.Helper()
-	conn, ch := dialChannel(t, c, i)
+	conn, ch := harness.DialChannel(t, c, i)
 	defer conn.Close()
 	for _, name := range names {
 		if _, err := ch.QueueDelete(name, false, false, false); err != nil {
@@ -54,7 +57,7 @@ func mastersPerNode(c *cluster.Cluster, through int, prefix string) map[string]i
 func fieldRebalance(t *testing.T, c *cluster.Cluster) {
 	c.Ctl(1, "set_policy", "b38", "^b38", `{"ha-mode":"all"}`)
 	names := declareMany(t, c, 1, "b38.", 18)
-	awaitCopies(t, c, names[17], "mirrored", inSync(2))
+	awaitCopies(t, c, names[17], "mirrored", harness.InSync(2))
 	var deleting sync.WaitGroup
 	deleting.Go(func() { deleteMany(t, c, 2, names[:6]) })
 	r := c.Tool("rabbitmq-queues", 3, "rebalance", "all")
@@ -79,19 +82,19 @@ func fieldPolicyAtomic(t *testing.T, c *cluster.Cluster) {
 	through := others(c, leader)[0]
 	var killing sync.WaitGroup
 	killing.Go(func() { c.Kill(leader) })
-	cluster.Eventually(t, hang, "the policy is set", func() bool {
+	cluster.Eventually(t, harness.Hang, "the policy is set", func() bool {
 		return c.Tool("rabbitmqctl", through, "set_policy", "b40", "^b40", `{"ha-mode":"exactly","ha-params":2}`, "-t", "5").Code == 0
 	})
 	killing.Wait()
 	c.Ctl(through, "set_policy", "b40", "^b40", `{"ha-mode":"exactly","ha-params":2}`)
 	for _, name := range names {
-		if cols := queueColumns(c, through, name, "policy"); cols == nil || cols[0] != "b40" {
+		if cols := harness.QueueColumns(c, through, name, "policy"); cols == nil || cols[0] != "b40" {
 			t.Errorf("%s has policy %v", name, cols)
 		}
 	}
 	c.StartNode(leader)
 	for _, name := range names {
-		awaitCopies(t, c, name, "two copies", func(k copies) bool { return len(k.mirrors) == 1 })
+		awaitCopies(t, c, name, "two copies", func(k harness.Copies) bool { return len(k.Mirrors) == 1 })
 	}
 	deleteMany(t, c, 1, names)
 	c.Ctl(1, "clear_policy", "b40")
@@ -105,11 +108,11 @@ func fieldOrderlyStop(t *testing.T, c *cluster.Cluster) {
 		if confirmed, _ := publishTo(t, c, 1, name, 50); confirmed != 50 {
 			t.Fatalf("%s: %d confirmed", name, confirmed)
 		}
-		awaitCopies(t, c, name, "two copies", inSync(1))
+		awaitCopies(t, c, name, "two copies", harness.InSync(1))
 	}
 	began := time.Now()
 	c.StopNode(1)
-	cluster.Eventually(t, hang, "every queue runs elsewhere with all its messages", func() bool {
+	cluster.Eventually(t, harness.Hang, "every queue runs elsewhere with all its messages", func() bool {
 		all := listAll(c, 2)
 		for _, name := range names {
 			if q := all[name]; q.state != "running" || q.messages != 50 || q.master == c.Name(1) {
@@ -120,7 +123,7 @@ func fieldOrderlyStop(t *testing.T, c *cluster.Cluster) {
 	})
 	t.Logf("all five are readable %v after the stop began", time.Since(began))
 	for _, name := range names {
-		awaitCopiesAt(t, c, 2, name, "a second copy", func(k copies) bool { return len(k.mirrors) == 1 })
+		harness.AwaitCopiesAt(t, c, 2, name, "a second copy", func(k harness.Copies) bool { return len(k.Mirrors) == 1 })
 	}
 	c.StartNode(1)
 	for _, name := range names {
@@ -135,9 +138,9 @@ func fieldOrderlyStop(t *testing.T, c *cluster.Cluster) {
 func fieldTransient(t *testing.T, c *cluster.Cluster) {
 	c.Ctl(1, "set_policy", "b53", ".*", `{"ha-mode":"all"}`)
 	c.Ctl(1, "set_policy", "b08", "^b08", fmt.Sprintf(`{"ha-mode":"nodes","ha-params":[%q]}`, c.Name(3)), "--priority", "1")
-	there, dead := dialChannel(t, c, 3)
+	there, dead := harness.DialChannel(t, c, 3)
 	defer there.Close()
-	here, alive := dialChannel(t, c, 2)
+	here, alive := harness.DialChannel(t, c, 2)
 	defer here.Close()
 	if _, err := alive.QueueDeclare("b08.t", false, false, false, false, nil); err != nil {
 		t.Fatal(err)
@@ -160,7 +163,7 @@ func fieldTransient(t *testing.T, c *cluster.Cluster) {
 		}
 	}
 	c.Kill(3)
-	cluster.Eventually(t, hang, "the queues of the dead node's clients are gone, the others are there", func() bool {
+	cluster.Eventually(t, harness.Hang, "the queues of the dead node's clients are gone, the others are there", func() bool {
 		return len(listAll(c, 2)) == each
 	})
 	if _, err := alive.QueueDeclare("b08.t", false, false, false, false, nil); err != nil {
@@ -178,7 +181,7 @@ func fieldTransient(t *testing.T, c *cluster.Cluster) {
 		if !conf.Ack {
 			t.Error("a publish to the queues that are left was nacked")
 		}
-	case <-time.After(hang):
+	case <-time.After(harness.Hang):
 		t.Error("a publish to the queues that are left is not answered")
 	}
 	c.StartNode(3)
@@ -194,13 +197,13 @@ func fieldTransient(t *testing.T, c *cluster.Cluster) {
 func fieldPolicyFlaps(t *testing.T, c *cluster.Cluster) {
 	const all = `{"ha-mode":"all"}`
 	c.Ctl(1, "set_policy", "b16", "^b16", all)
-	declareQueue(t, c, 2, "b16")
+	harness.DeclareQueue(t, c, 2, "b16")
 	for round := range 2 {
-		k := awaitCopies(t, c, "b16", "two synchronised mirrors", inSync(2))
-		if confirmed, _ := publishTo(t, c, k.master, "b16", 5); confirmed != 5 {
+		k := awaitCopies(t, c, "b16", "two synchronised mirrors", harness.InSync(2))
+		if confirmed, _ := publishTo(t, c, k.Master, "b16", 5); confirmed != 5 {
 			t.Fatalf("round %d: %d confirmed", round, confirmed)
 		}
-		through := others(c, k.master)[0]
+		through := others(c, k.Master)[0]
 		takeAll(t, c, through, "b16", 5) // whose node sends the acknowledgements again
 		var flapping sync.WaitGroup
 		flapping.Go(func() {
@@ -209,12 +212,12 @@ func fieldPolicyFlaps(t *testing.T, c *cluster.Cluster) {
 				c.Tool("rabbitmqctl", through, "set_policy", "b16", "^b16", all, "-t", "5")
 			}
 		})
-		c.Kill(k.master)
+		c.Kill(k.Master)
 		flapping.Wait()
 		c.Ctl(through, "set_policy", "b16", "^b16", all)
-		c.StartNode(k.master)
+		c.StartNode(k.Master)
 	}
-	awaitCopies(t, c, "b16", "two synchronised mirrors", inSync(2))
+	awaitCopies(t, c, "b16", "two synchronised mirrors", harness.InSync(2))
 	c.Ctl(1, "delete_queue", "b16")
 	c.Ctl(1, "clear_policy", "b16")
 }
@@ -222,7 +225,7 @@ func fieldPolicyFlaps(t *testing.T, c *cluster.Cluster) {
 // B44: when the majority is lost, the publisher is told; when it is back, confirms continue.
 func majorityGoes(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
-	conn, ch := dialChannel(t, c, 1)
+	conn, ch := harness.DialChannel(t, c, 1)
 	defer conn.Close()
 	if err := ch.Confirm(false); err != nil {
 		t.Fatal(err)
@@ -236,18 +239,18 @@ func majorityGoes(t *testing.T, c *cluster.Cluster) {
 		if err == nil || err.Code != amqp.ConnectionForced {
 			t.Errorf("the connection to a node without a majority was closed with %v", err)
 		}
-	case <-time.After(hang):
+	case <-time.After(harness.Hang):
 		t.Fatal("a node without a majority left its client waiting")
 	}
 	c.StartNode(3)
-	cluster.Eventually(t, hang, "node 1 serves again", func() bool {
+	cluster.Eventually(t, harness.Hang, "node 1 serves again", func() bool {
 		again, err := amqp.Dial(c.URI(1))
 		if err == nil {
 			err = again.Close()
 		}
 		return err == nil
 	})
-	declareQueue(t, c, 1, "b44")
+	harness.DeclareQueue(t, c, 1, "b44")
 	if confirmed, _ := publishTo(t, c, 1, "b44", 10); confirmed != 10 {
 		t.Errorf("%d of 10 confirmed after the majority is back", confirmed)
 	}

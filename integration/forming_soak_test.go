@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // TestFormingOrders starts three empty nodes with the same list of peers in every order, with pauses before, during and after the
@@ -26,32 +27,32 @@ func TestFormingOrders(t *testing.T) {
 				c.Spawn(victim)
 			}
 		}
-		allAgree(t, c, 1, 2, 3)
-		cluster.Eventually(t, hang, "all three vote", func() bool { return len(statusOf(c, order[1]).Voters) == 3 })
-		declareQueue(t, c, order[2], "made")
+		harness.AllAgree(t, c, 1, 2, 3)
+		cluster.Eventually(t, harness.Hang, "all three vote", func() bool { return len(harness.StatusOf(c, order[1]).Voters) == 3 })
+		harness.DeclareQueue(t, c, order[2], "made")
 		c.Kill(order[0])
-		declareQueue(t, c, order[1], "made.by.two")
+		harness.DeclareQueue(t, c, order[1], "made.by.two")
 	}
 }
 
 // TestNineNodes: two of nine nodes do not vote, but carry queues like the others. One of them gets a vote when a voter is removed.
 func TestNineNodes(t *testing.T) {
 	c := cluster.Start(t, 9)
-	voters := func() []string { return statusOf(c, 9).Voters }
-	cluster.Eventually(t, hang, "seven vote", func() bool { return len(voters()) == 7 })
+	voters := func() []string { return harness.StatusOf(c, 9).Voters }
+	cluster.Eventually(t, harness.Hang, "seven vote", func() bool { return len(voters()) == 7 })
 	c.Ctl(9, "set_policy", "ha", "^", `{"ha-mode":"nodes","ha-params":["rabbit1@localhost","rabbit8@localhost","rabbit9@localhost"]}`)
-	declareQueue(t, c, 9, "orders")
-	mirrorsListed(t, c, 5, "orders", 2)
+	harness.DeclareQueue(t, c, 9, "orders")
+	harness.MirrorsListed(t, c, 5, "orders", 2)
 	l := startLoad(c, "orders", 2*failoverMessages)
-	l.reach(t, 200)
+	l.Reach(t, 200)
 	c.Kill(1)
-	cluster.Eventually(t, hang, "the dead voter is forgotten", func() bool {
+	cluster.Eventually(t, harness.Hang, "the dead voter is forgotten", func() bool {
 		return c.Tool("rabbitmqctl", 9, "forget_cluster_node", c.Name(1)).Code == 0
 	})
-	cluster.Eventually(t, hang, "another has its seat", func() bool {
+	cluster.Eventually(t, harness.Hang, "another has its seat", func() bool {
 		v := voters()
 		return len(v) == 7 && v[6] == c.Name(8)
 	})
-	confirmed := l.finish(t, 2*failoverMessages, 1)
-	drainAll(t, c, 4, "orders", confirmed)
+	confirmed := l.Finish(t, 2*failoverMessages, 1)
+	harness.DrainAll(t, c, 4, "orders", confirmed)
 }

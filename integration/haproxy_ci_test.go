@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // loginService is an HTTP back end that allows everything, and can be stopped and started again at its address.
@@ -43,14 +44,14 @@ func (s *loginService) configuration() string {
 
 // startHAProxy puts the configuration of the manual in front of three nodes.
 func startHAProxy(t *testing.T, c *cluster.Cluster) (uri string, log func() string) {
-	address := freeAddress(t)
+	address := harness.FreeAddress(t)
 	words := []string{"bind :5672", "bind " + address}
 	for i := 1; i <= 3; i++ {
 		_, port, _ := net.SplitHostPort(strings.TrimPrefix(c.HTTPAddress(i), "http://"))
 		words = append(words, fmt.Sprintf("host%d:5672 port 15672", i), c.Address(i)+" port "+port)
 	}
-	settings := "global\n    maxconn 100\n" + proxyExample(t, 0, words...)
-	return "amqp://app:secret@" + address, startProxy(t, address, settings, "/usr/sbin/haproxy", "-db", "-f")
+	settings := "global\n    maxconn 100\n" + harness.ProxyExample(t, 0, words...)
+	return "amqp://app:secret@" + address, harness.StartProxy(t, address, settings, "/usr/sbin/haproxy", "-db", "-f")
 }
 
 // startApplications starts three publishers, which connect again whenever they lose their connections.
@@ -76,11 +77,11 @@ func startApplications(t *testing.T, uri string) (apps []*application, stop func
 // Three applications publish through HAProxy during a rolling restart, a crash, and an outage of the login service.
 func TestBehindHAProxy(t *testing.T) {
 	t.Parallel()
-	logins := &loginService{address: freeAddress(t)}
+	logins := &loginService{address: harness.FreeAddress(t)}
 	logins.start(t)
 	c := cluster.StartConfigured(t, 3, logins.configuration())
 	c.Ctl(1, "set_policy", "all", "^orders$", `{"ha-mode":"all","ha-sync-mode":"automatic"}`)
-	declareQueue(t, c, 1, "orders")
+	harness.DeclareQueue(t, c, 1, "orders")
 	uri, log := startHAProxy(t, c)
 
 	apps, stop := startApplications(t, uri)
@@ -93,12 +94,12 @@ func TestBehindHAProxy(t *testing.T) {
 	// away takes a node away until HAProxy has noticed, and brings it back.
 	away := func(i int, take func(int)) {
 		t.Helper()
-		cluster.Eventually(t, hang, "the mirrors are synchronised", func() bool {
+		cluster.Eventually(t, harness.Hang, "the mirrors are synchronised", func() bool {
 			return strings.Count(c.Ctl(i, "list_queues", "synchronised_slave_pids"), "<") == 2
 		})
 		from := len(log())
 		says := func(what string) {
-			cluster.Eventually(t, hang, "HAProxy says "+what, func() bool { return strings.Contains(log()[from:], what) })
+			cluster.Eventually(t, harness.Hang, "HAProxy says "+what, func() bool { return strings.Contains(log()[from:], what) })
 		}
 		take(i)
 		says(fmt.Sprintf("host%d is DOWN", i))
@@ -115,8 +116,8 @@ func TestBehindHAProxy(t *testing.T) {
 	before := len(log())
 	logins.stop()
 	for i := 1; i <= 3; i++ {
-		cluster.Eventually(t, hang, "the node has noticed the outage", func() bool {
-			status, text := httpAPI(t, c, i, "GET", "health/checks/is-in-service", "")
+		cluster.Eventually(t, harness.Hang, "the node has noticed the outage", func() bool {
+			status, text := harness.HTTPAPI(t, c, i, "GET", "health/checks/is-in-service", "")
 			if status != http.StatusOK {
 				t.Errorf("is-in-service of node %d answers %d %s", i, status, text)
 			}

@@ -7,22 +7,23 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // TestRecentHistory: what is bound to an x-recent-history exchange gets its last messages, once, also after the node that kept them has died.
 func TestRecentHistory(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 3)
-	_, first := channelTo(t, c.URI(1))
-	_, ch := channelTo(t, c.URI(2))
+	_, first := harness.ChannelTo(t, c.URI(1))
+	_, ch := harness.ChannelTo(t, c.URI(2))
 	must := func(all ...error) {
 		t.Helper()
-		if err := firstOf(all...); err != nil {
+		if err := harness.FirstOf(all...); err != nil {
 			t.Fatal(err)
 		}
 	}
 	must(first.ExchangeDeclare("chat", "x-recent-history", true, false, false, false, amqp.Table{"x-recent-history-length": 3}), ch.Confirm(false))
-	mirrorsListed(t, c, 2, "amq.history.chat", 2)
+	harness.MirrorsListed(t, c, 2, "amq.history.chat", 2)
 	returns := ch.NotifyReturn(make(chan amqp.Return, 10))
 	publish := func(body string) {
 		m := amqp.Publishing{Body: []byte(body), Headers: amqp.Table{"x-recent-history-no-store": body == "secret"}}

@@ -16,16 +16,17 @@ import (
 	"time"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // TestFuzzHTTP sends random requests to all endpoints of a live cluster, HTTPFUZZ= seconds long (60), from SEED= on. Whatever they are,
 // each is answered with a status below 500, and all nodes go on.
 func TestFuzzHTTP(t *testing.T) {
 	c := cluster.Start(t, 3)
-	endpoints := endpointsOf(t, c)
-	httpAPI(t, c, 1, "POST", "vhosts/%2F/deletion/protection", "") // without it, all would be answered with 404
-	seed := uint64(number(t, "SEED", 1))
-	ctx, cancel := context.WithTimeout(t.Context(), time.Duration(number(t, "HTTPFUZZ", 60))*time.Second)
+	endpoints := harness.EndpointsOf(t, c)
+	harness.HTTPAPI(t, c, 1, "POST", "vhosts/%2F/deletion/protection", "") // without it, all would be answered with 404
+	seed := uint64(harness.Number(t, "SEED", 1))
+	ctx, cancel := context.WithTimeout(t.Context(), time.Duration(harness.Number(t, "HTTPFUZZ", 60))*time.Second)
 	defer cancel()
 	var clients sync.WaitGroup
 	for i := range 6 {

@@ -3,7 +3,6 @@ package integration
 import (
 	"crypto/tls"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"strings"
@@ -13,28 +12,14 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
-
-// fetch returns the status and the body of an address, which may have a user and a password in it.
-func fetch(t *testing.T, client *http.Client, address string) string {
-	t.Helper()
-	answer, err := client.Get(address)
-	if err != nil {
-		return err.Error()
-	}
-	defer answer.Body.Close()
-	text, err := io.ReadAll(answer.Body)
-	if err != nil {
-		t.Fatalf("read %s: %v", address, err)
-	}
-	return fmt.Sprintf("%d %s", answer.StatusCode, text)
-}
 
 // What the configuration says of the HTTP API and the metrics holds in a running node.
 func TestHTTPSettings(t *testing.T) {
 	t.Parallel()
 	ca := newAuthority(t, "web")
-	files, port := ca.issue("node"), freePort(t)
+	files, port := ca.issue("node"), harness.FreePort(t)
 	c := cluster.StartConfigured(t, 1, fmt.Sprintf(`management.ssl.port = %d
 management.ssl.certfile = %s
 management.ssl.keyfile = %s
@@ -45,7 +30,7 @@ connection_max = 1
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: ca.clientConfig(nil), DisableKeepAlives: true}}
 	has := func(address, want string) {
 		t.Helper()
-		cluster.Eventually(t, hang, address+" has "+want, func() bool { return strings.Contains(fetch(t, client, address), want) })
+		cluster.Eventually(t, harness.Hang, address+" has "+want, func() bool { return strings.Contains(harness.Fetch(t, client, address), want) })
 	}
 	api := fmt.Sprintf("https://guest:guest@127.0.0.1:%d/api/", port)
 	has(api+"health/checks/below-node-connection-limit", `200 {"status":"ok"}`)
@@ -65,14 +50,14 @@ connection_max = 1
 	}
 	old := ca.clientConfig(nil)
 	old.MaxVersion = tls.VersionTLS12
-	if got := fetch(t, &http.Client{Transport: &http.Transport{TLSClientConfig: old}}, api+"whoami"); !strings.Contains(got, "protocol version") {
+	if got := harness.Fetch(t, &http.Client{Transport: &http.Transport{TLSClientConfig: old}}, api+"whoami"); !strings.Contains(got, "protocol version") {
 		t.Errorf("with TLS 1.2: %s", got)
 	}
 
 	metrics := func(password string) string {
 		return strings.Replace(c.MetricsAddress(1), "//", "//guest:"+password+"@", 1) + "/metrics"
 	}
-	conn, ch := dialChannel(t, c, 1)
+	conn, ch := harness.DialChannel(t, c, 1)
 	defer conn.Close()
 	for _, size := range []int{100, 101} {
 		if err := ch.Publish("", "none", false, false, amqp.Publishing{Body: make([]byte, size)}); err != nil {

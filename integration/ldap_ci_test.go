@@ -20,6 +20,7 @@ import (
 
 	"warren/dataplane/link"
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // slapdConfiguration is that of a directory that answers only over TLS, and only to those who have logged in.
@@ -85,7 +86,7 @@ func startSlapd(t *testing.T, files link.TLSFiles) (port string, stop func()) {
 	if out, err := fill.CombinedOutput(); err != nil {
 		t.Fatalf("slapadd (Debian's package slapd; make ci-test installs it): %v\n%s", err, out)
 	}
-	address := freeAddress(t)
+	address := harness.FreeAddress(t)
 	server := exec.Command("/usr/sbin/slapd", "-f", conf, "-h", "ldap://"+address, "-d", "0")
 	server.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := server.Start(); err != nil {
@@ -154,7 +155,7 @@ func TestOpenLDAPBindPatternAndCertificates(t *testing.T) {
 	ca := newAuthority(t, "directory")
 	files := ca.issue("slapd")
 	port, _ := startSlapd(t, files)
-	address := freeAddress(t)
+	address := harness.FreeAddress(t)
 	c := rightsCluster{Cluster: cluster.StartConfigured(t, 1, directoryKeys(port, files)+certificateLoginKeys(address, files)+
 		"auth_ldap.user_bind_pattern = cn=Person ${ad_user},ou=people,dc=test\nauth_ldap.user_dn_pattern = ${ad_domain}-${ad_user}\n"+
 		"auth_ldap.other_bind.user_dn = cn=broker,dc=test\nauth_ldap.other_bind.password = of the broker\n")}
@@ -195,10 +196,10 @@ func TestOpenLDAPThatAnswersAndLetsNobodyIn(t *testing.T) {
 			h := cluster.PrepareHosts(t, 1)
 			h.SetConfig(1, "auth_backends.1 = ldap\nauth_ldap.servers.1 = 127.0.0.1\nauth_ldap.port = "+port+"\n"+keys)
 			h.Launch(1)
-			cluster.Eventually(t, hang, "the node is up", func() bool { return h.Command(1, "rabbitmqctl await_startup").Run() == nil })
-			httpAPI(t, h.Cluster, 1, "GET", "whoami", "")
-			cluster.Eventually(t, hang, "is-in-service warns", func() bool {
-				status, text := httpAPI(t, h.Cluster, 1, "GET", "health/checks/is-in-service", "")
+			cluster.Eventually(t, harness.Hang, "the node is up", func() bool { return h.Command(1, "rabbitmqctl await_startup").Run() == nil })
+			harness.HTTPAPI(t, h.Cluster, 1, "GET", "whoami", "")
+			cluster.Eventually(t, harness.Hang, "is-in-service warns", func() bool {
+				status, text := harness.HTTPAPI(t, h.Cluster, 1, "GET", "health/checks/is-in-service", "")
 				return status == http.StatusOK && strings.Contains(text, "cannot use its login service")
 			})
 		})

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // TestFormsOneByOne: one of three empty nodes forms no cluster, two do, and the third joins later. Then a node returns with an empty
@@ -20,27 +21,27 @@ func TestFormsOneByOne(t *testing.T) {
 	c.Spawn(2)
 	c.Spawn(3)
 	missing := c.Name(1) + " did not answer, and may have the data of an existing cluster"
-	cluster.Eventually(t, hang, "two of three wait for the third, and say so", func() bool {
+	cluster.Eventually(t, harness.Hang, "two of three wait for the third, and say so", func() bool {
 		return strings.Contains(c.Tool("rabbitmqctl", 2, "cluster_status").Stdout, missing) && strings.Contains(c.Log(3), missing)
 	})
 	if c.Up(2) || c.Up(3) {
 		t.Error("two nodes of three are up, though the third may have a cluster's data")
 	}
 	c.StartNode(1)
-	allAgree(t, c, 1, 2, 3)
-	c.Ctl(1, mirrorAll...)
-	declareQueue(t, c, 1, "orders")
+	harness.AllAgree(t, c, 1, 2, 3)
+	c.Ctl(1, harness.MirrorAll...)
+	harness.DeclareQueue(t, c, 1, "orders")
 	l := startLoad(c, "orders", failoverMessages)
-	l.reach(t, failoverMessages/c.Nodes/4)
+	l.Reach(t, failoverMessages/c.Nodes/4)
 	c.Kill(1)
 	if err := os.RemoveAll(c.DataDir(1)); err != nil {
 		t.Fatal(err)
 	}
 	c.StartNode(1)
-	confirmed := l.finish(t, failoverMessages, 1)
-	allAgree(t, c, 1, 2, 3)
-	mirrorsListed(t, c, 2, "orders", 2)
-	drainAll(t, c, 1, "orders", confirmed)
+	confirmed := l.Finish(t, failoverMessages, 1)
+	harness.AllAgree(t, c, 1, 2, 3)
+	harness.MirrorsListed(t, c, 2, "orders", 2)
+	harness.DrainAll(t, c, 1, "orders", confirmed)
 	if !strings.Contains(c.Log(1), "joined the cluster of a peer") {
 		t.Error("the node with the empty disk was not let in anew")
 	}
@@ -51,37 +52,37 @@ func TestFormsOneByOne(t *testing.T) {
 func TestLeaderStopsAndThenAnother(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 3)
-	c.Ctl(1, mirrorAll...)
+	c.Ctl(1, harness.MirrorAll...)
 	first := raftLeader(t, c, 1)
-	declareQueue(t, c, first, "orders")
-	mirrorsListed(t, c, first, "orders", 2)
+	harness.DeclareQueue(t, c, first, "orders")
+	harness.MirrorsListed(t, c, first, "orders", 2)
 	second, last := others(c, first)[0], others(c, first)[1]
 	l := startLoad(c, "orders", failoverMessages)
-	l.reach(t, failoverMessages/c.Nodes/5)
+	l.Reach(t, failoverMessages/c.Nodes/5)
 	began := time.Now()
 	c.StopNode(first)
 	c.StopNode(second)
 	t.Logf("both stopped after %v", time.Since(began))
-	l.underWayOf(t, last)
-	confirmed := l.finish(t, failoverMessages, first, second)
-	declareQueue(t, c, last, "made.alone")
-	drainAll(t, c, last, "orders", confirmed)
+	l.UnderWayOf(t, last)
+	confirmed := l.Finish(t, failoverMessages, first, second)
+	harness.DeclareQueue(t, c, last, "made.alone")
+	harness.DrainAll(t, c, last, "orders", confirmed)
 	c.StartNodes(first, second)
-	allAgree(t, c, 1, 2, 3)
-	mirrorsListed(t, c, first, "orders", 2)
+	harness.AllAgree(t, c, 1, 2, 3)
+	harness.MirrorsListed(t, c, first, "orders", 2)
 	// All three vote again: two of them are a majority without the one that was left.
-	cluster.Eventually(t, hang, "the first two can do without the third", func() bool {
+	cluster.Eventually(t, harness.Hang, "the first two can do without the third", func() bool {
 		return strings.Count(c.Log(raftLeader(t, c, last)), "is now a voter") >= 2
 	})
 	c.Kill(last)
-	declareQueue(t, c, first, "made.without")
+	harness.DeclareQueue(t, c, first, "made.without")
 }
 
 // TestWholeClusterStops stops all nodes at once, and one after the other, and starts them in another order each time.
 func TestWholeClusterStops(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 3)
-	want := mirroredAndNot(t, c, 1000)
+	want := harness.MirroredAndNot(t, c, 1000)
 	began := time.Now()
 	var all sync.WaitGroup
 	for i := 1; i <= c.Nodes; i++ {
@@ -92,14 +93,14 @@ func TestWholeClusterStops(t *testing.T) {
 		t.Errorf("stopping all nodes at once took %v", took)
 	}
 	c.StartNodes(3, 1, 2)
-	allAgree(t, c, 1, 2, 3)
+	harness.AllAgree(t, c, 1, 2, 3)
 	for _, i := range []int{2, 1, 3} {
 		c.StopNode(i)
 	}
 	c.StartNodes(2, 3, 1)
-	allAgree(t, c, 1, 2, 3)
+	harness.AllAgree(t, c, 1, 2, 3)
 	for queue, confirmed := range want {
 		masterOf(t, c, 2, queue)
-		drainAll(t, c, 2, queue, confirmed)
+		harness.DrainAll(t, c, 2, queue, confirmed)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 	"warren/metadata/bounds"
 )
 
@@ -132,9 +133,9 @@ func TestLimitsOnASmallNode(t *testing.T) {
 	t.Run("large messages", func(t *testing.T) { limitsFetchedBytes(t, c) })
 	t.Run("request head", func(t *testing.T) { limitsRequestHead(t, c) })
 	t.Run("unfinished requests", func(t *testing.T) { servesBesideUnfinishedRequests(t, c) })
-	if status, export := httpAPI(t, c, 1, "GET", "definitions", ""); status != http.StatusOK {
+	if status, export := harness.HTTPAPI(t, c, 1, "GET", "definitions", ""); status != http.StatusOK {
 		t.Errorf("export: got %d %.300s", status, export)
-	} else if status, answer := httpAPI(t, c, 1, "POST", "definitions", export); status != http.StatusNoContent {
+	} else if status, answer := harness.HTTPAPI(t, c, 1, "POST", "definitions", export); status != http.StatusNoContent {
 		t.Errorf("import of the export, which has objects at their limits: got %d %.300s", status, answer)
 	}
 	if strings.Contains(c.Log(1), "panic") {
@@ -146,7 +147,7 @@ func (tc limitCase) check(t *testing.T, c *cluster.Cluster) {
 	for _, n := range []int{tc.most, 10 * tc.most} {
 		verb, path, body := tc.request(n)
 		before := c.ProcessorTime(1)
-		status, answer := httpAPI(t, c, 1, verb, path, body)
+		status, answer := harness.HTTPAPI(t, c, 1, verb, path, body)
 		if spent := c.ProcessorTime(1) - before; spent > answerTime {
 			t.Errorf("%s of %d: the node spent %v, want at most %v", tc.name, n, spent, answerTime)
 		} else if spent > answerTime/4 {
@@ -221,7 +222,7 @@ func refusesNonFiniteNumbers(t *testing.T, c *cluster.Cluster) {
 	}
 	for _, way := range []string{"peek", "get"} {
 		cluster.Eventually(t, 10*time.Second, way+" shows a header that is NaN", func() bool {
-			_, answer := httpAPI(t, c, 1, "POST", "queues/%2F/values/"+way, `{"count":1,"ackmode":"ack_requeue_true","encoding":"auto"}`)
+			_, answer := harness.HTTPAPI(t, c, 1, "POST", "queues/%2F/values/"+way, `{"count":1,"ackmode":"ack_requeue_true","encoding":"auto"}`)
 			return strings.Contains(answer, `"weight":"NaN"`)
 		})
 	}
@@ -254,16 +255,16 @@ func limitsFetchedBytes(t *testing.T, c *cluster.Cluster) {
 		t.Fatal(err)
 	}
 	cluster.Eventually(t, time.Minute, "the messages are in the queue", func() bool {
-		_, answer := httpAPI(t, c, 1, "GET", "queues/%2F/large?columns=messages", "")
+		_, answer := harness.HTTPAPI(t, c, 1, "GET", "queues/%2F/large?columns=messages", "")
 		return answer == `{"messages":100}`
 	})
 	for _, count := range []int{30, 500} {
-		status, answer := httpAPI(t, c, 1, "POST", "queues/%2F/large/peek", fmt.Sprintf(`{"count":%d,"truncate":1048576}`, count))
+		status, answer := harness.HTTPAPI(t, c, 1, "POST", "queues/%2F/large/peek", fmt.Sprintf(`{"count":%d,"truncate":1048576}`, count))
 		if status != http.StatusBadRequest || !strings.Contains(answer, "32 MiB") {
 			t.Errorf("peek at %d: got %d %.200s, want a refusal", count, status, answer)
 		}
 	}
-	status, answer := httpAPI(t, c, 1, "POST", "queues/%2F/large/get", `{"count":10000,"ackmode":"ack_requeue_true","encoding":"auto"}`)
+	status, answer := harness.HTTPAPI(t, c, 1, "POST", "queues/%2F/large/get", `{"count":10000,"ackmode":"ack_requeue_true","encoding":"auto"}`)
 	if got := strings.Count(answer, "payload_bytes"); status != http.StatusOK || got < 1 || got > 6 {
 		t.Errorf("get: got %d with %d messages, want 200 with 1 to 6", status, got)
 	}

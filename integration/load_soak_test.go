@@ -17,6 +17,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // The tests of this file measure. They log their figures beside aims for a machine with two cores that does nothing
@@ -25,7 +26,7 @@ import (
 const fastFailover = "warren.fast_failover = true"
 
 func confirming(t *testing.T, c *cluster.Cluster, i int) *amqp.Channel {
-	_, ch := channelTo(t, c.URI(i))
+	_, ch := harness.ChannelTo(t, c.URI(i))
 	if err := ch.Confirm(false); err != nil {
 		t.Fatal(err)
 	}
@@ -69,7 +70,7 @@ func awaitAllMirrors(t *testing.T, c *cluster.Cluster, node, queues int) {
 			Total int `json:"total_count"`
 			Items []struct{ Risk int }
 		}
-		_, body, _ := strings.Cut(fetch(t, http.DefaultClient, url), "{")
+		_, body, _ := strings.Cut(harness.Fetch(t, http.DefaultClient, url), "{")
 		if json.Unmarshal([]byte("{"+body), &page) == nil && page.Total == queues && page.Items[0].Risk == 0 { // the one most at risk is first
 			return
 		}
@@ -81,10 +82,10 @@ func awaitAllMirrors(t *testing.T, c *cluster.Cluster, node, queues int) {
 
 func TestPauseOfSilentMirror(t *testing.T) {
 	c := cluster.Start(t, 3)
-	c.Ctl(1, mirrorAll...)
+	c.Ctl(1, harness.MirrorAll...)
 	leader := raftLeader(t, c, 1)
 	master := leader%3 + 1
-	declareQueue(t, c, master, "q00000")
+	harness.DeclareQueue(t, c, master, "q00000")
 	ch := confirming(t, c, master)
 	for _, silent := range []struct {
 		node  int
@@ -107,14 +108,14 @@ func TestOverloadWithFastFailover(t *testing.T) {
 
 func keepMirrorsUnderOverload(t *testing.T, c *cluster.Cluster) {
 	c.Ctl(1, "set_policy", "all", "^", `{"ha-mode":"all","max-length":10000}`)
-	declareQueue(t, c, 1, "q00000")
+	harness.DeclareQueue(t, c, 1, "q00000")
 	hog := exec.CommandContext(t.Context(), "sh", "-c", "while :; do :; done")
 	if err := hog.Start(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = hog.Wait() }) // it is killed
 	ch := confirming(t, c, 1)
-	for end := time.Now().Add(time.Duration(number(t, "MINUTES", 10) * float64(time.Minute))); time.Now().Before(end); {
+	for end := time.Now().Add(time.Duration(harness.Number(t, "MINUTES", 10) * float64(time.Minute))); time.Now().Before(end); {
 		publishForASecond(t, ch)
 	}
 	for line := range strings.Lines(c.Log(1) + c.Log(2) + c.Log(3)) {
@@ -147,9 +148,9 @@ func importBoundQueues(t *testing.T, c *cluster.Cluster, from, to int) {
 
 // TestVeryManyQueues takes QUEUES= mirrored queues through an import, a rest, a node's death and return, and a restart of all nodes.
 func TestVeryManyQueues(t *testing.T) {
-	c, queues := cluster.Start(t, 3), int(number(t, "QUEUES", 100_000))
+	c, queues := cluster.Start(t, 3), int(harness.Number(t, "QUEUES", 100_000))
 	c.Ctl(1, "set_policy", "all", "^", `{"ha-mode":"all","ha-sync-mode":"automatic"}`) // the busy queue gets messages while a node is away
-	declareQueue(t, c, 3, "q00000")
+	harness.DeclareQueue(t, c, 3, "q00000")
 	var all []string
 	for i := 1; i < queues; i++ {
 		all = append(all, fmt.Sprintf(`{"name":"q%05d","vhost":"/","durable":true,"arguments":{"x-queue-master-locator":"min-masters"}}`, i))
@@ -162,7 +163,7 @@ func TestVeryManyQueues(t *testing.T) {
 		beside(t, what, time.Since(began), time.Minute)
 	}
 	untilMirrored("the import", func() { c.Ctl(1, "import_definitions", file) })
-	rest := time.Duration(number(t, "REST", 120) * float64(time.Second)) // the runtime collects garbage that often
+	rest := time.Duration(harness.Number(t, "REST", 120) * float64(time.Second)) // the runtime collects garbage that often
 	time.Sleep(2 * rest)
 	before := c.ProcessorTime(1)
 	time.Sleep(rest)

@@ -15,6 +15,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // Whoever reads a node's log hangs, comes back, and goes away.
@@ -38,7 +39,7 @@ func TestANodeOutlastsTheReaderOfItsLog(t *testing.T) {
 		conn, err := amqp.Dial(c.URI(1))
 		return err == nil && conn.Close() == nil
 	}
-	cluster.Eventually(t, hang, "the node serves", connects)
+	cluster.Eventually(t, harness.Hang, "the node serves", connects)
 	for i := range 500 { // a pipe holds the lines of about 240
 		if !connects() {
 			t.Fatalf("client %d is not served while nobody reads the log", i)
@@ -51,7 +52,7 @@ func TestANodeOutlastsTheReaderOfItsLog(t *testing.T) {
 			continue
 		}
 	}()
-	cluster.Eventually(t, hang, "the log tells of its gap", func() bool {
+	cluster.Eventually(t, harness.Hang, "the log tells of its gap", func() bool {
 		select {
 		case <-told:
 			return true
@@ -85,7 +86,7 @@ func TestANodeOutlastsTheDiskOfItsLog(t *testing.T) {
 	defer disk.Close()
 	c := cluster.StartConfigured(t, 1, "log.file = "+file)
 	for range 500 {
-		onChannel(t, c.URI(1), func(*amqp.Channel) error { return nil })
+		harness.OnChannel(t, c.URI(1), func(*amqp.Channel) error { return nil })
 	}
 	complains := func() bool { return strings.Contains(c.Tool("warren", 1, "doctor").Stdout, "takes no lines") }
 	if !complains() {
@@ -99,7 +100,7 @@ func TestANodeOutlastsTheDiskOfItsLog(t *testing.T) {
 		defer close(drained)
 		_, _ = io.Copy(io.Discard, disk) // ends when the pipe is closed
 	}()
-	cluster.Eventually(t, hang, "the file takes lines again", func() bool { return !complains() })
+	cluster.Eventually(t, harness.Hang, "the file takes lines again", func() bool { return !complains() })
 	disk.Close()
 	<-drained
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // No client logs in during this test. A node is out of service only while the other one can use the service.
@@ -30,7 +31,7 @@ func TestLoginServiceThatIsDown(t *testing.T) {
 		t.Cleanup(service.Close)
 		h.SetConfig(i, "auth_backends.1.authn = http\nauth_backends.1.authz = internal\nauth_http.user_path = "+service.URL+"\n")
 		h.Launch(i)
-		cluster.Eventually(t, hang, "the node is up", func() bool { return h.Command(i, "rabbitmqctl await_startup").Run() == nil })
+		cluster.Eventually(t, harness.Hang, "the node is up", func() bool { return h.Command(i, "rabbitmqctl await_startup").Run() == nil })
 	}
 	c := h.Cluster
 	for _, command := range [][]string{{"stop_app"}, {"join_cluster", c.Name(1)}, {"start_app"}} {
@@ -38,8 +39,8 @@ func TestLoginServiceThatIsDown(t *testing.T) {
 	}
 	inService := func(i int, want int) {
 		t.Helper()
-		cluster.Eventually(t, hang, fmt.Sprint("is-in-service answers ", want), func() bool {
-			status, _ := httpAPI(t, c, i, "GET", "health/checks/is-in-service", "")
+		cluster.Eventually(t, harness.Hang, fmt.Sprint("is-in-service answers ", want), func() bool {
+			status, _ := harness.HTTPAPI(t, c, i, "GET", "health/checks/is-in-service", "")
 			return status == want
 		})
 	}
@@ -50,14 +51,14 @@ func TestLoginServiceThatIsDown(t *testing.T) {
 	if kinds, status := diagnose(t, c, 1); status == 0 || !slices.Contains(kinds, "login_service") || slices.Contains(kinds, "no_service") {
 		t.Errorf("the doctor exits with %d and finds %v", status, kinds)
 	}
-	refusedWith(t, gate(1), 69, "no node would serve clients who log in through http")
+	harness.RefusedWith(t, gate(1), 69, "no node would serve clients who log in through http")
 	if r := c.Tool("rabbitmq-diagnostics", 2, "check_in_service"); r.Code != 69 {
 		t.Errorf("the readiness probe: %+v", r)
 	}
 	down[1].Store(true)
 	inService(2, 200)
-	cluster.Eventually(t, hang, "the node has noticed", func() bool {
-		status, text := httpAPI(t, c, 1, "GET", "health/checks/is-in-service", "")
+	cluster.Eventually(t, harness.Hang, "the node has noticed", func() bool {
+		status, text := harness.HTTPAPI(t, c, 1, "GET", "health/checks/is-in-service", "")
 		return status == 200 && strings.Contains(text, "cannot use its login service")
 	})
 	if r := gate(1); r.Code != 0 || !strings.Contains(r.Stderr, "can log in again") {
@@ -80,14 +81,14 @@ func TestTakenHTTPPortAndQueueLimitAreFindings(t *testing.T) {
 	defer taken.Close()
 	port := taken.Addr().(*net.TCPAddr).Port
 	c := cluster.StartConfigured(t, 1, fmt.Sprintf("cluster_queue_limit = 1\nprometheus.tcp.port = %d", port))
-	if status, text := httpAPI(t, c, 1, "PUT", "queues/%2F/q", `{"durable":true}`); status != 201 {
+	if status, text := harness.HTTPAPI(t, c, 1, "PUT", "queues/%2F/q", `{"durable":true}`); status != 201 {
 		t.Fatal(status, text)
 	}
 	if kinds, _ := diagnose(t, c, 1); !slices.Contains(kinds, "port_closed") || !slices.Contains(kinds, "queue_limit") {
 		t.Errorf("the doctor finds %v", kinds)
 	}
 	taken.Close()
-	cluster.Eventually(t, hang, "the node has its port", func() bool {
+	cluster.Eventually(t, harness.Hang, "the node has its port", func() bool {
 		kinds, _ := diagnose(t, c, 1)
 		return !slices.Contains(kinds, "port_closed")
 	})
@@ -98,7 +99,7 @@ func TestStuckDeadLettersAndLastMirrorsAreNamed(t *testing.T) {
 	c := cluster.StartConfigured(t, 3, "")
 	put := func(method, path, body string) {
 		t.Helper()
-		if status, text := httpAPI(t, c, 1, method, path, body); status > 299 {
+		if status, text := harness.HTTPAPI(t, c, 1, method, path, body); status > 299 {
 			t.Fatal(path, status, text)
 		}
 	}
@@ -107,7 +108,7 @@ func TestStuckDeadLettersAndLastMirrorsAreNamed(t *testing.T) {
 	put("PUT", "queues/%2F/q", `{"durable":true,"arguments":{"x-queue-type":"quorum","x-message-ttl":1,"x-overflow":"reject-publish",
 		"x-dead-letter-exchange":"missing","x-dead-letter-strategy":"at-least-once"}}`)
 	put("POST", "exchanges/%2F/amq.default/publish", `{"routing_key":"q","payload":"m","payload_encoding":"string","properties":{}}`)
-	cluster.Eventually(t, hang, "the doctor finds the dead letter", func() bool {
+	cluster.Eventually(t, harness.Hang, "the doctor finds the dead letter", func() bool {
 		kinds, _ := diagnose(t, c, 1)
 		return slices.Contains(kinds, "dead_letters_stuck")
 	})
@@ -116,5 +117,5 @@ func TestStuckDeadLettersAndLastMirrorsAreNamed(t *testing.T) {
 	}
 	c.Ctl(1, "stop_app")
 	c.Ctl(2, "stop_app")
-	refusedWith(t, c.Tool("rabbitmqctl", 2, "reset"), 69, "may have the last complete copies")
+	harness.RefusedWith(t, c.Tool("rabbitmqctl", 2, "reset"), 69, "may have the last complete copies")
 }

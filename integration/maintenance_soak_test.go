@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // TestRebalanceUnderLoad spreads masters that are all on one node, while a publisher works on each queue: no message is lost or
@@ -16,19 +17,19 @@ import (
 func TestRebalanceUnderLoad(t *testing.T) {
 	const queues, messages = 6, 6000
 	c := cluster.Start(t, 3)
-	c.Ctl(1, mirrorAll...)
-	var publishers []*publisher
+	c.Ctl(1, harness.MirrorAll...)
+	var publishers []*harness.Publisher
 	var done sync.WaitGroup
 	for k := range queues {
 		queue := fmt.Sprintf("load%d", k)
-		declareQueue(t, c, 1, queue)
-		mirrorsListed(t, c, 1, queue, 2)
-		p := newPublisher("p")
+		harness.DeclareQueue(t, c, 1, queue)
+		harness.MirrorsListed(t, c, 1, queue, 2)
+		p := harness.NewPublisher("p")
 		publishers = append(publishers, p)
-		done.Go(func() { p.run(c.URI(k%3+1), queue, messages) })
+		done.Go(func() { p.Run(c.URI(k%3+1), queue, messages) })
 	}
 	for _, p := range publishers {
-		p.wait(t, hang, "100 confirms", func(p *publisher) bool { return len(p.confirmed) > 100 })
+		p.Wait(t, harness.Hang, "100 confirms", func(p *harness.Publisher) bool { return len(p.Confirmed) > 100 })
 	}
 	if r := c.Tool("rabbitmq-queues", 2, "rebalance", "classic"); r.Code != 0 {
 		t.Fatalf("rebalance: exit %d\n%s%s", r.Code, r.Stdout, r.Stderr)
@@ -37,18 +38,18 @@ func TestRebalanceUnderLoad(t *testing.T) {
 		t.Errorf("masters after rebalancing six queues: %v", counts)
 	}
 	for k, p := range publishers {
-		p.mu.Lock()
-		if len(p.confirmed) >= messages {
+		p.Mu.Lock()
+		if len(p.Confirmed) >= messages {
 			t.Errorf("publisher of queue %d was done before", k)
 		}
-		p.mu.Unlock()
+		p.Mu.Unlock()
 	}
 	done.Wait()
 	for k, p := range publishers {
-		if p.err != nil || len(p.confirmed) != messages {
-			t.Errorf("queue %d: %d of %d confirmed: %v", k, len(p.confirmed), messages, p.err)
+		if p.Err != nil || len(p.Confirmed) != messages {
+			t.Errorf("queue %d: %d of %d confirmed: %v", k, len(p.Confirmed), messages, p.Err)
 		}
-		drainAll(t, c, k%3+1, fmt.Sprintf("load%d", k), map[string]map[int]bool{p.name: p.confirmed})
+		harness.DrainAll(t, c, k%3+1, fmt.Sprintf("load%d", k), map[string]map[int]bool{p.Name: p.Confirmed})
 	}
 }
 
@@ -65,18 +66,18 @@ func TestRebalanceToNewNode(t *testing.T) {
 		}
 	}
 	drained("drain") // it gets no copies, as if it were not there yet
-	var publishers []*publisher
+	var publishers []*harness.Publisher
 	var done sync.WaitGroup
 	for k := range queues {
 		queue := fmt.Sprintf("load%d", k)
-		declareQueue(t, c, k%2+1, queue)
-		awaitCopiesAt(t, c, 1, queue, "the mirror is synchronised", inSync(1))
-		p := newPublisher("p")
+		harness.DeclareQueue(t, c, k%2+1, queue)
+		harness.AwaitCopiesAt(t, c, 1, queue, "the mirror is synchronised", harness.InSync(1))
+		p := harness.NewPublisher("p")
 		publishers = append(publishers, p)
-		done.Go(func() { p.run(c.URI(k%2+1), queue, messages) })
+		done.Go(func() { p.Run(c.URI(k%2+1), queue, messages) })
 	}
 	for _, p := range publishers {
-		p.wait(t, hang, "100 confirms", func(p *publisher) bool { return len(p.confirmed) > 100 })
+		p.Wait(t, harness.Hang, "100 confirms", func(p *harness.Publisher) bool { return len(p.Confirmed) > 100 })
 	}
 	drained("revive")
 	if r := c.Tool("rabbitmq-queues", 2, "rebalance", "classic"); r.Code != 0 {
@@ -87,10 +88,10 @@ func TestRebalanceToNewNode(t *testing.T) {
 	}
 	done.Wait()
 	for k, p := range publishers {
-		if p.err != nil || len(p.confirmed) != messages {
-			t.Errorf("queue %d: %d of %d confirmed: %v", k, len(p.confirmed), messages, p.err)
+		if p.Err != nil || len(p.Confirmed) != messages {
+			t.Errorf("queue %d: %d of %d confirmed: %v", k, len(p.Confirmed), messages, p.Err)
 		}
-		drainAll(t, c, k%3+1, fmt.Sprintf("load%d", k), map[string]map[int]bool{p.name: p.confirmed})
+		harness.DrainAll(t, c, k%3+1, fmt.Sprintf("load%d", k), map[string]map[int]bool{p.Name: p.Confirmed})
 	}
 }
 
@@ -98,21 +99,21 @@ func TestRebalanceToNewNode(t *testing.T) {
 func TestSyncCritical(t *testing.T) {
 	c := cluster.Start(t, 3)
 	c.Ctl(1, "set_policy", "pair", "^orders", fmt.Sprintf(`{"ha-mode":"nodes","ha-params":[%q,%q]}`, c.Name(1), c.Name(2)))
-	declareQueue(t, c, 1, "orders")
-	awaitCopiesAt(t, c, 1, "orders", "the mirror is synchronised", inSync(1))
+	harness.DeclareQueue(t, c, 1, "orders")
+	harness.AwaitCopiesAt(t, c, 1, "orders", "the mirror is synchronised", harness.InSync(1))
 	check := func(node, code int, text string) {
 		t.Helper()
-		refusedWith(t, c.Tool("rabbitmq-queues", node, "check_if_node_is_mirror_sync_critical"), code, text)
+		harness.RefusedWith(t, c.Tool("rabbitmq-queues", node, "check_if_node_is_mirror_sync_critical"), code, text)
 	}
 	const none = "reported no classic mirrored queues without online synchronised mirrors"
 	l := startLoad(c, "orders", 3*failoverMessages)
-	l.reach(t, 500)
+	l.Reach(t, 500)
 	check(1, 0, none)
 	c.Kill(2)
 	check(1, 69, "queue 'orders' in vhost '/' would lose its only synchronised replica (master) if node "+c.Name(1)+" is stopped")
 	check(3, 0, none)
-	refusedWith(t, c.Tool("rabbitmq-diagnostics", 1, "check_if_node_is_quorum_critical"), 0, "no quorum queues with minimum quorum")
-	refusedWith(t, c.Tool("rabbitmq-upgrade", 1, "await_online_synchronized_mirror", "-t", "1"), 69, "time is up")
+	harness.RefusedWith(t, c.Tool("rabbitmq-diagnostics", 1, "check_if_node_is_quorum_critical"), 0, "no quorum queues with minimum quorum")
+	harness.RefusedWith(t, c.Tool("rabbitmq-upgrade", 1, "await_online_synchronized_mirror", "-t", "1"), 69, "time is up")
 	var awaited cluster.Result
 	var waiting sync.WaitGroup
 	waiting.Go(func() { awaited = c.Tool("rabbitmq-upgrade", 1, "await_online_synchronized_mirror", "-t", "60") })
@@ -122,11 +123,11 @@ func TestSyncCritical(t *testing.T) {
 		t.Errorf("await: exit %d\n%s%s", awaited.Code, awaited.Stdout, awaited.Stderr)
 	}
 	check(1, 0, none)
-	l.underWay(t, 2)
+	l.UnderWay(t, 2)
 	c.StopNode(1) // it was said that it may be
-	confirmed := l.finish(t, 3*failoverMessages, 1, 2)
+	confirmed := l.Finish(t, 3*failoverMessages, 1, 2)
 	if now := masterOf(t, c, 3, "orders"); now != 2 {
 		t.Errorf("master is %d", now)
 	}
-	drainAll(t, c, 3, "orders", confirmed)
+	harness.DrainAll(t, c, 3, "orders", confirmed)
 }

@@ -13,6 +13,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // listLimit is ten times what list_queues of 10,000 queues may take on a machine that does nothing else.
@@ -21,15 +22,15 @@ const listLimit = 10 * time.Second
 // TestListOfManyQueues lists 10,000 queues through each node.
 func TestListOfManyQueues(t *testing.T) {
 	c := cluster.Start(t, 3)
-	declareManyQueues(t, c)
+	harness.DeclareManyQueues(t, c)
 	for i := 1; i <= c.Nodes; i++ {
 		for _, columns := range [][]string{{"name", "messages"}, {"name", "pid", "slave_pids", "policy", "state"}} {
 			began := time.Now()
 			out := c.Ctl(i, append([]string{"-s", "list_queues"}, columns...)...)
 			took := time.Since(began)
 			t.Logf("node %d lists %v in %v", i, columns, took)
-			if n := strings.Count(out, "\n"); n != manyQueues || took > listLimit {
-				t.Errorf("node %d lists %d queues in %v, want %d within %v", i, n, took, manyQueues, listLimit)
+			if n := strings.Count(out, "\n"); n != harness.ManyQueues || took > listLimit {
+				t.Errorf("node %d lists %d queues in %v, want %d within %v", i, n, took, harness.ManyQueues, listLimit)
 			}
 		}
 	}
@@ -40,8 +41,8 @@ func TestListOfManyQueues(t *testing.T) {
 func TestHTTPWithManyQueues(t *testing.T) {
 	c := cluster.Start(t, 3)
 	c.Ctl(1, "set_policy", "two", "^", `{"ha-mode":"exactly","ha-params":2,"ha-sync-mode":"automatic"}`)
-	declareManyQueues(t, c)
-	load := startStream(c.URI(1), "", "q00000")
+	harness.DeclareManyQueues(t, c)
+	load := harness.StartStream(c.URI(1), "", "q00000")
 	api := strings.Replace(c.HTTPAddress(1), "//", "//guest:guest@", 1) + "/api/"
 	measure := func(t *testing.T) {
 		for _, path := range []string{
@@ -57,11 +58,11 @@ func TestHTTPWithManyQueues(t *testing.T) {
 	t.Run("all up", measure)
 	c.Kill(3)
 	cluster.Eventually(t, 5*time.Minute, "the masters have moved", func() bool {
-		return !strings.Contains(fetch(t, http.DefaultClient, api+"queues?columns=node"), c.Name(3))
+		return !strings.Contains(harness.Fetch(t, http.DefaultClient, api+"queues?columns=node"), c.Name(3))
 	})
 	t.Run("one down", measure)
-	load.end(t)
-	t.Logf("%d messages were confirmed meanwhile", load.confirmed)
+	load.End(t)
+	t.Logf("%d messages were confirmed meanwhile", load.Confirmed)
 }
 
 // TestCostOfScrapes measures what it costs a publisher at full speed that all nodes of a cluster with 10,000 mirrored queues are scraped.
@@ -70,8 +71,8 @@ func TestCostOfScrapes(t *testing.T) {
 	const turns, interval = 9, 15 // Prometheus usually scrapes every 15 seconds
 	c := cluster.Start(t, 3)
 	c.Ctl(1, "set_policy", "two", "^", `{"ha-mode":"exactly","ha-params":2,"ha-sync-mode":"automatic","max-length":1000}`)
-	declareManyQueues(t, c)
-	_, ch := channelTo(t, c.URI(1))
+	harness.DeclareManyQueues(t, c)
+	_, ch := harness.ChannelTo(t, c.URI(1))
 	if err := ch.Confirm(false); err != nil {
 		t.Fatal(err)
 	}
@@ -80,7 +81,7 @@ func TestCostOfScrapes(t *testing.T) {
 		var scrapes sync.WaitGroup
 		for i := 1; i <= c.Nodes && path != ""; i++ {
 			scrapes.Go(func() {
-				if text := fetch(t, http.DefaultClient, c.MetricsAddress(i)+path); !strings.HasPrefix(text, "200 ") {
+				if text := harness.Fetch(t, http.DefaultClient, c.MetricsAddress(i)+path); !strings.HasPrefix(text, "200 ") {
 					t.Errorf("%s: %.200s", path, text)
 				}
 			})
@@ -122,7 +123,7 @@ func answersWithin(t *testing.T, base, path string, limit time.Duration) {
 	took := make([]time.Duration, 11)
 	for i := range took {
 		began := time.Now()
-		if text := fetch(t, http.DefaultClient, base+path); !strings.HasPrefix(text, "200 ") {
+		if text := harness.Fetch(t, http.DefaultClient, base+path); !strings.HasPrefix(text, "200 ") {
 			t.Fatalf("%s: %.200s", path, text)
 		}
 		took[i] = time.Since(began).Round(time.Millisecond)

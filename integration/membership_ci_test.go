@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // TestLeaveAndJoin runs stop_app, start_app, reset, join_cluster and forget_cluster_node for a node that is master and leads the
@@ -14,54 +15,54 @@ import (
 func TestLeaveAndJoin(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 3)
-	c.Ctl(1, mirrorAll...)
+	c.Ctl(1, harness.MirrorAll...)
 	gone := raftLeader(t, c, 1)
 	a, b := others(c, gone)[0], others(c, gone)[1]
-	declareQueue(t, c, gone, "orders")
-	mirrorsListed(t, c, a, "orders", 2)
-	refusedWith(t, c.Tool("rabbitmqctl", gone, "reset"), 64, "requires the 'rabbit' app to be stopped")
-	refusedWith(t, c.Tool("rabbitmqctl", a, "forget_cluster_node", c.Name(gone)), 69, "must be stopped with 'rabbitmqctl -n "+c.Name(gone))
+	harness.DeclareQueue(t, c, gone, "orders")
+	harness.MirrorsListed(t, c, a, "orders", 2)
+	harness.RefusedWith(t, c.Tool("rabbitmqctl", gone, "reset"), 64, "requires the 'rabbit' app to be stopped")
+	harness.RefusedWith(t, c.Tool("rabbitmqctl", a, "forget_cluster_node", c.Name(gone)), 69, "must be stopped with 'rabbitmqctl -n "+c.Name(gone))
 	l := startLoad(c, "orders", failoverMessages)
-	l.reach(t, failoverMessages/c.Nodes/5)
-	refusedWith(t, c.Tool("rabbitmqctl", gone, "force_boot"), 64, "requires the 'rabbit' app to be stopped")
+	l.Reach(t, failoverMessages/c.Nodes/5)
+	harness.RefusedWith(t, c.Tool("rabbitmqctl", gone, "force_boot"), 64, "requires the 'rabbit' app to be stopped")
 	c.Ctl(gone, "stop_app")
 	c.Ctl(gone, "stop_app") // again changes nothing
-	refusedWith(t, c.Tool("rabbitmqctl", gone, "force_boot"), 69, "A node cannot start without a majority")
-	allAgree(t, c, a, b)
-	refusedWith(t, c.Tool("rabbitmqctl", gone, "list_queues"), 64, "requires the 'rabbit' app to be running")
-	refusedWith(t, c.Tool("rabbitmqctl", gone, "join_cluster", c.Name(a)), 0, "already a member of this cluster")
-	refusedWith(t, c.Tool("rabbitmqctl", gone, "join_cluster", c.Name(gone)), 70, "cannot cluster node with itself")
-	refusedWith(t, c.Tool("rabbitmqctl", gone, "join_cluster", "nosuch@localhost"), 69, "attempted to contact: [nosuch@localhost]")
+	harness.RefusedWith(t, c.Tool("rabbitmqctl", gone, "force_boot"), 69, "A node cannot start without a majority")
+	harness.AllAgree(t, c, a, b)
+	harness.RefusedWith(t, c.Tool("rabbitmqctl", gone, "list_queues"), 64, "requires the 'rabbit' app to be running")
+	harness.RefusedWith(t, c.Tool("rabbitmqctl", gone, "join_cluster", c.Name(a)), 0, "already a member of this cluster")
+	harness.RefusedWith(t, c.Tool("rabbitmqctl", gone, "join_cluster", c.Name(gone)), 70, "cannot cluster node with itself")
+	harness.RefusedWith(t, c.Tool("rabbitmqctl", gone, "join_cluster", "nosuch@localhost"), 69, "attempted to contact: [nosuch@localhost]")
 	c.Ctl(gone, "start_app")
-	allAgree(t, c, 1, 2, 3)
-	confirmed := l.finish(t, failoverMessages, gone)
-	mirrorsListed(t, c, a, "orders", 2)
+	harness.AllAgree(t, c, 1, 2, 3)
+	confirmed := l.Finish(t, failoverMessages, gone)
+	harness.MirrorsListed(t, c, a, "orders", 2)
 
-	second := newPublisher("second")
-	l.done.Go(func() { second.run(c.URI(a), "orders", failoverMessages/4) })
-	second.wait(t, hang, "the load goes on", func(p *publisher) bool { return len(p.confirmed) > 100 })
+	second := harness.NewPublisher("second")
+	l.Done.Go(func() { second.Run(c.URI(a), "orders", failoverMessages/4) })
+	second.Wait(t, harness.Hang, "the load goes on", func(p *harness.Publisher) bool { return len(p.Confirmed) > 100 })
 	c.Ctl(gone, "stop_app")
 	c.Ctl(gone, "reset")
-	cluster.Eventually(t, hang, "the others have forgotten it", func() bool {
-		s := statusOf(c, a)
+	cluster.Eventually(t, harness.Hang, "the others have forgotten it", func() bool {
+		s := harness.StatusOf(c, a)
 		return slices.Equal(s.Disk, []string{c.Name(a), c.Name(b)})
 	})
 	c.Ctl(gone, "join_cluster", "--ram", c.Name(b))
 	c.Ctl(gone, "start_app")
-	allAgree(t, c, 1, 2, 3)
-	mirrorsListed(t, c, gone, "orders", 2)
+	harness.AllAgree(t, c, 1, 2, 3)
+	harness.MirrorsListed(t, c, gone, "orders", 2)
 
 	c.StopNode(gone)
-	refusedWith(t, c.Tool("rabbitmqctl", gone, "forget_cluster_node", "--offline", c.Name(a)), 69, "make this node a cluster of its own with 'warren recover'")
+	harness.RefusedWith(t, c.Tool("rabbitmqctl", gone, "forget_cluster_node", "--offline", c.Name(a)), 69, "make this node a cluster of its own with 'warren recover'")
 	c.Ctl(a, "forget_cluster_node", c.Name(gone))
-	refusedWith(t, c.Tool("rabbitmqctl", a, "forget_cluster_node", c.Name(gone)), 69, "not_a_cluster_node")
+	harness.RefusedWith(t, c.Tool("rabbitmqctl", a, "forget_cluster_node", c.Name(gone)), 69, "not_a_cluster_node")
 	endsWith(t, c, gone, "thinks it's clustered with node")
-	l.done.Wait()
-	if second.err != nil || len(second.confirmed) != failoverMessages/4 {
-		t.Errorf("%d of %d confirmed: %v", len(second.confirmed), failoverMessages/4, second.err)
+	l.Done.Wait()
+	if second.Err != nil || len(second.Confirmed) != failoverMessages/4 {
+		t.Errorf("%d of %d confirmed: %v", len(second.Confirmed), failoverMessages/4, second.Err)
 	}
-	confirmed[second.name] = second.confirmed
-	drainAll(t, c, b, "orders", confirmed)
+	confirmed[second.Name] = second.Confirmed
+	harness.DrainAll(t, c, b, "orders", confirmed)
 }
 
 // TestMaintenance drains the master's node under load, restarts it in between, and revives it.
@@ -70,9 +71,9 @@ func TestMaintenance(t *testing.T) {
 	c := cluster.StartConfigured(t, 3, "warren.keep_maintenance = true\n")
 	c.Ctl(1, "set_policy", "ha-all", "^orders", `{"ha-mode":"all"}`)
 	c.Ctl(1, "set_policy", "one", "^single", `{"ha-mode":"exactly","ha-params":1}`)
-	declareQueue(t, c, 1, "orders")
-	declareQueue(t, c, 1, "single")
-	mirrorsListed(t, c, 2, "orders", 2)
+	harness.DeclareQueue(t, c, 1, "orders")
+	harness.DeclareQueue(t, c, 1, "single")
+	harness.MirrorsListed(t, c, 2, "orders", 2)
 	upgrade := func(node int, args ...string) {
 		t.Helper()
 		if r := c.Tool("rabbitmq-upgrade", node, args...); r.Code != 0 {
@@ -82,26 +83,26 @@ func TestMaintenance(t *testing.T) {
 	upgrade(1, "await_online_synchronized_mirror", "-t", "30") // the queue with one copy by its policy is not waited for
 	upgrade(1, "await_online_quorum_plus_one")
 	l := startLoad(c, "orders", failoverMessages)
-	l.reach(t, failoverMessages/c.Nodes/4)
+	l.Reach(t, failoverMessages/c.Nodes/4)
 	upgrade(1, "drain")
-	l.underWay(t, 1)
+	l.UnderWay(t, 1)
 	if now := masterOf(t, c, 2, "orders"); now == 1 {
 		t.Error("the drained node is still master of a mirrored queue")
 	}
-	confirmed := l.finish(t, failoverMessages, 1)
-	declareQueue(t, c, 2, "orders.new")
-	mirrorsListed(t, c, 2, "orders.new", 1)
+	confirmed := l.Finish(t, failoverMessages, 1)
+	harness.DeclareQueue(t, c, 2, "orders.new")
+	harness.MirrorsListed(t, c, 2, "orders.new", 1)
 	c.StopNode(1)
 	c.StartNode(1)
-	if s := statusOf(c, 2); s.Maintenance[c.Name(1)] != "marked for maintenance" {
+	if s := harness.StatusOf(c, 2); s.Maintenance[c.Name(1)] != "marked for maintenance" {
 		t.Errorf("after a restart: %v", s.Maintenance)
 	}
-	refusedWith(t, c.Tool("rabbitmqctl", 1, "status"), 0, "Is under maintenance?: true")
-	p := newPublisher("refused")
-	if p.run(c.URI(1), "orders", 1); p.err == nil {
+	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, "status"), 0, "Is under maintenance?: true")
+	p := harness.NewPublisher("refused")
+	if p.Run(c.URI(1), "orders", 1); p.Err == nil {
 		t.Error("the drained node serves clients")
 	}
 	upgrade(1, "revive")
-	mirrorsListed(t, c, 1, "orders.new", 2)
-	drainAll(t, c, 1, "orders", confirmed)
+	harness.MirrorsListed(t, c, 1, "orders.new", 2)
+	harness.DrainAll(t, c, 1, "orders", confirmed)
 }

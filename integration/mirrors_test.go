@@ -10,6 +10,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // logged counts the lines of all nodes' logs that hold every one of texts.
@@ -30,23 +31,23 @@ func logged(c *cluster.Cluster, texts ...string) (n int) {
 
 // suspendMirror stops the process of a mirror under load and lets it go on; then is what happens before the load ends, with the
 // metadata leader, which has the other mirror.
-func suspendMirror(t *testing.T, then func(c *cluster.Cluster, leader int, s *stream)) {
+func suspendMirror(t *testing.T, then func(c *cluster.Cluster, leader int, s *harness.Stream)) {
 	t.Helper()
 	c := cluster.StartConfigured(t, 3, "warren.unreachable_after = 20s")
 	c.Ctl(1, "set_policy", "ha", "^", `{"ha-mode":"all","ha-mirror-timeout":1000}`)
 	leader := raftLeader(t, c, 1)
 	mirror, master := others(c, leader)[0], others(c, leader)[1]
-	declareQueue(t, c, master, "orders")
-	s := startStream(c.URI(master), c.URI(leader), "orders")
-	s.count(t, 200)
+	harness.DeclareQueue(t, c, master, "orders")
+	s := harness.StartStream(c.URI(master), c.URI(leader), "orders")
+	s.Count(t, 200)
 	c.Signal(mirror, syscall.SIGSTOP)
-	s.count(t, confirmWindow+200)
-	awaitCopiesAt(t, c, leader, "orders", "the suspended mirror is out", inSync(1))
+	s.Count(t, harness.ConfirmWindow+200)
+	harness.AwaitCopiesAt(t, c, leader, "orders", "the suspended mirror is out", harness.InSync(1))
 	c.Signal(mirror, syscall.SIGCONT)
 	then(c, leader, s)
-	s.end(t)
-	if s.longest > 5*time.Second {
-		t.Errorf("publishing stood still for %v", s.longest)
+	s.End(t)
+	if s.Longest > 5*time.Second {
+		t.Errorf("publishing stood still for %v", s.Longest)
 	}
 	if n := logged(c, "level=WARN", "holds up the queue", "peer="+c.Name(mirror), "queue=orders", "epoch=1"); n != 1 {
 		t.Errorf("%d lines say that the mirror was dropped", n)
@@ -56,15 +57,10 @@ func suspendMirror(t *testing.T, then func(c *cluster.Cluster, leader int, s *st
 	}
 }
 
-func awaitCopiesAt(t *testing.T, c *cluster.Cluster, i int, queue, what string, cond func(copies) bool) {
-	t.Helper()
-	cluster.Eventually(t, hang, queue+": "+what, func() bool { k := copiesOf(c, i, queue); return k.master > 0 && cond(k) })
-}
-
 // publishTo publishes n persistent messages through node i and returns how many were confirmed and nacked.
 func publishTo(t *testing.T, c *cluster.Cluster, i int, queue string, n int) (confirmed, nacked int) {
 	t.Helper()
-	conn, ch := dialChannel(t, c, i)
+	conn, ch := harness.DialChannel(t, c, i)
 	defer conn.Close()
 	if err := ch.Confirm(false); err != nil {
 		t.Fatal(err)
@@ -77,7 +73,7 @@ func publishTo(t *testing.T, c *cluster.Cluster, i int, queue string, n int) (co
 			t.Fatal(err)
 		}
 	}
-	timeout := time.After(hang)
+	timeout := time.After(harness.Hang)
 	for confirmed+nacked < n {
 		select {
 		case conf := <-confirms:
@@ -99,7 +95,7 @@ func TestTooFewInSync(t *testing.T) {
 	c := cluster.Start(t, 3)
 	c.Ctl(1, "set_policy", "ha", "^", `{"ha-mode":"all","ha-min-in-sync":2}`)
 	leader := raftLeader(t, c, 1)
-	declareQueue(t, c, leader, "orders")
+	harness.DeclareQueue(t, c, leader, "orders")
 	if _, nacked := publishTo(t, c, leader, "orders", 5); nacked > 0 {
 		t.Fatalf("%d publishes were nacked with three members in sync", nacked)
 	}
@@ -109,7 +105,7 @@ func TestTooFewInSync(t *testing.T) {
 		t.Fatalf("%d confirmed, %d nacked with two members in sync", confirmed, nacked)
 	}
 	c.Ctl(leader, "set_policy", "ha", "^", `{"ha-mode":"exactly","ha-params":1,"ha-min-in-sync":2}`)
-	awaitCopiesAt(t, c, leader, "orders", "one copy", inSync(0))
+	harness.AwaitCopiesAt(t, c, leader, "orders", "one copy", harness.InSync(0))
 	if confirmed, nacked := publishTo(t, c, leader, "orders", 5); confirmed > 0 || nacked != 5 {
 		t.Errorf("%d confirmed, %d nacked with one member in sync", confirmed, nacked)
 	}
@@ -117,7 +113,7 @@ func TestTooFewInSync(t *testing.T) {
 	if confirmed, _ := publishTo(t, c, leader, "orders", 5); confirmed != 5 {
 		t.Errorf("%d confirmed of 5 once one is enough", confirmed)
 	}
-	if cols := queueColumns(c, leader, "orders", "messages"); cols == nil || cols[0] != "15" {
+	if cols := harness.QueueColumns(c, leader, "orders", "messages"); cols == nil || cols[0] != "15" {
 		t.Errorf("the queue holds %v messages, want 15: what was refused is not stored", cols)
 	}
 }

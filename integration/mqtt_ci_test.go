@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // mqttExample is a block of docs/applications/mqtt.md.
@@ -28,7 +29,7 @@ func TestMQTTPage(t *testing.T) {
 	t.Parallel()
 	hosts := []string{"rabbitmqctl", "bin/rabbitmqctl -n rabbit1@localhost"}
 	c := cluster.StartEachConfigured(t, 3, func(node int) string {
-		port := freePort(t)
+		port := harness.FreePort(t)
 		hosts = append(hosts, fmt.Sprint("-h host", node), fmt.Sprint("-h 127.0.0.1 -p ", port))
 		return strings.Replace(mqttExample(t, 0), "1883", strconv.Itoa(port), 1)
 	})
@@ -50,5 +51,5 @@ func TestMQTTPage(t *testing.T) {
 	c.Ctl(2, "set_permissions", "-p", "mapped", "guest", ".*", ".*", ".*")
 	c.Ctl(2, "set_global_parameter", "mqtt_port_to_vhost_mapping", `{"`+strings.Fields(hosts[5])[3]+`":"mapped"}`)
 	run("mosquitto_sub -h host2 -i other -c -q 1 -t a -E")
-	hasAll(t, c.Ctl(2, "list_queues", "-p", "mapped", "name"), "mqtt-subscription-otherqos1")
+	harness.HasAll(t, c.Ctl(2, "list_queues", "-p", "mapped", "name"), "mqtt-subscription-otherqos1")
 }

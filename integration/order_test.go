@@ -8,17 +8,18 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // TestCloseWaitsForWhatGoesBack: closing a consumer's channel is answered when the queue's master has the returned messages, so that a
 // consumer which the client then starts elsewhere gets them in their place.
 func TestCloseWaitsForWhatGoesBack(t *testing.T) {
 	c := cluster.Start(t, 2)
-	c.Ctl(1, mirrorAll...)
-	declareQueue(t, c, 1, "orders")
-	p := newPublisher("p1")
-	if p.run(c.URI(1), "orders", 300); p.err != nil {
-		t.Fatal(p.err)
+	c.Ctl(1, harness.MirrorAll...)
+	harness.DeclareQueue(t, c, 1, "orders")
+	p := harness.NewPublisher("p1")
+	if p.Run(c.URI(1), "orders", 300); p.Err != nil {
+		t.Fatal(p.Err)
 	}
 	consume := func(node int) (*amqp.Channel, <-chan amqp.Delivery) {
 		conn, err := amqp.Dial(c.URI(node))

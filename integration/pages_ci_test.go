@@ -16,6 +16,8 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
+	"warren/integration/repository"
 )
 
 // examples runs the blocks of the manual's pages on one site, with another one as its peer. Only hosts and paths are translated.
@@ -31,11 +33,11 @@ type examples struct {
 var pagesWithOwnTests = append([]string{
 	"applications/amqp10.md", "applications/stomp.md", "benchmarks/README.md", "benchmarks/features.md", "operating/backup.md",
 	"operating/proxies.md", "start/first-steps.md",
-}, procedurePages...)
+}, repository.ProcedurePages...)
 
 func newExamples(t *testing.T) *examples {
 	e := &examples{t: t, dir: t.TempDir(), unused: map[string][]string{}}
-	e.here, e.there = cluster.StartConfigured(t, 1, "mqtt.listeners.tcp.1 = "+loopback(freePort(t))), cluster.Start(t, 1)
+	e.here, e.there = cluster.StartConfigured(t, 1, "mqtt.listeners.tcp.1 = "+harness.Loopback(harness.FreePort(t))), cluster.Start(t, 1)
 	_, port, _ := strings.Cut(e.here.Address(1), ":")
 	words := []string{
 		`ConnectionParameters("localhost"`, `ConnectionParameters("127.0.0.1", ` + port,
@@ -46,7 +48,7 @@ func newExamples(t *testing.T) *examples {
 		words = append(words, "user:password@"+host, "guest:guest@"+e.there.Address(1))
 	}
 	e.words = strings.NewReplacer(words...)
-	for page, text := range usersPages(t) {
+	for page, text := range repository.UsersPages(t) {
 		for _, m := range regexp.MustCompile("(?s)```\\w*\n(.*?)```").FindAllStringSubmatch(text, -1) {
 			e.unused[page] = append(e.unused[page], m[1])
 		}
@@ -72,16 +74,16 @@ func (e *examples) shell(script string, prints ...string) {
 	if err != nil {
 		e.t.Fatalf("%s: %v\n%s", script, err, out)
 	}
-	hasAll(e.t, string(out), prints...)
+	harness.HasAll(e.t, string(out), prints...)
 }
 
 // python starts a program, and returns what waits until it has printed a text, and ends it.
 func (e *examples) python(program string) (prints func(string)) {
-	ctx, cancel := context.WithTimeout(e.t.Context(), hang)
+	ctx, cancel := context.WithTimeout(e.t.Context(), harness.Hang)
 	cmd := exec.CommandContext(ctx, "/usr/bin/python3", "-uc", program) // Debian's, which has pika
 	out, err := cmd.StdoutPipe()
 	cmd.Stderr = cmd.Stdout
-	if err = firstOf(err, cmd.Start()); err != nil {
+	if err = harness.FirstOf(err, cmd.Start()); err != nil {
 		e.t.Fatal(err)
 	}
 	return func(want string) {
@@ -98,15 +100,15 @@ func (e *examples) python(program string) (prints func(string)) {
 
 func (e *examples) publish(c *cluster.Cluster, exchange, key string) {
 	e.t.Helper()
-	ch := channelOf(e.t, dial(e.t, c.URI(1)))
-	if err := firstOf(ch.Publish(exchange, key, false, false, amqp.Publishing{Body: []byte("x")}), ch.Close()); err != nil {
+	ch := harness.ChannelOf(e.t, harness.Dial(e.t, c.URI(1)))
+	if err := harness.FirstOf(ch.Publish(exchange, key, false, false, amqp.Publishing{Body: []byte("x")}), ch.Close()); err != nil {
 		e.t.Fatal(err)
 	}
 }
 
 func (e *examples) lists(c *cluster.Cluster, text string, command ...string) {
 	e.t.Helper()
-	cluster.Eventually(e.t, hang, command[0]+" has "+text, func() bool { return strings.Contains(c.Ctl(1, command...), text) })
+	cluster.Eventually(e.t, harness.Hang, command[0]+" has "+text, func() bool { return strings.Contains(c.Ctl(1, command...), text) })
 }
 
 func (e *examples) applications() {
@@ -128,7 +130,7 @@ channel.queue_declare("tasks", durable=True)
 }
 
 func (e *examples) sites() {
-	declareQueue(e.t, e.here, 1, "orders")
+	harness.DeclareQueue(e.t, e.here, 1, "orders")
 	e.shell(e.take("migrating/shovels.md", 0, 1))
 	e.lists(e.here, "order.#", "list_bindings")
 	e.publish(e.here, "", "orders")
@@ -139,14 +141,14 @@ func (e *examples) sites() {
 	e.lists(e.here, "orders\t2", "list_queues", "name", "messages")
 
 	e.here.Ctl(1, "set_policy", "ha-all", "^", `{"ha-mode":"all"}`) // as after the installation
-	declareQueue(e.t, e.here, 1, "jobs")
+	harness.DeclareQueue(e.t, e.here, 1, "jobs")
 	for _, c := range []*cluster.Cluster{e.here, e.there} {
-		if err := channelOf(e.t, dial(e.t, c.URI(1))).ExchangeDeclare("events", "topic", true, false, false, false, nil); err != nil {
+		if err := harness.ChannelOf(e.t, harness.Dial(e.t, c.URI(1))).ExchangeDeclare("events", "topic", true, false, false, false, nil); err != nil {
 			e.t.Fatal(err)
 		}
 	}
 	e.shell(e.take("migrating/federation.md", 0, 1) + e.take("migrating/by-hand.md", 2))
-	cluster.Eventually(e.t, hang, "the three links run", func() bool {
+	cluster.Eventually(e.t, harness.Hang, "the three links run", func() bool {
 		return strings.Count(e.here.Ctl(1, "federation_status"), "running") == 3
 	})
 }

@@ -11,6 +11,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // A service that knows passwords is asked by a real node, for AMQP clients and for the HTTP API alike. Users whom the cluster does not
@@ -105,14 +106,14 @@ func TestSTOMPLoginNamesItsVHost(t *testing.T) {
 		_, _ = w.Write([]byte(answer))
 	}))
 	defer service.Close()
-	address := loopback(freePort(t))
+	address := harness.Loopback(harness.FreePort(t))
 	c := cluster.StartConfigured(t, 1, "auth_backends.1.authn = http\nauth_backends.1.authz = internal\n"+
 		"auth_http.user_path = "+service.URL+"\nstomp.listeners.tcp.1 = "+address+"\n")
 	c.Ctl(1, "add_vhost", "other")
 	c.Ctl(1, "set_permissions", "-p", "other", "guest", ".*", ".*", ".*")
-	stompTo(t, address)
+	harness.STOMPTo(t, address)
 	nc, err := net.Dial("tcp", address)
-	if _, err = stompOver(t, nc, err, "host", "other"); err == nil || !strings.Contains(err.Error(), "Access refused") {
+	if _, err = harness.STOMPOver(t, nc, err, "host", "other"); err == nil || !strings.Contains(err.Error(), "Access refused") {
 		t.Errorf("login to the other virtual host: %v", err)
 	}
 }

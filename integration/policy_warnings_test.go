@@ -5,12 +5,13 @@ import (
 	"testing"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 func TestPolicyThatDisplacesMirrorsWarns(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 1)
-	_, ch := channelTo(t, c.URI(1))
+	_, ch := harness.ChannelTo(t, c.URI(1))
 	if _, err := ch.QueueDeclare("work", true, false, false, false, nil); err != nil {
 		t.Fatal(err)
 	}

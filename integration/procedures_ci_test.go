@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // The survivor of the last procedure must have every message, however busy the machine is.
@@ -24,7 +25,7 @@ func TestProcedures(t *testing.T) {
 			form(s)
 			s.run(1, s.install("A cluster", 1))
 			s.run(1, s.install("A user", 0))
-			declareQueue(t, s.Cluster, 1, "orders")
+			harness.DeclareQueue(t, s.Cluster, 1, "orders")
 			app := s.startApplication("orders")
 			app.isServed(t, "the start")
 			for _, step := range []struct {
@@ -36,7 +37,7 @@ func TestProcedures(t *testing.T) {
 			} {
 				began := time.Now()
 				step.run()
-				allAgree(t, s.Cluster, 1, 2, 3)
+				harness.AllAgree(t, s.Cluster, 1, 2, 3)
 				s.awaitSynchronised("orders", 2)
 				app.isServed(t, step.name)
 				t.Logf("%s: %v, %d messages so far", step.name, time.Since(began).Round(time.Second), app.count())
@@ -54,13 +55,13 @@ func TestProcedures(t *testing.T) {
 // awaitBodies consumes until all the wanted bodies have come.
 func awaitBodies(t *testing.T, c *cluster.Cluster, queue string, want map[string]bool) {
 	t.Helper()
-	conn, ch := dialChannel(t, c, 1)
+	conn, ch := harness.DialChannel(t, c, 1)
 	defer conn.Close()
 	deliveries, err := ch.Consume(queue, "", true, false, false, false, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for late := time.After(hang); len(want) > 0; {
+	for late := time.After(harness.Hang); len(want) > 0; {
 		select {
 		case d, open := <-deliveries:
 			if !open {
@@ -116,7 +117,7 @@ func (s *manualHosts) restart() {
 	s.run(3, s.operations("Stop and start", 0))
 	s.Ctl(1, "set_policy", "pair", "^pair$", "--priority", "1",
 		fmt.Sprintf(`{"ha-mode":"nodes","ha-params":["%s","%s"],"ha-sync-mode":"automatic"}`, s.Name(1), s.Name(2)))
-	declareQueue(s.t, s.Cluster, 1, "pair")
+	harness.DeclareQueue(s.t, s.Cluster, 1, "pair")
 	s.awaitSynchronised("pair", 1)
 	s.Ctl(1, "set_sync_throughput", "100kB")
 	s.whileStopped = func(host int) {
@@ -125,13 +126,13 @@ func (s *manualHosts) restart() {
 			s.t.Fatalf("while host %d is stopped:\n%s", host, queues)
 		}
 		if host == 1 {
-			publishBodies(s.t, s.Cluster, other, "pair", 1, 30, 10_000)
+			harness.PublishBodies(s.t, s.Cluster, other, "pair", 1, 30, 10_000)
 		}
 	}
 	for _, block := range []string{s.operations("Restart the cluster without an outage", 0), s.install("Upgrading", 0)} {
 		for host := 1; host <= 3; host++ {
 			s.run(host, block)
-			declareQueue(s.t, s.Cluster, host, "orders") // it serves clients
+			harness.DeclareQueue(s.t, s.Cluster, host, "orders") // it serves clients
 		}
 		s.Ctl(1, "purge_queue", "pair")
 	}
@@ -151,40 +152,40 @@ func (s *manualHosts) growAndShrink() {
 	s.launchAlone(4, 5)
 	s.add(4)
 	s.add(5)
-	if witnesses := statusOf(s.Cluster, 5).Witnesses; len(witnesses) != 1 {
+	if witnesses := harness.StatusOf(s.Cluster, 5).Witnesses; len(witnesses) != 1 {
 		s.t.Errorf("the witnesses are %v", witnesses)
 	}
 	s.run(1, s.operations("Remove a node", 0))
-	allAgree(s.t, s.Cluster, 1, 2, 3)
+	harness.AllAgree(s.t, s.Cluster, 1, 2, 3)
 	s.End(5, syscall.SIGTERM)
 
 	s.add(4)
 	s.run(4, s.operations("Remove a node", 1))
-	allAgree(s.t, s.Cluster, 1, 2, 3)
+	harness.AllAgree(s.t, s.Cluster, 1, 2, 3)
 
 	s.add(4)
 	s.destroy(4)
-	allAgree(s.t, s.Cluster, 1, 2, 3)
+	harness.AllAgree(s.t, s.Cluster, 1, 2, 3)
 	s.run(1, s.operations("Remove a node", 2))
-	if nodes := statusOf(s.Cluster, 1).Disk; len(nodes) != 3 {
+	if nodes := harness.StatusOf(s.Cluster, 1).Disk; len(nodes) != 3 {
 		s.t.Errorf("the members are %v", nodes)
 	}
 }
 
 func (s *manualHosts) salvage() {
-	declareQueue(s.t, s.Cluster, 1, "inspection")
-	declareQueue(s.t, s.Cluster, 1, "deleted")
+	harness.DeclareQueue(s.t, s.Cluster, 1, "inspection")
+	harness.DeclareQueue(s.t, s.Cluster, 1, "deleted")
 	s.awaitSynchronised("deleted", 2)
-	publishBodies(s.t, s.Cluster, 1, "deleted", 1, 7, 0)
+	harness.PublishBodies(s.t, s.Cluster, 1, "deleted", 1, 7, 0)
 	s.stop(2)
 	s.Ctl(1, "delete_queue", "deleted")
 	s.launchAlone(2)
-	for _, set := range asideSets(s.t, s.Cluster, 2) {
+	for _, set := range harness.AsideSets(s.t, s.Cluster, 2) {
 		if set.Messages == 7 {
 			s.run(2, strings.ReplaceAll(s.operations("Salvage quarantined messages", 0), "SET", set.Set))
 		}
 	}
-	if got := takeReady(s.t, s.Cluster, 1, "inspection", 0); len(got) != 7 {
+	if got := harness.TakeReady(s.t, s.Cluster, 1, "inspection", 0); len(got) != 7 {
 		s.t.Errorf("salvaged: %v", got)
 	}
 }
@@ -206,7 +207,7 @@ func TestEmptyNodeIsCalledLate(t *testing.T) {
 	t.Parallel()
 	s := newManualHosts(t, 3)
 	s.formByHand()
-	declareQueue(t, s.Cluster, 1, "orders")
+	harness.DeclareQueue(t, s.Cluster, 1, "orders")
 	s.destroy(3)
 	s.Send(1, syscall.SIGSTOP)
 	s.Send(2, syscall.SIGSTOP)
@@ -214,6 +215,6 @@ func TestEmptyNodeIsCalledLate(t *testing.T) {
 	s.Send(1, syscall.SIGCONT)
 	s.Send(2, syscall.SIGCONT)
 	logs(t, s.Cluster, 3, "it returns to the cluster that has called it")
-	allAgree(t, s.Cluster, 1, 2, 3)
-	cluster.Eventually(t, hang, "the node knows the queue", func() bool { return queueColumns(s.Cluster, 3, "orders", "messages") != nil })
+	harness.AllAgree(t, s.Cluster, 1, 2, 3)
+	cluster.Eventually(t, harness.Hang, "the node knows the queue", func() bool { return harness.QueueColumns(s.Cluster, 3, "orders", "messages") != nil })
 }

@@ -17,6 +17,8 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
+	"warren/integration/repository"
 )
 
 // manualHosts stands in for the hosts of the manual. Names, addresses and paths are translated; systemctl, apt-get and journalctl act on the
@@ -24,21 +26,21 @@ import (
 type manualHosts struct {
 	*cluster.Hosts
 	t      *testing.T
-	manual map[procedure]string
+	manual map[repository.Procedure]string
 	// whileStopped is called when a procedure has stopped the node of a host.
 	whileStopped func(host int)
 }
 
 func newManualHosts(t *testing.T, hosts int) *manualHosts {
-	return &manualHosts{Hosts: cluster.PrepareHosts(t, hosts), t: t, manual: procedures(t), whileStopped: func(int) {}}
+	return &manualHosts{Hosts: cluster.PrepareHosts(t, hosts), t: t, manual: repository.Procedures(t), whileStopped: func(int) {}}
 }
 
 func (s *manualHosts) operations(heading string, number int) string {
-	return s.manual[procedure{"operating", heading, number}]
+	return s.manual[repository.Procedure{Page: "operating", Heading: heading, Number: number}]
 }
 
 func (s *manualHosts) install(heading string, number int) string {
-	return s.manual[procedure{"install.md", heading, number}]
+	return s.manual[repository.Procedure{Page: "install.md", Heading: heading, Number: number}]
 }
 
 var sudo = regexp.MustCompile(`(?m)^sudo (-u warren )?`)
@@ -112,9 +114,9 @@ func (s *manualHosts) launchAlone(hosts ...int) {
 
 func (s *manualHosts) awaitSynchronised(queue string, mirrors int) {
 	s.t.Helper()
-	cluster.Eventually(s.t, hang, fmt.Sprintf("%s has %d synchronised mirrors", queue, mirrors), func() bool {
-		columns := queueColumns(s.Cluster, 3, queue, "synchronised_slave_pids")
-		return columns != nil && len(nodesOf(columns[0])) == mirrors
+	cluster.Eventually(s.t, harness.Hang, fmt.Sprintf("%s has %d synchronised mirrors", queue, mirrors), func() bool {
+		columns := harness.QueueColumns(s.Cluster, 3, queue, "synchronised_slave_pids")
+		return columns != nil && len(harness.NodesOf(columns[0])) == mirrors
 	})
 }
 
@@ -178,5 +180,5 @@ func (a *application) count() int {
 func (a *application) isServed(t *testing.T, after string) {
 	t.Helper()
 	before := a.count()
-	cluster.Eventually(t, hang, "the application is served after "+after, func() bool { return a.count() > before+5 })
+	cluster.Eventually(t, harness.Hang, "the application is served after "+after, func() bool { return a.count() > before+5 })
 }

@@ -11,10 +11,8 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
-
-// tableMessages is how many messages each queue of the promotion table holds.
-const tableMessages = 20
 
 // promoteKeys are the policies of the table, by name.
 var promoteKeys = []struct{ name, keys string }{
@@ -38,7 +36,7 @@ func listAll(c *cluster.Cluster, through int) map[string]listed {
 			continue
 		}
 		l := listed{state: f[2]}
-		if n := nodesOf(f[1]); len(n) == 1 {
+		if n := harness.NodesOf(f[1]); len(n) == 1 {
 			l.master = n[0]
 		}
 		l.messages, _ = strconv.Atoi(f[3])
@@ -58,8 +56,8 @@ func table(t *testing.T, c *cluster.Cluster, prefix string) {
 	fillTable(t, c, prefix, "all")
 	for kind, synced := range map[string]int{"all": 2, "some": 1, "none": 0} {
 		for _, p := range promoteKeys {
-			awaitCopies(t, c, prefix+"."+kind+"."+p.name, "its two mirrors", func(k copies) bool {
-				return k.master == 1 && len(k.mirrors) == 2 && k.synced == synced
+			awaitCopies(t, c, prefix+"."+kind+"."+p.name, "its two mirrors", func(k harness.Copies) bool {
+				return k.Master == 1 && len(k.Mirrors) == 2 && k.Synced == synced
 			})
 		}
 	}
@@ -70,8 +68,8 @@ func fillTable(t *testing.T, c *cluster.Cluster, prefix string, kinds ...string)
 	for _, kind := range kinds {
 		for _, p := range promoteKeys {
 			name := prefix + "." + kind + "." + p.name
-			declareQueue(t, c, 1, name)
-			if confirmed, _ := publishTo(t, c, 1, name, tableMessages); confirmed != tableMessages {
+			harness.DeclareQueue(t, c, 1, name)
+			if confirmed, _ := publishTo(t, c, 1, name, harness.TableMessages); confirmed != harness.TableMessages {
 				t.Fatalf("%s: %d confirmed", name, confirmed)
 			}
 		}
@@ -98,7 +96,7 @@ func expectTable(t *testing.T, c *cluster.Cluster, prefix string, lossy, down []
 			t.Log(wrong)
 		}
 	}()
-	cluster.Eventually(t, hang, "the promotion table holds for "+prefix, func() bool {
+	cluster.Eventually(t, harness.Hang, "the promotion table holds for "+prefix, func() bool {
 		wrong = ""
 		all := listAll(c, 2)
 		for name, w := range want {
@@ -116,7 +114,7 @@ func expectTable(t *testing.T, c *cluster.Cluster, prefix string, lossy, down []
 	}
 	for _, p := range lossy {
 		name := prefix + ".none." + p
-		if cols := queueColumns(c, 3, name, "messages_lost", "messages_lost_unknown"); len(cols) != 2 || cols[0] != "20" || cols[1] != "false" {
+		if cols := harness.QueueColumns(c, 3, name, "messages_lost", "messages_lost_unknown"); len(cols) != 2 || cols[0] != "20" || cols[1] != "false" {
 			t.Errorf("%s: list_queues says of the loss %q", name, cols)
 		}
 		if said := c.Ctl(2, "-q", "why", name); !strings.Contains(said, "20 messages were lost when a mirror was promoted that was not synchronised") {
@@ -153,22 +151,22 @@ func TestPromotionOnShutdown(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 3)
 	for _, name := range []string{"plain", "always", "deleted"} {
-		declareQueue(t, c, 1, name)
-		publishTo(t, c, 1, name, tableMessages)
+		harness.DeclareQueue(t, c, 1, name)
+		publishTo(t, c, 1, name, harness.TableMessages)
 	}
 	c.Ctl(1, "set_policy", "ha", "^", `{"ha-mode":"all"}`)
 	c.Ctl(1, "set_policy", "always", "^always", `{"ha-mode":"all","ha-promote-on-shutdown":"always"}`, "--priority", "1")
 	for _, name := range []string{"plain", "always", "deleted"} {
-		awaitCopies(t, c, name, "two mirrors that are not synchronised", func(k copies) bool { return len(k.mirrors) == 2 && k.synced == 0 })
+		awaitCopies(t, c, name, "two mirrors that are not synchronised", func(k harness.Copies) bool { return len(k.Mirrors) == 2 && k.Synced == 0 })
 	}
 	// B31: a mirror that was added later says how many messages it lacks.
 	for _, name := range []string{"plain", "always", "deleted"} {
-		cluster.Eventually(t, hang, "ring says what its mirrors lack", func() bool {
+		cluster.Eventually(t, harness.Hang, "ring says what its mirrors lack", func() bool {
 			return strings.Count(c.Ctl(3, "-q", "ring", name), "NOT synchronised, lacks 20 messages") == 2
 		})
 	}
 	c.StopNode(1)
-	cluster.Eventually(t, hang, "one is promoted, the others wait", func() bool {
+	cluster.Eventually(t, harness.Hang, "one is promoted, the others wait", func() bool {
 		all := listAll(c, 3)
 		return all["plain"].state == "down" && all["deleted"].state == "down" && all["always"].state == "running"
 	})
@@ -178,7 +176,7 @@ func TestPromotionOnShutdown(t *testing.T) {
 		t.Errorf("delete_queue --if-empty of a queue that is down: exit %d, %q", r.Code, r.Stderr)
 	}
 	c.Ctl(2, "delete_queue", "deleted")
-	if status, text := httpAPI(t, c, 3, "POST", "queues/%2F/plain/peek", "{}"); status != 503 || !strings.Contains(text, "plain") {
+	if status, text := harness.HTTPAPI(t, c, 3, "POST", "queues/%2F/plain/peek", "{}"); status != 503 || !strings.Contains(text, "plain") {
 		t.Errorf("look into a queue that is down: %d %s", status, text)
 	}
 	// An operator takes what is there.
@@ -186,18 +184,18 @@ func TestPromotionOnShutdown(t *testing.T) {
 		t.Errorf("promote without --yes: exit %d, %q", r.Code, r.Stdout)
 	}
 	c.Ctl(3, "promote", "plain", "--on", c.Name(3), "--yes")
-	cluster.Eventually(t, hang, "what the promotion cost is logged once", func() bool { // the command returns before the copy acts
+	cluster.Eventually(t, harness.Hang, "what the promotion cost is logged once", func() bool { // the command returns before the copy acts
 		return logged(c, "level=ERROR", "queue=plain ", "promoted without being synchronised", "messages_lost=20") == 1
 	})
 	if q := listAll(c, 2)["plain"]; q.master != c.Name(3) {
 		t.Errorf("after the promotion of the copy on %s: %+v", c.Name(3), q)
 	}
 	c.StartNode(1)
-	awaitCopies(t, c, "plain", "its old master is a mirror", func(k copies) bool { return k.master == 3 && len(k.mirrors) == 2 })
+	awaitCopies(t, c, "plain", "its old master is a mirror", func(k harness.Copies) bool { return k.Master == 3 && len(k.Mirrors) == 2 })
 	if q, ok := listAll(c, 1)["deleted"]; ok {
 		t.Errorf("a deleted queue is back: %+v", q)
 	}
-	salvage(t, c, 1, "plain")
+	harness.Salvage(t, c, 1, "plain")
 	if n := logged(c, "level=WARN", "queue=plain", "set aside"); n == 0 {
 		t.Error("that what the old master of a queue held was set aside was not logged")
 	}
@@ -210,7 +208,7 @@ func downQueue(t *testing.T, c *cluster.Cluster, name string) {
 	if confirmed, nacked := publishTo(t, c, 2, name, 3); confirmed > 0 || nacked != 3 {
 		t.Errorf("%s is down: %d confirmed, %d nacked", name, confirmed, nacked)
 	}
-	conn, _ := dialChannel(t, c, 3)
+	conn, _ := harness.DialChannel(t, c, 3)
 	defer conn.Close()
 	want := fmt.Sprintf("NOT_FOUND - home node '%s' of durable queue '%s' in vhost '/' is down or inaccessible", c.Name(1), name)
 	for what, ask := range map[string]func(*amqp.Channel) error{
@@ -254,9 +252,9 @@ func downQueue(t *testing.T, c *cluster.Cluster, name string) {
 func returned(t *testing.T, c *cluster.Cluster, names ...string) {
 	t.Helper()
 	for _, name := range names {
-		cluster.Eventually(t, hang, name+" goes on with its last master", func() bool {
+		cluster.Eventually(t, harness.Hang, name+" goes on with its last master", func() bool {
 			q := listAll(c, 2)[name]
-			return q.state == "running" && q.messages == tableMessages && q.master == c.Name(1)
+			return q.state == "running" && q.messages == harness.TableMessages && q.master == c.Name(1)
 		})
 	}
 }
@@ -266,17 +264,17 @@ func powerFailures(t *testing.T, orders ...[]int) {
 	t.Helper()
 	c := cluster.StartConfigured(t, 3, "warren.recovery_wait = 1s")
 	c.Ctl(1, "set_policy", "ha", "^", `{"ha-mode":"all"}`)
-	declareQueue(t, c, 1, "orders")
+	harness.DeclareQueue(t, c, 1, "orders")
 	want := 0
 	for _, order := range orders {
-		awaitCopiesAt(t, c, order[0], "orders", "all mirrors are synchronised", inSync(2))
+		harness.AwaitCopiesAt(t, c, order[0], "orders", "all mirrors are synchronised", harness.InSync(2))
 		confirmed, _ := publishTo(t, c, order[0], "orders", 10)
 		want += confirmed
 		for i := 1; i <= c.Nodes; i++ {
 			c.Kill(i)
 		}
 		c.StartNodes(order...)
-		cluster.Eventually(t, hang, fmt.Sprintf("the queue is back with all its messages, order %v", order), func() bool {
+		cluster.Eventually(t, harness.Hang, fmt.Sprintf("the queue is back with all its messages, order %v", order), func() bool {
 			q := listAll(c, order[0])["orders"]
 			return q.state == "running" && q.messages == want
 		})
@@ -296,7 +294,7 @@ func powerFailures(t *testing.T, orders ...[]int) {
 // takeAll takes exactly n messages from a queue.
 func takeAll(t *testing.T, c *cluster.Cluster, i int, queue string, n int) {
 	t.Helper()
-	conn, ch := dialChannel(t, c, i)
+	conn, ch := harness.DialChannel(t, c, i)
 	defer conn.Close()
 	for k := range n {
 		d, ok, err := ch.Get(queue, false)

@@ -15,11 +15,12 @@ import (
 
 	"warren/dataplane/mqtt/packet"
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 func doctorComesToSay(t *testing.T, c *cluster.Cluster, wanted ...string) {
 	t.Helper()
-	comesToHave(t, func() string { return c.Tool("warren", 1, "doctor").Stdout }, wanted...)
+	harness.ComesToHave(t, func() string { return c.Tool("warren", 1, "doctor").Stdout }, wanted...)
 }
 
 // Each file is damaged under a node that runs, and mended again.
@@ -28,13 +29,13 @@ func TestDamagedTLSFilesAreFound(t *testing.T) {
 	ours, web, metrics := newAuthority(t, "ours").issue("node"), newAuthority(t, "web").issue("node"), newAuthority(t, "metrics").issue("node")
 	keys := func(group, authority, cert, key string) string {
 		return fmt.Sprintf("%s.port = %d\n%[1]s.cacertfile = %[3]s\n%[1]s.certfile = %[4]s\n%[1]s.keyfile = %[5]s\n%[1]s.verify = verify_peer\n",
-			group, freePort(t), authority, cert, key)
+			group, harness.FreePort(t), authority, cert, key)
 	}
 	c := cluster.StartEachConfigured(t, 3, func(node int) string {
 		if node > 1 {
 			return ""
 		}
-		return certificateLoginKeys(freeAddress(t), ours) + keys("web_mqtt.ssl", web.CA, web.Cert, web.Key) +
+		return certificateLoginKeys(harness.FreeAddress(t), ours) + keys("web_mqtt.ssl", web.CA, web.Cert, web.Key) +
 			keys("prometheus.ssl", metrics.CA, metrics.Cert, metrics.Key)
 	})
 	gate := func() cluster.Result { return c.Tool("rabbitmq-queues", 1, "check_if_node_is_quorum_critical") }
@@ -50,15 +51,15 @@ func TestDamagedTLSFilesAreFound(t *testing.T) {
 		}
 		replace(file, whole[:100])
 		doctorComesToSay(t, c, "the next start fails")
-		refusedWith(t, gate(), 69, "would not start again")
+		harness.RefusedWith(t, gate(), 69, "would not start again")
 		if file == ours.CA {
 			replace(file, append(whole[:len(whole):len(whole)], whole[:100]...))
 			doctorComesToSay(t, c, "A part of "+file+" is damaged")
-			refusedWith(t, c.Tool("rabbitmq-diagnostics", 1, "check_certificate_expiration", "--within", "0"), 69, file)
+			harness.RefusedWith(t, c.Tool("rabbitmq-diagnostics", 1, "check_certificate_expiration", "--within", "0"), 69, file)
 		}
 		replace(file, whole)
 	}
-	cluster.Eventually(t, hang, "the node may stop", func() bool { return gate().Code == 0 })
+	cluster.Eventually(t, harness.Hang, "the node may stop", func() bool { return gate().Code == 0 })
 }
 
 // The tools need the same files, so the HTTP API is asked.
@@ -69,7 +70,7 @@ func TestDamagedInternodeAuthorityIsFound(t *testing.T) {
 	h.SetConfig(1, "warren.internode.tls.cacertfile = "+files.CA+"\nwarren.internode.tls.certfile = "+files.Cert+
 		"\nwarren.internode.tls.keyfile = "+files.Key+"\n")
 	h.Launch(1)
-	cluster.Eventually(t, hang, "the node is up", func() bool { return h.Command(1, "rabbitmqctl await_startup").Run() == nil })
+	cluster.Eventually(t, harness.Hang, "the node is up", func() bool { return h.Command(1, "rabbitmqctl await_startup").Run() == nil })
 	another, err := os.ReadFile(newAuthority(t, "another").issue("node").CA)
 	if err != nil {
 		t.Fatal(err)
@@ -78,7 +79,7 @@ func TestDamagedInternodeAuthorityIsFound(t *testing.T) {
 		if err := os.WriteFile(files.CA, []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		fleet{Cluster: h.Cluster}.answers(t, "findings", want)
+		harness.Fleet{Cluster: h.Cluster}.Answers(t, "findings", want)
 	}
 }
 
@@ -86,7 +87,7 @@ func TestNodeWithOnlyMQTTOverTLSAndNoRevocationListSaysSo(t *testing.T) {
 	t.Parallel()
 	ours, lists := newAuthority(t, "ours"), t.TempDir()
 	ours.revoke(7)
-	keys := "mqtt." + certificateLoginKeys(freeAddress(t), ours.issue("node")) +
+	keys := "mqtt." + certificateLoginKeys(harness.FreeAddress(t), ours.issue("node")) +
 		"ssl_options.fail_if_no_peer_cert = true\nssl_options.crl_check = peer\nwarren.crl.directories.1 = " + lists
 	h := outOfServiceWithoutTCP(t, keys, "no current revocation list")
 	for command, want := range map[string]string{
@@ -99,28 +100,28 @@ func TestNodeWithOnlyMQTTOverTLSAndNoRevocationListSaysSo(t *testing.T) {
 	if err := os.Rename(filepath.Join(ours.dir, "list.pem"), filepath.Join(lists, "list.pem")); err != nil {
 		t.Fatal(err)
 	}
-	fleet{Cluster: h.Cluster}.answers(t, "health/checks/is-in-service", `{"status":"ok"}`)
+	harness.Fleet{Cluster: h.Cluster}.Answers(t, "health/checks/is-in-service", `{"status":"ok"}`)
 }
 
 func TestNodeWhoseOnlyProtocolLacksItsDefaultsSaysSo(t *testing.T) {
 	t.Parallel()
 	for _, key := range []string{"mqtt.vhost", "mqtt.exchange", "stomp.default_vhost"} {
 		protocol, _, _ := strings.Cut(key, ".")
-		outOfServiceWithoutTCP(t, protocol+".listeners.tcp.1 = "+freeAddress(t)+"\n"+key+" = nope\n", key+" names does not exist")
+		outOfServiceWithoutTCP(t, protocol+".listeners.tcp.1 = "+harness.FreeAddress(t)+"\n"+key+" = nope\n", key+" names does not exist")
 	}
 }
 
 // The node stays in service for AMQP, but no gate counts on it for the clients of that port.
 func TestFullPortOfOneProtocol(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 3, "web_mqtt.max_connections = 1\n")
-	f.connect(t, f.web, packet.Login{Version: packet.V5, ClientID: "tab", Clean: true})
+	f := harness.StartFleet(t, 3, "web_mqtt.max_connections = 1\n")
+	f.Connect(t, f.Web, packet.Login{Version: packet.V5, ClientID: "tab", Clean: true})
 	doctorComesToSay(t, f.Cluster, "(http/web-mqtt)", "web_mqtt.max_connections")
-	f.measures(t, "warren_refusing_clients 1")
-	f.answers(t, "health/checks/is-in-service", `"ok"`)
+	f.Measures(t, "warren_refusing_clients 1")
+	f.Answers(t, "health/checks/is-in-service", `"ok"`)
 	f.Ctl(3, "suspend_listeners")
-	refusedWith(t, f.Tool("rabbitmq-queues", 2, "check_if_node_is_quorum_critical"), 69, "no node would serve clients of http/web-mqtt")
-	hasAll(t, f.Tool("rabbitmq-upgrade", 2, "drain").Stderr, "no other node serves the clients of this one")
+	harness.RefusedWith(t, f.Tool("rabbitmq-queues", 2, "check_if_node_is_quorum_critical"), 69, "no node would serve clients of http/web-mqtt")
+	harness.HasAll(t, f.Tool("rabbitmq-upgrade", 2, "drain").Stderr, "no other node serves the clients of this one")
 }
 
 func TestLimitsOfUsersAndVHostsAreFound(t *testing.T) {
@@ -169,28 +170,28 @@ func TestCheckConfigWarnsOfLogFilesAndMissingUsers(t *testing.T) {
 // Node 1 of two loses its majority, so the silent node is never declared down.
 func TestDeviceListSaysWhatItLacks(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 2, "")
-	if _, text := httpAPI(t, f.Cluster, 1, "GET", "mqtt/devices?page=1", ""); strings.Contains(text, "warren_incomplete") {
+	f := harness.StartFleet(t, 2, "")
+	if _, text := harness.HTTPAPI(t, f.Cluster, 1, "GET", "mqtt/devices?page=1", ""); strings.Contains(text, "warren_incomplete") {
 		t.Errorf("while all nodes answer: %s", text)
 	}
 	f.Signal(2, syscall.SIGSTOP)
 	defer f.Signal(2, syscall.SIGCONT)
-	f.answers(t, "mqtt/devices?page=1", `"warren_incomplete":"A node does not answer`)
+	f.Answers(t, "mqtt/devices?page=1", `"warren_incomplete":"A node does not answer`)
 	answer, err := http.Get(strings.Replace(f.HTTPAddress(1), "://", "://guest:guest@", 1) + "/api/mqtt/devices")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer answer.Body.Close()
-	hasAll(t, answer.Header.Get("Warren-Incomplete"), "A node does not answer")
-	hasAll(t, f.Tool("rabbitmqctl", 1, "list_mqtt_connections").Stderr, "did not list their clients")
+	harness.HasAll(t, answer.Header.Get("Warren-Incomplete"), "A node does not answer")
+	harness.HasAll(t, f.Tool("rabbitmqctl", 1, "list_mqtt_connections").Stderr, "did not list their clients")
 }
 
 func TestPurgeOfAQueueThatIsDownSaysWhy(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 3)
-	if status, text := httpAPI(t, c, 3, "PUT", "queues/%2F/solo", `{"durable":true}`); status != 201 {
+	if status, text := harness.HTTPAPI(t, c, 3, "PUT", "queues/%2F/solo", `{"durable":true}`); status != 201 {
 		t.Fatalf("%d %s", status, text)
 	}
 	c.StopNode(3)
-	comesToHave(t, func() string { return c.Tool("rabbitmqctl", 1, "purge_queue", "solo").Stderr }, "is down or inaccessible")
+	harness.ComesToHave(t, func() string { return c.Tool("rabbitmqctl", 1, "purge_queue", "solo").Stderr }, "is down or inaccessible")
 }

@@ -10,12 +10,13 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // TestQuorumQueues: a quorum queue is declared under RabbitMQ's rules for properties and arguments, with its texts, and survives its master.
 func TestQuorumQueues(t *testing.T) {
 	c := cluster.Start(t, 3)
-	conn := dial(t, c.URI(1))
+	conn := harness.Dial(t, c.URI(1))
 	declare := func(name string, durable, autoDelete bool, args amqp.Table) func(*amqp.Channel) error {
 		return func(ch *amqp.Channel) error {
 			_, err := ch.QueueDeclare(name, durable, autoDelete, false, false, args)
@@ -28,7 +29,7 @@ func TestQuorumQueues(t *testing.T) {
 	}
 	fine := func(act func(*amqp.Channel) error) {
 		t.Helper()
-		if err := act(channelOf(t, conn)); err != nil {
+		if err := act(harness.ChannelOf(t, conn)); err != nil {
 			t.Error(err)
 		}
 	}
@@ -59,12 +60,12 @@ func TestQuorumQueues(t *testing.T) {
 			t.Errorf("got  %v\nwant %s", e, tc.want)
 		}
 	}
-	p := newPublisher("p1")
-	if p.run(c.URI(1), "orders", 200); p.err != nil {
-		t.Fatal(p.err)
+	p := harness.NewPublisher("p1")
+	if p.Run(c.URI(1), "orders", 200); p.Err != nil {
+		t.Fatal(p.Err)
 	}
-	mirrorsListed(t, c, 1, "orders", 2)
-	mirrorsListed(t, c, 1, "pair", 1)
+	harness.MirrorsListed(t, c, 1, "orders", 2)
+	harness.MirrorsListed(t, c, 1, "pair", 1)
 	if !strings.Contains(c.Log(1), "setting=dead-letter-strategy") {
 		t.Error("the log does not say that x-dead-letter-strategy has no effect")
 	}
@@ -75,7 +76,7 @@ func TestQuorumQueues(t *testing.T) {
 	c.Kill(1)
 	replicasListed(t, c, 2, "orders")
 	mayStop(t, c, 2, false)
-	drain(t, c.URI(2), "orders", map[string]map[int]bool{"p1": p.confirmed}, hang)
+	harness.Drain(t, c.URI(2), "orders", map[string]map[int]bool{"p1": p.Confirmed}, harness.Hang)
 }
 
 // says runs a tool on node 2 and expects a status, and texts in what it prints.
@@ -107,13 +108,13 @@ func membersChange(t *testing.T, c *cluster.Cluster) {
 	says(t, c, 0, "rabbitmq-queues grow "+c.Name(1)+" even", "/\torders\t3\tok")
 	says(t, c, 69, "rabbitmq-queues add_member plain "+c.Name(1), "Cannot add members to a classic queue")
 	for i := 1; i <= 3; i++ {
-		if status, text := httpAPI(t, c, 2, "POST", "queues/quorum/%2F/pair/replicas/add", `{"node":"`+c.Name(i)+`"}`); status != 204 {
+		if status, text := harness.HTTPAPI(t, c, 2, "POST", "queues/quorum/%2F/pair/replicas/add", `{"node":"`+c.Name(i)+`"}`); status != 204 {
 			t.Errorf("add a member on node %d: %d %s", i, status, text)
 		}
 	}
 	says(t, c, 0, "rabbitmq-queues grow "+c.Name(1)+" all")
 	for _, name := range []string{"orders", "pair", "poison"} {
-		mirrorsListed(t, c, 2, name, 2)
+		harness.MirrorsListed(t, c, 2, name, 2)
 	}
 	says(t, c, 0, "rabbitmqctl transfer orders "+c.Name(1))
 	says(t, c, 0, "rabbitmq-queues quorum_status orders --formatter json", `"Node Name":"`+c.Name(1)+`","Raft State":"leader"`, `"Raft State":"follower"`)
@@ -123,7 +124,7 @@ func membersChange(t *testing.T, c *cluster.Cluster) {
 // mayStop: the three ways to ask whether a node may be stopped give one answer.
 func mayStop(t *testing.T, c *cluster.Cluster, i int, may bool) {
 	t.Helper()
-	status, _ := httpAPI(t, c, i, "GET", "health/checks/node-is-quorum-critical", "")
+	status, _ := harness.HTTPAPI(t, c, i, "GET", "health/checks/node-is-quorum-critical", "")
 	check := c.Tool("rabbitmq-queues", i, "check_if_node_is_quorum_critical").Code
 	await := c.Tool("rabbitmq-upgrade", i, "await_online_quorum_plus_one", "-t", "1").Code
 	if (status == 200) != may || (check == 0) != may || (await == 0) != may {
@@ -139,8 +140,8 @@ func replicasListed(t *testing.T, c *cluster.Cluster, from int, name string) {
 		Leader          string
 		Members, Online []string
 	}
-	cluster.Eventually(t, hang, "the HTTP API tells the queue's replicas", func() bool {
-		_, text := httpAPI(t, c, from, "GET", "queues/%2F/"+name, "")
+	cluster.Eventually(t, harness.Hang, "the HTTP API tells the queue's replicas", func() bool {
+		_, text := harness.HTTPAPI(t, c, from, "GET", "queues/%2F/"+name, "")
 		return json.Unmarshal([]byte(text), &q) == nil && q.Leader != c.Name(1) && len(q.Members) == 3 && len(q.Online) == 2 &&
 			slices.Contains(q.Online, q.Leader) && slices.Contains(q.Members, c.Name(1))
 	})
@@ -149,7 +150,7 @@ func replicasListed(t *testing.T, c *cluster.Cluster, from int, name string) {
 // poison: each delivery tells how often the message came back, and once it has done so too often it is dead-lettered.
 func poison(t *testing.T, conn *amqp.Connection) {
 	t.Helper()
-	ch := channelOf(t, conn)
+	ch := harness.ChannelOf(t, conn)
 	for name, args := range map[string]amqp.Table{"dead": nil, "poison": {
 		"x-queue-type": "quorum", "x-delivery-limit": 1, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead",
 	}} {
@@ -178,7 +179,7 @@ func poison(t *testing.T, conn *amqp.Connection) {
 		if d.Headers["x-first-death-reason"] != "delivery_limit" {
 			t.Errorf("the dead letter's headers: %v", d.Headers)
 		}
-	case <-time.After(hang):
+	case <-time.After(harness.Hang):
 		t.Error("the message was not dead-lettered")
 	}
 }

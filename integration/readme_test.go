@@ -1,43 +1,18 @@
 package integration
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
-
-// session reads the commands below a heading of a page, each with the output that the page shows ("": not shown).
-func session(t *testing.T, page, heading string) (commands, outputs []string) {
-	t.Helper()
-	b, err := os.ReadFile(filepath.Join("..", page))
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, text, found := strings.Cut(string(b), "\n"+heading+"\n")
-	_, text, block := strings.Cut(text, "```\n")
-	text, _, closed := strings.Cut(text, "```")
-	if !found || !block || !closed {
-		t.Fatalf("%s has no session below %q", page, heading)
-	}
-	for _, line := range strings.Split(strings.TrimSpace(text), "\n") {
-		if command, ok := strings.CutPrefix(line, "$ "); ok {
-			command, _, _ = strings.Cut(command, "  #")
-			commands, outputs = append(commands, strings.TrimSpace(command)), append(outputs, "")
-			continue
-		}
-		outputs[len(outputs)-1] += line + "\n"
-	}
-	return commands, outputs
-}
 
 // TestFirstSessionOfTheReadme runs what README.md and docs/start/first-steps.md tell a newcomer to type, on a cluster at other ports.
 func TestFirstSessionOfTheReadme(t *testing.T) {
 	c := cluster.Start(t, 3)
-	commands, outputs := session(t, "README.md", "## Try it")
-	more, shown := session(t, "docs/start/first-steps.md", "## A first session")
+	commands, outputs := harness.Session(t, "README.md", "## Try it")
+	more, shown := harness.Session(t, "docs/start/first-steps.md", "## A first session")
 	commands, outputs = append(commands, more...), append(outputs, shown...)
 	for i, command := range commands {
 		switch {
@@ -48,7 +23,7 @@ func TestFirstSessionOfTheReadme(t *testing.T) {
 		}
 		command = strings.ReplaceAll(command, "amqp://guest:guest@127.0.0.1:5673/", c.URI(2))
 		if strings.Contains(command, "slave_pids synchronised") {
-			mirrorsListed(t, c, 2, "orders", 2)
+			harness.MirrorsListed(t, c, 2, "orders", 2)
 		}
 		out, err := c.Shell(command).CombinedOutput()
 		if err != nil {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // TestTwoOfThreeAreLost: two nodes are lost for good with their disks. The third becomes a cluster again, with everything that was
@@ -18,28 +19,28 @@ import (
 func TestTwoOfThreeAreLost(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 3)
-	c.Ctl(1, mirrorAll...)
-	declareQueue(t, c, 1, "orders")
-	mirrorsListed(t, c, 3, "orders", 2)
+	c.Ctl(1, harness.MirrorAll...)
+	harness.DeclareQueue(t, c, 1, "orders")
+	harness.MirrorsListed(t, c, 3, "orders", 2)
 	c.Ctl(1, "set_policy", "--priority", "9", "alone", "^alone$", `{"max-length":9}`)
-	declareQueue(t, c, 1, "alone")
-	p := newPublisher("p1")
-	if p.run(c.URI(2), "orders", 2000); p.err != nil {
-		t.Fatal(p.err)
+	harness.DeclareQueue(t, c, 1, "alone")
+	p := harness.NewPublisher("p1")
+	if p.Run(c.URI(2), "orders", 2000); p.Err != nil {
+		t.Fatal(p.Err)
 	}
 	c.Kill(3)
-	refusedWith(t, c.Recover(3, c.Name(1), c.Name(2)), 69, "answers at")
+	harness.RefusedWith(t, c.Recover(3, c.Name(1), c.Name(2)), 69, "answers at")
 	c.Kill(1)
 	c.Kill(2)
-	refusedWith(t, c.Recover(3, c.Name(1)), 69, "name it with --lost")
+	harness.RefusedWith(t, c.Recover(3, c.Name(1)), 69, "name it with --lost")
 	recovered := c.Recover(3, c.Name(1), c.Name(2))
-	refusedWith(t, recovered, 0, "a cluster of its own, without")
+	harness.RefusedWith(t, recovered, 0, "a cluster of its own, without")
 	if out := recovered.Stdout + recovered.Stderr; !strings.Contains(out, "Queue 'alone' in vhost '/' is deleted") || strings.Contains(out, "'orders'") {
 		t.Errorf("does not say which queues are lost:\n%s", out)
 	}
 	c.StartNode(3)
 	masterOf(t, c, 3, "orders")
-	declareQueue(t, c, 3, "made.after")
+	harness.DeclareQueue(t, c, 3, "made.after")
 	doubts := c.Ctl(3, "list_queues", "name", "messages_lost_unknown")
 	if !strings.Contains(doubts, "orders\ttrue") || !strings.Contains(doubts, "made.after\tfalse") {
 		t.Errorf("after the recovery the queues are\n%s", doubts)
@@ -55,9 +56,9 @@ func TestTwoOfThreeAreLost(t *testing.T) {
 		}
 	}
 	c.StartNodes(1, 2) // empty: they are let in
-	allAgree(t, c, 1, 2, 3)
-	mirrorsListed(t, c, 1, "orders", 2)
-	drainAll(t, c, 2, "orders", map[string]map[int]bool{"p1": p.confirmed})
+	harness.AllAgree(t, c, 1, 2, 3)
+	harness.MirrorsListed(t, c, 1, "orders", 2)
+	harness.DrainAll(t, c, 2, "orders", map[string]map[int]bool{"p1": p.Confirmed})
 	if !strings.Contains(c.Log(1), "joined the cluster of a peer") {
 		t.Error("the new node formed a cluster of its own")
 	}
@@ -74,25 +75,25 @@ func TestTwoOfThreeAreEmpty(t *testing.T) {
 	missing := c.Name(3) + " did not answer, and may have the data of an existing cluster"
 	waits := func(i int, text string) {
 		t.Helper()
-		cluster.Eventually(t, hang, fmt.Sprintf("%s says %q", c.Name(i), text), func() bool {
+		cluster.Eventually(t, harness.Hang, fmt.Sprintf("%s says %q", c.Name(i), text), func() bool {
 			return strings.Contains(c.Tool("rabbitmqctl", i, "cluster_status").Stdout, text)
 		})
 	}
 	waits(2, missing)
 	c.StopNode(2)
-	refusedWith(t, c.Recover(2), 69, "name it with --lost")
-	refusedWith(t, c.Recover(2, c.Name(3)), 0, "without "+c.Name(3))
+	harness.RefusedWith(t, c.Recover(2), 69, "name it with --lost")
+	harness.RefusedWith(t, c.Recover(2, c.Name(3)), 0, "without "+c.Name(3))
 	c.StartNodes(2, 3)
-	allAgree(t, c, 1, 2, 3)
+	harness.AllAgree(t, c, 1, 2, 3)
 
-	c.Ctl(1, mirrorAll...)
-	declareQueue(t, c, 1, "orders")
-	mirrorsListed(t, c, 3, "orders", 2)
+	c.Ctl(1, harness.MirrorAll...)
+	harness.DeclareQueue(t, c, 1, "orders")
+	harness.MirrorsListed(t, c, 3, "orders", 2)
 	c.Ctl(1, "set_policy", "--priority", "9", "alone", "^alone$", `{"max-length":9}`)
-	declareQueue(t, c, 1, "alone")
-	p := newPublisher("p1")
-	if p.run(c.URI(2), "orders", 1000); p.err != nil {
-		t.Fatal(p.err)
+	harness.DeclareQueue(t, c, 1, "alone")
+	p := harness.NewPublisher("p1")
+	if p.Run(c.URI(2), "orders", 1000); p.Err != nil {
+		t.Fatal(p.Err)
 	}
 	for i := 1; i <= 3; i++ {
 		c.Kill(i)
@@ -115,12 +116,12 @@ func TestTwoOfThreeAreEmpty(t *testing.T) {
 		}
 	}
 	c.StopNode(3)
-	refusedWith(t, c.Recover(3, c.Name(1), c.Name(2)), 0, "a cluster of its own, without")
+	harness.RefusedWith(t, c.Recover(3, c.Name(1), c.Name(2)), 0, "a cluster of its own, without")
 	c.StartNode(3)
-	allAgree(t, c, 1, 2, 3)
+	harness.AllAgree(t, c, 1, 2, 3)
 	if queues := c.Ctl(3, "list_queues", "name"); strings.Contains(queues, "alone") {
 		t.Errorf("a queue that the recovery has given up is still there:\n%s", queues)
 	}
-	mirrorsListed(t, c, 1, "orders", 2)
-	drainAll(t, c, 2, "orders", map[string]map[int]bool{"p1": p.confirmed})
+	harness.MirrorsListed(t, c, 1, "orders", 2)
+	harness.DrainAll(t, c, 2, "orders", map[string]map[int]bool{"p1": p.Confirmed})
 }

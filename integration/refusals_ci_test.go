@@ -16,6 +16,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // A node that runs and turns clients away is reported by every tool, and no gate counts on it.
@@ -35,12 +36,12 @@ func TestNodesThatTurnClientsAway(t *testing.T) {
 		}
 		defer conn.Close()
 	}
-	refusedWith(t, gate(), 69, "no node would serve clients")
-	refusedWith(t, c.Tool("rabbitmq-diagnostics", 2, "check_virtual_hosts"), 69, "connection_max")
+	harness.RefusedWith(t, gate(), 69, "no node would serve clients")
+	harness.RefusedWith(t, c.Tool("rabbitmq-diagnostics", 2, "check_virtual_hosts"), 69, "connection_max")
 	for _, check := range []string{
 		"health/checks/is-in-service", "health/checks/ready-to-serve-clients", "health/checks/virtual-hosts", "aliveness-test/%2F",
 	} {
-		if status, text := httpAPI(t, c, 2, "GET", check, ""); status != 503 || !strings.Contains(text, "connection_max") {
+		if status, text := harness.HTTPAPI(t, c, 2, "GET", check, ""); status != 503 || !strings.Contains(text, "connection_max") {
 			t.Errorf("%s answers %d %s", check, status, text)
 		}
 	}
@@ -72,8 +73,8 @@ func outOfServiceWithoutTCP(t *testing.T, keys, reason string) *cluster.Hosts {
 		t.Fatal(err)
 	}
 	h.Launch(1)
-	cluster.Eventually(t, hang, "the node is up", func() bool { return h.Command(1, "rabbitmqctl await_startup").Run() == nil })
-	status, text := httpAPI(t, h.Cluster, 1, "GET", "health/checks/is-in-service", "")
+	cluster.Eventually(t, harness.Hang, "the node is up", func() bool { return h.Command(1, "rabbitmqctl await_startup").Run() == nil })
+	status, text := harness.HTTPAPI(t, h.Cluster, 1, "GET", "health/checks/is-in-service", "")
 	if (status == 503) != (keys == "") || !strings.Contains(text, reason) {
 		t.Errorf("is-in-service answers %d %s", status, text)
 	}
@@ -85,7 +86,7 @@ func TestCheckConfigOfADataDirectoryThatCannotStart(t *testing.T) {
 	h := cluster.PrepareHosts(t, 1)
 	h.SetConfig(1, "")
 	h.Launch(1)
-	cluster.Eventually(t, hang, "the node is up", func() bool { return h.Command(1, "rabbitmqctl await_startup").Run() == nil })
+	cluster.Eventually(t, harness.Hang, "the node is up", func() bool { return h.Command(1, "rabbitmqctl await_startup").Run() == nil })
 	h.End(1, syscall.SIGTERM)
 	for damage, want := range map[string]string{
 		"true":                                  "is valid",
@@ -123,7 +124,7 @@ func TestNodeWithOnlyAnExpiredCertificateSaysSo(t *testing.T) {
 	}
 	expired := ours.sign(&x509.Certificate{SerialNumber: big.NewInt(3), NotBefore: ours.cert.NotBefore, NotAfter: time.Now().Add(-time.Minute)}, key)
 	files.Cert, files.Key = ours.write("old.pem", "CERTIFICATE", expired), ours.write("old.key", "PRIVATE KEY", secret)
-	h := outOfServiceWithoutTCP(t, certificateLoginKeys(freeAddress(t), files), "certificate is not valid")
+	h := outOfServiceWithoutTCP(t, certificateLoginKeys(harness.FreeAddress(t), files), "certificate is not valid")
 
 	// Half of a renewal leaves the listener with the old certificate, whatever the file says.
 	renewed := ours.issue("new")
@@ -133,7 +134,7 @@ func TestNodeWithOnlyAnExpiredCertificateSaysSo(t *testing.T) {
 		}
 	}
 	inService := func() bool {
-		_, text := httpAPI(t, h.Cluster, 1, "GET", "health/checks/is-in-service", "")
+		_, text := harness.HTTPAPI(t, h.Cluster, 1, "GET", "health/checks/is-in-service", "")
 		return text == `{"status":"ok"}`
 	}
 	install(renewed.Cert, files.Cert)
@@ -142,5 +143,5 @@ func TestNodeWithOnlyAnExpiredCertificateSaysSo(t *testing.T) {
 		t.Errorf("after half of a renewal the node is in service, or the doctor misses the old certificate:\n%s", said)
 	}
 	install(renewed.Key, files.Key)
-	cluster.Eventually(t, hang, "the node is in service with the new pair", inService)
+	cluster.Eventually(t, harness.Hang, "the node is in service with the new pair", inService)
 }

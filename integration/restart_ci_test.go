@@ -7,24 +7,25 @@ import (
 	"testing"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 func TestMasterStopsInGoodOrder(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 3)
-	c.Ctl(1, mirrorAll...)
+	c.Ctl(1, harness.MirrorAll...)
 	master := others(c, raftLeader(t, c, 1))[0]
-	declareQueue(t, c, master, "orders")
+	harness.DeclareQueue(t, c, master, "orders")
 	l := startLoad(c, "orders", failoverMessages)
-	l.reach(t, failoverMessages/c.Nodes/3)
+	l.Reach(t, failoverMessages/c.Nodes/3)
 	c.StopNode(master)
-	l.underWay(t, master)
-	confirmed := l.finish(t, failoverMessages, master)
+	l.UnderWay(t, master)
+	confirmed := l.Finish(t, failoverMessages, master)
 	survivor := others(c, master)[0]
-	noRepeats(t, drain(t, c.URI(survivor), "orders", confirmed, hang))
+	harness.NoRepeats(t, harness.Drain(t, c.URI(survivor), "orders", confirmed, harness.Hang))
 	c.StartNode(master)
 	for i := 1; i <= c.Nodes; i++ {
-		mirrorsListed(t, c, i, "orders", 2)
+		harness.MirrorsListed(t, c, i, "orders", 2)
 	}
 }
 
@@ -32,17 +33,17 @@ func TestMasterStopsInGoodOrder(t *testing.T) {
 func TestPowerFailure(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 3)
-	want := mirroredAndNot(t, c, 2000)
+	want := harness.MirroredAndNot(t, c, 2000)
 	for i := 1; i <= c.Nodes; i++ {
 		c.Kill(i)
 	}
 	c.StartNodes(2, 3, 1)
 	for queue, confirmed := range want {
 		masterOf(t, c, 2, queue)
-		cluster.Eventually(t, hang, "all messages of "+queue+" are counted", func() bool {
-			cols := queueColumns(c, 2, queue, "messages", "state")
+		cluster.Eventually(t, harness.Hang, "all messages of "+queue+" are counted", func() bool {
+			cols := harness.QueueColumns(c, 2, queue, "messages", "state")
 			return cols != nil && cols[0] == fmt.Sprint(len(confirmed["p1"])) && cols[1] == "running"
 		})
-		noRepeats(t, drain(t, c.URI(3), queue, confirmed, hang))
+		harness.NoRepeats(t, harness.Drain(t, c.URI(3), queue, confirmed, harness.Hang))
 	}
 }

@@ -18,6 +18,7 @@ import (
 
 	"warren/dataplane/link"
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 func certificateLoginKeys(address string, files link.TLSFiles) string {
@@ -68,7 +69,7 @@ func TestRestrictingSettings(t *testing.T) {
 	ours.revoke(66)
 	listed := foreign.client(1, "guest")
 	store.write("listed.pem", "CERTIFICATE", listed.Certificate[0])
-	address := freeAddress(t)
+	address := harness.FreeAddress(t)
 	c := rightsCluster{Cluster: cluster.StartConfigured(t, 1, certificateLoginKeys(address, ours.issue("node"))+strings.Join([]string{
 		"trust_store.directory = " + store.dir, "ssl_options.crl_check = peer", "warren.crl.directories.1 = " + ours.dir,
 		"credential_validator.validation_backend = rabbit_credential_validator_min_password_length", "credential_validator.min_length = 5",
@@ -112,7 +113,7 @@ func TestRestrictingSettings(t *testing.T) {
 	}
 	defer waiting.Close()
 	ours.revoke(67)
-	cluster.Eventually(t, hang, "the new list is read", func() bool {
+	cluster.Eventually(t, harness.Hang, "the new list is read", func() bool {
 		conn, err := dialWithCertificate(address, "/", password, late)
 		if err == nil {
 			conn.Close()

@@ -6,35 +6,36 @@ import (
 	"testing"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // Nodes retire without the loss of a message, also of a queue whose mirrors wait for an operator; what would cost one is refused.
 func TestRetireNodes(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 3)
-	httpAPI(t, c, 3, "PUT", "queues/%2F/orders", `{"durable":true}`)
-	publishBodies(t, c, 3, "orders", 1, 100, 0)
+	harness.HTTPAPI(t, c, 3, "PUT", "queues/%2F/orders", `{"durable":true}`)
+	harness.PublishBodies(t, c, 3, "orders", 1, 100, 0)
 	retire := []string{"retire_nodes", c.Name(2), c.Name(3)}
-	refusedWith(t, c.Tool("rabbitmqctl", 1, retire...), 69, "queues without a mirror (1), such as 'orders'")
-	refusedWith(t, c.Tool("rabbitmqctl", 2, retire...), 64, "cannot retire itself")
-	if status, text := httpAPI(t, c, 2, "GET", "health/checks/is-in-service", ""); status != 200 {
+	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, retire...), 69, "queues without a mirror (1), such as 'orders'")
+	harness.RefusedWith(t, c.Tool("rabbitmqctl", 2, retire...), 64, "cannot retire itself")
+	if status, text := harness.HTTPAPI(t, c, 2, "GET", "health/checks/is-in-service", ""); status != 200 {
 		t.Errorf("after the refusals: %s", text)
 	}
 
 	c.Ctl(1, "set_policy", "two", "^orders", `{"ha-mode":"exactly","ha-params":2,"ha-sync-mode":"manual"}`)
-	cluster.Eventually(t, hang, "the queue has a mirror", func() bool {
+	cluster.Eventually(t, harness.Hang, "the queue has a mirror", func() bool {
 		return strings.Contains(c.Ctl(1, "-s", "list_queues", "slave_pids"), "rabbit")
 	})
-	httpAPI(t, c, 3, "PUT", "queues/%2F/passing", `{"durable":false}`)
-	refusedWith(t, c.Tool("rabbitmqctl", 1, retire...), 0, "queue 'passing' in vhost '/' is transient and not mirrored, so it is deleted")
-	cluster.Eventually(t, hang, "one node is left", func() bool {
-		_, nodes := httpAPI(t, c, 1, "GET", "nodes?columns=name", "")
+	harness.HTTPAPI(t, c, 3, "PUT", "queues/%2F/passing", `{"durable":false}`)
+	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, retire...), 0, "queue 'passing' in vhost '/' is transient and not mirrored, so it is deleted")
+	cluster.Eventually(t, harness.Hang, "one node is left", func() bool {
+		_, nodes := harness.HTTPAPI(t, c, 1, "GET", "nodes?columns=name", "")
 		return nodes == `[{"name":"`+c.Name(1)+`"}]`
 	})
 	if out := c.Ctl(1, retire...); strings.Count(out, "is not in the cluster") != 2 {
 		t.Errorf("a second time:\n%s", out)
 	}
-	if got := takeReady(t, c, 1, "orders", 0); !slices.Equal(clipped(got), numbers(1, 100)) {
+	if got := harness.TakeReady(t, c, 1, "orders", 0); !slices.Equal(harness.Clipped(got), harness.Numbers(1, 100)) {
 		t.Errorf("the queue has %v", got)
 	}
 }

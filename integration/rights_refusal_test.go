@@ -10,6 +10,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // A refusal that one channel gets ends the connection's consumers of that queue, and no others.
@@ -49,11 +50,11 @@ func TestRefusalOfAServiceEndsConsumers(t *testing.T) {
 	}
 	closed := channels["taken"].NotifyClose(make(chan *amqp.Error, 1))
 	refusing.Store(true)
-	cluster.Eventually(t, hang, "a get is refused", func() bool {
+	cluster.Eventually(t, harness.Hang, "a get is refused", func() bool {
 		_, _, err := channels["asking"].Get("taken", true)
 		return err != nil
 	})
-	cluster.Eventually(t, hang, "the consumer's channel is closed", channels["taken"].IsClosed)
+	cluster.Eventually(t, harness.Hang, "the consumer's channel is closed", channels["taken"].IsClosed)
 	if err := <-closed; err == nil || err.Code != amqp.AccessRefused {
 		t.Errorf("the consumer's channel is closed with %v", err)
 	}

@@ -20,6 +20,7 @@ import (
 
 	"warren/dataplane/door"
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // rightsLacking are the sets of rights in the matrix. Each lacks one right in the virtual host "v", so together they show exactly which rights an
@@ -331,11 +332,11 @@ func oppositeRights(lacks string) string {
 // Every operation gets the same answer through every way in, for each kind of account and each set of rights.
 func TestRightsMatrix(t *testing.T) {
 	t.Parallel()
-	issuer := newTokenIssuer(t)
+	issuer := harness.NewTokenIssuer(t)
 	service := httptest.NewServer(http.HandlerFunc(rightsService))
 	t.Cleanup(service.Close)
 	configuration := "auth_backends.1 = internal\nauth_backends.2 = oauth2\nauth_backends.3 = http\nauth_oauth2.resource_server_id = rabbitmq\n" +
-		"auth_oauth2.jwks_uri = " + issuer.URL + "\nauth_oauth2.https.cacertfile = " + issuer.authority + "\n"
+		"auth_oauth2.jwks_uri = " + issuer.URL + "\nauth_oauth2.https.cacertfile = " + issuer.Authority + "\n"
 	for _, path := range []string{"user", "vhost", "resource", "topic"} {
 		configuration += fmt.Sprintf("auth_http.%s_path = %s/%[1]s\n", path, service.URL)
 	}
@@ -344,7 +345,7 @@ func TestRightsMatrix(t *testing.T) {
 	for _, l := range rightsLacking {
 		users["internal-"+l], users["token-"+l], users["http-"+l] = l, oppositeRights(l), oppositeRights(l)
 		logins = append(logins, rightsLogin{"internal-" + l, "internal", l}, rightsLogin{"http-" + l, "service", l},
-			rightsLogin{"token-" + l, issuer.token("token-"+l, time.Hour, rightsScopes(l)), l})
+			rightsLogin{"token-" + l, issuer.Token("token-"+l, time.Hour, rightsScopes(l)), l})
 	}
 	c := startRightsCluster(t, configuration, users)
 	for _, l := range logins {
@@ -354,7 +355,7 @@ func TestRightsMatrix(t *testing.T) {
 	t.Run("administrator without permissions", c.checkAdministrator)
 	t.Run("patterns", c.checkPatterns)
 	t.Run("administrator with a token", func(t *testing.T) {
-		l := rightsLogin{password: issuer.token("stranger", time.Hour, "rabbitmq.tag:administrator")}
+		l := rightsLogin{password: issuer.Token("stranger", time.Hour, "rabbitmq.tag:administrator")}
 		c.expect(t, l, "PUT", "vhosts/new", "{}", http.StatusCreated, "")
 	})
 }

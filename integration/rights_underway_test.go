@@ -13,6 +13,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // hesitantConn calls meanwhile between its login and connection.open.
@@ -42,8 +43,8 @@ func TestRightsEndForLoginsUnderWay(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 1)
 	admit := func() {
-		httpAPI(t, c, 1, "PUT", "users/ada", `{"password":"secret","tags":"administrator"}`)
-		httpAPI(t, c, 1, "PUT", "permissions/%2F/ada", `{"configure":".*","write":".*","read":".*"}`)
+		harness.HTTPAPI(t, c, 1, "PUT", "users/ada", `{"password":"secret","tags":"administrator"}`)
+		harness.HTTPAPI(t, c, 1, "PUT", "permissions/%2F/ada", `{"configure":".*","write":".*","read":".*"}`)
 	}
 	for name, tc := range map[string]struct {
 		meanwhile       func()
@@ -75,7 +76,7 @@ func TestRightsEndForLoginsUnderWay(t *testing.T) {
 		request.SetBasicAuth("ada", "secret")
 		request.Header.Set("Expect", "100-continue")
 		request.TransferEncoding = []string{"chunked"}
-		client := http.Client{Transport: &http.Transport{ExpectContinueTimeout: hang, DisableKeepAlives: true}}
+		client := http.Client{Transport: &http.Transport{ExpectContinueTimeout: harness.Hang, DisableKeepAlives: true}}
 		answer, err := client.Do(request)
 		if err != nil {
 			t.Fatal(err)
@@ -106,8 +107,8 @@ func TestApprovalUnderWayEndsWithItsUser(t *testing.T) {
 		configuration += "auth_http." + path + "_path = " + service.URL + "/" + path + "\n"
 	}
 	c := cluster.StartConfigured(t, 1, configuration)
-	httpAPI(t, c, 1, "PUT", "users/ada", `{"password":"secret","tags":"administrator"}`)
-	declareQueue(t, c, 1, "q")
+	harness.HTTPAPI(t, c, 1, "PUT", "users/ada", `{"password":"secret","tags":"administrator"}`)
+	harness.DeclareQueue(t, c, 1, "q")
 	var requests sync.WaitGroup
 	for _, r := range [][3]string{
 		{"POST", "exchanges/%2F/amq.default/publish", `{"properties":{},"routing_key":"q","payload":"m","payload_encoding":"string"}`},
@@ -127,13 +128,13 @@ func TestApprovalUnderWayEndsWithItsUser(t *testing.T) {
 		<-asked
 	}
 	requests.Go(func() { c.Tool("rabbitmqctl", 1, "delete_user", "ada") }) // it may wait for the user's connections
-	cluster.Eventually(t, hang, "the user is deleted", func() bool {
-		status, _ := httpAPI(t, c, 1, "GET", "users/ada", "")
+	cluster.Eventually(t, harness.Hang, "the user is deleted", func() bool {
+		status, _ := harness.HTTPAPI(t, c, 1, "GET", "users/ada", "")
 		return status == http.StatusNotFound
 	})
 	release()
 	requests.Wait()
-	if _, got := httpAPI(t, c, 1, "POST", "queues/%2F/q/peek", "{}"); got != "[]" {
+	if _, got := harness.HTTPAPI(t, c, 1, "POST", "queues/%2F/q/peek", "{}"); got != "[]" {
 		t.Errorf("the queue has %s", got)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // TestRollingRestart is a rolling upgrade to a copy of this build, for places without the history.
@@ -22,9 +23,9 @@ func TestRollingRestart(t *testing.T) {
 	}
 	for _, nodes := range []int{3, 2} {
 		c := cluster.Start(t, nodes)
-		c.Ctl(1, mirrorAll...)
-		declareQueue(t, c, 1, "orders")
-		mirrorsListed(t, c, 1, "orders", nodes-1)
-		rollUnderLoad(t, c, again)
+		c.Ctl(1, harness.MirrorAll...)
+		harness.DeclareQueue(t, c, 1, "orders")
+		harness.MirrorsListed(t, c, 1, "orders", nodes-1)
+		harness.RollUnderLoad(t, c, again)
 	}
 }

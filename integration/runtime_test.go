@@ -12,6 +12,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // TestRunningNode uses RabbitMQ's commands that change settings of a running node or show its process.
@@ -24,7 +25,7 @@ func TestRunningNode(t *testing.T) {
 	defer conn.Close()
 	run := func(code int, line string, want ...string) {
 		t.Helper()
-		r := inProcess(t, c, c.Name(1), line, "")
+		r := harness.InProcess(t, c, c.Name(1), line, "")
 		for _, w := range want {
 			if !strings.Contains(r.Stdout+r.Stderr, w) {
 				t.Errorf("%s: %q is missing in\n%s%s", line, w, r.Stdout, r.Stderr)
@@ -129,9 +130,9 @@ func logByHand(t *testing.T, c *cluster.Cluster, run func(int, string, ...string
 		}
 		conn.Close()
 	}
-	before := strings.Count(inProcess(t, c, c.Name(1), "rabbitmq-diagnostics log_tail -N 10000", "").Stdout, "connection opened")
+	before := strings.Count(harness.InProcess(t, c, c.Name(1), "rabbitmq-diagnostics log_tail -N 10000", "").Stdout, "connection opened")
 	dialOnce()
-	if n := strings.Count(inProcess(t, c, c.Name(1), "rabbitmq-diagnostics log_tail -N 10000", "").Stdout, "connection opened"); n != before {
+	if n := strings.Count(harness.InProcess(t, c, c.Name(1), "rabbitmq-diagnostics log_tail -N 10000", "").Stdout, "connection opened"); n != before {
 		t.Errorf("%d connections in the log, want %d: the level is error", n, before)
 	}
 	run(0, "rabbitmqctl set_log_level info")
@@ -216,14 +217,14 @@ func columnsOfClients(t *testing.T, c *cluster.Cluster, conn *amqp.Connection) {
 	if err := ch.Cancel("first", false); err != nil {
 		t.Fatal(err)
 	}
-	cluster.Eventually(t, hang, "the second consumer is active", func() bool { return strings.Contains(consumers(), "sole\tsecond\ttrue\tsingle_active") })
+	cluster.Eventually(t, harness.Hang, "the second consumer is active", func() bool { return strings.Contains(consumers(), "sole\tsecond\ttrue\tsingle_active") })
 	if err := ch.Publish("", "sole", false, false, amqp.Publishing{Body: make([]byte, 1000)}); err != nil {
 		t.Fatal(err)
 	}
 	queues := func() string {
 		return sortedLines(c.Ctl(1, "-s", "list_queues", "name", "exclusive_consumer_tag", "message_bytes_ready", "message_bytes_unacknowledged"))
 	}
-	cluster.Eventually(t, hang, "the message is unacknowledged", func() bool { return queues() == "only\tlonely\t0\t0\nsole\t\t0\t1000" })
+	cluster.Eventually(t, harness.Hang, "the message is unacknowledged", func() bool { return queues() == "only\tlonely\t0\t0\nsole\t\t0\t1000" })
 	pid := strings.Fields(c.Ctl(1, "-s", "list_consumers", "channel_pid"))[0]
 	if got := c.Ctl(1, "-s", "list_queues", "name", "exclusive_consumer_pid"); sortedLines(got) != "only\t"+pid+"\nsole" {
 		t.Errorf("channels of exclusive consumers: %q; the channel is %s", got, pid)

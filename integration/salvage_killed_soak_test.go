@@ -10,6 +10,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // salvageDoubles is how many messages of a set a crash may publish twice (docs/operating/recovery.md).
@@ -20,21 +21,21 @@ const salvageDoubles = 512
 func TestSalvageIsKilled(t *testing.T) {
 	const messages = 20_000
 	c := cluster.Start(t, 3)
-	declareQueue(t, c, 1, "orders")
-	publishBodies(t, c, 1, "orders", 1, messages, 0)
+	harness.DeclareQueue(t, c, 1, "orders")
+	harness.PublishBodies(t, c, 1, "orders", 1, messages, 0)
 	c.Ctl(1, "set_policy", "ha", "^", `{"ha-mode":"all"}`)
-	awaitCopies(t, c, "orders", "two mirrors, not in sync", func(k copies) bool { return len(k.mirrors) == 2 && k.synced == 0 })
+	awaitCopies(t, c, "orders", "two mirrors, not in sync", func(k harness.Copies) bool { return len(k.Mirrors) == 2 && k.Synced == 0 })
 	c.Kill(1)
-	awaitCopiesAt(t, c, 2, "orders", "a mirror is promoted", func(k copies) bool { return k.master > 1 })
+	harness.AwaitCopiesAt(t, c, 2, "orders", "a mirror is promoted", func(k harness.Copies) bool { return k.Master > 1 })
 	c.StartNode(1)
-	var set asideSet
-	cluster.Eventually(t, hang, "what the old master held is set aside", func() bool {
-		set = asideOf(t, c, 1, "orders")
+	var set harness.AsideSet
+	cluster.Eventually(t, harness.Hang, "what the old master held is set aside", func() bool {
+		set = harness.AsideOf(t, c, 1, "orders")
 		return set.Messages == messages
 	})
-	declareQueue(t, c, 2, "target")
-	awaitCopies(t, c, "target", "its mirrors are in sync", inSync(2))
-	deliveries, err := channelOf(t, dial(t, c.URI(2))).Consume("target", "", true, false, false, false, nil)
+	harness.DeclareQueue(t, c, 2, "target")
+	awaitCopies(t, c, "target", "its mirrors are in sync", harness.InSync(2))
+	deliveries, err := harness.ChannelOf(t, harness.Dial(t, c.URI(2))).Consume("target", "", true, false, false, false, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -56,19 +57,19 @@ func TestSalvageIsKilled(t *testing.T) {
 	if r := <-first; r.Code == 0 {
 		t.Fatalf("the node was killed, and salvage said %+v", r)
 	}
-	cluster.Eventually(t, hang, "the node is gone", func() bool { return !c.Runs(1) })
+	cluster.Eventually(t, harness.Hang, "the node is gone", func() bool { return !c.Runs(1) })
 	c.StartNode(1)
-	before := asideOf(t, c, 1, "orders").Published
+	before := harness.AsideOf(t, c, 1, "orders").Published
 	if before == 0 || before >= messages {
 		t.Errorf("%d of %d messages count as published after the node was killed", before, messages)
 	}
-	if r := again(); r.Code != 0 || asideOf(t, c, 1, "orders").Set != "" {
+	if r := again(); r.Code != 0 || harness.AsideOf(t, c, 1, "orders").Set != "" {
 		t.Errorf("the second time salvage said %+v", r)
 	}
 	take(messages)
-	cluster.Eventually(t, hang, "the target is empty", func() bool { return listAll(c, 2)["target"].messages == 0 })
-	publishBodies(t, c, 2, "target", messages+1, messages+1, 0)
-	last := numbers(messages+1, messages+1)[0]
+	cluster.Eventually(t, harness.Hang, "the target is empty", func() bool { return listAll(c, 2)["target"].messages == 0 })
+	harness.PublishBodies(t, c, 2, "target", messages+1, messages+1, 0)
+	last := harness.Numbers(messages+1, messages+1)[0]
 	for d := next(t, deliveries, "the last message"); string(d.Body) != last; d = next(t, deliveries, "the last message") {
 		doubled += takeSalvaged(t, seen, d, set.Set)
 	}

@@ -18,6 +18,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // Every secret of TestSecretsStayHome begins like this, and goes on with the name of its place.
@@ -100,10 +101,10 @@ func plantSecrets(t *testing.T, c *cluster.Cluster) {
 	c.Tool("rabbitmqctl", 1, "set_parameter", "shovel", "bad", `{"src-uri":"`+uri("bad%")+`","dest-uri":{"a":"`+uri("nested")+`"}}`)
 	c.Tool("rabbitmqctl", 1, "set_policy", "bad", ".", `{"federation-upstream":["`+uri("policy")+`"]}`)
 	c.Tool("rabbitmqctl", 1, "authenticate_user", "app", "hunter2-wrong")
-	httpAPI(t, c, 1, "PUT", "users/web", `{"password":"hunter2-web","tags":""}`)
-	httpAPI(t, c, 1, "PUT", "queues/%2F/q", `{}`)
-	httpAPI(t, c, 1, "POST", "bindings/%2F/e/amq.headers/q/q", `{"arguments":{"token":"hunter2-binding"}}`)
-	httpAPI(t, c, 1, "POST", "exchanges/%2F/amq.default/publish",
+	harness.HTTPAPI(t, c, 1, "PUT", "users/web", `{"password":"hunter2-web","tags":""}`)
+	harness.HTTPAPI(t, c, 1, "PUT", "queues/%2F/q", `{}`)
+	harness.HTTPAPI(t, c, 1, "POST", "bindings/%2F/e/amq.headers/q/q", `{"arguments":{"token":"hunter2-binding"}}`)
+	harness.HTTPAPI(t, c, 1, "POST", "exchanges/%2F/amq.default/publish",
 		`{"properties":{},"routing_key":"q","payload":"hunter2-body","payload_encoding":"string"}`)
 	const token = "eyJhbGciOiJub25lIn0.eyJzdWIiOiJhIn0.hunter2-token"
 	var logins sync.WaitGroup // each refusal takes seconds

@@ -12,6 +12,7 @@ import (
 	amqp091 "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 func portOpen(c *cluster.Cluster, i int) bool {
@@ -40,7 +41,7 @@ func TestListenersOpenAgain(t *testing.T) {
 			tool = "rabbitmqctl"
 		}
 		r := c.Tool(tool, 1, step.command)
-		status, _ := httpAPI(t, c, 1, "GET", "health/checks/is-in-service", "")
+		status, _ := harness.HTTPAPI(t, c, 1, "GET", "health/checks/is-in-service", "")
 		warned := c.Tool("rabbitmqctl", 1, "await_startup").Stderr != ""
 		if open := portOpen(c, 1); r.Code != 0 || open != step.open || (status == 200) != step.inService || warned == step.inService {
 			t.Fatalf("step %d, %s: %+v; port open: %v; is-in-service: %d; warned: %v", i, step.command, r, open, status, warned)
@@ -54,8 +55,8 @@ func TestCheckConfigOfAWitnessWithQueues(t *testing.T) {
 	h := cluster.PrepareHosts(t, 1)
 	h.SetConfig(1, "")
 	h.Launch(1)
-	cluster.Eventually(t, hang, "the node is up", func() bool { return h.Command(1, "rabbitmqctl await_startup").Run() == nil })
-	httpAPI(t, h.Cluster, 1, "PUT", "queues/%2F/q", `{"durable":true}`)
+	cluster.Eventually(t, harness.Hang, "the node is up", func() bool { return h.Command(1, "rabbitmqctl await_startup").Run() == nil })
+	harness.HTTPAPI(t, h.Cluster, 1, "PUT", "queues/%2F/q", `{"durable":true}`)
 	h.SetConfig(1, "warren.witness = true")
 	check := h.Command(1, "warren check-config --data "+h.DataDir(1))
 	if said, _ := check.CombinedOutput(); check.ProcessState.ExitCode() != 78 || !strings.Contains(string(said), "cannot become a witness") {
@@ -97,22 +98,22 @@ func connectMuteClient(t *testing.T, c *cluster.Cluster, i int) {
 func TestUnknownIsNotWell(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 3)
-	httpAPI(t, c, 3, "PUT", "queues/%2F/single", `{"durable":true}`)
+	harness.HTTPAPI(t, c, 3, "PUT", "queues/%2F/single", `{"durable":true}`)
 	connectMuteClient(t, c, 1)
 	c.Signal(3, syscall.SIGSTOP)
-	refusedWith(t, c.Tool("rabbitmq-queues", 1, "check_if_node_is_quorum_critical"), 69, "without its majority")
+	harness.RefusedWith(t, c.Tool("rabbitmq-queues", 1, "check_if_node_is_quorum_critical"), 69, "without its majority")
 	c.Kill(3)
 	if said := c.Ctl(1, "delete_queue", "single"); !strings.Contains(said, "unknown number of messages") {
 		t.Errorf("delete_queue of a queue that is down says %q", said)
 	}
-	_, text := httpAPI(t, c, 1, "GET", "nodes/"+c.Name(3), "")
+	_, text := harness.HTTPAPI(t, c, 1, "GET", "nodes/"+c.Name(3), "")
 	if !strings.Contains(text, `"running":false`) || strings.Contains(text, "mem_used") || strings.Contains(text, "disk_free_alarm") {
 		t.Errorf("a dead node is shown as %s", text)
 	}
 
 	c.Kill(2)
-	cluster.Eventually(t, hang, "the survivor pauses", func() bool { return strings.Contains(c.Log(1), "node paused") && !portOpen(c, 1) })
-	if status, text := httpAPI(t, c, 1, "GET", "health/checks/ready-to-serve-clients", ""); status != 503 {
+	cluster.Eventually(t, harness.Hang, "the survivor pauses", func() bool { return strings.Contains(c.Log(1), "node paused") && !portOpen(c, 1) })
+	if status, text := harness.HTTPAPI(t, c, 1, "GET", "health/checks/ready-to-serve-clients", ""); status != 503 {
 		t.Errorf("a paused node that waits for a client answers %d %s", status, text)
 	}
 	if r := c.Tool("rabbitmq-diagnostics", 1, "check_running"); r.Code == 0 {
@@ -122,7 +123,7 @@ func TestUnknownIsNotWell(t *testing.T) {
 	c.Kill(1)
 	c.Spawn(1)
 	var metrics []byte
-	cluster.Eventually(t, hang, "the restarted node has metrics", func() bool {
+	cluster.Eventually(t, harness.Hang, "the restarted node has metrics", func() bool {
 		answer, err := http.Get(c.MetricsAddress(1) + "/metrics")
 		if err != nil {
 			return false

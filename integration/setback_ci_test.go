@@ -9,21 +9,22 @@ import (
 	"testing"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // The volume of the last master's messages is set back while all nodes are stopped. Its mirrors must not follow it.
 func TestOlderMessagesAreRefused(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 3)
-	c.Ctl(1, mirrorAll...)
-	declareQueue(t, c, 1, "orders")
-	mirrorsListed(t, c, 1, "orders", 2)
+	c.Ctl(1, harness.MirrorAll...)
+	harness.DeclareQueue(t, c, 1, "orders")
+	harness.MirrorsListed(t, c, 1, "orders", 2)
 	messages, early := filepath.Join(c.DataDir(1), "queues"), filepath.Join(t.TempDir(), "early")
 	c.StopNode(1)
 	restore(t, early, messages)
 	c.StartNode(1)
-	mirrorsListed(t, c, 1, "orders", 2)
-	confirmed := startLoadOnFirst(c, 1, "orders", 100).finish(t, 100)
+	harness.MirrorsListed(t, c, 1, "orders", 2)
+	confirmed := startLoadOnFirst(c, 1, "orders", 100).Finish(t, 100)
 	for _, i := range []int{3, 2, 1} {
 		c.StopNode(i)
 	}
@@ -47,6 +48,6 @@ func TestOlderMessagesAreRefused(t *testing.T) {
 	c.StartNode(1)
 	c.StartNode(2)
 	c.StartNode(3)
-	mirrorsListed(t, c, 1, "orders", 2)
-	drainAll(t, c, 2, "orders", confirmed)
+	harness.MirrorsListed(t, c, 1, "orders", 2)
+	harness.DrainAll(t, c, 2, "orders", confirmed)
 }

@@ -1,19 +1,13 @@
 package integration
 
 import (
-	"context"
-	"encoding/json"
 	"fmt"
-	"net/http"
-	"strconv"
 	"strings"
 	"testing"
-	"time"
-
-	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/info"
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // A shovel moves a mirrored queue while the nodes that run it are killed: nothing is lost, the order stays, only what was under way comes
@@ -28,7 +22,7 @@ func TestShovel(t *testing.T) {
 	if r.Code != 0 {
 		t.Fatal(r)
 	}
-	cluster.Eventually(t, hang, "the shovel says why it does not run", func() bool {
+	cluster.Eventually(t, harness.Hang, "the shovel says why it does not run", func() bool {
 		s, ok := shovelStatus(t, c, "far")
 		return ok && s.State == "terminated" && strings.Contains(s.Reason, "connection refused")
 	})
@@ -43,7 +37,7 @@ func TestShovel(t *testing.T) {
 	if r := c.Tool("rabbitmqctl", 2, "delete_shovel", "far"); r.Code != 0 {
 		t.Errorf("delete: %+v", r)
 	}
-	cluster.Eventually(t, hang, "the shovel is gone", func() bool { _, ok := shovelStatus(t, c, "far"); return !ok })
+	cluster.Eventually(t, harness.Hang, "the shovel is gone", func() bool { _, ok := shovelStatus(t, c, "far"); return !ok })
 }
 
 // A shovel of a whole queue that was interrupted also moves what somebody held when it counted, as a node that has just died does.
@@ -51,22 +45,22 @@ func TestShovelCountsAgain(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 1)
 	c.Ctl(1, "set_policy", "full", "^to$", `{"max-length":1,"overflow":"reject-publish"}`)
-	holder, ch := channelTo(t, c.URI(1))
+	holder, ch := harness.ChannelTo(t, c.URI(1))
 	if _, err := ch.QueueDeclare("from", true, false, false, false, nil); err != nil {
 		t.Fatal(err)
 	}
-	publishNumbers(t, ch, "from", 10)
+	harness.PublishNumbers(t, ch, "from", 10)
 	if _, ok, err := ch.Get("from", false); !ok {
 		t.Fatal(err)
 	}
 	c.Ctl(1, "set_parameter", "shovel", "all",
 		`{"src-uri":"amqp://","dest-uri":"amqp://","src-queue":"from","dest-queue":"to","src-delete-after":"queue-length","reconnect-delay":0.1}`)
-	cluster.Eventually(t, hang, "the shovel has counted, and waits", func() bool { return strings.Contains(c.Log(1), "the destination refused") })
+	cluster.Eventually(t, harness.Hang, "the shovel has counted, and waits", func() bool { return strings.Contains(c.Log(1), "the destination refused") })
 	_ = holder.Close()
 	c.Ctl(1, "restart_shovel", "all")
 	c.Ctl(1, "clear_policy", "full")
-	cluster.Eventually(t, hang, "the shovel is done", func() bool { return !strings.Contains(c.Ctl(1, "-q", "list_parameters"), "shovel") })
-	_, ch = channelTo(t, c.URI(1))
+	cluster.Eventually(t, harness.Hang, "the shovel is done", func() bool { return !strings.Contains(c.Ctl(1, "-q", "list_parameters"), "shovel") })
+	_, ch = harness.ChannelTo(t, c.URI(1))
 	if q, err := ch.QueueDeclarePassive("from", true, false, false, false, nil); err != nil || q.Messages > 0 {
 		t.Errorf("%d messages are left behind (%v)", q.Messages, err)
 	}
@@ -79,7 +73,7 @@ func shovelStatus(t *testing.T, c *cluster.Cluster, name string) (info.Shovel, b
 			continue
 		}
 		var all []info.Shovel
-		if !getJSON(t, c.HTTPAddress(i)+"/api/shovels", &all) {
+		if !harness.GetJSON(t, c.HTTPAddress(i)+"/api/shovels", &all) {
 			continue
 		}
 		for _, s := range all {
@@ -96,19 +90,19 @@ func shovelThroughKills(t *testing.T, c *cluster.Cluster, messages, prefetch, ki
 	t.Helper()
 	c.Ctl(1, "set_policy", "moved", "^moved", `{"ha-mode":"all","ha-sync-mode":"automatic"}`)
 	// The masters are on the last node that would run the shovel. One that dies takes its last acknowledgements along, however many.
-	conn, ch := channelTo(t, c.URI(3))
+	conn, ch := harness.ChannelTo(t, c.URI(3))
 	for _, q := range []string{"moved.from", "moved.to"} {
 		if _, err := ch.QueueDeclare(q, true, false, false, false, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
-	publishNumbers(t, ch, "moved.from", messages)
+	harness.PublishNumbers(t, ch, "moved.from", messages)
 	_ = conn.Close()
 	c.Ctl(1, "set_parameter", "shovel", "all", fmt.Sprintf(`{"src-uri":"amqp://","dest-uri":"amqp://","src-queue":"moved.from",`+
 		`"dest-queue":"moved.to","src-delete-after":"queue-length","src-prefetch-count":%d,"reconnect-delay":0.2}`, prefetch))
 	for k := range kills {
 		var runner info.Shovel
-		cluster.Eventually(t, hang, "the shovel moves messages", func() (ok bool) {
+		cluster.Eventually(t, harness.Hang, "the shovel moves messages", func() (ok bool) {
 			runner, ok = shovelStatus(t, c, "all")
 			return ok && runner.Messages > uint64(messages/(kills+1)/4)
 		})
@@ -117,106 +111,9 @@ func shovelThroughKills(t *testing.T, c *cluster.Cluster, messages, prefetch, ki
 		c.Kill(i)
 		c.StartNode(i)
 	}
-	cluster.Eventually(t, hang*5, "the shovel is done and gone", func() bool {
+	cluster.Eventually(t, harness.Hang*5, "the shovel is done and gone", func() bool {
 		r := c.Tool("rabbitmqctl", 1, "-q", "list_parameters")
 		return r.Code == 0 && !strings.Contains(r.Stdout, "shovel")
 	})
-	checkNumbers(t, c, "moved.to", messages, kills*prefetch)
-}
-
-func channelTo(t *testing.T, uri string) (*amqp.Connection, *amqp.Channel) {
-	t.Helper()
-	conn, err := amqp.Dial(uri)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = conn.Close() })
-	ch, err := conn.Channel()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return conn, ch
-}
-
-// publishNumbers publishes 1, 2, … and waits until all are confirmed.
-func publishNumbers(t *testing.T, ch *amqp.Channel, queue string, n int) {
-	t.Helper()
-	if err := ch.Confirm(false); err != nil {
-		t.Fatal(err)
-	}
-	confirms := ch.NotifyPublish(make(chan amqp.Confirmation, 1000))
-	confirmed := make(chan int, 1)
-	go func() {
-		ok := 0
-		for c := range confirms {
-			if c.Ack {
-				ok++
-			}
-			if c.DeliveryTag == uint64(n) {
-				break
-			}
-		}
-		confirmed <- ok
-	}()
-	for i := range n {
-		err := ch.PublishWithContext(context.Background(), "", queue, false, false,
-			amqp.Publishing{DeliveryMode: amqp.Persistent, Body: []byte(strconv.Itoa(i + 1))})
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	if got := <-confirmed; got != n {
-		t.Fatalf("%d of %d confirmed", got, n)
-	}
-}
-
-// checkNumbers reads 1, 2, … from a queue: each is there, each first comes after the one before it, and at most so many come again.
-func checkNumbers(t *testing.T, c *cluster.Cluster, queue string, n, again int) {
-	t.Helper()
-	conn, ch := channelTo(t, c.URI(1))
-	defer conn.Close()
-	deliveries, err := ch.Consume(queue, "", true, false, false, false, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	highest, repeated := 0, 0
-	for highest < n {
-		var d amqp.Delivery
-		var open bool
-		select {
-		case d, open = <-deliveries:
-		case <-time.After(hang):
-		}
-		if !open {
-			t.Fatalf("no message comes after %d", highest)
-		}
-		switch i, err := strconv.Atoi(string(d.Body)); {
-		case err != nil || i > highest+1:
-			t.Fatalf("%s after %d", d.Body, highest)
-		case i == highest+1:
-			highest = i
-		default:
-			repeated++
-		}
-	}
-	if repeated > again {
-		t.Errorf("%d messages came twice, at most %d were under way", repeated, again)
-	}
-	t.Logf("%d messages in order, %d of them twice", n, repeated)
-}
-
-// getJSON asks the HTTP API; false if it does not answer so.
-func getJSON(t *testing.T, url string, v any) bool {
-	t.Helper()
-	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.SetBasicAuth("guest", "guest")
-	answer, err := http.DefaultClient.Do(r)
-	if err != nil {
-		return false
-	}
-	defer answer.Body.Close()
-	return answer.StatusCode == http.StatusOK && json.NewDecoder(answer.Body).Decode(v) == nil
+	harness.CheckNumbers(t, c, "moved.to", messages, kills*prefetch)
 }

@@ -1,3 +1,5 @@
+//go:build ci || soak
+
 package integration
 
 import (
@@ -14,6 +16,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // overload is what TestSlowLinks asks of a cluster: more load than its links carry.
@@ -42,7 +45,7 @@ func slowLinks(t *testing.T, o overload) {
 	var queues []*overloaded
 	for i := range o.queues {
 		q := &overloaded{name: fmt.Sprint("slow", i)}
-		declareQueue(t, c, 1, q.name)
+		harness.DeclareQueue(t, c, 1, q.name)
 		queues = append(queues, q)
 	}
 	net.Far(50e6/8, 10*time.Millisecond, 0.01)
@@ -51,12 +54,12 @@ func slowLinks(t *testing.T, o overload) {
 	defer stop()
 	var publishers, consumers sync.WaitGroup
 	for _, q := range queues {
-		deliveries, err := channelOf(t, dial(t, c.URI(3))).Consume(q.name, "", false, false, false, false, nil)
+		deliveries, err := harness.ChannelOf(t, harness.Dial(t, c.URI(3))).Consume(q.name, "", false, false, false, false, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		published := make(chan int64, 1)
-		ch := channelOf(t, dial(t, c.URI(2)))
+		ch := harness.ChannelOf(t, harness.Dial(t, c.URI(2)))
 		publishers.Go(func() { published <- q.publish(ctx, t, ch, o) })
 		consumers.Go(func() { q.consume(t, deliveries, published) })
 	}
@@ -124,8 +127,8 @@ func (q *overloaded) publish(ctx context.Context, t *testing.T, ch *amqp.Channel
 			}
 			under--
 			q.confirmed.Add(1)
-		case <-time.After(hang):
-			t.Errorf("%s: no confirm for %v; %d are missing", q.name, hang, under)
+		case <-time.After(harness.Hang):
+			t.Errorf("%s: no confirm for %v; %d are missing", q.name, harness.Hang, under)
 			return sent
 		}
 	}
@@ -150,8 +153,8 @@ func (q *overloaded) consume(t *testing.T, deliveries <-chan amqp.Delivery, publ
 				t.Errorf("%s: ack: %v", q.name, err)
 			}
 		case total = <-published:
-		case <-time.After(hang):
-			t.Errorf("%s: nothing for %v after %d of %d messages", q.name, hang, q.delivered.Load(), total)
+		case <-time.After(harness.Hang):
+			t.Errorf("%s: nothing for %v after %d of %d messages", q.name, harness.Hang, q.delivered.Load(), total)
 			return
 		}
 	}

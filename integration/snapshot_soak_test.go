@@ -10,12 +10,13 @@ import (
 	"testing"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // changeMetadata declares and deletes so many queues through node i.
 func changeMetadata(t *testing.T, c *cluster.Cluster, i, count int) {
 	t.Helper()
-	conn, ch := dialChannel(t, c, i)
+	conn, ch := harness.DialChannel(t, c, i)
 	defer conn.Close()
 	for k := range count {
 		name := fmt.Sprintf("passing%d", k)
@@ -35,12 +36,12 @@ func TestMetadataSnapshotUnderLoad(t *testing.T) {
 	c.Ctl(1, "set_policy", "ha-all", "^orders", `{"ha-mode":"all"}`)
 	leader := raftLeader(t, c, 1)
 	away, other := others(c, leader)[0], others(c, leader)[1]
-	declareQueue(t, c, other, "orders")
-	mirrorsListed(t, c, leader, "orders", 2)
+	harness.DeclareQueue(t, c, other, "orders")
+	harness.MirrorsListed(t, c, leader, "orders", 2)
 	const messages = 6 * failoverMessages
 	l := startLoad(c, "orders", messages)
 	for _, how := range []string{"killed", "suspended"} {
-		l.reach(t, 1000)
+		l.Reach(t, 1000)
 		before := c.Log(away)
 		if how == "killed" {
 			c.Kill(away)
@@ -49,7 +50,7 @@ func TestMetadataSnapshotUnderLoad(t *testing.T) {
 		}
 		snapshots := strings.Count(c.Log(leader), "snapshot complete up to")
 		changeMetadata(t, c, other, 60)
-		cluster.Eventually(t, hang, "the leader has cut its log twice", func() bool {
+		cluster.Eventually(t, harness.Hang, "the leader has cut its log twice", func() bool {
 			changeMetadata(t, c, other, 2)
 			return strings.Count(c.Log(leader), "snapshot complete up to") >= snapshots+2
 		})
@@ -58,15 +59,15 @@ func TestMetadataSnapshotUnderLoad(t *testing.T) {
 		} else {
 			c.Signal(away, syscall.SIGCONT)
 		}
-		cluster.Eventually(t, hang, "the node that was "+how+" got a snapshot", func() bool {
+		cluster.Eventually(t, harness.Hang, "the node that was "+how+" got a snapshot", func() bool {
 			return strings.Contains(strings.TrimPrefix(c.Log(away), before), "Installed remote snapshot")
 		})
-		l.underWayOf(t, other)
-		allAgree(t, c, 1, 2, 3)
-		mirrorsListed(t, c, away, "orders", 2)
+		l.UnderWayOf(t, other)
+		harness.AllAgree(t, c, 1, 2, 3)
+		harness.MirrorsListed(t, c, away, "orders", 2)
 	}
-	confirmed := l.finish(t, messages, away)
-	drainAll(t, c, away, "orders", confirmed)
+	confirmed := l.Finish(t, messages, away)
+	harness.DrainAll(t, c, away, "orders", confirmed)
 	if kept, err := filepath.Glob(filepath.Join(c.DataDir(leader), "raft", "snapshots", "*")); err != nil || len(kept) == 0 || len(kept) > 2 {
 		t.Errorf("snapshots kept: %v, %v", kept, err)
 	}

@@ -10,6 +10,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // A node wakes with the rights that it knew, and with its clients' requests waiting in their sockets.
@@ -18,13 +19,13 @@ func TestStalledNodeTakesNothingFromADeletedUser(t *testing.T) {
 	c := cluster.Start(t, 3)
 	c.Ctl(1, "add_user", "app", "app")
 	c.Ctl(1, "set_permissions", "app", ".*", ".*", ".*")
-	declareQueue(t, c, 3, "single")
+	harness.DeclareQueue(t, c, 3, "single")
 	conn, err := amqp.Dial("amqp://app:app@" + c.Address(3))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	ch, closed := channelOf(t, conn), conn.NotifyClose(make(chan *amqp.Error, 1))
+	ch, closed := harness.ChannelOf(t, conn), conn.NotifyClose(make(chan *amqp.Error, 1))
 
 	c.Signal(3, syscall.SIGSTOP)
 	c.Ctl(1, "delete_user", "app")
@@ -37,7 +38,7 @@ func TestStalledNodeTakesNothingFromADeletedUser(t *testing.T) {
 		t.Errorf("the connection ended with %v", e)
 	}
 	var row string
-	cluster.Eventually(t, hang, "the queue runs again", func() bool {
+	cluster.Eventually(t, harness.Hang, "the queue runs again", func() bool {
 		row = c.Tool("rabbitmqctl", 1, "-s", "list_queues", "state", "messages").Stdout
 		return strings.HasPrefix(row, "running") && row != "running\t\n" // the count is unknown at first
 	})

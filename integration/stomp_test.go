@@ -7,60 +7,12 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os"
-	"regexp"
-	"strconv"
-	"strings"
 	"testing"
 
 	"warren/dataplane/stomp/stomptest"
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
-
-func loopback(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
-
-// stompOver logs in over a connection.
-func stompOver(t *testing.T, nc net.Conn, err error, headers ...string) (*stomptest.Client, error) {
-	t.Helper()
-	if err != nil {
-		return nil, err
-	}
-	c := stomptest.New(nc)
-	t.Cleanup(func() { _ = c.Close() })
-	_, err = c.LogIn(t.Context(), headers...)
-	return c, err
-}
-
-// stompTo logs the default user in.
-func stompTo(t *testing.T, address string) *stomptest.Client {
-	t.Helper()
-	nc, err := net.Dial("tcp", address)
-	c, err := stompOver(t, nc, err)
-	if err != nil {
-		t.Fatalf("STOMP at %s: %v", address, err)
-	}
-	return c
-}
-
-// stompExample returns a block of docs/applications/stomp.md, counted from 0, with another port.
-func stompExample(t *testing.T, block, port int) string {
-	t.Helper()
-	page, err := os.ReadFile("../docs/applications/stomp.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	text := regexp.MustCompile("(?s)```\\w*\n(.*?)```").FindAllStringSubmatch(string(page), -1)[block][1]
-	return strings.NewReplacer("61613", strconv.Itoa(port), "15674", strconv.Itoa(port)).Replace(text)
-}
-
-func hasAll(t *testing.T, text string, wanted ...string) {
-	t.Helper()
-	for _, want := range wanted {
-		if !strings.Contains(text, want) {
-			t.Errorf("%q is not in:\n%.3000s", want, text)
-		}
-	}
-}
 
 // TestSTOMPOnRealSockets: TLS, certificates, the PROXY protocol and origins work, and operators see the clients and a port that is taken.
 func TestSTOMPOnRealSockets(t *testing.T) {
@@ -72,7 +24,7 @@ func TestSTOMPOnRealSockets(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer taken.Close()
-	secure, web, secureWeb := loopback(freePort(t)), loopback(freePort(t)), loopback(freePort(t))
+	secure, web, secureWeb := harness.Loopback(harness.FreePort(t)), harness.Loopback(harness.FreePort(t)), harness.Loopback(harness.FreePort(t))
 	c := cluster.StartConfigured(t, 1, fmt.Sprintf(`stomp.listeners.tcp.1 = %s
 stomp.listeners.ssl.1 = %s
 stomp.ssl_cert_login = true
@@ -90,17 +42,17 @@ web_stomp.allow_origins.1 = https://*.example.com`, taken.Addr(), secure, server
 	c.Ctl(1, "set_permissions", "app", ".*", ".*", ".*")
 
 	nc, err := tls.Dial("tcp", secure, ours.clientConfig(&app))
-	certified, err := stompOver(t, nc, err)
+	certified, err := harness.STOMPOver(t, nc, err)
 	if err != nil {
 		t.Fatal(err)
 	}
 	page := openPages(t, web, secureWeb, ours.clientConfig(nil))
-	if err := firstOf(page.Ask(t.Context(), "SUBSCRIBE", nil, "destination", "/topic/t", "id", "1"),
+	if err := harness.FirstOf(page.Ask(t.Context(), "SUBSCRIBE", nil, "destination", "/topic/t", "id", "1"),
 		certified.Ask(t.Context(), "SEND", []byte("hello"), "destination", "/topic/t")); err != nil || string((<-page.Messages).Body) != "hello" {
 		t.Fatalf("from TLS to a WebSocket: %v", err)
 	}
 
-	hasAll(t, c.Ctl(1, "list_stomp_connections", "auth_login", "auth_mechanism", "peer_host", "protocol", "ssl"),
+	harness.HasAll(t, c.Ctl(1, "list_stomp_connections", "auth_login", "auth_mechanism", "peer_host", "protocol", "ssl"),
 		"app\tssl\t127.0.0.1\t{'STOMP', 1.2}\ttrue", "app\tconfig\t192.0.2.7\t{'Web STOMP', 1.2}\ttrue")
 	answer, err := http.Get(c.MetricsAddress(1) + "/metrics")
 	if err != nil {
@@ -108,19 +60,19 @@ web_stomp.allow_origins.1 = https://*.example.com`, taken.Addr(), secure, server
 	}
 	defer answer.Body.Close()
 	metrics, _ := io.ReadAll(answer.Body)
-	hasAll(t, string(metrics), `warren_protocol_connections{protocol="web_stomp"} 1`,
+	harness.HasAll(t, string(metrics), `warren_protocol_connections{protocol="web_stomp"} 1`,
 		`warren_protocol_messages_received_total{protocol="stomp"} 1`, `warren_protocol_messages_delivered_total{protocol="web_stomp"} 1`)
 
 	listens := func() bool { return c.Tool("rabbitmq-diagnostics", 1, "check_protocol_listener", "stomp").Code == 0 }
 	findings, _ := c.Shell("bin/warren doctor -n " + c.Name(1)).CombinedOutput()
-	if hasAll(t, string(findings), "STOMP clients cannot connect", "address already in use"); listens() {
+	if harness.HasAll(t, string(findings), "STOMP clients cannot connect", "address already in use"); listens() {
 		t.Error("a port that another program has counts as a listener")
 	}
 	_ = taken.Close()
 	if c.Ctl(1, "resume_listeners"); !listens() {
 		t.Error("the port is not opened when it is free")
 	}
-	stompTo(t, taken.Addr().String())
+	harness.STOMPTo(t, taken.Addr().String())
 }
 
 // openPages returns a client over a WebSocket with TLS, after some that are refused.
@@ -140,7 +92,7 @@ func openPages(t *testing.T, plain, secure string, trust *tls.Config) *stomptest
 			header.Set("Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(login)))
 		}
 		nc, err = stomptest.Upgrade(t.Context(), nc, "ws://"+address+path, header)
-		return stompOver(t, nc, err, "login", "app", "passcode", "secret")
+		return harness.STOMPOver(t, nc, err, "login", "app", "passcode", "secret")
 	}
 	for _, refused := range [][4]string{
 		{"/ws", "https://example.org", "app:secret", "403"},
@@ -149,7 +101,7 @@ func openPages(t *testing.T, plain, secure string, trust *tls.Config) *stomptest
 		{"/ws", "https://shop.example.com", "", "Access refused for user 'guest'"}, // who is not on this machine
 	} {
 		_, err := open(plain, refused[0], refused[1], refused[2])
-		hasAll(t, fmt.Sprint(err), refused[3])
+		harness.HasAll(t, fmt.Sprint(err), refused[3])
 	}
 	page, err := open(secure, "/ws", "https://shop.example.com", "app:secret")
 	if err != nil {

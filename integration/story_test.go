@@ -12,13 +12,14 @@ import (
 	"testing"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // logs waits for a line in a node's log.
 func logs(t *testing.T, c *cluster.Cluster, i int, pattern string) {
 	t.Helper()
 	line := regexp.MustCompile(pattern)
-	cluster.Eventually(t, hang, c.Name(i)+" logs "+pattern, func() bool { return line.MatchString(c.Log(i)) })
+	cluster.Eventually(t, harness.Hang, c.Name(i)+" logs "+pattern, func() bool { return line.MatchString(c.Log(i)) })
 }
 
 // From the first start to the loss of the majority and its recovery, an operator can read what happened.
@@ -33,15 +34,15 @@ func TestLogTellsTheStory(t *testing.T) {
 	}
 	c.Signal(3, syscall.SIGHUP) // it is ignored: the node serves, and later stops in good order
 	c.Ctl(1, "set_policy", "ha", "^orders", `{"ha-mode":"all","ha-sync-mode":"automatic"}`)
-	declareQueue(t, c, 3, "orders")
-	declareQueue(t, c, 3, "single")
-	mirrorsListed(t, c, 1, "orders", 2)
+	harness.DeclareQueue(t, c, 3, "orders")
+	harness.DeclareQueue(t, c, 3, "single")
+	harness.MirrorsListed(t, c, 1, "orders", 2)
 
 	if r := c.Tool("rabbitmq-upgrade", 3, "drain"); r.Code != 0 {
 		t.Fatalf("drain: %+v", r)
 	}
 	logs(t, c, masterOf(t, c, 1, "orders"), `copy is promoted.*queue=orders.*was=rabbit3.*reason="the master's node is in maintenance"`)
-	if text := fetch(t, http.DefaultClient, c.MetricsAddress(3)+"/metrics"); !strings.Contains(text, "\nwarren_maintenance 1\n") {
+	if text := harness.Fetch(t, http.DefaultClient, c.MetricsAddress(3)+"/metrics"); !strings.Contains(text, "\nwarren_maintenance 1\n") {
 		t.Error("no metric shows the maintenance")
 	}
 	c.StopNode(3)
@@ -49,7 +50,7 @@ func TestLogTellsTheStory(t *testing.T) {
 	logs(t, c, 1, `level=INFO msg="peer has stopped".*peer=rabbit3`)
 	c.StartNode(3)
 	logs(t, c, 3, "the restart has ended this node's maintenance")
-	mirrorsListed(t, c, 3, "orders", 2)
+	harness.MirrorsListed(t, c, 3, "orders", 2)
 
 	master := masterOf(t, c, 1, "orders")
 	survivor := 3 - master
@@ -57,7 +58,7 @@ func TestLogTellsTheStory(t *testing.T) {
 	for _, i := range []int{survivor, 3} {
 		logs(t, c, i, `level=WARN msg="peer is down".*peer=`+c.Name(master))
 	}
-	mirrorsListed(t, c, 3, "orders", 1)
+	harness.MirrorsListed(t, c, 3, "orders", 1)
 	logs(t, c, masterOf(t, c, 3, "orders"), `copy is promoted.*queue=orders.*reason="the master's node is down"`)
 	c.Kill(3)
 	logs(t, c, survivor, `level=WARN msg="peer process has ended".*peer=rabbit3`)
@@ -127,7 +128,7 @@ func checkAddresses(t *testing.T, h *cluster.Hosts, run func(command, data strin
 		listener + "listeners.tcp.3 = 0.0.0.0:5999":       "both use port 5999",
 		"listeners.tcp.2 = 192.0.2.1:5999":                "cannot listen on 192.0.2.1:5999",
 		"cluster_formation.peer_discovery_backend = classic_config\ncluster_formation.classic_config.nodes.1 = other@localhost\n" +
-			"warren.cluster_formation.address.1 = " + freeAddress(t): "none of those answers",
+			"warren.cluster_formation.address.1 = " + harness.FreeAddress(t): "none of those answers",
 	} {
 		h.SetConfig(1, lines)
 		if code, said := run("check-config", h.DataDir(1)); code != 78 || !strings.Contains(said, want) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // Connections that never log in, on whichever port, leave a node its file descriptors and keep nobody out.
@@ -38,7 +39,7 @@ func TestStrangersOnEveryPort(t *testing.T) {
 		}
 	}
 	c.Ctl(1, "list_users")
-	if status, body := httpAPI(t, c, 1, "GET", "whoami", ""); status != http.StatusOK {
+	if status, body := harness.HTTPAPI(t, c, 1, "GET", "whoami", ""); status != http.StatusOK {
 		t.Errorf("the HTTP API answers %d %s", status, body)
 	}
 	if open := c.OpenFiles(1); open > descriptors*3/4 || strings.Contains(c.Log(1), "too many open files") {

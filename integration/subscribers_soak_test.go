@@ -13,6 +13,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // The tests of this file log figures beside their aims. They fail only if a client is not served.
@@ -88,9 +89,9 @@ func reachAll(t *testing.T, ch *amqp.Channel, all []subscriber) {
 
 // TestManySubscribers has SUBSCRIBERS= come through one node, and go to the others when that dies.
 func TestManySubscribers(t *testing.T) {
-	c, all := cluster.Start(t, 3), make([]subscriber, int(number(t, "SUBSCRIBERS", 10_000)))
+	c, all := cluster.Start(t, 3), make([]subscriber, int(harness.Number(t, "SUBSCRIBERS", 10_000)))
 	c.Ctl(1, "set_policy", "busy", "^q0", `{"ha-mode":"all","max-length":1000}`)
-	declareQueue(t, c, 1, "q00000")
+	harness.DeclareQueue(t, c, 1, "q00000")
 	busy, before := confirming(t, c, 1), c.ResidentMemory(3)
 	beside(t, "all have subscribed", subscribeAll(t, all, c.URI(3)), 10*time.Second)
 	if t.Failed() {
@@ -114,10 +115,10 @@ func TestManySubscribers(t *testing.T) {
 func TestCostOfDeclarations(t *testing.T) {
 	const measured = 500
 	c, exist := cluster.Start(t, 3), 0
-	_, ch := channelTo(t, c.URI(1))
+	_, ch := harness.ChannelTo(t, c.URI(1))
 	spent := func() time.Duration { return c.ProcessorTime(1) + c.ProcessorTime(2) + c.ProcessorTime(3) }
 	var costs []time.Duration
-	for _, queues := range []int{1000, int(number(t, "QUEUES", 100_000))} {
+	for _, queues := range []int{1000, int(harness.Number(t, "QUEUES", 100_000))} {
 		importBoundQueues(t, c, exist, queues)
 		exist = queues
 		for last := time.Duration(0); spent()-last > 200*time.Millisecond; time.Sleep(time.Second) { // the import's work ends
@@ -144,12 +145,12 @@ func TestPauseWithFastFailover(t *testing.T) {
 	for _, leads := range []bool{false, true} {
 		t.Run(fmt.Sprint("leads=", leads), func(t *testing.T) {
 			c := cluster.StartConfigured(t, 3, fastFailover)
-			c.Ctl(1, mirrorAll...)
+			c.Ctl(1, harness.MirrorAll...)
 			master := raftLeader(t, c, 1)
 			if !leads {
 				master = master%3 + 1
 			}
-			declareQueue(t, c, master, "q00000")
+			harness.DeclareQueue(t, c, master, "q00000")
 			awaitAllMirrors(t, c, master, 1)
 			took := longestConfirm(t, confirming(t, c, master%3+1), func() { c.Signal(master, syscall.SIGSTOP) })
 			c.Signal(master, syscall.SIGCONT)

@@ -13,6 +13,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // B25, B26, B28, B29: a synchronisation goes on, ends or starts again when a mirror dies and returns, when the master dies, and when a
@@ -20,11 +21,11 @@ import (
 // copied twice, and in the end the mirrors hold the queue.
 func TestSyncIsDisturbed(t *testing.T) {
 	c := cluster.StartConfigured(t, 3, "mirroring_sync_max_throughput = 1MB")
-	conn, ch := dialChannel(t, c, 1)
+	conn, ch := harness.DialChannel(t, c, 1)
 	if err := ch.Confirm(false); err != nil {
 		t.Fatal(err)
 	}
-	declareWith(t, ch, "prio", amqp.Table{"x-max-priority": int32(3)})
+	harness.DeclareWith(t, ch, "prio", amqp.Table{"x-max-priority": int32(3)})
 	for k := 1; k <= 300; k++ {
 		body, priority := priorityBody(k)
 		put(t, ch, "", "prio", amqp.Publishing{Body: []byte(body), Priority: priority})
@@ -34,7 +35,7 @@ func TestSyncIsDisturbed(t *testing.T) {
 	syncingQueue(t, c, "orders", 6000)
 	c.Kill(3) // a mirror, in the middle
 	began := time.Now()
-	publishBodies(t, c, 2, "orders", 6001, 6050, 1000)
+	harness.PublishBodies(t, c, 2, "orders", 6001, 6050, 1000)
 	if took := time.Since(began); took > 5*time.Second {
 		t.Errorf("publishing after the death of a mirror took %v", took)
 	}
@@ -42,12 +43,12 @@ func TestSyncIsDisturbed(t *testing.T) {
 		t.Error("the other mirror is not copied to any more")
 	}
 	c.StartNode(3) // joins in the middle
-	awaitCopies(t, c, "orders", "its mirrors are back", func(k copies) bool { return len(k.mirrors) == 2 })
+	awaitCopies(t, c, "orders", "its mirrors are back", func(k harness.Copies) bool { return len(k.Mirrors) == 2 })
 	awaitSyncing(t, c, "orders")
 	c.Kill(1)
-	cluster.Eventually(t, hang, "it waits for its master", func() bool { return listAll(c, 2)["orders"].state == "down" })
+	cluster.Eventually(t, harness.Hang, "it waits for its master", func() bool { return listAll(c, 2)["orders"].state == "down" })
 	c.StartNode(1)
-	awaitCopies(t, c, "orders", "its mirrors are in sync", inSync(2))
+	awaitCopies(t, c, "orders", "its mirrors are in sync", harness.InSync(2))
 	if n := sentWhole(c, "orders", 6000); n > 0 {
 		t.Errorf("%d times a mirror was sent what it had been sent before", n)
 	}
@@ -55,13 +56,13 @@ func TestSyncIsDisturbed(t *testing.T) {
 	c.StopNode(3)
 	c.Configure(3, "mirroring_sync_max_throughput = 1MB\nvm_memory_high_watermark.absolute = 1MB")
 	c.StartNode(3)
-	cluster.Eventually(t, hang, "the alarm is known", func() bool { return strings.Contains(c.Ctl(1, "cluster_status"), "Memory alarm on node "+c.Name(3)) })
-	cluster.Eventually(t, hang, "the synchronisation stands still", func() bool {
+	cluster.Eventually(t, harness.Hang, "the alarm is known", func() bool { return strings.Contains(c.Ctl(1, "cluster_status"), "Memory alarm on node "+c.Name(3)) })
+	cluster.Eventually(t, harness.Hang, "the synchronisation stands still", func() bool {
 		before, at := syncSent(c, "tight"), time.Now()
-		cluster.Eventually(t, hang, "two seconds have passed", func() bool { return time.Since(at) > 2*time.Second })
+		cluster.Eventually(t, harness.Hang, "two seconds have passed", func() bool { return time.Since(at) > 2*time.Second })
 		return syncSent(c, "tight") == before
 	})
-	if got := takeReady(t, c, 2, "tight", 10); len(got) != 10 {
+	if got := harness.TakeReady(t, c, 2, "tight", 10); len(got) != 10 {
 		t.Errorf("during the alarm %d of 10 messages were delivered", len(got))
 	}
 	atOnce(t, c, "cancel_sync_queue", "tight")
@@ -69,14 +70,14 @@ func TestSyncIsDisturbed(t *testing.T) {
 	c.Configure(3, "mirroring_sync_max_throughput = 1MB")
 	c.StartNode(3)
 	c.Ctl(2, "sync_queue", "tight")
-	awaitCopies(t, c, "tight", "its mirrors are in sync", inSync(2))
+	awaitCopies(t, c, "tight", "its mirrors are in sync", harness.InSync(2))
 	want := priorityOrder(300)
 	midCopy(t, c)
 	c.Kill(1)
 	promotedInMidCopy(t, c)
-	for queue, want := range map[string][]string{"orders": numbers(1, 6050), "tight": numbers(11, 6000), "prio": want} {
-		awaitCopiesAt(t, c, 2, queue, "a mirror is promoted", func(k copies) bool { return k.master > 1 })
-		if got := clipped(takeReady(t, c, 2, queue, 0)); !slices.Equal(got, want) {
+	for queue, want := range map[string][]string{"orders": harness.Numbers(1, 6050), "tight": harness.Numbers(11, 6000), "prio": want} {
+		harness.AwaitCopiesAt(t, c, 2, queue, "a mirror is promoted", func(k harness.Copies) bool { return k.Master > 1 })
+		if got := harness.Clipped(harness.TakeReady(t, c, 2, queue, 0)); !slices.Equal(got, want) {
 			t.Errorf("%s holds %d messages, want %d", queue, len(got), len(want))
 		}
 	}
@@ -87,12 +88,12 @@ func TestSyncIsDisturbed(t *testing.T) {
 func midCopy(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
 	c.Ctl(1, "set_policy", "mid", "^mid$", `{"ha-mode":"exactly","ha-params":1}`, "--priority", "9")
-	conn, ch := dialChannel(t, c, 1)
+	conn, ch := harness.DialChannel(t, c, 1)
 	defer conn.Close()
 	if err := ch.Confirm(false); err != nil {
 		t.Fatal(err)
 	}
-	declareWith(t, ch, "mid", amqp.Table{"x-max-priority": int32(3)})
+	harness.DeclareWith(t, ch, "mid", amqp.Table{"x-max-priority": int32(3)})
 	var all []amqp.Publishing
 	for k := 1; k <= 4000; k++ {
 		body, priority := priorityBody(k)
@@ -106,7 +107,7 @@ func midCopy(t *testing.T, c *cluster.Cluster) {
 	published := time.Now()
 	c.Ctl(1, "set_policy", "mid", "^mid$", `{"ha-mode":"all","ha-sync-mode":"automatic"}`, "--priority", "9")
 	awaitSyncing(t, c, "mid")
-	cluster.Eventually(t, hang, "what expires has expired", func() bool { return time.Since(published) > time.Second })
+	cluster.Eventually(t, harness.Hang, "what expires has expired", func() bool { return time.Since(published) > time.Second })
 	if syncSent(c, "mid") == 0 {
 		t.Error("mid is not being synchronised any more")
 	}
@@ -116,9 +117,9 @@ func midCopy(t *testing.T, c *cluster.Cluster) {
 // expired is delivered, and the loss is known.
 func promotedInMidCopy(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
-	awaitCopiesAt(t, c, 2, "mid", "a mirror is promoted", func(k copies) bool { return k.master > 1 })
-	cols := queueColumns(c, 2, "mid", "messages_lost")
-	got := clipped(takeReady(t, c, 2, "mid", 0))
+	harness.AwaitCopiesAt(t, c, 2, "mid", "a mirror is promoted", func(k harness.Copies) bool { return k.Master > 1 })
+	cols := harness.QueueColumns(c, 2, "mid", "messages_lost")
+	got := harness.Clipped(harness.TakeReady(t, c, 2, "mid", 0))
 	order := priorityOrder(4000)
 	at := 0
 	for _, body := range got {

@@ -1,3 +1,5 @@
+//go:build ci || soak
+
 package integration
 
 import (
@@ -8,6 +10,7 @@ import (
 	"time"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // copied is the policy of queues whose mirrors are copied to at once, and that wait rather than lose.
@@ -17,8 +20,8 @@ const copied = `{"ha-mode":"all","ha-sync-mode":"automatic","ha-promote-on-failu
 func syncingQueue(t *testing.T, c *cluster.Cluster, queue string, n int) {
 	t.Helper()
 	c.Ctl(1, "set_policy", queue, "^"+queue+"$", `{"ha-mode":"exactly","ha-params":1}`, "--priority", "9")
-	declareQueue(t, c, 1, queue)
-	publishBodies(t, c, 1, queue, 1, n, 1000)
+	harness.DeclareQueue(t, c, 1, queue)
+	harness.PublishBodies(t, c, 1, queue, 1, n, 1000)
 	c.Ctl(1, "set_policy", queue, "^"+queue+"$", copied, "--priority", "9")
 	awaitSyncing(t, c, queue)
 }
@@ -26,13 +29,13 @@ func syncingQueue(t *testing.T, c *cluster.Cluster, queue string, n int) {
 // awaitSyncing waits until something of a queue has been sent to its mirrors, and not all.
 func awaitSyncing(t *testing.T, c *cluster.Cluster, queue string) {
 	t.Helper()
-	cluster.Eventually(t, hang, queue+" is being synchronised", func() bool { return syncSent(c, queue) > 0 })
+	cluster.Eventually(t, harness.Hang, queue+" is being synchronised", func() bool { return syncSent(c, queue) > 0 })
 }
 
 // awaitCopying waits until each of both mirrors of a queue holds some of its n messages, and not all.
 func awaitCopying(t *testing.T, c *cluster.Cluster, queue string, n int) {
 	t.Helper()
-	cluster.Eventually(t, hang, "both mirrors of "+queue+" have begun to hold it", func() bool {
+	cluster.Eventually(t, harness.Hang, "both mirrors of "+queue+" have begun to hold it", func() bool {
 		ring := c.Ctl(2, "-q", "ring", queue)
 		return strings.Count(ring, "NOT synchronised, lacks ") == 2 && !strings.Contains(ring, fmt.Sprintf("lacks %d messages", n))
 	})
@@ -40,7 +43,7 @@ func awaitCopying(t *testing.T, c *cluster.Cluster, queue string, n int) {
 
 // syncSent is how many bytes a synchronisation that is under way has sent; 0: there is none.
 func syncSent(c *cluster.Cluster, queue string) int {
-	cols := queueColumns(c, 2, queue, "state", "sync_bytes")
+	cols := harness.QueueColumns(c, 2, queue, "state", "sync_bytes")
 	if len(cols) != 2 || !strings.HasPrefix(cols[0], "{syncing, ") {
 		return 0
 	}
@@ -83,11 +86,11 @@ func masterDiesInMidCopy(t *testing.T, c *cluster.Cluster, then func()) {
 	awaitCopying(t, c, "late", 4000)
 	atOnce(t, c, "delete_queue", "gone")
 	c.Kill(1)
-	cluster.Eventually(t, hang, "late waits for its master", func() bool { return listAll(c, 2)["late"].state == "down" })
+	cluster.Eventually(t, harness.Hang, "late waits for its master", func() bool { return listAll(c, 2)["late"].state == "down" })
 	then()
 	c.Configure(1, "") // the rest may be fast
 	c.StartNode(1)
-	awaitCopies(t, c, "late", "its mirrors are in sync", inSync(2))
+	awaitCopies(t, c, "late", "its mirrors are in sync", harness.InSync(2))
 	if n := sentWhole(c, "late", 4000); n > 0 {
 		t.Errorf("%d times a mirror was sent what it had been sent before", n)
 	}

@@ -21,6 +21,7 @@ import (
 
 	"warren/dataplane/link"
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // authority signs certificates and writes them as PEM files.
@@ -100,14 +101,14 @@ func TestInternodeTLS(t *testing.T) {
 			files.CA, files.Cert, files.Key))
 	}
 	c.StartNodes(1, 2, 3)
-	c.Ctl(1, mirrorAll...)
-	declareQueue(t, c, 2, "orders")
-	p := newPublisher("p1")
-	if p.run(c.URI(3), "orders", 200); p.err != nil {
-		t.Fatal(p.err)
+	c.Ctl(1, harness.MirrorAll...)
+	harness.DeclareQueue(t, c, 2, "orders")
+	p := harness.NewPublisher("p1")
+	if p.Run(c.URI(3), "orders", 200); p.Err != nil {
+		t.Fatal(p.Err)
 	}
 	for i := 1; i <= c.Nodes; i++ {
-		mirrorsListed(t, c, i, "orders", 2)
+		harness.MirrorsListed(t, c, i, "orders", 2)
 	}
 	tool := ours.issue("tool")
 	args := []string{"--address", c.InternodeAddress(1), "--cookie-file", c.CookieFile()}
@@ -145,7 +146,7 @@ func refusedWithout(t *testing.T, c *cluster.Cluster, files link.TLSFiles) {
 	cookie = bytes.TrimSpace(cookie)
 	for name, conf := range map[string]*tls.Config{"no TLS": nil, "no certificate": none, "a foreign certificate": foreign} {
 		for _, proto := range []link.Proto{link.ProtoAdmin, link.ProtoPeer, link.ProtoRaft} {
-			ctx, cancel := context.WithTimeout(t.Context(), hang)
+			ctx, cancel := context.WithTimeout(t.Context(), harness.Hang)
 			conn, err := link.DialAuthenticated(ctx, c.InternodeAddress(1), proto, cookie, conf)
 			cancel()
 			if err == nil {
@@ -155,7 +156,7 @@ func refusedWithout(t *testing.T, c *cluster.Cluster, files link.TLSFiles) {
 		}
 	}
 	for _, line := range []string{"does not look like a TLS handshake", "client didn't provide a certificate", "unknown authority"} {
-		cluster.Eventually(t, hang, "the log says: "+line, func() bool { return strings.Contains(c.Log(1), line) })
+		cluster.Eventually(t, harness.Hang, "the log says: "+line, func() bool { return strings.Contains(c.Log(1), line) })
 	}
 	conn, err := link.DialAuthenticated(t.Context(), c.InternodeAddress(1), link.ProtoAdmin, cookie, own)
 	if err != nil {

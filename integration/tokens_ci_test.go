@@ -12,13 +12,14 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
-func startWithIssuer(t *testing.T) (*cluster.Cluster, *tokenIssuer) {
-	issuer := newTokenIssuer(t)
+func startWithIssuer(t *testing.T) (*cluster.Cluster, *harness.TokenIssuer) {
+	issuer := harness.NewTokenIssuer(t)
 	return cluster.StartConfigured(t, 1, strings.Join([]string{
 		"auth_backends.1 = oauth2", "auth_backends.2 = internal", "auth_oauth2.resource_server_id = rabbitmq",
-		"auth_oauth2.jwks_uri = " + issuer.URL + "/keys", "auth_oauth2.https.cacertfile = " + issuer.authority,
+		"auth_oauth2.jwks_uri = " + issuer.URL + "/keys", "auth_oauth2.https.cacertfile = " + issuer.Authority,
 	}, "\n")), issuer
 }
 
@@ -50,19 +51,19 @@ func TestExpiredTokenEndsLiveAnswers(t *testing.T) {
 	const scopes = "rabbitmq.tag:management rabbitmq.configure:*/* rabbitmq.write:*/* rabbitmq.read:*/* rabbitmq.read:*/*/*"
 	paths := []string{"/api/trace/%2F", "/api/live?get=events&every=1", "/api/live?get=events&every=60"}
 	for _, path := range paths {
-		followWithToken(t, c.HTTPAddress(1)+path, issuer.token("stays", time.Hour, scopes))
+		followWithToken(t, c.HTTPAddress(1)+path, issuer.Token("stays", time.Hour, scopes))
 	}
 	const life = 5 * time.Second
 	expires, ends := time.Now().Add(life).Truncate(time.Second), map[string]<-chan time.Time{}
 	for _, path := range paths {
-		ends[path] = followWithToken(t, c.HTTPAddress(1)+path, issuer.token("expires", life, scopes))
+		ends[path] = followWithToken(t, c.HTTPAddress(1)+path, issuer.Token("expires", life, scopes))
 	}
 	for path, ended := range ends {
 		if at := next(t, ended, "the end of "+path); at.Before(expires) {
 			t.Errorf("%s ended %v before its token", path, expires.Sub(at))
 		}
 	}
-	cluster.Eventually(t, hang, "only the answers with a valid token are listed", func() bool {
+	cluster.Eventually(t, harness.Hang, "only the answers with a valid token are listed", func() bool {
 		return c.Ctl(1, "-s", "list_connections", "user") == strings.Repeat("stays\n", len(paths))
 	})
 }
@@ -72,7 +73,7 @@ func TestRenewedTokenWithFewerRightsEndsAConsumer(t *testing.T) {
 	c, issuer := startWithIssuer(t)
 	const others = "rabbitmq.configure:*/* rabbitmq.write:*/* "
 	conn, err := amqp.DialConfig(c.URI(1), amqp.Config{
-		SASL: []amqp.Authentication{&amqp.PlainAuth{Password: issuer.token("a", time.Hour, others+"rabbitmq.read:*/*")}},
+		SASL: []amqp.Authentication{&amqp.PlainAuth{Password: issuer.Token("a", time.Hour, others+"rabbitmq.read:*/*")}},
 	})
 	must := func(err error) {
 		t.Helper()
@@ -83,31 +84,31 @@ func TestRenewedTokenWithFewerRightsEndsAConsumer(t *testing.T) {
 	must(err)
 	defer conn.Close()
 	consume := func(queue string) (<-chan amqp.Delivery, <-chan *amqp.Error) {
-		ch := channelOf(t, conn)
+		ch := harness.ChannelOf(t, conn)
 		_, err := ch.QueueDeclare(queue, true, false, false, false, nil)
 		must(err)
 		deliveries, err := ch.Consume(queue, "", false, false, false, false, nil)
 		must(err)
 		return deliveries, ch.NotifyClose(make(chan *amqp.Error, 1))
 	}
-	publisher := channelOf(t, conn)
+	publisher := harness.ChannelOf(t, conn)
 	kept, _ := consume("kept")
 	lost, ended := consume("lost")
 	must(publisher.Publish("", "lost", false, false, amqp.Publishing{}))
 	next(t, lost, "a delivery with the first token")
 
-	must(conn.UpdateSecret(issuer.token("a", time.Hour, others+"rabbitmq.read:*/kept"), "fewer rights"))
+	must(conn.UpdateSecret(issuer.Token("a", time.Hour, others+"rabbitmq.read:*/kept"), "fewer rights"))
 	if e := next(t, ended, "the end of the consumer"); e == nil || e.Code != amqp.AccessRefused {
 		t.Errorf("the consumer's channel ended with %v", e)
 	}
 	must(publisher.Publish("", "kept", false, false, amqp.Publishing{}))
 	next(t, kept, "a delivery from the queue that the new token may read")
-	cluster.Eventually(t, hang, "the held message is ready again", func() bool {
+	cluster.Eventually(t, harness.Hang, "the held message is ready again", func() bool {
 		return strings.Contains(c.Ctl(1, "-s", "list_queues", "name", "messages_ready", "consumers"), "lost\t1\t0")
 	})
 
-	must(conn.UpdateSecret(issuer.token("a", time.Hour, "rabbitmq.read:elsewhere/*"), "another virtual host"))
-	if _, err := channelOf(t, conn).QueueDeclarePassive("kept", true, false, false, false, nil); err == nil {
+	must(conn.UpdateSecret(issuer.Token("a", time.Hour, "rabbitmq.read:elsewhere/*"), "another virtual host"))
+	if _, err := harness.ChannelOf(t, conn).QueueDeclarePassive("kept", true, false, false, false, nil); err == nil {
 		t.Error("a token without a scope for the virtual host counts a queue's messages")
 	}
 }

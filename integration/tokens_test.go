@@ -1,69 +1,23 @@
 package integration
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"encoding/json"
-	"encoding/pem"
 	"net/http"
-	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/go-jose/go-jose/v4"
-	"github.com/go-jose/go-jose/v4/jwt"
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
-
-// tokenIssuer signs access tokens, and serves its public key.
-type tokenIssuer struct {
-	*httptest.Server
-	t         *testing.T
-	signer    jose.Signer
-	authority string // PEM file
-}
-
-func newTokenIssuer(t *testing.T) *tokenIssuer {
-	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	i := &tokenIssuer{t: t, authority: filepath.Join(t.TempDir(), "ca.pem")}
-	if i.signer, err = jose.NewSigner(jose.SigningKey{Algorithm: jose.ES256, Key: jose.JSONWebKey{Key: key, KeyID: "k"}}, nil); err != nil {
-		t.Fatal(err)
-	}
-	i.Server = httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		_ = json.NewEncoder(w).Encode(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: key.Public(), KeyID: "k"}}})
-	}))
-	t.Cleanup(i.Close)
-	if err := os.WriteFile(i.authority, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: i.Certificate().Raw}), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return i
-}
-
-func (i *tokenIssuer) token(user string, life time.Duration, scopes string) string {
-	i.t.Helper()
-	token, err := jwt.Signed(i.signer).Claims(map[string]any{"aud": "rabbitmq", "sub": user, "exp": time.Now().Add(life).Unix(), "scope": scopes}).Serialize()
-	if err != nil {
-		i.t.Fatal(err)
-	}
-	return token
-}
 
 // Clients log in with access tokens. What they may do is in the tokens, and ends with them, unless they are renewed. Others do not need the issuer.
 func TestAccessTokens(t *testing.T) {
 	t.Parallel()
-	issuer := newTokenIssuer(t)
+	issuer := harness.NewTokenIssuer(t)
 	c := cluster.StartConfigured(t, 1, "auth_backends.1 = oauth2\nauth_backends.2 = internal\nauth_oauth2.resource_server_id = rabbitmq\n"+
-		"auth_oauth2.jwks_uri = "+issuer.URL+"/keys\nauth_oauth2.https.cacertfile = "+issuer.authority+"\n")
+		"auth_oauth2.jwks_uri = "+issuer.URL+"/keys\nauth_oauth2.https.cacertfile = "+issuer.Authority+"\n")
 	dial := func(token string) (*amqp.Connection, error) {
 		return amqp.DialConfig(c.URI(1), amqp.Config{SASL: []amqp.Authentication{&amqp.PlainAuth{Password: token}}})
 	}
@@ -76,24 +30,24 @@ func TestAccessTokens(t *testing.T) {
 		return conn
 	}
 	const own = "rabbitmq.configure:%2F/own-* rabbitmq.write:%2F/amq.topic rabbitmq.write:%2F/amq.topic/eu.*"
-	short := issuer.token("a", 4*time.Second, own)
+	short := issuer.Token("a", 4*time.Second, own)
 	ends, renewed, usurped := connect(short), connect(short), connect(short)
 	ended := ends.NotifyClose(make(chan *amqp.Error, 1))
-	if err := renewed.UpdateSecret(issuer.token("a", time.Hour, own), "renewed"); err != nil {
+	if err := renewed.UpdateSecret(issuer.Token("a", time.Hour, own), "renewed"); err != nil {
 		t.Errorf("a new token: %v", err)
 	}
-	if err := usurped.UpdateSecret(issuer.token("b", time.Hour, own), "another's"); err == nil {
+	if err := usurped.UpdateSecret(issuer.Token("b", time.Hour, own), "another's"); err == nil {
 		t.Error("a connection took another user's token")
 	}
 
 	limited(t, renewed)
-	if _, err := dial(newTokenIssuer(t).token("a", time.Hour, own)); err == nil {
+	if _, err := dial(harness.NewTokenIssuer(t).Token("a", time.Hour, own)); err == nil {
 		t.Error("a token of another issuer was accepted")
 	}
-	if _, err := dial(issuer.token("a", time.Hour, "openid")); err == nil {
+	if _, err := dial(issuer.Token("a", time.Hour, "openid")); err == nil {
 		t.Error("a token without scopes opened the virtual host")
 	}
-	bearer(t, c, issuer.token("a", time.Hour, own+" rabbitmq.tag:management"))
+	bearer(t, c, issuer.Token("a", time.Hour, own+" rabbitmq.tag:management"))
 
 	if err := <-ended; err == nil || err.Code != amqp.ConnectionForced || !strings.Contains(err.Reason, "token has expired") {
 		t.Errorf("the connection whose token expired ended with %v", err)
@@ -102,7 +56,7 @@ func TestAccessTokens(t *testing.T) {
 		t.Error("the connection whose token was renewed has ended")
 	}
 	issuer.Close()
-	for _, uri := range []string{c.URI(1), strings.Replace(c.URI(1), "guest:guest", "a:"+issuer.token("a", time.Hour, own), 1)} {
+	for _, uri := range []string{c.URI(1), strings.Replace(c.URI(1), "guest:guest", "a:"+issuer.Token("a", time.Hour, own), 1)} {
 		if conn, err := amqp.Dial(uri); err != nil {
 			t.Errorf("without the issuer: %v", err)
 		} else {

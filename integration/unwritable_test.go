@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // The disk of a quiet node stops taking writes. The very next question finds that out.
@@ -27,15 +28,15 @@ func TestQuietNodeThatCannotWrite(t *testing.T) {
 		}
 	}
 	limitFiles(0)
-	refusedWith(t, c.Tool("rabbitmq-queues", 3, "check_if_node_is_quorum_critical"), 69, "without its majority")
+	harness.RefusedWith(t, c.Tool("rabbitmq-queues", 3, "check_if_node_is_quorum_critical"), 69, "without its majority")
 	if kinds, _ := diagnose(t, c, 2); !slices.Contains(kinds, "disk_unwritable") && !slices.Contains(kinds, "node_paused") {
 		t.Errorf("its doctor finds %v", kinds)
 	}
-	if code, text := httpAPI(t, c, 2, "GET", "health/checks/is-in-service", ""); code != 503 {
+	if code, text := harness.HTTPAPI(t, c, 2, "GET", "health/checks/is-in-service", ""); code != 503 {
 		t.Errorf("is-in-service answers %d %s", code, text)
 	}
 	limitFiles(unix.RLIM_INFINITY)
-	cluster.Eventually(t, hang, "the third node may stop", func() bool {
+	cluster.Eventually(t, harness.Hang, "the third node may stop", func() bool {
 		return c.Tool("rabbitmq-queues", 3, "check_if_node_is_quorum_critical").Code == 0
 	})
 }
@@ -47,7 +48,7 @@ func TestChecksFailWithoutDescriptors(t *testing.T) {
 	if out, err := c.Shell(start).CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v\n%s", start, err, out)
 	}
-	cluster.Eventually(t, hang, "the descriptors are used up", func() bool {
+	cluster.Eventually(t, harness.Hang, "the descriptors are used up", func() bool {
 		for {
 			conn, err := amqp.DialConfig(c.URI(1), amqp.Config{Dial: amqp.DefaultDial(time.Second)})
 			if err != nil {
@@ -56,6 +57,6 @@ func TestChecksFailWithoutDescriptors(t *testing.T) {
 			t.Cleanup(func() { _ = conn.Close() }) // the node may be gone
 		}
 	})
-	refusedWith(t, c.Tool("rabbitmq-diagnostics", 1, "check_alarms"), 69, "File descriptor limit alarm on node "+c.Name(1))
-	refusedWith(t, c.Tool("rabbitmq-diagnostics", 1, "check_port_connectivity"), 69, "used up the file descriptors")
+	harness.RefusedWith(t, c.Tool("rabbitmq-diagnostics", 1, "check_alarms"), 69, "File descriptor limit alarm on node "+c.Name(1))
+	harness.RefusedWith(t, c.Tool("rabbitmq-diagnostics", 1, "check_port_connectivity"), 69, "used up the file descriptors")
 }

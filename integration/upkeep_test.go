@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // What time alone breaks is found by the doctor while the node runs, and by check-config before it starts.
@@ -23,7 +24,7 @@ func TestExpiredPapers(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := cluster.StartConfigured(t, 1,
-		certificateLoginKeys(freeAddress(t), files)+"ssl_options.crl_check = true\nwarren.crl.directories.1 = "+lists)
+		certificateLoginKeys(harness.FreeAddress(t), files)+"ssl_options.crl_check = true\nwarren.crl.directories.1 = "+lists)
 	if r := c.Tool("warren", 1, "doctor"); !strings.Contains(r.Stdout, "CRITICAL: A revocation list of "+c.Name(1)+" has expired") {
 		t.Errorf("the doctor says %+v", r)
 	}
@@ -36,7 +37,7 @@ func TestExpiredPapers(t *testing.T) {
 	expired := ours.sign(&x509.Certificate{SerialNumber: big.NewInt(3), NotBefore: ours.cert.NotBefore, NotAfter: ours.cert.NotAfter}, key)
 	files.Cert, files.Key = ours.write("old.pem", "CERTIFICATE", expired), ours.write("old.key", "PRIVATE KEY", secret)
 	h := cluster.PrepareHosts(t, 1)
-	h.SetConfig(1, certificateLoginKeys(freeAddress(t), files))
+	h.SetConfig(1, certificateLoginKeys(harness.FreeAddress(t), files))
 	check := h.Command(1, "warren check-config --data "+h.DataDir(1))
 	if said, _ := check.CombinedOutput(); check.ProcessState.ExitCode() != 78 || !strings.Contains(string(said), "is valid only from") {
 		t.Errorf("check-config exits with %d: %s", check.ProcessState.ExitCode(), said)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"warren/integration/cluster"
+	"warren/integration/harness"
 )
 
 // The figures that RabbitMQ's users alert on, from a node with a link and a queue of each type.
@@ -16,7 +17,7 @@ func TestFiguresForAlerts(t *testing.T) {
 	c := cluster.Start(t, 1)
 	api := func(verb, path, body string) string {
 		t.Helper()
-		status, text := httpAPI(t, c, 1, verb, path, body)
+		status, text := harness.HTTPAPI(t, c, 1, verb, path, body)
 		if status >= 300 {
 			t.Fatalf("%s %s: %d %s", verb, path, status, text)
 		}
@@ -32,11 +33,11 @@ func TestFiguresForAlerts(t *testing.T) {
 	}
 	api("PUT", "parameters/shovel/%2F/caf%E9", `{"value":{"src-uri":"amqp://","src-queue":"stream","dest-uri":"amqp://","dest-queue":"read",
 		"src-consumer-args":{"x-stream-offset":"first"}}}`)
-	cluster.Eventually(t, hang, "the link has bound its queue", func() bool {
+	cluster.Eventually(t, harness.Hang, "the link has bound its queue", func() bool {
 		const message = `{"properties":{},"routing_key":"","payload":"m","payload_encoding":"string"}`
 		return strings.Contains(api("POST", "exchanges/%2F/amq.fanout/publish", message), "true")
 	})
-	cluster.Eventually(t, hang, "the quorum queue delivers the message", func() bool {
+	cluster.Eventually(t, harness.Hang, "the quorum queue delivers the message", func() bool {
 		return strings.Contains(api("POST", "queues/%2F/quorum/get", `{"count":1,"ackmode":"ack_requeue_false","encoding":"auto"}`), "payload")
 	})
 	for path, lines := range map[string][]string{
@@ -52,8 +53,8 @@ func TestFiguresForAlerts(t *testing.T) {
 		"/metrics/detailed?family=vhost_status": {`rabbitmq_cluster_vhost_status{vhost="other"} 1`},
 	} {
 		for _, line := range lines {
-			cluster.Eventually(t, hang, path+" has "+line, func() bool {
-				return strings.Contains(fetch(t, http.DefaultClient, c.MetricsAddress(1)+path), line)
+			cluster.Eventually(t, harness.Hang, path+" has "+line, func() bool {
+				return strings.Contains(harness.Fetch(t, http.DefaultClient, c.MetricsAddress(1)+path), line)
 			})
 		}
 	}

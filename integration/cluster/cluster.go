@@ -46,6 +46,9 @@ func buildBinary() (string, error) {
 	bin := filepath.Join(dir, "warren")
 	cmd := exec.Command("go", append(append([]string{"build"}, raceFlags...), "-o", bin, "warren/ctl/warren")...)
 	if built := os.Getenv("WARREN_TEST_BINARY"); built != "" { // saves linking it for each package
+		if _, err := os.Stat(built); err != nil { // also tells go test that a cached result depends on it
+			return "", fmt.Errorf("find WARREN_TEST_BINARY: %w", err)
+		}
 		cmd = exec.Command("cp", built, bin)
 	}
 	cmd.Env = append(os.Environ(), cgo)
@@ -484,11 +487,11 @@ func Eventually(t testing.TB, limit time.Duration, what string, cond func() bool
 	}
 }
 
-// MeasuresMemory skips a test under the race detector, whose own memory is several times a node's.
+// MeasuresMemory fails a test under the race detector, whose own memory is several times a node's.
 func MeasuresMemory(t testing.TB) {
 	t.Helper()
 	if raceFlags != nil {
-		t.Skip("the race detector's memory would count against the node's limit")
+		t.Fatal("the race detector's memory would count against the node's limit: run this test without -race")
 	}
 }
 

@@ -1,0 +1,149 @@
+//go:build upgrade
+
+package upgrade
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"warren/integration/cluster"
+	"warren/integration/harness"
+)
+
+func TestMain(m *testing.M) { os.Exit(cluster.Main(m)) }
+
+// TestUpgrades runs the tests of the files *_upgrade_test.go for each release of testdata/releases.txt.
+func TestUpgrades(t *testing.T) {
+	releases, err := os.ReadFile(filepath.Join("..", "testdata", "releases.txt"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, release := range strings.Fields(string(releases)) {
+		t.Run(release, func(t *testing.T) {
+			old := buildRelease(t, release)
+			t.Run("data of a stopped node", func(t *testing.T) { dataOpensWhole(t, old, 1, (*cluster.Cluster).StopNode) })
+			t.Run("data of a killed cluster", func(t *testing.T) { dataOpensWhole(t, old, 3, (*cluster.Cluster).Kill) })
+			t.Run("rolling, three nodes", func(t *testing.T) { rollingUpgrade(t, old, 3) })
+			t.Run("rolling, two nodes", func(t *testing.T) { rollingUpgrade(t, old, 2) })
+			if hasBackups(t, old) {
+				t.Run("backup", func(t *testing.T) { backupComesBack(t, old) })
+			}
+			t.Run("suspended listeners", func(t *testing.T) { suspendedDuringUpgrade(t, old) })
+			t.Run("tools", func(t *testing.T) { toolsDuringUpgrade(t, old) })
+		})
+	}
+}
+
+// buildRelease builds warren from the history, and returns the binary.
+func buildRelease(t *testing.T, release string) string {
+	t.Helper()
+	dir := t.TempDir()
+	run := func(in, name string, args ...string) {
+		cmd := exec.CommandContext(t.Context(), name, args...)
+		cmd.Dir, cmd.Env = in, append(os.Environ(), "CGO_ENABLED=0")
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Fatalf("%s %s: %v\n%s\nA shallow clone needs `git fetch --unshallow` first.", name, strings.Join(args, " "), err, out)
+		}
+	}
+	run("../..", "git", "archive", "--prefix", "src/", "-o", filepath.Join(dir, "src.tar"), release)
+	run(dir, "tar", "-xf", "src.tar")
+	run(filepath.Join(dir, "src"), "go", "build", "-trimpath", "-o", filepath.Join(dir, "warren"), "./ctl/warren")
+	return filepath.Join(dir, "warren")
+}
+
+// rollingUpgrade upgrades a cluster, goes back, and upgrades for good, while publishers with confirms and a consumer work: nothing is lost,
+// and nothing comes twice without its flag.
+func rollingUpgrade(t *testing.T, old string, nodes int) {
+	c := cluster.StartWith(t, nodes, old)
+	c.Ctl(1, harness.MirrorAll...)
+	harness.DeclareQueue(t, c, 1, "orders")
+	harness.MirrorsListed(t, c, 1, "orders", nodes-1)
+	for _, to := range []string{cluster.Binary(t), old, cluster.Binary(t)} {
+		harness.RollUnderLoad(t, c, to)
+	}
+	enableAllFlags(t, c)
+}
+
+func enableAllFlags(t *testing.T, c *cluster.Cluster) {
+	t.Helper()
+	c.Ctl(1, "enable_feature_flag", "all")
+	if flags := c.Ctl(c.Nodes, "list_feature_flags"); strings.Contains(flags, "disabled") {
+		t.Errorf("flags are still disabled:\n%s", flags)
+	}
+}
+
+// toolsDuringUpgrade: in a cluster with nodes of two versions, the tools of either version show the same on every node.
+func toolsDuringUpgrade(t *testing.T, old string) {
+	c := cluster.StartWith(t, 2, old)
+	c.Ctl(1, harness.MirrorAll...)
+	for i := 1; i <= 2; i++ {
+		queue := fmt.Sprintf("of%d", i)
+		_, ch := harness.DialChannel(t, c, i)
+		if _, err := ch.QueueDeclare(queue, true, false, false, false, amqp.Table{"x-max-length": 100}); err != nil {
+			t.Fatal(err)
+		}
+		for range 3 {
+			if err := ch.Publish("", queue, false, false, amqp.Publishing{Body: []byte("body")}); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	c.StopNode(2)
+	c.StartNode(2) // on the binary under test
+	_, ch := harness.DialChannel(t, c, 2)
+	if _, err := ch.QueueDeclare("new", true, false, false, false, nil); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := ch.Consume("new", "tag", false, true, false, false, nil); err != nil {
+		t.Fatal(err)
+	}
+	for _, queue := range []string{"of1", "of2", "new"} {
+		harness.MirrorsListed(t, c, 1, queue, 1)
+	}
+	for _, list := range []string{
+		"list_queues name durable arguments policy pid slave_pids synchronised_slave_pids state messages message_bytes consumers",
+		"list_connections pid user vhost peer_port port state channels frame_max client_properties auth_mechanism timeout",
+		"list_channels pid connection name number consumer_count prefetch_count", "list_consumers", "list_policies", "list_vhosts name description tags",
+		"list_exchanges name type durable policy arguments", "list_bindings", "list_users",
+	} {
+		var first string
+		for i := 1; i <= 2; i++ {
+			for _, tool := range []string{cluster.Binary(t), old} {
+				cmd := c.Shell(fmt.Sprintf(`"$TOOL" ctl -n %s -s %s | sort`, c.Name(i), list))
+				cmd.Env = append(cmd.Env, "TOOL="+tool)
+				out, err := cmd.CombinedOutput()
+				if first == "" {
+					first = string(out)
+				}
+				if err != nil || string(out) != first || first == "" {
+					t.Errorf("%s of %s by %s: %v\n%s\nthe first answer was\n%s", list, c.Name(i), tool, err, out, first)
+				}
+			}
+		}
+	}
+}
+
+// suspendedDuringUpgrade: a gate does not count on nodes of an older version whose listeners are suspended.
+func suspendedDuringUpgrade(t *testing.T, old string) {
+	c := cluster.StartWith(t, 3, old)
+	c.StopNode(1)
+	c.StartNode(1) // on the binary under test
+	gate := func() cluster.Result { return c.Tool("rabbitmq-queues", 1, "check_if_node_is_quorum_critical") }
+	c.Ctl(2, "suspend_listeners")
+	cluster.Eventually(t, harness.Hang, "the gate counts on node 3", func() bool { return gate().Code == 0 })
+	cannotAnswer := !strings.Contains(c.Ctl(1, "list_feature_flags"), "warren_0_3\tenabled")
+	if r := gate(); strings.Contains(r.Stderr, "not checked: whether the disk of "+c.Name(2)) != cannotAnswer {
+		t.Errorf("the gate must say that a disk is unknown only of nodes before 0.3: %+v", r)
+	}
+	if r := gate(); strings.Contains(r.Stderr, "would let "+c.Name(1)+" in again") != cannotAnswer {
+		t.Errorf("the gate must say that a node cannot try its cookie only of nodes before 0.3: %+v", r)
+	}
+	c.Ctl(3, "suspend_listeners")
+	harness.RefusedWith(t, gate(), 69, "no node would serve clients")
+}

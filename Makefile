@@ -18,35 +18,18 @@ export GO
 # The link discards debugging information, so the compiler need not write it.
 export GOFLAGS := -trimpath -gcflags=all=-dwarf=false $(GOFLAGS)
 # Fewer collections save the compiler, the linters and the simulations a sixth of their time.
-build test ci-test upgrade-test console-test race race-broker lint-go simulate replay: export GOGC ?= 400
+build test flakes ci-test upgrade-test console-test race race-broker lint-go simulate replay: export GOGC ?= 400
+# These tests start the binary that `build` has made, instead of linking their own.
+test flakes ci-test upgrade-test console-test: export WARREN_TEST_BINARY = $(CURDIR)/bin/warren
 
-.PHONY: build version install uninstall packages packages-test manifests help run test ci-test race race-broker lint lint-go lint-scripts fmt docs record-names api-check clean soak \
-	simulate simulate-fixed simulate-scenarios simulate-coverage replay shrink upgrade-test bench bench-growth bench-full bench-amqp10 bench-mqtt bench-parts console-test \
-	compare compare-generated compare-adopt compare-adopt-large compare-ctl compare-amqp compare-frameworks compare-streams compare-stomp compare-mqtt compare-amqp091 compare-prometheus compare-management
+BUILD = $(GO) build -ldflags '$(LDFLAGS)' -o bin/ ./ctl/warren
 
-BUILD = $(GO) build -ldflags '$(LDFLAGS)' -o bin/warren ./ctl/warren
+##@ First steps
+.PHONY: build run test install clean
 
 build: ## build bin/warren, rabbitmqctl and its companions, and warren-bench
-	$(BUILD)
+	$(BUILD) ./bench/warren-bench
 	@for t in $(TOOLS); do ln -sf warren bin/$$t; done
-	$(GO) build -o bin/warren-bench ./bench/warren-bench
-
-version: ## print the version that a build gets
-	@echo $(VERSION)
-
-# After `make`, `sudo make install` finds the binary up to date, so root needs no Go.
-bin/warren: go.mod go.sum $(shell find ctl dataplane metadata retry -type f ! -path '*/testdata/*' ! -name '*_test.go' ! -name '* *')
-	$(BUILD)
-
-PREFIX ?= /usr/local
-install: bin/warren ## install the binary with its other names, manual pages and completions (PREFIX=, DESTDIR=)
-	packaging/install.sh install "$(DESTDIR)$(PREFIX)"
-
-uninstall: ## remove what `make install` has installed; data and configuration stay
-	packaging/install.sh uninstall "$(DESTDIR)$(PREFIX)"
-
-help: ## list the targets
-	@sed -n 's/^\([a-z0-9-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | awk -F '\t' '{ printf "  %-16s %s\n", $$1, $$2 }'
 
 run: build ## start three nodes on this machine; Ctrl-C stops them
 	bin/warren cluster start --nodes 3
@@ -59,26 +42,22 @@ LONGEST = ./integration/simulation ./integration
 test: build ## run the fast tests, which need nothing but Go
 	$(GO) test -p $(JOBS) -vet=off -timeout 20m $(LONGEST) ./...
 
-ci-test: ## run the slower tests with real processes (build tag ci)
-	.ci/need /usr/sbin/slapd=slapd stomp=python3-stomp mosquitto_sub=mosquitto-clients promtool=prometheus /usr/sbin/haproxy=haproxy
-	/usr/bin/python3 -c "import pika" 2>/dev/null || .ci/need pika=python3-pika
-	/usr/bin/python3 -c "import proton" 2>/dev/null || .ci/need proton=python3-qpid-proton,libsasl2-modules
-	.ci/need node=nodejs npm
-	.ci/tagged ci -vet=off -timeout 30m
+PREFIX ?= /usr/local
+install: bin/warren ## install the binary with its other names, manual pages and completions (PREFIX=, DESTDIR=)
+	packaging/install.sh install "$(DESTDIR)$(PREFIX)"
 
-# The detector makes every process wait a second when it exits, and tests time the command line tools.
-race race-broker: export GORACE = atexit_sleep_ms=0
-race race-broker: export CGO_ENABLED = 1
-# In Go 1.26 all timers of a synctest bubble share one context of the detector, which crashes when two processors run them
-# at once (https://go.dev/issue/78156). It finds races by the order of events, so one processor is enough.
-RACE = -race -cpu 1
-PACKAGES ?= ./...
-race: build ## the fast tests under the race detector (needs a C compiler; PACKAGES= selects some)
-	$(GO) test $(RACE) -timeout 60m $(PACKAGES)
+# After `make`, `sudo make install` finds the binary up to date, so root needs no Go.
+bin/warren: go.mod go.sum $(shell find ctl dataplane metadata retry -type f ! -path '*/testdata/*' ! -name '*_test.go' ! -name '* *')
+	$(BUILD)
 
-race-broker: ## the same for the broker's packages, as in CI; installs the compiler
-	.ci/need gcc=gcc,libc6-dev
-	$(GO) test $(RACE) -vet=off -timeout 30m ./dataplane/broker/...
+clean: ## remove what was built, and the data of local clusters
+	rm -rf bin dist .warren
+
+##@ Before a commit
+.PHONY: fmt lint lint-go lint-scripts docs api-check
+
+fmt: ## format all Go files
+	gofmt -w $$(git ls-files '*.go')
 
 lint: lint-go lint-scripts ## run all linters
 
@@ -95,14 +74,47 @@ lint-scripts: ## ESLint and tsc, Flake8 and mypy, ShellCheck; installs them
 docs: ## write the lists of docs/ that are generated from the code
 	WARREN_WRITE_DOCS=1 $(GO) test -count=1 -run '^TestGenerated' ./ctl/command ./ctl/metrics ./ctl/management ./ctl/node
 
-record-names: ## at a release: record its commands, options, columns, keys, routes and metrics, which must stay from then on
-	WARREN_WRITE_NAMES=1 $(GO) test -count=1 -run '^TestReleased' ./ctl/command ./ctl/metrics ./ctl/management ./dataplane/broker/config
-
 api-check: ## check that the Go packages with examples are compatible with the last release (needs the history)
 	.ci/apidiff
 
-fmt: ## format all Go files
-	gofmt -w $$(git ls-files '*.go')
+##@ More tests
+.PHONY: ci-test console-test upgrade-test flakes race race-broker soak
+
+ci-test: build ## run the slower tests, of real processes and of the simulation (build tag ci)
+	.ci/need /usr/sbin/slapd=slapd stomp=python3-stomp mosquitto_sub=mosquitto-clients promtool=prometheus /usr/sbin/haproxy=haproxy
+	/usr/bin/python3 -c "import pika" 2>/dev/null || .ci/need pika=python3-pika
+	/usr/bin/python3 -c "import proton" 2>/dev/null || .ci/need proton=python3-qpid-proton,libsasl2-modules
+	.ci/need node=nodejs npm
+	.ci/tagged ci -vet=off -timeout 30m
+
+# Installs Debian's Chromium if there is none. PICTURES= is the directory for the pictures of README and docs.
+console-test: build ## drive the web console in a headless browser, against a live cluster
+	.ci/need chromium=chromium,fonts-inter node=nodejs npm /usr/sbin/nginx=nginx-light
+	GOBIN="$(abspath bin/proxies)" $(GO) install github.com/oauth2-proxy/oauth2-proxy/v7@v7.15.6
+	PATH="$(abspath bin/proxies):$$PATH" PICTURES="$(abspath $(PICTURES))" .ci/tagged browser -vet=off -timeout 30m -v
+
+upgrade-test: build ## open the data of each release, and upgrade its clusters under load (needs the history)
+	.ci/tagged upgrade -vet=off -timeout 30m -v
+
+# LOAD= is how many busy processes run meanwhile. UNDER= selects the packages whose tests take fewer seconds than that.
+flakes: RUNS ?= 10
+flakes: LOAD ?= $(shell getconf _NPROCESSORS_ONLN)
+flakes: build ## repeat the fast tests on a busy machine, and list those that fail (RUNS=, PACKAGES=, LOAD=, UNDER=)
+	RUNS=$(RUNS) LOAD=$(LOAD) JOBS=$(JOBS) .ci/flakes $(PACKAGES)
+
+# The detector makes every process wait a second when it exits, and tests time the command line tools.
+race race-broker: export GORACE = atexit_sleep_ms=0
+race race-broker: export CGO_ENABLED = 1
+# In Go 1.26 all timers of a synctest bubble share one context of the detector, which crashes when two processors run them
+# at once (https://go.dev/issue/78156). It finds races by the order of events, so one processor is enough.
+RACE = -race -cpu 1
+PACKAGES ?= ./...
+race: build ## the fast tests under the race detector (needs a C compiler; PACKAGES= selects some)
+	$(GO) test $(RACE) -timeout 60m $(PACKAGES)
+
+race-broker: ## the same for the broker's packages, as in CI; installs the compiler
+	.ci/need gcc=gcc,libc6-dev
+	$(GO) test $(RACE) -vet=off -timeout 30m ./dataplane/broker/...
 
 # Simulations and crash tests with larger numbers, and every test in a file *_soak_test.go. Variables: SEEDS= histories per
 # simulation, SEED= one of them again, CRASHES= how often the store is killed. Some soak tests read more: BACKLOG= messages in a
@@ -115,6 +127,9 @@ soak: ## run the tests that take longer than `make test` may (hours)
 	SEEDS=$(SEEDS) SEED=$(SEED) $(GO) test -timeout 12h -count=1 -v -run 'TestSimulation$$' ./dataplane/gm/gmtest ./dataplane/mirror ./dataplane/queue
 	CRASHES=$(CRASHES) $(GO) test -timeout 2h -count=1 -v -run 'TestKill$$' ./dataplane/backingqueue/store
 	.ci/tagged soak -timeout 12h -v
+
+##@ The simulation
+.PHONY: simulate replay shrink simulate-scenarios simulate-fixed simulate-coverage
 
 # SEED= is the first history, HISTORIES= how many, FAULTS= how many faults each has, MINUTES= over how much virtual time, NODES= how
 # large the cluster is (three and five in turn). PLANTED= switches a deliberate fault on, STRICT= an exception of the checks off.
@@ -149,25 +164,91 @@ simulate-coverage: ## print which shares of the ring, the bridges, adoption and 
 		-run '^Test(|Feature|Errand|Adoption)Histories$$|^TestRestoreOfRandomClusters$$'
 	@.ci/shares bin/simulation.cover
 
-bench-parts: ## run the Go benchmarks of single packages
-	$(GO) test -run '^$$' -bench . -benchmem ./dataplane/... ./metadata/...
+##@ Benchmarks
+.PHONY: bench bench-full bench-rates bench-growth bench-parts bench-amqp10 bench-mqtt
 
-# Takes 25 minutes. Compares with RabbitMQ 3.13.7 and 4.2.5, which bench/peer/rabbitmq-cluster installs (micromamba) and starts;
+# Takes about an hour. Compares with RabbitMQ 3.13.7 and 4.2.5, which bench/peer/rabbitmq-cluster installs (micromamba) and starts;
 # BENCH_PEER= (empty) measures Warren alone. The clusters live in .warren/. Nothing else should run meanwhile. If a measurement fails, the
 # others go on, the page names it, and make fails.
 BENCH_PEER ?= rabbitmq
 bench: build ## measure whole clusters beside RabbitMQ, and write docs/benchmarks/README.md
 	bin/warren-bench suite --peer "$(BENCH_PEER)"
 
+bench-full: build ## the same with more measurements
+	bin/warren-bench suite --full --peer "$(BENCH_PEER)"
+
+bench-rates: build ## measure only the README's rates, and write bin/rates.md (FLAGS= for each measurement)
+	rm -f bin/rates.jsonl
+	bin/warren-bench suite --peer "$(BENCH_PEER)" --only '-z 20' --page bin/rates.md --json bin/rates.jsonl -- $(FLAGS)
+
 bench-growth: build ## measure clusters with more and more queues, connections, …, and write docs/benchmarks/growth.md
 	bin/warren-bench growth -z 2 --warmup 1 -q 500 --pictures docs/benchmarks/pictures $(if $(BENCH_PEER),--peer $(BENCH_PEER)) > bin/growth.md
 	mv bin/growth.md docs/benchmarks/growth.md
 
-bench-full: build ## the same with more measurements
-	bin/warren-bench suite --full --peer "$(BENCH_PEER)"
+bench-parts: ## run the Go benchmarks of single packages
+	$(GO) test -run '^$$' -bench . -benchmem ./dataplane/... ./metadata/...
 
-upgrade-test: build ## open the data of each release, and upgrade its clusters under load (needs the history)
-	.ci/tagged upgrade -vet=off -timeout 30m -v
+bench-amqp10: build ## measure AMQP 1.0 beside a quorum queue of RabbitMQ 4.2.5
+	$(GO) test -tags compare -timeout 1h -count=1 -v -run TestAMQP10Figures ./integration/compare
+
+bench-mqtt: build ## measure MQTT beside RabbitMQ and Mosquitto (ALONE=1: without them)
+	.ci/need /usr/sbin/mosquitto=mosquitto
+	$(GO) test -tags compare -timeout 1h -count=1 -v -run TestMQTTFigures ./integration/compare
+
+##@ Comparisons with RabbitMQ and foreign clients
+.PHONY: compare compare-generated compare-adopt compare-adopt-large compare-mqtt compare-stomp compare-ctl compare-amqp \
+	compare-frameworks compare-streams compare-amqp091 compare-prometheus compare-management
+
+# The comparisons start RabbitMQ as `make bench` does. PEER_VERSION= selects another release than 3.13.7. The short
+# ones come first. compare-adopt-large and compare-streams are measurements of an hour each, and run by themselves.
+compare: ## all comparisons with a live RabbitMQ cluster, and a table of their results
+	@MAKE="$(MAKE)" .ci/each $(addprefix compare-,amqp091 prometheus management frameworks amqp ctl generated stomp mqtt adopt)
+
+# SCRIPTS= is how many, SEED= the first, NODES= the sizes of Warren's clusters.
+compare-generated: ## play random scripts on RabbitMQ and Warren, and shrink those that differ
+	$(GO) test -tags compare -timeout 4h -count=1 -v -run 'TestGenerated|TestRecordedAnswers|TestInventoryHasAllFields' ./integration/conformance
+
+compare-adopt: build ## move a live RabbitMQ cluster to Warren and back, under load and with kills
+	$(GO) test -tags compare -timeout 4h -count=1 -v -run 'TestAdopt(RabbitMQ|Estates|Without)' ./integration/compare
+
+compare-adopt-large: build ## the same with QUEUES (3,000) queues and MESSAGES (a million) messages, and measure the pauses
+	$(GO) test -tags compare -timeout 4h -count=1 -v -run TestAdoptLarge ./integration/compare
+
+compare-mqtt: build ## adopt the sessions of devices from RabbitMQ, and give them back
+	$(GO) test -tags compare -timeout 1h -count=1 -v -run TestMQTTAdoption ./integration/compare
+
+compare-stomp: build ## adopt a durable subscription from RabbitMQ, and measure STOMP with receipts beside it
+	$(GO) test -tags compare -timeout 1h -count=1 -v -run 'TestSTOMP(Adoption|Figures)' ./integration/compare
+
+compare-ctl: build ## compare what the command line tools print (ten minutes)
+	$(GO) test -tags compare -timeout 60m -count=1 -v -run 'TestCompareWithRabbitMQ|TestCompareRabbitmqadmin' ./integration/compare
+
+# Installs the clients (Debian, npm). CLIENT= and SCENARIO= select some.
+compare-amqp: build ## compare what foreign AMQP clients see
+	CLIENT="$(CLIENT)" SCENARIO="$(SCENARIO)" $(GO) test -tags compare -timeout 60m -count=1 -v -run TestCompareClients ./integration/compare
+
+compare-frameworks: build ## run Celery and oslo.messaging on quorum queues and streams while a node is killed
+	$(GO) test -tags compare -timeout 20m -count=1 -v -run TestFrameworks ./integration/compare
+
+compare-streams: build ## measure streams beside RabbitMQ's, and one of MESSAGES (20 million) messages
+	$(GO) test -tags compare -timeout 60m -count=1 -v -run StreamFigures ./integration/compare
+
+compare-amqp091: build ## run the Go client's own tests against Warren (needs port 15672)
+	$(GO) test -tags compare -timeout 20m -count=1 -v -run TestGoClient ./integration/compare
+
+compare-prometheus: build ## check the packaged alerts and dashboard with a Prometheus server (Debian's package prometheus)
+	.ci/need prometheus
+	$(GO) test -tags compare -timeout 10m -count=1 -v -run TestPrometheus ./integration/compare
+
+compare-management: build ## run Ansible's and Puppet's modules and rabbit-hole's tests against Warren (needs root, and ports 5672 and 15672)
+	.ci/need ansible-playbook=ansible,python3-requests puppet=puppet-agent,puppet-module-puppetlabs-rabbitmq
+	$(GO) test -tags compare -timeout 30m -count=1 -v -run 'TestAnsible|TestPuppet|TestRabbitHole' ./integration/compare
+
+##@ Releases
+.PHONY: version packages packages-test manifests record-names
+
+version: ## print the version that a build gets
+	@echo $(VERSION)
 
 # PLATFORMS= selects some, such as linux/amd64. MAINTAINER= is the packager's "Name <address>". Two runs on one commit
 # give the same files.
@@ -195,63 +276,15 @@ manifests: $(KUBERNETES)/bin/helm ## give the Helm chart the version, and write 
 		echo "$$chart" > packaging/helm/warren/Chart.yaml
 	$< template warren packaging/helm/warren --set auth.existingSecret=warren | sed '/^$$/d' > packaging/kubernetes/warren.yaml
 
-# Installs Debian's Chromium if there is none. PICTURES= is the directory for the pictures of README and docs.
-console-test: ## drive the web console in a headless browser, against a live cluster
-	.ci/need chromium=chromium,fonts-inter node=nodejs npm /usr/sbin/nginx=nginx-light
-	GOBIN="$(abspath bin/proxies)" $(GO) install github.com/oauth2-proxy/oauth2-proxy/v7@v7.15.6
-	PATH="$(abspath bin/proxies):$$PATH" PICTURES="$(abspath $(PICTURES))" .ci/tagged browser -vet=off -timeout 30m -v
+record-names: ## at a release: record its commands, options, columns, keys, routes and metrics, which must stay from then on
+	WARREN_WRITE_NAMES=1 $(GO) test -count=1 -run '^TestReleased' ./ctl/command ./ctl/metrics ./ctl/management ./dataplane/broker/config
 
-clean: ## remove what was built, and the data of local clusters
-	rm -rf bin dist .warren
+##@ Other
+.PHONY: uninstall help
 
-# The comparisons start RabbitMQ as `make bench` does. PEER_VERSION= selects another release than 3.13.7. The short
-# ones come first. compare-adopt-large and compare-streams are measurements of an hour each, and run by themselves.
-compare: ## all comparisons with a live RabbitMQ cluster, and a table of their results
-	@MAKE="$(MAKE)" .ci/each $(addprefix compare-,amqp091 prometheus management frameworks amqp ctl generated stomp mqtt adopt)
+uninstall: ## remove what `make install` has installed; data and configuration stay
+	packaging/install.sh uninstall "$(DESTDIR)$(PREFIX)"
 
-# SCRIPTS= is how many, SEED= the first, NODES= the sizes of Warren's clusters.
-compare-generated: ## play random scripts on RabbitMQ and Warren, and shrink those that differ
-	$(GO) test -tags compare -timeout 4h -count=1 -v -run 'TestGenerated|TestRecordedAnswers|TestInventoryHasAllFields' ./integration/conformance
-
-compare-adopt: build ## move a live RabbitMQ cluster to Warren and back, under load and with kills
-	$(GO) test -tags compare -timeout 4h -count=1 -v -run 'TestAdopt(RabbitMQ|Estates|Without)' ./integration
-
-compare-mqtt: build ## adopt the sessions of devices from RabbitMQ, and give them back
-	$(GO) test -tags compare -timeout 1h -count=1 -v -run TestMQTTAdoption ./integration
-
-compare-stomp: build ## adopt a durable subscription from RabbitMQ, and measure STOMP with receipts beside it
-	$(GO) test -tags compare -timeout 1h -count=1 -v -run 'TestSTOMP(Adoption|Figures)' ./integration
-
-bench-amqp10: build ## measure AMQP 1.0 beside a quorum queue of RabbitMQ 4.2.5
-	$(GO) test -tags compare -timeout 1h -count=1 -v -run TestAMQP10Figures ./integration
-
-bench-mqtt: build ## measure MQTT beside RabbitMQ and Mosquitto (ALONE=1: without them)
-	.ci/need /usr/sbin/mosquitto=mosquitto
-	$(GO) test -tags compare -timeout 1h -count=1 -v -run TestMQTTFigures ./integration
-
-compare-adopt-large: build ## the same with QUEUES (3,000) queues and MESSAGES (a million) messages, and measure the pauses
-	$(GO) test -tags compare -timeout 4h -count=1 -v -run TestAdoptLarge ./integration
-
-compare-ctl: build ## compare what the command line tools print (ten minutes)
-	$(GO) test -tags compare -timeout 60m -count=1 -v -run 'TestCompareWithRabbitMQ|TestCompareRabbitmqadmin' ./integration
-
-# Installs the clients (Debian, npm). CLIENT= and SCENARIO= select some.
-compare-amqp: build ## compare what foreign AMQP clients see
-	CLIENT="$(CLIENT)" SCENARIO="$(SCENARIO)" $(GO) test -tags compare -timeout 60m -count=1 -v -run TestCompareClients ./integration
-
-compare-frameworks: build ## run Celery and oslo.messaging on quorum queues and streams while a node is killed
-	$(GO) test -tags compare -timeout 20m -count=1 -v -run TestFrameworks ./integration
-
-compare-streams: build ## measure streams beside RabbitMQ's, and one of MESSAGES (20 million) messages
-	$(GO) test -tags compare -timeout 60m -count=1 -v -run StreamFigures ./integration
-
-compare-amqp091: build ## run the Go client's own tests against Warren (needs port 15672)
-	$(GO) test -tags compare -timeout 20m -count=1 -v -run TestGoClient ./integration
-
-compare-prometheus: build ## check the packaged alerts and dashboard with a Prometheus server (Debian's package prometheus)
-	.ci/need prometheus
-	$(GO) test -tags compare -timeout 10m -count=1 -v -run TestPrometheus ./integration
-
-compare-management: build ## run Ansible's and Puppet's modules and rabbit-hole's tests against Warren (needs root, and ports 5672 and 15672)
-	.ci/need ansible-playbook=ansible,python3-requests puppet=puppet-agent,puppet-module-puppetlabs-rabbitmq
-	$(GO) test -tags compare -timeout 30m -count=1 -v -run 'TestAnsible|TestPuppet|TestRabbitHole' ./integration
+help: ## list the targets
+	@awk -F ':.*## ' '/^##@ / { printf "%s%s\n", gap, substr($$0, 5); gap = "\n" } \
+		/^[a-z0-9-]+:.*## / { printf "  %-20s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)

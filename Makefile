@@ -38,7 +38,7 @@ run: build ## start three nodes on this machine; Ctrl-C stops them
 # the timeouts in this file.
 JOBS ?= $(shell expr $$(getconf _NPROCESSORS_ONLN) + 2)
 # The longest packages begin first, or the last of them would run alone.
-LONGEST = ./integration/simulation ./integration
+LONGEST = ./dataplane/broker ./integration/simulation ./integration ./metadata/raftstore ./dataplane/gm/gmtest ./dataplane/mirror
 test: build ## run the fast tests, which need nothing but Go
 	$(GO) test -p $(JOBS) -vet=off -timeout 20m $(LONGEST) ./...
 

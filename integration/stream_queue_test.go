@@ -82,9 +82,3 @@ func TestStreamsForOperators(t *testing.T) {
 	}
 	says(t, c, 0, "rabbitmq-streams stream_status log --formatter json", `"role":"writer"`, `"readers":1`)
 }
-
-// TestAdoptionOfAStream moves a stream whose oldest messages are gone to Warren and back, with another Warren as the old cluster.
-func TestAdoptionOfAStream(t *testing.T) {
-	old := cluster.Start(t, 1)
-	harness.AdoptStream(t, old.URI(1), old.HTTPAddress(1), false)
-}

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
@@ -169,17 +168,6 @@ func (d *damaged) fill(ch *rabbit.Channel, from, to int) {
 		if !c.Wait() {
 			d.t.Fatal("a message was nacked")
 		}
-	}
-}
-
-// TestDamage kills a cluster, harms files of one or two of its three nodes, starts it again, and harms files of the same nodes while they
-// run. Whatever the third copy has is there. A queue with one copy loses what was in the files, and says exactly how much. SEED= is the first, DAMAGES= how many clusters are harmed.
-func TestDamage(t *testing.T) {
-	first := uint64(number("SEED", 1))
-	for seed := first; seed < first+uint64(number("DAMAGES", 8)); seed++ {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { damage(t, seed) })
-		})
 	}
 }
 

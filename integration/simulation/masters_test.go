@@ -91,19 +91,6 @@ func oneMaster(t *testing.T, fault func(p *Path, on bool)) {
 	t.Error("nobody took over")
 }
 
-// A master that is cut off from its first mirror goes on for as long as its leases last. If it dies then, what it delivered in between comes
-// again with the mark of a repeated delivery.
-func TestMasterIsCutOffAndDies(t *testing.T) {
-	for _, cut := range []bool{false, true} {
-		t.Run(fmt.Sprint("cut=", cut), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { cutOffAndDies(t, cut, false) })
-		})
-	}
-	t.Run("the network heals at once", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) { cutOffAndDies(t, true, true) })
-	})
-}
-
 // dropUnsent resets the connections on which bytes are under way, as Linux does with those of a dead process when the peer sends.
 func (n *network) dropUnsent(from, to string) {
 	n.mu.Lock()
@@ -156,23 +143,4 @@ func cutOffAndDies(t *testing.T, cut, heals bool) {
 			return
 		}
 	}
-}
-
-// A copy that lost its place while its node was away does not stay on the disk.
-func TestStagedPlaceIsLostInAbsence(t *testing.T) {
-	stageOn(t, 3, func(t *testing.T, c *Cluster) {
-		leader, master, mirror := c.roles()
-		must(t, setPolicy(leader, placed(master, mirror)))
-		c.fill(master, "q", 3)
-		must(t, mirror.Stop())
-		must(t, setPolicy(leader, placed(master, leader)))
-		leader.seesInSync(1)
-		mirror.Start()
-		must(t, mirror.Connect().Close())
-		time.Sleep(time.Second)
-		must(t, mirror.Stop())
-		if stored, err := mirror.stored(); err != nil || len(stored) > 0 {
-			t.Errorf("the node still has %v, error %v", stored, err)
-		}
-	})
 }

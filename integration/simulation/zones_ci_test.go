@@ -4,12 +4,15 @@ package simulation
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"warren/ctl/admin"
+	"warren/dataplane/broker/config"
 )
 
 func TestAnyZoneMayFail(t *testing.T) {
@@ -71,5 +74,23 @@ func loseZone(t *testing.T, zone string) {
 		end()
 		s.finish(&s.all)
 		s.judge(nil)
+	})
+}
+
+func TestAutomaticRebalancing(t *testing.T) {
+	t.Parallel()
+	o := usual
+	o.Configure = func(c *config.Config) {
+		c.Replication.AutoRebalance = true
+		c.Timing.HeartbeatInterval, c.Timing.Lease, c.Timing.UnreachableAfter = 5*time.Second, time.Minute, time.Minute // minutes pass
+	}
+	inThree(t, o, mirrored, func(t *testing.T, c *Cluster, _, master, _ *Node) {
+		for i := range 5 {
+			c.fill(master, fmt.Sprint("q", i), 1)
+		}
+		time.Sleep(3*time.Minute + 10*time.Second)
+		if got := c.masters(); !slices.Equal(got, []int{2, 2, 2}) || strings.Count(c.log.text(), "rebalancing moves a master") != 4 {
+			t.Errorf("the nodes have %v masters after %d moves", got, strings.Count(c.log.text(), "rebalancing moves a master"))
+		}
 	})
 }

@@ -2,12 +2,9 @@ package simulation
 
 import (
 	"context"
-	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"warren/ctl/admin"
 	"warren/ctl/why"
@@ -109,22 +106,4 @@ func (c *Cluster) masters() (counts []int) {
 		counts[slices.IndexFunc(c.Nodes, func(n *Node) bool { return n.Name() == q.Node })]++
 	}
 	return counts
-}
-
-func TestAutomaticRebalancing(t *testing.T) {
-	t.Parallel()
-	o := usual
-	o.Configure = func(c *config.Config) {
-		c.Replication.AutoRebalance = true
-		c.Timing.HeartbeatInterval, c.Timing.Lease, c.Timing.UnreachableAfter = 5*time.Second, time.Minute, time.Minute // minutes pass
-	}
-	inThree(t, o, mirrored, func(t *testing.T, c *Cluster, _, master, _ *Node) {
-		for i := range 5 {
-			c.fill(master, fmt.Sprint("q", i), 1)
-		}
-		time.Sleep(3*time.Minute + 10*time.Second)
-		if got := c.masters(); !slices.Equal(got, []int{2, 2, 2}) || strings.Count(c.log.text(), "rebalancing moves a master") != 4 {
-			t.Errorf("the nodes have %v masters after %d moves", got, strings.Count(c.log.text(), "rebalancing moves a master"))
-		}
-	})
 }

@@ -1,0 +1,36 @@
+//go:build ci
+
+package simulation
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	rabbit "github.com/rabbitmq/amqp091-go"
+	"golang.org/x/sys/unix"
+)
+
+func TestStagedStopWhileTheDiskHangsAtTheStart(t *testing.T) {
+	stageOn(t, 1, func(t *testing.T, c *Cluster) {
+		n := c.Nodes[0]
+		must(t, n.Stop())
+		defer n.disk.hang()()
+		n.Start()
+		says(t, []string{fmt.Sprint(n.Stop())}, "exiting without closing")
+	})
+}
+
+func TestStagedStopWhileTheDiskHangsAfterAFailure(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		_, n, _ := c.roles()
+		c.fill(n, "alone", 1)
+		mend := n.disk.fail(unix.EIO)
+		must(t, n.channel().Publish("", "alone", false, false, rabbit.Publishing{DeliveryMode: rabbit.Persistent}))
+		c.logs("the disk still fails")
+		defer n.disk.hang()()
+		mend()
+		time.Sleep(time.Minute) // of virtual time; the next attempt to open the store hangs, and logs nothing
+		says(t, []string{fmt.Sprint(n.Stop())}, "exiting without closing")
+	})
+}

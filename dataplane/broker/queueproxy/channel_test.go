@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"warren/dataplane/backingqueue"
@@ -248,24 +249,33 @@ func TestHeldPublishes(t *testing.T) {
 
 // A channel that is closed while it is held back loses nothing: Close waits for room.
 func TestCloseWaitsForRoom(t *testing.T) {
-	r, c := newRig(t), newClient()
-	slow, q := r.queue("q")
-	r.queues.Hold(slow)
-	ch := r.table.NewChannel(origin.Channel{Connection: 1, Channel: 1}, c)
-	published := 0
-	for wait := (<-chan struct{})(nil); wait == nil; published++ {
-		wait = ch.Publish([]*Proxy{q}, 0, message.Message{Body: make([]byte, 1<<20)})
-	}
-	closed := make(chan struct{})
-	go func() {
-		defer close(closed)
-		ch.Close(context.Background())
-	}()
-	r.queues.Release(slow)
-	<-closed
-	if n := r.queues.Len(slow); n != published {
-		t.Errorf("%d of %d messages", n, published)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		r, c := newRig(t), newClient()
+		slow, q := r.queue("q")
+		r.queues.Hold(slow)
+		ch := r.table.NewChannel(origin.Channel{Connection: 1, Channel: 1}, c)
+		published := 0
+		for wait := (<-chan struct{})(nil); wait == nil; published++ {
+			wait = ch.Publish([]*Proxy{q}, 0, message.Message{Body: make([]byte, 1<<20)})
+		}
+		closed := make(chan struct{})
+		go func() {
+			defer close(closed)
+			ch.Close(context.Background())
+		}()
+		synctest.Wait()
+		select {
+		case <-closed:
+			t.Fatal("the channel has closed while a publish had no room")
+		default:
+		}
+		r.queues.Release(slow)
+		<-closed
+		synctest.Wait() // the last publishes have been taken, and are still on their way to the master
+		if n := r.queues.Len(slow); n != published {
+			t.Errorf("%d of %d messages", n, published)
+		}
+	})
 }
 
 // What a closed channel did not settle is back in its place when Close returns.

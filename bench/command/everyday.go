@@ -10,6 +10,10 @@ import (
 	"warren/bench/measure"
 )
 
+func isLoad(name string) bool {
+	return slices.ContainsFunc(measure.Loads, func(l measure.Load) bool { return l.Name == name })
+}
+
 // everydayLoads are the loads of those names, or all if none is named.
 func everydayLoads(names []string) (loads []measure.Load, err error) {
 	if len(names) == 0 {

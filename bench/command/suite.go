@@ -23,17 +23,20 @@ const ordinary = " --client amqp091 --kinds mirrored --runs 3 --warmup 1"
 const loads = ordinary + " --connect split"
 
 // shortSet is what `make bench` measures. Lines that need fewer clusters come later, since a cluster that is not needed is stopped.
+// The rates that the README quotes run for 20 s, since a few seconds show a broker's buffers rather than its pace.
+// `make bench-rates` selects them by that.
 var shortSet = []string{
-	"throughput -q 500 -z 3 --chain" + loads,
-	"throughput -c 100 -q 500 -z 2" + loads,
-	"throughput --queues 100 -c 1 -q 500 -z 2" + loads,
+	"throughput -q 500 -z 20 --chain" + loads,
+	"throughput -c 100 -q 500 -z 20" + loads,
+	"throughput --queues 100 -c 1 -q 500 -z 20" + loads,
 	"throughput -q 10 -z 2" + loads,
 	"throughput -s 10240 -q 500 -z 2 --chain" + loads,
 	"throughput -s 10240 -c 100 -q 500 -z 2" + loads,
-	"throughput -s 1048576 -c 50 -q 50 -z 3 --chain" + loads,
-	"throughput -s 1048576 -c 5 -q 50 -z 2" + loads,
-	"latency -c 1 --rate 0 -q 500 -z 2 --chain" + loads,
+	"throughput -s 1048576 -c 50 -q 50 -z 20 --chain" + loads,
+	"throughput -s 1048576 -c 5 -q 50 -z 20" + loads,
+	"latency -c 1 --rate 0 -q 500 -z 20 --chain" + loads,
 	"everyday --kinds mirrored --runs 3 --warmup 0.3 -z 1.2",
+	"everyday --kinds mirrored --runs 3 --warmup 1 -z 20 subscribe-alone",
 	"failover --failure silent-mirror --victim follower,leader --rate 500 -z 2" + ordinary,
 	"failover --victim follower,leader -z 1" + ordinary,
 	"sync --depth 10k --strategy online,blocking,delta --fill-once" + ordinary,
@@ -174,7 +177,7 @@ func (s *suite) call(line string) (measurement string, args []string, ok bool) {
 			withPeer = false
 		case w == "--no-warren" && s.peer == "":
 			return "", nil, false
-		case strings.HasPrefix(w, "("): // the ring's pattern
+		case strings.HasPrefix(w, "(") || isLoad(w): // the ring's pattern and the names of loads follow all flags
 			rest = append(rest, w)
 		default:
 			flags = append(flags, w)

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"warren/bench/measure"
 )
@@ -59,11 +60,16 @@ The ratios are Warren's median divided by that of each RabbitMQ. Processor time 
 	return nil
 }
 
-// everydayRuns are the runs of a load on the cluster of one of headlineColumns.
+// everydayRuns are the longest runs of a load on the cluster of one of headlineColumns.
 func everydayRuns(results []*measure.Result, l measure.Load, column int) []*measure.Result {
-	return slices.DeleteFunc(slices.Clone(results), func(r *measure.Result) bool {
+	runs := slices.DeleteFunc(slices.Clone(results), func(r *measure.Result) bool {
 		return !inEveryday(r) || r.Params.Load != l.Name || columnOf(r) != column
 	})
+	var longest time.Duration
+	for _, r := range runs {
+		longest = max(longest, r.Params.Duration)
+	}
+	return slices.DeleteFunc(runs, func(r *measure.Result) bool { return r.Params.Duration < longest })
 }
 
 // ratio is infinite if either side was not measured.

@@ -22,7 +22,7 @@ func TestFirstSessionOfTheReadme(t *testing.T) {
 			command += " --dir " + c.Dir
 		}
 		command = strings.ReplaceAll(command, "amqp://guest:guest@127.0.0.1:5673/", c.URI(2))
-		if strings.Contains(command, "slave_pids synchronised") {
+		if strings.Contains(command, "publish orders") || strings.Contains(command, "synchronised_") {
 			harness.MirrorsListed(t, c, 2, "orders", 2)
 		}
 		out, err := c.Shell(command).CombinedOutput()

@@ -8,6 +8,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/redact"
 	"warren/dataplane/info"
+	"warren/metadata/parameter"
 )
 
 // Commands about runtime parameters: shovels, upstreams of federation, and the limits of virtual hosts.
@@ -43,11 +44,21 @@ func setParameterCommand() command {
 			case component == "policy" || component == "operator_policy":
 				return errorf(exitUnavailable, "policies may not be set using this method")
 			case component != vhostLimits:
-				return admin.SetParameter.Do(ctx, node, admin.ParameterChange{VHost: c.vhost, Component: component, Name: c.args[1], Value: c.args[2]})
+				return setParameter(ctx, c, node, admin.ParameterChange{VHost: c.vhost, Component: component, Name: c.args[1], Value: c.args[2]})
 			}
 			return admin.SetVHostLimits.Do(ctx, node, admin.Limits{Owner: c.vhost, Definition: c.args[2]})
 		}),
 	}
+}
+
+func setParameter(ctx context.Context, c *call, node Client, p admin.ParameterChange) error {
+	if err := admin.SetParameter.Do(ctx, node, p); err != nil {
+		return err
+	}
+	for _, note := range parameter.Ineffective(p.Component, p.Value) {
+		c.warn(note)
+	}
+	return nil
 }
 
 func clearParameterCommand() command {

@@ -2,6 +2,7 @@ package parameter
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"net/url"
 	"slices"
@@ -31,6 +32,30 @@ func TextProperties() []string {
 		"message_id", "user_id", "to", "subject", "reply_to", "correlation_id", "content_type", "content_encoding", "", "",
 		"group_id", "", "reply_to_group_id",
 	}
+}
+
+// Ineffective has a sentence for each key of Properties that sets nothing. RabbitMQ accepts any key.
+func (s Sections) Ineffective() (notes []string) {
+	for _, key := range slices.Sorted(maps.Keys(s.Properties)) {
+		if !slices.Contains(settableProperties(), key) {
+			notes = append(notes, fmt.Sprintf("the key %.80q of dest-properties has no effect; a shovel can set %s",
+				key, strings.Join(settableProperties(), ", ")))
+		}
+	}
+	return notes
+}
+
+// Ineffective is Sections.Ineffective for any parameter that Check has accepted.
+func Ineffective(component, value string) []string {
+	if component != ComponentShovel {
+		return nil
+	}
+	s, _ := ParseShovel(value) // one that cannot be read says so when it runs
+	return s.Sections.Ineffective()
+}
+
+func settableProperties() []string {
+	return slices.DeleteFunc(TextProperties(), func(key string) bool { return key == "" })
 }
 
 // Protocol is amqp091 or amqp10.
@@ -109,11 +134,12 @@ func textTable(name string, v any) string {
 }
 
 func textProperties(name string, v any) string {
-	var fields []field
-	for _, key := range TextProperties() {
-		if key != "" {
-			fields = append(fields, field{key, false, text})
+	fault := table(name, v)
+	all, _ := v.(map[string]any)
+	for _, key := range settableProperties() {
+		if value, given := all[key]; given {
+			fault = cmp.Or(fault, text(key, value))
 		}
 	}
-	return strings.Join(checkObject(name, v, fields), "\n")
+	return fault
 }

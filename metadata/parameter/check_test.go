@@ -79,3 +79,11 @@ func TestErrorsQuoteNoPassword(t *testing.T) {
 		}
 	}
 }
+
+func TestUnknownPropertyHasNoEffect(t *testing.T) {
+	value, err := Check(ComponentShovel, "n", `{"src-uri":"amqp://","src-queue":"q","dest-protocol":"amqp10",
+		"dest-uri":"amqp://b","dest-address":"q","dest-properties":{"subject":"s","key":"value"}}`)
+	if notes := Ineffective(ComponentShovel, value); err != nil || len(notes) != 1 || !strings.Contains(notes[0], `"key"`) {
+		t.Errorf("got %q, %v", notes, err)
+	}
+}

@@ -74,6 +74,9 @@ func (c *checker) parameter(d admin.Definition) error {
 	if err := c.replace(set, subject(d), exists, different(exists && was.Value != set.Value, "value")); err != nil {
 		return err
 	}
+	for _, note := range parameter.Ineffective(p.Component, set.Value) {
+		c.change(subject(d), note, "correct the key, or remove it")
+	}
 	if p.Component == "shovel" && !exists && !c.o.Single && !c.o.Adopted {
 		c.change(subject(d), "it begins to run in this cluster, too", "clear it where it should not run")
 	}

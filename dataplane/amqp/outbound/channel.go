@@ -69,6 +69,7 @@ type Channel struct {
 	err        error
 	closing    bool
 	lastAck    time.Time
+	requests   requests
 	arriving   *arriving
 	deliveries []Received
 	window     *Window
@@ -188,6 +189,7 @@ func (ch *Channel) cast(m codec.Method) error {
 	defer ch.conn.mu.Unlock()
 	err := ch.usable()
 	if err == nil {
+		ch.requests.note(m)
 		ch.conn.send(ch.id, m)
 	}
 	return err
@@ -266,6 +268,9 @@ func (ch *Channel) receive(p codec.Packet) error {
 	}
 	switch m := m.(type) {
 	case *codec.BasicDeliver, *codec.BasicGetOk, *codec.BasicReturn:
+		if ch.arriving != nil { // the next acknowledgement would include the unfinished one
+			return errors.New("the broker has begun a message before the last one has ended")
+		}
 		ch.arriving = &arriving{answer: answer{method: m}}
 	case *codec.BasicAck:
 		ch.decide(m.DeliveryTag, m.Multiple, Confirmed)
@@ -305,6 +310,9 @@ func (ch *Channel) receiveContent(p codec.Packet) error {
 	case in != nil && p.Type == codec.FrameHeader && in.message.Properties == nil && len(p.Body) >= codec.HeaderFixed+2:
 		if in.size = binary.BigEndian.Uint64(p.Body[4:]); in.size > maxOutboundBody {
 			return fmt.Errorf("the broker announced a message of %d bytes", in.size)
+		}
+		if err := ch.requests.admit(in.method, in.size); err != nil {
+			return err
 		}
 		in.message.Properties = slices.Clone(p.Body[codec.HeaderFixed:])
 		if _, delivery := in.method.(*codec.BasicDeliver); delivery && ch.window != nil {

@@ -65,6 +65,7 @@ type Conn struct {
 	mu       sync.Mutex
 	drained  *sync.Cond // out has shrunk, a window has room, an answer is awaited, or the connection or a channel has ended
 	out      []byte
+	methods  int // in out
 	channels map[uint16]*Channel
 	awaited  int // answers
 	// admitting: the reader waits in Window.admit.
@@ -90,7 +91,7 @@ func Connect(nc net.Conn, l Login) (*Conn, error) {
 		_ = nc.Close() // the cause is known
 		return nil, err
 	}
-	c.workers.Go(func() { c.fail(c.read()) })
+	c.workers.Go(func() { c.fail(Contain(c.read)) })
 	c.workers.Go(func() { c.fail(c.write()) })
 	return c, nil
 }
@@ -198,6 +199,9 @@ func (c *Conn) fail(cause error) {
 // send is called with mu held.
 func (c *Conn) send(channel uint16, m codec.Method) {
 	c.out = codec.AppendMethodFrame(c.out, channel, m)
+	if _, binds := m.(*codec.QueueBind); !binds { // a link may send any number of those without waiting
+		c.methods++
+	}
 	notify(c.pending)
 }
 
@@ -224,7 +228,7 @@ func (c *Conn) write() error {
 			batch = append(batch[:0], codec.HeartbeatPayload...)
 		case <-c.pending:
 			c.mu.Lock()
-			batch, c.out = c.out, batch[:0]
+			batch, c.out, c.methods = c.out, batch[:0], 0
 			c.drained.Broadcast()
 			c.mu.Unlock()
 		}
@@ -271,6 +275,9 @@ func (c *Conn) read() error {
 func (c *Conn) dispatch(p codec.Packet) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.methods > maxUnwrittenMethods {
+		return ErrUnread
+	}
 	if ch := c.channels[p.Channel]; ch != nil {
 		return ch.receive(p)
 	}

@@ -56,6 +56,9 @@ func (m *Mailbox) Decide(v Verdict) {
 	notify(m.ch.news)
 }
 
+// Wake gives News a value.
+func (m *Mailbox) Wake() { notify(m.ch.news) }
+
 // End sets Err, unless that is set.
 func (m *Mailbox) End(cause error) {
 	m.ch.conn.mu.Lock()

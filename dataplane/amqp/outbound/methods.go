@@ -2,6 +2,7 @@ package outbound
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 
@@ -99,6 +100,9 @@ func (ch *Channel) Consume(queue, tag string, prefetch int, args door.Table) (st
 	if err != nil {
 		return "", err
 	}
+	if ok.ConsumerTag == "" { // its user would take it for a consumer that has ended
+		return "", errors.New("the broker has given the consumer no tag")
+	}
 	return ok.ConsumerTag, nil
 }
 
@@ -185,6 +189,7 @@ func (ch *Channel) Publish(m Content, mandatory bool) error {
 	if err := ch.awaitBuffer(); err != nil {
 		return err
 	}
+	ch.requests.largestSent = max(ch.requests.largestSent, uint64(m.BodySize()))
 	c.send(ch.id, &codec.BasicPublish{Exchange: m.Exchange, RoutingKey: m.RoutingKey, Mandatory: mandatory})
 	c.out = codec.AppendHeaderFrame(c.out, ch.id, m.BodySize(), m.Properties)
 	if m.Spooled != nil {

@@ -30,6 +30,8 @@ type Config struct {
 	// Heartbeat is how often clients are asked to send something; 0 or less: never.
 	Heartbeat time.Duration
 	Convert   convert.Options
+	// KeepsTypes reports whether all nodes know the headers of property.AnnotationPrefix.
+	KeepsTypes func() bool
 }
 
 // TakeOver serves a connection on another protocol's port, of which that one has read the first bytes. It returns nil

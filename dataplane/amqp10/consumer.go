@@ -54,7 +54,7 @@ func (l *consumer) transfer(*frame) {
 
 func (l *consumer) flow(f *wire.Flow) {
 	if f.LinkCredit.Set {
-		l.credit = remaining(f.LinkCredit.Value, l.count-f.DeliveryCount.Value)
+		l.credit = wire.Remaining(f.LinkCredit.Value, l.count-f.DeliveryCount.Value)
 	}
 	l.draining.Store(f.Drain)
 	l.echo = l.echo || f.Echo
@@ -125,7 +125,9 @@ func (l *consumer) sync() (due bool) {
 	s := l.session
 	s.flush()
 	left := s.channel.Links().Sync(s.ctx, l.tag)
-	l.available = wire.Optional[uint32]{Value: uint32(min(left.Ready, math.MaxUint32)), Set: left.Known}
+	if left.Known {
+		l.available.Value = uint32(min(left.Ready, math.MaxUint32))
+	}
 	s.hear()
 	return left.Due
 }

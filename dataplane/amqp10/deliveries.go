@@ -2,6 +2,7 @@ package amqp10
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"warren/dataplane/amqp10/convert"
@@ -210,16 +211,27 @@ func (d *delivering) settleOne(id uint32, o *wire.Outcome) {
 		outcome = door.Rejected
 	}
 	if r.link.counts && outcome != door.Acked {
-		headers := door.Table{}
-		if convert.AddAnnotations(headers, o.Annotations); outcome == door.Released && !o.Failed {
-			headers[property.Releases] = r.releases + 1
-		}
-		delete(headers, "CC") // a consumer has no right to route
-		if err := d.session.channel.Links().Annotate(r.token, headers); err != nil {
+		if err := d.annotate(r, o.Annotations, outcome == door.Released && !o.Failed); err != nil {
 			d.session.inbox.fail(err)
 			return
 		}
 	}
 	delete(d.unsettled, id)
 	d.conclude(outcome, r)
+}
+
+// annotate tells a quorum queue what it is to keep of an outcome. released: the return is no failed attempt.
+func (d *delivering) annotate(r receipt, annotations wire.Map, released bool) error {
+	headers, links := door.Table{}, d.session.channel.Links()
+	if convert.AddAnnotations(headers, annotations); released {
+		headers[property.Releases] = r.releases + 1
+	}
+	delete(headers, "CC") // a consumer has no right to route
+	if len(annotations) > 0 && d.session.conn.cfg.KeepsTypes() {
+		typed := maps.Clone(headers)
+		if convert.KeepTypes(typed, annotations); links.Annotate(r.token, typed) == nil {
+			return nil
+		}
+	}
+	return links.Annotate(r.token, headers) // the values may fit without their types
 }

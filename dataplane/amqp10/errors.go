@@ -26,6 +26,8 @@ func errorOf(err error) *wire.Error {
 		return wire.Errorf(wire.ConnectionForced, "Connection forced: %s", e.Text)
 	case e.Kind == door.LimitReached || e.Kind == door.Overloaded:
 		condition = wire.ResourceLimitExceeded
+	case e.Kind == door.QueueDown: // as in RabbitMQ, whose clients take not-found as final
+		return wire.Errorf(wire.InternalError, "%s", e.Text)
 	case !known:
 		return wire.Errorf(wire.InternalError, "%v; the node's log has the cause", e)
 	}
@@ -44,15 +46,21 @@ func hasCode(err error, code uint16) bool {
 	return ok && e.Code == code
 }
 
+func hasKind(err error, kind door.ErrorKind) bool {
+	e, ok := errors.AsType[*door.Error](err)
+	return ok && e.Kind == kind
+}
+
 // endsConnection reports whether the node is at fault, so that the client should try another one.
-func endsConnection(e *wire.Error) bool {
-	return e.Condition == wire.ConnectionForced || e.Condition == wire.InternalError
+func endsConnection(err error) bool {
+	told := errorOf(err).Condition
+	return told == wire.ConnectionForced || told == wire.InternalError && !hasKind(err, door.QueueDown)
 }
 
 // endsSession reports whether an error of one link reaches beyond it. A refused right does, as in RabbitMQ.
 func endsSession(err error) bool {
 	e, ok := errors.AsType[*door.Error](err)
-	return ok && e.Code == door.AccessRefused && e.Kind != door.ReservedName || endsConnection(errorOf(err))
+	return ok && e.Code == door.AccessRefused && e.Kind != door.ReservedName || endsConnection(err)
 }
 
 func unsupported(what, remedy string) *wire.Error {

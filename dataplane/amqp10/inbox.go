@@ -39,9 +39,9 @@ type inbox struct {
 
 // news is what the broker has told a session.
 type news struct {
-	deliveries     []door.Delivery
-	taken, refused []uint64
-	cancelled      []string
+	deliveries      []door.Delivery
+	taken, refused  []uint64
+	cancelled, down []string // tags of consumers
 }
 
 // push reports false if the session has failed, and so drops the frame.
@@ -136,6 +136,14 @@ func (in *inbox) ConsumerCancelled(tag string) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.news.cancelled = append(in.news.cancelled, tag)
+	signal(in.wake)
+}
+
+// QueueDown implements door.LinkSink.
+func (in *inbox) QueueDown(tag string) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.news.down = append(in.news.down, tag)
 	signal(in.wake)
 }
 

@@ -2,6 +2,7 @@ package amqp10
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -31,11 +32,14 @@ type linkState struct {
 	queue         string                // "" if its address names none
 	temporary     bool                  // the queue ends with the link
 	management    bool
-	// ended is set when either side has detached. The handle is in use until the client has.
+	// ended is set when either side has detached.
 	ended bool
 }
 
 func (l *linkState) state() *linkState { return l }
+
+// shortName is for the log.
+func (l *linkState) shortName() string { return fmt.Sprintf("%.200s", l.name) }
 
 func (l *linkState) sendFlow(drain bool) {
 	l.session.sendFlow(&wire.Flow{
@@ -65,13 +69,26 @@ func (l *linkState) provideQueue(to address, durable bool) (door.QueueDetails, e
 	return s.channel.Links().FindQueue(s.ctx, to.key, false)
 }
 
+// handles is a set. A refused link takes only this one bit, since the node has not agreed to spare it any memory.
+type handles [maxHandle/8 + 1]uint8
+
+func (h *handles) has(handle uint32) bool {
+	return handle <= maxHandle && h[handle/8]&(1<<(handle%8)) != 0
+}
+
+func (h *handles) add(handle uint32) { h[handle/8] |= 1 << (handle % 8) }
+
+func (h *handles) remove(handle uint32) {
+	if h.has(handle) {
+		h[handle/8] &^= 1 << (handle % 8)
+	}
+}
+
 // link is nil for a handle that the broker has detached. An unknown one fails the session.
 func (s *session) link(handle uint32) link {
 	l := s.links[handle]
-	if l == nil {
+	if l == nil && !s.detached.has(handle) {
 		s.inbox.fail(wire.Errorf(wire.UnattachedHandle, "no link has the handle %d", handle))
-	} else if l.state().ended {
-		return nil
 	}
 	return l
 }
@@ -80,13 +97,14 @@ func (s *session) link(handle uint32) link {
 const maxLinkName = 2048
 
 func (s *session) attach(a *wire.Attach) {
-	if a.Handle > maxHandle || s.links[a.Handle] != nil {
+	if a.Handle > maxHandle || s.links[a.Handle] != nil || s.detached.has(a.Handle) {
 		s.inbox.fail(wire.Errorf(wire.HandleInUse, "the handle %d is in use, or above %d", a.Handle, maxHandle))
 		return
 	}
 	state := linkState{session: s, handle: a.Handle}
 	var l link = &publisher{linkState: state}
 	if a.Receiver {
+		state.available.Set = true // RabbitMQ's Erlang client crashes on a sender's flow without it
 		l = &consumer{linkState: state}
 	}
 	s.links[a.Handle] = l
@@ -135,19 +153,23 @@ func (s *session) refuse(l link, err error) {
 	case endsSession(err) || s.ctx.Err() != nil:
 		s.inbox.fail(err)
 	case !l.state().ended:
-		s.client.Log.Warn("link detached by the server", "link", l.state().name, "error", err)
+		s.client.Log.Warn("link detached by the server", "link", l.state().shortName(), "error", err)
 		s.detach(l, &wire.Detach{Handle: l.state().handle, Closed: true, Error: told})
 	}
 }
 
 func (s *session) detach(l link, d *wire.Detach) {
 	s.endLink(l)
+	delete(s.links, d.Handle)
+	s.detached.add(d.Handle)
 	s.send(d)
 }
 
 func (s *session) endLinks() {
 	for _, handle := range slices.Sorted(maps.Keys(s.links)) {
-		s.endLink(s.links[handle])
+		if l := s.links[handle]; l != nil { // the end of one may bring news that detaches another
+			s.endLink(l)
+		}
 	}
 }
 

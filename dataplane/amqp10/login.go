@@ -19,13 +19,6 @@ const announcedVersion = "4.2.5"
 // shortestIdleTimeout keeps a client from having the node send empty frames without pause.
 const shortestIdleTimeout = 100 * time.Millisecond
 
-// The outcomes of SASL.
-const (
-	saslOK        uint8 = 0
-	saslRefused   uint8 = 1
-	saslTransient uint8 = 4
-)
-
 // logIn runs from the first protocol header to the broker's open, within the deadline that the socket has.
 func (c *conn) logIn() error {
 	header, err := c.in.header()
@@ -51,7 +44,9 @@ func (c *conn) logIn() error {
 	if err == nil {
 		err = c.open(open)
 	}
-	c.sendOpen(err != nil)
+	if err == nil {
+		c.sendOpen()
+	}
 	return err
 }
 
@@ -88,12 +83,12 @@ func (c *conn) negotiate() error {
 	if err == nil {
 		err = c.client.LogIn(cred)
 	}
-	outcome := saslOK
+	outcome := wire.SASLOK
 	if err != nil {
 		c.client.Log.Warn("login refused", "user", fmt.Sprintf("%.255s", cred.Username), "mechanism", cred.Mechanism,
 			"error", err)
-		if outcome = saslRefused; endsConnection(errorOf(err)) {
-			outcome = saslTransient
+		if outcome = wire.SASLRefused; endsConnection(err) {
+			outcome = wire.SASLTransient
 		}
 	}
 	c.out.send(wire.KindSASLOutcome.With(outcome))
@@ -155,14 +150,12 @@ func (c *conn) open(o *wire.Open) error {
 	return c.client.Socket.SetDeadline(time.Time{})
 }
 
-// sendOpen also precedes the close that refuses a connection, as the standard demands.
-func (c *conn) sendOpen(refused bool) {
+// sendOpen is only for a client that is let in. The standard would have it precede the close of a refusal, too, but
+// RabbitMQ's clients take any open for success, and would connect again for ever.
+func (c *conn) sendOpen() {
 	properties := door.Table{
 		"product": "RabbitMQ", "version": announcedVersion, "platform": c.cfg.Platform, "node": c.cfg.Node,
 		"cluster_name": c.cfg.ClusterName(),
-	}
-	if refused {
-		properties["amqp:connection-establishment-failed"] = true
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

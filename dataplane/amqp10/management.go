@@ -41,7 +41,7 @@ func badRequest(format string, args ...any) error {
 func (m management) serve(pair string, request *wire.Message) error {
 	var to *consumer
 	for _, l := range m.links {
-		if l, ok := l.(*consumer); ok && l.management && l.name == pair && !l.ended {
+		if l, ok := l.(*consumer); ok && l.management && l.name == pair {
 			to = l
 		}
 	}
@@ -60,11 +60,28 @@ func (m management) serve(pair string, request *wire.Message) error {
 	properties := wire.Properties{wire.Subject: r.status, wire.CorrelationID: request.Properties[wire.MessageID]}
 	b := wire.Append(nil, wire.KindProperties.With(properties[:]...))
 	b = wire.Append(b, wire.KindApplicationProperties.Of(wire.Map{{Key: "http:response", Value: "1.1"}}))
-	answer := message.Message{Body: wire.Append(b, wire.KindValue.Of(r.body))}
+	answer := message.Message{Body: wire.Append(b, wire.KindValue.Of(withLongBools(r.body)))}
 	m.delivering.hold(&answer)
 	to.pending.Push(delivery{receipt: receipt{link: to}, message: answer})
 	m.delivering.activate(to)
 	return nil
+}
+
+// withLongBools encodes an answer as RabbitMQ does. Its JavaScript client reads the short form of true as false.
+func withLongBools(v any) any {
+	switch v := v.(type) {
+	case bool:
+		return wire.LongBool(v)
+	case wire.Map:
+		for i := range v {
+			v[i].Value = withLongBools(v[i].Value)
+		}
+	case []any:
+		for i := range v {
+			v[i] = withLongBools(v[i])
+		}
+	}
+	return v
 }
 
 // refusal is RabbitMQ's answer to a request that has failed, or the error if that ends the session.

@@ -24,7 +24,8 @@ const (
 	creditBytes = 2 << 20
 )
 
-var errRefused = wire.Errorf(wire.ResourceLimitExceeded, "a queue has refused the message: it is full, or not available")
+// rejectionLogEvery is how often a session logs that queues refuse its messages.
+const rejectionLogEvery = time.Minute
 
 // publishing is what the publishers of a session share: the confirms that are to come, and who is blocked.
 type publishing struct {
@@ -32,6 +33,7 @@ type publishing struct {
 	sequence    uint64
 	unconfirmed map[uint64]unconfirmed
 	blocked     []*publisher
+	logged      time.Time // the last rejection
 }
 
 type unconfirmed struct {
@@ -56,6 +58,18 @@ func (p *publishing) answer(sequences []uint64, o wire.Outcome) {
 		length++
 	}
 	run.link.answer(run.id, length, o)
+}
+
+// reject gives the cause only to the log, because RabbitMQ's shovel does not know a rejection that has one.
+func (p *publishing) reject(sequences []uint64) {
+	for _, seq := range sequences {
+		if l := p.unconfirmed[seq].link; l != nil && time.Since(p.logged) >= rejectionLogEvery {
+			p.logged = time.Now()
+			p.session.client.Log.Warn("messages rejected", "link", l.shortName(), "exchange", l.to.exchange, "queue", l.queue,
+				"reason", "a queue is full or down, or too few of its mirrors are in sync")
+		}
+	}
+	p.answer(sequences, wire.Outcome{State: wire.KindRejected})
 }
 
 // resume has the blocked links go on as far as they can.
@@ -274,7 +288,11 @@ func (l *publisher) parse(f *frame) (*wire.Message, error) {
 	if f.payload == nil && f.size > 0 {
 		return nil, l.checkSize(f.size)
 	}
-	m, err := wire.ParseMessage(f.payload)
+	parse := wire.ParseMessage
+	if l.management {
+		parse = wire.ParseRequest
+	}
+	m, err := parse(f.payload)
 	if err != nil {
 		return nil, wire.Errorf(wire.DecodeError, "%v", err)
 	}

@@ -35,6 +35,7 @@ type session struct {
 
 	channel      *door.Channel
 	links        map[uint32]link // by the client's handle, which is also the broker's
+	detached     handles         // of the links that the broker has detached, and the client has not
 	publishing   publishing
 	delivering   delivering
 	out          batch
@@ -74,7 +75,7 @@ func (s *session) run(about door.ChannelInfo) {
 	s.close()
 	switch _, ended := s.last.(*wire.End); {
 	case s.client.Context.Err() != nil:
-	case err != nil && endsConnection(errorOf(err)):
+	case err != nil && endsConnection(err):
 		s.conn.fail(err)
 	case err != nil:
 		s.client.Log.Warn("session ended by the server", "channel", about.Number, "error", err)
@@ -134,13 +135,18 @@ func (s *session) flush() {
 func (s *session) hear() {
 	n := s.inbox.takeNews()
 	s.publishing.answer(n.taken, wire.Outcome{State: wire.KindAccepted})
-	s.publishing.answer(n.refused, wire.Outcome{State: wire.KindRejected, Error: errRefused})
+	s.publishing.reject(n.refused)
 	for i := range n.deliveries {
 		s.delivering.arrive(&n.deliveries[i])
 	}
 	for _, tag := range n.cancelled {
 		if l := s.delivering.byTag[tag]; l != nil {
-			s.refuse(l, wire.Errorf(wire.ResourceDeleted, "queue '%s' was deleted, or has no master", l.queue))
+			s.refuse(l, wire.Errorf(wire.ResourceDeleted, "queue '%s' was deleted", l.queue))
+		}
+	}
+	for _, tag := range n.down {
+		if l := s.delivering.byTag[tag]; l != nil {
+			s.refuse(l, wire.Errorf(wire.IllegalState, "queue '%s' is down; attach again when its node is back", l.queue))
 		}
 	}
 }
@@ -156,7 +162,7 @@ func (s *session) handle(f *frame) {
 			s.delivering.settle(p)
 		}
 	case *wire.Flow:
-		s.remoteWindow = remaining(p.IncomingWindow, s.nextOutgoing-p.NextIncomingID)
+		s.remoteWindow = wire.Remaining(p.IncomingWindow, s.nextOutgoing-p.NextIncomingID)
 		if p.Handle.Set {
 			if l := s.link(p.Handle.Value); l != nil {
 				l.flow(p)
@@ -170,18 +176,13 @@ func (s *session) handle(f *frame) {
 		if l := s.link(p.Handle); l != nil {
 			s.detach(l, &wire.Detach{Handle: p.Handle, Closed: p.Closed})
 		}
-		delete(s.links, p.Handle)
+		s.detached.remove(p.Handle)
 	case *wire.End, *wire.Close:
 		s.last = p
 		s.endLinks()
 	default:
 		s.inbox.fail(wire.Errorf(wire.IllegalState, "%s is out of place in a session", wire.Name(p)))
 	}
-}
-
-// remaining is what is left of a window or a credit, of which some was used that the client had not seen yet.
-func remaining(granted, unseen uint32) uint32 {
-	return granted - min(granted, uint32(max(0, int32(unseen))))
 }
 
 func (s *session) send(p wire.Performative) { s.out.control(s.number, p) }

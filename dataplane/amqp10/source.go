@@ -3,7 +3,6 @@ package amqp10
 import (
 	"fmt"
 	"math"
-	"slices"
 
 	"warren/dataplane/amqp10/convert"
 	"warren/dataplane/amqp10/wire"
@@ -11,8 +10,14 @@ import (
 	"warren/dataplane/message/field"
 )
 
-// volatileQueue is the capability with which a dynamic source asks for direct reply-to.
-const volatileQueue = wire.Symbol("rabbitmq:volatile-queue")
+// Capabilities of a source.
+const (
+	// volatileQueue makes a dynamic one direct reply-to.
+	volatileQueue wire.Symbol = "rabbitmq:volatile-queue"
+	// With these, JMS says that it subscribes, and does not browse.
+	topic          wire.Symbol = "topic"
+	temporaryTopic wire.Symbol = "temporary-topic"
+)
 
 // streamFilters are the arguments of a consumer that RabbitMQ's filters stand for.
 var streamFilters = map[string]string{
@@ -48,9 +53,12 @@ func (l *consumer) attach(a, answer *wire.Attach) error {
 		return err
 	}
 	request.Queue, l.tag = l.queue, request.Tag
+	request.Exclusive = source.Has(temporaryTopic) // it is a queue, so subscribers would split its messages
 	others := len(d.byTag)
 	d.byTag[l.tag] = l
-	if err := s.channel.Consume(s.ctx, request, others); err != nil {
+	if err := s.channel.Consume(s.ctx, request, others); request.Exclusive && hasKind(err, door.InExclusiveUse) {
+		return unsupported("A second subscriber of a temporary topic is", "subscribe to /topic/KEY")
+	} else if err != nil {
 		return err
 	}
 	if request.NoAck {
@@ -68,7 +76,7 @@ func (l *consumer) findQueue(source *wire.Terminus, request *door.Consume) error
 	from, err := parseAddress(source.Address)
 	l.convert.KeyAsSubject = err == nil && from.first
 	switch {
-	case source.Dynamic && slices.Contains(wire.Items(source.Capabilities), any(volatileQueue)):
+	case source.Dynamic && source.Has(volatileQueue):
 		if l.queue, request.NoAck = door.DirectReplyTo, true; !l.settled {
 			return unsupported("Direct reply-to with outcomes is", "ask for the snd-settle-mode settled")
 		}
@@ -81,6 +89,10 @@ func (l *consumer) findQueue(source *wire.Terminus, request *door.Consume) error
 	case !from.first || from.exchange == "":
 		err = wire.Errorf(wire.InvalidField, "bad address %.200q: a source is /queues/NAME", source.Address)
 	default:
+		if source.Durable > 0 {
+			l.session.client.Log.Warn("durable subscription ends with its link", "link", l.shortName(),
+				"reason", "its address names an exchange; bind a durable queue, and subscribe to /queues/NAME")
+		}
 		source.Durable = 0 // no later link could find the queue
 		if err = l.declareTemporary(); err == nil {
 			binding := door.Binding{Destination: l.queue, Source: from.exchange, RoutingKey: from.key}
@@ -92,7 +104,7 @@ func (l *consumer) findQueue(source *wire.Terminus, request *door.Consume) error
 	case err != nil:
 	case !l.takes:
 		request.Prefetch = math.MaxUint16
-	case source.DistributionMode == "copy":
+	case source.DistributionMode == "copy" && !l.temporary && !source.Has(topic) && !source.Has(temporaryTopic):
 		return unsupported("Browsing a queue is", "read a stream instead")
 	case len(source.Filter) > 0:
 		return unsupported("Filters on queues are", "read a stream instead")

@@ -129,7 +129,7 @@ func TestAMQP10DrainGetsAllThatWaits(t *testing.T) {
 			drain.Drain = true
 			c.say(drain)
 			if f := hear[*wire.Flow](c); c.transfers != 600 || f.DeliveryCount.Value != 700 || f.LinkCredit.Value != 0 ||
-				f.Available.Set != (kind == "classic") {
+				f.Available != wire.Some[uint32](0) {
 				t.Errorf("%s: after %d messages comes %+v", kind, c.transfers, f)
 			}
 		})

@@ -10,6 +10,7 @@ import (
 	azure "github.com/Azure/go-amqp"
 	rabbit "github.com/rabbitmq/amqp091-go"
 
+	"warren/dataplane/amqp10/wire"
 	"warren/dataplane/mqtt/packet"
 	"warren/metadata/state"
 )
@@ -76,9 +77,10 @@ func TestAMQP10OutcomesOfAQuorumQueue(t *testing.T) {
 		check(t, r.Close(c.ctx()))
 		r = c.from("/queues/q", manualCredit)
 		check(t, r.ModifyMessage(c.ctx(), again("false 1 7"),
-			&azure.ModifyMessageOptions{UndeliverableHere: true, Annotations: azure.Annotations{"x-opt-why": "bad"}}))
+			&azure.ModifyMessageOptions{UndeliverableHere: true, Annotations: azure.Annotations{"x-opt-why": "bad", "x-opt-n": uint64(1)}}))
 		dead := c.from("/queues/dead", azure.ReceiverOptions{})
-		if m := c.gets(dead, "a"); m.Annotations["x-opt-why"] != "bad" || !strings.Contains(fmt.Sprint(m.Annotations["x-opt-deaths"]), "reason:rejected") {
+		if m := c.gets(dead, "a"); m.Annotations["x-opt-why"] != "bad" || m.Annotations["x-opt-n"] != uint64(1) ||
+			!strings.Contains(fmt.Sprint(m.Annotations["x-opt-deaths"]), "reason:rejected") {
 			t.Errorf("the dead letter has %v", m.Annotations)
 		}
 		check(t, dead.Close(c.ctx()))
@@ -215,9 +217,11 @@ func TestAMQP10ManagementLink(t *testing.T) {
 func TestAMQP10NeedsItsFeatureFlag(t *testing.T) {
 	withComputers(t, 1, "", func(t *testing.T, n []*member) {
 		n[0].config.Features = slices.DeleteFunc(slices.Clone(state.SupportedFeatures()), func(f string) bool { return f == state.FeatureRelease4 })
+		log := n[0].recordLog()
 		startAll(n...)
 		_, err := speakAMQP10(n[0], login{"guest", "guest", "/"})
-		fails(t, err, "needs the feature flag warren_0_4")
+		fails(t, err, "EOF")
+		until(t, "the log has the cause", func() bool { return log.count("needs the feature flag warren_0_4") > 0 })
 	})
 }
 
@@ -233,5 +237,28 @@ func TestAMQP10AndMQTTAnswerEachOther(t *testing.T) {
 		if got := d.gets("y")[0].Properties; !slices.Equal(got, question.Properties) {
 			t.Errorf("the answer has %+v", got)
 		}
+	})
+}
+
+func TestAMQP10QueueThatIsDownIsNotDeleted(t *testing.T) {
+	inCluster(t, 3, anonymousGuests, func(t *testing.T, n []*member) {
+		n[0].client().declare("q", nil)
+		in, out := n[1].frames(10), n[1].frames(10)
+		in.say(receiverOfQ())
+		out.say(senderToQ())
+		hear[*wire.Attach](in)
+		stopAll(n[0])
+		fails(t, hear[*wire.Detach](in).Error, "amqp:illegal-state: queue 'q' is down")
+		in.say(&wire.Detach{}, receiverOfQ())
+		fails(t, hear[*wire.Detach](in).Error, "amqp:internal-error: home node")
+		out.transfer(wire.Transfer{DeliveryID: wire.Some[uint32](0)}, wire.Append(nil, wire.KindValue.Of("x")))
+		if d := hear[*wire.Disposition](out); d.State != wire.KindRejected {
+			t.Errorf("the outcome is %v", d.State)
+		}
+		startAll(n[0])
+		time.Sleep(5 * time.Second)
+		n[0].client().publish("q", "back")
+		in.say(&wire.Detach{}, receiverOfQ(), linkCredit(10, 1))
+		hear[*wire.Transfer](in)
 	})
 }

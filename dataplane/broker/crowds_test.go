@@ -164,7 +164,7 @@ func TestNodeNearItsLimitRefusesNewcomers(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		for protocol, speak := range speakers {
 			_, err := speak(n[0], login{"guest", "guest", "/"})
-			if err == nil || !strings.HasPrefix(protocol, "mqtt3") && protocol != "amqp091" && !strings.Contains(err.Error(), reason) {
+			if err == nil || !strings.HasPrefix(protocol, "mqtt3") && !strings.HasPrefix(protocol, "amqp") && !strings.Contains(err.Error(), reason) {
 				t.Errorf("%s: %v", protocol, err)
 			}
 		}

@@ -203,6 +203,8 @@ var rules = []struct {
 		r.client().publish(full, "fits")
 		if r.isMQTT() && r.protocol != "mqtt50" { // it cannot refuse a message
 			want = errNothing.Error()
+		} else if r.protocol == "amqp10" {
+			want = "rejected"
 		}
 		fails(r.T, r.connect().send(letter{key: full}), want)
 	}},

@@ -50,6 +50,8 @@ const (
 	LimitReached
 	Overloaded   // the node is at fault and not the client, which may try again
 	ReservedName // no right would allow it
+	QueueDown    // it exists, and has no master at present
+	InExclusiveUse
 )
 
 // OfKind sets the kind, and returns the error.

@@ -26,6 +26,12 @@ type LinkBackend interface {
 	Annotate(t Token, headers Table) error
 }
 
+// LinkSink is a Sink whose clients tell a queue that is down from one that is gone.
+type LinkSink interface {
+	// QueueDown is called in the place of ConsumerCancelled if the queue may come back.
+	QueueDown(tag string)
+}
+
 // QueueDetails describe a queue.
 type QueueDetails struct {
 	Type                           string

@@ -30,17 +30,50 @@ func AddAnnotations(headers door.Table, annotations wire.Map) {
 		name, _ := wire.Text(e.Key)
 		v, ok := Field(e.Value)
 		switch {
-		case !ok || !strings.HasPrefix(name, "x-") || len(name) > maxShort || property.IsInternal(name):
-		case strings.HasPrefix(name, "x-basic-") || name == exchangeName || name == routingKey:
-		case name == deaths || name == "x-death" || name == deliveryCount:
+		case !ok:
 		case name == extraKeys:
 			headers["CC"] = v
 		case name == receivedTime:
 			if at, isTime := e.Value.(wire.Timestamp); isTime {
 				headers[property.HeaderTimestamp] = int64(at)
 			}
-		default:
+		case isOrdinary(name):
 			headers[name] = v
+		}
+	}
+}
+
+// isOrdinary reports whether an annotation is the header of the same name.
+func isOrdinary(name string) bool {
+	switch name {
+	case exchangeName, routingKey, deaths, "x-death", deliveryCount, extraKeys, receivedTime:
+		return false
+	}
+	return strings.HasPrefix(name, "x-") && !strings.HasPrefix(name, "x-basic-") && len(name) <= maxShort &&
+		!property.IsInternal(name)
+}
+
+// KeepTypes follows AddAnnotations where no section keeps the annotations; see [property.AnnotationPrefix].
+func KeepTypes(headers door.Table, annotations wire.Map) {
+	for _, e := range annotations {
+		name, _ := wire.Text(e.Key)
+		if key := property.AnnotationPrefix + name; isOrdinary(name) && len(key) <= maxShort {
+			if headers[key] = ""; !reflect.DeepEqual(Value(headers[name]), e.Value) {
+				headers[key] = string(wire.Append(nil, e.Value))
+			}
+		}
+	}
+}
+
+// restoreTypes sets the annotations of KeepTypes, except those whose headers have changed since.
+func restoreTypes(headers door.Table, set map[string]any) {
+	for key, kept := range headers {
+		name, typed := strings.CutPrefix(key, property.AnnotationPrefix)
+		if encoded, _ := kept.(string); typed && encoded != "" && isOrdinary(name) {
+			v, _, err := wire.Decode([]byte(encoded))
+			if header, has := Field(v); err == nil && (!has || reflect.DeepEqual(header, headers[name])) {
+				set[text(name)] = v
+			}
 		}
 	}
 }
@@ -68,6 +101,7 @@ func annotate(own, applicationProperties wire.Map, headers door.Table, set map[s
 			set[text(name)] = Value(v)
 		}
 	}
+	restoreTypes(headers, set)
 	all := slices.DeleteFunc(own, func(e wire.Entry) bool {
 		name, _ := wire.Text(e.Key)
 		_, replaced := set[name]

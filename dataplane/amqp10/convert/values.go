@@ -22,6 +22,10 @@ func Field(v any) (any, bool) {
 	switch v := v.(type) {
 	case wire.Symbol:
 		return string(v), true
+	case float32:
+		return v, isFinite(float64(v))
+	case float64:
+		return v, isFinite(v)
 	case uint64:
 		return int64(v), true
 	case wire.Timestamp:
@@ -43,6 +47,9 @@ func Field(v any) (any, bool) {
 	}
 	return v, true
 }
+
+// isFinite is false for the numbers at which pika closes its connection. RabbitMQ leaves them out, too.
+func isFinite(f float64) bool { return !math.IsNaN(f) && !math.IsInf(f, 0) }
 
 // Table leaves out the entries that have no form in a field table.
 func Table(m wire.Map) door.Table {

@@ -37,6 +37,14 @@ func Append(b []byte, v any) []byte {
 	return appendNumber(b, v)
 }
 
+// LongBool is a boolean in its form of two octets.
+func LongBool(v bool) Raw {
+	if v {
+		return Raw{codeBool, 1}
+	}
+	return Raw{codeBool, 0}
+}
+
 func appendNumber(b []byte, v any) []byte {
 	switch v := v.(type) {
 	case uint8:

@@ -49,7 +49,7 @@ func readError(c composite) *Error {
 	if c.kind == 0 {
 		return nil
 	}
-	return &Error{Symbol(c.text(0).Value), c.text(1).Value}
+	return Errorf(Symbol(fmt.Sprintf("%.80s", c.text(0).Value)), "%s", c.text(1).Value) // it ends up in logs
 }
 
 func (e *Error) field() any {

@@ -76,7 +76,13 @@ func (m *Message) Encoded(k Kind) []byte {
 }
 
 // ParseMessage cuts a message into its sections. It does not look into the body.
-func ParseMessage(b []byte) (*Message, error) {
+func ParseMessage(b []byte) (*Message, error) { return parseSections(b, true) }
+
+// ParseRequest is ParseMessage for a message that is not passed on, and whose sections may come in any order.
+// RabbitMQ's Python client puts the empty body of a management request first.
+func ParseRequest(b []byte) (*Message, error) { return parseSections(b, false) }
+
+func parseSections(b []byte, ordered bool) (*Message, error) {
 	m, d := &Message{}, decoder{rest: b}
 	var last Kind
 	for metadata, first := 0, 0; len(d.rest) > 0; {
@@ -94,7 +100,7 @@ func ParseMessage(b []byte) (*Message, error) {
 		case kind < KindHeader || kind > KindFooter:
 			return nil, fmt.Errorf("%v is no section of a message", kind)
 		case kind == last && (kind == KindData || kind == KindSequence):
-		case kind <= last || isBody && m.BodyKind != 0:
+		case ordered && (kind <= last || isBody && m.BodyKind != 0):
 			return nil, fmt.Errorf("the section %v cannot follow %v", kind, last)
 		default:
 			first = start

@@ -1,6 +1,9 @@
 package wire
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 // Performative is the first value of a frame (section 2.7). The types here lack the fields that a broker has no use for.
 type Performative interface{ Described() Described }
@@ -19,6 +22,13 @@ type SASLInit struct {
 
 // Described implements Performative.
 func (s *SASLInit) Described() Described { return KindSASLInit.With(s.Mechanism, s.Response) }
+
+// The outcomes of SASL.
+const (
+	SASLOK        uint8 = 0
+	SASLRefused   uint8 = 1
+	SASLTransient uint8 = 4
+)
 
 // Open begins a connection.
 type Open struct {
@@ -117,6 +127,11 @@ type Terminus struct {
 	DefaultOutcome, Outcomes any
 }
 
+// Has reports whether the terminus names a capability.
+func (t *Terminus) Has(capability Symbol) bool {
+	return slices.Contains(Items(t.Capabilities), any(capability))
+}
+
 func readTerminus(c composite) *Terminus {
 	switch c.kind {
 	case 0:
@@ -171,6 +186,11 @@ func (f *Flow) Described() Described {
 	return KindFlow.With(f.NextIncomingID, f.IncomingWindow, f.NextOutgoingID, f.OutgoingWindow,
 		f.Handle.field(), f.DeliveryCount.field(), f.LinkCredit.field(), f.Available.field(),
 		orNull(f.Drain), orNull(f.Echo))
+}
+
+// Remaining is what is left of a window or a credit, of which some was used that its giver had not seen yet.
+func Remaining(granted, unseen uint32) uint32 {
+	return granted - min(granted, uint32(max(0, int32(unseen))))
 }
 
 // Transfer carries a message, or a part of one. The tag of a delivery is written as its ID.

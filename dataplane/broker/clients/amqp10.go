@@ -21,6 +21,10 @@ func (s *Server) amqp10Config() *amqp10.Config {
 		Unavailable: s.lacksAMQP10, Mechanisms: shared.Mechanisms, Anonymous: anonymous,
 		DefaultVHost: cmp.Or(own.DefaultVHost, node.DefaultVHost),
 		FrameMax:     shared.FrameMax, ChannelMax: shared.ChannelMax, Heartbeat: shared.Heartbeat,
+		KeepsTypes: func() (on bool) {
+			s.cfg.Node.View(func(st *state.State) { on = st.FeatureEnabled(state.FeatureRelease5) })
+			return on
+		},
 		Convert: convert.Options{
 			NoHeaders: own.ToHeaders.Off(), NoApplicationProperties: own.ToApplicationProperties.Off(),
 			ShowSections: own.ToHeaders.Given, TopicExchange: node.MQTT.Exchange,

@@ -141,4 +141,4 @@ func (w *writer) Confirm(seqs []uint64, ok bool) {
 func (*writer) Deliver(*queueproxy.Proxy, []origin.Delivery) {}
 
 // ConsumerCancelled implements queueproxy.Receiver.
-func (*writer) ConsumerCancelled(string) {}
+func (*writer) ConsumerCancelled(string, bool) {}

@@ -20,8 +20,8 @@ type Receiver interface {
 	Confirm(seqs []uint64, ok bool)
 	// Deliver hands over deliveries in their order; Proxy.Taken makes room for more.
 	Deliver(from *Proxy, ds []origin.Delivery)
-	// ConsumerCancelled says that a consumer ended without the channel's doing.
-	ConsumerCancelled(tag string)
+	// ConsumerCancelled says that a consumer ended without the channel's doing. down: its queue may come back.
+	ConsumerCancelled(tag string, down bool)
 }
 
 // Channel is one channel's use of queues. Publish, Settle, Flush, Close and the calls are made by one goroutine; the others may be called
@@ -262,7 +262,7 @@ func (c *Channel) output(p *Proxy, o *origin.Output) {
 		c.to.Deliver(p, o.Deliveries)
 	case origin.Cancelled:
 		c.requeueWithheld(p, o.Tag)
-		c.to.ConsumerCancelled(o.Tag)
+		c.to.ConsumerCancelled(o.Tag, o.Code == protocol.ErrDown)
 	case origin.Unblocked:
 		c.table.cfg.Go(c.retryHeld)
 	}

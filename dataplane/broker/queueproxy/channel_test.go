@@ -100,7 +100,7 @@ func (c *client) Deliver(_ *Proxy, ds []origin.Delivery) {
 	}
 }
 
-func (c *client) ConsumerCancelled(tag string) {
+func (c *client) ConsumerCancelled(tag string, _ bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.note("%s cancelled", tag)

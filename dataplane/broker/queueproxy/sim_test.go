@@ -61,7 +61,7 @@ func (c *simChannel) Confirm(seqs []uint64, ok bool) {
 	}
 }
 func (c *simChannel) Deliver(*Proxy, []origin.Delivery) {}
-func (c *simChannel) ConsumerCancelled(string)          {}
+func (c *simChannel) ConsumerCancelled(string, bool)    {}
 
 // simNode loses messages to and from the other node when the link breaks.
 type simNode struct {

@@ -185,4 +185,4 @@ func (p *publisher) Confirm(seqs []uint64, ok bool) {
 
 // Deliver and ConsumerCancelled implement queueproxy.Receiver: nothing is consumed.
 func (p *publisher) Deliver(*queueproxy.Proxy, []origin.Delivery) {}
-func (p *publisher) ConsumerCancelled(string)                     {}
+func (p *publisher) ConsumerCancelled(string, bool)               {}

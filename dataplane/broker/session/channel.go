@@ -84,12 +84,16 @@ func (c *channel) Confirm(seqs []uint64, ok bool) {
 }
 
 // ConsumerCancelled implements queueproxy.Receiver.
-func (c *channel) ConsumerCancelled(tag string) {
+func (c *channel) ConsumerCancelled(tag string, down bool) {
 	if k, consumed := c.forget(tag); consumed {
 		c.consumerEvent("consumer.deleted", k)
 	}
 	c.ended(tag)
-	c.sink.ConsumerCancelled(tag)
+	if links, ok := c.sink.(door.LinkSink); ok && down {
+		links.QueueDown(tag)
+	} else {
+		c.sink.ConsumerCancelled(tag)
+	}
 }
 
 // Deliver implements queueproxy.Receiver: it hands deliveries to the client, as far as the channel's global prefetch allows.

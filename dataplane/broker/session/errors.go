@@ -24,7 +24,7 @@ func locked(name, vhost string) error {
 // down is RabbitMQ's answer for a queue whose master's node is down and that nobody may take over.
 func down(q *state.Queue) error {
 	e := &state.Error{Code: state.CodeQueueDown, Kind: state.KindQueue, Name: q.Name, Vhost: q.Vhost, Have: q.Master}
-	return door.Errorf(door.NotFound, "%s", e.Error())
+	return refusal(e)
 }
 
 // unroutable translates an error of routing.Table.Route.
@@ -47,7 +47,9 @@ func refusal(err error) error {
 		return err
 	}
 	switch e.Code {
-	case state.CodeNotFound, state.CodeQueueDown:
+	case state.CodeQueueDown:
+		return door.Errorf(door.NotFound, "%s", e.Error()).OfKind(door.QueueDown)
+	case state.CodeNotFound:
 		return door.Errorf(door.NotFound, "%s", e.Error())
 	case state.CodeInequivalent, state.CodeInUse, state.CodeInvalid, state.CodeExists, state.CodePattern, state.CodeFeature:
 		return door.Errorf(door.PreconditionFailed, "%s", e.Error())
@@ -67,7 +69,7 @@ func callError(q *state.Queue, err error) error {
 	where := fmt.Sprintf("queue '%s' in vhost '%s'", q.Name, q.Vhost)
 	switch {
 	case errors.Is(err, protocol.ErrExclusiveConsumer):
-		return door.Errorf(door.AccessRefused, "%s in exclusive use", where)
+		return door.Errorf(door.AccessRefused, "%s in exclusive use", where).OfKind(door.InExclusiveUse)
 	case errors.Is(err, protocol.ErrInUse):
 		return door.Errorf(door.PreconditionFailed, "%s in use", where)
 	case errors.Is(err, protocol.ErrNotEmpty):

@@ -232,4 +232,4 @@ func (r *replayConfirms) Confirm(seqs []uint64, ok bool) {
 func (*replayConfirms) Deliver(*queueproxy.Proxy, []origin.Delivery) {}
 
 // ConsumerCancelled implements queueproxy.Receiver.
-func (*replayConfirms) ConsumerCancelled(string) {}
+func (*replayConfirms) ConsumerCancelled(string, bool) {}

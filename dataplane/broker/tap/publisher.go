@@ -159,4 +159,4 @@ type noReceiver struct{}
 
 func (noReceiver) Confirm([]uint64, bool)                       {}
 func (noReceiver) Deliver(*queueproxy.Proxy, []origin.Delivery) {}
-func (noReceiver) ConsumerCancelled(string)                     {}
+func (noReceiver) ConsumerCancelled(string, bool)               {}

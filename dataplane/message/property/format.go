@@ -17,6 +17,9 @@ const (
 	SectionPrefix = "x-amqp-1.0-"
 	// Releases counts how many of a message's returns to a quorum queue were no failed attempts. It is never stored.
 	Releases = FormatTag + "-releases"
+	// AnnotationPrefix and a header's name keep the encoded value that an outcome has given to that header. It is empty
+	// if the header has the same type.
+	AnnotationPrefix = FormatTag + "-typed-"
 )
 
 // The versions of FormatTag differ in whether clients of other protocols see the kept sections.
@@ -37,7 +40,9 @@ func Visible(properties []byte) []byte {
 	}
 	return editHeaders(properties, func(headers field.Table) {
 		tag, _ := headers[FormatTag].(string)
-		delete(headers, FormatTag)
+		maps.DeleteFunc(headers, func(name string, _ any) bool {
+			return name == FormatTag || strings.HasPrefix(name, AnnotationPrefix)
+		})
 		if tag != "" && tag[0] == SectionsHidden {
 			maps.DeleteFunc(headers, func(name string, _ any) bool { return IsInternal(name) })
 		}

@@ -36,6 +36,7 @@ type Broker struct {
 
 	t    *testing.T
 	name string
+	log  logBuffer
 }
 
 // Password is what guest logs in with.
@@ -76,7 +77,8 @@ func start(t *testing.T, name string, capabilities ...string) *Broker {
 		Declare: declare.Node{Name: self.Name, Types: declare.TypeSettings{QuorumAsMirrored: true}},
 	})
 	b.Server = amqp.NewServer(amqp.Config{
-		Logger: log, RefusalDelay: time.Millisecond, ClusterName: func() string { return name }, Capabilities: capabilities,
+		Logger: slog.New(slog.NewTextHandler(&b.log, nil)), TakeOver: amqp10Config(name).TakeOver,
+		RefusalDelay: time.Millisecond, ClusterName: func() string { return name }, Capabilities: capabilities,
 		MaxMessageSize: MaxMessageSize,
 	}, backend{sessions, capabilities == nil})
 	t.Cleanup(func() {
@@ -130,7 +132,10 @@ func (b backend) Open(_ context.Context, c door.ConnectionInfo) (door.Session, e
 		c.ClientProperties = nil
 	}
 	s, err := b.sessions.Open(c)
-	return connection{s}, err
+	if err != nil {
+		return nil, err
+	}
+	return connection{s}, nil
 }
 
 type connection struct{ *session.Session }

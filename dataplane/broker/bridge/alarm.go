@@ -24,6 +24,17 @@ type alarmWatch struct {
 	destination *outbound.Conn
 	reported    string    // the alarm, until ended has seen it go
 	awaited     time.Time // since when a confirm is due; zero: none is
+	noCredit    time.Time // since when a message waits for credit; zero: none does
+}
+
+func (w *alarmWatch) lacksCredit(lacks bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !lacks {
+		w.noCredit = time.Time{}
+	} else if w.noCredit.IsZero() {
+		w.noCredit = time.Now()
+	}
 }
 
 // published notes that a confirm is due.
@@ -84,6 +95,8 @@ func (w *alarmWatch) report() (blocked bool) {
 		alarm = "this node is low on memory, and takes no messages from the source"
 	} else if !w.awaited.IsZero() && time.Since(w.awaited) >= confirmPatience {
 		alarm = "the destination has confirmed nothing for " + confirmPatience.String()
+	} else if !w.noCredit.IsZero() && time.Since(w.noCredit) >= confirmPatience {
+		alarm = "the destination has granted no credit for " + confirmPatience.String()
 	}
 	if alarm != "" && alarm != w.reported {
 		w.reported = alarm

@@ -1,90 +1,315 @@
 package bridge
 
 import (
+	"bufio"
 	"cmp"
-	"context"
+	"errors"
 	"fmt"
+	"io"
+	"math"
+	"net"
+	"os"
+	"slices"
+	"sync"
 	"time"
 
-	azure "github.com/Azure/go-amqp"
-
 	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/amqp10/wire"
 	"warren/metadata/parameter"
 )
 
-// attachTimeout is how long a broker may take to attach a link, for which it may have to declare a queue.
-const attachTimeout = time.Minute
+const (
+	// largestFrame bounds the frames of AMQP 1.0 in both directions.
+	largestFrame = 1 << 20
+	// sessionWindow never closes, since credit and the run's window bound what comes.
+	sessionWindow = math.MaxInt32
+	// A message waits while more than sendBuffer bytes are unwritten. Other frames cannot wait, so beyond maxUnwritten
+	// the connection fails.
+	sendBuffer   = 256 << 10
+	maxUnwritten = 8 << 20
+	// replyPace is the least time between the frames that a broker can ask for, so that it cannot keep the node busy.
+	replyPace = 50 * time.Millisecond
+)
 
-// endlessWrite stands for no timeout, since a broker with an alarm may not read for hours. With the library's own value
-// for that, each keep-alive fails at once.
-const endlessWrite = 365 * 24 * time.Hour
+var errUnexplained = wire.Errorf("closed", "the broker gave no reason")
 
-// link10 is a connection of AMQP 1.0 with one session and one link.
-type link10 struct {
-	*outbound.Mailbox
-	cutter
-	URI parameter.URI
-
-	socket  *verbatim
-	conn    *azure.Conn
-	session *azure.Session
+// role is what a Sender and a Receiver do differently. Its methods are called with the link's lock held, and an error
+// ends the connection.
+type role interface {
+	attached(*wire.Attach) error
+	flow(*wire.Flow)
+	// transfer's payload is valid during the call.
+	transfer(t *wire.Transfer, payload []byte) error
+	disposition(*wire.Disposition) error
+	// report sends the state of the link.
+	report()
 }
 
-// open connects as Dialer.Dial does, and then calls attach. receive is for the link's transfers.
-func (l *link10) open(ctx context.Context, d Dialer, name string, receive receiveFunc,
-	attach func(context.Context) error,
-) error {
-	l.Mailbox = outbound.NewMailbox(d.Budget)
-	nc, err := d.Network.Connect(ctx, l.URI.Secret())
-	if err == nil {
-		l.cutAfter(ctx, nc)
-		l.socket = newVerbatim(nc, receive, l.End)
-		if err = l.begin(ctx, d, name, attach); err != nil {
-			l.Close()
+// link10 is a connection of AMQP 1.0 with one session and one link. Only its reader and its writer wait for the socket.
+type link10 struct {
+	*outbound.Mailbox
+	URI parameter.URI
+
+	role    role
+	socket  net.Conn
+	cutter  cutter
+	workers sync.WaitGroup
+	// These wake the writer, and have room for one.
+	pending, reportDue chan struct{}
+	readerDone         chan struct{}
+
+	// Of whoever reads: first the handshake, then the reader.
+	in      *bufio.Reader
+	frame   []byte
+	channel uint16                // the broker's number of the session
+	handle  wire.Optional[uint32] // and of the link
+
+	mu                         sync.Mutex
+	changed                    *sync.Cond // a frame has come, out has shrunk, or the link has ended
+	out                        []byte
+	endSent, closeSent         bool
+	keepAlive                  time.Duration // 0: the broker wants no empty frames
+	maxPayload                 int
+	nextIncoming, nextOutgoing uint32
+	remoteWindow               uint32 // frames that the broker still takes
+}
+
+// Close ends the connection in order, if the broker answers in time. Whatever is lost with it is delivered again, so
+// errors do not matter. It may be called again.
+func (l *link10) Close() {
+	l.mu.Lock()
+	l.endSession(outbound.ErrClosed) // its answer says that all outcomes have been read
+	l.mu.Unlock()
+	defer time.AfterFunc(finishTimeout, func() { l.cut(outbound.ErrClosed) }).Stop()
+	l.workers.Wait()
+	l.cut(outbound.ErrClosed)
+	l.cutter.release()
+}
+
+// cut ends the connection at once. The first cause stays.
+func (l *link10) cut(cause error) {
+	l.mu.Lock()
+	l.endConnection(cause)
+	l.mu.Unlock()
+	_ = l.socket.Close() // the cause is known
+}
+
+// endSession is called with mu held, as are the three methods below.
+func (l *link10) endSession(cause error) {
+	l.End(cause)
+	l.send(&wire.End{})
+	l.endSent = true
+	l.changed.Broadcast()
+}
+
+func (l *link10) endConnection(cause error) {
+	l.endSent = true
+	l.endSession(cause)
+	if !l.closeSent {
+		l.out, l.closeSent = wire.AppendFrame(l.out, 0, &wire.Close{}, 0), true
+		wake(l.pending)
+	}
+}
+
+func (l *link10) send(p wire.Performative) {
+	if !l.endSent {
+		l.out = wire.AppendFrame(l.out, 0, p, 0)
+		wake(l.pending)
+	}
+}
+
+func (l *link10) sendFlow(count, credit uint32, drain bool, available wire.Optional[uint32]) {
+	l.send(&wire.Flow{
+		NextIncomingID: l.nextIncoming, IncomingWindow: sessionWindow,
+		NextOutgoingID: l.nextOutgoing, OutgoingWindow: sessionWindow,
+		Handle: wire.Some[uint32](0), DeliveryCount: wire.Some(count), LinkCredit: wire.Some(credit),
+		Available: available, Drain: drain,
+	})
+}
+
+func wake(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// write ends with the close. A write has no timeout, since a broker with an alarm may not read for hours. The run
+// reports that, and the socket is cut when the run ends or the broker falls silent.
+func (l *link10) write() {
+	var batch []byte
+	var report <-chan time.Time
+	idle := time.NewTimer(forever)
+	defer idle.Stop()
+	for last := false; !last; {
+		beats, reports := false, false
+		select {
+		case <-l.pending:
+		case <-idle.C:
+			beats = true
+		case <-report:
+			report, reports = nil, true
+		case <-l.reportDue:
+			if report == nil {
+				report = time.After(replyPace)
+			}
+		}
+		l.mu.Lock()
+		if reports {
+			l.role.report()
+		}
+		if batch, l.out, last = l.out, batch[:0], l.closeSent; beats && len(batch) == 0 {
+			batch = append(batch, wire.EmptyFrame...)
+		}
+		keepAlive := cmp.Or(l.keepAlive, forever)
+		l.changed.Broadcast()
+		l.mu.Unlock()
+		if len(batch) == 0 {
+			continue
+		}
+		if _, err := l.socket.Write(batch); err != nil {
+			select { // the reader may be about to learn the broker's reason
+			case <-l.readerDone:
+			case <-time.After(time.Second):
+			}
+			l.cut(fmt.Errorf("the connection was lost: %w", err))
+			return
+		}
+		idle.Reset(keepAlive)
+	}
+}
+
+// watchedSocket limits the wait for a broker, but not the time in which a full window holds the reader back.
+type watchedSocket struct {
+	net.Conn
+	timeout time.Duration // 0: none
+}
+
+func (s watchedSocket) Read(b []byte) (int, error) {
+	if s.timeout > 0 {
+		_ = s.SetReadDeadline(time.Now().Add(s.timeout)) // it fails only on a closed connection, and so does the read
+	}
+	n, err := s.Conn.Read(b)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return n, fmt.Errorf("the broker has sent nothing for %v", s.timeout)
+	} else if err != nil {
+		return n, fmt.Errorf("the connection was lost: %w", err)
+	}
+	return n, nil
+}
+
+// frame10 is valid until the next one is read.
+type frame10 struct {
+	wire.Performative
+	channel uint16
+	payload []byte
+}
+
+func (l *link10) take(n int) ([]byte, error) {
+	l.frame = slices.Grow(l.frame[:0], n)[:n]
+	_, err := io.ReadFull(l.in, l.frame)
+	return l.frame, err
+}
+
+// next passes over empty frames.
+func (l *link10) next() (f frame10, _ error) {
+	for f.Performative == nil {
+		b, err := l.take(wire.FrameHeadSize)
+		if err != nil {
+			return f, err
+		}
+		head, err := wire.ParseFrameHead(b, largestFrame)
+		if err == nil {
+			b, err = l.take(head.Size)
+		}
+		if err == nil && head.Size > head.Extension {
+			f.channel = head.Channel
+			f.Performative, f.payload, err = wire.ParseFrame(b[head.Extension:])
+		}
+		if err != nil {
+			return f, fmt.Errorf("read a frame of the broker: %w", err)
 		}
 	}
-	if err != nil {
-		return fmt.Errorf("connect to %s: %w", l.URI.Redacted(), explain(err, l.URI))
+	return f, nil
+}
+
+// read returns nil after the broker's close.
+func (l *link10) read() error {
+	for {
+		f, err := l.next()
+		if err == nil {
+			err = l.dispatch(f)
+		}
+		if _, closed := f.Performative.(*wire.Close); closed || err != nil {
+			return err
+		}
+	}
+}
+
+// farewell is the reason of a frame that ends the link; nil for any other frame.
+func farewell(p wire.Performative) error {
+	switch p := p.(type) {
+	case *wire.Detach:
+		return cmp.Or(p.Error, errUnexplained)
+	case *wire.End:
+		return cmp.Or(p.Error, errUnexplained)
+	case *wire.Close:
+		return cmp.Or(p.Error, errUnexplained)
 	}
 	return nil
 }
 
-func (l *link10) begin(ctx context.Context, d Dialer, name string, attach func(context.Context) error) (err error) {
-	o := l.URI.Options()
-	sasl := map[string]azure.SASLType{
-		"plain": azure.SASLTypePlain(l.URI.Credentials()), "anon": azure.SASLTypeAnonymous(),
-		"external": azure.SASLTypeExternal(""),
+func (l *link10) dispatch(f frame10) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	defer l.changed.Broadcast()
+	switch reason := farewell(f.Performative); f.Performative.(type) {
+	case *wire.Detach:
+		l.send(&wire.Detach{Closed: true})
+		l.endSession(reason)
+	case *wire.End:
+		l.endSession(reason)
+		l.endConnection(reason)
+	case *wire.Close:
+		l.endConnection(reason)
 	}
-	login, cancel := context.WithTimeout(ctx, o.ConnectTimeout)
-	defer cancel()
-	l.conn, err = azure.NewConn(login, l.socket, &azure.ConnOptions{
-		ContainerID: o.ContainerID, HostName: o.Hostname, SASLType: sasl[o.SASL],
-		MaxFrameSize: uint32(min(o.FrameMax, largestFrame)), IdleTimeout: cmp.Or(o.IdleTimeout, -1),
-		WriteTimeout: endlessWrite,
-		Properties:   map[string]any{"product": d.Product, "version": d.Version, "connection_name": name},
-	})
-	if err != nil {
-		return fmt.Errorf("log in: %w", err)
+	switch {
+	case l.endSent:
+		return nil
+	case len(l.out) > maxUnwritten:
+		return outbound.ErrUnread
+	case f.channel != l.channel:
+		return fmt.Errorf("the broker sent %s on channel %d, which has no session", wire.Name(f.Performative), f.channel)
 	}
-	ctx, cancel = context.WithTimeout(ctx, attachTimeout)
-	defer cancel()
-	if l.session, err = l.conn.NewSession(ctx, nil); err != nil {
-		return fmt.Errorf("begin a session: %w", err)
-	}
-	return attach(ctx)
+	return l.handOver(f)
 }
 
-// Close ends the connection in order, if the broker answers in time. Whatever is lost with it is delivered again, so
-// errors do not matter.
-func (l *link10) Close() {
-	l.End(outbound.ErrClosed)
-	defer l.release()
-	defer l.socket.Close()
-	defer time.AfterFunc(finishTimeout, func() { _ = l.socket.Close() }).Stop()
-	if l.session != nil {
-		_ = l.session.Close(context.Background())
+// handOver gives a frame of the session to the link.
+func (l *link10) handOver(f frame10) error {
+	switch p := f.Performative.(type) {
+	case *wire.Attach:
+		if !l.handle.Set {
+			l.handle = wire.Some(p.Handle)
+			return l.role.attached(p)
+		}
+	case *wire.Flow:
+		l.remoteWindow = wire.Remaining(p.IncomingWindow, l.nextOutgoing-p.NextIncomingID)
+		if p.Echo && l.handle.Set {
+			wake(l.reportDue)
+		}
+		if l.Wake(); !p.Handle.Set {
+			return nil
+		}
+		if p.Handle == l.handle {
+			l.role.flow(p)
+			return nil
+		}
+	case *wire.Transfer:
+		if l.nextIncoming++; wire.Some(p.Handle) == l.handle {
+			return l.role.transfer(p, f.payload)
+		}
+	case *wire.Disposition:
+		return l.role.disposition(p)
 	}
-	if l.conn != nil {
-		_ = l.conn.Close()
-	}
+	return fmt.Errorf("the broker sent %s out of turn, or for an unknown link", wire.Name(f.Performative))
 }

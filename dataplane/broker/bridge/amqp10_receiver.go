@@ -5,14 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"sync/atomic"
-
-	azure "github.com/Azure/go-amqp"
+	"time"
 
 	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/amqp10/convert"
 	"warren/dataplane/amqp10/wire"
+	"warren/dataplane/broker/transfer"
 	"warren/dataplane/door"
+	"warren/dataplane/queue/deque"
 	"warren/metadata/parameter"
 )
 
@@ -24,54 +24,106 @@ var errNoCredit = errors.New("the broker has sent a message without credit")
 // Receiver is a Source that speaks AMQP 1.0. Its deliveries are stored messages, with tags from 1. Close it.
 type Receiver struct {
 	link10
-	link              *azure.Receiver
-	granted, received atomic.Uint64 // messages
+	mode      transfer.Mode
+	consumers int // of the run
 
-	// Of the run.
-	consumers       int
-	prefetch, acked uint64
+	// Guarded by mu.
+	prefetch              uint64
+	granted, begun, acked uint64 // messages in all, without aborted ones
+	count                 uint32 // the standard's delivery-count
+	draining              bool
+	arriving              *arrival
+	// unacked are the broker's IDs of the deliveries from the tag acked+1 on. One that it has settled itself has none.
+	unacked deque.Deque[wire.Optional[uint32]]
+}
 
-	// Of the connection's reader.
-	partial    []byte
+// arrival is a message whose frames have begun to come.
+type arrival struct {
+	id         uint32
+	settled    bool
+	encoded    []byte
 	unreadable error
 }
 
-// Receive attaches to an address. The terminus is durable, as that of RabbitMQ's shovels is.
-func (d Dialer) Receive(ctx context.Context, from parameter.URI, address, name string) (*Receiver, error) {
-	r := &Receiver{link10: link10{URI: from}}
-	return r, r.open(ctx, d, name, r.receive, func(ctx context.Context) (err error) {
-		r.link, err = r.session.NewReceiver(ctx, address, &azure.ReceiverOptions{
-			Credit: -1, SourceDurability: azure.DurabilityUnsettledState,
-			RequestedSenderSettleMode: azure.SenderSettleModeUnsettled.Ptr(),
-		})
-		return err
+// Receive attaches to an address.
+func (d Dialer) Receive(ctx context.Context, from parameter.URI, address, name string, mode transfer.Mode) (*Receiver, error) {
+	r := &Receiver{link10: link10{URI: from}, mode: mode}
+	return r, r.open(ctx, d, name, r, &wire.Attach{
+		Receiver: true, SendMode: wire.SendUnsettled, Target: &wire.Terminus{Kind: wire.KindTarget},
+		Source: &wire.Terminus{Kind: wire.KindSource, Address: address, Durable: durableTerminus},
 	})
 }
 
-func (r *Receiver) receive(t *wire.Transfer, payload []byte) error {
-	switch {
-	case r.received.Load() >= r.granted.Load():
-		return errNoCredit
-	case t.Aborted: // the library would miscount the credit
-		return errors.New("the broker has aborted a delivery")
-	case t.Format != 0:
-		r.unreadable = fmt.Errorf("it has the unknown message format %#x", t.Format)
-	case len(r.partial)+len(payload) > largestReceived:
-		r.unreadable = fmt.Errorf("it has more than %d MiB", largestReceived>>20)
-	case r.unreadable == nil:
-		r.partial = append(r.partial, payload...)
+func (r *Receiver) attached(a *wire.Attach) error {
+	if r.count = a.InitialDeliveryCount; a.SendMode == wire.SendSettled && r.mode == transfer.OnConfirm {
+		return errors.New("the broker forgets each message when it sends it (snd-settle-mode settled): " +
+			"if messages may be lost, set the ack-mode on-publish")
 	}
-	if t.More {
-		return nil
-	}
-	d := outbound.Received{Tag: r.received.Load() + 1, Unreadable: r.unreadable}
-	if d.Unreadable == nil {
-		d.Content, d.Unreadable = contentOf(r.partial)
-	}
-	r.partial, r.unreadable = nil, nil
-	r.Deliver(d)
-	r.received.Add(1)
 	return nil
+}
+
+func (r *Receiver) credit() uint32 { return uint32(r.granted - r.begun) }
+
+func (r *Receiver) report() { r.sendFlow(r.count, r.credit(), r.draining, wire.Optional[uint32]{}) }
+
+// flow notes the credit that the broker gives up. Unless that answers a drain, it is granted again.
+func (r *Receiver) flow(f *wire.Flow) {
+	if f.LinkCredit.Value > 0 {
+		return
+	}
+	if unused := f.DeliveryCount.Or(r.count) - r.count; unused > 0 && unused <= r.credit() {
+		if r.count += unused; !r.draining {
+			wake(r.reportDue)
+		}
+		r.draining = r.draining && unused < r.credit()
+	}
+	r.draining = r.draining && !f.Drain
+}
+
+// disposition has nothing to learn, because the receiver settles first.
+func (r *Receiver) disposition(*wire.Disposition) error { return nil }
+
+func (r *Receiver) transfer(t *wire.Transfer, payload []byte) error {
+	switch {
+	case r.arriving != nil && t.DeliveryID.Or(r.arriving.id) != r.arriving.id:
+		return errors.New("the broker has begun a message before the last one has ended")
+	case r.arriving != nil:
+	case r.credit() == 0:
+		return errNoCredit
+	case !t.DeliveryID.Set:
+		return errors.New("the broker has sent a message without a delivery-id")
+	default:
+		r.arriving, r.begun, r.count = &arrival{id: t.DeliveryID.Value}, r.begun+1, r.count+1
+	}
+	a := r.arriving
+	switch a.settled = a.settled || t.Settled; {
+	case t.Aborted:
+		r.arriving, r.begun = nil, r.begun-1
+		wake(r.reportDue)
+		return nil
+	case t.Format != 0:
+		a.unreadable = fmt.Errorf("it has the unknown message format %#x", t.Format)
+	case len(a.encoded)+len(payload) > largestReceived:
+		a.encoded, a.unreadable = nil, fmt.Errorf("it has more than %d MiB", largestReceived>>20)
+	case a.unreadable == nil:
+		a.encoded = append(a.encoded, payload...)
+	}
+	if !t.More {
+		r.unacked.Push(wire.Optional[uint32]{Value: a.id, Set: !a.settled})
+		r.deliver(outbound.Received{Tag: r.begun, Unreadable: a.unreadable}, a.encoded)
+		r.arriving = nil
+	}
+	return nil
+}
+
+// deliver gives up mu while it waits for room in the window.
+func (r *Receiver) deliver(d outbound.Received, encoded []byte) {
+	r.mu.Unlock()
+	defer r.mu.Lock()
+	if d.Unreadable == nil {
+		d.Content, d.Unreadable = contentOf(encoded)
+	}
+	r.Deliver(d)
 }
 
 func contentOf(encoded []byte) (c outbound.Content, _ error) {
@@ -88,44 +140,62 @@ func contentOf(encoded []byte) (c outbound.Content, _ error) {
 
 // Consume implements Source. The link's credit follows the newest prefetch.
 func (r *Receiver) Consume(_, _ string, prefetch int, _ door.Table) (string, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	r.consumers++
-	r.prefetch = uint64(prefetch)
-	return strconv.Itoa(r.consumers), r.grant()
+	r.prefetch, r.draining = uint64(prefetch), false
+	r.granted = max(r.granted, r.acked+r.prefetch)
+	r.report()
+	return strconv.Itoa(r.consumers), r.Err()
 }
 
-func (r *Receiver) grant() error {
-	had, want := r.granted.Load(), r.acked+r.prefetch
-	if want <= had {
-		return nil
-	}
-	r.granted.Store(want)
-	return r.link.IssueCredit(uint32(want - had))
-}
-
-// Cancel implements Source. It drains the credit, so that no message is on its way afterwards.
+// Cancel implements Source. It drains the credit, so that no message is on its way afterwards. The source takes back
+// what comes too late.
 func (r *Receiver) Cancel(tag string) error {
 	if tag != strconv.Itoa(r.consumers) {
 		return nil
 	}
-	if r.prefetch = 0; r.received.Load() < r.granted.Load() {
-		defer r.ExpectAnswer()()
-		ctx, cancel := context.WithTimeout(context.Background(), owedTimeout)
-		defer cancel()
-		_ = r.link.DrainCredit(ctx, nil) // the source takes back what comes too late
+	defer r.ExpectAnswer()()
+	late := false
+	defer time.AfterFunc(owedTimeout, func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		late = true
+		r.changed.Broadcast()
+	}).Stop()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.prefetch, r.draining = 0, r.credit() > 0; r.draining {
+		r.report()
 	}
+	for (r.draining && r.credit() > 0 || r.arriving != nil) && !late && !r.endSent {
+		r.changed.Wait()
+	}
+	r.draining = true // a later report must not leave credit with the broker
 	return r.Err()
 }
 
 // Ack implements Source. It accepts all deliveries up to tag, since a run acknowledges in order.
 func (r *Receiver) Ack(tag uint64, _ bool) error {
-	for ; r.acked < tag; r.acked++ {
-		m, err := r.link.Receive(context.Background(), nil) // the library has kept them, without their contents
-		if err == nil {
-			err = r.link.AcceptMessage(context.Background(), m)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for r.acked < tag {
+		first := r.unacked.Pop()
+		if r.acked++; !first.Set {
+			continue
 		}
-		if err != nil {
-			return err
+		last := first.Value
+		// No range wraps round, since not every broker could read that.
+		for ; r.acked < tag && last+1 != 0 && *r.unacked.At(0) == wire.Some(last+1); r.acked++ {
+			last = r.unacked.Pop().Value
 		}
+		r.send(&wire.Disposition{
+			Receiver: true, First: first.Value, Last: last, Settled: true, Outcome: wire.Outcome{State: wire.KindAccepted},
+		})
 	}
-	return r.grant()
+	if r.acked+r.prefetch > r.granted {
+		r.granted = r.acked + r.prefetch
+		r.report()
+	}
+	return r.Err()
 }

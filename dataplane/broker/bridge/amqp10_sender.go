@@ -2,23 +2,17 @@ package bridge
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"sync"
-
-	azure "github.com/Azure/go-amqp"
 
 	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/amqp10/convert"
 	"warren/dataplane/amqp10/wire"
 	"warren/dataplane/message"
 	"warren/dataplane/message/field"
+	"warren/dataplane/queue/deque"
 	"warren/metadata/parameter"
 )
-
-// maxReceipts is how many messages of a Sender may lack their outcomes before Publish waits.
-const maxReceipts = 4096
 
 // Sender is a destination that speaks AMQP 1.0. Close it.
 type Sender struct {
@@ -26,87 +20,164 @@ type Sender struct {
 	// Edit, if not nil, changes each encoded message.
 	Edit func([]byte) ([]byte, error)
 
-	link     *azure.Sender
-	receipts chan azure.SendReceipt
-	stop     func() // ends awaitOutcomes, and waits for it
+	maxSize uint64 // of a message; 0: no limit
+
+	// Guarded by mu.
+	count, credit uint32 // the standard's delivery-count and link-credit
+	drain         bool
+	// verdicts are those of the deliveries from the ID oldest on. The run gets them in that order; 0: not known yet.
+	verdicts deque.Deque[outbound.Verdict]
+	oldest   uint32
+	reason   error // of the last refusal; nil if the broker gave none
 }
 
-// Send attaches to an address. The terminus is durable, as that of RabbitMQ's shovels is.
+// Send attaches to an address.
 func (d Dialer) Send(ctx context.Context, to parameter.URI, address, name string) (*Sender, error) {
-	s := &Sender{link10: link10{URI: to}, receipts: make(chan azure.SendReceipt, maxReceipts)}
-	refuse := func(*wire.Transfer, []byte) error { return errNoCredit }
-	err := s.open(ctx, d, name, refuse, func(ctx context.Context) (err error) {
-		s.link, err = s.session.NewSender(ctx, address, &azure.SenderOptions{
-			TargetDurability: azure.DurabilityUnsettledState, SettlementMode: azure.SenderSettleModeUnsettled.Ptr(),
-		})
-		return err
+	s := &Sender{link10: link10{URI: to}}
+	return s, s.open(ctx, d, name, s, &wire.Attach{
+		SendMode: wire.SendUnsettled, Source: &wire.Terminus{Kind: wire.KindSource},
+		Target: &wire.Terminus{Kind: wire.KindTarget, Address: address, Durable: durableTerminus},
 	})
-	if err != nil {
-		return nil, err
-	}
-	var waiting sync.WaitGroup
-	waiting.Go(s.awaitOutcomes)
-	s.stop = sync.OnceFunc(func() {
-		close(s.receipts)
-		waiting.Wait()
-	})
-	return s, nil
 }
 
-// Publish sends a stored message, and waits for credit if need be.
+// attached takes any settle mode, since that of a receiver is only a wish.
+func (s *Sender) attached(a *wire.Attach) error {
+	s.maxSize = a.MaxMessageSize
+	return nil
+}
+
+func (s *Sender) flow(f *wire.Flow) {
+	if f.LinkCredit.Set {
+		s.credit = wire.Remaining(f.LinkCredit.Value, s.count-f.DeliveryCount.Value)
+	}
+	if s.drain = f.Drain; s.drain {
+		wake(s.reportDue) // until then the run may use the credit
+	}
+}
+
+func (s *Sender) report() {
+	if s.drain {
+		s.count, s.credit = s.count+s.credit, 0
+	}
+	s.sendFlow(s.count, s.credit, s.drain, wire.Some[uint32](0))
+}
+
+func (s *Sender) transfer(*wire.Transfer, []byte) error { return errNoCredit }
+
+// lacksCredit reports whether Publish would wait for the broker's leave. News tells when that may have changed.
+func (s *Sender) lacksCredit() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !s.endSent && (s.credit == 0 || s.remoteWindow == 0)
+}
+
+// Publish sends a stored message. It waits while the broker takes none.
 func (s *Sender) Publish(c outbound.Content, _ bool) error {
 	if err := s.Err(); err != nil {
 		return err
 	}
-	body, err := c.ReadBody()
+	rest, err := s.encode(c)
 	if err != nil {
 		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for t := (wire.Transfer{More: true}); t.More; {
+		for !s.endSent && (s.credit == 0 && !t.DeliveryID.Set || s.remoteWindow == 0 || len(s.out) > sendBuffer) {
+			s.changed.Wait()
+		}
+		if s.endSent {
+			return s.Err()
+		}
+		if !t.DeliveryID.Set {
+			t.DeliveryID, s.count, s.credit = wire.Some(s.oldest+uint32(s.verdicts.Len())), s.count+1, s.credit-1
+			s.verdicts.Push(0)
+		}
+		size := min(len(rest), s.maxPayload)
+		t.More = size < len(rest)
+		s.out, rest = append(wire.AppendFrame(s.out, 0, &t, size), rest[:size]...), rest[size:]
+		wake(s.pending)
+		if s.remoteWindow, s.nextOutgoing = s.remoteWindow-1, s.nextOutgoing+1; s.nextOutgoing%(sessionWindow/2) == 0 {
+			wake(s.reportDue) // it renews the outgoing window
+		}
+	}
+	return nil
+}
+
+func (s *Sender) encode(c outbound.Content) ([]byte, error) {
+	if err := s.checkSize(c.BodySize()); err != nil { // before a spooled body takes memory
+		return nil, err
+	}
+	body, err := c.ReadBody()
+	if err != nil {
+		return nil, err
 	}
 	stored := message.Message{Exchange: c.Exchange, RoutingKey: c.RoutingKey, Properties: c.Properties, Body: body}
 	encoded := slices.Concat(convert.Options{PlainReplyTo: true}.Render(&stored, false).Parts...)
 	if s.Edit != nil {
 		if encoded, err = s.Edit(encoded); err != nil {
-			return fmt.Errorf("%w: %w", field.ErrUnsendable, err)
+			return nil, fmt.Errorf("%w: %w", field.ErrUnsendable, err)
 		}
 	}
-	receipt, err := s.link.SendWithReceipt(context.Background(), azure.NewMessage(encoded), nil) // see verbatim
-	var refusal *azure.Error
-	switch {
-	case err == nil:
-		s.receipts <- receipt
-	case errors.As(err, &refusal) && refusal.Condition == azure.ErrCondMessageSizeExceeded:
-		return fmt.Errorf("%w: %s", field.ErrUnsendable, refusal.Description)
-	default:
-		s.End(err)
-	}
-	return err
+	return encoded, s.checkSize(len(encoded))
 }
 
-// awaitOutcomes takes only accepted for an arrival. Verdicts go by their order, so none follows a missing one.
-func (s *Sender) awaitOutcomes() {
-	var err error
-	for receipt := range s.receipts {
-		var outcome azure.DeliveryState
-		if err == nil {
-			outcome, err = receipt.Wait(context.Background())
-		}
-		if err != nil {
-			s.End(err)
+func (s *Sender) checkSize(size int) error {
+	if s.maxSize > 0 && uint64(size) > s.maxSize {
+		return fmt.Errorf("%w: it exceeds the destination's max-message-size of %d bytes", field.ErrUnsendable, s.maxSize)
+	}
+	return nil
+}
+
+// verdictOf takes only accepted for an arrival. It returns 0 while the outcome is open, and the reason of a refusal if
+// there is one.
+func verdictOf(d *wire.Disposition) (outbound.Verdict, error) {
+	switch {
+	case d.State == wire.KindAccepted:
+		return outbound.Confirmed, nil
+	case d.State == wire.KindReleased:
+		return outbound.Returned, nil
+	case d.State == wire.KindRejected && d.Error != nil:
+		return outbound.Nacked, refusal(d.Error.Error())
+	case d.State == wire.KindRejected:
+		return outbound.Nacked, nil
+	case d.State == wire.KindModified:
+		return outbound.Nacked, refusal("the outcome is modified")
+	case d.Settled:
+		return outbound.Nacked, refusal("it was settled without an outcome")
+	}
+	return 0, nil
+}
+
+func (s *Sender) disposition(d *wire.Disposition) error {
+	verdict, reason := verdictOf(d)
+	if !d.Receiver || verdict == 0 {
+		return nil
+	}
+	first, span := int64(int32(d.First-s.oldest)), int64(int32(d.Last-d.First))
+	if span < 0 {
+		return fmt.Errorf("the broker's disposition ends at %d, before it begins at %d", d.Last, d.First)
+	}
+	for i := max(first, 0); i <= first+span && i < int64(s.verdicts.Len()); i++ {
+		known, id := s.verdicts.At(int(i)), s.oldest+uint32(i)
+		if *known != 0 {
 			continue
 		}
-		switch outcome.(type) {
-		case *azure.StateAccepted:
-			s.Decide(outbound.Confirmed)
-		case *azure.StateReleased:
-			s.Decide(outbound.Returned)
-		default:
-			s.Decide(outbound.Nacked)
+		if *known = verdict; verdict != outbound.Confirmed {
+			s.reason = reason
+		}
+		if !d.Settled { // the broker settles second
+			s.send(&wire.Disposition{First: id, Last: id, Settled: true, Outcome: wire.Outcome{State: d.State}})
 		}
 	}
+	for ; s.verdicts.Len() > 0 && *s.verdicts.At(0) != 0; s.oldest++ {
+		s.Decide(s.verdicts.Pop())
+	}
+	return nil
 }
 
-// Close may be called again, but not during Publish.
-func (s *Sender) Close() {
-	s.link10.Close()
-	s.stop()
+func (s *Sender) lastReason() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.reason
 }

@@ -18,6 +18,9 @@ import (
 	"warren/metadata/parameter"
 )
 
+// callTimeout is how long another broker may take to answer a request, for which it may have to declare a queue.
+const callTimeout = time.Minute
+
 // Dialer connects to brokers.
 type Dialer struct {
 	// Local opens a connection to this node for a user, or without one for the broker itself.
@@ -28,7 +31,7 @@ type Dialer struct {
 	Product, Version string
 	// Properties are further client properties.
 	Properties map[string]any
-	// CallTimeout, if not 0, is how long a channel waits for an answer.
+	// CallTimeout is how long a channel waits for an answer. With 0, another broker has a minute, and this node no limit.
 	CallTimeout time.Duration
 	// Budget, if not nil, is the memory that the messages under way on all connections may take.
 	Budget *outbound.Budget
@@ -130,6 +133,7 @@ func (c *Connection) open(ctx context.Context, d Dialer, name string) (err error
 		nc, err = d.Local(ctx, c.URI.User, c.URI.Password())
 	} else if nc, err = d.Network.Connect(ctx, c.URI.Secret()); err == nil {
 		login.User, login.Password = c.URI.Credentials()
+		login.CallTimeout = cmp.Or(d.CallTimeout, callTimeout)
 		if d.Opened != nil {
 			nc = d.Opened(nc)
 		}

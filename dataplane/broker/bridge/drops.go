@@ -45,7 +45,7 @@ func (r *run) readWatched() {
 	r.taken -= returned
 	r.queueGone = r.queueGone || returned > 0 && r.Depth != nil
 	r.Progress.dropped(returned, errUnroutable)
-	r.Progress.dropped(refused, errDropRefused)
+	r.Progress.dropped(refused, r.refusalOr(errDropRefused))
 	if r.taken > 0 {
 		r.Progress.arrived(r.taken, !lastRefused && returned == 0)
 		r.taken = 0

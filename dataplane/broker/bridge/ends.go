@@ -1,6 +1,7 @@
 package bridge
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -59,4 +60,30 @@ func (f *Flow) openDestination() (destination, error) {
 		return nil, fmt.Errorf("ask the destination for confirms: %w", err)
 	}
 	return ch, nil
+}
+
+// refusal is ErrNacked in the destination's own words.
+type refusal string
+
+func (r refusal) Error() string { return "the destination refused it: " + string(r) }
+
+func (r refusal) Unwrap() error { return ErrNacked }
+
+// refusalOr is why the destination has last refused a message. Only AMQP 1.0 can tell that.
+func (r *run) refusalOr(usual error) error {
+	if s, ok := r.to.(*Sender); ok {
+		return cmp.Or(s.lastReason(), usual)
+	}
+	return usual
+}
+
+// hasCredit keeps the run from waiting in a publish, where it would not acknowledge what has arrived.
+func (r *run) hasCredit() bool {
+	s, ok := r.to.(*Sender)
+	if !ok {
+		return true
+	}
+	lacks := s.lacksCredit()
+	r.alarm.lacksCredit(lacks)
+	return !lacks
 }

@@ -422,7 +422,7 @@ func (r *run) publish() error {
 		if !ok || (r.novel(l) || l.StoredApart != r.storedApart) && r.transfer.Unanswered() > 0 {
 			return nil
 		}
-		if !r.hasMemory(l) {
+		if !r.hasCredit() || !r.hasMemory(l) {
 			return nil
 		}
 		if !queueFound && r.hidesMissingQueue(l) {

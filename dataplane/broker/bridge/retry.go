@@ -79,7 +79,7 @@ func (r *run) readVerdicts() {
 			r.refusal, r.broken = errUnroutable, true
 		default:
 			r.held.TakeBack(r.transfer.Refused().Spooled)
-			r.refusal = ErrNacked
+			r.refusal = r.refusalOr(ErrNacked)
 		}
 	}
 }

@@ -9,13 +9,14 @@ import (
 
 	"warren/dataplane/amqp10/wire"
 	"warren/dataplane/broker/bridge"
+	"warren/dataplane/broker/transfer"
 	"warren/metadata/parameter"
 )
 
 // followAddress moves the messages of a source of AMQP 1.0.
 func (s *shovel) followAddress(ctx context.Context) error {
 	in, err := bridge.FirstOf(s.Source.URIs, s.attempt, func(u parameter.URI) (*bridge.Receiver, error) {
-		return s.Dialer.Receive(ctx, u, s.Source.Address, "Shovel "+s.key.Name)
+		return s.Dialer.Receive(ctx, u, s.Source.Address, "Shovel "+s.key.Name, transfer.ModeOf(s.AckMode))
 	})
 	if err != nil {
 		return fmt.Errorf("source: %w", err)
@@ -99,7 +100,7 @@ func withProperties(m *wire.Message, set map[string]any) []byte {
 	}
 	for position, name := range parameter.TextProperties() {
 		switch text, given := set[name].(string); {
-		case !given:
+		case !given || name == "":
 		case position == wire.UserID:
 			m.Properties[position] = []byte(text)
 		case position == wire.ContentType || position == wire.ContentEncoding:

@@ -3,6 +3,7 @@ package shovel
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"time"
@@ -110,6 +111,9 @@ func complete(j bridge.Job, first shovel, takenOver bool) bridge.Job {
 		s := first
 		s.progress, s.attempt = progress, attempts
 		if attempts == 0 {
+			for _, note := range s.Sections.Ineffective() {
+				progress.Warn("shovel has a setting without effect", errors.New(note))
+			}
 			s.recallPosition()
 			if settings.WholeQueue && s.Type == Dynamic && s.Memory.countsAgain(s.position.tenure, s.Find) {
 				counted.short, takenOver, lost.At = true, true, time.Now()

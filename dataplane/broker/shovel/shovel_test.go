@@ -25,6 +25,7 @@ type site struct {
 	t         *testing.T
 	old, here *bt.Broker
 	jobs      *bridge.Runner
+	network   bridge.Network
 	record    state.Parameter
 	removed   atomic.Bool
 	present   atomic.Pointer[state.Parameter]
@@ -49,7 +50,7 @@ func (s *site) start(settings string) {
 	record := s.record
 	s.present.Store(&record)
 	cfg := Config{
-		Dialer: bridge.Dialer{Local: bt.Local(s.here, s.old)}, Doubt: time.Minute, Cluster: "here", View: s.old.Meta.View,
+		Dialer: bridge.Dialer{Local: bt.Local(s.here, s.old), Network: s.network}, Doubt: time.Minute, Cluster: "here", View: s.old.Meta.View,
 		Note:   func(context.Context, *state.NoteProgress) error { return nil },
 		Find:   func(string, string) *state.Parameter { return s.present.Load() },
 		Remove: func(context.Context, *state.Parameter) error { s.removed.Store(true); return nil },
@@ -228,7 +229,7 @@ func TestStaticShovel(t *testing.T) {
 			{Method: "exchange.declare", Name: "in", Type: "fanout"}, {Method: "exchange.bind", Source: "in", Name: "amq.fanout"},
 			{Method: "queue.declare", Name: "q", Durable: true}, {Method: "queue.bind", Source: "amq.fanout", Name: "q"},
 		}
-		cfg := Config{Dialer: bridge.Dialer{Local: bt.Local(s.here, s.old)}, View: s.old.Meta.View}
+		cfg := Config{Dialer: bridge.Dialer{Local: bt.Local(s.here, s.old), Network: s.network}, View: s.old.Meta.View}
 		s.jobs.Set([]bridge.Job{cfg.StaticJob(parameter.StaticShovel{Name: "s", Shovel: settings})})
 		bt.Settle()
 		s.old.Publish("amq.direct", "k", "xy")

@@ -1,0 +1,218 @@
+package bridge
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/amqp10/wire"
+)
+
+const (
+	// usualFrame is asked for unless the URI names a size.
+	usualFrame = 64 << 10
+	// durableTerminus is what RabbitMQ's shovels ask for. A queue that the broker declares for it is durable.
+	durableTerminus = 2
+)
+
+// open connects as Dialer.Dial does, and attaches the link.
+func (l *link10) open(ctx context.Context, d Dialer, name string, r role, a *wire.Attach) (err error) {
+	l.Mailbox, l.role, l.changed = outbound.NewMailbox(d.Budget), r, sync.NewCond(&l.mu)
+	l.pending, l.reportDue, l.readerDone = make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{})
+	if l.socket, err = d.Network.Connect(ctx, l.URI.Secret()); err == nil {
+		err = l.handshake(ctx, d, name, a)
+	}
+	if err != nil {
+		return fmt.Errorf("connect to %s: %w", l.URI.Redacted(), explain(err, l.URI))
+	}
+	return nil
+}
+
+func (l *link10) handshake(ctx context.Context, d Dialer, name string, a *wire.Attach) error {
+	o := l.URI.Options()
+	l.in = bufio.NewReader(watchedSocket{l.socket, o.IdleTimeout})
+	l.cutter.cutAfter(ctx, l.socket)
+	l.workers.Go(l.write)
+	defer context.AfterFunc(ctx, func() { l.cut(ctx.Err()) })()
+	err := l.step("log in", o.ConnectTimeout, func() error { return l.logIn(d, name) })
+	if err == nil {
+		err = l.step("attach the link", callTimeout, func() error { return l.attach(a) })
+	}
+	l.workers.Go(func() {
+		defer close(l.readerDone)
+		if err := outbound.Contain(l.read); err != nil {
+			l.cut(err)
+		}
+	})
+	if err != nil {
+		l.Close()
+	}
+	return err
+}
+
+// step gives a part of the handshake so much time.
+func (l *link10) step(what string, limit time.Duration, do func() error) error {
+	defer time.AfterFunc(limit, func() { l.cut(fmt.Errorf("the broker has not answered within %v", limit)) }).Stop()
+	if err := outbound.Contain(do); err != nil {
+		l.cut(err)
+	}
+	if err := l.Err(); err != nil {
+		return fmt.Errorf("%s: %w", what, err)
+	}
+	return nil
+}
+
+func (l *link10) say(p wire.Performative) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.send(p)
+}
+
+// expect reads a frame of one kind.
+func (l *link10) expect(kind wire.Kind) (frame10, error) {
+	f, err := l.next()
+	if err == nil && wire.Name(f.Performative) != kind.String() {
+		err = cmp.Or(farewell(f.Performative), fmt.Errorf("the broker sent %s instead of %v", wire.Name(f.Performative), kind))
+	}
+	return f, err
+}
+
+func (l *link10) exchangeHeaders(header string) error {
+	l.mu.Lock()
+	l.out = append(l.out, header...)
+	l.mu.Unlock()
+	wake(l.pending)
+	switch answer, err := l.take(len(header)); {
+	case err != nil || string(answer) == header:
+		return err
+	case string(answer) == wire.HeaderSASL:
+		return errors.New("the broker demands SASL: set the URI's option sasl to plain, anon or external")
+	case string(answer) == wire.HeaderAMQP:
+		return errors.New("the broker does not use SASL: add the option sasl=none to the URI")
+	default:
+		return fmt.Errorf("the broker does not speak AMQP 1.0 on this port, or only with TLS: it answers %q", answer)
+	}
+}
+
+// expectSASL returns the first field of a frame of SASL.
+func (l *link10) expectSASL(kind wire.Kind) (any, error) {
+	f, err := l.expect(kind)
+	if err != nil {
+		return nil, err
+	}
+	fields := wire.Items(f.Described().Value)
+	if len(fields) == 0 {
+		return nil, fmt.Errorf("the broker's %v is empty", kind)
+	}
+	return fields[0], nil
+}
+
+func (l *link10) authenticate() error {
+	user, password := l.URI.Credentials()
+	init := map[string]*wire.SASLInit{
+		"plain":    {Mechanism: "PLAIN", Response: []byte("\x00" + user + "\x00" + password)},
+		"anon":     {Mechanism: "ANONYMOUS", Response: []byte("anonymous")},
+		"external": {Mechanism: "EXTERNAL"},
+	}[l.URI.Options().SASL]
+	if init == nil {
+		return nil
+	}
+	if err := l.exchangeHeaders(wire.HeaderSASL); err != nil {
+		return err
+	}
+	offered, err := l.expectSASL(wire.KindSASLMechanisms)
+	if err != nil {
+		return err
+	}
+	if !slices.Contains(wire.Items(offered), any(init.Mechanism)) {
+		return fmt.Errorf("the broker offers the mechanisms %.200q, and not %s: change the URI's user, or its option sasl",
+			fmt.Sprint(wire.Items(offered)), init.Mechanism)
+	}
+	l.say(init)
+	switch outcome, err := l.expectSASL(wire.KindSASLOutcome); {
+	case err != nil || outcome == wire.SASLOK:
+		return err
+	case outcome == wire.SASLRefused:
+		return errors.New("the user or the password in the URI is refused")
+	default:
+		return fmt.Errorf("the broker cannot check the login: the outcome of SASL is %.20q", fmt.Sprint(outcome))
+	}
+}
+
+// uniqueName is for containers and links, since some brokers refuse a name that a lost connection still has.
+func uniqueName() string { return fmt.Sprintf("warren-%016x", rand.Uint64()) }
+
+func (l *link10) logIn(d Dialer, name string) error {
+	if err := l.authenticate(); err != nil {
+		return err
+	}
+	if err := l.exchangeHeaders(wire.HeaderAMQP); err != nil {
+		return err
+	}
+	o := l.URI.Options()
+	l.say(&wire.Open{
+		ContainerID: cmp.Or(o.ContainerID, uniqueName()), Hostname: o.Hostname, ChannelMax: 1<<16 - 1,
+		MaxFrameSize: uint32(min(cmp.Or(o.FrameMax, usualFrame), largestFrame)),
+		IdleTimeout:  uint32(o.IdleTimeout.Milliseconds() / 2), // as section 2.4.5 advises
+		Properties: wire.Map{
+			{Key: wire.Symbol("product"), Value: d.Product}, {Key: wire.Symbol("version"), Value: d.Version},
+			{Key: wire.Symbol("connection_name"), Value: name},
+		},
+	})
+	f, err := l.expect(wire.KindOpen)
+	if errors.Is(err, io.EOF) {
+		return errors.New("the broker has hung up, and its log says why: " +
+			"the virtual host may not exist or be full, or the user may have no access to it")
+	} else if err != nil {
+		return err
+	}
+	open := f.Performative.(*wire.Open)
+	if open.MaxFrameSize < wire.MinFrameSize {
+		return fmt.Errorf("the broker's max-frame-size is %d, and must be at least %d", open.MaxFrameSize, wire.MinFrameSize)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.maxPayload = int(min(open.MaxFrameSize, largestFrame)) - wire.MaxTransferHead; open.IdleTimeout > 0 {
+		l.keepAlive = max(time.Duration(open.IdleTimeout)*time.Millisecond/2, replyPace)
+	}
+	return nil
+}
+
+// attach returns nil, too, if the broker refuses in order. Err has its reason then.
+func (l *link10) attach(a *wire.Attach) error {
+	l.say(&wire.Begin{IncomingWindow: sessionWindow, OutgoingWindow: sessionWindow, HandleMax: 1<<32 - 1})
+	f, err := l.expect(wire.KindBegin)
+	if err != nil {
+		return err
+	}
+	begin := f.Performative.(*wire.Begin)
+	l.channel, l.nextIncoming, l.remoteWindow = f.channel, begin.NextOutgoingID, begin.IncomingWindow
+	a.Name = uniqueName()
+	l.say(a)
+	for attached := false; !attached && l.Err() == nil; {
+		if f, err = l.next(); err != nil {
+			return err
+		}
+		if answer, ok := f.Performative.(*wire.Attach); ok {
+			if attached = a.Receiver && answer.Source != nil || !a.Receiver && answer.Target != nil; !attached {
+				l.handle = wire.Some(answer.Handle)
+				continue // a detach follows with the reason
+			}
+			if answer.Receiver == a.Receiver {
+				return errors.New("the broker has attached a link of the wrong direction")
+			}
+		}
+		if err := l.dispatch(f); err != nil {
+			return err
+		}
+	}
+	return nil
+}

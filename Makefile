@@ -202,7 +202,7 @@ bench-mqtt: build ## measure MQTT beside RabbitMQ and Mosquitto (ALONE=1: withou
 # The comparisons start RabbitMQ as `make bench` does. PEER_VERSION= selects another release than 3.13.7. The short
 # ones come first. compare-adopt-large and compare-streams are measurements of an hour each, and run by themselves.
 compare: ## all comparisons with a live RabbitMQ cluster, and a table of their results
-	@MAKE="$(MAKE)" .ci/each $(addprefix compare-,amqp091 prometheus management frameworks amqp ctl generated stomp mqtt adopt)
+	@MAKE="$(MAKE)" .ci/each $(addprefix compare-,amqp091 prometheus management frameworks amqp amqp10 ctl generated stomp mqtt adopt)
 
 # SCRIPTS= is how many, SEED= the first, NODES= the sizes of Warren's clusters.
 compare-generated: ## play random scripts on RabbitMQ and Warren, and shrink those that differ
@@ -219,6 +219,10 @@ compare-mqtt: build ## adopt the sessions of devices from RabbitMQ, and give the
 
 compare-stomp: build ## adopt a durable subscription from RabbitMQ, and measure STOMP with receipts beside it
 	$(GO) test -tags compare -timeout 1h -count=1 -v -run 'TestSTOMP(Adoption|Figures)' ./integration/compare
+
+compare-amqp10: build ## run shovels of AMQP 1.0 with Qpid Proton and RabbitMQ, and the tests of its Go client (needs ports 5672 and 15672)
+	/usr/bin/python3 -c "import proton" 2>/dev/null || .ci/need proton=python3-qpid-proton,libsasl2-modules
+	$(GO) test -tags compare -timeout 30m -count=1 -v -run 'TestAMQP10(Shovels|Adoption|Restarts|GoClient)' ./integration/compare
 
 compare-ctl: build ## compare what the command line tools print (ten minutes)
 	$(GO) test -tags compare -timeout 60m -count=1 -v -run 'TestCompareWithRabbitMQ|TestCompareRabbitmqadmin' ./integration/compare

@@ -75,7 +75,7 @@ puppet apply --detailed-exitcodes --color=false --vardir %[1]s/var \
 // TestRabbitHole runs the tests of the Go client of the HTTP API, unchanged, against a node on the usual ports. Those fail that need what
 // Warren does not have, and no others.
 func TestRabbitHole(t *testing.T) {
-	lacking := []string{"a shovel using AMQP 1.0", "lists deprecated feature flags"}
+	lacking := []string{"lists deprecated feature flags"}
 	c := cluster.StartConfigured(t, 1, "listeners.tcp.1 = 127.0.0.1:5672\nmanagement.tcp.port = 15672\nwarren.quorum_queues_as_mirrored = true")
 	for _, line := range []string{
 		"add_user policymaker policymaker", "set_user_tags policymaker policymaker", "set_permissions policymaker .* .* .*",
@@ -84,7 +84,7 @@ func TestRabbitHole(t *testing.T) {
 		c.Ctl(1, strings.Fields(line)...)
 	}
 	passed := 0
-	for _, s := range rabbitHoleSpecs(t) {
+	for _, s := range ginkgoSpecs(t, "github.com/michaelklishin/rabbit-hole/v3", "v3.5.0", "") {
 		name := strings.Join(append(s.ContainerHierarchyTexts, s.LeafNodeText), " ")
 		switch {
 		case s.State == "passed":
@@ -109,12 +109,11 @@ type ginkgoSpec struct {
 	}
 }
 
-func rabbitHoleSpecs(t *testing.T) []ginkgoSpec {
+func ginkgoSpecs(t *testing.T, module, version, flags string) []ginkgoSpec {
 	t.Helper()
-	const module = "github.com/michaelklishin/rabbit-hole/v3"
 	dir := t.TempDir()
-	cmd := exec.CommandContext(t.Context(), "sh", "-ec", "go mod init client; go get -t "+module+"@v3.5.0; go test -c -o client.test "+module+
-		"; GOMEGA_DEFAULT_EVENTUALLY_TIMEOUT=10s ./client.test -ginkgo.seed 1 -ginkgo.json-report report.json")
+	cmd := exec.CommandContext(t.Context(), "sh", "-ec", "go mod init client; go get -t "+module+"@"+version+"; go test -c -o client.test "+module+
+		"; GOMEGA_DEFAULT_EVENTUALLY_TIMEOUT=10s ./client.test -ginkgo.seed 1 -ginkgo.json-report report.json "+flags)
 	cmd.Dir = dir
 	out, _ := cmd.CombinedOutput() // the report says what failed
 	var suites []struct{ SpecReports []ginkgoSpec }
@@ -123,7 +122,7 @@ func rabbitHoleSpecs(t *testing.T) []ginkgoSpec {
 		err = json.Unmarshal(text, &suites)
 	}
 	if err != nil || len(suites) != 1 {
-		t.Fatalf("the report of rabbit-hole's tests: %v\n%s", err, out)
+		t.Fatalf("the report of the tests of %s: %v\n%s", module, err, out)
 	}
 	return suites[0].SpecReports
 }

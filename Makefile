@@ -38,9 +38,10 @@ run: build ## start three nodes on this machine; Ctrl-C stops them
 # the timeouts in this file.
 JOBS ?= $(shell expr $$(getconf _NPROCESSORS_ONLN) + 2)
 # The longest packages begin first, or the last of them would run alone.
+# With -short, the simulators of the ring and the queue play fewer seeds; `make ci-test` plays all.
 LONGEST = ./dataplane/broker ./integration/simulation ./integration ./metadata/raftstore ./dataplane/gm/gmtest ./dataplane/mirror
 test: build ## run the fast tests, which need nothing but Go
-	$(GO) test -p $(JOBS) -vet=off -timeout 20m $(LONGEST) ./...
+	$(GO) test -p $(JOBS) -vet=off -short -timeout 20m $(LONGEST) ./...
 
 PREFIX ?= /usr/local
 install: bin/warren ## install the binary with its other names, manual pages and completions (PREFIX=, DESTDIR=)
@@ -85,7 +86,8 @@ ci-test: build ## run the slower tests, of real processes and of the simulation 
 	/usr/bin/python3 -c "import pika" 2>/dev/null || .ci/need pika=python3-pika
 	/usr/bin/python3 -c "import proton" 2>/dev/null || .ci/need proton=python3-qpid-proton,libsasl2-modules
 	.ci/need node=nodejs npm
-	.ci/tagged ci -vet=off -timeout 30m
+	$(GO) test -vet=off -run 'TestSimulation$$' ./dataplane/gm/gmtest ./dataplane/queue
+	.ci/tagged ci -vet=off -timeout 45m
 
 # Installs Debian's Chromium if there is none. PICTURES= is the directory for the pictures of README and docs.
 console-test: build ## drive the web console in a headless browser, against a live cluster
@@ -114,7 +116,7 @@ race: build ## the fast tests under the race detector (needs a C compiler; PACKA
 
 race-broker: ## the same for the broker's packages, as in CI; installs the compiler
 	.ci/need gcc=gcc,libc6-dev
-	$(GO) test $(RACE) -vet=off -timeout 30m ./dataplane/broker/...
+	$(GO) test $(RACE) -tags ci -vet=off -timeout 30m ./dataplane/broker/...
 
 # Simulations and crash tests with larger numbers, and every test in a file *_soak_test.go. Variables: SEEDS= histories per
 # simulation, SEED= one of them again, CRASHES= how often the store is killed. Some soak tests read more: BACKLOG= messages in a

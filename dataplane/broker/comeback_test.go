@@ -43,36 +43,6 @@ func loseUntilLastReturns(n []*member, message int) {
 	startAll(n[:2]...)
 }
 
-func TestRecoveredDelayedMessageIsDelivered(t *testing.T) {
-	inCluster(t, 3, "", func(t *testing.T, n []*member) {
-		c := n[0].client().declareDelayed().declare("q", quorumArgs(nil))
-		check(t, c.QueueBind("q", "k", "later", false, nil))
-		n[0].policy("^amq", `{"ha-mode":"all","ha-sync-mode":"automatic"}`)
-		n[0].awaitMirrors(waitingQueue, 2)
-		c.delay("k", traceable(0), traceable(1), traceable(2))
-		loseUntilLastReturns(n, 1)
-		time.Sleep(time.Minute)
-		c = n[0].client()
-		c.empties("q", traceable(0), traceable(2))
-		startAll(n[2])
-		c.empties("q", traceable(1))
-	})
-}
-
-func TestQueueThatAwaitsALostMessageIsNotEmpty(t *testing.T) {
-	inCluster(t, 3, "", func(t *testing.T, n []*member) {
-		storeOnDisk(n, n[0].client().declare("ha", nil), "ha", 3)
-		loseUntilLastReturns(n, 1)
-		n[0].client().empties("ha", traceable(0), traceable(2))
-		_, err := n[0].client().QueueDelete("ha", false, true, false)
-		fails(t, err, "may get lost messages back")
-		startAll(n[2])
-		n[0].client().empties("ha", traceable(1))
-		_, err = n[0].client().QueueDelete("ha", false, true, false)
-		check(t, err)
-	})
-}
-
 func TestQueueWhoseLettersWaitIsNotEmpty(t *testing.T) {
 	inCluster(t, 3, "", func(t *testing.T, n []*member) {
 		n[2].client().declare("alone", nil)

@@ -23,3 +23,21 @@ func TestLargeHistoryIsReplayed(t *testing.T) {
 		}
 	})
 }
+
+// Delayed messages are stored on every node, whatever their delivery mode, and limits of policies do not touch them.
+func TestDelayedMessagesAreStoredEverywhere(t *testing.T) {
+	inCluster(t, 3, "", func(t *testing.T, n []*member) {
+		n[0].policy("^amq", `{"max-length":1,"message-ttl":1,"expires":1000}`)
+		c := n[0].client().declareDelayed()
+		n[0].awaitMirrors(waitingQueue, 2)
+		c.delay("k", "1", "2")
+		stopAll(n...)
+		startAll(n...)
+		c = n[1].client().declare("q", nil) // they are routed when they are due
+		check(t, c.QueueBind("q", "k", "later", false, nil))
+		c.empties("q", "1", "2")
+
+		n[0].policy("^amq", `{"ha-mode":"exactly","ha-params":2}`)
+		until(t, "the policy has left two copies", func() bool { return len(n[0].queue(waitingQueue).Members) == 2 })
+	})
+}

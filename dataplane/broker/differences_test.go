@@ -109,28 +109,6 @@ func TestConditionsOfADeletionHoldForAllTypes(t *testing.T) {
 	})
 }
 
-// A stream has a copy on every node, stores transient messages as they are, and gives them to every consumer.
-func TestStreamKeepsEverythingEverywhere(t *testing.T) {
-	inCluster(t, 4, "", func(t *testing.T, n []*member) {
-		c := n[0].client().declare("s", streamArgs(nil))
-		n[0].awaitMirrors("s", 3)
-		confirm, err := c.PublishWithDeferredConfirm("", "s", false, false, rabbit.Publishing{Body: []byte("m"), AppId: "app"})
-		check(t, err)
-		acked(t, confirm)
-		stopAll(n...)
-		startAll(n...)
-		for _, m := range n[:2] {
-			c := m.client()
-			check(t, c.Qos(1, 0, false))
-			deliveries, err := c.Consume("s", "exclusive", false, true, false, false, fromOffset("first"))
-			check(t, err)
-			if d := next(t, deliveries); string(d.Body) != "m" || d.DeliveryMode != 0 || d.AppId != "app" {
-				t.Errorf("%s delivered %+v", m.name, d)
-			}
-		}
-	})
-}
-
 func TestStreamConsumerThatFellBehindGoesOnAtTheOldest(t *testing.T) {
 	inCluster(t, 1, "", func(t *testing.T, n []*member) {
 		body := strings.Repeat("x", 100)

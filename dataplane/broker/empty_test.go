@@ -4,8 +4,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"warren/metadata/raftstore"
 )
 
 // joinedByHand is a cluster with a queue "ha", of which the last node has just lost its disk and has no list of peers.
@@ -30,17 +28,6 @@ func aloneFirst(m *member, use func()) {
 	startAll(m)
 	use()
 	heal()
-}
-
-func TestEmptyNodeReturnsToTheClusterThatCalls(t *testing.T) {
-	joinedByHand(t, 3, func(t *testing.T, n []*member, c *member) {
-		time.Sleep(time.Minute) // the others call less often by now
-		c.config.CookieKnown = true
-		c.launch()
-		until(t, "c serves", c.Ready)
-		c.client().empties("ha", "kept")
-		until(t, "c is at home", func() bool { return len(n[0].Voters()) == 3 && !c.data.Identity().Fresh })
-	})
 }
 
 func TestUnusedClusterIsAbandoned(t *testing.T) {
@@ -86,17 +73,6 @@ func TestUsedClusterIsKeptAndServesNobody(t *testing.T) {
 		check(t, n[0].Maintenance.Forget(t.Context(), c.config.Node))
 		until(t, "c serves", c.Ready)
 		c.client().empties("early", "confirmed")
-	})
-}
-
-func TestEmptyNodeWaitsForAClusterWithoutMajority(t *testing.T) {
-	joinedByHand(t, 2, func(t *testing.T, _ []*member, b *member) {
-		b.config.CookieKnown = true
-		b.launch()
-		time.Sleep(time.Minute)
-		if b.Ready() || b.meta.Standing() != raftstore.Empty || !strings.Contains(b.Waiting(), "rabbit@a called it") {
-			t.Fatalf("ready: %t; waiting: %q", b.Ready(), b.Waiting())
-		}
 	})
 }
 

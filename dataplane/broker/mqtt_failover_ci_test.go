@@ -3,6 +3,9 @@
 package broker
 
 import (
+	"fmt"
+	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -26,5 +29,92 @@ func TestMQTTWillsOfANodeThatGoes(t *testing.T) {
 		watcher.gets()
 		time.Sleep(time.Minute)
 		watcher.gets("stays away")
+	})
+}
+
+func TestMQTTSessionSurvivesItsNode(t *testing.T) {
+	for _, queueType := range []string{"classic", "quorum"} {
+		eachEnd(t, "mqtt.durable_queue_type = "+queueType, func(t *testing.T, n []*member, goes func()) {
+			d, writer := n[0].device(lasting("d")).on("a", 1), n[2].device(hello{})
+			n[0].device(hello{id: "clean"}).on("b", 1).on("c", 0).put(retained("kept", "old", 1))
+			writer.put(note("a", "1", 1), note("a", "2", 1))
+			d.peek("1")
+			if got := n[0].queue("mqtt-subscription-dqos1").Type.String(); got != queueType {
+				t.Fatalf("the queue is %s", got)
+			}
+			goes()
+			d = n[1].comeBack(lasting("d")).isPresent(true)
+			writer.put(note("a", "3", 1))
+			d.peek("1")
+			d.gets("2", "3")
+			n[1].comeBack(hello{id: "clean"}).on("b", 1).on("kept", 0).peek("old")
+		})
+	}
+}
+
+func TestMQTTWillsWaitForTheClusterToServeAgain(t *testing.T) {
+	outages := map[string]func(n []*member) (ends func()){
+		"each node is alone": func(n []*member) func() {
+			heal := n[1].cutOff()
+			time.Sleep(time.Second)
+			stopAll(n[2])
+			return func() { heal(); n[2].launch() }
+		},
+		"all stop": func(n []*member) func() {
+			stopAll(n[0])
+			stopAll(n[1:]...)
+			return func() { startAll(n...) }
+		},
+	}
+	for name, begins := range outages {
+		t.Run(name, func(t *testing.T) {
+			withMQTT(t, 3, "warren.mqtt_will_grace = 20s", func(t *testing.T, n []*member) {
+				n[0].device(lasting("watcher")).on("will", 1).leave()
+				for _, m := range n {
+					m.device(hello{id: "returns" + m.name, will: note("will", "returns to "+m.name, 1)})
+					m.device(hello{id: m.name, will: note("will", m.name, 1)})
+				}
+				time.Sleep(5 * time.Second)
+				ends := begins(n)
+				time.Sleep(time.Minute)
+				ends()
+				watcher := n[0].comeBack(lasting("watcher")).isPresent(true)
+				time.Sleep(12 * time.Second)
+				for _, m := range n {
+					n[0].comeBack(hello{id: "returns" + m.name})
+				}
+				watcher.gets()
+				time.Sleep(20 * time.Second)
+				if got := slices.Sorted(slices.Values(bodiesOf(watcher.rest()))); !slices.Equal(got, []string{"a", "b", "c"}) {
+					t.Errorf("the wills %q are sent", got)
+				}
+			})
+		})
+	}
+}
+
+func TestMQTTGroupKeepsTheLongestExpiryOfMembersThatJoinAtOnce(t *testing.T) {
+	withMQTT(t, 3, "", func(t *testing.T, n []*member) {
+		var joining sync.WaitGroup
+		const groups = 12
+		begin := make(chan struct{})
+		for g := range groups {
+			n[0].device(hello{expiry: 2}).on(fmt.Sprint("$share/", g, "/a"), 1).leave()
+			for i := range n {
+				expiry := []uint32{3000, 11, 12}[(g+i)%len(n)]
+				d := n[i].device(hello{id: fmt.Sprint(g, "-", expiry), expiry: expiry})
+				joining.Go(func() {
+					<-begin
+					d.on(fmt.Sprint("$share/", g, "/a"), 1).leave()
+				})
+			}
+		}
+		close(begin)
+		joining.Wait()
+		n[0].device(hello{}).put(note("a", "while away", 1))
+		time.Sleep(time.Minute)
+		for g := range groups {
+			n[0].device(lasting(fmt.Sprint(g, "-3000"))).isPresent(true).gets("while away")
+		}
 	})
 }

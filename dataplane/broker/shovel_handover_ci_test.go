@@ -3,7 +3,9 @@
 package broker
 
 import (
+	"fmt"
 	"maps"
+	"strings"
 	"testing"
 	"time"
 
@@ -42,6 +44,37 @@ func TestBlockedShovelUsesUpNoAttempts(t *testing.T) {
 					t.Fatalf("got %q with the delivery count %v, want %q", d.Body, count, want)
 				}
 			}
+		})
+	}
+}
+
+// The messages that a shovel holds may be what the memory alarm is about, so the alarm must not keep it from publishing them.
+func TestShovelEmptiesItselfDuringAMemoryAlarm(t *testing.T) {
+	for _, source := range []string{sourceHere, sourceElsewhere} {
+		inCluster(t, 1, "vm_memory_high_watermark.absolute = 40MiB", func(t *testing.T, n []*member) {
+			n[0].transfers.SetLimit(8 << 20)
+			c := n[0].client().declare("from", nil).declare("ha.to", roomForOne)
+			large := func(i int) string { return fmt.Sprint(i, strings.Repeat(" ", 3<<20)) }
+			c.publish("ha.to", "in the way")
+			c.publish("from", large(1), large(2))
+			setShovel(n, source+`,"src-queue":"from"`)
+			awaitBlockedShovel(n)
+			n[0].memory.Store(2 << 30)
+			until(t, "there is an alarm", n[0].shortOfMemory)
+			takes := func(want string) {
+				t.Helper()
+				if d := c.take("ha.to"); d.Ack(false) != nil || string(d.Body) != want {
+					t.Fatalf("got %.12q, want %.12q", d.Body, want)
+				}
+			}
+			takes("in the way")
+			takes(large(1))
+			if source == sourceElsewhere {
+				until(t, "the shovel says why it waits", func() bool { return strings.Contains(n[0].shovelStatus().Reason, "this node is low on memory") })
+				c.empties("ha.to")
+				n[0].memory.Store(0)
+			}
+			takes(large(2))
 		})
 	}
 }

@@ -31,7 +31,7 @@ func TestReferencesNoticeRenames(t *testing.T) {
 		}, "no page gm.md"},
 		"rule":    {replace(references.Rules, "### R9 ", "### R12 "), "R9 is no rule"},
 		"section": {replace(references.Design+"metadata.md", "## Promotion\n", "## Succession\n"), "Promotion"},
-		"test":    {replace("dataplane/gm/gmtest/mutation_test.go", "func TestMutations(", "func TestBroken("), "no test TestMutations"},
+		"test":    {replace("dataplane/gm/gmtest/mutation_ci_test.go", "func TestMutations(", "func TestBroken("), "no test TestMutations"},
 		"report":  {replace(references.Reports, "| B47 |", "| B99 |"), "B47 is no entry"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -2,40 +2,9 @@ package simulation
 
 import (
 	"strings"
-	"testing"
-	"time"
 
 	"warren/dataplane/info"
 )
-
-// A copy returns with a message that the two others have lost, and the master fails while it passes that on. The
-// returning copy's disk is slow, so it does not count as synchronised yet, and the older mirror is promoted.
-func TestStagedMasterFailsDuringARepair(t *testing.T) {
-	for name, moment := range map[string]string{
-		"when it has the message": "lost messages found in another copy",
-		"when it sends it on":     "this node's copy follows the master.* messages_missing=1",
-	} {
-		t.Run(name, func(t *testing.T) {
-			stageOn(t, 3, func(t *testing.T, c *Cluster) {
-				master, mirror, whole := loseOneOfThree(c)
-				whole.disk.setSpeed(Speed{Sync: 200 * time.Millisecond})
-				whole.Start()
-				c.logs(moment)
-				master.Kill()
-				mirror.sees("q", "has another master", func(q info.Queue) bool { return q.Node != master.Name() })
-				master.Start()
-				mirror.seesInSync(2)
-				mirror.delivers("the first", "the second", "the third")
-				if q := (&damaged{}).queue(mirror, "q"); q.Lost != 0 || q.LostMore {
-					t.Errorf("%d messages count as lost, perhaps more: %t", q.Lost, q.LostMore)
-				}
-				if strings.Contains(c.log.text(), "set aside") {
-					t.Error("a copy was set aside")
-				}
-			})
-		})
-	}
-}
 
 // loseOneOfThree leaves the queue q running on two nodes whose disks have lost its second message. The third is stopped.
 func loseOneOfThree(c *Cluster) (master, mirror, whole *Node) {

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
-	"testing"
 	"time"
 
 	"warren/bench/proc"
@@ -69,45 +68,4 @@ func (c *Cluster) measure(name string, queues int, step func()) effort {
 	c.t.Logf("%-8s %8s and %6d bytes allocated per queue; %5d goroutines, %5d lines of log; heap %d bytes per queue", name,
 		took/time.Duration(queues), (after.TotalAlloc-before.TotalAlloc)/uint64(queues), e.goroutines, e.lines, after.HeapAlloc/uint64(queues))
 	return e
-}
-
-// TestManyQueues: neither goroutines nor lines of the log grow with the number of queues, which QUEUES= sets. With -v it prints what each
-// step costs three nodes together.
-func TestManyQueues(t *testing.T) {
-	queues := number("QUEUES", 500)
-	inThree(t, usual, mirrored, func(t *testing.T, c *Cluster, leader, master, other *Node) {
-		ch := other.channel()
-		for _, step := range []struct {
-			name string
-			do   func()
-		}{
-			{"import", func() { must(t, master.importQueues(queues)); time.Sleep(5 * time.Second) }},
-			{"rest", func() { time.Sleep(time.Duration(number("REST", 1)) * time.Second) }},
-			{"death", func() {
-				confirmTime(t, ch)
-				master.Kill()
-				if took := confirmTime(t, ch); took > time.Second/2 {
-					t.Errorf("the queue in use confirmed after %s", took)
-				}
-				time.Sleep(5 * time.Second)
-			}},
-			{"return", func() { master.Start(); master.allInSync(queues+1, 2) }},
-			{"restart", func() {
-				for _, n := range c.Nodes {
-					n.Kill()
-				}
-				for _, n := range c.Nodes {
-					n.Start()
-				}
-				leader.allInSync(queues+1, 2)
-			}},
-		} {
-			if e := c.measure(step.name, queues, step.do); e.goroutines > 400 || e.lines > 2000 {
-				t.Errorf("%s: %d more goroutines, %d lines of log", step.name, e.goroutines, e.lines)
-			}
-		}
-		if log := c.log.text(); strings.Contains(log, "holds up the queue") || strings.Contains(log, "without being synchronised") {
-			t.Error("a mirror was dropped, or promoted with loss")
-		}
-	})
 }

@@ -40,3 +40,14 @@ func TestStagedPlaceIsLostInAbsence(t *testing.T) {
 		}
 	})
 }
+
+// A master that the others take for dead, though its clients still reach it, has stopped before the next one begins.
+func TestOneMaster(t *testing.T) {
+	for _, refuse := range []bool{false, true} {
+		t.Run(fmt.Sprint("firewall=", refuse), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				oneMaster(t, func(p *Path, on bool) { p.Refuse, p.Cut = on && refuse, on && !refuse })
+			})
+		})
+	}
+}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strconv"
 	"testing"
-	"testing/synctest"
 	"time"
 )
 
@@ -40,17 +39,6 @@ func takeSlowly(n *Node, queue string, until time.Time) (came []time.Time, err e
 		case <-time.After(time.Until(until)):
 			return came, nil
 		}
-	}
-}
-
-// A master that the others take for dead, though its clients still reach it, has stopped before the next one begins.
-func TestOneMaster(t *testing.T) {
-	for _, refuse := range []bool{false, true} {
-		t.Run(fmt.Sprint("firewall=", refuse), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				oneMaster(t, func(p *Path, on bool) { p.Refuse, p.Cut = on && refuse, on && !refuse })
-			})
-		})
 	}
 }
 

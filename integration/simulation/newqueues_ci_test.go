@@ -142,3 +142,34 @@ func TestStagedOldSnapshotDoesNotReplaceADamagedCopy(t *testing.T) {
 		})
 	}
 }
+
+// The power fails after a declaration and an import were answered, and before any copy is stored. The queues run again and report no loss.
+func TestStagedPowerFailsBeforeNewQueuesAreStored(t *testing.T) {
+	for name, policy := range map[string]string{"when-synced": mirrored, "always": `{"ha-mode":"all","ha-sync-mode":"automatic"}`} {
+		t.Run(name, func(t *testing.T) {
+			stageOn(t, 3, func(t *testing.T, c *Cluster) {
+				leader, other, _ := c.roles()
+				must(t, setPolicy(leader, policy))
+				mend := c.stallMessages()
+				c.fill(other, "alone", 0)
+				c.fill(other, "q", 0)
+				must(t, leader.importQueues(5))
+				for _, n := range c.Nodes {
+					n.PowerOff()
+				}
+				mend()
+				for _, n := range c.Nodes {
+					n.PowerOn()
+				}
+				for _, q := range leader.running(7) {
+					if q.Lost > 0 || q.LostMore {
+						t.Errorf("%s reports %d lost messages, perhaps more: %t", q.Name, q.Lost, q.LostMore)
+					}
+				}
+				leader.store("first")
+				leader.seesInSync(2)
+				leader.delivers("first")
+			})
+		})
+	}
+}

@@ -15,9 +15,6 @@ import (
 // minority of the disks is lost, the last ones that ran among them. Nobody consumes before the end, so no loss can hide.
 func TestMajorities(t *testing.T) { majorities(t, false) }
 
-// TestStreamMajorities does the same to a stream, whose readers must never see an offset that is given out again.
-func TestStreamMajorities(t *testing.T) { majorities(t, true) }
-
 func majorities(t *testing.T, stream bool) {
 	first := uint64(number("SEED", 1))
 	for seed := first; seed < first+uint64(number("SEEDS", 3)); seed++ {

@@ -1,0 +1,25 @@
+//go:build ci
+
+package broker
+
+import (
+	"testing"
+	"time"
+)
+
+// A node that has missed a deletion must not take the declaration for a repeat.
+func TestRedeclaringSeesAnEarlierDeletion(t *testing.T) {
+	inCluster(t, 3, "", func(t *testing.T, n []*member) {
+		for _, m := range n {
+			other, behind := without(n, m)[0], m.client()
+			behind.declareAll()
+			heal := m.cutOff()
+			check(t, other.client().ExchangeDelete("x", false, false))
+			time.AfterFunc(100*time.Millisecond, heal)
+			if behind.ExchangeDeclare("x", "topic", true, false, false, false, nil) == nil { // the node may have paused
+				check(t, other.client().ExchangeDeclarePassive("x", "topic", true, false, false, false, nil))
+			}
+			time.Sleep(time.Minute)
+		}
+	})
+}

@@ -16,7 +16,7 @@ import (
 	"warren/dataplane/message/field"
 )
 
-// broker is the other end of a connection, in virtual time. It answers logins and the opening and closing of channels;
+// broker is the other end of a connection, in virtual time. It answers logins, new consumers, and the opening and closing of channels;
 // the test sends all else.
 type broker struct {
 	nc net.Conn
@@ -58,6 +58,8 @@ func (b *broker) serve() {
 		codec.IDChannelOpen:       &codec.ChannelOpenOk{},
 		codec.IDChannelClose:      &codec.ChannelCloseOk{},
 		codec.IDConfirmSelect:     &codec.ConfirmSelectOk{},
+		codec.IDBasicQos:          &codec.BasicQosOk{},
+		codec.IDBasicConsume:      &codec.BasicConsumeOk{ConsumerTag: "c"},
 	}
 	defer b.nc.Close()
 	in := bufio.NewReader(b.nc)
@@ -155,6 +157,8 @@ func TestPublishesKeepToTheBrokersFrames(t *testing.T) {
 
 func TestDeliveriesArePutTogether(t *testing.T) {
 	inBroker(t, Login{}, func(t *testing.T, b *broker) {
+		_, err := b.ch.Consume("q", "c", 1, nil)
+		must(t, err)
 		b.send(&codec.BasicDeliver{DeliveryTag: 7, Redelivered: true}, "one ", "body")
 		b.send(&codec.BasicCancel{})
 		got, cancelled := b.ch.Deliveries()

@@ -1,6 +1,7 @@
 package configured
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
@@ -61,7 +62,7 @@ func Defaults(cfg *config.Config) func(vhost string) ([]admin.Definition, error)
 func settingsWithDashes(d config.VHostDefault) jsonObject {
 	all := jsonObject{}
 	for name, value := range d.Values {
-		if !strings.HasSuffix(name, "pattern") {
+		if !strings.HasSuffix(name, "pattern") && name != "apply_to" {
 			all[strings.ReplaceAll(name, "_", "-")] = value
 		}
 	}
@@ -78,7 +79,7 @@ func policyDefinition(d config.VHostDefault, vhost string) admin.Definition {
 	return Definition(admin.SectionParameters, jsonObject{
 		"vhost": vhost, "component": check.ComponentOperator, "name": d.Name,
 		"value": jsonObject{
-			"pattern": d.Pattern("queue_pattern"), "apply-to": "all", "priority": 0,
+			"pattern": d.Pattern("queue_pattern"), "apply-to": cmp.Or[any](d.Values["apply_to"], "all"), "priority": 0,
 			"definition": settingsWithDashes(d),
 		},
 	})

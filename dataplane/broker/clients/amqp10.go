@@ -20,7 +20,7 @@ func (s *Server) amqp10Config() *amqp10.Config {
 		Node: s.cfg.Self.Name, Platform: "Warren " + shared.Version, ClusterName: shared.ClusterName,
 		Unavailable: s.lacksAMQP10, Mechanisms: shared.Mechanisms, Anonymous: anonymous,
 		DefaultVHost: cmp.Or(own.DefaultVHost, node.DefaultVHost),
-		FrameMax:     shared.FrameMax, ChannelMax: shared.ChannelMax, Heartbeat: shared.Heartbeat,
+		FrameMax:     shared.FrameMax, ChannelMax: cmp.Or(own.SessionMax, shared.ChannelMax), Heartbeat: shared.Heartbeat,
 		KeepsTypes: func() (on bool) {
 			s.cfg.Node.View(func(st *state.State) { on = st.FeatureEnabled(state.FeatureRelease5) })
 			return on

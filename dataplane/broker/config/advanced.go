@@ -228,9 +228,9 @@ func (c *termConverter) isList(name string) bool {
 // checkShape refuses a value that flatten would ignore although its key matters: the default may allow more than the file does.
 func (c *termConverter) checkShape(name string, t term) error {
 	_, _, own := c.keys.find(splitKey(name))
-	foreign, _ := findForeign(splitKey(name))
-	if inner, _ := findForeign(splitKey(name + ".*")); t.kind == mapTerm && inner.harmless != nil { // a map stands for the keys within it
-		foreign = inner
+	theirs, _ := findForeign(foreign(), splitKey(name))
+	if inner, _ := findForeign(foreign(), splitKey(name+".*")); t.kind == mapTerm && inner.harmless != nil { // a map stands for the keys within it
+		theirs = inner
 	}
 	group := slices.ContainsFunc(c.keys.table, func(k key) bool { return strings.HasPrefix(k.name, name+".") })
 	tag, _, _ := pair(t)
@@ -243,9 +243,9 @@ func (c *termConverter) checkShape(name string, t term) error {
 		return nil
 	case own && tag == "encrypted":
 		return errEncrypted
-	case !own && foreign.harmless != nil && len(foreign.harmless) == 0:
-		return fmt.Errorf("not supported: %s; remove the setting", foreign.why)
-	case own || foreign.harmless != nil:
+	case !own && theirs.harmless != nil && len(theirs.harmless) == 0:
+		return fmt.Errorf("not supported: %s; remove the setting", theirs.why)
+	case own || theirs.harmless != nil:
 		return errors.New("expected a single value, such as a number or a quoted string")
 	}
 	return nil

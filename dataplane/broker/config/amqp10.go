@@ -13,6 +13,8 @@ type AMQP10 struct {
 	AnonymousUser     string
 	AnonymousPassword Secret
 	DefaultVHost      string // "": that of default_vhost
+	// SessionMax is how many sessions a connection may have; 0: as many as channels.
+	SessionMax uint16
 	// ToHeaders and ToApplicationProperties are the conversions of RabbitMQ 3.13's plugin.
 	ToHeaders, ToApplicationProperties Switch
 }
@@ -47,6 +49,7 @@ func amqp10Keys() []key {
 		value("amqp1_0.convert_app_props_to_amqp091_headers", func(c *Config) *Switch { return &c.AMQP10.ToHeaders }, choice),
 		value("amqp1_0.convert_amqp091_headers_to_app_props",
 			func(c *Config) *Switch { return &c.AMQP10.ToApplicationProperties }, choice),
+		value("session_max_per_connection", func(c *Config) *uint16 { return &c.AMQP10.SessionMax }, optional(number[uint16](1, 65535))),
 		value("anonymous_login_user", func(c *Config) *string { return &c.AMQP10.AnonymousUser }, optional(text())),
 		value("anonymous_login_pass", func(c *Config) *Secret { return &c.AMQP10.AnonymousPassword }, optional(secret())),
 	}

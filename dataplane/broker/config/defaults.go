@@ -57,6 +57,7 @@ func defaultsKeys() (all []key) {
 	group("default_policies.operator", func(c *Config) *[]VHostDefault { return &c.VHostDefaults.Policies }, fields{
 		"vhost_pattern": regular, "queue_pattern": regular, "expires": parseMilliseconds, "message_ttl": parseMilliseconds,
 		"max_length": count, "max_length_bytes": parseBinarySize, "max_in_memory_length": count, "max_in_memory_bytes": parseBinarySize,
+		"apply_to":       untyped(word("all", "queues", "classic_queues", "quorum_queues", "streams").read),
 		"delivery_limit": count, "classic_queues.queue_version": count, "classic_queues.ha_params": parseCountOrNames,
 		"classic_queues.ha_mode": untyped(text().read), "classic_queues.ha_sync_mode": untyped(text().read),
 	})

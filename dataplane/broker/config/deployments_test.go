@@ -199,6 +199,22 @@ func TestEveryKeyOfRabbitMQIsKnown(t *testing.T) {
 	}
 }
 
+func TestKeysOfRabbitMQ4(t *testing.T) {
+	for name := range strings.FieldsSeq(testdata(t, "keys-new-in-4.2.txt")) {
+		if _, _, err := readFiles(name + " = 1"); err != nil && strings.Contains(err.Error(), "unknown key") {
+			t.Error(err)
+		}
+	}
+	warned := means(t, func(c *Config) { c.AMQP10.SessionMax = 4 }, "session_max_per_connection = 4\nqueue_types.stream.enabled = true",
+		"[{rabbit, [{cluster_exchange_limit, 5}]}].")
+	if len(warned) != 2 {
+		t.Errorf("warnings of %q, want two", warned)
+	}
+	if _, _, err := readFiles("http_dispatch.auth_backends.1 = ldap"); err == nil {
+		t.Error("a restriction of logins is dropped")
+	}
+}
+
 // Values that switch a limit off in RabbitMQ do not keep a node from starting.
 func TestLimitsStayOn(t *testing.T) {
 	for line, want := range map[string]func(*Config){

@@ -4,12 +4,24 @@ import (
 	"cmp"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 )
 
 // ArgumentVariables hold arguments of RabbitMQ's Erlang runtime, among which may be any setting.
 func ArgumentVariables() []string {
 	return []string{"RABBITMQ_SERVER_ERL_ARGS", "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS", "RABBITMQ_SERVER_START_ARGS"}
+}
+
+// CookieArgument returns the value of -setcookie among the runtime's arguments, and the variable that has it, if any does.
+func CookieArgument(getenv func(string) string) (cookie, variable string) {
+	for _, variable := range ArgumentVariables() {
+		words := splitArguments(getenv(variable))
+		if i := slices.Index(words, "-setcookie"); i >= 0 && i+1 < len(words) {
+			return strings.Trim(words[i+1], `"'`), variable
+		}
+	}
+	return "", ""
 }
 
 func variablePlace(name string) place { return place{file: "environment variable " + name} }
@@ -31,6 +43,7 @@ func (p *parser) argumentLines(getenv func(string) string) (lines []line) {
 				lines = append(lines, p.applicationLines(at, flag, values)...)
 			case flag == "proto_dist" && strings.Contains(strings.Join(values, " "), "tls"):
 				p.restrictions.tlsBetweenArg = variable
+			case flag == "setcookie" && len(values) == 1: // see CookieArgument
 			case flag == "config", flag == "args_file":
 				lines = append(lines, line{place: at, err: fmt.Errorf("-%s is not supported; name the file in RABBITMQ_ADVANCED_CONFIG_FILE", flag)})
 			default:

@@ -193,6 +193,22 @@ func foreign() []foreignKey {
 	}
 }
 
+// foreignSince4 is the same for the keys that RabbitMQ 4 has added. As Erlang's terms they only get a warning, as they always have.
+func foreignSince4() []foreignKey {
+	never := []string{}
+	return []foreignKey{
+		{"link_max_per_session", "the limit of a session's links is fixed (docs/reference/limits.md)", nil},
+		{"quorum_queue.commands_soft_limit", "the node's memory budget decides when publishers are slowed", nil},
+		{"consumer_disconnected_timeout", "a consumer's messages return as soon as its node is declared down", nil},
+		{"cluster_exchange_limit", "the number of exchanges cannot be limited", []string{"infinity"}},
+		{"exchange_types.local_random.enabled", "all types of exchanges are always there", []string{"true"}},
+		{"queue_types.*.enabled", "only quorum queues can be switched off, by warren.quorum_queues_as_mirrored = false", []string{"true"}},
+		{"prevent_startup_if_node_was_reset", "a node that was reset starts, and joins its configured peers again", []string{"false"}},
+		{"http_dispatch.auth_backends.**", "auth_backends applies to HTTP, too", never},
+		{"ssl_options.crl_sources.**", "revocation lists have other keys (docs/reference/configuration.md)", never},
+	}
+}
+
 // matchForeign compares the segments of a key with those of a foreign one.
 func matchForeign(pattern, parts []string) bool {
 	for i, segment := range pattern {
@@ -208,8 +224,8 @@ func matchForeign(pattern, parts []string) bool {
 	return len(pattern) == len(parts)
 }
 
-func findForeign(parts []string) (f foreignKey, ok bool) {
-	for _, f := range foreign() {
+func findForeign(table []foreignKey, parts []string) (f foreignKey, ok bool) {
+	for _, f := range table {
 		if matchForeign(strings.Split(f.name, "."), parts) {
 			return f, true
 		}

@@ -46,7 +46,7 @@ func TestNoKeyIsHidden(t *testing.T) {
 		if own, _, ok := p.find(example(f.name)); ok {
 			t.Errorf("%s is said to have no effect, but %s has one", f.name, own.name)
 		}
-		if found, _ := findForeign(example(f.name)); found.name != f.name {
+		if found, _ := findForeign(foreign(), example(f.name)); found.name != f.name {
 			t.Errorf("%s is hidden by %s", f.name, found.name)
 		}
 	}

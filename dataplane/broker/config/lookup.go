@@ -28,7 +28,7 @@ func (p *parser) apply(s Setting) {
 		}
 		return
 	}
-	if f, ok := findForeign(parts); ok {
+	if f, ok := findForeign(append(foreign(), foreignSince4()...), parts); ok {
 		p.setForeign(f, s)
 		return
 	}
@@ -47,12 +47,12 @@ func (p *parser) applyQuoted(s Setting) {
 	p.errs[faults] = fmt.Errorf("%w; %s", p.errs[faults], hint)
 }
 
-// knows says whether RabbitMQ or Warren has a key.
+// knows says whether RabbitMQ 3 or Warren has a key.
 func (p *parser) knows(name string) bool {
 	parts := splitKey(name)
 	_, _, own := p.find(parts)
-	_, foreign := findForeign(parts)
-	return own || foreign
+	_, theirs := findForeign(foreign(), parts)
+	return own || theirs
 }
 
 func (p *parser) find(parts []string) (k key, wild string, ok bool) {

@@ -87,7 +87,7 @@ func compared(ctx context.Context, home side, whole, have topology, types []stri
 			"bind them again if they should get messages: "+some(unbound))
 	}
 	diverts := func(x info.Exchange) (string, bool) {
-		return x.Name, x.Type == exchange.ConsistentHash && want.diverting[x.Name]
+		return x.Name, exchange.Hashes(x.Type) && want.diverting[x.Name]
 	}
 	if hashes := pick(want.Exchanges, diverts); len(hashes) > 0 {
 		want.notes = append(want.notes, "these hash exchanges lead to streams or temporary queues at the destination, which get a share of the new "+

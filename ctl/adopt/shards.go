@@ -27,8 +27,8 @@ func (t topology) shards() shards {
 	}
 	feedsStream := t.feedingStreams()
 	for _, x := range t.Exchanges {
-		if s.internal[x.Name] = x.Internal; x.Type == exchange.ConsistentHash || textOf(x.Arguments, "x-delayed-type") == exchange.ConsistentHash {
-			s.hashes[x.Name] = x.Type == exchange.ConsistentHash && !t.diverting[x.Name] && !feedsStream[x.Name]
+		if s.internal[x.Name] = x.Internal; exchange.Hashes(x.Type) || textOf(x.Arguments, "x-delayed-type") == exchange.ConsistentHash {
+			s.hashes[x.Name] = exchange.Hashes(x.Type) && !t.diverting[x.Name] && !feedsStream[x.Name]
 		}
 		if alternate := textOf(x.Arguments, alternateKey); alternate != "" {
 			feed(x.Name, object{"exchange", alternate})

@@ -74,6 +74,10 @@ func healthEndpoints() []endpoint {
 		{"health/checks/alarms", []method{get(user, "no alarm in the cluster", (*request).checkAlarms)}},
 		{"health/checks/local-alarms", []method{get(user, "no alarm on this node", (*request).checkLocalAlarms)}},
 		{"health/checks/virtual-hosts", []method{get(user, "all virtual hosts run", (*request).checkVHosts)}},
+		{"health/checks/metadata-store/initialized", []method{get(user, "this node has caught up with the metadata", (*request).checkMetadata)}},
+		{"health/checks/metadata-store/initialized/with-data", []method{
+			get(user, "the same, and there is a virtual host", (*request).checkMetadataHasData),
+		}},
 		{"health/checks/node-is-mirror-sync-critical", []method{
 			get(user, "no queue would lose its last synchronised copy with this node", (*request).checkCritical),
 		}},

@@ -118,6 +118,25 @@ func (r *request) checkVHosts() (any, error) {
 	return unhealthy("Some virtual hosts are down", map[string]any{"cause": trouble})
 }
 
+func (r *request) checkMetadata() (any, error) {
+	cluster, err := admin.ClusterStatus.Ask(r.Context(), r.node(), admin.None{})
+	if err != nil || cluster.Knowledge.Age >= 0 {
+		return healthyUnless(err)
+	}
+	return unhealthy("the node has not reached a majority since it started", map[string]any{})
+}
+
+func (r *request) checkMetadataHasData() (any, error) {
+	found := false
+	err := admin.ListVHosts.Each(r.Context(), r.node(), admin.None{}, func(info.VHost) error { found = true; return nil })
+	if err != nil {
+		return nil, err
+	} else if !found {
+		return unhealthy("the metadata have no virtual host", map[string]any{})
+	}
+	return r.checkMetadata()
+}
+
 // checkCritical fails if stopping this node would leave a mirrored queue without a synchronised copy.
 func (r *request) checkCritical() (any, error) {
 	return r.checkStop(admin.CriticalQueues, "There are classic mirrored queues without online synchronised mirrors")

@@ -96,6 +96,7 @@ func exchangeTypes() []feature {
 		{"x-consistent-hash", "Consistent Hashing Exchange", true},
 		{"x-delayed-message", "Holds messages back for the time in their x-delay header", true},
 		{"x-local-random", "Routes each message to one queue whose master is on the publisher's node", true},
+		{"x-modulus-hash", "Routes each routing key to one binding", true},
 		{"x-random", "Routes each message to one binding, chosen at random", true},
 		{"x-recent-history", "A fanout exchange that gives new bindings its last messages", true},
 	}
@@ -236,7 +237,7 @@ func memoryOf(s admin.NodeStatus) memory {
 		"reserved_unallocated": s.MemoryTotal - min(s.MemoryTotal, used+share["heap_idle"]), "connection_readers": 0, "connection_writers": 0,
 		"connection_channels": 0, "connection_other": 0, "queue_procs": 0, "queue_slave_procs": 0, "plugins": 0, "mnesia": 0, "msg_index": 0,
 		"mgmt_db": 0, "metrics": 0, "code": 0, "atom": 0, "other_ets": 0, "quorum_queue_procs": 0, "quorum_queue_dlx_procs": 0, "quorum_ets": 0, "stream_queue_procs": 0,
-		"stream_queue_replica_reader_procs": 0, "stream_queue_coordinator_procs": 0,
+		"stream_queue_replica_reader_procs": 0, "stream_queue_coordinator_procs": 0, "metadata_store": 0, "metadata_store_ets": 0,
 	}
 }
 

@@ -10,6 +10,8 @@ const (
 	Headers = "headers"
 	// ConsistentHash is RabbitMQ's plugin's; the binding key is a weight (see Weight).
 	ConsistentHash = "x-consistent-hash"
+	// ModulusHash spreads routing keys evenly over the bindings, whatever their keys are.
+	ModulusHash = "x-modulus-hash"
 	// Random is a plugin's, too: each message goes to one of the bindings, whatever their keys are (Scratch.Pick).
 	Random = "x-random"
 	// LocalRandom is Random among the queues that Message.Local names. RabbitMQ has it since 4.0.
@@ -19,7 +21,7 @@ const (
 // ValidType tells whether Declare knows the exchange type.
 func ValidType(typ string) bool {
 	switch typ {
-	case Direct, Fanout, Topic, Headers, ConsistentHash, Random, LocalRandom, Delayed, History:
+	case Direct, Fanout, Topic, Headers, ConsistentHash, ModulusHash, Random, LocalRandom, Delayed, History:
 		return true
 	}
 	return false

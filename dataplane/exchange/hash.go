@@ -47,17 +47,25 @@ func mix(x uint64) uint64 {
 	return x ^ x>>33
 }
 
-// setShare gives a target the weight of its heaviest binding, or takes it out.
+// Hashes says whether exchanges of a type send each key to one binding.
+func Hashes(typ string) bool { return typ == ConsistentHash || typ == ModulusHash }
+
+// setShare gives a target the weight of its bindings, or takes it out.
 func (e *entry) setShare(to target) {
-	heaviest := 0
+	weight := 0
 	for _, b := range e.bindings {
-		if weight, _ := Weight(b.Key); b.target() == to {
-			heaviest = max(heaviest, weight)
+		switch {
+		case b.target() != to:
+		case e.Type == ModulusHash:
+			weight++
+		default:
+			own, _ := Weight(b.Key)
+			weight = max(weight, own)
 		}
 	}
 	e.shares = slices.DeleteFunc(e.shares, func(s share) bool { return s.to == to })
-	if heaviest > 0 {
-		e.shares = append(e.shares, share{to, hashOf(fmt.Sprint(to.toExchange, to.name)), float64(heaviest)})
+	if weight > 0 {
+		e.shares = append(e.shares, share{to, hashOf(fmt.Sprint(to.toExchange, to.name)), float64(weight)})
 	}
 }
 
@@ -66,14 +74,17 @@ func (e *entry) routeHash(s *Scratch, m *Message) bool {
 	if len(e.shares) == 0 {
 		return false
 	}
-	key := m.Key
-	if name, ok := e.Args["hash-header"].(string); ok {
+	key, args := m.Key, e.Args
+	if e.Type == ModulusHash { // it has no arguments
+		args = nil
+	}
+	if name, ok := args["hash-header"].(string); ok {
 		if !s.asked && m.Headers != nil {
 			s.headers = m.Headers()
 		}
 		s.asked = true
 		key = fmt.Sprint(s.headers[name])
-	} else if name, ok := e.Args["hash-property"].(string); ok && m.Property != nil {
+	} else if name, ok := args["hash-property"].(string); ok && m.Property != nil {
 		key = m.Property(name)
 	}
 	h, first, winner := hashOf(key), math.Inf(1), target{}

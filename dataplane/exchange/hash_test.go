@@ -105,3 +105,24 @@ func TestHeavyBindingsAreCheap(t *testing.T) {
 		t.Errorf("a binding of weight %d takes %.0f allocations, one of weight 1 %.0f", MaxWeight, heavy, light)
 	}
 }
+
+// The keys of bindings, their order and the exchange's arguments do not count.
+func TestModulusHash(t *testing.T) {
+	tab := NewTable()
+	for x, queues := range map[string][]string{"x": {"a", "b", "b"}, "y": {"b", "b", "a"}} {
+		mustDeclare(t, tab, x, ModulusHash, map[string]any{"hash-header": "h"})
+		for i, q := range queues {
+			mustBind(t, tab, Binding{Source: x, Destination: q, Key: fmt.Sprint("any", i)})
+		}
+	}
+	shares := map[string]int{}
+	for i := range 3000 {
+		q := routed(t, tab, Message{Exchange: "x", Key: fmt.Sprint(i)})
+		if shares[q]++; q != routed(t, tab, Message{Exchange: "y", Key: fmt.Sprint(i)}) {
+			t.Fatalf("key %d goes two ways", i)
+		}
+	}
+	if shares["a"] < 850 || shares["b"] < 1850 {
+		t.Errorf("the shares are %v, want a third and two thirds", shares)
+	}
+}

@@ -125,7 +125,7 @@ func (e *entry) route(s *Scratch, m *Message) bool {
 		return e.all.len() > 0
 	case LocalRandom:
 		return e.routeLocally(s, m)
-	case ConsistentHash:
+	case ConsistentHash, ModulusHash:
 		return e.routeHash(s, m)
 	case Headers:
 		return e.routeHeaders(s, m)

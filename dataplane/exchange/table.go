@@ -25,7 +25,7 @@ type entry struct {
 	topic      trie                // topic
 	unreserved trie                // topic, for bindings with SkipsReserved
 	rules      []headersRule       // headers
-	shares     []share             // x-consistent-hash
+	shares     []share             // x-consistent-hash, x-modulus-hash
 }
 
 // NewTable makes a table that holds the default exchange only.
@@ -83,7 +83,7 @@ func (t *Table) Bind(b Binding) error {
 		e.direct[b.Key].add(id.to)
 	case Topic:
 		e.trieOf(b).add(b.Key, id.to)
-	case ConsistentHash:
+	case ConsistentHash, ModulusHash:
 		e.setShare(id.to)
 	case Headers:
 		e.rules = append(e.rules, newHeadersRule(b, id.key+"\x00"+id.args))
@@ -119,7 +119,7 @@ func (t *Table) Unbind(b Binding) bool {
 		}
 	case Topic:
 		e.trieOf(b).remove(b.Key, id.to)
-	case ConsistentHash:
+	case ConsistentHash, ModulusHash:
 		e.setShare(id.to)
 	case Headers:
 		for i := range e.rules {

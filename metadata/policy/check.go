@@ -151,6 +151,7 @@ var settings = map[string]setting{
 	"stream-filter-size-bytes":      {atLeast(0), "filter size", 0},
 	"target-group-size":             {atLeast(1), "target group size", largerWins},
 	"consumer-timeout":              {atLeast(0), "consumer timeout", 0},
+	"consumer-disconnected-timeout": {atLeast(0), "consumer disconnected timeout", 0},
 	"federation-upstream":           {isString, "federation upstream name", 0},
 	"federation-upstream-set":       {isString, "federation upstream set name", 0},
 	"federation-upstream-pattern":   {isString, "federation upstream pattern name", 0},

@@ -13,6 +13,14 @@ import (
 // FeatureOf is the flag that has to be enabled before the command may be proposed; "" if none has to be. EnableFeature
 // needs none: it is refused by a node that does not know it before any node applies it.
 func FeatureOf(cmd Command) string {
+	if x, ok := cmd.(*DeclareExchange); ok && x.Type == "x-modulus-hash" {
+		return FeatureRelease5
+	}
+	if p, ok := cmd.(*SetPolicy); ok {
+		if _, has := p.Policy.Definition.Int("consumer-disconnected-timeout"); has {
+			return FeatureRelease5
+		}
+	}
 	if shovelsAMQP10(cmd) {
 		return FeatureRelease4
 	}

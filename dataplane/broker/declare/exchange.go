@@ -51,7 +51,7 @@ func checkExchange(vhost string, d door.ExchangeDeclare) error {
 		if !isName || state.OwnQueue(d.Name, inner) != "" {
 			return door.Errorf(door.PreconditionFailed, "Invalid argument, 'x-delayed-type' must be an existing exchange type")
 		}
-		if !exchange.ValidType(inner) || inner == exchange.LocalRandom {
+		if !exchange.ValidType(inner) || inner == exchange.LocalRandom || inner == exchange.ModulusHash {
 			return door.Errorf(door.PreconditionFailed, "unknown exchange type '%s'", inner)
 		}
 		d.Type = inner

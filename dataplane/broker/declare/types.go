@@ -251,6 +251,9 @@ func SettingsWithoutEffect(q *state.Queue) (notes []Note) {
 			notes = append(notes, Note{m.policyKey(), "the node's memory budget decides which messages stay in memory"})
 		}
 	}
+	if m := (merged{key: "x-consumer-disconnected-timeout", args: args, policies: q.Effective}); m.limit().Set {
+		notes = append(notes, Note{m.policyKey(), "a consumer's messages return as soon as its node is declared down"})
+	}
 	if _, given := args[targetSize]; given {
 		notes = append(notes, Note{targetSize, "use " + initialSize + ", or the policy key target-group-size"})
 	}

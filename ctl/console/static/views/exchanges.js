@@ -14,7 +14,7 @@ import { bindingsFrom, bindingsTo } from './bindings.js';
 import { publish } from './messages.js';
 import { readObject, speed } from './queues.js';
 
-const types = ['direct', 'topic', 'fanout', 'headers', 'x-consistent-hash', 'x-random', 'x-local-random', 'x-recent-history'];
+const types = ['direct', 'topic', 'fanout', 'headers', 'x-consistent-hash', 'x-modulus-hash', 'x-random', 'x-local-random', 'x-recent-history'];
 const title = (x) => x.name || '(default)';
 
 class Exchanges extends ListView {

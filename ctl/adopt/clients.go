@@ -46,6 +46,7 @@ func (c client) label() string {
 
 // overview is what the old cluster says of itself.
 type overview struct {
+	Release      release                 `json:"rabbitmq_version"`
 	NoStatistics bool                    `json:"disable_stats"`
 	Types        []struct{ Name string } `json:"exchange_types"`
 	Listeners    []listener              `json:"listeners"`
@@ -57,7 +58,7 @@ type listener struct {
 }
 
 func (o old) overview(ctx context.Context) (v overview, err error) {
-	err = o.get(ctx, "overview?columns=disable_stats,exchange_types,listeners", &v)
+	err = o.get(ctx, "overview?columns=disable_stats,exchange_types,listeners,rabbitmq_version", &v)
 	return v, err
 }
 

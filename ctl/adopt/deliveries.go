@@ -27,7 +27,8 @@ type deliveryCounts struct {
 }
 
 func (c *carrier) deliveryCounts(q queue) *deliveryCounts {
-	limit, limited := q.limit("delivery-limit")
+	version, _ := c.from.Server["version"].(string)
+	limit, limited := release(version).deliveryLimit(q)
 	if !limited || q.Type != quorum || outbound.TakesResends(c.from.Server) { // a Warren counts no delivery to a mover
 		limit = -1
 	}
@@ -71,8 +72,8 @@ func (d *deliveryCounts) giveBackUnread(t *tally) {
 
 // sparesAtOnce says whether the mover's own further attempts are off, too. Below lowDeliveryLimit the operator has accepted them.
 func (t *tally) sparesAtOnce() bool {
-	limit, _ := t.limit("delivery-limit")
-	return t.nearLimit && limit >= lowDeliveryLimit
+	limit, given := t.limit("delivery-limit")
+	return t.nearLimit && (!given || limit >= lowDeliveryLimit)
 }
 
 // obstacle says why a queue does not move. It must have a problem.

@@ -57,6 +57,8 @@ type estate struct {
 	forgetful bool
 	// types are the exchange types of the old cluster, on the way back.
 	types []string
+	// release is that of the old cluster, in step 1.
+	release release
 	// mqttPorts are the old cluster's listeners for MQTT, in step 1.
 	mqttPorts []string
 	// tables are Warren's tables of MQTT that may have rows, on the way back.
@@ -139,6 +141,7 @@ func (e estate) findings() (all []finding) {
 	add("exchange-types", "the old cluster lacks the plugin for these exchanges, which stay behind with their bindings",
 		e.exchanges(func(_, kind string) bool { return len(e.types) > 0 && !slices.Contains(e.types, kind) }))
 	e.bindingFindings(add)
+	e.releaseFindings(add)
 	add("", uncountedQueues, e.uncounted())
 	add("", "exclusive and auto-delete queues do not move; their clients declare them again",
 		queues(func(q queue) bool { return temporary(q) && !q.mayHold() }))

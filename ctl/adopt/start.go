@@ -311,7 +311,7 @@ func (s *Service) look(ctx context.Context, vhost string, a parameter.Adoption, 
 		return r, err
 	}
 	e, err := survey(ctx, s.old(r), theirs)
-	e.mqttPorts, e.tied = v.mqttPorts(), r.tiedLinks(e.links)
+	e.release, e.mqttPorts, e.tied = v.Release, v.mqttPorts(), r.tiedLinks(e.links)
 	e.forgetful = !s.enabled(state.FeatureRelease3)
 	if err == nil && !r.Here && !fresh { // before the start, Warren may lack the virtual host
 		e.there, err = foresee(ctx, s.old(r), s.here(r), e.queues, r)

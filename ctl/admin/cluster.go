@@ -106,6 +106,7 @@ type NodeStatus struct {
 	RaftDir     string   `msgpack:"raft_dir"`
 	ConfigFiles []string `msgpack:"config_files"`
 	LogFiles    []string `msgpack:"log_files"`
+	DataNotes   []string `msgpack:"data_notes,omitempty"` // as in launch.Config
 	LogFaults   []string `msgpack:"log_faults,omitempty"` // the log files that take no lines, with the cause
 	Alarms      []string `msgpack:"alarms"`
 

@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
 	"warren/ctl/launch"
-	"warren/ctl/locate"
 )
 
 // checkConfigCommand is "warren check-config".
@@ -30,9 +28,13 @@ func checkConfigCommand(env Env, run launch.Run) *cli.Command {
 			if err != nil {
 				return err
 			}
+			if err := checkData(&s, cc.String("data"), env); err != nil {
+				return err
+			}
+			logDataNotes(s)
 			s.Check = true
 			checkLogFiles(&s, env)
-			ofCookie := peekCookie(&s, env.Getenv(cookieVariable))
+			ofCookie := peekCookie(&s, env)
 			if err := errors.Join(ofCookie, run(cc.Context, s)); err != nil {
 				return configError(err)
 			}
@@ -47,26 +49,12 @@ func checkConfigCommand(env Env, run launch.Run) *cli.Command {
 	}
 }
 
-// peekCookie is cookie without its writing. It leaves the cookie unknown if the start would make one.
-func peekCookie(s *launch.Config, given string) (err error) {
-	s.CookieKnown = true
-	if given != "" {
-		s.Cookie = []byte(strings.TrimSpace(given))
-		return locate.CheckCookie(s.CookieFile, s.Cookie)
-	}
-	if s.Cookie, err = locate.ReadCookie(s.CookieFile); errors.Is(err, os.ErrNotExist) {
-		s.CookieKnown = false
-		return nil
-	}
-	return err
-}
-
 // nextStart is launch.Config.NextStart.
 func nextStart(cc *cli.Context, env Env) (launch.Config, error) {
 	s, _, err := serverSettings(cc, env)
 	if err != nil {
 		return s, err
 	}
-	err = peekCookie(&s, env.Getenv(cookieVariable))
+	err = peekCookie(&s, env)
 	return s, err
 }

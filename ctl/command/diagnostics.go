@@ -255,7 +255,7 @@ func checkPortConnectivityCommand() command {
 func (c *call) connect(ctx context.Context, l info.Listener) error {
 	host := strings.Trim(l.Interface, "[]")
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
-		_, host, _ = strings.Cut(c.node, "@")
+		host = hostOfNode(c.node, c.env)
 	}
 	d := net.Dialer{Timeout: connectTimeout}
 	conn, err := d.DialContext(ctx, "tcp", net.JoinHostPort(host, strconv.Itoa(int(l.Port))))

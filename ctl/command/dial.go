@@ -65,6 +65,8 @@ type Dialer struct {
 	Registry locate.Registry
 	// Cookie, if not empty, is for nodes of which no cookie file is known: the tool runs in another container.
 	Cookie string
+	// LastCookie, if not nil, is asked when nothing else has a cookie for a node. source is empty if it has none either.
+	LastCookie func(node string) (secret []byte, source string)
 }
 
 // cookieVariable is where nodes and tools in containers get the cookie from.
@@ -76,6 +78,11 @@ func (d Dialer) cookie(t Target, p place) (secret []byte, source string, err err
 		return []byte(strings.TrimSpace(d.Cookie)), cookieVariable, nil
 	}
 	if source, err = d.cookieFile(t, p.entry, p.known); err != nil {
+		if d.LastCookie != nil {
+			if secret, source = d.LastCookie(t.Node); source != "" {
+				return secret, source, nil
+			}
+		}
 		return nil, "", err
 	}
 	secret, err = locate.ReadCookie(source)

@@ -26,6 +26,7 @@ func SystemEnv() Env {
 	getenv := withEnvFile(os.Getenv, "/etc/default/warren")
 	getenv = withEnvFile(getenv, rabbitEnvFile(getenv, "/etc"))
 	d := Dialer{Registry: locate.UserRegistry(os.Getenv), Cookie: os.Getenv(cookieVariable)}
+	d.LastCookie = func(node string) ([]byte, string) { return volumeCookie(node, Env{Getenv: getenv}) }
 	return Env{
 		Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Getenv: getenv, Hostname: locate.ShortHostname,
 		Dial: d.Dial, CookieFile: d.CookieFile, LocalNodes: d.Registry.List, Etc: "/etc", StartupGrace: 10 * time.Second,

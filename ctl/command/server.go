@@ -53,6 +53,9 @@ func runServer(cc *cli.Context, env Env, run launch.Run) error {
 	if err != nil {
 		return err
 	}
+	if err := checkData(&s, cc.String("data"), env); err != nil {
+		return err
+	}
 	signal.Ignore(syscall.SIGPIPE) // else the node would end with the reader of its log
 	signal.Ignore(syscall.SIGHUP)  // as RabbitMQ does: a closed terminal, or a script that rotates logs, must not end the node
 	if err := openLog(&s, cc.String("log-format"), env); err != nil {
@@ -62,9 +65,12 @@ func runServer(cc *cli.Context, env Env, run launch.Run) error {
 		"config", cmp.Or(strings.Join(s.ConfigFiles, ", "), "none"))
 	logMessageOfTheDay(s.Log, s.Config.MessageOfTheDay)
 	logWarnings(s, warnings, env)
-	_, err = os.Stat(s.CookieFile)
-	s.CookieKnown = err == nil || env.Getenv(cookieVariable) != ""
-	if s.Cookie, err = cookie(s.CookieFile, env.Getenv(cookieVariable)); err != nil {
+	logDataNotes(s)
+	if named, _ := defaultNode(env); cc.String("node") == "" && named != s.Node {
+		s.Log.Warn("the container has a new host name, so the node keeps the name that its data have; "+
+			"a full name in RABBITMQ_NODENAME would start another node", "node", s.Node)
+	}
+	if err := takeCookie(&s, env); err != nil {
 		return err
 	}
 	if !slices.ContainsFunc(s.ConfigFiles, isPipe) {
@@ -74,7 +80,7 @@ func runServer(cc *cli.Context, env Env, run launch.Run) error {
 	if err != nil {
 		return err
 	}
-	removePIDFile, err := writePIDFile(env.Getenv)
+	removePIDFile, err := writePIDFile(pidFile(env), env.Getenv)
 	if err != nil {
 		s.Log.Warn("process id not written; rabbitmqctl wait will not find it", "node", s.Node, "error", err)
 	}
@@ -90,14 +96,6 @@ func runServer(cc *cli.Context, env Env, run launch.Run) error {
 func isPipe(file string) bool {
 	about, err := os.Stat(file)
 	return err == nil && about.Mode()&(os.ModeNamedPipe|os.ModeSocket) != 0
-}
-
-// cookie returns the cookie in file. One that the environment gives is written there first, since tools read the file.
-func cookie(file, given string) ([]byte, error) {
-	if given != "" {
-		return locate.SetCookie(file, []byte(given))
-	}
-	return locate.EnsureCookie(file)
 }
 
 // register lets tools find the node. A node that cannot be found by name is still a node: that is only logged, but a second
@@ -148,18 +146,12 @@ func serverName(s launch.Config, dialled string) string {
 // serverSettings reads flags, environment and configuration. It leaves the log to its caller.
 func serverSettings(cc *cli.Context, env Env) (s launch.Config, warnings []config.Warning, err error) {
 	s = launch.Config{Version: Version}
-	first := func(flag, variable string) string {
-		if v := cc.String(flag); v != "" {
-			return v
-		}
-		return env.Getenv(variable)
-	}
-	typed := first("node", "RABBITMQ_NODENAME")
-	if typed == "" {
-		typed = locate.DefaultName
-	}
+	typed := cmp.Or(cc.String("node"), env.Getenv("RABBITMQ_NODENAME"), locate.DefaultName)
 	if s.Node, err = locate.NodeName(typed, env.Hostname); err != nil {
 		return s, nil, &exitError{exitUsage, "Error: " + err.Error()}
+	}
+	if cc.String("node") == "" && cc.String("data") == "" {
+		s.Node = continuedNode(s.Node, env)
 	}
 	if s.DataDir, err = dataDir(cc.String("data"), s.Node, env); err != nil {
 		return s, nil, err
@@ -224,24 +216,4 @@ func warnUnlisted(s launch.Config) {
 		s.Log.Warn("this node is not in its own list of peers (cluster_formation); if one of them is meant, --node must give the same name",
 			"node", s.Node, "listed", listed)
 	}
-}
-
-// dataDir is the directory named by the flag, or the node's own below RABBITMQ_MNESIA_BASE, as in RabbitMQ, or the node's
-// own below the system's or the user's place for data.
-func dataDir(flag, node string, env Env) (string, error) {
-	dir := flag
-	if base := env.Getenv("RABBITMQ_MNESIA_BASE"); dir == "" && base != "" {
-		dir = filepath.Join(base, node)
-	}
-	if home := env.Getenv("HOME"); dir == "" && os.Getuid() != 0 && home != "" {
-		dir = filepath.Join(home, ".local", "share", "warren", node)
-	}
-	if dir == "" {
-		dir = filepath.Join("/var/lib/warren", node)
-	}
-	abs, err := filepath.Abs(dir)
-	if err != nil {
-		return "", fmt.Errorf("data directory: %w", err)
-	}
-	return abs, nil
 }

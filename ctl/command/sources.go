@@ -24,7 +24,11 @@ func readConfig(s *launch.Config, flag string, env Env) ([]config.Warning, error
 	if err := checkEnvFile(env); err != nil {
 		return nil, configError(err)
 	}
-	sources := config.Sources{Getenv: env.Getenv, Node: s.Node, Open: config.OpenFiles}
+	getenv, err := withSecretFiles(env.Getenv)
+	if err != nil {
+		return nil, configError(err)
+	}
+	sources := config.Sources{Getenv: getenv, Node: s.Node, Open: config.OpenFiles}
 	for _, name := range s.ConfigFiles {
 		content, err := os.ReadFile(name)
 		if err != nil {

@@ -288,6 +288,7 @@ func (c *call) resolve() error {
 	if err != nil {
 		return err
 	}
+	node = continuedNode(node, c.env)
 	c.node = node
 	if address := c.text["address"]; address != "" && !ok {
 		c.node, c.assumed = address, node

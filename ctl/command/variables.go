@@ -1,11 +1,15 @@
 package command
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
+
+	"warren/ctl/volume"
 )
 
 // warnOfVariables logs each of RabbitMQ's environment variables that is set and has no effect.
@@ -14,24 +18,70 @@ func warnOfVariables(log *slog.Logger, getenv func(string) string) {
 		{"BASE MNESIA_DIR QUORUM_DIR STREAM_DIR FEATURE_FLAGS_FILE", "all data are in the directory of --data, or below RABBITMQ_MNESIA_BASE"},
 		{"FEATURE_FLAGS", "a new cluster has all feature flags"},
 		{"LOG LOG_FF_REGISTRY", "log.level sets what is logged"},
+		{"SSL_CACERTFILE SSL_CERTFILE SSL_KEYFILE SSL_DEPTH SSL_VERIFY SSL_FAIL_IF_NO_PEER_CERT", "listeners.ssl and ssl_options turn on TLS"},
+		{"MANAGEMENT_SSL_CACERTFILE MANAGEMENT_SSL_CERTFILE MANAGEMENT_SSL_KEYFILE MANAGEMENT_SSL_DEPTH MANAGEMENT_SSL_VERIFY " +
+			"MANAGEMENT_SSL_FAIL_IF_NO_PEER_CERT", "management.ssl turns on TLS"},
+		{"VM_MEMORY_HIGH_WATERMARK", "vm_memory_high_watermark sets the limit"},
 		{"PLUGINS_DIR PLUGINS_EXPAND_DIR", "Warren has no plugins"},
-		{"ALLOW_INPUT DBG CTL_ERL_ARGS DISTRIBUTION_BUFFER_SIZE MAX_NUMBER_OF_ATOMS MAX_NUMBER_OF_PROCESSES SCHEDULER_BIND_TYPE",
+		{"ALLOW_INPUT DBG CTL_ERL_ARGS DISTRIBUTION_BUFFER_SIZE HIPE_COMPILE MAX_NUMBER_OF_ATOMS MAX_NUMBER_OF_PROCESSES SCHEDULER_BIND_TYPE",
 			"Warren does not run on Erlang"},
 	} {
 		for name := range strings.FieldsSeq(group.names) {
+			if name == "MNESIA_DIR" && getenv(volume.HomeVariable) != "" { // it says where the volume is
+				continue
+			}
 			if name = "RABBITMQ_" + name; getenv(name) != "" {
 				log.Warn("environment variable has no effect", "variable", name, "reason", group.why)
 			}
 		}
 	}
+	for _, name := range fileVariables() {
+		if getenv(name) != "" && getenv(name+"_FILE") != "" {
+			log.Warn("environment variable has no effect", "variable", name+"_FILE", "reason", name+" is set")
+		}
+	}
 }
 
-// writePIDFile writes the file that RABBITMQ_PID_FILE names, for which `rabbitmqctl wait` looks. remove is to be called at the end.
-func writePIDFile(getenv func(string) string) (remove func() error, err error) {
-	file, remove := getenv("RABBITMQ_PID_FILE"), func() error { return nil }
+// fileVariables may have their values in a file, which the variable with the suffix _FILE names.
+func fileVariables() []string { return []string{"RABBITMQ_DEFAULT_USER", "RABBITMQ_DEFAULT_PASS"} }
+
+// withSecretFiles adds the fileVariables to the environment. A file without a value is an error: guest would stand in.
+func withSecretFiles(getenv func(string) string) (func(string) string, error) {
+	read := map[string]string{}
+	for _, name := range fileVariables() {
+		file := getenv(name + "_FILE")
+		if file == "" || getenv(name) != "" {
+			continue
+		}
+		content, err := os.ReadFile(file)
+		if err != nil {
+			return nil, fmt.Errorf("%s_FILE: %w; name a file that user %d can read", name, err, os.Getuid())
+		}
+		if read[name] = strings.TrimRight(string(content), "\r\n"); read[name] == "" {
+			return nil, fmt.Errorf("%s_FILE: %s is empty; write the value into it", name, file)
+		}
+	}
+	return func(name string) string { return cmp.Or(getenv(name), read[name]) }, nil
+}
+
+// pidFile is the file for which `rabbitmqctl wait` looks; "" if there is to be none.
+func pidFile(env Env) string {
+	named := env.Getenv("RABBITMQ_PID_FILE")
+	if layout, inImage := volume.Of(env.Getenv); inImage && named == "" {
+		if node, err := defaultNode(env); err == nil {
+			return layout.PIDFile(node)
+		}
+	}
+	return named
+}
+
+// writePIDFile writes the process id to file, if that is not empty. remove is to be called at the end.
+func writePIDFile(file string, getenv func(string) string) (remove func() error, err error) {
+	remove = func() error { return nil }
 	if file == "" {
 		return remove, nil
 	}
+	_ = os.Mkdir(filepath.Dir(file), 0o755) // a new volume lacks it; the write reports a failure
 	if err := os.WriteFile(file, []byte(strconv.Itoa(os.Getpid())), 0o644); err != nil {
 		return remove, fmt.Errorf("write RABBITMQ_PID_FILE: %w", err)
 	}

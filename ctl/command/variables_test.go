@@ -19,7 +19,7 @@ func TestVariablesOfRabbitMQ(t *testing.T) {
 	if text := log.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, "variable=RABBITMQ_MNESIA_DIR") {
 		t.Errorf("the log has %q", text)
 	}
-	remove, err := writePIDFile(getenv)
+	remove, err := writePIDFile(pidFile(Env{Getenv: getenv}), getenv)
 	if content, _ := os.ReadFile(file); err != nil || string(content) != strconv.Itoa(os.Getpid()) {
 		t.Fatalf("the file has %q, %v", content, err)
 	}

@@ -113,6 +113,7 @@ func Examine(f Facts) admin.Diagnosis {
 		e.tlsFaults()
 		e.revocationLists()
 		e.logFiles()
+		e.strayData()
 		e.backups()
 		e.restores()
 		e.versions()

@@ -189,6 +189,18 @@ func (e *examination) logFiles() {
 	}
 }
 
+func (e *examination) strayData() {
+	for _, n := range e.Cluster.Nodes {
+		for _, note := range e.Reports[n.Name].Status.DataNotes {
+			e.add(admin.Finding{
+				Kind: "stray_data", Severity: admin.SeverityNote, Node: n.Name, Summary: n.Name + " has found data in an unexpected place",
+				Cause: note, Cure: "Move the data, or delete those that nobody needs. The node looks again at its next start.",
+				Command: Command("rabbitmq-diagnostics", n.Name, "status"),
+			})
+		}
+	}
+}
+
 func (e *examination) backups() {
 	f := admin.Finding{Command: "warren backup create -n " + why.Quote(e.Cluster.Node) + " DIRECTORY"}
 	switch age := e.Now.Sub(e.LastBackup); {

@@ -18,6 +18,8 @@ type Config struct {
 	Node       string // full name
 	DataDir    string // absolute; it exists if the cookie is in it, and is not locked yet
 	ConfigFile string // absolute, or empty: none was named, and those in the usual places count
+	// DataNotes tell of data that the start has found and does not use, or has found in an unsafe place.
+	DataNotes []string
 	// ConfigFiles are all files that were read, in that order.
 	ConfigFiles []string
 	Config      *config.Config

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
+
+	"warren/retry"
 )
 
 // notify tells systemd, if it started this process with Type=notify, that the node is up, and what it waits for. A node that has to wait
@@ -28,6 +30,16 @@ func (a *application) notify(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
+		}
+	}
+}
+
+// announce logs the end of the start in RabbitMQ's words, for which Testcontainers and many scripts wait.
+func (a *application) announce(ctx context.Context) {
+	for ; ctx.Err() == nil; retry.Sleep(ctx, 100*time.Millisecond) {
+		if a.n.Ready() {
+			a.cfg.Log.Info("Server startup complete; the node is ready", "node", a.cfg.Node)
+			return
 		}
 	}
 }

@@ -148,6 +148,7 @@ func runNode(ctx context.Context, settings *broker.Config, anchor *vfs.Anchored,
 	var background sync.WaitGroup
 	if machine.IsReal(a.cfg.Machine) {
 		background.Go(func() { a.notify(loading) })
+		background.Go(func() { a.announce(loading) })
 	}
 	background.Go(func() { a.reportPatterns(loading) })
 	background.Go(func() { a.prober.WatchDisk(loading) })

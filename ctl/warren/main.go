@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+	_ "time/tzdata" // the image has no files for TZ
 
 	"warren/ctl/command"
 	"warren/ctl/node"

@@ -7,15 +7,19 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	cyclonedx "github.com/CycloneDX/cyclonedx-go"
 )
 
-// bill writes the software bill of materials: the libraries in the binaries of all platforms, each once.
+// bill writes the software bill of materials: the libraries in the binaries and images of all platforms, each once.
 func (r release) bill(libraries []library) error {
 	var parts []cyclonedx.Component
 	for _, l := range libraries {
 		url := "pkg:golang/" + l.path + "@" + l.version
+		if l.ofDebian {
+			url = "pkg:deb/debian/" + l.path + "@" + strings.ReplaceAll(l.version, "+", "%2B") + "?arch=source"
+		}
 		if slices.ContainsFunc(parts, func(c cyclonedx.Component) bool { return c.BOMRef == url }) {
 			continue
 		}

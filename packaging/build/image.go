@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -28,25 +29,54 @@ const defaults = `# The user guest may log in from everywhere, as in RabbitMQ's 
 loopback_users.guest = false
 `
 
-// image makes an archive that "docker load", "podman load" and "skopeo copy oci-archive:" read: a layout as OCI specifies it, with
+// variant is one of the image's tags. They have the same files.
+type variant struct {
+	suffix  string // of the tag and of the archive's name
+	user    int
+	command []string
+}
+
+func variants() []variant {
+	return []variant{
+		{"", user, []string{"warren", "server"}},
+		{"-root", 0, []string{"rabbitmq-server"}}, // the entry point drops the rights for this command
+	}
+}
+
+// images makes all variants for a platform, and returns what they contain beside the binary. Error: errNoDebian.
+func (r release) images(p platform, binary string, legal licences, work string) ([]library, error) {
+	sh, err := r.shell(p, work)
+	if err != nil {
+		return nil, err
+	}
+	layer, err := r.layer(binary, legal.files, sh, work)
+	if err != nil {
+		return nil, err
+	}
+	legal.libraries = slices.Concat(legal.libraries, sh.parts)
+	for _, v := range variants() {
+		img, err := r.assemble(p, v, layer, legal.expression())
+		if err == nil {
+			err = r.writeImage(p, v, img, work)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return sh.parts, nil
+}
+
+// writeImage makes an archive that "docker load", "podman load" and "skopeo copy oci-archive:" read: a layout as OCI specifies it, with
 // Docker's manifest beside it.
-func (r release) image(p platform, binary string, legal licences, work string) error {
-	layer, err := r.layer(binary, legal.files, work)
-	if err != nil {
-		return err
-	}
-	img, err := r.assemble(p, layer, legal.expression())
-	if err != nil {
-		return err
-	}
-	dir := filepath.Join(work, "layout")
+func (r release) writeImage(p platform, v variant, img v1.Image, work string) error {
+	dir := filepath.Join(work, "layout"+v.suffix)
 	l, err := layout.Write(dir, empty.Index)
 	if err != nil {
 		return err
 	}
-	tag := "warren:" + r.version
+	tag := "warren:" + r.version + v.suffix
 	if err := l.AppendImage(img, layout.WithAnnotations(map[string]string{
-		"org.opencontainers.image.ref.name": r.version, "io.containerd.image.name": "docker.io/library/" + tag,
+		"org.opencontainers.image.ref.name": r.version + v.suffix, "io.containerd.image.name": "docker.io/library/" + tag,
 	})); err != nil {
 		return err
 	}
@@ -65,7 +95,7 @@ func (r release) image(p platform, binary string, legal licences, work string) e
 	if err != nil {
 		return err
 	}
-	return create(r.name("image-"+p.String()+".tar"), func(w io.Writer) error { return writeTar(w, items, r.time) })
+	return create(r.name("image"+v.suffix+"-"+p.String()+".tar"), func(w io.Writer) error { return writeTar(w, items, r.time) })
 }
 
 // authorities are those that Mozilla trusts without conditions, for issuers of tokens, directories and the other ends of shovels.
@@ -80,12 +110,28 @@ func authorities() string {
 }
 
 // layer is the image's only one.
-func (r release) layer(binary string, docs []item, work string) (v1.Layer, error) {
+func (r release) layer(binary string, docs []item, sh shell, work string) (v1.Layer, error) {
 	items := []item{
 		{path: "usr/local/bin/warren", source: binary, mode: 0o755},
-		{path: "var/lib/rabbitmq", mode: 0o750, uid: user},
 		{path: "run/warren", mode: 0o755, uid: user},
+		{path: "root", mode: 0o700},
 		{path: "tmp", mode: 0o777 | os.ModeSticky},
+		{path: "plugins", link: "opt/rabbitmq/plugins"},
+		{path: "opt/rabbitmq/sbin", link: "../../usr/local/bin"},
+	}
+	items = append(items, sh.items...)
+	// Any user may run the node, as in RabbitMQ's image. A new volume gets the mode of the directory that it covers.
+	for _, dir := range []string{
+		"var/lib/rabbitmq", "var/lib/rabbitmq/mnesia", "var/log/rabbitmq", "etc/rabbitmq", "etc/rabbitmq/conf.d", "etc/warren",
+		"opt/rabbitmq/plugins",
+	} {
+		items = append(items, item{path: dir, mode: 0o777 | os.ModeSticky, uid: user})
+	}
+	for name, script := range map[string]string{
+		"docker-entrypoint.sh": "docker-entrypoint.sh", "rabbitmq-server": "rabbitmq-server.sh", "gosu": "gosu.sh", "su-exec": "gosu.sh",
+		"apt-get": "no-packages.sh", "apt": "no-packages.sh", "apk": "no-packages.sh",
+	} {
+		items = append(items, item{path: "usr/local/bin/" + name, source: filepath.Join(r.root, "packaging", "image", script), mode: 0o755})
 	}
 	for _, t := range tools() {
 		items = append(items, item{path: "usr/local/bin/" + t, link: "warren"})
@@ -95,7 +141,7 @@ func (r release) layer(binary string, docs []item, work string) (v1.Layer, error
 		items = append(items, d)
 	}
 	for path, text := range map[string]string{
-		"etc/passwd":                           fmt.Sprintf("root:x:0:0:root:/root:/sbin/nologin\nrabbitmq:x:%[1]d:%[1]d:Warren:/var/lib/rabbitmq:/sbin/nologin\n", user),
+		"etc/passwd":                           fmt.Sprintf("root:x:0:0:root:/root:/bin/sh\nrabbitmq:x:%[1]d:%[1]d:Warren:/var/lib/rabbitmq:/bin/sh\n", user),
 		"etc/group":                            fmt.Sprintf("root:x:0:\nrabbitmq:x:%d:\n", user),
 		"etc/rabbitmq/conf.d/10-defaults.conf": defaults,
 		"etc/ssl/certs/ca-certificates.crt":    authorities(),
@@ -104,7 +150,11 @@ func (r release) layer(binary string, docs []item, work string) (v1.Layer, error
 		if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, []byte(text), 0o644)); err != nil {
 			return nil, err
 		}
-		items = append(items, item{path: path, source: file, mode: 0o644})
+		made := item{path: path, source: file, mode: 0o644}
+		if text == defaults { // Dockerfiles add lines to it
+			made.uid = user
+		}
+		items = append(items, made)
 	}
 	file := filepath.Join(work, "layer.tar")
 	if err := create(file, func(w io.Writer) error { return writeTar(w, items, r.time) }); err != nil {
@@ -113,7 +163,7 @@ func (r release) layer(binary string, docs []item, work string) (v1.Layer, error
 	return tarball.LayerFromFile(file, tarball.WithMediaType(types.OCILayer))
 }
 
-func (r release) assemble(p platform, layer v1.Layer, licence string) (v1.Image, error) {
+func (r release) assemble(p platform, v variant, layer v1.Layer, licence string) (v1.Image, error) {
 	at := v1.Time{Time: r.time}
 	base := mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1), types.OCIConfigJSON)
 	img, err := mutate.Append(base, mutate.Addendum{Layer: layer, History: v1.History{Created: at, CreatedBy: "make packages"}})
@@ -127,9 +177,11 @@ func (r release) assemble(p platform, layer v1.Layer, licence string) (v1.Image,
 	return mutate.ConfigFile(img, &v1.ConfigFile{
 		Architecture: p.arch, OS: p.os, Created: at, RootFS: config.RootFS, History: config.History,
 		Config: v1.Config{
-			User: fmt.Sprintf("%[1]d:%[1]d", user), Cmd: []string{"warren", "server"}, WorkingDir: "/", StopSignal: "SIGTERM",
+			User: fmt.Sprintf("%[1]d:%[1]d", v.user), Entrypoint: []string{"docker-entrypoint.sh"}, Cmd: v.command,
+			WorkingDir: "/", StopSignal: "SIGTERM",
 			Env: []string{
-				"PATH=/usr/local/bin", "HOME=/var/lib/rabbitmq", "RABBITMQ_MNESIA_BASE=/var/lib/rabbitmq/warren", "RABBITMQ_LOGS=-",
+				"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin", "HOME=/var/lib/rabbitmq", "WARREN_VOLUME=/var/lib/rabbitmq",
+				"RABBITMQ_LOGS=-", "RABBITMQ_HOME=/opt/rabbitmq", "RABBITMQ_DATA_DIR=/var/lib/rabbitmq",
 			},
 			Volumes: map[string]struct{}{"/var/lib/rabbitmq": {}},
 			ExposedPorts: map[string]struct{}{

@@ -28,11 +28,12 @@ var (
 	noticeFile = regexp.MustCompile(`(?i)^(notice|patents)(\.txt|\.md)?$`)
 )
 
-// library is a module in the binary, or Go's standard library.
+// library is a module in the binary, Go's standard library, or a source package of the image's shell.
 type library struct {
 	path, version string
 	licences      []string          // SPDX identifiers, sorted
 	texts         map[string][]byte // by the file's path in the module
+	ofDebian      bool
 }
 
 // licences are the terms of one binary.
@@ -178,6 +179,9 @@ under its own licence. "go mod download PATH@VERSION" gets a library's source co
 
 The container image also contains Mozilla's list of certificate authorities, /etc/ssl/certs/ca-certificates.crt,
 which is under the Mozilla Public License 2.0. Its source is the module golang.org/x/crypto/x509roots/fallback.
+The image's shells are separate programs: Debian's unchanged static builds of BusyBox (GPL 2) and Bash (GPL 3), which
+contain the GNU C Library (LGPL 2.1) and ncurses. The image has their terms in /usr/share/doc and /usr/share/common-licenses.
+The sources that these ask for are in the release's file warren-VERSION-shell-sources-PLATFORM.tar; pass it on with the image.
 
 `
 

@@ -1,7 +1,8 @@
 // Command build makes the files of a release: packages for Debian and Red Hat, archives, container images, a software bill of materials
 // and checksums. It is a module of its own, so that its libraries are not the broker's.
 //
-// Two builds of one commit are equal, byte by byte: all times are that of the commit, and nothing of the machine gets in.
+// Two builds of one commit are equal, byte by byte: all times are that of the commit, and nothing of the machine gets in. Only the
+// images change when Debian updates their shell.
 package main
 
 import (
@@ -91,10 +92,13 @@ func (r release) build(platforms []string) error {
 		if err != nil {
 			return fmt.Errorf("licences for %s: %w", p, err)
 		}
-		all = append(all, legal.libraries...)
-		if err := r.pack(p, binary, docs, legal, work); err != nil {
+		inImages, err := r.pack(p, binary, docs, legal, work)
+		if errors.Is(err, errNoDebian) {
+			fmt.Fprintf(os.Stderr, "packages: %s: %v\n", p, err)
+		} else if err != nil {
 			return fmt.Errorf("%s: %w", p, err)
 		}
+		all = slices.Concat(all, legal.libraries, inImages)
 	}
 	if err := r.kubernetes(work); err != nil {
 		return fmt.Errorf("chart: %w", err)
@@ -105,19 +109,16 @@ func (r release) build(platforms []string) error {
 	return r.checksums()
 }
 
-// pack makes all files for one platform.
-func (r release) pack(p platform, binary string, docs []item, legal licences, work string) error {
+// pack makes all files for one platform, and returns what its images contain beside the binary.
+func (r release) pack(p platform, binary string, docs []item, legal licences, work string) ([]library, error) {
 	docs = slices.Concat(docs, legal.files)
-	if err := r.archive(p, binary, docs); err != nil {
-		return err
-	}
-	if p.os != "linux" {
-		return nil
+	if err := r.archive(p, binary, docs); err != nil || p.os != "linux" {
+		return nil, err
 	}
 	if err := r.linuxPackages(p, binary, docs, legal); err != nil {
-		return err
+		return nil, err
 	}
-	return r.image(p, binary, legal, filepath.Join(work, "image-"+p.String()))
+	return r.images(p, binary, legal, filepath.Join(work, "image-"+p.String()))
 }
 
 // compile builds the binary for a platform.

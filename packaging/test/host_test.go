@@ -195,7 +195,12 @@ func (h *host) eventually(limit time.Duration, what string, done func() bool) {
 // block is the first block of commands below a heading of docs/install.md, or the one after that.
 func block(t *testing.T, heading string, number int) string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/install.md")
+	return blockOf(t, "install.md", heading, number)
+}
+
+func blockOf(t *testing.T, name, heading string, number int) string {
+	t.Helper()
+	page, err := os.ReadFile("../../docs/" + name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -203,7 +208,7 @@ func block(t *testing.T, heading string, number int) string {
 	text, _, _ = strings.Cut(text, "\n## ")
 	parts := strings.Split(text, "```\n")
 	if !found || len(parts) < 2*number+2 {
-		t.Fatalf("docs/install.md has no block %d below %q", number, heading)
+		t.Fatalf("docs/%s has no block %d below %q", name, number, heading)
 	}
 	return parts[2*number+1]
 }

@@ -8,6 +8,12 @@ import (
 	"testing"
 )
 
+const docker = `#!/bin/sh
+[ "$1" = compose ] || exec podman "$@"
+shift
+exec podman-compose "$@"
+`
+
 // containers returns a function that runs a script with "docker" in dist, on the machine of the clients, and a directory for the test.
 // Podman stands in for Docker; the settings make it work on a machine that is a container itself.
 func (n network) containers() (sh func(script string) string, dir string) {
@@ -17,14 +23,15 @@ func (n network) containers() (sh func(script string) string, dir string) {
 		n.t.Fatal(err)
 	}
 	for name, text := range map[string]string{
-		"containers.conf": "[containers]\ndefault_ulimits = [\"nofile=10000:10000\", \"nproc=10000:10000\"]\n[engine]\nruntime = \"runc\"\ntmp_dir = \"" + dir + "/tmp\"\n",
-		"storage.conf":    "[storage]\ndriver = \"overlay\"\ngraphroot = \"" + dir + "/graph\"\nrunroot = \"" + dir + "/run\"\n",
+		"containers.conf": "[containers]\ndefault_ulimits = [\"nofile=10000:10000\", \"nproc=10000:10000\"]\n[network]\nnetwork_config_dir = \"" + dir + "/networks\"\n" +
+			"[engine]\nruntime = \"runc\"\ntmp_dir = \"" + dir + "/tmp\"\n",
+		"storage.conf": "[storage]\ndriver = \"overlay\"\ngraphroot = \"" + dir + "/graph\"\nrunroot = \"" + dir + "/run\"\n",
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			n.t.Fatal(err)
 		}
 	}
-	if err := errors.Join(os.Mkdir(filepath.Join(dir, "bin"), 0o700), os.Symlink("/usr/bin/podman", filepath.Join(dir, "bin", "docker"))); err != nil {
+	if err := errors.Join(os.Mkdir(filepath.Join(dir, "bin"), 0o700), os.WriteFile(filepath.Join(dir, "bin", "docker"), []byte(docker), 0o700)); err != nil {
 		n.t.Fatal(err)
 	}
 	sh = func(script string) string {

@@ -1,0 +1,90 @@
+package command
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"warren/ctl/launch"
+	"warren/ctl/locate"
+	"warren/ctl/volume"
+)
+
+// defaultNode is the name that the environment and the host give a node.
+func defaultNode(env Env) (string, error) {
+	return locate.NodeName(cmp.Or(env.Getenv("RABBITMQ_NODENAME"), locate.DefaultName), env.Hostname)
+}
+
+// continuedNode returns node, unless that is only named after a container which continues the node of an earlier one.
+func continuedNode(node string, env Env) string {
+	layout, inImage := volume.Of(env.Getenv)
+	if _, host, _ := strings.Cut(env.Getenv("RABBITMQ_NODENAME"), "@"); !inImage || host != "" {
+		return node
+	}
+	if own, err := defaultNode(env); err != nil || own != node {
+		return node
+	}
+	return layout.Name(node)
+}
+
+// hostOfNode is the host in a node's name, or this one if it continues the node.
+func hostOfNode(node string, env Env) string {
+	if own, err := defaultNode(env); err == nil && continuedNode(own, env) == node {
+		node = own
+	}
+	_, host, _ := strings.Cut(node, "@")
+	return host
+}
+
+// dataDir is the directory named by the flag, or the node's own: on a container's volume, below RABBITMQ_MNESIA_BASE as
+// in RabbitMQ, or below the user's or the system's place for data.
+func dataDir(flag, node string, env Env) (string, error) {
+	layout, inImage := volume.Of(env.Getenv)
+	dir := filepath.Join("/var/lib/warren", node)
+	switch home := env.Getenv("HOME"); {
+	case flag != "":
+		dir = flag
+	case inImage:
+		dir = layout.DataDir(node)
+	case layout.Base != "":
+		dir = filepath.Join(layout.Base, node)
+	case os.Getuid() != 0 && home != "":
+		dir = filepath.Join(home, ".local", "share", "warren", node)
+	}
+	abs, err := filepath.Abs(dir)
+	if err != nil {
+		return "", fmt.Errorf("data directory: %w", err)
+	}
+	return abs, nil
+}
+
+// checkData looks at what lies in and beside the data directory, before anything is written there. flag is --data.
+func checkData(s *launch.Config, flag string, env Env) error {
+	layout, inImage := volume.Of(env.Getenv)
+	node, dir := s.Node, s.DataDir
+	if !inImage || flag != "" {
+		if volume.IsRabbitMQ(dir) {
+			s.DataNotes = []string{volume.RabbitMQNote(dir)}
+		}
+		return nil
+	}
+	s.DataNotes = layout.Notes(node)
+	err := layout.Check(node, env.Getenv(volume.IgnoreVariable) == "true")
+	if closed := new(volume.ClosedError); errors.As(err, &closed) {
+		err = fmt.Errorf("%w. Run the image warren:%s-root without naming a user: it takes the directory over and drops its "+
+			"rights. Or give the directory away on the host, with chown -R %d", err, Version, os.Getuid())
+	}
+	if err != nil {
+		return configError(err)
+	}
+	return nil
+}
+
+func logDataNotes(s launch.Config) {
+	for _, note := range s.DataNotes {
+		s.Log.Warn(note, "node", s.Node)
+	}
+}

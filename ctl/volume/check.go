@@ -1,0 +1,101 @@
+package volume
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// IgnoreVariable, if it is "true", lets a new node start beside RabbitMQ's data.
+const IgnoreVariable = "WARREN_IGNORE_RABBITMQ_DATA"
+
+// ClosedError is a directory that the node's user may not use.
+type ClosedError struct{ Dir string }
+
+// Error implements error.
+func (e *ClosedError) Error() string {
+	return fmt.Sprintf("user %d may not use the directory %s", os.Getuid(), e.Dir)
+}
+
+// Check refuses a start that cannot store its data (*ClosedError), and one that would pass for the RabbitMQ whose
+// volume it has.
+func (l Layout) Check(node string, ignoreRabbitMQ bool) error {
+	own := l.DataDir(node)
+	if found := l.ofRabbitMQ(); len(found) > 0 && !isWarren(own) && !ignoreRabbitMQ {
+		return fmt.Errorf("%s\nThe node does not start, because it would have none of those users, queues and messages. "+
+			"To start empty and leave RabbitMQ's files as they are, set %s=true", RabbitMQNote(found...), IgnoreVariable)
+	}
+	existing := own
+	for !hasAny(existing, ".") && existing != filepath.Dir(existing) {
+		existing = filepath.Dir(existing)
+	}
+	if closed(existing, unix.W_OK) {
+		return &ClosedError{existing}
+	}
+	if isWarren(own) {
+		return nil
+	}
+	// What the node cannot look into may hold its data.
+	places := []string{filepath.Join(l.Home, ownDir), l.newBase(node)}
+	if !ignoreRabbitMQ {
+		places = append(places, l.mnesia())
+	}
+	named := slices.DeleteFunc(children(places...), func(dir string) bool { return !strings.Contains(filepath.Base(dir), "@") })
+	for _, dir := range append(places, named...) {
+		if closed(dir, unix.R_OK) {
+			return &ClosedError{dir}
+		}
+	}
+	return nil
+}
+
+func closed(dir string, right uint32) bool {
+	return errors.Is(unix.Access(dir, right|unix.X_OK), fs.ErrPermission)
+}
+
+func (l Layout) ofRabbitMQ() []string {
+	return slices.DeleteFunc(l.rabbitDirs(), func(dir string) bool { return !IsRabbitMQ(dir) })
+}
+
+// RabbitMQNote tells of directories with RabbitMQ's data.
+func RabbitMQNote(dirs ...string) string {
+	return "RabbitMQ has left data in " + some(dirs) + ", which Warren cannot read. To bring them over, run RabbitMQ on them " +
+		"and Warren on another volume, and use 'warren adopt' (docs/migrating/adopt.md)."
+}
+
+// Notes tell, in whole sentences, of data that the node does not use, and of its own if they are not on the volume.
+func (l Layout) Notes(node string) (notes []string) {
+	own := l.DataDir(node)
+	if volume := l.newBase(node); !strings.HasPrefix(own, strings.TrimSuffix(volume, "/"+ownDir)+"/") {
+		notes = append(notes, fmt.Sprintf("The node's data are in %s, outside the place that this container has for them, and may "+
+			"be lost with the container. Stop the node, and move that directory into %s.", own, volume))
+	}
+	var others []string
+	for _, s := range l.nodes(node) {
+		if s.dir != own {
+			others = append(others, s.dir)
+		}
+	}
+	if len(others) > 0 {
+		notes = append(notes, fmt.Sprintf("The volume has data that %s does not use, in %s. To run such a node, "+
+			"set RABBITMQ_NODENAME to the name of its directory.", node, some(others)))
+	}
+	if found := l.ofRabbitMQ(); len(found) > 0 {
+		notes = append(notes, RabbitMQNote(found...))
+	}
+	return notes
+}
+
+func some(dirs []string) string {
+	const most = 5
+	if len(dirs) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(dirs[:most], ", "), len(dirs)-most)
+	}
+	return strings.Join(dirs, ", ")
+}

@@ -272,7 +272,7 @@ $(KUBERNETES)/bin/helm:
 	micromamba create -y -q -p $(KUBERNETES) -c conda-forge kubernetes-server kubernetes-client kubernetes-helm etcd
 
 # Needs root on Debian, and installs the tools that are missing. RUN= selects tests.
-PACKAGES_TOOLS = debootstrap systemd-container iproute2 podman netavark iptables runc openssl
+PACKAGES_TOOLS = debootstrap systemd-container iproute2 podman podman-compose netavark aardvark-dns iptables runc openssl
 packages-test: packages $(KUBERNETES)/bin/helm ## install all packages on clean systems and use them (a quarter of an hour)
 	dpkg -s $(PACKAGES_TOOLS) >/dev/null 2>&1 || { apt-get update -q && apt-get install -yq --no-install-recommends $(PACKAGES_TOOLS); }
 	cd packaging && PATH="$(KUBERNETES)/bin:$$PATH" $(GO) test -timeout 90m -count=1 -v -run '$(RUN)' ./...

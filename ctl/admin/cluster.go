@@ -106,9 +106,11 @@ type NodeStatus struct {
 	RaftDir     string   `msgpack:"raft_dir"`
 	ConfigFiles []string `msgpack:"config_files"`
 	LogFiles    []string `msgpack:"log_files"`
-	DataNotes   []string `msgpack:"data_notes,omitempty"` // as in launch.Config
 	LogFaults   []string `msgpack:"log_faults,omitempty"` // the log files that take no lines, with the cause
-	Alarms      []string `msgpack:"alarms"`
+	// These two are those of launch.Config.
+	DataNotes     []string `msgpack:"data_notes,omitempty"`
+	DataMisplaced string   `msgpack:"data_misplaced,omitempty"`
+	Alarms        []string `msgpack:"alarms"`
 
 	MemoryTotal     uint64        `msgpack:"memory_total"`
 	MemoryBreakdown []MemoryShare `msgpack:"memory_breakdown"`

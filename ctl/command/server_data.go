@@ -71,7 +71,7 @@ func checkData(s *launch.Config, flag string, env Env) error {
 		}
 		return nil
 	}
-	s.DataNotes = layout.Notes(node)
+	s.DataNotes, s.DataMisplaced = layout.Notes(node), layout.Misplaced(node)
 	err := layout.Check(node, env.Getenv(volume.IgnoreVariable) == "true")
 	if closed := new(volume.ClosedError); errors.As(err, &closed) {
 		err = fmt.Errorf("%w. Run the image warren:%s-root without naming a user: it takes the directory over and drops its "+
@@ -84,6 +84,9 @@ func checkData(s *launch.Config, flag string, env Env) error {
 }
 
 func logDataNotes(s launch.Config) {
+	if s.DataMisplaced != "" {
+		s.Log.Warn(s.DataMisplaced, "node", s.Node)
+	}
 	for _, note := range s.DataNotes {
 		s.Log.Warn(note, "node", s.Node)
 	}

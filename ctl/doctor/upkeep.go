@@ -191,10 +191,17 @@ func (e *examination) logFiles() {
 
 func (e *examination) strayData() {
 	for _, n := range e.Cluster.Nodes {
+		if cause := e.Reports[n.Name].Status.DataMisplaced; cause != "" {
+			e.add(admin.Finding{
+				Kind: "stray_data", Severity: admin.SeverityWarning, Node: n.Name, Summary: "The data of " + n.Name + " are outside its volume",
+				Cause: cause, Cure: "Stop the container, and move the directory from another one that has its volumes (--volumes-from).",
+				Command: Command("rabbitmq-diagnostics", n.Name, "status"),
+			})
+		}
 		for _, note := range e.Reports[n.Name].Status.DataNotes {
 			e.add(admin.Finding{
-				Kind: "stray_data", Severity: admin.SeverityNote, Node: n.Name, Summary: n.Name + " has found data in an unexpected place",
-				Cause: note, Cure: "Move the data, or delete those that nobody needs. The node looks again at its next start.",
+				Kind: "stray_data", Severity: admin.SeverityNote, Node: n.Name, Summary: n.Name + " has found data that it does not use",
+				Cause: note, Cure: "Delete them once nobody needs them. The node looks again at its next start.",
 				Command: Command("rabbitmq-diagnostics", n.Name, "status"),
 			})
 		}

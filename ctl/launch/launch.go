@@ -18,8 +18,10 @@ type Config struct {
 	Node       string // full name
 	DataDir    string // absolute; it exists if the cookie is in it, and is not locked yet
 	ConfigFile string // absolute, or empty: none was named, and those in the usual places count
-	// DataNotes tell of data that the start has found and does not use, or has found in an unsafe place.
-	DataNotes []string
+	// DataNotes tell of data that the start has found and does not use, and DataMisplaced of its own if they
+	// are outside the container's volume. Both may be empty.
+	DataNotes     []string
+	DataMisplaced string
 	// ConfigFiles are all files that were read, in that order.
 	ConfigFiles []string
 	Config      *config.Config

@@ -27,7 +27,12 @@ func (e *ClosedError) Error() string {
 // volume it has.
 func (l Layout) Check(node string, ignoreRabbitMQ bool) error {
 	own := l.DataDir(node)
-	if found := l.ofRabbitMQ(); len(found) > 0 && !isWarren(own) && !ignoreRabbitMQ {
+	// A new container of RabbitMQ would start empty beside the data of a made-up host name, too. Notes tells of them.
+	found := slices.DeleteFunc(l.ofRabbitMQ(), func(dir string) bool {
+		_, host, _ := strings.Cut(filepath.Base(dir), "@")
+		return dir != l.rabbitDir(node) && madeUpHost.MatchString(host)
+	})
+	if len(found) > 0 && !isWarren(own) && !ignoreRabbitMQ {
 		return fmt.Errorf("%s\nThe node does not start, because it would have none of those users, queues and messages. "+
 			"To start empty and leave RabbitMQ's files as they are, set %s=true", RabbitMQNote(found...), IgnoreVariable)
 	}
@@ -69,13 +74,18 @@ func RabbitMQNote(dirs ...string) string {
 		"and Warren on another volume, and use 'warren adopt' (docs/migrating/adopt.md)."
 }
 
-// Notes tell, in whole sentences, of data that the node does not use, and of its own if they are not on the volume.
+// Misplaced tells, in whole sentences, that the node's data are not on the volume; "" if they are.
+func (l Layout) Misplaced(node string) string {
+	own, base := l.DataDir(node), l.newBase(node)
+	if strings.HasPrefix(own, strings.TrimSuffix(base, "/"+ownDir)+"/") {
+		return ""
+	}
+	return fmt.Sprintf("The node's data are in %s, and may be lost with the container. They belong below %s.", own, base)
+}
+
+// Notes tell, in whole sentences, of data that the node does not use.
 func (l Layout) Notes(node string) (notes []string) {
 	own := l.DataDir(node)
-	if volume := l.newBase(node); !strings.HasPrefix(own, strings.TrimSuffix(volume, "/"+ownDir)+"/") {
-		notes = append(notes, fmt.Sprintf("The node's data are in %s, outside the place that this container has for them, and may "+
-			"be lost with the container. Stop the node, and move that directory into %s.", own, volume))
-	}
 	var others []string
 	for _, s := range l.nodes(node) {
 		if s.dir != own {

@@ -32,6 +32,7 @@ func TestPlaces(t *testing.T) {
 		"its own comes first": {files: "warren/r@mq/node warren/" + first + "/node", want: "warren/r@mq", note: first},
 		"RabbitMQ's":          {files: "mnesia/r@x/schema.DAT", want: "warren/r@mq", note: "warren adopt", refused: true},
 		"RabbitMQ's base":     {base: "b", files: "b/r@mq/coordination", want: "b/warren/r@mq", note: "warren adopt", refused: true},
+		"RabbitMQ's orphan":   {files: "mnesia/" + first + "/schema.DAT", want: "warren/r@mq", note: "warren adopt"},
 		"both":                {files: "mnesia/r@mq/schema.DAT warren/r@mq/node", want: "warren/r@mq", note: "warren adopt"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -53,7 +54,7 @@ func TestPlaces(t *testing.T) {
 			if got := l.DataDir(node); got != in(c.want) {
 				t.Errorf("the data are in %s, want %s", got, c.want)
 			}
-			if notes := strings.Join(l.Notes(node), " "); !strings.Contains(notes, c.note) || c.note == "" && notes != "" {
+			if notes := l.Misplaced(node) + strings.Join(l.Notes(node), " "); !strings.Contains(notes, c.note) || c.note == "" && notes != "" {
 				t.Errorf("the notes are %q, want %q", notes, c.note)
 			}
 			if err := l.Check(node, false); (err != nil) != c.refused {

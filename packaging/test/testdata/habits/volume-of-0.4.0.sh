@@ -14,4 +14,5 @@ kept
 up "$@" -v unused:/var/lib/rabbitmq/mnesia "$IMAGE-root"
 kept
 logged 'may be lost with the container'
+inside warren doctor 2>&1 | grep 'outside its volume'
 cmp data/warren/rabbit@mq/.cookie cookie

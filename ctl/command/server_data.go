@@ -44,13 +44,13 @@ func hostOfNode(node string, env Env) string {
 func dataDir(flag, node string, env Env) (string, error) {
 	layout, inImage := volume.Of(env.Getenv)
 	dir := filepath.Join("/var/lib/warren", node)
-	switch home := env.Getenv("HOME"); {
+	switch base, home := env.Getenv("RABBITMQ_MNESIA_BASE"), env.Getenv("HOME"); {
 	case flag != "":
 		dir = flag
 	case inImage:
 		dir = layout.DataDir(node)
-	case layout.Base != "":
-		dir = filepath.Join(layout.Base, node)
+	case base != "":
+		dir = filepath.Join(base, node)
 	case os.Getuid() != 0 && home != "":
 		dir = filepath.Join(home, ".local", "share", "warren", node)
 	}

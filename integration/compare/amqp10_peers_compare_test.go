@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -50,9 +49,9 @@ func TestAMQP10RestartsWithRabbitMQ(t *testing.T) {
 func thereAndBack(t *testing.T, uri, address string, restartPeer func()) {
 	const batch = 3000
 	c := cluster.Start(t, 1)
-	c.Ctl(1, "set_parameter", "shovel", "push", fmt.Sprintf(`{"src-uri":"amqp://","src-queue":"out","src-prefetch-count":50,
+	c.Ctl(1, "set_parameter", "shovel", "push", fmt.Sprintf(`{"src-uri":"amqp://","src-queue":"out",
 		"dest-protocol":"amqp10","dest-uri":%q,"dest-address":%q,"reconnect-delay":1}`, uri, address))
-	c.Ctl(1, "set_parameter", "shovel", "pull", fmt.Sprintf(`{"dest-uri":"amqp://","dest-queue":"in","src-prefetch-count":50,
+	c.Ctl(1, "set_parameter", "shovel", "pull", fmt.Sprintf(`{"dest-uri":"amqp://","dest-queue":"in","src-prefetch-count":200,
 		"src-protocol":"amqp10","src-uri":%q,"src-address":%q,"reconnect-delay":1}`, uri, address))
 	cluster.Eventually(t, harness.Hang, "both shovels run", func() bool {
 		return strings.Count(c.Ctl(1, "shovel_status"), "running") == 2
@@ -72,8 +71,7 @@ func thereAndBack(t *testing.T, uri, address string, restartPeer func()) {
 		}
 	}
 	restartWarren := func() {
-		c.Signal(1, syscall.SIGKILL)
-		cluster.Eventually(t, harness.Hang, "the node has ended", func() bool { return !c.Runs(1) })
+		c.Kill(1)
 		c.StartNode(1)
 	}
 	for round, restart := range []func(){restartPeer, restartWarren} {
@@ -93,6 +91,11 @@ func thereAndBack(t *testing.T, uri, address string, restartPeer func()) {
 		receiveUntil(batch - 10)
 		restart()
 		receiveUntil(0)
+	}
+	for line := range strings.Lines(c.Log(1)) {
+		if strings.Contains(line, "closed the channel") && !strings.Contains(line, "the connection was lost") {
+			t.Errorf("a shovel has failed without a restart: %s", line)
+		}
 	}
 }
 

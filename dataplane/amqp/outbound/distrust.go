@@ -13,9 +13,9 @@ import (
 const (
 	// maxUnwrittenMethods bounds the acknowledgements and answers for a broker that does not read.
 	maxUnwrittenMethods = 1 << 18
-	// prefetchSlack is by how many messages a broker may exceed a prefetch, as one does that delivers them again after
+	// PrefetchSlack is by how many messages a broker may exceed a prefetch, as one does that delivers them again after
 	// a failover. A window alone would take millions of empty ones.
-	prefetchSlack = 1 << 16
+	PrefetchSlack = 1 << 16
 )
 
 // ErrUnread ends a connection whose answers pile up.
@@ -62,7 +62,7 @@ func (r *requests) admit(m codec.Method, size uint64) error {
 	switch m.(type) {
 	case *codec.BasicDeliver:
 		r.taken++
-		asked = r.prefetch > 0 && r.taken-r.settled <= r.prefetch+prefetchSlack
+		asked = r.prefetch > 0 && r.taken-r.settled <= r.prefetch+PrefetchSlack
 	case *codec.BasicGetOk:
 		asked = r.gets > 0
 		r.taken, r.gets = r.taken+1, 0

@@ -62,7 +62,7 @@ func (r *Receiver) attached(a *wire.Attach) error {
 	return nil
 }
 
-func (r *Receiver) credit() uint32 { return uint32(r.granted - r.begun) }
+func (r *Receiver) credit() uint32 { return uint32(r.granted - min(r.granted, r.begun)) }
 
 func (r *Receiver) report() { r.sendFlow(r.count, r.credit(), r.draining, wire.Optional[uint32]{}) }
 
@@ -88,7 +88,7 @@ func (r *Receiver) transfer(t *wire.Transfer, payload []byte) error {
 	case r.arriving != nil && t.DeliveryID.Or(r.arriving.id) != r.arriving.id:
 		return errors.New("the broker has begun a message before the last one has ended")
 	case r.arriving != nil:
-	case r.credit() == 0:
+	case r.granted == 0 || r.begun >= r.granted+outbound.PrefetchSlack: // RabbitMQ 3.13 exceeds its credit under load
 		return errNoCredit
 	case !t.DeliveryID.Set:
 		return errors.New("the broker has sent a message without a delivery-id")

@@ -155,3 +155,21 @@ func TestSourceThatCannotBeUsed(t *testing.T) {
 		})
 	}
 }
+
+func TestSourceMayExceedItsCredit(t *testing.T) {
+	withSite(t, func(t *testing.T, s *site) {
+		f := s.meet(fromFar + `,"src-prefetch-count":1`)
+		bt.Hear[*wire.Flow](f)
+		s.here.Queues.Hold(s.here.ID("q"))
+		for i, body := range "abc" {
+			f.Transfer(bt.Delivery(uint32(i)), wire.Header{Durable: true}.Section(), bt.Data(string(body)))
+		}
+		bt.Settle()
+		s.here.Queues.Release(s.here.ID("q"))
+		if got := bt.Hear[*wire.Flow](f); got.DeliveryCount.Value != 3 || got.LinkCredit.Value > 1 {
+			t.Errorf("the next credit is %+v", got)
+		}
+		s.here.Holds("q", "abc")
+		s.is(bridge.Running, "")
+	})
+}

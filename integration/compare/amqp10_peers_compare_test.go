@@ -49,7 +49,7 @@ func TestAMQP10RestartsWithRabbitMQ(t *testing.T) {
 func thereAndBack(t *testing.T, uri, address string, restartPeer func()) {
 	const batch = 3000
 	c := cluster.Start(t, 1)
-	c.Ctl(1, "set_parameter", "shovel", "push", fmt.Sprintf(`{"src-uri":"amqp://","src-queue":"out",
+	c.Ctl(1, "set_parameter", "shovel", "push", fmt.Sprintf(`{"src-uri":"amqp://","src-queue":"out","src-prefetch-count":50,
 		"dest-protocol":"amqp10","dest-uri":%q,"dest-address":%q,"reconnect-delay":1}`, uri, address))
 	c.Ctl(1, "set_parameter", "shovel", "pull", fmt.Sprintf(`{"dest-uri":"amqp://","dest-queue":"in","src-prefetch-count":200,
 		"src-protocol":"amqp10","src-uri":%q,"src-address":%q,"reconnect-delay":1}`, uri, address))

@@ -74,8 +74,7 @@ var machineFailures = []failure{
 		x.settle()
 		x.kill(v)
 		restore(x.t, x.c.DataDir(v), old)
-		endsWith(x.t, x.c, v, "is older than what the cluster knows")
-		x.startEmpty(v)
+		x.c.StartNode(v)
 	}},
 	{"the clock jumps over a restart", func(x *chaos) {
 		v := x.victim()

@@ -50,8 +50,12 @@ func TestDisks(t *testing.T) {
 	l.Reach(t, each/2)
 	c.StopNode(3)
 	restore(t, c.DataDir(3), copied)
-	endsWith(t, c, 3, "is older than what the cluster knows of rabbit3@localhost")
-	endsWith(t, c, 3, "is older than what the cluster knows of rabbit3@localhost") // as a service manager starts it again
+	c.StartNode(3)
+	mirrorsListed(t, c, 3, "orders", 2)
+	if !strings.Contains(c.Log(3), "is older than what the cluster knows") {
+		t.Error("nothing is logged about the old disk")
+	}
+	c.StopNode(3)
 	if err := os.RemoveAll(c.DataDir(3)); err != nil {
 		t.Fatal(err)
 	}

@@ -20,6 +20,8 @@ type NodeActivity struct {
 	Traffic []info.Traffic `json:"traffic"`
 	Sizes   info.Sizes     `json:"sizes"`
 	Deaths  []info.Deaths  `json:"deaths"`
+	// AbandonedLetters is how many dead letters were deleted with their queues.
+	AbandonedLetters uint64 `json:"abandoned_letters,omitempty"`
 	// Protocols is Traffic by the protocols of the clients.
 	Protocols []info.ProtocolTraffic `json:"protocols,omitempty"`
 	// QueueTypes is what consumers did with each type of queue, and Streams what they read from each stream.

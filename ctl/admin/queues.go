@@ -165,6 +165,8 @@ type RingInfo struct {
 	Awaited []string `msgpack:"awaited" json:"awaited,omitempty"`
 	// Recovered: the queue is older than a recovery of its cluster.
 	Recovered bool `msgpack:"recovered" json:"recovered,omitempty"`
+	// Late is how many of Lost have returned too late, and were quarantined.
+	Late uint64 `msgpack:"late,omitempty" json:"late,omitempty"`
 	// LossEpoch is the term that began with the last promotion that cost messages, 0: none did. Lost, LostMore and LostPositions as in
 	// info.Queue, if LossKnown: the master answered.
 	LossEpoch uint64 `msgpack:"loss_epoch" json:"loss_epoch"`

@@ -93,7 +93,7 @@ func startAppCommand() command {
 func resetCommand(force bool) command {
 	cmd := command{
 		name: "reset", tools: []string{toolCtl}, group: "Nodes",
-		summary: "Removes a stopped node from its cluster and deletes all its data",
+		summary: "Removes a stopped node from its cluster and deletes all its data, except quarantined messages",
 		guides:  []string{"clustering"},
 		require: requireStopped,
 		banner:  func(c *call) []string { return []string{fmt.Sprintf("Resetting node %s ...", c.node)} },
@@ -116,7 +116,7 @@ func resetCommand(force bool) command {
 		}),
 	}
 	if force {
-		cmd.name, cmd.group, cmd.summary = "force_reset", "Cluster", "Deletes all data of a stopped node without telling its cluster"
+		cmd.name, cmd.group, cmd.summary = "force_reset", "Cluster", "Deletes all data of a stopped node, except quarantined messages, without telling its cluster"
 		cmd.banner = func(c *call) []string { return []string{fmt.Sprintf("Forcefully resetting node %s ...", c.node)} }
 	}
 	return cmd

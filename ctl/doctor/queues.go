@@ -135,8 +135,9 @@ func (e *examination) reportOutages(t queueTroubles) {
 	}, e.explain)
 	e.addAbout(t.lost, "queue has lost messages", "queues have lost messages", admin.Finding{
 		Kind: "messages_lost", Severity: admin.SeverityCritical,
-		Cause: "A disk was damaged, or a mirror was promoted that was not synchronised. A queue keeps this count until it is deleted.",
-		Cure:  "'rabbitmqctl salvage' on each node lists messages that can be published again. Afterwards use --ignore messages_lost.",
+		Cause: "A disk was damaged, or a mirror was promoted that was not synchronised. A queue keeps this count until it is deleted. " +
+			"Messages that a node has brought back too late after a power failure count until they are salvaged.",
+		Cure: "'rabbitmqctl salvage' on each node lists messages that can be published again. Afterwards use --ignore messages_lost.",
 	}, e.explain)
 	e.addAbout(t.recovered, "queue may lack messages since a recovery", "queues may lack messages since a recovery", admin.Finding{
 		Kind: "queues_recovered", Severity: admin.SeverityNote,

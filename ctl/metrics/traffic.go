@@ -62,6 +62,8 @@ func (c *collector) global(f figures) {
 		c.send("global_messages_dead_lettered_maxlen_total", deathsHelp, float64(f.MQTT.Dropped),
 			label("dead_letter_strategy", "disabled", "queue_type", queueTypeLabel(info.TypeQoS0)))
 	}
+	c.sendAs("warren_dead_letters_abandoned_total", "Dead letters that were deleted with their queue before their targets had them",
+		float64(f.AbandonedLetters), label())
 	// Dead letters are never lost here, but alerts select those of classic queues by at_most_once.
 	for _, d := range f.Deaths {
 		name, help := "global_messages_dead_lettered_"+d.Cause+"_total", deathsHelp

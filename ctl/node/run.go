@@ -16,6 +16,7 @@ import (
 	"warren/ctl/node/web"
 	"warren/dataplane/broker"
 	"warren/dataplane/broker/machine"
+	"warren/dataplane/broker/membership"
 	"warren/dataplane/broker/offline"
 	"warren/dataplane/vfs"
 	"warren/metadata/state"
@@ -125,7 +126,9 @@ func runNode(ctx context.Context, settings *broker.Config, anchor *vfs.Anchored,
 ) (broker.Next, error) {
 	settings.HoldClients = len(definitions) > 0 && !settings.Witness
 	n, err := startNode(ctx, *settings)
-	if err != nil {
+	if errors.Is(err, membership.ErrOutdated) {
+		return broker.NextNode, nil
+	} else if err != nil {
 		return broker.NextNothing, err
 	}
 	anchor.Release()

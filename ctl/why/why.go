@@ -60,6 +60,11 @@ func Explain(queue admin.Named, r admin.RingInfo) []Reason {
 		}
 		all = append(all, reason)
 	}
+	if r.Late > 0 {
+		r.Lost -= min(r.Lost, r.Late)
+		all = append(all, Reason{Kind: Bad, Text: fmt.Sprintf("After a power failure, a copy returned late with messages that the queue lacks (%d). "+
+			"They may have been confirmed. 'rabbitmqctl salvage' on its node publishes them again, within seven days.", r.Late)})
+	}
 	if r.LossEpoch > 0 || r.Lost > 0 || r.LostMore {
 		kind := Bad
 		if r.LossKnown && r.Lost == 0 && !r.LostMore {

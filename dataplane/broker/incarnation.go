@@ -115,6 +115,9 @@ func (inc *incarnation) run(ctx context.Context) error {
 	inc.startPlacement(ctx)
 	inc.tasks.Go(func() { inc.sessions.DeleteOrphans(inc.ctx) })
 	inc.tasks.Go(inc.runTap)
+	if inc.node.data.Identity().OutdatedBefore > 0 {
+		inc.tasks.Go(func() { inc.node.Salvage.GiveBack(inc.ctx) })
+	}
 	inc.tasks.Go(inc.devices.Run)
 	if !inc.node.cfg.Witness {
 		inc.tasks.Go(func() { inc.node.Accounts.Watch(inc.ctx) })
@@ -151,6 +154,9 @@ func (inc *incarnation) begin(ctx context.Context) error {
 	if n.members.NumberTaken() {
 		return errNumberTaken
 	}
+	if !n.members.MayVote() {
+		inc.tasks.Go(inc.askBeforeVoting)
+	}
 	switch err := inc.catchUp(starting); {
 	case starting.Err() != nil:
 		return interrupted(ctx, inc.ctx)
@@ -172,8 +178,11 @@ func (inc *incarnation) begin(ctx context.Context) error {
 		return err
 	}
 	n.storage.Store().Begin(inc.self.Incarnation, n.data.Identity().Up)
+	var index uint64
+	n.meta.View(func(s *state.State) { index = s.Index() })
 	// With NodeUp comes a vote. A node that may lead after a power failure of all must know by then how wrong its clock is.
-	err := errors.Join(n.data.SetTime(n.detector.Time()), n.data.SetUp(inc.self.Incarnation), n.data.SetMessages(n.storage.Store().Begun()))
+	err := errors.Join(n.data.SetTime(n.detector.Time()), n.data.SetUp(inc.self.Incarnation), n.data.SetMessages(n.storage.Store().Begun()),
+		n.data.SetCaughtUp(index))
 	if err != nil {
 		return &storage.DiskError{Err: err}
 	}
@@ -208,6 +217,15 @@ func (inc *incarnation) begin(ctx context.Context) error {
 	n.wasUp.Store(true)
 	n.absenceNoted.Store(false)
 	return n.data.SetMember(n.identified.Load())
+}
+
+// askBeforeVoting lets the node take part in the metadata group once another member has been asked about its disk.
+func (inc *incarnation) askBeforeVoting() {
+	if err := inc.node.members.AskWhenCalled(inc.ctx); err != nil {
+		inc.cancel(err)
+		return
+	}
+	inc.node.meta.Release()
 }
 
 // interrupted is why a start was given up: nil because the node stops, else because the incarnation has ended.
@@ -246,14 +264,28 @@ func (inc *incarnation) catchUp(ctx context.Context) error {
 			inc.log.Info("waiting for a metadata leader", "reason", err)
 			last = text
 		}
-		n.members.LostMajority(ctx)
-		if attempts == patientAttempts && n.Waiting() == "" && n.meta.Standing() == raftstore.Settled {
-			inc.log.Error("node cannot start: it reaches no majority of its cluster", "voters", n.Voters(), "cure", detector.MajorityCure)
-		}
-		if err := n.members.Disowned(ctx); err != nil {
+		if err := inc.askWhyLeaderless(ctx, attempts == patientAttempts); err != nil {
 			return err
 		}
 	}
+}
+
+// askWhyLeaderless asks the other members whether they have their data, and know this node. A machine that is off leaves
+// such questions open for many seconds, so they end when a leader answers.
+func (inc *incarnation) askWhyLeaderless(ctx context.Context, complain bool) error {
+	n := inc.node
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	inc.tasks.Go(func() {
+		if n.meta.CatchUp(ctx) == nil {
+			cancel()
+		}
+	})
+	n.members.LostMajority(ctx)
+	if complain && ctx.Err() == nil && n.Waiting() == "" && n.meta.Standing() == raftstore.Settled {
+		inc.log.Error("node cannot start: it reaches no majority of its cluster", "voters", n.Voters(), "cure", detector.MajorityCure)
+	}
+	return n.members.Disowned(ctx)
 }
 
 // load takes the whole state and follows its changes from there on. unknown are the queues on disk that the state lacks.

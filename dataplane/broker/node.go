@@ -187,6 +187,9 @@ func (n *Node) incarnate(ctx context.Context, background *sync.WaitGroup) error 
 		case ctx.Err() != nil:
 			n.log.Info("node is stopping", "reason", context.Cause(ctx))
 			return inc.end(ctx, err)
+		case errors.Is(err, membership.ErrOutdated):
+			n.next.CompareAndSwap(uint32(NextNothing), uint32(NextNode))
+			return inc.end(ctx, err)
 		case errors.As(err, &unwelcome):
 			return errors.Join(err, inc.end(ctx, err))
 		}

@@ -85,12 +85,12 @@ func (n *Node) open() (err error) {
 	n.openParts()
 	register(n)
 	n.links.Start()
-	if n.members.HoldsBack() {
-		if err := n.members.AskAboutDisk(); err != nil {
-			return err
-		}
+	if err := n.members.AskAboutDisk(); err != nil {
+		return err
 	}
-	n.meta.Release()
+	if n.members.MayVote() {
+		n.meta.Release()
+	}
 	n.members.Connect()
 	return nil
 }
@@ -118,10 +118,16 @@ func (n *Node) openStorage(messages string) error {
 	return nil
 }
 
-// takeIdentity begins the first incarnation of the process, unless the directory of the messages was set back.
+// takeIdentity begins the first incarnation of the process.
 func (n *Node) takeIdentity(messages string) error {
 	id := n.data.Identity()
-	if err := id.CheckMessages(store.LastBegun(n.files, messages), n.cfg.DataDir); err != nil {
+	if id.StoreSetBack(store.LastBegun(n.files, messages)) {
+		n.log.Warn(datadir.StoreSetBackText, "path", messages)
+		if err := n.data.SetStoreOutdated(); err != nil {
+			return err
+		}
+	}
+	if err := n.data.SetOldMetadataAside(); err != nil {
 		return err
 	}
 	n.identified.Store(id.Identified)
@@ -217,7 +223,7 @@ func (n *Node) openParts() {
 	n.Masters = masters.New(n.cfg.Node, logcategory.Mirroring.Of(n.log), n.Proposer,
 		queuehost.Remote{Caller: n.links, Self: n.cfg.Node, Host: present{n}.queues}, n, n.Alarms.Pools.Histories)
 	n.Salvage = salvage.New(salvage.Config{
-		Self: n.cfg.Node, Log: n.log, Store: n.storage, Queue: here.queue, Present: here.salvage,
+		Self: n.cfg.Node, Log: n.log, Store: n.storage, Queue: here.queue, Present: here.salvage, Propose: n.Proposer.Propose,
 		Blocked: func() bool { return n.Alarms.All() != 0 },
 	})
 	queuehost.Server{Links: n.links, Leases: n.detector, Log: n.log, Host: here.queues}.Register()
@@ -227,7 +233,7 @@ func (n *Node) openParts() {
 }
 
 // Start opens everything that a node needs and begins to take part in its cluster. An error is one line that says what
-// could not be had; nothing is left running then.
+// could not be had; nothing is left running then. After membership.ErrOutdated the node has to be started again.
 func Start(cfg Config) (*Node, error) {
 	anchor := vfs.Anchor(cfg.machine().Files(), cfg.DataDir)
 	n := &Node{

@@ -94,6 +94,9 @@ type Assignment struct {
 	Recovering bool
 	// Absent: this node is not known to have followed the master of the epoch before until the queue went down.
 	Absent bool
+	// Late is this node's entry in state.Queue.Late, if it has one. Missed: it is among state.Queue.Missed.
+	Late   state.LateCopy
+	Missed bool
 	Sync   SyncPolicy
 	// StoreReturns: how often messages were given back is kept on disk (returns.go).
 	StoreReturns bool
@@ -194,6 +197,8 @@ const (
 	Found
 	// WasExpelled: the copy stopped because the view does not hold it any more.
 	WasExpelled
+	// ReturnedLate: this copy has set Messages aside that may have been confirmed before the queue continued in Epoch.
+	ReturnedLate
 )
 
 // Event is told to Env.Report.
@@ -236,5 +241,7 @@ type Config struct {
 	// Store is this node's copy, open; Recovery is what Open said of it. The Replica closes it.
 	Store    backingqueue.Queue
 	Recovery backingqueue.Recovery
+	// Outdated: the node has run on another store since this copy was written, so it may lack anything that came later.
+	Outdated bool
 	Env      Env
 }

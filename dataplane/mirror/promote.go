@@ -105,7 +105,7 @@ func (r *Replica) closing() bool {
 func (r *Replica) act() error {
 	lossy := r.lossy()
 	fresh := len(r.meta.epochs) == 0 && r.a.Epoch == 1
-	missed := !r.anchored && r.meta.lastEpoch()+1 < r.a.Epoch
+	missed := r.outdated || !r.anchored && r.meta.lastEpoch()+1 < r.a.Epoch
 	handedOver := r.stream.ended && r.stream.epoch+1 == r.a.Epoch
 	var flags uint64
 	t := &r.term
@@ -135,7 +135,7 @@ func (r *Replica) act() error {
 		return err
 	}
 	r.meta.unreconciled, r.damaged, r.torn, r.anchored, r.missing, r.unknown = false, false, false, true, 0, false
-	r.doubtful, r.accepted = false, false
+	r.doubtful, r.accepted, r.outdated = false, false, false
 	r.lines, r.run, r.catchUp, r.retrievals = nil, nil, catchUp{}, nil
 	if err := r.saveMeta(); err != nil {
 		return err

@@ -38,6 +38,8 @@ type Replica struct {
 	damaged   bool         // what is here is not the queue's, or was lost as a whole
 	torn      bool         // the disk has lost some messages (backingqueue.Queue.Lost); what is here is the queue's
 	accepted  bool         // it was torn, and has given those messages up as the last copy that vouched (AcceptDamage)
+	partial   bool         // see History
+	outdated  bool         // Config.Outdated, until it has a baseline or acts
 	doubtful  bool         // since it was opened it has been in a ring without following it, while consumers went on
 	missing   int          // how many messages below the baseline the master holds and this copy does not
 	unknown   bool         // it may be more than that
@@ -92,10 +94,10 @@ func New(c Config) (*Replica, error) {
 		return nil, fmt.Errorf("open copy of queue %q in vhost %q: %w", c.Name, c.VHost, err)
 	}
 	r := &Replica{
-		cfg: c, env: c.Env, q: c.Store, meta: m, torn: c.Recovery.Damaged,
+		cfg: c, env: c.Env, q: c.Store, meta: m, torn: c.Recovery.Damaged || c.Outdated, outdated: c.Outdated,
 		joiners: map[gm.Member]joiner{}, departed: map[gm.Member]bool{}, size: syncSize{offerHeld, walkLength},
 	}
-	r.missing, r.unknown = int(m.lacks.messages+c.Recovery.Lost), m.lacks.more || c.Recovery.More
+	r.missing, r.unknown = int(m.lacks.messages+c.Recovery.Lost), m.lacks.more || c.Recovery.More || c.Outdated
 	r.next = max(1, r.q.Stats().NextSeq)
 	r.origin.load(r.returns.load(r.q.Origins()))
 	r.assumeUnstoredLosses()

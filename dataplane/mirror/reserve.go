@@ -5,7 +5,7 @@ import "warren/dataplane/backingqueue"
 // Intact reports whether this copy has everything that it ever stored and was not told to remove.
 func (r *Replica) Intact() bool { return !r.damaged && !r.torn && len(r.q.Lost()) == 0 }
 
-// AcceptReserve is for a copy in the reserve of a queue that is down (metadata.md, Quorum queues). Such a copy holds every message that was
+// AcceptReserve is for a copy in the reserve of a queue that is down (recovery.md, The reserve). Such a copy holds every message that was
 // confirmed, even if its synchronisation was cut short. What it lacks is unconfirmed, so a repeat of it is nacked and no loss is counted.
 func (r *Replica) AcceptReserve() error {
 	if r.role != Idle || !r.meta.unreconciled || !r.Intact() {
@@ -14,7 +14,7 @@ func (r *Replica) AcceptReserve() error {
 	if err := r.cutAtGap(); err != nil {
 		return err
 	}
-	r.meta.unreconciled, r.missing, r.unknown = false, 0, false
+	r.meta.unreconciled, r.missing, r.unknown, r.partial = false, 0, false, true
 	r.markLoss()
 	return r.saveMeta()
 }

@@ -200,7 +200,7 @@ func (r *Replica) applyPosition(sender gm.Member, p *op) error {
 // membership left of the history that both share.
 func (r *Replica) anchor(sender gm.Member, p *op, lines []originLine) error {
 	r.unbroken = r.hasHistory() && p.seq == r.next && p.floor == r.meta.floor
-	kept, err := r.keepShared(p)
+	kept, err := r.keepShared(p, lines)
 	if err != nil {
 		return err
 	}
@@ -224,7 +224,7 @@ func (r *Replica) anchor(sender gm.Member, p *op, lines []originLine) error {
 		return err
 	}
 	r.damaged, r.torn, r.doubtful, r.anchored = false, false, false, true
-	r.accepted = false
+	r.accepted, r.outdated = false, false
 	if r.noteUnsent(); !r.meta.unreconciled {
 		if err := r.forgetUnsent(); err != nil {
 			return err

@@ -279,7 +279,7 @@ func commonEnd(a []epochStart, nextA uint64, b []epochStart, nextB uint64) uint6
 
 // keepShared drops what this copy held before it joined and does not share with the master: set aside if a loss was counted
 // in its absence. It returns how many messages are left.
-func (r *Replica) keepShared(p *op) (kept int, err error) {
+func (r *Replica) keepShared(p *op, lines []originLine) (kept int, err error) {
 	st := r.q.Stats()
 	held := st.Messages
 	if held == 0 {
@@ -296,6 +296,8 @@ func (r *Replica) keepShared(p *op) (kept int, err error) {
 	loss := r.a.LastLossEpoch > r.meta.lastEpoch() || p.floor.epoch > 0 && p.floor != r.meta.floor
 	switch {
 	case n == 0:
+	case loss && n == held && r.missed(p, hi):
+		return 0, r.setAside(n, WhyMissed)
 	case loss && n == held:
 		why := fmt.Sprintf("a loss was counted in epoch %d, this copy ends with epoch %d", r.a.LastLossEpoch, r.meta.lastEpoch())
 		if r.a.LastLossEpoch <= r.meta.lastEpoch() {
@@ -308,9 +310,13 @@ func (r *Replica) keepShared(p *op) (kept int, err error) {
 			return 0, err
 		}
 	default:
-		r.env.Report(r.event(Discarded, r.self, n, "content of an earlier membership; the master's content replaces it"))
-		if _, _, err := r.drop(other); err != nil {
+		if err := r.keepLateEnd(other, lines); err != nil {
 			return 0, err
+		}
+		if dropped, _, err := r.drop(other); err != nil {
+			return 0, err
+		} else if dropped > 0 {
+			r.env.Report(r.event(Discarded, r.self, dropped, "content of an earlier membership; the master's content replaces it"))
 		}
 	}
 	if p.count > 0 {

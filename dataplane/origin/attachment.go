@@ -37,6 +37,7 @@ type Attachment struct {
 	largest map[protocol.NodeID]int64 // of nodes of older versions: bytes of a message
 	down    protocol.Code             // not 0: the queue has no master and none is to come soon
 	paused  bool                      // the same, but publishes and consumers wait for one
+	awaited bool                      // paused, and calls wait, too
 	closed  bool                      // deleted
 
 	channels map[Channel]*channel

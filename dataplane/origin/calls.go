@@ -148,7 +148,7 @@ func (a *Attachment) newCall(ch *channel, c protocol.Call, tag string) *call {
 }
 
 func (a *Attachment) submit(c *call) {
-	if a.paused {
+	if a.paused && !a.awaited {
 		a.reply(c, &Reply{Code: protocol.ErrDown})
 		return
 	}

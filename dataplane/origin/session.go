@@ -56,13 +56,20 @@ func (a *Attachment) Down(epoch uint64) {
 }
 
 // Pause is Down for a queue that confirms by majority: only calls fail. Publishes, dead letters and consumers wait for the next master.
-func (a *Attachment) Pause(epoch uint64) {
+func (a *Attachment) Pause(epoch uint64) { a.pause(epoch, false) }
+
+// Await is Down for a queue that is about to continue: everything waits, as in a failover. Down or Pause may follow.
+func (a *Attachment) Await(epoch uint64) { a.pause(epoch, true) }
+
+func (a *Attachment) pause(epoch uint64, awaited bool) {
 	if a.closed || !a.loseMaster(epoch) {
 		return
 	}
-	a.paused, a.state = true, detached
+	a.down, a.paused, a.awaited, a.state = 0, true, awaited, detached
 	a.seal()
-	a.failCalls(protocol.ErrDown)
+	if !awaited {
+		a.failCalls(protocol.ErrDown)
+	}
 	a.unblock() // those that waited for room on the link
 }
 

@@ -276,10 +276,18 @@ func compareMissing(a, b missingKey) int {
 		cmp.Compare(x.Connection, y.Connection), cmp.Compare(x.Channel, y.Channel))
 }
 
+// keepsAcks says whether the nodes must keep their acknowledgements, for a member that may continue the queue without
+// knowing of them. A classic queue gives them up rather than stop its consumers.
+func (p *Process) keepsAcks() bool {
+	throttled := func(n *node) bool { return n.throttled }
+	return p.short && (p.set.Majority || p.set.Reserve && !slices.ContainsFunc(p.order, throttled))
+}
+
 // OpStable implements Events.
 func (p *Process) OpStable(op Op) {
-	if p.short && p.set.Majority { // the nodes keep their acknowledgements for a member that continues the queue without knowing of them
+	if p.keepsAcks() {
 		p.stableDue = max(p.stableDue, op)
+		p.answerPurges()
 		return
 	}
 	p.stable = max(p.stable, op)

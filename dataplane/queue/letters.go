@@ -198,7 +198,8 @@ func (l *letters) send() {
 
 // due tells whether a letter may be sent now.
 func (l *letters) due() bool {
-	return l.behindBarrier > 0 && l.barrier <= l.stable && l.out < l.opt.Letters && l.outBytes < letterBytes
+	stored := l.barrier <= l.stable || !l.set.Majority && l.barrier <= l.stableDue
+	return l.behindBarrier > 0 && stored && l.out < l.opt.Letters && l.outBytes < letterBytes
 }
 
 // forget drops the letter of a message that is gone; the Ack that waits for it is stable with everything removed so

@@ -122,7 +122,6 @@ type Process struct {
 	unacked      map[uint64]unacked
 	unackedBytes int64
 	drops        drops // delivered without acknowledgement
-	stableDue    Op    // as the Backing reported, but a majority is missing
 	nextExpiry   int64 // see kind.expire
 
 	calls    []pendingCall
@@ -359,7 +358,6 @@ func (p *Process) Flush(allowed bool, still func() bool) (outs []Output, more bo
 			p.outs = nil
 			return nil, false, p.err
 		}
-		p.answerPurges()
 		p.endIfUnused()
 		p.unused()
 		if p.err == nil && len(p.outs) > 0 && !still() {
@@ -487,9 +485,6 @@ func (p *Process) Wake() int64 {
 	}
 	if p.life.lettersUntil > p.now && (at == 0 || p.life.lettersUntil < at) {
 		at = p.life.lettersUntil
-	}
-	if len(p.purges) > 0 && (at == 0 || p.purges[0].until < at) {
-		at = p.purges[0].until
 	}
 	return at
 }

@@ -164,17 +164,21 @@ func (p *Process) Confirmable(id backingqueue.OriginID, number uint64) {
 // While they are not, what is published is refused before it is stored (with Settings.Majority it waits), and what is
 // stored already is confirmed later. The owner tells it before the view in which they are too few takes effect.
 func (p *Process) SetInSync(enough bool) {
-	if p.short = !enough; p.short {
-		return
+	if p.short = !enough; enough {
+		p.confirmDue()
 	}
+	if p.stableDue > p.stable {
+		p.OpStable(p.stableDue)
+	}
+}
+
+// confirmDue confirms what has waited for more synchronised members.
+func (p *Process) confirmDue() {
 	if s, ok := p.kind.(*stream); ok {
 		s.advanceSafe()
 	}
 	for _, o := range p.originsWhere(func(o *originState) bool { return o.due > o.confirmed }) {
 		p.Confirmable(o.id, o.due)
-	}
-	if p.stableDue > p.stable {
-		p.OpStable(p.stableDue)
 	}
 }
 

@@ -6,32 +6,25 @@ import (
 	"warren/dataplane/backingqueue"
 )
 
-// purgeTimeout is how many milliseconds the answer to a purge waits for the copies' disks. It cannot wait for ever,
-// because a purge is also the remedy for a queue whose disks are full.
-const purgeTimeout = 1000
-
 // purgeAnswer waits until the removal op is stable, so that no crash brings back what was reported as purged.
 type purgeAnswer struct {
 	node        *node
 	session, id uint64
 	messages    int
 	op          Op
-	until       int64 // Unix milliseconds
 }
 
 func (p *Process) servePurge(n *node, id uint64) {
 	messages := p.purge(p.kind.overdue()...)
-	if messages == 0 {
-		p.reply(n, id, 0, 0)
-		return
-	}
-	p.purges = append(p.purges, purgeAnswer{n, n.session, id, messages, p.lastOp, p.now + purgeTimeout})
+	// A purge that finds nothing waits, too: it may repeat one that is not on the disks yet.
+	p.purges = append(p.purges, purgeAnswer{n, n.session, id, messages, p.lastOp})
 	p.answerPurges()
 }
 
-// answerPurges sends the answers that need not wait any longer.
+// answerPurges sends the answers whose removals are on the disks of the view. They do not wait for copies that are
+// away, since a purge is also the remedy for a full disk that keeps those out.
 func (p *Process) answerPurges() {
-	for len(p.purges) > 0 && p.active() && (p.purges[0].op <= p.stable || p.purges[0].until <= p.now) {
+	for len(p.purges) > 0 && p.active() && p.purges[0].op <= max(p.stable, p.stableDue) {
 		a := p.purges[0]
 		if p.purges = p.purges[1:]; a.node.open && a.node.session == a.session {
 			p.reply(a.node, a.id, 0, a.messages)

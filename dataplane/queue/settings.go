@@ -54,6 +54,8 @@ type Settings struct {
 	// Majority: while too few members are synchronised, publishes wait instead of being refused, and no removal counts
 	// as stable.
 	Majority bool
+	// Reserve: a member that is not synchronised may continue the queue, so the same holds for removals.
+	Reserve bool
 	// Retention needs Options.Log.
 	Retention Retention
 	// Respite is for how many milliseconds after an interruption a table releases no row by its time

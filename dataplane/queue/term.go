@@ -30,6 +30,7 @@ type term struct {
 	short       bool // too few members are synchronised (SetInSync); it outlives a term
 
 	lastOp, stable Op
+	stableDue      Op       // as the Backing reported, while the nodes keep their acknowledgements
 	restores       restores // they count what is removed
 	discarded      int      // in this Flush; see discardBudget
 	notes          notes

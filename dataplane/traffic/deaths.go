@@ -20,7 +20,18 @@ const (
 // Deaths counts the messages that the queues of a node give up. Its methods may be called from any goroutine.
 type Deaths struct {
 	classic, quorum [info.Causes][fates]atomic.Uint64
+	abandoned       atomic.Uint64
 }
+
+// Abandon adds n dead letters that were deleted with their queue before their targets had them. It may be called on nil.
+func (d *Deaths) Abandon(n uint64) {
+	if d != nil {
+		d.abandoned.Add(n)
+	}
+}
+
+// Abandoned returns their count.
+func (d *Deaths) Abandoned() uint64 { return d.abandoned.Load() }
 
 // Count adds n messages of a classic or a quorum queue. It may be called on nil.
 func (d *Deaths) Count(cause info.Cause, quorum bool, fate Fate, n uint64) {

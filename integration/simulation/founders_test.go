@@ -10,7 +10,7 @@ import (
 )
 
 // A founder votes before it is up. A disk from that time is older than its node, like any other.
-func TestStagedFoundersOldDiskIsRefused(t *testing.T) {
+func TestStagedFoundersOldDiskIsNoticed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := New(t, Options{Nodes: 3, Path: Path{Latency: 100 * time.Microsecond}, Disk: Speed{Sync: time.Millisecond}})
 		for _, n := range c.Nodes {
@@ -29,6 +29,6 @@ func TestStagedFoundersOldDiskIsRefused(t *testing.T) {
 		founder.Kill()
 		must(t, vfs.ReplaceFile(founder.disk.mem, dataDir+"/node", identity))
 		founder.Start()
-		c.Eventually(10*time.Second, "the disk is refused", func() bool { return strings.Contains(c.log.text(), "is older than what the cluster knows") })
+		c.Eventually(10*time.Second, "the disk is noticed", func() bool { return strings.Contains(c.log.text(), "is older than what the cluster knows") })
 	})
 }

@@ -40,12 +40,46 @@ func TestStagedPurgeOutlastsAPowerFailure(t *testing.T) {
 	}
 }
 
-func TestStagedPurgeDoesNotHangWithItsDisk(t *testing.T) {
+// The second purge finds the queue empty, and must not answer before the first one is stored either.
+func TestStagedPurgeWaitsForItsDisk(t *testing.T) {
 	stagePurge(t, 1, func(t *testing.T, c *Cluster, purge func()) {
-		defer c.stallMessages()()
-		began := time.Now()
-		if purge(); time.Since(began) > 2*time.Second {
-			t.Errorf("the purge took %v", time.Since(began))
+		const stall = 3 * time.Second
+		second, began := c.Nodes[0].channel(), time.Now()
+		time.AfterFunc(stall, c.stallMessages())
+		repeated := make(chan time.Duration)
+		time.AfterFunc(time.Second, func() {
+			_, _ = second.QueuePurge("q", false)
+			repeated <- time.Since(began)
+		})
+		purge()
+		if first, again := time.Since(began), <-repeated; first < stall || again < stall {
+			t.Errorf("the purges are answered after %v and %v, and the disk after %v", first, again, stall)
 		}
 	})
+}
+
+func TestStagedPurgeSucceedsInHardship(t *testing.T) {
+	for name, hardship := range map[string]func(c *Cluster){
+		"full disks": func(c *Cluster) {
+			for _, n := range c.Nodes {
+				n.disk.occupy(1)
+			}
+		},
+		"a round trip of one second": func(c *Cluster) {
+			c.paths(c.Nodes[2].touches, func(p *Path, _ bool) { p.Latency = time.Second / 2 })
+		},
+		"too few copies": func(c *Cluster) {
+			must(c.t, setPolicy(c.Nodes[0], withMinimum(mirrored, 3)))
+			c.Nodes[2].Kill()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			stagePurge(t, 3, func(_ *testing.T, c *Cluster, purge func()) {
+				hardship(c)
+				time.Sleep(10 * time.Second)
+				purge()
+				c.Nodes[0].delivers()
+			})
+		})
+	}
 }

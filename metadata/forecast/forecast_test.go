@@ -141,7 +141,7 @@ func TestFates(t *testing.T) {
 		{"lose by a crash", []forecast.Step{forecast.Fail(a, "b")}, loses, ""},
 		{"lose with a disk", []forecast.Step{forecast.LoseDisks(a)}, loses, "single"},
 		{"lose with two disks", []forecast.Step{forecast.LoseDisks(a, "b")}, loses, "pair strict single"},
-		{"lose with the later disk", []forecast.Step{forecast.Fail("b"), forecast.LoseDisks(a)}, loses, "pair strict single"},
+		{"lose with the later disk", []forecast.Step{forecast.Fail("b"), forecast.LoseDisks(a)}, loses, "pair single"},
 		{"keep a copy that failed with it", []forecast.Step{forecast.Fail(a, "b"), forecast.LoseDisks(a)}, loses, "single"},
 		{"are deleted", []forecast.Step{forecast.Remove(a)}, forecast.Fate.Deleted, "single"},
 		{"have no home", []forecast.Step{forecast.Remove(a), forecast.Remove("b")}, func(f forecast.Fate) bool { return f.Homeless }, "pair strict"},

@@ -95,6 +95,10 @@ func (s *State) execute(index uint64, cmd Command) Result {
 		return s.clearPolicy(index, c)
 	case *SetDraining:
 		return s.setDraining(index, c)
+	case *CountLateEnd:
+		return s.countLateEnd(c)
+	case *ClaimSalvage:
+		return s.claimSalvage(c)
 	case *MarkDeparting:
 		return s.markDeparting(index, c)
 	case *ForgetNode:

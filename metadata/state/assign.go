@@ -101,7 +101,8 @@ func (s *State) publish(index uint64, q *Queue, damaged ...string) {
 	}
 	if ok {
 		s.limitVoters(q)
-		q.keepReserve(was, damaged)
+		s.keepReserve(q, was, damaged)
+		s.forgetLate(q)
 		q.callReserve()
 	}
 	if !ok || !sameView(was, q) {

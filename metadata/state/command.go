@@ -145,12 +145,17 @@ type MirrorUnsynchronised struct {
 
 // RecoverQueue lets a member of LastSynchronised, whose node is up again, go on with a queue that is down, from its own
 // disk, as the only member of a new view and under a new epoch. CodeStale if the epoch, the incarnation or the status is another.
-// The last master should propose it at once, others only after warren.recovery_wait.
+// docs/design/recovery.md says which member proposes it, and when.
 type RecoverQueue struct {
 	Queue       uint64 `msgpack:"q"`
 	Epoch       uint64 `msgpack:"e"` // the queue's present epoch
 	Node        string `msgpack:"n"`
 	Incarnation uint64 `msgpack:"i"`
+	// Compared (FeatureRelease5) are the nodes whose histories are no longer than this copy's, which ends before the position Next.
+	Compared []string `msgpack:"c,omitempty"`
+	Next     uint64   `msgpack:"x,omitempty"`
+	// Proven (FeatureRelease5): one of those copies, or this one, has not been through a power failure, so it has forgotten nothing.
+	Proven bool `msgpack:"p,omitempty"`
 }
 
 // MasterActing says that a master named by RecoverQueue is about to act: from now on only its own copy counts, and

@@ -24,6 +24,9 @@ var laterFields = map[string]bool{
 	"MirrorUnsynchronised.UnlessLast": true,
 	"MirrorUnsynchronised.Unwritten":  true,
 	"MirrorUnsynchronised.Written":    true,
+	"RecoverQueue.Compared":           true,
+	"RecoverQueue.Next":               true,
+	"RecoverQueue.Proven":             true,
 	"SetArguments.OnlyLonger":         true,
 	"SetGlobalParameter.Once":         true,
 	"SetParameter.Former":             true,
@@ -33,6 +36,8 @@ var laterFields = map[string]bool{
 
 // laterCommands have a file of their own, so that the file of a release never changes.
 var laterCommands = map[string]string{
+	"*state.CountLateEnd":  "commands-warren_0_5.txt",
+	"*state.ClaimSalvage":  "commands-warren_0_5.txt",
 	"*state.NoteProgress":  "commands-warren_0_3.txt",
 	"*state.MarkDeparting": "commands-warren_0_3.txt",
 	"*state.SetArguments":  "commands-warren_0_3.txt",

@@ -39,7 +39,7 @@ func (*ForgetNode) number() uint16    { return numForgetNode }
 func (*EnableFeature) number() uint16 { return numEnableFeature }
 
 func lifecycleCommands() []Command {
-	return []Command{&SetDraining{}, &ForgetNode{}, &EnableFeature{}, &AddMember{}, &DeleteMember{}, &MarkDeparting{}}
+	return []Command{&SetDraining{}, &ForgetNode{}, &EnableFeature{}, &AddMember{}, &DeleteMember{}, &MarkDeparting{}, &CountLateEnd{}, &ClaimSalvage{}}
 }
 
 func (s *State) addFeatures(names []string) {
@@ -159,8 +159,7 @@ func (s *State) assignAgain(index uint64, was *Queue) {
 func (s *State) inherit(index uint64, q *Queue) bool {
 	for _, p := range q.LastSynchronised {
 		if m := q.member(p.Node); m != nil && m.State == MemberJoining && q.Vouches(p.Node) {
-			m.State, m.JoinIndex = MemberUp, index
-			q.promote(m.Node, false)
+			s.continueFromDisk(index, q, &RecoverQueue{Node: m.Node})
 			return true
 		}
 	}

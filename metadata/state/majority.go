@@ -105,8 +105,9 @@ func (s *State) limitVoters(q *Queue) {
 
 // keepReserve notes the members that have left the view of a queue that cannot confirm any more. Nothing is confirmed without them, so each
 // of them can continue the queue if the remaining copies are lost. was is the record before the change.
-func (q *Queue) keepReserve(was *Queue, damaged []string) {
-	if !q.Type.ByMajority() || q.HasMinCopies() || q.LastLossEpoch != was.LastLossEpoch {
+func (s *State) keepReserve(q, was *Queue, damaged []string) {
+	keeps := q.Type.ByMajority() || q.Durable && q.MinCopies() > 1 && s.FeatureEnabled(FeatureRelease5)
+	if !keeps || q.HasMinCopies() || q.LastLossEpoch != was.LastLossEpoch {
 		q.Reserve = nil
 		return
 	}

@@ -137,8 +137,7 @@ func (s *State) recoverQueue(index uint64, c *RecoverQueue) Result {
 	case !q.Vouches(c.Node):
 		return unfit(q, "%s was not synchronised", c.Node)
 	}
-	m.State, m.JoinIndex = MemberUp, index
-	q.promote(c.Node, false)
+	s.continueFromDisk(index, q, c)
 	s.assign(q)
 	s.publish(index, q)
 	return r
@@ -158,10 +157,10 @@ func (s *State) promoteMirror(index uint64, c *PromoteMirror) Result {
 	case m.JoinIndex == 0:
 		return unfit(q, "%s was never in a view", c.Node)
 	}
-	m.State, m.JoinIndex = MemberUp, index
-	loss := !q.Vouches(c.Node)
-	q.promote(c.Node, loss)
-	if loss {
+	if q.Vouches(c.Node) {
+		s.continueFromDisk(index, q, &RecoverQueue{Node: c.Node})
+	} else {
+		s.continueWithLoss(index, q, c.Node)
 		q.LastSynchronised = nil
 	}
 	s.assign(q)

@@ -177,9 +177,7 @@ func (s *State) reviveUnvouched(index uint64, q *Queue) {
 			if m.JoinIndex == 0 || slices.Contains(q.Empty, m.Node) != takeEmpty {
 				continue
 			}
-			p := q.member(m.Node)
-			p.State, p.JoinIndex = MemberUp, index
-			q.promote(m.Node, true)
+			s.continueWithLoss(index, q, m.Node)
 			return
 		}
 	}

@@ -64,6 +64,8 @@ func FeatureOf(cmd Command) string {
 		return FeatureQueueTypes
 	case n == numBatch, n == numLeaveOutMirror:
 		return FeatureBatches
+	case n == numCountLateEnd, n == numClaimSalvage:
+		return FeatureRelease5
 	case n == numSetZone:
 		return FeatureZones
 	case n == numMoveMirror:

@@ -199,5 +199,6 @@ func (q *Queue) clone() *Queue {
 	c := *q
 	c.Members = slices.Clone(q.Members)
 	c.LastSynchronised, c.Reserve = slices.Clone(q.LastSynchronised), slices.Clone(q.Reserve)
+	c.Late = slices.Clone(q.Late)
 	return &c
 }

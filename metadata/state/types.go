@@ -280,6 +280,12 @@ type Queue struct {
 	// Torn (FeatureRelease3) are the nodes of a queue that is down whose copies have left LastSynchronised, and know exactly
 	// which messages they have lost.
 	Torn []string `msgpack:"torn,omitempty"`
+	// Late and LateEnds (FeatureRelease5) are the copies without which it has continued from disk, and what those had beyond its end.
+	Late         []LateCopy `msgpack:"late,omitempty"`
+	LateEnds     []LateEnd  `msgpack:"ends,omitempty"`
+	LateSalvaged uint64     `msgpack:"salv,omitempty"`
+	// Missed (FeatureRelease5) are the nodes that were in Empty when it last continued with a loss. Their stores may return.
+	Missed []string `msgpack:"miss,omitempty"`
 	// Recovered: the queue is older than a recovery of its cluster, so it may lack what the lost nodes had confirmed.
 	Recovered bool `msgpack:"rc,omitempty"`
 	// LastLossEpoch is the epoch of the last promotion that counted a loss; 0: none.
@@ -295,7 +301,8 @@ type Queue struct {
 	GroupSize int `msgpack:"gs,omitempty"`
 	// Voters is the number of members of which a confirm needs a majority.
 	Voters int `msgpack:"vo,omitempty"`
-	// Reserve are the members that left the view when the queue lost its majority, or later. They hold all that was confirmed.
+	// Reserve are the members that left the view when the queue fell below MinCopies, or later. They hold all that was confirmed.
+	// With FeatureRelease5, a durable classic queue has one, too.
 	Reserve []Place `msgpack:"rs,omitempty"`
 }
 

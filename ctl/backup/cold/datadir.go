@@ -59,7 +59,7 @@ func openDataDir(path, scratch string) (d *dataDir, err error) {
 	if err := linkTree(filepath.Join(path, "queues"), messages); err != nil {
 		return nil, err
 	}
-	d.setBack = d.identity.CheckMessages(store.LastBegun(vfs.OS{}, messages), path) != nil
+	d.setBack = d.identity.StoreSetBack(store.LastBegun(vfs.OS{}, messages))
 	journals, _ := os.ReadDir(filepath.Join(messages, "journal")) // an error counts as none
 	// No journal file is too old: nothing is gained by moving messages that are read once.
 	if d.store, err = store.Open(store.Options{Dir: messages, FS: overlay{vfs.OS{}}, JournalFiles: math.MaxInt32}); err != nil {

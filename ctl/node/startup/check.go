@@ -62,9 +62,10 @@ func Check(ctx context.Context, settings broker.Config, cookieFile string) error
 	}
 	switch id, err := datadir.ReadIdentity(settings.DataDir); {
 	case err == nil:
-		begun := store.LastBegun(vfs.OS{}, filepath.Join(settings.DataDir, "queues"))
-		faults = append(faults, id.BelongsTo(settings.Node, settings.DataDir),
-			id.CheckMessages(begun, settings.DataDir))
+		faults = append(faults, id.BelongsTo(settings.Node, settings.DataDir))
+		if messages := filepath.Join(settings.DataDir, "queues"); id.StoreSetBack(store.LastBegun(vfs.OS{}, messages)) {
+			settings.Log.Warn(datadir.StoreSetBackText, "path", messages)
+		}
 	case !errors.Is(err, fs.ErrNotExist):
 		faults = append(faults, err)
 	}

@@ -44,6 +44,15 @@ type Identity struct {
 	Identified bool `json:"identified,omitempty"`
 	// Closed: the newest incarnation's process closed the message store before it ended.
 	Closed bool `json:"closed,omitempty"`
+	// Boot is the machine's boot id in the newest incarnation.
+	Boot string `json:"boot,omitempty"`
+	// PowerLost is the last incarnation that may have ended with its machine; 0: none has.
+	PowerLost uint64 `json:"power_lost,omitempty"`
+	// OutdatedBefore is the index of the metadata at which the node returned on a store that was older than itself. The
+	// copies that have not entered a view since then may lack anything. 0: that has never happened.
+	OutdatedBefore uint64 `json:"outdated_before,omitempty"`
+	// OldMetadata: the metadata are older than the node, too, and are set aside at its next start.
+	OldMetadata bool `json:"old_metadata,omitempty"`
 	// Retiring: the node is in maintenance because it is about to leave its cluster, so a restart does not put it back into service.
 	Retiring bool `json:"retiring,omitempty"`
 	// Fresh: the directory was found empty, and since then the node has neither been with other nodes nor been reset or recovered. It may
@@ -152,7 +161,11 @@ func (d *Dir) update(change func(*Identity)) (Identity, error) {
 // the creation number in RabbitMQ's process identifiers does.
 func (d *Dir) NextIncarnation() (uint64, error) {
 	last := d.Identity()
+	crashed, boot := last.Incarnation != 0 && last.Incarnation == d.found && !last.Closed, vfs.BootOf(d.files)
 	id, err := d.update(func(id *Identity) {
+		if id.Boot = boot; crashed && (boot == "" || boot != last.Boot) {
+			id.PowerLost = last.Incarnation
+		}
 		id.Incarnation = max(id.Incarnation+1, id.Above+1, uint64(d.now().Unix()))
 		id.Closed = false
 	})
@@ -163,7 +176,7 @@ func (d *Dir) NextIncarnation() (uint64, error) {
 	if last.Up == 0 && last.Above > 0 { // the cluster knows such numbers from another disk only, whose process may still run
 		d.before.Store(0)
 	}
-	d.crashed.Store(last.Incarnation != 0 && last.Incarnation == d.found && !last.Closed)
+	d.crashed.Store(crashed)
 	return id.Incarnation, nil
 }
 

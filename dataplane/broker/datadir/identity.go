@@ -29,14 +29,3 @@ func (id Identity) BelongsTo(name, path string) error {
 	}
 	return nil
 }
-
-// CheckMessages refuses a message store that was set back to before the node's last start; begun is what store.LastBegun says of it.
-// Its copies would pass for whole ones, and a master would take the later messages from its mirrors, too.
-func (id Identity) CheckMessages(begun uint64, path string) error {
-	if begun == 0 || begun >= id.Messages {
-		return nil
-	}
-	return fmt.Errorf("%s is older than the rest of the data directory (it is of incarnation %d, the node has run as %d): restored from a "+
-		"snapshot? Put the newer one back. If that is gone, save the messages with 'warren backup create BACKUP_DIR --from-data DATA_DIR' "+
-		"and move this directory away: the node gets what the others have", filepath.Join(path, "queues"), begun, id.Messages)
-}

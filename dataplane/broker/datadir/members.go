@@ -54,14 +54,15 @@ func (d *Dir) SetMembers(members []Member) error {
 	return nil
 }
 
-// Wipe empties a data directory that nothing else uses; the node's name and incarnation stay. The metadata go first: without
-// them, messages are set aside at the next start rather than served.
+// Wipe empties a data directory that nothing else uses; the node's name, its incarnation and its quarantined messages stay.
+// The metadata go first: without them, messages are set aside at the next start rather than served.
 func (d *Dir) Wipe() error {
 	if err := d.removeData(); err != nil {
 		return err
 	}
 	_, err := d.update(func(id *Identity) {
 		id.Joining, id.Identified, id.Retiring, id.Cluster = false, false, false, ""
+		id.OutdatedBefore, id.OldMetadata = 0, false
 		id.settle()
 	})
 	return err
@@ -78,12 +79,38 @@ func Parts() []string {
 }
 
 func (d *Dir) removeData() error {
-	for _, name := range []string{"raft", "members", "queues", History} {
+	names := []string{"raft", oldMetadata, "members", History}
+	stored, err := d.allButQuarantine()
+	if err != nil {
+		return fmt.Errorf("empty the data directory: %w", err)
+	}
+	for _, name := range append(names, stored...) {
 		if err := d.files.RemoveAll(filepath.Join(d.path, name)); err != nil {
 			return fmt.Errorf("empty the data directory: %w", err)
 		}
 	}
 	return nil
+}
+
+// Quarantine is the directory of the quarantined messages, and whether it may hold any.
+func (d *Dir) Quarantine() (path string, holds bool) {
+	path = filepath.Join(d.path, "queues", "aside")
+	sets, err := d.files.ReadDir(path)
+	return path, len(sets) > 0 || err != nil && !errors.Is(err, fs.ErrNotExist)
+}
+
+// allButQuarantine names the parts of the message store, without the quarantined messages: no other node has those.
+func (d *Dir) allButQuarantine() (names []string, _ error) {
+	if _, kept := d.Quarantine(); !kept {
+		return []string{"queues"}, nil
+	}
+	parts, err := d.files.ReadDir(filepath.Join(d.path, "queues"))
+	for _, part := range parts {
+		if part != "aside" {
+			names = append(names, filepath.Join("queues", part))
+		}
+	}
+	return names, err
 }
 
 // ReadMembers is Members for a data directory that another process may have open.

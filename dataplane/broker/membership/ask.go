@@ -31,6 +31,8 @@ type question struct {
 	Kind string `msgpack:"kind"`
 	Node string `msgpack:"node"`
 	Addr string `msgpack:"addr"`
+	// Incarnation is that of the process which asks about its disk.
+	Incarnation uint64 `msgpack:"incarnation,omitempty"`
 	// Current asks the other to catch up with its leader first. Earlier versions do not.
 	Current bool `msgpack:"current,omitempty"`
 }
@@ -44,6 +46,7 @@ type answer struct {
 	Shunned  bool     `msgpack:"shunned"` // the cluster was recovered without the node that asks
 	Error    string   `msgpack:"error"`
 	Behind   bool     `msgpack:"behind,omitempty"` // the other could not catch up
+	Runs     bool     `msgpack:"runs,omitempty"`   // the other is linked to the incarnation Newest
 }
 
 // Dialer connects to other nodes; see link.Transport.

@@ -26,6 +26,7 @@ const (
 
 // Called notes a node that wants a link; see link.Config.
 func (m *Members) Called(h link.Hello) {
+	m.contacted.Store(true)
 	m.noteRival(h)
 	listed := slices.ContainsFunc(m.cfg.Peers, func(p config.Peer) bool { return p.Node == h.Node }) // these are asked anyway
 	if listed || h.Cluster == "" || h.Addr == "" || h.Node == m.cfg.Self || !m.cfg.Data.Identity().Fresh {

@@ -1,18 +1,26 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
+	"warren/dataplane/link"
+	"warren/metadata/raftstore"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 // A disk that is older than its node (a restored backup, a snapshot of a machine, a disk that was swapped) lacks votes that the node
 // gave, metadata that it confirmed and messages that it vouched for. So the node asks the others before it takes part, and looks
-// into the metadata again once it has caught up; in both cases it ends rather than bring back what is no longer true.
+// into the metadata again once it has caught up; in both cases it starts again without its metadata, and vouches for no queue.
+
+// ErrOutdated means that the node has to start again, because its data directory is older than itself.
+var ErrOutdated = errors.New("the data directory is older than what the cluster knows of this node")
 
 // RescueCommand saves the messages of data directories. Whatever advises a step that loses messages names it first.
 const RescueCommand = "'warren backup create BACKUP_DIR --from-data DATA_DIR...' (docs/operating/backup.md)"
@@ -27,66 +35,110 @@ func (m *Members) HoldsBack() bool {
 	return m.cfg.Data.Found() > 0 && id.Up > 0 && !id.Joining
 }
 
-// AskAboutDisk asks all members that can be asked whether they know a newer incarnation of this node than its disk does, or have
-// given it up: the error is an *UnwelcomeError then.
+// MayVote says whether the node has asked about its disk, or needs not.
+func (m *Members) MayVote() bool { return m.asked.Load() }
+
+// AskAboutDisk asks the members whether they know a newer incarnation of this node than its disk does, or have given it
+// up. Errors: ErrOutdated, *UnwelcomeError.
 func (m *Members) AskAboutDisk() error {
+	if !m.HoldsBack() {
+		m.asked.Store(true)
+		return nil
+	}
 	members, err := m.cfg.Data.Members()
 	if err != nil {
 		m.cfg.Log.Warn("cannot ask the other members about this node's disk", "error", err)
-		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), newestTimeout)
-	defer cancel()
-	var mu sync.Mutex
-	newest, shunnedBy := uint64(0), ""
-	var wg sync.WaitGroup
+	var peers []link.Peer
 	for _, member := range members {
-		if member.Node == m.cfg.Self {
-			continue
+		if member.Node != m.cfg.Self {
+			peers = append(peers, link.Peer{Node: member.Node, Addr: member.Address})
 		}
+	}
+	answered, err := m.askAboutDisk(context.Background(), peers)
+	m.asked.Store(err == nil && (answered || m.votesAlone()))
+	return err
+}
+
+func (m *Members) votesAlone() bool {
+	members, _ := m.metadata.Members() // who cannot tell does not wait
+	return !slices.ContainsFunc(members, func(o raftstore.Member) bool { return o.Voter && o.Name != m.cfg.Self })
+}
+
+// contactPoll is how often AskWhenCalled looks for another member.
+const contactPoll = 50 * time.Millisecond
+
+// AskWhenCalled is AskAboutDisk for a node that has started before the others. Until one of them runs, its vote elects
+// nobody anyway.
+func (m *Members) AskWhenCalled(ctx context.Context) error {
+	for !m.contacted.Load() && len(m.cfg.Links.Connected()) == 0 {
+		if !retry.Sleep(ctx, contactPoll) {
+			return ctx.Err()
+		}
+	}
+	_, err := m.askAboutDisk(ctx, m.Peers())
+	err = cmp.Or(err, ctx.Err())
+	m.asked.Store(err == nil)
+	return err
+}
+
+func (m *Members) askAboutDisk(ctx context.Context, peers []link.Peer) (answered bool, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, newestTimeout)
+	defer cancel()
+	q := question{Kind: askNewest, Node: m.cfg.Self, Incarnation: m.cfg.Data.Identity().Incarnation}
+	answers := make([]*answer, len(peers))
+	var wg sync.WaitGroup
+	for i, p := range peers {
 		wg.Go(func() {
 			// One that does not run, or is of a version that does not know the question, says nothing about the disk.
-			a, err := ask(ctx, m.cfg.Links, member.Address, question{Kind: askNewest, Node: m.cfg.Self})
-			if err == nil {
-				mu.Lock()
-				newest = max(newest, a.Newest)
-				if a.Shunned {
-					shunnedBy = member.Node
-				}
-				mu.Unlock()
+			if a, err := ask(ctx, m.cfg.Links, p.Addr, q); err == nil {
+				answers[i] = &a
 			}
 		})
 	}
 	wg.Wait()
-	if shunnedBy != "" {
-		return m.shunnedBy(shunnedBy)
+	newest, runs, own := uint64(0), false, m.cfg.Data.Identity().Cluster
+	for i, a := range answers {
+		switch {
+		case a == nil:
+		case a.Shunned:
+			return true, m.shunnedBy(peers[i].Node)
+		case a.Cluster == "" || own == "" || a.Cluster == own: // another cluster's node of this name says nothing either
+			answered, newest, runs = true, max(newest, a.Newest), runs || a.Runs
+		}
 	}
-	return m.checkDisk(newest)
+	return answered, m.checkDisk(newest, runs)
 }
 
-// checkDisk compares the newest incarnation of this node that somebody knows with what its disk knows.
-func (m *Members) checkDisk(known uint64) error {
+// checkDisk compares the newest incarnation of this node that somebody knows with what its disk knows. If that one still
+// runs, this process gives way, or the two would take the name from each other for ever.
+func (m *Members) checkDisk(known uint64, runs bool) error {
 	up := m.cfg.Data.Identity().Up
 	if !m.HoldsBack() || known <= up {
 		return nil
 	}
-	return &UnwelcomeError{fmt.Sprintf("the data directory %s is older than what the cluster knows of %s (the cluster has seen incarnation %d, "+
-		"the disk only %d): restored from a backup? If the other nodes have lost their disks or are old copies too, first save the messages "+
-		"of all copies with %s. Then move it away and start the node empty: it gets what the others have",
-		m.cfg.DataDir, m.cfg.Self, known, up, RescueCommand)}
+	if runs {
+		return &UnwelcomeError{fmt.Sprintf("the data directory %s is older than what the cluster knows of %s (the cluster has seen "+
+			"incarnation %d, the disk only %d), and that node still runs on another disk. To go on with this disk, stop the other node first",
+			m.cfg.DataDir, m.cfg.Self, known, up)}
+	}
+	m.cfg.Log.Warn(ErrOutdated.Error()+"; the other members send the metadata again, and its messages go only to the queues "+
+		"that have no other copy", "path", m.cfg.DataDir, "incarnation", known)
+	return cmp.Or(m.cfg.Data.SetOutdated(known), ErrOutdated)
 }
 
 // CheckDisk looks into the metadata, once all of them are here, whether the disk is as new as the node, and incarnation is new.
 func (m *Members) CheckDisk(incarnation uint64) error {
 	var known, forgotten uint64
+	runs := false
 	m.metadata.View(func(s *state.State) {
 		if r, ok := s.Node(m.cfg.Self); ok {
-			known = r.Incarnation
+			known, runs = r.Incarnation, r.Status.Up()
 		} else {
 			forgotten = s.ForgottenIncarnation()
 		}
 	})
-	if err := m.checkDisk(known); err != nil {
+	if err := m.checkDisk(known, runs); err != nil {
 		return err
 	}
 	if known = max(known, forgotten); known >= incarnation { // the clock of a node that lost its disk is behind

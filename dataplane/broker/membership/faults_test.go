@@ -130,7 +130,7 @@ func TestNamesOnTheWire(t *testing.T) {
 			})
 		}
 		got, err := ask(t.Context(), links{a}, "b:1", question{Kind: askEnter, Node: "a", Addr: "a:1"})
-		if !reflect.DeepEqual(got, answer{2, "c", []string{"m"}, true, 7, true, "no", false}) || err == nil {
+		if !reflect.DeepEqual(got, answer{2, "c", []string{"m"}, true, 7, true, "no", false, false}) || err == nil {
 			t.Errorf("answer %+v, %v", got, err)
 		}
 		if !maps.Equal(asked, map[string]string{"kind": "enter", "node": "a", "addr": "a:1"}) {

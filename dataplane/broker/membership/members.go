@@ -75,6 +75,8 @@ type Members struct {
 
 	addresses addressBook
 	caughtUp  atomic.Bool
+	asked     atomic.Bool  // see MayVote
+	contacted atomic.Bool  // another node has asked for a link
 	waiting   atomic.Value // a string; see Waiting
 	claimed   atomic.Value // a string; see Claimed
 

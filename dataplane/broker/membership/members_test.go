@@ -301,7 +301,7 @@ func TestOldDisk(t *testing.T) {
 	}
 	up(b, first+5)
 	var unwelcome *UnwelcomeError
-	if err := a.AskAboutDisk(); !errors.As(err, &unwelcome) || !strings.Contains(err.Error(), "restored from a backup?") {
+	if err := a.AskAboutDisk(); !errors.Is(err, ErrOutdated) || a.MayVote() || !a.cfg.Data.Identity().OldMetadata {
 		t.Errorf("b knows a newer incarnation: %v", err)
 	}
 	if err := a.CheckDisk(first + 1); err != nil {
@@ -309,7 +309,7 @@ func TestOldDisk(t *testing.T) {
 	}
 	up(a, first+9)
 	if err := a.CheckDisk(first + 1); !errors.As(err, &unwelcome) {
-		t.Errorf("the metadata know a newer incarnation: %v", err)
+		t.Errorf("the metadata know a newer incarnation, which is up: %v", err)
 	}
 	up(b, first+20)
 	if err := b.CheckDisk(7); err != nil { // b's own record is another

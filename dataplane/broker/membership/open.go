@@ -52,6 +52,8 @@ func (m *Members) answer(ctx context.Context, q question) (a answer, err error) 
 	case askNewest:
 		a.Behind = q.Current && m.metadata.CatchUp(ctx) != nil
 		a.Newest = m.newestOf(q.Node)
+		peer, linked := m.cfg.Links.Peer(q.Node)
+		a.Runs = linked && peer.ID.Incarnation == a.Newest && a.Newest != q.Incarnation
 	default:
 		err = fmt.Errorf("unknown membership request %q", q.Kind)
 	}

@@ -133,6 +133,13 @@ func (s *Stopped) Reset(ctx context.Context, force bool) error {
 			return err
 		}
 	}
+	return s.wipe()
+}
+
+func (s *Stopped) wipe() error {
+	if path, kept := s.data.Quarantine(); kept {
+		s.cfg.Log.Warn("quarantined messages stay on this node until their seven days are over; 'rabbitmqctl salvage' lists them", "path", path)
+	}
 	return s.data.Wipe()
 }
 
@@ -176,7 +183,7 @@ func (s *Stopped) Join(ctx context.Context, to raftstore.Peer) error {
 			return err
 		}
 	}
-	if err := s.data.Wipe(); err != nil {
+	if err := s.wipe(); err != nil {
 		return err
 	}
 	cluster, err := membership.Enter(ctx, s.links, to.Addr, s.cfg.Node, s.cfg.Address)

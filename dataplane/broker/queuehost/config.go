@@ -88,6 +88,12 @@ type Config struct {
 	LowOnMemory func() bool
 	// Crashed: this node's last process crashed, and what it noted of deliveries may be missing.
 	Crashed bool
+	// PowerLost is the last incarnation of this node that a failure of its machine has ended; 0: none.
+	PowerLost uint64
+	// OutdatedBefore is datadir.Identity.OutdatedBefore. It may be nil.
+	OutdatedBefore func() uint64
+	// GiveBack is called when messages were set aside with mirror.WhyMissed. It must not wait, and may be nil.
+	GiveBack func()
 	// Event tells operators of something that only this node knows; fields are names and values in turn.
 	Event func(name string, fields ...any)
 	// ReplaceLeader has another node elected if that node, which is silent, leads the metadata. nil: no silent or slow mirror is left out.

@@ -331,14 +331,11 @@ func (c *queueCopy) carryOut(o *queue.Output) {
 			return nil
 		})
 	case queue.Unused:
-		q, letters := c.q, c.process.Counters().DeadLetters
+		q := c.q
 		c.background("delete an unused queue", func(ctx context.Context) error {
 			err := c.host.cfg.Clients.DeleteUnused(ctx, q)
 			if errors.Is(err, ErrKept) {
 				return nil
-			}
-			if err == nil && letters > 0 {
-				c.log.Warn("queue has expired, and its waiting dead letters are deleted with it", "messages", letters)
 			}
 			return err
 		})

@@ -1,7 +1,6 @@
 package queuehost
 
 import (
-	"slices"
 	"time"
 
 	"warren/dataplane/broker/mastership"
@@ -14,6 +13,7 @@ type entry struct {
 	c       *queueCopy
 	offered string      // the master's node, while the copy is offered to it
 	timer   *time.Timer // of the next attempt to recover the queue
+	stands  bool        // as a candidate
 	attempt uint64      // grows with each record
 }
 
@@ -43,15 +43,18 @@ func (e *entry) stop() {
 		e.c.host.offers.remove(e.offered, e.c)
 		e.offered = ""
 	}
+	if e.stands {
+		e.c.host.recoveries.remove(e.c.q.ID)
+		e.stands = false
+	}
 	if e.timer != nil {
 		e.timer.Stop()
 		e.timer = nil
 	}
 }
 
-// recover proposes that this copy continues a queue that is down, from its own disk: the last master at once, another member of the
-// last synchronised set when the last master has not come back for a while (docs/design/metadata.md, Promotion). A copy that does not
-// have what the record vouches for says so instead, unless it is the last one and knows what it lacks.
+// recover has this copy stand as a candidate to continue a queue that is down (docs/design/recovery.md). A copy that does not have what
+// the record vouches for says so instead, unless it is the last one and knows what it lacks.
 func (e *entry) recover() error {
 	c := e.c
 	if self := c.host.cfg.Self.Name; c.q.Vouches(self) && c.q.OthersUnwritten(self) {
@@ -69,48 +72,41 @@ func (e *entry) recover() error {
 	if c.unwritten && waits {
 		return nil
 	}
-	whole := (c.found || c.unwritten && last) && c.replica.Synchronised()
-	cmd, wait := recovery(c.q, c.host.cfg.Self.Name, whole, c.host.cfg.RecoveryWait)
-	if cmd == nil {
+	m, _ := c.q.Member(c.host.cfg.Self.Name)
+	since, vouches := mastership.VouchesSince(c.q, m.Node)
+	if !vouches {
 		return nil
 	}
-	if report, ok := cmd.(*state.MirrorUnsynchronised); ok && noted {
-		report.Unwritten, report.Written = c.unwritten && !last && !c.q.Written, c.store.Stats().Messages > 0
+	if (c.found || c.unwritten && last) && c.replica.Synchronised() {
+		e.stand(since)
+		return nil
+	}
+	report := damageReport(c.q, m)
+	if noted {
+		report.Unwritten = c.unwritten && !last && !c.q.Written
+		report.Written = c.store.Stats().Messages > 0 && !c.outdated() // like an empty copy, it stands behind all others
 		report.UnlessLast = c.found && c.replica.KnowsItsDamage() && c.host.enabled(state.FeatureRelease3)
 	}
-	if wait > 0 {
-		c.log.Warn("queue is down; this copy takes over unless the last master returns", "peer", c.q.Master, "after", wait)
-	}
-	e.proposeRecovery(wait, cmd)
+	e.proposeRecovery(0, report)
 	return nil
 }
 
-// recovery decides what the copy on node self, which has a place in q, proposes about q, which is down, and after what wait; nil: nothing.
-// whole says whether the copy has all that it vouched for.
-func recovery(q *state.Queue, self string, whole bool, recoveryWait time.Duration) (cmd state.Command, wait time.Duration) {
-	vouched := func(node string) bool {
-		return slices.ContainsFunc(q.LastSynchronised, func(p state.Place) bool { return p.Node == node })
+// stand makes this copy a candidate. It was last synchronised in that incarnation of its node.
+func (e *entry) stand(since uint64) {
+	c, h, attempt := e.c, e.c.host, e.attempt
+	recovery := mastership.Recovery{
+		Queue: c.q, Self: h.cfg.Self.Name, Wait: h.cfg.RecoveryWait, Compares: h.enabled(state.FeatureRelease5), Since: h.age(),
+		Own: mastership.Candidacy{Down: c.q.Epoch, History: c.replica.History(), Proven: h.cfg.PowerLost < since},
 	}
-	m, ok := q.Member(self)
-	switch {
-	case !ok || !vouched(self):
-		return nil, 0
-	case !whole:
-		return damageReport(q, m), 0
-	case q.Type.ByMajority() && q.MembersUp() >= q.MinCopies() && !masterIsUp(q): // they can confirm without it
-	case q.Master != self && vouched(q.Master) && !q.IsUnwritten(q.Master): // one that came back with nothing does not count
-		wait = recoveryWait
+	if master, _ := c.q.Member(c.q.Master); recovery.AwaitsMaster() && master.State == state.MemberAway {
+		c.log.Warn("queue is down; this copy takes over unless the last master returns", "peer", c.q.Master, "after", recovery.Wait)
 	}
-	return &state.RecoverQueue{Queue: q.ID, Epoch: q.Epoch, Node: m.Node, Incarnation: m.Incarnation}, wait
-}
-
-func masterIsUp(q *state.Queue) bool {
-	m, ok := q.Member(q.Master)
-	return ok && m.State != state.MemberAway
+	e.stands = true
+	h.recoveries.add(&candidate{Recovery: recovery, chosen: func(cmd *state.RecoverQueue) { e.proposeIn(attempt, 0, cmd) }})
 }
 
 // damageReport takes back what the record says of a member's copy.
-func damageReport(q *state.Queue, m state.Member) state.Command {
+func damageReport(q *state.Queue, m state.Member) *state.MirrorUnsynchronised {
 	return &state.MirrorUnsynchronised{
 		Queue: q.ID, Node: m.Node, Incarnation: m.Incarnation, JoinIndex: m.JoinIndex, Reason: "its copy on disk is missing or damaged",
 	}
@@ -119,22 +115,24 @@ func damageReport(q *state.Queue, m state.Member) state.Command {
 // proposeRecovery proposes cmd after a wait, and again until the record changes.
 func (e *entry) proposeRecovery(wait time.Duration, cmd state.Command) {
 	c, attempt := e.c, e.attempt
-	after := func(wait time.Duration) {
-		c.do(func() error {
-			if e.attempt == attempt {
-				e.proposeRecovery(wait, cmd)
-			}
-			return nil
-		})
-	}
 	if wait > 0 {
-		e.timer = time.AfterFunc(wait, func() { after(0) })
+		e.timer = time.AfterFunc(wait, func() { e.proposeIn(attempt, 0, cmd) })
 		return
 	}
 	c.submit(cmd, func(err error) {
 		if unlessStale(err) != nil { // otherwise the record has changed, or is about to: assign sees it
 			c.log.Warn("could not propose the recovery of the queue", "error", err)
-			after(time.Second)
+			e.proposeIn(attempt, time.Second, cmd)
 		}
+	})
+}
+
+// proposeIn is proposeRecovery for any goroutine. It does nothing if the record has changed since that attempt.
+func (e *entry) proposeIn(attempt uint64, wait time.Duration, cmd state.Command) {
+	e.c.do(func() error {
+		if e.attempt == attempt {
+			e.proposeRecovery(wait, cmd)
+		}
+		return nil
 	})
 }

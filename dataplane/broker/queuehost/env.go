@@ -104,6 +104,9 @@ func (e env) SetAside(why string) (backingqueue.Queue, error) {
 		return nil, fmt.Errorf("set a copy aside: %w", err)
 	}
 	c.log.Warn("content of this copy set aside", "reason", why, "path", path)
+	if why == mirror.WhyMissed && c.host.cfg.GiveBack != nil {
+		c.host.cfg.GiveBack()
+	}
 	if _, err := c.openStore(); err != nil {
 		return nil, err
 	}
@@ -182,6 +185,11 @@ func (e env) Report(ev mirror.Event) {
 		log.Warn("synchronisation continues without a mirror, which is tried again later", "peer", ev.Member.Node, "detail", ev.Detail)
 	case mirror.Lost:
 		log.Error("messages lost: this node's disk cannot read them, and no other copy has them", "messages_lost", ev.Messages, "detail", ev.Detail)
+		e.lost(ev)
+	case mirror.ReturnedLate:
+		log.Error("this copy has returned too late with messages that its queue lacks; 'rabbitmqctl salvage' publishes them again",
+			"messages", ev.Messages)
+		e.c.countLateEnd(ev)
 		e.lost(ev)
 	case mirror.Found:
 		log.Info("lost messages found in another copy", "peer", ev.Member.Node, "messages", ev.Messages)

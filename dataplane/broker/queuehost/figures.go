@@ -119,6 +119,7 @@ func (c *queueCopy) figures() info.Figures {
 	f.MessagesDLX, f.PublishesWaiting = uint64(counters.DeadLetters), uint64(counters.Held)
 	f.HeadTimestamp = timestampOf(c.replica.Store().FirstProperties())
 	f.Lost, f.LostMore = c.replica.Losses()
+	f.Lost += c.q.LateMessages()
 	f.LostPositions = c.replica.LostPositions()
 	if last, received, _, ok := c.replica.Progress(); ok {
 		f.MirrorLag, f.MirrorLagSeconds = last-min(last, received), c.stall.lag.Behind().Seconds()

@@ -25,23 +25,24 @@ import (
 // Host runs this node's copies of queues during one incarnation of the node. The changes of the metadata (NodeChanged, QueueChanged and
 // their like) come from one goroutine, in the order of the log; the other methods may be called from any.
 type Host struct {
-	cfg       Config
-	ctx       context.Context
-	tasks     tasks.Group
-	grants    *grants
-	wakes     *tasks.Schedule[*queueCopy]
-	budget    throttle.Budget
-	expired   expiredLeases
-	watch     watch
-	probes    probes
-	offers    offers
-	lanes     lanes
-	clears    clearances
-	arguments arguments
-	chores    tasks.Line // proposals that go through the clients' side
-	made      time.Time
-	batches   atomic.Bool // state.FeatureBatches was seen enabled
-	release4  atomic.Bool // the same of state.FeatureRelease4
+	cfg        Config
+	ctx        context.Context
+	tasks      tasks.Group
+	grants     *grants
+	wakes      *tasks.Schedule[*queueCopy]
+	budget     throttle.Budget
+	expired    expiredLeases
+	watch      watch
+	probes     probes
+	offers     offers
+	recoveries recoveries
+	lanes      lanes
+	clears     clearances
+	arguments  arguments
+	chores     tasks.Line // proposals that go through the clients' side
+	made       time.Time
+	batches    atomic.Bool // state.FeatureBatches was seen enabled
+	release4   atomic.Bool // the same of state.FeatureRelease4
 
 	mu     sync.RWMutex
 	ended  bool // no copy is made any more
@@ -64,7 +65,7 @@ func New(ctx context.Context, cfg Config) *Host {
 	h.grants = newGrants(&h.cfg)
 	h.wakes = tasks.NewSchedule(cfg.Clock.Time, func(c *queueCopy) { c.post(evWake{}) })
 	h.tasks.Go(func() { h.wakes.Run(ctx) })
-	h.expired.host = h
+	h.expired.host, h.recoveries.host = h, h
 	return h
 }
 

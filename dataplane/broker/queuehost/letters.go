@@ -74,6 +74,18 @@ func (l *letters) answered(target backingqueue.ID, id backingqueue.OriginID, cod
 	return nil
 }
 
+// abandon counts the letters that are deleted with their queue.
+func (l *letters) abandon() {
+	c := l.c
+	if !c.master.Load() {
+		return
+	}
+	if n := c.process.Counters().DeadLetters; n > 0 {
+		c.host.cfg.Deaths.Abandon(uint64(n))
+		c.log.Warn("queue is deleted, and its waiting dead letters are deleted with it", "messages", n)
+	}
+}
+
 // forget ends the master's term: the next master sends again what is not confirmed.
 func (l *letters) forget() {
 	if l.out != nil {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/declare"
@@ -33,6 +34,7 @@ func (c *queueCopy) configure() {
 	}
 	c.letters.to = settings.DeadLetters
 	settings.CountDeliveries = c.q.DeclaredType().ByMajority() && c.host.enabled(state.FeatureRelease3)
+	settings.Reserve = len(c.q.Reserve) > 0
 	c.process.Configure(settings.Settings)
 }
 
@@ -80,6 +82,8 @@ func (c *queueCopy) assign(q *state.Queue) error {
 	}
 	a := mastership.Assignment(q)
 	a.Sync, a.Absent = c.syncing.policy(q), c.sawEnd+1 != q.Epoch
+	a.Late, _ = q.LateCopy(self.Name)
+	a.Missed = slices.Contains(q.Missed, self.Name) && !state.IsHoldingQueue(q.Name)
 	if err := c.replica.Assign(a); err != nil {
 		return err
 	}
@@ -108,7 +112,16 @@ func (c *queueCopy) nodesChanged(ev evNodes) error {
 
 // leave deletes this node's copy: the record has no place for it.
 func (c *queueCopy) leave() error {
-	if c.salvage {
+	late, isLate := c.q.LateCopy(c.host.cfg.Self.Name)
+	if late.Next > 0 {
+		if err := c.open(); err != nil {
+			return err
+		}
+		if err := c.replica.KeepEnd(late); err != nil {
+			return err
+		}
+	}
+	if c.salvage || isLate && late.Next == 0 {
 		if err := c.keepForSalvage(); err != nil {
 			return err // it is tried again
 		}
@@ -122,6 +135,7 @@ func (c *queueCopy) leave() error {
 
 func (c *queueCopy) deleted() error {
 	c.failure.deleted = true
+	c.letters.abandon()
 	c.entry.stop()
 	if err := c.open(); err != nil {
 		return err
@@ -188,7 +202,7 @@ func (c *queueCopy) newReplica(r backingqueue.Recovery) (*mirror.Replica, error)
 	return mirror.New(mirror.Config{
 		Queue: c.id, VHost: c.q.Vhost, Name: c.q.Name, Node: self.Name, Incarnation: self.Incarnation,
 		Durable: c.q.Durable, StoreAll: c.q.StoresAll(), Log: c.q.Type == state.Stream,
-		Store: c.store, Recovery: r, Env: env{c},
+		Store: c.store, Recovery: r, Outdated: r.Found && c.outdated(), Env: env{c},
 	})
 }
 
@@ -202,7 +216,7 @@ func (c *queueCopy) openStore() (backingqueue.Recovery, error) {
 	// No persistent message is confirmed before it is on this disk. So a copy that was never written is whole, if the disk lost nothing.
 	since, vouches := mastership.VouchesSince(c.q, c.host.cfg.Self.Name)
 	c.unwritten = vouches && c.q.Durable && !recovery.Damaged && blank(opened) && c.host.cfg.Store.CompleteSince(since) &&
-		!c.host.cfg.Store.WasSetAside(c.id)
+		!c.host.cfg.Store.WasSetAside(c.id) && !c.outdated()
 	recovery.Found = recovery.Found && !c.unwritten
 	c.store, c.found = c.tapped(opened), recovery.Found
 	recovery.Found = recovery.Found || c.unwritten

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/origin"
@@ -25,7 +26,8 @@ type Proxy struct {
 	channels map[origin.Channel]*Channel
 	deleted  bool
 	replies  map[uint64]chan *origin.Reply
-	settling []settling // in the order of their counts
+	settling []settling  // in the order of their counts
+	recovery *time.Timer // ends the wait for a queue that is down
 }
 
 // ID is the queue's.
@@ -174,26 +176,59 @@ func (p *Proxy) output(o *origin.Output) {
 	}
 }
 
+// RecoveryTimeout is how long clients wait for a queue that only waits for its recovery. Then it is down for them.
+const RecoveryTimeout = time.Minute
+
 // assign takes the queue's record: who is master, or that nobody is.
 func (p *Proxy) assign(q *state.Queue) {
 	p.quorum.Store(q.Type == state.Quorum)
 	p.do(func(core *origin.Attachment) {
+		if q.AwaitsRecovery() {
+			p.awaitRecovery(q)
+			return
+		}
+		p.endWait()
 		if m, ok := q.MasterMember(); ok {
 			core.SetMaster(protocol.NodeID{Name: m.Node, Incarnation: m.Incarnation}, q.Epoch)
-			return
+		} else {
+			p.down(q)
 		}
-		if q.Type.ByMajority() {
-			core.Pause(q.Epoch)
-			return
-		}
-		core.Down(q.Epoch)
 	})
+}
+
+// awaitRecovery is called with mu held, as endWait and down are. A further record does not lengthen the wait.
+func (p *Proxy) awaitRecovery(q *state.Queue) {
+	if p.recovery != nil {
+		return
+	}
+	p.core.Await(q.Epoch)
+	p.recovery = time.AfterFunc(RecoveryTimeout, func() {
+		if p.table.ctx.Err() == nil {
+			p.do(func(*origin.Attachment) { p.down(q) }) // the core ignores it if it has a later master
+		}
+	})
+}
+
+func (p *Proxy) endWait() {
+	if p.recovery != nil {
+		p.recovery.Stop()
+		p.recovery = nil
+	}
+}
+
+func (p *Proxy) down(q *state.Queue) {
+	if q.Type.ByMajority() {
+		p.core.Pause(q.Epoch)
+	} else {
+		p.core.Down(q.Epoch)
+	}
 }
 
 // delete answers all that waits, and has the channels forget the queue: they may outlive any number of queues.
 func (p *Proxy) delete() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.endWait()
 	p.core.Delete()
 	p.carryOut()
 	p.deleted = true

@@ -97,6 +97,9 @@ func (p *publisher) publish(ctx context.Context, e *backingqueue.Entry) error {
 	if err != nil {
 		return err
 	}
+	if p.to.keepsRoute {
+		m.Exchange, m.RoutingKey = e.Message.Exchange, e.Message.RoutingKey
+	}
 	p.seq++
 	p.pending, p.bytes = append(p.pending, pending{p.seq, e.Seq}), p.bytes+len(m.Body)+len(m.Properties)
 	wait := p.ch.Publish(targets, p.seq, m)

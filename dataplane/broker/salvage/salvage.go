@@ -14,6 +14,7 @@ import (
 	"warren/dataplane/broker/queueproxy"
 	"warren/dataplane/broker/routing"
 	"warren/dataplane/door"
+	"warren/dataplane/mirror"
 	"warren/metadata/state"
 )
 
@@ -32,6 +33,8 @@ type Request struct {
 	VHost, Queue, Exchange, RoutingKey string
 	Restart                            bool // from the first message, whatever was published before
 	Keep                               bool // do not remove the set when all is published
+
+	keepsRoute bool // consumers see the exchange and the routing key that each message had
 }
 
 // Result says what came of a Request.
@@ -66,6 +69,8 @@ type Config struct {
 	Store Store
 	// Queue finds a queue's record.
 	Queue func(backingqueue.ID) (*state.Queue, bool)
+	// Propose has a command executed. A refusal is an error.
+	Propose func(context.Context, state.Command) (state.Result, error)
 	// Blocked says whether publishers are blocked at present.
 	Blocked func() bool
 	// Present returns the present incarnation, false while the node takes no part in its cluster.
@@ -73,10 +78,13 @@ type Config struct {
 }
 
 // Salvager serves operators. Its methods may be called from any goroutine.
-type Salvager struct{ cfg Config }
+type Salvager struct {
+	cfg  Config
+	wake chan struct{}
+}
 
 // New makes a Salvager.
-func New(cfg Config) *Salvager { return &Salvager{cfg} }
+func New(cfg Config) *Salvager { return &Salvager{cfg: cfg, wake: make(chan struct{}, 1)} }
 
 // Sets are the sets of messages that copies on this node had to set aside, oldest first.
 func (s *Salvager) Sets() ([]store.AsideSet, error) {
@@ -87,9 +95,10 @@ func (s *Salvager) Sets() ([]store.AsideSet, error) {
 	return sets, err
 }
 
-// name adds whose messages a set holds where the set does not say it and the queue still exists.
+// name adds whose messages a set holds where the set does not say it and the queue still exists. A set that has a reason and no
+// name is of a deleted queue, whose id another queue may have after a reset.
 func (s *Salvager) name(set *store.AsideSet) {
-	if set.Label.Name != "" {
+	if set.Label.Name != "" || set.Why != "" {
 		return
 	}
 	if q, ok := s.cfg.Queue(set.Queue); ok {
@@ -135,8 +144,29 @@ func (s *Salvager) Publish(ctx context.Context, r Request) (out Result, err erro
 	if r.Keep || out.Damage != "" {
 		return out, nil
 	}
+	if err := s.uncount(ctx, &aside.Set); err != nil {
+		return out, err
+	}
 	out.Kept = false
 	return out, aside.Remove()
+}
+
+// queueOf finds the queue of a set. After a reset, another one may have its id.
+func (s *Salvager) queueOf(set *store.AsideSet) (*state.Queue, bool) {
+	q, exists := s.cfg.Queue(set.Queue)
+	return q, exists && q.Vhost == set.VHost && q.Name == set.Label.Name
+}
+
+// uncount takes messages that had returned too late off their queue's losses.
+func (s *Salvager) uncount(ctx context.Context, set *store.AsideSet) error {
+	q, exists := s.queueOf(set)
+	if !exists || set.Why != mirror.WhyLate || q.LateMessages() == 0 {
+		return nil
+	}
+	if _, err := s.cfg.Propose(ctx, &state.CountLateEnd{Queue: q.ID, Salvaged: uint64(set.Messages)}); err != nil {
+		return fmt.Errorf("all messages of %s are published, but still count as lost; run the command again: %w", set.Name, err)
+	}
+	return nil
 }
 
 // begin chooses the first message. A set that has gone elsewhere as a whole, as for a look at it, is published anew: it would otherwise

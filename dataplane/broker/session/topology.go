@@ -245,7 +245,7 @@ func (c *topology) describeQueue(ctx context.Context, d door.QueueDeclare) (_ do
 	if c.sess.info.Mover() {
 		c.into = q
 	}
-	if q.Status == state.QueueDown {
+	if q.Status == state.QueueDown && !q.AwaitsRecovery() {
 		return door.QueueInfo{}, false, down(q)
 	}
 	// This comes before the count, which then includes what a copy has brought back.
@@ -288,6 +288,19 @@ func (c *topology) mayDeclare(d door.QueueDeclare) error {
 	return c.access.targets(state.KindQueue, d.Name, d.Arguments["x-dead-letter-exchange"])
 }
 
+// awaitRecovery waits while a queue is about to continue. The metadata refuse to declare one that is down.
+func (c *topology) awaitRecovery(ctx context.Context, name string) error {
+	q, ok := c.service.cfg.Routes.Queue(c.vhost, name)
+	if !ok || !q.AwaitsRecovery() {
+		return nil
+	}
+	_, _, _ = c.queues.Depth(ctx, c.service.proxy(q)) // the record tells what has become of the queue
+	if err := c.service.cfg.Node.CatchUp(ctx); err != nil {
+		return err
+	}
+	return c.access.configure(name)
+}
+
 // createQueue proposes the queue; one that is the same already is fine.
 func (c *topology) createQueue(ctx context.Context, d door.QueueDeclare) (created bool, _ error) {
 	if err := c.access.configure(d.Name); err != nil {
@@ -295,6 +308,9 @@ func (c *topology) createQueue(ctx context.Context, d door.QueueDeclare) (create
 	}
 	if c.mayDeclare(d) != nil { // the queue that is in the way may have been deleted through another node
 		if err := c.service.cfg.Node.CatchUp(ctx); err != nil {
+			return false, err
+		}
+		if err := c.awaitRecovery(ctx, d.Name); err != nil {
 			return false, err
 		}
 		if err := c.mayDeclare(d); err != nil {

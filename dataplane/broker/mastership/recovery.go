@@ -1,0 +1,108 @@
+package mastership
+
+import (
+	"slices"
+	"time"
+
+	"warren/dataplane/mirror"
+	"warren/metadata/state"
+)
+
+// How long a copy waits for the history of another whose node runs or is starting.
+const (
+	// PatienceAlone holds while it knows no history but its own.
+	PatienceAlone = 10 * time.Second
+	// PatienceCompared holds once no single disk decides.
+	PatienceCompared = 3 * time.Second
+)
+
+// Candidacy is what a candidate, a whole copy of a queue that is down, tells the others.
+type Candidacy struct {
+	// Down is the epoch of the queue's record.
+	Down    uint64         `msgpack:"d"`
+	History mirror.History `msgpack:"h"`
+	// Proven: its node has had no power failure since it was synchronised, so its disk has forgotten nothing unnoticed.
+	Proven bool `msgpack:"p,omitempty"`
+}
+
+// Recovery decides whether a candidate continues its queue (docs/design/recovery.md).
+type Recovery struct {
+	Queue *state.Queue
+	Self  string
+	Own   Candidacy
+	// Wait is warren.recovery_wait.
+	Wait time.Duration
+	// Compares: all nodes can tell their histories (state.FeatureRelease5).
+	Compares bool
+	// Since is when the candidate began to wait, by the clock that Decide is given.
+	Since time.Duration
+
+	outranked time.Duration // when it last heard of a better one
+}
+
+// Rivals are the members with whose histories the candidate's is compared, be they up or away.
+func (r *Recovery) Rivals() (rivals []state.Member) {
+	for _, m := range r.Queue.Members {
+		if r.Compares && m.Node != r.Self && r.Queue.Vouches(m.Node) {
+			rivals = append(rivals, m)
+		}
+	}
+	return rivals
+}
+
+// Decide returns the command that continues the queue from this copy, or nil if it has to ask again later. heard is
+// what the rivals have just answered, and linked says whether a node's process runs.
+func (r *Recovery) Decide(now time.Duration, heard map[string]Candidacy, linked func(node string) bool) *state.RecoverQueue {
+	q := r.Queue
+	self, _ := q.Member(r.Self)
+	cmd := &state.RecoverQueue{Queue: q.ID, Epoch: q.Epoch, Node: r.Self, Incarnation: self.Incarnation}
+	if r.Compares {
+		cmd.Next, cmd.Proven = r.Own.History.Next, r.Own.Proven
+	}
+	expected := false
+	for _, m := range r.Rivals() {
+		other, answered := heard[m.Node]
+		switch {
+		case !answered || other.Down != q.Epoch:
+			expected = expected || m.State != state.MemberAway || linked(m.Node)
+		case r.yieldsTo(m.Node, other.History):
+			r.outranked = now
+			return nil
+		default:
+			cmd.Compared, cmd.Proven = append(cmd.Compared, m.Node), cmd.Proven || other.Proven
+		}
+	}
+	alone, patience := len(cmd.Compared) == 0, PatienceCompared
+	if alone {
+		patience = PatienceAlone
+	}
+	if expected && now < max(r.Since, r.outranked)+patience || alone && r.AwaitsMaster() && now < r.Since+r.Wait {
+		return nil
+	}
+	return cmd
+}
+
+// yieldsTo ranks equal histories in the order of promotion, behind the last master.
+func (r *Recovery) yieldsTo(node string, theirs mirror.History) bool {
+	if order := theirs.Compare(r.Own.History); order != 0 {
+		return order > 0
+	}
+	rank := func(node string) int {
+		if node == r.Queue.Master {
+			return -1
+		}
+		return slices.IndexFunc(r.Queue.LastSynchronised, func(p state.Place) bool { return p.Node == node })
+	}
+	return rank(node) < rank(r.Self)
+}
+
+// AwaitsMaster says whether the candidate waits for the last master as long as it has heard no other.
+func (r *Recovery) AwaitsMaster() bool {
+	q := r.Queue
+	if q.Master == r.Self || !q.Vouches(q.Master) || q.IsUnwritten(q.Master) { // one that came back with nothing does not count
+		return false
+	}
+	master, _ := q.Member(q.Master)
+	confirmsWithout := (q.Type.ByMajority() || q.InReserve(r.Self)) && q.MembersUp() >= q.MinCopies()
+	return master.State != state.MemberAway || !confirmsWithout
+}

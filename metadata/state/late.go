@@ -1,0 +1,147 @@
+package state
+
+import "slices"
+
+// What the record of a queue that has continued from disk remembers of the copies that were not there (docs/design/recovery.md).
+
+// Numbers of the commands; see command.go.
+const (
+	numCountLateEnd = 160
+	numClaimSalvage = 161
+)
+
+// LateCopy is a synchronised copy that was not compared when its queue continued from disk. It may have a longer end.
+type LateCopy struct {
+	Node string `msgpack:"n"`
+	// Epoch is the one with which the queue continued, and Next its first position; 0: that is not known.
+	Epoch uint64 `msgpack:"e"`
+	Next  uint64 `msgpack:"x,omitempty"`
+	// Proven is RecoverQueue's: a longer end was never confirmed.
+	Proven bool `msgpack:"p,omitempty"`
+}
+
+// LateEnd is how many messages a late copy had beyond the end from which its queue continued in an epoch.
+type LateEnd struct {
+	Epoch    uint64 `msgpack:"e"`
+	Messages uint64 `msgpack:"m"`
+}
+
+// CountLateEnd counts the messages that a late copy has quarantined as lost. Several copies can have the same end, so
+// the longest of each epoch counts.
+type CountLateEnd struct {
+	Queue uint64  `msgpack:"q"`
+	End   LateEnd `msgpack:"e"`
+	// Salvaged, if it is not 0, stands in place of End: an operator has published so many of those messages again.
+	Salvaged uint64 `msgpack:"s"`
+}
+
+// ClaimSalvage makes a node the only one of Queue.Missed, before it gives its messages back: the others have the same
+// ones. CodeStale if it is not among them.
+type ClaimSalvage struct {
+	Queue uint64 `msgpack:"q"`
+	Node  string `msgpack:"n"`
+}
+
+func (*CountLateEnd) number() uint16 { return numCountLateEnd }
+func (*ClaimSalvage) number() uint16 { return numClaimSalvage }
+
+// AwaitsRecovery says whether a queue is down and will continue by itself, since a node is up whose copy vouches for it.
+func (q *Queue) AwaitsRecovery() bool {
+	return q.Status == QueueDown && slices.ContainsFunc(q.Members, func(m Member) bool {
+		return m.State == MemberJoining && q.Vouches(m.Node)
+	})
+}
+
+// LateCopy finds the node's entry in Late.
+func (q *Queue) LateCopy(node string) (late LateCopy, ok bool) {
+	for _, l := range q.Late {
+		if l.Node == node {
+			return l, true
+		}
+	}
+	return LateCopy{}, false
+}
+
+// LateMessages is how many messages have returned too late in the queue's life, and were not salvaged.
+func (q *Queue) LateMessages() (n uint64) {
+	for _, end := range q.LateEnds {
+		n += end.Messages
+	}
+	return n - q.LateSalvaged
+}
+
+// continueFromDisk names a member that vouches for a queue which is down its master.
+func (s *State) continueFromDisk(index uint64, q *Queue, c *RecoverQueue) {
+	if s.FeatureEnabled(FeatureRelease5) {
+		q.noteLate(c)
+	}
+	m := q.member(c.Node)
+	m.State, m.JoinIndex = MemberUp, index
+	q.promote(c.Node, false)
+}
+
+// continueWithLoss is continueFromDisk for a member that does not vouch.
+func (s *State) continueWithLoss(index uint64, q *Queue, node string) {
+	if s.FeatureEnabled(FeatureRelease5) {
+		q.Missed = q.Empty
+	}
+	m := q.member(node)
+	m.State, m.JoinIndex = MemberUp, index
+	q.promote(node, true)
+}
+
+// noteLate remembers the copies that were not compared. One that has missed an earlier recovery keeps that entry.
+func (q *Queue) noteLate(c *RecoverQueue) {
+	for _, m := range q.Members {
+		vouched := hasPlace(q.LastSynchronised, m.Node) || slices.Contains(q.Torn, m.Node)
+		if !vouched || m.Node == c.Node || slices.Contains(c.Compared, m.Node) {
+			continue
+		}
+		i := slices.IndexFunc(q.Late, func(l LateCopy) bool { return l.Node == m.Node })
+		if i < 0 {
+			q.Late = append(q.Late, LateCopy{Node: m.Node, Epoch: q.Epoch + 1, Next: c.Next, Proven: c.Proven})
+		} else {
+			q.Late[i].Proven = q.Late[i].Proven && c.Proven
+		}
+	}
+}
+
+// forgetLate drops the late copies that are synchronised again, or whose nodes were removed. One that has only lost its
+// place is still on its disk.
+func (s *State) forgetLate(q *Queue) {
+	q.Late = slices.DeleteFunc(q.Late, func(l LateCopy) bool {
+		_, known := s.Node(l.Node)
+		m := q.member(l.Node)
+		return !known || m != nil && m.Synchronised
+	})
+}
+
+func (s *State) countLateEnd(c *CountLateEnd) Result {
+	q, r, ok := s.onQueue(c.Queue)
+	if !ok {
+		return r
+	}
+	q.LateEnds = slices.Clone(q.LateEnds)
+	if c.Salvaged > 0 {
+		q.LateSalvaged += min(c.Salvaged, q.LateMessages())
+	} else if i := slices.IndexFunc(q.LateEnds, func(e LateEnd) bool { return e.Epoch == c.End.Epoch }); i >= 0 {
+		q.LateEnds[i].Messages = max(q.LateEnds[i].Messages, c.End.Messages)
+	} else {
+		q.LateEnds = append(q.LateEnds, c.End)
+	}
+	s.putQueue(q)
+	return r
+}
+
+func (s *State) claimSalvage(c *ClaimSalvage) Result {
+	q, r, ok := s.onQueue(c.Queue)
+	if !ok {
+		return r
+	}
+	if !slices.Contains(q.Missed, c.Node) {
+		return unfit(q, "it does not miss the store of %s", c.Node)
+	}
+	q.Missed = []string{c.Node}
+	s.putQueue(q)
+	return r
+}

@@ -93,6 +93,7 @@ var Faults = []Fault{
 	{"drain", Bearable | Operated, drain},
 	{"forget", Bearable | Destructive, forget},
 	{"leave", Bearable | Destructive | Operated, leave},
+	{"power failure of all with a bad end", Destructive | Corrupting, badBlackout},
 }
 
 // ending is a fault that ends a node's process.

@@ -26,7 +26,6 @@ type stage struct {
 	policies  []string
 	rots      bool    // a fault alters what a disk holds
 	older     []*Node // those that are still to be upgraded
-	upgraded  bool    // the cluster began with the older version
 	operators sync.WaitGroup
 	errands   sync.WaitGroup
 	imports   []*imported
@@ -66,7 +65,7 @@ func newStage(t *testing.T, sc *Scenario) *stage {
 		for _, n := range c.Nodes {
 			n.features = olderFeatures
 		}
-		s.older, s.upgraded = c.Nodes, true
+		s.older, c.older = c.Nodes, true
 	}
 	if sc.FarNodes > 0 {
 		c.addFar(sc.FarNodes)
@@ -131,6 +130,12 @@ func (s *stage) drainAndJudge(end func()) {
 	}
 	end()
 	s.finish(&s.all)
+	if lateEnd.allows(s.rots && s.c.returnedLate()) {
+		missing = slices.DeleteFunc(missing, func(what string) bool {
+			name, _, _ := strings.Cut(what, " in ")
+			return s.c.quarantines(name + " ")
+		})
+	}
 	s.judge(missing)
 }
 
@@ -160,7 +165,7 @@ func (s *stage) inspect() {
 		im.inspect(s.c)
 	}
 	s.c.settled(s.t)
-	if rottenCopy.allows(s.rots) {
+	if rottenCopy.allows(s.rots) || lateEnd.allows(s.c.returnedLate()) {
 		s.c.reportedHealthy("messages_lost")
 	} else {
 		s.c.reportedHealthy()

@@ -30,7 +30,7 @@ func (s *stage) storm(storm Storm) {
 		switch mend, traits := s.strike(strike), strike.fault().Traits; {
 		case traits&Operated != 0:
 			operated = append(operated, mend)
-		case traits&Corrupting != 0 && s.upgraded:
+		case traits&Corrupting != 0 && s.c.older:
 			mend() // damage in the first format may cost the rest of a file, and so what this node alone stores after the next fault
 		default:
 			mends = append(mends, mend)

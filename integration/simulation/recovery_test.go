@@ -1,0 +1,202 @@
+package simulation
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	rabbit "github.com/rabbitmq/amqp091-go"
+)
+
+func withMinimum(policy string, copies int) string {
+	return strings.Replace(policy, "{", fmt.Sprintf(`{"ha-min-in-sync":%d,`, copies), 1)
+}
+
+func (c *Cluster) powerOffAll() {
+	for _, n := range c.Nodes {
+		n.PowerOff()
+	}
+}
+
+// seesLost waits until the only queue has that figure.
+func (n *Node) seesLost(want int) {
+	n.c.t.Helper()
+	n.c.await(time.Minute, fmt.Sprint(want, " messages count as lost"), func() error {
+		if got := n.running(1)[0].Lost; got != uint64(want) {
+			return fmt.Errorf("%d do", got)
+		}
+		return nil
+	})
+}
+
+// consumeAll consumes the queue or stream q until nothing more comes.
+func (n *Node) consumeAll(args rabbit.Table) (bodies []string) {
+	ch := n.channel()
+	defer ch.Close()
+	must(n.c.t, ch.Qos(1000, 0, false))
+	deliveries, err := ch.Consume("q", "", false, false, false, false, args)
+	must(n.c.t, err)
+	for {
+		select {
+		case d := <-deliveries:
+			bodies = append(bodies, string(d.Body))
+			must(n.c.t, d.Ack(false))
+		case <-time.After(2 * time.Second):
+			return bodies
+		}
+	}
+}
+
+// TestPowerFailures has the power of three nodes fail. The seed chooses the type of the queue, the order of return, and
+// one or two disks that forget their last writes or damage them. The third node comes late. 18 seeds in a row meet
+// every type with every order.
+func TestPowerFailures(t *testing.T) {
+	orders := [][]int{{0, 1, 2}, {1, 2, 0}, {2, 0, 1}, {1, 0, 2}, {0, 2, 1}, {2, 1, 0}}
+	eachSeed(t, 18, func(t *testing.T, seed int) {
+		stageOn(t, 3, func(t *testing.T, c *Cluster) {
+			rng, kind, order := seeded(uint64(seed)), []string{"classic", "quorum", "stream"}[seed%3], orders[seed/3%6]
+			master, last := c.Nodes[0], c.Nodes[order[2]]
+			must(t, setPolicy(master, mirrored))
+			_, err := master.channel().QueueDeclare("q", true, false, false, false, rabbit.Table{"x-queue-type": kind})
+			must(t, err)
+			want := []string{"message 1", "message 2", "message 3", "message 4"}
+			master.store(want[:2]...)
+			bad := oneOf(rng, []int{0}, []int{order[0]}, []int{0, 1 + rng.IntN(2)}, order[:2])
+			var harms []func()
+			for _, i := range bad {
+				harms = append(harms, oneOf(rng, c.Nodes[i].remember(storeDir), func() { c.Nodes[i].spoil(want[3]) }))
+			}
+			master.store(want[2:]...)
+			c.powerOffAll()
+			for _, harm := range harms {
+				harm()
+			}
+			for _, i := range order[:2] {
+				time.Sleep(upTo(rng, 3*time.Second))
+				c.Nodes[i].PowerOn()
+			}
+			c.Nodes[order[0]].seesInSync(1)
+			last.PowerOn()
+			last.seesInSync(2)
+			if len(bad) == 2 && !slices.Contains(bad, order[2]) { // the only whole copy was late
+				last.seesLost(len(want) - int(last.running(1)[0].Messages))
+				last.salvageAll()
+			}
+			last.seesLost(0)
+			var from rabbit.Table
+			if kind == "stream" {
+				from = rabbit.Table{"x-stream-offset": "first"}
+			}
+			if got := last.consumeAll(from); !slices.Equal(got, want) {
+				t.Errorf("%s, order %v, bad disks %v: the queue has %q", kind, order, bad, got)
+			}
+		})
+	})
+}
+
+func TestStagedForgottenRemovalStaysRemoved(t *testing.T) {
+	stagePurge(t, 3, func(_ *testing.T, c *Cluster, purge func()) {
+		forget := c.Nodes[0].remember(storeDir)
+		purge()
+		c.powerOffAll()
+		forget()
+		for _, n := range c.Nodes {
+			n.PowerOn()
+		}
+		c.Nodes[0].delivers()
+	})
+}
+
+// The only mirror is so late that it has lost its place.
+func TestStagedReplacedCopyKeepsItsEnd(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		other, master, mirror := c.roles()
+		must(t, setPolicy(master, placed(master, mirror)))
+		c.fill(master, "q", 0)
+		master.store("one")
+		forget := master.remember(storeDir)
+		master.store("two")
+		c.powerOffAll()
+		forget()
+		master.PowerOn()
+		other.PowerOn()
+		master.delivers("one")
+		must(t, setPolicy(master, placed(master, other)))
+		master.seesInSync(1)
+		mirror.PowerOn()
+		master.seesLost(1)
+		mirror.salvageAll()
+		master.delivers("two")
+		master.seesLost(0)
+	})
+}
+
+// The last master does not return. With one mirror, clients wait for warren.recovery_wait; two need not wait.
+func TestStagedClientsWaitForARecovery(t *testing.T) {
+	for copies, within := range map[int]time.Duration{2: 40 * time.Second, 3: 5 * time.Second} {
+		t.Run(fmt.Sprint(copies, " copies"), func(t *testing.T) {
+			stageOn(t, 3, func(t *testing.T, c *Cluster) {
+				master, mirror := c.Nodes[0], c.Nodes[1]
+				must(t, setPolicy(master, placed(c.Nodes[:copies]...)))
+				c.fill(master, "q", 0)
+				master.store("one")
+				c.powerOffAll()
+				mirror.PowerOn()
+				c.Nodes[2].PowerOn()
+				ch, began := mirror.channel(), time.Now()
+				confirmed := send(t, ch, 0)
+				_, err := ch.QueueDeclare("q", true, false, false, false, nil)
+				if must(t, err); time.Since(began) > within || !confirmed() {
+					t.Errorf("the declaration took %v, or the publish was refused", time.Since(began))
+				}
+				mirror.delivers("one", "")
+			})
+		})
+	}
+}
+
+func TestStagedClientsWaitForABoundedTime(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		other, master, mirror := c.roles()
+		must(t, setPolicy(master, placed(master, mirror)))
+		c.fill(master, "q", 1)
+		c.powerOffAll()
+		patient := *mirror.conf
+		patient.Timing.RecoveryWait, mirror.conf = time.Hour, &patient
+		mirror.PowerOn()
+		other.PowerOn()
+		ch, began := mirror.channel(), time.Now()
+		_, err := ch.QueueDeclarePassive("q", true, false, false, false, nil)
+		if err == nil || !strings.Contains(err.Error(), "404") || time.Since(began).Round(time.Minute) != time.Minute {
+			t.Errorf("after %v the answer is %v", time.Since(began), err)
+		}
+	})
+}
+
+// Under ha-min-in-sync nothing is confirmed without the mirror, and what is consumed meanwhile does not come back.
+func TestStagedMirroredQueueContinuesFromItsReserve(t *testing.T) {
+	stageOn(t, 5, func(t *testing.T, c *Cluster) {
+		other, master, mirror := c.roles()
+		must(t, setPolicy(master, withMinimum(placed(master, mirror), 2)))
+		c.fill(master, "q", 0)
+		master.store("one", "two")
+		mirror.Kill()
+		master.seesInSync(0)
+		ch := other.channel()
+		d, _, err := ch.Get("q", false)
+		must(t, err)
+		if must(t, d.Ack(false)); send(t, ch, 1)() {
+			t.Error("a publish is confirmed with one copy")
+		}
+		time.Sleep(time.Second) // the removal is on the master's disk
+		master.wipe()
+		master.PowerOn()
+		must(t, master.Connect().Close())
+		mirror.Start()
+		other.seesInSync(1)
+		other.delivers("two")
+		other.seesLost(0)
+	})
+}

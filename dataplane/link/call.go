@@ -22,6 +22,7 @@ type PeerInfo struct {
 	MaxFrame  int // the largest body that the peer takes
 	Remote    net.Addr
 	Encrypted bool
+	Via       string // the nodes that carry the link; "": it is direct
 }
 
 type answer struct {

@@ -25,6 +25,8 @@ const (
 	ProtoMembers Proto = 'M'
 	// protoEncryptedPeer is ProtoPeer inside the TLS that the handshake adds.
 	protoEncryptedPeer Proto = 'E'
+	// protoTunnel is a connection that this node carries to another (tunnel.go).
+	protoTunnel Proto = 'T'
 )
 
 // FrameKind names what a frame on a peer link carries. Kinds below FirstUserKind belong to this package.
@@ -114,6 +116,10 @@ type Config struct {
 	Hello func() Hello
 	// Called, if not nil, is told of each node that knows the cookie and wants a link, also if that is refused. It must not block.
 	Called func(Hello)
+	// NoDetours: this node's links are direct or missing, and it carries none for others.
+	NoDetours bool
+	// Rerouted, if not nil, is told of a link that another node carries now, or nobody any more. It must not block.
+	Rerouted func(node, via string)
 	// AcceptV1 says whether connections with version 1 of the cookie handshake are accepted (doc.go). Default: never.
 	AcceptV1 func(Proto) bool
 	// ServerTLS and ClientTLS, both or none, wrap every connection of every protocol. For mutual authentication set

@@ -86,6 +86,11 @@
 // Each link's round trip is measured ([Transport.Measure]), and timeouts follow from it: a call's by itself, others by
 // [Transport.Timeout]. [Transport.Silent] tells a node that has stopped answering from one that is far away.
 //
+// # Detours
+//
+// On a 'T' connection the client sends one message {to, via} and gets an ack. Then both leave TLS, and the server carries the bytes to its
+// peer to, through the further nodes via; without to, it sends them back. A hello that comes through such a tunnel names the way back in via.
+//
 // # Limits
 //
 // Frames have a limit ([Config.MaxFrame], checked before anything is allocated; memory for one that comes in pieces grows with what

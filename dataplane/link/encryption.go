@@ -2,7 +2,6 @@ package link
 
 import (
 	"bufio"
-	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -69,12 +68,13 @@ func sameHost(conn net.Conn) bool {
 
 // dialPeer makes the connection of a peer link. It asks for the protocol that this node prefers, and for the other one if the peer does
 // not serve that. conn is for reading and writing; tc closes it.
-func (t *Transport) dialPeer(ctx context.Context, node, addr string) (tc *trackedConn, conn net.Conn, err error) {
+func (t *Transport) dialPeer(r *route, node, addr string) (tc *trackedConn, conn net.Conn, err error) {
+	ctx, dial := r.ctx, t.dialer(node, r.via)
 	own := t.identity()
 	own.To = node
 	attempt := func(preferred bool) (net.Conn, error) {
 		return t.withCookies(func(cookie []byte) (net.Conn, error) {
-			return t.cfg.Dial.try(ctx, addr, t.cfg.ClientTLS, func(c net.Conn) (net.Conn, error) {
+			return dial.try(ctx, addr, t.cfg.ClientTLS, func(c net.Conn) (net.Conn, error) {
 				switch {
 				case t.wantsEncryption(c) == preferred:
 					return clientAuth(c, protoEncryptedPeer, cookie, own)
@@ -89,7 +89,7 @@ func (t *Transport) dialPeer(ctx context.Context, node, addr string) (tc *tracke
 		conn, err = attempt(false)
 	}
 	if errors.Is(err, errOldServer) {
-		conn, err = t.cfg.Dial.try(ctx, addr, t.cfg.ClientTLS, func(c net.Conn) (net.Conn, error) {
+		conn, err = dial.try(ctx, addr, t.cfg.ClientTLS, func(c net.Conn) (net.Conn, error) {
 			if !t.allowsClearText(c) {
 				return nil, ErrUnencrypted
 			}

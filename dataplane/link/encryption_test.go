@@ -142,7 +142,7 @@ func TestRequiredEncryptionEndsAndRefusesClearText(t *testing.T) {
 	if cause := a.rec.waitDowns(t, 1); !errors.Is(cause.Err, ErrUnencrypted) {
 		t.Errorf("the link ended with %v, want %v", cause, ErrUnencrypted)
 	}
-	if _, _, err := a.dialPeer(t.Context(), "b@h", b.Addr().String()); !errors.Is(err, ErrUnencrypted) {
+	if _, _, err := a.dialPeer(a.newRoute(""), "b@h", b.Addr().String()); !errors.Is(err, ErrUnencrypted) {
 		t.Errorf("dial a peer that does not encrypt: got %v, want %v", err, ErrUnencrypted)
 	}
 	if _, err := DialAuthenticated(t.Context(), a.Addr().String(), ProtoPeer, []byte(testCookie), nil); !errors.Is(err, ErrProtoUnknown) {

@@ -25,6 +25,8 @@ type wireHello struct {
 	Features    []string `msgpack:"features"`
 	Ask         bool     `msgpack:"ask"`
 	Addr        string   `msgpack:"addr,omitempty"`
+	// Via are the nodes through which the other side reaches the one that dials, if the link takes a detour.
+	Via string `msgpack:"via,omitempty"`
 }
 
 type wireReply struct {

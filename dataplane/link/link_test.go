@@ -66,7 +66,7 @@ func TestHigherNodeAsks(t *testing.T) {
 	b := start(t, "b@h", nil)
 	a.SetPeers([]Peer{b.peer()}) // refused: b does not know a; the next attempt would come in an hour
 	var refused *RefusedError
-	if err := a.peers["b@h"].dial(b.Addr().String()); !errors.As(err, &refused) || !errors.Is(err, ErrUnknownPeer) {
+	if err := a.peers["b@h"].dial(a.peers["b@h"].currentRoute(), b.Addr().String()); !errors.As(err, &refused) || !errors.Is(err, ErrUnknownPeer) {
 		t.Fatalf("b accepted a node that it does not know: %v", err)
 	}
 	b.SetPeers([]Peer{a.peer()})
@@ -183,7 +183,7 @@ func TestRefusals(t *testing.T) {
 			}
 			b.SetPeers([]Peer{{Node: "a@h", Addr: "127.0.0.1:1"}})
 			p := &peer{t: a.Transport, node: c.dial}
-			err := p.dial(b.Addr().String())
+			err := p.dial(a.newRoute(""), b.Addr().String())
 			if !errors.Is(err, c.want) {
 				t.Fatalf("got %v, want %v", err, c.want)
 			}
@@ -272,7 +272,7 @@ func rawDial(t *testing.T, to *testNode, h Hello) (net.Conn, error) {
 		t.Fatal(err)
 	}
 	p := &peer{node: to.Node()}
-	_, _, err = p.greet(conn, wireHello{Cluster: h.Cluster, Node: "a@h", Incarnation: h.Incarnation, Lo: 1, Hi: 1})
+	_, _, err = p.greet(to.newRoute(""), conn, wireHello{Cluster: h.Cluster, Node: "a@h", Incarnation: h.Incarnation, Lo: 1, Hi: 1})
 	if err != nil {
 		_ = conn.Close()
 	}
@@ -356,7 +356,7 @@ func TestIdleLinkLivesSilentOneDies(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			ends = append(ends, n.newSession(&peer{t: n}, tc, tc, wireHello{Node: fmt.Sprint(1 - i)}, 1, 0))
+			ends = append(ends, n.newSession(&peer{t: n}, n.newRoute(""), tc, tc, wireHello{Node: fmt.Sprint(1 - i)}, 1, 0))
 			recs = append(recs, rec)
 		}
 		began := time.Now()

@@ -1,6 +1,7 @@
 package link
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -8,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"warren/retry"
@@ -22,6 +24,9 @@ type peer struct {
 	turn  chan struct{} // holds one token: the right to serve a session
 	trips roundTrips
 
+	searching atomic.Bool // for another route
+	toldVia   string      // of the last link; guarded by turn
+
 	mu       sync.Mutex
 	addr     string
 	declared bool
@@ -29,6 +34,23 @@ type peer struct {
 	cur      *session
 	ticket   uint64 // of the newest connection; an older one that still waits for its turn gives up
 	lastErr  string
+
+	route     *route
+	missing   time.Time     // since when there is no link on that route
+	probation time.Duration // of the direct route
+}
+
+// peer is nil for a node that was never declared.
+func (t *Transport) peer(node string) *peer {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.peers[node]
+}
+
+func (p *peer) address() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.addr
 }
 
 // SetPeers declares the nodes that should be connected; it replaces what was declared before. Links to others are
@@ -46,6 +68,7 @@ func (t *Transport) SetPeers(peers []Peer) {
 		p := t.peers[w.Node]
 		if p == nil {
 			p = &peer{t: t, node: w.Node, kick: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
+			p.route, p.missing = t.newRoute(""), time.Now()
 			p.turn <- struct{}{}
 			t.peers[w.Node] = p
 		}
@@ -145,7 +168,7 @@ func (p *peer) waitDown() {
 func (p *peer) clear(s *session) {
 	p.mu.Lock()
 	if p.cur == s {
-		p.cur = nil
+		p.cur, p.missing = nil, time.Now()
 	}
 	p.mu.Unlock()
 	if p.t.cfg.Node > p.node {
@@ -175,17 +198,21 @@ func (p *peer) run() {
 			fails = max(fails, 1)
 			continue
 		}
-		p.mu.Lock()
-		addr := p.addr // the other side may just have said another one
-		p.mu.Unlock()
+		r, addr := p.currentRoute(), p.address() // the other side may just have said others
 		began := time.Now()
 		var err error
 		if dials {
-			err = p.dial(addr)
+			err = p.dial(r, addr)
 		} else {
-			err = p.ask(addr)
+			err = p.ask(r, addr)
 		}
-		p.note(err, addr)
+		if r.ctx.Err() != nil {
+			fails = 0
+			continue
+		}
+		if p.note(err, addr); err != nil {
+			p.leaveFailedDetour(r)
+		}
 		if fails++; dials && err == nil && time.Since(began) >= p.t.cfg.RetryMax {
 			fails = 0
 		}
@@ -237,37 +264,39 @@ func (p *peer) note(err error, addr string) {
 }
 
 // dial connects, and serves the link until it ends. nil means that a link was made.
-func (p *peer) dial(addr string) error {
-	tc, conn, err := p.t.dialPeer(p.t.ctx, p.node, addr)
+func (p *peer) dial(r *route, addr string) error {
+	tc, conn, err := p.t.dialPeer(r, p.node, addr)
 	if err != nil {
 		return err
 	}
 	gen := p.t.gen.Load()
 	own := p.t.hello()
-	other, protocol, err := p.greet(conn, own)
+	other, protocol, err := p.greet(r, conn, own)
 	if err != nil {
 		_ = tc.Close()
 		return err
 	}
-	p.serve(p.t.newSession(p, tc, conn, other, protocol, gen))
+	p.serve(p.t.newSession(p, r, tc, conn, other, protocol, gen))
 	return nil
 }
 
 // ask requests that the other side, whose name is lower, dial. nil means that it was heard.
-func (p *peer) ask(addr string) error {
-	tc, conn, err := p.t.dialPeer(p.t.ctx, p.node, addr)
+func (p *peer) ask(r *route, addr string) error {
+	tc, conn, err := p.t.dialPeer(r, p.node, addr)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = tc.Close() }()
 	own := p.t.hello()
 	own.Ask = true
-	_, _, err = p.greet(conn, own)
+	_, _, err = p.greet(r, conn, own)
 	return err
 }
 
 // greet is the dialer's side of the peer handshake.
-func (p *peer) greet(conn net.Conn, own wireHello) (wireHello, int, error) {
+func (p *peer) greet(r *route, conn net.Conn, own wireHello) (wireHello, int, error) {
+	own.Via = reversed(r.via)
+	defer context.AfterFunc(r.ctx, func() { _ = bare(conn).Close() })()
 	_ = conn.SetDeadline(time.Now().Add(HandshakeTimeout))
 	var reply wireReply
 	if err := writeMessage(conn, own); err != nil {
@@ -354,11 +383,17 @@ func (t *Transport) welcome(tc *trackedConn, conn net.Conn, own wireHello, gen u
 	if ack.Code != codeOK {
 		return nil, &RefusedError{Node: h.Node, Remote: true, Text: fmt.Sprintf("%.500s", ack.Text), code: ack.Code}
 	}
+	if h.Via == "" {
+		t.names.note(h.Addr, tc.RemoteAddr(), true)
+	}
+	if !h.Ask || h.Via != "" { // a direct request may be older than the detour
+		p.changeRoute(p.currentRoute(), h.Via)
+	}
 	if h.Ask {
 		p.asked(h)
 		return nil, nil
 	}
-	return t.newSession(p, tc, conn, h, protocol, gen), nil
+	return t.newSession(p, p.currentRoute(), tc, conn, h, protocol, gen), nil
 }
 
 // admitPeer says whether a link that fits otherwise is wanted now.
@@ -366,9 +401,7 @@ func (t *Transport) admitPeer(own, h wireHello) (*peer, *RefusedError) {
 	refuse := func(code int, format string, args ...any) (*peer, *RefusedError) {
 		return nil, &RefusedError{Node: h.Node, code: code, Text: fmt.Sprintf(format, args...)}
 	}
-	t.mu.RLock()
-	p := t.peers[h.Node]
-	t.mu.RUnlock()
+	p := t.peer(h.Node)
 	if p == nil {
 		return refuse(codeUnknownPeer, "%s does not know %s", own.Node, h.Node)
 	}
@@ -414,7 +447,7 @@ func (p *peer) serve(s *session) {
 	<-p.turn
 	defer func() { p.turn <- struct{}{} }()
 	p.mu.Lock()
-	if p.ticket != ticket || !p.declared || s.gen != p.t.gen.Load() || p.t.ctx.Err() != nil || s.mustBeEncrypted() {
+	if p.ticket != ticket || !p.declared || s.gen != p.t.gen.Load() || s.route.ctx.Err() != nil || s.route != p.route || s.mustBeEncrypted() {
 		p.mu.Unlock()
 		s.cancel()
 		_ = s.conn.Close()

@@ -17,6 +17,7 @@ const (
 const (
 	// maxRoundTrip bounds what counts as distance. A node that is farther away cannot keep its leases.
 	maxRoundTrip = 2 * time.Second
+	keptSamples  = 16
 	// minSilence is for how long a node nearby may send nothing in answer to a ping before it counts as silent.
 	minSilence = 130 * time.Millisecond
 	// TripsPerRequest are the round trips of the longest request: a new connection, and a question to the leader.
@@ -25,10 +26,11 @@ const (
 
 // roundTrips measures the distance to a peer, and outlasts its links.
 type roundTrips struct {
-	median atomic.Int64 // of the samples, so that the one late answer after a stall changes nothing
+	median atomic.Int64 // of the last three samples, so that the one late answer after a stall changes nothing
+	least  atomic.Int64 // of all samples, which lost packets do not raise
 
 	mu       sync.Mutex
-	samples  []time.Duration // the last three
+	samples  []time.Duration // the last keptSamples
 	session  uint64          // of the ping that is under way; 0: none is
 	sent     time.Time
 	heard    time.Time // when bytes were last seen to have arrived, or sent if that is later
@@ -59,15 +61,16 @@ func (r *roundTrips) answered(s *session) {
 		return
 	}
 	r.session = 0
-	r.samples = append(r.samples[max(len(r.samples)-2, 0):], min(time.Since(r.sent), maxRoundTrip))
-	sorted := slices.Sorted(slices.Values(r.samples))
+	r.samples = append(r.samples[max(len(r.samples)+1-keptSamples, 0):], min(time.Since(r.sent), maxRoundTrip))
+	r.least.Store(int64(slices.Min(r.samples)))
+	sorted := slices.Sorted(slices.Values(r.samples[max(len(r.samples)-3, 0):]))
 	r.median.Store(int64(sorted[(len(sorted)-1)/2]))
 }
 
-// Measure takes the next sample of the round trip to a node. It does not wait.
+// Measure takes the next sample of the round trip to a node, and has a detour sought if its link is broken. It does not wait.
 func (t *Transport) Measure(node string) {
-	if s, err := t.live(node); err == nil {
-		s.p.trips.ping(s)
+	if p := t.peer(node); p != nil {
+		p.watchRoute()
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 type session struct {
 	t       *Transport
 	p       *peer
+	route   *route
 	conn    *trackedConn
 	data    net.Conn    // conn, for reading and writing
 	records *recordConn // below data, if the handshake has added TLS
@@ -50,9 +51,9 @@ type session struct {
 	calls     map[uint64]chan answer
 }
 
-func (t *Transport) newSession(p *peer, conn *trackedConn, data net.Conn, other wireHello, protocol int, gen uint64) *session {
+func (t *Transport) newSession(p *peer, r *route, conn *trackedConn, data net.Conn, other wireHello, protocol int, gen uint64) *session {
 	s := &session{
-		t: t, p: p, conn: conn, data: socket.Wrap(conn.Conn), gen: gen,
+		t: t, p: p, route: r, conn: conn, data: socket.Wrap(conn.Conn), gen: gen,
 		id:     PeerID{Node: other.Node, Incarnation: other.Incarnation, Session: t.session.Add(1)},
 		wake:   make(chan struct{}, 1),
 		done:   make(chan struct{}),
@@ -69,7 +70,7 @@ func (t *Transport) newSession(p *peer, conn *trackedConn, data net.Conn, other 
 	}
 	s.writeSize = fair.LeastWrite
 	s.waiting = fair.New(s.writeSize/2, protocol < protocolPieces)
-	s.info = PeerInfo{ID: s.id, Hello: other.public(), Protocol: protocol, Remote: conn.RemoteAddr(), MaxFrame: s.maxFrame}
+	s.info = PeerInfo{ID: s.id, Hello: other.public(), Protocol: protocol, Remote: conn.RemoteAddr(), MaxFrame: s.maxFrame, Via: r.via}
 	s.info.Encrypted = s.records != nil || t.cfg.ClientTLS != nil
 	s.ctx, s.cancel = context.WithCancel(t.ctx)
 	t.mu.RLock()
@@ -84,6 +85,7 @@ func (s *session) run() {
 	watchers := s.t.watcherList()
 	s.t.log.Info("link up", "peer", s.id.Node, "incarnation", s.id.Incarnation, "remote", s.conn.RemoteAddr().String(),
 		"encrypted", s.info.Encrypted)
+	s.tellRoute()
 	for _, w := range watchers {
 		w.LinkUp(s.id)
 	}
@@ -211,9 +213,7 @@ func (t *Transport) watcherList() []Watcher {
 
 // live returns the link to a node that can be sent to.
 func (t *Transport) live(node string) (*session, error) {
-	t.mu.RLock()
-	p := t.peers[node]
-	t.mu.RUnlock()
+	p := t.peer(node)
 	if p == nil {
 		return nil, fmt.Errorf("%w: %s", errors.Join(ErrNotConnected, ErrUnknownPeer), node)
 	}

@@ -64,5 +64,5 @@ func (s *Stream) Addr() net.Addr { return s.t.Addr() }
 func (s *Stream) Dial(node, addr string, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(s.t.ctx, timeout+TripsPerRequest*s.t.RoundTrip(node))
 	defer cancel()
-	return s.t.DialNode(ctx, node, addr, s.proto)
+	return s.t.dialRouted(ctx, node, addr, s.proto)
 }

@@ -36,6 +36,7 @@ type Transport struct {
 	gen      atomic.Uint64 // raised by Rehello
 	refused  logLimiter
 	auth     acceptor
+	names    names
 	chunks   sync.Pool // outgoing buffers
 	bodies   recycled
 	sent     atomic.Uint64
@@ -43,6 +44,7 @@ type Transport struct {
 
 	encryption         atomic.Uint32 // an Encryption
 	encryptionRequired atomic.Bool
+	seeksDetours       atomic.Bool
 
 	mu       sync.RWMutex
 	closed   bool
@@ -85,6 +87,11 @@ func New(cfg Config) (*Transport, error) {
 	t.auth = acceptor{cookies: cfg.Cookies, identity: t.identity, served: t.serves, older: cfg.AcceptV1, cert: cert}
 	t.calls = callPool{limit: cfg.MaxHandlers, queueLimit: cfg.MaxCalls, wg: &t.wg}
 	t.chunks.New = func() any { b := make([]byte, 0, chunkSize); return &b }
+	t.names.t, t.names.byName, t.cfg.Dial = t, cfg.Dial, t.names.dial
+	t.methods[callEcho] = func(_ context.Context, _ PeerID, body []byte) ([]byte, error) { return body, nil }
+	if !cfg.NoDetours {
+		t.handlers[protoTunnel], t.methods[callHears] = t.carry, t.hears
+	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	return t, nil
 }
@@ -151,10 +158,14 @@ func (t *Transport) Dial(ctx context.Context, addr string, proto Proto) (net.Con
 
 // DialNode is Dial for one node: another one that answers at addr is refused, with ErrWrongNode.
 func (t *Transport) DialNode(ctx context.Context, node, addr string, proto Proto) (net.Conn, error) {
+	return t.dialWith(ctx, t.cfg.Dial, node, addr, proto)
+}
+
+func (t *Transport) dialWith(ctx context.Context, dial Dialer, node, addr string, proto Proto) (net.Conn, error) {
 	own := t.identity()
 	own.To = node
 	conn, err := t.withCookies(func(cookie []byte) (net.Conn, error) {
-		return t.cfg.Dial.open(ctx, addr, proto, cookie, own, t.cfg.ClientTLS)
+		return dial.open(ctx, addr, proto, cookie, own, t.cfg.ClientTLS)
 	})
 	if err != nil {
 		return nil, err

@@ -1,0 +1,307 @@
+package link
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"warren/retry"
+)
+
+// A link that is silent, while its node answers through a third one, takes that detour until the direct route has
+// proved itself again (docs/design/network.md).
+
+// callHears names a node, and is answered without an error if the callee hears it: with the detour of its own link.
+const callHears = "link.hears"
+
+const (
+	// detourAfter is for how long, beyond two round trips, a link may be silent or missing before another route is sought.
+	detourAfter = 900 * time.Millisecond
+	// lossyDetourAfter is when a route that loses packets is better than none. By then the leader has declared a node
+	// down that it reaches no better.
+	lossyDetourAfter = 3 * time.Second
+	// searchTimeout bounds one search, beyond the round trips that it takes.
+	searchTimeout = time.Second
+
+	// The direct route has to work without a gap for a probation, which doubles with each relapse. One that has then held
+	// for probationMax begins anew.
+	probationMin = 10 * time.Second
+	probationMax = 10 * time.Minute
+	// Meanwhile it echoes trialBytes at each trialPause. They fill several packets, as some faults spare the small ones.
+	trialBytes = 8 << 10
+	trialPause = 250 * time.Millisecond
+)
+
+var errRerouted = errors.New("link: it takes another route")
+
+// route is how the link and Raft's connections reach a peer.
+type route struct {
+	via    string // the carriers; "": it is direct
+	since  time.Time
+	ctx    context.Context // ends when it is given up
+	cancel context.CancelFunc
+}
+
+func (t *Transport) newRoute(via string) *route {
+	ctx, cancel := context.WithCancel(t.ctx)
+	return &route{via: via, since: time.Now(), ctx: ctx, cancel: cancel}
+}
+
+func (p *peer) currentRoute() *route {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.route
+}
+
+// changeRoute gives a route up with all its connections, unless another has replaced it already.
+func (p *peer) changeRoute(old *route, via string) {
+	p.mu.Lock()
+	if p.route != old || old.via == via {
+		p.mu.Unlock()
+		return
+	}
+	next, s := p.t.newRoute(via), p.cur
+	if p.probation == 0 || old.via == "" && time.Since(old.since) > probationMax {
+		p.probation = probationMin
+	}
+	probation := p.probation
+	p.route, p.missing = next, time.Now()
+	p.mu.Unlock()
+	old.cancel()
+	if s != nil {
+		s.close(Cause{Kind: CauseReset, Err: errRerouted}, false)
+	}
+	if via != "" && p.t.cfg.Node < p.node { // the one that dials decides
+		p.t.spawn(func() { p.awaitDirect(next, probation) })
+	}
+	p.wakeUp()
+}
+
+// leaveFailedDetour tries the direct route again when a detour makes no link: its carrier or the peer may have stopped.
+func (p *peer) leaveFailedDetour(r *route) {
+	if _, err := p.t.live(p.node); err != nil {
+		p.changeRoute(r, "")
+	}
+}
+
+// spawn runs f on a goroutine that Close waits for, unless the Transport is closed.
+func (t *Transport) spawn(f func()) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	if !t.closed {
+		t.wg.Go(f)
+	}
+}
+
+// brokenFor pings the peer, and says whether its link has been silent or missing for so long.
+func (p *peer) brokenFor(span time.Duration) bool {
+	p.mu.Lock()
+	s, declared, quiet := p.cur, p.declared, time.Since(p.missing)
+	p.mu.Unlock()
+	if s != nil {
+		quiet = p.trips.ping(s)
+	}
+	return declared && quiet > span+2*time.Duration(p.trips.least.Load())
+}
+
+// SeekDetours has broken links take detours from now on, unless Config.NoDetours is set. Before, the node only follows
+// those that its peers have found.
+func (t *Transport) SeekDetours() { t.seeksDetours.Store(!t.cfg.NoDetours) }
+
+// watchRoute has another route sought if the link is broken. It does not wait.
+func (p *peer) watchRoute() {
+	if !p.brokenFor(detourAfter) || !p.t.seeksDetours.Load() || p.searching.Swap(true) {
+		return
+	}
+	p.t.spawn(func() {
+		defer p.searching.Store(false)
+		old := p.currentRoute()
+		if via, found := p.search(old); found && p.brokenFor(detourAfter) {
+			p.changeRoute(old, via)
+		}
+	})
+}
+
+// search tries all other routes at once. The quickest wins, and the direct one if it is not much slower. A node that
+// was only held up answers on all routes at the same moment, so its link gets that time, too.
+func (p *peer) search(old *route) (via string, found bool) {
+	var tries sync.WaitGroup
+	defer tries.Wait()
+	ctx, cancel := context.WithTimeout(old.ctx, 2*p.t.Timeout(searchTimeout/2))
+	defer cancel()
+	routes := p.detours(ctx)
+	if _, err := p.t.live(p.node); old.via != "" || err != nil && len(routes) > 0 {
+		routes = append(routes, "")
+	}
+	if len(routes) == 0 {
+		return "", false
+	}
+	began, works := time.Now(), make(chan string, len(routes))
+	for _, via := range routes {
+		tries.Go(func() {
+			if p.tryRoute(ctx, via) {
+				works <- via
+			}
+		})
+	}
+	select {
+	case via = <-works:
+	case <-ctx.Done():
+		return "", false
+	}
+	retry.Sleep(old.ctx, minSilence+time.Since(began)/2)
+	for len(works) > 0 {
+		if <-works == "" {
+			return "", true
+		}
+	}
+	return via, true
+}
+
+// tryRoute says whether the peer answers on a route, and without the delays that lost packets cause.
+func (p *peer) tryRoute(ctx context.Context, via string) bool {
+	const echoes = 30
+	conn, err := p.openEcho(ctx, via)
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	var took []time.Duration
+	for began := time.Now(); len(took) < 2 || len(took) < echoes && time.Since(began) < trialPause; {
+		sent := time.Now()
+		if p.brokenFor(lossyDetourAfter) {
+			return true
+		}
+		if echo(conn, []byte{0}) != nil {
+			return false
+		}
+		took = append(took, time.Since(sent))
+	}
+	return even(took)
+}
+
+func echo(conn net.Conn, b []byte) error {
+	_, err := conn.Write(b)
+	if err == nil {
+		_, err = io.ReadFull(conn, b)
+	}
+	return err
+}
+
+// detours lead through the nodes that are linked directly to this one, and say promptly that they hear the peer.
+func (p *peer) detours(ctx context.Context) []string {
+	linked := p.t.Connected()
+	found := make([]string, len(linked))
+	ctx, cancel := context.WithTimeout(ctx, 2*minSilence)
+	defer cancel()
+	var calls sync.WaitGroup
+	for i, c := range linked {
+		if c.ID.Node != p.node && c.Via == "" && !p.t.Silent(c.ID.Node) {
+			calls.Go(func() {
+				further, err := p.t.Call(ctx, c.ID.Node, callHears, []byte(p.node))
+				if err == nil {
+					found[i] = strings.TrimSuffix(c.ID.Node+carrierMark+string(further), carrierMark)
+				}
+			})
+		}
+	}
+	calls.Wait()
+	return slices.DeleteFunc(found, func(via string) bool { return via == "" })
+}
+
+// hears answers callHears.
+func (t *Transport) hears(_ context.Context, from PeerID, node []byte) ([]byte, error) {
+	info, _ := t.Peer(string(node))
+	further := strings.Split(info.Via, carrierMark)
+	if len(further) >= maxCarriers || slices.Contains(further, from.Node) || t.Silent(string(node)) {
+		return nil, ErrNotConnected
+	}
+	return []byte(info.Via), nil
+}
+
+// openEcho makes a connection on which the peer sends back what it receives. A node of an older version refuses it, and
+// so is never given a detour.
+func (p *peer) openEcho(ctx context.Context, via string) (net.Conn, error) {
+	return p.t.openTunnel(ctx, p.t.dialer(p.node, via), p.node, tunnelRequest{})
+}
+
+// awaitDirect ends a detour when the direct route has passed its probation.
+func (p *peer) awaitDirect(detour *route, probation time.Duration) {
+	for !p.directHolds(detour.ctx, probation) {
+		if !retry.Sleep(detour.ctx, time.Second) {
+			return
+		}
+	}
+	p.mu.Lock()
+	p.probation = min(2*probation, probationMax)
+	p.mu.Unlock()
+	p.changeRoute(detour, "")
+}
+
+func (p *peer) directHolds(ctx context.Context, probation time.Duration) bool {
+	conn, err := p.openEcho(ctx, "")
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	trial := make([]byte, trialBytes)
+	for began := time.Now(); time.Since(began) < probation; {
+		_ = conn.SetDeadline(time.Now().Add(detourAfter/2 + 2*p.trips.get()))
+		if echo(conn, trial) != nil || !retry.Sleep(ctx, trialPause) {
+			return false
+		}
+	}
+	return true
+}
+
+// dialRouted is DialNode on the route of the node's link. The connection is closed when that changes.
+func (t *Transport) dialRouted(ctx context.Context, node, addr string, proto Proto) (net.Conn, error) {
+	p := t.peer(node)
+	if p == nil {
+		return t.DialNode(ctx, node, addr, proto)
+	}
+	r := p.currentRoute()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(r.ctx, cancel)()
+	conn, err := t.dialWith(ctx, t.dialer(node, r.via), node, addr, proto)
+	if err != nil {
+		return nil, err
+	}
+	return routedConn{conn, context.AfterFunc(r.ctx, func() { _ = bare(conn).Close() })}, nil
+}
+
+// routedConn is a connection that its route would close.
+type routedConn struct {
+	net.Conn
+	release func() bool
+}
+
+// Close implements net.Conn.
+func (c routedConn) Close() error {
+	c.release()
+	return c.Conn.Close()
+}
+
+// tellRoute reports a link whose route is another than that of the link before it.
+func (s *session) tellRoute() {
+	via := s.info.Via
+	if via == s.p.toldVia {
+		return
+	}
+	if s.p.toldVia = via; via == "" {
+		s.t.log.Info("the link is direct again", "peer", s.id.Node)
+	} else {
+		s.t.log.Warn("the direct link is broken; another node carries it", "peer", s.id.Node, "via", via)
+	}
+	if s.t.cfg.Rerouted != nil {
+		s.t.cfg.Rerouted(s.id.Node, via)
+	}
+}

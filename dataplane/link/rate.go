@@ -1,0 +1,60 @@
+package link
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"warren/retry"
+)
+
+// callEcho is answered with its body.
+const callEcho = "link.echo"
+
+// rateBytes is the size of the call that measures a link.
+const rateBytes = 64 << 10
+
+// Rate is between which bounds the bytes lie that a link echoes in a second. They are far apart if it is long or busy.
+type Rate struct {
+	Least float64
+	Most  float64
+}
+
+// MeasureRate measures the link to a node. Errors: those of Call.
+func MeasureRate(ctx context.Context, c Caller, node string) (Rate, error) {
+	var took [3]time.Duration
+	for i, size := range [...]int{0, rateBytes, rateBytes} { // TCP takes the first large one to reach its speed
+		began := time.Now()
+		if _, err := c.Call(ctx, node, callEcho, make([]byte, size)); err != nil {
+			return Rate{}, err
+		}
+		took[i] = time.Since(began)
+	}
+	const trips = 3 // that distance alone may cost
+	in := func(d time.Duration) float64 { return rateBytes / max(d, time.Millisecond).Seconds() }
+	return Rate{Least: in(took[2]), Most: in(took[2] - trips*took[0])}, nil
+}
+
+// Steady says whether a quick series of calls to a node all take about equally long. A lost packet holds some of them up.
+func Steady(ctx context.Context, c Caller, node string) bool {
+	const pause = 10 * time.Millisecond
+	var took [25]time.Duration
+	calls, ctx := errgroup.WithContext(ctx)
+	for i := range took {
+		calls.Go(func() error {
+			began := time.Now()
+			_, err := c.Call(ctx, node, callEcho, nil)
+			took[i] = time.Since(began)
+			return err
+		})
+		retry.Sleep(ctx, pause)
+	}
+	return calls.Wait() == nil && even(took[:])
+}
+
+// even says whether round trips differ by less than the 200 ms after which TCP sends a lost packet again.
+func even(trips []time.Duration) bool {
+	return slices.Max(trips) < slices.Min(trips)*5/4+150*time.Millisecond
+}

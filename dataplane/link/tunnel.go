@@ -1,0 +1,151 @@
+package link
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// A tunnel is a connection to a node that a third one carries byte for byte. The two ends do their usual handshakes
+// inside it, so an encrypted link stays encrypted from end to end.
+
+const (
+	// maxCarriers is through how many nodes one tunnel may lead.
+	maxCarriers = 3
+	// carriedBytes is about what a carrier holds of each direction. Heartbeats cannot overtake it.
+	carriedBytes = 64 << 10
+)
+
+// tunnelRequest opens a connection of protoTunnel, and is answered by a wireAck.
+type tunnelRequest struct {
+	// To is a peer of the carrier. Without one, the carrier sends back what it receives.
+	To string `msgpack:"to"`
+	// Via are the further carriers.
+	Via string `msgpack:"via"`
+}
+
+// A detour is written as the names of its carriers, from the nearest on, with this between them.
+const carrierMark = ", "
+
+// reversed is a detour as its other end sees it.
+func reversed(via string) string {
+	carriers := strings.Split(via, carrierMark)
+	slices.Reverse(carriers)
+	return strings.Join(carriers, carrierMark)
+}
+
+// dialer connects to a node by a detour, or directly if via is empty.
+func (t *Transport) dialer(node, via string) Dialer {
+	if via == "" {
+		return t.cfg.Dial
+	}
+	return func(ctx context.Context, _, _ string) (net.Conn, error) {
+		first, further, _ := strings.Cut(via, carrierMark)
+		conn, err := t.openTunnel(ctx, t.cfg.Dial, first, tunnelRequest{To: node, Via: further})
+		if err != nil { // the carrier's refusal says nothing about the node
+			return nil, fmt.Errorf("through %s: %s", via, err.Error())
+		}
+		return conn, nil
+	}
+}
+
+// openTunnel returns the bare connection to a carrier once that has taken the request.
+func (t *Transport) openTunnel(ctx context.Context, dial Dialer, carrier string, request tunnelRequest) (net.Conn, error) {
+	p := t.peer(carrier)
+	if p == nil {
+		return nil, fmt.Errorf("%w: %s", ErrUnknownPeer, carrier)
+	}
+	own := t.identity()
+	own.To = carrier
+	return t.withCookies(func(cookie []byte) (net.Conn, error) {
+		return dial.try(ctx, p.address(), t.cfg.ClientTLS, func(c net.Conn) (net.Conn, error) {
+			conn, err := clientAuth(c, protoTunnel, cookie, own)
+			if err == nil {
+				err = writeMessage(conn, request)
+			}
+			var ack wireAck
+			if err == nil {
+				err = readMessage(conn, &ack)
+			}
+			if err == nil && ack.Code != codeOK {
+				err = fmt.Errorf("%.500s", ack.Text)
+			}
+			return bare(conn), err
+		})
+	})
+}
+
+// bare is the socket below a connection. Both ends leave TLS after the request and its answer, when neither has sent
+// anything else.
+func bare(conn net.Conn) net.Conn {
+	for {
+		switch c := conn.(type) {
+		case *tls.Conn:
+			conn = c.NetConn()
+		case *trackedConn:
+			conn = c.Conn
+		default:
+			return conn
+		}
+	}
+}
+
+// carry serves a connection of protoTunnel.
+func (t *Transport) carry(conn net.Conn) {
+	near := bare(conn)
+	defer conn.Close()
+	defer near.Close() // first, or TLS would write its farewell into the tunnel
+	defer context.AfterFunc(t.ctx, func() { _ = near.Close() })()
+	_ = conn.SetDeadline(time.Now().Add(2 * HandshakeTimeout))
+	var request tunnelRequest
+	if readMessage(conn, &request) != nil {
+		return
+	}
+	far := near
+	if request.To != "" {
+		var err error
+		if far, err = t.dialFor(request); err != nil {
+			_ = writeMessage(conn, wireAck{codeUnknownPeer, err.Error()})
+			return
+		}
+		defer far.Close()
+	}
+	if errors.Join(writeMessage(conn, wireAck{}), conn.SetDeadline(time.Time{})) != nil {
+		return
+	}
+	var back sync.WaitGroup
+	if far != near {
+		back.Go(func() { pump(near, far) })
+	}
+	pump(far, near)
+	back.Wait()
+}
+
+// dialFor connects to the peer that a tunnel leads to. It dials no other address.
+func (t *Transport) dialFor(request tunnelRequest) (net.Conn, error) {
+	s, err := t.live(request.To)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(t.ctx, HandshakeTimeout)
+	defer cancel()
+	return t.dialer(request.To, request.Via)(ctx, "tcp", s.p.address())
+}
+
+// pump copies one direction of a tunnel, and ends both when it ends.
+func pump(to, from net.Conn) {
+	if tcp, ok := to.(*net.TCPConn); ok {
+		_ = setUnsentLimit(tcp, carriedBytes) // without it, heartbeats only wait longer
+	}
+	// The wrappers keep the kernel from splicing, which would put a buffer of a mebibyte in between.
+	_, _ = io.CopyBuffer(struct{ io.Writer }{to}, struct{ io.Reader }{from}, make([]byte, carriedBytes))
+	_ = to.Close()
+	_ = from.Close()
+}

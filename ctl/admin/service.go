@@ -64,6 +64,7 @@ type LoginFault struct {
 // LinkFault is why no new connection to a node could be made.
 type LinkFault struct {
 	Node string `msgpack:"node"`
+	Via  string `msgpack:"via,omitempty"` // the nodes that carry the link meanwhile
 	Text string `msgpack:"text"`
 }
 

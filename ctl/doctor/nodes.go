@@ -348,7 +348,9 @@ func (e *examination) newLinks() {
 		var peers []string
 		var reason string
 		for _, fault := range e.Reports[n.Name].LinkFaults {
-			if _, answers := e.Reports[fault.Node]; answers {
+			if fault.Via != "" {
+				e.detour(n.Name, fault)
+			} else if _, answers := e.Reports[fault.Node]; answers {
 				peers, reason = append(peers, fault.Node), fault.Text
 			}
 		}
@@ -367,6 +369,21 @@ func (e *examination) newLinks() {
 		}
 		e.add(f)
 	}
+}
+
+// detour reports a link that another node carries, once for its two ends.
+func (e *examination) detour(node string, fault admin.LinkFault) {
+	toldByPeer := func(f admin.LinkFault) bool { return f.Node == node && f.Via != "" }
+	if node > fault.Node && slices.ContainsFunc(e.Reports[fault.Node].LinkFaults, toldByPeer) {
+		return
+	}
+	e.add(admin.Finding{
+		Kind: "link_detour", Severity: admin.SeverityWarning, Node: node,
+		Summary: "The link between " + node + " and " + fault.Node + " takes a detour through " + fault.Via,
+		Cause:   "The direct link has broken, and has not worked for long enough since. Clients are served meanwhile.",
+		Cure:    "Fix the network between the two; the link then returns by itself. Until then, do not stop " + fault.Via + ".",
+		Command: Command("rabbitmq-diagnostics", node, "log_tail"),
+	})
 }
 
 func (e *examination) disks() {

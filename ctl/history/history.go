@@ -77,13 +77,14 @@ const (
 	Bridge             Kind = "bridge"        // a shovel or a federation link fails, or runs again
 	VHostDeleted       Kind = "vhost_deleted"
 	Certificate        Kind = "certificate" // one has expired, or was replaced then
+	Detour             Kind = "detour"      // a link between two nodes takes one, or is direct again
 )
 
 // Kinds are all kinds.
 func Kinds() []Kind {
 	return []Kind{
 		NodeUp, NodeDown, Maintenance, Promotion, Loss, QueueDown, QueueUp, MirrorJoined, MirrorSynchronised, MirrorDropped, PolicyChange, Alarm,
-		QueueDeleted, Pause, Bridge, VHostDeleted, Certificate,
+		QueueDeleted, Pause, Bridge, VHostDeleted, Certificate, Detour,
 	}
 }
 

@@ -195,7 +195,7 @@ func (g *grouping) addCause(e Event) (taken bool) {
 		ends, patience = true, nearby
 	case Pause:
 		patience = recordLag
-	case Alarm, Certificate:
+	case Alarm, Certificate, Detour:
 	default:
 		return false
 	}

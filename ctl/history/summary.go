@@ -113,7 +113,7 @@ func listed(names []string) string {
 func (d *draft) storyOfCondition() []string {
 	first := d.causes[0]
 	if first.Reason != Ends {
-		d.raise(map[Kind]Severity{Alarm: Critical, Pause: Critical, Certificate: Critical, Bridge: Warning}[d.Kind])
+		d.raise(map[Kind]Severity{Alarm: Critical, Pause: Critical, Certificate: Critical, Bridge: Warning, Detour: Warning}[d.Kind])
 	}
 	story := []string{first.Text, d.repeats(Begins)}
 	if d.Ended > d.Time {

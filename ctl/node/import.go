@@ -62,8 +62,7 @@ func (a definitionAdmin) applyEverywhere(ctx context.Context, all []admin.Defini
 	if err != nil || !r.Report.Imported {
 		return r, err
 	}
-	a.n.AwaitRoutes(ctx)
-	if slices.ContainsFunc(all, setsRights) {
+	if err = a.n.AwaitRoutes(ctx); err == nil && slices.ContainsFunc(all, setsRights) {
 		err = a.n.AwaitRevocations(ctx)
 	}
 	return r, err

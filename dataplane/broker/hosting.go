@@ -8,6 +8,7 @@ import (
 	"warren/dataplane/broker/alarms"
 	"warren/dataplane/broker/clients"
 	"warren/dataplane/broker/devices"
+	"warren/dataplane/broker/proposer"
 	"warren/dataplane/broker/queuehost"
 	"warren/dataplane/broker/queueproxy"
 	"warren/dataplane/broker/session"
@@ -174,7 +175,8 @@ func (s sessionNode) View(f func(*state.State)) { s.inc.node.meta.View(f) }
 
 // Propose implements session.Node.
 func (s sessionNode) Propose(ctx context.Context, cmd state.Command) (state.Result, error) {
-	return s.inc.node.proposeForUser(ctx, cmd)
+	r, err := s.inc.node.proposeForUser(ctx, cmd)
+	return r, forClient(err)
 }
 
 // CatchUp implements session.Node.
@@ -191,8 +193,16 @@ func (s sessionNode) ifUp(err error) error {
 }
 
 // AwaitRoute implements session.Node.
-func (s sessionNode) AwaitRoute(ctx context.Context, route state.Route) {
-	s.inc.node.AwaitRoute(ctx, route)
+func (s sessionNode) AwaitRoute(ctx context.Context, route state.Route) error {
+	return forClient(s.inc.node.AwaitRoute(ctx, route))
+}
+
+// forClient closes a client whose change has not reached all nodes in a way after which its library connects again.
+func forClient(err error) error {
+	if lagging, ok := errors.AsType[*proposer.LaggingError](err); ok {
+		return door.Errorf(door.ConnectionForced, "%s", lagging)
+	}
+	return err
 }
 
 // Calm implements session.Node.

@@ -157,6 +157,7 @@ func (inc *incarnation) begin(ctx context.Context) error {
 	if !n.members.MayVote() {
 		inc.tasks.Go(inc.askBeforeVoting)
 	}
+	n.serveProbation(starting)
 	switch err := inc.catchUp(starting); {
 	case starting.Err() != nil:
 		return interrupted(ctx, inc.ctx)

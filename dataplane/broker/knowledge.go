@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"sync"
 	"time"
@@ -154,6 +155,10 @@ func (n *Node) TryLinks(ctx context.Context) (map[string]error, error) {
 	var dialling sync.WaitGroup
 	for i, m := range members {
 		if m.Name == n.cfg.Node || !n.Hears(m.Name) {
+			continue
+		}
+		if via := n.DetourTo(m.Name); via != "" {
+			failures[i] = fmt.Errorf("the link takes a detour through %s", via)
 			continue
 		}
 		dialling.Go(func() {

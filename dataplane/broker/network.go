@@ -85,6 +85,19 @@ func (n *Node) AskPeer(ctx context.Context, node string, request []byte) ([]byte
 	return n.links.Call(ctx, node, callOperator, request)
 }
 
+// rerouted is link's Config.Rerouted. One end of a link tells operators.
+func (n *Node) rerouted(peer, via string) {
+	if n.cfg.Node < peer {
+		n.Events.Publish("node.link.rerouted", "node", n.cfg.Node, "peer", peer, "via", via)
+	}
+}
+
+// DetourTo names the nodes that carry the link to another; "": it is direct, or there is none.
+func (n *Node) DetourTo(peer string) string {
+	info, _ := n.links.Peer(peer)
+	return info.Via
+}
+
 // watcher is told of the peer links.
 type watcher struct{ n *Node }
 

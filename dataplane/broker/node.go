@@ -99,6 +99,7 @@ type Node struct {
 	listeners *clients.Listeners
 	members   *membership.Members
 	backups   snapshot.Sessions
+	probation probation
 
 	identified atomic.Bool // state.FeatureIdentity is enabled
 	caughtUp   atomic.Bool
@@ -192,6 +193,9 @@ func (n *Node) incarnate(ctx context.Context, background *sync.WaitGroup) error 
 			return inc.end(ctx, err)
 		case errors.As(err, &unwelcome):
 			return errors.Join(err, inc.end(ctx, err))
+		}
+		if errors.Is(err, errDeposed) {
+			n.probation.noteDeposed()
 		}
 		level := slog.LevelWarn
 		if errors.Is(err, errNumberTaken) {

@@ -20,6 +20,9 @@ func (n *Node) followFlags(s *state.State) {
 	if s.FeatureEnabled(state.FeatureEncryptedLinks) {
 		n.links.RequireEncryption()
 	}
+	if s.FeatureEnabled(state.FeatureRelease5) {
+		n.links.SeekDetours()
+	}
 	if s.FeatureEnabled(state.FeatureStorage) {
 		n.storage.Store().Upgrade()
 	}

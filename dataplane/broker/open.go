@@ -58,6 +58,7 @@ func (n *Node) open() (err error) {
 		n.linkAuthorities = links.ServerTLS.ClientCAs
 	}
 	links.Hello, links.AcceptV1 = n.hello, n.acceptsV1
+	links.NoDetours, links.Rerouted = n.cfg.Replication.DirectLinksOnly, n.rerouted
 	links.Called = func(h link.Hello) { n.members.Called(h) }
 	if n.links, err = link.New(links); err != nil {
 		return err

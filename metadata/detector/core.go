@@ -59,6 +59,7 @@ type peer struct {
 	lastAt      time.Duration // when the heartbeat of lastSeq was heard
 	leaseOf     uint64        // incarnation of the granter
 	leaseUntil  time.Duration
+	pausesBy    time.Duration // see noteDown
 }
 
 func newCore(self string, incarnation uint64, t Timing, now time.Duration) *core {
@@ -244,6 +245,9 @@ func (c *core) setNode(now time.Duration, n *state.Node) (deposed bool) {
 	p := c.peer(now, n.Name)
 	if n.Status.Up() && (old == nil || !old.Status.Up() || old.Incarnation != n.Incarnation) {
 		p.heard, p.answered = max(p.heard, now), max(p.answered, now) // its time begins with its NodeUp
+	}
+	if !n.Status.Up() && old != nil && old.Status.Up() {
+		c.noteDown(now, n.Name, p)
 	}
 	return false
 }

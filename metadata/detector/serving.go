@@ -7,8 +7,8 @@ import (
 	"warren/metadata/state"
 )
 
-// MayServe says whether another node may have clients: it has not said that it is paused, and has answered so lately
-// that it need not have paused, even if it has been cut off from all others since.
+// MayServe says whether another node may have clients. One that is up may, unless it says that it is paused: it can be
+// silent to this node alone. One that was declared down may until it must have noticed that it is cut off.
 func (d *Detector) MayServe(n *state.Node) bool {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
@@ -17,19 +17,31 @@ func (d *Detector) MayServe(n *state.Node) bool {
 
 func (c *core) mayServe(now time.Duration, n *state.Node) bool {
 	p := c.peers[n.Name]
-	if n.Witness || p == nil || !p.ever || p.last.Paused {
+	if n.Witness || p == nil {
 		return false
 	}
 	quiet, interval := c.quiet(now, p), max(c.t.Interval, time.Duration(p.last.Interval)*time.Millisecond)
-	if !n.Status.Up() {
-		// An earlier version does not say that it is paused, and may never learn that it was declared down.
-		untold := p.last.Grant == 0 && quiet < 2*interval
-		if n.Fenced || p.incarnation != n.Incarnation || untold {
-			return false
-		}
+	if n.Status.Up() {
+		return !p.last.Paused || now-p.heard >= 2*interval
+	}
+	if !n.Fenced && now < p.pausesBy {
+		return true
+	}
+	// An earlier version does not say that it is paused, and may never learn that it was declared down.
+	untold := p.last.Grant == 0 && quiet < 2*interval
+	if n.Fenced || p.last.Paused || p.incarnation != n.Incarnation || untold {
+		return false
 	}
 	// Its last answer may be two intervals older than the cut, and it pauses at a tick.
 	return quiet < c.grantTo(n.Name)+3*interval
+}
+
+// noteDown takes the moment at which a node is declared down. If it has been silent here for longer than the leader
+// waits, only the leader's silence tells when it was cut off.
+func (c *core) noteDown(now time.Duration, node string, p *peer) {
+	if c.quiet(now, p) > c.t.Unreachable+2*c.t.Interval {
+		p.pausesBy = now - c.t.Unreachable + c.grantTo(node) + 3*c.t.Interval
+	}
 }
 
 // Interval is the time between the heartbeats of an incarnation, in whole milliseconds; 0 if it has not said.

@@ -27,7 +27,11 @@ func TestPeerWithALongerLease(t *testing.T) {
 		if got := a.outstanding(now, state.Place{Node: "b", Incarnation: 1}); got != c.grant {
 			t.Errorf("%s: the grant runs for %v", name, got)
 		}
-		if !a.mayServe(now+c.serves-1, record) || a.mayServe(now+c.serves, record) {
+		if !a.mayServe(time.Hour, record) {
+			t.Errorf("%s: it is taken for paused while it is up", name)
+		}
+		down := &state.Node{Name: "b", Incarnation: 1, Status: state.NodeDown}
+		if !a.mayServe(now+c.serves-1, down) || a.mayServe(now+c.serves, down) {
 			t.Errorf("%s: it does not count as serving for %v", name, c.serves)
 		}
 	}

@@ -45,7 +45,7 @@ func (p *Prober) lasting(k admin.Knowledge) admin.Knowledge {
 func (p *Prober) tryLinks(ctx context.Context, _ admin.None) (all []admin.LinkFault, _ error) {
 	faults, err := p.n.TryLinks(ctx)
 	for _, node := range slices.Sorted(maps.Keys(faults)) {
-		all = append(all, admin.LinkFault{Node: node, Text: faults[node].Error()})
+		all = append(all, admin.LinkFault{Node: node, Via: p.n.DetourTo(node), Text: faults[node].Error()})
 	}
 	return all, err
 }

@@ -26,7 +26,7 @@ func (r *Recorder) history(_ context.Context, q history.Query) ([]history.Event,
 	return r.past.Events.Read(q), nil
 }
 
-// followEvents notes what only this node knows: its alarms, and how many messages were lost.
+// followEvents notes what only this node knows: its alarms and detours, and how many messages were lost.
 func (r *Recorder) followEvents() {
 	_ = r.n.Events.Watch(r.ctx, func(h events.Event) error { // it ends with the context
 		about := map[string]any{}
@@ -45,6 +45,13 @@ func (r *Recorder) followEvents() {
 		case "alarm.cleared":
 			e.Kind, e.Text = history.Alarm, fmt.Sprintf("%s has enough %v again", r.cfg.Node, resourceOf(about))
 			e.Reason, e.Subject = history.Ends, resourceOf(about)
+		case "node.link.rerouted":
+			e.Kind, e.Subject = history.Detour, about["peer"].(string)
+			e.Reason, e.Text = history.Ends, fmt.Sprintf("the link between %s and %s is direct again", e.Node, e.Subject)
+			if about["via"] != "" {
+				e.Reason = history.Begins
+				e.Text = fmt.Sprintf("the link between %s and %s is broken, and takes a detour through %s", e.Node, e.Subject, about["via"])
+			}
 		case "queue.messages.lost":
 			e.Kind, e.VHost, e.Queue = history.Loss, about["vhost"].(string), about["name"].(string)
 			e.Text = fmt.Sprintf("queue '%s' lost %d messages", e.Queue, about["messages"])

@@ -149,7 +149,7 @@ func (n node) CatchUp(context.Context) error { return nil }
 
 func (n node) Refresh(context.Context) error { return nil }
 
-func (n node) AwaitRoute(context.Context, state.Route) {}
+func (n node) AwaitRoute(context.Context, state.Route) error { return nil }
 
 func (n node) Calm() <-chan struct{}   { return nil }
 func (n node) Up(protocol.NodeID) bool { return true }

@@ -16,6 +16,8 @@ type Replication struct {
 	QueueLimit int
 	// KeepSlowMirrors: masters on this node wait for a silent or slow mirror even if their queue can spare it.
 	KeepSlowMirrors bool
+	// DirectLinksOnly: this node's links take no detours, and it carries none for others.
+	DirectLinksOnly bool
 	// Zone names the nodes that may fail together with this one; "": none.
 	Zone string
 	// AutoRebalance: while this node leads the metadata it spreads masters and copies.
@@ -29,6 +31,7 @@ func replicationKeys() []key {
 	of := func(c *Config) *Replication { return &c.Replication }
 	return []key{
 		value("cluster_queue_limit", func(c *Config) *int { return &of(c).QueueLimit }, form[int]{parseQueueLimit, queueLimitText}),
+		value("warren.direct_links_only", func(c *Config) *bool { return &of(c).DirectLinksOnly }, flag()),
 		value("warren.keep_slow_mirrors", func(c *Config) *bool { return &of(c).KeepSlowMirrors }, flag()),
 		value("node_tags.zone", func(c *Config) *string { return &of(c).Zone }, form[string]{parseZone, given[string]}),
 		value("warren.auto_rebalance", func(c *Config) *bool { return &of(c).AutoRebalance }, flag()),

@@ -1,6 +1,7 @@
 package mastership
 
 import (
+	"slices"
 	"time"
 
 	"warren/dataplane/queue/protocol"
@@ -124,6 +125,9 @@ func culprit(p Progress, extra time.Duration, own Report, reports []Report) (Ver
 		}
 		before = r
 	}
+	if progressLost(p, own, reports) {
+		return Drop, len(reports) - 1
+	}
 	if p.Persisted >= p.Last {
 		return Wait, 0
 	}
@@ -142,6 +146,13 @@ func culprit(p Progress, extra time.Duration, own Report, reports []Report) (Ver
 		return MoveMaster, 0
 	}
 	return Wait, 0
+}
+
+// progressLost says whether all members have everything, and the word of that does not come round. The master reaches
+// each of them, so a link between two mirrors is broken. The ring gets shorter until it no longer needs that link.
+func progressLost(p Progress, own Report, reports []Report) bool {
+	busy := func(r Report) bool { return r.Sending || r.Persisted < p.Last }
+	return len(reports) > 1 && !busy(own) && !slices.ContainsFunc(reports, busy)
 }
 
 // Downstream returns the other members of the view in the order in which the master's stream reaches them (docs/design/gm.md).

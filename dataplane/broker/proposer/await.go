@@ -44,17 +44,17 @@ type progress struct {
 }
 
 // Await is the one wait for other nodes. It returns when they have reached a level with an entry, which this node has
-// applied. Only level Enforced fails: with a *LaggingError, or as Config.Settle does.
+// applied. Level Reachable never fails. The others do with a *LaggingError, and Enforced also as Config.Settle does.
 func (p *Proposer) Await(ctx context.Context, level Level, index uint64) error {
 	var lagging []string
 	if awaited := p.behind(level, index); len(awaited) > 0 {
 		lagging = p.awaitAll(ctx, awaited, level, index)
 	}
 	switch {
+	case level != Reachable && len(lagging) > 0:
+		return &LaggingError{Nodes: lagging, Routes: level == Serving}
 	case level != Enforced:
 		return nil
-	case len(lagging) > 0:
-		return &LaggingError{lagging}
 	}
 	return p.cfg.Settle(ctx)
 }
@@ -65,14 +65,14 @@ func (p *Proposer) AwaitEverywhere(ctx context.Context) {
 }
 
 // AwaitRoutes returns when every node that serves knows all that this one knows.
-func (p *Proposer) AwaitRoutes(ctx context.Context) {
-	_ = p.Await(ctx, Serving, p.cfg.Metadata.Applied())
+func (p *Proposer) AwaitRoutes(ctx context.Context) error {
+	return p.Await(ctx, Serving, p.cfg.Metadata.Applied())
 }
 
 // AwaitRoute returns when every node that serves knows a queue, exchange or binding. Whoever is told that it exists may
 // publish through any node next, although its declaration is still under way.
-func (p *Proposer) AwaitRoute(ctx context.Context, route state.Route) {
-	_ = p.Await(ctx, Serving, p.cfg.Metadata.MadeAt(route))
+func (p *Proposer) AwaitRoute(ctx context.Context, route state.Route) error {
+	return p.Await(ctx, Serving, p.cfg.Metadata.MadeAt(route))
 }
 
 // AwaitPauses returns when the nodes that were declared down have paused, and so have closed their clients. It fails if

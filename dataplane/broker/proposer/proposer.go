@@ -155,22 +155,23 @@ func (p *Proposer) Propose(ctx context.Context, cmd state.Command) (state.Result
 	case repeats:
 		err = p.Await(ctx, Enforced, r.Index)
 	default:
-		p.awaitChange(ctx, cmd, r.Index)
+		err = p.awaitChange(ctx, cmd, r.Index)
 	}
 	return r, err
 }
 
 // awaitChange waits for the nodes on which the author of a command, which takes no right away, may rely afterwards.
-func (p *Proposer) awaitChange(ctx context.Context, cmd state.Command, index uint64) {
+func (p *Proposer) awaitChange(ctx context.Context, cmd state.Command, index uint64) error {
 	switch cmd.(type) {
 	case *state.SetHadConsumers: // it is for the next master, which a later entry names
 	case *state.DeclareQueue, *state.DeclareExchange, *state.Bind, *state.Import, *state.SetPolicy:
 		if !door.HasBindingFollowing(ctx) {
-			_ = p.Await(ctx, Serving, index)
+			return p.Await(ctx, Serving, index)
 		}
 	default:
-		_ = p.Await(ctx, Reachable, index)
+		return p.Await(ctx, Reachable, index)
 	}
+	return nil
 }
 
 // answerRedundant answers a command that changes nothing by a read, so that no node writes or syncs for it.
@@ -185,10 +186,10 @@ func (p *Proposer) answerRedundant(ctx context.Context, cmd state.Command) (r st
 	if p.View(look); answered {
 		r.Index = p.cfg.Metadata.Applied()
 		if route, declares := state.DeclaredRoute(cmd); declares {
-			p.AwaitRoute(ctx, route)
+			err = p.AwaitRoute(ctx, route)
 		}
 	}
-	return r, answered, nil
+	return r, answered, err
 }
 
 func (p *Proposer) propose(ctx context.Context, cmd state.Command) (state.Result, error) {

@@ -9,13 +9,20 @@ import (
 	"warren/metadata/state"
 )
 
-// LaggingError says that a right was taken away, but that some nodes which count as up have not confirmed it.
-type LaggingError struct{ Nodes []string }
+// LaggingError says that a right was taken away or a route was made, but that some nodes which count as up have not confirmed it.
+type LaggingError struct {
+	Nodes  []string
+	Routes bool
+}
 
 // Error implements error.
 func (e *LaggingError) Error() string {
-	return fmt.Sprintf("the change is made, but %s did not confirm it, so clients there may still have their old rights; "+
-		"'warren doctor' says what is wrong", strings.Join(e.Nodes, " and "))
+	effect := "clients there may still have their old rights"
+	if e.Routes {
+		effect = "messages that are published there may miss it"
+	}
+	return fmt.Sprintf("the change is made, but %s did not confirm it, so %s; 'warren doctor' says what is wrong",
+		strings.Join(e.Nodes, " and "), effect)
 }
 
 // AwaitRevocations returns when no node grants a right any more that this one knows to be taken away. Error: a *LaggingError.

@@ -36,6 +36,7 @@ type Host struct {
 	probes     probes
 	offers     offers
 	recoveries recoveries
+	suspects   suspects
 	lanes      lanes
 	clears     clearances
 	arguments  arguments
@@ -65,7 +66,7 @@ func New(ctx context.Context, cfg Config) *Host {
 	h.grants = newGrants(&h.cfg)
 	h.wakes = tasks.NewSchedule(cfg.Clock.Time, func(c *queueCopy) { c.post(evWake{}) })
 	h.tasks.Go(func() { h.wakes.Run(ctx) })
-	h.expired.host, h.recoveries.host = h, h
+	h.expired.host, h.recoveries.host, h.suspects.host = h, h, h
 	return h
 }
 
@@ -122,6 +123,7 @@ func (h *Host) NodeChanged(n *state.Node) {
 // NodeForgotten says that a node is no member of the cluster any more.
 func (h *Host) NodeForgotten(name string) {
 	h.probes.forget(name)
+	h.suspects.forget(name)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	delete(h.nodes, name)

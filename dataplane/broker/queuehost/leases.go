@@ -85,7 +85,7 @@ func (l *leases) admit(from protocol.NodeID) error {
 	known := c.host.cfg.Leases
 	c.stall.ring.Recall(time.Now(), c.q)
 	propose, err := l.need.Admit(c.q, mastership.Candidate{
-		Node: from, KeptOut: c.stall.ring.KeptOut(time.Now(), from),
+		Node: from, KeptOut: c.stall.ring.KeptOut(time.Now(), from) || c.host.suspects.keepOut(c.q, from.Name),
 		Leased: known.Now() < known.HeldUntil(from.Name, from.Incarnation),
 	})
 	if err != nil {

@@ -45,6 +45,7 @@ func (s Server) Register() {
 	s.Links.HandleCall(callOffer, s.offer)
 	s.Links.HandleCall(callOffers, s.offers)
 	s.Links.HandleCall(callCandidates, s.candidates)
+	s.Links.HandleCall(callRates, s.rates)
 	s.Links.HandleCall(callFigures, s.legacyFigures)
 	s.Links.HandleCall(callQueues, s.figures)
 	s.Links.HandleCall(callLetters, s.letters)

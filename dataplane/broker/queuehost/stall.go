@@ -163,6 +163,7 @@ func (s *stall) leaveOut(m state.Member, cause mastership.Cause) error {
 	if !c.acting() || now.State != state.MemberUp || now.JoinIndex != m.JoinIndex || !c.q.CanSpare(m.Node) || s.leaving.Swap(true) {
 		return nil
 	}
+	c.host.suspects.add(m.Node)
 	pause := s.ring.LeaveOut(time.Now(), protocol.NodeID{Name: m.Node, Incarnation: m.Incarnation}, m.JoinIndex, cause)
 	c.log.Warn("mirror holds up the queue; leaving it out", "peer", m.Node, "reason", string(cause), "epoch", c.q.Epoch,
 		"view", c.q.ViewVersion, "back_in", pause)
@@ -217,6 +218,7 @@ func (s *stall) judge(members []state.Member, reports []mastership.Report) error
 // drop takes a mirror out of the view and keeps it out for a while.
 func (s *stall) drop(m state.Member) {
 	c := s.c
+	c.host.suspects.add(m.Node)
 	pause := s.ring.KeepOut(time.Now(), protocol.NodeID{Name: m.Node, Incarnation: m.Incarnation}, m.JoinIndex)
 	c.log.Warn("mirror holds up the queue; taking it out of the view", "peer", m.Node, "epoch", c.q.Epoch,
 		"view", c.q.ViewVersion, "synchronised", m.Synchronised, "back_in", pause)

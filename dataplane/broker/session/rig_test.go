@@ -83,10 +83,11 @@ func (n node) CatchUp(context.Context) error { return nil }
 
 func (n node) Refresh(context.Context) error { return nil }
 
-func (n node) AwaitRoute(context.Context, state.Route) {
+func (n node) AwaitRoute(context.Context, state.Route) error {
 	if n.stall != nil {
 		n.stall()
 	}
+	return nil
 }
 
 func (n node) Calm() <-chan struct{} { return n.calm }

@@ -36,7 +36,7 @@ type Node interface {
 	// Refresh is CatchUp for removals alone: what View shows afterwards does exist. It usually asks no other node.
 	Refresh(context.Context) error
 	// AwaitRoute returns when every node that serves knows a queue, exchange or binding.
-	AwaitRoute(context.Context, state.Route)
+	AwaitRoute(context.Context, state.Route) error
 	// Calm is closed when the node's store can take more messages; nil: it can.
 	Calm() <-chan struct{}
 	// Up says whether the metadata count an incarnation of a node as up.

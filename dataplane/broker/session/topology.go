@@ -151,8 +151,7 @@ func (c *topology) find(ctx context.Context, name string, kind state.Kind) error
 			return err
 		}
 	}
-	node.AwaitRoute(ctx, state.RouteOf(kind, c.vhost, name))
-	return nil
+	return node.AwaitRoute(ctx, state.RouteOf(kind, c.vhost, name))
 }
 
 func (c *topology) missingDestination(name string, kind state.Kind) error {

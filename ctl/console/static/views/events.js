@@ -13,7 +13,7 @@ export const kinds = {
   queue_down: ['bad', 'Queue down'], queue_up: ['ok', 'Queue up'], loss: ['bad', 'Messages lost'], alarm: ['warn', 'Alarm'], node_up: ['ok', 'Node up'], node_down: ['bad', 'Node down'],
   policy: ['off', 'Policies changed'], maintenance: ['warn', 'Maintenance'], queue_deleted: ['bad', 'Queue deleted with its node'],
   pause: ['warn', 'Node paused'], bridge: ['warn', 'Shovel or link failed'], vhost_deleted: ['off', 'Virtual host deleted'],
-  certificate: ['bad', 'Certificate expired'],
+  certificate: ['bad', 'Certificate expired'], detour: ['warn', 'Link between nodes'],
 };
 
 const severities = { critical: 'bad', warning: 'warn', note: 'off' };

@@ -151,4 +151,4 @@ func (node) SendReply(protocol.NodeID, *message.Message) (bool, <-chan struct{})
 func (node) AwaitsReplies(context.Context, protocol.NodeID, string) bool         { return false }
 
 // AwaitRoute has no other node to wait for.
-func (node) AwaitRoute(context.Context, state.Route) {}
+func (node) AwaitRoute(context.Context, state.Route) error { return nil }

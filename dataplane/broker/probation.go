@@ -1,0 +1,98 @@
+package broker
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"warren/dataplane/link"
+	"warren/metadata/state"
+	"warren/retry"
+)
+
+// A node that is declared down again soon after its return would interrupt its clients and its queues at each flap of
+// its links. So it returns only when they have worked for a while (docs/design/network.md). It keeps its vote meanwhile.
+const (
+	relapseWithin = time.Minute
+	probationMin  = 5 * time.Second
+	probationMax  = time.Minute
+	probationPoll = 250 * time.Millisecond
+)
+
+// probation belongs to the goroutine that runs the incarnations.
+type probation struct {
+	deposed  bool          // the last incarnation that was up was declared down
+	returned time.Time     // when the one after it was up
+	length   time.Duration // 0: one trial of its links is enough
+}
+
+// noteDeposed takes the end of an incarnation that was declared down while it ran.
+func (p *probation) noteDeposed() {
+	if p.deposed = true; time.Since(p.returned) > relapseWithin {
+		p.length = 0
+	} else {
+		p.length = min(max(2*p.length, probationMin), probationMax)
+	}
+}
+
+// serveProbation returns when this node has heard the leader without a gap for long enough and its links lose no
+// packets, or when it is needed, or ctx ends.
+func (n *Node) serveProbation(ctx context.Context) {
+	p := &n.probation
+	if !p.deposed {
+		return
+	}
+	defer time.AfterFunc(probationMin/2, func() {
+		n.log.Warn("this node was declared down; it returns when its links have been steady, or when it is needed")
+	}).Stop()
+	for steady := time.Now(); !n.needed() && (time.Since(steady) < p.length || !n.linksAreSteady(ctx)); {
+		if !retry.Sleep(ctx, probationPoll) {
+			return
+		}
+		if leader, _ := n.meta.Leader(); leader == "" || !n.detector.Reachable(leader) {
+			steady = time.Now()
+		}
+	}
+	p.deposed, p.returned = false, time.Now()
+}
+
+// linksAreSteady says whether this node and those to which it has steady links are a majority.
+func (n *Node) linksAreSteady(ctx context.Context) bool {
+	var nodes []*state.Node
+	n.meta.View(func(s *state.State) {
+		if s.FeatureEnabled(state.FeatureRelease5) {
+			nodes = s.Nodes()
+		}
+	})
+	ctx, cancel := context.WithTimeout(ctx, n.links.Timeout(time.Second))
+	defer cancel()
+	var steady atomic.Int64
+	var trials sync.WaitGroup
+	for _, o := range nodes {
+		trials.Go(func() {
+			if o.Name != n.cfg.Node && link.Steady(ctx, n.links, o.Name) {
+				steady.Add(1)
+			}
+		})
+	}
+	trials.Wait()
+	return int(steady.Load()) >= len(nodes)/2
+}
+
+// needed says whether this node leads, or half of the nodes are missing, or one of its queues cannot confirm without it.
+func (n *Node) needed() (needed bool) {
+	n.meta.View(func(s *state.State) {
+		missing := slices.DeleteFunc(slices.Clone(s.Nodes()), func(o *state.Node) bool { return o.Status.Up() })
+		absent := func(m state.Member) bool {
+			return slices.ContainsFunc(missing, func(o *state.Node) bool { return o.Name == m.Node })
+		}
+		needed = 2*len(missing) >= len(s.Nodes()) || slices.ContainsFunc(s.Queues(), func(q *state.Queue) bool {
+			_, member := q.Member(n.cfg.Node)
+			return member && (q.Status == state.QueueDown ||
+				!q.HasMinCopies() && len(slices.DeleteFunc(slices.Clone(q.Members), absent)) < q.MinCopies())
+		})
+	})
+	return needed || n.meta.IsLeader()
+}

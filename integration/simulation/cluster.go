@@ -12,6 +12,7 @@ import (
 	"net"
 	"os"
 	"runtime/pprof"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -52,6 +53,8 @@ type Options struct {
 	Disk  Speed // of each machine
 	// DiskSize is in bytes; 0: no limit.
 	DiskSize int64
+	// Detours lets broken links take them, as they do by default. Without, a staged cut keeps its two nodes apart.
+	Detours bool
 	// Configure changes a node's configuration. May be nil.
 	Configure func(*config.Config)
 }
@@ -59,6 +62,8 @@ type Options struct {
 // Cluster is a cluster in a synctest bubble. Its methods are for one goroutine.
 type Cluster struct {
 	Nodes []*Node
+	// witnesses are further nodes, which no client uses.
+	witnesses []*Node
 
 	t      testing.TB
 	o      Options
@@ -130,6 +135,7 @@ func (c *Cluster) build(prefix string, rng *rand.Rand) {
 		conf := config.Default()
 		conf.MemoryLimit = config.Limit{Absolute: memoryLimit, Total: 16 * memoryLimit} // or it asks the real machine
 		conf.Peers, conf.LoopbackUsers = peers, nil
+		conf.Replication.DirectLinksOnly = !o.Detours
 		conf.STOMP.Listeners = []config.Listener{{Port: stompPort}}
 		conf.MQTT.Listeners = []config.Listener{{Port: mqttPort}}
 		if o.Configure != nil {
@@ -146,7 +152,7 @@ func (c *Cluster) close() {
 		clusters = append(clusters, c.far)
 	}
 	for _, each := range clusters {
-		for _, n := range each.Nodes {
+		for _, n := range slices.Concat(each.Nodes, each.witnesses) {
 			if n.run != nil {
 				n.Kill()
 			}

@@ -3,6 +3,7 @@ package simulation
 import (
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 )
@@ -50,14 +51,14 @@ func (c *Cluster) usesAtMost(limit Use) {
 // weigh kills all nodes and returns what one of them used. They share the test's process, in which no other test may run; so memory and
 // goroutines are the mean of what their end sets free. The disk is the fullest one, without what is set aside for operators.
 func (c *Cluster) weigh() (u Use) {
-	heap, goroutines := liveHeap(), runtime.NumGoroutine()
-	for _, n := range c.Nodes {
+	heap, goroutines, nodes := liveHeap(), runtime.NumGoroutine(), slices.Concat(c.Nodes, c.witnesses)
+	for _, n := range nodes {
 		n.Kill()
 		u.Disk = max(u.Disk, n.disk.used())
 	}
 	c.all.Wait()
 	time.Sleep(time.Minute) // timers let go of what they would have woken
-	u.Heap, u.Goroutines = (heap-liveHeap())/int64(len(c.Nodes)), (goroutines-runtime.NumGoroutine())/len(c.Nodes)
+	u.Heap, u.Goroutines = (heap-liveHeap())/int64(len(nodes)), (goroutines-runtime.NumGoroutine())/len(nodes)
 	return u
 }
 

@@ -39,7 +39,7 @@ func emptyStage(t *testing.T, sc *Scenario) *stage {
 	latency := time.Duration(sc.Latency)
 	c := New(t, Options{
 		Seed: sc.Seed, Nodes: sc.Nodes, Path: Path{Latency: latency, Jitter: latency},
-		Disk: Speed{Sync: time.Duration(sc.Sync)}, DiskSize: 64 << 20,
+		Disk: Speed{Sync: time.Duration(sc.Sync)}, DiskSize: 64 << 20, Detours: true,
 		Configure: func(c *config.Config) { c.DiskFree, c.SnapshotAfter = config.Limit{Absolute: 4 << 20}, sc.Snapshots },
 	})
 	s := &stage{
@@ -70,8 +70,12 @@ func newStage(t *testing.T, sc *Scenario) *stage {
 	if sc.FarNodes > 0 {
 		c.addFar(sc.FarNodes)
 	}
+	c.Nodes[sc.Nodes-1].conf.Witness = sc.Witness
 	for _, n := range c.Nodes {
 		n.Start()
+	}
+	if sc.Witness {
+		c.Nodes, c.witnesses = c.Nodes[:sc.Nodes-1], c.Nodes[sc.Nodes-1:]
 	}
 	c.await(10*time.Second, "the topology is declared", func() error { return s.t.declare(c) })
 	return s
@@ -103,6 +107,9 @@ func play(t *testing.T, sc *Scenario) {
 		s.errands.Go(func() { s.runErrands(rng) })
 	}
 	s.weatherStorms(sc.Storms)
+	if sc.Kind == livenessKind {
+		s.demandLiveness(seeded(sc.Seed + 2))
+	}
 	s.upgrade(len(s.older))
 	s.awaitOperators()
 	s.c.Eventually(recovery, "all feature flags can be enabled", func() bool { return enableFeatures(s.c.Nodes[0]) == nil })

@@ -24,7 +24,7 @@ import (
 const historyDir = "WARREN_HISTORY"
 
 var players = map[string]func(*testing.T, *Scenario){
-	queuesKind: play, devicesKind: playDevices, adoptionKind: playAdoption, restoreKind: restoreRandomCluster,
+	queuesKind: play, livenessKind: play, devicesKind: playDevices, adoptionKind: playAdoption, restoreKind: restoreRandomCluster,
 }
 
 // playHere is the test of a history's own process.

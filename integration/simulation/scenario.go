@@ -15,6 +15,7 @@ import (
 const (
 	queuesKind   = "queues"   // clients of queues, exchanges and bridges
 	devicesKind  = "devices"  // MQTT's devices beside those
+	livenessKind = "liveness" // the same clients; after the storms, the links outside one majority stay broken
 	adoptionKind = "adoption" // a virtual host moves to and from the far cluster
 	restoreKind  = "restore"  // a backup is restored under crashes, all of which the seed chooses
 )
@@ -32,6 +33,7 @@ type Scenario struct {
 	Sync      Span   `json:",omitempty"`
 	Snapshots uint64 `json:",omitempty"` // after how many entries of the metadata
 	Older     bool   `json:",omitempty"` // the nodes begin with an older version
+	Witness   bool   `json:",omitempty"` // the last node is one
 
 	Routes     []string `json:",omitempty"` // each has a publisher, and its queues have consumers
 	Bystanders []string `json:",omitempty"`
@@ -146,7 +148,7 @@ func (sc *Scenario) check() error {
 		}
 	}
 	err := errors.Join(
-		unknown("kind", []string{sc.Kind}, []string{queuesKind, devicesKind, adoptionKind, restoreKind}),
+		unknown("kind", []string{sc.Kind}, []string{queuesKind, devicesKind, livenessKind, adoptionKind, restoreKind}),
 		unknown("route", sc.Routes, everyRoute().labels()), unknown("bystander", sc.Bystanders, allBystanders()),
 		unknown("fault", struck, append(faults, farFault.Name)))
 	switch {

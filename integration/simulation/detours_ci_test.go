@@ -1,0 +1,148 @@
+//go:build ci
+
+package simulation
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/history"
+)
+
+var withDetours = Options{Path: usual.Path, Disk: usual.Disk, Detours: true}
+
+const tookDetour = "another node carries it"
+
+func (n *Node) detoursInHistory() (events []history.Event) {
+	must(n.c.t, n.Ask(func(ctx context.Context, node admin.Node) (err error) {
+		events, err = admin.History.All(ctx, node, history.Query{Kinds: []history.Kind{history.Detour}, Everywhere: true, Limit: 100})
+		return err
+	}))
+	return events
+}
+
+func TestStagedBrokenLinkTakesADetour(t *testing.T) {
+	for name, ends := range map[string][2]int{"followers": {1, 2}, "leader and master": {0, 1}, "mirrors": {0, 2}} {
+		t.Run(name, func(t *testing.T) {
+			inThree(t, withDetours, mirrored, func(t *testing.T, c *Cluster, leader, master, other *Node) {
+				nodes, ch := []*Node{leader, master, other}, other.channel()
+				master.seesInSync(2)
+				mend := c.cutBetween(nodes[ends[0]], nodes[ends[1]])
+				if took := confirmTime(t, ch); took > 3*time.Second {
+					t.Errorf("a confirm has taken %v", took)
+				}
+				must(t, master.channel().QueueBind("q", "new", "amq.direct", false, nil))
+				master.purge("q")
+				other.routes(ch, "amq.direct", "new", master)
+				master.seesInSync(2)
+				leader.finds("link_detour")
+				mend()
+				c.logs("the link is direct again")
+				confirmTime(t, ch)
+				c.reportedHealthy()
+				time.Sleep(20 * time.Second) // the nodes exchange their events
+				if events := leader.detoursInHistory(); len(events) != 2 {
+					t.Errorf("the history has %+v", events)
+				}
+			})
+		})
+	}
+}
+
+func TestStagedFlappingLinkInterruptsOnce(t *testing.T) {
+	inThree(t, withDetours, mirrored, func(t *testing.T, c *Cluster, _, master, other *Node) {
+		ch := other.channel()
+		for flap := range 6 {
+			mend := c.cutBetween(master, other)
+			if took := confirmTime(t, ch); flap > 0 && took > time.Second/4 {
+				t.Errorf("a confirm has taken %v in flap %d", took, flap)
+			}
+			time.Sleep(4 * time.Second)
+			mend()
+			time.Sleep(6 * time.Second)
+		}
+	})
+}
+
+func TestStagedDetourEndsWithItsCarrier(t *testing.T) {
+	inThree(t, withDetours, mirrored, func(t *testing.T, c *Cluster, leader, master, other *Node) {
+		mend := c.cutBetween(master, other)
+		c.logs(tookDetour)
+		master.seesInSync(2)
+		mend()
+		leader.PowerOff()
+		c.Eventually(8*time.Second, "the queue confirms", func() bool {
+			_, ok := other.confirms("q")
+			return ok
+		})
+	})
+}
+
+func TestDistantNodesTakeNoDetour(t *testing.T) {
+	const far = time.Second / 2
+	inThree(t, withDetours, shortQueue, func(t *testing.T, c *Cluster, _, master, _ *Node) {
+		for latency := 10 * time.Millisecond; latency < 2*far; latency *= 2 {
+			c.paths(func(_, _ string) bool { return true }, func(p *Path, _ bool) { p.Latency = min(latency, far) })
+			time.Sleep(10 * time.Second)
+		}
+		before := len(c.log.text())
+		rate := flood(c, master, 20, 1000)(10 * time.Minute)
+		if log := c.log.text()[before:]; rate == 0 || strings.Contains(log, "link up") || strings.Contains(log, leftOut) {
+			t.Errorf("a link was made anew, or a mirror left out, at %.0f confirms per second", rate)
+		}
+	})
+}
+
+// Without detours, no node may confirm a message that misses a binding which its client was told of.
+func TestStagedBindingWaitsForANodeBehindABrokenLink(t *testing.T) {
+	inThree(t, usual, mirrored, func(t *testing.T, c *Cluster, leader, master, other *Node) {
+		binder := master.channel()
+		c.cutBetween(master, other)
+		time.Sleep(10 * time.Second)
+		err := binder.QueueBind("q", "new", "amq.direct", false, nil)
+		if err == nil || !strings.Contains(err.Error(), other.Name()+" did not confirm") {
+			t.Errorf("the binding is answered with %v", err)
+		}
+		must(t, leader.channel().QueueBind("q", "new", "amq.direct", false, nil))
+	})
+}
+
+func TestNarrowNodeHoldsAQueueUpOnce(t *testing.T) {
+	o := Options{Path: Path{Latency: 200 * time.Microsecond, Bandwidth: 2e6}, Disk: usual.Disk, Detours: true}
+	inThree(t, o, shortQueue, func(t *testing.T, c *Cluster, _, master, narrow *Node) {
+		rate := flood(c, master, 4, 40_000)
+		normal := rate(2 * time.Second)
+		mend := narrow.slowLinks()
+		c.logs(leftOut)
+		rate(3 * time.Second)
+		for second := range 45 {
+			if got := rate(time.Second); got < normal/2 {
+				t.Fatalf("%.0f confirms in second %d, %.0f before", got, second, normal)
+			}
+		}
+		mend()
+		master.seesInSync(2)
+	})
+}
+
+func TestStagedFlappingNodeStaysOutUntilItIsNeeded(t *testing.T) {
+	inThree(t, withDetours, mirrored, func(t *testing.T, c *Cluster, leader, master, other *Node) {
+		for range 12 {
+			mend := c.cut(other.touches)
+			time.Sleep(5 * time.Second)
+			mend()
+			time.Sleep(7 * time.Second)
+		}
+		if failures := strings.Count(c.log.text(), "declaring nodes down"); failures > 3 {
+			t.Errorf("the node was declared down %d times", failures)
+		}
+		master.Kill()
+		c.Eventually(5*time.Second, "the queue confirms", func() bool {
+			_, ok := other.confirms("q")
+			return ok
+		})
+	})
+}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"warren/bench/measure"
 	"warren/bench/peer"
 	"warren/bench/report"
 )
@@ -39,6 +40,7 @@ var shortSet = []string{
 	"everyday --kinds mirrored --runs 3 --warmup 1 -z 20 subscribe-alone",
 	"failover --failure silent-mirror --victim follower,leader --rate 500 -z 2" + ordinary,
 	"failover --victim follower,leader -z 1" + ordinary,
+	"failover --failure broken-link --victim follower --rate 100 -z 12" + ordinary,
 	"sync --depth 10k --strategy online,blocking,delta --fill-once" + ordinary,
 	"sync --depth 300k --strategy online,blocking,delta --fill-once --no-peer" + ordinary, // minutes for each run of RabbitMQ's
 	"failover --failure partition -z 1 --no-peer" + ordinary,
@@ -118,6 +120,10 @@ func (s *suite) run(ctx context.Context) error {
 			continue
 		}
 		fmt.Fprintf(s.stderr, "[%d/%d, %.0f s] %s\n", i+1, len(set), time.Since(s.started).Seconds(), commandLine(measurement, args))
+		if err := peer.CanSever(); err != nil && slices.Contains(args, measure.FailLink) {
+			fmt.Fprintf(s.stderr, "not measured: %v\n", err)
+			continue
+		}
 		err := clusters.keep(ctx, needs(measurement, args)...)
 		if err == nil {
 			err = dispatch(ctx, clusters, measurement, args, s.stdout, s.stderr)

@@ -19,6 +19,8 @@ const (
 	FailPartition = "partition"
 	// FailSilentMirror suspends the node of a mirror, which no client uses, for the duration of the measurement.
 	FailSilentMirror = "silent-mirror"
+	// FailLink drops all packets between the master's node and that of the clients, for the duration of the measurement.
+	FailLink = "broken-link"
 )
 
 // Victims: whether the node that fails leads the metadata's Raft group as well.
@@ -86,6 +88,9 @@ func FailoverRun(ctx context.Context, t Target, p Params) (_ *Result, err error)
 		if silent {
 			return suspend(ctx, t, g, p, failing)
 		}
+		if p.Failure == FailLink {
+			return breakLink(ctx, t, g, p, master)
+		}
 		if restore, err = fail(ctx, t, g, f, master); err != nil {
 			return err
 		}
@@ -104,6 +109,22 @@ func suspend(ctx context.Context, t Target, g *load.Group, p Params, node int) e
 	}
 	err := g.Run(ctx, p.Duration)
 	if err := errors.Join(err, t.Cluster.Resume(context.WithoutCancel(ctx), node)); err != nil {
+		return err
+	}
+	return g.Run(ctx, p.tail())
+}
+
+// breakLink keeps a node from the next one for p.Duration, and lets the load go on for a moment afterwards.
+func breakLink(ctx context.Context, t Target, g *load.Group, p Params, node int) error {
+	pids, err := t.Cluster.PIDs()
+	if err != nil || len(pids) < 3 {
+		return errors.Join(err, errors.New("a broken link needs three nodes whose processes are known"))
+	}
+	mend, err := peer.Sever(ctx, [2]int{pids[node], pids[(node+1)%len(pids)]})
+	if err == nil {
+		err = g.Run(ctx, p.Duration)
+	}
+	if err := errors.Join(err, mend()); err != nil {
 		return err
 	}
 	return g.Run(ctx, p.tail())

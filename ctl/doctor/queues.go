@@ -121,7 +121,7 @@ func (e *examination) reportOutages(t queueTroubles) {
 	e.addAbout(t.down, "queue is down", "queues are down", admin.Finding{
 		Kind: "queues_down", Severity: admin.SeverityCritical,
 		Cause: "No copy on a running node is known to have all messages, so nobody can publish or consume.",
-		Cure:  "Start the nodes that they wait for. If those are lost, 'rabbitmqctl promote' goes on from another copy.",
+		Cure:  "Start the nodes that they wait for, with their volumes mounted. If those are lost, 'rabbitmqctl promote' goes on from another copy.",
 	}, e.explain)
 	e.addAbout(t.refusing, "queue confirms no publishes", "queues confirm no publishes", admin.Finding{
 		Kind: "queues_not_confirming", Severity: admin.SeverityCritical,
@@ -136,7 +136,7 @@ func (e *examination) reportOutages(t queueTroubles) {
 	e.addAbout(t.lost, "queue has lost messages", "queues have lost messages", admin.Finding{
 		Kind: "messages_lost", Severity: admin.SeverityCritical,
 		Cause: "A disk was damaged, or a mirror was promoted that was not synchronised. A queue keeps this count until it is deleted. " +
-			"Messages that a node has brought back too late after a power failure count until they are salvaged.",
+			"Messages that a node has brought back too late after an outage count until they are salvaged.",
 		Cure: "'rabbitmqctl salvage' on each node lists messages that can be published again. Afterwards use --ignore messages_lost.",
 	}, e.explain)
 	e.addAbout(t.recovered, "queue may lack messages since a recovery", "queues may lack messages since a recovery", admin.Finding{

@@ -62,7 +62,7 @@ func Explain(queue admin.Named, r admin.RingInfo) []Reason {
 	}
 	if r.Late > 0 {
 		r.Lost -= min(r.Lost, r.Late)
-		all = append(all, Reason{Kind: Bad, Text: fmt.Sprintf("After a power failure, a copy returned late with messages that the queue lacks (%d). "+
+		all = append(all, Reason{Kind: Bad, Text: fmt.Sprintf("After an outage, a copy returned late with messages that the queue lacks (%d). "+
 			"They may have been confirmed. 'rabbitmqctl salvage' on its node publishes them again, within seven days.", r.Late)})
 	}
 	if r.LossEpoch > 0 || r.Lost > 0 || r.LostMore {
@@ -146,6 +146,8 @@ func downPhrase(r admin.RingInfo) string {
 	back := func(m admin.RingMember) bool { return m.State != "away" && slices.Contains(r.Recoverers, m.Node) }
 	if i := slices.IndexFunc(r.Members, back); i >= 0 && (r.Type == "quorum" || r.Type == "stream") {
 		return down + r.Members[i].Node + " is back, but the queue needs a majority of its members."
+	} else if i >= 0 && r.Members[i].State == "joining" {
+		return down + r.Members[i].Node + " is back, and continues it within warren.recovery_wait."
 	}
 	return down + "It can be recovered from the disk of " + strings.Join(r.Recoverers, ", ") + ", when one of them is back."
 }
@@ -192,7 +194,7 @@ func memberPhrase(r admin.RingInfo, m admin.RingMember) string {
 		}
 		return "has a place, but is away: the node is " + m.NodeStatus + "; it comes back with what it has" + stands
 	case m.Empty:
-		return "has returned without any message of this queue" + stands
+		return "has returned without any message of this queue, or with an outdated disk" + stands
 	case m.State == "joining" && r.Status == "down" && m.Age > 0:
 		return "has a copy, and waits until the queue runs again" + stands
 	case m.State == "joining":

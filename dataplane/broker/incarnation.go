@@ -144,6 +144,21 @@ func (inc *incarnation) wait(ctx context.Context) error {
 	}
 }
 
+// storeBeginning notes on the disk that this incarnation is about to be up.
+func (inc *incarnation) storeBeginning() error {
+	n := inc.node
+	n.storage.Store().Begin(inc.self.Incarnation, n.data.Identity().Up)
+	var index uint64
+	n.meta.View(func(s *state.State) { index = s.Index() })
+	// With NodeUp comes a vote. A node that may lead after a power failure of all must know by then how wrong its clock is.
+	err := errors.Join(n.data.SetTime(n.detector.Time()), n.data.SetUp(inc.self.Incarnation), n.data.SetMessages(n.storage.Store().Begun()),
+		n.data.SetCaughtUp(index))
+	if err != nil {
+		return &storage.DiskError{Err: err}
+	}
+	return nil
+}
+
 // begin follows the metadata and proposes NodeUp once all that was committed before is applied here (metadata.md, NodeUp).
 func (inc *incarnation) begin(ctx context.Context) error {
 	starting, cancel := context.WithCancel(ctx)
@@ -178,14 +193,8 @@ func (inc *incarnation) begin(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	n.storage.Store().Begin(inc.self.Incarnation, n.data.Identity().Up)
-	var index uint64
-	n.meta.View(func(s *state.State) { index = s.Index() })
-	// With NodeUp comes a vote. A node that may lead after a power failure of all must know by then how wrong its clock is.
-	err := errors.Join(n.data.SetTime(n.detector.Time()), n.data.SetUp(inc.self.Incarnation), n.data.SetMessages(n.storage.Store().Begun()),
-		n.data.SetCaughtUp(index))
-	if err != nil {
-		return &storage.DiskError{Err: err}
+	if err := inc.storeBeginning(); err != nil {
+		return err
 	}
 	for _, id := range inc.load() { // this waits for the disk, which the metadata must not
 		inc.setAside(id)

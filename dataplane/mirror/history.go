@@ -43,7 +43,7 @@ const (
 	// WhyMissed: the messages are to go back to their queue.
 	WhyMissed = "the queue continued without these messages while this node ran without its store"
 	// WhyLate: the messages count as lost until they are salvaged.
-	WhyLate = "the queue continued from a shorter copy after a power failure; these messages may have been confirmed"
+	WhyLate = "the queue continued from a shorter copy after an outage; these messages may have been confirmed"
 )
 
 // missed tells whether the queue of a Position has continued without anything that this copy holds, for want of its
@@ -56,7 +56,7 @@ func (r *Replica) missed(p *op, common uint64) bool {
 // KeepEnd is for a late copy that has lost its place, and is about to be deleted. It sets aside what it holds beyond
 // the end from which its queue has continued.
 func (r *Replica) KeepEnd(late state.LateCopy) error {
-	if r.meta.lastEpoch() >= late.Epoch {
+	if !late.Concerns(r.meta.lastEpoch()) {
 		return nil
 	}
 	r.a.Late = late
@@ -66,7 +66,7 @@ func (r *Replica) KeepEnd(late state.LateCopy) error {
 // keepLateEnd sets aside what this copy holds in the ranges, which its master never had there, if the queue has
 // continued from disk without comparing it. lines are the master's table of origins.
 func (r *Replica) keepLateEnd(end []backingqueue.Range, lines []originLine) error {
-	late := r.meta.lastEpoch() < r.a.Late.Epoch
+	late := r.a.Late.Concerns(r.meta.lastEpoch())
 	if !late && !r.outdated {
 		return nil
 	}
@@ -87,7 +87,7 @@ func (r *Replica) keepLateEnd(end []backingqueue.Range, lines []originLine) erro
 	if n == 0 {
 		return nil
 	}
-	if !late || r.a.Late.Proven {
+	if !late || r.a.Late.Proven && !r.a.Late.Alone {
 		return r.setAsidePart(unknown, n, "the queue continued from a shorter copy; these messages were not confirmed, "+
 			"unless a disk was set back")
 	}

@@ -1,10 +1,8 @@
 package mirror
 
 import (
-	"errors"
 	"fmt"
 	"maps"
-	"math"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
@@ -516,79 +514,6 @@ func (r *Replica) contest(why string) {
 			UnlessLast: r.KnowsItsDamage() && (r.anchored || r.role == Promoting),
 		})
 	}
-}
-
-// cast broadcasts an operation that was applied here and needs no credit; n: what must be durable
-// before it counts as persisted. If even that does not fit now it waits, in order, for WindowOpen.
-func (r *Replica) cast(class gm.Class, payload []byte, n need) error {
-	return r.castDeferred(deferred{class: class, payload: payload, lsn: r.q.Last(), need: r.durable(n)})
-}
-
-func (r *Replica) castDeferred(d deferred) error {
-	if len(r.term.outbox) == 0 {
-		if full, err := r.send(d); err != nil || !full {
-			return err
-		}
-	}
-	if len(r.term.outbox) >= maxOutbox {
-		return r.failed("broadcast", fmt.Errorf("%d operations wait: %w", maxOutbox, gm.ErrWindowFull))
-	}
-	r.term.outbox = append(r.term.outbox, d)
-	return nil
-}
-
-func (r *Replica) send(d deferred) (full bool, err error) {
-	n, err := r.ring.Broadcast(d.class, d.payload)
-	switch {
-	case errors.Is(err, gm.ErrWindowFull):
-		return true, nil
-	case err != nil:
-		return false, r.failed("broadcast", err)
-	}
-	if d.lazy {
-		r.ring.Lazy(n)
-	}
-	r.term.last = n
-	r.persist.push(r.self, n, d.lsn, d.need)
-	return false, nil
-}
-
-// windowOpen sends what waits, and then lets the queue process go on.
-func (r *Replica) windowOpen() error {
-	t := &r.term
-	for len(t.outbox) > 0 {
-		if full, err := r.send(t.outbox[0]); err != nil || full {
-			return err
-		}
-		t.outbox = t.outbox[1:]
-	}
-	t.outbox = nil
-	t.sent()
-	for m, j := range r.joiners {
-		if j.number == unsentNumber {
-			j.number = t.last
-			r.joiners[m] = j
-		}
-	}
-	if r.role == Master {
-		t.events.WindowOpen()
-	}
-	return nil
-}
-
-// unsentNumber stands for the number of an operation in the outbox.
-const unsentNumber = math.MaxUint64
-
-// maxOutbox limits the operations that wait because the ring takes not even control messages.
-const maxOutbox = 1 << 16
-
-// deferred is a broadcast that waits for the window.
-type deferred struct {
-	class   gm.Class
-	payload []byte
-	lsn     backingqueue.LSN
-	need    need
-	lazy    bool
 }
 
 // Backing is the master's face to the queue process; usable from Env.Acting until Env.Resigned.

@@ -24,6 +24,7 @@ var ofOneCluster = strings.Fields(`
 	snapshot.LastQueue snapshot.Forgotten Vhost.PolicyVersion Vhost.ObjectVersion replay.Owner
 	Queue.ID Queue.Exclusive Queue.Owner Queue.HadConsumers Queue.Status Queue.Master Queue.Epoch Queue.ViewVersion
 	Queue.Members Queue.LastSynchronised Queue.Unwritten Queue.Written Queue.LastLossEpoch Queue.Voters Queue.Reserve
+	Queue.Late Queue.LateEnds Queue.LateSalvaged Queue.Missed
 	Queue.Empty Queue.Recovered Queue.Sources Queue.Torn
 	Parameter.Version Parameter.Runner Parameter.Term Parameter.Doubt Parameter.Crashes Parameter.OnTrial
 	Parameter.Site Position.Source snapshot.Expired`)

@@ -200,3 +200,24 @@ func TestStagedMirroredQueueContinuesFromItsReserve(t *testing.T) {
 		other.seesLost(0)
 	})
 }
+
+// The mirror dies a moment earlier, so only the master vouches. Its disk is then set back, without a power failure.
+func TestStagedMirrorThatLeftEarlierKeepsItsLongerEnd(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		_, master, mirror := c.roles()
+		must(t, setPolicy(master, placed(master, mirror)))
+		c.fill(master, "q", 0)
+		master.store("one")
+		forget := master.remember(storeDir)
+		master.store("two")
+		mirror.Kill()
+		master.seesInSync(0)
+		master.Kill()
+		forget()
+		mirror.Start()
+		master.Start()
+		master.seesLost(1)
+		mirror.salvageAll()
+		master.delivers("one", "two")
+	})
+}

@@ -10,14 +10,23 @@ const (
 	numClaimSalvage = 161
 )
 
-// LateCopy is a synchronised copy that was not compared when its queue continued from disk. It may have a longer end.
+// LateCopy is a copy that was not compared when its queue continued from disk. It may have a longer end.
 type LateCopy struct {
 	Node string `msgpack:"n"`
 	// Epoch is the one with which the queue continued, and Next its first position; 0: that is not known.
 	Epoch uint64 `msgpack:"e"`
 	Next  uint64 `msgpack:"x,omitempty"`
-	// Proven is RecoverQueue's: a longer end was never confirmed.
+	// Proven is RecoverQueue's: a compared copy has had no power failure. Alone: only one copy was there.
 	Proven bool `msgpack:"p,omitempty"`
+	Alone  bool `msgpack:"a,omitempty"`
+	// Behind: it was not synchronised.
+	Behind bool `msgpack:"b,omitempty"`
+}
+
+// Concerns says whether the end of a copy whose last epoch is that one may be a late end. One that was behind by a
+// whole epoch has only what an ordinary failover has left over.
+func (l LateCopy) Concerns(epoch uint64) bool {
+	return epoch < l.Epoch && (!l.Behind || epoch+1 == l.Epoch)
 }
 
 // LateEnd is how many messages a late copy had beyond the end from which its queue continued in an epoch.
@@ -94,12 +103,13 @@ func (s *State) continueWithLoss(index uint64, q *Queue, node string) {
 func (q *Queue) noteLate(c *RecoverQueue) {
 	for _, m := range q.Members {
 		vouched := hasPlace(q.LastSynchronised, m.Node) || slices.Contains(q.Torn, m.Node)
-		if !vouched || m.Node == c.Node || slices.Contains(c.Compared, m.Node) {
+		if !vouched && c.Next == 0 || m.Node == c.Node || slices.Contains(c.Compared, m.Node) {
 			continue
 		}
 		i := slices.IndexFunc(q.Late, func(l LateCopy) bool { return l.Node == m.Node })
+		late := LateCopy{Node: m.Node, Epoch: q.Epoch + 1, Next: c.Next, Proven: c.Proven, Alone: len(c.Compared) == 0, Behind: !vouched}
 		if i < 0 {
-			q.Late = append(q.Late, LateCopy{Node: m.Node, Epoch: q.Epoch + 1, Next: c.Next, Proven: c.Proven})
+			q.Late = append(q.Late, late)
 		} else {
 			q.Late[i].Proven = q.Late[i].Proven && c.Proven
 		}

@@ -125,7 +125,7 @@ func (r release) pack(p platform, binary string, docs []item, legal licences, wo
 func (r release) compile(p platform, work string) (string, error) {
 	binary := filepath.Join(work, p.String(), "warren")
 	values := fmt.Sprintf("-s -w -buildid= -X warren/ctl/command.Version=%s -X warren/ctl/command.Commit=%s", r.version, r.commit)
-	cmd := r.goCommand(p, "build", "-trimpath", "-buildvcs=false", "-ldflags", values, "-o", binary, "./ctl/warren")
+	cmd := r.goCommand(p, "build", "-trimpath", "-buildvcs=false", "-gcflags=all=-dwarf=false", "-ldflags", values, "-o", binary, "./ctl/warren")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build for %s: %w\n%s", p, err, out)
 	}

@@ -100,7 +100,7 @@ func ownFlags() map[string]ownFlag {
 			"0.4.0", "Everything that version 0.4 stores or sends and older versions cannot read",
 		},
 		state.FeatureRelease5: {
-			"0.5.0", "Everything that version 0.5 stores or sends and older versions cannot read",
+			"0.5.0", "Compared copies after an outage, detours, x-modulus-hash, and all else that version 0.5 stores or sends",
 		},
 	}
 }

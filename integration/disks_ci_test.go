@@ -51,7 +51,7 @@ func TestDisks(t *testing.T) {
 	c.StopNode(3)
 	restore(t, c.DataDir(3), copied)
 	c.StartNode(3)
-	mirrorsListed(t, c, 3, "orders", 2)
+	harness.MirrorsListed(t, c, 3, "orders", 2)
 	if !strings.Contains(c.Log(3), "is older than what the cluster knows") {
 		t.Error("nothing is logged about the old disk")
 	}

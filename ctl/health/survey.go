@@ -81,7 +81,8 @@ func (s Survey) cuts() (cuts []forecast.Cut) {
 		for _, to := range s.Nodes {
 			switch {
 			case !from.Status.Up() || !to.Status.Up():
-			case r.Knowledge.Misses(to.Name):
+			case r.Knowledge.Misses(to.Name),
+				slices.ContainsFunc(r.LinkFaults, func(f admin.LinkFault) bool { return f.Node == to.Name && f.Via != "" }):
 				cuts = append(cuts, forecast.Cut{From: from.Name, To: to.Name})
 			case slices.ContainsFunc(r.LinkFaults, func(f admin.LinkFault) bool { return f.Node == to.Name }):
 				cuts = append(cuts, forecast.Cut{From: from.Name, To: to.Name, OnlyNew: true})

@@ -39,6 +39,11 @@ func TestStagedBrokenLinkTakesADetour(t *testing.T) {
 				other.routes(ch, "amq.direct", "new", master)
 				master.seesInSync(2)
 				leader.finds("link_detour")
+				for i, n := range nodes {
+					if carries := i != ends[0] && i != ends[1]; n.forbidsItsStop() != carries {
+						t.Errorf("%s carries the link: %t; the check before its stop says otherwise", n.Name(), carries)
+					}
+				}
 				mend()
 				c.logs("the link is direct again")
 				confirmTime(t, ch)

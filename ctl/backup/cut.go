@@ -25,7 +25,7 @@ const (
 )
 
 var (
-	errMoved      = errors.New("messages left the queue for others faster than they could be read")
+	errMoved      = errors.New("messages left the queue faster than they could be read; raise --max-rate, or back up at a quieter time")
 	errCopyLeft   = errors.New("the copy that was read has left the queue's ring")
 	errDeleted    = errors.New("the queue was deleted while it passed messages on")
 	errKeepComing = errors.New("queues that pass messages on are declared faster than they can be watched")
@@ -131,7 +131,7 @@ func (c *creation) confirm(ctx context.Context, b *archive.Backup, queues []*sou
 			c.judgeDeleted(q)
 		case record.Master != q.reader && !slices.Contains(record.Mirrors, q.reader):
 			q.fail(errCopyLeft)
-		case q.gone && (q.Moves || record.Moves):
+		case q.gone: // a worker can pass messages on from any queue
 			q.fail(errMoved)
 		}
 	}

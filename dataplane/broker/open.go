@@ -102,7 +102,6 @@ func (n *Node) openStorage(messages string) error {
 	others := []string{n.cfg.DataDir, filepath.Join(n.cfg.DataDir, "raft")}
 	pools, disk := alarms.NewPools(alarms.Bytes(n.cfg.MemoryLimit)), &spool{node: n}
 	n.transfers = &outbound.Budget{Pool: pools.Transfers, Short: n.shortOfMemory, Spool: disk}
-	n.backups.Pool = pools.Backups
 	opening := storage.New(storage.Config{
 		Dir: messages, OtherDirs: others, Files: n.files, InPlace: n.anchor.Check, Log: n.log, Low: wake(flood),
 		Pools: pools,
@@ -116,6 +115,7 @@ func (n *Node) openStorage(messages string) error {
 		Self:    n.cfg.Node, Log: n.log, Store: n.storage, Links: n.links, Memory: n.cfg.MemoryLimit, DiskFree: n.cfg.DiskFree,
 		Flood: flood, Pools: pools, Spool: disk, Changed: present{n}.updateClients, Event: n.Events.PublishShared,
 	})
+	n.backups.Pool, n.backups.Spool = pools.Backups, n.Alarms.Pager.Spool()
 	return nil
 }
 

@@ -4,11 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/memory"
+	"warren/dataplane/spool"
+	"warren/dataplane/vfs"
 )
 
 const (
@@ -32,10 +33,13 @@ type Sessions struct {
 	// Pool has the removed messages that the node keeps for backups: half of it those of queues that pass messages on,
 	// and half those of others. It is set before the first use.
 	Pool *memory.Pool
+	// Spool, if not nil, takes those for which the pool has no room. It is set with Pool.
+	Spool *spool.Spool
 
-	mu   sync.Mutex
-	open map[uint64]*session
-	kept [2]int // bytes, by watch.half
+	mu      vfs.DiskLock // it is held while Spool is written
+	open    map[uint64]*session
+	kept    [2]int // bytes, by watch.half
+	spilled int64  // bytes in Spool
 }
 
 type session struct {
@@ -147,7 +151,7 @@ func (s *Sessions) Getter(id, queue uint64, t *Tap) Getter {
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		m, ok := w.kept[position]
+		m, ok := w.find(position)
 		return backingqueue.Entry{Seq: position, Message: m}, ok && !w.broken, nil
 	}
 }

@@ -30,9 +30,13 @@ type watch struct {
 	// Removed messages are kept from position from on and below end, which is the highest position until the mark is taken.
 	from, end uint64
 	kept      map[uint64]message.Message
-	bytes     int
-	ended     bool // the backup needs it no more
-	broken    bool // the copy has stopped following the queue
+	bytes     int   // of memory
+	runs      []run // the kept messages that are in files
+	indexed   int   // the share of bytes that the runs take
+	lastRun   int   // in which a message was last found
+	spoiled   bool  // a message has found no room, so the backup needs another cut
+	ended     bool  // the backup needs it no more
+	broken    bool  // the copy has stopped following the queue
 	deleted   bool
 	removed   bool // a message has left the queue since the watch began
 }
@@ -128,7 +132,12 @@ func (w *watch) removing() (from, end uint64, active bool) {
 func (w *watch) hasRoom() bool {
 	w.sessions.mu.Lock()
 	defer w.sessions.mu.Unlock()
-	return int64(w.sessions.kept[w.half]) < w.sessions.Pool.Limit()/2
+	for !w.spoiled && int64(w.sessions.kept[w.half]) >= w.sessions.Pool.Limit()/2 {
+		before := w.sessions.kept[w.half]
+		w.sessions.makeRoom(w.half)
+		w.spoiled = w.sessions.kept[w.half] >= before
+	}
+	return !w.spoiled
 }
 
 // keptOverhead is the memory that a kept message takes beside its bytes.
@@ -143,15 +152,24 @@ func (w *watch) add(position uint64, m message.Message) {
 	if w.kept == nil {
 		w.kept = map[uint64]message.Message{}
 	}
-	size := keptOverhead + message.Size(&m)
-	w.kept[position], w.bytes = m, w.bytes+size
-	w.sessions.kept[w.half] += size
-	w.sessions.Pool.Add(int64(size))
+	w.kept[position] = m
+	w.charge(keptSize(&m))
 }
 
-// release is called with Sessions.mu held.
+func keptSize(m *message.Message) int { return keptOverhead + message.Size(m) }
+
+// charge counts memory, or gives it back. It is called with Sessions.mu held, as release is.
+func (w *watch) charge(bytes int) {
+	w.bytes += bytes
+	if w.sessions.kept[w.half] += bytes; bytes > 0 {
+		w.sessions.Pool.Add(int64(bytes))
+	} else {
+		w.sessions.Pool.Give(int64(-bytes))
+	}
+}
+
 func (w *watch) release() {
-	w.sessions.kept[w.half] -= w.bytes
-	w.sessions.Pool.Give(int64(w.bytes))
-	w.kept, w.bytes, w.ended = nil, 0, true
+	w.charge(-w.bytes)
+	w.freeRuns()
+	w.kept, w.ended = nil, true
 }

@@ -3,6 +3,7 @@ package wire
 import (
 	"errors"
 	"fmt"
+	"slices"
 )
 
 // MaxMetadata bounds all of a message but the content of its body, in bytes. Consumers of AMQP 0-9-1 get that in one
@@ -77,6 +78,15 @@ func (m *Message) Encoded(k Kind) []byte {
 
 // ParseMessage cuts a message into its sections. It does not look into the body.
 func ParseMessage(b []byte) (*Message, error) { return parseSections(b, true) }
+
+// WithBody gives a message that has no body a null, since the standard demands one. It may change b.
+func WithBody(b []byte) []byte {
+	m, err := ParseMessage(b)
+	if err != nil || m.BodyKind != 0 {
+		return b
+	}
+	return slices.Insert(b, len(b)-len(m.Encoded(KindFooter)), Append(nil, Described{uint64(KindValue), nil})...)
+}
 
 // ParseRequest is ParseMessage for a message that is not passed on, and whose sections may come in any order.
 // RabbitMQ's Python client puts the empty body of a management request first.

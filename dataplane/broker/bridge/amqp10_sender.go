@@ -119,6 +119,7 @@ func (s *Sender) encode(c outbound.Content) ([]byte, error) {
 			return nil, fmt.Errorf("%w: %w", field.ErrUnsendable, err)
 		}
 	}
+	encoded = wire.WithBody(encoded) // RabbitMQ ends the link otherwise
 	return encoded, s.checkSize(len(encoded))
 }
 

@@ -136,7 +136,10 @@ func (r *run) retry(ctx context.Context) error {
 func (r *run) awaitRoom(ctx context.Context, stuck *Stuck) {
 	var due <-chan time.Time
 	if r.failures <= len(costlyRetries) {
-		due = time.After(costlyRetries[r.failures-1])
+		wait := costlyRetries[r.failures-1]
+		if due = time.After(wait); wait >= time.Minute {
+			r.Refused(fmt.Errorf("%w; the next attempt follows within %v, or when you restart the shovel or link", stuck, wait))
+		}
 	} else {
 		r.Refused(fmt.Errorf("%w; stopped after %d attempts, which may each leave a copy: make room, and restart the link", stuck, r.failures))
 	}

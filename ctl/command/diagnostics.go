@@ -33,6 +33,9 @@ func diagnosticCommands() []command {
 			"Asking node %s for its status ..."),
 		listenersCommand(), memoryBreakdownCommand(), serverVersionCommand(), erlangVersionCommand().onlineOnly().with(flag{"details", 0, flagBool}),
 		nodeHealthCheckCommand(),
+		metadataCheck("check_if_metadata_store_is_initialized", "Fails until the node has caught up with the metadata", false),
+		metadataCheck("check_if_metadata_store_is_initialized_with_data",
+			"Fails until the node has caught up with the metadata and has a virtual host", true),
 	}
 }
 

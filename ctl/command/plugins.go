@@ -168,7 +168,11 @@ func changePlugins(name, summary, doing string) command {
 				return errorf(exitUsage, "name a plugin")
 			}
 			if missing := missingPlugins(c.args); name != "disable" && len(missing) > 0 {
-				return errorf(exitSoftware, "Warren has no plugins, and the function of %s is not built in", strings.Join(missing, ", "))
+				hint := ""
+				if slices.Contains(missing, "rabbitmq_sharding") {
+					hint = ". The exchange type x-modulus-hash is built in: if you need only that, leave rabbitmq_sharding out"
+				}
+				return errorf(exitSoftware, "Warren has no plugins, and the function of %s is not built in%s", strings.Join(missing, ", "), hint)
 			}
 			if named := c.set["all"] || slices.Contains(c.args, eventPlugin); named || name == "set" {
 				if err := c.switchEventExchange(ctx, named && name != "disable"); err != nil {

@@ -36,6 +36,7 @@ func TestPlugins(t *testing.T) {
 		{[]string{"is_enabled", "rabbitmq_management", "rabbitmq_stream"}, exitUnavailable, "", "plugin rabbitmq_stream is not enabled"},
 		{[]string{"enable", "rabbitmq_management", "--offline"}, exitOK, "Plugin configuration unchanged.\n", ""},
 		{[]string{"enable", "rabbitmq_stream"}, exitSoftware, "", "the function of rabbitmq_stream is not built in"},
+		{[]string{"enable", "--offline", "rabbitmq_sharding"}, exitSoftware, "", "x-modulus-hash is built in"},
 		{[]string{"disable", "rabbitmq_amqp1_0"}, exitOK, "Plugin configuration unchanged.\n", ""},
 		{[]string{"is_enabled", "rabbitmq_amqp1_0"}, exitOK, "Plugin rabbitmq_amqp1_0 is enabled on node rmq1@localhost\n", ""},
 		{[]string{"enable"}, exitUsage, "", "name a plugin"},

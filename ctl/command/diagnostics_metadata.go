@@ -1,0 +1,36 @@
+package command
+
+import (
+	"context"
+	"fmt"
+
+	"warren/ctl/admin"
+	"warren/dataplane/info"
+)
+
+// metadataCheck is the command for the HTTP API's health check metadata-store/initialized.
+func metadataCheck(name, summary string, needsVHost bool) command {
+	return diagnostic(name, summary, timeoutUsage, "Checking the metadata store on node %s ...",
+		func(ctx context.Context, c *call, node Client) error {
+			if err := requireApp(ctx, node); err != nil {
+				return err
+			}
+			cluster, err := admin.ClusterStatus.Ask(ctx, node, admin.None{})
+			if err != nil {
+				return err
+			}
+			if cluster.Knowledge.Age < 0 {
+				return c.unhealthy(fmt.Sprintf("Error:\nNode %s has not reached a majority since it started", c.node))
+			}
+			if needsVHost {
+				found := false
+				if err := admin.ListVHosts.Each(ctx, node, admin.None{}, func(info.VHost) error { found = true; return nil }); err != nil {
+					return err
+				}
+				if !found {
+					return c.unhealthy(fmt.Sprintf("Error:\nThe metadata on node %s have no virtual host", c.node))
+				}
+			}
+			return c.result(fmt.Sprintf("Metadata store on node %s has completed its initialization", c.node))
+		})
+}

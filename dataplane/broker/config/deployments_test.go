@@ -260,3 +260,11 @@ func TestDocumentedDefaults(t *testing.T) {
 		t.Errorf("found only %d defaults", checked)
 	}
 }
+
+func TestObfuscationHasNoEffect(t *testing.T) {
+	for _, line := range []string{"enabled = true", "cipher = aes_256_cbc", "hash = sha512", "iterations = 1000"} {
+		if _, warned, err := readFiles("credentials_obfuscation." + line); err != nil || len(warned) != 1 {
+			t.Errorf("%s: warnings %v, error %v", line, warned, err)
+		}
+	}
+}

@@ -123,6 +123,7 @@ func foreign() []foreignKey {
 		{"distribution.**", "warren.internode.listen sets the port between nodes", nil},
 		{"erlang.**", noErlang, nil},
 		{"sysmon_handler.**", noErlang, nil},
+		{"credentials_obfuscation.*", noErlang, nil},
 		{"net_ticktime", "warren.heartbeat_interval and warren.unreachable_after control failure detection", nil},
 		{"cluster_keepalive_interval", "warren.heartbeat_interval and warren.unreachable_after control failure detection", nil},
 		{"background_gc_enabled", noErlang, nil},

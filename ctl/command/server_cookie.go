@@ -23,21 +23,29 @@ func erlangCookie(env Env) (secret, source string, err error) {
 		if errors.Is(err, os.ErrNotExist) {
 			return "", "", nil
 		} else if err != nil {
-			return "", layout.CookieFile(), fmt.Errorf("%w; make it a file that user %d can read", err, os.Getuid())
+			return "", layout.CookieFile(), fmt.Errorf("%w; make it a file that user %d can read, or remove it", err, os.Getuid())
 		}
 		secret, source = strings.TrimSpace(string(content)), layout.CookieFile()
 	}
 	if source == "" {
 		return "", "", nil
 	}
-	return secret, source, locate.CheckCookie(source, []byte(secret))
+	return secret, source, checkCookie(source, secret)
+}
+
+// checkCookie is locate.CheckCookie for a source that need not be a file.
+func checkCookie(source, secret string) error {
+	if err := locate.CheckCookie(source, []byte(secret)); err != nil {
+		return fmt.Errorf("%s: %w", source, errors.Unwrap(err))
+	}
+	return nil
 }
 
 // givenCookie is the secret that replaces the node's own at this start; "" if none does. Erlang's cookie only seeds a
 // node: a member that took it would be cut off from the others. unused says why it has no effect.
 func givenCookie(s launch.Config, env Env) (secret, unused string, err error) {
 	if secret = env.Getenv(cookieVariable); secret != "" {
-		return secret, "", nil
+		return secret, "", checkCookie(cookieVariable, secret)
 	}
 	secret, source, err := erlangCookie(env)
 	own, ofOwn := locate.ReadCookie(s.CookieFile)
@@ -51,8 +59,11 @@ func givenCookie(s launch.Config, env Env) (secret, unused string, err error) {
 			source, s.CookieFile, cookieVariable), nil
 	case err == nil:
 		return secret, "", nil
+	case errors.Is(ofOwn, os.ErrNotExist) && errors.As(err, new(*os.PathError)):
+		return "", "", fmt.Errorf("the node cannot read the cookie that it is to keep: %w", err)
 	case len(s.Config.Peers) == 0:
-		return "", fmt.Sprintf("the node makes a cookie of its own, so no other can join it: %v", err), nil
+		return "", fmt.Sprintf("the node makes a cookie of its own, so no other can join it until %s replaces that: %v",
+			cookieVariable, err), nil
 	}
 	return "", "", fmt.Errorf("the node needs its cluster's cookie: %w", err)
 }
@@ -84,7 +95,7 @@ func peekCookie(s *launch.Config, env Env) error {
 	}
 	if given != "" {
 		s.Cookie = []byte(strings.TrimSpace(given))
-		return locate.CheckCookie(s.CookieFile, s.Cookie)
+		return nil
 	}
 	if s.Cookie, err = locate.ReadCookie(s.CookieFile); errors.Is(err, os.ErrNotExist) {
 		s.CookieKnown = false

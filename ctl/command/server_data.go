@@ -43,7 +43,7 @@ func hostOfNode(node string, env Env) string {
 // in RabbitMQ, or below the user's or the system's place for data.
 func dataDir(flag, node string, env Env) (string, error) {
 	layout, inImage := volume.Of(env.Getenv)
-	dir := filepath.Join("/var/lib/warren", node)
+	dir := filepath.Join(volume.SystemDir, node)
 	switch base, home := env.Getenv("RABBITMQ_MNESIA_BASE"), env.Getenv("HOME"); {
 	case flag != "":
 		dir = flag

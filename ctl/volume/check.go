@@ -77,7 +77,7 @@ func RabbitMQNote(dirs ...string) string {
 // Misplaced tells, in whole sentences, that the node's data are not on the volume; "" if they are.
 func (l Layout) Misplaced(node string) string {
 	own, base := l.DataDir(node), l.newBase(node)
-	if strings.HasPrefix(own, strings.TrimSuffix(base, "/"+ownDir)+"/") {
+	if strings.HasPrefix(own, strings.TrimSuffix(base, "/"+ownDir)+"/") || filepath.Dir(own) == l.System && l.mounted(l.System) {
 		return ""
 	}
 	return fmt.Sprintf("The node's data are in %s, and may be lost with the container. They belong below %s.", own, base)
@@ -95,6 +95,10 @@ func (l Layout) Notes(node string) (notes []string) {
 	if len(others) > 0 {
 		notes = append(notes, fmt.Sprintf("The volume has data that %s does not use, in %s. To run such a node, "+
 			"set RABBITMQ_NODENAME to the name of its directory.", node, some(others)))
+	}
+	if l.mounted(l.System) && !strings.HasPrefix(own, l.System+"/") {
+		notes = append(notes, fmt.Sprintf("The node does not use the volume at %s: its data are in %s. Mount the volume at %s, "+
+			"or name a data directory on it with --data.", l.System, own, l.Home))
 	}
 	if found := l.ofRabbitMQ(); len(found) > 0 {
 		notes = append(notes, RabbitMQNote(found...))

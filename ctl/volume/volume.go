@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/sys/unix"
+
 	"warren/dataplane/broker/datadir"
 )
 
@@ -20,17 +22,21 @@ const HomeVariable = "WARREN_VOLUME"
 // ownDir holds the nodes' directories, apart from RabbitMQ's, which have the same names.
 const ownDir = "warren"
 
+// SystemDir is where a node outside the image keeps its data.
+const SystemDir = "/var/lib/warren"
+
 // Layout is what a container's environment and mounts say about the place for data.
 type Layout struct {
 	Home   string   // HomeVariable
 	Base   string   // RABBITMQ_MNESIA_BASE, or empty
 	Dir    string   // RABBITMQ_MNESIA_DIR, or empty
+	System string   // SystemDir
 	Mounts []string // mount points
 }
 
 // Of returns the layout of this container. ok is false outside the image.
 func Of(getenv func(string) string) (l Layout, ok bool) {
-	l = Layout{Home: getenv(HomeVariable), Base: getenv("RABBITMQ_MNESIA_BASE"), Dir: getenv("RABBITMQ_MNESIA_DIR")}
+	l = Layout{Home: getenv(HomeVariable), Base: getenv("RABBITMQ_MNESIA_BASE"), Dir: getenv("RABBITMQ_MNESIA_DIR"), System: SystemDir}
 	if l.Home == "" {
 		return l, false
 	}
@@ -53,8 +59,15 @@ func (l Layout) rabbitDir(node string) string {
 	return filepath.Clean(cmp.Or(l.Dir, filepath.Join(cmp.Or(l.Base, l.mnesia()), node)))
 }
 
-// PIDFile is where scripts for RabbitMQ's image wait for a node's process id.
-func (l Layout) PIDFile(node string) string { return l.rabbitDir(node) + ".pid" }
+// PIDFile is where scripts for RabbitMQ's image wait for a node's process id. It is "" if that is beside the volume,
+// where RabbitMQ could not write either.
+func (l Layout) PIDFile(node string) string {
+	file := l.rabbitDir(node) + ".pid"
+	if l.Dir != "" && closed(filepath.Dir(file), unix.W_OK) {
+		return ""
+	}
+	return file
+}
 
 // CookieFile is where RabbitMQ's image takes its cookie from.
 func (l Layout) CookieFile() string { return filepath.Join(l.Home, ".erlang.cookie") }
@@ -95,7 +108,7 @@ func (l Layout) nodes(node string) (all []stored) {
 			bases = append(bases, filepath.Join(dir, ownDir))
 		}
 	}
-	for _, dir := range children(append(bases, l.mnesia(), l.Home)...) {
+	for _, dir := range children(append(bases, l.mnesia(), l.Home, l.System)...) {
 		if strings.Contains(filepath.Base(dir), "@") && isWarren(dir) {
 			id, _ := datadir.ReadIdentity(dir) // the start reports one that cannot be read
 			id.Node = filepath.Base(dir)

@@ -21,6 +21,8 @@ func TestPlaces(t *testing.T) {
 		"mnesia":              {mount: "mnesia", want: "mnesia/warren/r@mq"},
 		"the node's own":      {mount: "mnesia/r@mq", want: "mnesia/r@mq/warren/r@mq"},
 		"Warren's own":        {mount: "warren", dir: "d", want: "warren/r@mq"},
+		"the system's":        {mount: "system", files: "system/r@mq/node", want: "system/r@mq"},
+		"a package's":         {mount: "system", files: "system/data/node", want: "warren/r@mq", note: "does not use the volume"},
 		"a base":              {base: "b", want: "b/r@mq"},
 		"a directory":         {dir: "d", want: "d/warren/r@mq"},
 		"a mount moved up":    {files: "mnesia/warren/r@mq/node", want: "mnesia/warren/r@mq"},
@@ -49,7 +51,7 @@ func TestPlaces(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			l := Layout{Home: home, Base: in(c.base), Dir: in(c.dir), Mounts: []string{home, in(c.mount)}}
+			l := Layout{Home: home, Base: in(c.base), Dir: in(c.dir), System: in("system"), Mounts: []string{home, in(c.mount)}}
 			node := l.Name("r@mq")
 			if got := l.DataDir(node); got != in(c.want) {
 				t.Errorf("the data are in %s, want %s", got, c.want)

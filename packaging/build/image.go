@@ -39,7 +39,7 @@ type variant struct {
 func variants() []variant {
 	return []variant{
 		{"", user, []string{"warren", "server"}},
-		{"-root", 0, []string{"rabbitmq-server"}}, // the entry point drops the rights for this command
+		{"-root", 0, []string{"rabbitmq-server"}}, // this command drops the rights
 	}
 }
 
@@ -166,7 +166,9 @@ func (r release) layer(binary string, docs []item, sh shell, work string) (v1.La
 func (r release) assemble(p platform, v variant, layer v1.Layer, licence string) (v1.Image, error) {
 	at := v1.Time{Time: r.time}
 	base := mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1), types.OCIConfigJSON)
-	img, err := mutate.Append(base, mutate.Addendum{Layer: layer, History: v1.History{Created: at, CreatedBy: "make packages"}})
+	// Podman's build cache tells images apart by their layers and history alone.
+	history := v1.History{Created: at, CreatedBy: "make packages # warren:" + r.version + v.suffix}
+	img, err := mutate.Append(base, mutate.Addendum{Layer: layer, History: history})
 	if err != nil {
 		return nil, err
 	}

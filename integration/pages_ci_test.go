@@ -32,7 +32,7 @@ type examples struct {
 // pagesWithOwnTests have their blocks run by other tests, or are for contributors.
 var pagesWithOwnTests = append([]string{
 	"applications/amqp10.md", "applications/stomp.md", "benchmarks/README.md", "benchmarks/features.md", "operating/backup.md",
-	"operating/proxies.md", "start/first-steps.md",
+	"containers.md", "operating/proxies.md", "start/first-steps.md",
 }, repository.ProcedurePages...)
 
 func newExamples(t *testing.T) *examples {
@@ -190,6 +190,7 @@ func TestExamplesOfThePages(t *testing.T) {
 	e.take("operating/security.md", 1)             // TestCookieIsReplacedUnderLoad
 	e.take("migrating/by-hand.md", 1)              // output
 	e.take("troubleshooting.md", 1)                // output
+	e.take("operating/distance.md", 0)             // output
 	for page, blocks := range e.unused {
 		if left := strings.Join(blocks, ""); left != "" && !slices.Contains(pagesWithOwnTests, page) {
 			t.Errorf("no test runs this of docs/%s:\n%s", page, left)

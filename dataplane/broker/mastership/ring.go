@@ -215,10 +215,12 @@ func (w *RingWatch) LeaveOut(now time.Time, n protocol.NodeID, joined uint64, ca
 	return k.pause
 }
 
-// Recall ends the pause of the mirrors that were left out and that q cannot spare any more.
+// Recall ends the pause of the mirrors that were left out and that q cannot spare any more. While q confirms nothing,
+// the others have the shortest pause.
 func (w *RingWatch) Recall(now time.Time, q *state.Queue) {
 	for n, k := range w.keptOut {
-		if k.spare && k.until.After(now) && !q.CanSpare(n.Name) {
+		needed := k.spare && !q.CanSpare(n.Name) || !q.HasMinCopies() && k.pause-k.until.Sub(now) >= keepOutMin
+		if needed && k.until.After(now) {
 			k.until = now
 			w.keptOut[n] = k
 		}

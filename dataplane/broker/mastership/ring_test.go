@@ -200,3 +200,16 @@ func TestDownstream(t *testing.T) {
 		t.Errorf("downstream in an empty view: %v", got)
 	}
 }
+
+func TestQueueThatCannotConfirmKeepsNoMirrorOutForLong(t *testing.T) {
+	w, now, mirror := &RingWatch{}, time.Unix(1000, 0), protocol.NodeID{Name: "b"}
+	for joined := range uint64(5) {
+		w.KeepOut(now, mirror, joined)
+	}
+	short := &state.Queue{Type: state.Quorum, Voters: 3}
+	for _, after := range []time.Duration{keepOutMin - 1, keepOutMin} {
+		if w.Recall(now.Add(after), short); w.KeptOut(now.Add(after), mirror) != (after < keepOutMin) {
+			t.Errorf("the pause is wrong after %v", after)
+		}
+	}
+}

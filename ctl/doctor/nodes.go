@@ -380,7 +380,7 @@ func (e *examination) detour(node string, fault admin.LinkFault) {
 	e.add(admin.Finding{
 		Kind: "link_detour", Severity: admin.SeverityWarning, Node: node,
 		Summary: "The link between " + node + " and " + fault.Node + " takes a detour through " + fault.Via,
-		Cause:   "The direct link has broken, and has not worked for long enough since. Clients are served meanwhile.",
+		Cause:   "The direct link was broken or too narrow, and has not worked for long enough since.",
 		Cure:    "Fix the network between the two; the link then returns by itself. Until then, do not stop " + fault.Via + ".",
 		Command: Command("rabbitmq-diagnostics", node, "log_tail"),
 	})

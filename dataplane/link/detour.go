@@ -113,16 +113,24 @@ func (p *peer) brokenFor(span time.Duration) bool {
 // those that its peers have found.
 func (t *Transport) SeekDetours() { t.seeksDetours.Store(!t.cfg.NoDetours) }
 
-// watchRoute has another route sought if the link is broken. It does not wait.
+// watchRoute has another route sought if the link is broken or congested. It does not wait.
 func (p *peer) watchRoute() {
-	if !p.brokenFor(detourAfter) || !p.t.seeksDetours.Load() || p.searching.Swap(true) {
+	broken := p.brokenFor(detourAfter)
+	if !broken && !p.trips.congested() || !p.t.seeksDetours.Load() || p.searching.Swap(true) {
 		return
 	}
 	p.t.spawn(func() {
 		defer p.searching.Store(false)
 		old := p.currentRoute()
-		if via, found := p.search(old); found && p.brokenFor(detourAfter) {
-			p.changeRoute(old, via)
+		if broken {
+			if via, found := p.search(old); found && p.brokenFor(detourAfter) {
+				p.changeRoute(old, via)
+			}
+		}
+		if old.ctx.Err() == nil && !p.brokenFor(detourAfter) && p.raceIsDue(old) {
+			if via, found := p.race(old); found {
+				p.changeRoute(old, via)
+			}
 		}
 	})
 }
@@ -172,6 +180,9 @@ func (p *peer) tryRoute(ctx context.Context, via string) bool {
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	if echo(conn, make([]byte, trialBytes)) != nil {
+		return false
+	}
 	var took []time.Duration
 	for began := time.Now(); len(took) < 2 || len(took) < echoes && time.Since(began) < trialPause; {
 		sent := time.Now()

@@ -25,6 +25,7 @@ type peer struct {
 	trips roundTrips
 
 	searching atomic.Bool // for another route
+	raced     time.Time   // guarded by searching
 	toldVia   string      // of the last link; guarded by turn
 
 	mu       sync.Mutex

@@ -40,6 +40,9 @@ func MeasureRate(ctx context.Context, c Caller, node string) (Rate, error) {
 // Steady says whether a quick series of calls to a node all take about equally long. A lost packet holds some of them up.
 func Steady(ctx context.Context, c Caller, node string) bool {
 	const pause = 10 * time.Millisecond
+	if _, err := c.Call(ctx, node, callEcho, make([]byte, trialBytes)); err != nil {
+		return false
+	}
 	var took [25]time.Duration
 	calls, ctx := errgroup.WithContext(ctx)
 	for i := range took {

@@ -54,6 +54,14 @@ func (r *roundTrips) ping(s *session) (silence time.Duration) {
 	return now.Sub(r.heard)
 }
 
+// congested says whether the ping that is under way, or else the last one, has taken far longer than the quickest.
+func (r *roundTrips) congested() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	limit := congestedAfter + time.Duration(r.least.Load())
+	return r.session != 0 && time.Since(r.sent) > limit || len(r.samples) > 0 && r.samples[len(r.samples)-1] > limit
+}
+
 func (r *roundTrips) answered(s *session) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

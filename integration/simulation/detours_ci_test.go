@@ -151,3 +151,18 @@ func TestStagedFlappingNodeStaysOutUntilItIsNeeded(t *testing.T) {
 		})
 	})
 }
+
+func TestNarrowLinkTakesADetour(t *testing.T) {
+	inThree(t, withDetours, mirrored, func(t *testing.T, c *Cluster, _, master, other *Node) {
+		ch := other.channel()
+		time.Sleep(time.Second)
+		between := func(from, to string) bool { return master.touches(from, to) && other.touches(from, to) }
+		c.paths(between, func(p *Path, _ bool) { p.Bandwidth = 32_000 })
+		began := time.Now()
+		for range 10 {
+			if !send(t, ch, 200_000)() || time.Since(began) > servedWithin {
+				t.Fatalf("the confirms have taken %v", time.Since(began))
+			}
+		}
+	})
+}

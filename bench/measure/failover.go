@@ -89,6 +89,7 @@ func FailoverRun(ctx context.Context, t Target, p Params) (_ *Result, err error)
 			return suspend(ctx, t, g, p, failing)
 		}
 		if p.Failure == FailLink {
+			restore = func() error { return forgetDetour(ctx, t, master) }
 			return breakLink(ctx, t, g, p, master)
 		}
 		if restore, err = fail(ctx, t, g, f, master); err != nil {
@@ -128,6 +129,20 @@ func breakLink(ctx context.Context, t Target, g *load.Group, p Params, node int)
 		return err
 	}
 	return g.Run(ctx, p.tail())
+}
+
+// forgetDetour restarts Warren's nodes at the ends of a mended link. Otherwise the next run would find its detour in place.
+func forgetDetour(ctx context.Context, t Target, node int) error {
+	if !t.Leads() {
+		return nil
+	}
+	for _, end := range []int{node, (node + 1) % len(t.Cluster.Nodes())} {
+		_, err := t.Cluster.StopNode(ctx, end)
+		if err = errors.Join(err, t.Cluster.StartNode(ctx, end)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // interrupted lets a load run whose clients connect again elsewhere, and disturb take nodes away meanwhile. It writes into r and f what

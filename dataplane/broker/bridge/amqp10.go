@@ -70,6 +70,7 @@ type link10 struct {
 	endSent, closeSent         bool
 	keepAlive                  time.Duration // 0: the broker wants no empty frames
 	maxPayload                 int
+	needsBody                  bool // the broker is RabbitMQ, which ends a link for a message without one
 	nextIncoming, nextOutgoing uint32
 	remoteWindow               uint32 // frames that the broker still takes
 }

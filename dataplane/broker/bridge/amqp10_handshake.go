@@ -9,6 +9,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -180,6 +181,8 @@ func (l *link10) logIn(d Dialer, name string) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	platform, _ := wire.Text(open.Properties.Get("platform")) // Warren names the same product
+	l.needsBody = strings.HasPrefix(platform, "Erlang")
 	if l.maxPayload = int(min(open.MaxFrameSize, largestFrame)) - wire.MaxTransferHead; open.IdleTimeout > 0 {
 		l.keepAlive = max(time.Duration(open.IdleTimeout)*time.Millisecond/2, replyPace)
 	}

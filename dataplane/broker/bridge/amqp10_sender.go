@@ -119,7 +119,9 @@ func (s *Sender) encode(c outbound.Content) ([]byte, error) {
 			return nil, fmt.Errorf("%w: %w", field.ErrUnsendable, err)
 		}
 	}
-	encoded = wire.WithBody(encoded) // RabbitMQ ends the link otherwise
+	if s.needsBody {
+		encoded = wire.WithBody(encoded)
+	}
 	return encoded, s.checkSize(len(encoded))
 }
 

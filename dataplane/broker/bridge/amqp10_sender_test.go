@@ -9,11 +9,12 @@ import (
 	"warren/dataplane/amqp10/wire"
 )
 
-func TestSenderGivesEachMessageABody(t *testing.T) {
+func TestSenderGivesRabbitMQABody(t *testing.T) {
 	head, footer := wire.Append(nil, wire.KindProperties.With("id")), []byte{0, 0x53, 0x78, 0xc1, 1, 0}
 	null, yes := []byte{0, 0x53, 0x77, 0x40}, []byte{0, 0x53, 0x77, 0x41}
 	for _, bodies := range [][2][]byte{{nil, null}, {yes, yes}} {
 		s := &Sender{Edit: func([]byte) ([]byte, error) { return slices.Concat(head, bodies[0], footer), nil }}
+		s.needsBody = true
 		got, err := s.encode(outbound.Content{Properties: []byte{0, 0}})
 		if want := slices.Concat(head, bodies[1], footer); err != nil || !bytes.Equal(got, want) {
 			t.Errorf("sent %x (%v), want %x", got, err, want)

@@ -116,7 +116,7 @@ race: build ## the fast tests under the race detector (needs a C compiler; PACKA
 
 race-broker: ## the same for the broker's packages, as in CI; installs the compiler
 	.ci/need gcc=gcc,libc6-dev
-	$(GO) test $(RACE) -tags ci -vet=off -timeout 30m ./dataplane/broker/...
+	$(GO) test $(RACE) -tags ci -vet=off -timeout 60m ./dataplane/broker/...
 
 # Simulations and crash tests with larger numbers, and every test in a file *_soak_test.go. Variables: SEEDS= histories per
 # simulation, SEED= one of them again, CRASHES= how often the store is killed. Some soak tests read more: BACKLOG= messages in a

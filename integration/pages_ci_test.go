@@ -32,11 +32,11 @@ type examples struct {
 // pagesWithOwnTests have their blocks run by other tests, or are for contributors.
 var pagesWithOwnTests = append([]string{
 	"applications/amqp10.md", "applications/stomp.md", "benchmarks/README.md", "benchmarks/features.md", "operating/backup.md",
-	"containers.md", "operating/proxies.md", "start/first-steps.md",
+	"containers.md", "operating/proxies.md", "start/first-steps.md", retriesPage,
 }, repository.ProcedurePages...)
 
 func newExamples(t *testing.T) *examples {
-	e := &examples{t: t, dir: t.TempDir(), unused: map[string][]string{}}
+	e := &examples{t: t, dir: t.TempDir(), unused: blocksOfThePages(t)}
 	e.here, e.there = cluster.StartConfigured(t, 1, "mqtt.listeners.tcp.1 = "+harness.Loopback(harness.FreePort(t))), cluster.Start(t, 1)
 	_, port, _ := strings.Cut(e.here.Address(1), ":")
 	words := []string{
@@ -48,12 +48,17 @@ func newExamples(t *testing.T) *examples {
 		words = append(words, "user:password@"+host, "guest:guest@"+e.there.Address(1))
 	}
 	e.words = strings.NewReplacer(words...)
+	return e
+}
+
+func blocksOfThePages(t *testing.T) map[string][]string {
+	blocks := map[string][]string{}
 	for page, text := range repository.UsersPages(t) {
 		for _, m := range regexp.MustCompile("(?s)```\\w*\n(.*?)```").FindAllStringSubmatch(text, -1) {
-			e.unused[page] = append(e.unused[page], m[1])
+			blocks[page] = append(blocks[page], m[1])
 		}
 	}
-	return e
+	return blocks
 }
 
 // take returns blocks of a page, counted from 0.

@@ -144,6 +144,10 @@ type NodeMasters struct {
 type RingInfo struct {
 	// Ineffective has a sentence for each argument, policy key and policy that has no effect on the queue.
 	Ineffective []string `msgpack:"ineffective" json:"-"`
+	// Delayed, NextRetry and LastRetry are as in info.Figures.
+	Delayed   uint64 `msgpack:"delayed,omitempty" json:"-"`
+	NextRetry int64  `msgpack:"next_retry,omitempty" json:"-"`
+	LastRetry int64  `msgpack:"last_retry,omitempty" json:"-"`
 	// OwnMode: Mode comes from the queue's arguments, although a policy may apply to it.
 	OwnMode bool `msgpack:"own_mode,omitempty" json:"-"`
 

@@ -118,6 +118,7 @@ func queueColumns() []column[info.Queue] {
 		fixed("synchronised_copies", func(q q) any { return q.SynchronisedCopies }),
 		fixed("min_copies", func(q q) any { return q.MinCopies }),
 		fixed("confirms", func(q q) any { return q.Confirms }),
+		figure("messages_delayed", func(q q) any { return q.MessagesDelayed }),
 		figure("messages_dlx", func(q q) any { return q.MessagesDLX }),
 		figure("messages", func(q q) any { return q.Messages }),
 		figure("messages_ready", func(q q) any { return q.MessagesReady }),

@@ -9,7 +9,7 @@ import (
 
 // KeptLetters counts the dead letters that stay in a queue until their targets have confirmed them.
 func KeptLetters(f info.Figures) uint64 {
-	return min(f.MessagesDLX, f.Messages-min(f.Messages, f.MessagesReady+f.MessagesUnacknowledged))
+	return min(f.MessagesDLX, f.Messages-min(f.Messages, f.MessagesReady+f.MessagesDelayed+f.MessagesUnacknowledged))
 }
 
 // deadLetters finds the queues that have kept dead letters over two measurements, and passed none on in between.

@@ -57,7 +57,7 @@ func (r *request) getMessages() (any, error) {
 		return nil, badRequest("count and truncate must not be negative")
 	}
 	messages := []message{}
-	err = r.withChannel(func(ch *outbound.Channel) error {
+	err = r.withChannelAs(door.Table{door.Inspects: true}, func(ch *outbound.Channel) error {
 		var last uint64
 		answer := fetched{request: r}
 		for range min(count, mostMessages) {

@@ -57,6 +57,7 @@ type counts struct {
 	UnacknowledgedInRAM uint64  `json:"messages_unacknowledged_ram"`
 	PagedOut            uint64  `json:"messages_paged_out"`
 	DeadLetters         uint64  `json:"messages_dlx"`
+	Delayed             uint64  `json:"messages_delayed"`
 	LostCount           uint64  `json:"messages_lost"`
 	Bytes               uint64  `json:"message_bytes"`
 	BytesReady          uint64  `json:"message_bytes_ready"`
@@ -80,7 +81,7 @@ func countsOf(f *info.Figures) *counts {
 		Bytes: f.MessageBytes, BytesReady: f.MessageBytesReady, BytesUnacknowledged: f.MessageBytesUnacknowledged,
 		BytesPersistent: f.MessageBytesPersistent, BytesInRAM: f.MessageBytesRAM,
 		BytesPagedOut: f.MessageBytes - min(f.MessageBytes, f.MessageBytesRAM), ConsumerCount: f.Consumers,
-		BackingQueueStatus: storage{Length: f.MessagesReady, Mode: "default", Version: 1},
+		Delayed: f.MessagesDelayed, BackingQueueStatus: storage{Length: f.MessagesReady, Mode: "default", Version: 1},
 	}
 }
 

@@ -101,7 +101,9 @@ var ofHead = []metric[info.Queue]{
 var ofQueue = []metric[info.Queue]{
 	{"queue_coarse_metrics", "queue_messages_ready", "Messages ready to be delivered", func(q *info.Queue) float64 { return float64(q.MessagesReady) }},
 	{"queue_coarse_metrics", "queue_messages_unacked", "Messages delivered and not yet acknowledged", func(q *info.Queue) float64 { return float64(q.MessagesUnacknowledged) }},
-	{"queue_coarse_metrics", "queue_messages", "Ready and unacknowledged messages", func(q *info.Queue) float64 { return float64(q.Messages) }},
+	{"queue_coarse_metrics", "queue_messages_delayed", "Messages that wait for a retry",
+		func(q *info.Queue) float64 { return float64(q.MessagesDelayed) }},
+	{"queue_coarse_metrics", "queue_messages", "Ready, delayed and unacknowledged messages", func(q *info.Queue) float64 { return float64(q.Messages) }},
 	{"queue_consumer_count", "queue_consumers", "Consumers", func(q *info.Queue) float64 { return float64(q.Consumers) }},
 	{"queue_metrics", "queue_consumer_utilisation", "Share of the time in which a consumer had room", func(q *info.Queue) float64 { return q.ConsumerCapacity }},
 	{"queue_metrics", "queue_consumer_capacity", "Share of the time in which a consumer had room", func(q *info.Queue) float64 { return q.ConsumerCapacity }},

@@ -34,7 +34,9 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.Named) (admin.RingInfo, 
 	}
 	a.n.View(func(s *state.State) { ring.OwnMode = q.IsTable() || !policySetsMode(s, q) })
 	args, _ := declare.Arguments(q.Arguments) // those that cannot be read are reported elsewhere
-	for _, note := range declare.Ineffective(args) {
+	var notes []declare.Note
+	a.n.View(func(s *state.State) { notes = declare.IneffectiveIn(s, args) })
+	for _, note := range notes {
 		ring.Ineffective = append(ring.Ineffective, fmt.Sprintf("Its argument '%s' has no effect: %s.", note.Argument, note.Reason))
 	}
 	ring.Type, ring.MinCopies, ring.Voters = q.DeclaredType().String(), q.MinCopies(), q.Voters
@@ -53,6 +55,7 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.Named) (admin.RingInfo, 
 	if ring.LossEpoch = q.LastLossEpoch; ring.LossEpoch > 0 || q.Status == state.QueueRunning {
 		_, err = a.n.Masters.Figures(ctx, []*state.Queue{q}, func(_ *state.Queue, f info.Figures) error {
 			ring.LossKnown, ring.Lost, ring.LostMore, ring.LostPositions = f.Known, f.Lost, f.LostMore, f.LostPositions
+			ring.Delayed, ring.NextRetry, ring.LastRetry = f.MessagesDelayed, f.NextRetry, f.LastRetry
 			return nil
 		})
 		if err != nil {

@@ -49,6 +49,7 @@ func Explain(queue admin.Named, r admin.RingInfo) []Reason {
 	for _, text := range r.Ineffective {
 		all = append(all, Reason{Kind: Warn, Text: text})
 	}
+	all = append(all, retries(r)...)
 	behind := false // one cure is for all mirrors
 	for _, m := range r.Members {
 		reason := Reason{Kind: OK, Node: m.Node, Text: m.Node + " " + memberPhrase(r, m)}

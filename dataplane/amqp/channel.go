@@ -150,7 +150,9 @@ func (ch *channel) handle(ctx context.Context, c *command) error {
 		err = ch.settle(door.Acked, c.tag, c.multiple)
 	case codec.IDBasicNack, codec.IDBasicReject:
 		o := door.Rejected
-		if c.requeue {
+		if c.requeue && c.id == codec.IDBasicReject {
+			o = door.Failed
+		} else if c.requeue {
 			o = door.Requeued
 		}
 		err = ch.settle(o, c.tag, c.multiple)

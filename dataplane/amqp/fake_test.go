@@ -278,7 +278,7 @@ func (c *fakeChannel) Settle(o door.Outcome, tokens []door.Token) {
 		if _, ok := c.unacked[u]; !ok {
 			panic("settled twice")
 		}
-		c.settle(u, o == door.Requeued)
+		c.settle(u, o == door.Requeued || o == door.Failed)
 	}
 }
 

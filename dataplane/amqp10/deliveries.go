@@ -160,6 +160,7 @@ func (d *delivering) find(wanted func(id uint32, r receipt) bool) (ids []uint32)
 
 // requeueAll counts a failed attempt if the whole session ends, as RabbitMQ does.
 func (d *delivering) requeueAll(l *consumer) {
+	d.session.channel.ExcuseIfLeaving()
 	o := wire.Outcome{State: wire.KindModified, Failed: d.session.last != nil || d.session.ctx.Err() != nil}
 	for _, id := range d.find(func(_ uint32, r receipt) bool { return r.link == l }) {
 		d.settleOne(id, &o)
@@ -209,9 +210,11 @@ func (d *delivering) settleOne(id uint32, o *wire.Outcome) {
 		outcome = door.Acked
 	} else if o.State == wire.KindRejected || o.Undeliverable {
 		outcome = door.Rejected
+	} else if o.Failed {
+		outcome = door.Abandoned
 	}
 	if r.link.counts && outcome != door.Acked {
-		if err := d.annotate(r, o.Annotations, outcome == door.Released && !o.Failed); err != nil {
+		if err := d.annotate(r, o.Annotations, outcome == door.Released); err != nil {
 			d.session.inbox.fail(err)
 			return
 		}

@@ -318,6 +318,7 @@ func (inc *incarnation) takeOver(s *state.State) (unknown []backingqueue.ID) {
 	inc.loaded.Store(s.Index())
 	inc.routes.Reload(s)
 	inc.queues.SetHolds(holds.Read(s))
+	inc.queues.FollowFlags(s)
 	for _, node := range s.Nodes() {
 		inc.nodeChanged(node)
 	}
@@ -376,6 +377,8 @@ func (inc *incarnation) apply(index uint64, changes []state.Change) {
 			inc.nodeChanged(c.Node)
 		case state.ParametersChanged:
 			inc.tasks.Go(inc.gate.Follow)
+		case state.FeaturesChanged:
+			inc.node.meta.View(inc.queues.FollowFlags)
 		case state.NodeForgotten:
 			inc.queues.NodeForgotten(c.OldNode.Name)
 		case state.QueueCreated, state.QueueChanged:

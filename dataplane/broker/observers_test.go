@@ -113,23 +113,6 @@ func TestUnroutableMessagesAreCountedForTheirExchange(t *testing.T) {
 	})
 }
 
-// A worker publishes a task again with the x-death header that it got.
-func TestRetryThatLooksLikeACycleIsLogged(t *testing.T) {
-	onLoggedNode(t, "", func(t *testing.T, n *member, log *recordedLog) {
-		delay := func(to string) rabbit.Table {
-			return rabbit.Table{"x-message-ttl": int32(100), "x-dead-letter-exchange": "", "x-dead-letter-routing-key": to}
-		}
-		c := n.client().declare("work", nil).declare("long", delay("short")).declare("short", delay("work"))
-		c.publish("long", "task")
-		task := c.take("work")
-		if task.Headers["x-first-death-queue"] != "long" || task.Headers["x-last-death-queue"] != "short" {
-			t.Errorf("the task has the headers %v", task.Headers)
-		}
-		check(t, c.Publish("", "long", false, false, rabbit.Publishing{Headers: task.Headers}))
-		until(t, "the log tells of the cycle", func() bool { return log.count("target=short") == 1 && n.discards("long").Cycle == 1 })
-	})
-}
-
 func TestArgumentWithoutEffectIsLogged(t *testing.T) {
 	onLoggedNode(t, "", func(t *testing.T, n *member, log *recordedLog) {
 		n.client().declare("q", rabbit.Table{"x-ha-policy": "all", "message-ttl": int32(1), "owner": "billing"})

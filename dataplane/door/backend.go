@@ -279,12 +279,16 @@ const (
 	Acked Outcome = iota + 1
 	// Rejected without requeue: dropped or dead-lettered.
 	Rejected
-	// Requeued: basic.reject or nack with requeue, basic.recover.
+	// Requeued: basic.nack with requeue, basic.recover.
 	Requeued
 	// Released goes back to its position in any type of queue.
 	Released
 	// Unseen is Released for a delivery that never reached the client, and so was no attempt.
 	Unseen
+	// Failed is Requeued after a failed attempt: basic.reject with requeue.
+	Failed
+	// Abandoned is Released after a failed attempt.
+	Abandoned
 )
 
 // Publish is one message from a client.

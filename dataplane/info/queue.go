@@ -84,6 +84,12 @@ type Figures struct {
 	ExclusiveConsumerTag       string `json:"exclusive_consumer_tag"` // of the consumer that shuts out all others
 	ExclusiveConsumerPID       PID    `json:"-" msgpack:"exclusive_consumer_pid"`
 
+	// MessagesDelayed wait for a retry. They count among Messages, and their bodies among MessageBytesReady. The first is
+	// due at NextRetry, and all are by LastRetry, in Unix milliseconds.
+	MessagesDelayed uint64 `json:"messages_delayed"`
+	NextRetry       int64  `json:"-" msgpack:"next_retry"`
+	LastRetry       int64  `json:"-" msgpack:"last_retry"`
+
 	// MessagesDLX are dead letters that wait for their targets. With at-least-once dead-lettering they count among Messages.
 	MessagesDLX uint64 `json:"messages_dlx"`
 	// StalledLetters are those of them whose targets have taken none for a second.

@@ -18,11 +18,12 @@ var ErrVersion = errors.New("unknown message version")
 const (
 	fields         = 8
 	flagPersistent = 1
+	hopsShift      = 2
 )
 
 // Append adds m to b as a msgpack array
 //
-//	[version, flags (1: persistent), priority, expiry, exchange, routing key, properties, body]
+//	[version, flags (1: persistent; from 4 on: hops), priority, expiry, exchange, routing key, properties, body]
 //
 // of which all but properties and body take 8 bytes and the two names for most messages. Decode reads it.
 func Append(b []byte, m *Message) []byte { return large.Append(AppendHead(b, m), m.Body) }
@@ -34,7 +35,7 @@ const InPlace = 512
 func AppendHead(b []byte, m *Message) []byte {
 	b = wire.AppendArray(b, fields)
 	b = wire.AppendUint(b, Version)
-	var flags uint64
+	flags := uint64(m.Hops) << hopsShift
 	if m.Persistent {
 		flags |= flagPersistent
 	}
@@ -71,6 +72,7 @@ func Decode(r *wire.Reader) (Message, error) {
 	flags := r.Uint()
 	m := Message{
 		Persistent: flags&flagPersistent != 0,
+		Hops:       uint8(flags) >> hopsShift,
 		Priority:   uint8(r.Uint()),
 		Expiry:     r.Int(),
 		Exchange:   r.String(),

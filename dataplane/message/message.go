@@ -10,10 +10,15 @@ type Message struct {
 	Body       []byte
 	Persistent bool  // delivery-mode 2
 	Priority   uint8 // from the properties
+	// Hops is how often the broker has dead-lettered it since a client last published or rejected it, up to MaxHops.
+	Hops uint8
 	// FansOut: it takes much memory in all the queues that this node is sending it to. That is neither sent nor stored.
 	FansOut bool
 	Expiry  int64 // absolute, Unix milliseconds; 0: never (mirroring.md: expiry travels as an absolute time)
 }
+
+// MaxHops stands for that many Hops or more. They are stored in six bits.
+const MaxHops = 63
 
 // fanOutBytes is the size of all its copies from which on a message for several queues fans out.
 const fanOutBytes = 256 << 10

@@ -98,7 +98,7 @@ type Assignment struct {
 	Late   state.LateCopy
 	Missed bool
 	Sync   SyncPolicy
-	// StoreReturns: how often messages were given back is kept on disk (returns.go).
+	// StoreReturns: how often messages were given back is kept on disk, also without Config.Pages.
 	StoreReturns bool
 }
 
@@ -244,4 +244,6 @@ type Config struct {
 	// Outdated: the node has run on another store since this copy was written, so it may lack anything that came later.
 	Outdated bool
 	Env      Env
+	// Pages, if not nil, reports whether counts may be stored with their times, which needs warren_0_5 (storedcounts.go).
+	Pages func() bool
 }

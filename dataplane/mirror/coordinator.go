@@ -113,7 +113,7 @@ func (r *Replica) HandOver(to gm.Member) error {
 	if to == r.self || !r.recorded(to) {
 		return fmt.Errorf("hand over queue %q to %s: %w", r.cfg.Name, to.Node, ErrNoTarget)
 	}
-	if err := r.tellReturns(); err != nil {
+	if err := r.tellReturns(true); err != nil {
 		return err
 	}
 	r.role, r.run = Ending, nil

@@ -1,12 +1,10 @@
 package mirror
 
 import (
-	"maps"
 	"math"
 	"slices"
 
 	"warren/dataplane/backingqueue"
-	"warren/dataplane/queue"
 )
 
 // What a backup reads of a copy. All but Complete also works on a Replica that was made by New and never assigned.
@@ -34,8 +32,10 @@ func (r *Replica) Epochs(each func(epoch, first uint64)) {
 
 // ReturnCounts returns the counts of attempts to deliver messages, by position.
 func (r *Replica) ReturnCounts() map[uint64]int {
-	counts := maps.Clone(r.returns.counts)
-	delete(counts, queue.DoubtLine)
+	counts := map[uint64]int{}
+	for c := range r.returns.all() {
+		counts[c.seq] = c.count
+	}
 	return counts
 }
 

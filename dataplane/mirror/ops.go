@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"fmt"
+	"slices"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
@@ -120,9 +121,14 @@ func encodeDelivered(rs []backingqueue.Range) []byte {
 	return appendRanges(head(start(16+10*len(rs)), 1, opDelivered), rs)
 }
 
-// encodeReturns is a Delivered without ranges, so that versions which keep no counts skip them.
+// encodeReturns is a Delivered without ranges, so that versions which keep no counts skip them. Times follow only if
+// there are any, and so only with warren_0_5.
 func encodeReturns(counts []returnCount) []byte {
-	b := appendRanges(head(start(16+10*len(counts)), 3, opDelivered), nil)
+	fields := 3
+	if slices.ContainsFunc(counts, func(c returnCount) bool { return c.due != 0 }) {
+		fields++
+	}
+	b := appendRanges(head(start(16+4*fields*len(counts)), fields, opDelivered), nil)
 	b = wire.AppendArray(b, len(counts))
 	for _, c := range counts {
 		b = wire.AppendUint(b, c.seq)
@@ -131,7 +137,22 @@ func encodeReturns(counts []returnCount) []byte {
 	for _, c := range counts {
 		b = wire.AppendUint(b, uint64(c.count))
 	}
+	if fields > 3 {
+		b = wire.AppendArray(b, len(counts))
+		for _, c := range counts {
+			b = wire.AppendInt(b, c.due)
+		}
+	}
 	return b
+}
+
+func readDues(r *wire.Reader, counts []returnCount) {
+	if r.Array() != len(counts) {
+		r.Fail("times and positions differ in number")
+	}
+	for i := range counts {
+		counts[i].due = r.Int()
+	}
 }
 
 func readReturns(r *wire.Reader) (counts []returnCount) {
@@ -310,8 +331,11 @@ func (o *op) decode(r *wire.Reader, n int) (fields int, err error) {
 		if o.ranges = readRanges(r); n < 3 {
 			return 1, nil
 		}
-		o.returns = readReturns(r)
-		return 3, nil
+		if o.returns = readReturns(r); n < 4 {
+			return 3, nil
+		}
+		readDues(r, o.returns)
+		return 4, nil
 	case opOriginOpened:
 		o.ref, o.number, o.id = r.Uint(), r.Uint(), readOriginID(r)
 		return 6, nil

@@ -27,7 +27,8 @@ func sampleOps() map[string][]byte {
 		"refused":      encodeRefused(2, 5),
 		"remove":       encodeRemove(rs, 1, 69702),
 		"delivered":    encodeDelivered(rs),
-		"returns":      encodeReturns([]returnCount{{1, 4}, {300, 2}}),
+		"returns":      encodeReturns([]returnCount{{1, 4, 0}, {300, 2, 0}}),
+		"returnsdue":   encodeReturns([]returnCount{{1, 4, 0}, {300, 2, 5000}}),
 		"originopened": encodeOriginOpened(2, 3, id),
 		"originclosed": encodeOriginClosed(2),
 		"origins":      encodeOrigins(true, []originLine{{origin: backingqueue.Origin{Ref: 2, ID: id, Number: 8}, loss: 6, refused: rs}}),
@@ -55,6 +56,10 @@ func TestOps(t *testing.T) {
 			t.Fatalf("%s: %v", name, err)
 		}
 		newer := append([]byte{b[0], b[1] + 1}, b[2:]...)
+		if name == "returns" { // a further field would come behind the times
+			newer[1]++
+			newer = wire.AppendInt(wire.AppendInt(wire.AppendArray(newer, 2), 0), 0)
+		}
 		newer = wire.AppendString(newer, "more")
 		if err := decodeOps(append(newer, b[1:]...), &op{}, collect); err != nil || len(ops) != 3 {
 			t.Fatalf("%s with a field more: %v", name, err)

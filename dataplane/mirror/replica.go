@@ -97,7 +97,11 @@ func New(c Config) (*Replica, error) {
 	}
 	r.missing, r.unknown = int(m.lacks.messages+c.Recovery.Lost), m.lacks.more || c.Recovery.More || c.Outdated
 	r.next = max(1, r.q.Stats().NextSeq)
-	r.origin.load(r.returns.load(r.q.Origins()))
+	origins, err := r.returns.load(r.q.Origins())
+	if err != nil {
+		return nil, fmt.Errorf("open copy of queue %q in vhost %q: %w", c.Name, c.VHost, err)
+	}
+	r.origin.load(origins)
 	r.assumeUnstoredLosses()
 	r.forgetClosed()
 	r.storedRef = m.nextRef
@@ -392,7 +396,7 @@ func (r *Replica) ProposalFailed(c state.Command) error {
 // Flush ends a batch: it asks the disk for a sync if something waits for it, tells the ring what is durable, and, if this
 // is a master that holds its leases, gives the events that are due.
 func (r *Replica) Flush() error {
-	if err := r.tellReturns(); err != nil {
+	if err := r.tellReturns(false); err != nil {
 		return err
 	}
 	if r.role == Expelled {

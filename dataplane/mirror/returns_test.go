@@ -15,15 +15,15 @@ import (
 func TestReturnsOutliveTheMaster(t *testing.T) {
 	g := newRig(t, mB, nil)
 	g.mirror(3)
-	g.hear(mA, encodeReturns([]returnCount{{1, 4}, {2, 1}, {3, 2}, {9, 1}}))
+	g.hear(mA, encodeReturns([]returnCount{{1, 4, 0}, {2, 1, 0}, {3, 2, 0}, {9, 1, 0}}))
 	g.hear(mA, encodeRemove([]backingqueue.Range{{First: 2, Last: 2}}, uint8(queue.ReasonAcked), 1))
-	if got := g.rep.returns.counts; len(got) != 3 {
+	if got := g.rep.ReturnCounts(); len(got) != 3 {
 		t.Errorf("the mirror keeps the count of a message that is gone: %v", got)
 	}
 	g.assign(5, 2, mB, 1, mB)
 	g.closed(mA)
 	g.role(Master)
-	if got := g.rep.returns.counts; !maps.Equal(got, map[uint64]int{1: 4, 3: 2}) {
+	if got := g.rep.ReturnCounts(); !maps.Equal(got, map[uint64]int{1: 4, 3: 2}) {
 		t.Fatalf("the new master counts %v", got)
 	}
 	told := func(want ...returnCount) {
@@ -34,7 +34,7 @@ func TestReturnsOutliveTheMaster(t *testing.T) {
 		}
 	}
 	g.assign(6, 2, mB, 1, mB, mC)
-	told(returnCount{1, 4}, returnCount{3, 2})
+	told(returnCount{1, 4, 0}, returnCount{3, 2, 0})
 
 	b := g.rep.Backing()
 	g.full = true
@@ -44,19 +44,19 @@ func TestReturnsOutliveTheMaster(t *testing.T) {
 	}
 	g.full = false
 	g.must(g.rep.Output(gm.Output{Kind: gm.WindowOpen}))
-	told(returnCount{1, 2 * maxOutbox})
+	told(returnCount{1, 2 * maxOutbox, 0})
 
 	b.SetReturns(3, 3)
 	_, err := b.Remove([]backingqueue.Range{{First: 1, Last: 100}}, queue.ReasonPurged)
 	g.must(err)
-	if left := g.rep.returns; len(left.counts)+len(left.untold) > 0 {
+	if left := g.rep.returns; len(left.pages)+len(left.untold) > 0 {
 		t.Errorf("after a purge: %v", left)
 	}
 }
 
 // The mark of a dead letter is no hint: a removal behind it is stable only when every copy has the mark on its disk.
 func TestDeathMarksAreDurableWithTheNextRemoval(t *testing.T) {
-	mark := returnCount{1, queue.DeathMark + int(queue.ReasonRejected)}
+	mark := returnCount{1, queue.DeathMark + int(queue.ReasonRejected), 0}
 	g := newRig(t, mB, nil)
 	g.mirror(1)
 	g.sync()

@@ -230,6 +230,7 @@ func (r *Replica) anchor(sender gm.Member, p *op, lines []originLine) error {
 			return err
 		}
 	}
+	r.returns.forgetIf(func(seq uint64) bool { return p.count == 0 || seq < p.oldest || seq >= p.seq }) // removed meanwhile
 	r.stream = stream{epoch: p.epoch, master: sender}
 	r.env.Report(r.event(BaselineKnown, sender, r.missing, fmt.Sprintf("from position %d on", p.seq)))
 	return r.saveMeta()
@@ -244,7 +245,7 @@ func (r *Replica) setAside(n int, why string) error {
 	r.q = q
 	r.persist.replaced()
 	r.term.replaced()
-	clear(r.returns.onDisk)
+	r.returns.disk = storedReturns{}
 	r.env.Report(r.event(SetAside, r.self, n, why))
 	if _, err := r.q.SkipTo(r.next); err != nil {
 		return r.failed("set the position", err)

@@ -1,24 +1,57 @@
 package mirror
 
-import "testing"
+import (
+	"testing"
+
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/queue"
+)
 
 func TestAHundredThousandDeliveryCountsAreStored(t *testing.T) {
 	const limit = 100_000
 	g := newRig(t, mB, nil)
 	g.rep.a.StoreReturns = true
 	for seq := range uint64(limit + 1) {
-		g.rep.returns.set(seq+1, 1)
+		g.rep.returns.set(returnCount{seq + 1, 1, 0})
 	}
 	g.must(g.rep.storeReturns())
-	g.rep.returns.set(1, 2) // a stored count goes on at the limit
+	g.rep.returns.set(returnCount{1, 2, 0}) // a stored count goes on at the limit
 	g.must(g.rep.storeReturns())
 
 	restarted, err := New(g.rep.cfg)
 	g.must(err)
-	if counts := restarted.returns.counts; len(counts) != limit || counts[1] != 2 || counts[limit] != 1 {
+	if counts := restarted.ReturnCounts(); len(counts) != limit || counts[1] != 2 || counts[limit] != 1 {
 		t.Errorf("the store has %d counts, the first %d and the last %d; want %d, 2 and 1", len(counts), counts[1], counts[limit], limit)
 	}
-	if got := g.rep.returns.counts[limit+1]; got != 1 {
+	if got := g.rep.ReturnCounts()[limit+1]; got != 1 {
 		t.Errorf("the count beyond the limit is %d in memory, want 1", got)
+	}
+}
+
+func TestPagesReplaceSingleCounts(t *testing.T) {
+	const messages = 2 * maxStoredLines
+	g := newRig(t, mB, nil)
+	g.rep.a.StoreReturns = true
+	of := func(seq uint64) returnCount { return returnCount{seq, int(1 + seq%5), int64(seq%3) << 40} }
+	g.rep.returns.set(of(queue.DoubtLine))
+	g.rep.returns.set(returnCount{seq: 7, count: 99})
+	g.must(g.rep.storeReturns())
+
+	g.rep.cfg.Pages = func() bool { return true }
+	for seq := range uint64(messages) {
+		g.rep.returns.set(of(seq + 1))
+	}
+	g.must(g.rep.storeReturns())
+	restarted, err := New(g.rep.cfg)
+	g.must(err)
+	for seq := range uint64(messages + 1) {
+		if got := restarted.returns.get(seq); got != of(seq) {
+			t.Fatalf("the store has %v, want %v", got, of(seq))
+		}
+	}
+	restarted.returns.forget([]backingqueue.Range{{Last: messages}})
+	g.must(restarted.storeReturns())
+	if lines := restarted.q.Origins(); len(lines) != 1 || restarted.returns.disk.bytes != 0 {
+		t.Errorf("%d lines of %d bytes are left, want the doubt line", len(lines), restarted.returns.disk.bytes)
 	}
 }

@@ -19,11 +19,13 @@ type keptAck struct {
 type verdict struct {
 	outcome       protocol.Outcome
 	asked, unseen bool
+	cause         protocol.Cause
 	note          []byte
 }
 
 func (v verdict) matches(ack *protocol.Ack) bool {
-	return v.outcome == ack.Outcome && v.asked == ack.Asked && v.unseen == ack.Unseen && bytes.Equal(v.note, ack.Note)
+	return v.outcome == ack.Outcome && v.asked == ack.Asked && v.unseen == ack.Unseen && v.cause == ack.Cause &&
+		bytes.Equal(v.note, ack.Note)
 }
 
 var neverSeen = verdict{outcome: protocol.Requeued, unseen: true}
@@ -54,6 +56,9 @@ func (a *Attachment) settle(ch *channel, ids []uint64, all verdict) {
 	if ch == nil || a.closed {
 		return
 	}
+	if ch.excused && all.outcome == protocol.Requeued {
+		all.cause = protocol.Excused
+	}
 	for _, id := range ids {
 		d, ok := ch.outstanding[id]
 		if !ok {
@@ -74,6 +79,8 @@ func (a *Attachment) settle(ch *channel, ids []uint64, all verdict) {
 		if v.outcome != protocol.Requeued { // a requeue needs no keeping: what nobody has outstanding is ready
 			a.keptAcks.Push(keptAck{Named: d.Named, batch: batch, outcome: v.outcome})
 			a.settled++
+		} else if !v.unseen && !ch.excused && ch.key.Channel&protocol.ResendMark == 0 {
+			a.recent.add(d.Position, v.cause)
 		}
 	}
 }
@@ -82,7 +89,7 @@ func (a *Attachment) settle(ch *channel, ids []uint64, all verdict) {
 func (a *Attachment) sendAck(n protocol.Named, v verdict, bySeq bool) uint64 {
 	ack := a.openAck
 	if ack == nil || !v.matches(ack) || a.openCovered >= protocol.MaxItems {
-		ack = &protocol.Ack{Header: a.head(), Outcome: v.outcome, Asked: v.asked, Unseen: v.unseen, Note: v.note}
+		ack = &protocol.Ack{Header: a.head(), Outcome: v.outcome, Asked: v.asked, Unseen: v.unseen, Cause: v.cause, Note: v.note}
 		if v.outcome != protocol.Requeued {
 			a.ackNumber++
 			ack.Number = a.ackNumber

@@ -62,6 +62,7 @@ type Attachment struct {
 
 	// Acknowledgements until they are stable.
 	keptAcks  deque.Deque[keptAck]
+	recent    recentReturns
 	settled   uint64 // deliveries whose acknowledgements were ever kept
 	ackNumber uint64
 
@@ -102,6 +103,7 @@ type channel struct {
 	waits       bool   // to be told Unblocked
 	noted       uint64 // the delivery that note is about; see Annotate
 	note        []byte
+	excused     bool // see Excuse
 }
 
 type consumer struct {
@@ -225,7 +227,7 @@ func (a *Attachment) CloseChannel(key Channel) {
 			a.grant(c, protocol.Credit{})
 		}
 	}
-	a.settle(ch, ids, verdict{outcome: protocol.Requeued})
+	a.settle(ch, ids, verdict{outcome: protocol.Requeued, cause: protocol.Failed})
 	for _, c := range cs {
 		a.dropConsumer(c)
 	}
@@ -320,16 +322,6 @@ func (a *Attachment) Ack(key Channel, ids []uint64) {
 // Reject drops deliveries of the channel (to the dead letters where the queue has them); kept like an Ack.
 func (a *Attachment) Reject(key Channel, ids []uint64) {
 	a.settle(a.channels[key], ids, verdict{outcome: protocol.Rejected})
-}
-
-// Requeue gives deliveries back to the queue because the client asks for it; they come again as redelivered.
-func (a *Attachment) Requeue(key Channel, ids []uint64) {
-	a.settle(a.channels[key], ids, verdict{outcome: protocol.Requeued, asked: true})
-}
-
-// Return is Requeue for deliveries that keep their positions in any type of queue.
-func (a *Attachment) Return(key Channel, ids []uint64) {
-	a.settle(a.channels[key], ids, verdict{outcome: protocol.Requeued})
 }
 
 func (a *Attachment) head() protocol.Header {

@@ -89,7 +89,8 @@ func (a *Attachment) Purge(key Channel) (call uint64, err error) {
 
 // Depth asks for the number of ready messages and of consumers.
 func (a *Attachment) Depth(key Channel) (call uint64, err error) {
-	return a.request(key, protocol.Call{Op: protocol.OpDepth}, "")
+	marks := protocol.Consumer{Channel: key.Channel & protocol.ResendMark}
+	return a.request(key, protocol.Call{Op: protocol.OpDepth, Consumer: marks}, "")
 }
 
 // PrepareDelete checks the conditions of a queue.delete at the master, which then takes no further operation until Delete,

@@ -190,6 +190,7 @@ func (a *Attachment) welcome(w *protocol.Welcome) {
 		k := a.keptAcks.At(i)
 		k.batch = a.sendAck(k.Named, verdict{outcome: k.outcome}, false)
 	}
+	a.repeatReturns()
 	a.seal()
 	a.attachConsumers()
 	a.attachOutstanding()

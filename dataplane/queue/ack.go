@@ -85,10 +85,7 @@ func (p *Process) settle(rs []backingqueue.Range, seq uint64, u unacked, m *prot
 	p.endDelivery(seq, u)
 	p.notes.add(seq, m.Note, p.opt.Attempts)
 	if m.Outcome == protocol.Requeued {
-		if m.Unseen && !u.carried {
-			p.attempts.withdraw(seq)
-		}
-		p.requeue(seq, m.Asked, u.carried || m.Unseen)
+		p.requeue(seq, m, u.carried)
 		return rs
 	}
 	if m.Outcome == protocol.Acked {
@@ -110,6 +107,8 @@ func (p *Process) settleNamed(rs []backingqueue.Range, n *node, m *protocol.Ack,
 			delete(p.ready.redelivered, seq)
 			p.notes.add(seq, m.Note, p.opt.Attempts)
 			return addRange(rs, seq) // a dead letter included: somebody has dealt with it after all
+		case !held:
+			p.postponeUnheard(seq, m)
 		}
 		return rs
 	}
@@ -306,6 +305,7 @@ func (p *Process) hold(seq uint64, u unacked) {
 	if old, ok := p.unacked[seq]; ok {
 		p.unackedBytes -= old.size
 	}
+	p.endWait(seq)
 	p.unacked[seq] = u
 	p.unackedBytes += u.size
 }

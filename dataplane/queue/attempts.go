@@ -3,10 +3,12 @@ package queue
 import (
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/message"
+	"warren/dataplane/queue/protocol"
 )
 
 // Quorum queues count the attempts to deliver a message: clients see the earlier ones in x-delivery-count, and a
-// message that comes back more often than Settings.DeliveryLimit allows is poison and becomes a dead letter.
+// message that comes back more often than Settings.DeliveryLimit allows is poison and becomes a dead letter. A
+// classic queue does the same while Settings.Retry says so.
 //
 // An attempt is counted when it begins, so that it outlives a master that dies together with its consumer. The first
 // one costs nothing: the message's mark as delivered stands for it. Later ones are counts, which the Backing keeps. A
@@ -50,6 +52,22 @@ type attempts struct {
 	tries   []try
 }
 
+// counter is nil unless the queue counts attempts.
+func (t *term) counter() Attempts {
+	if t.opt.Attempts != nil {
+		return t.opt.Attempts
+	}
+	return t.set.Retry.Attempts
+}
+
+// beginCounting is for a classic queue that has not counted so far, and so does not know which of its marks were made in
+// doubt. None of them costs an attempt.
+func (t *term) beginCounting() {
+	if t.active() && t.opt.Attempts == nil && t.counter() != nil {
+		t.b.SetReturns(DoubtLine, max(int(t.b.Stats().NextSeq), t.b.Returns(DoubtLine), 1))
+	}
+}
+
 // made is how often a ready message is known to have been delivered.
 func (a *attempts) made(e *backingqueue.Entry) int {
 	n := a.b.Returns(e.Seq)
@@ -81,7 +99,7 @@ func (a *attempts) inDoubt(seq uint64) bool {
 
 // markInDoubt marks messages, given in ascending order, that may or may not have been delivered.
 func (a *attempts) markInDoubt(rs []backingqueue.Range) {
-	if a.opt.Attempts != nil && a.set.CountDeliveries {
+	if a.counter() != nil && a.set.CountDeliveries {
 		a.raiseDoubtLine(rs[len(rs)-1].Last + 1)
 	}
 	a.fail("mark messages delivered", a.b.Delivered(rs))
@@ -96,7 +114,7 @@ func (a *attempts) markCarried(rs []backingqueue.Range) {
 	for _, r := range rs {
 		last = max(last, r.Last)
 	}
-	if a.opt.Attempts != nil && a.set.CountDeliveries && last >= uint64(a.b.Returns(DoubtLine)) {
+	if a.counter() != nil && a.set.CountDeliveries && last >= uint64(a.b.Returns(DoubtLine)) {
 		a.raiseDoubtLine(last + doubtAhead)
 	}
 	a.fail("mark messages delivered", a.b.Delivered(rs))
@@ -127,10 +145,10 @@ func (a *attempts) raiseDoubtLine(end uint64) {
 
 // counted is the message as a client gets it.
 func (a *attempts) counted(e *backingqueue.Entry) message.Message {
-	if a.opt.Attempts == nil {
+	if a.counter() == nil {
 		return e.Message
 	}
-	return a.opt.Attempts.Mark(a.notes.apply(e, a.opt.Attempts), a.made(e))
+	return a.counter().Mark(a.notes.apply(e, a.opt.Attempts), a.made(e))
 }
 
 // attempt notes a delivery for which the message's mark cannot stand.
@@ -148,7 +166,7 @@ func (a *attempts) attempt(e *backingqueue.Entry) {
 
 // give notes a delivery that has to be acknowledged.
 func (a *attempts) give(e *backingqueue.Entry, carried bool) {
-	if carried && a.opt.Attempts != nil {
+	if carried && a.counter() != nil {
 		if !e.Delivered {
 			a.carried = addRange(a.carried, e.Seq)
 		}
@@ -157,7 +175,7 @@ func (a *attempts) give(e *backingqueue.Entry, carried bool) {
 	if !e.Delivered {
 		a.marks = addRange(a.marks, e.Seq)
 	}
-	if a.opt.Attempts != nil {
+	if a.counter() != nil {
 		a.attempt(e)
 	}
 }
@@ -178,7 +196,7 @@ func (a *attempts) store() {
 
 // withdraw takes back the count of a delivery that ended at the consumer's node.
 func (a *attempts) withdraw(seq uint64) {
-	if a.opt.Attempts == nil || !a.set.CountDeliveries || !a.active() {
+	if a.counter() == nil || !a.set.CountDeliveries || !a.active() {
 		return
 	}
 	if seq >= uint64(a.b.Returns(DoubtLine)) { // its mark must stand for no attempt
@@ -201,14 +219,19 @@ func (p *Process) returns(seq uint64) int {
 	return n
 }
 
-// requeue takes a message back. Without a delivery limit, one that a client asked to requeue goes to the tail, so that
-// a poison message does not block the queue; any other goes to its old position.
-func (p *Process) requeue(seq uint64, asked, untried bool) {
+// requeue takes a message back. In a quorum queue without a delivery limit, one that a client asked to requeue goes to
+// the tail, so that a poison message does not block the queue; any other goes to its old position, at once or later.
+func (p *Process) requeue(seq uint64, m *protocol.Ack, carried bool) {
 	switch {
-	case untried:
+	case carried:
+		p.ready.giveBack(seq)
+	case m.Unseen, m.Cause == protocol.Excused && p.set.Retry.Attempts != nil:
+		p.attempts.withdraw(seq)
 		p.ready.giveBack(seq)
 	case p.returned(seq):
-	case asked && p.opt.Attempts != nil && !p.set.DeliveryLimit.Set:
+	case p.set.Retry.delays(m.Cause):
+		p.postpone(seq)
+	case m.Asked && p.opt.Attempts != nil && !p.set.DeliveryLimit.Set:
 		p.ready.giveBackBehind(seq)
 	default:
 		p.ready.giveBack(seq)
@@ -221,7 +244,7 @@ const DeathMark = 1 << 30
 
 // countReturn counts a message that has come back, and returns its attempts so far.
 func (a *attempts) countReturn(seq uint64) int {
-	if a.opt.Attempts == nil {
+	if a.counter() == nil {
 		return 0
 	}
 	n := a.b.Returns(seq)

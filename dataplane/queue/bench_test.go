@@ -2,6 +2,7 @@ package queue_test
 
 import (
 	"fmt"
+	"iter"
 	"testing"
 
 	"warren/dataplane/backingqueue"
@@ -66,6 +67,9 @@ func (b *thin) CloseOrigin(backingqueue.OriginID) error           { return nil }
 func (b *thin) Consumed(uint64) error                             { return nil }
 func (b *thin) Marked(uint64) bool                                { return false }
 func (b *thin) Returns(uint64) int                                { return 0 }
+func (b *thin) Due(uint64) int64                                  { return 0 }
+func (b *thin) SetDue(uint64, int64)                              {}
+func (b *thin) Dues() iter.Seq2[uint64, int64]                    { return func(func(uint64, int64) bool) {} }
 func (b *thin) SetReturns(uint64, int)                            {}
 func (b *thin) Delivered([]backingqueue.Range) error              { return nil }
 func (b *thin) Find(backingqueue.OriginID, uint64) (uint64, bool) { return 0, false }

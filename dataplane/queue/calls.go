@@ -91,7 +91,11 @@ func (p *Process) serve(n *node, m *protocol.Call) {
 			p.reply(n, m.ID, 0, 0)
 		}
 	case protocol.OpDepth:
-		p.reply(n, m.ID, 0, p.readyCount())
+		if carries(&m.Consumer) { // it asks how much there is to move
+			p.reply(n, m.ID, 0, p.length())
+		} else {
+			p.reply(n, m.ID, 0, p.readyCount())
+		}
 	case protocol.OpPurge:
 		p.servePurge(n, m.ID)
 	case protocol.OpPrepareDelete:
@@ -162,7 +166,7 @@ func (p *Process) get(n *node, m *protocol.Call) (served bool) {
 
 // prepareDelete checks the conditions; where they hold the queue stands still until the metadata decide.
 func (p *Process) prepareDelete(n *node, m *protocol.Call) {
-	switch count := p.readyCount(); {
+	switch count := p.length(); {
 	case m.IfUnused && p.consumers.count > 0, m.IfExpired() && !p.life.expiredUnused:
 		p.reply(n, m.ID, protocol.ErrInUse, count)
 	case m.IfEmpty && (count > 0 || len(p.letters.pending) > 0):

@@ -19,5 +19,5 @@
 // The parts of a Process share its term. Its kind says what becomes of stored
 // messages: plain, table, delayLine or stream. ready orders them, attempts counts their deliveries, letters sends the
 // dead ones on, and restores counts those of backups. node is the session with one node, and consumers and turns choose
-// who gets the next message. A [Restore] fills the queue from outside.
+// who gets the next message. A waitlist has those that wait for a [Retry]. A [Restore] fills the queue from outside.
 package queue

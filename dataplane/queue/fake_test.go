@@ -1,6 +1,8 @@
 package queue_test
 
 import (
+	"iter"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"sort"
@@ -33,6 +35,7 @@ type fake struct {
 	closed    int
 	read      func() // called by Get; nil: nothing
 	returns   map[uint64]int
+	dues      map[uint64]int64
 }
 
 type fakeKey struct {
@@ -262,6 +265,21 @@ func (f *fake) SetReturns(seq uint64, count int) {
 		f.returns = map[uint64]int{}
 	}
 	f.returns[seq] = count
+	delete(f.dues, seq)
+}
+
+func (f *fake) Due(seq uint64) int64 { return f.dues[seq] }
+
+func (f *fake) SetDue(seq uint64, due int64) {
+	if f.dues == nil {
+		f.dues = map[uint64]int64{}
+	}
+	f.dues[seq] = due
+}
+
+func (f *fake) Dues() iter.Seq2[uint64, int64] {
+	maps.DeleteFunc(f.dues, func(seq uint64, _ int64) bool { _, held := f.entries[seq]; return !held })
+	return maps.All(f.dues)
 }
 
 func (f *fake) Delivered(rs []backingqueue.Range) error {

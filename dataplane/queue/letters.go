@@ -118,6 +118,7 @@ func (l *letters) forward(seq uint64, size int64) {
 func (l *letters) has(seq uint64) bool { return len(l.pending) > 0 && l.pending[seq] != nil }
 
 func (l *letters) enqueue(seq uint64, d *pendingLetter) {
+	l.endWait(seq)
 	l.pending[seq] = d
 	l.bytes += d.size
 	l.unsent.Push(seq)

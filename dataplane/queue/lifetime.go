@@ -39,9 +39,9 @@ func (p *Process) NoteOutage(until int64) {
 }
 
 // inUse keeps a queue from expiring. As in RabbitMQ, a client that holds a message of a quorum queue counts as its
-// consumer.
+// consumer. A delayed message keeps it, too, since no client can take that.
 func (p *Process) inUse() bool {
-	return p.consumers.count > 0 || p.set.Majority && len(p.unacked) > 0 || p.held()
+	return p.consumers.count > 0 || p.set.Majority && len(p.unacked) > 0 || p.retries.count > 0 || p.held()
 }
 
 func (p *Process) held() bool {

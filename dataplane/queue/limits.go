@@ -5,7 +5,7 @@ import (
 	"warren/dataplane/queue/protocol"
 )
 
-// Limits count the ready messages and their bodies, as RabbitMQ does: not what is unacknowledged.
+// Limits count the ready and the delayed messages and their bodies, as RabbitMQ does: not what is unacknowledged.
 
 func (p *Process) limited() bool { return p.set.MaxLength.Set || p.set.MaxBytes.Set }
 
@@ -19,7 +19,7 @@ func (p *Process) exceeded(messages int, bytes int64) bool {
 	if s.KeepLetters {
 		messages, bytes = messages+len(p.letters.pending), bytes+p.letters.bytes
 	}
-	return s.MaxLength.Set && int64(p.readyCount()+messages) > s.MaxLength.Value ||
+	return s.MaxLength.Set && int64(p.length()+messages) > s.MaxLength.Value ||
 		s.MaxBytes.Set && p.readyBytes()+bytes > s.MaxBytes.Value
 }
 
@@ -31,11 +31,10 @@ func (p *Process) trim() {
 	var rs []backingqueue.Range
 	gone, bytes := 0, int64(0)
 	for p.active() && p.letters.canDiscard() && p.exceeded(-gone, -bytes) {
-		l, e, ok := p.ready.first()
+		e, ok := p.takeHead()
 		if !ok {
 			break
 		}
-		p.ready.popHead(l, e.Seq)
 		before := len(p.letters.pending)
 		rs = p.plain.discard(rs, &e, ReasonDropped)
 		if len(p.letters.pending) == before { // else it does not count as ready any more
@@ -43,6 +42,19 @@ func (p *Process) trim() {
 		}
 	}
 	p.remove(rs, ReasonDropped)
+}
+
+// takeHead takes the message that a full queue drops: the next ready one, or the next delayed one if that is older.
+func (p *Process) takeHead() (backingqueue.Entry, bool) {
+	l, e, ok := p.ready.first()
+	if next, waits := p.retries.first(); waits && (!ok || next.seq < e.Seq) {
+		p.endWait(next.seq)
+		return p.read(next.seq)
+	}
+	if ok {
+		p.ready.popHead(l, e.Seq)
+	}
+	return e, ok
 }
 
 // verdict on a publish that is about to be taken.
@@ -62,7 +74,7 @@ func (p *Process) crowded(item *protocol.PublishItem) bool {
 		return false
 	}
 	room := int64(p.opt.PendingLetters - len(p.letters.pending))
-	return room <= 0 || p.set.MaxLength.Set && int64(p.readyCount())+1-p.set.MaxLength.Value > room
+	return room <= 0 || p.set.MaxLength.Set && int64(p.length())+1-p.set.MaxLength.Value > room
 }
 
 // judge looks at a publish: the queue may be full, or have too few members in sync.

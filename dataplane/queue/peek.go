@@ -15,6 +15,8 @@ type Peeked struct {
 	Taken bool
 	// Returns is how often it was given back, in a queue that counts that.
 	Returns int
+	// Due is when a message that waits for a retry will be ready, in Unix milliseconds; else 0. It is not Taken.
+	Due int64
 }
 
 // Limits of one Peek, which holds up the queue.
@@ -48,9 +50,16 @@ func (p *Process) Peek(from uint64, skip, count int) (out []Peeked, next uint64,
 			return nil, 0, 0, err
 		}
 		if ok {
-			out = append(out, Peeked{e, p.taken(seq), p.returns(seq)})
+			out = append(out, p.peeked(e))
 			bytes += len(e.Message.Body) + len(e.Message.Properties)
 		}
 	}
 	return out, from, skip, nil
+}
+
+func (p *Process) peeked(e backingqueue.Entry) Peeked {
+	if p.retries.has(e.Seq) {
+		return Peeked{Entry: e, Returns: p.returns(e.Seq), Due: p.b.Due(e.Seq)}
+	}
+	return Peeked{Entry: e, Taken: p.taken(e.Seq), Returns: p.returns(e.Seq)}
 }

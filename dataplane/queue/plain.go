@@ -24,7 +24,9 @@ func (q *plain) load() (more bool) { return q.ready.scan() }
 func (q *plain) stored(seq uint64, m *message.Message) { q.ready.published(seq, m.Priority) }
 
 func (q *plain) regained(seq uint64) {
-	q.ready.giveBack(seq)
+	if !q.retries.has(seq) {
+		q.ready.giveBack(seq)
+	}
 	q.expiring = true // it may have a time to live; expire finds out
 }
 

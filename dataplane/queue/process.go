@@ -165,7 +165,7 @@ func New(opt Options) *Process {
 func (p *Process) reset() {
 	t := &p.term
 	t.state, t.err, t.lastOp, t.stable, t.outs = idle, nil, 0, 0, nil
-	t.restores.term, t.notes = t, notes{}
+	t.restores.term, t.notes, t.retries = t, notes{}, waitlist{}
 	p.ready = ready{term: t, takers: p, redelivered: map[uint64]struct{}{}}
 	if p.opt.Priorities > 0 {
 		p.ready.levels = make([]level, p.opt.Priorities)
@@ -224,6 +224,10 @@ func (p *Process) Promote(b Backing, epoch uint64, fresh bool) error {
 	p.sources = !fresh
 	p.chooseKind()
 	p.restores.load()
+	p.loadRetries()
+	if b.Returns(DoubtLine) == 0 {
+		p.beginCounting()
+	}
 	if !fresh { // a mirror may lack the last removals of the term before, so what is gone here is not stable yet
 		p.remove(emptyRemoval(), ReasonDropped)
 	}
@@ -394,6 +398,7 @@ func (p *Process) work() (more bool) {
 	if !p.letters.underWay() {
 		p.life.lettersUntil = 0
 	}
+	due := p.releaseRetries()
 	more = p.offer()
 	if len(p.calls) > 0 {
 		if p.delayed++; !more || p.delayed > maxDelayed {
@@ -404,7 +409,7 @@ func (p *Process) work() (more bool) {
 		}
 	}
 	p.letters.send()
-	return more || p.discarded >= discardBudget
+	return more || due || p.discarded >= discardBudget
 }
 
 // offer delivers, and does what follows from what could not be delivered.
@@ -480,6 +485,9 @@ func (p *Process) Wake() int64 {
 		return 0
 	}
 	at := p.ready.bias.wake(p.nextExpiry)
+	if next, ok := p.retries.first(); ok && (at == 0 || next.at < at) {
+		at = next.at
+	}
 	if e := p.set.Expires; e.Set && !p.inUse() && (at == 0 || p.life.lastUse+e.Value < at) {
 		at = p.life.lastUse + e.Value
 	}

@@ -32,8 +32,8 @@ func (p *Process) answerPurges() {
 	}
 }
 
-// purge removes what is ready: everything but the unacked, what leaves with this Flush, and the ready messages that are
-// spared.
+// purge removes what is ready or delayed: everything but the unacked, what leaves with this Flush, and the ready
+// messages that are spared.
 func (p *Process) purge(spared ...uint64) int {
 	letters := p.letters.purgeHeld(func(*openRestore) bool { return true })
 	return letters + p.purgeReady(spared)
@@ -41,7 +41,7 @@ func (p *Process) purge(spared ...uint64) int {
 
 func (p *Process) purgeReady(spared []uint64) int {
 	stats := p.b.Stats()
-	count := p.readyCount() - len(spared)
+	count := p.length() - len(spared)
 	if count == 0 {
 		return 0
 	}

@@ -9,8 +9,8 @@ import (
 )
 
 // ready knows which messages nobody has: all that the Backing holds from cursor on, except the unacked, the dead
-// letters and those below it that were given back. So a backlog that was never delivered costs nothing here. A priority
-// queue knows each ready message by its level instead (priority.go).
+// letters and the delayed, and those below it that were given back. So a backlog that was never delivered costs nothing
+// here. A priority queue knows each ready message by its level instead (priority.go).
 type ready struct {
 	*term
 	takers interface{ taken(seq uint64) bool }
@@ -102,7 +102,7 @@ func (r *ready) headBehind(next uint64) (seq uint64, ok bool) {
 // taken tells whether a message that is there is not ready.
 func (p *Process) taken(seq uint64) bool {
 	_, held := p.unacked[seq]
-	return held || p.letters.has(seq)
+	return held || p.letters.has(seq) || p.retries.has(seq)
 }
 
 // headOf is the lowest ready position (of level l in a priority queue). again: it was delivered before and given back.
@@ -195,7 +195,10 @@ func (r *ready) first() (l int, e backingqueue.Entry, ok bool) {
 	return 0, e, false
 }
 
-func (p *Process) readyCount() int {
+func (p *Process) readyCount() int { return max(0, p.length()-p.retries.count) }
+
+// length counts the messages that are ready, or wait for a retry.
+func (p *Process) length() int {
 	return max(0, p.b.Stats().Messages-len(p.unacked)-len(p.letters.pending)-p.drops.messages)
 }
 

@@ -154,7 +154,7 @@ func (re Restore) holdsOthers() bool {
 			own--
 		}
 	}
-	return int64(re.p.readyCount()) > int64(own)
+	return int64(re.p.length()) > int64(own)
 }
 
 // End forgets the origin and its counts.

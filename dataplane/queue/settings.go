@@ -40,11 +40,13 @@ type Settings struct {
 	Expires Limit
 	// Held keeps it from expiring. Its whole time begins when the hold ends.
 	Held Held
-	// MaxLength and MaxBytes limit the ready messages: their number, and the size of their bodies.
+	// MaxLength and MaxBytes limit the ready and the delayed messages: their number, and the size of their bodies.
 	MaxLength, MaxBytes Limit
 	Overflow            Overflow
-	// DeliveryLimit is how often a message may be given back; it needs Options.Attempts.
+	// DeliveryLimit is how often a message may be given back; it needs Options.Attempts or Retry.Attempts.
 	DeliveryLimit Limit
+	// Retry needs CountDeliveries.
+	Retry Retry
 	// CountDeliveries: all nodes run a version that counts an attempt when it begins (attempts.go).
 	CountDeliveries bool
 	// DeadLetter: what is rejected, expired or dropped goes through the owner as a Letter first.
@@ -70,7 +72,10 @@ func (p *Process) Configure(s Settings) {
 	if s != p.set || p.held() != wasHeld { // as in RabbitMQ, another policy counts as a use
 		p.used()
 	}
-	p.set = s
+	counted := p.counter() != nil
+	if p.set = s; !counted {
+		p.beginCounting()
+	}
 }
 
 // SetTime tells the time, in Unix milliseconds. The owner says it before Handle and Flush.

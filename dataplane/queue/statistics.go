@@ -21,6 +21,8 @@ type statistics struct {
 type Counters struct {
 	Ready, Unacked, Consumers int
 	UnackedBytes              int64     // bodies
+	Delayed                   int       // messages that wait for a retry
+	NextRetry, LastRetry      int64     // when the first of them is due, and by when all are; Unix milliseconds
 	DeadLetters               int       // messages whose dead letters are not stable yet
 	KeptLetters               int       // those of DeadLetters that count as messages of the queue (Settings.KeepLetters)
 	Held                      int       // publishes that wait for the ring's window
@@ -65,6 +67,8 @@ func (p *Process) Counters() Counters {
 	}
 	if p.active() {
 		c.Ready = p.readyCount()
+		next, _ := p.retries.first()
+		c.Delayed, c.NextRetry, c.LastRetry = p.retries.count, next.at, p.retries.latest
 		c.Messages.Growth = new(p.stats.growth.Rates())
 		c.Steady = c.Steady && p.stats.growth.Still(c.Ready, c.Unacked)
 	}

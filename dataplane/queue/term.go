@@ -34,6 +34,7 @@ type term struct {
 	restores       restores // they count what is removed
 	discarded      int      // in this Flush; see discardBudget
 	notes          notes
+	retries        waitlist
 	outs           []Output
 }
 
@@ -64,6 +65,7 @@ func (t *term) remove(rs []backingqueue.Range, reason Reason) {
 	}
 	t.restores.countRemovals(rs, reason)
 	t.notes.removed(rs)
+	t.retries.remove(rs)
 	op, err := t.b.Remove(rs, reason)
 	if err != nil {
 		t.fail("remove messages", err)

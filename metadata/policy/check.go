@@ -85,7 +85,7 @@ func validate(ms []member, operator bool) error {
 		case operator && s.operator == 0 && !h.operator:
 			unknown = append(unknown, m)
 		case plain:
-			if !s.valid(m.value) {
+			if s.valid != nil && !s.valid(m.value) {
 				return refuse("%s is not a valid %s", erlang(m.value), s.what)
 			}
 		case mirroring:
@@ -97,6 +97,9 @@ func validate(ms []member, operator bool) error {
 		}
 	}
 	if err := validateHA(ha); err != nil {
+		return err
+	}
+	if err := validateRetry(ms, operator); err != nil {
 		return err
 	}
 	if err := validateFederation(ms); err != nil {
@@ -155,6 +158,12 @@ var settings = map[string]setting{
 	"federation-upstream":           {isString, "federation upstream name", 0},
 	"federation-upstream-set":       {isString, "federation upstream set name", 0},
 	"federation-upstream-pattern":   {isString, "federation upstream pattern name", 0},
+
+	// validateRetry checks these.
+	RetryType:       {operator: operatorWins},
+	RetryMin:        {operator: largerWins},
+	RetryMax:        {operator: smallerWins},
+	RetryMultiplier: {operator: operatorWins},
 }
 
 // Knows says whether a policy, or an operator policy, may have a key.

@@ -63,6 +63,8 @@ func TestParseTexts(t *testing.T) {
 		{`{"dead-letter-routing-key":1}`, "1 is not a valid dead letter routing key"},
 		{`{"alternate-exchange":5}`, "5 is not a valid alternate exchange name"},
 		{`{"queue-mode":"x"}`, `<<"x">> is not a valid queue-mode value`},
+		{`{"delayed-retry-type":"all"}`, `delayed-retry-type is "all", but needs delayed-retry-min, the first delay in milliseconds`},
+		{`{"delayed-retry-min":0.5}`, `delayed-retry-min is 0.5, but must be a whole number of milliseconds from 1 to 315360000000`},
 		{`{"delivery-limit":"x"}`, `<<"x">> is not a valid delivery limit`},
 		{`{"queue-version":3}`, "3 is not a valid queue-version value"},
 		{`{"max-age":"1h"}`, ""},

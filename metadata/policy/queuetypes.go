@@ -17,13 +17,19 @@ var foreignKeys = map[ApplyTo][]string{
 		"dead-letter-exchange", "dead-letter-routing-key", "dead-letter-strategy", "delivery-limit", "expires", "ha-mode", "ha-params",
 		"ha-promote-on-failure", "ha-promote-on-shutdown", "ha-sync-mode", "max-in-memory-bytes", "max-in-memory-length", "max-length",
 		"message-ttl", "overflow", "queue-master-locator", "queue-mode", "target-group-size",
+		RetryType, RetryMin, RetryMax, RetryMultiplier,
 	},
 }
 
 // ForeignKey returns the first key of the definition that queues of a kind do not have, or "" if there is none. A policy with such a key
-// is passed over for those queues as a whole, and the next one that matches applies (metadata.md, Effective policy).
+// is passed over for those queues as a whole, and the next one that matches applies (metadata.md, Effective policy). Classic queues have
+// delivery-limit only beside RetryType.
 func (d Definition) ForeignKey(kind ApplyTo) string {
+	_, counts := d.Raw(RetryType)
 	for _, e := range d {
+		if e.Key == "delivery-limit" && kind == ApplyToClassic && counts {
+			continue
+		}
 		if slices.Contains(foreignKeys[kind], e.Key) {
 			return e.Key
 		}

@@ -37,6 +37,8 @@ const (
 	TracingStopped
 	// GlobalsChanged: a global parameter was set or cleared.
 	GlobalsChanged
+	// FeaturesChanged: feature flags were enabled.
+	FeaturesChanged
 )
 
 // Change tells the node what a command changed, so that it can reconcile. The records are immutable.

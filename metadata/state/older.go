@@ -17,7 +17,7 @@ func FeatureOf(cmd Command) string {
 		return FeatureRelease5
 	}
 	if p, ok := cmd.(*SetPolicy); ok {
-		if _, has := p.Policy.Definition.Int("consumer-disconnected-timeout"); has {
+		if _, has := p.Policy.Definition.Int("consumer-disconnected-timeout"); has || len(p.Policy.Definition.Retry()) > 0 {
 			return FeatureRelease5
 		}
 	}
@@ -132,6 +132,7 @@ func (s *State) enableFeature(index uint64, c *EnableFeature) Result {
 		s.markUnknownPositions()
 	}
 	s.addFeatures(c.Names)
+	s.changes = append(s.changes, Change{Kind: FeaturesChanged})
 	for _, v := range largeAll(&s.vhosts) {
 		s.addTraceExchange(v.Name)
 	}

@@ -71,7 +71,8 @@ func dropsOf(was, q *state.Queue, f info.Figures) string {
 		return "its overflow, drop-head, would drop messages"
 	case !f.Known && (tighter(before.MaxLength, after.MaxLength) || tighter(before.MaxBytes, after.MaxBytes)):
 		return "its length limit may refuse dead letters"
-	case q.DeclaredType() == state.Quorum && tighter(before.DeliveryLimit, after.DeliveryLimit):
+	case (q.DeclaredType() == state.Quorum || after.Retry.Attempts != nil) &&
+		tighter(before.DeliveryLimit, after.DeliveryLimit):
 		return "its delivery-limit may drop messages"
 	case !f.Known && tighter(before.TTL, after.TTL): // it holds only for what comes later, such as restored messages
 		return "its message-ttl may drop messages"

@@ -80,6 +80,7 @@ func Head(b []byte, t Type, q backingqueue.ID, number uint64) []byte {
 const (
 	flagDelivered  = 1
 	flagPersistent = 2
+	hopsShift      = 2 // the other bits are Message.Hops
 )
 
 // AppendEntry appends an entry but for its body, which must follow as the payload's end.
@@ -87,7 +88,7 @@ func AppendEntry(b []byte, e *backingqueue.Entry) []byte {
 	b = binary.AppendUvarint(b, e.Seq)
 	b = binary.AppendUvarint(b, e.Ref)
 	b = binary.AppendUvarint(b, e.Number)
-	var flags byte
+	flags := e.Message.Hops << hopsShift
 	if e.Delivered {
 		flags |= flagDelivered
 	}
@@ -285,7 +286,7 @@ func (r *reader) entry(names *Names) (e backingqueue.Entry) {
 	expiry := r.varint()
 	exchange, key, props := r.bytes(), r.bytes(), r.bytes()
 	e.Delivered = flags&flagDelivered != 0
-	e.Message = message.Message{Persistent: flags&flagPersistent != 0, Body: r.b[:len(r.b):len(r.b)]}
+	e.Message = message.Message{Persistent: flags&flagPersistent != 0, Hops: flags >> hopsShift, Body: r.b[:len(r.b):len(r.b)]}
 	r.b = nil
 	if len(e.Message.Body) == 0 {
 		e.Message.Body = nil

@@ -1,6 +1,8 @@
 package brokertest
 
 import (
+	"iter"
+	"maps"
 	"slices"
 
 	"warren/dataplane/backingqueue"
@@ -21,6 +23,7 @@ type store struct {
 	op      queue.Op
 	numbers map[backingqueue.OriginID]uint64 // the newest of each
 	returns map[uint64]int
+	dues    map[uint64]int64
 }
 
 func newStore(e queue.Events, epoch uint64) *store {
@@ -97,6 +100,21 @@ func (s *store) SetReturns(seq uint64, count int) {
 		s.returns = map[uint64]int{}
 	}
 	s.returns[seq] = count
+	delete(s.dues, seq)
+}
+
+func (s *store) Due(seq uint64) int64 { return s.dues[seq] }
+
+func (s *store) SetDue(seq uint64, due int64) {
+	if s.dues == nil {
+		s.dues = map[uint64]int64{}
+	}
+	s.dues[seq] = due
+}
+
+func (s *store) Dues() iter.Seq2[uint64, int64] {
+	maps.DeleteFunc(s.dues, func(seq uint64, _ int64) bool { _, held := s.entries[seq]; return !held })
+	return maps.All(s.dues)
 }
 
 func (s *store) Delivered(rs []backingqueue.Range) error {

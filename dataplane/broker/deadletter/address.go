@@ -63,6 +63,11 @@ func (o *Outbox) route(l *queue.Letter, died time.Time) addressed {
 		return undeliverable(o.losses.malformed.miss("message cannot be dead-lettered and is dropped", "reason", reason, "error", err))
 	}
 	headers, _ := property.HeadersOf(m.Properties)
+	hops := uint8(message.MaxHops)
+	if !to.ByHeader {
+		hops = hopsAfter(l)
+		m.Hops = hops
+	}
 	a := addressed{message: m}
 	var passed []string
 	var all []*state.Queue
@@ -70,9 +75,8 @@ func (o *Outbox) route(l *queue.Letter, died time.Time) addressed {
 		if m.Exchange == "" && routing.IsBridgeQueue(t.Name) { // no user is there whose rights could be asked
 			return
 		}
-		if l.Reason != queue.ReasonRejected && property.Cycles(headers, t.Name) {
-			a.misses = append(a.misses, o.losses.cycle.miss("dead letter dropped: its x-death header shows a cycle without a rejection; "+
-				"a client that publishes a message again should remove that header", "reason", reason, "target", t.Name))
+		if property.Cycles(headers, hops, t.Name) {
+			a.misses = append(a.misses, o.losses.cycle.miss("dead letter dropped: "+o.cycleCause(), "reason", reason, "target", t.Name))
 			passed = append(passed, t.Name)
 			return
 		}
@@ -98,6 +102,23 @@ func (o *Outbox) route(l *queue.Letter, died time.Time) addressed {
 		return undeliverable(o.losses.unrouted("dead letter", to.Exchange, m.RoutingKey, err))
 	}
 	return a
+}
+
+// hopsAfter is message.Message.Hops of a letter. A delivery limit is reached by rejections, too.
+func hopsAfter(l *queue.Letter) uint8 {
+	if l.Reason == queue.ReasonRejected || l.Reason == queue.ReasonDeliveryLimit {
+		return 0
+	}
+	return min(l.Message.Hops+1, message.MaxHops)
+}
+
+// cycleCause is what the log says of a cycle.
+func (o *Outbox) cycleCause() string {
+	const cause = "the x-death header shows a cycle without a rejection; "
+	if o.to.ByHeader {
+		return cause + "if a client has published the message again, enable the feature flag " + state.FeatureRelease5
+	}
+	return cause + "give one of its queues another dead letter exchange or routing key"
 }
 
 // addressDue makes a message that was held back as it goes on through its exchange, and finds the queues that it goes to.

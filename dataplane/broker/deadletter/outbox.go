@@ -117,15 +117,20 @@ func (o *Outbox) dispatch(l *letter, a addressed, again bool) {
 			o.publish(l, t, a.message.For(len(a.targets)), again)
 		}
 	}
-	o.keepIfLost(l)
+	o.keepIfLost(l, a.misses...)
 }
 
 // keepIfLost has a letter wait for a route if it must arrive somewhere and has no target left.
-func (o *Outbox) keepIfLost(l *letter) {
+func (o *Outbox) keepIfLost(l *letter, misses ...miss) {
 	if !o.to.Keep || l.arrived || len(l.missing) > 0 {
 		return
 	}
-	if o.lines[unrouted] == nil {
+	cycle := slices.IndexFunc(misses, func(m miss) bool { return m.loss == &o.losses.cycle })
+	switch {
+	case o.lines[unrouted] != nil:
+	case cycle >= 0:
+		o.log.Warn("dead letters wait in their queue: "+o.cycleCause(), misses[cycle].fields...)
+	default:
 		o.log.Warn("dead letters wait in their queue: the dead letter exchange is missing, or routes them to no queue", "exchange", o.to.Exchange)
 	}
 	l.targets, l.missing[unrouted] = nil, true

@@ -78,7 +78,7 @@ var queueArguments = []queueArgument{
 		fix: func(o *queue.Options, v any) { o.SingleActive, _ = v.(bool) }},
 	{key: state.ArgMirrored, types: classic, compared: true, check: boolean},
 	{key: state.ArgCopies, types: classic, compared: true, check: number(1, math.MaxInt32)},
-	{key: "x-delivery-limit", types: quorum, compared: true, check: deliveryLimit,
+	{key: attemptsKey, types: quorum, compared: true, check: deliveryLimit,
 		set: func(s *Settings, v merged) { s.DeliveryLimit = v.limit() }},
 	{key: initialSize, types: quorum, compared: true, check: number(1, math.MaxInt64)},
 	{key: queueType, types: anyType, compared: true}, // checkQueue checks it before all others
@@ -98,6 +98,8 @@ var queueArguments = []queueArgument{
 	{key: segmentSize, types: stream, compared: true, check: number(0, math.MaxInt64)},
 	{key: "x-initial-cluster-size", types: stream, compared: true, check: number(1, math.MaxInt64)},
 	{key: filterSize, types: anyType, check: number(0, math.MaxInt64)}, // RabbitMQ lets other types have it
+	retryArgument(policy.RetryType), retryArgument(policy.RetryMin), retryArgument(policy.RetryMax),
+	retryArgument(policy.RetryMultiplier),
 }
 
 // Keys that are looked at on their own, too.
@@ -169,6 +171,8 @@ type DeadLetters struct {
 	Released bool
 	// Keep: a letter waits in its queue while a target refuses it or there is none, instead of being dropped.
 	Keep bool
+	// ByHeader: older nodes may be there, so letters have no Hops, and all of x-death counts towards a cycle.
+	ByHeader bool
 }
 
 // merged is one setting as an argument (x-max-length) and the policies (max-length) give it.
@@ -204,7 +208,7 @@ func (m merged) text() (string, bool) {
 	return m.policies.String(m.policyKey())
 }
 
-// deliveryCount implements queue.Attempts for quorum queues.
+// deliveryCount implements queue.Attempts.
 type deliveryCount struct{}
 
 func (deliveryCount) Annotate(properties, note []byte) []byte {

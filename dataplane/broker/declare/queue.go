@@ -7,6 +7,7 @@ import (
 
 	"warren/dataplane/door"
 	"warren/dataplane/message/field"
+	"warren/metadata/policy"
 	"warren/metadata/state"
 )
 
@@ -104,7 +105,13 @@ func SameQueue(q *state.Queue, d door.QueueDeclare, owner state.Owner) error {
 	if err != nil {
 		return fmt.Errorf("compare queue '%s' in vhost '%s' with its declaration: %w", q.Name, q.Vhost, err)
 	}
-	for _, key := range append([]string{"x-queue-version", queueType}, typeRules[q.DeclaredType()].alsoCompared...) {
+	keys := append([]string{"x-queue-version", queueType}, typeRules[q.DeclaredType()].alsoCompared...)
+	for _, key := range policy.RetryKeys {
+		if _, given := d.Arguments["x-"+key]; given { // clients of earlier versions could leave it out
+			keys = append(keys, "x-"+key)
+		}
+	}
+	for _, key := range keys {
 		if e := sameArgument(key, have, d.Arguments); e != nil {
 			e.Vhost, e.Name = q.Vhost, q.Name
 			return e

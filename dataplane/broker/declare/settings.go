@@ -29,6 +29,9 @@ func SettingsOf(q *state.Queue, args door.Table) (s Settings) {
 			a.set(&s, merged{key: a.key, args: args, policies: policies, policyFirst: q.Type == state.Quorum})
 		}
 	}
+	if s.Retry, _ = retryOf(q, args); s.Retry.Attempts != nil && q.DeclaredType() == state.Classic {
+		s.DeliveryLimit = classicDeliveryLimit(args, policies)
+	}
 	s.DeadLetter = s.DeadLetters.On
 	// A queue that drops its head could not be held to its length while it keeps its letters.
 	s.KeepLetters = s.KeepLetters && s.DeadLetter && s.Overflow == queue.RejectPublish && q.DeclaredType() == state.Quorum

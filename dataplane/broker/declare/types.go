@@ -87,7 +87,7 @@ func withoutIdleArguments(d door.QueueDeclare, existing *state.Queue) door.Queue
 	}
 	d.Arguments = maps.Clone(d.Arguments)
 	for _, a := range queueArguments {
-		idle := a.types&typeRules[t].set == 0 || t == state.Quorum && a.key == "x-max-priority"
+		idle := !a.belongsTo(t, d.Arguments) || t == state.Quorum && a.key == "x-max-priority"
 		if _, has := had[a.key]; idle && !has {
 			delete(d.Arguments, a.key)
 		}
@@ -212,10 +212,9 @@ func (s TypeSettings) refusal(t state.QueueType) string {
 
 // checkForeign refuses arguments that only other types of queues have; it names the first by name.
 func checkForeign(vhost string, d door.QueueDeclare, t state.QueueType) error {
-	rule := typeRules[t]
 	var foreign []string
 	for _, a := range queueArguments {
-		if _, given := d.Arguments[a.key]; given && a.types&rule.set == 0 {
+		if _, given := d.Arguments[a.key]; given && !a.belongsTo(t, d.Arguments) {
 			foreign = append(foreign, a.key)
 		}
 	}
@@ -231,12 +230,12 @@ func foreignArgument(key, queue, vhost string, t state.QueueType) error {
 
 // SettingsWithoutEffect returns the arguments and policy keys that a queue of its type may have, and that have no effect on this one.
 func SettingsWithoutEffect(q *state.Queue) (notes []Note) {
-	if q.DeclaredType() == state.Classic {
-		return nil
-	}
 	args, _ := Arguments(q.Arguments) // without them, the policies still count
+	if _, notes = retryOf(q, args); q.DeclaredType() == state.Classic {
+		return notes
+	}
 	if q.Type == state.Stream {
-		return streamNotes(args, q.Effective)
+		return append(notes, streamNotes(args, q.Effective)...)
 	}
 	strategy, _ := merged{key: "x-dead-letter-strategy", args: args, policies: q.Effective}.text()
 	if s := SettingsOf(q, args); strategy == atLeastOnce && !s.KeepLetters {

@@ -44,7 +44,7 @@ func TestWidthsOfIntegers(t *testing.T) {
 
 // Tables and arrays cannot be compared with ==. Wherever a client puts one, it is refused or ignored, and does not end the node.
 func TestValuesOfEveryShape(t *testing.T) {
-	for _, v := range []any{nil, []byte("1"), []any{"a"}, door.Table{"a": "b"}, 1.5} {
+	for _, v := range []any{nil, []byte("1"), []any{"a"}, door.Table{"a": "b"}, 0.5} {
 		for _, a := range queueArguments {
 			d := door.QueueDeclare{Name: "q", Arguments: door.Table{a.key: v}}
 			_, err := Queue("/", d, state.Owner{}, Node{}, 1)

@@ -47,7 +47,7 @@ type (
 	evLinkDown struct{ node protocol.NodeID }
 	evDurable  struct{} // the store's watermark has moved
 	evWake     struct{} // a time has come that the queue process asked for
-	evHolds    struct{} // they have changed
+	evSettings struct{} // the holds or the feature flags have changed
 	evFlush    struct{} // there is more to do
 
 	// step is any other event. An error means that the copy has failed.
@@ -192,7 +192,7 @@ func (c *queueCopy) HandleEvent(ev any) {
 	case evFlush:
 	case evAssign:
 		err = c.assign(ev.q)
-	case evHolds:
+	case evSettings:
 		c.configure()
 	case evDeleted:
 		err = c.deleted()

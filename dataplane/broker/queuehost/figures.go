@@ -103,6 +103,10 @@ func (c *queueCopy) figures() info.Figures {
 		MessageBytesRAM: uint64(stats.BytesRAM), Memory: uint64(stats.IndexBytes + stats.BytesRAM),
 		Consumers: uint64(counters.Consumers), ConsumerCapacity: counters.Capacity, MessageStats: counters.Messages,
 	}
+	if counters.Delayed > 0 {
+		f.MessagesDelayed, f.NextRetry, f.LastRetry = uint64(counters.Delayed), counters.NextRetry, counters.LastRetry
+		f.Messages += f.MessagesDelayed
+	}
 	f.Discarded = counters.Discards
 	if c.letters.out != nil {
 		c.letters.out.AddLosses(&f.Discarded)

@@ -44,6 +44,7 @@ type Host struct {
 	made       time.Time
 	batches    atomic.Bool // state.FeatureBatches was seen enabled
 	release4   atomic.Bool // the same of state.FeatureRelease4
+	release5   atomic.Bool // see FollowFlags
 
 	mu     sync.RWMutex
 	ended  bool // no copy is made any more
@@ -173,7 +174,14 @@ func (h *Host) SetHolds(set holds.Set) {
 	h.mu.Lock()
 	h.holds = set
 	h.mu.Unlock()
-	h.cfg.Rings.Announce(evHolds{})
+	h.cfg.Rings.Announce(evSettings{})
+}
+
+// FollowFlags tells the copies when a flag is enabled that changes what their arguments mean.
+func (h *Host) FollowFlags(s *state.State) {
+	if s.FeatureEnabled(state.FeatureRelease5) && !h.release5.Swap(true) {
+		h.cfg.Rings.Announce(evSettings{})
+	}
 }
 
 // QueueChanged brings this node's copy of a queue in line with its record, and makes one if the record has a place for it.

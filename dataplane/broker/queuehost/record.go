@@ -12,6 +12,7 @@ import (
 	"warren/dataplane/broker/mastership"
 	"warren/dataplane/gm/driver"
 	"warren/dataplane/mirror"
+	"warren/dataplane/queue"
 	"warren/metadata/state"
 )
 
@@ -32,8 +33,12 @@ func (c *queueCopy) configure() {
 	if settings.Expires.Set {
 		settings.Held = c.host.Holds().Of(c.q)
 	}
+	if !c.host.release5.Load() {
+		settings.Retry, settings.DeadLetters.ByHeader = queue.Retry{}, true
+	}
 	c.letters.to = settings.DeadLetters
-	settings.CountDeliveries = c.q.DeclaredType().ByMajority() && c.host.enabled(state.FeatureRelease3)
+	settings.CountDeliveries = settings.Retry.Attempts != nil ||
+		c.q.DeclaredType().ByMajority() && c.host.enabled(state.FeatureRelease3)
 	settings.Reserve = len(c.q.Reserve) > 0
 	c.process.Configure(settings.Settings)
 }
@@ -203,6 +208,7 @@ func (c *queueCopy) newReplica(r backingqueue.Recovery) (*mirror.Replica, error)
 		Queue: c.id, VHost: c.q.Vhost, Name: c.q.Name, Node: self.Name, Incarnation: self.Incarnation,
 		Durable: c.q.Durable, StoreAll: c.q.StoresAll(), Log: c.q.Type == state.Stream,
 		Store: c.store, Recovery: r, Outdated: r.Found && c.outdated(), Env: env{c},
+		Pages: c.host.release5.Load,
 	})
 }
 

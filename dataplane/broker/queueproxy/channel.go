@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"warren/dataplane/message"
@@ -35,6 +36,7 @@ type Channel struct {
 	corked    []*Proxy // those that gather what this channel does, until Flush
 	published uint64
 
+	excused  atomic.Bool
 	retrying sync.Mutex // one retryHeld at a time
 
 	mu   sync.Mutex
@@ -202,16 +204,22 @@ func (c *Channel) Settle(p *Proxy, o protocol.Outcome, ids []uint64) {
 	c.cork(p)
 }
 
-// Return is Settle for deliveries that go back to their positions. Unseen ones lose no attempt.
-func (c *Channel) Return(p *Proxy, ids []uint64, unseen bool) {
+// Return is Settle for deliveries that go back. Unseen ones lose no attempt.
+func (c *Channel) Return(p *Proxy, ids []uint64, how origin.Return, unseen bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if unseen {
 		p.core.MarkUnseen(c.key, ids)
 	}
-	p.core.Return(c.key, ids)
+	if c.excused.Load() {
+		p.core.Excuse(c.key)
+	}
+	p.core.Return(c.key, ids, how)
 	c.cork(p)
 }
+
+// Excuse is origin.Attachment.Excuse for all queues.
+func (c *Channel) Excuse() { c.excused.Store(true) }
 
 // Annotate is origin.Attachment.Annotate.
 func (c *Channel) Annotate(p *Proxy, id uint64, note []byte) {

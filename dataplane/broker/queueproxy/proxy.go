@@ -93,8 +93,6 @@ func (p *Proxy) settle(c *Channel, o protocol.Outcome, ids []uint64) {
 		p.core.Ack(c.key, ids)
 	case protocol.Rejected:
 		p.core.Reject(c.key, ids)
-	case protocol.Requeued:
-		p.core.Requeue(c.key, ids)
 	}
 }
 
@@ -141,6 +139,9 @@ func (p *Proxy) closeChannel(c *Channel) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	c.reclaim(p, "")
+	if c.excused.Load() {
+		p.core.Excuse(c.key)
+	}
 	p.core.CloseChannel(c.key)
 	delete(p.channels, c.key)
 	p.carryOut()

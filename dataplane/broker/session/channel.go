@@ -64,6 +64,9 @@ func newChannel(s *Session, i door.ChannelInfo, sink door.Sink) *channel {
 		consumers: map[string]consumer{}, untaken: map[string]*deque.Deque[untaken]{}, selfAcked: map[string]bool{},
 	}
 	c.queues = s.service.cfg.Queues.NewChannel(origin.Channel{Connection: s.number, Channel: i.ID | marksOf(&s.info)}, c)
+	if s.info.ClientProperties[door.Inspects] == true {
+		c.Excuse()
+	}
 	if s.info.Resends() {
 		c.queues.ExpectResends()
 		c.bytes = &byteLimit{Sink: sink}
@@ -206,9 +209,17 @@ func (c *channel) Drained(tag string, messages int, _ int64) {
 	}
 }
 
-var outcomes = map[door.Outcome]protocol.Outcome{
-	door.Acked: protocol.Acked, door.Rejected: protocol.Rejected, door.Requeued: protocol.Requeued,
-}
+// outcomes end a message, and returns give it back.
+var (
+	outcomes = map[door.Outcome]protocol.Outcome{door.Acked: protocol.Acked, door.Rejected: protocol.Rejected}
+	returns  = map[door.Outcome]origin.Return{
+		door.Requeued: {Asked: true}, door.Failed: {Asked: true, Cause: protocol.Failed},
+		door.Released: {}, door.Unseen: {}, door.Abandoned: {Cause: protocol.Failed},
+	}
+)
+
+// Excuse implements door.Excuser.
+func (c *channel) Excuse() { c.queues.Excuse() }
 
 // Settle implements door.ChannelBackend.
 func (c *channel) Settle(o door.Outcome, tokens []door.Token) {
@@ -228,10 +239,10 @@ func (c *channel) Settle(o door.Outcome, tokens []door.Token) {
 		if s, isStream := from.(*streamConsumer); isStream {
 			s.settled(len(ids))
 			c.meters.read(s, info.Acked, acked)
-		} else if o == door.Released || o == door.Unseen {
-			c.queues.Return(queueOf(from), ids, o == door.Unseen)
+		} else if outcome, ends := outcomes[o]; !ends {
+			c.queues.Return(queueOf(from), ids, returns[o], o == door.Unseen)
 		} else {
-			c.queues.Settle(queueOf(from), outcomes[o], ids)
+			c.queues.Settle(queueOf(from), outcome, ids)
 			c.meters.consumed(queueOf(from), info.Acked, acked)
 		}
 		c.ids, start = ids[:0], end

@@ -333,7 +333,9 @@ func (c *topology) createQueue(ctx context.Context, d door.QueueDeclare) (create
 		return false, refusal(err)
 	}
 	if r.Created && !d.ServerNamed {
-		for _, note := range declare.Ineffective(d.Arguments) {
+		var notes []declare.Note
+		c.service.cfg.Node.View(func(s *state.State) { notes = declare.IneffectiveIn(s, d.Arguments) })
+		for _, note := range notes {
 			c.service.cfg.Log.Warn("queue argument has no effect", "queue", d.Name, "vhost", c.vhost,
 				"argument", note.Argument, "reason", note.Reason, logcategory.Queue.Attr())
 		}

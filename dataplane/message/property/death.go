@@ -118,9 +118,12 @@ func sameDeath(e any, t field.Table) bool {
 }
 
 // Cycles tells whether a message that died would come to a queue again without any client having had a hand in it: it was
-// there before, and was rejected nowhere since. RabbitMQ drops it then.
-func Cycles(headers field.Table, queue string) bool {
+// there before, and was rejected nowhere since. Only its last hops deaths count: the others were before a client published it.
+func Cycles(headers field.Table, hops uint8, queue string) bool {
 	deaths, _ := headers["x-death"].([]any)
+	if hops < message.MaxHops {
+		deaths = deaths[:min(len(deaths), int(hops))]
+	}
 	for _, e := range deaths {
 		t, ok := e.(field.Table)
 		if !ok || t["reason"] == "rejected" {

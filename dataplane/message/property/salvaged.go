@@ -44,6 +44,6 @@ func Salvaged(m *message.Message, s Salvage, exchange, key string) (message.Mess
 		return message.Message{}, fmt.Errorf("prepare a salvaged message: %w", err)
 	}
 	out := *m
-	out.Exchange, out.RoutingKey, out.Expiry, out.Properties = exchange, key, 0, b
+	out.Exchange, out.RoutingKey, out.Expiry, out.Hops, out.Properties = exchange, key, 0, 0, b
 	return out, nil
 }

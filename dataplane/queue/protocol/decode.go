@@ -47,7 +47,11 @@ func Decode(b []byte) (Message, error) {
 	if ack, is := m.(*Ack); is && n > 0 {
 		ack.Unseen = d.Bool()
 		if n--; n > 0 {
-			ack.Note = bytes.Clone(d.Bytes())
+			ack.Note = append([]byte(nil), d.Bytes()...)
+			n--
+		}
+		if n > 0 {
+			ack.Cause = Cause(d.small(255))
 			n--
 		}
 	}

@@ -41,10 +41,8 @@ func (p *parts) message(b []byte, m *message.Message) []byte {
 func appendMessage(b []byte, m Message, p *parts) []byte {
 	h := m.Head()
 	n := 4
-	if ack, is := m.(*Ack); is && len(ack.Note) > 0 {
-		n += 2
-	} else if is && ack.Unseen {
-		n++
+	if ack, is := m.(*Ack); is {
+		n += ack.optionalFields()
 	}
 	b = wire.AppendArray(b, n+bodyFields[m.Kind()]+laterFields[m.Kind()])
 	b = wire.AppendUint(b, Version)
@@ -174,13 +172,30 @@ func appendAck(b []byte, m *Ack) []byte {
 		b = appendNamed(b, &m.Named[i])
 	}
 	b = wire.AppendBool(b, m.Asked)
-	if len(m.Note) > 0 {
-		return wire.AppendBytes(wire.AppendBool(b, m.Unseen), m.Note)
+	n := m.optionalFields()
+	if n > 0 {
+		b = wire.AppendBool(b, m.Unseen)
 	}
-	if m.Unseen {
-		b = wire.AppendBool(b, true)
+	if n > 1 {
+		b = wire.AppendBytes(b, m.Note)
+	}
+	if n > 2 {
+		b = wire.AppendUint(b, uint64(m.Cause))
 	}
 	return b
+}
+
+// optionalFields is how many of Unseen, Note and Cause are written: all up to the last that is set.
+func (m *Ack) optionalFields() int {
+	switch {
+	case m.Cause != Returned:
+		return 3
+	case len(m.Note) > 0:
+		return 2
+	case m.Unseen:
+		return 1
+	}
+	return 0
 }
 
 func appendAttach(b []byte, m *Attach) []byte {

@@ -171,6 +171,18 @@ const (
 	Requeued
 )
 
+// Cause is why deliveries go back. Only queues with delayed retries tell the causes apart.
+type Cause uint8
+
+const (
+	// Returned: basic.nack, basic.recover, STOMP's NACK, or AMQP 1.0's released.
+	Returned Cause = iota
+	// Failed: basic.reject, modified with delivery-failed, or the end of the channel.
+	Failed
+	// Excused: no consumer is to blame. Its node sends it away, or an operator has only looked at the messages.
+	Excused
+)
+
 // Ack ends deliveries (node to master). Seqs are those delivered in this master's term, Named are those from before.
 // Number grows by one per Ack of a session that has to be kept until it is stable; it is 0 for Requeued.
 type Ack struct {
@@ -187,6 +199,8 @@ type Ack struct {
 	// Note has the form of a message's properties. The messages get its headers. It is written only if there is one, and
 	// needs warren_0_4.
 	Note []byte
+	// Cause comes with Requeued. It is written unless it is Returned, and masters of earlier versions pass over it.
+	Cause Cause
 }
 
 // CreditGrant returns credit to consumers: the channel has taken that much off the node's hands (node to master).

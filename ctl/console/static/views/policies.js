@@ -87,7 +87,7 @@ class Policies extends View {
         !operator && v.mode === 'nodes' && field('Nodes, separated by commas', 'nodes', { required: true, value: Array.isArray(d['ha-params']) ? d['ha-params'].join(', ') : '' }, 'ha-params'),
         !operator && v.mode && field('New mirrors get old messages', 'sync', { value: sync, options: sync ? syncModes : [['', 'by default: when someone synchronises'], ...syncModes] }, `ha-sync-mode: ${(v.sync ?? sync) || 'not set'}`),
         field('Other keys, as JSON', 'others', { text: true, whole: true, value: Object.keys(others).length > 0 ? JSON.stringify(others, null, 2) : '', placeholder: '{"max-length": 100000}' },
-          'max-length, max-length-bytes, overflow, message-ttl, expires, dead-letter-exchange, dead-letter-routing-key, alternate-exchange, federation-upstream')),
+          'max-length, max-length-bytes, overflow, message-ttl, expires, dead-letter-exchange, dead-letter-routing-key, delayed-retry-type, delayed-retry-min, delayed-retry-max, delayed-retry-multiplier, delivery-limit, alternate-exchange, federation-upstream')),
       preview: (v) => foresee(kind, v, replaces(v)),
       commandOf: (v) => [ctl(set, v.vhost), v.priority !== '0' && `--priority ${v.priority}`, `--apply-to ${v['apply-to']}`, shell(v.name || 'NAME'), shell(v.pattern || 'PATTERN'), shell(JSON.stringify(tryDefinition(v)))].filter(Boolean).join(' '),
       run: async (v) => {

@@ -38,7 +38,7 @@ class Queue extends View {
     return [
       head(q.name, {
         where: [link('#/queues', 'Queues'), ' in ', q.vhost === '/' ? 'the virtual host /' : q.vhost],
-        about: [stateOf(q), q.messages_dlx > 0 && ` · ${plural('message', q.messages_dlx)} waiting for another queue`, ' · master on ', api.may(this.where.user, 'monitoring') ? link(to(['nodes', q.node]), q.node) : q.node, q.policy && [' · policy ', link('#/policies', q.policy)]],
+        about: [stateOf(q), q.messages_delayed > 0 && ` · ${plural('message', q.messages_delayed)} waiting for a retry`, q.messages_dlx > 0 && ` · ${plural('message', q.messages_dlx)} waiting for another queue`, ' · master on ', api.may(this.where.user, 'monitoring') ? link(to(['nodes', q.node]), q.node) : q.node, q.policy && [' · policy ', link('#/policies', q.policy)]],
         actions: !isBrokersOwn(q) && [button('Publish', () => publish(data, () => this.refresh())), q.type !== 'stream' && button('Purge', () => this.purge(data), 'danger'), button('Delete', () => this.delete(data), 'danger')],
       }),
       h('div', { class: 'columns charts' },
@@ -106,7 +106,7 @@ class Queue extends View {
 
   purge({ queue: q, at }) {
     dialog({
-      title: `Purge ${q.name}?`, text: `This removes ${q.warren_figures_known ? plural('message', q.messages_ready) : 'all ready messages'} from all copies, for good.${q.messages_dlx > 0 ? ' Those that an unfinished restore holds back go, too.' : ''}`, action: 'Purge', danger: true,
+      title: `Purge ${q.name}?`, text: `This removes ${q.warren_figures_known ? plural('message', q.messages_ready + (q.messages_delayed ?? 0)) : 'all ready messages'} from all copies, for good.${q.messages_dlx > 0 ? ' Those that an unfinished restore holds back go, too.' : ''}`, action: 'Purge', danger: true,
       commandOf: () => ctl('purge_queue', q.vhost, q.name), run: async () => { await api.remove(at + '/contents'); this.refresh(); }, done: 'The ready messages are removed',
     });
   }

@@ -26,7 +26,7 @@ export const speed = (details) => h('span', { class: details?.rate > 0 ? '' : 'z
 // features are the short names that RabbitMQ's list gives to a queue's settings.
 const features = {
   'message-ttl': 'TTL', expires: 'Exp', 'max-length': 'Lim', 'max-length-bytes': 'Lim B', 'dead-letter-exchange': 'DLX', 'dead-letter-routing-key': 'DLK',
-  'max-priority': 'Pri', overflow: 'Ovfl', 'single-active-consumer': 'SAC', 'delivery-limit': 'Deliveries', 'max-age': 'Age',
+  'max-priority': 'Pri', overflow: 'Ovfl', 'single-active-consumer': 'SAC', 'delivery-limit': 'Deliveries', 'max-age': 'Age', 'delayed-retry-type': 'Retry',
 };
 
 // featuresOf has a badge for each setting that the queue has, from its arguments or from a policy.
@@ -55,7 +55,7 @@ class Queues extends ListView {
   title = 'Queues';
   word = 'queue';
   fields = [
-    'name', 'vhost', 'node', 'state', 'policy', 'messages', 'messages_ready', 'messages_unacknowledged', 'consumers', 'message_stats',
+    'name', 'vhost', 'node', 'state', 'policy', 'messages', 'messages_ready', 'messages_delayed', 'messages_unacknowledged', 'consumers', 'message_stats',
     'slave_nodes', 'synchronised_slave_nodes', 'exclusive', 'durable', 'auto_delete', 'effective_policy_definition', 'type', 'members',
     'arguments', 'message_bytes', 'warren_figures_known', 'warren_needs_no_consumer',
   ];
@@ -78,7 +78,7 @@ class Queues extends ListView {
       { head: 'Node', sort: 'node', optional: true, cell: (q) => q.node },
       { head: 'Features', from: 'l', cell: featuresOf },
       { head: 'Policy', sort: 'policy', from: 'l', cell: (q) => q.policy && h('span', { class: 'second' }, q.policy) },
-      { head: 'Ready', sort: 'messages_ready', number: true, cell: (q) => measured(q.messages_ready) },
+      { head: 'Ready', sort: 'messages_ready', number: true, cell: (q) => [measured(q.messages_ready), q.messages_delayed > 0 && ` + ${known(q.messages_delayed)} delayed`] },
       { head: 'Unacked', sort: 'messages_unacknowledged', number: true, from: 's', cell: (q) => measured(q.messages_unacknowledged) },
       { head: 'Total', sort: 'messages', number: true, optional: true, cell: (q) => measured(q.messages) },
       { head: 'Size', sort: 'message_bytes', number: true, optional: true, cell: (q) => known(q.message_bytes, bytes) },

@@ -1,0 +1,132 @@
+package declare
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"strings"
+
+	"warren/dataplane/door"
+	"warren/dataplane/message/field"
+	"warren/dataplane/queue"
+	"warren/metadata/policy"
+	"warren/metadata/state"
+)
+
+const (
+	retryType   = "x-" + policy.RetryType
+	attemptsKey = "x-delivery-limit"
+)
+
+// retryArgument describes the argument for a policy key of delayed retries.
+func retryArgument(key string) queueArgument {
+	return queueArgument{key: "x-" + key, types: anyType, check: func(v any, args door.Table) string {
+		fault := retryArguments(args).Fault(key, "x-", false)
+		if kind, text := rendered(v); fault != "" {
+			return fmt.Sprintf("it %s (given: %s '%s')", fault, kind, text)
+		}
+		return ""
+	}}
+}
+
+func retryArguments(args door.Table) (r policy.Retry) {
+	for _, key := range policy.RetryKeys {
+		v, given := args["x-"+key]
+		if !given {
+			continue
+		}
+		if r == nil {
+			r = policy.Retry{}
+		}
+		switch n := v.(type) {
+		case float32:
+			v = float64(n)
+		case field.Decimal:
+			v = float64(n.Value) / math.Pow10(int(n.Scale))
+		}
+		if whole, ok := field.Integer(v); ok {
+			v = whole
+		}
+		r[key] = v
+	}
+	return r
+}
+
+// belongsTo says whether a declaration of a type may have the argument.
+func (a queueArgument) belongsTo(t state.QueueType, args door.Table) bool {
+	return a.types&typeRules[t].set != 0 || a.key == attemptsKey && t == state.Classic && args[retryType] != nil
+}
+
+// retryOf merges what the arguments and the policies say: the policies' type, and the smaller of two numbers. The notes
+// name what has no effect.
+func retryOf(q *state.Queue, args door.Table) (r queue.Retry, notes []Note) {
+	own, ruled := retryArguments(args), q.Effective.Retry()
+	if len(own)+len(ruled) == 0 {
+		return r, nil
+	}
+	for _, key := range policy.RetryKeys {
+		if fault := own.Fault(key, "x-", true); fault != "" { // an older version has stored it unchecked
+			own, notes = nil, append(notes, Note{"x-" + key, "it " + fault})
+		}
+	}
+	note := func(reason string, keys ...string) []Note {
+		for _, key := range keys {
+			if own[key] != nil || ruled[key] != nil {
+				return append(notes, Note{key, reason})
+			}
+		}
+		return notes
+	}
+	smaller := func(key string) float64 {
+		a, b := own.Number(key), ruled.Number(key)
+		return cmp.Or(min(a, b), a, b)
+	}
+	kind := cmp.Or(ruled[policy.RetryType], own[policy.RetryType])
+	switch {
+	case q.DeclaredType() == state.Stream:
+		return r, note("a stream takes no message back", policy.RetryKeys[:]...)
+	case keepsOrder(q.Name):
+		return r, nil // a policy for all queues would else be reported for each device
+	case kind == nil:
+		return r, note("it needs "+policy.RetryType, policy.RetryKeys[:]...)
+	}
+	if r.Attempts = (deliveryCount{}); kind == "disabled" {
+		return r, notes
+	}
+	if r.Min = int64(smaller(policy.RetryMin)); r.Min == 0 {
+		return r, note("it needs "+policy.RetryMin, policy.RetryType)
+	}
+	r.Failed, r.Returned = kind != "returned", kind != "failed"
+	r.Max, r.Multiplier = cmp.Or(int64(smaller(policy.RetryMax)), r.Min), smaller(policy.RetryMultiplier)
+	if r.Max <= r.Min && r.Multiplier > 1 {
+		return r, note("it needs a "+policy.RetryMax+" above "+policy.RetryMin, policy.RetryMultiplier)
+	}
+	return r, notes
+}
+
+// keepsOrder says whether a queue is one of MQTT, which forbids overtaking, or one that only Warren reads.
+func keepsOrder(name string) bool {
+	return state.IsSessionQueue(name) || strings.HasPrefix(name, state.FanOutPrefix) || state.IsTable(name) ||
+		state.IsHoldingQueue(name) || state.IsBuffer(name)
+}
+
+// classicDeliveryLimit is the limit of a classic queue that counts. One that stands alone in the arguments, where an
+// early version has accepted it, stays without effect.
+func classicDeliveryLimit(args door.Table, policies policy.Definition) queue.Limit {
+	if args[retryType] == nil {
+		args = nil
+	}
+	return merged{key: attemptsKey, args: args, policies: policies}.limit()
+}
+
+// IneffectiveIn is Ineffective for a cluster, which may not have enabled what an argument needs.
+func IneffectiveIn(s *state.State, args door.Table) []Note {
+	notes := Ineffective(args)
+	for _, key := range policy.RetryKeys {
+		if _, given := args["x-"+key]; given && !s.FeatureEnabled(state.FeatureRelease5) {
+			notes = append(notes, Note{"x-" + key, "delayed retries are not enabled yet; upgrade all nodes, then run: " +
+				"rabbitmqctl enable_feature_flag " + state.FeatureRelease5})
+		}
+	}
+	return notes
+}

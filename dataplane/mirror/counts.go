@@ -1,0 +1,145 @@
+package mirror
+
+import (
+	"iter"
+	"math"
+	"slices"
+
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/queue"
+)
+
+// pageSize is how many positions share a page of counts. When a whole backlog fails, a map's entry or a line on disk
+// for each message would cost several times what it holds.
+const pageSize = 64
+
+// returns counts the attempts to deliver messages, in queues that do so, and knows when each is due again. Every copy
+// has them in memory, at most one for each message of the queue, so that the next master goes on with them.
+type returns struct {
+	pages map[uint64][]tally // by position/pageSize; ascending, and never empty
+	line  int                // the count of queue.DoubtLine
+
+	// On the master: the pages with tallies that the mirrors lack, and the positions of urgent ones.
+	untold map[uint64]struct{}
+	marks  []uint64
+
+	changed map[uint64]uint64 // by page, a bit for each position of which the store is out of date
+	disk    storedReturns
+}
+
+// tally is what is known of one message.
+type tally struct {
+	due    int64 // Unix milliseconds; 0: it has not waited since its last delivery
+	count  int32
+	slot   uint8 // position%pageSize
+	untold bool
+}
+
+// returnCount is one count as it goes over the ring.
+type returnCount struct {
+	seq   uint64
+	count int
+	due   int64
+}
+
+func (c tally) on(page uint64) returnCount {
+	return returnCount{page*pageSize + uint64(c.slot), int(c.count), c.due}
+}
+
+// find returns the page of a position, and where in it the tally is or would be.
+func (t *returns) find(seq uint64) (page []tally, i int, found bool) {
+	page = t.pages[seq/pageSize]
+	i, found = slices.BinarySearchFunc(page, int(seq%pageSize), func(c tally, slot int) int { return int(c.slot) - slot })
+	return page, i, found
+}
+
+func (t *returns) get(seq uint64) returnCount {
+	if seq == queue.DoubtLine {
+		return returnCount{count: t.line}
+	}
+	if len(t.pages) > 0 {
+		if page, i, found := t.find(seq); found {
+			return page[i].on(seq / pageSize)
+		}
+	}
+	return returnCount{seq: seq}
+}
+
+func (t *returns) set(c returnCount) {
+	if t.touch(c.seq); c.seq == queue.DoubtLine {
+		t.line = c.count
+		return
+	}
+	page, i, found := t.find(c.seq)
+	if !found {
+		if t.pages == nil {
+			t.pages = map[uint64][]tally{}
+		}
+		page = slices.Insert(page, i, tally{slot: uint8(c.seq % pageSize)})
+		t.pages[c.seq/pageSize] = page
+	}
+	page[i].count, page[i].due = int32(min(c.count, math.MaxInt32)), c.due
+}
+
+func (t *returns) touch(seq uint64) {
+	if t.changed == nil {
+		t.changed = map[uint64]uint64{}
+	}
+	t.changed[seq/pageSize] |= 1 << (seq % pageSize)
+}
+
+// all yields the counts of messages, in no order.
+func (t *returns) all() iter.Seq[returnCount] {
+	return func(yield func(returnCount) bool) {
+		for number, page := range t.pages {
+			for _, c := range page {
+				if !yield(c.on(number)) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// forget drops the counts of messages that are removed.
+func (t *returns) forget(rs []backingqueue.Range) {
+	for _, r := range rs {
+		within := func(seq uint64) bool { return seq >= r.First && seq <= r.Last }
+		switch first, last := r.First/pageSize, r.Last/pageSize; {
+		case len(t.pages) == 0:
+			return
+		case last-first >= uint64(len(t.pages)):
+			t.forgetIf(within)
+		default:
+			for number := first; number <= last; number++ {
+				t.forgetOn(number, within)
+			}
+		}
+	}
+}
+
+func (t *returns) forgetIf(gone func(seq uint64) bool) {
+	for number := range t.pages {
+		t.forgetOn(number, gone)
+	}
+}
+
+func (t *returns) forgetOn(number uint64, gone func(seq uint64) bool) {
+	page := slices.DeleteFunc(t.pages[number], func(c tally) bool {
+		seq := c.on(number).seq
+		if !gone(seq) {
+			return false
+		}
+		t.touch(seq)
+		return true
+	})
+	switch {
+	case len(page) == 0:
+		delete(t.pages, number)
+		delete(t.untold, number)
+	case 4*len(page) < cap(page):
+		t.pages[number] = slices.Clone(page)
+	default:
+		t.pages[number] = page
+	}
+}

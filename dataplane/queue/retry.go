@@ -1,0 +1,93 @@
+package queue
+
+import (
+	"math"
+
+	"warren/dataplane/queue/protocol"
+)
+
+// Delayed retries (mirroring.md, Delayed retries). A message that a consumer gives back stays at its position, neither
+// ready nor outstanding, until it is due. The Backing keeps that time beside the message's count, so a new master reads
+// no message to learn which ones wait.
+
+// Retry says which messages wait before they are delivered again, and for how long. With the zero value none does.
+type Retry struct {
+	// Attempts, if not nil, has a queue without Options.Attempts count its deliveries.
+	Attempts Attempts
+	// Failed and Returned choose the messages by their protocol.Cause.
+	Failed, Returned bool
+	// Min and Max are milliseconds. Max is 0 if no message waits.
+	Min, Max int64
+	// Multiplier is how much longer each delay is than the one before. With 0 it is longer by Min.
+	Multiplier float64
+}
+
+// delay is how many milliseconds a message waits after so many attempts.
+func (r *Retry) delay(attempts int) int64 {
+	factor := float64(attempts)
+	if r.Multiplier > 0 {
+		factor = math.Pow(r.Multiplier, factor-1)
+	}
+	return int64(min(float64(r.Min)*factor, float64(r.Max)))
+}
+
+func (r *Retry) delays(cause protocol.Cause) bool {
+	return cause == protocol.Failed && r.Failed || cause == protocol.Returned && r.Returned
+}
+
+// releaseBudget is how many messages become ready in one Flush.
+const releaseBudget = 4096
+
+// postpone has a message wait whose return was counted.
+func (p *Process) postpone(seq uint64) {
+	due := p.now + p.set.Retry.delay(p.b.Returns(seq))
+	p.b.SetDue(seq, due)
+	p.retries.add(seq, due)
+}
+
+// postponeUnheard takes a return that a node has sent to the last master, which may not have got it. The node cannot
+// know whether another delivery has followed, so the delivery limit does not end the message.
+func (p *Process) postponeUnheard(seq uint64, m *protocol.Ack) {
+	known := p.b.Due(seq) != 0 || p.taken(seq) || p.b.Returns(seq) > DeathMark
+	if p.state == gathering && !m.Unseen && p.set.Retry.delays(m.Cause) && !known {
+		p.attempts.countReturn(seq)
+		p.postpone(seq)
+	}
+}
+
+// endWait is for a message that may be waiting, and that becomes something else than ready.
+func (t *term) endWait(seq uint64) {
+	if t.retries.has(seq) {
+		t.retries.drop(seq)
+		t.b.SetDue(seq, 0)
+	}
+}
+
+// loadRetries finds the messages that earlier masters have left waiting.
+func (p *Process) loadRetries() {
+	p.retries.times = p.b
+	for seq, due := range p.b.Dues() {
+		if due > p.now {
+			p.retries.add(seq, due)
+		}
+	}
+}
+
+// releaseRetries makes ready what is due. It reports whether more is.
+func (p *Process) releaseRetries() (more bool) {
+	if p.retries.count == 0 {
+		return false
+	}
+	// The policy may have been shortened or removed, or the clock set back.
+	p.retries.shorten(p.now+p.set.Retry.Max, p.b.SetDue)
+	p.used()
+	for range releaseBudget {
+		next, ok := p.retries.first()
+		if !ok || next.at > p.now || !p.active() {
+			return false
+		}
+		p.retries.drop(next.seq)
+		p.ready.giveBack(next.seq)
+	}
+	return true
+}

@@ -1,0 +1,109 @@
+package queue
+
+import (
+	"container/heap"
+	"math"
+	"math/bits"
+	"slices"
+
+	"warren/dataplane/backingqueue"
+)
+
+// waitlist knows the messages that wait for a retry, by position and by time. Each costs some 20 bytes.
+type waitlist struct {
+	count int
+	words map[uint64]uint64 // a bit for each position, by position/64
+	// byTime may name messages that wait no more, or until another time than they once did, but not as its first.
+	byTime laterHeap
+	latest int64 // none waits longer
+	times  interface{ Due(seq uint64) int64 }
+}
+
+func (w *waitlist) has(seq uint64) bool { return w.count > 0 && w.words[seq/64]>>(seq%64)&1 != 0 }
+
+// add takes a message that does not wait yet.
+func (w *waitlist) add(seq uint64, due int64) {
+	if w.words == nil {
+		w.words = map[uint64]uint64{}
+	}
+	w.words[seq/64] |= 1 << (seq % 64)
+	w.count, w.latest = w.count+1, max(w.latest, due)
+	heap.Push(&w.byTime, later{due, seq})
+}
+
+// first is the message that is due next.
+func (w *waitlist) first() (l later, ok bool) {
+	if w.count == 0 {
+		return l, false
+	}
+	return w.byTime[0], true
+}
+
+func (w *waitlist) drop(seq uint64) { w.remove([]backingqueue.Range{{First: seq, Last: seq}}) }
+
+// remove forgets those messages of the ranges that wait.
+func (w *waitlist) remove(rs []backingqueue.Range) {
+	before := w.count
+	if before == 0 {
+		return
+	}
+	for _, r := range rs {
+		if r.Last/64-r.First/64 < uint64(len(w.words)) {
+			for word := r.First / 64; word <= r.Last/64; word++ {
+				w.clearBits(word, r)
+			}
+			continue
+		}
+		for word := range w.words {
+			if r.First/64 <= word && word <= r.Last/64 {
+				w.clearBits(word, r)
+			}
+		}
+	}
+	if w.count < before {
+		w.tidy()
+	}
+}
+
+func (w *waitlist) clearBits(word uint64, r backingqueue.Range) {
+	low, high := max(r.First, word*64)%64, min(r.Last, word*64+63)%64
+	had := w.words[word]
+	gone := had & (math.MaxUint64 << low) & (math.MaxUint64 >> (63 - high))
+	if w.count -= bits.OnesCount64(gone); gone == had {
+		delete(w.words, word)
+	} else {
+		w.words[word] = had &^ gone
+	}
+}
+
+func (w *waitlist) stale(l later) bool { return !w.has(l.seq) || w.times.Due(l.seq) != l.at }
+
+// tidy takes what is stale off the top of byTime, and gives memory back when most of it is unused.
+func (w *waitlist) tidy() {
+	if cap(w.byTime) > 4*w.count {
+		w.byTime = slices.Clone(slices.DeleteFunc(w.byTime, w.stale))
+		heap.Init(&w.byTime)
+	}
+	for len(w.byTime) > 0 && w.stale(w.byTime[0]) {
+		heap.Pop(&w.byTime)
+	}
+	if len(w.byTime) == 0 {
+		*w = waitlist{times: w.times}
+	}
+}
+
+// shorten makes all messages due by a time, and has the new times stored.
+func (w *waitlist) shorten(to int64, store func(seq uint64, due int64)) {
+	if w.latest <= to {
+		return
+	}
+	w.latest = to
+	for i, l := range w.byTime {
+		if l.at > to && !w.stale(l) {
+			w.byTime[i].at = to
+			store(l.seq, to)
+		}
+	}
+	heap.Init(&w.byTime)
+	w.tidy()
+}

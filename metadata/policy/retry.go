@@ -1,0 +1,101 @@
+package policy
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+)
+
+// The keys of delayed retries. As arguments of a queue they begin with "x-".
+const (
+	RetryType       = "delayed-retry-type"
+	RetryMin        = "delayed-retry-min"
+	RetryMax        = "delayed-retry-max"
+	RetryMultiplier = "delayed-retry-multiplier"
+)
+
+// RetryKeys lists them.
+var RetryKeys = [...]string{RetryType, RetryMin, RetryMax, RetryMultiplier}
+
+const (
+	longestDelay      int64 = 315360000000 // milliseconds: ten years, like a time to live
+	largestMultiplier       = 1000
+)
+
+// Retry has what one source says of delayed retries, by key. Valid values are a string, an int64 or a float64.
+type Retry map[string]any
+
+// Retry returns the keys of delayed retries that the definition has.
+func (d Definition) Retry() Retry {
+	var ms []member
+	for _, key := range RetryKeys {
+		if raw, ok := d.Raw(key); ok {
+			v, _ := decode(raw) // Parse has read it
+			ms = append(ms, member{key, v})
+		}
+	}
+	return retryOf(ms)
+}
+
+func retryOf(ms []member) (r Retry) {
+	for _, m := range ms {
+		if !slices.Contains(RetryKeys[:], m.key) {
+			continue
+		}
+		if r == nil {
+			r = Retry{}
+		}
+		r[m.key] = m.value
+		if whole, ok := integer(m.value); ok {
+			r[m.key] = whole
+		} else if n, ok := m.value.(json.Number); ok {
+			r[m.key], _ = n.Float64() // one that is too large becomes infinite, which Fault refuses
+		}
+	}
+	return r
+}
+
+// Number is the value of a key, or 0 if that is missing or no number.
+func (r Retry) Number(key string) float64 {
+	if whole, ok := r[key].(int64); ok {
+		return float64(whole)
+	}
+	n, _ := r[key].(float64)
+	return n
+}
+
+// Fault says what is wrong with the value of a key, and what is allowed; "" if nothing is, or the key is missing.
+// prefix stands before the names of other keys. With partial, another source may give the shortest delay.
+func (r Retry) Fault(key, prefix string, partial bool) string {
+	v, given := r[key]
+	whole, _ := v.(int64)
+	switch n := r.Number(key); {
+	case !given:
+	case key == RetryType && !oneOf("all", "failed", "returned", "disabled")(v):
+		return `must be "all", "failed", "returned" or "disabled"`
+	case key == RetryType:
+		if _, has := r[RetryMin]; !has && !partial && v != "disabled" {
+			return fmt.Sprintf("needs %s%s, the first delay in milliseconds", prefix, RetryMin)
+		}
+	case key == RetryMultiplier:
+		if within := n >= 1 && n <= largestMultiplier; !within {
+			return fmt.Sprintf("must be a number from 1 to %d", largestMultiplier)
+		}
+	case whole < 1 || whole > longestDelay:
+		return fmt.Sprintf("must be a whole number of milliseconds from 1 to %d", longestDelay)
+	case n < r.Number(RetryMin):
+		return fmt.Sprintf("must be at least %s%s, which is %v", prefix, RetryMin, r[RetryMin])
+	}
+	return ""
+}
+
+func validateRetry(ms []member, operator bool) error {
+	r := retryOf(ms)
+	for _, key := range RetryKeys {
+		if fault := r.Fault(key, "", operator); fault != "" {
+			i := slices.IndexFunc(ms, func(m member) bool { return m.key == key })
+			return refuse("%s is %s, but %s", key, compact(ms[i].value), fault)
+		}
+	}
+	return nil
+}

@@ -6,7 +6,7 @@ import "fmt"
 // wrong that were under way, which a prefetch limits; a second failure may follow before they are through.
 const mostInDoubt = 2 * mostPrefetch
 
-// attemptJudge compares the delivery counts of quorum queues with the deliveries that the consumers saw.
+// attemptJudge compares the delivery counts of queues with the deliveries that the consumers saw.
 type attemptJudge struct {
 	*judge
 	last      map[place]Event // delivery
@@ -18,7 +18,7 @@ func newAttemptJudge(j *judge) *attemptJudge {
 }
 
 func (a *attemptJudge) event(e *Event) {
-	if q := a.t.queue(e.Queue); e.Kind != Delivered || q.Members == 0 || q.Stream || q.mayRepeat() {
+	if q := a.t.queue(e.Queue); e.Kind != Delivered || q.Members == 0 && q.Retry == 0 || q.Stream || q.mayRepeat() {
 		return
 	}
 	at := place{e.Queue, e.Message}

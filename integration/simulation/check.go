@@ -106,11 +106,12 @@ func (t *Topology) Judge(events []Event) []string {
 			j.marked[place{e.Queue, e.Message}] = true
 		}
 	}
-	turns, attempts := newTurnJudge(j, events), newAttemptJudge(j)
+	turns, attempts, retries := newTurnJudge(j, events), newAttemptJudge(j), newRetryJudge(j)
 	for _, e := range events {
 		j.event(&e)
 		turns.event(&e)
 		attempts.event(&e)
+		retries.event(&e)
 	}
 	return j.wrong
 }

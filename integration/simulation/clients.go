@@ -283,7 +283,7 @@ func (s *clients) delivered(q *Queue, session int, d *rabbit.Delivery, count, li
 func (s *clients) settle(q *Queue, session int, d *rabbit.Delivery, rng *rand.Rand) (err error) {
 	kind := Acked
 	switch {
-	case rng.IntN(10) == 0:
+	case rng.IntN(10) == 0, q.Retry > 0 && s.ctx.Err() == nil && rng.IntN(3) == 0:
 		kind = Returned
 		s.h.add(s.event(kind, q, session, d)) // before it can come again
 		return d.Reject(true)

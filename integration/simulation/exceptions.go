@@ -41,6 +41,9 @@ var (
 	untoldAttempt = except("untoldAttempt",
 		"a delivery count is too low when the message has gone to another consumer",
 		"design/mirroring.md", "| reached its consumer, but the mirrors did not hear of it | one too low |")
+	earlyRetry = except("earlyRetry",
+		"as many retries in a row come early as one consumer can have given back at once",
+		"applications/retries.md", "After a crash or a broken link, a message may come early.")
 	sharedTime = except("sharedTime",
 		"messages expire, or are due, up to skew from their time",
 		"design/metadata.md", "A heartbeat sets a time back only if its own delay cannot explain the difference.")

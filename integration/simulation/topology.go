@@ -48,6 +48,8 @@ type Queue struct {
 	// Limit and TTL have messages go to Letters without a client's doing, if they are not 0. Such a queue is polled.
 	Limit int
 	TTL   time.Duration
+	// Retry is how long a message waits when it is first given back, if it is not 0.
+	Retry time.Duration
 	// Ranked queues deliver by priority.
 	Ranked bool
 	// SingleActive queues have several consumers, which take turns.
@@ -80,6 +82,10 @@ func (q *Queue) addArguments(args rabbit.Table) {
 	}
 	if q.Limit > 0 {
 		args["x-max-length"] = int64(q.Limit)
+	}
+	if q.Retry > 0 {
+		args["x-delayed-retry-type"], args["x-delayed-retry-min"] = "all", q.Retry.Milliseconds()
+		args["x-delayed-retry-max"] = 2 * q.Retry.Milliseconds()
 	}
 	if q.Ranked {
 		args["x-max-priority"] = int64(priorities - 1)
@@ -149,12 +155,16 @@ var newer = Topology{
 		{Name: "voted turns", Key: "sole voted", Queues: []string{"sole voted"}},
 		{Name: "history", Exchange: "news", Queues: []string{"subscriber"}, Latecomer: "latecomer"},
 		{Name: "delays", Exchange: "later", Queues: []string{"due", "narrow due"}, Delay: 700 * time.Millisecond},
+		{Name: "retries", Key: "retrying", Queues: []string{"retrying"}},
+		{Name: "voted backoff", Key: "retrying voted", Queues: []string{"retrying voted"}},
 	},
 	Queues: []Queue{
 		{Name: "voted", Members: 3}, {Name: "keeping", Members: 5, Letters: []string{"kept", "narrow kept"}},
 		{Name: "kept", Members: 3}, {Name: "narrow kept", Room: 20}, {Name: "due"}, {Name: "narrow due", Room: 8},
 		{Name: "sole", SingleActive: true}, {Name: "sole voted", Members: 3, SingleActive: true},
 		{Name: "log", Members: 3, Stream: true}, {Name: "subscriber"}, {Name: "latecomer", Repeats: true},
+		{Name: "retrying", Retry: 2 * time.Second, Letters: []string{"given up"}}, {Name: "given up"},
+		{Name: "retrying voted", Members: 3, Retry: 2 * time.Second},
 	},
 }
 

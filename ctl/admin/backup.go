@@ -18,6 +18,11 @@ const (
 	BackupObjects List[None, BackupObject] = "backup_objects"
 	// BackupDefine creates objects of a backup in one change. What the cluster refuses is left out, and is in the report.
 	BackupDefine Query[BackupDefinitions, BackupDefined] = "backup_define"
+	// BackupDefaults names what the first virtual host has unchanged from default_limits, default_policies and default_users,
+	// as long as it has no queue.
+	BackupDefaults List[None, BackupObject] = "backup_defaults"
+	// BackupPutUser gives a user the password and the tags of a backup's object. The user keeps all permissions.
+	BackupPutUser Action[BackupObject] = "backup_put_user"
 
 	BackupSurvey List[snapshot.SurveyRequest, snapshot.Survey] = "backup_survey"
 	BackupMark   List[snapshot.MarkRequest, snapshot.Mark]     = "backup_mark"
@@ -73,7 +78,7 @@ type BackupClusterInfo struct {
 	DefaultType string `msgpack:"default_type"`
 	// Predecessors is the value of PredecessorsParameter.
 	Predecessors []string `msgpack:"predecessors"`
-	// Defaults name what a cluster that is not in use yet has from default_limits, default_policies and default_users.
+	// Defaults is BackupDefaults for tools before version 0.5, which expect it only of a cluster that is not in use yet.
 	Defaults []BackupObject `msgpack:"defaults,omitempty"`
 }
 

@@ -36,7 +36,8 @@ type source struct {
 	// survey.Held is what the backup wants of the queue. It has read all below from.
 	survey snapshot.Survey
 	from   uint64
-	idle   bool // the queue has passed nothing on during the cut
+	left   uint64 // of Held, at the mark
+	idle   bool   // the queue has passed nothing on during the cut
 	// lostBefore is from the first survey that told of losses. Those do not make the backup partial.
 	lostBefore *snapshot.Losses
 
@@ -105,6 +106,9 @@ func (q *source) lost() uint64 {
 	}
 	return max(positions.Without(q.survey.Held).Count(), count)
 }
+
+// meanSize is about how many bytes a message of the queue takes in a block.
+func (q *source) meanSize() uint64 { return uint64(q.survey.Bytes)/max(q.survey.Held.Count(), 1) + 64 }
 
 func (q *source) failed() bool {
 	q.mu.Lock()
@@ -227,7 +231,7 @@ func (c *creation) copy(ctx context.Context, queues []*source, throttled bool) (
 		perPart = min(perPart, c.BytesPerSecond/(2*readers))
 	}
 	for _, q := range queues {
-		size := uint64(q.survey.Bytes)/max(q.survey.Held.Count(), 1) + 64
+		size := q.meanSize()
 		for _, gap := range q.lacking() {
 			messages, bytes = messages+gap.Count(), bytes+int64(gap.Count()*size)
 			for _, positions := range gap.Split(perPart/size + 1) {
@@ -242,7 +246,7 @@ func (c *creation) copy(ctx context.Context, queues []*source, throttled bool) (
 			p.of.fail(err.(error))
 		}
 		fault, err := c.copyPart(ctx, p, throttled)
-		if p.of.fail(fault); errors.Is(fault, context.DeadlineExceeded) || admin.CodeOf(fault) == admin.CodeTimeout {
+		if p.of.fail(fault); timedOut(fault) {
 			silent.Store(p.of.reader.Node, fault)
 		}
 		return err
@@ -259,8 +263,9 @@ func (c *creation) copy(ctx context.Context, queues []*source, throttled bool) (
 func (c *creation) copyPart(ctx context.Context, p part, throttled bool) (fault, err error) {
 	q := p.of
 	for left := p.positions; len(left) > 0 && !q.failed(); {
-		block, fault := c.read(ctx, q, left)
-		if fault != nil {
+		began := time.Now()
+		block, fault := c.read(ctx, q, c.stride.first(left, q.meanSize()))
+		if c.stride.adapt(time.Since(began), len(block.Data), fault); fault != nil {
 			return fault, ctx.Err()
 		}
 		var stored []archive.Block

@@ -58,6 +58,7 @@ type creation struct {
 	watched map[string]bool // nodes
 	notes   []string
 	cuts    int
+	stride  stride
 	// deleted are the queues that held messages during the last cut, and were gone at its end.
 	deleted []archive.Name
 	// unfit are the errors of data files that the backup would have built on, by file.
@@ -291,7 +292,7 @@ func (c *creation) describe(b *archive.Backup) {
 		}
 		b.Queues = append(b.Queues, archive.Queue{
 			Name: name, Type: q.Type, ID: q.ID, Term: q.Term, Moves: q.Moves, Next: q.survey.Next, Blocks: q.blocks,
-			LossEpoch: q.LossEpoch, Lost: q.survey.Lost,
+			LossEpoch: q.LossEpoch, Lost: q.survey.Lost, Left: q.left, MaxBytes: q.MaxBytes,
 		})
 	}
 }

@@ -111,6 +111,9 @@ func (c *creation) mark(ctx context.Context, queues []*source) error {
 			}
 			q.survey.Held = snapshot.Union(q.survey.Held, snapshot.Between(q.survey.Next, marks[i].Next))
 			q.survey.Next, q.idle = marks[i].Next, len(q.survey.Held) == 0
+			if wanted, holds := q.survey.Held.Count(), marks[i].Holds; holds != nil {
+				q.left = wanted - min(wanted, *holds)
+			}
 		}
 		return nil
 	})

@@ -12,11 +12,14 @@ import (
 
 // clearDefaults removes what the configuration has given a new cluster's first virtual host, where the backup says how
 // that should be. Otherwise a first password would win over a later one, and a policy could drop restored messages.
-// It comes before the plan, whose forecasts the nodes make from their metadata.
+// It comes before the forecasts, which the nodes make from their metadata.
 func (s *objectSet) clearDefaults(ctx context.Context) error {
-	defaults := s.cluster.info.Defaults
-	if len(defaults) == 0 || s.Queue != "" || s.out.Resumed || s.out.Backup.Cluster == s.cluster.info.ID {
+	if s.Queue != "" || s.out.Resumed || s.out.Backup.Cluster == s.cluster.info.ID {
 		return nil
+	}
+	defaults, err := defaultsOf(ctx, s.cluster)
+	if len(defaults) == 0 || err != nil {
+		return err
 	}
 	all, _, err := catalogOf(s.out.Backup)
 	if err != nil {
@@ -33,12 +36,23 @@ func (s *objectSet) clearDefaults(ctx context.Context) error {
 			continue
 		}
 		s.tell("%s: this default of the configuration is removed, so that the backup decides", catalog.Describe(o))
-		err := s.cluster.anywhere(ctx, func(ctx context.Context, n admin.Node) error { return clearDefault(ctx, n, o) })
+		err := s.cluster.anywhere(ctx, func(ctx context.Context, n admin.Node) error { return clearDefault(ctx, n, o, wanted) })
 		if err != nil {
 			return fmt.Errorf("remove %s: %w", catalog.Describe(o), err)
 		}
 	}
 	return nil
+}
+
+func defaultsOf(ctx context.Context, c *cluster) (all []catalog.Object, err error) {
+	err = c.anywhere(ctx, func(ctx context.Context, n admin.Node) (err error) {
+		all, err = admin.BackupDefaults.All(ctx, n, admin.None{})
+		return err
+	})
+	if admin.Unsupported(err) {
+		return c.info.Defaults, nil
+	}
+	return all, err
 }
 
 // overrules reports whether the wanted part of a backup, all, decides on a default. A user whom it does not know stays.
@@ -51,9 +65,13 @@ func overrules(all, wanted []catalog.Object, o catalog.Object) bool {
 	return slices.ContainsFunc(wanted, isVHost) && (o.Kind != catalog.Permission || slices.ContainsFunc(all, isUser))
 }
 
-func clearDefault(ctx context.Context, n admin.Node, o catalog.Object) error {
+func clearDefault(ctx context.Context, n admin.Node, o catalog.Object, wanted []catalog.Object) error {
 	switch o.Kind {
-	case catalog.User:
+	case catalog.User: // a deletion would take its permissions in virtual hosts that are not restored now
+		i := slices.IndexFunc(wanted, func(of catalog.Object) bool { return of.Kind == catalog.User && of.Name == o.Name })
+		if err := admin.BackupPutUser.Do(ctx, n, wanted[i]); !admin.Unsupported(err) {
+			return err
+		}
 		return admin.DeleteUser.Do(ctx, n, admin.Named{Name: o.Name})
 	case catalog.Permission:
 		return admin.ClearPermissions.Do(ctx, n, info.Permission{User: o.Name, VHost: o.VHost})

@@ -20,7 +20,7 @@ import (
 // lookTimeout is how long the plan waits for a queue to say whether it is empty. All others wait with it.
 const lookTimeout = 10 * time.Second
 
-// plan finds out what is to be done, and changes nothing.
+// plan finds out what is to be done. It changes nothing but the defaults of the configuration.
 func (r *restoration) plan(ctx context.Context, sh *shelf) error {
 	if err := r.queues.list(ctx); err != nil {
 		return err
@@ -44,6 +44,9 @@ func (r *restoration) plan(ctx context.Context, sh *shelf) error {
 		return err
 	}
 	if err := r.verify(ctx); err != nil {
+		return err
+	}
+	if err := r.objects.clearDefaults(ctx); err != nil {
 		return err
 	}
 	if err := r.planObjects(ctx); err != nil {

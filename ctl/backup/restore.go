@@ -57,6 +57,8 @@ type Restored struct {
 	Targets []TargetDrops
 	// Notes are for the operator. Losses name what the backup, or the cluster, cannot give back.
 	Notes, Losses []string
+	// Overflows say how many messages length limits have cost. The restore is finished all the same.
+	Overflows []string
 	// Failures name the queues that are not finished: the same restore goes on with them.
 	Failures []string
 	// Rival is the way on if another restore has taken some of those queues, so that a repeat does not go on with them.
@@ -153,9 +155,6 @@ func (r *restoration) perform(ctx context.Context, sh *shelf) (_ *Restored, err 
 	if err := r.run.find(ctx, sh); err != nil {
 		return nil, err
 	}
-	if err := r.objects.clearDefaults(ctx); err != nil {
-		return nil, err
-	}
 	if err := r.plan(ctx, sh); err != nil {
 		return nil, err
 	}
@@ -179,6 +178,9 @@ func (r *restoration) perform(ctx context.Context, sh *shelf) (_ *Restored, err 
 		return nil, err
 	}
 	r.account()
+	if err := r.accountForOverflows(ctx); err != nil {
+		return nil, err
+	}
 	if r.Report != nil {
 		r.Report(&r.out)
 	}

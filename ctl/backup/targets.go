@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -32,6 +33,9 @@ type TargetDrops struct {
 	// Known: Dropped could be counted.
 	Known   bool
 	Dropped uint64
+	// OverLimit is how many of those a length limit has pushed out. Limited: the queue has such a limit.
+	OverLimit uint64
+	Limited   bool
 	// Refused is how often it was full. Some senders try again, and others lose the message.
 	Refused uint64
 }
@@ -172,7 +176,11 @@ func (w *targetWatch) count(ctx context.Context) {
 	for _, q := range w.reached {
 		line := TargetDrops{Name: nameOf(q), Rules: rulesOf(q)}
 		line.Dropped, line.Known = droppedBetween(q, w.before[line.Name], after[line.Name])
-		if line.Known {
+		if line.Limited = cmp.Or(q.MaxLength, q.MaxBytes) != nil; line.Known {
+			line.OverLimit = min(line.Dropped, after[line.Name].Discarded.OverLength-w.before[line.Name].Discarded.OverLength)
+			if isStream(q.Type) && line.Limited {
+				line.OverLimit = line.Dropped
+			}
 			line.Refused = after[line.Name].Discarded.Refused - w.before[line.Name].Discarded.Refused
 		}
 		if line.Dropped > 0 || line.Refused > 0 || !line.Known && line.Rules != "" {

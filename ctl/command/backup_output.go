@@ -292,23 +292,23 @@ func (c *backupCall) sayRestored(r *backup.Restored, dryRun bool) error {
 	switch {
 	case r.Refused:
 		return errorf(exitUnavailable, "%s\nNo message was restored",
-			strings.Join(slices.Concat(r.Losses, r.Failures), "\n"))
+			strings.Join(slices.Concat(r.Losses, r.Overflows, r.Failures), "\n"))
 	case r.Rival != "":
-		return errorf(exitUnavailable, "%s\n%s", strings.Join(slices.Concat(r.Losses, r.Failures), "\n"), r.Rival)
+		return errorf(exitUnavailable, "%s\n%s", strings.Join(slices.Concat(r.Losses, r.Overflows, r.Failures), "\n"), r.Rival)
 	case len(r.Failures) > 0:
 		return errorf(exitUnavailable, "%s\nThe restore is not finished; the same command goes on with it",
-			strings.Join(slices.Concat(r.Losses, r.Failures), "\n"))
-	case len(r.Losses) > 0:
-		return errorf(exitDataErr, "%s", strings.Join(r.Losses, "\n"))
+			strings.Join(slices.Concat(r.Losses, r.Overflows, r.Failures), "\n"))
+	case len(r.Losses)+len(r.Overflows) > 0:
+		return errorf(exitDataErr, "%s", strings.Join(slices.Concat(r.Losses, r.Overflows), "\n"))
 	}
 	return nil
 }
 
 func (c *backupCall) sayRehearsed(r *backup.Restored) error {
 	all := c.sayAccount(r, "restored")
-	problems := strings.Join(slices.Concat(r.Losses, r.Failures), "\n")
+	problems := strings.Join(slices.Concat(r.Losses, r.Overflows, r.Failures), "\n")
 	switch {
-	case len(r.Losses) > 0:
+	case len(r.Losses)+len(r.Overflows) > 0:
 		return errorf(exitDataErr, "%s\nBackup %s cannot be restored completely", problems, r.Backup.ID)
 	case len(r.Failures) > 0:
 		return errorf(exitUnavailable, "%s\nThe temporary node could not take backup %s", problems, r.Backup.ID)

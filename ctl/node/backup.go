@@ -7,8 +7,6 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup/analysis"
-	"warren/ctl/definitions/check"
-	"warren/ctl/definitions/configured"
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/queuehost"
 	"warren/dataplane/snapshot"
@@ -31,6 +29,8 @@ func (a backupAdmin) handlers() []admin.Handler {
 			return ids, nil
 		}),
 		admin.HandleList(admin.BackupObjects, a.backupObjects),
+		admin.HandleList(admin.BackupDefaults, a.backupDefaults),
+		admin.HandleAction(admin.BackupPutUser, a.backupPutUser),
 		admin.HandleChangingQuery(admin.BackupDefine, a.backupDefine),
 		admin.HandleList(admin.BackupSurvey, addressed(a, admin.BackupSurvey.All, queuehost.Backups.Survey)),
 		admin.HandleList(admin.BackupMark, addressed(a, admin.BackupMark.All, queuehost.Backups.Mark)),
@@ -118,9 +118,7 @@ func (a backupAdmin) backupCluster(ctx context.Context, _ admin.None) (c admin.B
 		}
 	})
 	if unused != nil {
-		c.Defaults, err = analysis.UntouchedDefaults(unused, check.Options{
-			Defaults: configured.Defaults(a.cfg.Config), Hash: configured.Hasher(a.cfg.Config),
-		})
+		c.Defaults, err = a.untouchedDefaults(unused)
 	}
 	return c, err
 }

@@ -10,6 +10,7 @@ import (
 	"warren/ctl/backup/catalog"
 	"warren/ctl/definitions"
 	"warren/ctl/definitions/check"
+	"warren/ctl/definitions/configured"
 	"warren/metadata/state"
 )
 
@@ -60,4 +61,29 @@ func (a backupAdmin) backupDefine(ctx context.Context, d admin.BackupDefinitions
 			return out, accessRefusal(fmt.Errorf("no definition was restored: %w", err))
 		}
 	}
+}
+
+func (a backupAdmin) backupDefaults(ctx context.Context, _ admin.None) ([]admin.BackupObject, error) {
+	if !a.cfg.Config.ImportsFirstData() {
+		return nil, nil
+	}
+	now, err := a.currentImage(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return a.untouchedDefaults(now)
+}
+
+func (a backupAdmin) untouchedDefaults(now *state.Image) ([]admin.BackupObject, error) {
+	return analysis.UntouchedDefaults(now, a.cfg.Config.DefaultVHost, check.Options{
+		Defaults: configured.Defaults(a.cfg.Config), Hash: configured.Hasher(a.cfg.Config),
+	})
+}
+
+func (a backupAdmin) backupPutUser(ctx context.Context, o admin.BackupObject) error {
+	put, ok := catalog.UserOf(o)
+	if !ok {
+		return admin.Errorf(admin.CodeBadRequest, "%s is no user that this version can read", catalog.Describe(o))
+	}
+	return a.propose(ctx, put)
 }

@@ -41,6 +41,8 @@ type Mark struct {
 	Queue uint64 `msgpack:"queue"`
 	Next  uint64 `msgpack:"next"`
 	Fault string `msgpack:"fault"`
+	// Holds is how many messages the copy had then. nil: an older node has answered.
+	Holds *uint64 `msgpack:"holds,omitempty"`
 	// DeletedIdle goes with a Fault: the copy was deleted, and no message had left it while it was watched.
 	DeletedIdle bool `msgpack:"deleted_idle"`
 }

@@ -39,14 +39,21 @@ func (c toolConnection) Call(ctx context.Context, request string, args any, row 
 }
 
 func (b tool) dial(ctx context.Context, node, address string) (backup.Connection, error) {
-	if node == "" {
-		address = b.node.Machine.Name + ":25672"
+	return b.from(b.node.c.client)(ctx, node, address)
+}
+
+// from has the tool run on a machine.
+func (b tool) from(p *process) backup.Dial {
+	return func(ctx context.Context, node, address string) (backup.Connection, error) {
+		if node == "" {
+			address = b.node.Machine.Name + ":25672"
+		}
+		conn, err := outsider{p}.Dial(ctx, address, link.ProtoAdmin)
+		if err != nil {
+			return nil, err
+		}
+		return toolConnection{admin.NewClient(conn), b.before}, nil
 	}
-	conn, err := outsider{b.node.c.client}.Dial(ctx, address, link.ProtoAdmin)
-	if err != nil {
-		return nil, err
-	}
-	return toolConnection{admin.NewClient(conn), b.before}, nil
 }
 
 func (b tool) tryCreate(ctx context.Context, o backup.CreateOptions) (*backup.Created, error) {
@@ -55,7 +62,9 @@ func (b tool) tryCreate(ctx context.Context, o backup.CreateOptions) (*backup.Cr
 		return nil, err
 	}
 	defer dir.Close()
-	o.Dial = b.dial
+	if o.Dial == nil {
+		o.Dial = b.dial
+	}
 	return backup.Create(ctx, dir, o)
 }
 

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
-	"strconv"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -38,9 +37,10 @@ const (
 	toShovel  = "left"  // is shovelled to right, expires there and comes back, for ever
 	toExpiry  = "brief" // expires to dead
 	toDelay   = "later" // an exchange; is due in due
+	toWorkers = "todo"  // a worker passes it to doing, and another back, for ever
 )
 
-var backupQueues = []string{toBacklog, toRetry, "wait", toShovel, "right", toExpiry, "dead", "due"}
+var backupQueues = []string{toBacklog, toRetry, "wait", toShovel, "right", toExpiry, "dead", "due", toWorkers, "doing"}
 
 // ledger is what the clients know of each message, by its number.
 type ledger struct {
@@ -198,19 +198,22 @@ func playBackups(t *testing.T, seed uint64) {
 	c, dir := serving(t, seed, []int{5, 3, 3}[seed%3]), t.TempDir()
 	declareMoves(t, c, oneOf(rng, mirrored, fewer), seed%2 == 1)
 	l := &ledger{confirmed: map[int]time.Time{}, consumed: map[int]time.Time{}}
+	l.publishJobs(t, c.Nodes[0], oneOf(rng, 10, 4000))
+	line := c.outpost("backups", Path{Latency: upTo(rng, 25*time.Millisecond), Bandwidth: []float64{50e3, 0, 500e3}[seed%3]})
 	ctx, stop := context.WithCancel(context.Background())
 	var clients sync.WaitGroup
 	end := sync.OnceFunc(func() { stop(); c.close(); clients.Wait() })
 	defer end()
 	for _, work := range []func(*rabbit.Channel) error{
 		l.publisher(ctx, fork(rng)),
+		jobWorker(ctx, toWorkers, "doing"), jobWorker(ctx, "doing", toWorkers),
 		consumer(ctx, toRetry, func(d rabbit.Delivery) error {
 			time.Sleep(50 * time.Millisecond)
 			return d.Reject(false)
 		}),
 		consumer(ctx, toBacklog, func(d rabbit.Delivery) error {
 			time.Sleep(250 * time.Millisecond)
-			number, _ := strconv.Atoi(string(d.Body))
+			number, _ := numberIn(d.Body)
 			l.note(l.consumed, number)
 			return d.Ack(false)
 		}),
@@ -226,7 +229,7 @@ func playBackups(t *testing.T, seed uint64) {
 		}
 		b, began := tool{oneOf(rng, c.Nodes...), dir, hesitant(fork(rng))}, time.Now()
 		under(c, rng, time.Second, func() {
-			created, err := b.tryCreate(context.Background(), backup.CreateOptions{})
+			created, err := b.tryCreate(context.Background(), backup.CreateOptions{Dial: b.from(line)})
 			if c.Note(fmt.Sprintf("backup: %v", err)); err == nil && created.Complete() {
 				promised[created.ID] = l.promised(began, time.Now())
 			}
@@ -274,7 +277,7 @@ func (l *ledger) checkFiles(t *testing.T, path, id string, promised map[int]bool
 			data, err := dir.Read(block, nil)
 			must(t, err)
 			must(t, snap.Decode(data, block.Positions, func(_ uint64, m message.Message) {
-				number, _ := strconv.Atoi(string(m.Body))
+				number, _ := numberIn(m.Body)
 				delete(promised, number)
 			}))
 		}
@@ -306,7 +309,7 @@ func (l *ledger) check(t *testing.T, c *Cluster, promised map[int]bool) {
 	for began := time.Now(); len(promised) > 0 && time.Since(began) < 30*time.Second; time.Sleep(time.Second / 3) {
 		for _, queue := range backupQueues {
 			for _, d := range c.Nodes[0].takeAll(queue) {
-				number, err := strconv.Atoi(string(d.Body))
+				number, err := numberIn(d.Body)
 				if delete(promised, number); err != nil || number >= len(l.entered) {
 					t.Fatalf("nobody has published %q", d.Body)
 				}

@@ -111,6 +111,11 @@ func TestAccountHasWhatTargetsDrop(t *testing.T) {
 				if len(r.Targets) != 1 || !r.Targets[0].Known || r.Targets[0].Dropped != c.dropped {
 					t.Errorf("the targets are %+v, want %d dropped", r.Targets, c.dropped)
 				}
+				if name != "ttl" {
+					says(t, r.Overflows, fmt.Sprintf("has dropped %d messages at its length limit", c.dropped))
+				} else if len(r.Overflows) > 0 {
+					t.Errorf("expiry counts as %q", r.Overflows)
+				}
 			})
 		})
 	}
@@ -139,6 +144,7 @@ func TestRehearsalCountsWhatTargetsDrop(t *testing.T) {
 		})
 		must(t, err)
 		says(t, said, `queue "target" in vhost "/" has max-length 1`)
+		says(t, r.Overflows, "has dropped 2 messages at its length limit")
 		if len(r.Targets) != 1 || r.Targets[0].Dropped != 2 {
 			t.Errorf("the targets are %+v, want 2 dropped", r.Targets)
 		}

@@ -4,9 +4,13 @@ package simulation
 
 import (
 	"bytes"
+	"context"
+	"math/rand/v2"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
@@ -69,4 +73,27 @@ func TestBackupHasTheJobsThatAWorkerPassesOn(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The jobs change their queue many times while the line carries them once, and a whole block would not arrive in time.
+func TestBackupOverASlowLineComesToAnEnd(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c, l := serving(t, 1, 1), &ledger{confirmed: map[int]time.Time{}}
+		b := tool{node: c.Nodes[0], dir: t.TempDir()}
+		declareQueue(t, b.node.channel(), toWorkers, nil)
+		declareQueue(t, b.node.channel(), "doing", nil)
+		l.publishJobs(t, b.node, 30_000)
+		ctx, stop := context.WithCancel(t.Context())
+		var workers sync.WaitGroup
+		defer workers.Wait()
+		defer stop()
+		for from, to := range map[string]string{toWorkers: "doing", "doing": toWorkers} {
+			workers.Go(func() { keepWorking(ctx, c, rand.New(rand.NewPCG(1, 1)), jobWorker(ctx, from, to)) })
+		}
+		created, err := b.tryCreate(ctx, backup.CreateOptions{Dial: b.from(c.outpost("backups", Path{Bandwidth: 20e3}))})
+		if must(t, err); !created.Complete() {
+			t.Fatalf("the backup lacks %v", created.Missing)
+		}
+		l.checkFiles(t, b.dir, created.ID, l.promised(time.Now(), time.Now()))
+	})
 }

@@ -13,9 +13,18 @@ import (
 // Unused reports whether a cluster still has only its first virtual host, and no queue.
 func Unused(s *state.State) bool { return s.QueueCount() == 0 && len(s.Vhosts()) == 1 }
 
-// UntouchedDefaults names the objects of an Unused cluster that are as o.Defaults makes them.
-func UntouchedDefaults(now *state.Image, o check.Options) (all []catalog.Object, _ error) {
-	defaults, err := o.Defaults(now.State().Vhosts()[0].Name)
+// UntouchedDefaults names the objects of a virtual host without queues that are as o.Defaults makes them. It leaves out the
+// users who may be at work elsewhere.
+func UntouchedDefaults(now *state.Image, vhost string, o check.Options) (all []catalog.Object, _ error) {
+	s, atWork := now.State(), map[string]bool{}
+	if _, exists := s.Vhost(vhost); !exists {
+		return nil, nil
+	}
+	for _, p := range s.AllPermissions() {
+		atWork[p.User] = atWork[p.User] || len(s.VhostQueues(p.Vhost)) > 0
+	}
+	inUse := len(s.VhostQueues(vhost)) > 0
+	defaults, err := o.Defaults(vhost)
 	if err != nil {
 		return nil, fmt.Errorf("find the defaults of the first virtual host: %w", err)
 	}
@@ -28,8 +37,9 @@ func UntouchedDefaults(now *state.Image, o check.Options) (all []catalog.Object,
 			return nil, fmt.Errorf("read a default of the section %s: %w", d.Section, err)
 		}
 		switch {
-		case d.Section == admin.SectionUsers:
+		case d.Section == admin.SectionUsers && !atWork[of.Name]:
 			all = append(all, catalog.Object{Kind: catalog.User, Name: of.Name})
+		case inUse:
 		case d.Section == admin.SectionPermissions:
 			all = append(all, catalog.Object{Kind: catalog.Permission, VHost: of.VHost, Name: of.User})
 		case of.Component == check.ComponentOperator:

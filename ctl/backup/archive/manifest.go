@@ -151,6 +151,10 @@ type Queue struct {
 	LossEpoch uint64 `json:"loss_epoch,omitempty"`
 	// Lost is how many messages the queue had lost in its life, for instance through damage.
 	Lost uint64 `json:"lost,omitempty"`
+	// Left is how many of its messages had left the queue again by the end of the cut. By so many, a full queue exceeds its limit here.
+	Left uint64 `json:"left,omitempty"`
+	// MaxBytes is its max-length-bytes.
+	MaxBytes *int64 `json:"max_bytes,omitempty"`
 	// Next is the position that the queue's next message was to get.
 	Next   uint64  `json:"next"`
 	Blocks []Block `json:"blocks,omitempty"` // in the order of the queue

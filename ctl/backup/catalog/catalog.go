@@ -92,6 +92,9 @@ func command[T state.Command](o Object) (cmd T, ok bool) {
 	return cmd, ok && err == nil
 }
 
+// UserOf returns the command of an object that is a user.
+func UserOf(o Object) (*state.PutUser, bool) { return command[*state.PutUser](o) }
+
 // bindingOf returns the binding that an object is.
 func bindingOf(o Object) (b state.Binding, ok bool) {
 	if o.Kind != Binding {

@@ -70,11 +70,11 @@ func (b Backups) Mark(ctx context.Context, r snapshot.MarkRequest) (all []snapsh
 		return nil, fmt.Errorf("request for %d queues exceeds the limit of %d", len(r.Targets), snapshot.MaxTargets)
 	}
 	for _, t := range r.Targets {
-		next, err := askComplete(ctx, b.Host, t, func(_ *queueCopy, tap *snapshot.Tap) (uint64, error) {
-			return b.Sessions.Mark(r.Session, t.Queue, tap)
+		m, err := askComplete(ctx, b.Host, t, func(_ *queueCopy, tap *snapshot.Tap) (snapshot.Mark, error) {
+			next, err := b.Sessions.Mark(r.Session, t.Queue, tap)
+			return snapshot.Mark{Next: next, Holds: new(uint64(tap.Stats().Messages))}, err
 		})
-		m := snapshot.Mark{Queue: t.Queue, Next: next}
-		if err != nil {
+		if m.Queue = t.Queue; err != nil {
 			m.Fault, m.DeletedIdle = err.Error(), b.Sessions.DeletedIdle(r.Session, t.Queue)
 		}
 		all = append(all, m)

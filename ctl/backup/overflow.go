@@ -1,0 +1,68 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"warren/dataplane/message"
+	"warren/metadata/state"
+)
+
+// A message that has expired would have done so in the old cluster, too. One that a length limit drops is lost by the restore, which
+// brings at once what came over time.
+
+const overflowRemedy = "the backup still has its own (raise the limit, and restore again with --if-not-empty replace)"
+
+// accountForOverflows comes after account.
+func (r *restoration) accountForOverflows(ctx context.Context) error {
+	if r.DryRun || r.AllowOverflow {
+		return nil
+	}
+	say := func(format string, args ...any) {
+		r.out.Overflows = append(r.out.Overflows, fmt.Sprintf(format, args...)+"; "+overflowRemedy)
+	}
+	for _, q := range r.queues.all {
+		n, err := r.overLimit(ctx, q)
+		if err != nil {
+			return err
+		}
+		if n > 0 {
+			say("%s has dropped %d messages of the backup at its length limit", q.Name, n)
+		}
+	}
+	// Letters that are sent again after a refusal count as waiting.
+	unrouted := slices.ContainsFunc(r.out.Queues, func(q RestoredQueue) bool { return q.Unrouted > 0 })
+	for _, t := range r.out.Targets {
+		switch {
+		case t.OverLimit > 0:
+			say("%s has dropped %d messages at its length limit when others were passed on to it", t.Name, t.OverLimit)
+		case t.Refused > 0 && unrouted:
+			say("%s has refused %d messages at its length limit", t.Name, t.Refused)
+		case !t.Known && t.Limited:
+			say("%s could not be counted, and may have dropped messages at its length limit", t.Name)
+		}
+	}
+	return nil
+}
+
+// overLimit is how many of the messages that a queue has dropped had neither expired nor left the original.
+func (r *restoration) overLimit(ctx context.Context, q *destination) (uint64, error) {
+	line, rules := q.line(false), r.queues.current(q)
+	if line.Dropped == 0 || cmp.Or(rules.MaxLength, rules.MaxBytes) == nil || state.IsHoldingQueue(q.Name.Name) {
+		return 0, nil
+	}
+	stream, now := isStream(q.source.Type), time.Now().UnixMilli()
+	if was := q.source.MaxBytes; stream && was != nil && *was <= *rules.MaxBytes {
+		return 0, nil // the original was about to drop the same
+	}
+	excused := q.source.Left
+	err := r.scan(ctx, q, func(m *message.Message) {
+		if stream && rules.MaxAge != nil && m.Expiry < now-*rules.MaxAge || !stream && m.Expiry != 0 && m.Expiry <= now {
+			excused++
+		}
+	})
+	return line.Dropped - min(line.Dropped, excused), err
+}

@@ -1,0 +1,49 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/dataplane/snapshot"
+)
+
+// shortestStride crosses a line of a few kilobytes a second within callTimeout.
+const shortestStride = 16 << 10
+
+// stride is how much one request reads. A slow line cannot carry a whole block before the request counts as unanswered. The zero value
+// reads whole blocks.
+type stride struct {
+	mu    sync.Mutex
+	bytes uint64
+}
+
+func timedOut(err error) bool {
+	return errors.Is(err, context.DeadlineExceeded) || admin.CodeOf(err) == admin.CodeTimeout
+}
+
+// first returns the positions to ask for next, of messages of a size.
+func (s *stride) first(positions snapshot.Set, size uint64) snapshot.Set {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.bytes == 0 {
+		return positions
+	}
+	return positions.Split(s.bytes/size + 1)[0]
+}
+
+// adapt takes the outcome of a request.
+func (s *stride) adapt(took time.Duration, bytes int, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case timedOut(err):
+		s.bytes = shortestStride
+	case err == nil && took < callTimeout/8 && uint64(bytes) >= s.bytes/2:
+		if s.bytes *= 2; s.bytes >= snapshot.BlockBytes {
+			s.bytes = 0
+		}
+	}
+}

@@ -54,6 +54,39 @@ type spoolFile struct {
 	File
 	end     int64
 	extents int
+	users   []uint16 // how many extents reach into each piece of the file
+}
+
+// Discarder is a File that can give the disk space of a range back. In any other, one extent keeps the whole file's.
+type Discarder interface {
+	Discard(at, size int64) error
+}
+
+// use counts a new extent at the end.
+func (f *spoolFile) use(e Extent) {
+	f.end += e.size
+	f.extents++
+	first, end := e.span()
+	f.users = append(f.users, make([]uint16, max(0, end-int64(len(f.users))))...)
+	for i := first; i < end; i++ {
+		f.users[i]++
+	}
+}
+
+// release is the opposite of use, and returns the pieces that nobody will use again.
+func (f *spoolFile) release(e Extent) (first, end int64) {
+	f.extents--
+	first, end = e.span()
+	for i := first; i < end; i++ {
+		f.users[i]--
+	}
+	if first < end && f.users[first] > 0 {
+		first++
+	}
+	if first < end && (f.users[end-1] > 0 || end*PieceSize > f.end) {
+		end--
+	}
+	return first, end
 }
 
 // Extent is a run of bytes in a spool.
@@ -68,6 +101,14 @@ func (e Extent) Size() int64 { return e.size }
 
 // Pieces is its length in pieces.
 func (e Extent) Pieces() int { return len(e.sums) }
+
+// span is the pieces of the file into which the extent reaches.
+func (e Extent) span() (first, end int64) {
+	if e.size == 0 {
+		return 0, 0
+	}
+	return e.at / PieceSize, (e.at+e.size-1)/PieceSize + 1
+}
 
 // Put writes b. The caller frees the extent.
 func (s *Spool) Put(b []byte) (Extent, error) {
@@ -106,8 +147,7 @@ func (s *Spool) reserve(size int64, next File) (e Extent, ok bool) {
 	}
 	f := s.current
 	e = Extent{file: f, at: f.end, size: size}
-	f.end += size
-	f.extents++
+	f.use(e)
 	s.bytes.Add(size)
 	return e, true
 }
@@ -116,7 +156,7 @@ func (s *Spool) reserve(size int64, next File) (e Extent, ok bool) {
 func (s *Spool) Free(e Extent) {
 	s.bytes.Add(-e.size)
 	s.mu.Lock()
-	e.file.extents--
+	first, end := e.file.release(e)
 	unused := e.file.extents == 0
 	if unused && s.current == e.file {
 		s.current = nil
@@ -124,6 +164,8 @@ func (s *Spool) Free(e Extent) {
 	s.mu.Unlock()
 	if unused {
 		_ = e.file.Close() // nothing in it is needed
+	} else if d, can := e.file.File.(Discarder); can && first < end {
+		_ = d.Discard(first*PieceSize, (end-first)*PieceSize) // otherwise the space comes back with the file
 	}
 }
 

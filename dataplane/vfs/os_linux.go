@@ -33,6 +33,18 @@ func (f *osFile) Allocate(end int64) error {
 	}
 }
 
+// Discard gives the disk space of a range back, which then reads as zeroes. It may run beside Close.
+func (f *osFile) Discard(at, size int64) error {
+	raw, err := f.SyscallConn()
+	if err != nil {
+		return err
+	}
+	closed := raw.Control(func(fd uintptr) {
+		err = unix.Fallocate(int(fd), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, at, size)
+	})
+	return errors.Join(closed, err)
+}
+
 func (f *osFile) Uncache() error {
 	if err := unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED); err != nil {
 		return fmt.Errorf("drop %s from the page cache: %w", f.Name(), err)

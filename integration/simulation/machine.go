@@ -220,4 +220,7 @@ func (p *process) Usage() machine.Usage {
 func (p *process) ReturnMemory() {}
 
 // CollectFrom implements machine.Machine.
-func (p *process) CollectFrom(int64) {}
+func (p *process) CollectFrom(int64, uint64) {}
+
+// Uncollected implements machine.Machine.
+func (p *process) Uncollected() uint64 { return 0 }

@@ -74,7 +74,9 @@ type Alarms struct {
 	Pager *outgoing.Pager
 
 	cfg      Config
-	total    uint64        // bytes of memory that the node may use
+	allowed  func() uint64 // measures total
+	total    atomic.Uint64 // bytes of memory that the node may use
+	planned  uint64        // the watermark that the pools follow; under measuring
 	headroom atomic.Int64  // see Afford
 	refused  atomic.Uint64 // by Afford
 	alarmed  chan struct{} // to runBrake
@@ -92,7 +94,9 @@ type Alarms struct {
 // New makes the alarms of a node and takes those of other nodes from the links.
 func New(cfg Config) *Alarms {
 	a := &Alarms{cfg: cfg, byNode: map[string]Set{}, memory: cfg.Memory, diskFree: cfg.DiskFree}
-	a.Pools, a.total = cfg.Pools, Bytes(config.Limit{Relative: 1, Total: cfg.Memory.Total})
+	a.Pools, a.allowed = cfg.Pools, func() uint64 { return Bytes(config.Limit{Relative: 1, Total: cfg.Memory.Total}) }
+	a.total.Store(a.allowed())
+	a.planned = a.MemoryLimit()
 	a.alarmed = make(chan struct{}, 1)
 	a.Pager = outgoing.NewPager(outgoing.Config{
 		Pools: cfg.Pools, Disk: cfg.Spool, Log: cfg.Log, Short: func() bool { return a.Own()&Memory != 0 },
@@ -103,7 +107,7 @@ func New(cfg Config) *Alarms {
 
 // Run looks at this node's resources until ctx ends.
 func (a *Alarms) Run(ctx context.Context) {
-	a.cfg.Machine.CollectFrom(collectorLimit(a.MemoryLimit()))
+	a.limitCollector(a.MemoryLimit())
 	var helpers sync.WaitGroup
 	defer helpers.Wait()
 	helpers.Go(func() { a.Pager.Run(ctx) })
@@ -135,6 +139,7 @@ func (a *Alarms) Limits() (memory, diskFree config.Limit) {
 // MemoryLimit is the limit of memory in bytes.
 func (a *Alarms) MemoryLimit() uint64 {
 	memory, _ := a.Limits()
+	memory.Total = a.total.Load()
 	return Bytes(memory)
 }
 
@@ -143,7 +148,6 @@ func (a *Alarms) MemoryLimit() uint64 {
 func (a *Alarms) SetMemoryLimit(l config.Limit) {
 	l.Total = a.cfg.Memory.Total
 	a.set(&a.memory, l)
-	a.resize(Bytes(l))
 	a.cfg.Log.Info("memory limit set by an operator", "bytes", Bytes(l))
 }
 
@@ -165,7 +169,6 @@ func (a *Alarms) set(limit *config.Limit, l config.Limit) {
 	a.mu.Lock()
 	*limit = l
 	a.mu.Unlock()
-	a.cfg.Machine.CollectFrom(collectorLimit(a.MemoryLimit()))
 	a.measure()
 }
 
@@ -173,12 +176,13 @@ func (a *Alarms) set(limit *config.Limit, l config.Limit) {
 func (a *Alarms) measure() (hurry bool) {
 	a.measuring.Lock()
 	defer a.measuring.Unlock()
-	memory, diskFree := a.Limits()
+	watermark := a.followWatermark()
+	_, diskFree := a.Limits()
 	if a.diskUnwatched.Load() {
 		diskFree = config.Limit{Absolute: 1}
 	}
 	a.cfg.Store.SetLow(Bytes(diskFree))
-	now, hurry := a.usage(Bytes(memory)).judge(Bytes(memory), Bytes(diskFree))
+	now, hurry := a.usage(watermark).judge(watermark, Bytes(diskFree))
 	a.take(a.cfg.Self, now)
 	if now&Memory != 0 {
 		a.headroom.Store(0)
@@ -193,7 +197,7 @@ func (a *Alarms) measure() (hurry bool) {
 
 func (a *Alarms) usage(memoryLimit uint64) usage {
 	u := usage{flooded: a.cfg.Store.Flooded(), noRoom: a.cfg.Store.NoRoom() != nil}
-	used, err := a.cfg.Machine.MemoryUsed()
+	used, err := a.memoryHeld(memoryLimit)
 	if err == nil && used > memoryLimit {
 		// Memory that is free but was not given back yet is no shortage.
 		a.cfg.Machine.ReturnMemory()
@@ -317,7 +321,7 @@ type Plan struct {
 func (a *Alarms) Plan(bodies int64) Plan {
 	return Plan{
 		Pools: a.poolUsage(bodies), Spooled: a.Pager.Spooled(), SpoolFault: a.Pager.Fault(),
-		AdmissionLimit: admissionLimit(a.MemoryLimit(), a.total), Refused: a.refused.Load(),
+		AdmissionLimit: admissionLimit(a.MemoryLimit(), a.total.Load()), Refused: a.refused.Load(),
 	}
 }
 

@@ -203,6 +203,7 @@ func TestResources(t *testing.T) {
 type computer struct {
 	machine.Real
 	used, free, collectFrom atomic.Int64
+	tolerated               uint64
 	failure                 atomic.Pointer[error]
 }
 
@@ -212,8 +213,9 @@ func (c *computer) MemoryUsed() (uint64, error) {
 	}
 	return uint64(c.used.Load() + c.free.Load()), nil
 }
-func (c *computer) ReturnMemory()           { c.free.Store(0) }
-func (c *computer) CollectFrom(bytes int64) { c.collectFrom.Store(bytes) }
+func (c *computer) ReturnMemory()                     { c.free.Store(0) }
+func (c *computer) Uncollected() uint64               { return min(uint64(c.free.Load()), c.tolerated) }
+func (c *computer) CollectFrom(bytes int64, _ uint64) { c.collectFrom.Store(bytes) }
 
 // What an operator sets is in effect at once: for the collector, for the store, and for publishers.
 func TestLimits(t *testing.T) {

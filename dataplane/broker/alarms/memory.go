@@ -74,11 +74,21 @@ func NewPools(watermark uint64) (pools memory.Pools) {
 	return pools
 }
 
-func (a *Alarms) resize(watermark uint64) {
+// followWatermark returns the watermark, and has all that is cut from it follow. An operator moves it, and so does a
+// new limit of the control group.
+func (a *Alarms) followWatermark() uint64 {
+	a.total.Store(a.allowed())
+	watermark := a.MemoryLimit()
+	if watermark == a.planned {
+		return watermark
+	}
+	a.planned = watermark
+	a.limitCollector(watermark)
 	for _, p := range plan {
 		(*p.pool(&a.Pools)).SetLimit(p.bytes(watermark))
 	}
 	a.cfg.Store.SetBudget(BodiesBytes(watermark))
+	return watermark
 }
 
 // PoolUsage is how one pool stands.
@@ -114,7 +124,7 @@ func (a *Alarms) runBrake(ctx context.Context) {
 		if a.Own()&Memory != 0 {
 			watermark := a.MemoryLimit()
 			used, err := a.cfg.Machine.MemoryUsed()
-			on = err == nil && used > watermark/2+admissionLimit(watermark, a.total)/2
+			on = err == nil && used > watermark/2+admissionLimit(watermark, a.total.Load())/2
 			again = time.After(hurried)
 		}
 		if changed := a.Pools.Brake.Set(on); changed && on {
@@ -143,13 +153,13 @@ func (a *Alarms) Afford(bytes int64) error {
 	if err != nil {
 		return nil // measure has logged it, and no client is turned away on a guess
 	}
-	limit := admissionLimit(a.MemoryLimit(), a.total)
+	limit := admissionLimit(a.MemoryLimit(), a.total.Load())
 	if used+uint64(bytes) > limit {
 		a.headroom.Store(0)
 		if bytes > 0 {
 			a.refused.Add(1)
 		}
-		return fmt.Errorf("node %s is near its limit of memory: it uses %d of %d MiB", a.cfg.Self, used>>20, a.total>>20)
+		return fmt.Errorf("node %s is near its limit of memory: it uses %d of %d MiB", a.cfg.Self, used>>20, a.total.Load()>>20)
 	}
 	a.headroom.Store(min(int64(limit-used)-bytes, admittedStep))
 	return nil
@@ -157,7 +167,7 @@ func (a *Alarms) Afford(bytes int64) error {
 
 // MeasureMemory raises the memory alarm now if it is due.
 func (a *Alarms) MeasureMemory() {
-	if used, err := a.cfg.Machine.MemoryUsed(); err == nil && used > a.MemoryLimit() && a.Own()&Memory == 0 {
+	if used, err := a.memoryHeld(a.MemoryLimit()); err == nil && used > a.MemoryLimit() && a.Own()&Memory == 0 {
 		a.measure()
 	}
 }
@@ -175,6 +185,22 @@ func Bytes(l config.Limit) uint64 {
 
 // BodiesBytes is how much memory the store may use for bodies, of a node with this memory limit in bytes.
 func BodiesBytes(memoryLimit uint64) int64 { return int64(bodiesShare * float64(memoryLimit)) }
+
+// limitCollector lets garbage take a quarter of the watermark, but never the room in which a node has to brake.
+func (a *Alarms) limitCollector(watermark uint64) {
+	above := max(admissionLimit(watermark, a.total.Load()), watermark) - watermark
+	a.cfg.Machine.CollectFrom(collectorLimit(watermark), min(watermark/4, above/2))
+}
+
+// memoryHeld is the memory in use. Beyond the watermark, it leaves out what the collector may let gather: to look at that
+// would take a collection. An alarm ends only when the process is below the watermark.
+func (a *Alarms) memoryHeld(watermark uint64) (uint64, error) {
+	used, err := a.cfg.Machine.MemoryUsed()
+	if used > watermark && a.Own()&Memory == 0 {
+		used -= min(used-watermark, a.cfg.Machine.Uncollected())
+	}
+	return used, err
+}
 
 // collectorLimit is the memory from which on the collector works harder. A limit below what a node needs without messages, 0 above
 // all, is there to block publishers: the collector could not reach it however hard it worked.

@@ -56,3 +56,35 @@ func TestManualShowsThePlan(t *testing.T) {
 		}
 	}
 }
+
+func TestAllLimitsFollowTheControlGroup(t *testing.T) {
+	a, c := newNode("a"), &computer{}
+	a.cfg.Machine, a.memory = c, config.Limit{Relative: 0.5}
+	c.used.Store(800 << 20)
+	for _, total := range []uint64{4000 << 20, 1000 << 20, 2000 << 20} {
+		a.allowed = func() uint64 { return total }
+		a.measure()
+		got := []int64{int64(a.Plan(0).AdmissionLimit), a.Pools.Large.Limit(), a.budget, c.collectFrom.Load()}
+		if percent := int64(total / 100); !reflect.DeepEqual(got, []int64{75 * percent, 5 * percent, 15 * percent, 40 * percent}) {
+			t.Errorf("of %d bytes, admission, large deliveries, bodies and the collector have %v", total, got)
+		}
+		if err := a.Afford(1); (err != nil) != (total == 1000<<20) {
+			t.Errorf("with %d bytes, a newcomer gets %v", total, err)
+		}
+	}
+}
+
+func TestToleratedGarbageForcesNoCollection(t *testing.T) {
+	a, c := newNode("a"), &computer{tolerated: 250}
+	a.cfg.Machine, a.memory = c, config.Limit{Absolute: 1000}
+	for _, tc := range []struct {
+		used, free, left int64
+		alarm            Set
+	}{{900, 200, 200, 0}, {900, 400, 0, 0}, {1001, 200, 0, Memory}} {
+		c.used.Store(tc.used)
+		c.free.Store(tc.free)
+		if a.measure(); c.free.Load() != tc.left || a.All() != tc.alarm {
+			t.Errorf("%+v: %d bytes of garbage are left; alarms %v", tc, c.free.Load(), a.All())
+		}
+	}
+}

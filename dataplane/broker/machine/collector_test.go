@@ -68,9 +68,20 @@ func TestGOGCStands(t *testing.T) {
 func TestCollectFrom(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
 	for _, limit := range []int64{1 << 40, math.MaxInt64} {
-		Real{}.CollectFrom(limit)
+		Real{}.CollectFrom(limit, 0)
 		if got := debug.SetMemoryLimit(-1); got != limit {
 			t.Errorf("the limit is %d, want %d", got, limit)
 		}
 	}
+}
+
+func TestLimitGivesWayToLiveData(t *testing.T) {
+	defer Real{}.CollectFrom(math.MaxInt64, 0)
+	live := make([]*int, 24<<20/8)
+	runtime.GC()
+	Real{}.CollectFrom(16<<20, 5<<20)
+	if room := debug.SetMemoryLimit(-1) - int64(measureHeap().needed); room < 2<<20 || room > 8<<20 {
+		t.Errorf("24 MiB of pointers leave %d bytes for garbage", room)
+	}
+	runtime.KeepAlive(live)
 }

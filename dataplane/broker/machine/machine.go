@@ -35,8 +35,10 @@ type Machine interface {
 	Usage() Usage
 	// ReturnMemory gives back what is free.
 	ReturnMemory()
-	// CollectFrom sets from how many bytes on the garbage collector works harder.
-	CollectFrom(bytes int64)
+	// CollectFrom sets from how many bytes on the garbage collector works harder. Where collections are expensive, it
+	// may let up to slack bytes gather all the same. Uncollected is how many of those MemoryUsed includes.
+	CollectFrom(bytes int64, slack uint64)
+	Uncollected() uint64
 }
 
 // Or returns m, or this computer if m is nil.
@@ -78,6 +80,3 @@ func (Real) Now() time.Time { return time.Now() }
 
 // ReturnMemory implements Machine.
 func (Real) ReturnMemory() { debug.FreeOSMemory() }
-
-// CollectFrom implements Machine.
-func (Real) CollectFrom(bytes int64) { debug.SetMemoryLimit(bytes) }

@@ -45,13 +45,13 @@ const worthwhile = 1 << 20
 
 // Wasteful says whether nobody wants half of the oldest file, or of some oldest files together. They go in order, so one that has nothing
 // to give back may stand in front of a lane that has much. again is how many bytes besides entries may have to be put again
-// when files go: twice as much must come back.
-func (j *Journal) Wasteful(again int64) bool {
+// when files go: twice as much must come back. If enough bytes come back, their share does not matter.
+func (j *Journal) Wasteful(again, enough int64) bool {
 	var size, wanted int64
 	for _, f := range j.Files() {
 		size += f.Size
 		wanted += f.Wanted()
-		if size >= worthwhile && wanted <= size/2 && size-wanted >= 2*again {
+		if size >= worthwhile && (wanted <= size/2 || size-wanted >= enough) && size-wanted >= 2*again {
 			return true
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 
@@ -239,7 +240,11 @@ func (s *Store) wasteful() bool {
 		states += int64(q.stateSize)
 		q.mu.Unlock()
 	}
-	return s.j.Wasteful(states)
+	enough := int64(math.MaxInt64)
+	if s.space.told.Load() { // publishers wait
+		enough = s.space.floor
+	}
+	return s.j.Wasteful(states, enough)
 }
 
 // clear gives back what a deleted queue held.

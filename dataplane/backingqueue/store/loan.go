@@ -8,7 +8,7 @@ import (
 )
 
 // A journal file that is all alive can be larger than the floor, and stand in front of dead ones. Nothing would come back then, so
-// the janitor borrows the reserve. Messages get none of that.
+// the janitor borrows the reserve and the workspace. Messages get none of that.
 
 // loanPatience is how long the janitor waits for other room first: the reserve is meant for a disk that somebody else fills.
 const loanPatience = 5 * time.Second
@@ -18,14 +18,14 @@ func (s *Store) leeway() (now, withLoan int64) {
 	d := &s.space
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	now = d.floor / 16 * 15
+	now = d.floor/16*15 + d.lent
 	switch {
-	case d.lent:
-		return now + d.floor, now + d.floor
-	case d.reserved && !s.stuckAt.IsZero() && time.Since(s.stuckAt) >= loanPatience:
-		return now, now + d.floor
+	case s.stuckAt.IsZero() || time.Since(s.stuckAt) < loanPatience:
+		return now, now
+	case d.reserved:
+		return now, now + d.workspace + d.floor
 	}
-	return now, now
+	return now, now + d.workspace
 }
 
 // promiseGain is promise for such a move.
@@ -38,8 +38,9 @@ func (s *Store) promiseGain(n int64) error {
 	}
 	d.mu.Lock()
 	if d.reserved && s.fs.Remove(s.dir(reserveFile)) == nil { // it fails where the file system could not allocate the file
-		d.reserved, d.lent = false, true
+		d.reserved, d.lent = false, d.lent+d.floor
 	}
+	d.lent += s.releaseWorkspace()
 	d.mu.Unlock()
 	now, _ = s.leeway()
 	return s.promise(n, now)
@@ -50,7 +51,8 @@ func (s *Store) returnReserve() {
 	d := &s.space
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.lent {
-		d.lent, d.reserved = false, d.free.Load() > d.floor/2 && s.reserve(reserveFile, d.floor)
+	if d.lent > 0 {
+		s.keepWorkspace(d.lent)
+		d.lent, d.reserved = 0, d.free.Load() > d.floor/2 && s.reserve(reserveFile, d.floor)
 	}
 }

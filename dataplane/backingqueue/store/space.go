@@ -44,11 +44,12 @@ type space struct {
 	told   atomic.Bool  // OnLow was called since free was last above that
 	wanted atomic.Int64 // size of the largest message that was refused since the last look
 
-	mu       vfs.DiskLock // one measurement at a time
-	reserved bool         // the file of reserved space is there
-	lent     bool         // the janitor has borrowed the reserve; see promiseGain
-	forStart bool         // so is the one for the next start
-	tight    atomic.Bool  // what can be given back is wanted
+	mu        vfs.DiskLock // one measurement at a time
+	reserved  bool         // the file of reserved space is there
+	forStart  bool         // so is the one for the next start
+	workspace int64        // size of that file
+	lent      int64        // bytes that the janitor has borrowed; see promiseGain
+	tight     atomic.Bool  // what can be given back is wanted
 }
 
 // fileSize is the default size of a journal file: the files that are kept must leave most of a small disk to the messages.
@@ -57,7 +58,7 @@ func fileSize(total uint64) int64 { return min(max(int64(total/64), 1<<20), jour
 // Release gives back the space that the store in dir has reserved, if the disk is full, so that a node can start on it. The store
 // reserves it again once there is room. It is no error if there is no store.
 func Release(files vfs.FS, dir string) error {
-	for _, name := range []string{coverFile, reserveFile, startFile} {
+	for _, name := range []string{coverFile, reserveFile, startFile, workspaceFile} {
 		sp, err := files.Space(path.Dir(dir))
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
@@ -110,9 +111,10 @@ func (s *Store) measure() error {
 	d.total.Store(max(d.total.Load(), int64(sp.Total))) // a pool that others fill seems to shrink; it is only full
 	free := int64(sp.Free) + s.cover.size.Load()
 	pending = max(pending, s.unwritten()) // the journal may have allocated meanwhile what still counts as free
-	if d.lent {
-		free -= d.floor
-	} else if !d.reserved && free > 4*d.floor {
+	if free -= d.lent; d.lent == 0 {
+		free -= s.keepWorkspace(free - max(0, pending) - moving - 4*d.floor)
+	}
+	if d.lent == 0 && !d.reserved && free > 4*d.floor {
 		d.reserved, free = s.reserve(reserveFile, d.floor), free-d.floor
 	}
 	if !d.forStart && free > 4*d.floor {

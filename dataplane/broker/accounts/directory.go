@@ -58,7 +58,7 @@ func (d *directory) logIn(ctx context.Context, name, password string, from Devic
 	if user.queries.AsUser() { // under the name that the directory has just accepted
 		user.queries = s.userBind
 	}
-	account := &Account{Name: name, Rights: &serviceRights{asked: d.asked, name: name, identity: user.dn, decide: d.decider(user)}}
+	account := &Account{Name: name, Rights: d.rights(user)}
 	vars := userVariables(name, user.dn)
 	if from.VHost != "" {
 		vars["vhost"] = from.VHost
@@ -115,6 +115,10 @@ func (d *directory) lookUp(s *ldapSession, as config.LDAPBind, vars variables) (
 		}
 	}
 	return vars.fillDN(d.cfg.DNPattern), nil
+}
+
+func (d *directory) rights(user directoryUser) *serviceRights {
+	return &serviceRights{asked: d.asked, name: user.name, identity: user.dn, decide: d.decider(user)}
 }
 
 // decider answers the questions about a user's permissions.

@@ -71,7 +71,7 @@ type evaluation struct {
 // evaluate is false for a query without an answer. The error says why the directory could not be asked.
 func evaluate(s *ldapSession, user directoryUser, vars variables, q config.LDAPQuery) (bool, error) {
 	ok, err := evaluation{s, user, vars}.boolean(q)
-	if errors.Is(err, errNoValue) {
+	if errors.Is(err, errNoValue) || errors.Is(err, errReferred) {
 		return false, nil
 	}
 	return ok, err
@@ -108,18 +108,26 @@ func (e evaluation) boolean(q config.LDAPQuery) (bool, error) {
 }
 
 // combine evaluates parts until one is decisive: true for an or, false for an and. As in RabbitMQ, a part without an answer counts as
-// false, unless it is the last one.
+// false, unless it is the last one. A referral leaves the result open, unless another part decides.
 func (e evaluation) combine(parts []config.LDAPQuery, decisive bool) (bool, error) {
+	var open error
 	for i, part := range parts {
 		ok, err := e.boolean(part)
-		if err != nil && (i == len(parts)-1 || !errors.Is(err, errNoValue)) {
+		if errors.Is(err, errReferred) {
+			open = err
+			continue
+		}
+		if err != nil && !errors.Is(err, errNoValue) {
 			return false, err
+		}
+		if err != nil && i == len(parts)-1 {
+			return false, cmp.Or(open, err)
 		}
 		if ok == decisive {
 			return ok, nil
 		}
 	}
-	return !decisive, nil
+	return !decisive && open == nil, open
 }
 
 func (e evaluation) entryMatches(dnPattern, filter string) (bool, error) {

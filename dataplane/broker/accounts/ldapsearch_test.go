@@ -57,7 +57,11 @@ func (s *searchServer) serve(nc net.Conn) {
 		}
 		answers := []*ber.Packet{ldapResult(ldap.ApplicationBindResponse, s.bindResult.Load())}
 		if op := request.Children[1]; op.Tag == ldap.ApplicationSearchRequest {
-			answers = s.search(op.Children[6].Children[1].Data.String(), op.Children[3].Value.(int64))
+			member := ""
+			if filter := op.Children[6].Children; len(filter) > 1 {
+				member = filter[1].Data.String()
+			}
+			answers = s.search(member, op.Children[3].Value.(int64))
 		}
 		var out []byte
 		for _, answer := range answers {
@@ -104,13 +108,16 @@ func ldapResult(tag ber.Tag, code int64, more ...*ber.Packet) *ber.Packet {
 
 // inNestedGroup asks whether the user cn=0 is in the group cn=NUMBER.
 func (s *searchServer) inNestedGroup(t *testing.T, number int) (bool, error) {
+	return s.evaluate(t, config.LDAPQuery{Kind: config.QueryInNestedGroup, Texts: []string{fmt.Sprint("cn=", number), "member", config.ScopeSubtree}})
+}
+
+func (s *searchServer) evaluate(t *testing.T, query config.LDAPQuery) (bool, error) {
 	d, err := newDirectory(directoryAt(s.port, "127.0.0.1").LDAP, &asked{log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		return false, err
 	}
 	session := &ldapSession{directory: d, ctx: t.Context()}
 	defer session.close()
-	query := config.LDAPQuery{Kind: config.QueryInNestedGroup, Texts: []string{fmt.Sprint("cn=", number), "member", config.ScopeSubtree}}
 	return evaluate(session, directoryUser{dn: "cn=0", queries: config.LDAPBind{Anonymous: true}}, variables{}, query)
 }
 
@@ -153,5 +160,30 @@ func TestAThousandNestedGroupsAreFollowed(t *testing.T) {
 	}
 	if in, err := chain.inNestedGroup(t, 1002); in || !strings.Contains(fmt.Sprint(err), "more than 1000 groups") {
 		t.Errorf("through 1,001 groups: %t, %v", in, err)
+	}
+}
+
+func TestLDAPReferralGrantsNothing(t *testing.T) {
+	s := (&searchServer{groupsOf: func(string) []string { return nil }, referral: "ldap://elsewhere.invalid/"}).start(t)
+	leaf := func(kind string, texts ...string) config.LDAPQuery { return config.LDAPQuery{Kind: kind, Texts: texts} }
+	of := func(kind string, parts ...config.LDAPQuery) config.LDAPQuery {
+		return config.LDAPQuery{Kind: kind, Parts: parts}
+	}
+	yes, no := leaf(config.QueryConstant, "true"), leaf(config.QueryConstant, "false")
+	const not, and, or = config.QueryNot, config.QueryAnd, config.QueryOr
+	for _, referred := range []config.LDAPQuery{
+		leaf(config.QueryInGroup, "cn=banned", "member"),
+		of(config.QueryEquals, leaf(config.QueryAttribute, "cn=0", "state"), leaf(config.QueryString, "banned")),
+	} {
+		for want, queries := range map[bool][]config.LDAPQuery{
+			false: {referred, of(not, referred), of(not, of(or, referred, no)), of(not, of(and, referred, yes)), of(and, referred, yes)},
+			true:  {of(or, referred, yes), of(not, of(and, referred, no))},
+		} {
+			for _, q := range queries {
+				if got, err := s.evaluate(t, q); got != want || err != nil {
+					t.Errorf("%v: %t, %v", q, got, err)
+				}
+			}
+		}
 	}
 }

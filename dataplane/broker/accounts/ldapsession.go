@@ -22,6 +22,8 @@ var (
 	errWrongPassword = errors.New("wrong name or password")
 	// errNoValue is a query without an answer, because an entry or attribute is missing or no case of a for applies. The directory works.
 	errNoValue = errors.New("no such entry or attribute")
+	// errReferred is a query whose answer another server has. It may be true or false, so nothing may rest on it.
+	errReferred = errors.New("it is kept by another server, and referrals are not followed")
 )
 
 // ldapSession is the connection of one login or one question. It is opened when it is first needed.
@@ -148,7 +150,7 @@ func (s *ldapSession) connect(server string) error {
 	return nil
 }
 
-// search returns errNoValue if base does not exist on this server.
+// search returns errNoValue if base does not exist, and errReferred if another server has it.
 func (s *ldapSession) search(as config.LDAPBind, base string, scope int, filter, attribute string) ([]*ldap.Entry, error) {
 	if s.conn == nil || s.bound != as {
 		if err := s.bind(as); err != nil {
@@ -160,8 +162,8 @@ func (s *ldapSession) search(as config.LDAPBind, base string, scope int, filter,
 	case ldap.IsErrorAnyOf(err, ldap.LDAPResultNoSuchObject, ldap.LDAPResultInvalidDNSyntax):
 		return nil, fmt.Errorf("%q: %w", base, errNoValue)
 	case ldap.IsErrorWithCode(err, ldap.LDAPResultReferral):
-		s.asked.log.Warn("LDAP referral not followed; the entry counts as missing", "address", s.server, "name", base)
-		return nil, fmt.Errorf("%q is kept by another server, and referrals are not followed: %w", base, errNoValue)
+		s.asked.log.Warn("LDAP referral not followed; the entry grants nothing", "address", s.server, "name", base)
+		return nil, fmt.Errorf("%q: %w", base, errReferred)
 	case err != nil:
 		return nil, fmt.Errorf("LDAP server %s: search %q: %w", s.server, base, err)
 	}

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -79,6 +80,9 @@ func (w *web) rights(name string, tags []string) *serviceRights {
 	}}
 }
 
+// denial matches an answer whose first word is deny, also in quotes or with a reason.
+var denial = regexp.MustCompile(`(?i)^\W*(deny|denied)`)
+
 // ask returns the words after allow: a user's tags.
 func (w *web) ask(ctx context.Context, path string, values url.Values) (more []string, ok bool, err error) {
 	form := values.Encode()
@@ -110,15 +114,11 @@ func (w *web) ask(ctx context.Context, path string, values url.Values) (more []s
 	if err != nil {
 		return nil, false, fmt.Errorf("read the answer of %s: %w", path, err)
 	}
-	if answer.StatusCode != http.StatusOK && answer.StatusCode != http.StatusCreated {
-		return nil, false, &oddAnswer{path, answer.StatusCode}
-	}
-	words := append(strings.Fields(strings.ToLower(string(text))), "")
-	switch words[0] {
-	case "allow":
-		return slices.Clip(words[1 : len(words)-1]), true, nil
-	case "deny":
+	switch words := append(strings.Fields(strings.ToLower(string(text))), ""); {
+	case denial.Match(text): // under any status: no proxy says that for a service that is away
 		return nil, false, nil
+	case words[0] == "allow" && (answer.StatusCode == http.StatusOK || answer.StatusCode == http.StatusCreated):
+		return slices.Clip(words[1 : len(words)-1]), true, nil
 	}
 	return nil, false, &oddAnswer{path, answer.StatusCode}
 }

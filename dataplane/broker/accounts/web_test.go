@@ -227,3 +227,30 @@ func TestEndedLoginsAreNotApprovedFromTheCache(t *testing.T) {
 		t.Error("a login is still cached")
 	}
 }
+
+// fixedAnswer is a service that always answers the same.
+type fixedAnswer struct {
+	status int
+	text   string
+}
+
+func (a fixedAnswer) RoundTrip(*http.Request) (*http.Response, error) {
+	return &http.Response{StatusCode: a.status, Body: io.NopCloser(strings.NewReader(a.text))}, nil
+}
+
+func TestDenyIsNoOutage(t *testing.T) {
+	for answer, outage := range map[fixedAnswer]bool{
+		{404, "deny"}: false, {500, "Deny\n"}: false, {200, "deny: disabled"}: false, {200, `"deny"`}: false, {200, "\ufeffdeny"}: false,
+		{404, "page not found"}: true, {503, "allow"}: true, {200, "<html>deny"}: true,
+	} {
+		c := withService(t, 0, func(*http.Request) string { return "allow" })
+		service := c.services[config.BackendHTTP]
+		service.grace = time.Hour
+		a := c.LogIn(t.Context(), "a", "p")
+		a.Rights.Allows(reading("q"))
+		service.service.(*web).client.Transport = answer
+		if kept := a.Rights.Allows(reading("q")); kept != outage {
+			t.Errorf("after %+v, the grant is kept: %v", answer, kept)
+		}
+	}
+}

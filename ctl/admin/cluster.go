@@ -100,6 +100,7 @@ type NodeStatus struct {
 	Processors       int           `msgpack:"processors"`
 	UnreachableAfter time.Duration `msgpack:"unreachable_after"` // without a sign of life
 	AuthMechanisms   []string      `msgpack:"auth_mechanisms"`
+	GuardsKeyFiles   bool          `msgpack:"guards_key_files,omitempty"`
 	AlarmResources   []string      `msgpack:"alarm_resources"` // memory, disk
 
 	DataDir     string   `msgpack:"data_dir"`

@@ -114,3 +114,23 @@ func (e *examination) missingUpstream(p *state.Policy) {
 		Cure:    "Define it with set_parameter, or correct the name in the policy.", Command: e.ctl("list_parameters", "-p", p.Vhost),
 	})
 }
+
+// keyFiles notes the nodes at which a policymaker can give a shovel or link the key of somebody else.
+func (e *examination) keyFiles() {
+	var open []string
+	for _, n := range e.Cluster.Nodes {
+		if r, answered := e.Reports[n.Name]; answered && !r.Status.GuardsKeyFiles {
+			open = append(open, n.Name)
+		}
+	}
+	if len(open) == 0 || len(e.Policymakers) == 0 {
+		return
+	}
+	e.add(admin.Finding{
+		Kind: "key_files", Severity: admin.SeverityNote, Summary: "A policymaker can use the nodes' key files",
+		Cause: fmt.Sprintf("User '%s' is no administrator, but may define a shovel that logs in with any key that a node can read.",
+			e.Policymakers[0]),
+		Cure:    "Set warren.key_files = administrator on " + strings.Join(open, ", ") + ", and restart one node at a time.",
+		Command: e.ctl("list_users"),
+	})
+}

@@ -56,6 +56,8 @@ type Facts struct {
 	UserLimits  []*state.Limits
 	// NoUsers: the cluster has no user, and this node asks no login service.
 	NoUsers bool
+	// Policymakers are the cluster's users with that tag who are no administrators.
+	Policymakers []string
 	// QueueCount counts the queues of all virtual hosts, but for the SessionQueues of MQTT, which have their own limit.
 	QueueCount, SessionQueues int
 	// Limited: only the nodes, and the queues and clients of VHosts, are examined.
@@ -73,7 +75,8 @@ var Kinds = []string{
 	"zone_majority", "policy_unmet", "queues_down", "queues_not_confirming", "messages_lost",
 	"queues_unknown", "queues_one_disk", "queues_short_of_copies", "dead_letters_stuck", "delayed_messages_stuck", "restore_unfinished",
 	"mqtt_messages_stuck", "mqtt_messages_dropped", "shovels_failing", "links_failing", "link_queues_unread",
-	"certificate", "log_file", "backup_old", "mixed_versions", "flags_disabled", "queues_recovered", "queues_without_spare", "queues_unmirrored", "no_backup",
+	"certificate", "key_files", "log_file", "stray_data",
+	"backup_old", "mixed_versions", "flags_disabled", "queues_recovered", "queues_without_spare", "queues_unmirrored", "no_backup",
 }
 
 var severities = []string{admin.SeverityCritical, admin.SeverityWarning, admin.SeverityNote}
@@ -111,6 +114,7 @@ func Examine(f Facts) admin.Diagnosis {
 		e.fullUsers()
 		e.certificates()
 		e.tlsFaults()
+		e.keyFiles()
 		e.revocationLists()
 		e.logFiles()
 		e.strayData()

@@ -11,6 +11,7 @@ import (
 	"warren/ctl/health/probe"
 	"warren/ctl/node/startup"
 	"warren/dataplane/broker"
+	"warren/dataplane/broker/rights"
 	"warren/dataplane/info"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
@@ -151,6 +152,11 @@ func readDefinitionFacts(s *state.State, f *doctor.Facts) {
 	f.QueueCount, f.SessionQueues = s.QueueCount()-s.SessionQueueCount(), s.SessionQueueCount()
 	if last := lastBackup(s); last > 0 {
 		f.LastBackup = time.Unix(last, 0)
+	}
+	for _, u := range s.Users() {
+		if rights.Policymaker.In(u.Tags) && !rights.Administrator.In(u.Tags) {
+			f.Policymakers = append(f.Policymakers, u.Name)
+		}
 	}
 	for _, g := range s.Globals() {
 		if r, ok := parameter.ParseRestore(g.Name, g.Value); ok {

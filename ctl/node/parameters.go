@@ -44,7 +44,7 @@ func (a parameterAdmin) setParameter(ctx context.Context, p admin.ParameterChang
 		return refusal(err)
 	}
 	if by := rights.FromContext(ctx); by != nil {
-		if err := mayUse(by, set); err != nil {
+		if err := a.mayUse(by, set); err != nil {
 			return err
 		}
 	}
@@ -52,8 +52,8 @@ func (a parameterAdmin) setParameter(ctx context.Context, p admin.ParameterChang
 }
 
 // mayUse refuses a parameter with an address in this cluster whose virtual host the user may not enter: this cluster's own shovels log in
-// without a password.
-func mayUse(by *rights.Principal, p *state.SetParameter) error {
+// without a password. It also applies warren.key_files.
+func (a parameterAdmin) mayUse(by *rights.Principal, p *state.SetParameter) error {
 	addresses, err := parameter.Addresses(p.Component, p.Value)
 	if err != nil {
 		return fmt.Errorf("addresses of %s '%s': %w", p.Component, p.Name, err)
@@ -68,6 +68,10 @@ func mayUse(by *rights.Principal, p *state.SetParameter) error {
 		}
 		if u.Local && !by.MayEnter(vhost) {
 			return admin.Errorf(admin.CodeValidation, `user "%s" may not connect to vhost "%s"`, by.User().Name, vhost)
+		}
+		if a.cfg.Config.Auth.GuardKeyFiles && u.Options().KeyFile != "" && !by.Has(rights.Administrator) {
+			return admin.Errorf(admin.CodeValidation,
+				`user "%s" may not name a certfile or keyfile (warren.key_files); ask an administrator to set this %s`, by.User().Name, p.Component)
 		}
 	}
 	return nil

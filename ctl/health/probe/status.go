@@ -39,6 +39,7 @@ func (p *Prober) Status(context.Context, admin.None) (admin.NodeStatus, error) {
 	}
 	s.ConfigFiles, s.Knowledge = p.cfg.ConfigFiles, p.Knowledge()
 	s.LogFiles, s.MQTT = p.cfg.LogFiles, p.mqttStatus()
+	s.GuardsKeyFiles = p.cfg.Config.Auth.GuardKeyFiles
 	s.DataNotes, s.DataMisplaced = p.cfg.DataNotes, p.cfg.DataMisplaced
 	if p.cfg.LogFaults != nil {
 		s.LogFaults = p.cfg.LogFaults()

@@ -18,6 +18,7 @@ func authKeys() []key {
 		{"auth_cache.cached_backend.authn", func(p *parser, _, value string) error { return setPart(&p.cached, value, "authn") }, nil},
 		{"auth_cache.cached_backend.authz", func(p *parser, _, value string) error { return setPart(&p.cached, value, "authz") }, nil},
 		value("auth_cache.cache_ttl", func(c *Config) *time.Duration { return &c.Auth.CacheTTL }, whole(time.Millisecond, 0, time.Hour)),
+		value("warren.key_files", func(c *Config) *bool { return &c.Auth.GuardKeyFiles }, either("policymaker", "administrator")),
 		value("warren.auth_outage_grace", func(c *Config) *time.Duration { return &c.Auth.OutageGrace }, duration(0)),
 		value("auth_http.user_path", func(c *Config) *string { return &c.Auth.HTTP.UserPath }, optional(httpURL())),
 		value("auth_http.vhost_path", func(c *Config) *string { return &c.Auth.HTTP.VHostPath }, optional(httpURL())),

@@ -292,6 +292,8 @@ type Auth struct {
 	OAuth2   OAuth2
 	// OutageGrace is how long a connected client keeps its permissions while their service gives no answer.
 	OutageGrace time.Duration
+	// GuardKeyFiles: only administrators may name a node's certificates and keys in the URI of a shovel or upstream.
+	GuardKeyFiles bool
 }
 
 // AuthBackend says who checks a password, and who knows the permissions of a user whose password was right.

@@ -43,7 +43,8 @@ func samples(t *testing.T) (all [][]Setting) {
 	values := []string{
 		"7", "20", "4999", "2000000", "0.25", "true", "false", "none", "1200ms", "127.0.0.1:7", "[::1]:8", "127.0.0.1", "/a", "/", " a # b", "zoë's",
 		"https://a/${username}", "a=b", "a@b", "json", "post", "debug", "random", "verify_peer", "common_name", "email", "internal", "oauth2", "PLAIN",
-		"tlsv1.2", "tlsv1.3", "ECDHE-RSA-AES128-GCM-SHA256", "ES256", "pause_minority", "quorum", "streams", "always", "infinity", "undefined",
+		"tlsv1.2", "tlsv1.3", "ECDHE-RSA-AES128-GCM-SHA256", "ES256", "pause_minority", "quorum", "streams", "always",
+		"administrator", "infinity", "undefined",
 		"rabbit_password_hashing_md5", ValidatorNone, "anon", `{exists, "cn=${vhost}"}`, "[{a, {constant, true}}]",
 		"9000", "$D0", "tcp", "rfc5424", "local0", "binary", "https://*.a", "idp_initiated",
 	}

@@ -66,18 +66,6 @@ func (c clientSide) NoteConsumer(ctx context.Context, q *state.Queue) error {
 	return c.inc.sessions.NoteConsumer(ctx, q)
 }
 
-// DeleteUnused implements queuehost.Clients.
-func (c clientSide) DeleteUnused(ctx context.Context, q *state.Queue) error {
-	if q.Protected {
-		return queuehost.ErrKept
-	}
-	err := c.inc.sessions.DeleteExpired(ctx, q)
-	if errors.Is(err, protocol.ErrInUse) {
-		return queuehost.ErrKept
-	}
-	return err
-}
-
 // Route implements deadletter.Targets.
 func (c clientSide) Route(vhost string, m *message.Message, s *exchange.Scratch, each func(*state.Queue)) error {
 	return c.inc.routes.Route(vhost, m, s, each)

@@ -397,6 +397,8 @@ func (inc *incarnation) apply(index uint64, changes []state.Change) {
 			if c.Binding.Kind == state.KindQueue && state.IsBuffer(c.Binding.Destination) {
 				inc.clients.BufferBound(c.Vhost, c.Binding.Destination)
 			}
+		case state.SubscriptionRemoved:
+			inc.devices.SubscriptionRemoved(c.Binding)
 		case state.ExchangeDeleted:
 			inc.node.Traffic.Forget(c.Exchange.Vhost, c.Exchange.Name)
 		case state.VhostDeleted:

@@ -35,17 +35,21 @@ func (n *Node) Jobs() *bridge.Runner {
 func (inc *incarnation) assignJobs() {
 	inc.assigning.Lock()
 	defer inc.assigning.Unlock()
-	var all []bridge.Job
+	var all, ended []bridge.Job
 	if inc.node.Paused() == "" {
-		inc.node.meta.View(func(s *state.State) { all = inc.assigned(s) })
+		inc.node.meta.View(func(s *state.State) { all, ended = inc.assigned(s) })
 	}
+	inc.jobs.Inherit(ended)
 	inc.jobs.Set(all)
 }
 
-func (inc *incarnation) assigned(s *state.State) (all []bridge.Job) {
+// assigned also returns the earlier jobs that this node has to clean up after.
+func (inc *incarnation) assigned(s *state.State) (all, ended []bridge.Job) {
 	cfg := shovel.Config{
 		Dialer: dialerAfter(inc.node, s.Index()), Cluster: s.ClusterName(), Remove: inc.removeParameter, Doubt: inc.node.cfg.Timing.Lease + endOfJobs,
 		Find: inc.shovel, View: inc.node.meta.View, Note: inc.noteProgress, Memory: &inc.node.positions,
+		Sources:   bridge.Sources{View: inc.node.meta.View, Propose: inc.node.Propose},
+		Bookmarks: &shovel.Bookmarks{Files: inc.node.machine.Files(), Dir: inc.node.cfg.DataDir},
 	}
 	for _, static := range inc.node.cfg.Shovels {
 		all = append(all, cfg.StaticJob(static))
@@ -53,7 +57,7 @@ func (inc *incarnation) assigned(s *state.State) (all []bridge.Job) {
 	self := state.Place{Node: inc.self.Name, Incarnation: inc.self.Incarnation}
 	for _, p := range s.AllParameters() {
 		if p.Runner == self && p.Component == parameter.ComponentShovel {
-			all = append(all, cfg.Job(p))
+			all, ended = append(all, cfg.Job(p)), append(ended, cfg.Ended(p)...)
 		}
 	}
 	links, faults := federation.Plan(s, self)
@@ -61,25 +65,35 @@ func (inc *incarnation) assigned(s *state.State) (all []bridge.Job) {
 		inc.log.Warn("federation upstream skipped", "error", err)
 	}
 	fed := federation.Config{
-		Dialer: cfg.Dialer, Cluster: cfg.Cluster, Doubt: cfg.Doubt, View: cfg.View, Note: cfg.Note,
+		Dialer: cfg.Dialer, Cluster: cfg.Cluster, Doubt: cfg.Doubt, View: cfg.View, Note: cfg.Note, Sources: cfg.Sources,
 		Demand: inc.queues.Demand, RabbitNames: s.FeatureEnabled(state.FeatureBridges),
 	}
 	for _, l := range links {
 		all = append(all, fed.Job(l))
 	}
-	holds.Read(s).Stop(all)
+	for _, p := range s.AllParameters() {
+		if p.Runner == self && p.Component == parameter.ComponentUpstream {
+			for _, l := range federation.Ended(s, p) {
+				ended = append(ended, fed.Job(l))
+			}
+		}
+	}
+	held := holds.Read(s)
+	held.Stop(all)
+	held.Stop(ended)
 	for _, p := range s.AllParameters() {
 		if p.Component != state.ComponentAdoption {
 			continue
 		}
 		if a, err := parameter.ParseAdoption(p.Value); err != nil || !a.Here || a.Split() { // shovels and federation run at home only
-			all = slices.DeleteFunc(all, func(j bridge.Job) bool { return j.Key.VHost == p.Vhost })
+			away := func(j bridge.Job) bool { return j.Key.VHost == p.Vhost }
+			all, ended = slices.DeleteFunc(all, away), slices.DeleteFunc(ended, away)
 		}
 		if adopt := inc.node.cfg.Adopt; adopt != nil && p.Runner == self {
 			all = append(all, adopt(inc.node, p).After(p, cfg.Doubt, cfg.Note))
 		}
 	}
-	return all
+	return all, ended
 }
 
 func (inc *incarnation) adoption(vhost string) (p *state.Parameter) {

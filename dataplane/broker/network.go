@@ -64,6 +64,7 @@ func register(n *Node) {
 	n.links.HandleCall(callPropose, func(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
 		return n.meta.HandleForward(ctx, body)
 	})
+	n.links.HandleCall(callAwaited, link.Answer(n.awaited))
 	n.links.HandleCall(callCluster, func(context.Context, link.PeerID, []byte) ([]byte, error) {
 		if n.meta.Standing() == raftstore.Settled {
 			return []byte{1}, nil

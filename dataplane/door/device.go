@@ -51,6 +51,8 @@ type DeviceQueues interface {
 	Prolong(ctx context.Context, queue string, quorum bool, expires time.Duration) error
 	// Discard deletes a queue, also if it was left by another connection.
 	Discard(ctx context.Context, queue string) error
+	// Mend says that the client knows of SessionQueue.Incomplete.
+	Mend(ctx context.Context, queue string) error
 	// Mark adds or removes a binding that is only a note, and so needs no right to its routing key.
 	Mark(ctx context.Context, b Binding, on bool) error
 	// Marked reports whether any queue has a binding with the source and the key of b, and at least its arguments.
@@ -72,6 +74,8 @@ type SessionQueue struct {
 	Exclusive bool
 	Expires   time.Duration // 0: never
 	Bindings  []Binding
+	// Incomplete: somebody else has removed one of its bindings.
+	Incomplete bool
 }
 
 // Outlasts reports whether the queue is kept for longer than it would be with an expiry, where 0 is for ever.
@@ -131,6 +135,8 @@ type DeviceSink interface {
 	Offer(*outgoing.Shared)
 	// TakenOver ends the connection in favour of a later one.
 	TakenOver()
+	// CheckSubscriptions ends the connection if one of its bindings was removed. The queue is "" for those of Listen.
+	CheckSubscriptions(removed func(exchange, queue, key string) bool)
 	Fail(error)
 }
 

@@ -23,6 +23,25 @@ func (f front) ConsumerCancelled(queue string) {
 	f.conn.end(packet.Errorf(packet.BrokerError, "queue '%s' was deleted, or is down", queue))
 }
 
+// CheckSubscriptions implements door.DeviceSink.
+func (f front) CheckSubscriptions(removed func(exchange, queue, key string) bool) {
+	var lost *subscription
+	f.mu.Lock()
+	for _, s := range f.subscriptions.byName {
+		queue := ""
+		if s.from != nil {
+			queue = s.from.queue
+		}
+		if removed(f.conn.cfg.Exchange, queue, s.key) {
+			lost = s
+		}
+	}
+	f.mu.Unlock()
+	if lost != nil {
+		f.conn.end(packet.Errorf(packet.BrokerError, "the binding of subscription '%s' was removed; subscribe again", f.conn.cfg.filterOf(lost.key)))
+	}
+}
+
 // Waiting implements door.Front.
 func (f front) Waiting(now time.Time) door.Ages {
 	f.mu.Lock()

@@ -23,6 +23,7 @@ type session struct {
 	claiming   bool       // a silent node may still have an older connection
 	remembered bool       // rememberSession has run
 	subscribes bool       // the client has sent a SUBSCRIBE
+	incomplete [2]bool    // by QoS: the CONNACK has told of that queue's lost subscription
 }
 
 // life is the session's expiry as the device takes it.
@@ -113,10 +114,10 @@ func (c *conn) takeSession(clean bool) (present bool, err error) {
 				return false, err
 			}
 		case exists:
-			kept[qos], present = &q, true
+			kept[qos], present, c.session.incomplete[qos] = &q, true, q.Incomplete
 		}
 	}
-	// A session that has lost a queue must not seem to be present: its client would not subscribe again. What is left of it is kept.
+	// A session that has lost a queue or a binding must not seem to be present: its client would not subscribe again. What is left of it is kept.
 	resumed := present
 	present = present && c.isWhole(kept) || !present && !clean && memory.Known && !memory.Subscribed
 	if memory.Known && !present {
@@ -149,12 +150,15 @@ func (c *conn) rememberSession() {
 	}
 }
 
-// isWhole reports whether a session still has all queues that its own ones name. Each expires by itself, and a failover starts the
+// isWhole reports whether a session still has its bindings, and all queues that its own ones name. Each expires by itself, and a failover starts the
 // expiry of some anew.
 func (c *conn) isWhole(kept [2]*door.SessionQueue) bool {
 	for qos, q := range kept {
 		if q == nil {
 			continue
+		}
+		if q.Incomplete {
+			return false
 		}
 		for _, b := range q.Bindings {
 			if MarksPair(b.RoutingKey, b.Arguments) && kept[1-qos] == nil {
@@ -168,6 +172,21 @@ func (c *conn) isWhole(kept [2]*door.SessionQueue) bool {
 		}
 	}
 	return true
+}
+
+// mendSession comes before each packet. The first one shows that the client has got its CONNACK, and so knows that it
+// has to subscribe anew.
+func (c *conn) mendSession() error {
+	for qos, incomplete := range c.session.incomplete {
+		if !incomplete {
+			continue
+		}
+		if err := c.device.Mend(c.ctx, SessionQueue(c.id, byte(qos))); err != nil {
+			return c.reasonOf(err)
+		}
+		c.session.incomplete[qos] = false
+	}
+	return nil
 }
 
 // markPair notes at one of the session's queues whether it has the other.

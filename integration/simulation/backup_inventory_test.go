@@ -27,7 +27,7 @@ var ofOneCluster = strings.Fields(`
 	Queue.Late Queue.LateEnds Queue.LateSalvaged Queue.Missed
 	Queue.Empty Queue.Recovered Queue.Sources Queue.Torn
 	Parameter.Version Parameter.Runner Parameter.Term Parameter.Doubt Parameter.Crashes Parameter.OnTrial
-	Parameter.Site Position.Source snapshot.Expired`)
+	Parameter.Sources Queue.Incomplete Parameter.Site Position.Source snapshot.Expired`)
 
 // seldomSet are fields that are compared, but that random clusters do not set. Package catalog has a test of replays.
 var seldomSet = strings.Fields(`snapshot.Replays Exchange.OperatorPolicy Exchange.HasOperator Parameter.Former`)

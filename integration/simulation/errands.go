@@ -158,12 +158,11 @@ func (e *errand) send(c *Cluster, exchange, key string) (count int) {
 }
 
 // collect consumes a queue until nothing is owed. After each attempt in vain it calls elsewhere, if that is not nil.
-func (e *errand) collect(queue string, elsewhere func(waited time.Duration)) {
-	began := time.Now()
+func (e *errand) collect(queue string, elsewhere func()) {
 	e.step("all messages have arrived", func() error {
 		err := e.drain(e.c, queue)
 		if len(e.owed) > 0 && elsewhere != nil {
-			elsewhere(time.Since(began))
+			elsewhere()
 		}
 		if len(e.owed) > 0 {
 			return fmt.Errorf("%q are missing (%v)", slices.Sorted(maps.Keys(e.owed)), err)

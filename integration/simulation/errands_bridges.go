@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
@@ -61,36 +60,19 @@ func (e *errand) moveBacklog() {
 		})
 		return
 	}
-	e.collect(to, func(time.Duration) { _ = e.drain(c, from) }) // what the shovel leaves is still in the source
+	e.collect(to, func() { _ = e.drain(c, from) }) // what the shovel leaves is still in the source
 }
 
 // followExchange has a shovel from an exchange, which gets another key, and perhaps its source in the other cluster.
 func (e *errand) followExchange() {
-	to, moved := e.destination(), false
-	var last *Cluster
+	to := e.destination()
 	for i := range 1 + e.rng.IntN(3) {
 		c, uri := e.source()
 		key := fmt.Sprint(e.name, ".", i)
-		moved, last = moved || last != nil && last != c, c
 		e.shovel(uri, to, `"src-exchange":"amq.direct","src-exchange-key":%q`, key)
 		e.send(c, "amq.direct", key)
 	}
-	e.collect(to, e.inOldQueues(moved))
-}
-
-// inOldQueues looks into the queues that a bridge may have left at an earlier source.
-func (e *errand) inOldQueues(hasLeftASource bool) func(time.Duration) {
-	return func(waited time.Duration) {
-		if !earlierSource.allows(hasLeftASource && waited > 10*time.Second) {
-			return
-		}
-		for _, c := range []*Cluster{e.c, e.c.far} {
-			names, _ := e.queues(c, ": "+e.name+" ") // collect tries again
-			for _, name := range names {
-				_ = e.drain(c, name)
-			}
-		}
-	}
+	e.collect(to, nil)
 }
 
 // copyStream has a shovel from a stream, which keeps its place through edits.
@@ -112,10 +94,10 @@ func (e *errand) federateExchange() {
 	e.on(e.c, "declare "+own, func(_ context.Context, ch *rabbit.Channel) error {
 		return errors.Join(ch.ExchangeDeclare(own, "fanout", true, true, false, false, nil), ch.QueueBind(to, "", own, false, nil))
 	})
-	followed, moved := own, false
+	followed := own
 	for i := range 1 + e.rng.IntN(3) {
 		if i > 0 && e.rng.IntN(2) == 0 {
-			followed, moved = fmt.Sprint(own, i), true
+			followed = fmt.Sprint(own, i)
 		}
 		e.set("federation-upstream", `{"uri":%q,"exchange":%q,"expires":%d,"queue-type":%q,"reconnect-delay":1}`,
 			farURI, followed, 86_400_000+i, oneOf(e.rng, "classic", "quorum"))
@@ -124,7 +106,7 @@ func (e *errand) federateExchange() {
 		}
 		e.send(e.c.far, followed, "")
 	}
-	e.collect(to, e.inOldQueues(moved))
+	e.collect(to, nil)
 }
 
 // federate has an exchange follow the errand's upstream, directly or by a set.

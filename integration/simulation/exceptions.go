@@ -28,15 +28,15 @@ var (
 		"applications/clients.md", "An acknowledgement that is under way when the connection ends may be lost, too.")
 	lateDelivery = except("lateDelivery",
 		"a consumer that is about to lose its connection gets a message out of turn, or after its repetition",
-		"known-limits.md", "A node that was suspended or cut off can also hand a delivery to its consumer after another "+
+		"reference/rules/failures.md", "A node that was suspended or cut off can also hand a delivery to its consumer after another "+
 			"consumer has got the message again.")
 	uncountedDelivery = except("uncountedDelivery",
 		"deliveries that were never confirmed do not count against the prefetch",
-		"known-limits.md", "A delivery whose message was never confirmed can be lost with the old master. It then stops "+
+		"reference/rules/failures.md", "A delivery whose message was never confirmed can be lost with the old master. It then stops "+
 			"counting against the prefetch")
 	countsUnderWay = except("countsUnderWay",
 		"up to mostInDoubt delivery counts in a row are wrong",
-		"known-limits.md", "The count can be off only for messages that were on their way to or from a consumer when a "+
+		"reference/rules/failures.md", "The count can be off only for messages that were on their way to or from a consumer when a "+
 			"node or a link failed, or when the master moved.")
 	untoldAttempt = except("untoldAttempt",
 		"a delivery count is too low when the message has gone to another consumer",
@@ -55,10 +55,7 @@ var (
 		"migrating/shovels.md", "After a crash, at most `src-prefetch-count` (1000) messages come twice.")
 	suspectedBridge = except("suspectedBridge",
 		"the messages of a shovel or link come up to longestHold late",
-		"known-limits.md", "It is then `terminated` for a minute, and four times as long after each further death.")
-	earlierSource = except("earlierSource",
-		"messages stay in the queue that a shovel or link had at its earlier source",
-		"known-limits.md", "they stay in the old queue, and the log has named it")
+		"reference/rules/shovels.md", "It is then `terminated` for a minute, and four times as long after each further death.")
 	reserveLetter = except("reserveLetter",
 		"a quorum queue gets a dead letter twice after it has continued from a copy that was being synchronised",
 		"design/mirroring.md", "Only if the target has continued from a copy whose synchronisation was cut short, and the "+
@@ -74,10 +71,10 @@ var (
 		"known-limits.md", "a node does not start while its disk takes no write")
 	nextSession = except("nextSession",
 		"a message with QoS 2 reaches a device's next clean session, too",
-		"known-limits.md", "a session that has begun meanwhile may get it, too")
+		"reference/rules/protocols.md", "a session that has begun meanwhile may get it, too")
 	lateRetained = except("lateRetained",
 		"a retained message that was never acknowledged replaces a newer one",
-		"known-limits.md", "it is retained again, even in place of a newer one")
+		"reference/rules/protocols.md", "it is retained again, even in place of a newer one")
 )
 
 // strict names an exception that is not granted, to find the histories that need it.

@@ -40,3 +40,20 @@ func TestStagedQueueDoesNotExpireForAPause(t *testing.T) {
 		n.delivers("one")
 	})
 }
+
+func TestStagedQueueDoesNotExpireWhileItsDeclarationWaits(t *testing.T) {
+	inThree(t, usual, `{"max-length":10}`, func(t *testing.T, c *Cluster, _, master, other *Node) {
+		args, near, far := rabbit.Table{"x-expires": 1000}, master.channel(), other.channel()
+		declareQueue(t, near, "brief", args)
+		must(t, near.Publish("", "brief", false, false, rabbit.Publishing{}))
+		declareQueue(t, near, "brief", args)
+		time.AfterFunc(4*time.Second, c.cutBetween(master, other))
+		if q, err := far.QueueDeclare("brief", true, false, false, false, args); err != nil || q.Messages != 1 {
+			t.Fatalf("the queue has %d messages: %v", q.Messages, err)
+		}
+		time.Sleep(10 * time.Second)
+		if _, err := far.QueueDeclarePassive("brief", true, false, false, false, nil); err == nil {
+			t.Error("the queue does not expire afterwards")
+		}
+	})
+}

@@ -133,6 +133,8 @@ func (s *State) executeTopology(index uint64, cmd Command) Result {
 		return s.addVhost(index, c)
 	case *DeleteVhost:
 		return s.deleteVhost(c)
+	case *MendSession:
+		return s.mendSession(c)
 	case *SetArguments:
 		return s.setArguments(index, c)
 	case *SetTracing:

@@ -39,6 +39,8 @@ const (
 	GlobalsChanged
 	// FeaturesChanged: feature flags were enabled.
 	FeaturesChanged
+	// SubscriptionRemoved: Binding was that of MQTT clients, who have not asked for its removal.
+	SubscriptionRemoved
 )
 
 // Change tells the node what a command changed, so that it can reconcile. The records are immutable.

@@ -107,5 +107,5 @@ func commands() []Command {
 		&RecoverQueue{}, &MasterActing{}, &TransferMaster{}, &KeepMaster{}, &DropMirror{}, &ReplaceMirror{}, &DeclareQueue{},
 		&DeleteQueue{}, &SetHadConsumers{}, &DeclareExchange{}, &DeleteExchange{}, &Bind{}, &Unbind{}, &SetPolicy{},
 		&ClearPolicy{}, &AddVhost{}, &DeleteVhost{}, &PutUser{}, &DeleteUser{}, &SetPermission{}, &ClearPermission{}, &PromoteMirror{}, &ReplayHistory{}, &SetTracing{}},
-		append(append(operatorCommands(), lifecycleCommands()...), append([]Command{&MoveMirror{}, &Protect{}, &Import{}, &Batch{}, &LeaveOutMirror{}, &SetZone{}, &SetArguments{}}, parameterCommands()...)...)...)
+		append(append(operatorCommands(), lifecycleCommands()...), append([]Command{&MoveMirror{}, &Protect{}, &Import{}, &Batch{}, &LeaveOutMirror{}, &SetZone{}, &SetArguments{}, &MendSession{}}, parameterCommands()...)...)...)
 }

@@ -299,6 +299,8 @@ type Bind struct {
 type Unbind struct {
 	Binding Binding `msgpack:"b"`
 	Owner   Owner   `msgpack:"ow"`
+	// Foreign (FeatureRelease5): if the binding is a subscription of MQTT, its client has not asked for this.
+	Foreign bool `msgpack:"f,omitempty"`
 }
 
 // SetPolicy sets or replaces a policy (Operator: an operator policy). The Plan is filled in by Prepare; the definition must

@@ -31,6 +31,7 @@ var laterFields = map[string]bool{
 	"SetGlobalParameter.Once":         true,
 	"SetParameter.Former":             true,
 	"SetParameter.Position":           true,
+	"Unbind.Foreign":                  true,
 	"SetParameter.Site":               true,
 }
 
@@ -38,6 +39,8 @@ var laterFields = map[string]bool{
 var laterCommands = map[string]string{
 	"*state.CountLateEnd":  "commands-warren_0_5.txt",
 	"*state.ClaimSalvage":  "commands-warren_0_5.txt",
+	"*state.MendSession":   "commands-warren_0_5.txt",
+	"*state.NoteSource":    "commands-warren_0_5.txt",
 	"*state.NoteProgress":  "commands-warren_0_3.txt",
 	"*state.MarkDeparting": "commands-warren_0_3.txt",
 	"*state.SetArguments":  "commands-warren_0_3.txt",

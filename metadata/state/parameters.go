@@ -37,6 +37,8 @@ type Parameter struct {
 	OnTrial bool `msgpack:"o,omitempty"`
 	// Former (FeatureRelease3) are the bindings that edits have taken from a shovel, until a runner has removed them from its queue.
 	Former []SourceBinding `msgpack:"f,omitempty"`
+	// Sources (FeatureRelease5) are where the job has, or may still have, a queue of its own.
+	Sources []JobSource `msgpack:"q,omitempty"`
 }
 
 // SetParameter sets or replaces a parameter (Result.Created); CodeNotFound: the vhost.
@@ -73,7 +75,7 @@ func (*ReplaceParameter) number() uint16 { return numReplaceParameter }
 func (*ClearParameter) number() uint16   { return numClearParameter }
 
 func parameterCommands() []Command {
-	return []Command{&SetParameter{}, &ClearParameter{}, &ReplaceParameter{}, &NoteProgress{}}
+	return []Command{&SetParameter{}, &ClearParameter{}, &ReplaceParameter{}, &NoteProgress{}, &NoteSource{}}
 }
 
 func (s *State) executeParameter(index uint64, cmd Command) (r Result, ok bool) {
@@ -84,6 +86,8 @@ func (s *State) executeParameter(index uint64, cmd Command) (r Result, ok bool) 
 		return s.replaceParameter(index, c), true
 	case *ClearParameter:
 		return s.clearParameter(c), true
+	case *NoteSource:
+		return s.noteSourceOfJob(c), true
 	case *NoteProgress:
 		return s.noteProgress(c), true
 	}

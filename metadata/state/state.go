@@ -153,6 +153,7 @@ func (s *State) dropExchange(x *Exchange) {
 	s.changes = append(s.changes, Change{Kind: ExchangeDeleted, Vhost: x.Vhost, Exchange: x})
 	s.dropHolding(x)
 	for _, b := range largeUnder(&s.bindings, key(x.Vhost, x.Name)) {
+		s.noteRemovedSubscription(b)
 		s.dropBinding(b)
 	}
 	for _, b := range largeUnder(&s.bindingsTo, key(x.Vhost, string(KindExchange), x.Name)) {

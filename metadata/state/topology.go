@@ -223,6 +223,9 @@ func (s *State) unbind(c *Unbind) Result {
 		return r
 	}
 	if b, ok := largeGet(&s.bindings, bindingKey(&c.Binding)); ok {
+		if c.Foreign {
+			s.noteRemovedSubscription(b)
+		}
 		s.dropBinding(b)
 	}
 	return Result{}

@@ -252,6 +252,8 @@ type Queue struct {
 	Arguments    []byte     `msgpack:"g"` // opaque to this package
 	Compared     []Argument `msgpack:"c"`
 	HadConsumers bool       `msgpack:"hc"`
+	// Incomplete (FeatureRelease5): the MQTT session of this queue has lost a subscription, and its client does not know.
+	Incomplete bool `msgpack:"inc,omitempty"`
 
 	Policy         string            `msgpack:"p"`
 	OperatorPolicy string            `msgpack:"o"`

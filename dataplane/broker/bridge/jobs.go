@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"warren/dataplane/logcategory"
+	"warren/metadata/state"
 	"warren/retry"
 )
 
@@ -51,6 +52,9 @@ type Job struct {
 	// Set by After.
 	crashes int
 	report  func(ctx context.Context, steady bool) error
+	// Set by Sources.Record.
+	source     state.JobSource
+	noteSource func(ctx context.Context, cleaned bool) error
 }
 
 // Status is what operators see of a job.
@@ -148,6 +152,7 @@ type Runner struct {
 	all  sync.WaitGroup
 
 	leftovers map[Key][]leftover
+	sources   map[sourceKey]int // how many jobs here have yet to clean each
 
 	life context.Context // ends with Close
 	stop context.CancelFunc
@@ -164,7 +169,10 @@ type running struct {
 // NewRunner makes a runner without jobs.
 func NewRunner(log *slog.Logger) *Runner {
 	life, stop := context.WithCancel(context.Background())
-	return &Runner{log: log, jobs: map[Key]*running{}, last: map[Key]chan struct{}{}, leftovers: map[Key][]leftover{}, life: life, stop: stop}
+	return &Runner{
+		log: log, jobs: map[Key]*running{}, last: map[Key]chan struct{}{}, leftovers: map[Key][]leftover{},
+		sources: map[sourceKey]int{}, life: life, stop: stop,
+	}
 }
 
 // Set says which jobs this node has now. Others are stopped, without waiting for them; the same job goes on.
@@ -195,17 +203,32 @@ func (r *Runner) Set(jobs []Job) {
 	}
 }
 
-// start is called with mu held. The job begins when the one before it has ended.
-func (r *Runner) start(j Job) {
-	ctx, cancel := context.WithCancel(context.Background())
+// newRunning is called with mu held. If the job has a Clean, Runner.clean follows.
+func (r *Runner) newRunning(j Job, cancel context.CancelFunc) *running {
 	now := &running{Job: j, cancel: cancel, again: make(chan struct{}, 1), hold: newHold(j.Held)}
-	before, ended := r.last[j.Key], make(chan struct{})
-	r.last[j.Key] = ended
 	now.progress.status = Status{Key: j.Key, State: Starting, Changed: time.Now(), About: j.About}
 	now.progress.log = r.log.With("component", j.Key.Kind, "vhost", j.Key.VHost, "name", j.Key.Name)
 	if strings.HasPrefix(j.Key.Kind, "federated ") {
 		now.progress.log = logcategory.Federation.Of(now.progress.log)
 	}
+	if j.Clean != nil {
+		r.sources[sourceKey{j.Key, j.source}]++
+	}
+	return now
+}
+
+// queueUp is called with mu held. It returns what the next job of a key waits for, or nil, and what ends its own turn.
+func (r *Runner) queueUp(key Key) (before chan struct{}, end func()) {
+	before, ended := r.last[key], make(chan struct{})
+	r.last[key] = ended
+	return before, sync.OnceFunc(func() { r.ended(key, ended) })
+}
+
+// start is called with mu held. The job begins when the one before it has ended.
+func (r *Runner) start(j Job) {
+	ctx, cancel := context.WithCancel(context.Background())
+	now := r.newRunning(j, cancel)
+	before, ended := r.queueUp(j.Key)
 	r.jobs[j.Key] = now
 	r.all.Go(func() {
 		defer cancel()
@@ -216,11 +239,11 @@ func (r *Runner) start(j Job) {
 			r.work(ctx, now)
 		}
 		if j.Clean == nil {
-			r.ended(j.Key, ended)
+			ended()
 			return
 		}
 		<-ctx.Done()
-		r.clean(now, sync.OnceFunc(func() { r.ended(j.Key, ended) }))
+		r.clean(now, ended)
 	})
 }
 

@@ -71,6 +71,7 @@ const (
 
 // clean calls ended after the first attempt, so that this cannot remove what the next job of the key declares.
 func (r *Runner) clean(now *running, ended func()) {
+	defer r.releaseSource(now)
 	defer ended()
 	left, forget := r.track(now.Key)
 	defer forget()

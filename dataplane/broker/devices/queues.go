@@ -26,7 +26,7 @@ func (d *Device) SessionQueue(name string) (out door.SessionQueue, exists bool) 
 	if !exists {
 		return out, false
 	}
-	out = door.SessionQueue{Exclusive: q.Exclusive, Expires: expiryOf(q)}
+	out = door.SessionQueue{Exclusive: q.Exclusive, Incomplete: q.Incomplete, Expires: expiryOf(q)}
 	for _, b := range bindings {
 		args, _ := declare.Arguments(b.Arguments)
 		out.Bindings = append(out.Bindings, door.Binding{Destination: name, Source: b.Source, RoutingKey: b.RoutingKey, Arguments: args})

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"warren/dataplane/broker/accounts"
 	"warren/dataplane/broker/queuehost"
 	"warren/dataplane/broker/queueproxy"
 	"warren/dataplane/broker/routing"
@@ -49,6 +50,7 @@ type Config struct {
 	Queues   *queueproxy.Table
 	Pager    *outgoing.Pager
 	Sessions *session.Service
+	Accounts *accounts.Checker
 	// WillGrace is how long a client whose node has gone has to come back before its will is sent.
 	WillGrace time.Duration
 	// Dropped counts the messages with QoS 0 that slow subscribers have lost.
@@ -73,6 +75,8 @@ type Service struct {
 	hubsYet uint64
 	writers map[tableKey]*writer
 	retries []func() // ends of wills that a table has refused
+	reviews []review
+	removed map[subscription]bool // whose clients have yet to be told
 }
 
 // identity is what the cluster has one connection of.

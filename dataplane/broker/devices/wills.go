@@ -1,6 +1,7 @@
 package devices
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -8,8 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
+	"warren/dataplane/broker/accounts"
 	"warren/dataplane/broker/queuehost"
-	"warren/dataplane/broker/rights"
 	"warren/dataplane/broker/tables"
 	"warren/dataplane/door"
 	"warren/dataplane/message"
@@ -26,10 +29,12 @@ type testament struct {
 	Incarnation uint64 `json:"incarnation"`
 	Connection  uint64 `json:"connection"`
 	Delay       int64  `json:"delay,omitempty"` // milliseconds
-	// User is set if the cluster's metadata hold the user's permissions. Other services cannot be asked without the login.
+	// User is set if the cluster's metadata hold the user's permissions.
 	User string `json:"user,omitempty"`
 	// Outsider is the user's name otherwise.
 	Outsider string `json:"outsider,omitempty"`
+	// Grantor (state.FeatureRelease5) can be asked about the outsider.
+	Grantor *accounts.Grantor `json:"grantor,omitempty"`
 }
 
 // isOf reports whether a user has left the will.
@@ -55,6 +60,9 @@ func (d *Device) KeepWill(ctx context.Context, m message.Message, retain bool, d
 		t.User = user.Name
 	} else {
 		t.Outsider = user.Name
+	}
+	if d.service.enabled(state.FeatureRelease5) {
+		t.Grantor = accounts.GrantorOf(user)
 	}
 	text, _ := json.Marshal(t) // numbers and strings always have an encoding
 	key := d.id.ClientID + willPart + string(text)
@@ -89,6 +97,7 @@ func (d *Device) endWill(c tables.Change) {
 	c.Key, d.will = d.will, ""
 	if c.Key != "" {
 		d.change(c, d.service.insist(d.id.VHost, c))
+		d.service.reviewBeforeRelease(d.id.VHost, c)
 	}
 }
 
@@ -142,6 +151,7 @@ func (s *Service) Run() {
 			return
 		}
 		s.retry()
+		s.reviewDue()
 		if looks%sweepRepeat == 0 {
 			swept = nil
 		}
@@ -212,16 +222,14 @@ func (s *Service) sweep(vhost string) bool {
 		}
 		return nil
 	})
-	for i := 0; i < len(releasing) && err == nil; i++ { // their time runs, also while there is no leader to catch up with
-		err = s.execute(vhost, releasing[i])
+	if err == nil { // their time runs, also while there is no leader to catch up with
+		err = s.executeAll(vhost, releasing)
 	}
 	if err == nil && len(orphans) > 0 {
 		err = s.cfg.Node.CatchUp(s.ctx) // a node may have come up of which this one has not heard yet
 	}
-	for i := 0; i < len(orphans) && err == nil; i++ {
-		if s.orphaned(orphans[i]) {
-			err = s.execute(vhost, orphans[i])
-		}
+	if err == nil {
+		err = s.executeAll(vhost, orphans)
 	}
 	if err != nil && s.ctx.Err() == nil {
 		s.cfg.Log.Warn("could not look for the wills of nodes that have gone; trying again", "vhost", vhost, "error", err)
@@ -239,6 +247,18 @@ func (s *Service) cluster() (id string) {
 	return id
 }
 
+// willsAtOnce is about how many wills a login service is asked at a time.
+const willsAtOnce = 16
+
+func (s *Service) executeAll(vhost string, keys []string) error {
+	all, ctx := errgroup.WithContext(s.ctx)
+	all.SetLimit(willsAtOnce)
+	for i := 0; i < len(keys) && ctx.Err() == nil; i++ {
+		all.Go(func() error { return s.execute(vhost, keys[i]) })
+	}
+	return all.Wait()
+}
+
 // execute has the will of a node that has gone sent in time, unless its user has lost the right to it.
 func (s *Service) execute(vhost, key string) error {
 	page, err := s.lookup(s.ctx, vhost, state.SessionTable, queuehost.LookupRequest{Prefix: key, Held: true, NoBodies: true})
@@ -247,41 +267,15 @@ func (s *Service) execute(vhost, key string) error {
 	}
 	clientID, t := readTestament(key)
 	c := s.releaseAfter(max(time.Duration(t.Delay)*time.Millisecond, s.cfg.WillGrace))
-	if refusal := mayPublish(s.cfg.Node.View, vhost, key, new(page.Rows[0].Message())); refusal != nil {
+	will := new(page.Rows[0].Message())
+	if refusal := cmp.Or(mayPublish(s.cfg.Node.View, vhost, key, will), s.stillGranted(vhost, key, will)); refusal != nil {
 		s.cfg.Log.Warn("will dropped", "client_id", clientID, "vhost", vhost, "error", refusal)
 		c = tables.Change{Kind: queue.Delete}
-	} else if page.Rows[0].Releasing {
+	} else if page.Rows[0].Releasing || !s.orphaned(key) {
 		return nil
 	}
 	c.Key = key
 	s.change(vhost, c, s.insist(vhost, c))
+	s.reviewBeforeRelease(vhost, c)
 	return nil
-}
-
-// MayRelease refuses a message in the table of sessions if it is a will whose user has lost the right to it. The sweep alone would miss a
-// will that begins its delay after it, or becomes due before it.
-func MayRelease(view func(func(*state.State)), vhost string, stored *message.Message) error {
-	key, _ := tables.Sessions{}.Of(stored)
-	if !strings.Contains(key, willPart) {
-		return nil
-	}
-	if err := mayPublish(view, vhost, key, stored); err != nil {
-		clientID, _ := readTestament(key)
-		return fmt.Errorf("client '%s': %w", clientID, err)
-	}
-	return nil
-}
-
-func mayPublish(view func(func(*state.State)), vhost, key string, will *message.Message) error {
-	clientID, t := readTestament(key)
-	if t.User == "" {
-		return nil
-	}
-	principal := rights.New(door.User{Name: t.User, ClientID: clientID}, nil, rights.Metadata{View: view})
-	q := door.Question{Kind: door.KindExchange, VHost: vhost, Permission: rights.Write, Name: will.Exchange}
-	if err := principal.Check(q); err != nil {
-		return err
-	}
-	q.Kind, q.RoutingKey = door.KindTopic, will.RoutingKey
-	return principal.Check(q)
 }

@@ -32,7 +32,8 @@ type Config struct {
 	// View reads the metadata.
 	View func(func(*state.State))
 	// Note replicates how the links of an upstream fare.
-	Note bridge.Note
+	Note    bridge.Note
+	Sources bridge.Sources
 	// Demand says what a queue whose master is on this node needs.
 	Demand func(ctx context.Context, id uint64) (queue.Demand, error)
 	// RabbitNames: queues at upstreams have the names that RabbitMQ gives them. Earlier releases know only their own.
@@ -82,7 +83,7 @@ func (c Config) Job(l Link) bridge.Job {
 		attempts++
 		return r.run(ctx, uri)
 	}
-	return j
+	return c.Sources.Record(j, l.Record, l.source, l.inUse)
 }
 
 // link is one attempt.

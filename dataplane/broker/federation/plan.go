@@ -1,6 +1,8 @@
 package federation
 
 import (
+	"slices"
+
 	"warren/metadata/parameter"
 	"warren/metadata/policy"
 	"warren/metadata/state"
@@ -18,6 +20,27 @@ type Link struct {
 	Record *state.Parameter
 	// Runner is the node that is to run the link; "" if there is none.
 	Runner string
+
+	source state.JobSource
+}
+
+// inUse says whether the link of an exchange is still defined as it is.
+func (l Link) inUse(s *state.State) bool {
+	return slices.ContainsFunc(linksOfExchange(s, l.VHost, l.Name), func(now Link) bool {
+		return now.Upstream.Name == l.Upstream.Name && now.source == l.source
+	})
+}
+
+// Ended are the earlier links of an upstream that may have left a queue there.
+func Ended(s *state.State, p *state.Parameter) (links []Link) {
+	for _, source := range p.Sources {
+		up, err := parameter.ParseUpstream(p.Name, source.Value, source.Member)
+		l := Link{Kind: state.KindExchange, VHost: p.Vhost, Name: source.Exchange, Upstream: up, Record: p, source: source}
+		if err == nil && !l.inUse(s) { // a node that can read it has noted it
+			links = append(links, l)
+		}
+	}
+	return links
 }
 
 // Plan returns the links that a node's incarnation runs: of queues whose master it is, and of exchanges where it runs the upstream. Faults
@@ -105,7 +128,7 @@ func (p *planner) add(l Link, d policy.Definition) {
 			}
 			one := l
 			one.Upstream, one.Version = up, u.Value+m.Value
-			one.Record = u
+			one.Record, one.source = u, state.JobSource{Value: u.Value, Exchange: l.Name, Member: m.Value}
 			if l.Kind == state.KindExchange {
 				one.Runner = u.Runner.Node
 			}

@@ -126,6 +126,17 @@ func (t *Table) find(id backingqueue.ID) *Proxy {
 	return t.proxies[id]
 }
 
+// Awaited says whether a call waits for the master of a queue.
+func (t *Table) Awaited(id backingqueue.ID) bool {
+	p := t.find(id)
+	if p == nil {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.replies) > 0
+}
+
 // QueueChanged takes a queue's new record: who is master, or that nobody is.
 func (t *Table) QueueChanged(q *state.Queue) {
 	id := backingqueue.ID(q.ID)

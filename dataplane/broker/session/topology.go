@@ -170,7 +170,9 @@ func (c *topology) unbind(ctx context.Context, b door.Binding, kind state.Kind) 
 	if err != nil {
 		return err
 	}
-	_, err = c.propose(ctx, &state.Unbind{Binding: binding, Owner: c.sess.owner()})
+	by := c.sess.info
+	foreign := by.User.ClientID == "" && by.Protocol != info.ProtocolFanOut && !by.Mover()
+	_, err = c.propose(ctx, &state.Unbind{Binding: binding, Owner: c.sess.owner(), Foreign: foreign})
 	if errors.Is(err, state.ErrNotFound) {
 		return nil // as RabbitMQ since 3.2
 	}

@@ -32,7 +32,7 @@ const (
 
 // position is how far a shovel has come, over all attempts of this node.
 type position struct {
-	// note replicates it; nil for a static shovel.
+	// note replicates it, or writes the bookmark of a static shovel. It may be nil.
 	note func(context.Context, state.Position) error
 	// tenure names it in the node's Memory. first: the parameter was set in this tenure, and has not been edited.
 	tenure tenure
@@ -101,7 +101,7 @@ func (s *shovel) keepReplicated(ctx context.Context) (stop func()) {
 }
 
 func (s *shovel) replicate(ctx context.Context) error {
-	if s.enabled(state.FeatureRelease3) {
+	if s.Type == Static && s.enabled(state.FeatureRelease5) || s.Type == Dynamic && s.enabled(state.FeatureRelease3) {
 		return s.position.replicate(ctx)
 	}
 	if s.Type == Dynamic {
@@ -114,7 +114,11 @@ func (s *shovel) replicate(ctx context.Context) error {
 // been on another node may have come to any offset.
 func (s *shovel) recallPosition() {
 	p := s.position
-	if s.Type == Static || s.Source.Queue == nil {
+	if s.Source.Queue == nil {
+		return
+	}
+	if s.Type == Static {
+		s.openBookmark()
 		return
 	}
 	at, known := s.Memory.recall(p.tenure)

@@ -34,7 +34,10 @@ type Config struct {
 	// Note replicates a shovel's progress.
 	Note bridge.Note
 	// Memory stands in for Note until the feature flag is enabled.
-	Memory *Memory
+	Memory  *Memory
+	Sources bridge.Sources
+	// Bookmarks keep the positions of static shovels. It may be nil.
+	Bookmarks *Bookmarks
 }
 
 func (c Config) enabled(flag string) (on bool) {
@@ -85,7 +88,22 @@ func (c Config) Job(p *state.Parameter) bridge.Job {
 		return c.Note(ctx, n)
 	}}
 	s.position.tenure, s.position.first = tenure{j.Key, p.Term}, p.Term == p.Version
-	return complete(j, s, p.Term > p.Version || p.Doubt)
+	j = complete(j, s, p.Term > p.Version || p.Doubt)
+	return c.Sources.Record(j, p, state.JobSource{Value: p.Value}, func(s *state.State) bool {
+		now, exists := s.Parameter(p.Vhost, p.Component, p.Name)
+		return exists && now.Value == p.Value
+	})
+}
+
+// Ended are the jobs of a parameter's earlier values that may have left a queue.
+func (c Config) Ended(p *state.Parameter) (jobs []bridge.Job) {
+	for _, source := range p.Sources {
+		if earlier := *p; source.Value != p.Value {
+			earlier.Value = source.Value
+			jobs = append(jobs, c.Job(&earlier))
+		}
+	}
+	return jobs
 }
 
 // StaticJob is a shovel of the configuration file. As in RabbitMQ, each node that has it runs it.
@@ -93,6 +111,9 @@ func (c Config) StaticJob(s parameter.StaticShovel) bridge.Job {
 	j := bridge.Job{Key: bridge.Key{Kind: parameter.ComponentShovel, Name: s.Name}, Done: func(context.Context) error { return nil }}
 	first := shovel{Config: c, Definition: Definition{s.Shovel, Static}, key: j.Key, position: &position{}}
 	first.site = bridge.NewSite(&state.Parameter{}, "")
+	if c.Bookmarks != nil {
+		first.position.note = func(_ context.Context, at state.Position) error { return c.Bookmarks.write(s.Name, at) }
+	}
 	return complete(j, first, false)
 }
 

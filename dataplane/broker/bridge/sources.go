@@ -1,0 +1,108 @@
+package bridge
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"warren/metadata/state"
+	"warren/retry"
+)
+
+// Sources has the cluster remember where jobs have queues, so that any node can empty those after an edit (metadata.md, Jobs).
+type Sources struct {
+	View func(func(*state.State))
+	// Propose may be nil; nothing is remembered then.
+	Propose func(context.Context, state.Command) (state.Result, error)
+}
+
+// sourceCheck is how often a job looks whether its source is noted: it may have begun before the feature flag was enabled.
+const sourceCheck = 30 * time.Second
+
+// Record returns a job that notes its source before it runs, and takes the note back when it has been cleaned and is
+// not inUse any more.
+func (s Sources) Record(j Job, p *state.Parameter, source state.JobSource, inUse func(*state.State) bool) Job {
+	if j.Clean == nil || s.Propose == nil {
+		return j
+	}
+	note := func(ctx context.Context, cleaned bool) (err error) {
+		due := false
+		s.View(func(st *state.State) {
+			now, exists := st.Parameter(p.Vhost, p.Component, p.Name)
+			due = exists && st.FeatureEnabled(state.FeatureRelease5) && slices.Contains(now.Sources, source) == cleaned && inUse(st) != cleaned
+		})
+		if due {
+			_, err = s.Propose(ctx, &state.NoteSource{Vhost: p.Vhost, Component: p.Component, Name: p.Name, Source: source, Cleaned: cleaned})
+		}
+		return err
+	}
+	run := j.Run
+	j.source, j.noteSource = source, note
+	j.Run = func(ctx context.Context, progress *Progress) error {
+		if err := note(ctx, false); errors.Is(err, state.ErrInvalid) {
+			progress.Warn("only this node knows the queue at the source", err)
+		} else if err != nil {
+			return fmt.Errorf("note the source: %w", err)
+		}
+		var checking sync.WaitGroup
+		defer checking.Wait()
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		checking.Go(func() {
+			for retry.Sleep(ctx, sourceCheck) {
+				_ = note(ctx, false) // the next round repeats it
+			}
+		})
+		return run(ctx, progress)
+	}
+	return j
+}
+
+// sourceKey names the source of a job.
+type sourceKey struct {
+	Key
+	source state.JobSource
+}
+
+// Inherit cleans up after jobs of Record that have ended, unless this node is at that already. It comes before the Set
+// with their successors.
+func (r *Runner) Inherit(ended []Job) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, j := range ended {
+		if r.end || j.Clean == nil || j.Held != "" || r.sources[sourceKey{j.Key, j.source}] > 0 {
+			continue
+		}
+		_, succeeded := r.jobs[j.Key]
+		now := r.newRunning(j, func() {})
+		ended := func() {}
+		var before chan struct{}
+		if !succeeded {
+			before, ended = r.queueUp(j.Key)
+		}
+		r.all.Go(func() {
+			if before != nil {
+				<-before
+			}
+			r.clean(now, ended)
+		})
+	}
+}
+
+// releaseSource follows a job's Clean.
+func (r *Runner) releaseSource(now *running) {
+	if now.noteSource != nil && r.life.Err() == nil {
+		ctx, cancel := context.WithTimeout(r.life, cleanTimeout)
+		defer cancel()
+		_ = now.noteSource(ctx, true) // otherwise it is inherited, and found clean
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	key := sourceKey{now.Key, now.source}
+	if r.sources[key]--; r.sources[key] == 0 {
+		delete(r.sources, key)
+	}
+}

@@ -1,0 +1,49 @@
+package devices
+
+import (
+	"context"
+
+	"warren/metadata/state"
+)
+
+// subscription names a binding. The queue is "" for that of this node's hub.
+type subscription struct{ vhost, exchange, queue, key string }
+
+// SubscriptionRemoved ends the connections that rely on a binding which somebody else has removed. It does not wait.
+// A deleted exchange takes all bindings along, so the connections are looked at once for many.
+func (s *Service) SubscriptionRemoved(b *state.Binding) {
+	one := subscription{b.Vhost, b.Source, b.Destination, b.RoutingKey}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if h := s.hubs[hubKey{b.Vhost, b.Source}]; h != nil && h.queue == one.queue {
+		one.queue = ""
+	}
+	if s.removed == nil {
+		s.removed = map[subscription]bool{}
+		s.cfg.Go(s.tellRemoved)
+	}
+	s.removed[one] = true
+}
+
+func (s *Service) tellRemoved() {
+	s.mu.Lock()
+	removed := s.removed
+	s.removed = nil
+	var connected []*Device
+	for _, devices := range s.claims.of {
+		connected = append(connected, devices...)
+	}
+	s.mu.Unlock()
+	for _, d := range connected {
+		d.sink.CheckSubscriptions(func(exchange, queue, key string) bool { return removed[subscription{d.id.VHost, exchange, queue, key}] })
+	}
+}
+
+// Mend implements door.Device.
+func (d *Device) Mend(ctx context.Context, queue string) error {
+	q, exists := d.service.cfg.Routes.Queue(d.id.VHost, queue)
+	if !exists {
+		return nil
+	}
+	return d.session.Propose(ctx, &state.MendSession{Queue: q.ID})
+}

@@ -1,0 +1,65 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/broker/queuehost"
+	"warren/dataplane/link"
+	"warren/dataplane/queue/protocol"
+	"warren/metadata/state"
+)
+
+// callAwaited (state.FeatureRelease5) asks whether a client of the node waits for the master of a queue.
+const callAwaited = "queue.awaited"
+
+// awaitedTimeout is how long a node has to answer it, beyond the round trip.
+const awaitedTimeout = 2 * time.Second
+
+// DeleteUnused implements queuehost.Clients.
+func (c clientSide) DeleteUnused(ctx context.Context, q *state.Queue) error {
+	if q.Protected || c.inc.node.mayBeAwaited(ctx, q) {
+		return queuehost.ErrKept
+	}
+	err := c.inc.sessions.DeleteExpired(ctx, q)
+	if errors.Is(err, protocol.ErrInUse) {
+		return queuehost.ErrKept
+	}
+	return err
+}
+
+// mayBeAwaited says whether a declaration, a get or a consumer may be on its way to a master here. A queue is not
+// unused while the cluster keeps its client waiting, so a node that is up and does not answer holds it, too.
+func (n *Node) mayBeAwaited(ctx context.Context, q *state.Queue) bool {
+	var others []string
+	n.meta.View(func(s *state.State) {
+		for _, o := range s.Nodes() {
+			if o.Status.Up() && !o.Witness && o.Name != n.cfg.Node && s.FeatureEnabled(state.FeatureRelease5) {
+				others = append(others, o.Name)
+			}
+		}
+	})
+	ctx, cancel := context.WithTimeout(ctx, n.links.Timeout(awaitedTimeout))
+	defer cancel()
+	calls, ctx := errgroup.WithContext(ctx)
+	for _, node := range others {
+		calls.Go(func() error {
+			awaited, err := link.Ask[bool](ctx, n.links, node, callAwaited, q.ID)
+			if awaited {
+				return queuehost.ErrKept
+			}
+			return err
+		})
+	}
+	return calls.Wait() != nil
+}
+
+// awaited answers callAwaited.
+func (n *Node) awaited(_ context.Context, id uint64) (bool, error) {
+	inc := n.current.Load()
+	return inc != nil && inc.proxies.Awaited(backingqueue.ID(id)), nil
+}

@@ -1,0 +1,38 @@
+package state
+
+import "strings"
+
+// A session's subscriptions are bindings, which others can remove. Its queue remembers that until the client has
+// been told (docs/design/mqtt.md, Removed subscriptions).
+
+const numMendSession = 175
+
+// MendSession (FeatureRelease5) clears Queue.Incomplete. CodeNotFound.
+type MendSession struct {
+	Queue uint64 `msgpack:"q"`
+}
+
+func (*MendSession) number() uint16 { return numMendSession }
+
+func (s *State) mendSession(c *MendSession) Result {
+	q, r, ok := s.onQueue(c.Queue)
+	if ok && q.Incomplete {
+		q.Incomplete = false
+		s.putQueue(q)
+	}
+	return r
+}
+
+// noteRemovedSubscription takes a binding that somebody else than its subscriber removes.
+func (s *State) noteRemovedSubscription(b *Binding) {
+	subscribes := b.Kind == KindQueue && (IsSessionQueue(b.Destination) || strings.HasPrefix(b.Destination, FanOutPrefix))
+	if !subscribes || !s.FeatureEnabled(FeatureRelease5) {
+		return
+	}
+	s.changes = append(s.changes, Change{Kind: SubscriptionRemoved, Vhost: b.Vhost, Binding: b})
+	if q, ok := s.Queue(b.Vhost, b.Destination); ok && !q.Exclusive && !q.Incomplete {
+		q = q.clone()
+		q.Incomplete = true
+		s.putQueue(q)
+	}
+}

@@ -95,7 +95,7 @@ func newIncarnation(n *Node, again bool) *incarnation {
 	inc.sessions = session.New(inc.sessionConfig())
 	inc.devices = devices.New(ctx, inc.devicesConfig())
 	inc.gate = gate.New(inc.adoption)
-	inc.gate.Network = n.machine.Dial
+	inc.gate.Network, inc.gate.Sealed = n.machine.Dial, n.Sealed
 	inc.clients = clients.New(ctx, inc.clientsConfig())
 	inc.jobs = bridge.NewRunner(inc.log)
 	inc.relay = relay.Local{
@@ -379,6 +379,8 @@ func (inc *incarnation) apply(index uint64, changes []state.Change) {
 			inc.tasks.Go(inc.gate.Follow)
 		case state.FeaturesChanged:
 			inc.node.meta.View(inc.queues.FollowFlags)
+		case state.GlobalsChanged:
+			inc.tasks.Go(inc.obeySeal)
 		case state.NodeForgotten:
 			inc.queues.NodeForgotten(c.OldNode.Name)
 		case state.QueueCreated, state.QueueChanged:

@@ -2,6 +2,7 @@ package door
 
 import (
 	"context"
+	"errors"
 	"net"
 	"slices"
 	"sync"
@@ -43,6 +44,14 @@ type Ticket struct {
 	Return func()
 }
 
+// ErrSealed is the cause of Ticket.Revoked in a cluster that is sealed.
+var ErrSealed = errors.New("this cluster is sealed for a switch of sites; connect to the other site, or again later")
+
+// Sealed reports whether a seal has revoked the ticket.
+func (t *Ticket) Sealed() bool {
+	return t.Revoked != nil && errors.Is(context.Cause(t.Revoked), ErrSealed)
+}
+
 // Withholds reports whether the client gets nothing from a queue.
 func (t *Ticket) Withholds(queue string) bool {
 	_, found := slices.BinarySearch(t.Withheld, queue)
@@ -67,7 +76,11 @@ func (c *Client) takeTicket() (err error) {
 	giveBack, revoked := sync.OnceFunc(c.Ticket.Return), make(chan struct{})
 	stop := context.AfterFunc(c.Ticket.Revoked, func() {
 		defer close(revoked)
-		c.conn.Fail(Errorf(ConnectionForced, "vhost '%s' is moving to another cluster; connect again", c.Info.VHost))
+		if c.Ticket.Sealed() {
+			c.conn.Fail(Errorf(ConnectionForced, "%v", ErrSealed))
+		} else {
+			c.conn.Fail(Errorf(ConnectionForced, "vhost '%s' is moving to another cluster; connect again", c.Info.VHost))
+		}
 		if len(c.Ticket.Elsewhere) == 0 { // a client that is slow to answer must not hold up the others
 			c.awaitChannels()
 			giveBack()

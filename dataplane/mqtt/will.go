@@ -78,7 +78,7 @@ func (c *conn) dropWill() {
 
 // sendWill comes when a connection ends that has not withdrawn its will.
 func (c *conn) sendWill() {
-	if c.will == nil || !c.open {
+	if c.will == nil || !c.open || c.client.Ticket.Sealed() { // the client is not gone, but sent to another site
 		c.dropWill()
 		return
 	}

@@ -45,7 +45,7 @@ func (p *Process) inUse() bool {
 }
 
 func (p *Process) held() bool {
-	return p.set.Held == HeldByName || p.set.Held == HeldIfRestoring && len(p.restores.open) > 0
+	return p.set.Held == HeldByName || p.set.Held == HeldBySeal || p.set.Held == HeldIfRestoring && len(p.restores.open) > 0
 }
 
 // unused tells that nobody has used the queue for so long that it expires.
@@ -65,11 +65,18 @@ func (p *Process) unused() {
 // endIfUnused ends an auto-delete queue that has lost its last consumer: from then on it is as good as deleted. It
 // reports whether the queue ends.
 func (p *Process) endIfUnused() bool {
-	if p.opt.AutoDelete && p.life.had && p.consumers.count == 0 && p.delivers() && !p.awaitsLetters() {
+	if p.opt.AutoDelete && p.life.had && p.consumers.count == 0 && p.set.Held != HeldBySeal && p.delivers() && !p.awaitsLetters() {
 		p.life.ending = true
 		p.tellEnd()
 	}
 	return p.life.ending
+}
+
+// forgetConsumers has an auto-delete queue wait for its first consumer again, at the beginning and the end of a seal. The metadata do
+// the same, and refuse a deletion that was under way.
+func (p *Process) forgetConsumers() {
+	p.life.had = p.consumers.count > 0
+	p.opt.HadConsumers, p.life.toldHad, p.life.ending = false, false, false
 }
 
 // tellEnd has the owner delete the queue that has ended.

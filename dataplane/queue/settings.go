@@ -29,6 +29,8 @@ const (
 	HeldIfRestoring
 	// HeldByName: a hold names the queue or its virtual host.
 	HeldByName
+	// HeldBySeal: the cluster has closed its clients, so the queue does not end with its last consumer either.
+	HeldBySeal
 )
 
 // Settings are what arguments, policies and holds say of a queue and may change while it runs.
@@ -68,6 +70,9 @@ type Settings struct {
 // Configure changes the settings; what follows from it happens at the next Flush.
 func (p *Process) Configure(s Settings) {
 	wasHeld := p.held()
+	if (s.Held == HeldBySeal) != (p.set.Held == HeldBySeal) {
+		p.forgetConsumers()
+	}
 	p.set.Held = s.Held
 	if s != p.set || p.held() != wasHeld { // as in RabbitMQ, another policy counts as a use
 		p.used()

@@ -64,7 +64,7 @@ func FeatureOf(cmd Command) string {
 		return FeatureQueueTypes
 	case n == numBatch, n == numLeaveOutMirror:
 		return FeatureBatches
-	case n == numCountLateEnd, n == numClaimSalvage, n == numMendSession, n == numNoteSource:
+	case n == numCountLateEnd, n == numClaimSalvage, n == numMendSession, n == numNoteSource, n == numSwapSeal:
 		return FeatureRelease5
 	case n == numSetZone:
 		return FeatureZones

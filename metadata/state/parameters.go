@@ -75,7 +75,7 @@ func (*ReplaceParameter) number() uint16 { return numReplaceParameter }
 func (*ClearParameter) number() uint16   { return numClearParameter }
 
 func parameterCommands() []Command {
-	return []Command{&SetParameter{}, &ClearParameter{}, &ReplaceParameter{}, &NoteProgress{}, &NoteSource{}}
+	return []Command{&SetParameter{}, &ClearParameter{}, &ReplaceParameter{}, &NoteProgress{}, &NoteSource{}, &SwapSeal{}}
 }
 
 func (s *State) executeParameter(index uint64, cmd Command) (r Result, ok bool) {
@@ -88,6 +88,8 @@ func (s *State) executeParameter(index uint64, cmd Command) (r Result, ok bool) 
 		return s.clearParameter(c), true
 	case *NoteSource:
 		return s.noteSourceOfJob(c), true
+	case *SwapSeal:
+		return s.swapSeal(c), true
 	case *NoteProgress:
 		return s.noteProgress(c), true
 	}

@@ -174,7 +174,7 @@ func (s *State) deleteQueue(c *DeleteQueue) Result {
 	if q.Protected {
 		return Result{Err: &Error{Code: CodeInvalid, Kind: KindQueue, Vhost: c.Vhost, Name: c.Name, Detail: protectedText}}
 	}
-	if s.holds(q) {
+	if s.holds(q) || c.Expired && q.Durable && s.Seal().Set() { // its master had not heard of the seal
 		return refused(CodeInUse, KindQueue, c.Vhost, c.Name)
 	}
 	if c.Expired {

@@ -174,6 +174,9 @@ func (s *Service) sweepAll(swept map[uint64]string) map[uint64]string {
 	var up []protocol.NodeID
 	permitted := map[uint64]uint64{}
 	s.cfg.Node.View(func(st *state.State) {
+		if st.Seal().Set() { // no client could come back in time
+			return
+		}
 		for _, v := range st.Vhosts() {
 			q, exists := st.Queue(v.Name, state.SessionTable)
 			if exists && q.Status == state.QueueRunning && q.Master == s.cfg.Self.Name {

@@ -19,6 +19,8 @@ import (
 type Gate struct {
 	// Network leads to the old clusters. It is set before the gate is used.
 	Network bridge.Network
+	// Sealed, if not nil, reports whether the cluster admits nobody. It is set with Network.
+	Sealed func() bool
 
 	record func(vhost string) *state.Parameter
 
@@ -33,7 +35,7 @@ type vhost struct {
 	version uint64 // of the record; 0: there is none
 	record  parameter.Adoption
 	valid   context.Context // of the tickets that are given now
-	revoke  context.CancelFunc
+	revoke  context.CancelCauseFunc
 	tickets int // not returned yet
 	revoked int // of these
 }
@@ -61,11 +63,15 @@ func (g *Gate) follow(name string, v *vhost) {
 		}
 	}
 	if !alike(v.record, now) {
-		v.revoke()
-		v.valid, v.revoke = context.WithCancel(context.Background())
-		v.revoked = v.tickets
+		v.revokeAll(nil)
 	}
 	v.record, v.version = now, version
+}
+
+func (v *vhost) revokeAll(cause error) {
+	v.revoke(cause)
+	v.valid, v.revoke = context.WithCancelCause(context.Background())
+	v.revoked = v.tickets
 }
 
 // Follow revokes the tickets that the metadata do not allow any more.
@@ -96,6 +102,10 @@ func (g *Gate) Obeys(name string, version uint64) bool {
 func (g *Gate) Admit(ctx context.Context, name string) (door.Ticket, error) {
 	for {
 		t, record := g.issue(name)
+		if g.sealed() { // after the ticket, so that Empty misses nobody
+			t.Return()
+			return door.Ticket{}, door.Errorf(door.ConnectionForced, "%v", door.ErrSealed)
+		}
 		if record.Phase != parameter.Cutting {
 			if !record.Here {
 				t.Elsewhere, t.Passed = g.dialers(record.URIs), func(answered bool) { g.reach.note(name, answered) }
@@ -118,7 +128,7 @@ func (g *Gate) issue(name string) (door.Ticket, parameter.Adoption) {
 	v := g.vhosts[name]
 	if v == nil {
 		v = &vhost{record: parameter.Adoption{Here: true}}
-		v.valid, v.revoke = context.WithCancel(context.Background())
+		v.valid, v.revoke = context.WithCancelCause(context.Background())
 		g.vhosts[name] = v
 	}
 	g.follow(name, v)

@@ -24,6 +24,8 @@ type hold struct {
 	owner string
 	// kept do not expire. No shovel or link reads those that are closed.
 	kept, closed parameter.Holds
+	// seal: the hold is on all queues, shovels and links.
+	seal bool
 }
 
 const global = ""
@@ -33,7 +35,7 @@ type Set []hold
 
 // Read returns the holds that the metadata have.
 func Read(s *state.State) Set {
-	set := ofRestores(s)
+	set := ofGlobals(s)
 	for _, v := range s.Vhosts() {
 		set = append(set, ofAdoption(s, v.Name)...)
 	}
@@ -44,7 +46,7 @@ func Read(s *state.State) Set {
 func (set Set) After(s *state.State, c state.Change) Set {
 	others := slices.DeleteFunc(slices.Clone(set), func(h hold) bool { return h.vhost == c.Vhost })
 	if c.Vhost == global {
-		return append(ofRestores(s), others...)
+		return append(ofGlobals(s), others...)
 	}
 	set = append(others, ofAdoption(s, c.Vhost)...)
 	slices.SortStableFunc(set, func(a, b hold) int { return strings.Compare(a.vhost, b.vhost) })
@@ -56,10 +58,13 @@ func (set Set) Equal(other Set) bool {
 	return len(set)+len(other) == 0 || reflect.DeepEqual(set, other)
 }
 
-func ofRestores(s *state.State) (set Set) {
+func ofGlobals(s *state.State) (set Set) {
+	if s.Seal().Set() {
+		return Set{{vhost: global, seal: true}}
+	}
 	for _, g := range s.Globals() {
 		if r, ok := parameter.ParseRestore(g.Name, g.Value); ok {
-			set = append(set, hold{global, fmt.Sprintf("the restore of backup %q", r.Backup), r.Keeps, r.Holds})
+			set = append(set, hold{vhost: global, owner: fmt.Sprintf("the restore of backup %q", r.Backup), kept: r.Keeps, closed: r.Holds})
 		}
 	}
 	return set
@@ -78,7 +83,10 @@ func ofAdoption(s *state.State, vhost string) Set {
 // Of says how a queue is held.
 func (set Set) Of(q *state.Queue) (held queue.Held) {
 	for _, h := range set {
-		if h.kept.HasQueue(q.Vhost, func(name string) bool { return name == q.Name }) {
+		if h.seal && q.Durable {
+			return queue.HeldBySeal
+		}
+		if h.seal || h.kept.HasQueue(q.Vhost, func(name string) bool { return name == q.Name }) {
 			return queue.HeldByName
 		}
 		if h.vhost == global {
@@ -92,7 +100,9 @@ func (set Set) Of(q *state.Queue) (held queue.Held) {
 func (set Set) Stop(jobs []bridge.Job) {
 	for _, h := range set {
 		for i, j := range jobs {
-			if h.stops(j) {
+			if h.seal {
+				jobs[i].Held = "the cluster is sealed"
+			} else if h.stops(j) {
 				jobs[i].Held = "it waits until " + h.owner + " is finished"
 			}
 		}

@@ -30,7 +30,7 @@ func (c *queueCopy) configure() {
 	if c.q.IsTable() {
 		c.host.limitTable(c.q.Name, &settings.Settings)
 	}
-	if settings.Expires.Set {
+	if settings.Expires.Set || c.q.AutoDelete {
 		settings.Held = c.host.Holds().Of(c.q)
 	}
 	if !c.host.release5.Load() {

@@ -1,0 +1,83 @@
+package state
+
+import (
+	"encoding/json"
+	"fmt"
+)
+
+const numSwapSeal = 190
+
+// SealParameter is the global parameter that holds the Seal. Its prefix keeps it out of exports and backups.
+const SealParameter = "warren_backup_seal"
+
+// Seal keeps a cluster from serving while another site does, or is about to (standby.md, The seal). The zero value: there is none.
+type Seal struct {
+	Role string `json:"role" msgpack:"r"`
+	// Standby is the ID of the directory whose take-over has set it.
+	Standby string `json:"standby" msgpack:"s"`
+	// Partner is the ID of the other cluster, and PartnerNode one of its nodes.
+	Partner     string `json:"partner" msgpack:"p"`
+	PartnerNode string `json:"partner_node" msgpack:"n"`
+}
+
+// The roles of a sealed cluster.
+const (
+	SealFilling    = "filling"
+	SealLeaving    = "leaving"
+	SealSuperseded = "superseded"
+)
+
+// Set reports whether the cluster is sealed.
+func (s Seal) Set() bool { return s != Seal{} }
+
+// Why is a clause about the cluster, for operators.
+func (s Seal) Why() string {
+	switch s.Role {
+	case SealFilling:
+		return fmt.Sprintf("it is taking over from the cluster of %s", s.PartnerNode)
+	case SealLeaving:
+		return fmt.Sprintf("it is handing over to the cluster of %s", s.PartnerNode)
+	}
+	return fmt.Sprintf("the cluster of %s has taken over", s.PartnerNode)
+}
+
+// SwapSeal (FeatureRelease5) sets, changes or removes the seal. CodeStale if that is neither Was nor Now.
+type SwapSeal struct {
+	Was Seal `msgpack:"w"`
+	Now Seal `msgpack:"n"`
+}
+
+func (*SwapSeal) number() uint16 { return numSwapSeal }
+
+// Seal is the cluster's seal.
+func (s *State) Seal() (seal Seal) {
+	g, ok := tableGet(&s.globals, SealParameter)
+	if !ok || !s.FeatureEnabled(FeatureRelease5) || json.Unmarshal([]byte(g.Value), &seal) != nil {
+		return Seal{}
+	}
+	return seal
+}
+
+func (s *State) swapSeal(c *SwapSeal) Result {
+	switch now := s.Seal(); {
+	case now == c.Now:
+		return Result{}
+	case now != c.Was:
+		return stale(KindParameter, "", SealParameter, "somebody else has changed the seal")
+	case c.Now.Set():
+		value, _ := json.Marshal(c.Now) // strings cannot fail
+		tablePut(&s.globals, SealParameter, &Global{Name: SealParameter, Value: string(value)})
+	default:
+		tableDel(&s.globals, SealParameter)
+	}
+	// Consumers that a seal has closed did not leave, so their auto-delete queues wait for them.
+	for _, was := range largeAll(&s.queues) {
+		if was.HadConsumers && was.Durable {
+			q := was.clone()
+			q.HadConsumers = false
+			s.putQueue(q)
+		}
+	}
+	s.changes = append(s.changes, Change{Kind: GlobalsChanged})
+	return Result{}
+}

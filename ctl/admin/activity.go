@@ -31,6 +31,9 @@ type NodeActivity struct {
 	ConfiguredNodes int `json:"configured_nodes,omitempty"`
 	// LastBackup is when the cluster's last complete backup was finished, in Unix seconds; 0: never.
 	LastBackup int64 `json:"last_backup"`
+	// Standbys follow the cluster. Sealed: it has a seal.
+	Standbys []Standby `json:"standbys,omitempty"`
+	Sealed   bool      `json:"sealed,omitempty"`
 	// LastLoss is when the node last lost messages or may have, in Unix seconds; 0: its history has no loss.
 	LastLoss int64 `json:"last_loss,omitempty"`
 }

@@ -3,6 +3,7 @@ package admin
 import (
 	"warren/dataplane/snapshot"
 	"warren/metadata/parameter"
+	"warren/metadata/state"
 )
 
 // The requests of warren backup (docs/design/backup.md). Those with a snapshot.Address may be sent to any node. They fail with
@@ -76,6 +77,13 @@ type BackupClusterInfo struct {
 	Sites bool `msgpack:"sites"`
 	// DefaultType is the default_queue_type in the configuration of Node.
 	DefaultType string `msgpack:"default_type"`
+	// Seals: the feature flag is enabled that a standby needs.
+	Seals bool       `msgpack:"seals"`
+	Seal  state.Seal `msgpack:"seal"`
+	// Version is that of Node. LoadsDefinitions and StaticShovels are from its configuration.
+	Version          string `msgpack:"version"`
+	LoadsDefinitions bool   `msgpack:"loads_definitions"`
+	StaticShovels    int    `msgpack:"static_shovels"`
 	// Predecessors is the value of PredecessorsParameter.
 	Predecessors []string `msgpack:"predecessors"`
 	// Defaults is BackupDefaults for tools before version 0.5, which expect it only of a cluster that is not in use yet.

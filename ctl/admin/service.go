@@ -90,6 +90,7 @@ type Refusal struct {
 // Kinds of refusals.
 const (
 	RefusalState       = "state" // not running, a witness, or taken out of service
+	RefusalSealed      = "sealed"
 	RefusalNoListener  = "no_listener"
 	RefusalClosed      = "closed"  // the ports of an older version take no connection
 	RefusalUnknown     = "unknown" // an older version whose ports cannot be tried
@@ -111,7 +112,7 @@ const (
 // Trouble says whether the node is meant to serve the clients that it turns away. It goes on serving those that it has.
 func (r Refusal) Trouble() bool {
 	switch r.Kind {
-	case RefusalState, RefusalNoListener, RefusalClosed, RefusalUnknown:
+	case RefusalState, RefusalSealed, RefusalNoListener, RefusalClosed, RefusalUnknown:
 		return false
 	}
 	return true

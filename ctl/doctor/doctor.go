@@ -45,6 +45,8 @@ type Facts struct {
 	// Shovels are those that are defined.
 	Shovels    []admin.QueueName
 	LastBackup time.Time // zero: never
+	Standbys   []admin.Standby
+	Seal       state.Seal
 	// Restores are those that are unfinished.
 	Restores []parameter.Restore
 	// RecoverCommand makes the node a cluster of its own.
@@ -67,7 +69,7 @@ type Facts struct {
 
 // Kinds are the kinds of findings. Among findings of one severity, causes stand before their effects.
 var Kinds = []string{
-	"node_unavailable", "no_majority", "no_service", "node_down", "node_paused", "disk_unwritable", "partition", "no_new_links",
+	"node_unavailable", "no_majority", "sealed", "no_service", "node_down", "node_paused", "disk_unwritable", "partition", "no_new_links",
 	"two_clusters", "alarm", "disk_filling", "deliveries_waiting",
 	"clients_refused", "login_service", "no_users", "adoption_refusing", "vhost_full", "user_full",
 	"queue_limit", "majority_endangered", "mqtt_disabled", "mqtt_session_limit", "mqtt_retained_limit",
@@ -75,8 +77,9 @@ var Kinds = []string{
 	"zone_majority", "policy_unmet", "queues_down", "queues_not_confirming", "messages_lost",
 	"queues_unknown", "queues_one_disk", "queues_short_of_copies", "dead_letters_stuck", "delayed_messages_stuck", "restore_unfinished",
 	"mqtt_messages_stuck", "mqtt_messages_dropped", "shovels_failing", "links_failing", "link_queues_unread",
-	"certificate", "key_files", "log_file", "stray_data",
+	"standby_behind", "standby_unfit", "certificate", "key_files", "log_file", "stray_data",
 	"backup_old", "mixed_versions", "flags_disabled", "queues_recovered", "queues_without_spare", "queues_unmirrored", "no_backup",
+	"standby",
 }
 
 var severities = []string{admin.SeverityCritical, admin.SeverityWarning, admin.SeverityNote}
@@ -87,6 +90,7 @@ func Examine(f Facts) admin.Diagnosis {
 	e.majority()
 	e.nodes()
 	e.rivals()
+	e.seal()
 
 	e.disks()
 	e.newLinks()
@@ -120,6 +124,7 @@ func Examine(f Facts) admin.Diagnosis {
 		e.strayData()
 		e.backups()
 		e.restores()
+		e.standbys()
 		e.versions()
 	}
 	e.fold()

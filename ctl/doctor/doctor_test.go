@@ -108,6 +108,10 @@ func TestFindings(t *testing.T) {
 		}, "critical node_paused"},
 		{func(f *Facts) { f.LastBackup = time.Time{} }, "note no_backup"},
 		{func(f *Facts) { f.LastBackup = now.Add(-27 * time.Hour) }, "warning backup_old"},
+		{func(f *Facts) { f.Standbys = []admin.Standby{{Name: "b", Age: time.Second}} }, "note standby"},
+		{func(f *Facts) { f.Standbys = []admin.Standby{{Name: "b", Age: time.Hour}} }, "warning standby_behind"},
+		{func(f *Facts) { f.Standbys = []admin.Standby{{Name: "b", Problem: "its disk is full"}} }, "warning standby_unfit"},
+		{func(f *Facts) { f.Seal.Role = "leaving" }, "critical sealed"},
 		{func(f *Facts) {
 			q := f.Outlook.Queues[0]
 			q.Type, q.Voters, q.Members = state.Quorum, 2, q.Members[:2]

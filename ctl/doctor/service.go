@@ -30,7 +30,7 @@ func (e *examination) refuses(node, kind string) bool {
 func (e *examination) sees(vhost string) bool { return !e.Limited || slices.Contains(e.VHosts, vhost) }
 
 // withOwnFinding are the refusals that other findings report.
-var withOwnFinding = []string{admin.RefusalState, admin.RefusalDisk, admin.RefusalLoginService, admin.RefusalFlag}
+var withOwnFinding = []string{admin.RefusalState, admin.RefusalSealed, admin.RefusalDisk, admin.RefusalLoginService, admin.RefusalFlag}
 
 // ports finds the ports that turn clients away, unless a finding about their whole node has said so.
 func (e *examination) ports() {

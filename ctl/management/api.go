@@ -151,6 +151,9 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, path string, held *h
 	} else if err != nil {
 		return err
 	}
+	if err := a.checkSeal(e, m); err != nil {
+		return err
+	}
 	if !acceptable(r.Header.Get("Accept")) {
 		return status(http.StatusNotAcceptable)
 	}

@@ -15,6 +15,8 @@ type Config struct {
 	ClusterSize     int           // nodes that the configuration names; 0: none
 	ConnectionMax   int           // of clients to this node; 0: no limit
 	ConsumerTimeout time.Duration // that deliveries must be acknowledged in
+	// Sealed, if not nil, reports whether the cluster has a seal.
+	Sealed func() bool
 	// Providers are where users of the console can sign in.
 	Providers []*signon.Provider
 }

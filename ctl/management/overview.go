@@ -40,6 +40,7 @@ type overview struct {
 	Alarms            []info.NodeText  `json:"warren_alarms"`
 	Refusing          []string         `json:"warren_refusing_vhosts,omitempty"` // whose clients cannot be passed through to the old cluster
 	LastBackup        int64            `json:"warren_last_backup"`               // in Unix seconds; 0: never
+	StandbyAge        float64          `json:"warren_standby_age,omitempty"`     // in seconds
 	Doubt             string           `json:"warren_doubt"`                     // what this node does not know; see admin.Knowledge
 	UnknownQueues     int              `json:"warren_unknown_queues"`            // whose masters did not answer: the totals lack them
 	Unconsumed        int              `json:"warren_unconsumed_queues"`         // that hold ready messages and have no consumer
@@ -103,6 +104,9 @@ func (r *request) overview() (any, error) {
 	}
 	for _, n := range askRunning(r.Context(), r.api, cluster.Nodes, activityOf) {
 		o.LastBackup = max(o.LastBackup, n.LastBackup)
+		if age := admin.OldestStandby(n.Standbys).Seconds(); age > 0 && (o.StandbyAge == 0 || age < o.StandbyAge) {
+			o.StandbyAge = age // the other nodes have missed a report
+		}
 		(*info.Messages)(&o.ChurnRates).Add(n.Churn)
 		for _, t := range n.Traffic {
 			if !t.OfExchange && r.sees(t.VHost) {

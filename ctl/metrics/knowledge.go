@@ -64,7 +64,8 @@ func (f figures) hasMetadata() bool { return f.cluster.Knowledge.Age >= 0 }
 // knows says whether a metric of the node has a value. One that has none is left out, since 0 would be taken for one.
 func (f figures) knows(name string) bool {
 	switch name {
-	case "queues", "backup_last_success_timestamp_seconds", "maintenance", "mqtt_session_queues":
+	case "queues", "backup_last_success_timestamp_seconds", "maintenance", "mqtt_session_queues",
+		"standbys", "standby_age_seconds", "standby_unfit", "sealed":
 		return f.hasMetadata()
 	}
 	return true

@@ -84,6 +84,13 @@ func (f figures) leads() bool {
 var ofWarren = []metric[figures]{
 	{"warren", "backup_last_success_timestamp_seconds", "When the last complete backup was finished; 0 if there was none",
 		func(f *figures) float64 { return float64(f.LastBackup) }},
+	{"warren", "standbys", "Standby sites that follow the cluster", func(f *figures) float64 { return float64(len(f.Standbys)) }},
+	{"warren", "standby_age_seconds", "Age of the last complete cut of the standby that is furthest behind; 0 without a standby",
+		func(f *figures) float64 { return admin.OldestStandby(f.Standbys).Seconds() }},
+	{"warren", "standby_unfit", "1 if a follower reports something that would make a take-over fail", func(f *figures) float64 {
+		return is(slices.ContainsFunc(f.Standbys, func(s admin.Standby) bool { return s.Problem != "" }))
+	}},
+	{"warren", "sealed", "1 if the cluster is sealed for a switch of sites", func(f *figures) float64 { return is(f.Sealed) }},
 	{"warren", "last_loss_timestamp_seconds", "When the node last lost messages or may have; 0 if its history has no loss",
 		func(f *figures) float64 { return float64(f.LastLoss) }},
 	{"warren", "metadata_leader", "1 if the node leads the cluster's metadata", func(f *figures) float64 { return is(f.leads()) }},

@@ -17,10 +17,11 @@ import (
 
 // adapter gives the groups of handlers their node: it looks objects up, proposes changes and reaches the other members.
 type adapter struct {
-	cfg    launch.Config
-	n      *broker.Node
-	prober *probe.Prober
-	self   admin.Node // all handlers
+	cfg      launch.Config
+	n        *broker.Node
+	prober   *probe.Prober
+	self     admin.Node // all handlers
+	standbys standbyNews
 }
 
 // caughtUp refuses requests until the node has loaded the metadata and its definitions. Before that it would deny that users, virtual hosts and queues exist.

@@ -35,6 +35,8 @@ func (a backupAdmin) handlers() []admin.Handler {
 		admin.HandleList(admin.BackupSurvey, addressed(a, admin.BackupSurvey.All, queuehost.Backups.Survey)),
 		admin.HandleList(admin.BackupMark, addressed(a, admin.BackupMark.All, queuehost.Backups.Mark)),
 		admin.HandleQuery(admin.BackupRead, addressed(a, admin.BackupRead.Ask, queuehost.Backups.Read)),
+		admin.HandleList(admin.BackupReadMany, addressed(a, admin.BackupReadMany.All, queuehost.Backups.ReadMany)),
+		admin.HandleList(admin.BackupDigests, addressed(a, admin.BackupDigests.All, queuehost.Backups.Digests)),
 		admin.HandleQuery(admin.BackupRestore, addressed(a, admin.BackupRestore.Ask, a.restoreStep)),
 		admin.HandleQuery(admin.BackupEnd, addressed(a, admin.BackupEnd.Ask, func(b queuehost.Backups, _ context.Context, at snapshot.Address) (admin.None, error) {
 			b.Sessions.End(at.Session)
@@ -98,7 +100,8 @@ func (a backupAdmin) backupCluster(ctx context.Context, _ admin.None) (c admin.B
 		c = admin.BackupClusterInfo{
 			ID: s.ClusterID(), Name: s.ClusterName(), Node: a.cfg.Node, Addresses: map[string]string{},
 			Restores: s.FeatureEnabled(state.FeatureBackup), Sites: s.FeatureEnabled(state.FeatureRelease3),
-			DefaultType: a.cfg.Config.QueueTypes.Default,
+			DefaultType: a.cfg.Config.QueueTypes.Default, Seals: s.FeatureEnabled(state.FeatureRelease5), Seal: s.Seal(),
+			Version: a.cfg.Version, LoadsDefinitions: a.cfg.Config.LoadsDefinitions(), StaticShovels: len(a.cfg.Config.Shovels),
 		}
 		_, older := s.Unsupported(state.FeatureRelease3)
 		c.Counts, c.Predecessors = !older, analysis.Predecessors(s)

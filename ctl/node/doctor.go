@@ -75,6 +75,7 @@ func (a examiner) examine(ctx context.Context, scope admin.Scope) (admin.Diagnos
 		f.Quiet[n.Name] = a.n.Quiet(n.Name)
 	}
 	a.n.View(func(s *state.State) { readDefinitionFacts(s, &f) })
+	a.n.View(func(s *state.State) { f.Standbys, f.Seal = a.standbys.now(s), s.Seal() })
 	a.n.View(func(s *state.State) { f.NoUsers = len(s.Users()) == 0 && startup.OnlyOwnUsers(a.cfg.Config) })
 	f.Reports = a.reports(ctx, slices.Sorted(maps.Keys(f.Quiet)))
 	unheard := a.n.UnheardMembers(ctx)

@@ -89,7 +89,7 @@ func (a *application) serveHTTP() (stop func(), err error) {
 	}
 	api := management.New(&webNode{a.access}, management.Config{
 		Management: cfg.Management, Version: version, ProductVersion: a.cfg.Version, ClusterSize: len(cfg.Peers),
-		ConsumerTimeout: cfg.ConsumerTimeout, ConnectionMax: cfg.ConnectionMax, Providers: providers,
+		ConsumerTimeout: cfg.ConsumerTimeout, ConnectionMax: cfg.ConnectionMax, Providers: providers, Sealed: a.n.Sealed,
 	}, a.cfg.Log)
 	stop = func() {
 		a.web.Close()

@@ -21,6 +21,9 @@ func (a parameterAdmin) limitHandlers() []admin.Handler {
 		admin.HandleAction(admin.SetGlobalParameter, a.setGlobalParameter),
 		admin.HandleList(admin.ListGlobalParameters, a.listGlobalParameters),
 		admin.HandleAction(admin.ClearGlobalParameter, func(ctx context.Context, p admin.Named) error {
+			if p.Name == state.SealParameter {
+				return errSealParameter
+			}
 			return a.propose(ctx, &state.ClearGlobalParameter{Name: p.Name})
 		}),
 	}
@@ -112,6 +115,9 @@ func (a parameterAdmin) listUserLimits(_ context.Context, q admin.AccessQuery) (
 }
 
 func (a parameterAdmin) setGlobalParameter(ctx context.Context, p info.Parameter) error {
+	if p.Name == state.SealParameter {
+		return errSealParameter
+	}
 	cmd, err := check.Global(p.Name, string(p.Value))
 	if err != nil {
 		return refusal(err)

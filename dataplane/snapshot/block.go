@@ -106,12 +106,12 @@ func (b *Block) NoteLosses(wanted Set, of *Losses) {
 	b.Damaged = Union(b.Damaged, passed.And(of.Positions))
 }
 
-// Encode makes Data of what Collect has gathered. A record is the msgpack array [position, message].
+// Encode makes Data of what Collect has gathered.
 func (b *Block) Encode() {
 	b.Data = Buffer(b.Size)[:0]
 	for i := range b.entries {
 		e := &b.entries[i]
-		b.Data = message.Append(wire.AppendUint(wire.AppendArray(b.Data, recordFields), e.Seq), &e.Message)
+		b.Data = AppendRecord(b.Data, e.Seq, &e.Message)
 	}
 	b.Size, b.entries = len(b.Data), nil
 }

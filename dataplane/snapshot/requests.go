@@ -55,6 +55,12 @@ type ReadRequest struct {
 	Offset    int    `msgpack:"offset"`
 }
 
+// ReadRequests are up to MaxTargets requests to one node. Their own addresses are empty.
+type ReadRequests struct {
+	Address `msgpack:"address"`
+	Reads   []ReadRequest `msgpack:"reads"`
+}
+
 // Step is what a RestoreRequest asks of a queue's master. Each may be repeated.
 type Step string
 

@@ -29,6 +29,9 @@ var shortages = map[door.Shortage]admin.Refusal{
 
 func (p *Prober) refusals(ctx context.Context, _ admin.None) ([]admin.Refusal, error) {
 	all := health.RefusalsOfState(p.serviceState())
+	if p.n.Sealed() {
+		all = append(all, admin.Refusal{Kind: admin.RefusalSealed, Text: "its cluster is sealed for a switch of sites"})
+	}
 	server := p.n.Clients.Server()
 	if len(all) > 0 || server == nil {
 		return all, nil

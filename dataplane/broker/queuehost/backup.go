@@ -92,14 +92,7 @@ func (b Backups) Read(ctx context.Context, r snapshot.ReadRequest) (block snapsh
 		block.Data, err = b.Sessions.Piece(transfer, r.Offset)
 		return block, err
 	}
-	block, err = askComplete(ctx, b.Host, r.Target, func(c *queueCopy, tap *snapshot.Tap) (snapshot.Block, error) {
-		if r.Positions.Last() >= tap.Stats().NextSeq {
-			return snapshot.Block{}, errBehind
-		}
-		found, err := snapshot.Collect(b.Sessions.Getter(r.Session, r.Target.Queue, tap), snapshot.EpochsOf(c.replica), r.Positions)
-		found.NoteLosses(r.Positions, snapshot.LossesOf(c.replica))
-		return found, err
-	})
+	block, err = b.collect(ctx, r)
 	if err != nil {
 		return block, err
 	}
@@ -108,4 +101,53 @@ func (b Backups) Read(ctx context.Context, r snapshot.ReadRequest) (block snapsh
 		block.Data = block.Data[:snapshot.PieceBytes]
 	}
 	return block, err
+}
+
+func (b Backups) collect(ctx context.Context, r snapshot.ReadRequest) (snapshot.Block, error) {
+	return askComplete(ctx, b.Host, r.Target, func(c *queueCopy, tap *snapshot.Tap) (snapshot.Block, error) {
+		if r.Positions.Last() >= tap.Stats().NextSeq {
+			return snapshot.Block{}, errBehind
+		}
+		found, err := snapshot.Collect(b.Sessions.Getter(r.Session, r.Target.Queue, tap), snapshot.EpochsOf(c.replica), r.Positions)
+		found.NoteLosses(r.Positions, snapshot.LossesOf(c.replica))
+		return found, err
+	})
+}
+
+// ReadMany returns the first block of each request, as far as they fit into one piece. It ends before a request that fails: Read
+// tells why.
+func (b Backups) ReadMany(ctx context.Context, many snapshot.ReadRequests) (blocks []snapshot.Block, _ error) {
+	size := 0
+	for _, r := range many.Reads[:min(len(many.Reads), snapshot.MaxTargets)] {
+		if r.Address = many.Address; len(r.Positions) == 0 {
+			break
+		}
+		block, err := b.collect(ctx, r)
+		if size += block.Size; err != nil || size > snapshot.PieceBytes {
+			break
+		}
+		block.Encode()
+		blocks = append(blocks, block)
+	}
+	return blocks, nil
+}
+
+// Digests returns a digest of the messages that each request names. Those that the copy lacks are not in it.
+func (b Backups) Digests(ctx context.Context, many snapshot.ReadRequests) (sums [][]byte, _ error) {
+	if len(many.Reads) > snapshot.MaxTargets {
+		return nil, fmt.Errorf("request for %d digests exceeds the limit of %d", len(many.Reads), snapshot.MaxTargets)
+	}
+	for _, r := range many.Reads {
+		digest := snapshot.NewDigest()
+		for r.Address = many.Address; len(r.Positions) > 0; {
+			block, err := b.collect(ctx, r)
+			if err != nil {
+				return nil, err
+			}
+			digest.AddCollected(block)
+			r.Positions = r.Positions.Without(snapshot.Between(0, block.Next))
+		}
+		sums = append(sums, digest.Sum())
+	}
+	return sums, nil
 }

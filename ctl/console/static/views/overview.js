@@ -37,7 +37,8 @@ class Overview extends View {
     return [
       head(overview.cluster_name, {
         about: [nodes && `${plural('node', nodes.length)} · `, `${plural('queue', objects.queues)} · `, `${plural('connection', objects.connections)} · `, plural('consumer', objects.consumers), inVHost(),
-          overview.warren_last_backup ? ` · last backup ${duration(backupAge(overview))} ago` : ' · no backup yet'],
+          overview.warren_last_backup ? ` · last backup ${duration(backupAge(overview))} ago` : ' · no backup yet',
+          overview.warren_standby_age ? ` · standby ${duration(Math.ceil(overview.warren_standby_age))} behind` : ''],
       }),
       troubles(overview, { ...diagnosis, healthy: diagnosis.healthy && !this.failure }, growing, !!nodes),
       h('div', { class: 'columns pairs' },

@@ -1,0 +1,200 @@
+package admin
+
+import (
+	"bytes"
+	"compress/flate"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"hash/crc32"
+	"io"
+	"slices"
+	"sync"
+
+	"github.com/vmihailenco/msgpack/v5"
+
+	"warren/dataplane/link"
+)
+
+// A follower asks the same every few seconds, and gets nearly the same answers. So the rows of an answer are grouped into chunks, and
+// only those cross the line that its last answer did not have. The node remembers nothing.
+
+const (
+	// chunkRows is how many rows a chunk has on average. A row's content decides whether it ends one, so that a new row changes one chunk.
+	chunkRows  = 128
+	chunkBytes = 256 << 10
+	sumBytes   = 16
+)
+
+// CondensedRequest wraps a request.
+type CondensedRequest struct {
+	Request string `msgpack:"r"`
+	Args    []byte `msgpack:"a"` // deflated
+	// Have are the sums of the last answer's chunks, one after the other, and Index is its Chunk.Index.
+	Have  []byte `msgpack:"h"`
+	Index uint64 `msgpack:"i"`
+}
+
+// Chunk is some rows of an answer. The first one has only Index and Same.
+type Chunk struct {
+	// Index is that of the metadata, if the answer depends on nothing else. Same: it has not changed, and no chunk follows.
+	Index uint64 `msgpack:"i,omitempty"`
+	Same  bool   `msgpack:"e,omitempty"`
+	Sum   []byte `msgpack:"s,omitempty"`
+	Rows  []byte `msgpack:"r,omitempty"` // deflated; empty: the tool has them
+}
+
+// Condensable reports whether BackupCondensed takes a request, and whether the answer depends on the metadata alone.
+func Condensable(request string) (ok, ofMetadata bool) {
+	switch request {
+	case string(BackupQueues), string(BackupObjects), string(ExportDefinitions):
+		return true, true
+	case string(BackupSurvey), string(BackupMark):
+		return true, false
+	}
+	return false, false
+}
+
+var deflaters = sync.Pool{New: func() any {
+	w, _ := flate.NewWriter(nil, flate.DefaultCompression) // the level is valid
+	return w
+}}
+
+func deflate(plain []byte) []byte {
+	var out bytes.Buffer
+	w := deflaters.Get().(*flate.Writer)
+	defer deflaters.Put(w)
+	w.Reset(&out)
+	_, _ = w.Write(plain) // a buffer takes everything
+	_ = w.Close()
+	return out.Bytes()
+}
+
+func inflate(packed []byte) ([]byte, error) {
+	plain, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(packed)), MaxAnswer+1))
+	if len(plain) > MaxAnswer {
+		return nil, errTooLarge
+	}
+	return plain, err
+}
+
+// AnswerCondensed has a node answer the wrapped request. index was read before, or is 0.
+func AnswerCondensed(ctx context.Context, node Node, r CondensedRequest, index uint64, send func(Chunk) error) error {
+	args, err := inflate(r.Args)
+	if ok, _ := Condensable(r.Request); !ok || err != nil {
+		return Errorf(CodeBadRequest, "the request %q cannot be condensed, or is malformed", r.Request)
+	}
+	first := Chunk{Index: index, Same: index != 0 && index == r.Index}
+	if err := send(first); err != nil || first.Same {
+		return err
+	}
+	have := map[string]bool{}
+	for sum := range slices.Chunk(r.Have, sumBytes) {
+		have[string(sum)] = true
+	}
+	var rows []byte
+	flush := func() error {
+		sum := sha256.Sum256(rows)
+		c := Chunk{Sum: sum[:sumBytes]}
+		if !have[string(c.Sum)] {
+			c.Rows = deflate(rows)
+		}
+		rows = rows[:0]
+		return send(c)
+	}
+	err = node.Call(ctx, r.Request, msgpack.RawMessage(args), func(v any) error {
+		row, err := link.Marshal(v)
+		if rows = append(rows, row...); err == nil && (crc32.ChecksumIEEE(row)%chunkRows == 0 || len(rows) > chunkBytes) {
+			return flush()
+		}
+		return err
+	})
+	if err != nil || len(rows) == 0 {
+		return err
+	}
+	return flush()
+}
+
+// Condenser remembers the answers of one cluster. The zero value is ready for use by any goroutine.
+type Condenser struct {
+	mu         sync.Mutex
+	young, old map[string]condensed
+}
+
+// condensed is an answer. It is never changed.
+type condensed struct {
+	index uint64
+	sums  []byte
+	rows  map[string][]byte // by sum
+}
+
+var errUnknownChunk = errors.New("the node has left out a part of its answer that is not known here")
+
+// Age forgets the answers that were not renewed since the last call.
+func (c *Condenser) Age() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.old, c.young = c.young, nil
+}
+
+// Call is Node.Call for a request that is Condensable. Answers to one request with the same topic are expected to be alike.
+func (c *Condenser) Call(ctx context.Context, node Node, topic, request string, args any, row func(any) error) error {
+	c.mu.Lock()
+	last, ok := c.young[request+topic]
+	if !ok {
+		last = c.old[request+topic]
+	}
+	c.mu.Unlock()
+	now, err := last.renew(ctx, node, request, args)
+	if err != nil {
+		return err
+	}
+	c.mu.Lock()
+	if c.young == nil {
+		c.young = map[string]condensed{}
+	}
+	c.young[request+topic] = now
+	c.mu.Unlock()
+	return now.replay(row)
+}
+
+func (last condensed) renew(ctx context.Context, node Node, request string, args any) (condensed, error) {
+	body, err := link.Marshal(args)
+	if err != nil {
+		return last, err
+	}
+	chunks, err := BackupCondensed.All(ctx, node, CondensedRequest{Request: request, Args: deflate(body), Have: last.sums, Index: last.index})
+	switch {
+	case err == nil && len(chunks) == 0:
+		return last, errUnknownChunk
+	case err != nil || chunks[0].Same:
+		return last, err
+	}
+	now := condensed{index: chunks[0].Index, rows: map[string][]byte{}}
+	for _, c := range chunks[1:] {
+		rows, known := last.rows[string(c.Sum)]
+		if !known {
+			if rows, err = inflate(c.Rows); err != nil || len(c.Sum) != sumBytes {
+				return last, errUnknownChunk
+			}
+		}
+		now.sums, now.rows[string(c.Sum)] = append(now.sums, c.Sum...), rows
+	}
+	return now, nil
+}
+
+func (last condensed) replay(row func(any) error) error {
+	for sum := range slices.Chunk(last.sums, sumBytes) {
+		rows := bytes.NewReader(last.rows[string(sum)])
+		for d := msgpack.NewDecoder(rows); rows.Len() > 0; {
+			raw, err := d.DecodeRaw()
+			if err == nil {
+				err = row(raw)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

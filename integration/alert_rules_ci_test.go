@@ -113,6 +113,9 @@ func troubles() map[string][]scraped {
 		"a fresh certificate for a week": all(scraped{
 			"warren_certificate_expiry_timestamp_seconds": "700000x54", "warren_certificate_renewal_timestamp_seconds": "580000x54",
 		}),
+		"StandbyBehind":    all(scraped{"warren_standby_age_seconds": "0+1800x54"}),
+		"StandbyUnfit":     all(scraped{"warren_standby_unfit": always}),
+		"Sealed":           all(scraped{"warren_sealed": always}),
 		"DiskFilling":      one("warren_disk_alarm_forecast_seconds", "600x54"),
 		"LoginServiceDown": one("warren_login_services_down", lastHour),
 		"FileDescriptors":  one("rabbitmq_process_open_fds", "90x54"),

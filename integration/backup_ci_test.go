@@ -30,8 +30,10 @@ type backupPage struct {
 	blocks map[string][]string // by heading; what has run is deleted
 }
 
-func readBackupPage(t *testing.T) *backupPage {
-	text, err := os.ReadFile("../docs/operating/backup.md")
+func readBackupPage(t *testing.T) *backupPage { return readCommandsOf(t, "backup.md") }
+
+func readCommandsOf(t *testing.T, page string) *backupPage {
+	text, err := os.ReadFile("../docs/operating/" + page)
 	if err != nil {
 		t.Fatal(err)
 	}

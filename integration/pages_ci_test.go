@@ -33,6 +33,7 @@ type examples struct {
 var pagesWithOwnTests = append([]string{
 	"applications/amqp10.md", "applications/stomp.md", "benchmarks/README.md", "benchmarks/features.md", "operating/backup.md",
 	"containers.md", "operating/proxies.md", "start/first-steps.md", retriesPage,
+	"operating/standby.md",
 }, repository.ProcedurePages...)
 
 func newExamples(t *testing.T) *examples {

@@ -112,6 +112,6 @@ func (r *restoration) noteMissing(sh *shelf) {
 		if id := last[m.Name]; id != "" {
 			text += fmt.Sprintf("; restore it with --queue and --id %s", id)
 		}
-		r.out.Losses = append(r.out.Losses, text)
+		r.out.Losses, r.out.NotInBackup = append(r.out.Losses, text), append(r.out.NotInBackup, text)
 	}
 }

@@ -41,8 +41,11 @@ type Dial func(ctx context.Context, node, address string) (Connection, error)
 
 // cluster asks the nodes of one cluster. Its methods may be called from any goroutine.
 type cluster struct {
-	dial Dial
-	info admin.BackupClusterInfo // as it was at the start; Node is the one that the operator named
+	dial   Dial
+	info   admin.BackupClusterInfo // as it was at the start; Node is the one that the operator named
+	stride stride
+	// patience is added to redialAfter.
+	patience time.Duration
 
 	mu         sync.Mutex
 	idle       map[string][]Connection
@@ -119,7 +122,7 @@ func (c *cluster) connection(ctx context.Context, node string) (conn Connection,
 	switch {
 	case conn != nil:
 		return conn, false, nil
-	case known && time.Since(failed) < redialAfter:
+	case known && time.Since(failed) < redialAfter+c.patience:
 		return nil, false, fmt.Errorf("%s %w", node, errUnreached)
 	}
 	if conn, err = c.dialMember(ctx, node); err != nil {

@@ -33,6 +33,8 @@ type source struct {
 	admin.BackupQueue
 	reader  admin.BackupCopy
 	earlier earlier
+	// masterFirst is for a standby: only the master is sure to have heard of each acknowledgement.
+	masterFirst bool
 	// survey.Held is what the backup wants of the queue. It has read all below from.
 	survey snapshot.Survey
 	from   uint64
@@ -65,6 +67,9 @@ func (q *source) assign(record admin.BackupQueue, near string) {
 		copies = append(copies, record.Master)
 	}
 	q.reader = copies[q.faults%len(copies)]
+	if q.masterFirst && len(q.damaged) == 0 {
+		q.reader = record.Master
+	}
 }
 
 // missing says why the queue is not in the backup; empty: it is.
@@ -221,7 +226,7 @@ type part struct {
 func (c *creation) copy(ctx context.Context, queues []*source, throttled bool) (bytes int64, _ error) {
 	queues = slices.DeleteFunc(slices.Clone(queues), (*source).failed)
 	reuse := func(ctx context.Context, q *source) error { return c.reuse(ctx, q, throttled) }
-	if err := each(ctx, readers, queues, reuse); err != nil {
+	if err := each(ctx, c.atOnce(queuesAtOnce), queues, reuse); err != nil {
 		return 0, err
 	}
 	var parts []part
@@ -240,8 +245,12 @@ func (c *creation) copy(ctx context.Context, queues []*source, throttled bool) (
 		}
 	}
 	c.meter.expect(messages)
+	parts, err := c.copyShort(ctx, parts, throttled)
+	if err != nil {
+		return 0, err
+	}
 	var silent sync.Map // nodes that did not answer in time: their other queues would each wait as long
-	err := each(ctx, readers, parts, func(ctx context.Context, p part) error {
+	err = each(ctx, c.atOnce(distantReaders), parts, func(ctx context.Context, p part) error {
 		if err, ok := silent.Load(p.of.reader.Node); ok {
 			p.of.fail(err.(error))
 		}
@@ -264,31 +273,37 @@ func (c *creation) copyPart(ctx context.Context, p part, throttled bool) (fault,
 	q := p.of
 	for left := p.positions; len(left) > 0 && !q.failed(); {
 		began := time.Now()
-		block, fault := c.read(ctx, q, c.stride.first(left, q.meanSize()))
-		if c.stride.adapt(time.Since(began), len(block.Data), fault); fault != nil {
+		block, fault := c.read(ctx, q, c.cluster.stride.first(left, q.meanSize()))
+		if c.cluster.stride.adapt(time.Since(began), len(block.Data), fault); fault != nil {
 			return fault, ctx.Err()
 		}
-		var stored []archive.Block
-		if len(block.Positions) > 0 {
-			b, err := c.writer.Add(q.ID, q.Term, block)
-			if snapshot.Recycle(block.Data); err != nil {
-				return nil, err
-			}
-			stored = append(stored, b)
-		}
-		covered := snapshot.Between(0, block.Next)
-		gone := covered.And(left).Count() > block.Positions.Count()
-		left = left.Without(covered)
-		q.mu.Lock()
-		q.blocks, q.gone = append(q.blocks, stored...), q.gone || gone
-		q.mu.Unlock()
-		if c.meter.advance(block.Positions.Count()); throttled {
-			if err := c.meter.throttle(ctx, len(block.Data)); err != nil {
-				return nil, err
-			}
+		if left, err = c.store(ctx, part{q, left}, block, throttled); err != nil {
+			return nil, err
 		}
 	}
 	return nil, nil
+}
+
+// store writes the first block of a part, and returns the positions after it.
+func (c *creation) store(ctx context.Context, p part, block snapshot.Block, throttled bool) (left snapshot.Set, err error) {
+	q := p.of
+	var stored []archive.Block
+	if len(block.Positions) > 0 {
+		b, err := c.writer.Add(q.ID, q.Term, block)
+		if snapshot.Recycle(block.Data); err != nil {
+			return nil, err
+		}
+		stored = append(stored, b)
+	}
+	covered := snapshot.Between(0, block.Next)
+	gone := covered.And(p.positions).Count() > block.Positions.Count()
+	q.mu.Lock()
+	q.blocks, q.gone = append(q.blocks, stored...), q.gone || gone
+	q.mu.Unlock()
+	if c.meter.advance(block.Positions.Count()); throttled {
+		err = c.meter.throttle(ctx, len(block.Data))
+	}
+	return p.positions.Without(covered), err
 }
 
 // read fetches the block that begins with the first of the positions, in as many pieces as it has.

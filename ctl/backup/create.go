@@ -58,7 +58,12 @@ type creation struct {
 	watched map[string]bool // nodes
 	notes   []string
 	cuts    int
-	stride  stride
+	// previous is the cluster's newest backup in the directory, or nil.
+	previous *archive.Backup
+	// following: this is a round of a standby. closely: the one before has just ended, so little is to be copied.
+	following, closely bool
+	// moment is when the last cut began.
+	moment time.Time
 	// deleted are the queues that held messages during the last cut, and were gone at its end.
 	deleted []archive.Name
 	// unfit are the errors of data files that the backup would have built on, by file.
@@ -68,6 +73,9 @@ type creation struct {
 // Create adds a backup of a running cluster to a directory that is open for writing. Queues that cannot be read are no error: the
 // backup names them. After an error the blocks that were copied stay for the next call.
 func Create(ctx context.Context, dir *archive.Dir, o CreateOptions) (*Created, error) {
+	if err := dir.RefuseStandby(); err != nil {
+		return nil, err
+	}
 	cluster, err := connect(ctx, o.Dial)
 	if err != nil {
 		return nil, err
@@ -79,20 +87,11 @@ func Create(ctx context.Context, dir *archive.Dir, o CreateOptions) (*Created, e
 			return nil, &admin.Error{Code: admin.CodeNoSuchVHost, Text: vhost}
 		}
 	}
-	b := &archive.Backup{
-		Version: o.Version, Cluster: cluster.info.ID, ClusterName: cluster.info.Name, VHosts: o.VHosts,
-		Predecessors: cluster.info.Predecessors, DefaultType: cluster.info.DefaultType,
-	}
-	if b.ID, err = dir.NewID(time.Now()); err != nil {
+	c, b, err := newCreation(cluster, dir, o)
+	if err != nil {
 		return nil, err
 	}
-	c := &creation{
-		CreateOptions: o, cluster: cluster, dir: dir, writer: dir.NewWriter(b.ID, b.Cluster), meter: o.start(), session: rand.Uint64(),
-		queues: map[uint64]*source{}, watched: map[string]bool{},
-	}
-	if err = c.loadEarlier(b); err == nil {
-		err = c.run(ctx, b)
-	}
+	err = c.run(ctx, b)
 	written, closing := c.writer.Close()
 	if err = cmp.Or(err, closing); err != nil {
 		return nil, err
@@ -122,6 +121,21 @@ func Create(ctx context.Context, dir *archive.Dir, o CreateOptions) (*Created, e
 		}
 	}
 	return &Created{Backup: b, Copied: c.meter.done, Written: written, Notes: c.notes}, nil
+}
+
+func newCreation(cluster *cluster, dir *archive.Dir, o CreateOptions) (c *creation, b *archive.Backup, err error) {
+	b = &archive.Backup{
+		Version: o.Version, Cluster: cluster.info.ID, ClusterName: cluster.info.Name, VHosts: o.VHosts,
+		Predecessors: cluster.info.Predecessors, DefaultType: cluster.info.DefaultType,
+	}
+	if b.ID, err = dir.NewID(time.Now()); err != nil {
+		return nil, nil, err
+	}
+	c = &creation{
+		CreateOptions: o, cluster: cluster, dir: dir, writer: dir.NewWriter(b.ID, b.Cluster), meter: o.start(), session: rand.Uint64(),
+		queues: map[uint64]*source{}, watched: map[string]bool{},
+	}
+	return c, b, c.loadEarlier(b)
 }
 
 // hasVHosts refuses the backup of a virtual host that was deleted while it ran.
@@ -173,6 +187,9 @@ func (c *creation) catchUp(ctx context.Context, b *archive.Backup) error {
 	hopeless := func(q *source) bool { return final(q.fault) || time.Since(q.failing) > failureTimeout }
 	var failing time.Time
 	err := c.refresh(ctx, b)
+	if err == nil && c.continues() {
+		return nil
+	}
 	for before := int64(math.MaxInt64); err == nil; {
 		var bytes int64
 		if bytes, err = c.pass(ctx); err != nil {
@@ -234,7 +251,7 @@ func (c *creation) listQueues(ctx context.Context, b *archive.Backup) (map[uint6
 }
 
 func (c *creation) add(record admin.BackupQueue) *source {
-	q := &source{earlier: c.earlier[record.ID]}
+	q := &source{earlier: c.earlier[record.ID], masterFirst: c.following}
 	q.assign(record, c.cluster.info.Node)
 	c.queues[record.ID] = q
 	return q

@@ -39,6 +39,7 @@ func (c *creation) cut(ctx context.Context, b *archive.Backup, last bool) error 
 		return err
 	}
 	defer c.unwatch(ctx)
+	c.moment = time.Now()
 	if err := c.watch(ctx, b); err != nil || c.faulty() && !last {
 		return err
 	}

@@ -355,7 +355,7 @@ func (f *forwarder) accountForLetters(q *destination, line RestoredQueue) {
 	if f.rehearsal { // its node has the backup's own routes, so no restore would do better
 		f.note("%s", text)
 	} else {
-		f.out.Losses = append(f.out.Losses, text)
+		f.out.Losses, f.out.Unrouted = append(f.out.Losses, text), append(f.out.Unrouted, text)
 	}
 }
 

@@ -57,6 +57,8 @@ type Restored struct {
 	Targets []TargetDrops
 	// Notes are for the operator. Losses name what the backup, or the cluster, cannot give back.
 	Notes, Losses []string
+	// NotInBackup and Unrouted are those of the Losses that the backup never had, and that were passed on to no queue.
+	NotInBackup, Unrouted []string
 	// Overflows say how many messages length limits have cost. The restore is finished all the same.
 	Overflows []string
 	// Failures name the queues that are not finished: the same restore goes on with them.

@@ -2,12 +2,13 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 
+	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
-	"warren/dataplane/message"
 	"warren/dataplane/snapshot"
 )
 
@@ -37,6 +38,7 @@ func (c *creation) loadEarlier(b *archive.Backup) error {
 			continue
 		}
 		c.dir.Learn(old)
+		c.previous = cmp.Or(c.previous, old)
 		for _, q := range old.Queues {
 			if c.earlier[q.ID] == nil {
 				for _, block := range q.Blocks {
@@ -107,28 +109,64 @@ func (c *creation) damageNotes() (notes []string) {
 // unchanged returns the blocks whose messages the queue holds at the same positions. No sample can tell: two histories may both end with
 // the same message, such as a heartbeat.
 func (c *creation) unchanged(ctx context.Context, q *source, blocks []archive.Block, throttled bool) (same []archive.Block, _ error) {
+	var buffer []byte
+	for len(blocks) > 0 {
+		n := 0
+		for size := 0; n < min(len(blocks), snapshot.MaxTargets) && size < partBytes; n++ {
+			size += blocks[n].Size
+		}
+		theirs, err := c.digests(ctx, q, blocks[:n], throttled)
+		if err != nil {
+			return nil, err
+		}
+		for i, b := range blocks[:n] {
+			ours := snapshot.NewDigest()
+			buffer, _ = c.dir.Read(b, buffer) // a damaged block cannot be decoded
+			if snapshot.Decode(buffer, b.Positions, ours.Add) == nil && bytes.Equal(ours.Sum(), theirs[i]) {
+				same = append(same, b)
+			}
+		}
+		blocks = blocks[n:]
+	}
+	return same, nil
+}
+
+// digests asks the node what the queue holds at the positions of blocks, so that no message crosses the line again.
+func (c *creation) digests(ctx context.Context, q *source, blocks []archive.Block, throttled bool) (sums [][]byte, err error) {
+	r, size := snapshot.ReadRequests{Address: snapshot.Address{Node: q.reader.Node, Session: c.session}}, 0
 	for _, b := range blocks {
-		var theirs []byte
+		r.Reads, size = append(r.Reads, snapshot.ReadRequest{Target: q.target(), Positions: b.Positions}), size+b.Size
+	}
+	err = c.cluster.at(ctx, r.Node, func(ctx context.Context, n admin.Node) (err error) {
+		sums, err = admin.BackupDigests.All(ctx, n, r)
+		return err
+	})
+	switch {
+	case admin.Unsupported(err):
+		return c.digestsOfOlder(ctx, q, blocks, throttled)
+	case err == nil && len(sums) != len(blocks):
+		err = errAnswer
+	case err == nil && throttled && !c.following: // a backup's limit also spares the disks; a follower's is for the line
+		err = c.meter.throttle(ctx, size)
+	}
+	return sums, err
+}
+
+// digestsOfOlder reads the messages from a node before version 0.5.
+func (c *creation) digestsOfOlder(ctx context.Context, q *source, blocks []archive.Block, throttled bool) (sums [][]byte, _ error) {
+	for _, b := range blocks {
+		digest := snapshot.NewDigest()
 		for left := b.Positions; len(left) > 0; {
 			live, err := c.read(ctx, q, left)
 			if err == nil && throttled {
 				err = c.meter.throttle(ctx, len(live.Data))
 			}
-			if err != nil {
+			if err = cmp.Or(err, snapshot.Decode(live.Data, live.Positions, digest.Add)); err != nil {
 				return nil, err
 			}
-			theirs, left = appendMessages(theirs, live.Data, live.Positions), left.Without(snapshot.Between(0, live.Next))
+			left = left.Without(snapshot.Between(0, live.Next))
 		}
-		stored, _ := c.dir.Read(b, nil) // a damaged block equals nothing
-		if theirs != nil && bytes.Equal(theirs, appendMessages(nil, stored, b.Positions)) {
-			same = append(same, b)
-		}
+		sums = append(sums, digest.Sum())
 	}
-	return same, nil
-}
-
-// appendMessages adds some messages of a block to out, as far as they can be decoded.
-func appendMessages(out, block []byte, positions snapshot.Set) []byte {
-	_ = snapshot.Decode(block, positions, func(_ uint64, m message.Message) { out = message.Append(out, &m) })
-	return out
+	return sums, nil
 }

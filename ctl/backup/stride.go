@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -46,4 +47,11 @@ func (s *stride) adapt(took time.Duration, bytes int, err error) {
 			s.bytes = 0
 		}
 	}
+}
+
+// limit is the stride in bytes.
+func (s *stride) limit() uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return cmp.Or(s.bytes, snapshot.BlockBytes)
 }

@@ -57,16 +57,13 @@ func backupCommand(env Env, server launch.Run) *cli.Command {
 	text := func(name, usage string, aliases ...string) cli.Flag {
 		return &cli.StringFlag{Name: name, Usage: usage, Aliases: aliases}
 	}
-	ofCluster := []cli.Flag{
+	ofCluster := append([]cli.Flag{
 		text("node", "the `NODE` to ask first", "n"),
 		&cli.GenericFlag{Name: "vhost", Usage: "only this `VHOST`; may be repeated", Value: &vhosts},
 		// Not an alias: the library would set it to the text of all values so far, which would be one more virtual host.
 		&cli.GenericFlag{Name: "p", Usage: "the same as --vhost `VHOST`", Value: &vhosts},
 		text("max-rate", "copy at most `BYTES` per second, such as 50MB"),
-		text("address", "`HOST:PORT` of the node's inter-node listener"), text("cookie-file", "`FILE` with the cookie of the cluster"),
-		text("tls-cacertfile", "PEM `FILE`, if the inter-node listener has TLS"), text("tls-certfile", "PEM `FILE`, likewise"),
-		text("tls-keyfile", "PEM `FILE`, likewise"),
-	}
+	}, addressFlags()...)
 	sub := func(name, usage string, run func(*backupCall, context.Context) error, flags ...cli.Flag) *cli.Command {
 		return &cli.Command{
 			Name: name, Usage: usage, ArgsUsage: "DIR", HideHelpCommand: true,
@@ -144,14 +141,32 @@ func (c *backupCall) failure(err error) error {
 	return c.describe(err)
 }
 
+// addressFlags reach a node on another machine.
+func addressFlags() []cli.Flag {
+	return []cli.Flag{
+		&cli.StringFlag{Name: "address", Usage: "`HOST:PORT` of the node's inter-node listener"},
+		&cli.StringFlag{Name: "cookie-file", Usage: "`FILE` with the cookie of the cluster"},
+		&cli.StringFlag{Name: "tls-cacertfile", Usage: "PEM `FILE`, if the inter-node listener has TLS"},
+		&cli.StringFlag{Name: "tls-certfile", Usage: "PEM `FILE`, likewise"}, &cli.StringFlag{Name: "tls-keyfile", Usage: "PEM `FILE`, likewise"},
+	}
+}
+
 // dial connects to the node that the command line names, and to the others of its cluster with the same cookie.
-func (c *backupCall) dial() (backup.Dial, error) {
-	c.text = map[string]string{}
+func (c *backupCall) dial() (backup.Dial, error) { return c.dialWith(c.wayToNode()) }
+
+// wayToNode are the options of the command line that name a node.
+func (c *backupCall) wayToNode() map[string]string {
+	way := map[string]string{}
 	for _, name := range []string{"node", "address", "cookie-file", "tls-cacertfile", "tls-certfile", "tls-keyfile"} {
 		if c.cc.IsSet(name) {
-			c.text[name] = c.cc.String(name)
+			way[name] = c.cc.String(name)
 		}
 	}
+	return way
+}
+
+func (c *backupCall) dialWith(way map[string]string) (backup.Dial, error) {
+	c.text, c.assumed = way, ""
 	if err := c.resolve(); err != nil {
 		return nil, err
 	}

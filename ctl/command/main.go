@@ -103,6 +103,7 @@ func newApp(name string, env Env, server launch.Run) *cli.App {
 		commands,
 		clusterCommand(env),
 		backupCommand(env, server),
+		standbyCommand(env),
 		completionCommand(env),
 		clientCommand(env),
 		&cli.Command{Name: "ctl", Usage: "rabbitmqctl: operate a node or cluster"},

@@ -25,23 +25,23 @@ type Network struct {
 	ports []net.Listener // of node i at i-1
 	done  sync.WaitGroup
 
-	mu     sync.Mutex
-	change *sync.Cond
-	cut    map[[2]int]bool // from, to
-	walled map[int]bool    // nodes in whose name connections are reset and refused
-	rate   map[[2]int]int  // bytes per second
-	delay  time.Duration   // of everything, one way
-	loss   float64         // part of the packets that are sent twice
-	free   map[[2]int]time.Time
-	sent   map[[2]int]int64
-	closed bool
-	conns  map[net.Conn][2]int // with the nodes at their ends
+	mu      sync.Mutex
+	change  *sync.Cond
+	cut     map[[2]int]bool // from, to
+	walled  map[int]bool    // nodes in whose name connections are reset and refused
+	rate    map[[2]int]int  // bytes per second
+	delay   time.Duration   // of everything, one way
+	toTools time.Duration   // is added for those who are no nodes
+	loss    float64         // part of the packets that are sent twice
+	free    map[[2]int]time.Time
+	sent    map[[2]int]int64
+	closed  bool
+	conns   map[net.Conn][2]int // with the nodes at their ends
 }
 
-// StartCut is StartConfigured with a Network between the nodes.
-func StartCut(t testing.TB, n int, lines string) (*Cluster, *Network) {
-	t.Helper()
-	c := Prepare(t, n)
+// NewNetwork leads to the nodes of a cluster for those who use its addresses.
+func NewNetwork(c *Cluster) *Network {
+	t, n := c.t, c.Nodes
 	w := &Network{c: c, cut: map[[2]int]bool{}, walled: map[int]bool{}, rate: map[[2]int]int{}, free: map[[2]int]time.Time{}, sent: map[[2]int]int64{}, conns: map[net.Conn][2]int{}}
 	w.change = sync.NewCond(&w.mu)
 	t.Cleanup(w.close)
@@ -53,6 +53,14 @@ func StartCut(t testing.TB, n int, lines string) (*Cluster, *Network) {
 		w.ports = append(w.ports, ln)
 		w.done.Go(func() { w.serve(i, ln) })
 	}
+	return w
+}
+
+// StartCut is StartConfigured with a Network between the nodes.
+func StartCut(t testing.TB, n int, lines string) (*Cluster, *Network) {
+	t.Helper()
+	c := Prepare(t, n)
+	w := NewNetwork(c)
 	for i := 1; i <= n; i++ {
 		mine := lines + "\nwarren.internode.address = " + w.ports[i-1].Addr().String() + "\n"
 		for j := 1; j <= n; j++ {
@@ -143,6 +151,15 @@ func (w *Network) Far(rate int, delay time.Duration, loss float64) {
 	}
 }
 
+// FarFromTools delays, in each direction, the tools that use the network's addresses. To Cut, Isolate and Carried they are node 0.
+// It returns the address of the first node.
+func (w *Network) FarFromTools(delay time.Duration) string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.toTools = delay
+	return w.ports[0].Addr().String()
+}
+
 // shrink keeps the buffers of this machine's sockets from taking what a slow link would not.
 func shrink(c net.Conn) {
 	if tcp, ok := c.(*net.TCPConn); ok {
@@ -154,10 +171,13 @@ func shrink(c net.Conn) {
 const packet = 1448
 
 // arrival is when data that leaves now arrives.
-func (w *Network) arrival(n int) time.Time {
+func (w *Network) arrival(from, to, n int) time.Time {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	at := time.Now().Add(w.delay)
+	if from == 0 || to == 0 {
+		at = at.Add(w.toTools)
+	}
 	for ; n > 0 && w.loss > 0; n -= packet {
 		for rand.Float64() < w.loss {
 			at = at.Add(2 * w.delay)
@@ -316,7 +336,7 @@ func (w *Network) pump(src, dst net.Conn, from, to int) {
 			return
 		}
 		w.pace(from, to, n)
-		underway <- parcel{bytes.Clone(b[:n]), w.arrival(n), err}
+		underway <- parcel{bytes.Clone(b[:n]), w.arrival(from, to, n), err}
 		if err != nil {
 			return
 		}

@@ -267,6 +267,13 @@ func restoreUnderFaults(t *testing.T, rng *rand.Rand, dir, id string, nodes int)
 
 // checkFiles looks for the promised messages in a backup itself.
 func (l *ledger) checkFiles(t *testing.T, path, id string, promised map[int]bool) {
+	in := numbersInBackup(t, path, id)
+	maps.DeleteFunc(promised, func(m int, _ bool) bool { return in[m] })
+	l.lost(t, promised, "backup "+id)
+}
+
+func numbersInBackup(t *testing.T, path, id string) map[int]bool {
+	in := map[int]bool{}
 	dir, err := archive.Open(path)
 	must(t, err)
 	defer dir.Close()
@@ -278,11 +285,11 @@ func (l *ledger) checkFiles(t *testing.T, path, id string, promised map[int]bool
 			must(t, err)
 			must(t, snap.Decode(data, block.Positions, func(_ uint64, m message.Message) {
 				number, _ := numberIn(m.Body)
-				delete(promised, number)
+				in[number] = true
 			}))
 		}
 	}
-	l.lost(t, promised, "backup "+id)
+	return in
 }
 
 func (l *ledger) lost(t *testing.T, messages map[int]bool, where string) {

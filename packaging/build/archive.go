@@ -25,7 +25,7 @@ func (r release) archive(p platform, binary string, docs []item) error {
 		items = append(items, d)
 	}
 	if p.os == "linux" {
-		items = append(items, item{path: top + "lib/systemd/system/warren.service", source: r.unit(), mode: 0o644})
+		items = append(items, r.unit(top, "warren.service"), r.unit(top, "warren-standby.service"))
 	}
 	return create(r.name(p.String()+".tar.gz"), func(w io.Writer) error {
 		z := gzip.NewWriter(w)
@@ -33,7 +33,9 @@ func (r release) archive(p platform, binary string, docs []item) error {
 	})
 }
 
-func (r release) unit() string { return filepath.Join(r.root, "packaging", "warren.service") }
+func (r release) unit(prefix, name string) item {
+	return item{path: prefix + "lib/systemd/system/" + name, source: filepath.Join(r.root, "packaging", name), mode: 0o644}
+}
 
 // create writes a new file.
 func create(name string, write func(io.Writer) error) error {

@@ -76,7 +76,7 @@ func (r release) script(name string) string {
 func (r release) contents(binary string, docs []item) (all files.Contents) {
 	items := []item{
 		{path: "usr/bin/warren", source: binary, mode: 0o755},
-		{path: "usr/lib/systemd/system/warren.service", source: r.unit(), mode: 0o644},
+		r.unit("usr/", "warren.service"), r.unit("usr/", "warren-standby.service"),
 		{path: "etc/warren", mode: 0o755},
 	}
 	for _, t := range tools() {

@@ -40,6 +40,18 @@ groups:
         expr: >-
           sum without (queue, vhost) (warren_backup_last_success_timestamp_seconds)
           * ignoring (rabbitmq_cluster, rabbitmq_cluster_permanent_id) group_right warren:node:info
+      - record: warren:node:standby_age
+        expr: >-
+          sum without (queue, vhost) (warren_standby_age_seconds)
+          * ignoring (rabbitmq_cluster, rabbitmq_cluster_permanent_id) group_right warren:node:info
+      - record: warren:node:standby_unfit
+        expr: >-
+          sum without (queue, vhost) (warren_standby_unfit)
+          * ignoring (rabbitmq_cluster, rabbitmq_cluster_permanent_id) group_right warren:node:info
+      - record: warren:node:sealed
+        expr: >-
+          sum without (queue, vhost) (warren_sealed)
+          * ignoring (rabbitmq_cluster, rabbitmq_cluster_permanent_id) group_right warren:node:info
       - record: warren:cluster:nodes_scraped
         expr: count by (rabbitmq_cluster, rabbitmq_cluster_permanent_id) (warren:node:info)
 
@@ -255,6 +267,30 @@ groups:
           summary: Cluster {{ $labels.rabbitmq_cluster }} has never had a complete backup
           todo: Run "warren backup create" and read its output. If the cluster needs no backups, silence this alert.
           runbook_url: docs/troubleshooting.md#no_backup
+      - alert: WarrenStandbyBehind
+        expr: min by (rabbitmq_cluster, rabbitmq_cluster_permanent_id) (warren:node:standby_age) > 120
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: A standby of {{ $labels.rabbitmq_cluster }} is more than two minutes behind
+          todo: Run "warren standby status" at the second site, and start its follower if that does not run.
+          runbook_url: docs/troubleshooting.md#standby_behind
+      - alert: WarrenStandbyUnfit
+        expr: min by (rabbitmq_cluster, rabbitmq_cluster_permanent_id) (warren:node:standby_unfit) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A take-over by a standby of {{ $labels.rabbitmq_cluster }} would fail or lack messages
+          todo: Run "warren standby status" at the second site; it names the problem.
+          runbook_url: docs/troubleshooting.md#standby_unfit
+      - alert: WarrenSealed
+        expr: max by (rabbitmq_cluster, rabbitmq_cluster_permanent_id) (warren:node:sealed) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Cluster {{ $labels.rabbitmq_cluster }} is sealed, and serves no client
+          todo: Finish the switch with "warren standby promote". If the other site has taken over, back this cluster up and empty it.
+          runbook_url: docs/troubleshooting.md#sealed
       - alert: WarrenCertificateExpires
         expr: >-
           warren_certificate_renewal_timestamp_seconds < time()

@@ -47,3 +47,4 @@ elif [ -n "$running" ] && systemctl --quiet is-active warren.service; then
 	# The node hands its queues over to the mirrors before it stops.
 	systemctl restart warren.service
 fi
+[ -z "$running" ] || systemctl try-restart warren-standby.service

@@ -7,11 +7,11 @@ remove | 0) ;;
 *) exit 0 ;;
 esac
 if [ -d /run/systemd/system ]; then
-	systemctl stop warren.service
+	systemctl stop warren.service warren-standby.service
 fi
 if [ "$1" = remove ]; then
 	# To postinstall.sh, an installation after a removal looks like an upgrade.
 	touch /etc/warren/.removed
 else
-	systemctl disable warren.service >/dev/null 2>&1 || :
+	systemctl disable warren.service warren-standby.service >/dev/null 2>&1 || :
 fi

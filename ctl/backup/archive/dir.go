@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -56,10 +57,15 @@ func Open(path string) (*Dir, error) {
 		return nil, err
 	}
 	// A reader does without the lock where the file is lost or the file system has no locks.
-	if err := d.lock(formatFile, os.O_RDONLY, unix.LOCK_SH); errors.Is(err, vfs.ErrLocked) {
-		return nil, err
+	for began := time.Now(); ; time.Sleep(sweepTime / 500) {
+		err := d.lock(formatFile, os.O_RDONLY, unix.LOCK_SH)
+		if !errors.Is(err, vfs.ErrLocked) {
+			return d, nil
+		}
+		if !d.IsStandby() || time.Since(began) > sweepTime {
+			return nil, err
+		}
 	}
-	return d, nil
 }
 
 // OpenForWriting opens a directory for one writer. With create it makes the directory if that is missing or empty.
@@ -180,7 +186,7 @@ func (d *Dir) writeFile(name string, content []byte) error {
 		return err
 	}
 	if _, err := f.Write(content); err != nil {
-		return errors.Join(err, f.Close())
+		return errors.Join(err, f.Close(), os.Remove(f.Name()))
 	}
 	return d.publish(f, name)
 }
@@ -188,7 +194,7 @@ func (d *Dir) writeFile(name string, content []byte) error {
 // publish syncs and closes a temporary file, and names it.
 func (d *Dir) publish(f *os.File, name string) error {
 	if err := errors.Join(f.Sync(), f.Close()); err != nil {
-		return err
+		return errors.Join(err, os.Remove(f.Name()))
 	}
 	return os.Rename(f.Name(), d.join(name))
 }

@@ -57,6 +57,9 @@ func (d *Dir) PruneTo(r Retention) (p Pruned, _ error) {
 	if r.Keep < 1 {
 		return p, errors.New("at least one backup must be kept")
 	}
+	if err := d.RefuseStandby(); err != nil {
+		return p, err
+	}
 	if err := d.lock(formatFile, os.O_RDWR, unix.LOCK_EX); err != nil {
 		return p, err
 	}
@@ -64,29 +67,36 @@ func (d *Dir) PruneTo(r Retention) (p Pruned, _ error) {
 	if err != nil {
 		return Pruned{}, fmt.Errorf("nothing was removed: %w", err)
 	}
+	err = d.remove(&p, needed)
+	return p, err
+}
+
+// remove deletes the backups p.Removed, and the data files that are not needed.
+func (d *Dir) remove(p *Pruned, needed map[string]bool) error {
 	sizes, err := d.DataFiles()
 	if err != nil {
-		return Pruned{}, err
+		return err
 	}
 	for _, id := range p.Removed { // manifests first: a crash must leave no backup without its data
 		for _, file := range manifestFiles(id) {
 			if err := os.Remove(d.join(file)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-				return p, err
+				return err
 			}
 		}
 	}
 	if err := (vfs.OS{}).SyncDir(d.join(manifestDir)); err != nil {
-		return p, err
+		return err
 	}
 	for name, size := range sizes {
 		if !needed[name] {
 			if err := os.Remove(d.join(dataDir, name)); err != nil {
-				return p, err
+				return err
 			}
+			d.trust.forget(name)
 			p.Files, p.Bytes = p.Files+1, p.Bytes+size
 		}
 	}
-	return p, nil
+	return nil
 }
 
 // series are the backups of one cluster and one choice of virtual hosts that Prune has kept so far.

@@ -153,3 +153,12 @@ func (d *Dir) stampsOf(b *Backup) map[string]Stamp {
 	}
 	return stamps
 }
+
+// forget is for a file that was removed.
+func (t *trust) forget(file string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.stamps, file)
+	delete(t.damaged, file)
+	delete(t.blocks, file)
+}

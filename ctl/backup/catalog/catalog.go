@@ -136,3 +136,14 @@ func Named(objects []Object) []check.Restorable {
 	}
 	return named
 }
+
+// NamedNodes returns the nodes on which a policy places its queues.
+func NamedNodes(o Object) (nodes []string) {
+	if !IsPolicy(o) {
+		return nil
+	}
+	if set, ok := command[*state.SetPolicy](o); ok {
+		_, _, nodes = set.Policy.Definition.Placement()
+	}
+	return nodes
+}

@@ -36,6 +36,9 @@ type Options struct {
 
 // Create adds a backup to a directory that is open for writing. It has the definitions of the newest data directory.
 func Create(ctx context.Context, dir *archive.Dir, o Options) (_ *backup.Created, err error) {
+	if err := dir.RefuseStandby(); err != nil {
+		return nil, err
+	}
 	scratch, err := dir.Scratch()
 	if err != nil {
 		return nil, err

@@ -1,0 +1,182 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"warren/dataplane/message"
+	"warren/dataplane/snapshot"
+)
+
+// One living message keeps its whole file, and a follower writes a file every few seconds. So it writes the living messages of some files
+// anew (standby.md, The directory).
+
+const (
+	// slack is how many dead bytes are never worth the work.
+	slack = 256 << 10
+	// mostPerRound bounds the bytes by which a compaction delays a cut.
+	mostPerRound = 2 * fileBytes
+	// mergeFiles is how many files with short blocks are merged at least, and mergeBytes how much they may hold.
+	mergeFiles = 16
+	mergeBytes = fileBytes / 2
+)
+
+// Compactor remembers from round to round how much of each block lives. The zero value is ready for use.
+type Compactor struct {
+	files map[string]map[int64]living // by offset
+}
+
+type living struct {
+	messages uint64
+	bytes    int64
+}
+
+// usage is what a backup needs of a data file.
+type usage struct {
+	name               string
+	size, live, blocks int64
+}
+
+// Compact has a backup that is not committed yet do without the files that waste the most. w is its closed Writer. After an error the
+// backup is as it was.
+func (c *Compactor) Compact(ctx context.Context, w *Writer, b *Backup) (err error) {
+	files, err := c.measure(w.dir, b)
+	if err != nil {
+		return err
+	}
+	leave := map[string]bool{}
+	for _, f := range slices.Concat(wasteful(files), splintered(files)) {
+		leave[f.name] = true
+	}
+	queues := slices.Clone(b.Queues)
+	for i := 0; i < len(queues) && len(leave) > 0 && err == nil; i++ {
+		queues[i].Blocks, err = w.rewrite(ctx, &queues[i], leave)
+	}
+	if _, closing := w.Close(); cmp.Or(err, closing) != nil {
+		return cmp.Or(err, closing)
+	}
+	b.Queues = queues
+	return nil
+}
+
+// measure returns the files of a backup, oldest first.
+func (c *Compactor) measure(d *Dir, b *Backup) (files []usage, _ error) {
+	sizes, err := d.DataFiles()
+	if err != nil {
+		return nil, err
+	}
+	used := map[string]usage{}
+	for i := range b.Queues {
+		for _, block := range b.Queues[i].Blocks {
+			live, err := c.liveBytes(d, block)
+			if err != nil {
+				return nil, err
+			}
+			u := used[block.File]
+			used[block.File] = usage{block.File, sizes[block.File], u.live + live, u.blocks + 1}
+		}
+	}
+	maps.DeleteFunc(c.files, func(name string, _ map[int64]living) bool { return used[name].blocks == 0 })
+	return slices.SortedFunc(maps.Values(used), func(a, b usage) int { return cmp.Compare(a.name, b.name) }), nil
+}
+
+// liveBytes reads a block only if it has lost messages since the last call. Their number says nothing about their size.
+func (c *Compactor) liveBytes(d *Dir, b Block) (int64, error) {
+	if c.files == nil {
+		c.files = map[string]map[int64]living{}
+	}
+	if c.files[b.File] == nil {
+		index, err := d.ReadIndex(b.File)
+		if err != nil {
+			return 0, err
+		}
+		c.files[b.File] = map[int64]living{}
+		for _, s := range index.Blocks {
+			c.files[b.File][s.Offset] = living{s.Positions.Count(), int64(s.Size)}
+		}
+	}
+	if n := b.Positions.Count(); c.files[b.File][b.Offset].messages != n {
+		data, err := d.appendLiving(nil, b)
+		if err != nil {
+			return 0, err
+		}
+		c.files[b.File][b.Offset] = living{n, int64(len(data))}
+	}
+	return c.files[b.File][b.Offset].bytes + indexBytes(b), nil
+}
+
+// indexBytes is about what a block takes in the index of its file. No compaction would save that.
+func indexBytes(b Block) int64 { return 200 + 8*int64(len(b.Positions)) }
+
+func (d *Dir) appendLiving(to []byte, b Block) ([]byte, error) {
+	data, err := d.Read(b, nil)
+	if err == nil {
+		to = slices.Grow(to, b.Size)
+		err = snapshot.Decode(data, b.Positions, func(at uint64, m message.Message) { to = snapshot.AppendRecord(to, at, &m) })
+	}
+	return to, err
+}
+
+// wasteful chooses the emptiest files, until the dead bytes of the others are at most half of all that lives.
+func wasteful(files []usage) (chosen []usage) {
+	var dead, live, work int64
+	for _, f := range files {
+		dead, live = dead+f.size-f.live, live+f.live
+	}
+	share := func(f usage) float64 { return float64(f.live) / float64(f.size) }
+	for _, f := range slices.SortedFunc(slices.Values(files), func(a, b usage) int { return cmp.Compare(share(a), share(b)) }) {
+		if dead <= live/2+slack || work >= mostPerRound {
+			break
+		}
+		chosen, dead, work = append(chosen, f), dead-(f.size-f.live), work+f.live
+	}
+	return chosen
+}
+
+// splintered chooses the newest files with short blocks. None has more than half of their bytes, so a message is written again only
+// when its file doubles.
+func splintered(files []usage) (chosen []usage) {
+	var run []usage
+	var sum, largest int64
+	for _, f := range slices.Backward(files) {
+		if f.live/f.blocks >= snapshot.BlockBytes/8 || f.live > mergeBytes/mergeFiles {
+			continue
+		}
+		if sum, largest = sum+f.live, max(largest, f.live); sum > mergeBytes {
+			break
+		}
+		if run = append(run, f); len(run) >= mergeFiles && largest <= sum/2 {
+			chosen = run
+		}
+	}
+	return chosen
+}
+
+// rewrite returns the blocks of a queue without some files. Neighbours among the new ones are joined.
+func (w *Writer) rewrite(ctx context.Context, q *Queue, leave map[string]bool) (blocks []Block, err error) {
+	for rest := q.Blocks; len(rest) > 0 && ctx.Err() == nil; {
+		if !leave[rest[0].File] {
+			blocks, rest = append(blocks, rest[0]), rest[1:]
+			continue
+		}
+		joined := snapshot.Block{Epoch: rest[0].Epoch}
+		var redelivered snapshot.Set
+		var counts snapshot.Counts
+		for ; len(rest) > 0 && leave[rest[0].File] && rest[0].Epoch == joined.Epoch && len(joined.Data) < snapshot.BlockBytes/2; rest = rest[1:] {
+			if joined.Data, err = w.dir.appendLiving(joined.Data, rest[0]); err != nil {
+				return nil, err
+			}
+			joined.Positions = snapshot.Union(joined.Positions, rest[0].Positions)
+			redelivered, counts = snapshot.Union(redelivered, rest[0].Redelivered), append(counts, rest[0].Counts...)
+		}
+		b, err := w.Add(q.ID, q.Term, joined)
+		if err != nil {
+			return nil, err
+		}
+		b.Redelivered, b.Counts = redelivered, counts
+		blocks = append(blocks, b)
+	}
+	return blocks, ctx.Err()
+}

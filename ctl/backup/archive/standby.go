@@ -1,0 +1,95 @@
+package archive
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"warren/dataplane/vfs"
+)
+
+const (
+	// StandbyFile marks the directory of a standby, and has its record. Unlike all other files it is replaced.
+	StandbyFile = "standby.json"
+	// reserveFile keeps room for the record, so that a full disk does not prevent a take-over.
+	reserveFile  = "RESERVE"
+	reserveBytes = 64 << 10
+	// sweepTime is how long a reader waits for a Sweep.
+	sweepTime = 5 * time.Second
+)
+
+// IsStandby reports whether a follower keeps the directory.
+func (d *Dir) IsStandby() bool {
+	_, err := os.Stat(d.join(StandbyFile))
+	return err == nil
+}
+
+// RefuseStandby is for commands that would add or remove backups beside a follower.
+func (d *Dir) RefuseStandby() error {
+	if d.IsStandby() {
+		return fmt.Errorf("%s is a standby's, which keeps only its last cut, and %w; name another", d.path, ErrNoBackups)
+	}
+	return nil
+}
+
+// WriteStandby replaces StandbyFile. An urgent record may use up the reserve.
+func (d *Dir) WriteStandby(record []byte, urgent bool) error {
+	err := d.writeFile(StandbyFile, record)
+	if err != nil && urgent && os.Remove(d.join(reserveFile)) == nil {
+		err = d.writeFile(StandbyFile, record)
+	}
+	if err != nil {
+		return fmt.Errorf("write to %s: %w", d.path, err)
+	}
+	if _, err := os.Stat(d.join(reserveFile)); err != nil && !urgent {
+		_ = d.writeFile(reserveFile, make([]byte, reserveBytes)) // the next call tries again
+	}
+	return vfs.OS{}.SyncDir(d.path)
+}
+
+// SameAs reports whether two backups differ only in when they were made.
+func (b *Backup) SameAs(other *Backup) bool {
+	twin := *b
+	twin.ID, twin.Finished, twin.Verified = other.ID, other.Finished, other.Verified
+	one, err := json.Marshal(twin)
+	two, otherErr := json.Marshal(other)
+	return err == nil && otherErr == nil && bytes.Equal(one, two)
+}
+
+// Sweep removes all but some backups and their files. Error: vfs.ErrLocked while somebody reads the directory.
+func (d *Dir) Sweep(keep ...*Backup) error {
+	guard := newDirAt(d.path)
+	if err := guard.lock(formatFile, os.O_RDWR, unix.LOCK_EX); err != nil {
+		return err
+	}
+	defer guard.Close()
+	ids, err := d.IDs()
+	if err != nil {
+		return err
+	}
+	needed := map[string]bool{}
+	for _, b := range keep {
+		maps.Copy(needed, b.files())
+		ids = slices.DeleteFunc(ids, func(id string) bool { return id == b.ID })
+	}
+	return d.remove(&Pruned{Removed: ids}, needed)
+}
+
+// DropUnfinished removes the files of interrupted backups, except the useful ones.
+func (d *Dir) DropUnfinished(useful map[string]bool) error {
+	files, err := d.Unfinished()
+	for _, name := range files {
+		if !useful[name] {
+			err = errors.Join(err, os.Remove(d.join(dataDir, name)))
+			d.trust.forget(name)
+		}
+	}
+	return err
+}

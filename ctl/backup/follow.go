@@ -1,0 +1,109 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"syscall"
+	"time"
+
+	"warren/ctl/backup/archive"
+)
+
+// closeBehind is up to which age of the last cut the next one needs no pass before it.
+const closeBehind = 15 * time.Second
+
+// Round is one backup of a follower.
+type Round struct {
+	*archive.Backup
+	// Moment is just before the cut. If nothing has changed, the backup is that of an earlier round.
+	Moment time.Time
+	Notes  []string
+}
+
+// Round adds a backup to a standby's directory. With a compactor, it leaves files that are mostly dead to the directory's next Sweep.
+func (s *Site) Round(ctx context.Context, dir *archive.Dir, o CreateOptions, compactor *archive.Compactor) (*Round, error) {
+	if err := s.Refresh(ctx); err != nil {
+		return nil, err
+	}
+	s.condenser.Age()
+	c, b, err := newCreation(s.cluster, dir, o)
+	if err != nil {
+		return nil, err
+	}
+	c.following, c.closely = true, time.Since(s.lastCut) < closeBehind
+	s.lastCut = time.Time{}
+	if err = c.run(ctx, b); err == nil {
+		c.describe(b)
+	}
+	if _, closing := c.writer.Close(); cmp.Or(err, closing) == nil {
+		b, err = c.commitRound(ctx, b, compactor)
+	} else {
+		err = cmp.Or(err, closing)
+	}
+	if err != nil {
+		return nil, errors.Join(err, c.dropUseless(err))
+	}
+	if b.Complete() {
+		s.lastCut = c.moment
+	}
+	return &Round{Backup: b, Moment: c.moment, Notes: append(c.notes, c.damageNotes()...)}, nil
+}
+
+func (c *creation) commitRound(ctx context.Context, b *archive.Backup, compactor *archive.Compactor) (*archive.Backup, error) {
+	if compactor != nil {
+		// Without room for it, the cut is still good, and may free some.
+		if err := compactor.Compact(ctx, c.writer, b); isFull(err) {
+			c.notes = append(c.notes, "the disk has no room to compact the directory")
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	if err := c.writer.Recheck(b); err != nil {
+		return nil, err
+	}
+	if c.previous != nil && b.SameAs(c.previous) {
+		return c.previous, nil
+	}
+	return b, c.dir.Commit(b)
+}
+
+func isFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
+
+// dropUseless keeps rounds that fail again and again from filling the disk. The files stay on which the next round can build, unless
+// the disk is full.
+func (c *creation) dropUseless(cause error) error {
+	if len(c.queues) == 0 && !isFull(cause) {
+		return nil
+	}
+	useful := map[string]bool{}
+	for _, q := range c.queues {
+		blocks := q.blocks
+		for _, more := range q.earlier {
+			blocks = append(blocks, more...)
+		}
+		for _, b := range blocks {
+			useful[b.File] = !isFull(cause)
+		}
+	}
+	return c.dir.DropUnfinished(useful)
+}
+
+// continues reports, once, whether the first cut can do without a pass. The nodes then need not keep what the previous round has read.
+func (c *creation) continues() bool {
+	if !c.closely || c.previous == nil {
+		return false
+	}
+	c.closely = false
+	for _, was := range c.previous.Queues {
+		if q := c.queues[was.ID]; q != nil && q.Term != was.Term {
+			return false
+		}
+	}
+	for _, was := range c.previous.Queues {
+		if q := c.queues[was.ID]; q != nil && len(was.Blocks) > 0 {
+			q.from = was.Next
+		}
+	}
+	return true
+}

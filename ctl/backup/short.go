@@ -1,0 +1,90 @@
+package backup
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/dataplane/snapshot"
+)
+
+// A follower finds a few new messages in each of many queues, and is far away. A round trip for each would make its rounds long.
+
+// distantReaders is readers for a follower.
+const distantReaders = 4
+
+// atOnce is how many requests are under way at a time.
+func (c *creation) atOnce(ofFollower int) int {
+	if c.following {
+		return ofFollower
+	}
+	return readers
+}
+
+// copyShort reads the short parts of a follower's round in batches, and returns what is left.
+func (c *creation) copyShort(ctx context.Context, parts []part, throttled bool) ([]part, error) {
+	if !c.following {
+		return parts, nil
+	}
+	batches, rest := batchParts(parts, c.cluster.stride.limit())
+	var mu sync.Mutex
+	var failed sync.Map // nodes
+	err := each(ctx, distantReaders, batches, func(ctx context.Context, batch []part) (err error) {
+		node := batch[0].of.reader.Node
+		var blocks []snapshot.Block
+		if _, has := failed.Load(node); !has {
+			if blocks, err = c.readMany(ctx, node, batch); err != nil {
+				failed.Store(node, true) // single reads find out which queues are concerned
+			}
+		}
+		for i, block := range blocks[:min(len(blocks), len(batch))] {
+			batch[i].of.meet(block.Damaged)
+			if batch[i].positions, err = c.store(ctx, batch[i], block, throttled); err != nil {
+				return err
+			}
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		rest = append(rest, slices.DeleteFunc(batch, func(p part) bool { return len(p.positions) == 0 })...)
+		return nil
+	})
+	return rest, err
+}
+
+// batchParts groups the short parts by node, with up to so many bytes in a batch.
+func batchParts(parts []part, most uint64) (batches [][]part, long []part) {
+	open, bytes := map[string]int{}, map[string]uint64{}
+	for _, p := range parts {
+		node, size := p.of.reader.Node, p.positions.Count()*p.of.meanSize()
+		if size > most/2 || p.of.failed() {
+			long = append(long, p)
+			continue
+		}
+		if i, has := open[node]; !has || bytes[node]+size > most || len(batches[i]) == snapshot.MaxTargets {
+			open[node], bytes[node] = len(batches), 0
+			batches = append(batches, nil)
+		}
+		batches[open[node]] = append(batches[open[node]], p)
+		bytes[node] += size
+	}
+	return batches, long
+}
+
+func (c *creation) readMany(ctx context.Context, node string, batch []part) (blocks []snapshot.Block, err error) {
+	r := snapshot.ReadRequests{Address: snapshot.Address{Node: node, Session: c.session}}
+	for _, p := range batch {
+		r.Reads = append(r.Reads, snapshot.ReadRequest{Target: p.of.target(), Positions: p.positions})
+	}
+	began, size := time.Now(), 0
+	err = c.cluster.at(ctx, node, func(ctx context.Context, n admin.Node) (err error) {
+		blocks, err = admin.BackupReadMany.All(ctx, n, r)
+		return err
+	})
+	for _, b := range blocks {
+		size += b.Size
+	}
+	c.cluster.stride.adapt(time.Since(began), size, err)
+	return blocks, err
+}

@@ -1,0 +1,146 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup/catalog"
+	"warren/dataplane/snapshot"
+)
+
+const (
+	// reachTimeout is how long a site has to answer. It covers an election.
+	reachTimeout = 8 * time.Second
+	// headStart is how long only the node is asked that the operator has named.
+	headStart = time.Second
+	// sitePatience keeps nodes behind a firewall from delaying many rounds.
+	sitePatience = 10 * time.Minute
+)
+
+// ErrOtherCluster means that an address leads to another cluster than the one that is expected.
+var ErrOtherCluster = errors.New("another cluster answers at that address")
+
+// Site is a lasting connection to a cluster, for a standby. Its methods are for one goroutine.
+type Site struct {
+	cluster   *cluster
+	condenser admin.Condenser
+	// lastCut is the moment of the last round, if that was complete.
+	lastCut time.Time
+}
+
+// Reach connects to the cluster with an ID, or with an empty one to any. If the node that the operator has named does not answer, any
+// of the others will do, which are addresses by node. The error is that of the named node.
+func Reach(ctx context.Context, dial Dial, id string, others map[string]string) (*Site, error) {
+	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
+	defer cancel()
+	waiting, ready := context.WithTimeout(ctx, headStart)
+	defer ready()
+	s := &Site{}
+	var first sync.Once
+	try := func(node, address string) error {
+		c, err := connect(ctx, func(ctx context.Context, _, _ string) (Connection, error) { return s.through(dial)(ctx, node, address) })
+		if err != nil {
+			return err
+		}
+		if id != "" && c.info.ID != id {
+			c.close()
+			return fmt.Errorf("%w: %s has the cluster ID %s, not %s", ErrOtherCluster, c.info.Node, c.info.ID, id)
+		}
+		if first.Do(func() { s.cluster = c }); s.cluster != c {
+			c.close()
+		}
+		cancel()
+		return nil
+	}
+	var trying sync.WaitGroup
+	for node, address := range others {
+		trying.Go(func() {
+			if <-waiting.Done(); ctx.Err() == nil {
+				_ = try(node, address)
+			}
+		})
+	}
+	err := try("", "")
+	ready()
+	if trying.Wait(); s.cluster == nil {
+		return nil, err
+	}
+	s.cluster.dial, s.cluster.patience = s.through(dial), sitePatience
+	return s, nil
+}
+
+// through has the answers on all connections condensed.
+func (s *Site) through(dial Dial) Dial {
+	return func(ctx context.Context, node, address string) (Connection, error) {
+		conn, err := dial(ctx, node, address)
+		return condensing{conn, &s.condenser}, err
+	}
+}
+
+type condensing struct {
+	Connection
+	condenser *admin.Condenser
+}
+
+// Call implements admin.Node.
+func (c condensing) Call(ctx context.Context, request string, args any, row func(any) error) error {
+	if ok, _ := admin.Condensable(request); !ok {
+		return c.Connection.Call(ctx, request, args, row)
+	}
+	var topic string
+	switch r := args.(type) {
+	case snapshot.SurveyRequest:
+		topic = fmt.Sprint(r.Targets[0].Queue)
+	case snapshot.MarkRequest:
+		topic = fmt.Sprint(r.Targets[0].Queue)
+	}
+	return c.condenser.Call(ctx, c.Connection, topic, request, args, row)
+}
+
+// Close ends the connections.
+func (s *Site) Close() { s.cluster.close() }
+
+// Info describes the cluster as it was at the last Refresh or Round.
+func (s *Site) Info() admin.BackupClusterInfo { return s.cluster.info }
+
+// Ask runs a short request that every node can answer, until one does. It may be run more than once.
+func (s *Site) Ask(ctx context.Context, r func(context.Context, admin.Node) error) error {
+	return unanswered(repeat(ctx, func() error { return s.cluster.through(ctx, callTimeout, r) }))
+}
+
+// Refresh brings Info up to date.
+func (s *Site) Refresh(ctx context.Context) error {
+	var now admin.BackupClusterInfo
+	err := s.Ask(ctx, func(ctx context.Context, n admin.Node) (err error) {
+		now, err = admin.BackupCluster.Ask(ctx, n, admin.None{})
+		return err
+	})
+	if err == nil {
+		now.Node = s.cluster.info.Node
+		s.cluster.info = now
+	}
+	return err
+}
+
+// Objects are the cluster's definitions.
+func (s *Site) Objects(ctx context.Context) ([]catalog.Object, error) {
+	return exportCatalog(ctx, s.cluster)
+}
+
+// Dial leads to any node of this cluster, and to no other.
+func (s *Site) Dial(ctx context.Context, node, _ string) (conn Connection, err error) {
+	if node != "" {
+		return s.cluster.dialMember(ctx, node)
+	}
+	conn, err = s.cluster.dialMember(ctx, s.cluster.info.Node)
+	for other := range s.cluster.info.Addresses {
+		if err != nil {
+			conn, err = s.cluster.dialMember(ctx, other)
+		}
+	}
+	return conn, unanswered(err)
+}

@@ -1,0 +1,241 @@
+package standby
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup"
+	"warren/ctl/backup/archive"
+	"warren/dataplane/link"
+	"warren/retry"
+)
+
+const (
+	// DefaultInterval is the time from the beginning of one round to that of the next.
+	DefaultInterval = 2 * time.Second
+	// longestPause comes after rounds that fail again and again. Each may have copied much.
+	longestPause = 30 * time.Second
+	// attendEvery is how often an old cluster is tried that has yet to be sealed.
+	attendEvery   = 500 * time.Millisecond
+	reportTimeout = 5 * time.Second
+)
+
+// FollowOptions say whom Follow follows.
+type FollowOptions struct {
+	backup.CreateOptions
+	// Name, Source and MapNodes go into the Record.
+	Name             string
+	Source, MapNodes map[string]string
+	Interval         time.Duration
+	// Say is told what changes.
+	Say func(text string)
+}
+
+// Follow keeps a directory up to date until ctx ends, or another cluster has taken over and the old one is sealed. It fails only at
+// its start: later faults are reported, and outlasted.
+func Follow(ctx context.Context, path string, o FollowOptions) error {
+	if err := os.MkdirAll(path, 0o700); err != nil {
+		return fmt.Errorf("create the standby's directory: %w", err)
+	}
+	if err := checkUnused(path); err != nil {
+		return err
+	}
+	held, err := lock(ctx, path, followerLock)
+	if err != nil {
+		return err
+	}
+	defer held.Close()
+	f := &follower{o: o}
+	for !f.ended && awaitPromotion(ctx, path, false) {
+		turn, yield := context.WithCancel(ctx)
+		var watching sync.WaitGroup
+		watching.Go(func() {
+			awaitPromotion(turn, path, true)
+			yield()
+		})
+		err := f.turn(turn, path)
+		failed := err != nil && turn.Err() == nil && !locked(path, promoteLock)
+		yield()
+		if watching.Wait(); failed {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkUnused protects a directory of nightly backups, all of which the first round would remove.
+func checkUnused(path string) error {
+	dir, err := archive.Open(path)
+	if errors.Is(err, archive.ErrNoBackups) { // it is empty, or OpenForWriting refuses it
+		return nil
+	} else if err != nil {
+		return err
+	}
+	defer dir.Close()
+	ids, err := dir.IDs()
+	if len(ids) > 0 && !dir.IsStandby() {
+		return fmt.Errorf("%s has backups, and %w; a follower would remove them, so name a new one", path, ErrNoStandby)
+	}
+	return err
+}
+
+type follower struct {
+	keeper
+	o            FollowOptions
+	compactor    archive.Compactor
+	begun, ended bool
+	said         []string
+	failures     int // in a row
+}
+
+// turn works until ctx ends, which it does when a take-over needs the directory.
+func (f *follower) turn(ctx context.Context, path string) (err error) {
+	f.options = f.o.CreateOptions
+	if f.dir, err = archive.OpenForWriting(path, true); err != nil {
+		return err
+	}
+	defer f.close()
+	if f.Record, err = Read(path); errors.Is(err, ErrNoStandby) {
+		f.Record = &Record{Format: format, ID: rand.Text(), Name: f.o.Name, Since: time.Now()}
+	} else if err != nil {
+		return err
+	}
+	if !f.begun && f.Takeover == nil {
+		if err := f.begin(ctx); err != nil {
+			return err
+		}
+	}
+	f.begun = true
+	for pause := time.Duration(0); !f.ended && retry.Sleep(ctx, pause) && ctx.Err() == nil; {
+		if pause = attendEvery; f.Takeover != nil {
+			f.attend(ctx)
+		} else {
+			pause = f.follow(ctx)
+		}
+	}
+	return nil
+}
+
+// begin tries the operator's options before it stores them. Those that have worked before need not work now.
+func (f *follower) begin(ctx context.Context) (err error) {
+	if f.o.MapNodes != nil {
+		f.MapNodes = f.o.MapNodes
+	}
+	f.primary, err = backup.Reach(ctx, f.o.Dial, f.Primary.ID, nil)
+	switch {
+	case errors.Is(err, backup.ErrOtherCluster):
+		return fmt.Errorf("%w. %s keeps the cut of its own primary; follow another cluster into a new directory", err, f.dir.Path())
+	case err != nil && f.Primary.ID != "" && maps.Equal(f.Source, f.o.Source) && !errors.Is(err, link.ErrCookie):
+		return nil
+	case err != nil:
+		return err
+	}
+	if err := checkFlag(f.primary); err != nil {
+		return err
+	}
+	f.Primary, f.Source = clusterOf(f.primary), f.o.Source
+	if err := f.save(); err != nil {
+		return err
+	}
+	f.o.Say(fmt.Sprintf("Following the cluster of %s into %s", f.Primary.Node, f.dir.Path()))
+	_ = f.report(ctx) // the first round may be long; it reports again
+	return nil
+}
+
+// follow makes a round, and returns the pause after it.
+func (f *follower) follow(ctx context.Context) time.Duration {
+	began, interval := time.Now(), cmp.Or(f.o.Interval, DefaultInterval)
+	err := f.connect(ctx)
+	reached := err == nil
+	if reached {
+		err = f.round(ctx, &f.compactor)
+	}
+	if ctx.Err() != nil {
+		return 0
+	}
+	if err != nil {
+		f.Failure, f.compactor = err.Error(), archive.Compactor{}
+		_ = f.save() // the primary and the log are told as well
+	}
+	var unreported error
+	if reached {
+		unreported = f.report(ctx)
+	}
+	if ctx.Err() == nil {
+		f.sayState(unreported)
+	}
+	if err == nil {
+		f.failures = 0
+		return max(interval-time.Since(began), interval/10)
+	}
+	if f.disconnect(); !reached {
+		return interval
+	}
+	f.failures++
+	return min(time.Duration(f.failures)*interval, longestPause)
+}
+
+func (f *follower) report(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	return f.primary.Ask(ctx, func(ctx context.Context, n admin.Node) error {
+		age := cmp.Or(f.Complete, &Cut{Moment: f.Since}).Age()
+		_, err := admin.ReportStandby.Ask(ctx, n, admin.Standby{Name: f.Name, Age: age, Problem: cmp.Or(f.troubles()...)})
+		return err
+	})
+}
+
+func (f *follower) sayState(unreported error) {
+	var lines []string
+	for _, text := range f.troubles() {
+		lines = append(lines, "Warning: "+text)
+	}
+	if len(lines) == 0 {
+		lines = []string{"The standby is up to date"}
+	}
+	if unreported != nil && f.Failure == "" {
+		lines = append(lines, fmt.Sprintf("Warning: the primary was not told the age of the cut: %v", unreported))
+	}
+	for _, text := range f.Notes {
+		lines = append(lines, "Note: "+text)
+	}
+	f.sayNew(lines...)
+}
+
+// sayNew leaves out what the last call had, too.
+func (f *follower) sayNew(lines ...string) {
+	for _, line := range lines {
+		if !slices.Contains(f.said, line) {
+			f.o.Say(line)
+		}
+	}
+	f.said = lines
+}
+
+// attend takes the place of a round once a take-over has begun. It never carries that on: only an operator promotes.
+func (f *follower) attend(ctx context.Context) {
+	defer f.disconnect()
+	switch t := f.Takeover; {
+	case t.Done && t.Fenced:
+		f.sayNew(fmt.Sprintf("The cluster of %s has taken over, and the old one is sealed; there is nothing left to follow", t.Target.Node))
+		f.ended = true
+	case t.Forced && t.Accepted && !t.Fenced:
+		if err := f.fence(ctx); err != nil && ctx.Err() == nil {
+			f.sayNew("Warning: the old cluster is not sealed yet, so both sites can serve; trying again: " + err.Error())
+		}
+	case !t.Forced && f.connect(ctx) == nil && f.abandoned(f.primary.Info().Seal):
+		f.sayNew("The switch was given up, since the primary serves; following it again")
+		f.Takeover = nil // the round stores that before it removes a cut
+	default:
+		f.sayNew("Warning: a take-over is unfinished; run warren standby promote again")
+	}
+}

@@ -1,0 +1,137 @@
+package standby
+
+import (
+	"fmt"
+	"slices"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup/archive"
+	"warren/ctl/backup/catalog"
+	"warren/metadata/state"
+)
+
+// few shortens a list of sentences of one kind.
+func few(all []string) []string {
+	const most = 5
+	if len(all) <= most {
+		return all
+	}
+	return append(all[:most:most], fmt.Sprintf("and %d more of that kind", len(all)-most))
+}
+
+// foresee says what would make a take-over with a cut fail or fall short, and what it leaves to the operator.
+func foresee(b *archive.Backup, primary admin.BackupClusterInfo, mapNodes map[string]string) (problems, notes []string) {
+	var missing, unmapped, transient []string
+	for _, m := range b.Missing {
+		missing = append(missing, fmt.Sprintf("the newest cut lacks %s", m))
+	}
+	objects, err := catalog.Unpack(b.Catalog)
+	for _, o := range objects {
+		nodes := catalog.NamedNodes(o)
+		if i := slices.IndexFunc(nodes, func(node string) bool { return mapNodes[node] == "" }); i >= 0 {
+			unmapped = append(unmapped, fmt.Sprintf("%s names the node %q; say with --map-node what that is called at the second site",
+				catalog.Describe(o), nodes[i]))
+		}
+		if catalog.IsTransientQueue(o) {
+			transient = append(transient, catalog.Describe(o)+" is not durable, so its messages stay behind")
+		}
+	}
+	problems, notes = slices.Concat(few(missing), few(b.Caveats), few(unmapped)), few(transient)
+	if err != nil {
+		problems = append(problems, err.Error())
+	}
+	if older(b.Version, primary.Version) {
+		problems = append(problems, fmt.Sprintf("the primary runs version %s, and the follower only %s; upgrade the second site",
+			primary.Version, b.Version))
+	}
+	if primary.Seal.Role == state.SealSuperseded {
+		problems = append(problems, "the primary is sealed: "+primary.Seal.Why()+"; follow that one, into a new directory")
+	}
+	if t := primary.DefaultType; t != "" && t != state.Classic.String() {
+		notes = append(notes, "the second site's configuration needs default_queue_type = "+t)
+	}
+	if primary.StaticShovels > 0 {
+		notes = append(notes, "the shovels in the primary's configuration are not copied")
+	}
+	return problems, notes
+}
+
+// older compares two versions without their patch numbers, which change no format.
+func older(version, than string) bool {
+	minor := func(text string) []int {
+		v := make([]int, 2)
+		_, _ = fmt.Sscanf(text, "%d.%d", &v[0], &v[1]) // what is no number counts as 0
+		return v
+	}
+	return slices.Compare(minor(version), minor(than)) < 0
+}
+
+// troubles are all reasons not to rely on the standby, the most pressing first.
+func (r *Record) troubles() (all []string) {
+	if r.Failure != "" {
+		all = append(all, "the last round has failed: "+r.Failure)
+	}
+	if all = append(all, r.Problems...); r.Complete == nil {
+		all = append(all, "there is no complete cut yet")
+	}
+	return all
+}
+
+// Status is a directory as it is now.
+type Status struct {
+	*Record
+	// Following and Promoting say which commands run.
+	Following, Promoting bool
+	// Troubles are the reasons not to rely on it.
+	Troubles []string
+}
+
+// Look reads a directory, and asks no cluster. Its errors are those of Read.
+func Look(path string) (*Status, error) {
+	if _, err := Read(path); err != nil {
+		return nil, err
+	}
+	dir, err := archive.Open(path) // from now on, no cut is removed
+	if err != nil {
+		return nil, err
+	}
+	defer dir.Close()
+	r, err := Read(path)
+	if err != nil {
+		return nil, err
+	}
+	s := &Status{Record: r, Following: locked(path, followerLock), Promoting: locked(path, promoteLock)}
+	if r.Takeover != nil {
+		return s, nil
+	}
+	if s.Troubles = r.troubles(); !s.Following {
+		s.Troubles = append(s.Troubles, "no follower is running")
+	}
+	if r.Complete == nil {
+		return s, nil
+	}
+	if r.Complete.Age() > admin.StandbyBehind {
+		s.Troubles = append(s.Troubles, "the last complete cut is older than "+admin.Span(admin.StandbyBehind))
+	}
+	if err := checkFiles(dir, r.Complete.Backup); err != nil {
+		s.Troubles = append(s.Troubles, err.Error())
+	}
+	return s, nil
+}
+
+// checkFiles reads only the files that have changed, or were not read for long.
+func checkFiles(dir *archive.Dir, id string) error {
+	b, _, err := dir.Load(id)
+	if err != nil {
+		return err
+	}
+	dir.Learn(b)
+	for _, q := range b.Queues {
+		for _, block := range q.Blocks {
+			if err := dir.Check(block, archive.TrustFor); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

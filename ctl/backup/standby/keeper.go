@@ -1,0 +1,103 @@
+package standby
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+
+	"warren/ctl/backup"
+	"warren/ctl/backup/archive"
+	"warren/dataplane/vfs"
+	"warren/metadata/state"
+)
+
+// keeper has a standby's directory open for writing. It is a follower or a take-over.
+type keeper struct {
+	*Record
+	dir     *archive.Dir
+	options backup.CreateOptions
+	primary *backup.Site // nil: it is not connected
+	// unswept: a reader has kept the last round from removing old files.
+	unswept bool
+}
+
+func (k *keeper) save() error {
+	text, err := json.MarshalIndent(k.Record, "", " ")
+	if err != nil {
+		return err
+	}
+	return k.dir.WriteStandby(append(text, '\n'), k.Takeover != nil)
+}
+
+func (k *keeper) connect(ctx context.Context) (err error) {
+	if k.primary == nil {
+		k.primary, err = backup.Reach(ctx, k.options.Dial, k.Primary.ID, k.Primary.Addresses)
+	}
+	return err
+}
+
+func (k *keeper) disconnect() {
+	if k.primary != nil {
+		k.primary.Close()
+		k.primary = nil
+	}
+}
+
+func (k *keeper) close() {
+	k.disconnect()
+	_ = k.dir.Close() // it only holds locks
+}
+
+// round takes a cut. The older ones go when the record no longer names them.
+func (k *keeper) round(ctx context.Context, compactor *archive.Compactor) error {
+	r, err := k.primary.Round(ctx, k.dir, k.options, compactor)
+	if err != nil {
+		return err
+	}
+	before := *k.Record
+	k.Partial = &Cut{Backup: r.ID, Moment: r.Moment, Queues: len(r.Queues), Messages: r.Messages(), Bytes: r.Bytes()}
+	if r.Complete() {
+		k.Complete, k.Partial = k.Partial, nil
+	}
+	k.Primary.Addresses, k.Failure = k.primary.Info().Addresses, ""
+	k.Problems, k.Notes = foresee(r.Backup, k.primary.Info(), k.MapNodes)
+	if k.Notes = slices.Concat(k.Notes, few(r.Notes)); k.unswept {
+		k.Notes = append(k.Notes, "the directory grows for as long as another command reads it")
+	}
+	keep := []*archive.Backup{r.Backup}
+	if k.Partial != nil && k.Complete != nil {
+		// Its blocks must not be mixed with newer ones: a job that has moved between the two cuts could be in neither.
+		b, _, err := k.dir.Load(k.Complete.Backup)
+		if err != nil {
+			*k.Record = before
+			return err
+		}
+		keep = append(keep, b)
+	}
+	if err := k.save(); err != nil {
+		*k.Record = before
+		return err
+	}
+	err = k.dir.Sweep(keep...)
+	if k.unswept = errors.Is(err, vfs.ErrLocked); k.unswept {
+		return nil
+	}
+	return err
+}
+
+// fence seals the old cluster for good. After a planned switch it must still have the seal under which the cut was taken.
+func (k *keeper) fence(ctx context.Context) error {
+	if err := k.connect(ctx); err != nil {
+		return err
+	}
+	was := k.seal(state.SealLeaving)
+	if k.Takeover.Forced {
+		was = k.primary.Info().Seal
+	}
+	if err := swap(ctx, k.primary, was, k.seal(state.SealSuperseded)); err != nil {
+		return err
+	}
+	k.Takeover.Fenced = true
+	return k.save()
+}

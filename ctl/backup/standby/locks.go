@@ -1,0 +1,62 @@
+package standby
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"warren/ctl/admin"
+	"warren/dataplane/vfs"
+	"warren/retry"
+)
+
+// A follower and a take-over each lock a file for as long as they run. The follower closes the directory while the other one is locked.
+const (
+	followerLock = ".follow"
+	promoteLock  = ".promote"
+	lookEvery    = 100 * time.Millisecond
+)
+
+// lock waits a moment, because locked takes the file for an instant. Error: vfs.ErrLocked.
+func lock(ctx context.Context, dir, name string) (*os.File, error) {
+	var s unix.Stat_t
+	if unix.Stat(filepath.Join(dir, followerLock), &s) == nil && int(s.Uid) != os.Geteuid() {
+		return nil, admin.Errorf(admin.CodeRefused, "the follower of %s runs as another user, and could not read what this one writes; "+
+			"run the command with sudo -u '#%d'", dir, s.Uid)
+	}
+	f, err := os.OpenFile(filepath.Join(dir, name), os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return nil, fmt.Errorf("lock the standby's directory: %w", err)
+	}
+	for range 3 {
+		if err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err == nil {
+			return f, nil
+		}
+		retry.Sleep(ctx, lookEvery/3)
+	}
+	if errors.Is(err, unix.EWOULDBLOCK) {
+		err = fmt.Errorf("%w: another warren standby %s is running there", vfs.ErrLocked, name[1:])
+	}
+	return nil, errors.Join(fmt.Errorf("%s: %w", dir, err), f.Close())
+}
+
+func locked(dir, name string) bool {
+	f, err := os.Open(filepath.Join(dir, name))
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	return errors.Is(unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB), unix.EWOULDBLOCK)
+}
+
+// awaitPromotion returns when a take-over runs, or when none does. It reports whether ctx goes on.
+func awaitPromotion(ctx context.Context, dir string, running bool) bool {
+	for locked(dir, promoteLock) != running && retry.Sleep(ctx, lookEvery) {
+	}
+	return ctx.Err() == nil
+}

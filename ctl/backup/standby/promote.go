@@ -1,0 +1,315 @@
+package standby
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup"
+	"warren/ctl/backup/archive"
+	"warren/dataplane/vfs"
+	"warren/metadata/state"
+	"warren/retry"
+)
+
+const (
+	// yieldTimeout is how long the follower has to close the directory.
+	yieldTimeout = 30 * time.Second
+	// undoTimeout is how long a switch that has failed tries to remove a seal.
+	undoTimeout = 20 * time.Second
+)
+
+// PromoteOptions say which cluster takes over.
+type PromoteOptions struct {
+	Primary, Target backup.Dial
+	Version         string
+	// Force goes on without the primary, and without what the target refuses.
+	Force bool
+	// Partial takes the newest cut although it lacks queues.
+	Partial bool
+	DryRun  bool
+	// Restore has MapNodes, if they differ from the follower's, and the callbacks of the restore.
+	Restore backup.RestoreOptions
+	Say     func(text string)
+}
+
+// UnfinishedError is an error after which a cluster may be sealed. The same call goes on.
+type UnfinishedError struct{ Err error }
+
+// Error implements error.
+func (e *UnfinishedError) Error() string { return e.Err.Error() }
+
+// Unwrap returns the cause.
+func (e *UnfinishedError) Unwrap() error { return e.Err }
+
+type promotion struct {
+	keeper
+	o      PromoteOptions
+	target *backup.Site
+	// silence is why the primary is not connected.
+	silence error
+	said    sync.Map
+}
+
+// Promote has an empty cluster take over (standby.md, The switch). After a dry run, the result is what would be done.
+func Promote(ctx context.Context, path string, o PromoteOptions) (*Takeover, error) {
+	if _, err := Read(path); err != nil {
+		return nil, err
+	}
+	held, err := lock(ctx, path, promoteLock)
+	if err != nil {
+		return nil, err
+	}
+	defer held.Close()
+	p := &promotion{o: o, keeper: keeper{options: backup.CreateOptions{Dial: o.Primary, Version: o.Version}}}
+	if p.dir, err = takeFromFollower(ctx, path); err != nil {
+		return nil, err
+	}
+	defer p.close()
+	if p.Record, err = Read(path); err != nil {
+		return nil, err
+	}
+	if p.target, err = backup.Reach(ctx, o.Target, "", nil); err != nil {
+		return nil, err
+	}
+	defer p.target.Close()
+	t, err := p.run(ctx)
+	if err != nil && p.Takeover != nil && !p.Takeover.Done {
+		err = &UnfinishedError{err}
+	}
+	return t, err
+}
+
+func takeFromFollower(ctx context.Context, path string) (*archive.Dir, error) {
+	for began := time.Now(); ; {
+		dir, err := archive.OpenForWriting(path, false)
+		if !errors.Is(err, vfs.ErrLocked) {
+			return dir, err
+		}
+		if time.Since(began) > yieldTimeout || !retry.Sleep(ctx, lookEvery/2) {
+			return nil, fmt.Errorf("%s is %w: its follower hangs; end that, and run the command again", path, vfs.ErrLocked)
+		}
+	}
+}
+
+func (p *promotion) say(format string, args ...any) { p.o.Say(fmt.Sprintf(format, args...)) }
+
+func (p *promotion) sayOnce(text string) {
+	if _, again := p.said.LoadOrStore(text, true); !again {
+		p.o.Say(text)
+	}
+}
+
+func lines(all []string) string { return strings.Join(few(all), "\n") }
+
+// accept refuses losses, unless the operator has forced the take-over.
+func (p *promotion) accept(losses []string, remedy string) error {
+	if len(losses) == 0 || p.o.Force {
+		return nil
+	}
+	return refuse("%s\n%s", lines(losses), remedy)
+}
+
+func (p *promotion) run(ctx context.Context) (*Takeover, error) {
+	if p.o.Restore.MapNodes != nil {
+		p.MapNodes = p.o.Restore.MapNodes
+	}
+	if t := p.Takeover; t == nil || !t.Done || !t.Fenced {
+		p.silence = p.connect(ctx)
+	}
+	if p.primary != nil && p.abandoned(p.primary.Info().Seal) {
+		p.say("Note: the earlier switch was given up, since the primary no longer has its seal")
+		p.Takeover = nil
+	}
+	t := p.Takeover
+	resumed := t != nil && t.Cut != nil && t.Target.ID == p.target.Info().ID
+	switch {
+	case t != nil && t.Accepted && !resumed:
+		return nil, refuse("the cluster of %s (ID %s) has got this standby's messages; if it is lost, warren backup restore brings them to another",
+			t.Target.Node, t.Target.ID)
+	case t != nil && p.o.DryRun:
+		return nil, refuse("a dry run is too late: a take-over by the cluster of %s has begun", t.Target.Node)
+	case p.silence != nil && !p.o.Force && (!resumed || !t.Forced && !t.Fenced):
+		return nil, p.needsForce()
+	case resumed:
+		t.Forced = t.Forced || p.silence != nil && !t.Fenced
+	default:
+		cut, err := p.prepare(ctx)
+		if err != nil || p.o.DryRun {
+			return &Takeover{Target: clusterOf(p.target), Cut: cut, Forced: p.silence != nil}, err
+		}
+		if err := p.begin(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return p.Takeover, p.finish(ctx)
+}
+
+func (p *promotion) needsForce() error {
+	cut, err := p.choose()
+	if err != nil {
+		return refuse("the primary does not answer: %v\n%v", p.silence, err)
+	}
+	return refuse("the primary does not answer: %v\nWith --force, %s takes over with the %d messages of a cut that is %s old. "+
+		"If the primary still runs, both sites then serve until it can be sealed, so keep the clients away from it",
+		p.silence, p.target.Info().Node, cut.Messages, admin.Span(cut.Age()))
+}
+
+// choose returns the cut for a take-over now.
+func (p *promotion) choose() (*Cut, error) {
+	switch {
+	case p.Partial != nil && p.o.Partial:
+		return p.Partial, nil
+	case p.Partial != nil && (p.silence == nil || p.Complete == nil):
+		return nil, refuse("%s\nBring those queues back, or take over without their messages with --partial", lines(p.Problems))
+	case p.Complete == nil:
+		return nil, refuse("%s has no cut yet, so there is nothing to take over with", p.dir.Path())
+	}
+	return p.Complete, nil
+}
+
+// prepare does all that can be done while the primary serves.
+func (p *promotion) prepare(ctx context.Context) (*Cut, error) {
+	if err := p.checkTarget(ctx); err != nil {
+		return nil, err
+	}
+	if p.silence != nil {
+		p.say("Warning: the primary does not answer: %v", p.silence)
+	} else if err := p.catchUp(ctx); err != nil {
+		return nil, err
+	}
+	cut, err := p.choose()
+	if err != nil {
+		return nil, err
+	}
+	for _, text := range p.Problems {
+		p.sayOnce("Warning: " + text)
+	}
+	for _, text := range p.Notes {
+		p.say("Note: %s", text)
+	}
+	if p.Partial != nil && cut != p.Partial {
+		p.say("Note: this takes the last complete cut; --partial takes the one that is only %s old", admin.Span(p.Partial.Age()))
+	}
+	if p.o.Force && !p.o.DryRun {
+		return cut, nil
+	}
+	return cut, p.try(ctx, cut)
+}
+
+func (p *promotion) catchUp(ctx context.Context) error {
+	if err := checkSeal(p.primary, p.ID); err != nil {
+		return err
+	}
+	from, to := p.primary.Info(), p.target.Info()
+	var risks []string
+	if len(from.Away)+len(from.Unfinished) > 0 {
+		risks = append(risks, "the primary has an unfinished adoption or restore, and so lacks messages")
+	}
+	if older(to.Version, from.Version) {
+		risks = append(risks, fmt.Sprintf("%s runs version %s, and the primary %s", to.Node, to.Version, from.Version))
+	}
+	if err := p.accept(risks, "Nothing was changed; --force switches all the same"); err != nil {
+		return err
+	}
+	if p.Takeover != nil { // with another target, or without a cut; the round may remove the one that it names
+		p.Takeover = &Takeover{Target: p.Takeover.Target}
+	}
+	return p.round(ctx, nil)
+}
+
+// begin seals the clusters and fixes the cut. If that fails, both are as before.
+func (p *promotion) begin(ctx context.Context) error {
+	p.Takeover = &Takeover{Target: clusterOf(p.target)}
+	if err := p.save(); err != nil {
+		return err
+	}
+	cut, err := p.sealAndCut(ctx)
+	if err != nil {
+		return p.undo(ctx, err)
+	}
+	p.Takeover.Cut, p.Takeover.Forced = cut, p.silence != nil
+	return p.save()
+}
+
+func (p *promotion) sealAndCut(ctx context.Context) (*Cut, error) {
+	if err := shut(ctx, p.target, p.seal(state.SealFilling)); err != nil {
+		return nil, fmt.Errorf("seal the cluster of %s: %w", p.target.Info().Node, err)
+	}
+	if err := p.checkTarget(ctx); err != nil { // a client may have come first
+		return nil, err
+	}
+	if p.silence != nil {
+		return p.choose()
+	}
+	if cmp.Or(p.Partial, p.Complete).Age() > 2*DefaultInterval { // the clients would wait for what has piled up
+		if err := p.round(ctx, nil); err != nil {
+			return nil, err
+		}
+	}
+	p.say("Sealing the primary; its clients wait from now on")
+	if err := shut(ctx, p.primary, p.seal(state.SealLeaving)); err != nil {
+		return nil, fmt.Errorf("seal the primary: %w", err)
+	}
+	if err := p.round(ctx, nil); err != nil {
+		return nil, fmt.Errorf("take the last cut: %w", err)
+	}
+	return p.choose()
+}
+
+// undo removes the seals, also after an interruption.
+func (p *promotion) undo(ctx context.Context, cause error) error {
+	open := func(s *backup.Site, role string) error {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
+		defer cancel()
+		return swap(ctx, s, p.seal(role), state.Seal{})
+	}
+	if p.primary != nil {
+		if open(p.primary, state.SealLeaving) != nil {
+			return cause
+		}
+		p.say("The switch is given up, and the primary serves")
+	}
+	if open(p.target, state.SealFilling) != nil {
+		return cause
+	}
+	p.Takeover = nil
+	return errors.Join(cause, p.save())
+}
+
+// finish fills the target, and opens it once the primary can no longer be opened by a switch that is given up.
+func (p *promotion) finish(ctx context.Context) error {
+	t := p.Takeover
+	if !t.Accepted {
+		p.say("Filling the cluster of %s with %d messages in %d queues, from a cut that is %s old",
+			t.Target.Node, t.Cut.Messages, t.Cut.Queues, admin.Span(t.Cut.Age()))
+		if err := p.fill(ctx); err != nil {
+			return err
+		}
+		if err := p.accept(t.Losses, "--force accepts that"); err != nil {
+			return err
+		}
+		t.Accepted = true
+	}
+	if err := p.save(); err != nil {
+		return err
+	}
+	if !t.Fenced && p.silence == nil {
+		if err := p.fence(ctx); err != nil && !t.Forced {
+			return fmt.Errorf("tell the primary that it is superseded: %w", err)
+		}
+	}
+	if t.Done {
+		return nil
+	}
+	if err := swap(ctx, p.target, p.seal(state.SealFilling), state.Seal{}); err != nil {
+		return fmt.Errorf("unseal the cluster of %s: %w", t.Target.Node, err)
+	}
+	t.Done = true
+	return p.save()
+}

@@ -1,0 +1,128 @@
+// Package standby keeps a continuous backup of a cluster at a second site, and has another cluster take over with it
+// (docs/design/standby.md).
+package standby
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"warren/ctl/backup"
+	"warren/ctl/backup/archive"
+	"warren/metadata/state"
+)
+
+// format is the version of a Record.
+const format = 1
+
+// ErrNoStandby means that no follower has written to a directory.
+var ErrNoStandby = errors.New("is not the directory of a standby")
+
+// Record is what a directory knows beside its backups. Only the one that has it open for writing changes that.
+type Record struct {
+	Format int `json:"format"`
+	// ID is random. Name is how the primary calls the standby.
+	ID    string    `json:"id"`
+	Name  string    `json:"name"`
+	Since time.Time `json:"since"`
+
+	Primary Cluster `json:"primary"`
+	// Source are the options with which the follower reaches the primary.
+	Source   map[string]string `json:"source"`
+	MapNodes map[string]string `json:"map_nodes,omitempty"`
+
+	// Complete is the last complete cut, and Partial the newest one if that is not complete. Each may be nil.
+	Complete *Cut `json:"complete,omitempty"`
+	Partial  *Cut `json:"partial,omitempty"`
+	// Failure is why the last round has failed.
+	Failure string `json:"failure,omitempty"`
+	// Problems would make a take-over fail or fall short. Notes say what it leaves to the operator.
+	Problems []string `json:"problems,omitempty"`
+	Notes    []string `json:"notes,omitempty"`
+
+	Takeover *Takeover `json:"takeover,omitempty"`
+}
+
+// Cluster is one of the two.
+type Cluster struct {
+	ID        string            `json:"id"`
+	Node      string            `json:"node"`
+	Addresses map[string]string `json:"addresses"`
+}
+
+func clusterOf(s *backup.Site) Cluster {
+	return Cluster{ID: s.Info().ID, Node: s.Info().Node, Addresses: s.Info().Addresses}
+}
+
+// Cut is a backup, and the last moment at which it was right.
+type Cut struct {
+	Backup   string    `json:"backup"`
+	Moment   time.Time `json:"moment"`
+	Queues   int       `json:"queues"`
+	Messages uint64    `json:"messages"`
+	Bytes    int64     `json:"bytes"`
+}
+
+// Age is how far the cut is behind.
+func (c *Cut) Age() time.Duration { return time.Since(c.Moment).Abs() }
+
+// Duration estimates a take-over into three nodes with mirrored queues, by the rates of BenchmarkStandby.
+func (c *Cut) Duration() time.Duration {
+	seconds := 3 + float64(c.Queues)/300 + float64(c.Messages)/100e3 + float64(c.Bytes)/60e6
+	return time.Duration(seconds) * time.Second
+}
+
+// Takeover is how far a take-over has come. Each field is stored before the step that relies on it.
+type Takeover struct {
+	Target Cluster `json:"target"`
+	// Cut is what the target gets. Forced: the primary may have served after it.
+	Cut    *Cut `json:"cut,omitempty"`
+	Forced bool `json:"forced,omitempty"`
+	// Restored: the target has the cut, but for Losses, which only an operator may accept, and Drops, which follow from the queues' rules.
+	Restored bool     `json:"restored,omitempty"`
+	Losses   []string `json:"losses,omitempty"`
+	Drops    []string `json:"drops,omitempty"`
+	// Accepted: the target is to serve. Fenced: the old cluster is sealed as superseded. Done: the target's seal is gone.
+	Accepted bool `json:"accepted,omitempty"`
+	Fenced   bool `json:"fenced,omitempty"`
+	Done     bool `json:"done,omitempty"`
+}
+
+// seal is the one that the take-over gives a cluster.
+func (r *Record) seal(role string) state.Seal {
+	partner := r.Takeover.Target
+	if role == state.SealFilling {
+		partner = r.Primary
+	}
+	return state.Seal{Role: role, Standby: r.ID, Partner: partner.ID, PartnerNode: partner.Node}
+}
+
+// abandoned reports whether a planned switch cannot go on, because the primary has another seal or none, and may have served since.
+func (r *Record) abandoned(primary state.Seal) bool {
+	t := r.Takeover
+	return t != nil && !t.Forced && !t.Done && primary.Standby != r.ID
+}
+
+// Read returns the record of a directory. Errors: ErrNoStandby, archive.ErrFormat, *archive.DamageError.
+func Read(path string) (*Record, error) {
+	text, err := os.ReadFile(filepath.Join(path, archive.StandbyFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%s %w; warren standby follow makes one", path, ErrNoStandby)
+	} else if err != nil {
+		return nil, fmt.Errorf("read the standby's record: %w", err)
+	}
+	var r Record
+	switch err := json.Unmarshal(text, &r); {
+	case r.Format > format:
+		return nil, fmt.Errorf("%s: %w", path, archive.ErrFormat)
+	case err != nil || r.ID == "" || r.Primary.ID == "" || r.Takeover != nil && r.Takeover.Restored && r.Takeover.Cut == nil:
+		return nil, &archive.DamageError{
+			File: archive.StandbyFile, Err: errors.New("follow into a new directory; warren backup restore still reads this one"),
+		}
+	}
+	return &r, nil
+}

@@ -1,0 +1,64 @@
+package standby
+
+import (
+	"cmp"
+	"context"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup"
+	"warren/metadata/state"
+)
+
+func refuse(format string, args ...any) error {
+	return admin.Errorf(admin.CodeRefused, format, args...)
+}
+
+func checkFlag(s *backup.Site) error {
+	if !s.Info().Seals {
+		return refuse("a standby needs the feature flag %s in the cluster of %s: upgrade all its nodes, and run rabbitmqctl enable_feature_flag all",
+			state.FeatureRelease5, s.Info().Node)
+	}
+	return nil
+}
+
+func swap(ctx context.Context, s *backup.Site, was, now state.Seal) error {
+	return s.Ask(ctx, func(ctx context.Context, n admin.Node) error {
+		return admin.SwapSeal.Do(ctx, n, admin.SealChange{Was: was, Now: now, Name: cmp.Or(now.Role, "unsealed")})
+	})
+}
+
+// shut seals a cluster that has no other standby's seal, and returns when it has no client left.
+func shut(ctx context.Context, s *backup.Site, seal state.Seal) error {
+	if err := checkSeal(s, seal.Standby); err != nil {
+		return err
+	}
+	if err := swap(ctx, s, s.Info().Seal, seal); err != nil {
+		return err
+	}
+	return s.Ask(ctx, func(ctx context.Context, n admin.Node) error {
+		_, err := admin.SealObeyed.Ask(ctx, n, admin.None{})
+		return err
+	})
+}
+
+func checkSeal(s *backup.Site, standby string) error {
+	if seal := s.Info().Seal; seal.Set() && seal.Standby != standby {
+		return refuse("the cluster of %s was sealed by another standby: %s. If that no longer holds, run warren standby unseal there",
+			s.Info().Node, seal.Why())
+	}
+	return nil
+}
+
+// Unseal lets a cluster serve, and returns the seal that it had.
+func Unseal(ctx context.Context, dial backup.Dial) (state.Seal, error) {
+	s, err := backup.Reach(ctx, dial, "", nil)
+	if err != nil {
+		return state.Seal{}, err
+	}
+	defer s.Close()
+	was := s.Info().Seal
+	if was.Set() {
+		err = swap(ctx, s, was, state.Seal{})
+	}
+	return was, err
+}

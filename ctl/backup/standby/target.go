@@ -1,0 +1,143 @@
+package standby
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup"
+	"warren/ctl/backup/catalog"
+	"warren/metadata/state"
+)
+
+// checkTarget refuses a cluster that has anything which would win over the cut's definitions, or mix with its messages.
+func (p *promotion) checkTarget(ctx context.Context) error {
+	info := p.target.Info()
+	if info.ID == p.Primary.ID {
+		return refuse("%s belongs to the primary; name a node of an empty cluster at the second site", info.Node)
+	}
+	if err := checkFlag(p.target); err != nil {
+		return err
+	}
+	if info.LoadsDefinitions {
+		return refuse("%s has load_definitions, whose file would win over the primary's definitions; start an empty cluster without it", info.Node)
+	}
+	objects, err := p.target.Objects(ctx)
+	if err != nil {
+		return err
+	}
+	used := func(o catalog.Object) bool {
+		if o.Kind == catalog.Exchange && o.Name == state.EventExchange { // it comes from the configuration
+			return false
+		}
+		isDefault := slices.ContainsFunc(info.Defaults, func(d catalog.Object) bool { return d.Kind == o.Kind && d.Name == o.Name })
+		return !isDefault && !slices.Contains([]string{catalog.User, catalog.Permission, catalog.VHost, catalog.Global}, o.Kind)
+	}
+	if i := slices.IndexFunc(objects, used); i >= 0 {
+		return refuse("the cluster of %s is not empty: it has %s. Name a new cluster, or back this one up and empty it",
+			info.Node, catalog.Describe(objects[i]))
+	}
+	if len(info.Unfinished) > 0 {
+		return refuse("the cluster of %s is not empty: it has an unfinished restore. Name a new cluster, or empty this one", info.Node)
+	}
+	return checkSeal(p.target, p.ID)
+}
+
+// clearUsers removes the users that the cut has, too, so that they get its passwords and rights. It also removes a guest with the
+// default password, whom the primary has deleted.
+func (p *promotion) clearUsers(ctx context.Context) error {
+	b, _, err := p.dir.Load(p.Takeover.Cut.Backup)
+	if err != nil {
+		return err
+	}
+	wanted, err := catalog.Unpack(b.Catalog)
+	if err != nil {
+		return err
+	}
+	present, err := p.target.Objects(ctx)
+	if err != nil {
+		return err
+	}
+	for _, o := range present {
+		same := func(w catalog.Object) bool { return w.Kind == o.Kind && w.Name == o.Name }
+		if o.Kind != catalog.User || !slices.ContainsFunc(wanted, same) && !catalog.KeepsDefaultUser(wanted, []catalog.Object{o}) {
+			continue
+		}
+		err := p.target.Ask(ctx, func(ctx context.Context, n admin.Node) error {
+			return admin.DeleteUser.Do(ctx, n, admin.Named{Name: o.Name})
+		})
+		if err != nil && admin.CodeOf(err) != admin.CodeNoSuchUser {
+			return fmt.Errorf("remove %s: %w", catalog.Describe(o), err)
+		}
+	}
+	return nil
+}
+
+func (p *promotion) restoreOptions(cut *Cut) backup.RestoreOptions {
+	o := p.o.Restore
+	o.Dial, o.ID, o.MapNodes = p.target.Dial, cut.Backup, p.MapNodes
+	o.Obstacle = func(text string) { p.sayOnce("Warning: " + text) }
+	return o
+}
+
+// try finds out what the target would refuse of a cut, while the primary still serves.
+func (p *promotion) try(ctx context.Context, cut *Cut) error {
+	o := p.restoreOptions(cut)
+	o.DryRun, o.Report = true, nil
+	r, err := backup.Restore(ctx, p.dir, o)
+	if err != nil {
+		return err
+	}
+	return p.accept(lacks(r), "Nothing was changed; --force switches without that")
+}
+
+// lacks is what the cut has, and the target does not get.
+func lacks(r *backup.Restored) []string {
+	return slices.DeleteFunc(slices.Concat(r.Losses, r.Failures), func(text string) bool {
+		return slices.Contains(r.NotInBackup, text) || slices.Contains(r.Unrouted, text)
+	})
+}
+
+// fill restores the cut. The result is stored while the target still has the restore's record, so a repeat never begins anew.
+func (p *promotion) fill(ctx context.Context) error {
+	if err := p.target.Refresh(ctx); err != nil {
+		return err
+	}
+	t, begun := p.Takeover, len(p.target.Info().Unfinished) > 0
+	if t.Restored && !begun {
+		return nil
+	}
+	if err := shut(ctx, p.target, p.seal(state.SealFilling)); err != nil {
+		return err
+	}
+	if !begun {
+		if err := p.clearUsers(ctx); err != nil {
+			return err
+		}
+	}
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	o := p.restoreOptions(t.Cut)
+	o.ForwardAnyway = p.o.Force
+	o.Report = func(r *backup.Restored) {
+		if p.o.Restore.Report != nil {
+			p.o.Restore.Report(r)
+		}
+		if len(r.Failures) > 0 || t.Restored {
+			return
+		}
+		t.Restored, t.Losses, t.Drops = true, few(lacks(r)), few(slices.Concat(r.Unrouted, r.Overflows))
+		if err := p.save(); err != nil {
+			stop(err)
+		}
+	}
+	r, err := backup.Restore(ctx, p.dir, o)
+	switch {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case err == nil && len(r.Failures) > 0:
+		return refuse("%s", lines(r.Failures))
+	}
+	return err
+}

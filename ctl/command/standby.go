@@ -1,0 +1,215 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup"
+	"warren/ctl/backup/standby"
+	"warren/dataplane/broker/config"
+	"warren/metadata/state"
+)
+
+// "warren standby": its command lines. What it prints is in standby_output.go.
+
+// standbyCall is one run of a subcommand.
+type standbyCall struct{ *backupCall }
+
+func standbyCommand(env Env) *cli.Command {
+	ofNode := func(usage string, more ...cli.Flag) []cli.Flag {
+		return slices.Concat([]cli.Flag{&cli.StringFlag{Name: "node", Aliases: []string{"n"}, Usage: usage}}, addressFlags(), more)
+	}
+	mapNode := &cli.StringFlag{Name: "map-node", Usage: "`OLD=NEW,…` replaces node names in policies at the take-over"}
+	quiet := &cli.BoolFlag{Name: "quiet", Aliases: []string{"q"}, Usage: "show no progress"}
+	sub := func(name, args, usage string, run func(standbyCall, context.Context) error, flags ...cli.Flag) *cli.Command {
+		return &cli.Command{Name: name, Usage: usage, ArgsUsage: args, HideHelpCommand: true, Flags: flags, Action: func(cc *cli.Context) error {
+			c := standbyCall{&backupCall{call: &call{command: &command{name: "standby " + name}, env: env}, cc: cc}}
+			if n := len(strings.Fields(args)); cc.NArg() != n || slices.Contains(cc.Args().Slice(), "") {
+				return &cliUsageError{fmt.Sprintf("standby %s takes %s directory; see warren standby %[1]s --help", name, []string{"no", "one"}[n])}
+			}
+			if err := c.refuseEmpty("node", "address", "cookie-file", "primary-cookie-file"); err != nil {
+				return err
+			}
+			return c.failure(run(c, cc.Context))
+		}}
+	}
+	return &cli.Command{
+		Name: "standby", Usage: "keep a second site seconds behind the cluster, and let it take over",
+		Subcommands: []*cli.Command{
+			sub("follow", "DIR", "keep DIR up to date with the primary, until it is stopped", standbyCall.follow, ofNode(
+				"the `NODE` of the primary to ask first", mapNode, quiet,
+				&cli.StringFlag{Name: "max-rate", Usage: "copy at most `BYTES` per second, such as 50MB"},
+				&cli.DurationFlag{Name: "interval", Usage: "`TIME` from one cut to the next, from 1s to 1m", Value: standby.DefaultInterval})...),
+			sub("status", "DIR", "show the age of the last complete cut, and what a take-over would bring", standbyCall.status,
+				&cli.StringFlag{Name: "formatter", Usage: "json"}),
+			sub("promote", "DIR", "let an empty cluster take over; a planned switch if the primary answers", standbyCall.promote, ofNode(
+				"a `NODE` of the empty cluster", mapNode, quiet,
+				&cli.StringFlag{Name: "primary-cookie-file", Usage: "`FILE` with the cookie of the primary (default: the follower's)"},
+				&cli.BoolFlag{Name: "force", Usage: "go on if the primary does not answer, or the new cluster cannot take everything"},
+				&cli.BoolFlag{Name: "partial", Usage: "take the newest cut although it lacks queues that are down"},
+				&cli.BoolFlag{Name: "dry-run", Usage: "check both clusters and the cut, and seal nothing"})...),
+			sub("unseal", "", "remove the seal of a cluster, so that it serves again", standbyCall.unseal, ofNode("a `NODE` of the cluster")...),
+		},
+	}
+}
+
+// failure gives an error its exit status.
+func (c standbyCall) failure(err error) error {
+	switch {
+	case errors.As(err, new(*standby.UnfinishedError)):
+		status := exitUnavailable
+		if c.cc.Context.Err() != nil {
+			status, err = exitTempFail, errors.New("standby promote was interrupted")
+		}
+		return errorf(status, "%v\n%s", err, unfinishedTakeover)
+	case errors.Is(err, standby.ErrNoStandby):
+		return errorf(exitDataErr, "%v", err)
+	case errors.Is(err, backup.ErrOtherCluster), admin.CodeOf(err) == admin.CodeRefused:
+		return errorf(exitUnavailable, "%v", err)
+	}
+	return c.backupCall.failure(err)
+}
+
+// nodeMap is nil if the one in the directory is to stay.
+func (c standbyCall) nodeMap() (map[string]string, error) {
+	if !c.cc.IsSet("map-node") {
+		return nil, nil
+	}
+	parsed, err := config.ParseNodeMap(c.cc.String("map-node"))
+	if err != nil {
+		return nil, &cliUsageError{fmt.Sprintf("--map-node: %v", err)}
+	}
+	return maps.Collect(maps.All(parsed)), nil
+}
+
+// source is the way to the primary in a form that holds in another shell. Without options, it is the one in the directory.
+func (c standbyCall) source(path string) (way map[string]string, err error) {
+	way = c.wayToNode()
+	if r, err := standby.Read(path); err == nil && len(way) == 0 {
+		return r.Source, nil
+	}
+	if _, err := c.dialWith(way); err != nil {
+		return nil, err
+	}
+	if t := c.target(); !t.Unnamed {
+		way["node"] = t.Node
+	}
+	for name, value := range way {
+		if strings.HasSuffix(name, "file") && err == nil {
+			way[name], err = filepath.Abs(value)
+		}
+	}
+	return way, err
+}
+
+func (c standbyCall) follow(ctx context.Context) error {
+	path, err := filepath.Abs(c.cc.Args().First())
+	if err != nil {
+		return err
+	}
+	progress := c.showProgress("messages")
+	host, err := c.env.Hostname()
+	if err != nil {
+		return fmt.Errorf("find the name of this host: %w", err)
+	}
+	o := standby.FollowOptions{Name: host + ":" + path, Interval: c.cc.Duration("interval")}
+	if o.Interval < time.Second || o.Interval > time.Minute {
+		return &cliUsageError{"--interval is from 1s to 1m; for less frequent copies use warren backup create"}
+	}
+	if o.Meter, err = c.meter(progress); err != nil {
+		return err
+	}
+	said := 0
+	o.Version, o.Say = Version, func(text string) {
+		progress.end()
+		said++
+		progress.quiet = progress.quiet || said > 1 // only the first round is long
+		c.say("%s %s", time.Now().UTC().Format(time.RFC3339), text)
+	}
+	if o.MapNodes, err = c.nodeMap(); err != nil {
+		return err
+	}
+	if o.Source, err = c.source(path); err != nil {
+		return err
+	}
+	if o.Dial, err = c.dialWith(o.Source); err != nil {
+		return err
+	}
+	return standby.Follow(ctx, path, o)
+}
+
+func (c standbyCall) promote(ctx context.Context) error {
+	path, progress := c.cc.Args().First(), c.showProgress("messages")
+	r, err := standby.Read(path)
+	if err != nil {
+		return err
+	}
+	o := standby.PromoteOptions{
+		Version: Version, Force: c.cc.Bool("force"), Partial: c.cc.Bool("partial"), DryRun: c.cc.Bool("dry-run"),
+		Say: func(text string) { c.say("%s", text) },
+		Restore: backup.RestoreOptions{Meter: backup.Meter{Progress: progress.show}, Waiting: progress.waiting, Report: func(r *backup.Restored) {
+			progress.end()
+			c.sayAccount(r, "restored")
+		}},
+	}
+	if o.Restore.MapNodes, err = c.nodeMap(); err != nil {
+		return err
+	}
+	source := maps.Collect(maps.All(r.Source))
+	if file := c.cc.String("primary-cookie-file"); file != "" {
+		source["cookie-file"] = file
+	}
+	if o.Primary, err = c.dialWith(source); err != nil {
+		return err
+	}
+	if o.Target, err = c.dial(); err != nil {
+		return err
+	}
+	t, err := standby.Promote(ctx, path, o)
+	if progress.end(); err != nil {
+		return err
+	}
+	if o.DryRun {
+		c.say("The cluster of %s can take over, from a cut that is %s old", t.Target.Node, admin.Span(t.Cut.Age()))
+		c.sayOutlook(t.Cut)
+		return nil
+	}
+	now, err := standby.Look(path)
+	if c.sayTakenOver(t, err == nil && now.Following); len(t.Losses)+len(t.Drops) > 0 {
+		return errorf(exitDataErr, "%s\nThe take-over is finished without that", strings.Join(slices.Concat(t.Losses, t.Drops), "\n"))
+	}
+	return nil
+}
+
+func (c standbyCall) unseal(ctx context.Context) error {
+	dial, err := c.dial()
+	if err != nil {
+		return err
+	}
+	was, err := standby.Unseal(ctx, dial)
+	if err != nil {
+		return err
+	}
+	switch was.Role {
+	case "":
+		c.say("The cluster has no seal; nothing was changed")
+		return nil
+	case state.SealLeaving:
+		c.say("Note: this gives the switch up. Empty the cluster of %s before the next one", was.PartnerNode)
+	case state.SealFilling:
+		c.say("Warning: its take-over was not finished, so it may lack messages, and the cluster of %s may serve as well", was.PartnerNode)
+	default:
+		c.say("Warning: %s. If that still runs, both sites serve, and deliver the same messages", was.Why())
+	}
+	c.say("The seal is removed, and the cluster serves")
+	return nil
+}

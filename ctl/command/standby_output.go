@@ -1,0 +1,95 @@
+package command
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup/standby"
+)
+
+const unfinishedTakeover = "The take-over is not finished, and both clusters may be sealed. The same warren standby promote goes on " +
+	"with it; warren standby unseal at the primary gives a planned switch up"
+
+func (c standbyCall) status(context.Context) error {
+	if name := c.cc.String("formatter"); name != "" && name != "json" {
+		return &cliUsageError{fmt.Sprintf("the formatter %q is not supported; use json", name)}
+	}
+	s, err := standby.Look(c.cc.Args().First())
+	if err != nil {
+		return err
+	}
+	switch t := s.Takeover; {
+	case t != nil && !t.Done && s.Promoting:
+		s.Troubles = []string{"a take-over is running"}
+	case t != nil && !t.Done:
+		s.Troubles = []string{unfinishedTakeover}
+	case t != nil && !t.Fenced:
+		s.Troubles = []string{"the old cluster is not sealed yet"}
+	}
+	if c.cc.String("formatter") == "" {
+		c.sayStatus(s)
+	} else if err := json.NewEncoder(c.env.Stdout).Encode(statusFields(s)); err != nil {
+		return err
+	}
+	if len(s.Troubles) > 0 {
+		return errorf(exitUnavailable, "%s", strings.Join(s.Troubles, "\n"))
+	}
+	return nil
+}
+
+func statusFields(s *standby.Status) map[string]any {
+	fields := map[string]any{
+		"primary": s.Primary.Node, "following": s.Following, "taken_over": s.Takeover != nil && s.Takeover.Done,
+		"problems": append([]string{}, s.Troubles...), "notes": append([]string{}, s.Notes...), "complete": nil, "partial": nil,
+	}
+	for name, cut := range map[string]*standby.Cut{"complete": s.Complete, "partial": s.Partial} {
+		if cut != nil {
+			fields[name] = map[string]any{
+				"backup": cut.Backup, "moment": cut.Moment.UTC(), "age_seconds": cut.Age().Seconds(), "queues": cut.Queues,
+				"messages": cut.Messages, "bytes": cut.Bytes, "takeover_seconds": cut.Duration().Seconds(),
+			}
+		}
+	}
+	return fields
+}
+
+func (c standbyCall) sayStatus(s *standby.Status) {
+	if t := s.Takeover; t != nil && t.Done {
+		c.sayTakenOver(t, s.Following)
+		return
+	}
+	c.say("Standby of the cluster of %s", s.Primary.Node)
+	if cut := s.Complete; cut != nil {
+		c.say("The last complete cut is %s old (%s)", admin.Span(cut.Age()), cut.Moment.UTC().Format(time.RFC3339))
+		c.sayOutlook(cut)
+	}
+	if cut := s.Partial; cut != nil {
+		c.say("A partial cut is %s old, and has %d messages in %d queues; promote --partial takes it", admin.Span(cut.Age()), cut.Messages, cut.Queues)
+	}
+	c.sayNotes(s.Notes)
+}
+
+func (c standbyCall) sayOutlook(cut *standby.Cut) {
+	c.say("A take-over would bring the definitions and %d messages in %d queues (%s), and take about %s",
+		cut.Messages, cut.Queues, sizeText(cut.Bytes), admin.Span(cut.Duration()))
+}
+
+func (c standbyCall) sayTakenOver(t *standby.Takeover, following bool) {
+	c.say("The cluster of %s has taken over with the %d messages of %s, and serves",
+		t.Target.Node, t.Cut.Messages, t.Cut.Moment.UTC().Format(time.RFC3339))
+	const both = "Warning: the old cluster is not sealed yet, so both sites can serve; keep the clients away from it. "
+	switch {
+	case t.Fenced && t.Forced:
+		c.say("The old cluster is sealed, and keeps the messages that came after the cut")
+	case t.Fenced:
+		c.say("The old cluster is sealed")
+	case following:
+		c.say(both + "The follower seals it as soon as it answers")
+	default:
+		c.say(both + "Start warren standby follow on this directory: it seals that cluster as soon as it answers")
+	}
+}

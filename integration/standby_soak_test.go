@@ -1,0 +1,208 @@
+//go:build soak
+
+package integration
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"warren/ctl/backup/standby"
+	"warren/integration/cluster"
+	"warren/integration/harness"
+	"warren/retry"
+)
+
+// BenchmarkStandby follows three nodes over a line with a round trip of 50 ms. All masters are on the node behind that line. MESSAGES= is
+// the backlog (100,000 messages of 1 KiB).
+//
+//	go test -tags soak -run '^$' -bench Standby -benchtime 1x -timeout 1h ./integration
+func BenchmarkStandby(b *testing.B) {
+	backlog, _ := strconv.Atoi(cmp.Or(os.Getenv("MESSAGES"), "100000"))
+	for _, part := range []struct {
+		name string
+		run  func(standbyBench)
+	}{{"switch", standbyBench.ageAndPause}, {"rate", standbyBench.bestRate}, {"idle", standbyBench.idleRound}} {
+		b.Run(part.name, func(b *testing.B) {
+			r := standbyBench{backupBench: backupBench{b, cluster.Start(b, 3)}, dir: filepath.Join(b.TempDir(), "standby")}
+			r.line = cluster.NewNetwork(r.c)
+			r.c.Ctl(1, "set_policy", "ha", "^", `{"ha-mode":"all","ha-sync-mode":"automatic"}`)
+			r.fill(backlog)
+			part.run(r)
+			b.ReportMetric(0, "ns/op")
+		})
+	}
+}
+
+type standbyBench struct {
+	backupBench
+	line *cluster.Network
+	dir  string
+}
+
+func (r standbyBench) command(beside *cluster.Cluster, args ...string) *exec.Cmd {
+	short := beside.Shell("exec bin/warren standby " + strings.Join(args, " ") + " " + r.dir)
+	cmd := exec.CommandContext(r.b.Context(), short.Path, short.Args[1:]...)
+	cmd.Env = short.Env
+	return cmd
+}
+
+// follow returns when the follower has caught up.
+func (r standbyBench) follow() (stop func()) {
+	cmd := r.command(r.c, "follow --address", r.line.FarFromTools(25*time.Millisecond), "--cookie-file", r.c.CookieFile())
+	r.must(cmd.Start())
+	r.awaitCut()
+	return func() { _, _ = cmd.Process.Kill(), cmd.Wait() }
+}
+
+func (r standbyBench) cut() *standby.Cut {
+	if record, err := standby.Read(r.dir); err == nil && record.Complete != nil {
+		return record.Complete
+	}
+	return &standby.Cut{}
+}
+
+func (r standbyBench) awaitCut() {
+	now := time.Now()
+	cluster.Eventually(r.b, 10*time.Minute, "a new cut", func() bool { return r.cut().Moment.After(now) })
+}
+
+// flow publishes a hundred messages each pace, with up to 2,000 under way, and consumes as many, so that the queue keeps its length.
+// It returns how many have passed, and when the last was confirmed.
+func (r standbyBench) flow(queue string, pace time.Duration) (stop func() (int64, time.Time)) {
+	ctx, cancel := context.WithCancel(r.b.Context())
+	out, in, underWay := r.channel(), r.channel(), make(chan *amqp.DeferredConfirmation, 20)
+	r.must(in.Qos(2000, 0, false))
+	deliveries, err := in.Consume(queue, "", false, false, false, false, nil)
+	r.must(err)
+	var passed atomic.Int64
+	var last time.Time
+	var clients sync.WaitGroup
+	clients.Go(func() {
+		defer close(underWay)
+		m := amqp.Publishing{DeliveryMode: amqp.Persistent, Body: make([]byte, 1024)}
+		for due := time.Now(); ctx.Err() == nil && retry.Sleep(ctx, time.Until(due)); due = due.Add(pace) {
+			for i := range 100 {
+				if d, err := out.PublishWithDeferredConfirm("", queue, false, false, m); err != nil {
+					return
+				} else if i == 99 {
+					underWay <- d
+				}
+			}
+		}
+	})
+	clients.Go(func() {
+		for d := range underWay {
+			if d.Wait() {
+				last = time.Now()
+				for range 99 {
+					<-deliveries
+				}
+				_ = (<-deliveries).Ack(true) // a seal may have closed the channel
+				passed.Add(100)
+			}
+		}
+	})
+	return func() (int64, time.Time) {
+		n := passed.Load()
+		cancel()
+		clients.Wait()
+		_ = in.Close()
+		return n, last
+	}
+}
+
+// ageAndPause has 2,000 messages a second pass through the backlog, so each crosses the line.
+func (r standbyBench) ageAndPause() {
+	const span = time.Minute
+	target := cluster.Start(r.b, 3)
+	defer r.follow()()
+	stop := r.flow("backlog", 50*time.Millisecond)
+	var ages []float64
+	var room float64
+	began := time.Now()
+	for ; time.Since(began) < span; retry.Sleep(r.b.Context(), 50*time.Millisecond) {
+		cut := r.cut()
+		ages, room = append(ages, cut.Age().Seconds()), max(room, float64(r.stored())/float64(cut.Bytes))
+	}
+	slices.Sort(ages)
+	if out, err := r.command(target, "promote -n", target.Name(1)).CombinedOutput(); err != nil {
+		r.b.Fatalf("%v\n%s", err, out)
+	}
+	r.must(harness.FillFast(r.b.Context(), target.URI(1), "backlog", 1024, 1))
+	passed, last := stop()
+	r.b.ReportMetric(time.Since(last).Seconds(), "pause-s")
+	r.b.ReportMetric(r.cut().Duration().Seconds(), "estimate-s")
+	r.b.ReportMetric(float64(passed)/last.Sub(began).Seconds(), "msg/s")
+	r.b.ReportMetric(ages[len(ages)*99/100], "age-p99-s")
+	r.b.ReportMetric(room, "directory/living")
+}
+
+func (r standbyBench) stored() (bytes int64) {
+	r.must(filepath.Walk(r.dir, func(_ string, info fs.FileInfo, err error) error {
+		if err == nil {
+			bytes += info.Size()
+		}
+		return nil
+	}))
+	return bytes
+}
+
+// bestRate runs with and without the follower in turns: beside the backlog, and through it.
+func (r standbyBench) bestRate() {
+	const turns, span = 4, 4 * time.Second
+	_, err := r.channel().QueueDeclare("beside", true, false, false, false, nil)
+	r.must(err)
+	work := func() time.Duration { return r.c.ProcessorTime(1) + r.c.ProcessorTime(2) + r.c.ProcessorTime(3) }
+	for _, queue := range []string{"beside", "backlog"} {
+		var passed, worked [2]float64
+		for turn := range 2 * turns {
+			followed, end := (turn+1)/2%2, func() {}
+			if followed == 1 {
+				end = r.follow()
+			}
+			before, stop := work(), r.flow(queue, 0)
+			retry.Sleep(r.b.Context(), span)
+			n, _ := stop()
+			passed[followed] += float64(n)
+			worked[followed] += float64(work() - before)
+			end()
+		}
+		r.b.ReportMetric(passed[0]/turns/span.Seconds(), queue+"-alone-msg/s")
+		r.b.ReportMetric(passed[1]/passed[0], queue+"-followed/alone")
+		r.b.ReportMetric(worked[1]/passed[1]/(worked[0]/passed[0]), queue+"-node-time-followed/alone")
+	}
+}
+
+// idleRound has 2,000 further queues, each with a binding and a message.
+func (r standbyBench) idleRound() {
+	const rounds = 5
+	ch := r.channel()
+	for i := range 2000 {
+		name := fmt.Sprint("queue-", i)
+		_, err := ch.QueueDeclare(name, true, false, false, false, nil)
+		r.must(cmp.Or(err, ch.QueueBind(name, "", "amq.fanout", false, nil)))
+	}
+	r.must(ch.Publish("amq.fanout", "", false, false, amqp.Publishing{DeliveryMode: amqp.Persistent}))
+	defer r.follow()()
+	r.awaitCut()
+	carried := func() int64 { return r.line.Carried(0, 1) + r.line.Carried(1, 0) }
+	before := carried()
+	for range rounds {
+		r.awaitCut()
+	}
+	r.b.ReportMetric(float64(carried()-before)/rounds/1e3, "kB/round")
+}

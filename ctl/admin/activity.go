@@ -77,6 +77,9 @@ type FigureSeries struct {
 	Until int64 `msgpack:"until,omitempty"`
 }
 
+// OldestAge is the column of a queue with the age of its oldest message in seconds. It is negative if that is unknown.
+const OldestAge = "oldest_message_age"
+
 // UnknownQueues is the column of a virtual host that says how many queues its lengths lack.
 const UnknownQueues = "warren_unknown_queues"
 

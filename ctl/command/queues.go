@@ -144,6 +144,13 @@ func queueColumns() []column[info.Queue] {
 			}
 			return q.HeadTimestamp
 		}),
+		figure("oldest_message_age", func(q q) any {
+			if age, known := q.Age(); known {
+				return age
+			}
+			return nil
+		}),
+		figure("oldest_message_age_at_least", func(q q) any { return q.OldestAgeAtLeast }),
 		figure("disk_reads", absent),
 		figure("disk_writes", absent),
 		// Warren's own: what disks, and promotions of mirrors that were not synchronised, have cost, and whether that is all.

@@ -30,6 +30,7 @@ type queue struct {
 	ExclusiveConsumerTag      *string   `json:"exclusive_consumer_tag"`
 	SingleActiveConsumerTag   *string   `json:"single_active_consumer_tag"`
 	HeadMessageTimestamp      *int64    `json:"head_message_timestamp"`
+	OldestMessageAge          *int64    `json:"oldest_message_age,omitempty"`
 	ConsumerUtilisation       float64   `json:"consumer_utilisation"`
 	process
 	changes
@@ -104,6 +105,9 @@ func describeQueue(q info.Queue) queue {
 	out.add(q.MessageStats)
 	out.IdleSince = idleSince(q.MessageStats)
 	out.ConsumerUtilisation = q.ConsumerCapacity
+	if age, known := q.Age(); known {
+		out.OldestMessageAge = &age
+	}
 	if q.HeadTimestamp != 0 {
 		out.HeadMessageTimestamp = new(q.HeadTimestamp)
 	}

@@ -24,8 +24,8 @@ const mostSamplesInAll = largestPageSize * 60
 // rangeClasses say which range a figure belongs to; message rates are all others.
 var rangeClasses = map[string]string{
 	"messages": "lengths", "messages_ready": "lengths", "messages_unacknowledged": "lengths", "recv_oct": "data_rates", "send_oct": "data_rates",
-	admin.UnknownQueues: "lengths",
-	"mem_used":          "node_stats", "fd_used": "node_stats", "sockets_used": "node_stats", "proc_used": "node_stats", "disk_free": "node_stats",
+	admin.UnknownQueues: "lengths", admin.OldestAge: "lengths",
+	"mem_used": "node_stats", "fd_used": "node_stats", "sockets_used": "node_stats", "proc_used": "node_stats", "disk_free": "node_stats",
 }
 
 // sampleRange is one of the ranges of a request.
@@ -96,6 +96,9 @@ func (r *request) sampleAll(all []any, of [][]subject) ([]any, error) {
 	out := make([]any, len(all))
 	for i := range all {
 		dropUnknownLengths(columns[i])
+		if ages := columns[i][admin.OldestAge]; ages != nil {
+			columns[i][admin.OldestAge] = slices.DeleteFunc(ages, func(s series.Sample) bool { return s.Figures[0] < 0 })
+		}
 		sumColumns(columns[i])
 		if some := columns[i]["messages"]; some != nil { // Erlang's, which a client wants to see all the same
 			columns[i]["reductions"] = addColumn(nil, some, 1)
@@ -250,7 +253,7 @@ func makeRoom(object map[string]any, columns map[string][]series.Sample, of []su
 // charted are the figures that makeRoom is for.
 var charted = []string{
 	"messages", "messages_ready", "messages_unacknowledged", "mem_used", "disk_free", "fd_used",
-	"publish", "publish_in", "publish_out", "deliver_get", "ack", "redeliver",
+	"publish", "publish_in", "publish_out", "deliver_get", "ack", "redeliver", admin.OldestAge,
 }
 
 // dropUnknownLengths takes out the times at which a total was zero only as far as it was known.

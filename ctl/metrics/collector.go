@@ -213,6 +213,7 @@ func (c *collector) queues(f *figures) error {
 	objects(c, "warren_", ofDiscards, measured, of)
 	c.queueTraffic(measured, f.Streams)
 	c.worst(all, of)
+	c.ages(measured, of)
 	c.retained(measured)
 	if c.perObject {
 		objects(c, c.prefix(), ofHead, slices.DeleteFunc(all, func(q info.Queue) bool { return q.HeadTimestamp == 0 }), of)

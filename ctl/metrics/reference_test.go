@@ -37,7 +37,7 @@ func (n everything) Call(ctx context.Context, request string, args any, row func
 			a.Plugins = []string{info.PluginMQTT}
 			answer = a
 		case info.Queue:
-			a.HeadTimestamp = 1
+			a.HeadTimestamp, a.OldestArrival = 1, 1
 			if !a.Mirrored {
 				a.Name = state.RetainedTable
 			}

@@ -53,7 +53,7 @@ func (s *Store) Read(r Range, kind string, keys []Key) []Sample {
 			return span != nil && (of.Home == Fixed || len(span.Serving) > 0)
 		}
 		for _, k := range keys {
-			p.addTo(all, k, of.Levels, counts)
+			p.addTo(all, k, of, counts)
 		}
 	}
 	return newestFirst(all, func(m *moment) bool {
@@ -73,7 +73,7 @@ func (s *Store) ReadOwn(r Range, kind string, keys []Key) []Sample {
 	defer s.mu.Unlock()
 	all := r.moments()
 	for _, k := range keys {
-		s.own.addTo(all, k, s.kinds[kind].Levels, func(round) bool { return true })
+		s.own.addTo(all, k, s.kinds[kind], func(round) bool { return true })
 	}
 	return newestFirst(all, func(m *moment) bool { return m.Time >= s.own.id.Began || m.Time == r.Newest() })
 }
@@ -90,7 +90,7 @@ func newestFirst(all []moment, known func(*moment) bool) []Sample {
 
 // addTo adds an object's figures to each moment. Its levels are added only where the part counts, and what it has
 // counted stays for ever: sums of counters do not fall when a node dies.
-func (p *part) addTo(all []moment, k Key, levels int, counts func(round) bool) {
+func (p *part) addTo(all []moment, k Key, kind Kind, counts func(round) bool) {
 	var r reader
 	lacks := slices.Contains(p.lacking, k.Kind)
 	if c := p.courses[k]; c != nil {
@@ -105,14 +105,15 @@ func (p *part) addTo(all []moment, k Key, levels int, counts func(round) bool) {
 			continue
 		}
 		m.seen = true
-		first := 1 + levels
-		if at(r.figures, 0) != 0 && counts(m.round) {
+		measured := at(r.figures, 0) != 0 && counts(m.round)
+		if measured {
 			m.measured++
-			first = 1
 		}
 		m.Figures = append(m.Figures, make([]int64, max(0, len(r.figures)-1-len(m.Figures)))...)
-		for j := first; j < len(r.figures); j++ {
-			m.Figures[j-1] += r.figures[j]
+		for j := 1; j < len(r.figures); j++ {
+			if measured || kind.counts(j) {
+				m.Figures[j-1] += r.figures[j]
+			}
 		}
 	}
 }

@@ -33,9 +33,14 @@ type Kind struct {
 	Home Home
 	// Levels is how many of the figures rise and fall, such as lengths. They come first, and the others count up.
 	Levels int
+	// LateLevel, if not 0, is the index of one more level. It follows the counters, whose places older versions rely on.
+	LateLevel int
 	// Vital objects are the last to be dropped for want of room.
 	Vital bool
 }
+
+// counts reports whether the i-th figure of a course counts up.
+func (k Kind) counts(i int) bool { return i > k.Levels && (k.LateLevel == 0 || i != 1+k.LateLevel) }
 
 // Store keeps the figures of objects. Its methods may be called from any goroutine.
 type Store struct {
@@ -70,7 +75,7 @@ func (s *Store) Add(now int64, k Key, figures []int64) {
 	}
 	s.own.change(k, func(c *course) {
 		c.added = roundAt(now)
-		c.note(c.added, c.continued(append([]int64{1}, figures...), 1+s.kinds[k.Kind].Levels))
+		c.note(c.added, c.continued(append([]int64{1}, figures...), s.kinds[k.Kind]))
 	})
 }
 
@@ -92,17 +97,19 @@ func (s *Store) knows(k Key) bool {
 	return false
 }
 
-// continued keeps the counters from first on from falling. Those of a queue begin anew when its master comes back.
-func (c *course) continued(figures []int64, first int) []int64 {
+// continued keeps the counters from falling. Those of a queue begin anew when its master comes back.
+func (c *course) continued(figures []int64, kind Kind) []int64 {
 	figures = append(figures, make([]int64, max(0, len(c.last)-len(figures)))...)
-	for i := first; i < len(figures); i++ {
-		if figures[i]+at(c.offsets, i) < at(c.last, i) {
+	for i := range figures {
+		if kind.counts(i) && figures[i]+at(c.offsets, i) < at(c.last, i) {
 			c.offsets = slices.Clone(c.last)
 			break
 		}
 	}
-	for i := first; i < len(figures); i++ {
-		figures[i] += at(c.offsets, i)
+	for i := range figures {
+		if kind.counts(i) {
+			figures[i] += at(c.offsets, i)
+		}
 	}
 	return figures
 }
@@ -117,7 +124,11 @@ func (s *Store) EndRound(now int64, serving []string, all bool) {
 		for k, c := range p.courses {
 			if c.added < when && at(c.last, 0) != 0 {
 				gone := slices.Clone(c.last)
-				clear(gone[:min(1+s.kinds[k.Kind].Levels, len(gone))])
+				for i := range gone {
+					if !s.kinds[k.Kind].counts(i) {
+						gone[i] = 0
+					}
+				}
 				p.change(k, func(c *course) { c.note(when, gone) })
 			}
 		}

@@ -95,8 +95,6 @@ type Queue interface {
 	Origins() []Origin // ascending Ref
 	Meta() []byte
 	Stats() Stats
-	// FirstProperties are those of the oldest message; nil if it is not in memory. It never reads the disk.
-	FirstProperties() []byte
 	// BodySize is the length of a message's body, 0 if it is not held. It never reads the disk.
 	BodySize(seq uint64) int64
 	// Files is how many files hold messages of this queue alone.

@@ -133,14 +133,6 @@ func (h *memHandle) GetWithin(seq uint64, most int64) (e Entry, beyond int64, ok
 // Release implements Cursor.
 func (h *memHandle) Release() {}
 
-// FirstProperties implements Queue.
-func (h *memHandle) FirstProperties() []byte {
-	h.q.store.mu.Lock()
-	defer h.q.store.mu.Unlock()
-	seq, _ := h.q.cur.next(0)
-	return h.q.cur.entries[seq].Message.Properties
-}
-
 // Find implements Queue.
 func (h *memHandle) Find(from, ref, number uint64) (uint64, bool) {
 	h.q.store.mu.Lock()

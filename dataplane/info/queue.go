@@ -102,8 +102,13 @@ type Figures struct {
 	// ConsumerCapacity is the share of the last seconds in which a consumer had room for a message; 0 without consumers.
 	ConsumerCapacity float64 `json:"consumer_capacity"`
 
-	// HeadTimestamp is the timestamp property of the oldest message, acknowledged ones apart; 0: it has none, or is not in memory.
+	// HeadTimestamp is the timestamp property of the oldest message, acknowledged ones apart; 0: it has none.
 	HeadTimestamp int64 `json:"head_message_timestamp"`
+	// OldestArrival is when that message came, in Unix milliseconds of the cluster's time; 0: there is none, or the
+	// master's version cannot tell. OldestAge is its age in seconds; see Age. OldestAgeAtLeast: it came before ages were kept.
+	OldestArrival    int64 `json:"-" msgpack:"oldest_arrival"`
+	OldestAge        int64 `json:"-" msgpack:"oldest_age"`
+	OldestAgeAtLeast bool  `json:"oldest_message_age_at_least,omitempty"`
 
 	// Active is the consumer that is given the messages of a queue with a single active consumer; zero: there is none.
 	Active ConsumerID `json:"-" msgpack:"active_consumer"`
@@ -133,6 +138,11 @@ type Figures struct {
 	SyncBytesToGo uint64  `json:"sync_bytes_to_go"`
 	SyncRate      float64 `json:"sync_messages_rate" msgpack:"sync_rate"` // messages per second
 	SyncTimeToGo  float64 `json:"sync_time_to_go"`                        // seconds
+}
+
+// Age is that of the oldest message in seconds, and 0 for an empty queue.
+func (f *Figures) Age() (seconds int64, known bool) {
+	return f.OldestAge, f.Known && (f.OldestArrival != 0 || f.Messages == 0)
 }
 
 // ConsumerID names a consumer of a queue. Number is unique among its node's consumers of the queue; 0: there is none, or it is not known.

@@ -246,4 +246,6 @@ type Config struct {
 	Env      Env
 	// Pages, if not nil, reports whether counts may be stored with their times, which needs warren_0_5 (storedcounts.go).
 	Pages func() bool
+	// Calendar may be nil: the copy then notes no ages.
+	Calendar Calendar
 }

@@ -45,6 +45,9 @@ func (r *Replica) sendPosition() error {
 	if err := r.tellMarks(); err != nil {
 		return err
 	}
+	if err := r.tellArrivals(); err != nil {
+		return err
+	}
 	r.safety.told = 0
 	for _, m := range to {
 		r.joiners[m] = joiner{baseline: r.next, number: r.newest(), whole: st.Messages == 0 && !r.meta.lost.wantsBelow(r.next)}

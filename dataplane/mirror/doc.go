@@ -86,6 +86,7 @@
 //	                            named), who is synchronised (Control if nobody)
 //	14   Safe          Control  position before which a stream may be read
 //	15   Skip          Control  position at which an empty stream goes on
+//	16   Arrivals      Control  [position, from, to, …]: when the messages before a Position came
 //
 // Publish costs 40 bytes at most beside the body and the names.
 //

@@ -203,6 +203,9 @@ func (b backing) Publish(id backingqueue.OriginID, e backingqueue.Entry) (queue.
 			return 0, 0, err
 		}
 	}
+	if err := r.noteArrival(&e); err != nil {
+		return 0, 0, err
+	}
 	if w.lsn, err = r.q.Append(e); err != nil {
 		return 0, 0, r.failed("store a publish", err)
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"warren/dataplane/ages"
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
 	"warren/dataplane/message"
@@ -34,6 +35,8 @@ const (
 	// Only streams have the following, and so only clusters with the feature flag of queue types.
 	opSafe
 	opSkip
+	// With state.FeatureRelease5:
+	opArrivals
 )
 
 // op is one decoded operation; which fields mean something depends on code (see doc.go for the formats).
@@ -53,6 +56,8 @@ type op struct {
 	msg    message.Message       // Publish
 
 	returns []returnCount // Delivered
+
+	arrivals ages.Table // Arrivals
 
 	oldest  uint64      // Position
 	members []gm.Member // Position, SyncStart, SyncEnd: whom it concerns
@@ -344,6 +349,9 @@ func (o *op) decode(r *wire.Reader, n int) (fields int, err error) {
 		return 1, nil
 	case opSafe, opSkip:
 		o.seq = r.Uint()
+		return 1, nil
+	case opArrivals:
+		o.arrivals = readArrivals(r)
 		return 1, nil
 	case opOrigins:
 		return 2, o.decodeOrigins(r)

@@ -50,6 +50,7 @@ type Replica struct {
 	contested bool               // MirrorUnsynchronised is proposed and not committed
 	acting    bool               // MasterActing is proposed and not committed
 
+	arrivals  arrivals
 	storedRef uint64 // meta.nextRef as the disk has it, which may be ahead
 
 	catchUp
@@ -97,7 +98,7 @@ func New(c Config) (*Replica, error) {
 	}
 	r.missing, r.unknown = int(m.lacks.messages+c.Recovery.Lost), m.lacks.more || c.Recovery.More || c.Outdated
 	r.next = max(1, r.q.Stats().NextSeq)
-	origins, err := r.returns.load(r.q.Origins())
+	origins, err := r.returns.load(r.arrivals.load(r.q.Origins(), r.next))
 	if err != nil {
 		return nil, fmt.Errorf("open copy of queue %q in vhost %q: %w", c.Name, c.VHost, err)
 	}
@@ -157,6 +158,9 @@ func (r *Replica) Assign(a Assignment) error {
 		return err
 	}
 	if err := r.endRetrievals(func(m gm.Member) bool { return !holds(a.View, m) }); err != nil {
+		return err
+	}
+	if err := r.dateUnmarked(); err != nil {
 		return err
 	}
 	r.appoint(prev)

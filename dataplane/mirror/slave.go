@@ -87,6 +87,8 @@ func (r *Replica) apply(sender gm.Member, p *op) (need, error) {
 		return needNothing, nil
 	case opSkip:
 		return needNothing, r.skipTo(p.seq)
+	case opArrivals:
+		return needNothing, r.hearArrivals(p.arrivals)
 	case opSyncStart:
 		r.applySyncStart(sender, p)
 		return needNothing, nil
@@ -132,8 +134,11 @@ func (r *Replica) applyPublish(p *op) error {
 	if p.seq != r.next || s == nil && p.ref != 0 {
 		return r.defect(fmt.Sprintf("publish at %d by origin %d, this copy is at %d", p.seq, p.ref, r.next))
 	}
-	e := backingqueue.Entry{Seq: p.seq, Ref: p.ref, Number: p.number, Message: p.msg}
-	if _, err := r.q.Append(r.stored(e)); err != nil {
+	e := r.stored(backingqueue.Entry{Seq: p.seq, Ref: p.ref, Number: p.number, Message: p.msg})
+	if err := r.noteArrival(&e); err != nil {
+		return err
+	}
+	if _, err := r.q.Append(e); err != nil {
 		return r.failed("store a publish", err)
 	}
 	r.next++
@@ -223,6 +228,9 @@ func (r *Replica) anchor(sender gm.Member, p *op, lines []originLine) error {
 	if err := r.replaceOrigins(lines); err != nil {
 		return err
 	}
+	if err := r.awaitArrivals(); err != nil {
+		return err
+	}
 	r.damaged, r.torn, r.doubtful, r.anchored = false, false, false, true
 	r.accepted, r.outdated = false, false
 	if r.noteUnsent(); !r.meta.unreconciled {
@@ -246,6 +254,7 @@ func (r *Replica) setAside(n int, why string) error {
 	r.persist.replaced()
 	r.term.replaced()
 	r.returns.disk = storedReturns{}
+	r.arrivals = arrivals{}
 	r.env.Report(r.event(SetAside, r.self, n, why))
 	if _, err := r.q.SkipTo(r.next); err != nil {
 		return r.failed("set the position", err)

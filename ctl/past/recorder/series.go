@@ -28,7 +28,7 @@ var seriesLevels = map[string][]string{
 func seriesKinds() map[string]series.Kind {
 	return map[string]series.Kind{
 		admin.SeriesNode:  {Home: series.Fixed, Levels: len(seriesLevels[admin.SeriesNode]), Vital: true},
-		admin.SeriesQueue: {Home: series.Moving, Levels: len(seriesLevels[admin.SeriesQueue])},
+		admin.SeriesQueue: {Home: series.Moving, Levels: len(seriesLevels[admin.SeriesQueue]), LateLevel: arrivalColumn},
 		admin.SeriesVHost: {Home: series.Everywhere, Levels: len(seriesLevels[admin.SeriesVHost]), Vital: true},
 	}
 }
@@ -91,6 +91,9 @@ func (r *Recorder) readSeries(queries []admin.SeriesQuery, read seriesReader) ([
 		span := series.Range{Now: now + ahead.Milliseconds(), Age: q.Age, Step: q.Step, Ahead: ahead}
 		out[i] = admin.FigureSeries{Columns: seriesColumns(q.Kind), Until: span.Newest()}
 		out[i].Samples = read(r.storeOf(q.Kind), span, q.Kind, keys)
+		if q.Kind == admin.SeriesQueue {
+			addAges(&out[i], ahead)
+		}
 	}
 	return out, nil
 }

@@ -3,9 +3,11 @@ package recorder
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"warren/ctl/admin"
 	"warren/ctl/series"
+	"warren/dataplane/ages"
 	"warren/dataplane/info"
 	"warren/metadata/state"
 )
@@ -64,7 +66,7 @@ func (r *Recorder) recordQueues(
 		}
 		measured[q] = true
 		held := backlog{ready: int64(f.MessagesReady), unacknowledged: int64(f.MessagesUnacknowledged)}
-		add(admin.SeriesQueue, q.Vhost, q.Name, f.MessageStats, held.ready, held.unacknowledged)
+		add(admin.SeriesQueue, q.Vhost, q.Name, info.Messages{}, queueSample(&f)...)
 		switch lengths.add(q.Vhost, held); {
 		case !all:
 		case slices.ContainsFunc(f.MessageStats.Rates, func(rate float64) bool { return rate > 0 }):
@@ -84,6 +86,36 @@ func (r *Recorder) recordQueues(
 		}
 	}
 	return lengths, all
+}
+
+// arrivalColumn follows a queue's two lengths and its deeds, and says in which second its oldest message came. Unlike
+// the age, that does not change while the queue is idle.
+const arrivalColumn = 2 + int(info.Deeds)
+
+func queueSample(f *info.Figures) []int64 {
+	figures := append(make([]int64, 0, arrivalColumn+1), int64(f.MessagesReady), int64(f.MessagesUnacknowledged))
+	for _, n := range f.MessageStats.Counts {
+		figures = append(figures, int64(n))
+	}
+	if f.OldestArrival != 0 {
+		figures = append(figures[:arrivalColumn], f.OldestArrival/1000)
+	}
+	return figures
+}
+
+// addAges turns the arrivals in a queue's samples into ages. ahead is that of series.Range.
+func addAges(s *admin.FigureSeries, ahead time.Duration) {
+	s.Columns = append(s.Columns, admin.OldestAge)
+	for i, sample := range s.Samples {
+		figures := make([]int64, arrivalColumn+1)
+		copy(figures, sample.Figures)
+		if arrival := figures[arrivalColumn]; arrival != 0 {
+			figures[arrivalColumn] = ages.Seconds(1000*arrival, sample.Time-ahead.Milliseconds())
+		} else if figures[0]+figures[1] > 0 { // an older version has measured it
+			figures[arrivalColumn] = -1
+		}
+		s.Samples[i].Figures = figures
+	}
 }
 
 func keyOf(q *state.Queue) series.Key {

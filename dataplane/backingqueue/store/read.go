@@ -235,17 +235,6 @@ func (h *handle) Next(from uint64) (uint64, bool) {
 	return h.q.idx.next(from)
 }
 
-// FirstProperties implements backingqueue.Queue.
-func (h *handle) FirstProperties() []byte {
-	h.q.mu.Lock()
-	defer h.q.mu.Unlock()
-	seq, _ := h.q.idx.next(0)
-	if it, ok := h.q.idx.get(seq); ok && it.ram != nil {
-		return it.ram.Message.Properties
-	}
-	return nil
-}
-
 // BodySize implements backingqueue.Queue.
 func (h *handle) BodySize(seq uint64) int64 {
 	h.q.mu.Lock()

@@ -81,6 +81,7 @@ type queueCopy struct {
 	scan        *scan // see mentions
 	unleased    bool  // it is master, and lacked a lease in the last batch
 	timed       bool  // the process has been told the time in this batch
+	now         int64 // that time
 	unseen      mastership.Unseen
 	sawEnd      uint64 // the last epoch that this copy followed until the queue went down
 	wakeAt      int64  // when it is to be woken
@@ -99,6 +100,7 @@ type queueCopy struct {
 	syncing syncing
 	letters letters
 	permits permits
+	oldest  oldest
 }
 
 // newCopy is called while the metadata wait, so it leaves the work to prepare.
@@ -227,7 +229,8 @@ func (c *queueCopy) tellTime() {
 		if c.idle.Load() != nil {
 			c.idle.Store(nil)
 		}
-		c.process.SetTime(c.host.cfg.Clock.Time())
+		c.now = c.host.cfg.Clock.Time()
+		c.process.SetTime(c.now)
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/info"
-	"warren/dataplane/message/property"
 )
 
 // figuresTimeout is how long a node waits for its queues, all together. A queue that hangs on its disk costs a list no more than that,
@@ -38,6 +37,10 @@ func (c *queueCopy) rememberFigures() {
 
 // figures asks the queues whose masters are here. Those of other queues are not Known.
 func figures(ctx context.Context, h *Host, ids []uint64) []info.Figures {
+	var now int64
+	if h != nil {
+		now = h.cfg.Clock.Time()
+	}
 	return gatherFigures(ctx, ids, func(id uint64, answer chan<- info.Figures) bool {
 		if h == nil {
 			return false
@@ -47,7 +50,7 @@ func figures(ctx context.Context, h *Host, ids []uint64) []info.Figures {
 			return false
 		}
 		if f := c.idle.Load(); f != nil && (f.MessagesRAM == 0 || time.Since(f.at) < idleFiguresAge) {
-			answer <- f.Figures
+			answer <- aged(f.Figures, now)
 			return true
 		}
 		c.do(func() error {
@@ -121,7 +124,7 @@ func (c *queueCopy) figures() info.Figures {
 		f.ExclusiveConsumerPID = info.PID{Node: e.Node.Name, Creation: e.Node.Incarnation, ID: e.Connection, Serial: e.Channel}
 	}
 	f.MessagesDLX, f.PublishesWaiting = uint64(counters.DeadLetters), uint64(counters.Held)
-	f.HeadTimestamp = timestampOf(c.replica.Store().FirstProperties())
+	c.describeOldest(&f, stats.FirstSeq)
 	f.Lost, f.LostMore = c.replica.Losses()
 	f.Lost += c.q.LateMessages()
 	f.LostPositions = c.replica.LostPositions()
@@ -136,13 +139,4 @@ func (c *queueCopy) figures() info.Figures {
 	c.syncing.figures(&f)
 	f.Syncing = f.Syncing || c.replica.Retrieving()
 	return f
-}
-
-// timestampOf is 0 if the properties have no timestamp.
-func timestampOf(properties []byte) int64 {
-	if len(properties) == 0 {
-		return 0
-	}
-	p, _ := property.Decode(properties) // they were checked when the message was published
-	return int64(p.Timestamp)
 }

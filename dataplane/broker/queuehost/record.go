@@ -205,7 +205,8 @@ func (c *queueCopy) open() error {
 func (c *queueCopy) newReplica(r backingqueue.Recovery) (*mirror.Replica, error) {
 	self := c.host.cfg.Self
 	return mirror.New(mirror.Config{
-		Queue: c.id, VHost: c.q.Vhost, Name: c.q.Name, Node: self.Name, Incarnation: self.Incarnation,
+		Calendar: env{c},
+		Queue:    c.id, VHost: c.q.Vhost, Name: c.q.Name, Node: self.Name, Incarnation: self.Incarnation,
 		Durable: c.q.Durable, StoreAll: c.q.StoresAll(), Log: c.q.Type == state.Stream,
 		Store: c.store, Recovery: r, Outdated: r.Found && c.outdated(), Env: env{c},
 		Pages: c.host.release5.Load,

@@ -3,7 +3,7 @@
 
 import { range, ranges } from './choices.js';
 import { draw, h } from './dom.js';
-import { bytes, compact, count, known, plural, time } from './format.js';
+import { bytes, compact, count, duration, known, plural, time } from './format.js';
 import { inside, panel } from './parts.js';
 import { amend } from './view.js';
 
@@ -46,6 +46,12 @@ function steps(most, isBytes, isCount) {
   return [0, 1, 2, 3].map((i) => i * step * unit);
 }
 
+// stepsOfTime are whole seconds, minutes, hours or days.
+function stepsOfTime(most) {
+  const step = [1, 2, 5, 10, 20, 60, 120, 300, 600, 1200, 3600, 7200, 14400, 28800].find((s) => 3 * s >= most) ?? 86400 * Math.ceil(most / 3 / 86400);
+  return [0, 1, 2, 3].map((i) => i * step);
+}
+
 class Chart extends HTMLElement {
   #width = 0;
   #at = null; // the time under the pointer
@@ -79,12 +85,14 @@ class Chart extends HTMLElement {
     const all = this.given.flatMap((s) => s.points);
     const width = this.#width;
     const isBytes = this.write === bytes;
-    const margin = isBytes ? marginOfBytes : usualMargin;
+    const isTime = this.write === duration;
+    const margin = isBytes || isTime ? marginOfBytes : usualMargin;
     const inner = { w: width - margin.left - margin.right, h: height - margin.top - margin.bottom };
     if (!all.some(measured)) return h('p', { class: 'no-samples' }, all.length === 0 && this.idle ? this.idle : 'There are no figures for this time.');
     const last = all.reduce((a, p) => Math.max(a, p[0]), -Infinity);
     const first = all.filter(measured).reduce((a, p) => Math.min(a, p[0]), last - range().step * 4000); // a young cluster has no long past
-    const ticks = steps(Math.max(1, ...all.map((p) => p[1])), isBytes, this.write === count);
+    const most = Math.max(1, ...all.map((p) => p[1]));
+    const ticks = isTime ? stepsOfTime(most) : steps(most, isBytes, this.write === count);
     const x = (t) => margin.left + (inner.w * (t - first)) / Math.max(1, last - first);
     const y = (v) => margin.top + inner.h * (1 - v / ticks.at(-1));
     const line = (points) => points.map(([t, v], i) => `${i ? 'L' : 'M'}${x(t).toFixed(1)} ${y(v).toFixed(1)}`).join('') + 'h0';
@@ -104,7 +112,7 @@ class Chart extends HTMLElement {
     return h('svg', { width, height, viewBox: `0 0 ${width} ${height}`, onpointermove: move, onpointerleave: leave, role: 'img', 'aria-label': this.summary() },
       ticks.map((v) => [
         h('line', { class: 'grid', x1: margin.left, x2: width - margin.right, y1: y(v), y2: y(v) }),
-        h('text', { x: margin.left - 6, y: y(v) + 4, 'text-anchor': 'end' }, (isBytes ? bytes : compact)(v)),
+        h('text', { x: margin.left - 6, y: y(v) + 4, 'text-anchor': 'end' }, (isBytes || isTime ? write : compact)(v)),
       ]),
       times.map((part) => h('text', {
         x: x(first + part * (last - first)), y: height - 4, 'text-anchor': part === 0 ? 'start' : part === 1 ? 'end' : 'middle',

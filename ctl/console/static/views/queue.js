@@ -51,7 +51,10 @@ class Queue extends View {
           { name: 'Delivered', points: rates(q.message_stats?.deliver_get_details), shape: 'line' },
           { name: 'Acknowledged', points: rates(q.message_stats?.ack_details), shape: 'line' },
           { name: 'Delivered again', points: rates(q.message_stats?.redeliver_details), shape: 'line' },
-        ], { format: rate, nothing: q.warren_figures_known ? 'No traffic' : 'Unknown: the master does not answer', marks: (data.events ?? []).map(markOf) })),
+        ], { format: rate, nothing: q.warren_figures_known ? 'No traffic' : 'Unknown: the master does not answer', marks: (data.events ?? []).map(markOf) }),
+        q.oldest_message_age_details && chart('Age of the oldest message', [
+          { name: q.oldest_message_age_at_least ? 'At least' : 'Age', points: levels(q.oldest_message_age_details), shape: 'area' },
+        ], { format: duration, marks: data.events.map(markOf) })),
       discards(q.messages_discarded),
       tabs(sections, tab, (id) => to(this.where.path, { tab: id === 'ring' ? '' : id })),
       content(),

@@ -1,0 +1,49 @@
+package queuehost
+
+import (
+	"warren/dataplane/ages"
+	"warren/dataplane/info"
+	"warren/dataplane/message/property"
+	"warren/metadata/state"
+)
+
+// Now implements mirror.Calendar.
+func (e env) Now() int64 { return e.c.now }
+
+// SharesAges implements mirror.Calendar.
+func (e env) SharesAges() bool { return e.c.host.enabled(state.FeatureRelease5) }
+
+// oldest remembers the timestamp of a queue's oldest message, which may have to be read from the disk.
+type oldest struct {
+	epoch, seq uint64
+	timestamp  int64
+}
+
+// describeOldest adds the figures of the oldest message, which is at seq; 0: the queue is empty.
+func (c *queueCopy) describeOldest(f *info.Figures, seq uint64) {
+	if seq == 0 {
+		return
+	}
+	arrival := c.replica.Arrivals().Of(seq, c.now)
+	f.OldestArrival, f.OldestAgeAtLeast = arrival.Since(), arrival.Vague()
+	*f = aged(*f, c.now)
+	if c.oldest.seq != seq || c.oldest.epoch != c.q.Epoch {
+		cursor := c.replica.Store().Cursor() // the consumers keep what they have read ahead
+		defer cursor.Release()
+		e, held, err := cursor.Get(seq)
+		if err != nil || !held { // the store reports damage by itself
+			return
+		}
+		p, _ := property.Decode(e.Message.Properties) // they were checked when the message was published
+		c.oldest = oldest{c.q.Epoch, seq, int64(p.Timestamp)}
+	}
+	f.HeadTimestamp = c.oldest.timestamp
+}
+
+// aged brings figures up to date in which nothing but the time has changed.
+func aged(f info.Figures, now int64) info.Figures {
+	if f.OldestArrival != 0 {
+		f.OldestAge = ages.Seconds(f.OldestArrival, now)
+	}
+	return f
+}

@@ -1,0 +1,156 @@
+package mirror
+
+import (
+	"cmp"
+	"slices"
+
+	"warren/dataplane/ages"
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/message/wire"
+)
+
+// On disk the n-th mark is the line arrivalRef+n of the store's table of origins.
+const (
+	arrivalRef  = 1 << 60
+	arrivalRefs = 1 << 32
+)
+
+// Calendar is what a copy needs to know the ages of its messages.
+type Calendar interface {
+	// Now is the cluster's time in Unix milliseconds. It is asked for each message.
+	Now() int64
+	// SharesAges reports whether ages may go to the disk and to other nodes.
+	SharesAges() bool
+}
+
+// arrivals says when the messages came (mirroring.md, Ages). Each copy notes that by itself, so it costs the ring nothing.
+type arrivals struct {
+	table   ages.Table
+	stored  ages.Table // by line
+	thinAt  int        // the length at which the table is thinned again
+	changed bool       // since the last attempt to store it
+	awaited bool       // this copy has just joined, and takes the master's table
+}
+
+// load takes the marks out of the store's table of origins, and returns the other lines.
+func (a *arrivals) load(lines []backingqueue.Origin, next uint64) []backingqueue.Origin {
+	lines = slices.DeleteFunc(lines, func(o backingqueue.Origin) bool {
+		n := o.Ref - arrivalRef
+		if n >= arrivalRefs {
+			return false
+		}
+		m := ages.Mark{Seq: o.Number, Arrival: ages.Arrival{From: int64(o.ID.Connection), To: int64(o.ID.Channel)}}
+		a.table = append(a.table, m)
+		a.stored = append(append(a.stored, make(ages.Table, int(n)-len(a.stored))...), m)
+		return true
+	})
+	// A crash may have left the thinned table before the end of the old one.
+	slices.SortStableFunc(a.table, func(x, y ages.Mark) int { return cmp.Compare(x.Seq, y.Seq) })
+	a.table = slices.CompactFunc(a.table, func(x, y ages.Mark) bool { return x.Seq == y.Seq }).Before(next)
+	a.changed = true
+	return lines
+}
+
+// Arrivals says when the messages came. The table is valid until the copy is called again.
+func (r *Replica) Arrivals() ages.Table { return r.arrivals.table }
+
+// noteArrival comes before a message is appended, so that the disk never has the message without its mark.
+func (r *Replica) noteArrival(e *backingqueue.Entry) error {
+	a := &r.arrivals
+	if r.cfg.Calendar == nil {
+		return nil
+	}
+	if now := r.cfg.Calendar.Now(); !a.table.Covers(now) {
+		if len(a.table) >= a.thinAt || r.q.Stats().Messages == 0 {
+			a.table = a.table.Thin(now, r.mayHold)
+			a.thinAt = 2 * len(a.table)
+		}
+		a.table, a.changed = a.table.Add(e.Seq, now), true
+	}
+	if a.changed && e.Message.Persistent {
+		return r.storeArrivals()
+	}
+	return nil
+}
+
+// mayHold reports whether this copy has a message in a range of positions, or may yet be given one.
+func (r *Replica) mayHold(first, end uint64) bool {
+	seq, ok := r.q.Next(first)
+	return ok && seq < end || !r.Synchronised() || r.meta.lost.wantsBelow(end)
+}
+
+// dateUnmarked gives the messages of an older version an age of "at least", and stores what could not be stored before.
+func (r *Replica) dateUnmarked() error {
+	if r.cfg.Calendar == nil {
+		return nil
+	}
+	stats := r.q.Stats()
+	if a := &r.arrivals; len(a.table) == 0 && stats.Messages+r.missing > 0 {
+		a.table, a.changed = ages.Table{{Arrival: ages.Arrival{To: r.cfg.Calendar.Now()}}}, true
+	}
+	if stats.Persistent+r.missing == 0 {
+		return nil
+	}
+	return r.storeArrivals()
+}
+
+// storeArrivals writes the marks that have changed. They share the sync of whatever follows them.
+func (r *Replica) storeArrivals() error {
+	a := &r.arrivals
+	if a.changed = false; !r.cfg.Durable || r.cfg.Calendar == nil || !r.cfg.Calendar.SharesAges() {
+		return nil
+	}
+	for n := range max(len(a.table), len(a.stored)) {
+		var err error
+		switch ref := arrivalRef + uint64(n); {
+		case n >= len(a.table):
+			_, err = r.q.CloseOrigin(ref)
+		case n >= len(a.stored) || a.stored[n] != a.table[n]:
+			m := a.table[n]
+			when := backingqueue.OriginID{Connection: uint64(m.From), Channel: uint64(m.To)}
+			_, err = r.q.SetOrigin(backingqueue.Origin{Ref: ref, ID: when, Number: m.Seq})
+		}
+		if err != nil {
+			return r.failed("store when messages arrived", err)
+		}
+	}
+	if cap(a.stored) > 2*cap(a.table) {
+		a.stored = nil
+	}
+	a.stored = append(a.stored[:0], a.table...)
+	return nil
+}
+
+// tellArrivals follows a Position: the mirrors that begin there have not seen the older messages come.
+func (r *Replica) tellArrivals() error {
+	if r.cfg.Calendar == nil || r.q.Stats().Messages == 0 || !r.cfg.Calendar.SharesAges() {
+		return nil
+	}
+	table := r.arrivals.table
+	b := wire.AppendArray(head(start(27*len(table)), 1, opArrivals), 3*len(table))
+	for _, m := range table {
+		b = wire.AppendUint(wire.AppendUint(wire.AppendUint(b, m.Seq), uint64(m.From)), uint64(m.To))
+	}
+	return r.tell(b)
+}
+
+func readArrivals(r *wire.Reader) (table ages.Table) {
+	for n := r.Array() / 3; n > 0 && r.Err() == nil; n-- {
+		table = append(table, ages.Mark{Seq: r.Uint(), Arrival: ages.Arrival{From: int64(r.Uint()), To: int64(r.Uint())}})
+	}
+	return table
+}
+
+// awaitArrivals forgets the marks of an earlier membership, in which the positions may have been other messages'.
+func (r *Replica) awaitArrivals() error {
+	r.arrivals = arrivals{stored: r.arrivals.stored, awaited: true}
+	return r.dateUnmarked()
+}
+
+func (r *Replica) hearArrivals(table ages.Table) error {
+	if !r.arrivals.awaited {
+		return nil
+	}
+	r.arrivals.table, r.arrivals.awaited = table, false
+	return r.storeArrivals()
+}

@@ -32,7 +32,7 @@ type examples struct {
 // pagesWithOwnTests have their blocks run by other tests, or are for contributors.
 var pagesWithOwnTests = append([]string{
 	"applications/amqp10.md", "applications/stomp.md", "benchmarks/README.md", "benchmarks/features.md", "operating/backup.md",
-	"containers.md", "operating/proxies.md", "start/first-steps.md", retriesPage,
+	"containers.md", "operating/proxies.md", "start/first-steps.md", retriesPage, messagesPage,
 	"operating/standby.md",
 }, repository.ProcedurePages...)
 
@@ -71,7 +71,7 @@ func (e *examples) take(page string, blocks ...int) (text string) {
 	return text
 }
 
-func (e *examples) shell(script string, prints ...string) {
+func (e *examples) shell(script string, prints ...string) string {
 	e.t.Helper()
 	cmd := e.here.Shell("set -e\n" + script)
 	cmd.Dir = e.dir
@@ -81,6 +81,7 @@ func (e *examples) shell(script string, prints ...string) {
 		e.t.Fatalf("%s: %v\n%s", script, err, out)
 	}
 	harness.HasAll(e.t, string(out), prints...)
+	return string(out)
 }
 
 // python starts a program, and returns what waits until it has printed a text, and ends it.

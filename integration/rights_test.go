@@ -73,6 +73,11 @@ func rightsQueueOperations() []rightsOperation {
 		{"get", "read", nil, "Get", func(ch *amqp.Channel) error { _, _, err := ch.Get("q", true); return err }, []rightsRequest{
 			{"POST queues/{vhost}/{name}/get", "queues/v/q/get", `{"count":1,"ackmode":"ack_requeue_true","encoding":"auto"}`},
 			{"POST queues/{vhost}/{name}/peek", "queues/v/q/peek", "{}"},
+			{"POST queues/{vhost}/{name}/messages/count", "queues/v/q/messages/count", "{}"},
+			{"POST queues/{vhost}/{name}/messages/list", "queues/v/q/messages/list", "{}"},
+			{"POST queues/{vhost}/{name}/messages/delete", "queues/v/q/messages/delete", `{"select":{"body":"absent"}}`},
+			{"GET queues/{vhost}/{name}/messages/tasks", "queues/v/q/messages/tasks", ""},
+			{"DELETE queues/{vhost}/{name}/messages/tasks/{task}", "queues/v/q/messages/tasks/none", ""},
 		}},
 		{"consume", "read", nil, "Consume", func(ch *amqp.Channel) error {
 			_, err := ch.Consume("q", "", true, false, false, false, nil)
@@ -80,6 +85,7 @@ func rightsQueueOperations() []rightsOperation {
 		}, nil},
 		{"move", "read write", func(ch *amqp.Channel) error { return rightsPublish(ch, "", "from") }, "", nil, []rightsRequest{
 			{"POST queues/{vhost}/{name}/move", "queues/v/from/move", `{"to":"q","count":1}`},
+			{"POST queues/{vhost}/{name}/messages/move", "queues/v/from/messages/move", `{"to":"q","select":{}}`},
 		}},
 	}
 }
@@ -288,7 +294,8 @@ func (c rightsCluster) checkMatrix(t *testing.T, l rightsLogin) {
 			status, answer := c.request(t, l, verb, r.path, r.body)
 			refused := status == http.StatusUnauthorized && !strings.Contains(answer, "Login failed") ||
 				status == http.StatusBadRequest && (strings.Contains(answer, "ACCESS_REFUSED") || strings.Contains(answer, "may not connect"))
-			if want && status/100 != 2 || !want && !refused {
+			allowed := status/100 == 2 || strings.Contains(answer, "no such task")
+			if want && !allowed || !want && !refused {
 				t.Errorf("%s by %s %s %s: got %d %s, want allowed = %v", op.name, verb, r.path, r.body, status, answer, want)
 			}
 		}
@@ -354,6 +361,7 @@ func TestRightsMatrix(t *testing.T) {
 	t.Run("declaration at another node", c.checkDeclarationElsewhere)
 	t.Run("administrator without permissions", c.checkAdministrator)
 	t.Run("patterns", c.checkPatterns)
+	t.Run("sending back", c.checkSendingBack)
 	t.Run("administrator with a token", func(t *testing.T) {
 		l := rightsLogin{password: issuer.Token("stranger", time.Hour, "rabbitmq.tag:administrator")}
 		c.expect(t, l, "PUT", "vhosts/new", "{}", http.StatusCreated, "")
@@ -382,6 +390,24 @@ func (c rightsCluster) checkDeclarationElsewhere(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.expect(t, user, "POST", "queues/v/private/peek", "{}", http.StatusBadRequest, "is exclusive")
+}
+
+// Anybody can forge the header from which a dead letter gets its exchange and its key back.
+func (c rightsCluster) checkSendingBack(t *testing.T) {
+	a, user := rightsAdministrator, rightsLogin{name: "internal-topics", password: "internal"}
+	for _, queue := range []string{"forged", "origin"} {
+		c.expect(t, a, "PUT", "queues/v/"+queue, "{}", http.StatusCreated, "")
+	}
+	for _, exchange := range []string{"amq.topic", "amq.direct"} {
+		c.expect(t, a, "POST", "exchanges/v/amq.default/publish", `{"routing_key":"forged","payload":"","payload_encoding":"string","properties":`+
+			`{"user_id":"guest","headers":{"x-death":[{"queue":"origin","exchange":"`+exchange+`","routing-keys":["k"]}]}}}`, http.StatusOK, "true")
+	}
+	c.expect(t, user, "POST", "queues/v/forged/messages/move", `{"select":{},"back":true}`, http.StatusOK, "")
+	harness.ComesToHave(t, func() string { _, tasks := c.request(t, user, "GET", "queues/v/forged/messages/tasks", ""); return tasks },
+		`"done":1,"skipped":0,"failed":1`, "amq.topic")
+	if _, back := c.request(t, a, "POST", "queues/v/origin/peek", "{}"); !strings.Contains(back, "amq.direct") || strings.Contains(back, "user_id") {
+		t.Errorf("sent back: %s", back)
+	}
 }
 
 func (c rightsCluster) checkAdministrator(t *testing.T) {

@@ -103,6 +103,7 @@ func newApp(name string, env Env, server launch.Run) *cli.App {
 		commands,
 		clusterCommand(env),
 		backupCommand(env, server),
+		messagesCommand(env),
 		standbyCommand(env),
 		completionCommand(env),
 		clientCommand(env),

@@ -219,7 +219,7 @@ func TestWarrenUsage(t *testing.T) {
 		status int
 		want   string
 	}{
-		{"", exitUsage, "a command is missing; use one of cluster, backup, standby, completion, client, ctl,"},
+		{"", exitUsage, "a command is missing; use one of cluster, backup, messages, standby, completion, client, ctl,"},
 		{"clustr", exitUsage, `unknown command "clustr"; did you mean "cluster"?`},
 		{"cluster", exitUsage, "a command is missing; use one of start, stop,"},
 		{"cluster strat", exitUsage, `did you mean "start"?`},

@@ -24,7 +24,7 @@ func quorumCommands() []command {
 	remove := aboutQuorumQueue("delete_member", "Replication", "Takes a node's copy of a quorum queue away",
 		"Removing a replica of queue %[1]s on node %[2]s...", "[--vhost <vhost>] <queue> <node>", changeMember(admin.DeleteMember, "quorum"))
 	remove = forcible(remove)
-	peek := aboutQuorumQueue("peek", groupMonitoring, "Shows the message at a position of a quorum queue, which stays there",
+	peek := aboutQuorumQueue("peek", groupMonitoring, "Shows the message at a position of a quorum or classic queue, which stays there",
 		"Peeking at quorum queue %[1]s at position %[2]s on node %[3]s ...", "[--vhost <vhost>] <queue> <position> [--timeout <timeout>]", peekQuorum)
 	peek.check = func(c *call) error {
 		if n, err := strconv.Atoi(c.args[1]); err != nil || n < 1 {
@@ -134,8 +134,10 @@ func quorumStatus(ctx context.Context, c *call, node Client) error {
 const peekBytes = 64
 
 func peekQuorum(ctx context.Context, c *call, node Client) error {
-	if _, err := groupMembers(ctx, c, node, "quorum", "Cannot peek into a %s queue"); err != nil {
-		return err
+	_, err := admin.MemberStatus.All(ctx, node, admin.Membership{VHost: c.vhost, Name: c.args[0], Type: "quorum"})
+	classic := admin.CodeOf(err) == admin.CodeQueueType && admin.TextOf(err) == "classic"
+	if err != nil && !classic {
+		return memberError(err, "Cannot peek into a %s queue")
 	}
 	position, _ := strconv.Atoi(c.args[1]) // check has seen it
 	found, err := admin.Peek.All(ctx, node, admin.PeekQuery{VHost: c.vhost, Name: c.args[0], Offset: position - 1, Count: 1, Truncate: peekBytes})
@@ -148,6 +150,9 @@ func peekQuorum(ctx context.Context, c *call, node Client) error {
 	fields, err := peekedFields(&found[0])
 	if err != nil {
 		return err
+	}
+	if classic && found[0].Returns == 0 { // it counts only for delayed retries
+		delete(fields, "header.x-delivery-count")
 	}
 	if c.format == format.FormatJSON {
 		return c.document(map[string]any{"result": "ok", "message": fields})

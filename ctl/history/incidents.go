@@ -115,7 +115,7 @@ func incidents(events []Event, scope string) []Incident {
 	g.explained = map[Event]bool{}
 	var effects []Event
 	for _, e := range events {
-		if !g.addCause(e) {
+		if e.Kind != Messages && !g.addCause(e) { // what operators do with messages is no incident
 			effects = append(effects, e)
 		}
 	}

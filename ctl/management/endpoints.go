@@ -173,6 +173,14 @@ func queueEndpoints() []endpoint {
 		{"queues/{vhost}/{name}/get", []method{post(inVHost, "get messages", (*request).getMessages)}},
 		{"queues/{vhost}/{name}/peek", []method{post(inVHost, "peek at messages without changing the queue", (*request).peek)}},
 		{"queues/{vhost}/{name}/move", []method{post(inVHost, "move messages to another queue, or dead letters back to theirs", (*request).move)}},
+		{"queues/{vhost}/{name}/messages/count", []method{post(inVHost, "count selected messages", (*request).countSelected)}},
+		{"queues/{vhost}/{name}/messages/list", []method{post(inVHost, "list selected messages", (*request).listSelected)}},
+		{"queues/{vhost}/{name}/messages/move", []method{post(inVHost, "move selected messages", (*request).moveSelected)}},
+		{"queues/{vhost}/{name}/messages/delete", []method{post(inVHost, "delete selected messages", (*request).deleteSelected)}},
+		{"queues/{vhost}/{name}/messages/tasks", []method{get(inVHost, "the moves and deletions of the last hour", (*request).getTasks)}},
+		{"queues/{vhost}/{name}/messages/tasks/{task}", []method{
+			get(inVHost, "one of them", (*request).getTasks), remove(inVHost, "cancel it", (*request).cancelTask),
+		}},
 		{"queues/{vhost}/{name}/bindings", []method{get(inVHost, "its bindings", (*request).listQueueBindings)}},
 		{"queues/{vhost}/{name}/actions", []method{post(admins, "sync, cancel_sync, transfer or promote", (*request).actOnQueue)}},
 		{"queues/{vhost}/{name}/deletion/protection", []method{

@@ -2,9 +2,9 @@ package management
 
 import (
 	"cmp"
-	"unicode/utf8"
 
 	"warren/ctl/admin"
+	"warren/ctl/messagefile"
 	"warren/dataplane/broker/rights"
 	"warren/dataplane/info"
 	"warren/metadata/bounds"
@@ -74,16 +74,7 @@ func (r *request) peek() (any, error) {
 			Position: m.Position, PayloadBytes: m.Size, Redelivered: m.Redelivered, Unacknowledged: m.Unacknowledged, Exchange: m.Exchange,
 			RoutingKey: m.RoutingKey, Properties: m.Properties,
 		}
-		body := m.Body
-		if len(body) < m.Size { // it may have been cut within a character
-			for n := 0; n < utf8.UTFMax && !utf8.Valid(body) && len(body) > 0; n++ {
-				body = body[:len(body)-1]
-			}
-			if !utf8.Valid(body) {
-				body = m.Body
-			}
-		}
-		out[i].Payload, out[i].Encoding = payloadOf(body, encoding, 0)
+		out[i].Payload, out[i].Encoding = payloadOf(messagefile.WholeCharacters(m.Body, int64(m.Size)), encoding, 0)
 		if size += jsonSize(out[i].Payload) + len(m.Properties); size > mostFetchedBytes {
 			return nil, badRequest("the messages have more than %d MiB as JSON, which is the limit; lower count or truncate", mostFetchedBytes>>20)
 		}

@@ -48,7 +48,7 @@ func newApplication(cfg launch.Config, n *broker.Node, rec *recorder.Recorder) *
 		queueAdmin{a}.handlers(), replicas.handlers(), replicas.memberHandlers(), replicas.copyHandlers(),
 		app.topology.handlers(), policyAdmin{a}.handlers(), app.access.handlers(), parameters.handlers(),
 		parameters.limitHandlers(), definitions.handlers(), backupAdmin{a}.handlers(), forecasts.handlers(),
-		mqttAdmin{a}.handlers(), standbyAdmin{a}.handlers())
+		messageAdmin{a, rec}.handlers(), mqttAdmin{a}.handlers(), standbyAdmin{a}.handlers())
 	a.self = admin.NewHandlers(nil, ofMetadata,
 		process{cfg, a.prober.Certificates}.handlers(), a.prober.Handlers(), rec.Handlers(), examiner{a}.handlers(),
 		clusterAdmin{a, forecasts}.handlers(), runtimeAdmin{a, rec}.handlers(), clientAdmin{a}.handlers(),

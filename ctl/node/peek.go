@@ -2,14 +2,12 @@ package node
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 
 	"warren/ctl/admin"
+	"warren/ctl/messagefile"
 	"warren/dataplane/broker/masters"
-	"warren/dataplane/info"
-	"warren/dataplane/message/property"
 	"warren/dataplane/stream"
 	"warren/metadata/state"
 )
@@ -38,7 +36,7 @@ func (a queueAdmin) peek(ctx context.Context, p admin.PeekQuery) ([]admin.Peeked
 		if q.Type == state.Stream {
 			m.Properties = (&stream.Record{Position: m.Position, Properties: m.Properties}).Message().Properties
 		}
-		if out[i].Properties, err = propertiesJSON(m.Properties); err != nil {
+		if out[i].Properties, err = messagefile.VisibleProperties(m.Properties); err != nil {
 			return nil, fmt.Errorf("message %d of queue '%s' in vhost '%s': %w", m.Position, p.Name, p.VHost, err)
 		}
 		if size += len(out[i].Properties); size > admin.MaxAnswer {
@@ -46,31 +44,4 @@ func (a queueAdmin) peek(ctx context.Context, p admin.PeekQuery) ([]admin.Peeked
 		}
 	}
 	return out, nil
-}
-
-// propertiesJSON writes the properties that a message has, by RabbitMQ's names.
-func propertiesJSON(encoded []byte) (info.JSON, error) {
-	p, err := property.Decode(property.Visible(encoded))
-	if err != nil {
-		return "", err
-	}
-	out := map[string]any{}
-	for _, one := range []struct {
-		flag  uint16
-		name  string
-		value any
-	}{
-		{property.ContentType, "content_type", p.ContentType}, {property.ContentEncoding, "content_encoding", p.ContentEncoding},
-		{property.Headers, "headers", p.Headers.Describe()}, {property.DeliveryMode, "delivery_mode", p.DeliveryMode},
-		{property.Priority, "priority", p.Priority}, {property.CorrelationID, "correlation_id", p.CorrelationID},
-		{property.ReplyTo, "reply_to", p.ReplyTo}, {property.Expiration, "expiration", p.Expiration}, {property.MessageID, "message_id", p.MessageID},
-		{property.Timestamp, "timestamp", p.Timestamp}, {property.Type, "type", p.Type}, {property.UserID, "user_id", p.UserID},
-		{property.AppID, "app_id", p.AppID}, {property.ClusterID, "cluster_id", p.ClusterID},
-	} {
-		if p.Present&one.flag != 0 {
-			out[one.name] = one.value
-		}
-	}
-	text, err := json.Marshal(out)
-	return info.JSON(text), err
 }

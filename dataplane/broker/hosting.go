@@ -17,6 +17,7 @@ import (
 	"warren/dataplane/logcategory"
 	"warren/dataplane/message"
 	"warren/dataplane/message/property"
+	"warren/dataplane/origin"
 	"warren/dataplane/queue/protocol"
 	"warren/dataplane/stream"
 	"warren/metadata/state"
@@ -84,6 +85,11 @@ func (c clientSide) MayRelease(vhost string, stored *message.Message) error {
 // Publish implements deadletter.Targets.
 func (c clientSide) Publish(target backingqueue.ID, letter backingqueue.OriginID, m message.Message, again, kept bool) {
 	c.inc.proxies.PublishLetter(target, letter, m, again, kept)
+}
+
+// PublishMoved implements queuehost.Clients.
+func (c clientSide) PublishMoved(target backingqueue.ID, all []origin.Moved) {
+	c.inc.proxies.PublishMoved(target, all)
 }
 
 // Confirm implements deadletter.Targets.

@@ -26,6 +26,7 @@ import (
 	"warren/dataplane/broker/salvage"
 	"warren/dataplane/broker/shovel"
 	"warren/dataplane/broker/storage"
+	"warren/dataplane/broker/triage"
 	"warren/dataplane/gm/driver"
 	"warren/dataplane/link"
 	"warren/dataplane/snapshot"
@@ -57,6 +58,8 @@ type Node struct {
 	Masters *masters.Masters
 	// Salvage publishes again what copies of queues here had to set aside.
 	Salvage *salvage.Salvager
+	// Triage searches, moves and deletes messages for operators.
+	Triage *triage.Service
 	// Clients lists and closes clients' connections on all nodes, and counts logins to this one.
 	Clients *clients.Cluster
 	// DroppedQoS0 counts the messages that MQTT's slow subscribers have lost.

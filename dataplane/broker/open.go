@@ -228,6 +228,7 @@ func (n *Node) openParts() {
 		Blocked: func() bool { return n.Alarms.All() != 0 },
 	})
 	queuehost.Server{Links: n.links, Leases: n.detector, Log: n.log, Host: here.queues}.Register()
+	n.Triage = newTriage(n)
 	n.Clients = newClients(n)
 	n.Clients.Register()
 	devices.Register(n.links.HandleCall, n.Devices)

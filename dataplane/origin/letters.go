@@ -23,6 +23,7 @@ type letter struct {
 	done    bool // answered; its origin stays open until CloseLetter
 	tried   bool // it may have been sent to a master before
 	kept    bool // by its source, if it is refused
+	spares  bool // see protocol.AttachOrigin
 	waits   bool // it is to be sent
 	named   bool // its origin, in this session
 }
@@ -30,7 +31,25 @@ type letter struct {
 // PublishLetter takes a dead letter; a Lettered answers it once, however often the master changes. again: an earlier master of its source may
 // have sent it. kept: the source keeps it if it is refused.
 func (a *Attachment) PublishLetter(id backingqueue.OriginID, m message.Message, again, kept bool) {
-	code := a.down
+	a.takeLetter(Moved{ID: id, Message: m, Again: again}, kept)
+}
+
+// Moved is a message that an operator moves in the way of a kept letter. Spare is protocol.AttachOrigin.Spares.
+type Moved struct {
+	ID           backingqueue.OriginID
+	Message      message.Message
+	Again, Spare bool
+}
+
+// PublishMoved is PublishLetter for many.
+func (a *Attachment) PublishMoved(all []Moved) {
+	for _, m := range all {
+		a.takeLetter(m, true)
+	}
+}
+
+func (a *Attachment) takeLetter(m Moved, kept bool) {
+	id, code := m.ID, a.down
 	if a.closed {
 		code = protocol.ErrDeleted
 	}
@@ -45,7 +64,7 @@ func (a *Attachment) PublishLetter(id backingqueue.OriginID, m message.Message, 
 		a.letters[id] = l
 		a.letterRefs[l.ref] = l
 	}
-	l.message, l.done, l.tried, l.kept = m, false, l.tried || again, kept
+	l.message, l.done, l.tried, l.kept, l.spares = m.Message, false, l.tried || m.Again, kept, m.Spare
 	if a.state == open {
 		a.queueLetter(l)
 		a.pump()
@@ -82,7 +101,7 @@ func (a *Attachment) ForgetLetter(id backingqueue.OriginID) {
 }
 
 func (l *letter) origin() protocol.AttachOrigin {
-	o := protocol.AttachOrigin{Ref: l.ref, ID: l.id, Lowest: 1, Kept: l.kept}
+	o := protocol.AttachOrigin{Ref: l.ref, ID: l.id, Lowest: 1, Kept: l.kept, Spares: l.spares}
 	if l.tried {
 		o.Tried = 1
 	}

@@ -64,7 +64,7 @@ func (p *Process) attachOrigin(n *node, a protocol.AttachOrigin) {
 		p.origins[a.ID] = o
 	}
 	o.node, o.ref, o.session, o.closing = n, a.Ref, n.session, false
-	o.tried, o.kept = max(o.tried, a.Tried), a.Kept
+	o.tried, o.kept, o.spares = max(o.tried, a.Tried), a.Kept, a.Spares
 	o.taken, o.heard, o.arrived = max(o.taken, a.Lowest-1), a.Lowest-1, a.Lowest-1
 	n.refs[a.Ref] = o
 	p.fail("attach an origin", p.b.AttachOrigin(o.id, a.Lowest))

@@ -39,12 +39,15 @@ func IsLetter(id backingqueue.OriginID) bool { return id.Node == "" }
 
 // pendingLetter is the dead letter of a message that the queue still holds, until all targets have it.
 type pendingLetter struct {
-	reason Reason
-	size   int64 // body
-	weight int64 // of the whole message, once it is sent
-	sent   bool
-	parked bool // sent, and takes no room in the window
-	lost   bool // no queue has taken it
+	reason  Reason
+	size    int64 // body
+	weight  int64 // of the whole message, once it is sent
+	sent    bool
+	parked  bool // sent, and takes no room in the window
+	lost    bool // no queue has taken it
+	lent    bool // it is no letter, but being moved (lend.go)
+	passed  bool // lent, and ready has forgotten it
+	delayed bool // lent while it waited for a retry
 	// rejection is the Ack that rejected it, if any. That is stable only when the message is removed.
 	rejection ackRef
 }
@@ -83,6 +86,7 @@ type letters struct {
 	outBytes      int64
 	removed       deque.Deque[removedLetter]
 	awaited       bool // see LettersAwaited
+	lent          int  // of pending
 }
 
 // canDiscard tells whether messages may be dropped from the head now: without a dead letter exchange always.
@@ -169,7 +173,7 @@ func (l *letters) send() {
 		seq := l.unsent.Pop()
 		l.behindBarrier--
 		d := l.pending[seq]
-		if d == nil || d.sent {
+		if d == nil || d.sent || d.lent {
 			continue
 		}
 		restore := l.restores.of(seq)
@@ -336,7 +340,7 @@ func (p *Process) Forgotten(positions []protocol.Position) (gone []protocol.Posi
 }
 
 func (l *letters) underWay() bool {
-	return l.unsent.Len() > 0 || l.out > 0 || l.awaited || l.set.KeepLetters && len(l.pending) > 0
+	return l.unsent.Len() > 0 || l.out > 0 || l.lent > 0 || l.awaited || l.set.KeepLetters && len(l.pending) > 0
 }
 
 // LettersAwaited says whether parked letters are on their way to a target that is only silent. It reports whether that

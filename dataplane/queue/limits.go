@@ -97,7 +97,7 @@ func (p *Process) judge(o *originState, item *protocol.PublishItem) verdict {
 		return accept
 	}
 	p.spared = limits{}
-	if p.set.Overflow == DropHead {
+	if p.set.Overflow == DropHead && !o.spares {
 		// What is to be dropped stays until its letters have left; only other queues' dead letters may come meanwhile,
 		// or two full queues might wait for each other for ever.
 		if p.set.DeadLetter && !IsLetter(o.id) && p.crowded(item) {

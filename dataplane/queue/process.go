@@ -166,7 +166,7 @@ func (p *Process) reset() {
 	t := &p.term
 	t.state, t.err, t.lastOp, t.stable, t.outs = idle, nil, 0, 0, nil
 	t.restores.term, t.notes, t.retries = t, notes{}, waitlist{}
-	p.ready = ready{term: t, takers: p, redelivered: map[uint64]struct{}{}}
+	p.ready = ready{term: t, takers: passer{p}, redelivered: map[uint64]struct{}{}}
 	if p.opt.Priorities > 0 {
 		p.ready.levels = make([]level, p.opt.Priorities)
 	}

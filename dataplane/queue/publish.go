@@ -21,6 +21,7 @@ type originState struct {
 	tried     uint64 // highest number that its node had sent to a master when it attached
 	closing   bool
 	kept      bool // a letter that its source keeps if it is refused
+	spares    bool // a letter that is to be refused rather than push another message out
 }
 
 // publish takes what it can; the rest waits in order until the ring's window opens.

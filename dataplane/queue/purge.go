@@ -55,7 +55,8 @@ func (p *Process) purgeReady(spared []uint64) int {
 	for seq := range p.unacked {
 		held = append(held, seq)
 	}
-	for seq := range p.letters.pending {
+	for seq, d := range p.letters.pending {
+		d.passed = true
 		held = append(held, seq)
 	}
 	slices.Sort(held)

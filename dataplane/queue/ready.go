@@ -22,11 +22,13 @@ type ready struct {
 	behind deque.Deque[requeued]
 	// redelivered are messages at or above cursor that were delivered before and given back.
 	redelivered map[uint64]struct{}
-	levels      []level // of a priority queue, the lowest first
-	scanned     bool    // levels know all that is ready
-	closed      bool    // nothing is ever ready: the kind of the queue delivers nothing
-	small       bool    // the last message that was read for a consumer was small
-	bias        consumerBias
+	// unseen are messages that were given back by a move, and have never been delivered.
+	unseen  map[uint64]struct{}
+	levels  []level // of a priority queue, the lowest first
+	scanned bool    // levels know all that is ready
+	closed  bool    // nothing is ever ready: the kind of the queue delivers nothing
+	small   bool    // the last message that was read for a consumer was small
+	bias    consumerBias
 }
 
 // requeued is a message at the tail: it follows all positions below before.
@@ -148,6 +150,9 @@ func (r *ready) headOf(l int) (seq uint64, again, ok bool) {
 
 // popHead takes what headOf named.
 func (r *ready) popHead(l int, seq uint64) {
+	if len(r.unseen) > 0 {
+		delete(r.unseen, seq)
+	}
 	if r.levels != nil {
 		r.popHeadOfLevel(l, seq)
 		return
@@ -179,7 +184,10 @@ func (r *ready) peek(l int) (e backingqueue.Entry, ok bool) {
 			return e, false
 		}
 		if held {
-			e.Delivered = e.Delivered || again
+			if again && !e.Delivered {
+				_, unseen := r.unseen[seq]
+				e.Delivered = !unseen
+			}
 			return e, true
 		}
 		r.popHead(l, seq)
@@ -208,6 +216,7 @@ func (p *Process) length() int {
 func (r *ready) purged(last uint64) {
 	r.returned, r.behind = nil, deque.Deque[requeued]{}
 	clear(r.redelivered)
+	r.unseen = nil
 	r.cursor = max(r.cursor, last+1)
 	clear(r.levels)
 	r.scanned = r.levels != nil

@@ -45,8 +45,8 @@ type Consumer struct {
 // Counters are as of now.
 func (p *Process) Counters() Counters {
 	c := Counters{
-		Unacked: len(p.unacked), Consumers: p.consumers.count, Defects: p.stats.defects,
-		DeadLetters: len(p.letters.pending), Held: p.heldCount(),
+		Unacked: len(p.unacked) + p.letters.lent, Consumers: p.consumers.count, Defects: p.stats.defects,
+		DeadLetters: len(p.letters.pending) - p.letters.lent, Held: p.heldCount(),
 		UnackedBytes: p.unackedBytes, Messages: p.stats.window.Messages(&p.stats.tally), Discards: p.stats.discards,
 	}
 	if p.set.KeepLetters {

@@ -337,7 +337,7 @@ func consoleActs(t *testing.T, c *cluster.Cluster, b *browser) {
 	b.click("Send them back")
 	b.fill(map[string]string{"rate": "15"})
 	b.click("Move")
-	b.sees("20 of 20 messages moved. Done.")
+	b.sees("20 messages moved. Done.")
 	becomes(t, c, "queues/%2F/refunds?columns=messages", `{"messages":20}`, false)
 
 	b.open("queues/%2F/orders")

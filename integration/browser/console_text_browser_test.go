@@ -163,7 +163,9 @@ func TestConsoleKeepsTextAsText(t *testing.T) {
 		b.wait("all messages are unfolded", `[...document.querySelectorAll('.message')].every((m) => (m.open = true))`)
 		b.sees(`"tag":"h1"`, "9223372036854775807")
 		stayedText(fmt.Sprint("messages from ", first))
-		b.click("Newer messages")
+		if first+10 <= messages {
+			b.click("Newer messages")
+		}
 	}
 }
 

@@ -12,9 +12,12 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
 	"warren/dataplane/broker/config"
@@ -63,16 +66,28 @@ func TestHTTPMoveStopsAfterTenSeconds(t *testing.T) {
 		n := c.Nodes[0]
 		n.Start()
 		c.fill(n, "from", 0)
-		c.fill(n, "to", 0)
-		publishSized(t, n.channel(), "from", 0, 500, 8)
-		var answer struct{ Moved int }
-		began := time.Now()
-		n.requestJSON("POST", "queues/%2F/from/move", `{"to":"to"}`, &answer)
-		if took := time.Since(began); took < 10*time.Second || took > 11*time.Second || answer.Moved == 0 || answer.Moved == 500 {
-			t.Errorf("%d messages were moved in %s, want some in 10 s", answer.Moved, took)
+		var answer struct{ Moved, Stayed int }
+		const sources = 200 // each is full, which takes a sync to find out
+		ch := n.channel()
+		for i := range sources {
+			declareQueue(t, ch, fmt.Sprint(i), rabbit.Table{"x-max-length": 0, "x-overflow": "reject-publish"})
+			must(t, ch.Publish("", "from", false, false, rabbit.Publishing{Headers: rabbit.Table{"x-death": []any{rabbit.Table{"queue": fmt.Sprint(i)}}}}))
 		}
-		n.holdsNumbers("to", 0, answer.Moved)
-		n.holdsNumbers("from", answer.Moved, 500)
+		ctx, stop := context.WithCancel(t.Context())
+		var busy sync.WaitGroup
+		busy.Go(func() {
+			for sleep(ctx, 10*time.Millisecond) == nil {
+				_ = ch.Publish("", "from", false, false, rabbit.Publishing{DeliveryMode: rabbit.Persistent}) // it only keeps the disk busy
+			}
+		})
+		defer busy.Wait()
+		defer stop()
+		time.Sleep(time.Second)
+		began := time.Now()
+		n.requestJSON("POST", "queues/%2F/from/move", `{"count":1}`, &answer)
+		if took := time.Since(began); took < 10*time.Second || took > 11*time.Second || answer.Stayed == 0 || answer.Stayed >= sources {
+			t.Errorf("%d messages were tried in %s, want some in 10 s", answer.Stayed, took)
+		}
 	})
 }
 

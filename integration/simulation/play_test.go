@@ -106,6 +106,10 @@ func play(t *testing.T, sc *Scenario) {
 	if rng := fork(s.rng); sc.Errands {
 		s.errands.Go(func() { s.runErrands(rng) })
 	}
+	var sorted *sorting
+	if sc.Sorting {
+		sorted = s.startSorting(seeded(sc.Seed+3), &s.errands)
+	}
 	s.weatherStorms(sc.Storms)
 	if sc.Kind == livenessKind {
 		s.demandLiveness(seeded(sc.Seed + 2))
@@ -118,6 +122,9 @@ func play(t *testing.T, sc *Scenario) {
 	s.finish(&s.senders)
 	if s.errands.Wait(); sc.Errands {
 		s.tidyErrands(s.rng)
+	}
+	if sc.Sorting {
+		sorted.judge(s.rots)
 	}
 	s.drainAndJudge(end)
 	if !t.Failed() {

@@ -13,6 +13,7 @@ type plot struct {
 	nodes, faults int
 	span          time.Duration // the history lasts at least as long, with calm times between its faults
 	errands       bool          // for certain; otherwise every eighth seed has them
+	sorting       bool          // the same, for every fourth
 	only          string        // the label of its only route; "": the seed chooses several
 }
 
@@ -78,6 +79,7 @@ func (a *author) chooseClients(p plot) {
 	}
 	if p.kind == queuesKind {
 		a.Bystanders, a.Errands = allBystanders(), p.errands || p.only == "" && p.seed%8 == 7
+		a.Sorting = p.sorting || p.only == "" && p.seed%4 == 2
 	}
 	if a.needsFar() {
 		a.FarNodes, a.faults = 1, append(a.faults, farFault)

@@ -38,6 +38,7 @@ type Scenario struct {
 	Routes     []string `json:",omitempty"` // each has a publisher, and its queues have consumers
 	Bystanders []string `json:",omitempty"`
 	Errands    bool     `json:",omitempty"` // an operator sets up shovels and links, changes them, and removes them
+	Sorting    bool     `json:",omitempty"` // an operator moves and deletes messages by selection
 	Storms     []Storm  `json:",omitempty"`
 }
 
@@ -186,6 +187,9 @@ func (sc *Scenario) cast() string {
 	}
 	if sc.Errands {
 		b.WriteString(" An operator runs errands with shovels and links.")
+	}
+	if sc.Sorting {
+		b.WriteString(" An operator moves and deletes messages.")
 	}
 	fmt.Fprintf(&b, "\nFaults: %d.", len(sc.strikes()))
 	return b.String()

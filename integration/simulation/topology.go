@@ -224,7 +224,7 @@ func (t *Topology) needsFar() bool {
 // is one of an errand or a backlog.
 func (t *Topology) expects(name string) bool {
 	return t.queue(name).Name != "" || state.IsHoldingQueue(name) || strings.HasPrefix(name, importPrefix) ||
-		strings.Contains(name, errandPrefix) || strings.HasPrefix(name, backlogPrefix)
+		strings.Contains(name, errandPrefix) || strings.HasPrefix(name, backlogPrefix) || strings.HasPrefix(name, sortingPrefix)
 }
 
 // publishers are the names of those who use the routes.

@@ -22,6 +22,9 @@ func (r *Recorder) Observe(index uint64, at time.Time, changes []state.Change) {
 	}
 }
 
+// Add notes what an operator has done through this node.
+func (r *Recorder) Add(e history.Event) { r.past.Events.Add(e) }
+
 func (r *Recorder) history(_ context.Context, q history.Query) ([]history.Event, error) {
 	return r.past.Events.Read(q), nil
 }

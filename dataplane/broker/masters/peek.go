@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"warren/dataplane/broker/queuehost"
-	"warren/dataplane/queue"
+	"warren/dataplane/selection"
 	"warren/dataplane/stream"
 	"warren/metadata/state"
 	"warren/retry"
@@ -50,7 +50,7 @@ func (m *Masters) ReadHistory(ctx context.Context, q *state.Queue, count int) ([
 
 func (m *Masters) readHistory(ctx context.Context, q *state.Queue, count, mostBytes int) ([]queuehost.Peeked, error) {
 	// A reader finds out only after one more step that it has passed its limit.
-	release, err := m.histories.Lease(ctx, int64(mostBytes+queue.PeekBytes), nameOf(q), historyTerm)
+	release, err := m.histories.Lease(ctx, int64(mostBytes+selection.StepBytes), nameOf(q), historyTerm)
 	if err != nil {
 		return nil, fmt.Errorf("wait for the replays of other histories: %w", err)
 	}

@@ -257,3 +257,7 @@ func (n *node) letters(id backingqueue.ID) int {
 	defer a.mu.Unlock()
 	return a.letters
 }
+
+func (n *node) PublishMoved(target backingqueue.ID, all []origin.Moved) {
+	n.attachment(target).do(func(core *origin.Attachment) { core.PublishMoved(all) })
+}

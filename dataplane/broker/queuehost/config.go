@@ -12,6 +12,7 @@ import (
 	"warren/dataplane/gm/driver"
 	"warren/dataplane/link"
 	"warren/dataplane/memory"
+	"warren/dataplane/origin"
 	"warren/dataplane/queue/protocol"
 	"warren/dataplane/traffic"
 	"warren/metadata/state"
@@ -60,6 +61,8 @@ type Peers interface {
 // Clients is the clients' side of queues on this node and, through it, on the others.
 type Clients interface {
 	deadletter.Targets
+	// PublishMoved is Publish for the messages that an operator moves.
+	PublishMoved(target backingqueue.ID, all []origin.Moved)
 	// Send hands a message of the queue process to the clients' side on a node; it does not wait. Messages keep their order. room is how
 	// many bytes more the way there takes now. If it is not positive, Host.LinkRoom follows, or the link's end.
 	Send(queue backingqueue.ID, to protocol.NodeID, m protocol.Message) (room int64)

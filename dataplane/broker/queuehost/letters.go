@@ -20,6 +20,7 @@ type letters struct {
 	out     *deadletter.Outbox  // made for the first letter: most queues never have one
 	nowhere []protocol.Position // letters that no queue takes: the process is told after this Flush
 	retry   *time.Timer
+	batches []*batch // that operators move or delete
 }
 
 func (l *letters) send(letter *queue.Letter) {
@@ -33,7 +34,7 @@ func (l *letters) send(letter *queue.Letter) {
 
 // report tells the process of letters that are parked, and of those that no queue takes.
 func (l *letters) report() error {
-	if l.out == nil {
+	if l.advance(); l.out == nil {
 		return nil
 	}
 	done, parked := l.out.Take()
@@ -65,7 +66,7 @@ func (l *letters) report() error {
 
 // answered takes the answer of a letter's target.
 func (l *letters) answered(target backingqueue.ID, id backingqueue.OriginID, code protocol.Code) error {
-	if l.out == nil {
+	if l.answeredMove(target, id, code) || l.out == nil {
 		return nil
 	}
 	if answer, at := l.out.Answered(target, id, code); answer == deadletter.Delivered {
@@ -88,6 +89,9 @@ func (l *letters) abandon() {
 
 // forget ends the master's term: the next master sends again what is not confirmed.
 func (l *letters) forget() {
+	for len(l.batches) > 0 {
+		l.drop(l.batches[0], errUnsettled)
+	}
 	if l.out != nil {
 		l.out.Forget()
 	}

@@ -4,12 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 
-	"warren/dataplane/backingqueue"
-	"warren/dataplane/link"
-	"warren/dataplane/queue"
-	"warren/metadata/state"
+	"warren/dataplane/selection"
 )
 
 // PeekRequest asks for messages of a queue that stay in it: from position From on, Count of them after the next Skip, with Truncate bytes of
@@ -49,38 +45,35 @@ var ErrOldPeer = errors.New("the node runs an older version")
 
 // Peek looks at messages of a queue whose master is on a node.
 func (r Remote) Peek(ctx context.Context, node string, q PeekRequest) (a PeekAnswer, err error) {
-	err = r.ask(ctx, node, callPeek, &q, &a)
-	if errors.Is(err, link.ErrUnknownMethod) {
-		err = fmt.Errorf("%s: %w", node, ErrOldPeer)
-	}
+	err = r.askNewer(ctx, node, callPeek, &q, &a)
 	return a, err
 }
 
-// peek lets the reader of a history wait while other copies are searched for a lost message: a binding gets its replay only once.
-func (c *queueCopy) peek(r PeekRequest) (PeekAnswer, error) {
-	a, err := peek(c.process, r)
-	if err == nil && state.IsHistoryQueue(c.q.Name) && (c.damage.reported.Load() || !c.mayPass(r.From, math.MaxUint64, false)) {
-		return PeekAnswer{Next: max(r.From, 1), Skip: r.Skip, Damaged: true}, nil
+// peek is a step of a search without conditions, in the form that all versions know.
+func (s Server) peek(ctx context.Context, q PeekRequest) (a PeekAnswer, _ error) {
+	if min(q.Skip, q.Truncate) < 0 || q.Count < 1 {
+		return a, fmt.Errorf("request for messages has a negative number, or asks for none: %+v", q)
 	}
-	return a, err
-}
-
-// peek is called by the actor. What it returns has no bytes of the store's.
-func peek(p *queue.Process, r PeekRequest) (a PeekAnswer, err error) {
-	if min(r.Skip, r.Count, r.Truncate) < 0 {
-		return a, fmt.Errorf("request for messages has a negative number: %+v", r)
+	r, err := s.read(ctx, q.Queue)
+	if err != nil {
+		return a, err
 	}
-	messages, next, skip, err := p.Peek(r.From, r.Skip, r.Count)
-	if errors.Is(err, backingqueue.ErrDamaged) {
-		return PeekAnswer{Next: max(r.From, 1), Skip: r.Skip, Damaged: true}, nil
+	defer r.end()
+	from := max(q.From, 1)
+	found, err := r.scan(ctx, &selection.Step{
+		Queue: q.Queue, Select: selection.Selection{After: from - 1, Limit: q.Count}, Skip: q.Skip, Detail: selection.Contents, Truncate: q.Truncate,
+	})
+	if err != nil && ctx.Err() == nil { // it has met damage, or its term has ended meanwhile
+		return PeekAnswer{Next: from, Skip: q.Skip, Damaged: true}, nil
 	}
-	a.Next, a.Skip = next, skip
-	for _, m := range messages {
-		body := m.Message.Body
+	if a.Skip = found.Skip; !found.Done {
+		a.Next = found.After + 1
+	}
+	for _, hit := range found.Hits {
+		c := hit.Content
 		a.Messages = append(a.Messages, Peeked{
-			Position: m.Seq, Delivered: m.Delivered, Taken: m.Taken, Exchange: m.Message.Exchange, RoutingKey: m.Message.RoutingKey,
-			Properties: append([]byte(nil), m.Message.Properties...), Body: append([]byte(nil), body[:min(len(body), r.Truncate)]...), Size: len(body),
-			Returns: m.Returns,
+			Position: hit.Seq, Delivered: c.Redelivered, Taken: hit.State > selection.Delayed, Exchange: c.Exchange, RoutingKey: c.RoutingKey,
+			Properties: c.Properties, Body: c.Body, Size: int(hit.Size), Returns: c.Returns,
 		})
 	}
 	return a, err

@@ -12,8 +12,6 @@ import (
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/deadletter"
 	"warren/dataplane/link"
-	"warren/dataplane/outgoing"
-	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
 )
 
@@ -51,7 +49,9 @@ func (s Server) Register() {
 	s.Links.HandleCall(callLetters, s.letters)
 	s.Links.HandleCall(callMove, s.move)
 	s.Links.HandleCall(callSync, s.sync)
-	s.Links.HandleCall(callPeek, s.peek)
+	s.Links.HandleCall(callPeek, link.Answer(s.peek))
+	s.Links.HandleCall(callSearch, link.Answer(s.search))
+	s.Links.HandleCall(callSettle, link.Answer(s.settle))
 	s.Links.HandleCall(callLookup, link.Answer(s.lookup))
 	s.Links.HandleCall(callMentions, link.Answer(s.mentions))
 	s.registerStreams()
@@ -195,26 +195,4 @@ func (s Server) syncFrame(from link.PeerID, body []byte) {
 		node, part, more := protocol.NodeID{Name: from.Node, Incarnation: from.Incarnation}, body[size+1:], body[size] == 1
 		c.do(func() error { return c.syncing.receive(node, part, more) })
 	}
-}
-
-func (s Server) peek(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
-	var r PeekRequest
-	if err := link.Unmarshal(body, &r); err != nil {
-		return nil, fmt.Errorf("read a request for messages: %w", err)
-	}
-	c, err := s.copy(r.Queue)
-	if err != nil {
-		return nil, err
-	}
-	// Whole bodies are read, however little of them is wanted.
-	release, err := c.host.cfg.Pools.Forwarded.Lease(ctx, queue.PeekBytes, "peeks", outgoing.ReadTerm)
-	if err != nil {
-		return nil, err
-	}
-	defer release()
-	a, err := ask(ctx, c, func() (PeekAnswer, error) { return c.peek(r) })
-	if err != nil {
-		return nil, err
-	}
-	return msgpack.Marshal(&a)
 }

@@ -246,6 +246,11 @@ func (t *Table) PublishLetter(target backingqueue.ID, letter backingqueue.Origin
 	t.Proxy(target).do(func(core *origin.Attachment) { core.PublishLetter(letter, m, again, kept) })
 }
 
+// PublishMoved is PublishLetter for the messages that an operator moves.
+func (t *Table) PublishMoved(target backingqueue.ID, all []origin.Moved) {
+	t.Proxy(target).do(func(core *origin.Attachment) { core.PublishMoved(all) })
+}
+
 // CloseLetter says that a letter will never be sent again: its target need not remember it.
 func (t *Table) CloseLetter(target backingqueue.ID, letter backingqueue.OriginID) {
 	if p := t.find(target); p != nil {

@@ -53,6 +53,22 @@ func (a *access) check(act string, kind state.Kind, name string) error {
 	return a.principal.Check(door.Question{Kind: string(kind), VHost: a.vhost, Permission: act, Name: name})
 }
 
+// publish is whether the user may publish a message.
+func (a *access) publish(m *message.Message) error {
+	if err := a.exchange(rights.Write, m.Exchange); err != nil {
+		return err
+	}
+	if err := a.buffer(m); err != nil {
+		return err
+	}
+	return a.topics(m)
+}
+
+// MayPublish refuses a message for which a channel of the principal would lack a right.
+func (s *Service) MayPublish(p *rights.Principal, vhost string, m *message.Message) error {
+	return (&access{service: s, principal: p, vhost: vhost}).publish(m)
+}
+
 // buffer is whether the user may publish to a shovel's or link's queue by its name. The message goes on as if it had come
 // from the queue's exchange, so that needs the right to publish there.
 func (a *access) buffer(m *message.Message) error {

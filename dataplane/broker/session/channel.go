@@ -300,13 +300,7 @@ func (c *channel) route(m *message.Message) ([]*queueproxy.Proxy, error) {
 	if c.into != nil {
 		return c.routeMoved(m)
 	}
-	if err := c.access.exchange("write", m.Exchange); err != nil {
-		return nil, err
-	}
-	if err := c.access.buffer(m); err != nil {
-		return nil, err
-	}
-	if err := c.access.topics(m); err != nil {
+	if err := c.access.publish(m); err != nil {
 		return nil, err
 	}
 	if m.Exchange != "" {

@@ -85,6 +85,9 @@ func (e *Editor) Replace(p List) {
 	}
 }
 
+// ReplaceHeaders sets all headers to an encoded table, and removes them if that is nil.
+func (e *Editor) ReplaceHeaders(table []byte) { *e.field(Headers) = table }
+
 // cut returns the headers' entries without those of a name, where the first of these was, and its encoded value.
 func (e *Editor) cut(name string) (others []byte, at int, value []byte) {
 	table := *e.field(Headers)

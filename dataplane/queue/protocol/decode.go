@@ -238,6 +238,10 @@ func (d *decoder) attachOrigin() AttachOrigin {
 		o.Kept = d.Bool()
 		d.more--
 	}
+	if d.more > 0 {
+		o.Spares = d.Bool()
+		d.more--
+	}
 	return o
 }
 

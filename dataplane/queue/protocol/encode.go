@@ -216,7 +216,9 @@ func appendAttach(b []byte, m *Attach) []byte {
 
 func appendAttachOrigin(b []byte, o *AttachOrigin) []byte {
 	fields := 4
-	if o.Kept {
+	if o.Spares {
+		fields += 2
+	} else if o.Kept {
 		fields++
 	}
 	b = wire.AppendArray(b, fields)
@@ -224,7 +226,10 @@ func appendAttachOrigin(b []byte, o *AttachOrigin) []byte {
 	b = appendOrigin(b, &o.ID)
 	b = wire.AppendUint(b, o.Lowest)
 	b = wire.AppendUint(b, o.Tried)
-	if o.Kept {
+	if o.Kept || o.Spares {
+		b = wire.AppendBool(b, o.Kept)
+	}
+	if o.Spares {
 		b = wire.AppendBool(b, true)
 	}
 	return b

@@ -92,6 +92,8 @@ type AttachOrigin struct {
 	Tried  uint64 // highest number that was sent to any master; 0 if the node runs an older version
 	// Kept: it is a letter whose source keeps it if it is refused. An older node does not say so.
 	Kept bool
+	// Spares (state.FeatureRelease5): it is Kept, and to be refused rather than push another message out.
+	Spares bool
 }
 
 // Consumer is a basic.consume. ID is given by the node and unique there.

@@ -112,7 +112,7 @@ class Chart extends HTMLElement {
     return h('svg', { width, height, viewBox: `0 0 ${width} ${height}`, onpointermove: move, onpointerleave: leave, role: 'img', 'aria-label': this.summary() },
       ticks.map((v) => [
         h('line', { class: 'grid', x1: margin.left, x2: width - margin.right, y1: y(v), y2: y(v) }),
-        h('text', { x: margin.left - 6, y: y(v) + 4, 'text-anchor': 'end' }, (isBytes || isTime ? write : compact)(v)),
+        h('text', { x: margin.left - 6, y: y(v) + 4, 'text-anchor': 'end' }, (isBytes || isTime ? this.write : compact)(v)),
       ]),
       times.map((part) => h('text', {
         x: x(first + part * (last - first)), y: height - 4, 'text-anchor': part === 0 ? 'start' : part === 1 ? 'end' : 'middle',

@@ -13,7 +13,7 @@ export const kinds = {
   queue_down: ['bad', 'Queue down'], queue_up: ['ok', 'Queue up'], loss: ['bad', 'Messages lost'], alarm: ['warn', 'Alarm'], node_up: ['ok', 'Node up'], node_down: ['bad', 'Node down'],
   policy: ['off', 'Policies changed'], maintenance: ['warn', 'Maintenance'], queue_deleted: ['bad', 'Queue deleted with its node'],
   pause: ['warn', 'Node paused'], bridge: ['warn', 'Shovel or link failed'], vhost_deleted: ['off', 'Virtual host deleted'],
-  certificate: ['bad', 'Certificate expired'], detour: ['warn', 'Link between nodes'],
+  certificate: ['bad', 'Certificate expired'], detour: ['warn', 'Link between nodes'], messages: ['off', 'Messages moved or deleted'],
 };
 
 const severities = { critical: 'bad', warning: 'warn', note: 'off' };
@@ -74,7 +74,7 @@ function folded(events) {
   const groups = [];
   for (const e of events) {
     const last = groups.at(-1);
-    const joins = last && e.queue && last[0].queue && e.kind === last[0].kind && Date.parse(last.at(-1).time) - Date.parse(e.time) < together;
+    const joins = last && e.kind !== 'messages' && e.queue && last[0].queue && e.kind === last[0].kind && Date.parse(last.at(-1).time) - Date.parse(e.time) < together;
     if (joins) last.push(e);
     else groups.push([e]);
   }

@@ -1,49 +1,61 @@
 // Messages: look at them where they are, and publish one.
 
 import * as api from '../lib/api.js';
-import { dialog, field, tell } from '../lib/dialog.js';
+import { dialog, field } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
-import { bytes, count, plural } from '../lib/format.js';
+import { bytes, count, duration, plural } from '../lib/format.js';
 import { asText, isTable, parse } from '../lib/json.js';
-import { badge, button, empty, facts, inside, link, panel } from '../lib/parts.js';
+import { badge, button, empty, facts, inside, link, notice, panel } from '../lib/parts.js';
 import { to } from '../lib/view.js';
-import { askToMove, movement, orderOf } from './moving.js';
+import { Browsing, pageSize } from './browsing.js';
+import { searchForm, summary } from './finding.js';
 import { readObject } from './queues.js';
-
-const shown = 10;
-const mostRemoved = 500;
+import { askToMove, askToRemove, progress } from './tasks.js';
 
 // messagesOf shows some messages of a queue, which stay as they are. They are fetched once for each page: they may be large.
 export function messagesOf(view, { queue: q, at }) {
-  const { from = 0, messages } = view.peeked ?? {};
-  const look = async (offset) => {
-    view.peeked = { from: offset, messages: view.peeked?.messages ?? null };
-    try {
-      view.peeked = { from: offset, messages: await api.post(at + '/peek', { count: shown, offset }) };
-    } catch (error) {
-      view.peeked = { from: offset, messages: [] };
-      tell(error.message);
-    }
-    view.paint();
-  };
-  if (!view.peeked) look(0);
-  const dead = messages?.some((m) => deathsOf(m).length > 0);
-  const isStream = q.type === 'stream';
+  const browsing = view.browsing ??= new Browsing(view, at);
+  const { found, chosen, narrowed } = browsing;
+  const messages = found?.messages ?? [];
+  const changeable = q.type !== 'stream' && messages.some((m) => m.id);
+  const disabled = browsing.busy;
+  const tick = (m) => h('label', {}, h('input', {
+    type: 'checkbox', 'aria-label': `Choose message ${m.id}`, checked: chosen.has(m.id),
+    onchange: () => { if (!chosen.delete(m.id)) chosen.add(m.id); view.paint(); },
+  }));
+  const verbs = changeable && h('div', { class: 'actions', key: 'verbs' },
+    h('span', { class: 'second small' }, chosen.size > 0 ? `${count(chosen.size)} chosen:` : narrowed ? 'All that match:' : 'All messages:'),
+    messages.some((m) => m.source) && button('Send them back', () => askToMove(browsing, true), '', { disabled }),
+    button('Move', () => askToMove(browsing, false), '', { disabled }),
+    (chosen.size > 0 || narrowed) && button('Remove', () => askToRemove(browsing), 'danger', { disabled }),
+    chosen.size > 0 && button('Choose none', () => { chosen.clear(); view.paint(); }, 'plain'));
+  const none = () => (found.after
+    ? empty(`None of ${plural('message', found.examined)} matches`, null, button('Search on', () => browsing.look([...browsing.pages, found.after])))
+    : empty(narrowed ? 'No message matches' : 'There are no messages here', null));
+  return panel('Messages', { about: 'Oldest first. Looking changes nothing: they stay in their places.', actions: pager(browsing, q) },
+    inside(h('div', { class: 'stack' }, progress(browsing), summary(browsing), searchForm(browsing), browsing.failure && notice('warn', browsing.failure), verbs,
+      messages.map((m, i) => h('div', { class: 'choosable', key: m.id ?? m.position }, changeable && tick(m), message(m, i, q.vhost))),
+      found && messages.length === 0 && none())));
+}
+
+function pager(browsing, q) {
+  const { pages, found, narrowed } = browsing;
+  const shown = found?.messages.length ?? 0;
+  const byOffset = q.type === 'stream' && !narrowed;
   // A stream's oldest offset rises as retention removes messages.
-  const first = isStream && messages?.length > 0 ? messages[0].position - 1 : from;
-  const range = () => (isStream ? `offsets ${count(first)}–${count(first + messages.length - 1)}` : `${count(from + 1)}–${count(from + messages.length)}${q.messages_dlx > 0 ? '' : ` of ${count(q.messages)}`}`);
-  const removable = !isStream && q.messages_ready > 0;
-  const pages = [
-    button('‹', () => look(Math.max(0, first - shown)), 'plain', { disabled: from === 0 || first > from, 'aria-label': 'Older messages' }),
-    h('span', { class: 'second small' }, messages?.length > 0 ? range() : q.warren_figures_known && plural('message', q.messages)),
-    button('›', () => look(first + shown), 'plain', { disabled: !(messages?.length === shown), 'aria-label': 'Newer messages' }),
-    button('Look again', () => look(from)),
-    isStream && button('Go to offset', () => askOffset(first, look)),
-    removable && button('Remove', () => takeOut({ queue: q, at }, () => { view.peeked = null; view.refresh(); }), 'danger'),
-    removable && !view.move && button(dead ? 'Send them back' : 'Move', () => askToMove(view, { queue: q, at }, dead)),
+  const first = byOffset ? (shown > 0 ? found.messages[0].position - 1 : pages.at(-1)) : (pages.length - 1) * pageSize;
+  const range = () => {
+    if (byOffset) return `offsets ${count(first)}–${count(first + shown - 1)}`;
+    return narrowed ? `page ${pages.length}` : `${count(first + 1)}–${count(first + shown)}${q.messages_dlx > 0 ? '' : ` of ${count(q.messages)}`}`;
+  };
+  const older = byOffset ? [Math.max(0, first - pageSize)] : pages.slice(0, -1);
+  return [
+    button('‹', () => browsing.look(older), 'plain', { disabled: pages.at(-1) === 0 || (byOffset && first > pages.at(-1)), 'aria-label': 'Older messages' }),
+    h('span', { class: 'second small' }, shown > 0 ? range() : q.warren_figures_known && plural('message', q.messages)),
+    button('›', () => browsing.look([...pages, found.after]), 'plain', { disabled: !found?.after, 'aria-label': 'Newer messages' }),
+    button('Look again', () => { browsing.renew(); browsing.watch(); }),
+    byOffset && button('Go to offset', () => askOffset(first, (offset) => browsing.look([offset]))),
   ];
-  return panel('Messages', { about: 'Oldest first. Looking changes nothing: they stay in their places.', actions: pages }, view.move && inside(movement(view)),
-    messages && (messages.length === 0 ? empty('There are no messages here', null) : inside(h('div', { class: 'stack' }, messages.map((m, i) => message(m, i, q.vhost))))));
 }
 
 const askOffset = (value, look) => dialog({
@@ -52,17 +64,13 @@ const askOffset = (value, look) => dialog({
   run: ({ offset }) => look(Number(offset)),
 });
 
-// takeOut removes the messages that a consumer would get next, such as one that no consumer can handle.
-const takeOut = ({ queue: q, at }, removed) => dialog({
-  title: `Remove the next messages of ${q.name}?`, action: 'Remove', danger: true, done: (n) => `${plural('message', n)} removed`,
-  text: `${orderOf(q)} They are gone from all copies. Messages that a client has are not touched.`,
-  fields: () => field('How many', 'count', { type: 'number', min: 1, max: mostRemoved, value: 1, required: true }),
-  run: async ({ count: n }) => {
-    const gone = await api.post(at + '/get', { count: Number(n), ackmode: 'ack_requeue_false', encoding: 'auto', truncate: 1 });
-    removed();
-    return gone.length;
-  },
-});
+// moment is a time for people. Publishers write seconds, milliseconds or anything else there.
+function moment(time) {
+  const date = new Date(typeof time === 'number' && time < 1e11 ? time * 1000 : typeof time === 'object' ? NaN : time);
+  return Number.isNaN(date.getTime()) ? asText(time) : date.toLocaleString('en-GB', { dateStyle: 'medium', timeStyle: 'medium' });
+}
+
+const states = { unacknowledged: 'unacknowledged', delayed: 'waits for a retry', moving: 'being moved', dead_lettering: 'leaving', gone: 'gone' };
 
 // deathsOf is the header x-death if it has the form that a broker gives it. Any publisher can send one of another form.
 function deathsOf(m) {
@@ -75,13 +83,16 @@ function message(m, i, vhost) {
   const { headers, ...properties } = m.properties;
   const deaths = deathsOf(m);
   const others = Object.entries(headers ?? {}).filter(([k]) => k !== 'x-death' || deaths.length === 0);
-  return h('details', { class: 'message', key: m.position, open: i === 0 },
+  const age = m.age !== undefined && `${m.age_at_least ? 'over ' : ''}${duration(m.age)}`;
+  const readable = { delivery_mode: (v) => (v === 2 ? 'persistent' : 'transient'), timestamp: (v) => `${moment(v)} (${asText(v)})` };
+  return h('details', { class: 'message', open: i === 0 },
     h('summary', {}, h('code', {}, m.payload.slice(0, 120) || '(empty)'),
-      h('span', { class: 'chips' }, m.unacknowledged && badge('busy', 'unacknowledged'), m.redelivered && badge('', 'redelivered'), deaths.length > 0 && badge('warn', 'dead letter'), h('span', { class: 'quiet' }, bytes(m.payload_bytes)))),
+      h('span', { class: 'chips' }, states[m.state] && badge('busy', states[m.state]), m.redelivered && badge('', 'redelivered'), deaths.length > 0 && badge('warn', deaths[0].reason.slice(0, 20)), h('span', { class: 'quiet' }, age), h('span', { class: 'quiet' }, bytes(m.payload_bytes)))),
     facts([
-      ...deaths.map((d) => ['Came from', [link(to(['queues', vhost, d.queue]), d.queue), `: ${d.reason}, ${d.count === 1 ? 'once' : `${count(d.count)} times`}`]]),
+      ['Id', m.id], ['Arrived', age && `${m.age_at_least ? 'before ' : ''}${moment(m.arrived)}, ${age} ago`], ['Failed deliveries', m.delivery_count],
+      ...deaths.map((d) => ['Came from', [link(to(['queues', vhost, d.queue]), d.queue), `: ${d.reason}, ${d.count === 1 ? 'once' : `${count(d.count)} times`}`, typeof d.time === 'number' && `, ${d.count === 1 ? '' : 'first '}on ${moment(d.time)}`]]),
       ['Exchange', m.exchange || '(default)'], ['Routing key', m.routing_key],
-      ...Object.entries(properties).map(([k, v]) => [title(k), k === 'delivery_mode' ? (v === 2 ? 'persistent' : 'transient') : asText(v)]),
+      ...Object.entries(properties).map(([k, v]) => [title(k), (readable[k] ?? asText)(v)]),
       ...others.map(([k, v]) => [k, typeof v === 'object' ? h('code', {}, asText(v)) : String(v)]),
     ]),
     h('pre', { tabindex: 0 }, pretty(m)));

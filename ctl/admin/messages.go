@@ -1,0 +1,73 @@
+package admin
+
+import (
+	"context"
+	"time"
+
+	"warren/dataplane/selection"
+)
+
+// Requests about the messages of a queue. Errors: CodeNotFound, CodeRefused, CodeDenied, CodeUnavailable, and
+// CodeUnsupported while the queue's master is on a node of an older version.
+const (
+	// SearchMessages does one step of a search; see EachStep.
+	SearchMessages List[selection.Search, FoundPart] = "search_messages"
+	// StartMessageTask begins to move or delete messages, and answers when that is done or after a second.
+	StartMessageTask Query[selection.Order, selection.Task] = "start_message_task"
+	// MoveMessages is the same while its caller waits. It begins nothing more after LongestMove.
+	MoveMessages Query[selection.Order, selection.Task] = "move_messages"
+	// MessageTasks lists the tasks of all nodes that answer, oldest first. CancelMessageTasks ends them.
+	MessageTasks       List[TaskQuery, selection.Task] = "message_tasks"
+	CancelMessageTasks List[TaskQuery, selection.Task] = "cancel_message_tasks"
+	// ImportMessages publishes messages into a queue.
+	ImportMessages Query[selection.Import, selection.Imported] = "import_messages"
+)
+
+const (
+	// LongestMove limits MoveMessages.
+	LongestMove = 10 * time.Second
+	// BodyPiece is how much of a large body one row or request has.
+	BodyPiece = 2 << 20
+)
+
+// TaskQuery selects the tasks of a queue, or the one with an ID. Wait is how long their ends are awaited.
+type TaskQuery struct {
+	VHost string        `msgpack:"vhost"`
+	Queue string        `msgpack:"queue"`
+	ID    string        `msgpack:"id"`
+	Wait  time.Duration `msgpack:"wait"`
+	Local bool          `msgpack:"local"` // only those of the node that is asked
+}
+
+// FoundPart is what a step has found or, in the rows after the first, more of its last message's body.
+type FoundPart struct {
+	Found selection.Found `msgpack:"found"`
+	More  []byte          `msgpack:"more"`
+}
+
+// EachStep searches up to the queue's end or the selection's limit. No request is open while each runs.
+func EachStep(ctx context.Context, node Node, s selection.Search, each func(*selection.Found) error) error {
+	for {
+		var found *selection.Found
+		err := SearchMessages.Each(ctx, node, s, func(part FoundPart) error {
+			if found == nil {
+				found = &part.Found
+			} else {
+				last := found.Hits[len(found.Hits)-1].Content
+				last.Body = append(last.Body, part.More...)
+			}
+			return nil
+		})
+		if err == nil {
+			err = each(found)
+		}
+		if err != nil || found.Done {
+			return err
+		}
+		if s.Horizon, s.Select.After = found.Horizon, found.After; s.Select.Limit > 0 {
+			if s.Select.Limit -= len(found.Hits) + found.Tally.Messages; s.Select.Limit <= 0 {
+				return nil
+			}
+		}
+	}
+}

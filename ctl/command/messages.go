@@ -1,0 +1,172 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup"
+	"warren/ctl/format"
+	"warren/dataplane/selection"
+)
+
+// "warren messages": its command lines. The verbs are in messages_search.go, messages_tasks.go and messages_import.go.
+
+// messagesCall is one run of a subcommand.
+type messagesCall struct {
+	*call
+	cc         *cli.Context
+	queue      string
+	conditions selection.Selection
+	cluster    *patientNode
+}
+
+// conditionFlags are the conditions of a selection, by their names in the HTTP API.
+var conditionFlags = [][2]string{
+	{"id", "the message with this `ID`; may be repeated"},
+	{"message_id", "those whose message_id is `TEXT`"},
+	{"correlation_id", "those whose correlation_id is `TEXT`"},
+	{"routing_key", "those with this routing `KEY`"},
+	{"header", "those with the header `NAME=VALUE`; may be repeated"},
+	{"reason", "dead letters whose last `REASON` is rejected, expired, maxlen or delivery_limit"},
+	{"source", "dead letters that last died in this `QUEUE`"},
+	{"body", "those whose body contains `TEXT`"},
+	{"older_than", "those that have been in the queue for at least `AGE`, such as 15m or 7d"},
+	{"newer_than", "those that have been in the queue for less than `AGE`"},
+	{"limit", "only the first `N` of them"},
+}
+
+func dashed(name string) string { return strings.ReplaceAll(name, "_", "-") }
+
+func messagesCommand(env Env) *cli.Command {
+	once := func(name, usage string) cli.Flag {
+		return &cli.GenericFlag{Name: name, Usage: usage, Value: new(single)}
+	}
+	var selecting []cli.Flag
+	for _, f := range conditionFlags {
+		selecting = append(selecting, &cli.GenericFlag{Name: dashed(f[0]), Usage: f[1], Value: new(repeated)})
+	}
+	formatted := []cli.Flag{&cli.StringFlag{Name: "formatter", Usage: "`FORMAT` of the output: table or json"}}
+	changing := []cli.Flag{
+		&cli.BoolFlag{Name: "yes", Usage: "do it; without this, only say what would be done"},
+		&cli.IntFlag{Name: "rate", Usage: "at most `N` messages a second", DefaultText: "no limit"},
+	}
+	vhost := new(single)
+	common := append([]cli.Flag{
+		&cli.GenericFlag{Name: "vhost", Usage: "the queue's `VHOST` (default: /)", Value: vhost},
+		&cli.GenericFlag{Name: "p", Usage: "the same as --vhost `VHOST`", Value: vhost},
+		&cli.StringFlag{Name: "node", Usage: "the `NODE` to ask", Aliases: []string{"n"}},
+		&cli.BoolFlag{Name: "quiet", Usage: "show no progress"}, &cli.BoolFlag{Name: "q", Hidden: true},
+	}, addressFlags()...)
+	sub := func(name, usage string, run func(*messagesCall, context.Context) error, flags ...[]cli.Flag) *cli.Command {
+		return &cli.Command{
+			Name: name, Usage: usage, ArgsUsage: "QUEUE", HideHelpCommand: true, Flags: slices.Concat(append(flags, common)...),
+			Action: func(cc *cli.Context) error {
+				c := &messagesCall{call: &call{command: &command{name: "messages " + name}, env: env}, cc: cc}
+				if err := c.prepare(); err != nil {
+					return c.failure(err)
+				}
+				defer c.cluster.close()
+				return c.failure(run(c, cc.Context))
+			},
+		}
+	}
+	return &cli.Command{
+		Name: "messages", Usage: "find, move, delete, export and import the messages of a queue",
+		Subcommands: []*cli.Command{
+			sub("count", "count the selected messages", (*messagesCall).count,
+				[]cli.Flag{once("by", "count them by `WHAT,…`: reason, source, routing-key or header:NAME")}, selecting, formatted),
+			sub("list", "list the selected messages, oldest first", (*messagesCall).list, selecting, formatted),
+			sub("show", "show the properties and bodies of the selected messages", (*messagesCall).show, selecting, formatted),
+			sub("move", "move the selected messages to another queue, or dead letters back to theirs", (*messagesCall).move, []cli.Flag{
+				once("to", "move them to this `QUEUE`"), &cli.BoolFlag{Name: "back", Usage: "send each dead letter back to the queue in which it died"},
+			}, changing, selecting, formatted),
+			sub("delete", "delete the selected messages", (*messagesCall).delete, changing, selecting, formatted),
+			sub("export", "write the selected messages to standard output, one line of JSON each", (*messagesCall).export, selecting),
+			sub("import", "publish the lines of an export from standard input into the queue", (*messagesCall).importLines, formatted),
+			sub("tasks", "list the moves and deletions of the last hour", (*messagesCall).tasks, formatted),
+			sub("cancel", "cancel the running moves and deletions", (*messagesCall).cancel,
+				[]cli.Flag{once("task", "only the one with this `ID`")}, formatted),
+		},
+	}
+}
+
+// prepare reads the command line.
+func (c *messagesCall) prepare() error {
+	cc, shared := c.cc, &backupCall{call: c.call, cc: c.cc}
+	if cc.NArg() != 1 {
+		return &cliUsageError{fmt.Sprintf("%s takes one queue; see warren %[1]s --help", c.command.name)}
+	}
+	if err := shared.refuseEmpty("vhost", "p", "to", "by", "task"); err != nil {
+		return err
+	}
+	for _, f := range conditionFlags {
+		values, _ := cc.Generic(dashed(f[0])).(*repeated)
+		for i := 0; values != nil && i < len(*values); i++ {
+			if err := c.conditions.Set(f[0], (*values)[i]); err != nil {
+				return &cliUsageError{fmt.Sprintf("--%s: %v", dashed(f[0]), err)}
+			}
+		}
+	}
+	dial, err := shared.dial()
+	c.queue, c.vhost, c.cluster = cc.Args().First(), cmp.Or(cc.String("vhost"), "/"), &patientNode{dial: dial}
+	c.set = map[string]bool{"quiet": cc.Bool("quiet") || cc.Bool("q")}
+	if c.format = format.Format(cmp.Or(cc.String("formatter"), "table")); c.format != format.FormatTable && c.format != format.FormatJSON {
+		return &cliUsageError{fmt.Sprintf("the formatter %q is not supported; use table or json", c.format)}
+	}
+	return err
+}
+
+// failure gives an error its exit status.
+func (c *messagesCall) failure(err error) error {
+	switch {
+	case err == nil, errors.As(err, new(*cliUsageError)), errors.As(err, new(*exitError)):
+		return err
+	case c.cc.Context.Err() != nil:
+		return errorf(exitTempFail, "%s was interrupted", c.command.name)
+	case admin.CodeOf(err) == admin.CodeNotFound:
+		return errorf(exitDataErr, "%s", format.Escape(admin.TextOf(err)))
+	}
+	return c.describe(err)
+}
+
+// redialAfter is well below the time after which a node closes an idle connection.
+const redialAfter = 30 * time.Second
+
+// patientNode connects anew after a pause, such as a pager makes, and after a failed request.
+type patientNode struct {
+	dial backup.Dial
+	conn backup.Connection
+	used time.Time
+}
+
+// Call implements admin.Node.
+func (n *patientNode) Call(ctx context.Context, request string, args any, row func(any) error) error {
+	if n.conn == nil || time.Since(n.used) > redialAfter {
+		n.close()
+		conn, err := n.dial(ctx, "", "")
+		if err != nil {
+			return err
+		}
+		n.conn = conn
+	}
+	err := n.conn.Call(ctx, request, args, row)
+	if n.used = time.Now(); err != nil {
+		n.close()
+	}
+	return err
+}
+
+func (n *patientNode) close() {
+	if n.conn != nil {
+		_ = n.conn.Close() // every request has been answered, or has failed
+		n.conn = nil
+	}
+}

@@ -1,0 +1,177 @@
+package command
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/format"
+	"warren/ctl/messagefile"
+	"warren/dataplane/selection"
+	"warren/retry"
+)
+
+// escapedSize is how many bytes JSON takes for one at most.
+const escapedSize = 6
+
+// importer publishes checked lines, a batch at a time.
+type importer struct {
+	*messagesCall
+	maxSize int64
+
+	batch    []selection.Content
+	lines    []int // of batch
+	bytes    int
+	imported int
+	waited   bool
+}
+
+// importLines reads its input twice, so that a faulty line is found before anything is published.
+func (c *messagesCall) importLines(ctx context.Context) error {
+	limits, err := admin.ImportMessages.Ask(ctx, c.cluster, selection.Import{VHost: c.vhost, Queue: c.queue})
+	if err != nil {
+		return err
+	}
+	first, second, done, err := twice(c.env.Stdin)
+	if err != nil {
+		return err
+	}
+	defer done()
+	im, total := importer{messagesCall: c, maxSize: limits.MaxMessageSize}, 0
+	if err := im.each(ctx, first, func(int, selection.Content) error { total++; return nil }); err != nil {
+		return errorf(exitDataErr, "%s\nNothing was imported.", format.Escape(err.Error()))
+	}
+	progress, began := c.progress(), time.Now()
+	err = im.each(ctx, second, func(line int, m selection.Content) error {
+		if len(im.batch) == selection.StepMessages || im.bytes+len(m.Body)+len(m.Properties) > admin.BodyPiece {
+			if err := im.flush(ctx); err != nil {
+				return err
+			}
+			progress.draw(timedBar(im.imported, total, began))
+		}
+		im.batch, im.lines, im.bytes = append(im.batch, m), append(im.lines, line), im.bytes+len(m.Body)+len(m.Properties)
+		return nil
+	})
+	if err == nil {
+		err = im.flush(ctx)
+	}
+	if progress.end(); c.format == format.FormatJSON {
+		return errors.Join(err, writeJSON(c.env.Stdout, map[string]int{"imported": im.imported, "messages": total}))
+	}
+	print(c.env.Stdout, fmt.Sprintf("%d of %d imported.\n", im.imported, total))
+	return err
+}
+
+// twice returns two readers of the same input. What comes through a pipe is kept in a file that has no name.
+func twice(in io.Reader) (first, second io.Reader, done func(), _ error) {
+	const whole = 1 << 62
+	if f, isFile := in.(*os.File); isFile {
+		info, err := f.Stat()
+		if at, errOfSeek := f.Seek(0, io.SeekCurrent); err == nil && errOfSeek == nil && info.Mode().IsRegular() {
+			return io.NewSectionReader(f, at, info.Size()-at), io.NewSectionReader(f, at, info.Size()-at), func() {}, nil
+		}
+		if isTerminal(f) {
+			in = nil
+		}
+	}
+	if in == nil {
+		return nil, nil, nil, &cliUsageError{"messages import reads standard input: warren messages import QUEUE < FILE"}
+	}
+	spool, err := os.CreateTemp("", "warren-import-")
+	if err != nil {
+		return nil, nil, nil, errorf(exitUnavailable, "cannot keep the input while it is checked; set TMPDIR, or import from a file: %v", err)
+	}
+	return io.TeeReader(in, spool), io.NewSectionReader(spool, 0, whole), func() { _ = spool.Close() }, os.Remove(spool.Name())
+}
+
+// each checks the lines that are not empty, and hands their messages on.
+func (im *importer) each(ctx context.Context, in io.Reader, take func(line int, m selection.Content) error) error {
+	lines := bufio.NewScanner(in)
+	lines.Buffer(make([]byte, 1<<20), escapedSize*int(im.maxSize+selection.StepBytes))
+	number := 1
+	for ; ctx.Err() == nil && lines.Scan(); number++ {
+		if len(bytes.TrimSpace(lines.Bytes())) == 0 {
+			continue
+		}
+		m, err := messagefile.Parse(lines.Bytes())
+		if err == nil {
+			_, err = m.Published(0, im.maxSize)
+		}
+		if err != nil {
+			return fmt.Errorf("line %d: %w", number, err)
+		}
+		if err := take(number, m); err != nil {
+			return err
+		}
+	}
+	if err := errors.Join(lines.Err(), ctx.Err()); err != nil {
+		return fmt.Errorf("line %d: %w", number, err)
+	}
+	return nil
+}
+
+func (im *importer) flush(ctx context.Context) error {
+	if len(im.batch) == 0 {
+		return nil
+	}
+	answer, err := im.send(ctx)
+	for ; err == nil && answer.Blocked != ""; answer, err = im.send(ctx) {
+		if !im.waited {
+			print(im.env.Stderr, "Waiting: publishers are blocked: "+answer.Blocked+"\n")
+		}
+		im.waited = true
+		retry.Sleep(ctx, time.Second)
+	}
+	first, last := im.lines[0], im.lines[len(im.lines)-1]
+	if err != nil {
+		return errorf(exitTempFail, "%s\nAll before line %d is imported. Lines %[2]d to %d may be, and none after those is.", admin.TextOf(err), first, last)
+	}
+	if im.imported += len(im.batch) - len(answer.Refused); len(answer.Refused) > 0 {
+		return errorf(exitUnavailable, "the queue is full, down or short of copies, and has refused these lines: %s\n"+
+			"All others up to line %d are imported, and none after it.", im.refusedLines(answer.Refused), last)
+	}
+	im.batch, im.lines, im.bytes = nil, nil, 0
+	return nil
+}
+
+func (im *importer) refusedLines(indexes []int) string {
+	var runs []string
+	for slices.Sort(indexes); len(indexes) > 0; {
+		n := 1
+		for n < len(indexes) && indexes[n] == indexes[0]+n {
+			n++
+		}
+		run := fmt.Sprint(im.lines[indexes[0]])
+		if n > 1 {
+			run += fmt.Sprint("-", im.lines[indexes[n-1]])
+		}
+		runs, indexes = append(runs, run), indexes[n:]
+	}
+	return strings.Join(runs, ", ")
+}
+
+// send sends the batch. A large message is alone in it, and goes in pieces.
+func (im *importer) send(ctx context.Context) (answer selection.Imported, err error) {
+	r, m := selection.Import{VHost: im.vhost, Queue: im.queue, Messages: im.batch}, im.batch[0]
+	if len(m.Body) <= admin.BodyPiece {
+		return admin.ImportMessages.Ask(ctx, im.cluster, r)
+	}
+	r.Upload, r.Messages = rand.Text(), []selection.Content{m}
+	for piece := range slices.Chunk(m.Body, admin.BodyPiece) {
+		r.Messages[0].Body, r.More = piece, r.Offset+len(piece) < len(m.Body)
+		if answer, err = admin.ImportMessages.Ask(ctx, im.cluster, r); err != nil || answer.Blocked != "" {
+			break
+		}
+		r.Offset += len(piece)
+	}
+	return answer, err
+}

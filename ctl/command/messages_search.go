@@ -1,0 +1,246 @@
+package command
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+	"unicode"
+
+	"warren/ctl/admin"
+	"warren/ctl/format"
+	"warren/ctl/messagefile"
+	"warren/dataplane/selection"
+)
+
+// listedBytes is how much of each body a list shows.
+const listedBytes = 60
+
+// search shows its progress while each is not writing. It fails in the end if a named message was not found.
+func (c *messagesCall) search(ctx context.Context, s selection.Search, each func(*selection.Found) error) error {
+	s.VHost, s.Queue, s.Select = c.vhost, c.queue, c.conditions
+	progress, began, examined := c.progress(), time.Now(), 0
+	defer progress.end()
+	absent := map[uint64]selection.ID{}
+	for _, id := range s.Select.IDs {
+		absent[id.Seq] = id
+	}
+	err := admin.EachStep(ctx, c.cluster, s, func(found *selection.Found) error {
+		for _, hit := range found.Hits {
+			delete(absent, hit.Seq)
+		}
+		progress.end()
+		err := each(found)
+		examined += found.Examined
+		progress.draw(timedBar(examined, found.Horizon.Messages, began))
+		return err
+	})
+	if err != nil || len(absent) == 0 || s.Detail == selection.Counts || s.Select.Limit > 0 {
+		return err
+	}
+	var ids []string
+	for _, seq := range slices.Sorted(maps.Keys(absent)) {
+		ids = append(ids, absent[seq].String())
+	}
+	return errorf(exitDataErr, "not in the queue, or ruled out by another condition: %s", strings.Join(ids, " "))
+}
+
+func timedBar(done, total int, began time.Time) string {
+	rate := float64(done) / time.Since(began).Seconds()
+	return bar("messages", uint64(done), uint64(total), rate, time.Duration(float64(total-done)/max(rate, 1)*float64(time.Second)))
+}
+
+// aligned is a table for people. Its cells stay text, and an empty one is a dash.
+type aligned struct{ *tabwriter.Writer }
+
+func newAligned(w io.Writer) aligned { return aligned{tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)} }
+
+func (t aligned) row(cells ...any) {
+	texts := make([]string, len(cells))
+	for i, cell := range cells {
+		texts[i] = cmp.Or(strings.ReplaceAll(strings.ToValidUTF8(format.Escape(fmt.Sprint(cell)), "\uFFFD"), "\t", `\t`), "-")
+	}
+	print(t, strings.Join(texts, "\t")+"\n")
+}
+
+// ageText has the form that --older-than takes.
+func ageText(seconds int64, atLeast bool) string {
+	const minute, hour, day = 60, 3600, 86400
+	switch {
+	case atLeast:
+		return ">" + ageText(seconds, false)
+	case seconds >= day:
+		return fmt.Sprintf("%dd%dh", seconds/day, seconds%day/hour)
+	case seconds >= hour:
+		return fmt.Sprintf("%dh%dm", seconds/hour, seconds%hour/minute)
+	}
+	return (time.Duration(seconds) * time.Second).String()
+}
+
+// writeJSON writes a line, and escapes the control characters that JSON allows.
+func writeJSON(w io.Writer, v any) error {
+	text, err := json.Marshal(v)
+	if err != nil {
+		return err
+	}
+	out := bufio.NewWriter(w)
+	for _, r := range string(text) {
+		if unicode.IsControl(r) {
+			print(out, fmt.Sprintf(`\u%04x`, r))
+		} else {
+			_, _ = out.WriteRune(r) // Flush reports it
+		}
+	}
+	print(out, "\n")
+	return out.Flush()
+}
+
+func (c *messagesCall) count(ctx context.Context) error {
+	by, err := selection.ParseFacets(strings.FieldsFunc(c.cc.String("by"), func(r rune) bool { return r == ',' }))
+	if err != nil {
+		return &cliUsageError{"--by: " + err.Error()}
+	}
+	var tally selection.Tally
+	err = c.search(ctx, selection.Search{By: by}, func(found *selection.Found) error {
+		tally.Merge(&found.Tally)
+		return nil
+	})
+	switch {
+	case err != nil:
+		return err
+	case c.format == format.FormatJSON:
+		return writeJSON(c.env.Stdout, map[string]any{"messages": tally.Messages, "groups": messagefile.Groups(&tally, by), "others": tally.Others})
+	case len(by) == 0:
+		_, err = fmt.Fprintln(c.env.Stdout, tally.Messages)
+		return err
+	}
+	tally.Sort()
+	table, heads := newAligned(c.env.Stdout), []any{"messages"}
+	for _, facet := range by {
+		heads = append(heads, facet)
+	}
+	table.row(append(heads, "oldest", "size")...)
+	for _, g := range tally.Groups {
+		cells := []any{g.Messages}
+		for _, v := range g.Values[:len(by)] {
+			cells = append(cells, v)
+		}
+		table.row(append(cells, ageText(g.OldestAge, false), sizeText(g.Bytes))...)
+	}
+	if tally.Others > 0 {
+		table.row(tally.Others, fmt.Sprintf("with other values than these %d", len(tally.Groups)))
+	}
+	return table.Flush()
+}
+
+// eachShown prints the selected messages: as a JSON array, or with plain.
+func (c *messagesCall) eachShown(ctx context.Context, truncate int, plain func(t aligned, m *messagefile.Shown, first bool)) error {
+	out, shown, asJSON := bufio.NewWriter(c.env.Stdout), 0, c.format == format.FormatJSON
+	table := newAligned(out)
+	err := c.search(ctx, selection.Search{Detail: selection.Contents, Truncate: truncate}, func(found *selection.Found) error {
+		for i := range found.Hits {
+			m, err := messagefile.Show(found, &found.Hits[i])
+			if shown++; err == nil && asJSON {
+				print(out, map[bool]string{true: "[\n", false: ","}[shown == 1])
+				err = writeJSON(out, m)
+			} else if err == nil {
+				plain(table, &m, shown == 1)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return errors.Join(table.Flush(), out.Flush())
+	})
+	switch {
+	case asJSON && shown > 0:
+		print(out, "]\n")
+	case asJSON && err == nil:
+		print(out, "[]\n")
+	case shown == 0 && err == nil:
+		print(c.env.Stderr, "No message matches.\n")
+	}
+	return cmp.Or(err, out.Flush())
+}
+
+func (c *messagesCall) list(ctx context.Context) error {
+	return c.eachShown(ctx, listedBytes, func(t aligned, m *messagefile.Shown, first bool) {
+		if first {
+			t.row("id", "age", "state", "reason", "source", "size", "body")
+		}
+		if m.Encoding == "base64" {
+			m.Payload = "(binary)"
+		} else if int64(len(m.Payload)) < m.PayloadBytes {
+			m.Payload += "…"
+		}
+		t.row(m.ID, ageText(m.Age, m.AtLeast), m.State, m.Reason, m.Source, m.PayloadBytes, m.Payload)
+	})
+}
+
+func (c *messagesCall) show(ctx context.Context) error {
+	if !slices.ContainsFunc(conditionFlags, func(f [2]string) bool { return c.cc.IsSet(dashed(f[0])) }) {
+		return &cliUsageError{"messages show needs a condition, such as --id ID or --limit 1; warren messages list has the ids"}
+	}
+	return c.eachShown(ctx, math.MaxInt32, func(t aligned, m *messagefile.Shown, first bool) {
+		if !first {
+			print(t, "\n")
+		}
+		t.row("id", m.ID)
+		t.row("state", m.State)
+		t.row("arrived", fmt.Sprintf("%s, %s ago", m.Arrived, ageText(m.Age, m.AtLeast)))
+		t.row("redelivered", m.Redelivered)
+		if m.Returns > 0 {
+			t.row("delivery_count", m.Returns)
+		}
+		t.row("exchange", m.Exchange)
+		t.row("routing_key", m.RoutingKey)
+		t.fields("", []byte(m.Properties))
+		t.row("body", fmt.Sprintf("%d bytes%s", m.PayloadBytes, map[string]string{"base64": ", in base64"}[m.Encoding]))
+		print(t, "\n")
+		for line := range strings.Lines(m.Payload) {
+			print(t, format.Escape(strings.ReplaceAll(strings.TrimSuffix(line, "\n"), "\t", "    "))+"\n")
+		}
+	})
+}
+
+// fields adds a row for each property, and for each header.
+func (t aligned) fields(prefix string, object []byte) {
+	var all map[string]json.RawMessage
+	_ = json.Unmarshal(object, &all) // what is no object has no fields
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if prefix+name == "headers" {
+			t.fields("header ", all[name])
+			continue
+		}
+		text := string(all[name])
+		_ = json.Unmarshal(all[name], &text) // what is no string stays JSON
+		t.row(prefix+name, text)
+	}
+}
+
+func (c *messagesCall) export(ctx context.Context) error {
+	var lines []byte
+	exported := 0
+	err := c.search(ctx, selection.Search{Detail: selection.Contents, Truncate: math.MaxInt32}, func(found *selection.Found) error {
+		lines = lines[:0]
+		for i := range found.Hits {
+			lines = messagefile.Append(lines, found.ID(&found.Hits[i]), found.Hits[i].Content)
+		}
+		exported += len(found.Hits)
+		_, err := c.env.Stdout.Write(lines)
+		return err
+	})
+	if err == nil && !c.set["quiet"] {
+		print(c.env.Stderr, fmt.Sprintf("%d exported. The queue is unchanged.\n", exported))
+	}
+	return err
+}

@@ -1,0 +1,141 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/format"
+	"warren/dataplane/selection"
+)
+
+const (
+	taskPoll = 250 * time.Millisecond
+	// taskCallTimeout is after how long the node of a task counts as lost.
+	taskCallTimeout = 30 * time.Second
+	cancelPatience  = 5 * time.Second
+)
+
+func (c *messagesCall) move(ctx context.Context) error {
+	if c.cc.Bool("back") == c.cc.IsSet("to") {
+		return &cliUsageError{"messages move needs either --to QUEUE or --back"}
+	}
+	return c.carryOut(ctx, &selection.Way{To: c.cc.String("to")})
+}
+
+func (c *messagesCall) delete(ctx context.Context) error { return c.carryOut(ctx, nil) }
+
+// carryOut starts a task and follows it. An interrupt cancels it, and waits for its numbers.
+func (c *messagesCall) carryOut(ctx context.Context, way *selection.Way) error {
+	o := selection.Order{VHost: c.vhost, Queue: c.queue, Select: c.conditions, Way: way, Rate: c.cc.Int("rate"), DryRun: !c.cc.Bool("yes")}
+	if c.cc.IsSet("rate") && o.Rate < 1 {
+		return &cliUsageError{"--rate must be 1 or more messages a second"}
+	}
+	o.Login = cmp.Or(c.env.Getenv("SUDO_USER"), c.env.Getenv("USER"))
+	progress, began := c.progress(), time.Now()
+	defer progress.end()
+	asking, cancel := context.WithTimeout(context.WithoutCancel(ctx), taskCallTimeout)
+	defer cancel()
+	t, err := admin.StartMessageTask.Ask(asking, c.cluster, o)
+	if err != nil {
+		return err
+	}
+	for note := ""; t.State == selection.Running; {
+		if t.Note != note && t.Note != "" && !c.set["quiet"] {
+			progress.end()
+			print(c.env.Stderr, "Waiting: "+format.Escape(t.Note)+"\n")
+		}
+		note = t.Note
+		progress.draw(timedBar(t.Examined, t.Total, began))
+		if err := c.follow(ctx, &t); err != nil {
+			return errorf(exitTempFail, "%s has stopped answering after %s: %v\nThe task ends with that node, and loses no message. "+
+				"See 'warren messages tasks', and run the command again.", t.Node, t.Numbers(), err)
+		}
+	}
+	progress.end()
+	return c.sayOutcome(&t)
+}
+
+// follow brings a task up to date. It cancels it if ctx has ended.
+func (c *messagesCall) follow(ctx context.Context, t *selection.Task) error {
+	request, wait := admin.MessageTasks, taskPoll
+	if ctx.Err() != nil {
+		request, wait = admin.CancelMessageTasks, cancelPatience
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), taskCallTimeout)
+	defer cancel()
+	now, err := request.All(ctx, c.cluster, admin.TaskQuery{VHost: c.vhost, Queue: c.queue, ID: t.ID, Wait: wait, Local: true})
+	if len(now) == 0 {
+		return cmp.Or(err, fmt.Errorf("it does not know the task %s any more", t.ID))
+	}
+	*t = now[0]
+	return nil
+}
+
+func (c *messagesCall) sayOutcome(t *selection.Task) (err error) {
+	if c.format == format.FormatJSON {
+		err = writeJSON(c.env.Stdout, t)
+	} else {
+		text := t.Numbers() + ".\n"
+		for _, cause := range t.Causes {
+			text += fmt.Sprintf("  %d: %s\n", cause.Messages, format.Escape(cause.Text))
+		}
+		if t.DryRun {
+			text += "Nothing was changed. Add --yes to do it.\n"
+		}
+		_, err = fmt.Fprint(c.env.Stdout, text)
+	}
+	switch {
+	case t.State == selection.Cancelled:
+		return errorf(exitTempFail, "the task was cancelled; the other messages are where they were")
+	case t.State == selection.Aborted:
+		return errorf(exitUnavailable, "the task was aborted: %s", format.Escape(t.Note))
+	case t.DryRun:
+	case t.Failed > 0:
+		return &exitError{status: exitUnavailable}
+	case t.Skipped > 0 && len(c.conditions.IDs) > 0:
+		return &exitError{status: exitDataErr}
+	}
+	return err
+}
+
+func (c *messagesCall) tasks(ctx context.Context) error {
+	all, err := admin.MessageTasks.All(ctx, c.cluster, admin.TaskQuery{VHost: c.vhost, Queue: c.queue})
+	if err != nil {
+		return err
+	}
+	return c.sayTasks(all, "The running nodes have moved or deleted none of its messages in the last hour.\n")
+}
+
+func (c *messagesCall) cancel(ctx context.Context) error {
+	q := admin.TaskQuery{VHost: c.vhost, Queue: c.queue, ID: c.cc.String("task"), Wait: cancelPatience}
+	all, err := admin.CancelMessageTasks.All(ctx, c.cluster, q)
+	if err != nil {
+		return err
+	}
+	if q.ID != "" && len(all) == 0 {
+		return errorf(exitDataErr, "the queue has no task %q; see 'warren messages tasks'", q.ID)
+	}
+	return c.sayTasks(all, "No move or deletion is running.\n")
+}
+
+func (c *messagesCall) sayTasks(all []selection.Task, none string) error {
+	if c.format == format.FormatJSON {
+		return writeJSON(c.env.Stdout, append([]selection.Task{}, all...))
+	}
+	if len(all) == 0 {
+		print(c.env.Stderr, none)
+		return nil
+	}
+	table := newAligned(c.env.Stdout)
+	table.row("task", "began", "state", "to", "messages", "by", "note")
+	for _, t := range all {
+		if t.Verb == "move" && t.To == "" {
+			t.To = "(back)"
+		}
+		table.row(t.ID, time.UnixMilli(t.Began).Format(time.TimeOnly), t.State, t.To, t.Numbers(), t.By, t.Note)
+	}
+	return table.Flush()
+}

@@ -1,0 +1,86 @@
+// Moving and removing chosen messages. A node does it, so it goes on without the page.
+
+import * as api from '../lib/api.js';
+import { dialog, field } from '../lib/dialog.js';
+import { h } from '../lib/dom.js';
+import { count, plural } from '../lib/format.js';
+import { button, mark, meter } from '../lib/parts.js';
+
+/** @typedef {import('./browsing.js').Browsing} Browsing */
+
+/** @param {any} task */
+function numbers(task) {
+  const done = task.verb === 'move' ? 'moved' : 'removed';
+  const others = task.dry_run ? [[task.skipped + task.failed, 'would stay']] : [[task.skipped, 'skipped'], [task.failed, 'failed'], [task.uncertain, 'uncertain']];
+  return [`${plural('message', task.done)} ${task.dry_run ? 'would be ' : ''}${done}${task.to ? ` to ${task.to}` : ''}`,
+    ...others.filter(([n]) => n > 0).map(([n, word]) => `${count(n)} ${word}`)].join(', ') + '.';
+}
+
+/** @param {{causes: {text: string, messages: number}[]}} task */
+const causes = (task) => task.causes.map((c) => h('p', { class: 'second small' }, `${count(c.messages)}: ${c.text}`));
+
+/**
+ * ask shows what an order would do, and gives it. The selection is fixed when the question opens.
+ * @param {Browsing} browsing
+ * @param {string} verb
+ * @param {(values: any) => object | null} orderOf null while the form is incomplete
+ * @param {any} options of the dialog
+ */
+function ask(browsing, verb, orderOf, options) {
+  const conditions = browsing.meant;
+  const order = (/** @type {any} */ values) => ({ select: { ...conditions, limit: values.total || undefined }, ...orderOf(values) });
+  const at = browsing.at + '/messages/';
+  dialog({
+    ...options,
+    preview: async (values) => {
+      if (!orderOf(values)) return null;
+      const task = await api.post(at + verb, { ...order(values), dry_run: true });
+      if (task.state === 'running') await api.remove(at + 'tasks/' + task.id);
+      return h('div', { role: 'status' }, h('p', {}, task.state !== 'finished' && `Of the first ${count(task.examined)}, `, numbers(task)), causes(task));
+    },
+    run: async (values) => browsing.began(await api.post(at + verb, order(values))),
+  });
+}
+
+/** @param {Browsing} browsing */
+function meant({ chosen, narrowed }) {
+  if (chosen.size > 0) return `the ${plural('chosen message', chosen.size)}`;
+  return narrowed ? 'all messages that match' : 'all messages';
+}
+
+/**
+ * @param {Browsing} browsing
+ * @param {boolean} back
+ */
+export const askToMove = (browsing, back) => ask(browsing, 'move', ({ to, rate }) => (back || to ? { back, to, rate: rate || undefined } : null), {
+  title: back ? `Send ${meant(browsing)} back?` : `Move ${meant(browsing)}?`, action: 'Move',
+  text: `Each leaves this queue when ${back ? 'the queue in which it died' : 'the other one'} has it safely. What does not fit there stays here. You may close this page meanwhile.`,
+  fields: () => h('div', { class: 'fields' },
+    !back && field('To the queue', 'to', { required: true, whole: true }),
+    browsing.chosen.size === 0 && field('How many', 'total', { type: 'number', min: 1, placeholder: 'all' }),
+    field('A second, at most', 'rate', { type: 'number', min: 1, placeholder: 'no limit' })),
+});
+
+/** @param {Browsing} browsing */
+export const askToRemove = (browsing) => ask(browsing, 'delete', () => ({}), {
+  title: `Remove ${meant(browsing)}?`, action: 'Remove', danger: true,
+  text: 'They are removed from all copies, for good. A message that is gone by then, or that a consumer holds, is skipped.',
+});
+
+/** @type {Record<string, string>} */
+const endings = { finished: 'Done.', cancelled: 'Stopped.', aborted: 'Aborted:', lost: 'Its node does not answer, so these numbers may be behind.' };
+
+/** @param {Browsing} browsing */
+export const progress = (browsing) => browsing.tasks.map((task) => {
+  const running = task.state === 'running';
+  const well = task.state === 'finished' && task.causes.length === 0;
+  const stop = () => browsing.view.act(() => api.remove(`${browsing.at}/messages/tasks/${task.id}`));
+  const close = () => {
+    browsing.tasks = browsing.tasks.filter((t) => t !== task);
+    browsing.view.paint();
+  };
+  return h('div', { class: 'notice progress', role: 'status', key: task.id },
+    running ? [mark('busy'), meter(task.examined / Math.max(1, task.total))] : mark(well ? 'ok' : 'warn'),
+    h('div', {}, h('p', {}, [numbers(task), running ? task.note && 'Waiting:' : endings[task.state], task.note].filter(Boolean).join(' ')), causes(task)),
+    running ? button('Stop', stop, 'plain danger') : button('Close', close, 'plain'));
+});

@@ -1,0 +1,239 @@
+package management
+
+import (
+	"encoding/json"
+	"errors"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/messagefile"
+	"warren/dataplane/broker/rights"
+	"warren/dataplane/door"
+	"warren/dataplane/selection"
+	"warren/metadata/bounds"
+)
+
+// The routes below queues/{vhost}/{name}/messages. The node checks the user's permissions at each step.
+
+const (
+	// longestSearch is after how long a search answers with what it has, and with where to go on.
+	longestSearch = 10 * time.Second
+	// cancelPatience is how long the answer to a cancellation waits for the messages that are under way.
+	cancelPatience = 2 * time.Second
+)
+
+var errEnough = errors.New("the answer is full")
+
+// selecting reads a request with a selection. It refuses unknown keys: a misspelt condition would select too much.
+func (r *request) selecting(keys ...string) (b body, s selection.Selection, err error) {
+	if b, err = r.body(); err != nil {
+		return nil, s, err
+	}
+	keys = append(keys, "select")
+	for _, key := range slices.Sorted(maps.Keys(b)) {
+		if !slices.Contains(keys, key) {
+			return nil, s, badRequest("there is no key %q here; use %s", key, strings.Join(keys, ", "))
+		}
+	}
+	var conditions body
+	err = b.read("select", &conditions)
+	for _, name := range slices.Sorted(maps.Keys(conditions)) {
+		if err := setCondition(&s, name, conditions[name]); err != nil {
+			return nil, s, badRequest("select: %s: %v", name, err)
+		}
+	}
+	return b, s, err
+}
+
+func setCondition(s *selection.Selection, name string, raw json.RawMessage) error {
+	var values []json.RawMessage
+	if json.Unmarshal(raw, &values) != nil {
+		values = []json.RawMessage{raw}
+	}
+	if len(values) == 0 {
+		return errors.New("it has no value")
+	}
+	for _, v := range values {
+		text := string(v)
+		if text == "null" || json.Unmarshal(v, &text) != nil && json.Unmarshal(v, new(json.Number)) != nil {
+			return errors.New("it must be a string or a number")
+		}
+		if err := s.Set(name, text); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// messageFault answers a node's refusal as that of a channel is answered.
+func messageFault(err error) error {
+	switch admin.CodeOf(err) {
+	case admin.CodeDenied:
+		return exceptionFault(door.Errorf(door.AccessRefused, "%s", admin.TextOf(err)))
+	case admin.CodeNotFound:
+		return missing(admin.TextOf(err))
+	case admin.CodeUnsupported:
+		return &fault{status: http.StatusNotImplemented, kind: "older_version", reason: admin.TextOf(err)}
+	}
+	return err
+}
+
+// searched says how far a search has come. After, if it is there, is the condition with which it goes on. Before is the
+// condition that keeps a later request to the messages that the queue had.
+type searched struct {
+	Examined int    `json:"examined"`
+	After    uint64 `json:"after,omitempty"`
+	Before   uint64 `json:"before"`
+}
+
+func (r *request) search(s selection.Search, each func(*selection.Found) error) (out searched, err error) {
+	s.VHost, s.Queue = r.path["vhost"], r.path["name"]
+	end := time.Now().Add(longestSearch)
+	err = admin.EachStep(r.Context(), r.node(), s, func(found *selection.Found) error {
+		err := each(found)
+		if out.Examined, out.After, out.Before = out.Examined+found.Examined, found.After, found.Horizon.End; found.Done {
+			out.After = 0
+		}
+		if err == nil && time.Now().After(end) {
+			return errEnough
+		}
+		return err
+	})
+	if err == nil || errors.Is(err, errEnough) {
+		err = r.mayStillPeek()
+	}
+	return out, messageFault(err)
+}
+
+func (r *request) countSelected() (any, error) {
+	b, conditions, err := r.selecting("by")
+	var names []string
+	if err == nil {
+		err = b.read("by", &names)
+	}
+	if err != nil {
+		return nil, err
+	}
+	by, err := selection.ParseFacets(names)
+	if err != nil {
+		return nil, badRequest("by: %v", err)
+	}
+	var tally selection.Tally
+	progress, err := r.search(selection.Search{Select: conditions, By: by}, func(found *selection.Found) error {
+		tally.Merge(&found.Tally)
+		return nil
+	})
+	return struct {
+		Messages int              `json:"messages"`
+		Groups   []map[string]any `json:"groups"`
+		Others   int              `json:"others,omitempty"`
+		searched
+	}{tally.Messages, messagefile.Groups(&tally, by), tally.Others, progress}, err
+}
+
+func (r *request) listSelected() (any, error) {
+	b, conditions, err := r.selecting("truncate")
+	truncate := int64(usualPayload)
+	if err == nil && b.has("truncate") {
+		truncate, err = b.number("truncate")
+	}
+	if conditions.Limit == 0 {
+		conditions.Limit = usualPeeked
+	}
+	switch most := int64(conditions.Limit) * truncate; {
+	case err != nil:
+	case conditions.Limit > mostPeeked || truncate < 0 || truncate > mostPayload:
+		err = badRequest("limit must be from 1 to %d, and truncate from 0 to %d", mostPeeked, mostPayload)
+	case most > bounds.Document:
+		err = r.takeLargeAnswer(min(most, selection.StepBytes))
+	}
+	if err != nil {
+		return nil, err
+	}
+	all, size := []messagefile.Shown{}, 0
+	progress, err := r.search(selection.Search{Select: conditions, Detail: selection.Contents, Truncate: int(truncate)}, func(found *selection.Found) error {
+		for i := range found.Hits {
+			m, err := messagefile.Show(found, &found.Hits[i])
+			if err != nil {
+				return err
+			}
+			if all, size = append(all, m), size+jsonSize(m.Payload)+len(m.Properties); size > selection.StepBytes {
+				found.After, found.Done = m.Position, false
+				return errEnough
+			}
+		}
+		return nil
+	})
+	return struct {
+		Messages []messagefile.Shown `json:"messages"`
+		searched
+	}{all, progress}, err
+}
+
+func (r *request) order(keys ...string) (b body, o selection.Order, err error) {
+	o.VHost, o.Queue = r.path["vhost"], r.path["name"]
+	if b, o.Select, err = r.selecting(append(keys, "rate", "dry_run")...); err != nil {
+		return nil, o, err
+	}
+	if !b.has("select") {
+		return nil, o, badRequest(`select is missing; "select":{} means all messages`)
+	}
+	rate, err := b.number("rate")
+	if err != nil || b.has("rate") && rate < 1 {
+		return nil, o, badRequest("rate must be 1 or more messages a second, not %s", b["rate"])
+	}
+	o.Rate = int(rate)
+	o.DryRun, err = b.flag("dry_run")
+	return b, o, err
+}
+
+func (r *request) startTask(o selection.Order) (any, error) {
+	t, err := admin.StartMessageTask.Ask(r.Context(), r.node(), o)
+	return t, messageFault(err)
+}
+
+func (r *request) deleteSelected() (any, error) {
+	_, o, err := r.order()
+	if err != nil {
+		return nil, err
+	}
+	return r.startTask(o)
+}
+
+func (r *request) moveSelected() (any, error) {
+	b, o, err := r.order("to", "back")
+	to, errOfTo := b.text("to")
+	back, errOfBack := b.flag("back")
+	if err := errors.Join(err, errOfTo, errOfBack); err != nil {
+		return nil, err
+	}
+	if back == (to != "") {
+		return nil, badRequest(`a move needs either "to":"QUEUE" or "back":true`)
+	}
+	o.Way = &selection.Way{To: to}
+	return r.startTask(o)
+}
+
+func (r *request) askTasks(request admin.List[admin.TaskQuery, selection.Task], wait time.Duration) (any, error) {
+	if err := r.may(rights.Read, r.path["name"]); err != nil {
+		return nil, err
+	}
+	id, one := r.path["task"]
+	all, err := request.All(r.Context(), r.node(), admin.TaskQuery{VHost: r.path["vhost"], Queue: r.path["name"], ID: id, Wait: wait})
+	switch {
+	case err != nil || !one:
+		return append([]selection.Task{}, all...), err
+	case len(all) == 0:
+		return nil, missing("there is no such task: it has ended more than an hour ago, or with its node")
+	}
+	return all[0], nil
+}
+
+func (r *request) getTasks() (any, error) { return r.askTasks(admin.MessageTasks, 0) }
+func (r *request) cancelTask() (any, error) {
+	return r.askTasks(admin.CancelMessageTasks, cancelPatience)
+}

@@ -1,0 +1,233 @@
+package messagefile
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"warren/dataplane/message/field"
+)
+
+// Headers are translated from and to their encoding, so that they keep their order and their exact types.
+
+const (
+	deepest = 64
+	// exactDigits is how long a whole number may be for tools such as jq, which would round it. A longer one is quoted.
+	exactDigits = 15
+)
+
+// numeric is a type of field that is written as {"name":number}.
+type numeric struct {
+	name   string
+	bits   int
+	signed bool
+}
+
+var numerics = map[byte]numeric{
+	'b': {"int8", 8, true}, 'B': {"uint8", 8, false}, 's': {"int16", 16, true}, 'u': {"uint16", 16, false},
+	'I': {"int32", 32, true}, 'i': {"uint32", 32, false}, 'l': {"int64", 64, true}, 'L': {"uint64", 64, false},
+	'T': {"timestamp", 64, false}, 'f': {"float", 32, true}, 'd': {"double", 64, true},
+}
+
+type writer struct {
+	out []byte
+	odd bool // something has no form in JSON
+}
+
+func (w *writer) number(v any) {
+	digits := fmt.Sprint(v)
+	if w.odd = w.odd || strings.ContainsAny(digits, "NI"); len(digits) > exactDigits { // NaN, Inf
+		digits = `"` + digits + `"`
+	}
+	w.out = append(w.out, digits...)
+}
+
+// nested writes a table or an array.
+func (w *writer) nested(outer *field.Decoder, named bool, depth int) {
+	d, brackets := field.Decoder{Rest: outer.Take(uint64(outer.Long()))}, "[]"
+	if named {
+		brackets = "{}"
+	}
+	w.out, w.odd = append(w.out, brackets[0]), w.odd || depth > deepest
+	for first := true; len(d.Rest) > 0 && !w.odd; first = false {
+		if !first {
+			w.out = append(w.out, ',')
+		}
+		if named {
+			name := string(d.Take(uint64(d.Octet())))
+			w.out, w.odd = append(appendString(w.out, name), ':'), !utf8.ValidString(name)
+		}
+		w.value(&d, depth)
+	}
+	w.out = append(w.out, brackets[1])
+}
+
+func (w *writer) value(d *field.Decoder, depth int) {
+	ahead := *d
+	tag := ahead.Octet()
+	switch tag {
+	case 'A':
+		d.Octet()
+		w.nested(d, false, depth+1)
+		return
+	case 'F':
+		d.Octet()
+		w.out = append(w.out, `{"table":`...)
+		w.nested(d, true, depth+1)
+		w.out = append(w.out, '}')
+		return
+	}
+	switch v := d.Value().(type) {
+	case nil:
+		w.out = append(w.out, "null"...)
+	case bool:
+		w.out = strconv.AppendBool(w.out, v)
+	case string:
+		w.out = appendText(w.out, v)
+	case []byte:
+		w.out = appendBytes(w.out, "bytes", v)
+	case field.Decimal:
+		w.out = fmt.Appendf(w.out, `{"decimal":"%de-%d"}`, v.Value, v.Scale)
+	default:
+		if tag == 'L' {
+			v = ahead.Longlong()
+		}
+		w.out = append(w.out, `{"`+numerics[tag].name+`":`...)
+		w.number(v)
+		w.out = append(w.out, '}')
+	}
+}
+
+// parser encodes what it reads. Its input is valid JSON.
+type parser struct {
+	*json.Decoder
+	out []byte
+}
+
+func parseTable(raw []byte) ([]byte, error) {
+	p := parser{Decoder: json.NewDecoder(bytes.NewReader(raw))}
+	p.UseNumber()
+	err := p.table(0)
+	return p.out, err
+}
+
+func (p *parser) token() json.Token {
+	t, _ := p.Token() // the line was decoded before
+	return t
+}
+
+func (p *parser) table(depth int) error {
+	if t := p.token(); t != json.Delim('{') {
+		return fmt.Errorf("a table must be an object, not %.40s", fmt.Sprint(t))
+	}
+	return p.nested(true, depth)
+}
+
+// nested reads a table or an array after its opening bracket.
+func (p *parser) nested(named bool, depth int) error {
+	if depth > deepest {
+		return fmt.Errorf("it is nested more than %d times", deepest)
+	}
+	start := len(p.out)
+	for p.out = field.AppendLong(p.out, 0); p.More(); {
+		name := ""
+		if named {
+			if name, _ = p.token().(string); len(name) > math.MaxUint8 {
+				return fmt.Errorf("the name %.40q has more than %d bytes", name, math.MaxUint8)
+			}
+			p.out = field.AppendShortstr(p.out, name)
+		}
+		if err := p.value(depth); err != nil && named {
+			return fmt.Errorf("%q: %w", name, err)
+		} else if err != nil {
+			return err
+		}
+	}
+	p.token()
+	binary.BigEndian.PutUint32(p.out[start:], uint32(len(p.out)-start-4))
+	return nil
+}
+
+func (p *parser) value(depth int) (err error) {
+	switch t := p.token().(type) {
+	case json.Number:
+		if strings.ContainsAny(string(t), ".eE") {
+			return p.number('d', string(t))
+		}
+		return p.number('l', string(t))
+	case json.Delim:
+		if t == '[' {
+			p.out = append(p.out, 'A')
+			return p.nested(false, depth+1)
+		}
+		kind, _ := p.token().(string)
+		if err = p.typed(kind, depth); err == nil && p.token() != json.Delim('}') {
+			err = fmt.Errorf("something follows the %s", kind)
+		}
+	default:
+		p.out, err = field.AppendValue(p.out, t)
+	}
+	return err
+}
+
+func (p *parser) typed(kind string, depth int) error {
+	switch kind {
+	case "table":
+		p.out = append(p.out, 'F')
+		return p.table(depth + 1)
+	case "base64", "bytes":
+		encoded, isText := p.token().(string)
+		b, err := base64.StdEncoding.DecodeString(encoded)
+		if err != nil || !isText {
+			return fmt.Errorf("%.40q is not base64", encoded)
+		}
+		p.out = field.AppendLongstr(append(p.out, map[string]byte{"base64": 'S', "bytes": 'x'}[kind]), string(b))
+		return nil
+	case "decimal":
+		var v field.Decimal
+		given := fmt.Sprint(p.token())
+		if _, err := fmt.Sscanf(given+"\n", "%de-%d\n", &v.Value, &v.Scale); err != nil {
+			return fmt.Errorf(`%.40q is no decimal such as "1999e-2"`, given)
+		}
+		p.out = field.AppendLong(append(p.out, 'D', v.Scale), v.Value)
+		return nil
+	}
+	for tag, n := range numerics {
+		if n.name == kind {
+			return p.number(tag, fmt.Sprint(p.token()))
+		}
+	}
+	return fmt.Errorf(`%.40q is no type; write a table as {"table":{…}}`, kind)
+}
+
+func (p *parser) number(tag byte, digits string) (err error) {
+	n := numerics[tag]
+	var bits uint64
+	switch {
+	case tag == 'f' || tag == 'd':
+		var f float64
+		if f, err = strconv.ParseFloat(digits, n.bits); math.IsNaN(f) || math.IsInf(f, 0) {
+			err = strconv.ErrRange
+		}
+		if bits = math.Float64bits(f); tag == 'f' {
+			bits = uint64(math.Float32bits(float32(f)))
+		}
+	case n.signed:
+		var i int64
+		i, err = strconv.ParseInt(digits, 10, n.bits)
+		bits = uint64(i)
+	default:
+		bits, err = strconv.ParseUint(digits, 10, n.bits)
+	}
+	if err != nil {
+		return fmt.Errorf("%.40s is no %s", digits, n.name)
+	}
+	p.out = append(append(p.out, tag), field.AppendLonglong(nil, bits)[8-n.bits/8:]...)
+	return nil
+}

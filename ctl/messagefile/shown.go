@@ -1,0 +1,95 @@
+package messagefile
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"time"
+	"unicode/utf8"
+
+	"warren/dataplane/info"
+	"warren/dataplane/message/property"
+	"warren/dataplane/selection"
+)
+
+// Shown is a message as the HTTP API and the command line list it: as a consumer would see it, and perhaps cut short.
+type Shown struct {
+	ID           string    `json:"id"`
+	Position     uint64    `json:"position"`
+	State        string    `json:"state"`
+	Arrived      string    `json:"arrived"`
+	Age          int64     `json:"age"` // seconds
+	AtLeast      bool      `json:"age_at_least,omitempty"`
+	Reason       string    `json:"reason"`
+	Source       string    `json:"source"`
+	Redelivered  bool      `json:"redelivered"`
+	Returns      int       `json:"delivery_count,omitempty"`
+	Exchange     string    `json:"exchange"`
+	RoutingKey   string    `json:"routing_key"`
+	Properties   info.JSON `json:"properties"`
+	PayloadBytes int64     `json:"payload_bytes"`
+	Payload      string    `json:"payload"`
+	Encoding     string    `json:"payload_encoding"` // string or base64
+}
+
+// Show describes a hit that has its content.
+func Show(found *selection.Found, hit *selection.Hit) (s Shown, err error) {
+	c := hit.Content
+	s = Shown{
+		ID: found.ID(hit).String(), Position: hit.Seq, State: hit.State.String(), Arrived: timeText(c.Arrived), Age: c.Age, AtLeast: c.AtLeast,
+		Reason: hit.Death.Reason, Source: hit.Death.Queue, Redelivered: c.Redelivered, Returns: c.Returns, Exchange: c.Exchange,
+		RoutingKey: c.RoutingKey, PayloadBytes: hit.Size,
+	}
+	if body := WholeCharacters(c.Body, hit.Size); utf8.Valid(body) {
+		s.Payload, s.Encoding = string(body), "string"
+	} else {
+		s.Payload, s.Encoding = base64.StdEncoding.EncodeToString(body), "base64"
+	}
+	if s.Properties, err = VisibleProperties(c.Properties); err != nil {
+		err = fmt.Errorf("message %s: %w", s.ID, err)
+	}
+	return s, err
+}
+
+func timeText(millis int64) string { return time.UnixMilli(millis).UTC().Format(time.RFC3339) }
+
+// WholeCharacters drops the last bytes of a body's beginning if that is text and was cut within a character.
+func WholeCharacters(body []byte, size int64) []byte {
+	for n := len(body); int64(len(body)) < size && n > 0 && n > len(body)-utf8.UTFMax; n-- {
+		if utf8.Valid(body[:n]) {
+			return body[:n]
+		}
+	}
+	return body
+}
+
+// VisibleProperties writes the properties that a consumer sees, by RabbitMQ's names.
+func VisibleProperties(encoded []byte) (info.JSON, error) {
+	if len(encoded) == 0 {
+		return "{}", nil
+	}
+	p, err := property.Decode(property.Visible(encoded))
+	if err != nil {
+		return "", err
+	}
+	named := p.Named()
+	if p.Present&property.Headers != 0 {
+		named["headers"] = p.Headers.Describe()
+	}
+	text, err := json.Marshal(named)
+	return info.JSON(text), err
+}
+
+// Groups describes a tally. Each group has its facets, messages, bytes and oldest_age.
+func Groups(t *selection.Tally, by []selection.Facet) []map[string]any {
+	t.Sort()
+	all := []map[string]any{}
+	for _, g := range t.Groups {
+		row := map[string]any{"messages": g.Messages, "bytes": g.Bytes, "oldest_age": g.OldestAge}
+		for i, facet := range by {
+			row[string(facet)] = g.Values[i]
+		}
+		all = append(all, row)
+	}
+	return all
+}

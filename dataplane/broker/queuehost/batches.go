@@ -1,0 +1,267 @@
+package queuehost
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/message"
+	"warren/dataplane/origin"
+	"warren/dataplane/queue"
+	"warren/dataplane/queue/protocol"
+	"warren/dataplane/selection"
+)
+
+// The messages that an operator moves travel as dead letters, so their targets recognise a repeat (messages.md, A move).
+
+// TargetPatience is how long a batch waits for its targets, which may be failing over.
+const TargetPatience = 20 * time.Second
+
+var errBeingMoved = errors.New("some of the messages are being moved already")
+
+// Settle has a queue's master move or delete messages. After an error, some of them may have been.
+func (r Remote) Settle(ctx context.Context, node string, b *selection.Batch) (s selection.Settled, err error) {
+	err = r.askNewer(ctx, node, callSettle, b, &s)
+	return s, err
+}
+
+type stage uint8
+
+const (
+	// storing: the messages may not be on all copies yet. A failover could give them other positions, and so other origins.
+	storing stage = iota
+	sending
+	removing
+	// confirmed: no copy can send the letters again, and their targets were told so.
+	confirmed
+)
+
+// batch is a selection.Batch at its master. Once it is taken, only the actor changes it.
+type batch struct {
+	selection.Batch
+	messages []message.Message
+	fates    []selection.Fate
+	open     map[backingqueue.OriginID]int // indexes of the lent messages that have no fate yet
+	stage    stage
+	barrier  queue.Barrier
+	patience *time.Timer
+	done     chan error // has room for the one answer
+}
+
+func (b *batch) id(i int) backingqueue.OriginID {
+	l := queue.Letter{Position: protocol.Position{Epoch: b.Epochs[i], Seq: b.Seqs[i]}}
+	return l.ID(backingqueue.ID(b.Queue))
+}
+
+func (b *batch) target(i int) backingqueue.ID { return backingqueue.ID(b.Targets[i]) }
+
+func (s Server) settle(ctx context.Context, request selection.Batch) (none selection.Settled, _ error) {
+	if n := len(request.Seqs); n > selection.StepMessages || len(request.Epochs) != n || request.Way != nil && len(request.Targets) != n {
+		return none, fmt.Errorf("request to settle %d messages is malformed", n)
+	}
+	r, err := s.read(ctx, request.Queue)
+	if err != nil {
+		return selection.Settled{Later: err.Error()}, nil
+	}
+	defer r.end()
+	b := &batch{Batch: request, open: make(map[backingqueue.OriginID]int, len(request.Seqs)), done: make(chan error, 1)}
+	if err := b.read(r); err != nil {
+		return selection.Settled{Later: err.Error()}, nil
+	}
+	_, err = ask(ctx, r.c, func() (struct{}, error) { return struct{}{}, r.c.letters.take(b, r) })
+	if errors.Is(err, errUnsettled) || errors.Is(err, errBeingMoved) {
+		return selection.Settled{Later: err.Error()}, nil
+	} else if err != nil {
+		return none, err
+	}
+	select {
+	case err = <-b.done:
+		return selection.Settled{Fates: b.fates}, err
+	case <-ctx.Done():
+		return none, ctx.Err()
+	}
+}
+
+// read prepares as many messages as fit into a step.
+func (b *batch) read(r *reading) error {
+	for i, bytes := 0, 0; i < len(b.Seqs) && bytes < selection.StepBytes; i++ {
+		var fate selection.Fate
+		if !selection.SameEpoch(b.Epochs[i], r.EpochOf(b.Seqs[i])) {
+			fate = selection.WasGone
+		}
+		if b.Way != nil {
+			e, held, err := r.Cursor.Get(b.Seqs[i])
+			if err != nil {
+				return err
+			}
+			m, err := b.Way.Rewrite(e.Message, b.CutDeaths, r.horizon.Time)
+			if !held {
+				fate = selection.WasGone
+			} else if err != nil {
+				fate = selection.Malformed
+			}
+			b.messages, bytes = append(b.messages, m), bytes+message.Size(&m)
+		}
+		b.fates = append(b.fates, fate)
+	}
+	return nil
+}
+
+// take borrows those messages of a batch that nobody else has.
+func (l *letters) take(b *batch, r *reading) error {
+	p := l.c.process
+	if !r.serves() || !l.c.leases.held() {
+		return errUnsettled
+	}
+	for i, fate := range b.fates {
+		switch state, _ := p.StateOf(b.Seqs[i]); {
+		case fate != 0:
+		case state == selection.Moving:
+			return errBeingMoved
+		case state == selection.Gone:
+			b.fates[i] = selection.WasGone
+		case state == selection.Held:
+			b.fates[i] = selection.WasHeld
+		case state == selection.Leaving:
+			b.fates[i] = selection.WasLeaving
+		}
+	}
+	for i, fate := range b.fates {
+		if _, twice := b.open[b.id(i)]; twice {
+			b.fates[i] = selection.WasGone
+		} else if fate == 0 {
+			p.Lend(b.Seqs[i], r.store.BodySize(b.Seqs[i]))
+			b.open[b.id(i)] = i
+		}
+	}
+	b.barrier = p.Barrier()
+	b.patience = time.AfterFunc(TargetPatience, func() { l.c.do(func() error { l.giveUp(b); return nil }) })
+	l.batches = append(l.batches, b)
+	return nil
+}
+
+// advance takes each batch as far as it can go.
+func (l *letters) advance() {
+	for _, b := range slices.Clone(l.batches) {
+		stored, err := l.c.process.Stored(b.barrier)
+		switch {
+		case err != nil: // forget follows
+		case b.stage == storing && stored:
+			l.dispatch(b)
+		case b.stage == sending && len(b.open) == 0:
+			l.remove(b)
+		case b.stage == removing && stored:
+			l.finish(b)
+		}
+	}
+}
+
+func (l *letters) dispatch(b *batch) {
+	b.stage, l.c.flushAgain = sending, true
+	byTarget := map[backingqueue.ID][]origin.Moved{}
+	for i, fate := range b.fates {
+		switch {
+		case fate != 0:
+		case b.Way == nil:
+			b.fates[i] = selection.Removed
+			delete(b.open, b.id(i))
+		default:
+			byTarget[b.target(i)] = append(byTarget[b.target(i)], origin.Moved{ID: b.id(i), Message: b.messages[i], Again: b.Again, Spare: b.Spare})
+		}
+	}
+	b.messages = nil
+	for _, target := range slices.Sorted(maps.Keys(byTarget)) {
+		l.c.host.cfg.Clients.PublishMoved(target, byTarget[target])
+	}
+}
+
+// answeredMove takes a target's answer, and reports whether it is about a message of a batch.
+func (l *letters) answeredMove(target backingqueue.ID, id backingqueue.OriginID, code protocol.Code) bool {
+	for _, b := range l.batches {
+		i, open := b.open[id]
+		if !open || b.stage != sending || b.target(i) != target {
+			continue
+		}
+		switch delete(b.open, id); code {
+		case 0:
+			b.fates[i] = selection.Removed
+		case protocol.ErrRefused:
+			b.fates[i] = selection.Refused
+			l.c.host.cfg.Clients.Confirm(target, id)
+		case protocol.ErrDeleted:
+			b.fates[i] = selection.TargetDeleted
+		default:
+			b.fates[i] = selection.Unanswered
+		}
+		return true
+	}
+	return false
+}
+
+// giveUp keeps the messages that have had no answer. A target that has one remembers it for as long as it stays here.
+func (l *letters) giveUp(b *batch) {
+	if !slices.Contains(l.batches, b) || b.stage > sending || !l.c.process.Acts() {
+		return
+	}
+	open := slices.Sorted(maps.Values(b.open))
+	if clear(b.open); b.stage == storing {
+		l.drop(b, errUnsettled)
+	}
+	for _, i := range open {
+		if b.stage == sending {
+			b.fates[i] = selection.Unanswered
+			l.c.host.cfg.Clients.Forget(b.target(i), b.id(i))
+		} else if l.c.process.Acts() {
+			l.c.process.PutBack(b.Seqs[i])
+		}
+	}
+}
+
+func (l *letters) remove(b *batch) {
+	p := l.c.process
+	b.stage, l.c.flushAgain = removing, true
+	var leaving []uint64
+	for i, fate := range b.fates {
+		switch fate {
+		case selection.Removed:
+			leaving = append(leaving, b.Seqs[i])
+		case selection.Refused, selection.TargetDeleted, selection.Unanswered:
+			if p.PutBack(b.Seqs[i]); !p.Acts() { // a priority queue reads it, and may have met damage
+				return
+			}
+		}
+	}
+	b.barrier = p.Discard(leaving, b.Way != nil)
+}
+
+// finish answers the operator. While a copy is away that may send the letters again, their targets must remember them;
+// the sweeper tells them later.
+func (l *letters) finish(b *batch) {
+	if passed, _ := l.c.process.Passed(b.barrier); passed && b.Way != nil {
+		for i, fate := range b.fates {
+			if fate == selection.Removed {
+				l.c.host.cfg.Clients.Confirm(b.target(i), b.id(i))
+			}
+		}
+		b.stage = confirmed
+	}
+	l.drop(b, nil)
+}
+
+// drop ends a batch.
+func (l *letters) drop(b *batch, why error) {
+	if b.Way != nil && (b.stage == sending || b.stage == removing) {
+		for i, fate := range b.fates {
+			if fate == 0 || fate == selection.Removed {
+				l.c.host.cfg.Clients.Forget(b.target(i), b.id(i))
+			}
+		}
+	}
+	b.patience.Stop()
+	b.done <- why
+	l.batches = slices.DeleteFunc(l.batches, func(other *batch) bool { return other == b })
+}

@@ -1,0 +1,157 @@
+package queuehost
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/link"
+	"warren/dataplane/outgoing"
+	"warren/dataplane/queue"
+	"warren/dataplane/selection"
+	"warren/dataplane/snapshot"
+	"warren/metadata/state"
+)
+
+// Nodes before version 0.5 refuse these calls.
+const (
+	callSearch = "queue.search"
+	callSettle = "queue.settle"
+)
+
+var errUnsettled = errors.New("the queue is changing its master, or does not serve at present")
+
+// Search does one step of a search at a queue's master. Error: ErrOldPeer.
+func (r Remote) Search(ctx context.Context, node string, step *selection.Step) (found selection.Found, err error) {
+	err = r.askNewer(ctx, node, callSearch, step, &found)
+	return found, err
+}
+
+// askNewer is ask for a call that older versions lack.
+func (r Remote) askNewer(ctx context.Context, node, method string, question, answer any) error {
+	err := r.ask(ctx, node, method, question, answer)
+	if errors.Is(err, link.ErrUnknownMethod) {
+		return fmt.Errorf("%s: %w", node, ErrOldPeer)
+	}
+	return err
+}
+
+// reading is a master's store as another goroutine reads it, so that the queue goes on serving its clients.
+type reading struct {
+	selection.Copy
+	c       *queueCopy
+	store   backingqueue.Queue
+	horizon selection.Horizon
+	release func()
+}
+
+// read begins a reading, with room in memory for one step. The caller ends it.
+func (s Server) read(ctx context.Context, id uint64) (*reading, error) {
+	c, err := s.copy(id)
+	if err != nil {
+		return nil, err
+	}
+	release, err := c.host.cfg.Pools.Forwarded.Lease(ctx, selection.StepBytes, "peeks", outgoing.ReadTerm)
+	if err != nil {
+		return nil, err
+	}
+	r, err := ask(ctx, c, func() (*reading, error) {
+		if c.replica == nil || !c.process.Acts() {
+			return nil, queue.ErrIdle
+		}
+		store := c.replica.Store()
+		stats, epochs := store.Stats(), snapshot.EpochsOf(c.replica)
+		return &reading{
+			Copy: selection.Copy{Cursor: store.Cursor(), EpochOf: epochs.Of, Arrivals: slices.Clone(c.replica.Arrivals()), Stream: c.q.Type == state.Stream},
+			c:    c, store: store, release: release,
+			horizon: selection.Horizon{Queue: id, End: max(stats.NextSeq, 1), Epoch: c.q.Epoch, Time: c.now, Messages: stats.Messages},
+		}, nil
+	})
+	if err != nil {
+		release()
+	}
+	return r, err
+}
+
+func (r *reading) end() {
+	r.Cursor.Release()
+	r.release()
+}
+
+// valid is called by the actor. It reports whether what was read is the queue: a store that was closed meanwhile has
+// looked empty, and a damaged one has had gaps.
+func (r *reading) valid() bool {
+	c := r.c
+	return c.replica != nil && c.replica.Store() == r.store && c.process.Acts() && c.q.Epoch == r.horizon.Epoch && !c.damage.reported.Load()
+}
+
+// serves is valid for what must know who has which message.
+func (r *reading) serves() bool { return r.valid() && r.c.process.Lends() && !r.c.replica.Blocked() }
+
+func (s Server) search(ctx context.Context, step selection.Step) (selection.Found, error) {
+	var found selection.Found
+	r, err := s.read(ctx, step.Queue)
+	if err == nil {
+		defer r.end()
+		found, err = r.scan(ctx, &step)
+	}
+	if err != nil {
+		found = selection.Found{Later: err.Error()}
+	}
+	return found, nil
+}
+
+func (r *reading) scan(ctx context.Context, step *selection.Step) (found selection.Found, err error) {
+	var turn []uint64
+	first := step.Horizon.End == 0
+	if step.Horizon = cmp.Or(step.Horizon, r.horizon); step.InTurn {
+		if turn, err = ask(ctx, r.c, func() ([]uint64, error) { return r.turn(step, first) }); err != nil {
+			return found, err
+		}
+	}
+	if step.InTurn {
+		found, err = r.ScanInTurn(step, turn)
+	} else {
+		found, err = r.Scan(step)
+	}
+	if err != nil {
+		return found, err
+	}
+	return ask(ctx, r.c, r.withStates(found, step.Select.After+1))
+}
+
+func (r *reading) turn(step *selection.Step, first bool) ([]uint64, error) {
+	p := r.c.process
+	if !r.serves() {
+		return nil, errUnsettled
+	}
+	if step.InTurn = !first || p.Reorders(); !step.InTurn {
+		return nil, nil
+	}
+	turn, known := p.InTurn(step.Horizon.End, step.Skip, min(step.Select.Limit, selection.StepMessages))
+	if !known {
+		return nil, errUnsettled
+	}
+	return turn, nil
+}
+
+// withStates returns the actor's part of a step that began at a position.
+func (r *reading) withStates(found selection.Found, from uint64) func() (selection.Found, error) {
+	return func() (selection.Found, error) {
+		// The reader of a history waits while other copies are searched for a lost message: a binding gets its replay only once.
+		if c := r.c; !r.valid() || state.IsHistoryQueue(c.q.Name) && !c.mayPass(from, math.MaxUint64, false) {
+			return found, errUnsettled
+		}
+		for i := range found.Hits {
+			hit, returns := &found.Hits[i], 0
+			if hit.State, returns = r.c.process.StateOf(hit.Seq); hit.Content != nil {
+				hit.Content.Returns = returns
+			}
+		}
+		return found, nil
+	}
+}

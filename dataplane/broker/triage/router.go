@@ -1,0 +1,188 @@
+package triage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+
+	"warren/dataplane/broker/declare"
+	"warren/dataplane/broker/mastership"
+	"warren/dataplane/broker/rights"
+	"warren/dataplane/door"
+	"warren/dataplane/message"
+	"warren/dataplane/message/field"
+	"warren/dataplane/queue"
+	"warren/dataplane/selection"
+	"warren/metadata/state"
+)
+
+// trouble is what a task has learnt of a target, so that it does not try a million messages in vain.
+type trouble struct {
+	silent  bool
+	refuses int64 // the smallest body that it has refused
+	// The room that a dry run takes it to have left, once that is measured.
+	measured        bool
+	messages, bytes int64
+}
+
+func (r *run) troubleOf(target *state.Queue) *trouble {
+	if r.troubles[target.ID] == nil {
+		r.troubles[target.ID] = &trouble{refuses: math.MaxInt64}
+	}
+	return r.troubles[target.ID]
+}
+
+func full(q *state.Queue) string { return fmt.Sprintf("queue '%s' is full", q.Name) }
+
+// learn takes a target's refusal or silence, and returns it in words.
+func (r *run) learn(c chosen, fate selection.Fate) string {
+	switch t := r.troubleOf(c.to); fate {
+	case selection.Refused:
+		t.refuses = min(t.refuses, c.Size)
+		return full(c.to)
+	case selection.Unanswered:
+		t.silent = true
+		return fmt.Sprintf("queue '%s' has not confirmed, but may have a copy; another move does not double that", c.to.Name)
+	}
+	return fmt.Sprintf("queue '%s' does not exist", c.to.Name)
+}
+
+// router finds the targets of one batch, by the queues and the rights of its time.
+type router struct {
+	*run
+	principal *rights.Principal
+	release5  bool // its feature flag is enabled
+	routes    map[selection.Death]route
+}
+
+type route struct {
+	to       *state.Queue
+	obstacle string
+}
+
+func (r *run) newRouter(ctx context.Context) (*router, error) {
+	p, err := reader(ctx, r.q.Vhost, r.q.Name)
+	ro := &router{run: r, principal: p, routes: map[selection.Death]route{}}
+	r.s.cfg.View(func(s *state.State) { ro.release5 = s.FeatureEnabled(state.FeatureRelease5) })
+	return ro, err
+}
+
+// route returns a message's target, or why it has to stay.
+func (r *router) route(ctx context.Context, hit *selection.Hit) (to *state.Queue, obstacle string) {
+	way, known := r.routes[hit.Death]
+	if !known {
+		way.to, way.obstacle = r.find(hit.Death)
+		r.routes[hit.Death] = way
+	}
+	if way.obstacle != "" {
+		return nil, way.obstacle
+	}
+	switch t := r.troubleOf(way.to); {
+	case t.silent:
+		return nil, fmt.Sprintf("queue '%s' does not answer", way.to.Name)
+	case hit.Size >= t.refuses, r.order.DryRun && !r.wouldFit(ctx, way.to, t, hit.Size):
+		return nil, full(way.to)
+	}
+	return way.to, ""
+}
+
+func (r *router) find(d selection.Death) (_ *state.Queue, obstacle string) {
+	name := r.order.Way.Target(d)
+	switch name {
+	case "":
+		return nil, "no dead letter, so there is no queue to go back to"
+	case r.q.Name:
+		return nil, "died in this same queue"
+	}
+	if refusal, refused := errors.AsType[*door.Error](r.mayPublish(name, d)); refused {
+		return nil, refusal.Text
+	}
+	to, err := r.s.queue(r.q.Vhost, name)
+	switch {
+	case err != nil:
+		obstacle = "does not exist"
+	case takesNoPublish(name), state.IsBuffer(name) && r.principal != nil && !r.asPublish():
+		obstacle = "is the broker's own"
+	case to.Status == state.QueueDown:
+		obstacle = "is down"
+	case !mastership.InSync(to):
+		obstacle = "has too few synchronised copies"
+	case !r.release5 && !r.asPublish() && dropsHead(to):
+		obstacle = "has a length limit, which a move respects once the feature flag " + state.FeatureRelease5 + " is enabled"
+	default:
+		return to, ""
+	}
+	return nil, fmt.Sprintf("queue '%s' %s", name, obstacle)
+}
+
+func takesNoPublish(queue string) bool {
+	return state.IsHoldingQueue(queue) || strings.HasPrefix(queue, state.FanOutPrefix)
+}
+
+// mayPublish asks for the right to reach a queue by its name. A message that is sent back also claims an exchange and a
+// key, from a header that any publisher can write.
+func (r *router) mayPublish(queue string, d selection.Death) error {
+	if r.principal == nil {
+		return nil
+	}
+	err := r.up.MayPublish(r.principal, r.q.Vhost, &message.Message{RoutingKey: queue})
+	if err == nil && r.order.Way.To == "" && !r.asPublish() {
+		err = r.up.MayPublish(r.principal, r.q.Vhost, &message.Message{Exchange: d.Exchange, RoutingKey: d.RoutingKey})
+	}
+	return err
+}
+
+func settingsOf(q *state.Queue) declare.Settings {
+	args, _ := field.DecodeTable(q.Arguments) // arguments that cannot be read have no effect
+	return declare.SettingsOf(q, args)
+}
+
+func dropsHead(q *state.Queue) bool {
+	s := settingsOf(q)
+	return (s.MaxLength.Set || s.MaxBytes.Set) && s.Overflow == queue.DropHead
+}
+
+// wouldFit takes room for a message of a dry run. It does not count on the target's consumers.
+func (r *router) wouldFit(ctx context.Context, to *state.Queue, t *trouble, size int64) bool {
+	if !t.measured {
+		t.measured, t.messages, t.bytes = true, math.MaxInt64, math.MaxInt64
+		limits := settingsOf(to)
+		if (limits.MaxLength.Set || limits.MaxBytes.Set) && (!r.asPublish() || !dropsHead(to)) {
+			figures, err := r.s.cfg.Masters.Figures(ctx, to.Master, []uint64{to.ID})
+			if t.silent = err != nil || !figures[0].Known; t.silent {
+				return false
+			}
+			if f := &figures[0]; limits.MaxLength.Set {
+				t.messages = limits.MaxLength.Value - int64(f.Messages-f.MessagesUnacknowledged)
+			}
+			if limits.MaxBytes.Set {
+				t.bytes = limits.MaxBytes.Value - int64(figures[0].MessageBytesReady)
+			}
+		}
+	}
+	if t.messages < 1 || t.bytes < size {
+		return false
+	}
+	t.messages, t.bytes = t.messages-1, t.bytes-size
+	return true
+}
+
+func (r *router) batch(all []chosen) *selection.Batch {
+	b := &selection.Batch{Queue: r.q.ID}
+	for _, c := range all {
+		if b.Epochs, b.Seqs = append(b.Epochs, c.Epoch), append(b.Seqs, c.Seq); c.to != nil {
+			b.Targets = append(b.Targets, c.to.ID)
+		}
+	}
+	if r.order.Way == nil {
+		return b
+	}
+	b.Way, b.Spare = new(*r.order.Way), r.release5 && !r.asPublish()
+	b.CutDeaths = (r.asPublish() || !r.release5) && settingsOf(all[0].to).DeadLetter
+	if p := r.principal; p != nil && !p.User().MayImpersonate() {
+		b.Way.User = p.User().Name
+	}
+	return b
+}

@@ -1,0 +1,272 @@
+package triage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"warren/dataplane/door"
+	"warren/dataplane/selection"
+	"warren/metadata/state"
+	"warren/retry"
+)
+
+// fewestHits is how many messages a step looks for however few are wanted, since the first ones may be unable to move.
+const fewestHits = 256
+
+// run carries out one order: it has the master find some messages, and then move or delete exactly those.
+type run struct {
+	s     *Service
+	up    Incarnation
+	order selection.Order
+	q     *state.Queue
+	by    Operator
+	until time.Time // zero: no limit
+	show  func(selection.Task)
+
+	status    selection.Task
+	troubles  map[uint64]*trouble // by target
+	due       time.Time           // of the next batch, by the rate
+	announced bool
+}
+
+// chosen is a message with its target, which is nil for a deletion.
+type chosen struct {
+	*selection.Hit
+	to *state.Queue
+}
+
+func (r *run) asPublish() bool { return r.order.Way != nil && r.order.Way.AsPublish }
+
+func (r *run) carryOut(ctx context.Context) error {
+	err, t := r.walk(ctx), &r.status
+	note := ""
+	switch refusal, refused := errors.AsType[*door.Error](err); {
+	case err == nil:
+		t.State = selection.Finished
+	case errors.Is(context.Cause(ctx), errCancelled):
+		t.State = selection.Cancelled
+	case r.up.Context.Err() != nil:
+		t.State, note = selection.Aborted, fmt.Sprintf("node %s has stopped serving", t.Node)
+	case refused:
+		t.State, note = selection.Aborted, refusal.Text
+	default:
+		t.State, note = selection.Aborted, err.Error()
+	}
+	if !t.DryRun && (r.announced || t.Done+t.Uncertain > 0) {
+		r.record(fmt.Sprintf("%s: %s", t.State, t.Numbers()))
+	}
+	r.report(note)
+	return err
+}
+
+func (r *run) record(outcome string) {
+	what := fmt.Sprintf("deletion of messages from queue '%s'", r.q.Name)
+	if w := r.order.Way; w != nil && w.To != "" {
+		what = fmt.Sprintf("move of messages from queue '%s' to '%s'", r.q.Name, w.To)
+	} else if w != nil {
+		what = fmt.Sprintf("move of messages from queue '%s' back to their sources", r.q.Name)
+	}
+	r.s.cfg.Log.Info("operator's task on messages", "queue", r.q.Name, "vhost", r.q.Vhost, "by", r.by.Name, "detail", what+" "+outcome)
+	r.by.Record(fmt.Sprintf("%s by %s %s", what, r.by.Name, outcome))
+}
+
+// report lets others see how far the task is.
+func (r *run) report(note string) {
+	t := r.status
+	if !r.announced && !t.DryRun && t.State == selection.Running && time.Since(time.UnixMilli(t.Began)) >= announceAfter {
+		r.announced = true
+		r.record("began")
+	}
+	t.Note, t.Causes = note, slices.Clone(t.Causes)
+	r.show(t)
+}
+
+// wanted is how many messages the next batch may have. Those that cannot move do not use up the limit.
+func (r *run) wanted() int {
+	t, most := &r.status, selection.StepMessages
+	used := t.Done + t.Uncertain
+	if !r.asPublish() {
+		used += t.Skipped
+	} else if r.order.Way.To != "" { // those behind them have the same way
+		used += t.Failed
+	}
+	if r.order.Select.Limit > 0 {
+		most = min(most, r.order.Select.Limit-used)
+	}
+	if r.order.Rate > 0 && !t.DryRun {
+		most = min(most, max(r.order.Rate/4, 1))
+	}
+	if !r.until.IsZero() && time.Now().After(r.until) {
+		return 0
+	}
+	return most
+}
+
+func (r *run) walk(ctx context.Context) error {
+	step := selection.Step{Queue: r.q.ID, Select: r.order.Select, Detail: selection.Positions, InTurn: r.asPublish()}
+	if r.order.Way != nil && r.order.Way.To == "" {
+		step.Detail = selection.Deaths
+	}
+	t, matched := &r.status, 0
+	for r.wanted() > 0 {
+		if step.Select.Limit, step.Skip = max(r.wanted(), fewestHits), 0; step.InTurn && t.DryRun {
+			step.Skip = t.Failed + t.Done
+		} else if step.InTurn {
+			step.Skip = t.Failed
+		}
+		found, err := r.s.step(ctx, r.q, &step, taskPatience, r.report)
+		if err != nil {
+			return err
+		}
+		t.Total, matched = found.Horizon.Messages, matched+len(found.Hits)
+		if err := r.handle(ctx, &found); err != nil {
+			return err
+		}
+		if found.Done {
+			if missing := len(step.Select.IDs) - matched; missing > 0 {
+				t.Skipped += missing
+				t.Explain(missing, "not in the queue, or ruled out by another condition")
+			}
+			break
+		}
+	}
+	return nil
+}
+
+// handle deals with the hits of a step, batch by batch.
+func (r *run) handle(ctx context.Context, found *selection.Found) error {
+	before := r.status.Examined
+	for hits := found.Hits; len(hits) > 0 && r.wanted() > 0; {
+		if err := r.await(ctx); err != nil {
+			return err
+		}
+		router, err := r.newRouter(ctx)
+		if err != nil {
+			return err
+		}
+		var batch []chosen
+		for most := r.wanted(); len(hits) > 0 && len(batch) < most; hits = hits[1:] {
+			if c, goes := r.choose(ctx, &hits[0], router); goes {
+				batch = append(batch, c)
+			} else {
+				most = r.wanted()
+			}
+		}
+		if r.order.DryRun {
+			r.status.Done += len(batch)
+		} else if err := r.settle(ctx, batch, router); err != nil {
+			return err
+		}
+		r.status.Examined = before + found.Examined*(len(found.Hits)-len(hits))/len(found.Hits)
+		r.report("")
+	}
+	r.status.Examined = before + found.Examined
+	r.report("")
+	return ctx.Err()
+}
+
+// await waits for the rate, and for what would hold up a publisher.
+func (r *run) await(ctx context.Context) error {
+	if wait := time.Until(r.due); wait > 0 {
+		retry.Sleep(ctx, wait)
+	}
+	for r.order.Way != nil && !r.order.DryRun && ctx.Err() == nil {
+		why := r.s.cfg.Blocked(r.q.Vhost)
+		if why == "" {
+			break
+		}
+		r.report("publishers are blocked: " + why)
+		retry.Sleep(ctx, pause)
+	}
+	return ctx.Err()
+}
+
+// choose counts a message that does not go.
+func (r *run) choose(ctx context.Context, hit *selection.Hit, router *router) (c chosen, goes bool) {
+	c.Hit = hit
+	switch {
+	case r.asPublish() && hit.State != selection.Ready:
+		return c, false
+	case r.order.DryRun && hit.State > selection.Delayed: // in earnest, the master decides when the message's turn has come
+		r.count(c, map[selection.State]selection.Fate{
+			selection.Held: selection.WasHeld, selection.Leaving: selection.WasLeaving, selection.Moving: selection.WasLeaving,
+			selection.Gone: selection.WasGone,
+		}[hit.State], false)
+		return c, false
+	case r.order.Way == nil:
+		return c, true
+	}
+	var obstacle string
+	if c.to, obstacle = router.route(ctx, hit); obstacle != "" {
+		r.status.Failed++
+		r.status.Explain(1, obstacle)
+	}
+	return c, obstacle == ""
+}
+
+// settle repeats a batch until a master has answered for each message. A cancellation waits for the attempt that is
+// under way, so that the numbers are right.
+func (r *run) settle(ctx context.Context, all []chosen, router *router) error {
+	if r.order.Rate > 0 {
+		r.due = time.Now().Add(time.Duration(len(all)) * time.Second / time.Duration(r.order.Rate))
+	}
+	for again := false; len(all) > 0; {
+		b := router.batch(all)
+		var settled selection.Settled
+		err := r.s.atMaster(ctx, r.q, taskPatience, r.report, func(master string) (_ string, err error) {
+			ctx, cancel := context.WithTimeout(r.up.Context, stepTimeout)
+			defer cancel()
+			b.Again = again
+			settled, err = r.s.cfg.Masters.Settle(ctx, master, b)
+			again = again || err != nil
+			return settled.Later, err
+		})
+		if err != nil {
+			if again {
+				r.status.Uncertain += len(b.Seqs)
+				r.status.Explain(len(b.Seqs), "under way when the task ended")
+			}
+			return err
+		}
+		for i, fate := range settled.Fates {
+			r.count(all[i], fate, again)
+		}
+		again = again && len(settled.Fates) < len(b.Seqs)
+		if all = all[len(settled.Fates):]; len(all) > 0 && !again {
+			if err := r.await(ctx); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// count notes a message's fate. again: an attempt before this one has had no answer.
+func (r *run) count(c chosen, fate selection.Fate, again bool) {
+	t := &r.status
+	counter, cause := &t.Failed, ""
+	switch {
+	case fate == selection.Removed:
+		t.Done++
+		return
+	case again && fate == selection.WasGone:
+		counter, cause = &t.Uncertain, fmt.Sprintf("gone after a failover: %sd, unless a consumer was faster", t.Verb)
+	case again && c.to != nil && (fate == selection.WasHeld || fate == selection.WasLeaving):
+		counter, cause = &t.Uncertain, "taken by somebody else after a failover; the target may have a copy"
+	case fate == selection.WasGone:
+		counter, cause = &t.Skipped, "gone meanwhile"
+	case fate == selection.WasHeld:
+		counter, cause = &t.Skipped, "held by a consumer"
+	case fate == selection.WasLeaving:
+		counter, cause = &t.Skipped, "on the way to another queue already"
+	case fate == selection.Malformed:
+		cause = "the properties cannot be read"
+	default:
+		cause = r.learn(c, fate)
+	}
+	*counter++
+	t.Explain(1, cause)
+}

@@ -1,0 +1,183 @@
+package queue
+
+import (
+	"errors"
+	"iter"
+	"math"
+	"slices"
+
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/selection"
+)
+
+// What operators do with chosen messages (messages.md). A message that is being moved is lent to the process's owner. It
+// waits among the dead letters then, and either leaves or is put back as if nothing had happened.
+
+// ErrIdle: the process is not that of an acting master.
+var ErrIdle = errors.New("the queue has no acting master here")
+
+// Acts reports whether this is the process of an acting master.
+func (p *Process) Acts() bool { return p.active() }
+
+// Lends reports whether it is known who has which message, and whether messages may leave.
+func (p *Process) Lends() bool {
+	return p.active() && p.state == serving && p.frozenBy == nil && !p.life.ending
+}
+
+// StateOf says who has the message at a position, and how often it was given back. It needs Acts.
+func (p *Process) StateOf(seq uint64) (_ selection.State, returns int) {
+	if at, ok := p.b.Next(seq); !ok || at != seq {
+		return selection.Gone, 0
+	}
+	_, held := p.unacked[seq]
+	switch d, returns := p.letters.pending[seq], p.returns(seq); {
+	case held:
+		return selection.Held, returns
+	case d != nil && d.lent:
+		return selection.Moving, returns
+	case d != nil || p.b.Returns(seq) > DeathMark:
+		return selection.Leaving, returns
+	case p.retries.has(seq):
+		return selection.Delayed, returns
+	default:
+		return selection.Ready, returns
+	}
+}
+
+// Lend keeps a ready or delayed message from everybody until Discard, PutBack or the end of the term. It needs Lends.
+func (p *Process) Lend(seq uint64, size int64) {
+	p.used()
+	p.letters.pending[seq] = &pendingLetter{lent: true, delayed: p.retries.has(seq), size: size}
+	p.retries.drop(seq)
+	p.letters.bytes += size
+	p.letters.lent++
+}
+
+func (p *Process) endLoan(seq uint64) *pendingLetter {
+	d := p.letters.pending[seq]
+	p.letters.lent--
+	p.letters.forget(seq, d)
+	return d
+}
+
+// PutBack returns a lent message to its place, with the flag and the time that it had.
+func (p *Process) PutBack(seq uint64) {
+	d := p.endLoan(seq)
+	if due := p.b.Due(seq); d.delayed && due != 0 {
+		p.retries.add(seq, due)
+		return
+	}
+	if !d.passed && !d.delayed {
+		return
+	}
+	if !p.b.Marked(seq) {
+		if p.ready.unseen == nil {
+			p.ready.unseen = map[uint64]struct{}{}
+		}
+		p.ready.unseen[seq] = struct{}{}
+	}
+	p.ready.giveBack(seq)
+}
+
+// Discard removes lent messages, as a consumer would. They count as purged unless they have moved.
+func (p *Process) Discard(seqs []uint64, moved bool) Barrier {
+	var rs []backingqueue.Range
+	for _, seq := range slices.Sorted(slices.Values(seqs)) {
+		p.endLoan(seq)
+		delete(p.ready.redelivered, seq)
+		delete(p.ready.unseen, seq)
+		rs = addRange(rs, seq)
+	}
+	if !moved {
+		p.stats.discards.Purged += uint64(len(seqs))
+	}
+	p.remove(rs, ReasonAcked)
+	return p.Barrier()
+}
+
+// Stored is Passed without the wait for copies that are away, unless the queue needs their majority.
+func (p *Process) Stored(b Barrier) (bool, error) {
+	passed, err := p.Passed(b)
+	return passed || err == nil && !p.set.Majority && b.op <= p.stableDue, err
+}
+
+// passer answers ready, which forgets each message that it finds taken. A lent one has to be given back to it then.
+type passer struct{ p *Process }
+
+func (a passer) taken(seq uint64) bool {
+	if a.p.letters.lent > 0 {
+		if d := a.p.letters.pending[seq]; d != nil {
+			d.passed = true
+		}
+	}
+	return a.p.taken(seq)
+}
+
+// Reorders reports whether consumers may get the messages in another order than that of their positions.
+func (p *Process) Reorders() bool { return p.ready.levels != nil || p.ready.behind.Len() > 0 }
+
+// InTurn returns ready messages below end in the order of their delivery: count of them after the first skip. known is
+// false while a new master sorts them.
+func (p *Process) InTurn(end uint64, skip, count int) (seqs []uint64, known bool) {
+	if p.ready.levels != nil && !p.ready.scanned {
+		return nil, false
+	}
+	for l := p.ready.count() - 1; l >= 0; l-- {
+		for seq := range p.ready.inTurn(l) {
+			if len(seqs) == count {
+				return seqs, true
+			}
+			if state, _ := p.StateOf(seq); state == selection.Ready && seq < end {
+				if skip--; skip < 0 {
+					seqs = append(seqs, seq)
+				}
+			}
+		}
+	}
+	return seqs, true
+}
+
+// inTurn names what headOf would, one after the other, and changes nothing. It may name messages that are not ready.
+func (r *ready) inTurn(l int) iter.Seq[uint64] {
+	return func(yield func(uint64) bool) {
+		early := r.early(l)
+		upTo := func(seq uint64) bool {
+			for ; len(early) > 0 && early[0].before <= seq; early = early[1:] {
+				if !yield(early[0].seq) {
+					return false
+				}
+			}
+			return true
+		}
+		walk := func(of backingqueue.Range) bool {
+			for seq, ok := r.b.Next(of.First); ok && seq <= of.Last; seq, ok = r.b.Next(seq + 1) {
+				if !upTo(seq) || !yield(seq) {
+					return false
+				}
+			}
+			return true
+		}
+		more := r.levels != nil || walk(backingqueue.Range{First: r.cursor, Last: math.MaxUint64})
+		for i := 0; more && r.levels != nil && i < r.levels[l].line.Len(); i++ {
+			more = walk(*r.levels[l].line.At(i))
+		}
+		if more {
+			upTo(math.MaxUint64)
+		}
+	}
+}
+
+// early are the messages of a level that were given back, each with the position that it precedes.
+func (r *ready) early(l int) (all []requeued) {
+	returned := r.returned
+	if r.levels != nil {
+		returned = r.levels[l].returned
+	}
+	for _, seq := range slices.Compact(slices.Sorted(slices.Values(returned))) {
+		all = append(all, requeued{seq, seq})
+	}
+	for i := range r.behind.Len() {
+		all = append(all, *r.behind.At(i))
+	}
+	return all
+}

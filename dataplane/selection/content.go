@@ -1,0 +1,125 @@
+package selection
+
+import (
+	"encoding/json"
+	"fmt"
+	"math"
+	"strings"
+
+	"warren/dataplane/message"
+	"warren/dataplane/message/field"
+	"warren/dataplane/message/property"
+)
+
+// Death is where and why a dead letter died last, and the exchange and routing key that it had there.
+type Death struct {
+	Queue      string `msgpack:"q,omitempty"`
+	Reason     string `msgpack:"r,omitempty"`
+	Exchange   string `msgpack:"x,omitempty"`
+	RoutingKey string `msgpack:"k,omitempty"`
+}
+
+// lastDeath also returns the further routing keys. Any publisher can write the header, so nothing is taken for granted.
+func lastDeath(p *property.Editor) (d Death, cc []any) {
+	header, _ := p.Header("x-death")
+	deaths, _ := header.([]any)
+	if len(deaths) == 0 {
+		return d, nil
+	}
+	last, _ := deaths[0].(field.Table)
+	d = Death{Queue: name(last["queue"]), Reason: name(last["reason"])}
+	keys, _ := last["routing-keys"].([]any)
+	if len(keys) == 0 {
+		d.RoutingKey = d.Queue
+		return d, nil
+	}
+	d.Exchange, d.RoutingKey = name(last["exchange"]), name(keys[0])
+	return d, keys[1:]
+}
+
+func name(v any) string {
+	if text, _ := v.(string); len(text) <= math.MaxUint8 {
+		return text
+	}
+	return ""
+}
+
+// content decodes only what is asked of a message.
+type content struct {
+	message.Message
+	editor    *property.Editor
+	died      Death
+	knowsDied bool
+}
+
+func (c *content) properties() *property.Editor {
+	if c.editor == nil {
+		c.editor = property.Edit(c.Properties)
+	}
+	return c.editor
+}
+
+func (c *content) death() Death {
+	if !c.knowsDied {
+		c.died, _ = lastDeath(c.properties())
+		c.knowsDied = true
+	}
+	return c.died
+}
+
+// header is a header's value as text.
+func (c *content) header(name string) (text string, present bool) {
+	if name == "BCC" { // no consumer sees it
+		return "", false
+	}
+	v, present := c.properties().Header(name)
+	switch v := v.(type) {
+	case nil:
+		return "", present
+	case string:
+		return v, true
+	case []byte:
+		return string(v), true
+	}
+	if b, err := json.Marshal(v); err == nil {
+		return string(b), true
+	}
+	return fmt.Sprint(v), true
+}
+
+// Facet is something by which messages are counted.
+type Facet string
+
+const mostFacets = 4
+
+// ParseFacets checks the names of facets.
+func ParseFacets(names []string) (all []Facet, _ error) {
+	if len(names) > mostFacets {
+		return nil, fmt.Errorf("it takes at most %d names", mostFacets)
+	}
+	for _, n := range names {
+		header, ofHeader := strings.CutPrefix(n, "header:")
+		switch {
+		case n == "routing-key":
+			n = "routing_key"
+		case n == "reason", n == "source", n == "routing_key", ofHeader && name(header) != "":
+		default:
+			return nil, fmt.Errorf("it takes reason, source, routing-key and header:NAME, not %.80q", n)
+		}
+		all = append(all, Facet(n))
+	}
+	return all, nil
+}
+
+func (f Facet) of(c *content) string {
+	switch f {
+	case "reason":
+		return c.death().Reason
+	case "source":
+		return c.death().Queue
+	case "routing_key":
+		return c.RoutingKey
+	}
+	text, _ := c.header(strings.TrimPrefix(string(f), "header:"))
+	return text[:min(len(text), math.MaxUint8)]
+}

@@ -1,0 +1,130 @@
+package selection
+
+import (
+	"fmt"
+	"slices"
+)
+
+// Search is what an operator asks of a queue's messages.
+type Search struct {
+	VHost    string    `msgpack:"vhost"`
+	Queue    string    `msgpack:"queue"`
+	Select   Selection `msgpack:"select"`
+	Detail   Detail    `msgpack:"detail"`
+	By       []Facet   `msgpack:"by"`
+	Truncate int       `msgpack:"truncate"`
+	Horizon  Horizon   `msgpack:"horizon"` // of the step before
+}
+
+// Order has the selected messages of a queue moved, or deleted if Way is nil.
+type Order struct {
+	VHost  string    `msgpack:"vhost"`
+	Queue  string    `msgpack:"queue"`
+	Select Selection `msgpack:"select"`
+	Way    *Way      `msgpack:"way"`
+	Rate   int       `msgpack:"rate"` // messages a second; 0: no limit
+	DryRun bool      `msgpack:"dry_run"`
+	// Login is who runs the tool, by its own account.
+	Login string `msgpack:"login"`
+}
+
+// The states of a Task.
+const (
+	Running   = "running"
+	Finished  = "finished"
+	Cancelled = "cancelled"
+	Aborted   = "aborted"
+)
+
+// Task is how far an Order has come. Each selected message counts as one of Done, Skipped, Failed and Uncertain.
+type Task struct {
+	ID     string `msgpack:"id" json:"id"`
+	Node   string `msgpack:"node" json:"node"`
+	VHost  string `msgpack:"vhost" json:"vhost"`
+	Queue  string `msgpack:"queue" json:"queue"`
+	Verb   string `msgpack:"verb" json:"verb"` // move or delete
+	To     string `msgpack:"to" json:"to,omitempty"`
+	DryRun bool   `msgpack:"dry_run" json:"dry_run"`
+	By     string `msgpack:"by" json:"by"`
+	Began  int64  `msgpack:"began" json:"began"` // Unix milliseconds
+	State  string `msgpack:"state" json:"state"`
+	// Note says what a running task waits for, or why it was aborted.
+	Note string `msgpack:"note" json:"note,omitempty"`
+
+	// Examined are so many of the Total that the queue had in the beginning.
+	Examined int `msgpack:"examined" json:"examined"`
+	Total    int `msgpack:"total" json:"total"`
+
+	Done      int     `msgpack:"done" json:"done"`
+	Skipped   int     `msgpack:"skipped" json:"skipped"`     // somebody else has them, or had
+	Failed    int     `msgpack:"failed" json:"failed"`       // they could not move, and have stayed
+	Uncertain int     `msgpack:"uncertain" json:"uncertain"` // their answers were lost with a master
+	Causes    []Cause `msgpack:"causes" json:"causes"`
+}
+
+// Cause says why some messages are not among Task.Done.
+type Cause struct {
+	Text     string `msgpack:"text" json:"text"`
+	Messages int    `msgpack:"messages" json:"messages"`
+}
+
+const mostCauses = 20
+
+// Explain adds a cause.
+func (t *Task) Explain(messages int, text string) {
+	const others = "other causes"
+	switch i := slices.IndexFunc(t.Causes, func(c Cause) bool { return c.Text == text }); {
+	case i >= 0:
+		t.Causes[i].Messages += messages
+	case len(t.Causes) < mostCauses || text == others:
+		t.Causes = append(t.Causes, Cause{text, messages})
+	default:
+		t.Explain(messages, others)
+	}
+}
+
+// Numbers says what became of the messages: "3 moved, 0 skipped, 1 failed".
+func (t *Task) Numbers() string {
+	if t.DryRun {
+		return fmt.Sprintf("%d would be %sd, %d would be skipped, %d would fail", t.Done, t.Verb, t.Skipped, t.Failed)
+	}
+	text := fmt.Sprintf("%d %sd, %d skipped, %d failed", t.Done, t.Verb, t.Skipped, t.Failed)
+	if t.Uncertain > 0 {
+		text += fmt.Sprintf(", %d uncertain", t.Uncertain)
+	}
+	return text
+}
+
+// Batch has a master move or delete messages. It may be repeated, also at another master.
+type Batch struct {
+	Queue  uint64   `msgpack:"q"`
+	Epochs []uint64 `msgpack:"e"`
+	Seqs   []uint64 `msgpack:"s"`
+
+	Way       *Way     `msgpack:"w"`
+	Targets   []uint64 `msgpack:"t"` // for each message
+	CutDeaths bool     `msgpack:"d"` // see Way.Rewrite
+	Spare     bool     `msgpack:"p"` // the targets refuse what would push others out
+	Again     bool     `msgpack:"a"` // an earlier attempt has had no answer
+}
+
+// Fate is what became of a message of a Batch.
+type Fate uint8
+
+// After the first, the message is where it was, or somebody else has removed it.
+const (
+	Removed Fate = iota + 1
+	WasGone
+	WasHeld
+	WasLeaving
+	Malformed
+	Refused
+	TargetDeleted
+	Unanswered // the target may have it, too
+)
+
+// Settled answers a Batch with the fates of its first messages. If Later says why, nothing was done.
+type Settled struct {
+	Fates []Fate `msgpack:"f"`
+	Later string `msgpack:"l"`
+}

@@ -1,0 +1,74 @@
+package selection
+
+import (
+	"cmp"
+	"slices"
+
+	"warren/dataplane/message"
+	"warren/dataplane/message/field"
+	"warren/dataplane/message/property"
+)
+
+// Way says where messages go, and how they arrive.
+type Way struct {
+	// To is a queue. Without it, each dead letter returns to its source with the exchange and the keys that it had there.
+	To string `msgpack:"to"`
+	// AsPublish makes it what a client would get by basic.get and a publish to the default exchange: the messages go in
+	// the order of delivery, have their target's name as their key, and may push others out of it.
+	AsPublish bool `msgpack:"as_publish"`
+	// User, if not empty, is the only user_id that a message keeps.
+	User string `msgpack:"user"`
+}
+
+// Target is the queue that a message with that death goes to; "" if there is none.
+func (w Way) Target(d Death) string { return cmp.Or(w.To, d.Queue) }
+
+// Rewrite returns a message as it arrives. cutDeaths is for a target whose dead letters would look like a cycle.
+func (w Way) Rewrite(m message.Message, cutDeaths bool, now int64) (message.Message, error) {
+	if w.AsPublish {
+		m.Properties = property.Carried(m.Properties)
+	}
+	p := property.Edit(m.Properties)
+	if w.To != "" && cutDeaths {
+		forgetLaterDeaths(p, w.To)
+	}
+	switch {
+	case w.AsPublish:
+		death, _ := lastDeath(p)
+		if m.Exchange, m.RoutingKey = "", w.Target(death); death.Queue == m.RoutingKey {
+			p.SetHeader(property.SentBack, death.Queue)
+		}
+		p.DeleteHeader("CC") // it was routed to these queues when it was published
+	case w.To == "":
+		death, cc := lastDeath(p)
+		if m.Exchange, m.RoutingKey = death.Exchange, death.RoutingKey; len(cc) > 0 {
+			p.SetHeader("CC", cc)
+		}
+	}
+	if w.User != "" && p.Text(property.UserID) != w.User {
+		p.Delete(property.UserID)
+	}
+	m.Expiry = 0 // the time to live of the queue that it leaves has ended, and its own begins anew
+	if text := p.Text(property.Expiration); text != "" {
+		if ttl, err := property.ParseExpiration([]byte(text)); err == nil {
+			m.Expiry = now + ttl
+		}
+	}
+	m.Hops = 0
+	var err error
+	m.Properties, err = p.Bytes()
+	return m, err
+}
+
+// forgetLaterDeaths takes a dead letter's history back to its last death in a queue, or to before its first. When it dies there
+// again, the queues that it passed later would be taken for a cycle, and it would be dropped.
+func forgetLaterDeaths(p *property.Editor, queue string) {
+	header, _ := p.Header("x-death")
+	deaths, _ := header.([]any)
+	switch i := slices.IndexFunc(deaths, func(d any) bool { t, _ := d.(field.Table); return t["queue"] == queue }); {
+	case i > 0:
+		p.SetHeader("x-death", deaths[i:])
+	case i < 0 && len(deaths) > 0:
+		p.DeleteHeader("x-death")
+	}
+}

@@ -163,23 +163,26 @@ func (r standbyBench) stored() (bytes int64) {
 
 // bestRate runs with and without the follower in turns: beside the backlog, and through it.
 func (r standbyBench) bestRate() {
-	const turns, span = 4, 4 * time.Second
+	const turns, span = 6, standby.DefaultInterval
 	_, err := r.channel().QueueDeclare("beside", true, false, false, false, nil)
 	r.must(err)
 	work := func() time.Duration { return r.c.ProcessorTime(1) + r.c.ProcessorTime(2) + r.c.ProcessorTime(3) }
 	for _, queue := range []string{"beside", "backlog"} {
 		var passed, worked [2]float64
+		var end func()
 		for turn := range 2 * turns {
-			followed, end := (turn+1)/2%2, func() {}
-			if followed == 1 {
+			followed := (turn + 1) / 2 % 2
+			if turn%4 == 1 {
 				end = r.follow()
+			} else if turn%4 == 3 {
+				end()
 			}
 			before, stop := work(), r.flow(queue, 0)
 			retry.Sleep(r.b.Context(), span)
 			n, _ := stop()
 			passed[followed] += float64(n)
 			worked[followed] += float64(work() - before)
-			end()
+			r.settle() // or the next turn pays for this one
 		}
 		r.b.ReportMetric(passed[0]/turns/span.Seconds(), queue+"-alone-msg/s")
 		r.b.ReportMetric(passed[1]/passed[0], queue+"-followed/alone")

@@ -44,8 +44,8 @@ type cluster struct {
 	dial   Dial
 	info   admin.BackupClusterInfo // as it was at the start; Node is the one that the operator named
 	stride stride
-	// patience is added to redialAfter.
-	patience time.Duration
+	// distant: it is a Site, which is asked every few seconds over a long line.
+	distant bool
 
 	mu         sync.Mutex
 	idle       map[string][]Connection
@@ -122,7 +122,7 @@ func (c *cluster) connection(ctx context.Context, node string) (conn Connection,
 	switch {
 	case conn != nil:
 		return conn, false, nil
-	case known && time.Since(failed) < redialAfter+c.patience:
+	case known && (time.Since(failed) < redialAfter || c.distant && time.Since(failed) < redialSiteAfter):
 		return nil, false, fmt.Errorf("%s %w", node, errUnreached)
 	}
 	if conn, err = c.dialMember(ctx, node); err != nil {
@@ -229,6 +229,10 @@ func (c *cluster) at(ctx context.Context, node string, r request) error {
 
 // anywhere runs a request that every node can answer, until one does.
 func (c *cluster) anywhere(ctx context.Context, r request) error {
+	// Each round trip between watch and mark is time in which the nodes keep all messages that pass.
+	if c.distant && c.through(ctx, callTimeout, r) == nil {
+		return nil
+	}
 	return unanswered(repeat(ctx, func() error {
 		// A node that has fallen silent is found out by a short request.
 		err := c.through(ctx, callTimeout, func(ctx context.Context, n admin.Node) error {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"syscall"
 	"time"
 
@@ -42,7 +43,11 @@ func (s *Site) Round(ctx context.Context, dir *archive.Dir, o CreateOptions, com
 		err = cmp.Or(err, closing)
 	}
 	if err != nil {
-		return nil, errors.Join(err, c.dropUseless(err))
+		left := c.dropUseless(err)
+		if isFull(err) {
+			err = fmt.Errorf("the disk of %s is full; the last cut stays until there is room: %w", dir.Path(), syscall.ENOSPC)
+		}
+		return nil, errors.Join(err, left)
 	}
 	if b.Complete() {
 		s.lastCut = c.moment

@@ -17,8 +17,8 @@ const (
 	reachTimeout = 8 * time.Second
 	// headStart is how long only the node is asked that the operator has named.
 	headStart = time.Second
-	// sitePatience keeps nodes behind a firewall from delaying many rounds.
-	sitePatience = 10 * time.Minute
+	// redialSiteAfter keeps nodes behind a firewall from delaying many rounds.
+	redialSiteAfter = 10 * time.Minute
 )
 
 // ErrOtherCluster means that an address leads to another cluster than the one that is expected.
@@ -69,7 +69,7 @@ func Reach(ctx context.Context, dial Dial, id string, others map[string]string) 
 	if trying.Wait(); s.cluster == nil {
 		return nil, err
 	}
-	s.cluster.dial, s.cluster.patience = s.through(dial), sitePatience
+	s.cluster.dial, s.cluster.distant = s.through(dial), true
 	return s, nil
 }
 
@@ -114,6 +114,8 @@ func (s *Site) Ask(ctx context.Context, r func(context.Context, admin.Node) erro
 
 // Refresh brings Info up to date.
 func (s *Site) Refresh(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout+reachTimeout) // one silent node, and an election
+	defer cancel()
 	var now admin.BackupClusterInfo
 	err := s.Ask(ctx, func(ctx context.Context, n admin.Node) (err error) {
 		now, err = admin.BackupCluster.Ask(ctx, n, admin.None{})

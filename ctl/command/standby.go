@@ -64,17 +64,21 @@ func standbyCommand(env Env) *cli.Command {
 
 // failure gives an error its exit status.
 func (c standbyCall) failure(err error) error {
+	text := fmt.Sprint(err)
+	if refused := (*admin.Error)(nil); errors.As(err, &refused) {
+		text = strings.Replace(text, refused.Error(), refused.Text, 1)
+	}
 	switch {
 	case errors.As(err, new(*standby.UnfinishedError)):
 		status := exitUnavailable
 		if c.cc.Context.Err() != nil {
-			status, err = exitTempFail, errors.New("standby promote was interrupted")
+			status, text = exitTempFail, "standby promote was interrupted"
 		}
-		return errorf(status, "%v\n%s", err, unfinishedTakeover)
+		return errorf(status, "%s\n%s", text, unfinishedTakeover)
 	case errors.Is(err, standby.ErrNoStandby):
 		return errorf(exitDataErr, "%v", err)
 	case errors.Is(err, backup.ErrOtherCluster), admin.CodeOf(err) == admin.CodeRefused:
-		return errorf(exitUnavailable, "%v", err)
+		return errorf(exitUnavailable, "%s", text)
 	}
 	return c.backupCall.failure(err)
 }

@@ -40,7 +40,7 @@ func (e *examination) majority() {
 		e.lostMajority()
 		return
 	}
-	if len(e.nodesThat(e.serves)) == 0 {
+	if len(e.nodesThat(e.serves)) == 0 && !e.Seal.Set() {
 		e.noService()
 	}
 	outlook := e.Outlook

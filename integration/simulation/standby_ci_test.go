@@ -178,7 +178,7 @@ func TestStandbyIdleRoundIsShort(t *testing.T) {
 		}
 		first := s.awaitCut()
 		s.carried.Store(0)
-		if cut := s.awaitCut(); cut.Backup != first.Backup || first.Age() > 5*time.Second || s.carried.Load() > 15e3 {
+		if cut := s.awaitCut(); cut.Backup != first.Backup || first.Age() > 6*time.Second || s.carried.Load() > 15e3 {
 			t.Errorf("the line has carried %d bytes between %+v and %+v", s.carried.Load(), first, cut)
 		}
 	})

@@ -82,6 +82,9 @@ func OpenForWriting(path string, create bool) (_ *Dir, err error) {
 		}
 	}
 	if err := d.lock(lockFile, os.O_RDWR|os.O_CREATE, unix.LOCK_EX); err != nil {
+		if errors.Is(err, vfs.ErrLocked) && d.IsStandby() {
+			err = fmt.Errorf("%s: %w; it is a standby's, which keeps only its last cut", path, vfs.ErrLocked)
+		}
 		return nil, err
 	}
 	if err := d.prepare(); err != nil {

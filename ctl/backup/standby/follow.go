@@ -21,7 +21,7 @@ import (
 
 const (
 	// DefaultInterval is the time from the beginning of one round to that of the next.
-	DefaultInterval = 2 * time.Second
+	DefaultInterval = 3 * time.Second
 	// longestPause comes after rounds that fail again and again. Each may have copied much.
 	longestPause = 30 * time.Second
 	// attendEvery is how often an old cluster is tried that has yet to be sealed.
@@ -75,9 +75,10 @@ func Follow(ctx context.Context, path string, o FollowOptions) error {
 // checkUnused protects a directory of nightly backups, all of which the first round would remove.
 func checkUnused(path string) error {
 	dir, err := archive.Open(path)
-	if errors.Is(err, archive.ErrNoBackups) { // it is empty, or OpenForWriting refuses it
-		return nil
-	} else if err != nil {
+	if errors.Is(err, archive.ErrNoBackups) {
+		dir, err = archive.OpenForWriting(path, true) // if it is empty
+	}
+	if err != nil {
 		return err
 	}
 	defer dir.Close()

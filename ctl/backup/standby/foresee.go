@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"golang.org/x/sys/unix"
+
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
 	"warren/ctl/backup/catalog"
@@ -106,6 +108,10 @@ func Look(path string) (*Status, error) {
 	}
 	if s.Troubles = r.troubles(); !s.Following {
 		s.Troubles = append(s.Troubles, "no follower is running")
+	}
+	var disk unix.Statfs_t
+	if unix.Statfs(path, &disk) == nil && disk.Blocks > 0 && disk.Bavail == 0 { // the follower could not even record its failure
+		s.Troubles = append(s.Troubles, "the directory's disk is full")
 	}
 	if r.Complete == nil {
 		return s, nil

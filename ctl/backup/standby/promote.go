@@ -117,6 +117,9 @@ func (p *promotion) accept(losses []string, remedy string) error {
 
 func (p *promotion) run(ctx context.Context) (*Takeover, error) {
 	if p.o.Restore.MapNodes != nil {
+		if kept := p.MapNodes; p.o.DryRun {
+			defer func() { p.MapNodes = kept; _ = p.save() }() // its round has stored them
+		}
 		p.MapNodes = p.o.Restore.MapNodes
 	}
 	if t := p.Takeover; t == nil || !t.Done || !t.Fenced {
@@ -247,7 +250,7 @@ func (p *promotion) sealAndCut(ctx context.Context) (*Cut, error) {
 	if p.silence != nil {
 		return p.choose()
 	}
-	if cmp.Or(p.Partial, p.Complete).Age() > 2*DefaultInterval { // the clients would wait for what has piled up
+	if cmp.Or(p.Partial, p.Complete).Age() > DefaultInterval { // the clients would wait for what has piled up
 		if err := p.round(ctx, nil); err != nil {
 			return nil, err
 		}

@@ -119,7 +119,6 @@ func (p *promotion) fill(ctx context.Context) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	o := p.restoreOptions(t.Cut)
-	o.ForwardAnyway = p.o.Force
 	o.Report = func(r *backup.Restored) {
 		if p.o.Restore.Report != nil {
 			p.o.Restore.Report(r)
@@ -133,6 +132,10 @@ func (p *promotion) fill(ctx context.Context) error {
 		}
 	}
 	r, err := backup.Restore(ctx, p.dir, o)
+	if err == nil && p.o.Force && len(r.Failures) > 0 && len(lacks(r)) > len(r.Failures) {
+		o.ForwardAnyway = true // messages wait for a route that the target has refused
+		r, err = backup.Restore(ctx, p.dir, o)
+	}
 	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)

@@ -39,6 +39,7 @@ func (inc *incarnation) hostConfig(again bool) queuehost.Config {
 		ReplaceLeader:  n.replaceLeader(),
 		Pools:          n.Alarms.Pools,
 		Held:           n.relay.Held,
+		Limping:        n.detector.Limping,
 		Deaths:         &n.Traffic.Deaths,
 		RetainedLimit:  n.cfg.MQTT.RetainedLimit, RetainedBytes: n.cfg.MQTT.RetainedBytes,
 		WillGrace: n.cfg.MQTT.WillGrace, Behind: func() bool { return n.Paused() != "" || !inc.stall.passed() },

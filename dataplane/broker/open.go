@@ -159,6 +159,7 @@ func (n *Node) openMetadata() (err error) {
 		Time: n.machine.Now().UnixMilli() + id.TimeAhead, Network: n.peers, Raft: group, Events: n, Timing: n.cfg.detectorTiming(), Logger: n.log,
 		Unfit: func() string { return n.storage.Unfit(group.Stalled()) }, Yield: n.host.Yield, RoundTrip: n.links.RoundTrip,
 		CatchUp: func(ctx context.Context) error { return group.CatchUp(ctx) }, Stored: func() uint64 { return group.Stored() },
+		Links: judgedLinks{n},
 	})
 	n.peers.Serve(n.detector)
 	init, err := n.cfg.initCluster()

@@ -78,21 +78,24 @@ func (n *Node) linksAreSteady(ctx context.Context) bool {
 		})
 	}
 	trials.Wait()
-	return int(steady.Load()) >= len(nodes)/2
+	return int(steady.Load()) >= len(nodes)/2 && !n.detector.Limping(n.cfg.Node)
 }
 
-// needed says whether this node leads, or half of the nodes are missing, or one of its queues cannot confirm without it.
+// needed says whether this node leads, or the cluster needs it.
 func (n *Node) needed() (needed bool) {
-	n.meta.View(func(s *state.State) {
-		missing := slices.DeleteFunc(slices.Clone(s.Nodes()), func(o *state.Node) bool { return o.Status.Up() })
-		absent := func(m state.Member) bool {
-			return slices.ContainsFunc(missing, func(o *state.Node) bool { return o.Name == m.Node })
-		}
-		needed = 2*len(missing) >= len(s.Nodes()) || slices.ContainsFunc(s.Queues(), func(q *state.Queue) bool {
-			_, member := q.Member(n.cfg.Node)
-			return member && (q.Status == state.QueueDown ||
-				!q.HasMinCopies() && len(slices.DeleteFunc(slices.Clone(q.Members), absent)) < q.MinCopies())
-		})
-	})
+	n.meta.View(func(s *state.State) { needed = needs(s.Nodes(), s.Queues(), n.cfg.Node) })
 	return needed || n.meta.IsLeader()
+}
+
+// needs says whether half of the nodes are missing without some, or one of their queues cannot confirm without them.
+func needs(nodes []*state.Node, queues []*state.Queue, without ...string) bool {
+	missing := slices.DeleteFunc(slices.Clone(nodes), func(o *state.Node) bool { return o.Status.Up() && !slices.Contains(without, o.Name) })
+	absent := func(m state.Member) bool {
+		return slices.ContainsFunc(missing, func(o *state.Node) bool { return o.Name == m.Node })
+	}
+	theirs := func(m state.Member) bool { return slices.Contains(without, m.Node) }
+	return 2*len(missing) >= len(nodes) || slices.ContainsFunc(queues, func(q *state.Queue) bool {
+		return slices.ContainsFunc(q.Members, theirs) && (q.Status == state.QueueDown ||
+			!q.HasMinCopies() && len(slices.DeleteFunc(slices.Clone(q.Members), absent)) < q.MinCopies())
+	})
 }

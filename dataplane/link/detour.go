@@ -22,9 +22,8 @@ const callHears = "link.hears"
 const (
 	// detourAfter is for how long, beyond two round trips, a link may be silent or missing before another route is sought.
 	detourAfter = 900 * time.Millisecond
-	// lossyDetourAfter is when a route that loses packets is better than none. By then the leader has declared a node
-	// down that it reaches no better.
-	lossyDetourAfter = 3 * time.Second
+	// lossyDetourAfter is when a route that loses packets is better than none.
+	lossyDetourAfter = 2 * time.Second
 	// searchTimeout bounds one search, beyond the round trips that it takes.
 	searchTimeout = time.Second
 
@@ -109,13 +108,22 @@ func (p *peer) brokenFor(span time.Duration) bool {
 	return declared && quiet > span+2*time.Duration(p.trips.least.Load())
 }
 
+// failing says whether the link is broken, or loses many packets.
+func (p *peer) failing() bool {
+	_, lossy := p.t.Quality(p.node)
+	return p.brokenFor(detourAfter) || lossy
+}
+
 // SeekDetours has broken links take detours from now on, unless Config.NoDetours is set. Before, the node only follows
 // those that its peers have found.
 func (t *Transport) SeekDetours() { t.seeksDetours.Store(!t.cfg.NoDetours) }
 
 // watchRoute has another route sought if the link is broken or congested. It does not wait.
 func (p *peer) watchRoute() {
-	broken := p.brokenFor(detourAfter)
+	broken := p.failing()
+	if broken && p.t.seeksDetours.Load() {
+		p.exerciseOthers()
+	}
 	if !broken && !p.trips.congested() || !p.t.seeksDetours.Load() || p.searching.Swap(true) {
 		return
 	}
@@ -123,11 +131,11 @@ func (p *peer) watchRoute() {
 		defer p.searching.Store(false)
 		old := p.currentRoute()
 		if broken {
-			if via, found := p.search(old); found && p.brokenFor(detourAfter) {
+			if via, found := p.search(old); found && p.failing() {
 				p.changeRoute(old, via)
 			}
 		}
-		if old.ctx.Err() == nil && !p.brokenFor(detourAfter) && p.raceIsDue(old) {
+		if old.ctx.Err() == nil && !p.failing() && p.raceIsDue(old) {
 			if via, found := p.race(old); found {
 				p.changeRoute(old, via)
 			}

@@ -26,14 +26,18 @@ type flight struct {
 }
 
 func newFlight(conn net.Conn, timeout time.Duration) *flight {
-	f := &flight{began: time.Now(), moved: time.Now(), timeout: timeout}
-	switch c := wireOf(conn).(type) {
+	return &flight{sight: sightOf(wireOf(conn)), began: time.Now(), moved: time.Now(), timeout: timeout}
+}
+
+// sightOf is nil if the system does not tell.
+func sightOf(conn net.Conn) func() (fair.Sighting, bool) {
+	switch c := conn.(type) {
 	case *net.TCPConn:
-		f.sight = func() (fair.Sighting, bool) { return sight(c) }
+		return func() (fair.Sighting, bool) { return sight(c) }
 	case interface{ Sight() (fair.Sighting, bool) }:
-		f.sight = c.Sight
+		return c.Sight
 	}
-	return f
+	return nil
 }
 
 func wireOf(conn net.Conn) net.Conn {

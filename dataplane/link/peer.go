@@ -24,9 +24,11 @@ type peer struct {
 	turn  chan struct{} // holds one token: the right to serve a session
 	trips roundTrips
 
-	searching atomic.Bool // for another route
-	raced     time.Time   // guarded by searching
-	toldVia   string      // of the last link; guarded by turn
+	searching  atomic.Bool // for another route
+	exercising atomic.Bool // see exerciseOthers
+	losses     losses
+	raced      time.Time // guarded by searching
+	toldVia    string    // of the last link; guarded by turn
 
 	mu       sync.Mutex
 	addr     string

@@ -39,11 +39,17 @@ func MeasureRate(ctx context.Context, c Caller, node string) (Rate, error) {
 
 // Steady says whether a quick series of calls to a node all take about equally long. A lost packet holds some of them up.
 func Steady(ctx context.Context, c Caller, node string) bool {
-	const pause = 10 * time.Millisecond
 	if _, err := c.Call(ctx, node, callEcho, make([]byte, trialBytes)); err != nil {
 		return false
 	}
-	var took [25]time.Duration
+	took, err := callTrain(ctx, c, node)
+	return err == nil && even(took)
+}
+
+// callTrain makes that series of calls, each in a packet of its own.
+func callTrain(ctx context.Context, c Caller, node string) ([]time.Duration, error) {
+	const pause = 10 * time.Millisecond
+	took := make([]time.Duration, 25)
 	calls, ctx := errgroup.WithContext(ctx)
 	for i := range took {
 		calls.Go(func() error {
@@ -54,7 +60,7 @@ func Steady(ctx context.Context, c Caller, node string) bool {
 		})
 		retry.Sleep(ctx, pause)
 	}
-	return calls.Wait() == nil && even(took[:])
+	return took, calls.Wait()
 }
 
 // even says whether round trips differ by less than the 200 ms after which TCP sends a lost packet again.

@@ -52,6 +52,7 @@ func sight(c *net.TCPConn) (s fair.Sighting, known bool) {
 			return
 		}
 		s = fair.Sighting{RoundTrip: int64(min(info.Min_rtt, info.Rtt)) * 1e3, Segment: int(info.Snd_mss)}
+		s.Packets, s.Lost, s.Arrived = info.Data_segs_out, info.Total_retrans-info.Dsack_dups, info.Bytes_acked
 		s.Unacknowledged, err = unix.IoctlGetInt(int(fd), unix.SIOCOUTQ)
 		known = err == nil
 	})

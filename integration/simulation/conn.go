@@ -34,6 +34,9 @@ type pipe struct {
 	read    int       // of these, bytes that were read
 	gone    bool      // nobody reads any more
 	over    error     // nothing more can be written
+
+	sent, lost uint32 // packets so far
+	bytes      uint64
 }
 
 type packet struct {
@@ -131,7 +134,8 @@ func (p *pipe) send(data []byte, end error) (ok bool, err error) {
 	if end == nil && p.unacked > 0 && p.unacked+len(data) > window {
 		return false, nil
 	}
-	at := p.net.arrival(p.path, len(data)+60)
+	at, lost := p.net.arrival(p.path, len(data)+60)
+	p.sent, p.lost, p.bytes = p.sent+1+lost, p.lost+lost, p.bytes+uint64(len(data))
 	switch {
 	case !p.gone:
 		p.put(packet{at: at, data: data, end: end})
@@ -341,6 +345,8 @@ func (c *conn) Sight() (s fair.Sighting, known bool) {
 	p.net.mu.Lock()
 	defer p.net.mu.Unlock()
 	s.RoundTrip = (p.path.Latency + p.ack.Latency).Nanoseconds()
+	s.Packets, s.Lost = p.sent, p.lost
+	defer func() { s.Arrived = p.bytes - uint64(s.Unacknowledged) }()
 	if p.isCut() {
 		s.Unacknowledged = p.unacked
 		return s, true

@@ -166,3 +166,28 @@ func TestNarrowLinkTakesADetour(t *testing.T) {
 		}
 	})
 }
+
+func TestStagedLossyNodeIsTakenOutUntilItIsMended(t *testing.T) {
+	for _, leads := range []bool{false, true} {
+		inThree(t, withDetours, mirrored, func(t *testing.T, c *Cluster, leader, master, other *Node) {
+			bad, ch := map[bool]*Node{false: master, true: leader}[leads], other.channel()
+			master.seesInSync(2)
+			lose := func(share float64) {
+				for _, n := range c.Nodes {
+					if n != bad {
+						c.net.set(bad.Machine.Name, n.Machine.Name, func(p *Path) { p.Loss = share })
+						c.net.set(n.Machine.Name, bad.Machine.Name, func(p *Path) { p.Loss = share })
+					}
+				}
+			}
+			lose(0.15)
+			for began := time.Now(); time.Since(began) < 30*time.Second; time.Sleep(50 * time.Millisecond) {
+				if at, took := time.Since(began), confirmTime(t, ch); at > 20*time.Second && took > 150*time.Millisecond {
+					t.Fatalf("after %v, a confirm has taken %v", at, took)
+				}
+			}
+			lose(0)
+			other.seesInSync(2)
+		})
+	}
+}

@@ -43,7 +43,7 @@ var linkFaults = []linkFault{
 	lasting("cut", func(p *Path, _ bool, _ float64) { p.Cut = true }),
 	lasting("refused", func(p *Path, _ bool, _ float64) { p.Refuse = true }),
 	lasting("one-way", func(p *Path, forward bool, degree float64) { p.Cut = forward == (degree < 0.5) }),
-	lasting("lossy", func(p *Path, _ bool, degree float64) { p.Loss = degree / 5 }),
+	lasting("lossy", func(p *Path, _ bool, degree float64) { p.Loss = 0.02 + degree/3 }),
 	lasting("narrow", func(p *Path, _ bool, degree float64) { p.Bandwidth = 1e5 + 4e5*degree }),
 	{"flapping", func(ctx context.Context, set func(func(*Path, bool)), rng *rand.Rand) {
 		longest := oneOf(rng, time.Second, 3*time.Second, 8*time.Second)

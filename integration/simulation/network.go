@@ -103,9 +103,9 @@ func (n *network) retry(cut time.Duration) time.Duration {
 	return time.Duration(n.rng.Int64N(int64(most)))
 }
 
-// arrival is when a packet that leaves now arrives; mu is held.
-func (n *network) arrival(p *path, size int) time.Time {
-	at := time.Now()
+// arrival is when a packet that leaves now arrives, and how often it is lost before; mu is held.
+func (n *network) arrival(p *path, size int) (at time.Time, lost uint32) {
+	at = time.Now()
 	if p.Bandwidth > 0 {
 		if p.busy.After(at) {
 			at = p.busy
@@ -119,10 +119,10 @@ func (n *network) arrival(p *path, size int) time.Time {
 	}
 	if p.Loss > 0 {
 		for pause := 200 * time.Millisecond; n.rng.Float64() < p.Loss && pause < time.Minute; pause *= 2 {
-			at = at.Add(pause)
+			at, lost = at.Add(pause), lost+1
 		}
 	}
-	return at
+	return at, lost
 }
 
 // address is a host and a port of the simulated network.
@@ -147,7 +147,9 @@ func (n *network) dial(ctx context.Context, from *process, to string) (net.Conn,
 		out, back := n.path(from.on.Name, host), n.path(host, from.on.Name)
 		m := n.hosts[host]
 		if !out.Cut && !back.Cut && m != nil && m.on {
-			took := time.Until(n.arrival(out, 64)) + time.Until(n.arrival(back, 64))
+			there, _ := n.arrival(out, 64)
+			here, _ := n.arrival(back, 64)
+			took := time.Until(there) + time.Until(here)
 			n.mu.Unlock()
 			if err := sleep(ctx, took); err != nil {
 				return nil, err

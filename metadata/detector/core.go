@@ -28,15 +28,16 @@ const sentKept = 256
 
 // core is what this node knows. It is pure: now, the caller's clock, is an argument of everything that needs it.
 type core struct {
-	self        string
-	incarnation uint64
-	before      uint64 // own incarnations up to this one have ended
-	t           Timing
-	started     time.Duration
-	lastTick    time.Duration
-	led         time.Duration // when this node last knew a leader, or was not up
-	inMinority  bool          // as of the last tick, at which the node has paused for it
-	hunger      hunger
+	self           string
+	incarnation    uint64
+	before         uint64 // own incarnations up to this one have ended
+	t              Timing
+	started        time.Duration
+	lastTick       time.Duration
+	led            time.Duration // when this node last knew a leader, or was not up
+	inMinority     bool          // as of the last tick, at which the node has paused for it
+	hunger         hunger
+	unsound, lossy []string // as in its heartbeats
 
 	seq  uint64
 	sent [sentKept]time.Duration // by seq modulo sentKept
@@ -92,6 +93,7 @@ func (c *core) compose(now time.Duration, to string, leader string, term, applie
 	}
 	h := heartbeat{Incarnation: c.incarnation, Over: c.before, Seq: c.seq, Leader: leader, Term: term, Applied: applied, Ask: ask}
 	h.Grant, h.Interval, h.Paused = c.t.Grant.Milliseconds(), c.t.Interval.Milliseconds(), c.inMinority
+	h.Unsound, h.Lossy = c.unsound, c.lossy
 	p := c.peer(now, to)
 	if p.ever {
 		h.HeardOf, h.Heard = p.incarnation, p.lastSeq

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -73,8 +74,10 @@ type Config struct {
 	Yield func(time.Duration)
 	// RoundTrip is the measured round trip to a node. May be nil.
 	RoundTrip func(node string) time.Duration
-	Timing    Timing // zero: DefaultTiming
-	Logger    *slog.Logger
+	// Links may be nil. Only silence counts then.
+	Links  Links
+	Timing Timing // zero: DefaultTiming
+	Logger *slog.Logger
 }
 
 // Detector is one node's failure detector. Its methods may be called from any goroutine.
@@ -89,6 +92,7 @@ type Detector struct {
 	time     sharedTime
 	paused   string
 	closing  map[state.Place]bool // being declared down, or checked
+	limping  map[string]bool      // as of the last tick
 	deposed  uint64
 	electing bool
 	heard    chan struct{} // closed and replaced at each heartbeat
@@ -96,6 +100,7 @@ type Detector struct {
 	taken    chan struct{} // closed and replaced at each command
 
 	resumption resumption
+	outside    outside
 	starving   atomic.Bool
 
 	stalls stalls
@@ -172,7 +177,8 @@ func (d *Detector) tick() {
 	}
 	var down []state.DownNode
 	if leads {
-		down = append(d.core.superseded(), d.core.silent(now)...)
+		silent := slices.DeleteFunc(d.core.silent(now), func(n state.DownNode) bool { return d.core.misjudged(now, n.Node, voters) })
+		down = append(d.core.superseded(), silent...)
 	}
 	why, late := cmp.Or(d.core.minority(now, voters, term), d.core.leaderless(now, voters, leader)), d.core.late(now)
 	paused, starved := d.paused != "", d.noteHunger(now, stored, term)
@@ -181,6 +187,7 @@ func (d *Detector) tick() {
 	if late && d.cfg.Yield != nil {
 		d.cfg.Yield(d.cfg.Timing.Interval * 5 / 4) // until after the next tick
 	}
+	down = append(down, d.judgeLinks(now, voters, leader)...)
 	d.beat()
 	d.declare(down)
 	switch unfit := d.unfit(); {
@@ -509,90 +516,4 @@ func (d *Detector) raftTimeout() time.Duration {
 		farthest = max(farthest, d.cfg.RoundTrip(voter))
 	}
 	return d.cfg.Timing.Unreachable + 6*farthest
-}
-
-// Gone judges, for a new leader, which of the incarnations that count as up are gone: those whose process is refused by all, those
-// that a newer incarnation of their node has replaced, and those that do not answer a heartbeat: until ctx ends, or until they
-// were silent for Unreachable and at least two intervals of it since they were asked. It implements metadata/raftstore's Prober.
-func (d *Detector) Gone(ctx context.Context, up []state.Place) []state.DownNode {
-	then := d.cfg.Clock()
-	verdicts := make([]*state.DownNode, len(up))
-	var wg sync.WaitGroup
-	for i, p := range up {
-		wg.Go(func() { verdicts[i] = d.judge(ctx, then, p) })
-	}
-	wg.Wait()
-	var down []state.DownNode
-	for _, v := range verdicts {
-		if v != nil {
-			down = append(down, *v)
-		}
-	}
-	return down
-}
-
-// down is the record of an incarnation that is given up.
-func (d *Detector) down(of state.Place) state.DownNode {
-	d.mu.RLock()
-	defer d.mu.RUnlock()
-	return d.core.down(of)
-}
-
-func (d *Detector) ownIncarnation() uint64 {
-	d.mu.RLock()
-	defer d.mu.RUnlock()
-	return d.core.incarnation
-}
-
-// judge is nil if the incarnation answers.
-func (d *Detector) judge(ctx context.Context, then time.Duration, p state.Place) *state.DownNode {
-	gone := func() *state.DownNode {
-		down := d.down(p)
-		return &down
-	}
-	if p.Node == d.cfg.Self {
-		if d.ownIncarnation() == p.Incarnation {
-			return nil
-		}
-		return gone()
-	}
-	check, cancel := context.WithCancel(ctx)
-	refused := make(chan bool, 1)
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	defer cancel()
-	wg.Go(func() { refused <- d.seemsGone(check, p) })
-	ask := time.NewTicker(d.cfg.Timing.Interval)
-	defer ask.Stop()
-	d.mu.Lock()
-	patience := d.core.patience(then, p.Node)
-	d.mu.Unlock()
-	silent := time.NewTimer(patience)
-	defer silent.Stop()
-	d.send(p.Node, true)
-	for {
-		d.mu.RLock()
-		alive, newer := d.core.heardSince(then, p)
-		heard := d.heard
-		d.mu.RUnlock()
-		switch {
-		case alive:
-			return nil
-		case newer:
-			return gone()
-		}
-		select {
-		case <-heard:
-		case <-ask.C:
-			d.send(p.Node, true)
-		case r := <-refused:
-			if r {
-				return gone()
-			}
-		case <-silent.C:
-			return gone()
-		case <-ctx.Done():
-			return gone()
-		}
-	}
 }

@@ -178,16 +178,21 @@ func (p *Pace) Hear(now time.Duration, from string, e Echo) {
 // Wrote takes what this node's own journal has written.
 func (p *Pace) Wrote(now time.Duration, self string, w DiskWork) { p.node(self).sample(now, 0, w) }
 
-// Silent says whether a node has answered neither this node nor one of the witnesses for too long, while that witness answers promptly.
+// Silent says whether a node has answered neither this node nor half of the witnesses for too long, while those answer promptly.
+// Fewer could be cut off together with this node.
 func (p *Pace) Silent(now time.Duration, node string, witnesses []string) bool {
 	patience := p.Patience(now)
 	if p.Silence(now, node) < patience {
 		return false
 	}
-	silent := slices.ContainsFunc(witnesses, func(w string) bool {
+	agreeing := 0
+	for _, w := range witnesses {
 		o := p.node(w).opinions[node] // the witness began to probe later than this node
-		return now-o.at <= 2*ProbeInterval && o.trip <= patience/4 && o.silence >= patience/2
-	})
+		if now-o.at <= 2*ProbeInterval && o.trip <= patience/4 && o.silence >= patience/2 {
+			agreeing++
+		}
+	}
+	silent := agreeing > 0 && 2*agreeing >= len(witnesses)
 	p.node(node).absent = p.node(node).absent || silent
 	return silent
 }
@@ -253,6 +258,7 @@ type Cause string
 // The causes, as the log names them.
 const (
 	CauseSilent Cause = "it does not answer"
+	CauseLossy  Cause = "its links lose packets"
 	CauseDisk   Cause = "its disk is slow"
 	CauseLink   Cause = "its link is slow"
 )

@@ -105,6 +105,8 @@ type Config struct {
 	Fail func(error)
 
 	Pools memory.Pools
+	// Limping is that of detector.Detector. It may be nil.
+	Limping func(node string) bool
 	// Held reports whether another node has a shortage. Host.Resume follows then. It may be nil.
 	Held func(node string, queue backingqueue.ID, s memory.Shortage) bool
 

@@ -145,6 +145,11 @@ func (s *stall) look(judge bool) error {
 // lookAtPace leaves out a mirror that sets the pace of a queue in use.
 func (s *stall) lookAtPace() error {
 	c := s.c
+	for _, m := range c.q.Members {
+		if m.State == state.MemberUp && c.host.suspects.limps(c.q, m.Node) {
+			return s.leaveOut(m, mastership.CauseLossy)
+		}
+	}
 	load, held, lasting := s.rounds.Look(c.host.age(), s.wrote)
 	if s.wrote = false; !held || s.watched != watchedUsed || !c.host.leavesOut() {
 		return nil

@@ -59,12 +59,19 @@ func (s *suspects) forget(node string) {
 	delete(s.byNode, node)
 }
 
+// limps says whether a mirror that a queue can spare is behind lossy links.
+func (s *suspects) limps(q *state.Queue, node string) bool {
+	limping := s.host.cfg.Limping
+	return limping != nil && q.CanSpare(node) && limping(node)
+}
+
 // keepOut says whether a node's mirror has to stay out of a queue, and has its links measured if that is due.
 func (s *suspects) keepOut(q *state.Queue, node string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	one := s.byNode[node]
 	switch {
+	case s.limps(q, node):
 	case one == nil || !q.CanSpare(node):
 		return false
 	case one.measuring:

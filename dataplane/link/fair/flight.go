@@ -11,6 +11,9 @@ type Sighting struct {
 	Unacknowledged int   // bytes that were written, and have not reached the other computer
 	RoundTrip      int64 // the shortest that was seen, in nanoseconds
 	Segment        int   // bytes of a full packet
+	// Packets are those with data since the connection began, and Lost those that had to be sent again. Arrived is in bytes.
+	Packets, Lost uint32
+	Arrived       uint64
 }
 
 // Flight limits the bytes on their way to what the link carries in flightTime. TCP alone fills every buffer of a narrow link, and

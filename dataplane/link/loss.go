@@ -1,0 +1,65 @@
+package link
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"warren/dataplane/link/fair"
+)
+
+// lossPause is the least time between two looks at a link's losses.
+const lossPause = 400 * time.Millisecond
+
+// losses are those of the direct route to a peer, and outlast its links.
+type losses struct {
+	mu      sync.Mutex
+	loss    fair.Loss
+	looked  time.Time
+	session uint64
+}
+
+// Quality asks the kernel whether a node's link loses many of this node's packets, or is sound: direct, and without a
+// sign of that. Of a detour it would see only the first hop.
+func (t *Transport) Quality(node string) (sound, lossy bool) {
+	s, err := t.live(node)
+	if err != nil {
+		return false, false
+	}
+	l := &s.p.losses
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if s.info.Via != "" { // the direct route will have to prove itself anew
+		l.loss = fair.Loss{}
+		return false, false
+	}
+	if l.session != s.id.Session {
+		l.session = s.id.Session
+		l.loss.Reconnect()
+	}
+	if sight := sightOf(bare(s.conn)); sight != nil && time.Since(l.looked) >= lossPause {
+		if now, known := sight(); known {
+			l.loss.See(now)
+		}
+		l.looked = time.Now()
+	}
+	return !l.loss.Doubtful(), l.loss.Lossy()
+}
+
+// exerciseOthers sends packets on this node's other links when one fails. The fault may be its own, and an idle link shows its
+// losses too late.
+func (p *peer) exerciseOthers() {
+	if _, err := p.t.live(p.node); err != nil {
+		return
+	}
+	for _, c := range p.t.Connected() {
+		if other := p.t.peer(c.ID.Node); other != nil && other != p && c.Via == "" && !other.exercising.Swap(true) {
+			p.t.spawn(func() {
+				defer other.exercising.Store(false)
+				ctx, cancel := context.WithTimeout(p.t.ctx, lossPause)
+				defer cancel()
+				_, _ = callTrain(ctx, p.t, other.node) // the kernel counts what is lost
+			})
+		}
+	}
+}

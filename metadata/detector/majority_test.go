@@ -1,0 +1,53 @@
+package detector
+
+import (
+	"maps"
+	"strings"
+	"testing"
+	"time"
+)
+
+// told is node a, to which the first end of each link has said that it is lossy (a~b) or otherwise unsound (a/b).
+func told(voters []string, links string) *core {
+	c := newCore("a", 1, DefaultTiming(), 0)
+	for _, v := range voters {
+		h := heartbeat{Incarnation: 1, Seq: 1}
+		for _, l := range strings.Fields(links) {
+			if l[:1] == v {
+				if h.Unsound = append(h.Unsound, l[2:]); l[1] == '~' {
+					h.Lossy = append(h.Lossy, l[2:])
+				}
+			}
+		}
+		if v == c.self {
+			c.unsound, c.lossy = h.Unsound, h.Lossy
+		} else {
+			c.hear(0, v, h)
+		}
+	}
+	return c
+}
+
+func TestOutsiders(t *testing.T) {
+	for _, tc := range []struct {
+		voters, links string
+		want          map[string]bool
+		misjudgesB    bool
+	}{
+		{"abc", "", nil, false},
+		{"abc", "a~c", nil, false},
+		{"abc", "c~a c~b", map[string]bool{"c": true}, false},
+		{"abc", "a/c b~c", map[string]bool{"c": true}, false},
+		{"abc", "a~b a~c b~c", nil, false},
+		{"abc", "a/b a~c", nil, true},
+		{"abcde", "d/a d/b d/c e~a e~b e~c", map[string]bool{"d": false, "e": true}, false},
+		{"abcde", "e~a e~b", nil, false},
+	} {
+		voters := strings.Split(tc.voters, "")
+		c := told(voters, tc.links)
+		c.peers["b"].answered = -time.Minute
+		if got, misjudges := c.outsiders(0, voters), c.misjudged(0, "b", voters); !maps.Equal(got, tc.want) || misjudges != tc.misjudgesB {
+			t.Errorf("%+v: the outsiders are %v; b is misjudged: %v", tc, got, misjudges)
+		}
+	}
+}

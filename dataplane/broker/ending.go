@@ -36,7 +36,7 @@ func (inc *incarnation) end(running context.Context, reason error) error {
 	inc.clients.Stop(text)
 	inc.jobs.Close()
 	if reason == nil && inc.ctx.Err() == nil {
-		inc.handOverMasters(context.Background())
+		inc.handOverMasters(context.Background(), inc.queues.HandOverMasters)
 	}
 	inc.leaveMetadata()
 	ctx, cancel := storage.While(running, shutDeadline, inc.node.meta.Stalled)
@@ -89,12 +89,12 @@ func (inc *incarnation) stepDown() {
 }
 
 // handOverMasters moves every master that has a synchronised mirror elsewhere, within one deadline.
-func (inc *incarnation) handOverMasters(ctx context.Context) {
+func (inc *incarnation) handOverMasters(ctx context.Context, move func(context.Context) (left int)) {
 	ctx, cancel := context.WithTimeout(ctx, inc.node.links.Timeout(handOverDeadline))
 	defer cancel()
 	stop := context.AfterFunc(inc.ctx, cancel)
 	defer stop()
-	if left := inc.queues.HandOverMasters(ctx); left > 0 && inc.ctx.Err() == nil {
+	if left := move(ctx); left > 0 && inc.ctx.Err() == nil {
 		inc.log.Warn("could not hand over all masters before shutdown", "queues", left)
 	}
 }

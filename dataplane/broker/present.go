@@ -48,7 +48,7 @@ func (p present) CloseClients() {
 // HandOverMasters implements maintenance.Node.
 func (p present) HandOverMasters(ctx context.Context) {
 	if inc := p.current.Load(); inc != nil {
-		inc.handOverMasters(ctx)
+		inc.handOverMasters(ctx, inc.queues.SpreadMasters)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"time"
 
 	"warren/dataplane/broker/mastership"
@@ -82,12 +83,19 @@ func (m *moves) to(node string) error {
 func (h *Host) moveTimeout() time.Duration { return h.cfg.Peers.Timeout(mastership.MoveTimeout) }
 
 // handOver moves the master to the oldest synchronised mirror whose node takes masters; without one nothing happens.
-func (m *moves) handOver() error {
+func (m *moves) handOver() error { return m.handOverTo("") }
+
+// handOverTo is handOver, but tries the mirror on a preferred node first.
+func (m *moves) handOverTo(preferred string) error {
 	c := m.c
 	if !c.acting() {
 		return nil
 	}
-	for _, target := range mastership.MoveTargets(c.q, c.host.takesMasters) {
+	targets := mastership.MoveTargets(c.q, c.host.takesMasters)
+	if i := slices.IndexFunc(targets, func(m state.Member) bool { return m.Node == preferred }); i > 0 {
+		targets[0], targets[i] = targets[i], targets[0]
+	}
+	for _, target := range targets {
 		err := m.to(target.Node)
 		if err == nil {
 			break
@@ -137,7 +145,16 @@ const movesAtOnce = 512
 
 // HandOverMasters moves every master that has a synchronised mirror elsewhere, those in use first. It returns when all have moved, or
 // with how many have not when ctx ends.
-func (h *Host) HandOverMasters(ctx context.Context) (left int) {
+func (h *Host) HandOverMasters(ctx context.Context) (left int) { return h.handOver(ctx, nil) }
+
+// SpreadMasters is HandOverMasters for a drain: the masters go to the nodes that have the fewest.
+func (h *Host) SpreadMasters(ctx context.Context) (left int) {
+	var queues []*state.Queue
+	h.cfg.Metadata.View(func(s *state.State) { queues = s.Queues() })
+	return h.handOver(ctx, mastership.Heirs(queues, h.cfg.Self.Name, h.takesMasters))
+}
+
+func (h *Host) handOver(ctx context.Context, heirs map[uint64]string) (left int) {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	var todo []*queueCopy
@@ -152,8 +169,10 @@ func (h *Host) HandOverMasters(ctx context.Context) (left int) {
 			}
 		}
 		for ; len(todo) > 0 && len(moving) < movesAtOnce; todo = todo[1:] {
-			moving[todo[0]] = time.Now()
-			todo[0].do(todo[0].moves.handOver)
+			c, heir := todo[0], heirs[uint64(todo[0].id)]
+			delete(heirs, uint64(c.id)) // if that move falls through, the oldest mirror is next
+			moving[c] = time.Now()
+			c.do(func() error { return c.moves.handOverTo(heir) })
 		}
 		select {
 		case <-tick.C:

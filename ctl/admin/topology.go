@@ -15,6 +15,9 @@ const (
 	// Protect keeps a queue, or a virtual host, from being deleted, or no longer. Errors: CodeNoSuchVHost, CodeNotFound, CodeRefused for a
 	// queue that deletes itself.
 	Protect Action[Protection] = "protect_from_deletion"
+	// PauseQueue stops a queue's deliveries until ResumeQueue. Errors: CodeNoSuchVHost, CodeNotFound, CodeRefused.
+	PauseQueue  Action[Named] = "pause_queue"
+	ResumeQueue Action[Named] = "resume_queue"
 	// SetVHostTags replaces the tags of a virtual host. Error: CodeNoSuchVHost.
 	SetVHostTags Action[info.VHost] = "set_vhost_tags"
 	// SetEventExchange creates amq.rabbitmq.event in the virtual host that the node is configured with, or deletes it.

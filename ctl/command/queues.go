@@ -144,6 +144,7 @@ func queueColumns() []column[info.Queue] {
 			}
 			return q.HeadTimestamp
 		}),
+		fixed("paused", func(q q) any { return q.Paused }),
 		figure("oldest_message_age", func(q q) any {
 			if age, known := q.Age(); known {
 				return age

@@ -33,7 +33,7 @@ func (r *request) begin(what string, f func(context.Context) error) error {
 	}
 }
 
-// actOnQueue has an operator decide about a queue's copies. Synchronisations go on after the answer.
+// actOnQueue has an operator decide about a queue's copies and deliveries. Synchronisations go on after the answer.
 func (r *request) actOnQueue() (any, error) {
 	b, err := r.body()
 	if err == nil {
@@ -59,6 +59,10 @@ func (r *request) actOnQueue() (any, error) {
 		return done, r.begin(fmt.Sprintf("synchronisation of queue '%s' in vhost '%s'", name.Name, name.VHost), func(ctx context.Context) error {
 			return unless(admin.SyncQueue.Do(ctx, r.node(), name), admin.CodeNotMirrored)
 		})
+	case "pause":
+		return done, admin.PauseQueue.Do(r.Context(), r.node(), name)
+	case "resume":
+		return done, admin.ResumeQueue.Do(r.Context(), r.node(), name)
 	case "cancel_sync":
 		return done, unless(admin.CancelSyncQueue.Do(r.Context(), r.node(), name), admin.CodeNotSyncing)
 	case "transfer":

@@ -182,7 +182,7 @@ func queueEndpoints() []endpoint {
 			get(inVHost, "one of them", (*request).getTasks), remove(inVHost, "cancel it", (*request).cancelTask),
 		}},
 		{"queues/{vhost}/{name}/bindings", []method{get(inVHost, "its bindings", (*request).listQueueBindings)}},
-		{"queues/{vhost}/{name}/actions", []method{post(admins, "sync, cancel_sync, transfer or promote", (*request).actOnQueue)}},
+		{"queues/{vhost}/{name}/actions", []method{post(admins, "pause, resume, sync, cancel_sync, transfer or promote", (*request).actOnQueue)}},
 		{"queues/{vhost}/{name}/deletion/protection", []method{
 			post(admins, "protect it from deletion", (*request).protect), remove(admins, "let it be deleted again", (*request).protect),
 		}},

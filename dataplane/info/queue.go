@@ -26,6 +26,7 @@ type Queue struct {
 	// Confirms says what a confirm rests on now; see the constants.
 	Confirms     string `json:"confirms"`
 	Protected    bool   `json:"protected_from_deletion"`
+	Paused       bool   `json:"paused" msgpack:"paused,omitempty"`
 	CopiesWanted int    `json:"copies_wanted"` // by its policy, the master included, as far as there are nodes; 0: not asked for
 
 	Figures

@@ -120,6 +120,9 @@ func (p *Process) dropConsumer(c *consumer) {
 
 // someRoom tells whether a consumer seems to have room.
 func (p *Process) someRoom() bool {
+	if p.set.Paused {
+		return false
+	}
 	if p.someGet() {
 		return true
 	}
@@ -209,7 +212,7 @@ func (p *Process) dispatch() (more bool) {
 	for _, c := range passed {
 		c.activate()
 	}
-	for budget := flushBudget; p.active(); {
+	for budget := flushBudget; p.active() && !p.set.Paused; {
 		c := p.consumers.next()
 		if c == nil {
 			break

@@ -13,7 +13,7 @@ type Demand struct {
 func (p *Process) Demand() Demand {
 	d := Demand{Ready: p.readyCount()}
 	for _, g := range p.consumers.groups {
-		if g.priority < 0 {
+		if g.priority < 0 || p.set.Paused {
 			break
 		}
 		d.Consumers = true

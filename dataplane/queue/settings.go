@@ -42,6 +42,8 @@ type Settings struct {
 	Expires Limit
 	// Held keeps it from expiring. Its whole time begins when the hold ends.
 	Held Held
+	// Paused: consumers are given nothing, and a get finds the queue empty.
+	Paused bool
 	// MaxLength and MaxBytes limit the ready and the delayed messages: their number, and the size of their bodies.
 	MaxLength, MaxBytes Limit
 	Overflow            Overflow

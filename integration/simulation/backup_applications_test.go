@@ -225,11 +225,12 @@ func operate(t *testing.T, rng *rand.Rand, c *Cluster, a *application) {
 	})
 	must(t, order(n, admin.SetTopicPermissions, info.TopicPermission{User: "app", VHost: vhost, Exchange: "amq.topic", Write: "^a", Read: ".*"}))
 	must(t, order(n, admin.Protect, admin.Protection{VHost: vhost, Queue: "guarded", On: true}))
+	must(t, order(n, admin.PauseQueue, admin.Named{VHost: vhost, Name: "guarded"}))
 	must(t, order(n, admin.Protect, admin.Protection{VHost: vhost, On: true}))
 	must(t, order(n, admin.SetTracing, info.VHost{Name: vhost, Tracing: true}))
 	// The queues that exist are older than the default type, and more than the limit.
 	must(t, n.defaultToQuorum(vhost))
-	must(t, order(n, admin.SetVHostLimits, admin.Limits{Owner: vhost, Definition: `{"max-queues":5}`}))
+	must(t, order(n, admin.SetVHostLimits, admin.Limits{Owner: vhost, Definition: `{"max-queues":5,"max-bytes":1000000000}`}))
 }
 
 func (n *Node) defaultToQuorum(vhost string) error {

@@ -294,6 +294,8 @@ type Queue struct {
 	LastLossEpoch uint64 `msgpack:"le"`
 	// Protected: nobody may delete it.
 	Protected bool `msgpack:"pr,omitempty"`
+	// Paused: it delivers nothing.
+	Paused bool `msgpack:"paused,omitempty"`
 	// Sources (FeatureRelease3) are the exchanges to which a shovel's or link's queue was bound. Their rights guard it.
 	Sources []string `msgpack:"so,omitempty"`
 

@@ -37,6 +37,7 @@ const (
 	Exchange        = "exchange"
 	Queue           = "queue"
 	QueueProtection = "protection of queue"
+	QueuePause      = "pause of queue"
 	Binding         = "binding"
 )
 

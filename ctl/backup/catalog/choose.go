@@ -65,7 +65,7 @@ func OfQueue(objects []Object, vhost, queue, newName string, hasVHost bool) (cho
 			wanted = sources[o.Name] || ok && state.OwnQueue(x.Name, x.Type) == queue
 		case Queue:
 			wanted = o.Name == queue
-		case QueueProtection:
+		case QueueProtection, QueuePause:
 			wanted = o.Name == queue && newName == ""
 		case Binding:
 			wanted = bound(o)

@@ -144,6 +144,9 @@ func (e *exporter) queues(v *state.Vhost) {
 		if _, own := q.HoldsFor(); !own && !q.Exclusive {
 			e.add(Object{Kind: Queue, VHost: v.Name, Name: q.Name}, e.declarationOf(q))
 		}
+		if q.Paused && !q.Exclusive {
+			e.add(Object{Kind: QueuePause, VHost: v.Name, Name: q.Name}, &state.PauseQueue{Vhost: v.Name, Queue: q.Name, On: true})
+		}
 		if q.Protected {
 			e.add(Object{Kind: QueueProtection, VHost: v.Name, Name: q.Name}, &state.Protect{Vhost: v.Name, Queue: q.Name, On: true})
 		}

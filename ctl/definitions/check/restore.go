@@ -83,7 +83,7 @@ func restorable(cmd state.Command) bool {
 	switch cmd.(type) {
 	case *state.PutUser, *state.SetUserLimits, *state.PutVhost, *state.SetVhostLimits, *state.SetPermission,
 		*state.SetTopicPermission, *state.SetGlobalParameter, *state.SetParameter, *state.SetPolicy, *state.DeclareExchange,
-		*state.DeclareQueue, *state.Bind, *state.ReplayHistory, *state.Protect, *state.SetTracing:
+		*state.DeclareQueue, *state.Bind, *state.ReplayHistory, *state.Protect, *state.PauseQueue, *state.SetTracing:
 		return true
 	}
 	return false

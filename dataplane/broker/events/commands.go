@@ -49,6 +49,12 @@ func (s *Stream) Executed(cmd state.Command) {
 		s.Publish("parameter.set", "name", c.Name, "vhost", c.Vhost, "component", c.Component)
 	case *state.ClearParameter:
 		s.Publish("parameter.cleared", "name", c.Name, "vhost", c.Vhost, "component", c.Component)
+	case *state.PauseQueue:
+		name := "queue.resumed"
+		if c.On {
+			name = "queue.paused"
+		}
+		s.Publish(name, "name", c.Queue, "vhost", c.Vhost)
 	case *state.SetVhostLimits:
 		name := "vhost.limits.set"
 		if len(c.Limits) == 0 {

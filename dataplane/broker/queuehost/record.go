@@ -39,7 +39,7 @@ func (c *queueCopy) configure() {
 	c.letters.to = settings.DeadLetters
 	settings.CountDeliveries = settings.Retry.Attempts != nil ||
 		c.q.DeclaredType().ByMajority() && c.host.enabled(state.FeatureRelease3)
-	settings.Reserve = len(c.q.Reserve) > 0
+	settings.Reserve, settings.Paused = len(c.q.Reserve) > 0, c.q.Paused
 	c.process.Configure(settings.Settings)
 }
 

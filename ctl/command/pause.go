@@ -1,0 +1,19 @@
+package command
+
+import (
+	"context"
+	"fmt"
+
+	"warren/ctl/admin"
+)
+
+func pauseCommand(action admin.Action[admin.Named], doing, summary string) command {
+	return command{
+		name: string(action), tools: []string{toolCtl}, group: "Queues", summary: summary, usage: "[--vhost <vhost>] <queue>",
+		details: []string{"<queue>", "Queue name"}, least: 1, most: 1, running: true,
+		banner: line(func(c *call) string { return fmt.Sprintf("%s queue '%s' in vhost '%s' ...", doing, c.args[0], c.vhost) }),
+		run: change(func(ctx context.Context, c *call, node Client) error {
+			return noQueue(c, action.Do(ctx, node, admin.Named{VHost: c.vhost, Name: c.args[0]}))
+		}),
+	}
+}

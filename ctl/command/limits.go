@@ -19,9 +19,9 @@ func limitCommands() []command {
 
 func setVHostLimitsCommand() command {
 	return command{
-		name: "set_vhost_limits", tools: []string{toolCtl}, group: "Virtual hosts", summary: "Limits how many connections or queues a virtual host may have",
+		name: "set_vhost_limits", tools: []string{toolCtl}, group: "Virtual hosts", summary: "Limits how many connections, queues or bytes of messages a virtual host may have",
 		usage:   "[--vhost <vhost>] <definition>",
-		details: []string{"<definition>", "Limit definitions, must be a valid JSON document: max-connections, max-queues; -1 means no limit"},
+		details: []string{"<definition>", "Limit definitions, must be a valid JSON document: max-connections, max-queues, max-bytes; -1 means no limit"},
 		guides:  []string{"vhosts"}, least: 1, most: 1, running: true,
 		banner: line(func(c *call) string {
 			return fmt.Sprintf(`Setting vhost limits to "%s" for vhost "%s" ...`, c.args[0], c.vhost)

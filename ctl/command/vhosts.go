@@ -28,6 +28,14 @@ func vhostCommands() []command {
 
 func vhostColumns() []column[info.VHost] {
 	type v = info.VHost
+	quota := func(name string, of func(*info.Quota) any) column[v] {
+		return fixed(name, func(v v) any {
+			if v.Quota == nil {
+				return nil
+			}
+			return of(v.Quota)
+		})
+	}
 	return []column[v]{
 		fixed("name", func(v v) any { return v.Name }),
 		fixed("tracing", func(v v) any { return v.Tracing }),
@@ -35,6 +43,9 @@ func vhostColumns() []column[info.VHost] {
 		fixed("description", func(v v) any { return v.Description }),
 		fixed("default_queue_type", func(v v) any { return v.DefaultQueueType }),
 		fixed("protected_from_deletion", func(v v) any { return v.Protected }),
+		quota("quota_bytes", func(q *info.Quota) any { return q.Limit }),
+		quota("quota_used_bytes", func(q *info.Quota) any { return q.Used }),
+		quota("quota_blocked", func(q *info.Quota) any { return q.Blocked }),
 		fixed("cluster_state", func(v v) any {
 			state := make(format.Map, len(v.ClusterState))
 			for i, s := range v.ClusterState {

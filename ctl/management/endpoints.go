@@ -121,7 +121,7 @@ func vhostEndpoints() []endpoint {
 		{"vhost-limits", []method{get(user, "limits of virtual hosts", (*request).listVHostLimits)}},
 		{"vhost-limits/{vhost}", []method{get(user, "limits of one", (*request).listVHostLimits)}},
 		{"vhost-limits/{vhost}/{limit}", []method{
-			put(admins, "set max-connections or max-queues", (*request).putVHostLimit), remove(admins, "remove it", (*request).deleteVHostLimit),
+			put(admins, "set max-connections, max-queues or max-bytes", (*request).putVHostLimit), remove(admins, "remove it", (*request).deleteVHostLimit),
 		}},
 	}
 }

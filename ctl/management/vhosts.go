@@ -16,6 +16,7 @@ type vhost struct {
 	ClusterState map[string]string `json:"cluster_state"`
 	queueTotals
 	MessageStats *info.Messages `json:"message_stats,omitempty"`
+	MessageBytes uint64         `json:"message_bytes"`
 	// UnknownQueues is how many queues the totals lack, since their masters did not answer.
 	UnknownQueues int `json:"warren_unknown_queues"`
 	// Of the connections that are open.
@@ -72,6 +73,7 @@ func (r *request) totals(all []vhost) error {
 	}
 	return r.eachQueue(r.Context(), slices.Collect(maps.Keys(at)), true, func(q info.Queue) error {
 		at[q.VHost].count(q)
+		at[q.VHost].MessageBytes += q.MessageBytes
 		if !q.Known {
 			at[q.VHost].UnknownQueues++
 		}

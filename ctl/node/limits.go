@@ -44,7 +44,7 @@ func (a parameterAdmin) setVHostLimits(ctx context.Context, l admin.Limits) erro
 		}
 		return a.propose(ctx, &state.SetVhostLimits{Vhost: l.Owner})
 	}
-	all, err := limits(l.Definition, "limits", state.LimitConnections, state.LimitQueues)
+	all, err := limits(l.Definition, "limits", state.LimitConnections, state.LimitQueues, state.LimitBytes)
 	if err != nil {
 		return err
 	}

@@ -88,7 +88,7 @@ func (a topologyAdmin) listVHosts(context.Context, admin.None) (out []info.VHost
 			}
 			out = append(out, info.VHost{
 				Name: v.Name, Description: v.Description, Tags: v.Tags, DefaultQueueType: kind, ClusterState: running, Protected: v.Protected,
-				Tracing: v.Tracing,
+				Tracing: v.Tracing, Quota: a.n.Quotas.Of(v.Name),
 			})
 		}
 	})

@@ -22,6 +22,7 @@ import (
 	"warren/dataplane/broker/masters"
 	"warren/dataplane/broker/membership"
 	"warren/dataplane/broker/proposer"
+	"warren/dataplane/broker/quota"
 	"warren/dataplane/broker/relay"
 	"warren/dataplane/broker/salvage"
 	"warren/dataplane/broker/shovel"
@@ -70,6 +71,8 @@ type Node struct {
 	Accounts *accounts.Checker
 	// Alarms knows which nodes are short of memory or disk space.
 	Alarms *alarms.Alarms
+	// Quotas knows which virtual hosts hold more than they may.
+	Quotas *quota.Watch
 	// Events tells those who watch what happens on this node.
 	Events *events.Stream
 	// Traffic counts what this node's clients do with messages.
@@ -160,6 +163,7 @@ func (n *Node) Run(ctx context.Context) error {
 	background.Go(func() { n.members.WatchCallers(detecting, func() { n.claimChanged(detecting) }) })
 	background.Go(func() { n.data.FollowTime(detecting, n.detector.Time, n.log) })
 	background.Go(func() { n.Alarms.Run(detecting) })
+	background.Go(func() { n.Quotas.Run(detecting) })
 	background.Go(func() { n.storage.RunProofs(detecting) })
 	background.Go(func() { n.Traffic.Run(detecting) })
 	background.Go(func() {

@@ -22,6 +22,7 @@ import (
 	"warren/dataplane/broker/membership"
 	"warren/dataplane/broker/proposer"
 	"warren/dataplane/broker/queuehost"
+	"warren/dataplane/broker/quota"
 	"warren/dataplane/broker/relay"
 	"warren/dataplane/broker/salvage"
 	"warren/dataplane/broker/storage"
@@ -230,6 +231,9 @@ func (n *Node) openParts() {
 	})
 	queuehost.Server{Links: n.links, Leases: n.detector, Log: n.log, Host: here.queues}.Register()
 	n.Triage = newTriage(n)
+	n.Quotas = &quota.Watch{
+		View: n.View, Nodes: here.upNodes, Ask: queuehost.Remote{Caller: n.links}.Usage, Changed: here.updateClients, Log: n.log,
+	}
 	n.Clients = newClients(n)
 	n.Clients.Register()
 	devices.Register(n.links.HandleCall, n.Devices)

@@ -333,8 +333,8 @@ func (c *Client) endIfBroken() {
 // alarm is nil unless one holds for this client.
 func (c *Client) alarm() *alarm {
 	a := c.door.alarm.Load()
-	if a != nil && a.spares && c.Local != nil && c.Info.Resends() {
-		return nil
+	if a == nil || a.spares && c.Local != nil && c.Info.Resends() {
+		return c.door.blockedVHosts()[c.Info.VHost]
 	}
 	return a
 }

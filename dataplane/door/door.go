@@ -43,8 +43,9 @@ type Door struct {
 	backend Backend
 	nextID  atomic.Uint64
 	alarm   atomic.Pointer[alarm]
-	wg      sync.WaitGroup // connections and watchDeliveries
-	over    chan struct{}  // closed by Shutdown
+	vhosts  atomic.Pointer[map[string]*alarm] // see BlockVHosts
+	wg      sync.WaitGroup                    // connections and watchDeliveries
+	over    chan struct{}                     // closed by Shutdown
 	lobby   lobby
 	intake  *incoming.Intake
 	ended   atomic.Uint64 // connections
@@ -238,6 +239,32 @@ func (d *Door) Unblock() {
 	if old := d.alarm.Swap(nil); old != nil {
 		close(old.over)
 	}
+}
+
+// BlockVHosts is Block for the clients of some virtual hosts, each with its reason. It replaces the last call.
+func (d *Door) BlockVHosts(reasons map[string]string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	before, now := d.blockedVHosts(), map[string]*alarm{}
+	for vhost, reason := range reasons {
+		now[vhost] = &alarm{reason: reason, over: make(chan struct{})}
+		if old := before[vhost]; old != nil {
+			now[vhost].over = old.over
+		}
+	}
+	d.vhosts.Store(&now)
+	for vhost, old := range before {
+		if now[vhost] == nil {
+			close(old.over)
+		}
+	}
+}
+
+func (d *Door) blockedVHosts() map[string]*alarm {
+	if all := d.vhosts.Load(); all != nil {
+		return *all
+	}
+	return nil
 }
 
 // Connections describes the connections that have opened a vhost, in no order.

@@ -1,5 +1,7 @@
 package info
 
+import "strconv"
+
 // Exchange is one exchange.
 type Exchange struct {
 	Name       string    `json:"name"`
@@ -31,6 +33,22 @@ type VHost struct {
 	Tracing          bool       `json:"tracing"`
 	Protected        bool       `json:"protected_from_deletion"`
 	ClusterState     []NodeText `json:"-" msgpack:"cluster_state"`
+	// Quota is nil without the limit max-bytes, and until the node has counted.
+	Quota *Quota `json:"quota,omitempty" msgpack:"quota,omitempty"`
+}
+
+// Quota is how many bytes of bodies the queues of a virtual host hold, and may hold.
+type Quota struct {
+	Used    int64 `json:"used_bytes"`
+	Limit   int64 `json:"max_bytes"`
+	Blocked bool  `json:"blocked"`
+	// Near: it is time to warn.
+	Near bool `json:"near"`
+}
+
+// Reason is what blocked publishers are told.
+func (q Quota) Reason() string {
+	return "the queues of this vhost hold more than its max-bytes of " + strconv.FormatInt(q.Limit, 10)
 }
 
 // Policy is one policy or operator policy.

@@ -21,6 +21,9 @@ func FeatureOf(cmd Command) string {
 			return FeatureRelease5
 		}
 	}
+	if v, ok := cmd.(*SetVhostLimits); ok && slices.ContainsFunc(v.Limits, func(l Limit) bool { return l.Name == LimitBytes }) {
+		return FeatureRelease5
+	}
 	if shovelsAMQP10(cmd) {
 		return FeatureRelease4
 	}

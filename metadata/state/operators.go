@@ -31,6 +31,8 @@ const (
 	LimitConnections = "max-connections"
 	// LimitQueues: of a vhost. DeclareQueue is refused with CodeLimit.
 	LimitQueues = "max-queues"
+	// LimitBytes (FeatureRelease5): of a vhost. Its publishers are blocked while its queues hold more.
+	LimitBytes = "max-bytes"
 	// LimitChannels: of a user, over the whole cluster.
 	LimitChannels = "max-channels"
 )

@@ -42,7 +42,7 @@ func (c *checker) parameter(d admin.Definition) error {
 	switch p.Component {
 	case ComponentLimits:
 		// RabbitMQ keeps the parameter when its last limit is cleared, and exports it as an empty list.
-		all, err := Limits(string(objectOf(json.RawMessage(p.Value))), "limits", state.LimitConnections, state.LimitQueues)
+		all, err := Limits(string(objectOf(json.RawMessage(p.Value))), "limits", state.LimitConnections, state.LimitQueues, state.LimitBytes)
 		if err != nil {
 			return err
 		}

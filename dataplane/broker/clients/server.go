@@ -52,6 +52,8 @@ type Config struct {
 	LoopbackUsers []string
 	// SpareJobs, if not nil, is asked during an alarm; see door.Door.BlockAllButJobs.
 	SpareJobs func() bool
+	// BlockedVHosts, if not nil, is the argument of door.Door.BlockVHosts.
+	BlockedVHosts func() map[string]string
 	// Go runs a function on a goroutine that the owner waits for.
 	Go func(func())
 	// Fail ends the node's incarnation: a listener has failed.
@@ -205,6 +207,9 @@ func (s *Server) Follow() {
 	}
 	if s.serving == nil {
 		return
+	}
+	if s.cfg.BlockedVHosts != nil {
+		s.serving.amqp.BlockVHosts(s.cfg.BlockedVHosts())
 	}
 	switch alarm := s.cfg.Node.Alarm(); {
 	case alarm == "":

@@ -85,6 +85,7 @@ type queueCopy struct {
 	unseen      mastership.Unseen
 	sawEnd      uint64 // the last epoch that this copy followed until the queue went down
 	wakeAt      int64  // when it is to be woken
+	counted     int64  // bytes, in Host.usage
 	flushAgain  bool   // something was done after the last Flush
 	failed      bool
 	asked       bool            // for its figures
@@ -238,6 +239,7 @@ func (c *queueCopy) tellTime() {
 func (c *queueCopy) EndBatch() {
 	c.timed = false
 	defer c.permits.endBatch()
+	defer c.countUsage()
 	if c.replica == nil || c.failed {
 		return
 	}

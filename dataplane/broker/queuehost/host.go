@@ -39,6 +39,7 @@ type Host struct {
 	suspects   suspects
 	lanes      lanes
 	clears     clearances
+	usage      usage
 	arguments  arguments
 	chores     tasks.Line // proposals that go through the clients' side
 	made       time.Time

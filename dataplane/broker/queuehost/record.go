@@ -163,6 +163,7 @@ func (c *queueCopy) end(err error) error {
 	c.host.wakes.Set(c, 0)
 	c.master.Store(false)
 	c.replica = nil
+	c.countUsage()
 	c.syncing.count()
 	c.permits.close()
 	c.host.forget(c)

@@ -1,0 +1,175 @@
+// Package quota finds the virtual hosts whose queues hold more than their max-bytes (docs/design/backlogs.md, Quotas).
+package quota
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"warren/dataplane/info"
+	"warren/metadata/state"
+)
+
+const (
+	// interval is how often the nodes are asked, and idleInterval how often a cluster without quotas looks for one.
+	interval     = 200 * time.Millisecond
+	idleInterval = time.Second
+	askTimeout   = 5 * time.Second
+	// calm is for how long a virtual host must be within its quota again. A master that moves is missed for a moment.
+	calm = time.Second
+	// nearShare is the share of a quota from which operators are warned.
+	nearShare = 0.8
+)
+
+// Bytes are amounts by virtual host.
+type Bytes = map[string]int64
+
+// Watch counts for one node. Its exported fields are set before Run; its methods may be called from any goroutine.
+type Watch struct {
+	View func(func(*state.State))
+	// Nodes are those that are up, and Ask says what the masters on one of them hold.
+	Nodes func() []string
+	Ask   func(ctx context.Context, node string, vhosts []string) (Bytes, error)
+	// Changed is called when Blocked has changed. It must not wait.
+	Changed func()
+	Log     *slog.Logger
+
+	mu     sync.Mutex
+	vhosts map[string]standing
+}
+
+type standing struct {
+	info.Quota
+	exceeded time.Time // last
+}
+
+type answer struct {
+	node string
+	held Bytes
+	err  error
+}
+
+// Run counts until ctx ends. A node that is slow to answer holds nothing up, and counts with its last answer.
+func (w *Watch) Run(ctx context.Context) {
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	answers, asked, held := make(chan answer), map[string]bool{}, map[string]Bytes{}
+	var limits Bytes
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case a := <-answers:
+			if delete(asked, a.node); a.err == nil {
+				held[a.node] = a.held
+			}
+			if len(asked) == 0 {
+				w.judge(limits, held)
+			}
+			continue
+		case <-timer.C:
+		}
+		if len(asked) > 0 {
+			w.judge(limits, held)
+		}
+		if limits = w.limits(); len(limits) == 0 {
+			clear(held)
+			w.judge(nil, nil)
+			timer.Reset(idleInterval)
+			continue
+		}
+		nodes, vhosts := w.Nodes(), slices.Sorted(maps.Keys(limits))
+		maps.DeleteFunc(held, func(node string, _ Bytes) bool { return !slices.Contains(nodes, node) })
+		for _, node := range nodes {
+			if !asked[node] {
+				asked[node] = true
+				calls.Go(func() { w.ask(ctx, node, vhosts, answers) })
+			}
+		}
+		timer.Reset(interval)
+	}
+}
+
+func (w *Watch) ask(ctx context.Context, node string, vhosts []string, answers chan<- answer) {
+	call, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	held, err := w.Ask(call, node, vhosts)
+	select {
+	case answers <- answer{node, held, err}:
+	case <-ctx.Done():
+	}
+}
+
+func (w *Watch) limits() Bytes {
+	limits := Bytes{}
+	w.View(func(s *state.State) {
+		for _, l := range s.AllVhostLimits() {
+			if most, ok := l.Get(state.LimitBytes); ok {
+				limits[l.Owner] = most
+			}
+		}
+	})
+	return limits
+}
+
+func (w *Watch) judge(limits Bytes, held map[string]Bytes) {
+	before, now, all := w.Blocked(), time.Now(), make(map[string]standing, len(limits))
+	w.mu.Lock()
+	for vhost, limit := range limits {
+		s := standing{info.Quota{Limit: limit}, w.vhosts[vhost].exceeded}
+		for _, ofNode := range held {
+			s.Used += ofNode[vhost]
+		}
+		if s.Used > limit {
+			s.exceeded = now
+		}
+		s.Blocked = now.Sub(s.exceeded) < calm
+		s.Near = s.Blocked || float64(s.Used) > nearShare*float64(limit)
+		all[vhost] = s
+	}
+	w.vhosts = all
+	w.mu.Unlock()
+	after := w.Blocked()
+	if maps.Equal(before, after) {
+		return
+	}
+	w.Changed()
+	for vhost, reason := range after {
+		if before[vhost] == "" {
+			w.Log.Warn("publishers of a vhost are blocked", "vhost", vhost, "reason", reason)
+		}
+	}
+	for vhost := range before {
+		if after[vhost] == "" {
+			w.Log.Info("publishers of a vhost go on", "vhost", vhost)
+		}
+	}
+}
+
+// Blocked are the virtual hosts whose publishers have to wait, each with the reason.
+func (w *Watch) Blocked() map[string]string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	reasons := map[string]string{}
+	for vhost, s := range w.vhosts {
+		if s.Blocked {
+			reasons[vhost] = s.Reason()
+		}
+	}
+	return reasons
+}
+
+// Of is a virtual host's quota; nil if it has none.
+func (w *Watch) Of(vhost string) *info.Quota {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if s, ok := w.vhosts[vhost]; ok {
+		return &s.Quota
+	}
+	return nil
+}

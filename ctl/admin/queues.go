@@ -142,6 +142,8 @@ type NodeMasters struct {
 
 // RingInfo is a queue's ring: its members, and what the metadata would decide if its master's node went down now.
 type RingInfo struct {
+	// Backlog is nil if there is nothing to explain.
+	Backlog *Backlog `msgpack:"backlog,omitempty" json:"backlog,omitempty"`
 	// Ineffective has a sentence for each argument, policy key and policy that has no effect on the queue.
 	Ineffective []string `msgpack:"ineffective" json:"-"`
 	// Delayed, NextRetry and LastRetry are as in info.Figures.

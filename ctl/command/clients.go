@@ -172,6 +172,14 @@ func listChannelsCommand() command {
 
 func consumerColumns() []column[info.Consumer] {
 	type x = info.Consumer
+	held := func(name string, of func(*info.Holding) any) column[x] {
+		return fixed(name, func(x x) any {
+			if x.Held == nil {
+				return nil
+			}
+			return of(x.Held)
+		})
+	}
 	return []column[x]{
 		fixed("queue_name", func(x x) any { return x.Queue }),
 		fixed("channel_pid", func(x x) any { return pidValue(x.Channel) }),
@@ -180,6 +188,12 @@ func consumerColumns() []column[info.Consumer] {
 		fixed("prefetch_count", func(x x) any { return x.Prefetch }),
 		fixed("active", func(x x) any { return x.Activity != "waiting" }),
 		fixed("activity_status", func(x x) any { return format.Atom(cmp.Or(x.Activity, "up")) }),
+		fixed("connection_name", func(x x) any { return x.Client }),
+		fixed("user", func(x x) any { return x.User }),
+		held("messages_unacknowledged", func(h *info.Holding) any { return h.Messages }),
+		held("oldest_unacknowledged_age", func(h *info.Holding) any { return h.Age }),
+		held("oldest_unacknowledged_age_at_least", func(h *info.Holding) any { return h.AgeAtLeast }),
+		held("ack_rate", func(h *info.Holding) any { return h.AckRate }),
 		fixed("arguments", func(x x) any { return argumentTable(x.Arguments) }),
 	}
 }

@@ -15,7 +15,7 @@ import (
 func ringCommands() []command {
 	return []command{
 		ringCommand("ring", "Draws a queue's ring: each member's state, and how far it is behind", ringText),
-		ringCommand("why", "Explains why a queue's mirrors are where they are, and who would be promoted next", whyText),
+		ringCommand("why", "Explains why a queue grows, why its mirrors are where they are, and who would be promoted next", whyText),
 	}
 }
 
@@ -111,6 +111,9 @@ func whyText(queue admin.Named, r admin.RingInfo) string {
 			b.WriteString("- ")
 		}
 		b.WriteString(format.Escape(reason.Text) + "\n")
+	}
+	if r.Backlog != nil {
+		b.WriteString(format.Escape(r.Backlog.Text) + "\n")
 	}
 	return b.String()
 }

@@ -37,6 +37,9 @@ type Facts struct {
 	Reports map[string]admin.NodeReport
 	// Figures are those of the queues whose masters have answered, by ID.
 	Figures map[uint64]info.Figures
+	// Backlogs are by the ID of the queue, and Quotas by virtual host.
+	Backlogs map[uint64]*admin.Backlog
+	Quotas   map[string]info.Quota
 	// Earlier are the figures of a moment before, of the queues that kept dead letters then.
 	Earlier  map[uint64]info.Figures
 	Policies []*state.Policy
@@ -70,7 +73,7 @@ type Facts struct {
 // Kinds are the kinds of findings. Among findings of one severity, causes stand before their effects.
 var Kinds = []string{
 	"node_unavailable", "no_majority", "sealed", "no_service", "node_down", "node_paused", "disk_unwritable", "partition", "no_new_links",
-	"two_clusters", "alarm", "disk_filling", "deliveries_waiting",
+	"two_clusters", "alarm", "disk_filling", "deliveries_waiting", "vhost_quota",
 	"clients_refused", "login_service", "no_users", "adoption_refusing", "vhost_full", "user_full",
 	"queue_limit", "majority_endangered", "mqtt_disabled", "mqtt_session_limit", "mqtt_retained_limit",
 	"node_starting", "node_maintenance", "node_suspended", "port_closed", "no_listener",
@@ -78,6 +81,7 @@ var Kinds = []string{
 	"queues_unknown", "queues_one_disk", "queues_short_of_copies", "dead_letters_stuck", "delayed_messages_stuck", "restore_unfinished",
 	"mqtt_messages_stuck", "mqtt_messages_dropped", "shovels_failing", "links_failing", "link_queues_unread",
 	"standby_behind", "standby_unfit", "certificate", "key_files", "log_file", "stray_data",
+	"consumers_stuck", "messages_returning", "queues_growing", "queues_paused",
 	"backup_old", "mixed_versions", "flags_disabled", "queues_recovered", "queues_without_spare", "queues_unmirrored", "no_backup",
 	"standby",
 }
@@ -104,10 +108,12 @@ func Examine(f Facts) admin.Diagnosis {
 	e.fullVHosts()
 	e.queueLimit()
 	e.vhostQueueLimits()
+	e.quotas()
 	e.queues()
 	if e.acts() { // otherwise no queue passes anything on, whatever its targets
 		e.deadLetters()
 		e.delayedMessages()
+		e.backlogs()
 	}
 	e.mqtt()
 	if !f.Limited {

@@ -21,13 +21,15 @@ func (e *examination) fillingDisks() {
 			Summary: fmt.Sprintf("The disk of %s will be full in about %s, filled by %s", n.Name, admin.Span(filling.Left), filling.FilledBy()),
 			Cause: fmt.Sprintf("It has %d MiB free, and all publishers are blocked at %d MiB. In the last %s it has lost %s",
 				status.DiskFree>>20, status.DiskFreeLimit>>20, admin.Span(filling.Period), pace(filling.Rate)),
-			Cure:    "Let consumers catch up, purge or limit the largest queues, or enlarge the disk.",
-			Command: e.ctl("list_queues", "name", "message_bytes", "messages", "consumers"),
+			Cure: "Let consumers catch up, purge or limit the largest queues, or enlarge the disk.",
 		}
 		if filling.OwnKnown {
 			f.Cause += fmt.Sprintf(", %.0f%% of that to the files of this node", 100*filling.OwnRate/filling.Rate)
 		}
 		f.Cause += "."
+		if filling.FilledBy() != admin.FilledByOthers {
+			e.blame(&f, "message_bytes", withCopyOn(n.Name))
+		}
 		if by := filling.FilledBy(); by == admin.FilledByOthers {
 			f.Cure = "On the node's host, find the program that writes to that file system, or enlarge the disk."
 			if f.Command = "df -h"; !e.Limited {

@@ -414,8 +414,8 @@ func (e *examination) alarms() {
 				Summary: "Memory alarm on node " + n.Name + ": all publishers wait",
 				Cause:   fmt.Sprintf("The node uses %d MiB, and its limit is %d MiB.", status.MemoryTotal>>20, status.MemoryLimit>>20),
 				Cure:    "Consume or purge the largest queues, or raise vm_memory_high_watermark.",
-				Command: e.ctl("list_queues", "name", "memory", "messages", "consumers"),
 			}
+			column := "memory"
 			if resource == "disk" {
 				f.Summary = "Free disk space alarm on node " + n.Name + ": all publishers wait"
 				f.Cause = fmt.Sprintf("The node has %d MiB free, and its limit is %d MiB.", status.DiskFree>>20, status.DiskFreeLimit>>20)
@@ -423,8 +423,9 @@ func (e *examination) alarms() {
 					f.Cause = fmt.Sprintf("The node has %d MiB free, but no room for what it has to write.", status.DiskFree>>20)
 				}
 				f.Cure = "Free space on its disk, or consume or purge the largest queues."
-				f.Command = e.ctl("list_queues", "name", "message_bytes", "messages", "consumers")
+				column = "message_bytes"
 			}
+			e.blame(&f, column, withCopyOn(n.Name))
 			e.add(f)
 		}
 	}

@@ -73,7 +73,7 @@ func (r *request) actOnQueue() (any, error) {
 	case "promote":
 		return r.promote(b, admin.QueueOnNode{VHost: name.VHost, Name: name.Name, Node: node})
 	}
-	return nil, badRequest("action must be sync, cancel_sync, transfer or promote, not %q", action)
+	return nil, badRequest("action must be pause, resume, sync, cancel_sync, transfer or promote, not %q", action)
 }
 
 // unless passes over an error that means that there is nothing to do.

@@ -280,11 +280,27 @@ func (r *request) getChannel() (any, error) {
 // consumer is a consumer of a queue.
 type consumer struct {
 	info.Consumer
+	holding
 	Active         bool           `json:"active"`
 	Activity       string         `json:"activity_status"`
 	Queue          queueID        `json:"queue"`
 	ChannelDetails channelDetails `json:"channel_details"`
 	Timeout        int64          `json:"consumer_timeout"` // ms
+}
+
+// holding is info.Holding, with null for what is unknown.
+type holding struct {
+	Unacknowledged *int64   `json:"messages_unacknowledged"`
+	Age            *int64   `json:"oldest_unacknowledged_age"`
+	AgeAtLeast     bool     `json:"oldest_unacknowledged_age_at_least,omitempty"`
+	AckRate        *float64 `json:"ack_rate"`
+}
+
+func holdingOf(h *info.Holding) holding {
+	if h == nil {
+		return holding{}
+	}
+	return holding{&h.Messages, &h.Age, h.AgeAtLeast, &h.AckRate}
 }
 
 type queueID struct {
@@ -303,7 +319,11 @@ type channelDetails struct {
 }
 
 // consumersOf returns the consumers of a virtual host, in the order of their queues.
-func (r *request) consumersOf(vhost string) (all []consumer, err error) {
+func (r *request) consumersOf(vhost string) ([]consumer, error) {
+	return r.consumers(admin.Named{VHost: vhost})
+}
+
+func (r *request) consumers(of admin.Named) (all []consumer, err error) {
 	all = []consumer{}
 	channels := map[info.PID]info.Channel{}
 	err = partial(admin.ListChannels.Each(r.Context(), r.node(), admin.None{}, func(c info.Channel) error {
@@ -316,11 +336,11 @@ func (r *request) consumersOf(vhost string) (all []consumer, err error) {
 	if err != nil {
 		return nil, err
 	}
-	err = partial(admin.ListConsumers.Each(r.Context(), r.node(), admin.Named{VHost: vhost}, func(c info.Consumer) error {
+	err = partial(admin.ListConsumers.Each(r.Context(), r.node(), of, func(c info.Consumer) error {
 		ch := channels[c.Channel] // zero: it was opened a moment ago
 		all = append(all, consumer{
 			Consumer: c, Active: c.Activity != info.ActivityWaiting, Activity: cmp.Or(c.Activity, info.ActivityUp), Queue: queueID{c.Queue, c.VHost},
-			Timeout: r.api.cfg.ConsumerTimeout.Milliseconds(),
+			Timeout: r.api.cfg.ConsumerTimeout.Milliseconds(), holding: holdingOf(c.Held),
 			ChannelDetails: channelDetails{
 				ch.Name(), ch.Number, ch.Connection.User, c.Channel.Node, ch.Connection.Name(), ch.Connection.PeerHost, ch.Connection.PeerPort,
 			},

@@ -250,7 +250,7 @@ func (r *request) getQueue() (any, error) {
 		return nil, notFound()
 	}
 	out := describeQueue(q)
-	consumers, err := r.consumersOf(q.VHost)
+	consumers, err := r.consumers(admin.Named{VHost: q.VHost, Name: q.Name})
 	if err != nil {
 		return nil, err
 	}

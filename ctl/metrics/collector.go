@@ -214,6 +214,8 @@ func (c *collector) queues(f *figures) error {
 	c.queueTraffic(measured, f.Streams)
 	c.worst(all, of)
 	c.ages(measured, of)
+	c.backlogs(measured, of)
+	c.tenants(vhosts, measured)
 	c.retained(measured)
 	if c.perObject {
 		objects(c, c.prefix(), ofHead, slices.DeleteFunc(all, func(q info.Queue) bool { return q.HeadTimestamp == 0 }), of)

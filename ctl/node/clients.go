@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -64,9 +65,14 @@ func (a clientAdmin) listChannels(ctx context.Context, _ admin.None, row func(in
 
 func (a clientAdmin) listConsumers(ctx context.Context, t admin.Named, row func(info.Consumer) error) error {
 	activity, complete := a.n.Masters.Activities(ctx, t.VHost)
+	held := a.n.Masters.Holdings(ctx, t.VHost, t.Name)
 	silent, err := a.n.Clients.List(ctx, clients.Consumers, t.VHost, func(c clients.Client) error {
 		for _, k := range c.Consumers {
-			k.Activity = activity(k)
+			if t.Name != "" && k.Queue != t.Name {
+				continue
+			}
+			k.Activity, k.Held = activity(k), held(k)
+			k.User, k.Client = c.Connection.User, cmp.Or(k.Client, c.Connection.Name())
 			if err := row(k); err != nil {
 				return err
 			}

@@ -95,6 +95,7 @@ func (a examiner) examine(ctx context.Context, scope admin.Scope) (admin.Diagnos
 			return !exists
 		})
 	})
+	f.Backlogs, f.Quotas = a.backlogs(ctx, f.Outlook.Queues, f.Figures), a.n.Quotas.All()
 	return doctor.Examine(f), err
 }
 

@@ -52,9 +52,11 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.Named) (admin.RingInfo, 
 	}
 	ring.Awaited, ring.Recovered = q.Awaited(), q.Recovered
 	ring.Late = q.LateMessages()
+	figures := map[uint64]info.Figures{}
 	if ring.LossEpoch = q.LastLossEpoch; ring.LossEpoch > 0 || q.Status == state.QueueRunning {
 		_, err = a.n.Masters.Figures(ctx, []*state.Queue{q}, func(_ *state.Queue, f info.Figures) error {
 			ring.LossKnown, ring.Lost, ring.LostMore, ring.LostPositions = f.Known, f.Lost, f.LostMore, f.LostPositions
+			figures[q.ID] = f
 			ring.Delayed, ring.NextRetry, ring.LastRetry = f.MessagesDelayed, f.NextRetry, f.LastRetry
 			return nil
 		})
@@ -62,6 +64,7 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.Named) (admin.RingInfo, 
 			return ring, refusal(err)
 		}
 	}
+	ring.Backlog = a.backlogs(ctx, []*state.Queue{q}, figures)[q.ID]
 	a.addForecasts(ctx, &ring, q)
 	marks := a.n.Masters.Watermarks(ctx, q)
 	a.n.View(func(s *state.State) {

@@ -160,4 +160,9 @@ type Consumer struct {
 	Number    uint64    `json:"-" msgpack:"number"`                 // unique among its node's consumers of the queue; 0: not known
 	Activity  string    `json:"activity_status" msgpack:"activity"` // empty in the answer of an earlier version: up
 	Arguments Arguments `json:"arguments"`
+	// User and Client are of its connection. Client is the name that it has given itself; lists have Connection.Name for none.
+	User   string `json:"user"`
+	Client string `json:"connection_name"`
+	// Held is nil if it is unknown.
+	Held *Holding `json:"-" msgpack:"held,omitempty"`
 }

@@ -111,6 +111,10 @@ type Figures struct {
 	OldestAge        int64 `json:"-" msgpack:"oldest_age"`
 	OldestAgeAtLeast bool  `json:"oldest_message_age_at_least,omitempty"`
 
+	// Work is nil for an empty queue, and if the master's version cannot tell. Holdings are there only if asked for.
+	Work     *Work     `json:"-" msgpack:"work"`
+	Holdings []Holding `json:"-" msgpack:"holdings"`
+
 	// Active is the consumer that is given the messages of a queue with a single active consumer; zero: there is none.
 	Active ConsumerID `json:"-" msgpack:"active_consumer"`
 

@@ -86,8 +86,10 @@ func (p *Process) settle(rs []backingqueue.Range, seq uint64, u unacked, m *prot
 	p.notes.add(seq, m.Note, p.opt.Attempts)
 	if m.Outcome == protocol.Requeued {
 		p.requeue(seq, m, u.carried)
+		p.noteSettled(seq, &u, m)
 		return rs
 	}
+	p.noteSettled(seq, &u, m)
 	if m.Outcome == protocol.Acked {
 		p.stats.tally[info.Acked]++
 		p.fail("note an acknowledgement", p.b.Consumed(seq))
@@ -304,6 +306,9 @@ func (p *Process) OpStable(op Op) {
 func (p *Process) hold(seq uint64, u unacked) {
 	if old, ok := p.unacked[seq]; ok {
 		p.unackedBytes -= old.size
+		u.since, u.inherited, u.again = old.since, old.inherited, old.again
+	} else if u.since == 0 {
+		u.since, u.inherited = p.now, true
 	}
 	p.endWait(seq)
 	p.unacked[seq] = u

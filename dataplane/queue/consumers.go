@@ -7,6 +7,7 @@ import (
 	"warren/dataplane/info"
 	"warren/dataplane/queue/deque"
 	"warren/dataplane/queue/protocol"
+	"warren/dataplane/traffic"
 )
 
 // consumer is one basic.consume of one node.
@@ -24,6 +25,9 @@ type consumer struct {
 	at      int  // in turns.waiting, unless it is active
 
 	overdrawn bool // see taker
+
+	quiet int64 // since when it has held messages without settling one
+	acks  traffic.Pace
 }
 
 // consumers are all consumers of the queue, those with room in line per priority.
@@ -69,7 +73,7 @@ func (p *Process) consume(n *node, args *protocol.Consumer, call uint64) {
 		p.consumed(n, args.ID, call, protocol.ErrExclusiveConsumer)
 		return
 	}
-	c := &consumer{node: n, args: *args, credit: p.opt.ConsumerWindow}
+	c := &consumer{node: n, args: *args, credit: p.opt.ConsumerWindow, quiet: p.now}
 	n.consumers[args.ID] = c
 	if p.opt.SingleActive {
 		p.turns.join(c)
@@ -233,6 +237,7 @@ func (p *Process) dispatch() (more bool) {
 			continue
 		}
 		if !ok {
+			p.progress.dry = p.now
 			c.unget()
 			break
 		}
@@ -270,7 +275,9 @@ func (p *Process) deliver(c *consumer, e *backingqueue.Entry) {
 		p.drops.add(e)
 		return
 	}
-	c.unacked++
+	if c.unacked++; c.unacked == 1 {
+		c.quiet = p.now
+	}
 	p.give(n, c, e, carries(&c.args))
 }
 
@@ -289,7 +296,10 @@ func (d *drops) add(e *backingqueue.Entry) {
 
 // give notes that n has the message.
 func (p *Process) give(n *node, c *consumer, e *backingqueue.Entry, carried bool) {
-	p.hold(e.Seq, unacked{node: n, consumer: c, session: n.session, size: int64(len(e.Message.Body)), carried: carried})
+	p.hold(e.Seq, unacked{
+		node: n, consumer: c, session: n.session, size: int64(len(e.Message.Body)), carried: carried,
+		again: e.Delivered, since: p.now,
+	})
 	p.attempts.give(e, carried)
 }
 

@@ -101,6 +101,7 @@ type Process struct {
 	turns     turns
 	life      lifetime
 	stats     statistics
+	progress  progress
 
 	up      []protocol.NodeID         // sorted
 	largest map[protocol.NodeID]int64 // see Largest
@@ -132,12 +133,15 @@ type Process struct {
 
 // unacked is a message that somebody has outstanding. consumer is nil for a get or a consumer that ended.
 type unacked struct {
-	node     *node
-	consumer *consumer
-	session  uint64                 // in which the node had it: delivered, or named when it attached
-	pin      *backingqueue.OriginID // keeps its origin open (origins.go)
-	size     int64                  // body
-	carried  bool                   // by a shovel, a link or a mover: it is no attempt
+	node      *node
+	consumer  *consumer
+	session   uint64                 // in which the node had it: delivered, or named when it attached
+	pin       *backingqueue.OriginID // keeps its origin open (origins.go)
+	size      int64                  // body
+	carried   bool                   // by a shovel, a link or a mover: it is no attempt
+	again     bool                   // it had been delivered before
+	inherited bool                   // from an earlier term, so it is older than since says
+	since     int64                  // when it was delivered
 }
 
 // New makes a process without a backing: it ignores everything until Promote.
@@ -175,7 +179,7 @@ func (p *Process) reset() {
 	p.plain = plain{term: t, ready: &p.ready, letters: &p.letters, attempts: &p.attempts}
 	p.kind = &p.plain
 	p.consumers, p.turns = consumers{}, turns{term: t, moments: p.turns.moments}
-	p.life = lifetime{had: p.life.had}
+	p.life, p.progress = lifetime{had: p.life.had}, progress{}
 
 	for _, n := range p.order {
 		n.gone = true

@@ -88,6 +88,7 @@ func (p *Process) Configure(s Settings) {
 // SetTime tells the time, in Unix milliseconds. The owner says it before Handle and Flush.
 func (p *Process) SetTime(now int64) {
 	p.consumers.elapse(now - p.now)
+	p.followTrend(now)
 	p.now = now
 	p.ready.bias.advance(now)
 	p.stats.window.Roll(now, &p.stats.tally)

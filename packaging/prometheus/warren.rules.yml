@@ -291,6 +291,34 @@ groups:
           summary: Cluster {{ $labels.rabbitmq_cluster }} is sealed, and serves no client
           todo: Finish the switch with "warren standby promote". If the other site has taken over, back this cluster up and empty it.
           runbook_url: docs/troubleshooting.md#sealed
+      - alert: WarrenBacklogOld
+        expr: avg_over_time((warren_queue_backlog_age_seconds > bool 900)[5m:30s]) > 0.5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A queue on {{ $labels.instance }} has had a backlog for over 15 minutes, and it does not shrink
+          todo: Run "warren doctor", which names the queue and the cause.
+          runbook_url: docs/troubleshooting.md#queues_growing
+      - alert: WarrenConsumerStuck
+        expr: warren_queue_consumers_stuck > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A consumer of a queue on {{ $labels.instance }} holds messages, and settles none
+          todo: Run "warren doctor", which names the consumer. Restart it, or close its connection.
+          runbook_url: docs/troubleshooting.md#consumers_stuck
+      - alert: WarrenVHostQuota
+        expr: >-
+          max by (rabbitmq_cluster, rabbitmq_cluster_permanent_id, vhost) (
+          (warren_vhost_quota_used_bytes > 0.8 * warren_vhost_quota_bytes)
+          * ignoring (rabbitmq_cluster, rabbitmq_cluster_permanent_id, vhost)
+          group_left (rabbitmq_cluster, rabbitmq_cluster_permanent_id) warren:node:info)
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: Virtual host {{ $labels.vhost }} of {{ $labels.rabbitmq_cluster }} is near or over its quota
+          todo: Run "warren doctor", which names its largest queues. Consume or purge them, or raise max-bytes.
+          runbook_url: docs/troubleshooting.md#vhost_quota
       - alert: WarrenCertificateExpires
         expr: >-
           warren_certificate_renewal_timestamp_seconds < time()

@@ -3,6 +3,7 @@ package clients
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	"warren/dataplane/broker/accounts"
@@ -64,6 +65,9 @@ func (s *Server) atDoor() []*door.Client {
 	return nil
 }
 
+// longestName is how many characters of a client's own name are repeated for each of its consumers.
+const longestName = 100
+
 // client completes a connection's description.
 func (s *Server) client(d door.Description, detail Detail) Client {
 	c := d.Session.(*connection)
@@ -87,6 +91,8 @@ func (s *Server) client(d door.Description, detail Detail) Client {
 		}
 		for _, k := range c.Consumers(id) {
 			k.VHost, k.Channel = d.VHost, ch.PID
+			name, _ := d.ClientProperties["connection_name"].(string)
+			k.Client = fmt.Sprintf("%.*s", longestName, cmp.Or(name, d.User.ClientID))
 			out.Consumers = append(out.Consumers, k)
 		}
 	}

@@ -1,7 +1,9 @@
 package masters
 
 import (
+	"cmp"
 	"context"
+	"slices"
 
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/info"
@@ -34,4 +36,27 @@ func (m *Masters) Activities(ctx context.Context, vhost string) (of func(info.Co
 		}
 		return info.ActivityWaiting
 	}, complete
+}
+
+// Holdings finds out what the consumers of a queue hold, or with an empty name those of all queues of a virtual host.
+// The answer is nil where the master has not told it. Readers of streams know it themselves.
+func (m *Masters) Holdings(ctx context.Context, vhost, name string) (of func(info.Consumer) *info.Holding) {
+	var queues []*state.Queue
+	m.metadata.View(func(s *state.State) { queues = s.VhostQueues(vhost) })
+	queues = slices.DeleteFunc(queues, func(q *state.Queue) bool { return q.Type == state.Stream || name != "" && q.Name != name })
+	type key struct {
+		queue    string
+		consumer info.ConsumerID
+	}
+	all := map[key]*info.Holding{}
+	_, _ = m.gather(ctx, m.copies.Holdings, queues, func(q *state.Queue, f info.Figures) error { // only a row could fail
+		for i, h := range f.Holdings {
+			all[key{q.Name, h.Consumer}] = &f.Holdings[i]
+		}
+		return nil
+	})
+	return func(k info.Consumer) *info.Holding {
+		id := info.ConsumerID{Node: k.Channel.Node, Incarnation: k.Channel.Creation, Number: k.Number}
+		return cmp.Or(k.Held, all[key{k.Queue, id}])
+	}
 }

@@ -52,6 +52,7 @@ type Copies interface {
 	Messages(ctx context.Context, node string, queue uint64) (int, error)
 	Watermark(ctx context.Context, node string, queue uint64) (queuehost.Watermark, error)
 	Figures(ctx context.Context, node string, queues []uint64) ([]info.Figures, error)
+	Holdings(ctx context.Context, node string, queues []uint64) ([]info.Figures, error)
 	Peek(ctx context.Context, node string, q queuehost.PeekRequest) (queuehost.PeekAnswer, error)
 }
 
@@ -259,6 +260,15 @@ func (m *Masters) Watermarks(ctx context.Context, q *state.Queue) map[string]que
 // Figures asks the masters' nodes about queues and calls row for each queue, node by node as the answers arrive, until row
 // fails. A queue whose master cannot be asked is not Known. complete is false if a queue or a node is up but did not answer in time.
 func (m *Masters) Figures(ctx context.Context, queues []*state.Queue, row func(*state.Queue, info.Figures) error) (complete bool, err error) {
+	return m.gather(ctx, m.copies.Figures, queues, row)
+}
+
+// question asks a node about some of its masters.
+type question func(ctx context.Context, node string, queues []uint64) ([]info.Figures, error)
+
+func (m *Masters) gather(
+	ctx context.Context, ask question, queues []*state.Queue, row func(*state.Queue, info.Figures) error,
+) (complete bool, err error) {
 	byNode, silent := map[string][]*state.Queue{}, m.peers.Silent()
 	for _, q := range queues {
 		node := q.Master
@@ -273,7 +283,7 @@ func (m *Masters) Figures(ctx context.Context, queues []*state.Queue, row func(*
 	for node, qs := range byNode {
 		wg.Go(func() {
 			for part := range slices.Chunk(qs, queuehost.FiguresAtOnce) {
-				figures, failed := m.askFigures(ctx, node, part)
+				figures, failed := askFigures(ctx, ask, node, part)
 				mu.Lock()
 				if failed != nil {
 					complete = complete && !errors.Is(failed, context.DeadlineExceeded)
@@ -294,7 +304,7 @@ func (m *Masters) Figures(ctx context.Context, queues []*state.Queue, row func(*
 }
 
 // askFigures always returns one entry per queue.
-func (m *Masters) askFigures(ctx context.Context, node string, queues []*state.Queue) ([]info.Figures, error) {
+func askFigures(ctx context.Context, ask question, node string, queues []*state.Queue) ([]info.Figures, error) {
 	ids := make([]uint64, len(queues))
 	unknown := make([]info.Figures, len(queues))
 	for i, q := range queues {
@@ -303,7 +313,7 @@ func (m *Masters) askFigures(ctx context.Context, node string, queues []*state.Q
 	if node == "" {
 		return unknown, nil
 	}
-	figures, err := m.copies.Figures(ctx, node, ids)
+	figures, err := ask(ctx, node, ids)
 	if err != nil {
 		return unknown, err
 	}

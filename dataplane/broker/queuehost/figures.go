@@ -2,10 +2,12 @@ package queuehost
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/info"
+	"warren/dataplane/link"
 )
 
 // figuresTimeout is how long a node waits for its queues, all together. A queue that hangs on its disk costs a list no more than that,
@@ -37,6 +39,34 @@ func (c *queueCopy) rememberFigures() {
 
 // figures asks the queues whose masters are here. Those of other queues are not Known.
 func figures(ctx context.Context, h *Host, ids []uint64) []info.Figures {
+	return askCopies(ctx, h, ids, false)
+}
+
+const callHoldings = "queue.holdings"
+
+// Holdings is Figures with info.Figures.Holdings. A node of an older version has none.
+func (r Remote) Holdings(ctx context.Context, node string, queues []uint64) ([]info.Figures, error) {
+	if r.Host != nil && node == r.Self {
+		return askCopies(ctx, r.Host(), queues, true), nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, figuresCallTimeout)
+	defer cancel()
+	f, err := link.Ask[[]info.Figures](ctx, r, node, callHoldings, queues)
+	if errors.Is(err, link.ErrUnknownMethod) || err == nil && len(f) != len(queues) {
+		return r.Figures(ctx, node, queues)
+	}
+	return f, err
+}
+
+func (s Server) holdings(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
+	ids, err := questionedQueues(body)
+	if err != nil {
+		return nil, err
+	}
+	return link.Marshal(askCopies(ctx, s.Host(), ids, true))
+}
+
+func askCopies(ctx context.Context, h *Host, ids []uint64, holdings bool) []info.Figures {
 	var now int64
 	if h != nil {
 		now = h.cfg.Clock.Time()
@@ -49,13 +79,18 @@ func figures(ctx context.Context, h *Host, ids []uint64) []info.Figures {
 		if c == nil || !c.master.Load() {
 			return false
 		}
-		if f := c.idle.Load(); f != nil && (f.MessagesRAM == 0 || time.Since(f.at) < idleFiguresAge) {
+		f := c.idle.Load()
+		if f != nil && (!holdings || f.Consumers == 0) && (f.MessagesRAM == 0 || time.Since(f.at) < idleFiguresAge) {
 			answer <- aged(f.Figures, now)
 			return true
 		}
 		c.do(func() error {
 			c.asked = true
-			answer <- c.figures()
+			f := c.figures()
+			if holdings && f.Known {
+				f.Holdings = c.process.Holdings()
+			}
+			answer <- f
 			return nil
 		})
 		return true
@@ -124,6 +159,9 @@ func (c *queueCopy) figures() info.Figures {
 		f.ExclusiveConsumerPID = info.PID{Node: e.Node.Name, Creation: e.Node.Incarnation, ID: e.Connection, Serial: e.Channel}
 	}
 	f.MessagesDLX, f.PublishesWaiting = uint64(counters.DeadLetters), uint64(counters.Held)
+	if f.Messages > 0 {
+		f.Work = c.process.Work()
+	}
 	c.describeOldest(&f, stats.FirstSeq)
 	f.Lost, f.LostMore = c.replica.Losses()
 	f.Lost += c.q.LateMessages()

@@ -13,10 +13,12 @@ func (e env) Now() int64 { return e.c.now }
 // SharesAges implements mirror.Calendar.
 func (e env) SharesAges() bool { return e.c.host.enabled(state.FeatureRelease5) }
 
-// oldest remembers the timestamp of a queue's oldest message, which may have to be read from the disk.
+// oldest remembers what figures need of a queue's oldest message, which may have to be read from the disk.
 type oldest struct {
 	epoch, seq uint64
 	timestamp  int64
+	expires    bool
+	death      string // see info.Work
 }
 
 // describeOldest adds the figures of the oldest message, which is at seq; 0: the queue is empty.
@@ -35,15 +37,22 @@ func (c *queueCopy) describeOldest(f *info.Figures, seq uint64) {
 			return
 		}
 		p, _ := property.Decode(e.Message.Properties) // they were checked when the message was published
-		c.oldest = oldest{c.q.Epoch, seq, int64(p.Timestamp)}
+		c.oldest = oldest{c.q.Epoch, seq, int64(p.Timestamp), e.Expiry != 0, property.DeathElsewhere(p.Headers, c.q.Name)}
 	}
 	f.HeadTimestamp = c.oldest.timestamp
+	if f.Work != nil {
+		f.Work.Expiring, f.Work.Death = f.Work.Expiring && c.oldest.expires, c.oldest.death
+	}
 }
 
 // aged brings figures up to date in which nothing but the time has changed.
 func aged(f info.Figures, now int64) info.Figures {
 	if f.OldestArrival != 0 {
 		f.OldestAge = ages.Seconds(f.OldestArrival, now)
+	}
+	if f.Work != nil && f.Work.Now != now {
+		f.Work = new(*f.Work)
+		f.Work.Now = now
 	}
 	return f
 }

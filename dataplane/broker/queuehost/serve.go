@@ -55,6 +55,7 @@ func (s Server) Register() {
 	s.Links.HandleCall(callLookup, link.Answer(s.lookup))
 	s.Links.HandleCall(callMentions, link.Answer(s.mentions))
 	s.Links.HandleCall(callUsage, link.Answer(s.usage))
+	s.Links.HandleCall(callHoldings, s.holdings)
 	s.registerStreams()
 	s.Links.HandleCall(callHolds, func(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
 		return answer(ctx, s, body, func(c *queueCopy) (int, error) {

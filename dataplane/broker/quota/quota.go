@@ -173,3 +173,14 @@ func (w *Watch) Of(vhost string) *info.Quota {
 	}
 	return nil
 }
+
+// All are the quotas, by virtual host.
+func (w *Watch) All() map[string]info.Quota {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	all := make(map[string]info.Quota, len(w.vhosts))
+	for vhost, s := range w.vhosts {
+		all[vhost] = s.Quota
+	}
+	return all
+}

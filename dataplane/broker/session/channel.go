@@ -238,6 +238,7 @@ func (c *channel) Settle(o door.Outcome, tokens []door.Token) {
 		}
 		if s, isStream := from.(*streamConsumer); isStream {
 			s.settled(len(ids))
+			s.progress.note(acked)
 			c.meters.read(s, info.Acked, acked)
 		} else if outcome, ends := outcomes[o]; !ends {
 			c.queues.Return(queueOf(from), ids, returns[o], o == door.Unseen)
@@ -355,6 +356,9 @@ func (c *channel) list() (out []info.Consumer) {
 	c.mu.Unlock()
 	for _, k := range all {
 		k.Number = c.queues.ConsumerID(k.queue, k.Tag)
+		if k.stream != nil {
+			k.Held = k.stream.holding()
+		}
 		out = append(out, k.Consumer)
 	}
 	slices.SortFunc(out, func(a, b info.Consumer) int { return strings.Compare(a.Tag, b.Tag) })

@@ -112,16 +112,16 @@ func (c *channel) Sync(ctx context.Context, tag string) door.Backlog {
 		k.stream.sync(ctx)
 	} else if k.queue != nil {
 		ready, consumers, err := c.queues.Depth(ctx, k.queue) // a queue that cannot answer delivers nothing
-		return door.Backlog{Known: err == nil, Ready: ready, Due: ready > 0 && (consumers == 1 || c.servesAll(k.Queue))}
+		return door.Backlog{Known: err == nil, Ready: ready, Due: ready > 0 && c.servesAll(k.Queue, consumers == 1)}
 	}
 	return door.Backlog{}
 }
 
 // servesAll reports whether each consumer of a queue gets messages.
-func (c *channel) servesAll(queue string) (all bool) {
+func (c *channel) servesAll(queue string, alone bool) (all bool) {
 	c.service.cfg.Node.View(func(s *state.State) {
 		q, found := s.Queue(c.vhost, queue)
-		all = found && !declare.SingleActive(q)
+		all = found && !q.Paused && (alone || !declare.SingleActive(q))
 	})
 	return all
 }

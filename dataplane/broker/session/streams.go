@@ -53,6 +53,8 @@ type streamConsumer struct {
 	room      chan struct{}
 	syncs     chan chan struct{} // see sync
 
+	progress readerProgress
+
 	// Of run.
 	read      []stream.Record
 	delivered int64
@@ -233,7 +235,9 @@ func (s *streamConsumer) deliver(records []stream.Record) {
 		return
 	}
 	c.meters.read(s, info.Delivered, len(out))
-	s.unsettled.Add(int64(len(out)))
+	if s.unsettled.Add(int64(len(out))) == int64(len(out)) {
+		s.progress.note(0)
+	}
 	s.underWay.Add(int64(len(out)))
 	c.mu.Lock()
 	line, traced := c.untakenBy(s.tag), c.traced()
@@ -275,4 +279,30 @@ func queueOf(ref any) *queueproxy.Proxy {
 		return s.queue
 	}
 	return ref.(*queueproxy.Proxy)
+}
+
+// readerProgress is when a consumer of a stream last got on, and how fast it does.
+type readerProgress struct {
+	mu    sync.Mutex
+	quiet int64 // Unix milliseconds
+	acks  traffic.Pace
+}
+
+func (p *readerProgress) note(acked int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.quiet = time.Now().UnixMilli()
+	p.acks.Add(p.quiet, acked)
+}
+
+// holding counts the age from the last acknowledgement, since nothing is kept for a single delivery.
+func (s *streamConsumer) holding() *info.Holding {
+	s.progress.mu.Lock()
+	defer s.progress.mu.Unlock()
+	now := time.Now().UnixMilli()
+	h := &info.Holding{Messages: s.unsettled.Load(), AckRate: s.progress.acks.Rate(now)}
+	if h.Messages > 0 && s.progress.quiet > 0 {
+		h.Age, h.AgeAtLeast = max(now-s.progress.quiet, 0)/1000, true
+	}
+	return h
 }

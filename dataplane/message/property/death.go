@@ -136,6 +136,22 @@ func Cycles(headers field.Table, hops uint8, queue string) bool {
 	return false
 }
 
+// DeathElsewhere is the reason of a message's last death; "" if there is none, or if it has ever died in the queue.
+func DeathElsewhere(headers field.Table, queue string) (reason string) {
+	const longest = 32 // a client may have put anything there
+	deaths, _ := headers["x-death"].([]any)
+	for i, e := range deaths {
+		death, _ := e.(field.Table)
+		if name, _ := death["queue"].(string); name == queue {
+			return ""
+		}
+		if text, _ := death["reason"].(string); i == 0 && len(text) <= longest {
+			reason = text
+		}
+	}
+	return reason
+}
+
 // CameBy tells whether a message had come through an exchange when it died in a queue.
 func CameBy(headers field.Table, queue, exchange string) bool {
 	deaths, _ := headers["x-death"].([]any)

@@ -70,13 +70,13 @@ class Connection extends View {
 }
 customElements.define('view-connection', Connection);
 
-const close = (c, at) => dialog({
+export const close = (c, at, closed = () => { location.hash = '#/connections'; }) => dialog({
   title: 'Close this connection?', action: 'Close it', danger: true, done: 'The connection is closed',
   text: 'Messages that the client has not acknowledged go back to their queues. Most clients connect again by themselves.',
   fields: () => field('Reason that the client is told', 'reason', { value: 'Closed by an operator' }),
   run: async ({ reason }) => {
     await api.remove(at, { headers: { 'X-Reason': api.headerText(reason) } });
-    location.hash = '#/connections';
+    closed();
   },
 });
 

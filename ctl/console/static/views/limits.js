@@ -6,7 +6,7 @@ import { dialog, field } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
 
 const kinds = {
-  vhost: { at: 'vhost-limits', names: { 'max-connections': 'Connections', 'max-queues': 'Queues' }, command: (name, limits) => `${ctl('set_vhost_limits', name)} ${limits}` },
+  vhost: { at: 'vhost-limits', names: { 'max-connections': 'Connections', 'max-queues': 'Queues', 'max-bytes': 'Bytes of messages' }, command: (name, limits) => `${ctl('set_vhost_limits', name)} ${limits}` },
   user: { at: 'user-limits', names: { 'max-connections': 'Connections', 'max-channels': 'Channels' }, command: (name, limits) => `rabbitmqctl set_user_limits ${shell(name)} ${limits}` },
 };
 
@@ -21,7 +21,7 @@ export function limit(kind, name, limits, changed) {
   const { at, names, command } = kinds[kind];
   const given = (v) => Object.fromEntries(Object.keys(names).filter((n) => v[n]).map((n) => [n, Number(v[n])]));
   dialog({
-    title: `Limits of ${name}`, action: 'Set', done: 'The limits apply', text: 'What there is already stays. New ones are refused when a limit is reached.',
+    title: `Limits of ${name}`, action: 'Set', done: 'The limits apply', text: 'What there is already stays. New ones are refused when a limit is reached.' + (kind === 'vhost' ? ' Beyond the bytes, publishers wait.' : ''),
     fields: () => h('div', { class: 'fields' }, Object.entries(names).map(([n, text]) =>
       field(text, n, { type: 'number', min: 0, value: limits?.[n] >= 0 ? limits[n] : '', placeholder: 'no limit' }))),
     commandOf: (v) => command(name, shell(JSON.stringify(given(v)))),

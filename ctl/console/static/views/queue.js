@@ -7,9 +7,10 @@ import { check, dialog, field } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
 import { bytes, count, duration, known, plural, rate } from '../lib/format.js';
 import { isBrokersOwn } from '../lib/mqtt.js';
-import { badge, button, command, ctl, empty, facts, head, inside, link, mark, meter, panel, table, tabs } from '../lib/parts.js';
+import { button, command, ctl, empty, facts, head, inside, link, mark, meter, panel, tabs } from '../lib/parts.js';
 import '../lib/ring.js';
 import { View, to } from '../lib/view.js';
+import { backlogOf, consumers, pauseButton } from './backlog.js';
 import { bindingsTo } from './bindings.js';
 import { discards } from './discards.js';
 import { eventList, markOf } from './events.js';
@@ -33,14 +34,15 @@ class Queue extends View {
     const { queue: q, ring } = data;
     const sections = [['ring', 'Copies'], ['consumers', 'Consumers', known(q.consumers)], ['bindings', 'Bindings'], ['messages', 'Messages', known(q.messages)], ['history', 'History'], ['about', 'Settings']]
       .filter(([id]) => !isBrokersOwn(q) || (id !== 'messages' && id !== 'bindings'));
-    const content = { ring: () => this.copies(data), consumers: () => consumers(q), bindings: () => bindingsTo('q', q, data.bindings, () => this.refresh()), messages: () => messagesOf(this, data), history: () => past(data.events), about: () => about(this, data) }[
+    const content = { ring: () => this.copies(data), consumers: () => consumers(this, q), bindings: () => bindingsTo('q', q, data.bindings, () => this.refresh()), messages: () => messagesOf(this, data), history: () => past(data.events), about: () => about(this, data) }[
       sections.some(([id]) => id === tab) ? tab : 'ring'];
     return [
       head(q.name, {
         where: [link('#/queues', 'Queues'), ' in ', q.vhost === '/' ? 'the virtual host /' : q.vhost],
         about: [stateOf(q), q.messages_delayed > 0 && ` · ${plural('message', q.messages_delayed)} waiting for a retry`, q.messages_dlx > 0 && ` · ${plural('message', q.messages_dlx)} waiting for another queue`, ' · master on ', api.may(this.where.user, 'monitoring') ? link(to(['nodes', q.node]), q.node) : q.node, q.policy && [' · policy ', link('#/policies', q.policy)]],
-        actions: !isBrokersOwn(q) && [button('Publish', () => publish(data, () => this.refresh())), q.type !== 'stream' && button('Purge', () => this.purge(data), 'danger'), button('Delete', () => this.delete(data), 'danger')],
+        actions: !isBrokersOwn(q) && [button('Publish', () => publish(data, () => this.refresh())), pauseButton(this, data), q.type !== 'stream' && button('Purge', () => this.purge(data), 'danger'), button('Delete', () => this.delete(data), 'danger')],
       }),
+      backlogOf(q, ring.backlog),
       h('div', { class: 'columns charts' },
         chart('Messages', [
           { name: 'Ready', points: levels(q.messages_ready_details), shape: 'area' },
@@ -132,18 +134,6 @@ function syncing(q, cancel) {
 }
 
 const past = (events) => events && panel(null, {}, events.length > 0 ? eventList(events) : empty('Nothing happened to this queue', 'Its master has not moved, and no mirror came or went, as far back as the nodes remember.'));
-
-function consumers(q) {
-  if (!q.warren_figures_known && q.consumer_details.length === 0) return panel(null, {}, empty('The consumers are unknown', 'The queue’s master does not answer.'));
-  if (q.consumer_details.length === 0) return panel(null, {}, empty('Nobody consumes from this queue', q.messages_ready > 0 ? `Waiting: ${plural('message', q.messages_ready)}.` : null));
-  return panel(null, {}, table([
-    { head: 'Client', cell: ({ channel_details: c }) => link(to(['connections', c.connection_name]), c.connection_name), class: 'name' },
-    { head: 'Tag', from: 's', cell: (c) => link(to(['channels', c.channel_details.name]), c.consumer_tag), class: 'name' },
-    { head: 'State', from: 'm', cell: (c) => (c.active ? badge('ok', 'active') : badge('', c.activity_status.replaceAll('_', ' '))) },
-    { head: 'Prefetch', cell: (c) => c.prefetch_count || 'no limit', number: true },
-    { head: 'Acknowledges', from: 's', cell: (c) => (c.ack_required ? 'yes' : 'no') },
-  ], q.consumer_details, { key: (c) => c.channel_details.name + c.consumer_tag, label: 'Consumers' }));
-}
 
 function about(view, { queue: q, at }) {
   const yes = (b) => (b ? 'yes' : 'no');

@@ -16,6 +16,7 @@ export const queueName = (q) => [link(to(['queues', q.vhost, q.name]), q.name), 
 // stateOf is a queue's state as a mark and a word.
 export function stateOf(q) {
   const kinds = { running: 'ok', down: 'bad', stopped: 'bad', crashed: 'bad', syncing: 'busy', unknown: 'warn', minority: 'bad' };
+  if (q.paused && q.state === 'running') return status('warn', 'paused');
   return status(kinds[q.state] ?? 'off', q.state);
 }
 

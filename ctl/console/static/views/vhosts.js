@@ -5,8 +5,8 @@ import { chart, levels, rates } from '../lib/chart.js';
 import { sampled } from '../lib/choices.js';
 import { check, dialog, field } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
-import { count, rate } from '../lib/format.js';
-import { button, ctl, empty, facts, head, inside, link, panel, table } from '../lib/parts.js';
+import { bytes, count, rate } from '../lib/format.js';
+import { button, ctl, empty, facts, head, inside, link, notice, panel, status, table } from '../lib/parts.js';
 import { searchPanel } from '../lib/search.js';
 import { View, to } from '../lib/view.js';
 import { limit, limitWords } from './limits.js';
@@ -18,6 +18,17 @@ import { figure, speed } from './queues.js';
  * @typedef {Record<string, number>} Limits
  * @typedef {Record<string, string>} Values what a form has
  */
+
+/** @param {VHost} v */
+function use({ quota, message_bytes: held, warren_unknown_queues: unknown }) {
+  const text = (quota ? bytes(quota.used_bytes) : bytes(held)) + (unknown > 0 ? ' + ?' : '') + (quota ? ` of ${bytes(quota.max_bytes)}` : '');
+  return quota?.near ? status(quota.blocked ? 'bad' : 'warn', text) : text;
+}
+
+/** @param {VHost} v */
+const quotaNotice = ({ quota }) => quota?.near && notice(quota.blocked ? 'bad' : 'warn',
+  `Its queues hold ${bytes(quota.used_bytes)}, and may hold ${bytes(quota.max_bytes)}. `,
+  quota.blocked ? 'Its publishers wait until consumers have made room.' : 'Beyond that, its publishers will wait.');
 
 class VHosts extends View {
   asks = () => ({ vhosts: 'vhosts', limits: 'vhost-limits' });
@@ -34,6 +45,7 @@ class VHosts extends View {
       { head: 'Name', cell: (v) => [link(to(['vhosts', v.name]), v.name), v.description && h('small', {}, v.description)], class: 'name' },
       { head: 'Ready', number: true, cell: (v) => [figure(v.messages_ready), v.warren_unknown_queues > 0 && ' + ?'] },
       { head: 'Unacked', number: true, cell: (v) => [figure(v.messages_unacknowledged), v.warren_unknown_queues > 0 && ' + ?'] },
+      { head: 'Size', number: true, from: 's', cell: use },
       { head: 'In', number: true, from: 's', cell: (v) => speed(v.message_stats?.publish_details) },
       { head: 'Out', number: true, from: 's', cell: (v) => speed(v.message_stats?.deliver_get_details) },
       { head: 'Limits', from: 'm', cell: (v) => limitWords('vhost', limitsOf(v)) },
@@ -73,6 +85,7 @@ class VHostView extends View {
         about: [link(to(['queues'], { vhost: v.name }), 'Queues'), ' · ', link(to(['exchanges'], { vhost: v.name }), 'Exchanges')],
         actions: [button('Change', () => change(v, changed)), button('Delete', () => remove(v), 'danger')],
       }),
+      quotaNotice(v),
       h('div', { class: 'columns charts' },
         chart('Messages in queues', [
           { name: 'Ready', points: levels(v.messages_ready_details), shape: 'area' },
@@ -90,7 +103,7 @@ class VHostView extends View {
         ],
       }, inside(facts([
         ['Description', v.description], ['Tags', v.tags?.join(', ')], ['Default queue type', queueType(v) || 'classic'],
-        ['Limits', limitWords('vhost', limits[0]?.value)], ['Protected', guarded && 'nobody can delete it'],
+        ['Size', use(v)], ['Limits', limitWords('vhost', limits[0]?.value)], ['Protected', guarded && 'nobody can delete it'],
         ['Tracing', v.tracing && link(to(['trace'], { vhost: v.name }), 'on')],
       ]))),
     ];

@@ -1,0 +1,25 @@
+package admin
+
+// Backlog says why a queue has the messages that it has.
+type Backlog struct {
+	Cause string `msgpack:"cause" json:"cause"`
+	// Trouble: it has lasted for long enough that an operator should look.
+	Trouble bool   `msgpack:"trouble" json:"trouble"`
+	Text    string `msgpack:"text" json:"text"`
+	// Stuck counts the consumers that are, as far as the master has named them.
+	Stuck int `msgpack:"stuck" json:"-"`
+	// Waiting is for how many seconds messages have been ready without a break.
+	Waiting int64 `msgpack:"waiting" json:"-"`
+}
+
+// Causes of a Backlog.
+const (
+	BacklogPaused     = "paused"
+	BacklogStuck      = "stuck_consumer"
+	BacklogReturning  = "returning"
+	BacklogNoConsumer = "no_consumer"
+	BacklogBusy       = "busy"
+	BacklogShrinking  = "shrinking"
+	BacklogIntended   = "intended"
+	BacklogUnknown    = "unknown"
+)

@@ -1,0 +1,113 @@
+package doctor
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"warren/ctl/admin"
+	"warren/metadata/state"
+)
+
+// backlogs are notes: the broker is well, whatever its applications do.
+func (e *examination) backlogs() {
+	var stuck, returning, growing, paused subjects
+	byCause := map[string]*subjects{
+		admin.BacklogStuck: &stuck, admin.BacklogReturning: &returning, admin.BacklogPaused: &paused,
+		admin.BacklogNoConsumer: &growing, admin.BacklogBusy: &growing,
+	}
+	noted := func(q *state.Queue) bool { b := e.Backlogs[q.ID]; return b != nil && (b.Trouble || q.Paused) }
+	for _, q := range e.largest(noted, e.bytesOf) {
+		b := e.Backlogs[q.ID]
+		byCause[b.Cause].add(q.Vhost, q.Name, strings.ToLower(b.Text[:1])+strings.TrimSuffix(b.Text[1:], "."))
+	}
+	e.addAbout(stuck, "queue has a stuck consumer", "queues have stuck consumers", admin.Finding{
+		Kind: "consumers_stuck", Severity: admin.SeverityNote,
+		Cause: "A consumer holds messages for far longer than is usual in its queue, and settles none.",
+		Cure:  "Restart that application or close its connection. Its messages then go to other consumers.",
+	}, func(s admin.Subject) string {
+		return e.ctl("list_consumers", "-p", s.VHost, "queue_name", "connection_name", "messages_unacknowledged", "oldest_unacknowledged_age")
+	})
+	e.addAbout(returning, "queue gets the same messages back", "queues get the same messages back", admin.Finding{
+		Kind: "messages_returning", Severity: admin.SeverityNote,
+		Cause: "Consumers fail on some messages, and are given them again at once.",
+		Cure:  "Give the queue delayed retries, a delivery limit and a dead letter exchange.",
+	}, e.explain)
+	e.addAbout(growing, "queue has a backlog that does not shrink", "queues have backlogs that do not shrink", admin.Finding{
+		Kind: "queues_growing", Severity: admin.SeverityNote,
+		Cause: "There are no consumers, or too few.", Cure: "Start consumers, or delete a queue that nobody needs.",
+	}, e.explain)
+	e.addAbout(paused, "queue is paused", "queues are paused", admin.Finding{
+		Kind: "queues_paused", Severity: admin.SeverityNote,
+		Cause: "A paused queue takes publishes, and delivers nothing.", Cure: "Resume it when its consumers may go on.",
+	}, func(s admin.Subject) string { return e.ctlAbout("resume_queue", s) })
+}
+
+func (e *examination) quotas() {
+	for _, vhost := range slices.Sorted(maps.Keys(e.Quotas)) {
+		quota := e.Quotas[vhost]
+		if !quota.Near || !e.sees(vhost) {
+			continue
+		}
+		f := admin.Finding{
+			Kind: "vhost_quota", Severity: admin.SeverityWarning, Summary: fmt.Sprintf("Vhost '%s' is near its quota", vhost),
+			Cause: fmt.Sprintf("Its queues hold %s, and its max-bytes is %s.", size(uint64(quota.Used)), size(uint64(quota.Limit))),
+			Cure:  "Consume or purge its largest queues, or raise the limit with set_vhost_limits.",
+		}
+		if quota.Blocked {
+			f.Severity, f.Summary = admin.SeverityCritical, fmt.Sprintf("Vhost '%s' is over its quota: its publishers wait", vhost)
+		}
+		e.blame(&f, "message_bytes", func(q *state.Queue) bool { return q.Vhost == vhost })
+		e.add(f)
+	}
+}
+
+// culprits is how many queues are blamed.
+const culprits = 3
+
+// blame has a finding name the queues that are largest by a column, memory or message_bytes, and list their neighbours.
+func (e *examination) blame(f *admin.Finding, column string, among func(*state.Queue) bool) {
+	of := e.bytesOf
+	if column == "memory" {
+		of = func(q *state.Queue) uint64 { return e.Figures[q.ID].Memory }
+	}
+	all := e.largest(func(q *state.Queue) bool { return among(q) && e.Figures[q.ID].Messages > 0 }, of)
+	if len(all) == 0 {
+		f.Command = e.ctl("list_queues", "name", column, "messages", "consumers")
+		return
+	}
+	var named []string
+	for _, q := range all[:min(len(all), culprits)] {
+		if of(q) >= of(all[0])/10 { // a far smaller one would only look guilty
+			named = append(named, fmt.Sprintf("'%s' in vhost '%s' (%s)", q.Name, q.Vhost, size(of(q))))
+		}
+	}
+	lead := " Of the queues, most is in "
+	if e.Limited {
+		lead = " Of the queues that you may see, most is in "
+	}
+	f.Cause += lead + strings.Join(named, ", ") + "."
+	f.Command = e.ctl("list_queues", "-p", all[0].Vhost, "name", column, "messages", "consumers")
+}
+
+func withCopyOn(node string) func(*state.Queue) bool {
+	return func(q *state.Queue) bool { _, has := q.Member(node); return has }
+}
+
+func (e *examination) bytesOf(q *state.Queue) uint64 { return e.Figures[q.ID].MessageBytes }
+
+// largest sorts some of the queues, the largest first.
+func (e *examination) largest(among func(*state.Queue) bool, of func(*state.Queue) uint64) []*state.Queue {
+	all := slices.DeleteFunc(slices.Clone(e.Outlook.Queues), func(q *state.Queue) bool { return !among(q) })
+	slices.SortStableFunc(all, func(a, b *state.Queue) int { return cmp.Compare(of(b), of(a)) })
+	return all
+}
+
+func size(bytes uint64) string {
+	if bytes < 1<<20 {
+		return fmt.Sprintf("%d bytes", bytes)
+	}
+	return fmt.Sprintf("%.1f MiB", float64(bytes)/(1<<20))
+}

@@ -1,0 +1,43 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/why"
+	"warren/dataplane/broker/clients"
+	"warren/dataplane/info"
+	"warren/metadata/state"
+)
+
+// namesTimeout is how long the names of stuck consumers may take. Their tags do instead.
+const namesTimeout = 3 * time.Second
+
+// backlogs judges queues by their IDs. Clients are listed only in the virtual hosts where one may have to be named.
+func (a *adapter) backlogs(ctx context.Context, queues []*state.Queue, figures map[uint64]info.Figures) map[uint64]*admin.Backlog {
+	ctx, cancel := context.WithTimeout(ctx, namesTimeout)
+	defer cancel()
+	all, names := map[uint64]*admin.Backlog{}, map[string]map[info.PID]string{}
+	for _, q := range queues {
+		all[q.ID] = why.Backlog(why.QueueOf(q, figures[q.ID]), func(channel info.PID) string {
+			if names[q.Vhost] == nil && ctx.Err() == nil {
+				names[q.Vhost] = a.clientNames(ctx, q.Vhost)
+			}
+			return names[q.Vhost][channel]
+		})
+	}
+	return all
+}
+
+// clientNames are the names of the connections that consume in a virtual host, by their channels.
+func (a *adapter) clientNames(ctx context.Context, vhost string) map[info.PID]string {
+	names := map[info.PID]string{}
+	_, _ = a.n.Clients.List(ctx, clients.Consumers, vhost, func(c clients.Client) error { // only a row could fail
+		for _, k := range c.Consumers {
+			names[k.Channel] = k.Client
+		}
+		return nil
+	})
+	return names
+}

@@ -1,0 +1,146 @@
+package queue
+
+import (
+	"cmp"
+	"slices"
+
+	"warren/dataplane/info"
+	"warren/dataplane/queue/protocol"
+)
+
+const (
+	// trendMillis is the least time over which a backlog's trend is taken. Long tasks lengthen it.
+	trendMillis = 15_000
+	// longestMillis is how long the longest task is remembered.
+	longestMillis = 24 * 3600_000
+	// usualOf is over about how many messages the usual time is averaged.
+	usualOf = 16
+)
+
+// progress is how the consumers get on in this term (backlogs.md, What a master notes). See info.Work.
+type progress struct {
+	finished, repeats  int64
+	usual              float64
+	longest, longestAt int64
+	dry                int64
+	older, newer       milestone
+}
+
+type milestone struct {
+	at int64
+	standing
+}
+
+type standing struct{ length, finished, repeats int64 }
+
+func (p *Process) standing() standing {
+	taken := int64(p.stats.tally[info.DeliveredNoAck] + p.stats.tally[info.GotNoAck])
+	return standing{int64(p.readyCount() + len(p.unacked)), p.progress.finished + taken, p.progress.repeats}
+}
+
+// followTrend is called before the time moves on to now. Nothing has happened in between.
+func (p *Process) followTrend(now int64) {
+	g := &p.progress
+	period := max(trendMillis, 2*int64(g.usual))
+	if now >= g.newer.at && now-g.newer.at < period || !p.active() {
+		return
+	}
+	here := milestone{now, p.standing()}
+	switch {
+	case g.newer.at == 0 || now < g.newer.at:
+		g.older = here
+	case now-p.now >= period:
+		g.older = milestone{now - period, here.standing}
+	default:
+		g.older = g.newer
+	}
+	if g.newer = here; p.readyCount() == 0 {
+		g.dry = now
+	}
+}
+
+// noteSettled follows the end of a delivery.
+func (p *Process) noteSettled(seq uint64, u *unacked, m *protocol.Ack) {
+	if c := u.consumer; c != nil {
+		if c.quiet = p.now; m.Outcome == protocol.Acked {
+			c.acks.Add(p.now, 1)
+		}
+	}
+	g := &p.progress
+	if m.Outcome == protocol.Requeued {
+		if u.again && !u.carried && !m.Unseen && m.Cause != protocol.Excused && !p.retries.has(seq) {
+			g.repeats++
+		}
+		return
+	}
+	if g.finished++; u.inherited || u.carried { // neither tells how long a task takes
+		return
+	}
+	took := max(p.now-u.since, 1)
+	if g.usual == 0 {
+		g.usual = float64(took)
+	}
+	g.usual += (float64(took) - g.usual) / usualOf
+	if took >= g.longest || p.now-g.longestAt > longestMillis {
+		g.longest, g.longestAt = took, p.now
+	}
+}
+
+// trendIsSteady reports whether time alone leaves Work as it is.
+func (p *Process) trendIsSteady() bool {
+	now := p.standing()
+	return now.length == 0 || p.progress.older.standing == now && p.progress.newer.standing == now
+}
+
+// Work is nil outside a term. Its owner, who reads the oldest message, adds Death and may withdraw Expiring.
+func (p *Process) Work() *info.Work {
+	if !p.active() {
+		return nil
+	}
+	p.followTrend(p.now)
+	g, now := &p.progress, p.standing()
+	w := &info.Work{
+		Now: p.now, Dry: g.dry, Usual: int64(g.usual), Longest: g.longest, Consumed: p.life.had, Period: p.now - g.older.at,
+		Change: now.length - g.older.length, Finished: now.finished - g.older.finished, Repeats: now.repeats - g.older.repeats,
+		Expiring: p.set.DeadLetter,
+	}
+	var holders []*consumer
+	for _, n := range p.order {
+		for _, c := range n.consumers {
+			if c.unacked > 0 && !carries(&c.args) { // shovels and links say themselves why they wait
+				holders = append(holders, c)
+			}
+		}
+	}
+	slices.SortFunc(holders, func(a, b *consumer) int {
+		return cmp.Or(cmp.Compare(a.quiet, b.quiet), compareNodes(a.node.id, b.node.id), cmp.Compare(a.args.ID, b.args.ID))
+	})
+	for _, c := range holders[:min(len(holders), info.MostQuiet)] {
+		w.Quiet = append(w.Quiet, info.QuietConsumer{
+			Channel: info.PID{Node: c.node.id.Name, Creation: c.node.id.Incarnation, ID: c.args.Connection, Serial: c.args.Channel},
+			Tag:     c.args.Tag, Messages: int64(c.unacked), Since: c.quiet,
+		})
+	}
+	return w
+}
+
+// Holdings says what each consumer holds. It looks at every unacknowledged message.
+func (p *Process) Holdings() (all []info.Holding) {
+	at := make(map[*consumer]int, p.consumers.count)
+	for _, n := range p.order {
+		for _, c := range sortedConsumers(n) {
+			at[c] = len(all)
+			all = append(all, info.Holding{
+				Consumer: info.ConsumerID{Node: n.id.Name, Incarnation: n.id.Incarnation, Number: c.args.ID},
+				Messages: int64(c.unacked), AckRate: c.acks.Rate(p.now),
+			})
+		}
+	}
+	for _, u := range p.unacked {
+		if i, ok := at[u.consumer]; ok {
+			all[i].Age = max(all[i].Age, (p.now-u.since)/1000)
+			all[i].AgeAtLeast = all[i].AgeAtLeast || u.inherited
+		}
+	}
+	return all
+}

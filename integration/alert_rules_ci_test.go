@@ -63,6 +63,9 @@ func (s scraped) text(cluster string, node int) (text string) {
 		if name == "rabbitmq_identity_info" {
 			labels += fmt.Sprintf(`, rabbitmq_cluster=%q, rabbitmq_cluster_permanent_id="id-%[1]s", rabbitmq_node="n%d"`, cluster, node)
 		}
+		if strings.HasPrefix(name, "warren_vhost_") {
+			labels += `, vhost="search"`
+		}
 		if values != "" {
 			text += fmt.Sprintf("      - {series: '%s{%s}', values: '%s'}\n", name, labels, values)
 		}
@@ -116,6 +119,11 @@ func troubles() map[string][]scraped {
 		"StandbyBehind":    all(scraped{"warren_standby_age_seconds": "0+1800x54"}),
 		"StandbyUnfit":     all(scraped{"warren_standby_unfit": always}),
 		"Sealed":           all(scraped{"warren_sealed": always}),
+		"BacklogOld":       one("warren_queue_backlog_age_seconds", "1000x54"),
+		"a young backlog":  one("warren_queue_backlog_age_seconds", "100x54"),
+		"ConsumerStuck":    one("warren_queue_consumers_stuck", lastHour),
+		"VHostQuota":       all(scraped{"warren_vhost_quota_bytes": "100x54", "warren_vhost_quota_used_bytes": "90x54"}),
+		"half a quota":     all(scraped{"warren_vhost_quota_bytes": "100x54", "warren_vhost_quota_used_bytes": "50x54"}),
 		"DiskFilling":      one("warren_disk_alarm_forecast_seconds", "600x54"),
 		"LoginServiceDown": one("warren_login_services_down", lastHour),
 		"FileDescriptors":  one("rabbitmq_process_open_fds", "90x54"),

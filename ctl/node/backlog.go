@@ -7,6 +7,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/why"
 	"warren/dataplane/broker/clients"
+	"warren/dataplane/broker/proposer"
 	"warren/dataplane/info"
 	"warren/metadata/state"
 )
@@ -40,4 +41,13 @@ func (a *adapter) clientNames(ctx context.Context, vhost string) map[info.PID]st
 		return nil
 	})
 	return names
+}
+
+// pauseQueue returns when no node can serve without knowing of the pause.
+func (a *adapter) pauseQueue(ctx context.Context, q admin.Named) error {
+	r, err := a.n.Propose(ctx, &state.PauseQueue{Vhost: q.VHost, Queue: q.Name, On: true})
+	if err == nil && a.n.Await(ctx, proposer.Serving, r.Index) != nil {
+		return admin.Errorf(admin.CodeUnavailable, "the pause is recorded, but a node that does not answer may still deliver; try again")
+	}
+	return accessRefusal(err)
 }

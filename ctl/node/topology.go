@@ -29,9 +29,7 @@ func (a topologyAdmin) handlers() []admin.Handler {
 		admin.HandleAction(admin.SetVHostTags, a.setVHostTags),
 		admin.HandleAction(admin.SetEventExchange, a.setEventExchange),
 		admin.HandleAction(admin.SetTracing, a.setTracing),
-		admin.HandleAction(admin.PauseQueue, func(ctx context.Context, q admin.Named) error {
-			return a.propose(ctx, &state.PauseQueue{Vhost: q.VHost, Queue: q.Name, On: true})
-		}),
+		admin.HandleAction(admin.PauseQueue, a.pauseQueue),
 		admin.HandleAction(admin.ResumeQueue, func(ctx context.Context, q admin.Named) error {
 			return a.propose(ctx, &state.PauseQueue{Vhost: q.VHost, Queue: q.Name})
 		}),

@@ -18,6 +18,8 @@ const (
 	leastRepeats   = 3
 	// leastGrowth tells consumers that never began from those at their first long task.
 	leastGrowth = 10
+	// Consumers hoard if each holds more than hoard messages, and these wait there for hoardMillis.
+	hoard, hoardMillis = 10, 5000
 )
 
 // Queue is what a backlog is judged by.
@@ -72,8 +74,16 @@ func (q *Queue) patience() int64 {
 	return max(patienceMillis, usualTimes*q.Work.Usual, longestTimes*q.Work.Longest)
 }
 
+// hoarded reports whether the backlog lies with the consumers, as it does without a prefetch.
+func (q *Queue) hoarded() bool {
+	return q.MessagesReady == 0 && q.MessagesUnacknowledged > hoard*max(q.Consumers, 1) && q.Work.Usual >= hoardMillis
+}
+
 // waited is for how many milliseconds messages have been ready. The oldest may have waited for a retry instead.
 func (q *Queue) waited() int64 {
+	if q.hoarded() {
+		return min(1000*q.OldestAge, q.Work.Usual)
+	}
 	if q.MessagesReady == 0 {
 		return 0
 	}
@@ -148,14 +158,14 @@ func (q *Queue) unconsumed() *admin.Backlog {
 }
 
 func (q *Queue) trend() *admin.Backlog {
-	w := q.Work
-	if q.MessagesReady == 0 {
+	w, length := q.Work, cmp.Or(q.MessagesReady, q.MessagesUnacknowledged)
+	if q.MessagesReady == 0 && !q.hoarded() {
 		return nil
 	}
 	if w.Change < 0 && w.Period > 0 {
-		left := float64(q.MessagesReady) / float64(-w.Change) * float64(w.Period)
+		left := float64(length) / float64(-w.Change) * float64(w.Period)
 		return verdict(admin.BacklogShrinking, false, "The backlog of %s has shrunk by %d in the last %s, and will be gone in about %s.",
-			counted(q.MessagesReady, "message"), -w.Change, span(w.Period), span(max(int64(left), 1000)))
+			counted(length, "message"), -w.Change, span(w.Period), span(max(int64(left), 1000)))
 	}
 	who := fmt.Sprintf("All %d consumers are busy", q.Consumers)
 	switch {
@@ -171,6 +181,10 @@ func (q *Queue) trend() *admin.Backlog {
 	}
 	if w.Change > 0 {
 		who += fmt.Sprintf(": the queue has grown by %d in the last %s", w.Change, span(w.Period))
+	}
+	if q.hoarded() { // a batch that came within the period is no growth
+		grows := w.Change >= leastGrowth && q.waited() > max(patienceMillis, w.Period)
+		return verdict(admin.BacklogBusy, grows, "%s; no prefetch holds messages back, so %d are unacknowledged.", who, length)
 	}
 	firstTask := w.Usual == 0 && q.MessagesUnacknowledged > 0
 	return verdict(admin.BacklogBusy, !firstTask && q.waited() >= q.patience(), "%s; %s.", who, q.waiting())

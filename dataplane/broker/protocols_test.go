@@ -264,6 +264,8 @@ var rules = []struct {
 		check(r.T, next(r.T, sent))
 		r.gets(reader, "x")
 	}},
+	{"quotas", "", obeysQuota},
+	{"pauses", "", obeysPause},
 	{"listed, counted and closed", "", func(r ruleTest) {
 		s := r.connect()
 		check(r.T, errors.Join(s.send(r.toQ()), s.consume(r.q)))

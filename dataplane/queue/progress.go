@@ -9,8 +9,10 @@ import (
 )
 
 const (
-	// trendMillis is the least time over which a backlog's trend is taken. Long tasks lengthen it.
+	// trendMillis is the least time over which a backlog's trend is taken. Long tasks lengthen it, until trendTasks
+	// are finished.
 	trendMillis = 15_000
+	trendTasks  = 20
 	// longestMillis is how long the longest task is remembered.
 	longestMillis = 24 * 3600_000
 	// usualOf is over about how many messages the usual time is averaged.
@@ -24,6 +26,7 @@ type progress struct {
 	longest, longestAt int64
 	dry                int64
 	older, newer       milestone
+	newerTasks         int64 // finished at that time
 }
 
 type milestone struct {
@@ -41,7 +44,10 @@ func (p *Process) standing() standing {
 // followTrend is called before the time moves on to now. Nothing has happened in between.
 func (p *Process) followTrend(now int64) {
 	g := &p.progress
-	period := max(trendMillis, 2*int64(g.usual))
+	period := int64(trendMillis)
+	if g.finished-g.newerTasks < trendTasks {
+		period = max(period, 2*int64(g.usual))
+	}
 	if now >= g.newer.at && now-g.newer.at < period || !p.active() {
 		return
 	}
@@ -54,7 +60,7 @@ func (p *Process) followTrend(now int64) {
 	default:
 		g.older = g.newer
 	}
-	if g.newer = here; p.readyCount() == 0 {
+	if g.newer, g.newerTasks = here, g.finished; p.readyCount() == 0 {
 		g.dry = now
 	}
 }

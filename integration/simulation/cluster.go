@@ -250,8 +250,12 @@ func (n *Node) PowerOn() {
 func (n *Node) Dial() (*rabbit.Connection, error) { return n.dialWith(nil) }
 
 func (n *Node) dialWith(properties rabbit.Table) (*rabbit.Connection, error) {
+	return n.dialInto("/", properties)
+}
+
+func (n *Node) dialInto(vhost string, properties rabbit.Table) (*rabbit.Connection, error) {
 	return rabbit.DialConfig(fmt.Sprintf("amqp://guest:guest@%s:5672/", n.Machine.Name), rabbit.Config{
-		Heartbeat: 10 * time.Second, Locale: "en_US", Properties: properties,
+		Heartbeat: 10 * time.Second, Locale: "en_US", Properties: properties, Vhost: vhost,
 		Dial: func(network, addr string) (net.Conn, error) {
 			ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 			defer cancel()

@@ -110,6 +110,10 @@ func play(t *testing.T, sc *Scenario) {
 	if sc.Sorting {
 		sorted = s.startSorting(seeded(sc.Seed+3), &s.errands)
 	}
+	var flooding *tenant
+	if sc.Tenant {
+		flooding = s.startTenant(seeded(sc.Seed+4), &s.errands)
+	}
 	s.weatherStorms(sc.Storms)
 	if sc.Kind == livenessKind {
 		s.demandLiveness(seeded(sc.Seed + 2))
@@ -125,6 +129,9 @@ func play(t *testing.T, sc *Scenario) {
 	}
 	if sc.Sorting {
 		sorted.judge(s.rots)
+	}
+	if sc.Tenant {
+		flooding.judge()
 	}
 	s.drainAndJudge(end)
 	if !t.Failed() {

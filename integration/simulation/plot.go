@@ -14,6 +14,7 @@ type plot struct {
 	span          time.Duration // the history lasts at least as long, with calm times between its faults
 	errands       bool          // for certain; otherwise every eighth seed has them
 	sorting       bool          // the same, for every fourth
+	tenant        bool          // for certain; otherwise every fourth seed has one
 	only          string        // the label of its only route; "": the seed chooses several
 }
 
@@ -79,6 +80,7 @@ func (a *author) chooseClients(p plot) {
 	}
 	if p.kind == queuesKind {
 		a.Bystanders, a.Errands = allBystanders(), p.errands || p.only == "" && p.seed%8 == 7
+		a.Tenant = p.tenant || p.only == "" && p.seed%4 == 1
 		a.Sorting = p.sorting || p.only == "" && p.seed%4 == 2
 	}
 	if a.needsFar() {

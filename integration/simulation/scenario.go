@@ -38,6 +38,7 @@ type Scenario struct {
 	Routes     []string `json:",omitempty"` // each has a publisher, and its queues have consumers
 	Bystanders []string `json:",omitempty"`
 	Errands    bool     `json:",omitempty"` // an operator sets up shovels and links, changes them, and removes them
+	Tenant     bool     `json:",omitempty"` // floods up to its quota, and has its queue paused
 	Sorting    bool     `json:",omitempty"` // an operator moves and deletes messages by selection
 	Storms     []Storm  `json:",omitempty"`
 }
@@ -187,6 +188,9 @@ func (sc *Scenario) cast() string {
 	}
 	if sc.Errands {
 		b.WriteString(" An operator runs errands with shovels and links.")
+	}
+	if sc.Tenant {
+		b.WriteString(" A tenant floods up to its quota, and has its queue paused.")
 	}
 	if sc.Sorting {
 		b.WriteString(" An operator moves and deletes messages.")

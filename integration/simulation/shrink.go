@@ -116,6 +116,7 @@ func (v *variants) withFewerFaults() {
 func (v *variants) withFewerClients() {
 	v.add(func(c *Scenario) { c.Bystanders = nil })
 	v.add(func(c *Scenario) { c.Errands = false })
+	v.add(func(c *Scenario) { c.Tenant = false })
 	v.add(func(c *Scenario) { c.Sorting = false })
 	for i := range v.of.Routes {
 		v.add(func(c *Scenario) { c.Routes = c.Routes[i : i+1] })

@@ -41,6 +41,7 @@ var laterCommands = map[string]string{
 	"*state.ClaimSalvage":  "commands-warren_0_5.txt",
 	"*state.MendSession":   "commands-warren_0_5.txt",
 	"*state.NoteSource":    "commands-warren_0_5.txt",
+	"*state.PauseQueue":    "commands-warren_0_5.txt",
 	"*state.SwapSeal":      "commands-warren_0_5.txt",
 	"*state.NoteProgress":  "commands-warren_0_3.txt",
 	"*state.MarkDeparting": "commands-warren_0_3.txt",

@@ -37,7 +37,7 @@ func (c *queueCopy) describeOldest(f *info.Figures, seq uint64) {
 			return
 		}
 		p, _ := property.Decode(e.Message.Properties) // they were checked when the message was published
-		c.oldest = oldest{c.q.Epoch, seq, int64(p.Timestamp), e.Expiry != 0, property.DeathElsewhere(p.Headers, c.q.Name)}
+		c.oldest = oldest{c.q.Epoch, seq, int64(p.Timestamp), e.Message.Expiry != 0, property.DeathElsewhere(p.Headers, c.q.Name)}
 	}
 	f.HeadTimestamp = c.oldest.timestamp
 	if f.Work != nil {

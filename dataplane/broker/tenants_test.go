@@ -1,0 +1,157 @@
+package broker
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/metadata/parameter"
+	"warren/metadata/state"
+)
+
+var kilobyte = strings.Repeat("x", 1000)
+
+// besideTenant gives "/" a quota of ten kilobytes. It returns a check that a client of another virtual host
+// is served and was never blocked.
+func (m *member) besideTenant() (undisturbed func()) {
+	m.do(&state.AddVhost{Name: "other"},
+		&state.SetPermission{Permission: state.Permission{User: "guest", Vhost: "other", Configure: ".*", Write: ".*", Read: ".*"}},
+		&state.SetVhostLimits{Vhost: "other", Limits: []state.Limit{{Name: state.LimitBytes, Value: 1 << 20}}},
+		&state.SetVhostLimits{Vhost: "/", Limits: []state.Limit{{Name: state.LimitBytes, Value: 10_000}}})
+	c, err := m.logIn("guest", "other")
+	check(m.t, err)
+	blocked := c.declare("own", nil).conn.NotifyBlocked(make(chan rabbit.Blocking, 8))
+	return func() {
+		m.t.Helper()
+		if next(m.t, c.send("own", kilobyte).Done()); len(blocked) > 0 {
+			m.t.Fatalf("the other tenant is told %+v", <-blocked)
+		}
+	}
+}
+
+func obeysQuota(r ruleTest) {
+	undisturbed := r.besideTenant()
+	writer, sent := r.connect(), make(chan error, 20)
+	go func() {
+		for range cap(sent) {
+			time.Sleep(150 * time.Millisecond)
+			sent <- writer.send(letter{key: r.q, body: kilobyte})
+		}
+	}()
+	for range 10 {
+		time.Sleep(time.Second / 2)
+		undisturbed()
+	}
+	if n := len(sent); n < 11 || n > 13 {
+		r.Errorf("%d kilobytes were confirmed", n)
+	}
+	reader := r.client()
+	for range cap(sent) {
+		check(r.T, next(r.T, sent))
+		check(r.T, reader.take(r.q).Ack(false))
+	}
+}
+
+func obeysPause(r ruleTest) {
+	reader, got := r.connect(), make(chan struct{}, 1)
+	check(r.T, reader.consume(r.q))
+	r.do(&state.PauseQueue{Vhost: "/", Queue: r.q, On: true})
+	check(r.T, r.connect().send(r.toQ()))
+	go func() { r.gets(reader, "x"); got <- struct{}{} }()
+	if time.Sleep(2 * time.Second); len(got) > 0 {
+		r.Error("a paused queue has delivered")
+	}
+	r.do(&state.PauseQueue{Vhost: "/", Queue: r.q})
+	next(r.T, got)
+}
+
+func TestQuotaHoldsAShovelThroughAFailover(t *testing.T) {
+	inCluster(t, 3, "", func(t *testing.T, n []*member) {
+		undisturbed := n[0].besideTenant()
+		n[2].client().declare("ha.to", nil)
+		n[0].awaitMirrors("ha.to", 2)
+		n[0].do(&state.SetParameter{Vhost: "other", Component: parameter.ComponentShovel, Name: "s",
+			Value: `{"src-uri":"amqp:///other","src-queue":"own","dest-uri":"amqp:///%2F","dest-queue":"ha.to"}`})
+		flood := func() {
+			for range 20 {
+				time.Sleep(time.Second / 4)
+				undisturbed()
+			}
+			if q := n[1].Quotas.Of("/"); !q.Blocked || q.Used != 11_000 {
+				t.Fatalf("the quota stands at %+v", q)
+			}
+		}
+		flood()
+		stopAll(n[2])
+		flood()
+		c := n[1].client()
+		blocked := c.conn.NotifyBlocked(make(chan rabbit.Blocking, 8))
+		if c.send("nowhere", ""); !strings.Contains(next(t, blocked).Reason, "max-bytes of 10000") {
+			t.Error("the publisher is not told why")
+		}
+		deliveries := n[0].client().consume("ha.to")
+		for range 40 {
+			check(t, next(t, deliveries).Ack(false))
+		}
+		until(t, "the block ends", func() bool { return !n[1].Quotas.Of("/").Blocked })
+		c.publish("ha.to", kilobyte)
+		until(t, "the message counts", func() bool { return n[1].Quotas.Of("/").Used > 0 })
+		_, err := c.QueueDelete("ha.to", false, false, false)
+		check(t, err)
+		until(t, "a deleted queue does not count", func() bool { return n[1].Quotas.Of("/").Used == 0 })
+	})
+}
+
+func TestPauseSurvivesMovesAndRestarts(t *testing.T) {
+	inCluster(t, 3, "", func(t *testing.T, n []*member) {
+		n[0].client().declare("ha.q", rabbit.Table{"x-max-length": 1, "x-overflow": "reject-publish"}).publish("ha.q", "before")
+		n[0].awaitMirrors("ha.q", 2)
+		c := n[1].client()
+		deliveries := c.consume("ha.q")
+		held := next(t, deliveries)
+		n[0].do(&state.PauseQueue{Vhost: "/", Queue: "ha.q", On: true})
+		check(t, held.Ack(false))
+		c.publish("ha.q", "during")
+		excess := c.send("ha.q", "too many")
+		if next(t, excess.Done()); excess.Acked() {
+			t.Error("the length limit does not hold")
+		}
+		stopAll(n[0])
+		select {
+		case d := <-deliveries:
+			t.Errorf("the consumer is cancelled, or gets %q", d.Body)
+		case <-time.After(3 * time.Second):
+		}
+		startAll(n[0])
+		stopAll(n...)
+		startAll(n...)
+		n[0].awaitMirrors("ha.q", 2)
+		n[0].client().empties("ha.q")
+		n[0].do(&state.PauseQueue{Vhost: "/", Queue: "ha.q"})
+		n[0].client().empties("ha.q", "during")
+	})
+}
+
+func TestDrainSpreadsItsMasters(t *testing.T) {
+	inCluster(t, 3, "", func(t *testing.T, n []*member) {
+		stopAll(n[2]) // so that its mirrors are the youngest
+		for i := range 6 {
+			n[i/5].client().declare(fmt.Sprint("ha.", i), nil)
+		}
+		startAll(n[2])
+		for i := range 6 {
+			n[0].awaitMirrors(fmt.Sprint("ha.", i), 2)
+		}
+		check(t, n[0].Maintenance.Drain(t.Context()))
+		masters := map[string]int{}
+		for i := range 6 {
+			masters[n[0].queue(fmt.Sprint("ha.", i)).Master]++
+		}
+		if masters[n[1].cfg.Node] != 3 || masters[n[2].cfg.Node] != 3 {
+			t.Errorf("the masters are %v", masters)
+		}
+	})
+}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"warren/ctl/admin"
 	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/door"
 	"warren/dataplane/info"
@@ -132,6 +133,10 @@ func (r *request) publish() (any, error) {
 	p, err := publishing(b)
 	if err != nil {
 		return nil, err
+	}
+	// A request that waited would hold memory and a place that all tenants share. Other faults show when it publishes.
+	if v, _, _ := r.findVHostInfo(r.path["vhost"]); v.Quota != nil && v.Quota.Blocked {
+		return nil, admin.Errorf(admin.CodeUnavailable, "the message is not published: %s; consume or purge some", v.Quota.Reason())
 	}
 	var routed bool
 	p.Exchange, p.RoutingKey = exchangeOf(r.path["name"]), key

@@ -76,7 +76,7 @@ func node() admin.Node {
 			return []admin.LoginCount{{Protocol: "amqp091", Failed: 1, Succeeded: 2}}, nil
 		}),
 		admin.HandleList(admin.ListVHosts, func(context.Context, admin.None) ([]info.VHost, error) {
-			return []info.VHost{{Name: "v"}, {Name: "w"}}, nil
+			return []info.VHost{{Name: "v", Quota: &info.Quota{}}, {Name: "w"}}, nil
 		}),
 		admin.HandleRows(admin.ListQueues, func(_ context.Context, q admin.QueueQuery, row func(info.Queue) error) error {
 			if q.VHost != "v" || !q.Local || !q.Figures {

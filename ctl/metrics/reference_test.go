@@ -36,9 +36,6 @@ func (n everything) Call(ctx context.Context, request string, args any, row func
 		case admin.NodeStatus:
 			a.Plugins = []string{info.PluginMQTT}
 			answer = a
-		case info.VHost:
-			a.Quota = &info.Quota{}
-			answer = a
 		case info.Queue:
 			a.HeadTimestamp, a.OldestArrival = 1, 1
 			if !a.Mirrored {

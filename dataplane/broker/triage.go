@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"cmp"
+
 	"warren/dataplane/broker/queuehost"
 	"warren/dataplane/broker/triage"
 )
@@ -8,7 +10,7 @@ import (
 func newTriage(n *Node) *triage.Service {
 	return triage.New(triage.Config{
 		Self: n.cfg.Node, Log: n.log, View: n.meta.View, Masters: queuehost.Remote{Caller: n.links}, Time: n.Time,
-		Blocked:        func(string) string { return n.Alarms.All().Reason() },
+		Blocked:        func(vhost string) string { return cmp.Or(n.Alarms.All().Reason(), n.Quotas.Blocked()[vhost]) },
 		MaxMessageSize: n.cfg.MaxMessageSize,
 		Present: func() (triage.Incarnation, bool) {
 			inc := n.current.Load()

@@ -27,6 +27,9 @@ type Work struct {
 	Quiet []QuietConsumer `msgpack:"q"`
 }
 
+// Still reports whether time alone changes nothing but Now. w may be nil.
+func (w *Work) Still() bool { return w == nil || w.Change == 0 && w.Finished == 0 && w.Repeats == 0 }
+
 // MostQuiet bounds Work.Quiet.
 const MostQuiet = 8
 

@@ -12,8 +12,11 @@ type Demand struct {
 // Demand says whether the queue could deliver more messages than it has.
 func (p *Process) Demand() Demand {
 	d := Demand{Ready: p.readyCount()}
+	if p.set.Paused {
+		return d
+	}
 	for _, g := range p.consumers.groups {
-		if g.priority < 0 || p.set.Paused {
+		if g.priority < 0 {
 			break
 		}
 		d.Consumers = true

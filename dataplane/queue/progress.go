@@ -92,12 +92,6 @@ func (p *Process) noteSettled(seq uint64, u *unacked, m *protocol.Ack) {
 	}
 }
 
-// trendIsSteady reports whether time alone leaves Work as it is.
-func (p *Process) trendIsSteady() bool {
-	now := p.standing()
-	return now.length == 0 || p.progress.older.standing == now && p.progress.newer.standing == now
-}
-
 // Work is nil outside a term. Its owner, who reads the oldest message, adds Death and may withdraw Expiring.
 func (p *Process) Work() *info.Work {
 	if !p.active() {

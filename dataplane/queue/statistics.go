@@ -70,7 +70,7 @@ func (p *Process) Counters() Counters {
 		next, _ := p.retries.first()
 		c.Delayed, c.NextRetry, c.LastRetry = p.retries.count, next.at, p.retries.latest
 		c.Messages.Growth = new(p.stats.growth.Rates())
-		c.Steady = c.Steady && p.stats.growth.Still(c.Ready, c.Unacked) && p.trendIsSteady()
+		c.Steady = c.Steady && p.stats.growth.Still(c.Ready, c.Unacked)
 	}
 	return c
 }

@@ -13,16 +13,13 @@ import (
 // FeatureOf is the flag that has to be enabled before the command may be proposed; "" if none has to be. EnableFeature
 // needs none: it is refused by a node that does not know it before any node applies it.
 func FeatureOf(cmd Command) string {
-	if x, ok := cmd.(*DeclareExchange); ok && x.Type == "x-modulus-hash" {
+	if x, ok := cmd.(*DeclareExchange); ok && x.Type == "x-modulus-hash" || limitsBytes(cmd) {
 		return FeatureRelease5
 	}
 	if p, ok := cmd.(*SetPolicy); ok {
 		if _, has := p.Policy.Definition.Int("consumer-disconnected-timeout"); has || len(p.Policy.Definition.Retry()) > 0 {
 			return FeatureRelease5
 		}
-	}
-	if v, ok := cmd.(*SetVhostLimits); ok && slices.ContainsFunc(v.Limits, func(l Limit) bool { return l.Name == LimitBytes }) {
-		return FeatureRelease5
 	}
 	if shovelsAMQP10(cmd) {
 		return FeatureRelease4
@@ -67,9 +64,7 @@ func FeatureOf(cmd Command) string {
 		return FeatureQueueTypes
 	case n == numBatch, n == numLeaveOutMirror:
 		return FeatureBatches
-	case n == numCountLateEnd, n == numClaimSalvage, n == numMendSession, n == numNoteSource, n == numSwapSeal:
-		return FeatureRelease5
-	case n == numPauseQueue:
+	case n == numCountLateEnd, n == numClaimSalvage, n == numMendSession, n == numNoteSource, n == numSwapSeal, n == numPauseQueue:
 		return FeatureRelease5
 	case n == numSetZone:
 		return FeatureZones
@@ -208,4 +203,10 @@ func shovelsAMQP10(cmd Command) bool {
 	var keys map[string]any
 	return ok && set.Component == "shovel" && json.Unmarshal([]byte(set.Value), &keys) == nil &&
 		(keys["src-protocol"] == "amqp10" || keys["dest-protocol"] == "amqp10")
+}
+
+// limitsBytes reports whether a command sets a limit that an older node would not keep to.
+func limitsBytes(cmd Command) bool {
+	set, ok := cmd.(*SetVhostLimits)
+	return ok && slices.ContainsFunc(set.Limits, func(l Limit) bool { return l.Name == LimitBytes })
 }

@@ -88,6 +88,10 @@ func (c *cluster) Sync(_ context.Context, node string, queue uint64, verb queueh
 	return a, nil
 }
 
+func (c *cluster) Holdings(ctx context.Context, node string, queues []uint64) ([]info.Figures, error) {
+	return c.Figures(ctx, node, queues)
+}
+
 func (c *cluster) Messages(_ context.Context, node string, _ uint64) (int, error) {
 	n, ok := c.holds[node]
 	if !ok {

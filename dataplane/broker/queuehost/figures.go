@@ -32,7 +32,7 @@ type idleFigures struct {
 func (c *queueCopy) rememberFigures() {
 	c.asked = false
 	f := c.figures()
-	if f.Known && c.process.Counters().Steady && !f.Syncing && f.MirrorLag == 0 && f.MirrorWindow == 0 {
+	if f.Known && c.process.Counters().Steady && f.Work.Still() && !f.Syncing && f.MirrorLag == 0 && f.MirrorWindow == 0 {
 		c.idle.Store(&idleFigures{f, time.Now()})
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/dataplane/link"
 	"warren/metadata/state"
 	"warren/retry"
 )
@@ -72,7 +71,7 @@ func (n *Node) linksAreSteady(ctx context.Context) bool {
 	var trials sync.WaitGroup
 	for _, o := range nodes {
 		trials.Go(func() {
-			if o.Name != n.cfg.Node && link.Steady(ctx, n.links, o.Name) {
+			if o.Name != n.cfg.Node && n.links.Steady(ctx, o.Name) {
 				steady.Add(1)
 			}
 		})

@@ -22,13 +22,17 @@ type losses struct {
 // Quality asks the kernel whether a node's link loses many of this node's packets, or is sound: direct, and without a
 // sign of that. Of a detour it would see only the first hop.
 func (t *Transport) Quality(node string) (sound, lossy bool) {
-	s, err := t.live(node)
-	if err != nil {
+	p := t.peer(node)
+	if p == nil {
 		return false, false
 	}
-	l := &s.p.losses
+	s, err := t.live(node)
+	l := &p.losses
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if err != nil {
+		return false, l.loss.Lossy()
+	}
 	if s.info.Via != "" { // the direct route will have to prove itself anew
 		l.loss = fair.Loss{}
 		return false, false

@@ -1,8 +1,10 @@
 package link
 
 import (
+	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -37,13 +39,17 @@ func MeasureRate(ctx context.Context, c Caller, node string) (Rate, error) {
 	return Rate{Least: in(took[2]), Most: in(took[2] - trips*took[0])}, nil
 }
 
-// Steady says whether a quick series of calls to a node all take about equally long. A lost packet holds some of them up.
-func Steady(ctx context.Context, c Caller, node string) bool {
-	if _, err := c.Call(ctx, node, callEcho, make([]byte, trialBytes)); err != nil {
+// Steady says whether a quick series of calls to a node loses no packets. A loss holds some of them up, or else the kernel
+// counts it on the route's first hop.
+func (t *Transport) Steady(ctx context.Context, node string) bool {
+	if _, err := t.Call(ctx, node, callEcho, make([]byte, trialBytes)); err != nil {
 		return false
 	}
-	took, err := callTrain(ctx, c, node)
-	return err == nil && even(took)
+	took, err := callTrain(ctx, t, node)
+	info, _ := t.Peer(node)
+	carrier, _, _ := strings.Cut(info.Via, carrierMark)
+	sound, _ := t.Quality(cmp.Or(carrier, node))
+	return err == nil && even(took) && sound
 }
 
 // callTrain makes that series of calls, each in a packet of its own.

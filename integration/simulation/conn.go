@@ -76,7 +76,7 @@ func (p *pipe) resume(pause time.Duration) {
 	}
 	for i := range p.packets {
 		if q := &p.packets[i]; q.at.After(p.path.cutAt) && q.at.Before(again) {
-			q.at = again
+			q.at, p.sent, p.lost = again, p.sent+1, p.lost+1
 		}
 	}
 	if p.last.Before(again) && len(p.packets) > 0 {

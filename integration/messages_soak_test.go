@@ -51,28 +51,28 @@ func BenchmarkMessages(b *testing.B) {
 func besideAClient(b *testing.B, c *cluster.Cluster, name string, work func()) {
 	conn, ch := harness.DialChannel(b, c, 1)
 	defer conn.Close()
-	var longest time.Duration
+	var confirm, get time.Duration
 	var memory int
-	timed := func(f func() error) {
+	timed := func(longest *time.Duration, f func() error) {
 		began := time.Now()
 		if err := f(); err != nil {
 			b.Error(err)
 		}
-		longest = max(longest, time.Since(began))
+		*longest = max(*longest, time.Since(began))
 	}
-	timed(func() error { return ch.Confirm(false) })
+	timed(&confirm, func() error { return ch.Confirm(false) })
 	ctx, stop := context.WithCancel(b.Context())
 	var client sync.WaitGroup
 	client.Go(func() {
 		for tick := time.Tick(20 * time.Millisecond); ctx.Err() == nil; <-tick {
-			timed(func() error {
+			timed(&confirm, func() error {
 				d, err := ch.PublishWithDeferredConfirm("", "from", false, false, amqp.Publishing{DeliveryMode: amqp.Persistent})
 				if err == nil {
 					d.Wait()
 				}
 				return err
 			})
-			timed(func() error { _, _, err := ch.Get("from", true); return err })
+			timed(&get, func() error { _, _, err := ch.Get("from", true); return err })
 			memory = max(memory, c.ResidentMemory(1))
 		}
 	})
@@ -81,6 +81,7 @@ func besideAClient(b *testing.B, c *cluster.Cluster, name string, work func()) {
 	b.ReportMetric(float64(b.N)/time.Since(began).Seconds(), name+"/s")
 	stop()
 	client.Wait()
-	b.ReportMetric(float64(longest.Milliseconds()), name+"-wait-ms")
+	b.ReportMetric(float64(confirm.Milliseconds()), name+"-confirm-ms")
+	b.ReportMetric(float64(get.Milliseconds()), name+"-get-ms")
 	b.ReportMetric(float64(memory>>20), name+"-MiB")
 }

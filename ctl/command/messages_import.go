@@ -20,6 +20,8 @@ import (
 	"warren/retry"
 )
 
+const importedAtOnce = 4096
+
 // escapedSize is how many bytes JSON takes for one at most.
 const escapedSize = 6
 
@@ -52,7 +54,7 @@ func (c *messagesCall) importLines(ctx context.Context) error {
 	}
 	progress, began := c.progress(), time.Now()
 	err = im.each(ctx, second, func(line int, m selection.Content) error {
-		if len(im.batch) == selection.StepMessages || im.bytes+len(m.Body)+len(m.Properties) > admin.BodyPiece {
+		if len(im.batch) == importedAtOnce || im.bytes+len(m.Body)+len(m.Properties) > admin.BodyPiece {
 			if err := im.flush(ctx); err != nil {
 				return err
 			}

@@ -177,7 +177,8 @@ func (m *meta) settle(ref, number uint64) {
 func (r *Replica) saveMeta() error {
 	r.meta.lacks = shortfall{uint64(r.missing), r.unknown}
 	stored := r.meta
-	stored.nextRef += uint64(len(stored.losses) + len(stored.refused)) // the more a write costs, the more origins open without one
+	// The more a write costs, or the more dead letters are under way, the more origins open without one.
+	stored.nextRef += uint64(len(stored.losses) + len(stored.refused) + len(r.origin.byRef)/2)
 	if _, err := r.q.SetMeta(stored.encode()); err != nil {
 		return r.failed("write meta", err)
 	}

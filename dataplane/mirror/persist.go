@@ -32,9 +32,9 @@ func needFor(some bool, n need) need {
 	return needNothing
 }
 
-// removalNeed is the need of a removal of persistent messages. A client waits for that of a purge.
+// removalNeed is the need of a removal of persistent messages. A client waits for that of a purge or a move.
 func removalNeed(reason queue.Reason) need {
-	if reason == queue.ReasonPurged {
+	if reason == queue.ReasonPurged || reason == queue.ReasonTaken {
 		return needNow
 	}
 	return needSoon

@@ -79,6 +79,8 @@ const (
 	ReasonRejected
 	// ReasonDeliveryLimit is of Letters alone: their messages are removed as dropped ones.
 	ReasonDeliveryLimit
+	// ReasonTaken is ReasonAcked by an operator, who waits for it.
+	ReasonTaken
 )
 
 // Events is what a Backing tells its queue process.

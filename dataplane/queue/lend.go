@@ -91,7 +91,7 @@ func (p *Process) Discard(seqs []uint64, moved bool) Barrier {
 	if !moved {
 		p.stats.discards.Purged += uint64(len(seqs))
 	}
-	p.remove(rs, ReasonAcked)
+	p.remove(rs, ReasonTaken)
 	return p.Barrier()
 }
 

@@ -99,7 +99,7 @@ func (s *restores) countRemovals(rs []backingqueue.Range, reason Reason) {
 		}
 		count, mark := &r.dropped, uint64(protocol.DroppedMark)
 		switch reason {
-		case ReasonAcked, ReasonRejected:
+		case ReasonAcked, ReasonTaken, ReasonRejected:
 			count, mark = &r.consumed, protocol.ConsumedMark
 		case ReasonPurged:
 			count, mark = &r.purged, protocol.PurgedMark

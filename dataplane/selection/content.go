@@ -12,12 +12,7 @@ import (
 )
 
 // Death is where and why a dead letter died last, and the exchange and routing key that it had there.
-type Death struct {
-	Queue      string `msgpack:"q,omitempty"`
-	Reason     string `msgpack:"r,omitempty"`
-	Exchange   string `msgpack:"x,omitempty"`
-	RoutingKey string `msgpack:"k,omitempty"`
-}
+type Death struct{ Queue, Reason, Exchange, RoutingKey string }
 
 // lastDeath also returns the further routing keys. Any publisher can write the header, so nothing is taken for granted.
 func lastDeath(p *property.Editor) (d Death, cc []any) {

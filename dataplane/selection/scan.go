@@ -11,9 +11,9 @@ import (
 
 // Limits of one Step. It passes that of the bytes by one message.
 const (
-	StepMessages  = 4096
-	StepBytes     = 8 << 20
-	stepPositions = MostGroups // so that a step has room for all its groups
+	StepMessages    = 1 << 14
+	StepBytes       = 8 << 20
+	contentOverhead = 256
 )
 
 // Horizon is what a queue had when a search began: the positions below End that Epoch or an earlier one gave.
@@ -69,12 +69,11 @@ func (s State) String() string {
 
 // Hit is a message that was selected. Size is that of its whole body.
 type Hit struct {
-	Epoch   uint64   `msgpack:"e"`
-	Seq     uint64   `msgpack:"s"`
-	Size    int64    `msgpack:"z"`
-	State   State    `msgpack:"t,omitempty"`
-	Death   Death    `msgpack:"d,omitempty"`
-	Content *Content `msgpack:"c,omitempty"`
+	Epoch, Seq uint64
+	Size       int64
+	State      State
+	Death      Death
+	Content    *Content
 }
 
 // Content is a message as it is stored, but for the end of a long body.
@@ -158,7 +157,8 @@ func (c Copy) ScanInTurn(step *Step, turn []uint64) (Found, error) {
 
 func (s *scan) full() bool {
 	hits, limit := len(s.found.Hits), s.step.Select.Limit
-	return s.found.Examined >= stepPositions || s.bytes >= StepBytes || hits >= StepMessages || limit > 0 && hits+s.found.Tally.Messages >= limit
+	return s.found.Examined >= StepMessages || s.bytes >= StepBytes || len(s.found.Tally.Groups) == MostGroups ||
+		limit > 0 && hits+s.found.Tally.Messages >= limit
 }
 
 func (s *scan) next(from uint64) (seq uint64, ok bool) {
@@ -210,11 +210,15 @@ func (s *scan) examine(seq uint64) error {
 		hit.Death = c.death()
 	}
 	if step.Detail == Contents { // copied, or each would keep all that was read with it
+		s.bytes += contentOverhead + 2*(len(c.Exchange)+len(c.RoutingKey))
 		hit.Content = &Content{
 			Exchange: c.Exchange, RoutingKey: c.RoutingKey, Properties: bytes.Clone(c.Properties),
 			Body:        bytes.Clone(c.Body[:min(len(c.Body), max(step.Truncate, 0))]),
 			Redelivered: e.Delivered, Arrived: arrival.Since(), Age: age, AtLeast: arrival.Vague(),
 		}
+	}
+	if len(s.found.Hits) == cap(s.found.Hits) { // append would grow it in many small steps
+		s.found.Hits = slices.Grow(s.found.Hits, min(7*len(s.found.Hits), StepMessages-len(s.found.Hits)))
 	}
 	s.found.Hits = append(s.found.Hits, hit)
 	return nil

@@ -25,6 +25,16 @@ func (w Way) Target(d Death) string { return cmp.Or(w.To, d.Queue) }
 
 // Rewrite returns a message as it arrives. cutDeaths is for a target whose dead letters would look like a cycle.
 func (w Way) Rewrite(m message.Message, cutDeaths bool, now int64) (message.Message, error) {
+	m.Hops, m.Expiry = 0, 0 // the time to live of the queue that it leaves has ended, and its own begins anew
+	scanned, err := property.Scan(m.Properties)
+	if scanned.Present&property.Expiration != 0 {
+		if ttl, err := property.ParseExpiration(scanned.Expiration); err == nil {
+			m.Expiry = now + ttl
+		}
+	}
+	if err == nil && w.To != "" && !w.AsPublish && !cutDeaths && scanned.Present&property.UserID == 0 {
+		return m, nil
+	}
 	if w.AsPublish {
 		m.Properties = property.Carried(m.Properties)
 	}
@@ -48,14 +58,6 @@ func (w Way) Rewrite(m message.Message, cutDeaths bool, now int64) (message.Mess
 	if w.User != "" && p.Text(property.UserID) != w.User {
 		p.Delete(property.UserID)
 	}
-	m.Expiry = 0 // the time to live of the queue that it leaves has ended, and its own begins anew
-	if text := p.Text(property.Expiration); text != "" {
-		if ttl, err := property.ParseExpiration([]byte(text)); err == nil {
-			m.Expiry = now + ttl
-		}
-	}
-	m.Hops = 0
-	var err error
 	m.Properties, err = p.Bytes()
 	return m, err
 }

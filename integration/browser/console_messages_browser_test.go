@@ -17,7 +17,7 @@ func TestConsoleMessages(t *testing.T) {
 	b := startBrowser(t, c.HTTPAddress(1)+"/")
 	b.signIn("guest", "guest")
 	b.open(tab)
-	b.sees("3,000", "2,000", "Age of the oldest message")
+	b.sees("3,000", "2,000", "Oldest message")
 	b.showsWell("messages", []string{tab})
 	b.look("light", 360)
 	anew := func() {

@@ -21,6 +21,15 @@ import (
 // TargetPatience is how long a batch waits for its targets, which may be failing over.
 const TargetPatience = 20 * time.Second
 
+// A request is cut into small batches, of which several are under way. So reading, sending and the disks overlap, and
+// no actor is busy for long. It is answered after longestRequest, with what is done by then.
+const (
+	batchMessages   = 256
+	batchBytes      = 1 << 20
+	batchesUnderWay = 8
+	longestRequest  = time.Second
+)
+
 var errBeingMoved = errors.New("some of the messages are being moved already")
 
 // Settle has a queue's master move or delete messages. After an error, some of them may have been.
@@ -40,12 +49,13 @@ const (
 	confirmed
 )
 
-// batch is a selection.Batch at its master. Once it is taken, only the actor changes it.
+// batch is a part of a selection.Batch at its master. Once it is taken, only the actor changes it.
 type batch struct {
 	selection.Batch
-	messages []message.Message
+	messages []origin.Moved
+	bytes    int
 	fates    []selection.Fate
-	open     map[backingqueue.OriginID]int // indexes of the lent messages that have no fate yet
+	open     map[uint64]int // by position, the indexes of the lent messages that have no fate yet
 	stage    stage
 	barrier  queue.Barrier
 	patience *time.Timer
@@ -68,27 +78,60 @@ func (s Server) settle(ctx context.Context, request selection.Batch) (none selec
 		return selection.Settled{Later: err.Error()}, nil
 	}
 	defer r.end()
-	b := &batch{Batch: request, open: make(map[backingqueue.OriginID]int, len(request.Seqs)), done: make(chan error, 1)}
+	var done selection.Settled
+	var underWay []*batch
+	bytes, end, goesOn := 0, time.Now().Add(longestRequest), len(request.Seqs) > 0
+	for goesOn || len(underWay) > 0 {
+		if goesOn && len(underWay) < batchesUnderWay && bytes < selection.StepBytes {
+			b, err := r.begin(ctx, &request)
+			if err == nil {
+				underWay, bytes = append(underWay, b), bytes+b.bytes
+			} else if ctx.Err() != nil { // the actor may yet take it
+				return none, err
+			} else if len(underWay)+len(done.Fates) == 0 {
+				done.Later = err.Error()
+			}
+			goesOn = err == nil && len(request.Seqs) > 0
+			continue
+		}
+		b := underWay[0]
+		if err := b.await(ctx); err != nil {
+			return none, err
+		}
+		done.Fates, underWay, bytes = append(done.Fates, b.fates...), underWay[1:], bytes-b.bytes
+		goesOn = goesOn && slices.Max(b.fates) < selection.Refused && time.Now().Before(end)
+	}
+	return done, nil
+}
+
+// begin takes the next batch off a request, and hands it to the actor.
+func (r *reading) begin(ctx context.Context, rest *selection.Batch) (*batch, error) {
+	b := &batch{Batch: *rest, done: make(chan error, 1)}
 	if err := b.read(r); err != nil {
-		return selection.Settled{Later: err.Error()}, nil
+		return nil, err
 	}
-	_, err = ask(ctx, r.c, func() (struct{}, error) { return struct{}{}, r.c.letters.take(b, r) })
-	if errors.Is(err, errUnsettled) || errors.Is(err, errBeingMoved) {
-		return selection.Settled{Later: err.Error()}, nil
-	} else if err != nil {
-		return none, err
-	}
+	n := len(b.fates)
+	rest.Epochs, rest.Seqs, rest.Targets = rest.Epochs[n:], rest.Seqs[n:], rest.Targets[min(n, len(rest.Targets)):]
+	b.open = make(map[uint64]int, n)
+	return ask(ctx, r.c, func() (*batch, error) { return b, r.c.letters.take(b, r) })
+}
+
+func (b *batch) await(ctx context.Context) error {
 	select {
-	case err = <-b.done:
-		return selection.Settled{Fates: b.fates}, err
+	case err := <-b.done:
+		return err
 	case <-ctx.Done():
-		return none, ctx.Err()
+		return ctx.Err()
 	}
 }
 
-// read prepares as many messages as fit into a step.
+// read prepares as many messages as fit into the batch.
 func (b *batch) read(r *reading) error {
-	for i, bytes := 0, 0; i < len(b.Seqs) && bytes < selection.StepBytes; i++ {
+	most := min(len(b.Seqs), batchMessages)
+	if b.Way != nil {
+		b.messages = make([]origin.Moved, 0, most)
+	}
+	for i := 0; i < most && b.bytes < batchBytes; i++ {
 		var fate selection.Fate
 		if !selection.SameEpoch(b.Epochs[i], r.EpochOf(b.Seqs[i])) {
 			fate = selection.WasGone
@@ -104,7 +147,8 @@ func (b *batch) read(r *reading) error {
 			} else if err != nil {
 				fate = selection.Malformed
 			}
-			b.messages, bytes = append(b.messages, m), bytes+message.Size(&m)
+			b.messages = append(b.messages, origin.Moved{ID: b.id(i), Message: m, Again: b.Again, Spare: b.Spare})
+			b.bytes += message.Size(&m)
 		}
 		b.fates = append(b.fates, fate)
 	}
@@ -131,11 +175,11 @@ func (l *letters) take(b *batch, r *reading) error {
 		}
 	}
 	for i, fate := range b.fates {
-		if _, twice := b.open[b.id(i)]; twice {
+		if _, twice := b.open[b.Seqs[i]]; twice {
 			b.fates[i] = selection.WasGone
 		} else if fate == 0 {
 			p.Lend(b.Seqs[i], r.store.BodySize(b.Seqs[i]))
-			b.open[b.id(i)] = i
+			b.open[b.Seqs[i]] = i
 		}
 	}
 	b.barrier = p.Barrier()
@@ -162,31 +206,30 @@ func (l *letters) advance() {
 
 func (l *letters) dispatch(b *batch) {
 	b.stage, l.c.flushAgain = sending, true
-	byTarget := map[backingqueue.ID][]origin.Moved{}
-	for i, fate := range b.fates {
-		switch {
-		case fate != 0:
+	for i, end := 0, 0; i < len(b.fates); i = end {
+		switch end = i + 1; {
+		case b.fates[i] != 0:
 		case b.Way == nil:
 			b.fates[i] = selection.Removed
-			delete(b.open, b.id(i))
+			delete(b.open, b.Seqs[i])
 		default:
-			byTarget[b.target(i)] = append(byTarget[b.target(i)], origin.Moved{ID: b.id(i), Message: b.messages[i], Again: b.Again, Spare: b.Spare})
+			for end < len(b.fates) && b.fates[end] == 0 && b.target(end) == b.target(i) {
+				end++
+			}
+			l.c.host.cfg.Clients.PublishMoved(b.target(i), b.messages[i:end])
 		}
 	}
 	b.messages = nil
-	for _, target := range slices.Sorted(maps.Keys(byTarget)) {
-		l.c.host.cfg.Clients.PublishMoved(target, byTarget[target])
-	}
 }
 
 // answeredMove takes a target's answer, and reports whether it is about a message of a batch.
 func (l *letters) answeredMove(target backingqueue.ID, id backingqueue.OriginID, code protocol.Code) bool {
 	for _, b := range l.batches {
-		i, open := b.open[id]
-		if !open || b.stage != sending || b.target(i) != target {
+		i, open := b.open[id.Channel]
+		if !open || b.stage != sending || b.target(i) != target || b.id(i) != id {
 			continue
 		}
-		switch delete(b.open, id); code {
+		switch delete(b.open, id.Channel); code {
 		case 0:
 			b.fates[i] = selection.Removed
 		case protocol.ErrRefused:

@@ -147,7 +147,7 @@ func (r *run) handle(ctx context.Context, found *selection.Found) error {
 		if err != nil {
 			return err
 		}
-		var batch []chosen
+		batch := make([]chosen, 0, min(len(hits), r.wanted()))
 		for most := r.wanted(); len(hits) > 0 && len(batch) < most; hits = hits[1:] {
 			if c, goes := r.choose(ctx, &hits[0], router); goes {
 				batch = append(batch, c)
@@ -236,6 +236,11 @@ func (r *run) settle(ctx context.Context, all []chosen, router *router) error {
 		}
 		again = again && len(settled.Fates) < len(b.Seqs)
 		if all = all[len(settled.Fates):]; len(all) > 0 && !again {
+			all = slices.DeleteFunc(all, func(c chosen) bool { // a target may have turned out to be full or silent
+				_, goes := r.choose(ctx, c.Hit, router)
+				return !goes
+			})
+			r.report("")
 			if err := r.await(ctx); err != nil {
 				return err
 			}

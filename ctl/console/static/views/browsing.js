@@ -6,6 +6,9 @@ export const pageSize = 10;
 const mostSummed = 100000;
 const pace = 1000; // ms between two looks at running tasks
 
+/** @returns {null} */
+const nothing = () => null;
+
 export class Browsing {
   /** @type {Record<string, string>} */
   conditions = {};
@@ -65,7 +68,7 @@ export class Browsing {
       return { found: await api.post(this.at + '/messages/list', { select }), failure: '' };
     } catch (/** @type {any} */ error) {
       // A master of an older version can still show its first messages.
-      const messages = error.status === 501 && !this.narrowed && await api.post(this.at + '/peek', { count: pageSize }).catch(() => null);
+      const messages = error.status === 501 && !this.narrowed && await api.post(this.at + '/peek', { count: pageSize }).catch(nothing);
       return { found: messages ? { messages } : null, failure: error.message };
     }
   }
@@ -73,7 +76,7 @@ export class Browsing {
   async renew() {
     await this.look(this.pages);
     if (!this.summary && !this.found?.messages.some((m) => m.source)) return;
-    this.summary = await api.post(this.at + '/messages/count', { by: ['reason', 'source'], select: { limit: mostSummed } }).catch(() => null);
+    this.summary = await api.post(this.at + '/messages/count', { by: ['reason', 'source'], select: { limit: mostSummed } }).catch(nothing);
     this.view.paint();
   }
 
@@ -95,7 +98,7 @@ export class Browsing {
     do {
       const asked = new Set(this.tasks.map((t) => t.id));
       /** @type {any[] | null} */
-      const all = await api.get(this.at + '/messages/tasks').catch(() => null);
+      const all = await api.get(this.at + '/messages/tasks').catch(nothing);
       const before = running();
       if (all) {
         const lost = (/** @type {any} */ t) => (t.state === 'running' && asked.has(t.id) ? { ...t, state: 'lost' } : t);

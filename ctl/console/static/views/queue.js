@@ -54,7 +54,7 @@ class Queue extends View {
           { name: 'Acknowledged', points: rates(q.message_stats?.ack_details), shape: 'line' },
           { name: 'Delivered again', points: rates(q.message_stats?.redeliver_details), shape: 'line' },
         ], { format: rate, nothing: q.warren_figures_known ? 'No traffic' : 'Unknown: the master does not answer', marks: (data.events ?? []).map(markOf) }),
-        q.oldest_message_age_details && chart('Age of the oldest message', [
+        q.oldest_message_age_details && chart('Oldest message', [
           { name: q.oldest_message_age_at_least ? 'At least' : 'Age', points: levels(q.oldest_message_age_details), shape: 'area' },
         ], { format: duration, marks: data.events.map(markOf) })),
       discards(q.messages_discarded),

@@ -431,6 +431,9 @@ func (r *Replica) Flush() error {
 
 // Close ends the copy and keeps what it has on disk.
 func (r *Replica) Close() error {
+	if r.role != Idle && r.err == nil {
+		_ = r.dateUnmarked() // the feature flag may have come while the queue was idle; a failure costs only the ages
+	}
 	if r.role != Expelled {
 		r.stop("closed", false)
 	}

@@ -149,7 +149,8 @@ func (s *Service) atMaster(
 		case errors.Is(err, queuehost.ErrOldPeer):
 			return fmt.Errorf("the master of %s is on %w; upgrade it first", nameOf(q), err)
 		case err != nil:
-			later = err.Error()
+			later = fmt.Sprintf("its master on %s does not answer", now.Master)
+			s.cfg.Log.Debug("step of an operator's task failed", "queue", q.Name, "vhost", q.Vhost, "error", err)
 		case later == "":
 			return nil
 		}

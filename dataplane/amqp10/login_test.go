@@ -3,6 +3,7 @@ package amqp10_test
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"warren/dataplane/amqp10/wire"
 	bt "warren/dataplane/broker/bridge/bridgetest"
@@ -18,6 +19,7 @@ func TestRefusedClientGetsNoOpen(t *testing.T) {
 			c := bt.Speak(t, b.Connect())
 			c.Say(open)
 			bt.HearNo[wire.Performative](c)
+			synctest.Wait() // the socket is closed before the cause is logged
 			bt.Says(t, b.Log(), cause)
 		})
 	}

@@ -185,3 +185,6 @@ type BackupCopy struct {
 	Node      string `msgpack:"node"`
 	JoinIndex uint64 `msgpack:"join_index"`
 }
+
+// CureTooFewCopies is the cure in the lines of a survey about queues that will refuse publishes.
+const CureTooFewCopies = "add nodes, or lower ha-min-in-sync with rabbitmqctl set_policy"

@@ -64,6 +64,7 @@ func (a *attempt) announce(obstacle string) {
 
 func (a *attempt) announceReport(report admin.ImportReport) {
 	for _, line := range report.Lines {
+		a.out.TooFewCopies = a.out.TooFewCopies || line.Cure == admin.CureTooFewCopies
 		subject := line.Subject
 		if line.Outcome == admin.ImportRefused {
 			subject += " is not restored"

@@ -61,6 +61,8 @@ type Restored struct {
 	NotInBackup, Unrouted []string
 	// Overflows say how many messages length limits have cost. The restore is finished all the same.
 	Overflows []string
+	// TooFewCopies: some queues get their messages, but will refuse publishes.
+	TooFewCopies bool
 	// Failures name the queues that are not finished: the same restore goes on with them.
 	Failures []string
 	// Rival is the way on if another restore has taken some of those queues, so that a repeat does not go on with them.

@@ -45,6 +45,7 @@ func statusFields(s *standby.Status) map[string]any {
 	fields := map[string]any{
 		"primary": s.Primary.Node, "following": s.Following, "taken_over": s.Takeover != nil && s.Takeover.Done,
 		"problems": append([]string{}, s.Troubles...), "notes": append([]string{}, s.Notes...), "complete": nil, "partial": nil,
+		"lost": lostIn(s.Takeover),
 	}
 	for name, cut := range map[string]*standby.Cut{"complete": s.Complete, "partial": s.Partial} {
 		if cut != nil {
@@ -60,6 +61,9 @@ func statusFields(s *standby.Status) map[string]any {
 func (c standbyCall) sayStatus(s *standby.Status) {
 	if t := s.Takeover; t != nil && t.Done {
 		c.sayTakenOver(t, s.Following)
+		for _, text := range lostIn(t) {
+			c.say("Warning: %s", text)
+		}
 		return
 	}
 	c.say("Standby of the cluster of %s", s.Primary.Node)
@@ -79,8 +83,12 @@ func (c standbyCall) sayOutlook(cut *standby.Cut) {
 }
 
 func (c standbyCall) sayTakenOver(t *standby.Takeover, following bool) {
-	c.say("The cluster of %s has taken over with the %d messages of %s, and serves",
-		t.Target.Node, t.Cut.Messages, t.Cut.Moment.UTC().Format(time.RFC3339))
+	share := "the"
+	if len(t.Losses)+len(t.Drops) > 0 {
+		share = "only a part of the"
+	}
+	c.say("The cluster of %s has taken over with %s %d messages of %s, and serves",
+		t.Target.Node, share, t.Cut.Messages, t.Cut.Moment.UTC().Format(time.RFC3339))
 	const both = "Warning: the old cluster is not sealed yet, so both sites can serve; keep the clients away from it. "
 	switch {
 	case t.Fenced && t.Forced:
@@ -92,4 +100,12 @@ func (c standbyCall) sayTakenOver(t *standby.Takeover, following bool) {
 	default:
 		c.say(both + "Start warren standby follow on this directory: it seals that cluster as soon as it answers")
 	}
+}
+
+// lostIn is what a take-over, which may be nil, has not brought.
+func lostIn(t *standby.Takeover) []string {
+	if t == nil {
+		return []string{}
+	}
+	return append(append([]string{}, t.Losses...), t.Drops...)
 }

@@ -15,7 +15,7 @@ func (e *examination) seal() {
 	f := admin.Finding{
 		Kind: "sealed", Severity: admin.SeverityCritical, Summary: "The cluster is sealed, and serves no client",
 		Cause:   "An operator has run 'warren standby promote', and " + e.Seal.Why() + ".",
-		Cure:    "If that command has ended, run it again at the second site.",
+		Cure:    "If that command has ended, run it again at the second site. If the primary was unsealed, empty the new cluster first.",
 		Command: "warren standby status DIRECTORY",
 	}
 	if e.Seal.Role == state.SealSuperseded {

@@ -117,7 +117,8 @@ func TestStandbyStaysSealedIfThePrimaryWasOpened(t *testing.T) {
 			}
 			return false
 		})
-		if err == nil || s.target.admits() || !s.primary.admits() {
+		says(t, []string{fmt.Sprint(err)}, "the switch was given up")
+		if s.target.admits() || !s.primary.admits() {
 			t.Errorf("the switch has gone on: %v", err)
 		}
 	})
@@ -263,5 +264,16 @@ func TestStandbyRefusesMistakes(t *testing.T) {
 		s.dir = t.TempDir()
 		tool{node: s.primary.Nodes[0], dir: s.dir}.create()
 		fails(s.tryFollow(t.Context(), s.primary), standby.ErrNoStandby)
+	})
+}
+
+func TestStandbyRefusesATargetThatCouldNotConfirm(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s, _ := followed(t, 2)
+		must(t, setPolicy(s.primary.Nodes[0], `{"ha-mode":"all","ha-sync-mode":"automatic","ha-min-in-sync":2}`))
+		s.refuses(standby.PromoteOptions{}, "too few nodes")
+		if !s.primary.admits() {
+			t.Error("the primary is sealed")
+		}
 	})
 }

@@ -294,7 +294,7 @@ func (p *promotion) finish(ctx context.Context) error {
 		if err := p.fill(ctx); err != nil {
 			return err
 		}
-		if err := p.accept(t.Losses, "--force accepts that"); err != nil {
+		if err := p.accept(t.Losses, "To lose nothing, unseal the primary, empty the new cluster and switch again; --force accepts the loss"); err != nil {
 			return err
 		}
 		t.Accepted = true
@@ -304,6 +304,10 @@ func (p *promotion) finish(ctx context.Context) error {
 	}
 	if !t.Fenced && p.silence == nil {
 		if err := p.fence(ctx); err != nil && !t.Forced {
+			if p.primary.Refresh(ctx) == nil && p.abandoned(p.primary.Info().Seal) {
+				p.Takeover = nil // the follower comes to the same result
+				return refuse("the switch was given up, since somebody has unsealed the primary; empty the new cluster before you try again")
+			}
 			return fmt.Errorf("tell the primary that it is superseded: %w", err)
 		}
 	}

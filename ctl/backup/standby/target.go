@@ -89,7 +89,15 @@ func (p *promotion) try(ctx context.Context, cut *Cut) error {
 	if err != nil {
 		return err
 	}
-	return p.accept(lacks(r), "Nothing was changed; --force switches without that")
+	faults := lacks(r)
+	if r.TooFewCopies {
+		faults = append(faults, "the new cluster has too few nodes, so queues would refuse publishes: "+admin.CureTooFewCopies)
+	}
+	if err := checkFiles(p.dir, cut.Backup); err != nil {
+		p.say("Warning: the take-over would lack messages: %v", err)
+		faults = append(faults, err.Error())
+	}
+	return p.accept(faults, "Nothing was changed; --force switches without that")
 }
 
 // lacks is what the cut has, and the target does not get.

@@ -215,7 +215,7 @@ func NoteShortQueues(r *Result, queues []*state.Queue) {
 			Outcome: admin.ImportChanged, Subject: subject,
 			Reason: fmt.Sprintf("it gets its messages, but will refuse publishes: policy %q has ha-min-in-sync %d, and the queue "+
 				"has %s here", key[1], q.MinCopies(), counted(len(q.Members), "copy", "copies")),
-			Cure: "add nodes, or lower ha-min-in-sync with rabbitmqctl set_policy",
+			Cure: admin.CureTooFewCopies,
 		})
 	}
 }

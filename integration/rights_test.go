@@ -403,7 +403,10 @@ func (c rightsCluster) checkSendingBack(t *testing.T) {
 			`{"user_id":"guest","headers":{"x-death":[{"queue":"origin","exchange":"`+exchange+`","routing-keys":["k"]}]}}}`, http.StatusOK, "true")
 	}
 	c.expect(t, user, "POST", "queues/v/forged/messages/move", `{"select":{},"back":true}`, http.StatusOK, "")
-	harness.ComesToHave(t, func() string { _, tasks := c.request(t, user, "GET", "queues/v/forged/messages/tasks", ""); return tasks },
+	harness.ComesToHave(t, func() string {
+		_, tasks := c.request(t, user, "GET", "queues/v/forged/messages/tasks", "")
+		return tasks
+	},
 		`"done":1,"skipped":0,"failed":1`, "amq.topic")
 	if _, back := c.request(t, a, "POST", "queues/v/origin/peek", "{}"); !strings.Contains(back, "amq.direct") || strings.Contains(back, "user_id") {
 		t.Errorf("sent back: %s", back)

@@ -447,7 +447,7 @@ func consoleWithoutNode(t *testing.T, c *cluster.Cluster, b *browser, f *front) 
 	}
 	b.open("nodes")
 	b.sees("2 of 3 run")
-	b.clean("a node is down", "peek") // the messages of a queue that is down cannot be looked at
+	b.clean("a node is down", "messages/list") // the messages of a queue that is down cannot be looked at
 }
 
 // consoleWithoutMajority begins with node 1 down and the page on node 2. SCREENSHOTS= names a directory for what it shows.
@@ -478,5 +478,5 @@ func consoleWithoutMajority(t *testing.T, c *cluster.Cluster, b *browser) {
 	keep("queues")
 	b.open("nodes")
 	b.sees("1 of 3 run", "paused", "unreachable")
-	b.clean("no majority", "peek")
+	b.clean("no majority", "messages/list")
 }

@@ -7,6 +7,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
+	"warren/dataplane/broker/rights"
 	"warren/dataplane/info"
 	"warren/metadata/state"
 )
@@ -42,13 +43,25 @@ func (a parameterAdmin) setVHostLimits(ctx context.Context, l admin.Limits) erro
 		if now == nil {
 			return admin.Errorf(admin.CodeNotFound, "limits of vhost %s", l.Owner)
 		}
-		return a.propose(ctx, &state.SetVhostLimits{Vhost: l.Owner})
+		return a.replaceVHostLimits(ctx, &state.SetVhostLimits{Vhost: l.Owner})
 	}
 	all, err := limits(l.Definition, "limits", state.LimitConnections, state.LimitQueues, state.LimitBytes)
 	if err != nil {
 		return err
 	}
-	return a.propose(ctx, &state.SetVhostLimits{Vhost: l.Owner, Limits: all})
+	return a.replaceVHostLimits(ctx, &state.SetVhostLimits{Vhost: l.Owner, Limits: all})
+}
+
+// replaceVHostLimits keeps a tenant from lifting its own quota. As in RabbitMQ, a policymaker may set the other limits as a parameter.
+func (a parameterAdmin) replaceVHostLimits(ctx context.Context, c *state.SetVhostLimits) error {
+	var now *state.Limits
+	a.n.View(func(s *state.State) { now = s.VhostLimits(c.Vhost) })
+	was, had := now.Get(state.LimitBytes)
+	next, has := (&state.Limits{Limits: c.Limits}).Get(state.LimitBytes)
+	if by := rights.FromContext(ctx); by != nil && !by.Has(rights.Administrator) && (was != next || had != has) {
+		return admin.Errorf(admin.CodeValidation, "only an administrator may change %s; leave it as it is, or ask one", state.LimitBytes)
+	}
+	return a.propose(ctx, c)
 }
 
 func (a parameterAdmin) setUserLimits(ctx context.Context, l admin.Limits) error {

@@ -43,6 +43,9 @@ func TestMQTTClientsHearOfADeletedExchange(t *testing.T) {
 		for _, d := range connected {
 			refusedWith(t, d.ended(), packet.BrokerError)
 		}
+		if n[0].device(lasting("away")).isPresent(false).trySubscribe(packet.Filter{Text: "a", QoS: 1}) == nil {
+			t.Error("a subscription works without its exchange")
+		}
 		check(t, operator.ExchangeDeclare("devices", "topic", true, false, false, false, nil))
 		n[0].device(lasting("away")).isPresent(false).on("a", 1).put(note("a", "again", 1)).gets("again")
 	})
@@ -56,6 +59,9 @@ func TestMQTTWillOfAnOutsiderEndsWithItsRight(t *testing.T) {
 		if revoked.Load() {
 			answer = map[string]string{"kept": "allow", "revoked": "deny", "unanswered": "try later"}[r.FormValue("username")]
 		}
+		if revoked.Load() && r.FormValue("username") == "expelled" && r.URL.Path == "/vhost" {
+			answer = "deny"
+		}
 		_, _ = io.WriteString(w, answer)
 	}))
 	t.Cleanup(service.Close)
@@ -67,7 +73,7 @@ func TestMQTTWillOfAnOutsiderEndsWithItsRight(t *testing.T) {
 		withMQTT(t, 3, conf, func(t *testing.T, n []*member) {
 			revoked.Store(false)
 			watcher := n[0].device(hello{}).on("will", 1)
-			for i, user := range []string{"kept", "revoked", "unanswered"} {
+			for i, user := range []string{"kept", "revoked", "unanswered", "expelled"} {
 				h := lasting(user)
 				h.user, h.password, h.will = user, user, note("will", user, 1)
 				h.will.Properties = packet.Properties{{ID: packet.WillDelay, Number: uint32(40 + i)}}

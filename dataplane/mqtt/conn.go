@@ -207,9 +207,6 @@ func (c *conn) handle(p *packet.Packet) error {
 	if err := c.completeClaim(p); err != nil {
 		return err
 	}
-	if err := c.mendSession(); err != nil {
-		return err
-	}
 	switch p.Type {
 	case packet.Publish:
 		return c.publish(p)

@@ -174,8 +174,7 @@ func (c *conn) isWhole(kept [2]*door.SessionQueue) bool {
 	return true
 }
 
-// mendSession comes before each packet. The first one shows that the client has got its CONNACK, and so knows that it
-// has to subscribe anew.
+// mendSession follows a SUBSCRIBE that has worked. Until then each CONNACK tells the client that it has to subscribe anew.
 func (c *conn) mendSession() error {
 	for qos, incomplete := range c.session.incomplete {
 		if !incomplete {

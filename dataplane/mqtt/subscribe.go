@@ -39,6 +39,9 @@ func (c *conn) subscribe(p *packet.Packet) (failure error) {
 		c.out.send(&answer)
 		return c.reasonOf(failure)
 	}
+	if err := c.mendSession(); err != nil {
+		return err
+	}
 	c.out.subscribed(&answer, c.firstPages(retained))
 	return nil
 }

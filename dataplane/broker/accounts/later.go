@@ -11,12 +11,14 @@ type Grantor struct {
 	Service string `json:"service"`
 	// Identity is the user's distinguished name for a directory, and the tags for an HTTP service.
 	Identity string `json:"identity,omitempty"`
+	// Address is the client's, on which access to a virtual host may depend.
+	Address string `json:"address,omitempty"`
 }
 
 // GrantorOf is nil unless a directory or an HTTP service gives the user's rights.
 func GrantorOf(user door.User) *Grantor {
 	if r, ok := user.Rights.(*serviceRights); ok {
-		return &Grantor{r.asked.name, r.identity}
+		return &Grantor{r.asked.name, r.identity, user.Address}
 	}
 	return nil
 }

@@ -51,12 +51,15 @@ func (s *Service) stillGranted(vhost, key string, will *message.Message) error {
 	if t.Grantor == nil {
 		return nil
 	}
-	user := door.User{Name: t.Outsider, ClientID: clientID, Rights: s.cfg.Accounts.Remaining(*t.Grantor, t.Outsider)}
+	user := door.User{Name: t.Outsider, ClientID: clientID, Address: t.Grantor.Address, Rights: s.cfg.Accounts.Remaining(*t.Grantor, t.Outsider)}
 	return checkWill(s.cfg.Node.View, user, vhost, will)
 }
 
 func checkWill(view func(func(*state.State)), user door.User, vhost string, will *message.Message) error {
 	principal := rights.New(user, nil, rights.Metadata{View: view})
+	if err := principal.Check(door.Question{Kind: door.KindVHost, VHost: vhost}); err != nil {
+		return err
+	}
 	q := door.Question{Kind: door.KindExchange, VHost: vhost, Permission: rights.Write, Name: will.Exchange}
 	if err := principal.Check(q); err != nil {
 		return err

@@ -14,7 +14,8 @@ import (
 // A message that has expired would have done so in the old cluster, too. One that a length limit drops is lost by the restore, which
 // brings at once what came over time.
 
-const overflowRemedy = "the backup still has its own (raise the limit, and restore again with --if-not-empty replace)"
+const overflowRemedy = "the backup still has its own (raise the limit, and restore only that queue again, with --queue and " +
+	"--if-not-empty append, which repeats what it still has)"
 
 // accountForOverflows comes after account.
 func (r *restoration) accountForOverflows(ctx context.Context) error {

@@ -14,6 +14,9 @@ func ForeignKey(p *state.Policy, t state.QueueType) string {
 	if key == "" {
 		return ""
 	}
+	if key == "delivery-limit" && t == state.Classic {
+		return "classic queues do not have the key 'delivery-limit' unless delayed-retry-type stands beside it"
+	}
 	return fmt.Sprintf("%s queues do not have the key '%s'", t, key)
 }
 

@@ -15,10 +15,6 @@ import (
 	"warren/metadata/state"
 )
 
-// recovery is how soon every publisher must be served again. It includes 15 s in which a client notices that its node is gone, and the
-// pauses of TCP after a cut.
-const recovery = time.Minute
-
 // stage is a history while it is played.
 type stage struct {
 	*clients

@@ -198,3 +198,7 @@ func (sc *Scenario) cast() string {
 	fmt.Fprintf(&b, "\nFaults: %d.", len(sc.strikes()))
 	return b.String()
 }
+
+// recovery is how soon every publisher must be served again. It includes 15 s in which a client notices that its node is gone, and the
+// pauses of TCP after a cut.
+const recovery = time.Minute

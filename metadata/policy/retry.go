@@ -18,8 +18,8 @@ const (
 var RetryKeys = [...]string{RetryType, RetryMin, RetryMax, RetryMultiplier}
 
 const (
-	longestDelay      int64 = 315360000000 // milliseconds: ten years, like a time to live
-	largestMultiplier       = 1000
+	longestDelay      int64   = 315360000000 // milliseconds: ten years, like a time to live
+	largestMultiplier float64 = 1000
 )
 
 // Retry has what one source says of delayed retries, by key. Valid values are a string, an int64 or a float64.
@@ -79,7 +79,7 @@ func (r Retry) Fault(key, prefix string, partial bool) string {
 		}
 	case key == RetryMultiplier:
 		if within := n >= 1 && n <= largestMultiplier; !within {
-			return fmt.Sprintf("must be a number from 1 to %d", largestMultiplier)
+			return fmt.Sprintf("must be a number from 1 to %v", largestMultiplier)
 		}
 	case whole < 1 || whole > longestDelay:
 		return fmt.Sprintf("must be a whole number of milliseconds from 1 to %d", longestDelay)

@@ -38,6 +38,12 @@ type Entry struct {
 	Message   message.Message
 }
 
+// Size is how many bytes its message has in all.
+func (e *Entry) Size() int64 {
+	m := &e.Message
+	return int64(len(m.Body) + len(m.Properties) + len(m.Exchange) + len(m.RoutingKey))
+}
+
 // Stats is what a queue holds.
 type Stats struct {
 	Messages     int
@@ -50,6 +56,7 @@ type Stats struct {
 	LastSeq      uint64 // highest held, 0 if empty
 	NextSeq      uint64 // what Append expects at least: one above the highest ever appended, survives removal
 	PersistBytes int64
+	Stored       int64 // bodies with their properties and routes, and what the store adds on disk
 }
 
 // Queue is one queue's copy. One caller at a time (its owner serialises); every method returns without waiting for the

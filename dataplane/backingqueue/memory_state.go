@@ -44,7 +44,7 @@ type memState struct {
 	meta    []byte
 	nextSeq uint64
 	lost    map[uint64]bool
-	total   Stats // Messages, Bytes, Persistent and PersistBytes, kept up to date
+	total   Stats // Messages, Bytes, Stored, Persistent and PersistBytes, kept up to date
 }
 
 func newMemState() *memState {
@@ -125,6 +125,7 @@ func (s *memState) count(e Entry, sign int) {
 	n := int64(sign * len(e.Message.Body))
 	s.total.Messages += sign
 	s.total.Bytes += n
+	s.total.Stored += int64(sign) * e.Size()
 	if e.Message.Persistent {
 		s.total.Persistent += sign
 		s.total.PersistBytes += n

@@ -11,7 +11,7 @@ import (
 // chunkSpan is how many sequence numbers a chunk of the index covers.
 const chunkSpan = 256
 
-// slot is where one message is: 16 bytes. file 0: nowhere on disk. body is the body's length.
+// slot is where one message is: 16 bytes. file 0: nowhere on disk, and size is that of the entry. body is the body's length.
 type slot struct{ file, off, size, body uint32 }
 
 // bitmap has a bit per sequence number of a chunk.
@@ -212,14 +212,16 @@ func (x *index) add(seq uint64, it item, ref, number uint64) {
 }
 
 // move changes where seq, which must be held, is on disk.
-func (x *index) move(seq uint64, to slot) {
+func (x *index) move(seq uint64, to slot) (from slot) {
 	c, bit, _ := x.at(seq)
 	x.bytes -= c.mem()
 	c.unpack()
-	if c.slots[c.present.rank(bit)] = to; bit == chunkSpan-1 { // messages move in order
+	p := c.present.rank(bit)
+	if from, c.slots[p] = c.slots[p], to; bit == chunkSpan-1 { // messages move in order
 		c.pack()
 	}
 	x.bytes += c.mem()
+	return from
 }
 
 // evict forgets the body in memory of seq, which must be held.

@@ -177,7 +177,7 @@ func (q *queue) again(seq uint64, it item) error {
 		return err
 	}
 	to.body = it.body
-	q.idx.move(seq, to)
+	q.move(seq, to)
 	q.free(it.slot)
 	q.freeRest()
 	return nil

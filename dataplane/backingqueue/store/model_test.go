@@ -147,6 +147,9 @@ func (p *pair) queue(id backingqueue.ID) (d, m backingqueue.Queue) {
 func differ(d, m backingqueue.Queue) string {
 	sd, sm := d.Stats(), m.Stats()
 	sd.MessagesRAM, sd.BytesRAM, sd.IndexBytes = sm.MessagesRAM, sm.BytesRAM, sm.IndexBytes
+	if heads := sd.Stored - sm.Stored; heads >= 0 && heads <= 64*int64(sm.Messages) { // of the records on disk
+		sd.Stored = sm.Stored
+	}
 	if sd != sm {
 		return fmt.Sprintf("stats: disk %+v, model %+v", sd, sm)
 	}

@@ -329,7 +329,7 @@ func (g *moving) settleSome(items []moved) {
 		}
 		now, ok := q.idx.get(it.seq)
 		if ok && now.file == it.from.file && now.off == it.from.off {
-			q.idx.move(it.seq, it.to)
+			q.move(it.seq, it.to)
 			q.segs.Hold(it.to.file, 1)
 			q.free(now.slot)
 		}

@@ -167,7 +167,7 @@ func (q *queue) spillOut(out []*backingqueue.Entry) (freed int64, err error) {
 	for i, e := range out {
 		if it, ok := q.idx.get(e.Seq); ok && it.ram == e {
 			q.evict(e.Seq, it)
-			q.idx.move(e.Seq, to[i])
+			q.move(e.Seq, to[i])
 			q.spill.Hold(to[i].file, 1)
 			freed += cost(e)
 		}

@@ -44,6 +44,7 @@ type queue struct {
 	meta    []byte
 
 	bytes, persistBytes, ramBytes int64
+	stored                        int64 // the sizes of all slots
 	persistent, inRAM             int
 
 	freed   freed
@@ -78,10 +79,7 @@ func newQueue(s *Store, id backingqueue.ID) *queue {
 }
 
 // cost is what a message in memory takes, its entry and allocations included.
-func cost(e *backingqueue.Entry) int64 {
-	m := &e.Message
-	return 256 + int64(len(m.Body)+len(m.Properties)+len(m.Exchange)+len(m.RoutingKey))
-}
+func cost(e *backingqueue.Entry) int64 { return 256 + e.Size() }
 
 func (q *queue) open(o backingqueue.Options, fresh bool) (*handle, error) {
 	q.mu.Lock()
@@ -166,7 +164,10 @@ func (q *queue) touch() error {
 // hold puts a message into the index.
 func (q *queue) hold(e *backingqueue.Entry, s slot, ram bool) {
 	n := int64(len(e.Message.Body))
-	s.body = uint32(n)
+	if s.body = uint32(n); s.file == 0 {
+		s.size = uint32(e.Size())
+	}
+	q.stored += int64(s.size)
 	it := item{slot: s, persistent: e.Message.Persistent, delivered: e.Delivered}
 	if ram {
 		it.ram = e
@@ -185,12 +186,18 @@ func (q *queue) hold(e *backingqueue.Entry, s slot, ram bool) {
 	q.idx.add(e.Seq, it, e.Ref, e.Number)
 }
 
+// move changes where a message that is held is on disk.
+func (q *queue) move(seq uint64, to slot) {
+	q.stored += int64(to.size) - int64(q.idx.move(seq, to).size)
+}
+
 // release drops what is held from first to last, and reports whether the disk has some of it.
 func (q *queue) release(first, last uint64) (onDisk bool) {
 	var ram, cached int64
 	q.idx.remove(first, last, func(_ uint64, it item) {
 		n := int64(it.body)
 		q.bytes -= n
+		q.stored -= int64(it.size)
 		if it.persistent {
 			q.persistent--
 			q.persistBytes -= n
@@ -256,7 +263,7 @@ func (q *queue) raise(ref, number uint64) {
 
 func (q *queue) stats() backingqueue.Stats {
 	st := backingqueue.Stats{
-		Messages: q.idx.count, Bytes: q.bytes, Persistent: q.persistent, PersistBytes: q.persistBytes,
+		Messages: q.idx.count, Bytes: q.bytes, Persistent: q.persistent, PersistBytes: q.persistBytes, Stored: q.stored,
 		MessagesRAM: q.inRAM, BytesRAM: q.ramBytes, IndexBytes: q.idx.bytes, NextSeq: q.nextSeq,
 	}
 	st.FirstSeq, st.LastSeq = q.idx.bounds()

@@ -16,6 +16,7 @@ type Backlog struct {
 const (
 	BacklogPaused     = "paused"
 	BacklogStuck      = "stuck_consumer"
+	BacklogBlocked    = "blocked_consumer"
 	BacklogReturning  = "returning"
 	BacklogNoConsumer = "no_consumer"
 	BacklogBusy       = "busy"

@@ -37,7 +37,7 @@ func (c *collector) backlogs(queues []info.Queue, of func(*info.Queue) labels) {
 		q := &queues[i]
 		all[i].Queue = q
 		facts := why.Queue{Name: q.Name, Stream: q.Type == "stream", Paused: q.Paused, Figures: q.Figures}
-		if b := why.Backlog(facts, func(info.PID) string { return "" }); b != nil {
+		if b := why.Backlog(facts, func(info.PID) why.Client { return why.Client{} }); b != nil {
 			all[i].backlog = *b
 		}
 		greatest = max(greatest, ofWaiting.of(&all[i]))

@@ -23,7 +23,7 @@ func (n clogged) Call(ctx context.Context, request string, args any, row func(an
 			answer = a
 		case info.Queue:
 			a.Messages, a.MessagesReady, a.OldestAge = 2, 1, 1200
-			a.Work = &info.Work{Now: 1200_000, Usual: 40, Quiet: []info.QuietConsumer{{Messages: 1}}}
+			a.Work = &info.Work{Now: 1200_000, Usual: 40, Quiet: []info.Holder{{Messages: 1}}}
 			answer = a
 		}
 		return row(answer)

@@ -19,11 +19,11 @@ const namesTimeout = 3 * time.Second
 func (a *adapter) backlogs(ctx context.Context, queues []*state.Queue, figures map[uint64]info.Figures) map[uint64]*admin.Backlog {
 	ctx, cancel := context.WithTimeout(ctx, namesTimeout)
 	defer cancel()
-	all, names := map[uint64]*admin.Backlog{}, map[string]map[info.PID]string{}
+	all, names := map[uint64]*admin.Backlog{}, map[string]map[info.PID]why.Client{}
 	for _, q := range queues {
-		all[q.ID] = why.Backlog(why.QueueOf(q, figures[q.ID]), func(channel info.PID) string {
+		all[q.ID] = why.Backlog(why.QueueOf(q, figures[q.ID]), func(channel info.PID) why.Client {
 			if names[q.Vhost] == nil && ctx.Err() == nil {
-				names[q.Vhost] = a.clientNames(ctx, q.Vhost)
+				names[q.Vhost] = a.consumingClients(ctx, q.Vhost)
 			}
 			return names[q.Vhost][channel]
 		})
@@ -31,12 +31,12 @@ func (a *adapter) backlogs(ctx context.Context, queues []*state.Queue, figures m
 	return all
 }
 
-// clientNames are the names of the connections that consume in a virtual host, by their channels.
-func (a *adapter) clientNames(ctx context.Context, vhost string) map[info.PID]string {
-	names := map[info.PID]string{}
+// consumingClients are the connections that consume in a virtual host, by their channels.
+func (a *adapter) consumingClients(ctx context.Context, vhost string) map[info.PID]why.Client {
+	names := map[info.PID]why.Client{}
 	_, _ = a.n.Clients.List(ctx, clients.Consumers, vhost, func(c clients.Client) error { // only a row could fail
 		for _, k := range c.Consumers {
-			names[k.Channel] = k.Client
+			names[k.Channel] = why.Client{Name: k.Client, Blocked: c.Connection.State == "blocked"}
 		}
 		return nil
 	})

@@ -18,8 +18,10 @@ const (
 	leastRepeats   = 3
 	// leastGrowth tells consumers that never began from those at their first long task.
 	leastGrowth = 10
-	// Consumers hoard if each holds more than hoard messages, and these wait there for hoardMillis.
-	hoard, hoardMillis = 10, 5000
+	// hoardMillis is how long messages must wait at a consumer to be a backlog.
+	hoardMillis = 5000
+	// restartMillis is how long a worker that has crashed may take to come back. Supervisors back off for five minutes.
+	restartMillis = 600_000
 )
 
 // Queue is what a backlog is judged by.
@@ -34,8 +36,14 @@ func QueueOf(q *state.Queue, f info.Figures) Queue {
 	return Queue{q.Name, q.Type == state.Stream, q.Paused, f}
 }
 
-// Clients names the connection of a channel; "" if it cannot.
-type Clients func(channel info.PID) string
+// Client is what is known of a consumer's connection. Blocked: it has published, and is not read any more.
+type Client struct {
+	Name    string
+	Blocked bool
+}
+
+// Clients finds the connection of a channel, if it can.
+type Clients func(channel info.PID) Client
 
 // Backlog says why a queue has its messages; nil if none waits, or the master does not answer. A consumer without a
 // name is called by its tag.
@@ -54,7 +62,7 @@ func Backlog(q Queue, clients Clients) *admin.Backlog {
 	case q.Work == nil:
 		return verdict(admin.BacklogUnknown, false, "Its master cannot tell yet how the consumers get on.")
 	}
-	b := cmp.Or(q.stuck(clients), q.returning(), q.unconsumed(), q.trend())
+	b := cmp.Or(q.stuck(clients), q.returning(), q.unconsumed(), q.trend(clients), q.poisoned())
 	if b == nil {
 		return nil
 	}
@@ -74,20 +82,25 @@ func (q *Queue) patience() int64 {
 	return max(patienceMillis, usualTimes*q.Work.Usual, longestTimes*q.Work.Longest)
 }
 
-// hoarded reports whether the backlog lies with the consumers, as it does without a prefetch.
-func (q *Queue) hoarded() bool {
-	return q.MessagesReady == 0 && q.MessagesUnacknowledged > hoard*max(q.Consumers, 1) && q.Work.Usual >= hoardMillis
+// hoarder is the consumer with which a backlog lies, as it does without a prefetch; nil if there is none.
+func (q *Queue) hoarder() *info.Holder {
+	h := q.Work.Fullest
+	if h == nil || h.Messages <= info.Hoard && h.Prefetch > 0 || q.Work.Now-h.Reached < hoardMillis {
+		return nil
+	}
+	return h
 }
 
-// waited is for how many milliseconds messages have been ready. The oldest may have waited for a retry instead.
-func (q *Queue) waited() int64 {
-	if q.hoarded() {
-		return min(1000*q.OldestAge, q.Work.Usual)
+// waited is for how many milliseconds messages have been ready, or lain with a consumer. The oldest may have waited for
+// a retry instead.
+func (q *Queue) waited() (millis int64) {
+	if h := q.hoarder(); h != nil {
+		millis = q.Work.Now - h.Reached
 	}
-	if q.MessagesReady == 0 {
-		return 0
+	if q.MessagesReady > 0 {
+		millis = max(millis, q.Work.Now-q.Work.Dry)
 	}
-	return min(1000*q.OldestAge, q.Work.Now-q.Work.Dry)
+	return min(1000*q.OldestAge, millis)
 }
 
 func (q *Queue) waiting() string {
@@ -101,17 +114,33 @@ func (q *Queue) waiting() string {
 	return fmt.Sprintf("it has %s ready, and its oldest is %s old", counted(q.MessagesReady, "message"), age)
 }
 
-func (q *Queue) stuck(clients Clients) *admin.Backlog {
-	w, stuck := q.Work, 0
-	for stuck < len(w.Quiet) && w.Now-w.Quiet[stuck].Since >= q.patience() {
-		stuck++
+// quiet counts the consumers that had been quiet for the patience at some time.
+func (q *Queue) quiet(at int64) (n int) {
+	for n < len(q.Work.Quiet) && at-q.Work.Quiet[n].Since >= q.patience() {
+		n++
 	}
+	return n
+}
+
+func (q *Queue) stuck(clients Clients) *admin.Backlog {
+	w := q.Work
+	stuck := q.quiet(w.Now)
 	if stuck == 0 {
 		return nil
 	}
-	first := w.Quiet[0]
-	holds := fmt.Sprintf("Consumer '%s' has held %s for %s", cmp.Or(clients(first.Channel), first.Tag),
-		counted(first.Messages, "message"), span(w.Now-first.Since))
+	first, client := w.Quiet[0], clients(w.Quiet[0].Channel)
+	held := span(w.Now - first.Since)
+	if first.Earlier {
+		held = "at least " + held
+	}
+	holds := fmt.Sprintf("Consumer '%s' has held %s for %s", cmp.Or(client.Name, first.Tag), counted(first.Messages, "message"), held)
+	if w.Blocked != "" { // a worker that publishes its results cannot finish
+		if stuck = q.quiet(w.BlockedSince); stuck == 0 && client.Blocked {
+			return verdict(admin.BacklogBlocked, true, "%s: its connection also publishes, and is blocked (%s).", holds, w.Blocked)
+		} else if stuck == 0 {
+			return verdict(admin.BacklogBlocked, true, "%s, and may be waiting to publish: publishers are blocked (%s).", holds, w.Blocked)
+		}
+	}
 	var contrast string
 	switch {
 	case w.Usual == 0 && w.Change < leastGrowth:
@@ -135,12 +164,29 @@ func (q *Queue) stuck(clients Clients) *admin.Backlog {
 
 func (q *Queue) returning() *admin.Backlog {
 	w := q.Work
-	if w.Repeats < leastRepeats || w.Repeats <= w.Finished {
+	switch {
+	case w.Poison.Abandoned && q.poisoned() != nil:
+	case w.Repeats >= leastRepeats && w.Repeats > w.Finished:
+		return verdict(admin.BacklogReturning, 1000*q.OldestAge >= patienceMillis,
+			"The same messages keep coming back: in the last %s consumers returned them %d times, and finished %s.",
+			span(w.Period), w.Repeats, counted(w.Finished, "message"))
+	case w.Finished > 0: // one bad message among good ones does not explain a backlog
 		return nil
 	}
-	return verdict(admin.BacklogReturning, 1000*q.OldestAge >= patienceMillis,
-		"The same messages keep coming back: in the last %s consumers returned them %d times, and finished %s.",
-		span(w.Period), w.Repeats, counted(w.Finished, "message"))
+	return q.poisoned()
+}
+
+// poisoned tells of a message that comes back, however slowly.
+func (q *Queue) poisoned() *admin.Backlog {
+	w, p := q.Work, q.Work.Poison
+	if p.Times < leastRepeats || w.Now-p.Last > max(restartMillis, 2*(p.Last-p.First)/(p.Times-1)) {
+		return nil
+	}
+	how := "consumers have returned one %d times in %s."
+	if p.Abandoned {
+		how = "one has returned %d times in %s, and its last consumer ended without an answer, as in a crash."
+	}
+	return verdict(admin.BacklogReturning, w.Now-p.First >= patienceMillis, "The same messages keep coming back: "+how, p.Times, span(w.Now-p.First))
 }
 
 func (q *Queue) unconsumed() *admin.Backlog {
@@ -157,15 +203,29 @@ func (q *Queue) unconsumed() *admin.Backlog {
 	return verdict(admin.BacklogNoConsumer, q.waited() >= patienceMillis, "The queue has no consumer; %s.", q.waiting())
 }
 
-func (q *Queue) trend() *admin.Backlog {
-	w, length := q.Work, cmp.Or(q.MessagesReady, q.MessagesUnacknowledged)
-	if q.MessagesReady == 0 && !q.hoarded() {
+func (q *Queue) trend(clients Clients) *admin.Backlog {
+	w, hoarder, length := q.Work, q.hoarder(), q.MessagesReady
+	if hoarder != nil {
+		length += q.MessagesUnacknowledged
+	}
+	if length == 0 {
 		return nil
 	}
 	if w.Change < 0 && w.Period > 0 {
 		left := float64(length) / float64(-w.Change) * float64(w.Period)
 		return verdict(admin.BacklogShrinking, false, "The backlog of %s has shrunk by %d in the last %s, and will be gone in about %s.",
 			counted(length, "message"), -w.Change, span(w.Period), span(max(int64(left), 1000)))
+	}
+	var growth string
+	if w.Change > 0 {
+		growth = fmt.Sprintf("the queue has grown by %d in the last %s", w.Change, span(w.Period))
+	}
+	firstTask := w.Usual == 0 && q.MessagesUnacknowledged > 0
+	trouble := !firstTask && q.waited() >= q.patience()
+	if q.MessagesReady == 0 {
+		// A batch that came within the period is no growth.
+		return verdict(admin.BacklogBusy, trouble && hoarder.Messages > info.Hoard && q.waited() > w.Period,
+			"%s%s.", q.hoarding(hoarder, clients), after("; ", growth))
 	}
 	who := fmt.Sprintf("All %d consumers are busy", q.Consumers)
 	switch {
@@ -179,15 +239,24 @@ func (q *Queue) trend() *admin.Backlog {
 	if w.Usual > 0 {
 		who += ", and a message takes " + span(w.Usual)
 	}
-	if w.Change > 0 {
-		who += fmt.Sprintf(": the queue has grown by %d in the last %s", w.Change, span(w.Period))
+	return verdict(admin.BacklogBusy, trouble, "%s%s; %s.", who, after(": ", growth), q.waiting())
+}
+
+func (q *Queue) hoarding(h *info.Holder, clients Clients) string {
+	prefetch := "no prefetch"
+	if h.Prefetch > 0 {
+		prefetch = fmt.Sprintf("a prefetch of %d", h.Prefetch)
 	}
-	if q.hoarded() { // a batch that came within the period is no growth
-		grows := w.Change >= leastGrowth && q.waited() > max(patienceMillis, w.Period)
-		return verdict(admin.BacklogBusy, grows, "%s; no prefetch holds messages back, so %d are unacknowledged.", who, length)
+	return fmt.Sprintf("Consumer '%s' is busy, and has %s: it holds %s, which stay there for %s",
+		cmp.Or(clients(h.Channel).Name, h.Tag), prefetch, counted(h.Messages, "message"), span(q.Work.Now-h.Reached))
+}
+
+// after puts a separator before a text, if there is one.
+func after(separator, text string) string {
+	if text == "" {
+		return ""
 	}
-	firstTask := w.Usual == 0 && q.MessagesUnacknowledged > 0
-	return verdict(admin.BacklogBusy, !firstTask && q.waited() >= q.patience(), "%s; %s.", who, q.waiting())
+	return separator + text
 }
 
 func counted[N int64 | uint64](n N, thing string) string {

@@ -1,6 +1,6 @@
 package info
 
-// Work is how a queue's consumers get on, as its present master has seen it. Times are milliseconds.
+// Work is how a queue's consumers get on, as its master knows it. Times are milliseconds.
 type Work struct {
 	//lint:ignore U1000 the encoder reads the tag
 	_msgpack struct{} `msgpack:",omitempty"`
@@ -14,7 +14,7 @@ type Work struct {
 	Change   int64 `msgpack:"c"`
 	Finished int64 `msgpack:"f"`
 	Repeats  int64 `msgpack:"r"`
-	// Usual and Longest are how long clients have held the messages that they finished; 0: there were none.
+	// Usual and Longest are how long clients have taken for the messages that they finished; 0: there were none.
 	Usual   int64 `msgpack:"u"`
 	Longest int64 `msgpack:"l"`
 	// Consumed: the queue has had a consumer.
@@ -24,21 +24,47 @@ type Work struct {
 	Expiring bool   `msgpack:"e"`
 	Death    string `msgpack:"x"`
 	// Quiet are the consumers that have held messages for longest without settling one, in that order.
-	Quiet []QuietConsumer `msgpack:"q"`
+	Quiet []Holder `msgpack:"q"`
+	// Fullest is the consumer that holds most, if one holds several.
+	Fullest *Holder `msgpack:"m"`
+	// Poison is the first of the messages that were given back, while the queue has it.
+	Poison Returns `msgpack:"o"`
+	// Blocked is why the publishers of the virtual host have been waiting since BlockedSince; "": they are not.
+	Blocked      string `msgpack:"b"`
+	BlockedSince int64  `msgpack:"s"`
+}
+
+// Returns says how many Times a message was given back, from First to Last. Abandoned: it was not answered the last time.
+type Returns struct {
+	//lint:ignore U1000 the encoder reads the tag
+	_msgpack struct{} `msgpack:",omitempty"`
+
+	Times     int64 `msgpack:"t"`
+	First     int64 `msgpack:"f"`
+	Last      int64 `msgpack:"l"`
+	Abandoned bool  `msgpack:"a"`
 }
 
 // Still reports whether time alone changes nothing but Now. w may be nil.
 func (w *Work) Still() bool { return w == nil || w.Change == 0 && w.Finished == 0 && w.Repeats == 0 }
 
+// Hoard is how many messages a consumer may hold, and yet be taken to work at all of them. Further ones wait there.
+const Hoard = 10
+
 // MostQuiet bounds Work.Quiet.
 const MostQuiet = 8
 
-// QuietConsumer holds Messages, and has settled none Since.
-type QuietConsumer struct {
+// Holder is a consumer that holds Messages, and has settled none Since.
+type Holder struct {
 	Channel  PID    `msgpack:"c"`
 	Tag      string `msgpack:"t"`
 	Messages int64  `msgpack:"m"`
 	Since    int64  `msgpack:"s"`
+	// Earlier: it has been quiet since before this master began.
+	Earlier bool `msgpack:"e"`
+	// Reached is when the messages were delivered at which it is working.
+	Reached  int64  `msgpack:"r"`
+	Prefetch uint32 `msgpack:"p"`
 }
 
 // Holding is what a consumer has not acknowledged.

@@ -42,6 +42,7 @@ func (r *Replica) sendPosition() error {
 		return err
 	}
 	r.returns.retell()
+	r.habit.retell()
 	if err := r.tellMarks(); err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"warren/dataplane/gm"
 	"warren/dataplane/message"
 	"warren/dataplane/message/wire"
+	"warren/dataplane/queue"
 )
 
 // opsVersion is the first value of every payload. Fields may be added behind those that are there, and are skipped by
@@ -37,6 +38,7 @@ const (
 	opSkip
 	// With state.FeatureRelease5:
 	opArrivals
+	opHabit
 )
 
 // op is one decoded operation; which fields mean something depends on code (see doc.go for the formats).
@@ -57,7 +59,8 @@ type op struct {
 
 	returns []returnCount // Delivered
 
-	arrivals ages.Table // Arrivals
+	arrivals ages.Table  // Arrivals
+	habit    queue.Habit // Habit
 
 	oldest  uint64      // Position
 	members []gm.Member // Position, SyncStart, SyncEnd: whom it concerns
@@ -353,6 +356,9 @@ func (o *op) decode(r *wire.Reader, n int) (fields int, err error) {
 	case opArrivals:
 		o.arrivals = readArrivals(r)
 		return 1, nil
+	case opHabit:
+		o.habit = readHabit(r)
+		return 3, nil
 	case opOrigins:
 		return 2, o.decodeOrigins(r)
 	case opNeedPosition:

@@ -51,6 +51,7 @@ type Replica struct {
 	acting    bool               // MasterActing is proposed and not committed
 
 	arrivals  arrivals
+	habit     habit
 	storedRef uint64 // meta.nextRef as the disk has it, which may be ahead
 
 	catchUp
@@ -98,7 +99,7 @@ func New(c Config) (*Replica, error) {
 	}
 	r.missing, r.unknown = int(m.lacks.messages+c.Recovery.Lost), m.lacks.more || c.Recovery.More || c.Outdated
 	r.next = max(1, r.q.Stats().NextSeq)
-	origins, err := r.returns.load(r.arrivals.load(r.q.Origins(), r.next))
+	origins, err := r.returns.load(r.arrivals.load(r.habit.load(r.q.Origins()), r.next))
 	if err != nil {
 		return nil, fmt.Errorf("open copy of queue %q in vhost %q: %w", c.Name, c.VHost, err)
 	}
@@ -400,6 +401,9 @@ func (r *Replica) ProposalFailed(c state.Command) error {
 // Flush ends a batch: it asks the disk for a sync if something waits for it, tells the ring what is durable, and, if this
 // is a master that holds its leases, gives the events that are due.
 func (r *Replica) Flush() error {
+	if err := r.tellHabit(); err != nil {
+		return err
+	}
 	if err := r.tellReturns(false); err != nil {
 		return err
 	}

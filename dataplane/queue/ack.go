@@ -306,7 +306,7 @@ func (p *Process) OpStable(op Op) {
 func (p *Process) hold(seq uint64, u unacked) {
 	if old, ok := p.unacked[seq]; ok {
 		p.unackedBytes -= old.size
-		u.since, u.inherited, u.again = old.since, old.inherited, old.again
+		u.since, u.inherited, u.again, u.behind = old.since, old.inherited, old.again, old.behind
 	} else if u.since == 0 {
 		u.since, u.inherited = p.now, true
 	}

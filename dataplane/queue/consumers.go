@@ -26,8 +26,10 @@ type consumer struct {
 
 	overdrawn bool // see taker
 
-	quiet int64 // since when it has held messages without settling one
-	acks  traffic.Pace
+	quiet   int64 // since when it has held messages without settling one
+	reached int64 // see info.Holder
+	watched bool  // it has become quiet in this term
+	acks    traffic.Pace
 }
 
 // consumers are all consumers of the queue, those with room in line per priority.
@@ -73,7 +75,7 @@ func (p *Process) consume(n *node, args *protocol.Consumer, call uint64) {
 		p.consumed(n, args.ID, call, protocol.ErrExclusiveConsumer)
 		return
 	}
-	c := &consumer{node: n, args: *args, credit: p.opt.ConsumerWindow, quiet: p.now}
+	c := &consumer{node: n, args: *args, credit: p.opt.ConsumerWindow, quiet: p.now, reached: p.now}
 	n.consumers[args.ID] = c
 	if p.opt.SingleActive {
 		p.turns.join(c)
@@ -276,7 +278,7 @@ func (p *Process) deliver(c *consumer, e *backingqueue.Entry) {
 		return
 	}
 	if c.unacked++; c.unacked == 1 {
-		c.quiet = p.now
+		c.quiet, c.reached, c.watched = p.now, p.now, true
 	}
 	p.give(n, c, e, carries(&c.args))
 }
@@ -298,7 +300,7 @@ func (d *drops) add(e *backingqueue.Entry) {
 func (p *Process) give(n *node, c *consumer, e *backingqueue.Entry, carried bool) {
 	p.hold(e.Seq, unacked{
 		node: n, consumer: c, session: n.session, size: int64(len(e.Message.Body)), carried: carried,
-		again: e.Delivered, since: p.now,
+		again: e.Delivered, since: p.now, behind: c != nil && c.unacked > info.Hoard,
 	})
 	p.attempts.give(e, carried)
 }

@@ -141,6 +141,7 @@ type unacked struct {
 	carried   bool                   // by a shovel, a link or a mover: it is no attempt
 	again     bool                   // it had been delivered before
 	inherited bool                   // from an earlier term, so it is older than since says
+	behind    bool                   // its consumer had more than info.Hoard with it
 	since     int64                  // when it was delivered
 }
 
@@ -229,6 +230,7 @@ func (p *Process) Promote(b Backing, epoch uint64, fresh bool) error {
 	p.chooseKind()
 	p.restores.load()
 	p.loadRetries()
+	p.loadHabit()
 	if b.Returns(DoubtLine) == 0 {
 		p.beginCounting()
 	}
@@ -372,6 +374,7 @@ func (p *Process) Flush(allowed bool, still func() bool) (outs []Output, more bo
 			return nil, false, p.anew()
 		}
 		p.attempts.store()
+		p.keepHabit()
 		p.remove(p.drops.ranges, ReasonAcked)
 		p.drops = drops{}
 	} else if p.life.ending && p.now >= p.life.endTold+retryUnused {

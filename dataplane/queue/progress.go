@@ -22,11 +22,16 @@ const (
 // progress is how the consumers get on in this term (backlogs.md, What a master notes). See info.Work.
 type progress struct {
 	finished, repeats  int64
+	served             bool // see Habit
 	usual              float64
 	longest, longestAt int64
 	dry                int64
 	older, newer       milestone
 	newerTasks         int64 // finished at that time
+	poison             info.Returns
+	poisonSeq          uint64
+	kept               Habit
+	keptAt             int64
 }
 
 type milestone struct {
@@ -67,29 +72,75 @@ func (p *Process) followTrend(now int64) {
 
 // noteSettled follows the end of a delivery.
 func (p *Process) noteSettled(seq uint64, u *unacked, m *protocol.Ack) {
-	if c := u.consumer; c != nil {
-		if c.quiet = p.now; m.Outcome == protocol.Acked {
+	g, c := &p.progress, u.consumer
+	took := p.taskTime(u)
+	if c != nil {
+		if c.quiet, c.reached, c.watched = p.now, max(c.reached, u.since), true; m.Outcome == protocol.Acked {
 			c.acks.Add(p.now, 1)
 		}
 	}
-	g := &p.progress
 	if m.Outcome == protocol.Requeued {
-		if u.again && !u.carried && !m.Unseen && m.Cause != protocol.Excused && !p.retries.has(seq) {
-			g.repeats++
+		if !u.carried && !m.Unseen && m.Cause != protocol.Excused && !p.retries.has(seq) {
+			p.noteReturn(seq, u, m)
 		}
 		return
 	}
-	if g.finished++; u.inherited || u.carried { // neither tells how long a task takes
+	g.served = g.served || c != nil && !u.carried
+	if g.finished++; took == 0 {
 		return
 	}
-	took := max(p.now-u.since, 1)
 	if g.usual == 0 {
 		g.usual = float64(took)
 	}
 	g.usual += (float64(took) - g.usual) / usualOf
-	if took >= g.longest || p.now-g.longestAt > longestMillis {
+	if took >= g.longest || p.now-g.longestAt > longestMillis && !u.behind {
 		g.longest, g.longestAt = took, p.now
 	}
+}
+
+// taskTime is how long a client has worked at a message that it settles now; 0: that is not known. One that takes its
+// many messages in order began with this one when it had settled the last.
+func (p *Process) taskTime(u *unacked) int64 {
+	c := u.consumer
+	switch {
+	case u.carried:
+		return 0
+	case c != nil && u.since >= c.reached && (u.behind || u.inherited && c.watched && c.unacked > info.Hoard):
+		return p.now - max(u.since, c.quiet)
+	case u.inherited:
+		return 0
+	}
+	return max(p.now-u.since, 1)
+}
+
+// noteReturn counts a message that a client has given back. The first such message is followed for as long as it stays:
+// a worker that it crashes may take minutes to come back for it.
+func (p *Process) noteReturn(seq uint64, u *unacked, m *protocol.Ack) {
+	g := &p.progress
+	if u.again {
+		g.repeats++
+	}
+	if u.consumer == nil && m.Asked { // who gets a message and puts it back may only have looked at it
+		return
+	}
+	if seq < g.poisonSeq || seq > g.poisonSeq && !p.poisoned() {
+		g.poisonSeq, g.poison = seq, info.Returns{First: p.now}
+	}
+	if seq == g.poisonSeq {
+		g.poison.Times++
+		g.poison.Last, g.poison.Abandoned = p.now, !m.Asked && m.Cause == protocol.Failed
+	}
+}
+
+// poisoned reports whether the queue still has the message whose returns are counted.
+func (p *Process) poisoned() bool {
+	seq := p.progress.poisonSeq
+	if seq == 0 {
+		return false
+	}
+	next, held := p.b.Next(seq)
+	_, dead := p.letters.pending[seq]
+	return held && next == seq && !dead
 }
 
 // Work is nil outside a term. Its owner, who reads the oldest message, adds Death and may withdraw Expiring.
@@ -100,9 +151,12 @@ func (p *Process) Work() *info.Work {
 	p.followTrend(p.now)
 	g, now := &p.progress, p.standing()
 	w := &info.Work{
-		Now: p.now, Dry: g.dry, Usual: int64(g.usual), Longest: g.longest, Consumed: p.life.had, Period: p.now - g.older.at,
+		Now: p.now, Dry: g.dry, Usual: int64(g.usual), Longest: g.longest, Consumed: p.life.had || g.served, Period: p.now - g.older.at,
 		Change: now.length - g.older.length, Finished: now.finished - g.older.finished, Repeats: now.repeats - g.older.repeats,
 		Expiring: p.set.DeadLetter,
+	}
+	if p.poisoned() {
+		w.Poison = g.poison
 	}
 	var holders []*consumer
 	for _, n := range p.order {
@@ -116,12 +170,21 @@ func (p *Process) Work() *info.Work {
 		return cmp.Or(cmp.Compare(a.quiet, b.quiet), compareNodes(a.node.id, b.node.id), cmp.Compare(a.args.ID, b.args.ID))
 	})
 	for _, c := range holders[:min(len(holders), info.MostQuiet)] {
-		w.Quiet = append(w.Quiet, info.QuietConsumer{
-			Channel: info.PID{Node: c.node.id.Name, Creation: c.node.id.Incarnation, ID: c.args.Connection, Serial: c.args.Channel},
-			Tag:     c.args.Tag, Messages: int64(c.unacked), Since: c.quiet,
-		})
+		w.Quiet = append(w.Quiet, c.holder())
+	}
+	if len(holders) > 0 {
+		if c := slices.MaxFunc(holders, func(a, b *consumer) int { return a.unacked - b.unacked }); c.unacked > 1 {
+			w.Fullest = new(c.holder())
+		}
 	}
 	return w
+}
+
+func (c *consumer) holder() info.Holder {
+	return info.Holder{
+		Channel: info.PID{Node: c.node.id.Name, Creation: c.node.id.Incarnation, ID: c.args.Connection, Serial: c.args.Channel},
+		Tag:     c.args.Tag, Messages: int64(c.unacked), Since: c.quiet, Earlier: !c.watched, Reached: c.reached, Prefetch: c.args.Prefetch,
+	}
 }
 
 // Holdings says what each consumer holds. It looks at every unacknowledged message.

@@ -13,10 +13,10 @@ import (
 
 // backlogs are notes: the broker is well, whatever its applications do.
 func (e *examination) backlogs() {
-	var stuck, returning, growing, paused subjects
+	var stuck, blocked, returning, growing, paused subjects
 	byCause := map[string]*subjects{
 		admin.BacklogStuck: &stuck, admin.BacklogReturning: &returning, admin.BacklogPaused: &paused,
-		admin.BacklogNoConsumer: &growing, admin.BacklogBusy: &growing,
+		admin.BacklogNoConsumer: &growing, admin.BacklogBusy: &growing, admin.BacklogBlocked: &blocked,
 	}
 	noted := func(q *state.Queue) bool { b := e.Backlogs[q.ID]; return b != nil && (b.Trouble || q.Paused) }
 	for _, q := range e.largest(noted, e.bytesOf) {
@@ -30,14 +30,19 @@ func (e *examination) backlogs() {
 	}, func(s admin.Subject) string {
 		return e.ctl("list_consumers", "-p", s.VHost, "queue_name", "connection_name", "messages_unacknowledged", "oldest_unacknowledged_age")
 	})
+	e.addAbout(blocked, "queue has a consumer that may wait to publish", "queues have consumers that may wait to publish", admin.Finding{
+		Kind: "consumers_blocked", Severity: admin.SeverityNote,
+		Cause: "An alarm or a quota blocks publishers, so a worker that publishes its results cannot finish a message.",
+		Cure:  "End the alarm, or make room in the quota. Restarting the worker helps only if it does not publish.",
+	}, e.explain)
 	e.addAbout(returning, "queue gets the same messages back", "queues get the same messages back", admin.Finding{
 		Kind: "messages_returning", Severity: admin.SeverityNote,
-		Cause: "Consumers fail on some messages, and are given them again at once.",
+		Cause: "Consumers fail on some messages, and are given them again.",
 		Cure:  "Give the queue delayed retries, a delivery limit and a dead letter exchange.",
 	}, e.explain)
 	e.addAbout(growing, "queue has a backlog that does not shrink", "queues have backlogs that do not shrink", admin.Finding{
 		Kind: "queues_growing", Severity: admin.SeverityNote,
-		Cause: "There are no consumers, or too few.", Cure: "Start consumers, or delete a queue that nobody needs.",
+		Cause: "There are no consumers, or they are too slow.", Cure: "Start consumers and give each a prefetch, or delete a queue that nobody needs.",
 	}, e.explain)
 	e.addAbout(paused, "queue is paused", "queues are paused", admin.Finding{
 		Kind: "queues_paused", Severity: admin.SeverityNote,
@@ -59,15 +64,18 @@ func (e *examination) quotas() {
 		if quota.Blocked {
 			f.Severity, f.Summary = admin.SeverityCritical, fmt.Sprintf("Vhost '%s' is over its quota: its publishers wait", vhost)
 		}
-		e.blame(&f, "message_bytes", func(q *state.Queue) bool { return q.Vhost == vhost })
+		e.blame(&f, footprintColumn, func(q *state.Queue) bool { return q.Vhost == vhost })
 		e.add(f)
 	}
 }
 
+// footprintColumn has what a queue takes of a quota or a disk. Bodies may be the least of it.
+const footprintColumn = "message_bytes_footprint"
+
 // culprits is how many queues are blamed.
 const culprits = 3
 
-// blame has a finding name the queues that are largest by a column, memory or message_bytes, and list their neighbours.
+// blame has a finding name the queues that are largest by a column, memory or footprintColumn, and list their neighbours.
 func (e *examination) blame(f *admin.Finding, column string, among func(*state.Queue) bool) {
 	of := e.bytesOf
 	if column == "memory" {
@@ -96,7 +104,10 @@ func withCopyOn(node string) func(*state.Queue) bool {
 	return func(q *state.Queue) bool { _, has := q.Member(node); return has }
 }
 
-func (e *examination) bytesOf(q *state.Queue) uint64 { return e.Figures[q.ID].MessageBytes }
+func (e *examination) bytesOf(q *state.Queue) uint64 {
+	f := e.Figures[q.ID]
+	return f.FootprintBytes()
+}
 
 // largest sorts some of the queues, the largest first.
 func (e *examination) largest(among func(*state.Queue) bool, of func(*state.Queue) uint64) []*state.Queue {

@@ -81,7 +81,7 @@ var Kinds = []string{
 	"queues_unknown", "queues_one_disk", "queues_short_of_copies", "dead_letters_stuck", "delayed_messages_stuck", "restore_unfinished",
 	"mqtt_messages_stuck", "mqtt_messages_dropped", "shovels_failing", "links_failing", "link_queues_unread",
 	"standby_behind", "standby_unfit", "certificate", "key_files", "log_file", "stray_data",
-	"consumers_stuck", "messages_returning", "queues_growing", "queues_paused",
+	"consumers_stuck", "consumers_blocked", "messages_returning", "queues_growing", "queues_paused",
 	"backup_old", "mixed_versions", "flags_disabled", "queues_recovered", "queues_without_spare", "queues_unmirrored", "no_backup",
 	"standby",
 }

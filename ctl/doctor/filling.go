@@ -28,7 +28,7 @@ func (e *examination) fillingDisks() {
 		}
 		f.Cause += "."
 		if filling.FilledBy() != admin.FilledByOthers {
-			e.blame(&f, "message_bytes", withCopyOn(n.Name))
+			e.blame(&f, footprintColumn, withCopyOn(n.Name))
 		}
 		if by := filling.FilledBy(); by == admin.FilledByOthers {
 			f.Cure = "On the node's host, find the program that writes to that file system, or enlarge the disk."

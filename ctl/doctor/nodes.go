@@ -423,7 +423,7 @@ func (e *examination) alarms() {
 					f.Cause = fmt.Sprintf("The node has %d MiB free, but no room for what it has to write.", status.DiskFree>>20)
 				}
 				f.Cure = "Free space on its disk, or consume or purge the largest queues."
-				column = "message_bytes"
+				column = footprintColumn
 			}
 			e.blame(&f, column, withCopyOn(n.Name))
 			e.add(f)

@@ -66,6 +66,7 @@ type counts struct {
 	BytesPersistent     uint64  `json:"message_bytes_persistent"`
 	BytesInRAM          uint64  `json:"message_bytes_ram"`
 	BytesPagedOut       uint64  `json:"message_bytes_paged_out"`
+	BytesFootprint      uint64  `json:"message_bytes_footprint"`
 	ConsumerCount       uint64  `json:"consumers"`
 	BackingQueueStatus  storage `json:"backing_queue_status"`
 }
@@ -82,7 +83,7 @@ func countsOf(f *info.Figures) *counts {
 		Bytes: f.MessageBytes, BytesReady: f.MessageBytesReady, BytesUnacknowledged: f.MessageBytesUnacknowledged,
 		BytesPersistent: f.MessageBytesPersistent, BytesInRAM: f.MessageBytesRAM,
 		BytesPagedOut: f.MessageBytes - min(f.MessageBytes, f.MessageBytesRAM), ConsumerCount: f.Consumers,
-		Delayed: f.MessagesDelayed, BackingQueueStatus: storage{Length: f.MessagesReady, Mode: "default", Version: 1},
+		Delayed: f.MessagesDelayed, BytesFootprint: f.FootprintBytes(), BackingQueueStatus: storage{Length: f.MessagesReady, Mode: "default", Version: 1},
 	}
 }
 

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"time"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/alarms"
@@ -36,6 +37,7 @@ func (inc *incarnation) hostConfig(again bool) queuehost.Config {
 		PowerLost: n.data.Identity().PowerLost, GiveBack: n.Salvage.Wake,
 		OutdatedBefore: func() uint64 { return n.data.Identity().OutdatedBefore },
 		LowOnMemory:    func() bool { return n.Alarms.All()&alarms.Memory != 0 },
+		Block:          n.block,
 		ReplaceLeader:  n.replaceLeader(),
 		Pools:          n.Alarms.Pools,
 		Held:           n.relay.Held,
@@ -51,6 +53,15 @@ func (inc *incarnation) hostConfig(again bool) queuehost.Config {
 			return throughput
 		},
 	}
+}
+
+// block says why the publishers of a virtual host wait, and since when; "" if they do not. The older reason counts.
+func (n *Node) block(vhost string) (reason string, since time.Time) {
+	reason, since = n.Quotas.Block(vhost)
+	if alarm, raised := n.Alarms.Block(); alarm != "" && (reason == "" || raised.Before(since)) {
+		return alarm, raised
+	}
+	return reason, since
 }
 
 // clientSide is the clients' side of queues, as their copies on this node see it.

@@ -128,6 +128,7 @@ func (inc *incarnation) run(ctx context.Context) error {
 		inc.node.meta.AwaitVote(inc.ctx)
 		inc.voteless.Store(false)
 	})
+	inc.node.Quotas.Recount(ctx)
 	inc.clients.Start()
 	inc.tasks.Go(inc.assignJobs)
 	return inc.wait(ctx)

@@ -231,9 +231,9 @@ func (n *Node) openParts() {
 	})
 	queuehost.Server{Links: n.links, Leases: n.detector, Log: n.log, Host: here.queues}.Register()
 	n.Triage = newTriage(n)
-	n.Quotas = &quota.Watch{
+	n.Quotas = quota.New(quota.Config{
 		View: n.View, Nodes: here.upNodes, Ask: queuehost.Remote{Caller: n.links}.Usage, Changed: here.updateClients, Log: n.log,
-	}
+	})
 	n.Clients = newClients(n)
 	n.Clients.Register()
 	devices.Register(n.links.HandleCall, n.Devices)

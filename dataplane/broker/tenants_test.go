@@ -14,13 +14,13 @@ import (
 
 var kilobyte = strings.Repeat("x", 1000)
 
-// besideTenant gives "/" a quota of ten kilobytes. It returns a check that a client of another virtual host
+// besideTenant gives "/" a quota with room for ten messages of a kilobyte. It returns a check that a client of another virtual host
 // is served and was never blocked.
 func (m *member) besideTenant() (undisturbed func()) {
 	m.do(&state.AddVhost{Name: "other"},
 		&state.SetPermission{Permission: state.Permission{User: "guest", Vhost: "other", Configure: ".*", Write: ".*", Read: ".*"}},
 		&state.SetVhostLimits{Vhost: "other", Limits: []state.Limit{{Name: state.LimitBytes, Value: 1 << 20}}},
-		&state.SetVhostLimits{Vhost: "/", Limits: []state.Limit{{Name: state.LimitBytes, Value: 10_000}}})
+		&state.SetVhostLimits{Vhost: "/", Limits: []state.Limit{{Name: state.LimitBytes, Value: 13_500}}})
 	c, err := m.logIn("guest", "other")
 	check(m.t, err)
 	blocked := c.declare("own", nil).conn.NotifyBlocked(make(chan rabbit.Blocking, 8))
@@ -80,7 +80,7 @@ func TestQuotaHoldsAShovelThroughAFailover(t *testing.T) {
 				time.Sleep(time.Second / 4)
 				undisturbed()
 			}
-			if q := n[1].Quotas.Of("/"); !q.Blocked || q.Used != 11_000 {
+			if q := n[1].Quotas.Of("/"); !q.Blocked || q.Used < 13_500 || q.Used > 15_000 { // eleven messages
 				t.Fatalf("the quota stands at %+v", q)
 			}
 		}
@@ -89,7 +89,7 @@ func TestQuotaHoldsAShovelThroughAFailover(t *testing.T) {
 		flood()
 		c := n[1].client()
 		blocked := c.conn.NotifyBlocked(make(chan rabbit.Blocking, 8))
-		if c.send("nowhere", ""); !strings.Contains(next(t, blocked).Reason, "max-bytes of 10000") {
+		if c.send("nowhere", ""); !strings.Contains(next(t, blocked).Reason, "max-bytes of 13500") {
 			t.Error("the publisher is not told why")
 		}
 		deliveries := n[0].client().consume("ha.to")
@@ -102,6 +102,61 @@ func TestQuotaHoldsAShovelThroughAFailover(t *testing.T) {
 		_, err := c.QueueDelete("ha.to", false, false, false)
 		check(t, err)
 		until(t, "a deleted queue does not count", func() bool { return n[1].Quotas.Of("/").Used == 0 })
+	})
+}
+
+func TestQuotaCountsMoreThanBodies(t *testing.T) {
+	headers := rabbit.Table{"h": kilobyte}
+	for name, c := range map[string]struct {
+		m           rabbit.Publishing
+		key         string
+		least, most int
+	}{
+		"persistent headers": {rabbit.Publishing{Headers: headers, DeliveryMode: rabbit.Persistent}, "", 11, 12},
+		"transient headers":  {rabbit.Publishing{Headers: headers}, "", 11, 12},
+		"routing keys":       {rabbit.Publishing{}, kilobyte[:250], 25, 28},
+		"empty messages":     {rabbit.Publishing{}, "", 48, 53},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inCluster(t, 1, "", func(t *testing.T, n []*member) {
+				undisturbed, flood := n[0].besideTenant(), n[0].client().declare("q", nil)
+				check(t, flood.QueueBind("q", "", "amq.fanout", false, nil))
+				sent := 0
+				for time.Sleep(2 * time.Second); sent < 100 && !n[0].Quotas.Of("/").Blocked; sent++ {
+					check(t, flood.Publish("amq.fanout", c.key, false, false, c.m))
+					time.Sleep(time.Second / 2)
+				}
+				if undisturbed(); sent < c.least || sent > c.most {
+					t.Errorf("the quota has taken %d messages", sent)
+				}
+				_, err := n[0].client().QueuePurge("q", false)
+				check(t, err)
+				until(t, "nothing counts any more", func() bool { return n[0].Quotas.Of("/").Used == 0 })
+			})
+		})
+	}
+}
+
+func TestStartingNodeKnowsTheQuotaBeforeItsFirstClient(t *testing.T) {
+	inCluster(t, 3, "", func(t *testing.T, n []*member) {
+		n[0].besideTenant()
+		n[0].client().declare("q", nil).publish("q", strings.Repeat(kilobyte, 14))
+		for _, restarted := range [][]*member{n[1:2], n[:1], n} { // another node, the queue's own, and all
+			stopAll(restarted...)
+			for _, m := range restarted {
+				m.launch()
+			}
+			first := restarted[0]
+			c, err := first.logIn("guest", "/")
+			for end := time.Now().Add(time.Minute); err != nil && time.Now().Before(end); c, err = first.logIn("guest", "/") {
+				time.Sleep(time.Millisecond)
+			}
+			check(t, err)
+			confirm := c.send("nowhere", "")
+			if time.Sleep(10 * time.Second); confirm.Acked() {
+				t.Errorf("after a start of %d nodes, %s has taken a publish", len(restarted), first.name)
+			}
+		}
 	})
 }
 

@@ -80,7 +80,8 @@ type Figures struct {
 	MessageBytesUnacknowledged uint64 `json:"message_bytes_unacknowledged" msgpack:"message_bytes_unack"`
 	MessageBytesPersistent     uint64 `json:"message_bytes_persistent" msgpack:"message_bytes_persis"`
 	MessageBytesRAM            uint64 `json:"message_bytes_ram"`
-	Memory                     uint64 `json:"memory"` // bytes of the master's index and of the bodies that it holds in memory
+	Footprint                  uint64 `json:"-" msgpack:"footprint"` // what the messages count for in a quota; see FootprintBytes
+	Memory                     uint64 `json:"memory"`                // bytes of the master's index and of the bodies that it holds in memory
 	Consumers                  uint64 `json:"consumers"`
 	ExclusiveConsumerTag       string `json:"exclusive_consumer_tag"` // of the consumer that shuts out all others
 	ExclusiveConsumerPID       PID    `json:"-" msgpack:"exclusive_consumer_pid"`
@@ -149,6 +150,9 @@ type Figures struct {
 func (f *Figures) Age() (seconds int64, known bool) {
 	return f.OldestAge, f.Known && (f.OldestArrival != 0 || f.Messages == 0)
 }
+
+// FootprintBytes is Footprint. A master of an earlier version tells only of the bodies.
+func (f *Figures) FootprintBytes() uint64 { return max(f.Footprint, f.MessageBytes) }
 
 // ConsumerID names a consumer of a queue. Number is unique among its node's consumers of the queue; 0: there is none, or it is not known.
 type ConsumerID struct {

@@ -37,7 +37,7 @@ type VHost struct {
 	Quota *Quota `json:"quota,omitempty" msgpack:"quota,omitempty"`
 }
 
-// Quota is how many bytes of bodies the queues of a virtual host hold, and may hold.
+// Quota is the footprint of the queues of a virtual host, and its limit.
 type Quota struct {
 	Used    int64 `json:"used_bytes"`
 	Limit   int64 `json:"max_bytes"`

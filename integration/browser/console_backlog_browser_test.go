@@ -42,13 +42,13 @@ func TestConsoleExplainsABacklog(t *testing.T) {
 	b.sees("The only consumer is busy", "it has 2 messages ready")
 	b.wait("the consumer holds seven", `document.querySelector('view-queue tbody tr').cells[4].textContent === '7'`)
 
-	c.Ctl(1, "set_vhost_limits", `{"max-bytes":1000}`)
+	c.Ctl(1, "set_vhost_limits", `{"max-bytes":4000}`)
 	b.open("vhosts/%2F")
 	b.sees("Beyond that, its publishers will wait")
 	b.click("Change the limits")
 	b.fill(map[string]string{"max-bytes": "800"})
 	b.click("Set")
-	b.sees("Its publishers wait until consumers have made room", "900 B of 800 B")
+	b.sees("Its publishers wait until consumers have made room", " of 800 B")
 	b.showsWell("backlog", []string{page, "vhosts"})
 
 	b.look("light", 1280)

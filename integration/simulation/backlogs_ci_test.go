@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/url"
 	"regexp"
+	"strconv"
 	"sync"
 	"testing"
 	"time"
@@ -15,6 +16,7 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
+	"warren/dataplane/info"
 )
 
 func TestTenantHistories(t *testing.T) {
@@ -22,11 +24,12 @@ func TestTenantHistories(t *testing.T) {
 }
 
 // backlogWorker takes one message after the other. It acknowledges the first few, and then hangs; without such a number it
-// goes on for ever.
+// goes on for ever. One that crashes loses its connection at the first message, and is started again after that pause.
 type backlogWorker struct {
 	prefetch, first int
 	takes           time.Duration
 	fails           bool
+	crashes         time.Duration
 }
 
 type backlogCase struct {
@@ -52,8 +55,18 @@ func backlogCases() map[string]backlogCase {
 		"never began": {workers: team{hung, hung}, fed: true, note: "consumers_stuck", says: `has finished none, while \d+ more came .*; 2 consumers`},
 		"busy": {workers: team{slow, slow}, fed: true, note: "queues_growing",
 			says: `^All 2 consumers are busy, and a message takes 4 s: the queue has grown by \d+ in`},
-		"no prefetch":                {workers: team{{takes: 2 * time.Second}}, fed: true, note: "queues_growing", says: `has grown by .* 13\d are unacknowledged`},
-		"a batch without a prefetch": {workers: team{{takes: 3 * time.Second}}, first: 200, says: `will be gone in about 5 minutes`},
+		"no prefetch": {workers: team{{takes: 2 * time.Second}}, fed: true, note: "queues_growing",
+			says: `^Consumer 'worker-1' is busy, and has no prefetch: it holds 13\d messages, which stay there for 2 minutes; the queue has grown by`},
+		"slow among quick": {workers: team{quick, {takes: 10 * time.Second}, quick}, fed: true, note: "queues_growing",
+			says: `^Consumer 'worker-2' is busy, and has no prefetch: it holds 6\d messages`},
+		"large prefetch": {workers: team{{prefetch: 1000, takes: 2 * time.Second}}, fed: true, note: "queues_growing", says: `has a prefetch of 1000: it holds 13\d`},
+		"hung after a batch": {workers: team{{first: 100, takes: time.Second}}, first: 200, note: "consumers_stuck",
+			says: `has held 100 messages for 2 minutes, while a message used to take 1 s`},
+		"crashing": {workers: team{{prefetch: 1, takes: time.Second, crashes: 50 * time.Second}}, fed: true, note: "messages_returning",
+			says: `^The same messages keep coming back: one has returned 6 times in 4 minutes, and its last consumer ended without an answer`},
+		"failing slowly": {workers: team{{prefetch: 1, takes: 25 * time.Second, fails: true}}, first: 5, note: "messages_returning",
+			says: `^The same messages keep coming back: consumers have returned one 1\d times in 4 minutes`},
+		"a batch without a prefetch": {workers: team{{takes: 3 * time.Second}}, first: 200, says: `will be gone in about [45] minutes`},
 		"poisoned":                   {workers: team{failing}, fed: true, note: "messages_returning", says: `keep coming back: .* returned them \d\d times, and finished 0`},
 		"paused":                     {workers: team{quick}, first: 3, note: "queues_paused", says: `has paused the queue, .* 3 messages ready`},
 		"shrinking":                  {workers: team{{prefetch: 1, takes: time.Second}}, first: 600, says: `will be gone in about 5 minutes`},
@@ -73,11 +86,22 @@ func (w backlogWorker) run(ctx context.Context, deliveries <-chan rabbit.Deliver
 		case <-ctx.Done():
 			return
 		case d := <-deliveries:
-			if sleep(ctx, w.takes) != nil || w.fails && d.Reject(true) != nil || !w.fails && d.Ack(false) != nil {
+			if sleep(ctx, w.takes) != nil || w.crashes > 0 || w.fails && d.Reject(true) != nil || !w.fails && d.Ack(false) != nil {
 				return
 			}
 		}
 	}
+}
+
+func (w backlogWorker) connect(c *Cluster, queue string, i int) (*rabbit.Connection, <-chan rabbit.Delivery) {
+	conn, err := c.Nodes[1].dialWith(rabbit.Table{"connection_name": fmt.Sprint("worker-", i+1)})
+	must(c.t, err)
+	ch, err := conn.Channel()
+	must(c.t, err)
+	must(c.t, ch.Qos(w.prefetch, 0, false))
+	deliveries, err := ch.Consume(queue, fmt.Sprint(i), false, false, false, false, nil)
+	must(c.t, err)
+	return conn, deliveries
 }
 
 func (b backlogCase) start(ctx context.Context, t *testing.T, c *Cluster, queue string, running *sync.WaitGroup) {
@@ -86,19 +110,22 @@ func (b backlogCase) start(ctx context.Context, t *testing.T, c *Cluster, queue 
 		insist(c.Nodes[0], admin.PauseQueue, admin.Named{VHost: "/", Name: queue})
 	}
 	for i, w := range b.workers {
-		conn, err := c.Nodes[1].dialWith(rabbit.Table{"connection_name": fmt.Sprint("worker-", i+1)})
-		must(c.t, err)
-		ch, err := conn.Channel()
-		must(c.t, err)
-		must(c.t, ch.Qos(w.prefetch, 0, false))
-		deliveries, err := ch.Consume(queue, fmt.Sprint(i), false, false, false, false, nil)
-		must(c.t, err)
-		running.Go(func() { defer conn.Close(); w.run(ctx, deliveries); <-ctx.Done() })
+		conn, deliveries := w.connect(c, queue, i)
+		running.Go(func() {
+			defer func() { conn.Close() }()
+			for w.run(ctx, deliveries); w.crashes > 0; w.run(ctx, deliveries) {
+				if conn.Close(); sleep(ctx, w.crashes) != nil {
+					return
+				}
+				conn, deliveries = w.connect(c, queue, i)
+			}
+			<-ctx.Done()
+		})
 	}
 	ch := c.Nodes[1].channel()
 	running.Go(func() {
 		for i := 0; i < b.first || b.fed && sleep(ctx, time.Second) == nil; i++ {
-			_ = ch.Publish("", queue, false, false, rabbit.Publishing{Body: []byte("x")}) // the sentence would show it
+			_ = ch.Publish("", queue, false, false, rabbit.Publishing{Body: []byte("x"), DeliveryMode: rabbit.Persistent}) // the sentence would show it
 		}
 	})
 }
@@ -117,6 +144,15 @@ func (n *Node) backlogNotes() map[string]string {
 		return err
 	}))
 	return notes
+}
+
+func (n *Node) says(t *testing.T, queue, pattern string) {
+	t.Helper()
+	var ring struct{ Backlog admin.Backlog }
+	n.requestJSON("GET", "queues/%2F/"+url.PathEscape(queue)+"/ring", "", &ring)
+	if t.Log(queue, ": ", ring.Backlog.Text); !regexp.MustCompile(pattern).MatchString(ring.Backlog.Text) {
+		t.Errorf("%q should say %s", queue, pattern)
+	}
 }
 
 type shownConsumer struct {
@@ -161,11 +197,7 @@ func TestStagedBacklogsSayWhyTheyGrow(t *testing.T) {
 			t.Errorf("the doctor notes %v, and not %v", got, want)
 		}
 		for queue, b := range cases {
-			var ring struct{ Backlog admin.Backlog }
-			n.requestJSON("GET", "queues/%2F/"+url.PathEscape(queue)+"/ring", "", &ring)
-			if t.Log(queue, ": ", ring.Backlog.Text); !regexp.MustCompile(b.says).MatchString(ring.Backlog.Text) {
-				t.Errorf("%q should say %s", queue, b.says)
-			}
+			n.says(t, queue, b.says)
 		}
 		k := n.shownConsumers("stuck")
 		if k[0].Rate+k[2].Rate != 1 || k[0].Age != 0 || k[1].Age < 265 || k[1] != (shownConsumer{"worker-2", "guest", 10, k[1].Age, false, 0}) {
@@ -180,4 +212,142 @@ func TestStagedBacklogsSayWhyTheyGrow(t *testing.T) {
 			t.Errorf("after a failover the consumers are %+v, and the notes %v", k, n.backlogNotes())
 		}
 	})
+}
+
+// stageBacklogs starts the cases with their masters on the first node, and their clients on the second.
+func stageBacklogs(t *testing.T, cases map[string]backlogCase, test func(*testing.T, *Cluster)) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		var running sync.WaitGroup
+		defer running.Wait()
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		c.Nodes[2].putPolicy("all", ".", 0, `{"ha-mode":"all","ha-sync-mode":"automatic"}`)
+		for queue, b := range cases {
+			b.start(ctx, t, c, queue, &running)
+		}
+		test(t, c)
+	})
+}
+
+// judges checks the sentences and the doctor's notes.
+func (n *Node) judges(t *testing.T, cases map[string]backlogCase) {
+	t.Helper()
+	notes := n.backlogNotes()
+	for queue, b := range cases {
+		if n.says(t, queue, b.says); notes[queue] != b.note {
+			t.Errorf("the doctor notes %q of %q, and not %q", notes[queue], queue, b.note)
+		}
+	}
+}
+
+// alarming is the sum of the series of a queue that an alert goes by, over the nodes that run.
+func (c *Cluster) alarming(metric, queue string) (sum float64) {
+	series := regexp.MustCompile(`(?m)^warren_queue_` + metric + `\{queue="` + queue + `".*\} (\S+)$`)
+	for _, n := range c.Nodes {
+		if !n.runs() {
+			continue
+		}
+		if found := series.FindStringSubmatch(n.page(":15692/metrics/per-object")); found != nil {
+			value, err := strconv.ParseFloat(found[1], 64)
+			must(c.t, err)
+			sum += value
+		}
+	}
+	return sum
+}
+
+func TestStagedBacklogsOutliveTheirMasters(t *testing.T) {
+	type team = []backlogWorker
+	expiring := rabbit.Table{"x-message-ttl": 3600_000, "x-dead-letter-exchange": "amq.fanout"}
+	cases := map[string]backlogCase{
+		"hung": {workers: team{{prefetch: 1, first: 3, takes: time.Second}}, first: 9, note: "consumers_stuck",
+			says: `^Consumer 'worker-1' has held 1 message for at least .*, while a message used to take 1 s`},
+		"dead":       {args: expiring, first: 9, note: "queues_growing", says: `^The queue has no consumer`},
+		"delay":      {args: expiring, first: 9, says: `delays messages`},
+		"long tasks": {workers: team{{prefetch: 1, takes: 100 * time.Second}}, first: 20, says: `takes 100 s|will be gone`},
+		"no prefetch": {workers: team{{takes: 2 * time.Second}}, fed: true, note: "queues_growing",
+			says: `'worker-1' is busy, and has no prefetch`},
+	}
+	stageBacklogs(t, cases, func(t *testing.T, c *Cluster) {
+		c.Nodes[2].putPolicy("later", "^dead$", 1, `{"ha-mode":"nodes","ha-params":["rabbit@n1"]}`)
+		c.Nodes[2].sees("dead", "it has no mirror", func(q info.Queue) bool { return len(q.Mirrors) == 0 })
+		conn, deliveries := backlogWorker{prefetch: 1}.connect(c, "dead", 0)
+		must(t, (<-deliveries).Ack(false))
+		must(t, conn.Close())
+		c.Nodes[2].putPolicy("later", "^dead$", 1, `{"ha-mode":"all","ha-sync-mode":"automatic"}`)
+		time.Sleep(110 * time.Second)
+		c.Nodes[0].Kill()
+		time.Sleep(80 * time.Second)
+		if c.Nodes[2].judges(t, cases); c.alarming("consumers_stuck", "hung") != 1 || c.alarming("backlog_age_seconds", "dead") < 180 {
+			t.Error("the alerts have lost sight of a consumer")
+		}
+
+		c.Nodes[0].Start()
+		c.Nodes[0].sees("dead", "all mirrors are back", func(q info.Queue) bool { return len(q.InSync) == 2 })
+		time.Sleep(5 * time.Second)
+		c.crashAll(func() {})
+		must(t, c.Nodes[1].Connect().Close())
+		conn, _ = backlogWorker{prefetch: 1}.connect(c, "hung", 0)
+		defer conn.Close()
+		time.Sleep(80 * time.Second)
+		c.Nodes[2].says(t, "hung", `has held 1 message for .*, while a message used to take 1 s`)
+		c.Nodes[2].says(t, "dead", cases["dead"].says)
+	})
+}
+
+// relay has a worker publish a result for each message of a queue, on its own connection or on another.
+func (c *Cluster) relay(ctx context.Context, queue string, apart bool) {
+	conn, deliveries := backlogWorker{prefetch: 1}.connect(c, queue, 0)
+	if apart {
+		conn = c.Nodes[1].Connect()
+	}
+	results, err := conn.Channel()
+	must(c.t, err)
+	must(c.t, results.Confirm(false))
+	go func() {
+		for d := range deliveries {
+			if sleep(ctx, time.Second) != nil {
+				return
+			}
+			if confirm, err := results.PublishWithDeferredConfirm("", "nowhere", false, false, rabbit.Publishing{}); err == nil && confirm.Wait() {
+				_ = d.Ack(false) // the sentence would show it
+			}
+		}
+	}()
+}
+
+func TestStagedBlockedWorkersAreNotStuck(t *testing.T) {
+	for reason, block := range map[string]func(n *Node, on bool){
+		"max-bytes of 1000": func(n *Node, on bool) {
+			limits := map[bool]string{true: `{"max-bytes":1000}`, false: `{"max-bytes":1000000}`}
+			insist(n, admin.SetVHostLimits, admin.Limits{Owner: "/", Definition: limits[on]})
+		},
+		"low on disk": func(n *Node, on bool) {
+			insist(n, admin.SetDiskFreeLimit, admin.Threshold{Absolute: map[bool]uint64{true: 1 << 50, false: 1}[on]})
+		},
+	} {
+		cases := map[string]backlogCase{
+			"together": {first: 200, note: "consumers_blocked",
+				says: `^Consumer 'worker-1' has held 1 message for .*: its connection also publishes, and is blocked \(.*` + reason},
+			"apart": {first: 200, note: "consumers_blocked", says: `may be waiting to publish: publishers are blocked \(.*` + reason},
+			"hung": {workers: []backlogWorker{{prefetch: 1, first: 3, takes: time.Second}}, first: 9, note: "consumers_stuck",
+				says: `used to take 1 s`},
+		}
+		t.Run(reason, func(t *testing.T) {
+			stageBacklogs(t, cases, func(t *testing.T, c *Cluster) {
+				n := c.Nodes[2]
+				c.relay(t.Context(), "together", false)
+				c.relay(t.Context(), "apart", true)
+				time.Sleep(70 * time.Second)
+				block(n, true)
+				time.Sleep(70 * time.Second)
+				if n.judges(t, cases); c.alarming("consumers_stuck", "together") != 0 || c.alarming("consumers_stuck", "hung") != 1 {
+					t.Error("the alert is about the wrong consumer")
+				}
+				block(n, false)
+				time.Sleep(40 * time.Second)
+				n.says(t, "together", `will be gone`)
+			})
+		})
+	}
 }

@@ -18,6 +18,7 @@ import (
 
 const (
 	tenantMessage = 1000 // bytes
+	tenantCharge  = 1350 // what it counts for, at most
 	tenantRoom    = 10   // messages
 	tenantRate    = 5    // messages a second
 )
@@ -42,7 +43,7 @@ func (s *clients) startTenant(seeds *rand.Rand, operators *sync.WaitGroup) *tena
 	n, vhost := s.c.Nodes[0], tenantQueue.VHost
 	insist(n, admin.PutVHost, info.VHost{Name: vhost})
 	insist(n, admin.SetPermissions, info.Permission{User: "guest", VHost: vhost, Configure: ".*", Write: ".*", Read: ".*"})
-	insist(n, admin.SetVHostLimits, admin.Limits{Owner: vhost, Definition: fmt.Sprintf(`{"max-bytes":%d}`, tenantRoom*tenantMessage)})
+	insist(n, admin.SetVHostLimits, admin.Limits{Owner: vhost, Definition: fmt.Sprintf(`{"max-bytes":%d}`, tenantRoom*tenantCharge)})
 	s.c.await(recovery, "the tenant's queue is declared", func() error {
 		return t.connect(ctx, n, func(_ context.Context, ch *rabbit.Channel) error {
 			_, err := ch.QueueDeclare(tenantQueue.Name, true, false, false, false, rabbit.Table{"x-queue-type": "quorum"})

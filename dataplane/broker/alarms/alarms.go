@@ -83,6 +83,7 @@ type Alarms struct {
 
 	mu               sync.Mutex
 	byNode           map[string]Set
+	since            time.Time // byNode has not been empty
 	memory, diskFree config.Limit
 
 	diskUnwatched atomic.Bool
@@ -217,6 +218,9 @@ func (a *Alarms) usage(memoryLimit uint64) usage {
 func (a *Alarms) take(node string, now Set) {
 	a.mu.Lock()
 	before := a.byNode[node]
+	if len(a.byNode) == 0 && now != 0 {
+		a.since = time.Now()
+	}
 	if now == 0 {
 		delete(a.byNode, node)
 	} else {
@@ -274,6 +278,14 @@ func (a *Alarms) All() (sum Set) {
 		sum |= one
 	}
 	return sum
+}
+
+// Block says why all publishers wait, and since when; "" if they do not.
+func (a *Alarms) Block() (reason string, since time.Time) {
+	reason = a.All().Reason()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return reason, a.since
 }
 
 // Own is what this node is short of.

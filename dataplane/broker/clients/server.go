@@ -205,19 +205,23 @@ func (s *Server) Follow() {
 			return
 		}
 	}
-	if s.serving == nil {
-		return
+	if s.serving != nil {
+		s.block(s.serving)
 	}
+}
+
+// block holds the publishers back that alarms and quotas concern.
+func (s *Server) block(v *serving) {
 	if s.cfg.BlockedVHosts != nil {
-		s.serving.amqp.BlockVHosts(s.cfg.BlockedVHosts())
+		v.amqp.BlockVHosts(s.cfg.BlockedVHosts())
 	}
 	switch alarm := s.cfg.Node.Alarm(); {
 	case alarm == "":
-		s.serving.amqp.Unblock()
+		v.amqp.Unblock()
 	case s.cfg.SpareJobs != nil && s.cfg.SpareJobs():
-		s.serving.amqp.BlockAllButJobs(alarm)
+		v.amqp.BlockAllButJobs(alarm)
 	default:
-		s.serving.amqp.Block(alarm)
+		v.amqp.Block(alarm)
 	}
 }
 
@@ -227,6 +231,7 @@ func (s *Server) begin() error {
 	v := &serving{amqp: amqp.NewServer(s.cfg.AMQP, backend{s})}
 	s.mu.Unlock()
 	v.ports.Store(new([]Port))
+	s.block(v) // before the first client
 	if err := s.accept(v); err != nil {
 		return err
 	}

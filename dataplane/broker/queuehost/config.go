@@ -89,6 +89,8 @@ type Config struct {
 	Leaving func(node string, incarnation uint64) bool
 	// LowOnMemory says whether a node of the cluster is short of memory: no mirror is filled then.
 	LowOnMemory func() bool
+	// Block says why the publishers of a virtual host wait, and since when; "" if they do not. It may be nil.
+	Block func(vhost string) (reason string, since time.Time)
 	// Crashed: this node's last process crashed, and what it noted of deliveries may be missing.
 	Crashed bool
 	// PowerLost is the last incarnation of this node that a failure of its machine has ended; 0: none.

@@ -81,7 +81,7 @@ func askCopies(ctx context.Context, h *Host, ids []uint64, holdings bool) []info
 		}
 		f := c.idle.Load()
 		if f != nil && (!holdings || f.Consumers == 0) && (f.MessagesRAM == 0 || time.Since(f.at) < idleFiguresAge) {
-			answer <- aged(f.Figures, now)
+			answer <- c.withBlock(aged(f.Figures, now))
 			return true
 		}
 		c.do(func() error {
@@ -90,11 +90,23 @@ func askCopies(ctx context.Context, h *Host, ids []uint64, holdings bool) []info
 			if holdings && f.Known {
 				f.Holdings = c.process.Holdings()
 			}
-			answer <- f
+			answer <- c.withBlock(f)
 			return nil
 		})
 		return true
 	})
+}
+
+// withBlock adds why the consumers that hold messages may be waiting. That changes while the queue is idle.
+func (c *queueCopy) withBlock(f info.Figures) info.Figures {
+	if f.Work == nil || len(f.Work.Quiet) == 0 || c.host.cfg.Block == nil {
+		return f
+	}
+	if reason, since := c.host.cfg.Block(c.record.Load().Vhost); reason != "" {
+		f.Work = new(*f.Work)
+		f.Work.Blocked, f.Work.BlockedSince = reason, f.Work.Now-time.Since(since).Milliseconds()
+	}
+	return f
 }
 
 // gatherFigures asks all queues at once and waits for figuresTimeout at most. ask returns whether an answer will come; it must not
@@ -140,6 +152,7 @@ func (c *queueCopy) figures() info.Figures {
 		MessageBytesUnacknowledged: uint64(counters.UnackedBytes), MessageBytesPersistent: uint64(stats.PersistBytes),
 		MessageBytesRAM: uint64(stats.BytesRAM), Memory: uint64(stats.IndexBytes + stats.BytesRAM),
 		Consumers: uint64(counters.Consumers), ConsumerCapacity: counters.Capacity, MessageStats: counters.Messages,
+		Footprint: uint64(footprint(stats)),
 	}
 	if counters.Delayed > 0 {
 		f.MessagesDelayed, f.NextRetry, f.LastRetry = uint64(counters.Delayed), counters.NextRetry, counters.LastRetry

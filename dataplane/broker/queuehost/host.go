@@ -74,6 +74,7 @@ func New(ctx context.Context, cfg Config) *Host {
 
 // Start begins what takes time: once the node is up in the cluster.
 func (h *Host) Start() {
+	h.usage.started.Store(true)
 	h.tasks.Go(h.watchRings)
 	h.tasks.Go(h.dropStaleCopies)
 	h.tasks.Go(func() {

@@ -27,8 +27,8 @@ const (
 // Bytes are amounts by virtual host.
 type Bytes = map[string]int64
 
-// Watch counts for one node. Its exported fields are set before Run; its methods may be called from any goroutine.
-type Watch struct {
+// Config of a Watch.
+type Config struct {
 	View func(func(*state.State))
 	// Nodes are those that are up, and Ask says what the masters on one of them hold.
 	Nodes func() []string
@@ -36,14 +36,24 @@ type Watch struct {
 	// Changed is called when Blocked has changed. It must not wait.
 	Changed func()
 	Log     *slog.Logger
+}
+
+// Watch counts for one node. Its methods may be called from any goroutine.
+type Watch struct {
+	cfg      Config
+	recounts chan chan struct{} // each is closed when all nodes have answered anew
 
 	mu     sync.Mutex
 	vhosts map[string]standing
 }
 
+// New makes a Watch, which knows of no quota before Run.
+func New(cfg Config) *Watch { return &Watch{cfg: cfg, recounts: make(chan chan struct{})} }
+
 type standing struct {
 	info.Quota
 	exceeded time.Time // last
+	since    time.Time // it has been blocked
 }
 
 type answer struct {
@@ -58,6 +68,15 @@ func (w *Watch) Run(ctx context.Context) {
 	defer calls.Wait()
 	answers, asked, held := make(chan answer), map[string]bool{}, map[string]Bytes{}
 	var limits Bytes
+	var nodes []string
+	var recounted chan struct{}
+	judge := func() {
+		w.judge(limits, held)
+		if recounted != nil && len(held) == len(nodes) {
+			close(recounted)
+			recounted = nil
+		}
+	}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -65,25 +84,28 @@ func (w *Watch) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case a := <-answers:
-			if delete(asked, a.node); a.err == nil {
+			if delete(asked, a.node); a.err == nil && slices.Contains(nodes, a.node) {
 				held[a.node] = a.held
 			}
 			if len(asked) == 0 {
-				w.judge(limits, held)
+				judge()
 			}
 			continue
-		case <-timer.C:
-		}
-		if len(asked) > 0 {
-			w.judge(limits, held)
-		}
-		if limits = w.limits(); len(limits) == 0 {
+		case recounted = <-w.recounts:
 			clear(held)
-			w.judge(nil, nil)
+		case <-timer.C:
+			if len(asked) > 0 {
+				judge()
+			}
+		}
+		if limits, nodes = w.limits(), nil; len(limits) == 0 {
+			clear(held)
+			judge()
 			timer.Reset(idleInterval)
 			continue
 		}
-		nodes, vhosts := w.Nodes(), slices.Sorted(maps.Keys(limits))
+		nodes = w.cfg.Nodes()
+		vhosts := slices.Sorted(maps.Keys(limits))
 		maps.DeleteFunc(held, func(node string, _ Bytes) bool { return !slices.Contains(nodes, node) })
 		for _, node := range nodes {
 			if !asked[node] {
@@ -95,10 +117,29 @@ func (w *Watch) Run(ctx context.Context) {
 	}
 }
 
+// Recount returns when Blocked rests on new answers of all nodes. A node that starts calls it before it lets clients in.
+// It does not wait for long, since a node that hangs must not keep the clients of all virtual hosts out.
+func (w *Watch) Recount(ctx context.Context) {
+	patience := time.NewTimer(askTimeout)
+	defer patience.Stop()
+	done := make(chan struct{})
+	for request := w.recounts; ; request = nil {
+		select {
+		case request <- done:
+			continue
+		case <-done:
+		case <-ctx.Done():
+		case <-patience.C:
+			w.cfg.Log.Warn("quotas count only the nodes that have answered so far")
+		}
+		return
+	}
+}
+
 func (w *Watch) ask(ctx context.Context, node string, vhosts []string, answers chan<- answer) {
 	call, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	held, err := w.Ask(call, node, vhosts)
+	held, err := w.cfg.Ask(call, node, vhosts)
 	select {
 	case answers <- answer{node, held, err}:
 	case <-ctx.Done():
@@ -107,7 +148,7 @@ func (w *Watch) ask(ctx context.Context, node string, vhosts []string, answers c
 
 func (w *Watch) limits() Bytes {
 	limits := Bytes{}
-	w.View(func(s *state.State) {
+	w.cfg.View(func(s *state.State) {
 		for _, l := range s.AllVhostLimits() {
 			if most, ok := l.Get(state.LimitBytes); ok {
 				limits[l.Owner] = most
@@ -121,7 +162,10 @@ func (w *Watch) judge(limits Bytes, held map[string]Bytes) {
 	before, now, all := w.Blocked(), time.Now(), make(map[string]standing, len(limits))
 	w.mu.Lock()
 	for vhost, limit := range limits {
-		s := standing{info.Quota{Limit: limit}, w.vhosts[vhost].exceeded}
+		s := w.vhosts[vhost]
+		if s.Limit, s.Used = limit, 0; !s.Blocked {
+			s.since = now
+		}
 		for _, ofNode := range held {
 			s.Used += ofNode[vhost]
 		}
@@ -138,15 +182,15 @@ func (w *Watch) judge(limits Bytes, held map[string]Bytes) {
 	if maps.Equal(before, after) {
 		return
 	}
-	w.Changed()
+	w.cfg.Changed()
 	for vhost, reason := range after {
 		if before[vhost] == "" {
-			w.Log.Warn("publishers of a vhost are blocked", "vhost", vhost, "reason", reason)
+			w.cfg.Log.Warn("publishers of a vhost are blocked", "vhost", vhost, "reason", reason)
 		}
 	}
 	for vhost := range before {
 		if after[vhost] == "" {
-			w.Log.Info("publishers of a vhost go on", "vhost", vhost)
+			w.cfg.Log.Info("publishers of a vhost go on", "vhost", vhost)
 		}
 	}
 }
@@ -162,6 +206,16 @@ func (w *Watch) Blocked() map[string]string {
 		}
 	}
 	return reasons
+}
+
+// Block says why the publishers of a virtual host wait, and since when; "" if they do not.
+func (w *Watch) Block(vhost string) (reason string, since time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if s := w.vhosts[vhost]; s.Blocked {
+		return s.Reason(), s.since
+	}
+	return "", time.Time{}
 }
 
 // Of is a virtual host's quota; nil if it has none.

@@ -9,9 +9,10 @@ type Excuser interface {
 	Excuse()
 }
 
-// ExcuseIfLeaving is called before an ending channel gives its deliveries back: the node may have sent the client away.
+// ExcuseIfLeaving is called before an ending channel gives its deliveries back: the node may have sent the client away, because it stops
+// or its cluster is sealed.
 func (ch *Channel) ExcuseIfLeaving() {
-	if backend, ok := ch.backend.(Excuser); ok && ch.client.Leaving() {
+	if backend, ok := ch.backend.(Excuser); ok && (ch.client.Leaving() || ch.client.Ticket.Sealed()) {
 		backend.Excuse()
 	}
 }

@@ -87,6 +87,7 @@ func (p *standbyPage) switchAsPlanned(l *jobLedger) (stopClients func()) {
 }
 
 func (p *standbyPage) isSealed() {
+	p.says(p.shell(p.from.Cluster, "rabbitmqctl -n "+p.from.Name(2)+" cluster_status", 0), "The cluster is sealed", "has taken over")
 	for path, verb := range map[string]string{"health/checks/ready-to-serve-clients": "GET", "vhosts/new": "PUT"} {
 		if status, body := harness.HTTPAPI(p.t, p.from.Cluster, 2, verb, path, ""); status != http.StatusServiceUnavailable {
 			p.t.Errorf("%s %s at the old site: %d %s", verb, path, status, body)

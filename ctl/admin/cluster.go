@@ -57,6 +57,7 @@ type Cluster struct {
 	HasLeader    bool            `msgpack:"has_leader"` // the metadata group has a leader that this node knows
 	Paused       string          `msgpack:"paused"`     // why this node serves no clients; empty: it serves
 	Waiting      string          `msgpack:"waiting"`    // what keeps a node that starts from being up, if it knows
+	Sealed       string          `msgpack:"sealed"`     // why the whole cluster serves no clients; empty: it has no seal
 
 	Knowledge Knowledge `msgpack:"knowledge"`
 }

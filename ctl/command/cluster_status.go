@@ -81,6 +81,9 @@ func (c *call) clusterText(cluster admin.Cluster) string {
 	if without := members(cluster, func(n info.Node) bool { return !n.Voter }); len(without) > 0 && len(without) < len(cluster.Nodes) {
 		s.line("Without a vote on the metadata: %s", strings.Join(without, ", "))
 	}
+	if cluster.Sealed != "" {
+		s.line("The cluster is sealed, and serves no client: %s", cluster.Sealed)
+	}
 	if cluster.Paused != "" {
 		s.line("This node is paused: %s", cluster.Paused)
 	}
@@ -192,6 +195,7 @@ func clusterDocument(s admin.Cluster) map[string]any {
 		"paused":             s.Paused,
 		"ram_nodes":          format.List{},
 		"running_nodes":      textList(members(s, running)),
+		"sealed":             s.Sealed,
 		"unreachable_nodes":  textList(members(s, func(n info.Node) bool { return n.Status == admin.StatusUnreachable })),
 		"versions":           versions,
 		"witness_nodes":      textList(members(s, func(n info.Node) bool { return n.Witness })),

@@ -29,6 +29,9 @@ func (a clusterAdmin) clusterStatus(context.Context, admin.None) (admin.Cluster,
 	s.Knowledge = knowledge
 	a.n.View(func(st *state.State) {
 		s.ClusterName = st.ClusterName()
+		if seal := st.Seal(); seal.Set() {
+			s.Sealed = seal.Why()
+		}
 		for _, m := range members {
 			n, ok := st.Node(m.Name)
 			if !ok {

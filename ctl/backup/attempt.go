@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"context"
 	"fmt"
 	"sync"
 
@@ -21,6 +22,21 @@ type attempt struct {
 	announced map[string]bool
 	noting    sync.Mutex // guards out.Notes while queues are filled
 	out       Restored
+}
+
+// read returns the records of one of a queue's blocks, in buffer if they fit. It returns none for a block that it has noted as damaged.
+func (a *attempt) read(ctx context.Context, q *destination, block int, buffer []byte) ([]byte, error) {
+	data, damage := a.dir.Read(q.source.Blocks[block], buffer)
+	if damage != nil && a.Reread != nil {
+		var err error
+		if data, err = a.Reread(ctx, q.source, q.source.Blocks[block]); err != nil {
+			return nil, err
+		}
+	}
+	if data == nil {
+		q.damaged[block] = damage
+	}
+	return data, nil
 }
 
 func (a *attempt) note(format string, args ...any) {

@@ -46,6 +46,7 @@ type cluster struct {
 	stride stride
 	// distant: it is a Site, which is asked every few seconds over a long line.
 	distant bool
+	delays  delays
 
 	mu         sync.Mutex
 	idle       map[string][]Connection
@@ -168,6 +169,7 @@ func (c *cluster) dialAs(ctx context.Context, node, name, address string) (Conne
 
 // direct runs a request on a connection to a node.
 func (c *cluster) direct(ctx context.Context, node string, timeout time.Duration, r request) error {
+	defer c.delays.await(node)()
 	for {
 		conn, fresh, err := c.connection(ctx, node)
 		if err != nil {
@@ -192,6 +194,7 @@ func (c *cluster) direct(ctx context.Context, node string, timeout time.Duration
 
 // through runs a request on the first node that can be reached, and asks another first next time if it fails.
 func (c *cluster) through(ctx context.Context, timeout time.Duration, r request) (err error) {
+	defer func() { c.delays.note(err) }()
 	nodes := slices.Sorted(maps.Keys(c.info.Addresses))
 	c.mu.Lock()
 	first := max(slices.Index(nodes, c.lastAnswer), 0)

@@ -277,6 +277,7 @@ func (c *creation) takeFaults(hopeless func(*source) bool) (again []*source) {
 			q.givenUp, q.fault = q.fault, nil
 		}
 		if q.fault != nil {
+			c.cluster.delays.repeat(q)
 			q.fault, q.faults, again = nil, q.faults+1, append(again, q)
 		}
 	}
@@ -304,8 +305,7 @@ func (c *creation) describe(b *archive.Backup) {
 					"the backup has all others", lost)})
 		}
 		for i := range q.blocks {
-			block := &q.blocks[i]
-			block.Redelivered, block.Counts = block.Positions.And(q.survey.Redelivered), q.survey.Counts.In(block.Positions)
+			q.blocks[i].NoteDeliveries(&q.survey)
 		}
 		b.Queues = append(b.Queues, archive.Queue{
 			Name: name, Type: q.Type, ID: q.ID, Term: q.Term, Moves: q.Moves, Next: q.survey.Next, Blocks: q.blocks,

@@ -137,13 +137,12 @@ func (f *filler) writeBlocks(ctx context.Context, q *destination) (last uint64, 
 		next += count
 		wanted := q.number < next-1 && q.number >= last
 		if q.damaged[i] == nil && (wanted || i >= q.checked) {
-			data, err := f.dir.Read(b, buffer)
+			var err error
+			if buffer, err = f.read(ctx, q, i, buffer); buffer != nil && wanted {
+				err = f.write(ctx, q, b, buffer, last, first)
+			}
 			if err != nil {
-				q.damaged[i] = err
-			} else if buffer = data; wanted {
-				if err := f.write(ctx, q, b, data, last, first); err != nil {
-					return 0, err
-				}
+				return 0, err
 			}
 		}
 		if q.damaged[i] == nil {
@@ -166,7 +165,7 @@ func (f *filler) write(ctx context.Context, q *destination, b archive.Block, dat
 	}
 	_, err := f.queues.step(ctx, q, snapshot.RestoreRequest{
 		Step: snapshot.StepWrite, After: after, First: first, Positions: b.Positions, Redelivered: b.Redelivered, Counts: b.Counts,
-		Data: data, Spare: !f.rehearsal && !f.AllowOverflow && !state.IsHistoryQueue(q.Name.Name),
+		Dues: b.Dues, Data: data, Spare: !f.rehearsal && !f.AllowOverflow && !state.IsHistoryQueue(q.Name.Name),
 	})
 	if err != nil {
 		return err

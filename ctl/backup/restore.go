@@ -34,6 +34,9 @@ type RestoreOptions struct {
 	AllowOverflow bool
 	// ForwardAnyway lets messages move on although the restore is not whole.
 	ForwardAnyway bool
+	// Reread, if not nil, is asked for the records of a block that is damaged in the directory. It returns none if they are gone for good.
+	// It may be called from several goroutines.
+	Reread func(context.Context, *archive.Queue, archive.Block) ([]byte, error)
 	Meter
 	// Waiting, if not nil, is told why a queue has begun to wait. It may be called from several goroutines.
 	Waiting func(queue archive.Name, reason string)

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"maps"
 	"math"
 	"slices"
 
@@ -30,13 +31,14 @@ func (r *Replica) Epochs(each func(epoch, first uint64)) {
 	}
 }
 
-// ReturnCounts returns the counts of attempts to deliver messages, by position.
-func (r *Replica) ReturnCounts() map[uint64]int {
-	counts := map[uint64]int{}
-	for c := range r.returns.all() {
-		counts[c.seq] = c.count
+// Attempts calls each, by ascending position, for the messages whose deliveries are counted. due is until when one waits for a retry, in
+// Unix milliseconds, or 0.
+func (r *Replica) Attempts(each func(position uint64, count int, due int64)) {
+	for _, number := range slices.Sorted(maps.Keys(r.returns.pages)) {
+		for _, c := range r.returns.pages[number] {
+			each(c.on(number).seq, int(c.count), c.due)
+		}
 	}
-	return counts
 }
 
 // Gaps returns the positions at which this copy may lack messages that were never removed from the queue. The ranges may overlap.

@@ -17,13 +17,13 @@ func TestReturnsOutliveTheMaster(t *testing.T) {
 	g.mirror(3)
 	g.hear(mA, encodeReturns([]returnCount{{1, 4, 0}, {2, 1, 0}, {3, 2, 0}, {9, 1, 0}}))
 	g.hear(mA, encodeRemove([]backingqueue.Range{{First: 2, Last: 2}}, uint8(queue.ReasonAcked), 1))
-	if got := g.rep.ReturnCounts(); len(got) != 3 {
+	if got := countsOf(g.rep); len(got) != 3 {
 		t.Errorf("the mirror keeps the count of a message that is gone: %v", got)
 	}
 	g.assign(5, 2, mB, 1, mB)
 	g.closed(mA)
 	g.role(Master)
-	if got := g.rep.ReturnCounts(); !maps.Equal(got, map[uint64]int{1: 4, 3: 2}) {
+	if got := countsOf(g.rep); !maps.Equal(got, map[uint64]int{1: 4, 3: 2}) {
 		t.Fatalf("the new master counts %v", got)
 	}
 	told := func(want ...returnCount) {
@@ -83,4 +83,10 @@ func TestDeathMarksAreDurableWithTheNextRemoval(t *testing.T) {
 	g.wants("before the mirrors have stored the mark")
 	g.progress(g.number, g.number)
 	g.wants("afterwards", "stable 1")
+}
+
+func countsOf(r *Replica) map[uint64]int {
+	counts := map[uint64]int{}
+	r.Attempts(func(position uint64, count int, _ int64) { counts[position] = count })
+	return counts
 }

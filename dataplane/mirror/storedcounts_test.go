@@ -20,10 +20,10 @@ func TestAHundredThousandDeliveryCountsAreStored(t *testing.T) {
 
 	restarted, err := New(g.rep.cfg)
 	g.must(err)
-	if counts := restarted.ReturnCounts(); len(counts) != limit || counts[1] != 2 || counts[limit] != 1 {
+	if counts := countsOf(restarted); len(counts) != limit || counts[1] != 2 || counts[limit] != 1 {
 		t.Errorf("the store has %d counts, the first %d and the last %d; want %d, 2 and 1", len(counts), counts[1], counts[limit], limit)
 	}
-	if got := g.rep.ReturnCounts()[limit+1]; got != 1 {
+	if got := countsOf(g.rep)[limit+1]; got != 1 {
 		t.Errorf("the count beyond the limit is %d in memory, want 1", got)
 	}
 }

@@ -26,6 +26,7 @@ type Restoring struct {
 	Position  uint64 // in the queue that was backed up
 	Delivered bool
 	Returns   int
+	Due       int64 // of its delayed retry, in Unix milliseconds
 	Message   message.Message
 }
 
@@ -107,6 +108,9 @@ func (re Restore) Append(first uint64, messages []Restoring) (taken int, err err
 		// A dead letter that waited goes on as one only where letters are kept, too. Elsewhere it is a message again.
 		if dead := m.Returns > DeathMark; m.Returns > 0 && (!dead || re.p.set.KeepLetters) {
 			re.p.b.SetReturns(seq, m.Returns)
+		}
+		if m.Due > re.p.now && m.Returns <= DeathMark && re.p.set.Retry.Max > 0 { // a lower maximum shortens it as it does any wait
+			re.p.waitUntil(seq, m.Due)
 		}
 		re.p.kind.stored(seq, &m.Message)
 		if len(re.p.missing) > 0 {
@@ -221,8 +225,7 @@ func (re Restore) Locate() (others, newest uint64) {
 	return others - min(others, held), newest
 }
 
-// Rewind removes the ready messages of a restore and begins it anew. Other
-// messages stay.
+// Rewind removes the messages of a restore that are ready or wait for a retry, and begins it anew. Other messages stay.
 func (re Restore) Rewind(hold bool) error {
 	r, ok := re.p.restores.byID(re.id)
 	if !ok {
@@ -233,7 +236,7 @@ func (re Restore) Rewind(hold bool) error {
 	var ready []backingqueue.Range
 	for _, run := range runs {
 		for seq := run.First; seq <= run.Last; seq++ {
-			if !re.p.taken(seq) {
+			if !re.p.taken(seq) || re.p.retries.has(seq) {
 				ready = addRange(ready, seq)
 			}
 		}

@@ -40,7 +40,10 @@ const releaseBudget = 4096
 
 // postpone has a message wait whose return was counted.
 func (p *Process) postpone(seq uint64) {
-	due := p.now + p.set.Retry.delay(p.b.Returns(seq))
+	p.waitUntil(seq, p.now+p.set.Retry.delay(p.b.Returns(seq)))
+}
+
+func (p *Process) waitUntil(seq uint64, due int64) {
 	p.b.SetDue(seq, due)
 	p.retries.add(seq, due)
 }

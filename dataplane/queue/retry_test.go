@@ -128,3 +128,25 @@ func TestEarlierDoubtCostsNoRetry(t *testing.T) {
 	r.get("c", 1)
 	r.want("c1 m-0 again")
 }
+
+func TestRestoredMessagesWaitUnderTheQueuesOwnRules(t *testing.T) {
+	r := newRig(t, queue.Options{})
+	r.set(retrying())
+	r.at(1000)
+	restore := r.proc.Restore(queue.RestoreOrigin(7, 1))
+	fill := func() {
+		_, err := restore.Append(1, []queue.Restoring{{Returns: 1, Due: 900}, {Returns: 1, Due: 1100}, {Returns: 2, Due: 9000}})
+		r.must(err)
+		r.stable()
+		r.wantDelayed(2, 1)
+	}
+	r.must(restore.Begin(false, false))
+	fill()
+	r.must(restore.Rewind(false))
+	r.wantDelayed(0, 0)
+	fill()
+	r.at(1100)
+	r.wantDelayed(1, 2)
+	r.at(1250) // the maximum
+	r.wantDelayed(0, 3)
+}

@@ -107,6 +107,7 @@ type RestoreRequest struct {
 	Positions   Set    `msgpack:"positions"`
 	Redelivered Set    `msgpack:"redelivered"`
 	Counts      Counts `msgpack:"counts"`
+	Dues        Dues   `msgpack:"dues,omitempty"`
 	// With Spare, the queue takes no message that would push one of another source over its limit.
 	Spare bool `msgpack:"spare"`
 	// Data is the piece at Offset of a block of Size bytes.

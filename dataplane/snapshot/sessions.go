@@ -140,19 +140,37 @@ func (s *Sessions) DeletedIdle(id, queue uint64) bool {
 }
 
 // Getter finds messages in a copy's store, or among those that were kept for a session.
-func (s *Sessions) Getter(id, queue uint64, t *Tap) Getter {
+func (s *Sessions) Getter(id, queue uint64, store backingqueue.Cursor) Getter {
 	s.mu.Lock()
 	w := s.watchOf(id, queue)
 	s.mu.Unlock()
+	var spilled window
 	return func(position uint64) (backingqueue.Entry, bool, error) {
-		e, ok, err := t.Get(position)
+		e, ok, err := store.Get(position)
 		if ok || err != nil || w == nil {
 			return e, ok, err
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		m, ok := w.find(position)
+		m, ok := w.find(position, &spilled)
 		return backingqueue.Entry{Seq: position, Message: m}, ok && !w.broken, nil
+	}
+}
+
+// Served says that a backup is sent a block, whose messages need not be kept any longer. If it never arrives, the backup finds them gone,
+// and takes another cut.
+func (s *Sessions) Served(id, queue uint64, b Block) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	w := s.watchOf(id, queue)
+	if w == nil || len(b.Positions) == 0 {
+		return
+	}
+	w.served = Union(w.served, Between(b.Positions.First(), b.Next))
+	for _, r := range b.Positions {
+		for at := r.First; at <= r.Last && len(w.kept) > 0; at++ {
+			w.forget(at)
+		}
 	}
 }
 

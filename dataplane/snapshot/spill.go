@@ -17,6 +17,8 @@ const (
 	runBytes = 1 << 20
 	// indexBytes is the memory that a message in a file still takes.
 	indexBytes = 16
+	// windowPieces is how many pieces of the spool are read back at a time, at least.
+	windowPieces = 4
 )
 
 // run is messages in one extent, in the order of their positions.
@@ -43,7 +45,8 @@ func (s *Sessions) makeRoom(half int) {
 }
 
 func (w *watch) spill() {
-	var data []byte
+	data := Buffer(runBytes)[:0]
+	defer func() { Recycle(data) }()
 	var next run
 	positions := slices.Sorted(maps.Keys(w.kept))
 	for i, at := range positions {
@@ -64,25 +67,30 @@ func (w *watch) spill() {
 
 func (w *watch) addRun(r run) {
 	index := keptOverhead + indexBytes*len(r.positions)
-	w.runs, w.indexed = append(w.runs, r), w.indexed+index
+	w.runs, w.indexed = append(w.runs, &r), w.indexed+index
 	w.sessions.spilled += r.extent.Size()
 	w.charge(index)
 	for _, at := range r.positions {
-		m := w.kept[at]
-		w.charge(-keptSize(&m))
-		delete(w.kept, at)
+		w.forget(at)
 	}
 }
 
+// window is the pieces of a run that were read last. The next message is most often in them, too.
+type window struct {
+	of     *run
+	first  int
+	pieces []byte
+}
+
 // find returns a kept message. One that cannot be read back counts as not kept.
-func (w *watch) find(position uint64) (message.Message, bool) {
+func (w *watch) find(position uint64, last *window) (message.Message, bool) {
 	if m, ok := w.kept[position]; ok {
 		return m, true
 	}
 	for range w.runs {
-		r := &w.runs[w.lastRun]
+		r := w.runs[w.lastRun]
 		if i, ok := slices.BinarySearch(r.positions, position); ok {
-			m, err := r.read(i)
+			m, err := r.read(i, last)
 			return m, err == nil
 		}
 		w.lastRun = (w.lastRun + 1) % len(w.runs)
@@ -90,17 +98,20 @@ func (w *watch) find(position uint64) (message.Message, bool) {
 	return message.Message{}, false
 }
 
-func (r *run) read(i int) (message.Message, error) {
+func (r *run) read(i int, w *window) (message.Message, error) {
 	begin, end := 0, r.ends[i]
 	if i > 0 {
 		begin = r.ends[i-1]
 	}
 	first, last := begin/spool.PieceSize, (end-1)/spool.PieceSize
-	pieces, err := r.extent.Read(first, make([]byte, (last+1-first)*spool.PieceSize))
-	if err != nil {
-		return message.Message{}, err
+	if w.of != r || first < w.first || end > w.first*spool.PieceSize+len(w.pieces) {
+		pieces, err := r.extent.Read(first, make([]byte, max(last+1-first, windowPieces)*spool.PieceSize))
+		if err != nil {
+			return message.Message{}, err
+		}
+		*w = window{r, first, pieces}
 	}
-	m, err := message.Parse(pieces[begin%spool.PieceSize:][:end-begin])
+	m, err := message.Parse(w.pieces[begin-w.first*spool.PieceSize:][:end-begin])
 	return detached(m), err
 }
 

@@ -1,9 +1,8 @@
 package snapshot
 
 import (
-	"cmp"
+	"encoding/binary"
 	"errors"
-	"slices"
 	"sort"
 
 	"warren/dataplane/backingqueue"
@@ -19,6 +18,7 @@ type Survey struct {
 	Held        Set    `msgpack:"held"`
 	Redelivered Set    `msgpack:"redelivered"`
 	Counts      Counts `msgpack:"counts"`
+	Dues        Dues   `msgpack:"dues,omitempty"`
 	Epochs      Epochs `msgpack:"epochs"`
 	Next        uint64 `msgpack:"next"`  // the position that the next message gets
 	Bytes       int64  `msgpack:"bytes"` // of the bodies
@@ -64,6 +64,43 @@ func (c Counts) In(s Set) (in Counts) {
 		}
 	}
 	return in
+}
+
+// Dues are pairs of a position and when its message's delayed retry is due, in Unix milliseconds, by ascending position.
+type Dues Counts
+
+// Of is the time at a position, or 0.
+func (d Dues) Of(position uint64) int64 { return int64(Counts(d).Of(position)) }
+
+// In returns the times at the positions of a set.
+func (d Dues) In(s Set) Dues { return Dues(Counts(d).In(s)) }
+
+var errDues = errors.New("malformed times of retries")
+
+// MarshalBinary writes each pair as its difference from the one before. A survey is one frame, also if a whole backlog waits.
+func (d Dues) MarshalBinary() (b []byte, _ error) {
+	var last [2]uint64
+	for _, pair := range d {
+		b, last = binary.AppendVarint(binary.AppendUvarint(b, pair[0]-last[0]), int64(pair[1]-last[1])), pair
+	}
+	return b, nil
+}
+
+// UnmarshalBinary implements encoding.BinaryUnmarshaler.
+func (d *Dues) UnmarshalBinary(b []byte) error {
+	*d = nil
+	for last := [2]uint64{}; len(b) > 0; *d = append(*d, last) {
+		gap, n := binary.Uvarint(b)
+		if n <= 0 || last[0]+gap <= last[0] {
+			return errDues
+		}
+		later, m := binary.Varint(b[n:])
+		if m <= 0 {
+			return errDues
+		}
+		last, b = [2]uint64{last[0] + gap, last[1] + uint64(later)}, b[n+m:]
+	}
+	return nil
 }
 
 // Epochs is a copy's epoch table: pairs of an epoch and the first position that it gave, oldest first. A position names the same
@@ -121,10 +158,11 @@ func Look(r *mirror.Replica) (Survey, error) {
 	stats := q.Stats()
 	s := Survey{Epochs: EpochsOf(r), Next: max(stats.NextSeq, 1), Bytes: stats.Bytes, Lost: r.LostInAll(), Losses: LossesOf(r)}
 	s.Held, s.Redelivered = index.Positions()
-	for position, count := range r.ReturnCounts() {
-		s.Counts = append(s.Counts, [2]uint64{position, uint64(count)})
-	}
-	slices.SortFunc(s.Counts, func(a, b [2]uint64) int { return cmp.Compare(a[0], b[0]) })
+	r.Attempts(func(position uint64, count int, due int64) {
+		if s.Counts = append(s.Counts, [2]uint64{position, uint64(count)}); due > 0 {
+			s.Dues = append(s.Dues, [2]uint64{position, uint64(due)})
+		}
+	})
 	return s, nil
 }
 

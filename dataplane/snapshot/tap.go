@@ -15,11 +15,13 @@ type Tap struct {
 	backingqueue.Queue
 	complete func() bool
 	watches  []*watch
+	// removals reads what is about to be removed. That lies behind what consumers read, and would cost them what they have read ahead.
+	removals backingqueue.Cursor
 }
 
 // NewTap wraps a store. complete reports whether the copy holds the whole queue and follows it.
 func NewTap(q backingqueue.Queue, complete func() bool) *Tap {
-	return &Tap{Queue: q, complete: complete}
+	return &Tap{Queue: q, complete: complete, removals: q.Cursor()}
 }
 
 // watch is one backup's interest in one copy. Its fields are guarded by Sessions.mu.
@@ -29,14 +31,15 @@ type watch struct {
 	half     int // of Sessions.Pool
 	// Removed messages are kept from position from on and below end, which is the highest position until the mark is taken.
 	from, end uint64
+	served    Set // the backup has read these positions, so they are not kept
 	kept      map[uint64]message.Message
-	bytes     int   // of memory
-	runs      []run // the kept messages that are in files
-	indexed   int   // the share of bytes that the runs take
-	lastRun   int   // in which a message was last found
-	spoiled   bool  // a message has found no room, so the backup needs another cut
-	ended     bool  // the backup needs it no more
-	broken    bool  // the copy has stopped following the queue
+	bytes     int    // of memory
+	runs      []*run // the kept messages that are in files
+	indexed   int    // the share of bytes that the runs take
+	lastRun   int    // in which a message was last found
+	spoiled   bool   // a message has found no room, so the backup needs another cut
+	ended     bool   // the backup needs it no more
+	broken    bool   // the copy has stopped following the queue
 	deleted   bool
 	removed   bool // a message has left the queue since the watch began
 }
@@ -45,6 +48,9 @@ type watch struct {
 func (t *Tap) Remove(rs []backingqueue.Range) (backingqueue.LSN, error) {
 	if len(t.watches) > 0 {
 		t.watches = slices.DeleteFunc(t.watches, func(w *watch) bool { return !t.keep(w, rs) })
+		if len(t.watches) == 0 {
+			t.removals.Release()
+		}
 	}
 	return t.Queue.Remove(rs)
 }
@@ -61,16 +67,16 @@ func (t *Tap) PublishedBy(ref uint64, within backingqueue.Range) []backingqueue.
 // keep saves what w wants of the messages that are about to be removed, and reports whether w goes on. A message that finds no room, or
 // cannot be read, is not kept: the backup notices that it is missing.
 func (t *Tap) keep(w *watch, rs []backingqueue.Range) bool {
-	from, end, active := w.removing()
+	wanted, active := w.removing(rs)
 	if !active {
 		return false
 	}
-	for _, r := range rs {
-		for at, ok := t.Next(max(r.First, from)); ok && at <= r.Last && at < end; at, ok = t.Next(at + 1) {
+	for _, r := range wanted {
+		for at, ok := t.Next(r.First); ok && at <= r.Last; at, ok = t.Next(at + 1) {
 			if !w.hasRoom() {
 				return true
 			}
-			if e, held, err := t.Get(at); err == nil && held {
+			if e, held, err := t.removals.Get(at); err == nil && held {
 				w.add(at, detached(e.Message))
 			}
 		}
@@ -120,13 +126,15 @@ func (t *Tap) stop(deleted bool) {
 		w.sessions.mu.Unlock()
 	}
 	t.watches = nil
+	t.removals.Release()
 }
 
-func (w *watch) removing() (from, end uint64, active bool) {
+// removing returns the positions among rs that the backup has yet to read.
+func (w *watch) removing(rs []backingqueue.Range) (wanted Set, active bool) {
 	w.sessions.mu.Lock()
 	defer w.sessions.mu.Unlock()
 	w.removed = true
-	return w.from, w.end, !w.ended
+	return Union(rs).And(Between(w.from, w.end)).Without(w.served), !w.ended
 }
 
 func (w *watch) hasRoom() bool {
@@ -154,6 +162,14 @@ func (w *watch) add(position uint64, m message.Message) {
 	}
 	w.kept[position] = m
 	w.charge(keptSize(&m))
+}
+
+// forget is called with Sessions.mu held.
+func (w *watch) forget(position uint64) {
+	if m, ok := w.kept[position]; ok {
+		w.charge(-keptSize(&m))
+		delete(w.kept, position)
+	}
 }
 
 func keptSize(m *message.Message) int { return keptOverhead + message.Size(m) }

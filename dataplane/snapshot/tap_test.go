@@ -3,6 +3,7 @@ package snapshot
 import (
 	"bytes"
 	"errors"
+	"os"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -12,6 +13,7 @@ import (
 	"warren/dataplane/backingqueue/store"
 	"warren/dataplane/memory"
 	"warren/dataplane/message"
+	"warren/dataplane/spool"
 	"warren/dataplane/vfs"
 )
 
@@ -55,7 +57,7 @@ func (c *tapped) purge() {
 // found returns the positions below 1000 that a session can read.
 func (c *tapped) found(s *Sessions) (all Set) {
 	for wanted := Between(1, 1000); len(wanted) > 0; {
-		b, err := Collect(s.Getter(7, 1, c.Tap), nil, wanted)
+		b, err := Collect(s.Getter(7, 1, c.Cursor()), nil, wanted)
 		must(c.t, err)
 		all, wanted = Union(all, b.Positions), wanted.Without(Between(0, b.Next))
 	}
@@ -79,6 +81,63 @@ func TestTapKeepsWhatTheBackupHasNotRead(t *testing.T) {
 			t.Errorf("a session without its tool keeps %v in %v bytes", got, s.kept)
 		}
 	})
+}
+
+func TestTapKeepsNothingThatWasServed(t *testing.T) {
+	c, s := newTapped(t), &Sessions{Pool: memory.NewPool(1 << 20)}
+	defer s.End(7)
+	c.publish(9, []byte("x"))
+	must(t, s.Watch(7, c.Tap, Target{Queue: 1}))
+	s.Served(7, 1, Block{Positions: Between(4, 7), Next: 7})
+	if c.purge(); !slices.Equal(c.found(s), Union(Between(1, 4), Between(7, 10))) {
+		t.Errorf("kept %v, want all but 4 to 6", c.found(s))
+	}
+	if s.Served(7, 1, Block{Positions: c.found(s), Next: 10}); len(c.found(s)) > 0 || s.Pool.Used() != 0 {
+		t.Errorf("%v are still kept, in %d bytes", c.found(s), s.Pool.Used())
+	}
+}
+
+// Messages leave in any order, so the runs overlap. Their sizes put them across the pieces of the spool.
+func TestTapReadsBackWhatItHasSpilled(t *testing.T) {
+	const n = 600
+	c, s := newTapped(t), &Sessions{Pool: memory.NewPool(4 << 20), Spool: spool.New(tempFiles(t.TempDir()))}
+	defer s.End(7)
+	body := func(at uint64) []byte { return bytes.Repeat([]byte{byte(at)}, int(at*at*31%90_000)) }
+	for at := range uint64(n) {
+		c.publish(1, body(at+1))
+	}
+	must(t, s.Watch(7, c.Tap, Target{Queue: 1}))
+	for i := range uint64(n) {
+		_, err := c.Remove(Between(i*7%n+1, i*7%n+2))
+		must(t, err)
+	}
+	get := s.Getter(7, 1, c.Cursor())
+	for at := uint64(1); at <= n; at++ {
+		if e, ok, err := get(at); err != nil || !ok || !bytes.Equal(e.Message.Body, body(at)) {
+			t.Fatalf("position %d has %d bytes: %v, %v", at, len(e.Message.Body), ok, err)
+		}
+	}
+	if s.Spool.Bytes() == 0 {
+		t.Error("nothing was spilled")
+	}
+}
+
+type tempFiles string
+
+func (tempFiles) HasRoom(int64) bool            { return true }
+func (d tempFiles) Create() (spool.File, error) { return os.CreateTemp(string(d), "") }
+
+func TestDuesCrossTheNetwork(t *testing.T) {
+	sent, got := Dues{{1, 1_800_000_000_000}, {2, 1_800_000_000_000}, {1 << 40, 1_700_000_000_000}}, Dues{}
+	b, _ := sent.MarshalBinary()
+	if must(t, got.UnmarshalBinary(b)); !slices.Equal(got, sent) {
+		t.Errorf("%v arrive as %v", sent, got)
+	}
+	for _, bad := range [][]byte{b[:len(b)-1], {1}, {1, 2, 0, 2}} {
+		if got.UnmarshalBinary(bad) == nil {
+			t.Errorf("%v pass for %v", bad, got)
+		}
+	}
 }
 
 func TestTapKeepsLimitedBytes(t *testing.T) {

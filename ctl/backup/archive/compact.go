@@ -162,20 +162,20 @@ func (w *Writer) rewrite(ctx context.Context, q *Queue, leave map[string]bool) (
 			continue
 		}
 		joined := snapshot.Block{Epoch: rest[0].Epoch}
-		var redelivered snapshot.Set
-		var counts snapshot.Counts
+		var all snapshot.Survey
 		for ; len(rest) > 0 && leave[rest[0].File] && rest[0].Epoch == joined.Epoch && len(joined.Data) < snapshot.BlockBytes/2; rest = rest[1:] {
 			if joined.Data, err = w.dir.appendLiving(joined.Data, rest[0]); err != nil {
 				return nil, err
 			}
 			joined.Positions = snapshot.Union(joined.Positions, rest[0].Positions)
-			redelivered, counts = snapshot.Union(redelivered, rest[0].Redelivered), append(counts, rest[0].Counts...)
+			all.Redelivered = snapshot.Union(all.Redelivered, rest[0].Redelivered)
+			all.Counts, all.Dues = append(all.Counts, rest[0].Counts...), append(all.Dues, rest[0].Dues...)
 		}
 		b, err := w.Add(q.ID, q.Term, joined)
 		if err != nil {
 			return nil, err
 		}
-		b.Redelivered, b.Counts = redelivered, counts
+		b.NoteDeliveries(&all)
 		blocks = append(blocks, b)
 	}
 	return blocks, ctx.Err()

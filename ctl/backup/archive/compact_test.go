@@ -28,17 +28,17 @@ func TestCompactKeepsEpochsFlagsAndCounts(t *testing.T) {
 			t.Fatal(err)
 		}
 		block.Positions, block.Redelivered = snapshot.Between(first, first+2), snapshot.Between(first, first+1)
-		block.Counts = snapshot.Counts{{first, 7}}
+		block.Counts, block.Dues = snapshot.Counts{{first, 7}}, snapshot.Dues{{first, 1000 + i}}
 		b.Queues[0].Blocks = append(b.Queues[0].Blocks, block)
 	}
 	if _, err := w.Close(); err != nil {
 		t.Fatal(err)
 	}
-	contents := func() (all [][4]any) {
+	contents := func() (all [][5]any) {
 		for _, block := range b.Queues[0].Blocks {
 			data, _ := d.Read(block, nil)
 			err := snapshot.Decode(data, block.Positions, func(at uint64, _ message.Message) {
-				all = append(all, [4]any{at, block.Epoch, block.Redelivered.Has(at), block.Counts.Of(at)})
+				all = append(all, [5]any{at, block.Epoch, block.Redelivered.Has(at), block.Counts.Of(at), block.Dues.Of(at)})
 			})
 			if err != nil {
 				t.Fatal(err)

@@ -185,6 +185,12 @@ type Block struct {
 	Positions   snapshot.Set    `json:"positions"`
 	Redelivered snapshot.Set    `json:"redelivered,omitempty"`
 	Counts      snapshot.Counts `json:"delivery_counts,omitempty"`
+	Dues        snapshot.Dues   `json:"retry_times,omitempty"`
+}
+
+// NoteDeliveries takes what a survey says about the deliveries of the block's messages.
+func (b *Block) NoteDeliveries(s *snapshot.Survey) {
+	b.Redelivered, b.Counts, b.Dues = b.Positions.And(s.Redelivered), s.Counts.In(b.Positions), s.Dues.In(b.Positions)
 }
 
 // envelope is a manifest's file.

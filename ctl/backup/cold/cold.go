@@ -261,7 +261,7 @@ func copyQueue(ctx context.Context, w *archive.Writer, proof *evidence, q *archi
 			if snapshot.Recycle(block.Data); err != nil {
 				return "", err
 			}
-			stored.Redelivered, stored.Counts = stored.Positions.And(p.from.Redelivered), p.from.Counts.In(stored.Positions)
+			stored.NoteDeliveries(&p.from.Survey)
 			q.Blocks = append(q.Blocks, stored)
 		}
 	}

@@ -96,6 +96,7 @@ func (b Backups) Read(ctx context.Context, r snapshot.ReadRequest) (block snapsh
 	if err != nil {
 		return block, err
 	}
+	b.Sessions.Served(r.Session, r.Target.Queue, block)
 	if block.Encode(); block.Size > snapshot.PieceBytes {
 		err = b.Sessions.Offer(transfer, block.Data)
 		block.Data = block.Data[:snapshot.PieceBytes]
@@ -108,7 +109,9 @@ func (b Backups) collect(ctx context.Context, r snapshot.ReadRequest) (snapshot.
 		if r.Positions.Last() >= tap.Stats().NextSeq {
 			return snapshot.Block{}, errBehind
 		}
-		found, err := snapshot.Collect(b.Sessions.Getter(r.Session, r.Target.Queue, tap), snapshot.EpochsOf(c.replica), r.Positions)
+		cursor := tap.Cursor() // consumers keep what they have read ahead
+		defer cursor.Release()
+		found, err := snapshot.Collect(b.Sessions.Getter(r.Session, r.Target.Queue, cursor), snapshot.EpochsOf(c.replica), r.Positions)
 		found.NoteLosses(r.Positions, snapshot.LossesOf(c.replica))
 		return found, err
 	})
@@ -126,6 +129,7 @@ func (b Backups) ReadMany(ctx context.Context, many snapshot.ReadRequests) (bloc
 		if size += block.Size; err != nil || size > snapshot.PieceBytes {
 			break
 		}
+		b.Sessions.Served(r.Session, r.Target.Queue, block)
 		block.Encode()
 		blocks = append(blocks, block)
 	}

@@ -169,7 +169,9 @@ func (re restoring) write(ctx context.Context, r snapshot.RestoreRequest) (p sna
 	}
 	messages := make([]queue.Restoring, 0, min(r.Positions.Count(), uint64(len(data))/16))
 	err = snapshot.Decode(data, r.Positions, func(at uint64, m message.Message) {
-		messages = append(messages, queue.Restoring{Position: at, Delivered: r.Redelivered.Has(at), Returns: int(r.Counts.Of(at)), Message: m})
+		messages = append(messages, queue.Restoring{
+			Position: at, Delivered: r.Redelivered.Has(at), Returns: int(r.Counts.Of(at)), Due: r.Dues.Of(at), Message: m,
+		})
 	})
 	if err != nil {
 		return p, err

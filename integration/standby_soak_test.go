@@ -27,7 +27,7 @@ import (
 )
 
 // BenchmarkStandby follows three nodes over a line with a round trip of 50 ms. All masters are on the node behind that line. MESSAGES= is
-// the backlog (100,000 messages of 1 KiB).
+// the backlog (100,000 messages of 1 KiB), and TURNS= how often a rate is measured with and without the follower (6).
 //
 //	go test -tags soak -run '^$' -bench Standby -benchtime 1x -timeout 1h ./integration
 func BenchmarkStandby(b *testing.B) {
@@ -35,7 +35,10 @@ func BenchmarkStandby(b *testing.B) {
 	for _, part := range []struct {
 		name string
 		run  func(standbyBench)
-	}{{"switch", standbyBench.ageAndPause}, {"rate", standbyBench.bestRate}, {"idle", standbyBench.idleRound}} {
+	}{
+		{"switch", standbyBench.ageAndPause}, {"idle", standbyBench.idleRound},
+		{"rate-beside", func(r standbyBench) { r.bestRate("beside") }}, {"rate-through", func(r standbyBench) { r.bestRate("backlog") }},
+	} {
 		b.Run(part.name, func(b *testing.B) {
 			r := standbyBench{backupBench: backupBench{b, cluster.Start(b, 3)}, dir: filepath.Join(b.TempDir(), "standby")}
 			r.line = cluster.NewNetwork(r.c)
@@ -75,20 +78,21 @@ func (r standbyBench) cut() *standby.Cut {
 	return &standby.Cut{}
 }
 
-func (r standbyBench) awaitCut() {
-	now := time.Now()
-	cluster.Eventually(r.b, 10*time.Minute, "a new cut", func() bool { return r.cut().Moment.After(now) })
+func (r standbyBench) awaitCut() { r.awaitCutAfter(time.Now()) }
+
+func (r standbyBench) awaitCutAfter(t time.Time) {
+	cluster.Eventually(r.b, 10*time.Minute, "a new cut", func() bool { return r.cut().Moment.After(t) })
 }
 
 // flow publishes a hundred messages each pace, with up to 2,000 under way, and consumes as many, so that the queue keeps its length.
-// It returns how many have passed, and when the last was confirmed.
-func (r standbyBench) flow(queue string, pace time.Duration) (stop func() (int64, time.Time)) {
+// It counts those that have passed, and stop returns when the last was confirmed.
+func (r standbyBench) flow(queue string, pace time.Duration) (passed *atomic.Int64, stop func() time.Time) {
 	ctx, cancel := context.WithCancel(r.b.Context())
 	out, in, underWay := r.channel(), r.channel(), make(chan *amqp.DeferredConfirmation, 20)
 	r.must(in.Qos(2000, 0, false))
 	deliveries, err := in.Consume(queue, "", false, false, false, false, nil)
 	r.must(err)
-	var passed atomic.Int64
+	passed = new(atomic.Int64)
 	var last time.Time
 	var clients sync.WaitGroup
 	clients.Go(func() {
@@ -116,12 +120,11 @@ func (r standbyBench) flow(queue string, pace time.Duration) (stop func() (int64
 			}
 		}
 	})
-	return func() (int64, time.Time) {
-		n := passed.Load()
+	return passed, func() time.Time {
 		cancel()
 		clients.Wait()
 		_ = in.Close()
-		return n, last
+		return last
 	}
 }
 
@@ -130,7 +133,7 @@ func (r standbyBench) ageAndPause() {
 	const span = time.Minute
 	target := cluster.Start(r.b, 3)
 	defer r.follow()()
-	stop := r.flow("backlog", 50*time.Millisecond)
+	passed, stop := r.flow("backlog", 50*time.Millisecond)
 	var ages []float64
 	var room float64
 	began := time.Now()
@@ -143,10 +146,10 @@ func (r standbyBench) ageAndPause() {
 		r.b.Fatalf("%v\n%s", err, out)
 	}
 	r.must(harness.FillFast(r.b.Context(), target.URI(1), "backlog", 1024, 1))
-	passed, last := stop()
+	last := stop()
 	r.b.ReportMetric(time.Since(last).Seconds(), "pause-s")
 	r.b.ReportMetric(r.cut().Duration().Seconds(), "estimate-s")
-	r.b.ReportMetric(float64(passed)/last.Sub(began).Seconds(), "msg/s")
+	r.b.ReportMetric(float64(passed.Load())/last.Sub(began).Seconds(), "msg/s")
 	r.b.ReportMetric(ages[len(ages)*99/100], "age-p99-s")
 	r.b.ReportMetric(room, "directory/living")
 }
@@ -161,33 +164,50 @@ func (r standbyBench) stored() (bytes int64) {
 	return bytes
 }
 
-// bestRate runs with and without the follower in turns: beside the backlog, and through it.
-func (r standbyBench) bestRate() {
-	const turns, span = 6, standby.DefaultInterval
-	_, err := r.channel().QueueDeclare("beside", true, false, false, false, nil)
+// bestRate has clients flood a queue without a break, and measures with and without the follower in turns. A turn with it lasts from the end
+// of one round to that of a later one, so that it pays for whole rounds.
+func (r standbyBench) bestRate(queue string) {
+	const rounds = 2
+	turns, _ := strconv.Atoi(cmp.Or(os.Getenv("TURNS"), "6"))
+	_, err := r.channel().QueueDeclare(queue, true, false, false, false, nil)
 	r.must(err)
-	work := func() time.Duration { return r.c.ProcessorTime(1) + r.c.ProcessorTime(2) + r.c.ProcessorTime(3) }
-	for _, queue := range []string{"beside", "backlog"} {
-		var passed, worked [2]float64
-		var end func()
-		for turn := range 2 * turns {
-			followed := (turn + 1) / 2 % 2
-			if turn%4 == 1 {
-				end = r.follow()
-			} else if turn%4 == 3 {
-				end()
-			}
-			before, stop := work(), r.flow(queue, 0)
-			retry.Sleep(r.b.Context(), span)
-			n, _ := stop()
-			passed[followed] += float64(n)
-			worked[followed] += float64(work() - before)
-			r.settle() // or the next turn pays for this one
-		}
-		r.b.ReportMetric(passed[0]/turns/span.Seconds(), queue+"-alone-msg/s")
-		r.b.ReportMetric(passed[1]/passed[0], queue+"-followed/alone")
-		r.b.ReportMetric(worked[1]/passed[1]/(worked[0]/passed[0]), queue+"-node-time-followed/alone")
+	passed, stop := r.flow(queue, 0)
+	defer stop()
+	type usage struct{ messages, seconds, nodeSeconds float64 }
+	began := time.Now()
+	now := func() usage {
+		work := r.c.ProcessorTime(1) + r.c.ProcessorTime(2) + r.c.ProcessorTime(3)
+		return usage{float64(passed.Load()), time.Since(began).Seconds(), work.Seconds()}
 	}
+	measure := func(sum *usage, wait func()) {
+		from := now()
+		wait()
+		to := now()
+		sum.messages, sum.seconds = sum.messages+to.messages-from.messages, sum.seconds+to.seconds-from.seconds
+		sum.nodeSeconds += to.nodeSeconds - from.nodeSeconds
+		r.b.Logf("%.0f messages a second", (to.messages-from.messages)/(to.seconds-from.seconds))
+	}
+	var alone, followed usage
+	var oldest time.Duration
+	rest := func() { retry.Sleep(r.b.Context(), standby.DefaultInterval) }
+	rest() // until the journals are as long as they stay
+	for range turns {
+		measure(&alone, rest)
+		end := r.follow()
+		measure(&followed, func() {
+			for range rounds {
+				last := r.cut()
+				r.awaitCutAfter(last.Moment)
+				oldest = max(oldest, last.Age())
+			}
+		})
+		end()
+		measure(&alone, rest)
+	}
+	r.b.ReportMetric(alone.messages/alone.seconds, "alone-msg/s")
+	r.b.ReportMetric(followed.messages/followed.seconds/(alone.messages/alone.seconds), "followed/alone")
+	r.b.ReportMetric(followed.nodeSeconds/followed.messages/(alone.nodeSeconds/alone.messages), "node-time-followed/alone")
+	r.b.ReportMetric(oldest.Seconds(), "age-max-s")
 }
 
 // idleRound has 2,000 further queues, each with a binding and a message.

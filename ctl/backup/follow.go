@@ -20,10 +20,14 @@ type Round struct {
 	// Moment is just before the cut. If nothing has changed, the backup is that of an earlier round.
 	Moment time.Time
 	Notes  []string
+	// Outdated is how many of the bytes that the round before had written were of no use to this one.
+	Outdated int64
 }
 
 // Round adds a backup to a standby's directory. With a compactor, it leaves files that are mostly dead to the directory's next Sweep.
-func (s *Site) Round(ctx context.Context, dir *archive.Dir, o CreateOptions, compactor *archive.Compactor) (*Round, error) {
+// If it takes long, another goroutine tells delayed why.
+func (s *Site) Round(ctx context.Context, dir *archive.Dir, o CreateOptions, compactor *archive.Compactor, delayed func(string)) (*Round, error) {
+	defer s.cluster.delays.explain(ctx, delayed)()
 	if err := s.Refresh(ctx); err != nil {
 		return nil, err
 	}
@@ -34,8 +38,10 @@ func (s *Site) Round(ctx context.Context, dir *archive.Dir, o CreateOptions, com
 	}
 	c.following, c.closely = true, time.Since(s.lastCut) < closeBehind
 	s.lastCut = time.Time{}
+	var outdated int64
 	if err = c.run(ctx, b); err == nil {
 		c.describe(b)
+		outdated = b.Outdates(c.previous) // before a compaction moves blocks
 	}
 	if _, closing := c.writer.Close(); cmp.Or(err, closing) == nil {
 		b, err = c.commitRound(ctx, b, compactor)
@@ -52,7 +58,7 @@ func (s *Site) Round(ctx context.Context, dir *archive.Dir, o CreateOptions, com
 	if b.Complete() {
 		s.lastCut = c.moment
 	}
-	return &Round{Backup: b, Moment: c.moment, Notes: append(c.notes, c.damageNotes()...)}, nil
+	return &Round{Backup: b, Moment: c.moment, Notes: append(c.notes, c.damageNotes()...), Outdated: outdated}, nil
 }
 
 func (c *creation) commitRound(ctx context.Context, b *archive.Backup, compactor *archive.Compactor) (*archive.Backup, error) {

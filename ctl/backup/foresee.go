@@ -24,13 +24,15 @@ type contents struct {
 func (a *attempt) scan(ctx context.Context, q *destination, visit func(*message.Message)) error {
 	var buffer []byte
 	for i, b := range q.source.Blocks {
-		data, err := a.dir.Read(b, buffer)
-		if err == nil {
-			buffer = data
-			err = snapshot.Decode(data, b.Positions, func(_ uint64, m message.Message) { visit(&m) })
-		}
+		data, err := a.read(ctx, q, i, buffer)
 		if err != nil {
-			q.damaged[i] = err
+			return err
+		}
+		if data != nil {
+			buffer = data
+			if err := snapshot.Decode(data, b.Positions, func(_ uint64, m message.Message) { visit(&m) }); err != nil {
+				q.damaged[i] = err
+			}
 		}
 		if ctx.Err() != nil {
 			return ctx.Err()

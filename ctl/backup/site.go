@@ -1,13 +1,17 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
 	"warren/ctl/admin"
+	"warren/ctl/backup/archive"
 	"warren/ctl/backup/catalog"
 	"warren/dataplane/snapshot"
 )
@@ -28,6 +32,7 @@ var ErrOtherCluster = errors.New("another cluster answers at that address")
 type Site struct {
 	cluster   *cluster
 	condenser admin.Condenser
+	session   uint64 // of Reread
 	// lastCut is the moment of the last round, if that was complete.
 	lastCut time.Time
 }
@@ -39,7 +44,7 @@ func Reach(ctx context.Context, dial Dial, id string, others map[string]string) 
 	defer cancel()
 	waiting, ready := context.WithTimeout(ctx, headStart)
 	defer ready()
-	s := &Site{}
+	s := &Site{session: rand.Uint64()}
 	var first sync.Once
 	try := func(node, address string) error {
 		c, err := connect(ctx, func(ctx context.Context, _, _ string) (Connection, error) { return s.through(dial)(ctx, node, address) })
@@ -131,6 +136,31 @@ func (s *Site) Refresh(ctx context.Context) error {
 // Objects are the cluster's definitions.
 func (s *Site) Objects(ctx context.Context) ([]catalog.Object, error) {
 	return exportCatalog(ctx, s.cluster)
+}
+
+// Reread is a RestoreOptions.Reread for a cluster that has served nobody since the cut. It may be called from any goroutine.
+func (s *Site) Reread(ctx context.Context, of *archive.Queue, b archive.Block) (data []byte, _ error) {
+	all, err := s.cluster.queues(ctx)
+	i := slices.IndexFunc(all, func(q admin.BackupQueue) bool { return q.ID == of.ID })
+	if err != nil || i < 0 {
+		return nil, err
+	}
+	if all[i].Down {
+		return nil, errDown
+	}
+	c, q := &creation{cluster: s.cluster, session: s.session}, &source{BackupQueue: all[i], reader: all[i].Master}
+	for left := b.Positions; len(left) > 0; {
+		block, err := c.read(ctx, q, left)
+		if err = cmp.Or(err, q.fault); err != nil {
+			return nil, err
+		}
+		rest := left.Without(snapshot.Between(0, block.Next))
+		if block.Epoch != b.Epoch || !slices.Equal(block.Positions, left.Without(rest)) { // they have expired, or a failover has lost them
+			return nil, nil
+		}
+		data, left = append(data, block.Data...), rest
+	}
+	return data, nil
 }
 
 // Dial leads to any node of this cluster, and to no other.

@@ -45,7 +45,7 @@ func statusFields(s *standby.Status) map[string]any {
 	fields := map[string]any{
 		"primary": s.Primary.Node, "following": s.Following, "taken_over": s.Takeover != nil && s.Takeover.Done,
 		"problems": append([]string{}, s.Troubles...), "notes": append([]string{}, s.Notes...), "complete": nil, "partial": nil,
-		"lost": lostIn(s.Takeover),
+		"lost": lostIn(s.Takeover), "delay": s.Delay,
 	}
 	for name, cut := range map[string]*standby.Cut{"complete": s.Complete, "partial": s.Partial} {
 		if cut != nil {
@@ -73,6 +73,9 @@ func (c standbyCall) sayStatus(s *standby.Status) {
 	}
 	if cut := s.Partial; cut != nil {
 		c.say("A partial cut is %s old, and has %d messages in %d queues; promote --partial takes it", admin.Span(cut.Age()), cut.Messages, cut.Queues)
+	}
+	if s.Delay != "" {
+		c.say("Warning: the round is slow: %s", s.Delay)
 	}
 	c.sayNotes(s.Notes)
 }

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -61,6 +62,24 @@ func (b *Backup) SameAs(other *Backup) bool {
 	one, err := json.Marshal(twin)
 	two, otherErr := json.Marshal(other)
 	return err == nil && otherErr == nil && bytes.Equal(one, two)
+}
+
+// Outdates is the size of the blocks that an earlier backup, which may be nil, has written, and that b does without.
+func (b *Backup) Outdates(earlier *Backup) (bytes int64) {
+	if earlier == nil {
+		return 0
+	}
+	own := func(of *Backup) (n int64) {
+		for i := range of.Queues {
+			for _, block := range of.Queues[i].Blocks {
+				if strings.HasPrefix(block.File, earlier.ID) {
+					n += int64(block.Size)
+				}
+			}
+		}
+		return n
+	}
+	return own(earlier) - own(b)
 }
 
 // Sweep removes all but some backups and their files. Error: vfs.ErrLocked while somebody reads the directory.

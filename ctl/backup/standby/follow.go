@@ -24,9 +24,13 @@ const (
 	DefaultInterval = 3 * time.Second
 	// longestPause comes after rounds that fail again and again. Each may have copied much.
 	longestPause = 30 * time.Second
+	// outdatedPerSecond is for how many bytes that were outdated within one round the follower rests a second.
+	outdatedPerSecond = 32 << 20
 	// attendEvery is how often an old cluster is tried that has yet to be sealed.
 	attendEvery   = 500 * time.Millisecond
 	reportTimeout = 5 * time.Second
+
+	upToDate = "The standby is up to date"
 )
 
 // FollowOptions say whom Follow follows.
@@ -55,6 +59,7 @@ func Follow(ctx context.Context, path string, o FollowOptions) error {
 	}
 	defer held.Close()
 	f := &follower{o: o}
+	f.warn = f.sayDelay
 	for !f.ended && awaitPromotion(ctx, path, false) {
 		turn, yield := context.WithCancel(ctx)
 		var watching sync.WaitGroup
@@ -110,6 +115,7 @@ func (f *follower) turn(ctx context.Context, path string) (err error) {
 	} else if err != nil {
 		return err
 	}
+	f.Delay = "" // of a round that was killed
 	if !f.begun && f.Takeover == nil {
 		if err := f.begin(ctx); err != nil {
 			return err
@@ -176,13 +182,20 @@ func (f *follower) follow(ctx context.Context) time.Duration {
 	}
 	if err == nil {
 		f.failures = 0
-		return max(interval-time.Since(began), interval/10)
+		return pauseAfter(time.Since(began), interval, f.outdated)
 	}
 	if f.disconnect(); !reached {
 		return interval
 	}
 	f.failures++
 	return min(time.Duration(f.failures)*interval, longestPause)
+}
+
+// pauseAfter follows a round that has succeeded. Where a backlog turns over between two cuts, each round copies all of it, however soon it
+// begins. Rounds without a break would then slow the primary when it is busiest, and a pause adds nothing to the next one's work.
+func pauseAfter(took, interval time.Duration, outdated int64) time.Duration {
+	rest := time.Duration(float64(outdated) / outdatedPerSecond * float64(time.Second))
+	return max(interval-took, interval/10, min(rest, interval))
 }
 
 func (f *follower) report(ctx context.Context) error {
@@ -201,7 +214,7 @@ func (f *follower) sayState(unreported error) {
 		lines = append(lines, "Warning: "+text)
 	}
 	if len(lines) == 0 {
-		lines = []string{"The standby is up to date"}
+		lines = []string{upToDate}
 	}
 	if unreported != nil && f.Failure == "" {
 		lines = append(lines, fmt.Sprintf("Warning: the primary was not told the age of the cut: %v", unreported))
@@ -210,6 +223,11 @@ func (f *follower) sayState(unreported error) {
 		lines = append(lines, "Note: "+text)
 	}
 	f.sayNew(lines...)
+}
+
+// sayDelay has the end of the round say whether the standby is up to date again.
+func (f *follower) sayDelay(text string) {
+	f.sayNew(append(slices.DeleteFunc(slices.Clone(f.said), func(line string) bool { return line == upToDate }), "Warning: "+text)...)
 }
 
 // sayNew leaves out what the last call had, too.

@@ -103,6 +103,9 @@ func Look(path string) (*Status, error) {
 		return nil, err
 	}
 	s := &Status{Record: r, Following: locked(path, followerLock), Promoting: locked(path, promoteLock)}
+	if !s.Following && !s.Promoting {
+		r.Delay = "" // of a round that was killed
+	}
 	if r.Takeover != nil {
 		return s, nil
 	}

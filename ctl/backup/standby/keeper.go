@@ -18,8 +18,11 @@ type keeper struct {
 	dir     *archive.Dir
 	options backup.CreateOptions
 	primary *backup.Site // nil: it is not connected
+	warn    func(text string)
 	// unswept: a reader has kept the last round from removing old files.
 	unswept bool
+	// outdated is the backup.Round.Outdated of the last round.
+	outdated int64
 }
 
 func (k *keeper) save() error {
@@ -49,13 +52,22 @@ func (k *keeper) close() {
 	_ = k.dir.Close() // it only holds locks
 }
 
+func (k *keeper) delayed(reason string) {
+	k.Delay = reason
+	_ = k.save()                                       // the round's own writes report a disk that fails
+	if k.Complete != nil || reason != backup.Copying { // the first round shows its progress
+		k.warn("the round is slow: " + reason)
+	}
+}
+
 // round takes a cut. The older ones go when the record no longer names them.
 func (k *keeper) round(ctx context.Context, compactor *archive.Compactor) error {
-	r, err := k.primary.Round(ctx, k.dir, k.options, compactor)
-	if err != nil {
+	r, err := k.primary.Round(ctx, k.dir, k.options, compactor, k.delayed)
+	if k.Delay = ""; err != nil {
 		return err
 	}
 	before := *k.Record
+	k.outdated = r.Outdated
 	k.Partial = &Cut{Backup: r.ID, Moment: r.Moment, Queues: len(r.Queues), Messages: r.Messages(), Bytes: r.Bytes()}
 	if r.Complete() {
 		k.Complete, k.Partial = k.Partial, nil

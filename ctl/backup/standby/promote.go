@@ -67,6 +67,7 @@ func Promote(ctx context.Context, path string, o PromoteOptions) (*Takeover, err
 	}
 	defer held.Close()
 	p := &promotion{o: o, keeper: keeper{options: backup.CreateOptions{Dial: o.Primary, Version: o.Version}}}
+	p.warn = func(text string) { p.sayOnce("Warning: " + text) }
 	if p.dir, err = takeFromFollower(ctx, path); err != nil {
 		return nil, err
 	}
@@ -191,7 +192,7 @@ func (p *promotion) prepare(ctx context.Context) (*Cut, error) {
 		return nil, err
 	}
 	for _, text := range p.Problems {
-		p.sayOnce("Warning: " + text)
+		p.warn(text)
 	}
 	for _, text := range p.Notes {
 		p.say("Note: %s", text)

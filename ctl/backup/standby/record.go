@@ -38,8 +38,9 @@ type Record struct {
 	// Complete is the last complete cut, and Partial the newest one if that is not complete. Each may be nil.
 	Complete *Cut `json:"complete,omitempty"`
 	Partial  *Cut `json:"partial,omitempty"`
-	// Failure is why the last round has failed.
+	// Failure is why the last round has failed, and Delay why the present one takes long.
 	Failure string `json:"failure,omitempty"`
+	Delay   string `json:"delay,omitempty"`
 	// Problems would make a take-over fail or fall short. Notes say what it leaves to the operator.
 	Problems []string `json:"problems,omitempty"`
 	Notes    []string `json:"notes,omitempty"`

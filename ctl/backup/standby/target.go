@@ -7,6 +7,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup"
+	"warren/ctl/backup/archive"
 	"warren/ctl/backup/catalog"
 	"warren/metadata/state"
 )
@@ -77,7 +78,7 @@ func (p *promotion) clearUsers(ctx context.Context) error {
 func (p *promotion) restoreOptions(cut *Cut) backup.RestoreOptions {
 	o := p.o.Restore
 	o.Dial, o.ID, o.MapNodes = p.target.Dial, cut.Backup, p.MapNodes
-	o.Obstacle = func(text string) { p.sayOnce("Warning: " + text) }
+	o.Obstacle = p.warn
 	return o
 }
 
@@ -107,6 +108,19 @@ func lacks(r *backup.Restored) []string {
 	})
 }
 
+// reread takes from the sealed primary what the directory has lost since the cut. Its first failure ends the fill: each other queue would
+// wait as long for the same.
+func (p *promotion) reread(stop func(error)) func(context.Context, *archive.Queue, archive.Block) ([]byte, error) {
+	return func(ctx context.Context, q *archive.Queue, b archive.Block) ([]byte, error) {
+		p.warn(fmt.Sprintf("the data file %s is damaged or missing; reading its messages from the primary again", b.File))
+		data, err := p.primary.Reread(ctx, q, b)
+		if err != nil {
+			stop(fmt.Errorf("the data file %s is damaged or missing, and the primary has not sent the messages of %s again: %w", b.File, q.Name, err))
+		}
+		return data, err
+	}
+}
+
 // fill restores the cut. The result is stored while the target still has the restore's record, so a repeat never begins anew.
 func (p *promotion) fill(ctx context.Context) error {
 	if err := p.target.Refresh(ctx); err != nil {
@@ -127,6 +141,9 @@ func (p *promotion) fill(ctx context.Context) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	o := p.restoreOptions(t.Cut)
+	if !t.Forced {
+		o.Reread = p.reread(stop)
+	}
 	o.Report = func(r *backup.Restored) {
 		if p.o.Restore.Report != nil {
 			p.o.Restore.Report(r)

@@ -1,0 +1,34 @@
+package standby
+
+import (
+	"testing"
+	"time"
+
+	"warren/ctl/backup/archive"
+)
+
+func TestFollowerRestsOnlyIfItsCopiesAreOutdatedAtOnce(t *testing.T) {
+	// cut has a block of 64 MiB in a file of each round.
+	cut := func(id string, rounds ...string) *archive.Backup {
+		b := &archive.Backup{ID: id, Queues: make([]archive.Queue, 1)}
+		for _, round := range rounds {
+			b.Queues[0].Blocks = append(b.Queues[0].Blocks, archive.Block{File: round + "-000001.messages", Size: 64 << 20})
+		}
+		return b
+	}
+	const slow, short = 4 * time.Second, DefaultInterval / 10
+	for name, c := range map[string]struct {
+		before, now *archive.Backup
+		took, want  time.Duration
+	}{
+		"first round":                {nil, cut("b", "b"), slow, short},
+		"quick round":                {cut("b", "a"), cut("c", "a"), time.Second, 2 * time.Second},
+		"long backlog":               {cut("b", "a", "b"), cut("c", "b", "c"), slow, short},
+		"backlog that turns over":    {cut("b", "a", "b"), cut("c", "a", "c"), slow, 2 * time.Second},
+		"larger one that turns over": {cut("b", "b", "b", "b"), cut("c", "c"), slow, DefaultInterval},
+	} {
+		if got := pauseAfter(c.took, DefaultInterval, c.now.Outdates(c.before)); got != c.want {
+			t.Errorf("%s: the pause is %v, want %v", name, got, c.want)
+		}
+	}
+}

@@ -42,7 +42,7 @@ func TestConsoleExplainsABacklog(t *testing.T) {
 	b.sees("The only consumer is busy", "it has 2 messages ready")
 	b.wait("the consumer holds seven", `document.querySelector('view-queue tbody tr').cells[4].textContent === '7'`)
 
-	c.Ctl(1, "set_vhost_limits", `{"max-bytes":4000}`)
+	c.Ctl(1, "set_vhost_limits", `{"max-bytes":3800}`)
 	b.open("vhosts/%2F")
 	b.sees("Beyond that, its publishers will wait")
 	b.click("Change the limits")

@@ -36,6 +36,9 @@ var shortSet = []string{
 	"throughput -s 1048576 -c 50 -q 50 -z 20 --chain" + loads,
 	"throughput -s 1048576 -c 5 -q 50 -z 20" + loads,
 	"latency -c 1 --rate 0 -q 500 -z 20 --chain" + loads,
+	"latency --rate 100 -q 500 -z 5 --chain" + loads,
+	"latency --rate 500 -q 500 -z 3 --chain" + loads,
+	"latency --rate 1000 -q 500 -z 3 --chain" + loads,
 	"everyday --kinds mirrored --runs 3 --warmup 0.3 -z 1.2",
 	"everyday --kinds mirrored --runs 3 --warmup 1 -z 20 subscribe-alone",
 	"failover --failure silent-mirror --victim follower,leader --rate 500 -z 2" + ordinary,
@@ -44,7 +47,6 @@ var shortSet = []string{
 	"sync --depth 10k --strategy online,blocking,delta --fill-once" + ordinary,
 	"sync --depth 300k --strategy online,blocking,delta --fill-once --no-peer" + ordinary, // minutes for each run of RabbitMQ's
 	"failover --failure partition -z 1 --no-peer" + ordinary,
-	"latency --rate 100 -q 500 -z 2 --chain --no-peer" + loads,
 }
 
 // fullSet adds measurements that take long, and those with the benchmark's own client.

@@ -148,6 +148,7 @@ type Result struct {
 	DiskWrites  float64 `json:"disk_writes_per_msg,omitempty"`
 	DiskFlushes float64 `json:"disk_flushes_per_msg,omitempty"`
 
+	Activity *Activity `json:"activity,omitempty"` // nil if the kernel does not count it
 	Failover *Failover `json:"failover,omitempty"`
 	Sync     *Sync     `json:"sync,omitempty"`
 	Everyday *Everyday `json:"everyday,omitempty"`
@@ -155,6 +156,13 @@ type Result struct {
 
 	ConfirmSeries []Point `json:"confirm_series,omitempty"`
 	DeliverSeries []Point `json:"deliver_series,omitempty"`
+}
+
+// Activity is proc.Activity of all nodes, per confirmed message.
+type Activity struct {
+	Writes   float64 `json:"writes"`
+	Reads    float64 `json:"reads"`
+	Switches float64 `json:"context_switches"`
 }
 
 // Ring is one benchmark of the ring by itself.
@@ -183,6 +191,18 @@ func (r *Result) countDisk(dir string, nodes int) (end func(confirmed uint64)) {
 			r.DiskCounted = true
 			n := float64(confirmed) * float64(nodes)
 			r.DiskWrites, r.DiskFlushes = float64(after.Writes-before.Writes)/n, float64(after.Flushes-before.Flushes)/n
+		}
+	}
+}
+
+// countActivity is countDisk for the nodes' system calls and context switches.
+func (r *Result) countActivity(t Target) (end func(confirmed uint64)) {
+	pids, _ := t.Cluster.PIDs() // Target.watch reports the error
+	before, err := proc.ActivityOf(pids)
+	return func(confirmed uint64) {
+		if after, afterErr := proc.ActivityOf(pids); err == nil && afterErr == nil && confirmed > 0 && len(pids) > 0 {
+			per := func(before, after uint64) float64 { return (float64(after) - float64(before)) / float64(confirmed) }
+			r.Activity = &Activity{per(before.Writes, after.Writes), per(before.Reads, after.Reads), per(before.Switches, after.Switches)}
 		}
 	}
 }

@@ -43,12 +43,14 @@ func Throughput(ctx context.Context, t Target, p Params) (_ *Result, err error) 
 	if err != nil {
 		return nil, err
 	}
+	endActivity := r.countActivity(t)
 	s, client, endDisk := begin(g), proc.Self(), r.countDisk(t.Dir, len(t.Cluster.Nodes()))
 	runErr := g.Run(ctx, p.Duration)
 	after := s.end(r)
 	client = proc.Self() - client
 	confirmed := after.Confirmed - s.before.Confirmed
 	endDisk(confirmed)
+	endActivity(confirmed)
 	usage, err := watch.Stop()
 	if err := errors.Join(runErr, err); err != nil {
 		return nil, err

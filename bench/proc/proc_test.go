@@ -33,6 +33,26 @@ func TestGoneProcessIsAnError(t *testing.T) {
 	}
 }
 
+func TestActivityCountsWritesReadsAndSwitches(t *testing.T) {
+	self := []int{os.Getpid()}
+	before, err := ActivityOf(self)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range 100 {
+		if err := os.WriteFile(os.DevNull, []byte{1}, 0); err != nil {
+			t.Fatal(err)
+		}
+	}
+	after, err := ActivityOf(self)
+	if err != nil || after.Writes < before.Writes+100 || after.Reads <= before.Reads || after.Switches == 0 {
+		t.Errorf("%+v before and %+v after 100 writes, %v", before, after, err)
+	}
+	if _, err := ActivityOf([]int{1 << 22}); err == nil {
+		t.Error("a process that does not exist has counters")
+	}
+}
+
 func TestParseDisk(t *testing.T) {
 	got, err := parseDisk("402 0 6924 101 554 270 5968 1286 0 1128 2333 0 0 0 0 304 946\n")
 	if want := (DiskOperations{Writes: 554, Flushes: 304}); err != nil || got != want {

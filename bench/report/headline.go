@@ -53,10 +53,15 @@ var (
 	medium     = shape{queues: 1, size: 10 * kib, window: anyWindow, prefetch: 500}.selects
 	large      = shape{queues: 1, size: kib * kib, window: anyWindow, prefetch: 50}.selects
 	single     = shape{queues: 1, size: kib, window: 1, prefetch: 500}.selects
-	trickle    = shape{queues: 1, size: kib, window: 10000, prefetch: 500, rate: 100}.selects
 )
 
-func diskCounted(r *measure.Result) bool { return trickle(r) && r.DiskCounted }
+// paced selects the runs at so many messages a second.
+func paced(rate float64) func(*measure.Result) bool {
+	return shape{queues: 1, size: kib, window: 10000, prefetch: 500, rate: rate}.selects
+}
+
+func diskCounted(r *measure.Result) bool     { return paced(100)(r) && r.DiskCounted }
+func activityCounted(r *measure.Result) bool { return paced(500)(r) && r.Activity != nil }
 
 // failing selects failures by the role of the node in Warren's Raft group. A peer has no such group, and stands beside a follower.
 func failing(failure, victim string) func(*measure.Result) bool {
@@ -86,6 +91,7 @@ func passed(r *measure.Result) float64 {
 
 func cpu(r *measure.Result) float64            { return r.CPU }
 func firstConfirm(r *measure.Result) float64   { return r.Failover.FirstConfirm }
+func confirmP99(r *measure.Result) float64     { return r.Confirm.P99 }
 func longestConfirm(r *measure.Result) float64 { return r.Confirm.Max }
 
 func syncRows(depth int) (rows []row) {
@@ -116,9 +122,7 @@ var loadRows = []row{
 	{"10 KiB: messages per second", 0, medium, passed},
 	{"1 MiB: messages per second", 0, large, passed},
 	{"one at a time: messages per second", 0, single, passed},
-	{"… p99 of the wait for a confirm, ms", 1, single, func(r *measure.Result) float64 { return r.Confirm.P99 }},
-	{"100 messages per second: disk writes per message and node", 2, diskCounted, func(r *measure.Result) float64 { return r.DiskWrites }},
-	{"… disk flushes", 2, diskCounted, func(r *measure.Result) float64 { return r.DiskFlushes }},
+	{"… p99 of the wait for a confirm, ms", 1, single, confirmP99},
 	{"master killed: time to the next confirm, ms", 0, failing(measure.FailKill, measure.VictimFollower), firstConfirm},
 	{"… if its node led the Raft group", 0, failing(measure.FailKill, measure.VictimLeader), firstConfirm},
 	{"master suspended: time to the next confirm, ms", 0, failing(measure.FailPartition, measure.VictimAny), firstConfirm},
@@ -127,9 +131,28 @@ var loadRows = []row{
 	{"link between two nodes broken for 12 s: longest wait for a confirm, ms", 0, failing(measure.FailLink, measure.VictimFollower), longestConfirm},
 }
 
+// pacedRows begins the rows of a fixed rate.
+func pacedRows(rate float64, more ...row) []row {
+	return append([]row{
+		{grouped(rate, 0) + " messages per second: processor time of all nodes per message, µs", 0, paced(rate), cpu},
+		{"… p99 of the wait for a confirm, ms", 1, paced(rate), confirmP99},
+	}, more...)
+}
+
+var ordinaryRows = slices.Concat(
+	pacedRows(100,
+		row{"… disk writes per message and node", 2, diskCounted, func(r *measure.Result) float64 { return r.DiskWrites }},
+		row{"… disk flushes", 2, diskCounted, func(r *measure.Result) float64 { return r.DiskFlushes }}),
+	pacedRows(500,
+		row{"… system calls of all nodes that write, per message", 1, activityCounted, func(r *measure.Result) float64 { return r.Activity.Writes }},
+		row{"… that read", 1, activityCounted, func(r *measure.Result) float64 { return r.Activity.Reads }},
+		row{"… context switches", 1, activityCounted, func(r *measure.Result) float64 { return r.Activity.Switches }}),
+	pacedRows(1000),
+)
+
 var (
 	allSyncRows  = slices.Concat(syncRows(10_000), syncRows(300_000))
-	headlineRows = slices.Concat(allSyncRows, loadRows)
+	headlineRows = slices.Concat(allSyncRows, loadRows, ordinaryRows)
 )
 
 // mirroredColumns is how many of headlineColumns have mirrors to synchronise.
@@ -163,7 +186,8 @@ func inHeadline(r *measure.Result) bool {
 // the number of the row's command. Synchronisation comes first, with syncPictures, which is Markdown.
 func Headline(w io.Writer, results []*measure.Result, syncPictures string) error {
 	out := comparison(aboutSync+syncPictures, allSyncRows, mirroredColumns, results) +
-		comparison("\n## Throughput and failover\n", loadRows, len(headlineColumns), results)
+		comparison("\n## Throughput and failover\n", loadRows, len(headlineColumns), results) +
+		comparison("\n## Ordinary rates\n", ordinaryRows, len(headlineColumns), results)
 	if _, err := io.WriteString(w, out); err != nil {
 		return fmt.Errorf("write the headline: %w", err)
 	}

@@ -86,7 +86,7 @@ func (c *conn) started() error {
 	c.passing = c.far != nil // heartbeats are then the other broker's matter
 	if failure == nil && !c.passing {
 		c.timeout = 2 * time.Duration(c.info.HeartbeatSeconds) * time.Second
-		c.w = newWriter(c.client, c.info.FrameMax, &c.srv.bufs)
+		c.w = newWriter(c.client, c.info.FrameMax)
 	}
 	c.mu.Unlock()
 	if failure != nil {

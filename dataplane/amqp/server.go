@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"log/slog"
 	"net"
-	"sync"
 	"time"
 
 	"warren/dataplane/amqp/codec"
@@ -113,8 +112,7 @@ func (c Config) Door() door.Config {
 // Server serves AMQP 0-9-1 at a door. Its methods may be called from any goroutine.
 type Server struct {
 	*door.Door
-	cfg  Config // of AMQP 0-9-1 alone; the door has the rest
-	bufs sync.Pool
+	cfg Config // of AMQP 0-9-1 alone; the door has the rest
 }
 
 // NewServer makes a server with a door of its own; Serve gives it listeners.
@@ -122,10 +120,7 @@ func NewServer(cfg Config, b door.Backend) *Server { return ServerAt(door.New(cf
 
 // ServerAt makes a server at a door that other protocols may share.
 func ServerAt(d *door.Door, cfg Config) *Server {
-	return &Server{
-		Door: d, cfg: cfg.withDefaults(),
-		bufs: sync.Pool{New: func() any { b := make([]byte, 0, writeSize+directSize); return &b }},
-	}
+	return &Server{Door: d, cfg: cfg.withDefaults()}
 }
 
 // Product is what clients are told that they talk to.

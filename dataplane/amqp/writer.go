@@ -1,7 +1,6 @@
 package amqp
 
 import (
-	"net"
 	"sync"
 	"time"
 
@@ -13,10 +12,6 @@ import (
 )
 
 const (
-	// writeSize is how many octets are gathered before a write.
-	writeSize = 32 << 10
-	// directSize: parts of bodies from here on are written from where they are, not copied.
-	directSize = 16 << 10
 	// drainEvery: window is given back after so many items, and at the end of a batch.
 	drainEvery = 64
 	// maxBacklog is how many outboxes and methods on channel 0 may wait. It holds the reader, not channels.
@@ -30,7 +25,6 @@ type writer struct {
 	nc       *door.Meter
 	held     *outgoing.Account
 	frameMax int
-	bufs     *sync.Pool // of *[]byte; a connection holds a buffer only while it writes
 
 	mu      sync.Mutex
 	waiting []*outbox
@@ -43,22 +37,21 @@ type writer struct {
 	done    chan struct{} // closed when run has returned
 
 	// Of run alone.
-	buf   []byte
-	err   error
-	wrote bool // since the last tick
-	ended bool // the final method was encoded
+	out   door.SendBuffer
+	sent  uint64 // writes at the last tick
+	ended bool   // the final method was encoded
 	batch batch
 }
 
 // newWriter makes a writer, which cancels the client when a write fails.
-func newWriter(c *door.Client, frameMax uint32, bufs *sync.Pool) *writer {
+func newWriter(c *door.Client, frameMax uint32) *writer {
 	visible := property.Visible
 	if c.Info.Resends() {
 		visible = property.Carried
 	}
 	return &writer{
 		visible: visible,
-		nc:      c.Socket, held: c.Held, frameMax: int(frameMax), bufs: bufs, broken: c.Cancel,
+		nc:      c.Socket, held: c.Held, frameMax: int(frameMax), out: door.NewSendBuffer(c.Socket), broken: c.Cancel,
 		wake: make(chan struct{}, 1), room: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}),
 	}
 }
@@ -110,6 +103,7 @@ func (w *writer) waitRoom(stopping <-chan struct{}) {
 // run writes until stop is closed or a write fails; then it closes the connection, so that the reader notices.
 func (w *writer) run(heartbeat time.Duration) {
 	defer close(w.done)
+	w.sent = w.out.Writes()
 	var tick <-chan time.Time
 	if heartbeat > 0 {
 		t := time.NewTicker(heartbeat / 2)
@@ -121,15 +115,15 @@ func (w *writer) run(heartbeat time.Duration) {
 		select {
 		case <-w.wake:
 		case <-tick:
-			if !w.wrote && !w.ended {
-				_, w.err = w.nc.Write([]byte(codec.HeartbeatPayload))
+			if w.out.Writes() == w.sent && !w.ended {
+				w.out.Send(codec.HeartbeatPayload)
 			}
-			w.wrote = false
+			w.sent = w.out.Writes()
 		case <-w.stop:
 			stopping = true
 		}
 		w.serve()
-		if w.err != nil {
+		if w.out.Err() != nil {
 			_ = w.nc.Close() // the reader reports what happened
 			w.broken()       // it may be waiting for a channel, and that for room here
 			return
@@ -142,8 +136,8 @@ func (w *writer) run(heartbeat time.Duration) {
 
 // serve writes everything that is waiting.
 func (w *writer) serve() {
-	var pooled *[]byte
-	for w.err == nil {
+	defer w.out.End()
+	for w.out.Err() == nil {
 		w.mu.Lock()
 		control, waiting := w.control, w.waiting
 		w.control, w.waiting = nil, nil
@@ -156,26 +150,18 @@ func (w *writer) serve() {
 		if len(control)+len(waiting) == 0 {
 			break
 		}
-		if pooled == nil {
-			pooled = w.bufs.Get().(*[]byte)
-			w.buf = (*pooled)[:0]
-		}
+		w.out.Begin()
 		for _, o := range waiting {
 			w.outbox(o)
 		}
 		for _, m := range control {
 			if !w.ended {
-				w.buf = codec.AppendMethodFrame(w.buf, 0, m)
+				w.out.Bytes = codec.AppendMethodFrame(w.out.Bytes, 0, m)
 			}
 		}
 		w.ended = w.ended || final && len(control) > 0
 		w.reuse(waiting)
-		w.flush()
-	}
-	if pooled != nil {
-		*pooled = w.buf[:0]
-		w.bufs.Put(pooled)
-		w.buf = nil
+		w.out.Flush()
 	}
 }
 
@@ -187,14 +173,6 @@ func (w *writer) reuse(waiting []*outbox) {
 		w.waiting = waiting[:0]
 	}
 	w.mu.Unlock()
-}
-
-func (w *writer) flush() {
-	if w.err == nil && len(w.buf) > 0 {
-		_, w.err = w.nc.Write(w.buf)
-		w.wrote = true
-	}
-	w.buf = w.buf[:0]
 }
 
 // outbox encodes one channel's turn.
@@ -210,12 +188,10 @@ func (w *writer) outbox(o *outbox) {
 			w.report(o, items[reported:i+1])
 			reported = i + 1
 		}
-		if len(w.buf) >= writeSize {
-			w.flush()
-		}
+		w.out.FlushIfFull()
 	}
 	for _, c := range w.batch.confirms {
-		w.buf = w.confirm(w.buf, o.channel, c)
+		w.out.Bytes = w.confirm(w.out.Bytes, o.channel, c)
 	}
 	if cap(items) > 1024 {
 		w.batch.items = nil
@@ -244,48 +220,37 @@ func (w *writer) report(o *outbox, items []item) {
 }
 
 func (w *writer) item(o *outbox, it *item) {
-	start := len(w.buf)
+	start := len(w.out.Bytes)
 	switch it.kind {
 	case itemReply:
-		w.buf = codec.AppendMethodFrame(w.buf, o.channel, it.m)
+		w.out.Bytes = codec.AppendMethodFrame(w.out.Bytes, o.channel, it.m)
 		return
 	case itemDeliver:
 		m := codec.BasicDeliver{ConsumerTag: it.consumer.tag, DeliveryTag: it.tag, Redelivered: it.redelivered,
 			Exchange: it.msg.Exchange, RoutingKey: it.msg.RoutingKey}
-		w.buf = codec.CloseFrame(m.Append(codec.OpenFrame(w.buf, codec.FrameMethod, o.channel)), start)
+		w.out.Bytes = codec.CloseFrame(m.Append(codec.OpenFrame(w.out.Bytes, codec.FrameMethod, o.channel)), start)
 		it.consumer.drained++
 		it.consumer.drainedBytes += int64(len(it.msg.Body))
 	case itemGet:
 		m := codec.BasicGetOk{DeliveryTag: it.tag, Redelivered: it.redelivered,
 			Exchange: it.msg.Exchange, RoutingKey: it.msg.RoutingKey, MessageCount: it.count}
-		w.buf = codec.CloseFrame(m.Append(codec.OpenFrame(w.buf, codec.FrameMethod, o.channel)), start)
+		w.out.Bytes = codec.CloseFrame(m.Append(codec.OpenFrame(w.out.Bytes, codec.FrameMethod, o.channel)), start)
 	case itemReturn:
 		m := codec.BasicReturn{ReplyCode: it.code, ReplyText: it.text, Exchange: it.msg.Exchange, RoutingKey: it.msg.RoutingKey}
-		w.buf = codec.CloseFrame(m.Append(codec.OpenFrame(w.buf, codec.FrameMethod, o.channel)), start)
+		w.out.Bytes = codec.CloseFrame(m.Append(codec.OpenFrame(w.out.Bytes, codec.FrameMethod, o.channel)), start)
 	}
 	w.content(o.channel, &it.msg)
 }
 
 // content writes the header and the body; no frame is larger than frame-max.
 func (w *writer) content(channel uint16, m *message.Message) {
-	w.buf = codec.AppendHeaderFrame(w.buf, channel, len(m.Body), w.visible(m.Properties))
+	w.out.Bytes = codec.AppendHeaderFrame(w.out.Bytes, channel, len(m.Body), w.visible(m.Properties))
 	for body := m.Body; len(body) > 0; {
 		part := body[:min(len(body), w.frameMax-codec.FrameOverhead)]
 		body = body[len(part):]
-		start := len(w.buf)
-		w.buf = codec.OpenFrame(w.buf, codec.FrameBody, channel)
-		if len(part) < directSize {
-			if w.buf = codec.CloseFrame(append(w.buf, part...), start); len(w.buf) >= writeSize && len(body) > 0 {
-				w.flush() // small frames must not add up to a copy of the body
-			}
-			continue
-		}
-		n := uint32(len(part))
-		w.buf[start+3], w.buf[start+4], w.buf[start+5], w.buf[start+6] = byte(n>>24), byte(n>>16), byte(n>>8), byte(n)
-		if w.err == nil {
-			w.err = w.nc.WriteParts(net.Buffers{w.buf, part})
-		}
-		w.buf, w.wrote = append(w.buf[:0], codec.FrameEnd), true
+		w.out.Bytes = codec.OpenBodyFrame(w.out.Bytes, channel, len(part))
+		w.out.AddBody(part, "")
+		w.out.Bytes = append(w.out.Bytes, codec.FrameEnd)
 	}
 }
 

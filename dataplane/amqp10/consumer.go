@@ -180,7 +180,7 @@ func (l *consumer) send() {
 		l.pending.Pop()
 		l.begun, l.parked = false, max(0, l.parked-1)
 		l.unwritten.Add(1)
-		if s.out.finish(l); s.out.payload >= 2*writeSize {
+		if s.out.finish(l); s.out.payload >= 2*door.WriteSize {
 			s.conn.out.push(&s.out)
 		}
 	}

@@ -1,7 +1,6 @@
 package amqp10
 
 import (
-	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,17 +10,8 @@ import (
 	"warren/dataplane/outgoing"
 )
 
-const (
-	// writeSize is how many bytes are gathered before a write.
-	writeSize = 32 << 10
-	// directSize is from which size on a part is written from where it is.
-	directSize = 16 << 10
-	// maxUnread is how much of other frames than transfers a client may leave unread before its own frames wait.
-	maxUnread = 256 << 10
-)
-
-// buffers are those of the writers at work: a connection holds one only while it writes.
-var buffers = sync.Pool{New: func() any { return new(make([]byte, 0, writeSize+directSize)) }}
+// maxUnread is how much of other frames than transfers a client may leave unread before its own frames wait.
+const maxUnread = 256 << 10
 
 // batch is a run of frames, and what follows once they are written.
 type batch struct {
@@ -130,21 +120,15 @@ func (w *writer) run() {
 	}
 }
 
-func (w *writer) write(batches []batch) (err error) {
-	pooled := buffers.Get().(*[]byte)
-	defer buffers.Put(pooled)
-	buf, socket := (*pooled)[:0], w.client.Socket
+func (w *writer) write(batches []batch) error {
+	out := door.NewSendBuffer(w.client.Socket)
+	out.Begin()
+	defer out.End()
 	for i := range batches {
 		b := &batches[i]
 		for _, part := range b.parts {
-			if len(part) >= directSize {
-				err, buf = socket.WriteParts(net.Buffers{buf, part}), buf[:0]
-			} else if buf = append(buf, part...); len(buf) >= writeSize {
-				_, err = socket.Write(buf)
-				buf = buf[:0]
-			}
-			if err != nil {
-				return err
+			if out.AddBody(part, ""); out.Err() != nil {
+				return out.Err()
 			}
 		}
 		w.client.Held.Release(&b.held)
@@ -156,8 +140,6 @@ func (w *writer) write(batches []batch) (err error) {
 		}
 		*b = batch{}
 	}
-	if len(buf) > 0 {
-		_, err = socket.Write(buf)
-	}
-	return err
+	out.Flush()
+	return out.Err()
 }

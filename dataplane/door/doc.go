@@ -11,6 +11,7 @@
 //	channel.go     reserved names, and limits of consumers
 //	publish.go     size, user_id and time to live of a message; the size of a transaction
 //	bodies.go      the memory of unfinished bodies
+//	sendbuffer.go  how frames are gathered into writes
 //	overdue.go     the consumer timeout
 //	backend.go     what the broker behind the door implements
 //

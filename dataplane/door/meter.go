@@ -108,9 +108,9 @@ type partWriter interface {
 	WriteMessage(parts [][]byte) (int64, error)
 }
 
-// WriteParts writes parts one after the other, without copying them: with one system call where the connection can do
+// writeParts writes parts one after the other, without copying them: with one system call where the connection can do
 // that, and as one message over a WebSocket.
-func (m *Meter) WriteParts(parts net.Buffers) (err error) {
+func (m *Meter) writeParts(parts net.Buffers) (err error) {
 	var n int64
 	switch c := m.out.(type) {
 	case *outgoing.Conn:

@@ -56,7 +56,6 @@ type conn struct {
 
 	// Of the writer.
 	ownAliases map[string]uint16
-	spoke      bool
 
 	// calls is held by whoever calls the channel.
 	calls    sync.Mutex

@@ -1,7 +1,6 @@
 package mqtt
 
 import (
-	"net"
 	"sync"
 	"time"
 
@@ -10,36 +9,28 @@ import (
 	"warren/dataplane/outgoing"
 )
 
-const (
-	// writeSize is how many bytes are gathered before a write.
-	writeSize = 32 << 10
-	// directSize: payloads from here on are written from where they are, not copied.
-	directSize = 16 << 10
-)
-
 // writer owns the sending side of a connection while there is something to send.
 type writer struct {
 	*conn
-	buf   []byte
+	buf   door.SendBuffer
 	batch []prepared
-	err   error
 	// settled: the channel has settlements that are not flushed.
 	settled bool
 }
 
-// writers have the buffers of those at work, so that an idle connection has none.
-var writers = sync.Pool{New: func() any { return &writer{buf: make([]byte, 0, writeSize+directSize)} }}
+// writers have the batches of those at work, so that an idle connection has none.
+var writers = sync.Pool{New: func() any { return new(writer) }}
 
 // write sends what the outbox has, until that is nothing.
 func (c *conn) write() {
 	w := writers.Get().(*writer)
-	w.conn, w.err = c, nil
+	w.conn, w.buf = c, door.NewSendBuffer(c.client.Socket)
+	w.buf.Begin()
 	for w.step() {
 	}
-	w.conn = nil
-	if cap(w.buf) <= 4*writeSize {
-		writers.Put(w)
-	}
+	w.buf.End()
+	w.conn, w.buf = nil, door.SendBuffer{}
+	writers.Put(w)
 }
 
 // step reports whether the writer goes on.
@@ -47,7 +38,7 @@ func (w *writer) step() bool {
 	o := &w.out
 	o.mu.Lock()
 	o.prepare()
-	w.buf, o.control = append(w.buf, o.control...), nil
+	w.buf.Bytes, o.control = append(w.buf.Bytes, o.control...), nil
 	for o.sendsMessages() && o.headIsReady() {
 		w.batch = append(w.batch, o.ready.Pop())
 	}
@@ -69,7 +60,7 @@ func (w *writer) step() bool {
 		w.settled = false
 		w.flush()
 	}
-	if last || w.err != nil {
+	if last || w.buf.Err() != nil {
 		w.hangUp()
 	} else if w.client.AwaitSent(w.ctx); load != nil {
 		w.load(load)
@@ -80,7 +71,7 @@ func (w *writer) step() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.writingSince = time.Time{}
-	if last || w.err != nil {
+	if last || w.buf.Err() != nil {
 		o.phase = closed
 	}
 	o.running = o.phase != closed && o.hasWork()
@@ -97,13 +88,13 @@ func (w *writer) passSettlements() {
 // hangUp ends the sending side, and wakes the reader.
 func (w *writer) hangUp() {
 	switch {
-	case w.err != nil && w.ctx.Err() == nil: // the reader may still find a DISCONNECT before the end
+	case w.buf.Err() != nil && w.ctx.Err() == nil: // the reader may still find a DISCONNECT before the end
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if w.failure == nil {
 			w.after(linger, w.abandon)
 		}
-	case w.err != nil || w.failed() == hungUp || !w.spoke || w.client.Socket.CloseWrite() != nil:
+	case w.buf.Err() != nil || w.failed() == hungUp || w.buf.Writes() == 0 || w.client.Socket.CloseWrite() != nil:
 		w.client.Cut()
 	default:
 		_ = w.client.Socket.SetReadDeadline(time.Now()) // a socket that is closed fails the read
@@ -127,8 +118,8 @@ func (w *writer) sendBatch() {
 			w.publish(out)
 		}
 	}
-	w.writeOut()
-	if w.err == nil {
+	w.buf.Flush()
+	if w.buf.Err() == nil {
 		w.noteSent()
 	}
 	var written outgoing.Tally
@@ -178,10 +169,10 @@ func (w *writer) publish(out *prepared) {
 		}
 		isNew = w.abbreviate(&p)
 	}
-	before := len(w.buf)
-	w.buf = packet.AppendHead(w.buf, &p, w.version)
-	if len(w.buf)-before+len(m.Body) > w.maxSize {
-		w.buf = w.buf[:before]
+	before := len(w.buf.Bytes)
+	w.buf.Bytes = packet.AppendHead(w.buf.Bytes, &p, w.version)
+	if len(w.buf.Bytes)-before+len(m.Body) > w.maxSize {
+		w.buf.Bytes = w.buf.Bytes[:before]
 		w.out.change(func() { w.out.skip(out, door.Rejected) })
 		return
 	}
@@ -192,17 +183,7 @@ func (w *writer) publish(out *prepared) {
 	if isNew {
 		w.ownAliases[topic] = uint16(len(w.ownAliases) + 1)
 	}
-	if len(m.Body) < directSize {
-		w.buf = append(w.buf, m.Body...)
-	} else {
-		if w.err == nil {
-			w.err = w.client.Socket.WriteParts(net.Buffers{w.buf, m.Body})
-		}
-		w.buf = w.buf[:0]
-	}
-	if len(w.buf) >= writeSize {
-		w.writeOut()
-	}
+	w.buf.AddBody(m.Body, "")
 }
 
 // abbreviate gives the first topics that a client gets an alias each, as RabbitMQ does. It reports whether the alias is new.
@@ -221,12 +202,4 @@ func (w *writer) abbreviate(p *packet.Packet) (isNew bool) {
 	}
 	p.Properties = append(p.Properties, packet.Property{ID: packet.TopicAlias, Number: uint32(alias)})
 	return !known
-}
-
-func (w *writer) writeOut() {
-	if w.err == nil && len(w.buf) > 0 {
-		w.spoke = true
-		_, w.err = w.client.Socket.Write(w.buf)
-	}
-	w.buf = w.buf[:0]
 }

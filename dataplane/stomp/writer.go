@@ -1,47 +1,36 @@
 package stomp
 
 import (
-	"net"
 	"strconv"
-	"sync"
 	"time"
 
+	"warren/dataplane/door"
 	"warren/dataplane/message"
 	"warren/dataplane/outgoing"
 )
 
-const (
-	// writeSize is how many bytes are gathered before a write.
-	writeSize = 32 << 10
-	// directSize: bodies from here on are written from where they are, not copied.
-	directSize = 16 << 10
-	// drainEvery: window is given back after so many messages, and at the end of a batch.
-	drainEvery = 64
-)
-
-// buffers are those of the writers at work: a connection holds one only while it writes.
-var buffers = sync.Pool{New: func() any { b := make([]byte, 0, writeSize+directSize); return &b }}
+// drainEvery: window is given back after so many messages, and at the end of a batch.
+const drainEvery = 64
 
 // writer owns the sending side of a connection.
 type writer struct {
 	*conn
-	buf     []byte
-	err     error
+	buf     door.SendBuffer
 	message frame // its memory is used again
 }
 
 // write sends what the outbox has, until that is closed or a write fails.
 func (c *conn) write() {
-	w := writer{conn: c}
+	w := writer{conn: c, buf: door.NewSendBuffer(c.client.Socket)}
 	idle := time.NewTimer(time.Hour)
 	idle.Stop()
 	defer idle.Stop()
 	var items []item
-	for closed := false; !closed && w.err == nil; {
+	for closed := false; !closed && w.buf.Err() == nil; {
 		select {
 		case <-c.out.wake:
 		case <-idle.C:
-			_, w.err = c.client.Socket.Write([]byte{'\n'})
+			w.buf.Send("\n")
 		}
 		var beat time.Duration
 		items, beat, closed = c.out.next(items)
@@ -53,7 +42,7 @@ func (c *conn) write() {
 			idle.Reset(beat)
 		}
 	}
-	if w.err != nil || c.client.Socket.CloseWrite() != nil {
+	if w.buf.Err() != nil || c.client.Socket.CloseWrite() != nil {
 		c.client.Cut()
 		c.client.Cancel()
 	}
@@ -63,9 +52,7 @@ func (w *writer) writeAll(items []item) {
 	if len(items) == 0 {
 		return
 	}
-	pooled := buffers.Get().(*[]byte)
-	defer buffers.Put(pooled)
-	w.buf = (*pooled)[:0]
+	w.buf.Begin()
 	var run int // messages for one subscription whose window is not given back yet
 	var bytes int64
 	var written outgoing.Tally
@@ -80,15 +67,15 @@ func (w *writer) writeAll(items []item) {
 		bytes += int64(len(it.message.Body))
 		written.Add(&it.message)
 		it.message, w.message.body = message.Message{}, nil
-		if w.err == nil && (run == drainEvery || i+1 == len(items) || items[i+1].to != it.to) {
+		if w.buf.Err() == nil && (run == drainEvery || i+1 == len(items) || items[i+1].to != it.to) {
 			w.client.Held.Release(&written)
 			w.channel.Drained(it.to.tag, run, bytes)
 			run, bytes = 0, 0
 		}
 	}
-	w.flush()
+	w.buf.End()
 	clear(w.message.headers)
-	w.buf, w.message.body = nil, nil
+	w.message.body = nil
 }
 
 func (w *writer) messageFrame(it *item) *frame {
@@ -109,25 +96,8 @@ func (w *writer) messageFrame(it *item) *frame {
 
 // frame writes a frame, or gathers it. Browsers take each message of a WebSocket for one whole frame.
 func (w *writer) frame(f *frame) {
-	w.buf = f.appendHead(w.buf)
-	switch {
-	case len(f.body) < directSize:
-		w.buf = append(w.buf, f.body...)
-	case w.err != nil:
-		w.buf = w.buf[:0]
-	default:
-		w.err = w.client.Socket.WriteParts(net.Buffers{w.buf, f.body, []byte(frameEnd)})
-		w.buf = w.buf[:0]
-		return
+	w.buf.Bytes = f.appendHead(w.buf.Bytes)
+	if w.buf.AddBody(f.body, frameEnd); w.web != nil {
+		w.buf.Flush()
 	}
-	if w.buf = append(w.buf, frameEnd...); len(w.buf) >= writeSize || w.web != nil {
-		w.flush()
-	}
-}
-
-func (w *writer) flush() {
-	if w.err == nil && len(w.buf) > 0 {
-		_, w.err = w.client.Socket.Write(w.buf)
-	}
-	w.buf = w.buf[:0]
 }

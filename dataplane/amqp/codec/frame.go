@@ -99,6 +99,11 @@ func OpenFrame(b []byte, typ uint8, channel uint16) []byte {
 	return append(b, typ, byte(channel>>8), byte(channel), 0, 0, 0, 0)
 }
 
+// OpenBodyFrame begins a frame whose size is known. Its part of the body and FrameEnd must follow.
+func OpenBodyFrame(b []byte, channel uint16, size int) []byte {
+	return binary.BigEndian.AppendUint32(append(b, FrameBody, byte(channel>>8), byte(channel)), uint32(size))
+}
+
 func CloseFrame(b []byte, start int) []byte {
 	binary.BigEndian.PutUint32(b[start+3:], uint32(len(b)-start-7))
 	return append(b, FrameEnd)

@@ -1,0 +1,96 @@
+package door
+
+import (
+	"net"
+	"sync"
+)
+
+const (
+	// WriteSize is how many bytes are gathered before a write.
+	WriteSize = 32 << 10
+	// directSize is from which size on a body is written from where it is, instead of being copied.
+	directSize = 16 << 10
+	// largestKept bounds the memory that is used again: a large header makes it grow.
+	largestKept = 4 * WriteSize
+)
+
+var sendMemory = sync.Pool{New: func() any { return new(make([]byte, 0, WriteSize+directSize)) }}
+
+// SendBuffer gathers the frames for a client into few writes. It has memory only between Begin and End, since most connections are idle.
+// After a write has failed it discards everything. It belongs to one goroutine at a time.
+type SendBuffer struct {
+	// Bytes are what has gathered. The protocol appends its frames to them.
+	Bytes []byte
+
+	socket *Meter
+	memory *[]byte
+	err    error
+}
+
+// NewSendBuffer makes the buffer of a socket.
+func NewSendBuffer(socket *Meter) SendBuffer { return SendBuffer{socket: socket} }
+
+// Begin takes the memory, unless the buffer has it.
+func (b *SendBuffer) Begin() {
+	if b.memory == nil {
+		b.memory = sendMemory.Get().(*[]byte)
+		b.Bytes = (*b.memory)[:0]
+	}
+}
+
+// End writes what has gathered, and gives the memory back.
+func (b *SendBuffer) End() {
+	b.Flush()
+	if b.memory != nil && cap(b.Bytes) <= largestKept {
+		*b.memory = b.Bytes
+		sendMemory.Put(b.memory)
+	}
+	b.memory, b.Bytes = nil, nil
+}
+
+// AddBody adds a body and the bytes that end its frame. It writes if enough has gathered, so small frames never add up to a copy of a large
+// message. It cuts nothing apart, since browsers take each message of a WebSocket for a whole frame.
+func (b *SendBuffer) AddBody(body []byte, end string) {
+	if len(body) < directSize {
+		b.Bytes = append(append(b.Bytes, body...), end...)
+		b.FlushIfFull()
+		return
+	}
+	head := len(b.Bytes)
+	b.Bytes = append(b.Bytes, end...)
+	parts := net.Buffers{b.Bytes[:head], body, b.Bytes[head:]}
+	if end == "" {
+		parts = parts[:2]
+	}
+	if b.err == nil {
+		b.err = b.socket.writeParts(parts)
+	}
+	b.Bytes = b.Bytes[:0]
+}
+
+// FlushIfFull writes if enough has gathered.
+func (b *SendBuffer) FlushIfFull() {
+	if len(b.Bytes) >= WriteSize {
+		b.Flush()
+	}
+}
+
+// Flush writes what has gathered.
+func (b *SendBuffer) Flush() {
+	if b.err == nil && len(b.Bytes) > 0 {
+		_, b.err = b.socket.Write(b.Bytes)
+	}
+	b.Bytes = b.Bytes[:0]
+}
+
+// Send writes a frame at once, such as a heartbeat.
+func (b *SendBuffer) Send(frame string) {
+	b.Bytes = append(b.Bytes, frame...)
+	b.Flush()
+}
+
+// Writes counts the writes to the socket that have carried something.
+func (b *SendBuffer) Writes() uint64 { return b.socket.writes.Load() }
+
+// Err is why a write has failed.
+func (b *SendBuffer) Err() error { return b.err }

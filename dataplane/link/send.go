@@ -1,6 +1,9 @@
 package link
 
-import "fmt"
+import (
+	"fmt"
+	"time"
+)
 
 // Send sends an urgent frame to a node: it leaves before everything that waits. It is for what is small and must not be late,
 // such as heartbeats: nothing limits how many may wait. The frame's body is the parts, one after the other; their bytes must not
@@ -56,6 +59,17 @@ func (t *Transport) Sending(to PeerID, f Flow) bool {
 func (t *Transport) Flush(to PeerID) {
 	if s, err := t.exact(to, FirstUserKind); err == nil {
 		s.signal()
+	}
+}
+
+// Lateness bounds how long a frame that nobody waits for stays for another one to leave with. One that leaves alone wakes its
+// receiver once more.
+const Lateness = 20 * time.Millisecond
+
+// FlushSoon is Flush for frames that nobody waits for: they leave with the next write, or after Lateness.
+func (t *Transport) FlushSoon(to PeerID) {
+	if s, err := t.exact(to, FirstUserKind); err == nil {
+		s.signalSoon()
 	}
 }
 

@@ -44,6 +44,8 @@ type session struct {
 	cause     Cause
 	urgent    outgoing // written first
 	next      outgoing // written next, while nothing waits
+	owes      bool     // frames wait for late
+	late      *time.Timer
 	waiting   *fair.Scheduler
 	pace      fair.Pace
 	writeSize int // bytes at a time, as the pace and the bytes on their way allow

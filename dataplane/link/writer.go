@@ -71,6 +71,20 @@ func (s *session) signal() {
 	}
 }
 
+// signalSoon wakes the writer after Lateness. The timer is never stopped by a write, only moved on: to set it anew would wake a thread.
+func (s *session) signalSoon() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.owes || s.closing:
+	case s.late == nil:
+		s.late = time.AfterFunc(Lateness, s.signal)
+	default:
+		s.late.Reset(Lateness)
+	}
+	s.owes = true
+}
+
 // take hands the writer what to write next: urgent frames first, and about as much as the link carries in a few milliseconds.
 // That is at most most bytes, and nothing else if the way is full. drained are the flows that have room again. done: there is nothing,
 // and nothing will come.
@@ -87,6 +101,7 @@ func (s *session) take(most int, full bool) (batch outgoing, drained []Flow, sha
 	if full && !s.closing {
 		return s.urgent.take(), nil, 0, false
 	}
+	s.owes = false
 	s.urgent.append(&s.next)
 	for s.urgent.size < s.writeSize {
 		p, ok := s.waiting.Next()

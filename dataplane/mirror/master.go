@@ -445,8 +445,9 @@ func (r *Replica) removed(op queue.Op, rs []backingqueue.Range, reason queue.Rea
 	return nil
 }
 
-// Delivered implements queue.Backing. It is a hint: where the ring is full it is not sent.
-func (b backing) Delivered(rs []backingqueue.Range) error {
+// Delivered implements queue.Backing. It is a hint: where the ring is full it is not sent. A mark that counts nothing may wait for
+// company, since a master that follows a failed one marks every message anyway.
+func (b backing) Delivered(rs []backingqueue.Range, counted bool) error {
 	r := b.r
 	if r.role != Master {
 		return fmt.Errorf("mark as delivered in queue %q, epoch %d: %w", r.cfg.Name, r.a.Epoch, ErrNotActing)
@@ -460,7 +461,7 @@ func (b backing) Delivered(rs []backingqueue.Range) error {
 	if r.ring == nil || len(r.term.outbox) > 0 {
 		return nil
 	}
-	return r.tell(encodeDelivered(rs))
+	return r.castDeferred(deferred{class: gm.Control, payload: encodeDelivered(rs), lsn: r.q.Last(), lazy: !counted})
 }
 
 // Find implements queue.Backing. A message can stand at another position than the one under which it was delivered only if it

@@ -392,7 +392,7 @@ func (t *simTerm) deliver() bool {
 		t.delivered[seq] = incarnation{to.id, to.inc}
 		id := decodeID(e.Message.Body)
 		s.delivered(id, to)
-		if err := b.Delivered([]backingqueue.Range{{First: seq, Last: seq}}); err != nil {
+		if err := b.Delivered([]backingqueue.Range{{First: seq, Last: seq}}, seq%2 == 0); err != nil {
 			s.fail("delivered: %v", err)
 		}
 		k := s.published[id]

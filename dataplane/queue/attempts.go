@@ -97,12 +97,16 @@ func (a *attempts) inDoubt(seq uint64) bool {
 	return seq < line || line == 0 && a.doubtful // without Settings.CountDeliveries only this term knows
 }
 
+func (a *attempts) markDelivered(rs []backingqueue.Range) {
+	a.fail("mark messages delivered", a.b.Delivered(rs, a.counter() != nil))
+}
+
 // markInDoubt marks messages, given in ascending order, that may or may not have been delivered.
 func (a *attempts) markInDoubt(rs []backingqueue.Range) {
 	if a.counter() != nil && a.set.CountDeliveries {
 		a.raiseDoubtLine(rs[len(rs)-1].Last + 1)
 	}
-	a.fail("mark messages delivered", a.b.Delivered(rs))
+	a.markDelivered(rs)
 }
 
 // markCarried marks messages as delivered so that the marks stand for no attempt.
@@ -117,7 +121,7 @@ func (a *attempts) markCarried(rs []backingqueue.Range) {
 	if a.counter() != nil && a.set.CountDeliveries && last >= uint64(a.b.Returns(DoubtLine)) {
 		a.raiseDoubtLine(last + doubtAhead)
 	}
-	a.fail("mark messages delivered", a.b.Delivered(rs))
+	a.markDelivered(rs)
 }
 
 // raiseDoubtLine turns the marks below end that stand for an attempt into counts.
@@ -183,7 +187,7 @@ func (a *attempts) give(e *backingqueue.Entry, carried bool) {
 // store tells the Backing what leaves now.
 func (a *attempts) store() {
 	if len(a.marks) > 0 && a.active() {
-		a.fail("mark messages delivered", a.b.Delivered(a.marks))
+		a.markDelivered(a.marks)
 	}
 	for _, t := range a.tries {
 		if a.active() {
@@ -276,5 +280,5 @@ func (a *attempts) mark(seq uint64, carried bool) {
 		a.markCarried(rs)
 		return
 	}
-	a.fail("mark a message delivered", a.b.Delivered(rs))
+	a.markDelivered(rs)
 }

@@ -45,8 +45,8 @@ type Backing interface {
 	Remove(rs []backingqueue.Range, reason Reason) (Op, error)
 	// Consumed says that a consumer has acknowledged a message. If a disk has lost it since its delivery, it is not missed.
 	Consumed(seq uint64) error
-	// Delivered marks messages as delivered, lazily.
-	Delivered(rs []backingqueue.Range) error
+	// Delivered marks messages as delivered, lazily. If the queue counts attempts, the other copies are told at once.
+	Delivered(rs []backingqueue.Range, counted bool) error
 	// Marked reports whether a message is marked as delivered. It reads nothing from the disk.
 	Marked(seq uint64) bool
 	// Returns is the count of a message's attempts. SetReturns changes it, lazily; a count above DeathMark is stable with the next Remove.

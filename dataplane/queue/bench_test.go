@@ -71,7 +71,7 @@ func (b *thin) Due(uint64) int64                                  { return 0 }
 func (b *thin) SetDue(uint64, int64)                              {}
 func (b *thin) Dues() iter.Seq2[uint64, int64]                    { return func(func(uint64, int64) bool) {} }
 func (b *thin) SetReturns(uint64, int)                            {}
-func (b *thin) Delivered([]backingqueue.Range) error              { return nil }
+func (b *thin) Delivered([]backingqueue.Range, bool) error        { return nil }
 func (b *thin) Find(backingqueue.OriginID, uint64) (uint64, bool) { return 0, false }
 func (b *thin) EpochOf(uint64) uint64                             { return 1 }
 func (b *thin) Stats() backingqueue.Stats                         { return backingqueue.Stats{} }

@@ -282,7 +282,7 @@ func (f *fake) Dues() iter.Seq2[uint64, int64] {
 	return maps.All(f.dues)
 }
 
-func (f *fake) Delivered(rs []backingqueue.Range) error {
+func (f *fake) Delivered(rs []backingqueue.Range, _ bool) error {
 	f.append(fakeOp{kind: 'd', ranges: rs})
 	return nil
 }

@@ -25,10 +25,7 @@ func (j *Journal) commits() {
 			j.mu.Unlock()
 			return
 		}
-		if j.kicked = false; j.soon {
-			j.soon = false
-			j.timer.Stop()
-		}
+		j.kicked, j.soon = false, false // the timer runs on: SyncSoon moves it without waking a thread, as setting it anew would
 		last := j.closing && len(j.chunks) == 0 && len(j.streams) == 0 && len(j.lanes) == 0
 		chunks, streams := j.chunks, j.streams
 		j.chunks, j.streams, j.pending, j.leaving = nil, nil, 0, j.pending

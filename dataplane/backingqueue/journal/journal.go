@@ -151,7 +151,7 @@ type Journal struct {
 	doneGen  uint64 // of the last batch that is durable
 	kicked   bool
 	rotate   bool // the next record begins a file
-	soon     bool // timer runs, for the batch being gathered
+	soon     bool // the batch being gathered waits for timer
 	timer    *time.Timer
 	closing  bool
 	err      error

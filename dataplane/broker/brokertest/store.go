@@ -117,7 +117,7 @@ func (s *store) Dues() iter.Seq2[uint64, int64] {
 	return maps.All(s.dues)
 }
 
-func (s *store) Delivered(rs []backingqueue.Range) error {
+func (s *store) Delivered(rs []backingqueue.Range, _ bool) error {
 	s.each(rs, func(seq uint64) {
 		e := s.entries[seq]
 		e.Delivered = true

@@ -137,7 +137,11 @@ func (r *Relay) send(kind link.FrameKind, lane uint8, to protocol.NodeID, queue 
 	if err != nil && !errors.Is(err, link.ErrNotConnected) { // of the link's end both halves are told, and they resume
 		r.log.Error("queue frame not sent", "queue", queue, "peer", to.Name, "error", err)
 	}
-	r.links.Flush(info.ID)
+	if confirm, ok := m.(*protocol.Confirm); ok && confirm.Lazy() {
+		r.links.FlushSoon(info.ID)
+	} else {
+		r.links.Flush(info.ID)
+	}
 	return int64(left)
 }
 

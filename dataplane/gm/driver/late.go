@@ -3,11 +3,12 @@ package driver
 import (
 	"sync"
 	"time"
+
+	"warren/dataplane/link"
 )
 
-// lateness bounds how long a lazy frame (gm.Output) waits for another one to leave with. A frame that leaves alone wakes every member
-// of its ring once more.
-const lateness = 20 * time.Millisecond
+// lateness bounds how long a lazy frame (gm.Output) waits for another one of its ring.
+const lateness = link.Lateness
 
 // maxLazy bounds how many of them wait for one node.
 const maxLazy = 64
@@ -17,7 +18,6 @@ type lateMembers struct {
 	mu      sync.Mutex
 	due     map[*Member]time.Time
 	timer   *time.Timer
-	armed   bool
 	stopped bool
 }
 
@@ -35,10 +35,9 @@ func (l *lateMembers) add(m *Member) {
 	switch {
 	case l.timer == nil:
 		l.timer = time.AfterFunc(lateness, l.release)
-	case !l.armed:
+	case len(l.due) == 1: // so it never fires while a ring is in steady use
 		l.timer.Reset(lateness)
 	}
-	l.armed = true
 }
 
 func (l *lateMembers) remove(m *Member) {
@@ -60,7 +59,7 @@ func (l *lateMembers) release() {
 		members = append(members, m)
 		delete(l.due, m)
 	}
-	if l.armed = len(l.due) > 0 && !l.stopped; l.armed {
+	if len(l.due) > 0 && !l.stopped {
 		l.timer.Reset(next)
 	} else {
 		l.due = nil // a map keeps the memory of its largest size

@@ -299,6 +299,14 @@ type Confirm struct {
 	Credit    Credit // returned for publishes
 }
 
+// smallCredit is the most bytes of credit that a publisher does not miss for a while.
+const smallCredit = 64 << 10
+
+// Lazy reports whether no publisher waits for the Confirm: it answers no publish, and gives back the credit of one small message at most.
+func (c *Confirm) Lazy() bool {
+	return len(c.Results) == 0 && c.Credit.Count <= 1 && c.Credit.Bytes <= smallCredit
+}
+
 // Result answers publishes of one origin: those from First to Last are nacked, or (Nack false) all up to Last that were
 // not answered yet are confirmed.
 type Result struct {

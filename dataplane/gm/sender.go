@@ -35,6 +35,7 @@ type sender struct {
 	stableDirty    bool   // Stable is to be passed on
 	stableSent     uint64
 	userPersisted  uint64 // highest number given to Persisted
+	lastDurable    uint64 // the newest Bulk or Barrier message that is persisted here
 	queue          []held // in order of numbers; [0,owed) is done with, [owed,durable) is durable but not forwarded
 	owed, durable  int
 	first, last    *entry
@@ -51,6 +52,7 @@ type sender struct {
 // refreshPersisted recomputes the contiguous watermark: a control message behind an unpersisted bulk one waits for it.
 func (s *sender) refreshPersisted() bool {
 	for s.durable < len(s.queue) && s.queue[s.durable].num <= s.userPersisted {
+		s.lastDurable = s.queue[s.durable].num
 		s.durable++
 	}
 	p := s.recv

@@ -93,8 +93,9 @@ func (g *Group) flushProgress() {
 		}
 		// Receipt alone is not told while something before it is not durable: it goes with that. Nobody can use it sooner, for what
 		// is complete is told to users in order, but for what the sender waits for by itself.
+		// Control messages have only their receipt, so they wait likewise for a message that has come behind them.
 		awaited := s.toldRecv < s.awaited && s.awaited <= recv
-		if s.told && pers == s.toldPers && pers < recv && !awaited {
+		if s.told && (pers == s.toldPers || s.lastDurable <= s.toldPers) && pers < recv && !awaited {
 			continue
 		}
 		s.told, s.toldRecv, s.toldPers = true, recv, pers

@@ -57,6 +57,7 @@
 //     something that was received before is not durable at the members so far: the two go together once it is. Users are told
 //     in order what is complete, so they could do nothing with it; what it costs is that Stable, and with it the log and the
 //     sender's window (R10), wait for disks. For a message whose receipt the sender does wait for, users say so (Awaited).
+//     Control messages wait in the same way for a message that has come behind them.
 //   - Stable, and own messages that the user calls lazy, may wait for the next frame to the same member (Output.Lazy).
 //
 // # Wire format, version 1

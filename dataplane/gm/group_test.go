@@ -393,6 +393,32 @@ func TestR3ReceiptGoesWithPersistence(t *testing.T) {
 	want(t, "sender", got[0], "n0:1:m", "progress 1/1", "n0:2:m", "progress 2/2", "n0:3:m", "progress 3/3")
 }
 
+// TestR3ControlGoesWithWhatFollows: a control message costs no Progress of its own if a message that is not durable has come behind it.
+func TestR3ControlGoesWithWhatFollows(t *testing.T) {
+	r := newRing(3, Config{})
+	r.settle()
+	got := deliveries(r, false)
+	send := func(classes ...Class) (frames int) {
+		before := r.frames
+		for _, c := range classes {
+			if _, err := r.groups[0].Broadcast([]byte{'m'}, c); err != nil {
+				t.Fatal(err)
+			}
+		}
+		r.settle()
+		return r.frames - before
+	}
+	send(Control)
+	if n := send(Control, Bulk); n != 2 {
+		t.Errorf("%d frames before anything is durable, want the two hops", n)
+	}
+	for i := range r.groups {
+		r.groups[i].Persisted(r.members[0], 3)
+	}
+	r.settle()
+	want(t, "sender", got[0], "n0:1:m", "progress 1/1", "n0:2:m", "n0:3:m", "progress 3/3")
+}
+
 // TestR3AwaitedReceipt: what the sender waits for by itself is told received at once though nothing before it is durable, and
 // costs one frame more per hop; what comes after it waits again.
 func TestR3AwaitedReceipt(t *testing.T) {

@@ -81,6 +81,9 @@
 // writes of a size that follows the measured rate). Nor can what waits in the network's buffers, so only urgent frames are written while
 // more is on its way than the link carries in a quarter of a second.
 //
+// A link's writer is a goroutine. While it is idle, a sender may write a few bytes itself ([Transport.FlushNow]); what the kernel does not
+// take of them is the first that the writer sends. Frames that nobody waits for stay until the next write ([Transport.FlushSoon]).
+//
 // # Distance
 //
 // Each link's round trip is measured ([Transport.Measure]), and timeouts follow from it: a call's by itself, others by

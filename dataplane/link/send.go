@@ -62,6 +62,14 @@ func (t *Transport) Flush(to PeerID) {
 	}
 }
 
+// FlushNow is Flush for a caller that has no more frames for the link. On a quiet link it writes them itself, which spares waking the
+// writer. It does not wait either.
+func (t *Transport) FlushNow(to PeerID) {
+	if s, err := t.exact(to, FirstUserKind); err == nil && !s.writeNow() {
+		s.signal()
+	}
+}
+
 // Lateness bounds how long a frame that nobody waits for stays for another one to leave with. One that leaves alone wakes its
 // receiver once more.
 const Lateness = 20 * time.Millisecond

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"warren/dataplane/company"
 	"warren/dataplane/link/fair"
 	"warren/dataplane/socket"
 )
@@ -37,6 +38,13 @@ type session struct {
 	awaited  time.Time // since when the reader waits for bytes
 	maxFrame int       // largest body that the peer takes
 
+	// turn is held by whoever writes: the writer, or a sender that has found it idle (writeNow).
+	turn     sync.Mutex
+	onTheWay *flight
+	company  company.Habit
+	unsent   []byte // what such a sender has left for the writer, as it goes on the wire
+	spoke    bool   // since the last keepalive was due
+
 	mu        sync.Mutex
 	closing   bool
 	flush     bool      // closing in good order: write what is there, and a goodbye
@@ -61,7 +69,7 @@ func (t *Transport) newSession(p *peer, r *route, conn *trackedConn, data net.Co
 		done:   make(chan struct{}),
 		calls:  map[uint64]chan answer{},
 		urgent: outgoing{pool: &t.chunks}, next: outgoing{pool: &t.chunks},
-		maxFrame: t.cfg.MaxFrame,
+		maxFrame: t.cfg.MaxFrame, onTheWay: newFlight(conn.Conn, t.cfg.Timeout),
 	}
 	if s.records = recordsOf(data); s.records != nil {
 		s.data = data

@@ -122,10 +122,14 @@ func (s *session) writeLoop() error {
 	keepalive := time.NewTicker(s.t.cfg.Keepalive)
 	defer keepalive.Stop()
 	s.limitUnsent(fair.MostWrite)
-	onTheWay := newFlight(s.conn.Conn, s.t.cfg.Timeout)
-	wrote, last := false, time.Time{}
+	s.turn.Lock()
+	defer s.turn.Unlock()
+	var last time.Time
 	for {
-		most, full, err := onTheWay.look()
+		if err := s.writeTo(s.wire(), s.takeUnsent()); err != nil {
+			return err
+		}
+		most, full, err := s.onTheWay.look()
 		if err != nil {
 			return fmt.Errorf("link: write to %s: %w", s.id.Node, err)
 		}
@@ -142,11 +146,11 @@ func (s *session) writeLoop() error {
 			if err := s.write(batch.bufs); err != nil {
 				return err
 			}
-			onTheWay.Wrote(batch.size)
+			s.onTheWay.Wrote(batch.size)
 			batch.recycle()
 			now := time.Now()
 			s.wrote(batch.size, now.Sub(last))
-			wrote, last = true, now
+			s.spoke, last = true, now
 			continue
 		}
 		if done {
@@ -159,22 +163,47 @@ func (s *session) writeLoop() error {
 		}
 		last = time.Time{}
 		s.idle()
-		var again <-chan time.Time
-		if full {
-			again = time.After(onTheWay.nextLook())
-		}
-		select {
-		case <-again:
-		case <-s.wake:
-			// Go runs a goroutine that was just woken before all others. Those that are ready to run may have frames for this write, too.
-			runtime.Gosched()
-		case <-keepalive.C:
-			if !wrote {
-				_ = s.send(kindKeepalive)
-			}
-			wrote = false
-		}
+		s.rest(full, keepalive.C)
 	}
+}
+
+// rest gives up the turn until there may be something to write.
+func (s *session) rest(full bool, keepalive <-chan time.Time) {
+	var again <-chan time.Time
+	if full {
+		again = time.After(s.onTheWay.nextLook())
+	}
+	s.turn.Unlock()
+	select {
+	case <-again:
+		s.turn.Lock()
+	case <-s.wake:
+		if s.turn.Lock(); s.company.Expected() {
+			before := s.queued()
+			runtime.Gosched()
+			s.company.Note(s.queued() > before)
+		}
+	case <-keepalive:
+		if s.turn.Lock(); !s.spoke {
+			_ = s.send(kindKeepalive)
+		}
+		s.spoke = false
+	}
+}
+
+// queued is how many bytes wait to be written.
+func (s *session) queued() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.urgent.size + s.next.size + s.waiting.Waiting()
+}
+
+// wire is the connection that takes what is encrypted already, or needs not be.
+func (s *session) wire() net.Conn {
+	if s.records != nil {
+		return s.records.fast
+	}
+	return s.data
 }
 
 // write writes all of bufs. It fails if not a byte leaves within Config.Timeout, however long the whole takes.
@@ -183,15 +212,24 @@ func (s *session) write(bufs net.Buffers) error {
 		return s.writeTo(s.data, bufs)
 	}
 	for len(bufs) > 0 {
-		records, err := s.records.encrypt(s.data, &bufs, fair.MostWrite)
+		records, err := s.encrypt(&bufs)
 		if err != nil {
-			return fmt.Errorf("link: encrypt for %s: %w", s.id.Node, err)
+			return err
 		}
-		if err := s.writeTo(s.records.fast, net.Buffers{records}); err != nil {
+		if err := s.writeTo(s.wire(), net.Buffers{records}); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// encrypt takes one write's worth out of bufs. The records are valid until the next call.
+func (s *session) encrypt(bufs *net.Buffers) ([]byte, error) {
+	records, err := s.records.encrypt(s.data, bufs, fair.MostWrite)
+	if err != nil {
+		return nil, fmt.Errorf("link: encrypt for %s: %w", s.id.Node, err)
+	}
+	return records, nil
 }
 
 func (s *session) writeTo(conn net.Conn, bufs net.Buffers) error {

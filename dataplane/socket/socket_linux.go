@@ -23,6 +23,7 @@ type Conn struct {
 	vecs []unix.Iovec
 	left []unix.Iovec // of vecs
 
+	tryOnce func(fd uintptr)
 	drained bool
 }
 
@@ -118,6 +119,24 @@ func (c *Conn) Write(b []byte) (int, error) {
 	n, err := c.WriteBuffers(&bufs)
 	c.one[0] = nil
 	return int(n), err
+}
+
+// TryWrite writes as much of b as the kernel takes at once, whatever the deadline. It leaves an error for the next Write to meet.
+func (c *Conn) TryWrite(b []byte) int {
+	if c.tryOnce == nil {
+		c.tryOnce = c.writeOnce
+	}
+	c.out.b, c.out.n = b, 0
+	_ = c.raw.Control(c.tryOnce) // that fails only if the connection is closed
+	c.out.b = nil
+	return c.out.n
+}
+
+func (c *Conn) writeOnce(fd uintptr) {
+	t := &c.out
+	if n, _, errno := unix.RawSyscall(unix.SYS_WRITE, fd, uintptr(unsafe.Pointer(unsafe.SliceData(t.b))), uintptr(len(t.b))); errno == 0 {
+		t.n = int(n)
+	}
 }
 
 // WriteBuffers writes all of bufs and takes out what has left, like net.Buffers.WriteTo.

@@ -1,6 +1,7 @@
 package socket
 
 import (
+	"io"
 	"testing"
 	"time"
 )
@@ -25,5 +26,26 @@ func TestGather(t *testing.T) {
 		if err := <-written; err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+// TryWrite returns when the kernel is full, and what it has counted arrives.
+func TestTryWriteNeverWaits(t *testing.T) {
+	a, b := pair(t)
+	if err := a.SetWriteDeadline(time.Unix(1, 0)); err != nil {
+		t.Fatal(err)
+	}
+	written, piece := 0, make([]byte, 100_000)
+	for n := len(piece); n == len(piece); written += n {
+		n = a.(*Conn).TryWrite(piece)
+	}
+	if err := a.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if n := a.(*Conn).TryWrite(piece); n != 0 {
+		t.Errorf("a closed connection took %d bytes", n)
+	}
+	if read, err := io.Copy(io.Discard, b); err != nil || read == 0 || int(read) != written {
+		t.Errorf("%d bytes were written and %d read, %v", written, read, err)
 	}
 }

@@ -134,6 +134,9 @@ func (p *pipe) send(data []byte, end error) (ok bool, err error) {
 	if end == nil && p.unacked > 0 && p.unacked+len(data) > window {
 		return false, nil
 	}
+	if p.net.tap != nil {
+		p.net.tap(data)
+	}
 	at, lost := p.net.arrival(p.path, len(data)+60)
 	p.sent, p.lost, p.bytes = p.sent+1+lost, p.lost+lost, p.bytes+uint64(len(data))
 	switch {
@@ -285,6 +288,18 @@ func (c *conn) Write(b []byte) (written int, err error) {
 		<-c.out.room
 	}
 	return written, nil
+}
+
+// TryWrite is that of a socket.Conn. It sends one packet, if there is room.
+func (c *conn) TryWrite(b []byte) int {
+	part := b[:min(len(b), packetSize)]
+	if isDone(c.closed) {
+		return 0
+	}
+	if ok, err := c.out.send(append([]byte(nil), part...), nil); !ok || err != nil {
+		return 0
+	}
+	return len(part)
 }
 
 // Close implements net.Conn.

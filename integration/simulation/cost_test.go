@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"context"
+	"encoding/binary"
 	"runtime"
 	"testing"
 	"testing/synctest"
@@ -11,7 +12,11 @@ import (
 
 	"warren/bench/proc"
 	"warren/ctl/admin"
+	"warren/dataplane/broker/config"
+	"warren/dataplane/broker/relay"
+	"warren/dataplane/gm/driver"
 	"warren/dataplane/info"
+	"warren/dataplane/link"
 )
 
 // cost is what one message costs three nodes and the client together.
@@ -21,24 +26,72 @@ type cost struct {
 	cpu         time.Duration
 }
 
+// mirroredQueue starts three nodes that all have a copy of the queue "q". The channel is at its master's node, and has confirms.
+func mirroredQueue(t *testing.T, configure func(*config.Config)) (*Cluster, *rabbit.Channel) {
+	cluster := New(t, Options{Nodes: 3, Path: Path{Latency: 100 * time.Microsecond}, Disk: Speed{Sync: time.Millisecond}, Configure: configure})
+	for _, n := range cluster.Nodes {
+		n.Start()
+	}
+	first := cluster.Nodes[0]
+	cluster.Eventually(10*time.Second, "the policy is set", func() bool {
+		return first.Ask(func(ctx context.Context, n admin.Node) error {
+			return admin.SetPolicy.Do(ctx, n, info.Policy{VHost: "/", Name: "ha", Pattern: ".*", ApplyTo: "queues", Definition: info.JSON(`{"ha-mode":"all"}`)})
+		}) == nil
+	})
+	ch, err := first.Connect().Channel()
+	must(t, err)
+	must(t, ch.Confirm(false))
+	_, err = ch.QueueDeclare("q", true, false, false, false, nil)
+	must(t, err)
+	return cluster, ch
+}
+
+// queueFrames counts the frames of rings and of the queue protocol in a packet of a link without encryption.
+func queueFrames(packet []byte) (n int) {
+	for len(packet) > 4 && int(binary.BigEndian.Uint32(packet)) <= len(packet)-4 {
+		if kind := link.FrameKind(packet[4]); kind == driver.KindRing || kind == relay.FrameToMaster || kind == relay.FrameToProxy {
+			n++
+		}
+		packet = packet[4+binary.BigEndian.Uint32(packet):]
+	}
+	return n
+}
+
+// loneCost is how many frames pass between the nodes for each of 100 messages a second, and in how many packets. The consumer is at a
+// mirror's node.
+func loneCost(t *testing.T) (frames, packets float64) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster, ch := mirroredQueue(t, func(c *config.Config) { c.Internode.Encryption = "off" })
+		consumer, err := cluster.Nodes[1].Connect().Channel()
+		must(t, err)
+		in, err := consumer.Consume("q", "", false, false, false, false, nil)
+		must(t, err)
+		const messages = 200
+		send := func(tap func([]byte)) {
+			cluster.net.mu.Lock()
+			cluster.net.tap = tap
+			cluster.net.mu.Unlock()
+			pace := time.NewTicker(10 * time.Millisecond)
+			defer pace.Stop()
+			for range messages {
+				stream(t, ch, in, 1, 1)
+				<-pace.C
+			}
+		}
+		send(nil) // the mirrors join
+		send(func(packet []byte) {
+			if n := queueFrames(packet); n > 0 {
+				frames, packets = frames+float64(n)/messages, packets+1.0/messages
+			}
+		})
+	})
+	return frames, packets
+}
+
 // costOf sends messages of 1 KiB through a queue with three copies to a consumer, of which at most window are not confirmed.
 func costOf(t *testing.T, messages, window int) (c cost) {
 	synctest.Test(t, func(t *testing.T) {
-		cluster := New(t, Options{Nodes: 3, Path: Path{Latency: 100 * time.Microsecond}, Disk: Speed{Sync: time.Millisecond}})
-		for _, n := range cluster.Nodes {
-			n.Start()
-		}
-		first := cluster.Nodes[0]
-		cluster.Eventually(10*time.Second, "the policy is set", func() bool {
-			return first.Ask(func(ctx context.Context, n admin.Node) error {
-				return admin.SetPolicy.Do(ctx, n, info.Policy{VHost: "/", Name: "ha", Pattern: ".*", ApplyTo: "queues", Definition: info.JSON(`{"ha-mode":"all"}`)})
-			}) == nil
-		})
-		ch, err := first.Connect().Channel()
-		must(t, err)
-		must(t, ch.Confirm(false))
-		_, err = ch.QueueDeclare("q", true, false, false, false, nil)
-		must(t, err)
+		cluster, ch := mirroredQueue(t, nil)
 		in, err := ch.Consume("q", "", false, false, false, false, nil)
 		must(t, err)
 		stream(t, ch, in, max(messages/10, window), window) // buffers and pools fill
@@ -97,6 +150,12 @@ func waitFor(open []*rabbit.DeferredConfirmation) <-chan struct{} {
 // machine, and so allocations vary by less than one per cent. More than a third of them are the client's. The processor time is printed for
 // comparisons of two builds; it has no disk and no sockets in it.
 func TestCost(t *testing.T) {
+	// The packets are those of design/costs.md, "A lone message". All other frames ride with them.
+	frames, packets := loneCost(t)
+	t.Logf("a lone message: %.2f frames in %.2f packets between the nodes", frames, packets)
+	if frames < packets || frames > 13.2 || packets < 5 || packets > 6.2 {
+		t.Errorf("a lone message takes %.2f frames in %.2f packets between the nodes; at most 13 in 5 or 6 are expected", frames, packets)
+	}
 	for _, c := range []struct {
 		messages, window   int
 		allocations, syncs float64

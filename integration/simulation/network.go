@@ -35,6 +35,8 @@ type network struct {
 	paths map[[2]string]*path
 	usual Path
 	made  int // pipes so far
+	// tap, if not nil, sees each packet that is sent.
+	tap func(data []byte)
 }
 
 // path is the present state of one direction between two machines; guarded by network.mu.

@@ -11,6 +11,7 @@ import (
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/backingqueue/record"
+	"warren/dataplane/company"
 	"warren/dataplane/vfs"
 )
 
@@ -169,6 +170,7 @@ type Journal struct {
 	latest  []news // of the batch that it has
 	writing *File  // what it wrote last
 	digest  digest
+	company company.Habit
 	retry   chan struct{} // has room for one: there may be room on the disk again
 
 	files struct {

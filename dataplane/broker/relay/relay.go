@@ -140,7 +140,7 @@ func (r *Relay) send(kind link.FrameKind, lane uint8, to protocol.NodeID, queue 
 	if confirm, ok := m.(*protocol.Confirm); ok && confirm.Lazy() {
 		r.links.FlushSoon(info.ID)
 	} else {
-		r.links.Flush(info.ID)
+		r.links.FlushNow(info.ID)
 	}
 	return int64(left)
 }

@@ -25,10 +25,11 @@ type Links interface {
 	Node() string
 	HandleFrame(kind link.FrameKind, h func(from link.PeerID, body []byte))
 	Watch(w link.Watcher)
-	// Queue, Sending, Flush, Reset and Recycle: see link.Transport.
+	// Queue, Sending, Flush, FlushNow, Reset and Recycle: see link.Transport.
 	Sending(to link.PeerID, f link.Flow) bool
 	Queue(to link.PeerID, f link.Flow, kind link.FrameKind, parts ...[]byte) (room int, err error)
 	Flush(to link.PeerID)
+	FlushNow(to link.PeerID)
 	Reset(node string)
 	Recycle(body []byte)
 }

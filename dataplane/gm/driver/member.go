@@ -25,6 +25,8 @@ type Member struct {
 	left  bool
 	late  bool // the host will post evLate
 	parts [][]byte
+	// broadcast: it has done so since the last flush.
+	broadcast bool
 	// unanswered are the peers that have asked to start afresh, and keep their link down until the answer. Guarded by Host.mu.
 	unanswered []link.PeerID
 }
@@ -85,10 +87,7 @@ func (m *Member) neighbour(v gm.View, i int) bool {
 // Broadcast sends payload, which the ring keeps, to all members, this one included, and returns its number (R1). Errors:
 // those of gm.Group.Broadcast (gm.ErrWindowFull: gm.WindowOpen follows), ErrClosed after Leave.
 func (m *Member) Broadcast(class gm.Class, payload []byte) (uint64, error) {
-	if m.left {
-		return 0, ErrClosed
-	}
-	return m.group.Broadcast(payload, class)
+	return m.BroadcastParts(class, payload, nil)
 }
 
 // Full says whether the window has no room for bulk now (gm.Group.Full).
@@ -299,7 +298,7 @@ func (m *Member) flush() {
 	case m.late && !keeps:
 		m.host.late.remove(m)
 	}
-	m.late = keeps
+	m.late, m.broadcast = keeps, false
 }
 
 // submit queues the gathered frames and tells the group how much more the link takes.
@@ -322,7 +321,11 @@ func (m *Member) submit(l *memberLink) {
 		}
 	}
 	clear(m.parts[:cap(m.parts)]) // an earlier frame may have had more parts than the last
-	m.host.links.Flush(l.id)
+	if m.broadcast {              // a master sends its deliveries next, and they can share the write
+		m.host.links.Flush(l.id)
+	} else {
+		m.host.links.FlushNow(l.id)
+	}
 	if m.group.Room(l.node, l.id.Incarnation, int64(room)) && room > 0 {
 		_ = m.actor.post(event{kind: evRoom, member: m, from: l.id}, false) // in the next batch it goes on
 	}

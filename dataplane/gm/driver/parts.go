@@ -7,5 +7,6 @@ func (m *Member) BroadcastParts(class gm.Class, head, tail []byte) (uint64, erro
 	if m.left {
 		return 0, ErrClosed
 	}
+	m.broadcast = true
 	return m.group.BroadcastParts(head, tail, class)
 }

@@ -20,6 +20,7 @@ type fakeLinks struct {
 func (f *fakeLinks) Node() string                                          { return "a" }
 func (f *fakeLinks) HandleFrame(link.FrameKind, func(link.PeerID, []byte)) {}
 func (f *fakeLinks) Watch(link.Watcher)                                    {}
+func (f *fakeLinks) FlushNow(link.PeerID)                                  {}
 func (f *fakeLinks) Flush(link.PeerID)                                     {}
 func (f *fakeLinks) Recycle([]byte)                                        {}
 func (f *fakeLinks) Reset(string)                                          {}

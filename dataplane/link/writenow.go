@@ -1,0 +1,76 @@
+package link
+
+import (
+	"net"
+	"slices"
+)
+
+// fewBytes is the most that a sender writes itself. More would keep it from its own work for longer than it takes to wake the writer.
+const fewBytes = 8 << 10
+
+// tryWriter is a connection that can be written to without waiting; see socket.Conn.
+type tryWriter interface{ TryWrite(b []byte) int }
+
+// writeNow writes on the caller's goroutine if the writer is idle, nobody else is likely to have frames, and only a few bytes are queued. It
+// never waits. False: there is work left for the writer.
+func (s *session) writeNow() bool {
+	conn, ok := s.wire().(tryWriter)
+	if !ok || len(s.wake) > 0 || !s.turn.TryLock() {
+		return false
+	}
+	defer s.turn.Unlock()
+	if s.unsent != nil || s.company.Expected() {
+		return false
+	}
+	if _, full, err := s.onTheWay.look(); full || err != nil {
+		return false
+	}
+	batch, ok := s.takeFew()
+	if batch.size == 0 {
+		return ok
+	}
+	defer batch.recycle()
+	b, err := s.onTheWire(batch.bufs)
+	if err != nil {
+		s.close(causeOf(err), false)
+		return false
+	}
+	s.spoke = true
+	s.onTheWay.Wrote(batch.size)
+	s.t.sent.Add(uint64(batch.size))
+	if n := conn.TryWrite(b); n < len(b) {
+		s.unsent = slices.Clone(b[n:])
+	}
+	return s.unsent == nil
+}
+
+// takeFew takes all that is queued, unless that is more than fewBytes, or has to wait for its turn.
+func (s *session) takeFew() (batch outgoing, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closing || s.waiting.Waiting() > 0 || s.urgent.size+s.next.size > fewBytes {
+		return batch, false
+	}
+	s.owes = false
+	s.urgent.append(&s.next)
+	return s.urgent.take(), true
+}
+
+// onTheWire makes one piece of a few bytes, and encrypts it if the link does.
+func (s *session) onTheWire(bufs net.Buffers) ([]byte, error) {
+	switch {
+	case s.records != nil:
+		return s.encrypt(&bufs)
+	case len(bufs) == 1:
+		return bufs[0], nil
+	}
+	return slices.Concat(bufs...), nil
+}
+
+// takeUnsent returns what the kernel did not take from a sender. The caller has the turn.
+func (s *session) takeUnsent() (bufs net.Buffers) {
+	if s.unsent != nil {
+		bufs, s.unsent = net.Buffers{s.unsent}, nil
+	}
+	return bufs
+}

@@ -150,7 +150,7 @@ func waitFor(open []*rabbit.DeferredConfirmation) <-chan struct{} {
 // machine, and so allocations vary by less than one per cent. More than a third of them are the client's. The processor time is printed for
 // comparisons of two builds; it has no disk and no sockets in it.
 func TestCost(t *testing.T) {
-	// The packets are those of design/costs.md, "A lone message". All other frames ride with them.
+	// All frames ride in five or six packets (costs.md, A lone message).
 	frames, packets := loneCost(t)
 	t.Logf("a lone message: %.2f frames in %.2f packets between the nodes", frames, packets)
 	if frames < packets || frames > 13.2 || packets < 5 || packets > 6.2 {

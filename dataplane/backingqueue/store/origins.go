@@ -5,9 +5,11 @@ import (
 	"slices"
 )
 
-// origins say who published the messages of a chunk. While each message is the next one of the same origin, one line does for all.
+// origins say who published the messages of a chunk. While each message is the next one of the same origin, or each is of the next
+// origin, as dead letters and moved messages are, the chunk needs no lines.
 type origins struct {
 	ref, base uint64 // of the bit i: number base+i of ref, if of is nil
+	apart     bool   // instead: number base of ref+i
 	lines     []originLine
 	of        []uint32 // parallel to the slots: line<<lineShift, and the number above the line's
 }
@@ -25,15 +27,28 @@ func (o *origins) add(present *bitmap, bit, p int, ref, number uint64) {
 		return
 	}
 	if o.of == nil {
-		if ref == o.ref && number == o.base+uint64(bit) {
+		if o.implied(bit) == (originLine{ref, number}) {
 			return
 		}
-		o.lines = []originLine{{o.ref, o.base + uint64(first)}}
+		apart := origins{ref: ref - uint64(bit), base: number, apart: true}
+		if apart.implied(first) == o.implied(first) && present.next(first+1) == chunkSpan {
+			*o = apart
+			return
+		}
 		for b := first; b < chunkSpan; b = present.next(b + 1) {
-			o.of = append(o.of, uint32(b-first))
+			l := o.implied(b)
+			o.of = append(o.of, o.code(l.ref, l.base))
 		}
 	}
 	o.of = slices.Insert(o.of, p, o.code(ref, number))
+}
+
+// implied is the origin and the number of a bit in a chunk without lines.
+func (o *origins) implied(bit int) originLine {
+	if o.apart {
+		return originLine{o.ref + uint64(bit), o.base}
+	}
+	return originLine{o.ref, o.base + uint64(bit)}
 }
 
 // code finds or adds the line for a publish.
@@ -75,7 +90,10 @@ func (o *origins) remove(p, q int) {
 func (o *origins) find(present *bitmap, ref, number uint64) (bit int, ok bool) {
 	if o.of == nil {
 		at := number - o.base
-		return int(at), ref == o.ref && at < chunkSpan && present.has(int(at))
+		if o.apart {
+			at = ref - o.ref
+		}
+		return int(at), at < chunkSpan && o.implied(int(at)) == originLine{ref, number} && present.has(int(at))
 	}
 	for i, l := range o.lines {
 		if l.ref != ref || number-l.base >= 1<<lineShift {

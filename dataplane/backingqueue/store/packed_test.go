@@ -57,3 +57,37 @@ func TestPackedChunks(t *testing.T) {
 		}
 	}
 }
+
+// Each dead letter and each moved message has an origin of its own, which must not cost memory for as long as the message stays.
+func TestLettersTakeNoMoreMemoryThanPublishes(t *testing.T) {
+	const count, firstRef, publisher, published = 8 * chunkSpan, 1000, 7, 3*chunkSpan + 9
+	var x, plain index
+	for seq := uint64(1); seq < count; seq++ {
+		ref := firstRef + seq
+		if seq == published {
+			ref = publisher
+		}
+		x.add(seq, item{slot: slot{file: 1}}, ref, 1)
+		plain.add(seq, item{slot: slot{file: 1}}, publisher, seq)
+	}
+	if more := x.bytes - plain.bytes; more > 32*chunkSpan {
+		t.Errorf("letters take %d bytes more than publishes, although only one chunk has both", more)
+	}
+	x.remove(300, 600, func(uint64, item) {})
+	for seq := uint64(1); seq < count; seq++ {
+		want := (seq < 300 || seq > 600) && seq != published
+		if at, ok := x.find(0, firstRef+seq, 1); ok != want || ok && at != seq {
+			t.Fatalf("letter %d is found at %d (%t)", seq, at, ok)
+		}
+		if _, ok := x.find(0, firstRef+seq, 2); ok {
+			t.Fatalf("letter %d has a second message", seq)
+		}
+	}
+	if at, ok := x.find(0, publisher, 1); !ok || at != published {
+		t.Errorf("the publish among the letters is found at %d (%t)", at, ok)
+	}
+	var want bitmap
+	if want.set(5); x.dir[0].c.publishedBy(firstRef+5) != want {
+		t.Errorf("the origin of letter 5 has published %v", x.dir[0].c.publishedBy(firstRef+5))
+	}
+}

@@ -35,8 +35,11 @@ func (c *chunk) publishedBy(ref uint64) (own bitmap) {
 		o.of = c.packed.codes()
 	}
 	if o.of == nil {
-		if o.ref == ref {
+		if !o.apart && o.ref == ref {
 			return c.present
+		}
+		if bit, ok := o.find(&c.present, ref, o.base); ok {
+			own.put(bit, true)
 		}
 		return own
 	}

@@ -136,10 +136,14 @@ func (r *run) walk(ctx context.Context) error {
 	return nil
 }
 
-// handle deals with the hits of a step, batch by batch.
+// handle deals with the hits of a step, batch by batch. What a master has left undone is chosen again, since it may have
+// had to wait: its target may have turned out to be full or silent, or the user may have lost a right.
 func (r *run) handle(ctx context.Context, found *selection.Found) error {
-	before := r.status.Examined
-	for hits := found.Hits; len(hits) > 0 && r.wanted() > 0; {
+	before, open := r.status.Examined, make([]chosen, len(found.Hits))
+	for i := range open {
+		open[i].Hit = &found.Hits[i]
+	}
+	for len(open) > 0 && r.wanted() > 0 {
 		if err := r.await(ctx); err != nil {
 			return err
 		}
@@ -147,9 +151,9 @@ func (r *run) handle(ctx context.Context, found *selection.Found) error {
 		if err != nil {
 			return err
 		}
-		batch := make([]chosen, 0, min(len(hits), r.wanted()))
-		for most := r.wanted(); len(hits) > 0 && len(batch) < most; hits = hits[1:] {
-			if c, goes := r.choose(ctx, &hits[0], router); goes {
+		batch := make([]chosen, 0, min(len(open), r.wanted()))
+		for most := r.wanted(); len(open) > 0 && len(batch) < most; open = open[1:] {
+			if c, goes := r.choose(ctx, open[0].Hit, router); goes {
 				batch = append(batch, c)
 			} else {
 				most = r.wanted()
@@ -157,10 +161,12 @@ func (r *run) handle(ctx context.Context, found *selection.Found) error {
 		}
 		if r.order.DryRun {
 			r.status.Done += len(batch)
-		} else if err := r.settle(ctx, batch, router); err != nil {
+		} else if undone, err := r.settle(ctx, batch, router); err != nil {
 			return err
+		} else if len(undone) > 0 {
+			open = append(undone, open...)
 		}
-		r.status.Examined = before + found.Examined*(len(found.Hits)-len(hits))/len(found.Hits)
+		r.status.Examined = before + found.Examined*(len(found.Hits)-len(open))/len(found.Hits)
 		r.report("")
 	}
 	r.status.Examined = before + found.Examined
@@ -207,12 +213,10 @@ func (r *run) choose(ctx context.Context, hit *selection.Hit, router *router) (c
 	return c, obstacle == ""
 }
 
-// settle repeats a batch until a master has answered for each message. A cancellation waits for the attempt that is
-// under way, so that the numbers are right.
-func (r *run) settle(ctx context.Context, all []chosen, router *router) error {
-	if r.order.Rate > 0 {
-		r.due = time.Now().Add(time.Duration(len(all)) * time.Second / time.Duration(r.order.Rate))
-	}
+// settle repeats a batch until a master has answered for each message that may have been under way, and returns those that
+// it has not begun. A cancellation waits for the attempt that is under way, so that the numbers are right.
+func (r *run) settle(ctx context.Context, all []chosen, router *router) (undone []chosen, _ error) {
+	r.due = time.Now()
 	for again := false; len(all) > 0; {
 		b := router.batch(all)
 		var settled selection.Settled
@@ -229,24 +233,19 @@ func (r *run) settle(ctx context.Context, all []chosen, router *router) error {
 				r.status.Uncertain += len(b.Seqs)
 				r.status.Explain(len(b.Seqs), "under way when the task ended")
 			}
-			return err
+			return nil, err
 		}
 		for i, fate := range settled.Fates {
 			r.count(all[i], fate, again)
 		}
-		again = again && len(settled.Fates) < len(b.Seqs)
-		if all = all[len(settled.Fates):]; len(all) > 0 && !again {
-			all = slices.DeleteFunc(all, func(c chosen) bool { // a target may have turned out to be full or silent
-				_, goes := r.choose(ctx, c.Hit, router)
-				return !goes
-			})
-			r.report("")
-			if err := r.await(ctx); err != nil {
-				return err
-			}
+		if r.order.Rate > 0 {
+			r.due = r.due.Add(time.Duration(len(settled.Fates)) * time.Second / time.Duration(r.order.Rate))
+		}
+		if all = all[len(settled.Fates):]; !again {
+			break
 		}
 	}
-	return nil
+	return all, nil
 }
 
 // count notes a message's fate. again: an attempt before this one has had no answer.

@@ -15,7 +15,31 @@ func (r *Replica) cast(class gm.Class, payload []byte, n need) error {
 	return r.castDeferred(deferred{class: class, payload: payload, lsn: r.q.Last(), need: r.durable(n)})
 }
 
+// gatherBytes is at which size gathered operations are sent without waiting for the end of the batch.
+const gatherBytes = 16 << 10
+
+// gather is tell for operations that come by the hundred, and for which nobody waits: each dead letter opens and closes an
+// origin. They leave as one message, before any other broadcast or with the next Flush.
+func (r *Replica) gather(payload []byte) error {
+	if r.term.gathered = joinOps(r.term.gathered, payload); len(r.term.gathered) < gatherBytes {
+		return nil
+	}
+	return r.tellGathered()
+}
+
+func (r *Replica) tellGathered() error {
+	payload := r.term.gathered
+	if payload == nil {
+		return nil
+	}
+	r.term.gathered = nil
+	return r.tell(payload)
+}
+
 func (r *Replica) castDeferred(d deferred) error {
+	if err := r.tellGathered(); err != nil {
+		return err
+	}
 	if len(r.term.outbox) == 0 {
 		if full, err := r.send(d); err != nil || !full {
 			return err

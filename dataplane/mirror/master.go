@@ -24,6 +24,7 @@ type term struct {
 	received, persisted uint64 // own messages that every member of the view has received, and made durable
 	last                uint64 // the newest own message on the ring; 0: none
 	outbox              []deferred
+	gathered            []byte // see Replica.gather
 
 	move move
 	// lossUntold: the queue's losses have changed since the mirrors last heard of them.
@@ -51,7 +52,7 @@ func (t *term) makeLocal() (lsn backingqueue.LSN) {
 			}
 		}
 	}
-	t.received, t.persisted, t.last, t.outbox = 0, 0, 0, nil
+	t.received, t.persisted, t.last, t.outbox, t.gathered = 0, 0, 0, nil, nil
 	return lsn
 }
 
@@ -159,7 +160,7 @@ func (b backing) attached(id backingqueue.OriginID) (*originState, error) {
 	if b.r.role != Master {
 		return nil, fmt.Errorf("queue %q, epoch %d: %w", b.r.cfg.Name, b.r.a.Epoch, ErrNotActing)
 	}
-	s := b.r.origin.byID[id]
+	s := b.r.origin.find(id)
 	if s == nil || !s.attached {
 		return nil, fmt.Errorf("origin %v of queue %q: %w", id, b.r.cfg.Name, ErrUnknownOrigin)
 	}
@@ -260,6 +261,9 @@ func (r *Replica) wait(w waiting, n need) waiting {
 
 // bulk broadcasts what uses credit; it must not overtake what waits.
 func (r *Replica) bulk(head, tail []byte) (uint64, error) {
+	if err := r.tellGathered(); err != nil {
+		return 0, err
+	}
 	if len(r.term.outbox) > 0 {
 		return 0, gm.ErrWindowFull
 	}
@@ -321,7 +325,7 @@ func (b backing) AttachOrigin(id backingqueue.OriginID, lowest uint64) error {
 		return fmt.Errorf("attach to queue %q, epoch %d: %w", r.cfg.Name, r.a.Epoch, ErrNotActing)
 	}
 	number := max(lowest, 1) - 1
-	s := r.origin.byID[id]
+	s := r.origin.find(id)
 	ref := r.meta.nextRef
 	if s != nil {
 		ref = s.Ref
@@ -331,7 +335,7 @@ func (b backing) AttachOrigin(id backingqueue.OriginID, lowest uint64) error {
 		if err := r.open(ref, number, id); err != nil {
 			return err
 		}
-		if err := r.tellOpened(ref, number, id); err != nil {
+		if err := r.tellOfOrigin(id, encodeOriginOpened(ref, number, id), openedNeed(id, number)); err != nil {
 			return err
 		}
 		s = r.origin.byRef[ref]
@@ -340,11 +344,17 @@ func (b backing) AttachOrigin(id backingqueue.OriginID, lowest uint64) error {
 	return nil
 }
 
-func (r *Replica) tellOpened(ref, number uint64, id backingqueue.OriginID) error {
-	if n := openedNeed(id, number); n != needNothing && r.ring != nil {
-		return r.cast(gm.Barrier, encodeOriginOpened(ref, number, id), n)
+// tellOfOrigin broadcasts that an origin was opened or closed here.
+func (r *Replica) tellOfOrigin(id backingqueue.OriginID, payload []byte, n need) error {
+	switch {
+	case r.ring == nil:
+		return nil
+	case n != needNothing:
+		return r.cast(gm.Barrier, payload, n)
+	case queue.IsLetter(id):
+		return r.gather(payload)
 	}
-	return r.tell(encodeOriginOpened(ref, number, id))
+	return r.tell(payload)
 }
 
 // openedNeed is what must be durable of an OriginOpened. A channel repeats its numbers to each master. A dead letter that counts as taken
@@ -370,7 +380,7 @@ func (b backing) CloseOrigin(id backingqueue.OriginID) error {
 	if r.role != Master {
 		return fmt.Errorf("close an origin of queue %q, epoch %d: %w", r.cfg.Name, r.a.Epoch, ErrNotActing)
 	}
-	if s := r.origin.byID[id]; s != nil {
+	if s := r.origin.find(id); s != nil {
 		return r.closeOrigin(s)
 	}
 	return nil
@@ -381,10 +391,7 @@ func (r *Replica) closeOrigin(s *originState) error {
 	if err := r.close(s); err != nil {
 		return err
 	}
-	if n := closedNeed(s.ID); n != needNothing && r.ring != nil {
-		return r.cast(gm.Barrier, encodeOriginClosed(s.Ref), n)
-	}
-	return r.tell(encodeOriginClosed(s.Ref))
+	return r.tellOfOrigin(s.ID, encodeOriginClosed(s.Ref), closedNeed(s.ID))
 }
 
 // tell broadcasts a control operation that was applied here.
@@ -468,7 +475,7 @@ func (b backing) Delivered(rs []backingqueue.Range, counted bool) error {
 // was lost and published again under a later epoch, so only what the first failover left behind it is looked at. A caller that finds EpochOf(position) to be the epoch of the delivery need not ask: then the position is
 // shared history, and the message is there or was removed.
 func (b backing) Find(id backingqueue.OriginID, number uint64) (seq uint64, ok bool) {
-	s := b.r.origin.byID[id]
+	s := b.r.origin.find(id)
 	from, again := b.r.meta.again()
 	if s == nil || number > s.Number || !again {
 		return 0, false

@@ -82,6 +82,16 @@ func start(n int) []byte {
 	return b
 }
 
+// joinOps adds the operations of a payload to those of another, which may be nil.
+func joinOps(b, payload []byte) []byte {
+	if b == nil {
+		return payload
+	}
+	r := wire.NewReader(payload)
+	r.Uint() // the version
+	return append(b, payload[r.Offset():]...)
+}
+
 func head(b []byte, fields int, code opCode) []byte {
 	return wire.AppendUint(wire.AppendArray(b, fields+1), uint64(code))
 }

@@ -10,7 +10,7 @@ import (
 // originTable is the table of origins in memory; the backing queue keeps it durably.
 type originTable struct {
 	byRef map[uint64]*originState
-	byID  map[backingqueue.OriginID]*originState
+	byID  map[backingqueue.OriginID]*originState // nil until find needs it, which it does only at a master
 }
 
 // originState is one origin. number is the highest publish number taken; the rest is the present term's.
@@ -22,7 +22,7 @@ type originState struct {
 }
 
 func (t *originTable) load(os []backingqueue.Origin) {
-	t.byRef, t.byID = map[uint64]*originState{}, map[backingqueue.OriginID]*originState{}
+	t.byRef, t.byID = map[uint64]*originState{}, nil
 	for _, o := range os {
 		t.put(o)
 	}
@@ -30,8 +30,21 @@ func (t *originTable) load(os []backingqueue.Origin) {
 
 func (t *originTable) put(o backingqueue.Origin) *originState {
 	s := &originState{Origin: o}
-	t.byRef[o.Ref], t.byID[o.ID] = s, s
+	if t.byRef[o.Ref] = s; t.byID != nil {
+		t.byID[o.ID] = s
+	}
 	return s
+}
+
+// find returns nil for an origin that is not open.
+func (t *originTable) find(id backingqueue.OriginID) *originState {
+	if t.byID == nil {
+		t.byID = make(map[backingqueue.OriginID]*originState, len(t.byRef))
+		for _, ref := range t.refs() {
+			t.byID[t.byRef[ref].ID] = t.byRef[ref]
+		}
+	}
+	return t.byID[id]
 }
 
 func (t *originTable) drop(s *originState) {

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"reflect"
 	"testing"
 
 	"warren/dataplane/backingqueue"
@@ -57,5 +58,35 @@ func TestNoRefusalIsConfirmedAfterARestart(t *testing.T) {
 		if taken, _ := again.known(again.origin.byRef[ref], 1); taken != queue.TakenRefused && taken != queue.TakenLost {
 			t.Fatalf("the repeat of origin %d is taken as %v", ref, taken)
 		}
+	}
+}
+
+func TestOriginsOfLettersShareMessagesAndKeepTheirOrder(t *testing.T) {
+	g := newRig(t, mB, nil)
+	g.mirror(0)
+	g.succeed(0)
+	g.flush()
+	g.sent = nil
+	b := g.rep.Backing()
+	first, second := backingqueue.OriginID{Incarnation: 9, Channel: 1}, backingqueue.OriginID{Incarnation: 9, Channel: 2}
+	g.must(b.AttachOrigin(first, 1))
+	g.must(b.AttachOrigin(second, 1))
+	_, _, err := b.Publish(second, backingqueue.Entry{Number: 1, Message: msgOf("letter")})
+	g.must(err)
+	g.must(b.CloseOrigin(first))
+	g.must(b.AttachOrigin(chX, 5))
+	g.must(b.CloseOrigin(second))
+	g.flush()
+	var got [][]opCode
+	for _, m := range g.sent {
+		var codes []opCode
+		for _, o := range m.ops {
+			codes = append(codes, o.code)
+		}
+		got = append(got, codes)
+	}
+	want := [][]opCode{{opOriginOpened, opOriginOpened}, {opPublish}, {opOriginClosed}, {opOriginOpened}, {opOriginClosed}}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("the ring has carried %v, want %v", got, want)
 	}
 }

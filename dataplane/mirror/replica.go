@@ -401,6 +401,9 @@ func (r *Replica) ProposalFailed(c state.Command) error {
 // Flush ends a batch: it asks the disk for a sync if something waits for it, tells the ring what is durable, and, if this
 // is a master that holds its leases, gives the events that are due.
 func (r *Replica) Flush() error {
+	if err := r.tellGathered(); err != nil {
+		return err
+	}
 	if err := r.tellHabit(); err != nil {
 		return err
 	}
@@ -425,6 +428,9 @@ func (r *Replica) Flush() error {
 		return err
 	}
 	r.emit()
+	if err := r.tellGathered(); err != nil { // an event may have closed origins
+		return err
+	}
 	if err := r.tellSafe(); err != nil {
 		return err
 	}

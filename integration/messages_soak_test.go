@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -34,6 +35,8 @@ func BenchmarkMessages(b *testing.B) {
 					}
 				}
 			}
+			// Half a minute after the binary was built or copied, the kernel would write it out, and hold up every sync meanwhile.
+			syscall.Sync()
 			besideAClient(b, c, "publish", func() {
 				if err := harness.FillFast(b.Context(), c.URI(1), "from", 1024, b.N); err != nil {
 					b.Error(err)

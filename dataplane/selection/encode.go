@@ -1,6 +1,7 @@
 package selection
 
 import (
+	"encoding/binary"
 	"errors"
 
 	"github.com/vmihailenco/msgpack/v5"
@@ -56,5 +57,30 @@ func (h *Hit) DecodeMsgpack(d *msgpack.Decoder) error {
 		}
 	}
 	h.Epoch, h.Seq, h.Size, h.State = numbers[0], numbers[1], int64(numbers[2]), State(numbers[3])
+	return err
+}
+
+// Numbers travel as one string of varints, for the same reason: a move stands still while its next Batch is decoded.
+type Numbers []uint64
+
+// EncodeMsgpack implements msgpack.CustomEncoder.
+func (n Numbers) EncodeMsgpack(e *msgpack.Encoder) error {
+	b := make([]byte, 0, len(n))
+	for _, v := range n {
+		b = binary.AppendUvarint(b, v)
+	}
+	return e.EncodeBytes(b)
+}
+
+// DecodeMsgpack implements msgpack.CustomDecoder.
+func (n *Numbers) DecodeMsgpack(d *msgpack.Decoder) error {
+	b, err := d.DecodeBytes()
+	for *n = nil; len(b) > 0 && err == nil; {
+		v, size := binary.Uvarint(b)
+		if size <= 0 {
+			return errors.New("a list of numbers is malformed")
+		}
+		*n, b = append(*n, v), b[size:]
+	}
 	return err
 }

@@ -97,15 +97,15 @@ func (t *Task) Numbers() string {
 
 // Batch has a master move or delete messages. It may be repeated, also at another master.
 type Batch struct {
-	Queue  uint64   `msgpack:"q"`
-	Epochs []uint64 `msgpack:"e"`
-	Seqs   []uint64 `msgpack:"s"`
+	Queue  uint64  `msgpack:"q"`
+	Epochs Numbers `msgpack:"e"`
+	Seqs   Numbers `msgpack:"s"`
 
-	Way       *Way     `msgpack:"w"`
-	Targets   []uint64 `msgpack:"t"` // for each message
-	CutDeaths bool     `msgpack:"d"` // see Way.Rewrite
-	Spare     bool     `msgpack:"p"` // the targets refuse what would push others out
-	Again     bool     `msgpack:"a"` // an earlier attempt has had no answer
+	Way       *Way    `msgpack:"w"`
+	Targets   Numbers `msgpack:"t"` // for each message
+	CutDeaths bool    `msgpack:"d"` // see Way.Rewrite
+	Spare     bool    `msgpack:"p"` // the targets refuse what would push others out
+	Again     bool    `msgpack:"a"` // an earlier attempt has had no answer
 }
 
 // Fate is what became of a message of a Batch.

@@ -26,7 +26,7 @@ const TargetPatience = 20 * time.Second
 const (
 	batchMessages   = 256
 	batchBytes      = 1 << 20
-	batchesUnderWay = 8
+	batchesUnderWay = 24
 	longestRequest  = time.Second
 )
 
@@ -182,7 +182,10 @@ func (l *letters) take(b *batch, r *reading) error {
 			b.open[b.Seqs[i]] = i
 		}
 	}
-	b.barrier = p.Barrier()
+	if r.barrier == (queue.Barrier{}) {
+		r.barrier = p.Barrier()
+	}
+	b.barrier = r.barrier
 	b.patience = time.AfterFunc(TargetPatience, func() { l.c.do(func() error { l.giveUp(b); return nil }) })
 	l.batches = append(l.batches, b)
 	return nil
@@ -194,7 +197,7 @@ func (l *letters) advance() {
 		stored, err := l.c.process.Stored(b.barrier)
 		switch {
 		case err != nil: // forget follows
-		case b.stage == storing && stored:
+		case b.stage == storing && stored && l.c.leases.held(): // or the next master may have moved them already
 			l.dispatch(b)
 		case b.stage == sending && len(b.open) == 0:
 			l.remove(b)

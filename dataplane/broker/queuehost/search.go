@@ -47,6 +47,9 @@ type reading struct {
 	store   backingqueue.Queue
 	horizon selection.Horizon
 	release func()
+	// barrier is behind the publishes of all that a request moves. One for each batch would also wait for the removals of those
+	// before it. The actor owns it.
+	barrier queue.Barrier
 }
 
 // read begins a reading, with room in memory for one step. The caller ends it.

@@ -30,7 +30,19 @@ const (
 	longestRequest  = time.Second
 )
 
-var errBeingMoved = errors.New("some of the messages are being moved already")
+// mostUnconfirmed is after how many moved messages a master waits for its copies that are away.
+const mostUnconfirmed = 1 << 14
+
+var (
+	errBeingMoved = errors.New("some of the messages are being moved already")
+	errCopiesAway = errors.New("it has too few synchronised copies to move more; start their nodes, or lower ha-min-in-sync")
+)
+
+// unconfirmed are moved messages that a copy which is away still has. Their targets remember each, until the barrier is passed.
+type unconfirmed struct {
+	messages int
+	barrier  queue.Barrier
+}
 
 // Settle has a queue's master move or delete messages. After an error, some of them may have been.
 func (r Remote) Settle(ctx context.Context, node string, b *selection.Batch) (s selection.Settled, err error) {
@@ -160,6 +172,11 @@ func (l *letters) take(b *batch, r *reading) error {
 	p := l.c.process
 	if !r.serves() || !l.c.leases.held() {
 		return errUnsettled
+	}
+	if passed, err := p.Passed(l.unconfirmed.barrier); passed || err != nil {
+		l.unconfirmed = unconfirmed{}
+	} else if b.Way != nil && l.unconfirmed.messages >= mostUnconfirmed {
+		return errCopiesAway
 	}
 	for i, fate := range b.fates {
 		switch state, _ := p.StateOf(b.Seqs[i]); {
@@ -294,6 +311,8 @@ func (l *letters) finish(b *batch) {
 			}
 		}
 		b.stage = confirmed
+	} else if b.Way != nil {
+		l.unconfirmed = unconfirmed{l.unconfirmed.messages + len(b.fates), b.barrier}
 	}
 	l.drop(b, nil)
 }

@@ -20,7 +20,9 @@ type letters struct {
 	out     *deadletter.Outbox  // made for the first letter: most queues never have one
 	nowhere []protocol.Position // letters that no queue takes: the process is told after this Flush
 	retry   *time.Timer
-	batches []*batch // that operators move or delete
+
+	batches     []*batch // that operators move or delete
+	unconfirmed unconfirmed
 }
 
 func (l *letters) send(letter *queue.Letter) {

@@ -16,9 +16,17 @@ export CGO_ENABLED = 0
 export GO
 # Builds, tests and the binaries that tests build share these flags, and so the build cache.
 # The link discards debugging information, so the compiler need not write it.
-export GOFLAGS := -trimpath -gcflags=all=-dwarf=false $(GOFLAGS)
+# A package compiles a third faster without inlining. That suits the tools, the tests of whole clusters, and the libraries that are seldom
+# called. BUSY are the parts of ctl that compute much.
+SELDOM = warren/ctl/... warren/dataplane/broker/config warren/integration/... encoding/gob go/... html/template net/rpc text/template/... \
+	github.com/klauspost/compress/... github.com/spf13/... github.com/urfave/... golang.org/x/text/... google.golang.org/protobuf/...
+BUSY   = warren/ctl/backup/... warren/ctl/management warren/ctl/metrics warren/ctl/node
+COMPILER = -gcflags=all=-dwarf=false $(foreach p,$(SELDOM),'-gcflags=$p=-dwarf=false -l') $(foreach p,$(BUSY),-gcflags=$p=-dwarf=false)
+export GOFLAGS := -trimpath $(COMPILER) $(GOFLAGS)
 # Fewer collections save the compiler, the linters and the simulations a sixth of their time.
-build test flakes ci-test upgrade-test console-test race race-broker lint-go simulate replay: export GOGC ?= 400
+build: export GOGC = off
+build: export GOMEMLIMIT ?= 512MiB
+test flakes ci-test upgrade-test console-test race race-broker lint-go simulate replay: export GOGC ?= 400
 # These tests start the binary that `build` has made, instead of linking their own.
 test flakes ci-test upgrade-test console-test: export WARREN_TEST_BINARY = $(CURDIR)/bin/warren
 
@@ -286,7 +294,10 @@ record-names: ## at a release: record its commands, options, columns, keys, rout
 	WARREN_WRITE_NAMES=1 $(GO) test -count=1 -run '^TestReleased' ./ctl/command ./ctl/metrics ./ctl/management ./dataplane/broker/config
 
 ##@ Other
-.PHONY: uninstall help
+.PHONY: go-env uninstall help
+
+go-env: ## print the variables with which a plain `go test` shares the build cache of make
+	@echo "export CGO_ENABLED=0 GOFLAGS=\"$$GOFLAGS\""
 
 uninstall: ## remove what `make install` has installed; data and configuration stay
 	packaging/install.sh uninstall "$(DESTDIR)$(PREFIX)"

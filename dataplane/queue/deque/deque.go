@@ -19,14 +19,18 @@ func (d *Deque[T]) At(i int) *T { return &d.buf[(d.head+i)&(len(d.buf)-1)] }
 
 // Push adds v at the end.
 func (d *Deque[T]) Push(v T) {
-	d.grow()
+	if d.n == len(d.buf) {
+		d.grow()
+	}
 	d.n++
 	*d.At(d.n - 1) = v
 }
 
 // Unpop adds v at the front.
 func (d *Deque[T]) Unpop(v T) {
-	d.grow()
+	if d.n == len(d.buf) {
+		d.grow()
+	}
 	d.head = (d.head + len(d.buf) - 1) & (len(d.buf) - 1)
 	d.n++
 	*d.At(0) = v
@@ -52,13 +56,12 @@ func (d *Deque[T]) PopBack() {
 	d.n--
 }
 
+// grow is not inlined, since every package that can reach a Deque compiles its methods again.
+//
+//go:noinline
 func (d *Deque[T]) grow() {
-	if d.n < len(d.buf) {
-		return
-	}
 	grown := make([]T, max(8, 2*len(d.buf)))
-	for i := range d.n {
-		grown[i] = *d.At(i)
-	}
+	n := copy(grown, d.buf[d.head:])
+	copy(grown[n:], d.buf[:d.head])
 	d.buf, d.head = grown, 0
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -70,6 +71,32 @@ func written(t *testing.T, fsys vfs.FS, version int) (j *Journal, older []byte) 
 		}
 	}
 	return j, older
+}
+
+// A large digest is synced when it is complete, so that the kernel does not write many at once. A small one costs no sync.
+func TestLargeDigestsAreSynced(t *testing.T) {
+	fsys := vfs.NewMem()
+	var synced []string
+	fsys.Fault(func(op vfs.Op) error {
+		if op.Kind == vfs.OpSync && strings.Contains(op.Path, ".digest") {
+			synced = append(synced, path.Base(op.Path))
+		}
+		return nil
+	})
+	j, _ := written(t, fsys, record.Version2)
+	s := NewStream(nil)
+	for n := uint64(1); n <= largeDigest/8; n++ {
+		removal := record.AppendRanges(record.Head(nil, record.TypeRemove, 2, n), []backingqueue.Range{{First: n, Last: n}})
+		if _, err := j.Put(s, n, removal, nil, false); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := errors.Join(j.Turn(), j.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if want := []string{"0000000004.digest", "0000000004.digest2"}; !slices.Equal(synced, want) {
+		t.Errorf("synced %v, want %v", synced, want)
+	}
 }
 
 // TestDamage: whatever happens to one file, Load notices, finds all the others' records and those of the file that are whole, and the

@@ -74,7 +74,7 @@ func (j *Journal) tell(all []news) {
 			if j.file(n.file.ID) == nil {
 				continue // dropped already: a digest without its file would mean that the file was lost
 			}
-			j.noteDigest(d.close())
+			j.noteDigest(errors.Join(d.writeOut(), d.close()))
 			j.noteDigest(d.begin(j.o.FS, j.digestPaths(n.file.ID), n.file))
 		}
 		if n.end > d.told { // the same end twice closes a digest
@@ -179,4 +179,18 @@ func (j *Journal) removeDigest(id uint32) (err error) {
 		err = errors.Join(err, vfs.Forget(j.o.FS, path))
 	}
 	return errors.Join(err, j.o.FS.SyncDir(j.o.Digests))
+}
+
+// largeDigest is from which size on a digest is worth a sync. Dead letters make it grow fastest: each has two records of its origin.
+const largeDigest = 256 << 10
+
+// writeOut syncs a large digest that is complete. The kernel would write those of half a minute at once, and hold up every sync meanwhile.
+func (d *digest) writeOut() (err error) {
+	if d.off < largeDigest {
+		return nil
+	}
+	for _, f := range d.copies {
+		err = errors.Join(err, f.Sync())
+	}
+	return err
 }

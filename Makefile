@@ -46,8 +46,8 @@ run: build ## start three nodes on this machine; Ctrl-C stops them
 # the timeouts in this file.
 JOBS ?= $(shell expr $$(getconf _NPROCESSORS_ONLN) + 2)
 # The longest packages begin first, or the last of them would run alone.
-# With -short, the simulators of the ring and the queue play fewer seeds; `make ci-test` plays all.
-LONGEST = ./dataplane/broker ./integration/simulation ./integration ./metadata/raftstore ./dataplane/gm/gmtest ./dataplane/mirror
+# With -short, the simulators of the ring, the mirrors and the queue play fewer seeds; `make ci-test` plays all.
+LONGEST = ./dataplane/broker ./integration/simulation ./integration ./metadata/raftstore
 test: build ## run the fast tests, which need nothing but Go
 	$(GO) test -p $(JOBS) -vet=off -short -timeout 20m $(LONGEST) ./...
 
@@ -94,7 +94,7 @@ ci-test: build ## run the slower tests, of real processes and of the simulation 
 	/usr/bin/python3 -c "import pika" 2>/dev/null || .ci/need pika=python3-pika
 	/usr/bin/python3 -c "import proton" 2>/dev/null || .ci/need proton=python3-qpid-proton,libsasl2-modules
 	.ci/need node=nodejs npm
-	$(GO) test -vet=off -run 'TestSimulation$$' ./dataplane/gm/gmtest ./dataplane/queue
+	$(GO) test -vet=off -run 'TestSimulation$$' ./dataplane/gm/gmtest ./dataplane/mirror ./dataplane/queue
 	.ci/tagged ci -vet=off -timeout 45m
 
 # Installs Debian's Chromium if there is none. PICTURES= is the directory for the pictures of README and docs.

@@ -392,6 +392,9 @@ func (n *simNode) mail() {
 // seeds one says so. What it finds too seldom is in the scripts.
 func TestSimulation(t *testing.T) {
 	first, count := uint64(1), 1000
+	if testing.Short() {
+		count = 200
+	}
 	if v, err := strconv.Atoi(os.Getenv("SEEDS")); err == nil {
 		count = v
 	}

@@ -238,3 +238,12 @@ func TestStagedForgetBothCopies(t *testing.T) {
 		}
 	})
 }
+
+// TestForecasts ends one node after the other, each in a way that the seed chooses, until nothing serves. Clients then find
+// no less than the forecast said, and every node reports what is missing. ENDINGS= is the number of seeds.
+func TestForecasts(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(number("ENDINGS", 8)) {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { endNodes(t, seed) }) })
+	}
+}

@@ -76,15 +76,6 @@ func (n *Node) confirms(queue string) (messages int, ok bool) {
 	return q.Messages, ok
 }
 
-// TestForecasts ends one node after the other, each in a way that the seed chooses, until nothing serves. Clients then find
-// no less than the forecast said, and every node reports what is missing. ENDINGS= is the number of seeds.
-func TestForecasts(t *testing.T) {
-	t.Parallel()
-	for seed := range uint64(number("ENDINGS", 8)) {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { endNodes(t, seed) }) })
-	}
-}
-
 func endNodes(t *testing.T, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 2))
 	c := started(t, seed, []int{3, 3, 5}[seed%3])

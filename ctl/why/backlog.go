@@ -194,10 +194,10 @@ func (q *Queue) unconsumed() *admin.Backlog {
 	switch polled := w.Finished > 0 || q.MessagesUnacknowledged > 0; {
 	case q.Consumers > 0 || q.MessagesReady == 0 || polled && q.MessageStats.Count(info.Got, info.GotNoAck) > 0:
 		return nil
-	case w.Expiring && !w.Consumed:
+	case w.Delays():
 		return verdict(admin.BacklogIntended, false,
 			"The queue delays messages until they expire into its dead letter exchange; %s.", q.waiting())
-	case w.Death != "" && (w.Death != "expired" || !w.Consumed): // else it is fed by a delay queue
+	case w.Parks():
 		return verdict(admin.BacklogIntended, false, "Dead letters are parked in this queue; %s.", q.waiting())
 	}
 	return verdict(admin.BacklogNoConsumer, q.waited() >= patienceMillis, "The queue has no consumer; %s.", q.waiting())

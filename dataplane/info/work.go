@@ -17,7 +17,7 @@ type Work struct {
 	// Usual and Longest are how long clients have taken for the messages that they finished; 0: there were none.
 	Usual   int64 `msgpack:"u"`
 	Longest int64 `msgpack:"l"`
-	// Consumed: the queue has had a consumer.
+	// Consumed: the queue has had consumers of its own, and not just a short visit.
 	Consumed bool `msgpack:"h"`
 	// Expiring: the oldest message will expire into a dead letter exchange. Death is why it was dead-lettered to this
 	// queue, unless it has been here before.
@@ -47,6 +47,13 @@ type Returns struct {
 
 // Still reports whether time alone changes nothing but Now. w may be nil.
 func (w *Work) Still() bool { return w == nil || w.Change == 0 && w.Finished == 0 && w.Repeats == 0 }
+
+// Delays reports whether a queue without consumers is meant to keep its messages until they expire.
+func (w *Work) Delays() bool { return w.Expiring && !w.Consumed }
+
+// Parks reports whether a queue without consumers is meant to keep dead letters. One that has had consumers, and gets
+// expired messages, is fed by a delay queue.
+func (w *Work) Parks() bool { return w.Death != "" && (w.Death != "expired" || !w.Consumed) }
 
 // Hoard is how many messages a consumer may hold, and yet be taken to work at all of them. Further ones wait there.
 const Hoard = 10

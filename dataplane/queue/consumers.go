@@ -87,6 +87,9 @@ func (p *Process) consume(n *node, args *protocol.Consumer, call uint64) {
 		p.consumers.exclusive = c
 	}
 	p.life.had = true
+	if v := &p.progress.visits; v.since == 0 && !carries(args) {
+		v.since = p.now
+	}
 	if p.opt.AutoDelete && !p.life.toldHad {
 		p.life.toldHad = true
 		p.outs = append(p.outs, Output{Kind: FirstConsumer})

@@ -5,7 +5,7 @@ import "warren/dataplane/info"
 // Habit is what the masters of a queue have learnt of its consumers. A new master needs it, because it learns nothing
 // from consumers that are gone or hang (backlogs.md, What a master notes).
 type Habit struct {
-	// Served: a consumer has finished a message.
+	// Served: the queue has consumers of its own; see visits.
 	Served bool
 	// Usual and Longest are roughly those of info.Work.
 	Usual, Longest int64
@@ -20,6 +20,33 @@ type HabitKeeper interface {
 // habitMillis is the least time between two habits that differ only in the times of short tasks.
 const habitMillis = 60_000
 
+// stayMillis is how long consumers must be at a queue to be its own.
+const stayMillis = 60_000
+
+// visits tells a queue's own consumers from somebody who looks into it, which must not turn a delay queue into one that
+// has lost its workers.
+type visits struct {
+	since          int64 // the queue has had consumers; 0: it has none
+	settled        int64
+	taken, takenAt int64 // settled or delivered without acknowledgement, and when the first was
+}
+
+// servedByNow reports whether consumers have stayed, or have come back to work as a periodic job does. One that only
+// waits counts when it leaves, so that an idle queue writes nothing.
+func (p *Process) servedByNow() bool {
+	v, left := &p.progress.visits, p.consumers.count == 0
+	taken := v.settled + int64(p.stats.tally[info.DeliveredNoAck])
+	if v.taken == 0 {
+		v.takenAt = p.now
+	}
+	stayed := v.since != 0 && p.now-v.since >= stayMillis && (taken > 0 || left)
+	cameBack := taken > max(v.taken, info.Hoard) && p.now-v.takenAt >= stayMillis
+	if v.taken = taken; left {
+		v.since = 0
+	}
+	return stayed || cameBack
+}
+
 func (p *Process) loadHabit() {
 	if keeper, ok := p.b.(HabitKeeper); ok {
 		g, h := &p.progress, keeper.Habit()
@@ -30,7 +57,7 @@ func (p *Process) loadHabit() {
 // keepHabit passes on what has changed much. That is rare, since it goes to every disk.
 func (p *Process) keepHabit() {
 	g := &p.progress
-	g.served = g.served || p.stats.tally[info.DeliveredNoAck] > 0
+	g.served = g.served || p.servedByNow()
 	h, kept := Habit{g.served, int64(g.usual), g.longest}, g.kept
 	if h == kept {
 		return

@@ -23,6 +23,7 @@ const (
 type progress struct {
 	finished, repeats  int64
 	served             bool // see Habit
+	visits             visits
 	usual              float64
 	longest, longestAt int64
 	dry                int64
@@ -85,7 +86,9 @@ func (p *Process) noteSettled(seq uint64, u *unacked, m *protocol.Ack) {
 		}
 		return
 	}
-	g.served = g.served || c != nil && !u.carried
+	if c != nil && !u.carried {
+		g.visits.settled++
+	}
 	if g.finished++; took == 0 {
 		return
 	}
@@ -151,7 +154,7 @@ func (p *Process) Work() *info.Work {
 	p.followTrend(p.now)
 	g, now := &p.progress, p.standing()
 	w := &info.Work{
-		Now: p.now, Dry: g.dry, Usual: int64(g.usual), Longest: g.longest, Consumed: p.life.had || g.served, Period: p.now - g.older.at,
+		Now: p.now, Dry: g.dry, Usual: int64(g.usual), Longest: g.longest, Consumed: g.served, Period: p.now - g.older.at,
 		Change: now.length - g.older.length, Finished: now.finished - g.older.finished, Repeats: now.repeats - g.older.repeats,
 		Expiring: p.set.DeadLetter,
 	}

@@ -273,6 +273,7 @@ func TestStagedBacklogsOutliveTheirMasters(t *testing.T) {
 		c.Nodes[2].sees("dead", "it has no mirror", func(q info.Queue) bool { return len(q.Mirrors) == 0 })
 		conn, deliveries := backlogWorker{prefetch: 1}.connect(c, "dead", 0)
 		must(t, (<-deliveries).Ack(false))
+		time.Sleep(time.Minute + time.Second)
 		must(t, conn.Close())
 		c.Nodes[2].putPolicy("later", "^dead$", 1, `{"ha-mode":"all","ha-sync-mode":"automatic"}`)
 		time.Sleep(110 * time.Second)
@@ -292,6 +293,37 @@ func TestStagedBacklogsOutliveTheirMasters(t *testing.T) {
 		time.Sleep(80 * time.Second)
 		c.Nodes[2].says(t, "hung", `has held 1 message for .*, while a message used to take 1 s`)
 		c.Nodes[2].says(t, "dead", cases["dead"].says)
+	})
+}
+
+func TestStagedVisitLeavesADelayQueueIntended(t *testing.T) {
+	expiring := rabbit.Table{"x-message-ttl": 3600_000, "x-dead-letter-exchange": "amq.fanout"}
+	delaying := backlogCase{args: expiring, first: 50, says: `delays messages`}
+	deserted := backlogCase{args: expiring, first: 50, note: "queues_growing", says: `^The queue has no consumer`}
+	cases := map[string]backlogCase{
+		"looked at": delaying, "one taken twice": delaying, "many taken once": delaying, "periodic job": deserted, "hung worker": deserted,
+	}
+	stageBacklogs(t, cases, func(t *testing.T, c *Cluster) {
+		visit := func(queue string, takes int, stays time.Duration) {
+			conn, deliveries := backlogWorker{prefetch: 1}.connect(c, queue, 0)
+			for range takes {
+				must(t, (<-deliveries).Ack(false))
+			}
+			time.Sleep(stays)
+			must(t, conn.Close())
+		}
+		visit("looked at", 0, 10*time.Second)
+		visit("one taken twice", 1, time.Second)
+		visit("many taken once", 30, time.Second)
+		visit("periodic job", 8, time.Second)
+		visit("hung worker", 0, 70*time.Second)
+		visit("one taken twice", 1, time.Second)
+		visit("periodic job", 8, time.Second)
+		time.Sleep(70 * time.Second)
+		c.Nodes[2].judges(t, cases)
+		c.Nodes[0].Kill()
+		time.Sleep(70 * time.Second)
+		c.Nodes[2].judges(t, cases)
 	})
 }
 

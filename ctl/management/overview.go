@@ -182,10 +182,16 @@ func (r *request) countQueues(ctx context.Context, o *overview) error {
 }
 
 // needsNoConsumer says whether a queue is meant to hold messages without a consumer: a stream keeps what was read, a table
-// its rows, a session what comes while its device is away, and a retry queue what is not due yet.
+// its rows, a session what comes while its device is away, a retry queue what is not due yet, and others dead letters.
 func needsNoConsumer(q info.Queue) bool {
 	_, ofSession := mqtt.ClientOf(q.Name)
-	return q.Type == "stream" || state.IsTable(q.Name) || ofSession || delays(q)
+	switch {
+	case q.Type == "stream" || state.IsHoldingQueue(q.Name) || ofSession:
+		return true
+	case q.Work != nil: // as rabbitmqctl why judges it
+		return q.Work.Delays() || q.Work.Parks()
+	}
+	return delays(q)
 }
 
 // delays says whether a queue passes its messages on when they expire, by its own time to live or by theirs.

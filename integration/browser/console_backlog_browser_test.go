@@ -33,6 +33,9 @@ func TestConsoleExplainsABacklog(t *testing.T) {
 	b.click("Pause")
 	b.click("Pause it")
 	b.sees("An operator has paused the queue")
+	b.open("queues")
+	b.wait("the list shows the pause", `/paused/.test(document.querySelector('view-queues tbody')?.innerText)`)
+	b.open(page)
 	err = harness.FirstOf(err, ch.Qos(7, 0, false))
 	if _, failed := ch.Consume("orders", "", false, false, false, false, nil); harness.FirstOf(err, failed) != nil {
 		t.Fatal(err, failed)

@@ -58,7 +58,7 @@ class Queues extends ListView {
   fields = [
     'name', 'vhost', 'node', 'state', 'policy', 'messages', 'messages_ready', 'messages_delayed', 'messages_unacknowledged', 'consumers', 'message_stats',
     'slave_nodes', 'synchronised_slave_nodes', 'exclusive', 'durable', 'auto_delete', 'effective_policy_definition', 'type', 'members',
-    'arguments', 'message_bytes', 'warren_figures_known', 'warren_needs_no_consumer',
+    'arguments', 'message_bytes', 'paused', 'warren_figures_known', 'warren_needs_no_consumer',
   ];
 
   from = () => (chosen('vhost') ? api.path`queues/${chosen('vhost')}` : 'queues');

@@ -87,10 +87,15 @@ func (e *examination) blame(f *admin.Finding, column string, among func(*state.Q
 		return
 	}
 	var named []string
+	streams := false
 	for _, q := range all[:min(len(all), culprits)] {
 		if of(q) >= of(all[0])/10 { // a far smaller one would only look guilty
 			named = append(named, fmt.Sprintf("'%s' in vhost '%s' (%s)", q.Name, q.Vhost, size(of(q))))
+			streams = streams || q.Type == state.Stream
 		}
+	}
+	if streams && column == footprintColumn {
+		f.Cure += " A stream keeps what was read: shorten its retention with the policy key max-length-bytes or max-age."
 	}
 	lead := " Of the queues, most is in "
 	if e.Limited {

@@ -46,3 +46,17 @@ func TestQuotaWarnsBeforeItBlocks(t *testing.T) {
 		blamesTheCulprit(t, e, severity)
 	}
 }
+
+func TestQuotaAdvisesRetentionOnlyForAStream(t *testing.T) {
+	for _, stream := range []bool{false, true} {
+		e := withTenants()
+		if stream {
+			e.Outlook.Queues[1].Type = state.Stream
+		}
+		e.Quotas = map[string]info.Quota{"tenant": {Near: true}}
+		e.quotas()
+		if cure := e.found[0].Cure; strings.Contains(cure, "max-length-bytes") != stream {
+			t.Errorf("stream: %v, and the cure is %q", stream, cure)
+		}
+	}
+}

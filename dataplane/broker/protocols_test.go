@@ -265,6 +265,7 @@ var rules = []struct {
 		r.gets(reader, "x")
 	}},
 	{"quotas", "", obeysQuota},
+	{"a publish ends with its blocked connection", "", dropsBlockedPublish},
 	{"pauses", "", obeysPause},
 	{"listed, counted and closed", "", func(r ruleTest) {
 		s := r.connect()

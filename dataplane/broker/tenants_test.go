@@ -8,6 +8,7 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
+	"warren/dataplane/broker/clients"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -53,6 +54,23 @@ func obeysQuota(r ruleTest) {
 		check(r.T, next(r.T, sent))
 		check(r.T, reader.take(r.q).Ack(false))
 	}
+}
+
+// dropsBlockedPublish: clients that give up and connect again would otherwise fill a virtual host beyond any quota.
+func dropsBlockedPublish(r ruleTest) {
+	r.client().publish(r.q, "before")
+	r.do(&state.SetVhostLimits{Vhost: "/", Limits: []state.Limit{{Name: state.LimitBytes, Value: 1}}})
+	until(r.T, "the quota blocks", func() bool { q := r.Quotas.Of("/"); return q != nil && q.Blocked })
+	time.Sleep(time.Second)
+	writer, sent := r.connect(), make(chan error, 1)
+	go func() { sent <- writer.send(r.toQ()) }()
+	time.Sleep(time.Second)
+	r.Clients.Close(r.Context(), clients.Selection{User: "app", Reason: "go away"}, r.config.Node)
+	time.Sleep(patience)
+	if next(r.T, sent) == nil {
+		r.Error("the message is confirmed")
+	}
+	r.client().empties(r.q, "before")
 }
 
 func obeysPause(r ruleTest) {

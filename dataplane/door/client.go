@@ -299,6 +299,15 @@ func (c *Client) LogEnd(failure *Error, err error) {
 // AwaitAlarm holds the reader of a publish while publishers are blocked.
 func (c *Client) AwaitAlarm() { c.AwaitAlarmWithin(c.Context) }
 
+// AwaitAdmission is AwaitAlarm for a reader that has the message at hand. It fails if the connection ends during the
+// block: clients that give up and connect again would otherwise get one message past it each time.
+func (c *Client) AwaitAdmission() error {
+	if c.AwaitAlarm(); c.Context.Err() != nil && c.Alarmed() {
+		return ErrGone
+	}
+	return nil
+}
+
 // Alarmed reports whether AwaitAlarm would wait. It may be called from any goroutine.
 func (c *Client) Alarmed() bool { return c.alarm() != nil }
 

@@ -166,7 +166,9 @@ func (c *conn) readBody(in io.Reader, h packet.Head) (body []byte, err error) {
 		return nil, err
 	}
 	if h.Type == packet.Publish {
-		c.client.AwaitAlarm()
+		if err := c.client.AwaitAdmission(); err != nil {
+			return nil, err
+		}
 	}
 	if h.Size <= smallPacket {
 		body = make([]byte, h.Size)

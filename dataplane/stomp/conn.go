@@ -142,7 +142,9 @@ func (c *conn) readFrame(p *parser, f *frame) error {
 		return complain("Illegal command", "You must log in using CONNECT first")
 	}
 	if f.command == "SEND" {
-		c.client.AwaitAlarm()
+		if err := c.client.AwaitAdmission(); err != nil {
+			return err
+		}
 	}
 	return p.readBody(f)
 }

@@ -62,7 +62,7 @@ func Backlog(q Queue, clients Clients) *admin.Backlog {
 	case q.Work == nil:
 		return verdict(admin.BacklogUnknown, false, "Its master cannot tell yet how the consumers get on.")
 	}
-	b := cmp.Or(q.stuck(clients), q.returning(), q.unconsumed(), q.trend(clients), q.poisoned())
+	b := cmp.Or(q.stuck(clients), q.returning(), q.unconsumed(), q.trend(clients), q.poisoned(), q.lingering(clients))
 	if b == nil {
 		return nil
 	}
@@ -240,6 +240,18 @@ func (q *Queue) trend(clients Clients) *admin.Backlog {
 		who += ", and a message takes " + span(w.Usual)
 	}
 	return verdict(admin.BacklogBusy, trouble, "%s%s; %s.", who, after(": ", growth), q.waiting())
+}
+
+// lingering explains old messages in a queue that keeps up: one consumer is slow, or has forgotten to acknowledge some.
+func (q *Queue) lingering(clients Clients) *admin.Backlog {
+	if h := q.Work.Fullest; h != nil && q.Work.Now-h.Reached >= patienceMillis {
+		return verdict(admin.BacklogBusy, false, "%s.", q.hoarding(h, clients))
+	}
+	if q.MessagesUnacknowledged < q.Messages || 1000*q.OldestAge < q.patience() {
+		return nil
+	}
+	return verdict(admin.BacklogBusy, false, "No message is ready, but consumers hold %s, and the oldest is %s old.",
+		counted(q.Messages, "unacknowledged message"), span(1000*q.OldestAge))
 }
 
 func (q *Queue) hoarding(h *info.Holder, clients Clients) string {

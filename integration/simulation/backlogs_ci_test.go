@@ -27,6 +27,7 @@ func TestTenantHistories(t *testing.T) {
 // goes on for ever. One that crashes loses its connection at the first message, and is started again after that pause.
 type backlogWorker struct {
 	prefetch, first int
+	forgets         int // so many of its first messages
 	takes           time.Duration
 	fails           bool
 	crashes         time.Duration
@@ -59,6 +60,10 @@ func backlogCases() map[string]backlogCase {
 			says: `^Consumer 'worker-1' is busy, and has no prefetch: it holds 13\d messages, which stay there for 2 minutes; the queue has grown by`},
 		"slow among quick": {workers: team{quick, {takes: 10 * time.Second}, quick}, fed: true, note: "queues_growing",
 			says: `^Consumer 'worker-2' is busy, and has no prefetch: it holds 6\d messages`},
+		"slow with a prefetch": {workers: team{quick, {prefetch: 10, takes: 20 * time.Second}}, fed: true,
+			says: `^Consumer 'worker-2' is busy, and has a prefetch of 10: it holds \d+ messages, which stay there for 3 minutes\.$`},
+		"forgetful": {workers: team{{prefetch: 10, forgets: 1, takes: 40 * time.Millisecond}}, fed: true,
+			says: `^No message is ready, but consumers hold \d unacknowledged messages?, and the oldest is 4 minutes old\.$`},
 		"large prefetch": {workers: team{{prefetch: 1000, takes: 2 * time.Second}}, fed: true, note: "queues_growing", says: `has a prefetch of 1000: it holds 13\d`},
 		"hung after a batch": {workers: team{{first: 100, takes: time.Second}}, first: 200, note: "consumers_stuck",
 			says: `has held 100 messages for 2 minutes, while a message used to take 1 s`},
@@ -86,6 +91,9 @@ func (w backlogWorker) run(ctx context.Context, deliveries <-chan rabbit.Deliver
 		case <-ctx.Done():
 			return
 		case d := <-deliveries:
+			if done < w.forgets {
+				continue
+			}
 			if sleep(ctx, w.takes) != nil || w.crashes > 0 || w.fails && d.Reject(true) != nil || !w.fails && d.Ack(false) != nil {
 				return
 			}

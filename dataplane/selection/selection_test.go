@@ -1,6 +1,7 @@
 package selection
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -91,5 +92,11 @@ func TestGroupsAndCausesAreBounded(t *testing.T) {
 	}
 	if len(tally.Groups) != MostGroups || tally.Others != 5 || task.Causes[mostCauses].Messages != tally.Messages-mostCauses {
 		t.Errorf("%d groups and %d others; causes %v", len(tally.Groups), tally.Others, task.Causes)
+	}
+}
+
+func TestNoCausesAreAnEmptyList(t *testing.T) {
+	if text, err := json.Marshal([]Task{{Done: 3}}); err != nil || !strings.Contains(string(text), `"done":3,`) || !strings.Contains(string(text), `"causes":[]`) {
+		t.Errorf("the tasks are %s; %v", text, err)
 	}
 }

@@ -1,6 +1,7 @@
 package selection
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 )
@@ -60,6 +61,15 @@ type Task struct {
 	Failed    int     `msgpack:"failed" json:"failed"`       // they could not move, and have stayed
 	Uncertain int     `msgpack:"uncertain" json:"uncertain"` // their answers were lost with a master
 	Causes    []Cause `msgpack:"causes" json:"causes"`
+}
+
+// MarshalJSON implements json.Marshaler. The causes are always a list, though an empty one arrives from another node as nil.
+func (t Task) MarshalJSON() ([]byte, error) {
+	type plain Task
+	if t.Causes == nil {
+		t.Causes = []Cause{}
+	}
+	return json.Marshal(plain(t))
 }
 
 // Cause says why some messages are not among Task.Done.

@@ -74,3 +74,11 @@ func TestFaultyLines(t *testing.T) {
 		}
 	}
 }
+
+func TestDecimalsAreShownAsNumbers(t *testing.T) {
+	headers := field.Table{"price": field.Decimal{Scale: 2, Value: 1999}, "refunds": []any{field.Decimal{Scale: 1, Value: math.MaxUint32}}}
+	got, err := VisibleProperties(encoded(t, headers))
+	if want := `"headers":{"price":19.99,"refunds":[-0.1]}`; err != nil || !strings.Contains(string(got), want) {
+		t.Errorf("%s lacks %s; %v", got, want, err)
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"warren/dataplane/info"
+	"warren/dataplane/message/field"
 	"warren/dataplane/message/property"
 	"warren/dataplane/selection"
 )
@@ -74,7 +75,7 @@ func VisibleProperties(encoded []byte) (info.JSON, error) {
 	}
 	named := p.Named()
 	if p.Present&property.Headers != 0 {
-		named["headers"] = p.Headers.Describe()
+		named["headers"] = selection.Legible(p.Headers).(field.Table).Describe()
 	}
 	text, err := json.Marshal(named)
 	return info.JSON(text), err

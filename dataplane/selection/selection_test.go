@@ -24,7 +24,7 @@ func (numbered) GetWithin(uint64, int64) (backingqueue.Entry, int64, bool, error
 }
 
 func (numbered) Get(seq uint64) (backingqueue.Entry, bool, error) {
-	headers := field.Table{"third": int32(seq % 3), "BCC": []any{"secret"}, "x-death": "forged"}
+	headers := field.Table{"third": int32(seq % 3), "BCC": []any{"secret"}, "x-death": "forged", "price": field.Decimal{Scale: 2, Value: uint32(1995 + seq)}}
 	if seq%2 == 1 {
 		headers["x-death"] = []any{field.Table{"queue": "orders", "reason": "expired"}, field.Table{"queue": "earlier", "reason": "rejected"}}
 	}
@@ -54,7 +54,7 @@ func TestConditions(t *testing.T) {
 		"": "1234567", "limit:2 after:3": "45", "before:3": "12", "id:7-1-5 id:7-1-2 id:7-1-2": "25", "id:6-1-2 id:7-2-2 id:7-1-10": "",
 		"message_id:m4": "4", "message_id:": "", "correlation_id:c5": "5", "routing_key:k6": "6", "body:3": "3",
 		"header:third=0": "36", "header:absent=": "", `header:BCC=["secret"]`: "", "header:third=0 reason:expired": "3",
-		"source:orders": "1357", "source:earlier": "", "reason:rejected": "", "source:": "246",
+		"header:price=19.99": "4", "source:orders": "1357", "source:earlier": "", "reason:rejected": "", "source:": "246",
 		"older_than:49s": "12345", "older_than:50s": "12", "older_than:1d": "", "newer_than:11s": "67", "newer_than:1d12h": "34567",
 	} {
 		s, err := selecting(conditions)

@@ -104,6 +104,9 @@ func appendProperties(before, encoded []byte) []byte {
 	return append(w.out, '}')
 }
 
+// byteOrderMark is what some editors put at the beginning of a file.
+const byteOrderMark = "\uFEFF"
+
 // Parse reads a line. Only its body is required.
 func Parse(line []byte) (c selection.Content, err error) {
 	var l struct {
@@ -116,9 +119,11 @@ func Parse(line []byte) (c selection.Content, err error) {
 	if !utf8.Valid(line) {
 		return c, errors.New(`it is not UTF-8; write other bytes as {"base64":"…"}`)
 	}
-	d := json.NewDecoder(bytes.NewReader(line))
+	d := json.NewDecoder(bytes.NewReader(bytes.TrimPrefix(line, []byte(byteOrderMark))))
 	d.DisallowUnknownFields()
-	if err := d.Decode(&l); err != nil {
+	if err := d.Decode(&l); errors.Is(err, io.ErrUnexpectedEOF) {
+		return c, errors.New("it ends within the message; each message must be on one line, as 'jq -c' writes it")
+	} else if err != nil {
 		return c, fmt.Errorf("it is not the JSON object of a message: %w", admin.PlainJSON(err))
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {

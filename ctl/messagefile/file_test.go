@@ -58,7 +58,7 @@ func TestExportIsReadable(t *testing.T) {
 func TestFaultyLines(t *testing.T) {
 	with := func(properties string) string { return `{"body":"","properties":{` + properties + `}}` }
 	for line, want := range map[string]string{
-		`{"body":"x"`: "not the JSON", `{}`: "no body", `{"bdoy":""}`: `"bdoy"`, `{"body":5}`: "neither a string", `{"body":""} {}`: "follows",
+		`{`: "jq -c", `body`: "not the JSON", `{}`: "no body", `{"bdoy":""}`: `"bdoy"`, `{"body":5}`: "neither a string", `{"body":""} {}`: "follows",
 		"{\"body\":\"\xff\"}": "not UTF-8", `{"body":"too long"}`: "max_message_size",
 		with(`"colour":"red"`): "no such property", with(`"priority":256`): "priority", with(`"priority":"x"`): "no whole number",
 		with(`"expiration":"soon"`): "expiration", with(`"base64":"//8="`): "properties", with(`"headers":[]`): "must be an object",
@@ -80,5 +80,11 @@ func TestDecimalsAreShownAsNumbers(t *testing.T) {
 	got, err := VisibleProperties(encoded(t, headers))
 	if want := `"headers":{"price":19.99,"refunds":[-0.1]}`; err != nil || !strings.Contains(string(got), want) {
 		t.Errorf("%s lacks %s; %v", got, want, err)
+	}
+}
+
+func TestByteOrderMarkIsPassedOver(t *testing.T) {
+	if c, err := Parse([]byte("\uFEFF" + `{"body":"x"}`)); err != nil || string(c.Body) != "x" {
+		t.Errorf("the line is read as %+v, %v", c, err)
 	}
 }

@@ -101,6 +101,9 @@ func messagesCommand(env Env) *cli.Command {
 // prepare reads the command line.
 func (c *messagesCall) prepare() error {
 	cc, shared := c.cc, &backupCall{call: c.call, cc: c.cc}
+	if cc.NArg() > 1 && cc.Command.Name == "import" {
+		return errImportsStandardInput
+	}
 	if cc.NArg() != 1 {
 		return &cliUsageError{fmt.Sprintf("%s takes one queue; see warren %[1]s --help", c.command.name)}
 	}
@@ -131,10 +134,20 @@ func (c *messagesCall) failure(err error) error {
 		return err
 	case c.cc.Context.Err() != nil:
 		return errorf(exitTempFail, "%s was interrupted", c.command.name)
+	case errors.As(err, new(*lostNodeError)):
+		return errorf(exitTempFail, "%v\nRun the command again; -n names another node.", err)
 	case admin.CodeOf(err) == admin.CodeNotFound:
 		return errorf(exitDataErr, "%s", format.Escape(admin.TextOf(err)))
 	}
 	return c.describe(err)
+}
+
+// lostNodeError is the failure of a request that has had no answer, and may have been carried out.
+type lostNodeError struct{ error }
+
+// Error implements error.
+func (e *lostNodeError) Error() string {
+	return "the node has stopped answering (" + e.error.Error() + ")"
 }
 
 // redialAfter is well below the time after which a node closes an idle connection.
@@ -160,6 +173,9 @@ func (n *patientNode) Call(ctx context.Context, request string, args any, row fu
 	err := n.conn.Call(ctx, request, args, row)
 	if n.used = time.Now(); err != nil {
 		n.close()
+	}
+	if err != nil && !errors.As(err, new(*admin.Error)) && !errors.Is(ctx.Err(), context.Canceled) {
+		return &lostNodeError{err}
 	}
 	return err
 }

@@ -25,6 +25,8 @@ const importedAtOnce = 4096
 // escapedSize is how many bytes JSON takes for one at most.
 const escapedSize = 6
 
+var errImportsStandardInput = &cliUsageError{"messages import reads standard input: warren messages import QUEUE < FILE"}
+
 // importer publishes checked lines, a batch at a time.
 type importer struct {
 	*messagesCall
@@ -86,7 +88,7 @@ func twice(in io.Reader) (first, second io.Reader, done func(), _ error) {
 		}
 	}
 	if in == nil {
-		return nil, nil, nil, &cliUsageError{"messages import reads standard input: warren messages import QUEUE < FILE"}
+		return nil, nil, nil, errImportsStandardInput
 	}
 	spool, err := os.CreateTemp("", "warren-import-")
 	if err != nil {
@@ -135,7 +137,11 @@ func (im *importer) flush(ctx context.Context) error {
 	}
 	first, last := im.lines[0], im.lines[len(im.lines)-1]
 	if err != nil {
-		return errorf(exitTempFail, "%s\nAll before line %d is imported. Lines %[2]d to %d may be, and none after those is.", admin.TextOf(err), first, last)
+		why := admin.TextOf(err)
+		if ctx.Err() != nil {
+			why = "the import was interrupted"
+		}
+		return errorf(exitTempFail, "%s\nThe queue may or may not have these lines: %s\nIt has all before them, and none after them.", why, lineRange(first, last))
 	}
 	if im.imported += len(im.batch) - len(answer.Refused); len(answer.Refused) > 0 {
 		return errorf(exitUnavailable, "the queue is full, down or short of copies, and has refused these lines: %s\n"+
@@ -152,13 +158,16 @@ func (im *importer) refusedLines(indexes []int) string {
 		for n < len(indexes) && indexes[n] == indexes[0]+n {
 			n++
 		}
-		run := fmt.Sprint(im.lines[indexes[0]])
-		if n > 1 {
-			run += fmt.Sprint("-", im.lines[indexes[n-1]])
-		}
-		runs, indexes = append(runs, run), indexes[n:]
+		runs, indexes = append(runs, lineRange(im.lines[indexes[0]], im.lines[indexes[n-1]])), indexes[n:]
 	}
 	return strings.Join(runs, ", ")
+}
+
+func lineRange(first, last int) string {
+	if first == last {
+		return fmt.Sprint(first)
+	}
+	return fmt.Sprintf("%d-%d", first, last)
 }
 
 // send sends the batch. A large message is alone in it, and goes in pieces.

@@ -229,7 +229,7 @@ func (t aligned) fields(prefix string, object []byte) {
 
 func (c *messagesCall) export(ctx context.Context) error {
 	var lines []byte
-	exported := 0
+	exported, complete := 0, false
 	err := c.search(ctx, selection.Search{Detail: selection.Contents, Truncate: math.MaxInt32}, func(found *selection.Found) error {
 		lines = lines[:0]
 		for i := range found.Hits {
@@ -237,8 +237,12 @@ func (c *messagesCall) export(ctx context.Context) error {
 		}
 		exported += len(found.Hits)
 		_, err := c.env.Stdout.Write(lines)
+		complete = found.Done && err == nil
 		return err
 	})
+	if err != nil && exported > 0 && !complete {
+		print(c.env.Stderr, "The export is incomplete. The queue is unchanged.\n")
+	}
 	if err == nil && !c.set["quiet"] {
 		print(c.env.Stderr, fmt.Sprintf("%d exported. The queue is unchanged.\n", exported))
 	}

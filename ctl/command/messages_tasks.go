@@ -3,6 +3,7 @@ package command
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -39,7 +40,9 @@ func (c *messagesCall) carryOut(ctx context.Context, way *selection.Way) error {
 	asking, cancel := context.WithTimeout(context.WithoutCancel(ctx), taskCallTimeout)
 	defer cancel()
 	t, err := admin.StartMessageTask.Ask(asking, c.cluster, o)
-	if err != nil {
+	if errors.As(err, new(*lostNodeError)) && !o.DryRun {
+		return c.lostTask(err, "The task may have begun.")
+	} else if err != nil {
 		return err
 	}
 	for note := ""; t.State == selection.Running; {
@@ -50,12 +53,20 @@ func (c *messagesCall) carryOut(ctx context.Context, way *selection.Way) error {
 		note = t.Note
 		progress.draw(timedBar(t.Examined, t.Total, began))
 		if err := c.follow(ctx, &t); err != nil {
-			return errorf(exitTempFail, "%s has stopped answering after %s: %v\nThe task ends with that node, and loses no message. "+
-				"See 'warren messages tasks', and run the command again.", t.Node, t.Numbers(), err)
+			return c.lostTask(err, fmt.Sprintf("The task on %s was last at %s.", t.Node, t.Numbers()))
 		}
 	}
 	progress.end()
 	return c.sayOutcome(&t)
+}
+
+// lostTask says what to do about a task whose node no longer tells how far it is.
+func (c *messagesCall) lostTask(err error, known string) error {
+	advice := "See 'warren messages tasks', and run the command again."
+	if c.conditions.Limit > 0 {
+		advice += " Lower --limit by what is done, since it counts anew."
+	}
+	return errorf(exitTempFail, "%s\n%s It ends with its node, and loses no message.\n%s", admin.TextOf(err), known, advice)
 }
 
 // follow brings a task up to date. It cancels it if ctx has ended.

@@ -1,0 +1,70 @@
+package command
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"strings"
+	"testing"
+
+	"warren/ctl/admin"
+	"warren/dataplane/selection"
+)
+
+// scriptedNode answers each request with the next of its rows or errors. Then its connection breaks.
+type scriptedNode struct {
+	Client
+	answers []any
+}
+
+func (*scriptedNode) Close() error { return nil }
+
+func (n *scriptedNode) Call(_ context.Context, _ string, _ any, row func(any) error) error {
+	if len(n.answers) == 0 {
+		return io.EOF
+	}
+	answer := n.answers[0]
+	n.answers = n.answers[1:]
+	if err, failed := answer.(error); failed {
+		return err
+	}
+	return row(answer)
+}
+
+// runMessages returns the exit status, and standard error.
+func runMessages(t *testing.T, line string, answers ...any) (int, string) {
+	var said bytes.Buffer
+	node := &scriptedNode{answers: answers}
+	env := Env{
+		Stdin: strings.NewReader(strings.Repeat(`{"body":""}`+"\n", 2)), Stdout: io.Discard, Stderr: &said,
+		Getenv: func(string) string { return "" }, Hostname: func() (string, error) { return "here", nil },
+		Dial: func(context.Context, Target) (Client, error) { return node, nil },
+	}
+	status := Main(t.Context(), strings.Fields("warren messages "+line), env, nil)
+	return status, said.String()
+}
+
+func TestMessagesSayWhatAFailureLeaves(t *testing.T) {
+	running := selection.Task{Node: "rabbit@a", Verb: "move", State: selection.Running, Done: 5}
+	part := admin.FoundPart{Found: selection.Found{Hits: []selection.Hit{{Content: &selection.Content{}}}}}
+	for _, tc := range []struct {
+		line    string
+		answers []any
+		status  int
+		want    string
+	}{
+		{"move q --back --yes", nil, exitTempFail, "The task may have begun"},
+		{"move q --back --yes", []any{running}, exitTempFail, "rabbit@a was last at 5 moved"},
+		{"move q --back --yes", []any{admin.Errorf(admin.CodeNotFound, "no queue 'q'")}, exitDataErr, "no queue 'q'"},
+		{"delete q --limit 9 --yes", nil, exitTempFail, "Lower --limit"},
+		{"delete q", nil, exitTempFail, "Run the command again"},
+		{"count q", nil, exitTempFail, "the node has stopped answering"},
+		{"export q", []any{part}, exitTempFail, "The export is incomplete"},
+		{"import q", []any{selection.Imported{}}, exitTempFail, "may or may not have these lines: 1-2"},
+		{"import q file", nil, exitUsage, "QUEUE < FILE"},
+	} {
+		if status, said := runMessages(t, tc.line, tc.answers...); status != tc.status || !strings.Contains(said, tc.want) {
+			t.Errorf("%s ends with %d and %q, want %d and %q", tc.line, status, said, tc.status, tc.want)
+		}
+	}
+}

@@ -51,13 +51,21 @@ func (c *messagesCall) carryOut(ctx context.Context, way *selection.Way) error {
 			print(c.env.Stderr, "Waiting: "+format.Escape(t.Note)+"\n")
 		}
 		note = t.Note
-		progress.draw(timedBar(t.Examined, t.Total, began))
+		progress.draw(taskBar(&t, c.conditions.Limit, began))
 		if err := c.follow(ctx, &t); err != nil {
 			return c.lostTask(err, fmt.Sprintf("The task on %s was last at %s.", t.Node, t.Numbers()))
 		}
 	}
 	progress.end()
 	return c.sayOutcome(&t)
+}
+
+// taskBar shows the way to the queue's end or to the limit, whichever the task is nearer to.
+func taskBar(t *selection.Task, limit int, began time.Time) string {
+	if used := t.Done + t.Skipped + t.Uncertain; limit > 0 && limit < t.Total && used*t.Total >= t.Examined*limit {
+		return timedBar(used, limit, began)
+	}
+	return timedBar(t.Examined, t.Total, began)
 }
 
 // lostTask says what to do about a task whose node no longer tells how far it is.

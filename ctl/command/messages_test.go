@@ -6,6 +6,7 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"time"
 
 	"warren/ctl/admin"
 	"warren/dataplane/selection"
@@ -65,6 +66,15 @@ func TestMessagesSayWhatAFailureLeaves(t *testing.T) {
 	} {
 		if status, said := runMessages(t, tc.line, tc.answers...); status != tc.status || !strings.Contains(said, tc.want) {
 			t.Errorf("%s ends with %d and %q, want %d and %q", tc.line, status, said, tc.status, tc.want)
+		}
+	}
+}
+
+func TestProgressOfATaskHeedsItsLimit(t *testing.T) {
+	task := selection.Task{Examined: 400, Total: 5000, Done: 90, Skipped: 10}
+	for limit, want := range map[int]string{0: "400 of 5000", 300: "100 of 300", 4000: "400 of 5000", 9000: "400 of 5000"} {
+		if got := taskBar(&task, limit, time.Now().Add(-time.Second)); !strings.Contains(got, want) {
+			t.Errorf("with the limit %d the bar is %q, want %s", limit, got, want)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"warren/ctl/admin"
@@ -105,6 +106,9 @@ func (c *messagesCall) sayOutcome(t *selection.Task) (err error) {
 			text += "Nothing was changed. Add --yes to do it.\n"
 		}
 		_, err = fmt.Fprint(c.env.Stdout, text)
+		if slices.ContainsFunc(t.Causes, func(c selection.Cause) bool { return c.Text == selection.HeldByConsumer }) {
+			print(c.env.Stderr, "To get at a message that is requeued again and again, stop the deliveries meanwhile with 'rabbitmqctl pause_queue'.\n")
+		}
 	}
 	switch {
 	case t.State == selection.Cancelled:

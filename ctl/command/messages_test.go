@@ -78,3 +78,12 @@ func TestProgressOfATaskHeedsItsLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestHeldMessagesComeWithAdvice(t *testing.T) {
+	for cause, advised := range map[string]bool{selection.HeldByConsumer: true, "gone meanwhile": false} {
+		task := selection.Task{Verb: "delete", State: selection.Finished, Skipped: 1, Causes: []selection.Cause{{Text: cause, Messages: 1}}}
+		if status, said := runMessages(t, "delete q --yes", task); status != 0 || strings.Contains(said, "pause_queue") != advised {
+			t.Errorf("%s: exit status %d and %q", cause, status, said)
+		}
+	}
+}

@@ -78,6 +78,9 @@ type Cause struct {
 	Messages int    `msgpack:"messages" json:"messages"`
 }
 
+// HeldByConsumer is the text of a Cause, for which the command and the console have advice.
+const HeldByConsumer = "held by a consumer"
+
 const mostCauses = 20
 
 // Explain adds a cause.

@@ -263,7 +263,7 @@ func (r *run) count(c chosen, fate selection.Fate, again bool) {
 	case fate == selection.WasGone:
 		counter, cause = &t.Skipped, "gone meanwhile"
 	case fate == selection.WasHeld:
-		counter, cause = &t.Skipped, "held by a consumer"
+		counter, cause = &t.Skipped, selection.HeldByConsumer
 	case fate == selection.WasLeaving:
 		counter, cause = &t.Skipped, "on the way to another queue already"
 	case fate == selection.Malformed:

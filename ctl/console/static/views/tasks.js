@@ -17,7 +17,8 @@ function numbers(task) {
 }
 
 /** @param {{causes: {text: string, messages: number}[]}} task */
-const causes = (task) => task.causes.map((c) => h('p', { class: 'second small' }, `${count(c.messages)}: ${c.text}`));
+const causes = (task) => task.causes.map((c) => h('p', { class: 'second small' }, `${count(c.messages)}: ${c.text}`,
+  c.text === 'held by a consumer' && '. To get at a message that is requeued again and again, pause the queue meanwhile.'));
 
 /**
  * ask shows what an order would do, and gives it. The selection is fixed when the question opens.

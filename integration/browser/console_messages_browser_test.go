@@ -3,7 +3,10 @@
 package browser
 
 import (
+	"bytes"
 	"testing"
+
+	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
 	"warren/integration/harness"
@@ -66,4 +69,44 @@ func TestConsoleMessages(t *testing.T) {
 	b.open("queues/%2F/dead?tab=history")
 	b.sees("by user guest", "1 deleted")
 	b.clean("the tab of messages")
+}
+
+// TestConsoleExplainsMessages has a user who may only read, and who looks at a task of another node.
+func TestConsoleExplainsMessages(t *testing.T) {
+	c := cluster.Start(t, 2)
+	_, ch := harness.DialChannel(t, c, 1)
+	for _, queue := range []string{"held", "long", "parked"} {
+		harness.DeclareWith(t, ch, queue, nil)
+	}
+	if err := ch.Publish("", "held", false, false, amqp.Publishing{Body: bytes.Repeat([]byte{0xff}, 60_000)}); err != nil {
+		t.Fatal(err)
+	}
+	if _, got, err := ch.Get("held", false); !got {
+		t.Fatalf("no message: %v", err)
+	}
+	harness.PublishBodies(t, c, 1, "long", 1, 1000, 0)
+	c.Ctl(1, "add_user", "reader", "secret")
+	c.Ctl(1, "set_user_tags", "reader", "management")
+	c.Ctl(1, "set_permissions", "reader", "^$", "^$", ".*")
+	b := startBrowser(t, c.HTTPAddress(2)+"/")
+	b.signIn("reader", "secret")
+
+	b.open("queues/%2F/held?tab=messages")
+	b.sees("binary, shown in base64; only the first 48.8 KiB of 58.6 KiB")
+	b.wait("a message is ticked", `(document.querySelector('.choosable input')?.click(), !!document.querySelector('.choosable input:checked'))`)
+	b.click("Remove")
+	b.sees("pause the queue meanwhile")
+	b.click("Cancel")
+	b.click("Move")
+	b.fill(map[string]string{"to": "parked"})
+	b.sees("to write to amq.default")
+	b.click("Cancel")
+	b.fill(map[string]string{"condition": "older_than", "text": "7"})
+	b.click("Find")
+	b.sees("A condition is not valid: it must be a second or more")
+
+	mustAPI(t, c, "POST", "queues/%2F/long/messages/move", `{"select":{},"to":"parked","rate":1}`)
+	b.open("queues/%2F/long?tab=messages")
+	b.click("Stop")
+	b.sees("moved to parked. Stopped.")
 }

@@ -69,7 +69,7 @@ export class Browsing {
     } catch (/** @type {any} */ error) {
       // A master of an older version can still show its first messages.
       const messages = error.status === 501 && !this.narrowed && await api.post(this.at + '/peek', { count: pageSize }).catch(nothing);
-      return { found: messages ? { messages } : null, failure: error.message };
+      return { found: messages ? { messages } : null, failure: error.message.replace(/^select: \w+: /, 'A condition is not valid: ') };
     }
   }
 

@@ -94,11 +94,19 @@ function message(m, i, vhost) {
       ['Exchange', m.exchange || '(default)'], ['Routing key', m.routing_key],
       ...Object.entries(properties).map(([k, v]) => [title(k), (readable[k] ?? asText)(v)]),
       ...others.map(([k, v]) => [k, typeof v === 'object' ? h('code', {}, asText(v)) : String(v)]),
+      ['Body', aboutBody(m)],
     ]),
     h('pre', { tabindex: 0 }, pretty(m)));
 }
 
 const title = (name) => name[0].toUpperCase() + name.slice(1).replaceAll('_', ' ');
+
+// aboutBody says how what is shown differs from the body.
+function aboutBody({ payload, payload_encoding: encoding, payload_bytes: size }) {
+  const binary = encoding === 'base64';
+  const shown = binary ? atob(payload).length : new TextEncoder().encode(payload).length;
+  return [binary && 'binary, shown in base64', shown < size && `only the first ${bytes(shown)} of ${bytes(size)}`].filter(Boolean).join('; ') || undefined;
+}
 
 function pretty({ payload, payload_encoding: encoding }) {
   if (encoding === 'base64') return payload;

@@ -31,15 +31,19 @@ function ask(browsing, verb, orderOf, options) {
   const conditions = browsing.meant;
   const order = (/** @type {any} */ values) => ({ select: { ...conditions, limit: values.total || undefined }, ...orderOf(values) });
   const at = browsing.at + '/messages/';
+  const give = (/** @type {object} */ body) => api.post(at + verb, body).catch((error) => {
+    if (error.message === 'Access refused.') error.message += ` You need the permission to read this queue${verb === 'move' ? ', and to write to amq.default' : ''}.`;
+    throw error;
+  });
   dialog({
     ...options,
     preview: async (values) => {
       if (!orderOf(values)) return null;
-      const task = await api.post(at + verb, { ...order(values), dry_run: true });
+      const task = await give({ ...order(values), dry_run: true });
       if (task.state === 'running') await api.remove(at + 'tasks/' + task.id);
       return h('div', { role: 'status' }, h('p', {}, task.state !== 'finished' && `Of the first ${count(task.examined)}, `, numbers(task)), causes(task));
     },
-    run: async (values) => browsing.began(await api.post(at + verb, order(values))),
+    run: async (values) => browsing.began(await give(order(values))),
   });
 }
 

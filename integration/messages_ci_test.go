@@ -28,9 +28,12 @@ func TestMessagesPage(t *testing.T) {
 	plain := func(text string) string {
 		return strings.Join(strings.Fields(ages.ReplaceAllString(ids.ReplaceAllString(text, "ID"), " AGE ")), " ")
 	}
-	id, all := "", ""
+	id, all, archive := "", "", ""
 	for _, step := range strings.Split(strings.Join(blocksOfThePages(t)[messagesPage], ""), "$ ")[1:] {
 		command, want, _ := strings.Cut(step, "\n")
+		if strings.Contains(command, "old.jsonl") {
+			archive += strings.Replace(command, "--older-than 7d", "--limit 3", 1) + "\n"
+		}
 		got := e.shell(ids.ReplaceAllString(command, id))
 		if id, all = cmp.Or(id, ids.FindString(got)), all+got; want != "" && plain(got) != plain(want) {
 			t.Errorf("%s prints\n%swant\n%s", command, got, want)
@@ -40,6 +43,7 @@ func TestMessagesPage(t *testing.T) {
 	for queue, messages := range map[string]int{"dead": 1999, "invoices": 2000, "parked": 1000} {
 		harness.Holds(t, c, queue, messages)
 	}
+	e.shell(archive, "3 exported", "3 deleted, 0 skipped")
 	e.shell("rabbitmq-queues peek orders 1", "4711-A")
 	e.shell("warren messages delete dead --yes --id "+id+" || echo status $?", "not in the queue", "status 65")
 	e.shell("warren messages delete dead --yes --id '' || echo status $?", "not the id", "status 64")
@@ -66,7 +70,7 @@ func TestExportAndImportKeepEverything(t *testing.T) {
 	if out := e.shell("warren messages list from; warren messages show from --limit 1", `\x1b[2Jtext`, "(binary)"); strings.Contains(out, "\x1b") {
 		t.Errorf("the terminal gets %q", out)
 	}
-	e.shell("warren messages delete from --yes || echo status $?", "is a stream", "status 69")
+	e.shell("warren messages delete from --limit 1 --yes || echo status $?", "is a stream", "status 69")
 	e.shell("warren messages export from > all; (head -1 all; echo '{}') | warren messages import to || echo status $?", "line 2", "status 65")
 	e.shell("sed -n '1p;1p;3p' all | warren messages import narrow || echo status $?", "1 of 3 imported", "these lines: 2-3", "status 69")
 	e.shell("warren messages import to < all", "3 of 3 imported")

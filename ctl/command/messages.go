@@ -127,6 +127,10 @@ func (c *messagesCall) prepare() error {
 	return err
 }
 
+func (c *messagesCall) hasCondition() bool {
+	return slices.ContainsFunc(conditionFlags, func(f [2]string) bool { return c.cc.IsSet(dashed(f[0])) })
+}
+
 // failure gives an error its exit status.
 func (c *messagesCall) failure(err error) error {
 	switch {

@@ -187,7 +187,7 @@ func (c *messagesCall) list(ctx context.Context) error {
 }
 
 func (c *messagesCall) show(ctx context.Context) error {
-	if !slices.ContainsFunc(conditionFlags, func(f [2]string) bool { return c.cc.IsSet(dashed(f[0])) }) {
+	if !c.hasCondition() {
 		return &cliUsageError{"messages show needs a condition, such as --id ID or --limit 1; warren messages list has the ids"}
 	}
 	return c.eachShown(ctx, math.MaxInt32, func(t aligned, m *messagefile.Shown, first bool) {

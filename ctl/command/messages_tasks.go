@@ -27,7 +27,13 @@ func (c *messagesCall) move(ctx context.Context) error {
 	return c.carryOut(ctx, &selection.Way{To: c.cc.String("to")})
 }
 
-func (c *messagesCall) delete(ctx context.Context) error { return c.carryOut(ctx, nil) }
+// delete needs a condition, since a script's list of ids may turn out to be empty.
+func (c *messagesCall) delete(ctx context.Context) error {
+	if !c.hasCondition() {
+		return &cliUsageError{"messages delete needs a condition, such as --id ID; rabbitmqctl purge_queue deletes all messages"}
+	}
+	return c.carryOut(ctx, nil)
+}
 
 // carryOut starts a task and follows it. An interrupt cancels it, and waits for its numbers.
 func (c *messagesCall) carryOut(ctx context.Context, way *selection.Way) error {

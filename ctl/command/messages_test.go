@@ -58,7 +58,8 @@ func TestMessagesSayWhatAFailureLeaves(t *testing.T) {
 		{"move q --back --yes", []any{running}, exitTempFail, "rabbit@a was last at 5 moved"},
 		{"move q --back --yes", []any{admin.Errorf(admin.CodeNotFound, "no queue 'q'")}, exitDataErr, "no queue 'q'"},
 		{"delete q --limit 9 --yes", nil, exitTempFail, "Lower --limit"},
-		{"delete q", nil, exitTempFail, "Run the command again"},
+		{"delete q --yes", nil, exitUsage, "needs a condition"},
+		{"delete q --body x", nil, exitTempFail, "Run the command again"},
 		{"count q", nil, exitTempFail, "the node has stopped answering"},
 		{"export q", []any{part}, exitTempFail, "The export is incomplete"},
 		{"import q", []any{selection.Imported{}}, exitTempFail, "may or may not have these lines: 1-2"},
@@ -82,7 +83,7 @@ func TestProgressOfATaskHeedsItsLimit(t *testing.T) {
 func TestHeldMessagesComeWithAdvice(t *testing.T) {
 	for cause, advised := range map[string]bool{selection.HeldByConsumer: true, "gone meanwhile": false} {
 		task := selection.Task{Verb: "delete", State: selection.Finished, Skipped: 1, Causes: []selection.Cause{{Text: cause, Messages: 1}}}
-		if status, said := runMessages(t, "delete q --yes", task); status != 0 || strings.Contains(said, "pause_queue") != advised {
+		if status, said := runMessages(t, "delete q --body x --yes", task); status != 0 || strings.Contains(said, "pause_queue") != advised {
 			t.Errorf("%s: exit status %d and %q", cause, status, said)
 		}
 	}

@@ -29,7 +29,8 @@ const (
 	HeldIfRestoring
 	// HeldByName: a hold names the queue or its virtual host.
 	HeldByName
-	// HeldBySeal: the cluster has closed its clients, so the queue does not end with its last consumer either.
+	// HeldBySeal: the cluster has closed its clients, so the queue does not end with its last consumer either, and what they held
+	// loses no attempt.
 	HeldBySeal
 )
 

@@ -154,6 +154,21 @@ func TestStandbySwitchCostsNoAttempt(t *testing.T) {
 	})
 }
 
+// Such a queue does count a delivery to a consumer whose node is drained, as in RabbitMQ.
+func TestStandbySwitchCostsAQuorumQueueWithoutRetriesNoAttempt(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s, _ := followed(t, 3)
+		ch := s.primary.Nodes[0].channel()
+		declareQueue(t, ch, "once", rabbit.Table{"x-queue-type": "quorum", "x-delivery-limit": 0})
+		publish(t, ch, "once", 0, 5)
+		for _, n := range s.primary.Nodes {
+			mustGet(t, n.channel(), "once")
+		}
+		s.mustPromote(standby.PromoteOptions{})
+		s.target.Nodes[0].holdsNumbers("once", 0, 5)
+	})
+}
+
 // The directory loses its data files when the fill has begun. With away, the primary cannot be reached either, until the command is repeated.
 func TestStandbySwitchOutlastsDamageDuringItsFill(t *testing.T) {
 	for _, away := range []bool{false, true} {

@@ -30,7 +30,7 @@ func (c *queueCopy) configure() {
 	if c.q.IsTable() {
 		c.host.limitTable(c.q.Name, &settings.Settings)
 	}
-	if settings.Expires.Set || c.q.AutoDelete {
+	if settings.Expires.Set || c.q.AutoDelete || c.q.DeclaredType() == state.Quorum { // a seal costs a quorum queue no attempt
 		settings.Held = c.host.Holds().Of(c.q)
 	}
 	if !c.host.release5.Load() {

@@ -173,7 +173,7 @@ const (
 	Requeued
 )
 
-// Cause is why deliveries go back. Only queues with delayed retries tell the causes apart.
+// Cause is why deliveries go back. Only queues with delayed retries, and those of a sealed cluster, tell the causes apart.
 type Cause uint8
 
 const (

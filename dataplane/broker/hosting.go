@@ -254,8 +254,8 @@ func (inc *incarnation) clientsConfig() clients.Config {
 		Self: inc.self, Log: inc.log, AMQP: server, Listeners: n.listeners, Sessions: inc.sessions, Cluster: n.Clients, Node: clientNode{inc},
 		Devices:  inc.devices,
 		Accounts: n.Accounts, LoopbackUsers: n.cfg.LoopbackUsers, Go: inc.tasks.Go, Fail: inc.cancel,
-		BlockedVHosts: n.Quotas.Blocked,
-		SpareJobs:     func() bool { return n.shortOfMemory() && n.Alarms.All()&alarms.Disk == 0 },
+		BlockedVHosts: n.Quotas.Blocked, Sealed: n.Sealed,
+		SpareJobs: func() bool { return n.shortOfMemory() && n.Alarms.All()&alarms.Disk == 0 },
 	}
 }
 

@@ -22,7 +22,7 @@ import (
 // another limit, so the backend bounds its own waiting.
 type Backend interface {
 	// Authenticate checks who connects. A refusal is an [*Error] with [AccessRefused], whose text the client does not
-	// get to see: it is told what RabbitMQ tells (403, see the log).
+	// get to see: it is told what RabbitMQ tells (403, see the log). After [ErrSealed], the client is sent away when it opens a vhost.
 	Authenticate(ctx context.Context, c Credentials) (User, error)
 	// Open begins the use of a vhost by an authenticated connection: [NotAllowed] if the vhost does not exist or the
 	// user may not use it. Exactly one Close follows on the session if err is nil.

@@ -65,6 +65,7 @@ type Client struct {
 	crowdedOut   atomic.Bool  // closed by lobby.evict
 	held         atomic.Bool  // it is not read, as it publishes while memory or disk are short
 	unread       unread
+	sealedOut    bool // its login has failed in a sealed cluster
 
 	mu       sync.Mutex
 	channels map[*Channel]struct{}
@@ -176,7 +177,12 @@ func (c *Client) LogIn(cred Credentials) (err error) {
 		c.Info.User = *c.Local
 		return nil
 	}
-	if c.Info.User, err = c.door.backend.Authenticate(c.Context, cred); err != nil {
+	c.Info.User, err = c.door.backend.Authenticate(c.Context, cred)
+	if errors.Is(err, ErrSealed) { // Open refuses it: client libraries take any end of the login for a wrong password, and may give up
+		c.Info.User, c.sealedOut = User{}, true
+		return nil
+	}
+	if err != nil {
 		return err
 	}
 	c.Info.User.ClientID = cred.ClientID
@@ -200,6 +206,9 @@ func (c *Client) checkCertificate() error {
 // passed through gives nil.
 func (c *Client) Open(vhost string, passThrough func() error) *Error {
 	c.Info.VHost = vhost
+	if c.sealedOut { // also if the seal has gone since
+		return Errorf(ConnectionForced, "%v", ErrSealed)
+	}
 	if refusal := c.afford("connection", connectionCost, ResourceError); refusal != nil {
 		return refusal
 	}

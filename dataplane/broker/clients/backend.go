@@ -20,7 +20,11 @@ type backend struct{ s *Server }
 
 // Authenticate implements door.Backend.
 func (b backend) Authenticate(ctx context.Context, c door.Credentials) (door.User, error) {
+	sealed := b.s.cfg.Sealed != nil && b.s.cfg.Sealed()
 	user, err := b.authenticate(ctx, c)
+	if err != nil && sealed { // a cluster that is being filled does not have its users yet
+		return door.User{}, door.ErrSealed
+	}
 	b.s.cfg.Cluster.Logins.count(c, err)
 	name := "user.authentication.success"
 	if err != nil {

@@ -54,6 +54,8 @@ type Config struct {
 	SpareJobs func() bool
 	// BlockedVHosts, if not nil, is the argument of door.Door.BlockVHosts.
 	BlockedVHosts func() map[string]string
+	// Sealed, if not nil, reports whether the cluster has a seal.
+	Sealed func() bool
 	// Go runs a function on a goroutine that the owner waits for.
 	Go func(func())
 	// Fail ends the node's incarnation: a listener has failed.

@@ -182,6 +182,9 @@ func (p *promotion) prepare(ctx context.Context) (*Cut, error) {
 	if err := p.checkTarget(ctx); err != nil {
 		return nil, err
 	}
+	if err := p.checkAlarms(ctx); err != nil {
+		return nil, err
+	}
 	if p.silence != nil {
 		p.say("Warning: the primary does not answer: %v", p.silence)
 	} else if err := p.catchUp(ctx); err != nil {

@@ -45,6 +45,23 @@ func (p *promotion) checkTarget(ctx context.Context) error {
 	return checkSeal(p.target, p.ID)
 }
 
+// checkAlarms refuses a target that takes no messages: the clients of both sites would wait until its alarm has ended.
+func (p *promotion) checkAlarms(ctx context.Context) error {
+	var status admin.Cluster
+	err := p.target.Ask(ctx, func(ctx context.Context, n admin.Node) (err error) {
+		status, err = admin.ClusterStatus.Ask(ctx, n, admin.None{})
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	var alarms []string
+	for _, a := range status.Alarms {
+		alarms = append(alarms, "the new cluster takes no messages: "+a.Text)
+	}
+	return p.accept(alarms, "Nothing was changed; make room there, and run the command again")
+}
+
 // clearUsers removes the users that the cut has, too, so that they get its passwords and rights. It also removes a guest with the
 // default password, whom the primary has deleted.
 func (p *promotion) clearUsers(ctx context.Context) error {

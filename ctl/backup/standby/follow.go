@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
 	"sync"
 	"time"
@@ -230,10 +231,14 @@ func (f *follower) sayDelay(text string) {
 	f.sayNew(append(slices.DeleteFunc(slices.Clone(f.said), func(line string) bool { return line == upToDate }), "Warning: "+text)...)
 }
 
+// ownPort is the part of a network error that differs at each attempt.
+var ownPort = regexp.MustCompile(`:\d+->`)
+
 // sayNew leaves out what the last call had, too.
 func (f *follower) sayNew(lines ...string) {
 	for _, line := range lines {
-		if !slices.Contains(f.said, line) {
+		same := func(old string) bool { return ownPort.ReplaceAllString(old, "") == ownPort.ReplaceAllString(line, "") }
+		if !slices.ContainsFunc(f.said, same) {
 			f.o.Say(line)
 		}
 	}

@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -30,5 +31,21 @@ func TestFollowerRestsOnlyIfItsCopiesAreOutdatedAtOnce(t *testing.T) {
 		if got := pauseAfter(c.took, DefaultInterval, c.now.Outdates(c.before)); got != c.want {
 			t.Errorf("%s: the pause is %v, want %v", name, got, c.want)
 		}
+	}
+}
+
+func TestFollowerLogsALastingFailureOnce(t *testing.T) {
+	lines := []string{
+		"read tcp 10.0.1.1:55242->10.0.0.1:25672: i/o timeout",
+		"read tcp 10.0.1.1:58198->10.0.0.1:25672: i/o timeout",
+		"read tcp 10.0.1.1:58200->10.0.0.1:25672: connection reset by peer",
+	}
+	var said []string
+	f := &follower{o: FollowOptions{Say: func(text string) { said = append(said, text) }}}
+	for _, line := range lines {
+		f.sayNew(line)
+	}
+	if want := []string{lines[0], lines[2]}; !slices.Equal(said, want) {
+		t.Errorf("the log has %q, want %q", said, want)
 	}
 }

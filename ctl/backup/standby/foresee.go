@@ -31,7 +31,8 @@ func foresee(b *archive.Backup, primary admin.BackupClusterInfo, mapNodes map[st
 	for _, o := range objects {
 		nodes := catalog.NamedNodes(o)
 		if i := slices.IndexFunc(nodes, func(node string) bool { return mapNodes[node] == "" }); i >= 0 {
-			unmapped = append(unmapped, fmt.Sprintf("%s names the node %q; say with --map-node what that is called at the second site",
+			unmapped = append(unmapped, fmt.Sprintf("%s names the node %q; say with --map-node what that is called at the second site, "+
+				"even if the name is the same",
 				catalog.Describe(o), nodes[i]))
 		}
 		if catalog.IsTransientQueue(o) {

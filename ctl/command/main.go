@@ -207,7 +207,9 @@ func flagsFirst(app *cli.App, argv []string) []string {
 	boolean := map[string]bool{"help": true, "h": true}
 	for _, f := range found.Flags {
 		if _, ok := f.(*cli.BoolFlag); ok {
-			boolean[f.Names()[0]] = true
+			for _, name := range f.Names() {
+				boolean[name] = true
+			}
 		}
 	}
 	var flags, arguments []string

@@ -249,6 +249,7 @@ func TestFlagsFirst(t *testing.T) {
 		"warren cluster kill --dir=x 2":             "warren cluster kill --dir=x -- 2",
 		"warren cluster start --detach --nodes 3":   "warren cluster start --detach --nodes 3",
 		"warren cluster start --detach x --nodes 3": "warren cluster start --detach --nodes 3 -- x",
+		"warren standby promote -q d -n x":          "warren standby promote -q -n x -- d",
 		"warren version":                            "warren version",
 		"warren nosuch -x y":                        "warren nosuch -x y",
 	} {

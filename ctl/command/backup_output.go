@@ -22,10 +22,11 @@ type backupProgress struct {
 	mu           sync.Mutex
 	line         progress
 	began, shown time.Time
+	first        uint64 // what was done at began
 }
 
 func (c *backupCall) showProgress(unit string) *backupProgress {
-	p := &backupProgress{env: c.env, unit: unit, quiet: c.cc.Bool("quiet") || c.cc.Bool("q"), began: time.Now(), shown: time.Now()}
+	p := &backupProgress{env: c.env, unit: unit, quiet: c.cc.Bool("quiet") || c.cc.Bool("q")}
 	if isTerminal(c.env.Stderr) {
 		p.line.w = c.env.Stderr
 	}
@@ -39,11 +40,14 @@ func (p *backupProgress) show(done, total uint64) {
 	if p.line.w != nil {
 		every = 200 * time.Millisecond
 	}
-	if p.quiet || done == 0 || time.Since(p.shown) < every {
+	if p.began.IsZero() { // what the command has waited for until now says nothing about the rate
+		p.began, p.shown, p.first = time.Now(), time.Now(), done
+	}
+	if p.quiet || done <= p.first || time.Since(p.shown) < every {
 		return
 	}
 	p.shown = time.Now()
-	rate := float64(done) / time.Since(p.began).Seconds()
+	rate := float64(done-p.first) / time.Since(p.began).Seconds()
 	text := bar(p.unit, done, total, rate, time.Duration(float64(total-done)/rate*float64(time.Second)))
 	if p.line.draw(text); p.line.w == nil {
 		print(p.env.Stderr, text+"\n")

@@ -308,10 +308,11 @@ func (c *Client) LogEnd(failure *Error, err error) {
 // AwaitAlarm holds the reader of a publish while publishers are blocked.
 func (c *Client) AwaitAlarm() { c.AwaitAlarmWithin(c.Context) }
 
-// AwaitAdmission is AwaitAlarm for a reader that has the message at hand. It fails if the connection ends during the
-// block: clients that give up and connect again would otherwise get one message past it each time.
+// AwaitAdmission is AwaitAlarm for a reader that has the message at hand. It fails if the connection ends while the virtual host is over
+// its quota, which may last for good: clients that give up and connect again would get a message past it each time. An alarm drops
+// nothing, as in RabbitMQ.
 func (c *Client) AwaitAdmission() error {
-	if c.AwaitAlarm(); c.Context.Err() != nil && c.Alarmed() {
+	if c.AwaitAlarm(); c.Context.Err() != nil && c.door.blockedVHosts()[c.Info.VHost] != nil {
 		return ErrGone
 	}
 	return nil

@@ -122,7 +122,9 @@ func (c *conn) commit(f *frame) error {
 	var result outcome
 	for i := range tx.messages {
 		tx.messages[i].commit = &result
-		c.client.AwaitAlarm()
+		if err := c.client.AwaitAdmission(); err != nil {
+			return err
+		}
 		if err := c.publish(&tx.messages[i]); err != nil {
 			return err
 		}

@@ -237,7 +237,7 @@ func (q *Queue) trend(clients Clients) *admin.Backlog {
 		who = "The single active consumer is busy"
 	}
 	if w.Usual > 0 {
-		who += ", and a message takes " + span(w.Usual)
+		who += ", and a message is held for " + span(w.Usual)
 	}
 	return verdict(admin.BacklogBusy, trouble, "%s%s; %s.", who, after(": ", growth), q.waiting())
 }

@@ -9,6 +9,9 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/broker/clients"
+	"warren/dataplane/broker/triage"
+	"warren/dataplane/info"
+	"warren/dataplane/selection"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -226,5 +229,51 @@ func TestDrainSpreadsItsMasters(t *testing.T) {
 		if masters[n[1].cfg.Node] != 3 || masters[n[2].cfg.Node] != 3 {
 			t.Errorf("the masters are %v", masters)
 		}
+	})
+}
+
+// A sensor or a script that publishes without confirms and leaves loses nothing by an alarm.
+func TestAlarmDropsNoPublishOfAnEndedConnection(t *testing.T) {
+	for _, protocol := range info.ProtocolLabels() {
+		if !strings.Contains(strings.ToLower(protocol), "mqtt") && !strings.Contains(strings.ToLower(protocol), "stomp") {
+			continue
+		}
+		t.Run(protocol, func(t *testing.T) {
+			inCluster(t, 1, allPorts, func(t *testing.T, n []*member) {
+				r := ruleTest{T: t, member: n[0], protocol: protocol}
+				r.do(&state.PutUser{User: state.User{Name: "app", PasswordHash: state.HashPassword([4]byte{}, "app")}})
+				r.permit(".*", ".*", ".*")
+				r.q = r.provide("q", rabbit.Table{})
+				writer, sent := r.connect(), make(chan error, 1)
+				r.memory.Store(2 << 30)
+				until(t, "there is an alarm", func() bool { return r.Alarms.All() != 0 })
+				time.Sleep(time.Second)
+				go func() { sent <- writer.send(r.toQ()) }()
+				time.Sleep(time.Second)
+				r.Clients.Close(r.Context(), clients.Selection{User: "app", Reason: "go away"}, r.config.Node)
+				time.Sleep(patience)
+				_ = next(t, sent) // nobody is left to be told
+				r.memory.Store(0)
+				until(t, "the alarm is over", func() bool { return r.Alarms.All() == 0 })
+				r.client().empties(r.q, "x")
+			})
+		})
+	}
+}
+
+func TestQuotaHoldsUpImportsAndNoMove(t *testing.T) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		m := n[0]
+		m.besideTenant()
+		m.client().declare("work", nil).declare("dead", nil).publish("dead", strings.Repeat(kilobyte, 14))
+		until(t, "the quota blocks", func() bool { return m.Quotas.Blocked()["/"] != "" })
+		imported, err := m.Triage.Import(t.Context(), selection.Import{VHost: "/", Queue: "work"})
+		if err != nil || !strings.Contains(imported.Blocked, "max-bytes") {
+			t.Errorf("an import gets %+v, %v", imported, err)
+		}
+		order := selection.Order{VHost: "/", Queue: "dead", Way: &selection.Way{To: "work"}}
+		_, err = m.Triage.Start(t.Context(), order, triage.Operator{Record: func(string) {}}, time.Minute)
+		check(t, err)
+		m.client().empties("work", strings.Repeat(kilobyte, 14))
 	})
 }

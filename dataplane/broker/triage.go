@@ -1,8 +1,6 @@
 package broker
 
 import (
-	"cmp"
-
 	"warren/dataplane/broker/queuehost"
 	"warren/dataplane/broker/triage"
 )
@@ -10,7 +8,8 @@ import (
 func newTriage(n *Node) *triage.Service {
 	return triage.New(triage.Config{
 		Self: n.cfg.Node, Log: n.log, View: n.meta.View, Masters: queuehost.Remote{Caller: n.links}, Time: n.Time,
-		Blocked:        func(vhost string) string { return cmp.Or(n.Alarms.All().Reason(), n.Quotas.Blocked()[vhost]) },
+		Alarm:          func() string { return n.Alarms.All().Reason() },
+		Quota:          func(vhost string) string { return n.Quotas.Blocked()[vhost] },
 		MaxMessageSize: n.cfg.MaxMessageSize,
 		Present: func() (triage.Incarnation, bool) {
 			inc := n.current.Load()

@@ -56,7 +56,8 @@ func atDesk(t *testing.T, sizes []int64, test func(t *testing.T, d *desk)) {
 		up.Context, d.stop = context.WithCancel(t.Context())
 		d.Service = New(Config{
 			Self: brokertest.Self, Log: slog.New(slog.DiscardHandler), View: d.meta.View, Masters: master{d}, MaxMessageSize: 10,
-			Blocked: func(string) string { return map[bool]string{true: "an alarm"}[d.blocked.Load()] },
+			Quota:   func(string) string { return "" },
+			Alarm:   func() string { return map[bool]string{true: "an alarm"}[d.blocked.Load()] },
 			Present: func() (Incarnation, bool) { return up, up.Context.Err() == nil },
 		})
 		t.Cleanup(running.Wait)

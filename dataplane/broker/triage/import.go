@@ -1,6 +1,7 @@
 package triage
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -35,7 +36,7 @@ func (s *Service) Import(ctx context.Context, r selection.Import) (out selection
 	if takesNoPublish(q.Name) {
 		return out, door.Errorf(door.PreconditionFailed, "%s is the broker's own, and takes no publishes", nameOf(q))
 	}
-	if out.Blocked = s.cfg.Blocked(r.VHost); out.Blocked != "" || len(r.Messages) == 0 {
+	if out.Blocked = cmp.Or(s.cfg.Alarm(), s.cfg.Quota(r.VHost)); out.Blocked != "" || len(r.Messages) == 0 {
 		return out, nil
 	}
 	if r.Upload != "" {

@@ -174,13 +174,14 @@ func (r *run) handle(ctx context.Context, found *selection.Found) error {
 	return ctx.Err()
 }
 
-// await waits for the rate, and for what would hold up a publisher.
+// await waits for the rate, and for the end of an alarm. A quota holds no move up: that adds no bytes, and is how dead letters that fill
+// the quota get to their consumers.
 func (r *run) await(ctx context.Context) error {
 	if wait := time.Until(r.due); wait > 0 {
 		retry.Sleep(ctx, wait)
 	}
 	for r.order.Way != nil && !r.order.DryRun && ctx.Err() == nil {
-		why := r.s.cfg.Blocked(r.q.Vhost)
+		why := r.s.cfg.Alarm()
 		if why == "" {
 			break
 		}

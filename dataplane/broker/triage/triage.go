@@ -56,8 +56,9 @@ type Config struct {
 	Masters Masters
 	// Time is the cluster's, in Unix milliseconds.
 	Time func() int64
-	// Blocked says why the publishers of a virtual host are blocked; "" if they are not.
-	Blocked        func(vhost string) string
+	// Alarm and Quota say why all publishers are blocked, and why those of a virtual host are; "" if they are not.
+	Alarm          func() string
+	Quota          func(vhost string) string
 	MaxMessageSize int64
 	// Present returns false while the node takes no part in its cluster.
 	Present func() (Incarnation, bool)

@@ -38,7 +38,7 @@ func (e *examination) backlogs() {
 	e.addAbout(returning, "queue gets the same messages back", "queues get the same messages back", admin.Finding{
 		Kind: "messages_returning", Severity: admin.SeverityNote,
 		Cause: "Consumers fail on some messages, and are given them again.",
-		Cure:  "Give the queue delayed retries, a delivery limit and a dead letter exchange.",
+		Cure:  "Find out why they fail. The queue should have delayed retries, a delivery limit and a dead letter exchange.",
 	}, e.explain)
 	e.addAbout(growing, "queue has a backlog that does not shrink", "queues have backlogs that do not shrink", admin.Finding{
 		Kind: "queues_growing", Severity: admin.SeverityNote,

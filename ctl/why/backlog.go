@@ -18,6 +18,8 @@ const (
 	leastRepeats   = 3
 	// leastGrowth tells consumers that never began from those at their first long task.
 	leastGrowth = 10
+	// fewRetries is how many messages may go round in a quiet queue that is well otherwise.
+	fewRetries = 10
 	// hoardMillis is how long messages must wait at a consumer to be a backlog.
 	hoardMillis = 5000
 	// restartMillis is how long a worker that has crashed may take to come back. Supervisors back off for five minutes.
@@ -62,7 +64,7 @@ func Backlog(q Queue, clients Clients) *admin.Backlog {
 	case q.Work == nil:
 		return verdict(admin.BacklogUnknown, false, "Its master cannot tell yet how the consumers get on.")
 	}
-	b := cmp.Or(q.stuck(clients), q.returning(), q.unconsumed(), q.trend(clients), q.poisoned(), q.lingering(clients))
+	b := cmp.Or(q.stuck(clients), q.returning(), q.unconsumed(), q.retrying(), q.trend(clients), q.poisoned(), q.lingering(clients))
 	if b == nil {
 		return nil
 	}
@@ -187,6 +189,18 @@ func (q *Queue) poisoned() *admin.Backlog {
 		how = "one has returned %d times in %s, and its last consumer ended without an answer, as in a crash."
 	}
 	return verdict(admin.BacklogReturning, w.Now-p.First >= patienceMillis, "The same messages keep coming back: "+how, p.Times, span(w.Now-p.First))
+}
+
+// retrying tells of a queue in which every attempt fails, and only leads to a delayed retry.
+func (q *Queue) retrying() *admin.Backlog {
+	w, r := q.Work, q.Work.Retries
+	over := q.MessagesDelayed == 0 && w.Now-r.Last >= q.patience()
+	if r.Times < leastRepeats || r.Last-r.First < patienceMillis || over {
+		return nil
+	}
+	return verdict(admin.BacklogReturning, q.Messages > fewRetries,
+		"The same messages keep coming back: in the last %s, %d delayed retries have failed and no message was finished; the queue has %s.",
+		span(w.Now-r.First), r.Times, counted(q.Messages, "message"))
 }
 
 func (q *Queue) unconsumed() *admin.Backlog {

@@ -29,12 +29,15 @@ type Work struct {
 	Fullest *Holder `msgpack:"m"`
 	// Poison is the first of the messages that were given back, while the queue has it.
 	Poison Returns `msgpack:"o"`
+	// Retries counts the messages that were given back once more and had to wait for a retry, since a client last
+	// finished one or the queue was empty.
+	Retries Returns `msgpack:"y"`
 	// Blocked is why the publishers of the virtual host have been waiting since BlockedSince; "": they are not.
 	Blocked      string `msgpack:"b"`
 	BlockedSince int64  `msgpack:"s"`
 }
 
-// Returns says how many Times a message was given back, from First to Last. Abandoned: it was not answered the last time.
+// Returns says how many Times messages were given back, from First to Last. Abandoned: one was not answered the last time.
 type Returns struct {
 	//lint:ignore U1000 the encoder reads the tag
 	_msgpack struct{} `msgpack:",omitempty"`

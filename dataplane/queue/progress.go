@@ -31,6 +31,8 @@ type progress struct {
 	newerTasks         int64 // finished at that time
 	poison             info.Returns
 	poisonSeq          uint64
+	retried            info.Returns
+	taken              int64 // standing.finished when followOutcomes looked last
 	kept               Habit
 	keptAt             int64
 }
@@ -49,12 +51,16 @@ func (p *Process) standing() standing {
 
 // followTrend is called before the time moves on to now. Nothing has happened in between.
 func (p *Process) followTrend(now int64) {
+	if !p.active() {
+		return
+	}
+	p.followOutcomes()
 	g := &p.progress
 	period := int64(trendMillis)
 	if g.finished-g.newerTasks < trendTasks {
 		period = max(period, 2*int64(g.usual))
 	}
-	if now >= g.newer.at && now-g.newer.at < period || !p.active() {
+	if now >= g.newer.at && now-g.newer.at < period {
 		return
 	}
 	here := milestone{now, p.standing()}
@@ -71,6 +77,15 @@ func (p *Process) followTrend(now int64) {
 	}
 }
 
+// followOutcomes ends a run of retries once a client has finished a message, or none is left.
+func (p *Process) followOutcomes() {
+	g, here := &p.progress, p.standing()
+	if here.finished != g.taken || here.length == 0 && p.retries.count == 0 {
+		g.retried = info.Returns{}
+	}
+	g.taken = here.finished
+}
+
 // noteSettled follows the end of a delivery.
 func (p *Process) noteSettled(seq uint64, u *unacked, m *protocol.Ack) {
 	g, c := &p.progress, u.consumer
@@ -81,8 +96,15 @@ func (p *Process) noteSettled(seq uint64, u *unacked, m *protocol.Ack) {
 		}
 	}
 	if m.Outcome == protocol.Requeued {
-		if !u.carried && !m.Unseen && m.Cause != protocol.Excused && !p.retries.has(seq) {
+		switch {
+		case u.carried || m.Unseen || m.Cause == protocol.Excused:
+		case !p.retries.has(seq):
 			p.noteReturn(seq, u, m)
+		case u.again:
+			if g.retried.Times++; g.retried.Times == 1 {
+				g.retried.First = p.now
+			}
+			g.retried.Last = p.now
 		}
 		return
 	}
@@ -156,7 +178,7 @@ func (p *Process) Work() *info.Work {
 	w := &info.Work{
 		Now: p.now, Dry: g.dry, Usual: int64(g.usual), Longest: g.longest, Consumed: g.served, Period: p.now - g.older.at,
 		Change: now.length - g.older.length, Finished: now.finished - g.older.finished, Repeats: now.repeats - g.older.repeats,
-		Expiring: p.set.DeadLetter,
+		Expiring: p.set.DeadLetter, Retries: g.retried,
 	}
 	if p.poisoned() {
 		w.Poison = g.poison

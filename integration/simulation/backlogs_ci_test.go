@@ -46,6 +46,7 @@ func backlogCases() map[string]backlogCase {
 	quick, slow := backlogWorker{prefetch: 10, takes: 40 * time.Millisecond}, backlogWorker{prefetch: 1, takes: 4 * time.Second}
 	hung, failing := backlogWorker{prefetch: 10, takes: time.Hour}, backlogWorker{prefetch: 1, takes: time.Second, fails: true}
 	long := backlogWorker{prefetch: 1, takes: 100 * time.Second}
+	retries := rabbit.Table{"x-delayed-retry-type": "all", "x-delayed-retry-min": 5000}
 	return map[string]backlogCase{
 		"healthy":   {workers: team{quick}, fed: true, says: `^$`},
 		"abandoned": {first: 5, note: "queues_growing", says: `no consumer; it has 5 messages ready, and its oldest is 4 minutes old`},
@@ -81,7 +82,9 @@ func backlogCases() map[string]backlogCase {
 			fed: true, says: `delays messages until they expire`},
 		"parked":   {says: `Dead letters are parked`},
 		"stream":   {args: rabbit.Table{"x-queue-type": "stream"}, workers: team{hung}, fed: true, says: `A stream keeps`},
-		"retrying": {args: rabbit.Table{"x-delayed-retry-type": "all", "x-delayed-retry-min": 5000}, workers: team{failing}, first: 3, says: `^$`},
+		"retrying": {args: retries, workers: team{failing}, first: 3, says: `delayed retries have failed .* has 3 messages`},
+		"retrying all": {args: retries, workers: team{{prefetch: 10, takes: 40 * time.Millisecond, fails: true}}, first: 30, note: "messages_returning",
+			says: `^The same messages keep coming back: in the last 4 minutes, \d+ delayed retries have failed and no message was finished`},
 	}
 }
 

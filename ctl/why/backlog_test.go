@@ -1,0 +1,39 @@
+package why
+
+import (
+	"strings"
+	"testing"
+
+	"warren/ctl/admin"
+	"warren/dataplane/info"
+)
+
+const now = 10_000_000
+
+// judged checks the verdict on a queue. Without a cause there must be none.
+func judged(t *testing.T, name string, q Queue, cause string, trouble bool, text string) {
+	t.Helper()
+	var got admin.Backlog
+	if b := Backlog(q, func(info.PID) Client { return Client{} }); b != nil {
+		got = *b
+	}
+	if got.Cause != cause || got.Trouble != trouble || !strings.Contains(got.Text, text) {
+		t.Errorf("%s: the verdict is %+v, want %q, trouble %v and %q", name, got, cause, trouble, text)
+	}
+}
+
+func TestRetriesThatAllFail(t *testing.T) {
+	delaying := func(messages uint64, r info.Returns) Queue {
+		return Queue{Figures: info.Figures{
+			Messages: messages, MessagesDelayed: messages, Consumers: 1, OldestAge: 200, Work: &info.Work{Now: now, Dry: now, Retries: r},
+		}}
+	}
+	long := info.Returns{Times: 90, First: now - 180_000, Last: now - 1000}
+	judged(t, "many", delaying(64, long), admin.BacklogReturning, true, "The same messages keep coming back: in the last 3 minutes, 90 delayed")
+	judged(t, "few", delaying(3, long), admin.BacklogReturning, false, "has 3 messages")
+	judged(t, "others are finished", delaying(64, info.Returns{}), "", false, "")
+	judged(t, "one burst", delaying(64, info.Returns{Times: 64, First: now - 180_000, Last: now - 179_000}), "", false, "")
+	deserted := delaying(64, long)
+	deserted.Consumers, deserted.MessagesDelayed, deserted.MessagesReady = 0, 0, 64
+	judged(t, "deserted", deserted, admin.BacklogNoConsumer, false, "has no consumer")
+}

@@ -1,0 +1,29 @@
+package queue_test
+
+import (
+	"testing"
+
+	"warren/dataplane/info"
+	"warren/dataplane/origin"
+	"warren/dataplane/queue"
+)
+
+func TestFailedRetriesCountUntilAMessageIsFinished(t *testing.T) {
+	r := withDelayed(t, queue.Options{}, "m")
+	want := func(want info.Returns) {
+		t.Helper()
+		if got := r.proc.Work().Retries; got != want {
+			t.Fatalf("the retries are %+v, want %+v", got, want)
+		}
+	}
+	r.consume("c", 1, origin.Consume{Prefetch: 1})
+	want(info.Returns{})
+	r.at(100)
+	r.requeue("c", 1, "m-1")
+	r.at(300)
+	r.requeue("c", 1, "m-2")
+	want(info.Returns{Times: 2, First: 100, Last: 300})
+	r.pub("b", 1, "n")
+	r.ack("c", 1, "n-0")
+	want(info.Returns{})
+}

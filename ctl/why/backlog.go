@@ -213,6 +213,9 @@ func (q *Queue) unconsumed() *admin.Backlog {
 			"The queue delays messages until they expire into its dead letter exchange; %s.", q.waiting())
 	case w.Parks():
 		return verdict(admin.BacklogIntended, false, "Dead letters are parked in this queue; %s.", q.waiting())
+	case w.Consumed && w.Expired > 0 && w.Now-w.Attended >= patienceMillis: // expiry keeps the backlog young
+		return verdict(admin.BacklogNoConsumer, true, "The queue has no consumer, and %s expired in the last %s; %s.",
+			counted(w.Expired, "message"), span(w.Now-w.Attended), q.waiting())
 	}
 	return verdict(admin.BacklogNoConsumer, q.waited() >= patienceMillis, "The queue has no consumer; %s.", q.waiting())
 }

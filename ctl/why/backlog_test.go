@@ -37,3 +37,15 @@ func TestRetriesThatAllFail(t *testing.T) {
 	deserted.Consumers, deserted.MessagesDelayed, deserted.MessagesReady = 0, 0, 64
 	judged(t, "deserted", deserted, admin.BacklogNoConsumer, false, "has no consumer")
 }
+
+func TestDesertedQueueWhoseMessagesExpireYoung(t *testing.T) {
+	expiring := func(consumed bool, alone, expired int64) Queue {
+		return Queue{Figures: info.Figures{Messages: 30, MessagesReady: 30, OldestAge: 30, Work: &info.Work{
+			Now: now, Dry: now - 30_000, Expiring: true, Consumed: consumed, Attended: now - alone, Expired: expired,
+		}}}
+	}
+	judged(t, "deserted", expiring(true, 180_000, 150), admin.BacklogNoConsumer, true, "150 messages expired in the last 3 minutes")
+	judged(t, "restarting", expiring(true, 40_000, 10), admin.BacklogNoConsumer, false, "has no consumer;")
+	judged(t, "periodic job", expiring(true, 180_000, 0), admin.BacklogNoConsumer, false, "has no consumer;")
+	judged(t, "delay queue", expiring(false, 180_000, 150), admin.BacklogIntended, false, "delays messages")
+}

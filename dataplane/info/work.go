@@ -19,6 +19,10 @@ type Work struct {
 	Longest int64 `msgpack:"l"`
 	// Consumed: the queue has had consumers of its own, and not just a short visit.
 	Consumed bool `msgpack:"h"`
+	// Attended is when the queue last had a consumer, a client finished a message, or this master began. Expired
+	// messages have been given up since.
+	Attended int64 `msgpack:"t"`
+	Expired  int64 `msgpack:"z"`
 	// Expiring: the oldest message will expire into a dead letter exchange. Death is why it was dead-lettered to this
 	// queue, unless it has been here before.
 	Expiring bool   `msgpack:"e"`

@@ -33,6 +33,8 @@ type progress struct {
 	poisonSeq          uint64
 	retried            info.Returns
 	taken              int64 // standing.finished when followOutcomes looked last
+	attended           int64
+	expiredBefore      uint64 // that time
 	kept               Habit
 	keptAt             int64
 }
@@ -54,7 +56,7 @@ func (p *Process) followTrend(now int64) {
 	if !p.active() {
 		return
 	}
-	p.followOutcomes()
+	p.followOutcomes(now)
 	g := &p.progress
 	period := int64(trendMillis)
 	if g.finished-g.newerTasks < trendTasks {
@@ -77,11 +79,18 @@ func (p *Process) followTrend(now int64) {
 	}
 }
 
-// followOutcomes ends a run of retries once a client has finished a message, or none is left.
-func (p *Process) followOutcomes() {
+// followOutcomes ends a run of retries once a client has finished a message, or none is left. It also notes until
+// when clients attend to the queue.
+func (p *Process) followOutcomes(now int64) {
 	g, here := &p.progress, p.standing()
 	if here.finished != g.taken || here.length == 0 && p.retries.count == 0 {
 		g.retried = info.Returns{}
+	}
+	switch {
+	case p.consumers.count > 0 || g.attended == 0:
+		g.attended, g.expiredBefore = now, p.stats.discards.Expired
+	case here.finished != g.taken:
+		g.attended, g.expiredBefore = p.now, p.stats.discards.Expired
 	}
 	g.taken = here.finished
 }
@@ -178,7 +187,7 @@ func (p *Process) Work() *info.Work {
 	w := &info.Work{
 		Now: p.now, Dry: g.dry, Usual: int64(g.usual), Longest: g.longest, Consumed: g.served, Period: p.now - g.older.at,
 		Change: now.length - g.older.length, Finished: now.finished - g.older.finished, Repeats: now.repeats - g.older.repeats,
-		Expiring: p.set.DeadLetter, Retries: g.retried,
+		Expiring: p.set.DeadLetter, Retries: g.retried, Attended: g.attended, Expired: int64(p.stats.discards.Expired - g.expiredBefore),
 	}
 	if p.poisoned() {
 		w.Poison = g.poison

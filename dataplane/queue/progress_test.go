@@ -27,3 +27,20 @@ func TestFailedRetriesCountUntilAMessageIsFinished(t *testing.T) {
 	r.ack("c", 1, "n-0")
 	want(info.Returns{})
 }
+
+func TestExpiriesCountWhileNobodyAttends(t *testing.T) {
+	r := newRig(t, queue.Options{})
+	r.set(queue.Settings{TTL: limit(100)})
+	r.at(10)
+	r.pub("b", 1, "m", "n")
+	r.stable()
+	r.at(500)
+	if w := r.proc.Work(); w.Attended != 10 || w.Expired != 2 {
+		t.Errorf("without a consumer the figures are %+v", w)
+	}
+	r.consume("c", 1, origin.Consume{})
+	r.at(900)
+	if w := r.proc.Work(); w.Attended != 900 || w.Expired != 0 {
+		t.Errorf("with a consumer the figures are %+v", w)
+	}
+}

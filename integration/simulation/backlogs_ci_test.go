@@ -273,7 +273,9 @@ func TestStagedBacklogsOutliveTheirMasters(t *testing.T) {
 	cases := map[string]backlogCase{
 		"hung": {workers: team{{prefetch: 1, first: 3, takes: time.Second}}, first: 9, note: "consumers_stuck",
 			says: `^Consumer 'worker-1' has held 1 message for at least .*, while a message used to take 1 s`},
-		"dead":       {args: expiring, first: 9, note: "queues_growing", says: `^The queue has no consumer`},
+		"dead": {args: expiring, first: 9, note: "queues_growing", says: `^The queue has no consumer`},
+		"short-lived": {args: rabbit.Table{"x-message-ttl": 30_000, "x-dead-letter-exchange": "amq.fanout"}, fed: true, note: "queues_growing",
+			says: `^The queue has no consumer, and \d+ messages expired in the last`},
 		"delay":      {args: expiring, first: 9, says: `delays messages`},
 		"long tasks": {workers: team{{prefetch: 1, takes: 100 * time.Second}}, first: 20, says: `takes 100 s|will be gone`},
 		"no prefetch": {workers: team{{takes: 2 * time.Second}}, fed: true, note: "queues_growing",
@@ -284,8 +286,10 @@ func TestStagedBacklogsOutliveTheirMasters(t *testing.T) {
 		c.Nodes[2].sees("dead", "it has no mirror", func(q info.Queue) bool { return len(q.Mirrors) == 0 })
 		conn, deliveries := backlogWorker{prefetch: 1}.connect(c, "dead", 0)
 		must(t, (<-deliveries).Ack(false))
+		other, _ := backlogWorker{prefetch: 1}.connect(c, "short-lived", 0)
 		time.Sleep(time.Minute + time.Second)
 		must(t, conn.Close())
+		must(t, other.Close())
 		c.Nodes[2].putPolicy("later", "^dead$", 1, `{"ha-mode":"all","ha-sync-mode":"automatic"}`)
 		time.Sleep(110 * time.Second)
 		c.Nodes[0].Kill()

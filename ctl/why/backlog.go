@@ -124,6 +124,22 @@ func (q *Queue) quiet(at int64) (n int) {
 	return n
 }
 
+// allQuiet is for how many milliseconds every consumer that is given messages has held some, and settled none.
+func (q *Queue) allQuiet() int64 {
+	w, working := q.Work, int(q.Consumers)
+	if q.SingleActiveConsumerTag != "" {
+		working = 1
+	}
+	switch named := len(w.Quiet); {
+	case named == 0:
+	case named >= working:
+		return w.Now - w.Quiet[named-1].Since
+	case named == info.MostQuiet && w.Finished == 0: // of the others, only the trend tells
+		return min(w.Now-w.Quiet[named-1].Since, w.Period)
+	}
+	return 0
+}
+
 func (q *Queue) stuck(clients Clients) *admin.Backlog {
 	w := q.Work
 	stuck := q.quiet(w.Now)
@@ -253,7 +269,9 @@ func (q *Queue) trend(clients Clients) *admin.Backlog {
 	case q.SingleActiveConsumerTag != "":
 		who = "The single active consumer is busy"
 	}
-	if w.Usual > 0 {
+	if quiet := q.allQuiet(); w.Usual > 0 && quiet >= max(hoardMillis, usualTimes*w.Usual) {
+		who += fmt.Sprintf(", but no message was settled for %s, while one used to take %s", span(quiet), span(w.Usual))
+	} else if w.Usual > 0 {
 		who += ", and a message is held for " + span(w.Usual)
 	}
 	return verdict(admin.BacklogBusy, trouble, "%s%s; %s.", who, after(": ", growth), q.waiting())

@@ -49,3 +49,20 @@ func TestDesertedQueueWhoseMessagesExpireYoung(t *testing.T) {
 	judged(t, "periodic job", expiring(true, 180_000, 0), admin.BacklogNoConsumer, false, "has no consumer;")
 	judged(t, "delay queue", expiring(false, 180_000, 150), admin.BacklogIntended, false, "delays messages")
 }
+
+func TestFirstMinuteOfAHang(t *testing.T) {
+	holding := func(consumers uint64, millis ...int64) Queue {
+		w := &info.Work{Now: now, Dry: now - 48_000, Usual: 23, Period: 20_000}
+		for _, m := range millis {
+			w.Quiet = append(w.Quiet, info.Holder{Messages: 1, Since: now - m})
+		}
+		return Queue{Figures: info.Figures{Messages: 50, MessagesReady: 40, Consumers: consumers, OldestAge: 48, Work: w}}
+	}
+	const long = 48_000
+	judged(t, "all hang", holding(2, 49_000, long), admin.BacklogBusy, false, "no message was settled for 48 s, while one used to take 23 ms")
+	judged(t, "one works", holding(2, long, 10), admin.BacklogBusy, false, "a message is held for 23 ms")
+	judged(t, "more than are named", holding(20, long, long, long, long, long, long, long, long), admin.BacklogBusy, false, "settled for 20 s")
+	single := holding(3, long)
+	single.SingleActiveConsumerTag = "first"
+	judged(t, "single active", single, admin.BacklogBusy, false, "settled for 48 s")
+}

@@ -10,6 +10,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/format"
+	"warren/ctl/why"
 	"warren/dataplane/selection"
 )
 
@@ -64,7 +65,7 @@ func (c *messagesCall) carryOut(ctx context.Context, way *selection.Way) error {
 		}
 	}
 	progress.end()
-	return c.sayOutcome(&t)
+	return c.sayOutcome(ctx, &t)
 }
 
 // taskBar shows the way to the queue's end or to the limit, whichever the task is nearer to.
@@ -100,7 +101,7 @@ func (c *messagesCall) follow(ctx context.Context, t *selection.Task) error {
 	return nil
 }
 
-func (c *messagesCall) sayOutcome(t *selection.Task) (err error) {
+func (c *messagesCall) sayOutcome(ctx context.Context, t *selection.Task) (err error) {
 	if c.format == format.FormatJSON {
 		err = writeJSON(c.env.Stdout, t)
 	} else {
@@ -113,7 +114,7 @@ func (c *messagesCall) sayOutcome(t *selection.Task) (err error) {
 		}
 		_, err = fmt.Fprint(c.env.Stdout, text)
 		if slices.ContainsFunc(t.Causes, func(c selection.Cause) bool { return c.Text == selection.HeldByConsumer }) {
-			print(c.env.Stderr, "To get at a message that is requeued again and again, stop the deliveries meanwhile with 'rabbitmqctl pause_queue'.\n")
+			print(c.env.Stderr, c.heldAdvice(ctx))
 		}
 	}
 	switch {
@@ -128,6 +129,20 @@ func (c *messagesCall) sayOutcome(t *selection.Task) (err error) {
 		return &exitError{status: exitDataErr}
 	}
 	return err
+}
+
+// heldAdvice says how to get at messages that consumers hold. A pause frees only those that they give back.
+func (c *messagesCall) heldAdvice(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, cancelPatience)
+	defer cancel()
+	queues, _ := admin.DescribeQueues.All(ctx, c.cluster, []admin.QueueName{{VHost: c.vhost, Name: c.queue}}) // it only refines the advice
+	if len(queues) == 0 || !queues[0].Paused {
+		return "To get at a message that is requeued again and again, stop the deliveries meanwhile with 'rabbitmqctl pause_queue'.\n"
+	}
+	return "The queue is paused, but a consumer still holds the message. Find it and close its connection, then run the command again:\n" +
+		"  rabbitmqctl list_consumers -p " + format.Escape(why.Quote(c.vhost)) + " queue_name connection_name channel_pid messages_unacknowledged\n" +
+		"  rabbitmqctl list_channels pid connection messages_unacknowledged\n" +
+		"  rabbitmqctl close_connection 'CONNECTION' 'holds a message'\n"
 }
 
 func (c *messagesCall) tasks(ctx context.Context) error {

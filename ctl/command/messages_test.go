@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
+	"warren/dataplane/info"
 	"warren/dataplane/selection"
 )
 
@@ -85,6 +86,17 @@ func TestHeldMessagesComeWithAdvice(t *testing.T) {
 		task := selection.Task{Verb: "delete", State: selection.Finished, Skipped: 1, Causes: []selection.Cause{{Text: cause, Messages: 1}}}
 		if status, said := runMessages(t, "delete q --body x --yes", task); status != 0 || strings.Contains(said, "pause_queue") != advised {
 			t.Errorf("%s: exit status %d and %q", cause, status, said)
+		}
+	}
+}
+
+func TestPausedQueueIsNotToBePausedAgain(t *testing.T) {
+	task := selection.Task{Verb: "delete", State: selection.Finished, Skipped: 1, Causes: []selection.Cause{{Text: selection.HeldByConsumer, Messages: 1}}}
+	for _, paused := range []bool{false, true} {
+		_, said := runMessages(t, "delete q -p shop --body x --yes", task, info.Queue{Paused: paused})
+		if strings.Contains(said, "pause_queue") == paused || strings.Contains(said, "list_consumers -p shop") != paused ||
+			strings.Contains(said, "close_connection") != paused {
+			t.Errorf("paused: %v, and the advice is %q", paused, said)
 		}
 	}
 }

@@ -54,7 +54,7 @@ func Backlog(q Queue, clients Clients) *admin.Backlog {
 	case q.Paused && !q.Known:
 		return verdict(admin.BacklogPaused, false, "An operator has paused the queue.")
 	case q.Paused:
-		return verdict(admin.BacklogPaused, false, "An operator has paused the queue, so it delivers nothing; %s.", q.waiting())
+		return verdict(admin.BacklogPaused, false, "An operator has paused the queue, so it delivers nothing; %s.%s", q.waiting(), q.stillHeld())
 	case q.Messages == 0:
 		return nil
 	case q.Stream:
@@ -114,6 +114,14 @@ func (q *Queue) waiting() string {
 		age = "at least " + age
 	}
 	return fmt.Sprintf("it has %s ready, and its oldest is %s old", counted(q.MessagesReady, "message"), age)
+}
+
+// stillHeld tells of the messages that a pause does not take back.
+func (q *Queue) stillHeld() string {
+	if q.MessagesUnacknowledged == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" Consumers still hold %s.", counted(q.MessagesUnacknowledged, "message"))
 }
 
 // quiet counts the consumers that had been quiet for the patience at some time.

@@ -66,3 +66,8 @@ func TestFirstMinuteOfAHang(t *testing.T) {
 	single.SingleActiveConsumerTag = "first"
 	judged(t, "single active", single, admin.BacklogBusy, false, "settled for 48 s")
 }
+
+func TestPausedQueueTellsOfHeldMessages(t *testing.T) {
+	q := Queue{Paused: true, Figures: info.Figures{Known: true, Messages: 5, MessagesUnacknowledged: 5}}
+	judged(t, "held", q, admin.BacklogPaused, false, "no message is ready. Consumers still hold 5 messages.")
+}

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -30,7 +32,14 @@ func SystemEnv() Env {
 	return Env{
 		Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Getenv: getenv, Hostname: locate.ShortHostname,
 		Dial: d.Dial, CookieFile: d.CookieFile, LocalNodes: d.Registry.List, Etc: "/etc", StartupGrace: 10 * time.Second,
+		Signals: takeSignals,
 	}
+}
+
+func takeSignals() (<-chan os.Signal, func()) {
+	signals := make(chan os.Signal, 2)
+	signal.Notify(signals, syscall.SIGTERM, os.Interrupt)
+	return signals, func() { signal.Stop(signals) }
 }
 
 // Main runs a command line and returns the exit status. argv[0] is the name that the program was called by: that of a tool

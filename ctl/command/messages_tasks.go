@@ -19,6 +19,8 @@ const (
 	// taskCallTimeout is after how long the node of a task counts as lost.
 	taskCallTimeout = 30 * time.Second
 	cancelPatience  = 5 * time.Second
+	// signalGrace is how long a cancellation may go on after a second signal. timeout(1) sends two at once.
+	signalGrace = time.Second
 )
 
 func (c *messagesCall) move(ctx context.Context) error {
@@ -45,10 +47,14 @@ func (c *messagesCall) carryOut(ctx context.Context, way *selection.Way) error {
 	o.Login = cmp.Or(c.env.Getenv("SUDO_USER"), c.env.Getenv("USER"))
 	progress, began := c.progress(), time.Now()
 	defer progress.end()
-	asking, cancel := context.WithTimeout(context.WithoutCancel(ctx), taskCallTimeout)
+	lasting, release := c.outlastSignal(ctx)
+	defer release()
+	asking, cancel := context.WithTimeout(lasting, taskCallTimeout)
 	defer cancel()
 	t, err := admin.StartMessageTask.Ask(asking, c.cluster, o)
-	if errors.As(err, new(*lostNodeError)) && !o.DryRun {
+	if err != nil && lasting.Err() != nil {
+		return c.abandonedTask("")
+	} else if errors.As(err, new(*lostNodeError)) && !o.DryRun {
 		return c.lostTask(err, "The task may have begun.")
 	} else if err != nil {
 		return err
@@ -60,12 +66,48 @@ func (c *messagesCall) carryOut(ctx context.Context, way *selection.Way) error {
 		}
 		note = t.Note
 		progress.draw(taskBar(&t, c.conditions.Limit, began))
-		if err := c.follow(ctx, &t); err != nil {
+		if err := c.follow(lasting, &t, ctx.Err() != nil); err != nil && lasting.Err() != nil {
+			return c.abandonedTask(t.ID)
+		} else if err != nil {
 			return c.lostTask(err, fmt.Sprintf("The task on %s was last at %s.", t.Node, t.Numbers()))
 		}
 	}
 	progress.end()
 	return c.sayOutcome(ctx, &t)
+}
+
+// outlastSignal gives a context that does not end with ctx, but soon after a second signal.
+func (c *messagesCall) outlastSignal(ctx context.Context) (context.Context, func()) {
+	lasting, end := context.WithCancel(context.WithoutCancel(ctx))
+	if c.env.Signals == nil {
+		return lasting, end
+	}
+	signals, release := c.env.Signals()
+	go func() {
+		defer end()
+		for range 2 {
+			select {
+			case <-signals:
+			case <-lasting.Done():
+				return
+			}
+		}
+		select {
+		case <-time.After(signalGrace):
+		case <-lasting.Done():
+		}
+	}()
+	return lasting, func() { end(); release() }
+}
+
+// abandonedTask says how to end a task whose cancellation was not awaited. Its ID may not be known yet.
+func (c *messagesCall) abandonedTask(id string) error {
+	line := "warren messages cancel -p " + why.Quote(c.vhost)
+	if id != "" {
+		line += " --task " + why.Quote(id)
+	}
+	return errorf(exitTempFail, "the node has not confirmed the cancellation, so the task may go on. Cancel it with:\n  %s",
+		format.Escape(line+" "+why.Quote(c.queue)))
 }
 
 // taskBar shows the way to the queue's end or to the limit, whichever the task is nearer to.
@@ -85,13 +127,13 @@ func (c *messagesCall) lostTask(err error, known string) error {
 	return errorf(exitTempFail, "%s\n%s It ends with its node, and loses no message.\n%s", admin.TextOf(err), known, advice)
 }
 
-// follow brings a task up to date. It cancels it if ctx has ended.
-func (c *messagesCall) follow(ctx context.Context, t *selection.Task) error {
+// follow brings a task up to date. It cancels it if the command was interrupted.
+func (c *messagesCall) follow(ctx context.Context, t *selection.Task, interrupted bool) error {
 	request, wait := admin.MessageTasks, taskPoll
-	if ctx.Err() != nil {
+	if interrupted {
 		request, wait = admin.CancelMessageTasks, cancelPatience
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), taskCallTimeout)
+	ctx, cancel := context.WithTimeout(ctx, taskCallTimeout)
 	defer cancel()
 	now, err := request.All(ctx, c.cluster, admin.TaskQuery{VHost: c.vhost, Queue: c.queue, ID: t.ID, Wait: wait, Local: true})
 	if len(now) == 0 {

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"warren/ctl/admin"
@@ -98,5 +100,53 @@ func TestPausedQueueIsNotToBePausedAgain(t *testing.T) {
 			strings.Contains(said, "close_connection") != paused {
 			t.Errorf("paused: %v, and the advice is %q", paused, said)
 		}
+	}
+}
+
+// signalledNode starts a task, at which the command gets two signals. It takes a while over each further request.
+type signalledNode struct {
+	scriptedNode
+	signal func()
+	takes  time.Duration
+}
+
+func (n *signalledNode) Call(ctx context.Context, request string, _ any, row func(any) error) error {
+	task := selection.Task{ID: "7", Verb: "move", State: selection.Running}
+	if request == string(admin.StartMessageTask) {
+		n.signal()
+		return row(task)
+	}
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(n.takes):
+	}
+	if request == string(admin.CancelMessageTasks) {
+		task.State = selection.Cancelled
+	}
+	return row(task)
+}
+
+func TestSecondSignalLeavesNoTaskUnmentioned(t *testing.T) {
+	for takes, want := range map[time.Duration]string{
+		signalGrace / 2: "the task was cancelled",
+		2 * signalGrace: "may go on. Cancel it with:\n  warren messages cancel -p shop --task 7 q",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, interrupt := context.WithCancel(t.Context())
+			defer interrupt()
+			signals, released := make(chan os.Signal, 2), false
+			node := &signalledNode{takes: takes, signal: func() { interrupt(); signals <- os.Interrupt; signals <- os.Interrupt }}
+			var said bytes.Buffer
+			env := Env{
+				Stdout: io.Discard, Stderr: &said, Getenv: func(string) string { return "" }, Hostname: func() (string, error) { return "here", nil },
+				Dial:    func(context.Context, Target) (Client, error) { return node, nil },
+				Signals: func() (<-chan os.Signal, func()) { return signals, func() { released = true } },
+			}
+			status := Main(ctx, strings.Fields("warren messages move q -p shop --back --yes"), env, nil)
+			if status != exitTempFail || !strings.Contains(said.String(), want) || !released {
+				t.Errorf("exit status %d and %q, want %q; signals released: %v", status, &said, want, released)
+			}
+		})
 	}
 }

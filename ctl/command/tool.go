@@ -34,6 +34,8 @@ type Env struct {
 	Etc string
 	// StartupGrace is how long await_startup waits for a node that cannot be reached yet.
 	StartupGrace time.Duration
+	// Signals takes SIGTERM and SIGINT until release is called, so that a second one does not end the process; nil if there are none.
+	Signals func() (signals <-chan os.Signal, release func())
 }
 
 // Client is a connection to a node; *admin.Client is one.

@@ -82,6 +82,7 @@ func TestStagedLossOfAMoveOutlastsTheWorkersNode(t *testing.T) {
 		n.purgeCopied()
 		c.awaitHome()
 		n.Kill()
+		n.disk.setSpeed(c.o.Disk) // on the slow disk, elections time out
 		n.Start()
 		must(t, n.Connect().Close())
 		report := n.completeAccount()

@@ -56,9 +56,9 @@ func TestQueuesShareEqually(t *testing.T) {
 
 // A queue that has been quiet does not wait for the backlog of others, however large their frames.
 func TestQuietQueueGoesFirst(t *testing.T) {
-	s := New(turn, false)
+	s, mebibyte := New(turn, false), make([]byte, 1<<20)
 	for q := range uint64(50) {
-		s.Push(Flow{Queue: q}, Frame{Kind: 1, Parts: [][]byte{make([]byte, 500<<20)}})
+		s.Push(Flow{Queue: q}, Frame{Kind: 1, Parts: slices.Repeat([][]byte{mebibyte}, 500)})
 	}
 	sent(s, 200*turn)
 	s.Push(Flow{Queue: 99}, Frame{Kind: 9, Parts: [][]byte{make([]byte, 100)}})

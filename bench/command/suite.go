@@ -36,9 +36,10 @@ var shortSet = []string{
 	"throughput -s 1048576 -c 50 -q 50 -z 20 --chain" + loads,
 	"throughput -s 1048576 -c 5 -q 50 -z 20" + loads,
 	"latency -c 1 --rate 0 -q 500 -z 20 --chain" + loads,
-	"latency --rate 100 -q 500 -z 5 --chain" + loads,
-	"latency --rate 500 -q 500 -z 3 --chain" + loads,
-	"latency --rate 1000 -q 500 -z 3 --chain" + loads,
+	// Without the bare chain: a virtual disk discards its large files a second later, and the next run would show that pause.
+	"latency --rate 100 -q 500 -z 5" + loads,
+	"latency --rate 500 -q 500 -z 3" + loads,
+	"latency --rate 1000 -q 500 -z 3" + loads,
 	"everyday --kinds mirrored --runs 3 --warmup 0.3 -z 1.2",
 	"everyday --kinds mirrored --runs 3 --warmup 1 -z 20 subscribe-alone",
 	"failover --failure silent-mirror --victim follower,leader --rate 500 -z 2" + ordinary,

@@ -24,9 +24,7 @@ BUSY   = warren/ctl/backup/... warren/ctl/management warren/ctl/metrics warren/c
 COMPILER = -gcflags=all=-dwarf=false $(foreach p,$(SELDOM),'-gcflags=$p=-dwarf=false -l') $(foreach p,$(BUSY),-gcflags=$p=-dwarf=false)
 export GOFLAGS := -trimpath $(COMPILER) $(GOFLAGS)
 # Fewer collections save the compiler, the linters and the simulations a sixth of their time.
-build: export GOGC = off
-build: export GOMEMLIMIT ?= 512MiB
-test flakes ci-test upgrade-test console-test race race-broker lint-go simulate replay: export GOGC ?= 400
+build test flakes ci-test upgrade-test console-test race race-broker lint-go simulate replay: export GOGC ?= 400
 # These tests start the binary that `build` has made, instead of linking their own.
 test flakes ci-test upgrade-test console-test: export WARREN_TEST_BINARY = $(CURDIR)/bin/warren
 

@@ -15,6 +15,7 @@ import (
 	"warren/dataplane/broker/session"
 	"warren/dataplane/door"
 	"warren/dataplane/exchange"
+	"warren/dataplane/link"
 	"warren/dataplane/logcategory"
 	"warren/dataplane/message"
 	"warren/dataplane/message/property"
@@ -215,12 +216,8 @@ func forClient(err error) error {
 func (s sessionNode) Calm() <-chan struct{} { return s.inc.node.storage.Store().Calm() }
 
 // Up implements session.Node.
-func (s sessionNode) Up(id protocol.NodeID) (up bool) {
-	s.View(func(s *state.State) {
-		n, known := s.Node(id.Name)
-		up = known && n.Status.Up() && n.Incarnation == id.Incarnation
-	})
-	return up
+func (s sessionNode) Up(id protocol.NodeID) bool {
+	return s.inc.node.peerUp(link.PeerID{Node: id.Name, Incarnation: id.Incarnation})
 }
 
 // SendReply implements session.Node.

@@ -12,6 +12,7 @@ import (
 	"warren/dataplane/link"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/raftstore"
+	"warren/metadata/state"
 )
 
 // Kinds of frames on the links between nodes. The rings have those up to 31.
@@ -97,6 +98,15 @@ func (n *Node) rerouted(peer, via string) {
 func (n *Node) DetourTo(peer string) string {
 	info, _ := n.links.Peer(peer)
 	return info.Via
+}
+
+// peerUp says whether the metadata count on an incarnation.
+func (n *Node) peerUp(p link.PeerID) (up bool) {
+	n.meta.View(func(s *state.State) {
+		other, known := s.Node(p.Node)
+		up = known && other.Status.Up() && other.Incarnation == p.Incarnation
+	})
+	return up
 }
 
 // watcher is told of the peer links.

@@ -113,7 +113,7 @@ func (n *Node) openStorage(messages string) error {
 	n.storage = opening
 	n.Alarms = alarms.New(alarms.Config{
 		Machine: n.machine,
-		Self:    n.cfg.Node, Log: n.log, Store: n.storage, Links: n.links, Memory: n.cfg.MemoryLimit, DiskFree: n.cfg.DiskFree,
+		Self:    n.cfg.Node, Log: n.log, Store: n.storage, Links: n.links, Up: n.peerUp, Memory: n.cfg.MemoryLimit, DiskFree: n.cfg.DiskFree,
 		Flood: flood, Pools: pools, Spool: disk, Changed: present{n}.updateClients, Event: n.Events.PublishShared,
 	})
 	n.backups.Pool, n.backups.Spool = pools.Backups, n.Alarms.Pager.Spool()

@@ -191,3 +191,23 @@ func TestStagedLossyNodeIsTakenOutUntilItIsMended(t *testing.T) {
 		})
 	}
 }
+
+func TestStagedAlarmHoldsThroughADetour(t *testing.T) {
+	inThree(t, withDetours, mirrored, func(t *testing.T, c *Cluster, _, master, other *Node) {
+		other.ballast.Store(memoryLimit)
+		time.Sleep(alarmDelay)
+		from := len(c.log.text())
+		mend := c.cutBetween(master, other)
+		c.logs(tookDetour)
+		mend()
+		c.logs("the link is direct again")
+		if strings.Contains(c.log.text()[from:], "resource alarm cleared") {
+			t.Error("a node has forgotten the alarm")
+		}
+		other.Kill()
+		time.Sleep(alarmDelay)
+		if took := confirmTime(t, master.channel()); took > time.Second {
+			t.Errorf("a publisher has waited %v for the alarm of a dead node", took)
+		}
+	})
+}

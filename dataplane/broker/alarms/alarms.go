@@ -21,9 +21,6 @@ import (
 	"warren/dataplane/spool"
 )
 
-// FrameAlarm is the kind of the frame by which a node tells its Set, one byte.
-const FrameAlarm link.FrameKind = 36
-
 // How often the resources are looked at; more often when a limit is near.
 const (
 	interval = time.Second
@@ -53,6 +50,8 @@ type Config struct {
 	Log     *slog.Logger
 	Store   Store
 	Links   Links
+	// Up says whether the cluster counts on an incarnation.
+	Up func(link.PeerID) bool
 	// Memory and DiskFree are the limits, until an operator sets others.
 	Memory, DiskFree config.Limit
 	// Flood has something when bodies come faster than they are paged out, or the disk fills fast: a look in a second would be too
@@ -90,11 +89,14 @@ type Alarms struct {
 
 	measuring sync.Mutex // one at a time; before mu
 	telling   sync.Mutex // so that the newest Set is sent last; before mu
+
+	hearing  sync.Mutex      // guards unlinked; before mu
+	unlinked map[string]loss // the peers that have said nothing since their link ended
 }
 
 // New makes the alarms of a node and takes those of other nodes from the links.
 func New(cfg Config) *Alarms {
-	a := &Alarms{cfg: cfg, byNode: map[string]Set{}, memory: cfg.Memory, diskFree: cfg.DiskFree}
+	a := &Alarms{cfg: cfg, byNode: map[string]Set{}, unlinked: map[string]loss{}, memory: cfg.Memory, diskFree: cfg.DiskFree}
 	a.Pools, a.allowed = cfg.Pools, func() uint64 { return Bytes(config.Limit{Relative: 1, Total: cfg.Memory.Total}) }
 	a.total.Store(a.allowed())
 	a.planned = a.MemoryLimit()
@@ -122,6 +124,7 @@ func (a *Alarms) Run(ctx context.Context) {
 		case <-timer.C:
 		case <-a.cfg.Flood:
 		}
+		a.forgetGone()
 		if hurry := a.measure(); hurry {
 			timer.Reset(hurried)
 		} else {
@@ -247,27 +250,6 @@ func (a *Alarms) take(node string, now Set) {
 		}
 	}
 	a.cfg.Changed()
-}
-
-// LinkUp tells a peer what this node is short of. A link that cannot take it is about to end, and the next one begins with it.
-func (a *Alarms) LinkUp(to link.PeerID) {
-	a.telling.Lock()
-	defer a.telling.Unlock()
-	a.mu.Lock()
-	own := a.byNode[a.cfg.Self]
-	a.mu.Unlock()
-	_ = a.cfg.Links.SendTo(to, FrameAlarm, []byte{byte(own)})
-}
-
-// LinkDown forgets what a peer is short of: it says so again when it is back.
-func (a *Alarms) LinkDown(from link.PeerID) { a.take(from.Node, 0) }
-
-func (a *Alarms) told(from link.PeerID, body []byte) {
-	if len(body) != 1 {
-		a.cfg.Log.Warn("cannot read an alarm of a peer", "peer", from.Node)
-		return
-	}
-	a.take(from.Node, Set(body[0]))
 }
 
 // All is what any of the nodes is short of.

@@ -119,7 +119,7 @@ func newNode(name string) *node {
 	n := &node{name: name, usage: store.Usage{Free: 1 << 40, Bodies: 3, Index: 4}}
 	n.Alarms = New(Config{
 		Self: name, Machine: machine.Real{}, Log: slog.New(slog.DiscardHandler), Store: n, Links: n, Memory: config.Limit{Absolute: 1 << 50}, DiskFree: config.Limit{Absolute: 1 << 20},
-		Pools: NewPools(1 << 50), Changed: func() { n.changed++ },
+		Pools: NewPools(1 << 50), Changed: func() { n.changed++ }, Up: func(link.PeerID) bool { return false },
 		Event: func(name string, fields ...any) { n.events = append(n.events, fmt.Sprint(name, fields)) },
 	})
 	return n

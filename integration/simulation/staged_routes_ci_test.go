@@ -324,3 +324,21 @@ func TestStagedSuccessorWaitsForAQueueThatIsAboutToGo(t *testing.T) {
 		})
 	}
 }
+
+// As during an upgrade, the link takes no detour.
+func TestStagedBindingPassesABrokenLink(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, here, there := c.roles()
+		c.fill(leader, "q", 0)
+		binder, publisher := here.channel(), there.channel()
+		c.cutBetween(here, there)
+		time.Sleep(10 * time.Second)
+		for i := range 5 {
+			began, key := time.Now(), fmt.Sprint(i)
+			if must(t, binder.QueueBind("q", key, "amq.direct", false, nil)); time.Since(began) > 2*time.Second {
+				t.Errorf("a binding has taken %v", time.Since(began))
+			}
+			there.routes(publisher, "amq.direct", key, leader)
+		}
+	})
+}

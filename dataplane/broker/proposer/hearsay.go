@@ -12,13 +12,16 @@ import (
 )
 
 // A node may fall silent after it has confirmed a declaration to its author, and before its next heartbeat tells the
-// others. They would wait for it although all nodes know the object, so they ask each other.
+// others. Or only the link to it is broken. They would wait for it although all nodes know the object, so they ask each other.
 
 // callProgress names a node, and is answered with the newest entry that it is known to have applied.
 const callProgress = "metadata.progress"
 
 // hearsayDelay is how long a wait lasts before it looks whether its node is silent.
 const hearsayDelay = 10 * time.Millisecond
+
+// hearsayPause follows answers that are not enough yet. The others learn more with the node's next heartbeat.
+const hearsayPause = 50 * time.Millisecond
 
 func (p *Proposer) answerProgress(_ context.Context, _ link.PeerID, body []byte) ([]byte, error) {
 	node, applied := string(body), uint64(0)
@@ -28,13 +31,14 @@ func (p *Proposer) answerProgress(_ context.Context, _ link.PeerID, body []byte)
 	return binary.AppendUvarint(nil, applied), nil
 }
 
-// askOthersIfSilent asks them once how far a node is, if that falls silent before stop is called.
+// askOthersIfSilent asks them how far a node is while that is silent, until it has applied an entry or stop is called.
 func (p *Proposer) askOthersIfSilent(ctx context.Context, node string, index uint64) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
 	timer := time.AfterFunc(hearsayDelay, func() {
 		defer close(ended)
-		if retry.Until(ctx, func() bool { return p.cfg.Links.Silent(node) }) {
+		silent := func() bool { return p.cfg.Links.Silent(node) }
+		for ctx.Err() == nil && p.progressOf(node).applied.Load() < index && retry.Until(ctx, silent) {
 			p.askOthers(ctx, node, index)
 		}
 	})
@@ -57,6 +61,9 @@ func (p *Proposer) askOthers(ctx context.Context, node string, index uint64) {
 			stop()
 			applied, _ := binary.Uvarint(body)
 			of.applied.Store(max(of.applied.Load(), applied))
+		}
+		if of.applied.Load() < index { // within the question, so that a crowd of waiters asks no more often than one
+			retry.Sleep(ctx, hearsayPause)
 		}
 		return nil
 	})

@@ -138,7 +138,7 @@ func foresee(ctx context.Context, home, other side, queues []queue, r record) ([
 	for i, q := range all {
 		there, exists := byName[q.Name]
 		all[i].Messages, all[i].Bytes = there.Messages, there.Bytes
-		all[i].absent, all[i].inOld = !exists, r.Here
+		all[i].absent, all[i].inOld, all[i].paused = !exists, r.Here, there.paused
 		if exists && r.Here { // a switch declares it anew if it differs, but the way back takes it as it is
 			all[i] = there
 		}

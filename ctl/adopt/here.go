@@ -44,6 +44,7 @@ func (h here) named(ctx context.Context, name string, figures bool) (all []queue
 		one := queue{
 			Name: q.Name, VHost: q.VHost, Type: textOf(q.Arguments, "x-queue-type"), Durable: q.Durable, AutoDelete: q.AutoDelete,
 			Exclusive: q.Exclusive, Arguments: q.Arguments, Messages: q.Messages, Bytes: q.MessageBytes, Unacknowledged: q.MessagesUnacknowledged,
+			paused: q.Paused, delayed: q.MessagesDelayed > 0,
 		}
 		if figures {
 			one.Messages, one.letters = max(q.Messages, q.MessagesDLX), q.MessagesDLX > 0 // only an at-least-once queue counts its letters itself

@@ -46,7 +46,9 @@ func (s *Service) obstacles(ctx context.Context, r record, c admin.AdoptionChang
 	e, err = survey(ctx, home, has)
 	e.forgetful = !s.enabled(state.FeatureRelease3)
 	if c.Back {
-		e.stranded = s.strandedLinks(r.vhost)
+		if e.stranded = s.strandedLinks(r.vhost); err == nil {
+			e.release, err = s.old(r).release(ctx)
+		}
 	} else if err == nil {
 		if e.tied = r.tiedLinks(e.links); next {
 			e.visitors, err = s.old(r).visitors(ctx)

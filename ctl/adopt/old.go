@@ -269,7 +269,10 @@ func (o old) topology(ctx context.Context) (t topology, err error) {
 }
 
 func (o old) declare(ctx context.Context, t topology) error {
-	t.Queues = slices.Clone(t.Queues)
+	var err error
+	if t.Queues, err = o.withoutExtensions(ctx, t.Queues); err != nil {
+		return err
+	}
 	for i, q := range t.Queues {
 		if textOf(q.Arguments, state.ArgQueueType) == "" { // or it would get the old cluster's default type, and that type's policies
 			classic := info.Argument{Name: state.ArgQueueType, Value: info.Value{Kind: info.KindLongStr, Text: state.Classic.String()}}

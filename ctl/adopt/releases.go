@@ -1,6 +1,7 @@
 package adopt
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -21,6 +22,11 @@ func (r release) since(major, minor int) bool {
 	var has [2]int
 	_, _ = fmt.Sscanf(string(r), "%d.%d", &has[0], &has[1])
 	return slices.Compare(has[:], []int{major, minor}) >= 0
+}
+
+func (o old) release(ctx context.Context) (release, error) {
+	v, err := o.overview(ctx)
+	return v.Release, err
 }
 
 // deliveryLimit is the one that a quorum queue has in this release.
@@ -62,8 +68,8 @@ func (e estate) releaseFindings(add func(risk, text string, about []string)) {
 	add("", "if a client publishes a dead letter of these queues again, RabbitMQ 4 begins its x-death anew, and Warren counts on",
 		names(e.queues, func(q queue) bool { return q.has(deadLetterKey) }))
 	if e.release.since(4, 3) {
-		add("", "RabbitMQ 4.3 can delay the retries of quorum queues, and does not count every return as a delivery; Warren retries at once, "+
-			"and counts them", quorums(func(queue) bool { return true }))
+		add("", "RabbitMQ 4.3 does not count every return to these quorum queues as a delivery, and Warren does",
+			quorums(func(queue) bool { return true }))
 	}
 }
 

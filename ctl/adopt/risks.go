@@ -16,7 +16,7 @@ import (
 // risks are the names that --accept takes (docs/migrating/adopt.md, Accept a risk).
 var risks = []string{
 	"temporary-queues", "streams", "limits", "delivery-limit", "auto-ack", "delayed", "links", "hash-order", "exchange-types",
-	"stream-shovels", "mqtt", "binding-values",
+	"stream-shovels", "mqtt", "binding-values", "paused", "retries", "arguments",
 }
 
 // lowDeliveryLimit is the limit that a reconnect, the attempts of one mover and its death can use up together.
@@ -57,7 +57,7 @@ type estate struct {
 	forgetful bool
 	// types are the exchange types of the old cluster, on the way back.
 	types []string
-	// release is that of the old cluster, in step 1.
+	// release is that of the old cluster, in step 1 and on the way back.
 	release release
 	// mqttPorts are the old cluster's listeners for MQTT, in step 1.
 	mqttPorts []string
@@ -142,6 +142,7 @@ func (e estate) findings() (all []finding) {
 		e.exchanges(func(_, kind string) bool { return len(e.types) > 0 && !slices.Contains(e.types, kind) }))
 	e.bindingFindings(add)
 	e.releaseFindings(add)
+	e.extensionFindings(add)
 	add("", uncountedQueues, e.uncounted())
 	add("", "exclusive and auto-delete queues do not move; their clients declare them again",
 		queues(func(q queue) bool { return temporary(q) && !q.mayHold() }))

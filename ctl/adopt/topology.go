@@ -31,6 +31,8 @@ type queue struct {
 	lost           uint64 // what disks and promotions have cost it so far; only Warren tells
 	inOld          bool   // RabbitMQ reads its settings
 	letters        bool   // dead letters wait in it
+	paused         bool   // only Warren pauses queues
+	delayed        bool   // messages wait in it for a retry; only Warren tells
 	absent         bool   // of a queue as the other cluster will have it: it is not there yet
 }
 

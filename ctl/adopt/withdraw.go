@@ -160,6 +160,10 @@ func (s *Service) remove(ctx context.Context, w withdrawal) (err error) {
 		err = admin.ClearPolicy.Do(ctx, self, named)
 	case check.ComponentOperator:
 		err = admin.ClearOperatorPolicy.Do(ctx, self, named)
+	case check.ComponentLimits:
+		set := &state.SetVhostLimits{Vhost: w.vhost}
+		s.View(func(st *state.State) { set.Limits = check.OwnLimits(st.VhostLimits(w.vhost)) })
+		_, err = s.Propose(ctx, set)
 	case kindQueue:
 		_, err = admin.DeleteQueue.Ask(ctx, self, admin.QueueDeletion{VHost: w.vhost, Name: w.name, IfEmpty: true})
 	case kindExchange:

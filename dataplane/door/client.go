@@ -349,13 +349,15 @@ func (c *Client) endIfBroken() {
 	}
 }
 
-// alarm is nil unless one holds for this client.
+// alarm is nil unless one holds for this client. No quota holds for a mover, since the consumers that would make room wait for it.
 func (c *Client) alarm() *alarm {
-	a := c.door.alarm.Load()
-	if a == nil || a.spares && c.Local != nil && c.Info.Resends() {
-		return c.door.blockedVHosts()[c.Info.VHost]
+	if a := c.door.alarm.Load(); a != nil && !(a.spares && c.Local != nil && c.Info.Resends()) {
+		return a
 	}
-	return a
+	if a := c.door.blockedVHosts()[c.Info.VHost]; a != nil && !c.Info.Mover() {
+		return a
+	}
+	return nil
 }
 
 // block notes why the client is not read; "": it is read again.

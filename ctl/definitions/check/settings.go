@@ -34,6 +34,14 @@ type PolicyJSON struct {
 	Priority   int64           `json:"priority"`
 }
 
+// OwnLimits are those limits of a virtual host that RabbitMQ does not have. An adoption leaves them alone.
+func OwnLimits(of *state.Limits) []state.Limit {
+	if most, set := of.Get(state.LimitBytes); set {
+		return []state.Limit{{Name: state.LimitBytes, Value: most}}
+	}
+	return nil
+}
+
 func (c *checker) parameter(d admin.Definition) error {
 	p, err := read[info.Parameter](d)
 	if err != nil {
@@ -47,6 +55,9 @@ func (c *checker) parameter(d admin.Definition) error {
 			return err
 		}
 		was := c.s.VhostLimits(p.VHost)
+		if _, given := (&state.Limits{Limits: all}).Get(state.LimitBytes); c.o.Adopted && !given {
+			all = append(all, OwnLimits(was)...)
+		}
 		if was == nil && len(all) == 0 {
 			c.unchanged()
 			return nil

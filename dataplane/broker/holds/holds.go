@@ -24,6 +24,8 @@ type hold struct {
 	owner string
 	// kept do not expire. No shovel or link reads those that are closed.
 	kept, closed parameter.Holds
+	// emptied are those that no client reads, and whose messages have to leave for another cluster.
+	emptied parameter.Holds
 	// seal: the hold is on all queues, shovels and links.
 	seal bool
 }
@@ -70,14 +72,34 @@ func ofGlobals(s *state.State) (set Set) {
 	return set
 }
 
-// ofAdoption holds a virtual host while its messages may be in two clusters. It has no shovels or links then.
+// ofAdoption holds a virtual host while its messages may be in two clusters, or belong in the other. It has no shovels or links then.
 func ofAdoption(s *state.State, vhost string) Set {
-	if p := s.Adoption(vhost); p != nil {
-		if a, err := parameter.ParseAdoption(p.Value); err != nil || a.Split() {
-			return Set{{vhost: vhost, owner: "the adoption", kept: parameter.Holds{vhost: {AllQueues: true}}}}
-		}
+	p := s.Adoption(vhost)
+	if p == nil {
+		return nil
 	}
-	return nil
+	h, all := hold{vhost: vhost, owner: "the adoption"}, parameter.Holds{vhost: {AllQueues: true}}
+	a, err := parameter.ParseAdoption(p.Value)
+	if err != nil || a.Split() {
+		h.kept = all
+	}
+	switch {
+	case a.Here && a.Phase == parameter.Copying:
+		h.emptied = parameter.Holds{vhost: {Queues: a.Withheld}}
+	case a.Here && a.Phase == parameter.Cutting, !a.Here && a.Phase == parameter.Settled:
+		h.emptied = all
+	}
+	if h.kept == nil && h.emptied == nil {
+		return nil
+	}
+	return Set{h}
+}
+
+// Empties says whether an adoption takes all messages of a queue away. Neither a pause nor a retry may hold them back then.
+func (set Set) Empties(q *state.Queue) bool {
+	return slices.ContainsFunc(set, func(h hold) bool {
+		return h.emptied.HasQueue(q.Vhost, func(name string) bool { return name == q.Name })
+	})
 }
 
 // Of says how a queue is held.

@@ -30,7 +30,13 @@ func (a *attempt) scan(ctx context.Context, q *destination, visit func(*message.
 		}
 		if data != nil {
 			buffer = data
-			if err := snapshot.Decode(data, b.Positions, func(_ uint64, m message.Message) { visit(&m) }); err != nil {
+			err := snapshot.Decode(data, b.Positions, func(position uint64, m message.Message) {
+				if m.Expiry != 0 { // it does not expire before its retry is due
+					m.Expiry = max(m.Expiry, b.Dues.Of(position))
+				}
+				visit(&m)
+			})
+			if err != nil {
 				q.damaged[i] = err
 			}
 		}

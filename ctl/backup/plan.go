@@ -288,6 +288,9 @@ func (r *restoration) planObjects(ctx context.Context) error {
 	}
 	r.objects.planRights(all, present, absent)
 	for _, o := range absent {
+		if o.Kind == catalog.QueuePause && !r.pauses(archive.Name{VHost: o.VHost, Name: o.Name}) {
+			continue
+		}
 		r.tellOfShovel(o)
 		if catalog.Publishes(o) {
 			r.objects.late = append(r.objects.late, o)
@@ -302,6 +305,20 @@ func (r *restoration) planObjects(ctx context.Context) error {
 	r.objects.early, err = catalog.AroundLimits(r.objects.early, r.objects.wanted, present)
 	r.out.Definitions -= len(r.objects.early) - lacking // the limits exist, and do not count as created
 	return err
+}
+
+// pauses says whether a queue gets the pause that it has in the backup. One that the restore neither creates nor fills stays as it is.
+func (r *restoration) pauses(name archive.Name) bool {
+	if record, exists := r.queues.records[name]; !exists || record.ID > r.run.Newest {
+		return true
+	}
+	filled := slices.ContainsFunc(r.queues.active(), func(q *destination) bool { return q.Name == name })
+	if filled {
+		r.tell("%s is paused, as it is in the backup; rabbitmqctl resume_queue ends that", name)
+	} else {
+		r.note("%s is paused in the backup, but gets no message, and so goes on delivering", name)
+	}
+	return filled
 }
 
 // checkTransient gives up the queues whose names belong to transient ones.

@@ -277,3 +277,19 @@ func TestStandbyRefusesATargetThatCouldNotConfirm(t *testing.T) {
 		}
 	})
 }
+
+func TestStandbySaysThatItsLastStepWaits(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s, _ := followed(t, 1)
+		_, err := s.promote(standby.PromoteOptions{}, func(request string, args any) bool {
+			if supersedes(request, args) {
+				s.cutLine(true)
+			}
+			return false
+		})
+		says(t, []string{fmt.Sprint(err)}, "tell the primary that it is superseded")
+		says(t, s.said, "run it again with --force")
+		s.mustPromote(standby.PromoteOptions{Force: true})
+		s.target.Nodes[0].holdsNumbers("q", 0, 5)
+	})
+}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"net"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -26,6 +27,7 @@ type sites struct {
 	// carried counts the bytes on the line. before, if not nil, runs before each request of a follower.
 	carried atomic.Int64
 	before  func(string, any)
+	said    []string // by promote
 }
 
 func twoSites(t *testing.T, seed uint64, primary, target int) *sites {
@@ -120,7 +122,14 @@ func (s *sites) promote(o standby.PromoteOptions, dies func(request string, args
 			kill()
 		}
 	}
-	o.Primary, o.Target, o.Say = s.dial(ctx, s.primary, before), s.dial(ctx, s.target, before), s.primary.Note
+	var saying sync.Mutex
+	o.Primary, o.Target = s.dial(ctx, s.primary, before), s.dial(ctx, s.target, before)
+	o.Say = func(text string) {
+		saying.Lock()
+		defer saying.Unlock()
+		s.said = append(s.said, text)
+		s.primary.Note(text)
+	}
 	return standby.Promote(ctx, s.dir, o)
 }
 

@@ -22,6 +22,8 @@ const (
 	yieldTimeout = 30 * time.Second
 	// undoTimeout is how long a switch that has failed tries to remove a seal.
 	undoTimeout = 20 * time.Second
+	// fencePatience is after how long the operator is told that the last step waits for the primary.
+	fencePatience = 3 * time.Second
 )
 
 // PromoteOptions say which cluster takes over.
@@ -307,7 +309,7 @@ func (p *promotion) finish(ctx context.Context) error {
 		return err
 	}
 	if !t.Fenced && p.silence == nil {
-		if err := p.fence(ctx); err != nil && !t.Forced {
+		if err := p.fenceAloud(ctx); err != nil && !t.Forced {
 			if p.primary.Refresh(ctx) == nil && p.abandoned(p.primary.Info().Seal) {
 				p.Takeover = nil // the follower comes to the same result
 				return refuse("the switch was given up, since somebody has unsealed the primary; empty the new cluster before you try again")
@@ -323,4 +325,19 @@ func (p *promotion) finish(ctx context.Context) error {
 	}
 	t.Done = true
 	return p.save()
+}
+
+// fenceAloud is fence that says why it waits, since neither site serves meanwhile.
+func (p *promotion) fenceAloud(ctx context.Context) error {
+	var telling sync.WaitGroup
+	defer telling.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	telling.Go(func() {
+		if retry.Sleep(ctx, fencePatience) {
+			p.say("Waiting: the primary does not answer, and both sites stay sealed until it does. To serve now, interrupt this command " +
+				"and run it again with --force")
+		}
+	})
+	return p.fence(ctx)
 }

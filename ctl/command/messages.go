@@ -157,6 +157,9 @@ func (e *lostNodeError) Error() string {
 // redialAfter is well below the time after which a node closes an idle connection.
 const redialAfter = 30 * time.Second
 
+// answerLimit is when a node counts as lost. One that runs has given up waiting for a queue before that.
+const answerLimit = 150 * time.Second
+
 // patientNode connects anew after a pause, such as a pager makes, and after a failed request.
 type patientNode struct {
 	dial backup.Dial
@@ -174,6 +177,8 @@ func (n *patientNode) Call(ctx context.Context, request string, args any, row fu
 		}
 		n.conn = conn
 	}
+	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	defer cancel()
 	err := n.conn.Call(ctx, request, args, row)
 	if n.used = time.Now(); err != nil {
 		n.close()

@@ -144,8 +144,8 @@ func (im *importer) flush(ctx context.Context) error {
 		return errorf(exitTempFail, "%s\nThe queue may or may not have these lines: %s\nIt has all before them, and none after them.", why, lineRange(first, last))
 	}
 	if im.imported += len(im.batch) - len(answer.Refused); len(answer.Refused) > 0 {
-		return errorf(exitUnavailable, "the queue is full, down or short of copies, and has refused these lines: %s\n"+
-			"All others up to line %d are imported, and none after it.", im.refusedLines(answer.Refused), last)
+		return errorf(exitUnavailable, "the queue is full, down or short of copies, and has not confirmed these lines: %s\n"+
+			"All others up to line %d are imported, and none after it. If its node has failed meanwhile, it may have some of those, too.", im.refusedLines(answer.Refused), last)
 	}
 	im.batch, im.lines, im.bytes = nil, nil, 0
 	return nil

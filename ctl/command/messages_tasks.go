@@ -120,11 +120,11 @@ func taskBar(t *selection.Task, limit int, began time.Time) string {
 
 // lostTask says what to do about a task whose node no longer tells how far it is.
 func (c *messagesCall) lostTask(err error, known string) error {
-	advice := "See 'warren messages tasks', and run the command again."
+	advice := "Look at 'warren messages tasks' before you run the command again."
 	if c.conditions.Limit > 0 {
-		advice += " Lower --limit by what is done, since it counts anew."
+		advice += " Lower --limit by what that shows as done, since it counts anew."
 	}
-	return errorf(exitTempFail, "%s\n%s It ends with its node, and loses no message.\n%s", admin.TextOf(err), known, advice)
+	return errorf(exitTempFail, "%s\n%s It goes on if its node still runs, and loses no message either way.\n%s", admin.TextOf(err), known, advice)
 }
 
 // follow brings a task up to date. It cancels it if the command was interrupted.

@@ -23,12 +23,19 @@ type scriptedNode struct {
 
 func (*scriptedNode) Close() error { return nil }
 
-func (n *scriptedNode) Call(_ context.Context, _ string, _ any, row func(any) error) error {
+// silence is an answer that never comes.
+type silence struct{}
+
+func (n *scriptedNode) Call(ctx context.Context, _ string, _ any, row func(any) error) error {
 	if len(n.answers) == 0 {
 		return io.EOF
 	}
 	answer := n.answers[0]
 	n.answers = n.answers[1:]
+	if _, silent := answer.(silence); silent {
+		<-ctx.Done()
+		return ctx.Err()
+	}
 	if err, failed := answer.(error); failed {
 		return err
 	}
@@ -149,4 +156,13 @@ func TestSecondSignalLeavesNoTaskUnmentioned(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestImportGivesASilentNodeUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		status, said := runMessages(t, "import q", selection.Imported{}, silence{})
+		if status != exitTempFail || !strings.Contains(said, "may or may not have these lines: 1-2") {
+			t.Errorf("the import ends with %d and %q", status, said)
+		}
+	})
 }

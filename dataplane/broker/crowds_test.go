@@ -194,7 +194,7 @@ func TestNodeNearItsLimitRefusesNewcomers(t *testing.T) {
 func TestConsumersWithoutAPrefetchWaitWhileMemoryIsShort(t *testing.T) {
 	for _, nodes := range []int{1, 2} {
 		inCluster(t, nodes, "total_memory_available_override_value = 2GiB", func(t *testing.T, n []*member) {
-			const messages = 1500 // more than a consumer's window
+			const messages = 2100 // more than two of a consumer's windows: credit for the first can leave before the hold does
 			at, home := n[nodes-1], n[0].client().declare("q", nil).declare("other", nil)
 			for range messages {
 				home.send("q", "x")

@@ -287,7 +287,7 @@ func (d *Detector) SetNode(n *state.Node) {
 	}
 	d.mu.Unlock()
 	if deposed {
-		d.log.Warn("this incarnation was declared down", "node", n.Name, "incarnation", n.Incarnation)
+		d.log.Warn("this incarnation was declared down", "incarnation", n.Incarnation)
 		d.events.Lock()
 		defer d.events.Unlock()
 		d.cfg.Events.Deposed(n.Incarnation)

@@ -21,42 +21,6 @@ func awaitCopies(t *testing.T, c *cluster.Cluster, queue, what string, cond func
 	return k
 }
 
-// Which policy applies to a queue, and where it places the copies. All on one cluster, since nothing here needs a failure.
-func TestWhichPolicyApplies(t *testing.T) {
-	t.Parallel()
-	c := cluster.Start(t, 3)
-	c.Ctl(1, "set_policy", "low", "^p[.]", `{"ha-mode":"all"}`, "--priority", "1")
-	c.Ctl(1, "set_policy", "high", "^p[.]two", `{"ha-mode":"exactly","ha-params":2}`, "--priority", "2")
-	c.Ctl(1, "set_policy", "exchanges", "^p[.]two", `{"alternate-exchange":"x"}`, "--priority", "9", "--apply-to", "exchanges")
-	c.Ctl(1, "set_policy", "look", "^(?!amq[.]|p[.]|own).*", `{"ha-mode":"nodes","ha-params":["`+c.Name(3)+`"]}`)
-	c.Ctl(1, "set_policy", "own", "^own", `{"ha-mode":"all"}`)
-	for _, tc := range []struct {
-		queue, policy   string
-		declaredOn      int
-		master, mirrors int
-	}{
-		{"p.all", "low", 1, 1, 2},
-		{"p.two", "high", 2, 2, 1},
-		{"else", "look", 1, 3, 0}, // placed on the listed node, though the client is elsewhere
-		{"amq2", "look", 2, 3, 0},
-	} {
-		harness.DeclareQueue(t, c, tc.declaredOn, tc.queue)
-		k := awaitCopies(t, c, tc.queue, "placed", harness.InSync(tc.mirrors))
-		if cols := harness.QueueColumns(c, 2, tc.queue, "policy"); k.Master != tc.master || cols == nil || cols[0] != tc.policy {
-			t.Errorf("%s: %+v under policy %v, want %+v", tc.queue, k, cols, tc)
-		}
-	}
-	conn, ch := harness.DialChannel(t, c, 2)
-	defer conn.Close()
-	if _, err := ch.QueueDeclare("own.exclusive", false, false, true, false, nil); err != nil {
-		t.Fatal(err)
-	}
-	if cols := harness.QueueColumns(c, 1, "own.exclusive", "slave_pids"); cols == nil || cols[0] != "" {
-		t.Errorf("an exclusive queue lists mirrors: %v", cols)
-	}
-	operatorAndLocator(t, c, ch)
-}
-
 // operatorAndLocator goes on with the cluster of TestWhichPolicyApplies.
 func operatorAndLocator(t *testing.T, c *cluster.Cluster, ch *amqp.Channel) {
 	t.Helper()

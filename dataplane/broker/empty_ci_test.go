@@ -31,3 +31,49 @@ func TestEmptyNodeWaitsForAClusterWithoutMajority(t *testing.T) {
 		}
 	})
 }
+
+func TestUnusedClusterIsAbandoned(t *testing.T) {
+	joinedByHand(t, 3, func(t *testing.T, _ []*member, c *member) {
+		aloneFirst(c, func() {})
+		check(t, next(t, c.ended))
+		if c.Next() != NextNode || c.data.Identity().Cluster != "" {
+			t.Fatalf("next is %v, with %+v", c.Next(), c.data.Identity())
+		}
+		files := c.disk
+		c.format() // this computer keeps the metadata apart from its files
+		c.disk = files
+		startAll(c)
+		c.client().empties("ha", "kept")
+	})
+}
+
+func TestUsedClusterIsKeptAndServesNobody(t *testing.T) {
+	joinedByHand(t, 3, func(t *testing.T, n []*member, c *member) {
+		var early *client
+		aloneFirst(c, func() {
+			early = c.client().declare("early", nil)
+			early.publish("early", "confirmed")
+		})
+		next(t, early.closed)
+		refuses := func() {
+			t.Helper()
+			if _, err := c.logIn("guest", "/"); err == nil || !strings.Contains(c.Paused(), "forget_cluster_node rabbit@c") {
+				t.Fatalf("login: %v; paused: %q", err, c.Paused())
+			}
+		}
+		refuses()
+
+		stopAll(c)
+		heal := c.cutOff()
+		c.launch()
+		for range 200 { // it remembers the call
+			refuses()
+			time.Sleep(50 * time.Millisecond)
+		}
+		heal()
+
+		check(t, n[0].Maintenance.Forget(t.Context(), c.config.Node))
+		until(t, "c serves", c.Ready)
+		c.client().empties("early", "confirmed")
+	})
+}

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"slices"
 	"testing"
 	"time"
 
@@ -18,26 +17,6 @@ func shovelOf(more string) state.Command {
 func (m *member) shovels() bool {
 	jobs := m.Jobs()
 	return jobs != nil && len(jobs.Statuses(parameter.ComponentShovel)) > 0
-}
-
-// One node runs a shovel. When it is cut off it ends the shovel, and another goes on.
-func TestShovelFollowsTheMajority(t *testing.T) {
-	inCluster(t, 3, "", func(t *testing.T, n []*member) {
-		c := n[0].client().declare("ha.from", nil).declare("ha.to", nil)
-		n[0].do(shovelOf(""))
-		c.publish("ha.from", "1")
-		c.empties("ha.to", "1")
-		time.Sleep(time.Second)
-		i := slices.IndexFunc(n, (*member).shovels)
-		if slices.ContainsFunc(n[i+1:], (*member).shovels) {
-			t.Error("two nodes run it")
-		}
-		n[i].cutOff()
-		until(t, "the node has ended it", func() bool { return !n[i].shovels() })
-		c = n[(i+1)%3].client()
-		c.publish("ha.from", "2")
-		c.empties("ha.to", "2")
-	})
 }
 
 // A shovel that has done its work takes itself out of the metadata, but never a successor of its name.

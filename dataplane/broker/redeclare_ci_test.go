@@ -23,3 +23,20 @@ func TestRedeclaringSeesAnEarlierDeletion(t *testing.T) {
 		}
 	})
 }
+
+func TestRedeclaringWritesNothing(t *testing.T) {
+	inCluster(t, 3, "", func(t *testing.T, n []*member) {
+		n[0].client().declareAll()
+		n[0].awaitMirrors("ha", 2)
+		time.Sleep(time.Minute)
+		before := n[0].meta.Applied()
+		for _, m := range n {
+			m.client().declareAll()
+		}
+		if written := n[0].meta.Applied() - before; written > 0 {
+			t.Errorf("%d entries were written", written)
+		}
+		_, err := n[1].client().QueueDeclare("ha", false, false, false, false, nil)
+		fails(t, err, "inequivalent arg 'durable'")
+	})
+}

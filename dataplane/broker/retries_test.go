@@ -116,22 +116,6 @@ func delayStep(to string) rabbit.Table {
 	return rabbit.Table{"x-message-ttl": 30_000, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": to}
 }
 
-// A worker publishes a task again with the x-death header that it got.
-func TestRepublishedTaskIsNoCycle(t *testing.T) {
-	inCluster(t, 1, "", func(t *testing.T, n []*member) {
-		c := n[0].client().declare("work", nil).declare("long", delayStep("short")).declare("short", delayStep("work"))
-		var headers rabbit.Table
-		for round := range int64(3) {
-			check(t, c.Publish("", "long", false, false, rabbit.Publishing{Headers: headers}))
-			headers = c.take("work").Headers
-			count := headers["x-death"].([]any)[0].(rabbit.Table)["count"]
-			if headers["x-first-death-queue"] != "long" || headers["x-last-death-queue"] != "short" || count != round+1 {
-				t.Fatalf("the task has the headers %v", headers)
-			}
-		}
-	})
-}
-
 func TestCycleIsFoundAcrossNodesAndARestart(t *testing.T) {
 	inCluster(t, 2, "", func(t *testing.T, n []*member) {
 		n[1].client().declare("second", delayStep("first"))

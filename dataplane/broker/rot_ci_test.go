@@ -105,3 +105,22 @@ func TestQueuesSurviveAStartWithDamageInAllCopies(t *testing.T) {
 		}
 	}
 }
+
+// A copy that returns gives a queue what it had lost. The queue has run empty meanwhile.
+func TestRecoveredMessageExpires(t *testing.T) {
+	inCluster(t, 3, "", func(t *testing.T, n []*member) {
+		storeOnDisk(n, n[0].client().declare("q", quorumArgs(rabbit.Table{"x-message-ttl": 60_000})), "q", 3)
+		stopAll(n[2])
+		n[0].rot(1)
+		n[1].rot(1)
+		until(t, "the others have expired", func() bool {
+			f := n[0].figuresOf("q")
+			return f.Messages == 0 && f.Lost == 1
+		})
+		startAll(n[2])
+		until(t, "the message is back and has expired", func() bool {
+			f := n[0].figuresOf("q")
+			return f.Messages == 0 && f.Lost == 0
+		})
+	})
+}

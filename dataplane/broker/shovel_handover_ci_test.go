@@ -5,6 +5,7 @@ package broker
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -77,4 +78,22 @@ func TestShovelEmptiesItselfDuringAMemoryAlarm(t *testing.T) {
 			takes(large(2))
 		})
 	}
+}
+
+func TestShovelRepeatsWhatItsDestinationHadNotConfirmedWhenItWasDeleted(t *testing.T) {
+	inCluster(t, 3, "", func(t *testing.T, n []*member) {
+		setShovel(n, `"src-queue":"from","src-uri":"amqp://"`)
+		runner := awaitShovel(n)
+		c := runner.client()
+		time.Sleep(5 * time.Second)
+		silent := slices.IndexFunc(n, func(m *member) bool { return m != runner && !m.meta.IsLeader() })
+		n[silent].cutOff()      // so the destination waits for its mirror
+		time.Sleep(time.Second) // until that node's promise has run out, and delays no deletion
+		c.publish("from", "m")
+		time.Sleep(100 * time.Millisecond)
+		_, err := c.QueueDelete("ha.to", false, false, false)
+		check(t, err)
+		time.Sleep(time.Minute)
+		c.empties("ha.to", "m")
+	})
 }

@@ -3,11 +3,15 @@
 package broker
 
 import (
+	"fmt"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/dataplane/amqp/outbound"
 )
 
 // The next node goes on at the offset of the one before, also if that has not seen a message.
@@ -36,4 +40,30 @@ func TestShovelFromAStreamKeepsItsPosition(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A shovel holds no more bytes than its window while the destination is full, and moves everything in order afterwards.
+func TestShovelWindowIsBoundedInBytes(t *testing.T) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		const window = 2 << 20
+		n[0].transfers.SetLimit(4 * window)
+		c := n[0].client().declare("from", nil).declare("ha.to", roomForOne)
+		var bodies []string
+		for i := range 24 {
+			bodies = append(bodies, fmt.Sprint(i, strings.Repeat(" ", 256<<10)))
+		}
+		c.publish("from", bodies...)
+		setShovel(n, sourceHere+`,"src-queue":"from"`)
+		time.Sleep(5 * time.Minute)
+		if held := n[0].transfers.Used(); held > window || held < window/2 || window > outbound.MaxWindow {
+			t.Errorf("the shovel holds %d bytes, and its window has %d", held, window)
+		}
+		for i := range bodies {
+			d := c.take("ha.to")
+			if check(t, d.Ack(false)); string(d.Body) != bodies[i] {
+				t.Fatalf("message %d is %.3q", i, d.Body)
+			}
+		}
+		until(t, "the shovel holds nothing", func() bool { return n[0].transfers.Used() == 0 })
+	})
 }

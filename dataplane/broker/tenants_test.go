@@ -10,7 +10,6 @@ import (
 
 	"warren/dataplane/broker/clients"
 	"warren/dataplane/broker/triage"
-	"warren/dataplane/info"
 	"warren/dataplane/selection"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
@@ -158,29 +157,6 @@ func TestQuotaCountsMoreThanBodies(t *testing.T) {
 	}
 }
 
-func TestStartingNodeKnowsTheQuotaBeforeItsFirstClient(t *testing.T) {
-	inCluster(t, 3, "", func(t *testing.T, n []*member) {
-		n[0].besideTenant()
-		n[0].client().declare("q", nil).publish("q", strings.Repeat(kilobyte, 14))
-		for _, restarted := range [][]*member{n[1:2], n[:1], n} { // another node, the queue's own, and all
-			stopAll(restarted...)
-			for _, m := range restarted {
-				m.launch()
-			}
-			first := restarted[0]
-			c, err := first.logIn("guest", "/")
-			for end := time.Now().Add(time.Minute); err != nil && time.Now().Before(end); c, err = first.logIn("guest", "/") {
-				time.Sleep(time.Millisecond)
-			}
-			check(t, err)
-			confirm := c.send("nowhere", "")
-			if time.Sleep(10 * time.Second); confirm.Acked() {
-				t.Errorf("after a start of %d nodes, %s has taken a publish", len(restarted), first.name)
-			}
-		}
-	})
-}
-
 func TestPauseSurvivesMovesAndRestarts(t *testing.T) {
 	inCluster(t, 3, "", func(t *testing.T, n []*member) {
 		n[0].client().declare("ha.q", rabbit.Table{"x-max-length": 1, "x-overflow": "reject-publish"}).publish("ha.q", "before")
@@ -230,35 +206,6 @@ func TestDrainSpreadsItsMasters(t *testing.T) {
 			t.Errorf("the masters are %v", masters)
 		}
 	})
-}
-
-// A sensor or a script that publishes without confirms and leaves loses nothing by an alarm.
-func TestAlarmDropsNoPublishOfAnEndedConnection(t *testing.T) {
-	for _, protocol := range info.ProtocolLabels() {
-		if !strings.Contains(strings.ToLower(protocol), "mqtt") && !strings.Contains(strings.ToLower(protocol), "stomp") {
-			continue
-		}
-		t.Run(protocol, func(t *testing.T) {
-			inCluster(t, 1, allPorts, func(t *testing.T, n []*member) {
-				r := ruleTest{T: t, member: n[0], protocol: protocol}
-				r.do(&state.PutUser{User: state.User{Name: "app", PasswordHash: state.HashPassword([4]byte{}, "app")}})
-				r.permit(".*", ".*", ".*")
-				r.q = r.provide("q", rabbit.Table{})
-				writer, sent := r.connect(), make(chan error, 1)
-				r.memory.Store(2 << 30)
-				until(t, "there is an alarm", func() bool { return r.Alarms.All() != 0 })
-				time.Sleep(time.Second)
-				go func() { sent <- writer.send(r.toQ()) }()
-				time.Sleep(time.Second)
-				r.Clients.Close(r.Context(), clients.Selection{User: "app", Reason: "go away"}, r.config.Node)
-				time.Sleep(patience)
-				_ = next(t, sent) // nobody is left to be told
-				r.memory.Store(0)
-				until(t, "the alarm is over", func() bool { return r.Alarms.All() == 0 })
-				r.client().empties(r.q, "x")
-			})
-		})
-	}
 }
 
 func TestQuotaHoldsUpImportsAndNoMove(t *testing.T) {

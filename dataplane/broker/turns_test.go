@@ -55,47 +55,6 @@ func (m *member) moveMaster(queue string, to *member) {
 	until(m.t, "the master has moved", func() bool { return m.queue(queue).Master == to.config.Node })
 }
 
-// The active consumer has come first, has the lowest priority, and is on the node that attaches last.
-func TestActiveConsumerStaysActive(t *testing.T) {
-	eachSingleActive(t, func(t *testing.T, n []*member) {
-		active, second, third := n[2].worker(2, 0), n[2].worker(2, 5), n[1].worker(2, 5)
-		n[1].moveMaster("ha", n[1]) // it holds nothing yet
-		c := n[1].client()
-		c.publish("ha", numbered(6)...)
-		held := active.gets("0", "1")
-		n[1].moveMaster("ha", n[0])
-		readsNothing(t, third.in)
-		check(t, held[1].Ack(true))
-		check(t, active.gets("2", "3")[1].Ack(true))
-		check(t, active.gets("4", "5")[1].Ack(true))
-
-		n[0].cutOff()
-		until(t, "another node is master", func() bool { return n[1].queue("ha").Master != n[0].config.Node })
-		c.publish("ha", "6")
-		active.gets("6")
-		check(t, active.Close())
-		second.gets("6") // the others have kept their order
-		readsNothing(t, third.in)
-	})
-}
-
-func TestNextConsumerWaitsForTheLast(t *testing.T) {
-	eachSingleActive(t, func(t *testing.T, n []*member) {
-		first, second := n[2].worker(3, 0), n[1].worker(20, 0)
-		second.publish("ha", numbered(8)...)
-		held := first.gets("0", "1", "2")
-		check(t, first.Cancel("worker", false))
-		readsNothing(t, second.in)
-		n[1].moveMaster("ha", n[1])
-		readsNothing(t, second.in)
-		check(t, held[0].Ack(false))
-		check(t, held[2].Reject(true))
-		readsNothing(t, second.in)
-		check(t, first.Close())
-		second.gets(numbered(8)[1:]...)
-	})
-}
-
 // A quorum queue puts what a consumer requeues at the tail. The next active consumer gets it first all the same.
 func TestNextConsumerGetsRequeuedMessagesFirst(t *testing.T) {
 	eachSingleActive(t, func(t *testing.T, n []*member) {

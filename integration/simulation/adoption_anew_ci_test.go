@@ -337,3 +337,27 @@ func TestStagedSwitchNamesTheLimitsOfDeadLetterTargets(t *testing.T) {
 		says(t, []string{fmt.Sprint(c.Nodes[0].askToMove(admin.AdoptionChange{}))}, "during the move: bounded, brief (--accept limits)")
 	})
 }
+
+// An empty queue gets messages of a long one in the other cluster, since the two clusters hash differently.
+func TestStagedSiblingOfALongQueueIsNotDeletedDuringTheSwitch(t *testing.T) {
+	stageOn(t, 1, func(t *testing.T, c *Cluster) {
+		n, old := c.Nodes[0], c.addFar(1).Nodes[0]
+		ch := old.channel()
+		must(t, ch.ExchangeDeclare("h", "x-consistent-hash", true, false, false, false, nil))
+		for name, length := range map[string]int{"long": 1500, "sibling": 0} {
+			old.c.fill(old, name, length)
+			must(t, ch.QueueBind(name, "1", "h", false, nil))
+		}
+		c.adopt()
+		n.disk.setSpeed(Speed{Sync: 100 * time.Millisecond})
+		must(t, n.askToMove(admin.AdoptionChange{}))
+		c.logs("phase=copying")
+		_, err := n.channel().QueueDelete("sibling", false, true, false)
+		says(t, []string{fmt.Sprint(err)}, "the queue is moving")
+		err = n.Ask(func(ctx context.Context, a admin.Node) error {
+			_, err := admin.DeleteQueue.Ask(ctx, a, admin.QueueDeletion{VHost: "/", Name: "long"})
+			return err
+		})
+		says(t, []string{fmt.Sprint(err)}, "delete it when the move has ended")
+	})
+}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"testing"
 	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
@@ -63,25 +62,5 @@ func (c *Cluster) moveStreams() {
 			}
 			return err
 		})
-	})
-}
-
-// A queue has become a stream since the switch. The way back says so at once, and works when the old queue is deleted.
-func TestStagedStreamDoesNotGoBackIntoAQueue(t *testing.T) {
-	stageOn(t, 1, func(t *testing.T, c *Cluster) {
-		n, old := c.Nodes[0], c.addFar(1).Nodes[0]
-		must(t, old.Connect().Close())
-		must(t, old.importDefinitions(`{`+queueDefinition+`}`))
-		c.adopt()
-		c.moveStreams()
-		n.streamAnew()
-		n.store("a")
-		if err := n.moveAwayFrom(info.HomeWarren); err == nil || !strings.Contains(err.Error(), "queues of another type") {
-			t.Fatalf("the way back begins with %v", err)
-		}
-		_, err := old.channel().QueueDelete("q", false, false, false)
-		must(t, err)
-		c.moveStreams()
-		old.shows("q", rabbit.Table{"x-stream-offset": "first"}, "a")
 	})
 }

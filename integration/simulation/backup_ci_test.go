@@ -3,10 +3,12 @@
 package simulation
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -247,4 +249,60 @@ func TestBackupOfAMovingLetter(t *testing.T) {
 	for _, moment := range []string{"between the watches", "between the marks", "while the node forgets it", "past an expelled mirror"} {
 		t.Run(moment, func(t *testing.T) { inBubble(t, func(t *testing.T) { backUpMovingLetter(t, moment) }) })
 	}
+}
+
+func TestBackupKeepsWhatMessagesCarry(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := serving(t, 1, 1)
+		must(t, setPolicy(c.Nodes[0], `{"ha-mode":"all"}`))
+		ch, began := c.Nodes[0].channel(), time.Now()
+		declareQueue(t, ch, "ranked", rabbit.Table{"x-max-priority": 5})
+		declareQueue(t, ch, "brief", lettersTo("dead"))
+		declareQueue(t, ch, "dead", nil)
+		declareQueue(t, ch, "due", nil)
+		must(t, ch.ExchangeDeclare("later", "x-delayed-message", true, false, false, false, rabbit.Table{"x-delayed-type": "fanout"}))
+		must(t, ch.QueueBind("due", "", "later", false, nil))
+		send := func(exchange, key string, m rabbit.Publishing) {
+			d, err := ch.PublishWithDeferredConfirm(exchange, key, false, false, m)
+			if must(t, err); !d.Wait() {
+				t.Fatalf("a message to %s was nacked", key)
+			}
+		}
+		send("", "ranked", rabbit.Publishing{Body: []byte("transient")})
+		send("", "ranked", rabbit.Publishing{Body: bytes.Repeat([]byte("large"), snap.PieceBytes/4), DeliveryMode: rabbit.Persistent})
+		send("", "ranked", rabbit.Publishing{
+			Body: []byte("urgent"), Priority: 4, DeliveryMode: rabbit.Persistent, MessageId: "m", UserId: "guest", Timestamp: time.Unix(7, 0),
+			Headers: rabbit.Table{"small": int16(3), "bytes": []byte{0, 255}, "nested": rabbit.Table{"a": 1.5}},
+		})
+		send("", "brief", rabbit.Publishing{Body: []byte("0"), Expiration: "60000"})
+		send("later", "", rabbit.Publishing{Body: []byte("1"), Headers: rabbit.Table{"x-delay": 60000}})
+		unacked, _, err := ch.Get("ranked", false)
+		must(t, err)
+		dir := t.TempDir()
+		tool{node: c.Nodes[0], dir: dir}.create()
+		must(t, unacked.Reject(true))
+		want := c.Nodes[0].takeAll("ranked")
+		c.close()
+
+		time.Sleep(30 * time.Second)
+		n := serving(t, 2, 2).Nodes[1]
+		tool{node: n, dir: dir}.restore(backup.RestoreOptions{})
+		n.nowInSync(1)
+		got := n.takeAll("ranked")
+		for i := range min(len(got), len(want)) {
+			got[i].Acknowledger = want[i].Acknowledger
+			if !reflect.DeepEqual(got[i], want[i]) {
+				t.Errorf("message %d is %.300s, want %.300s", i, fmt.Sprintf("%+v", got[i]), fmt.Sprintf("%+v", want[i]))
+			}
+		}
+		if len(got) != 3 || !got[0].Redelivered || got[1].Redelivered {
+			t.Fatalf("got %d messages, want three of which the first is redelivered", len(got))
+		}
+		time.Sleep(time.Until(began.Add(59 * time.Second)))
+		n.holdsNumbers("dead")
+		n.holdsNumbers("due")
+		time.Sleep(3 * time.Second)
+		n.holdsNumbers("dead", 0, 1)
+		n.holdsNumbers("due", 1, 2)
+	})
 }

@@ -5,8 +5,11 @@ package simulation
 import (
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
+
+	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/ctl/admin"
 	"warren/dataplane/mqtt/mqtttest"
@@ -194,5 +197,55 @@ func TestStagedAbandonedConnectClaimsNothing(t *testing.T) {
 		if got := len(watcher.Messages); got != 1 || (<-watcher.Messages).Topic != "reading" {
 			t.Errorf("%d messages have come, want only the reading", got)
 		}
+	})
+}
+
+// A silent follower holds up nobody who does not need it, at any moment until it is declared down, and although other
+// clients wait for it.
+func TestStagedSilentFollowerDelaysNobodyElse(t *testing.T) {
+	t.Parallel()
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, healthy, silent := c.roles()
+		leader.putPolicy("all", "^q", 0, mirrored)
+		must(t, order(leader, admin.SetVHostLimits, admin.Limits{Owner: "/", Definition: `{"max-connections":1000}`}))
+		ch := healthy.channel()
+		const steps = 20
+		for i := range steps { // each is idle until its moment
+			declareTopology(t, leader.channel(), fmt.Sprint("q", i))
+			declareTopology(t, ch, fmt.Sprint("q-used", i))
+		}
+		leader.device(withWill("makes the table"))
+		adder, remover := leader.channel(), leader.channel()
+		declareQueue(t, remover, "doomed", nil)
+		time.Sleep(15 * time.Second)
+		must(t, adder.ExchangeDeclare("newest", "fanout", true, false, false, false, nil)) // no heartbeat tells of it
+		defer silent.suspend()()
+		c.all.Go(func() { _, _ = adder.QueueDeclare("", false, true, true, false, nil) })
+		var waits sync.WaitGroup
+		waits.Go(func() {
+			if d := took(func() { _, _ = remover.QueueDelete("doomed", false, false, false) }); d > 1200*time.Millisecond {
+				t.Errorf("a removal took %v", d)
+			}
+		})
+		for i := range steps {
+			for name, do := range map[string]func(ch *rabbit.Channel){
+				"connecting": func(*rabbit.Channel) {},
+				"a passive declaration": func(ch *rabbit.Channel) {
+					must(t, ch.ExchangeDeclarePassive("newest", "fanout", true, false, false, false, nil))
+				},
+				"declaring again":    func(ch *rabbit.Channel) { declareTopology(t, ch, fmt.Sprint("q", i)) },
+				"a confirm":          func(ch *rabbit.Channel) { confirmOne(t, ch, fmt.Sprint("q-used", i)) },
+				"a sensor's CONNECT": func(*rabbit.Channel) { healthy.device(sensor(fmt.Sprint("sensor", i))) },
+			} {
+				waits.Go(func() {
+					var ch *rabbit.Channel
+					if d := max(took(func() { ch = healthy.channel() }), took(func() { do(ch) })); d > 250*time.Millisecond {
+						t.Errorf("at step %d, %s took %v", i, name, d)
+					}
+				})
+			}
+			time.Sleep(220 * time.Millisecond)
+		}
+		waits.Wait()
 	})
 }

@@ -3,6 +3,7 @@
 package simulation
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -54,5 +55,55 @@ func TestPowerFailures(t *testing.T) {
 				t.Errorf("%s, order %v, bad disks %v: the queue has %q", kind, order, bad, got)
 			}
 		})
+	})
+}
+
+// The last master does not return. With one mirror, clients wait for warren.recovery_wait; two need not wait.
+func TestStagedClientsWaitForARecovery(t *testing.T) {
+	for copies, within := range map[int]time.Duration{2: 40 * time.Second, 3: 5 * time.Second} {
+		t.Run(fmt.Sprint(copies, " copies"), func(t *testing.T) {
+			stageOn(t, 3, func(t *testing.T, c *Cluster) {
+				master, mirror := c.Nodes[0], c.Nodes[1]
+				must(t, setPolicy(master, placed(c.Nodes[:copies]...)))
+				c.fill(master, "q", 0)
+				master.store("one")
+				c.powerOffAll()
+				mirror.PowerOn()
+				c.Nodes[2].PowerOn()
+				ch, began := mirror.channel(), time.Now()
+				confirmed := send(t, ch, 0)
+				_, err := ch.QueueDeclare("q", true, false, false, false, nil)
+				if must(t, err); time.Since(began) > within || !confirmed() {
+					t.Errorf("the declaration took %v, or the publish was refused", time.Since(began))
+				}
+				mirror.delivers("one", "")
+			})
+		})
+	}
+}
+
+// Under ha-min-in-sync nothing is confirmed without the mirror, and what is consumed meanwhile does not come back.
+func TestStagedMirroredQueueContinuesFromItsReserve(t *testing.T) {
+	stageOn(t, 5, func(t *testing.T, c *Cluster) {
+		other, master, mirror := c.roles()
+		must(t, setPolicy(master, withMinimum(placed(master, mirror), 2)))
+		c.fill(master, "q", 0)
+		master.store("one", "two")
+		mirror.Kill()
+		master.seesInSync(0)
+		ch := other.channel()
+		d, _, err := ch.Get("q", false)
+		must(t, err)
+		if must(t, d.Ack(false)); send(t, ch, 1)() {
+			t.Error("a publish is confirmed with one copy")
+		}
+		time.Sleep(time.Second) // the removal is on the master's disk
+		master.wipe()
+		master.PowerOn()
+		must(t, master.Connect().Close())
+		mirror.Start()
+		other.seesInSync(1)
+		other.delivers("two")
+		other.seesLost(0)
 	})
 }

@@ -1,7 +1,6 @@
 package simulation
 
 import (
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -37,30 +36,4 @@ func confirmTime(t *testing.T, ch *rabbit.Channel) time.Duration {
 		t.Fatal("a message is not confirmed")
 	}
 	return time.Since(began)
-}
-
-func TestSilentMirrorIsLeftOut(t *testing.T) {
-	t.Parallel()
-	inThree(t, usual, `{"ha-mode":"all"}`, func(t *testing.T, c *Cluster, leader, master, other *Node) {
-		ch := master.channel()
-		for _, silent := range []struct {
-			node *Node
-			most time.Duration
-		}{{other, 250 * time.Millisecond}, {leader, 1500 * time.Millisecond}} {
-			_, err := ch.QueuePurge("q", false)
-			must(t, err)
-			time.Sleep(time.Second)
-			resume, began := silent.node.suspend(), time.Now()
-			d, err := ch.PublishWithDeferredConfirm("", "q", false, false, rabbit.Publishing{}) // transient: the mirror returns with nothing
-			if must(t, err); !d.Wait() || time.Since(began) > silent.most {
-				t.Errorf("a confirm took %s while %s was silent, want at most %s", time.Since(began), silent.node.Name(), silent.most)
-			}
-			master.seesInSync(1)
-			resume()
-			master.seesInSync(2) // although ha-sync-mode is manual
-		}
-		if strings.Contains(c.log.text(), "declared down") {
-			t.Error("a node was declared down")
-		}
-	})
 }

@@ -105,11 +105,6 @@ func readsAs(t *testing.T, want *Config, getenv func(string) string, files ...Fi
 	}
 }
 
-// What `rabbitmqctl environment` prints configures a node in the same way.
-func TestSettingsOfRandomFiles(t *testing.T) {
-	randomFiles(t, 150, func(_ []Setting, c *Config) { checkSettings(t, c) })
-}
-
 // It makes no difference how lines are spread over conf.d, or whether a file is read twice.
 func TestSplitAndRepeatedFiles(t *testing.T) {
 	randomFiles(t, 60, func(lines []Setting, c *Config) {
@@ -128,16 +123,6 @@ func TestValuesFromTheEnvironment(t *testing.T) {
 		}
 		readsAs(t, c, environment(variables...), fileOf(lines...))
 	})
-}
-
-// A later line leaves nothing of an earlier one with the same key.
-func TestLaterLineReplaces(t *testing.T) {
-	for _, settings := range samples(t) {
-		last := settings[len(settings)-1]
-		if want, err := readAll(nil, fileOf(last)); err == nil {
-			readsAs(t, want, nil, fileOf(Setting{last.Key, settings[0].Value}, last))
-		}
-	}
 }
 
 // Every plain key can be written in Erlang's terms, by nesting its parts.

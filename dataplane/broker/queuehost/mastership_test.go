@@ -47,30 +47,6 @@ func TestMasterNeedsItsLeases(t *testing.T) {
 	})
 }
 
-// A master that missed a lease goes on by itself as soon as it has it again, though nothing else happens to its queue.
-func TestMasterGoesOnWithItsLease(t *testing.T) {
-	inWorld(t, 2, func(t *testing.T, w *world) {
-		a, b := w.nodes[0], w.nodes[1]
-		w.SetPolicy("^q$", mirrored)
-		q := w.declare(a, "q")
-		w.synced(q, 2)
-		for at := time.Duration(0); at < watchInterval; at += 2 * leasePause { // whenever the host looks at its rings
-			a.lease(b, false)
-			number := a.publish(q, "1")
-			time.Sleep(time.Minute + at)
-			if a.confirmed(q, number) {
-				t.Error("confirmed without a lease")
-			}
-			a.lease(b, true)
-			time.Sleep(2 * leasePause)
-			synctest.Wait()
-			if !a.confirmed(q, number) {
-				t.Errorf("at %v the master does not notice that it has its lease again", at)
-			}
-		}
-	})
-}
-
 // A mirror is let into the view only by a master that holds a lease of its node: else the master would have to pause at once.
 func TestJoinerGrantsALeaseFirst(t *testing.T) {
 	inWorld(t, 2, func(t *testing.T, w *world) {

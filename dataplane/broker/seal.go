@@ -8,10 +8,10 @@ func (n *Node) Sealed() (sealed bool) {
 	return sealed
 }
 
-// ObeysSeal reports whether this node knows of a seal, and has no client left.
+// ObeysSeal reports whether this node knows of a seal, and has no client left, nor an operator who changes messages.
 func (n *Node) ObeysSeal() bool {
 	inc := n.current.Load()
-	return inc != nil && inc.gate.Empty()
+	return inc != nil && inc.gate.Empty() && n.Triage.Idle()
 }
 
 // obeySeal closes the clients once the masters know why: an auto-delete queue would end with its last consumer.

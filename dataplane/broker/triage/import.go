@@ -36,6 +36,9 @@ func (s *Service) Import(ctx context.Context, r selection.Import) (out selection
 	if takesNoPublish(q.Name) {
 		return out, door.Errorf(door.PreconditionFailed, "%s is the broker's own, and takes no publishes", nameOf(q))
 	}
+	if err := s.refuseIfSealed(); err != nil {
+		return out, err
+	}
 	if out.Blocked = cmp.Or(s.cfg.Alarm(), s.cfg.Quota(r.VHost)); out.Blocked != "" || len(r.Messages) == 0 {
 		return out, nil
 	}
@@ -51,9 +54,13 @@ func (s *Service) Import(ctx context.Context, r selection.Import) (out selection
 		}
 	}
 	up, err := s.present()
-	if err == nil {
-		out.Refused, err = publish(ctx, up, backingqueue.ID(q.ID), all)
+	if err != nil {
+		return out, err
 	}
+	err = s.change(func() (err error) {
+		out.Refused, err = publish(ctx, up, backingqueue.ID(q.ID), all)
+		return err
+	})
 	return out, err
 }
 

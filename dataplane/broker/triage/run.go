@@ -159,9 +159,10 @@ func (r *run) handle(ctx context.Context, found *selection.Found) error {
 				most = r.wanted()
 			}
 		}
+		var undone []chosen
 		if r.order.DryRun {
 			r.status.Done += len(batch)
-		} else if undone, err := r.settle(ctx, batch, router); err != nil {
+		} else if err := r.s.change(func() (err error) { undone, err = r.settle(ctx, batch, router); return err }); err != nil {
 			return err
 		} else if len(undone) > 0 {
 			open = append(undone, open...)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"warren/dataplane/broker/queuehost"
@@ -67,7 +68,8 @@ type Config struct {
 // Service acts for the principal of a context. Without one it acts for a tool, which may do everything. Its methods may be called from any
 // goroutine. Refusals are *door.Error; other errors wrap ErrUnavailable or queuehost.ErrOldPeer.
 type Service struct {
-	cfg Config
+	cfg      Config
+	changing atomic.Int64 // see change
 
 	mu      sync.Mutex
 	tasks   []*task // oldest first

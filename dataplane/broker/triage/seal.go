@@ -1,0 +1,31 @@
+package triage
+
+import (
+	"warren/dataplane/door"
+	"warren/metadata/state"
+)
+
+// The other site takes over with a cut, and never learns of a later change. So a sealed cluster changes no message, and the cut waits for
+// the changes that have begun.
+
+func (s *Service) refuseIfSealed() (err error) {
+	s.cfg.View(func(st *state.State) {
+		if st.Seal().Set() {
+			err = door.Errorf(door.PreconditionFailed, "%v", door.ErrSealed)
+		}
+	})
+	return err
+}
+
+// change runs f unless the cluster is sealed.
+func (s *Service) change(f func() error) error {
+	s.changing.Add(1) // first, so that whoever has seen the seal and then Idle knows that f will not run
+	defer s.changing.Add(-1)
+	if err := s.refuseIfSealed(); err != nil {
+		return err
+	}
+	return f()
+}
+
+// Idle reports whether no batch of a move, a deletion or an import is under way.
+func (s *Service) Idle() bool { return s.changing.Load() == 0 }

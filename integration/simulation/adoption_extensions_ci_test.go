@@ -63,6 +63,7 @@ func TestStagedWayBackTakesWhatIsPausedOrWaits(t *testing.T) {
 			if home := c.awaitHome(); home != info.HomeOld {
 				t.Fatalf("the home is %s", home)
 			}
+			says(t, []string{fmt.Sprint(order(n, admin.PauseQueue, admin.Named{VHost: "/", Name: "retried"}))}, "cannot pause")
 			old.holdsInAll("paused", messages)
 			old.holdsInAll("retried", messages)
 			declareQueue(t, old.channel(), "retried", rabbit.Table{"x-delayed-retry-type": "all", "x-delayed-retry-min": 86_400_000})

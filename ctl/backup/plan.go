@@ -309,16 +309,14 @@ func (r *restoration) planObjects(ctx context.Context) error {
 
 // pauses says whether a queue gets the pause that it has in the backup. One that the restore neither creates nor fills stays as it is.
 func (r *restoration) pauses(name archive.Name) bool {
-	if record, exists := r.queues.records[name]; !exists || record.ID > r.run.Newest {
-		return true
-	}
-	filled := slices.ContainsFunc(r.queues.active(), func(q *destination) bool { return q.Name == name })
-	if filled {
+	record, exists := r.queues.records[name]
+	pauses := !exists || record.ID > r.run.Newest || slices.ContainsFunc(r.queues.active(), func(q *destination) bool { return q.Name == name })
+	if pauses {
 		r.tell("%s is paused, as it is in the backup; rabbitmqctl resume_queue ends that", name)
 	} else {
 		r.note("%s is paused in the backup, but gets no message, and so goes on delivering", name)
 	}
-	return filled
+	return pauses
 }
 
 // checkTransient gives up the queues whose names belong to transient ones.

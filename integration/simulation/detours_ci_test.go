@@ -103,15 +103,16 @@ func TestDistantNodesTakeNoDetour(t *testing.T) {
 
 // Without detours, no node may confirm a message that misses a binding which its client was told of.
 func TestStagedBindingWaitsForANodeBehindABrokenLink(t *testing.T) {
-	inThree(t, usual, mirrored, func(t *testing.T, c *Cluster, leader, master, other *Node) {
+	inThree(t, usual, mirrored, func(t *testing.T, c *Cluster, _, master, other *Node) {
+		const late = 2 * time.Second
 		binder := master.channel()
 		c.cutBetween(master, other)
 		time.Sleep(10 * time.Second)
-		err := binder.QueueBind("q", "new", "amq.direct", false, nil)
-		if err == nil || !strings.Contains(err.Error(), other.Name()+" did not confirm") {
-			t.Errorf("the binding is answered with %v", err)
+		began := time.Now()
+		time.AfterFunc(late, other.disk.hang()) // so it applies its log late
+		if must(t, binder.QueueBind("q", "new", "amq.direct", false, nil)); time.Since(began) < late {
+			t.Errorf("the binding is answered after %v, before %s can know it", time.Since(began), other.Name())
 		}
-		must(t, leader.channel().QueueBind("q", "new", "amq.direct", false, nil))
 	})
 }
 

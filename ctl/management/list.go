@@ -1,25 +1,10 @@
 package management
 
 import (
-	"cmp"
 	"context"
-	"fmt"
-	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
-
-	"warren/metadata/bounds"
-	"warren/metadata/policy"
-)
-
-// Limits of pages.
-const (
-	usualPageSize   = 100
-	largestPageSize = 500
-	filterTimeout   = time.Second // for a regular expression over a whole list
 )
 
 // list is the answer of an endpoint that lists: it is ordered, and cut into pages if the request asks for one.
@@ -35,19 +20,6 @@ type list[T any] struct {
 	sample func([]T) ([]any, error)
 	// missing says in a sentence which rows the list may lack; "" if none.
 	missing string
-}
-
-// page is a part of a list.
-type page struct {
-	FilteredCount int `json:"filtered_count"`
-	ItemCount     int `json:"item_count"`
-	Items         any `json:"items"`
-	Page          int `json:"page"`
-	PageCount     int `json:"page_count"`
-	PageSize      int `json:"page_size"`
-	TotalCount    int `json:"total_count"`
-
-	Incomplete string `json:"warren_incomplete,omitempty"`
 }
 
 // answerable is a result that depends on the query: a list.
@@ -87,10 +59,9 @@ func (l *list[T]) choose(ctx context.Context, q url.Values) ([]T, *page, error) 
 		err := l.sort(q)
 		return l.all, nil, err
 	}
-	total := len(l.all)
-	number, size, err := pageNumbers(q)
+	p, err := pageOf(q, len(l.all))
 	if err == nil {
-		err = l.filter(ctx, q.Get("name"), q.Get("use_regex") == "true")
+		err = l.filter(ctx, q)
 	}
 	if err == nil {
 		err = l.sort(q)
@@ -98,15 +69,8 @@ func (l *list[T]) choose(ctx context.Context, q url.Values) ([]T, *page, error) 
 	if err != nil {
 		return nil, nil, err
 	}
-	first := min(number-1, len(l.all)) * size // a huge page number must not overflow
-	if first >= len(l.all) && number > 1 {
-		return nil, nil, &fault{status: http.StatusBadRequest, kind: "page_out_of_range",
-			reason: fmt.Sprintf("Page out of range, page: %d page size: %d, len: %d", number, size, len(l.all))}
-	}
-	rows := l.all[first:min(first+size, len(l.all))]
-	return rows, &page{
-		FilteredCount: len(l.all), ItemCount: len(rows), Page: number, PageCount: (len(l.all) + size - 1) / size, PageSize: size, TotalCount: total,
-	}, nil
+	first, err := p.place(len(l.all))
+	return l.all[first : first+p.ItemCount], p, err
 }
 
 // items returns rows as they are answered: a list that is never null.
@@ -118,21 +82,15 @@ func (l *list[T]) items(rows []T, columns [][]string) (any, error) {
 			return nil, err
 		}
 	}
-	if len(columns) == 0 {
-		if sampled != nil {
-			return sampled, nil
-		}
-		return append([]T{}, rows...), nil
+	switch {
+	case len(columns) > 0 && sampled != nil:
+		return cutRows(len(sampled), func(i int) any { return sampled[i] }, columns), nil
+	case len(columns) > 0:
+		return cutRows(len(rows), func(i int) any { return &rows[i] }, columns), nil
+	case sampled != nil:
+		return sampled, nil
 	}
-	cut := make([]map[string]any, len(rows))
-	for i := range rows {
-		if sampled != nil {
-			cut[i] = only(sampled[i], columns)
-		} else {
-			cut[i] = only(&rows[i], columns)
-		}
-	}
-	return cut, nil
+	return append([]T{}, rows...), nil
 }
 
 func (l *list[T]) costly(path []string) bool { return !slices.Contains(l.known, path[0]) }
@@ -150,61 +108,19 @@ func (l *list[T]) completesAll(q url.Values) bool {
 	return sorts || l.showsCostly(splitColumns(q.Get("columns")))
 }
 
-func pageNumbers(q url.Values) (number, size int, err error) {
-	number, err = strconv.Atoi(q.Get("page"))
-	size = usualPageSize
-	if text := q.Get("page_size"); text != "" && err == nil {
-		size, err = strconv.Atoi(text)
-	}
-	if err != nil {
-		return 0, 0, badRequest("Pagination parameters are invalid")
-	}
-	if number < 1 || size < 1 || size > largestPageSize {
-		return 0, 0, &fault{status: http.StatusBadRequest, kind: "invalid_pagination_parameters",
-			reason: fmt.Sprintf("Invalid pagination parameters: page number %d, page size %d", number, size)}
-	}
-	return number, size, nil
-}
-
-// filter keeps the rows whose name has the text in it, or matches the expression; case does not matter.
-func (l *list[T]) filter(ctx context.Context, name string, expression bool) error {
-	if name == "" {
+// filter keeps the rows that the request names.
+func (l *list[T]) filter(ctx context.Context, q url.Values) error {
+	if q.Get("name") == "" {
 		return nil
 	}
-	keep := func(s string) (bool, error) { return strings.Contains(strings.ToLower(s), strings.ToLower(name)), nil }
-	if expression {
-		m, err := policy.NewMatcher("(?i)" + name)
-		if err != nil {
-			return badRequest("name is not a regular expression: %q", name)
+	kept, err := namedRows(ctx, q, len(l.all), func(i int) (name, alias string) {
+		if l.alias != nil {
+			alias = l.alias(&l.all[i])
 		}
-		keep = m.Match
-	}
-	var kept []T
-	began := time.Now()
-	for i := range l.all {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		if expression && time.Since(began) > filterTimeout {
-			return badRequest("matching all names takes more than %v; simplify the regular expression", filterTimeout)
-		}
-		ok, err := keep(l.name(&l.all[i]))
-		if !ok && err == nil && l.alias != nil && l.alias(&l.all[i]) != "" {
-			alias := l.alias(&l.all[i])
-			if expression { // the memory of a match is bounded only for names of that length
-				alias = alias[:min(len(alias), bounds.ShortName)]
-			}
-			ok, err = keep(alias)
-		}
-		if err != nil { // it would be as slow for every other name
-			return badRequest("%v", err)
-		}
-		if ok {
-			kept = append(kept, l.all[i])
-		}
-	}
-	l.all = kept
-	return nil
+		return l.name(&l.all[i]), alias
+	})
+	l.take(kept)
+	return err
 }
 
 // sort orders the rows by a field, completed if the field asks for it.
@@ -216,8 +132,7 @@ func (l *list[T]) sort(q url.Values) error {
 	by := q.Get("sort")
 	if by == "" {
 		if reverse {
-			l.all = slices.Clone(l.all)
-			slices.Reverse(l.all)
+			l.take(reversedRows(len(l.all)))
 		}
 		return nil
 	}
@@ -228,28 +143,17 @@ func (l *list[T]) sort(q url.Values) error {
 		}
 		l.complete = nil
 	}
-	type keyed struct {
-		key rank
-		row int
-	}
-	keys := make([]keyed, len(l.all))
-	for i := range l.all {
-		key, _ := lookup(&l.all[i], path)
-		keys[i] = keyed{rankOf(key), i}
-	}
-	slices.SortFunc(keys, func(a, b keyed) int {
-		usual := a.row - b.row
-		if reverse {
-			a, b = b, a
-		}
-		return cmp.Or(cmp.Compare(a.key.number, b.key.number), strings.Compare(a.key.text, b.key.text), usual)
-	})
-	sorted := make([]T, len(keys))
-	for i, k := range keys {
-		sorted[i] = l.all[k.row]
-	}
-	l.all = sorted
+	l.take(sortedRows(len(l.all), func(i int) any { return &l.all[i] }, path, reverse))
 	return nil
+}
+
+// take keeps a copy of the rows with these numbers, in this order.
+func (l *list[T]) take(numbers []int) {
+	taken := make([]T, len(numbers))
+	for i, n := range numbers {
+		taken[i] = l.all[n]
+	}
+	l.all = taken
 }
 
 // flagOf reads a parameter that is true or false.

@@ -1,33 +1,62 @@
 package adopt
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"slices"
+	"strings"
 
 	"warren/dataplane/info"
 )
 
 // What Warren's queues can do and RabbitMQ's cannot. The way back does without it.
 
-// refuses reports whether this release would refuse a queue, and with it a whole import, for one of its arguments.
-func (r release) refuses(q queue, a info.Argument) bool {
-	switch a.Name {
-	case "x-delivery-limit":
-		return q.Type != quorum || a.Value.Int < 0 && !r.since(4, 0)
-	case "x-max-priority":
-		return q.Type == quorum
-	}
-	return false
+// argumentOwners are the arguments that RabbitMQ gives to some types of queues, and refuses in the others. It ignores those that no type has.
+var argumentOwners = map[string][]string{
+	"x-expires":                       {"classic", quorum},
+	"x-message-ttl":                   {"classic", quorum},
+	"x-dead-letter-exchange":          {"classic", quorum},
+	"x-dead-letter-routing-key":       {"classic", quorum},
+	"x-max-length":                    {"classic", quorum},
+	"x-overflow":                      {"classic", quorum},
+	"x-single-active-consumer":        {"classic", quorum},
+	"x-max-priority":                  {"classic"},
+	"x-queue-mode":                    {"classic"},
+	"x-queue-version":                 {"classic"},
+	"x-queue-master-locator":          {"classic"},
+	"x-dead-letter-strategy":          {quorum},
+	"x-max-in-memory-length":          {quorum},
+	"x-max-in-memory-bytes":           {quorum},
+	"x-quorum-initial-group-size":     {quorum},
+	"x-delivery-limit":                {quorum},
+	"x-queue-leader-locator":          {quorum, "stream"},
+	"x-max-age":                       {"stream"},
+	"x-stream-max-segment-size-bytes": {"stream"},
+	"x-initial-cluster-size":          {"stream"},
 }
 
-func (r release) refusesQueue(q queue) bool {
-	return slices.ContainsFunc(q.Arguments, func(a info.Argument) bool { return r.refuses(q, a) })
+// refuses reports whether this release would refuse a queue, and with it a whole import, for one of its arguments.
+func (r release) refuses(q queue, a info.Argument) bool {
+	switch {
+	case a.Name == "x-queue-leader-locator" && r.since(4, 0):
+		return false
+	case a.Name == "x-queue-leader-locator" && a.Value.Text == "min-masters", a.Name == "x-delivery-limit" && a.Value.Int < 0 && !r.since(4, 0):
+		return true
+	}
+	owners, known := argumentOwners[a.Name]
+	return known && !slices.Contains(owners, cmp.Or(q.Type, "classic"))
+}
+
+// refused names the arguments of a queue that this release refuses.
+func (r release) refused(q queue) []string {
+	return pick(q.Arguments, func(a info.Argument) (string, bool) { return a.Name, r.refuses(q, a) })
 }
 
 // withoutExtensions returns copies of the queues, which the old cluster can declare.
 func (o old) withoutExtensions(ctx context.Context, all []queue) ([]queue, error) {
 	const strictest = release("")
-	if all = slices.Clone(all); !slices.ContainsFunc(all, strictest.refusesQueue) {
+	if all = slices.Clone(all); !slices.ContainsFunc(all, func(q queue) bool { return len(strictest.refused(q)) > 0 }) {
 		return all, nil
 	}
 	r, err := o.release(ctx)
@@ -39,14 +68,20 @@ func (o old) withoutExtensions(ctx context.Context, all []queue) ([]queue, error
 
 func (e estate) extensionFindings(add func(risk, text string, about []string)) {
 	if !e.back {
-		add("", "these queues are paused in Warren, so their consumers get nothing after the switch; run rabbitmqctl resume_queue",
+		add("paused", "these queues are paused in Warren, so their consumers get nothing after the switch; run rabbitmqctl resume_queue",
 			names(e.there, func(q queue) bool { return q.paused }))
 		return
 	}
 	add("paused", "RabbitMQ cannot pause a queue, so the consumers of these get their messages",
 		names(e.queues, func(q queue) bool { return q.moves() && q.paused }))
-	add("retries", "the messages that wait for a retry in these queues are delivered at once, and lose their counts",
+	add("retries", "the messages that wait for a retry in these queues are due at once, and lose their counts; "+
+		"those whose time to live has passed expire now instead of then",
 		names(e.queues, func(q queue) bool { return q.moves() && q.delayed }))
-	add("arguments", "RabbitMQ refuses the x-delivery-limit or x-max-priority of these queues, so they go back without it, "+
-		"and their clients must declare them so", names(e.there, func(q queue) bool { return q.absent && q.moves() && e.release.refusesQueue(q) }))
+	add("limits", "waiting retries keep these queues from expiring only in Warren, so RabbitMQ can delete them with their messages; "+
+		"start their consumers first", names(e.queues, func(q queue) bool { return q.moves() && q.delayed && q.has("expires") }))
+	add("arguments", "RabbitMQ refuses these arguments, so the queues go back without them, and their clients must declare them so",
+		pick(e.there, func(q queue) (string, bool) {
+			refused := e.release.refused(q)
+			return fmt.Sprintf("%s (%s)", q.Name, strings.Join(refused, ", ")), q.absent && q.movesOrIsCopied() && len(refused) > 0
+		}))
 }

@@ -69,6 +69,8 @@ type BackupClusterInfo struct {
 	Away []string `msgpack:"away,omitempty"`
 	// Restores says whether the feature flag that restores need is enabled.
 	Restores bool `msgpack:"restores"`
+	// Adopting: an adoption is not finished, wherever its messages are.
+	Adopting bool `msgpack:"adopting,omitempty"`
 	// Unfinished are the backups whose restores into this cluster have begun and not ended.
 	Unfinished []string `msgpack:"unfinished,omitempty"`
 	// Counts: every node can count the messages of a restore. Nodes before version 0.3 cannot.
@@ -171,6 +173,8 @@ type BackupQueue struct {
 	// TTL is the queue's message-ttl, and MaxAge a stream's max-age, in milliseconds. nil: it has none.
 	TTL    *int64 `msgpack:"ttl"`
 	MaxAge *int64 `msgpack:"max_age"`
+	// RetryMax is for how many milliseconds a message waits for a retry at most.
+	RetryMax int64 `msgpack:"retry_max,omitempty"`
 	// Term names the master's term. Unlike an epoch it is not used again when a cluster starts from old disks.
 	Term      string `msgpack:"term"`
 	LossEpoch uint64 `msgpack:"loss_epoch"`

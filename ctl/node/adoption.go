@@ -55,17 +55,6 @@ func (a adoptionAdmin) handlers() []admin.Handler {
 	}
 }
 
-// whereabouts says whether messages of a virtual host may be in the old cluster of its adoption, and whether they are moving.
-func whereabouts(s *state.State, vhost string) (away, moving bool) {
-	p := s.Adoption(vhost)
-	if p == nil {
-		return false, false
-	}
-	a, err := parameter.ParseAdoption(p.Value)
-	moving = err != nil || a.Split()
-	return moving || !a.Here, moving
-}
-
 // copiedAhead says whether a move takes a queue's messages to the other cluster before the cut.
 func copiedAhead(s *state.State, q *state.Queue) bool {
 	p := s.Adoption(q.Vhost)

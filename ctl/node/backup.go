@@ -8,6 +8,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/backup/analysis"
 	"warren/dataplane/backingqueue"
+	"warren/dataplane/broker/holds"
 	"warren/dataplane/broker/queuehost"
 	"warren/dataplane/snapshot"
 	"warren/metadata/parameter"
@@ -109,8 +110,8 @@ func (a backupAdmin) backupCluster(ctx context.Context, _ admin.None) (c admin.B
 			c.Addresses[n.Name] = n.Addresses.Internode
 		}
 		for _, v := range s.Vhosts() {
-			c.VHosts = append(c.VHosts, v.Name)
-			if away, _ := whereabouts(s, v.Name); away {
+			c.VHosts, c.Adopting = append(c.VHosts, v.Name), c.Adopting || s.Adoption(v.Name) != nil
+			if away, _ := holds.Whereabouts(s, v.Name); away {
 				c.Away = append(c.Away, v.Name)
 			}
 		}

@@ -14,6 +14,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/info"
+	"warren/dataplane/selection"
 )
 
 // counts waits until the figures of a queue are as wanted.
@@ -44,6 +45,7 @@ func TestStagedWayBackTakesWhatIsPausedOrWaits(t *testing.T) {
 			must(t, n.askToMove(admin.AdoptionChange{}))
 			c.awaitHome()
 			c.fill(n, "paused", messages)
+			declareQueue(t, n.channel(), "placed", rabbit.Table{"x-queue-leader-locator": "balanced"})
 			must(t, order(n, admin.PauseQueue, admin.Named{VHost: "/", Name: "paused"}))
 			ch := n.channel()
 			declareQueue(t, ch, "retried", rabbit.Table{"x-delayed-retry-type": "all", "x-delayed-retry-min": 86_400_000, "x-delivery-limit": 3})
@@ -56,7 +58,8 @@ func TestStagedWayBackTakesWhatIsPausedOrWaits(t *testing.T) {
 			n.counts("retried", func(q info.Queue) bool { return q.MessagesDelayed == uint64(messages) })
 
 			risks := []string{"paused", "retries", "arguments"}
-			if err := n.askToMove(admin.AdoptionChange{Back: true}); !strings.HasSuffix(fmt.Sprint(err), "--accept "+strings.Join(risks, ",")) {
+			if err := n.askToMove(admin.AdoptionChange{Back: true}); !strings.HasSuffix(fmt.Sprint(err), "--accept "+strings.Join(risks, ",")) ||
+				!strings.Contains(err.Error(), "placed (x-queue-leader-locator)") {
 				t.Fatalf("without the risks: %v", err)
 			}
 			must(t, n.askToMove(admin.AdoptionChange{Back: true, Accept: risks}))
@@ -64,9 +67,14 @@ func TestStagedWayBackTakesWhatIsPausedOrWaits(t *testing.T) {
 				t.Fatalf("the home is %s", home)
 			}
 			says(t, []string{fmt.Sprint(order(n, admin.PauseQueue, admin.Named{VHost: "/", Name: "retried"}))}, "cannot pause")
+			says(t, []string{fmt.Sprint(n.Ask(func(ctx context.Context, a admin.Node) error {
+				_, err := admin.SearchMessages.All(ctx, a, selection.Search{VHost: "/", Queue: "paused"})
+				return err
+			}))}, "are in the old cluster")
 			old.holdsInAll("paused", messages)
 			old.holdsInAll("retried", messages)
 			declareQueue(t, old.channel(), "retried", rabbit.Table{"x-delayed-retry-type": "all", "x-delayed-retry-min": 86_400_000})
+			says(t, []string{fmt.Sprint(n.askToMove(admin.AdoptionChange{}))}, "are paused in Warren")
 		})
 	}
 }

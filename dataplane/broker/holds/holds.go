@@ -95,6 +95,17 @@ func ofAdoption(s *state.State, vhost string) Set {
 	return Set{h}
 }
 
+// Whereabouts says whether messages of a virtual host may be in the old cluster of its adoption, and whether they are moving.
+func Whereabouts(s *state.State, vhost string) (away, moving bool) {
+	p := s.Adoption(vhost)
+	if p == nil {
+		return false, false
+	}
+	a, err := parameter.ParseAdoption(p.Value)
+	moving = err != nil || a.Split()
+	return moving || !a.Here, moving
+}
+
 // Empties says whether an adoption takes all messages of a queue away. Neither a pause nor a retry may hold them back then.
 func (set Set) Empties(q *state.Queue) bool {
 	return slices.ContainsFunc(set, func(h hold) bool {
@@ -118,7 +129,7 @@ func (set Set) Of(q *state.Queue) (held queue.Held) {
 	return held
 }
 
-// Stop keeps the shovels and links from running that have to wait for a hold, whoever has defined them.
+// Stop keeps the jobs from running that have to wait for a hold, whoever has defined them.
 func (set Set) Stop(jobs []bridge.Job) {
 	for _, h := range set {
 		for i, j := range jobs {

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"warren/dataplane/broker/holds"
 	"warren/dataplane/broker/queuehost"
 	"warren/dataplane/broker/queueproxy"
 	"warren/dataplane/broker/rights"
@@ -119,6 +120,11 @@ func (s *Service) open(ctx context.Context, vhost, name string) (*state.Queue, e
 	p, err := reader(ctx, vhost, name)
 	if err != nil {
 		return nil, err
+	}
+	away := false
+	if s.cfg.View(func(st *state.State) { away, _ = holds.Whereabouts(st, vhost) }); away {
+		return nil, door.Errorf(door.PreconditionFailed, "the messages of vhost '%s' are in the old cluster, or are moving; "+
+			"try again when 'warren adopt status' says that Warren serves it", vhost)
 	}
 	q, err := s.queue(vhost, name)
 	switch {

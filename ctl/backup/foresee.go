@@ -23,6 +23,7 @@ type contents struct {
 // scan reads a queue's messages in the backup, and notes the damaged blocks.
 func (a *attempt) scan(ctx context.Context, q *destination, visit func(*message.Message)) error {
 	var buffer []byte
+	latestDue := time.Now().UnixMilli() + q.rules.RetryMax
 	for i, b := range q.source.Blocks {
 		data, err := a.read(ctx, q, i, buffer)
 		if err != nil {
@@ -31,8 +32,8 @@ func (a *attempt) scan(ctx context.Context, q *destination, visit func(*message.
 		if data != nil {
 			buffer = data
 			err := snapshot.Decode(data, b.Positions, func(position uint64, m message.Message) {
-				if m.Expiry != 0 { // it does not expire before its retry is due
-					m.Expiry = max(m.Expiry, b.Dues.Of(position))
+				if m.Expiry != 0 && q.rules.RetryMax > 0 { // it does not expire before its retry is due
+					m.Expiry = max(m.Expiry, min(b.Dues.Of(position), latestDue))
 				}
 				visit(&m)
 			})

@@ -58,5 +58,11 @@ func TestRestoreDoesNotCallWaitingRetriesExpired(t *testing.T) {
 		b.restore(backup.RestoreOptions{Obstacle: func(text string) { warnings = append(warnings, text) }})
 		says(t, warnings, "2 of its 3 messages have expired")
 		n.holdsInAll("q", 1)
+
+		declareQueue(t, ch, "prompt", rabbit.Table{"x-message-ttl": 10_000})
+		selected := backup.Selection{VHosts: []string{"/"}, Queue: "q", ToQueue: "prompt"}
+		b.restore(backup.RestoreOptions{Selection: selected, Obstacle: func(text string) { warnings = append(warnings, text) }})
+		says(t, warnings, "3 of its 3 messages have expired")
+		n.holdsInAll("prompt", 0)
 	})
 }

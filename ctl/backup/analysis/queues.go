@@ -39,7 +39,7 @@ func backupQueue(q *state.Queue) admin.BackupQueue {
 		Down: q.Status == state.QueueDown, LossEpoch: q.LastLossEpoch,
 	}
 	settings := settingsOf(q)
-	b.Moves = settings.DeadLetter
+	b.Moves, b.RetryMax = settings.DeadLetter, settings.Retry.Max
 	b.TTL, b.MaxAge = limitValue(settings.TTL), limitValue(settings.Retention.MaxAge)
 	switch {
 	case q.Type == state.Stream:
@@ -79,7 +79,7 @@ func limitedQueues(queues []*state.Queue) (limited []admin.BackupQueue) {
 		if limit != nil && len(limited) < admin.MaxImportLines {
 			limited = append(limited, admin.BackupQueue{
 				VHost: b.VHost, Name: b.Name, MaxLength: b.MaxLength, MaxBytes: b.MaxBytes, TTL: b.TTL,
-				MaxAge:     b.MaxAge,
+				MaxAge: b.MaxAge, RetryMax: b.RetryMax,
 				FullLength: b.FullLength, FullBytes: b.FullBytes, Moves: b.Moves,
 			})
 		}

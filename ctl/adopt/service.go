@@ -202,6 +202,9 @@ func (s *Service) move(ctx context.Context, c admin.AdoptionChange) (report admi
 			return report, fmt.Errorf("--accept takes %s, and not %q", strings.Join(risks, ", "), name)
 		}
 	}
+	if err := s.notSealed(); err != nil {
+		return report, err
+	}
 	r, err := s.record(c.VHost)
 	r.Handover = s.upToDate()
 	switch there := r.Here != c.Back; {
@@ -310,6 +313,16 @@ func (s *Service) noClients(ctx context.Context, r record, ignore bool) (stock, 
 			theirs.Clients, strings.Join(theirs.Labels, ", "))
 	}
 	return theirs, err
+}
+
+// notSealed refuses to bring messages into a cluster that its clients have left for another site.
+func (s *Service) notSealed() (err error) {
+	s.View(func(st *state.State) {
+		if seal := st.Seal(); seal.Set() {
+			err = fmt.Errorf("this cluster is sealed, because %s; adopt at the site that serves, or run warren standby unseal first", seal.Why())
+		}
+	})
+	return err
 }
 
 // noRestore refuses to make the old cluster a home while a restore is unfinished. The mover would carry its messages on to queues whose

@@ -209,6 +209,9 @@ func (s *Service) Start(ctx context.Context, q admin.AdoptionStart) (report admi
 }
 
 func (s *Service) start(ctx context.Context, q admin.AdoptionStart) (report admin.AdoptionReport, err error) {
+	if err := s.notSealed(); err != nil {
+		return report, err
+	}
 	a := parameter.Adoption{URIs: q.URIs, MapNodes: q.MapNodes, Skip: q.SkipUnsupported, Phase: parameter.Settled}
 	if a.Management, err = managementOf(q.URIs, q.Management); err != nil {
 		return report, err

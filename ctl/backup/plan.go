@@ -81,8 +81,13 @@ func (r *restoration) plan(ctx context.Context, sh *shelf) error {
 	return nil
 }
 
-// checkHome refuses messages that an adoption would carry on to the old cluster, whose queues and limits the restore cannot see.
+// checkHome refuses a cluster that its clients have left for another site. It also refuses messages that an adoption would carry on to
+// the old cluster, whose queues and limits the restore cannot see.
 func (r *restoration) checkHome() error {
+	if seal := r.cluster.info.Seal; seal.Set() && seal.Role != state.SealFilling {
+		return admin.Errorf(admin.CodeRefused, "nothing was restored: this cluster is sealed, because %s. "+
+			"Restore into that cluster, or run warren standby unseal first", seal.Why())
+	}
 	for _, q := range r.queues.all {
 		if slices.Contains(r.cluster.info.Away, q.VHost) {
 			return admin.Errorf(admin.CodeRefused, "nothing was restored: vhost %q is served by the old cluster, or is moving (warren adopt status). "+

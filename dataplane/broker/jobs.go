@@ -78,9 +78,6 @@ func (inc *incarnation) assigned(s *state.State) (all, ended []bridge.Job) {
 			}
 		}
 	}
-	held := holds.Read(s)
-	held.Stop(all)
-	held.Stop(ended)
 	for _, p := range s.AllParameters() {
 		if p.Component != state.ComponentAdoption {
 			continue
@@ -93,6 +90,9 @@ func (inc *incarnation) assigned(s *state.State) (all, ended []bridge.Job) {
 			all = append(all, adopt(inc.node, p).After(p, cfg.Doubt, cfg.Note))
 		}
 	}
+	held := holds.Read(s)
+	held.Stop(all)
+	held.Stop(ended)
 	return all, ended
 }
 

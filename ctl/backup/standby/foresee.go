@@ -53,6 +53,9 @@ func foresee(b *archive.Backup, primary admin.BackupClusterInfo, mapNodes map[st
 	if t := primary.DefaultType; t != "" && t != state.Classic.String() {
 		notes = append(notes, "the second site's configuration needs default_queue_type = "+t)
 	}
+	if primary.Adopting {
+		notes = append(notes, "the second site does not continue the primary's adoption, so what reaches RabbitMQ after a switch stays there")
+	}
 	if primary.StaticShovels > 0 {
 		notes = append(notes, "the shovels in the primary's configuration are not copied")
 	}

@@ -3,6 +3,7 @@ package bridge
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 
 	"warren/retry"
 )
@@ -12,6 +13,7 @@ type hold struct {
 	changed chan struct{} // has room for one
 	mu      sync.Mutex
 	reason  string
+	obeyed  atomic.Bool // the job waits for its release
 }
 
 func newHold(reason string) *hold { return &hold{changed: make(chan struct{}, 1), reason: reason} }
@@ -42,7 +44,9 @@ func (h *hold) take() string {
 
 // awaitRelease returns when the job is not held, and says whether it is still wanted.
 func (now *running) awaitRelease(ctx context.Context) bool {
+	defer now.hold.obeyed.Store(false)
 	for reason := now.hold.take(); reason != ""; reason = now.hold.take() {
+		now.hold.obeyed.Store(true)
 		now.progress.log.Warn("shovel, link or adoption is held back", "reason", reason)
 		now.progress.change(func(s *Status) { s.State, s.Reason, s.From, s.To = Terminated, reason, "", "" })
 		if !retry.SleepOr(ctx, forever, now.hold.changed) {
@@ -51,4 +55,16 @@ func (now *running) awaitRelease(ctx context.Context) bool {
 		now.progress.change(func(s *Status) { s.State, s.Reason = Starting, "" })
 	}
 	return ctx.Err() == nil
+}
+
+// AllHeld reports whether all jobs of a kind have ended their attempts, and wait for a hold to end.
+func (r *Runner) AllHeld(kind string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for key, now := range r.jobs {
+		if key.Kind == kind && !now.hold.obeyed.Load() {
+			return false
+		}
+	}
+	return true
 }

@@ -16,11 +16,14 @@ export CGO_ENABLED = 0
 export GO
 # Builds, tests and the binaries that tests build share these flags, and so the build cache.
 # The link discards debugging information, so the compiler need not write it.
-# A package compiles a third faster without inlining. That suits the tools, the tests of whole clusters, and the libraries that are seldom
-# called. BUSY are the parts of ctl that compute much.
-SELDOM = warren/ctl/... warren/dataplane/broker/config warren/integration/... encoding/gob go/... html/template net/rpc text/template/... \
-	github.com/klauspost/compress/... github.com/spf13/... github.com/urfave/... golang.org/x/text/... google.golang.org/protobuf/...
-BUSY   = warren/ctl/backup/... warren/ctl/management warren/ctl/metrics warren/ctl/node
+# A package compiles a third faster without inlining. That suits SELDOM, which no message passes: the tools, the tests of whole clusters,
+# and the libraries for logins, logs and HTTP. BUSY are their parts that compute much.
+SELDOM = warren/ctl/... warren/integration/... warren/bench/... $(addprefix warren/dataplane/broker/,accounts clienttls config membership salvage) \
+	archive/... crypto/x509/... encoding/asn1 encoding/gob encoding/xml go/... html/template internal/profile mime/... net/http/... net/rpc \
+	regexp/syntax runtime/pprof testing/... text/... vendor/golang.org/x/net/... vendor/golang.org/x/text/... golang.org/x/text/... \
+	google.golang.org/protobuf/... $(addprefix github.com/,$(addsuffix /...,Azure/go-ntlmssp DeRuina armon boltdb cpuguy83 go-asn1-ber go-jose \
+	go-ldap hashicorp/go-hclog klauspost prometheus/common/model russross spf13 urfave))
+BUSY   = warren/ctl/backup/archive warren/ctl/metrics $(addprefix warren/bench/,chain hist ledger load wire)
 COMPILER = -gcflags=all=-dwarf=false $(foreach p,$(SELDOM),'-gcflags=$p=-dwarf=false -l') $(foreach p,$(BUSY),-gcflags=$p=-dwarf=false)
 export GOFLAGS := -trimpath $(COMPILER) $(GOFLAGS)
 # Fewer collections save the compiler, the linters and the simulations a sixth of their time.
@@ -46,8 +49,9 @@ JOBS ?= $(shell expr $$(getconf _NPROCESSORS_ONLN) + 2)
 # The longest packages begin first, or the last of them would run alone.
 # With -short, the simulators of the ring, the mirrors and the queue play fewer seeds; `make ci-test` plays all.
 LONGEST = ./dataplane/broker ./integration/simulation ./integration ./metadata/raftstore
+# The packages keep all processors busy, and a compiler or linker needs a tenth less time on one processor than on several.
 test: build ## run the fast tests, which need nothing but Go
-	$(GO) test -p $(JOBS) -vet=off -short -timeout 20m $(LONGEST) ./...
+	GOMAXPROCS=1 $(GO) test -exec 'env -u GOMAXPROCS' -p $(JOBS) -vet=off -short -timeout 20m $(LONGEST) ./...
 
 PREFIX ?= /usr/local
 install: bin/warren ## install the binary with its other names, manual pages and completions (PREFIX=, DESTDIR=)

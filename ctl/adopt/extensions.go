@@ -38,14 +38,20 @@ var argumentOwners = map[string][]string{
 
 // refuses reports whether this release would refuse a queue, and with it a whole import, for one of its arguments.
 func (r release) refuses(q queue, a info.Argument) bool {
-	switch {
-	case a.Name == "x-queue-leader-locator" && r.since(4, 0):
-		return false
-	case a.Name == "x-queue-leader-locator" && a.Value.Text == "min-masters", a.Name == "x-delivery-limit" && a.Value.Int < 0 && !r.since(4, 0):
-		return true
-	}
 	owners, known := argumentOwners[a.Name]
-	return known && !slices.Contains(owners, cmp.Or(q.Type, "classic"))
+	foreign := known && !slices.Contains(owners, cmp.Or(q.Type, "classic"))
+	if r.since(4, 0) {
+		return foreign && a.Name != "x-queue-leader-locator"
+	}
+	switch a.Name {
+	case "x-queue-leader-locator":
+		return foreign || a.Value.Text == "min-masters"
+	case "x-queue-master-locator":
+		return foreign || !slices.Contains([]string{"client-local", "min-masters", "random"}, a.Value.Text)
+	case "x-delivery-limit":
+		return foreign || a.Value.Int < 0
+	}
+	return foreign
 }
 
 // refused names the arguments of a queue that this release refuses.

@@ -18,6 +18,7 @@ func TestArgumentsThatRabbitMQRefuses(t *testing.T) {
 		{quorum, "x-queue-master-locator", "random", []release{"3.13.7", "4.2.5"}},
 		{"stream", "x-queue-master-locator", "random", []release{"3.13.7", "4.2.5"}},
 		{"classic", "x-queue-master-locator", "random", nil},
+		{"classic", "x-queue-master-locator", "balanced", []release{"3.13.7"}},
 		{"", "x-delayed-retry-type", "all", nil},
 	} {
 		q := queue{Type: c.kind, Arguments: info.Arguments{{Name: c.name, Value: info.Value{Kind: info.KindLongStr, Text: c.value}}}}

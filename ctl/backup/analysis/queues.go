@@ -71,12 +71,12 @@ func limitValue(l queue.Limit) *int64 {
 	return &l.Value
 }
 
-// limitedQueues describes those of the queues that have a limit of length or age.
+// limitedQueues describes those of the queues that have a limit of length or age, or delay their retries.
 func limitedQueues(queues []*state.Queue) (limited []admin.BackupQueue) {
 	for _, q := range queues {
 		b := backupQueue(q)
 		limit := cmp.Or(b.MaxLength, b.MaxBytes, b.FullLength, b.FullBytes, b.TTL, b.MaxAge)
-		if limit != nil && len(limited) < admin.MaxImportLines {
+		if (limit != nil || b.RetryMax > 0) && len(limited) < admin.MaxImportLines {
 			limited = append(limited, admin.BackupQueue{
 				VHost: b.VHost, Name: b.Name, MaxLength: b.MaxLength, MaxBytes: b.MaxBytes, TTL: b.TTL,
 				MaxAge: b.MaxAge, RetryMax: b.RetryMax,

@@ -117,6 +117,21 @@ func (s *Site) Ask(ctx context.Context, r func(context.Context, admin.Node) erro
 	return unanswered(repeat(ctx, func() error { return s.cluster.through(ctx, callTimeout, r) }))
 }
 
+// Answers reports whether the cluster has a majority that answers in time through any node. It may be called while another request waits.
+func (s *Site) Answers(ctx context.Context, within time.Duration) bool {
+	for range s.cluster.info.Addresses { // each failure turns to the next node
+		attempt, cancel := context.WithTimeout(ctx, within)
+		err := s.cluster.through(attempt, within, func(ctx context.Context, n admin.Node) error {
+			_, err := admin.BackupCluster.Ask(ctx, n, admin.None{})
+			return err
+		})
+		if cancel(); err == nil {
+			return true
+		}
+	}
+	return false
+}
+
 // Refresh brings Info up to date.
 func (s *Site) Refresh(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout+reachTimeout) // one silent node, and an election

@@ -293,3 +293,20 @@ func TestStandbySaysThatItsLastStepWaits(t *testing.T) {
 		s.target.Nodes[0].holdsNumbers("q", 0, 5)
 	})
 }
+
+func TestStandbySaysThatTheNewClusterDoesNotAnswer(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s, _ := followed(t, 1)
+		cut := func(on bool) { s.target.changeLine(s.host, func(p *Path) { p.Cut = on }) }
+		_, err := s.promote(standby.PromoteOptions{}, func(request string, args any) bool {
+			if supersedes(request, args) {
+				cut(true)
+				time.AfterFunc(20*time.Second, func() { cut(false) })
+			}
+			return false
+		})
+		must(t, err)
+		says(t, s.said, "the new cluster does not answer")
+		s.target.Nodes[0].holdsNumbers("q", 0, 5)
+	})
+}

@@ -22,8 +22,8 @@ const (
 	yieldTimeout = 30 * time.Second
 	// undoTimeout is how long a switch that has failed tries to remove a seal.
 	undoTimeout = 20 * time.Second
-	// fencePatience is after how long the operator is told that the last step waits for the primary.
-	fencePatience = 3 * time.Second
+	// patience is after how long the operator is told that the switch waits for a cluster.
+	patience = 3 * time.Second
 )
 
 // PromoteOptions say which cluster takes over.
@@ -294,6 +294,12 @@ func (p *promotion) undo(ctx context.Context, cause error) error {
 // finish fills the target, and opens it once the primary can no longer be opened by a switch that is given up.
 func (p *promotion) finish(ctx context.Context) error {
 	t := p.Takeover
+	if !t.Done {
+		if err := p.target.Refresh(ctx); err != nil {
+			return err
+		}
+		defer p.watch(ctx, p.target, "the new cluster does not answer, or has lost its majority; bring its nodes back")()
+	}
 	if !t.Accepted {
 		p.say("Filling the cluster of %s with %d messages in %d queues, from a cut that is %s old",
 			t.Target.Node, t.Cut.Messages, t.Cut.Queues, admin.Span(t.Cut.Age()))
@@ -309,7 +315,10 @@ func (p *promotion) finish(ctx context.Context) error {
 		return err
 	}
 	if !t.Fenced && p.silence == nil {
-		if err := p.fenceAloud(ctx); err != nil && !t.Forced {
+		stop := p.watch(ctx, p.primary, "the primary does not answer, and both sites stay sealed until it does. "+
+			"To serve now, interrupt this command and run it again with --force")
+		err := p.fence(ctx)
+		if stop(); err != nil && !t.Forced {
 			if p.primary.Refresh(ctx) == nil && p.abandoned(p.primary.Info().Seal) {
 				p.Takeover = nil // the follower comes to the same result
 				return refuse("the switch was given up, since somebody has unsealed the primary; empty the new cluster before you try again")
@@ -327,17 +336,17 @@ func (p *promotion) finish(ctx context.Context) error {
 	return p.save()
 }
 
-// fenceAloud is fence that says why it waits, since neither site serves meanwhile.
-func (p *promotion) fenceAloud(ctx context.Context) error {
-	var telling sync.WaitGroup
-	defer telling.Wait()
+// watch says text once a cluster does not answer, since neither site serves meanwhile.
+func (p *promotion) watch(ctx context.Context, s *backup.Site, text string) (stop func()) {
+	var watching sync.WaitGroup
 	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	telling.Go(func() {
-		if retry.Sleep(ctx, fencePatience) {
-			p.say("Waiting: the primary does not answer, and both sites stay sealed until it does. To serve now, interrupt this command " +
-				"and run it again with --force")
+	watching.Go(func() {
+		for retry.Sleep(ctx, patience) {
+			if !s.Answers(ctx, patience) && ctx.Err() == nil {
+				p.say("Waiting: %s", text)
+				return
+			}
 		}
 	})
-	return p.fence(ctx)
+	return func() { cancel(); watching.Wait() }
 }

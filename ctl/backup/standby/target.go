@@ -140,9 +140,6 @@ func (p *promotion) reread(stop func(error)) func(context.Context, *archive.Queu
 
 // fill restores the cut. The result is stored while the target still has the restore's record, so a repeat never begins anew.
 func (p *promotion) fill(ctx context.Context) error {
-	if err := p.target.Refresh(ctx); err != nil {
-		return err
-	}
 	t, begun := p.Takeover, len(p.target.Info().Unfinished) > 0
 	if t.Restored && !begun {
 		return nil

@@ -120,6 +120,7 @@ func (d *damaged) take(n *Node, queue string, most int) (got []int) {
 	d.t.Helper()
 	conn := n.Connect()
 	defer conn.Close()
+	defer time.AfterFunc(2*time.Minute, func() { _ = conn.CloseDeadline(time.Now()) }).Stop() // a get waits for its queue without a limit
 	ch, err := conn.Channel()
 	must(d.t, err)
 	for len(got) < most {

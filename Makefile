@@ -16,13 +16,15 @@ export CGO_ENABLED = 0
 export GO
 # Builds, tests and the binaries that tests build share these flags, and so the build cache.
 # The link discards debugging information, so the compiler need not write it.
-# A package compiles a third faster without inlining. That suits SELDOM, which no message passes: the tools, the tests of whole clusters,
-# and the libraries for logins, logs and HTTP. BUSY are their parts that compute much.
-SELDOM = warren/ctl/... warren/integration/... warren/bench/... $(addprefix warren/dataplane/broker/,accounts clienttls config membership salvage) \
+# A package compiles a third faster without inlining. That suits SELDOM, which does no work for each message: the tools, the tests of whole
+# clusters, the node's assembly, and the libraries for logins, logs and HTTP. BUSY are their parts that compute much.
+SELDOM = warren/ctl/... warren/integration/... warren/bench/... warren/dataplane/broker \
+	$(addprefix warren/dataplane/broker/,accounts clienttls config declare masters mastership membership salvage tokens) \
+	$(addprefix warren/metadata/,forecast parameter placement) \
 	archive/... crypto/x509/... encoding/asn1 encoding/gob encoding/xml go/... html/template internal/profile mime/... net/http/... net/rpc \
-	regexp/syntax runtime/pprof testing/... text/... vendor/golang.org/x/net/... vendor/golang.org/x/text/... golang.org/x/text/... \
-	google.golang.org/protobuf/... $(addprefix github.com/,$(addsuffix /...,Azure/go-ntlmssp DeRuina armon boltdb cpuguy83 go-asn1-ber go-jose \
-	go-ldap hashicorp/go-hclog klauspost prometheus/common/model russross spf13 urfave))
+	regexp/syntax runtime/pprof testing/... text/... vendor/golang.org/x/net/... vendor/golang.org/x/text/... \
+	golang.org/x/text/... google.golang.org/protobuf/... $(addprefix github.com/,$(addsuffix /...,Azure/go-ntlmssp DeRuina armon boltdb \
+	cpuguy83 go-asn1-ber go-jose go-ldap hashicorp/go-hclog klauspost prometheus/common/model russross spf13 urfave))
 BUSY   = warren/ctl/backup/archive warren/ctl/metrics $(addprefix warren/bench/,chain hist ledger load wire)
 COMPILER = -gcflags=all=-dwarf=false $(foreach p,$(SELDOM),'-gcflags=$p=-dwarf=false -l') $(foreach p,$(BUSY),-gcflags=$p=-dwarf=false)
 export GOFLAGS := -trimpath $(COMPILER) $(GOFLAGS)
@@ -45,7 +47,7 @@ run: build ## start three nodes on this machine; Ctrl-C stops them
 
 # Many tests wait rather than compute, so more packages run at once than there are processors. `make lint` runs vet. Only a hang reaches
 # the timeouts in this file.
-JOBS ?= $(shell expr $$(getconf _NPROCESSORS_ONLN) + 2)
+JOBS ?= $(shell expr $$(getconf _NPROCESSORS_ONLN) + 4)
 # The longest packages begin first, or the last of them would run alone.
 # With -short, the simulators of the ring, the mirrors and the queue play fewer seeds; `make ci-test` plays all.
 LONGEST = ./dataplane/broker ./integration/simulation ./integration ./metadata/raftstore

@@ -161,9 +161,23 @@ func (n *Node) withChannel(use func(*rabbit.Channel) error) {
 	must(n.c.t, use(ch))
 }
 
+// awaitAllNodes also waits for a node on probation, without which five nodes can be whole.
+func (s *stage) awaitAllNodes() {
+	for _, n := range s.c.Nodes {
+		s.c.await(mending, n.Name()+" serves clients", func() error {
+			conn, err := n.Dial()
+			if err == nil {
+				err = conn.Close()
+			}
+			return err
+		})
+	}
+	s.awaitWhole()
+}
+
 // demandLiveness makes faults permanent outside one majority. Some majority must serve all queues, and no client may hang.
 func (s *stage) demandLiveness(rng *rand.Rand) {
-	s.awaitWhole()
+	s.awaitAllNodes()
 	queues := s.steadyQueues(rng)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -184,7 +198,7 @@ func (s *stage) demandLiveness(rng *rand.Rand) {
 	s.c.Note("all links are mended")
 	mend()
 	s.serving("after the faults", s.t.publishers())
-	s.awaitWhole()
+	s.awaitAllNodes()
 	for _, q := range queues {
 		s.c.Nodes[0].withChannel(func(ch *rabbit.Channel) error {
 			_, err := ch.QueueDelete(q, false, false, false)

@@ -64,7 +64,7 @@ func (s *Store) request(ctx context.Context, cmd state.Command) (state.Result, e
 	if err != nil {
 		return state.Result{}, err
 	}
-	rep, err := s.ask(ctx, request{Kind: kindPropose, Data: data, Early: leavesOut(cmd), WhileUp: mustBeUp(ctx)})
+	rep, err := s.ask(ctx, request{Kind: kindPropose, Data: data, Early: leavesOut(cmd), WhileUp: mustBeUp(ctx), verdict: s.judgesOthers(cmd)})
 	if err != nil {
 		return state.Result{}, fmt.Errorf("propose %T: %w", cmd, err)
 	}
@@ -79,6 +79,13 @@ func (s *Store) request(ctx context.Context, cmd state.Command) (state.Result, e
 func leavesOut(cmd state.Command) bool {
 	_, down := cmd.(*state.NodesDown)
 	return state.Urgent(cmd) && !down
+}
+
+// judgesOthers says whether a command declares another node down. That is the leader's verdict, and ends with its leadership: a
+// deposed leader may have judged by the same broken links that have deposed it.
+func (s *Store) judgesOthers(cmd state.Command) bool {
+	down, ok := cmd.(*state.NodesDown)
+	return ok && slices.ContainsFunc(down.Nodes, func(n state.DownNode) bool { return n.Node != s.cfg.Self })
 }
 
 // NodesDown proposes the command of that name; a refusal comes back as a *state.Error. With Leader, IsLeader, Applied, Voters and
@@ -208,6 +215,8 @@ type request struct {
 	Asker   string        `msgpack:"q,omitempty"`
 	Term    uint64        `msgpack:"t,omitempty"`
 	Promise time.Duration `msgpack:"p,omitempty"`
+
+	verdict bool // it is never forwarded; see judgesOthers
 }
 
 // reply comes from it. Retry: not the leader, or no longer, or not ready; the outcome is unknown, ask again.
@@ -264,11 +273,13 @@ func (s *Store) askOnce(ctx context.Context, req request) reply {
 	if req.Kind == kindRead {
 		req.Asker, req.Term = s.cfg.Self, term
 	}
-	switch leader {
-	case "":
-		return reply{Retry: true}
-	case s.cfg.Self:
+	switch {
+	case leader == s.cfg.Self:
 		return s.serve(ctx, req)
+	case req.verdict:
+		return reply{Failed: "only the metadata leader declares nodes down, and this node does not lead"}
+	case leader == "":
+		return reply{Retry: true}
 	}
 	// An attempt ends when the leader that it went to is no longer the one, since a paused node answers nothing.
 	attempt, cancel := context.WithCancel(ctx)

@@ -126,7 +126,7 @@ func TestStagedRejectionOutlivesItsMaster(t *testing.T) {
 			time.Sleep(time.Second) // the ring comes to rest
 			mend := c.cut(func(from, to string) bool { return master.touches(from, to) && far.touches(from, to) })
 			must(t, first.Reject(false))
-			time.Sleep(20 * time.Millisecond)
+			time.Sleep(100 * time.Millisecond) // the news that a rejection is stable leaves lazily
 			master.Kill()
 			mend()
 			publish(t, consumer, "q", 1, 2)

@@ -18,12 +18,18 @@ import (
 
 // stageOn runs a test on a cluster that serves.
 func stageOn(t *testing.T, nodes int, test func(*testing.T, *Cluster)) {
+	stageWith(t, nodes, nil, test)
+}
+
+// stageWith is stageOn for a version with these feature flags; nil: all.
+func stageWith(t *testing.T, nodes int, features []string, test func(*testing.T, *Cluster)) {
 	synctest.Test(t, func(t *testing.T) {
 		c := New(t, Options{
 			Nodes: nodes, Path: Path{Latency: 100 * time.Microsecond}, Disk: Speed{Sync: time.Millisecond}, DiskSize: 64 << 20,
 			Configure: func(c *config.Config) { c.DiskFree = config.Limit{Absolute: 1} },
 		})
 		for _, n := range c.Nodes {
+			n.features = features
 			n.Start()
 		}
 		for _, n := range c.Nodes {

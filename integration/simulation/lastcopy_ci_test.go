@@ -131,21 +131,23 @@ func TestStagedPromotedMirrorHasLostItsDisk(t *testing.T) {
 
 // Only the processes have died, so a bad end of the journal is damage, although no digest says that it was written.
 func TestStagedLastWriteIsDamaged(t *testing.T) {
-	stageOn(t, 3, func(t *testing.T, c *Cluster) {
-		leader, master, mirror := c.roles()
-		must(t, setPolicy(leader, placed(master, mirror)))
-		c.fill(master, "q", 0)
-		master.seesInSync(1)
-		master.store("early")
-		setBack := master.snapshotOf("digests")
-		master.store("in the last write")
-		c.crashAll(func() {
-			setBack()
-			master.spoil("in the last write")
+	for _, features := range comparingOrNot {
+		stageWith(t, 3, features, func(t *testing.T, c *Cluster) {
+			leader, master, mirror := c.roles()
+			must(t, setPolicy(leader, placed(master, mirror)))
+			c.fill(master, "q", 0)
+			master.seesInSync(1)
+			master.store("early")
+			setBack := master.snapshotOf("digests")
+			master.store("in the last write")
+			c.crashAll(func() {
+				setBack()
+				master.spoil("in the last write")
+			})
+			leader.seesInSync(1)
+			leader.delivers("early", "in the last write")
 		})
-		leader.seesInSync(1)
-		leader.delivers("early", "in the last write")
-	})
+	}
 }
 
 // The disk has forgotten the last write, so the journal looks as if the process had died before it.

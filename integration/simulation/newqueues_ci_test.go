@@ -3,12 +3,9 @@
 package simulation
 
 import (
-	"slices"
 	"strings"
 	"testing"
 	"time"
-
-	"warren/metadata/state"
 )
 
 // A queue that its node has lost with its files is not taken for one that was never stored, however often the node starts.
@@ -41,12 +38,10 @@ func TestStagedLostQueueIsNotTakenForNew(t *testing.T) {
 }
 
 // A node returns on a snapshot from before a queue was declared. Its copy looks as if it was never written, and must not replace the others.
-// That also holds in a cluster that does not compare its copies yet.
 func TestStagedOldSnapshotDoesNotEmptyANewerQueue(t *testing.T) {
-	uncompared := slices.DeleteFunc(state.SupportedFeatures(), func(f string) bool { return f == state.FeatureRelease5 })
 	for i := range 6 {
 		set := i % 3
-		stageWith(t, 3, [][]string{nil, uncompared}[i/3], func(t *testing.T, c *Cluster) {
+		stageWith(t, 3, comparingOrNot[i/3], func(t *testing.T, c *Cluster) {
 			leader, _, _ := c.roles()
 			must(t, setPolicy(leader, mirrored))
 			restore := c.Nodes[set].snapshotDisk()

@@ -34,6 +34,9 @@ func (n network) containers() (sh func(script string) string, dir string) {
 	if err := errors.Join(os.Mkdir(filepath.Join(dir, "bin"), 0o700), os.WriteFile(filepath.Join(dir, "bin", "docker"), []byte(docker), 0o700)); err != nil {
 		n.t.Fatal(err)
 	}
+	// Podman's bridge has the hardware address of one of its containers, and changes it when that stops. The others learn the new one
+	// only from a question that names the bridge's own IP address.
+	n.inside("sh", "-c", "echo 2 > /proc/sys/net/ipv4/conf/all/arp_announce")
 	sh = func(script string) string {
 		n.t.Helper()
 		return n.inside("env", "PATH="+dir+"/bin:"+os.Getenv("PATH"), "CONTAINERS_CONF="+dir+"/containers.conf",

@@ -371,14 +371,14 @@ func TestRefusalsHaveNoSideEffects(t *testing.T) {
 		m.to.Bind("q", "x", "#")
 		m.to.Bind("other", "x", "#")
 		m.through("x")
-		m.start("abbc")
-		for _, want := range []string{"a", "b", "b", "c"} {
+		m.start("abcc") // equal messages come last, since either may count as the repeat of the other
+		for _, want := range []string{"a", "b", "c", "c"} {
 			bt.Pass(time.Minute)
 			m.to.Holds("q", want)
 			m.to.Get("q")
 		}
 		m.hold("", "")
-		m.to.Holds("other", "abbc")
+		m.to.Holds("other", "abcc")
 	})
 }
 

@@ -137,6 +137,23 @@ func TestAlteredBytesAreNoticed(t *testing.T) {
 	}
 }
 
+// An entry whose mark is altered must not pass for one of an earlier version, which has no checksum.
+func TestAlteredMarkIsNoticed(t *testing.T) {
+	f := openDisk(t, t.TempDir())
+	defer f.Close()
+	var l raft.Log
+	if err := errors.Join(f.StoreLog(&raft.Log{Index: 1, Data: []byte("entry")}), f.Disk.GetLog(1, &l)); err != nil {
+		t.Fatal(err)
+	}
+	l.Extensions[1] ^= 0x01
+	if err := f.Disk.StoreLog(&l); err != nil {
+		t.Fatal(err)
+	}
+	if _, noticed := errors.AsType[*DamageError](f.GetLog(1, &l)); !noticed {
+		t.Errorf("the entry is read as %+v", l)
+	}
+}
+
 // The term and the vote are found by names and sizes that have no checksums.
 func TestAlteredNamesAreNoticed(t *testing.T) {
 	dir := wornDir(t)

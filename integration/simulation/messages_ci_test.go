@@ -3,6 +3,7 @@
 package simulation
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -184,6 +185,38 @@ func TestStagedMoveDoublesNothingWhoeverDies(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The node that is cut off still takes itself for the master, and lacks what the others have confirmed since.
+func TestStagedReplacedMasterAnswersNoSearch(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		old, other := c.Nodes[0], c.Nodes[1]
+		must(t, setPolicy(old, mirrored))
+		c.fill(old, "q", 3)
+		old.seesInSync(2)
+		mend := c.cut(old.touches)
+		other.seesInSync(1)
+		publish(t, other.channel(), "q", 3, 5)
+		four := selection.Selection{Body: "4"}
+		err := old.Ask(func(ctx context.Context, n admin.Node) error {
+			return admin.EachStep(ctx, n, selection.Search{VHost: "/", Queue: "q", Select: four}, func(*selection.Found) error { return nil })
+		})
+		if err == nil || !strings.Contains(err.Error(), "may have been replaced") {
+			t.Errorf("a search at the replaced master gives the error %v", err)
+		}
+		var task selection.Task
+		must(t, old.Ask(func(ctx context.Context, n admin.Node) (err error) {
+			task, err = admin.StartMessageTask.Ask(ctx, n, selection.Order{VHost: "/", Queue: "q", Select: four})
+			return err
+		}))
+		if task.State != selection.Running {
+			t.Errorf("a deletion at the replaced master is %s: %s", task.State, task.Numbers())
+		}
+		mend()
+		other.seesInSync(2)
+		old.ends(old.begins("delete", `{"select":{"body":"4"}}`), "finished")
+		other.holdsNumbers("q", 0, 4)
+	})
 }
 
 func TestStagedMoveWaitsInAnAlarmAndEndsWithItsRights(t *testing.T) {

@@ -23,7 +23,10 @@ const (
 	callSettle = "queue.settle"
 )
 
-var errUnsettled = errors.New("the queue is changing its master, or does not serve at present")
+var (
+	errUnsettled = errors.New("the queue is changing its master, or does not serve at present")
+	errUnleased  = errors.New("its master is out of touch with other nodes, and may have been replaced")
+)
 
 // Search does one step of a search at a queue's master. Error: ErrOldPeer.
 func (r Remote) Search(ctx context.Context, node string, step *selection.Step) (found selection.Found, err error) {
@@ -47,6 +50,8 @@ type reading struct {
 	store   backingqueue.Queue
 	horizon selection.Horizon
 	release func()
+	// leased: the master held its leases when the horizon was fixed, so no successor had confirmed a message.
+	leased bool
 	// barrier is behind the publishes of all that a request moves. One for each batch would also wait for the removals of those
 	// before it. The actor owns it.
 	barrier queue.Barrier
@@ -70,7 +75,7 @@ func (s Server) read(ctx context.Context, id uint64) (*reading, error) {
 		stats, epochs := store.Stats(), snapshot.EpochsOf(c.replica)
 		return &reading{
 			Copy: selection.Copy{Cursor: store.Cursor(), EpochOf: epochs.Of, Arrivals: slices.Clone(c.replica.Arrivals()), Stream: c.q.Type == state.Stream},
-			c:    c, store: store, release: release,
+			c:    c, store: store, release: release, leased: c.leases.held(),
 			horizon: selection.Horizon{Queue: id, End: max(stats.NextSeq, 1), Epoch: c.q.Epoch, Time: c.now, Messages: stats.Messages},
 		}, nil
 	})
@@ -96,14 +101,17 @@ func (r *reading) valid() bool {
 func (r *reading) serves() bool { return r.valid() && r.c.process.Lends() && !r.c.replica.Blocked() }
 
 func (s Server) search(ctx context.Context, step selection.Step) (selection.Found, error) {
-	var found selection.Found
 	r, err := s.read(ctx, step.Queue)
-	if err == nil {
-		defer r.end()
-		found, err = r.scan(ctx, &step)
-	}
 	if err != nil {
-		found = selection.Found{Later: err.Error()}
+		return selection.Found{Later: err.Error()}, nil
+	}
+	defer r.end()
+	if !r.leased {
+		return selection.Found{Later: errUnleased.Error()}, nil
+	}
+	found, err := r.scan(ctx, &step)
+	if err != nil {
+		return selection.Found{Later: err.Error()}, nil
 	}
 	return found, nil
 }

@@ -14,16 +14,36 @@ import (
 
 // Which messages of the backup their queues are going to drop. A restore reads ahead only where a rule can drop some.
 
-// contents is what a reading of a queue's messages in the backup has found.
+// contents is what a reading of a queue's messages in the backup has found. It may be made before the queue's rules are known.
 type contents struct {
 	bytes             int64  // of the bodies
 	expired, timeless uint64 // messages whose expiry has passed, and those that have none
+	waiting           uint64 // of the expired ones: their retries are not due, and a queue that delays retries keeps them until then
 }
 
-// scan reads a queue's messages in the backup, and notes the damaged blocks.
-func (a *attempt) scan(ctx context.Context, q *destination, visit func(*message.Message)) error {
+func (c *contents) add(m *message.Message, due, now int64) {
+	c.bytes += int64(len(m.Body))
+	switch {
+	case m.Expiry == 0:
+		c.timeless++
+	case m.Expiry <= now:
+		if c.expired++; due > now {
+			c.waiting++
+		}
+	}
+}
+
+// expiredUnder is how many messages a queue with these rules drops at once.
+func (c *contents) expiredUnder(rules admin.BackupQueue) uint64 {
+	if rules.RetryMax > 0 {
+		return c.expired - c.waiting
+	}
+	return c.expired
+}
+
+// scan reads a queue's messages in the backup, and notes the damaged blocks. due is the time of a message's retry, or 0.
+func (a *attempt) scan(ctx context.Context, q *destination, visit func(m *message.Message, due int64)) error {
 	var buffer []byte
-	latestDue := time.Now().UnixMilli() + q.rules.RetryMax
 	for i, b := range q.source.Blocks {
 		data, err := a.read(ctx, q, i, buffer)
 		if err != nil {
@@ -31,12 +51,7 @@ func (a *attempt) scan(ctx context.Context, q *destination, visit func(*message.
 		}
 		if data != nil {
 			buffer = data
-			err := snapshot.Decode(data, b.Positions, func(position uint64, m message.Message) {
-				if m.Expiry != 0 && q.rules.RetryMax > 0 { // it does not expire before its retry is due
-					m.Expiry = max(m.Expiry, min(b.Dues.Of(position), latestDue))
-				}
-				visit(&m)
-			})
+			err := snapshot.Decode(data, b.Positions, func(position uint64, m message.Message) { visit(&m, b.Dues.Of(position)) })
 			if err != nil {
 				q.damaged[i] = err
 			}
@@ -55,15 +70,7 @@ func (a *attempt) readAhead(ctx context.Context, q *destination) error {
 	}
 	c, now := &contents{}, time.Now().UnixMilli()
 	q.contents = c
-	return a.scan(ctx, q, func(m *message.Message) {
-		c.bytes += int64(len(m.Body))
-		switch {
-		case m.Expiry == 0:
-			c.timeless++
-		case m.Expiry <= now:
-			c.expired++
-		}
-	})
+	return a.scan(ctx, q, func(m *message.Message, due int64) { c.add(m, due, now) })
 }
 
 // announceDrops names the queues whose rules drop messages of the backup.
@@ -125,7 +132,7 @@ func (c *limitCheck) foreseeBytes(ctx context.Context, q *destination, rules adm
 		return nil
 	}
 	var n uint64
-	err := c.scan(ctx, q, func(m *message.Message) {
+	err := c.scan(ctx, q, func(m *message.Message, _ int64) {
 		if over > 0 {
 			over -= int64(len(m.Body)) + overhead
 			n++
@@ -141,7 +148,7 @@ func (c *limitCheck) foreseeAge(ctx context.Context, q *destination, rules admin
 	}
 	var n uint64
 	oldest := time.Now().UnixMilli() - *rules.MaxAge
-	err := c.scan(ctx, q, func(m *message.Message) {
+	err := c.scan(ctx, q, func(m *message.Message, _ int64) {
 		if m.Expiry < oldest { // of a stream's message, that is its time
 			n++
 		}
@@ -158,16 +165,17 @@ func (c *limitCheck) foreseeExpiry(ctx context.Context, q *destination, rules ad
 	if err := c.readAhead(ctx, q); err != nil {
 		return err
 	}
-	if n := min(q.contents.expired, q.readable()); n > 0 {
-		q.excess = max(q.excess, n)
+	expired := min(q.contents.expiredUnder(rules), q.readable())
+	if expired > 0 {
+		q.excess = max(q.excess, expired)
 		fate := "a dead letter exchange of the queue gets them"
 		if !rules.Moves {
 			fate = "the queue has no dead letter exchange; the backup still has them"
 		}
 		c.announce(fmt.Sprintf("%s: %d of its %d messages have expired since the backup, so it drops them (%s)",
-			q.Name, n, q.readable(), fate))
+			q.Name, expired, q.readable(), fate))
 	}
-	if n := q.readable() - min(q.contents.expired, q.readable()); n > 0 && rules.TTL != nil && *rules.TTL == 0 {
+	if n := q.readable() - expired; n > 0 && rules.TTL != nil && *rules.TTL == 0 {
 		q.excess = q.readable()
 		c.announce(fmt.Sprintf("%s: its message-ttl is 0, so it drops %d messages that no consumer takes at once "+
 			"(remove the TTL, and restore it again)", q.Name, n))

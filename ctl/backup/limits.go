@@ -123,7 +123,7 @@ func (c *limitCheck) restFits(ctx context.Context, q *destination, limits admin.
 	}
 	// Those that it gives up are taken to be the newest that it has got.
 	got, bytes, number := q.readableOf(p.Number), p.Bytes+overheadOf(limits.Type)*messages, uint64(0)
-	err := c.scan(ctx, q, func(m *message.Message) {
+	err := c.scan(ctx, q, func(m *message.Message, _ int64) {
 		number++
 		if held := number <= got && number+given > got; number > skip && !held {
 			bytes += int64(len(m.Body))

@@ -60,10 +60,14 @@ func (r *restoration) overLimit(ctx context.Context, q *destination) (uint64, er
 		return 0, nil // the original was about to drop the same
 	}
 	excused := q.source.Left
-	err := r.scan(ctx, q, func(m *message.Message) {
-		if stream && rules.MaxAge != nil && m.Expiry < now-*rules.MaxAge || !stream && m.Expiry != 0 && m.Expiry <= now {
+	var found contents
+	err := r.scan(ctx, q, func(m *message.Message, due int64) {
+		if !stream {
+			found.add(m, due, now)
+		} else if rules.MaxAge != nil && m.Expiry < now-*rules.MaxAge {
 			excused++
 		}
 	})
+	excused += found.expiredUnder(q.rules)
 	return line.Dropped - min(line.Dropped, excused), err
 }

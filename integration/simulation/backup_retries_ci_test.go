@@ -55,9 +55,13 @@ func TestRestoreDoesNotCallWaitingRetriesExpired(t *testing.T) {
 		n.purge("q")
 		time.Sleep(time.Minute)
 		var warnings []string
-		b.restore(backup.RestoreOptions{Obstacle: func(text string) { warnings = append(warnings, text) }})
-		says(t, warnings, "2 of its 3 messages have expired")
-		n.holdsInAll("q", 1)
+		// The last two read the messages before they know the queue's rules.
+		for _, o := range []backup.RestoreOptions{{}, {IfNotEmpty: backup.Replace, DryRun: true}, {IfNotEmpty: backup.Replace}} {
+			warnings, o.Obstacle = nil, func(text string) { warnings = append(warnings, text) }
+			b.restore(o)
+			says(t, warnings, "2 of its 3 messages have expired")
+			n.holdsInAll("q", 1)
+		}
 
 		declareQueue(t, ch, "prompt", rabbit.Table{"x-message-ttl": 10_000})
 		selected := backup.Selection{VHosts: []string{"/"}, Queue: "q", ToQueue: "prompt"}

@@ -17,6 +17,7 @@ import (
 	"warren/dataplane/door"
 	"warren/dataplane/message/property"
 	"warren/dataplane/stream"
+	"warren/metadata/policy"
 	"warren/metadata/state"
 )
 
@@ -101,8 +102,9 @@ func (a *addresser) address(d *outbound.Received) bridge.Letter {
 	l := bridge.Letter{Content: d.Content, Mandatory: true}
 	p := property.Edit(d.Properties)
 	a.noteExpiry(p.Text(property.Expiration))
-	// A quorum queue adds this header to each delivery. Its destination counts anew.
-	if count, counted := p.Header(deliveryCountHeader); counted && a.queue.Type == quorum && (d.Redelivered || count == int64(0)) {
+	// A quorum queue adds this header to each delivery, and so does Warren's queue with retries. The destination counts anew.
+	counts := a.queue.Type == quorum || !a.to.URI.Local && a.queue.has(policy.RetryType)
+	if count, counted := p.Header(deliveryCountHeader); counted && counts && (d.Redelivered || count == int64(0)) {
 		p.DeleteHeader(deliveryCountHeader)
 	}
 	if ofMover(l.Exchange) && !strings.HasSuffix(l.Exchange, foreignHeader) {

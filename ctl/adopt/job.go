@@ -211,7 +211,7 @@ func (j *job) work(ctx context.Context, r record) (next parameter.Adoption, err 
 		j.ledger.note(note)
 	}
 	if unlike := t.unlike(); len(unlike) > 0 && r.Phase == parameter.Cutting {
-		j.ledger.note("these queues keep the other arguments that they had at the destination, so a client's declaration can fail: " + some(unlike))
+		j.ledger.note("these queues have other arguments at the destination, so a client's declaration can fail: " + some(unlike))
 	}
 	c.shards = t.shards()
 	if r.Return && c.nothingArrived(ctx, names(t.Queues, queue.moves)) {

@@ -7,6 +7,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/messagefile"
+	"warren/dataplane/broker/holds"
 	"warren/dataplane/broker/masters"
 	"warren/dataplane/stream"
 	"warren/metadata/state"
@@ -25,6 +26,10 @@ func (a queueAdmin) peek(ctx context.Context, p admin.PeekQuery) ([]admin.Peeked
 		return nil, admin.Errorf(admin.CodeBadRequest, "%v", err)
 	} else if err != nil {
 		return nil, admin.Errorf(admin.CodeUnavailable, "%v", err)
+	}
+	var away, moving bool
+	if a.n.View(func(s *state.State) { away, moving = holds.Whereabouts(s, p.VHost) }); away && !moving && len(messages) == 0 {
+		return nil, admin.Errorf(admin.CodeUnavailable, "the messages of vhost '%s' are in the old cluster (warren adopt status); look there", p.VHost)
 	}
 	out := make([]admin.PeekedMessage, len(messages))
 	size := 0

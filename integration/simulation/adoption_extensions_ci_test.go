@@ -71,8 +71,17 @@ func TestStagedWayBackTakesWhatIsPausedOrWaits(t *testing.T) {
 				_, err := admin.SearchMessages.All(ctx, a, selection.Search{VHost: "/", Queue: "paused"})
 				return err
 			}))}, "are in the old cluster")
+			says(t, []string{fmt.Sprint(n.Ask(func(ctx context.Context, a admin.Node) error {
+				_, err := admin.Peek.All(ctx, a, admin.PeekQuery{VHost: "/", Name: "paused", Count: 1})
+				return err
+			}))}, "are in the old cluster")
 			old.holdsInAll("paused", messages)
 			old.holdsInAll("retried", messages)
+			for _, d := range old.takeAll("retried") {
+				if count, kept := d.Headers["x-delivery-count"]; kept {
+					t.Fatalf("message %s has kept the count %v", d.Body, count)
+				}
+			}
 			declareQueue(t, old.channel(), "retried", rabbit.Table{"x-delayed-retry-type": "all", "x-delayed-retry-min": 86_400_000})
 			says(t, []string{fmt.Sprint(n.askToMove(admin.AdoptionChange{}))}, "are paused in Warren")
 		})

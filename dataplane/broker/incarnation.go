@@ -122,6 +122,7 @@ func (inc *incarnation) run(ctx context.Context) error {
 	if !inc.node.cfg.Witness {
 		inc.tasks.Go(func() { inc.node.Accounts.Watch(inc.ctx) })
 		inc.tasks.Go(func() { inc.sessions.ReplaceOwnQueues(inc.ctx) })
+		inc.tasks.Go(inc.closeStranded)
 	}
 	inc.voteless.Store(inc.node.meta.LacksVote())
 	inc.tasks.Go(func() {

@@ -118,6 +118,9 @@ func (p *peer) failing() bool {
 // those that its peers have found.
 func (t *Transport) SeekDetours() { t.seeksDetours.Store(!t.cfg.NoDetours) }
 
+// LacksRoute says whether a node is silent although this one seeks detours.
+func (t *Transport) LacksRoute(node string) bool { return t.seeksDetours.Load() && t.Silent(node) }
+
 // watchRoute has another route sought if the link is broken or congested. It does not wait.
 func (p *peer) watchRoute() {
 	broken := p.failing()

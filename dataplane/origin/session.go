@@ -114,6 +114,9 @@ func (a *Attachment) failCalls(code protocol.Code) {
 	}
 }
 
+// Master is the last one that SetMaster has named.
+func (a *Attachment) Master() protocol.NodeID { return a.master }
+
 // Attached reports whether the master has been told all that this node holds.
 func (a *Attachment) Attached() bool { return a.state == open }
 

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	rabbit "github.com/rabbitmq/amqp091-go"
+
 	"warren/ctl/admin"
 	"warren/ctl/history"
 )
@@ -98,6 +100,38 @@ func TestDistantNodesTakeNoDetour(t *testing.T) {
 		if log := c.log.text()[before:]; rate == 0 || strings.Contains(log, "link up") || strings.Contains(log, leftOut) {
 			t.Errorf("a link was made anew, or a mirror left out, at %.0f confirms per second", rate)
 		}
+	})
+}
+
+// The leader keeps its links, but takes no new connection. So the two others stay up, and find no route to each other.
+func TestStagedClientsWithoutARouteToTheirMasterAreClosed(t *testing.T) {
+	inThree(t, withDetours, mirrored, func(t *testing.T, c *Cluster, leader, master, other *Node) {
+		c.fill(other, "spared", 0)
+		stranded, spared := other.Connect(), other.channel()
+		closed := stranded.NotifyClose(make(chan *rabbit.Error, 1))
+		ch, err := stranded.Channel()
+		must(t, err)
+		must(t, ch.Confirm(false))
+		publish(t, ch, "q", 0, 1)
+		publish(t, spared, "spared", 0, 1)
+		master.seesInSync(2)
+		c.paths(leader.touches, func(p *Path, on bool) { p.RefuseNew = on })
+		mend, began := c.cutBetween(master, other), time.Now()
+		select {
+		case why := <-closed:
+			if took := time.Since(began); took < 15*time.Second || !strings.Contains(why.Reason, "cannot reach "+master.Name()) {
+				t.Errorf("the connection is closed after %v: %v", took, why)
+			}
+		case <-time.After(hangLimit):
+			t.Fatal("the connection is neither served nor closed")
+		}
+		publish(t, spared, "spared", 1, 2)
+		// The master's ring is idle, and it lacks the lease that it needs to take this node's first message.
+		if took := confirmTime(t, leader.channel()); took > servedWithin {
+			t.Errorf("a confirm has taken %v", took)
+		}
+		mend()
+		other.holdsInAll("q", 2)
 	})
 }
 

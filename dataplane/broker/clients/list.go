@@ -124,6 +124,16 @@ func (s *Server) CloseSelected(ctx context.Context, which Selection) (closed uin
 	return closed, nil
 }
 
+// CloseNumbered is CloseSelected for many connections, by their numbers.
+func (s *Server) CloseNumbered(numbers map[uint64]bool, reason string) (closed uint64) {
+	for _, c := range s.atDoor() {
+		if v := s.current(); numbers[c.Session.(*connection).Number()] && v != nil && v.amqp.CloseConnection(c.Info.ID, reason) {
+			closed++
+		}
+	}
+	return closed
+}
+
 func (s *Server) pid(c *connection) info.PID {
 	return info.PID{Node: s.cfg.Self.Name, Creation: s.cfg.Self.Incarnation, ID: c.Number()}
 }

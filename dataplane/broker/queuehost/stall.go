@@ -131,6 +131,9 @@ func (s *stall) look(judge bool) error {
 	now := time.Now()
 	s.lag.Look(now, p)
 	timeout := time.Duration(q.Effective.HA().MirrorTimeout) * time.Millisecond
+	if p.Idle() {
+		s.lookAtLeases(timeout)
+	}
 	if !s.ring.Look(now, p, q.ViewVersion, timeout) {
 		return nil
 	}
@@ -140,6 +143,21 @@ func (s *stall) look(judge bool) error {
 		c.do(func() error { return s.judge(members, reports) })
 	})
 	return nil
+}
+
+// lookAtLeases drops a mirror for whose lease clients have waited too long. Their work does not enter the ring, so that shows no stall.
+func (s *stall) lookAtLeases(timeout time.Duration) {
+	c, known := s.c, s.c.host.cfg.Leases
+	if s.lapsed == 0 || c.host.age()-s.lapsed < timeout {
+		return
+	}
+	for _, m := range mastership.Downstream(c.q) {
+		if known.HeldUntil(m.Node, m.Incarnation) <= known.Now() {
+			s.lapsed = c.host.age()
+			s.drop(m)
+			return
+		}
+	}
 }
 
 // lookAtPace leaves out a mirror that sets the pace of a queue in use.

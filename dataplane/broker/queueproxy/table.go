@@ -137,6 +137,24 @@ func (t *Table) Awaited(id backingqueue.ID) bool {
 	return len(p.replies) > 0
 }
 
+// ConnectionsUsing returns the numbers of the connections whose channels use a queue with its master on a node.
+func (t *Table) ConnectionsUsing(master protocol.NodeID) map[uint64]bool {
+	t.mu.RLock()
+	all := slices.Collect(maps.Values(t.proxies))
+	t.mu.RUnlock()
+	numbers := map[uint64]bool{}
+	for _, p := range all {
+		p.mu.Lock()
+		if p.core.Master() == master {
+			for key := range p.channels {
+				numbers[key.Connection] = true
+			}
+		}
+		p.mu.Unlock()
+	}
+	return numbers
+}
+
 // QueueChanged takes a queue's new record: who is master, or that nobody is.
 func (t *Table) QueueChanged(q *state.Queue) {
 	id := backingqueue.ID(q.ID)

@@ -232,6 +232,7 @@ func (r *Runner) start(j Job) {
 	r.jobs[j.Key] = now
 	r.all.Go(func() {
 		defer cancel()
+		r.claimSource(now)
 		if before != nil {
 			<-before
 		}

@@ -32,7 +32,7 @@ func (s Sources) Record(j Job, p *state.Parameter, source state.JobSource, inUse
 		due := false
 		s.View(func(st *state.State) {
 			now, exists := st.Parameter(p.Vhost, p.Component, p.Name)
-			due = exists && st.FeatureEnabled(state.FeatureRelease5) && slices.Contains(now.Sources, source) == cleaned && inUse(st) != cleaned
+			due = exists && st.FeatureEnabled(state.FeatureRelease5) && slices.Contains(now.Sources, source) == cleaned && !(cleaned && inUse(st))
 		})
 		if due {
 			_, err = s.Propose(ctx, &state.NoteSource{Vhost: p.Vhost, Component: p.Component, Name: p.Name, Source: source, Cleaned: cleaned})
@@ -89,6 +89,16 @@ func (r *Runner) Inherit(ended []Job) {
 			}
 			r.clean(now, ended)
 		})
+	}
+}
+
+// claimSource comes before a job waits for its predecessor. That one may leave its queue to the job and be forgotten, and
+// another edit may end the job before it has run.
+func (r *Runner) claimSource(now *running) {
+	if now.noteSource != nil {
+		ctx, cancel := context.WithTimeout(r.life, cleanTimeout)
+		defer cancel()
+		_ = now.noteSource(ctx, false) // its Run tries again, and reports a failure
 	}
 }
 

@@ -44,9 +44,9 @@ func (w *walk) end(ctx context.Context, name string) {
 	w.t.Helper()
 	w.kill(name)
 	down := state.DownNode{Node: name, Incarnation: w.ups[name], Reason: state.ReasonFailure, Fenced: true}
-	if err := w.at(w.leader()).NodesDown(ctx, []state.DownNode{down}); err != nil {
-		w.t.Fatal(err)
-	}
+	w.eventually("a leader declares "+name+" down", func() bool { // one that is deposed meanwhile refuses
+		return w.at(w.leader()).NodesDown(ctx, []state.DownNode{down}) == nil
+	})
 }
 
 func (w *walk) empty(name string) {

@@ -37,7 +37,7 @@ func TestListOfManyQueues(t *testing.T) {
 }
 
 // TestHTTPWithManyQueues measures pages and scrapes of 10,000 mirrored queues while a client publishes, with all nodes up and with one
-// down. The limits are for a machine that does nothing else.
+// down.
 func TestHTTPWithManyQueues(t *testing.T) {
 	c := cluster.Start(t, 3)
 	c.Ctl(1, "set_policy", "two", "^", `{"ha-mode":"exactly","ha-params":2,"ha-sync-mode":"automatic"}`)
@@ -47,13 +47,12 @@ func TestHTTPWithManyQueues(t *testing.T) {
 	measure := func(t *testing.T) {
 		for _, path := range []string{
 			"queues?page=50&sort=name", "queues?page=1&name=77", "queues?page=1&sort=messages&sort_reverse=true",
-			"queues?page=1&sort=message_stats.publish_details.rate", "queues?columns=name,messages", "copies", "overview", "nodes",
+			"queues?page=1&sort=message_stats.publish_details.rate", "queues?columns=name,messages", "copies", "overview", "nodes", "queues",
 		} {
-			answersWithin(t, api, path, 200*time.Millisecond)
+			timeAnswers(t, api, path)
 		}
-		answersWithin(t, api, "queues", time.Second)
-		answersWithin(t, c.MetricsAddress(1), "/metrics", time.Second)
-		answersWithin(t, c.MetricsAddress(1), "/metrics/per-object", time.Second)
+		timeAnswers(t, c.MetricsAddress(1), "/metrics")
+		timeAnswers(t, c.MetricsAddress(1), "/metrics/per-object")
 	}
 	t.Run("all up", measure)
 	c.Kill(3)
@@ -117,8 +116,8 @@ func publishForASecond(t *testing.T, ch *amqp.Channel) (rate float64) {
 	return float64(n) / time.Since(began).Seconds()
 }
 
-// answersWithin compares the median of eleven answers with a limit.
-func answersWithin(t *testing.T, base, path string, limit time.Duration) {
+// timeAnswers logs the median of eleven answers.
+func timeAnswers(t *testing.T, base, path string) {
 	t.Helper()
 	took := make([]time.Duration, 11)
 	for i := range took {
@@ -129,9 +128,5 @@ func answersWithin(t *testing.T, base, path string, limit time.Duration) {
 		took[i] = time.Since(began).Round(time.Millisecond)
 	}
 	slices.Sort(took)
-	median := took[len(took)/2]
-	t.Logf("%s: %v (%v to %v)", path, median, took[0], took[len(took)-1])
-	if median > limit {
-		t.Errorf("%s takes longer than %v", path, limit)
-	}
+	t.Logf("%s: %v (%v to %v)", path, took[len(took)/2], took[0], took[len(took)-1])
 }

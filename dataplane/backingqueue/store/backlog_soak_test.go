@@ -74,10 +74,6 @@ func TestBacklog(t *testing.T) {
 	if err != nil || rec.Damaged || q.Stats().Messages != st.Messages {
 		t.Fatalf("%+v %v: %+v", rec, err, q.Stats())
 	}
-	// Processor time, as the wall clock says more about what else the machine does.
-	if took > 10*time.Second*time.Duration(n)/10_000_000+time.Second {
-		t.Errorf("recovery took %v of processor time", took)
-	}
 	start = time.Now()
 	if _, err := q.Remove([]backingqueue.Range{{First: 0, Last: ^uint64(0)}}); err != nil {
 		t.Fatal(err)

@@ -12,7 +12,7 @@ import (
 func TestMasterGoesOnWithItsLease(t *testing.T) {
 	inWorld(t, 2, func(t *testing.T, w *world) {
 		a, b := w.nodes[0], w.nodes[1]
-		w.SetPolicy("^q$", mirrored)
+		w.SetPolicy("^q$", `{"ha-mode":"all","ha-sync-mode":"automatic","ha-mirror-timeout":3600000}`) // the mirror stays in the view
 		q := w.declare(a, "q")
 		w.synced(q, 2)
 		for at := time.Duration(0); at < watchInterval; at += 2 * leasePause { // whenever the host looks at its rings

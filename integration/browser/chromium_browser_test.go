@@ -279,7 +279,7 @@ func (b *browser) open(screen string) {
 
 func (b *browser) ready() {
 	b.t.Helper()
-	b.wait("the screen is loaded", `!!document.querySelector('main h1') && !document.querySelector('main [role=status], main .loading')`)
+	b.wait("the screen is loaded", `!!document.querySelector('main h1') && !document.querySelector('main .empty[role=status], main .loading')`)
 }
 
 // still waits until all transitions have ended and charts have taken their width, which they do in the next frame.

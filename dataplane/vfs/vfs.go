@@ -157,10 +157,13 @@ func WriteFile(fsys FS, path string, b []byte) error {
 	return f.Close()
 }
 
+// NextSuffix ends the name under which ReplaceFile writes. If it fails, that file may stay.
+const NextSuffix = ".new"
+
 // ReplaceFile replaces a file's content, or makes the file, durably: after a crash it holds the old or the new content. One caller
 // per path at a time.
 func ReplaceFile(fsys FS, name string, b []byte) error {
-	next := name + ".new"
+	next := name + NextSuffix
 	if err := fsys.Remove(next); err != nil && !errors.Is(err, fs.ErrNotExist) { // an earlier attempt has left it
 		return err
 	}

@@ -40,6 +40,29 @@ func TestStagedLastCopyIsDamaged(t *testing.T) {
 	}
 }
 
+// A power failure has taken the digests. When the only copy rots after the next start, it still knows what it has lost, and continues.
+func TestStagedLastCopyRotsAfterAPowerFailure(t *testing.T) {
+	stageOn(t, 1, func(t *testing.T, c *Cluster) {
+		n := c.Nodes[0]
+		must(t, setPolicy(n, placed(n)))
+		c.fill(n, "q", 0)
+		n.store("whole", "damaged", "last")
+		n.PowerOff()
+		for _, digest := range below(n.disk.mem, dataDir+"/queues/digests") {
+			must(t, n.disk.mem.Remove(digest))
+		}
+		n.PowerOn()
+		n.seesInSync(0)
+		n.Kill()
+		n.spoil("damaged")
+		n.Start()
+		n.delivers("whole", "last")
+		if q := (&damaged{}).queue(n, "q"); q.Lost != 1 || q.LostMore {
+			t.Errorf("%d messages count as lost, perhaps more: %t; want 1", q.Lost, q.LostMore)
+		}
+	})
+}
+
 // The only synchronised copy is gone for good. Under when-synced the queue waits for an operator, and says so. The mirror that is promoted
 // cannot know what it has missed.
 func TestStagedLastCopyIsLost(t *testing.T) {

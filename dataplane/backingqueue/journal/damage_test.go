@@ -155,6 +155,61 @@ func TestDamage(t *testing.T) {
 	}
 }
 
+// A start mends the digests, so that it is known what later damage has cost. It leaves those alone that are complete.
+func TestDigestsAreMendedAtStart(t *testing.T) {
+	halve := func(fsys *vfs.Mem, path string) error {
+		b, err := vfs.ReadFile(fsys, path)
+		return errors.Join(err, vfs.ReplaceFile(fsys, path, b[:len(b)/2]))
+	}
+	harms := map[string]func(*vfs.Mem, string) error{
+		"cut short": halve,
+		"gone":      (*vfs.Mem).Remove,
+		"flipped":   func(fsys *vfs.Mem, path string) error { return fsys.FlipBit(path, 100, 1) },
+		"half replaced": func(fsys *vfs.Mem, path string) error {
+			return errors.Join(halve(fsys, path), vfs.WriteFile(fsys, path+vfs.NextSuffix, nil))
+		},
+	}
+	load := func(t *testing.T, fsys vfs.FS) *seen {
+		v := &seen{}
+		j, _, err := Load(Options{FS: fsys, Dir: "j", Digests: "d", Log: slog.New(slog.DiscardHandler)}, v)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := j.Abandon(); err != nil {
+			t.Fatal(err)
+		}
+		return v
+	}
+	for name, harm := range harms {
+		for _, version := range []int{record.Version1, record.Version2} {
+			for copies := 1; copies <= 2; copies++ {
+				t.Run(fmt.Sprintf("%d %s in version %d", copies, name, version), func(t *testing.T) {
+					fsys := vfs.NewMem()
+					killed, _ := written(t, fsys, version)
+					defer killed.Close()
+					paths := killed.digestPaths(2)
+					for _, path := range paths[:copies] {
+						if err := harm(fsys, path); err != nil {
+							t.Fatal(err)
+						}
+					}
+					load(t, fsys)
+					renames := fsys.Count(vfs.OpRename)
+					if load(t, fsys); fsys.Count(vfs.OpRename) != renames {
+						t.Error("complete digests are written again")
+					}
+					if err := errors.Join(fsys.Remove(paths[1]), halve(fsys, killed.Path(2))); err != nil {
+						t.Fatal(err)
+					}
+					if v := load(t, fsys); v.unknown > 0 || v.lost == 0 || len(v.numbers) != 60 || !slices.IsSorted(v.numbers) {
+						t.Errorf("%d gaps are unknown; %d messages of the records %v are lost", v.unknown, v.lost, v.numbers)
+					}
+				})
+			}
+		}
+	}
+}
+
 // TestStaleDigests: a build that knows of no digests leaves them behind when it drops a file; nothing is missing then.
 func TestStaleDigests(t *testing.T) {
 	fsys := vfs.NewMem()
@@ -174,7 +229,8 @@ func TestStaleDigests(t *testing.T) {
 		t.Fatal(err)
 	}
 	j := testJournal(t, fsys, 0, nil)
-	if names, err := fsys.ReadDir("d"); err != nil || fmt.Sprint(names) != "[0000000003.digest 0000000003.digest2]" || len(j.Files()) != 2 {
+	const want = "[0000000003.digest 0000000003.digest2 0000000004.digest 0000000004.digest2]"
+	if names, err := fsys.ReadDir("d"); err != nil || fmt.Sprint(names) != want || len(j.Files()) != 2 {
 		t.Errorf("digests %v, files %+v, %v", names, j.Files(), err)
 	}
 }

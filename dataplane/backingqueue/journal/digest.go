@@ -10,7 +10,8 @@ import (
 )
 
 // Each journal file has a digest in another directory: what its records say, without the messages (package record). It is written
-// without a sync, when the records are on disk and before they are confirmed. Only a power failure can take its last seconds.
+// without a sync, when the records are on disk and before they are confirmed. Only a power failure can take its last seconds,
+// and the next start restores them from the file.
 // What it says is true all the same: it names what is missing where a journal file is damaged, cut short or gone. There are two copies
 // of it, so that a file and its digest may be damaged both.
 
@@ -95,6 +96,30 @@ func (j *Journal) tellWhole(file *File, end int64, items []byte) {
 	}
 }
 
+// retell replaces the digest of a file that Load has found whole. Else damage that comes later would have no name.
+func (j *Journal) retell(file *File, content []byte, whole []place) {
+	if j.o.Digests == "" || len(whole) == 0 {
+		return
+	}
+	var digester record.Digester
+	for _, p := range whole {
+		digester.Add(p.payload(file.frames, content))
+	}
+	frames, head := digestFrames(file), record.DigestHead(file.size.Load())
+	b := frames.AppendHeader(nil)
+	b = frames.Append(b, int64(len(b)), head, digester.Take(nil))
+	b = frames.Append(b, int64(len(b)), head, nil) // closes it: no file is continued after a start
+	for _, path := range j.digestPaths(file.ID) {
+		if err := vfs.ReplaceFile(j.o.FS, path, b); err != nil {
+			j.o.Log.Warn("could not write the journal's digest", "file", j.path(file.ID), "error", err)
+		}
+	}
+}
+
+func digestFrames(of *File) record.Frames {
+	return record.KeyedFrames(uint64(of.ID)|digestBit, of.frames.Key())
+}
+
 func (j *Journal) noteDigest(err error) {
 	if err != nil {
 		j.o.Log.Warn("could not write the journal's digest", "file", j.path(j.digest.of), "error", err)
@@ -111,7 +136,7 @@ func (d *digest) begin(fsys vfs.FS, paths []string, of *File) (err error) {
 		}
 		d.copies = append(d.copies, f)
 	}
-	d.frames = record.KeyedFrames(uint64(of.ID)|digestBit, of.frames.Key())
+	d.frames = digestFrames(of)
 	d.buf = d.frames.AppendHeader(d.buf[:0])
 	return err
 }

@@ -32,7 +32,7 @@
 // There are two copies of each digest, as a digest can be damaged, too. So Load shows its Visitor everything that the journal held, in
 // the order in which it was written, whatever happened to any two files (told.go). Where more is damaged it says that something is
 // missing there (Visitor.Unknown). It says the same of the end of the newest file, if that is gone after the process was killed: a
-// digest that was not closed may be incomplete.
+// digest that was not closed may be incomplete. If a file is whole and a copy of its digest is not, Load writes the digest anew.
 //
 // # Failure
 //

@@ -235,7 +235,12 @@ func (j *Journal) inspectFile(file *File, all *digests, last bool, to Visitor) (
 		d.ask(t, []record.Hole{{To: endless}})
 		return errors.Join(j.forget(file), j.damaged(d, telling{}, to))
 	}
-	return j.inspectContent(file, content, own != nil, t, last, to)
+	damages := len(j.damages)
+	err = j.inspectContent(file, content, own != nil, t, last, to)
+	if err == nil && len(j.damages) == damages && !all.complete(file) {
+		j.retell(file, content, j.whole)
+	}
+	return err
 }
 
 // headed are the frames of a file whose header cannot be read.

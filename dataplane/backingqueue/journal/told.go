@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -39,6 +40,12 @@ func (j *Journal) readDigests() (map[uint32]*digests, error) {
 	}
 	for _, name := range names {
 		path := j.o.Digests + "/" + name
+		if strings.HasSuffix(name, vfs.NextSuffix) { // retell has failed
+			if err := j.o.FS.Remove(path); err != nil {
+				return nil, fmt.Errorf("remove an unfinished digest: %w", err)
+			}
+			continue
+		}
 		base, suffix, _ := strings.Cut(name, ".")
 		id, err := strconv.ParseUint(base, 10, 32)
 		if err != nil || "."+suffix != digestSuffixes[0] && "."+suffix != digestSuffixes[1] {
@@ -137,10 +144,21 @@ func (d *digests) pick(by Ownership, id uint32, own *record.Key) (key *record.Ke
 	return key, best
 }
 
+// complete says whether each copy tells of all that a file holds.
+func (d *digests) complete(file *File) bool {
+	return d != nil && len(d.told) == len(digestSuffixes) && !slices.ContainsFunc(d.told, func(t *told) bool {
+		return t.holed || t.end < file.size.Load() || t.frames.Key() != file.frames.Key()
+	})
+}
+
 // place is where a whole record stands in a file.
 type place struct {
 	off  int64
 	size int
+}
+
+func (p place) payload(frames record.Frames, content []byte) []byte {
+	return content[p.off+int64(frames.FrameSize()) : p.off+int64(p.size)]
 }
 
 // telling goes through what a file held, in the order in which it was written: what is whole, and what its digest says of the rest.
@@ -153,10 +171,7 @@ type telling struct {
 	unknown []int64 // where something is missing of which no digest tells, ascending
 }
 
-func (w *telling) payload() []byte {
-	p := w.whole[0]
-	return w.content[p.off+int64(w.frames.FrameSize()) : p.off+int64(p.size)]
-}
+func (w *telling) payload() []byte { return w.whole[0].payload(w.frames, w.content) }
 
 // visit visits the next whole record.
 func (w *telling) visit() error {

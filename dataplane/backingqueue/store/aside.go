@@ -176,35 +176,42 @@ func (q *queue) payload(at slot) ([]byte, error) {
 	return payload, nil
 }
 
-// copyJournal adds the entries that are in the journal to the segments. It holds the lock while it reads: nobody has the
-// queue open.
+// copyJournal adds the entries that are in the journal to the segments. Nobody has the queue open, so they stay as they are meanwhile.
 func (q *queue) copyJournal(g *moving) error {
+	entries, removed, delivered := q.journaled()
+	for _, it := range entries {
+		payload, err := q.payload(it.from)
+		if errors.Is(err, backingqueue.ErrDamaged) {
+			q.st.log.Error("could not set an unreadable message aside", "queue", uint64(q.id), "position", it.seq, "error", err)
+			continue
+		} else if err != nil {
+			return err
+		}
+		id, off, size, err := q.segs.Append(payload, nil, it.seq)
+		if err != nil {
+			return err
+		}
+		it.to = slot{file: id, off: off, size: size, body: it.from.body}
+		g.add(it)
+	}
+	if err := g.control(record.TypeRemove, removed); err != nil {
+		return err
+	}
+	return g.control(record.TypeDelivered, delivered)
+}
+
+// journaled lists the entries that are in the journal, the positions that the queue does not hold, and those that it has delivered.
+func (q *queue) journaled() (entries []moved, removed, delivered []backingqueue.Range) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	var delivered []backingqueue.Range
 	for seq, ok := q.idx.next(0); ok; seq, ok = q.idx.next(seq + 1) {
 		it, _ := q.idx.get(seq)
 		if it.delivered {
 			delivered = backingqueue.JoinRanges(delivered, backingqueue.Range{First: seq, Last: seq})
 		}
-		if it.file == 0 || it.file&segmentBits != 0 {
-			continue
+		if it.file != 0 && it.file&segmentBits == 0 {
+			entries = append(entries, moved{seq: seq, from: it.slot})
 		}
-		payload, err := q.payload(it.slot)
-		if errors.Is(err, backingqueue.ErrDamaged) {
-			q.st.log.Error("could not set an unreadable message aside", "queue", uint64(q.id), "position", seq, "error", err)
-			continue
-		} else if err != nil {
-			return err
-		}
-		id, off, size, err := q.segs.Append(payload, nil, seq)
-		if err != nil {
-			return err
-		}
-		g.add(moved{seq: seq, from: it.slot, to: slot{file: id, off: off, size: size, body: it.body}})
 	}
-	if err := g.control(record.TypeRemove, q.stillSo(record.TypeRemove, []backingqueue.Range{{Last: ^uint64(0)}})); err != nil {
-		return err
-	}
-	return g.control(record.TypeDelivered, delivered)
+	return entries, q.stillSo(record.TypeRemove, []backingqueue.Range{{Last: ^uint64(0)}}), delivered
 }

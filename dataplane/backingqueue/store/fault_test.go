@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -271,6 +272,38 @@ func TestNewerFormatIsRefused(t *testing.T) {
 	r.start()
 	q, _ = r.open(1)
 	r.check(q, 1, 3)
+}
+
+// The alarms visit every queue. They must not wait for a disk that hangs while one is set aside.
+func TestSetAsideHoldsNoLockWhileTheDiskWorks(t *testing.T) {
+	r := segmented(t)
+	r.restart()
+	q := r.s.lookup(1)
+	if entries, _, _ := q.journaled(); len(entries) == 0 {
+		t.Fatal("no message is in the journal")
+	}
+	var visits sync.WaitGroup
+	defer visits.Wait()
+	r.fs.Fault(func(op vfs.Op) error {
+		if t.Failed() {
+			return nil
+		}
+		visited := make(chan struct{})
+		visits.Go(func() {
+			q.journaled()
+			close(visited)
+		})
+		select {
+		case <-visited:
+		case <-time.After(20 * time.Second):
+			t.Errorf("the queue is locked during %+v", op)
+		}
+		return nil
+	})
+	defer r.fs.Fault(nil)
+	if _, err := r.s.SetAside(1); err != nil {
+		t.Fatal(err)
+	}
 }
 
 func TestSetAside(t *testing.T) {

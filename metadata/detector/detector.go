@@ -250,10 +250,14 @@ func (d *Detector) HandleHeartbeat(from string, payload []byte) {
 	now := d.cfg.Clock()
 	sent, answers := d.core.answered(h)
 	leads, ask := leader == from && h.Leader == from, false
-	if leads && answers && d.time.mayBeLate(now, h.Time, now-sent) {
-		ask = d.time.askAgain(now, d.cfg.Timing.Interval)
+	transit := timeWait
+	if answers {
+		transit = now - sent
+	}
+	if (leads && answers || !d.time.has.Load()) && d.time.mayBeLate(now, h.Time, transit) {
+		ask = d.time.passOver(now, d.cfg.Timing.Interval)
 	} else {
-		d.time.hear(now, h.Time, leads, answers && now-sent <= timeTolerance)
+		d.time.hear(now, h.Time, leads, transit <= timeTolerance)
 	}
 	reply := d.core.hear(now, from, h)
 	d.wake()

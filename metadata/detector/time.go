@@ -17,7 +17,7 @@ const (
 	timeTolerance = 200 * time.Millisecond
 	// timeSamples is how many heartbeats must agree before this node's time is set back: a single one may have been under way for long.
 	timeSamples = 10
-	// timeWait is for how long a node that starts waits for the leader's time.
+	// timeWait is for how long a node that starts waits for the leader's time, and so the longest delay that it reckons with.
 	timeWait = 3 * time.Second
 )
 
@@ -28,9 +28,9 @@ type sharedTime struct {
 	known atomic.Bool  // the start is over: this node has led, has a prompt answer of the leader, or has given up waiting for one
 
 	mu     sync.Mutex
-	doubt  bool          // the time is from heartbeats that may all have been held up
+	doubt  bool          // the heartbeats that have told a time may all have been held up
 	led    time.Duration // when this node first led; 0: never
-	asked  time.Duration // when the leader was last asked because it seemed to be behind
+	asked  time.Duration // when a node was last asked because it seemed to be behind
 	behind []int64       // by how much the leader's time seemed to be behind, newest last
 }
 
@@ -97,16 +97,18 @@ func (t *sharedTime) hear(now time.Duration, theirs int64, leader, prompt bool) 
 }
 
 // mayBeLate reports whether a heartbeat that was under way for at most transit could seem to be behind for that reason alone. It must not
-// set the time back: the next prompt one would set it forward again, and messages would expire early.
+// set the time back, nor the clock of a node that starts: the next prompt one would set it forward again, and messages would expire early.
 func (t *sharedTime) mayBeLate(now time.Duration, theirs int64, transit time.Duration) bool {
 	behind := t.at(now) - theirs
-	return t.has.Load() && behind > timeTolerance.Milliseconds() && behind <= transit.Milliseconds()+1
+	return behind > timeTolerance.Milliseconds() && behind <= transit.Milliseconds()+1
 }
 
-// askAgain reports whether it is time to ask the leader for a prompt answer, which tells a late heartbeat from a time that is behind.
-func (t *sharedTime) askAgain(now, interval time.Duration) bool {
+// passOver notes a heartbeat that may be late. It reports whether it is time to ask for a prompt answer, which tells that from a time that
+// is behind.
+func (t *sharedTime) passOver(now, interval time.Duration) (ask bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.doubt = t.doubt || !t.has.Load()
 	if now-t.asked < interval {
 		return false
 	}

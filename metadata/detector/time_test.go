@@ -192,3 +192,33 @@ func TestNewLeaderMakesUpForLateHeartbeats(t *testing.T) {
 		t.Errorf("the time is %d, the others' is 6000", got)
 	}
 }
+
+// A node that starts behind a slow line keeps a clock that is right, also as the leader. On a quick line, one that is a little fast moves nobody.
+func TestStartTellsDelayFromAFastClock(t *testing.T) {
+	for _, c := range []struct{ delay, fast time.Duration }{{500 * time.Millisecond, 0}, {0, 400 * time.Millisecond}, {0, 2 * time.Second}} {
+		for _, starts := range [][]string{{"a"}, {"b"}, {"a", "b"}} {
+			simulate(t, abc, func(t *testing.T, w *world) {
+				time.Sleep(time.Second)
+				for _, name := range starts {
+					w.kill(name)
+				}
+				w.with(func() { w.delay, w.skew = c.delay, c.fast })
+				for _, name := range starts {
+					w.start(name, 2)
+				}
+				for _, name := range starts {
+					w.node(name).d.LearnTime(t.Context())
+				}
+				w.with(func() { w.delay = 0 })
+				for range 100 {
+					for _, name := range abc {
+						if off := time.Since(time.UnixMilli(w.node(name).d.Time())); off.Abs() > 10*time.Millisecond {
+							t.Fatalf("%v start with %+v: the time of %s is off by %v", starts, c, name, off)
+						}
+					}
+					time.Sleep(100 * time.Millisecond)
+				}
+			})
+		}
+	}
+}

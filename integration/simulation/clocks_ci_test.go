@@ -3,6 +3,7 @@
 package simulation
 
 import (
+	"strings"
 	"testing"
 	"time"
 )
@@ -40,5 +41,31 @@ func TestStagedMasterReturnsWithAWrongClock(t *testing.T) {
 		master.ensure()
 		time.Sleep(20 * time.Second)
 		master.takes("0", true)
+	})
+}
+
+// A majority starts while the only node that has the time is far away. The delay of its heartbeats does not lengthen a message's life.
+func TestStagedMajorityReturnsBehindASlowLine(t *testing.T) {
+	const ttl = 20 * time.Second
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		leader, master, other := c.roles()
+		must(t, setPolicy(leader, `{"message-ttl":20000}`))
+		c.fill(master, "q", 1)
+		stored := time.Now()
+		leader.Kill()
+		other.Kill()
+		time.Sleep(2 * time.Second) // or the master's node would be elected at once
+		links := func() int { return strings.Count(c.log.text(), `msg="link up"`) }
+		before := links()
+		leader.ensure()
+		other.ensure()
+		for links() < before+6 && time.Since(stored) < ttl { // the line must be slow before the first heartbeat
+			time.Sleep(time.Millisecond)
+		}
+		mend := c.delay(master.touches, time.Second)
+		time.Sleep(6 * time.Second)
+		mend()
+		time.Sleep(time.Until(stored.Add(ttl + skew)))
+		master.delivers()
 	})
 }

@@ -1,0 +1,32 @@
+# The benchmarks. The Makefile includes this file.
+
+##@ Benchmarks
+.PHONY: bench bench-full bench-rates bench-growth bench-parts bench-amqp10 bench-mqtt
+
+# Takes about an hour. Compares with RabbitMQ 3.13.7 and 4.2.5, which bench/peer/rabbitmq-cluster installs (micromamba) and starts;
+# BENCH_PEER= (empty) measures Warren alone. The clusters live in .warren/. Nothing else should run meanwhile. If a measurement fails, the
+# others go on, the page names it, and make fails.
+BENCH_PEER ?= rabbitmq
+bench: build ## measure whole clusters beside RabbitMQ, and write docs/benchmarks/README.md
+	bin/warren-bench suite --peer "$(BENCH_PEER)"
+
+bench-full: build ## the same with more measurements
+	bin/warren-bench suite --full --peer "$(BENCH_PEER)"
+
+bench-rates: build ## measure only the README's rates, and write bin/rates.md (FLAGS= for each measurement)
+	rm -f bin/rates.jsonl
+	bin/warren-bench suite --peer "$(BENCH_PEER)" --only '-z 20' --page bin/rates.md --json bin/rates.jsonl -- $(FLAGS)
+
+bench-growth: build ## measure clusters with more and more queues, connections, …, and write docs/benchmarks/growth.md
+	bin/warren-bench growth -z 2 --warmup 1 -q 500 --pictures docs/benchmarks/pictures $(if $(BENCH_PEER),--peer $(BENCH_PEER)) > bin/growth.md
+	mv bin/growth.md docs/benchmarks/growth.md
+
+bench-parts: ## run the Go benchmarks of single packages
+	$(GO) test -run '^$$' -bench . -benchmem ./dataplane/... ./metadata/...
+
+bench-amqp10: build ## measure AMQP 1.0 beside a quorum queue of RabbitMQ 4.2.5
+	$(GO) test -tags compare -timeout 1h -count=1 -v -run TestAMQP10Figures ./integration/compare
+
+bench-mqtt: build ## measure MQTT beside RabbitMQ and Mosquitto (ALONE=1: without them)
+	.ci/need /usr/sbin/mosquitto=mosquitto
+	$(GO) test -tags compare -timeout 1h -count=1 -v -run TestMQTTFigures ./integration/compare

@@ -67,7 +67,8 @@ func TestAdoptionFollowsTheOldCluster(t *testing.T) {
 	harness.OnChannel(t, old.URI(1), func(ch *amqp.Channel) error { harness.PublishNumbers(t, ch, "long", 3000); return nil })
 	mentions(t, c.Tool("rabbitmqctl", 1, "adopt", "switch").Stderr, "temporary (--accept temporary-queues)")
 	r := c.Tool("rabbitmqctl", 1, "adopt", "switch", "--accept", "temporary-queues")
-	if mentions(t, r.Stdout+r.Stderr, "served by Warren", `3000      3000         0  "long"`, "queue 'big' (1 left)", "5000 bytes"); r.Code == 0 {
+	mentions(t, r.Stdout+r.Stderr, "served by Warren", `3000      3000         0  "long"`, "queue 'big' (1 left)", "5000 bytes")
+	if r.Code == 0 {
 		t.Error("the switch succeeds although a message is left")
 	}
 	mentions(t, c.Ctl(1, "export_definitions", "-"), `!"left"`, `!"closed"`, `!"cap"`, `!"gone"`, `"own"`, "x-max-priority")
@@ -124,7 +125,8 @@ func TestHTTPCarriesBytes(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 1)
 	must := func(err error) {
-		if t.Helper(); err != nil {
+		t.Helper()
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -157,7 +159,8 @@ func TestHTTPCarriesBytes(t *testing.T) {
 	mentions(t, post("from/move", `{"to":"to"}`), `"moved":5`)
 	for i, want := range all {
 		d, _, err := ch.Get("to")
-		if must(err); !bytes.Equal(d.Properties, want) {
+		must(err)
+		if !bytes.Equal(d.Properties, want) {
 			t.Errorf("message %d: got %.80q, want %.80q", i, d.Properties, want)
 		}
 	}

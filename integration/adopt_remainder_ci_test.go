@@ -18,7 +18,8 @@ func TestAdoptionOverlooksNothing(t *testing.T) {
 	adopt := func(ok bool, want string, args ...string) {
 		t.Helper()
 		r := c.Tool("rabbitmqctl", 1, append([]string{"adopt"}, args...)...)
-		if mentions(t, r.Stdout+r.Stderr, want); (r.Code == 0) != ok {
+		mentions(t, r.Stdout+r.Stderr, want)
+		if (r.Code == 0) != ok {
 			t.Fatalf("adopt %v: status %d\n%s%s", args, r.Code, r.Stdout, r.Stderr)
 		}
 	}

@@ -46,7 +46,8 @@ func TestAdoptionNamesAllObstaclesAtOnce(t *testing.T) {
 		c.Ctl(1, "clear_policy", "-p", vhost, "brief")
 	}
 	said := c.Tool("rabbitmqctl", 1, "adopt", "switch", "--ignore-clients").Stdout
-	if harness.HasAll(t, said, `5         5         0  "q"`, "not listed: 1"); strings.Contains(said, `"idle"`) {
+	harness.HasAll(t, said, `5         5         0  "q"`, "not listed: 1")
+	if strings.Contains(said, `"idle"`) {
 		t.Errorf("the account has a row of zeros:\n%s", said)
 	}
 }

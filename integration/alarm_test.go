@@ -19,7 +19,8 @@ func TestDiskAlarmBlocksPublishersEverywhere(t *testing.T) {
 	c := cluster.Start(t, 3)
 	harness.DeclareQueue(t, c, 1, "orders")
 	p := harness.NewPublisher("p1")
-	if p.Run(c.URI(1), "orders", 100); p.Err != nil {
+	p.Run(c.URI(1), "orders", 100)
+	if p.Err != nil {
 		t.Fatal(p.Err)
 	}
 	c.StopNode(3)

@@ -39,7 +39,8 @@ func TestAMQP10ForOperators(t *testing.T) {
 	harness.HasAll(t, ask("GET", c.HTTPAddress(1)+"/api/connections", ""), `"protocol":"AMQP 1-0"`, `"container_id":"courier"`)
 	harness.HasAll(t, ask("GET", c.MetricsAddress(1)+"/metrics", ""), `warren_protocol_connections{protocol="amqp10"} 1`)
 	peeked := c.Tool("rabbitmq-queues", 1, "peek", "q", "1").Stdout
-	if harness.HasAll(t, peeked, "message_id"); strings.Contains(peeked, "x-amqp-1.0") {
+	harness.HasAll(t, peeked, "message_id")
+	if strings.Contains(peeked, "x-amqp-1.0") {
 		t.Errorf("peek shows the kept sections:\n%s", peeked)
 	}
 	harness.HasAll(t, ask("POST", c.HTTPAddress(1)+"/api/queues/%2F/other/move", `{"to":"q","count":4}`), `"moved":4`)

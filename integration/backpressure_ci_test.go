@@ -60,7 +60,8 @@ func TestDeafConsumers(t *testing.T) {
 	t.Logf("peak of resident memory: %d MB, with %d MB of bodies", peak.Load()>>20, publishers*each*size>>20)
 
 	p := harness.NewPublisher("p1")
-	if p.Run(c.URI(1), "calm", 100); p.Err != nil {
+	p.Run(c.URI(1), "calm", 100)
+	if p.Err != nil {
 		t.Fatal(p.Err)
 	}
 	harness.Drain(t, c.URI(1), "calm", map[string]map[int]bool{"p1": p.Confirmed}, harness.Hang)

@@ -159,7 +159,8 @@ func (r backupBench) beside(do func()) (felt bystanders) {
 				return
 			}
 			took := time.Since(sent)
-			if felt.confirm = max(felt.confirm, took); took > 50*time.Millisecond {
+			felt.confirm = max(felt.confirm, took)
+			if took > 50*time.Millisecond {
 				r.b.Logf("a confirm took %v at %s", took.Round(time.Millisecond), sent.Format("15:04:05.000"))
 			}
 		}
@@ -188,7 +189,8 @@ func (r backupBench) awaitCalm() {
 	cluster.Eventually(r.b, 5*time.Minute, "the disk is calm", func() bool {
 		began := time.Now()
 		_, err := f.WriteAt([]byte{1}, 0)
-		if r.must(errors.Join(err, f.Sync())); time.Since(began) > 20*time.Millisecond {
+		r.must(errors.Join(err, f.Sync()))
+		if time.Since(began) > 20*time.Millisecond {
 			calmSince = time.Now()
 		}
 		return time.Since(calmSince) > 5*time.Second

@@ -140,7 +140,8 @@ func (l *ledger) acknowledged(queue string, bodies []string, by *consumption) {
 func (l *ledger) ended(queue string, c *consumption, broken bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if c.broken = broken; broken {
+	c.broken = broken
+	if broken {
 		l.queues[queue].broke = time.Now()
 	}
 }
@@ -152,7 +153,8 @@ func (l *ledger) missing() (count int, some string) {
 	var b strings.Builder
 	for name, a := range l.queues {
 		for body, since := range a.missing {
-			if count++; count <= 10 {
+			count++
+			if count <= 10 {
 				fmt.Fprintf(&b, "%s: %s (confirmed %s); ", name, body, since.Format("15:04:05.000"))
 			}
 		}

@@ -37,7 +37,8 @@ func TestChaos(t *testing.T) {
 		c, w = cluster.StartApart(t, 3)
 		all = append(all, partitions(w)...)
 	}
-	if all = slices.DeleteFunc(all, func(f failure) bool { return !strings.Contains(f.name, os.Getenv("CHAOS_ONLY")) }); len(all) == 0 {
+	all = slices.DeleteFunc(all, func(f failure) bool { return !strings.Contains(f.name, os.Getenv("CHAOS_ONLY")) })
+	if len(all) == 0 {
 		t.Fatal("CHAOS_ONLY names no failure")
 	}
 	x := newChaosAt(t, c, seed, time.Duration(float64(time.Second)/harness.Number(t, "CHAOS_RATE", 500)))

@@ -228,7 +228,8 @@ func (x *chaos) settle() {
 		waiting := x.crowd.waiting.Load()
 		state := ""
 		if count == 0 && waiting == 0 {
-			if state = x.unsettled(); state == "" {
+			state = x.unsettled()
+			if state == "" {
 				break
 			}
 		}

@@ -81,7 +81,8 @@ func (n cappedNode) crowd(name string, each int) *crowdtest.Crowd {
 		if err := nc.(*net.TCPConn).SetReadBuffer(64 << 10); err != nil {
 			return nil, err
 		}
-		if nc = below(nc); p == crowdtest.AMQPS {
+		nc = below(nc)
+		if p == crowdtest.AMQPS {
 			nc = tls.Client(nc, n.trust)
 		}
 		return nc, nil

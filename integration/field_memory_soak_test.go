@@ -198,7 +198,8 @@ func TestSlowMirror(t *testing.T) {
 				t.Errorf("publish: %v", err)
 				return
 			}
-			if waiting = append(waiting, d); len(waiting) == window {
+			waiting = append(waiting, d)
+			if len(waiting) == window {
 				harness.AwaitConfirm(t, waiting[0])
 				confirmed.Add(1)
 				waiting = waiting[1:]

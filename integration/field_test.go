@@ -65,7 +65,8 @@ func fieldRebalance(t *testing.T, c *cluster.Cluster) {
 	if r.Code != 0 || !strings.Contains(r.Stdout, "Number of replicated classic queues") {
 		t.Fatalf("rebalance: exit %d\n%s%s", r.Code, r.Stdout, r.Stderr)
 	}
-	if r = c.Tool("rabbitmq-queues", 2, "rebalance", "classic", "--queue-pattern", "^b38"); r.Code != 0 {
+	r = c.Tool("rabbitmq-queues", 2, "rebalance", "classic", "--queue-pattern", "^b38")
+	if r.Code != 0 {
 		t.Fatalf("rebalance: exit %d %s", r.Code, r.Stderr)
 	}
 	if counts := mastersPerNode(c, 1, "b38."); len(counts) != 3 || counts[c.Name(1)] != 4 || counts[c.Name(2)] != 4 {

@@ -41,7 +41,8 @@ func TestRecentHistory(t *testing.T) {
 	c.Kill(1)
 	must(ch.QueueBind("near", "", "chat", false, nil), ch.QueueBind("near", "", "chat", false, nil),
 		ch.QueueBind("far", "k", "amq.direct", false, nil), ch.ExchangeBind("amq.direct", "", "chat", false, nil))
-	if publish("e"); len(returns) != 5 {
+	publish("e")
+	if len(returns) != 5 {
 		t.Errorf("%d messages were returned; five had no queue", len(returns))
 	}
 	for _, q := range []string{"near", "far"} {

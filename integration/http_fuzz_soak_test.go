@@ -81,7 +81,8 @@ func (f *httpFuzzer) send(endpoint string) {
 		if err != nil {
 			f.t.Error(err)
 		}
-		if body = string(text); f.r.IntN(10) == 0 {
+		body = string(text)
+		if f.r.IntN(10) == 0 {
 			body = body[:f.r.IntN(len(body))]
 		}
 	}
@@ -99,7 +100,8 @@ func (f *httpFuzzer) send(endpoint string) {
 	}
 	defer answer.Body.Close()
 	text, err := io.ReadAll(answer.Body)
-	if f.sent++; f.statuses == nil {
+	f.sent++
+	if f.statuses == nil {
 		f.statuses = map[int]int{}
 	}
 	f.statuses[answer.StatusCode]++

@@ -80,7 +80,8 @@ connection_max = 1
 		has(strings.Replace(api, ":guest@", ":wrong@", 1)+"whoami", "401 ")
 	}
 	began := time.Now()
-	if has(metrics("wrong"), "401 "); time.Since(began) < time.Second {
+	has(metrics("wrong"), "401 ")
+	if time.Since(began) < time.Second {
 		t.Error("the eleventh wrong password was answered at once")
 	}
 }

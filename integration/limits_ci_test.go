@@ -305,7 +305,8 @@ func servesBesideUnfinishedRequests(t *testing.T, c *cluster.Cluster) {
 		if err != nil {
 			t.Fatalf("%s: %v", path, err)
 		}
-		if _ = answer.Body.Close(); answer.StatusCode != http.StatusOK {
+		_ = answer.Body.Close()
+		if answer.StatusCode != http.StatusOK {
 			t.Errorf("%s: got %d, want 200", path, answer.StatusCode)
 		}
 	}

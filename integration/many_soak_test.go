@@ -92,7 +92,8 @@ func TestCostOfScrapes(t *testing.T) {
 		r := rates[path]
 		slices.Sort(r)
 		cost := 100 * (1 - r[turns/2]/rates[""][turns/2]) / interval
-		if t.Logf("%q: %.0f messages a second (%.0f to %.0f); %.1f %% of %d seconds", path, r[turns/2], r[0], r[turns-1], cost, interval); cost > 5 {
+		t.Logf("%q: %.0f messages a second (%.0f to %.0f); %.1f %% of %d seconds", path, r[turns/2], r[0], r[turns-1], cost, interval)
+		if cost > 5 {
 			t.Errorf("scraping %s costs more than 5 %%", path)
 		}
 	}

@@ -100,7 +100,8 @@ func TestMaintenance(t *testing.T) {
 	}
 	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, "status"), 0, "Is under maintenance?: true")
 	p := harness.NewPublisher("refused")
-	if p.Run(c.URI(1), "orders", 1); p.Err == nil {
+	p.Run(c.URI(1), "orders", 1)
+	if p.Err == nil {
 		t.Error("the drained node serves clients")
 	}
 	upgrade(1, "revive")
@@ -123,7 +124,8 @@ func TestForgetTheLastMaster(t *testing.T) {
 		return cols != nil && len(harness.NodesOf(cols[0])) == 1
 	})
 	p := harness.NewPublisher("p1")
-	if p.Run(c.URI(leader), "pair", 1000); p.Err != nil {
+	p.Run(c.URI(leader), "pair", 1000)
+	if p.Err != nil {
 		t.Fatal(p.Err)
 	}
 	// Both lose power; only one comes back. Alone it would wait for the last master for half a minute.

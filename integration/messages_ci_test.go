@@ -35,7 +35,8 @@ func TestMessagesPage(t *testing.T) {
 			archive += strings.Replace(command, "--older-than 7d", "--limit 3", 1) + "\n"
 		}
 		got := e.shell(ids.ReplaceAllString(command, id))
-		if id, all = cmp.Or(id, ids.FindString(got)), all+got; want != "" && plain(got) != plain(want) {
+		id, all = cmp.Or(id, ids.FindString(got)), all+got
+		if want != "" && plain(got) != plain(want) {
 			t.Errorf("%s prints\n%swant\n%s", command, got, want)
 		}
 	}

@@ -18,7 +18,8 @@ func TestCloseWaitsForWhatGoesBack(t *testing.T) {
 	c.Ctl(1, harness.MirrorAll...)
 	harness.DeclareQueue(t, c, 1, "orders")
 	p := harness.NewPublisher("p1")
-	if p.Run(c.URI(1), "orders", 300); p.Err != nil {
+	p.Run(c.URI(1), "orders", 300)
+	if p.Err != nil {
 		t.Fatal(p.Err)
 	}
 	consume := func(node int) (*amqp.Channel, <-chan amqp.Delivery) {

@@ -60,7 +60,8 @@ func (s *manualHosts) run(host int, block string) (printed string) {
 		s.t.Fatal("the manual lacks this procedure")
 	}
 	for line := range strings.Lines(s.translate(host, block)) {
-		switch line = strings.TrimSuffix(strings.TrimSpace(line), " &&"); {
+		line = strings.TrimSuffix(strings.TrimSpace(line), " &&")
+		switch {
 		case line == "systemctl stop warren":
 			s.stop(host)
 		case line == "systemctl start warren":

@@ -66,7 +66,8 @@ func TestPromotionOnShutdown(t *testing.T) {
 		t.Errorf("look into a queue that is down: %d %s", status, text)
 	}
 	// An operator takes what is there.
-	if r = c.Tool("rabbitmqctl", 2, "-q", "promote", "plain"); r.Code == 0 || !strings.Contains(r.Stdout, "holds 0 messages and was NOT synchronised") {
+	r = c.Tool("rabbitmqctl", 2, "-q", "promote", "plain")
+	if r.Code == 0 || !strings.Contains(r.Stdout, "holds 0 messages and was NOT synchronised") {
 		t.Errorf("promote without --yes: exit %d, %q", r.Code, r.Stdout)
 	}
 	c.Ctl(3, "promote", "plain", "--on", c.Name(3), "--yes")

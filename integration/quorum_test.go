@@ -61,7 +61,8 @@ func TestQuorumQueues(t *testing.T) {
 		}
 	}
 	p := harness.NewPublisher("p1")
-	if p.Run(c.URI(1), "orders", 200); p.Err != nil {
+	p.Run(c.URI(1), "orders", 200)
+	if p.Err != nil {
 		t.Fatal(p.Err)
 	}
 	harness.MirrorsListed(t, c, 1, "orders", 2)

@@ -25,7 +25,8 @@ func TestTwoOfThreeAreLost(t *testing.T) {
 	c.Ctl(1, "set_policy", "--priority", "9", "alone", "^alone$", `{"max-length":9}`)
 	harness.DeclareQueue(t, c, 1, "alone")
 	p := harness.NewPublisher("p1")
-	if p.Run(c.URI(2), "orders", 2000); p.Err != nil {
+	p.Run(c.URI(2), "orders", 2000)
+	if p.Err != nil {
 		t.Fatal(p.Err)
 	}
 	c.Kill(3)
@@ -92,7 +93,8 @@ func TestTwoOfThreeAreEmpty(t *testing.T) {
 	c.Ctl(1, "set_policy", "--priority", "9", "alone", "^alone$", `{"max-length":9}`)
 	harness.DeclareQueue(t, c, 1, "alone")
 	p := harness.NewPublisher("p1")
-	if p.Run(c.URI(2), "orders", 1000); p.Err != nil {
+	p.Run(c.URI(2), "orders", 1000)
+	if p.Err != nil {
 		t.Fatal(p.Err)
 	}
 	for i := 1; i <= 3; i++ {

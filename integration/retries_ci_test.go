@@ -74,7 +74,8 @@ func (e *examples) failingWorker(fault func()) {
 		if _, err := fmt.Sscanf(lines.Text(), fmt.Sprint("attempt ", i+1, " at %f s"), &at); err != nil || at < before+delay-0.3 {
 			e.t.Fatalf("attempt %d is not %v s after the one before: %v", i+1, delay, err)
 		}
-		if before = at; i == 1 {
+		before = at
+		if i == 1 {
 			e.here.Ctl(1, "list_queues") // meanwhile the mirrors hear of the attempt
 			fault()
 		}

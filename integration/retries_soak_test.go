@@ -30,7 +30,8 @@ func BenchmarkRetries(b *testing.B) {
 	for attempt := range int64(2) { // a count of 1 could be no more than the mark of a delivery
 		r.delay(time.Hour)
 		r.consume("jobs", messages, attempt, func(d amqp.Delivery) error { return d.Nack(true, true) })
-		if r.awaitDelayed(messages); attempt == 0 {
+		r.awaitDelayed(messages)
+		if attempt == 0 {
 			r.delay(time.Millisecond)
 			r.awaitDelayed(0)
 		}

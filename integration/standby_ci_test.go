@@ -111,7 +111,8 @@ func TestStandbyPageAsWritten(t *testing.T) {
 	wrong := strings.NewReplacer(first.CookieFile(), second.CookieFile(), there.dir, t.TempDir()).Replace(follow)
 	there.says(there.shell(second.Cluster, wrong, 69), "authentication failed")
 	_, overview := harness.HTTPAPI(t, first.Cluster, 2, "GET", "overview", "")
-	if there.says(overview, "warren_standby_age"); sumOfMetric(t, first.Cluster, 3, "warren_standby_age_seconds") == 0 {
+	there.says(overview, "warren_standby_age")
+	if sumOfMetric(t, first.Cluster, 3, "warren_standby_age_seconds") == 0 {
 		t.Error("the metrics have no age")
 	}
 	stopSecond := there.switchAsPlanned(l)

@@ -146,7 +146,8 @@ func (l *jobLedger) check(t *testing.T, c *cluster.Cluster, from, to time.Time, 
 	})
 	for job, at := range l.confirmed {
 		if taken, is := l.taken[job]; at.Before(from) && (!is || taken.After(to)) {
-			if waited++; !has[job] {
+			waited++
+			if !has[job] {
 				t.Errorf("job %d is lost", job)
 			}
 		}

@@ -65,11 +65,13 @@ web_stomp.allow_origins.1 = https://*.example.com`, taken.Addr(), secure, server
 
 	listens := func() bool { return c.Tool("rabbitmq-diagnostics", 1, "check_protocol_listener", "stomp").Code == 0 }
 	findings, _ := c.Shell("bin/warren doctor -n " + c.Name(1)).CombinedOutput()
-	if harness.HasAll(t, string(findings), "STOMP clients cannot connect", "address already in use"); listens() {
+	harness.HasAll(t, string(findings), "STOMP clients cannot connect", "address already in use")
+	if listens() {
 		t.Error("a port that another program has counts as a listener")
 	}
 	_ = taken.Close()
-	if c.Ctl(1, "resume_listeners"); !listens() {
+	c.Ctl(1, "resume_listeners")
+	if !listens() {
 		t.Error("the port is not opened when it is free")
 	}
 	harness.STOMPTo(t, taken.Addr().String())
@@ -84,7 +86,8 @@ func openPages(t *testing.T, plain, secure string, trust *tls.Config) *stomptest
 			t.Fatal(err)
 		}
 		fmt.Fprint(nc, "PROXY TCP4 192.0.2.7 127.0.0.1 1234 80\r\n")
-		if trust.ServerName = "localhost"; address == secure {
+		trust.ServerName = "localhost"
+		if address == secure {
 			nc = tls.Client(nc, trust)
 		}
 		header := http.Header{"Origin": {origin}}

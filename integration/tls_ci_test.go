@@ -25,7 +25,8 @@ func TestInternodeTLS(t *testing.T) {
 	c.Ctl(1, harness.MirrorAll...)
 	harness.DeclareQueue(t, c, 2, "orders")
 	p := harness.NewPublisher("p1")
-	if p.Run(c.URI(3), "orders", 200); p.Err != nil {
+	p.Run(c.URI(3), "orders", 200)
+	if p.Err != nil {
 		t.Fatal(p.Err)
 	}
 	for i := 1; i <= c.Nodes; i++ {

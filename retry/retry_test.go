@@ -21,7 +21,8 @@ func TestBackoff(t *testing.T) {
 	if want := []time.Duration{3, 6, 12, 20, 20}; !slices.Equal(got, want) || !slices.Equal(chained, want) {
 		t.Errorf("Next gives %v and After %v, want %v", got, chained, want)
 	}
-	if b.Reset(); b.Next() != 3 || b.Delay(1<<30) != 20 {
+	b.Reset()
+	if b.Next() != 3 || b.Delay(1<<30) != 20 {
 		t.Error("the series does not begin anew, or has no limit")
 	}
 }
@@ -43,7 +44,8 @@ func TestWhile(t *testing.T) {
 	errFailed := errors.New("failed")
 	answersAfter := func(d time.Duration, failures int) func(context.Context) error {
 		return func(ctx context.Context) error {
-			if failures--; !Sleep(ctx, d) || failures >= 0 {
+			failures--
+			if !Sleep(ctx, d) || failures >= 0 {
 				return errFailed
 			}
 			return nil
@@ -104,7 +106,8 @@ func TestQuestion(t *testing.T) {
 			})
 			time.Sleep(time.Millisecond)
 		}
-		if callers.Wait(); begun.Load() != 2 {
+		callers.Wait()
+		if begun.Load() != 2 {
 			t.Errorf("%d questions were asked, want 2", begun.Load())
 		}
 	})

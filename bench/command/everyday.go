@@ -41,7 +41,8 @@ func (s *session) everyday(ctx context.Context, targets []measure.Target) (faile
 		}
 	}
 	for _, l := range s.o.loads {
-		if failed = errors.Join(failed, s.everydayTurns(ctx, l, targets)); ctx.Err() != nil {
+		failed = errors.Join(failed, s.everydayTurns(ctx, l, targets))
+		if ctx.Err() != nil {
 			break
 		}
 	}
@@ -61,7 +62,8 @@ func (s *session) everydayTurns(ctx context.Context, l measure.Load, targets []m
 				continue
 			}
 			var r *measure.Result
-			if r, errs[i] = prepared[i].Run(s.o.p.Warmup, s.o.p.Duration); errs[i] == nil {
+			r, errs[i] = prepared[i].Run(s.o.p.Warmup, s.o.p.Duration)
+			if errs[i] == nil {
 				errs[i] = s.record(r, run+1)
 			}
 		}

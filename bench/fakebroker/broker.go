@@ -140,7 +140,8 @@ func (c *client) serve() {
 			left, body = binary.BigEndian.Uint64(p[4:]), nil
 		case kind == 3:
 			body = append(body, p...)
-			if left -= uint64(len(p)); left == 0 && !c.onPublish(body) {
+			left -= uint64(len(p))
+			if left == 0 && !c.onPublish(body) {
 				return
 			}
 		}

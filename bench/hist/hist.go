@@ -71,7 +71,8 @@ func (h *Hist) Quantile(q float64) time.Duration {
 	want = min(max(want, 1), h.n)
 	var seen uint64
 	for i, c := range h.counts {
-		if seen += c; seen >= want {
+		seen += c
+		if seen >= want {
 			return min(time.Duration(upper(i)), h.max)
 		}
 	}

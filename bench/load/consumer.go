@@ -124,7 +124,8 @@ func (c *Consumer) read(conn connection, acks *ackPacer) error {
 		if acks != nil || c.cfg.AutoAck {
 			continue
 		}
-		if unacked++; unacked >= c.cfg.AckEvery {
+		unacked++
+		if unacked >= c.cfg.AckEvery {
 			conn.Ack(e.Tag, c.cfg.AckEvery > 1)
 			unacked = 0
 		}

@@ -34,7 +34,8 @@ func (p *pacer) due(most uint64) (n, first uint64) {
 		return 0, p.next
 	}
 	n, first = min(upTo-p.next, most), p.next
-	if p.next += n; !p.held {
+	p.next += n
+	if !p.held {
 		p.late = max(p.late, p.now.Sub(p.at(first)))
 	}
 	p.held = false

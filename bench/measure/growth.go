@@ -63,7 +63,8 @@ func Grow(ctx context.Context, t Target, c Curve, p Params, patience time.Durati
 		if err := s.step(ctx, c, &step, size); err != nil {
 			return steps, fmt.Errorf("%s with %d %s: %w", step.Peer, size, c.Name, err)
 		}
-		if steps = append(steps, step); step.Seconds > patience.Seconds() {
+		steps = append(steps, step)
+		if step.Seconds > patience.Seconds() {
 			break
 		}
 	}
@@ -169,7 +170,8 @@ func (s *scene) pass(ctx context.Context) (float64, error) {
 	}
 	began, sent := time.Now(), 0
 	err = s.publish(ctx, func(n int) bool {
-		if sent = n; n > 0 {
+		sent = n
+		if n > 0 {
 			published <- struct{}{}
 		}
 		return time.Since(began) < s.p.Duration

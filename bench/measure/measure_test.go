@@ -246,7 +246,8 @@ func TestConfirmAfterTheSyncCounts(t *testing.T) {
 	}
 	s.c.Stop()
 	<-s.c.Done()
-	if got.complete(s); got.ConfirmDuring.Max < float64(pause.Milliseconds()) {
+	got.complete(s)
+	if got.ConfirmDuring.Max < float64(pause.Milliseconds()) {
 		t.Errorf("the longest confirm took %v ms, but the broker paused for %v", got.ConfirmDuring.Max, pause)
 	}
 }

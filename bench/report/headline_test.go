@@ -82,7 +82,8 @@ func TestSummaryLeadsWithSynchronisation(t *testing.T) {
 	}
 	rest, found := page.String(), false
 	for _, text := range []string{"## Synchronising", "-queue.svg)", "online, s |", "## Throughput", "## Method"} {
-		if _, rest, found = strings.Cut(rest, text); !found {
+		_, rest, found = strings.Cut(rest, text)
+		if !found {
 			t.Fatalf("%q is missing or out of order:\n%s", text, &page)
 		}
 	}

@@ -78,7 +78,8 @@ func Slower(documented, measured string) string {
 			unknown++
 			continue
 		}
-		if compared++; now.rate && after*muchWorse <= before || !now.rate && after >= before*muchWorse {
+		compared++
+		if now.rate && after*muchWorse <= before || !now.rate && after >= before*muchWorse {
 			worse++
 			list += fmt.Sprintf("  %s: %.3g times the figure of %q; documented is %.3g\n", now.name, after, other, before)
 		}

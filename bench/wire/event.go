@@ -63,7 +63,8 @@ func (c *Conn) Next() (Event, error) {
 				return c.content(f.payload), nil
 			}
 			c.body = append(c.body, f.payload...)
-			if c.left -= len(f.payload); c.left == 0 {
+			c.left -= len(f.payload)
+			if c.left == 0 {
 				return c.content(c.body), nil
 			}
 		case frameHeartbeat:

@@ -185,7 +185,8 @@ func TestRowsAreNotHeldBack(t *testing.T) {
 	defer cancel()
 	rows := 0
 	err := ListQueues.Each(ctx, c, QueueQuery{}, func(info.Queue) error {
-		if rows++; rows == 1 {
+		rows++
+		if rows == 1 {
 			close(firstSeen)
 		}
 		return nil

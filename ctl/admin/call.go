@@ -65,7 +65,8 @@ func AnswerCall(ctx context.Context, node Node, message []byte) ([]byte, error) 
 		if err != nil {
 			return err
 		}
-		if size += len(r); size > MaxAnswer {
+		size += len(r)
+		if size > MaxAnswer {
 			return Errorf(CodeInternal, "the answer to %s has more than %d bytes", req.Command, MaxAnswer)
 		}
 		a.Rows = append(a.Rows, r)

@@ -104,7 +104,8 @@ func AnswerCondensed(ctx context.Context, node Node, r CondensedRequest, index u
 	}
 	err = node.Call(ctx, r.Request, msgpack.RawMessage(args), func(v any) error {
 		row, err := link.Marshal(v)
-		if rows = append(rows, row...); err == nil && (crc32.ChecksumIEEE(row)%chunkRows == 0 || len(rows) > chunkBytes) {
+		rows = append(rows, row...)
+		if err == nil && (crc32.ChecksumIEEE(row)%chunkRows == 0 || len(rows) > chunkBytes) {
 			return flush()
 		}
 		return err

@@ -51,7 +51,8 @@ func TestLongRequestsKeepTheirConnection(t *testing.T) {
 				t.Fatalf("answer %d after %s: %+v, %v", i+1, time.Since(began), a, err)
 			}
 		}
-		if <-served; time.Since(began) != 2*each+idleTimeout {
+		<-served
+		if time.Since(began) != 2*each+idleTimeout {
 			t.Errorf("the connection was closed %s after the last answer, want %s", time.Since(began)-2*each, idleTimeout)
 		}
 	})

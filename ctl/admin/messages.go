@@ -64,8 +64,10 @@ func EachStep(ctx context.Context, node Node, s selection.Search, each func(*sel
 		if err != nil || found.Done {
 			return err
 		}
-		if s.Horizon, s.Select.After = found.Horizon, found.After; s.Select.Limit > 0 {
-			if s.Select.Limit -= len(found.Hits) + found.Tally.Messages; s.Select.Limit <= 0 {
+		s.Horizon, s.Select.After = found.Horizon, found.After
+		if s.Select.Limit > 0 {
+			s.Select.Limit -= len(found.Hits) + found.Tally.Messages
+			if s.Select.Limit <= 0 {
 				return nil
 			}
 		}

@@ -113,7 +113,8 @@ func (a *addresser) address(d *outbound.Received) bridge.Letter {
 			p.DeleteHeader(originalExchange)
 		}
 	}
-	if l.Via = a.hashes[l.Exchange]; !a.to.URI.Local {
+	l.Via = a.hashes[l.Exchange]
+	if !a.to.URI.Local {
 		a.backward(&l, p)
 	}
 	l.Properties, l.Err = p.Bytes()

@@ -27,7 +27,8 @@ func TestMessagesOfOtherUsersGoBack(t *testing.T) {
 			bt.Check(t, err)
 			d.Exchange, d.RoutingKey, d.Properties, back.impersonates = "x", "k", properties, tc.impersonates
 			p, err := property.Decode(back.addresser("q").address(&d).Properties)
-			if bt.Check(t, err); p.UserID != tc.keptID || p.Headers["x-original-user-id"] != tc.header || p.Headers["x-original-exchange"] != "x" {
+			bt.Check(t, err)
+			if p.UserID != tc.keptID || p.Headers["x-original-user-id"] != tc.header || p.Headers["x-original-exchange"] != "x" {
 				t.Errorf("%+v: user_id %q, headers %v", tc, p.UserID, p.Headers)
 			}
 		}
@@ -51,7 +52,8 @@ func TestExpiringMessagesOfDevicesGoBackWithATimestamp(t *testing.T) {
 			bt.Check(t, err)
 			d.Exchange, d.RoutingKey, d.Properties = "amq.topic", "k", properties
 			p, err := property.Decode(to.address(&d).Properties)
-			if bt.Check(t, err); p.Timestamp != tc.Timestamp != tc.getsOne || p.Expiration != tc.Expiration {
+			bt.Check(t, err)
+			if p.Timestamp != tc.Timestamp != tc.getsOne || p.Expiration != tc.Expiration {
 				t.Errorf("%+v goes back as %+v", tc, p)
 			}
 		}
@@ -68,7 +70,8 @@ func TestOnlyTextGoesBackAsAFilterValue(t *testing.T) {
 			bt.Check(t, err)
 			d.RoutingKey, d.Properties = "s", properties
 			p, err := property.Decode(to.address(&d).Properties)
-			if bt.Check(t, err); p.Headers["x-stream-filter-value"] == value != kept || p.Headers["x-original-stream-filter-value"] == value == kept {
+			bt.Check(t, err)
+			if p.Headers["x-stream-filter-value"] == value != kept || p.Headers["x-original-stream-filter-value"] == value == kept {
 				t.Errorf("%.9v goes back as %.40v", value, p.Headers)
 			}
 		}

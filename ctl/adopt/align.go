@@ -82,7 +82,8 @@ func compared(ctx context.Context, home side, whole, have topology, types []stri
 	for o := range extra.bound(have.stale(want)).objects() {
 		unbound = append(unbound, fmt.Sprintf("%s '%s'", o.kind, o.name))
 	}
-	if slices.Sort(unbound); len(unbound) > 0 {
+	slices.Sort(unbound)
+	if len(unbound) > 0 {
 		want.notes = append(want.notes, "only the destination has these, so they are unbound from the exchanges that move; "+
 			"bind them again if they should get messages: "+some(unbound))
 	}

@@ -36,7 +36,8 @@ func (c *carrier) audit(ctx context.Context, from side) error {
 	}
 	var unseen error
 	if o, isOld := from.(old); isOld {
-		if unseen = o.allRun(ctx); unseen != nil && !errors.Is(unseen, errUnseen) {
+		unseen = o.allRun(ctx)
+		if unseen != nil && !errors.Is(unseen, errUnseen) {
 			return unseen
 		}
 	}
@@ -62,7 +63,8 @@ func (c *carrier) audit(ctx context.Context, from side) error {
 	for _, q := range all {
 		_, suspect := slices.BinarySearch(suspects, q.Name)
 		c.ledger.update(q.Name, func(t *tally) {
-			if t.hidden = 0; suspect {
+			t.hidden = 0
+			if suspect {
 				t.hidden = q.Messages - min(q.Messages, t.left)
 			}
 		})

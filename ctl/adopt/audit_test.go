@@ -108,7 +108,8 @@ func TestStreamsAreCounted(t *testing.T) {
 	all, err := listing(t, map[string]string{
 		"/api/queues/v?totals": `[{"name":"clicks","type":"stream","messages":0}]`, "/api/queues/v": `[{"name":"clicks","messages":734}]`,
 	}).queues(t.Context(), true)
-	if bt.Check(t, err); all[0].Messages != 734 {
+	bt.Check(t, err)
+	if all[0].Messages != 734 {
 		t.Errorf("listed: %+v", all)
 	}
 }

@@ -91,7 +91,8 @@ func (c *carrier) carry(ctx context.Context, source *outbound.Channel, name stri
 		unread = unread || err == nil && moved < int(flow.Count) && deliveries.limit == 0
 		c.ledger.update(name, func(t *tally) {
 			t.size, t.taken = max(largest, t.size/2), taken
-			if deliveries.giveBack(t, moved); unread {
+			deliveries.giveBack(t, moved)
+			if unread {
 				deliveries.giveBackUnread(t)
 			}
 		})

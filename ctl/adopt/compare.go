@@ -66,7 +66,8 @@ func (r *markReader) locate(head []mark, whole bool) (offset int64, found bool) 
 	if len(distinct) < len(head) {
 		return 0, false
 	}
-	if offset, found = r.find(head[0]); !found || !whole {
+	offset, found = r.find(head[0])
+	if !found || !whole {
 		return offset, found
 	}
 	there := r.at(offset)

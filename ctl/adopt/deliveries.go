@@ -94,7 +94,8 @@ func (l *Ledger) takeOver(a parameter.Adoption) { l.locked(func() { l.inherited 
 // the mover before it held, and nothing tells what it has dropped of that. After the cut, what is left may well have been spared.
 func (c *carrier) inherit(t tally) tally {
 	var found *parameter.Adoption
-	if c.ledger.locked(func() { found = c.ledger.inherited }); found == nil || t.seen || c.deliveryCounts(t.queue).limit < 0 {
+	c.ledger.locked(func() { found = c.ledger.inherited })
+	if found == nil || t.seen || c.deliveryCounts(t.queue).limit < 0 {
 		return t
 	}
 	c.ledger.note("what the source has dropped at a delivery limit before this node took over is not counted")

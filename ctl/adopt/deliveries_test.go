@@ -117,7 +117,8 @@ func TestSuccessorDoesNotVouchForWhatWasHeld(t *testing.T) {
 			c.old.Get("q")
 			c.succeed(mover, row.found)
 			account := c.retry(mover, false)
-			if c.here.Holds("q", "b"); account.Risks["q"] != row.risk {
+			c.here.Holds("q", "b")
+			if account.Risks["q"] != row.risk {
 				t.Errorf("after %+v the account is %+v, want the risk %q", row.found, account, row.risk)
 			}
 		})
@@ -177,7 +178,8 @@ func TestUnreadDeliveriesBehindAFreshOneAreSafe(t *testing.T) {
 		{deliveryCounts{0, []int64{0}}, true},
 	} {
 		var q tally
-		if row.read.giveBackUnread(&q); q.perhapsSpent != row.doubt {
+		row.read.giveBackUnread(&q)
+		if q.perhapsSpent != row.doubt {
 			t.Errorf("behind %+v there is doubt: %t, want %t", row.read, q.perhapsSpent, row.doubt)
 		}
 	}

@@ -62,7 +62,8 @@ func (r release) refused(q queue) []string {
 // withoutExtensions returns copies of the queues, which the old cluster can declare.
 func (o old) withoutExtensions(ctx context.Context, all []queue) ([]queue, error) {
 	const strictest = release("")
-	if all = slices.Clone(all); !slices.ContainsFunc(all, func(q queue) bool { return len(strictest.refused(q)) > 0 }) {
+	all = slices.Clone(all)
+	if !slices.ContainsFunc(all, func(q queue) bool { return len(strictest.refused(q)) > 0 }) {
 		return all, nil
 	}
 	r, err := o.release(ctx)

@@ -33,7 +33,8 @@ func (j *job) followSettings(ctx context.Context, r *record) error {
 	if err != nil {
 		return err
 	}
-	if r.settingsOnly = true; r.Here {
+	r.settingsOnly = true
+	if r.Here {
 		j.resumeFollowing(r, settings)
 		return nil
 	}

@@ -158,7 +158,8 @@ func (o old) unseen(ctx context.Context, probes map[string]string) (names []stri
 		for _, x := range all {
 			delete(left, x.Name)
 		}
-		if names = slices.Sorted(maps.Keys(left)); len(names) == 0 || time.Now().After(end) ||
+		names = slices.Sorted(maps.Keys(left))
+		if len(names) == 0 || time.Now().After(end) ||
 			!retry.Sleep(ctx, pollInterval) {
 			return names, nil
 		}

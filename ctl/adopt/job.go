@@ -242,7 +242,8 @@ func (j *job) advance(ctx context.Context, c *carrier, r record, t topology) (ne
 	}
 	switch r.Phase {
 	case parameter.Cutting:
-		if next = r.SettledAt(!r.Here); r.Return {
+		next = r.SettledAt(!r.Here)
+		if r.Return {
 			next.Phase = parameter.Preparing
 		}
 		for _, q := range t.Queues { // some may be new
@@ -336,7 +337,8 @@ func (j *job) sweep(ctx context.Context, c *carrier, from, to side, r record) er
 		began := time.Now()
 		awaited, done := j.ledger.open(r.version)
 		waited := waiting
-		if waiting = j.waitingLinks(r); r.Handover && (awaited || !slices.Equal(waiting, waited)) {
+		waiting = j.waitingLinks(r)
+		if r.Handover && (awaited || !slices.Equal(waiting, waited)) {
 			if all, err := j.handOver(ctx, r); all || err != nil {
 				return err
 			}

@@ -136,7 +136,8 @@ func (l *Ledger) list(all []queue, figures bool) {
 		}
 		for name, t := range gone {
 			t.expired = t.expired || t.swept && t.left > 0 && t.moves() && t.has("expires")
-			if t.left, t.hidden, t.problem, t.Messages = 0, 0, nil, 0; t.found == 0 && t.movesOrIsCopied() && !t.expired {
+			t.left, t.hidden, t.problem, t.Messages = 0, 0, nil, 0
+			if t.found == 0 && t.movesOrIsCopied() && !t.expired {
 				delete(l.queues, name)
 			}
 		}

@@ -26,7 +26,8 @@ func TestOwnQueueThatAwaitsACopyIsInTheAccount(t *testing.T) {
 	l := newLedger()
 	l.update("amq.delayed.x", func(t *tally) { t.awaitsCopy = true })
 	var out admin.NodeAdoption
-	if l.Answer(admin.AdoptionVersion{Account: true}, &out); len(out.Queues) != 1 || out.Queues[0].Problem != bridge.ErrAwaitsCopy.Error() {
+	l.Answer(admin.AdoptionVersion{Account: true}, &out)
+	if len(out.Queues) != 1 || out.Queues[0].Problem != bridge.ErrAwaitsCopy.Error() {
 		t.Errorf("the account has %+v", out.Queues)
 	}
 }

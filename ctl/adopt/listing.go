@@ -88,7 +88,8 @@ func measure(totals []total, statistics []queue, rules policies) (all []queue) {
 	for _, t := range totals {
 		q, m := t.queue, measured[t.Name]
 		q.inOld = true
-		if q.uncounted = t.Count == nil; t.Count != nil {
+		q.uncounted = t.Count == nil
+		if t.Count != nil {
 			q.Messages = *t.Count
 		}
 		if q.isStream() { // RabbitMQ's totals call it empty, or have no figure for it

@@ -46,15 +46,18 @@ func (s *Service) obstacles(ctx context.Context, r record, c admin.AdoptionChang
 	e, err = survey(ctx, home, has)
 	e.forgetful = !s.enabled(state.FeatureRelease3)
 	if c.Back {
-		if e.stranded = s.strandedLinks(r.vhost); err == nil {
+		e.stranded = s.strandedLinks(r.vhost)
+		if err == nil {
 			e.release, err = s.old(r).release(ctx)
 		}
 	} else if err == nil {
-		if e.tied = r.tiedLinks(e.links); next {
+		e.tied = r.tiedLinks(e.links)
+		if next {
 			e.visitors, err = s.old(r).visitors(ctx)
 		}
 	}
-	if e.back = c.Back; err == nil {
+	e.back = c.Back
+	if err == nil {
 		e.types, err = other.exchangeTypes(ctx)
 	}
 	if err == nil {

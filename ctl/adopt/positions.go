@@ -129,7 +129,8 @@ func (s *Service) resumed(ctx context.Context, r record, l link) (_ link, start 
 	}
 	var value, arguments map[string]json.RawMessage
 	_ = json.Unmarshal(l.Value, &value) // it was read as a shovel
-	if _ = json.Unmarshal(value[consumerArguments], &arguments); arguments == nil {
+	_ = json.Unmarshal(value[consumerArguments], &arguments)
+	if arguments == nil {
 		arguments = map[string]json.RawMessage{}
 	}
 	arguments[stream.OffsetHeader], _ = json.Marshal(start) // none of these can fail

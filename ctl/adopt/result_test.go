@@ -61,7 +61,8 @@ func TestBoundOfTheRecordHidesNoLoss(t *testing.T) {
 	for _, q := range got.Queues {
 		short += q.Found
 	}
-	if bt.Says(t, got.Risks, "limits,delivery-limit"); len(got.Queues) != storedResults || short != 1001 {
+	bt.Says(t, got.Risks, "limits,delivery-limit")
+	if len(got.Queues) != storedResults || short != 1001 {
 		t.Errorf("%d results are short by %d", len(got.Queues), short)
 	}
 }

@@ -131,7 +131,8 @@ func (c *carrier) visit(ctx context.Context, l *looker, name string, verify bool
 	if q.Consumers > 0 { // it may hold older messages than the ready ones; so does the mover of a dead node, until the source has noticed
 		return 0, errConsumers
 	}
-	if t = c.inherit(t); q.Messages == 0 {
+	t = c.inherit(t)
+	if q.Messages == 0 {
 		c.ledger.settled(name)
 		return 0, nil
 	}

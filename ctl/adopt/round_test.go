@@ -285,7 +285,8 @@ func TestSmallAndLargeMessagesGoBackInTurns(t *testing.T) {
 				t.Errorf("%s: %d messages are unconfirmed together, want %d", row.name, n, row.unconfirmed)
 			}
 			to.Queues.Release(id)
-			if bt.Check(t, <-ended); to.Queues.Len(id) != len(row.sizes) {
+			bt.Check(t, <-ended)
+			if to.Queues.Len(id) != len(row.sizes) {
 				t.Errorf("%s: %d messages have arrived, want %d", row.name, to.Queues.Len(id), len(row.sizes))
 			}
 		})
@@ -373,7 +374,8 @@ func TestMoveDoesNotWaitForMessagesThatHaveVanished(t *testing.T) {
 				ch, _ := from.Channel()
 				for i := 0; len(ended) == 0 && i < 50; i++ {
 					bt.Check(t, ch.Publish("", "q", false, false, rabbit.Publishing{Body: []byte{'A' + byte(i)}}))
-					if sent += string('A' + rune(i)); i == 15 {
+					sent += string('A' + rune(i))
+					if i == 15 {
 						to.Queues.Release(to.ID("q"))
 					}
 					bt.Pass(100 * time.Millisecond)

@@ -280,7 +280,8 @@ func (s *Service) begin(ctx context.Context, r record, c admin.AdoptionChange) (
 	if err != nil {
 		return report, err
 	}
-	if r.Phase = parameter.Preparing; !c.Back {
+	r.Phase = parameter.Preparing
+	if !c.Back {
 		return s.refresh(ctx, r, settings)
 	}
 	known := e.topology.within(e.types).keys()

@@ -27,7 +27,8 @@ func (t topology) shards() shards {
 	}
 	feedsStream := t.feedingStreams()
 	for _, x := range t.Exchanges {
-		if s.internal[x.Name] = x.Internal; exchange.Hashes(x.Type) || textOf(x.Arguments, "x-delayed-type") == exchange.ConsistentHash {
+		s.internal[x.Name] = x.Internal
+		if exchange.Hashes(x.Type) || textOf(x.Arguments, "x-delayed-type") == exchange.ConsistentHash {
 			s.hashes[x.Name] = exchange.Hashes(x.Type) && !t.diverting[x.Name] && !feedsStream[x.Name]
 		}
 		if alternate := textOf(x.Arguments, alternateKey); alternate != "" {
@@ -35,7 +36,8 @@ func (t topology) shards() shards {
 		}
 	}
 	for _, b := range t.Bindings {
-		if feed(b.Source, object{b.DestinationKind, b.Destination}); b.DestinationKind == "exchange" && s.hashes[b.Source] {
+		feed(b.Source, object{b.DestinationKind, b.Destination})
+		if b.DestinationKind == "exchange" && s.hashes[b.Source] {
 			s.hashes[b.Source] = false
 		}
 	}

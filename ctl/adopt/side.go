@@ -74,7 +74,8 @@ func takeStock(ctx context.Context, of side) (s stock, err error) {
 		switch c.via {
 		case door.ViaMover, viaLink:
 		case "":
-			if s.Clients++; s.Clients <= mostNamed {
+			s.Clients++
+			if s.Clients <= mostNamed {
 				s.Named = append(s.Named, fmt.Sprintf("%s (%s)", c.User, c.Name))
 				s.Labels = append(s.Labels, fmt.Sprintf("%s (%s)", c.User, c.label()))
 			}

@@ -188,7 +188,8 @@ func (s *Service) apply(ctx context.Context, p plan, dryRun bool, o check.Option
 	}
 	var updates []state.Command
 	for _, r := range s.shareUsers(p, records) {
-		if updates = append(updates, r.update()); len(trial.Differing) > 0 && p.strict {
+		updates = append(updates, r.update())
+		if len(trial.Differing) > 0 && p.strict {
 			return deletions, trial.Differing, err
 		}
 	}
@@ -238,13 +239,15 @@ func (s *Service) start(ctx context.Context, q admin.AdoptionStart) (report admi
 			}
 		}
 		if err != nil {
-			if refusals = append(refusals, fmt.Errorf("vhost '%s': %w", e.VHost, err)); len(refusals) == mostNamed {
+			refusals = append(refusals, fmt.Errorf("vhost '%s': %w", e.VHost, err))
+			if len(refusals) == mostNamed {
 				break
 			}
 			continue
 		}
 		r.settingsOnly = r.Phase != parameter.Settled
-		if all = append(all, &r); !r.Here {
+		all = append(all, &r)
+		if !r.Here {
 			imported = append(imported, &r)
 		}
 	}

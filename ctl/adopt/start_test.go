@@ -113,7 +113,8 @@ func TestRisks(t *testing.T) {
 		bt.Check(t, err)
 		e, err := survey(t.Context(), o, has)
 		bt.Check(t, err)
-		if e.back = true; risk != "" {
+		e.back = true
+		if risk != "" {
 			bt.Says(t, e.accepted([]string{"exchange-types"}), ": q (--accept "+risk+")")
 		}
 		bt.Check(t, e.accepted([]string{risk}))

@@ -71,7 +71,8 @@ func (c *carrier) copyStream(ctx context.Context, name string) (found int64, err
 	if err != nil {
 		return 0, err
 	}
-	if found = p.before(p.sourceEnd); found == 0 {
+	found = p.before(p.sourceEnd)
+	if found == 0 {
 		return 0, nil
 	}
 	c.ledger.update(name, func(t *tally) { t.checkpoint = nil }) // after a failure it is unknown what has arrived
@@ -207,7 +208,8 @@ func (p *streamPair) copy(ctx context.Context) error {
 	err := p.follow(ctx, p.from, p.lacking[0].first, flow, func(d *outbound.Received) (bridge.Letter, bool) {
 		at.last = markOf(d)
 		enough, lacks := at.last.offset >= p.sourceEnd-1, p.lacks(at.last.offset)
-		if underWay = append(underWay, lacks); !lacks {
+		underWay = append(underWay, lacks)
+		if !lacks {
 			return bridge.Letter{Drop: true}, enough
 		}
 		l := to.address(d)

@@ -43,7 +43,8 @@ func (r *restoration) account() {
 			r.out.Losses = append(r.out.Losses, q.damage()...)
 		}
 	}
-	if r.out.Failures = append(r.out.Failures, r.forwarder.waits...); r.ForwardAnyway {
+	r.out.Failures = append(r.out.Failures, r.forwarder.waits...)
+	if r.ForwardAnyway {
 		r.forwarder.accountForGaps()
 	}
 }

@@ -165,7 +165,8 @@ func (c *creation) survey(ctx context.Context, queues []*source, watch bool) err
 			return err
 		}
 		for i, q := range batch {
-			if q.survey, q.gone, q.idle = all[i], false, false; all[i].Fault != "" {
+			q.survey, q.gone, q.idle = all[i], false, false
+			if all[i].Fault != "" {
 				q.fail(fmt.Errorf("%s: %s", at.Node, all[i].Fault))
 				continue
 			}
@@ -178,7 +179,8 @@ func (c *creation) survey(ctx context.Context, queues []*source, watch bool) err
 // current reduces blocks to the messages that a queue holds, and sorts them. Of two whose spans overlap it drops the later one.
 func current(blocks []archive.Block, s *snapshot.Survey) (kept []archive.Block) {
 	for _, b := range blocks {
-		if b.Positions = b.Positions.And(s.Epochs.Span(b.Epoch)).And(s.Held); len(b.Positions) > 0 {
+		b.Positions = b.Positions.And(s.Epochs.Span(b.Epoch)).And(s.Held)
+		if len(b.Positions) > 0 {
 			kept = append(kept, b)
 		}
 	}
@@ -255,13 +257,15 @@ func (c *creation) copy(ctx context.Context, queues []*source, throttled bool) (
 			p.of.fail(err.(error))
 		}
 		fault, err := c.copyPart(ctx, p, throttled)
-		if p.of.fail(fault); timedOut(fault) {
+		p.of.fail(fault)
+		if timedOut(fault) {
 			silent.Store(p.of.reader.Node, fault)
 		}
 		return err
 	})
 	for _, q := range queues {
-		if sortBlocks(q.blocks); q.fault == nil {
+		sortBlocks(q.blocks)
+		if q.fault == nil {
 			q.from = q.survey.Next
 		}
 	}
@@ -274,7 +278,8 @@ func (c *creation) copyPart(ctx context.Context, p part, throttled bool) (fault,
 	for left := p.positions; len(left) > 0 && !q.failed(); {
 		began := time.Now()
 		block, fault := c.read(ctx, q, c.cluster.stride.first(left, q.meanSize()))
-		if c.cluster.stride.adapt(time.Since(began), len(block.Data), fault); fault != nil {
+		c.cluster.stride.adapt(time.Since(began), len(block.Data), fault)
+		if fault != nil {
 			return fault, ctx.Err()
 		}
 		if left, err = c.store(ctx, part{q, left}, block, throttled); err != nil {
@@ -290,7 +295,8 @@ func (c *creation) store(ctx context.Context, p part, block snapshot.Block, thro
 	var stored []archive.Block
 	if len(block.Positions) > 0 {
 		b, err := c.writer.Add(q.ID, q.Term, block)
-		if snapshot.Recycle(block.Data); err != nil {
+		snapshot.Recycle(block.Data)
+		if err != nil {
 			return nil, err
 		}
 		stored = append(stored, b)
@@ -300,7 +306,8 @@ func (c *creation) store(ctx context.Context, p part, block snapshot.Block, thro
 	q.mu.Lock()
 	q.blocks, q.gone = append(q.blocks, stored...), q.gone || gone
 	q.mu.Unlock()
-	if c.meter.advance(block.Positions.Count()); throttled {
+	c.meter.advance(block.Positions.Count())
+	if throttled {
 		err = c.meter.throttle(ctx, len(block.Data))
 	}
 	return p.positions.Without(covered), err
@@ -325,7 +332,8 @@ func (c *creation) read(ctx context.Context, q *source, positions snapshot.Set) 
 		default:
 			block.Data = append(slices.Grow(block.Data, block.Size-r.Offset), piece.Data...)
 		}
-		if r.Offset = len(block.Data); r.Offset >= block.Size {
+		r.Offset = len(block.Data)
+		if r.Offset >= block.Size {
 			q.meet(block.Damaged)
 			return block, nil
 		}

@@ -199,10 +199,12 @@ func (c *creation) catchUp(ctx context.Context, b *archive.Backup) error {
 		if len(failed) > 0 && !retry.Sleep(ctx, retryPause) {
 			return ctx.Err()
 		}
-		switch err = c.refresh(ctx, b); {
+		err = c.refresh(ctx, b)
+		switch {
 		case slices.ContainsFunc(failed, func(q *source) bool { return c.queues[q.ID] != nil }):
 			// Twice the timeout, so that a queue which never answers is given up first.
-			if failing = cmp.Or(failing, time.Now()); time.Since(failing) > 2*failureTimeout {
+			failing = cmp.Or(failing, time.Now())
+			if time.Since(failing) > 2*failureTimeout {
 				return err
 			}
 		case bytes > smallTail && bytes < before/2:
@@ -273,8 +275,11 @@ func (c *creation) takeFaults(hopeless func(*source) bool) (again []*source) {
 	for _, q := range c.queues {
 		if q.fault == nil || errors.Is(q.fault, errDamaged) { // a copy reports each damaged message once, so that ends
 			q.failing = time.Time{}
-		} else if q.failing = cmp.Or(q.failing, time.Now()); hopeless(q) {
-			q.givenUp, q.fault = q.fault, nil
+		} else {
+			q.failing = cmp.Or(q.failing, time.Now())
+			if hopeless(q) {
+				q.givenUp, q.fault = q.fault, nil
+			}
 		}
 		if q.fault != nil {
 			c.cluster.delays.repeat(q)

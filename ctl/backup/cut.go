@@ -106,7 +106,8 @@ func (c *creation) mark(ctx context.Context, queues []*source) error {
 			return err
 		}
 		for i, q := range batch {
-			if q.idle = marks[i].DeletedIdle; marks[i].Fault != "" {
+			q.idle = marks[i].DeletedIdle
+			if marks[i].Fault != "" {
 				q.fail(errors.New(marks[i].Fault))
 				continue
 			}

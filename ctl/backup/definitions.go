@@ -32,7 +32,8 @@ func readObjects(all []admin.Definition) ([]object, error) {
 		if err := json.Unmarshal([]byte(d.JSON), o); err != nil {
 			return nil, fmt.Errorf("read a definition of the section %s: %w", d.Section, err)
 		}
-		if o.Definition = d; d.Section == admin.SectionVHosts {
+		o.Definition = d
+		if d.Section == admin.SectionVHosts {
 			o.VHost = o.Name
 		}
 	}
@@ -109,7 +110,8 @@ func (c *creation) saveDefinitions(ctx context.Context, b *archive.Backup, earli
 		return err
 	}
 	objects, has, err := catalogIfAny(ctx, c.cluster)
-	if b.Catalog = nil; !has {
+	b.Catalog = nil
+	if !has {
 		return err
 	}
 	if err := catalog.SetPositions(objects, earlier); err != nil {

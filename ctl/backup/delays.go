@@ -54,7 +54,8 @@ func (d *delays) await(node string) (ended func()) {
 	return func() {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		if a.requests, a.since = a.requests-1, time.Now(); a.requests == 0 {
+		a.requests, a.since = a.requests-1, time.Now()
+		if a.requests == 0 {
 			delete(d.nodes, node)
 		}
 	}

@@ -138,7 +138,8 @@ func (f *filler) writeBlocks(ctx context.Context, q *destination) (last uint64, 
 		wanted := q.number < next-1 && q.number >= last
 		if q.damaged[i] == nil && (wanted || i >= q.checked) {
 			var err error
-			if buffer, err = f.read(ctx, q, i, buffer); buffer != nil && wanted {
+			buffer, err = f.read(ctx, q, i, buffer)
+			if buffer != nil && wanted {
 				err = f.write(ctx, q, b, buffer, last, first)
 			}
 			if err != nil {

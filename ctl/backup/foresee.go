@@ -27,7 +27,8 @@ func (c *contents) add(m *message.Message, due, now int64) {
 	case m.Expiry == 0:
 		c.timeless++
 	case m.Expiry <= now:
-		if c.expired++; due > now {
+		c.expired++
+		if due > now {
 			c.waiting++
 		}
 	}

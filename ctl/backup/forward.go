@@ -230,7 +230,8 @@ func (f *forwarder) forward(ctx context.Context) (err error) {
 	if err := f.findGaps(ctx); err != nil {
 		return err
 	}
-	if f.waits = nil; !f.ForwardAnyway {
+	f.waits = nil
+	if !f.ForwardAnyway {
 		if f.waits, err = f.waitsForGaps(ctx); err != nil || f.unfinished() {
 			return err
 		}

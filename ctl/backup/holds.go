@@ -27,7 +27,8 @@ func holdsOn[Q any](queues []Q, nameOf func(Q) (vhost, name string)) map[string]
 	for i, q := range queues {
 		vhost, name := nameOf(q)
 		holds[vhost] = cmp.Or(holds[vhost], &parameter.Hold{})
-		if size += len(name); i >= heldNames || size > heldNamesSize {
+		size += len(name)
+		if i >= heldNames || size > heldNamesSize {
 			holds[vhost] = &parameter.Hold{AllQueues: true}
 		} else {
 			holds[vhost].Queues = append(holds[vhost].Queues, name)
@@ -61,7 +62,8 @@ func (r *restoration) loosen(ctx context.Context, waiting []catalog.Object) erro
 	queues := filter(r.queues.toBeFilled(), func(q *destination) bool {
 		return r.forwarder.unfinished() && (!r.ForwardAnyway || q.failure != nil)
 	})
-	if r.run.hold(queues, waiting); !held {
+	r.run.hold(queues, waiting)
+	if !held {
 		return nil
 	}
 	if err := r.run.record(ctx); err != nil {

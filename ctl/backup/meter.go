@@ -53,7 +53,8 @@ func (m *meter) expect(messages uint64) {
 func (m *meter) advance(messages uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.done += messages; m.Progress != nil {
+	m.done += messages
+	if m.Progress != nil {
 		m.Progress(m.done, max(m.done, m.total))
 	}
 }

@@ -136,7 +136,8 @@ func (c *limitCheck) holdBackQueues(ctx context.Context) error {
 			if err := c.readAhead(ctx, q); err != nil {
 				return err
 			}
-			if senders[q] = q.outstanding(); n >= len(to.ByAll) {
+			senders[q] = q.outstanding()
+			if n >= len(to.ByAll) {
 				senders[q] = min(q.outstanding(), q.letters(rules[q.Name]))
 			}
 		}

@@ -171,7 +171,8 @@ func (r *restoration) perform(ctx context.Context, sh *shelf) (_ *Restored, err 
 	} else {
 		err = r.carryOut(ctx)
 		r.filler.countFailed(ctx)
-		if r.out.Refused = (err == nil || final(err)) && r.nothingToResume(); r.out.Refused {
+		r.out.Refused = (err == nil || final(err)) && r.nothingToResume()
+		if r.out.Refused {
 			err = cmp.Or(err, r.run.end(ctx))
 		}
 	}
@@ -270,7 +271,8 @@ func (r *restoration) finish(ctx context.Context, counted uint64) (err error) {
 		return r.run.record(ctx)
 	}
 	r.filler.release(ctx)
-	if r.endIsDue = r.Report != nil; r.endIsDue {
+	r.endIsDue = r.Report != nil
+	if r.endIsDue {
 		return nil
 	}
 	return r.run.end(ctx)

@@ -75,7 +75,8 @@ func (c *creation) reuse(ctx context.Context, q *source, throttled bool) error {
 		blocks = slices.DeleteFunc(current(blocks, &q.survey), c.isUnfit)
 		if term != q.Term {
 			var fault error
-			if blocks, fault = c.unchanged(ctx, q, blocks, throttled); fault != nil {
+			blocks, fault = c.unchanged(ctx, q, blocks, throttled)
+			if fault != nil {
 				q.fail(fault)
 				return ctx.Err()
 			}

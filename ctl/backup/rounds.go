@@ -141,7 +141,8 @@ func (s *queueSet) round(
 }
 
 func (s *queueSet) putOff(ctx context.Context, q *destination, limit time.Duration, err error) {
-	if q.stall.attempts++; q.stall.since.IsZero() {
+	q.stall.attempts++
+	if q.stall.since.IsZero() {
 		q.stall.since = time.Now()
 	}
 	var reason waitingError
@@ -260,7 +261,8 @@ func (s *queueSet) ask(
 			p, err = admin.BackupRestore.Ask(ctx, n, request)
 			return err
 		})
-		if request.Offset += len(request.Data); err != nil || request.Offset == len(data) {
+		request.Offset += len(request.Data)
+		if err != nil || request.Offset == len(data) {
 			return p, err
 		}
 	}
@@ -279,7 +281,8 @@ func (s *queueSet) step(
 	case p.Number > q.number:
 		q.stall = stall{}
 	}
-	if q.number = p.Number; p.Waiting != "" {
+	q.number = p.Number
+	if p.Waiting != "" {
 		return p, waitingError(p.Waiting)
 	}
 	return p, nil

@@ -55,7 +55,8 @@ func Reach(ctx context.Context, dial Dial, id string, others map[string]string) 
 			c.close()
 			return fmt.Errorf("%w: %s has the cluster ID %s, not %s", ErrOtherCluster, c.info.Node, c.info.ID, id)
 		}
-		if first.Do(func() { s.cluster = c }); s.cluster != c {
+		first.Do(func() { s.cluster = c })
+		if s.cluster != c {
 			c.close()
 		}
 		cancel()
@@ -64,14 +65,16 @@ func Reach(ctx context.Context, dial Dial, id string, others map[string]string) 
 	var trying sync.WaitGroup
 	for node, address := range others {
 		trying.Go(func() {
-			if <-waiting.Done(); ctx.Err() == nil {
+			<-waiting.Done()
+			if ctx.Err() == nil {
 				_ = try(node, address)
 			}
 		})
 	}
 	err := try("", "")
 	ready()
-	if trying.Wait(); s.cluster == nil {
+	trying.Wait()
+	if s.cluster == nil {
 		return nil, err
 	}
 	s.cluster.dial, s.cluster.distant = s.through(dial), true
@@ -125,7 +128,8 @@ func (s *Site) Answers(ctx context.Context, within time.Duration) bool {
 			_, err := admin.BackupCluster.Ask(ctx, n, admin.None{})
 			return err
 		})
-		if cancel(); err == nil {
+		cancel()
+		if err == nil {
 			return true
 		}
 	}

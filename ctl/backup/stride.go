@@ -43,7 +43,8 @@ func (s *stride) adapt(took time.Duration, bytes int, err error) {
 	case timedOut(err):
 		s.bytes = shortestStride
 	case err == nil && took < callTimeout/8 && uint64(bytes) >= s.bytes/2:
-		if s.bytes *= 2; s.bytes >= snapshot.BlockBytes {
+		s.bytes *= 2
+		if s.bytes >= snapshot.BlockBytes {
 			s.bytes = 0
 		}
 	}

@@ -176,7 +176,8 @@ func (w *targetWatch) count(ctx context.Context) {
 	for _, q := range w.reached {
 		line := TargetDrops{Name: nameOf(q), Rules: rulesOf(q)}
 		line.Dropped, line.Known = droppedBetween(q, w.before[line.Name], after[line.Name])
-		if line.Limited = cmp.Or(q.MaxLength, q.MaxBytes) != nil; line.Known {
+		line.Limited = cmp.Or(q.MaxLength, q.MaxBytes) != nil
+		if line.Known {
 			line.OverLimit = min(line.Dropped, after[line.Name].Discarded.OverLength-w.before[line.Name].Discarded.OverLength)
 			if isStream(q.Type) && line.Limited {
 				line.OverLimit = line.Dropped

@@ -139,7 +139,8 @@ func columns(args []string) []string {
 	seen := map[string]bool{}
 	for _, arg := range args {
 		for name := range strings.SplitSeq(arg, ",") {
-			if name = strings.TrimSpace(name); name != "" && !seen[name] {
+			name = strings.TrimSpace(name)
+			if name != "" && !seen[name] {
 				seen[name] = true
 				names = append(names, name)
 			}

@@ -190,7 +190,8 @@ func (c *backupCall) dialWith(way map[string]string) (backup.Dial, error) {
 }
 
 func (c *backupCall) meter(p *backupProgress) (m backup.Meter, err error) {
-	if m.Progress = p.show; c.cc.IsSet("max-rate") {
+	m.Progress = p.show
+	if c.cc.IsSet("max-rate") {
 		if m.BytesPerSecond, err = config.ParseBytes(c.cc.String("max-rate")); err != nil {
 			return m, &cliUsageError{fmt.Sprintf("--max-rate: %v", err)}
 		}
@@ -227,7 +228,8 @@ func (c *backupCall) create(ctx context.Context) error {
 	}
 	defer dir.Close()
 	created, err := backup.Create(ctx, dir, o)
-	if progress.end(); err != nil {
+	progress.end()
+	if err != nil {
 		return err
 	}
 	return c.sayCreated(created)
@@ -259,7 +261,8 @@ func (c *backupCall) createFromData(ctx context.Context) error {
 	}
 	defer dir.Close()
 	created, err := cold.Create(ctx, dir, o)
-	if progress.end(); err != nil {
+	progress.end()
+	if err != nil {
 		return err
 	}
 	return c.sayCreated(created)
@@ -269,7 +272,8 @@ func (c *backupCall) list(context.Context) error {
 	c.format = format.FormatTable
 	if name := c.cc.String("formatter"); name != "" {
 		var known bool
-		if c.format, known = format.Lookup(name); !known {
+		c.format, known = format.Lookup(name)
+		if !known {
 			return &cliUsageError{fmt.Sprintf("the formatter %q is not supported; use table, pretty_table, json or csv", name)}
 		}
 	}
@@ -303,7 +307,8 @@ func (c *backupCall) verify(ctx context.Context) error {
 	defer dir.Close()
 	progress := c.showProgress("MiB")
 	found, err := dir.Verify(ctx, func(done, total int64) { progress.show(uint64(done>>20), uint64(total>>20)) })
-	if progress.end(); err != nil {
+	progress.end()
+	if err != nil {
 		return err
 	}
 	return c.sayVerified(dir, found)

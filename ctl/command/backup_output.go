@@ -49,7 +49,8 @@ func (p *backupProgress) show(done, total uint64) {
 	p.shown = time.Now()
 	rate := float64(done-p.first) / time.Since(p.began).Seconds()
 	text := bar(p.unit, done, total, rate, time.Duration(float64(total-done)/rate*float64(time.Second)))
-	if p.line.draw(text); p.line.w == nil {
+	p.line.draw(text)
+	if p.line.w == nil {
 		print(p.env.Stderr, text+"\n")
 	}
 }
@@ -240,7 +241,8 @@ func accountText(q backup.RestoredQueue, restored string) string {
 
 // sayAccount prints the notes and the account of a restore, and returns the sum of its queues.
 func (c *backupCall) sayAccount(r *backup.Restored, restored string) (all backup.RestoredQueue) {
-	if c.sayNotes(r.Notes); r.Resumed {
+	c.sayNotes(r.Notes)
+	if r.Resumed {
 		c.say("Note: this goes on with an unfinished restore")
 	}
 	for _, q := range r.Queues {

@@ -79,7 +79,8 @@ func (d Dialer) cookie(t Target, p place) (secret []byte, source string, err err
 	}
 	if source, err = d.cookieFile(t, p.entry, p.known); err != nil {
 		if d.LastCookie != nil {
-			if secret, source = d.LastCookie(t.Node); source != "" {
+			secret, source = d.LastCookie(t.Node)
+			if source != "" {
 				return secret, source, nil
 			}
 		}

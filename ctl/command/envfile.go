@@ -26,7 +26,8 @@ func readEnvFile(file string) (set map[string]string, unread []string) {
 	for _, text := range shellLines(string(content)) {
 		for _, word := range assignments(text) {
 			name, value, _ := strings.Cut(word.text, "=")
-			if name = "RABBITMQ_" + strings.TrimPrefix(name, "RABBITMQ_"); word.expands {
+			name = "RABBITMQ_" + strings.TrimPrefix(name, "RABBITMQ_")
+			if word.expands {
 				unread = append(unread, name)
 			} else {
 				set[name] = value
@@ -104,7 +105,8 @@ func shellLines(script string) (lines []string) {
 	for i := 0; i < len(script); i++ {
 		switch c := script[i]; {
 		case c == '\\' && quote != '\'' && i+1 < len(script):
-			if i++; script[i] != '\n' {
+			i++
+			if script[i] != '\n' {
 				line = append(line, c, script[i])
 			}
 		case quote == 0 && c == '#' && (len(line) == 0 || line[len(line)-1] == ' ' || line[len(line)-1] == '\t'):

@@ -275,7 +275,8 @@ func (s *session) run(argv ...string) result {
 func (s *session) dial(_ context.Context, target Target) (Client, error) {
 	s.target = target
 	if err := s.dialErr; err != nil {
-		if s.graceDials--; s.graceDials == 0 {
+		s.graceDials--
+		if s.graceDials == 0 {
 			s.dialErr = nil
 		}
 		return nil, err

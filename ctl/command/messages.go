@@ -121,7 +121,8 @@ func (c *messagesCall) prepare() error {
 	dial, err := shared.dial()
 	c.queue, c.vhost, c.cluster = cc.Args().First(), cmp.Or(cc.String("vhost"), "/"), &patientNode{dial: dial}
 	c.set = map[string]bool{"quiet": cc.Bool("quiet") || cc.Bool("q")}
-	if c.format = format.Format(cmp.Or(cc.String("formatter"), "table")); c.format != format.FormatTable && c.format != format.FormatJSON {
+	c.format = format.Format(cmp.Or(cc.String("formatter"), "table"))
+	if c.format != format.FormatTable && c.format != format.FormatJSON {
 		return &cliUsageError{fmt.Sprintf("the formatter %q is not supported; use table or json", c.format)}
 	}
 	return err
@@ -180,7 +181,8 @@ func (n *patientNode) Call(ctx context.Context, request string, args any, row fu
 	ctx, cancel := context.WithTimeout(ctx, answerLimit)
 	defer cancel()
 	err := n.conn.Call(ctx, request, args, row)
-	if n.used = time.Now(); err != nil {
+	n.used = time.Now()
+	if err != nil {
 		n.close()
 	}
 	if err != nil && !errors.As(err, new(*admin.Error)) && !errors.Is(ctx.Err(), context.Canceled) {

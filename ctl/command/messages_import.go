@@ -68,7 +68,8 @@ func (c *messagesCall) importLines(ctx context.Context) error {
 	if err == nil {
 		err = im.flush(ctx)
 	}
-	if progress.end(); c.format == format.FormatJSON {
+	progress.end()
+	if c.format == format.FormatJSON {
 		return errors.Join(err, writeJSON(c.env.Stdout, map[string]int{"imported": im.imported, "messages": total}))
 	}
 	print(c.env.Stdout, fmt.Sprintf("%d of %d imported.\n", im.imported, total))
@@ -143,7 +144,8 @@ func (im *importer) flush(ctx context.Context) error {
 		}
 		return errorf(exitTempFail, "%s\nThe queue may or may not have these lines: %s\nIt has all before them, and none after them.", why, lineRange(first, last))
 	}
-	if im.imported += len(im.batch) - len(answer.Refused); len(answer.Refused) > 0 {
+	im.imported += len(im.batch) - len(answer.Refused)
+	if len(answer.Refused) > 0 {
 		return errorf(exitUnavailable, "the queue is full, down or short of copies, and has not confirmed these lines: %s\n"+
 			"All others up to line %d are imported, and none after it. If its node has failed meanwhile, it may have some of those, too.", im.refusedLines(answer.Refused), last)
 	}

@@ -149,7 +149,8 @@ func (c *messagesCall) eachShown(ctx context.Context, truncate int, plain func(t
 	err := c.search(ctx, selection.Search{Detail: selection.Contents, Truncate: truncate}, func(found *selection.Found) error {
 		for i := range found.Hits {
 			m, err := messagefile.Show(found, &found.Hits[i])
-			if shown++; err == nil && asJSON {
+			shown++
+			if err == nil && asJSON {
 				print(out, map[bool]string{true: "[\n", false: ","}[shown == 1])
 				err = writeJSON(out, m)
 			} else if err == nil {

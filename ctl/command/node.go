@@ -98,7 +98,8 @@ func (c *call) awaitNode(ctx context.Context) (node Client, last error) {
 			return true, nil
 		}
 		var unreachable *unreachableError
-		if last = err; !errors.As(err, &unreachable) {
+		last = err
+		if !errors.As(err, &unreachable) {
 			return false, err
 		}
 		return false, nil

@@ -231,7 +231,8 @@ func (c *call) notePlugins(ctx context.Context, enabled bool) error {
 		if len(protocolPlugins(c.args)) > 0 {
 			text = "The list of explicitly enabled plugins has changed."
 		}
-		if unsaved = os.WriteFile(c.pluginsFile(), []byte(strings.Join(now, "\n")+"\n"), 0o644); unsaved != nil {
+		unsaved = os.WriteFile(c.pluginsFile(), []byte(strings.Join(now, "\n")+"\n"), 0o644)
+		if unsaved != nil {
 			// Only the protocols depend on it, so a container's start script must not fail here for the others.
 			text = "Plugin configuration unchanged: " + unsaved.Error()
 		}

@@ -156,7 +156,8 @@ func serverSettings(cc *cli.Context, env Env) (s launch.Config, warnings []confi
 	if s.DataDir, err = dataDir(cc.String("data"), s.Node, env); err != nil {
 		return s, nil, err
 	}
-	if s.CookieFile = cc.String("cookie-file"); s.CookieFile == "" {
+	s.CookieFile = cc.String("cookie-file")
+	if s.CookieFile == "" {
 		s.CookieFile = filepath.Join(s.DataDir, locate.CookieName)
 	}
 	if s.CookieFile, err = filepath.Abs(s.CookieFile); err != nil {

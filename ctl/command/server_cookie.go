@@ -44,7 +44,8 @@ func checkCookie(source, secret string) error {
 // givenCookie is the secret that replaces the node's own at this start; "" if none does. Erlang's cookie only seeds a
 // node: a member that took it would be cut off from the others. unused says why it has no effect.
 func givenCookie(s launch.Config, env Env) (secret, unused string, err error) {
-	if secret = env.Getenv(cookieVariable); secret != "" {
+	secret = env.Getenv(cookieVariable)
+	if secret != "" {
 		return secret, "", checkCookie(cookieVariable, secret)
 	}
 	secret, source, err := erlangCookie(env)

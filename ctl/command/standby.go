@@ -179,7 +179,8 @@ func (c standbyCall) promote(ctx context.Context) error {
 		return err
 	}
 	t, err := standby.Promote(ctx, path, o)
-	if progress.end(); err != nil {
+	progress.end()
+	if err != nil {
 		return err
 	}
 	if o.DryRun {
@@ -188,7 +189,8 @@ func (c standbyCall) promote(ctx context.Context) error {
 		return nil
 	}
 	now, err := standby.Look(path)
-	if c.sayTakenOver(t, err == nil && now.Following); len(t.Losses)+len(t.Drops) > 0 {
+	c.sayTakenOver(t, err == nil && now.Following)
+	if len(t.Losses)+len(t.Drops) > 0 {
 		return errorf(exitDataErr, "%s\nThe take-over is finished without that", strings.Join(slices.Concat(t.Losses, t.Drops), "\n"))
 	}
 	return nil

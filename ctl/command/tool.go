@@ -282,7 +282,8 @@ func (c *call) resolve() error {
 	}
 	typed, ok := c.text["node"]
 	if !ok {
-		if typed = c.env.Getenv("RABBITMQ_NODENAME"); typed == "" {
+		typed = c.env.Getenv("RABBITMQ_NODENAME")
+		if typed == "" {
 			typed = locate.DefaultName
 		}
 	}

@@ -30,7 +30,8 @@ func warnOfVariables(log *slog.Logger, getenv func(string) string) {
 			if name == "MNESIA_DIR" && getenv(volume.HomeVariable) != "" { // it says where the volume is
 				continue
 			}
-			if name = "RABBITMQ_" + name; getenv(name) != "" {
+			name = "RABBITMQ_" + name
+			if getenv(name) != "" {
 				log.Warn("environment variable has no effect", "variable", name, "reason", group.why)
 			}
 		}
@@ -57,7 +58,8 @@ func withSecretFiles(getenv func(string) string) (func(string) string, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s_FILE: %w; name a file that user %d can read", name, err, os.Getuid())
 		}
-		if read[name] = strings.TrimRight(string(content), "\r\n"); read[name] == "" {
+		read[name] = strings.TrimRight(string(content), "\r\n")
+		if read[name] == "" {
 			return nil, fmt.Errorf("%s_FILE: %s is empty; write the value into it", name, file)
 		}
 	}

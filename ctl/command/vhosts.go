@@ -98,7 +98,8 @@ func addVHostCommand() command {
 		run: change(func(ctx context.Context, c *call, node Client) error {
 			v := info.VHost{Name: c.args[0], Description: c.text["description"], DefaultQueueType: c.text["default-queue-type"]}
 			for tag := range strings.SplitSeq(c.text["tags"], ",") {
-				if tag = strings.TrimSpace(tag); tag != "" {
+				tag = strings.TrimSpace(tag)
+				if tag != "" {
 					v.Tags = append(v.Tags, tag)
 				}
 			}

@@ -32,7 +32,8 @@ func (e *examination) fillingDisks() {
 		}
 		if by := filling.FilledBy(); by == admin.FilledByOthers {
 			f.Cure = "On the node's host, find the program that writes to that file system, or enlarge the disk."
-			if f.Command = "df -h"; !e.Limited {
+			f.Command = "df -h"
+			if !e.Limited {
 				f.Command = `du -xh -d 2 "$(df --output=target ` + why.Quote(status.DataDir) + ` | tail -n 1)" | sort -h | tail`
 			}
 		} else if by != admin.FilledByWarren {

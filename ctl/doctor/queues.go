@@ -29,7 +29,8 @@ func (e *examination) queues() {
 		}
 		copies, wanted := e.completeCopies(q), q.CopiesWanted(e.Outlook.Nodes)
 		add := func(to *subjects, detail string) {
-			if to.add(q.Vhost, q.Name, detail); e.lacksOnlyAbsentNodes(q, wanted-copies) {
+			to.add(q.Vhost, q.Name, detail)
+			if e.lacksOnlyAbsentNodes(q, wanted-copies) {
 				to.ofAbsence++
 			}
 		}

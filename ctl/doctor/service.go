@@ -141,7 +141,8 @@ func (e *examination) loginServices() {
 				Cure:    "Bring the service back, or fix the network or the settings for it. The node notices that by itself.",
 				Command: Command("rabbitmq-diagnostics", n.Name, "log_tail"),
 			}
-			if told[fault.Service] = e.allHave(fault); told[fault.Service] {
+			told[fault.Service] = e.allHave(fault)
+			if told[fault.Service] {
 				f.Summary = "No node can use the login service (" + fault.Service + ")"
 			}
 			if !fault.Refuses {

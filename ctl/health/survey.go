@@ -131,7 +131,8 @@ func (s Survey) RestartCosts() (costs, unchecked []string) {
 		}
 		for _, f := range r.RestartFaults {
 			cost, ok := restartCosts[f.Kind]
-			if cost = n.Name + cost + " ('warren doctor' says why)"; ok && !slices.Contains(costs, cost) {
+			cost = n.Name + cost + " ('warren doctor' says why)"
+			if ok && !slices.Contains(costs, cost) {
 				costs = append(costs, cost)
 			}
 			if f.Kind == admin.TLSUnchecked || f.Kind == admin.TLSUntried {

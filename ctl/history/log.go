@@ -86,7 +86,8 @@ func (l *Log) trim() {
 	routine = min(routine, max(l.limit/2, l.limit-(len(l.entries)-routine)))
 	room := map[bool]int{true: routine, false: l.limit - routine}
 	l.entries = slices.DeleteFunc(l.entries, func(e entry) bool {
-		if room[e.routine()]--; room[e.routine()] >= 0 {
+		room[e.routine()]--
+		if room[e.routine()] >= 0 {
 			return false
 		}
 		delete(l.known, e.identity())

@@ -260,7 +260,8 @@ func TestStartAwaitsThoseThatRanBefore(t *testing.T) {
 	asked := 0
 	r.Ready = func(_ context.Context, n Node, _ int) error {
 		if n.Name == first.Name {
-			if asked++; asked < 3 {
+			asked++
+			if asked < 3 {
 				return errors.New("it is paused")
 			}
 		}

@@ -45,7 +45,8 @@ func (c *Cookies) Current() [][]byte {
 		c.log.Info("cookie replaced", "file", c.file)
 	}
 	if nextErr == nil && !bytes.Equal(next, c.next) {
-		if c.next = next; next != nil {
+		c.next = next
+		if next != nil {
 			c.log.Info("next cookie accepted", "file", c.file+NextSuffix)
 		}
 	}

@@ -161,7 +161,8 @@ func TestRegistryOfAnotherUserIsRefused(t *testing.T) {
 	}
 	for _, uid := range []int{0, os.Getuid()} {
 		r := NewRegistry(dir)
-		if r.uid = uid; r.uid == os.Getuid() {
+		r.uid = uid
+		if r.uid == os.Getuid() {
 			r.uid++ // somebody else, to whom the directory does not belong
 		}
 		if _, err := r.Find("a@h"); err == nil || !strings.Contains(err.Error(), "belongs to user") {

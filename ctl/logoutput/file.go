@@ -101,7 +101,8 @@ func (f *rotated) Write(line []byte) (int, error) {
 		_ = f.rotate() // the line then goes to the old file, or its own error says why not
 	}
 	n, err := f.out.Write(line)
-	if f.size += int64(n); f.size >= int64(cmp.Or(f.out.MaxSize, defaultMaxSize))*megabyte {
+	f.size += int64(n)
+	if f.size >= int64(cmp.Or(f.out.MaxSize, defaultMaxSize))*megabyte {
 		f.noteRotation()
 	}
 	return n, err
@@ -117,7 +118,8 @@ func (f *rotated) rotate() error {
 
 // noteRotation keeps follow from taking the node's own rotation for another program's, and waiting for its compression.
 func (f *rotated) noteRotation() {
-	if f.open, _ = os.Stat(f.path); f.open != nil { // otherwise follow meets the error again
+	f.open, _ = os.Stat(f.path)
+	if f.open != nil { // otherwise follow meets the error again
 		f.size = f.open.Size()
 	}
 }

@@ -78,7 +78,8 @@ func TestSlowFollower(t *testing.T) {
 		go func() {
 			done <- tail.Follow(t.Context(), 0, func(l Line) error {
 				<-release
-				if missed += l.Missed; l.Text == "last" {
+				missed += l.Missed
+				if l.Text == "last" {
 					return stop
 				}
 				return nil

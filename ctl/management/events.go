@@ -54,7 +54,8 @@ func (r *request) events(q history.Query) ([]history.Event, error) {
 		if len(q.Kinds) == 0 {
 			q.Kinds = history.Kinds()
 		}
-		if q.Kinds = slices.DeleteFunc(q.Kinds, func(k history.Kind) bool { return k == history.Bridge }); len(q.Kinds) == 0 {
+		q.Kinds = slices.DeleteFunc(q.Kinds, func(k history.Kind) bool { return k == history.Bridge })
+		if len(q.Kinds) == 0 {
 			return nil, nil
 		}
 	}

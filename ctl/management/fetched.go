@@ -49,7 +49,8 @@ func (f *fetched) add(bytes int) (full bool, err error) {
 	if !f.large {
 		err = f.room(int64(bytes))
 	}
-	if f.bytes += bytes; err == nil {
+	f.bytes += bytes
+	if err == nil {
 		err = f.request.Context().Err() // messages must not be acknowledged for a client that has left
 	}
 	return f.bytes > mostFetchedBytes, err

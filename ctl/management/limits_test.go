@@ -66,7 +66,8 @@ func TestCostlyRequestsTakeTurns(t *testing.T) {
 			synctest.Wait()
 			atOnce := began.Load()
 			close(proceed)
-			if synctest.Wait(); atOnce != 1 || began.Load() != 2 {
+			synctest.Wait()
+			if atOnce != 1 || began.Load() != 2 {
 				t.Errorf("%s: %d requests ran at once and %d in the end, want 1 and 2", path, atOnce, began.Load())
 			}
 		})

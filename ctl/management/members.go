@@ -107,7 +107,8 @@ func (r *request) grow() (any, error) {
 	if err := r.memberFields(map[string]*string{"vhost_pattern": &g.VHostPattern, "queue_pattern": &g.QueuePattern, "strategy": &strategy}); err != nil {
 		return nil, err
 	}
-	if g.Even = strategy == "even"; !g.Even && strategy != "all" {
+	g.Even = strategy == "even"
+	if !g.Even && strategy != "all" {
 		return nil, badRequest("strategy must be all or even, not %q", strategy)
 	}
 	return done, unchanged(admin.Grow.All(r.Context(), r.node(), g))

@@ -196,7 +196,8 @@ func encodeProperties(given body) (_ []byte, err error) {
 		switch name {
 		case "headers":
 			var headers info.Arguments
-			if err = given.read(name, &headers); len(headers) > 0 {
+			err = given.read(name, &headers)
+			if len(headers) > 0 {
 				named[name] = field.TableOf(headers)
 			}
 		case "delivery_mode", "priority", "timestamp":

@@ -75,7 +75,8 @@ func (r *request) peek() (any, error) {
 			RoutingKey: m.RoutingKey, Properties: m.Properties,
 		}
 		out[i].Payload, out[i].Encoding = payloadOf(messagefile.WholeCharacters(m.Body, int64(m.Size)), encoding, 0)
-		if size += jsonSize(out[i].Payload) + len(m.Properties); size > mostFetchedBytes {
+		size += jsonSize(out[i].Payload) + len(m.Properties)
+		if size > mostFetchedBytes {
 			return nil, badRequest("the messages have more than %d MiB as JSON, which is the limit; lower count or truncate", mostFetchedBytes>>20)
 		}
 	}

@@ -239,7 +239,8 @@ func makeRoom(object map[string]any, columns map[string][]series.Sample, of []su
 		}
 		in := object
 		if classOf(name) == "msg_rates" {
-			if in, _ = object["message_stats"].(map[string]any); in == nil {
+			in, _ = object["message_stats"].(map[string]any)
+			if in == nil {
 				in = map[string]any{}
 				object["message_stats"] = in
 			}

@@ -95,7 +95,8 @@ func (r *request) search(s selection.Search, each func(*selection.Found) error) 
 	end := time.Now().Add(longestSearch)
 	err = admin.EachStep(r.Context(), r.node(), s, func(found *selection.Found) error {
 		err := each(found)
-		if out.Examined, out.After, out.Before = out.Examined+found.Examined, found.After, found.Horizon.End; found.Done {
+		out.Examined, out.After, out.Before = out.Examined+found.Examined, found.After, found.Horizon.End
+		if found.Done {
 			out.After = 0
 		}
 		if err == nil && time.Now().After(end) {
@@ -161,7 +162,8 @@ func (r *request) listSelected() (any, error) {
 			if err != nil {
 				return err
 			}
-			if all, size = append(all, m), size+jsonSize(m.Payload)+len(m.Properties); size > selection.StepBytes {
+			all, size = append(all, m), size+jsonSize(m.Payload)+len(m.Properties)
+			if size > selection.StepBytes {
 				found.After, found.Done = m.Position, false
 				return errEnough
 			}

@@ -42,7 +42,8 @@ type writer struct {
 
 func (w *writer) number(v any) {
 	digits := fmt.Sprint(v)
-	if w.odd = w.odd || strings.ContainsAny(digits, "NI"); len(digits) > exactDigits { // NaN, Inf
+	w.odd = w.odd || strings.ContainsAny(digits, "NI") // NaN, Inf
+	if len(digits) > exactDigits {
 		digits = `"` + digits + `"`
 	}
 	w.out = append(w.out, digits...)
@@ -138,7 +139,8 @@ func (p *parser) nested(named bool, depth int) error {
 	for p.out = field.AppendLong(p.out, 0); p.More(); {
 		name := ""
 		if named {
-			if name, _ = p.token().(string); len(name) > math.MaxUint8 {
+			name, _ = p.token().(string)
+			if len(name) > math.MaxUint8 {
 				return fmt.Errorf("the name %.40q has more than %d bytes", name, math.MaxUint8)
 			}
 			p.out = field.AppendShortstr(p.out, name)
@@ -212,10 +214,12 @@ func (p *parser) number(tag byte, digits string) (err error) {
 	switch {
 	case tag == 'f' || tag == 'd':
 		var f float64
-		if f, err = strconv.ParseFloat(digits, n.bits); math.IsNaN(f) || math.IsInf(f, 0) {
+		f, err = strconv.ParseFloat(digits, n.bits)
+		if math.IsNaN(f) || math.IsInf(f, 0) {
 			err = strconv.ErrRange
 		}
-		if bits = math.Float64bits(f); tag == 'f' {
+		bits = math.Float64bits(f)
+		if tag == 'f' {
 			bits = uint64(math.Float32bits(float32(f)))
 		}
 	case n.signed:

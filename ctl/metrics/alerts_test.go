@@ -26,7 +26,8 @@ func scrapeOf(self, path string, queues ...info.Queue) string {
 		admin.HandleList(admin.ListVHosts, func(context.Context, admin.None) ([]info.VHost, error) { return []info.VHost{{Name: "v"}}, nil }),
 		admin.HandleList(admin.ListQueues, func(_ context.Context, query admin.QueueQuery) (found []info.Queue, _ error) {
 			for _, q := range queues {
-				if q.VHost = "v"; (!query.Local || q.Node == self) && (!query.Offline || q.State == "down") {
+				q.VHost = "v"
+				if (!query.Local || q.Node == self) && (!query.Offline || q.State == "down") {
 					found = append(found, q)
 				}
 			}

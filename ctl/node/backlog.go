@@ -47,7 +47,8 @@ func (a *adapter) consumingClients(ctx context.Context, vhost string) map[info.P
 // pauseQueue returns when no node can serve without knowing of the pause.
 func (a *adapter) pauseQueue(ctx context.Context, q admin.Named) error {
 	away := false
-	if a.n.View(func(s *state.State) { away, _ = holds.Whereabouts(s, q.VHost) }); away {
+	a.n.View(func(s *state.State) { away, _ = holds.Whereabouts(s, q.VHost) })
+	if away {
 		return admin.Errorf(admin.CodeRefused, "vhost '%s' is served by the old cluster, which cannot pause a queue, or is moving; see warren adopt status", q.VHost)
 	}
 	r, err := a.n.Propose(ctx, &state.PauseQueue{Vhost: q.VHost, Queue: q.Name, On: true})

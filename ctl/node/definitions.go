@@ -45,7 +45,8 @@ func (e *exporter) add(section string, v any) {
 	var b strings.Builder
 	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false)
-	if e.err = enc.Encode(v); e.err == nil {
+	e.err = enc.Encode(v)
+	if e.err == nil {
 		e.err = e.row(admin.Definition{Section: section, JSON: strings.TrimSuffix(b.String(), "\n")})
 	}
 }

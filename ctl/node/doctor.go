@@ -44,7 +44,8 @@ func (a examiner) reports(ctx context.Context, nodes []string) map[string]admin.
 		if r.Status.State == "paused" { // the cause of the pause says more, and other nodes may run its jobs by now
 			r.DiskFault, r.Shovels, r.Links = "", nil, nil
 		}
-		if all[node] = r; !r.Fine(admin.ReportStatus) {
+		all[node] = r
+		if !r.Fine(admin.ReportStatus) {
 			a.cfg.Log.Debug("node did not describe itself", "peer", node,
 				"error", r.Sections[admin.ReportStatus].Reason)
 			delete(all, node)

@@ -92,7 +92,8 @@ func (a definitionAdmin) applyChanged(ctx context.Context, all []admin.Definitio
 	var unchanged error
 	o.Interrupted = func() error {
 		a.n.View(func(s *state.State) {
-			if mark.Once = s.FeatureEnabled(state.FeatureRelease3); configured.HasMark(s, mark) {
+			mark.Once = s.FeatureEnabled(state.FeatureRelease3)
+			if configured.HasMark(s, mark) {
 				unchanged = errUnchanged
 			}
 		})

@@ -123,7 +123,8 @@ func (a messageAdmin) tasks(
 			some, err := request.All(ctx, a.peer(n.Name), q)
 			mu.Lock()
 			defer mu.Unlock()
-			if all = append(all, some...); err != nil && admin.CodeOf(err) != admin.CodeUnsupported {
+			all = append(all, some...)
+			if err != nil && admin.CodeOf(err) != admin.CodeUnsupported {
 				silence = admin.Errorf(admin.CodeUnavailable, "%s does not answer, so its tasks may go on; try again", n.Name)
 			}
 		})

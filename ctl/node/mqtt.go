@@ -39,7 +39,8 @@ func (a mqttAdmin) retainedOf(f admin.TopicFilter) (service *devices.Service, ke
 	if malformed := (*packet.Error)(nil); errors.As(err, &malformed) {
 		return nil, "", admin.Errorf(admin.CodeBadRequest, "%s", malformed.Text)
 	}
-	if service = a.n.Devices(); service == nil {
+	service = a.n.Devices()
+	if service == nil {
 		return nil, "", refusal(broker.ErrNotUp)
 	}
 	return service, key, err

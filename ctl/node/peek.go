@@ -28,7 +28,8 @@ func (a queueAdmin) peek(ctx context.Context, p admin.PeekQuery) ([]admin.Peeked
 		return nil, admin.Errorf(admin.CodeUnavailable, "%v", err)
 	}
 	var away, moving bool
-	if a.n.View(func(s *state.State) { away, moving = holds.Whereabouts(s, p.VHost) }); away && !moving && len(messages) == 0 {
+	a.n.View(func(s *state.State) { away, moving = holds.Whereabouts(s, p.VHost) })
+	if away && !moving && len(messages) == 0 {
 		return nil, admin.Errorf(admin.CodeUnavailable, "the messages of vhost '%s' are in the old cluster (warren adopt status); look there", p.VHost)
 	}
 	out := make([]admin.PeekedMessage, len(messages))
@@ -44,7 +45,8 @@ func (a queueAdmin) peek(ctx context.Context, p admin.PeekQuery) ([]admin.Peeked
 		if out[i].Properties, err = messagefile.VisibleProperties(m.Properties); err != nil {
 			return nil, fmt.Errorf("message %d of queue '%s' in vhost '%s': %w", m.Position, p.Name, p.VHost, err)
 		}
-		if size += len(out[i].Properties); size > admin.MaxAnswer {
+		size += len(out[i].Properties)
+		if size > admin.MaxAnswer {
 			return nil, admin.Errorf(admin.CodeBadRequest, "the messages' properties have more than %d MiB as JSON; lower count", admin.MaxAnswer>>20)
 		}
 	}

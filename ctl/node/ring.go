@@ -53,7 +53,8 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.Named) (admin.RingInfo, 
 	ring.Awaited, ring.Recovered = q.Awaited(), q.Recovered
 	ring.Late = q.LateMessages()
 	figures := map[uint64]info.Figures{}
-	if ring.LossEpoch = q.LastLossEpoch; ring.LossEpoch > 0 || q.Status == state.QueueRunning {
+	ring.LossEpoch = q.LastLossEpoch
+	if ring.LossEpoch > 0 || q.Status == state.QueueRunning {
 		_, err = a.n.Masters.Figures(ctx, []*state.Queue{q}, func(_ *state.Queue, f info.Figures) error {
 			ring.LossKnown, ring.Lost, ring.LostMore, ring.LostPositions = f.Known, f.Lost, f.LostMore, f.LostPositions
 			figures[q.ID] = f

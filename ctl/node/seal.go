@@ -32,7 +32,8 @@ func (a standbyAdmin) sealObeyed(ctx context.Context, none admin.None) (admin.No
 	for name, node := range a.nodesUp() {
 		ctx, cancel := context.WithTimeout(ctx, peerTimeout+a.n.HearingLimit())
 		obeys, _ := admin.ObeysSeal.Ask(ctx, node, none)
-		if cancel(); !obeys {
+		cancel()
+		if !obeys {
 			return none, admin.Errorf(admin.CodeUnavailable, "%s does not answer, or has not closed its clients yet", name)
 		}
 	}

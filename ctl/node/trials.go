@@ -38,7 +38,8 @@ func (a policyAdmin) try(ctx context.Context, cmd state.Command) ([]state.Change
 }
 
 func fate(all *admin.Fates, q *state.Queue, to string) {
-	if all.Count++; all.Count <= namedFates {
+	all.Count++
+	if all.Count <= namedFates {
 		all.Queues = append(all.Queues, admin.QueueFate{VHost: q.Vhost, Name: q.Name, To: to})
 	}
 }
@@ -75,7 +76,8 @@ func (a policyAdmin) tryPolicy(ctx context.Context, t admin.PolicyTrial) (admin.
 			out.Unmirrored++
 		}
 		out.Added, out.Dropped = out.Added+len(moved.Added), out.Dropped+len(moved.Dropped)
-		if out.Changes++; out.Changes <= namedFates {
+		out.Changes++
+		if out.Changes <= namedFates {
 			out.Queues = append(out.Queues, moved)
 		}
 		if len(moved.Added) > 0 {

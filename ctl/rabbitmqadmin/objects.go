@@ -81,7 +81,8 @@ func readArguments(words []string, known []argument) (object, error) {
 		}
 		given[name] = quoted(value)
 		if slices.Contains(inJSON, name) {
-			if given[name] = json.RawMessage(value); !json.Valid(given[name]) {
+			given[name] = json.RawMessage(value)
+			if !json.Valid(given[name]) {
 				return nil, fmt.Errorf("*** Could not parse JSON:\n  %s", value)
 			}
 		}
@@ -111,7 +112,8 @@ func pathOf(path string, given object, vhost string) string {
 	var out []string
 	for part := range strings.SplitSeq(path, "/") {
 		if name, ok := strings.CutPrefix(part, "{"); ok {
-			switch name = strings.TrimSuffix(name, "}"); {
+			name = strings.TrimSuffix(name, "}")
+			switch {
 			case name == "kind":
 				part = (given.text("destination_type") + "q")[:1]
 			case name == "vhost" && given["vhost"] == nil:

@@ -126,13 +126,15 @@ func flatten(to map[string]string, o object, depth int, prefix string) {
 				flatten(to, inner, depth-1, prefix+key+".")
 			}
 		case inner != nil:
-			if to[prefix+key] = ""; len(inner) > 0 {
+			to[prefix+key] = ""
+			if len(inner) > 0 {
 				to[prefix+key] = spaced(raw)
 			}
 		case json.Unmarshal(raw, &list) == nil && list != nil:
 			parts := make([]string, len(list))
 			for i, one := range list {
-				if parts[i] = spaced(one); strings.HasPrefix(parts[i], `"`) {
+				parts[i] = spaced(one)
+				if strings.HasPrefix(parts[i], `"`) {
 					parts[i] = plain(one)
 				}
 			}

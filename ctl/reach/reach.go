@@ -49,7 +49,8 @@ func (g Graph) Copies(origin Node, first []Edge) map[Node]int {
 	paths, copies := map[Edge]int{{To: origin}: 1}, map[Node]int{}
 	for _, at := range slices.Backward(finished) {
 		for e := range onward[at] {
-			if paths[e] = min(paths[e]+paths[at], MaxCopies); !e.To.Exchange {
+			paths[e] = min(paths[e]+paths[at], MaxCopies)
+			if !e.To.Exchange {
 				copies[e.To] = paths[e]
 			}
 		}

@@ -161,7 +161,8 @@ func (q *Queue) stuck(clients Clients) *admin.Backlog {
 	}
 	holds := fmt.Sprintf("Consumer '%s' has held %s for %s", cmp.Or(client.Name, first.Tag), counted(first.Messages, "message"), held)
 	if w.Blocked != "" { // a worker that publishes its results cannot finish
-		if stuck = q.quiet(w.BlockedSince); stuck == 0 && client.Blocked {
+		stuck = q.quiet(w.BlockedSince)
+		if stuck == 0 && client.Blocked {
 			return verdict(admin.BacklogBlocked, true, "%s: its connection also publishes, and is blocked (%s).", holds, w.Blocked)
 		} else if stuck == 0 {
 			return verdict(admin.BacklogBlocked, true, "%s, and may be waiting to publish: publishers are blocked (%s).", holds, w.Blocked)

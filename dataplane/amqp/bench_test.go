@@ -50,7 +50,8 @@ func (s nullSession) Close(context.Context) {}
 
 func (c *nullChannel) Close(context.Context) {}
 func (c *nullChannel) Publish(p door.Publish) (<-chan struct{}, error) {
-	if c.seq[0] = p.Seq; p.Seq != 0 {
+	c.seq[0] = p.Seq
+	if p.Seq != 0 {
 		c.sink.Confirm(c.seq[:], true)
 	}
 	return nil, nil

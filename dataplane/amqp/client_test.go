@@ -398,7 +398,8 @@ func TestPrefetch(t *testing.T) {
 			if err := ch.Qos(9, 0, false); err != nil { // takes a bound off the channel, and is for later consumers
 				t.Fatal(err)
 			}
-			if publish(t, ch, "", "q", rabbit.Publishing{}); global {
+			publish(t, ch, "", "q", rabbit.Publishing{})
+			if global {
 				next(t, "fifth", ds)
 				next(t, "sixth", ds)
 			}

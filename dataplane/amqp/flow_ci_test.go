@@ -43,7 +43,8 @@ func TestChannelsOpenedWithoutReading(t *testing.T) {
 			t.Fatal(err)
 		}
 		n, err := r.nc.Write(rest)
-		if rest = rest[n:]; len(rest) == 0 {
+		rest = rest[n:]
+		if len(rest) == 0 {
 			rest = one
 		}
 		w.mu.Lock()
@@ -52,7 +53,8 @@ func TestChannelsOpenedWithoutReading(t *testing.T) {
 		if waiting > 20_000 {
 			t.Fatalf("%d answers wait for a client that does not read", waiting)
 		}
-		if still++; err == nil || n > 0 || waiting != last {
+		still++
+		if err == nil || n > 0 || waiting != last {
 			still = 0 // something moves
 		}
 		last = waiting

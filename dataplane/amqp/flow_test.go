@@ -383,7 +383,8 @@ func TestManyClients(t *testing.T) {
 		consumers.Go(func() {
 			n := 0
 			for d := range ds {
-				if n++; n%17 == 0 && !d.Redelivered {
+				n++
+				if n%17 == 0 && !d.Redelivered {
 					_ = d.Nack(false, true) // fails only once the test ends
 					continue
 				}

@@ -139,7 +139,8 @@ func (c *conn) receive(want codec.Method, state string) error {
 		case id != want.ID():
 			return door.Errorf(door.ChannelError, "unexpected method in connection state %s", state)
 		}
-		if want.Decode(&d); d.Err != nil || len(d.Rest) > 0 {
+		want.Decode(&d)
+		if d.Err != nil || len(d.Rest) > 0 {
 			return door.Errorf(door.FrameError, "cannot decode %s", want.Name())
 		}
 		return nil
@@ -225,7 +226,8 @@ func (c *conn) tune() error {
 		return err
 	}
 	c.info.FrameMax, c.info.ChannelMax, c.info.HeartbeatSeconds = ok.FrameMax, ok.ChannelMax, ok.Heartbeat
-	if c.fr.Max = ok.FrameMax; c.client.Local != nil && c.info.Resends() { // it carries what another broker has accepted
+	c.fr.Max = ok.FrameMax
+	if c.client.Local != nil && c.info.Resends() { // it carries what another broker has accepted
 		c.fr.Max = max(c.fr.Max, codec.LargestFrame)
 	}
 	return nil

@@ -70,7 +70,8 @@ func TestRefusedConnectionIsKeptForThreeSeconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, began := beforeLogin(t), time.Now()
 		r.send(0, &codec.ConnectionStartOk{Mechanism: "PLAIN", Response: "\x00guest\x00wrong"})
-		if r.wantEnd(); time.Since(began) != 3*time.Second {
+		r.wantEnd()
+		if time.Since(began) != 3*time.Second {
 			t.Errorf("the connection ended after %v", time.Since(began))
 		}
 	})

@@ -115,7 +115,8 @@ func (p *passage) fromFar() {
 		if last && p.failed() != nil {
 			return
 		}
-		if _ = p.toClient.send(answerWithheld(next), p.far.fr.In.Buffered() == 0); last { // fromClient notices a failure
+		_ = p.toClient.send(answerWithheld(next), p.far.fr.In.Buffered() == 0) // fromClient notices a failure
+		if last {
 			return
 		}
 	}

@@ -76,7 +76,8 @@ func (ch *channel) settle(o door.Outcome, tag uint64, multiple bool) error {
 	}
 	ch.settleNow(o, entries)
 	clear(entries)
-	if ch.entries = entries[:0]; cap(entries) > 4096 {
+	ch.entries = entries[:0]
+	if cap(entries) > 4096 {
 		ch.entries = nil
 	}
 	return nil
@@ -92,7 +93,8 @@ func (ch *channel) settleNow(o door.Outcome, entries []door.Unsettled) {
 	}
 	ch.backend.Settle(o, tokens)
 	clear(tokens)
-	if ch.tokens = tokens[:0]; cap(tokens) > 4096 {
+	ch.tokens = tokens[:0]
+	if cap(tokens) > 4096 {
 		ch.tokens = nil
 	}
 }

@@ -76,7 +76,8 @@ func (r *rawClient) receive() (uint16, codec.Method) {
 		if f.Type != codec.FrameMethod || m == nil {
 			r.t.Fatalf("frame type %d: % x", f.Type, b)
 		}
-		if m.Decode(&d); d.Err != nil {
+		m.Decode(&d)
+		if d.Err != nil {
 			r.t.Fatal(d.Err)
 		}
 		return f.Channel, m

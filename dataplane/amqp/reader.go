@@ -151,7 +151,8 @@ func (c *conn) decode(b []byte) (codec.Method, error) {
 	if d.Err != nil || m == nil {
 		return nil, door.Errorf(door.FrameError, "cannot decode a method of class %d, id %d", id>>16, id&0xffff)
 	}
-	if m.Decode(&d); d.Err == nil && len(d.Rest) > 0 {
+	m.Decode(&d)
+	if d.Err == nil && len(d.Rest) > 0 {
 		d.Fail(errTrailing)
 	}
 	if errors.Is(d.Err, field.ErrNotUTF8) {
@@ -409,14 +410,17 @@ func (c *conn) bodyPart(f codec.Frame, s *slot) (readErr error) {
 		time.Sleep(c.limits.RefusalDelay) // or the reset could overtake connection.close
 		return err
 	}
-	if a.remaining -= int64(f.Size); err == nil && a.remaining > 0 {
+	a.remaining -= int64(f.Size)
+	if err == nil && a.remaining > 0 {
 		return nil
 	}
-	if a.allocate(0); err == nil {
+	a.allocate(0)
+	if err == nil {
 		a.cmd.msg.Body, err = a.body.Take()
 	}
 	a.body.Free()
-	if a.state, a.body = skipBody, nil; err == nil {
+	a.state, a.body = skipBody, nil
+	if err == nil {
 		c.publish(s)
 	}
 	return readErr
@@ -428,7 +432,8 @@ func (c *conn) strayBody(f codec.Frame, s *slot) error {
 	case s == nil:
 		return door.Errorf(door.ChannelError, "expected 'channel.open'")
 	case s.asm.state == skipBody:
-		if s.asm.remaining -= int64(f.Size); s.asm.remaining <= 0 {
+		s.asm.remaining -= int64(f.Size)
+		if s.asm.remaining <= 0 {
 			s.asm.state = wantMethod
 		}
 		return nil

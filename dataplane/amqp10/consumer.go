@@ -99,7 +99,8 @@ func (l *consumer) allow(more uint32) (fewer bool) {
 		return false
 	}
 	l.allowed = total
-	if l.session.channel.Links().Allow(l.tag, total); total < before {
+	l.session.channel.Links().Allow(l.tag, total)
+	if total < before {
 		l.sync()
 	}
 	return total < before
@@ -180,7 +181,8 @@ func (l *consumer) send() {
 		l.pending.Pop()
 		l.begun, l.parked = false, max(0, l.parked-1)
 		l.unwritten.Add(1)
-		if s.out.finish(l); s.out.payload >= 2*door.WriteSize {
+		s.out.finish(l)
+		if s.out.payload >= 2*door.WriteSize {
 			s.conn.out.push(&s.out)
 		}
 	}
@@ -190,7 +192,8 @@ func (l *consumer) send() {
 // to release. Of one that has begun, it may return only what the window takes, from the position at.
 func (l *consumer) load() (m message.Message, at int64, err error) {
 	s, parked, sent := l.session, l.pending.At(0).parked, l.pending.At(0).sent
-	if m = l.pending.At(0).message; parked != nil {
+	m = l.pending.At(0).message
+	if parked != nil {
 		shared := parked.Get()
 		if shared == nil {
 			if shared, at, err = l.readSpool(parked, sent); err != nil {
@@ -279,7 +282,8 @@ func moveBytes(to, from [][]byte, n int) (_, rest [][]byte) {
 	for n > 0 {
 		k := min(n, len(from[0]))
 		to, n = append(to, from[0][:k]), n-k
-		if from[0] = from[0][k:]; len(from[0]) == 0 {
+		from[0] = from[0][k:]
+		if len(from[0]) == 0 {
 			from = from[1:]
 		}
 	}
@@ -297,7 +301,8 @@ func (l *consumer) end() {
 		l.pending.At(0).receipt = receipt{} // it was among the unsettled ones
 	}
 	l.begun = false
-	if l.giveBack(0); l.tag == "" {
+	l.giveBack(0)
+	if l.tag == "" {
 		return
 	}
 	delete(s.delivering.byTag, l.tag)

@@ -226,13 +226,15 @@ func (d *delivering) settleOne(id uint32, o *wire.Outcome) {
 // annotate tells a quorum queue what it is to keep of an outcome. released: the return is no failed attempt.
 func (d *delivering) annotate(r receipt, annotations wire.Map, released bool) error {
 	headers, links := door.Table{}, d.session.channel.Links()
-	if convert.AddAnnotations(headers, annotations); released {
+	convert.AddAnnotations(headers, annotations)
+	if released {
 		headers[property.Releases] = r.releases + 1
 	}
 	delete(headers, "CC") // a consumer has no right to route
 	if len(annotations) > 0 && d.session.conn.cfg.KeepsTypes() {
 		typed := maps.Clone(headers)
-		if convert.KeepTypes(typed, annotations); links.Annotate(r.token, typed) == nil {
+		convert.KeepTypes(typed, annotations)
+		if links.Annotate(r.token, typed) == nil {
 			return nil
 		}
 	}

@@ -25,7 +25,8 @@ func TestRefusedLinksTakeNoMemory(t *testing.T) {
 			c.Say(a)
 			bt.Hear[*wire.Detach](c)
 		}
-		if bt.Settle(); liveHeap()-before > 1<<20 {
+		bt.Settle()
+		if liveHeap()-before > 1<<20 {
 			t.Errorf("they hold %d bytes", liveHeap()-before)
 		}
 	})

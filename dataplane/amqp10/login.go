@@ -37,7 +37,8 @@ func (c *conn) logIn() error {
 	if err != nil {
 		return err
 	}
-	if c.out.sendHeader(wire.HeaderAMQP); header != wire.HeaderAMQP {
+	c.out.sendHeader(wire.HeaderAMQP)
+	if header != wire.HeaderAMQP {
 		return fmt.Errorf("not AMQP 1.0: the client went on with %q", header)
 	}
 	open, err := expect[*wire.Open](c)
@@ -87,7 +88,8 @@ func (c *conn) negotiate() error {
 	if err != nil {
 		c.client.Log.Warn("login refused", "user", fmt.Sprintf("%.255s", cred.Username), "mechanism", cred.Mechanism,
 			"error", err)
-		if outcome = wire.SASLRefused; endsConnection(err) {
+		outcome = wire.SASLRefused
+		if endsConnection(err) {
 			outcome = wire.SASLTransient
 		}
 	}
@@ -99,7 +101,8 @@ func (c *conn) credentials(init *wire.SASLInit) (cred door.Credentials, err erro
 	if !slices.Contains(c.mechanisms(), init.Mechanism) {
 		return cred, door.Errorf(door.AccessRefused, "the mechanism %.40q is not offered", init.Mechanism)
 	}
-	switch cred.Mechanism = string(init.Mechanism); cred.Mechanism {
+	cred.Mechanism = string(init.Mechanism)
+	switch cred.Mechanism {
 	case door.MechanismAnonymous:
 		return c.cfg.Anonymous, nil
 	case door.MechanismExternal:

@@ -114,7 +114,8 @@ func (m management) carryOut(method, target string, section []byte) (response, e
 	segments := strings.Split(path, "/")
 	var name string
 	if len(segments) > 2 && segments[1] != "auth" {
-		if name, segments[2] = segments[2], "*"; segments[1] != "bindings" {
+		name, segments[2] = segments[2], "*"
+		if segments[1] != "bindings" {
 			if name, err = url.PathUnescape(name); err != nil || checkNames(name) != nil || door.CleanName(name) != name {
 				return response{}, badRequest("bad name in %.200q", path)
 			}

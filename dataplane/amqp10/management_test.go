@@ -20,7 +20,8 @@ func TestRequestsAsRabbitMQsClientsMakeThem(t *testing.T) {
 				wire.KindValue.Of(nil), wire.KindProperties.With(p[:]...)) // the order of the Python client
 			bt.Says(t, b.next(c).Properties[wire.Subject], status)
 		}
-		if ask("GET", "200"); !bytes.Contains(c.Payload, []byte("durable\x56\x01")) {
+		ask("GET", "200")
+		if !bytes.Contains(c.Payload, []byte("durable\x56\x01")) {
 			t.Errorf("the JavaScript client cannot read %q", c.Payload)
 		}
 		ask("DELETE", "200")

@@ -144,7 +144,8 @@ func (l *publisher) flow(f *wire.Flow) {
 	if used := f.DeliveryCount.Or(l.count) - l.count; used <= l.credit { // a sender may give up credit
 		l.count, l.credit = l.count+used, l.credit-used
 	}
-	if l.grant(); f.Echo {
+	l.grant()
+	if f.Echo {
 		l.sendFlow(false)
 	}
 }
@@ -315,7 +316,8 @@ func (l *publisher) addressed(m *message.Message, p *wire.Properties) (err error
 				errorOf(err).Description)
 		}
 	}
-	if m.Exchange, m.RoutingKey = to.exchange, to.key; to.bySubject {
+	m.Exchange, m.RoutingKey = to.exchange, to.key
+	if to.bySubject {
 		m.RoutingKey = p.Text(wire.Subject)
 		return checkNames(m.RoutingKey)
 	}

@@ -180,7 +180,8 @@ func (r *reader) join(f *frame, t *wire.Transfer) (complete bool, _ error) {
 	}
 	delete(r.unfinished, id)
 	u.body.End()
-	if *f = *u; !fits {
+	*f = *u
+	if !fits {
 		f.body.Free()
 		f.body = nil
 	}

@@ -94,7 +94,8 @@ var errStillBlocked = wire.Errorf(wire.ResourceLimitExceeded,
 func (s *session) serve() error {
 	var late <-chan time.Time
 	for s.ctx.Err() == nil {
-		if s.flush(); s.last != nil && len(s.publishing.blocked) == 0 {
+		s.flush()
+		if s.last != nil && len(s.publishing.blocked) == 0 {
 			return nil
 		}
 		if s.last != nil && late == nil {

@@ -32,7 +32,8 @@ func (l *consumer) attach(a, answer *wire.Attach) error {
 	s, d, source := l.session, &l.session.delivering, a.Source
 	l.convert, l.maxSize = s.conn.cfg.Convert, a.MaxMessageSize
 	l.management = source.Address == managementAddress && !source.Dynamic
-	if l.settled = a.SendMode == wire.SendSettled || l.management; l.settled {
+	l.settled = a.SendMode == wire.SendSettled || l.management
+	if l.settled {
 		answer.SendMode = wire.SendSettled
 	} else {
 		answer.SendMode = wire.SendUnsettled
@@ -77,7 +78,8 @@ func (l *consumer) findQueue(source *wire.Terminus, request *door.Consume) error
 	l.convert.KeyAsSubject = err == nil && from.first
 	switch {
 	case source.Dynamic && source.Has(volatileQueue):
-		if l.queue, request.NoAck = door.DirectReplyTo, true; !l.settled {
+		l.queue, request.NoAck = door.DirectReplyTo, true
+		if !l.settled {
 			return unsupported("Direct reply-to with outcomes is", "ask for the snd-settle-mode settled")
 		}
 		return nil

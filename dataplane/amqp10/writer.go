@@ -110,7 +110,8 @@ func (w *writer) run() {
 		batches, idle := w.batches, w.idle
 		w.batches, closed = nil, w.closed
 		w.mu.Unlock()
-		if err = w.write(batches); idle > 0 {
+		err = w.write(batches)
+		if idle > 0 {
 			timer.Reset(idle)
 		}
 	}
@@ -127,7 +128,8 @@ func (w *writer) write(batches []batch) error {
 	for i := range batches {
 		b := &batches[i]
 		for _, part := range b.parts {
-			if out.AddBody(part, ""); out.Err() != nil {
+			out.AddBody(part, "")
+			if out.Err() != nil {
 				return out.Err()
 			}
 		}

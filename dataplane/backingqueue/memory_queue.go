@@ -124,7 +124,8 @@ func (h *memHandle) Cursor() Cursor { return h }
 
 // GetWithin implements Cursor.
 func (h *memHandle) GetWithin(seq uint64, most int64) (e Entry, beyond int64, ok bool, err error) {
-	if e, ok, err = h.Get(seq); int64(len(e.Message.Body)) > most {
+	e, ok, err = h.Get(seq)
+	if int64(len(e.Message.Body)) > most {
 		return Entry{}, int64(len(e.Message.Body)), ok, err
 	}
 	return e, 0, ok, err

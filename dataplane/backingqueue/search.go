@@ -19,7 +19,8 @@ func Since(c Log, end uint64, millis int64) (position uint64, err error) {
 		// A message that was removed or lost meanwhile says nothing of the age of those before it.
 		for seq, held := c.Next(first + uint64(i)); held && err == nil; seq, held = c.Next(seq + 1) {
 			var e Entry
-			if e, held, err = c.Get(seq); held {
+			e, held, err = c.Get(seq)
+			if held {
 				return e.Message.Expiry >= millis
 			}
 		}

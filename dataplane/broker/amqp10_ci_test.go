@@ -36,7 +36,8 @@ func TestAMQP10CreditHoldsThroughAFailover(t *testing.T) {
 			c.gets(r, "4", "5")
 			check(t, r.DrainCredit(c.ctx(), nil))
 			c.put(s, "6")
-			if time.Sleep(time.Second); r.Prefetched() != nil {
+			time.Sleep(time.Second)
+			if r.Prefetched() != nil {
 				t.Errorf("%s: a message comes after a drain", kind)
 			}
 			check(t, r.IssueCredit(1))
@@ -64,7 +65,8 @@ func TestAMQP10BlockedLinkStopsNoOther(t *testing.T) {
 				}
 			}
 		}()
-		if time.Sleep(5 * time.Second); len(receipts) == len(bodies) {
+		time.Sleep(5 * time.Second)
+		if len(receipts) == len(bodies) {
 			t.Fatal("the link is not held back")
 		}
 		c.put(free, "passes")

@@ -69,7 +69,8 @@ func hear[P wire.Performative](c *frameClient) P {
 		head, err := wire.ParseFrameHead(c.take(wire.FrameHeadSize), wire.MinFrameSize)
 		check(c.t, err)
 		p, payload, err := wire.ParseFrame(c.take(head.Size))
-		if check(c.t, err); len(payload) > 0 {
+		check(c.t, err)
+		if len(payload) > 0 {
 			c.transfers, c.payload = c.transfers+1, append(c.payload, payload...)
 		}
 		if wanted, ok := p.(P); ok {
@@ -98,7 +99,8 @@ func TestAMQP10SessionWindow(t *testing.T) {
 		c.say(receiverOfQ(), linkCredit(2, 3))
 		time.Sleep(time.Second)
 		c.say(&wire.Flow{IncomingWindow: 2, Echo: true})
-		if hear[*wire.Flow](c); c.transfers != 2 {
+		hear[*wire.Flow](c)
+		if c.transfers != 2 {
 			t.Fatalf("%d frames come through a window of 2", c.transfers)
 		}
 		c.say(linkCredit(2, 2)) // what the client no longer wants is free for others, and has lost no attempt
@@ -257,7 +259,8 @@ func TestAMQP10SessionHoldsNoRoomWhileItWaitsForRoom(t *testing.T) {
 		until(t, "the session waits", func() bool { return pools.Large.Usage().Waiting > 0 })
 		pools.Small.SetLimit(100)
 		publisher.publish("q", "small")
-		if time.Sleep(time.Second); pools.Small.Full() {
+		time.Sleep(time.Second)
+		if pools.Small.Full() {
 			t.Errorf("the session holds %d bytes", pools.Small.Used())
 		}
 		pools.Large.Give(pools.Large.Limit())
@@ -276,12 +279,14 @@ func TestAMQP10DrainWaitsForMemory(t *testing.T) {
 			c, drain := n[0].frames(1000), linkCredit(1000, 2)
 			drain.Drain = true
 			c.say(receiverOfQ(), drain)
-			if time.Sleep(time.Second); purged {
+			time.Sleep(time.Second)
+			if purged {
 				_, err := publisher.QueuePurge("q", false)
 				check(t, err)
 			}
 			pool.Give(pool.Limit())
-			if hear[*wire.Flow](c); (c.transfers == 0) != purged {
+			hear[*wire.Flow](c)
+			if (c.transfers == 0) != purged {
 				t.Errorf("purged: %v; the drain ends after %d frames", purged, c.transfers)
 			}
 		}

@@ -234,7 +234,8 @@ func (c *client) publish(queue string, bodies ...string) {
 	c.t.Helper()
 	for _, body := range bodies {
 		confirm := c.send(queue, body)
-		if next(c.t, confirm.Done()); !confirm.Acked() {
+		next(c.t, confirm.Done())
+		if !confirm.Acked() {
 			c.t.Fatalf("%s refused %q", queue, body)
 		}
 	}
@@ -264,7 +265,8 @@ func (c *client) empties(queue string, want ...string) {
 	c.t.Helper()
 	for _, body := range want {
 		d := c.take(queue)
-		if check(c.t, d.Ack(false)); string(d.Body) != body {
+		check(c.t, d.Ack(false))
+		if string(d.Body) != body {
 			c.t.Fatalf("%s gave %q instead of %q", queue, d.Body, body)
 		}
 	}

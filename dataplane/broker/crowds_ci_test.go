@@ -71,7 +71,8 @@ func TestCrowdWaitsWhereTheDiskIsFull(t *testing.T) {
 				next(t, deliveries)
 			}
 			quick.publish("small", strings.Repeat("x", 2*memory.Allowance))
-			if time.Sleep(time.Second); nodes == 1 && pools.Small.Usage().Waiting == 0 {
+			time.Sleep(time.Second)
+			if nodes == 1 && pools.Small.Usage().Waiting == 0 {
 				t.Error("a message beyond the allowance does not wait")
 			}
 			pools.Small.Give(pools.Small.Limit())
@@ -114,7 +115,8 @@ func TestCrowdOutlivesItsQueue(t *testing.T) {
 					defer crowd.Leave()
 					crowd.Name = "ha."
 					check(t, crowd.Gather(patient(t), crowdtest.Kinds[:1]))
-					if time.Sleep(time.Second); n[at].Alarms.Pools.Large.Usage().Waiting != 1 {
+					time.Sleep(time.Second)
+					if n[at].Alarms.Pools.Large.Usage().Waiting != 1 {
 						t.Errorf("the pool stands at %+v", n[at].Alarms.Pools.Large.Usage())
 					}
 					event(t, n, crowd)

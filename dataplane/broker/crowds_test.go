@@ -218,7 +218,8 @@ func TestConsumersWithoutAPrefetchWaitWhileMemoryIsShort(t *testing.T) {
 				t.Errorf("the consumer has got %d messages", first)
 			}
 			next(t, at.client().consume("other"))
-			if at.memory.Store(0); first+count() != messages {
+			at.memory.Store(0)
+			if first+count() != messages {
 				t.Error("the rest has not come")
 			}
 		})

@@ -16,7 +16,8 @@ import (
 func (c *client) refused(queue, body string) {
 	c.t.Helper()
 	confirm := c.send(queue, body)
-	if next(c.t, confirm.Done()); confirm.Acked() {
+	next(c.t, confirm.Done())
+	if confirm.Acked() {
 		c.t.Fatalf("%s took %q", queue, body)
 	}
 }
@@ -62,7 +63,8 @@ func TestQueuesThatStayClassic(t *testing.T) {
 		n[0].do(&state.PutVhost{Name: "/", DefaultQueueType: "quorum"})
 		for _, name := range []string{"exclusive", "auto-delete"} {
 			_, err := c.QueueDeclare(name, true, name == "auto-delete", name == "exclusive", false, nil)
-			if check(t, err); n[0].queue(name).Type != state.Classic {
+			check(t, err)
+			if n[0].queue(name).Type != state.Classic {
 				t.Errorf("an %s queue is of type %s", name, n[0].queue(name).Type)
 			}
 		}

@@ -21,10 +21,12 @@ func TestBindingStoredWithFieldTypeLCanBeRemoved(t *testing.T) {
 			return count
 		}
 		args := rabbit.Table{"id": int64(1 << 40)}
-		if check(t, c.QueueBind("q", "", "amq.match", false, args)); bindings() != 1 {
+		check(t, c.QueueBind("q", "", "amq.match", false, args))
+		if bindings() != 1 {
 			t.Errorf("%d bindings after the same bind, want 1", bindings())
 		}
-		if check(t, c.QueueUnbind("q", "", "amq.match", args)); bindings() != 0 {
+		check(t, c.QueueUnbind("q", "", "amq.match", args))
+		if bindings() != 0 {
 			t.Errorf("%d bindings after the unbind, want 0", bindings())
 		}
 	})

@@ -181,7 +181,8 @@ func (inc *incarnation) begin(ctx context.Context) error {
 	case err != nil:
 		return err
 	}
-	if n.detector.LearnTime(starting); starting.Err() != nil {
+	n.detector.LearnTime(starting)
+	if starting.Err() != nil {
 		return interrupted(ctx, inc.ctx)
 	}
 	if n.cfg.Witness {

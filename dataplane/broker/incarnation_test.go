@@ -50,7 +50,8 @@ func TestLinksAreReset(t *testing.T) {
 			confirm := c.send("ha", body)
 			n[0].links.Reset("rabbit@b")
 			d := next(t, deliveries)
-			if check(t, d.Ack(false)); string(d.Body) != body || !confirm.Wait() {
+			check(t, d.Ack(false))
+			if string(d.Body) != body || !confirm.Wait() {
 				t.Fatalf("got %q for %q", d.Body, body)
 			}
 			time.Sleep(5 * time.Second)

@@ -34,7 +34,8 @@ func TestShovelRemovesItself(t *testing.T) {
 		c.empties("ha.to", "1", "2")
 		n[0].do(shovelOf(""))
 		check(t, n[0].current.Load().removeParameter(t.Context(), first))
-		if c.empties("ha.to", "3"); record() == nil {
+		c.empties("ha.to", "3")
+		if record() == nil {
 			t.Error("the successor was removed")
 		}
 	})

@@ -118,7 +118,8 @@ func (n *Node) UnheardMembers(ctx context.Context) (found Unheard) {
 		}
 		asking.Go(func() {
 			answer, err := n.members.Standing(ctx, m.Peer)
-			if failures[i] = err; err == nil {
+			failures[i] = err
+			if err == nil {
 				answers[i] = &answer
 			}
 		})

@@ -30,7 +30,8 @@ func (l judgedLinks) BetterWithout(nodes []string) bool {
 		if f.Moves() && f.Loses {
 			return false
 		}
-		if frees = frees || f.Moves(); !f.Deleted() {
+		frees = frees || f.Moves()
+		if !f.Deleted() {
 			after = append(after, f.After)
 		}
 	}

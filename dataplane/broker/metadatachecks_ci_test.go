@@ -44,7 +44,8 @@ func TestNodeReadsItsMetadataEveryHour(t *testing.T) {
 		check(t, n.metadata.StoreLog(&entry))
 
 		const damaged = "the metadata on disk are damaged"
-		if time.Sleep(45 * time.Second); log.count(damaged) > 0 {
+		time.Sleep(45 * time.Second)
+		if log.count(damaged) > 0 {
 			t.Error("the damage was found before the hour had passed")
 		}
 		log.awaitError(t, damaged)

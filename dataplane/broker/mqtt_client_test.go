@@ -52,7 +52,8 @@ func (m *member) tryDevice(h hello) (*device, error) {
 	if err != nil {
 		return nil, err
 	}
-	if nc = (socket{nc}); h.web {
+	nc = (socket{nc})
+	if h.web {
 		if nc, err = mqtttest.Upgrade(context.Background(), nc, "ws://"+address+"/ws"); err != nil {
 			return nil, err
 		}

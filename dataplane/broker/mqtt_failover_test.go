@@ -229,7 +229,8 @@ func TestMQTTQoS2ThatIsTooLargeForTheNextConnection(t *testing.T) {
 		reader.gets()
 		reader.leave()
 		reader = n[0].device(lasting("reader"))
-		if reader.gets(); len(reader.Answers) > 0 {
+		reader.gets()
+		if len(reader.Answers) > 0 {
 			t.Errorf("the exchange is not over: %+v", <-reader.Answers)
 		}
 	})

@@ -64,7 +64,8 @@ func TestMQTTFilters(t *testing.T) {
 			for filter, want := range filters {
 				live[filter].gets(want...)
 				got := bodiesOf(n[0].device(hello{}).on(filter, qos).rest())
-				if slices.Sort(got); !slices.Equal(got, slices.Sorted(slices.Values(want))) {
+				slices.Sort(got)
+				if !slices.Equal(got, slices.Sorted(slices.Values(want))) {
 					t.Errorf("%s has the retained messages %q", filter, got)
 				}
 			}
@@ -104,7 +105,8 @@ func TestMQTTMessageLetsASubscriptionUnderWayGoFirst(t *testing.T) {
 		check(t, reader.Send(&packet.Packet{Type: packet.Subscribe, Filters: []packet.Filter{{Text: "a", QoS: 1}}}))
 		time.Sleep(10 * time.Millisecond)
 		began := time.Now()
-		if writer.put(note("b", "", 1)); time.Since(began) > 0 {
+		writer.put(note("b", "", 1))
+		if time.Since(began) > 0 {
 			t.Error("a message waits for a subscription that it does not match")
 		}
 		writer.put(note("a", "", 1), note("a", "", 1))
@@ -438,7 +440,8 @@ func TestMQTTReaderCannotEndTheHandshakesOfASession(t *testing.T) {
 			reader.user, reader.password = "reader", "reader"
 			brief := reader
 			brief.expiry = 0
-			if owner.must(held, packet.PubRec); subscribed {
+			owner.must(held, packet.PubRec)
+			if subscribed {
 				owner.on("b", 1)
 			}
 			_, err := n[0].tryDevice(brief)

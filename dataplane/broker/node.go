@@ -226,7 +226,8 @@ func (n *Node) incarnate(ctx context.Context, background *sync.WaitGroup) error 
 			defer renewed()
 			n.renewAfter(ctx, err)
 		})
-		if <-renewing.Done(); ctx.Err() != nil {
+		<-renewing.Done()
+		if ctx.Err() != nil {
 			return nil
 		}
 	}

@@ -168,7 +168,8 @@ func TestEventExchange(t *testing.T) {
 		expect := func(key, header string, value any) {
 			t.Helper()
 			d := c.take("events")
-			if check(t, d.Ack(false)); d.RoutingKey != key || d.Headers[header] != value || d.Timestamp.IsZero() {
+			check(t, d.Ack(false))
+			if d.RoutingKey != key || d.Headers[header] != value || d.Timestamp.IsZero() {
 				t.Fatalf("got %s with %v, want %s with %s = %v", d.RoutingKey, d.Headers, key, header, value)
 			}
 		}

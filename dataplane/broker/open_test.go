@@ -159,7 +159,8 @@ func TestOlderHandshake(t *testing.T) {
 			t.Error("accepted in a new cluster")
 		}
 		stopAll(n...)
-		if a.launch(); a.acceptsV1(link.ProtoRaft) || a.acceptsV1(link.ProtoAdmin) {
+		a.launch()
+		if a.acceptsV1(link.ProtoRaft) || a.acceptsV1(link.ProtoAdmin) {
 			t.Error("accepted after a restart")
 		}
 	})

@@ -89,7 +89,8 @@ func TestOperatorBlocksPublishers(t *testing.T) {
 		c.send("q", "1")
 		time.Sleep(time.Second)
 		held := c.send("q", "2")
-		if time.Sleep(5 * time.Second); held.Acked() {
+		time.Sleep(5 * time.Second)
+		if held.Acked() {
 			t.Error("a publisher is not blocked")
 		}
 		a.Alarms.SetMemoryLimit(config.Limit{Absolute: 1 << 30})
@@ -113,7 +114,8 @@ func TestAbsentMirrorIsReplaced(t *testing.T) {
 		began := time.Now()
 		stopAll(mirror)
 		n[0].awaitMirrors("two", 0)
-		if n[0].awaitMirrors("two", 1); time.Since(began) < 15*time.Second || time.Since(began) > 45*time.Second {
+		n[0].awaitMirrors("two", 1)
+		if time.Since(began) < 15*time.Second || time.Since(began) > 45*time.Second {
 			t.Errorf("replaced after %v", time.Since(began))
 		}
 		startAll(mirror)
@@ -130,7 +132,8 @@ func TestConsumerTimeoutOfAQueue(t *testing.T) {
 		c, began := n[1].client(), time.Now()
 		closed := c.NotifyClose(make(chan *rabbit.Error, 1))
 		next(t, c.consume("slow"))
-		if fails(t, next(t, closed), "timed out"); time.Since(began) < 20*time.Second {
+		fails(t, next(t, closed), "timed out")
+		if time.Since(began) < 20*time.Second {
 			t.Errorf("closed after %v", time.Since(began))
 		}
 		n[0].client().empties("slow", "1")
@@ -175,7 +178,8 @@ func TestLocalDialer(t *testing.T) {
 		fails(t, <-dialled, "the password is wrong")
 		check(t, a.Maintenance.Drain(t.Context()))
 		go dial("guest")
-		if time.Sleep(time.Second); len(dialled) > 0 {
+		time.Sleep(time.Second)
+		if len(dialled) > 0 {
 			t.Errorf("during maintenance: %v", <-dialled)
 		}
 		check(t, a.Maintenance.Revive(t.Context()))
@@ -215,7 +219,8 @@ func TestDelayOverARestart(t *testing.T) {
 		next(t, confirm.Done())
 		stopAll(n...)
 		startAll(n...)
-		if n[0].client().empties("q", "1"); time.Since(began).Round(time.Second) != 20*time.Second {
+		n[0].client().empties("q", "1")
+		if time.Since(began).Round(time.Second) != 20*time.Second {
 			t.Errorf("arrived after %v", time.Since(began))
 		}
 	})

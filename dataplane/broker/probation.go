@@ -29,7 +29,8 @@ type probation struct {
 
 // noteDeposed takes the end of an incarnation that was declared down while it ran.
 func (p *probation) noteDeposed() {
-	if p.deposed = true; time.Since(p.returned) > relapseWithin {
+	p.deposed = true
+	if time.Since(p.returned) > relapseWithin {
 		p.length = 0
 	} else {
 		p.length = min(max(2*p.length, probationMin), probationMax)

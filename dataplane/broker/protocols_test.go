@@ -142,7 +142,8 @@ var rules = []struct {
 		pool.Add(pool.Limit())
 		r.memory.Store(2 << 30) // the alarms have not looked yet
 		go func() { sent <- s.send(letter{key: r.q, body: string(make([]byte, 300<<10))}) }()
-		if time.Sleep(10 * time.Millisecond); r.Alarms.Own() == 0 {
+		time.Sleep(10 * time.Millisecond)
+		if r.Alarms.Own() == 0 {
 			r.Error("there is no alarm")
 		}
 		r.memory.Store(0)

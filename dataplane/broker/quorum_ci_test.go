@@ -81,7 +81,8 @@ func TestDelayedMessagesWaitForTheirTargets(t *testing.T) {
 			deliveries, seen := c.consume(name), map[string]bool{}
 			for range counts[name] {
 				d := next(t, deliveries)
-				if check(t, d.Ack(false)); seen[string(d.Body)] {
+				check(t, d.Ack(false))
+				if seen[string(d.Body)] {
 					t.Fatalf("%s got %s twice", name, d.Body)
 				}
 				seen[string(d.Body)] = true

@@ -38,7 +38,8 @@ func waits(t *testing.T, confirm *rabbit.DeferredConfirmation) {
 
 func acked(t *testing.T, confirm *rabbit.DeferredConfirmation) {
 	t.Helper()
-	if next(t, confirm.Done()); !confirm.Acked() {
+	next(t, confirm.Done())
+	if !confirm.Acked() {
 		t.Fatal("a publish was nacked")
 	}
 }
@@ -106,7 +107,8 @@ func TestAtLeastOnceDeadLetters(t *testing.T) {
 		}
 		time.Sleep(3 * time.Second) // there is no target yet
 		confirm := c.send("q", "too many")
-		if next(t, confirm.Done()); confirm.Acked() {
+		next(t, confirm.Done())
+		if confirm.Acked() {
 			t.Error("letters that wait do not count towards the limit")
 		}
 		stopAll(n...)
@@ -119,13 +121,15 @@ func TestAtLeastOnceDeadLetters(t *testing.T) {
 		for range 20 {
 			d := c.take("ha.dead")
 			check(t, d.Ack(false))
-			if got = append(got, string(d.Body)); d.Headers["x-first-death-reason"] != "rejected" {
+			got = append(got, string(d.Body))
+			if d.Headers["x-first-death-reason"] != "rejected" {
 				t.Errorf("headers %v", d.Headers)
 			}
 		}
 		time.Sleep(3 * time.Second)
 		c.empties("ha.dead")
-		if slices.Sort(got); len(slices.Compact(got)) != 20 {
+		slices.Sort(got)
+		if len(slices.Compact(got)) != 20 {
 			t.Errorf("the target got %v", got)
 		}
 		c.publish("q", numbered(20)...)

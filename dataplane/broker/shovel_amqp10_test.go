@@ -67,7 +67,8 @@ func TestShovel10KeepsReplyTo(t *testing.T) {
 		out.say(receiverOfQ(), linkCredit(1000, 1))
 		hear[*wire.Transfer](out)
 		m, err := wire.ParseMessage(out.payload)
-		if check(t, err); m.Properties[wire.ReplyTo] != "replies" {
+		check(t, err)
+		if m.Properties[wire.ReplyTo] != "replies" {
 			t.Errorf("reply-to is %v", m.Properties[wire.ReplyTo])
 		}
 	})
@@ -80,7 +81,8 @@ func TestShovel10TakesOnlyItsCount(t *testing.T) {
 			c.publish("from", "1", "2", "3", "4")
 			n[0].do(n[0].checkedShovel(from10 + to10 + `,"src-delete-after":5,"src-prefetch-count":2,"ack-mode":"` + mode + `"`))
 			for second := range 120 { // beyond the idle timeout
-				if time.Sleep(time.Second); n[0].shovelStatus().Reason != "" {
+				time.Sleep(time.Second)
+				if n[0].shovelStatus().Reason != "" {
 					t.Fatalf("after %d s: %s", second+1, n[0].shovelStatus().Reason)
 				}
 			}

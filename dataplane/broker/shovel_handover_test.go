@@ -40,7 +40,8 @@ func TestShovelFromAStreamsEndSkipsNothingWithoutTheFlag(t *testing.T) {
 			time.Sleep(10 * time.Second)
 			for _, want := range []string{"1", "2"} {
 				d := c.take("ha.to")
-				if check(t, d.Ack(false)); string(d.Body) != want {
+				check(t, d.Ack(false))
+				if string(d.Body) != want {
 					t.Fatalf("got %q, want %q", d.Body, want)
 				}
 			}
@@ -165,7 +166,8 @@ func TestShovelKeepsTransientMessagesThroughARestart(t *testing.T) {
 		c = n[0].client()
 		for _, want := range append([]string{"in the way"}, numbered(3)...) {
 			d := c.take("ha.to")
-			if check(t, d.Ack(false)); string(d.Body) != want {
+			check(t, d.Ack(false))
+			if string(d.Body) != want {
 				t.Fatalf("got %q, want %q", d.Body, want)
 			}
 		}

@@ -12,7 +12,8 @@ func awaitStatus(t *testing.T, read func() bridge.Status, want, reason string, m
 	t.Helper()
 	var s bridge.Status
 	for range 200 {
-		if s = read(); s.State == want && strings.Contains(s.Reason, reason) && s.Moved == moved {
+		s = read()
+		if s.State == want && strings.Contains(s.Reason, reason) && s.Moved == moved {
 			return
 		}
 		time.Sleep(100 * time.Millisecond)

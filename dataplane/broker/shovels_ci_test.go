@@ -60,7 +60,8 @@ func TestShovelWindowIsBoundedInBytes(t *testing.T) {
 		}
 		for i := range bodies {
 			d := c.take("ha.to")
-			if check(t, d.Ack(false)); string(d.Body) != bodies[i] {
+			check(t, d.Ack(false))
+			if string(d.Body) != bodies[i] {
 				t.Fatalf("message %d is %.3q", i, d.Body)
 			}
 		}

@@ -82,7 +82,8 @@ func (c *client) broadcast(bodies ...string) {
 	for _, body := range bodies {
 		confirm, err := c.PublishWithDeferredConfirm("amq.fanout", "", false, false, rabbit.Publishing{Body: []byte(body), DeliveryMode: 2})
 		check(c.t, err)
-		if next(c.t, confirm.Done()); !confirm.Acked() {
+		next(c.t, confirm.Done())
+		if !confirm.Acked() {
 			c.t.Fatalf("the exchange refused %q", body)
 		}
 	}
@@ -236,7 +237,8 @@ func TestShovelGetsItsQueueWithTheFlag(t *testing.T) {
 		c.broadcast("4", "5", "6")
 		for _, want := range []string{"1", "2", "3"} {
 			d := c.take("ha.to")
-			if check(t, d.Ack(false)); string(d.Body) != want {
+			check(t, d.Ack(false))
+			if string(d.Body) != want {
 				t.Fatalf("got %q, want %q", d.Body, want)
 			}
 		}

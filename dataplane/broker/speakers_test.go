@@ -95,7 +95,8 @@ func (s *amqpSpeaker) send(m letter) error {
 	case <-time.After(patience):
 		return errNothing
 	}
-	if time.Sleep(time.Millisecond); s.ch.IsClosed() {
+	time.Sleep(time.Millisecond)
+	if s.ch.IsClosed() {
 		return s.ended()
 	}
 	if !confirm.Acked() {
@@ -148,7 +149,8 @@ func (m *member) dialSTOMP(web bool) (*stomptest.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	if nc = (socket{nc}); web {
+	nc = (socket{nc})
+	if web {
 		if nc, err = stomptest.Upgrade(context.Background(), nc, "ws://"+address+"/ws", nil); err != nil {
 			return nil, err
 		}

@@ -48,7 +48,8 @@ func TestBlockedShovelsKeepLargeMessagesOutOfMemory(t *testing.T) {
 				}
 				for len(left) > 0 {
 					d := c.take("full")
-					if check(t, d.Ack(false)); !left[string(d.Body)] {
+					check(t, d.Ack(false))
+					if !left[string(d.Body)] {
 						t.Fatalf("got %.12q twice, or changed", d.Body)
 					}
 					delete(left, string(d.Body))

@@ -60,7 +60,8 @@ func (s stomper) gets(bodies ...string) (frames []*stomptest.Frame) {
 		}
 		frames = append(frames, f)
 	}
-	if time.Sleep(time.Second); len(s.Messages) > 0 {
+	time.Sleep(time.Second)
+	if len(s.Messages) > 0 {
 		s.t.Fatalf("after %q comes %q", bodies, (<-s.Messages).Body)
 	}
 	return frames
@@ -131,7 +132,8 @@ func TestSTOMPDurableSubscription(t *testing.T) {
 		}
 		s := m.stomp().on("/topic/lasting", lasting...)
 		s.gets("while away")
-		if s.must("UNSUBSCRIBE", "", lasting...); m.queue(queue) != nil {
+		s.must("UNSUBSCRIBE", "", lasting...)
+		if m.queue(queue) != nil {
 			t.Error("the queue stays")
 		}
 	})
@@ -345,7 +347,8 @@ func TestSTOMPReceiptIsAConfirm(t *testing.T) {
 		s := n[0].stomp()
 		heal := n[0].cutOff() // a single mirror that is cut off would be left out at once
 		check(t, errors.Join(s.Tell("SEND", []byte("2"), "destination", "/queue/ha", "receipt", "sent"), s.Tell("DISCONNECT", nil, "receipt", "bye")))
-		if time.Sleep(time.Second / 2); len(s.Answers) > 0 {
+		time.Sleep(time.Second / 2)
+		if len(s.Answers) > 0 {
 			t.Fatalf("%+v comes while the mirrors lack the message", (<-s.Answers).Header)
 		}
 		heal()

@@ -24,7 +24,8 @@ func (inc *incarnation) closeStranded() {
 			if !known {
 				began = time.Now()
 			}
-			if still[peer] = began; time.Since(began) >= limit {
+			still[peer] = began
+			if time.Since(began) >= limit {
 				inc.closeUsersOf(peer)
 			}
 		}

@@ -30,7 +30,8 @@ func TestStartingNodeKnowsTheQuotaBeforeItsFirstClient(t *testing.T) {
 			}
 			check(t, err)
 			confirm := c.send("nowhere", "")
-			if time.Sleep(10 * time.Second); confirm.Acked() {
+			time.Sleep(10 * time.Second)
+			if confirm.Acked() {
 				t.Errorf("after a start of %d nodes, %s has taken a publish", len(restarted), first.name)
 			}
 		}

@@ -29,7 +29,8 @@ func (m *member) besideTenant() (undisturbed func()) {
 	blocked := c.declare("own", nil).conn.NotifyBlocked(make(chan rabbit.Blocking, 8))
 	return func() {
 		m.t.Helper()
-		if next(m.t, c.send("own", kilobyte).Done()); len(blocked) > 0 {
+		next(m.t, c.send("own", kilobyte).Done())
+		if len(blocked) > 0 {
 			m.t.Fatalf("the other tenant is told %+v", <-blocked)
 		}
 	}
@@ -81,7 +82,8 @@ func obeysPause(r ruleTest) {
 	r.do(&state.PauseQueue{Vhost: "/", Queue: r.q, On: true})
 	check(r.T, r.connect().send(r.toQ()))
 	go func() { r.gets(reader, "x"); got <- struct{}{} }()
-	if time.Sleep(2 * time.Second); len(got) > 0 {
+	time.Sleep(2 * time.Second)
+	if len(got) > 0 {
 		r.Error("a paused queue has delivered")
 	}
 	r.do(&state.PauseQueue{Vhost: "/", Queue: r.q})
@@ -109,7 +111,8 @@ func TestQuotaHoldsAShovelThroughAFailover(t *testing.T) {
 		flood()
 		c := n[1].client()
 		blocked := c.conn.NotifyBlocked(make(chan rabbit.Blocking, 8))
-		if c.send("nowhere", ""); !strings.Contains(next(t, blocked).Reason, "max-bytes of 13500") {
+		c.send("nowhere", "")
+		if !strings.Contains(next(t, blocked).Reason, "max-bytes of 13500") {
 			t.Error("the publisher is not told why")
 		}
 		deliveries := n[0].client().consume("ha.to")
@@ -146,7 +149,8 @@ func TestQuotaCountsMoreThanBodies(t *testing.T) {
 					check(t, flood.Publish("amq.fanout", c.key, false, false, c.m))
 					time.Sleep(time.Second / 2)
 				}
-				if undisturbed(); sent < c.least || sent > c.most {
+				undisturbed()
+				if sent < c.least || sent > c.most {
 					t.Errorf("the quota has taken %d messages", sent)
 				}
 				_, err := n[0].client().QueuePurge("q", false)
@@ -168,7 +172,8 @@ func TestPauseSurvivesMovesAndRestarts(t *testing.T) {
 		check(t, held.Ack(false))
 		c.publish("ha.q", "during")
 		excess := c.send("ha.q", "too many")
-		if next(t, excess.Done()); excess.Acked() {
+		next(t, excess.Done())
+		if excess.Acked() {
 			t.Error("the length limit does not hold")
 		}
 		stopAll(n[0])

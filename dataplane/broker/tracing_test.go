@@ -19,7 +19,8 @@ func TestFirehose(t *testing.T) {
 		expect := func(key, body string, headers rabbit.Table) {
 			t.Helper()
 			d := c.take("trace")
-			if check(t, d.Ack(false)); d.RoutingKey != key || string(d.Body) != body {
+			check(t, d.Ack(false))
+			if d.RoutingKey != key || string(d.Body) != body {
 				t.Fatalf("got %s with %q, want %s with %q", d.RoutingKey, d.Body, key, body)
 			}
 			for name, want := range headers {
@@ -60,7 +61,8 @@ func TestTraceExchangeComesWithItsFlag(t *testing.T) {
 		n[0].config.Features = nil
 		startAll(n...)
 		_, err := n[0].Propose(t.Context(), &state.SetTracing{Vhost: "/", On: true})
-		if fails(t, err, state.FeatureTracing); exists("/") {
+		fails(t, err, state.FeatureTracing)
+		if exists("/") {
 			t.Error("the exchange exists, though older nodes would not have created it")
 		}
 		n[0].do(&state.EnableFeature{Names: []string{state.FeatureTracing}}, &state.AddVhost{Name: "new"})

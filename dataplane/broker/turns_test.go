@@ -89,7 +89,8 @@ func countsOf(w worker, messages int, limit int64) (counts []int64) {
 		counts = append(counts, count)
 		for ; count < limit; count++ {
 			check(w.t, d.Reject(true))
-			if d = w.gets(fmt.Sprint(i))[0]; d.Headers["x-delivery-count"] != count+1 {
+			d = w.gets(fmt.Sprint(i))[0]
+			if d.Headers["x-delivery-count"] != count+1 {
 				w.t.Fatalf("message %d has the count %v after %d", i, d.Headers["x-delivery-count"], count)
 			}
 		}

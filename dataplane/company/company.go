@@ -25,7 +25,8 @@ func (h *Habit) Expected() bool {
 
 // Note says whether others have added to the write while the writer yielded.
 func (h *Habit) Note(came bool) {
-	if h.alone = 0; came {
+	h.alone = 0
+	if came {
 		h.credit = min(h.credit+reward, most)
 	} else {
 		h.credit = max(h.credit-1, 0)

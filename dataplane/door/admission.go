@@ -46,7 +46,8 @@ func (l *lobby) leave(c *Client) {
 	host, there := l.conns[c]
 	if there {
 		delete(l.conns, c)
-		if l.byHost[host]--; l.byHost[host] == 0 {
+		l.byHost[host]--
+		if l.byHost[host] == 0 {
 			delete(l.byHost, host)
 		}
 	}
@@ -92,7 +93,8 @@ func (l *lobby) evict(host string, patience time.Duration) bool {
 		return false
 	}
 	delete(l.conns, oldest) // it is not chosen again while it ends
-	if l.byHost[host]--; l.byHost[host] == 0 {
+	l.byHost[host]--
+	if l.byHost[host] == 0 {
 		delete(l.byHost, host)
 	}
 	oldest.crowdedOut.Store(true)

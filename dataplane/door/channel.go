@@ -161,7 +161,8 @@ func (ch *Channel) QueueDelete(ctx context.Context, d QueueDelete) (uint32, erro
 
 // QueuePurge is ChannelBackend.QueuePurge.
 func (ch *Channel) QueuePurge(ctx context.Context, queue string) (uint32, error) {
-	if queue = CleanName(queue); ch.client.Ticket.Withholds(queue) {
+	queue = CleanName(queue)
+	if ch.client.Ticket.Withholds(queue) {
 		return 0, QueueIsMoving()
 	}
 	return ch.backend.QueuePurge(ctx, queue)
@@ -186,7 +187,8 @@ func (ch *Channel) Consume(ctx context.Context, c Consume, others int) error {
 
 // Get is ChannelBackend.Get. A queue that the client's ticket withholds is empty.
 func (ch *Channel) Get(ctx context.Context, queue string, noAck bool) (g Got, ok bool, err error) {
-	if queue = CleanName(queue); ch.client.Ticket.Withholds(queue) {
+	queue = CleanName(queue)
+	if ch.client.Ticket.Withholds(queue) {
 		return g, false, nil
 	}
 	return ch.backend.Get(ctx, queue, noAck)

@@ -312,7 +312,8 @@ func (c *Client) AwaitAlarm() { c.AwaitAlarmWithin(c.Context) }
 // its quota, which may last for good: clients that give up and connect again would get a message past it each time. An alarm drops
 // nothing, as in RabbitMQ.
 func (c *Client) AwaitAdmission() error {
-	if c.AwaitAlarm(); c.Context.Err() != nil && c.door.blockedVHosts()[c.Info.VHost] != nil {
+	c.AwaitAlarm()
+	if c.Context.Err() != nil && c.door.blockedVHosts()[c.Info.VHost] != nil {
 		return ErrGone
 	}
 	return nil

@@ -44,7 +44,8 @@ func (u *Deliveries) find(tag uint64) int {
 func (u *Deliveries) Take(tag uint64, multiple bool, out []Unsettled) ([]Unsettled, bool) {
 	last := len(u.entries) - 1
 	if tag != 0 || !multiple {
-		if last = u.find(tag); last < 0 {
+		last = u.find(tag)
+		if last < 0 {
 			return out, false
 		}
 	}

@@ -224,10 +224,12 @@ func (d *Door) raise(a *alarm) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	old := d.alarm.Load()
-	if a.over = make(chan struct{}); old != nil && old.spares == a.spares {
+	a.over = make(chan struct{})
+	if old != nil && old.spares == a.spares {
 		a.over = old.over
 	}
-	if d.alarm.Store(a); old != nil && old.over != a.over {
+	d.alarm.Store(a)
+	if old != nil && old.over != a.over {
 		close(old.over)
 	}
 }

@@ -96,7 +96,8 @@ type Uncommitted struct{ Entries, Bytes int64 }
 // Add counts one more entry of a transaction, and refuses it beyond the limits.
 func (u *Uncommitted) Add(bytes int) error {
 	u.Entries++
-	if u.Bytes += int64(bytes); u.Entries > maxTxEntries || u.Bytes > maxTxBytes {
+	u.Bytes += int64(bytes)
+	if u.Entries > maxTxEntries || u.Bytes > maxTxBytes {
 		return Errorf(PreconditionFailed, "the transaction holds more than %d messages or %d bytes; commit more often",
 			maxTxEntries, maxTxBytes)
 	}

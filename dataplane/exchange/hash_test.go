@@ -118,7 +118,8 @@ func TestModulusHash(t *testing.T) {
 	shares := map[string]int{}
 	for i := range 3000 {
 		q := routed(t, tab, Message{Exchange: "x", Key: fmt.Sprint(i)})
-		if shares[q]++; q != routed(t, tab, Message{Exchange: "y", Key: fmt.Sprint(i)}) {
+		shares[q]++
+		if q != routed(t, tab, Message{Exchange: "y", Key: fmt.Sprint(i)}) {
 			t.Fatalf("key %d goes two ways", i)
 		}
 	}

@@ -114,7 +114,8 @@ func (t *Table) Unbind(b Binding) bool {
 		e.all.remove(id.to)
 	case Direct:
 		to := e.direct[b.Key]
-		if to.remove(id.to); to.len() == 0 {
+		to.remove(id.to)
+		if to.len() == 0 {
 			delete(e.direct, b.Key)
 		}
 	case Topic:

@@ -59,7 +59,8 @@ func (t *targets) remove(to target) {
 	if i < 0 {
 		return
 	}
-	if t.list[i].n--; t.list[i].n > 0 {
+	t.list[i].n--
+	if t.list[i].n > 0 {
 		return
 	}
 	last := len(t.list) - 1

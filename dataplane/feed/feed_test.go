@@ -52,7 +52,8 @@ func TestSlowFollower(t *testing.T) {
 		if v != next || missed != 0 {
 			t.Errorf("%d, %d missed, instead of %d", v, missed, next)
 		}
-		if next++; next == MaxQueue {
+		next++
+		if next == MaxQueue {
 			return stop
 		}
 		return nil

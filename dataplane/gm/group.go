@@ -286,9 +286,12 @@ func (g *Group) Take(dst []Output) []Output {
 	dst = append(dst, g.outputs...)
 	if cap(g.outputs) <= keptOutputs || len(g.outputs) > cap(g.outputs)/4 {
 		g.small = 0
-	} else if g.small++; g.small == 4 {
-		g.outputs, g.small = nil, 0 // a burst is over
-		return dst
+	} else {
+		g.small++
+		if g.small == 4 {
+			g.outputs, g.small = nil, 0 // a burst is over
+			return dst
+		}
 	}
 	clear(g.outputs)
 	g.outputs = g.outputs[:0]
@@ -325,7 +328,8 @@ func (g *Group) Cool() {
 	if g.log.nfree > keptFree {
 		g.log.free, g.log.nfree = nil, 0
 	}
-	if g.spare = nil; len(g.outputs) == 0 {
+	g.spare = nil
+	if len(g.outputs) == 0 {
 		g.outputs = nil
 	}
 	for _, s := range g.senders {
@@ -340,7 +344,8 @@ type Buffers struct{ outputs, spare []Output }
 
 // Rest gives up all buffers of a group that is not expected to work soon, and puts those for outputs into b. Outputs must have been empty.
 func (g *Group) Rest(b *Buffers) {
-	if clear(g.spare); len(g.outputs) == 0 && !g.Burst() {
+	clear(g.spare)
+	if len(g.outputs) == 0 && !g.Burst() {
 		*b = Buffers{g.outputs, g.spare[:0]}
 	}
 	g.Cool()

@@ -323,7 +323,8 @@ func TestI8IdleCostsNothing(t *testing.T) {
 		if outs := g.Take(nil); len(outs) > 0 || !g.Idle() {
 			t.Errorf("member %d: %d outputs, %+v", i, len(outs), g.Stats())
 		}
-		if g.Cool(); g.Burst() {
+		g.Cool()
+		if g.Burst() {
 			t.Errorf("member %d keeps %d entries, %d and %d outputs", i, g.log.nfree, cap(g.outputs), cap(g.spare))
 		}
 	}
@@ -438,7 +439,8 @@ func TestR3AwaitedReceipt(t *testing.T) {
 		if _, err := r.groups[0].Broadcast([]byte(payload), c); err != nil {
 			t.Fatal(err)
 		}
-		if r.settle(); r.frames-before != frames {
+		r.settle()
+		if r.frames-before != frames {
 			t.Errorf("%s: %d frames, want %d", payload, r.frames-before, frames)
 		}
 	}

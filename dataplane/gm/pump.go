@@ -26,16 +26,19 @@ func (g *Group) pump() {
 		}
 		n := 1
 		if e.num > e.s.fwd && e.s != g.succ {
-			if o.waits = *room <= 0; o.waits {
+			o.waits = *room <= 0
+			if o.waits {
 				return
 			}
 			if o.offset == 0 {
-				if n = g.inOneFrame(e); n == 0 {
+				n = g.inOneFrame(e)
+				if n == 0 {
 					return
 				}
 				g.charge(e, n)
 			}
-			if o.waits = !g.transmit(e, n, room); o.waits {
+			o.waits = !g.transmit(e, n, room)
+			if o.waits {
 				return
 			}
 		}
@@ -110,7 +113,8 @@ func (g *Group) inOneFrame(e *entry) int {
 			credit -= x.size()
 		}
 		if n > 0 && !whole {
-			if room -= x.len(); room < 0 || g.asItCame(x) || !g.gathers(x) {
+			room -= x.len()
+			if room < 0 || g.asItCame(x) || !g.gathers(x) {
 				break
 			}
 		} else {
@@ -169,7 +173,8 @@ func (g *Group) fragment(e *entry, room *int64) bool {
 		size := int(min(int64(e.len()-*at), int64(g.cfg.Fragment), max(*room, leastFragment)))
 		g.emit(Output{Kind: Send, To: g.succ.id, Frame: fragmentHead(g.view.Version, e, *at, size), Rest: e.parts(*at, *at+size)})
 		*room -= int64(size) + MessageOverhead
-		if *at += size; *at == e.len() {
+		*at += size
+		if *at == e.len() {
 			*at = 0
 			return true
 		}

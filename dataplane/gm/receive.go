@@ -215,7 +215,8 @@ func (g *Group) resolve(view uint64, r ref) (s *sender, ok bool) {
 	if r.index >= len(ring) {
 		return nil, false
 	}
-	if s = ring[r.index]; s.state == stateForgotten {
+	s = ring[r.index]
+	if s.state == stateForgotten {
 		s = nil
 	}
 	return s, true

@@ -90,7 +90,8 @@ func (a *Account) charge(bytes int64) error {
 	most := cfg.Pool.Limit() + cfg.Largest + cfg.Largest/8
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.unfinished += bytes; a.unfinished > most {
+	a.unfinished += bytes
+	if a.unfinished > most {
 		return fmt.Errorf("the unfinished messages of this connection exceed %d bytes; send fewer at a time", most)
 	}
 	return nil
@@ -112,7 +113,8 @@ func (a *Account) take(bytes, allowed int64) bool {
 func (a *Account) give(bytes int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.memory -= bytes; a.exempt && a.memory <= allowance {
+	a.memory -= bytes
+	if a.exempt && a.memory <= allowance {
 		a.exempt = false
 		<-a.intake.exemption
 	}

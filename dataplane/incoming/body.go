@@ -195,7 +195,8 @@ func (b *Body) Take() ([]byte, error) {
 
 // TryTake is Take, but returns ErrAlarm instead of waiting. After any error the body has not ended.
 func (b *Body) TryTake() (whole []byte, err error) {
-	if whole = b.tail; b.onDisk > 0 {
+	whole = b.tail
+	if b.onDisk > 0 {
 		whole, err = b.load()
 	} else if cap(whole) > len(whole)+len(whole)/8 { // queues count only the length
 		whole = large.Append(nil, whole)

@@ -54,7 +54,8 @@ func withNode(t *testing.T, test func(*testing.T, *node)) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &node{}
 		n.Intake = New(Config{Pool: memory.NewPool(limit), Spool: spool.New(n), Largest: largest})
-		if test(t, n); n.cfg.Pool.Used() != 0 || n.cfg.Spool.Bytes() != 0 || len(n.exemption) != 0 {
+		test(t, n)
+		if n.cfg.Pool.Used() != 0 || n.cfg.Spool.Bytes() != 0 || len(n.exemption) != 0 {
 			t.Errorf("left: %d bytes in memory, %d on disk, %d exempt", n.cfg.Pool.Used(), n.cfg.Spool.Bytes(), len(n.exemption))
 		}
 	})
@@ -102,7 +103,8 @@ func TestBodiesStayWholeWhateverTheDiskDoes(t *testing.T) {
 			}
 			for i := 0; left.Load() > 0; i++ {
 				n.full.Store(full(i))
-				if time.Sleep(time.Second / 7); n.cfg.Pool.Used() > most || i > 10_000 {
+				time.Sleep(time.Second / 7)
+				if n.cfg.Pool.Used() > most || i > 10_000 {
 					t.Fatalf("disk %s: at look %d, bodies hold %d bytes", disk, i, n.cfg.Pool.Used())
 				}
 			}
@@ -123,7 +125,8 @@ func TestWithoutADiskOnlyLargeBodiesWait(t *testing.T) {
 		n.send(t, random(1, 256<<10), 256<<10, 50_000)
 		var large sync.WaitGroup
 		large.Go(func() { n.send(t, random(2, largest), largest, 50_000) })
-		if time.Sleep(time.Minute); n.cfg.Pool.Usage().Waiting != 1 {
+		time.Sleep(time.Minute)
+		if n.cfg.Pool.Usage().Waiting != 1 {
 			t.Errorf("the pool stands at %+v", n.cfg.Pool.Usage())
 		}
 		n.full.Store(false)
@@ -136,7 +139,8 @@ func TestSpooledBodyAwaitsTheAlarmAndIsChecked(t *testing.T) {
 		b := n.Open(t.Context(), n).Begin(largest)
 		defer b.Free()
 		err := b.Append(random(1, largest))
-		if b.Park(); err != nil || n.cfg.Pool.Used() > overhead {
+		b.Park()
+		if err != nil || n.cfg.Pool.Used() > overhead {
 			t.Errorf("a parked body holds %d bytes: %v", n.cfg.Pool.Used(), err)
 		}
 		n.cfg.Measure = func() { n.alarm.Store(!n.rotten.Load()) }

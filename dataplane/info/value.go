@@ -222,7 +222,8 @@ func (t *Tags) UnmarshalJSON(b []byte) error {
 	}
 	*t = nil
 	for tag := range strings.SplitSeq(text, ",") {
-		if tag = strings.TrimSpace(tag); tag != "" {
+		tag = strings.TrimSpace(tag)
+		if tag != "" {
 			*t = append(*t, tag)
 		}
 	}

@@ -56,7 +56,8 @@ func TestRoom(t *testing.T) {
 		sum := int64(0)
 		for have := int64(0); have < total; sum += have {
 			need := have + 1
-			if have = Room(need, total); have < need || have > min(total, 8*need) {
+			have = Room(need, total)
+			if have < need || have > min(total, 8*need) {
 				t.Fatalf("Room(%d, %d) = %d", need, total, have)
 			}
 		}

@@ -332,7 +332,8 @@ func (a *acceptor) answer(conn net.Conn, t transcript) error {
 	}
 	proved := false
 	for _, t.cookie = range a.cookies() {
-		if proved = hmac.Equal(mac, t.proof("client", raw)); proved {
+		proved = hmac.Equal(mac, t.proof("client", raw))
+		if proved {
 			break
 		}
 	}

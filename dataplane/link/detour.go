@@ -318,7 +318,8 @@ func (s *session) tellRoute() {
 	if via == s.p.toldVia {
 		return
 	}
-	if s.p.toldVia = via; via == "" {
+	s.p.toldVia = via
+	if via == "" {
 		s.t.log.Info("the link is direct again", "peer", s.id.Node)
 	} else {
 		s.t.log.Warn("the direct link is broken; another node carries it", "peer", s.id.Node, "via", via)

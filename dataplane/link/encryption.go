@@ -218,7 +218,8 @@ func (c *recordConn) nextRecord(bufs *net.Buffers) []byte {
 		first := (*bufs)[0]
 		n := min(len(first), tlsRecord-len(c.plain))
 		c.plain = append(c.plain, first[:n]...)
-		if (*bufs)[0] = first[n:]; n == len(first) {
+		(*bufs)[0] = first[n:]
+		if n == len(first) {
 			*bufs = (*bufs)[1:]
 		}
 	}

@@ -201,11 +201,13 @@ type callFrame struct {
 func decodeCall(b []byte) (callFrame, error) {
 	var c callFrame
 	var n int
-	if c.id, n = binary.Uvarint(b); n <= 0 {
+	c.id, n = binary.Uvarint(b)
+	if n <= 0 {
 		return c, fmt.Errorf("%w: call id", ErrFrame)
 	}
 	b = b[n:]
-	if c.timeout, n = binary.Uvarint(b); n <= 0 {
+	c.timeout, n = binary.Uvarint(b)
+	if n <= 0 {
 		return c, fmt.Errorf("%w: call timeout", ErrFrame)
 	}
 	b = b[n:]

@@ -79,13 +79,15 @@ func (n *names) dial(ctx context.Context, network, addr string) (net.Conn, error
 			if _, unresolved := errors.AsType[*net.DNSError](d.err); !unresolved {
 				return d.conn, d.err
 			}
-			if named, failure = nil, d.err; !tried {
+			named, failure = nil, d.err
+			if !tried {
 				patience.Reset(0)
 			}
 		case <-patience.C:
 			remembered, tried = n.attempt(ctx, lastAddressTimeout, n.byName, network, last), true
 		case d := <-remembered:
-			if remembered = nil; d.err == nil {
+			remembered = nil
+			if d.err == nil {
 				return d.conn, nil
 			}
 		case <-ctx.Done():

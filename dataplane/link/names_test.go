@@ -30,7 +30,8 @@ func TestPeersAreFoundWhileNamesDoNotResolve(t *testing.T) {
 				broken.Store(!resolves)
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				conn, err := a.DialNode(ctx, "b@h", byName, protoTunnel)
-				if cancel(); err != nil {
+				cancel()
+				if err != nil {
 					t.Fatalf("the name resolves: %t: %v", resolves, err)
 				}
 				_ = conn.Close()

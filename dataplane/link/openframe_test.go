@@ -17,7 +17,8 @@ func TestPiecesDoNotWaitForTheirBuffer(t *testing.T) {
 		o := &openFrame{size: len(want), final: make(chan []byte, 1)}
 		made := sync.OnceFunc(func() { o.final <- make([]byte, o.size) })
 		for p := range slices.Chunk(want, piece) {
-			if copy(o.room(len(p), nil), p); o.got >= madeAt {
+			copy(o.room(len(p), nil), p)
+			if o.got >= madeAt {
 				made()
 			}
 		}

@@ -213,10 +213,12 @@ func (p *peer) run() {
 			fails = 0
 			continue
 		}
-		if p.note(err, addr); err != nil {
+		p.note(err, addr)
+		if err != nil {
 			p.leaveFailedDetour(r)
 		}
-		if fails++; dials && err == nil && time.Since(began) >= p.t.cfg.RetryMax {
+		fails++
+		if dials && err == nil && time.Since(began) >= p.t.cfg.RetryMax {
 			fails = 0
 		}
 	}

@@ -71,7 +71,8 @@ func (t *Transport) newSession(p *peer, r *route, conn *trackedConn, data net.Co
 		urgent: outgoing{pool: &t.chunks}, next: outgoing{pool: &t.chunks},
 		maxFrame: t.cfg.MaxFrame, onTheWay: newFlight(conn.Conn, t.cfg.Timeout),
 	}
-	if s.records = recordsOf(data); s.records != nil {
+	s.records = recordsOf(data)
+	if s.records != nil {
 		s.data = data
 		s.records.hold()
 	}
@@ -155,7 +156,8 @@ func (s *session) close(cause Cause, orderly bool) {
 type deadlineReader struct{ s *session }
 
 func (d deadlineReader) Read(b []byte) (int, error) {
-	if d.s.awaited = time.Now(); !d.s.silent.Load() {
+	d.s.awaited = time.Now()
+	if !d.s.silent.Load() {
 		_ = d.s.conn.SetReadDeadline(d.s.awaited.Add(d.s.t.cfg.Timeout))
 		if d.s.silent.Load() { // closed in between: the farewell's deadline was overwritten
 			_ = d.s.conn.SetReadDeadline(time.Now().Add(farewell))

@@ -44,7 +44,8 @@ func TestLinkThroughATunnel(t *testing.T) {
 			a, b, _ := triangle(t, edit)
 			b.SeekDetours()
 			for began := time.Now(); len(a.Connected()) < 2; time.Sleep(20 * time.Millisecond) {
-				if b.Measure("a@h"); time.Since(began) > time.Minute {
+				b.Measure("a@h")
+				if time.Since(began) > time.Minute {
 					t.Fatal("no link is made")
 				}
 			}

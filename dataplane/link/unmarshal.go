@@ -49,7 +49,8 @@ func checkClaims(b []byte) error {
 		if elements == 0 {
 			continue
 		}
-		if depth++; depth == maxDepth {
+		depth++
+		if depth == maxDepth {
 			return fmt.Errorf("%w: nested more than %d deep", ErrMalformed, maxDepth)
 		}
 		open[depth] = elements

@@ -178,13 +178,15 @@ func (s *session) rest(full bool, keepalive <-chan time.Time) {
 	case <-again:
 		s.turn.Lock()
 	case <-s.wake:
-		if s.turn.Lock(); s.company.Expected() {
+		s.turn.Lock()
+		if s.company.Expected() {
 			before := s.queued()
 			runtime.Gosched()
 			s.company.Note(s.queued() > before)
 		}
 	case <-keepalive:
-		if s.turn.Lock(); !s.spoke {
+		s.turn.Lock()
+		if !s.spoke {
 			_ = s.send(kindKeepalive)
 		}
 		s.spoke = false
@@ -263,7 +265,8 @@ func (s *session) writeRecord(bufs *net.Buffers) error {
 	if _, err := s.conn.Write(b[:n]); err != nil {
 		return err
 	}
-	if (*bufs)[0] = b[n:]; n == len(b) {
+	(*bufs)[0] = b[n:]
+	if n == len(b) {
 		*bufs = (*bufs)[1:]
 	}
 	return nil

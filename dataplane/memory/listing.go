@@ -19,7 +19,8 @@ type Listing struct {
 
 // Add counts a row, and waits for room when the listing becomes a large one. It fails only when ctx ends.
 func (l *Listing) Add(ctx context.Context, bytes int64) error {
-	if l.size += bytes; l.size <= max(freeListing, l.held) {
+	l.size += bytes
+	if l.size <= max(freeListing, l.held) {
 		return nil
 	}
 	if l.held > 0 {

@@ -32,7 +32,8 @@ func TestLargeListingsTakeTurns(t *testing.T) {
 		if err := collect(second, 1); err != nil {
 			t.Fatal(err)
 		}
-		if second.Release(); p.Used() != 0 {
+		second.Release()
+		if p.Used() != 0 {
 			t.Errorf("%d bytes stay", p.Used())
 		}
 	})

@@ -25,10 +25,12 @@ func TestPoolServesInOrderAndTakesOneOfAnySize(t *testing.T) {
 	if u := p.Usage(); u.Waiting != 4 || !slices.Equal(u.Waiters, []string{"large", "gone", "small"}) {
 		t.Errorf("the pool stands at %+v", u)
 	}
-	if p.Give(1000); !slices.Equal(served, []string{"large"}) || !gone.Cancel() {
+	p.Give(1000)
+	if !slices.Equal(served, []string{"large"}) || !gone.Cancel() {
 		t.Errorf("served %q", served)
 	}
-	if p.Give(599); !slices.Equal(served, []string{"large", "small", "small"}) || p.Used() != 2 || p.Full() {
+	p.Give(599)
+	if !slices.Equal(served, []string{"large", "small", "small"}) || p.Used() != 2 || p.Full() {
 		t.Errorf("served %q, and the pool stands at %+v", served, p.Usage())
 	}
 }
@@ -54,11 +56,13 @@ func TestLeaseReturnsItsRoomOnce(t *testing.T) {
 		p, began := NewPool(1), time.Now()
 		late, _ := p.Lease(t.Context(), 5, "silent", time.Second)
 		release, err := p.Lease(t.Context(), 7, "next", time.Second)
-		if late(); err != nil || time.Since(began) != time.Second || p.Used() != 7 {
+		late()
+		if err != nil || time.Since(began) != time.Second || p.Used() != 7 {
 			t.Errorf("%v after %v, with %d bytes held", err, time.Since(began), p.Used())
 		}
 		release()
-		if time.Sleep(time.Minute); p.used.Load() != 0 {
+		time.Sleep(time.Minute)
+		if p.used.Load() != 0 {
 			t.Errorf("%d bytes are held", p.Used())
 		}
 	})

@@ -97,7 +97,8 @@ func (r *Replica) dateUnmarked() error {
 // storeArrivals writes the marks that have changed. They share the sync of whatever follows them.
 func (r *Replica) storeArrivals() error {
 	a := &r.arrivals
-	if a.changed = false; !r.cfg.Durable || r.cfg.Calendar == nil || !r.cfg.Calendar.SharesAges() {
+	a.changed = false
+	if !r.cfg.Durable || r.cfg.Calendar == nil || !r.cfg.Calendar.SharesAges() {
 		return nil
 	}
 	for n := range max(len(a.table), len(a.stored)) {

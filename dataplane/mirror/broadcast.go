@@ -21,7 +21,8 @@ const gatherBytes = 16 << 10
 // gather is tell for operations that come by the hundred, and for which nobody waits: each dead letter opens and closes an
 // origin. They leave as one message, before any other broadcast or with the next Flush.
 func (r *Replica) gather(payload []byte) error {
-	if r.term.gathered = joinOps(r.term.gathered, payload); len(r.term.gathered) < gatherBytes {
+	r.term.gathered = joinOps(r.term.gathered, payload)
+	if len(r.term.gathered) < gatherBytes {
 		return nil
 	}
 	return r.tellGathered()

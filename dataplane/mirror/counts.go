@@ -66,7 +66,8 @@ func (t *returns) get(seq uint64) returnCount {
 }
 
 func (t *returns) set(c returnCount) {
-	if t.touch(c.seq); c.seq == queue.DoubtLine {
+	t.touch(c.seq)
+	if c.seq == queue.DoubtLine {
 		t.line = c.count
 		return
 	}

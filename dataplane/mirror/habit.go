@@ -63,7 +63,8 @@ func readHabit(r *wire.Reader) queue.Habit {
 
 // storeHabit shares the sync of whatever follows.
 func (r *Replica) storeHabit(h queue.Habit) error {
-	if r.habit = (habit{Habit: h}); !r.cfg.Durable {
+	r.habit = (habit{Habit: h})
+	if !r.cfg.Durable {
 		return nil
 	}
 	times := backingqueue.OriginID{Connection: uint64(h.Usual), Channel: uint64(h.Longest)}

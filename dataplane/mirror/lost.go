@@ -284,7 +284,8 @@ func describe(rs []backingqueue.Range) string {
 		case i > 0:
 			s += ", "
 		}
-		if s += fmt.Sprint(r.First); r.Last > r.First {
+		s += fmt.Sprint(r.First)
+		if r.Last > r.First {
 			s += fmt.Sprintf("-%d", r.Last)
 		}
 	}

@@ -144,7 +144,8 @@ func (m *meta) forgetRefusals() {
 	}
 	rs := m.refused[most]
 	m.losses[most] = max(m.losses[most], rs[0].Last)
-	if m.refused[most] = slices.Delete(rs, 0, 1); len(rs) == 1 {
+	m.refused[most] = slices.Delete(rs, 0, 1)
+	if len(rs) == 1 {
 		delete(m.refused, most)
 	}
 }

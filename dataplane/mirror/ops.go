@@ -346,10 +346,12 @@ func (o *op) decode(r *wire.Reader, n int) (fields int, err error) {
 		o.count, o.ranges = int(r.Uint()), readRanges(r)
 		return 3, nil
 	case opDelivered:
-		if o.ranges = readRanges(r); n < 3 {
+		o.ranges = readRanges(r)
+		if n < 3 {
 			return 1, nil
 		}
-		if o.returns = readReturns(r); n < 4 {
+		o.returns = readReturns(r)
+		if n < 4 {
 			return 3, nil
 		}
 		readDues(r, o.returns)

@@ -30,7 +30,8 @@ func (t *originTable) load(os []backingqueue.Origin) {
 
 func (t *originTable) put(o backingqueue.Origin) *originState {
 	s := &originState{Origin: o}
-	if t.byRef[o.Ref] = s; t.byID != nil {
+	t.byRef[o.Ref] = s
+	if t.byID != nil {
 		t.byID[o.ID] = s
 	}
 	return s
@@ -76,7 +77,8 @@ func (r *Replica) open(ref, number uint64, id backingqueue.OriginID) error {
 		s.Number, changed = number, true
 	}
 	r.meta.settle(ref, number)
-	if r.meta.nextRef = max(r.meta.nextRef, ref+1); ref >= r.storedRef {
+	r.meta.nextRef = max(r.meta.nextRef, ref+1)
+	if ref >= r.storedRef {
 		if err := r.saveMeta(); err != nil {
 			return err
 		}

@@ -121,7 +121,8 @@ func (r *Replica) act() error {
 			return err
 		}
 		r.meta.lost.messages += uint64(r.term.Lost)
-		if r.meta.lost.more = r.meta.lost.more || r.unknown; r.unknown {
+		r.meta.lost.more = r.meta.lost.more || r.unknown
+		if r.unknown {
 			r.term.Lost = -1
 		}
 		r.markLoss()

@@ -29,7 +29,8 @@ func TestMirrorIsAskedOnceForEachPosition(t *testing.T) {
 func TestRetrievalEndsWhenItsMirrorLeaves(t *testing.T) {
 	g := askingMaster(t, 4)
 	began := g.rep.Retrieving()
-	if g.assign(3, 1, mA, 1, mA); !began || g.rep.Retrieving() {
+	g.assign(3, 1, mA, 1, mA)
+	if !began || g.rep.Retrieving() {
 		t.Errorf("retrieving before: %t, after: %t", began, g.rep.Retrieving())
 	}
 }

@@ -103,7 +103,8 @@ func (r *Replica) tellReturns(lastChance bool) error {
 	}
 	for numbers := slices.Sorted(maps.Keys(t.untold)); len(numbers) > 0; {
 		var counts []returnCount
-		if counts, numbers = t.take(numbers); len(counts) == 0 {
+		counts, numbers = t.take(numbers)
+		if len(counts) == 0 {
 			break
 		}
 		if err := r.tell(encodeReturns(counts)); err != nil || waits() {

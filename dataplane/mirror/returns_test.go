@@ -62,10 +62,12 @@ func TestDeathMarksAreDurableWithTheNextRemoval(t *testing.T) {
 	g.sync()
 	g.rep.a.StoreReturns = true
 	g.hear(mA, encodeReturns([]returnCount{mark}))
-	if g.flush(); g.persisted[mA] == g.from[mA] {
+	g.flush()
+	if g.persisted[mA] == g.from[mA] {
 		t.Error("a mirror calls a mark persisted that its disk lacks")
 	}
-	if g.sync(); g.persisted[mA] != g.from[mA] {
+	g.sync()
+	if g.persisted[mA] != g.from[mA] {
 		t.Error("a mirror does not call a mark persisted that its disk has")
 	}
 

@@ -25,7 +25,8 @@ func (r *Replica) Safe() (end uint64, changed <-chan struct{}) {
 
 func (r *Replica) setSafe(end uint64) {
 	s := &r.safety
-	if s.end = end; s.changed != nil {
+	s.end = end
+	if s.changed != nil {
 		close(s.changed)
 		s.changed = nil
 	}

@@ -289,7 +289,8 @@ func TestPublishWaitsForRoom(t *testing.T) {
 	}
 	g.store.Full(false)
 	g.events = nil
-	if g.rep.Retry(); !slices.Equal(g.events, []string{"open"}) || g.rep.Starved() {
+	g.rep.Retry()
+	if !slices.Equal(g.events, []string{"open"}) || g.rep.Starved() {
 		t.Fatalf("events %v, starved %v", g.events, g.rep.Starved())
 	}
 	g.publish(2, queue.TakenNew)

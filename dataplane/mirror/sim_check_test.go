@@ -407,23 +407,27 @@ func (s *sim) work(n *simNode, kind int) bool {
 	did := false
 	switch kind {
 	case 1:
-		if did = n.applied < len(s.log) && !n.late; did {
+		did = n.applied < len(s.log) && !n.late
+		if did {
 			n.apply()
 		}
 	case 2, 3:
-		if did = len(n.inbox) > 0 && n.rep != nil; did {
+		did = len(n.inbox) > 0 && n.rep != nil
+		if did {
 			n.mail()
 		}
 	case 4, 5:
 		did = s.carryAny(n)
 	case 6:
-		if did = n.store.FlushSynced() || s.chance(20) && n.store.FlushOne(simQueue); did && n.rep != nil {
+		did = n.store.FlushSynced() || s.chance(20) && n.store.FlushOne(simQueue)
+		if did && n.rep != nil {
 			n.rep.DurableMoved()
 		}
 	case 7:
 		did = n.connect() || n.expire() || n.grantsClear()
 	case 8:
-		if did = len(n.down) > 0; did {
+		did = len(n.down) > 0
+		if did {
 			n.hear()
 		}
 	case 9:
@@ -437,7 +441,8 @@ func (s *sim) work(n *simNode, kind int) bool {
 	case 10:
 		did = s.hurried() && n.hearSync()
 	case 11, 12:
-		if did = s.hurried() && n.syncStep(); did && s.chance(2) {
+		did = s.hurried() && n.syncStep()
+		if did && s.chance(2) {
 			s.operate()
 		}
 	}

@@ -235,7 +235,8 @@ func (r *Replica) anchor(sender gm.Member, p *op, lines []originLine) error {
 	}
 	r.damaged, r.torn, r.doubtful, r.anchored = false, false, false, true
 	r.accepted, r.outdated = false, false
-	if r.noteUnsent(); !r.meta.unreconciled {
+	r.noteUnsent()
+	if !r.meta.unreconciled {
 		if err := r.forgetUnsent(); err != nil {
 			return err
 		}

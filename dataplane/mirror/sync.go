@@ -143,7 +143,8 @@ func decodeSync(b []byte, head func(*syncMessage) (bool, error), entry func(*bac
 		m.count = n - 7
 	case syncAck:
 		m.number = r.Uint()
-		if m.stored = m.number; n > 5 {
+		m.stored = m.number
+		if n > 5 {
 			m.stored = r.Uint()
 		}
 	case syncWant:

@@ -46,7 +46,8 @@ func (n *syncRun) buffer() []byte {
 
 // release gives back a buffer of which a mirror was sent something, or nobody was.
 func (n *syncRun) release(s *shared) {
-	if s.users--; s.users <= 0 && len(n.spare) < maxSpare && cap(s.b) > 0 && cap(s.b) <= spareSize {
+	s.users--
+	if s.users <= 0 && len(n.spare) < maxSpare && cap(s.b) > 0 && cap(s.b) <= spareSize {
 		n.spare = append(n.spare, s.b)
 	}
 }
@@ -388,7 +389,8 @@ func (w *window) fill() error {
 	}
 	messages, walked := 0, 0
 	for seq, ok := r.q.Next(w.from); ok && seq < w.to; seq, ok = r.q.Next(seq + 1) {
-		if walked++; walked > r.size.walk || messages >= batch || len(w.buffer) >= batchBytes {
+		walked++
+		if walked > r.size.walk || messages >= batch || len(w.buffer) >= batchBytes {
 			w.to = seq
 			break
 		}

@@ -99,7 +99,8 @@ func (r *Replica) offerStep() (more bool) {
 	}
 	n := 0
 	for seq, ok := r.q.Next(in.offered); ok && seq < r.meta.baseline; seq, ok = r.q.Next(seq + 1) {
-		if n++; n > r.size.offer {
+		n++
+		if n > r.size.offer {
 			m.to = seq
 			break
 		}
@@ -192,7 +193,8 @@ func (r *Replica) endBatch(bytes int) {
 	r.from, r.verified = max(r.from, in.to), max(r.verified, in.to)
 	in.to = 0
 	in.storing = append(in.storing, storing{in.batch, r.q.Last()})
-	if in.bytes += bytes; in.bytes >= storeBytes || in.batch-in.asked >= storeBatches {
+	in.bytes += bytes
+	if in.bytes >= storeBytes || in.batch-in.asked >= storeBatches {
 		in.bytes, in.asked = 0, in.batch
 		r.q.Sync()
 	} else {

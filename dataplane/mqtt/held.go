@@ -35,7 +35,8 @@ func (h *held) count(t *outgoing.Tally) {
 
 // drop lets go of the message, and adds it to a tally for the account to release.
 func (h *held) drop(t *outgoing.Tally) {
-	switch h.count(t); {
+	h.count(t)
+	switch {
 	case h.shared != nil:
 		h.shared.Release()
 	case h.parked != nil:

@@ -94,7 +94,8 @@ func (cfg *Config) publishOf(p *packet.Packet, key string, e extras) (door.Publi
 	}
 	if own := forSubscribers(p.Properties); len(own) > 0 {
 		cfg.storeProperties(&stored, own)
-		if makeSafe(own); !slices.Equal(cfg.storedProperties(&stored), own) {
+		makeSafe(own)
+		if !slices.Equal(cfg.storedProperties(&stored), own) {
 			e.properties = own.Append(nil)
 		}
 	}

@@ -115,7 +115,8 @@ func (o *outbox) tookPage(of retainedRun, page []*outgoing.Parked, next string) 
 func (o *outbox) endRunIfOver() {
 	if run := &o.retained[0]; run.last && len(run.page) == 0 {
 		o.retained[0] = retainedRun{}
-		if o.retained = o.retained[1:]; len(o.retained) == 0 {
+		o.retained = o.retained[1:]
+		if len(o.retained) == 0 {
 			o.retained = nil
 		}
 	}
@@ -131,7 +132,8 @@ func (o *outbox) prepareRetained() {
 	run.page[0], run.page = nil, run.page[1:]
 	o.endRunIfOver()
 	out := prepared{arrival: arrival{held: h}, extras: extrasOf(m), key: o.safeKey(m.RoutingKey), retain: true}
-	if out.skipped = s.hides(m); out.skipped {
+	out.skipped = s.hides(m)
+	if out.skipped {
 		o.ready.Push(out)
 		return
 	}

@@ -24,7 +24,8 @@ func (c *conn) subscribe(p *packet.Packet) (failure error) {
 		}
 		if failure != nil {
 			reason := c.reasonOf(failure).Reason
-			if answer.Reasons = append(answer.Reasons, reason); reason == packet.InvalidFilter {
+			answer.Reasons = append(answer.Reasons, reason)
+			if reason == packet.InvalidFilter {
 				c.client.Log.Warn("subscription refused", "client_id", c.id, "error", failure)
 				failure = nil
 			}

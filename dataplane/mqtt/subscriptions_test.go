@@ -16,7 +16,8 @@ func TestEachMatchingSubscriptionCountsOnce(t *testing.T) {
 	all.put(&subscription{key: "a.*", options: options{id: 20}})
 	all.remove("*.*")
 	terms, _ := all.termsOf(&message.Message{RoutingKey: "a.b"}, nil, false)
-	if slices.Sort(terms.ids); !slices.Equal(terms.ids, []uint32{1, 3, 4, 5, 6, 20}) {
+	slices.Sort(terms.ids)
+	if !slices.Equal(terms.ids, []uint32{1, 3, 4, 5, 6, 20}) {
 		t.Errorf("it matches %v", terms.ids)
 	}
 }

@@ -56,16 +56,20 @@ func (w *writer) step() bool {
 	signal(o.changed)
 
 	w.sendBatch()
-	if w.passSettlements(); w.settled {
+	w.passSettlements()
+	if w.settled {
 		w.settled = false
 		w.flush()
 	}
 	if last || w.buf.Err() != nil {
 		w.hangUp()
-	} else if w.client.AwaitSent(w.ctx); load != nil {
-		w.load(load)
-	} else if fetches {
-		w.fetch(run)
+	} else {
+		w.client.AwaitSent(w.ctx)
+		if load != nil {
+			w.load(load)
+		} else if fetches {
+			w.fetch(run)
+		}
 	}
 
 	o.mu.Lock()

@@ -125,7 +125,8 @@ func (a *Attachment) nameLetter(l *letter) {
 func (a *Attachment) awaitsAnswer(l *letter) bool { return !l.done && a.letters[l.id] == l }
 
 func (a *Attachment) sendLetter(l *letter) {
-	if l.waits = false; !a.awaitsAnswer(l) {
+	l.waits = false
+	if !a.awaitsAnswer(l) {
 		return
 	}
 	a.nameLetter(l)
@@ -183,7 +184,8 @@ func (a *Attachment) attachLetters() {
 func (a *Attachment) resendLetters() {
 	a.openLetterItems, a.unsentLetters = nil, deque.Deque[*letter]{}
 	for _, l := range a.sortedLetters() {
-		if l.waits = false; !l.done {
+		l.waits = false
+		if !l.done {
 			a.queueLetter(l)
 		}
 	}

@@ -67,7 +67,8 @@ func (a *Attachment) pump() {
 		a.credit.Bytes -= k.size
 		a.room -= k.size
 		a.unsentBytes -= k.size
-		if o.sent++; k.void {
+		o.sent++
+		if k.void {
 			a.dropAnswered(o)
 			a.closeOriginIfDone(o)
 		}

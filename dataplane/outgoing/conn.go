@@ -107,7 +107,8 @@ func (c *Conn) writeUnusual(parts *net.Buffers) (written int64, err error) {
 		}
 		if pager == nil {
 			n, err := c.send(parts)
-			if written += n; !c.wasInterrupted(err) {
+			written += n
+			if !c.wasInterrupted(err) {
 				return written, err
 			}
 		} else if first := (*parts)[0]; len(first) == 0 || c.spool(pager, first) {
@@ -163,7 +164,8 @@ func (c *Conn) spool(pager *Pager, b []byte) bool {
 		return false
 	}
 	c.spooled.Add(e.Size())
-	if c.backlog.Push(e); c.backlog.Len() == 1 {
+	c.backlog.Push(e)
+	if c.backlog.Len() == 1 {
 		if c.interrupted { // by a diversion that came while this was written
 			c.interrupted = false
 			_ = c.Conn.SetWriteDeadline(c.deadline) // a connection that is closed fails the write
@@ -187,7 +189,8 @@ func (c *Conn) sendBacklog(pager *Pager, e spool.Extent) {
 		pager.spool.Free(e)
 		c.mu.Lock()
 		c.spooled.Add(-c.backlog.Pop().Size())
-		if more = c.backlog.Len() > 0; more {
+		more = c.backlog.Len() > 0
+		if more {
 			e = *c.backlog.At(0)
 		} else {
 			c.backlog, c.diverted = deque.Deque[spool.Extent]{}, false
@@ -259,7 +262,8 @@ func (c *Conn) endDiversion() {
 func (c *Conn) SetWriteDeadline(t time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.deadline = t; c.interrupted {
+	c.deadline = t
+	if c.interrupted {
 		return nil
 	}
 	return c.Conn.SetWriteDeadline(t)

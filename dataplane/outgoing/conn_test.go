@@ -87,7 +87,8 @@ func withStalledWriter(t *testing.T, full bool, test func(t *testing.T, r *rig))
 		_ = r.conn.Close()
 		cancel()
 		tasks.Wait()
-		if r.conn.Wait(); r.pool.Used() != 0 || r.pager.Spooled() != 0 || r.open.Load() != 0 {
+		r.conn.Wait()
+		if r.pool.Used() != 0 || r.pager.Spooled() != 0 || r.open.Load() != 0 {
 			t.Errorf("left: %d bytes in memory, %d on disk, %d files", r.pool.Used(), r.pager.Spooled(), r.open.Load())
 		}
 	})
@@ -110,7 +111,8 @@ func TestInterruptedWriteGoesOnFromTheSpool(t *testing.T) {
 			_, err := r.conn.Write(r.body[:5])
 			r.written <- err
 		}()
-		if time.Sleep(time.Second); len(r.written) > 0 {
+		time.Sleep(time.Second)
+		if len(r.written) > 0 {
 			t.Error("a later write has not waited")
 		}
 		r.reads(t, 100, len(r.body))
@@ -120,7 +122,8 @@ func TestInterruptedWriteGoesOnFromTheSpool(t *testing.T) {
 
 func TestFullDiskKeepsTheMessageInMemoryUntilItHasRoom(t *testing.T) {
 	withStalledWriter(t, true, func(t *testing.T, r *rig) {
-		if r.reads(t, 100, 200); len(r.written) > 0 || !r.pool.Full() {
+		r.reads(t, 100, 200)
+		if len(r.written) > 0 || !r.pool.Full() {
 			t.Error("the writer has let go")
 		}
 		r.full.Store(false)

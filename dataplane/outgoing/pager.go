@@ -132,7 +132,8 @@ func (p *Pager) look() (found bool) {
 		if a.moved.Swap(false) {
 			a.strikes = 0
 		}
-		if a.strikes++; a.strikes >= stalledAfter {
+		a.strikes++
+		if a.strikes >= stalledAfter {
 			if park := a.park.Load(); park != nil {
 				(*park)()
 			}

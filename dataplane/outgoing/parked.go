@@ -213,7 +213,8 @@ func (k *Parked) Release() {
 	p := k.pager
 	p.mu.Lock()
 	var s *Shared
-	if k.holders--; k.holders == 0 {
+	k.holders--
+	if k.holders == 0 {
 		s = k.forget()
 		if p.known[k.key] == k {
 			delete(p.known, k.key)

@@ -77,10 +77,12 @@ func (s *Set) try(p *Place) (yielded *Place, wait time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.taken) >= s.size {
-		if yielded = s.nextToYield(); yielded == nil {
+		yielded = s.nextToYield()
+		if yielded == nil {
 			return nil, patience
 		}
-		if wait = patience - time.Since(yielded.offered); wait > 0 {
+		wait = patience - time.Since(yielded.offered)
+		if wait > 0 {
 			return nil, wait
 		}
 		delete(s.taken, yielded)

@@ -59,7 +59,8 @@ func TestKeptPlacesAreWaitedFor(t *testing.T) {
 		next := arrive(t, s, 1, patience)
 		served.Leave() // it has no place any more, and frees none
 		time.AfterFunc(time.Millisecond, next.Leave)
-		if arrive(t, s, 1, time.Millisecond); next.closed || !served.closed {
+		arrive(t, s, 1, time.Millisecond)
+		if next.closed || !served.closed {
 			t.Errorf("closed: the one that left %v, the offered one %v", next.closed, served.closed)
 		}
 	})

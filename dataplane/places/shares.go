@@ -85,7 +85,8 @@ func (s *Shares) release(user string, amount int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.used -= amount
-	if s.held[user] -= amount; s.held[user] == 0 {
+	s.held[user] -= amount
+	if s.held[user] == 0 {
 		delete(s.held, user)
 	}
 	still := s.waiting[:0]

@@ -185,7 +185,8 @@ func (p *Process) returnOutstanding(n *node, which func(unacked) bool) {
 	sort.Slice(seqs, func(i, j int) bool { return seqs[i] < seqs[j] })
 	for _, seq := range seqs {
 		u := p.unacked[seq]
-		if p.endDelivery(seq, u); !u.carried {
+		p.endDelivery(seq, u)
+		if !u.carried {
 			p.attempts.countReturn(seq)
 		}
 		p.ready.giveBack(seq)

@@ -56,7 +56,8 @@ func (b *consumerBias) countPublish(body []byte) {
 
 func (b *consumerBias) countDelivery(body []byte) {
 	b.delivered += weight(body)
-	if b.earned += weight(body); b.earned >= pacedBatch {
+	b.earned += weight(body)
+	if b.earned >= pacedBatch {
 		b.allowed, b.earned = b.allowed+b.earned, 0
 	}
 }

@@ -116,7 +116,8 @@ func (p *Process) dropConsumer(c *consumer) {
 	if p.consumers.exclusive == c {
 		p.consumers.exclusive = nil
 	}
-	if c.group.members--; c.group.members == 0 {
+	c.group.members--
+	if c.group.members == 0 {
 		p.consumers.drop(c.group)
 	}
 	if p.opt.SingleActive {
@@ -280,7 +281,8 @@ func (p *Process) deliver(c *consumer, e *backingqueue.Entry) {
 		p.drops.add(e)
 		return
 	}
-	if c.unacked++; c.unacked == 1 {
+	c.unacked++
+	if c.unacked == 1 {
 		c.quiet, c.reached, c.watched = p.now, p.now, true
 	}
 	p.give(n, c, e, carries(&c.args))

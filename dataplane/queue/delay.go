@@ -75,7 +75,8 @@ func (d *delayLine) regained(seq uint64) {
 func (d *delayLine) load() (more bool) {
 	for i := 0; i < scanBatch && !d.loaded && d.active(); i++ {
 		seq, ok := d.b.Next(d.cursor)
-		if d.loaded = !ok; ok {
+		d.loaded = !ok
+		if ok {
 			d.cursor = seq + 1
 			d.schedule(seq)
 		}

@@ -49,7 +49,8 @@ func TestGate(t *testing.T) {
 				t.Fatal(err)
 			}
 			r.call = nil
-			if r.want(); r.call != nil || r.proc.Serving() {
+			r.want()
+			if r.call != nil || r.proc.Serving() {
 				t.Error("served before c attached")
 			}
 			open(r)

@@ -329,7 +329,8 @@ func TestLettersLimit(t *testing.T) {
 	r.must(err)
 	r.run()
 	r.want()
-	if r.stable(); r.call.Messages != 1 {
+	r.stable()
+	if r.call.Messages != 1 {
 		t.Errorf("purged %d", r.call.Messages)
 	}
 	if got := r.held(); !strings.HasPrefix(got, "m2 m3") {

@@ -20,7 +20,8 @@ func TestFullLink(t *testing.T) {
 		t.Error("the consumer did not wait for room")
 	}
 	r.want("b1 x m2")
-	if r.pub("a", 2, "m3"); r.proc.Room(nid("b"), 0) {
+	r.pub("a", 2, "m3")
+	if r.proc.Room(nid("b"), 0) {
 		t.Error("no room was given")
 	}
 	r.proc.Room(nid("b"), 1<<20)

@@ -41,7 +41,8 @@ func (p *Process) servedByNow() bool {
 	}
 	stayed := v.since != 0 && p.now-v.since >= stayMillis && (taken > 0 || left)
 	cameBack := taken > max(v.taken, info.Hoard) && p.now-v.takenAt >= stayMillis
-	if v.taken = taken; left {
+	v.taken = taken
+	if left {
 		v.since = 0
 	}
 	return stayed || cameBack

@@ -128,7 +128,8 @@ func (p *Process) InTurn(end uint64, skip, count int) (seqs []uint64, known bool
 				return seqs, true
 			}
 			if state, _ := p.StateOf(seq); state == selection.Ready && seq < end {
-				if skip--; skip < 0 {
+				skip--
+				if skip < 0 {
 					seqs = append(seqs, seq)
 				}
 			}

@@ -27,7 +27,8 @@ func (n *notes) add(seq uint64, note []byte, with Attempts) {
 	if len(merged) > protocol.MaxNote || n.bytes+len(merged) > maxNoteBytes {
 		return
 	}
-	if n.drop(seq); n.bySeq == nil {
+	n.drop(seq)
+	if n.bySeq == nil {
 		n.bySeq = map[uint64][]byte{}
 	}
 	n.bySeq[seq], n.bytes = merged, n.bytes+len(merged)+noteOverhead

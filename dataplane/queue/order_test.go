@@ -49,7 +49,8 @@ func TestCallsFollowPublishes(t *testing.T) {
 				_, err = a.Consume(ch(1), origin.Consume{NoAck: true})
 			}
 			r.must(err)
-			if r.run(); op == "purge" {
+			r.run()
+			if op == "purge" {
 				r.stable()
 			}
 			count := uint64(min(1, len(tc.want)))

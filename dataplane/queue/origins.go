@@ -23,7 +23,8 @@ func (p *Process) unpin(id *backingqueue.OriginID) {
 	if id == nil {
 		return
 	}
-	if p.pins[*id]--; p.pins[*id] == 0 {
+	p.pins[*id]--
+	if p.pins[*id] == 0 {
 		delete(p.pins, *id)
 		p.unpinned = append(p.unpinned, *id)
 	}

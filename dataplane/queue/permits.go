@@ -36,7 +36,8 @@ func (t *taker) mayRead(r *ready) bool {
 	if permits == nil {
 		return true
 	}
-	if t.waits = t.unacked >= memory.Hoard && !permits.MayHoard(t.node.id); t.waits || r.small {
+	t.waits = t.unacked >= memory.Hoard && !permits.MayHoard(t.node.id)
+	if t.waits || r.small {
 		return !t.waits
 	}
 	for l := r.count() - 1; l >= 0; l-- {
@@ -58,7 +59,8 @@ func (t *taker) take(r *ready, e *backingqueue.Entry) bool {
 	body, size := int64(len(e.Message.Body)), protocol.Size(&e.Message)
 	r.small = !memory.IsLarge(body)
 	room := permits.Room(t.node.id, body)
-	if t.waits = !room && (t.overdrawn || size > memory.Allowance); t.waits {
+	t.waits = !room && (t.overdrawn || size > memory.Allowance)
+	if t.waits {
 		r.small = body <= memory.Allowance
 		return false
 	}

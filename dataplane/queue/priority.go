@@ -86,7 +86,8 @@ func (r *ready) headOfLevel(l int) (seq uint64, again, ok bool) {
 			v.line.Pop()
 			continue
 		}
-		if first.First = at; r.takers.taken(at) {
+		first.First = at
+		if r.takers.taken(at) {
 			r.dropFirst(l)
 			continue
 		}

@@ -345,7 +345,8 @@ func (p *Process) Room(id protocol.NodeID, bytes int64) (waited bool) {
 	if n == nil {
 		return false
 	}
-	if n.room = bytes; bytes <= 0 || !n.crowded {
+	n.room = bytes
+	if bytes <= 0 || !n.crowded {
 		return false
 	}
 	n.crowded = false
@@ -408,7 +409,8 @@ func (p *Process) work() (more bool) {
 	due := p.releaseRetries()
 	more = p.offer()
 	if len(p.calls) > 0 {
-		if p.delayed++; !more || p.delayed > maxDelayed {
+		p.delayed++
+		if !more || p.delayed > maxDelayed {
 			p.delayed = 0
 			if p.serveCalls() && p.delivers() {
 				more = p.offer()
@@ -422,7 +424,8 @@ func (p *Process) work() (more bool) {
 // offer delivers, and does what follows from what could not be delivered.
 func (p *Process) offer() (more bool) {
 	p.nextExpiry = p.kind.expire()
-	if more = p.dispatch(); !more && p.active() {
+	more = p.dispatch()
+	if !more && p.active() {
 		if p.waiting {
 			p.waiting, p.letterbound = false, false
 			before := p.heldCount()

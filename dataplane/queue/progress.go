@@ -74,7 +74,8 @@ func (p *Process) followTrend(now int64) {
 	default:
 		g.older = g.newer
 	}
-	if g.newer, g.newerTasks = here, g.finished; p.readyCount() == 0 {
+	g.newer, g.newerTasks = here, g.finished
+	if p.readyCount() == 0 {
 		g.dry = now
 	}
 }
@@ -100,7 +101,8 @@ func (p *Process) noteSettled(seq uint64, u *unacked, m *protocol.Ack) {
 	g, c := &p.progress, u.consumer
 	took := p.taskTime(u)
 	if c != nil {
-		if c.quiet, c.reached, c.watched = p.now, max(c.reached, u.since), true; m.Outcome == protocol.Acked {
+		c.quiet, c.reached, c.watched = p.now, max(c.reached, u.since), true
+		if m.Outcome == protocol.Acked {
 			c.acks.Add(p.now, 1)
 		}
 	}
@@ -110,7 +112,8 @@ func (p *Process) noteSettled(seq uint64, u *unacked, m *protocol.Ack) {
 		case !p.retries.has(seq):
 			p.noteReturn(seq, u, m)
 		case u.again:
-			if g.retried.Times++; g.retried.Times == 1 {
+			g.retried.Times++
+			if g.retried.Times == 1 {
 				g.retried.First = p.now
 			}
 			g.retried.Last = p.now
@@ -120,7 +123,8 @@ func (p *Process) noteSettled(seq uint64, u *unacked, m *protocol.Ack) {
 	if c != nil && !u.carried {
 		g.visits.settled++
 	}
-	if g.finished++; took == 0 {
+	g.finished++
+	if took == 0 {
 		return
 	}
 	if g.usual == 0 {

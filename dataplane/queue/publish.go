@@ -91,7 +91,8 @@ func (p *Process) take(n *node, item *protocol.PublishItem) bool {
 	}
 	ruling := accept
 	if !item.Void {
-		if ruling = p.judge(o, item); ruling == wait || ruling == waitLong {
+		ruling = p.judge(o, item)
+		if ruling == wait || ruling == waitLong {
 			p.waiting, p.letterbound = true, ruling == waitLong
 			return false
 		}
@@ -100,7 +101,8 @@ func (p *Process) take(n *node, item *protocol.PublishItem) bool {
 	var seq uint64
 	var err error
 	if item.Void || ruling == refuse {
-		if taken, err = p.b.Refuse(o.id, item.Number); taken == TakenNew && !item.Void {
+		taken, err = p.b.Refuse(o.id, item.Number)
+		if taken == TakenNew && !item.Void {
 			taken = TakenRefused
 			p.stats.discards.Refused++
 		}
@@ -165,7 +167,8 @@ func (p *Process) Confirmable(id backingqueue.OriginID, number uint64) {
 // While they are not, what is published is refused before it is stored (with Settings.Majority it waits), and what is
 // stored already is confirmed later. The owner tells it before the view in which they are too few takes effect.
 func (p *Process) SetInSync(enough bool) {
-	if p.short = !enough; enough {
+	p.short = !enough
+	if enough {
 		p.confirmDue()
 	}
 	if p.stableDue > p.stable {

@@ -26,7 +26,8 @@ func (p *Process) servePurge(n *node, id uint64) {
 func (p *Process) answerPurges() {
 	for len(p.purges) > 0 && p.active() && p.purges[0].op <= max(p.stable, p.stableDue) {
 		a := p.purges[0]
-		if p.purges = p.purges[1:]; a.node.open && a.node.session == a.session {
+		p.purges = p.purges[1:]
+		if a.node.open && a.node.session == a.session {
 			p.reply(a.node, a.id, 0, a.messages)
 		}
 	}

@@ -49,7 +49,8 @@ func (h *seqHeap) Push(x any)        { *h = append(*h, x.(uint64)) }
 func (h *seqHeap) Pop() any {
 	old := *h
 	x := old[len(old)-1]
-	if *h = old[:len(old)-1]; len(*h) == 0 && cap(old) > releaseBudget { // a whole backlog may have been here
+	*h = old[:len(old)-1]
+	if len(*h) == 0 && cap(old) > releaseBudget { // a whole backlog may have been here
 		*h = nil
 	}
 	return x

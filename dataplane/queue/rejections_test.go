@@ -78,7 +78,8 @@ func TestRejectedMessageArrivesBetweenSessions(t *testing.T) {
 	r.run()
 	r.stable()
 	r.wantKeptAcks("b", 1)
-	if r.done(len(r.letters) - 1); r.held() != "" {
+	r.done(len(r.letters) - 1)
+	if r.held() != "" {
 		t.Errorf("the queue holds %q after its letter has arrived", r.held())
 	}
 }

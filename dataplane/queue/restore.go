@@ -96,7 +96,8 @@ func (re Restore) Append(first uint64, messages []Restoring) (taken int, err err
 			return taken, err
 		}
 		result, seq, err := re.p.b.Publish(re.id, backingqueue.Entry{Number: number, Message: m.Message})
-		if re.p.fail("store a restored message", err); result == TakenRefused {
+		re.p.fail("store a restored message", err)
+		if result == TakenRefused {
 			return taken, backingqueue.ErrTooLarge
 		} else if result != TakenNew {
 			break

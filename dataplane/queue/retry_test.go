@@ -46,7 +46,8 @@ func TestDelayGrowsAndHoldsUpNobody(t *testing.T) {
 		r.ack("c", 1, "n-0")
 		for i, due := range []int64{100, 300, 550, 800} {
 			r.at(due - 1)
-			if r.want(); r.proc.Wake() != due {
+			r.want()
+			if r.proc.Wake() != due {
 				t.Fatalf("the queue wakes at %d, want %d", r.proc.Wake(), due)
 			}
 			r.at(due)
@@ -59,7 +60,8 @@ func TestDelayGrowsAndHoldsUpNobody(t *testing.T) {
 func TestPolicyShortensAndEndsDelays(t *testing.T) {
 	r, s := withDelayed(t, queue.Options{}, "m", "n"), retrying()
 	s.Retry.Max = 30
-	if r.set(s); r.proc.Wake() != 30 {
+	r.set(s)
+	if r.proc.Wake() != 30 {
 		t.Errorf("the queue wakes at %d, want 30", r.proc.Wake())
 	}
 	r.set(queue.Settings{})
@@ -89,7 +91,8 @@ func TestDelayedMessagesAreInTheQueue(t *testing.T) {
 	if client, mover := answers(c.Depth(ch(1))), answers(c.Depth(ch(2|protocol.ResendMark))); client != 0 || mover != 1 {
 		t.Errorf("a client counts %d messages and a mover %d, want 0 and 1", client, mover)
 	}
-	if answers(c.PrepareDelete(ch(1), false, true)); r.call.Code != protocol.ErrNotEmpty {
+	answers(c.PrepareDelete(ch(1), false, true))
+	if r.call.Code != protocol.ErrNotEmpty {
 		t.Errorf("if-empty gets %v", r.call.Code)
 	}
 	if purged := answers(c.Purge(ch(1))); purged != 1 {

@@ -92,7 +92,8 @@ func TestCancel(t *testing.T) {
 	_, err = r.atts["b"].Cancel(ch(1), "unknown")
 	r.must(err)
 	r.call = nil
-	if r.run(); r.call == nil || r.call.Code != 0 {
+	r.run()
+	if r.call == nil || r.call.Code != 0 {
 		t.Errorf("cancel of an unknown tag: %+v", r.call)
 	}
 	r.atts["b"].CloseChannel(ch(1))
@@ -113,7 +114,8 @@ func TestPurge(t *testing.T) {
 	_, err := r.atts["b"].Purge(ch(1))
 	r.must(err)
 	r.run()
-	if r.stable(); r.call.Messages != 3 {
+	r.stable()
+	if r.call.Messages != 3 {
 		t.Errorf("purged %d, want 3", r.call.Messages)
 	}
 	r.want("c1 confirmed 1-5")

@@ -81,7 +81,8 @@ func (p *Process) Configure(s Settings) {
 		p.used()
 	}
 	counted := p.counter() != nil
-	if p.set = s; !counted {
+	p.set = s
+	if !counted {
 		p.beginCounting()
 	}
 }

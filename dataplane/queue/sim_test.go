@@ -92,7 +92,8 @@ func newSim(t testing.TB, seed uint64) *sim {
 		s.crowd = rand.New(rand.NewPCG(seed, 2))
 	}
 	s.proc = queue.New(opt)
-	if s.dead = seed%4 == 2; s.dead {
+	s.dead = seed%4 == 2
+	if s.dead {
 		s.proc.Configure(queue.Settings{DeadLetter: true})
 	}
 	for i := range simNodes {
@@ -210,7 +211,8 @@ func (s *sim) step() {
 
 // room is what a link takes after something was sent. full: it takes nothing until stepRoom.
 func (s *sim) room(full *bool) int64 {
-	if *full = *full || s.crowd != nil && s.crowd.IntN(2) == 0; *full {
+	*full = *full || s.crowd != nil && s.crowd.IntN(2) == 0
+	if *full {
 		return 0
 	}
 	return 1 << 20

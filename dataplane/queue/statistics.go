@@ -94,7 +94,8 @@ func (cs *consumers) elapse(millis int64) {
 		cs.busy = 0
 	} else if millis > 0 {
 		now := cs.busyNow()
-		if cs.busy += (now - cs.busy) * min(float64(millis)/capacityMillis, 1); math.Abs(now-cs.busy) < 1e-4 {
+		cs.busy += (now - cs.busy) * min(float64(millis)/capacityMillis, 1)
+		if math.Abs(now-cs.busy) < 1e-4 {
 			cs.busy = now
 		}
 	}

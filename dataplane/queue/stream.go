@@ -172,7 +172,8 @@ func (s *stream) agedEnd(limit uint64) uint64 {
 		return 0
 	}
 	end, err := backingqueue.Since(s.b, limit, s.now-age.Value)
-	if s.fail("find the messages that are too old", err); err != nil {
+	s.fail("find the messages that are too old", err)
+	if err != nil {
 		return 0
 	}
 	return end

@@ -113,7 +113,8 @@ func (t *rows) setDue(r *row, due int64) {
 	if r.due != 0 {
 		heap.Remove(&t.timed, r.at)
 	}
-	if r.due = due; due != 0 {
+	r.due = due
+	if due != 0 {
 		heap.Push(&t.timed, r)
 	}
 }

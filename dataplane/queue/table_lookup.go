@@ -91,7 +91,8 @@ func withMessages(b Backing, rows []Row, seqs []uint64) ([]Row, error) {
 			if err != nil {
 				return found, err
 			}
-			if r.Message = e.Message; !stored {
+			r.Message = e.Message
+			if !stored {
 				continue
 			}
 		}

@@ -69,7 +69,8 @@ func (w *waitlist) clearBits(word uint64, r backingqueue.Range) {
 	low, high := max(r.First, word*64)%64, min(r.Last, word*64+63)%64
 	had := w.words[word]
 	gone := had & (math.MaxUint64 << low) & (math.MaxUint64 >> (63 - high))
-	if w.count -= bits.OnesCount64(gone); gone == had {
+	w.count -= bits.OnesCount64(gone)
+	if gone == had {
 		delete(w.words, word)
 	} else {
 		w.words[word] = had &^ gone

@@ -44,7 +44,8 @@ func (c *Content) Published(now, maxSize int64) (message.Message, error) {
 	if err == nil {
 		_, _, err = property.ExtraKeys(c.Properties)
 	}
-	if m.Persistent, m.Priority = p.DeliveryMode == 2, p.Priority; err != nil || p.Present&property.Expiration == 0 {
+	m.Persistent, m.Priority = p.DeliveryMode == 2, p.Priority
+	if err != nil || p.Present&property.Expiration == 0 {
 		return m, err
 	}
 	ttl, err := property.ParseExpiration(p.Expiration)

@@ -131,11 +131,13 @@ func (c Copy) Scan(step *Step) (Found, error) {
 	s := scan{Copy: c, step: step, found: Found{Horizon: step.Horizon, After: step.Select.After, Skip: step.Skip}}
 	for {
 		seq, ok := s.next(s.found.After + 1)
-		if s.found.Done = !ok; !ok || s.full() {
+		s.found.Done = !ok
+		if !ok || s.full() {
 			break
 		}
 		s.found.Examined++
-		if s.found.After = seq; s.found.Skip > 0 {
+		s.found.After = seq
+		if s.found.Skip > 0 {
 			s.found.Skip--
 		} else if err := s.examine(seq); err != nil {
 			return Found{}, err

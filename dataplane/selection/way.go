@@ -45,13 +45,15 @@ func (w Way) Rewrite(m message.Message, cutDeaths bool, now int64) (message.Mess
 	switch {
 	case w.AsPublish:
 		death, _ := lastDeath(p)
-		if m.Exchange, m.RoutingKey = "", w.Target(death); death.Queue == m.RoutingKey {
+		m.Exchange, m.RoutingKey = "", w.Target(death)
+		if death.Queue == m.RoutingKey {
 			p.SetHeader(property.SentBack, death.Queue)
 		}
 		p.DeleteHeader("CC") // it was routed to these queues when it was published
 	case w.To == "":
 		death, cc := lastDeath(p)
-		if m.Exchange, m.RoutingKey = death.Exchange, death.RoutingKey; len(cc) > 0 {
+		m.Exchange, m.RoutingKey = death.Exchange, death.RoutingKey
+		if len(cc) > 0 {
 			p.SetHeader("CC", cc)
 		}
 	}

@@ -81,7 +81,8 @@ func Collect(get Getter, epochs Epochs, wanted Set) (Block, error) {
 	lookups := 0
 	for _, r := range wanted.And(epochs.Span(b.Epoch)) {
 		for position := r.First; position <= r.Last; position++ {
-			if lookups++; lookups > maxLookups || b.Size >= BlockBytes {
+			lookups++
+			if lookups > maxLookups || b.Size >= BlockBytes {
 				return b, nil
 			}
 			e, ok, err := get(position)
@@ -90,7 +91,8 @@ func Collect(get Getter, epochs Epochs, wanted Set) (Block, error) {
 			} else if err != nil {
 				return Block{}, fmt.Errorf("read the message at position %d: %w", position, err)
 			}
-			if b.Next = position + 1; ok {
+			b.Next = position + 1
+			if ok {
 				b.entries, b.Size = append(b.entries, e), b.Size+recordOverhead+message.Size(&e.Message)
 				b.Positions.Add(position)
 			}
@@ -126,10 +128,12 @@ func Decode(data []byte, wanted Set, each func(position uint64, m message.Messag
 		if err != nil {
 			return fmt.Errorf("read a block: %w", err)
 		}
-		if r.SkipN(fields - recordFields); r.Err() != nil || fields < recordFields || position <= last {
+		r.SkipN(fields - recordFields)
+		if r.Err() != nil || fields < recordFields || position <= last {
 			return fmt.Errorf("read a block: record at position %d: %w", position, wire.ErrMalformed)
 		}
-		if last = position; wanted.Has(position) {
+		last = position
+		if wanted.Has(position) {
 			found++
 			each(position, m)
 		}

@@ -228,7 +228,8 @@ func (s *Sessions) Assemble(t Transfer, offset, size int, piece []byte) (whole [
 	} else if len(data) != offset || cap(data) != size {
 		return nil, errNoPiece
 	}
-	if data = append(data, piece...); len(data) < size {
+	data = append(data, piece...)
+	if len(data) < size {
 		return nil, s.hold(t, data)
 	}
 	delete(s.open[t.Session].transfers, t)

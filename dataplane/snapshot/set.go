@@ -129,7 +129,8 @@ func (s Set) MarshalText() (text []byte, _ error) {
 		if i > 0 {
 			text = append(text, ',')
 		}
-		if text = strconv.AppendUint(text, r.First, 10); r.Last > r.First {
+		text = strconv.AppendUint(text, r.First, 10)
+		if r.Last > r.First {
 			text = strconv.AppendUint(append(text, '-'), r.Last, 10)
 		}
 	}
@@ -138,7 +139,8 @@ func (s Set) MarshalText() (text []byte, _ error) {
 
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (s *Set) UnmarshalText(text []byte) error {
-	if *s = nil; len(text) == 0 {
+	*s = nil
+	if len(text) == 0 {
 		return nil
 	}
 	for run := range strings.SplitSeq(string(text), ",") {

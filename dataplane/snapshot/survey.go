@@ -46,7 +46,8 @@ type Counts [][2]uint64
 
 // Of is the count at a position.
 func (c Counts) Of(position uint64) uint64 {
-	if c = c.from(position); len(c) > 0 && c[0][0] == position {
+	c = c.from(position)
+	if len(c) > 0 && c[0][0] == position {
 		return c[0][1]
 	}
 	return 0
@@ -159,7 +160,8 @@ func Look(r *mirror.Replica) (Survey, error) {
 	s := Survey{Epochs: EpochsOf(r), Next: max(stats.NextSeq, 1), Bytes: stats.Bytes, Lost: r.LostInAll(), Losses: LossesOf(r)}
 	s.Held, s.Redelivered = index.Positions()
 	r.Attempts(func(position uint64, count int, due int64) {
-		if s.Counts = append(s.Counts, [2]uint64{position, uint64(count)}); due > 0 {
+		s.Counts = append(s.Counts, [2]uint64{position, uint64(count)})
+		if due > 0 {
 			s.Dues = append(s.Dues, [2]uint64{position, uint64(due)})
 		}
 	})

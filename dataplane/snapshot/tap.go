@@ -177,7 +177,8 @@ func keptSize(m *message.Message) int { return keptOverhead + message.Size(m) }
 // charge counts memory, or gives it back. It is called with Sessions.mu held, as release is.
 func (w *watch) charge(bytes int) {
 	w.bytes += bytes
-	if w.sessions.kept[w.half] += bytes; bytes > 0 {
+	w.sessions.kept[w.half] += bytes
+	if bytes > 0 {
 		w.sessions.Pool.Add(int64(bytes))
 	} else {
 		w.sessions.Pool.Give(int64(-bytes))

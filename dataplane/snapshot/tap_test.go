@@ -89,10 +89,12 @@ func TestTapKeepsNothingThatWasServed(t *testing.T) {
 	c.publish(9, []byte("x"))
 	must(t, s.Watch(7, c.Tap, Target{Queue: 1}))
 	s.Served(7, 1, Block{Positions: Between(4, 7), Next: 7})
-	if c.purge(); !slices.Equal(c.found(s), Union(Between(1, 4), Between(7, 10))) {
+	c.purge()
+	if !slices.Equal(c.found(s), Union(Between(1, 4), Between(7, 10))) {
 		t.Errorf("kept %v, want all but 4 to 6", c.found(s))
 	}
-	if s.Served(7, 1, Block{Positions: c.found(s), Next: 10}); len(c.found(s)) > 0 || s.Pool.Used() != 0 {
+	s.Served(7, 1, Block{Positions: c.found(s), Next: 10})
+	if len(c.found(s)) > 0 || s.Pool.Used() != 0 {
 		t.Errorf("%v are still kept, in %d bytes", c.found(s), s.Pool.Used())
 	}
 }
@@ -130,7 +132,8 @@ func (d tempFiles) Create() (spool.File, error) { return os.CreateTemp(string(d)
 func TestDuesCrossTheNetwork(t *testing.T) {
 	sent, got := Dues{{1, 1_800_000_000_000}, {2, 1_800_000_000_000}, {1 << 40, 1_700_000_000_000}}, Dues{}
 	b, _ := sent.MarshalBinary()
-	if must(t, got.UnmarshalBinary(b)); !slices.Equal(got, sent) {
+	must(t, got.UnmarshalBinary(b))
+	if !slices.Equal(got, sent) {
 		t.Errorf("%v arrive as %v", sent, got)
 	}
 	for _, bad := range [][]byte{b[:len(b)-1], {1}, {1, 2, 0, 2}} {
@@ -146,10 +149,12 @@ func TestTapKeepsLimitedBytes(t *testing.T) {
 	defer s.End(7)
 	must(t, s.Watch(7, c.Tap, Target{Queue: 1, Moves: true}))
 	c.publish(12, make([]byte, half/8))
-	if c.purge(); c.found(s).Count() != 8 {
+	c.purge()
+	if c.found(s).Count() != 8 {
 		t.Errorf("kept %v, want eight messages", c.found(s))
 	}
-	if s.End(7); s.Pool.Used() != 0 {
+	s.End(7)
+	if s.Pool.Used() != 0 {
 		t.Errorf("%d bytes are still counted", s.Pool.Used())
 	}
 }
@@ -186,7 +191,8 @@ func TestBlocksEndWithTheirEpoch(t *testing.T) {
 	c := newTapped(t)
 	c.publish(9, []byte("body"))
 	b, err := Collect(c.Get, Epochs{{1, 1}, {4, 6}}, Between(3, 10))
-	if must(t, err); b.Epoch != 1 || b.Next != 6 || !slices.Equal(b.Positions, Between(3, 6)) {
+	must(t, err)
+	if b.Epoch != 1 || b.Next != 6 || !slices.Equal(b.Positions, Between(3, 6)) {
 		t.Fatalf("block of epoch %d with %v, next %d", b.Epoch, b.Positions, b.Next)
 	}
 	b.Encode()

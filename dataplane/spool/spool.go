@@ -121,7 +121,8 @@ func (s *Spool) Put(b []byte) (Extent, error) {
 		if err != nil {
 			return Extent{}, err
 		}
-		if e, _ = s.reserve(int64(len(b)), f); e.file.File != f {
+		e, _ = s.reserve(int64(len(b)), f)
+		if e.file.File != f {
 			_ = f.Close() // another one was quicker, and this one is empty
 		}
 	}

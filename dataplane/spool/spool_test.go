@@ -99,7 +99,8 @@ func TestExtentsShareAFileAndAreReadFromAnyPiece(t *testing.T) {
 	if d.open != 0 || s.Bytes() != 0 {
 		t.Errorf("%d files and %d bytes are left", d.open, s.Bytes())
 	}
-	if put(t, s, noise()); d.open != 1 {
+	put(t, s, noise())
+	if d.open != 1 {
 		t.Error("the emptied spool has begun no new file")
 	}
 }

@@ -44,8 +44,10 @@ func Get[T any](g *Guard, place string, limit time.Duration, call func() (T, err
 		result, err = call()
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		if close(returned); givenUp {
-			if g.stuck[place]--; g.stuck[place] == 0 {
+		close(returned)
+		if givenUp {
+			g.stuck[place]--
+			if g.stuck[place] == 0 {
 				delete(g.stuck, place)
 			}
 		}

@@ -13,7 +13,8 @@ func TestOnlyTheFirstCallWaitsForAPlaceThatHangs(t *testing.T) {
 		thaw, calls, began := make(chan struct{}), make(chan string, 10), time.Now()
 		read := func(place string) (string, error) {
 			return Get(&g, place, time.Second, func() (string, error) {
-				if calls <- place; place == "frozen" {
+				calls <- place
+				if place == "frozen" {
 					<-thaw
 				}
 				return place, nil

@@ -274,7 +274,8 @@ func (c *conn) answer(f *frame, err error) error {
 	}
 	c.spoil(f)
 	level := slog.LevelWarn
-	if c.complaints++; c.complaints > loggedComplaints {
+	c.complaints++
+	if c.complaints > loggedComplaints {
 		level = slog.LevelDebug
 	}
 	c.client.Log.Log(c.ctx, level, "STOMP frame refused", "error", soft)

@@ -37,7 +37,8 @@ func (c *conn) connect(f *frame) error {
 
 // logIn opens the session and its channel, and returns the frame CONNECTED.
 func (c *conn) logIn(f *frame) (*frame, error) {
-	if c.version = bestVersion(f.text("accept-version", "1.0")); c.version == "" {
+	c.version = bestVersion(f.text("accept-version", "1.0"))
+	if c.version == "" {
 		return nil, complain("Version mismatch", "Supported versions are %s\n", supportedVersions)
 	}
 	if c.version == "1.0" {

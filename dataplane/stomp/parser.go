@@ -50,7 +50,8 @@ func (p *parser) readHead(f *frame) error {
 	p.head = p.head[:0]
 	for lineStart, done := 0, false; !done; {
 		part, err := p.in.ReadSlice('\n')
-		if p.head = append(p.head, part...); len(p.head) > maxHead {
+		p.head = append(p.head, part...)
+		if len(p.head) > maxHead {
 			return malformed(fmt.Sprintf("the command and the headers of a frame have more than %d bytes", maxHead))
 		}
 		switch line := p.head[lineStart:]; {
@@ -62,7 +63,8 @@ func (p *parser) readHead(f *frame) error {
 		}
 	}
 	text := string(p.head)
-	if p.headSize = int64(len(text)); cap(p.head) > readSize {
+	p.headSize = int64(len(text))
+	if cap(p.head) > readSize {
 		p.head = nil
 	}
 	return parseHead(f, text)
@@ -95,7 +97,8 @@ func parseHead(f *frame, text string) error {
 	lines := 0
 	for line := range strings.Lines(text) {
 		line = strings.TrimSuffix(line[:len(line)-1], "\r")
-		if lines++; lines == 1 {
+		lines++
+		if lines == 1 {
 			f.command = line
 			continue
 		}
@@ -132,7 +135,8 @@ func unescape(text string) (plain string, ok bool) {
 			b = append(b, text[i])
 			continue
 		}
-		if i++; i == len(text) {
+		i++
+		if i == len(text) {
 			return text, false
 		}
 		which := strings.IndexByte(`cnr\`, text[i])
@@ -183,7 +187,8 @@ func (p *parser) readUntilNUL(most int64, keep bool) (body []byte, err error) {
 		if end >= 0 {
 			part, taken = part[:end], end+1
 		}
-		if size += int64(len(part)); size > most {
+		size += int64(len(part))
+		if size > most {
 			return nil, tooLarge(size)
 		}
 		if keep && end < 0 && unfinished == nil {

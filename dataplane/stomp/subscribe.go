@@ -275,7 +275,8 @@ func (c *conn) settlementOf(f *frame) (s settlement, err error) {
 	if f.command == "ACK" {
 		return s, nil
 	}
-	if s.outcome = door.Rejected; f.flag("requeue", c.cfg.NackRequeue) {
+	s.outcome = door.Rejected
+	if f.flag("requeue", c.cfg.NackRequeue) {
 		s.outcome = door.Requeued
 	}
 	return s, nil

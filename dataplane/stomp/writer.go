@@ -35,7 +35,8 @@ func (c *conn) write() {
 		var beat time.Duration
 		items, beat, closed = c.out.next(items)
 		w.writeAll(items)
-		if clear(items); cap(items) > 1024 {
+		clear(items)
+		if cap(items) > 1024 {
 			items = nil
 		}
 		if beat > 0 {
@@ -97,7 +98,8 @@ func (w *writer) messageFrame(it *item) *frame {
 // frame writes a frame, or gathers it. Browsers take each message of a WebSocket for one whole frame.
 func (w *writer) frame(f *frame) {
 	w.buf.Bytes = f.appendHead(w.buf.Bytes)
-	if w.buf.AddBody(f.body, frameEnd); w.web != nil {
+	w.buf.AddBody(f.body, frameEnd)
+	if w.web != nil {
 		w.buf.Flush()
 	}
 }

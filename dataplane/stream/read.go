@@ -99,7 +99,8 @@ func Read(log backingqueue.Cursor, from, safe uint64, filter *Filter, limit Limi
 		b.Next++
 		m := &e.Message
 		size := int64(len(m.Properties) + len(m.Body))
-		if last, scanned = int64(len(m.Body)), scanned+size; filter.takes(m) {
+		last, scanned = int64(len(m.Body)), scanned+size
+		if filter.takes(m) {
 			taken += size
 			b.Records = append(b.Records, Record{e.Seq, m.Exchange, m.RoutingKey, m.Properties, m.Body})
 		}

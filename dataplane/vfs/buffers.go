@@ -64,7 +64,8 @@ func (b *Buffers) Return(buf []byte) {
 // Close frees the memory, also that of buffers that are still lent: to touch one afterwards ends the process.
 func (b *Buffers) Close() error {
 	m := b.mapped
-	if *b = (Buffers{}); m == nil {
+	*b = (Buffers{})
+	if m == nil {
 		return nil
 	}
 	if err := unix.Munmap(m); err != nil {

@@ -26,12 +26,14 @@ func TestContents(t *testing.T) {
 			clear(want[off:])
 			size = off
 		case 2:
-			if got.flip(off, 1); off < size {
+			got.flip(off, 1)
+			if off < size {
 				want[off] ^= 2
 			}
 		}
 		b, from := bytes.Repeat([]byte{0xff}, len(want)), r.Int64N(size+1)
-		if b = b[:got.readAt(b, from)]; !bytes.Equal(b, want[from:size]) {
+		b = b[:got.readAt(b, from)]
+		if !bytes.Equal(b, want[from:size]) {
 			t.Fatalf("step %d: read %x from %d, want %x", step, b, from, want[from:size])
 		}
 	}

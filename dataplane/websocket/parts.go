@@ -19,7 +19,8 @@ const compressedStart = 1024
 func (c *Conn) WriteMessage(parts [][]byte) (size int64, err error) {
 	kind := library.MessageText
 	for _, part := range parts {
-		if size += int64(len(part)); c.options.Binary || !utf8.Valid(part) {
+		size += int64(len(part))
+		if c.options.Binary || !utf8.Valid(part) {
 			kind = library.MessageBinary
 		}
 	}

@@ -213,7 +213,8 @@ func (b *browser) wait(what, script string) {
 	var err error
 	for end := time.Now().Add(browserPatience); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
 		var ok any
-		if ok, err = b.eval(script); ok == true {
+		ok, err = b.eval(script)
+		if ok == true {
 			return
 		}
 	}

@@ -83,7 +83,8 @@ func BenchmarkConsoleWithManyQueues(t *testing.B) {
 			took[i] = b.loadList(screen, first)
 		}
 		slices.Sort(took)
-		if t.Logf("%s: %v", screen, took); took[len(took)/2] > time.Second {
+		t.Logf("%s: %v", screen, took)
+		if took[len(took)/2] > time.Second {
 			t.Errorf("%s takes longer than a second", screen)
 		}
 	}

@@ -100,7 +100,8 @@ func plantClients(t *testing.T, c *cluster.Cluster) (messages int) {
 		for _, death := range []any{v, []any{v}, []any{amqp.Table{"queue": v, "reason": v, "count": v}}, []any{amqp.Table{"queue": v, "reason": "r", "count": 1}}} {
 			headers := plantedTable()
 			headers["x-death"] = death
-			if messages++; err == nil {
+			messages++
+			if err == nil {
 				err = ch.Publish(markup, markup, false, false, amqp.Publishing{
 					Headers: headers, ContentType: markup, ContentEncoding: markup, CorrelationId: markup, ReplyTo: markup, MessageId: markup,
 					Type: markup, AppId: markup, UserId: markup, Body: []byte(markup),

@@ -135,7 +135,8 @@ func watch(in io.Reader, binaries string) error {
 	began := time.Now()
 	for clean := 0; clean < 2; time.Sleep(pause) {
 		left := processesOf(owned)
-		if clean++; len(left) > 0 {
+		clean++
+		if len(left) > 0 {
 			clean = 0
 		}
 		for _, pid := range left {

@@ -367,7 +367,8 @@ func deliver(src, dst net.Conn, underway <-chan parcel) {
 func (w *Network) sender(c net.Conn) int {
 	inode := ""
 	for range 3 { // a table that is read while it changes may miss one
-		if inode = socketOf(c.RemoteAddr(), c.LocalAddr()); inode != "" {
+		inode = socketOf(c.RemoteAddr(), c.LocalAddr())
+		if inode != "" {
 			break
 		}
 	}

@@ -46,7 +46,8 @@ func together(t *testing.T, all []*tenant, f func(*tenant)) {
 	for _, v := range all {
 		running.Go(func() { f(v) })
 	}
-	if running.Wait(); t.Failed() {
+	running.Wait()
+	if t.Failed() {
 		t.FailNow()
 	}
 }
@@ -82,7 +83,8 @@ func moveEstates(t *testing.T, p *singlePeer, c *cluster.Cluster, first, last in
 			before, victims, after = append(before, estate[:n]...), append(victims, estate[n]), append(after, estate[n+1:]...)
 		}
 		move := func(v *tenant) {
-			if v.move(c, verb); verb == "switch" {
+			v.move(c, verb)
+			if verb == "switch" {
 				v.with(c.Address(1), v.inWarren)
 			}
 		}
@@ -128,7 +130,8 @@ func (v *tenant) compare(c *cluster.Cluster, address string) {
 		v.t.Logf("%s: %d queues, %d messages; twice: %v; missing: %.300s", v.name, len(v.queues), len(v.sent), v.twice, fmt.Sprint(v.missing()))
 	}()
 	cluster.Eventually(v.t, 3*harness.Hang, "every message of "+v.name+" has arrived", func() bool {
-		if v.with(address, drain); v.t.Failed() || missing() == 0 {
+		v.with(address, drain)
+		if v.t.Failed() || missing() == 0 {
 			return true
 		}
 		time.Sleep(time.Second / 2) // delayed messages and retries are not due yet
@@ -214,7 +217,8 @@ func interrupt(c *cluster.Cluster, victims []*tenant, verb string, random *rand.
 		victims = nil
 		for _, w := range all {
 			t.Logf("%s: %s is killed during %s: %s, %d messages moved", w.name, whom, verb, w.phase, w.count)
-			if <-w.ended; !w.moving() {
+			<-w.ended
+			if !w.moving() {
 				victims = append(victims, w.tenant)
 			}
 		}
@@ -261,7 +265,8 @@ func (v *tenant) move(c *cluster.Cluster, verb string) {
 	defer v.busy.Store(false)
 	var r cluster.Result
 	cluster.Eventually(v.t, 4*harness.Hang, verb+" of "+v.name+" succeeds", func() bool {
-		if r = c.Tool("rabbitmqctl", 1, v.command(verb)...); r.Code != 0 {
+		r = c.Tool("rabbitmqctl", 1, v.command(verb)...)
+		if r.Code != 0 {
 			v.t.Logf("%s: %s exits with %d:\n%s%s", v.name, verb, r.Code, r.Stdout, r.Stderr)
 			time.Sleep(time.Second)
 		}

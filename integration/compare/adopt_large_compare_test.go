@@ -39,7 +39,8 @@ func (v *tenant) fillLarge(address string, queues, messages int) []int {
 			})
 		})
 	}
-	if filling.Wait(); v.t.Failed() {
+	filling.Wait()
+	if v.t.Failed() {
 		v.t.FailNow()
 	}
 	return lengths
@@ -85,7 +86,8 @@ func TestAdoptLargeEstate(t *testing.T) {
 			"largest resident memory %d MiB", verb, took.Round(time.Second), publishers.Round(10*time.Millisecond),
 			o.Starved("short").Round(10*time.Millisecond), peak>>20)
 		progress := regexp.MustCompile(`.*messages moved: \d+, left: \d+.*`).FindAllString(string(out), -1)
-		if t.Log(strings.Join(progress, "\n")); len(progress) < 3 {
+		t.Log(strings.Join(progress, "\n"))
+		if len(progress) < 3 {
 			t.Errorf("%s shows no progress:\n%s", verb, out)
 		}
 		v.with(o.Cluster.Address(1), func(ch *outbound.Channel) {

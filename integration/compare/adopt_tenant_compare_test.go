@@ -192,7 +192,8 @@ func (v *tenant) build(ch *outbound.Channel) {
 			count = int(limit)
 			v.declare(ch, name, door.Table{"x-max-length": limit}, false)
 		case 5:
-			if target = name + ".retry"; v.retryLoop(ch, name) {
+			target = name + ".retry"
+			if v.retryLoop(ch, name) {
 				line = ""
 			} else {
 				name = target
@@ -217,7 +218,8 @@ func (v *tenant) build(ch *outbound.Channel) {
 func (v *tenant) retryLoop(ch *outbound.Channel, name string) (due bool) {
 	v.declare(ch, name, door.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": name + ".retry"}, false)
 	ttl := int32(v.random.IntN(20_000))
-	if due = ttl%3 > 0; !due {
+	due = ttl%3 > 0
+	if !due {
 		ttl = int32(24 * time.Hour / time.Millisecond)
 	}
 	v.declare(ch, name+".retry", door.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": name, "x-message-ttl": ttl}, true)
@@ -269,7 +271,8 @@ func (v *tenant) startLoad(c *cluster.Cluster) {
 			for ; ctx.Err() == nil; time.Sleep(250 * time.Millisecond) {
 				if ch, err := v.dial(addresses[rand.IntN(3)]); err == nil {
 					for first := true; ctx.Err() == nil && step(ch, first); first = false {
-						if time.Sleep(50 * time.Millisecond); !v.busy.Load() {
+						time.Sleep(50 * time.Millisecond)
+						if !v.busy.Load() {
 							time.Sleep(200 * time.Millisecond)
 						}
 					}
@@ -281,7 +284,8 @@ func (v *tenant) startLoad(c *cluster.Cluster) {
 	var pending *sentMessage
 	client(func(ch *outbound.Channel, _ bool) bool {
 		if pending == nil || pending.confirmed {
-			if pending = nil; rand.IntN(2) == 0 {
+			pending = nil
+			if rand.IntN(2) == 0 {
 				pending = v.hashed()
 			} else {
 				pending = v.message("", "live", "live", "live", 0, nil)
@@ -305,7 +309,8 @@ func (v *tenant) startLoad(c *cluster.Cluster) {
 func (v *tenant) take(ch *outbound.Channel, queue string, most int) {
 	for range most {
 		d, ok, err := ch.Get(queue)
-		if v.must(err); !ok {
+		v.must(err)
+		if !ok {
 			return
 		}
 		v.arrived(queue, d)
@@ -316,7 +321,8 @@ func (v *tenant) take(ch *outbound.Channel, queue string, most int) {
 // drain consumes what a queue has, because each get from a quorum queue waits for the disk. Only a get shows that nothing is left.
 func (v *tenant) drain(ch *outbound.Channel, queue string) {
 	q, err := ch.QueueDeclare(door.QueueDeclare{Name: queue, Passive: true})
-	if v.must(err); q.Messages > 0 {
+	v.must(err)
+	if q.Messages > 0 {
 		tag, err := ch.Consume(queue, "", math.MaxUint16, nil)
 		v.must(err)
 		got := 0
@@ -367,7 +373,8 @@ func (v *tenant) arrived(queue string, d outbound.Received) {
 		v.twice[queue]++
 		return
 	}
-	if m.arrived = true; v.last == nil {
+	m.arrived = true
+	if v.last == nil {
 		v.last = map[string]int{}
 	}
 	if m.queue == "" && cmp.Or(v.last[m.line+" in"], slices.Index(v.queues, queue)+1) != slices.Index(v.queues, queue)+1 {

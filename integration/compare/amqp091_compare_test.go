@@ -30,7 +30,8 @@ func TestGoClient(t *testing.T) {
 	out := goClient(t, binary, c)
 	counts := map[string]int{}
 	for _, m := range regexp.MustCompile(`(?m)^\s*--- (PASS|FAIL|SKIP): (\S+)`).FindAllStringSubmatch(out, -1) {
-		if counts[m[1]]++; m[1] != "PASS" {
+		counts[m[1]]++
+		if m[1] != "PASS" {
 			t.Errorf("%s: %s", m[2], m[1])
 		}
 	}

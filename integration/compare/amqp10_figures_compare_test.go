@@ -82,7 +82,8 @@ func linkRate(t *testing.T, address string, window int) float64 {
 			if err == nil {
 				err = receiver.AcceptMessage(ctx, m)
 			}
-			if received, receiveErr = received+1, err; err != nil {
+			received, receiveErr = received+1, err
+			if err != nil {
 				return
 			}
 		}

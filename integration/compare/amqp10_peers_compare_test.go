@@ -62,7 +62,8 @@ func thereAndBack(t *testing.T, uri, address string, restartPeer func()) {
 		defer conn.Close()
 		for end := time.Now().Add(2 * harness.Hang); len(missing) > left; {
 			d, _, err := ch.Get("in", true)
-			if delete(missing, string(d.Body)); err != nil || time.Now().After(end) {
+			delete(missing, string(d.Body))
+			if err != nil || time.Now().After(end) {
 				t.Fatalf("%d messages are missing: %v\n%s", len(missing), err, c.Ctl(1, "shovel_status"))
 			}
 			if d.Body == nil {
@@ -116,7 +117,8 @@ func TestAMQP10GoClient(t *testing.T) {
 			t.Errorf("%s: %.500s", s.LeafNodeText, s.Failure.Message)
 		}
 	}
-	if t.Logf("%d passed", passed); passed < 138 {
+	t.Logf("%d passed", passed)
+	if passed < 138 {
 		t.Error("too few passed")
 	}
 }

@@ -95,7 +95,8 @@ func TestRabbitHole(t *testing.T) {
 			t.Errorf("%s: %s at %v: %.500s", name, s.State, s.Failure.Location.LineNumber, s.Failure.Message)
 		}
 	}
-	if t.Logf("%d passed", passed); passed < 174 {
+	t.Logf("%d passed", passed)
+	if passed < 174 {
 		t.Error("too few passed")
 	}
 }

@@ -179,7 +179,8 @@ func (p prometheus) fillsRabbitMQsDashboards(c *cluster.Cluster) {
 		all = append(all, `increase(rabbitmq_message_size_bytes_bucket{le="`+bound+`"}[1m])`)
 	}
 	for _, name := range strings.Fields(string(names)) {
-		if name = "rabbitmq_" + name; strings.HasSuffix(name, "_total") {
+		name = "rabbitmq_" + name
+		if strings.HasSuffix(name, "_total") {
 			name = "rate(" + name + "[1m])"
 		}
 		all = append(all, name)

@@ -190,7 +190,8 @@ func (c *client) read() (reply, error) {
 		if err != nil {
 			return r, err
 		}
-		if r.properties = header[12:]; binary.BigEndian.Uint64(header[4:]) > 0 {
+		r.properties = header[12:]
+		if binary.BigEndian.Uint64(header[4:]) > 0 {
 			r.body, err = c.readFrame() // bodies of scripts fit into a frame
 		}
 		return r, err

@@ -187,7 +187,8 @@ func (m *match) renew(name string) error {
 				return err
 			}
 		}
-		if s.VHost = name; name != "" {
+		s.VHost = name
+		if name != "" {
 			if err := s.Prepare(); err != nil {
 				return err
 			}

@@ -72,7 +72,8 @@ func Shrink(steps []string, differs func([]string) bool) []string {
 		words := strings.Fields(steps[i])
 		for k := len(words) - 1; k > 0 && strings.Contains(words[k], "="); k-- {
 			fewer, simpler := slices.Delete(slices.Clone(words), k, k+1), slices.Clone(steps)
-			if simpler[i] = strings.Join(fewer, " "); differs(simpler) {
+			simpler[i] = strings.Join(fewer, " ")
+			if differs(simpler) {
 				steps, words = simpler, fewer
 			}
 		}

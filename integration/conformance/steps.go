@@ -97,7 +97,8 @@ func (r *run) declareQueue(name string, fields []string) (string, error) {
 		if closed := (*closedError)(nil); errors.As(err, &closed) {
 			err = r.revive(&r.control, r.Masters, closed.connection)
 		}
-		if r.busy = true; err != nil {
+		r.busy = true
+		if err != nil {
 			return "", err
 		}
 	}
@@ -201,7 +202,8 @@ func (r *run) publish(exchange, key string, mandatory bool, properties, body []b
 	returned := ""
 	for err == nil {
 		var answer reply
-		switch answer, err = r.client.read(); answer.method {
+		answer, err = r.client.read()
+		switch answer.method {
 		case basicReturn:
 			returned, err = formatProperties(answer.properties)
 			returned = strings.TrimSpace("returned "+returned) + "; "
@@ -221,7 +223,8 @@ func (r *run) get(queue string, noAck bool) (string, error) {
 	if err != nil || answer.method != basicGetOK {
 		return empty, err
 	}
-	if r.last, r.busy = answer, true; !noAck {
+	r.last, r.busy = answer, true
+	if !noAck {
 		r.held = append(r.held, delivery{binary.BigEndian.Uint64(answer.args), queue})
 	}
 	exchange, rest := shortString(answer.args[9:])
@@ -241,7 +244,8 @@ func (r *run) drain(queue string) (string, error) {
 		if err == nil && r.lettering && r.busy {
 			err, r.busy = r.settle(), false
 		}
-		if all = append(all, one); one == empty || err != nil {
+		all = append(all, one)
+		if one == empty || err != nil {
 			return strings.Join(all, "\n"), err
 		}
 	}

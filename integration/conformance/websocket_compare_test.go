@@ -82,7 +82,8 @@ func (ws *webSocket) Write(b []byte) (int, error) {
 	const last, text, octets, ping, pong = 0x80, 1, 2, 9, 10
 	var out []byte
 	frame := func(first byte, payload []byte) { // with a mask of zeros
-		if out = append(out, first, 0x80|byte(min(len(payload), 126))); len(payload) >= 126 {
+		out = append(out, first, 0x80|byte(min(len(payload), 126)))
+		if len(payload) >= 126 {
 			out = binary.BigEndian.AppendUint16(out, uint16(len(payload)))
 		}
 		out = append(append(out, 0, 0, 0, 0), payload...)
@@ -115,7 +116,8 @@ func (ws *webSocket) Read(b []byte) (n int, err error) {
 		if _, err := io.ReadFull(ws.in, head[:2]); err != nil {
 			return 0, err
 		}
-		if ws.left = int(head[1]); ws.left == 126 {
+		ws.left = int(head[1])
+		if ws.left == 126 {
 			_, err = io.ReadFull(ws.in, head[2:])
 			ws.left = int(binary.BigEndian.Uint16(head[2:]))
 		}

@@ -90,7 +90,8 @@ func (o *TakeOver) StandBeside() {
 // Move runs f while queue "long" has a backlog, and returns the longest time without a confirm.
 func (o *TakeOver) Move(what string, backlog int, f func()) time.Duration {
 	o.T.Helper()
-	if o.lag.Store(backlog > 0); backlog > 0 {
+	o.lag.Store(backlog > 0)
+	if backlog > 0 {
 		o.Flows("beginning to lag", "short")
 		OnChannel(o.T, o.Warren[0], func(ch *amqp.Channel) error { PublishNumbers(o.T, ch, "long", backlog); return nil })
 	}

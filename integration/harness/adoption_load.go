@@ -101,7 +101,8 @@ func (l *MovingLoad) publish(ch *amqp.Channel, p int) {
 				return
 			}
 			l.Locked(func() {
-				if l.confirmed[p]++; l.confirmed[p] > 1 {
+				l.confirmed[p]++
+				if l.confirmed[p] > 1 {
 					l.longest = max(l.longest, time.Since(l.last[p]))
 				}
 				l.last[p] = time.Now()

@@ -47,7 +47,8 @@ func CourierAt(t *testing.T, address string) *courier {
 }
 
 func (c *courier) Did(err error) {
-	if c.t.Helper(); err != nil {
+	c.t.Helper()
+	if err != nil {
 		c.t.Fatal(err)
 	}
 }
@@ -80,7 +81,8 @@ func (c *courier) Expects(queue string, joined bool) *courier {
 	for i, want := range parcels() {
 		m, err := r.Receive(c.Ctx, nil)
 		c.Did(err)
-		if c.Did(r.AcceptMessage(c.Ctx, m)); !reflect.DeepEqual(bare(m), bare(want)) {
+		c.Did(r.AcceptMessage(c.Ctx, m))
+		if !reflect.DeepEqual(bare(m), bare(want)) {
 			text, _ := json.Marshal(bare(m))
 			c.t.Errorf("message %d of %s arrives as %.700s", i, queue, text)
 		}

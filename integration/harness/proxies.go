@@ -54,7 +54,8 @@ func StartProxy(t *testing.T, address, settings string, command ...string) (outp
 		return string(text)
 	}
 	t.Cleanup(func() {
-		if _, _ = cmd.Process.Kill(), cmd.Wait(); t.Failed() {
+		_, _ = cmd.Process.Kill(), cmd.Wait()
+		if t.Failed() {
 			t.Logf("%s says:\n%s", command[0], output())
 		}
 	})

@@ -211,7 +211,8 @@ func MirroredAndNot(t *testing.T, c *cluster.Cluster, messages int) map[string]m
 	for i, queue := range []string{"ha.orders", "plain.orders"} {
 		DeclareQueue(t, c, i+1, queue)
 		p := NewPublisher("p1")
-		if p.Run(c.URI(3), queue, messages); p.Err != nil {
+		p.Run(c.URI(3), queue, messages)
+		if p.Err != nil {
 			t.Fatal(p.Err)
 		}
 		confirmed[queue] = map[string]map[int]bool{"p1": p.Confirmed}

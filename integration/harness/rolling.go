@@ -137,7 +137,8 @@ func (f *follower) follow(uri string) error {
 				return amqp.ErrClosed
 			}
 			f.mu.Lock()
-			if f.seen[string(d.Body)]++; f.seen[string(d.Body)] > 1 && !d.Redelivered {
+			f.seen[string(d.Body)]++
+			if f.seen[string(d.Body)] > 1 && !d.Redelivered {
 				f.doubled = append(f.doubled, string(d.Body))
 			}
 			f.mu.Unlock()

@@ -91,7 +91,8 @@ func readWholeStream(t *testing.T, uri string, published int, offsets map[int]in
 	})
 	// Retention may overtake the reader. Then what the reader missed is gone for the next one too.
 	if afterGap > 0 {
-		if first = readWholeStream(t, uri, published, offsets); first < afterGap {
+		first = readWholeStream(t, uri, published, offsets)
+		if first < afterGap {
 			t.Fatalf("a reader skipped the messages before %d, although the stream begins with %d", afterGap, first)
 		}
 	}

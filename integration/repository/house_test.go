@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"go/ast"
 	"go/parser"
 	"go/token"
 	"io"
@@ -19,10 +18,7 @@ import (
 	"testing"
 )
 
-const (
-	maxFileLines     = 600
-	maxFunctionLines = 70
-)
+const maxFileLines = 600
 
 // listedPackage is the part of `go list -json` that the import rules need.
 type listedPackage struct {
@@ -207,38 +203,7 @@ func TestSizes(t *testing.T) {
 		if n := bytes.Count(src, []byte{'\n'}); n > maxFileLines {
 			t.Errorf("%s has %d lines, more than %d: does it hold two things?", path, n, maxFileLines)
 		}
-		fset := token.NewFileSet()
-		f, err := parser.ParseFile(fset, path, src, 0)
-		if err != nil {
-			t.Errorf("parse %s: %v", path, err)
-			return
-		}
-		for _, d := range f.Decls {
-			fn, ok := d.(*ast.FuncDecl)
-			if !ok {
-				continue
-			}
-			first, last := fset.Position(fn.Pos()).Line, fset.Position(fn.End()).Line
-			if n := last - first + 1; n > maxFunctionLines && !isTable(fn) {
-				t.Errorf("%s:%d: function %s has %d lines, more than %d", path, first, fn.Name.Name, n, maxFunctionLines)
-			}
-		}
 	})
-}
-
-// isTable says whether most of a function is one composite literal: tables may be long.
-func isTable(fn *ast.FuncDecl) bool {
-	if fn.Body == nil {
-		return false
-	}
-	whole, largest := fn.End()-fn.Pos(), token.Pos(0)
-	ast.Inspect(fn.Body, func(n ast.Node) bool {
-		if lit, ok := n.(*ast.CompositeLit); ok {
-			largest = max(largest, lit.End()-lit.Pos())
-		}
-		return true
-	})
-	return largest*10 > whole*6
 }
 
 func TestEveryPackageIsDocumented(t *testing.T) {

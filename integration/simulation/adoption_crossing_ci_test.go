@@ -22,7 +22,8 @@ func (n *Node) settleVHost(change admin.AdoptionChange) (notes []string, _ error
 	}
 	n.c.await(mending, "the account is complete", func() error {
 		account, err := answer(n, recovery, admin.AdoptionAccount, admin.AdoptionQuery{VHost: change.VHost})
-		if notes = account.Notes; err == nil && !account.Complete {
+		notes = account.Notes
+		if err == nil && !account.Complete {
 			err = errors.New(account.Problem)
 		}
 		return err

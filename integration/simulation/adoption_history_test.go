@@ -35,7 +35,8 @@ func playAdoption(t *testing.T, sc *Scenario) {
 	s.c.awaitHome()
 	s.drainAndJudge(end)
 	held.finish()
-	if t.Logf("%d moves, %d confirmed messages", moves, s.h.Count(Confirmed)); moves == 0 && len(sc.Storms) > 2 {
+	t.Logf("%d moves, %d confirmed messages", moves, s.h.Count(Confirmed))
+	if moves == 0 && len(sc.Storms) > 2 {
 		s.c.t.Errorf("no move has begun")
 	}
 }

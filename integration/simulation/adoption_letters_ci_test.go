@@ -27,7 +27,8 @@ func TestStagedDeadLettersDoNotPassForMovedMessages(t *testing.T) {
 			c.adopt()
 			n.disk.setSpeed(Speed{Sync: 800 * time.Millisecond})
 			must(t, n.askToMove(admin.AdoptionChange{}))
-			if c.logs("phase=copying"); lose {
+			c.logs("phase=copying")
+			if lose {
 				n.purgeCopied()
 			}
 			c.awaitHome()

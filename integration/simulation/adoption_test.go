@@ -79,7 +79,8 @@ func duringCuts(t *testing.T, test func(t *testing.T, c, destination *Cluster)) 
 			n.store("one", "two", "three")
 			must(t, n.moveAwayFrom(source))
 			c.logs("adoption phase begins.* phase=cutting")
-			if test(t, c, destination); c.awaitHome() == source {
+			test(t, c, destination)
+			if c.awaitHome() == source {
 				t.Fatalf("the home is still %s", source)
 			}
 		}

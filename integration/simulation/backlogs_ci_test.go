@@ -125,7 +125,8 @@ func (b backlogCase) start(ctx context.Context, t *testing.T, c *Cluster, queue 
 		running.Go(func() {
 			defer func() { conn.Close() }()
 			for w.run(ctx, deliveries); w.crashes > 0; w.run(ctx, deliveries) {
-				if conn.Close(); sleep(ctx, w.crashes) != nil {
+				conn.Close()
+				if sleep(ctx, w.crashes) != nil {
 					return
 				}
 				conn, deliveries = w.connect(c, queue, i)
@@ -161,7 +162,8 @@ func (n *Node) says(t *testing.T, queue, pattern string) {
 	t.Helper()
 	var ring struct{ Backlog admin.Backlog }
 	n.requestJSON("GET", "queues/%2F/"+url.PathEscape(queue)+"/ring", "", &ring)
-	if t.Log(queue, ": ", ring.Backlog.Text); !regexp.MustCompile(pattern).MatchString(ring.Backlog.Text) {
+	t.Log(queue, ": ", ring.Backlog.Text)
+	if !regexp.MustCompile(pattern).MatchString(ring.Backlog.Text) {
 		t.Errorf("%q should say %s", queue, pattern)
 	}
 }
@@ -192,7 +194,8 @@ func TestStagedBacklogsSayWhyTheyGrow(t *testing.T) {
 		n, cases, want := c.Nodes[2], backlogCases(), map[string]string{}
 		n.putPolicy("all", ".", 0, `{"ha-mode":"all","ha-sync-mode":"automatic"}`)
 		for queue, b := range cases {
-			if b.start(ctx, t, c, queue, &running); b.note != "" {
+			b.start(ctx, t, c, queue, &running)
+			if b.note != "" {
 				want[queue] = b.note
 			}
 		}
@@ -214,12 +217,14 @@ func TestStagedBacklogsSayWhyTheyGrow(t *testing.T) {
 		if k[0].Rate+k[2].Rate != 1 || k[0].Age != 0 || k[1].Age < 265 || k[1] != (shownConsumer{"worker-2", "guest", 10, k[1].Age, false, 0}) {
 			t.Errorf("the consumers are %+v", k)
 		}
-		if k = n.shownConsumers("stream"); k[0].Holds != 10 || k[0].Age < 265 {
+		k = n.shownConsumers("stream")
+		if k[0].Holds != 10 || k[0].Age < 265 {
 			t.Errorf("the stream's reader is %+v", k)
 		}
 		c.Nodes[0].Kill()
 		time.Sleep(70 * time.Second)
-		if k = n.shownConsumers("stuck"); k[1].Holds != 10 || !k[1].AtLeast || n.backlogNotes()["stuck"] != "consumers_stuck" {
+		k = n.shownConsumers("stuck")
+		if k[1].Holds != 10 || !k[1].AtLeast || n.backlogNotes()["stuck"] != "consumers_stuck" {
 			t.Errorf("after a failover the consumers are %+v, and the notes %v", k, n.backlogNotes())
 		}
 	})
@@ -245,7 +250,8 @@ func (n *Node) judges(t *testing.T, cases map[string]backlogCase) {
 	t.Helper()
 	notes := n.backlogNotes()
 	for queue, b := range cases {
-		if n.says(t, queue, b.says); notes[queue] != b.note {
+		n.says(t, queue, b.says)
+		if notes[queue] != b.note {
 			t.Errorf("the doctor notes %q of %q, and not %q", notes[queue], queue, b.note)
 		}
 	}
@@ -294,7 +300,8 @@ func TestStagedBacklogsOutliveTheirMasters(t *testing.T) {
 		time.Sleep(110 * time.Second)
 		c.Nodes[0].Kill()
 		time.Sleep(80 * time.Second)
-		if c.Nodes[2].judges(t, cases); c.alarming("consumers_stuck", "hung") != 1 || c.alarming("backlog_age_seconds", "dead") < 180 {
+		c.Nodes[2].judges(t, cases)
+		if c.alarming("consumers_stuck", "hung") != 1 || c.alarming("backlog_age_seconds", "dead") < 180 {
 			t.Error("the alerts have lost sight of a consumer")
 		}
 
@@ -388,7 +395,8 @@ func TestStagedBlockedWorkersAreNotStuck(t *testing.T) {
 				time.Sleep(70 * time.Second)
 				block(n, true)
 				time.Sleep(70 * time.Second)
-				if n.judges(t, cases); c.alarming("consumers_stuck", "together") != 0 || c.alarming("consumers_stuck", "hung") != 1 {
+				n.judges(t, cases)
+				if c.alarming("consumers_stuck", "together") != 0 || c.alarming("consumers_stuck", "hung") != 1 {
 					t.Error("the alert is about the wrong consumer")
 				}
 				block(n, false)

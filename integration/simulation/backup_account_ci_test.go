@@ -47,7 +47,8 @@ func TestRestoreCountsWhateverHappensInBetween(t *testing.T) {
 				for i := range all {
 					body := fmt.Append(make([]byte, 0, blockMessage), i, " ")
 					d, err := ch.PublishWithDeferredConfirm("", "q", false, false, rabbit.Publishing{DeliveryMode: uint8(1 + i%2), Body: body[:blockMessage]})
-					if must(t, err); !d.Wait() {
+					must(t, err)
+					if !d.Wait() {
 						t.Fatal("a message was nacked")
 					}
 				}
@@ -79,7 +80,8 @@ func TestRestoreReadsBeforeItPurges(t *testing.T) {
 			{IfNotEmpty: backup.Append, DryRun: true}, {IfNotEmpty: backup.Replace, DryRun: true}, {IfNotEmpty: backup.Replace},
 		} {
 			r, err := b.tryRestore(t.Context(), o)
-			if must(t, err); r.Queues[0].Messages != 0 {
+			must(t, err)
+			if r.Queues[0].Messages != 0 {
 				t.Errorf("with %+v the account is %+v", o, r.Queues)
 			}
 			says(t, r.Losses, file+" is missing")
@@ -143,7 +145,8 @@ func TestStuckQueuesHoldUpOnlyThemselves(t *testing.T) {
 		began, took := time.Now(), time.Hour
 		b.before = nth(1, func(r snap.RestoreRequest) bool { return r.Step == snap.StepSettle }, func(snap.RestoreRequest) { took = time.Since(began) })
 		r, err := b.tryRestore(t.Context(), backup.RestoreOptions{})
-		if must(t, err); took > time.Second || len(r.Failures) != 21 {
+		must(t, err)
+		if took > time.Second || len(r.Failures) != 21 {
 			t.Errorf("the first queue was full after %s, and the restore reports %q", took, r.Failures)
 		}
 		s := n.metadataNow()

@@ -217,7 +217,8 @@ func TestBackupNamesWhatItLacks(t *testing.T) {
 		b := tool{node: leader, dir: t.TempDir()}
 		began := time.Now()
 		created, err := b.tryCreate(context.Background(), backup.CreateOptions{Meter: backup.Meter{BytesPerSecond: 8 * snap.BlockBytes}})
-		if must(t, err); len(created.Missing) != 1 || created.Missing[0].Name.Name != "alone" || created.Messages() != 3*block {
+		must(t, err)
+		if len(created.Missing) != 1 || created.Missing[0].Name.Name != "alone" || created.Messages() != 3*block {
 			t.Fatalf("the backup has %d messages and lacks %v", created.Messages(), created.Missing)
 		}
 		if took := time.Since(began); took < time.Second/4 {
@@ -237,7 +238,8 @@ func TestBackupNamesWhatItLacks(t *testing.T) {
 		_, err = leader.channel().QueuePurge("q", false)
 		must(t, err)
 		r, err := b.tryRestore(context.Background(), backup.RestoreOptions{})
-		if must(t, err); len(r.Losses) != 2 || !strings.Contains(r.Losses[0], `"alone"`) || !strings.Contains(r.Losses[1], damaged.File) {
+		must(t, err)
+		if len(r.Losses) != 2 || !strings.Contains(r.Losses[0], `"alone"`) || !strings.Contains(r.Losses[1], damaged.File) {
 			t.Errorf("the restore reports %q", r.Losses)
 		}
 		leader.holdsNumbers("q", 0, int(damaged.Positions.First())-1, int(damaged.Positions.Last()), 3*block)
@@ -264,7 +266,8 @@ func TestBackupKeepsWhatMessagesCarry(t *testing.T) {
 		must(t, ch.QueueBind("due", "", "later", false, nil))
 		send := func(exchange, key string, m rabbit.Publishing) {
 			d, err := ch.PublishWithDeferredConfirm(exchange, key, false, false, m)
-			if must(t, err); !d.Wait() {
+			must(t, err)
+			if !d.Wait() {
 				t.Fatalf("a message to %s was nacked", key)
 			}
 		}

@@ -24,7 +24,8 @@ func (n *Node) publishMarked(from, to int) {
 	for i := from; i < to; i++ {
 		d, err := ch.PublishWithDeferredConfirm("", "q", false, false,
 			rabbit.Publishing{DeliveryMode: rabbit.Persistent, Body: fmt.Appendf(nil, "%d <message %d>", i, i)})
-		if must(n.c.t, err); !d.Wait() {
+		must(n.c.t, err)
+		if !d.Wait() {
 			n.c.t.Fatal("a message was nacked")
 		}
 	}

@@ -67,7 +67,8 @@ func TestBackupEndsWhileQueuesComeAndGo(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 				defer cancel()
 				made, err := b.tryCreate(ctx, backup.CreateOptions{})
-				if must(t, err); made.Messages() != 3 || made.Complete() {
+				must(t, err)
+				if made.Messages() != 3 || made.Complete() {
 					t.Errorf("the backup has %d messages, and names as missing %v", made.Messages(), made.Missing)
 				}
 			})

@@ -224,7 +224,8 @@ func TestRestoreForeseesTheClustersQueueLimit(t *testing.T) {
 		b.node = serving(t, 2, 1, func(c *config.Config) { c.Replication.QueueLimit = 1 }).Nodes[0]
 		for _, dryRun := range []bool{true, false} {
 			r, err := b.tryRestore(t.Context(), backup.RestoreOptions{DryRun: dryRun})
-			if must(t, err); r.Queues[0].Messages != 2 || r.Queues[1].Lacking() != 2 {
+			must(t, err)
+			if r.Queues[0].Messages != 2 || r.Queues[1].Lacking() != 2 {
 				t.Errorf("the account is %+v", r.Queues)
 			}
 			says(t, r.Losses, "raise cluster_queue_limit")

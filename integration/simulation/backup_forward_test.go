@@ -41,7 +41,8 @@ var forwarders = map[string]func(*testing.T, *Node, *rabbit.Channel){
 func sendTransient(t *testing.T, ch *rabbit.Channel, exchange, key string, headers rabbit.Table) {
 	for i := range 3 {
 		d, err := ch.PublishWithDeferredConfirm(exchange, key, false, false, rabbit.Publishing{Headers: headers, Body: fmt.Append(nil, i)})
-		if must(t, err); !d.Wait() {
+		must(t, err)
+		if !d.Wait() {
 			t.Fatalf("message %d was nacked", i)
 		}
 	}
@@ -177,7 +178,8 @@ func TestLettersThatReachNoQueueAreNoSuccess(t *testing.T) {
 				b := backUpForwarder(t, "expired")
 				obstacles["max-queues"](t, b.node)
 				r, err := b.tryRestore(t.Context(), o)
-				if must(t, err); r.Queues[0].Unrouted != 3 || len(r.Failures) > 0 {
+				must(t, err)
+				if r.Queues[0].Unrouted != 3 || len(r.Failures) > 0 {
 					t.Errorf("the account is %+v, with the failures %q", r.Queues, r.Failures)
 				}
 				says(t, r.Losses, "3 due or dead messages of queue \"source\" in vhost \"/\" have reached no queue")

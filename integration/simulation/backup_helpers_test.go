@@ -167,7 +167,8 @@ func (n *Node) takeAll(queue string) (all []rabbit.Delivery) {
 	must(n.c.t, err)
 	for {
 		d, ok, err := ch.Get(queue, true)
-		if must(n.c.t, err); !ok {
+		must(n.c.t, err)
+		if !ok {
 			return all
 		}
 		all = append(all, d)

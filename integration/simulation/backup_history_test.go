@@ -120,7 +120,8 @@ func (l *ledger) publisher(ctx context.Context, rng *rand.Rand) func(*rabbit.Cha
 		err := ch.Confirm(false)
 		for ; err == nil && ctx.Err() == nil; time.Sleep(upTo(rng, 100*time.Millisecond)) {
 			exchange, to := "", oneOf(rng, toBacklog, toBacklog, toExpiry, toDelay)
-			if circling++; circling <= 12 {
+			circling++
+			if circling <= 12 {
 				to = []string{toRetry, toShovel}[circling%2]
 			}
 			number := l.enter(to)
@@ -230,7 +231,8 @@ func playBackups(t *testing.T, seed uint64) {
 		b, began := tool{oneOf(rng, c.Nodes...), dir, hesitant(fork(rng))}, time.Now()
 		under(c, rng, time.Second, func() {
 			created, err := b.tryCreate(context.Background(), backup.CreateOptions{Dial: b.from(line)})
-			if c.Note(fmt.Sprintf("backup: %v", err)); err == nil && created.Complete() {
+			c.Note(fmt.Sprintf("backup: %v", err))
+			if err == nil && created.Complete() {
 				promised[created.ID] = l.promised(began, time.Now())
 			}
 		})
@@ -250,7 +252,8 @@ func restoreUnderFaults(t *testing.T, rng *rand.Rand, dir, id string, nodes int)
 	b, finished := tool{c.Nodes[0], dir, hesitant(fork(rng))}, false
 	attempt := func() {
 		r, err := b.tryRestore(context.Background(), backup.RestoreOptions{Selection: backup.Selection{ID: id}})
-		if c.Note(fmt.Sprintf("restore: %+v, %v", r, err)); err == nil && len(r.Losses) > 0 {
+		c.Note(fmt.Sprintf("restore: %+v, %v", r, err))
+		if err == nil && len(r.Losses) > 0 {
 			t.Errorf("the restore reports %q", r.Losses)
 		}
 		finished = err == nil && len(r.Failures) == 0
@@ -317,7 +320,8 @@ func (l *ledger) check(t *testing.T, c *Cluster, promised map[int]bool) {
 		for _, queue := range backupQueues {
 			for _, d := range c.Nodes[0].takeAll(queue) {
 				number, err := numberIn(d.Body)
-				if delete(promised, number); err != nil || number >= len(l.entered) {
+				delete(promised, number)
+				if err != nil || number >= len(l.entered) {
 					t.Fatalf("nobody has published %q", d.Body)
 				}
 				if _, sure := l.confirmed[number]; sure && queue == toBacklog { // one without a confirm may arrive after later ones

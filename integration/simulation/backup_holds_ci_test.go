@@ -94,7 +94,8 @@ func TestPruneKeepsTheLastBackupBeforeDamage(t *testing.T) {
 		n.c.fill(n, "q", 3)
 		d, err := n.channel().PublishWithDeferredConfirm("", "q", false, false,
 			rabbit.Publishing{DeliveryMode: rabbit.Persistent, Body: []byte("3 <message>")})
-		if must(t, err); !d.Wait() {
+		must(t, err)
+		if !d.Wait() {
 			t.Fatal("the message was nacked")
 		}
 		publish(t, n.channel(), "q", 4, 6)
@@ -110,7 +111,8 @@ func TestPruneKeepsTheLastBackupBeforeDamage(t *testing.T) {
 		must(t, err)
 		defer dir.Close()
 		p, err := dir.Prune(1)
-		if must(t, err); len(p.Spared) != 1 || p.Spared[0].ID != last {
+		must(t, err)
+		if len(p.Spared) != 1 || p.Spared[0].ID != last {
 			t.Errorf("prune gives %+v, want %s spared", p, last)
 		}
 	})

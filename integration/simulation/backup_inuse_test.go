@@ -168,7 +168,8 @@ func (u *inUse) rehearse() {
 			return tool{node: empty.Nodes[0]}.dial, nil
 		},
 	})
-	if must(u.t, err); len(r.Losses)+len(r.Failures) > 0 {
+	must(u.t, err)
+	if len(r.Losses)+len(r.Failures) > 0 {
 		empty.t.Errorf("a rehearsal reports losses\n%s", strings.Join(slices.Concat(r.Losses, r.Failures), "\n"))
 	}
 }

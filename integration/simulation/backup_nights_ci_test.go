@@ -203,7 +203,8 @@ func (m *month) rehearse() {
 	r, err := backup.Rehearse(context.Background(), dir, backup.RehearseOptions{
 		Start: func(context.Context, *archive.Backup) (backup.Dial, error) { return tool{node: c.Nodes[0]}.dial, nil },
 	})
-	if must(m.t, err); len(r.Losses)+len(r.Failures) > 0 {
+	must(m.t, err)
+	if len(r.Losses)+len(r.Failures) > 0 {
 		m.t.Fatalf("the rehearsal of a backup that calls itself complete reports %q and %q", r.Losses, r.Failures)
 	}
 	for name, s := range m.queues {
@@ -296,7 +297,8 @@ func (m *month) sleepByDay() {
 		}
 	}
 	time.Sleep(24 * time.Hour)
-	if m.away = max(0, m.away-1); m.away == 0 {
+	m.away = max(0, m.away-1)
+	if m.away == 0 {
 		running = m.c.Nodes
 	}
 	for _, n := range running {

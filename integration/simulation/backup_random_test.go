@@ -140,7 +140,8 @@ func restoreWithCrashes(t *testing.T, rng *rand.Rand, c *Cluster, dir string) (c
 			<-done
 		}
 		kill()
-		if c.Note(fmt.Sprintf("restore: %v", err)); err == nil && len(r.Failures) == 0 {
+		c.Note(fmt.Sprintf("restore: %v", err))
+		if err == nil && len(r.Failures) == 0 {
 			checkAccount(t, r)
 			return crashed
 		} else if err == nil {

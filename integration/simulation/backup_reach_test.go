@@ -25,7 +25,8 @@ func sendThree(t *testing.T, ch *rabbit.Channel, exchange string, headers rabbit
 	for i := range 3 {
 		m := rabbit.Publishing{DeliveryMode: rabbit.Persistent, Headers: headers, Body: fmt.Append(nil, i)}
 		d, err := ch.PublishWithDeferredConfirm(exchange, "", false, false, m)
-		if must(t, err); !d.Wait() {
+		must(t, err)
+		if !d.Wait() {
 			t.Fatalf("message %d was nacked", i)
 		}
 	}

@@ -54,7 +54,8 @@ func TestBackupGoesOnPastDamageInTheCluster(t *testing.T) {
 				for i := range 10 {
 					d, err := ch.PublishWithDeferredConfirm("", "q", false, false,
 						rabbit.Publishing{DeliveryMode: rabbit.Persistent, Body: fmt.Appendf(nil, "%d <message>", i)})
-					if must(t, err); !d.Wait() {
+					must(t, err)
+					if !d.Wait() {
 						t.Fatal("a message was nacked")
 					}
 				}
@@ -72,7 +73,8 @@ func TestBackupGoesOnPastDamageInTheCluster(t *testing.T) {
 				}
 				b := tool{node: n, dir: t.TempDir()}
 				created, err := b.tryCreate(t.Context(), backup.CreateOptions{})
-				if must(t, err); created.Complete() != slices.Equal(c.holds, []int{0, 10}) {
+				must(t, err)
+				if created.Complete() != slices.Equal(c.holds, []int{0, 10}) {
 					t.Errorf("the backup lacks %v", created.Missing)
 				}
 				n.seesInSync(c.nodes - 1)

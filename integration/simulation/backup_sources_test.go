@@ -70,7 +70,8 @@ func (b tool) createOld() {
 			return withoutCatalog{conn}, err
 		},
 	})
-	if must(t, err); created.Catalog != nil || !created.Complete() {
+	must(t, err)
+	if created.Catalog != nil || !created.Complete() {
 		t.Fatalf("the backup has a catalog, or lacks %v", created.Missing)
 	}
 }
@@ -121,7 +122,8 @@ func fanOutNumbers(t *testing.T, n *Node, from, to int) {
 	ch := n.channel()
 	for i := from; i < to; i++ {
 		d, err := ch.PublishWithDeferredConfirm("amq.fanout", "", false, false, rabbit.Publishing{DeliveryMode: rabbit.Persistent, Body: fmt.Append(nil, i)})
-		if must(t, err); !d.Wait() {
+		must(t, err)
+		if !d.Wait() {
 			t.Fatalf("message %d was nacked", i)
 		}
 	}

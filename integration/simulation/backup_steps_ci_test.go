@@ -23,7 +23,8 @@ func TestQueueThatSpoilsTwentyCutsIsMissing(t *testing.T) {
 				if !ok {
 					return
 				}
-				if cuts++; cuts > spoil {
+				cuts++
+				if cuts > spoil {
 					return
 				}
 				if err := n.Ask(func(ctx context.Context, n admin.Node) error { // the node forgets that it watches the queue

@@ -157,7 +157,8 @@ func TestExpiredMessagesInADryRunAndInACopy(t *testing.T) {
 			declareQueue(t, ch, "jobs", nil)
 			declareQueue(t, ch, "retry", lettersTo("jobs"))
 			d, err := ch.PublishWithDeferredConfirm("", "retry", false, false, rabbit.Publishing{Expiration: "20000"})
-			if must(t, err); !d.Wait() {
+			must(t, err)
+			if !d.Wait() {
 				t.Fatal("the message was nacked")
 			}
 		})
@@ -317,7 +318,8 @@ func TestRestoredRejectionsCountTowardsTheirTargetsLimit(t *testing.T) {
 		})
 		b.meetsLiveTarget(t, 5)
 		r, err := b.tryRestore(t.Context(), backup.RestoreOptions{AllowOverflow: true})
-		if must(t, err); len(r.Queues) != 1 || r.Queues[0].PassedOn != 3 || len(r.Targets) != 1 || r.Targets[0].Dropped != 1 {
+		must(t, err)
+		if len(r.Queues) != 1 || r.Queues[0].PassedOn != 3 || len(r.Targets) != 1 || r.Targets[0].Dropped != 1 {
 			t.Errorf("the account is %+v, %+v", r.Queues, r.Targets)
 		}
 	})

@@ -49,7 +49,8 @@ func TestBackupHasTheJobsThatAWorkerPassesOn(t *testing.T) {
 				})
 				b := tool{n, t.TempDir(), func(request string, args any) {
 					if r, ok := args.(snap.SurveyRequest); ok && r.Watch {
-						if cuts++; cuts == 1 {
+						cuts++
+						if cuts == 1 {
 							fill("first")
 						}
 					}
@@ -91,7 +92,8 @@ func TestBackupOverASlowLineComesToAnEnd(t *testing.T) {
 			workers.Go(func() { keepWorking(ctx, c, rand.New(rand.NewPCG(1, 1)), jobWorker(ctx, from, to)) })
 		}
 		created, err := b.tryCreate(ctx, backup.CreateOptions{Dial: b.from(c.outpost("backups", Path{Bandwidth: 20e3}))})
-		if must(t, err); !created.Complete() {
+		must(t, err)
+		if !created.Complete() {
 			t.Fatalf("the backup lacks %v", created.Missing)
 		}
 		l.checkFiles(t, b.dir, created.ID, l.promised(time.Now(), time.Now()))

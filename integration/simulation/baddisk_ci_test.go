@@ -86,7 +86,8 @@ func TestStagedStopOnAFailedDiskAfterTheLeaderHasDied(t *testing.T) {
 		c.logs("starting an election. node=" + n.Name())
 		time.Sleep(time.Minute)
 		began := time.Now()
-		if _ = n.Stop(); time.Since(began) > 30*time.Second {
+		_ = n.Stop()
+		if time.Since(began) > 30*time.Second {
 			t.Errorf("the stop took %v", time.Since(began))
 		}
 	})

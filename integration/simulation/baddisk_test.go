@@ -127,7 +127,8 @@ func TestStagedStopJustAfterTheDiskHasFailed(t *testing.T) {
 		defer n.disk.fail(unix.EIO)()
 		defer leader.changeMetadata()()
 		began := time.Now()
-		if _ = n.Stop(); time.Since(began) > 30*time.Second {
+		_ = n.Stop()
+		if time.Since(began) > 30*time.Second {
 			t.Errorf("the stop took %v", time.Since(began))
 		}
 	})

@@ -413,7 +413,8 @@ type deadline struct {
 func (d *deadline) set(t time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	switch d.at = t; {
+	d.at = t
+	switch {
 	case d.timer == nil && t.IsZero():
 	case d.timer == nil:
 		d.timer = time.AfterFunc(time.Until(t), func() { wake(d.wakes) })

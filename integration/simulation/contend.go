@@ -47,7 +47,8 @@ func (s *clients) contend(rng *rand.Rand) {
 		if now := len(s.h.Changes()) / changesPerRound; now > round {
 			c.Verb, round = of.verbs[0], now
 		}
-		if c.Outcome = of.ask(oneOf(rng, s.c.Nodes...), c); c.Outcome != unsent {
+		c.Outcome = of.ask(oneOf(rng, s.c.Nodes...), c)
+		if c.Outcome != unsent {
 			c.To = time.Since(s.h.began)
 			s.h.change(c)
 		}

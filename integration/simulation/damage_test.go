@@ -229,7 +229,8 @@ func damage(t *testing.T, seed uint64) {
 		all = append(all, d.drain(c.Nodes[1], "all")...) // what a disk has lost follows when another copy is back
 		return len(all) >= damageMessages
 	})
-	if slices.Sort(all); len(slices.Compact(all)) != damageMessages {
+	slices.Sort(all)
+	if len(slices.Compact(all)) != damageMessages {
 		t.Errorf("the mirrored queue delivered messages twice; harms: %v", d.harms)
 	}
 	got, q := d.drain(c.Nodes[1], "alone"), d.queue(a, "alone")

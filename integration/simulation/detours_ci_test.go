@@ -144,7 +144,8 @@ func TestStagedBindingWaitsForANodeBehindABrokenLink(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		began := time.Now()
 		time.AfterFunc(late, other.disk.hang()) // so it applies its log late
-		if must(t, binder.QueueBind("q", "new", "amq.direct", false, nil)); time.Since(began) < late {
+		must(t, binder.QueueBind("q", "new", "amq.direct", false, nil))
+		if time.Since(began) < late {
 			t.Errorf("the binding is answered after %v, before %s can know it", time.Since(began), other.Name())
 		}
 	})

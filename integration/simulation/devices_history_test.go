@@ -29,7 +29,8 @@ func playDevices(t *testing.T, sc *Scenario) {
 			s.c.t.Errorf("%s\n%d messages, such as: %s", what, len(wrong), wrong[0])
 		}
 	}
-	if t.Logf("%d messages and %d retained ones were acknowledged", acknowledged, devices.newestRetained()); acknowledged == 0 {
+	t.Logf("%d messages and %d retained ones were acknowledged", acknowledged, devices.newestRetained())
+	if acknowledged == 0 {
 		s.c.t.Errorf("the devices were never served")
 	}
 }

@@ -19,7 +19,8 @@ func distant(n *Node, rng *rand.Rand) (mend func()) {
 // delay gives some paths between nodes a round trip.
 func (c *Cluster) delay(concerns func(from, to string) bool, trip time.Duration) (mend func()) {
 	return c.paths(concerns, func(p *Path, on bool) {
-		if p.Latency = c.o.Path.Latency; on {
+		p.Latency = c.o.Path.Latency
+		if on {
 			p.Latency = trip / 2
 		}
 	})

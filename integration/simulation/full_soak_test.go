@@ -75,7 +75,8 @@ func fullDisks(t *testing.T, limit uint64) {
 		}
 	})
 	got = append(got, d.drain(a, "all")...)
-	if slices.Sort(got); len(got) != n || len(slices.Compact(got)) != n {
+	slices.Sort(got)
+	if len(got) != n || len(slices.Compact(got)) != n {
 		t.Errorf("%d messages arrived of %d", len(got), n)
 	}
 	t.Logf("%d messages in 20 rounds", n)
@@ -103,7 +104,8 @@ func (s *steady) run() {
 			s.t.Errorf("publish: %v", err)
 			break
 		}
-		if waiting = append(waiting, p); len(waiting) == 50 {
+		waiting = append(waiting, p)
+		if len(waiting) == 50 {
 			s.wait(waiting[0])
 			waiting = waiting[1:]
 		}

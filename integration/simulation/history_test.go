@@ -89,8 +89,9 @@ func playSeeds(t *testing.T, p plot, seeds int) {
 		defer mu.Unlock()
 		sum.add(history)
 	})
-	if t.Logf("%d histories, %.0f s of virtual time in %.1f s of processor time", sum.histories, sum.virtual.Seconds(),
-		sum.cpu.Seconds()); p.kind != restoreKind {
+	t.Logf("%d histories, %.0f s of virtual time in %.1f s of processor time", sum.histories, sum.virtual.Seconds(),
+		sum.cpu.Seconds())
+	if p.kind != restoreKind {
 		t.Logf("%d faults, %d confirmed messages, longest stall %.1f s", sum.faults, sum.messages, sum.stall.Seconds())
 	}
 }

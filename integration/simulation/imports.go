@@ -66,7 +66,8 @@ func (im *imported) run(c *Cluster, rng *rand.Rand) {
 	via := oneOf(rng, c.Nodes...)
 	err := via.importDefinitions(im.definitions())
 	c.Note(fmt.Sprintf("%s on %s: %v", im.name, via.Name(), err))
-	if im.answered = err == nil; !im.answered {
+	im.answered = err == nil
+	if !im.answered {
 		return
 	}
 	conn, err := via.Dial()
@@ -131,7 +132,8 @@ func (im *imported) count(ctx context.Context, a admin.Node) (queues, bindings i
 		if !strings.HasPrefix(q.Name, im.name+".") {
 			continue
 		}
-		if queues++; q.State == "down" || q.Lost > 0 || q.LostMore {
+		queues++
+		if q.State == "down" || q.Lost > 0 || q.LostMore {
 			return 0, 0, fmt.Errorf("%s is %s; it reports %d lost messages, perhaps more: %t", q.Name, q.State, q.Lost, q.LostMore)
 		}
 	}

@@ -44,7 +44,8 @@ func (n *Node) delivers(want ...string) {
 	var got []string
 	for ch := n.channel(); ; {
 		d, ok, err := ch.Get("q", true)
-		if must(n.c.t, err); !ok {
+		must(n.c.t, err)
+		if !ok {
 			break
 		}
 		got = append(got, string(d.Body))

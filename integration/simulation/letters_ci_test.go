@@ -47,7 +47,8 @@ func TestStagedLetterWaitsForAFullQueue(t *testing.T) {
 			"other": nil,
 		} {
 			_, err := ch.QueueDeclare(name, true, false, false, false, args)
-			if must(t, err); name != "q" {
+			must(t, err)
+			if name != "q" {
 				must(t, ch.QueueBind(name, "", "amq.fanout", false, nil))
 			}
 		}

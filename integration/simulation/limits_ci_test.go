@@ -32,7 +32,8 @@ func (n *Node) request(verb, path, body string) io.ReadCloser {
 	must(t, err)
 	r.SetBasicAuth("guest", "guest")
 	w, err := (&http.Transport{DialContext: n.c.client.Dial, DisableKeepAlives: true, DisableCompression: true}).RoundTrip(r)
-	if must(t, err); w.StatusCode != http.StatusOK {
+	must(t, err)
+	if w.StatusCode != http.StatusOK {
 		text, _ := io.ReadAll(w.Body) // for the message only
 		t.Fatalf("%s %s: %s %s", verb, path, w.Status, text)
 	}

@@ -66,7 +66,8 @@ func (c *Cluster) breakOutside(rng *rand.Rand) (mend func()) {
 		alike, fault, seed := rng.IntN(3) == 0, oneOf(rng, linkFaults...), rng.Uint64()
 		for j, other := range all[:i] {
 			if !alike {
-				if fault, seed = oneOf(rng, linkFaults...), rng.Uint64(); j > 0 && rng.IntN(2) == 0 {
+				fault, seed = oneOf(rng, linkFaults...), rng.Uint64()
+				if j > 0 && rng.IntN(2) == 0 {
 					continue
 				}
 			}
@@ -128,7 +129,8 @@ func (k *steadyClient) use(ctx context.Context, conn *rabbit.Connection) {
 	}
 	for i := 0; sleep(ctx, time.Second/2) == nil; i++ {
 		began, err := time.Now(), []func() error{publish, get}[i%2]()
-		if k.hang = max(k.hang, time.Since(began)); err != nil {
+		k.hang = max(k.hang, time.Since(began))
+		if err != nil {
 			return
 		}
 		k.standstill, k.served = max(k.standstill, time.Since(k.served)), time.Now()

@@ -53,7 +53,8 @@ func (n *network) machine(name string, disk *Disk) *Machine {
 func (m *Machine) nextPort() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.port++; m.port > 60999 {
+	m.port++
+	if m.port > 60999 {
 		m.port = 32769
 	}
 	return m.port

@@ -175,7 +175,8 @@ func TestStagedMoveDoublesNothingWhoeverDies(t *testing.T) {
 				c.Nodes[dies].Kill()
 				mend()
 				n := c.Nodes[(dies+1)%3]
-				if time.Sleep(10 * time.Second); who == "task" {
+				time.Sleep(10 * time.Second)
+				if who == "task" {
 					n.ends(n.begins("move", `{"select":{},"to":"to"}`), "finished")
 				} else {
 					n.ends(task, "finished: 40 moved")
@@ -240,7 +241,8 @@ func TestStagedMoveWaitsInAnAlarmAndEndsWithItsRights(t *testing.T) {
 		n.begins("move", slowly)
 		must(t, order(n, admin.DeleteUser, admin.Named{Name: "guest"}))
 		left := n.figuresOf("q").Messages
-		if time.Sleep(time.Minute); n.figuresOf("q").Messages < left-1 || left < 10 {
+		time.Sleep(time.Minute)
+		if n.figuresOf("q").Messages < left-1 || left < 10 {
 			t.Errorf("%d of %d are left after the user's deletion", n.figuresOf("q").Messages, left)
 		}
 	})
@@ -259,7 +261,8 @@ func TestStagedRouteMoveTakesTheNextDeliveries(t *testing.T) {
 		time.Sleep(time.Second)
 		for _, request := range []string{`{"count":3,"dry_run":true}`, `{"count":3}`} {
 			var answer struct{ Moved, Stayed int }
-			if n.requestJSON("POST", "queues/%2F/q/move", request, &answer); answer.Moved != 3 || answer.Stayed != 600 {
+			n.requestJSON("POST", "queues/%2F/q/move", request, &answer)
+			if answer.Moved != 3 || answer.Stayed != 600 {
 				t.Errorf("%s: %+v", request, answer)
 			}
 		}

@@ -120,7 +120,8 @@ func play(t *testing.T, sc *Scenario) {
 	s.c.Eventually(recovery, "the policy can be set", func() bool { return setPolicy(s.c.Nodes[0], mirrored) == nil })
 	stop()
 	s.finish(&s.senders)
-	if s.errands.Wait(); sc.Errands {
+	s.errands.Wait()
+	if sc.Errands {
 		s.tidyErrands(s.rng)
 	}
 	if sc.Sorting {
@@ -200,7 +201,8 @@ func (s *stage) upgrade(nodes int) {
 		s.approach(Strike{})
 		s.older[0].upgrade()
 		s.weather.changed = time.Now()
-		if s.older = s.older[1:]; len(s.older) > 0 {
+		s.older = s.older[1:]
+		if len(s.older) > 0 {
 			continue
 		}
 		rng := fork(s.rng)

@@ -52,7 +52,8 @@ func (p plot) scenario() *Scenario {
 	for struck := 0; struck < p.faults; {
 		storm := a.storm()
 		struck += len(storm.Strikes)
-		if storm.Served = p.kind == adoptionKind || rng.IntN(2) == 0 || struck >= p.faults; storm.Served {
+		storm.Served = p.kind == adoptionKind || rng.IntN(2) == 0 || struck >= p.faults
+		if storm.Served {
 			storm.CalmUntil = Span(p.span / time.Duration(p.faults) * time.Duration(struck))
 		}
 		a.Storms = append(a.Storms, storm)

@@ -49,7 +49,8 @@ func TestStagedPublishToTwo(t *testing.T) {
 			d, err := leader.channel().PublishWithDeferredConfirm("amq.fanout", "", false, false, rabbit.Publishing{DeliveryMode: rabbit.Persistent})
 			must(t, err)
 			time.Sleep(50 * time.Millisecond)
-			if b.Kill(); d.Wait() {
+			b.Kill()
+			if d.Wait() {
 				t.Error("the message is confirmed")
 			}
 		})
@@ -143,7 +144,8 @@ func TestStagedFailoverWithAllUnderWay(t *testing.T) {
 		master.Kill()
 		for want := 2; want <= 4; want++ {
 			d, ok, err := mirror.channel().Get("q", true)
-			if must(t, err); ok != (want < 4) || ok && string(d.Body) != fmt.Sprint(want) {
+			must(t, err)
+			if ok != (want < 4) || ok && string(d.Body) != fmt.Sprint(want) {
 				t.Fatalf("%q comes in place %d", d.Body, want)
 			}
 			time.Sleep(time.Second / 2)
@@ -282,7 +284,8 @@ func TestStagedQueueWasDeletedInAbsence(t *testing.T) {
 		absent.disk.setSpeed(Speed{Sync: 20 * time.Millisecond})
 		absent.Start()
 		for began := time.Now(); !strings.Contains(c.log.text(), "deleted queue set aside"); {
-			if must(t, setPolicy(leader, mirrored)); time.Since(began) > 20*time.Second {
+			must(t, setPolicy(leader, mirrored))
+			if time.Since(began) > 20*time.Second {
 				t.Fatal("the queue is not set aside")
 			}
 		}

@@ -73,7 +73,8 @@ func TestStagedClientsWaitForARecovery(t *testing.T) {
 				ch, began := mirror.channel(), time.Now()
 				confirmed := send(t, ch, 0)
 				_, err := ch.QueueDeclare("q", true, false, false, false, nil)
-				if must(t, err); time.Since(began) > within || !confirmed() {
+				must(t, err)
+				if time.Since(began) > within || !confirmed() {
 					t.Errorf("the declaration took %v, or the publish was refused", time.Since(began))
 				}
 				mirror.delivers("one", "")
@@ -94,7 +95,8 @@ func TestStagedMirroredQueueContinuesFromItsReserve(t *testing.T) {
 		ch := other.channel()
 		d, _, err := ch.Get("q", false)
 		must(t, err)
-		if must(t, d.Ack(false)); send(t, ch, 1)() {
+		must(t, d.Ack(false))
+		if send(t, ch, 1)() {
 			t.Error("a publish is confirmed with one copy")
 		}
 		time.Sleep(time.Second) // the removal is on the master's disk

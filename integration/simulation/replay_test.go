@@ -23,7 +23,8 @@ func TestStagedBindIsCutOffFromTheMajority(t *testing.T) {
 		b.PowerOn()
 		must(t, a.Connect().Close())
 		ch, began := n.channel(), time.Now()
-		if must(t, ch.QueueBind("q", "", "news", false, nil)); time.Since(began) > 5*time.Second {
+		must(t, ch.QueueBind("q", "", "news", false, nil))
+		if time.Since(began) > 5*time.Second {
 			t.Errorf("the bind took %s", time.Since(began))
 		}
 	})

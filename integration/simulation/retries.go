@@ -28,7 +28,10 @@ func (r *retryJudge) event(e *Event) {
 	delete(r.returned, at)
 	if e.At >= since+delay-sharedTime.grants(skew) {
 		r.early[e.Queue] = 0
-	} else if r.early[e.Queue]++; r.early[e.Queue] > earlyRetry.count(mostPrefetch) {
-		r.complain(e, fmt.Sprintf("%d retries in a row came early; this one was given back at %s", r.early[e.Queue], since))
+	} else {
+		r.early[e.Queue]++
+		if r.early[e.Queue] > earlyRetry.count(mostPrefetch) {
+			r.complain(e, fmt.Sprintf("%d retries in a row came early; this one was given back at %s", r.early[e.Queue], since))
+		}
 	}
 }

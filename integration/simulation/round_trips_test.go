@@ -42,7 +42,8 @@ func (c *counter) count(row string, prepare, operation func()) {
 		time.Sleep(1130 * time.Millisecond)
 		trips = append(trips, float64(took(operation))/float64(trip))
 	}
-	if slices.Sort(trips); trips[2] > most+0.2 || most == 0 && trips[4] > 0.2 {
+	slices.Sort(trips)
+	if trips[2] > most+0.2 || most == 0 && trips[4] > 0.2 {
 		c.t.Errorf("%s: %.1f round trips, and the manual says %v", row, trips, most)
 	}
 	c.t.Logf("%.1f %s", trips, row)

@@ -103,7 +103,8 @@ func playApart(sc *Scenario) (*played, error) {
 		if ctx.Err() == nil {
 			last.Text = fmt.Sprintf("%s (%v)", abnormal.Find(output), failed)
 		}
-		if last.Subject = trace.CheckOf(last.Text); len(p.trace) > 0 {
+		last.Subject = trace.CheckOf(last.Text)
+		if len(p.trace) > 0 {
 			last.At = p.trace[len(p.trace)-1].At
 		}
 		p.trace = append(p.trace, last)

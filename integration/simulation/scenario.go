@@ -145,7 +145,8 @@ func (sc *Scenario) check() error {
 		faults = append(faults, f.Name)
 	}
 	for _, s := range sc.strikes() {
-		if struck = append(struck, s.Fault); s.Node < 1 || s.Node > sc.Nodes {
+		struck = append(struck, s.Fault)
+		if s.Node < 1 || s.Node > sc.Nodes {
 			return fmt.Errorf("the fault %q names node %d of %d", s.Fault, s.Node, sc.Nodes)
 		}
 	}

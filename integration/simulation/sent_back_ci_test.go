@@ -27,7 +27,8 @@ func TestStagedLetterThatWasSentBackDiesByItsOwnKeys(t *testing.T) {
 				})
 			}
 			var answer struct{ Moved int }
-			if n.requestJSON("POST", "queues/%2F/dead/move", request, &answer); answer.Moved != 1 {
+			n.requestJSON("POST", "queues/%2F/dead/move", request, &answer)
+			if answer.Moved != 1 {
 				t.Fatalf("%d were moved", answer.Moved)
 			}
 		}

@@ -25,7 +25,8 @@ func (k *shrinker) shrink(ctx context.Context, sc *Scenario) *Scenario {
 		for _, smaller := range sc.smaller() {
 			for i := range tries {
 				c := smaller.clone()
-				if c.Schedule += uint64(i); !k.passed[string(c.text())] {
+				c.Schedule += uint64(i)
+				if !k.passed[string(c.text())] {
 					candidates = append(candidates, c)
 				}
 			}

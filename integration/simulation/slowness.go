@@ -49,7 +49,8 @@ func (n *Node) slowDisk() (mend func()) {
 func (n *Node) slowLinks() (mend func()) {
 	usual := n.c.o.Path
 	return n.c.paths(n.touches, func(p *Path, on bool) {
-		if p.Latency, p.Bandwidth = usual.Latency, usual.Bandwidth; on {
+		p.Latency, p.Bandwidth = usual.Latency, usual.Bandwidth
+		if on {
 			p.Latency, p.Bandwidth = slower*usual.Latency, usual.Bandwidth/slower
 		}
 	})

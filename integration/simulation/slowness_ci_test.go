@@ -25,7 +25,8 @@ func flood(c *Cluster, through *Node, window, size int) (rate func(time.Duration
 			if err != nil {
 				return
 			}
-			if open = append(open, d); len(open) == window {
+			open = append(open, d)
+			if len(open) == window {
 				open[0].Wait()
 				open = open[1:]
 				confirmed.Add(1)
@@ -68,7 +69,8 @@ func TestSlowMirrorIsLeftOut(t *testing.T) {
 					if got := rate(2 * time.Second); got < 0.8*normal {
 						t.Errorf("%.0f confirms per second with a slow mirror, %.0f without", got, normal)
 					}
-					if mend(); strings.Count(c.log.text(), leftOut) != 1 {
+					mend()
+					if strings.Count(c.log.text(), leftOut) != 1 {
 						t.Error("more than the slow mirror was left out")
 					}
 				})
@@ -176,7 +178,8 @@ func TestNoConfirmBeforeMirrorIsOut(t *testing.T) {
 		witness.PowerOff()
 		c.logs(`copy is master" node=` + silent.Name())
 		q, err := silent.channel().QueueDeclarePassive("q", true, false, false, false, nil)
-		if must(t, err); q.Messages < confirmed {
+		must(t, err)
+		if q.Messages < confirmed {
 			t.Errorf("the promoted mirror has %d messages, %d were confirmed", q.Messages, confirmed)
 		}
 	})
@@ -195,7 +198,8 @@ func TestSilentMirrorIsLeftOut(t *testing.T) {
 			time.Sleep(time.Second)
 			resume, began := silent.node.suspend(), time.Now()
 			d, err := ch.PublishWithDeferredConfirm("", "q", false, false, rabbit.Publishing{}) // transient: the mirror returns with nothing
-			if must(t, err); !d.Wait() || time.Since(began) > silent.most {
+			must(t, err)
+			if !d.Wait() || time.Since(began) > silent.most {
 				t.Errorf("a confirm took %s while %s was silent, want at most %s", time.Since(began), silent.node.Name(), silent.most)
 			}
 			master.seesInSync(1)

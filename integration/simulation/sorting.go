@@ -102,7 +102,8 @@ func (s *sorting) locked(f func()) {
 func (s *sorting) publishLot(ctx context.Context, ch *rabbit.Channel, rng *rand.Rand) error {
 	const size = 10
 	var lot int
-	if s.locked(func() { s.lots = min(s.lots+1, mostSorted/size); lot = s.lots }); lot == mostSorted/size {
+	s.locked(func() { s.lots = min(s.lots+1, mostSorted/size); lot = s.lots })
+	if lot == mostSorted/size {
 		return nil
 	}
 	if err := ch.Confirm(false); err != nil {
@@ -117,13 +118,15 @@ func (s *sorting) publishLot(ctx context.Context, ch *rabbit.Channel, rng *rand.
 		d, err := ch.PublishWithDeferredConfirmWithContext(ctx, "", sortedSource, false, false, rabbit.Publishing{
 			DeliveryMode: rabbit.Persistent, Priority: uint8(i % 3), Body: []byte(body), Headers: rabbit.Table{"kind": kind, "x-death": []any{death}},
 		})
-		if confirms = append(confirms, d); err != nil {
+		confirms = append(confirms, d)
+		if err != nil {
 			return err
 		}
 	}
 	for i, d := range confirms {
 		ok, err := d.WaitContext(ctx)
-		if s.locked(func() { sent[i].confirmed = ok }); err != nil {
+		s.locked(func() { sent[i].confirmed = ok })
+		if err != nil {
 			return err
 		}
 	}
@@ -162,7 +165,8 @@ func (s *sorting) order(rng *rand.Rand) {
 	var t selection.Task
 	_ = oneOf(rng, s.c.Nodes...).askWithin(recovery, func(ctx context.Context, n admin.Node) (err error) { // the checks bear any failure
 		if kind == "pick" {
-			if meant = s.pick(ctx, n, &o); len(meant) == 0 || s.pace.rest(ctx, rng) != nil {
+			meant = s.pick(ctx, n, &o)
+			if len(meant) == 0 || s.pace.rest(ctx, rng) != nil {
 				return nil
 			}
 		}

@@ -31,7 +31,8 @@ func TestStagedRoomWithAWrongClock(t *testing.T) {
 		time.Sleep(15 * time.Second) // the node measures its disk
 		confirmed := send(t, n.channel(), 8<<20)
 		time.Sleep(time.Second)
-		if free(); !confirmed() {
+		free()
+		if !confirmed() {
 			t.Error("the message is not confirmed")
 		}
 	})
@@ -115,7 +116,8 @@ func TestStagedDroppedMessageReturns(t *testing.T) {
 		time.Sleep(100 * time.Millisecond)
 		master.Kill()
 		d, ok, err := leader.channel().Get("q", true)
-		if must(t, err); ok && !d.Redelivered {
+		must(t, err)
+		if ok && !d.Redelivered {
 			t.Errorf("message %s comes as if nobody had had it", d.Body)
 		}
 	})
@@ -290,7 +292,8 @@ func TestStagedEmptyNodeGetsNoVote(t *testing.T) {
 		c.logs("joined the cluster of a peer")
 		votes := func() bool { return strings.Contains(c.log.text(), "is now a voter") }
 		mend := lost.disk.hang()
-		if time.Sleep(time.Second); votes() {
+		time.Sleep(time.Second)
+		if votes() {
 			t.Error("the node has a vote and no metadata")
 		}
 		mend()
@@ -308,7 +311,8 @@ func TestStagedSuccessorWithASlowClock(t *testing.T) {
 		lost.ensure()
 		time.Sleep(20 * time.Second)
 		conn := lost.Connect()
-		if time.Sleep(5 * time.Second); conn.IsClosed() {
+		time.Sleep(5 * time.Second)
+		if conn.IsClosed() {
 			t.Error("the node does not stay up")
 		}
 	})

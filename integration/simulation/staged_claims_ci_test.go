@@ -55,7 +55,8 @@ func TestStagedClaimAtASilentNode(t *testing.T) {
 				if d := time.Since(began); c.early && d > 250*time.Millisecond || !c.early && d < silence {
 					t.Errorf("%s: the CONNACK came after %v", name, d)
 				}
-				if subscribeDevice(t, newer, "topic"); time.Since(began) < silence {
+				subscribeDevice(t, newer, "topic")
+				if time.Since(began) < silence {
 					t.Errorf("%s: the subscription has not waited", name)
 				}
 				if isConnected(t, older) || !isConnected(t, newer) {

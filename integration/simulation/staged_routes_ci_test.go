@@ -283,7 +283,8 @@ func TestStagedSuccessorDoesNotGetAQueueThatIsAboutToGo(t *testing.T) {
 		time.AfterFunc(0, func() { _ = first.Close() })
 		time.Sleep(1500 * time.Millisecond)
 		began := time.Now()
-		if declare(successor); time.Since(began) > time.Second {
+		declare(successor)
+		if time.Since(began) > time.Second {
 			t.Errorf("the declaration has waited for %v", time.Since(began))
 		}
 		leader.store("new")
@@ -335,7 +336,8 @@ func TestStagedBindingPassesABrokenLink(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		for i := range 5 {
 			began, key := time.Now(), fmt.Sprint(i)
-			if must(t, binder.QueueBind("q", key, "amq.direct", false, nil)); time.Since(began) > 2*time.Second {
+			must(t, binder.QueueBind("q", key, "amq.direct", false, nil))
+			if time.Since(began) > 2*time.Second {
 				t.Errorf("a binding has taken %v", time.Since(began))
 			}
 			there.routes(publisher, "amq.direct", key, leader)

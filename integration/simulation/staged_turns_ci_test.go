@@ -22,7 +22,8 @@ func TestStagedRequeuedMessageBeginsTheNextTurn(t *testing.T) {
 		d := <-deliveries
 		must(t, first.Cancel("first", false))
 		must(t, d.Nack(false, true))
-		if d = <-next; string(d.Body) != "0" {
+		d = <-next
+		if string(d.Body) != "0" {
 			t.Errorf("the next consumer begins with message %s", d.Body)
 		}
 	})

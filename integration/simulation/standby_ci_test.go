@@ -69,7 +69,8 @@ func TestStandbySwitchOutlivesItsToolAtEachStep(t *testing.T) {
 				last++
 			}
 			s.mustPromote(standby.PromoteOptions{})
-			if s.target.Nodes[0].holdsNumbers("q", 0, last); s.primary.admits() {
+			s.target.Nodes[0].holdsNumbers("q", 0, last)
+			if s.primary.admits() {
 				t.Errorf("after a crash at step %d, both sites serve", step)
 			}
 		})
@@ -93,7 +94,8 @@ func TestStandbySealHoldsAndCanBeRemoved(t *testing.T) {
 			n.Kill()
 			n.Start()
 		}
-		if time.Sleep(30 * time.Second); s.primary.admits() || s.target.admits() {
+		time.Sleep(30 * time.Second)
+		if s.primary.admits() || s.target.admits() {
 			t.Fatal("a sealed cluster serves")
 		}
 		s.unseal(s.primary)
@@ -196,7 +198,8 @@ func TestStandbyDirectoryStaysSmall(t *testing.T) {
 			_, err := ch.QueuePurge("busy", false)
 			must(t, err)
 			live := i * 10_000
-			if publishSized(t, ch, "q", i, i+1, 10_000); i < 30 {
+			publishSized(t, ch, "q", i, i+1, 10_000)
+			if i < 30 {
 				publishSized(t, ch, "busy", 0, 20, 10_000)
 				live += 200_000
 			}

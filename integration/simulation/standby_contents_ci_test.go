@@ -53,7 +53,8 @@ func byEachWay(t *testing.T, fill func(*testing.T, *Node), check func(*testing.T
 func mustGet(t *testing.T, ch *rabbit.Channel, queue string) rabbit.Delivery {
 	t.Helper()
 	d, ok, err := ch.Get(queue, false)
-	if must(t, err); !ok {
+	must(t, err)
+	if !ok {
 		t.Fatalf("queue %s has no ready message", queue)
 	}
 	return d
@@ -118,7 +119,8 @@ func TestPauseAndQuotaHoldInAnotherCluster(t *testing.T) {
 		time.Sleep(2 * time.Second) // a quota is counted each second at most
 		confirm, err := n.channel().PublishWithDeferredConfirm("", "q", false, false, rabbit.Publishing{Body: fmt.Append(nil, messages)})
 		must(t, err)
-		if time.Sleep(5 * time.Second); confirm.Acked() {
+		time.Sleep(5 * time.Second)
+		if confirm.Acked() {
 			t.Fatal("a publisher passes the quota")
 		}
 		must(t, order(n, admin.SetVHostLimits, admin.Limits{Owner: "/", Definition: `{"max-bytes":1000000000}`}))
@@ -192,13 +194,15 @@ func TestStandbySwitchOutlastsDamageDuringItsFill(t *testing.T) {
 				return false
 			})
 			if away {
-				if says(t, []string{fmt.Sprint(err)}, "is damaged"); !errors.As(err, new(*standby.UnfinishedError)) || s.target.admits() {
+				says(t, []string{fmt.Sprint(err)}, "is damaged")
+				if !errors.As(err, new(*standby.UnfinishedError)) || s.target.admits() {
 					t.Fatalf("the switch has ended with %v", err)
 				}
 				s.cutLine(false)
 				over, err = s.promote(standby.PromoteOptions{}, nil)
 			}
-			if must(t, err); len(over.Losses) > 0 || over.Forced {
+			must(t, err)
+			if len(over.Losses) > 0 || over.Forced {
 				t.Errorf("the switch is %+v", over)
 			}
 			s.target.Nodes[0].holdsNumbers("q", 0, 300)
@@ -218,7 +222,8 @@ func TestStandbySwitchNamesDamagedMessagesThatHaveMovedOn(t *testing.T) {
 		must(t, os.RemoveAll(filepath.Join(s.dir, "data")))
 		must(t, os.Mkdir(filepath.Join(s.dir, "data"), 0o700))
 		time.Sleep(time.Minute)
-		if s.refuses(standby.PromoteOptions{}, `3 messages of queue "wait"`); s.target.admits() {
+		s.refuses(standby.PromoteOptions{}, `3 messages of queue "wait"`)
+		if s.target.admits() {
 			t.Error("the new cluster serves")
 		}
 	})
@@ -238,11 +243,13 @@ func TestStandbyExplainsARoundThatStalls(t *testing.T) {
 		}
 		stall()
 		s.cutLine(false)
-		if s.awaitCut(); delay() != "" {
+		s.awaitCut()
+		if delay() != "" {
 			t.Errorf("after a round, the status says %q", delay())
 		}
 		stall()
-		if kill(); delay() != "" {
+		kill()
+		if delay() != "" {
 			t.Errorf("without a follower, the status says %q", delay())
 		}
 	})

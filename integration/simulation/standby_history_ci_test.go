@@ -52,7 +52,8 @@ func playStandby(t *testing.T, seed uint64) {
 	h.awaitCut()
 	for range 2 {
 		h.disturb(h.primary, func() { time.Sleep(upTo(rng, time.Second)) })
-		if h.checkDirectory(); rng.IntN(3) == 0 {
+		h.checkDirectory()
+		if rng.IntN(3) == 0 {
 			kill()
 			kill = h.follow()
 		}
@@ -75,7 +76,8 @@ func playStandby(t *testing.T, seed uint64) {
 	if h.primary.admits() {
 		t.Error("the old cluster serves after the take-over")
 	}
-	if stopClients(); !forced {
+	stopClients()
+	if !forced {
 		promised = h.promised(time.Now(), time.Now())
 	}
 	h.checkSettled(over.Cut)
@@ -111,7 +113,8 @@ func (h *standbyHistory) startClients() (stop func()) {
 func (h *standbyHistory) disturb(c *Cluster, do func()) {
 	rng := fork(h.rng)
 	if c != h.primary || rng.IntN(3) > 0 {
-		if under(c, rng, 3*time.Second, do); c == h.primary {
+		under(c, rng, 3*time.Second, do)
+		if c == h.primary {
 			h.calm = time.Now()
 		}
 		return
@@ -151,7 +154,8 @@ func (h *standbyHistory) takeOver(forced bool) (over *standby.Takeover) {
 		if err == nil && len(over.Losses)+len(over.Drops) == 0 {
 			return over
 		}
-		if time.Sleep(2 * time.Second); attempt == 20 {
+		time.Sleep(2 * time.Second)
+		if attempt == 20 {
 			h.t.Fatalf("the take-over does not succeed: %+v, %v", over, err)
 		}
 	}

@@ -20,7 +20,8 @@ func TestStandbyRefusesATargetWithAnAlarm(t *testing.T) {
 		free := s.target.Nodes[0].disk.occupy(1 << 20)
 		time.Sleep(15 * time.Second)
 		s.refuses(standby.PromoteOptions{DryRun: true}, "disk space alarm")
-		if s.refuses(standby.PromoteOptions{}, "disk space alarm"); !s.primary.admits() {
+		s.refuses(standby.PromoteOptions{}, "disk space alarm")
+		if !s.primary.admits() {
 			t.Fatal("the primary is sealed")
 		}
 		free()

@@ -45,7 +45,8 @@ func (s *clients) follow(q *Queue, seen *log, rng *rand.Rand) {
 		in, err := ch.Consume(q.Name, "", false, false, false, false, rabbit.Table{"x-stream-offset": next})
 		for open := err == nil; open; {
 			var ds []rabbit.Delivery
-			if ds, open = gather(ctx, in, prefetch); len(ds) > prefetch {
+			ds, open = gather(ctx, in, prefetch)
+			if len(ds) > prefetch {
 				s.h.complain("a reader of %s has %d deliveries, and wants %d", q.Name, len(ds), prefetch)
 			}
 			for i := range ds {

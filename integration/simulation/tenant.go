@@ -115,7 +115,8 @@ func (t *tenant) work(ctx context.Context, ch *rabbit.Channel) error {
 				return err
 			}
 			t.locked(func() {
-				if t.delivered[number] = true; t.withheld > 0 && number >= t.withheld {
+				t.delivered[number] = true
+				if t.withheld > 0 && number >= t.withheld {
 					t.h.complain("a paused queue has delivered message %d", number)
 				}
 			})
@@ -164,7 +165,8 @@ func (t *tenant) judge() {
 	time.Sleep(2 * time.Second) // and what was not
 	t.c.await(recovery, "the tenant's queue is paused", func() error { return t.pause(n) })
 	t.c.Eventually(recovery, "the tenant can use its whole quota", func() bool { return t.owed() >= tenantRoom })
-	if time.Sleep(3 * time.Second); t.owed() > tenantRoom+tenantRate {
+	time.Sleep(3 * time.Second)
+	if t.owed() > tenantRoom+tenantRate {
 		t.h.complain("a tenant with room for %d messages has %d", tenantRoom, t.owed())
 	}
 	t.stop()

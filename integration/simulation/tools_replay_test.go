@@ -31,7 +31,8 @@ func askedScenario(t *testing.T, seed int) (sc *Scenario, name string) {
 	if p.kind != queuesKind || p.only != "" {
 		p.nodes = 3
 	}
-	if p = p.asked(seed); p.nodes < 3 {
+	p = p.asked(seed)
+	if p.nodes < 3 {
 		t.Fatal("NODES must be at least 3")
 	}
 	sc = p.scenario()
@@ -119,7 +120,8 @@ func TestShrink(t *testing.T) {
 			time.Since(began).Seconds(), len(c.strikes()), len(c.Routes), len(c.Bystanders), c.Nodes)
 	}
 	sc = k.shrink(ctx, sc)
-	if fmt.Printf("%d runs in %.0f s.\n", runs.Load(), time.Since(began).Seconds()); ctx.Err() != nil {
+	fmt.Printf("%d runs in %.0f s.\n", runs.Load(), time.Since(began).Seconds())
+	if ctx.Err() != nil {
 		fmt.Println("The time is over; shrinking the result again may take more away.")
 	}
 	complaint, _ = smallest.trace.Complaint(complaint.Subject)

@@ -23,7 +23,8 @@ func TestStagedDoctorKnowsAQueueWhoseMasterMoves(t *testing.T) {
 			}()
 			time.Sleep(time.Duration(i) * 200 * time.Microsecond)
 			found := n.findings()
-			if must(t, <-moved); slices.Contains(found, "queues_unknown") {
+			must(t, <-moved)
+			if slices.Contains(found, "queues_unknown") {
 				t.Fatalf("during move %d the doctor finds %v", i, found)
 			}
 		}

@@ -84,11 +84,13 @@ func TestStagedVolumeMountedLate(t *testing.T) {
 				n.delivers()
 				time.Sleep(2 * time.Second) // the others store its incarnation
 				must(t, n.Stop())
-				if mount(); tc.first {
+				mount()
+				if tc.first {
 					a.Kill()
 					b.Kill()
 				}
-				if n.Start(); tc.first {
+				n.Start()
+				if tc.first {
 					time.Sleep(5 * time.Second)
 					a.Start()
 					time.Sleep(20 * time.Second)
@@ -103,7 +105,8 @@ func TestStagedVolumeMountedLate(t *testing.T) {
 				must(t, n.Stop())
 				epoch := a.metadataNow().Queues()[0].LastLossEpoch
 				n.Start()
-				if n.delivers("three"); a.metadataNow().Queues()[0].LastLossEpoch != epoch {
+				n.delivers("three")
+				if a.metadataNow().Queues()[0].LastLossEpoch != epoch {
 					t.Error("the copy is still taken for outdated")
 				}
 			})

@@ -75,7 +75,8 @@ func TestSlowerNodeHearsOfCommits(t *testing.T) {
 					}
 				})
 			}
-			if all.Wait(); time.Since(began) >= 50*time.Millisecond {
+			all.Wait()
+			if time.Since(began) >= 50*time.Millisecond {
 				t.Errorf("with a slower disk on %s, three declarations took %v", slow.Name(), time.Since(began))
 			}
 			slow.disk.setSpeed(fast)

@@ -31,7 +31,8 @@ func (w *witness) observe(index uint64, changes []state.Change) {
 	if index <= w.index {
 		return
 	}
-	if w.index = index; w.joining == nil {
+	w.index = index
+	if w.joining == nil {
 		w.joining, w.fromReserve = map[copyOf]bool{}, map[string]bool{}
 	}
 	for _, c := range changes {

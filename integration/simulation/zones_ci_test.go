@@ -112,7 +112,8 @@ func TestZonesAreExplainedAndRepaired(t *testing.T) {
 		c.Nodes[1].Start()
 		n.seesInSync(3)
 		before := n.ringZones("q")
-		if n.rebalance(); before != "abab" || n.ringZones("q") != "aabb" {
+		n.rebalance()
+		if before != "abab" || n.ringZones("q") != "aabb" {
 			t.Errorf("the ring visits the zones %s after restarts and %s after rebalancing, want abab and aabb", before, n.ringZones("q"))
 		}
 
@@ -133,7 +134,8 @@ func TestZonesAreExplainedAndRepaired(t *testing.T) {
 		if out := stops(); out.Stop.Count != 1 || !out.NoMajority || len(out.Nodes) != 2 {
 			t.Errorf("without zone a: %+v, want that the queue stops", out)
 		}
-		if n.rebalance(); n.ringZones("q") != "ab" || stops().Move.Count != 1 {
+		n.rebalance()
+		if n.ringZones("q") != "ab" || stops().Move.Count != 1 {
 			t.Errorf("after rebalancing the copies are in the zones %s, and without zone a: %+v", n.ringZones("q"), stops())
 		}
 	})

@@ -35,7 +35,8 @@ func Values[T ~string | ~[]byte](what string, text T) (values int, err error) {
 			values-- // the string before it was a key
 		case '{', '[':
 			values++
-			if depth++; depth > Depth {
+			depth++
+			if depth > Depth {
 				return values, &Error{What: what, Unit: "levels of nesting", Limit: Depth}
 			}
 		case '}', ']':

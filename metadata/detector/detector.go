@@ -141,7 +141,8 @@ func (d *Detector) Run(ctx context.Context) {
 		case fn := <-d.work:
 			d.idle.Go(func() { fn(ctx) })
 		case ok := <-d.resumption.caughtUp:
-			if d.resumption = (resumption{done: ok}); ok {
+			d.resumption = (resumption{done: ok})
+			if ok {
 				d.tick()
 			}
 		case <-tick.C:
@@ -453,7 +454,8 @@ func (d *Detector) alsoCrashed(ctx context.Context, not string) (down []state.Do
 	var wg sync.WaitGroup
 	for i, p := range up {
 		wg.Go(func() {
-			if gone[i] = d.refusedByAll(ctx, p.Node); gone[i] {
+			gone[i] = d.refusedByAll(ctx, p.Node)
+			if gone[i] {
 				d.seekProof(ctx, p)
 			}
 		})

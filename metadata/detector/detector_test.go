@@ -214,7 +214,8 @@ func TestOutstandingUnfenced(t *testing.T) {
 		}
 		began := time.Now()
 		for a.OutstandingUnfenced() > 0 || c.OutstandingUnfenced() > 0 {
-			if time.Sleep(time.Millisecond); time.Since(began) > 4*time.Second {
+			time.Sleep(time.Millisecond)
+			if time.Since(began) > 4*time.Second {
 				t.Fatal("a node goes on granting to an incarnation that is down")
 			}
 		}
@@ -499,7 +500,8 @@ func suspended(t *testing.T, timing Timing) {
 	}
 	holder.wake(now)
 	granter.hear(now, "a", holder.compose(now, "b", "", 0, 0, false))
-	if holder.hear(now, "b", granter.compose(now, "a", "", 0, 0, false)); !holder.held(now, b) {
+	holder.hear(now, "b", granter.compose(now, "a", "", 0, 0, false))
+	if !holder.held(now, b) {
 		t.Error("no lease by an answer to what was sent afterwards")
 	}
 }

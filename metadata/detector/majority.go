@@ -16,10 +16,12 @@ func (c *core) noteLinks(now time.Duration, sound, lossy map[string]bool) {
 		if sound[name] && c.fresh(now, name) {
 			continue
 		}
-		if room -= len(name) + 3; room < 0 {
+		room -= len(name) + 3
+		if room < 0 {
 			return
 		}
-		if c.unsound = append(c.unsound, name); lossy[name] {
+		c.unsound = append(c.unsound, name)
+		if lossy[name] {
 			c.lossy = append(c.lossy, name)
 		}
 	}

@@ -14,7 +14,8 @@ func told(voters []string, links string) *core {
 		h := heartbeat{Incarnation: 1, Seq: 1}
 		for _, l := range strings.Fields(links) {
 			if l[:1] == v {
-				if h.Unsound = append(h.Unsound, l[2:]); l[1] == '~' {
+				h.Unsound = append(h.Unsound, l[2:])
+				if l[1] == '~' {
 					h.Lossy = append(h.Lossy, l[2:])
 				}
 			}

@@ -44,7 +44,8 @@ func (d *Detector) judgeLinks(now time.Duration, voters []string, leader string)
 	ticks := map[string]int{}
 	var limping []string
 	for _, name := range slices.Sorted(maps.Keys(lossy)) {
-		if ticks[name] = o.ticks[name] + 1; lossy[name] && ticks[name] >= lossyPatience {
+		ticks[name] = o.ticks[name] + 1
+		if lossy[name] && ticks[name] >= lossyPatience {
 			limping = append(limping, name)
 		}
 	}

@@ -84,7 +84,8 @@ func (t *sharedTime) hear(now time.Duration, theirs int64, leader, prompt bool) 
 		t.behind = t.behind[:0]
 		return
 	default:
-		if t.behind = append(t.behind, -ahead); len(t.behind) < timeSamples {
+		t.behind = append(t.behind, -ahead)
+		if len(t.behind) < timeSamples {
 			return
 		}
 		for _, d := range t.behind {

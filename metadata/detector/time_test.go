@@ -22,7 +22,8 @@ func TestTimeIsShared(t *testing.T) {
 			w.with(func() { w.skew = wrong })
 			w.start(name, 2)
 			began := time.Now()
-			if w.node(name).d.LearnTime(t.Context()); time.Since(began) > 100*time.Millisecond {
+			w.node(name).d.LearnTime(t.Context())
+			if time.Since(began) > 100*time.Millisecond {
 				t.Errorf("%s knew the time after %v: it has to ask", name, time.Since(began))
 			}
 			near("as soon as a node knows the time", "a", name)
@@ -83,7 +84,8 @@ func TestLateHeartbeatIsMadeUpFor(t *testing.T) {
 func TestFormerLeaderKeepsItsTime(t *testing.T) {
 	var shared sharedTime
 	shared.lead(time.Second, time.Second, true)
-	if shared.hear(5*time.Second, 3000, true, false); shared.at(5*time.Second) != 5000 {
+	shared.hear(5*time.Second, 3000, true, false)
+	if shared.at(5*time.Second) != 5000 {
 		t.Error("one late heartbeat has set the time back")
 	}
 }

@@ -109,7 +109,8 @@ func checkURIs(name string, v any, ofAMQP10 bool) string {
 		if err != nil {
 			return fmt.Sprintf(`"%s" not a valid URI: {%v,%q}`, hidden, err, hidden)
 		}
-		if u.amqp10 = ofAMQP10; ofAMQP10 && u.Local {
+		u.amqp10 = ofAMQP10
+		if ofAMQP10 && u.Local {
 			return fmt.Sprintf(`"%s" not a valid URI: amqp10 needs a host; use amqp091 for this cluster`, hidden)
 		}
 		if err := u.CheckOptions(); err != nil {

@@ -74,7 +74,8 @@ func (u URI) options() (o Options, err error) {
 		case fault != nil:
 			fault = fmt.Errorf("option %s is not URL-encoded", name)
 		default:
-			if fault = o.set(name, value); fault != nil {
+			fault = o.set(name, value)
+			if fault != nil {
 				fault = fmt.Errorf("option %s %w", name, fault)
 			}
 		}
@@ -108,7 +109,8 @@ func (o *Options) set(name, value string) error {
 	switch name {
 	case "heartbeat":
 		return between(0, math.MaxUint16, func(n int) {
-			if o.Heartbeat = time.Duration(n) * time.Second; o.SASL != "" { // AMQP 1.0 beats twice in its timeout
+			o.Heartbeat = time.Duration(n) * time.Second
+			if o.SASL != "" { // AMQP 1.0 beats twice in its timeout
 				o.IdleTimeout = 2 * o.Heartbeat
 			}
 		})
@@ -152,7 +154,8 @@ func (o *Options) set(name, value string) error {
 	case "fail_if_no_peer_cert":
 		return among("true", "false")
 	case "server_name_indication":
-		if o.ServerName = cmp.Or(value, o.ServerName); value == "disable" {
+		o.ServerName = cmp.Or(value, o.ServerName)
+		if value == "disable" {
 			o.ServerName = ""
 		}
 	default:

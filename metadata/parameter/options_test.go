@@ -44,7 +44,8 @@ func TestStoredOptionsAreRead(t *testing.T) {
 func TestOptionsOfAMQP10(t *testing.T) {
 	options := func(text string) (Options, error) {
 		u, err := ParseURI(text)
-		if u.amqp10 = true; err != nil {
+		u.amqp10 = true
+		if err != nil {
 			t.Fatal(err)
 		}
 		return u.options()

@@ -51,7 +51,8 @@ func ParseURI(text string) (URI, error) {
 	}
 	out := URI{text: text, Local: u.Hostname() == "", User: u.User.Username()}
 	out.password, _ = u.User.Password()
-	if out.Host, out.Port, out.Secure = u.Hostname(), cmp.Or(u.Port(), "5672"), scheme == "amqps"; out.Secure {
+	out.Host, out.Port, out.Secure = u.Hostname(), cmp.Or(u.Port(), "5672"), scheme == "amqps"
+	if out.Secure {
 		out.Port = cmp.Or(u.Port(), "5671")
 	}
 	if out.Local && u.Port() != "" {

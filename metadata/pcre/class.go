@@ -60,10 +60,13 @@ func (p *parser) classItem(s *byteSet, o options) {
 		}
 		if !p.more() || !p.quoted && p.sees("]") {
 			p.at, p.quoted = hyphen, false
-		} else if to, _, isSet = p.classMember(o); isSet {
-			p.failAt("invalid range in character class", p.at-1)
-		} else if to < from {
-			p.failAt("range out of order in character class", p.at-1)
+		} else {
+			to, _, isSet = p.classMember(o)
+			if isSet {
+				p.failAt("invalid range in character class", p.at-1)
+			} else if to < from {
+				p.failAt("range out of order in character class", p.at-1)
+			}
 		}
 	}
 	if o.caseless {
@@ -80,10 +83,12 @@ func (p *parser) classMember(o options) (c byte, s byteSet, isSet bool) {
 	if name, ok := p.posixName(p.at); ok && !p.quoted {
 		return 0, p.posixClass(name, o), true
 	}
-	if p.at++; p.quoted || c != '\\' {
+	p.at++
+	if p.quoted || c != '\\' {
 		return c, s, false
 	}
-	if s, isSet = p.escapedSet(); isSet {
+	s, isSet = p.escapedSet()
+	if isSet {
 		return 0, s, true
 	}
 	switch {

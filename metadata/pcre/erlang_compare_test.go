@@ -89,7 +89,8 @@ func TestAgainstErlang(t *testing.T) {
 			accepted++
 		case !strings.HasPrefix(want, "error"):
 			text := err.(*Error).Text
-			if refused[text]++; refused[text] <= 3 {
+			refused[text]++
+			if refused[text] <= 3 {
 				t.Logf("only Erlang accepts %s: %s", patterns[i], text)
 			}
 		}

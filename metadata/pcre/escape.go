@@ -54,11 +54,13 @@ func (p *parser) escapedSet() (s byteSet, ok bool) {
 	}
 	lower, negate := letter[0]|0x20, letter[0] < 'a'
 	p.dialect = p.dialect || lower == 'v'
-	if s = setOf(escapeClasses[lower]); lower == 'p' {
+	s = setOf(escapeClasses[lower])
+	if lower == 'p' {
 		var name string
 		if p.take("{") {
 			negate = negate != p.take("^")
-			if name = p.span(nameCharacters+"&", maxName); !p.take("}") {
+			name = p.span(nameCharacters+"&", maxName)
+			if !p.take("}") {
 				p.fail(`malformed \P or \p sequence`)
 			}
 		} else {
@@ -94,7 +96,8 @@ func (p *parser) backreference() (number int, ok bool) {
 		if braced && !relative && text == "" {
 			return p.names[p.name("}")], true
 		}
-		if number, _ = strconv.Atoi(text); number == 0 || braced && !p.take("}") {
+		number, _ = strconv.Atoi(text)
+		if number == 0 || braced && !p.take("}") {
 			p.fail("a numbered reference must not be zero")
 		}
 		if relative {
@@ -103,7 +106,8 @@ func (p *parser) backreference() (number int, ok bool) {
 		return number, true
 	case !p.sees("0"):
 		text := p.span(digits, len(p.text))
-		if number, _ = strconv.Atoi(text); text != "" && (number < 8 || number <= p.groups) {
+		number, _ = strconv.Atoi(text)
+		if text != "" && (number < 8 || number <= p.groups) {
 			p.numbered = true
 			return number, true
 		}

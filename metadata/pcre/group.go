@@ -47,7 +47,8 @@ func (p *parser) group(o *options) piece {
 
 // body reads the branches of a group, and its closing parenthesis.
 func (p *parser) body(o options) []piece {
-	if p.depth++; p.depth > maxDepth {
+	p.depth++
+	if p.depth > maxDepth {
 		p.fail("parentheses are too deeply nested")
 	}
 	branches := p.alternatives(o)

@@ -188,7 +188,8 @@ func (p *parser) alternatives(o options) (branches []piece) {
 			item = p.repeat(item, o)
 			branch = branch.then(p.last)
 			b.WriteString(item.text)
-			if length += item.length; item.length == variable || length < item.length {
+			length += item.length
+			if item.length == variable || length < item.length {
 				length = variable
 			}
 		}
@@ -204,7 +205,8 @@ func (p *parser) alternatives(o options) (branches []piece) {
 func join(branches []piece) piece {
 	texts, length := make([]string, len(branches)), branches[0].length
 	for i, b := range branches {
-		if texts[i] = b.text; b.length != length {
+		texts[i] = b.text
+		if b.length != length {
 			length = variable
 		}
 	}
@@ -301,7 +303,8 @@ func (p *parser) quantifier() (least, most int, ok bool) {
 
 // repeat applies the quantifier that follows an item, if there is one.
 func (p *parser) repeat(item piece, o options) piece {
-	if p.skipBlanks(o); p.quoted || !item.repeatable {
+	p.skipBlanks(o)
+	if p.quoted || !item.repeatable {
 		return item
 	}
 	least, most, ok := p.quantifier()

@@ -124,7 +124,8 @@ func Mirrors(rule Rule, master string, nodes []Node) []string {
 // in the view; of the surplus the unsynchronised go first, then the youngest. A stand-in that is not yet synchronised goes when
 // the one whom it replaces is back. One that is leaving goes when as many others are synchronised as the rule wants.
 func Adjust(rule Rule, master string, copies []Copy, nodes []Node) (add, drop []string) {
-	if drop = overtaken(copies); len(drop) > 0 {
+	drop = overtaken(copies)
+	if len(drop) > 0 {
 		copies = slices.DeleteFunc(slices.Clone(copies), func(c Copy) bool { return slices.Contains(drop, c.Node) })
 	}
 	switch rule.Mode {

@@ -26,7 +26,8 @@ func (s *Store) compactLoop() {
 		}
 		changes := s.fsm.changed.Load()
 		calm := changes-before < heavyChanges/50
-		if before = changes; changes < heavyChanges || !calm && changes < 10*heavyChanges {
+		before = changes
+		if changes < heavyChanges || !calm && changes < 10*heavyChanges {
 			continue
 		}
 		err := s.await(s.ctx, func() raft.Future { return s.raft.Snapshot() })

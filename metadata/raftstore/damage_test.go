@@ -27,7 +27,8 @@ func TestDamageOfARunningNodeIsFoundWithinAnHour(t *testing.T) {
 		defer cancel()
 		running.Go(s.scrub)
 		time.Sleep(time.Hour)
-		if synctest.Wait(); len(found) > 0 {
+		synctest.Wait()
+		if len(found) > 0 {
 			t.Fatalf("a whole disk: %v", <-found)
 		}
 		entry.Data = []byte("altered")
@@ -35,7 +36,8 @@ func TestDamageOfARunningNodeIsFoundWithinAnHour(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Hour)
-		if synctest.Wait(); len(found) == 0 {
+		synctest.Wait()
+		if len(found) == 0 {
 			t.Error("an altered entry was not found")
 		}
 	})

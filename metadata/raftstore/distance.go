@@ -118,7 +118,8 @@ func (t *transport) heartbeatUnderWay(
 		err := t.appendEntries(id, to, &args, &raft.AppendEntriesResponse{})
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		if h.err = err; err == nil {
+		h.err = err
+		if err == nil {
 			h.contact = time.Now()
 		}
 		close(h.done)
@@ -138,7 +139,8 @@ func (s *Store) toMajority() (d time.Duration, ok bool) {
 			trips = append(trips, s.roundTrip(voter))
 		}
 	}
-	if slices.Sort(trips); len(trips) <= len(voters)/2 {
+	slices.Sort(trips)
+	if len(trips) <= len(voters)/2 {
 		return 0, false
 	}
 	return trips[len(voters)/2], true

@@ -110,7 +110,8 @@ func (s *Store) Answer() Answer {
 		a.Standing = Orphaned
 	case last == 1:
 		a.Members = s.memberNames()
-		if a.Standing = Begun; len(a.Members) == 1 {
+		a.Standing = Begun
+		if len(a.Members) == 1 {
 			a.Standing = Settled // it needs nobody, and lets others in as soon as it leads
 		}
 	default:

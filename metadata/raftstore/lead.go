@@ -337,7 +337,8 @@ func (s *Store) tryLead(ctx context.Context, cmd state.Command, req state.Reques
 	}
 	var p *state.Preparation
 	gather := func() { s.View(func(st *state.State) { p = state.Gather(cmd, st) }) }
-	if gather(); p != nil {
+	gather()
+	if p != nil {
 		part := int64(1)
 		if state.Rematches(cmd) && alone {
 			part = wholeGate

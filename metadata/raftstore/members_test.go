@@ -80,7 +80,8 @@ func TestListsMustBeTheSame(t *testing.T) {
 	c.askEachOther()
 	ask := c.tune
 	c.tune = func(cfg *Config) {
-		if ask(cfg); cfg.Self == "b" {
+		ask(cfg)
+		if cfg.Self == "b" {
 			cfg.Peers = c.peers[:2]
 		}
 	}

@@ -32,7 +32,8 @@ func (c *cluster) refresh(at string) {
 func TestNoPromiseDuringAnUpgrade(t *testing.T) {
 	c := promisingCluster(t, nil)
 	follower := c.follower()
-	if c.refresh(follower); c.at(follower).Promised() {
+	c.refresh(follower)
+	if c.at(follower).Promised() {
 		t.Error("it got a promise")
 	}
 }

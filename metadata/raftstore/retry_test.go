@@ -18,7 +18,8 @@ type badDisk struct {
 }
 
 func (d *badDisk) SetUint64([]byte, uint64) error {
-	if d.refusals--; d.refusals >= 0 {
+	d.refusals--
+	if d.refusals >= 0 {
 		return fmt.Errorf("write: %w", d.why)
 	}
 	return nil

@@ -128,7 +128,8 @@ func (s *snapshots) verifyOne(id string) error {
 	}
 	sum, err := os.ReadFile(filepath.Join(s.dir, id, sumName))
 	// Earlier versions did not sync the file, so a power failure may have left it empty or filled with zeroes.
-	if sum = bytes.Trim(sum, "\x00\n"); len(sum) > 0 && string(sum) != fmt.Sprintf("%x", checksum(meta)) {
+	sum = bytes.Trim(sum, "\x00\n")
+	if len(sum) > 0 && string(sum) != fmt.Sprintf("%x", checksum(meta)) {
 		return errors.New("the checksum of meta.json does not match")
 	}
 	if err != nil && !errors.Is(err, os.ErrNotExist) { // one of an earlier version has none

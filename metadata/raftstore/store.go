@@ -412,7 +412,8 @@ func (s *Store) ElectNow(dead string) bool {
 	}
 	rank := 0
 	for next := nextVoter(ms, dead); next != s.cfg.Self; next = nextVoter(ms, next) {
-		if rank++; rank > len(ms) {
+		rank++
+		if rank > len(ms) {
 			return false // no voter
 		}
 	}

@@ -48,7 +48,8 @@ func (t *twins) once(ctx context.Context, cmd state.Command, propose func() (sta
 func (t *twins) join(twin state.Twin) (first *firstTwin, own bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if first = t.underWay[twin]; first != nil {
+	first = t.underWay[twin]
+	if first != nil {
 		return first, false
 	}
 	if t.underWay == nil {

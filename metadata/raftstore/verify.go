@@ -57,7 +57,8 @@ func (s *Store) verify(ctx context.Context, term uint64, read request) bool {
 	unknown := slices.DeleteFunc(slices.Clone(voters), func(m Member) bool {
 		return m.Name == s.cfg.Self || m.Name == read.Asker && read.Term == term
 	})
-	if needed -= len(voters) - len(unknown); needed <= 0 {
+	needed -= len(voters) - len(unknown)
+	if needed <= 0 {
 		return true
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -74,7 +75,8 @@ func (s *Store) verify(ctx context.Context, term uint64, read request) bool {
 			if !yes {
 				continue
 			}
-			if needed--; needed == 0 {
+			needed--
+			if needed == 0 {
 				return true
 			}
 		case <-ctx.Done():

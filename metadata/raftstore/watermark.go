@@ -99,7 +99,8 @@ func (f files) checkEnd(created bool) error {
 func (s *Store) raiseWatermark() Subscriber {
 	var enabled, failed bool
 	return func(index uint64, _ time.Time, _ []state.Change) {
-		if s.View(func(st *state.State) { enabled = st.FeatureEnabled(state.FeatureRelease3) }); !enabled {
+		s.View(func(st *state.State) { enabled = st.FeatureEnabled(state.FeatureRelease3) })
+		if !enabled {
 			return
 		}
 		err := s.disk.writes.run(func() error { return s.disk.Applied(index) })

@@ -42,7 +42,8 @@ func TestQuorumQueueKeepsItsMajority(t *testing.T) {
 		q.Members = append(q.Members, Member{Node: node, State: MemberUp, Synchronised: true})
 	}
 	four := q.CanSpare("b")
-	if q.Members = q.Members[:3]; !four || q.CanSpare("b") {
+	q.Members = q.Members[:3]
+	if !four || q.CanSpare("b") {
 		t.Errorf("of five voters, four can spare one: %t, and three: %t", four, q.CanSpare("b"))
 	}
 }
@@ -101,7 +102,8 @@ func TestCloneIsIndependent(t *testing.T) {
 	for _, v := range original.Vhosts() {
 		m.apply(&DeleteVhost{Name: v.Name})
 	}
-	if m.s = original; string(m.snapshot()) != string(before) {
+	m.s = original
+	if string(m.snapshot()) != string(before) {
 		t.Error("commands on a clone have changed the original")
 	}
 	m.check()

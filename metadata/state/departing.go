@@ -26,7 +26,8 @@ func (s *State) markDeparting(index uint64, c *MarkDeparting) Result {
 		return Result{}
 	}
 	now := *was
-	if now.Departing = 0; c.On {
+	now.Departing = 0
+	if c.On {
 		now.Departing = index
 	}
 	s.putNode(&now)

@@ -7,7 +7,8 @@ import (
 
 func TestExpiredQueuesAreBoundedAndSurviveASnapshot(t *testing.T) {
 	s := New()
-	if s.noteExpired(&Queue{ID: 1, Durable: true}); len(s.ExpiredQueues()) > 0 {
+	s.noteExpired(&Queue{ID: 1, Durable: true})
+	if len(s.ExpiredQueues()) > 0 {
 		t.Error("a queue is remembered that an older node does not remember")
 	}
 	s.features = []string{FeatureRelease4}

@@ -78,7 +78,8 @@ func TestCrashesOfRunnersAreCounted(t *testing.T) {
 	}
 	note := noteOf(shovel(), nil)
 	note.Steady = true
-	if m.ok(note); shovel().Crashes != 0 {
+	m.ok(note)
+	if shovel().Crashes != 0 {
 		t.Error("a steady job keeps its crashes")
 	}
 }
@@ -95,7 +96,8 @@ func TestFormerBindingsAreKeptUntilTheyAreRemoved(t *testing.T) {
 	}
 	note := noteOf(shovel(), nil)
 	note.Unbound = true
-	if m.ok(note); shovel().Former != nil {
+	m.ok(note)
+	if shovel().Former != nil {
 		t.Errorf("%v are left", shovel().Former)
 	}
 }

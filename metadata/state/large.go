@@ -38,7 +38,8 @@ func largePut[K cmp.Ordered, V any](t *largeTable[K, V], k K, v V) {
 	l := &t.leaves[i]
 	before := len(l.keys)
 	tablePut(l, k, v)
-	if t.size += len(l.keys) - before; len(l.keys) > maxLeaf {
+	t.size += len(l.keys) - before
+	if len(l.keys) > maxLeaf {
 		const half = maxLeaf / 2
 		upper := table[K, V]{keys: slices.Clone(l.keys[half:]), vals: slices.Clone(l.vals[half:])}
 		l.keys, l.vals = slices.Clone(l.keys[:half]), slices.Clone(l.vals[:half])
@@ -54,7 +55,8 @@ func largeDel[K cmp.Ordered, V any](t *largeTable[K, V], k K) {
 	l := &t.leaves[i]
 	before := len(l.keys)
 	tableDel(l, k)
-	if t.size -= before - len(l.keys); len(l.keys) == 0 {
+	t.size -= before - len(l.keys)
+	if len(l.keys) == 0 {
 		t.leaves = slices.Delete(t.leaves, i, i+1)
 	}
 }

@@ -90,7 +90,8 @@ func upStatus(draining bool) NodeStatus {
 func (s *State) reassign(index uint64) {
 	for _, was := range largeAll(&s.queues) {
 		q := was.clone()
-		if s.assign(q); !slices.Equal(was.Members, q.Members) {
+		s.assign(q)
+		if !slices.Equal(was.Members, q.Members) {
 			s.publish(index, q)
 		}
 	}
@@ -149,7 +150,8 @@ func (s *State) forgetInQueue(index uint64, was *Queue, node string) {
 func (s *State) assignAgain(index uint64, was *Queue) {
 	q := was.clone()
 	s.limitVoters(q)
-	if s.assign(q); !slices.Equal(was.Members, q.Members) || was.Voters != q.Voters {
+	s.assign(q)
+	if !slices.Equal(was.Members, q.Members) || was.Voters != q.Voters {
 		s.publish(index, q)
 	}
 }

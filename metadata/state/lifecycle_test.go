@@ -131,7 +131,8 @@ func TestTransientQueueIsNeverDown(t *testing.T) {
 			if _, there := m.s.QueueByID(id); there == enabled {
 				t.Errorf("%s: the flag is enabled: %t, the queue is there: %t", name, enabled, there)
 			}
-			if m.ok(enable); len(m.s.Queues()) > 0 {
+			m.ok(enable)
+			if len(m.s.Queues()) > 0 {
 				t.Errorf("%s: the queue stays when the flag is enabled", name)
 			}
 		}

@@ -251,7 +251,8 @@ func (s *State) setUserLimits(c *SetUserLimits) Result {
 			}
 		}
 	}
-	if now = append(now, c.Limits...); len(now) == 0 {
+	now = append(now, c.Limits...)
+	if len(now) == 0 {
 		tableDel(&s.userLimits, c.User)
 		return Result{}
 	}

@@ -41,7 +41,8 @@ func (q Quotas) Check(s *State, cmd Command) *Error {
 		if created[n.setting] == nil {
 			created[n.setting] = map[string]bool{}
 		}
-		if created[n.setting][key(n.vhost, n.name)] = true; n.existing+len(created[n.setting]) > n.limit {
+		created[n.setting][key(n.vhost, n.name)] = true
+		if n.existing+len(created[n.setting]) > n.limit {
 			return &Error{Code: CodeInvalid, Kind: n.kind, Vhost: n.vhost, Name: n.name,
 				Detail: fmt.Sprintf("cannot create it: %s (%d) is reached; %s sets it", n.what, n.limit, n.setting)}
 		}
@@ -67,7 +68,8 @@ func (q Quotas) newObject(s *State, cmd Command) (n countedObject, isNew bool) {
 		n = countedObject{KindVhost, "", c.Name, s.vhosts.size, q.Vhosts, "vhost limit", "vhost_max"}
 	case *SetParameter:
 		limit, limited := q.Parameters[c.Component]
-		if _, exists = s.Parameter(c.Vhost, c.Component, c.Name); !limited {
+		_, exists = s.Parameter(c.Vhost, c.Component, c.Name)
+		if !limited {
 			return n, false
 		}
 		n = countedObject{KindParameter, c.Vhost, c.Name, 0, limit, "the limit of its component", "runtime_parameters.limits." + c.Component}

@@ -13,11 +13,13 @@ func TestSlowPatternBlocksNoOtherPolicy(t *testing.T) {
 	slow, _ := m.s.Policy("/", "first", false)
 	slow.Pattern = "^(a+)+$" // as if a faster leader had matched it in time
 	for range 2 {
-		if m.policy("second", "^a", haAll); m.queue(id).Policy != "second" {
+		m.policy("second", "^a", haAll)
+		if m.queue(id).Policy != "second" {
 			t.Errorf("the queue has the policy %q", m.queue(id).Policy)
 		}
 	}
-	if m.ok(&ClearPolicy{Vhost: "/", Name: "second"}); m.queue(id).HasPolicy {
+	m.ok(&ClearPolicy{Vhost: "/", Name: "second"})
+	if m.queue(id).HasPolicy {
 		t.Error("the queue keeps a cleared policy")
 	}
 }

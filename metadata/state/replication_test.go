@@ -370,7 +370,8 @@ func TestLastSynchronisedMasterStays(t *testing.T) {
 	m.refused(report, ErrStale)
 	m.expect(id, "running a e1: a+ b- c-")
 	m.synchronised(id, "b")
-	if m.ok(report); m.queue(id).Master != "b" {
+	m.ok(report)
+	if m.queue(id).Master != "b" {
 		t.Errorf("the master is %s, although b is synchronised", m.queue(id).Master)
 	}
 }

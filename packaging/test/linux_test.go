@@ -31,7 +31,8 @@ func (h *host) restartsBy(script string) {
 	h.t.Helper()
 	const pid = "systemctl show warren --property MainPID --value"
 	before := h.run(pid)
-	if h.run(script); h.run(pid) == before {
+	h.run(script)
+	if h.run(pid) == before {
 		h.t.Errorf("on %s: the service was not restarted by %s", h.name, script)
 	}
 }

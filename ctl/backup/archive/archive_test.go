@@ -68,7 +68,8 @@ func TestEveryDamageIsNamed(t *testing.T) {
 			}
 		}
 		for _, harmed := range harms {
-			if must(t, os.Remove(d.join(file))); harmed != nil {
+			must(t, os.Remove(d.join(file)))
+			if harmed != nil {
 				must(t, os.WriteFile(d.join(file), harmed, 0o600))
 			}
 			found := verify(t, d)
@@ -107,7 +108,8 @@ func TestPruneKeepsTheLastBackupBeforeAStepBack(t *testing.T) {
 		ids = append(ids, b.ID)
 	}
 	p, err := d.Prune(1)
-	if must(t, err); !slices.Equal(p.Removed, []string{ids[2], ids[0]}) {
+	must(t, err)
+	if !slices.Equal(p.Removed, []string{ids[2], ids[0]}) {
 		t.Errorf("prune has removed %v of %v", p.Removed, ids)
 	}
 }
@@ -189,7 +191,8 @@ func TestNamesKeepTheirBytes(t *testing.T) {
 	b.Queues[0].Name = Name{"/", "caf\xe9"}
 	must(t, d.Commit(b))
 	loaded, _, err := d.Load(b.ID)
-	if must(t, err); loaded.Queues[0].Name != b.Queues[0].Name {
+	must(t, err)
+	if loaded.Queues[0].Name != b.Queues[0].Name {
 		t.Errorf("got %s", loaded.Queues[0].Name)
 	}
 }
@@ -207,7 +210,8 @@ func TestPruneKeepsTheLastBackupWithSomeMessagesOfAQueue(t *testing.T) {
 	later.Queues[0].ID++
 	must(t, d.Commit(later))
 	p, err := d.Prune(1)
-	if must(t, err); !slices.Equal(p.Removed, ids[:1]) || len(p.Spared) != 1 || p.Spared[0].ID != ids[1] {
+	must(t, err)
+	if !slices.Equal(p.Removed, ids[:1]) || len(p.Spared) != 1 || p.Spared[0].ID != ids[1] {
 		t.Errorf("of the partial backups %v, prune has made %+v", ids, p)
 	}
 }

@@ -144,10 +144,12 @@ func splintered(files []usage) (chosen []usage) {
 		if f.live/f.blocks >= snapshot.BlockBytes/8 || f.live > mergeBytes/mergeFiles {
 			continue
 		}
-		if sum, largest = sum+f.live, max(largest, f.live); sum > mergeBytes {
+		sum, largest = sum+f.live, max(largest, f.live)
+		if sum > mergeBytes {
 			break
 		}
-		if run = append(run, f); len(run) >= mergeFiles && largest <= sum/2 {
+		run = append(run, f)
+		if len(run) >= mergeFiles && largest <= sum/2 {
 			chosen = run
 		}
 	}

@@ -85,7 +85,8 @@ func (w *Writer) Add(queue uint64, term string, b snapshot.Block) (Block, error)
 		w.open()
 	}
 	stored.Offset = w.size
-	if w.write(b.Data); w.err != nil {
+	w.write(b.Data)
+	if w.err != nil {
 		return Block{}, fmt.Errorf("write to %s: %w", w.dir.path, w.err)
 	}
 	w.blocks = append(w.blocks, Stored{queue, term, stored})
@@ -127,14 +128,16 @@ func (w *Writer) seal() {
 	size, sum := uint32(len(index)), crc32.Checksum(index, castagnoli)
 	w.write(binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(index, size), sum))
 	file, name, watch := w.file, w.name, w.watch
-	if w.file = nil; w.err != nil {
+	w.file = nil
+	if w.err != nil {
 		w.err = errors.Join(w.err, file.Close(), os.Remove(file.Name()))
 		return
 	}
 	w.sealing.Go(func() error {
 		err := w.dir.publish(file, path.Join(dataDir, name))
 		now, unknown := stateOf(w.dir.join(dataDir, name))
-		if watch.compare(os.Stat(w.dir.join(dataDir, name))); unknown == nil && !watch.changed {
+		watch.compare(os.Stat(w.dir.join(dataDir, name)))
+		if unknown == nil && !watch.changed {
 			w.untouched.Store(name, now)
 		}
 		return err
@@ -239,7 +242,8 @@ func readIndex(f *os.File) (index Index, _ error) {
 		return index, err
 	}
 	at := Block{Size: int(binary.BigEndian.Uint32(footer)), CRC: binary.BigEndian.Uint32(footer[4:])}
-	if at.Offset = info.Size() - footerBytes - int64(at.Size); at.Offset < int64(len(header)) {
+	at.Offset = info.Size() - footerBytes - int64(at.Size)
+	if at.Offset < int64(len(header)) {
 		return index, errors.New("it does not end with an index")
 	}
 	text, err := readBlock(f, at, nil)

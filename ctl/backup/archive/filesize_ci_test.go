@@ -27,7 +27,8 @@ func TestDataFileEndsAt64MiB(t *testing.T) {
 		must(t, err)
 		for file, want := range map[string]int{files[0]: 64, files[64]: 1} {
 			index, err := d.ReadIndex(file)
-			if must(t, err); len(index.Blocks) != want {
+			must(t, err)
+			if len(index.Blocks) != want {
 				t.Errorf("%s has %d blocks of 1 MiB, want %d", file, len(index.Blocks), want)
 			}
 		}

@@ -18,7 +18,8 @@ func TestRecheckFindsFilesThatChangeDuringABackup(t *testing.T) {
 		for i := range uint64(2) {
 			block, err := w.Add(2, "term", snapshot.Block{Positions: snapshot.Between(2*i+1, 2*i+2), Data: []byte("a message")})
 			must(t, err)
-			if blocks = append(blocks, block); i == 0 && event == "open file cut" {
+			blocks = append(blocks, block)
+			if i == 0 && event == "open file cut" {
 				must(t, os.Truncate(d.join(tempDir, block.File), block.Offset))
 			}
 		}

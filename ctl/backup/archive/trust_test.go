@@ -51,12 +51,14 @@ func TestAStampHoldsForAWhile(t *testing.T) {
 		now, err := stateOf(d.join(dataDir, block.File))
 		must(t, err)
 		stamp := Stamp{fresh.At, now}
-		if change(&stamp); !errors.As(check(stamp), new(*DamageError)) {
+		change(&stamp)
+		if !errors.As(check(stamp), new(*DamageError)) {
 			t.Errorf("a stamp that is %s is believed", name)
 		}
 	}
 	for deadline := time.Now().Add(5 * time.Second); check(fresh) == nil; { // until the file system's clock has ticked
-		if verify(t, d); time.Now().After(deadline) {
+		verify(t, d)
+		if time.Now().After(deadline) {
 			t.Fatal("a stamp is believed after verify has found the damage")
 		}
 	}
@@ -91,7 +93,8 @@ func TestPruneCountsOnlyWhatCanBeRestored(t *testing.T) {
 		for i, night := range c.nights {
 			b := write(t, d)
 			night(t, d, b)
-			if must(t, d.Commit(b)); slices.Contains(c.kept, i) {
+			must(t, d.Commit(b))
+			if slices.Contains(c.kept, i) {
 				want = append(want, b.ID)
 			}
 		}

@@ -145,7 +145,8 @@ func (v *verifier) check(b Block) bool {
 	whole, seen := v.whole[key]
 	if !seen {
 		data, err := v.dir.Read(b, v.buffer)
-		if whole = err == nil; whole {
+		whole = err == nil
+		if whole {
 			v.buffer = data
 		}
 		v.whole[key] = whole

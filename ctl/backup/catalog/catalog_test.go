@@ -87,7 +87,8 @@ func TestDefinitionsBeyondTheirLimitAreConverted(t *testing.T) {
 		{Section: admin.SectionParameters, JSON: `{"vhost":"v","component":"vhost-limits","name":"limits","value":{"max-queues":0}}`},
 		{Section: admin.SectionQueues, JSON: `{"vhost":"v","name":"q","durable":true,"type":"classic","arguments":{}}`},
 	}, "old")
-	if must(t, err); len(lost) > 0 || len(objects) != 3 || objects[1].Kind != Queue || objects[2].Kind != VHostLimits {
+	must(t, err)
+	if len(lost) > 0 || len(objects) != 3 || objects[1].Kind != Queue || objects[2].Kind != VHostLimits {
 		t.Errorf("got %+v, and lost %q", objects, lost)
 	}
 }

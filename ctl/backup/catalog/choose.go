@@ -181,7 +181,8 @@ func SetPositions(objects, earlier []Object) error {
 			continue
 		}
 		inStream := set.Position.Source != ""
-		if set.Position = positions[keyOf(o)]; set.Position == nil && inStream {
+		set.Position = positions[keyOf(o)]
+		if set.Position == nil && inStream {
 			_, name, _ := check.ShovelSource(set)
 			set.Position = new(state.UnknownPosition(name))
 		}

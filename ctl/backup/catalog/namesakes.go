@@ -20,7 +20,8 @@ func (c *converter) withoutAmbiguousRights(all []admin.Definition) []admin.Defin
 	for _, d := range all {
 		if count := counts[d.Section]; count != nil {
 			name := read(d).Name
-			if count[name]++; count[name] == 2 {
+			count[name]++
+			if count[name] == 2 {
 				c.lost = append(c.lost, fmt.Sprintf("several %s have the name %q in the backup, so their rights are left out", d.Section, name))
 			}
 		}

@@ -56,7 +56,8 @@ func Create(ctx context.Context, dir *archive.Dir, o Options) (_ *backup.Created
 		if err != nil {
 			return nil, fmt.Errorf("data directory %s: %w", path, err)
 		}
-		if nodes = append(nodes, n); n.identity.Cluster != nodes[0].identity.Cluster {
+		nodes = append(nodes, n)
+		if n.identity.Cluster != nodes[0].identity.Cluster {
 			return nil, fmt.Errorf("%s and %s belong to different clusters; make a backup of each", nodes[0].path, path)
 		}
 		if n.doubt != "" {
@@ -158,7 +159,8 @@ func copyQueues(ctx context.Context, w *archive.Writer, nodes []*dataDir, out *b
 			return fmt.Errorf("%s: %w", q.Name, err)
 		}
 		lacks = cmp.Or(lacks, setAsideOf(q.ID, nodes))
-		if out.Queues = append(out.Queues, q); lacks != "" {
+		out.Queues = append(out.Queues, q)
+		if lacks != "" {
 			out.Missing = append(out.Missing, archive.Missing{Name: q.Name, Reason: lacks})
 		}
 		if progress != nil {
@@ -253,12 +255,14 @@ func copyQueue(ctx context.Context, w *archive.Writer, proof *evidence, q *archi
 			if len(block.Damaged) > 0 {
 				lacks = "some messages are damaged in every data directory that has them"
 			}
-			if left = left.Without(snapshot.Between(0, block.Next)); len(block.Positions) == 0 {
+			left = left.Without(snapshot.Between(0, block.Next))
+			if len(block.Positions) == 0 {
 				continue
 			}
 			block.Encode()
 			stored, err := w.Add(q.ID, "", block)
-			if snapshot.Recycle(block.Data); err != nil {
+			snapshot.Recycle(block.Data)
+			if err != nil {
 				return "", err
 			}
 			stored.NoteDeliveries(&p.from.Survey)

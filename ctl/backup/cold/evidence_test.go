@@ -49,7 +49,8 @@ func TestDoubt(t *testing.T) {
 
 func TestTheHigherTermIsNewer(t *testing.T) {
 	dirs := []*dataDir{{term: 2}, {term: 3}}
-	if slices.SortStableFunc(dirs, newestFirst); dirs[0].term != 3 {
+	slices.SortStableFunc(dirs, newestFirst)
+	if dirs[0].term != 3 {
 		t.Error("the log of a deposed leader comes first")
 	}
 }

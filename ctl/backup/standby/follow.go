@@ -71,7 +71,8 @@ func Follow(ctx context.Context, path string, o FollowOptions) error {
 		err := f.turn(turn, path)
 		failed := err != nil && turn.Err() == nil && !locked(path, promoteLock)
 		yield()
-		if watching.Wait(); failed {
+		watching.Wait()
+		if failed {
 			return err
 		}
 	}
@@ -124,7 +125,8 @@ func (f *follower) turn(ctx context.Context, path string) (err error) {
 	}
 	f.begun = true
 	for pause := time.Duration(0); !f.ended && retry.Sleep(ctx, pause) && ctx.Err() == nil; {
-		if pause = attendEvery; f.Takeover != nil {
+		pause = attendEvery
+		if f.Takeover != nil {
 			f.attend(ctx)
 		} else {
 			pause = f.follow(ctx)
@@ -185,7 +187,8 @@ func (f *follower) follow(ctx context.Context) time.Duration {
 		f.failures = 0
 		return pauseAfter(time.Since(began), interval, f.outdated)
 	}
-	if f.disconnect(); !reached {
+	f.disconnect()
+	if !reached {
 		return interval
 	}
 	f.failures++

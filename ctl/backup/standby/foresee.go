@@ -77,7 +77,8 @@ func (r *Record) troubles() (all []string) {
 	if r.Failure != "" {
 		all = append(all, "the last round has failed: "+r.Failure)
 	}
-	if all = append(all, r.Problems...); r.Complete == nil {
+	all = append(all, r.Problems...)
+	if r.Complete == nil {
 		all = append(all, "there is no complete cut yet")
 	}
 	return all
@@ -113,7 +114,8 @@ func Look(path string) (*Status, error) {
 	if r.Takeover != nil {
 		return s, nil
 	}
-	if s.Troubles = r.troubles(); !s.Following {
+	s.Troubles = r.troubles()
+	if !s.Following {
 		s.Troubles = append(s.Troubles, "no follower is running")
 	}
 	var disk unix.Statfs_t

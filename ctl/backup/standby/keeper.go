@@ -63,7 +63,8 @@ func (k *keeper) delayed(reason string) {
 // round takes a cut. The older ones go when the record no longer names them.
 func (k *keeper) round(ctx context.Context, compactor *archive.Compactor) error {
 	r, err := k.primary.Round(ctx, k.dir, k.options, compactor, k.delayed)
-	if k.Delay = ""; err != nil {
+	k.Delay = ""
+	if err != nil {
 		return err
 	}
 	before := *k.Record
@@ -74,7 +75,8 @@ func (k *keeper) round(ctx context.Context, compactor *archive.Compactor) error 
 	}
 	k.Primary.Addresses, k.Failure = k.primary.Info().Addresses, ""
 	k.Problems, k.Notes = foresee(r.Backup, k.primary.Info(), k.MapNodes)
-	if k.Notes = slices.Concat(k.Notes, few(r.Notes)); k.unswept {
+	k.Notes = slices.Concat(k.Notes, few(r.Notes))
+	if k.unswept {
 		k.Notes = append(k.Notes, "the directory grows for as long as another command reads it")
 	}
 	keep := []*archive.Backup{r.Backup}
@@ -92,7 +94,8 @@ func (k *keeper) round(ctx context.Context, compactor *archive.Compactor) error 
 		return err
 	}
 	err = k.dir.Sweep(keep...)
-	if k.unswept = errors.Is(err, vfs.ErrLocked); k.unswept {
+	k.unswept = errors.Is(err, vfs.ErrLocked)
+	if k.unswept {
 		return nil
 	}
 	return err

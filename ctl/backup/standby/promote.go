@@ -318,7 +318,8 @@ func (p *promotion) finish(ctx context.Context) error {
 		stop := p.watch(ctx, p.primary, "the primary does not answer, and both sites stay sealed until it does. "+
 			"To serve now, interrupt this command and run it again with --force")
 		err := p.fence(ctx)
-		if stop(); err != nil && !t.Forced {
+		stop()
+		if err != nil && !t.Forced {
 			if p.primary.Refresh(ctx) == nil && p.abandoned(p.primary.Info().Seal) {
 				p.Takeover = nil // the follower comes to the same result
 				return refuse("the switch was given up, since somebody has unsealed the primary; empty the new cluster before you try again")

@@ -63,7 +63,8 @@ func (c *checker) user(d admin.Definition) error {
 	if exists && !slices.Equal(was.Tags, now.Tags) {
 		differs = append(differs, "tags")
 	}
-	if limits.All = c.o.Adopted && c.hasOtherLimits(limits); limits.All { // the old cluster has lifted them
+	limits.All = c.o.Adopted && c.hasOtherLimits(limits)
+	if limits.All { // the old cluster has lifted them
 		differs = append(differs, "limits")
 	}
 	if err := c.replace(&state.PutUser{User: now}, subject(d), exists, differs); err != nil || !limits.All && c.sameLimits(limits) {
@@ -122,7 +123,8 @@ type looseBool bool
 // UnmarshalJSON implements json.Unmarshaler.
 func (b *looseBool) UnmarshalJSON(text []byte) error {
 	word := strings.Trim(string(text), `"`)
-	if *b = word == "true"; !*b && word != "false" {
+	*b = word == "true"
+	if !*b && word != "false" {
 		return fmt.Errorf("tracing must be true or false, not %s", text)
 	}
 	return nil

@@ -72,7 +72,8 @@ func File(all []admin.Definition, now *state.Image, o Options) Result {
 		if o.Interrupted != nil && o.Interrupted() != nil {
 			return Result{Fault: o.Interrupted()}
 		}
-		if c.entry(d); o.Memory > 0 && c.memory > o.Memory {
+		c.entry(d)
+		if o.Memory > 0 && c.memory > o.Memory {
 			return noRoom(o.Memory)
 		}
 	}

@@ -14,7 +14,8 @@ func (c *checker) fitOlder(subject string, cmd state.Command) {
 	}
 	switch cmd := cmd.(type) {
 	case *state.SetParameter:
-		if c.dropUnknownPosition(subject, cmd); cmd.Position == nil {
+		c.dropUnknownPosition(subject, cmd)
+		if cmd.Position == nil {
 			c.dropSite(subject, cmd)
 		}
 	case *state.DeclareQueue:
@@ -31,7 +32,8 @@ func (c *checker) dropUnknownPosition(subject string, cmd *state.SetParameter) {
 	if q, ok := c.s.Queue(vhost, name); ok && local && q.Type == state.Stream {
 		return
 	}
-	if cmd.Position = nil; !local {
+	cmd.Position = nil
+	if !local {
 		c.note(admin.ImportChanged, subject, "if it reads a stream, it skips what it had not copied at the time of the backup",
 			"first run rabbitmqctl enable_feature_flag "+state.FeatureRelease3)
 	}

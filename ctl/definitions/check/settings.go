@@ -317,7 +317,8 @@ func (c *checker) nodes(subject string, keys map[string]json.RawMessage) (mapped
 // MapNodes returns the names that nodes have under a mapping, each once.
 func MapNodes(names []string, mapping map[string]string) (mapped []string) {
 	for _, name := range names {
-		if name = cmp.Or(mapping[name], name); !slices.Contains(mapped, name) {
+		name = cmp.Or(mapping[name], name)
+		if !slices.Contains(mapped, name) {
 			mapped = append(mapped, name)
 		}
 	}

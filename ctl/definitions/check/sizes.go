@@ -29,7 +29,8 @@ func checkSizes(cmd state.Command) error {
 	var arguments []byte
 	switch c := cmd.(type) {
 	case *state.DeclareQueue:
-		if name, arguments = c.Name, c.Arguments; state.IsHoldingQueue(name) {
+		name, arguments = c.Name, c.Arguments
+		if state.IsHoldingQueue(name) {
 			name = "" // longer than the name of its exchange, and no client declares it
 		}
 	case *state.DeclareExchange:

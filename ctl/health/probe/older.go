@@ -143,7 +143,8 @@ func (o olderNode) refusals(ctx context.Context, _ admin.None) ([]admin.Refusal,
 	if admin.CodeOf(err) == admin.CodeUnsupported { // it answers no member at all, so the metadata name its ports
 		s, err = admin.NodeStatus{Running: true, Listeners: RecordedListeners(o.record)}, nil
 	}
-	if all = health.RefusalsOfState(s); err != nil || len(all) > 0 {
+	all = health.RefusalsOfState(s)
+	if err != nil || len(all) > 0 {
 		return all, err
 	}
 	if s.SocketsLimit > 0 && s.FilesUsed > s.SocketsLimit {
@@ -166,7 +167,8 @@ func (o olderNode) tryListeners(ctx context.Context, s admin.NodeStatus) []admin
 		if !forClients(l) {
 			continue
 		}
-		if refusal = untried; !reachableFrom(l, host) {
+		refusal = untried
+		if !reachableFrom(l, host) {
 			continue
 		}
 		at := strings.Trim(l.Interface, "[]")

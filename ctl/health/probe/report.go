@@ -154,7 +154,8 @@ func (p *Prober) Survey(ctx context.Context, restarting ...string) health.Survey
 	s := health.Survey{Self: p.cfg.Node, Nodes: p.n.Masters.OutlookOf().Nodes}
 	sections := map[string][]admin.ReportSection{}
 	for _, n := range s.Nodes {
-		if sections[n.Name] = s.Sections(n); slices.Contains(restarting, n.Name) {
+		sections[n.Name] = s.Sections(n)
+		if slices.Contains(restarting, n.Name) {
 			sections[n.Name] = append(sections[n.Name], admin.ReportRestart)
 		}
 	}

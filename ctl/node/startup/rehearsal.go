@@ -171,7 +171,8 @@ func rehearseImport(
 	}
 	var refused *state.Error
 	view(func(s *state.State) {
-		if refused = settings.Quotas.Check(s, whole); refused != nil {
+		refused = settings.Quotas.Check(s, whole)
+		if refused != nil {
 			return
 		}
 		limit := raftstore.QueueCounts{Ordinary: settings.Replication.MaxQueues(), Sessions: settings.MQTT.SessionLimit}

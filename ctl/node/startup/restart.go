@@ -92,7 +92,8 @@ func (r *RestartCheck) try(ctx context.Context, timeout time.Duration) (all []ad
 		asking, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		var mute []string
-		if mute, err = r.checkAdmission(asking, next, members); len(mute) > 0 {
+		mute, err = r.checkAdmission(asking, next, members)
+		if len(mute) > 0 {
 			all = append(all, admin.TLSFault{Kind: admin.TLSUnchecked, Text: "whether " + strings.Join(mute, " and ") +
 				" would let " + r.cfg.Node + " in again, which a node that is slow or has an " +
 				"older version does not say"})
@@ -186,7 +187,8 @@ func (r *RestartCheck) checkAdmission(
 		}
 		asking.Go(func() {
 			answer, err := admin.TryCredentials.Ask(ctx, r.peer(n.Name), shown)
-			if silent[i] = err != nil; err == nil {
+			silent[i] = err != nil
+			if err == nil {
 				faults[i] = admissionFault(n.Name, answer, authorities)
 			}
 		})

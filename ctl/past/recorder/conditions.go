@@ -39,7 +39,8 @@ func (r *Recorder) followConditions() {
 
 func (r *Recorder) notePause(was bool) (paused bool) {
 	why := r.n.Paused()
-	if paused = why != "" && r.n.CaughtUp(); paused == was {
+	paused = why != "" && r.n.CaughtUp()
+	if paused == was {
 		return paused
 	}
 	e := history.Event{Time: history.Now(), Kind: history.Pause, Node: r.cfg.Node}
@@ -82,7 +83,8 @@ func (r *Recorder) noteBridges(before map[bridgeName]bridgeState) map[bridgeName
 		case s.failing == 0:
 			s.failing = now
 		case !s.noted && now-s.failing >= bridgeGrace.Milliseconds():
-			if s.noted = true; !r.past.Events.Lasts(e) {
+			s.noted = true
+			if !r.past.Events.Lasts(e) {
 				e.Time, e.Reason, e.Text = s.failing, history.Begins, subject+" failed: "+failure
 				r.past.Events.Add(e)
 			}

@@ -31,7 +31,8 @@ func (r *Recorder) followExpiries() {
 			case left > 0:
 				pause = min(pause, left+time.Second)
 			default:
-				if expired[subject], pause = true, min(pause, renewalInterval); !logged[subject] {
+				expired[subject], pause = true, min(pause, renewalInterval)
+				if !logged[subject] {
 					r.cfg.Log.Error("certificate has expired", "name", c.Subject, "path", c.File)
 				}
 			}
@@ -56,7 +57,8 @@ func noteExpiries(events *history.Log, node string, expired map[string]bool) {
 		}
 	}
 	for _, old := range events.Read(history.Query{Kinds: []history.Kind{history.Certificate}, Limit: past.MostEvents}) {
-		if e.Subject = old.Subject; old.Node == node && !expired[e.Subject] && events.Lasts(e) {
+		e.Subject = old.Subject
+		if old.Node == node && !expired[e.Subject] && events.Lasts(e) {
 			e.Reason, e.Text = history.Ends, e.Subject+" was replaced"
 			events.Add(e)
 		}

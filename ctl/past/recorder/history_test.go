@@ -27,7 +27,8 @@ func TestLostMessagesAreCountedOnTheirNode(t *testing.T) {
 		r.n.Events.Publish("queue.messages.lost", "name", "q", "vhost", "/", "node", "here", "messages", int64(-1),
 			"at_least", int64(10))
 		lose("elsewhere", 5)
-		if synctest.Wait(); r.tally.Read()[history.MessagesLost] != 14 {
+		synctest.Wait()
+		if r.tally.Read()[history.MessagesLost] != 14 {
 			t.Errorf("the counts are %v, want 14 lost messages", r.tally.Read())
 		}
 	})

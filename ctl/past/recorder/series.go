@@ -136,7 +136,8 @@ func (r *Recorder) exists(k series.Key) (found bool) {
 		case admin.SeriesQueue:
 			_, found = s.Queue(k.VHost, k.Name)
 		case admin.SeriesExchange:
-			if _, found = s.Exchange(k.VHost, k.Name); k.Name == "" {
+			_, found = s.Exchange(k.VHost, k.Name)
+			if k.Name == "" {
 				_, found = s.Vhost(k.VHost)
 			}
 		case admin.SeriesVHost:

@@ -53,7 +53,8 @@ func (r *Recorder) recordQueues(
 		return backlogs{}, true
 	}
 	here := p.active
-	if all = now >= p.next || !slices.Equal(serving, p.serving); all {
+	all = now >= p.next || !slices.Equal(serving, p.serving)
+	if all {
 		*p = queueSampler{serving: serving, idle: backlogs{}}
 		here = r.mastersHere(now, p)
 	}
@@ -67,7 +68,8 @@ func (r *Recorder) recordQueues(
 		measured[q] = true
 		held := backlog{ready: int64(f.MessagesReady), unacknowledged: int64(f.MessagesUnacknowledged)}
 		add(admin.SeriesQueue, q.Vhost, q.Name, info.Messages{}, queueSample(&f)...)
-		switch lengths.add(q.Vhost, held); {
+		lengths.add(q.Vhost, held)
+		switch {
 		case !all:
 		case slices.ContainsFunc(f.MessageStats.Rates, func(rate float64) bool { return rate > 0 }):
 			p.active = append(p.active, q)

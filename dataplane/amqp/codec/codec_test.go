@@ -33,7 +33,8 @@ func TestMethodsRoundTrip(t *testing.T) {
 			}
 			for k := 4; k < len(b); k++ {
 				short := field.Decoder{Rest: b[4:k]}
-				if NewMethod(m.ID()).Decode(&short); short.Err == nil {
+				NewMethod(m.ID()).Decode(&short)
+				if short.Err == nil {
 					t.Errorf("%s: %d of %d octets were decoded without an error", m.Name(), k, len(b))
 				}
 			}
@@ -106,11 +107,13 @@ func FuzzDecode(f *testing.F) {
 		}
 		d := field.Decoder{Rest: b}
 		if m := NewMethod(d.Long()); m != nil {
-			if m.Decode(&d); d.Err == nil {
+			m.Decode(&d)
+			if d.Err == nil {
 				again := field.Decoder{Rest: m.Append(nil)}
 				again.Long()
 				n := NewMethod(m.ID())
-				if n.Decode(&again); again.Err != nil {
+				n.Decode(&again)
+				if again.Err != nil {
 					t.Fatalf("%s: encoded again it does not decode: %v", m.Name(), again.Err)
 				}
 			}

@@ -308,7 +308,8 @@ func (ch *Channel) receiveContent(p codec.Packet) error {
 	in := ch.arriving
 	switch {
 	case in != nil && p.Type == codec.FrameHeader && in.message.Properties == nil && len(p.Body) >= codec.HeaderFixed+2:
-		if in.size = binary.BigEndian.Uint64(p.Body[4:]); in.size > maxOutboundBody {
+		in.size = binary.BigEndian.Uint64(p.Body[4:])
+		if in.size > maxOutboundBody {
 			return fmt.Errorf("the broker announced a message of %d bytes", in.size)
 		}
 		if err := ch.requests.admit(in.method, in.size); err != nil {
@@ -391,7 +392,8 @@ func (ch *Channel) decide(seq uint64, multiple bool, v Verdict) {
 	}
 	for i := first; i <= last; i++ {
 		if s := &ch.sent[i]; s.verdict == undecided { // a refusal may overtake a confirm of several
-			if s.content, s.verdict = (Content{}), v; s.returned && v == Confirmed {
+			s.content, s.verdict = (Content{}), v
+			if s.returned && v == Confirmed {
 				s.verdict = Returned
 			}
 		}

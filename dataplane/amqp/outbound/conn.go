@@ -121,7 +121,8 @@ func (c *Conn) logIn(l Login) error {
 	if c.tuned.FrameMax < codec.FrameMinSize {
 		return fmt.Errorf("frame_max is %d, and must be at least %d", c.tuned.FrameMax, codec.FrameMinSize)
 	}
-	if c.maxHeader = int(c.tuned.FrameMax - codec.FrameOverhead); l.Local && l.Properties[door.Resends] == true {
+	c.maxHeader = int(c.tuned.FrameMax - codec.FrameOverhead)
+	if l.Local && l.Properties[door.Resends] == true {
 		c.maxHeader = codec.LargestFrame - codec.FrameOverhead
 	}
 	return codec.ExchangeMethods(c.nc, &c.fr, &codec.ConnectionOpenOk{}, &c.tuned, &codec.ConnectionOpen{VirtualHost: l.VHost})

@@ -204,7 +204,8 @@ func TestASilentBrokerIsLeftAfterThreeHeartbeats(t *testing.T) {
 		if n := len(b.frames(codec.FrameHeartbeat)); n != 5 || b.ch.Err() != nil {
 			t.Errorf("%d heartbeats, want 5; the channel has %v", n, b.ch.Err())
 		}
-		if time.Sleep(2 * time.Second); b.ch.Err() == nil {
+		time.Sleep(2 * time.Second)
+		if b.ch.Err() == nil {
 			t.Error("the channel is still open")
 		}
 	})
@@ -214,7 +215,8 @@ func TestAnAcknowledgementLeadsTheClose(t *testing.T) {
 	inBroker(t, Login{}, func(t *testing.T, b *broker) {
 		began := time.Now()
 		must(t, b.ch.Ack(1, false))
-		if b.ch.Close(); time.Since(began) != ackLead {
+		b.ch.Close()
+		if time.Since(began) != ackLead {
 			t.Errorf("the channel was closed after %v", time.Since(began))
 		}
 	})

@@ -44,7 +44,8 @@ type requests struct {
 func (r *requests) note(m codec.Method) {
 	switch m := m.(type) {
 	case *codec.BasicQos:
-		if r.prefetch += uint64(m.PrefetchCount); m.PrefetchCount == 0 {
+		r.prefetch += uint64(m.PrefetchCount)
+		if m.PrefetchCount == 0 {
 			r.prefetch += math.MaxUint32
 		}
 	case *codec.BasicGet:

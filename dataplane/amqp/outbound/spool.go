@@ -171,7 +171,8 @@ func (w *Window) unspool(s *Spooled) {
 	w.takeBack(s)
 	delete(w.spooled, s)
 	w.onDisk -= s.size
-	if s.file.bodies--; s.file.bodies > 0 {
+	s.file.bodies--
+	if s.file.bodies > 0 {
 		return
 	}
 	_ = s.file.Close() // nothing in it is needed
@@ -190,7 +191,8 @@ func (ch *Channel) sendSpooled(s *Spooled, room int) error {
 		c.mu.Unlock()
 		_, err := s.file.ReadAt(piece, s.at+at)
 		at += int64(len(piece))
-		if sum = crc32.Update(sum, crc32.IEEETable, piece); err == nil && at == s.size && sum != s.sum {
+		sum = crc32.Update(sum, crc32.IEEETable, piece)
+		if err == nil && at == s.size && sum != s.sum {
 			err = errors.New("its checksum is wrong")
 		}
 		if err != nil {

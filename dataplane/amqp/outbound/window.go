@@ -110,7 +110,8 @@ func (w *Window) Close() {
 
 func (w *Window) add(bytes int64) {
 	w.held += bytes
-	if w.budget.Add(bytes); w.held == 0 {
+	w.budget.Add(bytes)
+	if w.held == 0 {
 		w.budget.endTurn(w)
 	}
 }
@@ -139,7 +140,8 @@ func (w *Window) admit(properties, body int64) (s *Spooled, keep bool) {
 		}
 		w.starved = !full && c.awaited == 0 && !c.local && w.budget.Short != nil && w.budget.Short()
 		if !full && !w.starved {
-			if s, keep = w.place(properties, body, factor); keep {
+			s, keep = w.place(properties, body, factor)
+			if keep {
 				return s, true
 			}
 		}
@@ -162,7 +164,8 @@ func (w *Window) admit(properties, body int64) (s *Spooled, keep bool) {
 func (w *Window) place(properties, body, factor int64) (s *Spooled, found bool) {
 	bytes := properties + body
 	if !w.fits(bytes, 1) {
-		if s = w.spool(properties, body); s != nil {
+		s = w.spool(properties, body)
+		if s != nil {
 			return s, true
 		}
 	}

@@ -56,10 +56,12 @@ func TestAFullWindowHoldsItsSourceBack(t *testing.T) {
 		c.offer(10, minWindow/4)
 		c.gets(4, "at first")
 		c.Release(minWindow / 4)
-		if c.gets(1, "after a release"); c.Overflowed() || !c.Congested() || b.Used() != minWindow {
+		c.gets(1, "after a release")
+		if c.Overflowed() || !c.Congested() || b.Used() != minWindow {
 			t.Errorf("overflowed: %t, congested: %t, with %d bytes", c.Overflowed(), c.Congested(), b.Used())
 		}
-		if c.Close(); b.Used() != 0 {
+		c.Close()
+		if b.Used() != 0 {
 			t.Errorf("the closed window keeps %d bytes", b.Used())
 		}
 	})
@@ -70,7 +72,8 @@ func TestAWindowOverflowsRatherThanHoldAnAnswerBack(t *testing.T) {
 		c := newConsumer(t, smallBudget())
 		answered := c.box.ExpectAnswer()
 		c.offer(10, minWindow/4)
-		if c.gets(8, "before the answer"); !c.Overflowed() {
+		c.gets(8, "before the answer")
+		if !c.Overflowed() {
 			t.Error("the window does not say that it has thrown deliveries away")
 		}
 		answered()
@@ -87,7 +90,8 @@ func TestAMemoryAlarmStarvesAWindow(t *testing.T) {
 		b.Short = func() bool { return !over.Load() }
 		c := newConsumer(t, b)
 		c.offer(1, 1)
-		if c.gets(0, "during the alarm"); !c.Starved() {
+		c.gets(0, "during the alarm")
+		if !c.Starved() {
 			t.Error("the window does not say why it waits")
 		}
 		over.Store(true)
@@ -140,7 +144,8 @@ func TestASpooledBodyTakesNoMemoryAndIsNotSentAltered(t *testing.T) {
 		if err := target.ch.Publish(m, false); !errors.Is(err, ErrSpool) || target.ch.Err() == nil {
 			t.Errorf("its publish gives %v, and the channel has %v", err, target.ch.Err())
 		}
-		if c.Unspool(m.Spooled); !errors.Is(m.Spooled.file.Close(), os.ErrClosed) {
+		c.Unspool(m.Spooled)
+		if !errors.Is(m.Spooled.file.Close(), os.ErrClosed) {
 			t.Error("the file has outlasted its last body")
 		}
 	})

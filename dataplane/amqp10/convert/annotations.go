@@ -58,7 +58,8 @@ func KeepTypes(headers door.Table, annotations wire.Map) {
 	for _, e := range annotations {
 		name, _ := wire.Text(e.Key)
 		if key := property.AnnotationPrefix + name; isOrdinary(name) && len(key) <= maxShort {
-			if headers[key] = ""; !reflect.DeepEqual(Value(headers[name]), e.Value) {
+			headers[key] = ""
+			if !reflect.DeepEqual(Value(headers[name]), e.Value) {
 				headers[key] = string(wire.Append(nil, e.Value))
 			}
 		}

@@ -124,7 +124,8 @@ func (o Options) storeBody(p *property.List, m *wire.Message) (body []byte) {
 		setText(p, property.Type, &p.Type, encodedBody)
 		body = m.Encoded(m.BodyKind)
 	case len(m.Data) == 1:
-		if body = m.Data[0].Content; !bytes.Equal(m.Data[0].Head, wire.DataHead(len(body))) {
+		body = m.Data[0].Content
+		if !bytes.Equal(m.Data[0].Head, wire.DataHead(len(body))) {
 			tag = append(tag, m.Data[0].Head...)
 		}
 	default:

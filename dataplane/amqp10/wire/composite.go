@@ -145,7 +145,8 @@ func compositeOf(v any, err *error) composite {
 	}
 	d, _ := v.(Described)
 	fields, isList := d.Value.([]any)
-	if c.kind, c.fields = kindOf(d.Descriptor), fields; !isList {
+	c.kind, c.fields = kindOf(d.Descriptor), fields
+	if !isList {
 		c.fail("%v is no described list", c.kind)
 	}
 	return c

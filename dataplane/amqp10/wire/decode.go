@@ -144,7 +144,8 @@ func (d *decoder) items(code byte, content []byte, depth int) []any {
 	after := d.rest
 	d.rest = content
 	count := d.length(code)
-	if d.elements += count; d.elements > MaxElements {
+	d.elements += count
+	if d.elements > MaxElements {
 		d.fail(fmt.Errorf("a value has more than %d elements", MaxElements))
 	}
 	if depth >= MaxDepth {
@@ -156,7 +157,8 @@ func (d *decoder) items(code byte, content []byte, depth int) []any {
 			d.descriptor()
 		}
 	}
-	if d.empty += count - min(count, uint64(len(d.rest))); d.empty > maxEmpty {
+	d.empty += count - min(count, uint64(len(d.rest)))
+	if d.empty > maxEmpty {
 		d.fail(fmt.Errorf("a value has more than %d elements without an octet", maxEmpty))
 	}
 	if d.err != nil {

@@ -115,7 +115,8 @@ func parseSections(b []byte, ordered bool) (*Message, error) {
 		default:
 			first = start
 		}
-		if metadata += end - start; isBody {
+		metadata += end - start
+		if isBody {
 			m.BodyKind, metadata = kind, metadata-max(0, len(value)-5) // its code and size remain
 		}
 		if metadata > MaxMetadata {

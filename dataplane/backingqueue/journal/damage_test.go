@@ -195,7 +195,8 @@ func TestDigestsAreMendedAtStart(t *testing.T) {
 					}
 					load(t, fsys)
 					renames := fsys.Count(vfs.OpRename)
-					if load(t, fsys); fsys.Count(vfs.OpRename) != renames {
+					load(t, fsys)
+					if fsys.Count(vfs.OpRename) != renames {
 						t.Error("complete digests are written again")
 					}
 					if err := errors.Join(fsys.Remove(paths[1]), halve(fsys, killed.Path(2))); err != nil {

@@ -245,7 +245,8 @@ func (j *Journal) batch(head, body []byte, sum uint32) (Pos, *File) {
 	if j.o.Digests != "" {
 		file.digester.Add(head)
 	}
-	if j.pending += int64(size); j.pending >= pushAt {
+	j.pending += int64(size)
+	if j.pending >= pushAt {
 		j.kick()
 	}
 	return Pos{File: file.ID, Off: uint32(off), Size: uint32(size)}, file
@@ -329,7 +330,8 @@ func (j *Journal) gather(p []byte) {
 	for {
 		c := &j.chunks[len(j.chunks)-1]
 		n := min(len(p), cap(c.buf)-len(c.buf))
-		if c.buf, p = append(c.buf, p[:n]...), p[n:]; len(p) == 0 {
+		c.buf, p = append(c.buf, p[:n]...), p[n:]
+		if len(p) == 0 {
 			return
 		}
 		j.chunks = append(j.chunks, chunk{file: c.file, off: c.end(), buf: j.buffers.Take()})

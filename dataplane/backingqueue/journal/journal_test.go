@@ -207,7 +207,8 @@ func TestSyncSoon(t *testing.T) {
 		put(2)
 		j.SyncSoon()
 		j.Sync()
-		if start = time.Now(); <-durable != 2 || time.Since(start) != 0 {
+		start = time.Now()
+		if <-durable != 2 || time.Since(start) != 0 {
 			t.Errorf("a sync waited %v", time.Since(start))
 		}
 		synctest.Wait()

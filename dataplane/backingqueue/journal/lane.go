@@ -74,12 +74,14 @@ func (j *Journal) takeStep() step {
 	for len(l.parts) > 0 && len(st.buf) < cap(st.buf) {
 		p := l.parts[0]
 		n := min(len(p), cap(st.buf)-len(st.buf))
-		if st.buf, l.parts[0] = append(st.buf, p[:n]...), p[n:]; n == len(p) {
+		st.buf, l.parts[0] = append(st.buf, p[:n]...), p[n:]
+		if n == len(p) {
 			l.parts[0], l.parts = nil, l.parts[1:]
 		}
 	}
 	l.taken += int64(len(st.buf))
-	if st.last = l.taken == l.size; st.last && l.stream.lane == l {
+	st.last = l.taken == l.size
+	if st.last && l.stream.lane == l {
 		l.stream.lane = nil
 	}
 	return st
@@ -101,7 +103,8 @@ func (j *Journal) commitStep(st step) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.buffers.Return(st.buf)
-	if l.written = l.taken; st.last {
+	l.written = l.taken
+	if st.last {
 		j.lanes[0], j.lanes = nil, j.lanes[1:]
 		j.flushed.Broadcast()
 	}

@@ -42,7 +42,8 @@ func (n *numbered) check(t *testing.T, fsys vfs.FS) {
 		if err != nil || r.Queue != n.queue {
 			return err
 		}
-		if found++; r.Number != found || bytes.Count(r.Entry.Message.Body, []byte{byte(found)}) != n.sizes[found-1] {
+		found++
+		if r.Number != found || bytes.Count(r.Entry.Message.Body, []byte{byte(found)}) != n.sizes[found-1] {
 			t.Errorf("queue %d: record %d has the number %d and %d bytes", n.queue, found, r.Number, len(r.Entry.Message.Body))
 		}
 		return nil
@@ -111,7 +112,8 @@ func TestPowerFailsDuringLanes(t *testing.T) {
 		j, large, small := laneJournal(t, fsys)
 		left := at
 		fsys.Fault(func(vfs.Op) error {
-			if left--; left < 0 {
+			left--
+			if left < 0 {
 				return unix.EIO
 			}
 			return nil

@@ -123,7 +123,8 @@ func (d *digests) pick(by Ownership, id uint32, own *record.Key) (key *record.Ke
 		if k != (record.Key{}) && by.From != 0 && id >= by.From && k.Owner() != by.Owner {
 			return // another store's
 		}
-		if votes[k]++; key == nil || votes[k] > votes[*key] {
+		votes[k]++
+		if key == nil || votes[k] > votes[*key] {
 			key = &k
 		}
 	}
@@ -268,14 +269,16 @@ func FindOwner(fsys vfs.FS, dir, digests string, said Ownership) (Ownership, err
 			if err != nil {
 				continue
 			}
-			if next = max(next, uint32(id)+1); uint32(id) < said.From {
+			next = max(next, uint32(id)+1)
+			if uint32(id) < said.From {
 				continue // it may be older than the owner
 			}
 			if d == digests {
 				id |= digestBit
 			}
 			if of := ownerOf(fsys, d+"/"+name, id); of != (record.Owner{}) {
-				if votes[of]++; votes[of] > votes[found] {
+				votes[of]++
+				if votes[of] > votes[found] {
 					found = of
 				}
 			}

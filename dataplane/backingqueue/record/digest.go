@@ -53,7 +53,8 @@ func (d *Digester) Add(payload []byte) {
 
 func (d *Digester) endRun() {
 	g := d.run
-	if d.run = (Op{}); g.Count == 0 {
+	d.run = (Op{})
+	if g.Count == 0 {
 		return
 	}
 	d.items = binary.AppendUvarint(append(d.items, itemEntries), uint64(g.Queue))
@@ -91,7 +92,8 @@ func Digested(payload []byte, ops func(Op)) (end int64, err error) {
 			in := reader{b: p}
 			in.byte()
 			op := Op{Queue: backingqueue.ID(in.uvarint()), Number: in.uvarint(), Count: 1, Payload: p}
-			if r.bad = r.bad || in.bad; !r.bad {
+			r.bad = r.bad || in.bad
+			if !r.bad {
 				ops(op)
 			}
 		default:

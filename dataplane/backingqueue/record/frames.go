@@ -80,7 +80,8 @@ func ReadHeader(content []byte, file uint64) (Frames, error) {
 		return f, fmt.Errorf("file header: %w", backingqueue.ErrDamaged)
 	}
 	size := headerSize1
-	if f.version = binary.LittleEndian.Uint32(content[8:]); f.version != Version1 {
+	f.version = binary.LittleEndian.Uint32(content[8:])
+	if f.version != Version1 {
 		size = headerSize2
 	}
 	if len(content) < size || Checksum(content[:size-4], nil) != binary.LittleEndian.Uint32(content[size-4:]) {

@@ -141,7 +141,8 @@ func (l *loading) read(f *file, known record.Segment, headless, last bool) error
 		if err != nil {
 			return fmt.Errorf("%s at %d: %w", s.path(f.ID), off, err)
 		}
-		if strange = strange || rec.Queue != s.o.Queue; rec.Queue != s.o.Queue {
+		strange = strange || rec.Queue != s.o.Queue
+		if rec.Queue != s.o.Queue {
 			return nil // a file of version 1 has no key that tells whose it is
 		}
 		if rec.Type == record.TypeAppend || rec.Type == record.TypeInsert {

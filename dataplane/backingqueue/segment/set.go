@@ -186,7 +186,8 @@ func (s *Set) Undo() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n := len(s.files)
-	if s.buf, s.newName = nil, false; s.synced || n == 0 || !s.files[n-1].Active {
+	s.buf, s.newName = nil, false
+	if s.synced || n == 0 || !s.files[n-1].Active {
 		return nil
 	}
 	f := s.files[n-1]

@@ -110,7 +110,8 @@ func TestLoad(t *testing.T) {
 		t.Fatal(err)
 	}
 	known := record.State{NextSegment: st.NextSegment}
-	if _, f = load(t, o, known); len(f.damages) > 0 || len(f.seqs) == 0 || f.seqs[0] <= 20 {
+	_, f = load(t, o, known)
+	if len(f.damages) > 0 || len(f.seqs) == 0 || f.seqs[0] <= 20 {
 		t.Fatalf("files that the journal no longer knows: %+v", f)
 	}
 }

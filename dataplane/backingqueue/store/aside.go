@@ -45,7 +45,8 @@ func (s *Store) sweepAside(now time.Time) {
 			continue
 		}
 		err = s.fs.RemoveAll(s.dir("aside", name))
-		if s.endAside(name); err != nil {
+		s.endAside(name)
+		if err != nil {
 			s.log.Warn("cannot delete set-aside messages", "file", s.dir("aside", name), "error", err)
 			continue
 		}

@@ -44,7 +44,8 @@ func cgroupMount(root fs.FS, fsType, usual string) mount {
 		if len(where) < 5 || len(what) < 3 || what[0] != fsType || fsType == "cgroup" && !slices.Contains(strings.Split(what[2], ","), "memory") {
 			continue
 		}
-		if found = (mount{group: unescape(where[3]), dir: unescape(where[4])}); found.dir == usual {
+		found = (mount{group: unescape(where[3]), dir: unescape(where[4])})
+		if found.dir == usual {
 			break
 		}
 	}

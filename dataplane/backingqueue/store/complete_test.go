@@ -25,7 +25,8 @@ func TestCompleteEndsWhereQueuesMayHaveVanished(t *testing.T) {
 			}
 		}
 		r.restart()
-		if r.s.Begin(3, tc.before); r.s.CompleteSince(1) != tc.complete || !r.s.CompleteSince(3) {
+		r.s.Begin(3, tc.before)
+		if r.s.CompleteSince(1) != tc.complete || !r.s.CompleteSince(3) {
 			t.Errorf("%s: complete since the first incarnation: %t, since this one: %t", name, r.s.CompleteSince(1), r.s.CompleteSince(3))
 		}
 		if r.s.WasSetAside(1) != tc.setAside || r.s.WasSetAside(2) {

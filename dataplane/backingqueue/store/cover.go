@@ -66,7 +66,8 @@ func (s *Store) growCover() (err error) {
 	}
 	s.space.mu.Lock()
 	defer s.space.mu.Unlock()
-	if c.used.Store(true); need <= c.size.Load() || c.unsupported {
+	c.used.Store(true)
+	if need <= c.size.Load() || c.unsupported {
 		return nil
 	}
 	if c.file == nil {
@@ -79,7 +80,8 @@ func (s *Store) growCover() (err error) {
 	} else {
 		s.shrinkCover(c.size.Load()) // a part may have been allocated
 	}
-	if c.unsupported = errors.Is(err, errors.ErrUnsupported); !noRoom(err) {
+	c.unsupported = errors.Is(err, errors.ErrUnsupported)
+	if !noRoom(err) {
 		return nil
 	}
 	s.space.left.Store(-s.space.floor) // until the disk is measured again
@@ -93,7 +95,8 @@ func (s *Store) shrinkCover(size int64) {
 		return
 	}
 	var err error
-	if c.size.Store(size); size > 0 {
+	c.size.Store(size)
+	if size > 0 {
 		err = c.file.Truncate(size)
 	} else {
 		err, c.file = errors.Join(c.file.Close(), s.fs.Remove(s.dir(coverFile))), nil

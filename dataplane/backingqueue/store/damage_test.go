@@ -186,7 +186,8 @@ func TestTornTail(t *testing.T) {
 				t.Errorf("the last message is %d", last)
 			}
 			r.restart()
-			if q, _ = r.open(1); c.torn {
+			q, _ = r.open(1)
+			if c.torn {
 				r.check(q, 1, q.Stats().LastSeq)
 			}
 		})
@@ -262,7 +263,8 @@ func TestMissingJournal(t *testing.T) {
 			t.Fatalf("the other queue: %+v", rec)
 		}
 		r.check(q2, 1, 10)
-		if _, rec = r.open(3); !rec.Found || rec.Lost != 2 || rec.More {
+		_, rec = r.open(3)
+		if !rec.Found || rec.Lost != 2 || rec.More {
 			t.Fatalf("the queue that was in no other file: %+v", rec)
 		}
 		r.stop()

@@ -217,7 +217,8 @@ func (x *index) move(seq uint64, to slot) (from slot) {
 	x.bytes -= c.mem()
 	c.unpack()
 	p := c.present.rank(bit)
-	if from, c.slots[p] = c.slots[p], to; bit == chunkSpan-1 { // messages move in order
+	from, c.slots[p] = c.slots[p], to
+	if bit == chunkSpan-1 { // messages move in order
 		c.pack()
 	}
 	x.bytes += c.mem()
@@ -233,7 +234,8 @@ func (x *index) evict(seq uint64) {
 		c.cached--
 	}
 	c.ram[p] = nil
-	if c.inRAM--; c.inRAM == 0 {
+	c.inRAM--
+	if c.inRAM == 0 {
 		c.ram = nil
 		c.pack()
 	}
@@ -356,7 +358,8 @@ func (x *index) markDelivered(first, last uint64, f func(item)) bool {
 				f(r.c.item(bit))
 				changed = true
 			}
-			if bit++; bit == chunkSpan {
+			bit++
+			if bit == chunkSpan {
 				break
 			}
 		}
@@ -374,7 +377,8 @@ func (x *index) next(from uint64) (uint64, bool) {
 		if bit := x.dir[i].c.present.next(int(from - base)); bit < chunkSpan {
 			return base + uint64(bit), true
 		}
-		if i++; i == len(x.dir) {
+		i++
+		if i == len(x.dir) {
 			return 0, false
 		}
 	}
@@ -386,7 +390,8 @@ func (x *index) free(from uint64) uint64 {
 	for i := x.locate(from); i < len(x.dir) && x.dir[i].base <= from; i++ {
 		base := x.dir[i].base
 		bit := x.dir[i].c.present.nextClear(int(from - base))
-		if from = base + uint64(bit); bit < chunkSpan {
+		from = base + uint64(bit)
+		if bit < chunkSpan {
 			return from
 		}
 	}
@@ -402,7 +407,8 @@ func (x *index) persistentRuns(most int) (rs []backingqueue.Range, ok bool) {
 			if len(rs) > most {
 				return nil, false
 			}
-			if bit = end; bit < chunkSpan {
+			bit = end
+			if bit < chunkSpan {
 				bit = r.c.persistent.next(bit)
 			}
 		}

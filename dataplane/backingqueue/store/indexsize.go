@@ -13,7 +13,8 @@ type indexSize struct {
 func (s *Store) indexBytes() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.index.skip--; s.index.skip >= 0 {
+	s.index.skip--
+	if s.index.skip >= 0 {
 		return s.index.bytes
 	}
 	s.index = indexSize{skip: len(s.queues) / queuesPerVisit}

@@ -48,7 +48,8 @@ func (s *Store) discard(q *queue) {
 func (c *chores) cleared(id backingqueue.ID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.uncleared[id]--; c.uncleared[id] == 0 {
+	c.uncleared[id]--
+	if c.uncleared[id] == 0 {
 		delete(c.uncleared, id)
 	}
 }

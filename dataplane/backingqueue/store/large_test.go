@@ -138,7 +138,8 @@ func TestRewriteWithoutRoom(t *testing.T) {
 			r.fill(q, 2, 9, 10)
 			r.fill(q, 11, 1, 900<<10)
 			r.retireAll()
-			if r.fill(q, 12, 3, 1<<20); inSegments {
+			r.fill(q, 12, 3, 1<<20)
+			if inSegments {
 				r.retireAll()
 			}
 			r.s.work.Lock()
@@ -228,7 +229,8 @@ func endDuringLanes(t *testing.T, at int64, format int, power bool) (ended bool)
 	}
 	synctest.Wait()
 	_ = r.s.Close()
-	if r.fs.Fault(nil); power {
+	r.fs.Fault(nil)
+	if power {
 		r.fs.Crash(rand.New(rand.NewPCG(uint64(at), 1)))
 	}
 	durable := uint64(q.Durable())
@@ -264,7 +266,8 @@ func TestUndoOutlastsAPowerFailure(t *testing.T) {
 		r.retireAll()
 		r.stop()
 		r.fs.Crash(rand.New(rand.NewPCG(seed, 1)))
-		if r.start(); strings.Contains(r.log.String(), "damaged") {
+		r.start()
+		if strings.Contains(r.log.String(), "damaged") {
 			t.Fatal(r.log)
 		}
 		r.stop()
@@ -317,7 +320,8 @@ func TestFullAtEveryPointOfLanes(t *testing.T) {
 			last := q.Stats().LastSeq
 			r.restart()
 			q, rec := r.open(1)
-			if r.check(q, 1, last); err != nil || rec.Damaged {
+			r.check(q, 1, last)
+			if err != nil || rec.Damaged {
 				t.Errorf("%v, %+v", err, rec)
 			}
 			reached = ops.Load() >= at

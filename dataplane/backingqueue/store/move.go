@@ -207,7 +207,8 @@ func (q *queue) stillSo(t record.Type, rs []backingqueue.Range) []backingqueue.R
 			if it, _ := q.idx.get(seq); t == record.TypeDelivered && it.delivered {
 				out = append(out, backingqueue.Range{First: seq, Last: seq})
 			}
-			if at = seq + 1; at == 0 {
+			at = seq + 1
+			if at == 0 {
 				return out
 			}
 		}

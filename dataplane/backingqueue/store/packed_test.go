@@ -52,7 +52,8 @@ func TestPackedChunks(t *testing.T) {
 				t.Fatalf("%s: position %d has %+v (%t), and its publish is found at %d (%t); want %+v", name, seq, it.slot, held, found, ok, slots[seq])
 			}
 		}
-		if x.remove(0, count, func(uint64, item) {}); x.bytes != 0 {
+		x.remove(0, count, func(uint64, item) {})
+		if x.bytes != 0 {
 			t.Errorf("%s: an empty index counts %d bytes", name, x.bytes)
 		}
 	}
@@ -87,7 +88,8 @@ func TestLettersTakeNoMoreMemoryThanPublishes(t *testing.T) {
 		t.Errorf("the publish among the letters is found at %d (%t)", at, ok)
 	}
 	var want bitmap
-	if want.set(5); x.dir[0].c.publishedBy(firstRef+5) != want {
+	want.set(5)
+	if x.dir[0].c.publishedBy(firstRef+5) != want {
 		t.Errorf("the origin of letter 5 has published %v", x.dir[0].c.publishedBy(firstRef+5))
 	}
 }

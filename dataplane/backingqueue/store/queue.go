@@ -164,7 +164,8 @@ func (q *queue) touch() error {
 // hold puts a message into the index.
 func (q *queue) hold(e *backingqueue.Entry, s slot, ram bool) {
 	n := int64(len(e.Message.Body))
-	if s.body = uint32(n); s.file == 0 {
+	s.body = uint32(n)
+	if s.file == 0 {
 		s.size = uint32(e.Size())
 	}
 	q.stored += int64(s.size)

@@ -153,7 +153,8 @@ func (h *handle) load(by *reading, seq uint64, s slot) (backingqueue.Entry, erro
 			w.ahead = min(max(2*w.ahead, windowMin), windowMax)
 		}
 		read, frames, err := h.q.readWindow(s, max(int(s.size), w.ahead))
-		if b = read; len(b) < int(s.size) {
+		b = read
+		if len(b) < int(s.size) {
 			return backingqueue.Entry{}, errors.Join(io.ErrUnexpectedEOF, err)
 		}
 		w.file, w.off, w.frames = s.file, s.off, frames

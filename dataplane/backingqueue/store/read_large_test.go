@@ -95,7 +95,8 @@ func TestQueuesReadFewLargeMessagesAtOnce(t *testing.T) {
 				}
 			})
 		}
-		if synctest.Wait(); disk.waiting.Load() != 2 {
+		synctest.Wait()
+		if disk.waiting.Load() != 2 {
 			t.Errorf("%d queues are reading", disk.waiting.Load())
 		}
 		close(disk.proceed)

@@ -88,14 +88,16 @@ func TestSetAsideMessagesStayForSevenDays(t *testing.T) {
 			}
 			if name == "running" {
 				reading := r.aside(sets[0].Name)
-				if pass(r, 2*day); len(r.files("data/aside")) != 1 {
+				pass(r, 2*day)
+				if len(r.files("data/aside")) != 1 {
 					t.Error("a set was deleted while it was being read")
 				}
 				if err := reading.Close(); err != nil {
 					t.Fatal(err)
 				}
 			}
-			if pass(r, day); len(r.files("data/aside")) > 0 {
+			pass(r, day)
+			if len(r.files("data/aside")) > 0 {
 				t.Errorf("%s, after seven days: %v is left", name, r.files("data/aside"))
 			}
 		})

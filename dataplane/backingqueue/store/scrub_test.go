@@ -83,7 +83,8 @@ func TestDamageIsFoundTwiceAtOnce(t *testing.T) {
 		if op.Kind != vfs.OpRead {
 			return nil
 		}
-		if reads++; reads == 2 {
+		reads++
+		if reads == 2 {
 			inner.mu.Lock()
 			defer inner.mu.Unlock()
 			if err := inner.condemn([]uint64{2}); err != nil {

@@ -111,7 +111,8 @@ func (s *Store) measure() error {
 	d.total.Store(max(d.total.Load(), int64(sp.Total))) // a pool that others fill seems to shrink; it is only full
 	free := int64(sp.Free) + s.cover.size.Load()
 	pending = max(pending, s.unwritten()) // the journal may have allocated meanwhile what still counts as free
-	if free -= d.lent; d.lent == 0 {
+	free -= d.lent
+	if d.lent == 0 {
 		free -= s.keepWorkspace(free - max(0, pending) - moving - 4*d.floor)
 	}
 	if d.lent == 0 && !d.reserved && free > 4*d.floor {
@@ -193,7 +194,8 @@ func (s *Store) admit(n, fromFloor int64) error {
 	if err := s.measure(); err != nil {
 		return err
 	}
-	if left = d.left.Add(-n); left >= 0 {
+	left = d.left.Add(-n)
+	if left >= 0 {
 		return nil
 	}
 	d.wanted.Store(max(d.wanted.Load(), n))

@@ -109,7 +109,8 @@ func (s *ldapSession) open(ask func() error, isAnswer func(error) bool) error {
 }
 
 func (s *ldapSession) authenticateAs(as config.LDAPBind) (err error) {
-	if s.bound = as; as.Anonymous {
+	s.bound = as
+	if as.Anonymous {
 		err = s.conn.UnauthenticatedBind("")
 	} else {
 		err = s.conn.Bind(as.DN, string(as.Password))

@@ -159,7 +159,8 @@ func TestManyRoutingKeysDoNotDisplaceTheGrantOfAQueue(t *testing.T) {
 		for i := range 3 * maxAnswers {
 			rights.Allows(door.Question{Kind: door.KindTopic, RoutingKey: fmt.Sprint(i)})
 		}
-		if service.manner.Store(hangingUp); !rights.Allows(reading("q")) {
+		service.manner.Store(hangingUp)
+		if !rights.Allows(reading("q")) {
 			t.Error("the grant is gone")
 		}
 	})
@@ -170,7 +171,8 @@ func TestProvenNeedsAFreshProbe(t *testing.T) {
 		c, service := withFickleService(t, 0)
 		for _, manner := range []int32{allowing, hangingUp, allowing} {
 			time.Sleep(time.Millisecond)
-			if service.manner.Store(manner); c.Proven(t.Context()) != (manner == allowing) {
+			service.manner.Store(manner)
+			if c.Proven(t.Context()) != (manner == allowing) {
 				t.Errorf("wrong about manner %d", manner)
 			}
 		}

@@ -54,7 +54,8 @@ func TestStalePasswordIsTriedAgainAfterAPause(t *testing.T) {
 		if b.recent() != nil || b.refused(errWrongPassword) != first {
 			t.Error("the password is not tried again, or the grace period begins anew")
 		}
-		if b.accepted(); b.recent() != nil {
+		b.accepted()
+		if b.recent() != nil {
 			t.Error("an accepted password counts as stale")
 		}
 	})

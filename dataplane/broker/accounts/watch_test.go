@@ -24,10 +24,12 @@ func (m *moody) RoundTrip(r *http.Request) (*http.Response, error) {
 	m.requests.Add(1)
 	status, text := m.all.Load(), "allow"
 	if r.Method == http.MethodGet && r.URL.Query().Get("username") != "a" {
-		if m.logins.Add(1); r.URL.Path != "/user" {
+		m.logins.Add(1)
+		if r.URL.Path != "/user" {
 			panic("asked about the rights of a user who was denied")
 		}
-		if text = "deny"; status == http.StatusOK {
+		text = "deny"
+		if status == http.StatusOK {
 			status = m.strangers.Load()
 		}
 	}

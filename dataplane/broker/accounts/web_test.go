@@ -143,7 +143,8 @@ func TestMemoryIsBounded(t *testing.T) {
 		}
 		time.Sleep(2 * time.Minute)
 		m.put(m.key("the last that fits"), &Account{}, 0)
-		if m.put(m.key("one more"), &Account{}, 0); len(m.all) != 2 {
+		m.put(m.key("one more"), &Account{}, 0)
+		if len(m.all) != 2 {
 			t.Errorf("%d answers are left", len(m.all))
 		}
 	})

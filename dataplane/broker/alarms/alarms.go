@@ -207,11 +207,13 @@ func (a *Alarms) usage(memoryLimit uint64) usage {
 		a.cfg.Machine.ReturnMemory()
 		used, err = a.cfg.Machine.MemoryUsed()
 	}
-	if u.memory, u.memoryKnown = used, err == nil; err != nil {
+	u.memory, u.memoryKnown = used, err == nil
+	if err != nil {
 		a.cfg.Log.Warn("cannot measure the memory in use", "error", err)
 	}
 	stored, err := a.cfg.Store.Usage()
-	if u.free, u.needed, u.freeKnown = stored.Free, stored.Least, err == nil; err != nil {
+	u.free, u.needed, u.freeKnown = stored.Free, stored.Least, err == nil
+	if err != nil {
 		a.cfg.Log.Warn("cannot measure the free disk space", "error", err)
 	}
 	return u

@@ -194,7 +194,8 @@ func TestResources(t *testing.T) {
 	if r, err := a.Resources(); err != nil || !errors.Is(r.DiskUnmeasured, a.failure) {
 		t.Errorf("a disk that cannot be measured: %+v, %v", r, err)
 	}
-	if a.SetDiskFreeLimit(config.Limit{Absolute: 1 << 60}); a.All() != 0 {
+	a.SetDiskFreeLimit(config.Limit{Absolute: 1 << 60})
+	if a.All() != 0 {
 		t.Error("an alarm about what cannot be measured")
 	}
 }

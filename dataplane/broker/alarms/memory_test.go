@@ -83,7 +83,8 @@ func TestToleratedGarbageForcesNoCollection(t *testing.T) {
 	}{{900, 200, 200, 0}, {900, 400, 0, 0}, {1001, 200, 0, Memory}} {
 		c.used.Store(tc.used)
 		c.free.Store(tc.free)
-		if a.measure(); c.free.Load() != tc.left || a.All() != tc.alarm {
+		a.measure()
+		if c.free.Load() != tc.left || a.All() != tc.alarm {
 			t.Errorf("%+v: %d bytes of garbage are left; alarms %v", tc, c.free.Load(), a.All())
 		}
 	}

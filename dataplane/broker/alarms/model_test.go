@@ -19,7 +19,8 @@ func TestAlarmsAgainstAModel(t *testing.T) {
 	r, short := rand.New(rand.NewPCG(1, 0)), map[*node]Set{}
 	a.cfg.Machine, b.cfg.Machine = &computer{}, &computer{}
 	for step := range 300 {
-		if a, b = b, a; r.IntN(3) > 0 {
+		a, b = b, a
+		if r.IntN(3) > 0 {
 			short[a] = Set(r.IntN(4))
 			a.cfg.Machine.(*computer).used.Store(int64(short[a]&Memory) << 60)
 			a.usage.Free = uint64(^short[a]&Disk) << 40
@@ -75,7 +76,8 @@ func TestAlarmEndsWhileALinkComesUp(t *testing.T) {
 		}
 	}}
 	a.LinkUp(link.PeerID{Node: "b"})
-	if <-ended; b.All() != 0 {
+	<-ended
+	if b.All() != 0 {
 		t.Errorf("the peer still knows %v", b.List())
 	}
 }
@@ -85,7 +87,8 @@ func TestNoCollectionBelowTheLimit(t *testing.T) {
 	n, c := newNode("a"), &computer{}
 	n.cfg.Machine = c
 	c.free.Store(int64(n.MemoryLimit()))
-	if n.measure(); c.free.Load() == 0 {
+	n.measure()
+	if c.free.Load() == 0 {
 		t.Error("memory was given back without need")
 	}
 }

@@ -26,7 +26,8 @@ func TestAlarmOutlastsItsLink(t *testing.T) {
 				up := true
 				b.cfg.Up = func(link.PeerID) bool { return up }
 				a.SetMemoryLimit(config.Limit{})
-				if b.LinkDown(link.PeerID{Node: "a"}); c.back {
+				b.LinkDown(link.PeerID{Node: "a"})
+				if c.back {
 					a.LinkUp(link.PeerID{Node: "b"})
 				}
 				if b.All() != Memory || b.changed != 1 {
@@ -34,7 +35,8 @@ func TestAlarmOutlastsItsLink(t *testing.T) {
 				}
 				up = c.up
 				time.Sleep(c.later)
-				if b.forgetGone(); b.All() != c.want {
+				b.forgetGone()
+				if b.All() != c.want {
 					t.Errorf("b knows of %v, want %v", b.All(), c.want)
 				}
 			})

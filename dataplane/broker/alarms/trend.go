@@ -97,7 +97,8 @@ func (t *Trend) over(period time.Duration) (f Filling, falls bool) {
 	}
 	mean := fallRate(first, last)
 	f = Filling{Period: period, Rate: min(mean, 2*slowest)} // a burst must not pass for the trend
-	if f.OwnKnown = !first.OwnAt.IsZero() && last.OwnAt.After(first.OwnAt); f.OwnKnown {
+	f.OwnKnown = !first.OwnAt.IsZero() && last.OwnAt.After(first.OwnAt)
+	if f.OwnKnown {
 		share := float64(last.Own-first.Own) / last.OwnAt.Sub(first.OwnAt).Seconds() / mean
 		f.OwnRate = min(max(share, 0), 1) * f.Rate
 	}

@@ -159,7 +159,8 @@ func (l *link10) write() {
 		if reports {
 			l.role.report()
 		}
-		if batch, l.out, last = l.out, batch[:0], l.closeSent; beats && len(batch) == 0 {
+		batch, l.out, last = l.out, batch[:0], l.closeSent
+		if beats && len(batch) == 0 {
 			batch = append(batch, wire.EmptyFrame...)
 		}
 		keepAlive := cmp.Or(l.keepAlive, forever)
@@ -298,7 +299,8 @@ func (l *link10) handOver(f frame10) error {
 		if p.Echo && l.handle.Set {
 			wake(l.reportDue)
 		}
-		if l.Wake(); !p.Handle.Set {
+		l.Wake()
+		if !p.Handle.Set {
 			return nil
 		}
 		if p.Handle == l.handle {
@@ -306,7 +308,8 @@ func (l *link10) handOver(f frame10) error {
 			return nil
 		}
 	case *wire.Transfer:
-		if l.nextIncoming++; wire.Some(p.Handle) == l.handle {
+		l.nextIncoming++
+		if wire.Some(p.Handle) == l.handle {
 			return l.role.transfer(p, f.payload)
 		}
 	case *wire.Disposition:

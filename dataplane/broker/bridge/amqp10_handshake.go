@@ -183,7 +183,8 @@ func (l *link10) logIn(d Dialer, name string) error {
 	defer l.mu.Unlock()
 	platform, _ := wire.Text(open.Properties.Get("platform")) // Warren names the same product
 	l.needsBody = strings.HasPrefix(platform, "Erlang")
-	if l.maxPayload = int(min(open.MaxFrameSize, largestFrame)) - wire.MaxTransferHead; open.IdleTimeout > 0 {
+	l.maxPayload = int(min(open.MaxFrameSize, largestFrame)) - wire.MaxTransferHead
+	if open.IdleTimeout > 0 {
 		l.keepAlive = max(time.Duration(open.IdleTimeout)*time.Millisecond/2, replyPace)
 	}
 	return nil
@@ -205,7 +206,8 @@ func (l *link10) attach(a *wire.Attach) error {
 			return err
 		}
 		if answer, ok := f.Performative.(*wire.Attach); ok {
-			if attached = a.Receiver && answer.Source != nil || !a.Receiver && answer.Target != nil; !attached {
+			attached = a.Receiver && answer.Source != nil || !a.Receiver && answer.Target != nil
+			if !attached {
 				l.handle = wire.Some(answer.Handle)
 				continue // a detach follows with the reason
 			}

@@ -55,7 +55,8 @@ func (d Dialer) Receive(ctx context.Context, from parameter.URI, address, name s
 }
 
 func (r *Receiver) attached(a *wire.Attach) error {
-	if r.count = a.InitialDeliveryCount; a.SendMode == wire.SendSettled && r.mode == transfer.OnConfirm {
+	r.count = a.InitialDeliveryCount
+	if a.SendMode == wire.SendSettled && r.mode == transfer.OnConfirm {
 		return errors.New("the broker forgets each message when it sends it (snd-settle-mode settled): " +
 			"if messages may be lost, set the ack-mode on-publish")
 	}
@@ -72,7 +73,8 @@ func (r *Receiver) flow(f *wire.Flow) {
 		return
 	}
 	if unused := f.DeliveryCount.Or(r.count) - r.count; unused > 0 && unused <= r.credit() {
-		if r.count += unused; !r.draining {
+		r.count += unused
+		if !r.draining {
 			wake(r.reportDue)
 		}
 		r.draining = r.draining && unused < r.credit()
@@ -96,7 +98,8 @@ func (r *Receiver) transfer(t *wire.Transfer, payload []byte) error {
 		r.arriving, r.begun, r.count = &arrival{id: t.DeliveryID.Value}, r.begun+1, r.count+1
 	}
 	a := r.arriving
-	switch a.settled = a.settled || t.Settled; {
+	a.settled = a.settled || t.Settled
+	switch {
 	case t.Aborted:
 		r.arriving, r.begun = nil, r.begun-1
 		wake(r.reportDue)
@@ -165,7 +168,8 @@ func (r *Receiver) Cancel(tag string) error {
 	}).Stop()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.prefetch, r.draining = 0, r.credit() > 0; r.draining {
+	r.prefetch, r.draining = 0, r.credit() > 0
+	if r.draining {
 		r.report()
 	}
 	for (r.draining && r.credit() > 0 || r.arriving != nil) && !late && !r.endSent {
@@ -181,7 +185,8 @@ func (r *Receiver) Ack(tag uint64, _ bool) error {
 	defer r.mu.Unlock()
 	for r.acked < tag {
 		first := r.unacked.Pop()
-		if r.acked++; !first.Set {
+		r.acked++
+		if !first.Set {
 			continue
 		}
 		last := first.Value

@@ -50,7 +50,8 @@ func (s *Sender) flow(f *wire.Flow) {
 	if f.LinkCredit.Set {
 		s.credit = wire.Remaining(f.LinkCredit.Value, s.count-f.DeliveryCount.Value)
 	}
-	if s.drain = f.Drain; s.drain {
+	s.drain = f.Drain
+	if s.drain {
 		wake(s.reportDue) // until then the run may use the credit
 	}
 }
@@ -97,7 +98,8 @@ func (s *Sender) Publish(c outbound.Content, _ bool) error {
 		t.More = size < len(rest)
 		s.out, rest = append(wire.AppendFrame(s.out, 0, &t, size), rest[:size]...), rest[size:]
 		wake(s.pending)
-		if s.remoteWindow, s.nextOutgoing = s.remoteWindow-1, s.nextOutgoing+1; s.nextOutgoing%(sessionWindow/2) == 0 {
+		s.remoteWindow, s.nextOutgoing = s.remoteWindow-1, s.nextOutgoing+1
+		if s.nextOutgoing%(sessionWindow/2) == 0 {
 			wake(s.reportDue) // it renews the outgoing window
 		}
 	}
@@ -166,7 +168,8 @@ func (s *Sender) disposition(d *wire.Disposition) error {
 		if *known != 0 {
 			continue
 		}
-		if *known = verdict; verdict != outbound.Confirmed {
+		*known = verdict
+		if verdict != outbound.Confirmed {
 			s.reason = reason
 		}
 		if !d.Settled { // the broker settles second

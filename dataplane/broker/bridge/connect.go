@@ -66,7 +66,8 @@ func TLSConfig(o parameter.Options) (*tls.Config, error) {
 		if err != nil {
 			return nil, fmt.Errorf("read cacertfile: %w", err)
 		}
-		if roots = x509.NewCertPool(); !roots.AppendCertsFromPEM(pem) {
+		roots = x509.NewCertPool()
+		if !roots.AppendCertsFromPEM(pem) {
 			return nil, fmt.Errorf("cacertfile %s holds no certificate", o.CACertFile)
 		}
 	}

@@ -154,7 +154,8 @@ func TestTLS(t *testing.T) {
 	} {
 		text := "amqps://guest:" + bt.Password + "@" + address + "?" + options
 		nc, err := Network(nil).Connect(t.Context(), text)
-		if bt.Says(t, err, want); err == nil {
+		bt.Says(t, err, want)
+		if err == nil {
 			_ = nc.Close()
 		}
 		c, dialed := Dialer{}.Dial(t.Context(), uri(t, text), "/", "")

@@ -35,7 +35,8 @@ func (r *run) readWatched() {
 		if !ok {
 			break
 		}
-		if lastRefused = v != outbound.Confirmed; lastRefused {
+		lastRefused = v != outbound.Confirmed
+		if lastRefused {
 			refused++
 		} else {
 			r.taken++

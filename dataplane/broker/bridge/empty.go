@@ -45,7 +45,8 @@ func (c *Connection) Retire(name string, move func(Backlog) (more bool, err erro
 		}
 		left := Backlog{Ready: int64(q.Messages)}
 		err = c.Do(func(in *outbound.Channel) (err error) {
-			if left.Source = in; left.Ready == 0 {
+			left.Source = in
+			if left.Ready == 0 {
 				if left.got, err = straggler(in, name); err != nil || left.got == nil {
 					return err
 				}

@@ -93,7 +93,8 @@ func play(t *testing.T, seed uint64, window, interruptions int) string {
 	bt.Settle()
 	random := rand.New(rand.NewPCG(seed, 0))
 	for i := range 12 {
-		if h.refuse(random); i < interruptions {
+		h.refuse(random)
+		if i < interruptions {
 			h.interrupt(random)
 		}
 	}

@@ -99,7 +99,8 @@ func (p *Progress) Refused(why error) {
 			s.State, s.Reason = Running, ""
 			return
 		}
-		if s.State, s.Reason = Blocked, why.Error(); s.Reason != p.logged {
+		s.State, s.Reason = Blocked, why.Error()
+		if s.Reason != p.logged {
 			p.logged = s.Reason
 			p.log.Warn("messages wait for their destination", "error", why)
 		}

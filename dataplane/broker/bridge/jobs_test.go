@@ -39,7 +39,8 @@ func (s *script) job(version string, retry time.Duration) Job {
 			return ctx.Err()
 		},
 		Done: func(context.Context) error {
-			if s.done++; s.done < 3 {
+			s.done++
+			if s.done < 3 {
 				return errAway
 			}
 			return nil
@@ -123,7 +124,8 @@ func TestNewVersionWaitsForTheOld(t *testing.T) {
 		var log []string
 		job := func(version string, wait time.Duration) []Job {
 			return []Job{{Key: Key{Name: "s"}, Version: version, Wait: wait, Retry: time.Second, Run: func(ctx context.Context, _ *Progress) error {
-				if atWork++; atWork > 1 {
+				atWork++
+				if atWork > 1 {
 					t.Error("two versions at work at once")
 				}
 				log = append(log, version+" "+time.Since(started).String())
@@ -161,10 +163,12 @@ func TestRefusalsAreLoggedOnce(t *testing.T) {
 	var log strings.Builder
 	p := &Progress{log: slog.New(slog.NewTextHandler(&log, nil))}
 	for _, why := range []error{ErrNacked, ErrNacked, errUnroutable} {
-		if p.Refused(why); p.read().State != Blocked || p.read().Reason != why.Error() {
+		p.Refused(why)
+		if p.read().State != Blocked || p.read().Reason != why.Error() {
 			t.Errorf("refused: %+v", p.read())
 		}
-		if p.Refused(nil); p.read().State != Running || p.read().Reason != "" {
+		p.Refused(nil)
+		if p.read().State != Running || p.read().Reason != "" {
 			t.Errorf("taken: %+v", p.read())
 		}
 	}

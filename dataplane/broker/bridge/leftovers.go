@@ -28,7 +28,8 @@ func (r *Runner) track(key Key) (l leftover, forget func()) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		close(l.gone)
-		if r.leftovers[key] = slices.DeleteFunc(r.leftovers[key], func(other leftover) bool { return other == l }); len(r.leftovers[key]) == 0 {
+		r.leftovers[key] = slices.DeleteFunc(r.leftovers[key], func(other leftover) bool { return other == l })
+		if len(r.leftovers[key]) == 0 {
 			delete(r.leftovers, key)
 		}
 	}

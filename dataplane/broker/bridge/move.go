@@ -197,7 +197,8 @@ func (r *run) subscribe() error {
 	if left == 0 || r.overflowed {
 		return r.unsubscribe()
 	}
-	if r.prefetch = r.fitting(); left > 0 {
+	r.prefetch = r.fitting()
+	if left > 0 {
 		r.prefetch = int(min(int64(r.prefetch), left))
 	}
 	tag := r.Tag
@@ -426,7 +427,8 @@ func (r *run) publish() error {
 			return nil
 		}
 		if !queueFound && r.hidesMissingQueue(l) {
-			if queueFound = r.findQueue(); !queueFound {
+			queueFound = r.findQueue()
+			if !queueFound {
 				r.held.TakeBack(l.Spooled)
 				return nil
 			}
@@ -542,7 +544,8 @@ func (r *run) sendAcks(most int) (sent int, _ error) {
 		if err := r.Source.Ack(tag, true); err != nil {
 			return sent, err
 		}
-		if sent += n; tag >= r.lastRepeat {
+		sent += n
+		if tag >= r.lastRepeat {
 			r.lastRepeat = 0
 		}
 	}

@@ -71,7 +71,8 @@ func (m *move) hold(source, destination string) {
 
 func (m *move) end() error {
 	m.t.Helper()
-	if bt.Settle(); len(m.ended) == 0 {
+	bt.Settle()
+	if len(m.ended) == 0 {
 		m.t.Fatal("the run goes on")
 	}
 	return <-m.ended
@@ -105,7 +106,8 @@ func TestCountIsMovedInOrder(t *testing.T) {
 			m.Mode, m.Count, m.Window = mode, int64(len(many)), 100
 			m.start(many + "xyz")
 			bt.Check(t, m.end())
-			if m.hold("xyz", many); m.moved != len(many) {
+			m.hold("xyz", many)
+			if m.moved != len(many) {
 				t.Errorf("mode %d: %d of %d were counted", mode, m.moved, len(many))
 			}
 		})
@@ -340,7 +342,8 @@ func TestCountUsesUpNoDeliveries(t *testing.T) {
 		m.hold("", "abcde")
 		m.from.Publish("", "q", "fghi")
 		bt.Check(t, m.end())
-		if m.hold("hi", "abcdefg"); m.from.Get("q").Redelivered {
+		m.hold("hi", "abcdefg")
+		if m.from.Get("q").Redelivered {
 			t.Error("a message beyond the count was delivered")
 		}
 	})
@@ -417,7 +420,8 @@ func TestPatientRunKeepsItsMessages(t *testing.T) {
 		m.waitsFor("it is away")
 		m.to.Away.Store(false)
 		bt.Pass(lastRetry)
-		if m.hold("", "b"); m.to.Get("q").Headers["x-delivery-count"] == int64(1) {
+		m.hold("", "b")
+		if m.to.Get("q").Headers["x-delivery-count"] == int64(1) {
 			t.Error("the source has got the message back")
 		}
 	})
@@ -482,7 +486,8 @@ func TestKeyThatIsNotUTF8IsInTheWay(t *testing.T) {
 		}
 		m.start("abXc")
 		err := m.end()
-		if bt.Says(t, err, `routing key "\xff") is in the way`); !errors.Is(err, field.ErrUnsendable) {
+		bt.Says(t, err, `routing key "\xff") is in the way`)
+		if !errors.Is(err, field.ErrUnsendable) {
 			t.Errorf("%v does not count as lasting", err)
 		}
 		m.hold("Xc", "ab")

@@ -137,7 +137,8 @@ func (r *run) awaitRoom(ctx context.Context, stuck *Stuck) {
 	var due <-chan time.Time
 	if r.failures <= len(costlyRetries) {
 		wait := costlyRetries[r.failures-1]
-		if due = time.After(wait); wait >= time.Minute {
+		due = time.After(wait)
+		if wait >= time.Minute {
 			r.Refused(fmt.Errorf("%w; the next attempt follows within %v, or when you restart the shovel or link", stuck, wait))
 		}
 	} else {

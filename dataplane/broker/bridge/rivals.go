@@ -30,7 +30,8 @@ func (r *Rebinder) FindRivals(ctx context.Context, queue string, own int) {
 	case int(q.Consumers) <= own:
 		r.forgetRivals()
 	default:
-		if r.rivalsSeen++; r.rivalsSeen == 2 {
+		r.rivalsSeen++
+		if r.rivalsSeen == 2 {
 			r.Progress.Warn("shovel or link gets only a part of its messages", sharedError(queue))
 			r.Progress.change(func(*Status) { r.Progress.shared = sharedError(queue) })
 		}

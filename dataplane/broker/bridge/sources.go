@@ -112,7 +112,8 @@ func (r *Runner) releaseSource(now *running) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	key := sourceKey{now.Key, now.source}
-	if r.sources[key]--; r.sources[key] == 0 {
+	r.sources[key]--
+	if r.sources[key] == 0 {
 		delete(r.sources, key)
 	}
 }

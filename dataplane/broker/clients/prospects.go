@@ -62,7 +62,8 @@ func (l *Listeners) prospects(others []Port, now time.Time) (all []Prospect) {
 	}
 	for _, at := range l.secure {
 		p := Prospect{Protocol: "amqp/ssl", Port: at.Port, AMQP: true}
-		if p.Text = l.files.Refusal(now); p.Text != "" {
+		p.Text = l.files.Refusal(now)
+		if p.Text != "" {
 			p.Obstacle = HandshakeFails
 		}
 		all = append(all, p)
@@ -140,7 +141,8 @@ func (s *Server) afterLogin(p config.Port) (o Obstacle, text string, partly bool
 			o, text = FlagDisabled, "MQTT needs the feature flag "+state.FeatureRelease3
 			return
 		}
-		if text = h.lacks(st, h.vhost); text != "" {
+		text = h.lacks(st, h.vhost)
+		if text != "" {
 			o = DefaultMissing
 			partly = h.avoidable && slices.ContainsFunc(st.Vhosts(), func(v *state.Vhost) bool { return h.lacks(st, v.Name) == "" })
 		}

@@ -101,7 +101,8 @@ func TestClientWithGlobalPrefetch(t *testing.T) {
 			t.Fatal(err)
 		}
 		got = append(got, string(d.Body))
-		if open = open[1:]; len(got)+len(open) < 6 {
+		open = open[1:]
+		if len(got)+len(open) < 6 {
 			open = append(open, next(t, all))
 		}
 	}

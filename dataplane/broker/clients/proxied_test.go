@@ -102,7 +102,8 @@ func TestProxiedListenerUnderStress(t *testing.T) {
 		ends := func(what string, c net.Conn, after time.Duration) {
 			t.Helper()
 			began := time.Now()
-			if _, _ = io.ReadAll(c); time.Since(began) != after {
+			_, _ = io.ReadAll(c)
+			if time.Since(began) != after {
 				t.Errorf("%s ended after %v", what, time.Since(began))
 			}
 		}

@@ -24,7 +24,8 @@ type listServer struct {
 }
 
 func (s *listServer) RoundTrip(*http.Request) (*http.Response, error) {
-	if s.asked++; s.content == nil {
+	s.asked++
+	if s.content == nil {
 		return nil, errors.New("unreachable")
 	}
 	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(bytes.NewReader(s.content))}, nil

@@ -54,10 +54,12 @@ func TestFilesAreReadAgain(t *testing.T) {
 	}
 	renew(first, first)
 	must(t, os.Chtimes(o.CertFile, now.Add(-time.Hour), now.Add(-time.Hour)))
-	if now = now.Add(lookInterval / 2); !uses(second) {
+	now = now.Add(lookInterval / 2)
+	if !uses(second) {
 		t.Error("the files are read for each connection")
 	}
-	if now = now.Add(lookInterval); !uses(first) {
+	now = now.Add(lookInterval)
+	if !uses(first) {
 		t.Error("a certificate that is older than the last one is not used")
 	}
 }

@@ -27,7 +27,8 @@ var errPassword = errors.New("the key cannot be decrypted: ssl_options.password 
 func decipher(text, password []byte) ([]byte, error) {
 	for rest := text; ; {
 		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
+		block, rest = pem.Decode(rest)
+		if block == nil {
 			return text, nil // nothing is encrypted; what else may be wrong is found by the reader
 		}
 		switch {

@@ -127,7 +127,8 @@ func (l *revocationList) readEntries() {
 			var names asn1.RawValue
 			if id := x.Id.String(); id == oidEntryIssuer {
 				_, _ = asn1.Unmarshal(x.Value, &names) // what is malformed names nobody
-				if owners = generalNames(names.Bytes); owners == nil || !l.scope.Indirect {
+				owners = generalNames(names.Bytes)
+				if owners == nil || !l.scope.Indirect {
 					l.defect = "an entry names its authority in a way that is not valid"
 				}
 			} else if x.Critical && !slices.Contains(understoodInEntries, id) {

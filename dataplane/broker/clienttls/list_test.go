@@ -26,7 +26,8 @@ func TestEveryFormOfAList(t *testing.T) {
 	authority, err := parseCertificates(text)
 	must(t, err)
 	files, err := filepath.Glob("testdata/lists/*")
-	if must(t, err); len(files) == 0 {
+	must(t, err)
+	if len(files) == 0 {
 		t.Fatal("there are no lists")
 	}
 	for _, file := range files {
@@ -93,7 +94,8 @@ func TestSubdirectoryOfListsIsReported(t *testing.T) {
 	}
 	var log bytes.Buffer
 	_, err := openDirectory(dir, parseLists, keepLast, slog.New(slog.NewTextHandler(&log, nil)))
-	if must(t, err); !strings.Contains(log.String(), "newer: is a directory") || strings.Contains(log.String(), "..data") {
+	must(t, err)
+	if !strings.Contains(log.String(), "newer: is a directory") || strings.Contains(log.String(), "..data") {
 		t.Errorf("the log has %q", &log)
 	}
 }

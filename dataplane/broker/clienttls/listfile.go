@@ -169,7 +169,8 @@ func (f *listFile) readDER(der []byte) {
 			f.fail(err, der)
 			return
 		}
-		if der = rest; len(bytes.TrimSpace(der)) == 0 {
+		der = rest
+		if len(bytes.TrimSpace(der)) == 0 {
 			return
 		}
 	}

@@ -243,17 +243,22 @@ func (r *revocation) cached(url string) []*revocationList {
 		return f.all()
 	}
 	lists, err := r.download(url)
-	if f.until = time.Now().Add(retryAfter); err != nil {
+	f.until = time.Now().Add(retryAfter)
+	if err != nil {
 		r.log.Warn("cannot fetch a certificate revocation list", "url", url, "error", err)
 		if len(lists) > 0 {
 			f.partial = lists
 		}
-	} else if f.lists, f.partial = lists, nil; !slices.ContainsFunc(lists, expiresSoon) {
-		f.until = time.Now().Add(refetchAfter)
+	} else {
+		f.lists, f.partial = lists, nil
+		if !slices.ContainsFunc(lists, expiresSoon) {
+			f.until = time.Now().Add(refetchAfter)
+		}
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.fetched[url] = f; len(r.fetched) > maxFetched {
+	r.fetched[url] = f
+	if len(r.fetched) > maxFetched {
 		delete(r.fetched, r.stalest(url))
 	}
 	return f.all()

@@ -52,7 +52,8 @@ func verifyWithTrustStore(
 		options.Roots = authorities
 	}
 	between := presented[1:]
-	if listed = slices.ContainsFunc(trusted, presented[0].Equal); listed {
+	listed = slices.ContainsFunc(trusted, presented[0].Equal)
+	if listed {
 		between = slices.Concat(between, trusted) // the client may leave a revoked authority out
 	}
 	for _, cert := range between {

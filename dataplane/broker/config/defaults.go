@@ -46,7 +46,8 @@ func defaultsKeys() (all []key) {
 	group := func(prefix string, of func(*Config) *[]VHostDefault, reads fields) {
 		for _, name := range slices.Sorted(maps.Keys(reads)) {
 			k := defaultKey(prefix, name, of, reads[name])
-			if all = append(all, k); strings.HasPrefix(name, "classic_queues.") { // Erlang's terms do without that segment
+			all = append(all, k)
+			if strings.HasPrefix(name, "classic_queues.") { // Erlang's terms do without that segment
 				all = append(all, again(prefix+".*."+strings.TrimPrefix(name, "classic_queues."), k))
 			}
 		}

@@ -135,7 +135,8 @@ func means(t *testing.T, change func(*Config), contents ...string) (warned []str
 	}
 	slices.SortFunc(got.Peers, func(a, b Peer) int { return strings.Compare(a.Node, b.Node) })
 	want := Default()
-	if change(want); !reflect.DeepEqual(got, want) {
+	change(want)
+	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %v\nwant %v", changed(got), changed(want))
 	}
 	for _, w := range warnings {
@@ -251,7 +252,8 @@ func TestDocumentedDefaults(t *testing.T) {
 			if err != nil { // prose
 				continue
 			}
-			if checked++; !reflect.DeepEqual(c, Default()) {
+			checked++
+			if !reflect.DeepEqual(c, Default()) {
 				t.Errorf("the default of %s is not %s", name, values[i])
 			}
 		}

@@ -113,7 +113,8 @@ func (p *parser) finishSecure(group, purpose string, h *HTTP) {
 	p.inheritCertificate(group+".ssl", &h.TLS)
 	p.checkVerify(group+".ssl", &h.TLS)
 	port := []Listener{h.SSL}
-	if p.needCertificate(&port, purpose, group+".ssl", &h.TLS); len(port) == 0 {
+	p.needCertificate(&port, purpose, group+".ssl", &h.TLS)
+	if len(port) == 0 {
 		h.SSL = Listener{}
 	}
 }

@@ -39,7 +39,8 @@ func (p *parser) include(at place, pattern string) (lines []line) {
 	p.including = append(p.including, filepath.Clean(at.file))
 	defer func() { p.including = p.including[:len(p.including)-1] }()
 	for _, f := range files {
-		switch p.included++; {
+		p.included++
+		switch {
 		case slices.Contains(p.including, filepath.Clean(f.Name)):
 			return fault(fmt.Errorf("%s includes itself", f.Name))
 		case p.included > maxIncludes:

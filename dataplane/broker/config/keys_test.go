@@ -125,7 +125,8 @@ func TestLogKeys(t *testing.T) {
 		"log.file.rotation.count = 3":                  func(l *Log) { l.MaxFiles = 3 },
 	} {
 		c, want := mustParse(t, text), defaultLog()
-		if change(&want); c.Log != want {
+		change(&want)
+		if c.Log != want {
 			t.Errorf("%q: %+v, want %+v", text, c.Log, want)
 		}
 		checkSettings(t, c)

@@ -50,7 +50,8 @@ func oauth2Keys() []key {
 			if keys == nil {
 				keys = map[string]string{}
 			}
-			if keys[wild] = value; len(keys) > MaxPeer {
+			keys[wild] = value
+			if len(keys) > MaxPeer {
 				return fmt.Errorf("more than %d entries", MaxPeer)
 			}
 			o(p.c).SigningKeys = keys

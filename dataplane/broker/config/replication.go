@@ -64,7 +64,8 @@ var zoneName = regexp.MustCompile(`^([A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9]
 
 // parseZone takes a blank for no zone, which is what the Helm chart sets in a pod without the label.
 func parseZone(s string) (string, error) {
-	if s = strings.TrimSpace(s); !zoneName.MatchString(s) {
+	s = strings.TrimSpace(s)
+	if !zoneName.MatchString(s) {
 		return "", errors.New("a zone has at most 63 letters, digits, dots, hyphens and underscores, and begins and ends with a letter or a digit")
 	}
 	return s, nil

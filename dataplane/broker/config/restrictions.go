@@ -88,7 +88,8 @@ func restrictionKeys() []key {
 		}},
 		{name: "prometheus.tcp.listener", set: func(p *parser, _, text string) (err error) {
 			h := &p.c.Prometheus.HTTP
-			if p.httpSet[h], h.TCP = true, (Listener{}); text != "none" {
+			p.httpSet[h], h.TCP = true, (Listener{})
+			if text != "none" {
 				h.TCP, err = parseListener(text)
 			}
 			return err

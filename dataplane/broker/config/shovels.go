@@ -52,7 +52,8 @@ func (c *termConverter) shovels(plugin term) {
 			if err == nil && seen[s.Name] {
 				err = errors.New("another shovel has this name")
 			}
-			if seen[s.Name] = true; err != nil {
+			seen[s.Name] = true
+			if err != nil {
 				c.fail(one.line, &unusableShovel{ignoredError{"shovel '" + clip(s.Name) + "'"}, err})
 			} else {
 				c.lines = append(c.lines, line{place: place{c.file, one.line}, shovel: &s})
@@ -83,7 +84,8 @@ type shovelReader struct {
 
 func staticShovel(t term) (s parameter.StaticShovel, err error) {
 	name, settings, ok := pair(t)
-	if s.Name = name; !ok {
+	s.Name = name
+	if !ok {
 		return s, errors.New("expected {NAME, [SETTINGS]}")
 	}
 	r := shovelReader{value: map[string]any{"src-predeclared": true}, declarations: map[string][]parameter.Declaration{}}
@@ -94,7 +96,8 @@ func staticShovel(t term) (s parameter.StaticShovel, err error) {
 		if r.value[key+"-protocol"] != "amqp10" {
 			continue
 		}
-		if delete(r.value, key+"-predeclared"); len(r.declarations[end]) > 0 {
+		delete(r.value, key+"-predeclared")
+		if len(r.declarations[end]) > 0 {
 			return s, errors.New("an end with the protocol amqp10 takes no declarations")
 		}
 	}
@@ -199,7 +202,8 @@ func readTable(t term) (map[string]any, error) {
 			return nil, fmt.Errorf("line %d: expected {NAME, TYPE, VALUE} with a text, a number or a truth value", field.line)
 		}
 		name, kind, value := field.list[0].text, field.list[1].text, field.list[2].text
-		if all[name] = literal(value); kind == "longstr" || kind == "binary" {
+		all[name] = literal(value)
+		if kind == "longstr" || kind == "binary" {
 			all[name] = value
 		}
 	}
@@ -221,7 +225,8 @@ func readDeclarations(t term) (all []parameter.Declaration, err error) {
 		}
 		d := parameter.Declaration{Method: method, Type: "direct"}
 		texts := map[string]*string{"queue": &d.Name, "destination": &d.Name, "source": &d.Source, "type": &d.Type, "routing_key": &d.Key}
-		if texts["exchange"] = &d.Name; method == "queue.bind" {
+		texts["exchange"] = &d.Name
+		if method == "queue.bind" {
 			texts["exchange"] = &d.Source
 		}
 		flags := map[string]*bool{"passive": &d.Passive, "durable": &d.Durable, "exclusive": &d.Exclusive, "auto_delete": &d.AutoDelete, "internal": &d.Internal}

@@ -175,7 +175,8 @@ func (s substitution) expand(value string) (string, error) {
 			return "", fmt.Errorf("$(%s): neither a key of the configuration nor an environment variable has that name", clip(name))
 		}
 		within, ends = append(within, name), append(ends, len(after))
-		if value = before + with + after; len(value) > maxValue {
+		value = before + with + after
+		if len(value) > maxValue {
 			return "", fmt.Errorf("$(%s) makes the value longer than %d bytes", clip(name), maxValue)
 		}
 	}

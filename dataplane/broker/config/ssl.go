@@ -104,7 +104,8 @@ func openSSLName(name string) string {
 		return name
 	}
 	rest = strings.NewReplacer("AES_128_CBC", "AES128", "AES_256_CBC", "AES256", "AES_", "AES", "CHACHA20_POLY1305_SHA256", "CHACHA20_POLY1305").Replace(rest)
-	if exchange = exchange + "-"; exchange == "RSA-" {
+	exchange = exchange + "-"
+	if exchange == "RSA-" {
 		exchange = ""
 	}
 	return strings.ReplaceAll(exchange, "_", "-") + strings.ReplaceAll(strings.Replace(rest, "CHACHA20_POLY1305", "CHACHA20-POLY1305", 1), "_", "-")
@@ -124,7 +125,8 @@ func (p *parser) finishMechanisms() {
 	var usable []string
 	sortEntries(p.mechanisms)
 	for _, e := range p.mechanisms {
-		switch p.place = e.place; {
+		p.place = e.place
+		switch {
 		case e.value == "EXTERNAL" && !p.c.ClientTLS.VerifyPeer:
 			p.warn("auth_mechanisms.%s has no effect: EXTERNAL trusts client certificates, so it needs ssl_options.verify = verify_peer", e.name)
 		case e.value == "ANONYMOUS":

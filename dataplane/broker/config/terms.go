@@ -55,11 +55,13 @@ func readTerms(content []byte) (t term, line int, err error) {
 }
 
 func (r *termReader) fullStop() error {
-	if r.space(); !strings.HasPrefix(r.text, ".") {
+	r.space()
+	if !strings.HasPrefix(r.text, ".") {
 		return errors.New("expected a full stop at the end")
 	}
 	r.skip(1)
-	if r.space(); r.text != "" {
+	r.space()
+	if r.text != "" {
 		return errors.New("unexpected text after the full stop; put all settings into one list")
 	}
 	return nil
@@ -119,7 +121,8 @@ func (r *termReader) term(depth int) (term, error) {
 		t.text, err = r.quoted(r.text[0])
 	case strings.HasPrefix(r.text, "<<"):
 		r.skip(2)
-		if r.space(); !strings.HasPrefix(r.text, ">>") {
+		r.space()
+		if !strings.HasPrefix(r.text, ">>") {
 			if !strings.HasPrefix(r.text, `"`) {
 				return t, errors.New("expected text in a binary")
 			}
@@ -128,7 +131,8 @@ func (r *termReader) term(depth int) (term, error) {
 			}
 			r.text = strings.TrimPrefix(r.text, "/utf8")
 		}
-		if r.space(); !strings.HasPrefix(r.text, ">>") {
+		r.space()
+		if !strings.HasPrefix(r.text, ">>") {
 			return t, errors.New("expected \">>\"")
 		}
 		r.skip(2)
@@ -155,7 +159,8 @@ func (r *termReader) association(depth int) (term, error) {
 	if key, err := r.term(depth); err != nil {
 		return key, err
 	}
-	if r.space(); !strings.HasPrefix(r.text, "=>") {
+	r.space()
+	if !strings.HasPrefix(r.text, "=>") {
 		return term{}, errors.New("expected \"=>\"")
 	}
 	r.skip(2)
@@ -196,7 +201,8 @@ func (r *termReader) quoted(quote byte) (string, error) {
 			i++
 		case quote:
 			text.WriteString(escapes.ReplaceAllStringFunc(r.skip(i + 1)[1:i], unescape))
-			if r.space(); quote != '"' || !strings.HasPrefix(r.text, `"`) {
+			r.space()
+			if quote != '"' || !strings.HasPrefix(r.text, `"`) {
 				return text.String(), nil
 			}
 			i = 0

@@ -90,7 +90,8 @@ func parseListener(text string) (Listener, error) {
 		var err error
 		if host, portText, err = net.SplitHostPort(text); err != nil {
 			cut := strings.LastIndexByte(text, ':') // RabbitMQ's way to write IPv6: ::1:5672
-			if host, portText = text[:cut], text[cut+1:]; net.ParseIP(host) == nil {
+			host, portText = text[:cut], text[cut+1:]
+			if net.ParseIP(host) == nil {
 				return Listener{}, fmt.Errorf("%q is not PORT or ADDRESS:PORT", clip(text))
 			}
 		}

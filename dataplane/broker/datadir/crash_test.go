@@ -48,7 +48,8 @@ func TestPowerFailsAtEachStep(t *testing.T) {
 		}
 		steps := round % 20
 		files.Fault(func(vfs.Op) error {
-			if steps--; steps < 0 {
+			steps--
+			if steps < 0 {
 				return errors.New("no power")
 			}
 			return nil
@@ -57,7 +58,8 @@ func TestPowerFailsAtEachStep(t *testing.T) {
 			if next <= given {
 				t.Fatalf("round %d: incarnation %d after %d", round, next, given)
 			}
-			if given = next; d.SetMembers([]Member{{Incarnation: next}}) == nil {
+			given = next
+			if d.SetMembers([]Member{{Incarnation: next}}) == nil {
 				stored = next
 			}
 		}

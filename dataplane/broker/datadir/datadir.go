@@ -163,7 +163,8 @@ func (d *Dir) NextIncarnation() (uint64, error) {
 	last := d.Identity()
 	crashed, boot := last.Incarnation != 0 && last.Incarnation == d.found && !last.Closed, vfs.BootOf(d.files)
 	id, err := d.update(func(id *Identity) {
-		if id.Boot = boot; crashed && (boot == "" || boot != last.Boot) {
+		id.Boot = boot
+		if crashed && (boot == "" || boot != last.Boot) {
 			id.PowerLost = last.Incarnation
 		}
 		id.Incarnation = max(id.Incarnation+1, id.Above+1, uint64(d.now().Unix()))

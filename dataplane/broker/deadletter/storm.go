@@ -21,7 +21,8 @@ func storms(headers door.Table, exchange string, passed []string, onward int) bo
 	for _, name := range passed {
 		if property.CameBy(headers, name, exchange) {
 			rounds++
-			if ways *= onward + rounds; ways > mostWays {
+			ways *= onward + rounds
+			if ways > mostWays {
 				return true
 			}
 		}

@@ -92,7 +92,8 @@ func (o *Outbox) wait(l *letter, target backingqueue.ID) *line {
 // again has a letter wait that its target did not take, and the line with it.
 func (o *Outbox) again(l *letter, target backingqueue.ID) {
 	// A letter that is larger than the target's limit of bytes would hold up the line for ever.
-	if l.refusals++; l.refusals >= refusedEnough && len(l.missing) == 1 && l.size/2 > o.lineOf(target).smallest {
+	l.refusals++
+	if l.refusals >= refusedEnough && len(l.missing) == 1 && l.size/2 > o.lineOf(target).smallest {
 		l.refusals, l.order = 0, o.nextOrder()
 	}
 	if ln := o.wait(l, target); ln.window > 0 {
@@ -183,7 +184,8 @@ func (o *Outbox) reroute(ln *line) {
 	for range min(len(ln.waiting), rerouteCount) {
 		l := heap.Pop(&ln.waiting).(*letter)
 		l.order = o.nextOrder()
-		if o.resend(l, unrouted); !l.missing[unrouted] {
+		o.resend(l, unrouted)
+		if !l.missing[unrouted] {
 			ln.probeAt = o.intervals + 1
 		}
 	}

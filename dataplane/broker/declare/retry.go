@@ -90,10 +90,12 @@ func retryOf(q *state.Queue, args door.Table) (r queue.Retry, notes []Note) {
 	case kind == nil:
 		return r, note("it needs "+policy.RetryType, policy.RetryKeys[:]...)
 	}
-	if r.Attempts = (deliveryCount{}); kind == "disabled" {
+	r.Attempts = (deliveryCount{})
+	if kind == "disabled" {
 		return r, notes
 	}
-	if r.Min = int64(smaller(policy.RetryMin)); r.Min == 0 {
+	r.Min = int64(smaller(policy.RetryMin))
+	if r.Min == 0 {
 		return r, note("it needs "+policy.RetryMin, policy.RetryType)
 	}
 	r.Failed, r.Returned = kind != "returned", kind != "failed"

@@ -29,7 +29,8 @@ func SettingsOf(q *state.Queue, args door.Table) (s Settings) {
 			a.set(&s, merged{key: a.key, args: args, policies: policies, policyFirst: q.Type == state.Quorum})
 		}
 	}
-	if s.Retry, _ = retryOf(q, args); s.Retry.Attempts != nil && q.DeclaredType() == state.Classic {
+	s.Retry, _ = retryOf(q, args)
+	if s.Retry.Attempts != nil && q.DeclaredType() == state.Classic {
 		s.DeliveryLimit = classicDeliveryLimit(args, policies)
 	}
 	s.DeadLetter = s.DeadLetters.On

@@ -59,7 +59,8 @@ func retention(args door.Table, policies policy.Definition) (r queue.Retention) 
 		text, _ = args[maxAge].(string)
 	}
 	r.MaxAge.Value, r.MaxAge.Set = policy.ParseAge(text)
-	if r.MaxBytes.Value, r.MaxBytes.Set = policies.Int("max-length-bytes"); !r.MaxBytes.Set {
+	r.MaxBytes.Value, r.MaxBytes.Set = policies.Int("max-length-bytes")
+	if !r.MaxBytes.Set {
 		r.MaxBytes.Value, r.MaxBytes.Set = field.Integer(args["x-max-length-bytes"])
 	}
 	return r

@@ -231,7 +231,8 @@ func foreignArgument(key, queue, vhost string, t state.QueueType) error {
 // SettingsWithoutEffect returns the arguments and policy keys that a queue of its type may have, and that have no effect on this one.
 func SettingsWithoutEffect(q *state.Queue) (notes []Note) {
 	args, _ := Arguments(q.Arguments) // without them, the policies still count
-	if _, notes = retryOf(q, args); q.DeclaredType() == state.Classic {
+	_, notes = retryOf(q, args)
+	if q.DeclaredType() == state.Classic {
 		return notes
 	}
 	if q.Type == state.Stream {

@@ -83,7 +83,8 @@ func Register(handle func(method string, h link.CallHandler), present func() *Se
 func (s *Service) answerClaim(ctx context.Context, q claimQuestion) (a claimAnswer) {
 	s.hear(q.Stamp.Clock, q.Applied)
 	older, newer := s.rivals(q.Identity, q.Stamp)
-	if a.Newer = newer; !newer && len(older) > 0 {
+	a.Newer = newer
+	if !newer && len(older) > 0 {
 		ctx, cancel := context.WithTimeout(ctx, endingWait)
 		defer cancel()
 		a.Ending = evict(ctx, older) != nil
@@ -152,7 +153,8 @@ func (s *Service) unclaim(d *Device) {
 	defer s.mu.Unlock()
 	c := s.claims
 	*c.endOf(d.id) = time.Since(c.began)
-	if c.of[d.id] = slices.DeleteFunc(c.of[d.id], func(other *Device) bool { return other == d }); len(c.of[d.id]) == 0 {
+	c.of[d.id] = slices.DeleteFunc(c.of[d.id], func(other *Device) bool { return other == d })
+	if len(c.of[d.id]) == 0 {
 		delete(c.of, d.id)
 	}
 }

@@ -19,7 +19,8 @@ func (d *Device) SessionQueue(name string) (out door.SessionQueue, exists bool) 
 	var q *state.Queue
 	var bindings []*state.Binding
 	d.service.cfg.Node.View(func(s *state.State) {
-		if q, exists = s.Queue(d.id.VHost, name); exists {
+		q, exists = s.Queue(d.id.VHost, name)
+		if exists {
 			bindings = s.BindingsTo(d.id.VHost, state.KindQueue, name)
 		}
 	})
@@ -74,7 +75,8 @@ func (d *Device) provide(ctx context.Context, name string, quorum bool, expires 
 	if cmd == nil {
 		return err
 	}
-	if cmd.OnlyLonger = onlyLonger; (door.SessionQueue{Expires: expiryOf(q)}).Outlasts(expires) {
+	cmd.OnlyLonger = onlyLonger
+	if (door.SessionQueue{Expires: expiryOf(q)}).Outlasts(expires) {
 		if onlyLonger {
 			return nil
 		}

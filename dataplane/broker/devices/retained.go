@@ -37,7 +37,8 @@ func (d *Device) Retained(
 			break
 		}
 		release()
-		if release = func() {}; !patient && s.cfg.Pager.Full() {
+		release = func() {}
+		if !patient && s.cfg.Pager.Full() {
 			return nil, "", errNoRoom
 		}
 		r.Most = a.Needs + a.Needs/4 // the messages may change meanwhile

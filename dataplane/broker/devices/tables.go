@@ -73,7 +73,8 @@ func (s *Service) tryLookup(ctx context.Context, vhost, name string, r queuehost
 	if _, _, err := channel.Depth(ctx, s.cfg.Queues.Proxy(backingqueue.ID(q.ID))); err != nil {
 		return a, err
 	}
-	if q, exists = s.cfg.Routes.Queue(vhost, name); !exists {
+	q, exists = s.cfg.Routes.Queue(vhost, name)
+	if !exists {
 		return a, nil
 	}
 	return s.askMaster(ctx, q, r)

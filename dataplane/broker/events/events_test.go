@@ -137,7 +137,8 @@ func TestStream(t *testing.T) {
 			if e.At.IsZero() || e.Missed != 0 {
 				t.Errorf("event %+v", e)
 			}
-			if got = append(got, e.Name+fmt.Sprint(e.Fields)); len(got) == 3 {
+			got = append(got, e.Name+fmt.Sprint(e.Fields))
+			if len(got) == 3 {
 				return full
 			}
 			return nil

@@ -77,7 +77,8 @@ func TestSlowWatcher(t *testing.T) {
 		close(reads)
 		synctest.Wait()
 		s.Publish("last")
-		if synctest.Wait(); missed == 0 || seen+missed != events {
+		synctest.Wait()
+		if missed == 0 || seen+missed != events {
 			t.Errorf("saw %d and missed %d of %d", seen, missed, events)
 		}
 	})

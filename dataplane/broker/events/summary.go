@@ -75,7 +75,8 @@ func (s *summary) admit(level slog.Level, message string) bool {
 		r = &repeats{since: now}
 		s.counts[message] = r
 	}
-	if r.lines++; r.lines == summaryLines+1 {
+	r.lines++
+	if r.lines == summaryLines+1 {
 		time.AfterFunc(r.since.Add(summaryPeriod).Sub(now), func() { s.report(level, message, r) })
 	}
 	return r.lines <= summaryLines

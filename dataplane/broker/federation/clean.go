@@ -83,7 +83,8 @@ func (l *cleaner) clean(ctx context.Context, emptying *bridge.Progress) (err err
 	if err != nil && !outbound.Refused(err, door.NotFound) { // the exchange may be gone
 		return err
 	}
-	if l.progress = emptying; emptying == nil {
+	l.progress = emptying
+	if emptying == nil {
 		return fmt.Errorf("queue '%s' at %s: %w", queues[0], l.up.URI.Redacted(), bridge.ErrEmptying)
 	}
 	return bridge.EmptyUntil(ctx, edited, func(ctx context.Context) error { return l.empty(ctx, queues) })

@@ -139,11 +139,13 @@ func TestRemovedLink(t *testing.T) {
 			here.federate("x", settings)
 			id := up.ID(bufferName)
 			here.run(here.plan("x", `{"uri":"amqp://up:new@"`+settings+`}`, onlyU))
-			if here.run(nil, nil); up.ID(bufferName) != id {
+			here.run(nil, nil)
+			if up.ID(bufferName) != id {
 				t.Fatal("the queue of a link that is still wanted was deleted")
 			}
 			here.federate("x", settings)
-			if here.run(here.plan("none", `{"uri":"amqp://up@"}`, onlyU)); (up.ID(bufferName) != 0) != stays {
+			here.run(here.plan("none", `{"uri":"amqp://up@"}`, onlyU))
+			if (up.ID(bufferName) != 0) != stays {
 				t.Errorf("%s: the queue has the id %d", settings, up.ID(bufferName))
 			}
 		})
@@ -278,7 +280,8 @@ func TestRenamedClusterTakesOverItsPredecessor(t *testing.T) {
 		here.run(links, faults)
 		up.Publish("x", "k", "c")
 		here.Holds("q", "abc")
-		if up.lacks(bufferName); up.ID("federation: x -> before") == 0 {
+		up.lacks(bufferName)
+		if up.ID("federation: x -> before") == 0 {
 			t.Error("the link has no queue under the cluster's first name")
 		}
 	})

@@ -113,7 +113,8 @@ func (l *link) drain(ctx context.Context) error {
 	arrived := make(chan struct{}, 1)
 	go func() {
 		err := l.watch(run, arrived)
-		if close(enough); err != nil {
+		close(enough)
+		if err != nil {
 			stop()
 		}
 		watched <- err

@@ -143,7 +143,8 @@ func TestQueueOfAnotherName(t *testing.T) {
 func TestQueueLinkReconnects(t *testing.T) {
 	for _, idle := range []bool{true, false} {
 		withSites(t, func(t *testing.T, here, up *site) {
-			if here.federate("q", ""); !idle {
+			here.federate("q", "")
+			if !idle {
 				here.consume("q", 0)
 			}
 			up.Disconnect()

@@ -54,7 +54,8 @@ func alike(a, b parameter.Adoption) bool {
 func (g *Gate) follow(name string, v *vhost) {
 	now, version := parameter.Adoption{Here: true}, uint64(0)
 	if p := g.record(name); p != nil {
-		if version = p.Version; version == v.version {
+		version = p.Version
+		if version == v.version {
 			return
 		}
 		var err error
@@ -140,7 +141,8 @@ func (g *Gate) issue(name string) (door.Ticket, parameter.Adoption) {
 		if valid != v.valid {
 			v.revoked--
 		}
-		if v.tickets--; v.tickets == 0 {
+		v.tickets--
+		if v.tickets == 0 {
 			delete(g.vhosts, name)
 		}
 	}}, v.record

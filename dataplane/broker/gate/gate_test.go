@@ -20,32 +20,38 @@ func TestGateThroughAMove(t *testing.T) {
 		}
 		set(1, false, parameter.Settled)
 		passed, _ := g.Admit(t.Context(), "/")
-		if set(2, false, parameter.Preparing); len(passed.Elsewhere) != 1 || passed.Revoked.Err() != nil || !g.Obeys("/", 2) {
+		set(2, false, parameter.Preparing)
+		if len(passed.Elsewhere) != 1 || passed.Revoked.Err() != nil || !g.Obeys("/", 2) {
 			t.Fatal("a client is not passed through in peace while a move is prepared")
 		}
 		if g.Obeys("/", 3) {
 			t.Fatal("the gate obeys a version that it has not seen")
 		}
-		if set(3, false, parameter.Cutting); passed.Revoked.Err() == nil || g.Obeys("/", 3) {
+		set(3, false, parameter.Cutting)
+		if passed.Revoked.Err() == nil || g.Obeys("/", 3) {
 			t.Fatal("a cut does not wait for a client")
 		}
 		admitted := make(chan door.Ticket, 1)
 		go func() { ticket, _ := g.Admit(t.Context(), "/"); admitted <- ticket }()
 		passed.Return()
-		if synctest.Wait(); len(admitted) > 0 || !g.Obeys("/", 3) {
+		synctest.Wait()
+		if len(admitted) > 0 || !g.Obeys("/", 3) {
 			t.Fatal("a client gets in during a cut, or holds it up by waiting")
 		}
 		set(4, true, parameter.Settled)
 		served := <-admitted
 		record.Store(nil)
-		if g.Follow(); len(served.Elsewhere) > 0 || served.Revoked.Err() != nil {
+		g.Follow()
+		if len(served.Elsewhere) > 0 || served.Revoked.Err() != nil {
 			t.Fatal("a client is not served here beyond the end of the adoption")
 		}
 		later, _ := g.Admit(t.Context(), "/")
-		if later.Return(); !passed.Adopted || !served.Adopted || later.Adopted {
+		later.Return()
+		if !passed.Adopted || !served.Adopted || later.Adopted {
 			t.Error("tickets do not say whether the virtual host is being adopted")
 		}
-		if served.Return(); len(g.vhosts) > 0 {
+		served.Return()
+		if len(g.vhosts) > 0 {
 			t.Error("the gate remembers a virtual host without clients")
 		}
 	})

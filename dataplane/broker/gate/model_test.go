@@ -74,7 +74,8 @@ func TestUnreadableRecord(t *testing.T) {
 		inside, _ := g.Admit(t.Context(), "moving")
 		other, _ := g.Admit(t.Context(), "other")
 		records["moving"] = &state.Parameter{Version: 1, Value: `{"here":true,"withheld":7}`}
-		if g.Follow(); inside.Revoked.Err() == nil || other.Revoked.Err() != nil {
+		g.Follow()
+		if inside.Revoked.Err() == nil || other.Revoked.Err() != nil {
 			t.Errorf("revoked: %v; in another virtual host: %v", inside.Revoked.Err(), other.Revoked.Err())
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -83,7 +84,8 @@ func TestUnreadableRecord(t *testing.T) {
 		if _, err := g.Admit(ctx, "moving"); !errors.As(err, &refused) || refused.Code != door.ConnectionForced {
 			t.Errorf("a new client: %v", err)
 		}
-		if inside.Return(); len(g.vhosts) != 1 {
+		inside.Return()
+		if len(g.vhosts) != 1 {
 			t.Error("a client that gave up has kept its ticket")
 		}
 		if g.Obeys("other", 1) {

@@ -33,7 +33,8 @@ type probe struct {
 func (r *reach) note(vhost string, answered bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if delete(r.refused, vhost); answered {
+	delete(r.refused, vhost)
+	if answered {
 		return
 	}
 	if r.refused == nil {

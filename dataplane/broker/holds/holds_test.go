@@ -40,7 +40,8 @@ func TestHoldsFollowTheRecordsOfTheirOwners(t *testing.T) {
 	} {
 		meta.Must(step.cmd)
 		meta.View(func(s *state.State) {
-			if set = set.After(s, state.Change{Vhost: step.vhost}); !set.Equal(holds.Read(s)) {
+			set = set.After(s, state.Change{Vhost: step.vhost})
+			if !set.Equal(holds.Read(s)) {
 				t.Errorf("%s: the changes lead to %v, but the state has %v", step.name, set, holds.Read(s))
 			}
 		})

@@ -17,7 +17,8 @@ func TestBodiesDoNotMultiplyTheHeap(t *testing.T) {
 		t.Helper()
 		s := []metrics.Sample{{Name: "/gc/gogc:percent"}}
 		for end := time.Now().Add(time.Minute); time.Now().Before(end); runtime.GC() {
-			if metrics.Read(s); s[0].Value.Uint64() == want {
+			metrics.Read(s)
+			if s[0].Value.Uint64() == want {
 				return
 			}
 		}

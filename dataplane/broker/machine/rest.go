@@ -27,7 +27,8 @@ type rest struct{ seen, returned uint64 }
 // due is called once in each interval.
 func (r *rest) due(allocated, live, goroutines uint64) bool {
 	resting := allocated-r.seen <= restingBytes+goroutines*restingBytesEach
-	if r.seen = allocated; !resting || allocated-r.returned < max(leastWork, live/10, goroutines*leastWorkEach) {
+	r.seen = allocated
+	if !resting || allocated-r.returned < max(leastWork, live/10, goroutines*leastWorkEach) {
 		return false
 	}
 	r.returned = allocated
@@ -45,7 +46,8 @@ func ReturnAtRest(ctx context.Context) {
 		case <-time.After(pause):
 		}
 		metrics.Read(s)
-		if pause = restInterval; r.due(s[0].Value.Uint64(), s[1].Value.Uint64(), s[2].Value.Uint64()) {
+		pause = restInterval
+		if r.due(s[0].Value.Uint64(), s[1].Value.Uint64(), s[2].Value.Uint64()) {
 			began := time.Now()
 			debug.FreeOSMemory()
 			pause = max(pause, restShare*time.Since(began))

@@ -19,7 +19,8 @@ func TestMemoryIsReturnedOnceAfterWork(t *testing.T) {
 		{60 << 20, 1 << 30, false},
 		{0, 1 << 30, true},
 	} {
-		if allocated += step.allocates; r.due(allocated, step.live, 0) != step.due {
+		allocated += step.allocates
+		if r.due(allocated, step.live, 0) != step.due {
 			t.Errorf("interval %d: want %t", i, step.due)
 		}
 	}
@@ -40,7 +41,8 @@ func TestIdleConnectionsDoNotKeepMemoryFromBeingReturned(t *testing.T) {
 		{23 << 20, true},
 		{100 << 20, false}, // at work
 	} {
-		if allocated += step.allocates; r.due(allocated, live, connections) != step.due {
+		allocated += step.allocates
+		if r.due(allocated, live, connections) != step.due {
 			t.Errorf("interval %d: want %t", i, step.due)
 		}
 	}

@@ -37,7 +37,8 @@ func (m *Masters) KeepBalanced(ctx context.Context, leads func() bool) {
 		if calm == "" || calm != before {
 			meter = rateMeter{}
 		}
-		if before = calm; calm == "" {
+		before = calm
+		if calm == "" {
 			continue
 		}
 		if rates, known := m.measure(ctx, &meter, queues); known {
@@ -83,7 +84,8 @@ func (m *Masters) measure(ctx context.Context, meter *rateMeter, queues []*state
 		if seen && f.Known && was.epoch == is.epoch && is.messages >= was.messages {
 			is.rate = float64(is.messages-was.messages) / now.Sub(meter.at).Seconds()
 		}
-		if counts[q.ID] = is; is.rate > 0 {
+		counts[q.ID] = is
+		if is.rate > 0 {
 			rates[q.ID] = is.rate
 		}
 		return nil

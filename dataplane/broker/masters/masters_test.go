@@ -168,7 +168,8 @@ func TestTransfer(t *testing.T) {
 				t.Errorf("%s: %v", name, err)
 			}
 		}
-		if c.down = true; !errors.Is(m.Transfer(t.Context(), q, "c"), proposer.ErrNotUp) {
+		c.down = true
+		if !errors.Is(m.Transfer(t.Context(), q, "c"), proposer.ErrNotUp) {
 			t.Error("a node that is not up moves masters")
 		}
 	})

@@ -92,7 +92,8 @@ func (m *Masters) awaitSpare(ctx context.Context, q *state.Queue, node string, d
 					"was complete; bring that node back, or use --force", nameOf(q), node, name)}
 			}
 		}
-		if awaited = behind; len(behind) == 0 {
+		awaited = behind
+		if len(behind) == 0 {
 			break
 		}
 		if !retry.Sleep(ctx, syncPoll) {

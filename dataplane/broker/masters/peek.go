@@ -96,11 +96,13 @@ func (m *Masters) peekWithin(ctx context.Context, q *state.Queue, skip, count, t
 		if err != nil {
 			return nil, fmt.Errorf("peek into %s on %s: %w", nameOf(q), q.Master, err)
 		}
-		if size += sizeOf(a.Messages); size > mostBytes {
+		size += sizeOf(a.Messages)
+		if size > mostBytes {
 			return nil, ErrPeekTooLarge
 		}
 		out = append(out, a.Messages...)
-		if next, skip = a.Next, a.Skip; next == 0 {
+		next, skip = a.Next, a.Skip
+		if next == 0 {
 			break
 		}
 	}

@@ -21,7 +21,8 @@ type stepping struct {
 
 func (s *stepping) Peek(_ context.Context, _ string, r queuehost.PeekRequest) (queuehost.PeekAnswer, error) {
 	a := queuehost.PeekAnswer{Next: max(r.From, 1), Skip: r.Skip}
-	if s.answers--; s.answers < 0 {
+	s.answers--
+	if s.answers < 0 {
 		return a, link.ErrNotConnected
 	}
 	for end := a.Next + 3; a.Next < end && len(a.Messages) < r.Count; a.Next++ {
@@ -96,7 +97,8 @@ func TestSimultaneousReplaysShareTheirMemory(t *testing.T) {
 			}()
 		}
 		for left := binds; left > 0; left-- {
-			if synctest.Wait(); len(replaying) != min(left, 3) {
+			synctest.Wait()
+			if len(replaying) != min(left, 3) {
 				t.Fatalf("%d of %d replays hold 30 MiB each", len(replaying), left)
 			}
 			(<-replaying)()

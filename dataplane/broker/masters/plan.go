@@ -45,7 +45,8 @@ func plan(nodes []placement.Node, queues []*state.Queue, rates map[uint64]float6
 		p.masters[n.Name], p.copies[n.Name] = n.Masters, n.Replicas
 	}
 	for _, q := range queues {
-		if p.load[q.Master] += rates[q.ID]; q.Mirrored() && complete(q) {
+		p.load[q.Master] += rates[q.ID]
+		if q.Mirrored() && complete(q) {
 			p.queues = append(p.queues, q)
 		}
 	}

@@ -44,7 +44,8 @@ func (m *Masters) awaitMirrors(ctx context.Context, match func(*state.Queue) boo
 		s, steps := m.spread(match), 0
 		for _, q := range s.queues {
 			if mirror, found := s.unready(q); found {
-				if steps++; mirror.State != state.MemberUp {
+				steps++
+				if mirror.State != state.MemberUp {
 					steps++
 				}
 			}

@@ -33,7 +33,8 @@ func (m *Masters) repairZones(ctx context.Context, q *state.Queue) error {
 		}
 		err := m.moveMirror(ctx, q, from, to)
 		known := false
-		if q, known = m.record(q.ID); err != nil || !known {
+		q, known = m.record(q.ID)
+		if err != nil || !known {
 			return err
 		}
 	}
@@ -48,7 +49,8 @@ func (m *Masters) repairZones(ctx context.Context, q *state.Queue) error {
 		}
 		err := m.synchronise(ctx, q.ID)
 		known := false
-		if q, known = m.record(q.ID); err != nil || !known {
+		q, known = m.record(q.ID)
+		if err != nil || !known {
 			return err
 		}
 	}

@@ -23,7 +23,8 @@ func TestLag(t *testing.T) {
 		}
 	}
 	l := follow(400, 50)
-	if l.Look(now, Progress{Last: 5000, Received: 5000}); l.Behind() != 0 {
+	l.Look(now, Progress{Last: 5000, Received: 5000})
+	if l.Behind() != 0 {
 		t.Errorf("a mirror that has everything is %v behind", l.Behind())
 	}
 }

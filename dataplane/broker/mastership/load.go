@@ -40,7 +40,8 @@ func (r *Rounds) Note(now time.Duration, p Progress) {
 		r.total += now - r.since
 		r.count++
 	}
-	if r.mark, r.since = p.Last, now; p.Idle() {
+	r.mark, r.since = p.Last, now
+	if p.Idle() {
 		r.mark, r.since = 0, 0
 	}
 }
@@ -57,7 +58,8 @@ func (r *Rounds) Look(now time.Duration, disk bool) (load Load, held, lasting bo
 	if r.count > 0 {
 		r.load = Load{Wait: r.total / time.Duration(r.count), Disk: disk}
 	}
-	if r.held++; 2*r.busy < now-r.looked {
+	r.held++
+	if 2*r.busy < now-r.looked {
 		r.held = 0
 	}
 	r.looked, r.busy, r.total, r.count = now, 0, 0, 0

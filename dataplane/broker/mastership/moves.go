@@ -36,7 +36,8 @@ func (m *Moves) Due(now time.Time, q *state.Queue) (to string, wait time.Duratio
 	if !wanted {
 		return "", 0
 	}
-	if wait = m.next.Sub(now); wait > 0 {
+	wait = m.next.Sub(now)
+	if wait > 0 {
 		return to, wait
 	}
 	m.pause = retry.Backoff{First: movePauseMin, Max: movePauseMax}.After(m.pause)

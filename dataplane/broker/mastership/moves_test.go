@@ -82,7 +82,8 @@ func TestInSync(t *testing.T) {
 		if got := InSync(q); got != want {
 			t.Errorf("%s with two of three in sync: %v", definition, got)
 		}
-		if q.Exclusive = true; !InSync(q) {
+		q.Exclusive = true
+		if !InSync(q) {
 			t.Errorf("%s: an exclusive queue, which has no mirrors, waits for them", definition)
 		}
 	}

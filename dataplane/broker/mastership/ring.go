@@ -103,7 +103,8 @@ func (w *RingWatch) Judge(p Progress, view uint64, own Report, reports []Report)
 		return Wait, 0
 	}
 	p.Last = min(p.Last, asked.Last)
-	if v, member = culprit(p, asked.extra, own, reports); v != Wait {
+	v, member = culprit(p, asked.extra, own, reports)
+	if v != Wait {
 		w.Rest()
 	}
 	return v, member
@@ -207,7 +208,8 @@ func (w *RingWatch) KeepOut(now time.Time, n protocol.NodeID, joined uint64) tim
 func (w *RingWatch) LeaveOut(now time.Time, n protocol.NodeID, joined uint64, cause Cause) time.Duration {
 	w.KeepOut(now, n, joined)
 	k := w.keptOut[n]
-	if k.spare = true; cause != CauseSilent {
+	k.spare = true
+	if cause != CauseSilent {
 		k.pause = max(k.pause, keepOutSlow)
 		k.until = now.Add(k.pause)
 	}

@@ -146,7 +146,8 @@ func TestRingWatchSlowLink(t *testing.T) {
 		if w.Look(now, stuck, 1, timeout) || w.Look(now.Add(tc.after-1), stuck, 1, timeout) {
 			t.Fatal("asked before the timeout")
 		}
-		if now = now.Add(tc.after); !w.Look(now, stuck, 1, timeout) {
+		now = now.Add(tc.after)
+		if !w.Look(now, stuck, 1, timeout) {
 			t.Fatal("not asked after the timeout")
 		}
 		if v, _ := w.Judge(stuck, 1, tc.own, []Report{at(5, 5)}); v != tc.want {
@@ -181,7 +182,8 @@ func TestKeepOut(t *testing.T) {
 	if pause := w.KeepOut(now.Add(keepOutMax), n, 8); pause != keepOutMin {
 		t.Errorf("after five good minutes: %v", pause)
 	}
-	if w.Forget(n); w.KeptOut(now.Add(keepOutMax), n) {
+	w.Forget(n)
+	if w.KeptOut(now.Add(keepOutMax), n) {
 		t.Error("kept out after its incarnation was over")
 	}
 }
@@ -208,7 +210,8 @@ func TestQueueThatCannotConfirmKeepsNoMirrorOutForLong(t *testing.T) {
 	}
 	short := &state.Queue{Type: state.Quorum, Voters: 3}
 	for _, after := range []time.Duration{keepOutMin - 1, keepOutMin} {
-		if w.Recall(now.Add(after), short); w.KeptOut(now.Add(after), mirror) != (after < keepOutMin) {
+		w.Recall(now.Add(after), short)
+		if w.KeptOut(now.Add(after), mirror) != (after < keepOutMin) {
 			t.Errorf("the pause is wrong after %v", after)
 		}
 	}

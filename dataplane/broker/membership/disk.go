@@ -141,7 +141,8 @@ func (m *Members) CheckDisk(incarnation uint64) error {
 	if err := m.checkDisk(known, runs); err != nil {
 		return err
 	}
-	if known = max(known, forgotten); known >= incarnation { // the clock of a node that lost its disk is behind
+	known = max(known, forgotten)
+	if known >= incarnation { // the clock of a node that lost its disk is behind
 		return errors.Join(fmt.Errorf("incarnation %d of this node is known already", known), m.cfg.Data.Skip(known))
 	}
 	return nil

@@ -87,15 +87,18 @@ func TestSilentMember(t *testing.T) {
 func TestSilenceIsNoLoss(t *testing.T) {
 	three(t, func(t *testing.T, a, b, c *node) {
 		b.standing, c.serve = raftstore.Empty, silence
-		if a.LostMajority(t.Context()); a.Waiting() != "" {
+		a.LostMajority(t.Context())
+		if a.Waiting() != "" {
 			t.Error(a.Waiting())
 		}
 		a.group = a.group[:2]
-		if a.LostMajority(t.Context()); !strings.HasPrefix(a.Waiting(), "1 of 2 voters") {
+		a.LostMajority(t.Context())
+		if !strings.HasPrefix(a.Waiting(), "1 of 2 voters") {
 			t.Errorf("half of the votes are lost: %q", a.Waiting())
 		}
 		b.standing = raftstore.Settled
-		if a.LostMajority(t.Context()); a.Waiting() != "" {
+		a.LostMajority(t.Context())
+		if a.Waiting() != "" {
 			t.Errorf("b has its disk again: %s", a.Waiting())
 		}
 	})
@@ -261,7 +264,8 @@ func TestLeavingPeersThatHang(t *testing.T) {
 	three(t, func(t *testing.T, a, _, _ *node) {
 		a.cfg.Links, a.linked = deaf{links{a}}, map[string]bool{"b": true, "c": true}
 		began := time.Now()
-		if a.TellLeaving(); time.Since(began) != leavingTimeout {
+		a.TellLeaving()
+		if time.Since(began) != leavingTimeout {
 			t.Errorf("took %v", time.Since(began))
 		}
 	})
@@ -271,7 +275,8 @@ func TestLeavingPeersThatHang(t *testing.T) {
 func TestDisownedWithoutAClusterID(t *testing.T) {
 	three(t, func(t *testing.T, a, b, _ *node) {
 		a.Open(unidentified{group{a}})
-		if b.group = b.group[1:]; a.Disowned(t.Context()) == nil {
+		b.group = b.group[1:]
+		if a.Disowned(t.Context()) == nil {
 			t.Error("it keeps waiting for a cluster that has forgotten it")
 		}
 	})

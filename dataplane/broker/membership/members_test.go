@@ -224,18 +224,22 @@ func TestLostMajority(t *testing.T) {
 	}
 	a.group = append(a.group, raftstore.Member{Peer: raftstore.Peer{Name: "d", Addr: "c:1"}}) // without a vote
 	b.standing = raftstore.Empty
-	if a.LostMajority(t.Context()); a.Waiting() != "" {
+	a.LostMajority(t.Context())
+	if a.Waiting() != "" {
 		t.Errorf("one of three is empty: %s", a.Waiting())
 	}
 	c.standing = raftstore.Orphaned
-	if a.LostMajority(t.Context()); !strings.Contains(a.Waiting(), "--lost b --lost c") {
+	a.LostMajority(t.Context())
+	if !strings.Contains(a.Waiting(), "--lost b --lost c") {
 		t.Errorf("two of three have nothing: %q", a.Waiting())
 	}
-	if a.CaughtUp(); a.Waiting() != "" {
+	a.CaughtUp()
+	if a.Waiting() != "" {
 		t.Errorf("caught up, and still waits: %s", a.Waiting())
 	}
 	a.standing = raftstore.Orphaned
-	if a.LostMajority(t.Context()); a.Waiting() != "" {
+	a.LostMajority(t.Context())
+	if a.Waiting() != "" {
 		t.Errorf("a node that has nothing itself: %s", a.Waiting())
 	}
 }

@@ -418,7 +418,8 @@ func TestNodeThatHasLostItsMetadataIsNotRecovered(t *testing.T) {
 		t.Fatal(err)
 	}
 	err = errors.Join(b.links.Close(), data.SetRecovered("its cluster", nil), data.SetUp(1))
-	if data.Close(); err != nil {
+	data.Close()
+	if err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Recover(t.Context(), cfg, []string{"b"}); err == nil || !strings.Contains(err.Error(), "has lost the metadata") {

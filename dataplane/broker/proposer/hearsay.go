@@ -43,7 +43,8 @@ func (p *Proposer) askOthersIfSilent(ctx context.Context, node string, index uin
 		}
 	})
 	return func() {
-		if cancel(); !timer.Stop() {
+		cancel()
+		if !timer.Stop() {
 			<-ended
 		}
 	}

@@ -177,13 +177,15 @@ func (p *Proposer) awaitChange(ctx context.Context, cmd state.Command, index uin
 // answerRedundant answers a command that changes nothing by a read, so that no node writes or syncs for it.
 func (p *Proposer) answerRedundant(ctx context.Context, cmd state.Command) (r state.Result, answered bool, err error) {
 	look := func(s *state.State) { r, answered = s.Redundant(cmd) }
-	if p.View(look); !answered || state.CheckSizes(cmd) != nil {
+	p.View(look)
+	if !answered || state.CheckSizes(cmd) != nil {
 		return state.Result{}, false, nil
 	}
 	if err := p.Refresh(ctx); err != nil { // what it repeats may have been deleted through another node
 		return state.Result{}, false, err
 	}
-	if p.View(look); answered {
+	p.View(look)
+	if answered {
 		r.Index = p.cfg.Metadata.Applied()
 		if route, declares := state.DeclaredRoute(cmd); declares {
 			err = p.AwaitRoute(ctx, route)

@@ -189,7 +189,8 @@ func TestNoLeader(t *testing.T) {
 func TestNodeThatIsDownIsNotAwaited(t *testing.T) {
 	p, c := newProposer(t, t.Context, "b")
 	c.Must(&state.NodesDown{Nodes: []state.DownNode{{Node: "b", Incarnation: 1}}})
-	if p.AwaitEverywhere(t.Context()); len(c.called()) > 0 {
+	p.AwaitEverywhere(t.Context())
+	if len(c.called()) > 0 {
 		t.Error("it was asked")
 	}
 }

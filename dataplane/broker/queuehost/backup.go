@@ -56,7 +56,8 @@ func (b Backups) Survey(ctx context.Context, r snapshot.SurveyRequest) (all []sn
 			}
 			return snapshot.Look(c.replica)
 		})
-		if s.Queue = t.Queue; err != nil {
+		s.Queue = t.Queue
+		if err != nil {
 			s.Fault = err.Error()
 		}
 		all = append(all, s)
@@ -74,7 +75,8 @@ func (b Backups) Mark(ctx context.Context, r snapshot.MarkRequest) (all []snapsh
 			next, err := b.Sessions.Mark(r.Session, t.Queue, tap)
 			return snapshot.Mark{Next: next, Holds: new(uint64(tap.Stats().Messages))}, err
 		})
-		if m.Queue = t.Queue; err != nil {
+		m.Queue = t.Queue
+		if err != nil {
 			m.Fault, m.DeletedIdle = err.Error(), b.Sessions.DeletedIdle(r.Session, t.Queue)
 		}
 		all = append(all, m)
@@ -97,7 +99,8 @@ func (b Backups) Read(ctx context.Context, r snapshot.ReadRequest) (block snapsh
 		return block, err
 	}
 	b.Sessions.Served(r.Session, r.Target.Queue, block)
-	if block.Encode(); block.Size > snapshot.PieceBytes {
+	block.Encode()
+	if block.Size > snapshot.PieceBytes {
 		err = b.Sessions.Offer(transfer, block.Data)
 		block.Data = block.Data[:snapshot.PieceBytes]
 	}
@@ -122,11 +125,13 @@ func (b Backups) collect(ctx context.Context, r snapshot.ReadRequest) (snapshot.
 func (b Backups) ReadMany(ctx context.Context, many snapshot.ReadRequests) (blocks []snapshot.Block, _ error) {
 	size := 0
 	for _, r := range many.Reads[:min(len(many.Reads), snapshot.MaxTargets)] {
-		if r.Address = many.Address; len(r.Positions) == 0 {
+		r.Address = many.Address
+		if len(r.Positions) == 0 {
 			break
 		}
 		block, err := b.collect(ctx, r)
-		if size += block.Size; err != nil || size > snapshot.PieceBytes {
+		size += block.Size
+		if err != nil || size > snapshot.PieceBytes {
 			break
 		}
 		b.Sessions.Served(r.Session, r.Target.Queue, block)

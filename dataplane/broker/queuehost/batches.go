@@ -227,7 +227,8 @@ func (l *letters) advance() {
 func (l *letters) dispatch(b *batch) {
 	b.stage, l.c.flushAgain = sending, true
 	for i, end := 0, 0; i < len(b.fates); i = end {
-		switch end = i + 1; {
+		end = i + 1
+		switch {
 		case b.fates[i] != 0:
 		case b.Way == nil:
 			b.fates[i] = selection.Removed
@@ -249,7 +250,8 @@ func (l *letters) answeredMove(target backingqueue.ID, id backingqueue.OriginID,
 		if !open || b.stage != sending || b.target(i) != target || b.id(i) != id {
 			continue
 		}
-		switch delete(b.open, id.Channel); code {
+		delete(b.open, id.Channel)
+		switch code {
 		case 0:
 			b.fates[i] = selection.Removed
 		case protocol.ErrRefused:
@@ -271,7 +273,8 @@ func (l *letters) giveUp(b *batch) {
 		return
 	}
 	open := slices.Sorted(maps.Values(b.open))
-	if clear(b.open); b.stage == storing {
+	clear(b.open)
+	if b.stage == storing {
 		l.drop(b, errUnsettled)
 	}
 	for _, i := range open {
@@ -293,7 +296,8 @@ func (l *letters) remove(b *batch) {
 		case selection.Removed:
 			leaving = append(leaving, b.Seqs[i])
 		case selection.Refused, selection.TargetDeleted, selection.Unanswered:
-			if p.PutBack(b.Seqs[i]); !p.Acts() { // a priority queue reads it, and may have met damage
+			p.PutBack(b.Seqs[i]) // a priority queue reads it, and may have met damage
+			if !p.Acts() {
 				return
 			}
 		}

@@ -38,7 +38,8 @@ func (cs *clearances) await(c *queueCopy, before *clearance) *clearance {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	if before != nil && cs.asked[before.key] == before {
-		if delete(before.waiting, c); len(before.waiting) == 0 {
+		delete(before.waiting, c)
+		if len(before.waiting) == 0 {
 			delete(cs.asked, before.key)
 			before.cancel()
 		}

@@ -189,7 +189,8 @@ func (c *queueCopy) HandleEvent(ev any) {
 			c.replica.DurableMoved()
 		}
 	case evWake:
-		if c.wakeAt = 0; c.replica != nil {
+		c.wakeAt = 0
+		if c.replica != nil {
 			c.replica.Retry()
 		}
 	case evFlush:
@@ -262,7 +263,8 @@ func (c *queueCopy) EndBatch() {
 	c.noteService(held)
 	c.noteOutage(held)
 	outs, more, err := c.process.Flush(held, func() bool {
-		if held = c.leases.check(); !held { // it has read from the disk, too
+		held = c.leases.check() // it has read from the disk, too
+		if !held {
 			c.log.Warn("lease expired while messages were read: nothing delivered, all nodes attach to the queue again", "epoch", c.q.Epoch)
 			c.letters.forget()
 		}
@@ -315,7 +317,8 @@ func (c *queueCopy) carryOut(o *queue.Output) {
 	switch o.Kind {
 	case queue.ToNode:
 		room := c.host.cfg.Clients.Send(c.id, o.Node, o.Message)
-		if c.permits.noteLink(o.Node, room); c.process.Room(o.Node, room) {
+		c.permits.noteLink(o.Node, room)
+		if c.process.Room(o.Node, room) {
 			c.flushAgain = true
 		}
 	case queue.FirstConsumer:

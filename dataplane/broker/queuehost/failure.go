@@ -50,7 +50,8 @@ func (c *queueCopy) check(err error) bool {
 // begin closes the copy.
 func (f *failure) begin(err error) {
 	c, now := f.c, time.Now()
-	if f.pause = (retry.Backoff{Max: repairMax}).After(f.pause); f.pause == 0 || now.Sub(f.again) > repairMax {
+	f.pause = (retry.Backoff{Max: repairMax}).After(f.pause)
+	if f.pause == 0 || now.Sub(f.again) > repairMax {
 		f.pause = repairMin
 	}
 	if errors.Is(err, backingqueue.ErrFull) {

@@ -187,7 +187,8 @@ func TestPausesOnAFullDisk(t *testing.T) {
 		for range 10 {
 			a.host.copy(q).do(func() error { return backingqueue.ErrFull })
 			began := time.Now()
-			if w.fill(a, q, 1); time.Since(began) > 2*repairFull {
+			w.fill(a, q, 1)
+			if time.Since(began) > 2*repairFull {
 				t.Fatalf("repaired after %v", time.Since(began))
 			}
 		}
@@ -256,7 +257,8 @@ func TestFailedCopyLosesItsPlace(t *testing.T) {
 		b.breakCopy(q)
 		w.SetPolicy("^q$", `{"max-length":10}`)
 		w.until("the copy is gone", func() bool { return b.host.copy(q) == nil && len(b.host.cfg.Store.IDs()) == 0 })
-		if w.fill(b, q, 1); a.messages(q) != 4 {
+		w.fill(b, q, 1)
+		if a.messages(q) != 4 {
 			t.Errorf("%d messages of 4", a.messages(q))
 		}
 	})

@@ -36,7 +36,8 @@ func (l *letters) send(letter *queue.Letter) {
 
 // report tells the process of letters that are parked, and of those that no queue takes.
 func (l *letters) report() error {
-	if l.advance(); l.out == nil {
+	l.advance()
+	if l.out == nil {
 		return nil
 	}
 	done, parked := l.out.Take()
@@ -57,7 +58,8 @@ func (l *letters) report() error {
 		return nil
 	}
 	l.c.flushAgain = true
-	if l.c.process.LettersParked(parked); len(done) == 0 {
+	l.c.process.LettersParked(parked)
+	if len(done) == 0 {
 		return nil
 	}
 	if err := l.c.process.LettersDone(done); err != nil {

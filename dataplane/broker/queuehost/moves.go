@@ -164,7 +164,8 @@ func (h *Host) handOver(ctx context.Context, heirs map[uint64]string) (left int)
 			return !h.movable(c) || time.Since(since) >= overdue // one whose move fell through comes again
 		})
 		if len(todo)+len(moving) == 0 {
-			if todo = h.movableCopies(); len(todo) == 0 {
+			todo = h.movableCopies()
+			if len(todo) == 0 {
 				return 0
 			}
 		}

@@ -88,7 +88,8 @@ func (o *offers) run(master string, l *offerList) {
 		}
 		select {
 		case <-l.added:
-			if pause = offerMin; time.Until(again) > pause {
+			pause = offerMin
+			if time.Until(again) > pause {
 				again = time.Now().Add(pause)
 			}
 		case <-time.After(time.Until(again)):

@@ -83,7 +83,8 @@ func TestLossIsAnEvent(t *testing.T) {
 		w.kill(a)
 		w.until("b has both", func() bool { return w.acting(whole) == b && w.acting(lossy) == b })
 	}, func(c *Config) { c.Event = func(name string, fields ...any) { told <- fmt.Sprint(name, fields) } })
-	if close(told); <-told != "queue.messages.lost[name lossy vhost / node b messages 7]" || len(told) > 0 {
+	close(told)
+	if <-told != "queue.messages.lost[name lossy vhost / node b messages 7]" || len(told) > 0 {
 		t.Error("not exactly this one loss was told")
 	}
 }
@@ -151,7 +152,8 @@ func TestThroughputIsLifted(t *testing.T) {
 		w.fill(w.nodes[0], q, 1) // clients do not wait for it
 		throughput.Store(0)
 		began := time.Now()
-		if w.synced(q, 2); time.Since(began) > 2*time.Second {
+		w.synced(q, 2)
+		if time.Since(began) > 2*time.Second {
 			t.Errorf("synchronised after %v", time.Since(began))
 		}
 	}, func(c *Config) { c.SyncThroughput = throughput.Load })
@@ -175,7 +177,8 @@ func TestWhoTakesMasters(t *testing.T) {
 			t.Errorf("%+v", step)
 		}
 	}
-	if h.NodeForgotten("b"); h.takesMasters("b") {
+	h.NodeForgotten("b")
+	if h.takesMasters("b") {
 		t.Error("a node that was forgotten takes masters")
 	}
 }

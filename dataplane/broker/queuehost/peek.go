@@ -66,7 +66,8 @@ func (s Server) peek(ctx context.Context, q PeekRequest) (a PeekAnswer, _ error)
 	if err != nil && ctx.Err() == nil { // it has met damage, or its term has ended meanwhile
 		return PeekAnswer{Next: from, Skip: q.Skip, Damaged: true}, nil
 	}
-	if a.Skip = found.Skip; !found.Done {
+	a.Skip = found.Skip
+	if !found.Done {
 		a.Next = found.After + 1
 	}
 	for _, hit := range found.Hits {

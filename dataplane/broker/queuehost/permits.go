@@ -100,7 +100,8 @@ func (p *permits) reserve(purpose int, bytes int64) bool {
 		return true
 	}
 	r.ticket = pool.Enqueue(bytes, queueName(p.c.q.Vhost, p.c.q.Name), func() {
-		if r.granted.Store(bytes); p.closed.Load() {
+		r.granted.Store(bytes)
+		if p.closed.Load() {
 			pool.Give(r.granted.Swap(0))
 			return
 		}
@@ -132,7 +133,8 @@ func (p *permits) Spend(to protocol.NodeID, body, size int64) {
 		return
 	}
 	r := &p.room[purpose]
-	if r.spent += size; r.spent > r.taken {
+	r.spent += size
+	if r.spent > r.taken {
 		p.pool(purpose).Add(r.spent - r.taken)
 		r.taken = r.spent
 	}

@@ -178,7 +178,8 @@ func (p *probes) judgeSpeed(c mastership.Comparison) mastership.Cause {
 	for _, node := range append([]string{c.Node}, c.LinkPeers...) {
 		if size := p.pace.Padding(now, node); size > 0 {
 			padded, err := link.Marshal(&probe{Sent: now, Padding: make([]byte, size)})
-			if p.send(node, FrameProbe, &probe{Lead: true}); err == nil {
+			p.send(node, FrameProbe, &probe{Lead: true})
+			if err == nil {
 				_ = p.host.cfg.Peers.Send(node, FrameProbe, padded)
 			}
 		}

@@ -72,7 +72,8 @@ func (l *lane) add(p proposal, batches bool) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.waiting = append(l.waiting, p); l.workers < workers {
+	l.waiting = append(l.waiting, p)
+	if l.workers < workers {
 		l.workers++
 		l.tasks.Go(func() {
 			for batch := l.take(size); len(batch) > 0; batch = l.take(size) {

@@ -60,7 +60,8 @@ func (r *recoveries) add(c *candidate) {
 func (r *recoveries) remove(queue uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if delete(r.waiting, queue); len(r.waiting) == 0 {
+	delete(r.waiting, queue)
+	if len(r.waiting) == 0 {
 		r.waiting = nil // a map never shrinks
 	}
 }
@@ -86,7 +87,8 @@ func (r *recoveries) due() (due []*candidate, more bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, c := range r.waiting {
-		if more = more || !c.decided; !c.decided && c.due <= now {
+		more = more || !c.decided
+		if !c.decided && c.due <= now {
 			due = append(due, c)
 		}
 	}
@@ -101,7 +103,8 @@ func (r *recoveries) decide(c *candidate) {
 		return linked
 	})
 	c.pause = min(max(2*c.pause, compareMin), compareMax)
-	if c.due, c.heard, c.decided = now+c.pause, nil, cmd != nil; c.decided {
+	c.due, c.heard, c.decided = now+c.pause, nil, cmd != nil
+	if c.decided {
 		c.chosen(cmd)
 	}
 }

@@ -140,7 +140,8 @@ func (re restoring) settle(ctx context.Context, f func(queue.RestoreState) error
 	var barrier queue.Barrier
 	short := false
 	p, err := re.change(ctx, func(s queue.RestoreState) error {
-		if short = re.tooFewCopies(s); short {
+		short = re.tooFewCopies(s)
+		if short {
 			return nil
 		}
 		err := f(s)

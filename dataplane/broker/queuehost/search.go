@@ -119,7 +119,8 @@ func (s Server) search(ctx context.Context, step selection.Step) (selection.Foun
 func (r *reading) scan(ctx context.Context, step *selection.Step) (found selection.Found, err error) {
 	var turn []uint64
 	first := step.Horizon.End == 0
-	if step.Horizon = cmp.Or(step.Horizon, r.horizon); step.InTurn {
+	step.Horizon = cmp.Or(step.Horizon, r.horizon)
+	if step.InTurn {
 		if turn, err = ask(ctx, r.c, func() ([]uint64, error) { return r.turn(step, first) }); err != nil {
 			return found, err
 		}
@@ -140,7 +141,8 @@ func (r *reading) turn(step *selection.Step, first bool) ([]uint64, error) {
 	if !r.serves() {
 		return nil, errUnsettled
 	}
-	if step.InTurn = !first || p.Reorders(); !step.InTurn {
+	step.InTurn = !first || p.Reorders()
+	if !step.InTurn {
 		return nil, nil
 	}
 	turn, known := p.InTurn(step.Horizon.End, step.Skip, min(step.Select.Limit, selection.StepMessages))
@@ -159,7 +161,8 @@ func (r *reading) withStates(found selection.Found, from uint64) func() (selecti
 		}
 		for i := range found.Hits {
 			hit, returns := &found.Hits[i], 0
-			if hit.State, returns = r.c.process.StateOf(hit.Seq); hit.Content != nil {
+			hit.State, returns = r.c.process.StateOf(hit.Seq)
+			if hit.Content != nil {
 				hit.Content.Returns = returns
 			}
 		}

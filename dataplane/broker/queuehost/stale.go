@@ -25,7 +25,8 @@ func (h *Host) dropStaleCopies() {
 		}
 	}
 	for range staleAttempts {
-		if stale = h.dropJudged(stale); len(stale) == 0 {
+		stale = h.dropJudged(stale)
+		if len(stale) == 0 {
 			return
 		}
 		if !retry.Sleep(h.ctx, stalePause) {

@@ -68,7 +68,8 @@ func (s *stall) endBatch() {
 		s.rounds.Note(s.c.host.age(), p)
 	}
 	// A new master is greeted by all nodes, whether they have clients or not.
-	if s.called = s.called && ok && s.c.unleased && s.c.process.Serving(); !s.called {
+	s.called = s.called && ok && s.c.unleased && s.c.process.Serving()
+	if !s.called {
 		s.lapsed = 0
 	} else if s.lapsed == 0 {
 		s.lapsed = s.c.host.age()
@@ -117,7 +118,8 @@ func (s *stall) look(judge bool) error {
 	}
 	c, q := s.c, s.c.q
 	p, ok := s.progress()
-	if s.rested++; !ok || p.Idle() && s.rested >= restingLooks {
+	s.rested++
+	if !ok || p.Idle() && s.rested >= restingLooks {
 		s.watchAs(notWatched)
 		return nil
 	}
@@ -169,7 +171,8 @@ func (s *stall) lookAtPace() error {
 		}
 	}
 	load, held, lasting := s.rounds.Look(c.host.age(), s.wrote)
-	if s.wrote = false; !held || s.watched != watchedUsed || !c.host.leavesOut() {
+	s.wrote = false
+	if !held || s.watched != watchedUsed || !c.host.leavesOut() {
 		return nil
 	}
 	if m, cause := c.host.probes.slowMirror(c.q, load, lasting); cause != "" {
@@ -264,7 +267,8 @@ func (c *queueCopy) watermark() (w Watermark) {
 	w.Received, w.Persisted = streamOf(c.ring.Group(), mastership.RingMember(m))
 	// Sender: bytes not yet received by all members. Forwarder: bytes held but not yet both forwarded and persisted.
 	st := c.ring.Group().Stats()
-	if w.Window, w.Limit = st.Held, st.Window; m.Node == c.host.cfg.Self.Name {
+	w.Window, w.Limit = st.Held, st.Window
+	if m.Node == c.host.cfg.Self.Name {
 		w.Window = st.Unstable
 	}
 	w.Sending = c.ring.Sending()

@@ -69,7 +69,8 @@ func (r *StreamReader) findStart(ctx context.Context, impatient bool) error {
 	if err := r.askMaster(ctx, callTimeout, callStreamStart, r.start, &a); err != nil {
 		return err
 	}
-	if r.start.End = a.End; a.Safe >= a.End || a.Safe > 0 && impatient {
+	r.start.End = a.End
+	if a.Safe >= a.End || a.Safe > 0 && impatient {
 		r.position, r.start = a.Position, nil
 	}
 	return nil
@@ -99,7 +100,8 @@ func (r *StreamReader) read(ctx context.Context, wanted int, wait bool) ([]strea
 			return nil, err
 		case err == nil && b.Next > r.position:
 			backoff.Reset()
-			if r.position = b.Next; len(b.Records) > 0 {
+			r.position = b.Next
+			if len(b.Records) > 0 {
 				return b.Records, nil
 			}
 		case err == nil && b.Needs > 0:

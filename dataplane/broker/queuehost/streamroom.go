@@ -36,7 +36,8 @@ func (s *streamRoom) take(ctx context.Context, wanted int) (stream.Limit, error)
 
 // keep holds on to as much room as a batch takes.
 func (s *streamRoom) keep(b *stream.Batch) {
-	if s.needs = b.Needs; len(b.Records) == 0 {
+	s.needs = b.Needs
+	if len(b.Records) == 0 {
 		s.give()
 	} else if s.ahead > 0 {
 		bytes := b.Bytes()

@@ -117,7 +117,8 @@ func (s Server) streamStart(ctx context.Context, r startRequest) (a startAnswer,
 		store := c.replica.Store()
 		return master{startAnswer{End: max(store.Stats().NextSeq, 1), Safe: c.process.SafeEnd()}, store.Cursor()}, nil
 	})
-	if a = m.startAnswer; r.End != 0 {
+	a = m.startAnswer
+	if r.End != 0 {
 		a.End = min(a.End, r.End)
 	}
 	if err != nil || a.Safe == 0 {

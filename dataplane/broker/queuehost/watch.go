@@ -83,7 +83,8 @@ func (w *watch) usedQueues(most int) (ids []uint64) {
 func (w *watch) unusedCopies(evenCrowd bool) (all []*queueCopy, crowded bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if crowded = len(w.unused) > crowdedRings; crowded && !evenCrowd {
+	crowded = len(w.unused) > crowdedRings
+	if crowded && !evenCrowd {
 		return nil, true
 	}
 	return slices.Collect(maps.Keys(w.unused)), crowded
@@ -113,11 +114,13 @@ func (h *Host) watchWhileWaiting() {
 			return
 		}
 		now, empty := h.age(), false
-		if used, empty = h.watch.usedCopies(used[:0]); empty {
+		used, empty = h.watch.usedCopies(used[:0])
+		if empty {
 			return
 		}
 		h.probes.tick(now, now-last-mastership.ProbeInterval, used)
-		if last = now; now-looked < watchInterval-mastership.ProbeInterval/2 {
+		last = now
+		if now-looked < watchInterval-mastership.ProbeInterval/2 {
 			continue
 		}
 		looked = now

@@ -116,7 +116,8 @@ func (t *Table) NewInternalChannel(to Receiver) *Channel {
 // message has been taken also if wait is not nil, but what must not overtake it may be published only when wait is closed.
 func (c *Channel) Publish(targets []*Proxy, seq uint64, m message.Message) (wait <-chan struct{}) {
 	if seq != 0 && (len(targets) > 1 || c.resends != nil) {
-		if targets = c.openVote(targets, seq, m); len(targets) == 0 {
+		targets = c.openVote(targets, seq, m)
+		if len(targets) == 0 {
 			c.to.Confirm([]uint64{seq}, true)
 		}
 	}
@@ -191,7 +192,8 @@ func (c *Channel) retryHeld() {
 	defer c.mu.Unlock()
 	for _, h := range held {
 		r := c.rooms[h.number]
-		if r.missing--; r.missing == 0 {
+		r.missing--
+		if r.missing == 0 {
 			close(r.closed)
 			delete(c.rooms, h.number)
 		}

@@ -48,12 +48,14 @@ func (c *Channel) openVote(targets []*Proxy, seq uint64, m message.Message) []*P
 	v := &vote{}
 	if r := c.resends; r != nil {
 		kept := m
-		if v.message = &kept; r.count > 0 {
+		v.message = &kept
+		if r.count > 0 {
 			v.took = r.take(digest(&kept))
 			targets = slices.DeleteFunc(slices.Clone(targets), func(p *Proxy) bool { return slices.Contains(v.took, p) })
 		}
 	}
-	if v.missing = len(targets); v.missing > 0 {
+	v.missing = len(targets)
+	if v.missing > 0 {
 		c.votes[seq] = v
 	}
 	return targets
@@ -64,7 +66,8 @@ func (r *resends) take(key [sha256.Size]byte) []*Proxy {
 	if len(all) == 0 {
 		return nil
 	}
-	if r.partial[key] = all[1:]; len(all) == 1 {
+	r.partial[key] = all[1:]
+	if len(all) == 1 {
 		delete(r.partial, key)
 	}
 	r.count--

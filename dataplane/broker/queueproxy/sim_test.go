@@ -201,7 +201,8 @@ func (s *sim) runTask() bool {
 }
 
 func (s *sim) link(up bool) {
-	if s.linked = up; up {
+	s.linked = up
+	if up {
 		s.table.LinkUp(other)
 	} else {
 		s.table.LinkDown(other)

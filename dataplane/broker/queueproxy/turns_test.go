@@ -61,10 +61,12 @@ func TestSilentQueuesKeepTheirTurnsOnlyForAWhile(t *testing.T) {
 		c := r.table.NewInternalChannel(other)
 		c.Publish([]*Proxy{plain}, 2, message.Message{Body: make([]byte, turnBytes)})
 		c.Flush()
-		if other.await(t, "2 true"); time.Since(began) > 0 {
+		other.await(t, "2 true")
+		if time.Since(began) > 0 {
 			t.Errorf("a message for one queue has waited for %v", time.Since(began))
 		}
-		if other.await(t, "1 true"); time.Since(began).Round(time.Second) != longestTurn {
+		other.await(t, "1 true")
+		if time.Since(began).Round(time.Second) != longestTurn {
 			t.Errorf("the healthy queues have waited for %v", time.Since(began))
 		}
 	})

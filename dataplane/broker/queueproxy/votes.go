@@ -51,7 +51,8 @@ func (c *Channel) answered(p *Proxy, first, last uint64, a answer) {
 	for n := max(first, q.base); n <= last && n < q.base+uint64(q.seqs.Len()); n++ {
 		at := q.seqs.At(int(n - q.base))
 		seq := *at
-		if *at = wasAnswered; seq == 0 || seq == wasAnswered {
+		*at = wasAnswered
+		if seq == 0 || seq == wasAnswered {
 			continue
 		}
 		switch complete, all := c.count(p, seq, a); {

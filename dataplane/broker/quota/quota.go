@@ -84,7 +84,8 @@ func (w *Watch) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case a := <-answers:
-			if delete(asked, a.node); a.err == nil && slices.Contains(nodes, a.node) {
+			delete(asked, a.node)
+			if a.err == nil && slices.Contains(nodes, a.node) {
 				held[a.node] = a.held
 			}
 			if len(asked) == 0 {
@@ -98,7 +99,8 @@ func (w *Watch) Run(ctx context.Context) {
 				judge()
 			}
 		}
-		if limits, nodes = w.limits(), nil; len(limits) == 0 {
+		limits, nodes = w.limits(), nil
+		if len(limits) == 0 {
 			clear(held)
 			judge()
 			timer.Reset(idleInterval)
@@ -163,7 +165,8 @@ func (w *Watch) judge(limits Bytes, held map[string]Bytes) {
 	w.mu.Lock()
 	for vhost, limit := range limits {
 		s := w.vhosts[vhost]
-		if s.Limit, s.Used = limit, 0; !s.Blocked {
+		s.Limit, s.Used = limit, 0
+		if !s.Blocked {
 			s.since = now
 		}
 		for _, ofNode := range held {

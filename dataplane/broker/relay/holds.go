@@ -48,7 +48,8 @@ func (h *holds) tell(to link.PeerID, which memory.Shortage, held bool) bool {
 		return false
 	}
 	now := h.told[to] ^ which
-	if h.told[to] = now; now == 0 {
+	h.told[to] = now
+	if now == 0 {
 		delete(h.told, to)
 	}
 	_ = h.links.SendTo(to, FrameHold, []byte{byte(now)}) // a link that cannot take it is about to end
@@ -64,7 +65,8 @@ func (h *holds) take(node string, now memory.Shortage) {
 		h.mu.Unlock()
 		return
 	}
-	if delete(h.by, node); now != 0 {
+	delete(h.by, node)
+	if now != 0 {
 		h.by[node] = &holder{hold: now, listed: map[backingqueue.ID]bool{}}
 	}
 	h.holders.Store(int64(len(h.by)))

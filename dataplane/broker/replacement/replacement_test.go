@@ -142,7 +142,8 @@ func TestRun(t *testing.T) {
 func TestDeletedQueuesAreForgotten(t *testing.T) {
 	a, now := newAbsences(time.Minute), time.Unix(1000, 0)
 	a.postpone(now, 7)
-	if a.look(now.Add(time.Minute), nil); len(a.next) > 0 {
+	a.look(now.Add(time.Minute), nil)
+	if len(a.next) > 0 {
 		t.Errorf("remembers %v", a.next)
 	}
 }

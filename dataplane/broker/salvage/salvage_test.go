@@ -203,7 +203,8 @@ func TestPublishContinues(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		messages := 0
 		r.before = func() {
-			if messages++; messages == batchCount+5 {
+			messages++
+			if messages == batchCount+5 {
 				r.queues.Hold(id)
 				cancel()
 			}

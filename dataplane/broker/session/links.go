@@ -46,7 +46,8 @@ func (c *topology) FindQueue(ctx context.Context, name string, count bool) (d do
 		if err := c.service.cfg.Node.CatchUp(ctx); err != nil {
 			return d, refusalOr(ctx, err)
 		}
-		if q, exists = c.service.cfg.Routes.Queue(c.vhost, name); !exists {
+		q, exists = c.service.cfg.Routes.Queue(c.vhost, name)
+		if !exists {
 			return d, noQueue(name, c.vhost)
 		}
 	}

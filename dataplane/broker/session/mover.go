@@ -39,7 +39,8 @@ func (c *channel) ExchangeDeclare(ctx context.Context, d door.ExchangeDeclare) e
 
 // routeMoved is route for a mover. A message keeps its exchange, and goes where the hash exchange via sends it, or else to the queue into.
 func (c *channel) routeMoved(m *message.Message) ([]*queueproxy.Proxy, error) {
-	if c.targets = c.targets[:0]; c.via != "" {
+	c.targets = c.targets[:0]
+	if c.via != "" {
 		hashed := *m
 		hashed.Exchange = c.via
 		err := c.service.cfg.Routes.Route(c.vhost, &hashed, &c.scratch, func(q *state.Queue) {

@@ -73,11 +73,13 @@ func (s *Service) DeleteOrphans(ctx context.Context) {
 			continue
 		}
 		due := watching || recently || left
-		if watching = recently; !due {
+		watching = recently
+		if !due {
 			continue
 		}
 		orphans := s.orphans()
-		if left = len(orphans) > 0; left {
+		left = len(orphans) > 0
+		if left {
 			s.deleteOwned(ctx, orphans)
 		}
 	}

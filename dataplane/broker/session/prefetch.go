@@ -150,7 +150,8 @@ func (c *channel) loadWaiting() {
 		}
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if g.stopLoading = nil; len(g.waiting) > 0 && g.waiting[0].parked == first && g.hasRoom() {
+		g.stopLoading = nil
+		if len(g.waiting) > 0 && g.waiting[0].parked == first && g.hasRoom() {
 			c.deliverFirst(s)
 		} else {
 			s.Release()

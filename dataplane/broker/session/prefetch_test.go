@@ -46,7 +46,8 @@ func TestGlobalPrefetchAtRandom(t *testing.T) {
 		acks := map[door.Token]bool{}
 		see := func(ds []door.Delivery) {
 			for _, d := range ds {
-				if seen = append(seen, d.Token); acks[d.Token] {
+				seen = append(seen, d.Token)
+				if acks[d.Token] {
 					open = append(open, d.Token)
 				}
 			}
@@ -81,7 +82,8 @@ func TestGlobalPrefetchAtRandom(t *testing.T) {
 			}
 		}
 		g.set(0)
-		if c.deliverWaiting(); pool.Used() != 0 {
+		c.deliverWaiting()
+		if pool.Used() != 0 {
 			t.Fatalf("seed %d: %d bytes are still counted", seed, pool.Used())
 		}
 		want := slices.DeleteFunc(arrived, func(t door.Token) bool { return slices.Contains(dropped, t) })

@@ -129,7 +129,8 @@ func (r *replyConsumer) name(m *message.Message) error {
 	if err != nil || p.Present&property.ReplyTo == 0 || p.ReplyTo != replyTo {
 		return err
 	}
-	if p.ReplyTo = r.nameOf(""); p.ReplyTo == "" {
+	p.ReplyTo = r.nameOf("")
+	if p.ReplyTo == "" {
 		return door.Errorf(door.PreconditionFailed, "fast reply consumer does not exist")
 	}
 	m.Properties, err = property.Append(nil, p)

@@ -24,7 +24,8 @@ func (s *shovel) followAddress(ctx context.Context) error {
 	defer in.Close()
 	defer s.closeDestination()
 	s.receiver = in
-	if s.loadPosition(); s.countsMessages() {
+	s.loadPosition()
+	if s.countsMessages() {
 		defer s.keepReplicated(ctx)()
 	}
 	return s.flow(ctx, in, s.Source.Address).Run(ctx)
@@ -37,7 +38,8 @@ func (s *shovel) attachDestination(ctx context.Context) (*bridge.Sender, error) 
 	if err != nil {
 		return nil, fmt.Errorf("destination: %w", err)
 	}
-	if s.sender = out; s.AddForwardHeaders || s.AddTimestamp || !s.Sections.Empty() {
+	s.sender = out
+	if s.AddForwardHeaders || s.AddTimestamp || !s.Sections.Empty() {
 		out.Edit = s.editSections
 	}
 	return out, nil

@@ -23,7 +23,8 @@ const (
 func (s *site) meet(settings string, edit ...func(*wire.Attach)) *bt.Frames {
 	near, far := net.Pipe()
 	s.network = func(context.Context, string, string) (nc net.Conn, _ error) {
-		if nc, near = near, nil; nc == nil {
+		nc, near = near, nil
+		if nc == nil {
 			return nil, syscall.ECONNREFUSED
 		}
 		return nc, nil
@@ -72,7 +73,8 @@ func TestDestinationSetsThePace(t *testing.T) {
 		}
 		second := bt.Outcome(wire.KindAccepted, 3, 4)
 		second.Settled = false
-		if f.Say(second); !bt.Hear[*wire.Disposition](f).Settled {
+		f.Say(second)
+		if !bt.Hear[*wire.Disposition](f).Settled {
 			t.Error("the shovel does not settle")
 		}
 		s.old.Holds("q", "")

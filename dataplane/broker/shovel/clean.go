@@ -32,7 +32,8 @@ func (s *cleaner) clean(ctx context.Context, emptying *bridge.Progress) error {
 	s.emptying, s.present = emptying, s.Find(s.key.VHost, s.key.Name)
 	if p := s.present; p != nil {
 		next, err := parameter.ParseShovel(p.Value)
-		if now = &next.Source; err != nil || reflect.DeepEqual(*now, s.Source) {
+		now = &next.Source
+		if err != nil || reflect.DeepEqual(*now, s.Source) {
 			return nil
 		}
 		s.finite = next.WholeQueue || next.Count >= 0

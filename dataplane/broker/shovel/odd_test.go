@@ -109,7 +109,8 @@ func (o *oddBroker) dial(context.Context, string, string) (net.Conn, error) {
 		defer close(unsent)
 		for n := 0; ; n++ {
 			frame, err := o.read(real)
-			if o.frames.Add(1); err != nil {
+			o.frames.Add(1)
+			if err != nil {
 				return
 			}
 			unsent <- o.change(n, frame)
@@ -194,7 +195,8 @@ func FuzzOddBroker(f *testing.F) {
 			var status bridge.Status
 			for range 10 {
 				bt.Pass(20 * time.Second)
-				if status = s.jobs.Statuses(parameter.ComponentShovel)[0]; strings.Contains(status.Reason, "internal error") {
+				status = s.jobs.Statuses(parameter.ComponentShovel)[0]
+				if strings.Contains(status.Reason, "internal error") {
 					t.Fatal(status.Reason)
 				}
 			}

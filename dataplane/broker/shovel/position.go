@@ -337,7 +337,8 @@ func (s *shovel) enterStream(ctx context.Context, queue string) (door.Table, err
 		if at.Next, err = s.from.StreamStart(ctx, queue, start, end); err != nil {
 			return nil, fmt.Errorf("find the start %q in stream '%s': %w", start, queue, err)
 		}
-		if at.Last = 0; at.Next == unknownEnd {
+		at.Last = 0
+		if at.Next == unknownEnd {
 			return args, nil
 		}
 	case !sameStream(at.Source, s.cursor.name) && numbered && offset >= 0 && offset <= end && end != unknownEnd:

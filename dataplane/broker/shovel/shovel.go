@@ -146,7 +146,8 @@ func complete(j bridge.Job, first shovel, takenOver bool) bridge.Job {
 			err = s.awaitReturns(ctx, lost)
 		}
 		if err == nil && settings.WholeQueue && counted.short && !counted.lacking {
-			if *counted = (count{most: int64(attempts * settings.Prefetch)}); takenOver {
+			*counted = (count{most: int64(attempts * settings.Prefetch)})
+			if takenOver {
 				counted.most = math.MaxInt64 // any number of nodes may have held a prefetch each
 			}
 			err = s.run(ctx)

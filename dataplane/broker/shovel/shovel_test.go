@@ -39,7 +39,8 @@ func withSite(t *testing.T, test func(*testing.T, *site)) {
 		defer s.jobs.Close()
 		test(t, s)
 		s.jobs.Close()
-		if bt.Settle(); len(s.old.Connections())+len(s.here.Connections()) > 0 {
+		bt.Settle()
+		if len(s.old.Connections())+len(s.here.Connections()) > 0 {
 			t.Error("connections are left open")
 		}
 	})
@@ -208,11 +209,13 @@ func TestBufferOutlastsTheShovelsNode(t *testing.T) {
 		s.old.Away.Store(true)
 		s.present.Store(nil)
 		s.jobs.Set(nil)
-		if bt.Pass(time.Minute); s.old.ID(buffer) == 0 {
+		bt.Pass(time.Minute)
+		if s.old.ID(buffer) == 0 {
 			t.Fatalf("there is no queue %q", buffer)
 		}
 		s.old.Away.Store(false)
-		if bt.Pass(2 * time.Minute); s.old.ID(buffer) != 0 {
+		bt.Pass(2 * time.Minute)
+		if s.old.ID(buffer) != 0 {
 			t.Error("the queue of a cleared shovel stays")
 		}
 	})

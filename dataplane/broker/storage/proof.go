@@ -149,7 +149,8 @@ func (s *Storage) tryDirs(dirs []string) (worst error) {
 	var trying sync.WaitGroup
 	for i, dir := range dirs {
 		trying.Go(func() {
-			if errs[i] = s.tryDir(dir); errs[i] != nil { // one error alone takes no node out of service
+			errs[i] = s.tryDir(dir)
+			if errs[i] != nil { // one error alone takes no node out of service
 				errs[i] = s.tryDir(dir)
 			}
 		})

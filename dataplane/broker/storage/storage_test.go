@@ -60,7 +60,8 @@ func TestRecover(t *testing.T) {
 		began, renewed := time.Now(), 0
 		time.AfterFunc(10*time.Second, func() { works.Store(true) })
 		renew := func() error {
-			if renewed++; renewed == 1 {
+			renewed++
+			if renewed == 1 {
 				return broken
 			}
 			if why := s.Unfit(0); why != "its disk failed: "+cause.Error() || s.Stalled() < 10*time.Second || s.Hangs(time.Hour) {

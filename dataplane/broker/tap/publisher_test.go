@@ -24,7 +24,8 @@ func TestBufferHasLimits(t *testing.T) {
 			t.Errorf("%s: %d messages of %d bytes wait and %d were dropped; want %d and 5",
 				name, len(p.buffer), pool.Used(), p.dropped.Load(), tc.kept)
 		}
-		if p.discard(); pool.Used() != 0 {
+		p.discard()
+		if pool.Used() != 0 {
 			t.Errorf("%s: %d bytes outlast the publisher", name, pool.Used())
 		}
 		if strings.Count(log.String(), "are being dropped") != 1 {

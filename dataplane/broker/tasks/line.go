@@ -16,7 +16,8 @@ type Line struct {
 func (l *Line) Go(f func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.waiting = append(l.waiting, f); l.workers < l.Limit {
+	l.waiting = append(l.waiting, f)
+	if l.workers < l.Limit {
 		l.workers++
 		l.Group.Go(func() {
 			for f := l.next(); f != nil; f = l.next() {

@@ -72,7 +72,8 @@ func TestScheduleAgainstAModel(t *testing.T) {
 				t.Fatalf("step %d: woke %v, want %v", step, got, want)
 			}
 		}
-		if a.after(time.Second); len(a.heap)+len(a.byKey) > 0 {
+		a.after(time.Second)
+		if len(a.heap)+len(a.byKey) > 0 {
 			t.Errorf("left over: %v", a.byKey)
 		}
 	})
@@ -101,7 +102,8 @@ func TestDistantTime(t *testing.T) {
 		defer cancel()
 		looks := 0
 		s := NewSchedule(func() int64 {
-			if looks++; looks == 100 {
+			looks++
+			if looks == 100 {
 				t.Error("the schedule spins")
 				cancel()
 			}

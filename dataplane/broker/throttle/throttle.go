@@ -89,7 +89,8 @@ func (s *Budget) Replace(before, now []Underway) {
 
 func (s *Budget) add(node string, ahead, unstored int) {
 	u := s.nodes[node]
-	if u.Ahead, u.Unstored = u.Ahead+ahead, u.Unstored+unstored; u.Ahead == 0 && u.Unstored == 0 {
+	u.Ahead, u.Unstored = u.Ahead+ahead, u.Unstored+unstored
+	if u.Ahead == 0 && u.Unstored == 0 {
 		delete(s.nodes, node)
 		return
 	}

@@ -133,7 +133,8 @@ func TestPaceOverARestart(t *testing.T) {
 	now := time.Unix(1000, 0)
 	var p Pace
 	p.Sent(now, 5000, 1000)
-	if p.Restart(); !p.Holds(now) {
+	p.Restart()
+	if !p.Holds(now) {
 		t.Error("the next one need not wait")
 	}
 	wait := p.Sent(now, 1000, 1000)

@@ -176,7 +176,8 @@ func (k *keys) fetch(ctx context.Context) (map[string]any, error) {
 		if err := k.get(ctx, at, &about); err != nil {
 			return nil, err
 		}
-		if from = about.Keys; !strings.HasPrefix(from, "https://") {
+		from = about.Keys
+		if !strings.HasPrefix(from, "https://") {
 			return nil, fmt.Errorf("%s names no jwks_uri with https; set auth_oauth2.jwks_uri", at)
 		}
 	}

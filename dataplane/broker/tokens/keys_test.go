@@ -181,7 +181,8 @@ func TestLoginsShareAQuestion(t *testing.T) {
 		for range 10 {
 			logins.Go(func() { verify(t, v, token, "") })
 		}
-		if logins.Wait(); asked != 1 {
+		logins.Wait()
+		if asked != 1 {
 			t.Errorf("asked %d times", asked)
 		}
 	})

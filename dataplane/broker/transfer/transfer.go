@@ -86,7 +86,8 @@ func (t *Transfer[M]) Next() (content M, ok bool) {
 	}
 	m := t.under[t.next]
 	t.next++
-	if m.safe = t.mode != OnConfirm; !m.safe {
+	m.safe = t.mode != OnConfirm
+	if !m.safe {
 		t.sent = append(t.sent, m)
 	}
 	return m.content, true

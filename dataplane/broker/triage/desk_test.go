@@ -90,7 +90,8 @@ func (m master) Settle(_ context.Context, _ string, b *selection.Batch) (selecti
 	m.mu.Lock()
 	m.batches = append(m.batches, *b)
 	n := len(m.batches)
-	if m.mu.Unlock(); m.answer == nil {
+	m.mu.Unlock()
+	if m.answer == nil {
 		return allOf(b, selection.Removed)
 	}
 	return m.answer(n, b)

@@ -39,7 +39,8 @@ func (s *Service) Import(ctx context.Context, r selection.Import) (out selection
 	if err := s.refuseIfSealed(); err != nil {
 		return out, err
 	}
-	if out.Blocked = cmp.Or(s.cfg.Alarm(), s.cfg.Quota(r.VHost)); out.Blocked != "" || len(r.Messages) == 0 {
+	out.Blocked = cmp.Or(s.cfg.Alarm(), s.cfg.Quota(r.VHost))
+	if out.Blocked != "" || len(r.Messages) == 0 {
 		return out, nil
 	}
 	if r.Upload != "" {
@@ -80,7 +81,8 @@ func (s *Service) assemble(r *selection.Import) ([]byte, error) {
 	if p == nil || len(p.body) != r.Offset || int64(r.Offset+len(piece)) > s.cfg.MaxMessageSize {
 		return nil, fmt.Errorf("a large message has come too slowly, or %d others are being imported; %w", mostUploads, ErrUnavailable)
 	}
-	if p.body = append(p.body, piece...); r.More {
+	p.body = append(p.body, piece...)
+	if r.More {
 		p.expiry.Reset(uploadPatience)
 	} else {
 		p.expiry.Stop()

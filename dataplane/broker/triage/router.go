@@ -151,7 +151,8 @@ func (r *router) wouldFit(ctx context.Context, to *state.Queue, t *trouble, size
 		limits := settingsOf(to)
 		if (limits.MaxLength.Set || limits.MaxBytes.Set) && (!r.asPublish() || !dropsHead(to)) {
 			figures, err := r.s.cfg.Masters.Figures(ctx, to.Master, []uint64{to.ID})
-			if t.silent = err != nil || !figures[0].Known; t.silent {
+			t.silent = err != nil || !figures[0].Known
+			if t.silent {
 				return false
 			}
 			if f := &figures[0]; limits.MaxLength.Set {
@@ -172,7 +173,8 @@ func (r *router) wouldFit(ctx context.Context, to *state.Queue, t *trouble, size
 func (r *router) batch(all []chosen) *selection.Batch {
 	b := &selection.Batch{Queue: r.q.ID}
 	for _, c := range all {
-		if b.Epochs, b.Seqs = append(b.Epochs, c.Epoch), append(b.Seqs, c.Seq); c.to != nil {
+		b.Epochs, b.Seqs = append(b.Epochs, c.Epoch), append(b.Seqs, c.Seq)
+		if c.to != nil {
 			b.Targets = append(b.Targets, c.to.ID)
 		}
 	}

@@ -112,7 +112,8 @@ func (r *run) walk(ctx context.Context) error {
 	}
 	t, matched := &r.status, 0
 	for r.wanted() > 0 {
-		if step.Select.Limit, step.Skip = max(r.wanted(), fewestHits), 0; step.InTurn && t.DryRun {
+		step.Select.Limit, step.Skip = max(r.wanted(), fewestHits), 0
+		if step.InTurn && t.DryRun {
 			step.Skip = t.Failed + t.Done
 		} else if step.InTurn {
 			step.Skip = t.Failed
@@ -208,7 +209,8 @@ func (r *run) choose(ctx context.Context, hit *selection.Hit, router *router) (c
 		return c, true
 	}
 	var obstacle string
-	if c.to, obstacle = router.route(ctx, hit); obstacle != "" {
+	c.to, obstacle = router.route(ctx, hit)
+	if obstacle != "" {
 		r.status.Failed++
 		r.status.Explain(1, obstacle)
 	}
@@ -243,7 +245,8 @@ func (r *run) settle(ctx context.Context, all []chosen, router *router) (undone 
 		if r.order.Rate > 0 {
 			r.due = r.due.Add(time.Duration(len(settled.Fates)) * time.Second / time.Duration(r.order.Rate))
 		}
-		if all = all[len(settled.Fates):]; !again {
+		all = all[len(settled.Fates):]
+		if !again {
 			break
 		}
 	}

@@ -126,7 +126,8 @@ func TestSendingBackNeedsTheRightToTheExchangeThatIsClaimed(t *testing.T) {
 		d.hits[0].Death, d.hits[1].Death = selection.Death{Queue: "a", Exchange: "theirs"}, selection.Death{Queue: "a", Exchange: "mine"}
 		d.ends(d.begin(selection.Order{Way: &selection.Way{}}),
 			"finished: 1 moved, 0 skipped, 1 failed [{write access to exchange 'theirs' in vhost '/' refused for user 'guest' 1}]")
-		if d.asked("[2]"); d.batches[0].Way.User != "guest" || !d.batches[0].Spare {
+		d.asked("[2]")
+		if d.batches[0].Way.User != "guest" || !d.batches[0].Spare {
 			t.Errorf("the batch is %+v, with %+v", d.batches[0], d.batches[0].Way)
 		}
 	})
@@ -167,7 +168,8 @@ func TestDryRunChangesNothingAndForeseesAFullTarget(t *testing.T) {
 		d.figures.Messages, d.figures.MessagesUnacknowledged, d.hits[0].State = 4, 1, selection.Held
 		d.ends(d.begin(selection.Order{Way: &selection.Way{To: "narrow"}, DryRun: true}),
 			"finished: 2 would be moved, 1 would be skipped, 2 would fail [{held by a consumer 1} {queue 'narrow' is full 2}]")
-		if d.asked(""); len(d.history) > 0 {
+		d.asked("")
+		if len(d.history) > 0 {
 			t.Errorf("the history has %q", d.history)
 		}
 	})
@@ -210,7 +212,8 @@ func TestTasksAreBoundedAndForgotten(t *testing.T) {
 		if n := known(); n != mostEnded {
 			t.Errorf("the node knows %d tasks", n)
 		}
-		if time.Sleep(keptFor + time.Second); known() != mostRunning {
+		time.Sleep(keptFor + time.Second)
+		if known() != mostRunning {
 			t.Errorf("after an hour the node knows %d tasks, want the running ones", known())
 		}
 	})
@@ -231,7 +234,8 @@ func TestPiecesOfLargeMessagesAreBounded(t *testing.T) {
 		if taken("another", 0, 4) || taken("0", 5, 1) || taken("1", 4, 7) || !taken("2", 4, 6) {
 			t.Error("want a further upload, a gap and a body above the limit refused, and only those")
 		}
-		if time.Sleep(uploadPatience + time.Second); taken("3", 4, 1) || !taken("another", 0, 4) {
+		time.Sleep(uploadPatience + time.Second)
+		if taken("3", 4, 1) || !taken("another", 0, 4) {
 			t.Error("uploads that have stopped are not forgotten")
 		}
 	})

@@ -115,7 +115,8 @@ func (s *Service) launch(ctx context.Context, r *run) (*task, error) {
 	r.show = func(status selection.Task) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if t.status = status; status.State != selection.Running {
+		t.status = status
+		if status.State != selection.Running {
 			t.ended = time.Now()
 		}
 	}

@@ -85,7 +85,8 @@ func nameOf(q *state.Queue) string { return fmt.Sprintf("queue '%s' in vhost '%s
 
 func (s *Service) queue(vhost, name string) (q *state.Queue, err error) {
 	exists := false
-	if s.cfg.View(func(st *state.State) { q, exists = st.Queue(vhost, name) }); !exists {
+	s.cfg.View(func(st *state.State) { q, exists = st.Queue(vhost, name) })
+	if !exists {
 		return nil, door.Errorf(door.NotFound, "no queue '%s' in vhost '%s'", name, vhost)
 	}
 	return q, nil
@@ -122,7 +123,8 @@ func (s *Service) open(ctx context.Context, vhost, name string) (*state.Queue, e
 		return nil, err
 	}
 	away := false
-	if s.cfg.View(func(st *state.State) { away, _ = holds.Whereabouts(st, vhost) }); away {
+	s.cfg.View(func(st *state.State) { away, _ = holds.Whereabouts(st, vhost) })
+	if away {
 		return nil, door.Errorf(door.PreconditionFailed, "the messages of vhost '%s' are in the old cluster, or are moving; "+
 			"try again when 'warren adopt status' says that Warren serves it", vhost)
 	}
@@ -163,7 +165,8 @@ func (s *Service) atMaster(
 		case later == "":
 			return nil
 		}
-		if waits(later); time.Now().After(end) {
+		waits(later)
+		if time.Now().After(end) {
 			return fmt.Errorf("%s has not answered for %v: %s; %w", nameOf(q), patience, later, ErrUnavailable)
 		}
 		if !retry.Sleep(ctx, pause) {

@@ -123,7 +123,8 @@ const busyFor = 10 * time.Second
 // Busy says that clients use the actor: for the next ten seconds its events do not wait for those of idle actors. Call it from any
 // goroutine, before posting. Bulk messages of the actor's ring make it busy, too.
 func (a *Actor) Busy() {
-	if a.busyUntil.Store(a.host.age() + int64(busyFor)); !a.listed.Load() {
+	a.busyUntil.Store(a.host.age() + int64(busyFor))
+	if !a.listed.Load() {
 		a.host.audience.list(a)
 	}
 	a.host.workers.hurry(a)
@@ -393,10 +394,12 @@ func (a *Actor) trim() {
 		a.grown = false
 		return
 	}
-	if a.grown = a.grown || a.member != nil && a.member.group.Burst(); !a.grown {
+	a.grown = a.grown || a.member != nil && a.member.group.Burst()
+	if !a.grown {
 		return
 	}
-	if a.quiet++; a.burst {
+	a.quiet++
+	if a.burst {
 		a.burst, a.quiet = false, 0
 	}
 	if a.member != nil && a.quiet < quietRuns {
@@ -414,7 +417,8 @@ func (a *Actor) trim() {
 }
 
 func (a *Actor) cool() {
-	if a.grown = false; a.warm {
+	a.grown = false
+	if a.warm {
 		a.warm = false
 		a.host.warm.Add(-1)
 	}

@@ -160,7 +160,8 @@ func benchChain(b *testing.B, n, size int) {
 	c := newChain(b, n, func(i int, links *link.Transport) func(link.PeerID, []byte) {
 		if i == n-1 {
 			return func(link.PeerID, []byte) {
-				if got++; got == b.N {
+				got++
+				if got == b.N {
 					arrived.add(got)
 				}
 				<-free

@@ -317,7 +317,8 @@ func TestIdleGroupsCostNothing(t *testing.T) {
 			last, quiet = n, 0
 			continue
 		}
-		if quiet++; quiet == 6 {
+		quiet++
+		if quiet == 6 {
 			break
 		}
 	}

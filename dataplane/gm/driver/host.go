@@ -273,7 +273,8 @@ func (h *Host) ringFrame(from link.PeerID, body []byte) {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if m = h.members[group]; m != nil {
+	m = h.members[group]
+	if m != nil {
 		m.actor.postFrame(m, from, frame)
 		return
 	}

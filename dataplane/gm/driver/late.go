@@ -73,7 +73,8 @@ func (l *lateMembers) release() {
 func (l *lateMembers) stop() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.stopped = true; l.timer != nil {
+	l.stopped = true
+	if l.timer != nil {
 		l.timer.Stop()
 	}
 }

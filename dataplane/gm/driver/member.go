@@ -162,7 +162,8 @@ func (m *Member) link(node string) *memberLink {
 		}
 	}
 	l := m.host.linkTo(node)
-	if m.links = append(m.links, l); l.up {
+	m.links = append(m.links, l)
+	if l.up {
 		m.linkUp(l)
 	}
 	return l

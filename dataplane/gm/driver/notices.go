@@ -84,7 +84,8 @@ func (h *Host) wake() {
 	maps.DeleteFunc(s.busy, func(a *Actor, _ struct{}) bool { return a.unlist() })
 	now := s.all
 	if len(s.all) >= manyActors && len(s.busy) > 0 {
-		if now = s.busy; s.sweep == nil {
+		now = s.busy
+		if s.sweep == nil {
 			lead := max(headStart, time.Duration(len(s.all))*headStartPerActor)
 			h.workers.pause(lead)
 			s.sweep = time.AfterFunc(lead, h.wakeAll)
@@ -141,7 +142,8 @@ func (s *audience) list(a *Actor) {
 
 // unlist reports whether the actor is not busy any more, and has its next Busy list it again.
 func (a *Actor) unlist() bool {
-	if a.listed.Store(false); !a.IsBusy() { // in this order, so that a Busy in between is not missed
+	a.listed.Store(false)
+	if !a.IsBusy() { // in this order, so that a Busy in between is not missed
 		return true
 	}
 	a.listed.Store(true)

@@ -58,7 +58,8 @@ func (w *workers) add(a *Actor, busy bool) bool {
 		w.give(job{a, !busy})
 	default:
 		a.waiting.Store(true)
-		if w.line = append(w.line, a); w.watch == nil {
+		w.line = append(w.line, a)
+		if w.watch == nil {
 			w.served, w.set, w.watch = 0, time.Now(), time.AfterFunc(patience, w.look)
 		}
 	}
@@ -72,7 +73,8 @@ func (w *workers) pause(d time.Duration) {
 	if w.stopped {
 		return
 	}
-	if w.paused = time.Now().Add(d); w.watch == nil {
+	w.paused = time.Now().Add(d)
+	if w.watch == nil {
 		w.watch = time.AfterFunc(patience, w.look)
 	}
 }
@@ -127,7 +129,8 @@ func (w *workers) work(jobs chan job) {
 // serve runs the actors of the line until it is empty.
 func (w *workers) serve() {
 	for n, a := 1, w.next(false); a != nil; n, a = n+1, w.next(true) {
-		if a.run(); n%yieldEvery == 0 {
+		a.run()
+		if n%yieldEvery == 0 {
 			runtime.Gosched()
 		}
 	}
@@ -194,7 +197,8 @@ func (w *workers) rest(jobs chan job) {
 		close(jobs)
 		return
 	}
-	if w.resting = append(w.resting, jobs); w.dismiss == nil {
+	w.resting = append(w.resting, jobs)
+	if w.dismiss == nil {
 		w.dismiss = time.AfterFunc(restFor, w.endResting)
 	}
 }

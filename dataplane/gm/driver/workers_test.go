@@ -49,7 +49,8 @@ func TestBusyActorsGoFirst(t *testing.T) {
 		var runs atomic.Int32
 		_ = waiting.Post(func() { runs.Add(1) })
 		waiting.Busy()
-		if synctest.Wait(); runs.Load() != 1 {
+		synctest.Wait()
+		if runs.Load() != 1 {
 			t.Error("an actor that became busy stayed in the line")
 		}
 		if d := turn(t, once); d != 1000/crowd*time.Millisecond {
@@ -83,7 +84,8 @@ func TestWorkersDoNotMultiplyBehindALock(t *testing.T) {
 			waiting.Add(-1)
 			<-lock
 		})
-		if turn(t, h.NewActor(calls{})); most.Load() > slowCrowd {
+		turn(t, h.NewActor(calls{}))
+		if most.Load() > slowCrowd {
 			t.Errorf("%d workers waited for the lock, want at most %d", most.Load(), slowCrowd)
 		}
 		time.Sleep(time.Second) // for the last of them
@@ -116,7 +118,8 @@ func TestAnnouncementsReachBusyActorsFirstAndKeepTheirOrder(t *testing.T) {
 		_ = posted.Post("second")
 		h.Announce("third")
 		_, atLater := listen()
-		if synctest.Wait(); len(atBusy) != 2 || len(atPosted)+len(atIdle) != 0 {
+		synctest.Wait()
+		if len(atBusy) != 2 || len(atPosted)+len(atIdle) != 0 {
 			t.Errorf("at once: the busy actor has %d events and two idle ones %d, want 2 and 0", len(atBusy), len(atPosted)+len(atIdle))
 		}
 		time.Sleep(headStart + 2*patience)

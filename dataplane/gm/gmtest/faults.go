@@ -66,8 +66,11 @@ func (w *world) noteJoins(joined, dead int) {
 		in := w.insts[w.ids[m]]
 		if !in.joined {
 			fresh++
-		} else if fresh = 0; joined > 0 && len(in.sent) > 0 {
-			c.JoinBehindSender++
+		} else {
+			fresh = 0
+			if joined > 0 && len(in.sent) > 0 {
+				c.JoinBehindSender++
+			}
 		}
 	}
 	if fresh > 1 {

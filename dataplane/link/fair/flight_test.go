@@ -64,7 +64,8 @@ func TestFlightKeepsItsLimitWhileTheLinkIsIdle(t *testing.T) {
 	for now := int64(2e9); now < 60e9; now += 1e9 {
 		w.See(now, Sighting{})
 	}
-	if w.Wrote(10 << 20); w.Full() || w.Write() != MostWrite {
+	w.Wrote(10 << 20)
+	if w.Full() || w.Write() != MostWrite {
 		t.Errorf("a large message waits, or leaves in writes of %d bytes", w.Write())
 	}
 }

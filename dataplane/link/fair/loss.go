@@ -39,7 +39,8 @@ func (l *Loss) lostAt(least int32) bool {
 	var packets, lost, looks int32
 	for i := range min(l.count, lossLooks) { // from the newest, so that a flood before the fault does not hide it
 		look := l.looks[(l.count-1-i)%lossLooks]
-		if packets, lost = packets+look.packets, lost+look.lost; look.lost > 0 {
+		packets, lost = packets+look.packets, lost+look.lost
+		if look.lost > 0 {
 			looks++
 		}
 		if looks >= least && lost > least && float64(lost) >= lossyShare*float64(packets) {

@@ -25,7 +25,8 @@ func (d *Decoder) checkArgument(v any) any {
 	if !d.Arguments {
 		return v
 	}
-	if d.values++; d.values > bounds.ArgumentValues {
+	d.values++
+	if d.values > bounds.ArgumentValues {
 		d.Fail(&bounds.Error{What: "the table", Unit: "values", Limit: bounds.ArgumentValues})
 	}
 	f, _ := v.(float64)

@@ -102,7 +102,8 @@ func (d *Decoder) Table() Table {
 	if d.Err != nil {
 		return nil
 	}
-	if d.depth++; d.depth > d.depthLimit() {
+	d.depth++
+	if d.depth > d.depthLimit() {
 		d.Fail(fmt.Errorf("tables nest deeper than %d", d.depthLimit()))
 		return nil
 	}
@@ -122,7 +123,8 @@ func (d *Decoder) Table() Table {
 
 func (d *Decoder) array() []any {
 	content := d.Take(uint64(d.Long()))
-	if d.depth++; d.depth > d.depthLimit() {
+	d.depth++
+	if d.depth > d.depthLimit() {
 		d.Fail(fmt.Errorf("arrays nest deeper than %d", d.depthLimit()))
 		return nil
 	}
@@ -239,7 +241,8 @@ func (d *Decoder) CheckTable() { d.checkNested(true) }
 
 func (d *Decoder) checkNested(named bool) {
 	content := d.Take(uint64(d.Long()))
-	if d.depth++; d.depth > MaxDepth {
+	d.depth++
+	if d.depth > MaxDepth {
 		d.Fail(fmt.Errorf("tables nest deeper than %d", MaxDepth))
 		return
 	}

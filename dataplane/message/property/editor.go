@@ -210,7 +210,8 @@ func FromNamed(t field.Table) (p List, err error) {
 		case Priority:
 			p.Priority, ok = uint8(n), ok && n>>8 == 0
 		case Timestamp:
-			if p.Timestamp = field.Timestamp(n); !ok {
+			p.Timestamp = field.Timestamp(n)
+			if !ok {
 				p.Timestamp, ok = v.(field.Timestamp)
 			}
 		default:

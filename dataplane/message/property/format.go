@@ -35,7 +35,8 @@ func IsInternal(name string) bool {
 
 // Visible is what a client gets to see of properties: all but BCC and what is kept for AMQP 1.0.
 func Visible(properties []byte) []byte {
-	if properties = Carried(properties); !bytes.Contains(properties, []byte(FormatTag)) {
+	properties = Carried(properties)
+	if !bytes.Contains(properties, []byte(FormatTag)) {
 		return properties
 	}
 	return editHeaders(properties, func(headers field.Table) {
@@ -51,7 +52,8 @@ func Visible(properties []byte) []byte {
 
 // Carried is Visible for a shovel, a link or a migration, which takes the message on with its format.
 func Carried(properties []byte) []byte {
-	if properties = withoutBCC(properties); !bytes.Contains(properties, []byte(Releases)) {
+	properties = withoutBCC(properties)
+	if !bytes.Contains(properties, []byte(Releases)) {
 		return properties
 	}
 	return editHeaders(properties, func(headers field.Table) { delete(headers, Releases) })
@@ -73,7 +75,8 @@ func editHeaders(properties []byte, edit func(field.Table)) []byte {
 		p.Headers = field.Table{}
 	}
 	edit(p.Headers)
-	if p.Present |= Headers; len(p.Headers) == 0 {
+	p.Present |= Headers
+	if len(p.Headers) == 0 {
 		p.Present &^= Headers
 	}
 	edited, err := Append(nil, p)

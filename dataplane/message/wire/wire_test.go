@@ -32,7 +32,8 @@ func TestNumbers(t *testing.T) {
 		}
 	}
 	r := NewReader(AppendUint(nil, math.MaxUint64))
-	if r.Int(); !errors.Is(r.Err(), ErrMalformed) {
+	r.Int()
+	if !errors.Is(r.Err(), ErrMalformed) {
 		t.Fatal("MaxUint64 as a signed integer")
 	}
 }
@@ -83,7 +84,8 @@ func TestMalformed(t *testing.T) {
 		if !errors.Is(first, ErrMalformed) {
 			t.Fatalf("%q: %v", what, first)
 		}
-		if r.Uint(); r.Err() != first {
+		r.Uint()
+		if r.Err() != first {
 			t.Fatal("the first error was replaced")
 		}
 	}

@@ -40,13 +40,15 @@ func Decode(b []byte) (Message, error) {
 		return nil, fmt.Errorf("%w: kind %d with %d elements", ErrMalformed, kind, n)
 	}
 	m := d.body(kind, h)
-	if n -= 4 + bodyFields[kind]; n >= laterFields[kind] {
+	n -= 4 + bodyFields[kind]
+	if n >= laterFields[kind] {
 		d.later(m)
 		n -= laterFields[kind]
 	}
 	if ack, is := m.(*Ack); is && n > 0 {
 		ack.Unseen = d.Bool()
-		if n--; n > 0 {
+		n--
+		if n > 0 {
 			ack.Note = append([]byte(nil), d.Bytes()...)
 			n--
 		}
@@ -280,7 +282,8 @@ func (d *decoder) consumer() Consumer {
 	}
 	if d.more >= turnFields {
 		c.Turn = d.turn()
-		if d.more -= turnFields; d.more > 0 {
+		d.more -= turnFields
+		if d.more > 0 {
 			c.Credited, c.Quota = true, d.Uint()
 			d.more--
 		}

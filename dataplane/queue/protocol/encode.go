@@ -94,7 +94,8 @@ func measure(m Message) (size, bodies int) {
 	size = 64
 	add := func(m *message.Message) {
 		body, rest := message.Split(m)
-		if size += 48 + rest; body != nil {
+		size += 48 + rest
+		if body != nil {
 			bodies++
 		}
 	}
@@ -328,7 +329,8 @@ func appendConsumer(b []byte, c *Consumer) []byte {
 	b = wire.AppendBytes(b, c.Args)
 	b = wire.AppendUint(b, c.Connection)
 	b = wire.AppendUint(b, c.Channel)
-	if b = appendTurn(b, c.Turn); c.Credited {
+	b = appendTurn(b, c.Turn)
+	if c.Credited {
 		b = wire.AppendUint(b, c.Quota)
 	}
 	return b

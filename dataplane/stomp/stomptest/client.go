@@ -106,7 +106,8 @@ func (c *Client) Close() error {
 // Tell sends a frame. headers are names and values in turn.
 func (c *Client) Tell(command string, body []byte, headers ...string) error {
 	f := frame.New(command, headers...)
-	if f.Body = body; len(body) > 0 {
+	f.Body = body
+	if len(body) > 0 {
 		f.Header.Set("content-length", strconv.Itoa(len(body)))
 	}
 	return c.write(f)

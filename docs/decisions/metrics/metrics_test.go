@@ -65,7 +65,8 @@ func (r replay) Collect(out chan<- prometheus.Metric) {
 func scrape(b *testing.B, h http.Handler, encoding string) *httptest.ResponseRecorder {
 	r, w := httptest.NewRequest("GET", "/metrics/per-object", nil), httptest.NewRecorder()
 	r.Header.Set("Accept-Encoding", encoding)
-	if h.ServeHTTP(w, r); w.Code != http.StatusOK {
+	h.ServeHTTP(w, r)
+	if w.Code != http.StatusOK {
 		b.Fatal(w.Body)
 	}
 	return w

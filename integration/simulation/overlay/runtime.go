@@ -109,7 +109,8 @@ func Runtime(goroot, root string) (Files, error) {
 		if err != nil {
 			return nil, err
 		}
-		if text = strings.ReplaceAll(text, "typ.Hasher(", "replayHash(typ, "); strings.Contains(text, ".Hasher(") {
+		text = strings.ReplaceAll(text, "typ.Hasher(", "replayHash(typ, ")
+		if strings.Contains(text, ".Hasher(") {
 			return nil, fmt.Errorf("%s hashes keys in a way that is not known", path)
 		}
 		// Whether a pool has to make a new map must not shift the random numbers of all others.

@@ -65,7 +65,8 @@ func TestComplaintsOfOneCheckHaveOneName(t *testing.T) {
 	}
 	names := map[string]bool{}
 	for _, p := range pairs {
-		if names[CheckOf(p[0])] = true; CheckOf(p[0]) != CheckOf(p[1]) {
+		names[CheckOf(p[0])] = true
+		if CheckOf(p[0]) != CheckOf(p[1]) {
 			t.Errorf("%q and %q differ", CheckOf(p[0]), CheckOf(p[1]))
 		}
 	}

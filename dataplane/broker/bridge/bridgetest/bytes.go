@@ -37,7 +37,8 @@ func (b *Broker) Take(queue string) outbound.Content {
 	b.t.Helper()
 	ch := b.Outbound()
 	d, ok, err := ch.Get(queue)
-	if Check(b.t, err); !ok {
+	Check(b.t, err)
+	if !ok {
 		b.t.Fatalf("queue %s of %s is empty", queue, b.name)
 	}
 	Check(b.t, ch.Ack(d.Tag, false))

@@ -30,8 +30,8 @@ const (
 	churnLanes = 8
 	// heapNoise is by how much the live heap of a node may differ without a leak: buffers, and the cache of Raft's log.
 	heapNoise = 128 << 10
-	// heapPatience is how long a node may keep what it knows of an object that is gone.
-	heapPatience = 30 * time.Second
+	// heapTimeout is how long a node may keep what it knows of an object that is gone.
+	heapTimeout = 30 * time.Second
 	// churnRounds is in how many rounds the heap may grow. A buffer or a cache fills once, and a leak grows in each.
 	churnRounds = 4
 )
@@ -114,7 +114,7 @@ func TestChurn(t *testing.T) {
 func (s *churn) returns(t *testing.T, label string, count int, cycle func(*churnLane, string) error) bool {
 	before := s.heaps(label + "-before")
 	s.run(t, label+"-", count, cycle)
-	for end := time.Now().Add(heapPatience); ; time.Sleep(time.Second) {
+	for end := time.Now().Add(heapTimeout); ; time.Sleep(time.Second) {
 		var growth []int
 		for i, now := range s.heaps(label + "-after") {
 			growth = append(growth, (now-before[i])>>10)

@@ -16,8 +16,8 @@ import (
 	"warren/integration/harness"
 )
 
-// rpcPatience is how long a caller waits for an answer before it begins anew.
-const rpcPatience = 3 * time.Second
+// rpcWait is how long a caller waits for an answer before it begins anew.
+const rpcWait = 3 * time.Second
 
 var errNoAnswer = errors.New("no answer in time")
 
@@ -113,7 +113,7 @@ func (r *rpc) call(ch *amqp.Channel, k, life int) error {
 		if err := ch.Publish("", "rpc", false, false, amqp.Publishing{ReplyTo: reply, CorrelationId: id}); err != nil {
 			return err
 		}
-		patience := time.After(rpcPatience)
+		timeout := time.After(rpcWait)
 		for answered := false; !answered; {
 			select {
 			case d, ok := <-answers:
@@ -121,7 +121,7 @@ func (r *rpc) call(ch *amqp.Channel, k, life int) error {
 					return errors.New("the channel was closed")
 				}
 				answered = d.CorrelationId == id // an answer may come twice
-			case <-patience:
+			case <-timeout:
 				return errNoAnswer
 			}
 		}
@@ -172,7 +172,7 @@ func TestFieldReportsRPC(t *testing.T) {
 		c.StartNode(i)
 		up := r.all(t, "everyone is answered after the restart", 3)
 		t.Logf("node %d: everyone had answers %v after it went, %v after it was back; %d calls were in vain so far", i, down, up, r.timeouts.Load())
-		if limit := 5*time.Second + rpcPatience; down > limit || up > limit {
+		if limit := 5*time.Second + rpcWait; down > limit || up > limit {
 			t.Errorf("node %d: answers took %v and %v, want less than %v", i, down, up, limit)
 		}
 		harness.AwaitCopiesAt(t, c, i, "rpc", "its mirrors are in sync", harness.InSync(2))

@@ -56,7 +56,7 @@ func devicesGoOn(t *testing.T, at string, sentAs uint16) {
 	resume("member").Gets("job", "new job")
 
 	reader := resume("reader")
-	released, err := reader.Answer(reader.Patience(), packet.PubRel)
+	released, err := reader.Answer(reader.Context(), packet.PubRel)
 	reader.Did(err).Did(reader.Send(&packet.Packet{Type: packet.PubComp, ID: released.ID}))
 	if m := reader.Gets("sent"); m.ID != sentAs || !m.Dup {
 		t.Errorf("the delivery with the identifier %d goes on as %+v", sentAs, m)

@@ -14,8 +14,8 @@ import (
 	"warren/bench/report"
 )
 
-// peerPatience ends another broker's curve: its next size would take ten times as long.
-const peerPatience = 4 * time.Second
+// peerTimeout ends another broker's curve: its next size would take ten times as long.
+const peerTimeout = 4 * time.Second
 
 // growth measures the curves that are named, or all, and prints their page. If one fails, the others still run.
 func (s *session) growth(ctx context.Context) (err error) {
@@ -42,7 +42,7 @@ func (s *session) growth(ctx context.Context) (err error) {
 		}
 		if release := peer.Releases[0]; slices.Contains(s.o.peers, release.Name) {
 			start := func(ctx context.Context) (peer.Cluster, error) { return s.startRabbitMQ(ctx, release) }
-			some, failed := s.grow(ctx, c, &s.o.peerDir, start, peerPatience)
+			some, failed := s.grow(ctx, c, &s.o.peerDir, start, peerTimeout)
 			steps, err = append(steps, some...), errors.Join(err, failed)
 		}
 	}
@@ -51,7 +51,7 @@ func (s *session) growth(ctx context.Context) (err error) {
 
 // grow measures a curve on a new cluster, so that no memory of another curve counts. start reads dir.
 func (s *session) grow(
-	ctx context.Context, c measure.Curve, dir *string, start func(context.Context) (peer.Cluster, error), patience time.Duration,
+	ctx context.Context, c measure.Curve, dir *string, start func(context.Context) (peer.Cluster, error), timeout time.Duration,
 ) (_ []measure.Step, err error) {
 	parent := *dir
 	*dir = fmt.Sprintf("%s/growth-%d", parent, os.Getpid())
@@ -61,7 +61,7 @@ func (s *session) grow(
 		return nil, err
 	}
 	s.progress.say("%s: %s", cluster.Name(), c.Name)
-	steps, err := measure.Grow(ctx, measure.Target{Cluster: cluster, Kind: measure.Mirrored}, c, s.o.p, patience)
+	steps, err := measure.Grow(ctx, measure.Target{Cluster: cluster, Kind: measure.Mirrored}, c, s.o.p, timeout)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopLimit)
 	defer cancel()
 	return steps, errors.Join(err, cluster.Shutdown(ctx), os.RemoveAll(*dir))

@@ -50,8 +50,8 @@ type scene struct {
 }
 
 // Grow takes a cluster through the sizes of a curve and measures it at each. It ends early once making the things has taken longer than
-// patience. It leaves them behind, so the cluster should be thrown away. With an error, it returns the steps before it.
-func Grow(ctx context.Context, t Target, c Curve, p Params, patience time.Duration) (steps []Step, err error) {
+// timeout. It leaves them behind, so the cluster should be thrown away. With an error, it returns the steps before it.
+func Grow(ctx context.Context, t Target, c Curve, p Params, timeout time.Duration) (steps []Step, err error) {
 	queues, err := prepare(ctx, t, "growth", 1)
 	if err != nil {
 		return nil, err
@@ -64,7 +64,7 @@ func Grow(ctx context.Context, t Target, c Curve, p Params, patience time.Durati
 			return steps, fmt.Errorf("%s with %d %s: %w", step.Peer, size, c.Name, err)
 		}
 		steps = append(steps, step)
-		if step.Seconds > patience.Seconds() {
+		if step.Seconds > timeout.Seconds() {
 			break
 		}
 	}

@@ -20,8 +20,8 @@ import (
 	"warren/retry"
 )
 
-// probePatience is how long a new exchange may take to be listed by every node of its cluster.
-const probePatience = 3 * time.Second
+// probeWait is how long a new exchange may take to be listed by every node of its cluster.
+const probeWait = 3 * time.Second
 
 // A node that comes back with an empty disk is a cluster of its own, at the old address. It would say that nothing is left to move, and
 // that all users were deleted.
@@ -107,8 +107,8 @@ func (o old) oneCluster(ctx context.Context) error {
 func (o old) listsAll(ctx context.Context, probes map[string]string) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	patience := time.AfterFunc(2*requestTimeout, cancel)
-	defer patience.Stop()
+	timeout := time.AfterFunc(2*requestTimeout, cancel)
+	defer timeout.Stop()
 	var g errgroup.Group
 	silent := make([]error, len(o.record.Management))
 	for i, address := range o.record.Management {
@@ -120,7 +120,7 @@ func (o old) listsAll(ctx context.Context, probes map[string]string) error {
 				return silent[i]
 			case len(unseen) == 0:
 				if silent[i] == nil {
-					patience.Reset(probePatience)
+					timeout.Reset(probeWait)
 				}
 				return nil
 			}
@@ -149,7 +149,7 @@ func declareProbe(conn *bridge.Connection) (name string, remove func(), err erro
 
 // unseen returns the probes that the HTTP API did not list in its last answer.
 func (o old) unseen(ctx context.Context, probes map[string]string) (names []string, _ error) {
-	for end := time.Now().Add(probePatience); ; {
+	for end := time.Now().Add(probeWait); ; {
 		var all []struct{ Name string }
 		if err := o.get(ctx, "exchanges/"+url.PathEscape(o.vhost)+"?disable_stats=true&columns=name", &all); err != nil {
 			return names, err

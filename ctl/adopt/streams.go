@@ -165,7 +165,7 @@ func (p *streamPair) follow(
 	if c == p.from && outbound.TakesResends(c.Server) { // a message that is passed over would not count as left
 		flow.Arguments[stream.AwaitCopies] = true
 	}
-	flow.Count, flow.Mode, flow.Idle, flow.Pause = -1, transfer.OnConfirm, bridge.StreamPatience, reached
+	flow.Count, flow.Mode, flow.Idle, flow.Pause = -1, transfer.OnConfirm, bridge.StreamTimeout, reached
 	flow.Address = func(d *outbound.Received) bridge.Letter {
 		l, enough := address(d)
 		if enough && !done {

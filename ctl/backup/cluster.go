@@ -41,9 +41,9 @@ type Dial func(ctx context.Context, node, address string) (Connection, error)
 
 // cluster asks the nodes of one cluster. Its methods may be called from any goroutine.
 type cluster struct {
-	dial   Dial
-	info   admin.BackupClusterInfo // as it was at the start; Node is the one that the operator named
-	stride stride
+	dial      Dial
+	info      admin.BackupClusterInfo // as it was at the start; Node is the one that the operator named
+	batchSize batchSize
 	// distant: it is a Site, which is asked every few seconds over a long line.
 	distant bool
 	delays  delays

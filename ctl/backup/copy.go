@@ -277,8 +277,8 @@ func (c *creation) copyPart(ctx context.Context, p part, throttled bool) (fault,
 	q := p.of
 	for left := p.positions; len(left) > 0 && !q.failed(); {
 		began := time.Now()
-		block, fault := c.read(ctx, q, c.cluster.stride.first(left, q.meanSize()))
-		c.cluster.stride.adapt(time.Since(began), len(block.Data), fault)
+		block, fault := c.read(ctx, q, c.cluster.batchSize.first(left, q.meanSize()))
+		c.cluster.batchSize.adapt(time.Since(began), len(block.Data), fault)
 		if fault != nil {
 			return fault, ctx.Err()
 		}

@@ -59,15 +59,15 @@ func (r *restoration) overLimit(ctx context.Context, q *destination) (uint64, er
 	if was := q.source.MaxBytes; stream && was != nil && *was <= *rules.MaxBytes {
 		return 0, nil // the original was about to drop the same
 	}
-	excused := q.source.Left
+	explained := q.source.Left
 	var found contents
 	err := r.scan(ctx, q, func(m *message.Message, due int64) {
 		if !stream {
 			found.add(m, due, now)
 		} else if rules.MaxAge != nil && m.Expiry < now-*rules.MaxAge {
-			excused++
+			explained++
 		}
 	})
-	excused += found.expiredUnder(q.rules)
-	return line.Dropped - min(line.Dropped, excused), err
+	explained += found.expiredUnder(q.rules)
+	return line.Dropped - min(line.Dropped, explained), err
 }

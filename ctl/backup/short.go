@@ -28,7 +28,7 @@ func (c *creation) copyShort(ctx context.Context, parts []part, throttled bool) 
 	if !c.following {
 		return parts, nil
 	}
-	batches, rest := batchParts(parts, c.cluster.stride.limit())
+	batches, rest := batchParts(parts, c.cluster.batchSize.limit())
 	var mu sync.Mutex
 	var failed sync.Map // nodes
 	err := each(ctx, distantReaders, batches, func(ctx context.Context, batch []part) (err error) {
@@ -85,6 +85,6 @@ func (c *creation) readMany(ctx context.Context, node string, batch []part) (blo
 	for _, b := range blocks {
 		size += b.Size
 	}
-	c.cluster.stride.adapt(time.Since(began), size, err)
+	c.cluster.batchSize.adapt(time.Since(began), size, err)
 	return blocks, err
 }

@@ -15,8 +15,8 @@ import (
 	"warren/retry"
 )
 
-// accountPatience is how long the account of a move is waited for while the mover fails and moves nothing.
-const accountPatience = 30 * time.Second
+// accountTimeout is how long the account of a move is waited for while the mover fails and moves nothing.
+const accountTimeout = 30 * time.Second
 
 var errIncomplete = errors.New("not everything has arrived")
 
@@ -82,7 +82,7 @@ func awaitAccount(ctx context.Context, node Client, vhost string) (admin.NodeAdo
 			return account, nil
 		case account.Problem == "" || account.Moved != moved:
 			healthy, moved = time.Now(), account.Moved
-		case time.Since(healthy) > accountPatience:
+		case time.Since(healthy) > accountTimeout:
 			return account, fmt.Errorf("%w, as far as can be counted: %s", errIncomplete, account.Problem)
 		}
 		retry.Sleep(ctx, time.Second/10) // the next request fails

@@ -47,8 +47,8 @@ func drain(ctx context.Context, c *call, node Client) error {
 	return err
 }
 
-// peerPatience is how long another member may take to give a forecast.
-const peerPatience = 8 * time.Second
+// peerTimeout is how long another member may take to give a forecast.
+const peerTimeout = 8 * time.Second
 
 // checkReset refuses to empty a stopped node that has the last complete copy of a replicated queue. The node does not follow
 // the metadata, so another member is asked. joins is the node whose cluster it is to join, if any.
@@ -66,7 +66,7 @@ func checkReset(ctx context.Context, c *call, node Client, joins string) error {
 			continue
 		}
 		var outcome admin.StopOutcome
-		asking, cancel := context.WithTimeout(ctx, peerPatience)
+		asking, cancel := context.WithTimeout(ctx, peerTimeout)
 		err := c.on(asking, member, func(ctx context.Context, _ *call, peer Client) (err error) {
 			outcome, err = admin.ClaimRemoval.Ask(ctx, peer, admin.Named{Name: cluster.Node})
 			return err

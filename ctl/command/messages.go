@@ -25,7 +25,7 @@ type messagesCall struct {
 	cc         *cli.Context
 	queue      string
 	conditions selection.Selection
-	cluster    *patientNode
+	cluster    *redialingNode
 }
 
 // conditionFlags are the conditions of a selection, by their names in the HTTP API.
@@ -119,7 +119,7 @@ func (c *messagesCall) prepare() error {
 		}
 	}
 	dial, err := shared.dial()
-	c.queue, c.vhost, c.cluster = cc.Args().First(), cmp.Or(cc.String("vhost"), "/"), &patientNode{dial: dial}
+	c.queue, c.vhost, c.cluster = cc.Args().First(), cmp.Or(cc.String("vhost"), "/"), &redialingNode{dial: dial}
 	c.set = map[string]bool{"quiet": cc.Bool("quiet") || cc.Bool("q")}
 	c.format = format.Format(cmp.Or(cc.String("formatter"), "table"))
 	if c.format != format.FormatTable && c.format != format.FormatJSON {
@@ -161,15 +161,15 @@ const redialAfter = 30 * time.Second
 // answerLimit is when a node counts as lost. One that runs has given up waiting for a queue before that.
 const answerLimit = 150 * time.Second
 
-// patientNode connects anew after a pause, such as a pager makes, and after a failed request.
-type patientNode struct {
+// redialingNode connects anew after a pause, such as a pager makes, and after a failed request.
+type redialingNode struct {
 	dial backup.Dial
 	conn backup.Connection
 	used time.Time
 }
 
 // Call implements admin.Node.
-func (n *patientNode) Call(ctx context.Context, request string, args any, row func(any) error) error {
+func (n *redialingNode) Call(ctx context.Context, request string, args any, row func(any) error) error {
 	if n.conn == nil || time.Since(n.used) > redialAfter {
 		n.close()
 		conn, err := n.dial(ctx, "", "")
@@ -191,7 +191,7 @@ func (n *patientNode) Call(ctx context.Context, request string, args any, row fu
 	return err
 }
 
-func (n *patientNode) close() {
+func (n *redialingNode) close() {
 	if n.conn != nil {
 		_ = n.conn.Close() // every request has been answered, or has failed
 		n.conn = nil

@@ -18,7 +18,7 @@ const (
 	taskPoll = 250 * time.Millisecond
 	// taskCallTimeout is after how long the node of a task counts as lost.
 	taskCallTimeout = 30 * time.Second
-	cancelPatience  = 5 * time.Second
+	cancelTimeout   = 5 * time.Second
 	// signalGrace is how long a cancellation may go on after a second signal. timeout(1) sends two at once.
 	signalGrace = time.Second
 )
@@ -27,7 +27,7 @@ func (c *messagesCall) move(ctx context.Context) error {
 	if c.cc.Bool("back") == c.cc.IsSet("to") {
 		return &cliUsageError{"messages move needs either --to QUEUE or --back"}
 	}
-	return c.carryOut(ctx, &selection.Way{To: c.cc.String("to")})
+	return c.carryOut(ctx, &selection.Destination{To: c.cc.String("to")})
 }
 
 // delete needs a condition, since a script's list of ids may turn out to be empty.
@@ -39,8 +39,8 @@ func (c *messagesCall) delete(ctx context.Context) error {
 }
 
 // carryOut starts a task and follows it. An interrupt cancels it, and waits for its numbers.
-func (c *messagesCall) carryOut(ctx context.Context, way *selection.Way) error {
-	o := selection.Order{VHost: c.vhost, Queue: c.queue, Select: c.conditions, Way: way, Rate: c.cc.Int("rate"), DryRun: !c.cc.Bool("yes")}
+func (c *messagesCall) carryOut(ctx context.Context, way *selection.Destination) error {
+	o := selection.Order{VHost: c.vhost, Queue: c.queue, Select: c.conditions, Destination: way, Rate: c.cc.Int("rate"), DryRun: !c.cc.Bool("yes")}
 	if c.cc.IsSet("rate") && o.Rate < 1 {
 		return &cliUsageError{"--rate must be 1 or more messages a second"}
 	}
@@ -131,7 +131,7 @@ func (c *messagesCall) lostTask(err error, known string) error {
 func (c *messagesCall) follow(ctx context.Context, t *selection.Task, interrupted bool) error {
 	request, wait := admin.MessageTasks, taskPoll
 	if interrupted {
-		request, wait = admin.CancelMessageTasks, cancelPatience
+		request, wait = admin.CancelMessageTasks, cancelTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, taskCallTimeout)
 	defer cancel()
@@ -175,7 +175,7 @@ func (c *messagesCall) sayOutcome(ctx context.Context, t *selection.Task) (err e
 
 // heldAdvice says how to get at messages that consumers hold. A pause frees only those that they give back.
 func (c *messagesCall) heldAdvice(ctx context.Context) string {
-	ctx, cancel := context.WithTimeout(ctx, cancelPatience)
+	ctx, cancel := context.WithTimeout(ctx, cancelTimeout)
 	defer cancel()
 	queues, _ := admin.DescribeQueues.All(ctx, c.cluster, []admin.QueueName{{VHost: c.vhost, Name: c.queue}}) // it only refines the advice
 	if len(queues) == 0 || !queues[0].Paused {
@@ -196,7 +196,7 @@ func (c *messagesCall) tasks(ctx context.Context) error {
 }
 
 func (c *messagesCall) cancel(ctx context.Context) error {
-	q := admin.TaskQuery{VHost: c.vhost, Queue: c.queue, ID: c.cc.String("task"), Wait: cancelPatience}
+	q := admin.TaskQuery{VHost: c.vhost, Queue: c.queue, ID: c.cc.String("task"), Wait: cancelTimeout}
 	all, err := admin.CancelMessageTasks.All(ctx, c.cluster, q)
 	if err != nil {
 		return err

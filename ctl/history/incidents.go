@@ -183,24 +183,24 @@ func (g *grouping) begin(e Event) *draft {
 
 // addCause takes an event that is not about queues.
 func (g *grouping) addCause(e Event) (taken bool) {
-	key, ends, patience := cause{kind: e.Kind, node: e.Node, vhost: e.VHost, subject: e.Subject}, e.Reason == Ends, settling
+	key, ends, gap := cause{kind: e.Kind, node: e.Node, vhost: e.VHost, subject: e.Subject}, e.Reason == Ends, settling
 	switch e.Kind {
 	case NodeUp, NodeDown, Maintenance:
-		key, patience = cause{kind: NodeDown, node: e.Node}, 0
+		key, gap = cause{kind: NodeDown, node: e.Node}, 0
 		ends = e.endsAbsence()
 		g.endConditions(e)
 	case Bridge:
 		key.node = "" // it may run again on another node
 	case PolicyChange, VHostDeleted:
-		ends, patience = true, nearby
+		ends, gap = true, nearby
 	case Pause:
-		patience = recordLag
+		gap = recordLag
 	case Alarm, Certificate, Detour:
 	default:
 		return false
 	}
 	d := g.newest[key]
-	if d == nil || d.Ended != 0 && e.Time > d.Ended+patience {
+	if d == nil || d.Ended != 0 && e.Time > d.Ended+gap {
 		d = g.draftFor(e)
 		g.newest[key] = d
 	}

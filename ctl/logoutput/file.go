@@ -20,8 +20,8 @@ type File struct {
 	rotated *rotated
 }
 
-// filePatience is how long a rotation or the end of the node waits for the disk.
-const filePatience = 10 * time.Second
+// fileTimeout is how long a rotation or the end of the node waits for the disk.
+const fileTimeout = 10 * time.Second
 
 const megabyte = 1 << 20
 
@@ -131,7 +131,7 @@ func (f *File) Rotate() error { return f.do(f.rotated.rotate) }
 func (f *File) Close() error { return f.do(func() error { return f.rotated.out.Close() }) }
 
 func (f *File) do(act func() error) error {
-	return f.guard.Do("", filePatience, func() error {
+	return f.guard.Do("", fileTimeout, func() error {
 		f.rotated.mu.Lock()
 		defer f.rotated.mu.Unlock()
 		return act()

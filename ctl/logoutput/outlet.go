@@ -10,8 +10,8 @@ import (
 	"warren/dataplane/stall"
 )
 
-// linePatience is how long a line waits for whoever reads the console, or for the disk of a file.
-const linePatience = time.Second
+// lineTimeout is how long a line waits for whoever reads the console, or for the disk of a file.
+const lineTimeout = time.Second
 
 // Outlet writes to the console or to a file. A journal, a container's log driver or a disk may hang or go away, and the
 // node must go on serving. Lines are written before Write returns, so that a crash loses none.
@@ -42,7 +42,7 @@ func (o *Outlet) Write(line []byte) (int, error) {
 	if o.dropped > 0 {
 		text = append(o.notice(o.dropped), line...)
 	}
-	err := o.guard.Do("", linePatience, func() error {
+	err := o.guard.Do("", lineTimeout, func() error {
 		_, err := o.out.Write(text)
 		o.fault.Store(&err)
 		return err

@@ -10,8 +10,8 @@ import (
 	"warren/ctl/why"
 )
 
-// patience is how long a request waits for what it has begun. What takes longer goes on after the answer, and its errors are logged.
-const patience = 2 * time.Second
+// actionWait is how long a request waits for what it has begun. What takes longer goes on after the answer, and its errors are logged.
+const actionWait = 2 * time.Second
 
 // begin runs f and returns its error if it fails soon.
 func (r *request) begin(what string, f func(context.Context) error) error {
@@ -26,7 +26,7 @@ func (r *request) begin(what string, f func(context.Context) error) error {
 	select {
 	case err := <-failed:
 		return err
-	case <-time.After(patience):
+	case <-time.After(actionWait):
 		return nil
 	case <-r.Context().Done():
 		return r.Context().Err()

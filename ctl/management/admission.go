@@ -20,8 +20,8 @@ import (
 // Limits of requests; see docs/reference/limits.md.
 const (
 	requestTimeout = time.Minute
-	// clientPatience is how long a client may send nothing of its body, or read nothing of its answer.
-	clientPatience = 20 * time.Second
+	// clientIdleTimeout is how long a client may send nothing of its body, or read nothing of its answer.
+	clientIdleTimeout = 20 * time.Second
 
 	requestsAtOnce     = 64
 	requestsPerUser    = 8
@@ -29,7 +29,7 @@ const (
 
 	// smallBody is the size up to which a body is read without asking: the limit on connections bounds the sum.
 	smallBody = 32 << 10
-	// writeChunk is the part of an answer that a client must read within clientPatience.
+	// writeChunk is the part of an answer that a client must read within clientIdleTimeout.
 	writeChunk = 64 << 10
 
 	mostColumns   = 256      // names in ?columns=, nested ones included
@@ -135,7 +135,7 @@ func (r *request) readBody(w http.ResponseWriter, most int64) error {
 	}
 	deadline, _ := r.Context().Deadline()
 	control := http.NewResponseController(w)
-	from := patientReader{http.MaxBytesReader(w, r.Body, most), r, control, deadline}
+	from := deadlineReader{http.MaxBytesReader(w, r.Body, most), r, control, deadline}
 	var text bytes.Buffer
 	_, err := io.CopyN(&text, from, smallBody+1)
 	if err == nil {
@@ -155,7 +155,7 @@ func (r *request) readBody(w http.ResponseWriter, most int64) error {
 		return r.tooLarge(w, most)
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return &fault{status: http.StatusRequestTimeout, kind: "timeout",
-			reason: fmt.Sprintf("the body must arrive within %v, without a pause of %v", requestTimeout, clientPatience)}
+			reason: fmt.Sprintf("the body must arrive within %v, without a pause of %v", requestTimeout, clientIdleTimeout)}
 	case err != nil && !errors.Is(err, io.EOF):
 		return badRequest("the request could not be read: %v", err)
 	}
@@ -181,8 +181,8 @@ func (r *request) tooLarge(w http.ResponseWriter, most int64) error {
 		reason: fmt.Sprintf("the request has more than %d bytes; %s", most, cure)}
 }
 
-// patientReader reads a body. Each read must return within clientPatience, and the connection may yield its place meanwhile.
-type patientReader struct {
+// deadlineReader reads a body. Each read must return within clientIdleTimeout, and the connection may yield its place meanwhile.
+type deadlineReader struct {
 	body     io.Reader
 	request  *request
 	control  *http.ResponseController
@@ -190,20 +190,20 @@ type patientReader struct {
 }
 
 // Read implements io.Reader.
-func (p patientReader) Read(b []byte) (int, error) {
+func (p deadlineReader) Read(b []byte) (int, error) {
 	defer places.Lend(p.request.Context())()
-	_ = p.control.SetReadDeadline(time.Now().Add(min(clientPatience, time.Until(p.deadline)))) // not every writer has deadlines
+	_ = p.control.SetReadDeadline(time.Now().Add(min(clientIdleTimeout, time.Until(p.deadline)))) // not every writer has deadlines
 	return p.body.Read(b)
 }
 
-// patientWriter sends an answer. The client must read each writeChunk within clientPatience.
-type patientWriter struct{ w http.ResponseWriter }
+// deadlineWriter sends an answer. The client must read each writeChunk within clientIdleTimeout.
+type deadlineWriter struct{ w http.ResponseWriter }
 
 // Write implements io.Writer.
-func (p patientWriter) Write(b []byte) (written int, err error) {
+func (p deadlineWriter) Write(b []byte) (written int, err error) {
 	control := http.NewResponseController(p.w)
 	for written < len(b) && err == nil {
-		_ = control.SetWriteDeadline(time.Now().Add(clientPatience)) // not every writer has deadlines
+		_ = control.SetWriteDeadline(time.Now().Add(clientIdleTimeout)) // not every writer has deadlines
 		var n int
 		n, err = p.w.Write(b[written:min(written+writeChunk, len(b))])
 		written += n

@@ -276,7 +276,7 @@ func (a *API) write(w http.ResponseWriter, r *http.Request, code int, text []byt
 	if len(text) >= compressFrom && strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") && r.Method != http.MethodHead {
 		w.Header().Set("Content-Encoding", "gzip")
 		w.WriteHeader(code)
-		z, _ := gzip.NewWriterLevel(patientWriter{w}, gzip.BestSpeed) // the level is valid
+		z, _ := gzip.NewWriterLevel(deadlineWriter{w}, gzip.BestSpeed) // the level is valid
 		_, _ = z.Write(text)
 		_ = z.Close()
 		return
@@ -284,7 +284,7 @@ func (a *API) write(w http.ResponseWriter, r *http.Request, code int, text []byt
 	w.Header().Set("Content-Length", strconv.Itoa(len(text)))
 	w.WriteHeader(code)
 	if r.Method != http.MethodHead {
-		_, _ = patientWriter{w}.Write(text)
+		_, _ = deadlineWriter{w}.Write(text)
 	}
 }
 

@@ -15,12 +15,12 @@ import (
 
 // Limits of live answers.
 const (
-	livePages     = 64 // at once; each may take a megabyte to compress what it is sent
-	liveQuestions = 16 // of one page
-	liveUsual     = 5  // seconds between two answers to a question
-	liveLongest   = 300
-	liveHeartbeat = 5 * time.Second  // after which something is sent though nothing changed, so that both sides see that the other one is there
-	livePatience  = 30 * time.Second // for a client that does not read
+	livePages        = 64 // at once; each may take a megabyte to compress what it is sent
+	liveQuestions    = 16 // of one page
+	liveUsual        = 5  // seconds between two answers to a question
+	liveLongest      = 300
+	liveHeartbeat    = 5 * time.Second  // after which something is sent though nothing changed, so that both sides see that the other one is there
+	liveWriteTimeout = 30 * time.Second // for a client that does not read
 )
 
 // live is an answer that goes on until the client leaves: the answers to several GET requests, and each of them again when it has changed.
@@ -185,7 +185,7 @@ func (s *eventStream) write(format string, args ...any) {
 	}
 	if !s.any {
 		s.any = true
-		s.err = s.control.SetWriteDeadline(time.Now().Add(livePatience))
+		s.err = s.control.SetWriteDeadline(time.Now().Add(liveWriteTimeout))
 	}
 	if s.err == nil {
 		_, s.err = fmt.Fprintf(s.to, format, args...)

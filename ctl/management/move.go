@@ -55,7 +55,7 @@ func (r *request) move() (any, error) {
 		return nil, badRequest("the messages are in queue '%s' already", to)
 	}
 	o := selection.Order{
-		VHost: r.path["vhost"], Queue: r.path["name"], Select: selection.Selection{Limit: int(count)}, Way: &selection.Way{To: to, AsPublish: true},
+		VHost: r.path["vhost"], Queue: r.path["name"], Select: selection.Selection{Limit: int(count)}, Destination: &selection.Destination{To: to, AsPublish: true},
 	}
 	if o.DryRun, err = b.flag("dry_run"); err != nil {
 		return nil, err

@@ -74,7 +74,7 @@ func (r *request) makesDeadLetters(name string) (makes bool, err error) {
 }
 
 func (r *request) moveOne(ch *outbound.Channel, d outbound.Received, to string, forgets bool) (bool, error) {
-	way := selection.Way{To: to, AsPublish: true}
+	way := selection.Destination{To: to, AsPublish: true}
 	if !r.principal.User().MayImpersonate() {
 		way.User = r.user.Name
 	}

@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// readPatience is how long a request that only reads waits for the leader.
-	readPatience = 500 * time.Millisecond
+	// refreshTimeout is how long a request that only reads waits for the leader.
+	refreshTimeout = 500 * time.Millisecond
 	// askLeaderAgain is for how long such requests do not wait after one has waited in vain.
 	askLeaderAgain = 3 * time.Second
 )
@@ -24,7 +24,7 @@ func (r *request) refreshRights() error {
 	if missed := r.api.leaderMissed.Load(); missed != nil && time.Since(*missed) < askLeaderAgain {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), readPatience)
+	ctx, cancel := context.WithTimeout(r.Context(), refreshTimeout)
 	defer cancel()
 	if r.api.node.RefreshRights(ctx) != nil && r.Context().Err() == nil {
 		r.api.leaderMissed.Store(new(time.Now()))

@@ -22,8 +22,8 @@ import (
 const (
 	// longestSearch is after how long a search answers with what it has, and with where to go on.
 	longestSearch = 10 * time.Second
-	// cancelPatience is how long the answer to a cancellation waits for the messages that are under way.
-	cancelPatience = 2 * time.Second
+	// cancelTimeout is how long the answer to a cancellation waits for the messages that are under way.
+	cancelTimeout = 2 * time.Second
 )
 
 var errEnough = errors.New("the answer is full")
@@ -216,7 +216,7 @@ func (r *request) moveSelected() (any, error) {
 	if back == (to != "") {
 		return nil, badRequest(`a move needs either "to":"QUEUE" or "back":true`)
 	}
-	o.Way = &selection.Way{To: to}
+	o.Destination = &selection.Destination{To: to}
 	return r.startTask(o)
 }
 
@@ -237,5 +237,5 @@ func (r *request) askTasks(request admin.List[admin.TaskQuery, selection.Task], 
 
 func (r *request) getTasks() (any, error) { return r.askTasks(admin.MessageTasks, 0) }
 func (r *request) cancelTask() (any, error) {
-	return r.askTasks(admin.CancelMessageTasks, cancelPatience)
+	return r.askTasks(admin.CancelMessageTasks, cancelTimeout)
 }

@@ -19,8 +19,8 @@ import (
 	"warren/dataplane/broker/config"
 )
 
-// patience bounds one request to a provider.
-const patience = 5 * time.Second
+// requestTimeout bounds one request to a provider.
+const requestTimeout = 5 * time.Second
 
 // ErrRefused: the provider has answered, and gives no token for this code or refresh token. To ask again does not help.
 var ErrRefused = errors.New("the provider refuses the sign-in")
@@ -43,7 +43,7 @@ func New(all []config.SignOnProvider, log *slog.Logger) ([]*Provider, error) {
 		}
 		providers = append(providers, &Provider{cfg: cfg, client: &http.Client{
 			Transport: secure.Transport(&http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}),
-			Timeout:   patience, CheckRedirect: checkRedirect,
+			Timeout:   requestTimeout, CheckRedirect: checkRedirect,
 		}})
 	}
 	return providers, nil

@@ -12,10 +12,10 @@ import (
 
 // The thresholds of docs/reference/rules/backlogs.md.
 const (
-	patienceMillis = 60_000
-	usualTimes     = 10
-	longestTimes   = 2
-	leastRepeats   = 3
+	leastGraceMillis = 60_000
+	usualTimes       = 10
+	longestTimes     = 2
+	leastRepeats     = 3
 	// leastGrowth tells consumers that never began from those at their first long task.
 	leastGrowth = 10
 	// fewRetries is how many messages may go round in a quiet queue that is well otherwise.
@@ -79,9 +79,9 @@ func verdict(cause string, trouble bool, format string, args ...any) *admin.Back
 	return &admin.Backlog{Cause: cause, Trouble: trouble, Text: fmt.Sprintf(format, args...)}
 }
 
-// patience is how many milliseconds are nothing unusual for this queue's consumers.
-func (q *Queue) patience() int64 {
-	return max(patienceMillis, usualTimes*q.Work.Usual, longestTimes*q.Work.Longest)
+// gracePeriod is how many milliseconds are nothing unusual for this queue's consumers.
+func (q *Queue) gracePeriod() int64 {
+	return max(leastGraceMillis, usualTimes*q.Work.Usual, longestTimes*q.Work.Longest)
 }
 
 // hoarder is the consumer with which a backlog lies, as it does without a prefetch; nil if there is none.
@@ -124,9 +124,9 @@ func (q *Queue) stillHeld() string {
 	return fmt.Sprintf(" Consumers still hold %s.", counted(q.MessagesUnacknowledged, "message"))
 }
 
-// quiet counts the consumers that had been quiet for the patience at some time.
+// quiet counts the consumers that had been quiet for the gracePeriod at some time.
 func (q *Queue) quiet(at int64) (n int) {
-	for n < len(q.Work.Quiet) && at-q.Work.Quiet[n].Since >= q.patience() {
+	for n < len(q.Work.Quiet) && at-q.Work.Quiet[n].Since >= q.gracePeriod() {
 		n++
 	}
 	return n
@@ -194,7 +194,7 @@ func (q *Queue) returning() *admin.Backlog {
 	switch {
 	case w.Poison.Abandoned && q.poisoned() != nil:
 	case w.Repeats >= leastRepeats && w.Repeats > w.Finished:
-		return verdict(admin.BacklogReturning, 1000*q.OldestAge >= patienceMillis,
+		return verdict(admin.BacklogReturning, 1000*q.OldestAge >= leastGraceMillis,
 			"The same messages keep coming back: in the last %s consumers returned them %d times, and finished %s.",
 			span(w.Period), w.Repeats, counted(w.Finished, "message"))
 	case w.Finished > 0: // one bad message among good ones does not explain a backlog
@@ -213,14 +213,14 @@ func (q *Queue) poisoned() *admin.Backlog {
 	if p.Abandoned {
 		how = "one has returned %d times in %s, and its last consumer ended without an answer, as in a crash."
 	}
-	return verdict(admin.BacklogReturning, w.Now-p.First >= patienceMillis, "The same messages keep coming back: "+how, p.Times, span(w.Now-p.First))
+	return verdict(admin.BacklogReturning, w.Now-p.First >= leastGraceMillis, "The same messages keep coming back: "+how, p.Times, span(w.Now-p.First))
 }
 
 // retrying tells of a queue in which every attempt fails, and only leads to a delayed retry.
 func (q *Queue) retrying() *admin.Backlog {
 	w, r := q.Work, q.Work.Retries
-	over := q.MessagesDelayed == 0 && w.Now-r.Last >= q.patience()
-	if r.Times < leastRepeats || r.Last-r.First < patienceMillis || over {
+	over := q.MessagesDelayed == 0 && w.Now-r.Last >= q.gracePeriod()
+	if r.Times < leastRepeats || r.Last-r.First < leastGraceMillis || over {
 		return nil
 	}
 	return verdict(admin.BacklogReturning, q.Messages > fewRetries,
@@ -238,11 +238,11 @@ func (q *Queue) unconsumed() *admin.Backlog {
 			"The queue delays messages until they expire into its dead letter exchange; %s.", q.waiting())
 	case w.Parks():
 		return verdict(admin.BacklogIntended, false, "Dead letters are parked in this queue; %s.", q.waiting())
-	case w.Consumed && w.Expired > 0 && w.Now-w.Attended >= patienceMillis: // expiry keeps the backlog young
+	case w.Consumed && w.Expired > 0 && w.Now-w.Attended >= leastGraceMillis: // expiry keeps the backlog young
 		return verdict(admin.BacklogNoConsumer, true, "The queue has no consumer, and %s expired in the last %s; %s.",
 			counted(w.Expired, "message"), span(w.Now-w.Attended), q.waiting())
 	}
-	return verdict(admin.BacklogNoConsumer, q.waited() >= patienceMillis, "The queue has no consumer; %s.", q.waiting())
+	return verdict(admin.BacklogNoConsumer, q.waited() >= leastGraceMillis, "The queue has no consumer; %s.", q.waiting())
 }
 
 func (q *Queue) trend(clients Clients) *admin.Backlog {
@@ -263,7 +263,7 @@ func (q *Queue) trend(clients Clients) *admin.Backlog {
 		growth = fmt.Sprintf("the queue has grown by %d in the last %s", w.Change, span(w.Period))
 	}
 	firstTask := w.Usual == 0 && q.MessagesUnacknowledged > 0
-	trouble := !firstTask && q.waited() >= q.patience()
+	trouble := !firstTask && q.waited() >= q.gracePeriod()
 	if q.MessagesReady == 0 {
 		// A batch that came within the period is no growth.
 		return verdict(admin.BacklogBusy, trouble && hoarder.Messages > info.Hoard && q.waited() > w.Period,
@@ -288,10 +288,10 @@ func (q *Queue) trend(clients Clients) *admin.Backlog {
 
 // lingering explains old messages in a queue that keeps up: one consumer is slow, or has forgotten to acknowledge some.
 func (q *Queue) lingering(clients Clients) *admin.Backlog {
-	if h := q.Work.Fullest; h != nil && q.Work.Now-h.Reached >= patienceMillis {
+	if h := q.Work.Fullest; h != nil && q.Work.Now-h.Reached >= leastGraceMillis {
 		return verdict(admin.BacklogBusy, false, "%s.", q.hoarding(h, clients))
 	}
-	if q.MessagesUnacknowledged < q.Messages || 1000*q.OldestAge < q.patience() {
+	if q.MessagesUnacknowledged < q.Messages || 1000*q.OldestAge < q.gracePeriod() {
 		return nil
 	}
 	return verdict(admin.BacklogBusy, false, "No message is ready, but consumers hold %s, and the oldest is %s old.",

@@ -11,8 +11,8 @@ import (
 	"warren/dataplane/door"
 )
 
-// patience is short, so that the tests are.
-const patience = 300 * time.Millisecond
+// timeout is short, so that the tests are.
+const timeout = 300 * time.Millisecond
 
 // silent opens connections that never say anything, and returns a function that counts those which the server has closed.
 func silent(t *testing.T, addr string, n int) (closed func() int) {
@@ -37,7 +37,7 @@ func silent(t *testing.T, addr string, n int) (closed func() int) {
 
 // TestSilentConnectionsYield: whoever logs in finds a place, however many connections say nothing; those that are logged in stay.
 func TestSilentConnectionsYield(t *testing.T) {
-	s, addr := serve(t, newFakeBroker(), Config{MaxHandshakes: 10, HandshakeTimeout: limit, Patience: patience})
+	s, addr := serve(t, newFakeBroker(), Config{MaxHandshakes: 10, HandshakeTimeout: limit, EvictAfter: timeout})
 	before := dial(t, addr)
 	closed := silent(t, addr, 25)
 	dial(t, addr)
@@ -62,7 +62,7 @@ func TestDescriptorsAreKept(t *testing.T) {
 		t.Fatal(err)
 	}
 	const connections = 20 // each has a descriptor on both sides
-	_, addr := serve(t, newFakeBroker(), Config{MaxDescriptor: free + 2*connections, HandshakeTimeout: limit, Patience: patience})
+	_, addr := serve(t, newFakeBroker(), Config{MaxDescriptor: free + 2*connections, HandshakeTimeout: limit, EvictAfter: timeout})
 	silent(t, addr, 2*connections)
 	first := dial(t, addr)
 	for range 10 * connections { // what earlier tests had open may make more room than that
@@ -80,7 +80,7 @@ func TestDescriptorsAreKept(t *testing.T) {
 			}
 			r.begun(usualTune, nil)
 			continue
-		case <-time.After(2 * patience): // longer than a silent connection may keep its place
+		case <-time.After(2 * timeout): // longer than a silent connection may keep its place
 		}
 		if err := first.Close(); err != nil {
 			t.Error(err)

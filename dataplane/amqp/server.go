@@ -31,7 +31,7 @@ type Config struct {
 	Prefetch         uint16        // of a client's consumers until it sends basic.qos; 0: no limit
 	GlobalPrefetch   bool          // Prefetch also bounds each channel as a whole
 	MaxHandshakes    int           // connections that have not opened a vhost; 1024
-	Patience         time.Duration // after which a silent client that has not logged in yields to others where places are short; 1 s
+	EvictAfter       time.Duration // after which a silent client that has not logged in yields to others where places are short; 1 s
 	MaxDescriptor    int           // the highest file descriptor that a client may have; 0: no limit
 	RefusalDelay     time.Duration // for which a connection is kept after its login was refused; 3 s
 	Mechanisms       []string      // in the order in which clients are told; PLAIN and AMQPLAIN
@@ -103,7 +103,7 @@ func (c Config) Door() door.Config {
 		HandshakeTimeout: c.HandshakeTimeout, TLSTimeout: c.TLSTimeout, CloseTimeout: c.CloseTimeout,
 		WindowMessages: c.WindowMessages, WindowBytes: c.WindowBytes, MaxUnconfirmed: c.MaxUnconfirmed,
 		MaxConnections: c.MaxConnections, MaxConsumers: c.MaxConsumers, Prefetch: c.Prefetch, GlobalPrefetch: c.GlobalPrefetch,
-		MaxHandshakes: c.MaxHandshakes, Patience: c.Patience, MaxDescriptor: c.MaxDescriptor, RefusalDelay: c.RefusalDelay,
+		MaxHandshakes: c.MaxHandshakes, EvictAfter: c.EvictAfter, MaxDescriptor: c.MaxDescriptor, RefusalDelay: c.RefusalDelay,
 		Logger: c.Logger, Now: c.Now, QueueTimeout: c.QueueTimeout, Admit: c.Admit, HostName: c.HostName, CertUser: c.CertUser,
 		CheckCertificate: c.CheckCertificate, AwaitAwake: c.AwaitAwake, Stamp: c.Stamp,
 	}

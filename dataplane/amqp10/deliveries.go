@@ -160,7 +160,7 @@ func (d *delivering) find(wanted func(id uint32, r receipt) bool) (ids []uint32)
 
 // requeueAll counts a failed attempt if the whole session ends, as RabbitMQ does.
 func (d *delivering) requeueAll(l *consumer) {
-	d.session.channel.ExcuseIfLeaving()
+	d.session.channel.WaivePenaltyIfLeaving()
 	o := wire.Outcome{State: wire.KindModified, Failed: d.session.last != nil || d.session.ctx.Err() != nil}
 	for _, id := range d.find(func(_ uint32, r receipt) bool { return r.link == l }) {
 		d.settleOne(id, &o)

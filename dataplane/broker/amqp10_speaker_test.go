@@ -52,7 +52,7 @@ func (m *member) linkClient() *linkClient {
 }
 
 func (c *linkClient) ctx() context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	c.t.Cleanup(cancel)
 	return ctx
 }
@@ -100,7 +100,7 @@ func (c *linkClient) ended() error {
 	select {
 	case <-c.conn.Done():
 		return c.conn.Err()
-	case <-time.After(patience):
+	case <-time.After(timeout):
 		return errNothing
 	}
 }

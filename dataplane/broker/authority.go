@@ -16,19 +16,19 @@ import (
 // from acting on them (docs/operating/security.md, Take rights away).
 
 const (
-	// leaderPatience outlasts an election. pausedPatience is for a node that knows that it has no majority.
-	leaderPatience = 30 * time.Second
-	pausedPatience = time.Second
+	// electionWait outlasts an election. pausedWait is for a node that knows that it has no majority.
+	electionWait = 30 * time.Second
+	pausedWait   = time.Second
 )
 
 // RefreshRights returns when the node knows of every right that was taken away before the call, whether or not the node
 // is up. Error: ErrNotUp.
 func (n *Node) RefreshRights(ctx context.Context) error {
-	patience := leaderPatience
+	timeout := electionWait
 	if n.Paused() != "" {
-		patience = pausedPatience
+		timeout = pausedWait
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if err := n.meta.CatchUp(ctx); err != nil {
 		return fmt.Errorf("%w: %w", ErrNotUp, err)

@@ -23,13 +23,13 @@ func TestCrowdsThatDoNotRead(t *testing.T) {
 					large.SetLimit(beyondBuffers / 2)
 					crowd := crowdAt(at, n[0], 2, beyondBuffers)
 					defer crowd.Leave()
-					check(t, crowd.Gather(patient(t), []crowdtest.Kind{kind}))
+					check(t, crowd.Gather(testContext(t), []crowdtest.Kind{kind}))
 					time.Sleep(3 * time.Second)
 					if large.Full() || at.Alarms.Pager.Spooled() == 0 {
 						t.Errorf("the pool stands at %+v, and %d bytes are spooled", large.Usage(), at.Alarms.Pager.Spooled())
 					}
 					if reads { // the others leave without their messages
-						check(t, crowd.Read(patient(t), false))
+						check(t, crowd.Read(testContext(t), false))
 					}
 					crowd.Leave()
 					for _, m := range n {
@@ -52,7 +52,7 @@ func TestCrowdWaitsWhereTheDiskIsFull(t *testing.T) {
 			crowd := crowdAt(at, n[0], 6, beyondBuffers)
 			defer crowd.Leave()
 			quick := n[0].client().declare("small", nil)
-			check(t, crowd.Gather(patient(t), crowdtest.Kinds[:1]))
+			check(t, crowd.Gather(testContext(t), crowdtest.Kinds[:1]))
 			time.Sleep(3 * time.Second)
 			q, err := quick.QueueDeclarePassive("classic", true, false, false, false, nil)
 			check(t, err)
@@ -78,7 +78,7 @@ func TestCrowdWaitsWhereTheDiskIsFull(t *testing.T) {
 			pools.Small.Give(pools.Small.Limit())
 			next(t, deliveries)
 
-			check(t, crowd.Read(patient(t), true))
+			check(t, crowd.Read(testContext(t), true))
 			at.holdsNothing()
 			check(t, at.Alarms.Plan(0).SpoolFault)
 		})
@@ -94,7 +94,7 @@ func TestCrowdOutlivesItsQueue(t *testing.T) {
 		},
 		"master stopped": func(t *testing.T, n []*member, c *crowdtest.Crowd) {
 			stopAll(n[0])
-			check(t, c.Read(patient(t), true))
+			check(t, c.Read(testContext(t), true))
 		},
 		"master cut off": func(t *testing.T, n []*member, _ *crowdtest.Crowd) {
 			defer n[0].cutOff()()
@@ -114,7 +114,7 @@ func TestCrowdOutlivesItsQueue(t *testing.T) {
 					crowd := crowdAt(n[at], n[0], 5, beyondBuffers)
 					defer crowd.Leave()
 					crowd.Name = "ha."
-					check(t, crowd.Gather(patient(t), crowdtest.Kinds[:1]))
+					check(t, crowd.Gather(testContext(t), crowdtest.Kinds[:1]))
 					time.Sleep(time.Second)
 					if n[at].Alarms.Pools.Large.Usage().Waiting != 1 {
 						t.Errorf("the pool stands at %+v", n[at].Alarms.Pools.Large.Usage())

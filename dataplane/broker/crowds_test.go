@@ -38,8 +38,8 @@ func crowdAt(at, home *member, each, size int) *crowdtest.Crowd {
 	}
 }
 
-func patient(t *testing.T) context.Context {
-	ctx, cancel := patiently()
+func testContext(t *testing.T) context.Context {
+	ctx, cancel := timeoutContext()
 	t.Cleanup(cancel)
 	return ctx
 }

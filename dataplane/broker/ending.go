@@ -12,7 +12,7 @@ import (
 const (
 	handOverDeadline = 10 * time.Second // for all masters of a node that stops
 	shutDeadline     = 30 * time.Second // for closing all copies, while the disk answers
-	farewellTimeout  = 5 * time.Second  // for telling the cluster
+	announceTimeout  = 5 * time.Second  // for telling the cluster
 	stepDownTimeout  = 3 * time.Second
 )
 
@@ -44,7 +44,7 @@ func (inc *incarnation) end(running context.Context, reason error) error {
 	err := inc.queues.Close(ctx)
 	inc.cancel(ErrStopped)
 	if reason == nil && err == nil {
-		inc.sayFarewell()
+		inc.announceEnd()
 	}
 	if failed {
 		inc.sayFailed()
@@ -60,7 +60,7 @@ func (inc *incarnation) end(running context.Context, reason error) error {
 
 // sayFailed tells the cluster that this incarnation is over, so that nobody waits until its silence is noticed.
 func (inc *incarnation) sayFailed() {
-	ctx, cancel := context.WithTimeout(context.Background(), inc.node.links.Timeout(farewellTimeout))
+	ctx, cancel := context.WithTimeout(context.Background(), inc.node.links.Timeout(announceTimeout))
 	defer cancel()
 	if err := inc.sayOver(ctx, state.ReasonFailure); err != nil {
 		inc.log.Warn("could not tell the cluster that this node's disk failed; it will notice", "error", err)
@@ -110,10 +110,10 @@ func (inc *incarnation) leaveMetadata() {
 	}
 }
 
-// sayFarewell tells the cluster that this incarnation is over, as long as a majority is there to hear it; its copies are
+// announceEnd tells the cluster that this incarnation is over, as long as a majority is there to hear it; its copies are
 // closed, so nobody has to wait for leases. Then the node gives up its vote where the others would lose their majority by its end.
-func (inc *incarnation) sayFarewell() {
-	ctx, cancel := context.WithTimeout(context.Background(), inc.node.links.Timeout(farewellTimeout))
+func (inc *incarnation) announceEnd() {
+	ctx, cancel := context.WithTimeout(context.Background(), inc.node.links.Timeout(announceTimeout))
 	defer cancel()
 	staying := inc.node.members.Staying()
 	err := inc.node.members.WhileMajority(ctx, func(ctx context.Context) error {

@@ -58,7 +58,7 @@ func TestStopWhileCutOff(t *testing.T) {
 		n[0].cutOff()
 		began := time.Now()
 		stopAll(n[0])
-		if took := time.Since(began); took > stepDownTimeout+handOverDeadline+farewellTimeout+5*time.Second {
+		if took := time.Since(began); took > stepDownTimeout+handOverDeadline+announceTimeout+5*time.Second {
 			t.Errorf("it stopped after %v", took)
 		}
 		n[1].awaitMirrors("ha", 1)

@@ -252,8 +252,8 @@ func interrupted(node, incarnation context.Context) error {
 // catchUpAttempt is for how long a leader is waited for before the other members are asked whether they know this node.
 const catchUpAttempt = 3 * time.Second
 
-// patientAttempts is after how many attempts it is not ordinary any more that the other members have not started.
-const patientAttempts = 5
+// quietAttempts is after how many attempts it is not ordinary any more that the other members have not started.
+const quietAttempts = 5
 
 // catchUp waits until all that was committed is applied here, and finds out whether the cluster wants this node as it is.
 func (inc *incarnation) catchUp(ctx context.Context) error {
@@ -277,7 +277,7 @@ func (inc *incarnation) catchUp(ctx context.Context) error {
 			inc.log.Info("waiting for a metadata leader", "reason", err)
 			last = text
 		}
-		if err := inc.askWhyLeaderless(ctx, attempts == patientAttempts); err != nil {
+		if err := inc.askWhyLeaderless(ctx, attempts == quietAttempts); err != nil {
 			return err
 		}
 	}

@@ -42,8 +42,8 @@ func withMQTT(t *testing.T, nodes int, conf string, test func(t *testing.T, n []
 	inCluster(t, nodes, allPorts+conf, test)
 }
 
-func patiently() (context.Context, context.CancelFunc) {
-	return context.WithTimeoutCause(context.Background(), patience, errNothing)
+func timeoutContext() (context.Context, context.CancelFunc) {
+	return context.WithTimeoutCause(context.Background(), timeout, errNothing)
 }
 
 func (m *member) tryDevice(h hello) (*device, error) {
@@ -95,7 +95,7 @@ func (m *member) comeBack(h hello) (d *device) {
 }
 
 func (d *device) ask(p *packet.Packet, want packet.Type) (*packet.Packet, error) {
-	ctx, cancel := patiently()
+	ctx, cancel := timeoutContext()
 	defer cancel()
 	return d.Ask(ctx, p, want)
 }
@@ -142,7 +142,7 @@ func retained(topic, body string, qos byte) *packet.Packet {
 }
 
 func (d *device) tryPut(p *packet.Packet) error {
-	ctx, cancel := patiently()
+	ctx, cancel := timeoutContext()
 	defer cancel()
 	return d.Publish(ctx, p)
 }
@@ -210,7 +210,7 @@ func (d *device) leave(more ...packet.Property) {
 
 // ended waits until the broker ends the connection, and says why.
 func (d *device) ended() error {
-	ctx, cancel := patiently()
+	ctx, cancel := timeoutContext()
 	defer cancel()
 	_, why := d.Answer(ctx, packet.Disconnect)
 	if _, err := d.Answer(ctx, 0); !errors.Is(err, mqtttest.ErrClosed) {
@@ -269,7 +269,7 @@ func (s mqttSpeaker) receive() (string, error) {
 			return "", s.ended()
 		}
 		return string(m.Payload), nil
-	case <-time.After(patience):
+	case <-time.After(timeout):
 		return "", errNothing
 	}
 }

@@ -38,8 +38,8 @@ type letter struct {
 
 type login struct{ user, password, vhost string }
 
-// patience is how long a speaker waits for anything, in virtual time.
-const patience = 2 * time.Minute
+// timeout is how long a speaker waits for anything, in virtual time.
+const timeout = 2 * time.Minute
 
 var errNothing = errors.New("nothing has happened")
 
@@ -92,7 +92,7 @@ func (s *amqpSpeaker) send(m letter) error {
 	}
 	select {
 	case <-confirm.Done():
-	case <-time.After(patience):
+	case <-time.After(timeout):
 		return errNothing
 	}
 	time.Sleep(time.Millisecond)
@@ -128,7 +128,7 @@ func (s *amqpSpeaker) receive() (string, error) {
 			return "", s.ended()
 		}
 		return string(d.Body), nil
-	case <-time.After(patience):
+	case <-time.After(timeout):
 		return "", errNothing
 	}
 }
@@ -137,7 +137,7 @@ func (s *amqpSpeaker) ended() error {
 	select {
 	case why := <-s.closed:
 		return fmt.Errorf("closed: %v", why)
-	case <-time.After(patience):
+	case <-time.After(timeout):
 		return errNothing
 	}
 }
@@ -175,7 +175,7 @@ func speakSTOMP(m *member, web bool, l login) (*stompSpeaker, error) {
 }
 
 func (s *stompSpeaker) ask(command, body string, headers ...string) error {
-	ctx, cancel := context.WithTimeoutCause(context.Background(), patience, errNothing)
+	ctx, cancel := context.WithTimeoutCause(context.Background(), timeout, errNothing)
 	defer cancel()
 	if err := s.Ask(ctx, command, []byte(body), headers...); !errors.Is(err, context.DeadlineExceeded) {
 		return err
@@ -209,13 +209,13 @@ func (s *stompSpeaker) receive() (string, error) {
 			return "", s.ended()
 		}
 		return string(f.Body), nil
-	case <-time.After(patience):
+	case <-time.After(timeout):
 		return "", errNothing
 	}
 }
 
 func (s *stompSpeaker) ended() error {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	_, why := s.Answer(ctx)
 	if _, err := s.Answer(ctx); !errors.Is(err, stomptest.ErrClosed) {

@@ -57,7 +57,7 @@ func TestAlarmDropsNoPublishOfAnEndedConnection(t *testing.T) {
 				go func() { sent <- writer.send(r.toQ()) }()
 				time.Sleep(time.Second)
 				r.Clients.Close(r.Context(), clients.Selection{User: "app", Reason: "go away"}, r.config.Node)
-				time.Sleep(patience)
+				time.Sleep(timeout)
 				_ = next(t, sent) // nobody is left to be told
 				r.memory.Store(0)
 				until(t, "the alarm is over", func() bool { return r.Alarms.All() == 0 })

@@ -69,7 +69,7 @@ func dropsBlockedPublish(r ruleTest) {
 	go func() { sent <- writer.send(r.toQ()) }()
 	time.Sleep(time.Second)
 	r.Clients.Close(r.Context(), clients.Selection{User: "app", Reason: "go away"}, r.config.Node)
-	time.Sleep(patience)
+	time.Sleep(timeout)
 	if next(r.T, sent) == nil {
 		r.Error("the message is confirmed")
 	}
@@ -223,7 +223,7 @@ func TestQuotaHoldsUpImportsAndNoMove(t *testing.T) {
 		if err != nil || !strings.Contains(imported.Blocked, "max-bytes") {
 			t.Errorf("an import gets %+v, %v", imported, err)
 		}
-		order := selection.Order{VHost: "/", Queue: "dead", Way: &selection.Way{To: "work"}}
+		order := selection.Order{VHost: "/", Queue: "dead", Destination: &selection.Destination{To: "work"}}
 		_, err = m.Triage.Start(t.Context(), order, triage.Operator{Record: func(string) {}}, time.Minute)
 		check(t, err)
 		m.client().empties("work", strings.Repeat(kilobyte, 14))

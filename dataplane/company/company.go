@@ -1,7 +1,7 @@
 // Package company decides whether a writer waits for company.
 //
 // Go runs a goroutine that was just woken before all others. On a busy node a writer does better to let those run first, since they add to
-// its write. On a quiet one nobody does, and yielding only wakes another thread. A Habit learns which of the two holds.
+// its write. On a quiet one nobody does, and yielding only wakes another thread. A Predictor learns which of the two holds.
 package company
 
 const (
@@ -11,24 +11,24 @@ const (
 	tryEvery = 16
 )
 
-// Habit is what a writer has learnt. The zero value expects nobody.
-type Habit struct{ credit, alone int }
+// Predictor is what a writer has learnt. The zero value expects nobody.
+type Predictor struct{ credit, alone int }
 
-// Expected reports whether the next write should yield first. Until Note has been called, the answer stays true.
-func (h *Habit) Expected() bool {
-	if h.credit > 0 || h.alone == tryEvery {
+// ShouldYield reports whether the next write should yield first. Until Observe has been called, the answer stays true.
+func (p *Predictor) ShouldYield() bool {
+	if p.credit > 0 || p.alone == tryEvery {
 		return true
 	}
-	h.alone++
+	p.alone++
 	return false
 }
 
-// Note says whether others have added to the write while the writer yielded.
-func (h *Habit) Note(came bool) {
-	h.alone = 0
+// Observe says whether others have added to the write while the writer yielded.
+func (p *Predictor) Observe(came bool) {
+	p.alone = 0
 	if came {
-		h.credit = min(h.credit+reward, most)
+		p.credit = min(p.credit+reward, most)
 	} else {
-		h.credit = max(h.credit-1, 0)
+		p.credit = max(p.credit-1, 0)
 	}
 }

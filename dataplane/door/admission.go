@@ -14,8 +14,8 @@ const (
 	defaultHandshakes = 1024
 	// addressShare: one address may have a quarter of these places; its silent connections yield beyond that.
 	addressShare = 4
-	// defaultPatience is how long a client may say nothing before its connection may be closed in favour of another.
-	defaultPatience = time.Second
+	// defaultEvictAfter is how long a client may say nothing before its connection may be closed in favour of another.
+	defaultEvictAfter = time.Second
 	// defaultRefusalDelay is how long a connection is kept after a refused login (RabbitMQ's SILENT_CLOSE_DELAY): whoever tries passwords
 	// waits, or uses up the places of their own address.
 	defaultRefusalDelay = 3 * time.Second
@@ -69,8 +69,8 @@ func (l *lobby) count(host string) (all, ofHost int) {
 }
 
 // evict closes the connection that has been silent for longest, of the host, or ("") of the host with the most connections here; none
-// that has been silent for less than patience. It reports whether there was one.
-func (l *lobby) evict(host string, patience time.Duration) bool {
+// that has been silent for less than evictAfter. It reports whether there was one.
+func (l *lobby) evict(host string, evictAfter time.Duration) bool {
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -85,7 +85,7 @@ func (l *lobby) evict(host string, patience time.Duration) bool {
 	var oldest *Client
 	var longest time.Duration
 	for c, h := range l.conns {
-		if silent := c.silent(now); h == host && silent >= patience && silent > longest {
+		if silent := c.silent(now); h == host && silent >= evictAfter && silent > longest {
 			oldest, longest = c, silent
 		}
 	}
@@ -130,7 +130,7 @@ var (
 func (d *Door) admit(c *Client) error {
 	host := hostOf(c.Info.Remote)
 	if _, n := d.lobby.count(host); n >= max(1, d.cfg.MaxHandshakes/addressShare) {
-		d.lobby.evict(host, d.cfg.Patience)
+		d.lobby.evict(host, d.cfg.EvictAfter)
 	}
 	why := d.crowded(c)
 	if why == nil {
@@ -139,10 +139,10 @@ func (d *Door) admit(c *Client) error {
 	ended := d.ended.Load()
 	deadline := time.NewTimer(d.cfg.HandshakeTimeout)
 	defer deadline.Stop()
-	tick := time.NewTicker(d.cfg.Patience / 10)
+	tick := time.NewTicker(d.cfg.EvictAfter / 10)
 	defer tick.Stop()
 	for {
-		if d.lobby.evict("", d.cfg.Patience) {
+		if d.lobby.evict("", d.cfg.EvictAfter) {
 			d.logCrowded(why)
 			return nil
 		}

@@ -64,7 +64,7 @@ func (ch *Channel) Close() {
 	c := ch.client
 	ctx, cancel := context.WithTimeout(context.Background(), c.door.cfg.CloseTimeout)
 	defer cancel()
-	ch.ExcuseIfLeaving()
+	ch.WaivePenaltyIfLeaving()
 	ch.backend.Close(ctx)
 	c.mu.Lock()
 	defer c.mu.Unlock()

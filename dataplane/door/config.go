@@ -23,7 +23,7 @@ type Config struct {
 	Prefetch         uint16        // of a client's consumers until it names one; 0: no limit
 	GlobalPrefetch   bool          // Prefetch also bounds each channel as a whole
 	MaxHandshakes    int           // connections that have not opened a vhost; 1024
-	Patience         time.Duration // after which a silent client that has not logged in yields to others; 1 s
+	EvictAfter       time.Duration // after which a silent client that has not logged in yields to others; 1 s
 	MaxDescriptor    int           // the highest file descriptor that a client may have; 0: no limit
 	RefusalDelay     time.Duration // for which a connection is kept after its login was refused; 3 s
 	Logger           *slog.Logger  // slog.Default()
@@ -63,7 +63,7 @@ func (c Config) withDefaults() Config {
 	orDefault(&c.WindowBytes, 1<<20)
 	orDefault(&c.MaxUnconfirmed, 65536)
 	orDefault(&c.MaxHandshakes, defaultHandshakes)
-	orDefault(&c.Patience, defaultPatience)
+	orDefault(&c.EvictAfter, defaultEvictAfter)
 	orDefault(&c.RefusalDelay, defaultRefusalDelay)
 	c.Memory = c.Memory.withDefaults()
 	if c.Now == nil {

@@ -27,8 +27,8 @@ type Device interface {
 	// May refuses what the user may not do in the virtual host.
 	May(Question) error
 	// Retained returns retained messages whose routing keys match a binding key, from a key on. next is "" after the last.
-	// The caller releases them. If they find no room in memory, it waits or, unless it is patient, fails.
-	Retained(ctx context.Context, pattern, from string, patient bool) (page []*outgoing.Parked, next string, err error)
+	// The caller releases them. If they find no room in memory, it waits if mayWait is set, and fails otherwise.
+	Retained(ctx context.Context, pattern, from string, mayWait bool) (page []*outgoing.Parked, next string, err error)
 	// ProvideRetained comes before a publish with Publish.Retain.
 	ProvideRetained(ctx context.Context) error
 	// WhenSettled calls then once the deliveries of a token's queue that were settled so far can never come again.

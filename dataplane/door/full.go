@@ -29,7 +29,7 @@ func (d *Door) Shortage() Shortage {
 		next = nextDescriptor(d.cfg.MaxDescriptor)
 	}
 	switch why := d.crowdedFor(next); {
-	case why == nil, d.lobby.canYield(d.cfg.Patience):
+	case why == nil, d.lobby.canYield(d.cfg.EvictAfter):
 		return NoShortage
 	case errors.Is(why, errDescriptors):
 		return ShortOfDescriptors
@@ -52,7 +52,7 @@ func nextDescriptor(limit int) int {
 }
 
 // canYield reports whether evict would find a connection to close.
-func (l *lobby) canYield(patience time.Duration) bool {
+func (l *lobby) canYield(evictAfter time.Duration) bool {
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -61,7 +61,7 @@ func (l *lobby) canYield(patience time.Duration) bool {
 		most = max(most, n)
 	}
 	for c, host := range l.conns {
-		if l.byHost[host] == most && c.silent(now) >= patience {
+		if l.byHost[host] == most && c.silent(now) >= evictAfter {
 			return true
 		}
 	}

@@ -21,7 +21,7 @@ func TestTransactionOf128MiB(t *testing.T) {
 }
 
 func TestDefaultLimitsOfLogins(t *testing.T) {
-	if c := (Config{}).withDefaults(); c.MaxHandshakes != 1024 || c.MaxHandshakes/addressShare != 256 || c.Patience != time.Second {
-		t.Errorf("%d logins at once, %d of an address, which may be silent for %v", c.MaxHandshakes, c.MaxHandshakes/addressShare, c.Patience)
+	if c := (Config{}).withDefaults(); c.MaxHandshakes != 1024 || c.MaxHandshakes/addressShare != 256 || c.EvictAfter != time.Second {
+		t.Errorf("%d logins at once, %d of an address, which may be silent for %v", c.MaxHandshakes, c.MaxHandshakes/addressShare, c.EvictAfter)
 	}
 }

@@ -19,23 +19,23 @@ const (
 // flight is the writer's view of the bytes that are on their way.
 type flight struct {
 	fair.Flight
-	sight   func() (fair.Sighting, bool) // nil if the system does not tell
-	began   time.Time
-	timeout time.Duration
-	moved   time.Time // when bytes last arrived, or there was room
+	tcpStats func() (fair.TCPStats, bool) // nil if the system does not tell
+	began    time.Time
+	timeout  time.Duration
+	moved    time.Time // when bytes last arrived, or there was room
 }
 
 func newFlight(conn net.Conn, timeout time.Duration) *flight {
-	return &flight{sight: sightOf(wireOf(conn)), began: time.Now(), moved: time.Now(), timeout: timeout}
+	return &flight{tcpStats: tcpStatsOf(wireOf(conn)), began: time.Now(), moved: time.Now(), timeout: timeout}
 }
 
-// sightOf is nil if the system does not tell.
-func sightOf(conn net.Conn) func() (fair.Sighting, bool) {
+// tcpStatsOf is nil if the system does not tell.
+func tcpStatsOf(conn net.Conn) func() (fair.TCPStats, bool) {
 	switch c := conn.(type) {
 	case *net.TCPConn:
-		return func() (fair.Sighting, bool) { return sight(c) }
-	case interface{ Sight() (fair.Sighting, bool) }:
-		return c.Sight
+		return func() (fair.TCPStats, bool) { return tcpStats(c) }
+	case interface{ TCPStats() (fair.TCPStats, bool) }:
+		return c.TCPStats
 	}
 	return nil
 }
@@ -49,17 +49,17 @@ func wireOf(conn net.Conn) net.Conn {
 
 // look says how much to write at a time, and whether all but urgent frames must wait. It fails as a write does that takes not a byte.
 func (f *flight) look() (write int, full bool, err error) {
-	if f.sight == nil {
+	if f.tcpStats == nil {
 		return fair.MostWrite, false, nil
 	}
 	now, before := time.Now(), f.Arrived()
 	if clock := now.Sub(f.began).Nanoseconds(); f.Due(clock) {
-		s, known := f.sight()
+		s, known := f.tcpStats()
 		if !known {
-			f.sight = nil
+			f.tcpStats = nil
 			return fair.MostWrite, false, nil
 		}
-		f.See(clock, s)
+		f.Observe(clock, s)
 	}
 	if !f.Full() || f.Arrived() > before {
 		f.moved = now

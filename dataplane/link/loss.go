@@ -8,14 +8,14 @@ import (
 	"warren/dataplane/link/fair"
 )
 
-// lossPause is the least time between two looks at a link's losses.
+// lossPause is the least time between two samples at a link's losses.
 const lossPause = 400 * time.Millisecond
 
 // losses are those of the direct route to a peer, and outlast its links.
 type losses struct {
 	mu      sync.Mutex
 	loss    fair.Loss
-	looked  time.Time
+	sampled time.Time
 	session uint64
 }
 
@@ -41,11 +41,11 @@ func (t *Transport) Quality(node string) (sound, lossy bool) {
 		l.session = s.id.Session
 		l.loss.Reconnect()
 	}
-	if sight := sightOf(bare(s.conn)); sight != nil && time.Since(l.looked) >= lossPause {
-		if now, known := sight(); known {
-			l.loss.See(now)
+	if tcpStats := tcpStatsOf(bare(s.conn)); tcpStats != nil && time.Since(l.sampled) >= lossPause {
+		if now, known := tcpStats(); known {
+			l.loss.Observe(now)
 		}
-		l.looked = time.Now()
+		l.sampled = time.Now()
 	}
 	return !l.loss.Doubtful(), l.loss.Lossy()
 }

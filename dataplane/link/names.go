@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// lookupPatience is how long a connection by name may take before the host's last address is tried beside it.
-	lookupPatience = 250 * time.Millisecond
+	// fallbackDelay is how long a connection by name may take before the host's last address is tried beside it.
+	fallbackDelay = 250 * time.Millisecond
 	// lastAddressTimeout is short, because nobody may have that address any more.
 	lastAddressTimeout = 2 * time.Second
 	// maxHosts limits the names that are remembered.
@@ -71,8 +71,8 @@ func (n *names) dial(ctx context.Context, network, addr string) (net.Conn, error
 	named := n.attempt(ctx, HandshakeTimeout, n.dialName, network, addr)
 	var remembered <-chan dialled
 	var failure error
-	patience := time.NewTimer(lookupPatience)
-	defer patience.Stop()
+	fallback := time.NewTimer(fallbackDelay)
+	defer fallback.Stop()
 	for tried := false; named != nil || remembered != nil || !tried; {
 		select {
 		case d := <-named:
@@ -81,9 +81,9 @@ func (n *names) dial(ctx context.Context, network, addr string) (net.Conn, error
 			}
 			named, failure = nil, d.err
 			if !tried {
-				patience.Reset(0)
+				fallback.Reset(0)
 			}
-		case <-patience.C:
+		case <-fallback.C:
 			remembered, tried = n.attempt(ctx, lastAddressTimeout, n.byName, network, last), true
 		case d := <-remembered:
 			remembered = nil

@@ -39,11 +39,11 @@ type session struct {
 	maxFrame int       // largest body that the peer takes
 
 	// turn is held by whoever writes: the writer, or a sender that has found it idle (writeNow).
-	turn     sync.Mutex
-	onTheWay *flight
-	company  company.Habit
-	unsent   []byte // what such a sender has left for the writer, as it goes on the wire
-	spoke    bool   // since the last keepalive was due
+	turn       sync.Mutex
+	onTheWay   *flight
+	coalescing company.Predictor
+	unsent     []byte // what such a sender has left for the writer, as it goes on the wire
+	spoke      bool   // since the last keepalive was due
 
 	mu        sync.Mutex
 	closing   bool
@@ -141,7 +141,7 @@ func (s *session) close(cause Cause, orderly bool) {
 	}
 	s.silent.Store(true)
 	if orderly {
-		s.until = time.Now().Add(farewell)
+		s.until = time.Now().Add(closeTimeout)
 		_ = s.conn.SetDeadline(s.until)
 	}
 	s.closing, s.flush, s.cause = true, orderly, cause
@@ -159,8 +159,8 @@ func (d deadlineReader) Read(b []byte) (int, error) {
 	d.s.awaited = time.Now()
 	if !d.s.silent.Load() {
 		_ = d.s.conn.SetReadDeadline(d.s.awaited.Add(d.s.t.cfg.Timeout))
-		if d.s.silent.Load() { // closed in between: the farewell's deadline was overwritten
-			_ = d.s.conn.SetReadDeadline(time.Now().Add(farewell))
+		if d.s.silent.Load() { // closed in between: the closeTimeout's deadline was overwritten
+			_ = d.s.conn.SetReadDeadline(time.Now().Add(closeTimeout))
 		}
 	}
 	n, err := d.s.data.Read(b)

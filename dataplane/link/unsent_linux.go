@@ -40,8 +40,8 @@ func deliveryRate(c *net.TCPConn) (rate uint64) {
 	return rate
 }
 
-// sight asks the kernel what is on its way.
-func sight(c *net.TCPConn) (s fair.Sighting, known bool) {
+// tcpStats asks the kernel what is on its way.
+func tcpStats(c *net.TCPConn) (s fair.TCPStats, known bool) {
 	raw, err := c.SyscallConn()
 	if err != nil {
 		return s, false
@@ -51,7 +51,7 @@ func sight(c *net.TCPConn) (s fair.Sighting, known bool) {
 		if err != nil {
 			return
 		}
-		s = fair.Sighting{RoundTrip: int64(min(info.Min_rtt, info.Rtt)) * 1e3, Segment: int(info.Snd_mss)}
+		s = fair.TCPStats{RoundTrip: int64(min(info.Min_rtt, info.Rtt)) * 1e3, Segment: int(info.Snd_mss)}
 		s.Packets, s.Lost, s.Arrived = info.Data_segs_out, info.Total_retrans-info.Dsack_dups, info.Bytes_acked
 		s.Unacknowledged, err = unix.IoctlGetInt(int(fd), unix.SIOCOUTQ)
 		known = err == nil

@@ -14,5 +14,5 @@ func setUnsentLimit(c *net.TCPConn, bytes int) error { return c.SetWriteBuffer(b
 // deliveryRate is not known here.
 func deliveryRate(*net.TCPConn) uint64 { return 0 }
 
-// sight knows nothing here; the write buffer limits what is on its way.
-func sight(*net.TCPConn) (s fair.Sighting, known bool) { return s, false }
+// tcpStats knows nothing here; the write buffer limits what is on its way.
+func tcpStats(*net.TCPConn) (s fair.TCPStats, known bool) { return s, false }

@@ -19,7 +19,7 @@ func (s *session) writeNow() bool {
 		return false
 	}
 	defer s.turn.Unlock()
-	if s.unsent != nil || s.company.Expected() {
+	if s.unsent != nil || s.coalescing.ShouldYield() {
 		return false
 	}
 	if _, full, err := s.onTheWay.look(); full || err != nil {

@@ -12,8 +12,8 @@ import (
 	"warren/dataplane/link/fair"
 )
 
-// farewell bounds the orderly end of a link; half of it is for what still waits.
-const farewell = time.Second
+// closeTimeout bounds the orderly end of a link; half of it is for what still waits.
+const closeTimeout = time.Second
 
 // urgentLimit is the size up to which calls and answers are urgent.
 const urgentLimit = 16 << 10
@@ -110,7 +110,7 @@ func (s *session) take(most int, full bool) (batch outgoing, drained []Flow, sha
 		}
 		s.urgent.piece(&p)
 	}
-	if s.closing && (s.urgent.size == 0 || time.Until(s.until) < farewell/2) {
+	if s.closing && (s.urgent.size == 0 || time.Until(s.until) < closeTimeout/2) {
 		s.urgent.frame(kindGoodbye, len(s.cause.Err.Error()), [][]byte{[]byte(s.cause.Err.Error())})
 		s.flush = false
 	}
@@ -155,7 +155,7 @@ func (s *session) writeLoop() error {
 		}
 		if done {
 			if cw, ok := s.conn.Conn.(interface{ CloseWrite() error }); ok {
-				// The reader goes on until the peer has read everything and closes, or the farewell is over:
+				// The reader goes on until the peer has read everything and closes, or the closeTimeout is over:
 				// closing now, with bytes unread, would send RST and could destroy the goodbye.
 				return cw.CloseWrite()
 			}
@@ -179,10 +179,10 @@ func (s *session) rest(full bool, keepalive <-chan time.Time) {
 		s.turn.Lock()
 	case <-s.wake:
 		s.turn.Lock()
-		if s.company.Expected() {
+		if s.coalescing.ShouldYield() {
 			before := s.queued()
 			runtime.Gosched()
-			s.company.Note(s.queued() > before)
+			s.coalescing.Observe(s.queued() > before)
 		}
 	case <-keepalive:
 		s.turn.Lock()

@@ -244,7 +244,7 @@ type Config struct {
 	// Outdated: the node has run on another store since this copy was written, so it may lack anything that came later.
 	Outdated bool
 	Env      Env
-	// Pages, if not nil, reports whether warren_0_5 is enabled, which counts with times (storedcounts.go) and habits need.
+	// Pages, if not nil, reports whether warren_0_5 is enabled, which counts with times (storedcounts.go) and consumer statistics need.
 	Pages func() bool
 	// Calendar may be nil: the copy then notes no ages.
 	Calendar Calendar

@@ -42,7 +42,7 @@ func (r *Replica) sendPosition() error {
 		return err
 	}
 	r.returns.retell()
-	r.habit.retell()
+	r.consumerStats.retell()
 	if err := r.tellMarks(); err != nil {
 		return err
 	}

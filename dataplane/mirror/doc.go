@@ -87,7 +87,7 @@
 //	14   Safe          Control  position before which a stream may be read
 //	15   Skip          Control  position at which an empty stream goes on
 //	16   Arrivals      Control  [position, from, to, …]: when the messages before a Position came
-//	17   Habit         Control  served, usual, longest: see queue.Habit
+//	17   ConsumerStats Control  served, usual, longest: see queue.ConsumerStats
 //
 // Publish costs 40 bytes at most beside the body and the names.
 //

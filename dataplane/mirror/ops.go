@@ -38,7 +38,7 @@ const (
 	opSkip
 	// With state.FeatureRelease5:
 	opArrivals
-	opHabit
+	opConsumerStats
 )
 
 // op is one decoded operation; which fields mean something depends on code (see doc.go for the formats).
@@ -59,8 +59,8 @@ type op struct {
 
 	returns []returnCount // Delivered
 
-	arrivals ages.Table  // Arrivals
-	habit    queue.Habit // Habit
+	arrivals      ages.Table          // Arrivals
+	consumerStats queue.ConsumerStats // ConsumerStats
 
 	oldest  uint64      // Position
 	members []gm.Member // Position, SyncStart, SyncEnd: whom it concerns
@@ -368,8 +368,8 @@ func (o *op) decode(r *wire.Reader, n int) (fields int, err error) {
 	case opArrivals:
 		o.arrivals = readArrivals(r)
 		return 1, nil
-	case opHabit:
-		o.habit = readHabit(r)
+	case opConsumerStats:
+		o.consumerStats = readConsumerStats(r)
 		return 3, nil
 	case opOrigins:
 		return 2, o.decodeOrigins(r)

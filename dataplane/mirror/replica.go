@@ -50,9 +50,9 @@ type Replica struct {
 	contested bool               // MirrorUnsynchronised is proposed and not committed
 	acting    bool               // MasterActing is proposed and not committed
 
-	arrivals  arrivals
-	habit     habit
-	storedRef uint64 // meta.nextRef as the disk has it, which may be ahead
+	arrivals      arrivals
+	consumerStats consumerStats
+	storedRef     uint64 // meta.nextRef as the disk has it, which may be ahead
 
 	catchUp
 	run        *syncRun
@@ -99,7 +99,7 @@ func New(c Config) (*Replica, error) {
 	}
 	r.missing, r.unknown = int(m.lacks.messages+c.Recovery.Lost), m.lacks.more || c.Recovery.More || c.Outdated
 	r.next = max(1, r.q.Stats().NextSeq)
-	origins, err := r.returns.load(r.arrivals.load(r.habit.load(r.q.Origins()), r.next))
+	origins, err := r.returns.load(r.arrivals.load(r.consumerStats.load(r.q.Origins()), r.next))
 	if err != nil {
 		return nil, fmt.Errorf("open copy of queue %q in vhost %q: %w", c.Name, c.VHost, err)
 	}
@@ -404,7 +404,7 @@ func (r *Replica) Flush() error {
 	if err := r.tellGathered(); err != nil {
 		return err
 	}
-	if err := r.tellHabit(); err != nil {
+	if err := r.tellConsumerStats(); err != nil {
 		return err
 	}
 	if err := r.tellReturns(false); err != nil {

@@ -89,8 +89,8 @@ func (r *Replica) apply(sender gm.Member, p *op) (need, error) {
 		return needNothing, r.skipTo(p.seq)
 	case opArrivals:
 		return needNothing, r.hearArrivals(p.arrivals)
-	case opHabit:
-		return needNothing, r.storeHabit(p.habit)
+	case opConsumerStats:
+		return needNothing, r.storeConsumerStats(p.consumerStats)
 	case opSyncStart:
 		r.applySyncStart(sender, p)
 		return needNothing, nil

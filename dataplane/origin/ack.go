@@ -56,8 +56,8 @@ func (a *Attachment) settle(ch *channel, ids []uint64, all verdict) {
 	if ch == nil || a.closed {
 		return
 	}
-	if ch.excused && all.outcome == protocol.Requeued {
-		all.cause = protocol.Excused
+	if ch.noPenalty && all.outcome == protocol.Requeued {
+		all.cause = protocol.NoPenalty
 	}
 	for _, id := range ids {
 		d, ok := ch.outstanding[id]
@@ -79,7 +79,7 @@ func (a *Attachment) settle(ch *channel, ids []uint64, all verdict) {
 		if v.outcome != protocol.Requeued { // a requeue needs no keeping: what nobody has outstanding is ready
 			a.keptAcks.Push(keptAck{Named: d.Named, batch: batch, outcome: v.outcome})
 			a.settled++
-		} else if !v.unseen && !ch.excused && ch.key.Channel&protocol.ResendMark == 0 {
+		} else if !v.unseen && !ch.noPenalty && ch.key.Channel&protocol.ResendMark == 0 {
 			a.recent.add(d.Position, v.cause)
 		}
 	}

@@ -103,7 +103,7 @@ type channel struct {
 	waits       bool   // to be told Unblocked
 	noted       uint64 // the delivery that note is about; see Annotate
 	note        []byte
-	excused     bool // see Excuse
+	noPenalty   bool // see RequeueWithoutPenalty
 }
 
 type consumer struct {

@@ -50,9 +50,9 @@ func (a *Attachment) Return(key Channel, ids []uint64, how Return) {
 // Requeue is Return for a basic.nack.
 func (a *Attachment) Requeue(key Channel, ids []uint64) { a.Return(key, ids, Return{Asked: true}) }
 
-// Excuse makes protocol.Excused the cause of all that the channel gives back from now on.
-func (a *Attachment) Excuse(key Channel) {
+// RequeueWithoutPenalty makes protocol.NoPenalty the cause of all that the channel gives back from now on.
+func (a *Attachment) RequeueWithoutPenalty(key Channel) {
 	if ch := a.channels[key]; ch != nil {
-		ch.excused = true
+		ch.noPenalty = true
 	}
 }

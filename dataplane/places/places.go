@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// patience is how long a connection has its place at least. It is short because the line moves by one Set in this time.
-	patience = 250 * time.Millisecond
+	// minHold is how long a connection has its place at least. It is short because the line moves by one Set in this time.
+	minHold = 250 * time.Millisecond
 	// A listener gets one of share descriptors, so that all of them together stay within the quarter that clients leave.
 	share = 32
 	least = 16
@@ -79,9 +79,9 @@ func (s *Set) try(p *Place) (yielded *Place, wait time.Duration) {
 	if len(s.taken) >= s.size {
 		yielded = s.nextToYield()
 		if yielded == nil {
-			return nil, patience
+			return nil, minHold
 		}
-		wait = patience - time.Since(yielded.offered)
+		wait = minHold - time.Since(yielded.offered)
 		if wait > 0 {
 			return nil, wait
 		}

@@ -36,9 +36,9 @@ func TestOldestOfTheGreediestAddressYields(t *testing.T) {
 		modest := arrive(t, s, 1, 0)
 		time.Sleep(time.Second)
 		older := arrive(t, s, 2, 0)
-		time.Sleep(patience / 2)
+		time.Sleep(minHold / 2)
 		newer := arrive(t, s, 2, 0)
-		arrive(t, s, 3, patience/2)
+		arrive(t, s, 3, minHold/2)
 		if modest.closed || !older.closed || newer.closed {
 			t.Errorf("closed: modest %v, older %v, newer %v", modest.closed, older.closed, newer.closed)
 		}
@@ -56,7 +56,7 @@ func TestKeptPlacesAreWaitedFor(t *testing.T) {
 			t.Fatalf("error %v; closed: late %v, served %v", err, late.closed, served.closed)
 		}
 		served.Offer()
-		next := arrive(t, s, 1, patience)
+		next := arrive(t, s, 1, minHold)
 		served.Leave() // it has no place any more, and frees none
 		time.AfterFunc(time.Millisecond, next.Leave)
 		arrive(t, s, 1, time.Millisecond)

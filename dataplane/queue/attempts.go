@@ -229,7 +229,7 @@ func (p *Process) requeue(seq uint64, m *protocol.Ack, carried bool) {
 	switch {
 	case carried:
 		p.ready.giveBack(seq)
-	case m.Unseen, m.Cause == protocol.Excused && (p.set.Retry.Attempts != nil || p.set.Held == HeldBySeal):
+	case m.Unseen, m.Cause == protocol.NoPenalty && (p.set.Retry.Attempts != nil || p.set.Held == HeldBySeal):
 		p.attempts.withdraw(seq)
 		p.ready.giveBack(seq)
 	case p.returned(seq):

@@ -230,7 +230,7 @@ func (p *Process) Promote(b Backing, epoch uint64, fresh bool) error {
 	p.chooseKind()
 	p.restores.load()
 	p.loadRetries()
-	p.loadHabit()
+	p.loadConsumerStats()
 	if b.Returns(DoubtLine) == 0 {
 		p.beginCounting()
 	}
@@ -375,7 +375,7 @@ func (p *Process) Flush(allowed bool, still func() bool) (outs []Output, more bo
 			return nil, false, p.anew()
 		}
 		p.attempts.store()
-		p.keepHabit()
+		p.keepConsumerStats()
 		p.remove(p.drops.ranges, ReasonAcked)
 		p.drops = drops{}
 	} else if p.life.ending && p.now >= p.life.endTold+retryUnused {

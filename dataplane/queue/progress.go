@@ -22,7 +22,7 @@ const (
 // progress is how the consumers get on in this term (backlogs.md, What a master notes). See info.Work.
 type progress struct {
 	finished, repeats  int64
-	served             bool // see Habit
+	served             bool // see ConsumerStats
 	visits             visits
 	usual              float64
 	longest, longestAt int64
@@ -35,7 +35,7 @@ type progress struct {
 	taken              int64 // standing.finished when followOutcomes looked last
 	attended           int64
 	expiredBefore      uint64 // that time
-	kept               Habit
+	kept               ConsumerStats
 	keptAt             int64
 }
 
@@ -108,7 +108,7 @@ func (p *Process) noteSettled(seq uint64, u *unacked, m *protocol.Ack) {
 	}
 	if m.Outcome == protocol.Requeued {
 		switch {
-		case u.carried || m.Unseen || m.Cause == protocol.Excused:
+		case u.carried || m.Unseen || m.Cause == protocol.NoPenalty:
 		case !p.retries.has(seq):
 			p.noteReturn(seq, u, m)
 		case u.again:

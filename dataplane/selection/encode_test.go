@@ -11,7 +11,7 @@ import (
 func TestBatchArrivesAsItWasSent(t *testing.T) {
 	for _, sent := range []Batch{
 		{Queue: 7, Epochs: Numbers{0, 300}, Seqs: Numbers{1, math.MaxUint64}},
-		{Queue: 7, Epochs: Numbers{1}, Seqs: Numbers{128}, Way: &Way{To: "a"}, Targets: Numbers{9}, Again: true},
+		{Queue: 7, Epochs: Numbers{1}, Seqs: Numbers{128}, Destination: &Destination{To: "a"}, Targets: Numbers{9}, Again: true},
 	} {
 		var arrived Batch
 		b, err := msgpack.Marshal(&sent)

@@ -17,14 +17,14 @@ type Search struct {
 	Horizon  Horizon   `msgpack:"horizon"` // of the step before
 }
 
-// Order has the selected messages of a queue moved, or deleted if Way is nil.
+// Order has the selected messages of a queue moved, or deleted if Destination is nil.
 type Order struct {
-	VHost  string    `msgpack:"vhost"`
-	Queue  string    `msgpack:"queue"`
-	Select Selection `msgpack:"select"`
-	Way    *Way      `msgpack:"way"`
-	Rate   int       `msgpack:"rate"` // messages a second; 0: no limit
-	DryRun bool      `msgpack:"dry_run"`
+	VHost       string       `msgpack:"vhost"`
+	Queue       string       `msgpack:"queue"`
+	Select      Selection    `msgpack:"select"`
+	Destination *Destination `msgpack:"way"`
+	Rate        int          `msgpack:"rate"` // messages a second; 0: no limit
+	DryRun      bool         `msgpack:"dry_run"`
 	// Login is who runs the tool, by its own account.
 	Login string `msgpack:"login"`
 }
@@ -114,11 +114,11 @@ type Batch struct {
 	Epochs Numbers `msgpack:"e"`
 	Seqs   Numbers `msgpack:"s"`
 
-	Way       *Way    `msgpack:"w"`
-	Targets   Numbers `msgpack:"t"` // for each message
-	CutDeaths bool    `msgpack:"d"` // see Way.Rewrite
-	Spare     bool    `msgpack:"p"` // the targets refuse what would push others out
-	Again     bool    `msgpack:"a"` // an earlier attempt has had no answer
+	Destination *Destination `msgpack:"w"`
+	Targets     Numbers      `msgpack:"t"` // for each message
+	CutDeaths   bool         `msgpack:"d"` // see Destination.Rewrite
+	Spare       bool         `msgpack:"p"` // the targets refuse what would push others out
+	Again       bool         `msgpack:"a"` // an earlier attempt has had no answer
 }
 
 // Fate is what became of a message of a Batch.

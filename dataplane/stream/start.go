@@ -24,8 +24,8 @@ const (
 type Start struct {
 	Kind  StartKind `msgpack:"k"`
 	Value int64     `msgpack:"v"`
-	// Patient is the argument AwaitCopies.
-	Patient bool `msgpack:"-"`
+	// AwaitCopies is the consumer argument of that name.
+	AwaitCopies bool `msgpack:"-"`
 }
 
 // AwaitCopies is an argument of a consumer. If it is true, the consumer passes a lost message only when every copy has

@@ -20,7 +20,7 @@ import (
 	"warren/integration/cluster"
 )
 
-const browserPatience = time.Minute // for what a page shall show; other tests may keep the machine busy
+const browserTimeout = time.Minute // for what a page shall show; other tests may keep the machine busy
 
 // browser is a headless Chromium with one page. It is steered through a pipe, in the DevTools protocol.
 type browser struct {
@@ -71,7 +71,7 @@ func startBrowser(t testing.TB, home string) *browser {
 	t.Cleanup(func() {
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // its other processes write to the profile, too
 		_ = cmd.Wait()
-		cluster.Eventually(t, browserPatience, "Chromium's profile can be removed", func() bool { return os.RemoveAll(profile) == nil })
+		cluster.Eventually(t, browserTimeout, "Chromium's profile can be removed", func() bool { return os.RemoveAll(profile) == nil })
 		_, _, _, _ = toChromium.Close(), toTest.Close(), fromTest.Close(), fromChromium.Close()
 		reader.Wait()
 	})
@@ -182,7 +182,7 @@ func (b *browser) try(method string, params map[string]any, result any) error {
 				b.t.Fatalf("%s: %v", method, err)
 			}
 		}
-	case <-time.After(browserPatience):
+	case <-time.After(browserTimeout):
 		b.t.Fatalf("%s: no answer", method)
 	}
 	return nil
@@ -211,7 +211,7 @@ func (b *browser) eval(script string) (any, error) {
 func (b *browser) wait(what, script string) {
 	b.t.Helper()
 	var err error
-	for end := time.Now().Add(browserPatience); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(browserTimeout); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
 		var ok any
 		ok, err = b.eval(script)
 		if ok == true {
@@ -219,7 +219,7 @@ func (b *browser) wait(what, script string) {
 		}
 	}
 	shown, _ := b.eval(`document.body.innerText`)
-	b.t.Fatalf("%s: not within %v (%v); the page shows\n%v", what, browserPatience, err, shown)
+	b.t.Fatalf("%s: not within %v (%v); the page shows\n%v", what, browserTimeout, err, shown)
 }
 
 // quoted is a text as a literal of JavaScript.

@@ -276,7 +276,7 @@ func takePictures(t *testing.T, c *cluster.Cluster, b *browser, dir string) {
 // becomes waits until an answer of node 2's HTTP API has a text in it, or with not, has it no longer.
 func becomes(t testing.TB, c *cluster.Cluster, path, want string, not bool) {
 	t.Helper()
-	cluster.Eventually(t, browserPatience, fmt.Sprintf("%s has %s: %t", path, want, !not), func() bool {
+	cluster.Eventually(t, browserTimeout, fmt.Sprintf("%s has %s: %t", path, want, !not), func() bool {
 		_, text := harness.HTTPAPI(t, c, 2, "GET", path, "")
 		return strings.Contains(text, want) != not
 	})

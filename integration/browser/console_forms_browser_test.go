@@ -43,7 +43,7 @@ func TestConsoleAdministration(t *testing.T) {
 // answers waits until an answer of the HTTP API has a text in it.
 func answers(t *testing.T, c *cluster.Cluster, path, want string) {
 	t.Helper()
-	cluster.Eventually(t, browserPatience, path+" has "+want, func() bool {
+	cluster.Eventually(t, browserTimeout, path+" has "+want, func() bool {
 		_, text := harness.HTTPAPI(t, c, 1, "GET", path, "")
 		return strings.Contains(text, want)
 	})
@@ -224,11 +224,11 @@ func feedQueues(t *testing.T, c *cluster.Cluster) {
 }
 
 func consoleReportsGrowth(t *testing.T, c *cluster.Cluster, b *browser) {
-	cluster.Eventually(t, browserPatience, "the queues have a history", func() bool {
+	cluster.Eventually(t, browserTimeout, "the queues have a history", func() bool {
 		_, text := harness.HTTPAPI(t, c, 1, "GET", "queues/%2F/retry?lengths_age=60&lengths_incr=5&columns=messages_details", "")
 		return strings.Count(text, "timestamp") > 3
 	})
-	cluster.Eventually(t, browserPatience, "the API has the retry queue's rate near 0, not near 50", func() bool {
+	cluster.Eventually(t, browserTimeout, "the API has the retry queue's rate near 0, not near 50", func() bool {
 		var q struct {
 			Details struct{ Rate float64 } `json:"messages_details"`
 		}
@@ -254,7 +254,7 @@ func consoleDeletesUser(t *testing.T, c *cluster.Cluster, b *browser) {
 	b.click("Delete")
 	b.sees("connections are closed")
 	b.submit("Delete")
-	cluster.Eventually(t, browserPatience, "the user's connection is closed", conn.IsClosed)
+	cluster.Eventually(t, browserTimeout, "the user's connection is closed", conn.IsClosed)
 }
 
 func consoleAsksBeforeMaintenance(t *testing.T, c *cluster.Cluster, b *browser) {

@@ -109,7 +109,7 @@ func consoleChangesTopology(t *testing.T, c *cluster.Cluster, b *browser) {
 	b.open("definitions")
 	b.click("Download definitions")
 	file := filepath.Join(dir, "definitions.json")
-	cluster.Eventually(t, browserPatience, "the download has the exchange", func() bool {
+	cluster.Eventually(t, browserTimeout, "the download has the exchange", func() bool {
 		text, err := os.ReadFile(file)
 		return err == nil && strings.Contains(string(text), `"news"`)
 	})

@@ -33,7 +33,7 @@ func leaveSessions(t *testing.T, at string) {
 		On(packet.Filter{Text: "plain", QoS: 1}).On(packet.Filter{Text: "far", QoS: 1}, identifiedAs(200_000_000)).Leave()
 	harness.GadgetAt(t, at, "mourner", packet.V5, nil).On(packet.Filter{Text: "wills", QoS: 1}).Leave()
 	writer := harness.GadgetAt(t, at, "writer", packet.V5, nil).Put("a/1", "1", 1, false)
-	writer.Did(writer.Publish(writer.Patience(), &packet.Packet{Topic: "a/2", Payload: []byte("2"), QoS: 1, Properties: tagged}))
+	writer.Did(writer.Publish(writer.Context(), &packet.Packet{Topic: "a/2", Payload: []byte("2"), QoS: 1, Properties: tagged}))
 	writer.Put("zero", "0", 1, false).Leave()
 	dieWithWill(t, at, "returns", 3000)
 }
@@ -60,7 +60,7 @@ func sessionsGoOn(t *testing.T, at string) {
 	byQoS := map[byte]string{} // two queues have no common order
 	for range 5 {
 		m := three.Take()
-		three.Did(three.Acknowledge(three.Patience(), m))
+		three.Did(three.Acknowledge(three.Context(), m))
 		byQoS[m.QoS] += string(m.Payload) + " "
 	}
 	if byQoS[0] != "0 " || byQoS[1] != "1 2 own new " {
@@ -107,7 +107,7 @@ func TestMQTTAdoption(t *testing.T) {
 	mourner.Leave()
 
 	writer, expires := harness.GadgetAt(t, ours, "writer", packet.V5, nil), packet.Properties{{ID: packet.MessageExpiry, Number: 3000}}
-	writer.Did(writer.Publish(writer.Patience(), &packet.Packet{Topic: "a/5", Payload: []byte("back"), QoS: 1, Properties: expires}))
+	writer.Did(writer.Publish(writer.Context(), &packet.Packet{Topic: "a/5", Payload: []byte("back"), QoS: 1, Properties: expires}))
 	writer.Leave()
 	o.Refuses("Roll back", "", "amq.mqtt.retained (--accept mqtt)")
 	if out, err := o.Try("Roll back", "--accept mqtt"); err != nil {

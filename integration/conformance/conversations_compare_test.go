@@ -30,8 +30,8 @@ import (
 const (
 	// settling is how long RabbitMQ gets for its deliveries. One that comes later is not demanded of Warren.
 	settling = 40 * time.Millisecond
-	// patience is how long a broker may take for an answer or a delivery that is due.
-	patience = 3 * time.Second
+	// timeout is how long a broker may take for an answer or a delivery that is due.
+	timeout = 3 * time.Second
 	// runsPerVHost is after how many runs their leftovers are removed.
 	runsPerVHost = 40
 )
@@ -249,7 +249,7 @@ func (m *match) difference(lines []string, counts bool) string {
 		if !slices.Contains(ours.heard(), message) && excused(stepOf(message)) {
 			continue
 		}
-		for end := time.Now().Add(patience); !slices.Contains(ours.heard(), message); time.Sleep(5 * time.Millisecond) {
+		for end := time.Now().Add(timeout); !slices.Contains(ours.heard(), message); time.Sleep(5 * time.Millisecond) {
 			if time.Now().After(end) {
 				return fmt.Sprintf("this does not come: %.400q\nthese do: %.400q", message, ours.heard())
 			}

@@ -294,7 +294,7 @@ func (l *deviceLink) ask(first byte, s step, body []byte, want ...packet.Type) e
 			return fmt.Errorf("the answer is %+v", *p)
 		}
 		return nil
-	case <-time.After(patience):
+	case <-time.After(timeout):
 		return errors.New("no answer comes")
 	}
 }

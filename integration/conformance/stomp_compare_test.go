@@ -180,7 +180,7 @@ func (s *stomper) await(ends func(step) bool) error {
 			if ends(answer) {
 				return nil
 			}
-		case <-time.After(patience):
+		case <-time.After(timeout):
 			return errors.New("no answer comes")
 		}
 	}

@@ -43,9 +43,9 @@ type webSocket struct {
 // dialAs connects to the first address, or if there was a step "websocket", to the second.
 func dialAs(how step, tcp, web, subprotocol string) (net.Conn, error) {
 	if how.verb == "" {
-		return net.DialTimeout("tcp", tcp, patience)
+		return net.DialTimeout("tcp", tcp, timeout)
 	}
-	nc, err := net.DialTimeout("tcp", web, patience)
+	nc, err := net.DialTimeout("tcp", web, timeout)
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +63,7 @@ func (ws *webSocket) upgrade(subprotocol string) error {
 		"Sec-WebSocket-Key: %s\r\nSec-WebSocket-Protocol: %s\r\n%s\r\n\r\n",
 		how.text("method", "GET"), how.text("path", "/ws"), how.text("host", "a"), how.text("connection", "Upgrade"),
 		how.text("upgrade", "websocket"), how.text("version", "13"), key, how.text("protocol", subprotocol), how.text("header", "A: b"))
-	_ = ws.SetDeadline(time.Now().Add(patience)) // a socket that is closed fails the write
+	_ = ws.SetDeadline(time.Now().Add(timeout)) // a socket that is closed fails the write
 	if _, err := io.WriteString(ws.Conn, request); err != nil {
 		return err
 	}

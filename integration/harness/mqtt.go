@@ -24,7 +24,7 @@ func TryGadget(t *testing.T, address string, login packet.Login) (*Gadget, error
 	}
 	g := &Gadget{Client: mqtttest.New(nc, login.Version), t: t}
 	t.Cleanup(g.Close)
-	granted, err := g.Client.Ask(g.Patience(), &packet.Packet{
+	granted, err := g.Client.Ask(g.Context(), &packet.Packet{
 		Type: packet.Connect, Properties: packet.Properties{{ID: packet.SessionExpiry, Number: 3600}},
 		Login: &login,
 	}, packet.ConnAck)
@@ -51,7 +51,7 @@ func CleanGadget(t *testing.T, address, id string) *Gadget {
 	return g
 }
 
-func (g *Gadget) Patience() context.Context {
+func (g *Gadget) Context() context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), Hang)
 	g.t.Cleanup(cancel)
 	return ctx
@@ -67,7 +67,7 @@ func (g *Gadget) Did(err error) *Gadget {
 
 func (g *Gadget) Ask(p *packet.Packet, want packet.Type) *Gadget {
 	g.t.Helper()
-	_, err := g.Client.Ask(g.Patience(), p, want)
+	_, err := g.Client.Ask(g.Context(), p, want)
 	return g.Did(err)
 }
 
@@ -78,7 +78,7 @@ func (g *Gadget) On(f packet.Filter, more ...packet.Property) *Gadget {
 
 func (g *Gadget) Put(topic, body string, qos byte, retain bool) *Gadget {
 	g.t.Helper()
-	return g.Did(g.Publish(g.Patience(), &packet.Packet{Topic: topic, Payload: []byte(body), QoS: qos, Retain: retain}))
+	return g.Did(g.Publish(g.Context(), &packet.Packet{Topic: topic, Payload: []byte(body), QoS: qos, Retain: retain}))
 }
 
 func (g *Gadget) Resumed() *Gadget {
@@ -117,7 +117,7 @@ func (g *Gadget) Gets(bodies ...string) (m *packet.Packet) {
 	g.t.Helper()
 	for _, body := range bodies {
 		m = g.Next(body)
-		g.Did(g.Acknowledge(g.Patience(), m))
+		g.Did(g.Acknowledge(g.Context(), m))
 	}
 	return m
 }
@@ -126,7 +126,7 @@ func (g *Gadget) Gets(bodies ...string) (m *packet.Packet) {
 func (g *Gadget) Leave() {
 	g.t.Helper()
 	g.Did(g.Send(&packet.Packet{Type: packet.Disconnect}))
-	if p, err := g.Answer(g.Patience(), packet.Disconnect); err != mqtttest.ErrClosed {
+	if p, err := g.Answer(g.Context(), packet.Disconnect); err != mqtttest.ErrClosed {
 		g.t.Fatalf("after DISCONNECT: %+v, %v", p, err)
 	}
 }

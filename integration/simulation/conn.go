@@ -338,8 +338,8 @@ func (c *conn) end(why error) {
 	c.out.forget()
 }
 
-// farewell is what the system tells the other end when this one's process has ended: a reset if something waits to be read.
-func (c *conn) farewell() error {
+// closeReason is what the system tells the other end when this one's process has ended: a reset if something waits to be read.
+func (c *conn) closeReason() error {
 	c.in.net.mu.Lock()
 	defer c.in.net.mu.Unlock()
 	if q := c.in.packets; len(q) > 0 && q[0].end == nil && !q[0].at.After(time.Now()) {
@@ -354,8 +354,8 @@ func (c *conn) SetLinger(seconds int) error {
 	return nil
 }
 
-// Sight tells a link what the kernel would: how much has not reached the other machine.
-func (c *conn) Sight() (s fair.Sighting, known bool) {
+// TCPStats tells a link what the kernel would: how much has not reached the other machine.
+func (c *conn) TCPStats() (s fair.TCPStats, known bool) {
 	p := c.out
 	p.net.mu.Lock()
 	defer p.net.mu.Unlock()

@@ -141,7 +141,7 @@ func (p *process) kill(told bool) {
 	}
 	for c := range conns {
 		if told {
-			c.once.Do(func() { c.end(c.farewell()) })
+			c.once.Do(func() { c.end(c.closeReason()) })
 		} else {
 			c.drop()
 		}

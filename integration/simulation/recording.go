@@ -21,10 +21,10 @@ var recording *recorder
 type recorder struct {
 	to    io.Writer // takes a line at a time, from any goroutine
 	began time.Time
-	// patience, unless it is 0, is for how long nothing may happen but logging. A client that waits without a deadline
+	// idleLimit, unless it is 0, is for how long nothing may happen but logging. A client that waits without a deadline
 	// would otherwise keep the history going for ever.
-	patience time.Duration
-	happened atomic.Int64 // the time of the last line that is not of the log
+	idleLimit time.Duration
+	happened  atomic.Int64 // the time of the last line that is not of the log
 }
 
 func (r *recorder) add(kind trace.Kind, subject, text string) {
@@ -37,9 +37,9 @@ func (r *recorder) add(kind trace.Kind, subject, text string) {
 	}
 	if kind != trace.Log {
 		r.happened.Store(int64(line.At))
-	} else if r.patience > 0 && line.At-time.Duration(r.happened.Load()) > r.patience {
+	} else if r.idleLimit > 0 && line.At-time.Duration(r.happened.Load()) > r.idleLimit {
 		debug.SetTraceback("all")
-		panic(fmt.Sprintf("the history has stood still for %v of virtual time", r.patience))
+		panic(fmt.Sprintf("the history has stood still for %v of virtual time", r.idleLimit))
 	}
 }
 

@@ -41,7 +41,7 @@ func playHere(t *testing.T, dir string) {
 	synctest.Test(t, func(t *testing.T) {
 		recording = &recorder{to: file, began: time.Now()}
 		if sc.Kind == queuesKind {
-			recording.patience = time.Hour
+			recording.idleLimit = time.Hour
 		}
 		players[sc.Kind](t, sc)
 		if steps != nil { // with it, the hash covers what leaves no other line

@@ -16,7 +16,7 @@ func (n *Node) suspend() (resume func()) {
 	}
 }
 
-// hiccups suspends a node again and again, for about as long as its masters' patience lasts.
+// hiccups suspends a node again and again, for about as long as its masters' silence limit.
 func hiccups(n *Node, rng *rand.Rand) (mend func()) {
 	own, stop, done := fork(rng), make(chan struct{}), make(chan struct{})
 	wait := func(most time.Duration) {

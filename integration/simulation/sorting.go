@@ -29,7 +29,7 @@ const (
 )
 
 // sortedKinds say where the messages of each kind are to go. No order selects the kind "stay".
-var sortedKinds = map[string]*selection.Way{"park": {To: sortedParked}, "back": {}, "drop": nil, "pick": nil, "stay": nil}
+var sortedKinds = map[string]*selection.Destination{"park": {To: sortedParked}, "back": {}, "drop": nil, "pick": nil, "stay": nil}
 
 // sortedMessage is what the clients and the operator know of one message.
 type sortedMessage struct {
@@ -148,7 +148,7 @@ func (s *sorting) consumeOne(ctx context.Context, ch *rabbit.Channel, rng *rand.
 // order has any node deal with one kind of messages, of one lot or of all, and follows the task.
 func (s *sorting) order(rng *rand.Rand) {
 	kind, lot := oneOf(rng, "park", "park", "back", "drop", "pick"), 0
-	o := selection.Order{VHost: "/", Queue: sortedSource, Way: sortedKinds[kind], Select: selection.Selection{Headers: map[string]string{"kind": kind}}}
+	o := selection.Order{VHost: "/", Queue: sortedSource, Destination: sortedKinds[kind], Select: selection.Selection{Headers: map[string]string{"kind": kind}}}
 	var meant []*sortedMessage
 	s.locked(func() {
 		if kind == "drop" || rng.IntN(2) == 0 {

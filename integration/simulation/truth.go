@@ -166,8 +166,8 @@ func (n *Node) denials(absent []*Node) (wrong []string) {
 	return wrong
 }
 
-// reportedHealthy waits until no node finds anything wrong, but for the kinds of findings that are excused.
-func (c *Cluster) reportedHealthy(excused ...string) {
+// reportedHealthy waits until no node finds anything wrong, but for the kinds of findings that are tolerated.
+func (c *Cluster) reportedHealthy(tolerated ...string) {
 	c.t.Helper()
 	c.await(mending, "the healed cluster is reported as healthy", func() error {
 		for _, n := range c.Nodes {
@@ -176,7 +176,7 @@ func (c *Cluster) reportedHealthy(excused ...string) {
 				return fmt.Errorf("ask %s: %w", n.Name(), err)
 			}
 			for _, f := range d.Findings {
-				if f.Severity != admin.SeverityNote && !slices.Contains(excused, f.Kind) {
+				if f.Severity != admin.SeverityNote && !slices.Contains(tolerated, f.Kind) {
 					return fmt.Errorf("%s finds %+v", n.Name(), f)
 				}
 			}

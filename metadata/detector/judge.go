@@ -70,8 +70,8 @@ func (c *core) minority(now time.Duration, voters []string, term uint64) (why st
 	return ""
 }
 
-// leaderPatience is how long an election may take that needs the votes of nodes which have started anew.
-const leaderPatience = 10 * time.Second
+// electionWait is how long an election may take that needs the votes of nodes which have started anew.
+const electionWait = 10 * time.Second
 
 // leaderless says why this node has to pause although it reaches a majority, if it has to. A voter that has come back without its metadata, or with old ones,
 // sends heartbeats and casts no vote.
@@ -85,7 +85,7 @@ func (c *core) leaderless(now time.Duration, voters []string, leader string) (wh
 			settled++
 		}
 	}
-	if now-c.led < leaderPatience || settled > len(voters)/2 {
+	if now-c.led < electionWait || settled > len(voters)/2 {
 		return ""
 	}
 	return "cannot reach a majority of the voters: some are still starting, and elect no leader"
@@ -104,8 +104,8 @@ func (c *core) heardSince(then time.Duration, of state.Place) (alive, newer bool
 	return p.incarnation == of.Incarnation && p.heard > then, p.incarnation > of.Incarnation
 }
 
-// patience is how long a new leader waits for a node's answer: the time that it was silent before counts.
-func (c *core) patience(now time.Duration, node string) time.Duration {
+// probeTimeout is how long a new leader waits for a node's answer: the time that it was silent before counts.
+func (c *core) probeTimeout(now time.Duration, node string) time.Duration {
 	left := c.t.Unreachable - (now - c.peer(now, node).heard)
 	return max(left, 2*c.t.Interval)
 }

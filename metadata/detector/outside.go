@@ -23,10 +23,10 @@ type Links interface {
 
 // These are counted in ticks.
 const (
-	// lossyPatience leaves a lossy link the time to take a detour.
-	lossyPatience = 2
-	// outsidePatience is for a leader whose links are broken in other ways. It is also the pause between two attempts.
-	outsidePatience = 4
+	// lossyTicks leaves a lossy link the time to take a detour.
+	lossyTicks = 2
+	// outsideTicks is for a leader whose links are broken in other ways. It is also the pause between two attempts.
+	outsideTicks = 4
 )
 
 // outside is for how many ticks each node has been in no sound majority. Only Run's goroutine uses it.
@@ -45,7 +45,7 @@ func (d *Detector) judgeLinks(now time.Duration, voters []string, leader string)
 	var limping []string
 	for _, name := range slices.Sorted(maps.Keys(lossy)) {
 		ticks[name] = o.ticks[name] + 1
-		if lossy[name] && ticks[name] >= lossyPatience {
+		if lossy[name] && ticks[name] >= lossyTicks {
 			limping = append(limping, name)
 		}
 	}
@@ -54,7 +54,7 @@ func (d *Detector) judgeLinks(now time.Duration, voters []string, leader string)
 	case o.pause > 0:
 	case leader == d.cfg.Self:
 		return d.takeOut(limping)
-	case slices.Contains(limping, leader) || ticks[leader] >= outsidePatience:
+	case slices.Contains(limping, leader) || ticks[leader] >= outsideTicks:
 		d.log.Warn("the metadata leader has no sound links to a majority", "peer", leader)
 		d.cfg.Raft.ElectNow(leader)
 		ticks[leader] = 0
@@ -97,7 +97,7 @@ func (d *Detector) takeOut(limping []string) (down []state.DownNode) {
 		return nil
 	}
 	if !d.cfg.Links.BetterWithout(names) {
-		d.outside.pause = outsidePatience
+		d.outside.pause = outsideTicks
 		return nil
 	}
 	d.log.Warn("the links of these nodes lose too many packets; the cluster goes on without them", "nodes", names)

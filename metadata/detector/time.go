@@ -46,14 +46,14 @@ func (t *sharedTime) tell(now time.Duration) int64 {
 }
 
 // lead says whether this node, which leads, has the cluster's time. Its clock becomes that time if no voter has one to tell: when all
-// were heard, or after patience. So long it also waits for a prompt heartbeat.
-func (t *sharedTime) lead(now, patience time.Duration, allHeard bool) bool {
+// were heard, or after probeTimeout. So long it also waits for a prompt heartbeat.
+func (t *sharedTime) lead(now, probeTimeout time.Duration, allHeard bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.led == 0 {
 		t.led = now
 	}
-	if (t.doubt || !t.has.Load() && !allHeard) && now-t.led < patience {
+	if (t.doubt || !t.has.Load() && !allHeard) && now-t.led < probeTimeout {
 		return false
 	}
 	t.has.Store(true)
@@ -126,11 +126,11 @@ func (d *Detector) leadTime() bool {
 		allHeard = d.core.heardAll(voters)
 		d.mu.RUnlock()
 	}
-	return d.time.lead(d.cfg.Clock(), d.timePatience(), allHeard)
+	return d.time.lead(d.cfg.Clock(), d.voterWait(), allHeard)
 }
 
-// timePatience is for how long a leader without the cluster's time waits for silent voters.
-func (d *Detector) timePatience() time.Duration { return 2 * d.cfg.Timing.Interval }
+// voterWait is for how long a leader without the cluster's time waits for silent voters.
+func (d *Detector) voterWait() time.Duration { return 2 * d.cfg.Timing.Interval }
 
 // Time is the time that all nodes of the cluster share, in Unix milliseconds. It flows evenly: clocks that are set do not move it.
 func (d *Detector) Time() int64 { return d.time.at(d.cfg.Clock()) }
@@ -138,7 +138,7 @@ func (d *Detector) Time() int64 { return d.time.at(d.cfg.Clock()) }
 // LearnTime waits until Time is the cluster's: until this node leads, or the leader has answered promptly. It gives up when ctx ends,
 // and after three seconds or six heartbeats. A node calls it before its queues run, since their messages would expire by its own clock.
 func (d *Detector) LearnTime(ctx context.Context) {
-	late := time.NewTimer(max(timeWait, 3*d.timePatience()))
+	late := time.NewTimer(max(timeWait, 3*d.voterWait()))
 	defer late.Stop()
 	again := time.NewTicker(d.cfg.Timing.Interval)
 	defer again.Stop()

@@ -45,8 +45,8 @@ type Claim struct {
 }
 
 const (
-	// formPatience is for how long it is ordinary that the peers of a new cluster have not been started yet.
-	formPatience  = 5 * time.Minute
+	// formWarnAfter is for how long it is ordinary that the peers of a new cluster have not been started yet.
+	formWarnAfter = 5 * time.Minute
 	formPause     = 50 * time.Millisecond // between two rounds of questions
 	askTimeout    = time.Second           // for one peer's answer, at first
 	maxAskTimeout = 8 * time.Second       // for one that is far away: no round trip is measured yet
@@ -140,7 +140,7 @@ func (s *Store) form() {
 			s.waitFor("")
 			return
 		}
-		if time.Since(began) > formPatience {
+		if time.Since(began) > formWarnAfter {
 			now.ordinary = ""
 		}
 		if now != said && now.reason != "" && s.ctx.Err() == nil {

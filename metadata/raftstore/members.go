@@ -45,8 +45,8 @@ func (s *Store) tend(ctx context.Context) {
 	}
 }
 
-// votePatience bounds AwaitVote: the leader gives one vote in each tendPause.
-const votePatience = 10 * tendPause
+// voteTimeout bounds AwaitVote: the leader gives one vote in each tendPause.
+const voteTimeout = 10 * tendPause
 
 // LacksVote says whether this node does not vote although a seat is free.
 func (s *Store) LacksVote() bool {
@@ -57,7 +57,7 @@ func (s *Store) LacksVote() bool {
 // AwaitVote waits while this node, which is up, lacks its vote, but a few seconds at most.
 func (s *Store) AwaitVote(ctx context.Context) {
 	leader, _ := s.Leader()
-	waiting, cancel := context.WithTimeout(ctx, votePatience+2*tripsPerDial*s.cfg.RoundTrip(leader))
+	waiting, cancel := context.WithTimeout(ctx, voteTimeout+2*tripsPerDial*s.cfg.RoundTrip(leader))
 	defer cancel()
 	if !retry.Until(waiting, func() bool { return !s.LacksVote() }) && ctx.Err() == nil {
 		s.log.Warn("this node has no vote yet; look at cluster_status before you stop another one")

@@ -22,8 +22,8 @@ const (
 	yieldTimeout = 30 * time.Second
 	// undoTimeout is how long a switch that has failed tries to remove a seal.
 	undoTimeout = 20 * time.Second
-	// patience is after how long the operator is told that the switch waits for a cluster.
-	patience = 3 * time.Second
+	// noticeAfter is after how long the operator is told that the switch waits for a cluster.
+	noticeAfter = 3 * time.Second
 )
 
 // PromoteOptions say which cluster takes over.
@@ -342,8 +342,8 @@ func (p *promotion) watch(ctx context.Context, s *backup.Site, text string) (sto
 	var watching sync.WaitGroup
 	ctx, cancel := context.WithCancel(ctx)
 	watching.Go(func() {
-		for retry.Sleep(ctx, patience) {
-			if !s.Answers(ctx, patience) && ctx.Err() == nil {
+		for retry.Sleep(ctx, noticeAfter) {
+			if !s.Answers(ctx, noticeAfter) && ctx.Err() == nil {
 				p.say("Waiting: %s", text)
 				return
 			}

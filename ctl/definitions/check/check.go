@@ -33,8 +33,8 @@ type Options struct {
 	Adopted bool
 	// Alone: the metadata are not known yet. Only what is wrong whatever they hold is refused.
 	Alone bool
-	// Excused are the refusals by the metadata that do not count, since the cluster may differ from them in that respect.
-	Excused []state.Code
+	// Tolerated are the refusals by the metadata that do not count, since the cluster may differ from them in that respect.
+	Tolerated []state.Code
 	// Memory is each node's memory watermark in bytes; 0: any number of objects may be created.
 	Memory uint64
 	// MaxQueues is how many queues the cluster may have after Restore; 0: any number.
@@ -198,7 +198,7 @@ func (c *checker) unchanged() { c.out.Report.Unchanged++ }
 
 func (c *checker) refuse(subject string, err error) {
 	var refused *state.Error
-	if errors.As(err, &refused) && (c.o.Alone || slices.Contains(c.o.Excused, refused.Code)) {
+	if errors.As(err, &refused) && (c.o.Alone || slices.Contains(c.o.Tolerated, refused.Code)) {
 		return
 	}
 	if c.out.Fault == nil {

@@ -12,7 +12,7 @@ import (
 const (
 	firstOffset = 1000
 	offsets     = 125
-	stride      = 40 // the console's ports and Prometheus's are only 20 apart, and a cluster needs both rows
+	spacing     = 40 // the console's ports and Prometheus's are only 20 apart, and a cluster needs both rows
 	maxNodes    = 16
 	claimPort   = 5671 // plus the offset: beside the cluster's AMQP ports, and used by no node
 )
@@ -25,7 +25,7 @@ var firstPorts = []int{5672, 15672, 15692, 25672}
 func Offset(t testing.TB) int {
 	t.Helper()
 	for _, k := range rand.Perm(offsets) {
-		if offset := firstOffset + k*stride; reserve(t, offset) {
+		if offset := firstOffset + k*spacing; reserve(t, offset) {
 			return offset
 		}
 	}

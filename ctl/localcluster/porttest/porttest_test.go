@@ -10,7 +10,7 @@ import (
 func TestOffsetsShareNoPort(t *testing.T) {
 	owners := map[int]int{}
 	for k := range offsets {
-		offset := firstOffset + k*stride
+		offset := firstOffset + k*spacing
 		for _, port := range append(ports(offset), claimPort+offset) {
 			if other, taken := owners[port]; taken {
 				t.Fatalf("the offsets %d and %d share port %d", other, offset, port)

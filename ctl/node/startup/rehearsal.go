@@ -79,8 +79,8 @@ func checkOwnFiles(dataDir string) error {
 	return nil
 }
 
-// excusedAtStart: a start waits for feature flags, and other nodes may be up by then.
-var excusedAtStart = []state.Code{state.CodeFeature, state.CodeNoNode}
+// toleratedAtStart: a start waits for feature flags, and other nodes may be up by then.
+var toleratedAtStart = []state.Code{state.CodeFeature, state.CodeNoNode}
 
 // rehearseStart goes through the steps of a start that depend on the metadata, on a copy of them.
 func rehearseStart(
@@ -104,9 +104,9 @@ func rehearseStart(
 		settings.Log.Warn("unless the node gets its cookie from another --cookie-file or from RABBITMQ_ERLANG_COOKIE, "+
 			"it will be locked out", "error", err)
 	}
-	excused := slices.Clone(excusedAtStart)
+	tolerated := slices.Clone(toleratedAtStart)
 	if stored == nil && (unread != nil || len(settings.Peers) > 1) { // it may join a cluster that has more
-		excused = append(excused, state.CodeNotFound)
+		tolerated = append(tolerated, state.CodeNotFound)
 	}
 	s, err := broker.Rehearse(settings, stored)
 	if err != nil || settings.Witness {
@@ -116,7 +116,7 @@ func rehearseStart(
 		definitions = nil
 	}
 	if len(definitions) > 0 {
-		err = rehearseImport(settings, func(read func(*state.State)) { read(s) }, definitions, excused)
+		err = rehearseImport(settings, func(read func(*state.State)) { read(s) }, definitions, tolerated)
 	}
 	definesUsers := slices.ContainsFunc(definitions, func(d admin.Definition) bool {
 		return d.Section == admin.SectionUsers
@@ -149,7 +149,7 @@ func checkListed(ctx context.Context, settings broker.Config) error {
 
 // rehearseImport is loadDefinitions without its changes. view lends it the metadata for short whiles.
 func rehearseImport(
-	settings broker.Config, view func(func(*state.State)), all []admin.Definition, excused []state.Code,
+	settings broker.Config, view func(func(*state.State)), all []admin.Definition, tolerated []state.Code,
 ) error {
 	nodes, err := config.ParseNodeMap(settings.DefinitionsNodes)
 	if err != nil {
@@ -159,7 +159,7 @@ func rehearseImport(
 	view(func(s *state.State) { image = s.Image() })
 	r := check.File(all, image, check.Options{
 		Node: settings.DeclareNode(), MapNodes: nodes, Skip: settings.DefinitionsSkip,
-		Hash: configured.Hasher(settings.Config), Excused: excused,
+		Hash: configured.Hasher(settings.Config), Tolerated: tolerated,
 		Defaults: configured.Defaults(settings.Config),
 	})
 	if r.Report.Refused > 0 && !settings.DefinitionsSkip {

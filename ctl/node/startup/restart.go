@@ -141,7 +141,7 @@ func (r *RestartCheck) tryDefinitions(ctx context.Context, settings broker.Confi
 	if imported {
 		return nil
 	}
-	return rehearseImport(settings, r.n.View, definitions, excusedAtStart)
+	return rehearseImport(settings, r.n.View, definitions, toleratedAtStart)
 }
 
 // stampsOf changes with a file, or with the files of a directory.

@@ -91,7 +91,7 @@ func Connect(nc net.Conn, l Login) (*Conn, error) {
 		_ = nc.Close() // the cause is known
 		return nil, err
 	}
-	c.workers.Go(func() { c.fail(Contain(c.read)) })
+	c.workers.Go(func() { c.fail(RecoverPanic(c.read)) })
 	c.workers.Go(func() { c.fail(c.write()) })
 	return c, nil
 }

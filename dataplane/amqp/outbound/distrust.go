@@ -21,9 +21,9 @@ const (
 // ErrUnread ends a connection whose answers pile up.
 var ErrUnread = errors.New("the broker goes on sending, and does not read the answers")
 
-// Contain runs code that handles a broker's input, and returns its panic as an error. Otherwise the node would end, and
+// RecoverPanic runs code that handles a broker's input, and returns its panic as an error. Otherwise the node would end, and
 // then each node that takes the job over.
-func Contain(handle func() error) (err error) {
+func RecoverPanic(handle func() error) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
 			err = fmt.Errorf("internal error: %v", cause)

@@ -18,11 +18,11 @@ func (j *Journal) commits() {
 		for !j.kicked && !j.closing && j.err == nil && len(j.lanes) == 0 {
 			j.wake.Wait()
 		}
-		if before := j.pending; j.company.Expected() { // the queues that are ready to run may share this commit
+		if before := j.pending; j.coalescing.ShouldYield() { // the queues that are ready to run may share this commit
 			j.mu.Unlock()
 			runtime.Gosched()
 			j.mu.Lock()
-			j.company.Note(j.pending > before)
+			j.coalescing.Observe(j.pending > before)
 		}
 		if j.err != nil {
 			j.mu.Unlock()

@@ -167,11 +167,11 @@ type Journal struct {
 	whole     []place
 
 	// Of the committer.
-	latest  []news // of the batch that it has
-	writing *File  // what it wrote last
-	digest  digest
-	company company.Habit
-	retry   chan struct{} // has room for one: there may be room on the disk again
+	latest     []news // of the batch that it has
+	writing    *File  // what it wrote last
+	digest     digest
+	coalescing company.Predictor
+	retry      chan struct{} // has room for one: there may be room on the disk again
 
 	files struct {
 		sync.RWMutex

@@ -10,8 +10,8 @@ import (
 // A journal file that is all alive can be larger than the floor, and stand in front of dead ones. Nothing would come back then, so
 // the janitor borrows the reserve and the workspace. Messages get none of that.
 
-// loanPatience is how long the janitor waits for other room first: the reserve is meant for a disk that somebody else fills.
-const loanPatience = 5 * time.Second
+// loanDelay is how long the janitor waits for other room first: the reserve is meant for a disk that somebody else fills.
+const loanDelay = 5 * time.Second
 
 // leeway is how much more than messages the janitor may take for a move that frees more than it takes; work is held.
 func (s *Store) leeway() (now, withLoan int64) {
@@ -20,7 +20,7 @@ func (s *Store) leeway() (now, withLoan int64) {
 	defer d.mu.Unlock()
 	now = d.floor/16*15 + d.lent
 	switch {
-	case s.stuckAt.IsZero() || time.Since(s.stuckAt) < loanPatience:
+	case s.stuckAt.IsZero() || time.Since(s.stuckAt) < loanDelay:
 		return now, now
 	case d.reserved:
 		return now, now + d.workspace + d.floor

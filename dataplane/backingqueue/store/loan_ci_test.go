@@ -23,7 +23,7 @@ func TestRoomComesBackFromBehindLiveFiles(t *testing.T) {
 			r.tended()
 			r.remove(drained, 1, next-1)
 			r.tended()
-			time.Sleep(loanPatience)
+			time.Sleep(loanDelay)
 			if free := r.tended(); free < 20<<20 || !r.s.space.reserved {
 				t.Errorf("messages of %d bytes: %d bytes are free, reserved: %v", size, free, r.s.space.reserved)
 			}

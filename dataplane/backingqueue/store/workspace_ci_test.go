@@ -36,7 +36,7 @@ func TestPurgeMakesRoomOnADiskThatOthersHaveFilled(t *testing.T) {
 			r.tended()
 			r.remove(backlog, 1, c.backlog)
 			r.tended()
-			time.Sleep(loanPatience)
+			time.Sleep(loanDelay)
 			r.tended()
 			if free := r.tended(); free < 50e6 {
 				t.Errorf("%+v: %d bytes are free", c, free)

@@ -18,8 +18,8 @@ const (
 	probeIssuerEvery = time.Minute
 	// probePause is the least time between two probes, however many logins fail and however many checks ask.
 	probePause = time.Second
-	// probePatience is how long a check waits for a probe. After that, the last result holds.
-	probePatience = 250 * time.Millisecond
+	// probeWait is how long a check waits for a probe. After that, the last result holds.
+	probeWait = 250 * time.Millisecond
 	// hangingFrom is after how long a request that fails has hung.
 	hangingFrom = time.Second
 )
@@ -230,11 +230,11 @@ func (w *watch) worksAfter(ctx context.Context, began time.Time) bool {
 // Faults lists the services that cannot be used, while Watch runs. shut says that no entry of auth_backends is left
 // with which anybody could log in.
 func (c *Checker) Faults(ctx context.Context) (faults []Fault, shut bool) {
-	patience := probePatience
+	timeout := probeWait
 	if end, ok := ctx.Deadline(); ok {
-		patience = min(patience, time.Until(end)/4)
+		timeout = min(timeout, time.Until(end)/4)
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var probes []<-chan struct{}
 	for _, a := range c.services {

@@ -11,8 +11,8 @@ import (
 // alarmEvery is how often a run looks whether its destination blocks publishers, beside each of its own steps.
 const alarmEvery = time.Second
 
-// confirmPatience is how long a destination may answer no publish before the run counts as held up.
-const confirmPatience = 30 * time.Second
+// confirmStallLimit is how long a destination may answer no publish before the run counts as held up.
+const confirmStallLimit = 30 * time.Second
 
 // alarmWatch reports an alarm that holds the run up. It has a goroutine, because the run itself then waits in a
 // write to the socket.
@@ -93,10 +93,10 @@ func (w *alarmWatch) report() (blocked bool) {
 		alarm = "the destination blocks publishers: " + reason
 	} else if w.source.Starved() {
 		alarm = "this node is low on memory, and takes no messages from the source"
-	} else if !w.awaited.IsZero() && time.Since(w.awaited) >= confirmPatience {
-		alarm = "the destination has confirmed nothing for " + confirmPatience.String()
-	} else if !w.noCredit.IsZero() && time.Since(w.noCredit) >= confirmPatience {
-		alarm = "the destination has granted no credit for " + confirmPatience.String()
+	} else if !w.awaited.IsZero() && time.Since(w.awaited) >= confirmStallLimit {
+		alarm = "the destination has confirmed nothing for " + confirmStallLimit.String()
+	} else if !w.noCredit.IsZero() && time.Since(w.noCredit) >= confirmStallLimit {
+		alarm = "the destination has granted no credit for " + confirmStallLimit.String()
 	}
 	if alarm != "" && alarm != w.reported {
 		w.reported = alarm

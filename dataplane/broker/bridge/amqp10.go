@@ -248,8 +248,8 @@ func (l *link10) read() error {
 	}
 }
 
-// farewell is the reason of a frame that ends the link; nil for any other frame.
-func farewell(p wire.Performative) error {
+// closeReason is the reason of a frame that ends the link; nil for any other frame.
+func closeReason(p wire.Performative) error {
 	switch p := p.(type) {
 	case *wire.Detach:
 		return cmp.Or(p.Error, errUnexplained)
@@ -265,7 +265,7 @@ func (l *link10) dispatch(f frame10) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	defer l.changed.Broadcast()
-	switch reason := farewell(f.Performative); f.Performative.(type) {
+	switch reason := closeReason(f.Performative); f.Performative.(type) {
 	case *wire.Detach:
 		l.send(&wire.Detach{Closed: true})
 		l.endSession(reason)

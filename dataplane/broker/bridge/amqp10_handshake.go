@@ -49,7 +49,7 @@ func (l *link10) handshake(ctx context.Context, d Dialer, name string, a *wire.A
 	}
 	l.workers.Go(func() {
 		defer close(l.readerDone)
-		if err := outbound.Contain(l.read); err != nil {
+		if err := outbound.RecoverPanic(l.read); err != nil {
 			l.cut(err)
 		}
 	})
@@ -62,7 +62,7 @@ func (l *link10) handshake(ctx context.Context, d Dialer, name string, a *wire.A
 // step gives a part of the handshake so much time.
 func (l *link10) step(what string, limit time.Duration, do func() error) error {
 	defer time.AfterFunc(limit, func() { l.cut(fmt.Errorf("the broker has not answered within %v", limit)) }).Stop()
-	if err := outbound.Contain(do); err != nil {
+	if err := outbound.RecoverPanic(do); err != nil {
 		l.cut(err)
 	}
 	if err := l.Err(); err != nil {
@@ -81,7 +81,7 @@ func (l *link10) say(p wire.Performative) {
 func (l *link10) expect(kind wire.Kind) (frame10, error) {
 	f, err := l.next()
 	if err == nil && wire.Name(f.Performative) != kind.String() {
-		err = cmp.Or(farewell(f.Performative), fmt.Errorf("the broker sent %s instead of %v", wire.Name(f.Performative), kind))
+		err = cmp.Or(closeReason(f.Performative), fmt.Errorf("the broker sent %s instead of %v", wire.Name(f.Performative), kind))
 	}
 	return f, err
 }

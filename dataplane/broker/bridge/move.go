@@ -62,8 +62,8 @@ type Flow struct {
 	Attach func() (*Sender, error)
 	// Redial, if not nil, opens another connection to the source, over which a run that has lost its own keeps the queue from expiring.
 	Redial func(context.Context) (*Connection, error)
-	// Patient: the run keeps its messages while Open fails.
-	Patient bool
+	// RetryOpen: the run keeps its messages while Open fails.
+	RetryOpen bool
 	// Attempts, if not 0, is how often a message may be refused before the run ends with a *Stuck.
 	Attempts int
 	// Depth, if not nil, counts the ready messages of the queue that the destination is.
@@ -299,7 +299,7 @@ func (r *run) advance() error {
 	if err := r.acknowledge(); err != nil {
 		return err
 	}
-	// A message that was refused is tried until it arrives, even if the source has lost patience: the next run would take it in vain.
+	// A message that was refused is tried until it arrives, even if the source has timed out: the next run would take it in vain.
 	if err := r.Source.Err(); err != nil && r.failures == 0 && r.refusal == nil {
 		return closed("source", err)
 	}

@@ -244,7 +244,7 @@ func TestClosedChannelEndsOtherModes(t *testing.T) {
 }
 
 // A source takes its messages back after consumer_timeout. The run does not make way for one that would take them again, until there is room.
-func TestSourceLosesPatience(t *testing.T) {
+func TestSourceTimesOut(t *testing.T) {
 	withMove(t, bt.Full(1), func(t *testing.T, m *move) {
 		m.start("abc")
 		m.from.Disconnect()
@@ -404,9 +404,9 @@ func TestCostlyRefusalsStop(t *testing.T) {
 }
 
 // A destination that is away for long costs the source no delivery.
-func TestPatientRunKeepsItsMessages(t *testing.T) {
+func TestRetryingRunKeepsItsMessages(t *testing.T) {
 	withMove(t, bt.Full(1), func(t *testing.T, m *move) {
-		m.Patient, m.Open = true, func() (*outbound.Channel, error) {
+		m.RetryOpen, m.Open = true, func() (*outbound.Channel, error) {
 			if m.to.Away.Load() {
 				return nil, errors.New("it is away")
 			}
@@ -450,10 +450,10 @@ func TestADestinationThatConfirmsNothingIsReported(t *testing.T) {
 	withMove(t, nil, func(t *testing.T, m *move) {
 		m.to.Queues.Hold(m.to.ID("q"))
 		m.start("ab")
-		bt.Pass(confirmPatience + alarmEvery)
+		bt.Pass(confirmStallLimit + alarmEvery)
 		m.waitsFor("the destination has confirmed nothing")
 		m.to.Queues.Release(m.to.ID("q"))
-		bt.Pass(2 * confirmPatience)
+		bt.Pass(2 * confirmStallLimit)
 		if moved, why := m.told(); why != nil || moved != 2 {
 			t.Errorf("after the confirms the run has moved %d, and waits for: %v", moved, why)
 		}

@@ -121,7 +121,7 @@ func (r *run) retry(ctx context.Context) error {
 	if r.broken || r.to.Err() != nil {
 		r.to.Close()
 		if err := r.open(); err != nil {
-			if !r.Patient || r.Source.Err() != nil {
+			if !r.RetryOpen || r.Source.Err() != nil {
 				return fmt.Errorf("%w; open it again: %w", r.refusal, err)
 			}
 			r.refusal, r.broken = err, true

@@ -51,8 +51,8 @@ func (r *run) widen() error {
 	return r.subscribe()
 }
 
-// turnPatience is how long a letter waits for memory before the run counts as blocked.
-const turnPatience = 10 * time.Second
+// turnStallLimit is how long a letter waits for memory before the run counts as blocked.
+const turnStallLimit = 10 * time.Second
 
 var errNoTurn = errors.New("a large message waits for memory, which other shovels and links of this node hold")
 
@@ -89,7 +89,7 @@ func (r *run) consumerArguments() door.Table {
 // hasMemory reports whether a letter may be published now. A spooled one takes memory if it goes to this node, or
 // to a Sender.
 func (r *run) hasMemory(l Letter) bool {
-	waited := !r.turnWanted.IsZero() && time.Since(r.turnWanted) > turnPatience && r.failures == 0
+	waited := !r.turnWanted.IsZero() && time.Since(r.turnWanted) > turnStallLimit && r.failures == 0
 	if l.Spooled == nil || !r.to.Connection().Local() && r.Attach == nil || r.held.Lend(l.Spooled) {
 		if waited {
 			r.Refused(nil)

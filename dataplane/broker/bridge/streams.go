@@ -13,8 +13,8 @@ import (
 	"warren/dataplane/stream"
 )
 
-// StreamPatience is how long a message of a stream is waited for that is known to be there.
-const StreamPatience = 5 * time.Second
+// StreamTimeout is how long a message of a stream is waited for that is known to be there.
+const StreamTimeout = 5 * time.Second
 
 // ErrSilentStream means that a stream's end is unknown. The stream is slow, or has lost its last message.
 var ErrSilentStream = errors.New("the stream has messages, and does not deliver its last one")
@@ -60,7 +60,7 @@ func (c *Connection) StreamEnd(ctx context.Context, name string, doubt time.Dura
 		return 0, err
 	}
 	if q.Messages > 0 {
-		doubt = StreamPatience
+		doubt = StreamTimeout
 	}
 	var got []outbound.Received
 	err = c.Do(func(ch *outbound.Channel) (err error) {
@@ -83,7 +83,7 @@ func (c *Connection) StreamEnd(ctx context.Context, name string, doubt time.Dura
 func (c *Connection) StreamStart(ctx context.Context, name string, start any, end int64) (int64, error) {
 	var got []outbound.Received
 	err := c.Do(func(ch *outbound.Channel) (err error) {
-		got, err = messagesFrom(ctx, ch, name, start, StreamPatience)
+		got, err = messagesFrom(ctx, ch, name, start, StreamTimeout)
 		return err
 	})
 	if err != nil || len(got) == 0 {
@@ -97,7 +97,7 @@ func (c *Connection) StreamStart(ctx context.Context, name string, start any, en
 func (c *Connection) StreamMessage(ctx context.Context, name string, offset int64) (*outbound.Received, error) {
 	var got []outbound.Received
 	err := c.Do(func(ch *outbound.Channel) (err error) {
-		got, err = messagesFrom(ctx, ch, name, offset, StreamPatience)
+		got, err = messagesFrom(ctx, ch, name, offset, StreamTimeout)
 		return err
 	})
 	for i := range got {

@@ -90,7 +90,7 @@ func streamNotes(args door.Table, policies policy.Definition) (notes []Note) {
 // channel has one. The error is an *door.Error.
 func StreamConsumer(q *state.Queue, r door.Consume, globalPrefetch bool) (streams.Start, *streams.Filter, error) {
 	start, ok := streamStart(r.Arguments)
-	start.Patient = r.Arguments[streams.AwaitCopies] == true
+	start.AwaitCopies = r.Arguments[streams.AwaitCopies] == true
 	filter, err := filterOf(q, r.Arguments)
 	switch where := fmt.Sprintf("queue '%s' in vhost '%s'", q.Name, q.Vhost); {
 	case !ok:

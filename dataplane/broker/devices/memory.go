@@ -86,9 +86,9 @@ func flag(set bool) []byte {
 }
 
 // awaitLeaving waits for the client's released messages, and reports whether some are still under way.
-func (d *Device) awaitLeaving(ctx context.Context, patience time.Duration) (leaving bool, err error) {
+func (d *Device) awaitLeaving(ctx context.Context, timeout time.Duration) (leaving bool, err error) {
 	none := queuehost.LookupRequest{Prefix: d.id.ClientID + willPart}
-	for end := time.Now().Add(patience); time.Now().Before(end); {
+	for end := time.Now().Add(timeout); time.Now().Before(end); {
 		page, err := d.service.lookup(ctx, d.id.VHost, state.SessionTable, none)
 		if err != nil || !page.Leaving {
 			return false, err

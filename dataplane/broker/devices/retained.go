@@ -16,7 +16,7 @@ var errNoRoom = errors.New("retained messages have no room in memory at present"
 // Retained implements door.Device. A page within the memory.Allowance comes at once. Of a larger one the table first
 // tells the size, so that it takes room before it is read.
 func (d *Device) Retained(
-	ctx context.Context, pattern, from string, patient bool,
+	ctx context.Context, pattern, from string, mayWait bool,
 ) (page []*outgoing.Parked, next string, err error) {
 	s, exact := d.service, !strings.ContainsAny(pattern, "*#")
 	r := retainedRequest(pattern)
@@ -38,7 +38,7 @@ func (d *Device) Retained(
 		}
 		release()
 		release = func() {}
-		if !patient && s.cfg.Pager.Full() {
+		if !mayWait && s.cfg.Pager.Full() {
 			return nil, "", errNoRoom
 		}
 		r.Most = a.Needs + a.Needs/4 // the messages may change meanwhile

@@ -12,11 +12,11 @@ const (
 	// SampleInterval is the time between two probes of a node that may be slow.
 	SampleInterval = 4 * ProbeInterval
 
-	minPatience    = 130 * time.Millisecond
-	patienceFactor = 8                      // times the longest delay that was seen lately
-	maxDelay       = 250 * time.Millisecond // longer delays count as this
-	delayMemory    = 10 * time.Second       // delays are remembered for one to two of these
-	probeGap       = 5 * ProbeInterval      // after a longer pause between probes, silence is counted anew
+	minSilenceLimit = 130 * time.Millisecond
+	silenceFactor   = 8                      // times the longest delay that was seen lately
+	maxDelay        = 250 * time.Millisecond // longer delays count as this
+	delayMemory     = 10 * time.Second       // delays are remembered for one to two of these
+	probeGap        = 5 * ProbeInterval      // after a longer pause between probes, silence is counted anew
 
 	samplePeriod = 250 * time.Millisecond
 	sampleGap    = 2 * time.Second // after a longer pause, samples are collected anew
@@ -148,10 +148,10 @@ func (p *Pace) age(now time.Duration) {
 	}
 }
 
-// Patience is for how long a node may be silent. It grows with the delays of a loaded cluster.
-func (p *Pace) Patience(now time.Duration) time.Duration {
+// SilenceLimit is for how long a node may be silent. It grows with the delays of a loaded cluster.
+func (p *Pace) SilenceLimit(now time.Duration) time.Duration {
 	p.age(now)
-	return max(minPatience, patienceFactor*max(p.longest[0], p.longest[1]))
+	return max(minSilenceLimit, silenceFactor*max(p.longest[0], p.longest[1]))
 }
 
 // Hear takes a node's echo.
@@ -181,14 +181,14 @@ func (p *Pace) Wrote(now time.Duration, self string, w DiskWork) { p.node(self).
 // Silent says whether a node has answered neither this node nor half of the witnesses for too long, while those answer promptly.
 // Fewer could be cut off together with this node.
 func (p *Pace) Silent(now time.Duration, node string, witnesses []string) bool {
-	patience := p.Patience(now)
-	if p.Silence(now, node) < patience {
+	limit := p.SilenceLimit(now)
+	if p.Silence(now, node) < limit {
 		return false
 	}
 	agreeing := 0
 	for _, w := range witnesses {
 		o := p.node(w).opinions[node] // the witness began to probe later than this node
-		if now-o.at <= 2*ProbeInterval && o.trip <= patience/4 && o.silence >= patience/2 {
+		if now-o.at <= 2*ProbeInterval && o.trip <= limit/4 && o.silence >= limit/2 {
 			agreeing++
 		}
 	}
@@ -200,7 +200,7 @@ func (p *Pace) Silent(now time.Duration, node string, witnesses []string) bool {
 // Testify is Silence, for a master that asks this node as a witness.
 func (p *Pace) Testify(now time.Duration, node string) time.Duration {
 	silence := p.Silence(now, node)
-	p.node(node).absent = p.node(node).absent || silence >= minPatience/2
+	p.node(node).absent = p.node(node).absent || silence >= minSilenceLimit/2
 	return silence
 }
 

@@ -10,10 +10,10 @@ import (
 
 // How long a copy waits for the history of another whose node runs or is starting.
 const (
-	// PatienceAlone holds while it knows no history but its own.
-	PatienceAlone = 10 * time.Second
-	// PatienceCompared holds once no single disk decides.
-	PatienceCompared = 3 * time.Second
+	// WaitAlone holds while it knows no history but its own.
+	WaitAlone = 10 * time.Second
+	// WaitCompared holds once no single disk decides.
+	WaitCompared = 3 * time.Second
 )
 
 // Candidacy is what a candidate, a whole copy of a queue that is down, tells the others.
@@ -72,11 +72,11 @@ func (r *Recovery) Decide(now time.Duration, heard map[string]Candidacy, linked 
 			cmd.Compared, cmd.Proven = append(cmd.Compared, m.Node), cmd.Proven || other.Proven
 		}
 	}
-	alone, patience := len(cmd.Compared) == 0, PatienceCompared
+	alone, timeout := len(cmd.Compared) == 0, WaitCompared
 	if alone {
-		patience = PatienceAlone
+		timeout = WaitAlone
 	}
-	if expected && now < max(r.Since, r.outranked)+patience || alone && r.AwaitsMaster() && now < r.Since+r.Wait {
+	if expected && now < max(r.Since, r.outranked)+timeout || alone && r.AwaitsMaster() && now < r.Since+r.Wait {
 		return nil
 	}
 	return cmd

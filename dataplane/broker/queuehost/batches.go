@@ -18,8 +18,8 @@ import (
 
 // The messages that an operator moves travel as dead letters, so their targets recognise a repeat (messages.md, A move).
 
-// TargetPatience is how long a batch waits for its targets, which may be failing over.
-const TargetPatience = 20 * time.Second
+// TargetTimeout is how long a batch waits for its targets, which may be failing over.
+const TargetTimeout = 20 * time.Second
 
 // A request is cut into small batches, of which several are under way. So reading, sending and the disks overlap, and
 // no actor is busy for long. It is answered after longestRequest, with what is done by then.
@@ -70,7 +70,7 @@ type batch struct {
 	open     map[uint64]int // by position, the indexes of the lent messages that have no fate yet
 	stage    stage
 	barrier  queue.Barrier
-	patience *time.Timer
+	timeout  *time.Timer
 	done     chan error // has room for the one answer
 }
 
@@ -82,7 +82,7 @@ func (b *batch) id(i int) backingqueue.OriginID {
 func (b *batch) target(i int) backingqueue.ID { return backingqueue.ID(b.Targets[i]) }
 
 func (s Server) settle(ctx context.Context, request selection.Batch) (none selection.Settled, _ error) {
-	if n := len(request.Seqs); n > selection.StepMessages || len(request.Epochs) != n || request.Way != nil && len(request.Targets) != n {
+	if n := len(request.Seqs); n > selection.StepMessages || len(request.Epochs) != n || request.Destination != nil && len(request.Targets) != n {
 		return none, fmt.Errorf("request to settle %d messages is malformed", n)
 	}
 	r, err := s.read(ctx, request.Queue)
@@ -140,7 +140,7 @@ func (b *batch) await(ctx context.Context) error {
 // read prepares as many messages as fit into the batch.
 func (b *batch) read(r *reading) error {
 	most := min(len(b.Seqs), batchMessages)
-	if b.Way != nil {
+	if b.Destination != nil {
 		b.messages = make([]origin.Moved, 0, most)
 	}
 	for i := 0; i < most && b.bytes < batchBytes; i++ {
@@ -148,12 +148,12 @@ func (b *batch) read(r *reading) error {
 		if !selection.SameEpoch(b.Epochs[i], r.EpochOf(b.Seqs[i])) {
 			fate = selection.WasGone
 		}
-		if b.Way != nil {
+		if b.Destination != nil {
 			e, held, err := r.Cursor.Get(b.Seqs[i])
 			if err != nil {
 				return err
 			}
-			m, err := b.Way.Rewrite(e.Message, b.CutDeaths, r.horizon.Time)
+			m, err := b.Destination.Rewrite(e.Message, b.CutDeaths, r.horizon.Time)
 			if !held {
 				fate = selection.WasGone
 			} else if err != nil {
@@ -175,7 +175,7 @@ func (l *letters) take(b *batch, r *reading) error {
 	}
 	if passed, err := p.Passed(l.unconfirmed.barrier); passed || err != nil {
 		l.unconfirmed = unconfirmed{}
-	} else if b.Way != nil && l.unconfirmed.messages >= mostUnconfirmed {
+	} else if b.Destination != nil && l.unconfirmed.messages >= mostUnconfirmed {
 		return errCopiesAway
 	}
 	for i, fate := range b.fates {
@@ -203,7 +203,7 @@ func (l *letters) take(b *batch, r *reading) error {
 		r.barrier = p.Barrier()
 	}
 	b.barrier = r.barrier
-	b.patience = time.AfterFunc(TargetPatience, func() { l.c.do(func() error { l.giveUp(b); return nil }) })
+	b.timeout = time.AfterFunc(TargetTimeout, func() { l.c.do(func() error { l.giveUp(b); return nil }) })
 	l.batches = append(l.batches, b)
 	return nil
 }
@@ -230,7 +230,7 @@ func (l *letters) dispatch(b *batch) {
 		end = i + 1
 		switch {
 		case b.fates[i] != 0:
-		case b.Way == nil:
+		case b.Destination == nil:
 			b.fates[i] = selection.Removed
 			delete(b.open, b.Seqs[i])
 		default:
@@ -302,20 +302,20 @@ func (l *letters) remove(b *batch) {
 			}
 		}
 	}
-	b.barrier = p.Discard(leaving, b.Way != nil)
+	b.barrier = p.Discard(leaving, b.Destination != nil)
 }
 
 // finish answers the operator. While a copy is away that may send the letters again, their targets must remember them;
 // the sweeper tells them later.
 func (l *letters) finish(b *batch) {
-	if passed, _ := l.c.process.Passed(b.barrier); passed && b.Way != nil {
+	if passed, _ := l.c.process.Passed(b.barrier); passed && b.Destination != nil {
 		for i, fate := range b.fates {
 			if fate == selection.Removed {
 				l.c.host.cfg.Clients.Confirm(b.target(i), b.id(i))
 			}
 		}
 		b.stage = confirmed
-	} else if b.Way != nil {
+	} else if b.Destination != nil {
 		l.unconfirmed = unconfirmed{l.unconfirmed.messages + len(b.fates), b.barrier}
 	}
 	l.drop(b, nil)
@@ -323,14 +323,14 @@ func (l *letters) finish(b *batch) {
 
 // drop ends a batch.
 func (l *letters) drop(b *batch, why error) {
-	if b.Way != nil && (b.stage == sending || b.stage == removing) {
+	if b.Destination != nil && (b.stage == sending || b.stage == removing) {
 		for i, fate := range b.fates {
 			if fate == 0 || fate == selection.Removed {
 				l.c.host.cfg.Clients.Forget(b.target(i), b.id(i))
 			}
 		}
 	}
-	b.patience.Stop()
+	b.timeout.Stop()
 	b.done <- why
 	l.batches = slices.DeleteFunc(l.batches, func(other *batch) bool { return other == b })
 }

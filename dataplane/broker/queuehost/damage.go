@@ -11,8 +11,8 @@ import (
 	"warren/metadata/state"
 )
 
-// searchPatience is how long the readers of a stream wait at a lost message while other copies are searched for it.
-const searchPatience = 30 * time.Second
+// searchWait is how long the readers of a stream wait at a lost message while other copies are searched for it.
+const searchWait = 30 * time.Second
 
 // damage is what a copy knows of messages that its disk has lost (docs/design/storage.md, Damage).
 type damage struct {
@@ -40,16 +40,16 @@ func (c *queueCopy) heedDamage() error {
 
 // mayPass reports whether a reader of a stream may pass over positions that this copy does not hold. Only the master
 // lets it pass a lost message, and only when the copies on the running nodes do not have it either.
-// A patient reader waits for all copies, unless retention has removed what follows the lost message.
-func (c *queueCopy) mayPass(from, to uint64, patient bool) bool {
+// With awaitCopies, a reader waits for all copies, unless retention has removed what follows the lost message.
+func (c *queueCopy) mayPass(from, to uint64, awaitCopies bool) bool {
 	switch {
 	case !c.replica.Wants(from, to):
 		return true
 	case !c.acting():
 		return false
-	case patient && c.replica.Wants(to-1, to):
+	case awaitCopies && c.replica.Wants(to-1, to):
 		return c.allSearched(to - 1)
-	case time.Since(c.damage.lostAt) > searchPatience:
+	case time.Since(c.damage.lostAt) > searchWait:
 		return true
 	}
 	unsearched := func(m state.Member) bool { return m.State != state.MemberAway && !m.Synchronised }

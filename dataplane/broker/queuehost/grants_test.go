@@ -60,12 +60,12 @@ func TestGrantsWithoutAnAnswer(t *testing.T) {
 				return nil
 			}}
 			g, b := newGrants(&Config{Peers: peer, Lease: time.Second}), protocol.NodeID{Name: "b"}
-			for _, patience := range []time.Duration{5 * time.Second, time.Second} {
+			for _, timeout := range []time.Duration{5 * time.Second, time.Second} {
 				go func() {
-					ctx, cancel := context.WithTimeout(t.Context(), patience)
+					ctx, cancel := context.WithTimeout(t.Context(), timeout)
 					defer cancel()
-					if began := time.Now(); g.wait(ctx, b, 1) || time.Since(began) != patience {
-						t.Errorf("%s: a wait of %v ended after %v", name, patience, time.Since(began))
+					if began := time.Now(); g.wait(ctx, b, 1) || time.Since(began) != timeout {
+						t.Errorf("%s: a wait of %v ended after %v", name, timeout, time.Since(began))
 					}
 				}()
 				synctest.Wait()

@@ -113,7 +113,7 @@ func (p *probes) judgeSilence(now time.Duration, c *queueCopy, quiet []string) {
 	q := c.record.Load()
 	for _, node := range quiet {
 		// The answer of a distant node is late, and no reason to leave it out.
-		overdue := p.pace.Silence(now, node) - p.host.cfg.Peers.RoundTrip(node) - p.pace.Patience(now)
+		overdue := p.pace.Silence(now, node) - p.host.cfg.Peers.RoundTrip(node) - p.pace.SilenceLimit(now)
 		m, ok := q.Member(node)
 		if overdue < 0 || !ok || m.State != state.MemberUp || !q.CanSpare(node) || !p.pace.Silent(now, node, mastership.Witnesses(q, node)) {
 			continue

@@ -16,8 +16,8 @@ const (
 	// A reader without a copy on its node asks the master again after pollFirst, and ever more slowly up to pollLast.
 	pollFirst = 2 * time.Millisecond
 	pollLast  = 100 * time.Millisecond
-	// startPatience is how long a new consumer waits for what was published before it came to become safe. Then it gets that, too.
-	startPatience = time.Second
+	// startWait is how long a new consumer waits for what was published before it came to become safe. Then it gets that, too.
+	startWait = time.Second
 	// startTimeout is how long it waits for an answer of the master.
 	startTimeout = 30 * time.Second
 	// readTimeout bounds one call for a batch, which may be one very large message.
@@ -29,19 +29,19 @@ var errStreamGone = errors.New("the stream has been deleted")
 // StreamReader reads a stream for one consumer: from this node's copy while that is complete, else from the master. It has one caller
 // at a time.
 type StreamReader struct {
-	host     *Host
-	queue    uint64
-	filter   *stream.Filter
-	patient  bool // see stream.AwaitCopies
-	position uint64
-	start    *startRequest // not nil until position is known
-	view     logView
-	room     streamRoom
+	host        *Host
+	queue       uint64
+	filter      *stream.Filter
+	awaitCopies bool // see stream.AwaitCopies
+	position    uint64
+	start       *startRequest // not nil until position is known
+	view        logView
+	room        streamRoom
 }
 
 // ReadStream returns a reader that stands where the consumer starts.
 func (h *Host) ReadStream(ctx context.Context, queue uint64, start stream.Start, filter *stream.Filter) (*StreamReader, error) {
-	r := &StreamReader{host: h, queue: queue, filter: filter, patient: start.Patient}
+	r := &StreamReader{host: h, queue: queue, filter: filter, awaitCopies: start.AwaitCopies}
 	r.room.pools, r.room.who = &h.cfg.Pools, "consumers of streams"
 	if start.Kind == stream.AtOffset {
 		r.position = stream.Position(start.Value)
@@ -52,9 +52,9 @@ func (h *Host) ReadStream(ctx context.Context, queue uint64, start stream.Start,
 	r.start = &startRequest{Queue: queue, Start: start}
 	began := time.Now()
 	for backoff := (retry.Backoff{First: pollFirst, Max: pollLast}); ; {
-		impatient := time.Since(began) > startPatience
-		err := r.findStart(ctx, impatient)
-		if err == nil && (r.start == nil || impatient) { // a new master without a majority knows nothing yet; Read asks again
+		overdue := time.Since(began) > startWait
+		err := r.findStart(ctx, overdue)
+		if err == nil && (r.start == nil || overdue) { // a new master without a majority knows nothing yet; Read asks again
 			return r, nil
 		}
 		if errors.Is(err, errStreamGone) || !backoff.Wait(ctx) {
@@ -63,14 +63,14 @@ func (h *Host) ReadStream(ctx context.Context, queue uint64, start stream.Start,
 	}
 }
 
-// findStart asks the master once. Unless it is impatient, it takes no answer while earlier publishes are not safe.
-func (r *StreamReader) findStart(ctx context.Context, impatient bool) error {
+// findStart asks the master once. Unless it is overdue, it takes no answer while earlier publishes are not safe.
+func (r *StreamReader) findStart(ctx context.Context, overdue bool) error {
 	var a startAnswer
 	if err := r.askMaster(ctx, callTimeout, callStreamStart, r.start, &a); err != nil {
 		return err
 	}
 	r.start.End = a.End
-	if a.Safe >= a.End || a.Safe > 0 && impatient {
+	if a.Safe >= a.End || a.Safe > 0 && overdue {
 		r.position, r.start = a.Position, nil
 	}
 	return nil
@@ -145,7 +145,7 @@ func (r *StreamReader) fetch(ctx context.Context, limit stream.Limit) (b stream.
 	}
 	r.see(logView{})
 	if c := r.host.copy(backingqueue.ID(r.queue)); c != nil {
-		if v, err := c.viewLog(ctx, r.position, r.patient); err == nil {
+		if v, err := c.viewLog(ctx, r.position, r.awaitCopies); err == nil {
 			if v.from >= v.safe {
 				return stream.Batch{}, v.changed, nil
 			}
@@ -156,7 +156,7 @@ func (r *StreamReader) fetch(ctx context.Context, limit stream.Limit) (b stream.
 		}
 	}
 	b = stream.Batch{}
-	request := readRequest{r.queue, r.position, r.filter, r.patient && r.host.enabled(state.FeatureRelease3), nil}
+	request := readRequest{r.queue, r.position, r.filter, r.awaitCopies && r.host.enabled(state.FeatureRelease3), nil}
 	if r.host.KnowsRelease4() {
 		request.Limit = new(limit)
 	}

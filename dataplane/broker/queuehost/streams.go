@@ -37,8 +37,8 @@ type readRequest struct {
 	Queue  uint64         `msgpack:"q"`
 	From   uint64         `msgpack:"f"`
 	Filter *stream.Filter `msgpack:"x"`
-	// Patient (FeatureRelease3) is stream.AwaitCopies.
-	Patient bool `msgpack:"p,omitempty"`
+	// AwaitCopies (FeatureRelease3) is stream.AwaitCopies.
+	AwaitCopies bool `msgpack:"p,omitempty"`
 	// Limit (FeatureRelease4) is nil where the reader takes a whole batch, and a message of any size.
 	Limit *stream.Limit `msgpack:"l,omitempty"`
 }
@@ -61,7 +61,7 @@ type logView struct {
 }
 
 // viewLog passes over what retention has removed. Only the actor can tell that from what the disk has lost.
-func (c *queueCopy) viewLog(ctx context.Context, from uint64, patient bool) (logView, error) {
+func (c *queueCopy) viewLog(ctx context.Context, from uint64, awaitCopies bool) (logView, error) {
 	return ask(ctx, c, func() (v logView, _ error) {
 		if c.replica == nil {
 			return v, errIncomplete
@@ -74,7 +74,7 @@ func (c *queueCopy) viewLog(ctx context.Context, from uint64, patient bool) (log
 			v.safe = min(v.safe, from)
 		}
 		// This is asked last: another reader may meet damage at any time, and leave a gap.
-		if !c.replica.Complete() || !c.mayPass(from, v.from, patient) {
+		if !c.replica.Complete() || !c.mayPass(from, v.from, awaitCopies) {
 			return logView{}, errIncomplete
 		}
 		return v, nil
@@ -135,7 +135,7 @@ func (s Server) streamRead(ctx context.Context, r readRequest) (stream.Batch, er
 	if err != nil {
 		return stream.Batch{}, err
 	}
-	v, err := c.viewLog(ctx, r.From, r.Patient)
+	v, err := c.viewLog(ctx, r.From, r.AwaitCopies)
 	if err != nil {
 		return stream.Batch{}, err
 	}

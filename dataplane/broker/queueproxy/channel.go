@@ -36,8 +36,8 @@ type Channel struct {
 	corked    []*Proxy // those that gather what this channel does, until Flush
 	published uint64
 
-	excused  atomic.Bool
-	retrying sync.Mutex // one retryHeld at a time
+	noPenalty atomic.Bool
+	retrying  sync.Mutex // one retryHeld at a time
 
 	mu   sync.Mutex
 	uses map[*Proxy]*use // until the queue is deleted
@@ -213,15 +213,15 @@ func (c *Channel) Return(p *Proxy, ids []uint64, how origin.Return, unseen bool)
 	if unseen {
 		p.core.MarkUnseen(c.key, ids)
 	}
-	if c.excused.Load() {
-		p.core.Excuse(c.key)
+	if c.noPenalty.Load() {
+		p.core.RequeueWithoutPenalty(c.key)
 	}
 	p.core.Return(c.key, ids, how)
 	c.cork(p)
 }
 
-// Excuse is origin.Attachment.Excuse for all queues.
-func (c *Channel) Excuse() { c.excused.Store(true) }
+// RequeueWithoutPenalty is origin.Attachment.RequeueWithoutPenalty for all queues.
+func (c *Channel) RequeueWithoutPenalty() { c.noPenalty.Store(true) }
 
 // Annotate is origin.Attachment.Annotate.
 func (c *Channel) Annotate(p *Proxy, id uint64, note []byte) {

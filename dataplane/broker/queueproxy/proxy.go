@@ -139,8 +139,8 @@ func (p *Proxy) closeChannel(c *Channel) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	c.reclaim(p, "")
-	if c.excused.Load() {
-		p.core.Excuse(c.key)
+	if c.noPenalty.Load() {
+		p.core.RequeueWithoutPenalty(c.key)
 	}
 	p.core.CloseChannel(c.key)
 	delete(p.channels, c.key)

@@ -122,8 +122,8 @@ func (w *Watch) Run(ctx context.Context) {
 // Recount returns when Blocked rests on new answers of all nodes. A node that starts calls it before it lets clients in.
 // It does not wait for long, since a node that hangs must not keep the clients of all virtual hosts out.
 func (w *Watch) Recount(ctx context.Context) {
-	patience := time.NewTimer(askTimeout)
-	defer patience.Stop()
+	timeout := time.NewTimer(askTimeout)
+	defer timeout.Stop()
 	done := make(chan struct{})
 	for request := w.recounts; ; request = nil {
 		select {
@@ -131,7 +131,7 @@ func (w *Watch) Recount(ctx context.Context) {
 			continue
 		case <-done:
 		case <-ctx.Done():
-		case <-patience.C:
+		case <-timeout.C:
 			w.cfg.Log.Warn("quotas count only the nodes that have answered so far")
 		}
 		return

@@ -65,7 +65,7 @@ func newChannel(s *Session, i door.ChannelInfo, sink door.Sink) *channel {
 	}
 	c.queues = s.service.cfg.Queues.NewChannel(origin.Channel{Connection: s.number, Channel: i.ID | marksOf(&s.info)}, c)
 	if s.info.ClientProperties[door.Inspects] == true {
-		c.Excuse()
+		c.RequeueWithoutPenalty()
 	}
 	if s.info.Resends() {
 		c.queues.ExpectResends()
@@ -218,8 +218,8 @@ var (
 	}
 )
 
-// Excuse implements door.Excuser.
-func (c *channel) Excuse() { c.queues.Excuse() }
+// RequeueWithoutPenalty implements door.PenaltyWaiver.
+func (c *channel) RequeueWithoutPenalty() { c.queues.RequeueWithoutPenalty() }
 
 // Settle implements door.ChannelBackend.
 func (c *channel) Settle(o door.Outcome, tokens []door.Token) {

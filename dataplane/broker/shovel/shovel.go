@@ -308,7 +308,7 @@ func (s *shovel) streamLength(ctx context.Context, name string) (uint32, error) 
 func (s *shovel) flow(ctx context.Context, in bridge.Source, queue string) *bridge.Flow {
 	flow := &bridge.Flow{
 		Source: in, Queue: queue, Arguments: bridge.Table(s.ConsumerArgs), Window: s.Prefetch, Sizes: s.sizes,
-		Mode: transfer.ModeOf(s.AckMode), Count: s.count.left, Patient: s.ReconnectDelay > 0,
+		Mode: transfer.ModeOf(s.AckMode), Count: s.count.left, RetryOpen: s.ReconnectDelay > 0,
 		Moved: s.moved, Progress: s.progress, Refused: s.progress.Refused,
 		Open:   func() (*outbound.Channel, error) { return s.openDestination(ctx) },
 		Redial: func(ctx context.Context) (*bridge.Connection, error) { return s.dial(ctx, s.Source.URIs) },

@@ -25,12 +25,12 @@ const (
 
 	proofInterval = 15 * time.Second
 	proofRetry    = time.Second // after a proof that failed
-	// proofPatience is how long Prove waits.
-	proofPatience = 3 * time.Second
+	// proofTimeout is how long Prove waits.
+	proofTimeout = 3 * time.Second
 )
 
 // ErrSlow is the error of Prove on a disk that may be hanging.
-var ErrSlow = errors.New("a small write has not finished after " + proofPatience.String())
+var ErrSlow = errors.New("a small write has not finished after " + proofTimeout.String())
 
 // RunProofs tries the disk at intervals and for Prove, until ctx ends. A disk that hangs shows in Stalled.
 func (s *Storage) RunProofs(ctx context.Context) {
@@ -77,7 +77,7 @@ func (s *Storage) shareProof(done <-chan struct{}) {
 
 // Prove is Unwritable after a write that began during the call.
 func (s *Storage) Prove(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, proofPatience, ErrSlow)
+	ctx, cancel := context.WithTimeoutCause(ctx, proofTimeout, ErrSlow)
 	defer cancel()
 	select {
 	case done := <-s.proofs:

@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	// mostUploads is how many large messages may be arriving at once, and uploadPatience how long each waits for its next piece.
-	mostUploads    = 4
-	uploadPatience = time.Minute
+	// mostUploads is how many large messages may be arriving at once, and uploadTimeout how long each waits for its next piece.
+	mostUploads   = 4
+	uploadTimeout = time.Minute
 )
 
 // pieces are the beginning of a body that is too large for one request.
@@ -71,7 +71,7 @@ func (s *Service) assemble(r *selection.Import) ([]byte, error) {
 	defer s.mu.Unlock()
 	p, piece, upload := s.pieces[r.Upload], r.Messages[0].Body, r.Upload
 	if p == nil && r.Offset == 0 && len(s.pieces) < mostUploads {
-		p = &pieces{expiry: time.AfterFunc(uploadPatience, func() {
+		p = &pieces{expiry: time.AfterFunc(uploadTimeout, func() {
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			delete(s.pieces, upload)
@@ -83,7 +83,7 @@ func (s *Service) assemble(r *selection.Import) ([]byte, error) {
 	}
 	p.body = append(p.body, piece...)
 	if r.More {
-		p.expiry.Reset(uploadPatience)
+		p.expiry.Reset(uploadTimeout)
 	} else {
 		p.expiry.Stop()
 		delete(s.pieces, upload)
@@ -93,7 +93,7 @@ func (s *Service) assemble(r *selection.Import) ([]byte, error) {
 
 // publish returns the indexes of the messages that the queue has refused.
 func publish(ctx context.Context, up Incarnation, queue backingqueue.ID, all []message.Message) (refused []int, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, taskPatience)
+	ctx, cancel := context.WithTimeout(ctx, taskWait)
 	defer context.AfterFunc(up.Context, cancel)()
 	answers := make(confirms, len(all))
 	ch := up.Proxies.NewInternalChannel(answers)

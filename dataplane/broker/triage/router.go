@@ -89,7 +89,7 @@ func (r *router) route(ctx context.Context, hit *selection.Hit) (to *state.Queue
 }
 
 func (r *router) find(d selection.Death) (_ *state.Queue, obstacle string) {
-	name := r.order.Way.Target(d)
+	name := r.order.Destination.Target(d)
 	switch name {
 	case "":
 		return nil, "no dead letter, so there is no queue to go back to"
@@ -128,7 +128,7 @@ func (r *router) mayPublish(queue string, d selection.Death) error {
 		return nil
 	}
 	err := r.up.MayPublish(r.principal, r.q.Vhost, &message.Message{RoutingKey: queue})
-	if err == nil && r.order.Way.To == "" && !r.asPublish() {
+	if err == nil && r.order.Destination.To == "" && !r.asPublish() {
 		err = r.up.MayPublish(r.principal, r.q.Vhost, &message.Message{Exchange: d.Exchange, RoutingKey: d.RoutingKey})
 	}
 	return err
@@ -178,13 +178,13 @@ func (r *router) batch(all []chosen) *selection.Batch {
 			b.Targets = append(b.Targets, c.to.ID)
 		}
 	}
-	if r.order.Way == nil {
+	if r.order.Destination == nil {
 		return b
 	}
-	b.Way, b.Spare = new(*r.order.Way), r.release5 && !r.asPublish()
+	b.Destination, b.Spare = new(*r.order.Destination), r.release5 && !r.asPublish()
 	b.CutDeaths = (r.asPublish() || !r.release5) && settingsOf(all[0].to).DeadLetter
 	if p := r.principal; p != nil && !p.User().MayImpersonate() {
-		b.Way.User = p.User().Name
+		b.Destination.User = p.User().Name
 	}
 	return b
 }

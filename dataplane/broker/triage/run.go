@@ -38,7 +38,7 @@ type chosen struct {
 	to *state.Queue
 }
 
-func (r *run) asPublish() bool { return r.order.Way != nil && r.order.Way.AsPublish }
+func (r *run) asPublish() bool { return r.order.Destination != nil && r.order.Destination.AsPublish }
 
 func (r *run) carryOut(ctx context.Context) error {
 	err, t := r.walk(ctx), &r.status
@@ -64,7 +64,7 @@ func (r *run) carryOut(ctx context.Context) error {
 
 func (r *run) record(outcome string) {
 	what := fmt.Sprintf("deletion of messages from queue '%s'", r.q.Name)
-	if w := r.order.Way; w != nil && w.To != "" {
+	if w := r.order.Destination; w != nil && w.To != "" {
 		what = fmt.Sprintf("move of messages from queue '%s' to '%s'", r.q.Name, w.To)
 	} else if w != nil {
 		what = fmt.Sprintf("move of messages from queue '%s' back to their sources", r.q.Name)
@@ -90,7 +90,7 @@ func (r *run) wanted() int {
 	used := t.Done + t.Uncertain
 	if !r.asPublish() {
 		used += t.Skipped
-	} else if r.order.Way.To != "" { // those behind them have the same way
+	} else if r.order.Destination.To != "" { // those behind them have the same way
 		used += t.Failed
 	}
 	if r.order.Select.Limit > 0 {
@@ -107,7 +107,7 @@ func (r *run) wanted() int {
 
 func (r *run) walk(ctx context.Context) error {
 	step := selection.Step{Queue: r.q.ID, Select: r.order.Select, Detail: selection.Positions, InTurn: r.asPublish()}
-	if r.order.Way != nil && r.order.Way.To == "" {
+	if r.order.Destination != nil && r.order.Destination.To == "" {
 		step.Detail = selection.Deaths
 	}
 	t, matched := &r.status, 0
@@ -118,7 +118,7 @@ func (r *run) walk(ctx context.Context) error {
 		} else if step.InTurn {
 			step.Skip = t.Failed
 		}
-		found, err := r.s.step(ctx, r.q, &step, taskPatience, r.report)
+		found, err := r.s.step(ctx, r.q, &step, taskWait, r.report)
 		if err != nil {
 			return err
 		}
@@ -182,7 +182,7 @@ func (r *run) await(ctx context.Context) error {
 	if wait := time.Until(r.due); wait > 0 {
 		retry.Sleep(ctx, wait)
 	}
-	for r.order.Way != nil && !r.order.DryRun && ctx.Err() == nil {
+	for r.order.Destination != nil && !r.order.DryRun && ctx.Err() == nil {
 		why := r.s.cfg.Alarm()
 		if why == "" {
 			break
@@ -205,7 +205,7 @@ func (r *run) choose(ctx context.Context, hit *selection.Hit, router *router) (c
 			selection.Gone: selection.WasGone,
 		}[hit.State], false)
 		return c, false
-	case r.order.Way == nil:
+	case r.order.Destination == nil:
 		return c, true
 	}
 	var obstacle string
@@ -224,7 +224,7 @@ func (r *run) settle(ctx context.Context, all []chosen, router *router) (undone 
 	for again := false; len(all) > 0; {
 		b := router.batch(all)
 		var settled selection.Settled
-		err := r.s.atMaster(ctx, r.q, taskPatience, r.report, func(master string) (_ string, err error) {
+		err := r.s.atMaster(ctx, r.q, taskWait, r.report, func(master string) (_ string, err error) {
 			ctx, cancel := context.WithTimeout(r.up.Context, stepTimeout)
 			defer cancel()
 			b.Again = again

@@ -15,7 +15,7 @@ import (
 )
 
 var (
-	toA     = selection.Order{Way: &selection.Way{To: "a"}}
+	toA     = selection.Order{Destination: &selection.Destination{To: "a"}}
 	errLost = errors.New("the link is down")
 )
 
@@ -43,7 +43,7 @@ func TestWhatCannotGoBackBlocksNothingAndUsesNoLimit(t *testing.T) {
 			}
 			return allOf(b, selection.Removed)
 		}
-		d.ends(d.begin(selection.Order{Way: &selection.Way{}, Select: selection.Selection{Limit: 2}}), "finished: 2 moved, 0 skipped, 5 failed "+
+		d.ends(d.begin(selection.Order{Destination: &selection.Destination{}, Select: selection.Selection{Limit: 2}}), "finished: 2 moved, 0 skipped, 5 failed "+
 			"[{queue 'gone' does not exist 1} {no dead letter, so there is no queue to go back to 1} {died in this same queue 1} "+
 			"{queue 'a' has not confirmed, but may have a copy; another move does not double that 1} {queue 'a' does not answer 1}]")
 		d.asked("[4 5][6 7]")
@@ -124,11 +124,11 @@ func TestSendingBackNeedsTheRightToTheExchangeThatIsClaimed(t *testing.T) {
 	atDesk(t, some(2), func(t *testing.T, d *desk) {
 		d.permit(`^(amq\.default|mine)$`, ".*")
 		d.hits[0].Death, d.hits[1].Death = selection.Death{Queue: "a", Exchange: "theirs"}, selection.Death{Queue: "a", Exchange: "mine"}
-		d.ends(d.begin(selection.Order{Way: &selection.Way{}}),
+		d.ends(d.begin(selection.Order{Destination: &selection.Destination{}}),
 			"finished: 1 moved, 0 skipped, 1 failed [{write access to exchange 'theirs' in vhost '/' refused for user 'guest' 1}]")
 		d.asked("[2]")
-		if d.batches[0].Way.User != "guest" || !d.batches[0].Spare {
-			t.Errorf("the batch is %+v, with %+v", d.batches[0], d.batches[0].Way)
+		if d.batches[0].Destination.User != "guest" || !d.batches[0].Spare {
+			t.Errorf("the batch is %+v, with %+v", d.batches[0], d.batches[0].Destination)
 		}
 	})
 }
@@ -166,7 +166,7 @@ func TestDryRunChangesNothingAndForeseesAFullTarget(t *testing.T) {
 		owner := state.Owner{Node: brokertest.Self, Incarnation: 1, Connection: 1}
 		d.meta.Must(&state.DeclareQueue{Vhost: "/", Name: "narrow", Durable: true, Arguments: args, Node: brokertest.Self, Owner: owner})
 		d.figures.Messages, d.figures.MessagesUnacknowledged, d.hits[0].State = 4, 1, selection.Held
-		d.ends(d.begin(selection.Order{Way: &selection.Way{To: "narrow"}, DryRun: true}),
+		d.ends(d.begin(selection.Order{Destination: &selection.Destination{To: "narrow"}, DryRun: true}),
 			"finished: 2 would be moved, 1 would be skipped, 2 would fail [{held by a consumer 1} {queue 'narrow' is full 2}]")
 		d.asked("")
 		if len(d.history) > 0 {
@@ -184,8 +184,8 @@ func TestOrdersThatCanDoNothingAreRefused(t *testing.T) {
 			}
 		}
 		refused(selection.Order{Queue: "gone"}, "no queue 'gone'")
-		refused(selection.Order{Way: &selection.Way{To: "gone"}}, "no queue 'gone'")
-		refused(selection.Order{Way: &selection.Way{To: "q"}}, "in queue 'q' already")
+		refused(selection.Order{Destination: &selection.Destination{To: "gone"}}, "no queue 'gone'")
+		refused(selection.Order{Destination: &selection.Destination{To: "q"}}, "in queue 'q' already")
 		d.permit("", "^q$")
 		refused(selection.Order{Queue: "a"}, "read access to queue 'a'")
 		refused(toA, "write access to exchange 'amq.default'")
@@ -234,7 +234,7 @@ func TestPiecesOfLargeMessagesAreBounded(t *testing.T) {
 		if taken("another", 0, 4) || taken("0", 5, 1) || taken("1", 4, 7) || !taken("2", 4, 6) {
 			t.Error("want a further upload, a gap and a body above the limit refused, and only those")
 		}
-		time.Sleep(uploadPatience + time.Second)
+		time.Sleep(uploadTimeout + time.Second)
 		if taken("3", 4, 1) || !taken("another", 0, 4) {
 			t.Error("uploads that have stopped are not forgotten")
 		}

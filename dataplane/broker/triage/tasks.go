@@ -54,7 +54,7 @@ func (s *Service) prepare(ctx context.Context, o selection.Order, by Operator) (
 		return nil, door.Errorf(door.PreconditionFailed, "%s is a stream: its messages can be searched and exported, but not moved or deleted", nameOf(q))
 	case state.IsHoldingQueue(q.Name):
 		return nil, door.Errorf(door.PreconditionFailed, "%s is the broker's own: its messages cannot be moved or deleted", nameOf(q))
-	case o.Way != nil && o.Way.To == q.Name:
+	case o.Destination != nil && o.Destination.To == q.Name:
 		return nil, door.Errorf(door.PreconditionFailed, "the messages are in queue '%s' already", q.Name)
 	}
 	r := &run{s: s, order: o, q: q, by: by, troubles: map[uint64]*trouble{}, show: func(selection.Task) {}}
@@ -62,15 +62,15 @@ func (s *Service) prepare(ctx context.Context, o selection.Order, by Operator) (
 		Node: s.cfg.Self, VHost: q.Vhost, Queue: q.Name, Verb: "delete", DryRun: o.DryRun, By: by.Name, Began: time.Now().UnixMilli(),
 		State: selection.Running, Causes: []selection.Cause{},
 	}
-	if r.up, err = s.present(); err != nil || o.Way == nil {
+	if r.up, err = s.present(); err != nil || o.Destination == nil {
 		return r, err
 	}
-	r.status.Verb, r.status.To = "move", o.Way.To
+	r.status.Verb, r.status.To = "move", o.Destination.To
 	if p := rights.FromContext(ctx); p != nil {
-		err = r.up.MayPublish(p, q.Vhost, &message.Message{RoutingKey: o.Way.To})
+		err = r.up.MayPublish(p, q.Vhost, &message.Message{RoutingKey: o.Destination.To})
 	}
-	if err == nil && o.Way.To != "" && !o.Way.AsPublish {
-		_, err = s.queue(q.Vhost, o.Way.To)
+	if err == nil && o.Destination.To != "" && !o.Destination.AsPublish {
+		_, err = s.queue(q.Vhost, o.Destination.To)
 	}
 	return r, err
 }

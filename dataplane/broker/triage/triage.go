@@ -24,11 +24,11 @@ import (
 )
 
 const (
-	stepTimeout = queuehost.TargetPatience + 10*time.Second
-	// searchPatience and taskPatience are how long a queue may be without a master that answers.
-	searchPatience = 20 * time.Second
-	taskPatience   = 2 * time.Minute
-	pause          = 100 * time.Millisecond
+	stepTimeout = queuehost.TargetTimeout + 10*time.Second
+	// searchWait and taskWait are how long a queue may be without a master that answers.
+	searchWait = 20 * time.Second
+	taskWait   = 2 * time.Minute
+	pause      = 100 * time.Millisecond
 )
 
 // ErrUnavailable means that the queue, or this node, does not serve at present.
@@ -142,9 +142,9 @@ func (s *Service) open(ctx context.Context, vhost, name string) (*state.Queue, e
 
 // atMaster repeats an attempt until a master of the queue has served it. waits is told why it has to be repeated.
 func (s *Service) atMaster(
-	ctx context.Context, q *state.Queue, patience time.Duration, waits func(why string), attempt func(master string) (later string, err error),
+	ctx context.Context, q *state.Queue, timeout time.Duration, waits func(why string), attempt func(master string) (later string, err error),
 ) error {
-	for end := time.Now().Add(patience); ; {
+	for end := time.Now().Add(timeout); ; {
 		now, err := s.queue(q.Vhost, q.Name)
 		if err != nil || now.ID != q.ID {
 			return door.Errorf(door.NotFound, "%s was deleted", nameOf(q))
@@ -167,7 +167,7 @@ func (s *Service) atMaster(
 		}
 		waits(later)
 		if time.Now().After(end) {
-			return fmt.Errorf("%s has not answered for %v: %s; %w", nameOf(q), patience, later, ErrUnavailable)
+			return fmt.Errorf("%s has not answered for %v: %s; %w", nameOf(q), timeout, later, ErrUnavailable)
 		}
 		if !retry.Sleep(ctx, pause) {
 			return ctx.Err()
@@ -177,9 +177,9 @@ func (s *Service) atMaster(
 
 // step does the next step of a search, and prepares the one after it.
 func (s *Service) step(
-	ctx context.Context, q *state.Queue, step *selection.Step, patience time.Duration, waits func(string),
+	ctx context.Context, q *state.Queue, step *selection.Step, timeout time.Duration, waits func(string),
 ) (found selection.Found, err error) {
-	err = s.atMaster(ctx, q, patience, waits, func(master string) (_ string, err error) {
+	err = s.atMaster(ctx, q, timeout, waits, func(master string) (_ string, err error) {
 		ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 		defer cancel()
 		found, err = s.cfg.Masters.Search(ctx, master, step)
@@ -202,5 +202,5 @@ func (s *Service) Search(ctx context.Context, r selection.Search) (none selectio
 		return none, door.Errorf(door.NotFound, "%s was deleted", nameOf(q))
 	}
 	step := selection.Step{Queue: q.ID, Select: r.Select, Horizon: r.Horizon, Detail: r.Detail, By: r.By, Truncate: r.Truncate}
-	return s.step(ctx, q, &step, searchPatience, func(string) {})
+	return s.step(ctx, q, &step, searchWait, func(string) {})
 }

@@ -13,8 +13,8 @@ const (
 	// wait for a disk, and each further one makes that worse.
 	slowCrowd  = 64
 	stuckCrowd = 2048
-	// patience is how long the line may stand before more workers serve it: those at work may wait for a disk.
-	patience = 10 * time.Millisecond
+	// growAfter is how long the line may stand before more workers serve it: those at work may wait for a disk.
+	growAfter = 10 * time.Millisecond
 	// yieldEvery is after how many actors from the line a worker lets other goroutines run.
 	yieldEvery = 32
 	// maxResting is how many workers wait for work, and restFor for how long. A new goroutine would have to grow its stack first, which
@@ -60,7 +60,7 @@ func (w *workers) add(a *Actor, busy bool) bool {
 		a.waiting.Store(true)
 		w.line = append(w.line, a)
 		if w.watch == nil {
-			w.served, w.set, w.watch = 0, time.Now(), time.AfterFunc(patience, w.look)
+			w.served, w.set, w.watch = 0, time.Now(), time.AfterFunc(growAfter, w.look)
 		}
 	}
 	return true
@@ -75,7 +75,7 @@ func (w *workers) pause(d time.Duration) {
 	}
 	w.paused = time.Now().Add(d)
 	if w.watch == nil {
-		w.watch = time.AfterFunc(patience, w.look)
+		w.watch = time.AfterFunc(growAfter, w.look)
 	}
 }
 
@@ -179,14 +179,14 @@ func (w *workers) look() {
 		}
 	case w.served > 4*w.serving || w.serving > most:
 		w.extra /= 2
-	case w.served <= w.serving && time.Since(w.set) < 2*patience:
+	case w.served <= w.serving && time.Since(w.set) < 2*growAfter:
 		for range min(w.serving, len(w.line), most-w.serving) {
 			w.give(job{serves: true})
 		}
 		w.extra = max(w.serving-crowd, 0)
 	}
 	w.served, w.set = 0, time.Now()
-	w.watch.Reset(patience)
+	w.watch.Reset(growAfter)
 }
 
 // rest keeps a worker for the next job, or ends it.

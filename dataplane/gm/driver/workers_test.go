@@ -65,7 +65,7 @@ func TestActorsThatHangDoNotStopTheLine(t *testing.T) {
 		disk := make(chan struct{})
 		defer close(disk)
 		wake(t, h, 1000, func() { <-disk })
-		if d := turn(t, h.NewActor(calls{})); d > 10*patience {
+		if d := turn(t, h.NewActor(calls{})); d > 10*growAfter {
 			t.Errorf("an actor waited for %v behind others that hang", d)
 		}
 	})
@@ -122,7 +122,7 @@ func TestAnnouncementsReachBusyActorsFirstAndKeepTheirOrder(t *testing.T) {
 		if len(atBusy) != 2 || len(atPosted)+len(atIdle) != 0 {
 			t.Errorf("at once: the busy actor has %d events and two idle ones %d, want 2 and 0", len(atBusy), len(atPosted)+len(atIdle))
 		}
-		time.Sleep(headStart + 2*patience)
+		time.Sleep(headStart + 2*growAfter)
 		for events, want := range map[chan any][]any{atPosted: {"first", "second", "third"}, atIdle: {"first", "third"}, atLater: nil} {
 			var got []any
 			for len(events) > 0 {

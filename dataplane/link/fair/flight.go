@@ -6,8 +6,8 @@ const flightTime = 250e6
 // leastFlight lets two of the smallest writes be on their way.
 const leastFlight = 2 * LeastWrite
 
-// Sighting is what the kernel knows of a connection.
-type Sighting struct {
+// TCPStats is what the kernel knows of a connection.
+type TCPStats struct {
 	Unacknowledged int   // bytes that were written, and have not reached the other computer
 	RoundTrip      int64 // the shortest that was seen, in nanoseconds
 	Segment        int   // bytes of a full packet
@@ -29,7 +29,7 @@ type Flight struct {
 // Wrote counts bytes that the kernel has taken.
 func (f *Flight) Wrote(bytes int) { f.written += int64(bytes) }
 
-// Arrived is how many bytes have reached the other computer, as of the last sighting.
+// Arrived is how many bytes have reached the other computer, as of the last sample.
 func (f *Flight) Arrived() int64 { return f.arrived }
 
 func (f *Flight) allowed() int64 { return max(f.limit, f.least, leastFlight) }
@@ -37,7 +37,7 @@ func (f *Flight) allowed() int64 { return max(f.limit, f.least, leastFlight) }
 // Full reports whether, for all that is known, only urgent frames may be written.
 func (f *Flight) Full() bool { return f.written-f.arrived >= f.allowed() }
 
-// Due reports whether a sighting is needed before the next write.
+// Due reports whether a sample is needed before the next write.
 func (f *Flight) Due(now int64) bool { return f.Full() || now-f.began >= flightTime }
 
 // Write is the most to write at a time, a power of two.
@@ -49,8 +49,8 @@ func (f *Flight) Write() int {
 	return write
 }
 
-// See takes a sighting.
-func (f *Flight) See(now int64, s Sighting) {
+// Observe takes a sample.
+func (f *Flight) Observe(now int64, s TCPStats) {
 	f.least = 2 * int64(s.Segment) // the other computer delays its acknowledgement of a single packet
 	f.arrived = max(f.arrived, f.written-int64(s.Unacknowledged))
 	carried, took, period := f.arrived-f.arrivedThen, now-f.began, flightTime+2*s.RoundTrip

@@ -19,7 +19,7 @@ func (w *wire) flood(milliseconds int) (used float64, wait int) {
 			w.unacknowledged -= w.carried[now-w.roundTrip-1]
 		}
 		if w.Due(int64(now) * 1e6) {
-			w.See(int64(now)*1e6, Sighting{Unacknowledged: w.unacknowledged, RoundTrip: int64(w.roundTrip) * 1e6, Segment: 1400})
+			w.Observe(int64(now)*1e6, TCPStats{Unacknowledged: w.unacknowledged, RoundTrip: int64(w.roundTrip) * 1e6, Segment: 1400})
 		}
 		for !w.Full() {
 			w.buffered += w.Write()
@@ -62,7 +62,7 @@ func TestFlightKeepsItsLimitWhileTheLinkIsIdle(t *testing.T) {
 	w := wire{rate: 1e6}
 	w.flood(1000)
 	for now := int64(2e9); now < 60e9; now += 1e9 {
-		w.See(now, Sighting{})
+		w.Observe(now, TCPStats{})
 	}
 	w.Wrote(10 << 20)
 	if w.Full() || w.Write() != MostWrite {

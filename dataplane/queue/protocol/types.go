@@ -181,8 +181,8 @@ const (
 	Returned Cause = iota
 	// Failed: basic.reject, modified with delivery-failed, or the end of the channel.
 	Failed
-	// Excused: no consumer is to blame. Its node sends it away, or an operator has only looked at the messages.
-	Excused
+	// NoPenalty: no consumer is to blame. Its node sends it away, or an operator has only looked at the messages.
+	NoPenalty
 )
 
 // Ack ends deliveries (node to master). Seqs are those delivered in this master's term, Named are those from before.

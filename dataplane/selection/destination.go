@@ -9,8 +9,8 @@ import (
 	"warren/dataplane/message/property"
 )
 
-// Way says where messages go, and how they arrive.
-type Way struct {
+// Destination says where messages go, and how they arrive.
+type Destination struct {
 	// To is a queue. Without it, each dead letter returns to its source with the exchange and the keys that it had there.
 	To string `msgpack:"to"`
 	// AsPublish makes it what a client would get by basic.get and a publish to the default exchange: the messages go in
@@ -21,10 +21,10 @@ type Way struct {
 }
 
 // Target is the queue that a message with that death goes to; "" if there is none.
-func (w Way) Target(d Death) string { return cmp.Or(w.To, d.Queue) }
+func (d Destination) Target(death Death) string { return cmp.Or(d.To, death.Queue) }
 
 // Rewrite returns a message as it arrives. cutDeaths is for a target whose dead letters would look like a cycle.
-func (w Way) Rewrite(m message.Message, cutDeaths bool, now int64) (message.Message, error) {
+func (d Destination) Rewrite(m message.Message, cutDeaths bool, now int64) (message.Message, error) {
 	m.Hops, m.Expiry = 0, 0 // the time to live of the queue that it leaves has ended, and its own begins anew
 	scanned, err := property.Scan(m.Properties)
 	if scanned.Present&property.Expiration != 0 {
@@ -32,32 +32,32 @@ func (w Way) Rewrite(m message.Message, cutDeaths bool, now int64) (message.Mess
 			m.Expiry = now + ttl
 		}
 	}
-	if err == nil && w.To != "" && !w.AsPublish && !cutDeaths && scanned.Present&property.UserID == 0 {
+	if err == nil && d.To != "" && !d.AsPublish && !cutDeaths && scanned.Present&property.UserID == 0 {
 		return m, nil
 	}
-	if w.AsPublish {
+	if d.AsPublish {
 		m.Properties = property.Carried(m.Properties)
 	}
 	p := property.Edit(m.Properties)
-	if w.To != "" && cutDeaths {
-		forgetLaterDeaths(p, w.To)
+	if d.To != "" && cutDeaths {
+		forgetLaterDeaths(p, d.To)
 	}
 	switch {
-	case w.AsPublish:
+	case d.AsPublish:
 		death, _ := lastDeath(p)
-		m.Exchange, m.RoutingKey = "", w.Target(death)
+		m.Exchange, m.RoutingKey = "", d.Target(death)
 		if death.Queue == m.RoutingKey {
 			p.SetHeader(property.SentBack, death.Queue)
 		}
 		p.DeleteHeader("CC") // it was routed to these queues when it was published
-	case w.To == "":
+	case d.To == "":
 		death, cc := lastDeath(p)
 		m.Exchange, m.RoutingKey = death.Exchange, death.RoutingKey
 		if len(cc) > 0 {
 			p.SetHeader("CC", cc)
 		}
 	}
-	if w.User != "" && p.Text(property.UserID) != w.User {
+	if d.User != "" && p.Text(property.UserID) != d.User {
 		p.Delete(property.UserID)
 	}
 	m.Properties, err = p.Bytes()
@@ -69,7 +69,7 @@ func (w Way) Rewrite(m message.Message, cutDeaths bool, now int64) (message.Mess
 func forgetLaterDeaths(p *property.Editor, queue string) {
 	header, _ := p.Header("x-death")
 	deaths, _ := header.([]any)
-	switch i := slices.IndexFunc(deaths, func(d any) bool { t, _ := d.(field.Table); return t["queue"] == queue }); {
+	switch i := slices.IndexFunc(deaths, func(death any) bool { t, _ := death.(field.Table); return t["queue"] == queue }); {
 	case i > 0:
 		p.SetHeader("x-death", deaths[i:])
 	case i < 0 && len(deaths) > 0:

@@ -11,12 +11,12 @@ import (
 	"warren/dataplane/snapshot"
 )
 
-// shortestStride crosses a line of a few kilobytes a second within callTimeout.
-const shortestStride = 16 << 10
+// smallestBatch crosses a line of a few kilobytes a second within callTimeout.
+const smallestBatch = 16 << 10
 
-// stride is how much one request reads. A slow line cannot carry a whole block before the request counts as unanswered. The zero value
+// batchSize is how much one request reads. A slow line cannot carry a whole block before the request counts as unanswered. The zero value
 // reads whole blocks.
-type stride struct {
+type batchSize struct {
 	mu    sync.Mutex
 	bytes uint64
 }
@@ -26,7 +26,7 @@ func timedOut(err error) bool {
 }
 
 // first returns the positions to ask for next, of messages of a size.
-func (s *stride) first(positions snapshot.Set, size uint64) snapshot.Set {
+func (s *batchSize) first(positions snapshot.Set, size uint64) snapshot.Set {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.bytes == 0 {
@@ -36,12 +36,12 @@ func (s *stride) first(positions snapshot.Set, size uint64) snapshot.Set {
 }
 
 // adapt takes the outcome of a request.
-func (s *stride) adapt(took time.Duration, bytes int, err error) {
+func (s *batchSize) adapt(took time.Duration, bytes int, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
 	case timedOut(err):
-		s.bytes = shortestStride
+		s.bytes = smallestBatch
 	case err == nil && took < callTimeout/8 && uint64(bytes) >= s.bytes/2:
 		s.bytes *= 2
 		if s.bytes >= snapshot.BlockBytes {
@@ -50,8 +50,8 @@ func (s *stride) adapt(took time.Duration, bytes int, err error) {
 	}
 }
 
-// limit is the stride in bytes.
-func (s *stride) limit() uint64 {
+// limit is the batchSize in bytes.
+func (s *batchSize) limit() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return cmp.Or(s.bytes, snapshot.BlockBytes)

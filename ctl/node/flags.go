@@ -102,6 +102,9 @@ func ownFlags() map[string]ownFlag {
 		state.FeatureRelease5: {
 			"0.5.0", "Compared copies after an outage, detours, x-modulus-hash, and all else that version 0.5 stores or sends",
 		},
+		state.FeatureRelease6: {
+			"0.6.0", "Everything that version 0.6 stores or sends and older versions cannot read",
+		},
 	}
 }
 

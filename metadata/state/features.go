@@ -52,6 +52,8 @@ const (
 	FeatureRelease4 = "warren_0_4"
 	// FeatureRelease5: everything that version 0.5 adds to disk and wire.
 	FeatureRelease5 = "warren_0_5"
+	// FeatureRelease6: everything that version 0.6 adds to disk and wire.
+	FeatureRelease6 = "warren_0_6"
 )
 
 // SupportedFeatures are the flags that this version knows, sorted. A node names them in NodeUp.
@@ -60,6 +62,7 @@ func SupportedFeatures() []string {
 		FeatureRelease3,
 		FeatureRelease4,
 		FeatureRelease5,
+		FeatureRelease6,
 		FeatureAdoption,
 		FeatureBackup,
 		FeatureBatches,

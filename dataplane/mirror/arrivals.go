@@ -9,12 +9,6 @@ import (
 	"warren/dataplane/message/wire"
 )
 
-// On disk the n-th mark is the line arrivalRef+n of the store's table of origins.
-const (
-	arrivalRef  = 1 << 60
-	arrivalRefs = 1 << 32
-)
-
 // Calendar is what a copy needs to know the ages of its messages.
 type Calendar interface {
 	// Now is the cluster's time in Unix milliseconds. It is asked for each message.
@@ -26,29 +20,24 @@ type Calendar interface {
 // arrivals says when the messages came (mirroring.md, Ages). Each copy notes that by itself, so it costs the ring nothing.
 type arrivals struct {
 	table   ages.Table
-	stored  ages.Table // by line
+	stored  ages.Table // what the store has at each index
 	thinAt  int        // the length at which the table is thinned again
 	changed bool       // since the last attempt to store it
 	awaited bool       // this copy has just joined, and takes the master's table
 }
 
-// load takes the marks out of the store's table of origins, and returns the other lines.
-func (a *arrivals) load(lines []backingqueue.Origin, next uint64) []backingqueue.Origin {
-	lines = slices.DeleteFunc(lines, func(o backingqueue.Origin) bool {
-		n := o.Ref - arrivalRef
-		if n >= arrivalRefs {
-			return false
-		}
-		m := ages.Mark{Seq: o.Number, Arrival: ages.Arrival{From: int64(o.ID.Connection), To: int64(o.ID.Channel)}}
-		a.table = append(a.table, m)
-		a.stored = append(append(a.stored, make(ages.Table, int(n)-len(a.stored))...), m)
-		return true
-	})
+// load takes the stored marks of the positions before next.
+func (a *arrivals) load(marks []markRecord, next uint64) {
+	for _, rec := range marks {
+		a.table = append(a.table, rec.mark)
+		gap := make(ages.Table, rec.index-len(a.stored))
+		a.stored = append(a.stored, gap...)
+		a.stored = append(a.stored, rec.mark)
+	}
 	// A crash may have left the thinned table before the end of the old one.
 	slices.SortStableFunc(a.table, func(x, y ages.Mark) int { return cmp.Compare(x.Seq, y.Seq) })
 	a.table = slices.CompactFunc(a.table, func(x, y ages.Mark) bool { return x.Seq == y.Seq }).Before(next)
 	a.changed = true
-	return lines
 }
 
 // Arrivals says when the messages came. The table is valid until the copy is called again.
@@ -103,13 +92,11 @@ func (r *Replica) storeArrivals() error {
 	}
 	for n := range max(len(a.table), len(a.stored)) {
 		var err error
-		switch ref := arrivalRef + uint64(n); {
+		switch {
 		case n >= len(a.table):
-			_, err = r.q.CloseOrigin(ref)
+			err = r.records().deleteMark(n)
 		case n >= len(a.stored) || a.stored[n] != a.table[n]:
-			m := a.table[n]
-			when := backingqueue.OriginID{Connection: uint64(m.From), Channel: uint64(m.To)}
-			_, err = r.q.SetOrigin(backingqueue.Origin{Ref: ref, ID: when, Number: m.Seq})
+			err = r.records().putMark(n, a.table[n])
 		}
 		if err != nil {
 			return r.failed("store when messages arrived", err)

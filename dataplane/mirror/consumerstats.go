@@ -1,15 +1,9 @@
 package mirror
 
 import (
-	"slices"
-
-	"warren/dataplane/backingqueue"
 	"warren/dataplane/message/wire"
 	"warren/dataplane/queue"
 )
-
-// On disk a queue.ConsumerStats is the line consumerStatsRef of the store's table of origins.
-const consumerStatsRef = arrivalRef - 1
 
 // consumerStats is the queue.ConsumerStats that this copy knows.
 type consumerStats struct {
@@ -23,23 +17,16 @@ var _ queue.ConsumerStatsKeeper = backing{}
 func (b backing) ConsumerStats() queue.ConsumerStats { return b.r.consumerStats.ConsumerStats }
 
 // KeepConsumerStats implements queue.ConsumerStatsKeeper.
-func (b backing) KeepConsumerStats(h queue.ConsumerStats) { b.r.consumerStats = consumerStats{h, true} }
-
-// load takes the statistics out of the store's table of origins, and returns the other lines.
-func (h *consumerStats) load(lines []backingqueue.Origin) []backingqueue.Origin {
-	return slices.DeleteFunc(lines, func(o backingqueue.Origin) bool {
-		if o.Ref == consumerStatsRef {
-			h.ConsumerStats = queue.ConsumerStats{Served: o.Number != 0, Usual: int64(o.ID.Connection), Longest: int64(o.ID.Channel)}
-		}
-		return o.Ref == consumerStatsRef
-	})
+func (b backing) KeepConsumerStats(stats queue.ConsumerStats) {
+	b.r.consumerStats = consumerStats{ConsumerStats: stats, untold: true}
 }
 
 // retell has the statistics sent again, for a mirror that joins.
-func (h *consumerStats) retell() { h.untold = h.ConsumerStats != queue.ConsumerStats{} }
+func (s *consumerStats) retell() { s.untold = s.ConsumerStats != queue.ConsumerStats{} }
 
-func (h *consumerStats) served() uint64 {
-	if h.Served {
+// servedFlag is Served as the ring and the disk have it.
+func servedFlag(stats queue.ConsumerStats) uint64 {
+	if stats.Served {
 		return 1
 	}
 	return 0
@@ -47,28 +34,34 @@ func (h *consumerStats) served() uint64 {
 
 // tellConsumerStats stores and broadcasts new statistics, once all nodes can read them.
 func (r *Replica) tellConsumerStats() error {
-	h := &r.consumerStats
-	if !h.untold || r.role != Master || r.cfg.Pages == nil || !r.cfg.Pages() {
+	if !r.consumerStats.untold || r.role != Master || r.cfg.Pages == nil || !r.cfg.Pages() {
 		return nil
 	}
-	if err := r.storeConsumerStats(h.ConsumerStats); err != nil {
+	stats := r.consumerStats.ConsumerStats
+	if err := r.storeConsumerStats(stats); err != nil {
 		return err
 	}
-	return r.tell(wire.AppendInt(wire.AppendInt(wire.AppendUint(head(start(32), 3, opConsumerStats), h.served()), h.Usual), h.Longest))
+	return r.tell(encodeConsumerStats(stats))
+}
+
+func encodeConsumerStats(stats queue.ConsumerStats) []byte {
+	b := head(start(32), 3, opConsumerStats)
+	b = wire.AppendUint(b, servedFlag(stats))
+	b = wire.AppendInt(b, stats.Usual)
+	return wire.AppendInt(b, stats.Longest)
 }
 
 func readConsumerStats(r *wire.Reader) queue.ConsumerStats {
 	return queue.ConsumerStats{Served: r.Uint() != 0, Usual: r.Int(), Longest: r.Int()}
 }
 
-// storeConsumerStats shares the sync of whatever follows.
-func (r *Replica) storeConsumerStats(h queue.ConsumerStats) error {
-	r.consumerStats = (consumerStats{ConsumerStats: h})
+// storeConsumerStats adopts the statistics and writes them. They become durable with the next sync.
+func (r *Replica) storeConsumerStats(stats queue.ConsumerStats) error {
+	r.consumerStats = consumerStats{ConsumerStats: stats}
 	if !r.cfg.Durable {
 		return nil
 	}
-	times := backingqueue.OriginID{Connection: uint64(h.Usual), Channel: uint64(h.Longest)}
-	if _, err := r.q.SetOrigin(backingqueue.Origin{Ref: consumerStatsRef, ID: times, Number: r.consumerStats.served()}); err != nil {
+	if err := r.records().putConsumerStats(stats); err != nil {
 		return r.failed("store how long consumers take", err)
 	}
 	return nil

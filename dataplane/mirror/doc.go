@@ -92,7 +92,7 @@
 // Publish costs 40 bytes at most beside the body and the names.
 //
 // What a copy keeps in backingqueue's Meta is in meta.go: the epoch table, the floor, the mark "unreconciled" with the
-// baseline, the next ref, the losses and the refusals.
+// baseline, the next ref, the losses and the refusals. Its consumer statistics, arrival marks and delivery counts are in records.go.
 //
 // # Losses
 //

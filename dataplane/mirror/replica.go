@@ -99,15 +99,24 @@ func New(c Config) (*Replica, error) {
 	}
 	r.missing, r.unknown = int(m.lacks.messages+c.Recovery.Lost), m.lacks.more || c.Recovery.More || c.Outdated
 	r.next = max(1, r.q.Stats().NextSeq)
-	origins, err := r.returns.load(r.arrivals.load(r.consumerStats.load(r.q.Origins()), r.next))
-	if err != nil {
+	if err := r.loadRecords(); err != nil {
 		return nil, fmt.Errorf("open copy of queue %q in vhost %q: %w", c.Name, c.VHost, err)
 	}
-	r.origin.load(origins)
 	r.assumeUnstoredLosses()
 	r.forgetClosed()
 	r.storedRef = m.nextRef
 	return r, nil
+}
+
+func (r *Replica) loadRecords() error {
+	stored, err := r.records().read()
+	if err != nil {
+		return err
+	}
+	r.origin.load(stored.origins)
+	r.consumerStats.ConsumerStats = stored.consumerStats
+	r.arrivals.load(stored.marks, r.next)
+	return r.returns.load(stored.counts)
 }
 
 // Role is what this copy is at present.

@@ -29,7 +29,7 @@ func TestAHundredThousandDeliveryCountsAreStored(t *testing.T) {
 }
 
 func TestPagesReplaceSingleCounts(t *testing.T) {
-	const messages = 2 * maxStoredLines
+	const messages = 2 * maxStoredRecords
 	g := newRig(t, mB, nil)
 	g.rep.a.StoreReturns = true
 	of := func(seq uint64) returnCount { return returnCount{seq, int(1 + seq%5), int64(seq%3) << 40} }

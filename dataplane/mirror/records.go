@@ -1,0 +1,154 @@
+package mirror
+
+import (
+	"fmt"
+
+	"warren/dataplane/ages"
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/message/wire"
+	"warren/dataplane/queue"
+)
+
+// The store's format has one table of small keyed records, the table of origins. A copy also keeps consumer statistics, arrival marks
+// and delivery counts there, in fields that are named for origins. Only this file knows how:
+//
+//	Ref                Number        ID.Connection  ID.Channel  ID.Node
+//	consumerStatsRef   1 if Served   Usual          Longest
+//	arrivalRef+index   the position  From           To
+//	countRef+position  the count
+//	pageRef+page       pageVersion                              slot, count, due time, slot, …
+//
+// Each due time is stored as its distance from the one before. The Refs of real origins count from 1, and never get this far.
+const (
+	consumerStatsRef = arrivalRef - 1
+	arrivalRef       = 1 << 60
+	arrivalRefEnd    = arrivalRef + 1<<32
+	countRef         = 1 << 63
+	pageRef          = countRef + 1<<62
+
+	pageVersion = 1
+)
+
+// records is the content of a table of origins, by kind. Each list is in the order of its keys.
+type records struct {
+	origins       []backingqueue.Origin
+	consumerStats queue.ConsumerStats
+	marks         []markRecord
+	counts        []countRecord // single counts, and then pages
+}
+
+// markRecord is an arrival mark with its index in the ages.Table.
+type markRecord struct {
+	index int
+	mark  ages.Mark
+}
+
+// countRecord holds either a single delivery count or a page of them, as its key says.
+type countRecord struct {
+	key   countKey
+	count int    // of a single one
+	page  string // the encoded tallies of a page
+}
+
+// countKey names a countRecord.
+type countKey uint64
+
+func singleKey(seq uint64) countKey  { return countKey(countRef + seq) }
+func pageKey(number uint64) countKey { return countKey(pageRef + number) }
+func (k countKey) isPage() bool      { return k >= pageRef }
+
+// singleRecord has no room for the due time.
+func singleRecord(c returnCount) countRecord {
+	return countRecord{key: singleKey(c.seq), count: c.count}
+}
+
+func pageRecord(number uint64, page []tally) countRecord {
+	b := make([]byte, 0, 8*pageSize)
+	var previousDue int64
+	for _, c := range page {
+		b = wire.AppendUint(b, uint64(c.slot))
+		b = wire.AppendUint(b, uint64(c.count))
+		b = wire.AppendInt(b, c.due-previousDue)
+		previousDue = c.due
+	}
+	return countRecord{key: pageKey(number), page: string(b)}
+}
+
+// decode calls visit with each count in the record.
+func (rec countRecord) decode(visit func(returnCount)) error {
+	if !rec.key.isPage() {
+		visit(returnCount{seq: uint64(rec.key - countRef), count: rec.count})
+		return nil
+	}
+	first := uint64(rec.key-pageRef) * pageSize
+	var due int64
+	for r := wire.NewReader([]byte(rec.page)); r.Len() > 0; {
+		slot := r.Uint()
+		count := r.Uint()
+		due += r.Int()
+		if err := r.Err(); err != nil {
+			return err
+		}
+		visit(returnCount{seq: first + slot, count: int(count), due: due})
+	}
+	return nil
+}
+
+// recordStore reads and writes the records in a store. A write becomes durable with the store's next sync.
+type recordStore struct{ q backingqueue.Queue }
+
+func (r *Replica) records() recordStore { return recordStore{r.q} }
+
+func (s recordStore) read() (records, error) {
+	var all records
+	for _, line := range s.q.Origins() {
+		switch ref, id := line.Ref, line.ID; {
+		case ref == consumerStatsRef:
+			all.consumerStats = queue.ConsumerStats{Served: line.Number != 0, Usual: int64(id.Connection), Longest: int64(id.Channel)}
+		case ref >= arrivalRef && ref < arrivalRefEnd:
+			mark := ages.Mark{Seq: line.Number, Arrival: ages.Arrival{From: int64(id.Connection), To: int64(id.Channel)}}
+			all.marks = append(all.marks, markRecord{index: int(ref - arrivalRef), mark: mark})
+		case ref >= pageRef:
+			if line.Number != pageVersion {
+				return records{}, fmt.Errorf("read delivery counts: %w: page of version %d", ErrDefect, line.Number)
+			}
+			all.counts = append(all.counts, countRecord{key: countKey(ref), page: id.Node})
+		case ref >= countRef:
+			all.counts = append(all.counts, countRecord{key: countKey(ref), count: int(line.Number)})
+		default:
+			all.origins = append(all.origins, line)
+		}
+	}
+	return all, nil
+}
+
+func (s recordStore) putConsumerStats(stats queue.ConsumerStats) error {
+	times := backingqueue.OriginID{Connection: uint64(stats.Usual), Channel: uint64(stats.Longest)}
+	return s.put(consumerStatsRef, servedFlag(stats), times)
+}
+
+func (s recordStore) putMark(index int, mark ages.Mark) error {
+	times := backingqueue.OriginID{Connection: uint64(mark.From), Channel: uint64(mark.To)}
+	return s.put(arrivalRef+uint64(index), mark.Seq, times)
+}
+
+func (s recordStore) deleteMark(index int) error { return s.delete(arrivalRef + uint64(index)) }
+
+func (s recordStore) putCounts(rec countRecord) error {
+	if rec.key.isPage() {
+		return s.put(uint64(rec.key), pageVersion, backingqueue.OriginID{Node: rec.page})
+	}
+	return s.put(uint64(rec.key), uint64(rec.count), backingqueue.OriginID{})
+}
+
+func (s recordStore) deleteCounts(key countKey) error { return s.delete(uint64(key)) }
+
+func (s recordStore) put(ref, number uint64, id backingqueue.OriginID) error {
+	_, err := s.q.SetOrigin(backingqueue.Origin{Ref: ref, ID: id, Number: number})
+	return err
+}
+
+func (s recordStore) delete(ref uint64) error {
+	_, err := s.q.CloseOrigin(ref)
+	return err
+}

@@ -50,7 +50,7 @@ func (s *batchSize) adapt(took time.Duration, bytes int, err error) {
 	}
 }
 
-// limit is the batchSize in bytes.
+// limit is how many bytes the next request may read.
 func (s *batchSize) limit() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -39,8 +39,8 @@ func (c *messagesCall) delete(ctx context.Context) error {
 }
 
 // carryOut starts a task and follows it. An interrupt cancels it, and waits for its numbers.
-func (c *messagesCall) carryOut(ctx context.Context, way *selection.Destination) error {
-	o := selection.Order{VHost: c.vhost, Queue: c.queue, Select: c.conditions, Destination: way, Rate: c.cc.Int("rate"), DryRun: !c.cc.Bool("yes")}
+func (c *messagesCall) carryOut(ctx context.Context, dest *selection.Destination) error {
+	o := selection.Order{VHost: c.vhost, Queue: c.queue, Select: c.conditions, Destination: dest, Rate: c.cc.Int("rate"), DryRun: !c.cc.Bool("yes")}
 	if c.cc.IsSet("rate") && o.Rate < 1 {
 		return &cliUsageError{"--rate must be 1 or more messages a second"}
 	}

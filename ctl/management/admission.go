@@ -190,22 +190,22 @@ type deadlineReader struct {
 }
 
 // Read implements io.Reader.
-func (p deadlineReader) Read(b []byte) (int, error) {
-	defer places.Lend(p.request.Context())()
-	_ = p.control.SetReadDeadline(time.Now().Add(min(clientIdleTimeout, time.Until(p.deadline)))) // not every writer has deadlines
-	return p.body.Read(b)
+func (d deadlineReader) Read(b []byte) (int, error) {
+	defer places.Lend(d.request.Context())()
+	_ = d.control.SetReadDeadline(time.Now().Add(min(clientIdleTimeout, time.Until(d.deadline)))) // not every writer has deadlines
+	return d.body.Read(b)
 }
 
 // deadlineWriter sends an answer. The client must read each writeChunk within clientIdleTimeout.
 type deadlineWriter struct{ w http.ResponseWriter }
 
 // Write implements io.Writer.
-func (p deadlineWriter) Write(b []byte) (written int, err error) {
-	control := http.NewResponseController(p.w)
+func (d deadlineWriter) Write(b []byte) (written int, err error) {
+	control := http.NewResponseController(d.w)
 	for written < len(b) && err == nil {
 		_ = control.SetWriteDeadline(time.Now().Add(clientIdleTimeout)) // not every writer has deadlines
 		var n int
-		n, err = p.w.Write(b[written:min(written+writeChunk, len(b))])
+		n, err = d.w.Write(b[written:min(written+writeChunk, len(b))])
 		written += n
 	}
 	return written, err

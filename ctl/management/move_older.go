@@ -74,11 +74,11 @@ func (r *request) makesDeadLetters(name string) (makes bool, err error) {
 }
 
 func (r *request) moveOne(ch *outbound.Channel, d outbound.Received, to string, forgets bool) (bool, error) {
-	way := selection.Destination{To: to, AsPublish: true}
+	dest := selection.Destination{To: to, AsPublish: true}
 	if !r.principal.User().MayImpersonate() {
-		way.User = r.user.Name
+		dest.User = r.user.Name
 	}
-	m, err := way.Rewrite(stored.Message{Properties: d.Properties}, forgets, 0)
+	m, err := dest.Rewrite(stored.Message{Properties: d.Properties}, forgets, 0)
 	if err != nil || m.RoutingKey == "" || m.RoutingKey == r.path["name"] {
 		return false, err
 	}

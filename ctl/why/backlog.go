@@ -79,7 +79,7 @@ func verdict(cause string, trouble bool, format string, args ...any) *admin.Back
 	return &admin.Backlog{Cause: cause, Trouble: trouble, Text: fmt.Sprintf(format, args...)}
 }
 
-// gracePeriod is how many milliseconds are nothing unusual for this queue's consumers.
+// gracePeriod is for how many milliseconds a consumer of this queue may settle nothing before it counts as stuck.
 func (q *Queue) gracePeriod() int64 {
 	return max(leastGraceMillis, usualTimes*q.Work.Usual, longestTimes*q.Work.Longest)
 }
@@ -124,7 +124,7 @@ func (q *Queue) stillHeld() string {
 	return fmt.Sprintf(" Consumers still hold %s.", counted(q.MessagesUnacknowledged, "message"))
 }
 
-// quiet counts the consumers that had been quiet for the gracePeriod at some time.
+// quiet counts the consumers that had been quiet for the grace period at the given time.
 func (q *Queue) quiet(at int64) (n int) {
 	for n < len(q.Work.Quiet) && at-q.Work.Quiet[n].Since >= q.gracePeriod() {
 		n++

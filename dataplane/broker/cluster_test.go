@@ -138,7 +138,7 @@ func stopAll(nodes ...*member) {
 			m.t.Errorf("%s stopped with %v", m.name, err)
 		}
 	}
-	time.Sleep(time.Second / 2) // the others apply the farewell
+	time.Sleep(time.Second / 2) // the others apply the announcement of its end
 }
 
 // cutOff parts the node from the others, but not from its clients.

@@ -12,7 +12,7 @@ func joinedByHand(t *testing.T, count int, test func(t *testing.T, n []*member, 
 		n[0].client().declare("ha", nil).publish("ha", "kept")
 		n[0].awaitMirrors("ha", count-1)
 		lost := n[count-1]
-		heal := lost.cutOff() // so that it says no farewell
+		heal := lost.cutOff() // so that it cannot announce its end
 		stopAll(lost)
 		heal()
 		lost.format()

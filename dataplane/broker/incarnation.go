@@ -252,7 +252,7 @@ func interrupted(node, incarnation context.Context) error {
 // catchUpAttempt is for how long a leader is waited for before the other members are asked whether they know this node.
 const catchUpAttempt = 3 * time.Second
 
-// quietAttempts is after how many attempts it is not ordinary any more that the other members have not started.
+// quietAttempts is for how many attempts it is ordinary that the other members have not started.
 const quietAttempts = 5
 
 // catchUp waits until all that was committed is applied here, and finds out whether the cluster wants this node as it is.

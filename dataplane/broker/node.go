@@ -310,7 +310,7 @@ func (n *Node) applied(index uint64, at time.Time, changes []state.Change) {
 		}
 	})
 	if n.following == nil {
-		// Between incarnations, and after the farewell, it is no news to this node that its incarnation is down.
+		// Between incarnations, and after announceEnd, it is no news to this node that its incarnation is down.
 		changes = slices.DeleteFunc(slices.Clone(changes), func(c state.Change) bool {
 			return c.Kind == state.NodeChanged && c.Node.Name == n.cfg.Node && !c.Node.Status.Up()
 		})

@@ -133,7 +133,7 @@ func TestStreamSurvivesDamageInAllCopiesAtOnce(t *testing.T) {
 	}
 }
 
-// crashAll stops idle nodes, and gives them the disks that they had before. So the metadata know of no farewell.
+// crashAll stops idle nodes, and gives them the disks that they had before. So the metadata know of no clean stop.
 func crashAll(n ...*member) {
 	time.Sleep(5 * time.Second)
 	t, before := n[0].t, map[*member]map[string][]byte{}

@@ -1,4 +1,4 @@
-// Package company decides whether a writer waits for company.
+// Package company decides whether a writer yields before a write, so that the writes of others coalesce with it.
 //
 // Go runs a goroutine that was just woken before all others. On a busy node a writer does better to let those run first, since they add to
 // its write. On a quiet one nobody does, and yielding only wakes another thread. A Predictor learns which of the two holds.
@@ -11,7 +11,7 @@ const (
 	tryEvery = 16
 )
 
-// Predictor is what a writer has learnt. The zero value expects nobody.
+// Predictor predicts from past yields whether the next one will add to a write. The zero value predicts that it will not.
 type Predictor struct{ credit, alone int }
 
 // ShouldYield reports whether the next write should yield first. Until Observe has been called, the answer stays true.

@@ -66,7 +66,7 @@ func TestOverdue(t *testing.T) {
 	}
 }
 
-// A delivery from a patient queue neither closes the channel nor hides a later one that is overdue.
+// A delivery from a queue with a long timeout neither closes the channel nor hides a later one that is overdue.
 func TestOverdueByQueue(t *testing.T) {
 	o, now := waits{nextTag: 1}, time.Unix(1000, 0)
 	look := func(minute time.Duration) time.Duration {

@@ -11,13 +11,13 @@ type ConsumerStats struct {
 	Usual, Longest int64
 }
 
-// ConsumerStatsKeeper is a Backing that passes a ConsumerStats on to later masters, lazily.
+// ConsumerStatsKeeper is a Backing that passes the statistics on to later masters, lazily.
 type ConsumerStatsKeeper interface {
 	ConsumerStats() ConsumerStats
 	KeepConsumerStats(ConsumerStats)
 }
 
-// consumerStatsMillis is the least time between two ConsumerStats that differ only in the times of short tasks.
+// consumerStatsMillis is the least time between two updates of the statistics that differ only in the times of short tasks.
 const consumerStatsMillis = 60_000
 
 // stayMillis is how long consumers must be at a queue to be its own.
@@ -50,8 +50,8 @@ func (p *Process) servedByNow() bool {
 
 func (p *Process) loadConsumerStats() {
 	if keeper, ok := p.b.(ConsumerStatsKeeper); ok {
-		g, h := &p.progress, keeper.ConsumerStats()
-		g.kept, g.served, g.usual, g.longest, g.longestAt = h, h.Served, float64(h.Usual), h.Longest, p.now
+		g, stats := &p.progress, keeper.ConsumerStats()
+		g.kept, g.served, g.usual, g.longest, g.longestAt = stats, stats.Served, float64(stats.Usual), stats.Longest, p.now
 	}
 }
 
@@ -59,17 +59,17 @@ func (p *Process) loadConsumerStats() {
 func (p *Process) keepConsumerStats() {
 	g := &p.progress
 	g.served = g.served || p.servedByNow()
-	h, kept := ConsumerStats{g.served, int64(g.usual), g.longest}, g.kept
-	if h == kept {
+	stats, kept := ConsumerStats{g.served, int64(g.usual), g.longest}, g.kept
+	if stats == kept {
 		return
 	}
 	far := func(a, b int64) bool { return max(a, b) > 2*min(a, b) }
-	urgent := h.Served != kept.Served || kept.Usual == 0 || h.Longest > max(kept.Longest+kept.Longest/4, trendMillis)
-	if !urgent && (p.now-g.keptAt < consumerStatsMillis || !far(h.Usual, kept.Usual) && !far(h.Longest, kept.Longest)) {
+	urgent := stats.Served != kept.Served || kept.Usual == 0 || stats.Longest > max(kept.Longest+kept.Longest/4, trendMillis)
+	if !urgent && (p.now-g.keptAt < consumerStatsMillis || !far(stats.Usual, kept.Usual) && !far(stats.Longest, kept.Longest)) {
 		return
 	}
-	g.kept, g.keptAt = h, p.now
+	g.kept, g.keptAt = stats, p.now
 	if keeper, ok := p.b.(ConsumerStatsKeeper); ok && p.active() {
-		keeper.KeepConsumerStats(h)
+		keeper.KeepConsumerStats(stats)
 	}
 }

@@ -51,6 +51,7 @@ func CleanGadget(t *testing.T, address, id string) *Gadget {
 	return g
 }
 
+// Context bounds one request, so that a hang fails the test.
 func (g *Gadget) Context() context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), Hang)
 	g.t.Cleanup(cancel)

@@ -22,7 +22,7 @@ const (
 	yieldTimeout = 30 * time.Second
 	// undoTimeout is how long a switch that has failed tries to remove a seal.
 	undoTimeout = 20 * time.Second
-	// noticeAfter is after how long the operator is told that the switch waits for a cluster.
+	// noticeAfter is how long the switch waits for a cluster before it tells the operator.
 	noticeAfter = 3 * time.Second
 )
 

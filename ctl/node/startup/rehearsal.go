@@ -79,7 +79,7 @@ func checkOwnFiles(dataDir string) error {
 	return nil
 }
 
-// toleratedAtStart: a start waits for feature flags, and other nodes may be up by then.
+// toleratedAtStart are the refusals that do not fail a start: it waits for feature flags, and other nodes may be up by then.
 var toleratedAtStart = []state.Code{state.CodeFeature, state.CodeNoNode}
 
 // rehearseStart goes through the steps of a start that depend on the metadata, on a copy of them.

@@ -62,7 +62,7 @@ type Flow struct {
 	Attach func() (*Sender, error)
 	// Redial, if not nil, opens another connection to the source, over which a run that has lost its own keeps the queue from expiring.
 	Redial func(context.Context) (*Connection, error)
-	// RetryOpen: the run keeps its messages while Open fails.
+	// RetryOpen makes the run keep its messages and try again while Open fails.
 	RetryOpen bool
 	// Attempts, if not 0, is how often a message may be refused before the run ends with a *Stuck.
 	Attempts int

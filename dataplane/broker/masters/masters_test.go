@@ -175,7 +175,7 @@ func TestTransfer(t *testing.T) {
 	})
 }
 
-// A move whose end cannot be seen ends with the caller's patience; a queue that is deleted meanwhile does not.
+// A move whose end cannot be seen ends with the caller's timeout; a queue that is deleted meanwhile does not.
 func TestTransferWithoutAnEnd(t *testing.T) {
 	brokertest.Run(t, func(t *testing.T) {
 		m, c := newMasters(t)

@@ -10,9 +10,9 @@ import (
 
 // How long a copy waits for the history of another whose node runs or is starting.
 const (
-	// WaitAlone holds while it knows no history but its own.
+	// WaitAlone applies while the copy knows no history but its own.
 	WaitAlone = 10 * time.Second
-	// WaitCompared holds once no single disk decides.
+	// WaitCompared applies once no single disk decides.
 	WaitCompared = 3 * time.Second
 )
 

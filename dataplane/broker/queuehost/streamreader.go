@@ -63,7 +63,7 @@ func (h *Host) ReadStream(ctx context.Context, queue uint64, start stream.Start,
 	}
 }
 
-// findStart asks the master once. Unless it is overdue, it takes no answer while earlier publishes are not safe.
+// findStart asks the master once. Unless the start is overdue, it takes no answer while earlier publishes are not safe.
 func (r *StreamReader) findStart(ctx context.Context, overdue bool) error {
 	var a startAnswer
 	if err := r.askMaster(ctx, callTimeout, callStreamStart, r.start, &a); err != nil {

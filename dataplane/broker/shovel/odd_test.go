@@ -130,8 +130,8 @@ func (o *oddBroker) dial(context.Context, string, string) (net.Conn, error) {
 	return near, nil
 }
 
-// habit is the same oddity in each connection, at one frame or from it on.
-func (d dialect) habit(seed uint64) func(int, []byte) []byte {
+// quirk is the same oddity in each connection, at one frame or from it on.
+func (d dialect) quirk(seed uint64) func(int, []byte) []byte {
 	r := rand.New(rand.NewPCG(seed, 0))
 	at, kind, lasting := r.IntN(1+r.IntN(32))+r.IntN(8), r.IntN(8), r.IntN(3) == 0
 	return func(n int, frame []byte) []byte {
@@ -188,7 +188,7 @@ func FuzzOddBroker(f *testing.F) {
 			r := rand.New(rand.NewPCG(0, seed))
 			ends := pick(r, oddQueue, oddExchange, oddSource10, oddDestination, oddTarget10)
 			o := s.oddBrokerFor(ends)
-			o.change = o.habit(seed)
+			o.change = o.quirk(seed)
 			settings := ends + fmt.Sprintf(`,"reconnect-delay":60,"src-prefetch-count":%d,"ack-mode":%q,"src-delete-after":%s`,
 				pick(r, 1, 2, 100), pick(r, "on-confirm", "on-confirm", "on-publish"), pick(r, `"never"`, "1000"))
 			s.start(settings)

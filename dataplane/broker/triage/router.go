@@ -71,21 +71,21 @@ func (r *run) newRouter(ctx context.Context) (*router, error) {
 
 // route returns a message's target, or why it has to stay.
 func (r *router) route(ctx context.Context, hit *selection.Hit) (to *state.Queue, obstacle string) {
-	way, known := r.routes[hit.Death]
+	cached, known := r.routes[hit.Death]
 	if !known {
-		way.to, way.obstacle = r.find(hit.Death)
-		r.routes[hit.Death] = way
+		cached.to, cached.obstacle = r.find(hit.Death)
+		r.routes[hit.Death] = cached
 	}
-	if way.obstacle != "" {
-		return nil, way.obstacle
+	if cached.obstacle != "" {
+		return nil, cached.obstacle
 	}
-	switch t := r.troubleOf(way.to); {
+	switch t := r.troubleOf(cached.to); {
 	case t.silent:
-		return nil, fmt.Sprintf("queue '%s' does not answer", way.to.Name)
-	case hit.Size >= t.refuses, r.order.DryRun && !r.wouldFit(ctx, way.to, t, hit.Size):
-		return nil, full(way.to)
+		return nil, fmt.Sprintf("queue '%s' does not answer", cached.to.Name)
+	case hit.Size >= t.refuses, r.order.DryRun && !r.wouldFit(ctx, cached.to, t, hit.Size):
+		return nil, full(cached.to)
 	}
-	return way.to, ""
+	return cached.to, ""
 }
 
 func (r *router) find(d selection.Death) (_ *state.Queue, obstacle string) {

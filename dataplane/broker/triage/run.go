@@ -64,9 +64,9 @@ func (r *run) carryOut(ctx context.Context) error {
 
 func (r *run) record(outcome string) {
 	what := fmt.Sprintf("deletion of messages from queue '%s'", r.q.Name)
-	if w := r.order.Destination; w != nil && w.To != "" {
-		what = fmt.Sprintf("move of messages from queue '%s' to '%s'", r.q.Name, w.To)
-	} else if w != nil {
+	if dest := r.order.Destination; dest != nil && dest.To != "" {
+		what = fmt.Sprintf("move of messages from queue '%s' to '%s'", r.q.Name, dest.To)
+	} else if dest != nil {
 		what = fmt.Sprintf("move of messages from queue '%s' back to their sources", r.q.Name)
 	}
 	r.s.cfg.Log.Info("operator's task on messages", "queue", r.q.Name, "vhost", r.q.Vhost, "by", r.by.Name, "detail", what+" "+outcome)
@@ -90,7 +90,7 @@ func (r *run) wanted() int {
 	used := t.Done + t.Uncertain
 	if !r.asPublish() {
 		used += t.Skipped
-	} else if r.order.Destination.To != "" { // those behind them have the same way
+	} else if r.order.Destination.To != "" { // those behind them have the same destination
 		used += t.Failed
 	}
 	if r.order.Select.Limit > 0 {

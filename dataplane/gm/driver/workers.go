@@ -13,7 +13,7 @@ const (
 	// wait for a disk, and each further one makes that worse.
 	slowCrowd  = 64
 	stuckCrowd = 2048
-	// growAfter is how long the line may stand before more workers serve it: those at work may wait for a disk.
+	// growAfter is how long the line of actors may stand still before workers are added: those at work may wait for a disk.
 	growAfter = 10 * time.Millisecond
 	// yieldEvery is after how many actors from the line a worker lets other goroutines run.
 	yieldEvery = 32

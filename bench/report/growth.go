@@ -25,7 +25,8 @@ nodes, and includes their statistics and what they are still writing to disk. Ra
 
 The throughput is measured as in [Benchmarks](README.md), which has the rates themselves: the unmodified Go client publishes
 persistent messages of 1 KiB with confirms to a mirrored queue, while a consumer on another node acknowledges each. The tables give it as a
-percentage of the same broker's throughput in its first row. These runs are short, so a difference of a quarter can be chance.
+percentage of the same broker's throughput in its first row. **That column only shows whether the throughput collapses.** Each figure
+compares two single runs of a few seconds, which can differ by half by chance. A figure above 100 is such noise, and no gain.
 `
 
 // figure is a column of a curve's table.

@@ -124,5 +124,5 @@ func (OS) Space(path string) (Space, error) {
 	if err := unix.Statfs(path, &st); err != nil {
 		return Space{}, fmt.Errorf("statfs %s: %w", path, err)
 	}
-	return Space{Free: st.Bavail * uint64(st.Bsize), Total: st.Blocks * uint64(st.Bsize)}, nil
+	return Space{Free: st.Bavail * blockSize(&st), Total: st.Blocks * blockSize(&st)}, nil
 }

@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -86,3 +87,7 @@ func (f *osFile) openDirect() bool {
 func adviseHugePages(b []byte) {
 	_ = unix.Madvise(b, unix.MADV_HUGEPAGE) // small pages work as well
 }
+
+// blockSize is the unit in which statfs counts blocks: f_frsize (statvfs(3)). f_bsize is the best size of a transfer, which is 256
+// times as much on virtiofs.
+func blockSize(st *unix.Statfs_t) uint64 { return uint64(cmp.Or(st.Frsize, st.Bsize)) }

@@ -2,7 +2,11 @@
 
 package vfs
 
-import "errors"
+import (
+	"errors"
+
+	"golang.org/x/sys/unix"
+)
 
 // Sync is the file's own: it syncs more than is needed.
 func (f *osFile) Sync() error { return f.File.Sync() }
@@ -12,3 +16,5 @@ func (f *osFile) Allocate(int64) error { return errors.ErrUnsupported }
 func (f *osFile) Uncache() error { return nil }
 
 func adviseHugePages([]byte) {}
+
+func blockSize(st *unix.Statfs_t) uint64 { return uint64(st.Bsize) }

@@ -20,6 +20,7 @@ import (
 	"warren/ctl/logtail"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/link"
+	"warren/dataplane/vfs"
 )
 
 const (
@@ -88,11 +89,11 @@ func Start(ctx context.Context, o Options) (_ *Node, err error) {
 }
 
 func checkRoom(dir string, messages int64) error {
-	var s unix.Statfs_t
-	if err := unix.Statfs(dir, &s); err != nil {
-		return &os.PathError{Op: "find the free space of", Path: dir, Err: err}
+	space, err := vfs.OS{}.Space(dir)
+	if err != nil {
+		return fmt.Errorf("find the free space: %w", err)
 	}
-	free, needed := s.Bavail*uint64(s.Bsize), uint64(messages+messages/4+spareBytes)
+	free, needed := space.Free, uint64(messages+messages/4+spareBytes)
 	if free < needed {
 		return fmt.Errorf("%w in %s: it has %d MB, and the rehearsal needs %d MB; name another directory with --work-dir",
 			ErrNoRoom, dir, free/1e6, needed/1e6)

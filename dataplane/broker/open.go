@@ -41,7 +41,7 @@ func (n *Node) open() (err error) {
 	if err := store.Release(n.files, messages); err != nil {
 		return err
 	}
-	if n.data, err = datadir.Open(n.files, n.machine.Now, n.cfg.DataDir, n.cfg.Node); err != nil {
+	if n.data, err = datadir.Open(store.UsingReserve(n.files, messages), n.machine.Now, n.cfg.DataDir, n.cfg.Node); err != nil {
 		return err
 	}
 	if err := n.anchor.Hold("."); err != nil {

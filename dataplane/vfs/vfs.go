@@ -123,12 +123,18 @@ func ReadAround(fsys FS, path string, b []byte) ([]byte, error) {
 	return b, readAround(f, b, 0, &left)
 }
 
+// ReaderAround returns a function that reads parts of a file as ReadAround does. It leaves alone what lies beyond the file's end.
+func ReaderAround(f File) func(b []byte, off int64) error {
+	left := mostUnreadable
+	return func(b []byte, off int64) error { return readAround(f, b, off, &left) }
+}
+
 func readAround(f File, b []byte, off int64, left *int) error {
 	_, err := f.ReadAt(b, off)
 	switch {
 	case err == nil || errors.Is(err, io.EOF):
 		return nil
-	case !errors.Is(err, unix.EIO) || *left <= 0:
+	case !errors.Is(err, unix.EIO) || errors.Is(err, ErrReopen) || *left <= 0:
 		return err
 	case len(b) <= sector:
 		clear(b)

@@ -1,27 +1,22 @@
 package journal
 
 import (
-	"errors"
 	"fmt"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"warren/dataplane/backingqueue"
+	"warren/dataplane/vfs"
 )
 
 // retryFull is how long a write that found no room waits before it is tried again, unless Retry is called.
 const retryFull = 100 * time.Millisecond
-
-// noRoom says whether a write failed because the disk is full. Then it was not done, and may be tried again.
-func noRoom(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }
 
 // persist repeats a write until it is done. While the disk is full it waits for room: the batch is in memory and complete, so nothing is
 // lost, and nobody is told that it is on disk.
 func (j *Journal) persist(write func() error) error {
 	for {
 		err := write()
-		if err == nil || !noRoom(err) {
+		if err == nil || !vfs.NoRoom(err) {
 			j.setFull(nil)
 			return err
 		}

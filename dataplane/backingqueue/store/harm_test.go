@@ -32,9 +32,6 @@ const harmQueues = 3
 
 func newHarmed(t *testing.T, rng *rand.Rand) *harmed {
 	r := &rig{t: t, fs: vfs.NewMem(), log: &logBuffer{}, fatal: make(chan error, 9)}
-	if err := errors.Join(r.fs.MkdirAll("data"), vfs.WriteFile(r.fs, "data/"+reserveFile, nil)); err != nil { // it would take much memory
-		t.Fatal(err)
-	}
 	r.o = Options{Dir: "data", FS: r.fs, JournalFileSize: 3000, JournalFiles: 2, Log: slog.New(slog.NewTextHandler(r.log, nil)), OnFatal: func(err error) { r.fatal <- err }}
 	r.o.LargeMessage = rng.IntN(2) * 220
 	r.start()
@@ -131,6 +128,9 @@ func (h *harmed) kill() {
 	save = func(dir string) {
 		err := left.MkdirAll(dir)
 		for _, name := range h.files(dir) {
+			if name == reserveFile || name == startFile { // a copy would take much memory
+				continue
+			}
 			p := dir + "/" + name
 			if b, readErr := vfs.ReadFile(h.fs, p); readErr == nil {
 				err = errors.Join(err, vfs.WriteFile(left, p, b))

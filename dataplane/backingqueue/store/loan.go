@@ -19,13 +19,10 @@ func (s *Store) leeway() (now, withLoan int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	now = d.floor/16*15 + d.lent
-	switch {
-	case s.stuckAt.IsZero() || time.Since(s.stuckAt) < loanDelay:
+	if s.stuckAt.IsZero() || time.Since(s.stuckAt) < loanDelay {
 		return now, now
-	case d.reserved:
-		return now, now + d.workspace + d.floor
 	}
-	return now, now + d.workspace
+	return now, now + d.workspace + sizeOf(s.fs, s.dir(reserveFile))
 }
 
 // promiseGain is promise for such a move.
@@ -37,8 +34,10 @@ func (s *Store) promiseGain(n int64) error {
 		return err
 	}
 	d.mu.Lock()
-	if d.reserved && s.fs.Remove(s.dir(reserveFile)) == nil { // it fails where the file system could not allocate the file
-		d.reserved, d.lent = false, d.lent+d.floor
+	size := sizeOf(s.fs, s.dir(reserveFile))
+	if shrink(s.fs, s.dir(reserveFile), size) {
+		d.reserved = false
+		d.lent += size
 	}
 	d.lent += s.releaseWorkspace()
 	d.mu.Unlock()
@@ -53,6 +52,9 @@ func (s *Store) returnReserve() {
 	defer d.mu.Unlock()
 	if d.lent > 0 {
 		s.keepWorkspace(d.lent)
-		d.lent, d.reserved = 0, d.free.Load() > d.floor/2 && s.reserve(reserveFile, d.floor)
+		d.lent = 0
+		if d.free.Load() > d.floor/2 {
+			_, d.reserved = s.reserve(reserveFile, d.floor)
+		}
 	}
 }

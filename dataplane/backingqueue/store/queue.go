@@ -71,9 +71,9 @@ type handle struct {
 
 func newQueue(s *Store, id backingqueue.ID) *queue {
 	q := &queue{st: s, id: id, origins: map[uint64]backingqueue.Origin{}, stream: journal.NewStream(nil)}
-	o := segment.Options{FS: s.fs, Queue: id, Dir: s.queueDir(id), MaxSize: s.o.JournalFileSize, Version: s.version}
+	o := segment.Options{FS: s.fs.Cached(), Queue: id, Dir: s.queueDir(id), MaxSize: s.o.JournalFileSize, Version: s.version}
 	q.segs = segment.New(o)
-	o.Volatile = true
+	o.FS, o.Volatile = s.fs.Volatile(), true
 	q.spill = segment.New(o)
 	return q
 }

@@ -11,6 +11,7 @@ import (
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/backingqueue/record"
 	"warren/dataplane/backingqueue/segment"
+	"warren/dataplane/vfs"
 )
 
 const (
@@ -114,6 +115,10 @@ func (h *handle) get(by *reading, seq uint64, most int64) (_ backingqueue.Entry,
 		if err == nil {
 			e.Delivered = it.delivered
 			return e, 0, true, nil
+		}
+		if it.slot == before && errors.Is(err, vfs.ErrReopen) { // the disk has failed, and the message may well be whole
+			h.q.st.j.Fail(err)
+			return backingqueue.Entry{}, 0, false, h.q.st.j.Err()
 		}
 		// The record may have been moved between the look-up and the read: only the same place twice is a failure.
 		if it.slot == before {

@@ -3,11 +3,7 @@ package store
 import (
 	"errors"
 	"fmt"
-	"io/fs"
-	"path"
 	"sync/atomic"
-
-	"golang.org/x/sys/unix"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/backingqueue/journal"
@@ -15,23 +11,9 @@ import (
 )
 
 // A disk must not run full: then nothing could be removed either, nor a node started. So the store refuses messages while less than a
-// floor is free, which is left for removals, for the janitor and for the metadata; and it keeps a file of reserved space that it gives
-// back when somebody else has filled the disk. That program may take this space too, so a second file is given back only at a start.
+// floor is free, which is left for removals, for the janitor and for the metadata.
 //
 // A mirror cannot refuse what its queue has taken: the removals that would make room come behind it. Such messages may use three quarters of the floor.
-
-// Share of the disk that each of the two gets, and its limits, in bytes.
-const (
-	reserveShare = 64
-	reserveLeast = 2 << 20
-	reserveMost  = 16 << 20
-	reserveFile  = "RESERVED"
-	startFile    = "RESERVED.start"
-)
-
-func reserveOf(total uint64) int64 {
-	return min(max(int64(total/reserveShare), reserveLeast), reserveMost)
-}
 
 // space is what the store knows of the disk.
 type space struct {
@@ -44,36 +26,18 @@ type space struct {
 	told   atomic.Bool  // OnLow was called since free was last above that
 	wanted atomic.Int64 // size of the largest message that was refused since the last look
 
-	mu        vfs.DiskLock // one measurement at a time
-	reserved  bool         // the file of reserved space is there
-	forStart  bool         // so is the one for the next start
-	workspace int64        // size of that file
-	lent      int64        // bytes that the janitor has borrowed; see promiseGain
-	tight     atomic.Bool  // what can be given back is wanted
+	mu          vfs.DiskLock // one measurement at a time
+	reserved    bool         // the file of reserved space is known to be whole
+	forStart    bool         // so is the one for the next start
+	releasing   bool         // the log says that the reserve is being used
+	startedFull bool         // the disk has had no room since the start, whose reserve may therefore be used
+	workspace   int64        // size of that file
+	lent        int64        // bytes that the janitor has borrowed; see promiseGain
+	tight       atomic.Bool  // what can be given back is wanted
 }
 
 // fileSize is the default size of a journal file: the files that are kept must leave most of a small disk to the messages.
 func fileSize(total uint64) int64 { return min(max(int64(total/64), 1<<20), journal.DefaultFileSize) }
-
-// Release gives back the space that the store in dir has reserved, if the disk is full, so that a node can start on it. The store
-// reserves it again once there is room. It is no error if there is no store.
-func Release(files vfs.FS, dir string) error {
-	for _, name := range []string{coverFile, reserveFile, startFile, workspaceFile} {
-		sp, err := files.Space(path.Dir(dir))
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil
-		} else if err != nil {
-			return fmt.Errorf("measure free disk space: %w", err)
-		}
-		if int64(sp.Free) >= reserveOf(sp.Total) {
-			return nil
-		}
-		if err := vfs.Forget(files, dir+"/"+name); err != nil {
-			return fmt.Errorf("release reserved space: %w", err)
-		}
-	}
-	return nil
-}
 
 // openSpace measures the disk for the first time.
 func (s *Store) openSpace() error {
@@ -85,14 +49,8 @@ func (s *Store) openSpace() error {
 	if s.o.JournalFileSize == 0 {
 		s.o.JournalFileSize = fileSize(sp.Total)
 	}
-	f, err := s.fs.Open(s.dir(reserveFile))
-	if err == nil {
-		s.space.reserved = true
-		err = f.Close()
-	} else if errors.Is(err, fs.ErrNotExist) {
-		err = nil
-	}
-	return errors.Join(err, s.measure())
+	s.space.startedFull = true // until measure finds room
+	return s.measure()
 }
 
 // measure looks how much is free, and keeps the reserve.
@@ -115,12 +73,7 @@ func (s *Store) measure() error {
 	if d.lent == 0 {
 		free -= s.keepWorkspace(free - max(0, pending) - moving - 4*d.floor)
 	}
-	if d.lent == 0 && !d.reserved && free > 4*d.floor {
-		d.reserved, free = s.reserve(reserveFile, d.floor), free-d.floor
-	}
-	if !d.forStart && free > 4*d.floor {
-		d.forStart, free = s.reserve(startFile, d.floor/2), free-d.floor/2
-	}
+	free -= s.keepReserves(free)
 	d.left.Store(free - d.floor - pending - moving)
 	d.free.Store(max(0, free-max(0, pending)))
 	d.told.Store(d.free.Load() < d.alarm())
@@ -139,43 +92,6 @@ func (s *Store) unwritten() int64 {
 
 // alarm is how much must be free lest publishers are blocked. Their node needs some time for that, so it is more than the floor.
 func (d *space) alarm() int64 { return max(d.low.Load(), 2*d.floor) }
-
-// reserve makes a file of reserved space. Where the file system cannot allocate there is none.
-func (s *Store) reserve(name string, size int64) bool {
-	f, err := s.fs.Create(s.dir(name))
-	if err != nil {
-		return errors.Is(err, fs.ErrExist)
-	}
-	err = errors.Join(f.Allocate(size), f.Close())
-	if err != nil {
-		s.log.Debug("could not reserve disk space", "error", errors.Join(err, s.fs.Remove(s.dir(name))))
-	}
-	return err == nil || errors.Is(err, errors.ErrUnsupported)
-}
-
-// releaseReserve gives the reserved space back; false: there is none.
-func (s *Store) releaseReserve() bool {
-	d := &s.space
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if !d.reserved {
-		return false
-	}
-	d.reserved = false
-	err := s.fs.Remove(s.dir(reserveFile))
-	if err != nil {
-		return false // the file system could not allocate it
-	}
-	s.log.Warn("disk full: releasing the reserved space, so that messages can still be removed", "bytes", d.floor)
-	return true
-}
-
-// MakeRoom gives back reserved space because a write of somebody else has failed on the full disk; false: there is none left.
-func (s *Store) MakeRoom() bool {
-	s.space.left.Store(-s.space.floor) // until the disk is measured again
-	s.kick(s.tendC)
-	return s.releaseCover() || s.releaseReserve()
-}
 
 // admit takes room on the disk for n bytes of a message, or refuses it. Up to fromFloor bytes of the floor may be used.
 func (s *Store) admit(n, fromFloor int64) error {
@@ -233,7 +149,7 @@ func (s *Store) SetLow(bytes uint64) { s.space.low.Store(int64(min(bytes, 1<<60)
 
 // noRoom says whether something failed because the disk is full. It may be tried again later.
 func noRoom(err error) bool {
-	return errors.Is(err, backingqueue.ErrFull) || errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT)
+	return errors.Is(err, backingqueue.ErrFull) || vfs.NoRoom(err)
 }
 
 // Full is why what the store has accepted waits for room on the disk, or nil.

@@ -51,5 +51,10 @@ func TestFillAndDrain(t *testing.T) {
 // and removed, and what they took comes back.
 func TestStartOnAFullDisk(t *testing.T) {
 	t.Run("with the reserve", func(t *testing.T) { startOnAFullDisk(t, func(*Store) {}) })
-	t.Run("the reserve was given back before", func(t *testing.T) { startOnAFullDisk(t, func(s *Store) { s.releaseReserve() }) })
+	t.Run("the reserve was given back before", func(t *testing.T) {
+		startOnAFullDisk(t, func(s *Store) {
+			for s.releaseReserve() {
+			}
+		})
+	})
 }

@@ -57,13 +57,16 @@ type Options struct {
 	OnFlood func()
 }
 
+// cachedFiles is how many files with messages are open at most, besides those of the journal.
+const cachedFiles = 64
+
 // ErrFormat: the directory was written by a newer build, whose format this one does not know. Nothing was changed.
 var ErrFormat = errors.New("data directory has a newer format")
 
 // Store keeps a node's queues in a directory. Make one with Open. Its methods may be called from any goroutine.
 type Store struct {
 	o    Options
-	fs   vfs.FS
+	fs   *vfs.Descriptors
 	log  *slog.Logger
 	lock io.Closer
 	j    *journal.Journal
@@ -128,10 +131,13 @@ func Open(o Options) (*Store, error) {
 		o.Format = record.Version2
 	}
 	s := &Store{
-		o: o, fs: o.FS, log: o.Log, queues: map[backingqueue.ID]*queue{},
+		o: o, log: o.Log, queues: map[backingqueue.ID]*queue{},
 		tendC: make(chan struct{}, 1), pageC: make(chan struct{}, 1), end: make(chan struct{}),
 		ahead: readAhead{pool: o.Pools.ReadAhead},
 	}
+	s.fs = vfs.NewDescriptors(o.FS, cachedFiles, func(err error) {
+		s.log.Warn("the message store waits for a file descriptor; raise the limit of open files", "error", err)
+	})
 	s.budget.Store(o.Budget)
 	s.format.Store(int32(o.Format))
 	if err := s.prepare(); err != nil {
@@ -257,6 +263,7 @@ func (s *Store) Close() error {
 		q.shut()
 	}
 	s.ahead.dropAll()
+	s.fs.StopWaiting()
 	err := s.j.Flush()
 	s.stop()
 	err = errors.Join(err, s.j.Close())

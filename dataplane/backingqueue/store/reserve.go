@@ -1,0 +1,142 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+
+	"warren/dataplane/vfs"
+)
+
+// The store keeps a file of reserved space for a disk that another program fills, and a second one for a start on such a disk. That
+// program may take whatever becomes free. So space is given back in small steps, each for a write that is repeated at once.
+
+const (
+	// reserveShare is the share of the disk that the reserve gets, within the next two limits in bytes.
+	reserveShare = 64
+	reserveLeast = 2 << 20
+	reserveMost  = 16 << 20
+	reserveSteps = 128
+	reserveFile  = "RESERVED"
+	startFile    = "RESERVED.start"
+)
+
+func reserveOf(total uint64) int64 {
+	return min(max(int64(total/reserveShare), reserveLeast), reserveMost)
+}
+
+// Release gives back half of the space that the store in dir has reserved, if the disk is full. That is for those writes of a start
+// that cannot ask for room. The store reserves it again once there is room. It is no error if there is no store.
+func Release(files vfs.FS, dir string) error {
+	for _, name := range []string{coverFile, workspaceFile, reserveFile, startFile} {
+		sp, err := files.Space(path.Dir(dir))
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		} else if err != nil {
+			return fmt.Errorf("measure free disk space: %w", err)
+		}
+		if int64(sp.Free) >= reserveOf(sp.Total)/4 {
+			return nil
+		}
+		file := path.Join(dir, name)
+		shrink(files, file, sizeOf(files, file)/2)
+	}
+	return nil
+}
+
+// UsingReserve returns a file system for the small files without which a node cannot start. On a full disk they get space that the
+// store in dir has reserved, whether it is open or not.
+func UsingReserve(files vfs.FS, dir string) vfs.FS {
+	const step = reserveLeast / reserveSteps
+	return vfs.MakingRoom(files, func() bool {
+		return shrink(files, path.Join(dir, startFile), step) || shrink(files, path.Join(dir, reserveFile), step)
+	})
+}
+
+// sizeOf is 0 for a file that cannot be used.
+func sizeOf(files vfs.FS, name string) int64 {
+	f, err := files.Open(name)
+	if err != nil {
+		return 0
+	}
+	defer f.Close()
+	size, _ := f.Size()
+	return size
+}
+
+// shrink gives back up to so many bytes of a file, and reports whether it could. A disk that copies on write may be too full to
+// truncate a file; then all of it goes.
+func shrink(files vfs.FS, name string, bytes int64) bool {
+	f, err := files.Open(name)
+	if err != nil {
+		return false
+	}
+	size, err := f.Size()
+	truncated := err == nil && size > bytes && f.Truncate(size-bytes) == nil
+	_ = f.Close() // it has no content
+	return truncated || files.Remove(name) == nil
+}
+
+// reserve brings a file of reserved space to its size, and returns how many bytes that took. Where the file system cannot allocate
+// there is none, and that counts as done.
+func (s *Store) reserve(name string, size int64) (taken int64, done bool) {
+	f, err := s.fs.Create(s.dir(name))
+	if errors.Is(err, fs.ErrExist) {
+		f, err = s.fs.Open(s.dir(name))
+	}
+	if err != nil {
+		return 0, false
+	}
+	defer f.Close()
+	before, err := f.Size()
+	if err != nil || before >= size {
+		return 0, err == nil
+	}
+	if err := f.Allocate(size); err != nil {
+		s.log.Debug("could not reserve disk space", "error", errors.Join(err, f.Truncate(before)))
+		return 0, errors.Is(err, errors.ErrUnsupported)
+	}
+	return size - before, true
+}
+
+// keepReserves fills both files up if there is room, and returns how many bytes that took; space.mu is held.
+func (s *Store) keepReserves(free int64) int64 {
+	d := &s.space
+	if free < d.floor { // UsingReserve may take from them
+		d.reserved, d.forStart = false, false
+	}
+	var first, second int64
+	if d.lent == 0 && !d.reserved && free > 4*d.floor {
+		first, d.reserved = s.reserve(reserveFile, d.floor)
+		d.releasing = false
+	}
+	if !d.forStart && free-first > 4*d.floor {
+		second, d.forStart = s.reserve(startFile, d.floor/2)
+		d.startedFull = false
+	}
+	return first + second
+}
+
+// releaseReserve gives back one step of the reserved space; false: there is none.
+func (s *Store) releaseReserve() bool {
+	d := &s.space
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.reserved = false
+	step := d.floor / reserveSteps
+	released := shrink(s.fs, s.dir(reserveFile), step) || d.startedFull && shrink(s.fs, s.dir(startFile), step)
+	if released && !d.releasing {
+		d.releasing = true
+		s.log.Warn("disk full: releasing the reserved space, so that messages can still be removed", "bytes", d.floor)
+	}
+	return released
+}
+
+// MakeRoom gives back reserved space because a write has failed on the full disk; false: there is none left. The caller repeats
+// the write at once, and calls again if need be.
+func (s *Store) MakeRoom() bool {
+	s.space.left.Store(-s.space.floor) // until the disk is measured again
+	s.kick(s.tendC)
+	return s.releaseCover() || s.releaseReserve()
+}

@@ -1,0 +1,297 @@
+package vfs
+
+import (
+	"container/list"
+	"errors"
+	"fmt"
+	"io/fs"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// descriptorPause is how long a call that got no descriptor waits before it is tried again.
+const descriptorPause = 50 * time.Millisecond
+
+// ErrReopen says that a cached file could not be opened again. That says nothing about its content.
+var ErrReopen = errors.New("cannot open the file again")
+
+// Descriptors is a file system whose calls wait while the process may open no more files. It also has a cache of open
+// files, which closes the least recently used one. Make one with NewDescriptors.
+type Descriptors struct {
+	FS
+	limit  int
+	onWait func(error)
+	ended  chan struct{}
+
+	mu      sync.Mutex
+	changed sync.Cond
+	open    int       // descriptors of cached files
+	idle    list.List // of *cachedFile: those that may be closed, least recently used first
+}
+
+// NewDescriptors keeps at most limit cached files open. onWait is called when a call begins to wait.
+func NewDescriptors(fsys FS, limit int, onWait func(error)) *Descriptors {
+	d := &Descriptors{FS: fsys, limit: limit, onWait: onWait, ended: make(chan struct{})}
+	d.changed.L = &d.mu
+	return d
+}
+
+// StopWaiting has calls fail from now on if they get no descriptor. Call it once.
+func (d *Descriptors) StopWaiting() { close(d.ended) }
+
+func (d *Descriptors) retry(call func() error) error {
+	for waited := false; ; {
+		err := call()
+		if !errors.Is(err, unix.EMFILE) && !errors.Is(err, unix.ENFILE) {
+			return err
+		}
+		if d.closeIdle() {
+			continue
+		}
+		if !waited {
+			waited = true
+			d.onWait(err)
+		}
+		select {
+		case <-time.After(descriptorPause):
+		case <-d.ended:
+			return err
+		}
+	}
+}
+
+// closeIdle closes the least recently used file, and reports whether there was one.
+func (d *Descriptors) closeIdle() bool {
+	d.mu.Lock()
+	if d.idle.Len() == 0 {
+		d.mu.Unlock()
+		return false
+	}
+	file := d.idle.Front().Value.(*cachedFile).detach()
+	d.mu.Unlock()
+	_ = d.closeCached(file) // whatever had to be durable was synced
+	return true
+}
+
+func (d *Descriptors) closeCached(file File) error {
+	err := file.Close()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.open--
+	d.changed.Broadcast()
+	return err
+}
+
+// Boot implements Booted.
+func (d *Descriptors) Boot() string { return BootOf(d.FS) }
+
+// Create implements FS.
+func (d *Descriptors) Create(path string) (File, error) { return retried(d.retry, d.FS.Create, path) }
+
+// Open implements FS.
+func (d *Descriptors) Open(path string) (File, error) { return retried(d.retry, d.FS.Open, path) }
+
+// ReadDir implements FS.
+func (d *Descriptors) ReadDir(path string) ([]string, error) {
+	return retried(d.retry, d.FS.ReadDir, path)
+}
+
+// SyncDir implements FS.
+func (d *Descriptors) SyncDir(path string) error {
+	return d.retry(func() error { return d.FS.SyncDir(path) })
+}
+
+// RemoveAll implements FS.
+func (d *Descriptors) RemoveAll(path string) error {
+	return d.retry(func() error { return d.FS.RemoveAll(path) })
+}
+
+func retried[T any](retry func(func() error) error, call func(string) (T, error), path string) (result T, err error) {
+	err = retry(func() (err error) {
+		result, err = call(path)
+		return err
+	})
+	return result, err
+}
+
+// Cached is the same file system, with all files in the cache. They must keep their names while they are used. A file
+// stays open from a write until its Sync, since another descriptor might not learn of a failure.
+func (d *Descriptors) Cached() FS { return cachedFS{Descriptors: d} }
+
+// Volatile is Cached for files that are never synced.
+func (d *Descriptors) Volatile() FS { return cachedFS{Descriptors: d, volatile: true} }
+
+// Lazy returns a cached file that is opened when it is first used.
+func (d *Descriptors) Lazy(path string) File { return &cachedFile{cache: d, path: path} }
+
+type cachedFS struct {
+	*Descriptors
+	volatile bool
+}
+
+func (c cachedFS) Create(path string) (File, error) { return c.first(path, c.Descriptors.Create) }
+func (c cachedFS) Open(path string) (File, error)   { return c.first(path, c.Descriptors.Open) }
+
+func (c cachedFS) first(path string, open func(string) (File, error)) (File, error) {
+	f := &cachedFile{cache: c.Descriptors, path: path, volatile: c.volatile}
+	if _, err := f.acquire(open); err != nil {
+		return nil, err
+	}
+	f.release(OpOpen)
+	return f, nil
+}
+
+type cachedFile struct {
+	cache    *Descriptors
+	path     string
+	volatile bool
+
+	// Guarded by cache.mu.
+	file    File          // nil: it has no descriptor
+	place   *list.Element // in cache.idle, or nil
+	users   int
+	opening bool
+	dirty   bool
+	closed  bool
+}
+
+func (f *cachedFile) leaveIdle() {
+	if f.place != nil {
+		f.cache.idle.Remove(f.place)
+		f.place = nil
+	}
+}
+
+func (f *cachedFile) detach() File {
+	f.leaveIdle()
+	file := f.file
+	f.file = nil
+	return file
+}
+
+// acquire returns the open file, which stays open until release.
+func (f *cachedFile) acquire(open func(string) (File, error)) (File, error) {
+	d := f.cache
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for {
+		switch {
+		case f.closed:
+			return nil, &fs.PathError{Op: "use", Path: f.path, Err: fs.ErrClosed}
+		case f.file != nil:
+			f.leaveIdle()
+			f.users++
+			return f.file, nil
+		case f.opening, d.open == d.limit && d.idle.Len() == 0:
+			d.changed.Wait()
+		case d.open == d.limit:
+			d.mu.Unlock()
+			d.closeIdle()
+			d.mu.Lock()
+		default:
+			d.open++
+			f.opening = true
+			d.mu.Unlock()
+			file, err := open(f.path)
+			d.mu.Lock()
+			f.opening = false
+			d.changed.Broadcast()
+			if err != nil {
+				d.open--
+				return nil, err
+			}
+			f.file = file
+			f.users++
+			return file, nil
+		}
+	}
+}
+
+func (f *cachedFile) release(after OpKind) {
+	d := f.cache
+	d.mu.Lock()
+	f.users--
+	switch after {
+	case OpWrite:
+		f.dirty = !f.volatile
+	case OpSync:
+		f.dirty = false
+	}
+	closed := f.closed
+	if f.users == 0 && !f.dirty && !closed {
+		f.place = d.idle.PushBack(f)
+		d.changed.Broadcast()
+	}
+	d.mu.Unlock()
+	if closed {
+		_ = f.Close() // its owner has gone
+	}
+}
+
+func (f *cachedFile) reopen(path string) (File, error) {
+	file, err := f.cache.Open(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%w: %w", ErrReopen, err)
+	}
+	return file, err
+}
+
+func (f *cachedFile) use(kind OpKind, call func(File) error) error {
+	file, err := f.acquire(f.reopen)
+	if err != nil {
+		return err
+	}
+	defer f.release(kind)
+	return call(file)
+}
+
+func (f *cachedFile) ReadAt(b []byte, off int64) (n int, err error) {
+	err = f.use(OpRead, func(file File) (err error) {
+		n, err = file.ReadAt(b, off)
+		return err
+	})
+	return n, err
+}
+
+func (f *cachedFile) WriteAt(b []byte, off int64) (n int, err error) {
+	err = f.use(OpWrite, func(file File) (err error) {
+		n, err = file.WriteAt(b, off)
+		return err
+	})
+	return n, err
+}
+
+func (f *cachedFile) Size() (size int64, err error) {
+	err = f.use(OpRead, func(file File) (err error) {
+		size, err = file.Size()
+		return err
+	})
+	return size, err
+}
+
+func (f *cachedFile) Sync() error    { return f.use(OpSync, File.Sync) }
+func (f *cachedFile) Uncache() error { return f.use(OpRead, File.Uncache) }
+
+func (f *cachedFile) Allocate(end int64) error {
+	return f.use(OpWrite, func(file File) error { return file.Allocate(end) })
+}
+
+func (f *cachedFile) Truncate(size int64) error {
+	return f.use(OpWrite, func(file File) error { return file.Truncate(size) })
+}
+
+// Close does not wait for calls that are under way: the last of them gives the descriptor back.
+func (f *cachedFile) Close() error {
+	d := f.cache
+	d.mu.Lock()
+	f.closed = true
+	if f.users > 0 || f.file == nil {
+		d.mu.Unlock()
+		return nil
+	}
+	file := f.detach()
+	d.mu.Unlock()
+	return d.closeCached(file)
+}

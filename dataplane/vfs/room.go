@@ -1,0 +1,55 @@
+package vfs
+
+import (
+	"errors"
+
+	"golang.org/x/sys/unix"
+)
+
+// NoRoom says whether a call failed because the disk is full.
+func NoRoom(err error) bool { return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) }
+
+// MakingRoom returns a file system that repeats what fails on a full disk, as long as makeRoom reports that it has freed some
+// space. It never repeats a sync.
+func MakingRoom(fsys FS, makeRoom func() bool) FS { return &roomFS{fsys, makeRoom} }
+
+type roomFS struct {
+	FS
+	makeRoom func() bool
+}
+
+func (r *roomFS) retry(call func() error) error {
+	for {
+		err := call()
+		if !NoRoom(err) || !r.makeRoom() {
+			return err
+		}
+	}
+}
+
+func (r *roomFS) Boot() string { return BootOf(r.FS) }
+
+func (r *roomFS) Create(path string) (File, error) {
+	f, err := retried(r.retry, r.FS.Create, path)
+	if err != nil {
+		return nil, err
+	}
+	return roomFile{f, r}, nil
+}
+
+func (r *roomFS) Rename(from, to string) error {
+	return r.retry(func() error { return r.FS.Rename(from, to) })
+}
+
+type roomFile struct {
+	File
+	fs *roomFS
+}
+
+func (f roomFile) WriteAt(b []byte, off int64) (n int, err error) {
+	err = f.fs.retry(func() (err error) {
+		n, err = f.File.WriteAt(b, off)
+		return err
+	})
+	return n, err
+}

@@ -8,6 +8,7 @@ LDFLAGS  = -s -w -X warren/ctl/command.Version=$(VERSION) -X warren/ctl/command.
 TOOLS    = rabbitmqctl rabbitmq-queues rabbitmq-streams rabbitmq-diagnostics rabbitmq-upgrade rabbitmq-plugins rabbitmqadmin
 
 STATICCHECK = honnef.co/go/tools/cmd/staticcheck@v0.8.2
+GOVULNCHECK = golang.org/x/vuln/cmd/govulncheck@v1.10.0
 
 # Build tags of the tests that `make test` leaves out.
 TAGS = ci,soak,compare,upgrade,browser,replay
@@ -79,7 +80,16 @@ api-check: ## check that the Go packages with examples are compatible with the l
 	.ci/apidiff
 
 ##@ Other
-.PHONY: go-env uninstall help
+.PHONY: govulncheck go-env uninstall help
+
+# govulncheck fails on a database that it cannot reach, but takes an empty directory for one without vulnerabilities.
+VULNDB_DIR = $(patsubst file://%,%,$(filter file://%,$(VULNDB)))
+SCAN = $(GO) run $(GOVULNCHECK) $(if $(VULNDB),-db '$(VULNDB)') ./...
+govulncheck: ## look for known vulnerabilities in Go and the libraries (needs Go's database, or a copy at VULNDB=URL)
+	@test -z '$(VULNDB_DIR)' || test -s '$(VULNDB_DIR)/index/modules.json' || \
+		{ echo "Nothing was checked: $(VULNDB) is no vulnerability database, since it lacks index/modules.json." >&2; exit 1; }
+	@$(SCAN) && cd packaging && $(SCAN) || \
+		{ echo "If no vulnerability is listed above, the check did not finish. Where the database cannot be reached, name a copy: VULNDB=file:///PATH" >&2; exit 1; }
 
 go-env: ## print the variables with which a plain `go test` shares the build cache of make
 	@echo "export CGO_ENABLED=0 GOFLAGS=\"$$GOFLAGS\""

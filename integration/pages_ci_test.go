@@ -43,6 +43,7 @@ func newExamples(t *testing.T) *examples {
 	words := []string{
 		`ConnectionParameters("localhost"`, `ConnectionParameters("127.0.0.1", ` + port,
 		"http://localhost:15672", e.here.HTTPAddress(1), "/tmp/", e.dir + "/",
+		"rabbitmqadmin ", "rabbitmqadmin --port " + strings.Split(e.here.HTTPAddress(1), ":")[2] + " ",
 		"rabbit@old", e.here.Name(1), "rabbit@new", e.here.Name(1),
 	}
 	for _, host := range []string{"site-b", "b1", "b2", "old1", "old2"} {
@@ -136,6 +137,14 @@ channel.queue_declare("tasks", durable=True)
 	traces("publish.amq.direct b'x'")
 }
 
+func (e *examples) changeOfType() {
+	harness.DeclareQueue(e.t, e.here, 1, "invoices")
+	e.publish(e.here, "", "invoices")
+	e.lists(e.here, "invoices\tclassic\t1", "list_queues", "name", "type", "messages")
+	e.shell(e.take("applications/queues.md", 2))
+	e.lists(e.here, "invoices\tquorum\t1", "list_queues", "name", "type", "messages")
+}
+
 func (e *examples) sites() {
 	harness.DeclareQueue(e.t, e.here, 1, "orders")
 	e.shell(e.take("migrating/shovels.md", 0, 1))
@@ -191,6 +200,7 @@ func TestExamplesOfThePages(t *testing.T) {
 	e.lists(e.here, "search\t10000000000", "list_vhosts", "name", "quota_bytes")
 	e.shell(e.take("reference/limits.md", 0), "Memory")
 	e.shell(e.take("applications/queues.md", 0, 1)+"rabbitmqctl list_policies", "ha-min-in-sync", "message-ttl")
+	e.changeOfType()
 	e.shell(e.take("migrating/by-hand.md", 0), "definitions.json")
 	e.shell(e.take("applications/mqtt.md", 3))
 	e.shell(e.take("operating/security.md", 0)+"rabbitmqctl list_permissions -p shop", "billing\t^billing")

@@ -23,7 +23,7 @@ func checkVersion(c admin.BackupClusterInfo) error {
 	case !c.Counts:
 		return admin.Errorf(admin.CodeRefused, "some nodes are older than version 0.3, and cannot count restored "+
 			"messages: finish the upgrade. If you cannot wait, run warren backup restore of their version, which "+
-			"reads this backup, too, but loses the positions of shovels and the protection of queues (docs/operating/upgrading.md)")
+			"reads this backup, too, but loses the positions of shovels and the protection of queues (docs/reference/older-releases.md)")
 	}
 	return nil
 }

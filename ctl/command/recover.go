@@ -24,6 +24,7 @@ func recoverCommand(env Env, run launch.Run) *cli.Command {
 			"or if a majority remains without the --lost nodes. The lost nodes must never start again on their old disks.",
 		Flags: append(nodeFlags(),
 			&cli.StringSliceFlag{Name: "lost", Usage: "`NODE` that is lost for good; repeat it for each"},
+			&cli.BoolFlag{Name: "behind-proxy", Usage: "count a node as gone if its address takes connections and closes them, as its proxy does"},
 			&cli.BoolFlag{Name: "dry-run", Usage: "list what would be lost, and change nothing"},
 		),
 		Action: func(cc *cli.Context) error { return runRecover(cc, env, run) },
@@ -44,7 +45,7 @@ func runRecover(cc *cli.Context, env Env, run launch.Run) error {
 	}
 	print(env.Stderr, "Messages that only the lost nodes had are not recovered. If copies of their disks exist, "+
 		membership.RescueCommand+" saves them.\n")
-	r := &launch.Recovery{Lost: cc.StringSlice("lost"), DryRun: cc.Bool("dry-run")}
+	r := &launch.Recovery{Lost: cc.StringSlice("lost"), DryRun: cc.Bool("dry-run"), BehindProxy: cc.Bool("behind-proxy")}
 	s.Recover = r
 	if err := datadir.AsOwner(s.DataDir, func() error { return run(cc.Context, s) }); err != nil {
 		return &exitError{exitUnavailable, "Error: " + err.Error()}

@@ -72,6 +72,8 @@ type Recovery struct {
 	Complete   int
 	// Down are those of Incomplete that wait for an operator to promote them; set by Run.
 	Down [][2]string
+	// BehindProxy: the operator says that proxies still listen at the addresses of the lost members.
+	BehindProxy bool
 }
 
 // Run runs a node until ctx ends, then stops it in good order and returns nil. An error says why the node could not start, or

@@ -210,6 +210,7 @@ func recoverNode(ctx context.Context, settings broker.Config, request *launch.Re
 	if err != nil {
 		return err
 	}
+	cfg.BehindProxy = request.BehindProxy
 	run := offline.Recover
 	if request.DryRun {
 		run = offline.Preview

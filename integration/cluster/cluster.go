@@ -190,13 +190,21 @@ func (c *Cluster) Spawn(i int) {
 // Recover runs `warren recover` on node i, which does not run.
 func (c *Cluster) Recover(i int, lost ...string) Result {
 	c.t.Helper()
+	var options []string
+	for _, name := range lost {
+		options = append(options, "--lost", name)
+	}
+	return c.RecoverWith(i, options...)
+}
+
+// RecoverWith is Recover with any options.
+func (c *Cluster) RecoverWith(i int, options ...string) Result {
+	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
 	args := []string{"recover", "--node", c.Name(i), "--data", c.DataDir(i), "--config", filepath.Join(c.nodeDir(i), "rabbitmq.conf"),
 		"--cookie-file", c.CookieFile()}
-	for _, name := range lost {
-		args = append(args, "--lost", name)
-	}
+	args = append(args, options...)
 	cmd := c.command(ctx, args...)
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr

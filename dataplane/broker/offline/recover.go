@@ -5,11 +5,14 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"encoding/hex"
+	"errors"
 	"fmt"
+	"io"
 	"net"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"warren/dataplane/broker/config"
@@ -234,11 +237,19 @@ func dataOf(ctx context.Context, cfg Config, m raftstore.Member) (answers, hasDa
 		return false, false, nil
 	}
 	a, err := membership.Standing(ctx, toolDialer{cfg.Links.Cookie, cfg.Links.ClientTLS}, m.Addr, cfg.Node)
-	if err != nil {
+	switch hungUp := errors.Is(err, errHungUp); {
+	case hungUp && cfg.BehindProxy:
+		return false, false, nil
+	case hungUp:
+		return true, false, fmt.Errorf("%w. A proxy does that when its node is gone, but so does a running node with other "+
+			"TLS settings; if you are sure that only a proxy is left, add --behind-proxy", err)
+	case err != nil:
 		return true, false, fmt.Errorf("%w; if the cluster's cookie is not %s, name it with --cookie-file", err, filepath.Join(cfg.DataDir, ".cookie"))
 	}
 	return true, a.Standing != raftstore.Empty && a.Standing != raftstore.Orphaned, nil
 }
+
+var errHungUp = errors.New("it closed the connection during the handshake")
 
 // toolDialer connects as a tool does: the node's own listener is not open.
 type toolDialer struct {
@@ -248,5 +259,9 @@ type toolDialer struct {
 
 // Dial implements membership.Dialer.
 func (d toolDialer) Dial(ctx context.Context, addr string, proto link.Proto) (net.Conn, error) {
-	return link.DialAuthenticated(ctx, addr, proto, d.cookie, d.tls)
+	conn, err := link.DialAuthenticated(ctx, addr, proto, d.cookie, d.tls)
+	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) {
+		return nil, errHungUp
+	}
+	return conn, err
 }

@@ -33,6 +33,8 @@ type Config struct {
 	Links   link.Config // of the inter-node listener, but for Hello
 	Peers   []config.Peer
 	Log     *slog.Logger
+	// BehindProxy: Recover takes a connection that ends during the handshake for that of a proxy whose node is gone.
+	BehindProxy bool
 }
 
 // Stopped is a node whose application is stopped (rabbitmqctl stop_app): its process, its data directory and its inter-node listener are

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
+	"warren/ctl/health"
 )
 
 // expression is a fixed Erlang expression that a deployment tool sends, and its answer as Erlang prints it.
@@ -112,8 +113,7 @@ func isRunning(ctx context.Context, node Client, _ []string) (string, error) {
 	return strconv.FormatBool(running), err
 }
 
-// reachedTargetSize is true once all configured nodes have joined the cluster, and it has a leader. A member that is
-// down counts: the probe would otherwise keep restarting the nodes that are left.
+// reachedTargetSize is true once all configured nodes have joined the cluster, and it has a leader.
 func reachedTargetSize(ctx context.Context, node Client, _ []string) (string, error) {
 	settings, err := admin.Environment.All(ctx, node, admin.None{})
 	if err != nil {
@@ -126,5 +126,5 @@ func reachedTargetSize(ctx context.Context, node Client, _ []string) (string, er
 		}
 	}
 	s, err := admin.ClusterStatus.Ask(ctx, node, admin.None{})
-	return strconv.FormatBool(s.HasLeader && len(s.Nodes) >= target), err
+	return strconv.FormatBool(health.ReachedSize(s, target)), err
 }

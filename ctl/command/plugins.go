@@ -2,10 +2,7 @@ package command
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -192,25 +189,6 @@ func changePlugins(name, summary, doing string) command {
 	}
 }
 
-// pluginsFile lists the plugins that are explicitly enabled, one in a line. A node looks only for eventPlugin and protocols in it.
-func (c *call) pluginsFile() string {
-	if c.env.Etc == "" {
-		return ""
-	}
-	return filepath.Join(c.env.Etc, "warren", "enabled_plugins")
-}
-
-// explicitPlugins are the usual ones, until the list is changed.
-func (c *call) explicitPlugins() ([]string, error) {
-	text, err := os.ReadFile(c.pluginsFile())
-	if errors.Is(err, os.ErrNotExist) {
-		return usualPlugins(), nil
-	} else if err != nil {
-		return nil, fmt.Errorf("read the list of enabled plugins: %w", err)
-	}
-	return strings.Fields(string(text)), nil
-}
-
 // notePlugins remembers that the plugins of the command line are explicitly enabled, or are not, and switches
 // the protocols among them.
 func (c *call) notePlugins(ctx context.Context, enabled bool) error {
@@ -231,7 +209,7 @@ func (c *call) notePlugins(ctx context.Context, enabled bool) error {
 		if len(protocolPlugins(c.args)) > 0 {
 			text = "The list of explicitly enabled plugins has changed."
 		}
-		unsaved = os.WriteFile(c.pluginsFile(), []byte(strings.Join(now, "\n")+"\n"), 0o644)
+		unsaved = c.savePlugins(now)
 		if unsaved != nil {
 			// Only the protocols depend on it, so a container's start script must not fail here for the others.
 			text = "Plugin configuration unchanged: " + unsaved.Error()

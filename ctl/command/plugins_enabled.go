@@ -72,7 +72,11 @@ func rabbitPlugins(configFile string, env Env) (source string, names []string, l
 	if errors.Is(err, os.ErrNotExist) {
 		return source, nil, false, nil
 	}
-	return source, pluginName.FindAllString(erlangComment.ReplaceAllString(string(textfile.Decode(content)), ""), -1), err == nil, err
+	return source, pluginNames(content), err == nil, err
+}
+
+func pluginNames(content []byte) []string {
+	return pluginName.FindAllString(erlangComment.ReplaceAllString(string(textfile.Decode(content)), ""), -1)
 }
 
 // httpPlugins are the plugins that open a port in RabbitMQ, each with those that depend on it.

@@ -86,3 +86,7 @@ func among(some, all []admin.Refusal) bool {
 		return !slices.ContainsFunc(all, func(s admin.Refusal) bool { return s.Kind == r.Kind && s.VHost == r.VHost })
 	})
 }
+
+// ReachedSize says whether a cluster has at least target members, and a leader. A member that is down counts, as in
+// RabbitMQ: a startup probe would otherwise keep restarting the nodes that are left.
+func ReachedSize(c admin.Cluster, target int) bool { return c.HasLeader && len(c.Nodes) >= target }

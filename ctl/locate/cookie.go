@@ -32,13 +32,14 @@ func (e *CookieError) Error() string { return fmt.Sprintf("cookie file %s: %v", 
 func (e *CookieError) Unwrap() error { return e.Err }
 
 // ReadCookie reads the secret that the nodes of a cluster and their tools share; white space around it does not count. The
-// file must be readable by its owner alone (mode 0400 or 0600). Error: *CookieError; it wraps os.ErrNotExist if there is none.
+// file must be readable by its owner alone (mode 0400 or 0600), but see sharedWithVolume.
+// Error: *CookieError; it wraps os.ErrNotExist if there is none.
 func ReadCookie(file string) ([]byte, error) {
 	info, err := os.Stat(file)
 	if err != nil {
 		return nil, &CookieError{file, err}
 	}
-	if perm := info.Mode().Perm(); perm&0o077 != 0 {
+	if perm := info.Mode().Perm(); perm&0o077 != 0 && !sharedWithVolume(file, perm) {
 		return nil, &CookieError{file, fmt.Errorf("mode %#o lets other users read it; make it 0400: chmod 400 %s", perm, file)}
 	}
 	if !info.Mode().IsRegular() {
@@ -59,6 +60,13 @@ func ReadCookie(file string) ([]byte, error) {
 		return nil, &CookieError{file, fmt.Errorf("has %d bytes; at least %d are needed", len(cookie), MinCookie)}
 	}
 	return cookie, nil
+}
+
+// sharedWithVolume recognises what the fsGroup of a Kubernetes pod makes of a node's own cookie at every mount. The
+// group may then write the whole data directory, so it could replace the cookie whatever its mode.
+func sharedWithVolume(file string, perm os.FileMode) bool {
+	dir, err := os.Stat(filepath.Dir(file))
+	return err == nil && filepath.Base(file) == CookieName && perm == 0o660 && dir.Mode().Perm()&0o070 == 0o070
 }
 
 // SetCookie makes secret the cookie in file (mode 0400, its directory 0700), and returns it without white space around it. The file is

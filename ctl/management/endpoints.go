@@ -90,7 +90,7 @@ func healthEndpoints() []endpoint {
 			get(user, "no certificate of this node expires within so many days, weeks, months or years", (*request).checkCertificates),
 		}},
 		{"health/checks/reached-target-cluster-size", []method{
-			get(anybody, "all configured nodes run; needs no login", (*request).checkClusterSize),
+			get(anybody, "all configured nodes have joined, and a majority is up; needs no login", (*request).checkClusterSize),
 		}},
 		{"health/checks/ready-to-serve-clients", []method{get(anybody, "this node serves clients; needs no login", (*request).checkInService)}},
 		{"health/checks/is-in-service", []method{get(anybody, "the same", (*request).checkInService)}},

@@ -265,10 +265,11 @@ func (r *request) checkClusterSize() (any, error) {
 		}
 	}
 	target := max(r.api.cfg.ClusterSize, 1)
-	if online >= target {
+	if health.ReachedSize(cluster, target) {
 		return healthy()
 	}
-	return unhealthy("the cluster has not reached its size yet", map[string]any{"online": online, "target": target})
+	return unhealthy("the cluster has not reached its size yet, or has no majority",
+		map[string]any{"members": len(cluster.Nodes), "online": online, "target": target})
 }
 
 // checkAliveness publishes a message to a queue of its own, and gets it.

@@ -18,6 +18,7 @@ import (
 
 	"warren/ctl/launch"
 	"warren/ctl/locate"
+	"warren/ctl/volume"
 	"warren/dataplane/broker/config"
 )
 
@@ -66,6 +67,7 @@ func runServer(cc *cli.Context, env Env, run launch.Run) error {
 	logMessageOfTheDay(s.Log, s.Config.MessageOfTheDay)
 	logWarnings(s, warnings, env)
 	logDataNotes(s)
+	warnOfOverriddenBase(s, cc.String("data"), env)
 	if named, _ := defaultNode(env); cc.String("node") == "" && named != s.Node {
 		s.Log.Warn("the container has a new host name, so the node keeps the name that its data have; "+
 			"a full name in RABBITMQ_NODENAME would start another node", "node", s.Node)
@@ -122,6 +124,9 @@ func register(s launch.Config, env Env) (unregister func() error, err error) {
 	switch {
 	case errors.As(err, &taken):
 		return nil, err
+	case errors.Is(err, syscall.EROFS) && env.Getenv(volume.HomeVariable) != "" && listen.Port == config.DefaultInternodePort && entry.TLS == nil:
+		// In a read-only container, the tools go by the node's name and take the cookie from the volume.
+		return func() error { return nil }, nil
 	case err != nil:
 		s.Log.Warn("could not register the node; tools will not find it by name", "node", s.Node, "error", err)
 		return func() error { return nil }, nil

@@ -91,3 +91,14 @@ func logDataNotes(s launch.Config) {
 		s.Log.Warn(note, "node", s.Node)
 	}
 }
+
+// warnOfOverriddenBase tells of a RABBITMQ_MNESIA_BASE that loses against flag, which is --data. The systemd unit has
+// that flag, and must keep it: a node that began to follow the variable would start without its data.
+func warnOfOverriddenBase(s launch.Config, flag string, env Env) {
+	base := env.Getenv("RABBITMQ_MNESIA_BASE")
+	if flag == "" || base == "" || strings.HasPrefix(s.DataDir+"/", filepath.Clean(base)+"/") {
+		return
+	}
+	s.Log.Warn("environment variable has no effect", "variable", "RABBITMQ_MNESIA_BASE", "reason",
+		"--data names "+s.DataDir+"; to use another disk, stop the node, move that directory, and put a link in its place")
+}

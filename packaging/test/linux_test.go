@@ -62,6 +62,13 @@ func TestDebian(t *testing.T) {
 	h.wants("rabbitmqctl status", "Status of node rabbit@host1.example")
 	h.run("systemctl stop warren; rm -r /etc/default/warren /var/lib/warren/data; mv /tmp/data /var/lib/warren; systemctl start warren")
 
+	// The service may write to a linked data directory, and to RabbitMQ's directory of logs.
+	h.run("systemctl stop warren; mv /var/lib/warren/data /srv; ln -s /srv/data /var/lib/warren; install -d -o warren /var/log/rabbitmq; " +
+		"echo 'log.file = /var/log/rabbitmq/node.log' > /etc/warren/warren.conf; systemctl start warren")
+	h.wants("rabbitmqctl await_startup; rabbitmqctl -q list_queues name messages", "orders\t1")
+	h.wants("cat /var/log/rabbitmq/node.log", "node is starting")
+	h.run("systemctl stop warren; rm /var/lib/warren/data /etc/warren/warren.conf; mv /srv/data /var/lib/warren; systemctl start warren")
+
 	h.upgrade()
 	if got := n.client(h, "get", "orders"); got != "kept\n" {
 		t.Errorf("after the upgrade the queue has %q", got)

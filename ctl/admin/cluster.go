@@ -85,6 +85,8 @@ type NodeStatus struct {
 	Suspended   bool          `msgpack:"suspended"` // by SuspendListeners
 	Witness     bool          `msgpack:"witness"`
 	Waiting     string        `msgpack:"waiting"` // what keeps a node that starts from being up, if it knows
+	// Forming: the node began empty with a list of peers, and is still starting.
+	Forming bool `msgpack:"forming,omitempty"`
 
 	// Plugins are those of info.ProtocolPlugins that are on. ClosedPorts says of each of their ports that cannot be opened why.
 	Plugins     []string `msgpack:"plugins,omitempty"`

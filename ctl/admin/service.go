@@ -7,6 +7,13 @@ const Refusals List[None, Refusal] = "refusals"
 // InService says whether a load balancer should send clients to the node.
 const InService Query[None, Service] = "in_service"
 
+// AwaitedCopies lists the queues whose copies the node has yet to get since its start. Once the list has been empty, it
+// stays so. Error: CodeUnavailable while the node is not up.
+const AwaitedCopies List[None, QueueName] = "awaited_copies"
+
+// AbsentPeers names the listed peers that do not run, if nothing else keeps an empty node from forming a new cluster.
+const AbsentPeers Query[None, []string] = "absent_peers"
+
 // Service is the answer to InService.
 type Service struct {
 	// Refusals are the node's. If it is in service, they are no worse than those of the other nodes.

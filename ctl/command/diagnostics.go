@@ -28,7 +28,7 @@ func diagnosticCommands() []command {
 		checkPortConnectivityCommand(), checkPortListenerCommand(), checkProtocolListenerCommand(),
 		runningCommand("check_running", "Fails unless the broker runs on the node",
 			"Checking if RabbitMQ is running on node %s ..."),
-		checkVirtualHostsCommand(), checkInServiceCommand(), isBootingCommand(),
+		checkVirtualHostsCommand(), checkInServiceCommand(), checkReadyCommand(), isBootingCommand(),
 		runningCommand("is_running", "Says whether the node has started, and exits with 0 either way; check_running is the check",
 			"Asking node %s for its status ..."),
 		listenersCommand(), memoryBreakdownCommand(), serverVersionCommand(), erlangVersionCommand().onlineOnly().with(flag{"details", 0, flagBool}),
@@ -296,12 +296,16 @@ func checkInServiceCommand() command {
 			case err != nil:
 				return err
 			case !s.InService:
-				return c.unhealthy(fmt.Sprintf("Error:\nNode %s does not serve clients: %s", c.node, s.Refusals[0].Text))
+				return c.outOfService(s)
 			case len(s.Refusals) > 0:
 				return c.result(fmt.Sprintf("Node %s is in service: %s", c.node, health.SharedTrouble(s)))
 			}
 			return c.result(fmt.Sprintf("Node %s is in service", c.node))
 		})
+}
+
+func (c *call) outOfService(s admin.Service) error {
+	return c.unhealthy(fmt.Sprintf("Error:\nNode %s does not serve clients: %s", c.node, s.Refusals[0].Text))
 }
 
 func listenersCommand() command {

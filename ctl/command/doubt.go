@@ -16,7 +16,7 @@ func (c *call) readsOnly() bool {
 	}
 	return strings.HasPrefix(cmd.name, "list_") || slices.Contains([]string{
 		"report", "ring", "why", "peek", "quorum_status", "stream_status", "shovel_status", "federation_status", "metadata_store_status",
-		"export_definitions", "authenticate_user", "await_online_quorum_plus_one", "await_online_synchronized_mirror",
+		"export_definitions", "authenticate_user", "await_safe_stop", "await_online_quorum_plus_one", "await_online_synchronized_mirror",
 		"check_if_node_is_mirror_sync_critical", "check_if_node_is_quorum_critical", "check_if_any_deprecated_features_are_used",
 		"check_if_cluster_has_classic_queue_mirroring_policy", "check_if_new_quorum_queue_replicas_have_finished_initial_sync",
 	}, cmd.name)

@@ -134,6 +134,7 @@ func newApp(name string, env Env, server launch.Run) *cli.App {
 			print(env.Stdout, versionText()+"\n")
 			return nil
 		}},
+		fillSecretCommand(env),
 		manCommand(env),
 	)
 	app := &cli.App{

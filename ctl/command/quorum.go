@@ -277,25 +277,32 @@ func awaitQuorumCommand() command {
 			return fmt.Sprintf("Will wait for a quorum + 1 of nodes to be online for all quorum queues and streams for %d seconds...",
 				int64(c.timeout.Seconds()))
 		}),
-		run: awaitUncritical(admin.QuorumCritical, "time is up, no quorum + 1 online replicas came online for at least some quorum queues or streams"),
+		run: awaitUncritical("time is up, no quorum + 1 online replicas came online for at least some quorum queues or streams", admin.QuorumCritical),
 	}
 }
 
-// awaitUncritical waits until no queue forbids stopping the node.
-func awaitUncritical(request admin.Query[admin.None, admin.Critical], timeUp string) func(context.Context, *call) error {
+// awaitUncritical waits until none of the requests forbids stopping the node. It prints the warnings of the last one.
+func awaitUncritical(timeUp string, requests ...admin.Query[admin.None, admin.Critical]) func(context.Context, *call) error {
 	return withClient(func(ctx context.Context, c *call, node Client) error {
 		var last health.Verdict
+		var costs []string
 		err := waitFor(ctx, func() (bool, error) {
-			verdict, err := health.Critical(ctx, node, request)
-			if err != nil {
-				return false, err
+			for _, request := range requests {
+				verdict, err := health.Critical(ctx, node, request)
+				if err != nil {
+					return false, err
+				}
+				if !verdict.Safe() {
+					costs = verdict.Costs
+					return false, nil
+				}
+				last = verdict
 			}
-			last = verdict
-			return verdict.Safe(), nil
+			return true, nil
 		})
 		switch late := errors.Is(err, context.DeadlineExceeded) || admin.CodeOf(err) == admin.CodeTimeout; {
-		case late && len(last.Costs) > 0:
-			return errorf(exitUnavailable, "%s\n%s", timeUp, c.ifStopped(last.Costs))
+		case late && len(costs) > 0:
+			return errorf(exitUnavailable, "%s\n%s", timeUp, c.ifStopped(costs))
 		case late:
 			return errorf(exitUnavailable, "%s", timeUp)
 		case err == nil && last.Alone:

@@ -274,7 +274,10 @@ func (c *call) resolve() error {
 		if err != nil || seconds < 0 {
 			return badArguments("Invalid options for this command:\n--timeout : %s", text)
 		}
-		c.timeout = min(time.Duration(seconds)*time.Second, admin.MaxTimeout)
+		c.timeout = time.Duration(seconds) * time.Second
+		if !strings.HasPrefix(c.command.name, "await_") { // those ask again and again; the Cluster Operator gives them a week
+			c.timeout = min(c.timeout, admin.MaxTimeout)
+		}
 	}
 	c.vhost = "/"
 	if v, ok := c.text["vhost"]; ok {
@@ -342,6 +345,7 @@ func (c *call) requireRunning(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	status = c.awaitCluster(ctx, client, status)
 	if c.readsOnly() && (status.Running || status.State == "paused") {
 		c.warnOfDoubt(status.Knowledge)
 		return nil

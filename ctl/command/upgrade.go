@@ -3,9 +3,6 @@ package command
 import (
 	"context"
 	"fmt"
-	"os"
-	"strconv"
-	"strings"
 	"time"
 
 	"warren/ctl/admin"
@@ -19,7 +16,7 @@ import (
 func upgradeCommands() []command {
 	return []command{
 		shutdownCommand(), waitCommand(),
-		awaitQuorumCommand(), awaitMirrorCommand(), drainCommand(), postUpgradeCommand(), reviveCommand(),
+		awaitQuorumCommand(), awaitMirrorCommand(), awaitSafeStopCommand(), drainCommand(), postUpgradeCommand(), reviveCommand(),
 		mirrorCriticalCommand(), quorumCriticalCommand(),
 		enableFeatureCommand(), listFeaturesCommand(),
 	}
@@ -87,7 +84,7 @@ func awaitMirrorCommand() command {
 			return []string{fmt.Sprintf("Will wait for a synchronised mirror be online for all classic mirrored queues for %d seconds...",
 				int64(c.timeout.Seconds()))}
 		},
-		run: awaitUncritical(admin.CriticalQueues, "time is up, no synchronised mirror came online for at least some classic mirrored queues"),
+		run: awaitUncritical("time is up, no synchronised mirror came online for at least some classic mirrored queues", admin.CriticalQueues),
 	}
 }
 
@@ -217,90 +214,4 @@ func shutdownCommand() command {
 			return c.message(fmt.Sprintf("RabbitMQ node %s running at PID %d successfully shut down", c.node, status.PID))
 		}),
 	}
-}
-
-func waitCommand() command {
-	return command{
-		name: "wait", tools: []string{toolCtl, toolDiagnostics}, group: "Nodes",
-		summary: "Waits until the process named in a pid file has started its node",
-		usage:   "[<pidfile>] [--pid|-P <pid>] [--timeout <timeout>]",
-		details: []string{"<pidfile>", "PID file path", "--pid <pid>", "the process ID, instead of a file"},
-		flags:   []flag{{"pid", 'P', flagInteger}},
-		most:    1,
-		check: func(c *call) error {
-			_, pid := c.text["pid"]
-			switch {
-			case len(c.args) == 0 && !pid:
-				return badArguments(`"No pid or pidfile specified"`)
-			case len(c.args) > 0 && pid:
-				return badArguments(`"Cannot specify both pid and pidfile"`)
-			}
-			return nil
-		},
-		run: waitForStart,
-	}
-}
-
-func waitForStart(ctx context.Context, c *call) error {
-	pid := 0
-	if len(c.args) == 1 {
-		if err := c.message(fmt.Sprintf("Waiting for pid file '%s' to appear", c.args[0])); err != nil {
-			return err
-		}
-		err := waitFor(ctx, func() (bool, error) {
-			content, err := os.ReadFile(c.args[0])
-			if err != nil {
-				return false, nil
-			}
-			first, _, _ := strings.Cut(string(content), "\n")
-			pid, err = strconv.Atoi(strings.TrimSpace(first))
-			return err == nil && pid > 0, nil
-		})
-		if err != nil {
-			return err
-		}
-		if err := c.message(fmt.Sprintf("pid is %d", pid)); err != nil {
-			return err
-		}
-	} else {
-		n, err := strconv.Atoi(c.text["pid"])
-		if err != nil {
-			return badArguments("Invalid options for this command:\n--pid : %s", c.text["pid"])
-		}
-		pid = n
-	}
-	if err := c.message(fmt.Sprintf("Waiting for erlang distribution on node '%s' while OS process '%d' is running", c.node, pid)); err != nil {
-		return err
-	}
-	return c.awaitRunningWhile(ctx, pid)
-}
-
-// awaitRunningWhile waits until the node runs, as long as its process does.
-func (c *call) awaitRunningWhile(ctx context.Context, pid int) error {
-	process, err := locate.ProcessOf(pid)
-	if err != nil {
-		return errorf(exitUnavailable, "process_not_running")
-	}
-	reached := false
-	return waitFor(ctx, func() (bool, error) {
-		if !process.Alive() {
-			return false, errorf(exitUnavailable, "process_not_running")
-		}
-		node, err := c.env.Dial(ctx, c.target())
-		if err != nil {
-			return false, nil
-		}
-		defer node.Close()
-		if !reached {
-			reached = true
-			if err := c.message(fmt.Sprintf("Waiting for applications 'rabbit_and_plugins' to start on node '%s'", c.node)); err != nil {
-				return false, err
-			}
-		}
-		status, err := admin.Status.Ask(ctx, node, admin.None{})
-		if err != nil || !status.Running {
-			return false, nil
-		}
-		return true, c.message(fmt.Sprintf("Applications 'rabbit_and_plugins' are running on node '%s'", c.node))
-	})
 }

@@ -52,7 +52,7 @@ func newApplication(cfg launch.Config, n *broker.Node, rec *recorder.Recorder) *
 	a.self = admin.NewHandlers(nil, ofMetadata,
 		process{cfg, a.prober.Certificates}.handlers(), a.prober.Handlers(), rec.Handlers(), examiner{a}.handlers(),
 		clusterAdmin{a, forecasts}.handlers(), runtimeAdmin{a, rec}.handlers(), clientAdmin{a}.handlers(),
-		bridges.handlers(), app.adoption.handlers()).Audited(a.audit)
+		bridges.handlers(), app.adoption.handlers(), (&arrival{adapter: a}).handlers()).Audited(a.audit)
 	return app
 }
 

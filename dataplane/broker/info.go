@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"time"
 
 	"warren/dataplane/broker/proposer"
@@ -61,6 +62,12 @@ func (n *Node) Ready() bool {
 	}
 	return inc.ctx.Err() == nil && n.Paused() == "" && !n.Maintenance.Active() && inc.clients.Started() && !inc.voteless.Load()
 }
+
+// BeganEmpty is membership.Members.BeganEmpty.
+func (n *Node) BeganEmpty() bool { return n.members.BeganEmpty() }
+
+// AbsentPeers is membership.Members.AbsentPeers.
+func (n *Node) AbsentPeers(ctx context.Context) []string { return n.members.AbsentPeers(ctx) }
 
 // Waiting says what keeps a node that starts from being up, if it knows: the text is for operators. "" otherwise.
 func (n *Node) Waiting() string {

@@ -25,7 +25,7 @@ func (p *Prober) Status(context.Context, admin.None) (admin.NodeStatus, error) {
 		Name: p.cfg.Node, Version: p.cfg.Version, RabbitMQ: p.RabbitVersion(), GoVersion: runtime.Version(),
 		OS: runtime.GOOS + "/" + runtime.GOARCH, PID: used.PID, Uptime: p.n.Uptime(),
 		Running: now.Running, State: now.State, Waiting: now.Waiting, Maintenance: now.Maintenance,
-		Suspended: now.Suspended, Witness: now.Witness,
+		Suspended: now.Suspended, Witness: now.Witness, Forming: now.State == "starting" && p.n.BeganEmpty(),
 		Plugins: p.n.Plugins(), ClosedPorts: p.closedPorts(), ClosedHTTPPorts: p.web.ClosedPorts(),
 		QueueLimit: p.cfg.Config.Replication.MaxQueues(),
 		DataDir:    p.cfg.DataDir, RaftDir: filepath.Join(p.cfg.DataDir, "raft"),

@@ -69,9 +69,10 @@ type Config struct {
 
 // Members knows the other nodes. Its methods may be called from any goroutine, unless they say otherwise.
 type Members struct {
-	cfg      Config
-	metadata Metadata
-	shunned  []string // nodes that the cluster was recovered without
+	cfg        Config
+	metadata   Metadata
+	shunned    []string // nodes that the cluster was recovered without
+	beganEmpty bool     // see BeganEmpty
 
 	addresses addressBook
 	caughtUp  atomic.Bool

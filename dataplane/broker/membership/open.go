@@ -17,6 +17,7 @@ func New(cfg Config) *Members {
 		cfg: cfg, shunned: cfg.Data.Identity().Shunned, addresses: addressBook{told: map[string]string{cfg.Self: cfg.Address}}, leaving: map[string]uint64{},
 		listenUntil: time.Now().Add(cfg.Listen), callers: map[string]datadir.Caller{}, rivals: map[string]time.Time{},
 		called: make(chan struct{}, 1), outdated: make(chan struct{}, 1),
+		beganEmpty: cfg.Data.Identity().Cluster == "" && len(cfg.Peers) > 1,
 	}
 	for _, c := range cfg.Data.Identity().Callers {
 		m.callers[c.Node] = c

@@ -1,0 +1,47 @@
+package membership
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"warren/dataplane/link"
+	"warren/metadata/raftstore"
+)
+
+// absentAfter is how long AbsentPeers waits for an answer.
+const absentAfter = 2 * time.Second
+
+// BeganEmpty says whether the node was started with a list of peers and without the data of a cluster.
+func (m *Members) BeganEmpty() bool { return m.beganEmpty }
+
+// AbsentPeers names the listed peers that have yet to be started before this empty node can form a cluster with them.
+// It names none if anything else is in the way, such as another cookie, or if there is a sign that a cluster exists.
+func (m *Members) AbsentPeers(ctx context.Context) (absent []string) {
+	if !m.beganEmpty || m.metadata.Answer().Standing != raftstore.Empty || len(m.currentCallers()) > 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, absentAfter)
+	defer cancel()
+	answers := make([]raftstore.Answer, len(m.cfg.Peers))
+	errs := make([]error, len(m.cfg.Peers))
+	var asking sync.WaitGroup
+	for i, p := range m.cfg.Peers {
+		if p.Node != m.cfg.Self {
+			asking.Go(func() { answers[i], errs[i] = Standing(ctx, m.cfg.Links, p.Address, m.cfg.Self) })
+		}
+	}
+	asking.Wait()
+	for i, p := range m.cfg.Peers {
+		switch {
+		case p.Node == m.cfg.Self:
+		case link.Disagrees(errs[i]):
+			return nil
+		case errs[i] != nil:
+			absent = append(absent, p.Node)
+		case answers[i].Standing != raftstore.Empty:
+			return nil
+		}
+	}
+	return absent
+}

@@ -107,7 +107,8 @@ spec:
         app.kubernetes.io/instance: warren
         app.kubernetes.io/version: "0.6.0"
       annotations:
-        warren/config: "f725c1ab990bc869"
+        kubectl.kubernetes.io/default-container: warren
+        warren/config: "9312bca25cdff150"
     spec:
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: 690
@@ -150,6 +151,8 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
+            - name: RABBITMQ_NODENAME
+              value: rabbit@$(POD_NAME).warren-nodes.$(POD_NAMESPACE).svc.cluster.local
             - name: POD_ZONE
               valueFrom:
                 fieldRef:
@@ -157,8 +160,6 @@ spec:
             # The space stands for no zone: the configuration refuses a variable that is empty.
             - name: NODE_ZONE
               value: "$(POD_ZONE) "
-            - name: RABBITMQ_NODENAME
-              value: rabbit@$(POD_NAME).warren-nodes.$(POD_NAMESPACE).svc.cluster.local
             - name: RABBITMQ_DEFAULT_USER
               valueFrom:
                 secretKeyRef:
@@ -206,15 +207,16 @@ spec:
             timeoutSeconds: 20
             failureThreshold: 5
           # Fails on a node that is starting, paused or drained, cannot write, or serves clients worse than another.
+          # After a start it also fails until the node has its copies, which holds back updates and evictions of the others.
           readinessProbe:
             exec:
-              command: ["rabbitmq-diagnostics", "-q", "check_in_service"]
+              command: ["rabbitmq-diagnostics", "-q", "check_ready"]
             periodSeconds: 5
             timeoutSeconds: 5
           lifecycle:
             preStop:
               exec:
-                command: ["rabbitmq-upgrade", "await_online_synchronized_mirror", "--timeout", "600"]
+                command: ["rabbitmq-upgrade", "await_safe_stop", "--in-pod", "--timeout", "600"]
           resources:
             limits:
               memory: 1Gi
@@ -229,8 +231,10 @@ spec:
           volumeMounts:
             - name: data
               mountPath: /var/lib/rabbitmq
+            # With a subPath, a running pod does not see the configuration of its successor, which may need other mounts.
             - name: config
-              mountPath: /etc/warren
+              mountPath: /etc/warren/warren.conf
+              subPath: warren.conf
             - name: tmp
               mountPath: /tmp
       volumes:

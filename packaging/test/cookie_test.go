@@ -40,7 +40,7 @@ func TestChartReplacesCookie(t *testing.T) {
 			current + `", "updateRevision": "new"}}'`)
 	}
 	const upgrade = "helm upgrade warren ./warren-*-chart.tgz --reuse-values"
-	sh("helm install warren ./warren-*-chart.tgz")
+	sh("helm install warren ./warren-*-chart.tgz --set auth.cookie=the-first-cookie") // no pod runs here that would generate one
 	old := key("cookie")
 	refused(cookieStep(t, 1), "set it as auth.nextCookie first")
 	refused(upgrade+" --set auth.nextCookie=short", "at least 8 bytes")

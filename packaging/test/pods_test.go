@@ -24,7 +24,7 @@ type podSpec struct {
 		StartupProbe, LivenessProbe probe
 		ReadinessProbe              probe
 		Lifecycle                   struct{ PreStop probe }
-		VolumeMounts                []struct{ Name, MountPath string }
+		VolumeMounts                []struct{ Name, MountPath, SubPath string }
 	}
 }
 
@@ -130,7 +130,7 @@ func (k *kubelet) run(spec podSpec, name string, args ...string) {
 		case "data":
 			args = append(args, "--volume", "data-"+name+":"+m.MountPath)
 		case "config", "tls":
-			args = append(args, "--volume", k.dir+"/"+m.Name+":"+m.MountPath+":ro")
+			args = append(args, "--volume", filepath.Join(k.dir, m.Name, m.SubPath)+":"+m.MountPath+":ro")
 		case "tmp":
 			args = append(args, "--tmpfs", m.MountPath)
 		default:
@@ -204,7 +204,7 @@ func TestPods(t *testing.T) {
 	k.image = strings.TrimSpace(sh("docker load --quiet --input warren-*-image-linux-amd64.tar 2>/dev/null | sed 's/.*image: //'"))
 	sh("cd " + dir + "; mkdir config tls; cd tls; openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=warren -keyout tls.key -out tls.crt; " +
 		"cp tls.crt ca.crt; chgrp 999 *; chmod 440 *")
-	sh("helm install warren ./warren-*-chart.tgz --set 'auth.password=a long password,tls.secret=tls,synchronisationTimeout=120'")
+	sh("helm install warren ./warren-*-chart.tgz --set 'auth.password=a long password,auth.cookie=the first cookie,tls.secret=tls,synchronisationTimeout=120'")
 	k.start(0, 1, 2)
 	sh("openssl s_client -verify_return_error -CAfile " + dir + "/tls/ca.crt -connect " + k.addresses[0] + ":5671 </dev/null")
 	k.exec(0, "rabbitmqctl", "set_policy", "two", "^", `{"ha-mode":"exactly","ha-params":2,"ha-sync-mode":"automatic"}`)

@@ -9,10 +9,10 @@ image:
   pullSecrets: []
 
 auth:
-  # The first user of a new cluster. Without a password, one is made.
+  # The first user of a new cluster. Without a password, the first pod makes one.
   username: app
   password: ""
-  # The secret of the nodes. Without one, one is made and kept. To replace it, set nextCookie first and wait until all pods
+  # The secret of the nodes. Without one, the first pod makes one. To replace it, set nextCookie first and wait until all pods
   # have restarted. Then move that value to cookie.
   cookie: ""
   nextCookie: ""
@@ -65,7 +65,7 @@ resources:
   limits:
     memory: 1Gi
 
-# How long a pod that stops waits until its queues are synchronised elsewhere, in seconds.
+# How long a pod that stops waits until the cluster can do without it, and how long nodes may take to retire, in seconds.
 synchronisationTimeout: 600
 
 service:

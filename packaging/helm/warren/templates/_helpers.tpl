@@ -16,6 +16,52 @@ app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 {{ .Values.auth.existingSecret | default (include "warren.name" .) }}
 {{- end }}
 
+{{/* A value as text. Helm reads a number in a file as a float, which would print as 1.2345678e+07. */}}
+{{- define "warren.text" -}}
+{{- if kindIs "float64" . }}
+{{- if or (ne . (floor .)) (gt . 9e15) }}{{ fail "a value below auth is a number that YAML does not keep exactly: put it in quotes" }}{{ end }}
+{{- int64 . }}
+{{- else if not (kindIs "invalid" .) }}{{ . }}{{ end }}
+{{- end }}
+
+{{/*
+The password and the cookie in base64, as far as the chart states them: those of the values, or else those that an earlier
+revision has stated. The first pod generates the others. They never enter a manifest, so no rendering or rollback changes them.
+*/}}
+{{- define "warren.statedSecrets" -}}
+{{- $live := lookup "v1" "Secret" .Release.Namespace (include "warren.name" .) }}
+{{- range $key := list "password" "cookie" }}
+{{- $value := include "warren.text" (get $.Values.auth $key) | b64enc }}
+{{- if ne (dig "metadata" "annotations" (print "warren/" $key) "" $live) "generated" }}
+{{- $value = $value | default (dig "data" $key "" $live) }}
+{{- end }}
+{{- with $value }}
+{{ $key }}: {{ quote . }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Not empty if pods generate a part of the secret. */}}
+{{- define "warren.fillsSecret" -}}
+{{- if not .Values.auth.existingSecret }}
+{{- if lt (include "warren.statedSecrets" . | fromYaml | len) 2 }}yes{{ end }}
+{{- end }}
+{{- end }}
+
+{{/* The variables that name a pod's node. */}}
+{{- define "warren.nodeName" -}}
+- name: POD_NAME
+  valueFrom:
+    fieldRef:
+      fieldPath: metadata.name
+- name: POD_NAMESPACE
+  valueFrom:
+    fieldRef:
+      fieldPath: metadata.namespace
+- name: RABBITMQ_NODENAME
+  value: rabbit@$(POD_NAME).{{ include "warren.name" . }}-nodes.$(POD_NAMESPACE).svc.{{ .Values.clusterDomain }}
+{{- end }}
+
 {{/* The ports of STOMP and MQTT that are open, as a map of their names. */}}
 {{- define "warren.protocolPorts" -}}
 {{- if (.Values.stomp).enabled }}

@@ -2,8 +2,12 @@
 {{- $wanted := int .Values.replicas }}
 {{- $present := int (dig "spec" "replicas" 0 (lookup "apps/v1" "StatefulSet" .Release.Namespace $name)) }}
 {{- $domain := printf "%s-nodes.%s.svc.%s" $name .Release.Namespace .Values.clusterDomain }}
-{{- if and (gt $wanted 0) (lt $wanted $present) }}
-# Before pods are taken away, their nodes hand over their queues and leave the cluster. If they cannot, the upgrade fails and the pods stay.
+{{- /*
+A rollback runs the hooks that were stored with its target, so every revision needs the job. "helm template" knows no kinds
+and leaves it out, since kubectl would take it for an ordinary job.
+*/}}
+{{- if and (gt $wanted 0) (.Capabilities.APIVersions.Has "apps/v1/StatefulSet") }}
+# Before pods are taken away, their nodes hand over their queues and leave the cluster. If they cannot, Helm fails and the pods stay.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -11,7 +15,7 @@ metadata:
   labels:
     {{- include "warren.labels" . | nindent 4 }}
   annotations:
-    helm.sh/hook: pre-upgrade
+    helm.sh/hook: pre-rollback{{ if lt $wanted $present }},pre-upgrade{{ end }}
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
   backoffLimit: 0
@@ -42,13 +46,15 @@ spec:
           image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           command:
-            - rabbitmqctl
-            - --node=rabbit@{{ $name }}-0.{{ $domain }}
-            - --timeout={{ .Values.synchronisationTimeout }}
-            - retire_nodes
-            {{- range untilStep $wanted $present 1 | reverse }}
-            - rabbit@{{ $name }}-{{ . }}.{{ $domain }}
-            {{- end }}
+            - bash
+            - -c
+            - |
+              {{- .Files.Get "retire.sh" | trim | nindent 14 }}
+            - retire.sh
+            - {{ quote $name }}
+            - {{ quote $domain }}
+            - {{ quote $wanted }}
+            - {{ int .Values.synchronisationTimeout | quote }}
           env:
             - name: RABBITMQ_ERLANG_COOKIE
               valueFrom:

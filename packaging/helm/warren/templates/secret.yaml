@@ -1,6 +1,6 @@
 {{- $name := include "warren.name" . }}
-{{- $cookie := .Values.auth.cookie | default "" | toString }}
-{{- $next := .Values.auth.nextCookie | default "" | toString }}
+{{- $cookie := include "warren.text" .Values.auth.cookie }}
+{{- $next := include "warren.text" .Values.auth.nextCookie }}
 {{- if and .Values.auth.existingSecret (or $cookie $next) }}
 {{- fail "auth.cookie and auth.nextCookie have no effect with auth.existingSecret: set the keys cookie and nextCookie of that secret" }}
 {{- end }}
@@ -20,16 +20,24 @@
 {{- fail (printf "some pods may not accept the new auth.cookie yet: wait for kubectl rollout status statefulset/%s" $name) }}
 {{- end }}
 {{- end }}
+{{- $stated := include "warren.statedSecrets" . | fromYaml }}
 apiVersion: v1
 kind: Secret
 metadata:
   name: {{ $name }}
   labels:
     {{- include "warren.labels" . | nindent 4 }}
+  annotations:
+    {{- /* Never empty: a tool that removed the whole map would remove the pods' annotations with it. */}}
+    warren/username: stated
+    {{- range $key, $_ := $stated }}
+    warren/{{ $key }}: stated
+    {{- end }}
 data:
-  username: {{ .Values.auth.username | b64enc }}
-  password: {{ if .Values.auth.password }}{{ .Values.auth.password | b64enc }}{{ else }}{{ $before.password | default (randAlphaNum 24 | b64enc) }}{{ end }}
-  cookie: {{ b64enc $cookie | default $before.cookie | default (randAlphaNum 48 | b64enc) }}
+  username: {{ include "warren.text" .Values.auth.username | b64enc | quote }}
+  {{- range $key, $value := $stated }}
+  {{ $key }}: {{ quote $value }}
+  {{- end }}
   {{- with $next }}
   nextCookie: {{ b64enc . }}
   {{- end }}

@@ -1,4 +1,8 @@
 {{- $name := include "warren.name" . }}
+{{- $fillsSecret := include "warren.fillsSecret" . }}
+{{- if regexMatch `^0\.[1-5]\.\d+(-root)?$` (toString .Values.image.tag) }}
+{{- fail "the image of image.tag lacks the commands of this chart's probes: clear image.tag, or use the chart of that release" }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -18,7 +22,8 @@ spec:
       labels:
         {{- include "warren.labels" . | nindent 8 }}
       annotations:
-        warren/config: {{ printf "%s%v%v" .Values.config .Values.tls .Values.autoRebalance | sha256sum | trunc 16 | quote }}
+        kubectl.kubernetes.io/default-container: warren
+        warren/config: {{ printf "%s%v%v%v%v" .Values.config .Values.tls .Values.autoRebalance .Values.webStomp .Values.webMqtt | sha256sum | trunc 16 | quote }}
         {{- if or .Values.auth.cookie .Values.auth.nextCookie }}
         # Pods read the secret only when they start, so they must restart when it changes.
         warren/cookies: {{ printf "%v %v" .Values.auth.cookie .Values.auth.nextCookie | sha256sum | trunc 8 | quote }}
@@ -73,19 +78,43 @@ spec:
       tolerations:
         {{- toYaml . | nindent 8 }}
       {{- end }}
+      {{- if $fillsSecret }}
+      serviceAccountName: {{ $name }}
+      initContainers:
+        - name: fill-secret
+          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          command: ["warren", "fill-secret", {{ quote $name }}]
+          env:
+            {{- include "warren.nodeName" . | nindent 12 }}
+            {{- range $variable, $key := dict "RABBITMQ_ERLANG_COOKIE" "cookie" "RABBITMQ_DEFAULT_PASS" "password" }}
+            - name: {{ $variable }}
+              valueFrom:
+                secretKeyRef:
+                  name: {{ $name }}
+                  key: {{ $key }}
+                  optional: true
+            {{- end }}
+          resources:
+            {{- toYaml .Values.resources | nindent 12 }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: ["ALL"]
+          volumeMounts:
+            - name: data
+              mountPath: /var/lib/rabbitmq
+              readOnly: true
+            - name: account
+              mountPath: /var/run/secrets/kubernetes.io/serviceaccount
+      {{- end }}
       containers:
         - name: warren
           image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           env:
-            - name: POD_NAME
-              valueFrom:
-                fieldRef:
-                  fieldPath: metadata.name
-            - name: POD_NAMESPACE
-              valueFrom:
-                fieldRef:
-                  fieldPath: metadata.namespace
+            {{- include "warren.nodeName" . | nindent 12 }}
             {{- with .Values.zoneLabel }}
             - name: POD_ZONE
               valueFrom:
@@ -95,8 +124,6 @@ spec:
             - name: NODE_ZONE
               value: "$(POD_ZONE) "
             {{- end }}
-            - name: RABBITMQ_NODENAME
-              value: rabbit@$(POD_NAME).{{ $name }}-nodes.$(POD_NAMESPACE).svc.{{ .Values.clusterDomain }}
             - name: RABBITMQ_DEFAULT_USER
               valueFrom:
                 secretKeyRef:
@@ -154,15 +181,16 @@ spec:
             timeoutSeconds: 20
             failureThreshold: 5
           # Fails on a node that is starting, paused or drained, cannot write, or serves clients worse than another.
+          # After a start it also fails until the node has its copies, which holds back updates and evictions of the others.
           readinessProbe:
             exec:
-              command: ["rabbitmq-diagnostics", "-q", "check_in_service"]
+              command: ["rabbitmq-diagnostics", "-q", "check_ready"]
             periodSeconds: 5
             timeoutSeconds: 5
           lifecycle:
             preStop:
               exec:
-                command: ["rabbitmq-upgrade", "await_online_synchronized_mirror", "--timeout", "{{ .Values.synchronisationTimeout }}"]
+                command: ["rabbitmq-upgrade", "await_safe_stop", "--in-pod", "--timeout", "{{ .Values.synchronisationTimeout }}"]
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
           securityContext:
@@ -173,8 +201,10 @@ spec:
           volumeMounts:
             - name: data
               mountPath: /var/lib/rabbitmq
+            # With a subPath, a running pod does not see the configuration of its successor, which may need other mounts.
             - name: config
-              mountPath: /etc/warren
+              mountPath: /etc/warren/warren.conf
+              subPath: warren.conf
             - name: tmp
               mountPath: /tmp
             {{- if .Values.tls.secret }}
@@ -187,6 +217,20 @@ spec:
             name: {{ $name }}
         - name: tmp
           emptyDir: {}
+        {{- if $fillsSecret }}
+        - name: account
+          projected:
+            sources:
+              - serviceAccountToken:
+                  path: token
+              - configMap:
+                  name: kube-root-ca.crt
+              - downwardAPI:
+                  items:
+                    - path: namespace
+                      fieldRef:
+                        fieldPath: metadata.namespace
+        {{- end }}
         {{- with .Values.tls.secret }}
         - name: tls
           secret:

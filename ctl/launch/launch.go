@@ -12,8 +12,8 @@ import (
 	"warren/metadata/state"
 )
 
-// Config is what a node is started with. All fields but ConfigFile, Cookies, Machine, Features, Observe and those that ask for
-// something other than a start are set.
+// Config is what a node is started with. All fields but ConfigFile, Cookies, Machine, Features, JournalFileSize, Observe and those
+// that ask for something other than a start are set.
 type Config struct {
 	Node       string // full name
 	DataDir    string // absolute; it exists if the cookie is in it, and is not locked yet
@@ -52,6 +52,8 @@ type Config struct {
 	Machine machine.Machine
 	// Features are the feature flags that the node says it supports; nil: all of this version.
 	Features []string
+	// JournalFileSize bounds the files of messages, in bytes; 0: it follows from the size of the disk.
+	JournalFileSize int64
 	// Observe is told of the changes of the metadata as the node applies them, and must not block. May be nil.
 	Observe func(index uint64, changes []state.Change)
 	// Recover asks for the recovery of a node instead of running it; nil: run it.

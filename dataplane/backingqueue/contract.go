@@ -104,7 +104,7 @@ type Queue interface {
 	Stats() Stats
 	// BodySize is the length of a message's body, 0 if it is not held. It never reads the disk.
 	BodySize(seq uint64) int64
-	// Files is how many files hold messages of this queue alone.
+	// Files is how many files besides the journal hold messages of this queue.
 	Files() int
 	// Cursor returns a reader for another goroutine than the owner's.
 	Cursor() Cursor

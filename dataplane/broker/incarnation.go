@@ -340,8 +340,17 @@ func (inc *incarnation) takeOver(s *state.State) (unknown []backingqueue.ID) {
 
 // setAside moves what an unknown queue left on disk out of the way: the metadata say that it does not exist, but a lost
 // metadata store must not delete messages (storage.md, recovery).
+// The start does not wait while a backlog is copied, unless a new queue might get the same ID.
 func (inc *incarnation) setAside(id backingqueue.ID) {
-	path, err := inc.node.storage.Store().SetAsideAs(id, store.Label{Why: "the queue does not exist any more"})
+	if uint64(id) <= inc.loaded.Load() && inc.node.storage.Store().HasBacklog(id) {
+		inc.tasks.Go(func() { inc.setAsideNow(id) })
+	} else {
+		inc.setAsideNow(id)
+	}
+}
+
+func (inc *incarnation) setAsideNow(id backingqueue.ID) {
+	path, err := inc.node.storage.Store().SetAsideContext(inc.ctx, id, store.Label{Why: "the queue does not exist any more"})
 	if err != nil {
 		inc.log.Error("could not set the messages of an unknown queue aside", "queue", id, "error", err)
 		return

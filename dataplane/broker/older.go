@@ -26,4 +26,7 @@ func (n *Node) followFlags(s *state.State) {
 	if s.FeatureEnabled(state.FeatureStorage) {
 		n.storage.Store().Upgrade()
 	}
+	if s.FeatureEnabled(state.FeatureRelease6) {
+		n.storage.Store().UsePacks()
+	}
 }

@@ -105,7 +105,7 @@ func (n *Node) openStorage(messages string) error {
 	n.transfers = &outbound.Budget{Pool: pools.Transfers, Short: n.shortOfMemory, Spool: disk}
 	opening := storage.New(storage.Config{
 		Dir: messages, OtherDirs: others, Files: n.files, InPlace: n.anchor.Check, Log: n.log, Low: wake(flood),
-		Pools: pools,
+		Pools: pools, JournalFileSize: n.cfg.JournalFileSize,
 	})
 	if err := opening.Open(alarms.BodiesBytes(alarms.Bytes(n.cfg.MemoryLimit))); err != nil {
 		return err

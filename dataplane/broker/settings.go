@@ -55,6 +55,8 @@ type Config struct {
 	// Features are the feature flags that the node says it supports, sorted. With fewer than all, which is the default, it stands for an older
 	// version.
 	Features []string
+	// JournalFileSize bounds the files of messages, in bytes; 0: it follows from the size of the disk.
+	JournalFileSize int64
 }
 
 func (c Config) features() []string {

@@ -53,6 +53,8 @@ type Options struct {
 	Disk  Speed // of each machine
 	// DiskSize is in bytes; 0: no limit.
 	DiskSize int64
+	// JournalFileSize bounds the files of messages, in bytes; 0: it follows from the size of the disk.
+	JournalFileSize int64
 	// Detours lets broken links take them, as they do by default. Without, a staged cut keeps its two nodes apart.
 	Detours bool
 	// Configure changes a node's configuration. May be nil.
@@ -190,7 +192,7 @@ func (n *Node) Start() {
 	level := new(slog.LevelVar)
 	cfg := launch.Config{
 		Node: n.Name(), DataDir: dataDir, Config: n.conf, Cookie: []byte(cmp.Or(n.cookie, cookie)), Version: "simulation",
-		Machine: r.p, Features: n.features, Observe: n.c.witness.observe,
+		Machine: r.p, Features: n.features, Observe: n.c.witness.observe, JournalFileSize: n.c.o.JournalFileSize,
 		Log: slog.New(slog.NewTextHandler(tail, &slog.HandlerOptions{Level: level})), LogLevel: level, LogTail: tail,
 	}
 	n.c.all.Go(func() {

@@ -123,7 +123,7 @@ func (t *Topology) fill(c *Cluster) {
 
 // stored is what a stopped node has of each queue.
 func (n *Node) stored() (map[backingqueue.ID][]string, error) {
-	s, err := store.Open(store.Options{Dir: dataDir + "/queues", FS: n.disk.mem})
+	s, err := store.Open(store.Options{Dir: dataDir + "/queues", FS: n.disk.mem, Passive: true})
 	if err != nil {
 		return nil, err
 	}

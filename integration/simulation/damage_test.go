@@ -39,7 +39,7 @@ type damaged struct {
 // stored are the files that hold messages, or say what there should be.
 func (d *damaged) stored(n int) []string {
 	return slices.DeleteFunc(below(d.c.Nodes[n].disk.mem, dataDir+"/queues"), func(p string) bool {
-		return !strings.HasSuffix(p, ".journal") && !strings.HasSuffix(p, ".segment") && !strings.Contains(p, ".digest") && !strings.HasSuffix(p, "/FORMAT")
+		return !holdsMessages(p) && !strings.Contains(p, ".index") && !strings.Contains(p, ".digest") && !strings.HasSuffix(p, "/FORMAT")
 	})
 }
 
@@ -85,7 +85,7 @@ func (d *damaged) harm(n int) {
 
 // rot harms a file with messages of a node that runs.
 func (d *damaged) rot(n int) {
-	all := slices.DeleteFunc(d.stored(n), func(p string) bool { return !strings.HasSuffix(p, ".journal") && !strings.HasSuffix(p, ".segment") })
+	all := slices.DeleteFunc(d.stored(n), func(p string) bool { return !holdsMessages(p) })
 	p := all[d.rng.IntN(len(all))]
 	b, err := vfs.ReadFile(d.c.Nodes[n].disk.mem, p)
 	must(d.t, err)

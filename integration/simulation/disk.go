@@ -321,5 +321,5 @@ func below(files vfs.FS, dir string) (all []string) {
 }
 
 func holdsMessages(path string) bool {
-	return strings.HasSuffix(path, ".journal") || strings.HasSuffix(path, ".segment")
+	return strings.HasSuffix(path, ".journal") || strings.HasSuffix(path, ".pack") || strings.HasSuffix(path, ".segment")
 }

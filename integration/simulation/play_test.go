@@ -36,7 +36,8 @@ func emptyStage(t *testing.T, sc *Scenario) *stage {
 	c := New(t, Options{
 		Seed: sc.Seed, Nodes: sc.Nodes, Path: Path{Latency: latency, Jitter: latency},
 		Disk: Speed{Sync: time.Duration(sc.Sync)}, DiskSize: 64 << 20, Detours: true,
-		Configure: func(c *config.Config) { c.DiskFree, c.SnapshotAfter = config.Limit{Absolute: 4 << 20}, sc.Snapshots },
+		JournalFileSize: 8 << 10 << (sc.Seed % 4), // so small that messages outlive the journal
+		Configure:       func(c *config.Config) { c.DiskFree, c.SnapshotAfter = config.Limit{Absolute: 4 << 20}, sc.Snapshots },
 	})
 	s := &stage{
 		clients: &clients{c: c, t: everyRoute().labelled(sc.Routes), h: &History{began: time.Now()}},

@@ -48,7 +48,7 @@ func TestStagedStaleCopyKeepsWhatWasDamaged(t *testing.T) {
 // A node returns with a copy that has lost its place in a queue which is down. Its disk fails at one step of setting the messages aside.
 // The node tries again, and an operator can salvage each message once.
 func TestStagedSettingAsideFails(t *testing.T) {
-	const inQueue = `/queues/queues/\d+`
+	const inQueue = `/queues/aside/unfinished-\d+`
 	for name, step := range map[string]struct {
 		kind vfs.OpKind
 		path string

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"math"
 	"os"
 	"path/filepath"
 
@@ -61,8 +60,8 @@ func openDataDir(path, scratch string) (d *dataDir, err error) {
 	}
 	d.setBack = d.identity.StoreSetBack(store.LastBegun(vfs.OS{}, messages))
 	journals, _ := os.ReadDir(filepath.Join(messages, "journal")) // an error counts as none
-	// No journal file is too old: nothing is gained by moving messages that are read once.
-	if d.store, err = store.Open(store.Options{Dir: messages, FS: overlay{vfs.OS{}}, JournalFiles: math.MaxInt32}); err != nil {
+	// Nothing is gained by moving messages that are read once.
+	if d.store, err = store.Open(store.Options{Dir: messages, FS: overlay{vfs.OS{}}, Passive: true}); err != nil {
 		return nil, err
 	}
 	d.aside, d.asideFault = unsalvaged(d.store)

@@ -12,7 +12,8 @@
 //
 // When the current file is full the next record begins a new one. Files are dropped oldest first by Drop, after the
 // caller has moved what is still alive in them elsewhere, renamed to NAME.dropped and given back to the
-// file system in steps. Load reads the files at start, and removes what is left of dropped ones.
+// file system in steps. Load reads the files at start, and removes what is left of dropped ones. A file that
+// becomes a pack leaves by HandOver instead.
 //
 // # Large entries
 //

@@ -51,7 +51,7 @@ func TestLargeFilesAreDroppedInSteps(t *testing.T) {
 		if _, err := f.WriteAt(make([]byte, size), 0); err != nil {
 			t.Fatal(err)
 		}
-		if err := j.discard(watchedFile{f, fsys}, "j/0000000001.journal", size, false); err != nil {
+		if err := j.Discard("j/0000000001.journal", size, false); err != nil {
 			t.Fatal(err)
 		}
 		if len(fsys.sizes) != 3 || fsys.sizes[2] != 100 || fsys.at[2].Sub(fsys.at[0]) < 2*shrinkPause {

@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"time"
 
 	"warren/dataplane/backingqueue"
+	"warren/dataplane/backingqueue/pack"
 	"warren/dataplane/backingqueue/record"
 	"warren/dataplane/vfs"
 )
@@ -126,23 +128,80 @@ func (j *Journal) Complete() []FileInfo {
 	return files
 }
 
+// Has says whether a file is in the journal.
+func (j *Journal) Has(id uint32) bool { return j.file(id) != nil }
+
+// Missing says whether somebody else has removed a file.
+func (j *Journal) Missing(id uint32) bool {
+	f, err := j.o.FS.Open(j.path(id))
+	if err == nil {
+		_ = f.Close() // nothing was written
+	}
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+// After is the first file after the one with this id. If there is none yet, the next record begins it.
+func (j *Journal) After(id uint32) uint32 {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for _, f := range j.Files() {
+		if f.ID > id {
+			return f.ID
+		}
+	}
+	return j.nextFile
+}
+
+// oldest returns the oldest file, which is about to leave. Digests of lost files before it go first: replayed without the files
+// between, their States would remove what those have added.
+func (j *Journal) oldest(id uint32) (*File, error) {
+	file := j.file(id)
+	if file == nil || j.After(0) != id {
+		return nil, fmt.Errorf("drop journal file %d: %w", id, backingqueue.ErrOrder)
+	}
+	for len(j.lost) > 0 && j.lost[0] < id {
+		if err := j.Forget(j.lost[0]); err != nil {
+			return nil, err
+		}
+		j.lost = j.lost[1:]
+	}
+	return file, nil
+}
+
 // Drop removes the oldest file, which must have this id and be one of Complete. hurry: its space is wanted at once.
 func (j *Journal) Drop(id uint32, hurry bool) error {
-	j.files.Lock()
-	if len(j.files.order) == 0 || j.files.order[0].ID != id {
-		j.files.Unlock()
-		return fmt.Errorf("drop journal file %d: %w", id, backingqueue.ErrOrder)
+	file, err := j.oldest(id)
+	if err != nil {
+		return err
 	}
-	file := j.files.order[0]
-	j.files.order = append([]*File(nil), j.files.order[1:]...)
-	delete(j.files.m, id)
-	f := file.f
-	j.files.Unlock()
 	// Its digest goes first: one that is left without its file means that the file was lost.
-	if err := errors.Join(j.removeDigest(id), j.discard(f, j.path(id), file.size.Load(), hurry)); err != nil {
-		return fmt.Errorf("drop journal file %d: %w", id, err)
+	if err := errors.Join(j.forget(file), j.removeDigest(id), j.Discard(j.path(id), file.size.Load(), hurry)); err != nil {
+		// The cause is not wrapped, so that no caller goes on to the next file while this one may be on disk.
+		return fmt.Errorf("drop journal file %d: %v", id, err)
 	}
 	return nil
+}
+
+// HandOver is Drop after a Flush, for a file that lives on: take gives it another name durably. It can be read here until take has
+// returned, and stays in the journal if that fails.
+func (j *Journal) HandOver(id uint32, take func(path string, frames record.Frames, damaged bool) error) error {
+	file, err := j.oldest(id)
+	if err != nil {
+		return err
+	}
+	if err := j.Forget(id); err != nil {
+		return err
+	}
+	if err := take(j.path(id), file.frames, file.damaged); err != nil {
+		return err
+	}
+	return j.forget(file)
+}
+
+// ownNames lists a directory without the packs and indexes that share it.
+func ownNames(fsys vfs.FS, dir string) ([]string, error) {
+	names, err := fsys.ReadDir(dir)
+	return slices.DeleteFunc(names, pack.Owns), err
 }
 
 // A file system that gives 64 MiB back at once holds up every sync meanwhile, up to a tenth of a second on ext4 that discards. So a
@@ -153,19 +212,20 @@ const (
 	shrinkPause   = 10 * time.Millisecond
 )
 
-// discard closes and removes a file of that size; its name is gone durably before anything of it is.
-func (j *Journal) discard(f vfs.File, path string, size int64, hurry bool) error {
-	if size <= shrinkStep || hurry {
-		return errors.Join(f.Close(), vfs.Forget(j.o.FS, path), j.o.FS.SyncDir(j.o.Dir))
+// Discard removes a file of that size from the journal's directory; its name is gone durably before anything of it is.
+func (j *Journal) Discard(path string, size int64, hurry bool) error {
+	if size <= shrinkStep || hurry || j.o.FS.Rename(path, path+droppedSuffix) != nil { // it may be gone, or the disk too full for a new name
+		return errors.Join(vfs.Forget(j.o.FS, path), j.o.FS.SyncDir(j.o.Dir))
 	}
-	err := j.o.FS.Rename(path, path+droppedSuffix)
-	if errors.Is(err, fs.ErrNotExist) { // somebody else removed it
-		return f.Close()
+	if err := j.o.FS.SyncDir(j.o.Dir); err != nil {
+		return err
 	}
-	err = errors.Join(err, j.o.FS.SyncDir(j.o.Dir))
-	for n := size - shrinkStep; n > 0 && err == nil; n -= shrinkStep {
-		err = f.Truncate(n)
+	f, err := j.o.FS.Open(path + droppedSuffix)
+	if err != nil {
+		return err
+	}
+	for n := size - shrinkStep; n > 0 && f.Truncate(n) == nil; n -= shrinkStep {
 		time.Sleep(shrinkPause)
 	}
-	return errors.Join(err, f.Close(), j.o.FS.Remove(path+droppedSuffix))
+	return errors.Join(f.Close(), j.o.FS.Remove(path+droppedSuffix))
 }

@@ -99,6 +99,8 @@ type File struct {
 	unfinished atomic.Bool
 	f          vfs.File // nil until the committer made it; guarded by Journal.files
 
+	damaged bool // Load found it so
+
 	digester record.Digester // guarded by Journal.mu
 
 	// Of the committer: what was allocated, 0 if nothing was; whether the file system refused.
@@ -162,6 +164,7 @@ type Journal struct {
 
 	// Of Load and Replay.
 	damages   []Damage
+	lost      []uint32 // files of which only digests are left, ascending; afterwards of the caller of Drop
 	unvouched []uint32 // see Unvouched
 	content   []byte
 	whole     []place

@@ -67,7 +67,7 @@ func (j *Journal) Version() int { return j.o.Version }
 func (j *Journal) Unvouched() []uint32 { return j.unvouched }
 
 func (j *Journal) openFiles() error {
-	names, err := j.o.FS.ReadDir(j.o.Dir)
+	names, err := ownNames(j.o.FS, j.o.Dir)
 	if err != nil {
 		return fmt.Errorf("list the journal: %w", err)
 	}
@@ -154,6 +154,11 @@ func (j *Journal) inspectMissing(id uint32, all *digests, to Visitor) error {
 // damaged notes a damage and shows what the file held.
 func (j *Journal) damaged(d Damage, w telling, to Visitor) error {
 	j.damages = append(j.damages, d)
+	if file := j.file(d.File); file != nil {
+		file.damaged = true
+	} else {
+		j.lost = append(j.lost, d.File)
+	}
 	return j.tellOf(&d, w, to)
 }
 
@@ -228,7 +233,7 @@ func (j *Journal) inspectFile(file *File, all *digests, last bool, to Visitor) (
 	case key == nil, own != nil && *own != *key:
 		d.What = "was replaced by a different file"
 	case own == nil:
-		file.frames = headed(uint64(file.ID), *key)
+		file.frames = record.FramesOf(uint64(file.ID), *key)
 	}
 	if d.What != "" {
 		d.Foreign = true
@@ -241,14 +246,6 @@ func (j *Journal) inspectFile(file *File, all *digests, last bool, to Visitor) (
 		j.retell(file, content, j.whole)
 	}
 	return err
-}
-
-// headed are the frames of a file whose header cannot be read.
-func headed(id uint64, key record.Key) record.Frames {
-	if key == (record.Key{}) {
-		return record.NewFrames(record.Version1, id)
-	}
-	return record.KeyedFrames(id, key)
 }
 
 func (j *Journal) inspectContent(file *File, content []byte, header bool, t *told, last bool, to Visitor) error {

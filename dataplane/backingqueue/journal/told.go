@@ -34,7 +34,7 @@ func (j *Journal) readDigests() (map[uint32]*digests, error) {
 	if j.o.Digests == "" {
 		return all, nil
 	}
-	names, err := j.o.FS.ReadDir(j.o.Digests)
+	names, err := ownNames(j.o.FS, j.o.Digests)
 	if err != nil {
 		return nil, fmt.Errorf("list the journal's digests: %w", err)
 	}
@@ -259,7 +259,7 @@ func FindOwner(fsys vfs.FS, dir, digests string, said Ownership) (Ownership, err
 	}
 	found := said.Owner
 	for _, d := range []string{dir, digests} {
-		names, err := fsys.ReadDir(d)
+		names, err := ownNames(fsys, d)
 		if err != nil {
 			return said, fmt.Errorf("list the journal: %w", err)
 		}

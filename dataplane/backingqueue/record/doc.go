@@ -1,4 +1,4 @@
-// Package record is the format of the store's files: the journal's, the segments', and the journal's digests.
+// Package record is the format of the store's files: the journal and its digests, packs and their indexes, and segments.
 //
 // # Version 2
 //

@@ -72,6 +72,19 @@ func KeyedFrames(file uint64, key Key) Frames {
 	return Frames{version: Version2, file: file, key: key}
 }
 
+// FramesOf are the frames of a file of either version whose header was not read.
+func FramesOf(file uint64, key Key) Frames {
+	if key == (Key{}) {
+		return NewFrames(Version1, file)
+	}
+	return KeyedFrames(file, key)
+}
+
+// ReadAnyHeader is ReadHeader for a file whose number is not known. It needs MaxHeader bytes.
+func ReadAnyHeader(header []byte) (Frames, error) {
+	return ReadHeader(header, binary.LittleEndian.Uint64(header[12:]))
+}
+
 // ReadHeader reads the header of the file's content. Errors: backingqueue.ErrDamaged if it is not whole or another file's,
 // ErrFormat if a newer build wrote it.
 func ReadHeader(content []byte, file uint64) (Frames, error) {
@@ -110,6 +123,9 @@ func (f Frames) AppendHeader(b []byte) []byte {
 	}
 	return binary.LittleEndian.AppendUint32(b, Checksum(b[n:], nil))
 }
+
+// File is the number in the file's header.
+func (f Frames) File() uint64 { return f.file }
 
 // Key is the file's key.
 func (f Frames) Key() Key { return f.key }

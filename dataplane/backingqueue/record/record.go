@@ -33,6 +33,11 @@ const (
 	TypeDelete
 	// TypeDigest is what the files of digests consist of (digest.go).
 	TypeDigest
+	// TypeManifest lists the packs, and TypeOldest holds the number of the oldest journal file that is needed. They belong to no queue.
+	TypeManifest
+	TypeOldest
+	// TypeIndex is the content of a pack's index (pack.go).
+	TypeIndex
 )
 
 // Segment is a segment file as a State knows it: at least Size bytes of it are durable.
@@ -55,19 +60,24 @@ type State struct {
 	// Held are the positions of the entries that the queue held, ascending. Stated: it says so; they may be in too many pieces.
 	Held   []backingqueue.Range
 	Stated bool
+	// Exact: Held is stated in however many pieces, and so are the next two. The State then supersedes all earlier removals and marks.
+	Exact     bool
+	Delivered []backingqueue.Range
+	FirstPack uint32 // older packs hold only messages of the queue's earlier lives
 }
 
 // Record is a decoded payload. Which fields are set follows from Type.
 type Record struct {
-	Type   Type
-	Queue  backingqueue.ID
-	Number uint64 // of the record within its queue's journal records, growing by one; 0 in segments
-	Entry  backingqueue.Entry
-	Ranges []backingqueue.Range
-	At     uint64
-	Origin backingqueue.Origin
-	Meta   []byte
-	State  State
+	Type     Type
+	Queue    backingqueue.ID
+	Number   uint64 // of the record within its queue's journal records, growing by one; 0 in segments
+	Entry    backingqueue.Entry
+	Ranges   []backingqueue.Range
+	At       uint64
+	Origin   backingqueue.Origin
+	Meta     []byte
+	State    State
+	Manifest *Manifest
 }
 
 // Head appends type, queue and number, with which every payload begins.
@@ -155,7 +165,11 @@ func AppendState(b []byte, s State) []byte {
 	if !s.Stated {
 		return append(b, 0)
 	}
-	return AppendRanges(append(b, 1), s.Held)
+	b = AppendRanges(append(b, 1), s.Held)
+	if !s.Exact {
+		return b
+	}
+	return binary.AppendUvarint(AppendRanges(append(b, 1), s.Delivered), uint64(s.FirstPack))
 }
 
 // reader takes a payload apart; bad is sticky.
@@ -226,7 +240,7 @@ func Decode(p []byte) (Record, error) {
 		rec.Entry = r.entry(&Names{})
 	case TypeRemove, TypeDelivered:
 		rec.Ranges = r.ranges()
-	case TypeTruncate, TypeSkip, TypeCloseOrigin:
+	case TypeTruncate, TypeSkip, TypeCloseOrigin, TypeOldest:
 		rec.At = r.uvarint()
 	case TypePassed:
 		rec.At = r.uvarint()
@@ -237,6 +251,8 @@ func Decode(p []byte) (Record, error) {
 		rec.Meta = r.bytes()
 	case TypeState:
 		rec.State = r.state()
+	case TypeManifest:
+		rec.Manifest = r.manifest()
 	case TypeDelete:
 	default:
 		return rec, fmt.Errorf("record type %d: %w", rec.Type, ErrFormat)
@@ -348,6 +364,9 @@ func (r *reader) state() (s State) {
 	}
 	if len(r.b) > 0 && r.byte() != 0 {
 		s.Held, s.Stated = r.ranges(), true
+	}
+	if len(r.b) > 0 && r.byte() != 0 {
+		s.Exact, s.Delivered, s.FirstPack = true, r.ranges(), uint32(r.uvarint())
 	}
 	return s
 }

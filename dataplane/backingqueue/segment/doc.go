@@ -1,4 +1,5 @@
-// Package segment keeps what outlives the journal: one queue's row of files, written in sequence.
+// Package segment keeps one queue's row of files, written in sequence. They hold what was set aside and, until a store uses package
+// pack, what outlives the journal.
 //
 // A Set is the files of one queue. When a journal file is about to be dropped, the store copies into the queue's Set the
 // entries that are still alive there, and with them the removals and delivered marks that concern what the Set holds, in

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"path"
@@ -61,7 +62,18 @@ func (s *Store) SetAside(id backingqueue.ID) (string, error) { return s.SetAside
 // file STATE (one record of that type) and a NOTE (salvage.go), and the store forgets the queue. It waits for the disk. Errors:
 // backingqueue.ErrOpen, ErrNotFound.
 func (s *Store) SetAsideAs(id backingqueue.ID, l Label) (string, error) {
-	to, err := s.setAside(id, l)
+	return s.SetAsideContext(context.Background(), id, l)
+}
+
+// HasBacklog says whether a queue holds more than fits into one file, so that setting it aside may take long.
+func (s *Store) HasBacklog(id backingqueue.ID) bool {
+	q := s.lookup(id)
+	return q != nil && (&handle{q: q}).Stats().Stored > s.o.JournalFileSize
+}
+
+// SetAsideContext is SetAsideAs that gives up when ctx ends. The queue keeps what is in no set by then.
+func (s *Store) SetAsideContext(ctx context.Context, id backingqueue.ID, l Label) (string, error) {
+	to, err := s.setAside(ctx, id, l)
 	if err != nil {
 		return "", fmt.Errorf("set queue %d aside: %w", id, err)
 	}
@@ -69,7 +81,7 @@ func (s *Store) SetAsideAs(id backingqueue.ID, l Label) (string, error) {
 	return to, nil
 }
 
-func (s *Store) setAside(id backingqueue.ID, l Label) (string, error) {
+func (s *Store) setAside(ctx context.Context, id backingqueue.ID, l Label) (string, error) {
 	s.mu.Lock()
 	q := s.queues[id]
 	var err error
@@ -87,10 +99,16 @@ func (s *Store) setAside(id backingqueue.ID, l Label) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	s.work.Lock()
-	defer s.work.Unlock()
 	s.complete.aside.Store(id, nil)
-	to, err := s.carryOff(q, l)
+	var to string
+	s.work.Lock()
+	if s.packing.Load() {
+		s.work.Unlock()
+		to, err = s.copyOff(ctx, q, l)
+	} else {
+		defer s.work.Unlock()
+		to, err = s.carryOff(q, l)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	q.busy = false
@@ -109,27 +127,37 @@ func (s *Store) carryOff(q *queue, l Label) (string, error) {
 	if err := q.gather(); err != nil {
 		return "", err
 	}
-	from := s.queueDir(q.id)
+	q.mu.Lock()
+	st := q.stats()
+	q.mu.Unlock()
+	to, err := s.finishAside(q, s.queueDir(q.id), l, st.Messages, st.Bytes)
+	if err != nil {
+		return "", err
+	}
+	if err := errors.Join(q.segs.Close(), q.spill.Close()); err != nil { // they are synced, so nothing depends on it
+		s.log.Warn("cannot close the files of set-aside messages", "file", to, "error", err)
+	}
+	return to, nil
+}
+
+// finishAside adds STATE and NOTE to a directory that has all messages of a queue, and gives it the name of a set.
+func (s *Store) finishAside(q *queue, from string, l Label, messages int, bytes int64) (string, error) {
 	if err := s.fs.MkdirAll(from); err != nil {
 		return "", err
 	}
 	q.mu.Lock()
 	head := record.AppendState(record.Head(nil, record.TypeState, q.id, q.number), q.state())
-	st := q.stats()
 	q.mu.Unlock()
 	b := record.AppendFrame(nil, uint32(len(head)), record.Checksum(head, nil))
 	if err := vfs.ReplaceFile(s.fs, from+"/STATE", append(b, head...)); err != nil { // an attempt that failed may have left one
 		return "", err
 	}
-	if err := s.writeNote(from, q.id, l, st.Messages, st.Bytes); err != nil {
+	if err := s.writeNote(from, q.id, l, messages, bytes); err != nil {
 		return "", err
 	}
 	to := s.asidePath("queue-" + strconv.FormatUint(uint64(q.id), 10))
 	if err := s.renameAside(from, to); err != nil {
 		return "", err
-	}
-	if err := errors.Join(q.segs.Close(), q.spill.Close()); err != nil { // they are synced, so nothing depends on it
-		s.log.Warn("cannot close the files of set-aside messages", "file", to, "error", err)
 	}
 	return to, nil
 }
@@ -142,8 +170,8 @@ func (s *Store) renameAside(from, to string) error {
 	if err := s.fs.Rename(from, to); err != nil {
 		return err
 	}
-	if err := errors.Join(s.fs.SyncDir(s.dir("aside")), s.fs.SyncDir(s.dir("queues"))); err != nil {
-		return errors.Join(err, s.fs.Rename(to, from), s.fs.SyncDir(s.dir("queues")))
+	if err := errors.Join(s.fs.SyncDir(s.dir("aside")), s.fs.SyncDir(path.Dir(from))); err != nil {
+		return errors.Join(err, s.fs.Rename(to, from), s.fs.SyncDir(path.Dir(from)))
 	}
 	return nil
 }

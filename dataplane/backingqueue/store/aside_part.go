@@ -20,20 +20,9 @@ func (s *Store) SetPartAside(id backingqueue.ID, l Label, entries iter.Seq2[back
 		}
 	}()
 	to := s.asidePath("queue-" + strconv.FormatUint(uint64(id), 10))
-	set := segment.New(segment.Options{FS: s.fs, Queue: id, Dir: to, MaxSize: s.o.JournalFileSize, Version: s.version})
-	defer func() { err = errors.Join(err, set.Close()) }()
-	messages, bytes := 0, int64(0)
-	for e, err := range entries {
-		if err != nil {
-			return "", err
-		}
-		if _, _, _, err := set.Append(entryHead(id, &e), e.Message.Body, e.Seq); err != nil {
-			return "", err
-		}
-		messages, bytes = messages+1, bytes+int64(len(e.Message.Body))
-	}
-	if err := set.Commit(); err != nil {
-		return "", err
+	messages, bytes, err := s.writeEntries(to, id, entries)
+	if err != nil {
+		return "", errors.Join(err, s.fs.RemoveAll(to))
 	}
 	if err := s.writeNote(to, id, l, messages, bytes); err != nil {
 		return "", err
@@ -42,4 +31,23 @@ func (s *Store) SetPartAside(id backingqueue.ID, l Label, entries iter.Seq2[back
 		return "", err
 	}
 	return to, s.fs.SyncDir(s.dir("aside"))
+}
+
+// writeEntries writes segments durably, and counts the messages and the bytes of their bodies.
+func (s *Store) writeEntries(dir string, id backingqueue.ID, entries iter.Seq2[backingqueue.Entry, error]) (messages int, bytes int64, err error) {
+	set := segment.New(segment.Options{FS: s.fs.Cached(), Queue: id, Dir: dir, MaxSize: s.o.JournalFileSize, Version: s.version})
+	defer func() { err = errors.Join(err, set.Close()) }()
+	for e, err := range entries {
+		if err != nil {
+			return 0, 0, err
+		}
+		if _, _, _, err := set.Append(entryHead(id, &e), e.Message.Body, e.Seq); err != nil {
+			return 0, 0, err
+		}
+		messages, bytes = messages+1, bytes+int64(len(e.Message.Body))
+	}
+	if err := set.Commit(); err != nil {
+		return 0, 0, err
+	}
+	return messages, bytes, nil
 }

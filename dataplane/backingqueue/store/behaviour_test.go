@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"warren/dataplane/backingqueue"
+	"warren/dataplane/backingqueue/record"
 )
 
 // TestConsumedAsFilled: a queue that is consumed as fast as it is filled writes each message once, and no segment.
@@ -286,7 +287,7 @@ func TestRemovalsOutliveTheirFiles(t *testing.T) {
 }
 
 func testRemovalsOutlive(t *testing.T, insert bool) {
-	r := newRig(t, Options{JournalFileSize: 2000, JournalFiles: 1})
+	r := newRig(t, Options{Format: record.Version2, JournalFileSize: 2000, JournalFiles: 1})
 	q, _ := r.open(1)
 	r.fill(q, 1, 40, 60)
 	r.flush()

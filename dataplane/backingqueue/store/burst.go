@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// While a backlog grows fast, moving it to the segments would take half of the disk from those who publish it, restore it or
+// While a backlog grows fast, sorting it or moving it to segments would take half of the disk from those who publish it, restore it or
 // synchronise it, and would free nothing. So the janitor waits until the burst is over. What is consumed by then is never moved.
 
 const (
@@ -25,20 +25,25 @@ type burst struct {
 
 func (b *burst) turn() { b.turned.Store(new(time.Now())) }
 
-// waitsForBurst says whether the oldest journal file stays because of a burst. If so, the janitor is woken when the burst may be over.
+// waitsForBurst says whether the oldest journal file stays because of a burst, in a store without packs.
 func (s *Store) waitsForBurst() bool {
-	turned := s.burst.turned.Load()
-	if turned == nil {
-		return false
-	}
 	var size, wanted int64
 	files := s.j.Files()
 	for _, f := range files {
 		size, wanted = size+f.Size, wanted+f.Wanted()
 	}
 	frees := len(files) > 0 && files[0].Live == 0 || wanted <= size/2
+	return !frees && size <= s.o.Burst && s.space.free.Load()-s.space.alarm() >= burstRoom*size && s.inBurst()
+}
+
+// inBurst says whether the journal has just begun a file. If so, the janitor is woken when the burst may be over.
+func (s *Store) inBurst() bool {
+	turned := s.burst.turned.Load()
+	if turned == nil {
+		return false
+	}
 	left := burstPause - time.Since(*turned)
-	if left <= 0 || size > s.o.Burst || s.space.free.Load()-s.space.alarm() < burstRoom*size || frees {
+	if left <= 0 {
 		return false
 	}
 	if s.burst.over == nil {

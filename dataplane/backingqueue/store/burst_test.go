@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"warren/dataplane/backingqueue"
+	"warren/dataplane/backingqueue/record"
 )
 
 func TestBacklogMovesAfterItsBurst(t *testing.T) {
@@ -21,7 +22,7 @@ func TestBacklogMovesAfterItsBurst(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				r := newRig(t, Options{JournalFileSize: size, JournalFiles: 2, Burst: tc.burst})
+				r := newRig(t, Options{JournalFileSize: size, JournalFiles: 2, Burst: tc.burst, Format: record.Version2})
 				q, _ := r.open(1)
 				for seq := uint64(1); seq <= files; seq++ {
 					r.fill(q, seq, 1, size)

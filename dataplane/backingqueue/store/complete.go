@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -69,13 +70,18 @@ func (r *recovery) checkComplete() error {
 	return s.removeComplete()
 }
 
-// listAside notes the queues that earlier runs have set aside.
+// listAside notes the queues that earlier runs have set aside, and removes what they left unfinished.
 func (s *Store) listAside() error {
 	names, err := s.fs.ReadDir(s.dir("aside"))
 	if err != nil {
 		return fmt.Errorf("list the queues that were set aside: %w", err)
 	}
 	for _, name := range names {
+		if strings.HasPrefix(name, unfinishedAside) {
+			if err := s.fs.RemoveAll(s.dir("aside", name)); err != nil {
+				return fmt.Errorf("remove an unfinished copy of a queue: %w", err)
+			}
+		}
 		if _, id, ok := parseAsideName(name); ok {
 			s.complete.aside.Store(id, nil)
 		}

@@ -272,8 +272,13 @@ func TestMissingJournal(t *testing.T) {
 }
 
 // segmented makes a store whose queue 1 has entries in segments.
-func segmented(t *testing.T) *rig {
-	r := newRig(t, Options{JournalFileSize: 2000, JournalFiles: 1})
+func segmented(t *testing.T) *rig { return aged(t, record.Version2) }
+
+// inPacks makes a store whose queue 1 has entries in packs.
+func inPacks(t *testing.T) *rig { return aged(t, 0) }
+
+func aged(t *testing.T, format int) *rig {
+	r := newRig(t, Options{JournalFileSize: 2000, JournalFiles: 1, Format: format})
 	q, _ := r.open(1)
 	for seq := uint64(1); seq <= 100; seq++ {
 		r.fill(q, seq, 1, 60)
@@ -282,8 +287,8 @@ func segmented(t *testing.T) *rig {
 	if err := r.s.tend(); err != nil {
 		t.Fatal(err)
 	}
-	if n := len(r.s.lookup(1).segs.Files()); n < 3 {
-		t.Fatalf("%d segment files", n)
+	if n := q.Files(); n < 3 {
+		t.Fatalf("%d files", n)
 	}
 	return r
 }
@@ -345,7 +350,7 @@ func TestDamageWhileReading(t *testing.T) {
 
 // TestDamageWhileMoving: the janitor meets a damaged record; its queue is told, and everything else moves on.
 func TestDamageWhileMoving(t *testing.T) {
-	r := newRig(t, Options{JournalFileSize: 2000, JournalFiles: 50, Budget: 1})
+	r := newRig(t, Options{JournalFileSize: 2000, JournalFiles: 50, Budget: 1, Format: record.Version2})
 	told := make(chan struct{}, 9)
 	q, _, err := r.s.Open(1, backingqueue.Options{Durable: true, OnDamage: func() { told <- struct{}{} }})
 	if err != nil {
@@ -389,7 +394,7 @@ func TestFilesVanishWhileRunning(t *testing.T) {
 				r.fill(q, seq, 1, 60)
 				r.flush()
 			}
-			if err := errors.Join(harm(r, "data/queues/1/0000000001.segment"), harm(r, r.s.j.Path(r.s.j.Files()[1].ID)), r.s.scrubAll()); err != nil {
+			if err := errors.Join(harm(r, "data/queues/1/0000000001.segment"), harm(r, r.s.j.Path(r.s.j.Files()[1].ID)), r.s.scrubFrom(0)); err != nil {
 				t.Fatal(err)
 			}
 			lost := q.Lost()

@@ -4,8 +4,11 @@
 //
 // Append logs it in the journal that all queues share (package journal) and holds it in the queue's index (index.go), its
 // body in memory. The committer makes it durable and tells the queue's owner. If it is removed soon, that was all: when
-// its journal file gets old nothing in it is alive and the file is dropped. If not, the janitor (janitor.go, move.go)
-// copies it to the queue's segments (package segment) before the file goes. When bodies take more than the budget the
+// its journal file gets old nothing in it is alive and the file is dropped. If not, the janitor (janitor.go, retire.go)
+// makes a pack of the file (package pack), and later copies the survivors of sparse packs to a new one (compact.go). Until UsePacks it
+// copies them to segments of their queues instead (segments.go), which are converted afterwards (convert.go).
+//
+// When bodies take more than the budget the
 // pager (pager.go) forgets those that the disk has, and writes transient ones to disk; Get (read.go) reads them back,
 // ahead if a backlog is read in order.
 //
@@ -16,31 +19,34 @@
 //
 // # On disk
 //
-//	LOCK FORMAT BOOT COMPLETE
+//	LOCK FORMAT BOOT COMPLETE SCRUB
 //	journal/0000000001.journal     all queues, oldest first
 //	digests/0000000001.digest      what the journal file of that number holds, without the messages (package journal); .digest2: a copy
-//	queues/7/0000000001.segment    queue 7, what outlived the journal
+//	journal/0000000001.pack        all queues, what outlived the journal; packs have numbers of their own
+//	digests/0000000001.index       where the messages in the pack of that number are; .index2: a copy
+//	queues/7/0000000001.segment    queue 7, what outlived the journal before UsePacks
 //	queues/7/0000000001.transient  transient messages under memory pressure; deleted at start
 //	aside/TIME-NAME                a file that was found here and belongs elsewhere, kept for seven days
 //	aside/TIME-queue-7/            what a copy of queue 7 had to give up: segments, a NOTE of what it is, STATE if it was the whole
 //	                               copy, PROGRESS if publishing it again has begun (salvage.go)
 //
 // FORMAT says the version of all this, and whose store it is (format.go); BOOT, whether there may have been a power failure;
-// COMPLETE, since when no queue can have vanished (complete.go).
+// COMPLETE, since when no queue can have vanished (complete.go); SCRUB, where the scrubber goes on.
 //
 // Of a queue the journal always holds at least one State record: all of it but its entries, and at which positions those are. Whoever
-// drops a journal file first logs the State of those whose newest is in it again.
+// drops a journal file first logs the State of those whose newest is in it again. The same holds for the manifest of packs.
 //
 // # Recovery
 //
 // recover.go reads the journal once for the States, which say what segment files there must be, how long, and with which key; then the
-// segments, several queues at once; then the journal again, applying every record (replay.go). Records that the segments already
+// segments, several queues at once, and the indexes of the packs (recover_packs.go);
+// then the journal again, applying every record (replay.go). Records that the segments already
 // contain are applied again: the end of the log wins.
 //
 // Whatever is damaged, missing or not the file that was written here costs the messages in it and nothing else:
 //
 //   - Of a journal file, the digest says in the right place what was lost.
-//   - Of a segment file, the next State in the journal says which messages the queue held. Those that were not found are lost; those that
+//   - Of a pack or segment, the next State in the journal says which messages the queue held. Those that were not found are lost; those that
 //     it did not hold are gone, even if the file with their removal is damaged.
 //   - Where the journal does not know what is missing, a queue is in doubt until its next State. Without one, its next record clears it if
 //     the numbers of its records have no gap: each carries one.

@@ -251,7 +251,7 @@ func TestNewerFormatIsRefused(t *testing.T) {
 	q, _ := r.open(1)
 	r.fill(q, 1, 3, 10)
 	r.stop()
-	if err := errors.Join(r.fs.Remove("data/FORMAT"), vfs.WriteFile(r.fs, "data/FORMAT", []byte("warren messages 2\n"))); err != nil {
+	if err := errors.Join(r.fs.Remove("data/FORMAT"), vfs.WriteFile(r.fs, "data/FORMAT", []byte("warren messages 3\n"))); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Open(r.o); !errors.Is(err, ErrFormat) {
@@ -307,7 +307,11 @@ func TestSetAsideHoldsNoLockWhileTheDiskWorks(t *testing.T) {
 }
 
 func TestSetAside(t *testing.T) {
-	r := segmented(t)
+	t.Run("segments", func(t *testing.T) { testSetAside(t, segmented(t)) })
+	t.Run("packs", func(t *testing.T) { testSetAside(t, inPacks(t)) })
+}
+
+func testSetAside(t *testing.T, r *rig) {
 	if _, err := r.s.SetAside(1); !errors.Is(err, backingqueue.ErrOpen) {
 		t.Fatalf("of an open queue: %v", err)
 	}

@@ -11,8 +11,11 @@ import (
 	"warren/dataplane/vfs"
 )
 
-// format is the version of the directory's layout.
-const format = 1
+// Versions of the directory's layout.
+const (
+	layoutSegments = 1
+	layoutPacks    = 2
+)
 
 // The file FORMAT has three lines: the version, the store's owner, and the CRC-32C of both. Earlier builds wrote only the first.
 const (
@@ -53,9 +56,11 @@ func (s *Store) checkFormat() error {
 		return err
 	}
 	version, by, ok := parseFormat(b)
-	if ok && version > format {
-		return fmt.Errorf("format %d, this build reads up to %d: %w", version, format, ErrFormat)
+	if ok && version > layoutPacks {
+		return fmt.Errorf("format %d, this build reads up to %d: %w", version, layoutPacks, ErrFormat)
 	}
+	s.layout = max(version, layoutSegments)
+	s.packing.Store(s.layout == layoutPacks)
 	if s.owner, err = journal.FindOwner(s.fs, s.dir("journal"), s.dir("digests"), by); err != nil || by.From != 0 && s.owner == by {
 		return err
 	}
@@ -65,5 +70,21 @@ func (s *Store) checkFormat() error {
 	if s.owner.Owner == (record.Owner{}) {
 		_, _ = rand.Read(s.owner.Owner[:]) // never fails
 	}
-	return vfs.ReplaceFile(s.fs, s.dir("FORMAT"), formatFile(format, s.owner))
+	return vfs.ReplaceFile(s.fs, s.dir("FORMAT"), formatFile(s.layout, s.owner))
+}
+
+// raiseLayout begins to use packs if that is allowed. FORMAT says so first, so that an older build refuses the store untouched.
+func (s *Store) raiseLayout() error {
+	if s.layout == layoutPacks || !s.mayPack.Load() && !s.packing.Load() {
+		return nil
+	}
+	err := vfs.ReplaceFile(s.fs, s.dir("FORMAT"), formatFile(layoutPacks, s.owner))
+	if noRoom(err) {
+		return nil // the janitor makes room as before, and tries again
+	} else if err != nil {
+		return fmt.Errorf("record the store's new format: %w", err)
+	}
+	s.layout = layoutPacks
+	s.packing.Store(true)
+	return nil
 }

@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	"warren/dataplane/backingqueue"
+	"warren/dataplane/backingqueue/pack"
+	"warren/dataplane/backingqueue/record"
 	"warren/dataplane/vfs"
 )
 
@@ -33,6 +35,7 @@ const harmQueues = 3
 func newHarmed(t *testing.T, rng *rand.Rand) *harmed {
 	r := &rig{t: t, fs: vfs.NewMem(), log: &logBuffer{}, fatal: make(chan error, 9)}
 	r.o = Options{Dir: "data", FS: r.fs, JournalFileSize: 3000, JournalFiles: 2, Log: slog.New(slog.NewTextHandler(r.log, nil)), OnFatal: func(err error) { r.fatal <- err }}
+	r.o.Format = rng.IntN(2) * record.Version2
 	r.o.LargeMessage = rng.IntN(2) * 220
 	r.start()
 	return &harmed{
@@ -146,7 +149,7 @@ func (h *harmed) kill() {
 	h.s.work.Unlock()
 	h.stop()
 	h.fs, h.o.FS = left, left
-	h.newest = slices.Max(h.stored("data/journal"))
+	h.newest = slices.Max(slices.DeleteFunc(h.stored("data/journal"), pack.Owns))
 }
 
 // harm does something to one file; other is the store of another node.
@@ -184,8 +187,21 @@ func (h *harmed) harm(other *harmed) {
 	h.harms, h.hit[p] = append(h.harms, p+" was "+what), true
 }
 
+// hitWithBothDigests says whether all three files were harmed that tell of one part of the journal.
+func (h *harmed) hitWithBothDigests() bool {
+	for p := range h.hit {
+		digest := strings.NewReplacer("journal/", "digests/", ".journal", ".digest").Replace(p)
+		if strings.HasSuffix(p, ".journal") && h.hit[digest] && h.hit[digest+"2"] {
+			return true
+		}
+	}
+	return false
+}
+
 // verdict says what is wrong with a queue after the start: "" if it has what it held, but for what it says is lost.
 func (h *harmed) verdict(id backingqueue.ID) string {
+	h.s.work.Lock() // the janitor finds no further damage meanwhile
+	defer h.s.work.Unlock()
 	q, rec := h.open(id)
 	live, lost := h.live[id], map[uint64]bool{}
 	for _, g := range q.Lost() {
@@ -200,8 +216,16 @@ func (h *harmed) verdict(id backingqueue.ID) string {
 		return fmt.Sprintf("names %d lost messages, but says %+v", len(lost), rec)
 	case rec.More && h.hit[h.newest]: // of the last moments before the kill nothing else may tell
 		return ""
+	case rec.More && h.hitWithBothDigests():
+		return ""
 	case rec.More:
 		return "does not know what is lost: " + rec.Detail
+	}
+	for seq, ok := q.Next(0); ok; seq, ok = q.Next(seq + 1) {
+		_, _, _ = q.Get(seq) // a start does not read the messages in packs
+	}
+	for _, seq := range positions(q.Lost()) {
+		lost[seq] = true
 	}
 	for seq := range live {
 		if q.Has(seq) == lost[seq] {
@@ -242,6 +266,9 @@ func TestHarm(t *testing.T) {
 			other.work(steps)
 			h.work(steps)
 			h.remember()
+			if rng.IntN(2) == 0 {
+				h.s.UsePacks()
+			}
 			h.work(20 + rng.IntN(40))
 			h.kill()
 			for range seed % 4 {

@@ -10,9 +10,7 @@ import (
 	"sync"
 
 	"warren/dataplane/backingqueue"
-	"warren/dataplane/backingqueue/journal"
 	"warren/dataplane/backingqueue/record"
-	"warren/dataplane/backingqueue/segment"
 )
 
 // chores are what the janitor has to do besides looking at the journal's size.
@@ -127,6 +125,9 @@ func (c *chores) giveBack(untidy map[*queue]struct{}, deleted []*queue) {
 
 // startHelpers starts the janitor, the pager and the scrubber; stop ends them and waits.
 func (s *Store) startHelpers() {
+	if s.o.Passive {
+		return
+	}
 	s.helpers.Go(s.scrub)
 	s.help(s.tendC, func() error {
 		s.noteJournal()
@@ -194,58 +195,28 @@ func (s *Store) tend() error {
 				return err
 			}
 		}
-		f, ok, err := s.oldest()
-		if err != nil || !ok || s.stopping.Load() {
-			return cmp.Or(err, short)
-		}
-		if err := s.retire(f); err != nil {
+		if err := s.raiseLayout(); err != nil {
 			return err
 		}
-	}
-}
-
-// oldest is the journal file that is to go next, if there is one. While the disk has little room, files go as long as the journal is
-// wasteful, the current one included.
-func (s *Store) oldest() (f journal.FileInfo, ok bool, err error) {
-	complete, tight := len(s.j.Complete()), s.space.tight.Load()
-	if complete <= s.o.JournalFiles && !(tight && s.wasteful()) || !tight && s.waitsForBurst() {
-		return f, false, nil
-	}
-	if complete == 0 {
-		if err := s.j.Turn(); err != nil {
-			return f, false, err
+		step := s.tendSegments
+		if s.packing.Load() {
+			step = s.tendPacks
 		}
+		if worked, err := step(); err != nil || !worked {
+			return cmp.Or(err, short)
+		}
+		s.work.Unlock() // a conversion may take hours, and a queue that begins again waits for the lock
+		s.work.Lock()
 	}
-	f = s.j.Files()[0]
-	return f, !tight || !s.stillStuck(f), nil
-}
-
-// stillStuck says whether a file that found no room need not be tried again: most of it is still alive, and that does not fit.
-func (s *Store) stillStuck(f journal.FileInfo) bool {
-	if s.stuck.ID != f.ID || f.Live <= s.stuck.Live/4*3 {
-		return false
-	}
-	room := s.space.left.Load() - s.j.Ahead()
-	if s.wasteful() {
-		_, leeway := s.leeway()
-		room += leeway
-	}
-	return room < s.stuck.Size
 }
 
 // wasteful says whether it makes room to retire the oldest journal files.
 func (s *Store) wasteful() bool {
-	var states int64
-	for _, q := range s.all() {
-		q.mu.Lock()
-		states += int64(q.stateSize)
-		q.mu.Unlock()
-	}
 	enough := int64(math.MaxInt64)
 	if s.space.told.Load() { // publishers wait
 		enough = s.space.floor
 	}
-	return s.j.Wasteful(states, enough)
+	return s.j.Wasteful(s.restatedSize(), enough)
 }
 
 // clear gives back what a deleted queue held.
@@ -268,7 +239,7 @@ func (s *Store) clear(q *queue) error {
 	return nil
 }
 
-// tidy drops the queue's dead segment files and writes sparse ones again.
+// tidy gives back what the queue's own files waste.
 func (s *Store) tidy(q *queue) error {
 	for _, f := range q.spill.Files() {
 		if f.Live == 0 {
@@ -277,35 +248,10 @@ func (s *Store) tidy(q *queue) error {
 			}
 		}
 	}
-	var short error // after a sparse file has found no room, dead ones still go
-	for {
-		f, ok := q.wasteful(short == nil)
-		if !ok || s.stopping.Load() {
-			return short
-		}
-		if err := s.rewrite(q, f); noRoom(err) && short == nil {
-			short = err
-		} else if err != nil {
-			return err
-		}
+	if s.packing.Load() {
+		return nil
 	}
-}
-
-// wasteful picks the oldest segment file that should go: a dead one, or, with sparse, a sparse one that is no longer written.
-func (q *queue) wasteful(sparse bool) (segment.Info, bool) {
-	q.mu.Lock()
-	gone := q.gone
-	q.mu.Unlock()
-	if gone {
-		return segment.Info{}, false
-	}
-	files := q.segs.Files()
-	for i, f := range files {
-		if f.Live == 0 && (!f.Active || i == 0) || sparse && !f.Active && segment.Sparse(f.Live, f.Entries) {
-			return f, true
-		}
-	}
-	return segment.Info{}, false
+	return s.tidySegments(q)
 }
 
 // dropSpill drops a file of transient messages, if it is dead still.
@@ -320,48 +266,6 @@ func (q *queue) dropSpill(id uint32) error {
 		}
 	}
 	q.mu.Unlock()
-	return unlink()
-}
-
-// rewrite moves what a segment file still has to the newest one, and drops it.
-func (s *Store) rewrite(q *queue, f segment.Info) error {
-	if err := s.j.Full(); err != nil {
-		return err // the file could be detached, but not deleted
-	}
-	m := newMover(s)
-	if f.Live > 0 || f.Controls && len(q.segs.Spans(f.ID)) > 0 {
-		holes, err := m.pickSegment(q, f.ID)
-		if err != nil {
-			return err
-		}
-		if len(holes) > 0 {
-			if err := s.condemnIn(f.ID, holes, []*queue{q}); err != nil {
-				return err
-			}
-			m.restate(q)
-		}
-		// What is about to be written says what the queue is like now: that must not get ahead of the journal.
-		if err := s.j.Flush(); err != nil {
-			return err
-		}
-	}
-	if err := m.write(true); err != nil {
-		return err
-	}
-	q.mu.Lock()
-	if q.gone {
-		q.mu.Unlock()
-		return nil
-	}
-	unlink := q.segs.Detach(f.ID)
-	err := q.putState()
-	q.mu.Unlock()
-	if err != nil {
-		return err
-	}
-	if err := s.j.Flush(); err != nil {
-		return err
-	}
 	return unlink()
 }
 

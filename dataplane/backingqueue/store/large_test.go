@@ -17,10 +17,15 @@ import (
 	"warren/dataplane/vfs"
 )
 
-// onSmallDisk runs a test with a disk of 40 MB, on which messages of 2 MiB get a lane.
+// onSmallDisk runs a test with a disk of 40 MB, on which messages of 2 MiB get a lane. It runs with packs and with segments.
 func onSmallDisk(t *testing.T, test func(t *testing.T, r *rig)) {
+	onSmallDiskWith(t, 0, test)
+	onSmallDiskWith(t, record.Version2, test)
+}
+
+func onSmallDiskWith(t *testing.T, format int, test func(t *testing.T, r *rig)) {
 	synctest.Test(t, func(t *testing.T) {
-		r, _ := smallDisk(t)
+		r, _ := smallDiskWith(t, format)
 		r.o.LargeMessage = 2 << 20
 		r.restart()
 		test(t, r)
@@ -45,7 +50,7 @@ func (r *rig) leave(bytes int64) {
 	r.fs.Limit(int64(sp.Total-sp.Free) + bytes)
 }
 
-// retireAll moves all messages to segments.
+// retireAll moves all messages out of the journal.
 func (r *rig) retireAll() {
 	r.t.Helper()
 	r.s.work.Lock()
@@ -96,7 +101,7 @@ func TestRoomIsMadeForALargeMessage(t *testing.T) {
 
 // A file that found no room goes once there is some, although its message is still wanted.
 func TestStuckLaneIsTriedAgain(t *testing.T) {
-	onSmallDisk(t, func(t *testing.T, r *rig) {
+	onSmallDiskWith(t, record.Version2, func(t *testing.T, r *rig) {
 		r.s.SetLow(32 << 20)
 		q, _ := r.open(1)
 		r.s.work.Lock()
@@ -132,7 +137,7 @@ func TestLastQueueIsDeletedOnATightDisk(t *testing.T) {
 // A sparse segment that cannot be written again does not keep dead files, of the journal or of its queue.
 func TestRewriteWithoutRoom(t *testing.T) {
 	for _, inSegments := range []bool{false, true} {
-		onSmallDisk(t, func(t *testing.T, r *rig) {
+		onSmallDiskWith(t, record.Version2, func(t *testing.T, r *rig) {
 			q, _ := r.open(1)
 			r.fill(q, 1, 1, 900<<10)
 			r.fill(q, 2, 9, 10)
@@ -313,7 +318,7 @@ func TestFullAtEveryPointOfLanes(t *testing.T) {
 				_, _ = q.Append(testEntry(q.Stats().LastSeq+1, size))
 			}
 			time.Sleep(time.Second)
-			err := r.s.scrubAll()
+			err := r.s.scrubFrom(0)
 			r.fs.Fault(nil)
 			time.Sleep(time.Second)
 			r.tended()

@@ -7,7 +7,7 @@ import (
 	"warren/dataplane/backingqueue"
 )
 
-// A journal file that is all alive can be larger than the floor, and stand in front of dead ones. Nothing would come back then, so
+// What has to be copied before a file can go may be larger than the floor. Nothing would come back then, so
 // the janitor borrows the reserve and the workspace. Messages get none of that.
 
 // loanDelay is how long the janitor waits for other room first: the reserve is meant for a disk that somebody else fills.

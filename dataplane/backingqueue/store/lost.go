@@ -2,6 +2,7 @@ package store
 
 import (
 	"fmt"
+	"sort"
 	"strings"
 
 	"github.com/RoaringBitmap/roaring/v2/roaring64"
@@ -177,17 +178,15 @@ func (q *queue) again(seq uint64, it item) error {
 		return err
 	}
 	to.body = it.body
+	q.noteJournaled(to.file, seq)
 	q.move(seq, to)
 	q.free(it.slot)
 	q.freeRest()
 	return nil
 }
 
+// hit says whether a record touches one of the holes, which ascend.
 func hit(holes []record.Hole, s slot) bool {
-	for _, h := range holes {
-		if int64(s.off) < h.To && int64(s.off)+int64(s.size) > h.From {
-			return true
-		}
-	}
-	return false
+	i := sort.Search(len(holes), func(i int) bool { return holes[i].To > int64(s.off) })
+	return i < len(holes) && holes[i].From < int64(s.off)+int64(s.size)
 }

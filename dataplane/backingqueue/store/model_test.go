@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"warren/dataplane/backingqueue"
+	"warren/dataplane/backingqueue/pack"
 	"warren/dataplane/backingqueue/record"
 	"warren/dataplane/message"
 	"warren/dataplane/vfs"
@@ -27,7 +28,7 @@ type pair struct {
 	ids   [modelQueues]backingqueue.ID
 	what  []string
 
-	format int // of new files
+	format int // of new files; 0: with packs
 }
 
 var errPower = errors.New("the power failed")
@@ -38,7 +39,7 @@ func durableQueue(id backingqueue.ID) bool { return id%modelQueues != 0 }
 
 func newPair(t *testing.T, seed uint64) *pair {
 	p := &pair{
-		t: t, r: rand.New(rand.NewPCG(seed, 4)), fs: vfs.NewMem(), model: backingqueue.NewMemory(), format: int(seed%2) + 1,
+		t: t, r: rand.New(rand.NewPCG(seed, 4)), fs: vfs.NewMem(), model: backingqueue.NewMemory(), format: int(seed % 3),
 		qd: map[backingqueue.ID]backingqueue.Queue{}, qm: map[backingqueue.ID]backingqueue.Queue{},
 	}
 	for i := range p.ids {
@@ -49,11 +50,11 @@ func newPair(t *testing.T, seed uint64) *pair {
 }
 
 func (p *pair) openStore() {
-	if p.r.IntN(8) == 0 {
+	if p.r.IntN(8) == 0 && p.format != 0 {
 		p.format = record.Version2
 	}
 	s, err := Open(Options{
-		Dir: "data", FS: p.fs, Format: p.format, JournalFileSize: 3000, JournalFiles: 1 + p.r.IntN(3), Budget: 1 + int64(p.r.IntN(20000)),
+		Dir: "data", FS: p.fs, Format: p.format, JournalFileSize: 1000 + 2000*int64(p.r.IntN(2)), JournalFiles: 1 + p.r.IntN(3), Budget: 1 + int64(p.r.IntN(20000)),
 		LargeMessage: p.r.IntN(3) * 72, OnFatal: func(error) {},
 	})
 	if err != nil {
@@ -78,7 +79,7 @@ func (p *pair) invariants() {
 	defer s.paging.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	live := map[uint32]int64{}
+	live, packed := map[uint32]int64{}, map[uint32]int64{}
 	for _, q := range s.queues {
 		q.mu.Lock()
 		defer q.mu.Unlock()
@@ -87,6 +88,8 @@ func (p *pair) invariants() {
 			it, _ := q.idx.get(seq)
 			if it.file&segmentBits == 0 {
 				live[it.file]++
+			} else if pack.Is(it.file) {
+				packed[it.file] += int64(it.size)
 			} else {
 				segs[it.file]++
 			}
@@ -103,6 +106,15 @@ func (p *pair) invariants() {
 	}
 	s.chores.mu.Lock()
 	defer s.chores.mu.Unlock()
+	for _, f := range s.packs.Files() {
+		if f.Live != packed[f.ID] && len(s.chores.deleted) == 0 {
+			p.fatalf("pack %x counts %d bytes alive, the queues hold %d", f.ID, f.Live, packed[f.ID])
+		}
+		delete(packed, f.ID)
+	}
+	if len(packed) > 0 {
+		p.fatalf("the queues hold entries in packs that are not there: %v", packed)
+	}
 	delete(live, 0)
 	for _, f := range s.j.Files() {
 		if f.Live != live[f.ID] && len(s.chores.deleted) == 0 {
@@ -169,6 +181,9 @@ func differ(d, m backingqueue.Queue) string {
 		b, ok2, _ := m.Get(at)
 		if err != nil || ok1 != ok2 || !reflect.DeepEqual(plain(a), plain(b)) {
 			return fmt.Sprintf("get %d: disk %+v %v %v, model %+v %v", at, a, ok1, err, b, ok2)
+		}
+		if _, found := d.Find(0, a.Ref, a.Number); !found {
+			return fmt.Sprintf("the index does not know who published %d", at)
 		}
 		bt, bk = m.Next(bt + 1)
 	}
@@ -314,6 +329,15 @@ func (p *pair) crash(power bool) {
 		promised[id] = q.Durable()
 	}
 	if power {
+		left := p.r.IntN(2) * p.r.IntN(80) // calls that the janitor still gets through
+		p.fs.Fault(func(vfs.Op) error {
+			left--
+			if left < 0 {
+				return errPower
+			}
+			return nil
+		})
+		_ = p.disk.tend()
 		p.fs.Fault(func(vfs.Op) error { return errPower })
 	}
 	err := p.disk.Close()
@@ -369,9 +393,24 @@ func (p *pair) match(id backingqueue.ID, from, to backingqueue.LSN) {
 		id, from, to, rec.Found, diffs[0], diffs[len(diffs)-1])
 }
 
+// settle lets the janitor finish, and checks what the packs take.
+func (p *pair) settle() {
+	if err := errors.Join(p.disk.j.Flush(), p.disk.tend()); err != nil {
+		p.fatalf("tend: %v", err)
+	}
+	var size, live int64
+	for _, f := range p.disk.packs.Files() {
+		size += f.Size - record.MaxHeader
+		live += f.Live
+	}
+	if size > 2*live+int64(p.disk.o.JournalFiles)*p.disk.o.JournalFileSize {
+		p.fatalf("the packs take %d bytes for %d", size, live)
+	}
+}
+
 // MODELS= is how many stores are compared with the model, SEED= the first.
 func TestModel(t *testing.T) {
-	first, steps := number("SEED", 0), 400
+	first, steps := number("SEED", 0), 600
 	for seed := first; seed < first+number("MODELS", 60); seed++ {
 		p := newPair(t, seed)
 		p.what = append(p.what, fmt.Sprint("seed ", seed))
@@ -385,7 +424,12 @@ func TestModel(t *testing.T) {
 				p.closeQueue(false)
 			case k < 9:
 				p.closeQueue(true)
-			case k < 20:
+			case k < 10:
+				p.format = 0
+				p.disk.UsePacks()
+			case k < 16:
+				p.settle()
+			case k < 27:
 				p.invariants()
 				d, m := p.queue(p.id())
 				if diff := differ(d, m); diff != "" {

@@ -1,10 +1,8 @@
 package store
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"time"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/backingqueue/journal"
@@ -336,75 +334,4 @@ func (g *moving) settleSome(items []moved) {
 		}
 	}
 	q.freeRest()
-}
-
-// retire moves what is alive in the oldest journal file to the segments, logs again what else only that file says, and
-// drops the file.
-func (s *Store) retire(f journal.FileInfo) error {
-	m := newMover(s)
-	stale := s.concerned(f.ID)
-	if f.Live > 0 || len(stale.segmented) > 0 {
-		holes, err := m.pickJournal(f.ID)
-		if err != nil {
-			return err
-		}
-		if len(holes) > 0 {
-			if err := s.condemnIn(f.ID, holes, stale.all); err != nil {
-				return err
-			}
-			for _, q := range stale.segmented {
-				m.restate(q)
-			}
-		}
-		if err := m.write(s.wasteful()); err != nil {
-			if noRoom(err) {
-				s.stuck, s.stuck.Size, s.stuckAt = f, m.size(), cmp.Or(s.stuckAt, time.Now())
-			}
-			return err
-		}
-		s.stuckAt = time.Time{}
-	}
-	for _, g := range m.queues {
-		stale.stated[g.q] = true
-	}
-	for q := range stale.stated {
-		q.mu.Lock()
-		var err error
-		if !q.gone {
-			err = q.putState()
-		}
-		q.mu.Unlock()
-		if err != nil {
-			return err
-		}
-	}
-	if err := s.j.Flush(); err != nil {
-		return err
-	}
-	return s.j.Drop(f.ID, s.space.tight.Load())
-}
-
-// concern is whom the end of a journal file concerns.
-type concern struct {
-	all       []*queue
-	stated    map[*queue]bool // their State is in the file
-	segmented []*queue        // they have segments, so removals may matter
-}
-
-func (s *Store) concerned(file uint32) concern {
-	c := concern{stated: map[*queue]bool{}}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, q := range s.queues {
-		c.all = append(c.all, q)
-		q.mu.Lock()
-		if q.durable && q.stateFile <= file {
-			c.stated[q] = true
-		}
-		if len(q.segs.Files()) > 0 {
-			c.segmented = append(c.segmented, q)
-		}
-		q.mu.Unlock()
-	}
-	return c
 }

@@ -137,3 +137,20 @@ func (x *index) find(from, ref, number uint64) (seq uint64, ok bool) {
 	}
 	return 0, false
 }
+
+// origin says who published the message of a bit.
+func (c *chunk) origin(bit int) (ref, number uint64) {
+	o := &c.origins
+	var code uint32
+	switch {
+	case c.packed != nil && o.lines != nil:
+		code = c.packed.value(lineColumn, bit)<<lineShift | c.packed.value(numberColumn, bit)
+	case o.of != nil:
+		code = o.of[c.present.rank(bit)]
+	default:
+		l := o.implied(bit)
+		return l.ref, l.base
+	}
+	l := o.lines[code>>lineShift]
+	return l.ref, l.base + uint64(code&(1<<lineShift-1))
+}

@@ -34,3 +34,15 @@ func appendRuns(runs []backingqueue.Range, base uint64, b *bitmap) []backingqueu
 	}
 	return runs
 }
+
+// deliveredRuns are the positions of the persistent messages that are marked as delivered.
+func (x *index) deliveredRuns() (runs []backingqueue.Range) {
+	for _, r := range x.dir {
+		marked := r.c.delivered
+		for w := range marked {
+			marked[w] &= r.c.persistent[w]
+		}
+		runs = appendRuns(runs, r.base, &marked)
+	}
+	return runs
+}

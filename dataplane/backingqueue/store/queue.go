@@ -3,6 +3,7 @@ package store
 import (
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -11,6 +12,7 @@ import (
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/backingqueue/journal"
+	"warren/dataplane/backingqueue/pack"
 	"warren/dataplane/backingqueue/record"
 	"warren/dataplane/backingqueue/segment"
 )
@@ -33,8 +35,11 @@ type queue struct {
 	segs     *segment.Set
 	spill    *segment.Set // transient messages that memory had no room for
 
-	stateFile uint32 // journal file of the newest State
-	stateSize uint32 // its bytes
+	stateFile  uint32 // journal file of the newest State
+	stateSize  uint32 // its bytes
+	stateExact bool   // it is record.State.Exact
+	firstPack  uint32 // see record.State
+	spans      []span
 
 	lsn     uint64 // of the newest change
 	number  uint64 // of the newest record
@@ -51,10 +56,11 @@ type queue struct {
 	scratch []byte
 }
 
-// freed gathers what Journal.Free will be told, run by run of equal files.
+// freed gathers what letGo will be told, run by run of equal files.
 type freed struct {
-	file uint32
-	n    int
+	file  uint32
+	n     int
+	bytes int64
 }
 
 // handle is an open queue. It dies with Close and Delete; the queue may be opened again.
@@ -92,6 +98,7 @@ func (q *queue) open(o backingqueue.Options, fresh bool) (*handle, error) {
 	q.stream = q.st.j.Continue(q.stream, onDurable)
 	q.h = &handle{q: q, stream: q.stream}
 	if fresh && q.durable {
+		q.firstPack = q.st.packs.Next()
 		if err := q.putState(); err != nil {
 			return nil, err
 		}
@@ -99,18 +106,17 @@ func (q *queue) open(o backingqueue.Options, fresh bool) (*handle, error) {
 	return q.h, nil
 }
 
-// mostStated is how many runs of positions a State names. Messages that are consumed in order are one.
+// mostStated is how many runs of positions a State names that is not exact. Messages that are consumed in order are one.
 const mostStated = 256
 
 // putState logs all of the queue but its entries.
 func (q *queue) putState() error {
-	head := record.Head(q.scratch[:0], record.TypeState, q.id, q.number+1)
-	head = record.AppendState(head, q.state())
-	q.scratch = head
+	state := q.state()
+	head := record.AppendState(q.begin(record.TypeState), state)
 	pos, err := q.st.j.Put(q.stream, q.lsn, head, nil, false)
 	if err == nil {
 		q.number++
-		q.stateFile, q.stateSize = pos.File, pos.Size
+		q.stateFile, q.stateSize, q.stateExact = pos.File, pos.Size, state.Exact
 	}
 	return err
 }
@@ -120,7 +126,12 @@ func (q *queue) state() record.State {
 		NextSeq: q.nextSeq, Origins: q.originList(), Meta: q.meta, Damaged: q.damaged, Lost: q.lostRanges(), More: q.more,
 	}
 	st.NextSegment, st.Segments = q.segs.State()
-	st.Held, st.Stated = q.idx.persistentRuns(mostStated)
+	most := mostStated
+	if q.st.packing.Load() {
+		most = math.MaxInt
+		st.Exact, st.Delivered, st.FirstPack = true, q.idx.deliveredRuns(), q.firstPack
+	}
+	st.Held, st.Stated = q.idx.persistentRuns(most)
 	return st
 }
 
@@ -163,15 +174,26 @@ func (q *queue) touch() error {
 
 // hold puts a message into the index.
 func (q *queue) hold(e *backingqueue.Entry, s slot, ram bool) {
-	n := int64(len(e.Message.Body))
-	s.body = uint32(n)
+	s.body = uint32(len(e.Message.Body))
 	if s.file == 0 {
 		s.size = uint32(e.Size())
+	} else if s.file&segmentBits == 0 {
+		q.noteJournaled(s.file, e.Seq)
 	}
+	if ram {
+		q.holdAt(e, s, e)
+	} else {
+		q.holdAt(e, s, nil)
+	}
+}
+
+// holdAt is hold for a slot that is complete, so that e needs no body. ram is what stays in memory, or nil.
+func (q *queue) holdAt(e *backingqueue.Entry, s slot, ram *backingqueue.Entry) {
+	n := int64(s.body)
 	q.stored += int64(s.size)
 	it := item{slot: s, persistent: e.Message.Persistent, delivered: e.Delivered}
-	if ram {
-		it.ram = e
+	if ram != nil {
+		it.ram = ram
 		q.inRAM++
 		q.ramBytes += n
 		q.st.added(q.st.ram.Add(cost(e)), cost(e))
@@ -230,18 +252,23 @@ func (q *queue) free(s slot) {
 		q.freed.file = s.file
 	}
 	q.freed.n++
+	q.freed.bytes += int64(s.size)
 }
 
 func (q *queue) freeRest() {
 	if q.freed.n > 0 {
-		q.letGo(q.freed.file, q.freed.n)
+		q.letGo(q.freed.file, q.freed.n, q.freed.bytes)
 	}
 	q.freed = freed{}
 }
 
-// letGo says that n messages fewer are wanted in a file.
-func (q *queue) letGo(file uint32, n int) {
+// letGo says that n messages of a file, of so many bytes, are no longer wanted.
+func (q *queue) letGo(file uint32, n int, bytes int64) {
 	switch {
+	case pack.Is(file):
+		if q.st.packs.Free(file, bytes) {
+			q.st.kick(q.st.tendC)
+		}
 	case file&segment.Bit != 0:
 		if q.segs.Free(file, n) {
 			q.st.untidy(q)

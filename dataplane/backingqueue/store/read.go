@@ -9,6 +9,7 @@ import (
 	"weak"
 
 	"warren/dataplane/backingqueue"
+	"warren/dataplane/backingqueue/pack"
 	"warren/dataplane/backingqueue/record"
 	"warren/dataplane/backingqueue/segment"
 	"warren/dataplane/vfs"
@@ -90,6 +91,13 @@ func (h *handle) Get(seq uint64) (e backingqueue.Entry, ok bool, err error) {
 }
 
 func (h *handle) get(by *reading, seq uint64, most int64) (_ backingqueue.Entry, beyond int64, ok bool, _ error) {
+	return h.fetch(by, seq, most, h.unreadable)
+}
+
+// fetch is get for a caller who decides what becomes of a message that cannot be read.
+func (h *handle) fetch(
+	by *reading, seq uint64, most int64, unreadable func(uint64, slot, error) error,
+) (_ backingqueue.Entry, beyond int64, ok bool, _ error) {
 	var before slot
 	for {
 		h.q.mu.Lock()
@@ -122,7 +130,7 @@ func (h *handle) get(by *reading, seq uint64, most int64) (_ backingqueue.Entry,
 		}
 		// The record may have been moved between the look-up and the read: only the same place twice is a failure.
 		if it.slot == before {
-			if err := h.unreadable(seq, it.slot, err); err != nil {
+			if err := unreadable(seq, it.slot, err); err != nil {
 				return backingqueue.Entry{}, 0, false, err
 			}
 		}
@@ -150,7 +158,7 @@ func (h *handle) load(by *reading, seq uint64, s slot) (backingqueue.Entry, erro
 	b := w.bytes()
 	if w.file != s.file || s.off < w.off || int(s.off-w.off)+int(s.size) > len(b) {
 		switch {
-		case w.file != s.file || w.end != s.off:
+		case w.file != s.file || s.off < w.end || s.off-w.end > pack.Near:
 			w.ahead = 0
 		case b == nil: // too many read ahead
 			w.ahead /= 4
@@ -197,6 +205,8 @@ func (q *queue) readWindow(s slot, n int) ([]byte, record.Frames, error) {
 
 func (q *queue) readAt(file uint32, b []byte, off int64) (int, record.Frames, error) {
 	switch {
+	case pack.Is(file):
+		return q.st.packs.ReadAt(file, b, off)
 	case file&segment.Bit != 0:
 		return q.segs.ReadAt(file, b, off)
 	case file&segment.VolatileBit != 0:
@@ -207,6 +217,8 @@ func (q *queue) readAt(file uint32, b []byte, off int64) (int, record.Frames, er
 
 func (q *queue) path(file uint32) string {
 	switch {
+	case pack.Is(file):
+		return q.st.packs.Path(file)
 	case file&segment.Bit != 0:
 		return q.segs.Path(file)
 	case file&segment.VolatileBit != 0:
@@ -250,7 +262,23 @@ func (h *handle) BodySize(seq uint64) int64 {
 }
 
 // Files implements backingqueue.Queue.
-func (h *handle) Files() int { return len(h.q.segs.Files()) }
+func (h *handle) Files() int {
+	h.q.mu.Lock()
+	defer h.q.mu.Unlock()
+	packs := map[uint32]bool{}
+	var last uint32
+	for _, r := range h.q.idx.dir {
+		for bit := r.c.present.next(0); bit < chunkSpan; bit = r.c.present.next(bit + 1) {
+			if file := r.c.item(bit).file; file != last && pack.Is(file) {
+				packs[file], last = true, file
+			}
+			if r.c.packed != nil && r.c.packed.columns[fileColumn].width == 0 { // all are in one file
+				break
+			}
+		}
+	}
+	return len(packs) + len(h.q.segs.Files())
+}
 
 // Find implements backingqueue.Queue.
 func (h *handle) Find(from, ref, number uint64) (uint64, bool) {

@@ -26,8 +26,12 @@ type recovery struct {
 	unknown bool   // the journal lacks something, and does not know what
 	gap     string // what nobody knows the content of: the last such place that the journal's reader has passed
 
+	manifest   record.Manifest // the newest in the journal
+	oldest     uint32          // the journal file that must be the first at the latest; 0: not known
+	packDamage string          // of the last pack that is damaged
+
 	mu      sync.Mutex
-	damaged bool // a segment was
+	damaged bool // something was, besides damages
 }
 
 // recovering is one queue while it is rebuilt.
@@ -60,6 +64,7 @@ func (s *Store) start() error {
 	for _, f := range j.Files() {
 		r.newest = f.ID
 	}
+	r.checkOldest()
 	if err := errors.Join(r.checkComplete(), s.listAside()); err != nil {
 		return errors.Join(err, r.close())
 	}
@@ -68,7 +73,7 @@ func (s *Store) start() error {
 	}
 	j.Start()
 	if err := r.finish(); err != nil {
-		return errors.Join(err, j.Close(), r.closeSegments())
+		return errors.Join(err, j.Close(), r.closeFiles())
 	}
 	s.noteBoot()
 	s.startHelpers()
@@ -108,7 +113,7 @@ func (s *Store) committed(rotated bool) {
 	s.trimCoverIfShort()
 }
 
-// run reads the segments, which the journal's first reading (survey) said there must be, and then the journal again for
+// run loads the segments and packs, which the journal's first reading (survey) said there must be, and then the journal again for
 // all that it says.
 func (r *recovery) run() error {
 	for _, d := range r.damages {
@@ -120,6 +125,9 @@ func (r *recovery) run() error {
 		}
 	}
 	if err := r.loadSegments(); err != nil {
+		return err
+	}
+	if err := r.loadPacks(); err != nil {
 		return err
 	}
 	if err := r.s.j.Replay(r); err != nil {
@@ -137,10 +145,11 @@ func (r *recovery) run() error {
 }
 
 func (r *recovery) close() error {
-	return errors.Join(r.s.j.Abandon(), r.closeSegments())
+	return errors.Join(r.s.j.Abandon(), r.closeFiles())
 }
 
-func (r *recovery) closeSegments() (err error) {
+func (r *recovery) closeFiles() error {
+	err := r.s.packs.Close()
 	for _, rq := range r.queues {
 		err = errors.Join(err, rq.q.segs.Close())
 	}
@@ -154,6 +163,9 @@ func (r *recovery) finish() error {
 	s.work.Lock()
 	defer s.work.Unlock()
 	s.sweepAside(time.Now())
+	if err := s.raiseLayout(); err != nil {
+		return err
+	}
 	if len(r.damages) == 0 && !r.damaged {
 		return nil
 	}
@@ -177,6 +189,11 @@ func (r *recovery) moveOn() error {
 	}
 	if err := s.j.Flush(); err != nil {
 		return err
+	}
+	if s.packing.Load() {
+		if err := s.commitManifest(nil); err != nil {
+			return err
+		}
 	}
 	for _, f := range s.j.Files() {
 		if f.ID > r.newest {
@@ -205,29 +222,37 @@ func (r *recovery) get(id backingqueue.ID) *recovering {
 	return rq
 }
 
-// survey takes from the journal's first reading the newest State of each queue, and which were deleted.
+// survey takes from the journal's first reading the newest State of each queue, which were deleted, and the manifest.
 type survey struct{ r *recovery }
 
 // Record implements journal.Visitor.
-func (v survey) Record(_ journal.Pos, payload []byte) error {
+func (v survey) Record(pos journal.Pos, payload []byte) error {
 	r := v.r
-	if t := record.Type(payload[0]); t != record.TypeState && t != record.TypeDelete {
+	if t := record.Type(payload[0]); t != record.TypeState && t != record.TypeDelete && !ofStore(t) {
 		return nil
 	}
 	rec, err := record.Decode(payload)
 	if err != nil {
 		return err
 	}
-	if rec.Type == record.TypeDelete {
+	switch rec.Type {
+	case record.TypeManifest:
+		r.manifest, r.s.manifest.at = *rec.Manifest, pos
+	case record.TypeOldest:
+		r.oldest = uint32(rec.At)
+	case record.TypeDelete:
 		r.deleted[rec.Queue]++
 		delete(r.queues, rec.Queue)
-		return nil
+	default:
+		rq := r.get(rec.Queue)
+		rec.State.Meta = nil // aliases a buffer, and is of no use here
+		rq.state, rq.stated = rec.State, true
 	}
-	rq := r.get(rec.Queue)
-	rec.State.Meta = nil // aliases a buffer, and is of no use here
-	rq.state, rq.stated = rec.State, true
 	return nil
 }
+
+// ofStore says whether records of a type belong to no queue.
+func ofStore(t record.Type) bool { return t == record.TypeManifest || t == record.TypeOldest }
 
 // Lost implements journal.Visitor.
 func (v survey) Lost(uint32, record.Op) error { return nil }

@@ -67,6 +67,9 @@ func (r *recovery) life(id backingqueue.ID) *recovering {
 
 // Record implements journal.Visitor.
 func (r *recovery) Record(pos journal.Pos, payload []byte) error {
+	if ofStore(record.Type(payload[0])) {
+		return nil
+	}
 	rec, err := record.DecodeSlim(payload)
 	if err != nil {
 		return fmt.Errorf("%s at %d: %w", r.s.j.Path(pos.File), pos.Off, err)
@@ -81,7 +84,7 @@ func (r *recovery) Record(pos journal.Pos, payload []byte) error {
 	rq.follow(rec.Number, 1)
 	rq.q.replay(rec, pos)
 	if rec.Type == record.TypeState {
-		rq.q.stateFile, rq.q.stateSize = pos.File, pos.Size
+		rq.q.stateFile, rq.q.stateSize, rq.q.stateExact = pos.File, pos.Size, rec.State.Exact
 		rq.more = rq.more && !rec.State.Stated // whatever was lost before, it is known now
 	}
 	return nil
@@ -96,6 +99,12 @@ func (r *recovery) Lost(file uint32, op record.Op) error {
 	rq.follow(op.Number, op.Count)
 	if rq.what == "" {
 		rq.note("messages were in "+r.s.j.Path(file), false)
+	}
+	for seq := op.Seq; seq < op.Seq+op.Count; seq++ {
+		// Packs are older than the journal, so this is a message that had the position before. So it is with segments once they get no removals.
+		if it, ok := rq.q.idx.get(seq); ok && it.file&segmentBits != 0 && r.s.packing.Load() {
+			rq.q.release(seq, seq)
+		}
 	}
 	rq.q.lose([]backingqueue.Range{{First: op.Seq, Last: op.Seq + op.Count - 1}})
 	rq.q.nextSeq = max(rq.q.nextSeq, op.Seq+op.Count)
@@ -132,6 +141,9 @@ func (rq *recovering) end() {
 	}
 	if rq.gap != "" {
 		rq.note("it is not known what was in "+rq.gap, true)
+	}
+	if rq.q.lost != nil && rq.r.packDamage != "" {
+		rq.note(rq.r.packDamage, rq.q.more)
 	}
 	if q := rq.q; rq.more || rq.what != "" && q.lost != nil {
 		q.damaged, q.more = rq.what, rq.more
@@ -186,6 +198,9 @@ func (q *queue) replay(rec record.Record, pos journal.Pos) {
 		q.damaged, q.more = rec.State.Damaged, rec.State.More
 		if rec.State.Stated {
 			q.holdOnly(rec.State.Held)
+		}
+		for _, r := range rec.State.Delivered {
+			q.idx.markDelivered(r.First, r.Last, func(item) {})
 		}
 		q.lose(rec.State.Lost)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"warren/dataplane/backingqueue/journal"
 	"warren/dataplane/backingqueue/record"
+	"warren/dataplane/vfs"
 )
 
 // A disk loses what nobody reads without a word. The scrubber reads every file now and then, so that a damaged message is fetched from
@@ -22,12 +23,40 @@ const (
 	scrubPause = time.Second / 8
 )
 
-// scrub is the scrubber. Everything was read when the store was opened. It also deletes what was set aside long enough ago.
+// The file SCRUB says where and when the scrubber goes on. A start reads no pack, so a node that restarts often must not begin anew.
+const (
+	scrubProgressFile = "SCRUB"
+	scrubLine         = "version 1, from pack %d, at %d\n"
+	// scrubDelay leaves the disk to a node that has just started.
+	scrubDelay = time.Minute
+)
+
+// scrubProgress reads the file. Without it, the packs that there are have never been checked.
+func (s *Store) scrubProgress() (from uint32, wait time.Duration) {
+	if len(s.packs.Files()) == 0 { // the start has read everything
+		return 0, s.o.ScrubEvery
+	}
+	var due int64
+	b, _ := vfs.ReadFile(s.fs, s.dir(scrubProgressFile))
+	if _, err := fmt.Sscanf(string(b), scrubLine, &from, &due); err != nil {
+		from, due = 0, 0
+	}
+	return from, min(max(time.Until(time.Unix(due, 0)), scrubDelay), s.o.ScrubEvery)
+}
+
+func (s *Store) noteScrub(from uint32, wait time.Duration) {
+	if err := vfs.ReplaceFile(s.fs, s.dir(scrubProgressFile), fmt.Appendf(nil, scrubLine, from, time.Now().Add(wait).Unix())); err != nil {
+		s.log.Debug("could not record how far the files are checked", "error", err)
+	}
+}
+
+// scrub is the scrubber. It also deletes what was set aside long enough ago.
 func (s *Store) scrub() {
-	for began := time.Now(); s.sleep(s.o.ScrubEvery); {
+	from, wait := s.scrubProgress()
+	for began := time.Now(); s.sleep(wait); from, wait = 0, s.o.ScrubEvery {
 		// The earlier of two clocks counts, so that setting the machine's clock deletes nothing early.
 		s.sweepAside(time.Unix(0, min(time.Now().UnixNano(), began.Add(time.Since(began)).UnixNano())))
-		if err := s.scrubAll(); err != nil && !s.stopping.Load() {
+		if err := s.scrubFrom(from); err != nil && !s.stopping.Load() {
 			s.log.Warn("could not check all files of the message store", "error", err)
 		}
 	}
@@ -45,8 +74,8 @@ func (s *Store) sleep(d time.Duration) bool {
 	}
 }
 
-// scrubAll checks every file once.
-func (s *Store) scrubAll() (err error) {
+// scrubFrom checks every file once, but for the packs before this one.
+func (s *Store) scrubFrom(pack uint32) (err error) {
 	for _, f := range s.j.Files() {
 		err = errors.Join(err, s.scrubFile(s.j.Path(f.ID), f.ID, s.all(), func() ([]record.Hole, error) {
 			return s.j.Scan(f.ID, func(journal.Pos, []byte) error { return nil })
@@ -59,7 +88,42 @@ func (s *Store) scrubAll() (err error) {
 			}))
 		}
 	}
+	return errors.Join(err, s.scrubPacks(pack))
+}
+
+func (s *Store) scrubPacks(from uint32) (err error) {
+	packs := s.packs.Files()
+	for _, p := range packs {
+		if p.ID < from {
+			continue
+		}
+		err = errors.Join(err, s.scrubFile(s.packs.Path(p.ID), p.ID, nil, func() ([]record.Hole, error) { return nil, s.checkPack(p.Pack) }))
+		if s.stopping.Load() {
+			return err
+		}
+		s.noteScrub(p.ID+1, 0)
+	}
+	if len(packs) > 0 {
+		s.noteScrub(0, s.o.ScrubEvery)
+	}
 	return err
+}
+
+// checkPack condemns the damaged messages of a pack, and has the janitor move the others; work is held.
+func (s *Store) checkPack(p record.Pack) error {
+	if !s.packs.Has(p.ID) {
+		return nil
+	}
+	defer s.kick(s.tendC)
+	fault, err := s.packs.Inspect(p)
+	if err != nil {
+		return err
+	}
+	if fault != "" {
+		s.log.Error("a pack file "+fault, "file", s.packs.Path(p.ID))
+		s.packs.MarkDamaged(p.ID)
+	}
+	return s.readAlive(p, func(record.Location, []byte) {})
 }
 
 // scrubFile reads a file slowly from the disk, checks what was read, and drops what it has lost of the queues.

@@ -134,10 +134,10 @@ func (s *Store) promise(n, fromFloor int64) error {
 	d := &s.space
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	// What the journal has allocated ahead is room for messages, but not for segments.
+	// What the journal has allocated ahead is room for messages, but not for other files.
 	if over := -d.left.Add(-n) + s.j.Ahead() - fromFloor; over > 0 {
 		d.left.Add(n)
-		return fmt.Errorf("move %d bytes to segments, there is room for %d: %w", n, max(n-over, 0), backingqueue.ErrFull)
+		return fmt.Errorf("move %d bytes of messages, there is room for %d: %w", n, max(n-over, 0), backingqueue.ErrFull)
 	}
 	d.moving.Store(n)
 	return nil

@@ -15,13 +15,16 @@ import (
 const roomy = 28 << 20
 
 // smallDisk is a store on a disk of 40 MB.
-func smallDisk(t *testing.T) (r *rig, low *atomic.Int32) {
+func smallDisk(t *testing.T) (r *rig, low *atomic.Int32) { return smallDiskWith(t, 0) }
+
+func smallDiskWith(t *testing.T, format int) (r *rig, low *atomic.Int32) {
 	r = &rig{t: t, fs: vfs.NewMem(), log: &logBuffer{}, fatal: make(chan error, 9)}
 	r.fs.Limit(40 << 20)
 	low = &atomic.Int32{}
 	r.o = Options{
 		Dir: "data", FS: r.fs, Log: slog.New(slog.NewTextHandler(r.log, nil)), Budget: 1 << 20, OnFatal: func(err error) { t.Error(err) }, OnLow: func() { low.Add(1) },
 	}
+	r.o.Format = format
 	r.start()
 	r.s.SetLow(8 << 20)
 	return r, low

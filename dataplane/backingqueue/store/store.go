@@ -16,6 +16,7 @@ import (
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/backingqueue/journal"
+	"warren/dataplane/backingqueue/pack"
 	"warren/dataplane/backingqueue/record"
 	"warren/dataplane/memory"
 	"warren/dataplane/vfs"
@@ -33,16 +34,18 @@ type Options struct {
 	Pools memory.Pools
 	// Cache is how many bytes of memory messages may take that are on disk as well; 0: DefaultCache.
 	Cache int64
-	// JournalFileSize bounds a journal file and a segment file, in bytes; 0: journal.DefaultFileSize, less on a small disk.
+	// JournalFileSize bounds a journal file and a pack, in bytes; 0: journal.DefaultFileSize, less on a small disk.
 	JournalFileSize int64
 	// LargeMessage is the size from which on other queues do not wait while a message is written, in bytes; 0: journal.DefaultLarge.
 	LargeMessage int
 	// Format is the version of the format that new files are written in (package record), unless there are files in a newer one;
-	// 0: the newest. See Upgrade.
+	// 0: the newest, with packs. See Upgrade and UsePacks.
 	Format int
-	// JournalFiles is how many journal files are kept besides the one that is written; 0: 4.
+	// Passive: nothing is moved, converted or scrubbed in the background. That suits a store that is read once.
+	Passive bool
+	// JournalFiles is the journal's share of the disk, in files besides the one that is written; 0: 4.
 	JournalFiles int
-	// Burst is to how many bytes the journal may grow beyond that while a backlog grows fast (burst.go); 0: not at all.
+	// Burst is to how many bytes the journal may grow beyond that during a burst, in a store without packs; 0: not at all.
 	Burst int64
 	// ScrubEvery is how often every file is read to find out whether it is still whole; 0: a day.
 	ScrubEvery time.Duration
@@ -65,11 +68,12 @@ var ErrFormat = errors.New("data directory has a newer format")
 
 // Store keeps a node's queues in a directory. Make one with Open. Its methods may be called from any goroutine.
 type Store struct {
-	o    Options
-	fs   *vfs.Descriptors
-	log  *slog.Logger
-	lock io.Closer
-	j    *journal.Journal
+	o     Options
+	fs    *vfs.Descriptors
+	log   *slog.Logger
+	lock  io.Closer
+	j     *journal.Journal
+	packs *pack.Set
 
 	mu     sync.Mutex
 	queues map[backingqueue.ID]*queue
@@ -82,28 +86,34 @@ type Store struct {
 	published atomic.Bool
 	ahead     readAhead
 
-	owner    journal.Ownership // tells this store's files from those of others
-	format   atomic.Int32      // version of the format of new files
-	space    space
-	cover    cover
-	complete completeness
-	budget   atomic.Int64 // what message bodies in memory are kept to
-	work     vfs.DiskLock // one mover of records at a time: the janitor, SetAside, recovery
-	paging   vfs.DiskLock // one writer of transient messages at a time; inside work
-	chores   chores
-	burst    burst
-	stuck    journal.FileInfo              // the journal file that found no room when it was to go, with the size that it needed; inside work
-	stuckAt  time.Time                     // since when no file has found room; inside work
-	undone   atomic.Bool                   // the janitor found no room
-	tendC    chan struct{}                 // wakes the janitor
-	pageC    chan struct{}                 // wakes the pager
-	calm     atomic.Pointer[chan struct{}] // nil: no flood
-	stopping atomic.Bool
-	end      chan struct{}  // closed when stopping is set
-	helpers  sync.WaitGroup // janitor, pager and scrubber
+	owner     journal.Ownership // tells this store's files from those of others
+	format    atomic.Int32      // version of the format of new files
+	layout    int               // what FORMAT says; inside work
+	mayPack   atomic.Bool       // UsePacks was called
+	packing   atomic.Bool       // the store uses packs; it changes inside work
+	converted bool              // no queue has segments any more; inside work
+	manifest  manifest
+	space     space
+	cover     cover
+	complete  completeness
+	budget    atomic.Int64 // what message bodies in memory are kept to
+	work      vfs.DiskLock // one mover of records at a time: the janitor, SetAside, recovery
+	paging    vfs.DiskLock // one writer of transient messages at a time; inside work
+	chores    chores
+	burst     burst
+	stuck     journal.FileInfo              // the journal file that found no room when it was to go, with the size that it needed; inside work
+	stuckAt   time.Time                     // since when no file has found room; inside work
+	undone    atomic.Bool                   // the janitor found no room
+	tendC     chan struct{}                 // wakes the janitor
+	pageC     chan struct{}                 // wakes the pager
+	calm      atomic.Pointer[chan struct{}] // nil: no flood
+	stopping  atomic.Bool
+	end       chan struct{}  // closed when stopping is set
+	helpers   sync.WaitGroup // janitor, pager and scrubber
 
-	asideMu   sync.Mutex
-	asideUsed map[string]bool // sets that are being read (salvage.go)
+	copyingOff vfs.DiskLock // one backlog is set aside at a time, or each would count on the same room; outside work
+	asideMu    sync.Mutex
+	asideUsed  map[string]bool // sets that are being read (salvage.go)
 }
 
 // Open opens the store in o.Dir and recovers every queue in it. vfs.ErrLocked if another process has it open, ErrFormat if
@@ -127,7 +137,8 @@ func Open(o Options) (*Store, error) {
 	if o.ScrubEvery == 0 {
 		o.ScrubEvery = 24 * time.Hour
 	}
-	if o.Format == 0 {
+	newest := o.Format == 0
+	if newest {
 		o.Format = record.Version2
 	}
 	s := &Store{
@@ -138,6 +149,7 @@ func Open(o Options) (*Store, error) {
 	s.fs = vfs.NewDescriptors(o.FS, cachedFiles, func(err error) {
 		s.log.Warn("the message store waits for a file descriptor; raise the limit of open files", "error", err)
 	})
+	s.mayPack.Store(newest && !o.Passive)
 	s.budget.Store(o.Budget)
 	s.format.Store(int32(o.Format))
 	if err := s.prepare(); err != nil {
@@ -172,6 +184,7 @@ func (s *Store) prepare() error {
 		return errors.Join(err, lock.Close())
 	}
 	s.lock = lock
+	s.packs = pack.New(pack.Options{FS: s.fs, Dir: s.dir("journal"), Indexes: s.dir("digests"), Owner: s.owner.Owner, Log: s.log})
 	return nil
 }
 
@@ -179,6 +192,15 @@ func (s *Store) prepare() error {
 func (s *Store) Upgrade() {
 	if s.format.Swap(record.Version2) != record.Version2 {
 		s.j.Rotate(record.Version2)
+	}
+}
+
+// UsePacks has the store keep old messages in packs, and convert its segments in the background. It does not wait for the disk. Builds
+// that know no packs cannot open the store afterwards.
+func (s *Store) UsePacks() {
+	s.Upgrade()
+	if !s.mayPack.Swap(true) {
+		s.kick(s.tendC)
 	}
 }
 
@@ -266,7 +288,7 @@ func (s *Store) Close() error {
 	s.fs.StopWaiting()
 	err := s.j.Flush()
 	s.stop()
-	err = errors.Join(err, s.j.Close())
+	err = errors.Join(err, s.j.Close(), s.packs.Close())
 	for _, q := range qs {
 		err = errors.Join(err, q.segs.Close(), q.spill.Close())
 	}

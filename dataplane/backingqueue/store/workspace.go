@@ -7,7 +7,7 @@ import (
 	"warren/dataplane/vfs"
 )
 
-// The janitor frees nothing before it has moved the oldest journal file, and the reserve is smaller than a large disk's
+// The janitor frees nothing before it has copied what is alive in a file, and the reserve is smaller than a large disk's
 // files. So a file holds the space for the largest of them, which only the janitor gets.
 const workspaceFile = "journal/workspace.dropped" // every version removes a file of that name at its start
 
@@ -18,6 +18,9 @@ func (s *Store) workspaceNeeded() (size int64) {
 	}
 	for _, f := range s.j.Files() {
 		size = max(size, f.Size)
+	}
+	for _, p := range s.packs.Files() {
+		size = max(size, min(p.Size, s.o.JournalFileSize))
 	}
 	if floor := s.space.floor; floor == reserveMost && size > floor {
 		return (size + floor - 1) / floor * floor

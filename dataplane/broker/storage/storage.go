@@ -33,6 +33,8 @@ type Config struct {
 	Files *vfs.Watched
 	Log   *slog.Logger
 	Pools memory.Pools
+	// JournalFileSize bounds the files of messages, in bytes; 0: it follows from the size of the disk.
+	JournalFileSize int64
 	// OtherDirs are the other directories in which the node has to be able to write.
 	OtherDirs []string
 	// InPlace fails while the directories are not those that the node opened; see vfs.Anchored.Check. It may be nil.
@@ -85,7 +87,7 @@ func (s *Storage) Open(budget int64) error {
 	opened, err := store.Open(store.Options{
 		Dir: s.cfg.Dir, FS: s.cfg.Files, Budget: budget, Burst: store.DefaultBurst, Log: s.cfg.Log,
 		OnFatal: func(err error) { fatal <- err },
-		OnFlood: s.cfg.Low, OnLow: s.cfg.Low, Pools: s.cfg.Pools,
+		OnFlood: s.cfg.Low, OnLow: s.cfg.Low, Pools: s.cfg.Pools, JournalFileSize: s.cfg.JournalFileSize,
 		Format: record.Version1, // until the cluster has enabled state.FeatureStorage
 	})
 	if err != nil {

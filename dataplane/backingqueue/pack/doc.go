@@ -1,0 +1,14 @@
+// Package pack keeps the messages that outlive the journal, in files that all queues share and that never change.
+//
+// A pack is a journal file that was renamed ([Set.Adopt]), or the survivors of other files, sorted by queue ([Set.Write]). It gets its
+// name only when it is complete and synced, so no crash can tear it. Its index, in two copies, says which messages are where. A start
+// reads only the index and the pack's header. An index that cannot be used is rebuilt from its copy or its pack.
+//
+// Packs know nothing of removals: the journal says which positions a queue holds. Only messages that are alive enter an index, and IDs
+// grow. So if several packs have a message for one position, the one with the highest ID counts.
+//
+// The journal also has the manifest, which lists the packs with their sizes and keys. A pack is listed after it has got its name, and
+// is deleted after a manifest without it is durable.
+//
+// [Plan] decides which packs are worth writing again.
+package pack

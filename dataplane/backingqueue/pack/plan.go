@@ -1,0 +1,93 @@
+package pack
+
+import (
+	"cmp"
+	"slices"
+
+	"warren/dataplane/backingqueue/record"
+)
+
+const (
+	// Near is how many bytes may lie between two messages of a queue that count as stored in sequence.
+	Near = 4 << 10
+	// seekCost is about how many bytes a network volume reads in the time of one seek.
+	seekCost = 256 << 10
+)
+
+// scattered says whether reading a file queue by queue would spend more time on seeks than on bytes.
+func scattered(locations []record.Location, size int64) bool {
+	var seeks int64
+	for i := 1; i < len(locations); i++ {
+		gap := int64(locations[i].Off) - locations[i-1].End()
+		if locations[i].Queue == locations[i-1].Queue && (gap < 0 || gap > Near) {
+			seeks++
+		}
+	}
+	return seeks > size/seekCost
+}
+
+// Garbage is how many bytes writing the pack again would give back.
+func (p Info) Garbage() int64 { return p.Size - record.MaxHeader - p.Live }
+
+// Policy is what Plan has to know of the store.
+type Policy struct {
+	// Most is how many bytes one step may copy, unless a single pack has more.
+	Most int64
+	// Slack is how many bytes the packs may take beyond twice what is alive.
+	Slack int64
+	// Tight: the disk has little room, so every pack goes that is half dead. Blocked: publishers wait, and a quarter is enough.
+	Tight, Blocked bool
+	// SortBelow is the ID below which scattered packs are sorted.
+	SortBelow uint32
+}
+
+// Plan chooses the packs whose messages are written to one new pack next.
+//
+// The emptiest packs go first, and only while all together take too much. So a backlog that is consumed in order is never copied.
+// Unless publishers are blocked, such a step copies less than it frees, and a byte is freed only once: all steps together copy less
+// than was published. Sorting copies a message once more at most, because no pack that is written is scattered.
+func Plan(packs []Info, policy Policy) []Info {
+	excess := -policy.Slack
+	var rest []Info
+	for _, p := range packs {
+		if p.Live > 0 { // the others are dropped anyway
+			excess += p.Size + p.IndexSize - 2*p.Live
+			rest = append(rest, p)
+		}
+	}
+	var s step
+	slices.SortStableFunc(rest, func(a, b Info) int { return cmp.Compare(a.Live*b.Size, b.Live*a.Size) })
+	rest = s.take(rest, func(p Info) bool {
+		sparse := p.Garbage() > p.Live || policy.Blocked && 3*p.Garbage() > p.Live
+		return sparse && (policy.Tight || s.freed < excess) && (s.copied == 0 || s.copied+p.Live <= policy.Most)
+	})
+	rest = s.take(rest, func(p Info) bool {
+		return s.copied == 0 && (p.Damaged || p.Scattered && p.ID < policy.SortBelow && !policy.Tight)
+	})
+	// Small packs come along, or each step would leave one more. Each grows by half at least, so it is copied only a few times.
+	slices.SortStableFunc(rest, func(a, b Info) int { return cmp.Compare(a.Live, b.Live) })
+	s.take(rest, func(p Info) bool {
+		return p.Size < policy.Most/4 && p.Live <= 2*s.copied && s.copied+p.Live <= min(s.freed, policy.Most)
+	})
+	return s.packs
+}
+
+// step is a plan in the making.
+type step struct {
+	packs         []Info
+	copied, freed int64
+}
+
+// take adds the packs that are wanted, and returns the others.
+func (s *step) take(packs []Info, wanted func(Info) bool) (rest []Info) {
+	for _, p := range packs {
+		if !wanted(p) {
+			rest = append(rest, p)
+			continue
+		}
+		s.packs = append(s.packs, p)
+		s.copied += p.Live
+		s.freed += p.Garbage()
+	}
+	return rest
+}

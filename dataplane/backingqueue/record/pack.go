@@ -1,0 +1,139 @@
+package record
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"warren/dataplane/backingqueue"
+)
+
+// Pack identifies a file of package pack.
+type Pack struct {
+	ID     uint32
+	Header uint64 // the number in its header: that of the journal file that it was, or ID
+	Size   int64
+	Key    Key // zero: version 1
+}
+
+// Frames are those of the pack's records.
+func (p Pack) Frames() Frames { return FramesOf(p.Header, p.Key) }
+
+// Manifest lists the packs of a store. Others with an ID below Next were dropped.
+type Manifest struct {
+	Next  uint32
+	Packs []Pack
+}
+
+// AppendManifest appends a TypeManifest payload.
+func AppendManifest(b []byte, m Manifest) []byte {
+	b = binary.AppendUvarint(Head(b, TypeManifest, 0, 0), uint64(m.Next))
+	b = binary.AppendUvarint(b, uint64(len(m.Packs)))
+	for _, p := range m.Packs {
+		b = appendPack(b, p)
+	}
+	return b
+}
+
+func appendPack(b []byte, p Pack) []byte {
+	b = binary.AppendUvarint(b, uint64(p.ID))
+	b = binary.AppendUvarint(b, p.Header)
+	b = binary.AppendUvarint(b, uint64(p.Size))
+	return append(b, p.Key[:]...)
+}
+
+func (r *reader) manifest() *Manifest {
+	m := &Manifest{Next: uint32(r.uvarint())}
+	m.Packs = make([]Pack, r.count(uint64(len(Key{}))))
+	for i := range m.Packs {
+		m.Packs[i] = r.pack()
+	}
+	return m
+}
+
+func (r *reader) pack() Pack {
+	p := Pack{ID: uint32(r.uvarint()), Header: r.uvarint(), Size: int64(r.uvarint())}
+	copy(p.Key[:], r.take(uint64(len(p.Key))))
+	return p
+}
+
+// Location says where in a file a message is, and all else that a queue keeps of it in memory.
+type Location struct {
+	Queue            backingqueue.ID
+	Seq, Ref, Number uint64
+	Off, Size, Body  uint32
+}
+
+// End is the offset behind the record.
+func (l Location) End() int64 { return int64(l.Off) + int64(l.Size) }
+
+// A TypeIndex payload is the type, the pack, the number of locations, and the locations. Each is predicted from the one before. It is
+// stored as a byte with a bit for each field that differs from the prediction, and those differences as varints.
+type locationFields [7]uint64
+
+func (l Location) fields() locationFields {
+	return locationFields{uint64(l.Queue), l.Seq, l.Ref, l.Number, uint64(l.Off), uint64(l.Size - l.Body), uint64(l.Body)}
+}
+
+func (l Location) predictNext() locationFields {
+	l.Seq++
+	l.Number++
+	l.Off += l.Size
+	return l.fields()
+}
+
+// AppendIndex appends a TypeIndex payload.
+func AppendIndex(b []byte, of Pack, locations []Location) []byte {
+	b = appendPack(append(b, byte(TypeIndex)), of)
+	b = binary.AppendUvarint(b, uint64(len(locations)))
+	var before Location
+	for _, l := range locations {
+		predicted, mask := before.predictNext(), len(b)
+		b = append(b, 0)
+		for i, value := range l.fields() {
+			if value != predicted[i] {
+				b[mask] |= 1 << i
+				b = binary.AppendVarint(b, int64(value-predicted[i]))
+			}
+		}
+		before = l
+	}
+	return b
+}
+
+// IsIndexOf says whether a payload is the index of this pack.
+func IsIndexOf(payload []byte, p Pack) bool {
+	r := reader{b: payload}
+	return Type(r.byte()) == TypeIndex && r.pack() == p
+}
+
+// DecodeIndex takes a TypeIndex payload apart.
+func DecodeIndex(payload []byte) ([]Location, error) {
+	r := reader{b: payload}
+	_, _ = r.byte(), r.pack()
+	locations := make([]Location, r.count(1))
+	var l Location
+	for n := range locations {
+		f, mask := l.predictNext(), r.byte()
+		for i := range f {
+			if mask&(1<<i) != 0 {
+				f[i] += uint64(r.varint())
+			}
+		}
+		l = Location{
+			Queue: backingqueue.ID(f[0]), Seq: f[1], Ref: f[2], Number: f[3], Off: uint32(f[4]), Size: uint32(f[5] + f[6]), Body: uint32(f[6]),
+		}
+		locations[n] = l
+	}
+	if r.bad {
+		return nil, fmt.Errorf("index is truncated: %w", backingqueue.ErrDamaged)
+	}
+	return locations, nil
+}
+
+// Locate is the location of an entry whose record stands at off.
+func Locate(rec *Record, off int64, size int) Location {
+	e := &rec.Entry
+	return Location{
+		Queue: rec.Queue, Seq: e.Seq, Ref: e.Ref, Number: e.Number, Off: uint32(off), Size: uint32(size), Body: uint32(len(e.Message.Body)),
+	}
+}

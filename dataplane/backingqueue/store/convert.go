@@ -1,0 +1,134 @@
+package store
+
+import (
+	"errors"
+
+	"warren/dataplane/backingqueue/pack"
+	"warren/dataplane/backingqueue/record"
+	"warren/dataplane/backingqueue/segment"
+)
+
+// convertAtOnce is how many segments one step of the conversion takes at most, so that the janitor's other jobs get their turns.
+const convertAtOnce = 256
+
+// oldSegment is a segment that has yet to be converted.
+type oldSegment struct {
+	segment.Info
+	q *queue
+}
+
+// convert moves the messages of some segments to a pack, and deletes the segments. It needs room for one file.
+func (s *Store) convert() (worked bool, err error) {
+	if s.converted {
+		return false, nil
+	}
+	queues := s.all()
+	batch := s.nextSegments(queues)
+	if len(batch) == 0 {
+		s.converted = true
+		return false, s.removeEmptyDirs()
+	}
+	// Segments also hold removals and delivered marks. Exact States take their place first.
+	if err := s.restate(queues, 0); err != nil {
+		return false, err
+	}
+	if err := s.j.Flush(); err != nil {
+		return false, err
+	}
+	if batch[0].Live > 0 {
+		if err := s.packSegments(batch); err != nil {
+			return false, err
+		}
+	}
+	return true, s.dropSegments(batch)
+}
+
+// nextSegments chooses dead segments if there are any, since they need no room.
+func (s *Store) nextSegments(queues []*queue) []oldSegment {
+	var dead, alive []oldSegment
+	room := s.policy().Most
+	for _, q := range queues {
+		for _, f := range q.segs.Files() {
+			switch {
+			case f.Live == 0 && len(dead) < convertAtOnce:
+				dead = append(dead, oldSegment{f, q})
+			case len(alive) == 0 || f.Size <= room && len(alive) < convertAtOnce:
+				alive = append(alive, oldSegment{f, q})
+				room -= f.Size
+			}
+		}
+	}
+	if len(dead) > 0 {
+		return dead
+	}
+	return alive
+}
+
+func (s *Store) packSegments(batch []oldSegment) error {
+	var estimate, total int64
+	for _, g := range batch {
+		estimate += g.Size * int64(g.Live) / int64(g.Entries)
+		total += g.Size
+	}
+	if err := s.promisePack(estimate, 4*estimate < 3*total); err != nil {
+		return err
+	}
+	defer s.space.moving.Store(0)
+	var messages []pack.Message
+	for _, g := range batch {
+		holes, err := g.q.segs.Scan(g.ID, func(off int64, size int, payload []byte) error {
+			rec, err := record.DecodeSlim(payload)
+			if err != nil || rec.Queue != g.q.id || rec.Type != record.TypeAppend && rec.Type != record.TypeInsert {
+				return err
+			}
+			if _, _, ok := g.q.wants(rec.Entry.Seq, g.ID, uint32(off)); ok {
+				messages = append(messages, pack.Message{Location: record.Locate(&rec, off, size), File: g.ID, Payload: payload})
+			}
+			return nil
+		})
+		if err == nil {
+			err = s.condemnIn(g.ID, holes, []*queue{g.q})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if err := s.writePack(messages); err != nil {
+		return err
+	}
+	return s.commitManifest(nil)
+}
+
+// dropSegments deletes segments whose messages are gone or in packs.
+func (s *Store) dropSegments(batch []oldSegment) (err error) {
+	var unlinks []func() error
+	for i, g := range batch {
+		g.q.mu.Lock()
+		unlinks = append(unlinks, g.q.segs.Detach(g.ID))
+		if last := i+1 == len(batch) || batch[i+1].q != g.q; last && !g.q.gone {
+			err = errors.Join(err, g.q.putState())
+		}
+		g.q.mu.Unlock()
+	}
+	if err := errors.Join(err, s.j.Flush()); err != nil {
+		return err // the next start deletes the files
+	}
+	for _, unlink := range unlinks {
+		err = errors.Join(err, unlink())
+	}
+	return err
+}
+
+// removeEmptyDirs removes the directories that the segments have left.
+func (s *Store) removeEmptyDirs() error {
+	names, err := s.fs.ReadDir(s.dir("queues"))
+	for _, name := range names {
+		if s.stopping.Load() {
+			break
+		}
+		s.paging.Lock()
+		_ = s.fs.Remove(s.dir("queues", name)) // it fails if transient messages are there
+		s.paging.Unlock()
+	}
+	return err
+}

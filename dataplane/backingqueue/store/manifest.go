@@ -1,0 +1,44 @@
+package store
+
+import (
+	"encoding/binary"
+
+	"warren/dataplane/backingqueue/journal"
+	"warren/dataplane/backingqueue/pack"
+	"warren/dataplane/backingqueue/record"
+)
+
+// manifest is the store's own place in the journal, where it says which files there must be. Store.work guards it.
+type manifest struct {
+	stream journal.Stream
+	at     journal.Pos // of the newest list of packs
+	next   uint32      // packs from this ID on are newer than that list
+}
+
+// putManifest logs the list of packs, without those that are about to be dropped.
+func (s *Store) putManifest(without []pack.Info) error {
+	m := s.packs.Manifest(without)
+	at, err := s.j.Put(&s.manifest.stream, 0, record.AppendManifest(nil, m), nil, false)
+	if err == nil {
+		s.manifest.at, s.manifest.next = at, m.Next
+	}
+	return err
+}
+
+// putOldest logs that the journal needs all its files after this one. Without that, nobody would miss the oldest.
+func (s *Store) putOldest(after uint32) error {
+	payload := binary.AppendUvarint(record.Head(nil, record.TypeOldest, 0, 0), uint64(s.j.After(after)))
+	_, err := s.j.Put(&s.manifest.stream, 0, payload, nil, false)
+	return err
+}
+
+// commitManifest is putManifest, and waits for the disk.
+func (s *Store) commitManifest(without []pack.Info) error {
+	if err := s.putOldest(0); err != nil {
+		return err
+	}
+	if err := s.putManifest(without); err != nil {
+		return err
+	}
+	return s.j.Flush()
+}

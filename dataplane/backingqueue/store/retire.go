@@ -1,0 +1,214 @@
+package store
+
+import (
+	"errors"
+	"io/fs"
+	"math"
+	"slices"
+
+	"warren/dataplane/backingqueue/journal"
+	"warren/dataplane/backingqueue/record"
+)
+
+// The journal must be so many times as large as the States and the manifest before a file is retired, since retiring logs them again.
+const (
+	restateShare      = 8
+	restateShareTight = 2
+)
+
+// wholeFile is the hole that a missing file leaves.
+var wholeFile = []record.Hole{{To: math.MaxInt64}}
+
+// keptFiles is how many complete files stay in the journal, which a start reads. The rest of Options.JournalFiles is the packs' slack.
+func (s *Store) keptFiles() int { return (s.o.JournalFiles-1)/4 + 1 }
+
+// retireDue retires the journal files that are too old. While the disk has little room, that can include the current one.
+func (s *Store) retireDue() (worked bool, err error) {
+	keep, share := s.keptFiles(), int64(restateShare)
+	if s.space.tight.Load() {
+		keep, share = 0, restateShareTight
+		if len(s.j.Complete()) == 0 && s.wasteful() {
+			if err := s.j.Turn(); err != nil {
+				return false, err
+			}
+		}
+	}
+	complete := s.j.Complete()
+	for _, f := range complete[:max(0, len(complete)-keep)] {
+		if s.stopping.Load() || s.journalSize() < share*s.restatedSize() {
+			break
+		}
+		if err := s.retire(f); err != nil {
+			return false, err
+		}
+		worked = true
+	}
+	return worked, nil
+}
+
+// hurries says whether files are deleted at once instead of gently: their space is wanted, or the janitor has fallen behind.
+func (s *Store) hurries() bool { return s.space.tight.Load() || len(s.j.Complete()) > s.keptFiles()+1 }
+
+func (s *Store) journalSize() (size int64) {
+	for _, f := range s.j.Files() {
+		size += f.Size
+	}
+	return size
+}
+
+// restatedSize is how many bytes are logged again while all files of the journal are retired once.
+func (s *Store) restatedSize() int64 {
+	size := int64(s.manifest.at.Size)
+	for _, q := range s.all() {
+		q.mu.Lock()
+		size += int64(q.stateSize)
+		q.mu.Unlock()
+	}
+	return size
+}
+
+// retire takes the oldest file out of the journal. It becomes a pack if it has messages that are alive, and is deleted otherwise.
+// Nothing of it is read or copied.
+func (s *Store) retire(f journal.FileInfo) error {
+	if !s.packing.Load() {
+		return s.retireToSegments(f)
+	}
+	if err := s.j.Full(); err != nil {
+		return err
+	}
+	queues := s.all()
+	alive := make([]record.Location, 0, f.Live)
+	for _, q := range queues {
+		alive = q.appendAlive(alive, f.ID)
+	}
+	if err := s.supersede(f.ID, queues); err != nil {
+		return err
+	}
+	if len(alive) == 0 {
+		return s.j.Drop(f.ID, s.hurries())
+	}
+	err := s.j.HandOver(f.ID, func(path string, frames record.Frames, damaged bool) error {
+		id, err := s.packs.Adopt(path, frames, f.Size, alive)
+		if err != nil {
+			return err
+		}
+		if damaged {
+			s.packs.MarkDamaged(id)
+		}
+		s.relocate(id, alive, func(i int) (file, off uint32) { return f.ID, alive[i].Off })
+		return nil
+	})
+	if errors.Is(err, fs.ErrNotExist) && s.j.Missing(f.ID) { // the next attempt finds nothing alive
+		return s.condemnIn(f.ID, wholeFile, queues)
+	} else if err != nil {
+		return err
+	}
+	return s.commitManifest(nil)
+}
+
+// supersede makes sure that later files durably say all that the oldest journal file does, apart from its messages. That includes
+// the removals because of which a message was not found alive just before.
+func (s *Store) supersede(file uint32, queues []*queue) error {
+	if err := s.restate(queues, file); err != nil {
+		return err
+	}
+	if s.manifest.at.File <= file {
+		if err := s.putManifest(nil); err != nil {
+			return err
+		}
+	}
+	if err := s.putOldest(file); err != nil {
+		return err
+	}
+	return s.j.Flush()
+}
+
+// restate logs the State of the queues that have no exact one behind a journal file.
+func (s *Store) restate(queues []*queue, file uint32) (err error) {
+	for _, q := range queues {
+		q.mu.Lock()
+		if q.durable && !q.gone && (q.stateFile <= file || !q.stateExact) {
+			err = q.putState()
+		}
+		q.mu.Unlock()
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// span bounds the positions of the messages that a queue has put into one journal file.
+type span struct {
+	file        uint32
+	first, last uint64
+}
+
+// noteJournaled extends the spans. A queue's records go to ever newer files.
+func (q *queue) noteJournaled(file uint32, seq uint64) {
+	if n := len(q.spans); n > 0 && q.spans[n-1].file == file {
+		s := &q.spans[n-1]
+		s.first, s.last = min(s.first, seq), max(s.last, seq)
+		return
+	}
+	q.spans = slices.DeleteFunc(q.spans, func(s span) bool { return !q.st.j.Has(s.file) })
+	q.spans = append(q.spans, span{file, seq, seq})
+}
+
+// appendAlive appends the messages that the queue holds in a complete journal file.
+func (q *queue) appendAlive(alive []record.Location, file uint32) []record.Location {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	within := span{first: math.MaxUint64}
+	for _, s := range q.spans {
+		if s.file == file {
+			within.first, within.last = min(within.first, s.first), max(within.last, s.last)
+		}
+	}
+	visited := 0
+	for seq, ok := q.idx.next(within.first); ok && seq <= within.last && !q.gone; seq, ok = q.idx.next(seq + 1) {
+		c, bit, _ := q.idx.at(seq)
+		if it := c.item(bit); it.file == file {
+			ref, number := c.origin(bit)
+			alive = append(alive, record.Location{Queue: q.id, Seq: seq, Ref: ref, Number: number, Off: it.off, Size: it.size, Body: it.body})
+		}
+		visited++
+		if visited%settleStep == 0 { // the queue's owner may be waiting
+			q.mu.Unlock()
+			q.mu.Lock()
+		}
+	}
+	return alive
+}
+
+// eachLocked visits the locations of the queues that exist, each under its queue's lock.
+func (s *Store) eachLocked(locations []record.Location, visit func(q *queue, i int)) {
+	for from, to := 0, 0; from < len(locations); from = to {
+		for to < min(len(locations), from+settleStep) && locations[to].Queue == locations[from].Queue {
+			to++
+		}
+		q := s.lookup(locations[from].Queue)
+		if q == nil {
+			continue
+		}
+		q.mu.Lock()
+		for i := from; i < to; i++ {
+			visit(q, i)
+		}
+		q.freeRest()
+		q.mu.Unlock()
+	}
+}
+
+// relocate tells the queues that their messages are in a new pack, but for those that have left their old places meanwhile.
+func (s *Store) relocate(pack uint32, locations []record.Location, oldPlace func(i int) (file, off uint32)) {
+	s.eachLocked(locations, func(q *queue, i int) {
+		l := locations[i]
+		file, off := oldPlace(i)
+		if it, ok := q.idx.get(l.Seq); ok && it.file == file && it.off == off {
+			s.packs.Hold(pack, int64(l.Size))
+			q.move(l.Seq, slot{file: pack, off: l.Off, size: l.Size, body: l.Body})
+			q.free(it.slot)
+		}
+	})
+}

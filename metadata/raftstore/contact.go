@@ -9,6 +9,9 @@ func (s *Store) SinceLeader() (since time.Duration, ever bool) {
 		return 0, true
 	}
 	last := s.raft.LastContact()
+	if heard := s.trans.lastHeartbeat.Load(); heard != nil && heard.After(last) {
+		last = *heard // Raft may be waiting for the disk
+	}
 	if last.IsZero() {
 		return 0, false
 	}

@@ -11,7 +11,7 @@ import (
 	"warren/retry"
 )
 
-// Raft's timeouts are those of nodes that are near each other. This file stretches them by the measured round trips,
+// Raft's timeouts are those of nodes that are near each other. This file stretches them by the measured round trips and writes,
 // and keeps the leadership near the majority (docs/design/metadata.md, Distance).
 
 const (
@@ -25,6 +25,11 @@ const (
 
 func (s *Store) roundTrip(node string) time.Duration {
 	return s.cfg.RoundTrip(node).Truncate(distanceStep)
+}
+
+// voteWrites is how long this node's disk takes for a vote, which is three writes.
+func (s *Store) voteWrites() time.Duration {
+	return min(3*s.disk.usualWrite().Truncate(distanceStep), raftTimeout)
 }
 
 // adaptTimeouts runs until the Store is closed. Raft sends a heartbeat only when the last one is answered, and a
@@ -45,11 +50,13 @@ func (s *Store) adaptTimeouts() {
 		toLeader := farthest
 		if leader, _ := s.Leader(); leader != "" {
 			toLeader = s.roundTrip(leader)
+			s.trans.voteTime.Store(0)
 		}
+		vote := max(s.voteWrites(), time.Duration(s.trans.voteTime.Load()).Truncate(distanceStep))
 		was := s.raft.ReloadableConfig()
 		now := was
-		now.HeartbeatTimeout = s.cfg.HeartbeatTimeout + 2*toLeader
-		now.ElectionTimeout = s.cfg.HeartbeatTimeout + 2*max(farthest, toLeader)
+		now.HeartbeatTimeout = s.cfg.HeartbeatTimeout + 2*toLeader + s.voteWrites()
+		now.ElectionTimeout = s.cfg.HeartbeatTimeout + 2*max(farthest, toLeader) + s.voteWrites() + vote
 		if now == was {
 			continue
 		}

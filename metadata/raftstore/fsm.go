@@ -23,7 +23,10 @@ type Subscriber func(index uint64, at time.Time, changes []state.Change)
 // order; mu alone guards the state, so that callbacks may read it.
 type fsm struct {
 	// mark is given an image of the state before a command that crosses a multiple of markEvery. It must not block.
-	mark   func(index uint64, image *state.Image)
+	mark func(index uint64, image *state.Image)
+	// restoring is called before a snapshot, which is on the disk, replaces the state.
+	restoring func() error
+
 	notify sync.Mutex
 	subs   []Subscriber
 
@@ -124,6 +127,11 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	st, err := state.Load(data)
 	if err != nil {
 		return fmt.Errorf("restore metadata: %w", err)
+	}
+	if f.restoring != nil {
+		if err := f.restoring(); err != nil {
+			return fmt.Errorf("fit the metadata log to its snapshot: %w", err)
+		}
 	}
 	f.notify.Lock()
 	defer f.notify.Unlock()

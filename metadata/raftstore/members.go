@@ -248,6 +248,10 @@ func (s *Store) StepDown(ctx context.Context, to []string) error {
 
 // transfer hands leadership to a member. Raft refuses that for a moment after it has answered an earlier attempt.
 func (s *Store) transfer(ctx context.Context, to Member) error {
+	term := s.raft.CurrentTerm()
+	if before, _ := s.transfers.Swap(to.Name, term); before == term {
+		return s.askToStand(ctx, to)
+	}
 	for {
 		err := s.await(ctx, func() raft.Future {
 			return s.raft.LeadershipTransferToServer(raft.ServerID(to.Name), raft.ServerAddress(to.Addr))
@@ -259,6 +263,23 @@ func (s *Store) transfer(ctx context.Context, to Member) error {
 			return err
 		}
 	}
+}
+
+// askToStand has a member start an election, without bringing its log up to date first. A second transfer to a member that
+// takes no entries would block inside hashicorp/raft, which then refuses every change whenever this node leads.
+func (s *Store) askToStand(ctx context.Context, to Member) error {
+	ctx, cancel := context.WithTimeout(ctx, s.raft.ReloadableConfig().ElectionTimeout)
+	defer cancel()
+	s.trans.aside(func() {
+		req := &raft.TimeoutNowRequest{RPCHeader: s.header()}
+		if s.trans.TimeoutNow(raft.ServerID(to.Name), raft.ServerAddress(to.Addr), req, &raft.TimeoutNowResponse{}) != nil {
+			cancel()
+		}
+	})
+	if !retry.Until(ctx, func() bool { return !s.IsLeader() }) {
+		return fmt.Errorf("%s has not taken over", to.Name)
+	}
+	return nil
 }
 
 // Yield is what a node does last before it stops in good order, when others go on: where they would lose their majority by

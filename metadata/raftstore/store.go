@@ -142,10 +142,11 @@ type Store struct {
 	verifications verifications
 	answerer      atomic.Pointer[answerer]
 
-	leading leading
-	nudges  chan nudge
-	over    *atomic.Bool // Close was called; see sink
-	mute    atomic.Bool  // what the others hear is not on disk: they hear nothing
+	leading   leading
+	transfers sync.Map // by member: the last term in which Raft was asked to hand it the leadership
+	nudges    chan nudge
+	over      *atomic.Bool // Close was called; see sink
+	mute      atomic.Bool  // what the others hear is not on disk: they hear nothing
 }
 
 // Open starts the node's part of the group, and forms the cluster if Dir is empty and no peer has one. It returns before
@@ -167,6 +168,7 @@ func Open(cfg Config) (*Store, error) {
 		slots: make(chan struct{}, maxInFlight), urgentSlots: make(chan struct{}, maxUrgent), nudges: make(chan nudge, 1)}
 	disk.damaged = s.noteDamage
 	s.fsm.mark = s.markLater
+	s.fsm.restoring = s.dropStaleEntries
 	s.leading.init()
 	s.promises.until = map[string]time.Time{}
 	s.cluster.id = cfg.Cluster
@@ -203,7 +205,7 @@ func (s *Store) start(hlog hclog.Logger) error {
 	s.trans.distant.lease, s.trans.distant.roundTrip = s.cfg.LeaderLease, s.cfg.RoundTrip
 	s.trans.gate.set(!empty || s.cfg.Join, empty)
 	s.trans.gate.hold(s.cfg.Hold && !empty)
-	if s.raft, err = raft.NewRaft(rc, s.fsm, s.logs, s.disk, s.disk, s.trans); err != nil {
+	if s.raft, err = raft.NewRaft(rc, s.fsm, s.logs, &orderedVotes{StableStore: s.disk}, s.disk, s.trans); err != nil {
 		return errors.Join(fmt.Errorf("start raft: %w", err), s.trans.close())
 	}
 	s.Subscribe(s.raiseWatermark())
@@ -418,7 +420,9 @@ func (s *Store) ElectNow(dead string) bool {
 		}
 	}
 	if rank > 0 {
-		s.wg.Go(func() { s.standLater(dead, time.Duration(rank)*(s.cfg.StandPause+s.roundTrip(nextVoter(ms, dead)))) })
+		s.wg.Go(func() {
+			s.standLater(dead, time.Duration(rank)*(s.cfg.StandPause+s.voteWrites()+s.roundTrip(nextVoter(ms, dead))))
+		})
 		return false
 	}
 	s.log.Info("metadata leader is dead or silent; starting an election", "dead", dead)

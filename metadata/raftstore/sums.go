@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -52,8 +54,9 @@ func splitSum(extensions []byte) (own, sum []byte) {
 // checked is a Disk with checksums.
 type checked struct {
 	Disk
-	dir    string // for messages
-	writes writes
+	dir     string // for messages
+	writes  writes
+	appends [2]atomic.Int64 // how long the last ones took
 	// copyOnly: no earlier version will read the disk, so that terms and votes need to be written once only.
 	copyOnly bool
 	// damaged is told of an entry that cannot be believed. It must not block. May be nil.
@@ -72,7 +75,16 @@ func (s *checked) StoreLogs(logs []*raft.Log) error {
 		with.Extensions = bytes.Join([][]byte{own, entrySum(l, own)}, sumMark)
 		out[i] = &with
 	}
-	return s.writes.run(func() error { return s.Disk.StoreLogs(out) })
+	began := time.Now()
+	err := s.writes.run(func() error { return s.Disk.StoreLogs(out) })
+	before := s.appends[0].Swap(int64(time.Since(began)))
+	s.appends[1].Store(before)
+	return err
+}
+
+// usualWrite is how long a synced write takes. One that has met a stall does not count.
+func (s *checked) usualWrite() time.Duration {
+	return time.Duration(min(s.appends[0].Load(), s.appends[1].Load()))
 }
 
 // GetLog implements raft.LogStore. The error is raft.ErrLogNotFound, or a *DamageError.
@@ -157,7 +169,7 @@ func (s *checked) DeleteRange(first, last uint64) error {
 func sumKey(key []byte) []byte { return append(bytes.Clone(key), ".sum"...) }
 
 // stableKeys are those of hashicorp/raft, in the order in which it first writes them.
-var stableKeys = []string{"CurrentTerm", "LastVoteTerm", "LastVoteCand"}
+var stableKeys = []string{"CurrentTerm", voteTermKey, voteCandidateKey}
 
 // repairStable compares the values with their copies, and says which differed. If older is true, an earlier version may have written
 // since, which leaves the copies as they were: then the copies are renewed. Else they are right, unless their checksum does not fit.

@@ -72,13 +72,18 @@ type transport struct {
 	done       chan struct{}
 	distant    distantFollowers
 
-	// Raft handles heartbeats on goroutines that its Shutdown does not wait for, and they may write its term.
+	heard         chan raft.RPC // a heartbeat that is answered, and that Raft has yet to take
+	lastHeartbeat atomic.Pointer[time.Time]
+	offered       position     // the end of the last snapshot that a leader has sent
+	voteTime      atomic.Int64 // how long the last vote for this node took, while there is no leader
+
 	mu         sync.Mutex // orders the start of a heartbeat and the closing of stop
 	heartbeats sync.WaitGroup
 }
 
 func newTransport(n *raft.NetworkTransport, configured func() bool) *transport {
 	t := &transport{NetworkTransport: n, configured: configured, out: make(chan raft.RPC), stop: make(chan struct{}), done: make(chan struct{})}
+	t.heard = make(chan raft.RPC, 1)
 	t.distant.last, t.distant.roundTrip = map[raft.ServerID]*heartbeat{}, func(string) time.Duration { return 0 }
 	return t
 }
@@ -97,7 +102,14 @@ func (t *transport) run() {
 		case rpc := <-t.NetworkTransport.Consumer():
 			if err := t.refuses(rpc.Command); err != nil {
 				rpc.Respond(nil, err)
-			} else if !t.answersOldSnapshot(rpc) && !t.put(rpc) {
+				continue
+			}
+			t.amend(rpc.Command)
+			if !t.answersOldSnapshot(rpc) && !t.put(rpc) {
+				return
+			}
+		case rpc := <-t.heard:
+			if !t.put(rpc) {
 				return
 			}
 		case <-t.stop:
@@ -133,50 +145,17 @@ func (t *transport) refuses(cmd any) error {
 	return nil
 }
 
-// SetHeartbeatHandler implements raft.Transport. Heartbeats take a way of their own; a node that heeded those of a cluster which has
-// not let it in would remember their term, and count as one that has data.
-func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
-	if handle == nil {
-		t.NetworkTransport.SetHeartbeatHandler(nil)
-		return
-	}
-	t.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
-		if err := t.refuses(rpc.Command); err != nil {
-			rpc.Respond(nil, err)
-			return
-		}
-		if !t.beginHeartbeat() {
-			rpc.Respond(nil, raft.ErrTransportShutdown)
-			return
-		}
-		defer t.heartbeats.Done()
-		handle(rpc)
-	})
-}
-
-// beginHeartbeat counts a heartbeat that close has to wait for, unless that has begun.
-func (t *transport) beginHeartbeat() bool {
+// aside runs f, which sends a heartbeat, on a goroutine that close waits for; false: the transport is closed.
+func (t *transport) aside(f func()) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	select {
 	case <-t.stop:
 		return false
 	default:
-		t.heartbeats.Add(1)
+		t.heartbeats.Go(f)
 		return true
 	}
-}
-
-// aside runs f, which sends a heartbeat, on a goroutine that close waits for; false: the transport is closed.
-func (t *transport) aside(f func()) bool {
-	if !t.beginHeartbeat() {
-		return false
-	}
-	go func() {
-		defer t.heartbeats.Done()
-		f()
-	}()
-	return true
 }
 
 func (t *transport) put(rpc raft.RPC) bool {
@@ -193,7 +172,12 @@ func (t *transport) RequestVote(id raft.ServerID, to raft.ServerAddress, args *r
 	if t.gate.isHeld() {
 		return errHeld
 	}
-	return pastDeadConnections(func() error { return t.NetworkTransport.RequestVote(id, to, args, resp) })
+	began := time.Now()
+	err := pastDeadConnections(func() error { return t.NetworkTransport.RequestVote(id, to, args, resp) })
+	if err == nil && resp.Granted {
+		t.voteTime.Store(int64(time.Since(began)))
+	}
+	return err
 }
 
 // RequestPreVote implements raft.WithPreVote.

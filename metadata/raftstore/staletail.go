@@ -1,0 +1,47 @@
+package raftstore
+
+import (
+	"errors"
+
+	"github.com/hashicorp/raft"
+)
+
+// A follower's log may end in entries that were never committed. hashicorp/raft keeps them when it installs a snapshot, and
+// goes on trusting them. This file adds the rules of the Raft paper that it lacks.
+
+// position names an entry.
+type position struct{ index, term uint64 }
+
+// amend changes a leader's request so that Raft neither commits a stale tail nor judges the request by it. Only run calls it.
+func (t *transport) amend(cmd any) {
+	switch req := cmd.(type) {
+	case *raft.InstallSnapshotRequest:
+		t.offered = position{req.LastLogIndex, req.LastLogTerm}
+	case *raft.AppendEntriesRequest:
+		req.LeaderCommitIndex = min(req.LeaderCommitIndex, req.PrevLogEntry+uint64(len(req.Entries)))
+		previous := position{req.PrevLogEntry, req.PrevLogTerm}
+		if previous == t.offered && previous.index <= t.raft.Load().AppliedIndex() {
+			req.PrevLogEntry, req.PrevLogTerm = 0, 0 // what is applied matches the log of every later leader
+		}
+	}
+}
+
+// dropStaleEntries deletes the log up to the newest snapshot, unless it leads to that snapshot. As leader, this node would send
+// those entries to a follower that is far behind.
+func (s *Store) dropStaleEntries() error {
+	snapshots, err := s.disk.List()
+	if err != nil || len(snapshots) == 0 {
+		return err
+	}
+	newest := snapshots[0]
+	first, err := s.logs.FirstIndex()
+	if err != nil || first == 0 || first > newest.Index {
+		return err
+	}
+	var entry raft.Log
+	err = s.logs.GetLog(newest.Index, &entry)
+	if errors.Is(err, raft.ErrLogNotFound) || err == nil && entry.Term != newest.Term {
+		return s.logs.DeleteRange(first, newest.Index)
+	}
+	return err
+}

@@ -92,6 +92,9 @@ func lossOf(f info.Figures) string {
 }
 
 func (e *examination) awaited(q *state.Queue) string {
+	if node := q.Fallback(); node != "" {
+		return "waits for a complete copy; after warren.recovery_wait, the unsynchronised mirror on " + node + " is promoted instead"
+	}
 	running := e.nodesThat(info.Node.Running)
 	standsBy := func(p state.Place) bool { return slices.Contains(running, p.Node) && q.Vouches(p.Node) }
 	if i := slices.IndexFunc(q.LastSynchronised, standsBy); i >= 0 && !q.Type.ByMajority() && !slices.Contains(running, q.Master) {

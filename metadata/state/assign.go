@@ -191,6 +191,7 @@ func (s *State) awaitsFailedMaster(q *Queue, reason Reason) bool {
 func (q *Queue) promote(node string, loss bool) {
 	q.Status, q.Master = QueueRunning, node
 	q.Unwritten, q.Written, q.Empty, q.Torn = nil, false, nil, nil
+	q.Fallbacks = nil
 	q.Epoch++
 	m := q.member(node)
 	m.Synchronised, m.Leaving = true, false // the master is what the others are measured by

@@ -94,6 +94,8 @@ type DownNode struct {
 	Incarnation uint64 `msgpack:"i"`
 	Reason      Reason `msgpack:"r"`
 	Fenced      bool   `msgpack:"f"`
+	// Answers (FeatureRelease6): the node runs and can be reached, so it is about to rejoin.
+	Answers bool `msgpack:"a,omitempty"`
 }
 
 // NodesDown closes all incarnations that were found gone together (metadata.md, Commands): for all queues at once their

@@ -24,6 +24,7 @@ var laterFields = map[string]bool{
 	"MirrorUnsynchronised.UnlessLast": true,
 	"MirrorUnsynchronised.Unwritten":  true,
 	"MirrorUnsynchronised.Written":    true,
+	"DownNode.Answers":                true,
 	"RecoverQueue.Compared":           true,
 	"RecoverQueue.Next":               true,
 	"RecoverQueue.Proven":             true,

@@ -54,8 +54,11 @@ type ClaimSalvage struct {
 func (*CountLateEnd) number() uint16 { return numCountLateEnd }
 func (*ClaimSalvage) number() uint16 { return numClaimSalvage }
 
-// AwaitsRecovery says whether a queue is down and will continue by itself, since a node is up whose copy vouches for it.
-func (q *Queue) AwaitsRecovery() bool {
+// AwaitsRecovery says whether a queue is down and will continue by itself.
+func (q *Queue) AwaitsRecovery() bool { return q.hasCandidate() || q.Fallback() != "" }
+
+// hasCandidate says whether a queue is down, and a node is up whose copy vouches for it.
+func (q *Queue) hasCandidate() bool {
 	return q.Status == QueueDown && slices.ContainsFunc(q.Members, func(m Member) bool {
 		return m.State == MemberJoining && q.Vouches(m.Node)
 	})

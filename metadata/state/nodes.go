@@ -23,7 +23,7 @@ func (s *State) nodeUp(index uint64, c *NodeUp) Result {
 		replaced = old.Incarnation
 	}
 	if known && old.Status.Up() {
-		s.closeNodes(index, []DownNode{{Node: old.Name, Incarnation: old.Incarnation, Reason: ReasonFailure, Fenced: replaced == 0}})
+		s.closeNodes(index, []DownNode{{Node: old.Name, Incarnation: old.Incarnation, Reason: ReasonFailure, Fenced: replaced == 0, Answers: true}})
 	}
 	draining := known && old.Draining
 	s.putNode(&Node{Name: c.Node, Incarnation: c.Incarnation, Addresses: c.Addresses, Versions: c.Versions,
@@ -114,7 +114,9 @@ func (s *State) closeInQueue(index uint64, was *Queue, down []DownNode) {
 	}
 	q.Members = kept
 	if masterGone != nil {
-		s.succeed(q, q.always(masterGone.Reason) && !s.awaitsFailedMaster(q, masterGone.Reason), was.vouching)
+		always := q.always(masterGone.Reason) && !s.awaitsFailedMaster(q, masterGone.Reason)
+		deferred := always && s.deferPromotion(q, was, down)
+		s.succeed(q, always && !deferred, was.vouching)
 		if q.Status == QueueDown && !q.Durable && !slices.ContainsFunc(was.View(), func(v ViewMember) bool {
 			return closed(down, v.Node, v.Incarnation) == nil
 		}) {

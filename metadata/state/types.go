@@ -288,6 +288,8 @@ type Queue struct {
 	LateSalvaged uint64     `msgpack:"salv,omitempty"`
 	// Missed (FeatureRelease5) are the nodes that were in Empty when it last continued with a loss. Their stores may return.
 	Missed []string `msgpack:"miss,omitempty"`
+	// Fallbacks (FeatureRelease6) are the unsynchronised mirrors, oldest first, whose promotion waits for a complete copy.
+	Fallbacks []string `msgpack:"fall,omitempty"`
 	// Recovered: the queue is older than a recovery of its cluster, so it may lack what the lost nodes had confirmed.
 	Recovered bool `msgpack:"rc,omitempty"`
 	// LastLossEpoch is the epoch of the last promotion that counted a loss; 0: none.

@@ -15,6 +15,9 @@ type entry struct {
 	timer   *time.Timer // of the next attempt to recover the queue
 	stands  bool        // as a candidate
 	attempt uint64      // grows with each record
+
+	fallbackEpoch uint64
+	fallbackAt    time.Duration // when the wait for a complete copy ends in that epoch
 }
 
 func (e *entry) start() error {
@@ -67,6 +70,9 @@ func (e *entry) recover() error {
 			return err
 		}
 	}
+	if c.q.Fallback() == c.host.cfg.Self.Name {
+		e.fallBack()
+	}
 	noted := c.host.enabled(state.FeatureUnwritten)
 	last, waits := mastership.UnwrittenTurn(c.q, c.host.cfg.Self.Name, noted)
 	if c.unwritten && waits {
@@ -89,6 +95,18 @@ func (e *entry) recover() error {
 	}
 	e.proposeRecovery(0, report)
 	return nil
+}
+
+// fallBack has this unsynchronised copy promoted, as its policy allows, unless a complete one returns in time.
+func (e *entry) fallBack() {
+	c, wait := e.c, e.c.host.cfg.RecoveryWait
+	if e.fallbackEpoch != c.q.Epoch { // a further record does not lengthen the wait
+		e.fallbackEpoch, e.fallbackAt = c.q.Epoch, c.host.age()+wait
+		c.log.Warn("queue waits for a complete copy whose node answers; otherwise this unsynchronised mirror is promoted", "after", wait)
+	}
+	self := c.host.cfg.Self
+	cmd := &state.PromoteMirror{Queue: c.q.ID, Epoch: c.q.Epoch, Node: self.Name, Incarnation: self.Incarnation}
+	e.proposeRecovery(e.fallbackAt-c.host.age(), cmd)
 }
 
 // stand makes this copy a candidate. It was last synchronised in that incarnation of its node.

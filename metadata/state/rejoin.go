@@ -1,0 +1,40 @@
+package state
+
+import "slices"
+
+// A policy may allow the promotion of an unsynchronised mirror. That is put off while a complete copy is about to return
+// (docs/design/verdicts.md, A complete copy that returns).
+
+// deferPromotion notes the mirrors that the policy would promote with a loss, if the queue should wait instead. q has just lost
+// its master by down, and was is its record before that.
+func (s *State) deferPromotion(q, was *Queue, down []DownNode) (deferred bool) {
+	if !q.Durable || synchronisedUp(q) > 0 || !s.FeatureEnabled(FeatureRelease6) {
+		return false
+	}
+	returns := func(complete Place) bool {
+		m := q.member(complete.Node)
+		if m == nil {
+			return false
+		}
+		d := closed(down, m.Node, m.Incarnation)
+		return m.State != MemberAway || d != nil && d.Answers
+	}
+	if !slices.ContainsFunc(slices.Concat(was.vouching(), was.Reserve), returns) {
+		return false
+	}
+	for _, m := range q.byAge(MemberUp) {
+		q.Fallbacks = append(q.Fallbacks, m.Node)
+	}
+	return true
+}
+
+// Fallback is the node whose unsynchronised copy continues the queue unless a complete one returns in time. It is "" if there is
+// none, or if a complete copy is back.
+func (q *Queue) Fallback() string {
+	for _, node := range q.Fallbacks {
+		if m := q.member(node); m != nil && m.State == MemberJoining && q.always(ReasonFailure) && !q.hasCandidate() {
+			return node
+		}
+	}
+	return ""
+}

@@ -124,8 +124,8 @@ func (t *Transport) LacksRoute(node string) bool { return t.seeksDetours.Load() 
 // watchRoute has another route sought if the link is broken or congested. It does not wait.
 func (p *peer) watchRoute() {
 	broken := p.failing()
-	if broken && p.t.seeksDetours.Load() {
-		p.exerciseOthers()
+	if (broken || p.trips.overdue(detourAfter/2)) && p.t.seeksDetours.Load() {
+		p.exerciseOthers(broken)
 	}
 	if !broken && !p.trips.congested() || !p.t.seeksDetours.Load() || p.searching.Swap(true) {
 		return

@@ -50,9 +50,12 @@ func (t *Transport) Quality(node string) (sound, lossy bool) {
 	return !l.loss.Doubtful(), l.loss.Lossy()
 }
 
+// fullPacket is more bytes than a packet of Ethernet holds.
+const fullPacket = 1500
+
 // exerciseOthers sends packets on this node's other links when one fails. The fault may be its own, and an idle link shows its
-// losses too late.
-func (p *peer) exerciseOthers() {
+// losses or a wrong MTU too late. A full packet finds the second, and the series of small ones the first.
+func (p *peer) exerciseOthers(series bool) {
 	if _, err := p.t.live(p.node); err != nil {
 		return
 	}
@@ -62,7 +65,10 @@ func (p *peer) exerciseOthers() {
 				defer other.exercising.Store(false)
 				ctx, cancel := context.WithTimeout(p.t.ctx, lossPause)
 				defer cancel()
-				_, _ = callTrain(ctx, p.t, other.node) // the kernel counts what is lost
+				_, _ = p.t.Call(ctx, other.node, callEcho, make([]byte, fullPacket))
+				if series {
+					_, _ = callTrain(ctx, p.t, other.node) // the kernel counts what is lost
+				}
 			})
 		}
 	}

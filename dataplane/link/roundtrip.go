@@ -54,6 +54,14 @@ func (r *roundTrips) ping(s *session) (silence time.Duration) {
 	return now.Sub(r.heard)
 }
 
+// overdue says whether the ping that is under way has taken so much longer than the quickest. Bytes may still arrive, when only
+// this node's direction stands still.
+func (r *roundTrips) overdue(by time.Duration) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.session != 0 && time.Since(r.sent) > by+time.Duration(r.least.Load())
+}
+
 // congested says whether the ping that is under way, or else the last one, has taken far longer than the quickest.
 func (r *roundTrips) congested() bool {
 	r.mu.Lock()

@@ -159,7 +159,7 @@ func (d deadlineReader) Read(b []byte) (int, error) {
 	d.s.awaited = time.Now()
 	if !d.s.silent.Load() {
 		_ = d.s.conn.SetReadDeadline(d.s.awaited.Add(d.s.t.cfg.Timeout))
-		if d.s.silent.Load() { // closed in between: the closeTimeout's deadline was overwritten
+		if d.s.silent.Load() { // closed in between: the deadline of the close was overwritten
 			_ = d.s.conn.SetReadDeadline(time.Now().Add(closeTimeout))
 		}
 	}

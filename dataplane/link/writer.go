@@ -155,7 +155,7 @@ func (s *session) writeLoop() error {
 		}
 		if done {
 			if cw, ok := s.conn.Conn.(interface{ CloseWrite() error }); ok {
-				// The reader goes on until the peer has read everything and closes, or the closeTimeout is over:
+				// The reader goes on until the peer has read everything and closes, or closeTimeout has passed:
 				// closing now, with bytes unread, would send RST and could destroy the goodbye.
 				return cw.CloseWrite()
 			}

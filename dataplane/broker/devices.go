@@ -31,7 +31,7 @@ func (inc *incarnation) devicesConfig() devices.Config {
 	return devices.Config{
 		Log: inc.log, Self: inc.self, Node: deviceNode{sessionNode{inc}}, Links: n.links, Routes: inc.routes, Queues: inc.proxies,
 		Sessions: inc.sessions, WillGrace: n.cfg.MQTT.WillGrace, Dropped: &n.DroppedQoS0, LastDropped: &n.LastDroppedQoS0,
-		Go: inc.tasks.Go, Pager: n.Alarms.Pager, Accounts: n.Accounts,
+		Go: inc.tasks.Go, Pager: n.Alarms.Pager, Accounts: n.Accounts, Stalls: n.detector.Stalls(),
 	}
 }
 

@@ -43,6 +43,8 @@ func (inc *incarnation) hostConfig(again bool) queuehost.Config {
 		Pools:          n.Alarms.Pools,
 		Held:           n.relay.Held,
 		Limping:        n.detector.Limping,
+		KeepsMirrors:   n.detector.KeepsMirrors,
+		Stalls:         n.detector.Stalls(),
 		Deaths:         &n.Traffic.Deaths,
 		RetainedLimit:  n.cfg.MQTT.RetainedLimit, RetainedBytes: n.cfg.MQTT.RetainedBytes,
 		WillGrace: n.cfg.MQTT.WillGrace, Behind: func() bool { return n.Paused() != "" || !inc.stall.passed() },
@@ -148,7 +150,7 @@ func (inc *incarnation) sessionConfig() session.Config {
 		Log: inc.log, Self: inc.self, Node: sessionNode{inc}, Routes: inc.routes, Queues: inc.proxies, ReplyWindow: consumerWindow.Count,
 		Traffic: inc.node.Traffic, Peek: inc.peek, ReadStream: inc.readStream, AwaitsCopy: inc.awaitsCopy,
 		Tap: inc.tap, Event: inc.node.Events.Publish, EventVhost: cfg.EventExchangeVhost(),
-		Declare: cfg.DeclareNode(), Pools: inc.node.Alarms.Pools, Pager: inc.node.Alarms.Pager,
+		Declare: cfg.DeclareNode(), Pools: inc.node.Alarms.Pools, Pager: inc.node.Alarms.Pager, Stalls: inc.node.detector.Stalls(),
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"warren/dataplane/broker/storage"
 	"warren/dataplane/link"
 	"warren/metadata/detector"
 	"warren/metadata/forecast"
@@ -194,7 +195,12 @@ func (n *Node) DialLimit() time.Duration {
 }
 
 // DiskTrouble says why this node's disk keeps it from doing its part; "" if it does not.
-func (n *Node) DiskTrouble() string { return n.storage.Unfit(n.meta.Stalled()) }
+func (n *Node) DiskTrouble() string {
+	if n.meta.Stalled() > storage.Timeout {
+		return cmp.Or(n.storage.Failure(), detector.DiskStalls)
+	}
+	return n.storage.Failure()
+}
 
 // Unwritable is why this node's disk took no write when it was last tried; nil if it did.
 func (n *Node) Unwritable() error { return n.storage.Unwritable() }

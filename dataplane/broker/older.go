@@ -2,6 +2,7 @@ package broker
 
 import (
 	"warren/dataplane/link"
+	"warren/metadata/detector"
 	"warren/metadata/state"
 )
 
@@ -14,6 +15,7 @@ func (n *Node) acceptsV1(proto link.Proto) bool {
 
 // followFlags ends what the node does for older ones, as soon as the cluster can have none.
 func (n *Node) followFlags(s *state.State) {
+	n.detector.SetFlags(detector.Flags{Links: s.FeatureEnabled(state.FeatureRelease5), Reports: s.FeatureEnabled(state.FeatureRelease6)})
 	if s.FeatureEnabled(state.FeatureIdentity) {
 		n.identified.Store(true)
 	}

@@ -158,7 +158,7 @@ func (n *Node) openMetadata() (err error) {
 	n.detector = detector.New(detector.Config{
 		Self: n.cfg.Node, Incarnation: id.Incarnation, Before: n.data.Before(), Clock: n.machine.BootTime,
 		Time: n.machine.Now().UnixMilli() + id.TimeAhead, Network: n.peers, Raft: group, Events: n, Timing: n.cfg.detectorTiming(), Logger: n.log,
-		Unfit: func() string { return n.storage.Unfit(group.Stalled()) }, Yield: n.host.Yield, RoundTrip: n.links.RoundTrip,
+		Disk: judgedDisk{n}, Yield: n.host.Yield, RoundTrip: n.links.RoundTrip,
 		CatchUp: func(ctx context.Context) error { return group.CatchUp(ctx) }, Stored: func() uint64 { return group.Stored() },
 		Links: judgedLinks{n},
 	})
@@ -186,7 +186,7 @@ func (n *Node) openMetadata() (err error) {
 			disk = raftstore.Guarded(disk, n.anchor.Check)
 			return raftstore.Retrying(disk, func() bool { return n.storage.Store().MakeRoom() }, n.log), nil
 		},
-		Stalled: n.storage.Stalled,
+		Stalled: n.storage.Stalled, StalledAlone: n.detector.StalledAlone,
 		Damaged: func(error) { // the next start finds the damage and mends it
 			n.next.CompareAndSwap(uint32(NextNothing), uint32(NextNode))
 			n.Stop()
@@ -214,7 +214,7 @@ func (n *Node) openParts() {
 	n.relay = relay.New(n.log, n.links, here.relay)
 	n.Proposer = proposer.New(proposer.Config{
 		Self: n.cfg.Node, Log: n.log, Metadata: guardQuotas(n.meta, n.cfg.Quotas), Links: n.links, Up: here.context,
-		Nodes: peerProgress{n.detector, n.meta},
+		Nodes: peerProgress{n.detector, n.meta}, Stalls: n.detector.Stalls(),
 		Settle: func(ctx context.Context) error {
 			if s := n.Clients.Server(); s != nil {
 				return s.Settle(ctx)

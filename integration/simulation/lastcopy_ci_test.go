@@ -109,20 +109,17 @@ func TestStagedEmptyQueueIsStored(t *testing.T) {
 // has, though the record names it as the last master.
 func TestStagedMirrorContinuesFromItsDisk(t *testing.T) {
 	stageOn(t, 3, func(t *testing.T, c *Cluster) {
-		mirror, master, third := c.roles()
+		mirror, master, _ := c.roles()
 		must(t, setPolicy(mirror, placed(master, mirror)))
 		c.fill(master, "q", 1)
 		master.seesInSync(1)
-		must(t, third.Stop())
 		mend := c.paths(master.touches, refusing)
 		master.takes("0", false)
-		c.logs("declaring nodes down")    // it is committed when there is a majority again
-		time.Sleep(10 * time.Millisecond) // and stands in the log before anything else
-		_ = mirror.Stop()                 // it cannot tell anybody
+		c.logs("copy is promoted")
+		_ = mirror.Stop() // it still waits for the leases of the master, and has not acted
 		master.Kill()
 		mend()
 		mirror.Start()
-		third.Start()
 		mirror.sees("q", "has its master there", func(q info.Queue) bool {
 			return strings.Contains(c.log.text(), "queue is running again") && q.State != "down"
 		})

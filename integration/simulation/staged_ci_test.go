@@ -58,7 +58,7 @@ func TestStagedJoinWithoutMajority(t *testing.T) {
 	})
 }
 
-// A mirror cannot be dropped while the metadata have no majority. The attempts do not lengthen the time for which it is kept out.
+// A master that reaches no majority blames no mirror, so none is kept out when the links return.
 func TestStagedDropWithoutMajority(t *testing.T) {
 	stageOn(t, 3, func(t *testing.T, c *Cluster) {
 		master, mirror, third := c.roles()
@@ -69,9 +69,9 @@ func TestStagedDropWithoutMajority(t *testing.T) {
 		third.Kill()
 		mend := c.paths(mirror.touches, refusing)
 		send(t, ch, 1)
-		c.logs(`(?s)(taking it out of the view.*){4}`)
-		if strings.Count(c.log.text(), "back_in=5s") != strings.Count(c.log.text(), "back_in=") {
-			t.Error("the mirror's pause has grown, though it never left")
+		time.Sleep(30 * time.Second)
+		if strings.Contains(c.log.text(), "taking it out of the view") {
+			t.Error("the master has tried to drop its mirror")
 		}
 		mend()
 		master.seesInSync(1)

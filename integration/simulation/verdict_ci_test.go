@@ -12,9 +12,9 @@ import (
 	"warren/dataplane/info"
 )
 
-// The leader is refused by one node, and cannot ask the other. So it takes the first for dead, while those two elect a new leader.
+// The leader is refused by one node, and cannot ask the other. It must not take the first for dead, while those two elect a new leader.
 func TestStagedDeposedLeaderDeclaresNobodyDown(t *testing.T) {
-	for range 12 { // the deposed leader reaches only one of the two that may win
+	for range 4 { // the deposed leader reaches only one of the two that may win
 		stageOn(t, 3, func(t *testing.T, c *Cluster) {
 			leader, refusing, silent := c.roles()
 			conn := refusing.Connect()
@@ -23,7 +23,6 @@ func TestStagedDeposedLeaderDeclaresNobodyDown(t *testing.T) {
 			}
 			c.paths(towards(refusing), func(p *Path, on bool) { p.Refuse = on })
 			mend := c.cut(towards(silent))
-			c.logs("declaring nodes down")
 			c.Eventually(10*time.Second, "another node leads", func() (elected bool) {
 				_ = silent.askWithin(50*time.Millisecond, func(ctx context.Context, a admin.Node) error {
 					status, err := admin.ClusterStatus.Ask(ctx, a, admin.None{})

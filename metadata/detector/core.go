@@ -28,16 +28,27 @@ const sentKept = 256
 
 // core is what this node knows. It is pure: now, the caller's clock, is an argument of everything that needs it.
 type core struct {
-	self           string
-	incarnation    uint64
-	before         uint64 // own incarnations up to this one have ended
-	t              Timing
-	started        time.Duration
-	lastTick       time.Duration
-	led            time.Duration // when this node last knew a leader, or was not up
-	inMinority     bool          // as of the last tick, at which the node has paused for it
-	hunger         hunger
+	self        string
+	incarnation uint64
+	before      uint64 // own incarnations up to this one have ended
+	t           Timing
+	started     time.Duration
+	lastTick    time.Duration
+	led         time.Duration // when this node last knew a leader, or was not up
+	inMinority  bool          // as of the last tick, at which the node has paused for it
+	hunger      hunger
+	disk        diskState
+	flags       Flags
+	elected     time.Duration // when it began to lead
+	electedIn   uint64
+
+	// These are as of the last tick.
 	unsound, lossy []string // as in its heartbeats
+	own            report
+	outside        map[string]int  // for how many ticks each node has been in no sound majority
+	limping        map[string]bool // those that lossy links keep out
+	carried        uint64
+	busyUntil      time.Duration
 
 	seq  uint64
 	sent [sentKept]time.Duration // by seq modulo sentKept
@@ -61,6 +72,10 @@ type peer struct {
 	leaseOf     uint64        // incarnation of the granter
 	leaseUntil  time.Duration
 	pausesBy    time.Duration // see noteDown
+
+	pausedSince  time.Duration // since when it has said so, without a break of contact
+	greetedUntil time.Duration // so long it counts as answering on new connections
+	refusal      refusal
 }
 
 func newCore(self string, incarnation uint64, t Timing, now time.Duration) *core {
@@ -94,6 +109,13 @@ func (c *core) compose(now time.Duration, to string, leader string, term, applie
 	h := heartbeat{Incarnation: c.incarnation, Over: c.before, Seq: c.seq, Leader: leader, Term: term, Applied: applied, Ask: ask}
 	h.Grant, h.Interval, h.Paused = c.t.Grant.Milliseconds(), c.t.Interval.Milliseconds(), c.inMinority
 	h.Unsound, h.Lossy = c.unsound, c.lossy
+	if c.flags.Reports {
+		r := c.own
+		if age := now - c.disk.proved; c.disk.proved != 0 && age < c.stallLimit() {
+			r.ProofAge = max(age, 1)
+		}
+		h.Report = &r
+	}
 	p := c.peer(now, to)
 	if p.ever {
 		h.HeardOf, h.Heard = p.incarnation, p.lastSeq
@@ -123,6 +145,9 @@ func (c *core) hear(now time.Duration, from string, h heartbeat) (reply bool) {
 	reply = h.Ask || !p.ever || h.Incarnation > p.incarnation
 	if h.Incarnation > p.incarnation {
 		p.lastSeq = 0
+	}
+	if !p.last.Paused || h.Incarnation > p.incarnation || !c.reached(now, from) {
+		p.pausedSince = now
 	}
 	p.ever, p.incarnation, p.heard = true, h.Incarnation, now
 	if h.Seq > p.lastSeq {
@@ -247,6 +272,7 @@ func (c *core) setNode(now time.Duration, n *state.Node) (deposed bool) {
 	p := c.peer(now, n.Name)
 	if n.Status.Up() && (old == nil || !old.Status.Up() || old.Incarnation != n.Incarnation) {
 		p.heard, p.answered = max(p.heard, now), max(p.answered, now) // its time begins with its NodeUp
+		p.pausedSince = now
 	}
 	if !n.Status.Up() && old != nil && old.Status.Up() {
 		c.noteDown(now, n.Name, p)
@@ -266,6 +292,7 @@ func (c *core) wake(now time.Duration) (stalled time.Duration) {
 	if gap <= 2*c.t.Interval {
 		return 0
 	}
+	c.disk.unproven = now // a write that was under way has had no time to return
 	for _, p := range c.peers {
 		p.heard += gap - c.t.Interval
 		p.answered += gap - c.t.Interval

@@ -3,18 +3,19 @@ package detector
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"warren/metadata/state"
 	"warren/retry"
 )
 
-// Verdict is what a dial to a node's inter-node listener came to.
-type Verdict uint8
+// DialResult is what a dial to a node's inter-node listener came to.
+type DialResult uint8
 
 const (
 	// NoAnswer: neither accepted nor refused, in time.
-	NoAnswer Verdict = iota
+	NoAnswer DialResult = iota
 	// Accepted: something listens, so the process may live, even if it is paused.
 	Accepted
 	// Refused: nothing listens there, or a firewall says so. It is a reason to give a node up, not a proof that it has ended.
@@ -22,7 +23,7 @@ const (
 )
 
 // String is the word used in logs.
-func (v Verdict) String() string {
+func (v DialResult) String() string {
 	switch v {
 	case Accepted:
 		return "accepted"
@@ -36,57 +37,145 @@ func (v Verdict) String() string {
 // before its listener.
 var crashPauses = [...]time.Duration{0, 10 * time.Millisecond, 40 * time.Millisecond, 150 * time.Millisecond, 400 * time.Millisecond}
 
-// crashed says whether a node's process seems to be gone: this node, and every voter that can be asked, are refused a connection.
-// Nobody is asked if the incarnation is known to have ended.
-func (d *Detector) crashed(ctx context.Context, of state.Place) bool {
-	for _, pause := range crashPauses {
-		if !retry.Sleep(ctx, pause) {
-			return false
-		}
-		if d.knowsEnd(of) || d.refusedByAll(ctx, of.Node) {
-			return true
-		}
-	}
-	return false
+// refusal says how many voters an incarnation has refused a connection, while it has let none wait or in.
+type refusal struct {
+	of     state.Place
+	at     time.Duration // when they began to dial
+	voters int
 }
 
-func (d *Detector) refusedByAll(ctx context.Context, node string) bool {
+// LinkEnded is the node's report that its connection to another node ended by FIN or RST, not by a timeout of its own.
+func (d *Detector) LinkEnded(node string, incarnation uint64) {
+	of := state.Place{Node: node, Incarnation: incarnation}
+	leader, _ := d.cfg.Raft.Leader()
+	switch {
+	case d.cfg.Raft.IsLeader():
+		d.HandleReport(of)
+	case leader == node:
+		d.startOnce("check the leader", func(ctx context.Context) {
+			if d.crashed(d.awaitRefusal(ctx, of)) {
+				d.cfg.Raft.ElectNow(node)
+			}
+		})
+	case leader != "":
+		d.cfg.Network.Report(leader, of)
+	}
+}
+
+// HandleReport takes another node's Report: the leader checks whether the process is gone.
+func (d *Detector) HandleReport(of state.Place) {
+	of.Incarnation = d.upIncarnation(of.Node)
+	if of.Incarnation == 0 || of.Node == d.cfg.Self || !d.cfg.Raft.IsLeader() {
+		return
+	}
+	d.startOnce("check "+of.Node, func(ctx context.Context) {
+		if r := d.checkCrash(ctx, of); d.crashed(r) {
+			d.noteRefusals(append(d.dialOthers(ctx, of.Node), r)...)
+			d.declare(d.condemnAbsent())
+		}
+	})
+}
+
+// HandleAskDial answers another node's AskDial.
+func (d *Detector) HandleAskDial(ctx context.Context, node string) DialResult {
 	ctx, cancel := context.WithTimeout(ctx, d.cfg.Timing.Dial+2*d.cfg.RoundTrip(node))
 	defer cancel()
-	if d.cfg.Network.Dial(ctx, node) != Refused {
-		return false
+	return d.cfg.Network.Dial(ctx, node)
+}
+
+// crashed says whether the evidence of a crash is enough for a verdict.
+func (d *Detector) crashed(r refusal) bool {
+	return evidence{ended: d.knowsEnd(r.of), refusedBy: r.voters}.verdict(d.group().majority()) != stays
+}
+
+// awaitRefusal has the voters dial a node a few times. Nobody is asked if the incarnation is known to have ended.
+func (d *Detector) awaitRefusal(ctx context.Context, of state.Place) refusal {
+	r := refusal{of: of}
+	for _, pause := range crashPauses {
+		if d.crashed(r) || !retry.Sleep(ctx, pause) || d.knowsEnd(of) {
+			break
+		}
+		r = d.dialFromAll(ctx, of)
 	}
-	var wg sync.WaitGroup
-	var mu sync.Mutex
-	refused := true
-	for _, v := range d.cfg.Raft.Voters() {
-		if v == node || v == d.cfg.Self {
+	return r
+}
+
+func (d *Detector) dialFromAll(ctx context.Context, of state.Place) refusal {
+	r := refusal{of: of, at: d.cfg.Clock()}
+	ctx, cancel := context.WithTimeout(ctx, d.cfg.Timing.Dial+2*d.cfg.RoundTrip(of.Node))
+	defer cancel()
+	if d.cfg.Network.Dial(ctx, of.Node) != Refused {
+		return r
+	}
+	var asking sync.WaitGroup
+	var refused atomic.Int64
+	var doubted atomic.Bool
+	for _, voter := range d.cfg.Raft.Voters() {
+		switch voter {
+		case of.Node:
+		case d.cfg.Self:
+			refused.Add(1)
+		default:
+			asking.Go(func() {
+				switch result, err := d.cfg.Network.AskDial(ctx, voter, of.Node); {
+				case err != nil: // a voter that cannot be asked counts for neither side
+				case result == Refused:
+					refused.Add(1)
+				default:
+					doubted.Store(true)
+				}
+			})
+		}
+	}
+	asking.Wait()
+	if !doubted.Load() {
+		r.voters = int(refused.Load())
+	}
+	return r
+}
+
+// dialOthers finds the nodes that died with one, so that they are declared down together.
+func (d *Detector) dialOthers(ctx context.Context, not string) []refusal {
+	names := d.peerNames()
+	refusals := make([]refusal, len(names))
+	var dialing sync.WaitGroup
+	for i, name := range names {
+		of := state.Place{Node: name, Incarnation: d.upIncarnation(name)}
+		if of.Incarnation == 0 || name == not {
 			continue
 		}
-		wg.Go(func() {
-			verdict, err := d.cfg.Network.AskDial(ctx, v, node)
-			if err != nil {
-				return // it cannot be asked
+		dialing.Go(func() {
+			refusals[i] = d.dialFromAll(ctx, of)
+			if d.crashed(refusals[i]) {
+				d.seekProof(ctx, of)
 			}
-			mu.Lock()
-			defer mu.Unlock()
-			refused = refused && verdict == Refused
 		})
 	}
-	wg.Wait()
-	return refused
+	dialing.Wait()
+	return refusals
+}
+
+func (d *Detector) noteRefusals(refusals ...refusal) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, r := range refusals {
+		if r.voters > 0 {
+			d.core.peer(r.at, r.of.Node).refusal = r
+		}
+	}
+	d.wake()
 }
 
 // proofWait is how long a node that seems to be gone is waited for to be proved dead: its connections end one after the other.
 const proofWait = 250 * time.Millisecond
 
-// seemsGone says whether an incarnation is to be given up at once. If so it has looked for a proof of its end, which down finds.
-func (d *Detector) seemsGone(ctx context.Context, of state.Place) bool {
-	if !d.crashed(ctx, of) {
-		return false
+// checkCrash is awaitRefusal, and looks for a proof of the end of an incarnation that seems to have crashed.
+func (d *Detector) checkCrash(ctx context.Context, of state.Place) refusal {
+	r := d.awaitRefusal(ctx, of)
+	if d.crashed(r) {
+		d.seekProof(ctx, of)
 	}
-	d.seekProof(ctx, of)
-	return true
+	return r
 }
 
 // seekProof waits a moment until this node or another one knows for certain that an incarnation has ended.

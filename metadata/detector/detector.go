@@ -1,9 +1,7 @@
 package detector
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"log/slog"
 	"slices"
 	"sync"
@@ -11,6 +9,7 @@ import (
 	"time"
 
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 // Network is how the detector reaches the other nodes.
@@ -20,12 +19,14 @@ type Network interface {
 	// Report tells a node's HandleReport that this node's link to that incarnation ended. It must not block.
 	Report(to string, of state.Place)
 	// Dial tries the inter-node listener of a node.
-	Dial(ctx context.Context, node string) Verdict
+	Dial(ctx context.Context, node string) DialResult
+	// Greet says whether a node's process completes the handshake of a new connection.
+	Greet(ctx context.Context, node string) bool
 	// AskEnded asks another node whether it knows that an incarnation has ended for certain (its HandleAskEnded); an error if that node
 	// cannot be asked.
 	AskEnded(ctx context.Context, via string, of state.Place) (bool, error)
 	// AskDial has another node try it (its HandleAskDial); an error if that node cannot be asked.
-	AskDial(ctx context.Context, via, node string) (Verdict, error)
+	AskDial(ctx context.Context, via, node string) (DialResult, error)
 }
 
 // Raft is what the detector needs of the metadata group; metadata/raftstore's Store fits with little around it.
@@ -63,9 +64,8 @@ type Config struct {
 	Network Network
 	Raft    Raft
 	Events  Events
-	// Unfit says why this node cannot do its part at present, as when its disk hangs; "" if it can. While it cannot, it is silent, so that
-	// the others go on without it, and paused. May be nil.
-	Unfit func() string
+	Disk    Disk
+	Links   Links
 	// CatchUp returns when this node has applied all that the leader has. A paused node waits for that. May be nil.
 	CatchUp func(context.Context) error
 	// Stored is the last entry of this node's Raft log, applied or not. May be nil.
@@ -74,10 +74,8 @@ type Config struct {
 	Yield func(time.Duration)
 	// RoundTrip is the measured round trip to a node. May be nil.
 	RoundTrip func(node string) time.Duration
-	// Links may be nil. Only silence counts then.
-	Links  Links
-	Timing Timing // zero: DefaultTiming
-	Logger *slog.Logger
+	Timing    Timing // zero: DefaultTiming
+	Logger    *slog.Logger
 }
 
 // Detector is one node's failure detector. Its methods may be called from any goroutine.
@@ -87,21 +85,26 @@ type Detector struct {
 	work chan func(context.Context) // for the loop's helpers
 	idle sync.WaitGroup
 
-	mu       sync.RWMutex
-	core     *core
-	time     sharedTime
-	paused   string
-	closing  map[state.Place]bool // being declared down, or checked
-	limping  map[string]bool      // as of the last tick
-	deposed  uint64
-	electing bool
-	heard    chan struct{} // closed and replaced at each heartbeat
-	applied  uint64        // the index of the last command that it has taken
-	taken    chan struct{} // closed and replaced at each command
+	mu      sync.RWMutex
+	core    *core
+	time    sharedTime
+	paused  string
+	deposed uint64
+	heard   chan struct{} // closed and replaced at each heartbeat
+	applied uint64        // the index of the last command that it has taken
+	taken   chan struct{} // closed and replaced at each command
 
+	underWay sync.Map // the names of tasks, and the incarnations that are being declared down
+
+	// Only Run's goroutine uses these.
 	resumption resumption
-	outside    outside
-	starving   atomic.Bool
+	backoff    int           // ticks until the next election or forecast
+	waited     time.Duration // for the disks, in the present stall
+
+	// These are results of the last tick.
+	mute, keepMirrors atomic.Bool
+	stalledAlone      atomic.Int64
+	diskStalls        retry.Stalls
 
 	stalls stalls
 	events sync.Mutex // one event at a time
@@ -122,7 +125,7 @@ func New(cfg Config) *Detector {
 	core.before = cfg.Before
 	core.end(cfg.Self, cfg.Before)
 	d := &Detector{cfg: cfg, log: cfg.Logger, core: core,
-		work: make(chan func(context.Context), 64), closing: map[state.Place]bool{}, heard: make(chan struct{}), taken: make(chan struct{})}
+		work: make(chan func(context.Context), 64), heard: make(chan struct{}), taken: make(chan struct{})}
 	d.stalls.ticked.Store(int64(cfg.Clock()))
 	d.time.ahead.Store(cfg.Time - cfg.Clock().Milliseconds())
 	return d
@@ -161,61 +164,42 @@ func (d *Detector) start(fn func(context.Context)) bool {
 	}
 }
 
-func (d *Detector) tick() {
-	now := d.cfg.Clock()
-	d.noteTick(now)
-	leads := d.cfg.Raft.IsLeader()
-	voters, stored := d.cfg.Raft.Voters(), d.stored()
-	leader, term := d.cfg.Raft.Leader()
-	d.mu.Lock()
-	if gap := d.core.wake(now); gap > 0 {
-		d.log.Warn("this process was suspended", "gap", gap)
-	}
-	for _, v := range voters {
-		if v != d.cfg.Self {
-			d.core.peer(now, v)
-		}
-	}
-	var down []state.DownNode
-	if leads {
-		silent := slices.DeleteFunc(d.core.silent(now), func(n state.DownNode) bool { return d.core.misjudged(now, n.Node, voters) })
-		down = append(d.core.superseded(), silent...)
-	}
-	why, late := cmp.Or(d.core.minority(now, voters, term), d.core.leaderless(now, voters, leader)), d.core.late(now)
-	paused, starved := d.paused != "", d.noteHunger(now, stored, term)
-	d.core.inMinority = paused && why != ""
-	d.mu.Unlock()
-	if late && d.cfg.Yield != nil {
-		d.cfg.Yield(d.cfg.Timing.Interval * 5 / 4) // until after the next tick
-	}
-	down = append(down, d.judgeLinks(now, voters, leader)...)
-	d.beat()
-	d.declare(down)
-	switch unfit := d.unfit(); {
-	case unfit != "":
-		d.setPaused(unfit, "repair or replace this node's disk")
-	case starved != "":
-		d.setPaused(starved, starvedCure)
-	case why == "" && paused && !d.mayResume():
+// startOnce is start, unless the task of that name is under way.
+func (d *Detector) startOnce(name string, fn func(context.Context)) {
+	if !d.claim(name) {
 		return
-	default:
-		d.setPaused(why, MajorityCure)
 	}
-	d.resumption = resumption{}
+	ok := d.start(func(ctx context.Context) {
+		defer d.release(name)
+		fn(ctx)
+	})
+	if !ok {
+		d.release(name)
+	}
+}
+
+func (d *Detector) claim(task any) bool {
+	_, taken := d.underWay.LoadOrStore(task, true)
+	return !taken
+}
+
+func (d *Detector) release(task any) { d.underWay.Delete(task) }
+
+func (d *Detector) peerNames() []string {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	return slices.Clone(d.core.order)
 }
 
 // beat sends every known node a heartbeat.
 func (d *Detector) beat() {
-	d.mu.RLock()
-	to := append([]string(nil), d.core.order...)
-	d.mu.RUnlock()
-	for _, node := range to {
+	for _, node := range d.peerNames() {
 		d.send(node, false)
 	}
 }
 
 func (d *Detector) send(node string, ask bool) {
-	if d.unfit() != "" || d.starving.Load() {
+	if d.mute.Load() || d.cfg.Disk.Failure() != "" {
 		return
 	}
 	leader, term := d.cfg.Raft.Leader()
@@ -229,13 +213,6 @@ func (d *Detector) send(node string, ask bool) {
 	d.mu.Unlock()
 	h.Time = d.time.tell(now)
 	d.cfg.Network.SendHeartbeat(node, h.encode())
-}
-
-func (d *Detector) unfit() string {
-	if d.cfg.Unfit == nil {
-		return ""
-	}
-	return d.cfg.Unfit()
 }
 
 // HandleHeartbeat takes a payload that another node's SendHeartbeat sent. One that cannot be read is dropped and logged.
@@ -263,6 +240,9 @@ func (d *Detector) HandleHeartbeat(from string, payload []byte) {
 	reply := d.core.hear(now, from, h)
 	d.wake()
 	d.mu.Unlock()
+	if h.Report != nil && h.Report.Stalled {
+		d.proveDisk()
+	}
 	if reply || ask {
 		d.send(from, ask)
 	}
@@ -360,159 +340,14 @@ func (d *Detector) Reachable(node string) bool {
 	return node == d.cfg.Self || p != nil && p.ever && d.cfg.Clock()-p.heard < 2*d.cfg.Timing.Interval
 }
 
-// LinkEnded is the node's report that its connection to another node ended by FIN or RST, not by a timeout of its own.
-func (d *Detector) LinkEnded(node string, incarnation uint64) {
-	of := state.Place{Node: node, Incarnation: incarnation}
-	leader, _ := d.cfg.Raft.Leader()
-	switch {
-	case d.cfg.Raft.IsLeader():
-		d.HandleReport(of)
-	case leader == node:
-		d.checkLeader(of)
-	case leader != "":
-		d.cfg.Network.Report(leader, of)
-	}
-}
-
-// HandleReport takes another node's Report: the leader checks whether the process is gone.
-func (d *Detector) HandleReport(of state.Place) {
-	d.mu.RLock()
-	n := d.core.nodes[of.Node]
-	d.mu.RUnlock()
-	if n != nil && !n.Status.Up() {
-		return // it went in good order, or was declared down already
-	}
-	if !d.cfg.Raft.IsLeader() || of.Node == d.cfg.Self || !d.claim(of) {
-		return
-	}
-	reported := of
-	ok := d.start(func(ctx context.Context) {
-		of := state.Place{Node: of.Node, Incarnation: d.current(of)}
-		gone := d.seemsGone(ctx, of)
-		d.release(reported)
-		if gone {
-			d.declare(append(d.alsoCrashed(ctx, of.Node), d.down(of)))
-		}
-	})
-	if !ok {
-		d.release(of)
-	}
-}
-
-// HandleAskDial answers another node's AskDial.
-func (d *Detector) HandleAskDial(ctx context.Context, node string) Verdict {
-	ctx, cancel := context.WithTimeout(ctx, d.cfg.Timing.Dial+2*d.cfg.RoundTrip(node))
-	defer cancel()
-	return d.cfg.Network.Dial(ctx, node)
-}
-
-func (d *Detector) checkLeader(of state.Place) {
-	d.mu.Lock()
-	busy := d.electing
-	d.electing = true
-	d.mu.Unlock()
-	if busy {
-		return
-	}
-	done := func() {
-		d.mu.Lock()
-		d.electing = false
-		d.mu.Unlock()
-	}
-	ok := d.start(func(ctx context.Context) {
-		defer done()
-		if d.crashed(ctx, of) {
-			d.cfg.Raft.ElectNow(of.Node)
-		}
-	})
-	if !ok {
-		done()
-	}
-}
-
-// current is the incarnation to close when the process of the reported one is gone: whichever counts as up.
-func (d *Detector) current(of state.Place) uint64 {
+// upIncarnation is the incarnation of a node that counts as up; 0 if none does.
+func (d *Detector) upIncarnation(node string) uint64 {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	if n := d.core.nodes[of.Node]; n != nil && n.Status.Up() {
+	if n := d.core.nodes[node]; n != nil && n.Status.Up() {
 		return n.Incarnation
 	}
-	return of.Incarnation
-}
-
-// alsoCrashed finds the others that died with a node, so that they are declared down together.
-func (d *Detector) alsoCrashed(ctx context.Context, not string) (down []state.DownNode) {
-	d.mu.RLock()
-	var up []state.Place
-	for _, name := range d.core.order {
-		if n := d.core.nodes[name]; n != nil && n.Status.Up() && name != not && name != d.cfg.Self {
-			up = append(up, state.Place{Node: name, Incarnation: n.Incarnation})
-		}
-	}
-	d.mu.RUnlock()
-	gone := make([]bool, len(up))
-	var wg sync.WaitGroup
-	for i, p := range up {
-		wg.Go(func() {
-			gone[i] = d.refusedByAll(ctx, p.Node)
-			if gone[i] {
-				d.seekProof(ctx, p)
-			}
-		})
-	}
-	wg.Wait()
-	for i, p := range up {
-		if gone[i] {
-			down = append(down, d.down(p))
-		}
-	}
-	return down
-}
-
-func (d *Detector) claim(of state.Place) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.closing[of] {
-		return false
-	}
-	d.closing[of] = true
-	return true
-}
-
-func (d *Detector) release(of state.Place) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	delete(d.closing, of)
-}
-
-// declare proposes NodesDown for those that are not being declared already.
-func (d *Detector) declare(down []state.DownNode) {
-	var mine []state.DownNode
-	for _, n := range down {
-		if d.claim(state.Place{Node: n.Node, Incarnation: n.Incarnation}) {
-			mine = append(mine, n)
-		}
-	}
-	if len(mine) == 0 {
-		return
-	}
-	release := func() {
-		for _, n := range mine {
-			d.release(state.Place{Node: n.Node, Incarnation: n.Incarnation})
-		}
-	}
-	ok := d.start(func(ctx context.Context) {
-		defer release()
-		ctx, cancel := context.WithTimeout(ctx, d.raftTimeout())
-		defer cancel()
-		d.log.Info("declaring nodes down", "nodes", mine)
-		if err := d.cfg.Raft.NodesDown(ctx, mine); err != nil && !errors.Is(err, state.ErrStale) {
-			d.log.Warn("could not declare nodes down", "nodes", mine, "error", err)
-		}
-	})
-	if !ok {
-		release()
-	}
+	return 0
 }
 
 // raftTimeout bounds a request to the metadata group. A distant voter may have to elect its leader first.

@@ -61,7 +61,7 @@ func TestTwoCrashTogether(t *testing.T) {
 		w.node("c").d.noteEnd(state.Place{Node: "d", Incarnation: 1}) // one that knows is enough
 		w.node("a").d.ProcessEnded("b", 1)
 		time.Sleep(10 * time.Second)
-		if got := fmt.Sprint(w.downs()); got != "[d/1 fenced=true b/1 fenced=true ]" {
+		if got := fmt.Sprint(w.downs()); got != "[b/1 fenced=true d/1 fenced=true ]" {
 			t.Errorf("declared %s, want one command for both", got)
 		}
 	})
@@ -140,20 +140,20 @@ func TestPausedNodeIsNotFenced(t *testing.T) {
 func TestOneVoterReachesIt(t *testing.T) {
 	simulate(t, abc, func(t *testing.T, w *world) {
 		a := w.node("a")
-		if a.d.crashed(context.Background(), state.Place{Node: "b", Incarnation: 1}) {
+		if a.d.crashed(a.d.awaitRefusal(t.Context(), places("b")[0])) {
 			t.Error("b lives")
 		}
 		w.with(func() { w.nodes["b"].dead = true })
-		if !a.d.crashed(context.Background(), state.Place{Node: "b", Incarnation: 1}) {
+		if !a.d.crashed(a.d.awaitRefusal(t.Context(), places("b")[0])) {
 			t.Error("b is gone")
 		}
 		w.with(func() { w.cut[[2]string{"c", "b"}] = true }) // c gets no answer, which is no refusal
-		if a.d.crashed(context.Background(), state.Place{Node: "b", Incarnation: 1}) {
+		if a.d.crashed(a.d.awaitRefusal(t.Context(), places("b")[0])) {
 			t.Error("c was not refused")
 		}
 		w.with(func() { w.nodes["c"].frozen = true }) // c cannot be asked
-		if !a.d.crashed(context.Background(), state.Place{Node: "b", Incarnation: 1}) {
-			t.Error("who cannot be asked does not count")
+		if a.d.crashed(a.d.awaitRefusal(t.Context(), places("b")[0])) {
+			t.Error("one voter's word is enough")
 		}
 		w.with(func() { w.nodes["b"].dead, w.nodes["c"].frozen = false, false })
 	})
@@ -253,7 +253,7 @@ func TestFrozenLeader(t *testing.T) {
 			t.Error("a lease outlived ten seconds")
 		}
 		c.wake(later)
-		if down := c.silent(later); len(down) != 0 {
+		if down := c.condemn(later, group{voters: []string{"a"}, leads: true}); len(down) != 0 {
 			t.Errorf("blames %v for its own sleep", down)
 		}
 		// a grant that waited in the socket's buffer all the time
@@ -285,7 +285,7 @@ func TestLeaderCrashes(t *testing.T) {
 		began := time.Now()
 		w.with(func() { w.leader, w.term = "b", 2 })
 		gone := w.node("b").d.Gone(context.Background(), places("a", "b", "c"))
-		if fmt.Sprint(gone) != "[{a 1 failure true}]" || time.Since(began) > 100*time.Millisecond {
+		if fmt.Sprint(gone) != "[{a 1 failure true false}]" || time.Since(began) > 100*time.Millisecond {
 			t.Errorf("gone %v after %v", gone, time.Since(began))
 		}
 	})
@@ -305,11 +305,9 @@ func TestGoneCountsSilenceBefore(t *testing.T) {
 		began := time.Now()
 		time.Sleep(1500 * time.Millisecond)
 		w.with(func() { w.leader, w.term = "b", 2 })
-		ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
-		defer cancel()
-		gone := w.node("b").d.Gone(ctx, places("a", "b", "c"))
+		gone := w.node("b").d.Gone(t.Context(), places("a", "b", "c"))
 		took := time.Since(began)
-		if fmt.Sprint(gone) != "[{a 1 failure false}]" || took > 3*time.Second || took < 2500*time.Millisecond {
+		if fmt.Sprint(gone) != "[{a 1 failure false false}]" || took > 3*time.Second || took < 2500*time.Millisecond {
 			t.Errorf("gone %v after %v", gone, took)
 		}
 	})
@@ -320,18 +318,16 @@ func TestGoneAfterRestart(t *testing.T) {
 	simulate(t, abc, func(t *testing.T, w *world) {
 		w.kill("a")
 		w.kill("b")
-		w.with(func() { w.nodes["c"].frozen = true })
+		w.with(func() { w.nodes["c"].frozen, w.unready = true, true })
 		w.start("a", 2)
 		w.start("b", 2)
 		w.with(func() { w.leader = "a" })
-		ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
-		defer cancel()
 		began := time.Now()
-		gone := w.node("a").d.Gone(ctx, places("a", "b", "c"))
-		if fmt.Sprint(gone) != "[{a 1 failure true} {b 1 failure true} {c 1 failure false}]" {
+		gone := w.node("a").d.Gone(t.Context(), places("a", "b", "c"))
+		if fmt.Sprint(gone) != "[{a 1 failure true true} {b 1 failure true true} {c 1 failure false false}]" {
 			t.Errorf("gone %v", gone)
 		}
-		if took := time.Since(began); took < 2900*time.Millisecond || took > 3*time.Second {
+		if took := time.Since(began); took < 2900*time.Millisecond || took > 3*time.Second+gonePoll {
 			t.Errorf("took %v", took)
 		}
 	})

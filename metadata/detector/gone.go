@@ -2,94 +2,64 @@ package detector
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
 	"warren/metadata/state"
+	"warren/retry"
 )
 
-// Gone judges, for a new leader, which of the incarnations that count as up are gone: those whose process is refused by all, those
-// that a newer incarnation of their node has replaced, and those that do not answer a heartbeat: until ctx ends, or until they
-// were silent for Unreachable and at least two intervals of it since they were asked. It implements metadata/raftstore's Prober.
+// gonePoll is how often a new leader looks at the nodes that have not answered.
+const gonePoll = 10 * time.Millisecond
+
+// Gone returns, for a new leader, those of the incarnations that are to be declared down. It waits until each of the others has
+// answered a heartbeat, or ctx ends. It implements metadata/raftstore's Prober.
 func (d *Detector) Gone(ctx context.Context, up []state.Place) []state.DownNode {
 	then := d.cfg.Clock()
-	verdicts := make([]*state.DownNode, len(up))
-	var wg sync.WaitGroup
-	for i, p := range up {
-		wg.Go(func() { verdicts[i] = d.judge(ctx, then, p) })
-	}
-	wg.Wait()
-	var down []state.DownNode
-	for _, v := range verdicts {
-		if v != nil {
-			down = append(down, *v)
-		}
-	}
-	return down
-}
-
-// down is the record of an incarnation that is given up.
-func (d *Detector) down(of state.Place) state.DownNode {
-	d.mu.RLock()
-	defer d.mu.RUnlock()
-	return d.core.down(of)
-}
-
-func (d *Detector) ownIncarnation() uint64 {
-	d.mu.RLock()
-	defer d.mu.RUnlock()
-	return d.core.incarnation
-}
-
-// judge is nil if the incarnation answers.
-func (d *Detector) judge(ctx context.Context, then time.Duration, p state.Place) *state.DownNode {
-	gone := func() *state.DownNode {
-		down := d.down(p)
-		return &down
-	}
-	if p.Node == d.cfg.Self {
-		if d.ownIncarnation() == p.Incarnation {
-			return nil
-		}
-		return gone()
-	}
-	check, cancel := context.WithCancel(ctx)
-	refused := make(chan bool, 1)
-	var wg sync.WaitGroup
-	defer wg.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	var checks sync.WaitGroup
+	defer checks.Wait()
 	defer cancel()
-	wg.Go(func() { refused <- d.seemsGone(check, p) })
-	ask := time.NewTicker(d.cfg.Timing.Interval)
-	defer ask.Stop()
-	d.mu.Lock()
-	probeTimeout := d.core.probeTimeout(then, p.Node)
-	d.mu.Unlock()
-	silent := time.NewTimer(probeTimeout)
-	defer silent.Stop()
-	d.send(p.Node, true)
+	for _, of := range up {
+		if of.Node != d.cfg.Self {
+			d.send(of.Node, true)
+			checks.Go(func() { d.noteRefusals(d.checkCrash(ctx, of)) })
+		}
+	}
 	for {
 		d.mu.RLock()
-		alive, newer := d.core.heardSince(then, p)
-		heard := d.heard
+		news := d.heard
 		d.mu.RUnlock()
-		switch {
-		case alive:
-			return nil
-		case newer:
-			return gone()
-		}
-		select {
-		case <-heard:
-		case <-ask.C:
-			d.send(p.Node, true)
-		case r := <-refused:
-			if r {
-				return gone()
-			}
-		case <-silent.C:
-			return gone()
-		case <-ctx.Done():
-			return gone()
+		down, open := d.account(then, up)
+		if !open || !retry.SleepOr(ctx, gonePoll, news) {
+			return records(down)
 		}
 	}
+}
+
+// account returns those of the incarnations that are down. open says whether one is neither down nor was heard after then.
+func (d *Detector) account(then time.Duration, up []state.Place) (down []condemned, open bool) {
+	all := d.condemnAbsent()
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	c := d.core
+	for _, of := range up {
+		switch i := slices.IndexFunc(all, func(n condemned) bool { return n.place() == of }); {
+		case i >= 0:
+			down = append(down, all[i])
+		case c.nodes[of.Node] != nil && !c.nodes[of.Node].Status.Up():
+		case of.Node != c.self:
+			open = open || !c.heardSince(then, of)
+		case of.Incarnation != c.incarnation:
+			down = append(down, c.down(then, of, superseded))
+		}
+	}
+	return down, open
+}
+
+// heardSince says whether that incarnation was heard after then.
+func (c *core) heardSince(then time.Duration, of state.Place) bool {
+	p := c.peers[of.Node]
+	return p != nil && p.ever && p.incarnation == of.Incarnation && p.heard > then
 }

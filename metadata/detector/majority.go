@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// maxNamedBytes is how much of a heartbeat each of its lists may take.
-const maxNamedBytes = maxHeartbeat / 3
+// maxNamedBytes is how much of a heartbeat each list of links may take. Version 0.5 reads at most 4 KiB.
+const maxNamedBytes = 4096 / 3
 
 // noteLinks takes the state of this node's own links.
 func (c *core) noteLinks(now time.Duration, sound, lossy map[string]bool) {
@@ -96,18 +96,6 @@ func (c *core) outsiders(now time.Duration, voters []string) map[string]bool {
 		}
 	}
 	return outside
-}
-
-// detourIntervals is for how much longer than others a node may be silent that a majority hears well.
-const detourIntervals = 3
-
-// misjudged says whether a node that is silent to this one is in a sound majority, while this one is in none, or their
-// link may still get a detour.
-func (c *core) misjudged(now time.Duration, node string, voters []string) bool {
-	if len(c.unsound) == 0 || c.soundMajority(now, node, voters) == nil {
-		return false
-	}
-	return c.quiet(now, c.peers[node]) < c.t.Unreachable+detourIntervals*c.t.Interval || c.soundMajority(now, c.self, voters) == nil
 }
 
 // limps says whether this node has a lossy link, and is in no sound majority.

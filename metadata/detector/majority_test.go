@@ -4,7 +4,6 @@ import (
 	"maps"
 	"strings"
 	"testing"
-	"time"
 )
 
 // told is node a, to which the first end of each link has said that it is lossy (a~b) or otherwise unsound (a/b).
@@ -33,22 +32,20 @@ func TestOutsiders(t *testing.T) {
 	for _, tc := range []struct {
 		voters, links string
 		want          map[string]bool
-		misjudgesB    bool
 	}{
-		{"abc", "", nil, false},
-		{"abc", "a~c", nil, false},
-		{"abc", "c~a c~b", map[string]bool{"c": true}, false},
-		{"abc", "a/c b~c", map[string]bool{"c": true}, false},
-		{"abc", "a~b a~c b~c", nil, false},
-		{"abc", "a/b a~c", nil, true},
-		{"abcde", "d/a d/b d/c e~a e~b e~c", map[string]bool{"d": false, "e": true}, false},
-		{"abcde", "e~a e~b", nil, false},
+		{"abc", "", nil},
+		{"abc", "a~c", nil},
+		{"abc", "c~a c~b", map[string]bool{"c": true}},
+		{"abc", "a/c b~c", map[string]bool{"c": true}},
+		{"abc", "a~b a~c b~c", nil},
+		{"abc", "a/b a~c", nil},
+		{"abcde", "d/a d/b d/c e~a e~b e~c", map[string]bool{"d": false, "e": true}},
+		{"abcde", "e~a e~b", nil},
 	} {
 		voters := strings.Split(tc.voters, "")
 		c := told(voters, tc.links)
-		c.peers["b"].answered = -time.Minute
-		if got, misjudges := c.outsiders(0, voters), c.misjudged(0, "b", voters); !maps.Equal(got, tc.want) || misjudges != tc.misjudgesB {
-			t.Errorf("%+v: the outsiders are %v; b is misjudged: %v", tc, got, misjudges)
+		if got := c.outsiders(0, voters); !maps.Equal(got, tc.want) {
+			t.Errorf("%+v: the outsiders are %v", tc, got)
 		}
 	}
 }

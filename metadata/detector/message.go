@@ -3,12 +3,13 @@ package detector
 import (
 	"bytes"
 	"fmt"
+	"time"
 
 	"github.com/vmihailenco/msgpack/v5"
 )
 
 // maxHeartbeat bounds what is decoded.
-const maxHeartbeat = 4096
+const maxHeartbeat = 64 << 10
 
 // heartbeat is the payload between two nodes: a msgpack map, unknown fields are skipped.
 type heartbeat struct {
@@ -38,8 +39,24 @@ type heartbeat struct {
 	// whose link loses many of its packets.
 	Unsound []string `msgpack:"u,omitempty"`
 	Lossy   []string `msgpack:"y,omitempty"`
+	// Report is sent with state.FeatureRelease6.
+	Report *report `msgpack:"r,omitempty"`
 	// Ask: send a heartbeat back at once.
 	Ask bool `msgpack:"k"`
+}
+
+// report is a node's evidence for the verdicts of the others.
+type report struct {
+	// Unheard are the nodes with which it has no two-way contact, and Paused those that tell it that they have paused.
+	Unheard []string `msgpack:"u,omitempty"`
+	Paused  []string `msgpack:"p,omitempty"`
+	// Awaited is Links.Awaited. Busy: its links have carried much lately.
+	Awaited []string `msgpack:"a,omitempty"`
+	Busy    bool     `msgpack:"b,omitempty"`
+	// Stalled: its disk does not answer, and the receiver is to make a test write.
+	Stalled bool `msgpack:"s,omitempty"`
+	// ProofAge is how long ago its last test write ended; 0: it has made none lately.
+	ProofAge time.Duration `msgpack:"d,omitempty"`
 }
 
 func (h *heartbeat) encode() []byte {

@@ -17,16 +17,17 @@ type world struct {
 	t  *testing.T
 	mu sync.Mutex
 
-	nodes  map[string]*simNode
-	names  []string
-	cut    map[[2]string]bool // messages from, to are lost
-	leader string
-	term   uint64
-	skew   time.Duration // of the clocks of nodes that start
-	delay  time.Duration // of heartbeats, beyond the usual
-	log    []string      // NodesDown as proposed
-	st     *state.State
-	index  uint64
+	nodes   map[string]*simNode
+	names   []string
+	cut     map[[2]string]bool // messages from, to are lost
+	leader  string
+	term    uint64
+	unready bool          // the leader takes no command before its first steps
+	skew    time.Duration // of the clocks of nodes that start
+	delay   time.Duration // of heartbeats, beyond the usual
+	log     []string      // NodesDown as proposed
+	st      *state.State
+	index   uint64
 }
 
 type simNode struct {
@@ -39,6 +40,8 @@ type simNode struct {
 	frozen bool // SIGSTOP: dials are accepted, nothing else happens
 	unfit  bool // it says so itself
 	walled bool // a firewall refuses connections in its name, and lets nothing through
+
+	stallsFrom, stallsUntil time.Time // its disk
 
 	deposed []uint64
 	paused  []string
@@ -66,7 +69,8 @@ func (w *world) start(name string, incarnation uint64) { w.startOn(name, incarna
 func (w *world) startOn(name string, incarnation, before uint64) {
 	ctx, cancel := context.WithCancel(context.Background())
 	n := &simNode{w: w, name: name, cancel: cancel, done: make(chan struct{})}
-	n.d = New(Config{Self: name, Incarnation: incarnation, Before: before, Clock: clock, Time: time.Now().Add(w.skew).UnixMilli(), Network: n, Raft: n, Events: n, Unfit: n.why})
+	n.d = New(Config{Self: name, Incarnation: incarnation, Before: before, Clock: clock, Time: time.Now().Add(w.skew).UnixMilli(), Network: n, Raft: n, Events: n, Disk: n, Links: n})
+	n.d.SetFlags(Flags{Links: true, Reports: true})
 	w.mu.Lock()
 	w.nodes[name] = n
 	records := w.st.Nodes()
@@ -124,7 +128,27 @@ func (w *world) downs() []string {
 	return append([]string(nil), w.log...)
 }
 
-func (n *simNode) why() string {
+// Links.
+
+func (n *simNode) Quality(string) (sound, lossy bool) { return true, false }
+func (n *simNode) Traffic() (sent, received uint64)   { return 0, 0 }
+func (n *simNode) Awaited() []string                  { return nil }
+func (n *simNode) BetterWithout([]string) bool        { return true }
+
+// Disk.
+
+func (n *simNode) Stalled() (d time.Duration) {
+	n.w.with(func() {
+		if time.Now().Before(n.stallsUntil) {
+			d = max(0, time.Since(n.stallsFrom))
+		}
+	})
+	return d
+}
+
+func (n *simNode) Answers(context.Context) bool { return n.Stalled() == 0 }
+
+func (n *simNode) Failure() string {
 	n.w.mu.Lock()
 	defer n.w.mu.Unlock()
 	if n.unfit {
@@ -160,7 +184,7 @@ func (n *simNode) Report(to string, of state.Place) {
 	}
 }
 
-func (n *simNode) Dial(ctx context.Context, to string) Verdict {
+func (n *simNode) Dial(ctx context.Context, to string) DialResult {
 	n.w.mu.Lock()
 	t := n.w.nodes[to]
 	cut := n.w.cut[[2]string{n.name, to}]
@@ -176,6 +200,8 @@ func (n *simNode) Dial(ctx context.Context, to string) Verdict {
 	return Accepted
 }
 
+func (n *simNode) Greet(context.Context, string) bool { return false }
+
 func (n *simNode) AskEnded(ctx context.Context, via string, of state.Place) (bool, error) {
 	n.w.mu.Lock()
 	v := n.w.nodes[via]
@@ -188,7 +214,7 @@ func (n *simNode) AskEnded(ctx context.Context, via string, of state.Place) (boo
 	return v.d.HandleAskEnded(ctx, of), nil
 }
 
-func (n *simNode) AskDial(ctx context.Context, via, node string) (Verdict, error) {
+func (n *simNode) AskDial(ctx context.Context, via, node string) (DialResult, error) {
 	n.w.mu.Lock()
 	v := n.w.nodes[via]
 	silent := v.dead || v.frozen || n.w.cut[[2]string{n.name, via}] || n.w.cut[[2]string{via, n.name}]
@@ -222,7 +248,9 @@ func (n *simNode) Applied() uint64 {
 func (n *simNode) Voters() []string { return n.w.names }
 
 func (n *simNode) NodesDown(_ context.Context, down []state.DownNode) error {
-	if !n.IsLeader() {
+	var unready bool
+	n.w.with(func() { unready = n.w.unready })
+	if !n.IsLeader() || unready {
 		return errors.New("not the leader")
 	}
 	r := n.w.propose(&state.NodesDown{Nodes: down})

@@ -13,21 +13,25 @@ const starvedCure = "let the leader open connections to this node: check the fir
 
 // hunger is since when a node has lacked entries and got none.
 type hunger struct {
-	lacking bool
-	stored  uint64
-	since   time.Duration
+	leader string // who has them; "": it lacks none
+	stored uint64
+	since  time.Duration
 }
 
-// starved says why this node, whose log ends at stored, has to fall silent so that the others go on without it; "" if it does not.
-func (c *core) starved(now time.Duration, stored, term uint64) (why string) {
-	leader := c.leaderAhead(now, stored, term)
-	if h := c.hunger; leader == "" || !h.lacking || h.stored != stored {
-		c.hunger = hunger{lacking: leader != "", stored: stored, since: now}
+// noteHunger counts no time in which a disk may be what keeps the entries from this node's log.
+func (c *core) noteHunger(now time.Duration, g group) {
+	if h := c.hunger; h.leader == "" || h.stored != g.stored || c.own.Stalled || c.stallIsShared(now, g) {
+		c.hunger = hunger{stored: g.stored, since: now}
 	}
-	if now-c.hunger.since < starvedAfter {
+	c.hunger.leader = c.leaderAhead(now, g.stored, g.term)
+}
+
+// starved says why this node has to fall silent so that the others go on without it; "" if it does not.
+func (c *core) starved(now time.Duration) (why string) {
+	if c.hunger.leader == "" || now-c.hunger.since < starvedAfter {
 		return ""
 	}
-	return "the leader " + leader + " is heard, but its metadata do not arrive"
+	return "the leader " + c.hunger.leader + " is heard, but its metadata do not arrive"
 }
 
 // leaderAhead is the node that says that it leads and has applied more than stored, if this node counts as up.
@@ -41,20 +45,4 @@ func (c *core) leaderAhead(now time.Duration, stored, term uint64) string {
 		}
 	}
 	return ""
-}
-
-// noteHunger is called at each tick, with d.mu held.
-func (d *Detector) noteHunger(now time.Duration, stored, term uint64) (why string) {
-	if d.cfg.Stored != nil {
-		why = d.core.starved(now, stored, term)
-	}
-	d.starving.Store(why != "")
-	return why
-}
-
-func (d *Detector) stored() uint64 {
-	if d.cfg.Stored == nil {
-		return 0
-	}
-	return d.cfg.Stored()
 }

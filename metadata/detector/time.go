@@ -46,14 +46,14 @@ func (t *sharedTime) tell(now time.Duration) int64 {
 }
 
 // lead says whether this node, which leads, has the cluster's time. Its clock becomes that time if no voter has one to tell: when all
-// were heard, or after probeTimeout. So long it also waits for a prompt heartbeat.
-func (t *sharedTime) lead(now, probeTimeout time.Duration, allHeard bool) bool {
+// were heard, or after timeout. So long it also waits for a prompt heartbeat.
+func (t *sharedTime) lead(now, timeout time.Duration, allHeard bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.led == 0 {
 		t.led = now
 	}
-	if (t.doubt || !t.has.Load() && !allHeard) && now-t.led < probeTimeout {
+	if (t.doubt || !t.has.Load() && !allHeard) && now-t.led < timeout {
 		return false
 	}
 	t.has.Store(true)

@@ -27,9 +27,13 @@ func (s *Store) roundTrip(node string) time.Duration {
 	return s.cfg.RoundTrip(node).Truncate(distanceStep)
 }
 
-// voteWrites is how long this node's disk takes for a vote, which is three writes.
+// voteWrites is how long this node's disk takes for a vote, which has three values.
 func (s *Store) voteWrites() time.Duration {
-	return min(3*s.disk.usualWrite().Truncate(distanceStep), raftTimeout)
+	took := 3 * s.disk.usualWrite()
+	if !s.disk.copyOnly {
+		took *= 2
+	}
+	return min(took.Truncate(distanceStep), raftTimeout)
 }
 
 // adaptTimeouts runs until the Store is closed. Raft sends a heartbeat only when the last one is answered, and a
@@ -55,7 +59,7 @@ func (s *Store) adaptTimeouts() {
 		vote := max(s.voteWrites(), time.Duration(s.trans.voteTime.Load()).Truncate(distanceStep))
 		was := s.raft.ReloadableConfig()
 		now := was
-		now.HeartbeatTimeout = s.cfg.HeartbeatTimeout + 2*toLeader + s.voteWrites()
+		now.HeartbeatTimeout = s.cfg.HeartbeatTimeout + 2*toLeader
 		now.ElectionTimeout = s.cfg.HeartbeatTimeout + 2*max(farthest, toLeader) + s.voteWrites() + vote
 		if now == was {
 			continue

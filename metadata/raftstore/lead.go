@@ -181,9 +181,7 @@ func (s *Store) firstSteps(ctx context.Context) error {
 	if len(up) == 0 || s.cfg.Prober == nil {
 		return nil
 	}
-	probe, cancel := context.WithTimeout(ctx, s.cfg.ProbeTimeout)
-	gone := s.cfg.Prober.Gone(probe, up)
-	cancel()
+	gone := s.cfg.Prober.Gone(ctx, up)
 	if ctx.Err() != nil || len(gone) == 0 {
 		return ctx.Err()
 	}

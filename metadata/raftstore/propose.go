@@ -81,8 +81,8 @@ func leavesOut(cmd state.Command) bool {
 	return state.Urgent(cmd) && !down
 }
 
-// judgesOthers says whether a command declares another node down. That is the leader's verdict, and ends with its leadership: a
-// deposed leader may have judged by the same broken links that have deposed it.
+// judgesOthers says whether a command declares another node down. That is the leader's verdict, and ends with its leadership: its
+// evidence is old after an election, and the next leader gathers its own.
 func (s *Store) judgesOthers(cmd state.Command) bool {
 	down, ok := cmd.(*state.NodesDown)
 	return ok && slices.ContainsFunc(down.Nodes, func(n state.DownNode) bool { return n.Node != s.cfg.Self })

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"warren/metadata/state"
 )
@@ -61,5 +63,17 @@ func TestProposerChecksFeatureFlagsItself(t *testing.T) {
 	_, err := c.at(c.follower()).Propose(t.Context(), cmd)
 	if e, ok := errors.AsType[*state.Error](err); !ok || e.Name != state.FeatureRelease4 {
 		t.Errorf("got %v", err)
+	}
+}
+
+// A verdict that waited for an election rests on old evidence, and the new leader makes its own.
+func TestVerdictIsNotForwarded(t *testing.T) {
+	t.Parallel()
+	p := newPuppet(t)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	err := p.NodesDown(ctx, []state.DownNode{{Node: "another", Incarnation: 1}})
+	if err == nil || !strings.Contains(err.Error(), "only the metadata leader") {
+		t.Errorf("a follower's verdict ends with %v", err)
 	}
 }

@@ -95,7 +95,7 @@ func (s *Store) giveUpWrites(shutDown <-chan struct{}) {
 	if !retries {
 		return
 	}
-	for !s.hangs() {
+	for s.Stalled() <= stallTimeout {
 		select {
 		case <-shutDown:
 			return

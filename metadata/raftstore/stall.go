@@ -13,8 +13,8 @@ import (
 )
 
 // A disk may hang instead of failing: a write does not return, for seconds or for ever. Raft's main loop stands still with it, but a
-// leader's heartbeats go on, so its followers would wait for it as long as the disk hangs. So nothing leaves a node whose disk hangs,
-// and they elect another leader.
+// leader's heartbeats go on, so its followers would wait for it as long as the disk hangs. So nothing leaves a node whose disk hangs
+// while theirs work, and they elect another leader.
 
 // stallTimeout is how long a write may take before the node gives up leading.
 const stallTimeout = 2 * time.Second
@@ -70,7 +70,9 @@ func (s *Store) Stalled() time.Duration {
 	return d
 }
 
-func (s *Store) hangs() bool { return s.Stalled() > stallTimeout }
+func (s *Store) hangs() bool {
+	return s.Stalled() > stallTimeout && (s.cfg.StalledAlone == nil || s.cfg.StalledAlone() > stallTimeout)
+}
 
 // liveConn is a connection to another node that carries nothing while this node's disk hangs.
 type liveConn struct {

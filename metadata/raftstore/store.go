@@ -30,7 +30,7 @@ type Peer struct {
 // of a queue goes through (metadata.md, NodesDown).
 type Prober interface {
 	// Gone returns those of the incarnations that do not answer, ready to be closed in one command. It must answer for the
-	// calling node itself, too. It returns when ctx ends at the latest; who has not answered by then is gone.
+	// calling node itself, too. ctx ends with the leadership.
 	Gone(ctx context.Context, up []state.Place) []state.DownNode
 }
 
@@ -77,6 +77,8 @@ type Config struct {
 	// Stalled is for how long the node's other files have not been written, though they should: a node that cannot write its messages does
 	// not lead. May be nil.
 	Stalled func() time.Duration
+	// StalledAlone is how much of a stall counts, because the others could have gone on meanwhile. Default: all of it.
+	StalledAlone func() time.Duration
 	// Damaged is told, at most once, that the files turned out to be damaged while they are in use. The Store goes on with what it has in
 	// memory; it has to be closed soon, and the next Open fails with a *DamageError. It must not block. May be nil.
 	Damaged func(error)
@@ -93,7 +95,6 @@ type Config struct {
 
 	HeartbeatTimeout  time.Duration // a follower without news of the leader stands for election after 1 to 2 times this; 700 ms
 	LeaderLease       time.Duration // a leader that reaches no majority steps down after this; 500 ms
-	ProbeTimeout      time.Duration // 3 s
 	SnapshotThreshold uint64        // entries between snapshots; 8192
 	TrailingLogs      uint64        // entries kept behind a snapshot; 4096
 	SnapshotInterval  time.Duration // how often to look; 30 s
@@ -232,7 +233,6 @@ func (c Config) withDefaults() Config {
 	def(&c.HeartbeatTimeout, 700*time.Millisecond)
 	def(&c.LeaderLease, min(500*time.Millisecond, c.HeartbeatTimeout))
 	def(&c.StandPause, 150*time.Millisecond)
-	def(&c.ProbeTimeout, 3*time.Second)
 	def(&c.SnapshotInterval, 30*time.Second)
 	def(&c.CompareEvery, 10*time.Minute)
 	if c.SnapshotThreshold == 0 {
@@ -421,7 +421,7 @@ func (s *Store) ElectNow(dead string) bool {
 	}
 	if rank > 0 {
 		s.wg.Go(func() {
-			s.standLater(dead, time.Duration(rank)*(s.cfg.StandPause+s.voteWrites()+s.roundTrip(nextVoter(ms, dead))))
+			s.standLater(dead, time.Duration(rank)*(s.cfg.StandPause+2*s.voteWrites()+s.roundTrip(nextVoter(ms, dead))))
 		})
 		return false
 	}

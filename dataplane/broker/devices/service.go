@@ -16,6 +16,7 @@ import (
 	"warren/dataplane/outgoing"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 // Node is what a Service needs of its node.
@@ -59,6 +60,8 @@ type Config struct {
 	LastDropped *atomic.Int64
 	// Go runs a function on a goroutine that the owner waits for.
 	Go func(func())
+	// Stalls is the time for which the cluster has waited for its disks. It may be nil.
+	Stalls *retry.Stalls
 }
 
 // Service serves devices until its context ends. All methods may be called from any goroutine.

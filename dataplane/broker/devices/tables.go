@@ -46,7 +46,7 @@ func (s *Service) lookup(ctx context.Context, vhost, name string, r queuehost.Lo
 	if _, exists := s.cfg.Routes.Queue(vhost, name); !exists {
 		return a, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	ctx, cancel := s.cfg.Stalls.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	for {
 		a, err = s.tryLookup(ctx, vhost, name, r)

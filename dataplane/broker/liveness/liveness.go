@@ -31,7 +31,7 @@ const (
 type Detector interface {
 	HandleHeartbeat(from string, payload []byte)
 	HandleReport(of state.Place)
-	HandleAskDial(ctx context.Context, node string) detector.Verdict
+	HandleAskDial(ctx context.Context, node string) detector.DialResult
 	HandleAskEnded(ctx context.Context, of state.Place) bool
 	LinkEnded(node string, incarnation uint64)
 	ProcessEnded(node string, incarnation uint64)
@@ -152,7 +152,7 @@ func (p *Peers) Report(to string, of state.Place) {
 }
 
 // Dial implements detector.Network.
-func (p *Peers) Dial(ctx context.Context, node string) detector.Verdict {
+func (p *Peers) Dial(ctx context.Context, node string) detector.DialResult {
 	addr := p.cfg.Address(node)
 	if addr == "" {
 		return detector.NoAnswer
@@ -167,8 +167,18 @@ func (p *Peers) Dial(ctx context.Context, node string) detector.Verdict {
 	return detector.NoAnswer
 }
 
+// Greet implements detector.Network. Raft's listener takes a connection that ends before its first message in silence.
+func (p *Peers) Greet(ctx context.Context, node string) bool {
+	conn, err := p.cfg.Links.DialNode(ctx, node, p.cfg.Address(node), link.ProtoRaft)
+	if err != nil {
+		return false
+	}
+	_ = conn.Close() // the handshake is all that counts
+	return true
+}
+
 // AskDial implements detector.Network.
-func (p *Peers) AskDial(ctx context.Context, via, node string) (detector.Verdict, error) {
+func (p *Peers) AskDial(ctx context.Context, via, node string) (detector.DialResult, error) {
 	b, err := p.cfg.Links.Call(ctx, via, callDial, []byte(node))
 	if err != nil {
 		return detector.NoAnswer, err
@@ -176,7 +186,7 @@ func (p *Peers) AskDial(ctx context.Context, via, node string) (detector.Verdict
 	if len(b) != 1 {
 		return detector.NoAnswer, fmt.Errorf("verdict of %s on %s has %d bytes", via, node, len(b))
 	}
-	return detector.Verdict(b[0]), nil
+	return detector.DialResult(b[0]), nil
 }
 
 // AskEnded implements detector.Network.

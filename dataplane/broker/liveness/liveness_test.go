@@ -45,7 +45,7 @@ func (n *node) LinkEnded(node string, incarnation uint64) {
 func (n *node) ProcessEnded(node string, incarnation uint64) {
 	n.told <- fmt.Sprintf("process %s/%d ended", node, incarnation)
 }
-func (n *node) HandleAskDial(ctx context.Context, node string) detector.Verdict {
+func (n *node) HandleAskDial(ctx context.Context, node string) detector.DialResult {
 	return n.Dial(ctx, node)
 }
 func (n *node) HandleAskEnded(_ context.Context, of state.Place) bool {
@@ -97,7 +97,7 @@ func TestMessages(t *testing.T) {
 	b.expect(t, "a says hello")
 	a.Report("b", state.Place{Node: "x", Incarnation: 300})
 	b.expect(t, "link to x/300 ended")
-	for node, want := range map[string]detector.Verdict{"b": detector.Accepted, "gone": detector.Refused, "unknown": detector.NoAnswer} {
+	for node, want := range map[string]detector.DialResult{"b": detector.Accepted, "gone": detector.Refused, "unknown": detector.NoAnswer} {
 		if got := a.Dial(t.Context(), node); got != want {
 			t.Errorf("dialled %s: %v, want %v", node, got, want)
 		}

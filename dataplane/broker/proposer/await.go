@@ -122,7 +122,7 @@ func (p *Proposer) awaitAll(ctx context.Context, nodes []string, level Level, in
 	if level == Reachable {
 		timeout = time.Until(soon)
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := p.cfg.Stalls.WithTimeout(ctx, timeout)
 	defer cancel()
 	lagging := make([]string, len(nodes))
 	wait := func(i int) {

@@ -15,6 +15,7 @@ import (
 	"warren/dataplane/door"
 	"warren/dataplane/link"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 const (
@@ -69,6 +70,8 @@ type Config struct {
 	Up func() context.Context
 	// Settle returns when this node's clients have lost the rights that its metadata have taken away so far.
 	Settle func(context.Context) error
+	// Stalls is the time for which the cluster has waited for its disks. It may be nil.
+	Stalls *retry.Stalls
 }
 
 // Proposer changes the metadata. Its methods may be called from any goroutine.
@@ -82,6 +85,8 @@ type Proposer struct {
 // New makes a proposer, and answers those of other nodes.
 func New(cfg Config) *Proposer {
 	cfg.Links.HandleCall(callApplied, func(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
+		ctx, cancel := context.WithTimeout(ctx, awaitTimeout) // the caller may have no deadline, and asks again
+		defer cancel()
 		index, _ := binary.Uvarint(body)
 		if err := cfg.Metadata.WaitApplied(ctx, index); err != nil {
 			return nil, err
@@ -105,7 +110,7 @@ func (p *Proposer) during(ctx context.Context, timeout time.Duration) (context.C
 	if up == nil {
 		return nil, nil, ErrNotUp
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := p.cfg.Stalls.WithTimeout(ctx, timeout)
 	stop := context.AfterFunc(up, cancel)
 	return ctx, func() { stop(); cancel() }, nil
 }

@@ -16,6 +16,7 @@ import (
 	"warren/dataplane/queue/protocol"
 	"warren/dataplane/traffic"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 // Metadata is what a Host needs of the metadata.
@@ -107,8 +108,10 @@ type Config struct {
 	Fail func(error)
 
 	Pools memory.Pools
-	// Limping is that of detector.Detector. It may be nil.
-	Limping func(node string) bool
+	// Limping, KeepsMirrors and Stalls are those of detector.Detector. They may be nil.
+	Limping      func(node string) bool
+	KeepsMirrors func() bool
+	Stalls       *retry.Stalls
 	// Held reports whether another node has a shortage. Host.Resume follows then. It may be nil.
 	Held func(node string, queue backingqueue.ID, s memory.Shortage) bool
 

@@ -353,7 +353,7 @@ func (c *queueCopy) carryOut(o *queue.Output) {
 // background runs a proposal of this copy's that nobody waits for.
 func (c *queueCopy) background(what string, f func(context.Context) error) {
 	c.host.chores.Go(func() {
-		ctx, cancel := context.WithTimeout(c.host.ctx, proposeTimeout)
+		ctx, cancel := c.host.cfg.Stalls.WithTimeout(c.host.ctx, proposeTimeout)
 		defer cancel()
 		if err := f(ctx); err != nil && c.host.ctx.Err() == nil {
 			c.log.Warn("could not "+what, "error", err)

@@ -110,8 +110,8 @@ func (s *stall) progress() (p mastership.Progress, ok bool) {
 }
 
 // look checks the ring for progress, and asks the members how far they are if there is none for ha-mirror-timeout. Unless judge is
-// set it only looks for a master that does not act.
-func (s *stall) look(judge bool) error {
+// set it only looks for a master that does not act. With keep, the time does not count against a mirror that the queue needs.
+func (s *stall) look(judge, keep bool) error {
 	if s.vacant() {
 		s.watchVacancy()
 		return nil
@@ -132,6 +132,10 @@ func (s *stall) look(judge bool) error {
 	}
 	now := time.Now()
 	s.lag.Look(now, p)
+	if keep {
+		s.ring.Rest()
+		return nil
+	}
 	timeout := time.Duration(q.Effective.HA().MirrorTimeout) * time.Millisecond
 	if p.Idle() {
 		s.lookAtLeases(timeout)
@@ -228,8 +232,8 @@ func (s *stall) judge(members []state.Member, reports []mastership.Report) error
 	p, ok := s.progress()
 	own := c.watermark()
 	verdict, i := s.ring.Judge(p, c.q.ViewVersion, own.report(), reports)
-	if !ok {
-		return nil // not master any more
+	if !ok || c.host.keepsMirrors() {
+		return nil // it is not master any more, or the fault has turned out to lie elsewhere
 	}
 	switch verdict {
 	case mastership.Drop:

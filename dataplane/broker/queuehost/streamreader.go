@@ -47,7 +47,7 @@ func (h *Host) ReadStream(ctx context.Context, queue uint64, start stream.Start,
 		r.position = stream.Position(start.Value)
 		return r, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	ctx, cancel := h.cfg.Stalls.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	r.start = &startRequest{Queue: queue, Start: start}
 	began := time.Now()

@@ -128,13 +128,36 @@ func (h *Host) watchWhileWaiting() {
 		if len(unused) > 0 {
 			lookedAtCrowd = now
 		}
+		keep := h.keepsMirrors() // as of now, since a copy may be waiting for the disk
 		for _, c := range unused {
-			c.do(func() error { return c.stall.look(!crowded) })
+			c.do(func() error { return c.stall.look(!crowded, keep) })
 		}
 		for _, c := range used {
-			c.do(func() error { return c.stall.look(true) })
+			c.do(func() error { return c.stall.look(true, keep) })
 		}
 	}
+}
+
+func (h *Host) keepsMirrors() bool { return h.cfg.KeepsMirrors != nil && h.cfg.KeepsMirrors() }
+
+// standstill is longer than TCP takes to repair the loss of one packet.
+const standstill = 500 * time.Millisecond
+
+// Awaited are the nodes of the mirrors of those masters whose clients have waited for a standstill.
+func (h *Host) Awaited() (nodes []string) {
+	used, _ := h.watch.usedCopies(nil)
+	now := h.age()
+	for _, c := range used {
+		if since := time.Duration(c.stall.since.Load()); since == 0 || now-since < standstill {
+			continue
+		}
+		for _, m := range mastership.Downstream(c.record.Load()) {
+			if !slices.Contains(nodes, m.Node) {
+				nodes = append(nodes, m.Node)
+			}
+		}
+	}
+	return nodes
 }
 
 // age is the clock of the rings' watches. It is never 0.

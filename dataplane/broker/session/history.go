@@ -118,8 +118,16 @@ func (c *topology) history(ctx context.Context, name string) ([]message.Message,
 // replay gives the destination of a binding the history of its source, and returns when the queues have it safely. As with any publish, a
 // queue that is full may refuse messages.
 func (c *topology) replay(ctx context.Context, history []message.Message, b *state.Binding) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, replayTimeout, replayFailed(b, "a queue did not confirm it within "+replayTimeout.String()))
+	limited, cancel := c.service.cfg.Stalls.WithTimeout(ctx, replayTimeout)
 	defer cancel()
+	err := c.publishHistory(limited, history, b)
+	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+		return replayFailed(b, "a queue did not confirm it within "+replayTimeout.String())
+	}
+	return err
+}
+
+func (c *topology) publishHistory(ctx context.Context, history []message.Message, b *state.Binding) error {
 	confirms := &replayConfirms{done: make(chan struct{})}
 	confirms.open.Store(int64(len(history)) + 1)
 	ch := c.service.cfg.Queues.NewInternalChannel(confirms)

@@ -21,6 +21,7 @@ import (
 	"warren/dataplane/stream"
 	"warren/dataplane/traffic"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 // Node is what sessions need of their node.
@@ -76,6 +77,8 @@ type Config struct {
 	Event func(name string, fields ...any)
 	// EventVhost is the virtual host in which an administrator's binding creates the event exchange.
 	EventVhost string
+	// Stalls is the time for which the cluster has waited for its disks. It may be nil.
+	Stalls *retry.Stalls
 }
 
 // Service carries out what clients ask for during one incarnation of the node. All methods may be called from any goroutine.

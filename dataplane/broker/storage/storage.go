@@ -18,7 +18,7 @@ import (
 	"warren/retry"
 )
 
-// Timeout is how long the disk may leave a write or a read unanswered before the others go on without this node.
+// Timeout is how long the disk may leave a write or a read unanswered before it counts as hanging.
 const Timeout = 5 * time.Second
 
 // Pauses between attempts to use a disk that has failed.
@@ -50,8 +50,6 @@ type Storage struct {
 	store   atomic.Pointer[store.Store]
 	fatal   <-chan error            // why the present store has failed
 	failure atomic.Pointer[failure] // nil: the disk works
-
-	suspension suspension
 
 	disproof atomic.Pointer[failure] // of the last test write; nil: it succeeded
 	proofs   chan (<-chan struct{})  // receiving begins a test write, whose end closes what was received
@@ -113,13 +111,10 @@ func (s *Storage) Note(cause error) {
 	s.failure.CompareAndSwap(nil, &failure{cause, time.Now()})
 }
 
-// Unfit says why a node cannot do its part, "" if it can. stalled is for how long its disk has not answered.
-func (s *Storage) Unfit(stalled time.Duration) string {
+// Failure says why the disk has failed; "" if it has not.
+func (s *Storage) Failure() string {
 	if f := s.failing(); f != nil {
 		return "its disk failed: " + f.err.Error()
-	}
-	if !s.suspension.explains(stalled) && stalled > Timeout {
-		return "its disk does not respond"
 	}
 	return ""
 }

@@ -31,10 +31,10 @@ func TestRecover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		files := vfs.NewMem()
 		s := open(t, files)
-		if s.Unfit(Timeout) != "" || s.Stalled() != 0 {
-			t.Errorf("a disk that works: %q, stalled for %v", s.Unfit(Timeout), s.Stalled())
+		if s.Failure() != "" || s.Stalled() != 0 {
+			t.Errorf("a disk that works: %q, stalled for %v", s.Failure(), s.Stalled())
 		}
-		if why := s.Unfit(Timeout + 1); why != "its disk does not respond" || !s.Hangs(Timeout+1) || s.Hangs(Timeout) {
+		if why := s.Failure(); why != "" || !s.Hangs(Timeout+1) || s.Hangs(Timeout) {
 			t.Errorf("a disk that hangs: %q", why)
 		}
 		q, _, err := s.Store().Open(1, backingqueue.Options{Durable: true})
@@ -64,7 +64,7 @@ func TestRecover(t *testing.T) {
 			if renewed == 1 {
 				return broken
 			}
-			if why := s.Unfit(0); why != "its disk failed: "+cause.Error() || s.Stalled() < 10*time.Second || s.Hangs(time.Hour) {
+			if why := s.Failure(); why != "its disk failed: "+cause.Error() || s.Stalled() < 10*time.Second || s.Hangs(time.Hour) {
 				t.Errorf("while it fails: %q, stalled for %v", why, s.Stalled())
 			}
 			return nil
@@ -72,8 +72,8 @@ func TestRecover(t *testing.T) {
 		if !s.Recover(t.Context(), &DiskError{cause}, func() int64 { return 1 << 20 }, renew) {
 			t.Error("it gave up")
 		}
-		if took := time.Since(began); took != (1+2+4+8+16)*time.Second || renewed != 2 || s.Unfit(0) != "" || s.Stalled() != 0 {
-			t.Errorf("recovered after %v, renewed %d times: %q", took, renewed, s.Unfit(0))
+		if took := time.Since(began); took != (1+2+4+8+16)*time.Second || renewed != 2 || s.Failure() != "" || s.Stalled() != 0 {
+			t.Errorf("recovered after %v, renewed %d times: %q", took, renewed, s.Failure())
 		}
 		if clean, err := s.Close(); !clean || err != nil {
 			t.Errorf("closed: clean %v, %v", clean, err)
@@ -133,7 +133,7 @@ func TestLongFailure(t *testing.T) {
 		defer s.Close()
 		s.Note(errors.New("the cause"))
 		s.Recover(t.Context(), errors.New("a consequence"), func() int64 { return 1 << 20 }, func() error {
-			if why := s.Unfit(0); why != "its disk failed: the cause" || s.Stalled() != time.Since(began) {
+			if why := s.Failure(); why != "its disk failed: the cause" || s.Stalled() != time.Since(began) {
 				t.Errorf("%q, for %v", why, s.Stalled())
 			}
 			if time.Since(began) < 5*time.Minute {
@@ -200,7 +200,7 @@ func TestCloseWithoutAStore(t *testing.T) {
 func TestWrappedDiskError(t *testing.T) {
 	s := New(Config{})
 	s.Note(fmt.Errorf("start: %w", &DiskError{syscall.EIO}))
-	if got := s.Unfit(0); got != "its disk failed: "+syscall.EIO.Error() {
+	if got := s.Failure(); got != "its disk failed: "+syscall.EIO.Error() {
 		t.Errorf("operators read %q", got)
 	}
 }

@@ -1,6 +1,9 @@
 package broker
 
 import (
+	"context"
+	"time"
+
 	"warren/metadata/forecast"
 	"warren/metadata/state"
 )
@@ -8,10 +11,15 @@ import (
 // judgedLinks implements detector.Links.
 type judgedLinks struct{ n *Node }
 
-// Judged implements detector.Links.
-func (l judgedLinks) Judged() (on bool) {
-	l.n.meta.View(func(s *state.State) { on = s.FeatureEnabled(state.FeatureRelease5) })
-	return on
+// Traffic implements detector.Links.
+func (l judgedLinks) Traffic() (sent, received uint64) { return l.n.links.Traffic() }
+
+// Awaited implements detector.Links.
+func (l judgedLinks) Awaited() []string {
+	if inc := l.n.current.Load(); inc != nil {
+		return inc.queues.Awaited()
+	}
+	return nil
 }
 
 // Quality implements detector.Links.
@@ -36,4 +44,19 @@ func (l judgedLinks) BetterWithout(nodes []string) bool {
 		}
 	}
 	return frees || !needs(c.Nodes, after, nodes...)
+}
+
+// judgedDisk implements detector.Disk.
+type judgedDisk struct{ n *Node }
+
+// Failure implements detector.Disk.
+func (d judgedDisk) Failure() string { return d.n.storage.Failure() }
+
+// Stalled implements detector.Disk.
+func (d judgedDisk) Stalled() time.Duration { return d.n.meta.Stalled() }
+
+// Answers implements detector.Disk. A full disk answers, too, but one on which another call hangs does not.
+func (d judgedDisk) Answers(ctx context.Context) bool {
+	err := d.n.storage.Prove(ctx)
+	return (err == nil || d.n.storage.NoRoom() != nil) && d.Stalled() < time.Second
 }

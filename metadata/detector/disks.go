@@ -1,0 +1,125 @@
+package detector
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"warren/retry"
+)
+
+// Shared storage stalls for all nodes at once, and nobody gains if they all give up. So a node reports a stall, its peers make test
+// writes, and the stall counts only while a majority succeeds (docs/design/verdicts.md, Stalled disks).
+
+// Disk is the node's disk.
+type Disk interface {
+	// Failure says why the disk has failed; "" if it has not.
+	Failure() string
+	// Stalled is for how long it has left a call unanswered.
+	Stalled() time.Duration
+	// Answers makes a test write.
+	Answers(context.Context) bool
+}
+
+// DiskStalls is what a node says of a disk that leaves a call unanswered.
+const DiskStalls = "its disk does not respond"
+
+const (
+	diskCure = "repair or replace this node's disk"
+	// stallNotice is after how long a node reports a stall.
+	stallNotice = 500 * time.Millisecond
+)
+
+// diskState is this node's disk as of the last tick.
+type diskState struct {
+	failure  string
+	alone    time.Duration // for how long it has stalled while a majority proved its disks
+	unproven time.Duration // when a majority last did not
+	proved   time.Duration // when its own last test write ended; 0: none has
+}
+
+// stallLimit is for how long a disk may stall alone. It leaves room for stalls that begin and end 3 s apart.
+func (c *core) stallLimit() time.Duration { return max(5*time.Second, 10*c.t.Interval) }
+
+// proofLife is for how long a test write counts. A report of a stall brings the first proofs within that time.
+func (c *core) proofLife() time.Duration { return 750*time.Millisecond + 2*c.t.Interval }
+
+func (c *core) noteDisk(now time.Duration, g group, o observation) {
+	d := &c.disk
+	d.failure = o.diskFailure
+	switch {
+	case d.failure != "", d.alone > c.stallLimit(): // the node is mute, so nobody proves anything to it
+		d.alone = o.stalled
+	case g.count(func(voter string) bool { return c.provesDisk(now, voter) }) < g.majority():
+		d.alone, d.unproven = 0, now
+	default:
+		d.alone = min(o.stalled, now-d.unproven-c.t.Interval+c.proofLife())
+	}
+}
+
+// provesDisk says whether a peer has made a test write lately. One that sends no report proves its disk by not being mute.
+func (c *core) provesDisk(now time.Duration, node string) bool {
+	p := c.peers[node]
+	if p == nil || !c.fresh(now, node) {
+		return false
+	}
+	r := p.last.Report
+	return r == nil || r.ProofAge > 0 && now-p.lastAt+r.ProofAge < c.proofLife()
+}
+
+func (c *core) anyStalls(now time.Duration) bool {
+	return c.anyReports(now, func(r report) bool { return r.Stalled })
+}
+
+// stallIsShared says whether stalled disks leave no majority that could go on.
+func (c *core) stallIsShared(now time.Duration, g group) bool {
+	works := func(voter string) bool { return c.fresh(now, voter) && !c.reportOf(voter).Stalled }
+	return c.anyStalls(now) && g.count(works) < g.majority()
+}
+
+// StalledAlone is for how long this node's disk has stalled while a majority has proved its own, as of the last tick.
+func (d *Detector) StalledAlone() time.Duration { return time.Duration(d.stalledAlone.Load()) }
+
+// Stalls counts the time in which the cluster has waited for its disks.
+func (d *Detector) Stalls() *retry.Stalls { return &d.diskStalls }
+
+// proveDisk starts a test write, unless one is under way.
+func (d *Detector) proveDisk() {
+	d.startOnce("prove the disk", func(ctx context.Context) {
+		if d.cfg.Disk.Answers(ctx) {
+			d.mu.Lock()
+			defer d.mu.Unlock()
+			d.core.disk.proved = d.cfg.Clock()
+		}
+	})
+}
+
+// waitLogAfter keeps disks that are merely slow out of the log.
+const waitLogAfter = 3 * time.Second
+
+// noteWait is called at each tick, with the nodes for whose disks the cluster waits.
+func (d *Detector) noteWait(stalled []string) {
+	logged := d.waited >= waitLogAfter
+	if len(stalled) == 0 {
+		if logged {
+			d.log.Info("the wait for the disks is over", "waited", d.waited)
+		}
+		d.waited = 0
+		return
+	}
+	d.diskStalls.Add(d.cfg.Timing.Interval)
+	d.waited += d.cfg.Timing.Interval
+	if !logged && d.waited >= waitLogAfter {
+		d.log.Warn("disks do not respond, and no majority could go on without them; clients stay connected and wait", "nodes", stalled)
+	}
+}
+
+// awaitedDisks are the nodes that take part in a shared stall.
+func (c *core) awaitedDisks(now time.Duration, g group) []string {
+	if !c.stallIsShared(now, g) {
+		return nil
+	}
+	return slices.DeleteFunc(append([]string{c.self}, c.order...), func(name string) bool {
+		return !c.fresh(now, name) || !c.reportOf(name).Stalled
+	})
+}

@@ -1,0 +1,125 @@
+package detector
+
+import (
+	"slices"
+	"time"
+
+	"warren/metadata/state"
+)
+
+const (
+	// busyRate is from how many bytes a second a node's links count as busy. Heartbeats and probes stay far below that.
+	busyRate = 100_000
+	// busyFor outlasts the losses by which a link counts as lossy.
+	busyFor = 6 * time.Second
+)
+
+// observation is what a node finds out about itself at a tick.
+type observation struct {
+	sound, lossy map[string]bool // its links
+	carried      uint64          // bytes that they have sent and received so far
+	awaited      []string
+	diskFailure  string
+	stalled      time.Duration
+}
+
+// observe takes the facts of a tick, and makes the report for the next heartbeats.
+func (c *core) observe(now time.Duration, g group, o observation) {
+	c.noteGroup(now, g)
+	if c.flags.Links {
+		c.noteLinks(now, o.sound, o.lossy)
+		c.noteOutsiders(now, g.voters)
+	}
+	if float64(o.carried-c.carried) >= busyRate*c.t.Interval.Seconds() {
+		c.busyUntil = now + busyFor
+	}
+	c.carried = o.carried
+	c.own = report{Awaited: o.awaited, Busy: now < c.busyUntil, Stalled: o.stalled >= stallNotice}
+	for _, name := range c.order {
+		p, n := c.peers[name], c.nodes[name]
+		up := n != nil && n.Status.Up()
+		// The word of this node is there by the time that the leader has waited long enough.
+		if c.quiet(now, p) >= max(c.t.Unreachable-2*c.t.Interval, c.t.Unreachable/2) && (up || slices.Contains(g.voters, name)) {
+			c.own.Unheard = append(c.own.Unheard, name)
+		}
+		if up && p.last.Paused && p.incarnation == n.Incarnation && c.fresh(now, name) {
+			c.own.Paused = append(c.own.Paused, name)
+		}
+	}
+	c.noteDisk(now, g, o)
+	c.noteHunger(now, g)
+}
+
+func (c *core) noteGroup(now time.Duration, g group) {
+	for _, name := range append([]string{g.leader}, g.voters...) {
+		if name != "" && name != c.self {
+			c.peer(now, name)
+		}
+	}
+	if own, known := c.nodes[c.self]; g.leader != "" || !known || own.Incarnation != c.incarnation {
+		c.led = now
+	}
+	if g.leads && g.term != c.electedIn {
+		c.electedIn, c.elected = g.term, now
+	}
+}
+
+// reportOf is a node's last report, and empty if it sends none.
+func (c *core) reportOf(node string) report {
+	if node == c.self {
+		return c.own
+	}
+	if p := c.peers[node]; p != nil && p.last.Report != nil {
+		return *p.last.Report
+	}
+	return report{}
+}
+
+// anyReports says whether this node, or one that it hears, reports something.
+func (c *core) anyReports(now time.Duration, says func(report) bool) bool {
+	return says(c.own) || slices.ContainsFunc(c.order, func(name string) bool { return c.fresh(now, name) && says(c.reportOf(name)) })
+}
+
+// evidence gathers what is known of a peer's incarnation. silence is how long this node waits for its answer.
+func (c *core) evidence(now time.Duration, g group, of state.Place, silence time.Duration) evidence {
+	p, itself := c.peers[of.Node], c.reportOf(of.Node)
+	justElected := g.leads && now-c.elected < 2*c.t.Interval // the network may have returned only now
+	serving := g.count(func(voter string) bool { return c.serves(now, voter) })
+	e := evidence{
+		ended:        c.ended(of),
+		superseded:   p.ever && p.incarnation > of.Incarnation,
+		silent:       c.quiet(now, p) >= silence && !justElected,
+		unheardBy:    g.count(func(voter string) bool { return c.lacksContact(now, g, voter, of.Node) }),
+		pauseRelayed: c.anyReports(now, func(r report) bool { return slices.Contains(r.Paused, of.Node) }) && serving >= g.majority(),
+		pauseLasts:   p.last.Paused && c.fresh(now, of.Node) && p.lastAt-p.pausedSince >= c.t.Unreachable && serving >= g.majority(),
+		lossy:        c.limping[of.Node] && c.outside[of.Node] >= lossyTicks,
+		awaited:      len(itself.Awaited) > 0 || c.anyReports(now, func(r report) bool { return slices.Contains(r.Awaited, of.Node) }),
+		busy:         itself.Busy || p.last.Report == nil,
+	}
+	if r := p.refusal; r.of == of && r.at >= p.lastAt && now-r.at < c.t.Unreachable {
+		e.refusedBy = r.voters
+	}
+	return e
+}
+
+// serves says whether a node is heard, and has not paused.
+func (c *core) serves(now time.Duration, node string) bool {
+	if node == c.self {
+		return !c.inMinority
+	}
+	return c.fresh(now, node) && !c.peers[node].last.Paused
+}
+
+// lacksContact says whether a voter confirms that a node, which is silent to this one, does not answer. A voter that is not heard
+// itself confirms nothing.
+func (c *core) lacksContact(now time.Duration, g group, voter, node string) bool {
+	switch {
+	case voter == c.self:
+		return true
+	case voter == node || !c.fresh(now, voter) || !c.reached(now, voter):
+		return false
+	case c.peers[voter].last.Report == nil:
+		return c.lacksContactWithoutReport(now, g, voter, node)
+	}
+	return slices.Contains(c.reportOf(voter).Unheard, node)
+}

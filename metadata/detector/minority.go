@@ -1,0 +1,53 @@
+package detector
+
+import "time"
+
+// minority says whether this node has to pause, and why: for longer than the lease it reached less than a majority of the
+// voters, or a peer that it hears knows a current leader that it does not hear itself.
+func (c *core) minority(now time.Duration, voters []string, term uint64) (why string) {
+	reached := 0
+	for _, v := range voters {
+		if v == c.self || c.reached(now, v) {
+			reached++
+		}
+	}
+	if len(voters) > 0 && reached <= len(voters)/2 {
+		return "cannot reach a majority of the voters"
+	}
+	for _, name := range c.order {
+		p := c.peers[name]
+		leader := p.last.Leader
+		if !p.ever || now-p.heard >= 2*c.t.Interval || leader == "" || leader == c.self || p.last.Term < term {
+			continue
+		}
+		if !c.reached(now, leader) && leader == name {
+			return "the leader " + leader + " is heard, but does not hear this node"
+		}
+		if !c.reached(now, leader) {
+			return "the leader " + leader + " cannot be reached, but " + name + " reaches it"
+		}
+	}
+	return ""
+}
+
+// electionWait is how long an election may take that needs the votes of nodes which have started anew.
+const electionWait = 10 * time.Second
+
+// leaderless says why this node has to pause although it reaches a majority, if it has to. A voter that has come back without its metadata, or with old ones,
+// sends heartbeats and casts no vote.
+func (c *core) leaderless(now time.Duration, voters []string) (why string) {
+	settled := 0
+	for _, v := range voters {
+		if n, known := c.nodes[v]; v == c.self || known && c.reached(now, v) && n.Incarnation == c.peers[v].incarnation {
+			settled++
+		}
+	}
+	if now-c.led < electionWait || settled > len(voters)/2 {
+		return ""
+	}
+	return "cannot reach a majority of the voters: some are still starting, and elect no leader"
+}
+
+func (c *core) reached(now time.Duration, node string) bool {
+	return c.quiet(now, c.peer(now, node)) < c.t.Grant
+}

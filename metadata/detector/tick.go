@@ -1,0 +1,127 @@
+package detector
+
+import (
+	"context"
+	"math"
+	"slices"
+)
+
+// tick gathers the facts, has the core decide, and carries that out.
+func (d *Detector) tick() {
+	now := d.cfg.Clock()
+	d.noteTick(now)
+	g, seen := d.group(), d.observe()
+
+	d.mu.Lock()
+	c := d.core
+	gap := c.wake(now)
+	c.observe(now, g, seen)
+	decided := c.decide(now, g)
+	paused := d.paused != ""
+	c.inMinority = paused && decided.pause != ""
+	late, stalled, unheard := c.late(now), c.awaitedDisks(now, g), c.own.Unheard
+	d.stalledAlone.Store(int64(c.disk.alone))
+	d.mu.Unlock()
+
+	d.mute.Store(decided.mute)
+	d.keepMirrors.Store(decided.keepMirrors)
+	if late && d.cfg.Yield != nil {
+		d.cfg.Yield(d.cfg.Timing.Interval * 5 / 4) // until after the next tick
+	}
+	d.beat()
+	if gap > 0 {
+		d.log.Warn("this process was suspended", "gap", gap)
+	}
+	d.noteWait(stalled)
+	d.greet(unheard)
+	d.backoff = max(0, d.backoff-1)
+	if down := decided.down; len(down) == 1 && down[0].cause == ended {
+		d.HandleReport(down[0].place()) // it first looks for others that have died at the same moment
+	} else {
+		d.declare(d.worthDeclaring(down))
+	}
+	if decided.replaceLeader && d.backoff == 0 {
+		d.backoff = outsideTicks
+		d.log.Warn("the metadata leader has no sound links to a majority", "peer", g.leader)
+		d.startOnce("replace the leader", func(context.Context) { d.cfg.Raft.ElectNow(g.leader) })
+	}
+	if decided.pause == "" && paused && !d.mayResume() {
+		return
+	}
+	d.setPaused(decided.pause, decided.cure)
+	d.resumption = resumption{}
+}
+
+func (d *Detector) group() group {
+	g := group{voters: d.cfg.Raft.Voters(), leads: d.cfg.Raft.IsLeader(), stored: math.MaxUint64}
+	g.leader, g.term = d.cfg.Raft.Leader()
+	if d.cfg.Stored != nil {
+		g.stored = d.cfg.Stored()
+	}
+	return g
+}
+
+func (d *Detector) observe() observation {
+	sent, received := d.cfg.Links.Traffic()
+	o := observation{
+		sound: map[string]bool{}, lossy: map[string]bool{}, carried: sent + received, awaited: d.cfg.Links.Awaited(),
+		diskFailure: d.cfg.Disk.Failure(), stalled: d.cfg.Disk.Stalled(),
+	}
+	for _, name := range d.peerNames() {
+		o.sound[name], o.lossy[name] = d.cfg.Links.Quality(name)
+	}
+	return o
+}
+
+// greet finds out which of the silent nodes answer on a new connection, as they do behind a wrong MTU.
+func (d *Detector) greet(unheard []string) {
+	for _, node := range unheard {
+		if d.upIncarnation(node) == 0 {
+			continue
+		}
+		d.startOnce("greet "+node, func(ctx context.Context) {
+			ctx, cancel := context.WithTimeout(ctx, d.cfg.Timing.Unreachable)
+			defer cancel()
+			if d.cfg.Network.Greet(ctx, node) {
+				d.mu.Lock()
+				defer d.mu.Unlock()
+				d.core.peers[node].greetedUntil = d.cfg.Clock() + d.cfg.Timing.Unreachable
+			}
+		})
+	}
+}
+
+// worthDeclaring spares the nodes that only hold up work, unless the queues gain without them. That forecast is costly.
+func (d *Detector) worthDeclaring(down []condemned) []condemned {
+	var lossy []string
+	for _, n := range down {
+		if n.cause == holdsUpWork {
+			lossy = append(lossy, n.Node)
+		}
+	}
+	if len(lossy) > 0 && d.backoff == 0 {
+		if d.cfg.Links.BetterWithout(lossy) {
+			return down
+		}
+		d.backoff = outsideTicks
+	}
+	return absent(down)
+}
+
+// absent leaves out the nodes that still serve.
+func absent(down []condemned) []condemned {
+	return slices.DeleteFunc(down, func(n condemned) bool { return n.cause == holdsUpWork })
+}
+
+// condemnAbsent is the leader's verdict between two ticks.
+func (d *Detector) condemnAbsent() []condemned {
+	g := d.group()
+	if !g.leads || d.stalledAt(d.cfg.Clock()) { // the next tick takes a suspension off the others' silence
+		return nil
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	now := d.cfg.Clock()
+	d.core.noteGroup(now, g)
+	return absent(d.core.condemn(now, g))
+}

@@ -1,0 +1,91 @@
+package detector
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestNobodyIsCondemnedOnOneWord(t *testing.T) {
+	for _, flags := range []Flags{{}, {Links: true}, {Links: true, Reports: true}} {
+		for links, want := range map[string]string{"ab ac": "[]", "bc": "[]", "ac": "[c/1 fenced=false ]", "ac bc": "[c/1 fenced=false ]"} {
+			simulate(t, abc, func(t *testing.T, w *world) {
+				for _, name := range abc {
+					w.node(name).d.SetFlags(flags)
+				}
+				for _, l := range strings.Fields(links) {
+					w.with(func() { w.cut[[2]string{l[:1], l[1:]}], w.cut[[2]string{l[1:], l[:1]}] = true, true })
+				}
+				time.Sleep(6 * time.Second)
+				if got := fmt.Sprint(w.downs()); got != want {
+					t.Errorf("%+v, with %s cut: declared %s, want %s", flags, links, got, want)
+				}
+				w.with(func() {
+					if replaced := w.nodes["b"].elected+w.nodes["c"].elected > 0; replaced != (links == "ab ac" && flags.Links) {
+						t.Errorf("%+v, with %s cut: the leader is replaced: %t", flags, links, replaced)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestPausesOfAnOutageCondemnNobodyAfterIt(t *testing.T) {
+	simulate(t, abc, func(t *testing.T, w *world) {
+		for _, cut := range []bool{true, false} {
+			w.isolate("a", cut)
+			w.isolate("b", cut)
+			time.Sleep(20 * time.Second)
+		}
+		if down := w.downs(); len(down) > 0 {
+			t.Errorf("declared %v", down)
+		}
+	})
+}
+
+func TestLossCondemnsOnlyWhileWorkStandsStill(t *testing.T) {
+	for e, want := range map[evidence]cause{
+		{lossy: true}:                            stays,
+		{awaited: true}:                          stays,
+		{lossy: true, awaited: true, busy: true}: stays,
+		{lossy: true, awaited: true}:             holdsUpWork,
+	} {
+		if got := e.verdict(2); got != want {
+			t.Errorf("%+v: %q, want %q", e, got, want)
+		}
+	}
+}
+
+func TestStallCountsWhileAMajorityProvesItsDisks(t *testing.T) {
+	type seconds struct{ from, until time.Duration }
+	for name, tc := range map[string]struct {
+		stalls map[string]seconds
+		pauses bool
+	}{
+		"alone":              {map[string]seconds{"b": {0, 7}}, true},
+		"briefly":            {map[string]seconds{"b": {0, 4}}, false},
+		"two of three":       {map[string]seconds{"b": {0, 60}, "c": {0, 60}}, false},
+		"first and last":     {map[string]seconds{"a": {3, 57}, "b": {0, 60}, "c": {3, 57}}, false},
+		"the others recover": {map[string]seconds{"a": {0, 20}, "b": {0, 27}, "c": {0, 20}}, true},
+	} {
+		for phase := time.Duration(0); phase < time.Second/2; phase += 49 * time.Millisecond {
+			simulate(t, abc, func(t *testing.T, w *world) {
+				began := time.Now().Add(phase)
+				w.with(func() {
+					for node, s := range tc.stalls {
+						w.nodes[node].stallsFrom, w.nodes[node].stallsUntil = began.Add(s.from*time.Second), began.Add(s.until*time.Second)
+					}
+				})
+				time.Sleep(65 * time.Second)
+				w.with(func() {
+					for node, n := range w.nodes {
+						if paused := len(n.paused) > 0; paused != (node == "b" && tc.pauses) {
+							t.Errorf("%s, %v after a tick: %s has paused: %t", name, phase, node, paused)
+						}
+					}
+				})
+			})
+		}
+	}
+}

@@ -1,0 +1,57 @@
+package retry
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Stalls counts the time in which no work could be done, so that timeouts can leave it out. A nil *Stalls has none.
+type Stalls struct{ total atomic.Int64 }
+
+// Add counts some more of that time.
+func (s *Stalls) Add(d time.Duration) { s.total.Add(int64(d)) }
+
+// WithTimeout is context.WithTimeout with a clock that stands during stalls. The context has no deadline of its own.
+func (s *Stalls) WithTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	if s == nil {
+		return context.WithTimeout(ctx, timeout)
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	var mu sync.Mutex
+	var timer *time.Timer
+	mu.Lock()
+	defer mu.Unlock()
+	granted := s.total.Load()
+	timer = time.AfterFunc(timeout, func() {
+		mu.Lock()
+		defer mu.Unlock()
+		owed := s.total.Load() - granted
+		if owed == 0 || ctx.Err() != nil {
+			cancel(context.DeadlineExceeded)
+			return
+		}
+		granted += owed
+		timer.Reset(time.Duration(owed))
+	})
+	return expiring{ctx}, func() {
+		mu.Lock()
+		defer mu.Unlock()
+		cancel(nil)
+		timer.Stop()
+	}
+}
+
+// expiring is a context that reports a cancellation for lack of time as a timeout.
+type expiring struct{ context.Context }
+
+// Err implements context.Context.
+func (c expiring) Err() error {
+	err := c.Context.Err()
+	if err != nil && errors.Is(context.Cause(c.Context), context.DeadlineExceeded) {
+		return context.DeadlineExceeded
+	}
+	return err
+}

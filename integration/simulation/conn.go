@@ -43,6 +43,7 @@ type packet struct {
 	at   time.Time
 	data []byte
 	end  error // instead of data: the writer has closed, or is gone
+	full bool  // it was sent while the path dropped packets of its size
 }
 
 // newPipe is called with mu held.
@@ -64,6 +65,8 @@ func wake(c chan struct{}) {
 }
 
 func (p *pipe) isCut() bool { return p.path.Cut || p.ack.Cut || !p.reader.on }
+
+func (p *pipe) drops(q packet) bool { return q.full && p.path.SmallOnly }
 
 // resume has what was lost sent again after a pause, when the way is open again or the machine is back.
 func (p *pipe) resume(pause time.Duration) {
@@ -138,10 +141,13 @@ func (p *pipe) send(data []byte, end error) (ok bool, err error) {
 		p.net.tap(data)
 	}
 	at, lost := p.net.arrival(p.path, len(data)+60)
+	if (p.number+1)/2%2 == 0 { // a connection has two pipes
+		at = at.Add(p.path.Uneven)
+	}
 	p.sent, p.lost, p.bytes = p.sent+1+lost, p.lost+lost, p.bytes+uint64(len(data))
 	switch {
 	case !p.gone:
-		p.put(packet{at: at, data: data, end: end})
+		p.put(packet{at: at, data: data, end: end, full: p.path.SmallOnly && len(data) > mtu})
 	case p.isCut():
 		p.unacked += len(data)
 	default:
@@ -164,7 +170,7 @@ func (p *pipe) receive(b []byte) (n int, wait time.Duration, err error) {
 	now := time.Now()
 	for len(p.packets) > 0 && n < len(b) {
 		q := &p.packets[0]
-		if q.at.After(now) || p.path.Cut && q.at.After(p.path.cutAt) {
+		if q.at.After(now) || p.drops(*q) || p.path.Cut && q.at.After(p.path.cutAt) {
 			break
 		}
 		if q.end != nil {
@@ -185,7 +191,7 @@ func (p *pipe) receive(b []byte) (n int, wait time.Duration, err error) {
 		wake(p.room)
 		return n, 0, nil
 	}
-	if len(p.packets) > 0 && !p.path.Cut {
+	if len(p.packets) > 0 && !p.path.Cut && !p.drops(p.packets[0]) {
 		wait = p.packets[0].at.Sub(now)
 	}
 	return 0, wait, nil
@@ -362,7 +368,7 @@ func (c *conn) TCPStats() (s fair.TCPStats, known bool) {
 	s.RoundTrip = (p.path.Latency + p.ack.Latency).Nanoseconds()
 	s.Packets, s.Lost = p.sent, p.lost
 	defer func() { s.Arrived = p.bytes - uint64(s.Unacknowledged) }()
-	if p.isCut() {
+	if p.isCut() || len(p.packets) > 0 && p.drops(p.packets[0]) {
 		s.Unacknowledged = p.unacked
 		return s, true
 	}

@@ -94,6 +94,11 @@ var Faults = []Fault{
 	{"forget", Bearable | Destructive, forget},
 	{"leave", Bearable | Destructive | Operated, leave},
 	{"power failure of all with a bad end", Destructive | Corrupting, badBlackout},
+	{"wrong MTU", 0, func(n *Node, _ *rand.Rand) func() { return n.c.paths(n.touches, droppingFullPackets) }},
+	{"uneven routes", 0, func(n *Node, rng *rand.Rand) func() {
+		delay := upTo(rng, 2*time.Second)
+		return n.c.paths(n.touches, func(p *Path, on bool) { p.Uneven = map[bool]time.Duration{true: delay}[on] })
+	}},
 }
 
 // ending is a fault that ends a node's process.
@@ -206,6 +211,8 @@ func (n *Node) other(rng *rand.Rand) *Node {
 
 func cutting(p *Path, on bool)  { p.Cut = on }
 func refusing(p *Path, on bool) { p.Refuse = on }
+
+func droppingFullPackets(p *Path, on bool) { p.SmallOnly = on }
 
 // cut blocks paths between nodes.
 func (c *Cluster) cut(concerns func(from, to string) bool) (mend func()) {

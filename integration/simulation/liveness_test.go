@@ -45,6 +45,7 @@ var linkFaults = []linkFault{
 	lasting("one-way", func(p *Path, forward bool, degree float64) { p.Cut = forward == (degree < 0.5) }),
 	lasting("lossy", func(p *Path, _ bool, degree float64) { p.Loss = 0.02 + degree/3 }),
 	lasting("narrow", func(p *Path, _ bool, degree float64) { p.Bandwidth = 1e5 + 4e5*degree }),
+	lasting("dropping full packets", func(p *Path, _ bool, _ float64) { p.SmallOnly = true }),
 	{"flapping", func(ctx context.Context, set func(func(*Path, bool)), rng *rand.Rand) {
 		longest := oneOf(rng, time.Second, 3*time.Second, 8*time.Second)
 		for cut := true; ctx.Err() == nil; cut = !cut {
@@ -94,6 +95,7 @@ func (c *Cluster) breakOutside(rng *rand.Rand) (mend func()) {
 type steadyClient struct {
 	node  *Node
 	queue string
+	body  []byte
 
 	served           time.Time
 	standstill, hang time.Duration // the longest
@@ -117,7 +119,7 @@ func (k *steadyClient) use(ctx context.Context, conn *rabbit.Connection) {
 		return
 	}
 	publish := func() error {
-		d, err := ch.PublishWithDeferredConfirm("", k.queue, false, false, rabbit.Publishing{DeliveryMode: rabbit.Persistent})
+		d, err := ch.PublishWithDeferredConfirm("", k.queue, false, false, rabbit.Publishing{DeliveryMode: rabbit.Persistent, Body: k.body})
 		if err == nil && !d.Wait() {
 			return errors.New("it is refused")
 		}
@@ -137,9 +139,12 @@ func (k *steadyClient) use(ctx context.Context, conn *rabbit.Connection) {
 	}
 }
 
+// lenient allows the promotion of unsynchronised mirrors, as the defaults do. Faults of the network alone must not lead to one.
+const lenient = `{"ha-mode":"all","ha-sync-mode":"automatic"}`
+
 // steadyQueues declares queues with masters on different nodes, and copies on all.
 func (s *stage) steadyQueues(rng *rand.Rand) (names []string) {
-	must(s.c.t, setPolicy(s.c.Nodes[0], mirrored))
+	must(s.c.t, setPolicy(s.c.Nodes[0], lenient))
 	for _, i := range rng.Perm(len(s.c.Nodes))[:min(3, len(s.c.Nodes))] {
 		q, args := Queue{Name: fmt.Sprint(backlogPrefix, "at ", s.c.Nodes[i].Machine.Name)}, rabbit.Table{}
 		if len(s.c.witnesses) == 0 && rng.IntN(2) == 0 {
@@ -181,12 +186,14 @@ func (s *stage) awaitAllNodes() {
 func (s *stage) demandLiveness(rng *rand.Rand) {
 	s.awaitAllNodes()
 	queues := s.steadyQueues(rng)
+	s.awaitWhole()
+	before := s.c.witness.lossyPromotions()
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	var all []*steadyClient
 	for _, n := range s.c.Nodes {
 		for _, q := range queues {
-			k := &steadyClient{node: n, queue: q}
+			k := &steadyClient{node: n, queue: q, body: make([]byte, oneOf(rng, 0, 2*mtu))}
 			all = append(all, k)
 			running.Go(func() { k.run(ctx) })
 		}
@@ -201,6 +208,9 @@ func (s *stage) demandLiveness(rng *rand.Rand) {
 	mend()
 	s.serving("after the faults", s.t.publishers())
 	s.awaitAllNodes()
+	for _, q := range s.c.witness.lossyPromotions()[len(before):] {
+		s.h.complain("%q has continued from an unsynchronised mirror, although only the network was faulty", q)
+	}
 	for _, q := range queues {
 		s.c.Nodes[0].withChannel(func(ch *rabbit.Channel) error {
 			_, err := ch.QueueDelete(q, false, false, false)

@@ -45,6 +45,8 @@ type metadataDisk struct {
 
 	mu  sync.RWMutex
 	own *metadata
+
+	applied uint64 // Raft applies one entry at a time
 }
 
 // openMetadata opens what dir holds. The file in it stands for its content, so that who removes it begins anew.
@@ -242,7 +244,13 @@ func (m *metadataDisk) Open(id string) (meta *raft.SnapshotMeta, r io.ReadCloser
 }
 
 // Applied implements raftstore.Disk. This log cannot lose its end.
-func (*metadataDisk) Applied(uint64) error { return nil }
+func (m *metadataDisk) Applied(index uint64) error {
+	if a := m.p.on.net.agreement; a != nil {
+		m.view(func(d *metadata) { a.check(m.p, d, m.applied, index) })
+	}
+	m.applied = index
+	return nil
+}
 
 // Close implements raftstore.Disk.
 func (m *metadataDisk) Close() error { return nil }

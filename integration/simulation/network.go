@@ -24,6 +24,9 @@ type Path struct {
 	Refuse    bool          // a firewall answers: it resets connections and refuses new ones
 	RefuseNew bool          // a firewall refuses new connections only
 	Held      bool          // what arrives is not read: one of the two processes is suspended
+	Policer   *Policer      // a rate limit that drops packets; nil: there is none
+	SmallOnly bool          // the MTU is wrong: a full packet never arrives, nor what follows it on its connection
+	Uneven    time.Duration // every other connection takes so much longer, so that Raft's heartbeats overtake its entries
 }
 
 // network connects machines with TCP. What it loses is sent again, later and later, as TCP does it; so a cut delays bytes, and a
@@ -35,6 +38,8 @@ type network struct {
 	paths map[[2]string]*path
 	usual Path
 	made  int // pipes so far
+	// agreement, if not nil, sees each entry that a node applies.
+	agreement *agreement
 	// tap, if not nil, sees each packet that is sent.
 	tap func(data []byte)
 }
@@ -70,9 +75,9 @@ func (n *network) set(from, to string, change func(*Path)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	p := n.path(from, to)
-	was, held := p.Cut, p.Held
+	was, held, smallOnly := p.Cut, p.Held, p.SmallOnly
 	change(&p.Path)
-	if held && !p.Held {
+	if held && !p.Held || smallOnly && !p.SmallOnly {
 		for c := range p.pipes {
 			wake(c.ready)
 		}
@@ -115,12 +120,15 @@ func (n *network) arrival(p *path, size int) (at time.Time, lost uint32) {
 		at = at.Add(time.Duration(float64(size) / p.Bandwidth * float64(time.Second)))
 		p.busy = at
 	}
+	if p.Policer != nil {
+		at, lost = p.Policer.pass(n.rng, at, size)
+	}
 	at = at.Add(p.Latency)
 	if p.Jitter > 0 {
 		at = at.Add(time.Duration(n.rng.Int64N(int64(p.Jitter))))
 	}
 	if p.Loss > 0 {
-		for pause := 200 * time.Millisecond; n.rng.Float64() < p.Loss && pause < time.Minute; pause *= 2 {
+		for pause := resendAfter; n.rng.Float64() < p.Loss && pause < time.Minute; pause *= 2 {
 			at, lost = at.Add(pause), lost+1
 		}
 	}

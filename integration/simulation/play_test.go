@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"warren/dataplane/broker/config"
 	"warren/integration/simulation/trace"
 	"warren/metadata/state"
@@ -43,6 +45,7 @@ func emptyStage(t *testing.T, sc *Scenario) *stage {
 		clients: &clients{c: c, t: everyRoute().labelled(sc.Routes), h: &History{began: time.Now()}},
 		rng:     seeded(sc.Seed), policies: []string{mirrored, blocking, fewer}, rots: sc.has(Corrupting),
 	}
+	c.net.agreement = &agreement{complain: s.h.complain, entries: map[entryOf]*raft.Log{}}
 	for _, q := range s.t.Queues {
 		c.witness.follow(q.Name)
 	}
@@ -112,8 +115,11 @@ func play(t *testing.T, sc *Scenario) {
 		flooding = s.startTenant(seeded(sc.Seed+4), &s.errands)
 	}
 	s.weatherStorms(sc.Storms)
-	if sc.Kind == livenessKind {
+	switch sc.Kind {
+	case livenessKind:
 		s.demandLiveness(seeded(sc.Seed + 2))
+	case harmlessKind:
+		s.demandRestraint(seeded(sc.Seed + 2))
 	}
 	s.upgrade(len(s.older))
 	s.awaitOperators()

@@ -49,6 +49,9 @@ func (p plot) scenario() *Scenario {
 	if p.kind == livenessKind && p.seed%3 == 2 { // two nodes and a witness cannot bear what the storms demand
 		a.Witness, a.Routes, p.faults = true, topology.some(rng, 2).labels(), 0
 	}
+	if p.kind == harmlessKind {
+		return a.Scenario
+	}
 	for struck := 0; struck < p.faults; {
 		storm := a.storm()
 		struck += len(storm.Strikes)
@@ -69,6 +72,8 @@ func (a *author) chooseClients(p plot) {
 		a.Routes, importing = []string{p.only}, p.only == importsRoute
 	case p.kind == livenessKind:
 		a.Routes = append(a.Routes[:1], newer.some(a.rng, 1).labels()...)
+	case p.kind == harmlessKind:
+		a.Routes = append(a.Routes[:1], newer.with(&spoken).some(a.rng, 1).labels()...)
 	case p.seed%4 == 0:
 		a.Older = true
 	case p.seed%4 == 2:

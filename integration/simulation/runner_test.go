@@ -24,7 +24,8 @@ import (
 const historyDir = "WARREN_HISTORY"
 
 var players = map[string]func(*testing.T, *Scenario){
-	queuesKind: play, livenessKind: play, devicesKind: playDevices, adoptionKind: playAdoption, restoreKind: restoreRandomCluster,
+	queuesKind: play, livenessKind: play, harmlessKind: play,
+	devicesKind: playDevices, adoptionKind: playAdoption, restoreKind: restoreRandomCluster,
 }
 
 // playHere is the test of a history's own process.

@@ -16,6 +16,7 @@ const (
 	queuesKind   = "queues"   // clients of queues, exchanges and bridges
 	devicesKind  = "devices"  // MQTT's devices beside those
 	livenessKind = "liveness" // the same clients; after the storms, the links outside one majority stay broken
+	harmlessKind = "harmless" // the same clients, under conditions to which the cluster must not react
 	adoptionKind = "adoption" // a virtual host moves to and from the far cluster
 	restoreKind  = "restore"  // a backup is restored under crashes, all of which the seed chooses
 )
@@ -151,7 +152,7 @@ func (sc *Scenario) check() error {
 		}
 	}
 	err := errors.Join(
-		unknown("kind", []string{sc.Kind}, []string{queuesKind, devicesKind, livenessKind, adoptionKind, restoreKind}),
+		unknown("kind", []string{sc.Kind}, []string{queuesKind, devicesKind, livenessKind, harmlessKind, adoptionKind, restoreKind}),
 		unknown("route", sc.Routes, everyRoute().labels()), unknown("bystander", sc.Bystanders, allBystanders()),
 		unknown("fault", struck, append(faults, farFault.Name)))
 	switch {

@@ -15,6 +15,7 @@ type witness struct {
 	followed    []string        // the queues whose masters are recorded
 	joining     map[copyOf]bool // the copies whose last synchronisation has not ended
 	fromReserve map[string]bool // the queues that were down, and have continued from such a copy
+	lossy       []string        // the durable queues, for each promotion of an unsynchronised mirror
 }
 
 type copyOf struct{ queue, node string }
@@ -50,11 +51,20 @@ func (w *witness) queue(old, now *state.Queue) {
 	if old != nil && masterOf(old) == "" && w.joining[copyOf{now.Name, master}] {
 		w.fromReserve[now.Name] = true
 	}
+	if old != nil && now.Durable && now.LastLossEpoch != old.LastLossEpoch {
+		w.lossy = append(w.lossy, now.Name)
+	}
 	for _, m := range now.Members {
 		if m.State == state.MemberUp {
 			w.joining[copyOf{now.Name, m.Node}] = !m.Synchronised && m.Node != master
 		}
 	}
+}
+
+func (w *witness) lossyPromotions() []string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Clone(w.lossy)
 }
 
 func masterOf(q *state.Queue) string {

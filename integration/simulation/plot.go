@@ -73,7 +73,7 @@ func (a *author) chooseClients(p plot) {
 	case p.kind == livenessKind:
 		a.Routes = append(a.Routes[:1], newer.some(a.rng, 1).labels()...)
 	case p.kind == harmlessKind:
-		a.Routes = append(a.Routes[:1], newer.with(&spoken).some(a.rng, 1).labels()...)
+		a.Routes = append(topology.with(&spoken).some(a.rng, 1).labels(), newer.some(a.rng, 1).labels()...)
 	case p.seed%4 == 0:
 		a.Older = true
 	case p.seed%4 == 2:

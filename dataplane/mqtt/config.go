@@ -3,6 +3,8 @@ package mqtt
 import (
 	"math"
 	"time"
+
+	"warren/retry"
 )
 
 // Forever is the expiry of a session that never expires, in seconds.
@@ -32,6 +34,8 @@ type Config struct {
 
 	// Mapping looks a key up in a global parameter whose value maps texts to virtual hosts.
 	Mapping func(parameter, key string) (vhost string, ok bool)
+	// Stalls is the time for which the cluster has waited for its disks. It may be nil.
+	Stalls *retry.Stalls
 }
 
 // Subprotocols are the names of MQTT in a WebSocket's handshake, the best first.

@@ -65,7 +65,9 @@ type conn struct {
 	open      bool // its CONNECT is accepted
 	takenOver bool
 	failure   *packet.Error
-	timer     *time.Timer // ends the login, a takeover, or the wait for a client that does not leave
+	timer     *time.Timer // ends a takeover, or the wait for a client that does not leave
+
+	cancelLimit context.CancelFunc // of the login; only the reader uses it
 }
 
 // Serve implements door.Conn.
@@ -74,13 +76,8 @@ func (c *conn) Serve() {
 		c.logRefusal(err)
 		return
 	}
-	c.mu.Lock()
-	if c.failure == nil {
-		c.after(c.cfg.LoginTimeout, func() {
-			c.end(packet.Errorf(packet.Unavailable, "the login has not ended within %v", c.cfg.LoginTimeout))
-		})
-	}
-	c.mu.Unlock()
+	c.limitLogin()
+	defer c.endLoginLimit()
 	c.finish(c.read())
 }
 

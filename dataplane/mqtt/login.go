@@ -1,6 +1,7 @@
 package mqtt
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -203,8 +204,7 @@ func (c *conn) accept(p *packet.Packet, present bool) error {
 		return c.failure
 	}
 	c.open, c.silence = true, time.Duration(keepAlive)*time.Second*3/2
-	c.timer.Stop()
-	c.timer = nil
+	c.endLoginLimit()
 	c.client.Established()
 	c.out.accept(&packet.Packet{Type: packet.ConnAck, SessionPresent: present, Properties: granted})
 	return nil
@@ -229,4 +229,22 @@ func (c *conn) describeLogin(p *packet.Packet) door.Table {
 		t["user_property"] = users
 	}
 	return t
+}
+
+// limitLogin ends the connection unless its login ends in time. A login may have to change the metadata, and so waits for stalled disks.
+func (c *conn) limitLogin() {
+	var login context.Context
+	login, c.cancelLimit = c.cfg.Stalls.WithTimeout(context.Background(), c.cfg.LoginTimeout)
+	context.AfterFunc(login, func() {
+		if errors.Is(login.Err(), context.DeadlineExceeded) {
+			c.end(packet.Errorf(packet.Unavailable, "the login has not ended within %v", c.cfg.LoginTimeout))
+		}
+	})
+}
+
+func (c *conn) endLoginLimit() {
+	if c.cancelLimit != nil {
+		c.cancelLimit()
+		c.cancelLimit = nil // an idle device keeps no timer
+	}
 }

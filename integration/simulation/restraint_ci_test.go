@@ -12,6 +12,8 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 
 	"warren/dataplane/broker/config"
+	"warren/dataplane/mqtt/mqtttest"
+	mqtt "warren/dataplane/mqtt/packet"
 )
 
 func (c *Cluster) hasNotOverreacted() {
@@ -189,5 +191,29 @@ func TestStagedNewLeaderGivesItsPredecessorTheConfiguredTime(t *testing.T) {
 		if strings.Contains(c.log.text(), "declaring nodes down") {
 			t.Error("the suspended leader was declared down")
 		}
+	})
+}
+
+// The login of a clean session deletes the queue of its predecessor.
+func TestStagedDeviceLogsInDuringASharedStall(t *testing.T) {
+	inThree(t, withDetours, mirrored, func(t *testing.T, c *Cluster, _, first, second *Node) {
+		logIn := func(n *Node) *mqtttest.Client {
+			conn, err := c.client.Dial(t.Context(), "tcp", fmt.Sprint(n.Machine.Name, ":", mqttPort))
+			must(t, err)
+			device := mqtttest.New(conn, mqtt.V5)
+			t.Cleanup(device.Close)
+			_, err = device.Ask(t.Context(), &mqtt.Packet{Type: mqtt.Connect, Login: &mqtt.Login{Version: mqtt.V5, ClientID: "device", Clean: true}}, mqtt.ConnAck)
+			must(t, err)
+			_, err = device.Ask(t.Context(), &mqtt.Packet{Type: mqtt.Subscribe, Filters: []mqtt.Filter{{Text: "news", QoS: 1}}}, mqtt.SubAck)
+			must(t, err)
+			return device
+		}
+		device := logIn(first)
+		for _, n := range c.Nodes {
+			time.AfterFunc(50*time.Second, n.disk.hang())
+		}
+		device.Close()
+		logIn(second)
+		c.hasNotOverreacted()
 	})
 }

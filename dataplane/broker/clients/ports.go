@@ -127,7 +127,7 @@ func (s *Server) mqttConfig() *mqtt.Config {
 		LoginTimeout: c.LoginTimeout, Prefetch: c.Prefetch, MaxSessionExpiry: c.MaxSessionExpiry,
 		MaxKeepAlive: c.MaxKeepAlive, Quorum: c.Quorum, MailboxLimit: c.MailboxLimit, TopicAliases: c.TopicAliases,
 		RetainsNothing: c.RetainedLimit == 0 || c.RetainedBytes == 0,
-		MaxConnect:     c.MaxConnect, MaxPacket: c.MaxPacket, Mapping: s.mappedVHost,
+		MaxConnect:     c.MaxConnect, MaxPacket: c.MaxPacket, Mapping: s.mappedVHost, Stalls: s.cfg.Stalls,
 	}
 }
 

@@ -22,6 +22,7 @@ import (
 	"warren/dataplane/message/property"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 // Node is what a Server needs of its node. No method waits.
@@ -60,6 +61,8 @@ type Config struct {
 	Go func(func())
 	// Fail ends the node's incarnation: a listener has failed.
 	Fail func(error)
+	// Stalls is the time for which the cluster has waited for its disks. It may be nil.
+	Stalls *retry.Stalls
 }
 
 // closeTimeout is how long clients have to answer that their connection is closed.

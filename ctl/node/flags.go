@@ -103,7 +103,7 @@ func ownFlags() map[string]ownFlag {
 			"0.5.0", "Compared copies after an outage, detours, x-modulus-hash, and all else that version 0.5 stores or sends",
 		},
 		state.FeatureRelease6: {
-			"0.6.0", "Everything that version 0.6 stores or sends and older versions cannot read",
+			"0.6.0", "Shared files for old messages, waits for stalled disks and complete copies, and all else that version 0.6 stores or sends",
 		},
 	}
 }

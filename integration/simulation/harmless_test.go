@@ -44,10 +44,16 @@ func (s *stage) limitRates(rng *rand.Rand) {
 		defer n.limitRate(rate, incoming)()
 	}
 	body := make([]byte, oneOf(rng, 20_000, 200_000, 1_000_000))
-	s.mustBeServed(oneOf(rng, limited...), func(ch *rabbit.Channel) error {
+	through := oneOf(rng, limited...)
+	if incoming {
+		through = through.other(rng)
+	}
+	s.mustBeServed(through, func(ch *rabbit.Channel) error {
 		q, err := ch.QueueDeclare(backlogPrefix+"flooded", true, false, false, false, rabbit.Table{"x-max-length": 1})
 		for end := time.Now().Add(6*time.Second + upTo(rng, 6*time.Second)); err == nil && time.Now().Before(end); {
+			due := time.After(time.Second * 2 / 3) // without a limited mirror, nothing else would slow the publisher
 			err = publishConfirmed(ch, q.Name, body, 1_000_000/len(body))
+			<-due
 		}
 		if err == nil {
 			_, err = ch.QueueDelete(q.Name, false, false, false)

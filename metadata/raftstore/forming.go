@@ -204,12 +204,12 @@ func (s *Store) formOnce(peers []Peer, r round) (done bool, _ delay) {
 		return false, delayed("%s is forming a cluster of %v, but this node is configured with %v: the configurations of all nodes "+
 			"need the same cluster_formation.classic_config.nodes", r.begun.Name, r.members, names(peers))
 	case r.begun != nil:
-		return s.bootstrap(peers, r.cluster), delay{}
+		return s.bootstrap(peers, r.cluster)
 	case peers[0].Name != s.cfg.Self && s.cfg.Ask != nil: // one of them draws the id
 		reason := peers[0].Name + " is about to form a cluster"
 		return false, delay{reason, reason}
 	}
-	return s.bootstrap(peers, s.newClusterID()), delay{}
+	return s.bootstrap(peers, s.newClusterID())
 }
 
 func (s *Store) newClusterID() string {
@@ -303,7 +303,7 @@ func (s *Store) askPeers(peers []Peer, timeout time.Duration) (r round) {
 
 // bootstrap begins the cluster and says whether it did. All peers do so with the same list and the same id, so they form one cluster; one
 // that will not vote in it gets its beginning from those who do.
-func (s *Store) bootstrap(peers []Peer, id string) bool {
+func (s *Store) bootstrap(peers []Peer, id string) (done bool, _ delay) {
 	votes := slices.IndexFunc(peers, func(p Peer) bool { return p.Name == s.cfg.Self }) < MaxVoters
 	var conf raft.Configuration
 	for i, p := range peers {
@@ -318,21 +318,18 @@ func (s *Store) bootstrap(peers []Peer, id string) bool {
 	defer s.cluster.setForming(false)
 	if votes && s.cfg.Founding != nil {
 		if err := s.cfg.Founding(); err != nil {
-			s.log.Error("cannot form a cluster", "error", err)
-			return false
+			return false, delayed("it cannot form a cluster: %v", err)
 		}
 	}
 	if votes {
 		if err := s.raft.BootstrapCluster(conf).Error(); err != nil && !errors.Is(err, raft.ErrCantBootstrap) {
-			s.log.Error("cannot form a cluster", "error", err)
-			return false
+			return false, delayed("it cannot form a cluster: %v", err)
 		}
 	}
 	if err := s.setCluster(id); err != nil {
-		s.log.Error("cannot form a cluster", "error", err)
-		return false
+		return false, delayed("it cannot form a cluster: %v", err)
 	}
 	s.log.Info("forming a cluster", "cluster", id, "peers", len(peers))
 	s.trans.gate.set(true, !votes)
-	return true
+	return true, delay{}
 }

@@ -73,6 +73,13 @@ func TestFormsOnceAllAnswered(t *testing.T) {
 	}
 }
 
+func TestSaysWhyItCannotForm(t *testing.T) {
+	c := newCluster(t, "a", "b")
+	c.peers[1].Addr = c.peers[0].Addr
+	c.start("a")
+	c.eventually("a names the cause", func() bool { return strings.Contains(c.at("a").Waiting(), "duplicate address") })
+}
+
 // A node whose list of peers differs takes no part in the beginning, or it would form another group with the same id. It is let in
 // afterwards.
 func TestListsMustBeTheSame(t *testing.T) {

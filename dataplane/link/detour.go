@@ -24,6 +24,9 @@ const (
 	detourAfter = 900 * time.Millisecond
 	// lossyDetourAfter is when a route that loses packets is better than none.
 	lossyDetourAfter = 2 * time.Second
+	// askForDetour is how long the end that does not dial has to ask for the detour that it has chosen. It takes no direct link
+	// meanwhile: the small packets of a handshake may pass where the link's do not.
+	askForDetour = 2 * time.Second
 	// searchTimeout bounds one search, beyond the round trips that it takes.
 	searchTimeout = time.Second
 

@@ -417,6 +417,8 @@ func (t *Transport) admitPeer(own, h wireHello) (*peer, *RefusedError) {
 		return refuse(codeUnknownPeer, "%s does not know %s", own.Node, h.Node)
 	case !h.Ask && h.Node > own.Node:
 		return refuse(codeDirection, "%s dials %s, not the other way round", own.Node, h.Node)
+	case !h.Ask && h.Via == "" && p.route.via != "" && time.Since(p.route.since) < askForDetour:
+		return refuse(codeStale, "%s asks for a detour through %s", own.Node, p.route.via)
 	case p.cur != nil && p.cur.id.Incarnation > h.Incarnation:
 		return refuse(codeStale, "%s is linked to incarnation %d of %s, which is newer than %d", own.Node, p.cur.id.Incarnation, h.Node, h.Incarnation)
 	}

@@ -42,17 +42,20 @@ func TestStagedLeaderWithAWrongMTUCondemnsNobody(t *testing.T) {
 	}
 }
 
-// Only the links fail, and before any ring has a reason to ask for an election.
+// Both others send the leader a full packet, so it misses them before they miss it. No ring has a reason to ask for an election.
 func TestStagedLeaderWithoutLinksIsReplaced(t *testing.T) {
 	inThree(t, withDetours, `{"max-length":10}`, func(t *testing.T, c *Cluster, leader, master, other *Node) {
-		c.fill(other, "second", 0)
-		sound, faulty := []*rabbit.Channel{master.channel(), other.channel()}, leader.channel()
+		c.fill(leader, "at the leader", 0)
+		sound := []*rabbit.Channel{master.channel(), other.channel()}
 		for _, size := range []int{1, 2 * mtu} {
 			c.paths(leader.touches, func(p *Path, _ bool) { p.SmallOnly = size > mtu })
-			for _, queue := range []string{"q", "second"} {
-				must(t, faulty.Publish("", queue, false, false, rabbit.Publishing{Body: make([]byte, size)}))
+			for _, ch := range sound {
+				must(t, ch.Publish("", "at the leader", false, false, rabbit.Publishing{Body: make([]byte, size)}))
 			}
 			time.Sleep(servedWithin)
+		}
+		if strings.Contains(c.log.text(), `"declaring nodes down" node=`+leader.Name()) {
+			t.Error("the leader has condemned the others")
 		}
 		for _, ch := range sound {
 			must(t, ch.QueueBind("q", "new", "amq.direct", false, nil))
@@ -216,4 +219,23 @@ func TestStagedDeviceLogsInDuringASharedStall(t *testing.T) {
 		logIn(second)
 		c.hasNotOverreacted()
 	})
+}
+
+// Only the receiver finds the link silent, and it may be the end that does not dial.
+func TestStagedLinkWithAWrongMTUTakesADetour(t *testing.T) {
+	for _, ends := range [][2]int{{0, 1}, {1, 0}} {
+		inThree(t, withDetours, `{"max-length":10}`, func(t *testing.T, c *Cluster, _, _, _ *Node) {
+			sender, receiver := c.Nodes[ends[0]], c.Nodes[ends[1]]
+			c.fill(receiver, "beyond", 0)
+			ch := sender.channel()
+			c.paths(func(from, to string) bool { return sender.touches(from, to) && receiver.touches(from, to) }, droppingFullPackets)
+			d, err := ch.PublishWithDeferredConfirm("", "beyond", false, false, rabbit.Publishing{Body: make([]byte, 2*mtu)})
+			must(t, err)
+			time.Sleep(3 * time.Second)
+			if !d.Acked() {
+				t.Errorf("the message of %s has not reached %s", sender.Name(), receiver.Name())
+			}
+			c.hasNotOverreacted()
+		})
+	}
 }

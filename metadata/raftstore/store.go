@@ -421,7 +421,7 @@ func (s *Store) ElectNow(dead string) bool {
 	}
 	if rank > 0 {
 		s.wg.Go(func() {
-			s.standLater(dead, time.Duration(rank)*(s.cfg.StandPause+2*s.voteWrites()+s.roundTrip(nextVoter(ms, dead))))
+			s.standLater(dead, time.Duration(rank)*(s.cfg.StandPause+3*s.voteWrites()+s.roundTrip(nextVoter(ms, dead))))
 		})
 		return false
 	}
@@ -432,7 +432,10 @@ func (s *Store) ElectNow(dead string) bool {
 
 // standLater stands for election unless there is a leader after a while.
 func (s *Store) standLater(dead string, pause time.Duration) {
-	if !retry.Sleep(s.ctx, pause) {
+	s.trans.standsBack.Add(1)
+	slept := retry.Sleep(s.ctx, pause)
+	s.trans.standsBack.Add(-1)
+	if !slept {
 		return
 	}
 	if leader, _ := s.Leader(); leader == dead || leader == "" {

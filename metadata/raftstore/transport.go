@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"errors"
 	"io"
 	"net"
 	"strings"
@@ -76,6 +77,7 @@ type transport struct {
 	lastHeartbeat atomic.Pointer[time.Time]
 	offered       position     // the end of the last snapshot that a leader has sent
 	voteTime      atomic.Int64 // how long the last vote for this node took, while there is no leader
+	standsBack    atomic.Int32 // above 0, it is another voter's turn to stand, and a second candidate would split the votes
 
 	mu         sync.Mutex // orders the start of a heartbeat and the closing of stop
 	heartbeats sync.WaitGroup
@@ -184,6 +186,9 @@ func (t *transport) RequestVote(id raft.ServerID, to raft.ServerAddress, args *r
 func (t *transport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	if t.gate.isHeld() {
 		return errHeld
+	}
+	if t.standsBack.Load() > 0 {
+		return errors.New("another voter stands for election first")
 	}
 	return pastDeadConnections(func() error { return t.NetworkTransport.RequestPreVote(id, to, args, resp) })
 }

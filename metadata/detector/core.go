@@ -48,6 +48,7 @@ type core struct {
 	outside        map[string]int  // for how many ticks each node has been in no sound majority
 	limping        map[string]bool // those that lossy links keep out
 	carried        uint64
+	awaitedUntil   time.Duration
 	busyUntil      time.Duration
 
 	seq  uint64
@@ -103,7 +104,7 @@ func (c *core) peer(now time.Duration, node string) *peer {
 func (c *core) compose(now time.Duration, to string, leader string, term, applied uint64, ask bool) heartbeat {
 	c.seq++
 	c.sent[c.seq%sentKept] = now
-	if leader != "" && leader != c.self && c.quiet(now, c.peer(now, leader)) > 3*c.t.Interval {
+	if leader != "" && leader != c.self && c.falters(now, c.peer(now, leader)) {
 		leader = "" // this node does not reach it either: nobody has to pause for not reaching it
 	}
 	h := heartbeat{Incarnation: c.incarnation, Over: c.before, Seq: c.seq, Leader: leader, Term: term, Applied: applied, Ask: ask}
@@ -127,6 +128,11 @@ func (c *core) compose(now time.Duration, to string, leader string, term, applie
 		c.given[state.Place{Node: to, Incarnation: p.incarnation}] = p.lastAt + c.grantTo(to)
 	}
 	return h
+}
+
+// falters says whether a peer's heartbeat is missing, or its answers are long overdue.
+func (c *core) falters(now time.Duration, p *peer) bool {
+	return now-p.heard > 2*c.t.Interval || c.quiet(now, p) > 3*c.t.Interval
 }
 
 // mayGrant: only to an incarnation that the metadata applied here count as up. What they do not know yet may have been declared

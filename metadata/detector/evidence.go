@@ -12,6 +12,8 @@ const (
 	busyRate = 100_000
 	// busyFor outlasts the losses by which a link counts as lossy.
 	busyFor = 6 * time.Second
+	// awaitedFor is for how long a standstill counts, since lossy links stop work in fits.
+	awaitedFor = 3 * time.Second
 )
 
 // observation is what a node finds out about itself at a tick.
@@ -34,6 +36,11 @@ func (c *core) observe(now time.Duration, g group, o observation) {
 		c.busyUntil = now + busyFor
 	}
 	c.carried = o.carried
+	if len(o.awaited) > 0 {
+		c.awaitedUntil = now + awaitedFor
+	} else if now < c.awaitedUntil {
+		o.awaited = c.own.Awaited
+	}
 	c.own = report{Awaited: o.awaited, Busy: now < c.busyUntil, Stalled: o.stalled >= stallNotice}
 	for _, name := range c.order {
 		p, n := c.peers[name], c.nodes[name]

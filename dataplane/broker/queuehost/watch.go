@@ -141,7 +141,7 @@ func (h *Host) watchWhileWaiting() {
 func (h *Host) keepsMirrors() bool { return h.cfg.KeepsMirrors != nil && h.cfg.KeepsMirrors() }
 
 // standstill is longer than TCP takes to repair the loss of one packet.
-const standstill = 500 * time.Millisecond
+const standstill = 300 * time.Millisecond
 
 // Awaited are the nodes of the mirrors of those masters whose clients have waited for a standstill.
 func (h *Host) Awaited() (nodes []string) {

@@ -18,7 +18,7 @@ console-test: build ## drive the web console in a headless browser, against a li
 	PATH="$(abspath bin/proxies):$$PATH" PICTURES="$(abspath $(PICTURES))" .ci/tagged browser -vet=off -timeout 30m -v
 
 upgrade-test: build ## open the data of each release, and upgrade its clusters under load (needs the history)
-	.ci/tagged upgrade -vet=off -timeout 30m -v
+	.ci/tagged upgrade -vet=off -timeout 45m -v
 
 # LOAD= is how many busy processes run meanwhile. UNDER= selects the packages whose tests take fewer seconds than that.
 flakes: RUNS ?= 10

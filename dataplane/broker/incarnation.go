@@ -89,7 +89,7 @@ func newIncarnation(n *Node, again bool) *incarnation {
 	inc.queues = queuehost.New(ctx, host)
 	inc.proxies = queueproxy.New(ctx, queueproxy.Config{
 		Self: inc.self, Node: proxyNode{inc}, Go: inc.tasks.Go, Calm: sessionNode{inc}.Calm, Pools: n.Alarms.Pools,
-		Timeout: n.links.Timeout,
+		Timeout: n.links.Timeout, Confirmed: n.vitals.Confirmed,
 	})
 	inc.tap = tap.New(inc.tapConfig())
 	inc.sessions = session.New(inc.sessionConfig())

@@ -33,6 +33,7 @@ import (
 	"warren/dataplane/snapshot"
 	"warren/dataplane/traffic"
 	"warren/dataplane/vfs"
+	"warren/dataplane/vitals"
 	"warren/metadata/detector"
 	"warren/metadata/raftstore"
 	"warren/metadata/state"
@@ -106,6 +107,7 @@ type Node struct {
 	members   *membership.Members
 	backups   snapshot.Sessions
 	probation probation
+	vitals    vitals.Meter
 
 	identified atomic.Bool // state.FeatureIdentity is enabled
 	caughtUp   atomic.Bool
@@ -165,7 +167,9 @@ func (n *Node) Run(ctx context.Context) error {
 	background.Go(func() { n.Alarms.Run(detecting) })
 	background.Go(func() { n.Quotas.Run(detecting) })
 	background.Go(func() { n.storage.RunProofs(detecting) })
+	background.Go(func() { n.storage.RunTimings(detecting) })
 	background.Go(func() { n.Traffic.Run(detecting) })
+	background.Go(func() { n.tendMeters(detecting) })
 	background.Go(func() {
 		select {
 		case <-n.stopAsked:

@@ -60,6 +60,7 @@ func (n *Node) open() (err error) {
 	}
 	links.Hello, links.AcceptV1 = n.hello, n.acceptsV1
 	links.NoDetours, links.Rerouted = n.cfg.Replication.DirectLinksOnly, n.rerouted
+	links.Pinged = n.vitals.Pinged
 	links.Called = func(h link.Hello) { n.members.Called(h) }
 	if n.links, err = link.New(links); err != nil {
 		return err
@@ -105,7 +106,7 @@ func (n *Node) openStorage(messages string) error {
 	n.transfers = &outbound.Budget{Pool: pools.Transfers, Short: n.shortOfMemory, Spool: disk}
 	opening := storage.New(storage.Config{
 		Dir: messages, OtherDirs: others, Files: n.files, InPlace: n.anchor.Check, Log: n.log, Low: wake(flood),
-		Pools: pools, JournalFileSize: n.cfg.JournalFileSize,
+		Pools: pools, JournalFileSize: n.cfg.JournalFileSize, Synced: n.vitals.DiskCommitted,
 	})
 	if err := opening.Open(alarms.BodiesBytes(alarms.Bytes(n.cfg.MemoryLimit))); err != nil {
 		return err
@@ -177,7 +178,7 @@ func (n *Node) openMetadata() (err error) {
 			return n.links.Call(ctx, node, callPropose, request)
 		},
 		Prober: n.detector, Clock: n.detector.Now, Init: init, Logger: logcategory.Raft.Of(n.log),
-		RoundTrip: n.links.RoundTrip, Interval: n.detector.Interval,
+		RoundTrip: n.links.RoundTrip, Interval: n.detector.Interval, Committed: n.vitals.MetadataCommitted,
 		OpenDisk: func(dir string, log hclog.Logger) (raftstore.Disk, error) {
 			disk, err := n.machine.OpenMetadata(dir, log)
 			if err != nil {

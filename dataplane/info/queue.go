@@ -122,10 +122,20 @@ type Figures struct {
 	MessageStats Messages `json:"message_stats"`      // since the queue's master is where it is
 	Discarded    Discards `json:"messages_discarded"` // as long
 
+	// Each of these is nil unless it goes on at present (docs/reference/rules/vitals.md).
+	Rejections     *Rejections     `json:"-" msgpack:"rejections"`
+	DroppedLetters *DroppedLetters `json:"-" msgpack:"dropped_letters"`
+	Overflow       *Overflow       `json:"-" msgpack:"overflow"`
+	// LeftOut says in a clause why the master has taken a mirror out of the ring, by its node.
+	LeftOut map[string]string `json:"-" msgpack:"left_out"`
+
 	// Lost counts the messages that disks and promotions of unsynchronised mirrors are known to have cost the queue. LostMore: there are
 	// others.
 	Lost     uint64 `json:"messages_lost" msgpack:"lost"`
 	LostMore bool   `json:"messages_lost_unknown" msgpack:"lost_more"`
+	// InDoubt are those of Lost that a copy has brought back too late, and that may never have been confirmed. Older
+	// versions expect them there; see KnownLost.
+	InDoubt uint64 `json:"-" msgpack:"in_doubt"`
 	// LostPositions are where lost messages stood in the queue, as far as that is known: "13-20, 33".
 	LostPositions string `json:"messages_lost_positions" msgpack:"lost_positions"`
 
@@ -150,6 +160,9 @@ type Figures struct {
 func (f *Figures) Age() (seconds int64, known bool) {
 	return f.OldestAge, f.Known && (f.OldestArrival != 0 || f.Messages == 0)
 }
+
+// KnownLost is what operators are shown as lost.
+func (f *Figures) KnownLost() uint64 { return f.Lost - min(f.Lost, f.InDoubt) }
 
 // FootprintBytes is Footprint. A master of an earlier version tells only of the bodies.
 func (f *Figures) FootprintBytes() uint64 { return max(f.Footprint, f.MessageBytes) }

@@ -120,6 +120,8 @@ type Config struct {
 	NoDetours bool
 	// Rerouted, if not nil, is told of a link that another node carries now, or nobody any more. It must not block.
 	Rerouted func(node, via string)
+	// Pinged, if not nil, is told of each round trip that was measured. It must not block.
+	Pinged func(node string, took time.Duration)
 	// AcceptV1 says whether connections with version 1 of the cookie handshake are accepted (doc.go). Default: never.
 	AcceptV1 func(Proto) bool
 	// ServerTLS and ClientTLS, both or none, wrap every connection of every protocol. For mutual authentication set

@@ -77,7 +77,11 @@ func (r *roundTrips) answered(s *session) {
 		return
 	}
 	r.session = 0
-	r.samples = append(r.samples[max(len(r.samples)+1-keptSamples, 0):], min(time.Since(r.sent), maxRoundTrip))
+	took := time.Since(r.sent)
+	if tell := s.p.t.cfg.Pinged; tell != nil {
+		tell(s.p.node, took)
+	}
+	r.samples = append(r.samples[max(len(r.samples)+1-keptSamples, 0):], min(took, maxRoundTrip))
 	r.least.Store(int64(slices.Min(r.samples)))
 	sorted := slices.Sorted(slices.Values(r.samples[max(len(r.samples)-3, 0):]))
 	r.median.Store(int64(sorted[(len(sorted)-1)/2]))

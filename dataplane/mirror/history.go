@@ -42,7 +42,7 @@ func (h History) Compare(other History) int {
 const (
 	// WhyMissed: the messages are to go back to their queue.
 	WhyMissed = "the queue continued without these messages while this node ran without its store"
-	// WhyLate: the messages count as lost until they are salvaged.
+	// WhyLate: the messages count as in doubt until they are salvaged.
 	WhyLate = "the queue continued from a shorter copy after an outage; these messages may have been confirmed"
 )
 

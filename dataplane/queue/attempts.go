@@ -265,6 +265,7 @@ func (p *Process) returned(seq uint64) (over bool) {
 	if limit := p.set.DeliveryLimit; n == 0 || !limit.Set || int64(n) <= limit.Value {
 		return false
 	}
+	p.noteFailed()
 	if p.set.DeadLetter {
 		p.letters.add(seq, pendingLetter{reason: ReasonDeliveryLimit, size: p.sizeOf(seq)})
 	} else {

@@ -28,6 +28,7 @@ func (p *Process) trim() {
 	if !p.limited() || p.set.Overflow != DropHead || !p.active() || !p.exceeded(0, 0) || p.spared == p.limits() {
 		return
 	}
+	p.progress.overflowed = p.now
 	var rs []backingqueue.Range
 	gone, bytes := 0, int64(0)
 	for p.active() && p.letters.canDiscard() && p.exceeded(-gone, -bytes) {
@@ -111,8 +112,10 @@ func (p *Process) judge(o *originState, item *protocol.PublishItem) verdict {
 	case p.state == gathering || p.someRoom() && p.readyCount() > 0:
 		return wait // nobody knows yet what is ready, or it is about to be delivered
 	case p.set.Overflow == RejectPublishDLX && p.set.DeadLetter && !o.marked(protocol.ResendMark) && !o.kept:
+		p.progress.overflowed = p.now
 		return deadLetter
 	}
+	p.progress.overflowed = p.now
 	return refuse
 }
 

@@ -37,6 +37,9 @@ type progress struct {
 	expiredBefore      uint64 // that time
 	kept               ConsumerStats
 	keptAt             int64
+	rejections         rejections
+	unasked            int64 // deliveries that need no acknowledgement, when followOutcomes looked last
+	overflowed         int64 // when a limit has last cost a message
 }
 
 type milestone struct {
@@ -94,12 +97,15 @@ func (p *Process) followOutcomes(now int64) {
 		g.attended, g.expiredBefore = p.now, p.stats.discards.Expired
 	}
 	g.taken = here.finished
+	g.rejections.succeed(here.finished - g.finished - g.unasked)
+	g.unasked = here.finished - g.finished
 }
 
 // noteSettled follows the end of a delivery.
 func (p *Process) noteSettled(seq uint64, u *unacked, m *protocol.Ack) {
 	g, c := &p.progress, u.consumer
 	took := p.taskTime(u)
+	p.noteOutcome(u, m)
 	if c != nil {
 		c.quiet, c.reached, c.watched = p.now, max(c.reached, u.since), true
 		if m.Outcome == protocol.Acked {

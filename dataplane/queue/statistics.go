@@ -53,7 +53,7 @@ func (p *Process) Counters() Counters {
 		c.KeptLetters = c.DeadLetters
 	}
 	c.Capacity, c.Steady = p.consumers.capacity()
-	c.Steady = c.Steady && p.stats.window.Still(&p.stats.tally)
+	c.Steady = c.Steady && p.stats.window.Still(&p.stats.tally) && p.failuresStill()
 	if e := p.consumers.exclusive; e != nil {
 		c.Exclusive = &Consumer{e.args, e.node.id}
 	}

@@ -23,7 +23,7 @@ type Meter struct {
 	protocol  *Tally // of the register, which locks it; nil: none
 }
 
-// Forgotten reports whether the meter's exchange was deleted. Such a meter is closed, and counts in no sum.
+// Forgotten reports whether the meter's exchange or virtual host was deleted. Such a meter counts in no sum.
 func (m *Meter) Forgotten() bool { return m.forgotten.Load() }
 
 // Count adds n.
@@ -151,8 +151,15 @@ func (r *Register) Close(m *Meter) {
 
 // add brings a meter's sum up to date. It is called with mu held.
 func (r *Register) add(m *Meter) {
-	t := m.tally()
-	if t == m.told || m.Forgotten() {
+	t, told := m.tally(), m.told
+	if t == told {
+		return
+	}
+	m.told = t
+	if m.protocol != nil {
+		m.protocol.advance(&told, &t)
+	}
+	if m.Forgotten() {
 		return
 	}
 	s := r.sums[m.key]
@@ -161,20 +168,24 @@ func (r *Register) add(m *Meter) {
 		s.window.Roll(time.Now().UnixMilli(), &s.tally)
 		r.sums[m.key] = s
 	}
+	s.tally.advance(&told, &t)
+}
+
+// advance adds what was counted between two tallies.
+func (t *Tally) advance(from, to *Tally) {
 	for i := range t {
-		s.tally[i] += t[i] - m.told[i]
-		if m.protocol != nil {
-			m.protocol[i] += t[i] - m.told[i]
-		}
+		t[i] += to[i] - from[i]
 	}
-	m.told = t
 }
 
 // Forget drops the sum of an exchange that was deleted, and closes its meters, which would begin the sum again.
 func (r *Register) Forget(vhost, exchange string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	k := key{vhost, exchange, true}
+	r.forget(key{vhost, exchange, true})
+}
+
+func (r *Register) forget(k key) {
 	delete(r.sums, k)
 	for m := range r.ofExchange[k] {
 		m.forgotten.Store(true)
@@ -183,13 +194,25 @@ func (r *Register) Forget(vhost, exchange string) {
 	delete(r.ofExchange, k)
 }
 
-// ForgetVHost drops the sums of a virtual host that was deleted.
+// ForgetVHost is Forget for a virtual host and all its exchanges.
 func (r *Register) ForgetVHost(vhost string) {
+	r.Keep(func(other, _ string) bool { return other != vhost })
+}
+
+// Keep forgets all that does not exist. A virtual host is asked for with the empty name of its default exchange.
+func (r *Register) Keep(exists func(vhost, exchange string) bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	gone := func(k key) bool { return k != r.Node.key && !exists(k.vhost, k.exchange) }
+	for m := range r.open {
+		if gone(m.key) {
+			m.forgotten.Store(true) // that of a channel stays open, since it also counts for its protocol
+			r.forget(m.key)
+		}
+	}
 	for k := range r.sums {
-		if k.vhost == vhost {
-			delete(r.sums, k)
+		if gone(k) {
+			r.forget(k)
 		}
 	}
 }

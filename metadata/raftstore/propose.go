@@ -64,12 +64,16 @@ func (s *Store) request(ctx context.Context, cmd state.Command) (state.Result, e
 	if err != nil {
 		return state.Result{}, err
 	}
+	began := time.Now()
 	rep, err := s.ask(ctx, request{Kind: kindPropose, Data: data, Early: leavesOut(cmd), WhileUp: mustBeUp(ctx), verdict: s.judgesOthers(cmd)})
 	if err != nil {
 		return state.Result{}, fmt.Errorf("propose %T: %w", cmd, err)
 	}
 	if err := s.WaitApplied(ctx, rep.Result.Index); err != nil {
 		return rep.Result, err
+	}
+	if s.cfg.Committed != nil {
+		s.cfg.Committed(time.Since(began))
 	}
 	return rep.Result, nil
 }

@@ -89,6 +89,8 @@ type Config struct {
 	Clock func() time.Duration
 	// RoundTrip is the measured round trip to a node. Default: 0.
 	RoundTrip func(node string) time.Duration
+	// Committed, if not nil, is told how long each proposal of this node took until it was applied here.
+	Committed func(took time.Duration)
 	// Interval is the time between the failure detector's heartbeats at an incarnation of a node, this one included. Its
 	// promises last for two of them. Default, and if it is not known: 0.
 	Interval func(state.Place) time.Duration

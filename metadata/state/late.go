@@ -35,7 +35,7 @@ type LateEnd struct {
 	Messages uint64 `msgpack:"m"`
 }
 
-// CountLateEnd counts the messages that a late copy has quarantined as lost. Several copies can have the same end, so
+// CountLateEnd counts the messages that a late copy has quarantined as in doubt. Several copies can have the same end, so
 // the longest of each epoch counts.
 type CountLateEnd struct {
 	Queue uint64  `msgpack:"q"`

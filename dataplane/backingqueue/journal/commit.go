@@ -135,7 +135,11 @@ func (j *Journal) writeFile(chunks []chunk) error {
 	if err := vfs.WriteSync(file.f, chunks[0].off, j.keep(), parts...); err != nil {
 		return fmt.Errorf("write journal file %d: %w", file.ID, err)
 	}
-	j.metrics.nanos.Add(uint64(time.Since(began)))
+	took := time.Since(began)
+	if j.o.OnSynced != nil {
+		j.o.OnSynced(took, bytes)
+	}
+	j.metrics.nanos.Add(uint64(took))
 	j.metrics.bytes.Add(uint64(bytes))
 	j.metrics.syncs.Add(1)
 	if !file.refused {

@@ -49,6 +49,8 @@ type Options struct {
 	OnFatal func(error)
 	// OnCommit is called from the committer after each commit, if set; rotated: a new file was begun. It must not block.
 	OnCommit func(rotated bool)
+	// OnSynced is told how long each write of a batch took with its sync, if set. It must not block.
+	OnSynced func(took time.Duration, bytes int)
 	// Keep is asked by the committer, if set, whether what is written will soon be read again (vfs.WriteSync).
 	Keep func() bool
 	// Spare is asked by the committer, if set, how many bytes of the disk nobody needs: no more is allocated ahead.

@@ -1,6 +1,10 @@
 package store
 
-import "os"
+import (
+	"os"
+
+	"warren/dataplane/cgroup"
+)
 
 // DefaultBudget is 40 % of the memory of the machine, or of the control group if that has less (RabbitMQ's
 // vm_memory_high_watermark.relative), in bytes.
@@ -12,5 +16,5 @@ func MemoryTotal() int64 {
 	if total == 0 { // not known
 		total = 1 << 30
 	}
-	return min(total, cgroupMemory(os.DirFS("/")))
+	return min(total, cgroup.MemoryLimit(os.DirFS("/")))
 }

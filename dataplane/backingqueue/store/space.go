@@ -154,3 +154,15 @@ func noRoom(err error) bool {
 
 // Full is why what the store has accepted waits for room on the disk, or nil.
 func (s *Store) Full() error { return s.j.Full() }
+
+// Size divides the bytes of the journal and the packs into those that are wanted and those that are not. It does not
+// wait for the disk. known is false for a store without packs.
+func (s *Store) Size() (live, dead int64, known bool) {
+	for _, f := range s.j.Files() {
+		live, dead = live+f.Wanted(), dead+f.Size-f.Wanted()
+	}
+	for _, p := range s.packs.Files() {
+		live, dead = live+p.Live, dead+p.Size-p.Live
+	}
+	return live, dead, s.packing.Load()
+}

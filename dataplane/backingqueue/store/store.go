@@ -58,6 +58,8 @@ type Options struct {
 	OnLow func()
 	// OnFlood is called when Flooded has begun to hold, perhaps repeatedly; nil: nobody wants to know. It must not block.
 	OnFlood func()
+	// OnSynced is that of journal.Options.
+	OnSynced func(took time.Duration, bytes int)
 }
 
 // cachedFiles is how many files with messages are open at most, besides those of the journal.

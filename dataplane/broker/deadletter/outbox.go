@@ -49,6 +49,7 @@ type Outbox struct {
 	to       declare.DeadLetters
 	underway map[backingqueue.OriginID]*letter
 	losses   losses
+	dropping dropping
 	flights  map[flight]uint64 // since which interval
 	lines    map[backingqueue.ID]*line
 
@@ -84,6 +85,7 @@ func (o *Outbox) Send(q *state.Queue, to declare.DeadLetters, l *queue.Letter, n
 	o.lose(now, a.misses...)
 	if len(a.targets) == 0 && !to.Keep {
 		o.source.LetterLost(l.Position)
+		o.drop(now, l)
 		return false
 	}
 	if o.underway == nil {
@@ -224,6 +226,9 @@ func (o *Outbox) Answered(target backingqueue.ID, id backingqueue.OriginID, code
 	}
 	if !l.arrived {
 		o.source.LetterLost(l.at)
+		if code == protocol.ErrRefused {
+			o.drop(l.died, nil)
+		}
 	}
 	return Delivered, l.at
 }

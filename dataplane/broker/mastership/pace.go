@@ -261,6 +261,7 @@ const (
 	CauseLossy  Cause = "its links lose packets"
 	CauseDisk   Cause = "its disk is slow"
 	CauseLink   Cause = "its link is slow"
+	CauseStall  Cause = "it made no progress for ha-mirror-timeout"
 )
 
 // Comparison names a mirror and those that it is judged against.

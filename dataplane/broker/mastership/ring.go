@@ -179,6 +179,7 @@ type keepOut struct {
 	until  time.Time
 	joined uint64 // the join index of the membership that this is for
 	spare  bool   // it was left out because the queue could spare it
+	cause  Cause
 }
 
 // again is for how long a mirror is kept out that holds up the ring once more.
@@ -190,7 +191,7 @@ func (k keepOut) again(now time.Time, joined uint64) keepOut {
 	case joined != k.joined:
 		pause = retry.Backoff{First: keepOutMin, Max: keepOutMax}.After(pause)
 	}
-	return keepOut{pause: pause, until: now.Add(pause), joined: joined}
+	return keepOut{pause: pause, until: now.Add(pause), joined: joined, cause: CauseStall}
 }
 
 // KeepOut keeps a mirror that was dropped out of the view for the time that it returns. joined is its join index: another attempt to end
@@ -208,7 +209,7 @@ func (w *RingWatch) KeepOut(now time.Time, n protocol.NodeID, joined uint64) tim
 func (w *RingWatch) LeaveOut(now time.Time, n protocol.NodeID, joined uint64, cause Cause) time.Duration {
 	w.KeepOut(now, n, joined)
 	k := w.keptOut[n]
-	k.spare = true
+	k.spare, k.cause = true, cause
 	if cause != CauseSilent {
 		k.pause = max(k.pause, keepOutSlow)
 		k.until = now.Add(k.pause)
@@ -234,6 +235,9 @@ func (w *RingWatch) KeptOut(now time.Time, n protocol.NodeID) bool {
 	k, ok := w.keptOut[n]
 	return ok && now.Before(k.until)
 }
+
+// Cause is why a mirror was last taken out of the view; "" if it never was.
+func (w *RingWatch) Cause(n protocol.NodeID) Cause { return w.keptOut[n].cause }
 
 // Forget drops what is known of a node's incarnation that is over.
 func (w *RingWatch) Forget(n protocol.NodeID) { delete(w.keptOut, n) }

@@ -187,10 +187,9 @@ func (e env) Report(ev mirror.Event) {
 		log.Error("messages lost: this node's disk cannot read them, and no other copy has them", "messages_lost", ev.Messages, "detail", ev.Detail)
 		e.lost(ev)
 	case mirror.ReturnedLate:
-		log.Error("this copy has returned too late with messages that its queue lacks; 'rabbitmqctl salvage' publishes them again",
-			"messages", ev.Messages)
+		log.Warn("this copy has returned too late with messages that its queue lacks, and that were possibly confirmed; "+
+			"'rabbitmqctl salvage' publishes them again", "messages", ev.Messages)
 		e.c.countLateEnd(ev)
-		e.lost(ev)
 	case mirror.Found:
 		log.Info("lost messages found in another copy", "peer", ev.Member.Node, "messages", ev.Messages)
 	case mirror.WasExpelled:

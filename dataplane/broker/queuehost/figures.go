@@ -32,6 +32,9 @@ type idleFigures struct {
 func (c *queueCopy) rememberFigures() {
 	c.asked = false
 	f := c.figures()
+	if f.DroppedLetters != nil { // a new binding ends that, and does not wake the queue
+		return
+	}
 	if f.Known && c.process.Counters().Steady && f.Work.Still() && !f.Syncing && f.MirrorLag == 0 && f.MirrorWindow == 0 {
 		c.idle.Store(&idleFigures{f, time.Now()})
 	}
@@ -159,8 +162,10 @@ func (c *queueCopy) figures() info.Figures {
 		f.Messages += f.MessagesDelayed
 	}
 	f.Discarded = counters.Discards
+	f.Rejections, f.Overflow, f.LeftOut = c.process.Rejections(), c.process.Overflow(), c.stall.leftOut()
 	if c.letters.out != nil {
 		c.letters.out.AddLosses(&f.Discarded)
+		f.DroppedLetters = c.letters.out.Dropping(c.q, c.letters.to, time.Now())
 		f.StalledLetters = min(c.letters.out.Stalled(), uint64(counters.DeadLetters))
 	}
 	if s := counters.Sole; s != nil {
@@ -177,7 +182,8 @@ func (c *queueCopy) figures() info.Figures {
 	}
 	c.describeOldest(&f, stats.FirstSeq)
 	f.Lost, f.LostMore = c.replica.Losses()
-	f.Lost += c.q.LateMessages()
+	f.InDoubt = c.q.LateMessages()
+	f.Lost += f.InDoubt
 	f.LostPositions = c.replica.LostPositions()
 	if last, received, _, ok := c.replica.Progress(); ok {
 		f.MirrorLag, f.MirrorLagSeconds = last-min(last, received), c.stall.lag.Behind().Seconds()

@@ -15,10 +15,13 @@ func (c *queueCopy) outdated() bool {
 	return c.host.cfg.OutdatedBefore != nil && m.JoinIndex < c.host.cfg.OutdatedBefore()
 }
 
-// countLateEnd has the messages that this copy has brought back too late counted as lost. The count is in the queue's
+// countLateEnd has the messages that this copy has brought back too late counted as in doubt. The count is in the queue's
 // record, because a copy that has lost its place has no master to tell.
 func (c *queueCopy) countLateEnd(ev mirror.Event) {
 	h := c.host
+	if tell := h.cfg.Event; tell != nil {
+		tell("queue.messages.doubted", "name", c.q.Name, "vhost", c.q.Vhost, "node", h.cfg.Self.Name, "messages", int64(ev.Messages))
+	}
 	cmd := &state.CountLateEnd{Queue: c.q.ID, End: state.LateEnd{Epoch: ev.Epoch, Messages: uint64(ev.Messages)}}
 	h.chores.Go(func() {
 		for {

@@ -8,6 +8,7 @@ import (
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/deadletter"
 	"warren/dataplane/broker/declare"
+	"warren/dataplane/message/property"
 	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
@@ -28,6 +29,11 @@ type letters struct {
 func (l *letters) send(letter *queue.Letter) {
 	if c := l.c; l.out == nil {
 		l.out = new(deadletter.NewOutbox(c.id, c.host.cfg.Clients, c.process, c.log))
+	}
+	if letter.Reason == queue.ReasonRejected || letter.Reason == queue.ReasonDeliveryLimit {
+		if headers, _ := property.HeadersOf(letter.Message.Properties); property.DiedIn(headers, l.c.q.Name) {
+			l.c.process.FailedBefore()
+		}
 	}
 	if !l.out.Send(l.c.q, l.to, letter, time.Now()) {
 		l.nowhere = append(l.nowhere, letter.Position)

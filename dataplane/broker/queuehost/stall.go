@@ -209,6 +209,27 @@ func (s *stall) leaveOut(m state.Member, cause mastership.Cause) error {
 	return nil
 }
 
+// leftOut is info.Figures.LeftOut.
+func (s *stall) leftOut() (causes map[string]string) {
+	for _, m := range s.c.q.Members {
+		if m.State != state.MemberJoining {
+			continue
+		}
+		cause := s.ring.Cause(protocol.NodeID{Name: m.Node, Incarnation: m.Incarnation})
+		if s.c.host.suspects.limps(s.c.q, m.Node) {
+			cause = mastership.CauseLossy
+		}
+		if cause == "" {
+			continue
+		}
+		if causes == nil {
+			causes = map[string]string{}
+		}
+		causes[m.Node] = string(cause)
+	}
+	return causes
+}
+
 // askWatermarks asks members beside the ring.
 func (h *Host) askWatermarks(queue uint64, members []state.Member, limit time.Duration) []mastership.Report {
 	ctx, cancel := context.WithTimeout(h.ctx, limit)

@@ -35,6 +35,8 @@ type Channel struct {
 	// Of the channel's own goroutine.
 	corked    []*Proxy // those that gather what this channel does, until Flush
 	published uint64
+	stamp     time.Duration // see arrival
+	stamped   int           // publishes that have it
 
 	noPenalty atomic.Bool
 	retrying  sync.Mutex // one retryHeld at a time
@@ -72,6 +74,7 @@ type heldPublish struct {
 	number uint64
 	seq    uint64
 	m      message.Message
+	came   time.Duration // see arrival
 }
 
 // NewChannel makes a channel. The key must never be used twice in an incarnation of the node.
@@ -139,8 +142,9 @@ func (c *Channel) PublishMandatory(targets []*Proxy, seq uint64, m message.Messa
 func (c *Channel) handOver(targets []*Proxy, seq uint64, m message.Message) (wait <-chan struct{}) {
 	m = m.For(len(targets))
 	c.published++
+	came := c.arrival(seq)
 	for _, p := range targets {
-		c.publishTo(&heldPublish{p, c.published, seq, m})
+		c.publishTo(&heldPublish{p, c.published, seq, m, came})
 		c.cork(p)
 	}
 	if len(c.corked) > maxCorked {
@@ -249,6 +253,7 @@ func (c *Channel) cork(p *Proxy) {
 
 // Flush sends what publishes and settlements have gathered.
 func (c *Channel) Flush() {
+	c.stamped = 0
 	for _, p := range c.corked {
 		p.flush()
 	}

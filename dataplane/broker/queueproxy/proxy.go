@@ -26,8 +26,9 @@ type Proxy struct {
 	channels map[origin.Channel]*Channel
 	deleted  bool
 	replies  map[uint64]chan *origin.Reply
-	settling []settling  // in the order of their counts
-	recovery *time.Timer // ends the wait for a queue that is down
+	settling []settling    // in the order of their counts
+	recovery *time.Timer   // ends the wait for a queue that is down
+	confirms *confirmTimes // nil until a publisher waits for one
 }
 
 // ID is the queue's.
@@ -79,7 +80,7 @@ func (p *Proxy) publish(c *Channel, h *heldPublish) error {
 	case err != nil:
 		return fmt.Errorf("publish to queue %d: %w", p.id, err)
 	default:
-		c.notePublished(p, h.seq)
+		c.notePublished(p, h)
 	}
 	return nil
 }

@@ -44,6 +44,8 @@ type Config struct {
 	Calm func() <-chan struct{}
 	// Timeout, if not nil, adds the round trips between nodes to a timeout.
 	Timeout func(time.Duration) time.Duration
+	// Confirmed, if not nil, is told that n publishes were confirmed after so long. It must not wait.
+	Confirmed func(took time.Duration, n int)
 }
 
 // maxPendingReady bounds the announcements of masters of queues that this node's metadata do not know yet. One import may bring as many as
@@ -55,6 +57,7 @@ const maxPendingReady = 1 << 20
 type Table struct {
 	ctx      context.Context
 	cfg      Config
+	began    time.Time
 	sessions atomic.Uint64 // later proxies of a queue get higher numbers
 	internal atomic.Uint64 // channels that no client has
 	short    func() bool   // origin.Config.Short
@@ -75,7 +78,7 @@ type pendingReady struct {
 // New makes an empty table. Calls to queues end with ctx.
 func New(ctx context.Context, cfg Config) *Table {
 	t := &Table{
-		ctx: ctx, cfg: cfg,
+		ctx: ctx, cfg: cfg, began: time.Now(),
 		proxies: map[backingqueue.ID]*Proxy{}, linked: map[protocol.NodeID]bool{}, largest: map[protocol.NodeID]int64{}, pending: map[backingqueue.ID]pendingReady{},
 	}
 	t.short = cfg.Pools.Small.Full

@@ -1,15 +1,22 @@
 package queueproxy
 
 import (
+	"time"
+
 	"warren/dataplane/message"
 	"warren/dataplane/queue/deque"
 )
 
-// numbering translates the numbers of a channel's publishes to one queue: seqs[i] is the channel's sequence number of publish base+i, 0 if
+// numbering translates the numbers of a channel's publishes to one queue: seqs[i] has the channel's sequence number of publish base+i, 0 if
 // nobody waits for its confirm, or wasAnswered: refusals come before the confirms of what was published earlier.
 type numbering struct {
 	base uint64
-	seqs deque.Deque[uint64]
+	seqs deque.Deque[numbered]
+}
+
+type numbered struct {
+	seq  uint64
+	came time.Duration // see arrival
 }
 
 // wasAnswered stands in the place of a publish that was answered before an earlier one.
@@ -37,10 +44,13 @@ type vote struct {
 }
 
 // notePublished notes, under the proxy's lock, that the proxy took a publish.
-func (c *Channel) notePublished(p *Proxy, seq uint64) {
+func (c *Channel) notePublished(p *Proxy, h *heldPublish) {
+	if h.seq != 0 {
+		p.awaitConfirm(h)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.uses[p].published.seqs.Push(seq)
+	c.uses[p].published.seqs.Push(numbered{h.seq, h.came})
 }
 
 // answered turns answers for publishes first to last to one queue into confirms of the channel.
@@ -48,14 +58,19 @@ func (c *Channel) answered(p *Proxy, first, last uint64, a answer) {
 	c.mu.Lock()
 	q := &c.uses[p].published
 	var taken, refused []uint64
+	timer := confirmTimer{proxy: p}
 	for n := max(first, q.base); n <= last && n < q.base+uint64(q.seqs.Len()); n++ {
 		at := q.seqs.At(int(n - q.base))
-		seq := *at
-		*at = wasAnswered
+		seq := at.seq
+		at.seq = wasAnswered
 		if seq == 0 || seq == wasAnswered {
 			continue
 		}
-		switch complete, all := c.count(p, seq, a); {
+		complete, all := c.count(p, seq, a)
+		if a == answerTaken {
+			timer.add(at.came, complete && all)
+		}
+		switch {
 		case !complete:
 		case all:
 			taken = append(taken, seq)
@@ -63,11 +78,12 @@ func (c *Channel) answered(p *Proxy, first, last uint64, a answer) {
 			refused = append(refused, seq)
 		}
 	}
-	for q.seqs.Len() > 0 && *q.seqs.At(0) == wasAnswered {
+	for q.seqs.Len() > 0 && q.seqs.At(0).seq == wasAnswered {
 		q.seqs.Pop()
 		q.base++
 	}
 	c.mu.Unlock()
+	timer.flush()
 	if len(taken) > 0 {
 		c.to.Confirm(taken, true)
 	}

@@ -157,14 +157,14 @@ func (s *Salvager) queueOf(set *store.AsideSet) (*state.Queue, bool) {
 	return q, exists && q.Vhost == set.VHost && q.Name == set.Label.Name
 }
 
-// uncount takes messages that had returned too late off their queue's losses.
+// uncount takes messages that had returned too late off their queue's doubts.
 func (s *Salvager) uncount(ctx context.Context, set *store.AsideSet) error {
 	q, exists := s.queueOf(set)
 	if !exists || set.Why != mirror.WhyLate || q.LateMessages() == 0 {
 		return nil
 	}
 	if _, err := s.cfg.Propose(ctx, &state.CountLateEnd{Queue: q.ID, Salvaged: uint64(set.Messages)}); err != nil {
-		return fmt.Errorf("all messages of %s are published, but still count as lost; run the command again: %w", set.Name, err)
+		return fmt.Errorf("all messages of %s are published, but still count as in doubt; run the command again: %w", set.Name, err)
 	}
 	return nil
 }

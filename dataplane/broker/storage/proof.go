@@ -54,7 +54,9 @@ func (s *Storage) RunProofs(ctx context.Context) {
 			s.shareProof(done)
 		}
 		if s.failure.Load() == nil { // otherwise Recover tries the disk
+			began := time.Now()
 			s.noteProof(s.tryDirs(tried))
+			s.noteProofTime(time.Since(began))
 		}
 		close(done)
 	}

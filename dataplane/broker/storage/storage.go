@@ -41,6 +41,8 @@ type Config struct {
 	InPlace func() error
 	// Low is called when bodies come faster than they are paged out, or the room on the disk changes fast. It must not wait.
 	Low func()
+	// Synced is told how long each commit took. It must not wait, and may be nil unless RunTimings is used.
+	Synced func(took time.Duration, bytes int)
 }
 
 // Storage is a node's message store. Its methods may be called from any goroutine, but for Open, Failed, Recover and Close, which are for
@@ -53,6 +55,7 @@ type Storage struct {
 
 	disproof atomic.Pointer[failure] // of the last test write; nil: it succeeded
 	proofs   chan (<-chan struct{})  // receiving begins a test write, whose end closes what was received
+	sluggish chan struct{}           // has a value after a test write that was slow
 }
 
 // failure is why a disk does not work, and since when.
@@ -77,14 +80,16 @@ func IsDisk(err error) bool {
 }
 
 // New makes a Storage; Open has to follow.
-func New(cfg Config) *Storage { return &Storage{cfg: cfg, proofs: make(chan (<-chan struct{}))} }
+func New(cfg Config) *Storage {
+	return &Storage{cfg: cfg, proofs: make(chan (<-chan struct{})), sluggish: make(chan struct{}, 1)}
+}
 
 // Open opens the store, whose bodies may use budget bytes of memory.
 func (s *Storage) Open(budget int64) error {
 	opening, fatal := time.Now(), make(chan error, 1)
 	opened, err := store.Open(store.Options{
 		Dir: s.cfg.Dir, FS: s.cfg.Files, Budget: budget, Burst: store.DefaultBurst, Log: s.cfg.Log,
-		OnFatal: func(err error) { fatal <- err },
+		OnFatal: func(err error) { fatal <- err }, OnSynced: s.cfg.Synced,
 		OnFlood: s.cfg.Low, OnLow: s.cfg.Low, Pools: s.cfg.Pools, JournalFileSize: s.cfg.JournalFileSize,
 		Format: record.Version1, // until the cluster has enabled state.FeatureStorage
 	})

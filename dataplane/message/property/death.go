@@ -152,6 +152,15 @@ func DeathElsewhere(headers field.Table, queue string) (reason string) {
 	return reason
 }
 
+// DiedIn tells whether a message has died in a queue before.
+func DiedIn(headers field.Table, queue string) bool {
+	deaths, _ := headers["x-death"].([]any)
+	return slices.ContainsFunc(deaths, func(e any) bool {
+		t, _ := e.(field.Table)
+		return t["queue"] == queue
+	})
+}
+
 // CameBy tells whether a message had come through an exchange when it died in a queue.
 func CameBy(headers field.Table, queue, exchange string) bool {
 	deaths, _ := headers["x-death"].([]any)

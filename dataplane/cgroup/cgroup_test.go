@@ -1,4 +1,4 @@
-package store
+package cgroup
 
 import (
 	"math"
@@ -47,7 +47,7 @@ func TestCgroupMemory(t *testing.T) {
 		for file, text := range tc.files {
 			root[file] = &fstest.MapFile{Data: []byte(text)}
 		}
-		if got := cgroupMemory(root); got != tc.want {
+		if got := MemoryLimit(root); got != tc.want {
 			t.Errorf("%s: got %d, want %d", name, got, tc.want)
 		}
 	}

@@ -1,0 +1,64 @@
+package broker
+
+import (
+	"context"
+
+	"warren/dataplane/broker/machine"
+	"warren/dataplane/vitals"
+	"warren/metadata/state"
+	"warren/retry"
+)
+
+// Totals are the times that this node has measured since Start.
+func (n *Node) Totals() vitals.Totals {
+	t := n.vitals.Totals()
+	_, t.Elections = n.meta.Leader()
+	if live, dead, known := n.storage.Store().Size(); known {
+		t.Store = &vitals.StoreSize{Live: live, Dead: dead}
+	}
+	return t
+}
+
+// Readings are the times that this node has measured recently.
+func (n *Node) Readings() vitals.Readings {
+	r := n.vitals.Readings()
+	if inc := n.current.Load(); inc != nil {
+		r.Confirms = inc.proxies.SlowestConfirms()
+	}
+	return r
+}
+
+// tendMeters samples the processor, and drops the meters of what is gone, until ctx ends.
+func (n *Node) tendMeters(ctx context.Context) {
+	const periodsPerSweep = 4
+	for period := 0; retry.Sleep(ctx, vitals.Period); period++ {
+		if machine.IsReal(n.machine) {
+			n.vitals.Used(machine.ProcessorUse())
+		}
+		if period%periodsPerSweep == 0 && n.CaughtUp() {
+			n.meta.View(n.sweepMeters)
+		}
+	}
+}
+
+// sweepMeters catches what was deleted between two incarnations, or while a client was opening its meter.
+func (n *Node) sweepMeters(s *state.State) {
+	members := map[string]bool{}
+	for _, node := range s.Nodes() {
+		members[node.Name] = true
+	}
+	n.vitals.KeepPeers(members)
+	n.Traffic.Keep(func(vhost, exchange string) (exists bool) {
+		if exchange == "" {
+			_, exists = s.Vhost(vhost)
+		} else {
+			_, exists = s.Exchange(vhost, exchange)
+		}
+		return exists
+	})
+	for _, stream := range n.Traffic.Streams.All() {
+		if _, exists := s.Queue(stream.VHost, stream.Name); !exists {
+			n.Traffic.Streams.Forget(stream.VHost, stream.Name)
+		}
+	}
+}

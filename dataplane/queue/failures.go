@@ -1,0 +1,130 @@
+package queue
+
+import (
+	"warren/dataplane/info"
+	"warren/dataplane/queue/protocol"
+)
+
+// The thresholds of docs/reference/rules/vitals.md.
+const (
+	// One acknowledgement outweighs ackWeight rejections, and endingAcks in a row outweigh any number.
+	ackWeight  = 9
+	endingAcks = 10
+	// A run is reported after failingMillis. It needs fewRejections over that time, or manyRejections at once.
+	failingMillis  = 60_000
+	fewRejections  = 10
+	manyRejections = 100
+	// A run ends curedMillis after its last rejection if an acknowledgement has followed, and else after forgetMillis.
+	curedMillis  = 15_000
+	forgetMillis = 3600_000
+	// fullMillis is how long a queue counts as full after its limit has last cost a message.
+	fullMillis = 60_000
+)
+
+// rejections follows a run in which consumers fail on all messages, or nearly. The zero value is no run.
+type rejections struct {
+	first, last int64
+	// A message may be returned first and end later, so the greater of these is how many have failed.
+	returned, ended int64
+	discarded       int64
+	acked           int64
+	weight          int64 // that acknowledgements have yet to outweigh
+	ackedLast       bool
+}
+
+func (r *rejections) over(now int64) bool {
+	return r.weight == 0 || now-r.last > forgetMillis || r.ackedLast && now-r.last > curedMillis
+}
+
+// fail begins a run, or continues it.
+func (r *rejections) fail(now int64) {
+	if r.over(now) {
+		*r = rejections{first: now}
+	}
+	r.last, r.ackedLast = now, false
+}
+
+// count adds a message to returned or to ended.
+func (r *rejections) count(to *int64) {
+	before := r.messages()
+	*to++
+	r.weight = min(r.weight+r.messages()-before, ackWeight*endingAcks)
+}
+
+func (r *rejections) messages() int64 { return max(r.returned, r.ended) }
+
+func (r *rejections) succeed(n int64) {
+	if r.weight > 0 && n > 0 {
+		r.acked, r.ackedLast, r.weight = r.acked+n, true, max(r.weight-ackWeight*n, 0)
+	}
+}
+
+// noteOutcome follows what a client has made of a message. Shovels and links have findings of their own.
+func (p *Process) noteOutcome(u *unacked, m *protocol.Ack) {
+	r := &p.progress.rejections
+	switch {
+	case m.Outcome == protocol.Acked:
+		r.succeed(1)
+	case u.carried:
+	case m.Outcome == protocol.Rejected:
+		p.noteFailed()
+	case !m.Asked || m.Unseen || m.Cause == protocol.NoPenalty || u.consumer == nil: // who gets a message may only look at it
+	case !u.again:
+		r.fail(p.now)
+		r.count(&r.returned)
+	case !r.over(p.now):
+		r.fail(p.now)
+	}
+}
+
+// noteFailed counts a message that was rejected for good, or has used up its attempts.
+func (p *Process) noteFailed() {
+	r := &p.progress.rejections
+	r.fail(p.now)
+	r.count(&r.ended)
+	if !p.set.DeadLetter {
+		r.discarded++
+	}
+}
+
+// FailedBefore says that the message of a rejection's letter has died in this queue before. A few messages that go
+// round a ladder of delay queues must not look like many.
+func (p *Process) FailedBefore() {
+	r := &p.progress.rejections
+	r.ended = max(r.ended-1, 0)
+}
+
+// Rejections is nil unless the consumers fail on all messages, or nearly.
+func (p *Process) Rejections() *info.Rejections {
+	r := &p.progress.rejections
+	n := r.messages()
+	lasting := n >= fewRejections && r.last-r.first >= failingMillis || n >= manyRejections && p.now-r.first >= failingMillis
+	if !p.active() || r.over(p.now) || !lasting || n < ackWeight*r.acked {
+		return nil
+	}
+	run := info.Run{Messages: n, First: p.now - r.first, Last: p.now - r.last}
+	return &info.Rejections{Run: run, Acknowledged: r.acked, Discarded: r.discarded}
+}
+
+// Overflow is nil unless the queue's limit has cost messages, and it is still full or was so a moment ago.
+func (p *Process) Overflow() *info.Overflow {
+	if !p.active() || !p.limited() || p.progress.overflowed == 0 {
+		return nil
+	}
+	average := p.readyBytes() / int64(max(p.length(), 1))
+	if !p.justOverflowed() && !p.exceeded(1, average) {
+		return nil
+	}
+	refuses := p.set.Overflow != DropHead
+	return &info.Overflow{Refuses: refuses, Lettered: p.set.DeadLetter && (!refuses || p.set.Overflow == RejectPublishDLX)}
+}
+
+func (p *Process) justOverflowed() bool {
+	return p.progress.overflowed != 0 && p.now-p.progress.overflowed < fullMillis
+}
+
+// failuresStill reports whether time alone changes neither Rejections nor Overflow.
+func (p *Process) failuresStill() bool {
+	r := &p.progress.rejections
+	return (r.over(p.now) || r.messages() < fewRejections) && !p.justOverflowed()
+}

@@ -1,0 +1,62 @@
+package vitals
+
+import "time"
+
+// ProcessorUse is what the system has counted for a process. What it does not count is zero.
+type ProcessorUse struct {
+	Processors int
+	// The threads have Run, and have Waited for a processor, in so many Turns.
+	Run, Waited time.Duration
+	Turns       int64
+	// Throttled is for how long a limit has stopped the process, added up over the processors.
+	Throttled time.Duration
+}
+
+// Processor says how short of processor time a node has recently been. Shares are from 0 to 1.
+type Processor struct {
+	// Throttled is the share of the time in which a limit stopped the node, and Waiting that in which other programs
+	// kept it waiting. Busy is the share of its processors that it used.
+	Throttled float64 `msgpack:"throttled"`
+	Waiting   float64 `msgpack:"waiting"`
+	Busy      float64 `msgpack:"busy"`
+	// Turn is how long a thread waited for each turn.
+	Turn Reading `msgpack:"turn"`
+}
+
+// processorMeter keeps each share as its part of a second.
+type processorMeter struct {
+	last                           ProcessorUse
+	at                             time.Time
+	totalThrottled                 time.Duration
+	throttled, waiting, busy, turn Recent
+}
+
+// Used takes the system's counts, once in a Period.
+func (m *Meter) Used(u ProcessorUse) {
+	now := time.Now()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.processor.add(now, u)
+}
+
+func (p *processorMeter) add(now time.Time, u ProcessorUse) {
+	last, since := p.last, p.at
+	p.last, p.at = u, now
+	if since.IsZero() || !now.After(since) {
+		return
+	}
+	// The counts fall when a thread ends, or the process is moved to another control group.
+	share := func(d time.Duration) time.Duration {
+		return min(time.Duration(float64(max(d, 0))/now.Sub(since).Seconds()), time.Second)
+	}
+	p.totalThrottled += min(max(u.Throttled-last.Throttled, 0), now.Sub(since))
+	p.throttled.Add(now, share(u.Throttled-last.Throttled), 1)
+	p.waiting.Add(now, share(u.Waited-last.Waited), 1)
+	p.busy.Add(now, share((u.Run-last.Run)/time.Duration(max(u.Processors, 1))), 1)
+	p.turn.Add(now, max(u.Waited-last.Waited, 0)/time.Duration(max(u.Turns-last.Turns, 1)), 1)
+}
+
+func (p *processorMeter) read(now time.Time) Processor {
+	share := func(r *Recent) float64 { return r.Read(now).Took.Seconds() }
+	return Processor{Throttled: share(&p.throttled), Waiting: share(&p.waiting), Busy: share(&p.busy), Turn: p.turn.Read(now)}
+}

@@ -1,0 +1,63 @@
+package vitals
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	// Period is the time over which one mean is taken.
+	Period = 5 * time.Second
+	// periods make up "recently". At least lastingPeriods of them must have a mean before it is a reason to warn.
+	periods        = 6
+	lastingPeriods = 3
+)
+
+// Reading is how long something has recently taken. It is the median of several periods' means, so that one stall
+// does not count.
+type Reading struct {
+	Took time.Duration `msgpack:"t"`
+	// Periods counts those in which it happened; 0: its time is unknown.
+	Periods int `msgpack:"p"`
+}
+
+// Lasting says whether the reading rests on more than a moment.
+func (r Reading) Lasting() bool { return r.Periods >= lastingPeriods }
+
+// Recent makes a Reading. The zero value is ready for use. It is not for several goroutines.
+type Recent struct {
+	slots [periods]slot
+}
+
+type slot struct {
+	period, count int64
+	sum           time.Duration
+}
+
+func periodOf(now time.Time) int64 { return max(now.Unix(), 0) / int64(Period/time.Second) }
+
+// Add notes that n things have each taken so long.
+func (r *Recent) Add(now time.Time, took time.Duration, n int) {
+	period := periodOf(now)
+	s := &r.slots[period%periods]
+	if s.period != period {
+		*s = slot{period: period}
+	}
+	s.count += int64(n)
+	s.sum += took * time.Duration(n)
+}
+
+// Read returns the reading at a time.
+func (r *Recent) Read(now time.Time) Reading {
+	means := make([]time.Duration, 0, periods)
+	for _, s := range r.slots {
+		if age := periodOf(now) - s.period; s.count > 0 && age >= 0 && age < periods {
+			means = append(means, s.sum/time.Duration(s.count))
+		}
+	}
+	if len(means) == 0 {
+		return Reading{}
+	}
+	slices.Sort(means)
+	return Reading{Took: means[(len(means)-1)/2], Periods: len(means)}
+}

@@ -1,0 +1,164 @@
+// Package vitals measures what a confirm waits for on one node: its disk, its links and its processor. Package why
+// judges the readings of all nodes together (docs/design/vitals.md).
+package vitals
+
+import (
+	"maps"
+	"sync"
+	"time"
+)
+
+const (
+	// SlowDisk is the Readings.DiskLatency from which on a disk is slow. The alert WarrenDiskSlow has the same, and
+	// the same diskRate.
+	SlowDisk = 25 * time.Millisecond
+	// diskRate is how many bytes a second any disk should write.
+	diskRate = 40e6
+	// usualFor is how long a link's best round trip is remembered after it was last nearly reached.
+	usualFor = 24 * time.Hour
+)
+
+// Totals are what a node has measured since it started.
+type Totals struct {
+	Confirms        Histogram            `msgpack:"confirms"`
+	DiskCommits     Histogram            `msgpack:"disk"`
+	DiskBytes       uint64               `msgpack:"disk_bytes"`
+	MetadataCommits Histogram            `msgpack:"metadata"`
+	RoundTrips      map[string]Histogram `msgpack:"links"` // by peer
+	// AllRoundTrips also has those of peers that have left, so it never falls.
+	AllRoundTrips Histogram     `msgpack:"all_links"`
+	Throttled     time.Duration `msgpack:"throttled"`
+
+	// The node adds the rest. Elections are those of the cluster's life. Store is nil until the store uses packs.
+	Elections uint64     `msgpack:"elections"`
+	Store     *StoreSize `msgpack:"store"`
+}
+
+// StoreSize divides the bytes in the files of persistent messages into those that are wanted and those that are not.
+type StoreSize struct {
+	Live int64 `msgpack:"live"`
+	Dead int64 `msgpack:"dead"`
+}
+
+// Readings are what a node has measured recently.
+type Readings struct {
+	// Disk is the time of a commit. DiskLatency is that without the time which its bytes need on any disk.
+	Disk        Reading         `msgpack:"disk"`
+	DiskLatency Reading         `msgpack:"disk_latency"`
+	Links       map[string]Link `msgpack:"links"` // by peer
+	Processor   Processor       `msgpack:"processor"`
+	// Confirms are those of this node's clients, by the queue's ID. The node adds them.
+	Confirms map[uint64]Confirms `msgpack:"confirms"`
+}
+
+// Link is the round trip to a peer. Usual is the best lasting reading of the last day; 0: there was none.
+type Link struct {
+	Reading `msgpack:"recent"`
+	Usual   time.Duration `msgpack:"usual"`
+}
+
+// Confirms is the time from a publish until one queue has confirmed it.
+type Confirms struct {
+	Reading `msgpack:"recent"`
+	// Persistent: some of the messages were.
+	Persistent bool `msgpack:"persistent"`
+}
+
+// Meter takes the measurements of one node. The zero value is ready for use. Its methods may be called from any goroutine.
+type Meter struct {
+	mu                sync.Mutex
+	totals            Totals
+	disk, diskLatency Recent
+	links             map[string]*linkMeter
+	processor         processorMeter
+}
+
+type linkMeter struct {
+	total   Histogram
+	recent  Recent
+	usual   time.Duration
+	usualAt time.Time
+}
+
+// Confirmed notes that n publishes were confirmed after so long.
+func (m *Meter) Confirmed(took time.Duration, n int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.totals.Confirms.Add(took, n)
+}
+
+// DiskCommitted notes a write with its sync.
+func (m *Meter) DiskCommitted(took time.Duration, bytes int) {
+	now, transfer := time.Now(), time.Duration(float64(bytes)/diskRate*float64(time.Second))
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.totals.DiskCommits.Add(took, 1)
+	m.totals.DiskBytes += uint64(bytes)
+	m.disk.Add(now, took, 1)
+	m.diskLatency.Add(now, took-transfer, 1)
+}
+
+// MetadataCommitted notes a change of the metadata that this node has proposed.
+func (m *Meter) MetadataCommitted(took time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.totals.MetadataCommits.Add(took, 1)
+}
+
+// Pinged notes a round trip to a peer.
+func (m *Meter) Pinged(peer string, took time.Duration) {
+	now := time.Now()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.links == nil {
+		m.links = map[string]*linkMeter{}
+	}
+	if m.links[peer] == nil {
+		m.links[peer] = &linkMeter{}
+	}
+	m.links[peer].add(now, took)
+	m.totals.AllRoundTrips.Add(took, 1)
+}
+
+func (l *linkMeter) add(now time.Time, took time.Duration) {
+	l.total.Add(took, 1)
+	l.recent.Add(now, took, 1)
+	switch r := l.recent.Read(now); {
+	case !r.Lasting():
+	case r.Took < l.usual || now.Sub(l.usualAt) > usualFor:
+		l.usual, l.usualAt = r.Took, now
+	case r.Took <= 2*l.usual:
+		l.usualAt = now
+	}
+}
+
+// KeepPeers forgets the links to all but these.
+func (m *Meter) KeepPeers(members map[string]bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	maps.DeleteFunc(m.links, func(peer string, _ *linkMeter) bool { return !members[peer] })
+}
+
+// Totals are as of now.
+func (m *Meter) Totals() Totals {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	t := m.totals
+	t.RoundTrips, t.Throttled = map[string]Histogram{}, m.processor.totalThrottled
+	for peer, l := range m.links {
+		t.RoundTrips[peer] = l.total
+	}
+	return t
+}
+
+// Readings are as of now.
+func (m *Meter) Readings() Readings {
+	now := time.Now()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	r := Readings{Disk: m.disk.Read(now), DiskLatency: m.diskLatency.Read(now), Processor: m.processor.read(now), Links: map[string]Link{}}
+	for peer, l := range m.links {
+		r.Links[peer] = Link{l.recent.Read(now), l.usual}
+	}
+	return r
+}

@@ -129,6 +129,42 @@ func troubles() map[string][]scraped {
 		"FileDescriptors":  one("rabbitmq_process_open_fds", "90x54"),
 		"a RabbitMQ":       {{"up": always, "rabbitmq_identity_info": always, "rabbitmq_alarms_memory_used_watermark": always}},
 		"NoMetrics":        nil,
+
+		"ConsumersFailing":     one("warren_queue_rejecting_since_timestamp_seconds", "_x52 90000x2"),
+		"DeadLettersDropped":   one("warren_queue_dead_letters_dropping", "_x54 1385"),
+		"MessagesInDoubt":      one("warren_queue_messages_in_doubt", lastHour),
+		"a doubt that is over": one("warren_queue_messages_in_doubt", "1x52 0x2"),
+	}
+}
+
+// slowTroubles are like troubles, for alerts on rates. They have a sample every minute, and are judged after 54.
+func slowTroubles() map[string][]scraped {
+	// times has a hundred events a minute, which take so many milliseconds in the first half and in the second.
+	times := func(name string, before, after float64) scraped {
+		return scraped{
+			"warren_" + name + "_seconds_count": "0+100x54",
+			"warren_" + name + "_seconds_sum":   fmt.Sprintf("0+%gx26 %g+%gx27", before/10, 27*before/10, after/10),
+		}
+	}
+	const written, throttled = "warren_disk_commit_bytes_total", "warren_cpu_throttled_seconds_total"
+	one := func(changes scraped) []scraped {
+		return []scraped{healthyNode(true).with(scraped{written: "0+400000x54", throttled: never}).with(changes), healthyNode(false)}
+	}
+	return map[string][]scraped{
+		"DiskSlow":                   one(times("disk_commit", 2, 38)),
+		"a cheap volume":             one(times("disk_commit", 16, 16)),
+		"a disk that was cured":      one(times("disk_commit", 120, 2)),
+		"a volume in a flood":        one(times("disk_commit", 2, 66).with(scraped{written: "0+800000000x54"})),
+		"LinkSlow":                   one(times("link_round_trip", 1, 40)),
+		"LinkSlow from the start":    one(times("link_round_trip", 300, 300)),
+		"a distant node":             one(times("link_round_trip", 60, 70)),
+		"ConfirmsSlow":               one(times("confirm", 5, 900)),
+		"confirms over a distance":   one(times("confirm", 150, 150)),
+		"MetadataSlow":               one(times("metadata_commit", 5, 1500)),
+		"ProcessorThrottled":         one(times("disk_commit", 2, 40).with(scraped{throttled: "0+40x54"})),
+		"a limit that is seldom met": one(scraped{throttled: "0+2x54"}),
+		"FrequentElections":          one(scraped{"warren_metadata_elections_total": "0+1x54"}),
+		"a rolling restart":          one(scraped{"warren_metadata_elections_total": "2x44 3 4 5x7"}),
 	}
 }
 
@@ -147,10 +183,19 @@ func TestAlertRules(t *testing.T) {
 	for _, m := range regexp.MustCompile(`alert: Warren(\w+)`).FindAllSubmatch(rules, -1) {
 		alerts = append(alerts, string(m[1]))
 	}
-	untested := slices.Clone(alerts)
-	tests := fmt.Sprintf("rule_files: [%q]\nevaluation_interval: 30m\ntests:\n", path)
-	for name, nodes := range troubles() {
-		tests += fmt.Sprintf("  - name: %q\n    interval: 30m\n    input_series:\n", name)
+	fired := slices.Concat(tryRules(t, path, alerts, 30, troubles()), tryRules(t, path, alerts, 1, slowTroubles()))
+	untested := slices.DeleteFunc(slices.Clone(alerts), func(a string) bool { return slices.Contains(fired, a) })
+	if links := strings.Count(string(rules), "runbook_url: docs/"); len(untested) > 0 || links != len(alerts) {
+		t.Errorf("%v never fire in this test, and %d of %d alerts link to their cure", untested, links, len(alerts))
+	}
+}
+
+// tryRules has promtool judge clusters whose samples are so many minutes apart.
+func tryRules(t *testing.T, path string, alerts []string, minutes int, clusters map[string][]scraped) (fired []string) {
+	tests := fmt.Sprintf("rule_files: [%q]\nevaluation_interval: %dm\ntests:\n", path, minutes)
+	atEnd := fmt.Sprintf("      - {eval_time: %dm, ", 54*minutes)
+	for name, nodes := range clusters {
+		tests += fmt.Sprintf("  - name: %q\n    interval: %dm\n    input_series:\n", name, minutes)
 		for i, n := range nodes {
 			tests += n.text("production", i)
 		}
@@ -161,12 +206,12 @@ func TestAlertRules(t *testing.T) {
 		for _, alert := range strings.Fields(name) {
 			if slices.Contains(alerts, alert) {
 				firing = append(firing, fmt.Sprintf(`{labels: '{alertname="Warren%s"}', value: 1}`, alert))
-				untested = slices.DeleteFunc(untested, func(a string) bool { return a == alert })
+				fired = append(fired, alert)
 			}
 		}
 		tests += "    promql_expr_test:\n" +
-			`      - {eval_time: 27h, expr: 'group by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [` + strings.Join(firing, ", ") + "]}\n" +
-			`      - {eval_time: 27h, expr: 'ALERTS{namespace="staging"} or ALERTS{rabbitmq_cluster="staging"}', exp_samples: []}` + "\n"
+			atEnd + `expr: 'group by (alertname) (ALERTS{alertstate="firing"})', exp_samples: [` + strings.Join(firing, ", ") + "]}\n" +
+			atEnd + `expr: 'ALERTS{namespace="staging"} or ALERTS{rabbitmq_cluster="staging"}', exp_samples: []}` + "\n"
 	}
 	file := filepath.Join(t.TempDir(), "tests.yml")
 	if err := os.WriteFile(file, []byte(tests), 0o600); err != nil {
@@ -175,7 +220,5 @@ func TestAlertRules(t *testing.T) {
 	if said, err := exec.CommandContext(t.Context(), "promtool", "test", "rules", file).CombinedOutput(); err != nil {
 		t.Errorf("promtool: %v\n%s", err, said)
 	}
-	if links := strings.Count(string(rules), "runbook_url: docs/"); len(untested) > 0 || links != len(alerts) {
-		t.Errorf("%v never fire in this test, and %d of %d alerts link to their cure", untested, links, len(alerts))
-	}
+	return fired
 }

@@ -6,6 +6,7 @@ import (
 	"warren/ctl/history"
 	"warren/ctl/series"
 	"warren/dataplane/info"
+	"warren/dataplane/vitals"
 )
 
 // NodeActivity is what a node has counted since it started.
@@ -36,6 +37,8 @@ type NodeActivity struct {
 	Sealed   bool      `json:"sealed,omitempty"`
 	// LastLoss is when the node last lost messages or may have, in Unix seconds; 0: its history has no loss.
 	LastLoss int64 `json:"last_loss,omitempty"`
+	// Vitals are zero if the node runs an older version.
+	Vitals vitals.Totals `json:"vitals"`
 }
 
 // EventCount is one of a node's counters.
@@ -82,6 +85,18 @@ const OldestAge = "oldest_message_age"
 
 // UnknownQueues is the column of a virtual host that says how many queues its lengths lack.
 const UnknownQueues = "warren_unknown_queues"
+
+// Delayed is the column of a queue or a virtual host with the messages that wait for a retry.
+const Delayed = "messages_delayed"
+
+// The last columns of a node. VitalCounters count up, and VitalLevels rise and fall.
+var (
+	VitalCounters = []string{
+		"confirms", "confirms_micros", "disk_commits", "disk_commits_micros", "metadata_commits", "metadata_commits_micros",
+		"round_trips", "round_trips_micros", "throttled_micros",
+	}
+	VitalLevels = []string{"elections", "store_live_bytes", "store_dead_bytes"}
+)
 
 // PastHeld says how much of the cluster's samples, and of the asked node's events, a node has.
 type PastHeld struct {

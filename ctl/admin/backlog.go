@@ -24,3 +24,20 @@ const (
 	BacklogIntended   = "intended"
 	BacklogUnknown    = "unknown"
 )
+
+// Trouble is something about a queue that its length does not show.
+type Trouble struct {
+	Cause string `msgpack:"cause" json:"cause"`
+	Text  string `msgpack:"text" json:"text"`
+}
+
+// Causes of a Trouble. The first four are those of slow confirms.
+const (
+	TroubleDisk      = "disk"
+	TroubleLink      = "link"
+	TroubleProcessor = "processor"
+	TroubleLoad      = "load"
+	TroubleRejecting = "rejecting"
+	TroubleDropped   = "dead_letters_dropped"
+	TroubleFull      = "full"
+)

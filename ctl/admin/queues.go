@@ -144,6 +144,8 @@ type NodeMasters struct {
 type RingInfo struct {
 	// Backlog is nil if there is nothing to explain.
 	Backlog *Backlog `msgpack:"backlog,omitempty" json:"backlog,omitempty"`
+	// Troubles are slow confirms, and work that fails.
+	Troubles []Trouble `msgpack:"troubles,omitempty" json:"troubles,omitempty"`
 	// Ineffective has a sentence for each argument, policy key and policy that has no effect on the queue.
 	Ineffective []string `msgpack:"ineffective" json:"-"`
 	// Delayed, NextRetry and LastRetry are as in info.Figures.
@@ -173,6 +175,8 @@ type RingInfo struct {
 	Recovered bool `msgpack:"recovered" json:"recovered,omitempty"`
 	// Late is how many of Lost have returned too late, and were quarantined.
 	Late uint64 `msgpack:"late,omitempty" json:"late,omitempty"`
+	// Salvage is the command that publishes those again; "" if no node that answers has them.
+	Salvage string `msgpack:"salvage,omitempty" json:"-"`
 	// LossEpoch is the term that began with the last promotion that cost messages, 0: none did. Lost, LostMore and LostPositions as in
 	// info.Queue, if LossKnown: the master answered.
 	LossEpoch uint64 `msgpack:"loss_epoch" json:"loss_epoch"`
@@ -217,6 +221,8 @@ type RingMember struct {
 	Zone string `msgpack:"zone" json:"zone,omitempty"`
 	// Empty: the queue is down, and this member has returned without any message.
 	Empty bool `msgpack:"empty" json:"empty,omitempty"`
+	// LeftOut says in a clause why the master has taken it out of the ring.
+	LeftOut string `msgpack:"left_out,omitempty" json:"left_out,omitempty"`
 }
 
 // Successor is who would be promoted: nobody if Node is empty. Loss: it is not synchronised. Refuse: the queue would have too few

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"warren/dataplane/info"
+	"warren/dataplane/vitals"
 )
 
 // Report has a node examine itself. The sections run concurrently, each with its own timeout, so that a disk that
@@ -35,6 +36,8 @@ const (
 	ReportRevocation   ReportSection = "revocation_lists"
 	ReportShovels      ReportSection = "shovels"
 	ReportFederation   ReportSection = "federation_links"
+	ReportVitals       ReportSection = "vitals"
+	ReportQuarantine   ReportSection = "quarantine"
 )
 
 // NodeReport is what a node says of itself. A field counts only if its section is Fine.
@@ -56,6 +59,8 @@ type NodeReport struct {
 	Lists         []RevocationList      `msgpack:"revocation_lists"`
 	Shovels       []info.Shovel         `msgpack:"shovels"`
 	Links         []info.FederationLink `msgpack:"federation_links"`
+	Vitals        vitals.Readings       `msgpack:"vitals"`
+	Quarantine    []AsideSet            `msgpack:"quarantine"` // the sets that were possibly confirmed
 }
 
 // Outcome is how the probe of a section has ended.

@@ -59,7 +59,7 @@ func runDoctor(ctx context.Context, c *call) error {
 		return err
 	}
 	for i, f := range diagnosis.Findings {
-		if slices.Contains(ignoredKinds(c), f.Kind) {
+		if slices.Contains(ignoredKinds(c), f.Kind) || slices.Contains(ignoredKinds(c), doctor.PartOf[f.Kind]) {
 			diagnosis.Findings[i].Severity = admin.SeverityNote
 		}
 	}

@@ -156,7 +156,8 @@ func queueColumns() []column[info.Queue] {
 		figure("disk_reads", absent),
 		figure("disk_writes", absent),
 		// Warren's own: what disks, and promotions of mirrors that were not synchronised, have cost, and whether that is all.
-		figure("messages_lost", func(q q) any { return q.Lost }),
+		figure("messages_lost", func(q q) any { return q.KnownLost() }),
+		figure("messages_in_doubt", func(q q) any { return q.InDoubt }),
 		figure("messages_lost_unknown", func(q q) any { return q.LostMore }),
 		figure("messages_lost_positions", func(q q) any { return q.LostPositions }),
 		figure("messages_discarded", func(q q) any { return discardsValue(q.Discarded) }),

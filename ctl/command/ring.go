@@ -112,6 +112,9 @@ func whyText(queue admin.Named, r admin.RingInfo) string {
 		}
 		b.WriteString(format.Escape(reason.Text) + "\n")
 	}
+	for _, trouble := range r.Troubles {
+		b.WriteString(format.Escape(trouble.Text) + "\n")
+	}
 	if r.Backlog != nil {
 		b.WriteString(format.Escape(r.Backlog.Text) + "\n")
 	}

@@ -77,20 +77,25 @@ var Kinds = []string{
 	"clients_refused", "login_service", "no_users", "adoption_refusing", "vhost_full", "user_full",
 	"queue_limit", "majority_endangered", "mqtt_disabled", "mqtt_session_limit", "mqtt_retained_limit",
 	"node_starting", "node_maintenance", "node_suspended", "port_closed", "no_listener",
-	"zone_majority", "policy_unmet", "queues_down", "queues_not_confirming", "messages_lost",
+	"processor_throttled", "disk_slow", "link_slow",
+	"zone_majority", "policy_unmet", "queues_down", "queues_not_confirming", "messages_lost", "messages_in_doubt",
+	"consumers_failing", "dead_letters_dropped",
 	"queues_unknown", "queues_one_disk", "queues_short_of_copies", "dead_letters_stuck", "delayed_messages_stuck", "restore_unfinished",
 	"mqtt_messages_stuck", "mqtt_messages_dropped", "shovels_failing", "links_failing", "link_queues_unread",
-	"standby_behind", "standby_unfit", "certificate", "key_files", "log_file", "stray_data",
-	"consumers_stuck", "consumers_blocked", "messages_returning", "queues_growing", "queues_paused",
+	"standby_behind", "standby_unfit", "certificate", "next_start", "key_files", "log_file", "stray_data",
+	"consumers_stuck", "consumers_blocked", "messages_returning", "queues_growing", "queues_paused", "confirms_slow",
 	"backup_old", "mixed_versions", "flags_disabled", "queues_recovered", "queues_without_spare", "queues_unmirrored", "no_backup",
 	"standby",
 }
+
+// PartOf has the kinds that an earlier release counted under another. Whoever ignores that one ignores them, too.
+var PartOf = map[string]string{"next_start": "certificate", "messages_in_doubt": "messages_lost"}
 
 var severities = []string{admin.SeverityCritical, admin.SeverityWarning, admin.SeverityNote}
 
 // Examine lists the findings, worst first.
 func Examine(f Facts) admin.Diagnosis {
-	e := &examination{Facts: f}
+	e := &examination{Facts: f, vitals: why.VitalsOf(f.Reports)}
 	e.majority()
 	e.nodes()
 	e.rivals()
@@ -110,10 +115,13 @@ func Examine(f Facts) admin.Diagnosis {
 	e.vhostQueueLimits()
 	e.quotas()
 	e.queues()
+	e.doubts()
+	e.slowness()
 	if e.acts() { // otherwise no queue passes anything on, whatever its targets
 		e.deadLetters()
 		e.delayedMessages()
 		e.backlogs()
+		e.failingWork()
 	}
 	e.mqtt()
 	if !f.Limited {
@@ -164,7 +172,8 @@ func Unavailable(node, cause, cure, command string) admin.Diagnosis {
 
 type examination struct {
 	Facts
-	found []admin.Finding
+	vitals why.Vitals
+	found  []admin.Finding
 }
 
 func (e *examination) add(f admin.Finding) { e.found = append(e.found, f) }

@@ -21,6 +21,7 @@ func (e *examination) queues() {
 	known := e.knowledgeOfNodes()
 	for _, q := range e.Outlook.Queues {
 		figures := e.Figures[q.ID]
+		figures.Lost -= min(figures.Lost, max(figures.InDoubt, q.LateMessages())) // an older master does not tell them apart
 		if figures.Lost > 0 || figures.LostMore {
 			t.lost.add(q.Vhost, q.Name, lossOf(figures))
 		}
@@ -29,7 +30,7 @@ func (e *examination) queues() {
 		}
 		copies, wanted := e.completeCopies(q), q.CopiesWanted(e.Outlook.Nodes)
 		add := func(to *subjects, detail string) {
-			to.add(q.Vhost, q.Name, detail)
+			to.add(q.Vhost, q.Name, detail+e.leftOut(q))
 			if e.lacksOnlyAbsentNodes(q, wanted-copies) {
 				to.ofAbsence++
 			}
@@ -139,9 +140,8 @@ func (e *examination) reportOutages(t queueTroubles) {
 	}, e.explain)
 	e.addAbout(t.lost, "queue has lost messages", "queues have lost messages", admin.Finding{
 		Kind: "messages_lost", Severity: admin.SeverityCritical,
-		Cause: "A disk was damaged, or a mirror was promoted that was not synchronised. A queue keeps this count until it is deleted. " +
-			"Messages that a node has brought back too late after an outage count until they are salvaged.",
-		Cure: "'rabbitmqctl salvage' on each node lists messages that can be published again. Afterwards use --ignore messages_lost.",
+		Cause: "A disk was damaged, or a mirror was promoted that was not synchronised. A queue keeps this count until it is deleted.",
+		Cure:  "'rabbitmqctl salvage' on each node lists messages that can be published again. Afterwards use --ignore messages_lost.",
 	}, e.explain)
 	e.addAbout(t.recovered, "queue may lack messages since a recovery", "queues may lack messages since a recovery", admin.Finding{
 		Kind: "queues_recovered", Severity: admin.SeverityNote,
@@ -167,7 +167,7 @@ func (e *examination) reportRisks(t queueTroubles) {
 	}, e.explain)
 	e.addAbout(t.short, "queue has fewer copies than it should", "queues have fewer copies than they should", admin.Finding{
 		Kind: "queues_short_of_copies", Severity: admin.SeverityWarning, Cure: fill,
-		Cause: "Some mirrors are away or not synchronised.",
+		Cause: "Some mirrors are away, left out, or not synchronised.",
 	}, e.explain)
 	e.addAbout(t.noSpare, "queue cannot spare a copy", "queues cannot spare a copy", admin.Finding{
 		Kind: "queues_without_spare", Severity: admin.SeverityNote,

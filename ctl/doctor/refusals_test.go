@@ -30,11 +30,11 @@ func TestFindingsOfPortsFilesAndLimits(t *testing.T) {
 			r.Prospects, r.Refusals = []admin.Prospect{{Refusal: full}}, []admin.Refusal{full}
 		}),
 			"critical clients_refused"},
-		{files(stops), "warning certificate"},
+		{files(stops), "warning next_start"},
 		{files(stops, admin.Certificate{File: "ca.pem"}), "warning certificate"},
-		{files(stops, admin.Certificate{File: "other.pem"}), "warning certificate, warning certificate"},
+		{files(stops, admin.Certificate{File: "other.pem"}), "warning certificate, warning next_start"},
 		{files(admin.TLSFault{Kind: admin.TLSUnchecked}), ""},
-		{files(admin.TLSFault{Kind: admin.TLSUntried}), "note certificate"},
+		{files(admin.TLSFault{Kind: admin.TLSUntried}), "note next_start"},
 		{files(admin.TLSFault{Kind: admin.TLSUnlisted}), "warning certificate"},
 		{files(admin.TLSFault{Kind: admin.TLSUnlisted, All: true}), "critical certificate"},
 		{reporting(func(r *admin.NodeReport) {

@@ -121,7 +121,7 @@ func tells(r admin.NodeReport, fault admin.TLSFault, now time.Time) bool {
 
 func tlsFinding(node string, fault admin.TLSFault) admin.Finding {
 	f := admin.Finding{
-		Kind: "certificate", Severity: admin.SeverityWarning, Node: node, Summary: node + " would not start again",
+		Kind: "next_start", Severity: admin.SeverityWarning, Node: node, Summary: node + " would not start again",
 		Cause: strings.ReplaceAll(fault.Text, "\n", "; ") + ".", Cure: "Fix the file before the node stops, and check it on that host.",
 		Command: "warren check-config",
 	}
@@ -130,12 +130,13 @@ func tlsFinding(node string, fault admin.TLSFault) admin.Finding {
 		f.Severity, f.Summary, f.Cause = admin.SeverityNote, "The next start of "+node+" is not fully checked", "It is unknown "+f.Cause
 		f.Cure = "Ask again in a few seconds."
 	case admin.TLSUnserving:
-		f.Summary = node + " would turn all clients away after its next start"
+		f.Kind, f.Summary = "certificate", node+" would turn all clients away after its next start"
 	case admin.TLSDistrusted:
 		f.Summary = "The other nodes would refuse " + node + " after its next start"
 		f.Cure = "Before it stops, give it a cookie and a certificate that the running nodes accept. " +
 			"They learn of a new authority only when they restart."
 	case admin.TLSUnlisted:
+		f.Kind = "certificate"
 		f.Summary, f.Cause = "A revocation list of "+node+" is missing", "It has no current list of "+fault.Text+", whose clients are refused."
 		f.Cure = "Put the authority's current list into warren.crl.directories, or take the authority out of cacertfile."
 		f.Command = Command("rabbitmq-diagnostics", node, "log_tail")
@@ -143,6 +144,7 @@ func tlsFinding(node string, fault admin.TLSFault) admin.Finding {
 			f.Severity = admin.SeverityCritical
 		}
 	case admin.TLSLeftOut:
+		f.Kind = "certificate"
 		f.Summary, f.Cause = "A file in the trust store of "+node+" cannot be used", "The clients of "+fault.Text+" are refused."
 		f.Cure, f.Command = "Replace or remove the file. The node notices that by itself.", Command("rabbitmq-diagnostics", node, "log_tail")
 	}

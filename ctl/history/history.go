@@ -55,6 +55,9 @@ func (e Event) identity() Event {
 	return Event{Index: e.Index, Time: e.Time, Kind: e.Kind, VHost: e.VHost, Queue: e.Queue, Node: e.Node, Text: e.Text}
 }
 
+// missesMessages says whether an event tells of messages that are lost or in doubt.
+func (e Event) missesMessages() bool { return e.Kind == Loss || e.Kind == Doubt }
+
 // Kind says what an event is about.
 type Kind string
 
@@ -65,6 +68,7 @@ const (
 	Maintenance        Kind = "maintenance" // a node was put into it, or taken out of it
 	Promotion          Kind = "promotion"
 	Loss               Kind = "loss"
+	Doubt              Kind = "doubt" // a copy has brought back messages that were possibly confirmed
 	QueueDown          Kind = "queue_down"
 	QueueUp            Kind = "queue_up"
 	MirrorJoined       Kind = "mirror_joined"
@@ -85,7 +89,7 @@ const (
 func Kinds() []Kind {
 	return []Kind{
 		NodeUp, NodeDown, Maintenance, Promotion, Loss, QueueDown, QueueUp, MirrorJoined, MirrorSynchronised, MirrorDropped, PolicyChange, Alarm,
-		QueueDeleted, Pause, Bridge, VHostDeleted, Certificate, Detour, Messages,
+		QueueDeleted, Pause, Bridge, VHostDeleted, Certificate, Detour, Messages, Doubt,
 	}
 }
 

@@ -122,7 +122,7 @@ func incidents(events []Event, scope string) []Incident {
 	for _, e := range effects {
 		g.addEffect(e)
 	}
-	losses := slices.DeleteFunc(effects, func(e Event) bool { return e.Kind != Loss })
+	losses := slices.DeleteFunc(effects, func(e Event) bool { return !e.missesMessages() })
 	all := make([]Incident, len(g.drafts))
 	for i, d := range g.drafts {
 		d.late = d.Kind == NodeDown && d.causes[0].Reason != Stopped && g.waitedForMajority(d)
@@ -258,7 +258,7 @@ func (g *grouping) addEffect(e Event) {
 		d = g.loose
 	}
 	d.Events = append(d.Events, e)
-	if e.Kind == Loss && d.ofNode() {
+	if e.missesMessages() && d.ofNode() {
 		g.explained[e] = true
 	}
 	if e.Queue != "" && !e.routine() {
@@ -268,7 +268,7 @@ func (g *grouping) addEffect(e Event) {
 
 // counted says whether the event is a loss that a queue's master has counted. Its node is then not its cause, unless
 // that has just started and read its disk.
-func (e Event) counted() bool { return e.Kind == Loss && e.Index == 0 }
+func (e Event) counted() bool { return e.missesMessages() && e.Index == 0 }
 
 // mostConsidered is how many of the incidents before an event may be its cause.
 const mostConsidered = 100

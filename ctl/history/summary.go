@@ -72,7 +72,7 @@ func (d *draft) storyOfNode(lossNearby bool) []string {
 	}
 	effects := d.effects()
 	switch {
-	case lossNearby, d.queues(Loss) > 0, d.queues(QueueDeleted) > 0, d.Kind == NodeUp:
+	case lossNearby, d.queues(Loss) > 0, d.queues(Doubt) > 0, d.queues(QueueDeleted) > 0, d.Kind == NodeUp:
 	case d.queues(QueueDown) > 0 && slices.ContainsFunc(d.causes, func(e Event) bool { return e.Reason == Removed }):
 		effects = append(effects, "what only the removed nodes had is lost")
 	case d.queues(QueueDown) > 0, d.queues(QueueUp) > 0: // the node's disk and its transient messages decide that
@@ -158,6 +158,7 @@ func (d *draft) effects() (clauses []string) {
 		{QueueUp, "came back", "came back", d.Severity},
 		{QueueDeleted, "was deleted with its messages", "were deleted with their messages", Critical},
 		{Loss, "lost messages or may have", "lost messages or may have", Critical},
+		{Doubt, "had possibly confirmed messages quarantined", "had possibly confirmed messages quarantined", Warning},
 		{MirrorDropped, "lost a mirror", "lost a mirror", Warning},
 	} {
 		n := d.queues(effect.kind)

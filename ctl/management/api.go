@@ -163,6 +163,9 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, path string, held *h
 	if m.right.tag() != nobody {
 		req.markStale(w)
 	}
+	if m.verb == http.MethodGet {
+		req.shorten(e.path)
+	}
 	result, err := m.run(req)
 	if err != nil {
 		return err
@@ -174,12 +177,15 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, path string, held *h
 		w.Header().Set("Warren-Incomplete", list.lacks())
 	}
 	if list, ok := result.(answerable); ok {
-		result, err = list.answer(ctx, r.URL.Query())
-	} else if columns := splitColumns(r.URL.Query().Get("columns")); result != nil && len(columns) > 0 {
+		result, err = list.answer(ctx, req.URL.Query())
+	} else if columns := splitColumns(req.URL.Query().Get("columns")); result != nil && len(columns) > 0 {
 		if e.path == "overview" {
 			wholeStatistics(columns)
 		}
 		result = only(result, columns)
+	}
+	if req.brief {
+		dropUnset(result)
 	}
 	if err != nil {
 		return err

@@ -126,7 +126,7 @@ func (r *request) listNodes() (any, error) {
 	for _, n := range cluster.Nodes {
 		all = append(all, describeNode(n, statuses))
 	}
-	return list[node]{all: all, complete: r.nodeChurns, known: []string{"name", "running", "type", "mem_used", "disk_free", "fd_used", "uptime"}}, nil
+	return list[node]{all: all, complete: r.nodeChurns, known: []string{"name", "running", "type", "being_drained", "mem_used", "disk_free", "fd_used", "uptime"}}, nil
 }
 
 func (r *request) nodeChurns(all []node) error {

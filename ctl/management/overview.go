@@ -50,6 +50,7 @@ type queueTotals struct {
 	Messages               uint64 `json:"messages"`
 	MessagesReady          uint64 `json:"messages_ready"`
 	MessagesUnacknowledged uint64 `json:"messages_unacknowledged"`
+	MessagesDelayed        uint64 `json:"messages_delayed"`
 	changes
 }
 
@@ -57,6 +58,7 @@ func (t *queueTotals) count(q info.Queue) {
 	t.Messages += q.Messages
 	t.MessagesReady += q.MessagesReady
 	t.MessagesUnacknowledged += q.MessagesUnacknowledged
+	t.MessagesDelayed += q.MessagesDelayed
 	t.add(q.MessageStats)
 }
 
@@ -92,6 +94,7 @@ func (r *request) overview() (any, error) {
 		Node: cluster.Node, Contexts: []webContext{}, Listeners: []listener{}, Alarms: append([]info.NodeText{}, cluster.Alarms...),
 	}
 	o.Doubt, o.Version = cluster.Knowledge.Doubt(), r.api.cfg.ProductVersion
+	o.DisableStats, o.QueueTotalsOn = r.asks(withoutStatistics), r.asks(withQueueTotals)
 	statuses := r.api.statuses(r.Context(), cluster.Nodes)
 	for _, n := range cluster.Nodes {
 		for _, l := range statuses[n.Name].Listeners {

@@ -60,6 +60,7 @@ type counts struct {
 	DeadLetters         uint64  `json:"messages_dlx"`
 	Delayed             uint64  `json:"messages_delayed"`
 	LostCount           uint64  `json:"messages_lost"`
+	DoubtedCount        uint64  `json:"messages_in_doubt"`
 	Bytes               uint64  `json:"message_bytes"`
 	BytesReady          uint64  `json:"message_bytes_ready"`
 	BytesUnacknowledged uint64  `json:"message_bytes_unacknowledged"`
@@ -79,7 +80,7 @@ func countsOf(f *info.Figures) *counts {
 	return &counts{
 		Total: f.Messages, Ready: f.MessagesReady, Unacknowledged: f.MessagesUnacknowledged, Persistent: f.MessagesPersistent,
 		InRAM: f.MessagesRAM, ReadyInRAM: readyInRAM, UnacknowledgedInRAM: f.MessagesRAM - readyInRAM,
-		PagedOut: f.Messages - min(f.Messages, f.MessagesRAM), DeadLetters: f.MessagesDLX, LostCount: f.Lost,
+		PagedOut: f.Messages - min(f.Messages, f.MessagesRAM), DeadLetters: f.MessagesDLX, LostCount: f.KnownLost(), DoubtedCount: f.InDoubt,
 		Bytes: f.MessageBytes, BytesReady: f.MessageBytesReady, BytesUnacknowledged: f.MessageBytesUnacknowledged,
 		BytesPersistent: f.MessageBytesPersistent, BytesInRAM: f.MessageBytesRAM,
 		BytesPagedOut: f.MessageBytes - min(f.MessageBytes, f.MessageBytesRAM), ConsumerCount: f.Consumers,
@@ -156,6 +157,9 @@ func (r *request) listQueues() (any, error) {
 	l := list[*queue]{ // a row has more than a kilobyte, too much to be copied while the list grows and is sorted
 		name: func(q **queue) string { return (*q).Name }, known: knownOfQueues(),
 		sample: sampleRows(r, func(q **queue) subject { return (*q).subject() }),
+	}
+	if r.brief { // only a master knows that its queue is syncing, which is not worth asking them all
+		l.known = append(l.known, "state")
 	}
 	query := r.URL.Query()
 	if query.Get("page") != "" && cmp.Or(query.Get("sort"), "name") == "name" && l.showsCostly(splitColumns(query.Get("columns"))) {
@@ -251,6 +255,9 @@ func (r *request) getQueue() (any, error) {
 		return nil, notFound()
 	}
 	out := describeQueue(q)
+	if r.brief {
+		return out, nil
+	}
 	consumers, err := r.consumers(admin.Named{VHost: q.VHost, Name: q.Name})
 	if err != nil {
 		return nil, err

@@ -18,11 +18,12 @@ import (
 // request is one request of a user who is logged in.
 type request struct {
 	*http.Request
-	api  *API
-	path map[string]string // texts in the places of the endpoint's braces
-	raw  []byte            // body
-	held *holdings
-	user info.User
+	brief bool // see shorten
+	api   *API
+	path  map[string]string // texts in the places of the endpoint's braces
+	raw   []byte            // body
+	held  *holdings
+	user  info.User
 	// listing counts the clients that the request has collected; see keepRow.
 	listing *pools.Listing
 	// principal decides what the user may do.

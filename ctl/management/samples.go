@@ -21,10 +21,12 @@ const mostSamples = 500
 // mostSamplesInAll limits objects times samples: a full page with 60 intervals each.
 const mostSamplesInAll = largestPageSize * 60
 
+var sampleClasses = []string{"lengths", "msg_rates", "data_rates", "node_stats"}
+
 // rangeClasses say which range a figure belongs to; message rates are all others.
 var rangeClasses = map[string]string{
 	"messages": "lengths", "messages_ready": "lengths", "messages_unacknowledged": "lengths", "recv_oct": "data_rates", "send_oct": "data_rates",
-	admin.UnknownQueues: "lengths", admin.OldestAge: "lengths",
+	admin.UnknownQueues: "lengths", admin.OldestAge: "lengths", admin.Delayed: "lengths",
 	"mem_used": "node_stats", "fd_used": "node_stats", "sockets_used": "node_stats", "proc_used": "node_stats", "disk_free": "node_stats",
 }
 
@@ -34,7 +36,7 @@ type sampleRange struct{ age, incr time.Duration }
 // rangesOf reads the ranges of a request by class.
 func rangesOf(q url.Values) (map[string]sampleRange, error) {
 	ranges := map[string]sampleRange{}
-	for _, class := range []string{"lengths", "msg_rates", "data_rates", "node_stats"} {
+	for _, class := range sampleClasses {
 		age, incr := q.Get(class+"_age"), q.Get(class+"_incr")
 		if age == "" && incr == "" {
 			continue
@@ -111,6 +113,7 @@ func (r *request) sampleAll(all []any, of [][]subject) ([]any, error) {
 		}
 		if object, is := out[i].(map[string]any); is {
 			makeRoom(object, columns[i], of[i])
+			makeRoomForVitals(object, columns[i])
 		}
 		addSamples(out[i], columns[i], until)
 	}
@@ -132,7 +135,14 @@ func classOf(column string) string {
 	if class := rangeClasses[column]; class != "" {
 		return class
 	}
+	if isVital(column) {
+		return "node_stats"
+	}
 	return "msg_rates"
+}
+
+func isVital(column string) bool {
+	return slices.Contains(admin.VitalCounters, column) || slices.Contains(admin.VitalLevels, column)
 }
 
 // readSeries adds some classes of figures to columns, and returns the time that the newest sample has or would have.
@@ -228,6 +238,9 @@ func makeRoom(object map[string]any, columns map[string][]series.Sample, of []su
 		if columns[admin.UnknownQueues] != nil {
 			object[admin.UnknownQueues+"_details"] = map[string]any{}
 		}
+		if totals, has := object["queue_totals"].(map[string]any); has && columns[admin.Delayed] != nil {
+			totals[admin.Delayed+"_details"] = map[string]any{}
+		}
 		if len(of) > 1 {
 			return
 		}
@@ -251,10 +264,23 @@ func makeRoom(object map[string]any, columns map[string][]series.Sample, of []su
 	}
 }
 
+// makeRoomForVitals adds the figures of nodes that exist only as samples.
+func makeRoomForVitals(object map[string]any, columns map[string][]series.Sample) {
+	vitals := map[string]any{}
+	for name := range columns {
+		if isVital(name) {
+			vitals[name+"_details"] = map[string]any{}
+		}
+	}
+	if len(vitals) > 0 {
+		object["warren_vitals"] = vitals
+	}
+}
+
 // charted are the figures that makeRoom is for.
 var charted = []string{
 	"messages", "messages_ready", "messages_unacknowledged", "mem_used", "disk_free", "fd_used",
-	"publish", "publish_in", "publish_out", "deliver_get", "ack", "redeliver", admin.OldestAge,
+	"publish", "publish_in", "publish_out", "deliver_get", "ack", "redeliver", admin.OldestAge, admin.Delayed,
 }
 
 // dropUnknownLengths takes out the times at which a total was zero only as far as it was known.
@@ -263,18 +289,20 @@ func dropUnknownLengths(columns map[string][]series.Sample) {
 	if len(unknown) == 0 || len(unknown) != len(ready) { // older nodes do not count them
 		return
 	}
+	delayed := addColumn(columns[admin.Delayed], unknown, 1) // it gets the same times
 	for i, u := range slices.Backward(unknown) {
-		if u.Figures[0] > 0 && ready[i].Figures[0]+unacknowledged[i].Figures[0] == 0 {
+		if u.Figures[0] > 0 && ready[i].Figures[0]+unacknowledged[i].Figures[0]+delayed[i].Figures[0] == 0 {
+			delayed = slices.Delete(delayed, i, i+1)
 			ready, unacknowledged = slices.Delete(ready, i, i+1), slices.Delete(unacknowledged, i, i+1)
 		}
 	}
-	columns["messages_ready"], columns["messages_unacknowledged"] = ready, unacknowledged
+	columns["messages_ready"], columns["messages_unacknowledged"], columns[admin.Delayed] = ready, unacknowledged, delayed
 }
 
 // sumColumns adds the figures that are sums of others.
 func sumColumns(columns map[string][]series.Sample) {
 	for sum, parts := range map[string][]string{
-		"messages": {"messages_ready", "messages_unacknowledged"}, "deliver_get": {"deliver", "deliver_no_ack", "get", "get_no_ack"},
+		"messages": {"messages_ready", "messages_unacknowledged", admin.Delayed}, "deliver_get": {"deliver", "deliver_no_ack", "get", "get_no_ack"},
 	} {
 		var all []series.Sample
 		for _, part := range parts {

@@ -116,6 +116,9 @@ func (r *request) getVHost() (any, error) {
 		return nil, notFound()
 	}
 	all := []vhost{describeVHost(v)}
+	if r.brief {
+		return &all[0], nil
+	}
 	if err := r.totals(all); err != nil {
 		return nil, err
 	}

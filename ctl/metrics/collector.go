@@ -81,6 +81,7 @@ func (c *collector) collect() error {
 	c.bridges()
 	c.mqtt(&f)
 	c.memory(&f)
+	c.vitals(&f.Vitals)
 	for _, m := range ofNode {
 		if c.wants(m.family) && f.knows(m.name) {
 			c.send(m.name, m.help, m.of(&f), nil)
@@ -215,6 +216,7 @@ func (c *collector) queues(f *figures) error {
 	c.worst(all, of)
 	c.ages(measured, of)
 	c.backlogs(measured, of)
+	c.failures(measured, of)
 	c.tenants(vhosts, measured)
 	c.retained(measured)
 	if c.perObject {

@@ -222,7 +222,9 @@ func TestAuthentication(t *testing.T) {
 
 // What packaging/prometheus asks for exists.
 func TestPackagedRulesFindTheirMetrics(t *testing.T) {
-	_, text := get(t, nil, "/metrics", "")
+	w := httptest.NewRecorder()
+	New(config.Default().Prometheus, everything{node()}, About{}, slog.New(slog.DiscardHandler)).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
+	text := w.Body.String()
 	files, err := filepath.Glob("../../packaging/prometheus/*")
 	if err != nil || len(files) != 2 {
 		t.Fatalf("files: %v, %v", files, err)

@@ -17,6 +17,7 @@ import (
 	"warren/dataplane/broker/config"
 	"warren/dataplane/info"
 	"warren/dataplane/traffic"
+	"warren/dataplane/vitals"
 	"warren/integration/recorded"
 	"warren/metadata/state"
 )
@@ -28,6 +29,7 @@ func (n everything) Call(ctx context.Context, request string, args any, row func
 	return n.Node.Call(ctx, request, args, func(answer any) error {
 		switch a := answer.(type) {
 		case admin.NodeActivity:
+			a.Vitals = vitals.Totals{RoundTrips: map[string]vitals.Histogram{"other": {}}, Store: &vitals.StoreSize{}}
 			a.Deaths = new(traffic.Deaths).All()
 			for name := range ofEvents {
 				a.Events = append(a.Events, admin.EventCount{Counter: history.Counter{Name: name}})
@@ -37,6 +39,7 @@ func (n everything) Call(ctx context.Context, request string, args any, row func
 			a.Plugins = []string{info.PluginMQTT}
 			answer = a
 		case info.Queue:
+			a.Rejections, a.DroppedLetters = &info.Rejections{}, &info.DroppedLetters{Run: info.Run{Messages: 1}}
 			a.HeadTimestamp, a.OldestArrival = 1, 1
 			if !a.Mirrored {
 				a.Name = state.RetainedTable
@@ -78,6 +81,8 @@ func scrape(t *testing.T, path string) map[string]*described {
 }
 
 var placeholders = strings.NewReplacer("{{ $labels.instance }}", "NODE", "{{ $labels.rabbitmq_cluster }}", "CLUSTER", "{{ $value }}", "N",
+	"takes {{ $value | humanizeDuration }}", "takes TIME", "take {{ $value | humanizeDuration }}", "take TIME", "{{ $labels.queue }}", "QUEUE",
+	"{{ $value | humanizeTimestamp }}", "TIME", "{{ $value | humanizePercentage }}", "N%", "{{ $labels.peer }}", "PEER",
 	"in {{ $value | humanizeDuration }}", "in TIME", "{{ $labels.filled_by }}", "Warren or another program",
 	"{{ $value | humanizeDuration }}", "over 26 hours", "{{ $labels.kind }}", "shovel or link", "{{ $labels.name }}", "NAME",
 	"{{ $labels.vhost }}", "VHOST", "{{ $labels.file }}", "FILE")

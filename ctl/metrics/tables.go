@@ -169,7 +169,9 @@ var ofMirrors = []metric[info.Queue]{
 	{"queue_mirrors", "syncs_running", "Queues that synchronise their mirrors", func(q *info.Queue) float64 { return is(q.Syncing) }},
 	{"queue_mirrors", "sync_remaining_bytes", "Backlog that synchronisations have yet to copy", func(q *info.Queue) float64 { return float64(q.SyncBytesToGo) }},
 	{"queue_mirrors", "queue_messages_lost", "Messages lost to disk faults and promotions of unsynchronised mirrors; a loss of unknown size counts at least as one",
-		func(q *info.Queue) float64 { return max(float64(q.Lost), is(q.LostMore)) }},
+		func(q *info.Queue) float64 { return max(float64(q.KnownLost()), is(q.LostMore)) }},
+	{"queue_mirrors", "queue_messages_in_doubt", "Possibly confirmed messages that a copy has brought back too late, until they are salvaged",
+		func(q *info.Queue) float64 { return float64(q.InDoubt) }},
 }
 
 // ofOutages are also sent for queues whose master's node is not running.

@@ -33,10 +33,11 @@ func (a examiner) handlers() []admin.Handler {
 }
 
 // reports asks all members, whatever the metadata say of them. One that does not tell its status is left out.
-func (a examiner) reports(ctx context.Context, nodes []string) map[string]admin.NodeReport {
-	all := a.prober.Gather(ctx, nodes, admin.ReportStatus, admin.ReportRefusals, admin.ReportPorts, admin.ReportLogins,
+func (a examiner) reports(ctx context.Context, nodes []string, queues ...*state.Queue) map[string]admin.NodeReport {
+	sections := append(sectionsAbout(queues...), admin.ReportStatus, admin.ReportRefusals, admin.ReportPorts, admin.ReportLogins,
 		admin.ReportDisk, admin.ReportNewLinks, admin.ReportTLS, admin.ReportCertificates, admin.ReportRevocation,
 		admin.ReportShovels, admin.ReportFederation)
+	all := a.prober.Gather(ctx, nodes, sections...)
 	for node, r := range all {
 		if !r.Status.Running { // its state is the finding
 			r.Refusals, r.Prospects, r.LoginFaults = nil, nil, nil
@@ -78,7 +79,7 @@ func (a examiner) examine(ctx context.Context, scope admin.Scope) (admin.Diagnos
 	a.n.View(func(s *state.State) { readDefinitionFacts(s, &f) })
 	a.n.View(func(s *state.State) { f.Standbys, f.Seal = a.standbys.now(s), s.Seal() })
 	a.n.View(func(s *state.State) { f.NoUsers = len(s.Users()) == 0 && startup.OnlyOwnUsers(a.cfg.Config) })
-	f.Reports = a.reports(ctx, slices.Sorted(maps.Keys(f.Quiet)))
+	f.Reports = a.reports(ctx, slices.Sorted(maps.Keys(f.Quiet)), f.Outlook.Queues...)
 	unheard := a.n.UnheardMembers(ctx)
 	f.Apart, f.Unlinked, f.Rivals = unheard.Apart, unheard.Unlinked, a.n.Rivals()
 	if cluster.Knowledge.Stale { // with a majority, an empty node is about to join

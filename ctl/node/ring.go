@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
+	"warren/ctl/why"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/info"
 	"warren/metadata/forecast"
@@ -66,6 +68,7 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.Named) (admin.RingInfo, 
 		}
 	}
 	ring.Backlog = a.backlogs(ctx, []*state.Queue{q}, figures)[q.ID]
+	vitals := a.addTroubles(ctx, &ring, q, figures[q.ID])
 	a.addForecasts(ctx, &ring, q)
 	marks := a.n.Masters.Watermarks(ctx, q)
 	a.n.View(func(s *state.State) {
@@ -78,6 +81,7 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.Named) (admin.RingInfo, 
 				out.NodeStatus, out.Zone = a.statusOf(n, knowledge), n.Zone
 			}
 			out.Empty = slices.Contains(q.Empty, m.Node) || q.IsUnwritten(m.Node)
+			out.LeftOut = vitals.LeftOut(figures[q.ID].LeftOut[m.Node], m.Node, q.Master)
 			mark, ok := marks[m.Node]
 			out.Answered, out.Received, out.Persisted = ok, mark.Received, mark.Persisted
 			out.Missing, out.More = mark.Missing, mark.More
@@ -86,6 +90,22 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.Named) (admin.RingInfo, 
 		}
 	})
 	return ring, nil
+}
+
+// addTroubles asks all nodes, since any may have publishers of the queue, or messages of it in quarantine.
+func (a replicaAdmin) addTroubles(ctx context.Context, ring *admin.RingInfo, q *state.Queue, f info.Figures) why.Vitals {
+	reports := a.prober.Gather(ctx, a.prober.Members(), sectionsAbout(q)...)
+	vitals := why.VitalsOf(reports)
+	ring.Troubles, ring.Salvage = why.Troubles(q, f, vitals, time.Now()), why.SalvageCommand(q, reports)
+	return vitals
+}
+
+// sectionsAbout are the parts of the nodes' reports that explain some queues.
+func sectionsAbout(queues ...*state.Queue) []admin.ReportSection {
+	if slices.ContainsFunc(queues, func(q *state.Queue) bool { return q.LateMessages() > 0 }) { // it reads the disk
+		return []admin.ReportSection{admin.ReportVitals, admin.ReportQuarantine}
+	}
+	return []admin.ReportSection{admin.ReportVitals}
 }
 
 // policiesPassedOver names the policies that would apply to a queue if it were of another type.

@@ -235,6 +235,7 @@ func (a runtimeAdmin) activity(context.Context, admin.None) (admin.NodeActivity,
 	out.AbandonedLetters = a.n.Traffic.Deaths.Abandoned()
 	out.Deaths, out.Protocols = a.n.Traffic.Deaths.All(), a.n.Traffic.Protocols()
 	out.QueueTypes, out.Streams = a.n.Traffic.QueueTypes(), a.n.Traffic.Streams.All()
+	out.Vitals = a.n.Totals()
 	out.ConfiguredNodes = len(a.cfg.Config.Peers)
 	out.Events, out.LastLoss = a.recorder.Counts()
 	a.n.View(func(s *state.State) {

@@ -33,14 +33,14 @@ type Kind struct {
 	Home Home
 	// Levels is how many of the figures rise and fall, such as lengths. They come first, and the others count up.
 	Levels int
-	// LateLevel, if not 0, is the index of one more level. It follows the counters, whose places older versions rely on.
+	// LateLevel, if not 0, is the index from which on there are more levels. They follow the counters, whose places older versions rely on.
 	LateLevel int
 	// Vital objects are the last to be dropped for want of room.
 	Vital bool
 }
 
 // counts reports whether the i-th figure of a course counts up.
-func (k Kind) counts(i int) bool { return i > k.Levels && (k.LateLevel == 0 || i != 1+k.LateLevel) }
+func (k Kind) counts(i int) bool { return i > k.Levels && (k.LateLevel == 0 || i <= k.LateLevel) }
 
 // Store keeps the figures of objects. Its methods may be called from any goroutine.
 type Store struct {

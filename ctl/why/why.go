@@ -63,8 +63,7 @@ func Explain(queue admin.Named, r admin.RingInfo) []Reason {
 	}
 	if r.Late > 0 {
 		r.Lost -= min(r.Lost, r.Late)
-		all = append(all, Reason{Kind: Bad, Text: fmt.Sprintf("After an outage, a copy returned late with messages that the queue lacks (%d). "+
-			"They may have been confirmed. 'rabbitmqctl salvage' on its node publishes them again, within seven days.", r.Late)})
+		all = append(all, doubt(r))
 	}
 	if r.LossEpoch > 0 || r.Lost > 0 || r.LostMore {
 		kind := Bad
@@ -198,6 +197,8 @@ func memberPhrase(r admin.RingInfo, m admin.RingMember) string {
 		return "has returned without any message of this queue, or with an outdated disk" + stands
 	case m.State == "joining" && r.Status == "down" && m.Age > 0:
 		return "has a copy, and waits until the queue runs again" + stands
+	case m.State == "joining" && m.LeftOut != "":
+		return "was left out because " + m.LeftOut + "; the master tries it again by itself" + stands
 	case m.State == "joining":
 		return "is assigned a mirror and is about to join" + stands
 	case m.Node == r.Master:

@@ -64,7 +64,7 @@ var (
 		"a node whose disk rots reports lost messages, which the clients must get all the same",
 		"reference/rules/failures.md", "continues, whatever the policy says, and asks returning mirrors for what it lost.")
 	lateEnd = except("lateEnd",
-		"what a copy brings back too late counts as lost; if a disk was bad, confirmed messages are among it, in quarantine",
+		"what a copy brings back too late is reported as in doubt; if a disk was bad, confirmed messages are among it, in quarantine",
 		"design/recovery.md", "The rest is quarantined.")
 	unwritableDisk = except("unwritableDisk",
 		"a node's start fails with EIO or ENOSPC",

@@ -133,7 +133,7 @@ func (im *imported) count(ctx context.Context, a admin.Node) (queues, bindings i
 			continue
 		}
 		queues++
-		if q.State == "down" || q.Lost > 0 || q.LostMore {
+		if q.State == "down" || q.KnownLost() > 0 || q.LostMore {
 			return 0, 0, fmt.Errorf("%s is %s; it reports %d lost messages, perhaps more: %t", q.Name, q.State, q.Lost, q.LostMore)
 		}
 	}

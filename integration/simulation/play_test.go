@@ -190,11 +190,14 @@ func (s *stage) inspect() {
 		im.inspect(s.c)
 	}
 	s.c.settled(s.t)
-	if rottenCopy.allows(s.rots) || lateEnd.allows(s.c.returnedLate()) {
-		s.c.reportedHealthy("messages_lost")
-	} else {
-		s.c.reportedHealthy()
+	var tolerated []string
+	if rottenCopy.allows(s.rots) { // in any other history, a finding of loss is a false alarm or a defect
+		tolerated = append(tolerated, "messages_lost")
 	}
+	if lateEnd.allows(s.c.returnedLate()) {
+		tolerated = append(tolerated, "messages_in_doubt")
+	}
+	s.c.reportedHealthy(tolerated...)
 	s.t.fill(s.c)
 	time.Sleep(3 * time.Second) // what expires has expired, and removals are written
 	s.c.usesAtMost(atRest)

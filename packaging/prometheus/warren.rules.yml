@@ -179,6 +179,96 @@ groups:
           summary: A mirror of a queue on {{ $labels.instance }} is so far behind that publishers have to wait for it
           todo: '"warren ctl ring QUEUE" shows the slow mirror; look at the disk and the network of its node.'
           runbook_url: docs/operating/distance.md#keep-or-drop-a-slow-mirror
+      # A disk that writes much is busy, not slow, so the time that its bytes need at 40 MB/s does not count.
+      - alert: WarrenDiskSlow
+        expr: >-
+          rate(warren_disk_commit_seconds_sum[3m]) / (rate(warren_disk_commit_seconds_count[3m]) > 0)
+          > 0.025 + rate(warren_disk_commit_bytes_total[3m]) / rate(warren_disk_commit_seconds_count[3m]) / 40e6
+          + 0.1 * rate(warren_cpu_throttled_seconds_total[3m])
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is slow: a commit takes {{ $value | humanizeDuration }}"
+          todo: See whether the volume has used up its IOPS, bandwidth or burst credit. "warren doctor" names the queues that wait for it.
+          runbook_url: docs/troubleshooting.md#disk_slow
+
+      - record: warren:link:round_trip
+        expr: rate(warren_link_round_trip_seconds_sum[3m]) / (rate(warren_link_round_trip_seconds_count[3m]) > 0)
+      - alert: WarrenLinkSlow
+        expr: >-
+          warren:link:round_trip > 0.02 and warren:link:round_trip > 4 * min_over_time(warren:link:round_trip[1d])
+          or warren:link:round_trip > 0.25
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A round trip from {{ $labels.instance }} to {{ $labels.peer }} takes {{ $value | humanizeDuration }}"
+          todo: Check the network for lost packets and its bandwidth, unless "warren doctor" blames the processor of one of the two.
+          runbook_url: docs/troubleshooting.md#link_slow
+
+      - alert: WarrenProcessorThrottled
+        expr: rate(warren_cpu_throttled_seconds_total[3m]) > 0.25
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The processor limit of {{ $labels.instance }} stops it for {{ $value | humanizePercentage }} of the time"
+          todo: Raise or remove the limit of its container or service.
+          runbook_url: docs/troubleshooting.md#processor_throttled
+
+      - alert: WarrenConfirmsSlow
+        expr: rate(warren_confirm_seconds_sum[3m]) / (rate(warren_confirm_seconds_count[3m]) > 0) > 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Confirms at {{ $labels.instance }} take {{ $value | humanizeDuration }}"
+          todo: Run "warren doctor", which names the queues and the cause.
+          runbook_url: docs/troubleshooting.md#confirms_slow
+
+      - alert: WarrenMetadataSlow
+        expr: rate(warren_metadata_commit_seconds_sum[3m]) / (rate(warren_metadata_commit_seconds_count[3m]) > 0) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A change of the metadata at {{ $labels.instance }}, such as a declaration, takes {{ $value | humanizeDuration }}"
+          todo: Run "warren doctor". A change waits for the disks of most nodes, and for the links between them.
+          runbook_url: docs/troubleshooting.md#disk_slow
+
+      - alert: WarrenFrequentElections
+        expr: delta(warren_metadata_elections_total[15m]) > 5 and rabbitmq_erlang_uptime_seconds > 1200
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has seen more than five elections in 15 minutes"
+          todo: Unless nodes are being restarted, look for a slow link, disk or processor with "warren doctor".
+          runbook_url: docs/troubleshooting.md#link_slow
+
+      - alert: WarrenConsumersFailing
+        expr: warren_queue_rejecting_since_timestamp_seconds
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.queue }} in vhost {{ $labels.vhost }} has rejected everything, or nearly, since {{ $value | humanizeTimestamp }}"
+          todo: Read the logs of its consumers. Until they are fixed, "rabbitmqctl pause_queue" keeps the messages.
+          runbook_url: docs/troubleshooting.md#consumers_failing
+
+      - alert: WarrenDeadLettersDropped
+        expr: warren_queue_dead_letters_dropping
+        labels: {severity: warning}
+        annotations:
+          summary: "The dead letters of {{ $labels.queue }} in vhost {{ $labels.vhost }} have no route or are refused, and {{ $value }} were dropped"
+          todo: Run "rabbitmqctl why QUEUE", which names the exchange or queue that is missing.
+          runbook_url: docs/troubleshooting.md#dead_letters_dropped
+
+      - alert: WarrenMessagesInDoubt
+        expr: >-
+          warren_queue_messages_in_doubt > 0
+          unless warren_queue_messages_in_doubt <= warren_queue_messages_in_doubt offset 7d
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Queues on {{ $labels.instance }} lack {{ $value }} messages that were possibly confirmed, and are in quarantine"
+          todo: Run "warren doctor", which has the command that publishes them again.
+          runbook_url: docs/troubleshooting.md#messages_in_doubt
+
       - alert: WarrenMastersLopsided
         expr: >-
           max by (rabbitmq_cluster, rabbitmq_cluster_permanent_id) (warren:node:queues_mirrored)

@@ -13,6 +13,7 @@ import (
 	"warren/dataplane/broker/alarms"
 	"warren/dataplane/broker/machine"
 	"warren/dataplane/broker/storage"
+	"warren/dataplane/mirror"
 )
 
 const (
@@ -131,4 +132,15 @@ func withoutPaths(err error) string {
 		return err.Error()
 	}
 	return "a write has failed"
+}
+
+// quarantine lists the sets of messages that were possibly confirmed.
+func (p *Prober) quarantine(context.Context, admin.None) (all []admin.AsideSet, _ error) {
+	sets, err := p.n.Salvage.Sets()
+	for _, s := range sets {
+		if s.Why == mirror.WhyLate {
+			all = append(all, admin.AsideSet{Name: s.Name, VHost: s.VHost, Queue: s.Label.Name, ID: uint64(s.Queue), Messages: s.Messages})
+		}
+	}
+	return all, err
 }

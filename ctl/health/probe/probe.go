@@ -89,6 +89,8 @@ func (p *Prober) ownProbes(r *admin.NodeReport) probes {
 		admin.ReportRevocation:   into(&r.Lists, p.Certificates.RevocationLists),
 		admin.ReportShovels:      into(&r.Shovels, p.jobs.Shovels),
 		admin.ReportFederation:   into(&r.Links, p.jobs.Links),
+		admin.ReportVitals:       into(&r.Vitals, infallible(p.n.Readings)),
+		admin.ReportQuarantine:   into(&r.Quarantine, p.quarantine),
 	}
 }
 

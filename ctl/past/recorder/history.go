@@ -55,6 +55,9 @@ func (r *Recorder) followEvents() {
 				e.Reason = history.Begins
 				e.Text = fmt.Sprintf("the link between %s and %s is broken, and takes a detour through %s", e.Node, e.Subject, about["via"])
 			}
+		case "queue.messages.doubted":
+			e.Kind, e.VHost, e.Queue = history.Doubt, about["vhost"].(string), about["name"].(string)
+			e.Text = fmt.Sprintf("queue '%s' lacks messages that were possibly confirmed (%d); %s has quarantined them", e.Queue, about["messages"], e.Node)
 		case "queue.messages.lost":
 			e.Kind, e.VHost, e.Queue = history.Loss, about["vhost"].(string), about["name"].(string)
 			e.Text = fmt.Sprintf("queue '%s' lost %d messages", e.Queue, about["messages"])

@@ -9,6 +9,7 @@ import (
 	"warren/ctl/series"
 	"warren/dataplane/broker/clients"
 	"warren/dataplane/info"
+	"warren/dataplane/vitals"
 	"warren/metadata/state"
 )
 
@@ -25,11 +26,45 @@ var seriesLevels = map[string][]string{
 	admin.SeriesVHost: {"messages_ready", "messages_unacknowledged", admin.UnknownQueues},
 }
 
+// lateColumns follow the deeds, where older versions do not look.
+var lateColumns = map[string][]string{
+	admin.SeriesNode:  slices.Concat(admin.VitalCounters, admin.VitalLevels),
+	admin.SeriesQueue: {admin.OldestAge, admin.Delayed},
+	admin.SeriesVHost: {admin.Delayed},
+}
+
+func afterDeeds(kind string) int { return len(seriesLevels[kind]) + int(info.Deeds) }
+
+// sampleOf puts an object's figures in the order of seriesColumns.
+func sampleOf(levels []int64, m info.Messages, late ...int64) []int64 {
+	figures := append(make([]int64, 0, len(levels)+int(info.Deeds)+len(late)), levels...)
+	for d := range info.Deeds {
+		figures = append(figures, int64(m.Count(d)))
+	}
+	figures = append(figures, late...)
+	for len(figures) > len(levels) && figures[len(figures)-1] == 0 { // they would take memory
+		figures = figures[:len(figures)-1]
+	}
+	return figures
+}
+
+// vitalFigures are the lateColumns of a node.
+func vitalFigures(t vitals.Totals) (figures []int64) {
+	for _, h := range []vitals.Histogram{t.Confirms, t.DiskCommits, t.MetadataCommits, t.AllRoundTrips} {
+		figures = append(figures, int64(h.Count), int64(h.Seconds*1e6))
+	}
+	figures = append(figures, t.Throttled.Microseconds(), int64(t.Elections))
+	if t.Store != nil {
+		figures = append(figures, t.Store.Live, t.Store.Dead)
+	}
+	return figures
+}
+
 func seriesKinds() map[string]series.Kind {
 	return map[string]series.Kind{
-		admin.SeriesNode:  {Home: series.Fixed, Levels: len(seriesLevels[admin.SeriesNode]), Vital: true},
+		admin.SeriesNode:  {Home: series.Fixed, Levels: len(seriesLevels[admin.SeriesNode]), Vital: true, LateLevel: afterDeeds(admin.SeriesNode) + len(admin.VitalCounters)},
 		admin.SeriesQueue: {Home: series.Moving, Levels: len(seriesLevels[admin.SeriesQueue]), LateLevel: arrivalColumn},
-		admin.SeriesVHost: {Home: series.Everywhere, Levels: len(seriesLevels[admin.SeriesVHost]), Vital: true},
+		admin.SeriesVHost: {Home: series.Everywhere, Levels: len(seriesLevels[admin.SeriesVHost]), Vital: true, LateLevel: afterDeeds(admin.SeriesVHost)},
 	}
 }
 
@@ -42,7 +77,7 @@ func seriesColumns(kind string) []string {
 	for d := range info.Deeds {
 		columns = append(columns, d.String())
 	}
-	return columns
+	return append(columns, lateColumns[kind]...)
 }
 
 // storeOf keeps connections and channels apart. They end with their node, so no other node needs their samples.
@@ -166,39 +201,35 @@ func (r *Recorder) serving() (names []string) {
 }
 
 func (r *Recorder) recordNow(now int64, sampler *queueSampler) {
-	add := func(kind, vhost, name string, m info.Messages, figures ...int64) {
-		for _, n := range m.Counts {
-			figures = append(figures, int64(n))
-		}
+	add := func(kind, vhost, name string, figures []int64) {
 		r.storeOf(kind).Add(now, series.Key{Kind: kind, VHost: vhost, Name: name}, figures)
 	}
 	serving := r.serving()
 	lengths, all := r.recordQueues(now, serving, sampler, add)
 	for _, t := range r.n.Traffic.Sums() {
 		if t.OfExchange {
-			add(admin.SeriesExchange, t.VHost, t.Exchange, t.Messages)
+			add(admin.SeriesExchange, t.VHost, t.Exchange, sampleOf(nil, t.Messages))
 			continue
 		}
-		add(admin.SeriesVHost, "", t.VHost, t.Messages, lengths[t.VHost].figures()...)
+		add(admin.SeriesVHost, "", t.VHost, lengths[t.VHost].sample(t.Messages))
 		delete(lengths, t.VHost)
 	}
 	for vhost, l := range lengths { // without clients since the node started
-		add(admin.SeriesVHost, "", vhost, info.Messages{}, l.figures()...)
+		add(admin.SeriesVHost, "", vhost, l.sample(info.Messages{}))
 	}
 	if s := r.n.Clients.Server(); s != nil {
 		s.Briefs(func(c clients.Client) {
-			add(admin.SeriesConnection, "", c.Connection.Name(), info.Messages{}, int64(c.Connection.Received),
-				int64(c.Connection.Sent))
+			add(admin.SeriesConnection, "", c.Connection.Name(), []int64{int64(c.Connection.Received), int64(c.Connection.Sent)})
 			for _, ch := range c.Channels {
 				ch.Connection = c.Connection
-				add(admin.SeriesChannel, "", ch.Name(), ch.MessageStats)
+				add(admin.SeriesChannel, "", ch.Name(), sampleOf(nil, ch.MessageStats))
 			}
 		})
 	}
 	if s, err := r.from.Status(r.ctx, admin.None{}); err == nil && s.DiskUnmeasured == "" {
 		// what is unknown gives no sample
-		add(admin.SeriesNode, "", r.cfg.Node, r.n.Traffic.Messages(r.n.Traffic.Node),
-			int64(s.MemoryTotal), int64(s.FilesUsed), int64(s.SocketsUsed), int64(s.Goroutines), int64(s.DiskFree))
+		levels := []int64{int64(s.MemoryTotal), int64(s.FilesUsed), int64(s.SocketsUsed), int64(s.Goroutines), int64(s.DiskFree)}
+		add(admin.SeriesNode, "", r.cfg.Node, sampleOf(levels, r.n.Traffic.Messages(r.n.Traffic.Node), vitalFigures(r.n.Totals())...))
 	}
 	r.past.Series.EndRound(now, serving, all)
 	r.clientSeries.EndRound(now, serving, true)

@@ -20,19 +20,21 @@ const (
 )
 
 // addSample notes the figures of one object.
-type addSample func(kind, vhost, name string, m info.Messages, figures ...int64)
+type addSample func(kind, vhost, name string, figures []int64)
 
 // backlog is what some queues hold, and of how many of them that is unknown.
-type backlog struct{ ready, unacknowledged, unknown int64 }
+type backlog struct{ ready, unacknowledged, unknown, delayed int64 }
 
-func (b backlog) figures() []int64 { return []int64{b.ready, b.unacknowledged, b.unknown} }
+func (b backlog) sample(m info.Messages) []int64 {
+	return sampleOf([]int64{b.ready, b.unacknowledged, b.unknown}, m, b.delayed)
+}
 
 // backlogs are by virtual host.
 type backlogs map[string]backlog
 
 func (all backlogs) add(vhost string, more backlog) {
 	b := all[vhost]
-	all[vhost] = backlog{b.ready + more.ready, b.unacknowledged + more.unacknowledged, b.unknown + more.unknown}
+	all[vhost] = backlog{b.ready + more.ready, b.unacknowledged + more.unacknowledged, b.unknown + more.unknown, b.delayed + more.delayed}
 }
 
 // queueSampler knows which queues have to be sampled in the next round.
@@ -66,8 +68,8 @@ func (r *Recorder) recordQueues(
 			return nil
 		}
 		measured[q] = true
-		held := backlog{ready: int64(f.MessagesReady), unacknowledged: int64(f.MessagesUnacknowledged)}
-		add(admin.SeriesQueue, q.Vhost, q.Name, info.Messages{}, queueSample(&f)...)
+		held := backlog{ready: int64(f.MessagesReady), unacknowledged: int64(f.MessagesUnacknowledged), delayed: int64(f.MessagesDelayed)}
+		add(admin.SeriesQueue, q.Vhost, q.Name, queueSample(&f))
 		lengths.add(q.Vhost, held)
 		switch {
 		case !all:
@@ -95,21 +97,14 @@ func (r *Recorder) recordQueues(
 const arrivalColumn = 2 + int(info.Deeds)
 
 func queueSample(f *info.Figures) []int64 {
-	figures := append(make([]int64, 0, arrivalColumn+1), int64(f.MessagesReady), int64(f.MessagesUnacknowledged))
-	for _, n := range f.MessageStats.Counts {
-		figures = append(figures, int64(n))
-	}
-	if f.OldestArrival != 0 {
-		figures = append(figures[:arrivalColumn], f.OldestArrival/1000)
-	}
-	return figures
+	levels := []int64{int64(f.MessagesReady), int64(f.MessagesUnacknowledged)}
+	return sampleOf(levels, f.MessageStats, f.OldestArrival/1000, int64(f.MessagesDelayed))
 }
 
 // addAges turns the arrivals in a queue's samples into ages. ahead is that of series.Range.
 func addAges(s *admin.FigureSeries, ahead time.Duration) {
-	s.Columns = append(s.Columns, admin.OldestAge)
 	for i, sample := range s.Samples {
-		figures := make([]int64, arrivalColumn+1)
+		figures := make([]int64, max(arrivalColumn+1, len(sample.Figures)))
 		copy(figures, sample.Figures)
 		if arrival := figures[arrivalColumn]; arrival != 0 {
 			figures[arrivalColumn] = ages.Seconds(1000*arrival, sample.Time-ahead.Milliseconds())

@@ -21,6 +21,9 @@ import { close } from './clients.js';
 export const backlogOf = (q, backlog) => backlog && notice(backlog.trouble || q.paused ? 'warn' : '', backlog.text,
   backlog.cause === 'stuck_consumer' && [' ', link(to(['queues', q.vhost, q.name], { tab: 'consumers' }), 'See the consumers')]);
 
+/** @param {{cause: string, text: string}[]} [troubles] */
+export const troublesOf = (troubles = []) => troubles.map((t) => notice(t.cause === 'full' || t.cause === 'load' ? '' : 'warn', t.text));
+
 /**
  * @param {Page} page
  * @param {{queue: Queue, at: string}} data

@@ -10,7 +10,7 @@ import { View, amend, to } from '../lib/view.js';
 
 export const kinds = {
   promotion: ['busy', 'Master moved'], mirror_joined: ['off', 'Mirror joined'], mirror_dropped: ['warn', 'Mirror dropped'], mirror_synchronised: ['ok', 'Mirror synchronised'],
-  queue_down: ['bad', 'Queue down'], queue_up: ['ok', 'Queue up'], loss: ['bad', 'Messages lost'], alarm: ['warn', 'Alarm'], node_up: ['ok', 'Node up'], node_down: ['bad', 'Node down'],
+  queue_down: ['bad', 'Queue down'], queue_up: ['ok', 'Queue up'], loss: ['bad', 'Messages lost'], doubt: ['warn', 'Messages in doubt'], alarm: ['warn', 'Alarm'], node_up: ['ok', 'Node up'], node_down: ['bad', 'Node down'],
   policy: ['off', 'Policies changed'], maintenance: ['warn', 'Maintenance'], queue_deleted: ['bad', 'Queue deleted with its node'],
   pause: ['warn', 'Node paused'], bridge: ['warn', 'Shovel or link failed'], vhost_deleted: ['off', 'Virtual host deleted'],
   certificate: ['bad', 'Certificate expired'], detour: ['warn', 'Link between nodes'], messages: ['off', 'Messages moved or deleted'],

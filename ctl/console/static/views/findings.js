@@ -16,6 +16,8 @@ const marks = { critical: 'bad', warning: 'warn', note: 'off' };
 /** @type {Record<string, string[]>} */
 const screens = { shovels_failing: ['shovels'], links_failing: ['federation'], policy_unmet: ['policies'], flags_disabled: ['feature-flags'], mixed_versions: ['nodes'] };
 const named = 12;
+// The subjects of these kinds are queues, each with a sentence that has to be seen.
+const explained = ['disk_slow', 'link_slow', 'processor_throttled', 'confirms_slow', 'consumers_failing', 'dead_letters_dropped', 'messages_in_doubt'];
 
 /** @param {Finding} f */
 const aboutQueues = (f) => f.kind.startsWith('queues_') || f.kind === 'messages_lost';
@@ -28,7 +30,8 @@ function subjects(f) {
   const shown = (f.subjects ?? []).slice(0, named);
   const more = f.count > shown.length && h('span', { class: 'quiet' }, `and ${count(f.count - shown.length)} more`);
   if (aboutQueues(f)) return h('p', { class: 'names' }, shown.map((s) => h('a', { href: to(['queues', s.vhost, s.name]), title: s.detail }, s.name)), more);
-  return [shown.map((s) => h('p', {}, s.name, h('span', { class: 'second' }, ' · ', s.detail))), more];
+  const name = (/** @type {Subject} */ s) => (explained.includes(f.kind) ? link(to(['queues', s.vhost, s.name]), s.name) : s.name);
+  return [shown.map((s) => h('p', {}, name(s), h('span', { class: 'second' }, ' · ', s.detail))), more];
 }
 
 /**

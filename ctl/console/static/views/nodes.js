@@ -11,6 +11,7 @@ import { View, to } from '../lib/view.js';
 import { absence } from './absence.js';
 import { pools } from './pools.js';
 import { service } from './stopping.js';
+import { nodeCharts } from './vitals.js';
 
 function nodeStatus(n) {
   const kinds = { running: 'ok', down: 'bad', unreachable: 'bad', paused: 'bad', starting: 'busy', stopped: 'warn' };
@@ -76,7 +77,8 @@ class Node extends View {
       n.running ? service(this, data) : absence(data, service(this, data)),
       h('div', { class: 'columns' },
         chart('Memory', [{ name: 'Used', points: levels(n.mem_used_details), shape: 'area' }], { about: n.running && `Publishers are held up at ${bytes(n.mem_limit)}`, format: bytes }),
-        chart('Disk', [{ name: 'Free', points: levels(n.disk_free_details), shape: 'area' }], { about: n.running && `Publishers are held up below ${bytes(n.disk_free_limit)}`, format: bytes })),
+        chart('Disk', [{ name: 'Free', points: levels(n.disk_free_details), shape: 'area' }], { about: n.running && `Publishers are held up below ${bytes(n.disk_free_limit)}`, format: bytes }),
+        nodeCharts(n.warren_vitals)),
       pools(n.warren_memory),
       panel('About this node', {}, inside(facts([
         ['Version', n.warren_version], ['Role in Raft', n.warren_metadata_leader ? 'leader' : n.warren_metadata_voter ? 'follower with a vote' : 'follower without a vote'],

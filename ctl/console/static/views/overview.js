@@ -11,6 +11,7 @@ import { View, to } from '../lib/view.js';
 import { finding } from './findings.js';
 import { nodeColumns } from './nodes.js';
 import { queueName } from './queues.js';
+import { timeCharts } from './vitals.js';
 
 const topQueues = 6;
 const hastyClients = 10; // new connections a second that are worth a word
@@ -22,7 +23,7 @@ class Overview extends View {
       page: 1, page_size: 5 * topQueues, sort, sort_reverse: 'true', columns: 'name,vhost,messages,messages_details,consumers,state,type,warren_needs_no_consumer,message_stats.publish_details.rate', ...narrowed(), ...more,
     }), topSeconds];
     return {
-      overview: 'overview' + api.query({ ...sampled('lengths', 'msg_rates'), ...narrowed() }), nodes: api.may(user, 'monitoring') && 'nodes', diagnosis: 'findings',
+      overview: 'overview' + api.query({ ...sampled('lengths', 'msg_rates', 'node_stats'), ...narrowed() }), nodes: api.may(user, 'monitoring') && 'nodes', diagnosis: 'findings',
       growing: first('messages_details.rate', { lengths_age: 60, lengths_incr: 5 }), longest: first('messages'),
     };
   }
@@ -51,13 +52,15 @@ class Overview extends View {
         chart('Messages in queues', [
           { name: 'Ready', points: levels(totals.messages_ready_details), shape: 'area' },
           { name: 'Unacknowledged', points: levels(totals.messages_unacknowledged_details), shape: 'line' },
+          { name: 'Delayed', points: levels(totals.messages_delayed_details), shape: 'line' },
         ], { about: unknown, format: count, partial: levels(overview.warren_unknown_queues_details) }),
         chart('Messages that need a look', [
           { name: 'Delivered again', points: rates(stats.redeliver_details), shape: 'area' },
           { name: 'Unroutable, dropped', points: rates(stats.drop_unroutable_details), shape: 'line' },
           { name: 'Unroutable, returned', points: rates(stats.return_unroutable_details), shape: 'line' },
         ], { format: rate }),
-        churn(overview.churn_rates)),
+        churn(overview.churn_rates),
+        timeCharts(overview.warren_vitals, 'Mean of all nodes, in milliseconds')),
       nodes && panel('Nodes', {}, table(nodeColumns(nodes), nodes, { key: (n) => n.name, label: 'Nodes' })),
       h('div', { class: 'columns' },
         panel('Queues that grow', { about: 'More messages come than go' }, growing.length > 0

@@ -10,7 +10,7 @@ import { isBrokersOwn } from '../lib/mqtt.js';
 import { button, command, ctl, empty, facts, head, inside, link, mark, meter, panel, tabs } from '../lib/parts.js';
 import '../lib/ring.js';
 import { View, to } from '../lib/view.js';
-import { backlogOf, consumers, pauseButton } from './backlog.js';
+import { backlogOf, consumers, pauseButton, troublesOf } from './backlog.js';
 import { bindingsTo } from './bindings.js';
 import { discards } from './discards.js';
 import { eventList, markOf } from './events.js';
@@ -42,11 +42,13 @@ class Queue extends View {
         about: [stateOf(q), q.messages_delayed > 0 && ` · ${plural('message', q.messages_delayed)} waiting for a retry`, q.messages_dlx > 0 && ` · ${plural('message', q.messages_dlx)} waiting for another queue`, ' · master on ', api.may(this.where.user, 'monitoring') ? link(to(['nodes', q.node]), q.node) : q.node, q.policy && [' · policy ', link('#/policies', q.policy)]],
         actions: !isBrokersOwn(q) && [button('Publish', () => publish(data, () => this.refresh())), pauseButton(this, data), q.type !== 'stream' && button('Purge', () => this.purge(data), 'danger'), button('Delete', () => this.delete(data), 'danger')],
       }),
+      troublesOf(ring.troubles),
       backlogOf(q, ring.backlog),
       h('div', { class: 'columns charts' },
         chart('Messages', [
           { name: 'Ready', points: levels(q.messages_ready_details), shape: 'area' },
           { name: 'Unacknowledged', points: levels(q.messages_unacknowledged_details), shape: 'line' },
+          ...(q.messages_delayed_details ? [{ name: 'Delayed', points: levels(q.messages_delayed_details), shape: 'line' }] : []),
         ], { label: 'Messages in the queue', format: count, marks: data.events.map(markOf) }),
         chart('Messages a second', [
           { name: 'Published', points: rates(q.message_stats?.publish_details), shape: 'area' },
@@ -147,6 +149,7 @@ function about(view, { queue: q, at }) {
     ['Policy', q.policy], ['Operator policy', q.operator_policy], ['In effect', json(q.effective_policy_definition)],
     ['Bodies', q.warren_figures_known && `${bytes(q.message_bytes)}, of which ${bytes(q.message_bytes_ram)} in memory`], ['Persistent', q.warren_figures_known && plural('message', q.messages_persistent)],
     ['Memory', q.warren_figures_known && bytes(q.memory)], ['Idle since', q.idle_since && new Date(q.idle_since).toLocaleString('en-GB')],
+    ['In doubt', q.messages_in_doubt > 0 && `${plural('message', q.messages_in_doubt)}, possibly confirmed`],
     ['Lost', (q.messages_lost > 0 || q.messages_lost_unknown) && `${q.messages_lost_unknown ? 'at least ' : ''}${count(q.messages_lost)} messages, by disks or promotions`],
   ])));
 }

@@ -90,6 +90,7 @@ class VHostView extends View {
         chart('Messages in queues', [
           { name: 'Ready', points: levels(v.messages_ready_details), shape: 'area' },
           { name: 'Unacknowledged', points: levels(v.messages_unacknowledged_details), shape: 'line' },
+          ...(v.messages_delayed_details ? [{ name: 'Delayed', points: levels(v.messages_delayed_details), shape: 'line' }] : []),
         ], { format: count, partial: levels(v.warren_unknown_queues_details) }),
         chart('Messages a second', [
           { name: 'Published', points: rates(v.message_stats?.publish_details), shape: 'area' },

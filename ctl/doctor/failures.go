@@ -1,0 +1,71 @@
+package doctor
+
+import (
+	"cmp"
+	"fmt"
+
+	"warren/ctl/admin"
+	"warren/ctl/why"
+	"warren/dataplane/info"
+)
+
+// failingWork finds the queues that stay short because their messages are rejected or destroyed.
+func (e *examination) failingWork() {
+	var rejecting, dropping subjects
+	for _, q := range e.Outlook.Queues {
+		f := e.Figures[q.ID]
+		if f.Rejections != nil {
+			rejecting.add(q.Vhost, q.Name, why.Rejecting(f.Rejections, e.Now))
+		}
+		if f.DroppedLetters != nil {
+			dropping.add(q.Vhost, q.Name, "its dead letters "+why.Dropping(f.DroppedLetters, e.Now))
+		}
+	}
+	e.addAbout(rejecting, "queue gets no work done", "queues get no work done", admin.Finding{
+		Kind: "consumers_failing", Severity: admin.SeverityWarning,
+		Cause: "The consumers reject at least nine messages in ten, as after a bad release, or while a service that they need is down.",
+		Cure:  "Read the consumers' logs. Until they are fixed, 'rabbitmqctl pause_queue' keeps the messages in their queue.",
+	}, e.explain)
+	e.addAbout(dropping, "queue drops its dead letters", "queues drop their dead letters", admin.Finding{
+		Kind: "dead_letters_dropped", Severity: admin.SeverityWarning,
+		Cause: "The queue has a dead letter exchange, but no queue takes the messages from there, so they are destroyed.",
+		Cure: "Declare and bind the queue that is to take them, or make room in it. " +
+			"If they are not wanted, take the dead letter exchange away.",
+	}, e.explain)
+}
+
+// doubts finds the messages that copies have brought back too late. They are no loss: most were never confirmed.
+func (e *examination) doubts() {
+	var kept, gone subjects
+	var first string
+	untold := e.nodesThat(func(n info.Node) bool { return !e.Reports[n.Name].Fine(admin.ReportQuarantine) })
+	for _, q := range e.Outlook.Queues {
+		if q.LateMessages() == 0 {
+			continue
+		}
+		detail, command := fmt.Sprintf("%d possibly confirmed", q.LateMessages()), why.SalvageCommand(q, e.Reports)
+		switch {
+		case command != "":
+			first = cmp.Or(first, command)
+			kept.add(q.Vhost, q.Name, detail+"; "+command)
+		case len(untold) > 0:
+			kept.add(q.Vhost, q.Name, detail+"; the quarantine of "+why.Listed(untold)+" is unknown")
+		default:
+			gone.add(q.Vhost, q.Name, detail)
+		}
+	}
+	if first == "" && len(untold) > 0 {
+		first = Command("rabbitmqctl", untold[0], "salvage")
+	}
+	const one, many = "queue lacks messages that were possibly confirmed", "queues lack messages that were possibly confirmed"
+	const cause = "After an outage, a copy returned with messages that its queue had gone on without. " +
+		"They were never confirmed, unless another disk was set back or forgot its last writes."
+	e.addAbout(kept, one, many, admin.Finding{
+		Kind: "messages_in_doubt", Severity: admin.SeverityWarning, Cause: cause,
+		Cure: "They stay in quarantine for seven days. Publish them again; consumers may then get some twice.",
+	}, func(admin.Subject) string { return first })
+	e.addAbout(gone, one, many, admin.Finding{
+		Kind: "messages_in_doubt", Severity: admin.SeverityNote, Cause: cause,
+		Cure: "No node has them in quarantine any more. A queue keeps this note until it is deleted.",
+	}, e.explain)
+}

@@ -1,0 +1,87 @@
+package management
+
+import (
+	"reflect"
+	"strings"
+)
+
+// RabbitMQ's parameters for answers that cost little.
+const (
+	withoutStatistics = "disable_stats"
+	withQueueTotals   = "enable_queue_totals"
+)
+
+const queueLengths = "messages,messages_ready,messages_unacknowledged"
+
+// briefColumns are the fields that an endpoint has without statistics; "" if it has no statistics anyway.
+func briefColumns(path string, totals bool) string {
+	switch path {
+	case "queues", "queues/detailed", "queues/{vhost}", "queues/{vhost}/{name}":
+		columns := "name,vhost,type,durable,auto_delete,exclusive,arguments,node,state," + strings.Join(unsetOfQueues, ",")
+		if totals {
+			columns += "," + queueLengths
+		}
+		return columns
+	case "exchanges", "exchanges/{vhost}", "exchanges/{vhost}/{name}":
+		return "name,vhost,type,durable,auto_delete,internal,arguments,policy,user_who_performed_action"
+	case "vhosts", "vhosts/{name}":
+		return "name,description,tags,metadata,default_queue_type,tracing,cluster_state"
+	case "nodes", "nodes/{node}":
+		return "name,type,running,being_drained"
+	case "connections", "connections/{name}", "connections/username/{user}", "vhosts/{vhost}/connections":
+		return "name,vhost,user,node"
+	case "channels", "channels/{name}", "connections/{name}/channels", "vhosts/{vhost}/channels":
+		return "name,number,vhost,user,node,connection_details"
+	case "consumers", "consumers/{vhost}":
+		return "consumer_tag,queue,channel_details,arguments,ack_required,exclusive,prefetch_count,active,activity_status"
+	case "overview":
+		return "management_version,rates_mode,sample_retention_policies,exchange_types,product_version,product_name,rabbitmq_version," +
+			"cluster_name,erlang_version,erlang_full_version,release_series_support_status,disable_stats,enable_queue_totals,node," +
+			"object_totals.queues,object_totals.exchanges,object_totals.connections,warren_version,warren_doubt"
+	}
+	return ""
+}
+
+// unsetOfQueues are the fields that a brief answer has only where they apply.
+var unsetOfQueues = []string{"policy", "operator_policy", "slave_nodes", "synchronised_slave_nodes", "leader", "members", "online"}
+
+// asks reads such a parameter as RabbitMQ does: all but "true" is false.
+func (r *request) asks(parameter string) bool { return r.URL.Query().Get(parameter) == "true" }
+
+// shorten turns a request without statistics into one for columns, so that the rest is not computed. One that names its
+// columns itself gets those.
+func (r *request) shorten(path string) {
+	query := r.URL.Query()
+	if !r.asks(withoutStatistics) || query.Get("columns") != "" {
+		return
+	}
+	columns := briefColumns(path, r.asks(withQueueTotals))
+	if columns == "" {
+		return
+	}
+	query.Set("columns", columns)
+	for _, class := range sampleClasses {
+		query.Del(class + "_age")
+		query.Del(class + "_incr")
+	}
+	r.URL = new(*r.URL)
+	r.URL.RawQuery, r.brief = query.Encode(), true
+}
+
+// dropUnset takes unsetOfQueues out of an answer that was cut to its columns.
+func dropUnset(answer any) {
+	switch a := answer.(type) {
+	case page:
+		dropUnset(a.Items)
+	case []map[string]any:
+		for _, row := range a {
+			dropUnset(row)
+		}
+	case map[string]any:
+		for _, name := range unsetOfQueues {
+			if a[name] == nil || reflect.ValueOf(a[name]).IsZero() {
+				delete(a, name)
+			}
+		}
+	}
+}

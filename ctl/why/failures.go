@@ -1,0 +1,116 @@
+package why
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/dataplane/info"
+	"warren/metadata/state"
+)
+
+// Troubles says what the length of a queue does not show.
+func Troubles(q *state.Queue, f info.Figures, v Vitals, now time.Time) (all []admin.Trouble) {
+	if s := v.Slowness(q); s != nil {
+		all = append(all, s.Trouble)
+	}
+	if f.Rejections != nil {
+		all = append(all, admin.Trouble{Cause: admin.TroubleRejecting, Text: fmt.Sprintf("Queue '%s' %s.", q.Name, Rejecting(f.Rejections, now))})
+	}
+	if f.DroppedLetters != nil {
+		text := fmt.Sprintf("The dead letters of '%s' %s.", q.Name, Dropping(f.DroppedLetters, now))
+		all = append(all, admin.Trouble{Cause: admin.TroubleDropped, Text: text})
+	}
+	if f.Overflow != nil {
+		all = append(all, admin.Trouble{Cause: admin.TroubleFull, Text: overflowing(*f.Overflow, f.Discarded)})
+	}
+	return all
+}
+
+// Rejecting is the rest of a sentence that begins with the queue.
+func Rejecting(r *info.Rejections, now time.Time) string {
+	text := fmt.Sprintf("has rejected everything %s: %d messages", since(r.Run, now), r.Messages)
+	if r.Acknowledged > 0 {
+		text = fmt.Sprintf("has rejected nearly everything %s: %d of %d messages", since(r.Run, now), r.Messages, r.Messages+r.Acknowledged)
+	}
+	if r.Discarded > 0 {
+		text += fmt.Sprintf("; it has no dead letter exchange, so %s dropped", were(r.Discarded))
+	}
+	return text
+}
+
+// Dropping is the rest of a sentence that begins with a queue's dead letters.
+func Dropping(d *info.DroppedLetters, now time.Time) string {
+	dropped := fmt.Sprintf(", and %s dropped %s", were(d.Messages), since(d.Run, now))
+	switch {
+	case d.Cause == info.LetterRefused:
+		return "are refused" + dropped + ": the queue that they go to is full, or cannot store them"
+	case d.Cause == info.LetterCycle:
+		return "go round in a cycle" + dropped + ": they return to a queue in which they have died, without a rejection in between"
+	case d.Cause == info.LetterMalformed:
+		return "have headers that cannot be rewritten" + dropped
+	case d.Cause == info.LetterNoExchange:
+		return fmt.Sprintf("have no route%s: the exchange '%s' does not exist", dropped, d.Exchange)
+	case d.Exchange == "":
+		return fmt.Sprintf("have no route%s: there is no queue '%s'", dropped, d.Key)
+	}
+	return fmt.Sprintf("have no route%s: the exchange '%s' routes the key '%s' to no queue", dropped, d.Exchange, d.Key)
+}
+
+func overflowing(o info.Overflow, d info.Discards) string {
+	deed, count := "drops its oldest messages", d.OverLength
+	switch {
+	case o.Refuses && o.Lettered:
+		deed = "refuses and dead-letters new messages"
+	case o.Refuses:
+		deed, count = "refuses new messages", d.Refused
+	case o.Lettered:
+		deed += " into its dead letter exchange"
+	}
+	return fmt.Sprintf("The queue is full, and %s (%d so far).", deed, count)
+}
+
+func were(n int64) string {
+	if n == 1 {
+		return "1 was"
+	}
+	return fmt.Sprintf("%d were", n)
+}
+
+// since says when a run began and, unless it is under way, when it last went on.
+func since(r info.Run, now time.Time) string {
+	ago, layout := time.Duration(r.First)*time.Millisecond, "15:04 MST"
+	if ago > 12*time.Hour {
+		layout = "2006-01-02 " + layout
+	}
+	text := "since " + now.Add(-ago).UTC().Format(layout)
+	if r.Last >= leastGraceMillis {
+		text += " (the last " + span(r.Last) + " ago)"
+	}
+	return text
+}
+
+// SalvageCommand publishes the messages of a queue that are in doubt; "" if no report has them. Several copies may
+// have the same end, so it takes the longest.
+func SalvageCommand(q *state.Queue, reports map[string]admin.NodeReport) (command string) {
+	most := 0
+	for _, node := range slices.Sorted(maps.Keys(reports)) {
+		for _, set := range reports[node].Quarantine {
+			if set.ID == q.ID && set.VHost == q.Vhost && set.Queue == q.Name && set.Messages > most {
+				most, command = set.Messages, "rabbitmqctl -n "+Quote(node)+" salvage "+Quote(set.Name)
+			}
+		}
+	}
+	return command
+}
+
+// doubt tells of messages that have returned too late.
+func doubt(r admin.RingInfo) Reason {
+	text := fmt.Sprintf("After an outage, a copy returned late with %s that the queue lacks, possibly confirmed.", counted(r.Late, "message"))
+	if r.Salvage == "" {
+		return Reason{Kind: Warn, Text: text + " 'rabbitmqctl salvage' on its node lists what is still in quarantine."}
+	}
+	return Reason{Kind: Warn, Text: text + " This publishes what is in quarantine again: " + r.Salvage}
+}

@@ -163,6 +163,9 @@ func slowTroubles() map[string][]scraped {
 		"MetadataSlow":               one(times("metadata_commit", 5, 1500)),
 		"ProcessorThrottled":         one(times("disk_commit", 2, 40).with(scraped{throttled: "0+40x54"})),
 		"a limit that is seldom met": one(scraped{throttled: "0+2x54"}),
+		"ClockWrong ahead":           one(scraped{"warren_clock_offset_seconds": "7200x54"}),
+		"ClockWrong behind":          one(scraped{"warren_clock_offset_seconds": "-3x54"}),
+		"a clock under NTP":          one(scraped{"warren_clock_offset_seconds": "0.3x54"}),
 		"FrequentElections":          one(scraped{"warren_metadata_elections_total": "0+1x54"}),
 		"a rolling restart":          one(scraped{"warren_metadata_elections_total": "2x44 3 4 5x7"}),
 	}

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"warren/dataplane/snapshot"
+	"warren/metadata/clock"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -65,6 +66,9 @@ type BackupClusterInfo struct {
 	// Addresses are the inter-node addresses, by node.
 	Addresses map[string]string `msgpack:"addresses"`
 	VHosts    []string          `msgpack:"vhosts"`
+	// Time and Calendar are the cluster's. Nodes before version 0.6 tell neither.
+	Time     clock.Even     `msgpack:"time,omitempty"`
+	Calendar clock.Calendar `msgpack:"calendar,omitempty"`
 	// Away are the virtual hosts whose messages an adoption has in the old cluster, or is moving.
 	Away []string `msgpack:"away,omitempty"`
 	// Restores says whether the feature flag that restores need is enabled.

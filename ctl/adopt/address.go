@@ -146,7 +146,7 @@ func (a *addresser) backward(l *bridge.Letter, p *property.Editor) {
 		p.Delete(property.UserID)
 	}
 	if state.IsSessionQueue(a.queue.Name) {
-		dateIfExpiring(l.Properties, p)
+		dateIfExpiring(l.Properties, p, a.now())
 	}
 	if a.queue.isStream() {
 		renameUnfitFilter(p)
@@ -168,10 +168,10 @@ func renameUnfitFilter(p *property.Editor) {
 
 // dateIfExpiring gives a message with an expiration a timestamp. RabbitMQ 3.13.7 counts MQTT's expiry from that, and without one
 // crashes the subscriber's connection at each delivery.
-func dateIfExpiring(properties []byte, p *property.Editor) {
+func dateIfExpiring(properties []byte, p *property.Editor, now time.Time) {
 	scan, _ := property.Scan(properties) // the editor reports what cannot be read
 	if scan.Present&(property.Expiration|property.Timestamp) == property.Expiration {
-		p.Replace(property.List{Present: property.Timestamp, Timestamp: door.Timestamp(time.Now().Unix())})
+		p.Replace(property.List{Present: property.Timestamp, Timestamp: door.Timestamp(now.Unix())})
 	}
 }
 

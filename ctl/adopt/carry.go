@@ -40,6 +40,7 @@ type carrier struct {
 	sweeping bool
 	moved    func(int)
 	refused  func(error)
+	now      func() time.Time
 	// stalls says whether a queue of the destination is known to confirm nothing now. It may be nil.
 	stalls func(queue string) bool
 }

@@ -279,7 +279,7 @@ func (c *carrier) weigh(ctx context.Context, from side) ([]queue, error) {
 }
 
 func (j *job) connect(ctx context.Context, from, to side) (c *carrier, err error) {
-	c = &carrier{ledger: j.ledger, moved: j.progress.Moved, refused: j.progress.Refused}
+	c = &carrier{ledger: j.ledger, moved: j.progress.Moved, refused: j.progress.Refused, now: j.Now}
 	if o, back := to.(old); back {
 		if c.impersonates, err = o.impersonates(ctx); err != nil {
 			return nil, err

@@ -122,7 +122,7 @@ func (l *Ledger) keepUnshown(nextIsSweep bool) {
 
 // countFormer counts the destination of a move that was dropped before its cutover, before the sweep empties that.
 func (c *carrier) countFormer(ctx context.Context) error {
-	outward, due := &carrier{from: c.to, to: c.from, shards: c.shards}, false
+	outward, due := &carrier{from: c.to, to: c.from, shards: c.shards, now: c.now}, false
 	c.ledger.locked(func() { outward.ledger, due = c.ledger.former, c.ledger.uncounted })
 	if !due {
 		return nil

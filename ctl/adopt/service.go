@@ -30,6 +30,8 @@ type Service struct {
 	Dialer  bridge.Dialer
 	View    func(func(*state.State))
 	Propose func(context.Context, state.Command) (state.Result, error)
+	// Now is the cluster's real time.
+	Now func() time.Time
 	// Node is a node of this cluster, also this one.
 	Node func(name string) admin.Node
 	// Import checks definitions and, unless something is refused, has them executed with more commands as one change.

@@ -17,6 +17,7 @@ type attempt struct {
 	cluster   *cluster
 	dir       *archive.Dir
 	meter     *meter
+	times     translation
 
 	// announced are the obstacles that were told. Definitions are checked more than once.
 	announced map[string]bool
@@ -24,7 +25,8 @@ type attempt struct {
 	out       Restored
 }
 
-// read returns the records of one of a queue's blocks, in buffer if they fit. It returns none for a block that it has noted as damaged.
+// read returns the records of one of a queue's blocks with the target's times, in buffer if they fit.
+// It returns none for a block that it has noted as damaged.
 func (a *attempt) read(ctx context.Context, q *destination, block int, buffer []byte) ([]byte, error) {
 	data, damage := a.dir.Read(q.source.Blocks[block], buffer)
 	if damage != nil && a.Reread != nil {
@@ -32,6 +34,9 @@ func (a *attempt) read(ctx context.Context, q *destination, block int, buffer []
 		if data, err = a.Reread(ctx, q.source, q.source.Blocks[block]); err != nil {
 			return nil, err
 		}
+	}
+	if data != nil {
+		data, damage = a.times.block(q.source, q.source.Blocks[block], data)
 	}
 	if data == nil {
 		q.damaged[block] = damage

@@ -43,6 +43,7 @@ type Dial func(ctx context.Context, node, address string) (Connection, error)
 type cluster struct {
 	dial      Dial
 	info      admin.BackupClusterInfo // as it was at the start; Node is the one that the operator named
+	described time.Time               // when info came
 	batchSize batchSize
 	// distant: it is a Site, which is asked every few seconds over a long line.
 	distant bool
@@ -67,7 +68,8 @@ func connect(ctx context.Context, dial Dial) (*cluster, error) {
 		return nil, unanswered(err)
 	}
 	return &cluster{
-		dial: dial, info: info, idle: map[string][]Connection{info.Node: {conn}}, unreached: map[string]time.Time{}, lastAnswer: info.Node,
+		dial: dial, info: info, described: time.Now(),
+		idle: map[string][]Connection{info.Node: {conn}}, unreached: map[string]time.Time{}, lastAnswer: info.Node,
 	}, nil
 }
 

@@ -126,7 +126,7 @@ func Create(ctx context.Context, dir *archive.Dir, o CreateOptions) (*Created, e
 func newCreation(cluster *cluster, dir *archive.Dir, o CreateOptions) (c *creation, b *archive.Backup, err error) {
 	b = &archive.Backup{
 		Version: o.Version, Cluster: cluster.info.ID, ClusterName: cluster.info.Name, VHosts: o.VHosts,
-		Predecessors: cluster.info.Predecessors, DefaultType: cluster.info.DefaultType,
+		Predecessors: cluster.info.Predecessors, DefaultType: cluster.info.DefaultType, Clocks: cluster.clocks(),
 	}
 	if b.ID, err = dir.NewID(time.Now()); err != nil {
 		return nil, nil, err
@@ -314,7 +314,7 @@ func (c *creation) describe(b *archive.Backup) {
 		}
 		b.Queues = append(b.Queues, archive.Queue{
 			Name: name, Type: q.Type, ID: q.ID, Term: q.Term, Moves: q.Moves, Next: q.survey.Next, Blocks: q.blocks,
-			LossEpoch: q.LossEpoch, Lost: q.survey.Lost, Left: q.left, MaxBytes: q.MaxBytes,
+			LossEpoch: q.LossEpoch, Lost: q.survey.Lost, Left: q.left, MaxBytes: q.MaxBytes, MaxAge: q.MaxAge,
 		})
 	}
 }
@@ -335,7 +335,7 @@ func (c *creation) noteExpired(ctx context.Context, b *archive.Backup) error {
 // record tells the cluster of a complete backup of all its virtual hosts.
 func (c *creation) record(ctx context.Context, b *archive.Backup) error {
 	value, err := json.Marshal(admin.LastBackup{
-		ID: b.ID, Time: b.Finished.Unix(), Queues: len(b.Queues), Messages: b.Messages(), VHosts: b.VHosts,
+		ID: b.ID, Time: c.cluster.now().Real.Seconds(), Queues: len(b.Queues), Messages: b.Messages(), VHosts: b.VHosts,
 	})
 	return errors.Join(err, c.cluster.anywhere(ctx, func(ctx context.Context, n admin.Node) error {
 		return admin.SetGlobalParameter.Do(ctx, n, info.Parameter{Name: admin.LastBackupParameter, Value: info.JSON(value)})

@@ -161,6 +161,7 @@ func (f *filler) writeBlocks(ctx context.Context, q *destination) (last uint64, 
 }
 
 func (f *filler) write(ctx context.Context, q *destination, b archive.Block, data []byte, after, first uint64) error {
+	b.Dues = f.times.dues(b.Dues)
 	if q.redelivered {
 		b.Redelivered = b.Positions
 	}

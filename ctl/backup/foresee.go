@@ -3,12 +3,12 @@ package backup
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
 	"warren/dataplane/message"
 	"warren/dataplane/snapshot"
+	"warren/metadata/clock"
 	"warren/metadata/state"
 )
 
@@ -21,7 +21,7 @@ type contents struct {
 	waiting           uint64 // of the expired ones: their retries are not due, and a queue that delays retries keeps them until then
 }
 
-func (c *contents) add(m *message.Message, due, now int64) {
+func (c *contents) add(m *message.Message, due, now clock.Even) {
 	c.bytes += int64(len(m.Body))
 	switch {
 	case m.Expiry == 0:
@@ -43,7 +43,7 @@ func (c *contents) expiredUnder(rules admin.BackupQueue) uint64 {
 }
 
 // scan reads a queue's messages in the backup, and notes the damaged blocks. due is the time of a message's retry, or 0.
-func (a *attempt) scan(ctx context.Context, q *destination, visit func(m *message.Message, due int64)) error {
+func (a *attempt) scan(ctx context.Context, q *destination, visit func(m *message.Message, due clock.Even)) error {
 	var buffer []byte
 	for i, b := range q.source.Blocks {
 		data, err := a.read(ctx, q, i, buffer)
@@ -52,7 +52,7 @@ func (a *attempt) scan(ctx context.Context, q *destination, visit func(m *messag
 		}
 		if data != nil {
 			buffer = data
-			err := snapshot.Decode(data, b.Positions, func(position uint64, m message.Message) { visit(&m, b.Dues.Of(position)) })
+			err := snapshot.Decode(data, b.Positions, func(position uint64, m message.Message) { visit(&m, a.times.deadline(b.Dues.Of(position))) })
 			if err != nil {
 				q.damaged[i] = err
 			}
@@ -69,9 +69,9 @@ func (a *attempt) readAhead(ctx context.Context, q *destination) error {
 	if q.contents != nil {
 		return nil
 	}
-	c, now := &contents{}, time.Now().UnixMilli()
+	c, now := &contents{}, a.cluster.now().Even
 	q.contents = c
-	return a.scan(ctx, q, func(m *message.Message, due int64) { c.add(m, due, now) })
+	return a.scan(ctx, q, func(m *message.Message, due clock.Even) { c.add(m, due, now) })
 }
 
 // announceDrops names the queues whose rules drop messages of the backup.
@@ -133,7 +133,7 @@ func (c *limitCheck) foreseeBytes(ctx context.Context, q *destination, rules adm
 		return nil
 	}
 	var n uint64
-	err := c.scan(ctx, q, func(m *message.Message, _ int64) {
+	err := c.scan(ctx, q, func(m *message.Message, _ clock.Even) {
 		if over > 0 {
 			over -= int64(len(m.Body)) + overhead
 			n++
@@ -148,8 +148,8 @@ func (c *limitCheck) foreseeAge(ctx context.Context, q *destination, rules admin
 		return nil
 	}
 	var n uint64
-	oldest := time.Now().UnixMilli() - *rules.MaxAge
-	err := c.scan(ctx, q, func(m *message.Message, _ int64) {
+	oldest := c.cluster.now().Even.Add(-*rules.MaxAge)
+	err := c.scan(ctx, q, func(m *message.Message, _ clock.Even) {
 		if m.Expiry < oldest { // of a stream's message, that is its time
 			n++
 		}

@@ -9,6 +9,7 @@ import (
 	"warren/ctl/backup/archive"
 	"warren/ctl/backup/catalog"
 	"warren/dataplane/message"
+	"warren/metadata/clock"
 	"warren/metadata/state"
 )
 
@@ -123,7 +124,7 @@ func (c *limitCheck) restFits(ctx context.Context, q *destination, limits admin.
 	}
 	// Those that it gives up are taken to be the newest that it has got.
 	got, bytes, number := q.readableOf(p.Number), p.Bytes+overheadOf(limits.Type)*messages, uint64(0)
-	err := c.scan(ctx, q, func(m *message.Message, _ int64) {
+	err := c.scan(ctx, q, func(m *message.Message, _ clock.Even) {
 		number++
 		if held := number <= got && number+given > got; number > skip && !held {
 			bytes += int64(len(m.Body))

@@ -5,9 +5,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"warren/dataplane/message"
+	"warren/metadata/clock"
 	"warren/metadata/state"
 )
 
@@ -55,16 +55,16 @@ func (r *restoration) overLimit(ctx context.Context, q *destination) (uint64, er
 	if line.Dropped == 0 || cmp.Or(rules.MaxLength, rules.MaxBytes) == nil || state.IsHoldingQueue(q.Name.Name) {
 		return 0, nil
 	}
-	stream, now := isStream(q.source.Type), time.Now().UnixMilli()
+	stream, now := isStream(q.source.Type), r.cluster.now().Even
 	if was := q.source.MaxBytes; stream && was != nil && *was <= *rules.MaxBytes {
 		return 0, nil // the original was about to drop the same
 	}
 	explained := q.source.Left
 	var found contents
-	err := r.scan(ctx, q, func(m *message.Message, due int64) {
+	err := r.scan(ctx, q, func(m *message.Message, due clock.Even) {
 		if !stream {
 			found.add(m, due, now)
-		} else if rules.MaxAge != nil && m.Expiry < now-*rules.MaxAge {
+		} else if rules.MaxAge != nil && m.Expiry < now.Add(-*rules.MaxAge) {
 			explained++
 		}
 	})

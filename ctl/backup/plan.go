@@ -33,6 +33,9 @@ func (r *restoration) plan(ctx context.Context, sh *shelf) error {
 	if err := r.checkNewName(); err != nil {
 		return err
 	}
+	if err := r.planTime(ctx); err != nil {
+		return err
+	}
 	r.noteMissing(sh)
 	r.selectQueues(sh)
 	if err := r.checkHome(); err != nil {

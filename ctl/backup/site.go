@@ -147,7 +147,7 @@ func (s *Site) Refresh(ctx context.Context) error {
 	})
 	if err == nil {
 		now.Node = s.cluster.info.Node
-		s.cluster.info = now
+		s.cluster.info, s.cluster.described = now, time.Now()
 	}
 	return err
 }

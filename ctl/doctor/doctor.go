@@ -77,7 +77,7 @@ var Kinds = []string{
 	"clients_refused", "login_service", "no_users", "adoption_refusing", "vhost_full", "user_full",
 	"queue_limit", "majority_endangered", "mqtt_disabled", "mqtt_session_limit", "mqtt_retained_limit",
 	"node_starting", "node_maintenance", "node_suspended", "port_closed", "no_listener",
-	"processor_throttled", "disk_slow", "link_slow",
+	"processor_throttled", "disk_slow", "link_slow", "clock_wrong",
 	"zone_majority", "policy_unmet", "queues_down", "queues_not_confirming", "messages_lost", "messages_in_doubt",
 	"consumers_failing", "dead_letters_dropped",
 	"queues_unknown", "queues_one_disk", "queues_short_of_copies", "dead_letters_stuck", "delayed_messages_stuck", "restore_unfinished",
@@ -117,6 +117,7 @@ func Examine(f Facts) admin.Diagnosis {
 	e.queues()
 	e.doubts()
 	e.slowness()
+	e.clocks()
 	if e.acts() { // otherwise no queue passes anything on, whatever its targets
 		e.deadLetters()
 		e.delayedMessages()

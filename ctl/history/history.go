@@ -9,7 +9,6 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-	"time"
 )
 
 // Event is one thing that happened. Index is that of the metadata's command that it follows from; 0: of none.
@@ -132,6 +131,3 @@ func Merge(limit int, all ...[]Event) []Event {
 func newerFirst(a, b Event) int {
 	return cmp.Or(cmp.Compare(b.Time, a.Time), cmp.Compare(b.Index, a.Index), strings.Compare(a.Queue, b.Queue))
 }
-
-// Now is the time of an event that happens now.
-func Now() int64 { return time.Now().UnixMilli() }

@@ -155,7 +155,7 @@ func idleSince(m info.Messages) *string {
 	if m.Since == 0 || len(m.Rates) > 0 {
 		return nil
 	}
-	text := time.UnixMilli(m.Since).UTC().Format("2006-01-02T15:04:05.000-07:00")
+	text := m.Since.Time().UTC().Format("2006-01-02T15:04:05.000-07:00")
 	return &text
 }
 

@@ -2,6 +2,7 @@ package management
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"net/url"
@@ -330,7 +331,8 @@ func addSamples(v any, columns map[string][]series.Sample, until map[string]int6
 			continue
 		}
 		if len(samples) == 0 {
-			samples = presentSample(object, strings.TrimSuffix(name, "_details"))
+			figure := strings.TrimSuffix(name, "_details")
+			samples = presentSample(object, figure, cmp.Or(until[classOf(figure)], time.Now().UnixMilli()))
 		}
 		type sample struct {
 			Sample    int64 `json:"sample"`
@@ -352,13 +354,13 @@ func addSamples(v any, columns map[string][]series.Sample, until map[string]int6
 }
 
 // presentSample is a figure as it is now, if it is known. Clients count on one sample, also before the first is recorded.
-func presentSample(object map[string]any, figure string) []series.Sample {
+func presentSample(object map[string]any, figure string, at int64) []series.Sample {
 	number, _ := object[figure].(json.Number)
 	n, err := number.Int64()
 	if unknown, counted := object[admin.UnknownQueues].(json.Number); err != nil || counted && unknown != "0" {
 		return nil
 	}
-	return []series.Sample{{Time: time.Now().UnixMilli(), Figures: []int64{n}}}
+	return []series.Sample{{Time: at, Figures: []int64{n}}}
 }
 
 // averageRate is how much a figure grew a second between the last of its samples and the first, which is the newest.

@@ -11,6 +11,7 @@ import (
 	"warren/dataplane/message/field"
 	"warren/dataplane/message/property"
 	"warren/dataplane/selection"
+	"warren/metadata/clock"
 )
 
 // Shown is a message as the HTTP API and the command line list it: as a consumer would see it, and perhaps cut short.
@@ -52,7 +53,7 @@ func Show(found *selection.Found, hit *selection.Hit) (s Shown, err error) {
 	return s, err
 }
 
-func timeText(millis int64) string { return time.UnixMilli(millis).UTC().Format(time.RFC3339) }
+func timeText(at clock.Real) string { return at.Time().UTC().Format(time.RFC3339) }
 
 // WholeCharacters drops the last bytes of a body's beginning if that is text and was cut within a character.
 func WholeCharacters(body []byte, size int64) []byte {

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"warren/ctl/admin"
 	"warren/ctl/history"
@@ -29,7 +30,7 @@ func (n everything) Call(ctx context.Context, request string, args any, row func
 	return n.Node.Call(ctx, request, args, func(answer any) error {
 		switch a := answer.(type) {
 		case admin.NodeActivity:
-			a.Vitals = vitals.Totals{RoundTrips: map[string]vitals.Histogram{"other": {}}, Store: &vitals.StoreSize{}}
+			a.Vitals = vitals.Totals{RoundTrips: map[string]vitals.Histogram{"other": {}}, ClockAhead: new(time.Duration), Store: &vitals.StoreSize{}}
 			a.Deaths = new(traffic.Deaths).All()
 			for name := range ofEvents {
 				a.Events = append(a.Events, admin.EventCount{Counter: history.Counter{Name: name}})
@@ -39,7 +40,7 @@ func (n everything) Call(ctx context.Context, request string, args any, row func
 			a.Plugins = []string{info.PluginMQTT}
 			answer = a
 		case info.Queue:
-			a.Rejections, a.DroppedLetters = &info.Rejections{}, &info.DroppedLetters{Run: info.Run{Messages: 1}}
+			a.Rejections, a.DroppedLetters = &info.Rejections{Since: 1000}, &info.DroppedLetters{Run: info.Run{Messages: 1}}
 			a.HeadTimestamp, a.OldestArrival = 1, 1
 			if !a.Mirrored {
 				a.Name = state.RetainedTable

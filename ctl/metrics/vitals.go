@@ -3,7 +3,6 @@ package metrics
 import (
 	"maps"
 	"slices"
-	"time"
 
 	dto "github.com/prometheus/client_model/go"
 
@@ -26,6 +25,9 @@ func (c *collector) vitals(t *vitals.Totals) {
 	c.sendAs("warren_metadata_elections_total", "Elections of the metadata's leader in the life of the cluster (Raft's term)", float64(t.Elections), nil)
 	c.sendAs("warren_cpu_throttled_seconds_total", "Time for which the processor limit of its container or service has stopped the node",
 		t.Throttled.Seconds(), nil)
+	if t.ClockAhead != nil {
+		c.sendAs("warren_clock_offset_seconds", "How far the node's clock is ahead of the median of the voters' clocks", t.ClockAhead.Seconds(), nil)
+	}
 	if s := t.Store; s != nil {
 		c.sendAs("warren_store_live_bytes", "Bytes in the files of persistent messages that queues still need", float64(s.Live), nil)
 		c.sendAs("warren_store_dead_bytes", "Bytes in the files of persistent messages that the node has yet to give back", float64(s.Dead), nil)
@@ -56,7 +58,7 @@ var ofFailures = []metric[info.Queue]{
 			if q.Rejections == nil {
 				return 0
 			}
-			return float64(time.Now().Add(-time.Duration(q.Rejections.First) * time.Millisecond).Unix())
+			return float64(q.Rejections.Since.Seconds())
 		}},
 	{backlogFamily, "queue_dead_letters_dropping", "Dead letters that were dropped since they began to reach no queue; absent otherwise",
 		func(q *info.Queue) float64 {

@@ -74,6 +74,7 @@ func refusedIn(vhost string, err error) error {
 
 func (a adoptionAdmin) adoptions() *adopt.Service {
 	return &adopt.Service{
+		Now:  a.n.Now,
 		Self: a.cfg.Node, Log: a.cfg.Log, Dialer: a.n.MoverDialer(), View: a.n.View, Propose: a.n.Propose, Import: a.definitions.apply,
 		Node: func(name string) admin.Node {
 			if name == a.cfg.Node {

@@ -121,6 +121,7 @@ func (a backupAdmin) backupCluster(ctx context.Context, _ admin.None) (c admin.B
 			}
 		}
 	})
+	c.Time, c.Calendar = a.n.Time(), a.n.Calendar()
 	if unused != nil {
 		c.Defaults, err = a.untouchedDefaults(unused)
 	}

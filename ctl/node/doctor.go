@@ -63,7 +63,7 @@ func (a examiner) examine(ctx context.Context, scope admin.Scope) (admin.Diagnos
 		return admin.Diagnosis{}, err
 	}
 	f := doctor.Facts{
-		Now: time.Now(), Cluster: cluster, Outlook: a.n.Masters.Outlook(), Votes: a.n.Votes(), Limited: scope.Limited,
+		Now: a.n.Now(), Cluster: cluster, Outlook: a.n.Masters.Outlook(), Votes: a.n.Votes(), Limited: scope.Limited,
 		VHosts: scope.VHosts, Quiet: map[string]time.Duration{}, Figures: map[uint64]info.Figures{},
 		RecoverCommand: startup.RecoverCommand(a.cfg),
 	}
@@ -77,7 +77,7 @@ func (a examiner) examine(ctx context.Context, scope admin.Scope) (admin.Diagnos
 		f.Quiet[n.Name] = a.n.Quiet(n.Name)
 	}
 	a.n.View(func(s *state.State) { readDefinitionFacts(s, &f) })
-	a.n.View(func(s *state.State) { f.Standbys, f.Seal = a.standbys.now(s), s.Seal() })
+	a.n.View(func(s *state.State) { f.Standbys, f.Seal = a.standbys.now(s, a.n.Now()), s.Seal() })
 	a.n.View(func(s *state.State) { f.NoUsers = len(s.Users()) == 0 && startup.OnlyOwnUsers(a.cfg.Config) })
 	f.Reports = a.reports(ctx, slices.Sorted(maps.Keys(f.Quiet)), f.Outlook.Queues...)
 	unheard := a.n.UnheardMembers(ctx)

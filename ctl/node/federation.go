@@ -44,7 +44,7 @@ func (a bridgeAdmin) linksWithChannels(context.Context, admin.None) ([]info.Fede
 func (a bridgeAdmin) describeLink(s bridge.Status, l federation.Link) info.FederationLink {
 	out := info.FederationLink{
 		Node: a.cfg.Node, Type: string(l.Kind), VHost: l.VHost, Upstream: l.Upstream.Name, ID: linkID(s.Key), Status: s.State, Error: s.Reason,
-		URI: s.From, Timestamp: rabbitTime(s.Changed), Messages: s.Moved, ConnectionName: l.ConnectionName(),
+		URI: s.From, Timestamp: rabbitTime(a.n.RealTime(s.Changed)), Messages: s.Moved, ConnectionName: l.ConnectionName(),
 	}
 	if out.URI == "" {
 		out.URI = l.Upstream.URIs[0].Redacted()

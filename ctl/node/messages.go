@@ -87,7 +87,7 @@ func (a messageAdmin) operator(ctx context.Context, o selection.Order) triage.Op
 		name = fmt.Sprintf("%.64s's %s", o.Login, name)
 	}
 	return triage.Operator{Name: name, Record: func(text string) {
-		a.recorder.Add(history.Event{Time: time.Now().UnixMilli(), Kind: history.Messages, VHost: o.VHost, Queue: o.Queue, Node: a.cfg.Node, Text: text})
+		a.recorder.Add(history.Event{Time: a.n.Now().UnixMilli(), Kind: history.Messages, VHost: o.VHost, Queue: o.Queue, Node: a.cfg.Node, Text: text})
 	}}
 }
 

@@ -54,7 +54,7 @@ func (a mqttAdmin) listRetained(ctx context.Context, f admin.TopicFilter, row fu
 	topics := a.topics()
 	var refused error
 	err = service.ListRetained(ctx, f.VHost, key, func(r *queuehost.Row) error {
-		refused = row(admin.RetainedMessage{Topic: topics.TopicOf(r.Key), Size: r.Size, Expires: r.Expiry})
+		refused = row(admin.RetainedMessage{Topic: topics.TopicOf(r.Key), Size: r.Size, Expires: a.deadline(r.Expiry)})
 		return refused
 	})
 	if err != nil && refused == nil {

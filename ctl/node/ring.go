@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
@@ -60,7 +59,7 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.Named) (admin.RingInfo, 
 		_, err = a.n.Masters.Figures(ctx, []*state.Queue{q}, func(_ *state.Queue, f info.Figures) error {
 			ring.LossKnown, ring.Lost, ring.LostMore, ring.LostPositions = f.Known, f.Lost, f.LostMore, f.LostPositions
 			figures[q.ID] = f
-			ring.Delayed, ring.NextRetry, ring.LastRetry = f.MessagesDelayed, f.NextRetry, f.LastRetry
+			ring.Delayed, ring.NextRetry, ring.LastRetry = f.MessagesDelayed, a.deadline(f.NextRetry), a.deadline(f.LastRetry)
 			return nil
 		})
 		if err != nil {
@@ -96,7 +95,7 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.Named) (admin.RingInfo, 
 func (a replicaAdmin) addTroubles(ctx context.Context, ring *admin.RingInfo, q *state.Queue, f info.Figures) why.Vitals {
 	reports := a.prober.Gather(ctx, a.prober.Members(), sectionsAbout(q)...)
 	vitals := why.VitalsOf(reports)
-	ring.Troubles, ring.Salvage = why.Troubles(q, f, vitals, time.Now()), why.SalvageCommand(q, reports)
+	ring.Troubles, ring.Salvage = why.Troubles(q, f, vitals, a.n.Now()), why.SalvageCommand(q, reports)
 	return vitals
 }
 

@@ -240,7 +240,7 @@ func (a runtimeAdmin) activity(context.Context, admin.None) (admin.NodeActivity,
 	out.Events, out.LastLoss = a.recorder.Counts()
 	a.n.View(func(s *state.State) {
 		out.ClusterID, out.ClusterName, out.LastBackup = s.ClusterID(), s.ClusterName(), lastBackup(s)
-		out.Standbys, out.Sealed = a.standbys.now(s), s.Seal().Set()
+		out.Standbys, out.Sealed = a.standbys.now(s, a.n.Now()), s.Seal().Set()
 		for _, q := range s.Queues() {
 			if q.Master == a.cfg.Node {
 				out.Masters++

@@ -38,7 +38,7 @@ func (a bridgeAdmin) shovels() (out []info.Shovel) {
 	for _, s := range jobs.Statuses(parameter.ComponentShovel) {
 		definition, _ := s.About.(shovel.Definition) // it has none if this version cannot read it
 		one := info.Shovel{
-			Node: a.cfg.Node, Timestamp: rabbitTime(s.Changed), Name: s.Key.Name, VHost: s.Key.VHost, Type: cmp.Or(definition.Type, shovel.Dynamic),
+			Node: a.cfg.Node, Timestamp: rabbitTime(a.n.RealTime(s.Changed)), Name: s.Key.Name, VHost: s.Key.VHost, Type: cmp.Or(definition.Type, shovel.Dynamic),
 			State: s.State, Reason: s.Reason, Messages: s.Moved, SrcURI: s.From, DestURI: s.To,
 		}
 		if s.From != "" {

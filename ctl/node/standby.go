@@ -90,14 +90,14 @@ func (a standbyAdmin) storeStandby(ctx context.Context, s admin.Standby) error {
 	for _, r := range all {
 		if r.Parameter != s.Parameter {
 			others++
-		} else if time.Since(r.At).Abs() < storeStandbyEvery && (r.Problem == "") == (s.Problem == "") {
+		} else if a.n.Now().Sub(r.At).Abs() < storeStandbyEvery && (r.Problem == "") == (s.Problem == "") {
 			return nil
 		}
 	}
 	if others >= maxStandbys {
 		return admin.Errorf(admin.CodeRefused, "the cluster watches %d standbys already; warren doctor says how to forget one that is gone", others)
 	}
-	value, err := json.Marshal(standbyReport{s, time.Now().UTC()})
+	value, err := json.Marshal(standbyReport{s, a.n.Now().UTC()})
 	if err != nil {
 		return err
 	}
@@ -120,18 +120,18 @@ func (n *standbyNews) hear(s admin.Standby) {
 }
 
 // now returns the standbys with their present ages. A cluster that was replaced needs none.
-func (n *standbyNews) now(s *state.State) (all []admin.Standby) {
+func (n *standbyNews) now(s *state.State, now time.Time) (all []admin.Standby) {
 	if s.Seal().Role == state.SealSuperseded {
 		return nil
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, r := range storedStandbys(s) {
-		// The stored time may be from a clock that is ahead.
-		if heard, ok := n.heard[r.Parameter]; ok && (heard.At.After(r.At) || r.At.After(time.Now())) {
-			r = heard
+		since := now.Sub(r.At).Abs() // the clocks may have been set back
+		if heard, ok := n.heard[r.Parameter]; ok && time.Since(heard.At) < since+time.Second {
+			r, since = heard, time.Since(heard.At)
 		}
-		r.Age += time.Since(r.At).Abs()
+		r.Age += since
 		all = append(all, r.Standby)
 	}
 	return all

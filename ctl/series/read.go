@@ -3,6 +3,8 @@ package series
 import (
 	"slices"
 	"time"
+
+	"warren/metadata/clock"
 )
 
 // Sample is the figures of one or more objects at a time, in Unix milliseconds.
@@ -15,8 +17,10 @@ type Sample struct {
 type Range struct {
 	Now       int64
 	Age, Step time.Duration
-	// Ahead is by how much Now, and the times of the samples, are ahead of the times that the Store was told.
-	Ahead time.Duration
+	// Calendar translates the even times that the Store was told. Now and the times of the samples are real.
+	Calendar clock.Calendar
+	// Began is when the node's run began, for ReadOwn.
+	Began int64
 }
 
 // Newest is the time of the newest sample.
@@ -31,12 +35,14 @@ type moment struct {
 	lacking  bool // a part may have dropped one of the objects
 }
 
-// moments are oldest first.
+// moments are oldest first. Those that the clocks have stepped over are left out.
 func (r Range) moments() []moment {
-	all := make([]moment, r.Age/r.Step+1)
-	for i := range all {
-		t := r.Newest() - int64(len(all)-1-i)*r.Step.Milliseconds()
-		all[i] = moment{Sample: Sample{Time: t}, round: roundAt(t - r.Ahead.Milliseconds())}
+	all := make([]moment, 0, r.Age/r.Step+1)
+	for back := int64(r.Age / r.Step); back >= 0; back-- {
+		t := clock.Real(r.Newest() - back*r.Step.Milliseconds())
+		if even := r.Calendar.Even(t); back == 0 || r.Calendar.Real(even) == t {
+			all = append(all, moment{Sample: Sample{Time: int64(t)}, round: roundAt(int64(even))})
+		}
 	}
 	return all
 }
@@ -75,7 +81,7 @@ func (s *Store) ReadOwn(r Range, kind string, keys []Key) []Sample {
 	for _, k := range keys {
 		s.own.addTo(all, k, s.kinds[kind], func(round) bool { return true })
 	}
-	return newestFirst(all, func(m *moment) bool { return m.Time >= s.own.id.Began || m.Time == r.Newest() })
+	return newestFirst(all, func(m *moment) bool { return m.Time >= r.Began || m.Time == r.Newest() })
 }
 
 func newestFirst(all []moment, known func(*moment) bool) []Sample {

@@ -7,6 +7,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/info"
+	"warren/metadata/clock"
 	"warren/metadata/state"
 )
 
@@ -87,7 +88,7 @@ func (q *Queue) gracePeriod() int64 {
 // hoarder is the consumer with which a backlog lies, as it does without a prefetch; nil if there is none.
 func (q *Queue) hoarder() *info.Holder {
 	h := q.Work.Fullest
-	if h == nil || h.Messages <= info.Hoard && h.Prefetch > 0 || q.Work.Now-h.Reached < hoardMillis {
+	if h == nil || h.Messages <= info.Hoard && h.Prefetch > 0 || q.Work.Now.Sub(h.Reached) < hoardMillis {
 		return nil
 	}
 	return h
@@ -97,10 +98,10 @@ func (q *Queue) hoarder() *info.Holder {
 // a retry instead.
 func (q *Queue) waited() (millis int64) {
 	if h := q.hoarder(); h != nil {
-		millis = q.Work.Now - h.Reached
+		millis = q.Work.Now.Sub(h.Reached)
 	}
 	if q.MessagesReady > 0 {
-		millis = max(millis, q.Work.Now-q.Work.Dry)
+		millis = max(millis, q.Work.Now.Sub(q.Work.Dry))
 	}
 	return min(1000*q.OldestAge, millis)
 }
@@ -125,8 +126,8 @@ func (q *Queue) stillHeld() string {
 }
 
 // quiet counts the consumers that had been quiet for the grace period at the given time.
-func (q *Queue) quiet(at int64) (n int) {
-	for n < len(q.Work.Quiet) && at-q.Work.Quiet[n].Since >= q.gracePeriod() {
+func (q *Queue) quiet(at clock.Even) (n int) {
+	for n < len(q.Work.Quiet) && at.Sub(q.Work.Quiet[n].Since) >= q.gracePeriod() {
 		n++
 	}
 	return n
@@ -141,9 +142,9 @@ func (q *Queue) allQuiet() int64 {
 	switch named := len(w.Quiet); {
 	case named == 0:
 	case named >= working:
-		return w.Now - w.Quiet[named-1].Since
+		return w.Now.Sub(w.Quiet[named-1].Since)
 	case named == info.MostQuiet && w.Finished == 0: // of the others, only the trend tells
-		return min(w.Now-w.Quiet[named-1].Since, w.Period)
+		return min(w.Now.Sub(w.Quiet[named-1].Since), w.Period)
 	}
 	return 0
 }
@@ -155,7 +156,7 @@ func (q *Queue) stuck(clients Clients) *admin.Backlog {
 		return nil
 	}
 	first, client := w.Quiet[0], clients(w.Quiet[0].Channel)
-	held := span(w.Now - first.Since)
+	held := span(w.Now.Sub(first.Since))
 	if first.Earlier {
 		held = "at least " + held
 	}
@@ -206,26 +207,26 @@ func (q *Queue) returning() *admin.Backlog {
 // poisoned tells of a message that comes back, however slowly.
 func (q *Queue) poisoned() *admin.Backlog {
 	w, p := q.Work, q.Work.Poison
-	if p.Times < leastRepeats || w.Now-p.Last > max(restartMillis, 2*(p.Last-p.First)/(p.Times-1)) {
+	if p.Times < leastRepeats || w.Now.Sub(p.Last) > max(restartMillis, 2*(p.Last.Sub(p.First))/(p.Times-1)) {
 		return nil
 	}
 	how := "consumers have returned one %d times in %s."
 	if p.Abandoned {
 		how = "one has returned %d times in %s, and its last consumer ended without an answer, as in a crash."
 	}
-	return verdict(admin.BacklogReturning, w.Now-p.First >= leastGraceMillis, "The same messages keep coming back: "+how, p.Times, span(w.Now-p.First))
+	return verdict(admin.BacklogReturning, w.Now.Sub(p.First) >= leastGraceMillis, "The same messages keep coming back: "+how, p.Times, span(w.Now.Sub(p.First)))
 }
 
 // retrying tells of a queue in which every attempt fails, and only leads to a delayed retry.
 func (q *Queue) retrying() *admin.Backlog {
 	w, r := q.Work, q.Work.Retries
-	over := q.MessagesDelayed == 0 && w.Now-r.Last >= q.gracePeriod()
-	if r.Times < leastRepeats || r.Last-r.First < leastGraceMillis || over {
+	over := q.MessagesDelayed == 0 && w.Now.Sub(r.Last) >= q.gracePeriod()
+	if r.Times < leastRepeats || r.Last.Sub(r.First) < leastGraceMillis || over {
 		return nil
 	}
 	return verdict(admin.BacklogReturning, q.Messages > fewRetries,
 		"The same messages keep coming back: in the last %s, %d delayed retries have failed and no message was finished; the queue has %s.",
-		span(w.Now-r.First), r.Times, counted(q.Messages, "message"))
+		span(w.Now.Sub(r.First)), r.Times, counted(q.Messages, "message"))
 }
 
 func (q *Queue) unconsumed() *admin.Backlog {
@@ -238,9 +239,9 @@ func (q *Queue) unconsumed() *admin.Backlog {
 			"The queue delays messages until they expire into its dead letter exchange; %s.", q.waiting())
 	case w.Parks():
 		return verdict(admin.BacklogIntended, false, "Dead letters are parked in this queue; %s.", q.waiting())
-	case w.Consumed && w.Expired > 0 && w.Now-w.Attended >= leastGraceMillis: // expiry keeps the backlog young
+	case w.Consumed && w.Expired > 0 && w.Now.Sub(w.Attended) >= leastGraceMillis: // expiry keeps the backlog young
 		return verdict(admin.BacklogNoConsumer, true, "The queue has no consumer, and %s expired in the last %s; %s.",
-			counted(w.Expired, "message"), span(w.Now-w.Attended), q.waiting())
+			counted(w.Expired, "message"), span(w.Now.Sub(w.Attended)), q.waiting())
 	}
 	return verdict(admin.BacklogNoConsumer, q.waited() >= leastGraceMillis, "The queue has no consumer; %s.", q.waiting())
 }
@@ -288,7 +289,7 @@ func (q *Queue) trend(clients Clients) *admin.Backlog {
 
 // lingering explains old messages in a queue that keeps up: one consumer is slow, or has forgotten to acknowledge some.
 func (q *Queue) lingering(clients Clients) *admin.Backlog {
-	if h := q.Work.Fullest; h != nil && q.Work.Now-h.Reached >= leastGraceMillis {
+	if h := q.Work.Fullest; h != nil && q.Work.Now.Sub(h.Reached) >= leastGraceMillis {
 		return verdict(admin.BacklogBusy, false, "%s.", q.hoarding(h, clients))
 	}
 	if q.MessagesUnacknowledged < q.Messages || 1000*q.OldestAge < q.gracePeriod() {
@@ -304,7 +305,7 @@ func (q *Queue) hoarding(h *info.Holder, clients Clients) string {
 		prefetch = fmt.Sprintf("a prefetch of %d", h.Prefetch)
 	}
 	return fmt.Sprintf("Consumer '%s' is busy, and has %s: it holds %s, which stay there for %s",
-		cmp.Or(clients(h.Channel).Name, h.Tag), prefetch, counted(h.Messages, "message"), span(q.Work.Now-h.Reached))
+		cmp.Or(clients(h.Channel).Name, h.Tag), prefetch, counted(h.Messages, "message"), span(q.Work.Now.Sub(h.Reached)))
 }
 
 // after puts a separator before a text, if there is one.

@@ -6,6 +6,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/info"
+	"warren/metadata/clock"
 )
 
 const now = 10_000_000
@@ -41,7 +42,7 @@ func TestRetriesThatAllFail(t *testing.T) {
 func TestDesertedQueueWhoseMessagesExpireYoung(t *testing.T) {
 	expiring := func(consumed bool, alone, expired int64) Queue {
 		return Queue{Figures: info.Figures{Messages: 30, MessagesReady: 30, OldestAge: 30, Work: &info.Work{
-			Now: now, Dry: now - 30_000, Expiring: true, Consumed: consumed, Attended: now - alone, Expired: expired,
+			Now: now, Dry: now - 30_000, Expiring: true, Consumed: consumed, Attended: now - clock.Even(alone), Expired: expired,
 		}}}
 	}
 	judged(t, "deserted", expiring(true, 180_000, 150), admin.BacklogNoConsumer, true, "150 messages expired in the last 3 minutes")
@@ -51,7 +52,7 @@ func TestDesertedQueueWhoseMessagesExpireYoung(t *testing.T) {
 }
 
 func TestFirstMinuteOfAHang(t *testing.T) {
-	holding := func(consumers uint64, millis ...int64) Queue {
+	holding := func(consumers uint64, millis ...clock.Even) Queue {
 		w := &info.Work{Now: now, Dry: now - 48_000, Usual: 23, Period: 20_000}
 		for _, m := range millis {
 			w.Quiet = append(w.Quiet, info.Holder{Messages: 1, Since: now - m})

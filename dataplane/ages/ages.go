@@ -1,11 +1,12 @@
 // Package ages knows when the messages of a queue arrived, without a time for each (docs/design/mirroring.md, Ages).
-// Times are Unix milliseconds.
 package ages
 
 import (
 	"math"
 	"slices"
 	"sort"
+
+	"warren/metadata/clock"
 )
 
 const (
@@ -16,13 +17,13 @@ const (
 )
 
 // Arrival is the time within which a message came. From is 0 if all that is known is that it was there at To.
-type Arrival struct{ From, To int64 }
+type Arrival struct{ From, To clock.Even }
 
 // Vague reports whether the message may be older than Since says, by any amount.
 func (a Arrival) Vague() bool { return a.From == 0 }
 
 // Since is the time from which the message's age is counted.
-func (a Arrival) Since() int64 {
+func (a Arrival) Since() clock.Even {
 	if a.Vague() {
 		return a.To
 	}
@@ -30,7 +31,7 @@ func (a Arrival) Since() int64 {
 }
 
 // Seconds is the age of what arrived at since.
-func Seconds(since, now int64) int64 { return max(now-since, 0) / 1000 }
+func Seconds(since, now clock.Even) int64 { return max(now.Sub(since), 0) / 1000 }
 
 // Mark is the arrival of the messages from position Seq up to the next mark.
 type Mark struct {
@@ -42,7 +43,7 @@ type Mark struct {
 type Table []Mark
 
 // Of is the arrival of the message at a position, as of now.
-func (t Table) Of(seq uint64, now int64) Arrival {
+func (t Table) Of(seq uint64, now clock.Even) Arrival {
 	switch n := len(t.Before(seq + 1)); {
 	case n > 0:
 		return t[n-1].Arrival
@@ -58,7 +59,7 @@ func (t Table) Before(seq uint64) Table {
 }
 
 // Covers reports whether a message that arrives now needs no mark of its own.
-func (t Table) Covers(now int64) bool {
+func (t Table) Covers(now clock.Even) bool {
 	if len(t) == 0 {
 		return false
 	}
@@ -67,13 +68,13 @@ func (t Table) Covers(now int64) bool {
 }
 
 // Add marks the arrival of the queue's newest message.
-func (t Table) Add(seq uint64, now int64) Table {
+func (t Table) Add(seq uint64, now clock.Even) Table {
 	return append(t.Before(seq), Mark{seq, Arrival{now, now + grain}})
 }
 
 // Thin drops the marks without a message, and merges those that have become close for their age. holds reports whether
 // there is a message from first on and before end. Thin reuses the table's memory.
-func (t Table) Thin(now int64, holds func(first, end uint64) bool) Table {
+func (t Table) Thin(now clock.Even, holds func(first, end uint64) bool) Table {
 	kept := t[:0]
 	for i, m := range t {
 		end := uint64(math.MaxUint64)
@@ -85,7 +86,7 @@ func (t Table) Thin(now int64, holds func(first, end uint64) bool) Table {
 		}
 		if n := len(kept); n > 0 && !kept[n-1].Vague() && !m.Vague() {
 			both := Arrival{min(kept[n-1].From, m.From), max(kept[n-1].To, m.To)}
-			if both.To-both.From <= (now-both.To)/coarseness {
+			if both.To.Sub(both.From) <= (now.Sub(both.To))/coarseness {
 				kept[n-1].Arrival = both
 				continue
 			}

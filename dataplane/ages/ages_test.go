@@ -3,15 +3,17 @@ package ages
 import (
 	"math/rand/v2"
 	"testing"
+
+	"warren/metadata/clock"
 )
 
 func TestAgesOfAMonthAreRightWithinASecondOrTwoPercent(t *testing.T) {
-	const start, month = int64(1_800_000_000_000), 30 * 24 * 3600 * 1000
+	const start, month = clock.Even(1_800_000_000_000), 30 * 24 * 3600 * 1000
 	random := rand.New(rand.NewPCG(1, 2))
 	var table Table
-	var arrived []int64
+	var arrived []clock.Even
 	now := start
-	for ; now < start+month; now += random.Int64N(1 << random.IntN(19)) {
+	for ; now < start+month; now = now.Add(random.Int64N(1 << random.IntN(19))) {
 		if len(arrived)%500 == 0 {
 			table = table.Thin(now, func(_, _ uint64) bool { return true })
 		}
@@ -21,7 +23,7 @@ func TestAgesOfAMonthAreRightWithinASecondOrTwoPercent(t *testing.T) {
 		arrived = append(arrived, now)
 	}
 	for seq, at := range arrived {
-		if a := table.Of(uint64(seq), now); at < a.From || at > a.To || a.To-a.From > max(1000, (now-at)/50) {
+		if a := table.Of(uint64(seq), now); at < a.From || at > a.To || a.To.Sub(a.From) > max(1000, (now.Sub(at))/50) {
 			t.Fatalf("message %d came at %d, and the table says %+v at %d", seq, at, a, now)
 		}
 	}

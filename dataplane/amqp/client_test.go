@@ -66,7 +66,7 @@ func TestMessageIsScanned(t *testing.T) {
 	publish(t, ch, "", "q", rabbit.Publishing{DeliveryMode: 2, Priority: 9, Expiration: "60000", UserId: "guest"})
 	eventually(t, "published", func() bool { return b.count(func() int { return b.published }) == 1 })
 	m := b.queues["q"].messages[0].m
-	in := m.Expiry - time.Now().UnixMilli()
+	in := m.Expiry.Add(-time.Now().UnixMilli())
 	if !m.Persistent || m.Priority != 9 || in <= 0 || in > 60000 {
 		t.Errorf("message: %+v, expires in %d ms", m, in)
 	}

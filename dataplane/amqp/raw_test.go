@@ -18,6 +18,7 @@ import (
 	"warren/dataplane/door"
 	"warren/dataplane/message/field"
 	"warren/dataplane/message/property"
+	"warren/metadata/clock"
 )
 
 // rawClient speaks frames by hand.
@@ -533,8 +534,8 @@ func TestExpirationCountsFromTheCommit(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		r.send(1, &codec.TxCommit{})
 		expect[*codec.TxCommitOk](r)
-		if got, want := b.queues["q"].messages[0].m.Expiry, time.Now().UnixMilli()+1000; got != want {
-			t.Errorf("the message expires %d ms too early", want-got)
+		if got, want := b.queues["q"].messages[0].m.Expiry, clock.Exact(time.Now()).Even+1000; got != want {
+			t.Errorf("the message expires %d ms too early", want.Sub(got))
 		}
 	})
 }

@@ -10,6 +10,7 @@ import (
 
 	"warren/dataplane/amqp/codec"
 	"warren/dataplane/door"
+	"warren/metadata/clock"
 )
 
 // Config of a [Server] and of its door. The zero value of a field means its default.
@@ -41,8 +42,8 @@ type Config struct {
 	Capabilities     []string      // server-properties: capabilities that the backend adds, such as consumer_priorities
 	Logger           *slog.Logger  // slog.Default()
 	Memory           door.MemoryPlan
-	// Now is the time from which messages live as long as their expiration says, in Unix milliseconds; this machine's clock.
-	Now func() int64
+	// Clock times the lives of messages, and dates them and the connections; this machine's.
+	Clock clock.Source
 	// QueueTimeout, if not nil, is what replaces ConsumerTimeout for deliveries with a Token.Ref.
 	QueueTimeout func(ref any) (timeout time.Duration, ok bool)
 	// Admit is asked when a client that has logged in opens a vhost, and may make it wait. nil: all get the zero Ticket.
@@ -57,7 +58,7 @@ type Config struct {
 	// returns nil if it does not know that protocol either.
 	TakeOver func(c *door.Client, read []byte) door.Conn
 	// Stamp is door.Config.Stamp.
-	Stamp func(properties []byte, now int64) []byte
+	Stamp func(properties []byte, now clock.Real) []byte
 	// AwaitAwake is door.Config.AwaitAwake.
 	AwaitAwake func(context.Context)
 	// CheckCertificate is door.Config.CheckCertificate.
@@ -104,7 +105,7 @@ func (c Config) Door() door.Config {
 		WindowMessages: c.WindowMessages, WindowBytes: c.WindowBytes, MaxUnconfirmed: c.MaxUnconfirmed,
 		MaxConnections: c.MaxConnections, MaxConsumers: c.MaxConsumers, Prefetch: c.Prefetch, GlobalPrefetch: c.GlobalPrefetch,
 		MaxHandshakes: c.MaxHandshakes, EvictAfter: c.EvictAfter, MaxDescriptor: c.MaxDescriptor, RefusalDelay: c.RefusalDelay,
-		Logger: c.Logger, Now: c.Now, QueueTimeout: c.QueueTimeout, Admit: c.Admit, HostName: c.HostName, CertUser: c.CertUser,
+		Logger: c.Logger, Clock: c.Clock, QueueTimeout: c.QueueTimeout, Admit: c.Admit, HostName: c.HostName, CertUser: c.CertUser,
 		CheckCertificate: c.CheckCertificate, AwaitAwake: c.AwaitAwake, Stamp: c.Stamp,
 	}
 }

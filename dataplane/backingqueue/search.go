@@ -1,6 +1,10 @@
 package backingqueue
 
-import "sort"
+import (
+	"sort"
+
+	"warren/metadata/clock"
+)
 
 // Log is what Since reads.
 type Log interface {
@@ -8,9 +12,9 @@ type Log interface {
 	Next(from uint64) (seq uint64, ok bool)
 }
 
-// Since returns the first position whose Message.Expiry is at least millis, or end if there is none before that. The times must not fall
+// Since returns the first position whose Message.Expiry is at least from, or end if there is none before that. The times must not fall
 // from one message to the next, as in a stream.
-func Since(c Log, end uint64, millis int64) (position uint64, err error) {
+func Since(c Log, end uint64, from clock.Even) (position uint64, err error) {
 	first, ok := c.Next(0)
 	if !ok || first >= end {
 		return end, nil
@@ -21,7 +25,7 @@ func Since(c Log, end uint64, millis int64) (position uint64, err error) {
 			var e Entry
 			e, held, err = c.Get(seq)
 			if held {
-				return e.Message.Expiry >= millis
+				return e.Message.Expiry >= from
 			}
 		}
 		return true

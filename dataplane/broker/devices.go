@@ -5,6 +5,7 @@ import (
 
 	"warren/dataplane/broker/devices"
 	"warren/dataplane/broker/proposer"
+	"warren/metadata/clock"
 )
 
 // deviceNode is what MQTT's devices need of their node.
@@ -24,7 +25,7 @@ func (d deviceNode) AwaitReachable(ctx context.Context, index uint64) {
 }
 
 // Time implements devices.Node.
-func (d deviceNode) Time() int64 { return d.inc.node.detector.Time() }
+func (d deviceNode) Time() clock.Even { return d.inc.node.detector.Time() }
 
 func (inc *incarnation) devicesConfig() devices.Config {
 	n := inc.node

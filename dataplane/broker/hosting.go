@@ -22,6 +22,7 @@ import (
 	"warren/dataplane/origin"
 	"warren/dataplane/queue/protocol"
 	"warren/dataplane/stream"
+	"warren/metadata/clock"
 	"warren/metadata/state"
 )
 
@@ -48,7 +49,7 @@ func (inc *incarnation) hostConfig(again bool) queuehost.Config {
 		Deaths:         &n.Traffic.Deaths,
 		RetainedLimit:  n.cfg.MQTT.RetainedLimit, RetainedBytes: n.cfg.MQTT.RetainedBytes,
 		WillGrace: n.cfg.MQTT.WillGrace, Behind: func() bool { return n.Paused() != "" || !inc.stall.passed() },
-		PauseEnded:     n.pauseEnded.Load,
+		PauseEnded:     func() clock.Even { return clock.Even(n.pauseEnded.Load()) },
 		ConsumerWindow: consumerWindow, Lease: n.cfg.Timing.Lease, RecoveryWait: n.cfg.Timing.RecoveryWait,
 		ReplaceAfter: n.cfg.Timing.MirrorReplacementDelay, SyncBatch: n.cfg.SyncBatchSize, SyncMaxThroughput: n.cfg.SyncMaxThroughput,
 		SyncThroughput: func() (throughput uint64) {
@@ -167,7 +168,7 @@ func (inc *incarnation) peek(ctx context.Context, q *state.Queue, count int) (ou
 			Exchange: p.Exchange, RoutingKey: p.RoutingKey, Properties: p.Properties, Body: p.Body, Persistent: scan.DeliveryMode == 2, Priority: scan.Priority,
 		}
 		if ttl, err := property.ParseExpiration(scan.Expiration); err == nil && scan.Present&property.Expiration != 0 {
-			m.Expiry = inc.node.detector.Time() + ttl
+			m.Expiry = inc.node.detector.Time().Add(ttl)
 		}
 		out = append(out, m)
 	}
@@ -241,7 +242,7 @@ func (inc *incarnation) clientsConfig() clients.Config {
 	server.Memory = door.MemoryPlan{
 		Incoming: n.Alarms.Pools.Incoming, Pager: n.Alarms.Pager, Afford: n.Alarms.Afford, Measure: n.Alarms.MeasureMemory,
 	}
-	server.Now, server.Admit, server.QueueTimeout = n.detector.Time, inc.gate.Admit, inc.sessions.ConsumerTimeout
+	server.Clock, server.Admit, server.QueueTimeout = n.detector, inc.gate.Admit, inc.sessions.ConsumerTimeout
 	server.AwaitAwake = inc.stall.await
 	server.CheckCertificate = n.listeners.CheckCertificate
 	server.ClusterName = func() (name string) {

@@ -153,7 +153,7 @@ func (inc *incarnation) storeBeginning() error {
 	var index uint64
 	n.meta.View(func(s *state.State) { index = s.Index() })
 	// With NodeUp comes a vote. A node that may lead after a power failure of all must know by then how wrong its clock is.
-	err := errors.Join(n.data.SetTime(n.detector.Time()), n.data.SetUp(inc.self.Incarnation), n.data.SetMessages(n.storage.Store().Begun()),
+	err := errors.Join(n.data.SetTime(n.detector.SharedTime()), n.data.SetUp(inc.self.Incarnation), n.data.SetMessages(n.storage.Store().Begun()),
 		n.data.SetCaughtUp(index))
 	if err != nil {
 		return &storage.DiskError{Err: err}
@@ -229,6 +229,7 @@ func (inc *incarnation) begin(ctx context.Context) error {
 	}
 	n.wasUp.Store(true)
 	n.absenceNoted.Store(false)
+	n.updateCalendar(starting) // before a message needs its era
 	return n.data.SetMember(n.identified.Load())
 }
 

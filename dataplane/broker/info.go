@@ -35,9 +35,6 @@ func (n *Node) Reachable(node string) bool { return n.detector.Reachable(node) }
 // Uptime is the time since Start.
 func (n *Node) Uptime() time.Duration { return time.Since(n.began) }
 
-// Time is the time that all nodes of the cluster share, in Unix milliseconds.
-func (n *Node) Time() int64 { return n.detector.Time() }
-
 // ClusterOfData is the id of the cluster that the data directory belongs to; "" if it belongs to none yet.
 func (n *Node) ClusterOfData() string { return n.data.Identity().Cluster }
 

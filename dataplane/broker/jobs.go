@@ -47,7 +47,7 @@ func (inc *incarnation) assignJobs() {
 func (inc *incarnation) assigned(s *state.State) (all, ended []bridge.Job) {
 	cfg := shovel.Config{
 		Dialer: dialerAfter(inc.node, s.Index()), Cluster: s.ClusterName(), Remove: inc.removeParameter, Doubt: inc.node.cfg.Timing.Lease + endOfJobs,
-		Find: inc.shovel, View: inc.node.meta.View, Note: inc.noteProgress, Memory: &inc.node.positions,
+		Find: inc.shovel, View: inc.node.meta.View, Note: inc.noteProgress, Memory: &inc.node.positions, Clock: inc.node,
 		Sources:   bridge.Sources{View: inc.node.meta.View, Propose: inc.node.Propose},
 		Bookmarks: &shovel.Bookmarks{Files: inc.node.machine.Files(), Dir: inc.node.cfg.DataDir},
 	}

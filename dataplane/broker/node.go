@@ -163,7 +163,8 @@ func (n *Node) Run(ctx context.Context) error {
 	background.Go(func() { n.detector.Run(detecting) })
 	background.Go(func() { n.members.Run(detecting) })
 	background.Go(func() { n.members.WatchCallers(detecting, func() { n.claimChanged(detecting) }) })
-	background.Go(func() { n.data.FollowTime(detecting, n.detector.Time, n.log) })
+	background.Go(func() { n.data.FollowTime(detecting, n.detector.SharedTime, n.log) })
+	background.Go(func() { n.keepCalendar(detecting) })
 	background.Go(func() { n.Alarms.Run(detecting) })
 	background.Go(func() { n.Quotas.Run(detecting) })
 	background.Go(func() { n.storage.RunProofs(detecting) })
@@ -307,6 +308,7 @@ func (n *Node) applied(index uint64, at time.Time, changes []state.Change) {
 	}
 	n.meta.View(func(s *state.State) {
 		n.followFlags(s)
+		n.detector.SetCalendar(s.Calendar())
 		if reset {
 			for _, node := range s.Nodes() {
 				n.detector.SetNode(node)
@@ -347,7 +349,7 @@ func (deposedError) Unwrap() error { return ErrNotUp }
 func (n *Node) Pause(paused bool, why string) {
 	n.pauseMu.Lock()
 	if n.paused != "" && !paused {
-		n.pauseEnded.Store(n.detector.Time())
+		n.pauseEnded.Store(int64(n.Time()))
 	}
 	n.paused = ""
 	if paused {

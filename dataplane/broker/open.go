@@ -31,6 +31,7 @@ import (
 	"warren/dataplane/logcategory"
 	"warren/dataplane/traffic"
 	"warren/dataplane/vfs"
+	"warren/metadata/clock"
 	"warren/metadata/detector"
 	"warren/metadata/raftstore"
 )
@@ -158,12 +159,14 @@ func (n *Node) openMetadata() (err error) {
 	group := new(struct{ *raftstore.Store }) // the metadata, once they are open
 	n.detector = detector.New(detector.Config{
 		Self: n.cfg.Node, Incarnation: id.Incarnation, Before: n.data.Before(), Clock: n.machine.BootTime,
-		Time: n.machine.Now().UnixMilli() + id.TimeAhead, Network: n.peers, Raft: group, Events: n, Timing: n.cfg.detectorTiming(), Logger: n.log,
+		Wall: func() clock.Real { return clock.RealOf(n.machine.Now()) }, TimeAhead: id.TimeAhead, TimeReached: id.TimeReached,
+		Network: n.peers, Raft: group, Events: n, Timing: n.cfg.detectorTiming(), Logger: n.log,
 		Disk: judgedDisk{n}, Yield: n.host.Yield, RoundTrip: n.links.RoundTrip,
 		CatchUp: func(ctx context.Context) error { return group.CatchUp(ctx) }, Stored: func() uint64 { return group.Stored() },
 		Links: judgedLinks{n},
 	})
 	n.peers.Serve(n.detector)
+	n.Traffic.Clock = n.detector
 	init, err := n.cfg.initCluster()
 	if err != nil {
 		return err
@@ -178,7 +181,7 @@ func (n *Node) openMetadata() (err error) {
 			return n.links.Call(ctx, node, callPropose, request)
 		},
 		Prober: n.detector, Clock: n.detector.Now, Init: init, Logger: logcategory.Raft.Of(n.log),
-		RoundTrip: n.links.RoundTrip, Interval: n.detector.Interval, Committed: n.vitals.MetadataCommitted,
+		RoundTrip: n.links.RoundTrip, Interval: n.detector.Interval, Committed: n.vitals.MetadataCommitted, RealTime: n.Now,
 		OpenDisk: func(dir string, log hclog.Logger) (raftstore.Disk, error) {
 			disk, err := n.machine.OpenMetadata(dir, log)
 			if err != nil {

@@ -13,6 +13,7 @@ import (
 func (n *Node) Totals() vitals.Totals {
 	t := n.vitals.Totals()
 	_, t.Elections = n.meta.Leader()
+	t.ClockAhead = n.detector.ClockAhead()
 	if live, dead, known := n.storage.Store().Size(); known {
 		t.Store = &vitals.StoreSize{Live: live, Dead: dead}
 	}
@@ -22,6 +23,7 @@ func (n *Node) Totals() vitals.Totals {
 // Readings are the times that this node has measured recently.
 func (n *Node) Readings() vitals.Readings {
 	r := n.vitals.Readings()
+	r.ClockAhead = n.detector.ClockAhead()
 	if inc := n.current.Load(); inc != nil {
 		r.Confirms = inc.proxies.SlowestConfirms()
 	}

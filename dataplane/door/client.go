@@ -15,6 +15,7 @@ import (
 
 	"warren/dataplane/incoming"
 	"warren/dataplane/outgoing"
+	"warren/metadata/clock"
 )
 
 // ErrGone is the cause of a client's Context when its connection is gone or failing.
@@ -58,7 +59,7 @@ type Client struct {
 	conn         Conn
 	cancel       context.CancelCauseFunc
 	returnTicket func()
-	began        time.Time
+	connected    clock.Real
 	open         atomic.Bool
 	passed       atomic.Bool  // it is logged in, and another cluster serves it
 	waiting      atomic.Int64 // before the login: since when the client has been silent, ms since 1970; 0: it is the node's turn
@@ -76,7 +77,7 @@ func newClient(d *Door, nc net.Conn, local *User) *Client {
 	c := &Client{
 		Socket: newMeter(nc), Log: d.cfg.Logger.With("connection", id, "remote", nc.RemoteAddr().String()),
 		Info: ConnectionInfo{ID: id, Remote: nc.RemoteAddr(), Local: nc.LocalAddr()}, Local: local,
-		door: d, began: time.Now(), returnTicket: func() {},
+		door: d, connected: clock.Read(d.cfg.Clock).Real, returnTicket: func() {},
 	}
 	c.Held = d.cfg.Memory.Pager.Open(c.Socket.backlog)
 	c.Context, c.cancel = context.WithCancelCause(context.Background())

@@ -6,6 +6,8 @@ import (
 	"crypto/x509"
 	"log/slog"
 	"time"
+
+	"warren/metadata/clock"
 )
 
 // Config of a [Door]. The zero value of a field means its default.
@@ -28,8 +30,8 @@ type Config struct {
 	RefusalDelay     time.Duration // for which a connection is kept after its login was refused; 3 s
 	Logger           *slog.Logger  // slog.Default()
 	Memory           MemoryPlan
-	// Now is the time from which messages live as long as their expiration says, in Unix milliseconds; this machine's clock.
-	Now func() int64
+	// Clock times the lives of messages, and dates them and the connections; this machine's.
+	Clock clock.Source
 	// QueueTimeout, if not nil, is what replaces ConsumerTimeout for deliveries with a Token.Ref.
 	QueueTimeout func(ref any) (timeout time.Duration, ok bool)
 	// Admit is asked when a client that has logged in opens a vhost, and may make it wait. nil: all get the zero Ticket.
@@ -38,8 +40,8 @@ type Config struct {
 	HostName func(ctx context.Context, address string) string
 	// CertUser is the user that a client's certificate, which TLS has checked, stands for; nil: nobody.
 	CertUser func(*x509.Certificate) (string, error)
-	// Stamp, if not nil, returns the properties that a message has when it is published at a time of Now.
-	Stamp func(properties []byte, now int64) []byte
+	// Stamp, if not nil, returns the properties that a message has when it is published now.
+	Stamp func(properties []byte, now clock.Real) []byte
 	// AwaitAwake, if not nil, is called after each read from a client, and holds it while the node may not act on it.
 	AwaitAwake func(context.Context)
 	// CheckCertificate, if not nil, repeats the checks of a TLS handshake at the login. protocol is
@@ -66,8 +68,8 @@ func (c Config) withDefaults() Config {
 	orDefault(&c.EvictAfter, defaultEvictAfter)
 	orDefault(&c.RefusalDelay, defaultRefusalDelay)
 	c.Memory = c.Memory.withDefaults()
-	if c.Now == nil {
-		c.Now = func() int64 { return time.Now().UnixMilli() }
+	if c.Clock == nil {
+		c.Clock = clock.Lone(time.Now)
 	}
 	if c.Logger == nil {
 		c.Logger = slog.Default()

@@ -68,7 +68,7 @@ func (c *Client) brief() Description {
 	traffic := c.Socket.traffic()
 	d := Description{ConnectionInfo: c.Info, Session: c.Session, Info: info.Connection{
 		User: c.Info.User.Name, VHost: c.Info.VHost, State: "running", Mechanism: c.Info.Mechanism, FrameMax: c.Info.FrameMax,
-		ChannelMax: c.Info.ChannelMax, Heartbeat: c.Info.HeartbeatSeconds, ConnectedAt: c.began.UnixMilli(),
+		ChannelMax: c.Info.ChannelMax, Heartbeat: c.Info.HeartbeatSeconds, ConnectedAt: int64(c.connected),
 		Received: traffic.Received, Reads: traffic.Reads, Sent: traffic.Sent,
 		Writes: traffic.Writes, Pending: traffic.Pending, Protocol: c.Info.Protocol,
 	}}

@@ -5,6 +5,7 @@ import (
 
 	"warren/dataplane/message"
 	"warren/dataplane/message/property"
+	"warren/metadata/clock"
 )
 
 // Claims are the properties of a message that the broker checks. A nil slice is a property that the message lacks.
@@ -49,7 +50,7 @@ func (ch *Channel) Accept(p Publish, claims Claims) (Accepted, error) {
 // Stamped applies Config.Stamp, as Accept does. A message that is only being moved keeps the stamps that it has.
 func (ch *Channel) Stamped(properties []byte) []byte {
 	if cfg := &ch.client.door.cfg; cfg.Stamp != nil && !ch.client.Info.Mover() {
-		return cfg.Stamp(properties, cfg.Now())
+		return cfg.Stamp(properties, clock.Read(cfg.Clock).Real)
 	}
 	return properties
 }
@@ -76,7 +77,7 @@ func (ch *Channel) Publish(a *Accepted, seq uint64) (wait <-chan struct{}, err e
 	}
 	a.publish.Seq = seq
 	if a.ttl != noTTL {
-		a.publish.Message.Expiry = ch.client.door.cfg.Now() + a.ttl
+		a.publish.Message.Expiry = ch.client.door.cfg.Clock.Time().Add(a.ttl)
 	}
 	return ch.backend.Publish(a.publish)
 }

@@ -1,5 +1,7 @@
 package info
 
+import "warren/metadata/clock"
+
 // Run is something that has happened to so many Messages of a queue. First and Last say how many milliseconds ago.
 type Run struct {
 	Messages int64 `msgpack:"n"`
@@ -9,8 +11,10 @@ type Run struct {
 
 // Rejections are the messages that consumers have rejected, while they Acknowledged next to none.
 type Rejections struct {
-	Run          `msgpack:"r"`
-	Acknowledged int64 `msgpack:"a"`
+	Run `msgpack:"r"`
+	// Since is the instant of First.
+	Since        clock.Real `msgpack:"s"`
+	Acknowledged int64      `msgpack:"a"`
 	// Discarded counts those that ended while the queue had no dead letter exchange.
 	Discarded int64 `msgpack:"d"`
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"warren/metadata/clock"
 )
 
 // Deed is something that a node counts: what is done with messages, and what comes and goes.
@@ -56,8 +58,8 @@ var deliveries = []Deed{Delivered, DeliveredNoAck, Got, GotNoAck}
 type Messages struct {
 	Counts []uint64  `json:"counts"`
 	Rates  []float64 `json:"rates"`
-	// Since is when anything was done last, or when counting began: Unix milliseconds, to some seconds.
-	Since int64 `json:"since"`
+	// Since is when anything was done last, or when counting began, to some seconds.
+	Since clock.Real `json:"since"`
 	// Growth is set for a queue, unless its master runs an older version.
 	Growth *Growth `json:"growth,omitempty"`
 }
@@ -207,4 +209,12 @@ type QueueTraffic struct {
 	VHost    string   `json:"vhost"`
 	Name     string   `json:"name"`
 	Messages Messages `json:"messages"`
+}
+
+// Dated returns m with the instant of an even time as Since, unless that is 0.
+func (m Messages) Dated(since clock.Even, calendar clock.Calendar) Messages {
+	if since != 0 {
+		m.Since = calendar.Real(since)
+	}
+	return m
 }

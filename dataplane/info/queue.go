@@ -1,5 +1,7 @@
 package info
 
+import "warren/metadata/clock"
+
 // Queue is one queue: what the metadata know of it, and what only its master knows.
 type Queue struct {
 	Name            string    `json:"name"`
@@ -87,10 +89,10 @@ type Figures struct {
 	ExclusiveConsumerPID       PID    `json:"-" msgpack:"exclusive_consumer_pid"`
 
 	// MessagesDelayed wait for a retry. They count among Messages, and their bodies among MessageBytesReady. The first is
-	// due at NextRetry, and all are by LastRetry, in Unix milliseconds.
-	MessagesDelayed uint64 `json:"messages_delayed"`
-	NextRetry       int64  `json:"-" msgpack:"next_retry"`
-	LastRetry       int64  `json:"-" msgpack:"last_retry"`
+	// due at NextRetry, and all are by LastRetry.
+	MessagesDelayed uint64     `json:"messages_delayed"`
+	NextRetry       clock.Even `json:"-" msgpack:"next_retry"`
+	LastRetry       clock.Even `json:"-" msgpack:"last_retry"`
 
 	// MessagesDLX are dead letters that wait for their targets. With at-least-once dead-lettering they count among Messages.
 	MessagesDLX uint64 `json:"messages_dlx"`
@@ -106,11 +108,11 @@ type Figures struct {
 
 	// HeadTimestamp is the timestamp property of the oldest message, acknowledged ones apart; 0: it has none.
 	HeadTimestamp int64 `json:"head_message_timestamp"`
-	// OldestArrival is when that message came, in Unix milliseconds of the cluster's time; 0: there is none, or the
+	// OldestArrival is when that message came; 0: there is none, or the
 	// master's version cannot tell. OldestAge is its age in seconds; see Age. OldestAgeAtLeast: it came before ages were kept.
-	OldestArrival    int64 `json:"-" msgpack:"oldest_arrival"`
-	OldestAge        int64 `json:"-" msgpack:"oldest_age"`
-	OldestAgeAtLeast bool  `json:"oldest_message_age_at_least,omitempty"`
+	OldestArrival    clock.Even `json:"-" msgpack:"oldest_arrival"`
+	OldestAge        int64      `json:"-" msgpack:"oldest_age"`
+	OldestAgeAtLeast bool       `json:"oldest_message_age_at_least,omitempty"`
 
 	// Work is nil for an empty queue, and if the master's version cannot tell. Holdings are there only if asked for.
 	Work     *Work     `json:"-" msgpack:"work"`

@@ -1,13 +1,15 @@
 package info
 
+import "warren/metadata/clock"
+
 // Work is how a queue's consumers get on, as its master knows it. Times are milliseconds.
 type Work struct {
 	//lint:ignore U1000 the encoder reads the tag
 	_msgpack struct{} `msgpack:",omitempty"`
 
 	// Now is the cluster's time, and Dry when no message was ready last; 0: never.
-	Now int64 `msgpack:"n"`
-	Dry int64 `msgpack:"d"`
+	Now clock.Even `msgpack:"n"`
+	Dry clock.Even `msgpack:"d"`
 	// In the last Period the queue has grown by Change messages. Clients have Finished some, and have given back
 	// Repeats, which had been delivered before and do not wait for a retry.
 	Period   int64 `msgpack:"p"`
@@ -21,8 +23,8 @@ type Work struct {
 	Consumed bool `msgpack:"h"`
 	// Attended is when the queue last had a consumer, a client finished a message, or this master began. Expired
 	// messages have been given up since.
-	Attended int64 `msgpack:"t"`
-	Expired  int64 `msgpack:"z"`
+	Attended clock.Even `msgpack:"t"`
+	Expired  int64      `msgpack:"z"`
 	// Expiring: the oldest message will expire into a dead letter exchange. Death is why it was dead-lettered to this
 	// queue, unless it has been here before.
 	Expiring bool   `msgpack:"e"`
@@ -37,8 +39,8 @@ type Work struct {
 	// finished one or the queue was empty.
 	Retries Returns `msgpack:"y"`
 	// Blocked is why the publishers of the virtual host have been waiting since BlockedSince; "": they are not.
-	Blocked      string `msgpack:"b"`
-	BlockedSince int64  `msgpack:"s"`
+	Blocked      string     `msgpack:"b"`
+	BlockedSince clock.Even `msgpack:"s"`
 }
 
 // Returns says how many Times messages were given back, from First to Last. Abandoned: one was not answered the last time.
@@ -46,10 +48,10 @@ type Returns struct {
 	//lint:ignore U1000 the encoder reads the tag
 	_msgpack struct{} `msgpack:",omitempty"`
 
-	Times     int64 `msgpack:"t"`
-	First     int64 `msgpack:"f"`
-	Last      int64 `msgpack:"l"`
-	Abandoned bool  `msgpack:"a"`
+	Times     int64      `msgpack:"t"`
+	First     clock.Even `msgpack:"f"`
+	Last      clock.Even `msgpack:"l"`
+	Abandoned bool       `msgpack:"a"`
 }
 
 // Still reports whether time alone changes nothing but Now. w may be nil.
@@ -70,15 +72,15 @@ const MostQuiet = 8
 
 // Holder is a consumer that holds Messages, and has settled none Since.
 type Holder struct {
-	Channel  PID    `msgpack:"c"`
-	Tag      string `msgpack:"t"`
-	Messages int64  `msgpack:"m"`
-	Since    int64  `msgpack:"s"`
+	Channel  PID        `msgpack:"c"`
+	Tag      string     `msgpack:"t"`
+	Messages int64      `msgpack:"m"`
+	Since    clock.Even `msgpack:"s"`
 	// Earlier: it has been quiet since before this master began.
 	Earlier bool `msgpack:"e"`
 	// Reached is when the messages were delivered at which it is working.
-	Reached  int64  `msgpack:"r"`
-	Prefetch uint32 `msgpack:"p"`
+	Reached  clock.Even `msgpack:"r"`
+	Prefetch uint32     `msgpack:"p"`
 }
 
 // Holding is what a consumer has not acknowledged.

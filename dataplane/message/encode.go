@@ -6,6 +6,7 @@ import (
 
 	"warren/dataplane/large"
 	"warren/dataplane/message/wire"
+	"warren/metadata/clock"
 )
 
 // Version of the encoding. A reader takes any version that only adds fields behind those it knows; a change that does not
@@ -41,7 +42,7 @@ func AppendHead(b []byte, m *Message) []byte {
 	}
 	b = wire.AppendUint(b, flags)
 	b = wire.AppendUint(b, uint64(m.Priority))
-	b = wire.AppendInt(b, m.Expiry)
+	b = wire.AppendInt(b, int64(m.Expiry))
 	b = wire.AppendString(b, m.Exchange)
 	b = wire.AppendString(b, m.RoutingKey)
 	b = wire.AppendBytes(b, m.Properties)
@@ -74,7 +75,7 @@ func Decode(r *wire.Reader) (Message, error) {
 		Persistent: flags&flagPersistent != 0,
 		Hops:       uint8(flags) >> hopsShift,
 		Priority:   uint8(r.Uint()),
-		Expiry:     r.Int(),
+		Expiry:     clock.Even(r.Int()),
 		Exchange:   r.String(),
 		RoutingKey: r.String(),
 		Properties: r.Bytes(),

@@ -13,6 +13,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"warren/dataplane/message/wire"
+	"warren/metadata/clock"
 )
 
 func sample() Message {
@@ -45,7 +46,7 @@ func TestGolden(t *testing.T) {
 // TestRoundTrip: any message comes back, is ordinary msgpack, aliases its input, and fits in Size.
 func TestRoundTrip(t *testing.T) {
 	for _, n := range []int{0, 1, 31, 32, 255, 256, 65535, 65536, 1 << 20} {
-		m := Message{Exchange: strings.Repeat("e", n%300), RoutingKey: strings.Repeat("k", n%256), Properties: make([]byte, n%70000), Body: bytes.Repeat([]byte{7}, n), Expiry: -int64(n)}
+		m := Message{Exchange: strings.Repeat("e", n%300), RoutingKey: strings.Repeat("k", n%256), Properties: make([]byte, n%70000), Body: bytes.Repeat([]byte{7}, n), Expiry: -clock.Even(n)}
 		b := Append(nil, &m)
 		if len(b) > Size(&m) {
 			t.Fatalf("%d bytes, Size says %d", len(b), Size(&m))

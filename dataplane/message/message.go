@@ -1,5 +1,7 @@
 package message
 
+import "warren/metadata/clock"
+
 // Message is one AMQP message. It is immutable once built: its slices may alias a network or file buffer and are shared.
 type Message struct {
 	Exchange   string
@@ -14,7 +16,7 @@ type Message struct {
 	Hops uint8
 	// FansOut: it takes much memory in all the queues that this node is sending it to. That is neither sent nor stored.
 	FansOut bool
-	Expiry  int64 // absolute, Unix milliseconds; 0: never (mirroring.md: expiry travels as an absolute time)
+	Expiry  clock.Even // 0: never (mirroring.md: expiry travels as an absolute time)
 }
 
 // MaxHops stands for that many Hops or more. They are stored in six bits.

@@ -7,12 +7,13 @@ import (
 	"warren/dataplane/ages"
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/message/wire"
+	"warren/metadata/clock"
 )
 
 // Calendar is what a copy needs to know the ages of its messages.
 type Calendar interface {
-	// Now is the cluster's time in Unix milliseconds. It is asked for each message.
-	Now() int64
+	// Now is the cluster's time. It is asked for each message.
+	Now() clock.Even
 	// SharesAges reports whether ages may go to the disk and to other nodes.
 	SharesAges() bool
 }
@@ -124,7 +125,7 @@ func (r *Replica) tellArrivals() error {
 
 func readArrivals(r *wire.Reader) (table ages.Table) {
 	for n := r.Array() / 3; n > 0 && r.Err() == nil; n-- {
-		table = append(table, ages.Mark{Seq: r.Uint(), Arrival: ages.Arrival{From: int64(r.Uint()), To: int64(r.Uint())}})
+		table = append(table, ages.Mark{Seq: r.Uint(), Arrival: ages.Arrival{From: clock.Even(r.Uint()), To: clock.Even(r.Uint())}})
 	}
 	return table
 }

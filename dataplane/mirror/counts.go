@@ -7,6 +7,7 @@ import (
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/queue"
+	"warren/metadata/clock"
 )
 
 // pageSize is how many positions share a page of counts. When a whole backlog fails, a map's entry or a line on disk
@@ -29,7 +30,7 @@ type returns struct {
 
 // tally is what is known of one message.
 type tally struct {
-	due    int64 // Unix milliseconds; 0: it has not waited since its last delivery
+	due    clock.Even // 0: it has not waited since its last delivery
 	count  int32
 	slot   uint8 // position%pageSize
 	untold bool
@@ -39,7 +40,7 @@ type tally struct {
 type returnCount struct {
 	seq   uint64
 	count int
-	due   int64
+	due   clock.Even
 }
 
 func (c tally) on(page uint64) returnCount {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"warren/dataplane/backingqueue"
+	"warren/metadata/clock"
 )
 
 // What a backup reads of a copy. All but Complete also works on a Replica that was made by New and never assigned.
@@ -32,8 +33,8 @@ func (r *Replica) Epochs(each func(epoch, first uint64)) {
 }
 
 // Attempts calls each, by ascending position, for the messages whose deliveries are counted. due is until when one waits for a retry, in
-// Unix milliseconds, or 0.
-func (r *Replica) Attempts(each func(position uint64, count int, due int64)) {
+// even time, or 0.
+func (r *Replica) Attempts(each func(position uint64, count int, due clock.Even)) {
 	for _, number := range slices.Sorted(maps.Keys(r.returns.pages)) {
 		for _, c := range r.returns.pages[number] {
 			each(c.on(number).seq, int(c.count), c.due)

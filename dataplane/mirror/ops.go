@@ -10,6 +10,7 @@ import (
 	"warren/dataplane/message"
 	"warren/dataplane/message/wire"
 	"warren/dataplane/queue"
+	"warren/metadata/clock"
 )
 
 // opsVersion is the first value of every payload. Fields may be added behind those that are there, and are skipped by
@@ -158,7 +159,7 @@ func encodeReturns(counts []returnCount) []byte {
 	if fields > 3 {
 		b = wire.AppendArray(b, len(counts))
 		for _, c := range counts {
-			b = wire.AppendInt(b, c.due)
+			b = wire.AppendInt(b, int64(c.due))
 		}
 	}
 	return b
@@ -169,7 +170,7 @@ func readDues(r *wire.Reader, counts []returnCount) {
 		r.Fail("times and positions differ in number")
 	}
 	for i := range counts {
-		counts[i].due = r.Int()
+		counts[i].due = clock.Even(r.Int())
 	}
 }
 

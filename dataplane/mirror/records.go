@@ -7,6 +7,7 @@ import (
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/message/wire"
 	"warren/dataplane/queue"
+	"warren/metadata/clock"
 )
 
 // The store's format has one table of small keyed records, the table of origins. A copy also keeps consumer statistics, arrival marks
@@ -64,11 +65,11 @@ func singleRecord(c returnCount) countRecord {
 
 func pageRecord(number uint64, page []tally) countRecord {
 	b := make([]byte, 0, 8*pageSize)
-	var previousDue int64
+	var previousDue clock.Even
 	for _, c := range page {
 		b = wire.AppendUint(b, uint64(c.slot))
 		b = wire.AppendUint(b, uint64(c.count))
-		b = wire.AppendInt(b, c.due-previousDue)
+		b = wire.AppendInt(b, c.due.Sub(previousDue))
 		previousDue = c.due
 	}
 	return countRecord{key: pageKey(number), page: string(b)}
@@ -81,11 +82,11 @@ func (rec countRecord) decode(visit func(returnCount)) error {
 		return nil
 	}
 	first := uint64(rec.key-pageRef) * pageSize
-	var due int64
+	var due clock.Even
 	for r := wire.NewReader([]byte(rec.page)); r.Len() > 0; {
 		slot := r.Uint()
 		count := r.Uint()
-		due += r.Int()
+		due = due.Add(r.Int())
 		if err := r.Err(); err != nil {
 			return err
 		}
@@ -106,7 +107,7 @@ func (s recordStore) read() (records, error) {
 		case ref == consumerStatsRef:
 			all.consumerStats = queue.ConsumerStats{Served: line.Number != 0, Usual: int64(id.Connection), Longest: int64(id.Channel)}
 		case ref >= arrivalRef && ref < arrivalRefEnd:
-			mark := ages.Mark{Seq: line.Number, Arrival: ages.Arrival{From: int64(id.Connection), To: int64(id.Channel)}}
+			mark := ages.Mark{Seq: line.Number, Arrival: ages.Arrival{From: clock.Even(id.Connection), To: clock.Even(id.Channel)}}
 			all.marks = append(all.marks, markRecord{index: int(ref - arrivalRef), mark: mark})
 		case ref >= pageRef:
 			if line.Number != pageVersion {

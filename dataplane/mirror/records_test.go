@@ -8,6 +8,7 @@ import (
 	"warren/dataplane/ages"
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/queue"
+	"warren/metadata/clock"
 )
 
 // One record of each kind, and the lines in which version 0.5.0 stores them. These lines must never change.
@@ -31,7 +32,7 @@ const releasedPage = "\x01\x01\xcd\x03\xe8" + "\x02\xcc\xc8\xf6" + "\x3f\x03\xd1
 
 type fixedCalendar struct{}
 
-func (fixedCalendar) Now() int64       { return 5000 }
+func (fixedCalendar) Now() clock.Even  { return 5000 }
 func (fixedCalendar) SharesAges() bool { return true }
 
 func TestRecordsAreWrittenAsReleased(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 
 	"warren/dataplane/gm"
 	"warren/dataplane/queue"
+	"warren/metadata/clock"
 )
 
 // How the master's counts (counts.go) reach the mirrors.
@@ -125,10 +126,10 @@ func (b backing) Returns(seq uint64) int { return b.r.returns.get(seq).count }
 func (b backing) SetReturns(seq uint64, count int) { b.change(returnCount{seq: seq, count: count}) }
 
 // Due implements queue.Backing.
-func (b backing) Due(seq uint64) int64 { return b.r.returns.get(seq).due }
+func (b backing) Due(seq uint64) clock.Even { return b.r.returns.get(seq).due }
 
 // SetDue implements queue.Backing.
-func (b backing) SetDue(seq uint64, due int64) { b.change(returnCount{seq, b.Returns(seq), due}) }
+func (b backing) SetDue(seq uint64, due clock.Even) { b.change(returnCount{seq, b.Returns(seq), due}) }
 
 func (b backing) change(c returnCount) {
 	b.r.returns.set(c)
@@ -136,8 +137,8 @@ func (b backing) change(c returnCount) {
 }
 
 // Dues implements queue.Backing.
-func (b backing) Dues() iter.Seq2[uint64, int64] {
-	return func(yield func(uint64, int64) bool) {
+func (b backing) Dues() iter.Seq2[uint64, clock.Even] {
+	return func(yield func(uint64, clock.Even) bool) {
 		for c := range b.r.returns.all() {
 			if c.due != 0 && !yield(c.seq, c.due) {
 				return

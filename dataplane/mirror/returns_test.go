@@ -8,6 +8,7 @@ import (
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
 	"warren/dataplane/queue"
+	"warren/metadata/clock"
 )
 
 // A mirror that is promoted knows how often the messages that it holds came back. It tells a mirror that joins, and changes wait for
@@ -89,6 +90,6 @@ func TestDeathMarksAreDurableWithTheNextRemoval(t *testing.T) {
 
 func countsOf(r *Replica) map[uint64]int {
 	counts := map[uint64]int{}
-	r.Attempts(func(position uint64, count int, _ int64) { counts[position] = count })
+	r.Attempts(func(position uint64, count int, _ clock.Even) { counts[position] = count })
 	return counts
 }

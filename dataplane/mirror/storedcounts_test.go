@@ -5,6 +5,7 @@ import (
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/queue"
+	"warren/metadata/clock"
 )
 
 func TestAHundredThousandDeliveryCountsAreStored(t *testing.T) {
@@ -32,7 +33,7 @@ func TestPagesReplaceSingleCounts(t *testing.T) {
 	const messages = 2 * maxStoredRecords
 	g := newRig(t, mB, nil)
 	g.rep.a.StoreReturns = true
-	of := func(seq uint64) returnCount { return returnCount{seq, int(1 + seq%5), int64(seq%3) << 40} }
+	of := func(seq uint64) returnCount { return returnCount{seq, int(1 + seq%5), clock.Even(seq%3) << 40} }
 	g.rep.returns.set(of(queue.DoubtLine))
 	g.rep.returns.set(returnCount{seq: 7, count: 99})
 	g.must(g.rep.storeReturns())

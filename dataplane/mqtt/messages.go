@@ -15,6 +15,7 @@ import (
 	"warren/dataplane/message"
 	"warren/dataplane/message/property"
 	"warren/dataplane/mqtt/packet"
+	"warren/metadata/clock"
 )
 
 // A message is stored with the properties of AMQP 0-9-1, as RabbitMQ converts them. What those cannot say stands in one more
@@ -216,8 +217,8 @@ func headerText(value any) (string, bool) {
 	return fmt.Sprint(value), true
 }
 
-// propertiesOf are those with which a client of MQTT 5 gets a message at a time, in Unix milliseconds.
-func (cfg *Config) propertiesOf(m *message.Message, e *extras, now func() int64) packet.Properties {
+// propertiesOf are those with which a client of MQTT 5 gets a message at a time.
+func (cfg *Config) propertiesOf(m *message.Message, e *extras, now func() clock.Even) packet.Properties {
 	scan, _ := property.Scan(m.Properties) // they were checked when it was published
 	if scan.Present&^property.DeliveryMode == 0 {
 		return nil
@@ -233,7 +234,7 @@ func (cfg *Config) propertiesOf(m *message.Message, e *extras, now func() int64)
 		out = cfg.storedProperties(&stored)
 	}
 	if scan.Present&property.Expiration != 0 && m.Expiry != 0 {
-		left := (max(m.Expiry-now(), 0) + 999) / 1000
+		left := (max(m.Expiry.Sub(now()), 0) + 999) / 1000
 		out = append(out, packet.Property{ID: packet.MessageExpiry, Number: uint32(left)})
 	}
 	return out

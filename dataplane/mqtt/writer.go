@@ -167,7 +167,7 @@ func (w *writer) publish(out *prepared) {
 	}
 	topic, isNew := p.Topic, false
 	if w.version == packet.V5 {
-		p.Properties = w.cfg.propertiesOf(m, &out.extras, w.client.Limits().Now)
+		p.Properties = w.cfg.propertiesOf(m, &out.extras, w.client.Limits().Clock.Time)
 		for _, id := range out.ids {
 			p.Properties = append(p.Properties, packet.Property{ID: packet.SubscriptionID, Number: id})
 		}

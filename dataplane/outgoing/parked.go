@@ -9,6 +9,7 @@ import (
 
 	"warren/dataplane/message"
 	"warren/dataplane/spool"
+	"warren/metadata/clock"
 )
 
 // Shared is a message that is counted once, however many connections hold it.
@@ -91,7 +92,7 @@ type (
 	seeds       [2]maphash.Seed
 	fingerprint struct {
 		exchange, routingKey string
-		expiry               int64
+		expiry               clock.Even
 		persistent           bool
 		properties, body     [2]uint64
 	}

@@ -4,6 +4,7 @@ import (
 	"iter"
 
 	"warren/dataplane/backingqueue"
+	"warren/metadata/clock"
 )
 
 // Op identifies a change made through a Backing, in the order of its epoch; 0 is "nothing to wait for".
@@ -54,11 +55,11 @@ type Backing interface {
 	// Remove forgets the counts of its messages.
 	Returns(seq uint64) int
 	SetReturns(seq uint64, count int)
-	// Due is when a message that was given back may be delivered again, in Unix milliseconds, or 0. SetDue changes it,
+	// Due is when a message that was given back may be delivered again, or 0. SetDue changes it,
 	// lazily, and SetReturns clears it. Dues yields all such times by position, in any order.
-	Due(seq uint64) int64
-	SetDue(seq uint64, due int64)
-	Dues() iter.Seq2[uint64, int64]
+	Due(seq uint64) clock.Even
+	SetDue(seq uint64, due clock.Even)
+	Dues() iter.Seq2[uint64, clock.Even]
 	// Find looks a message up by origin and number (an acknowledgement whose position the new master does not know).
 	Find(origin backingqueue.OriginID, number uint64) (seq uint64, ok bool)
 	Get(seq uint64) (e backingqueue.Entry, ok bool, err error)

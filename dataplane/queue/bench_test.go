@@ -10,6 +10,7 @@ import (
 	"warren/dataplane/origin"
 	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
+	"warren/metadata/clock"
 )
 
 // thin is a Backing that costs next to nothing: a window of messages in a ring, everything persisted on demand.
@@ -67,9 +68,9 @@ func (b *thin) CloseOrigin(backingqueue.OriginID) error           { return nil }
 func (b *thin) Consumed(uint64) error                             { return nil }
 func (b *thin) Marked(uint64) bool                                { return false }
 func (b *thin) Returns(uint64) int                                { return 0 }
-func (b *thin) Due(uint64) int64                                  { return 0 }
-func (b *thin) SetDue(uint64, int64)                              {}
-func (b *thin) Dues() iter.Seq2[uint64, int64]                    { return func(func(uint64, int64) bool) {} }
+func (b *thin) Due(uint64) clock.Even                             { return 0 }
+func (b *thin) SetDue(uint64, clock.Even)                         {}
+func (b *thin) Dues() iter.Seq2[uint64, clock.Even]               { return func(func(uint64, clock.Even) bool) {} }
 func (b *thin) SetReturns(uint64, int)                            {}
 func (b *thin) Delivered([]backingqueue.Range, bool) error        { return nil }
 func (b *thin) Find(backingqueue.OriginID, uint64) (uint64, bool) { return 0, false }

@@ -1,5 +1,7 @@
 package queue
 
+import "warren/metadata/clock"
+
 // A flood of publishes takes the processors that acknowledgements and deliveries need, so the backlog grows just when it should not. The
 // queue then paces its publishers: it takes as many messages as it delivers. But a queue is also there to hold a backlog for consumers that
 // are slow by themselves, and only an attempt tells the two cases apart.
@@ -18,17 +20,17 @@ const (
 
 // consumerBias decides when publishes wait for deliveries.
 type consumerBias struct {
-	began                int64 // the present period
-	published, delivered int   // in it
-	freeRate             int   // deliveries of the last period that was not paced
-	paced, rest          int   // periods that are left
-	allowed              int   // publishes that may be taken while it paces
-	earned               int   // deliveries that have not been added to allowed
+	began                clock.Even // the present period
+	published, delivered int        // in it
+	freeRate             int        // deliveries of the last period that was not paced
+	paced, rest          int        // periods that are left
+	allowed              int        // publishes that may be taken while it paces
+	earned               int        // deliveries that have not been added to allowed
 }
 
 // advance ends the period if its time is over.
-func (b *consumerBias) advance(now int64) {
-	elapsed := now - b.began
+func (b *consumerBias) advance(now clock.Even) {
+	elapsed := now.Sub(b.began)
 	if 0 <= elapsed && elapsed < biasPeriod {
 		return
 	}
@@ -72,7 +74,7 @@ func clearlyMore(a, b int) bool { return 8*a > 9*b }
 func (b *consumerBias) caughtUp() { b.paced = 0 }
 
 // wake returns the earlier of a time, where 0 is none, and that at which waiting publishes are to be looked at.
-func (b *consumerBias) wake(at int64) int64 {
+func (b *consumerBias) wake(at clock.Even) clock.Even {
 	if end := b.began + biasPeriod; b.paced > 0 && (at == 0 || end < at) {
 		return end
 	}

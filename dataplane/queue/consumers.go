@@ -8,6 +8,7 @@ import (
 	"warren/dataplane/queue/deque"
 	"warren/dataplane/queue/protocol"
 	"warren/dataplane/traffic"
+	"warren/metadata/clock"
 )
 
 // consumer is one basic.consume of one node.
@@ -26,9 +27,9 @@ type consumer struct {
 
 	overdrawn bool // see taker
 
-	quiet   int64 // since when it has held messages without settling one
-	reached int64 // see info.Holder
-	watched bool  // it has become quiet in this term
+	quiet   clock.Even // since when it has held messages without settling one
+	reached clock.Even // see info.Holder
+	watched bool       // it has become quiet in this term
 	acks    traffic.Pace
 }
 

@@ -1,6 +1,9 @@
 package queue
 
-import "warren/dataplane/info"
+import (
+	"warren/dataplane/info"
+	"warren/metadata/clock"
+)
 
 // ConsumerStats is what the masters of a queue have learnt of its consumers. A new master needs it, because it learns nothing
 // from consumers that are gone or hang (backlogs.md, What a master notes).
@@ -26,9 +29,10 @@ const stayMillis = 60_000
 // visits tells a queue's own consumers from somebody who looks into it, which must not turn a delay queue into one that
 // has lost its workers.
 type visits struct {
-	since          int64 // the queue has had consumers; 0: it has none
-	settled        int64
-	taken, takenAt int64 // settled or delivered without acknowledgement, and when the first was
+	since   clock.Even // the queue has had consumers; 0: it has none
+	settled int64
+	taken   int64      // settled or delivered without acknowledgement
+	takenAt clock.Even // when the first was
 }
 
 // servedByNow reports whether consumers have stayed, or have come back to work as a periodic job does. One that only
@@ -39,8 +43,8 @@ func (p *Process) servedByNow() bool {
 	if v.taken == 0 {
 		v.takenAt = p.now
 	}
-	stayed := v.since != 0 && p.now-v.since >= stayMillis && (taken > 0 || left)
-	cameBack := taken > max(v.taken, info.Hoard) && p.now-v.takenAt >= stayMillis
+	stayed := v.since != 0 && p.now.Sub(v.since) >= stayMillis && (taken > 0 || left)
+	cameBack := taken > max(v.taken, info.Hoard) && p.now.Sub(v.takenAt) >= stayMillis
 	v.taken = taken
 	if left {
 		v.since = 0
@@ -65,7 +69,7 @@ func (p *Process) keepConsumerStats() {
 	}
 	far := func(a, b int64) bool { return max(a, b) > 2*min(a, b) }
 	urgent := stats.Served != kept.Served || kept.Usual == 0 || stats.Longest > max(kept.Longest+kept.Longest/4, trendMillis)
-	if !urgent && (p.now-g.keptAt < consumerStatsMillis || !far(stats.Usual, kept.Usual) && !far(stats.Longest, kept.Longest)) {
+	if !urgent && (p.now.Sub(g.keptAt) < consumerStatsMillis || !far(stats.Usual, kept.Usual) && !far(stats.Longest, kept.Longest)) {
 		return
 	}
 	g.kept, g.keptAt = stats, p.now

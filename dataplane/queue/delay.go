@@ -6,6 +6,7 @@ import (
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/message"
+	"warren/metadata/clock"
 )
 
 // A queue in which an exchange holds messages back (Options.Delays) gives them to nobody. When a message is due it
@@ -19,7 +20,7 @@ import (
 type Delays interface{ Of(*message.Message) int64 }
 
 type later struct {
-	at  int64 // when it is due, Unix milliseconds
+	at  clock.Even // when it is due
 	seq uint64
 }
 
@@ -50,7 +51,7 @@ type delayLine struct {
 
 // stamp has a message kept as safely as the queue can until it is due.
 func (d *delayLine) stamp(m *message.Message) {
-	m.Expiry, m.Persistent = d.now+d.opt.Delays.Of(m), true
+	m.Expiry, m.Persistent = d.now.Add(d.opt.Delays.Of(m)), true
 }
 
 func (d *delayLine) stampRestored(_ backingqueue.OriginID, m *Restoring) error {
@@ -92,7 +93,7 @@ func (d *delayLine) schedule(seq uint64) {
 }
 
 // expire lets go of what is due.
-func (d *delayLine) expire() int64 {
+func (d *delayLine) expire() clock.Even {
 	for len(d.later) > 0 && d.active() {
 		next := d.later[0]
 		if next.at > d.now {

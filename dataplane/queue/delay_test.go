@@ -8,6 +8,7 @@ import (
 	"warren/dataplane/message"
 	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
+	"warren/metadata/clock"
 )
 
 // byBody delays a message for as many milliseconds as its body says.
@@ -41,7 +42,7 @@ func TestHeldBack(t *testing.T) {
 	if r.call == nil || r.call.Get != nil {
 		t.Errorf("a client got %+v", r.call)
 	}
-	step := func(now int64, want ...string) {
+	step := func(now clock.Even, want ...string) {
 		t.Helper()
 		r.at(now)
 		r.stable()

@@ -3,6 +3,7 @@ package queue
 import (
 	"warren/dataplane/info"
 	"warren/dataplane/queue/protocol"
+	"warren/metadata/clock"
 )
 
 // The thresholds of docs/reference/rules/vitals.md.
@@ -23,7 +24,7 @@ const (
 
 // rejections follows a run in which consumers fail on all messages, or nearly. The zero value is no run.
 type rejections struct {
-	first, last int64
+	first, last clock.Even
 	// A message may be returned first and end later, so the greater of these is how many have failed.
 	returned, ended int64
 	discarded       int64
@@ -32,12 +33,12 @@ type rejections struct {
 	ackedLast       bool
 }
 
-func (r *rejections) over(now int64) bool {
-	return r.weight == 0 || now-r.last > forgetMillis || r.ackedLast && now-r.last > curedMillis
+func (r *rejections) over(now clock.Even) bool {
+	return r.weight == 0 || now.Sub(r.last) > forgetMillis || r.ackedLast && now.Sub(r.last) > curedMillis
 }
 
 // fail begins a run, or continues it.
-func (r *rejections) fail(now int64) {
+func (r *rejections) fail(now clock.Even) {
 	if r.over(now) {
 		*r = rejections{first: now}
 	}
@@ -98,11 +99,11 @@ func (p *Process) FailedBefore() {
 func (p *Process) Rejections() *info.Rejections {
 	r := &p.progress.rejections
 	n := r.messages()
-	lasting := n >= fewRejections && r.last-r.first >= failingMillis || n >= manyRejections && p.now-r.first >= failingMillis
+	lasting := n >= fewRejections && r.last.Sub(r.first) >= failingMillis || n >= manyRejections && p.now.Sub(r.first) >= failingMillis
 	if !p.active() || r.over(p.now) || !lasting || n < ackWeight*r.acked {
 		return nil
 	}
-	run := info.Run{Messages: n, First: p.now - r.first, Last: p.now - r.last}
+	run := info.Run{Messages: n, First: p.now.Sub(r.first), Last: p.now.Sub(r.last)}
 	return &info.Rejections{Run: run, Acknowledged: r.acked, Discarded: r.discarded}
 }
 
@@ -120,7 +121,7 @@ func (p *Process) Overflow() *info.Overflow {
 }
 
 func (p *Process) justOverflowed() bool {
-	return p.progress.overflowed != 0 && p.now-p.progress.overflowed < fullMillis
+	return p.progress.overflowed != 0 && p.now.Sub(p.progress.overflowed) < fullMillis
 }
 
 // failuresStill reports whether time alone changes neither Rejections nor Overflow.

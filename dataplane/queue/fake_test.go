@@ -9,6 +9,7 @@ import (
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/queue"
+	"warren/metadata/clock"
 )
 
 // fake is a Backing: a log of operations, and what it amounts to. A promotion is a new fake made from the first part of
@@ -35,7 +36,7 @@ type fake struct {
 	closed    int
 	read      func() // called by Get; nil: nothing
 	returns   map[uint64]int
-	dues      map[uint64]int64
+	dues      map[uint64]clock.Even
 }
 
 type fakeKey struct {
@@ -268,17 +269,17 @@ func (f *fake) SetReturns(seq uint64, count int) {
 	delete(f.dues, seq)
 }
 
-func (f *fake) Due(seq uint64) int64 { return f.dues[seq] }
+func (f *fake) Due(seq uint64) clock.Even { return f.dues[seq] }
 
-func (f *fake) SetDue(seq uint64, due int64) {
+func (f *fake) SetDue(seq uint64, due clock.Even) {
 	if f.dues == nil {
-		f.dues = map[uint64]int64{}
+		f.dues = map[uint64]clock.Even{}
 	}
 	f.dues[seq] = due
 }
 
-func (f *fake) Dues() iter.Seq2[uint64, int64] {
-	maps.DeleteFunc(f.dues, func(seq uint64, _ int64) bool { _, held := f.entries[seq]; return !held })
+func (f *fake) Dues() iter.Seq2[uint64, clock.Even] {
+	maps.DeleteFunc(f.dues, func(seq uint64, _ clock.Even) bool { _, held := f.entries[seq]; return !held })
 	return maps.All(f.dues)
 }
 

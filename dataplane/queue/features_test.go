@@ -8,6 +8,7 @@ import (
 	"warren/dataplane/message"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue"
+	"warren/metadata/clock"
 )
 
 func limit(n int64) queue.Limit { return queue.Limit{Set: true, Value: n} }
@@ -373,7 +374,7 @@ func TestOnlyOtherSettingsCountAsAUse(t *testing.T) {
 	r := newRig(t, queue.Options{})
 	r.at(1000)
 	r.set(queue.Settings{Expires: limit(500)})
-	for _, now := range []int64{1200, 1400} {
+	for _, now := range []clock.Even{1200, 1400} {
 		r.at(now)
 		r.set(queue.Settings{Expires: limit(500), MaxLength: limit(9)})
 	}
@@ -386,7 +387,7 @@ func TestHeldQueueExpiresOnlyAfterItsHold(t *testing.T) {
 	for name, c := range map[string]struct {
 		held          queue.Held
 		restoring     bool
-		during, after int64 // when it is to expire
+		during, after clock.Even // when it is to expire
 	}{
 		"by name":                      {queue.HeldByName, false, 0, 1900},
 		"by its restore":               {queue.HeldIfRestoring, true, 0, 1900},

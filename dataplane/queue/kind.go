@@ -3,6 +3,7 @@ package queue
 import (
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/message"
+	"warren/metadata/clock"
 )
 
 // kind is what a queue does with the messages that it stores. A plain queue has them delivered. A table, a delay line
@@ -18,8 +19,8 @@ type kind interface {
 	// stored takes a new message, and regained one that the disk had lost.
 	stored(seq uint64, m *message.Message)
 	regained(seq uint64)
-	// expire does what is due, and returns when the next thing will be, in Unix milliseconds; 0: never.
-	expire() (next int64)
+	// expire does what is due, and returns when the next thing will be; 0: never.
+	expire() (next clock.Even)
 	// overdue are the messages that a purge spares. purged follows the purge.
 	overdue() []uint64
 	purged()

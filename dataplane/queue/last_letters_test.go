@@ -16,7 +16,7 @@ func TestExpiryWaitsWhileItsDeadLettersArrive(t *testing.T) {
 	r.pub("b", 1, "1", "2", "3", "4")
 	r.stable()
 	expired := func(after int64) bool {
-		r.at(r.now + after)
+		r.at(r.now.Add(after))
 		r.stable()
 		return slices.Contains(r.seen, "expires")
 	}

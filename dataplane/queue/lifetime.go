@@ -4,18 +4,19 @@ import (
 	"slices"
 
 	"warren/dataplane/queue/protocol"
+	"warren/metadata/clock"
 )
 
-// lifetime is what decides when a queue ends by its own rules, auto-delete and x-expires. Times are Unix milliseconds.
+// lifetime is what decides when a queue ends by its own rules, auto-delete and x-expires.
 type lifetime struct {
 	had           bool // a consumer
 	toldHad       bool
-	ending        bool  // an auto-delete queue has lost its last consumer, and only waits for its deletion
-	expiredUnused bool  // the owner was told Unused, and nobody has used the queue since
-	endTold       int64 // when the owner was told that it is ending
-	lastUse       int64
-	lettersUntil  int64  // how long a deletion waits for dead letters; 0: none has waited
-	expiringBelow uint64 // see expiryAwaitsLetters
+	ending        bool       // an auto-delete queue has lost its last consumer, and only waits for its deletion
+	expiredUnused bool       // the owner was told Unused, and nobody has used the queue since
+	endTold       clock.Even // when the owner was told that it is ending
+	lastUse       clock.Even
+	lettersUntil  clock.Even // how long a deletion waits for dead letters; 0: none has waited
+	expiringBelow uint64     // see expiryAwaitsLetters
 }
 
 // retryUnused is how many milliseconds the owner has to delete a queue that is unused or has ended before it is told
@@ -32,7 +33,7 @@ func (p *Process) used() {
 
 // NoteOutage says until when no client could use the queue. Its own time to live starts again there, as after a
 // promotion.
-func (p *Process) NoteOutage(until int64) {
+func (p *Process) NoteOutage(until clock.Even) {
 	if until > p.life.lastUse {
 		p.life.lastUse, p.life.expiredUnused, p.life.expiringBelow = until, false, 0
 	}
@@ -51,14 +52,14 @@ func (p *Process) held() bool {
 // unused tells that nobody has used the queue for so long that it expires.
 func (p *Process) unused() {
 	e := p.set.Expires
-	if !e.Set || p.inUse() || p.now < p.life.lastUse+e.Value {
+	if !e.Set || p.inUse() || p.now < p.life.lastUse.Add(e.Value) {
 		return
 	}
 	if p.expiryAwaitsLetters() {
-		p.life.lastUse = p.now - e.Value + retryExpiry
+		p.life.lastUse = p.now.Add(-e.Value) + retryExpiry
 		return
 	}
-	p.life.lastUse, p.life.expiredUnused = p.now-e.Value+retryUnused, true
+	p.life.lastUse, p.life.expiredUnused = p.now.Add(-e.Value)+retryUnused, true
 	p.outs = append(p.outs, Output{Kind: Unused})
 }
 

@@ -3,6 +3,7 @@ package queue
 import (
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/message"
+	"warren/metadata/clock"
 )
 
 // Messages expire at the head of the queue, as in RabbitMQ, and never before they had one chance to be delivered: a
@@ -39,7 +40,7 @@ func (q *plain) stampRestored(_ backingqueue.OriginID, m *Restoring) error {
 // stamp gives a publish the queue's time to live.
 func (q *plain) stamp(m *message.Message) {
 	if q.set.TTL.Set {
-		if at := q.now + q.set.TTL.Value; m.Expiry == 0 || at < m.Expiry {
+		if at := q.now.Add(q.set.TTL.Value); m.Expiry == 0 || at < m.Expiry {
 			m.Expiry = at
 		}
 	}
@@ -52,7 +53,7 @@ func (q *plain) expired(e *backingqueue.Entry) bool {
 }
 
 // expire drops what has expired at the head (of a priority queue: of each level).
-func (q *plain) expire() (next int64) {
+func (q *plain) expire() (next clock.Even) {
 	if !q.expiring || !q.active() {
 		return 0
 	}

@@ -8,6 +8,7 @@ import (
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/queue/protocol"
 	"warren/dataplane/traffic"
+	"warren/metadata/clock"
 )
 
 // Options of a Process. Zero windows mean the defaults.
@@ -122,8 +123,8 @@ type Process struct {
 
 	unacked      map[uint64]unacked
 	unackedBytes int64
-	drops        drops // delivered without acknowledgement
-	nextExpiry   int64 // see kind.expire
+	drops        drops      // delivered without acknowledgement
+	nextExpiry   clock.Even // see kind.expire
 
 	calls    []pendingCall
 	purges   []purgeAnswer
@@ -142,7 +143,7 @@ type unacked struct {
 	again     bool                   // it had been delivered before
 	inherited bool                   // from an earlier term, so it is older than since says
 	behind    bool                   // its consumer had more than info.Hoard with it
-	since     int64                  // when it was delivered
+	since     clock.Even             // when it was delivered
 }
 
 // New makes a process without a backing: it ignores everything until Promote.
@@ -486,8 +487,8 @@ func (p *Process) seal() {
 	}
 }
 
-// Wake is when, in Unix milliseconds, the next Flush is due though nothing else happens; 0: never.
-func (p *Process) Wake() int64 {
+// Wake is when the next Flush is due though nothing else happens; 0: never.
+func (p *Process) Wake() clock.Even {
 	if p.life.ending && p.active() {
 		return p.life.endTold + retryUnused
 	}
@@ -498,8 +499,8 @@ func (p *Process) Wake() int64 {
 	if next, ok := p.retries.first(); ok && (at == 0 || next.at < at) {
 		at = next.at
 	}
-	if e := p.set.Expires; e.Set && !p.inUse() && (at == 0 || p.life.lastUse+e.Value < at) {
-		at = p.life.lastUse + e.Value
+	if e := p.set.Expires; e.Set && !p.inUse() && (at == 0 || p.life.lastUse.Add(e.Value) < at) {
+		at = p.life.lastUse.Add(e.Value)
 	}
 	if p.life.lettersUntil > p.now && (at == 0 || p.life.lettersUntil < at) {
 		at = p.life.lettersUntil

@@ -6,6 +6,7 @@ import (
 
 	"warren/dataplane/info"
 	"warren/dataplane/queue/protocol"
+	"warren/metadata/clock"
 )
 
 const (
@@ -21,29 +22,30 @@ const (
 
 // progress is how the consumers get on in this term (backlogs.md, What a master notes). See info.Work.
 type progress struct {
-	finished, repeats  int64
-	served             bool // see ConsumerStats
-	visits             visits
-	usual              float64
-	longest, longestAt int64
-	dry                int64
-	older, newer       milestone
-	newerTasks         int64 // finished at that time
-	poison             info.Returns
-	poisonSeq          uint64
-	retried            info.Returns
-	taken              int64 // standing.finished when followOutcomes looked last
-	attended           int64
-	expiredBefore      uint64 // that time
-	kept               ConsumerStats
-	keptAt             int64
-	rejections         rejections
-	unasked            int64 // deliveries that need no acknowledgement, when followOutcomes looked last
-	overflowed         int64 // when a limit has last cost a message
+	finished, repeats int64
+	served            bool // see ConsumerStats
+	visits            visits
+	usual             float64
+	longest           int64
+	longestAt         clock.Even
+	dry               clock.Even
+	older, newer      milestone
+	newerTasks        int64 // finished at that time
+	poison            info.Returns
+	poisonSeq         uint64
+	retried           info.Returns
+	taken             int64 // standing.finished when followOutcomes looked last
+	attended          clock.Even
+	expiredBefore     uint64 // that time
+	kept              ConsumerStats
+	keptAt            clock.Even
+	rejections        rejections
+	unasked           int64      // deliveries that need no acknowledgement, when followOutcomes looked last
+	overflowed        clock.Even // when a limit has last cost a message
 }
 
 type milestone struct {
-	at int64
+	at clock.Even
 	standing
 }
 
@@ -55,7 +57,7 @@ func (p *Process) standing() standing {
 }
 
 // followTrend is called before the time moves on to now. Nothing has happened in between.
-func (p *Process) followTrend(now int64) {
+func (p *Process) followTrend(now clock.Even) {
 	if !p.active() {
 		return
 	}
@@ -65,15 +67,15 @@ func (p *Process) followTrend(now int64) {
 	if g.finished-g.newerTasks < trendTasks {
 		period = max(period, 2*int64(g.usual))
 	}
-	if now >= g.newer.at && now-g.newer.at < period {
+	if now >= g.newer.at && now.Sub(g.newer.at) < period {
 		return
 	}
 	here := milestone{now, p.standing()}
 	switch {
 	case g.newer.at == 0 || now < g.newer.at:
 		g.older = here
-	case now-p.now >= period:
-		g.older = milestone{now - period, here.standing}
+	case now.Sub(p.now) >= period:
+		g.older = milestone{now.Add(-period), here.standing}
 	default:
 		g.older = g.newer
 	}
@@ -85,7 +87,7 @@ func (p *Process) followTrend(now int64) {
 
 // followOutcomes ends a run of retries once a client has finished a message, or none is left. It also notes until
 // when clients attend to the queue.
-func (p *Process) followOutcomes(now int64) {
+func (p *Process) followOutcomes(now clock.Even) {
 	g, here := &p.progress, p.standing()
 	if here.finished != g.taken || here.length == 0 && p.retries.count == 0 {
 		g.retried = info.Returns{}
@@ -137,7 +139,7 @@ func (p *Process) noteSettled(seq uint64, u *unacked, m *protocol.Ack) {
 		g.usual = float64(took)
 	}
 	g.usual += (float64(took) - g.usual) / usualOf
-	if took >= g.longest || p.now-g.longestAt > longestMillis && !u.behind {
+	if took >= g.longest || p.now.Sub(g.longestAt) > longestMillis && !u.behind {
 		g.longest, g.longestAt = took, p.now
 	}
 }
@@ -150,11 +152,11 @@ func (p *Process) taskTime(u *unacked) int64 {
 	case u.carried:
 		return 0
 	case c != nil && u.since >= c.reached && (u.behind || u.inherited && c.watched && c.unacked > info.Hoard):
-		return p.now - max(u.since, c.quiet)
+		return p.now.Sub(max(u.since, c.quiet))
 	case u.inherited:
 		return 0
 	}
-	return max(p.now-u.since, 1)
+	return max(p.now.Sub(u.since), 1)
 }
 
 // noteReturn counts a message that a client has given back. The first such message is followed for as long as it stays:
@@ -195,7 +197,7 @@ func (p *Process) Work() *info.Work {
 	p.followTrend(p.now)
 	g, now := &p.progress, p.standing()
 	w := &info.Work{
-		Now: p.now, Dry: g.dry, Usual: int64(g.usual), Longest: g.longest, Consumed: g.served, Period: p.now - g.older.at,
+		Now: p.now, Dry: g.dry, Usual: int64(g.usual), Longest: g.longest, Consumed: g.served, Period: p.now.Sub(g.older.at),
 		Change: now.length - g.older.length, Finished: now.finished - g.older.finished, Repeats: now.repeats - g.older.repeats,
 		Expiring: p.set.DeadLetter, Retries: g.retried, Attended: g.attended, Expired: int64(p.stats.discards.Expired - g.expiredBefore),
 	}
@@ -245,7 +247,7 @@ func (p *Process) Holdings() (all []info.Holding) {
 	}
 	for _, u := range p.unacked {
 		if i, ok := at[u.consumer]; ok {
-			all[i].Age = max(all[i].Age, (p.now-u.since)/1000)
+			all[i].Age = max(all[i].Age, (p.now.Sub(u.since))/1000)
 			all[i].AgeAtLeast = all[i].AgeAtLeast || u.inherited
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"warren/dataplane/info"
 	"warren/dataplane/message"
 	"warren/dataplane/queue/protocol"
+	"warren/metadata/clock"
 )
 
 // A restore of a backup publishes under an origin of its own, which belongs to no node and so outlives every crash. The
@@ -26,7 +27,7 @@ type Restoring struct {
 	Position  uint64 // in the queue that was backed up
 	Delivered bool
 	Returns   int
-	Due       int64 // of its delayed retry, in Unix milliseconds
+	Due       clock.Even // of its delayed retry
 	Message   message.Message
 }
 

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"warren/dataplane/queue/protocol"
+	"warren/metadata/clock"
 )
 
 // Delayed retries (mirroring.md, Delayed retries). A message that a consumer gives back stays at its position, neither
@@ -40,10 +41,10 @@ const releaseBudget = 4096
 
 // postpone has a message wait whose return was counted.
 func (p *Process) postpone(seq uint64) {
-	p.waitUntil(seq, p.now+p.set.Retry.delay(p.b.Returns(seq)))
+	p.waitUntil(seq, p.now.Add(p.set.Retry.delay(p.b.Returns(seq))))
 }
 
-func (p *Process) waitUntil(seq uint64, due int64) {
+func (p *Process) waitUntil(seq uint64, due clock.Even) {
 	p.b.SetDue(seq, due)
 	p.retries.add(seq, due)
 }
@@ -82,7 +83,7 @@ func (p *Process) releaseRetries() (more bool) {
 		return false
 	}
 	// The policy may have been shortened or removed, or the clock set back.
-	p.retries.shorten(p.now+p.set.Retry.Max, p.b.SetDue)
+	p.retries.shorten(p.now.Add(p.set.Retry.Max), p.b.SetDue)
 	p.used()
 	for range releaseBudget {
 		next, ok := p.retries.first()

@@ -7,6 +7,7 @@ import (
 	"warren/dataplane/origin"
 	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
+	"warren/metadata/clock"
 )
 
 func retrying() queue.Settings {
@@ -44,7 +45,7 @@ func TestDelayGrowsAndHoldsUpNobody(t *testing.T) {
 		r.pub("b", 1, "n")
 		r.want("c1 n-0")
 		r.ack("c", 1, "n-0")
-		for i, due := range []int64{100, 300, 550, 800} {
+		for i, due := range []clock.Even{100, 300, 550, 800} {
 			r.at(due - 1)
 			r.want()
 			if r.proc.Wake() != due {

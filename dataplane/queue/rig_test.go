@@ -11,6 +11,7 @@ import (
 	"warren/dataplane/origin"
 	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
+	"warren/metadata/clock"
 )
 
 // rig drives one queue process and the attachments of nodes a, b, c by hand: run carries messages until nothing moves.
@@ -29,7 +30,7 @@ type rig struct {
 	ids     map[string]uint64
 	call    *origin.Reply
 	letters []queue.Letter
-	now     int64
+	now     clock.Even
 }
 
 func nid(name string) protocol.NodeID { return protocol.NodeID{Name: name, Incarnation: 1} }
@@ -223,7 +224,7 @@ func (r *rig) want(lines ...string) {
 }
 
 // at moves the clock.
-func (r *rig) at(now int64) {
+func (r *rig) at(now clock.Even) {
 	r.t.Helper()
 	r.now = now
 	r.proc.SetTime(now)

@@ -1,5 +1,7 @@
 package queue
 
+import "warren/metadata/clock"
+
 // Limit is a number that may be set or not; the zero value is "no limit".
 type Limit struct {
 	Set   bool
@@ -87,9 +89,9 @@ func (p *Process) Configure(s Settings) {
 	}
 }
 
-// SetTime tells the time, in Unix milliseconds. The owner says it before Handle and Flush.
-func (p *Process) SetTime(now int64) {
-	p.consumers.elapse(now - p.now)
+// SetTime tells the time. The owner says it before Handle and Flush.
+func (p *Process) SetTime(now clock.Even) {
+	p.consumers.elapse(now.Sub(p.now))
 	p.followTrend(now)
 	p.now = now
 	p.ready.bias.advance(now)

@@ -13,6 +13,7 @@ import (
 	"warren/dataplane/origin"
 	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
+	"warren/metadata/clock"
 )
 
 // The random test: nodes with channels that publish, consume, get, acknowledge, give back and close; one queue process;
@@ -71,7 +72,7 @@ type sim struct {
 	tags    int
 	calm    bool // no new work
 	dead    bool // messages expire, and go to dead letters like what is rejected
-	now     int64
+	now     clock.Even
 	letters []queue.Letter // under way
 	storm   bool           // much goes wrong, and little becomes stable
 	crowd   *rand.Rand     // of some seeds: their links are full now and then
@@ -237,7 +238,7 @@ func (s *sim) stepLetters() {
 	if !s.dead {
 		return
 	}
-	s.now += int64(s.r.IntN(3))
+	s.now += clock.Even(s.r.IntN(3))
 	s.proc.SetTime(s.now)
 	if len(s.letters) == 0 || s.r.IntN(4) > 0 {
 		return

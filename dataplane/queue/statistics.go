@@ -6,6 +6,7 @@ import (
 	"warren/dataplane/info"
 	"warren/dataplane/queue/protocol"
 	"warren/dataplane/traffic"
+	"warren/metadata/clock"
 )
 
 // statistics counts what has happened to the queue's messages at this node, over all its terms.
@@ -20,17 +21,18 @@ type statistics struct {
 // Counters are what lists of queues show.
 type Counters struct {
 	Ready, Unacked, Consumers int
-	UnackedBytes              int64     // bodies
-	Delayed                   int       // messages that wait for a retry
-	NextRetry, LastRetry      int64     // when the first of them is due, and by when all are; Unix milliseconds
-	DeadLetters               int       // messages whose dead letters are not stable yet
-	KeptLetters               int       // those of DeadLetters that count as messages of the queue (Settings.KeepLetters)
-	Held                      int       // publishes that wait for the ring's window
-	Waiting                   int       // nodes that have not attached since the promotion
-	Sole                      *Consumer // the active one of a queue with a single active consumer, or nil
-	Exclusive                 *Consumer // the one that shuts out all others, or nil
-	Defects                   uint64    // messages that the protocol excludes: gaps in numbers, too much under way
+	UnackedBytes              int64      // bodies
+	Delayed                   int        // messages that wait for a retry
+	NextRetry, LastRetry      clock.Even // when the first of them is due, and by when all are
+	DeadLetters               int        // messages whose dead letters are not stable yet
+	KeptLetters               int        // those of DeadLetters that count as messages of the queue (Settings.KeepLetters)
+	Held                      int        // publishes that wait for the ring's window
+	Waiting                   int        // nodes that have not attached since the promotion
+	Sole                      *Consumer  // the active one of a queue with a single active consumer, or nil
+	Exclusive                 *Consumer  // the one that shuts out all others, or nil
+	Defects                   uint64     // messages that the protocol excludes: gaps in numbers, too much under way
 	Messages                  info.Messages
+	Active                    clock.Even // what Messages.Since is the instant of
 	Discards                  info.Discards
 	Capacity                  float64 // the share of the last seconds in which a consumer had room
 	Steady                    bool    // time alone changes neither rates nor capacity
@@ -47,7 +49,7 @@ func (p *Process) Counters() Counters {
 	c := Counters{
 		Unacked: len(p.unacked) + p.letters.lent, Consumers: p.consumers.count, Defects: p.stats.defects,
 		DeadLetters: len(p.letters.pending) - p.letters.lent, Held: p.heldCount(),
-		UnackedBytes: p.unackedBytes, Messages: p.stats.window.Messages(&p.stats.tally), Discards: p.stats.discards,
+		UnackedBytes: p.unackedBytes, Messages: p.stats.window.Messages(&p.stats.tally), Active: p.stats.window.Since(), Discards: p.stats.discards,
 	}
 	if p.set.KeepLetters {
 		c.KeptLetters = c.DeadLetters

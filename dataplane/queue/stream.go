@@ -4,6 +4,7 @@ import (
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/message"
 	"warren/dataplane/queue/protocol"
+	"warren/metadata/clock"
 )
 
 // The master of a stream delivers nothing: consumers read the copies (streams.md). It stamps messages with the time,
@@ -49,10 +50,10 @@ type stream struct {
 	defaults
 	*term
 	log             LogBacking
-	persisted, safe uint64 // see WatchLog and SetSafe
-	newest          int64  // the time of the last message
-	removable       uint64 // positions below it have been safe for retentionPause
-	pausedUntil     int64
+	persisted, safe uint64     // see WatchLog and SetSafe
+	newest          clock.Even // the time of the last message
+	removable       uint64     // positions below it have been safe for retentionPause
+	pausedUntil     clock.Even
 }
 
 func newStream(t *term) *stream {
@@ -94,7 +95,7 @@ func (s *stream) stampRestored(_ backingqueue.OriginID, m *Restoring) error {
 }
 
 // stampTime gives a message its time, which never falls from one message to the next, whatever the masters' clocks do.
-func (s *stream) stampTime(m *message.Message, at int64) {
+func (s *stream) stampTime(m *message.Message, at clock.Even) {
 	s.newest = max(s.newest, at)
 	m.Expiry = s.newest
 }
@@ -119,7 +120,7 @@ func (s *stream) admit(o *originState, m *message.Message) verdict {
 }
 
 // expire removes what is too old or too much. The newest message stays.
-func (s *stream) expire() (next int64) {
+func (s *stream) expire() (next clock.Even) {
 	keep := s.set.Retention
 	if keep == (Retention{}) || !s.active() {
 		return 0
@@ -145,7 +146,7 @@ func (s *stream) expire() (next int64) {
 	} else if keep.MaxAge.Set && s.active() {
 		oldest, _, err := s.b.Get(s.b.Stats().FirstSeq)
 		s.fail("read the oldest message", err)
-		next = max(s.pausedUntil, oldest.Message.Expiry+keep.MaxAge.Value)
+		next = max(s.pausedUntil, oldest.Message.Expiry.Add(keep.MaxAge.Value))
 	}
 	return next
 }
@@ -171,7 +172,7 @@ func (s *stream) agedEnd(limit uint64) uint64 {
 	if !age.Set {
 		return 0
 	}
-	end, err := backingqueue.Since(s.b, limit, s.now-age.Value)
+	end, err := backingqueue.Since(s.b, limit, s.now.Add(-age.Value))
 	s.fail("find the messages that are too old", err)
 	if err != nil {
 		return 0

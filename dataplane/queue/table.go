@@ -10,6 +10,7 @@ import (
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/message"
+	"warren/metadata/clock"
 )
 
 // A table (Options.Keys) is a queue whose messages are changes of rows, and which gives them to no consumer. Its master
@@ -57,9 +58,9 @@ type row struct {
 	seq     uint64
 	size    int64
 	held    bool
-	due     int64  // when it expires or is released, Unix milliseconds; 0: never
-	release uint64 // the position of the Release that waits for due; 0: none
-	at      int    // in rows.timed, if due is not 0
+	due     clock.Even // when it expires or is released; 0: never
+	release uint64     // the position of the Release that waits for due; 0: none
+	at      int        // in rows.timed, if due is not 0
 }
 
 // cause are the changes that have released messages. They stay until those have left, so that the next master releases
@@ -109,7 +110,7 @@ func (h *dueRows) Pop() any {
 }
 
 // setDue changes when a row is due.
-func (t *rows) setDue(r *row, due int64) {
+func (t *rows) setDue(r *row, due clock.Even) {
 	if r.due != 0 {
 		heap.Remove(&t.timed, r.at)
 	}
@@ -324,7 +325,7 @@ func (t *table) mayGetChildren(r *row) bool {
 }
 
 // expire ends or releases the rows that are due.
-func (t *table) expire() (next int64) {
+func (t *table) expire() (next clock.Even) {
 	if len(t.tombstones) > 0 && !t.mayRegain() {
 		t.spend(t.tombstones...)
 		t.tombstones = nil

@@ -1,5 +1,7 @@
 package queue
 
+import "warren/metadata/clock"
+
 // A release with a time leaves its client that long to come back and delete the row. Nobody can come back while the
 // table does not serve, so after an interruption the rows that were held before it are not released for
 // Settings.Respite.
@@ -13,7 +15,7 @@ type respite struct {
 	known   bool   // before is set
 	serving bool   // the interruption is over
 	before  uint64 // the first position after it began
-	until   int64  // Unix milliseconds
+	until   clock.Even
 }
 
 // NoteService tells a table, before each Flush, whether clients can use it: its master holds its leases, and the node
@@ -29,22 +31,22 @@ func (p *Process) NoteService(usable bool) {
 		*r = respite{known: true, before: p.b.Stats().NextSeq}
 	}
 	if serves && !r.serving {
-		r.serving, r.until = true, p.now+p.set.Respite
+		r.serving, r.until = true, p.now.Add(p.set.Respite)
 	}
 }
 
 // releaseTime is when a row that is due for its release may leave.
-func (t *table) releaseTime(of *row) int64 {
+func (t *table) releaseTime(of *row) clock.Even {
 	switch r := t.respite; {
 	case of.seq >= r.before:
 		return of.due
 	case r.serving:
 		return r.until
 	}
-	return t.now + t.set.Respite
+	return t.now.Add(t.set.Respite)
 }
 
 // nextLook is when a table wakes whose first row is due at a time.
-func (t *table) nextLook(due int64) int64 {
-	return min(due, max(due-t.set.Respite, t.now+respiteLook))
+func (t *table) nextLook(due clock.Even) clock.Even {
+	return min(due, max(due.Add(-t.set.Respite), t.now+respiteLook))
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"warren/dataplane/backingqueue"
+	"warren/metadata/clock"
 )
 
 type state uint8
@@ -20,7 +21,7 @@ const (
 type term struct {
 	opt Options
 	set Settings
-	now int64 // Unix milliseconds
+	now clock.Even
 
 	b           Backing
 	originTable OriginTable

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"warren/dataplane/backingqueue"
+	"warren/metadata/clock"
 )
 
 // waitlist knows the messages that wait for a retry, by position and by time. Each costs some 20 bytes.
@@ -15,14 +16,14 @@ type waitlist struct {
 	words map[uint64]uint64 // a bit for each position, by position/64
 	// byTime may name messages that wait no more, or until another time than they once did, but not as its first.
 	byTime laterHeap
-	latest int64 // none waits longer
-	times  interface{ Due(seq uint64) int64 }
+	latest clock.Even // none waits longer
+	times  interface{ Due(seq uint64) clock.Even }
 }
 
 func (w *waitlist) has(seq uint64) bool { return w.count > 0 && w.words[seq/64]>>(seq%64)&1 != 0 }
 
 // add takes a message that does not wait yet.
-func (w *waitlist) add(seq uint64, due int64) {
+func (w *waitlist) add(seq uint64, due clock.Even) {
 	if w.words == nil {
 		w.words = map[uint64]uint64{}
 	}
@@ -94,7 +95,7 @@ func (w *waitlist) tidy() {
 }
 
 // shorten makes all messages due by a time, and has the new times stored.
-func (w *waitlist) shorten(to int64, store func(seq uint64, due int64)) {
+func (w *waitlist) shorten(to clock.Even, store func(seq uint64, due clock.Even)) {
 	if w.latest <= to {
 		return
 	}

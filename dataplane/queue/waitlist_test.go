@@ -6,24 +6,25 @@ import (
 	"testing"
 
 	"warren/dataplane/backingqueue"
+	"warren/metadata/clock"
 )
 
-type dueTimes map[uint64]int64
+type dueTimes map[uint64]clock.Even
 
-func (d dueTimes) Due(seq uint64) int64 { return d[seq] }
+func (d dueTimes) Due(seq uint64) clock.Even { return d[seq] }
 
 func TestWaitlistAgreesWithAMap(t *testing.T) {
 	rng, model := rand.New(rand.NewPCG(1, 2)), dueTimes{}
 	w := waitlist{times: model}
 	for step := range 10_000 {
-		seq, at := 1+rng.Uint64N(500), 1+rng.Int64N(50)
+		seq, at := 1+rng.Uint64N(500), 1+clock.Even(rng.Int64N(50))
 		switch n := rng.IntN(40); {
 		case n == 0:
-			w.shorten(at, func(seq uint64, due int64) { model[seq] = due })
+			w.shorten(at, func(seq uint64, due clock.Even) { model[seq] = due })
 		case n < 8:
 			last := seq + rng.Uint64N(1<<rng.IntN(11))
 			w.remove([]backingqueue.Range{{First: seq, Last: last}})
-			maps.DeleteFunc(model, func(s uint64, _ int64) bool { return s >= seq && s <= last })
+			maps.DeleteFunc(model, func(s uint64, _ clock.Even) bool { return s >= seq && s <= last })
 		case model[seq] == 0:
 			model[seq] = at
 			w.add(seq, at)

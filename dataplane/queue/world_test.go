@@ -9,6 +9,7 @@ import (
 	"warren/dataplane/origin"
 	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
+	"warren/metadata/clock"
 )
 
 // clientAction lets a channel of n do something.
@@ -70,7 +71,7 @@ func (s *sim) publish(ch *simChannel) {
 		Priority: uint8(ch.key.Channel % 2),
 	}
 	if s.dead && s.r.IntN(3) == 0 {
-		m.Expiry = s.now + 1 + int64(s.r.IntN(200))
+		m.Expiry = s.now + 1 + clock.Even(s.r.IntN(200))
 	}
 	num, err := ch.node.att.Publish(ch.key, m)
 	switch {

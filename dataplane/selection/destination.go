@@ -7,6 +7,7 @@ import (
 	"warren/dataplane/message"
 	"warren/dataplane/message/field"
 	"warren/dataplane/message/property"
+	"warren/metadata/clock"
 )
 
 // Destination says where messages go, and how they arrive.
@@ -24,12 +25,12 @@ type Destination struct {
 func (d Destination) Target(death Death) string { return cmp.Or(d.To, death.Queue) }
 
 // Rewrite returns a message as it arrives. cutDeaths is for a target whose dead letters would look like a cycle.
-func (d Destination) Rewrite(m message.Message, cutDeaths bool, now int64) (message.Message, error) {
+func (d Destination) Rewrite(m message.Message, cutDeaths bool, now clock.Even) (message.Message, error) {
 	m.Hops, m.Expiry = 0, 0 // the time to live of the queue that it leaves has ended, and its own begins anew
 	scanned, err := property.Scan(m.Properties)
 	if scanned.Present&property.Expiration != 0 {
 		if ttl, err := property.ParseExpiration(scanned.Expiration); err == nil {
-			m.Expiry = now + ttl
+			m.Expiry = now.Add(ttl)
 		}
 	}
 	if err == nil && d.To != "" && !d.AsPublish && !cutDeaths && scanned.Present&property.UserID == 0 {

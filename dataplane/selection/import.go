@@ -6,6 +6,7 @@ import (
 
 	"warren/dataplane/message"
 	"warren/dataplane/message/property"
+	"warren/metadata/clock"
 )
 
 // largestProperties leaves room for a piece of the body in a request.
@@ -30,7 +31,7 @@ type Imported struct {
 }
 
 // Published returns the message as if a client had published it now, or why that client would be refused.
-func (c *Content) Published(now, maxSize int64) (message.Message, error) {
+func (c *Content) Published(now clock.Even, maxSize int64) (message.Message, error) {
 	m := message.Message{Exchange: c.Exchange, RoutingKey: c.RoutingKey, Properties: c.Properties, Body: c.Body}
 	switch {
 	case int64(len(c.Body)) > maxSize:
@@ -52,6 +53,6 @@ func (c *Content) Published(now, maxSize int64) (message.Message, error) {
 	if err != nil {
 		return m, fmt.Errorf("the expiration %q is no number of milliseconds: %w", p.Expiration, err)
 	}
-	m.Expiry = now + ttl
+	m.Expiry = now.Add(ttl)
 	return m, nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"warren/dataplane/ages"
 	"warren/dataplane/backingqueue"
+	"warren/metadata/clock"
 )
 
 // Limits of one Step. It passes that of the bytes by one message.
@@ -18,11 +19,11 @@ const (
 
 // Horizon is what a queue had when a search began: the positions below End that Epoch or an earlier one gave.
 type Horizon struct {
-	Queue    uint64 `msgpack:"q"`
-	End      uint64 `msgpack:"e"`
-	Epoch    uint64 `msgpack:"p"`
-	Time     int64  `msgpack:"t"` // Unix milliseconds; ages are as of then
-	Messages int    `msgpack:"n"`
+	Queue    uint64     `msgpack:"q"`
+	End      uint64     `msgpack:"e"`
+	Epoch    uint64     `msgpack:"p"`
+	Time     clock.Even `msgpack:"t"` // ages are as of then
+	Messages int        `msgpack:"n"`
 }
 
 // Detail says how much a search tells of each message.
@@ -78,15 +79,15 @@ type Hit struct {
 
 // Content is a message as it is stored, but for the end of a long body.
 type Content struct {
-	Exchange    string `msgpack:"x"`
-	RoutingKey  string `msgpack:"k"`
-	Properties  []byte `msgpack:"h"`
-	Body        []byte `msgpack:"b"`
-	Redelivered bool   `msgpack:"d"`
-	Returns     int    `msgpack:"r"`
-	Arrived     int64  `msgpack:"t"` // Unix milliseconds
-	Age         int64  `msgpack:"a"` // seconds
-	AtLeast     bool   `msgpack:"l"` // it may be older
+	Exchange    string     `msgpack:"x"`
+	RoutingKey  string     `msgpack:"k"`
+	Properties  []byte     `msgpack:"h"`
+	Body        []byte     `msgpack:"b"`
+	Redelivered bool       `msgpack:"d"`
+	Returns     int        `msgpack:"r"`
+	Arrived     clock.Real `msgpack:"t"`
+	Age         int64      `msgpack:"a"` // seconds
+	AtLeast     bool       `msgpack:"l"` // it may be older
 }
 
 // Found answers a Step. The next one begins After that position, with what is left of Skip.
@@ -112,6 +113,7 @@ type Copy struct {
 	Cursor   backingqueue.Cursor
 	EpochOf  func(seq uint64) uint64
 	Arrivals ages.Table
+	Calendar clock.Calendar
 	// Stream: each message has the time of its arrival as its expiry.
 	Stream bool
 }
@@ -216,7 +218,7 @@ func (s *scan) examine(seq uint64) error {
 		hit.Content = &Content{
 			Exchange: c.Exchange, RoutingKey: c.RoutingKey, Properties: bytes.Clone(c.Properties),
 			Body:        bytes.Clone(c.Body[:min(len(c.Body), max(step.Truncate, 0))]),
-			Redelivered: e.Delivered, Arrived: arrival.Since(), Age: age, AtLeast: arrival.Vague(),
+			Redelivered: e.Delivered, Arrived: s.Calendar.Real(arrival.Since()), Age: age, AtLeast: arrival.Vague(),
 		}
 	}
 	if len(s.found.Hits) == cap(s.found.Hits) { // append would grow it in many small steps

@@ -14,6 +14,7 @@ import (
 
 	"warren/dataplane/ages"
 	"warren/dataplane/message/property"
+	"warren/metadata/clock"
 )
 
 // Limits of a Selection.
@@ -178,8 +179,8 @@ func (s *Selection) needsContent() bool {
 }
 
 // takesAge takes a message only if it is surely that old, or that new.
-func (s *Selection) takesAge(a ages.Arrival, now int64) bool {
-	return (s.OlderThan == 0 || now-a.To >= s.OlderThan.Milliseconds()) && (s.NewerThan == 0 || !a.Vague() && now-a.From < s.NewerThan.Milliseconds())
+func (s *Selection) takesAge(a ages.Arrival, now clock.Even) bool {
+	return (s.OlderThan == 0 || now.Sub(a.To) >= s.OlderThan.Milliseconds()) && (s.NewerThan == 0 || !a.Vague() && now.Sub(a.From) < s.NewerThan.Milliseconds())
 }
 
 func (s *Selection) takesContent(c *content) bool {

@@ -8,6 +8,7 @@ import (
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/mirror"
 	"warren/dataplane/queue"
+	"warren/metadata/clock"
 )
 
 // Survey is what a copy of a queue holds at one moment.
@@ -67,11 +68,11 @@ func (c Counts) In(s Set) (in Counts) {
 	return in
 }
 
-// Dues are pairs of a position and when its message's delayed retry is due, in Unix milliseconds, by ascending position.
+// Dues are pairs of a position and when its message's delayed retry is due, by ascending position.
 type Dues Counts
 
 // Of is the time at a position, or 0.
-func (d Dues) Of(position uint64) int64 { return int64(Counts(d).Of(position)) }
+func (d Dues) Of(position uint64) clock.Even { return clock.Even(Counts(d).Of(position)) }
 
 // In returns the times at the positions of a set.
 func (d Dues) In(s Set) Dues { return Dues(Counts(d).In(s)) }
@@ -159,7 +160,7 @@ func Look(r *mirror.Replica) (Survey, error) {
 	stats := q.Stats()
 	s := Survey{Epochs: EpochsOf(r), Next: max(stats.NextSeq, 1), Bytes: stats.Bytes, Lost: r.LostInAll(), Losses: LossesOf(r)}
 	s.Held, s.Redelivered = index.Positions()
-	r.Attempts(func(position uint64, count int, due int64) {
+	r.Attempts(func(position uint64, count int, due clock.Even) {
 		s.Counts = append(s.Counts, [2]uint64{position, uint64(count)})
 		if due > 0 {
 			s.Dues = append(s.Dues, [2]uint64{position, uint64(due)})

@@ -1,6 +1,9 @@
 package stream
 
-import "warren/dataplane/backingqueue"
+import (
+	"warren/dataplane/backingqueue"
+	"warren/metadata/clock"
+)
 
 // Offset is what clients call a position.
 func Offset(position uint64) int64 { return int64(position) - 1 }
@@ -32,17 +35,17 @@ type Start struct {
 // been searched for it, also those on nodes that are down.
 const AwaitCopies = "x-stream-await-copies"
 
-// Find returns the position at which a consumer starts in a log that ends before end. now is the time in Unix milliseconds.
-func (s Start) Find(log backingqueue.Cursor, end uint64, now int64) (uint64, error) {
+// Find returns the position at which a consumer starts in a log that ends before end.
+func (s Start) Find(log backingqueue.Cursor, end uint64, now clock.Even, calendar clock.Calendar) (uint64, error) {
 	switch s.Kind {
 	case Last:
 		return max(end, 2) - 1, nil
 	case AtOffset:
 		return Position(s.Value), nil
 	case AtTime:
-		return backingqueue.Since(log, end, s.Value)
+		return backingqueue.Since(log, end, calendar.Even(clock.Real(s.Value)))
 	case Ago:
-		return backingqueue.Since(log, end, now-s.Value)
+		return backingqueue.Since(log, end, now.Add(-s.Value))
 	}
 	return end, nil
 }

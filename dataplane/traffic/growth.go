@@ -1,22 +1,25 @@
 package traffic
 
-import "warren/dataplane/info"
+import (
+	"warren/dataplane/info"
+	"warren/metadata/clock"
+)
 
 // Growth measures how fast a queue's length changes. Rates of publishes and acknowledgements cannot tell that: messages also expire, are
 // rejected, pushed out and purged. The zero value has not begun. It is not for several goroutines.
 type Growth struct {
-	from           int64 // Unix milliseconds
-	ready, unacked int   // at from
+	from           clock.Even
+	ready, unacked int // at from
 	rates          info.Growth
 }
 
 // Due reports whether it is time to call Measure.
-func (g *Growth) Due(now int64) bool { return now < g.from || now-g.from >= windowMillis }
+func (g *Growth) Due(now clock.Even) bool { return now < g.from || now.Sub(g.from) >= windowMillis }
 
 // Measure notes the queue's lengths.
-func (g *Growth) Measure(now int64, ready, unacked int) {
+func (g *Growth) Measure(now clock.Even, ready, unacked int) {
 	if g.from != 0 && now > g.from {
-		seconds := float64(now-g.from) / 1000
+		seconds := float64(now.Sub(g.from)) / 1000
 		g.rates = info.Growth{Ready: float64(ready-g.ready) / seconds, Unacknowledged: float64(unacked-g.unacked) / seconds}
 	}
 	g.from, g.ready, g.unacked = now, ready, unacked

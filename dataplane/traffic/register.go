@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"warren/dataplane/info"
+	"warren/metadata/clock"
 )
 
 // Meter counts what one channel does, or does with one exchange. Its methods may be called from any goroutine, and on nil.
@@ -53,6 +54,8 @@ type sum struct {
 
 // Register knows all meters of a node and sums them up. Its methods may be called from any goroutine.
 type Register struct {
+	// Clock is this machine's, unless it is set before the register is used.
+	Clock clock.Source
 	// Node counts what comes and goes on the node, but for channels, which Channel and Close count.
 	Node *Meter
 	// Deaths are of the queues whose masters are here.
@@ -73,7 +76,7 @@ type Register struct {
 
 // NewRegister makes a register.
 func NewRegister() *Register {
-	r := &Register{open: map[*Meter]struct{}{}, sums: map[key]*sum{}, ofExchange: map[key]map[*Meter]struct{}{}}
+	r := &Register{Clock: clock.Lone(time.Now), open: map[*Meter]struct{}{}, sums: map[key]*sum{}, ofExchange: map[key]map[*Meter]struct{}{}}
 	r.Node = r.meter(key{})
 	r.protocols = map[string]*Tally{}
 	for _, name := range info.ProtocolLabels() {
@@ -165,7 +168,7 @@ func (r *Register) add(m *Meter) {
 	s := r.sums[m.key]
 	if s == nil {
 		s = &sum{}
-		s.window.Roll(time.Now().UnixMilli(), &s.tally)
+		s.window.Roll(r.Clock.Time(), &s.tally)
 		r.sums[m.key] = s
 	}
 	s.tally.advance(&told, &t)
@@ -223,15 +226,15 @@ func (r *Register) Run(ctx context.Context) {
 	defer tick.Stop()
 	for {
 		select {
-		case now := <-tick.C:
-			r.roll(now.UnixMilli())
+		case <-tick.C:
+			r.roll(r.Clock.Time())
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-func (r *Register) roll(now int64) {
+func (r *Register) roll(now clock.Even) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for m := range r.open {
@@ -248,7 +251,7 @@ func (r *Register) Messages(m *Meter) info.Messages {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.add(m)
-	return m.window.Messages(&m.told)
+	return m.window.Messages(&m.told).Dated(m.window.Since(), r.Clock.Calendar())
 }
 
 // Sums returns what the node's clients have done, by virtual host and exchange.
@@ -263,7 +266,7 @@ func (r *Register) Sums() []info.Traffic {
 		if k == (key{}) {
 			continue
 		}
-		out = append(out, info.Traffic{VHost: k.vhost, OfExchange: k.ofExchange, Exchange: k.exchange, Messages: s.window.Messages(&s.tally)})
+		out = append(out, info.Traffic{VHost: k.vhost, OfExchange: k.ofExchange, Exchange: k.exchange, Messages: s.window.Messages(&s.tally).Dated(s.window.Since(), r.Clock.Calendar())})
 	}
 	slices.SortFunc(out, func(a, b info.Traffic) int {
 		return cmp.Or(cmp.Compare(a.VHost, b.VHost), cmp.Compare(a.Exchange, b.Exchange))

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"warren/dataplane/info"
+	"warren/metadata/clock"
 )
 
 // windowMillis is how long a rate is measured at least.
@@ -14,9 +15,9 @@ type Tally [info.Deeds]uint64
 
 // Window measures the rates of a Tally. It is not for several goroutines.
 type Window struct {
-	from  int64     // Unix milliseconds; 0: not begun
-	last  *measured // nil while all is zero, as in most of a hundred thousand queues
-	since int64     // see info.Messages
+	from  clock.Even // 0: not begun
+	last  *measured  // nil while all is zero, as in most of a hundred thousand queues
+	since clock.Even
 }
 
 type measured struct {
@@ -28,10 +29,10 @@ var nothingMeasured measured
 
 func (w *Window) measured() *measured { return cmp.Or(w.last, &nothingMeasured) }
 
-// Roll is told the time, in Unix milliseconds, every now and then: before the tally grows after a pause, and before Messages.
-func (w *Window) Roll(now int64, t *Tally) {
+// Roll is told the time every now and then: before the tally grows after a pause, and before Messages.
+func (w *Window) Roll(now clock.Even, t *Tally) {
 	restart := w.from == 0 || now < w.from
-	if !restart && now-w.from < windowMillis {
+	if !restart && now.Sub(w.from) < windowMillis {
 		return
 	}
 	if restart || *t != w.measured().base {
@@ -42,7 +43,7 @@ func (w *Window) Roll(now int64, t *Tally) {
 	}
 	if m := w.last; m != nil {
 		for i := 0; i < len(t) && !restart; i++ {
-			m.rates[i] = float64(t[i]-m.base[i]) / (float64(now-w.from) / 1000)
+			m.rates[i] = float64(t[i]-m.base[i]) / (float64(now.Sub(w.from)) / 1000)
 		}
 		m.base = *t
 	}
@@ -54,8 +55,11 @@ func (w *Window) Still(t *Tally) bool { return *w.measured() == measured{base: *
 
 // Messages returns counts and rates.
 func (w *Window) Messages(t *Tally) info.Messages {
-	return info.Messages{Counts: used(t[:]), Rates: used(w.measured().rates[:]), Since: w.since}
+	return info.Messages{Counts: used(t[:]), Rates: used(w.measured().rates[:])}
 }
+
+// Since is when the tally has grown last, or when counting began; 0: it has not begun.
+func (w *Window) Since() clock.Even { return w.since }
 
 // used returns a copy without the zeros at the end; nil if there is nothing else.
 func used[T uint64 | float64](all []T) []T {

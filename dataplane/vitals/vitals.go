@@ -32,6 +32,8 @@ type Totals struct {
 	// The node adds the rest. Elections are those of the cluster's life. Store is nil until the store uses packs.
 	Elections uint64     `msgpack:"elections"`
 	Store     *StoreSize `msgpack:"store"`
+	// ClockAhead is how far its clock is ahead of the median of the voters' clocks; nil while it hears no majority of them.
+	ClockAhead *time.Duration `msgpack:"clock"`
 }
 
 // StoreSize divides the bytes in the files of persistent messages into those that are wanted and those that are not.
@@ -49,6 +51,8 @@ type Readings struct {
 	Processor   Processor       `msgpack:"processor"`
 	// Confirms are those of this node's clients, by the queue's ID. The node adds them.
 	Confirms map[uint64]Confirms `msgpack:"confirms"`
+	// ClockAhead is as in Totals.
+	ClockAhead *time.Duration `msgpack:"clock"`
 }
 
 // Link is the round trip to a peer. Usual is the best lasting reading of the last day; 0: there was none.

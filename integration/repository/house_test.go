@@ -73,8 +73,8 @@ func forbidden(from, to string) string {
 	case under(from, "warren/dataplane") && under(to, "warren/ctl"):
 		return "the data plane does not know the tools"
 	case under(from, "warren/dataplane") && !under(from, "warren/dataplane/broker") &&
-		under(to, "warren/metadata") && to != "warren/metadata/state" && to != "warren/metadata/bounds":
-		return "of the metadata plane the data plane sees only state's types and the limits; broker alone sees all"
+		under(to, "warren/metadata") && to != "warren/metadata/state" && to != "warren/metadata/bounds" && to != "warren/metadata/clock":
+		return "of the metadata plane the data plane sees only state's types, the limits and the times; broker alone sees all"
 	case !under(from, "warren/dataplane/broker") && under(from, "warren/dataplane") && under(to, "warren/dataplane/broker"):
 		return "broker stands on top of the data plane"
 	case slices.Contains(servers, to) && under(from, "warren/dataplane") && !strings.HasSuffix(from, "test") &&
@@ -87,8 +87,8 @@ func forbidden(from, to string) string {
 	case from != to && under(from, "warren/dataplane/broker") && to == "warren/dataplane/broker":
 		return "broker assembles its parts; they do not know it"
 	case from == "warren/metadata/state" && under(to, "warren") && to != "warren/metadata/policy" && to != "warren/metadata/placement" &&
-		to != "warren/metadata/bounds":
-		return "state imports policy, placement, limit, msgpack and nothing else"
+		to != "warren/metadata/bounds" && to != "warren/metadata/clock":
+		return "state imports policy, placement, bounds, clock, msgpack and nothing else"
 	}
 	return ""
 }

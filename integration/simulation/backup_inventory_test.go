@@ -21,7 +21,7 @@ import (
 // history. Add a field here only if no application can tell that it is gone.
 var ofOneCluster = strings.Fields(`
 	snapshot.Index snapshot.ClusterID snapshot.ClusterName snapshot.Nodes snapshot.Sessions snapshot.Features
-	snapshot.LastQueue snapshot.Forgotten Vhost.PolicyVersion Vhost.ObjectVersion replay.Owner
+	snapshot.LastQueue snapshot.Forgotten snapshot.Calendar Vhost.PolicyVersion Vhost.ObjectVersion replay.Owner
 	Queue.ID Queue.Exclusive Queue.Owner Queue.HadConsumers Queue.Status Queue.Master Queue.Epoch Queue.ViewVersion
 	Queue.Members Queue.LastSynchronised Queue.Unwritten Queue.Written Queue.LastLossEpoch Queue.Voters Queue.Reserve
 	Queue.Late Queue.LateEnds Queue.LateSalvaged Queue.Missed

@@ -274,6 +274,7 @@ func (s *clients) delivered(q *Queue, session int, d *rabbit.Delivery, count, li
 	e := s.event(Delivered, q, session, d)
 	e.Count, e.Limit, e.Waited = count, limit, waited
 	s.h.add(e)
+	s.checkDeath(d)
 	if n := crossings(d); q.Crossings > 0 && n > q.Crossings {
 		s.h.complain("%s in %s has come through %d links: it was fetched for no consumer", e.Message, q.Name, n)
 	}

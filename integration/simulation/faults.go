@@ -175,17 +175,6 @@ func misdirect(n *Node, rng *rand.Rand) (mend func()) {
 	return func() { ending((*Node).Kill)(n, rng)() }
 }
 
-// setClock sets a machine's clock, for good. Its node has the time to store the difference: a cluster that stops as a whole before that can
-// only believe its clocks.
-func setClock(n *Node, rng *rand.Rand) (mend func()) {
-	most := oneOf(rng, time.Minute, 24*time.Hour, 365*24*time.Hour)
-	ahead := oneOf[time.Duration](rng, -1, 1) * upTo(rng, most)
-	n.c.Note(fmt.Sprint("the clock is ahead by ", ahead))
-	n.ahead.Store(int64(ahead))
-	time.Sleep(1200 * time.Millisecond)
-	return func() {}
-}
-
 // wipe ends the node and empties its disk.
 func (n *Node) wipe() {
 	n.PowerOff()

@@ -32,6 +32,8 @@ type Path struct {
 // network connects machines with TCP. What it loses is sent again, later and later, as TCP does it; so a cut delays bytes, and a
 // connection ends only by a timeout of its users, or when one end is gone.
 type network struct {
+	clocks wrongClocks
+
 	mu    sync.Mutex
 	rng   *rand.Rand
 	hosts map[string]*Machine

@@ -185,6 +185,7 @@ func (s *stage) finish(clients *sync.WaitGroup) {
 func (s *stage) inspect() {
 	// A change of the policy whose answer was lost in the last fault may have come after the one that was meant to be the last.
 	s.c.Eventually(recovery, "the policy can be set", func() bool { return setPolicy(s.c.Nodes[0], mirrored) == nil })
+	s.inspectInstants()
 	s.tidy()
 	for _, im := range s.imports {
 		im.inspect(s.c)

@@ -13,6 +13,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/broker/datadir"
+	"warren/metadata/clock"
 )
 
 // A message that waits for room is taken when there is some, whatever the machine's clock shows.
@@ -23,7 +24,7 @@ func TestStagedRoomWithAWrongClock(t *testing.T) {
 		must(t, n.Stop())
 		dir, err := datadir.Open(n.disk.mem, time.Now, dataDir, n.Name())
 		must(t, err)
-		must(t, dir.SetTime(time.Now().Add(-time.Hour).UnixMilli()))
+		must(t, dir.SetTime(clock.Exact(time.Now().Add(-time.Hour)).Even))
 		dir.Close()
 		n.Start()
 		c.fill(n, "q", 1)

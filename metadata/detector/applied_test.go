@@ -5,11 +5,13 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"warren/metadata/clock"
 )
 
 func TestWaitApplied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := New(Config{Self: "a", Clock: func() time.Duration { return 0 }})
+		d := New(Config{Self: "a", Wall: func() clock.Real { return 1 }, Clock: func() time.Duration { return 0 }})
 		time.AfterFunc(time.Second, func() { d.Applied(4) })
 		time.AfterFunc(2*time.Second, func() { d.Applied(6) })
 		began := time.Now()

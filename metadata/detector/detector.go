@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"warren/metadata/clock"
 	"warren/metadata/state"
 	"warren/retry"
 )
@@ -59,13 +60,16 @@ type Config struct {
 	Before uint64
 	// Clock is the time since some fixed moment, by CLOCK_BOOTTIME.
 	Clock func() time.Duration
-	// Time is the time in Unix milliseconds with which this node begins, before it hears the cluster's.
-	Time    int64
-	Network Network
-	Raft    Raft
-	Events  Events
-	Disk    Disk
-	Links   Links
+	// Wall reads the machine's clock. TimeAhead is by how many milliseconds the cluster's time was ahead of it when the node ran last,
+	// and TimeReached how far that time had come.
+	Wall        func() clock.Real
+	TimeAhead   int64
+	TimeReached clock.Even
+	Network     Network
+	Raft        Raft
+	Events      Events
+	Disk        Disk
+	Links       Links
 	// CatchUp returns when this node has applied all that the leader has. A paused node waits for that. May be nil.
 	CatchUp func(context.Context) error
 	// Stored is the last entry of this node's Raft log, applied or not. May be nil.
@@ -88,6 +92,7 @@ type Detector struct {
 	mu      sync.RWMutex
 	core    *core
 	time    sharedTime
+	real    realTime
 	paused  string
 	deposed uint64
 	heard   chan struct{} // closed and replaced at each heartbeat
@@ -127,7 +132,8 @@ func New(cfg Config) *Detector {
 	d := &Detector{cfg: cfg, log: cfg.Logger, core: core,
 		work: make(chan func(context.Context), 64), heard: make(chan struct{}), taken: make(chan struct{})}
 	d.stalls.ticked.Store(int64(cfg.Clock()))
-	d.time.ahead.Store(cfg.Time - cfg.Clock().Milliseconds())
+	d.guessTime()
+	d.compareClocks(group{})
 	return d
 }
 
@@ -208,10 +214,13 @@ func (d *Detector) send(node string, ask bool) {
 	}
 	applied := d.cfg.Raft.Applied()
 	d.mu.Lock()
-	now := d.cfg.Clock()
+	now, wall := d.cfg.Clock(), d.cfg.Wall()
 	h := d.core.compose(now, node, leader, term, applied, ask)
 	d.mu.Unlock()
-	h.Time = d.time.tell(now)
+	h.Time, h.Wall = d.time.tell(now), wall
+	if h.Time == 0 {
+		h.Guess = d.time.at(now)
+	}
 	d.cfg.Network.SendHeartbeat(node, h.encode())
 }
 

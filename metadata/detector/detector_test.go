@@ -240,7 +240,7 @@ func TestRestartRemembersNothing(t *testing.T) {
 // SIGSTOP: a node that did not run for ten seconds wakes up without leases, blames nobody, and learns that it was replaced.
 func TestFrozenLeader(t *testing.T) {
 	simulate(t, abc, func(t *testing.T, w *world) {
-		now := clock()
+		now := bootTime()
 		c := newCore("a", 1, DefaultTiming(), now)
 		c.setNode(now, &state.Node{Name: "b", Incarnation: 1, Status: state.NodeRunning})
 		h := c.compose(now, "b", "a", 1, 1, false)

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/vmihailenco/msgpack/v5"
+
+	"warren/metadata/clock"
 )
 
 // maxHeartbeat bounds what is decoded.
@@ -29,7 +31,11 @@ type heartbeat struct {
 	// Over: the sender knows that all its incarnations up to this one have ended, since it holds the data directory that they held.
 	Over uint64 `msgpack:"v,omitempty"`
 	// Time is the sender's reading of the cluster's time; 0: it has none yet, or is of a version that does not say.
-	Time int64 `msgpack:"s,omitempty"`
+	Time clock.Even `msgpack:"s,omitempty"`
+	// Guess stands in for Time until the sender has one, and Wall is what its clock shows. Versions before 0.6 skip both. They wait for
+	// no feature flag, since they are needed before the metadata are known.
+	Guess clock.Even `msgpack:"b,omitempty"`
+	Wall  clock.Real `msgpack:"c,omitempty"`
 	// Grant and Interval are the sender's Timing in milliseconds; 0: it is of a version that does not say.
 	Grant    int64 `msgpack:"g,omitempty"`
 	Interval int64 `msgpack:"n,omitempty"`

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"warren/metadata/clock"
 	"warren/metadata/state"
 )
 
@@ -60,7 +61,7 @@ func newWorld(t *testing.T, names ...string) *world {
 	return w
 }
 
-func clock() time.Duration { return time.Since(time.Time{}.AddDate(1999, 0, 0)) }
+func bootTime() time.Duration { return time.Since(time.Time{}.AddDate(1999, 0, 0)) }
 
 // start starts a node on the disk of the incarnation before.
 func (w *world) start(name string, incarnation uint64) { w.startOn(name, incarnation, incarnation-1) }
@@ -69,7 +70,9 @@ func (w *world) start(name string, incarnation uint64) { w.startOn(name, incarna
 func (w *world) startOn(name string, incarnation, before uint64) {
 	ctx, cancel := context.WithCancel(context.Background())
 	n := &simNode{w: w, name: name, cancel: cancel, done: make(chan struct{})}
-	n.d = New(Config{Self: name, Incarnation: incarnation, Before: before, Clock: clock, Time: time.Now().Add(w.skew).UnixMilli(), Network: n, Raft: n, Events: n, Disk: n, Links: n})
+	skew := w.skew
+	wall := func() clock.Real { return clock.RealOf(time.Now().Add(skew)) }
+	n.d = New(Config{Self: name, Incarnation: incarnation, Before: before, Clock: bootTime, Wall: wall, Network: n, Raft: n, Events: n, Disk: n, Links: n})
 	n.d.SetFlags(Flags{Links: true, Reports: true})
 	w.mu.Lock()
 	w.nodes[name] = n

@@ -11,6 +11,8 @@ func (d *Detector) tick() {
 	now := d.cfg.Clock()
 	d.noteTick(now)
 	g, seen := d.group(), d.observe()
+	d.guessTime()
+	d.compareClocks(g)
 
 	d.mu.Lock()
 	c := d.core

@@ -2,14 +2,17 @@ package detector
 
 import (
 	"context"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"warren/metadata/clock"
 )
 
 // What expires (messages, unused queues) has to live as long on one node as on another, whatever their clocks show: a master may move at
-// any moment, and a clock that is set must not end what is alive. So the nodes of a cluster share a time. It begins as the clock of the
-// first leader, goes on by each node's count of elapsed time, and is what the leader says: its heartbeats carry it, and one that takes
+// any moment, and a clock that is set must not end what is alive. So the nodes of a cluster share a time. It begins by the voters'
+// clocks, goes on by each node's count of elapsed time, and is what the leader says: its heartbeats carry it, and one that takes
 // over goes on from what it was. A node that starts has only its clock, which may be wrong: it tells nobody a time until it has the cluster's.
 
 const (
@@ -19,6 +22,8 @@ const (
 	timeSamples = 10
 	// timeWait is for how long a node that starts waits for the leader's time, and so the longest delay that it reckons with.
 	timeWait = 3 * time.Second
+	// guessDelay is how far the guesses of others may seem to be behind because they were under way.
+	guessDelay = 1500 * time.Millisecond
 )
 
 // sharedTime is this node's reading of the cluster's time. Readers need no lock.
@@ -34,20 +39,52 @@ type sharedTime struct {
 	behind []int64       // by how much the leader's time seemed to be behind, newest last
 }
 
-// at is the time in Unix milliseconds when the local count is at now.
-func (t *sharedTime) at(now time.Duration) int64 { return now.Milliseconds() + t.ahead.Load() }
+// at is the time when the local count is at now.
+func (t *sharedTime) at(now time.Duration) clock.Even {
+	return clock.Even(now.Milliseconds() + t.ahead.Load())
+}
+
+// guess sets the time as long as nothing runs by it.
+func (t *sharedTime) guess(now time.Duration, to clock.Even) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.has.Load() && !t.known.Load() {
+		t.ahead.Add(to.Sub(t.at(now)))
+	}
+}
+
+// guessTime counts the time since the node ran last by its clock, which may be set while the node waits for the others.
+func (d *Detector) guessTime() {
+	byClock := clock.Even(d.cfg.Wall()).Add(d.cfg.TimeAhead)
+	d.time.guess(d.cfg.Clock(), max(byClock, d.cfg.TimeReached))
+}
+
+// medianGuess is the median of the voters' guesses. Of two middle ones it is the earlier, by which no message expires early.
+func (c *core) medianGuess(now time.Duration, voters []string, own clock.Even) clock.Even {
+	ahead := []int64{0}
+	for _, voter := range voters {
+		if p := c.peers[voter]; voter != c.self && p != nil && p.last.Guess != 0 {
+			ahead = append(ahead, p.last.Guess.Sub(own)+(now-p.lastAt).Milliseconds())
+		}
+	}
+	median := clock.Median(ahead, math.MinInt64)
+	if median < 0 && median >= -guessDelay.Milliseconds() {
+		return own
+	}
+	return own.Add(median)
+}
 
 // tell is the time for a heartbeat; 0 if this node has only its clock.
-func (t *sharedTime) tell(now time.Duration) int64 {
+func (t *sharedTime) tell(now time.Duration) clock.Even {
 	if !t.has.Load() {
 		return 0
 	}
 	return t.at(now)
 }
 
-// lead says whether this node, which leads, has the cluster's time. Its clock becomes that time if no voter has one to tell: when all
+// lead says whether this node, which leads, has the cluster's time. The guess becomes that time if no voter has one to tell: when all
 // were heard, or after timeout. So long it also waits for a prompt heartbeat.
-func (t *sharedTime) lead(now, timeout time.Duration, allHeard bool) bool {
+func (t *sharedTime) lead(now, timeout time.Duration, allHeard bool, guess clock.Even) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.led == 0 {
@@ -56,6 +93,9 @@ func (t *sharedTime) lead(now, timeout time.Duration, allHeard bool) bool {
 	if (t.doubt || !t.has.Load() && !allHeard) && now-t.led < timeout {
 		return false
 	}
+	if !t.has.Load() && !t.known.Load() {
+		t.ahead.Add(guess.Sub(t.at(now)))
+	}
 	t.has.Store(true)
 	t.known.Store(true)
 	return true
@@ -63,7 +103,7 @@ func (t *sharedTime) lead(now, timeout time.Duration, allHeard bool) bool {
 
 // hear takes the time that a heartbeat carries: any node's during the start, then the leader's. What it says was true when it was sent, so
 // this node's time is behind by at least the difference, and ahead by at most it. prompt: it was sent within timeTolerance.
-func (t *sharedTime) hear(now time.Duration, theirs int64, leader, prompt bool) {
+func (t *sharedTime) hear(now time.Duration, theirs clock.Even, leader, prompt bool) {
 	if leader && (prompt || theirs == 0) { // an earlier version tells no time
 		defer t.known.Store(true)
 	}
@@ -72,7 +112,7 @@ func (t *sharedTime) hear(now time.Duration, theirs int64, leader, prompt bool) 
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	ahead, doubted := theirs-t.at(now), t.doubt
+	ahead, doubted := theirs.Sub(t.at(now)), t.doubt
 	t.doubt = !prompt && (doubted || !t.has.Load())
 	switch {
 	case !t.has.Load():
@@ -99,8 +139,8 @@ func (t *sharedTime) hear(now time.Duration, theirs int64, leader, prompt bool) 
 
 // mayBeLate reports whether a heartbeat that was under way for at most transit could seem to be behind for that reason alone. It must not
 // set the time back, nor the clock of a node that starts: the next prompt one would set it forward again, and messages would expire early.
-func (t *sharedTime) mayBeLate(now time.Duration, theirs int64, transit time.Duration) bool {
-	behind := t.at(now) - theirs
+func (t *sharedTime) mayBeLate(now time.Duration, theirs clock.Even, transit time.Duration) bool {
+	behind := t.at(now).Sub(theirs)
 	return behind > timeTolerance.Milliseconds() && behind <= transit.Milliseconds()+1
 }
 
@@ -119,25 +159,31 @@ func (t *sharedTime) passOver(now, interval time.Duration) (ask bool) {
 
 // leadTime says whether this node, which leads, has the cluster's time.
 func (d *Detector) leadTime() bool {
-	allHeard := true
+	now, allHeard := d.cfg.Clock(), true
+	guess := d.time.at(now)
 	if !d.time.has.Load() {
 		voters := d.cfg.Raft.Voters()
 		d.mu.RLock()
 		allHeard = d.core.heardAll(voters)
+		guess = max(d.core.medianGuess(now, voters, guess), d.cfg.TimeReached)
 		d.mu.RUnlock()
 	}
-	return d.time.lead(d.cfg.Clock(), d.voterWait(), allHeard)
+	return d.time.lead(now, d.voterWait(), allHeard, guess)
 }
 
 // voterWait is for how long a leader without the cluster's time waits for silent voters.
 func (d *Detector) voterWait() time.Duration { return 2 * d.cfg.Timing.Interval }
 
-// Time is the time that all nodes of the cluster share, in Unix milliseconds. It flows evenly: clocks that are set do not move it.
-func (d *Detector) Time() int64 { return d.time.at(d.cfg.Clock()) }
+// Time is the time that all nodes of the cluster share. It flows evenly: clocks that are set do not move it.
+func (d *Detector) Time() clock.Even { return d.time.at(d.cfg.Clock()) }
+
+// SharedTime is Time, and 0 while that is only this node's guess.
+func (d *Detector) SharedTime() clock.Even { return d.time.tell(d.cfg.Clock()) }
 
 // LearnTime waits until Time is the cluster's: until this node leads, or the leader has answered promptly. It gives up when ctx ends,
 // and after three seconds or six heartbeats. A node calls it before its queues run, since their messages would expire by its own clock.
 func (d *Detector) LearnTime(ctx context.Context) {
+	defer func() { d.compareClocks(d.group()) }()
 	late := time.NewTimer(max(timeWait, 3*d.voterWait()))
 	defer late.Stop()
 	again := time.NewTicker(d.cfg.Timing.Interval)

@@ -3,15 +3,17 @@ package detector
 import (
 	"testing"
 	"time"
+
+	"warren/metadata/clock"
 )
 
 // The nodes share a time whatever their clocks say, and a new leader goes on with it.
 func TestTimeIsShared(t *testing.T) {
 	simulate(t, abc, func(t *testing.T, w *world) {
-		reading := func(name string) int64 { return w.node(name).d.Time() }
+		reading := func(name string) clock.Even { return w.node(name).d.Time() }
 		near := func(what, a, b string) {
 			t.Helper()
-			if d := reading(a) - reading(b); max(d, -d) > 2*timeTolerance.Milliseconds() {
+			if d := reading(a).Sub(reading(b)); max(d, -d) > 2*timeTolerance.Milliseconds() {
 				t.Errorf("%s: %s and %s are %d ms apart", what, a, b, d)
 			}
 		}
@@ -34,7 +36,7 @@ func TestTimeIsShared(t *testing.T) {
 		w.with(func() { w.leader, w.term = "b", 2 })
 		time.Sleep(10 * time.Second)
 		near("under another leader", "a", "b")
-		if passed := time.Duration(reading("c")-began) * time.Millisecond; passed > 12*time.Second || passed < 10*time.Second {
+		if passed := time.Duration(reading("c").Sub(began)) * time.Millisecond; passed > 12*time.Second || passed < 10*time.Second {
 			t.Errorf("%v passed in 11 s", passed)
 		}
 	})
@@ -47,8 +49,8 @@ func TestLateHeartbeatsDoNotCount(t *testing.T) {
 	s.hear(now, 1_000_000, true, false)
 	for _, c := range []struct {
 		after  time.Duration
-		theirs int64
-		want   int64
+		theirs clock.Even
+		want   clock.Even
 	}{
 		{time.Second, 1_001_000, 1_001_000},
 		{time.Second, 1_000_000, 1_002_000}, // two seconds late
@@ -64,7 +66,7 @@ func TestLateHeartbeatsDoNotCount(t *testing.T) {
 	}
 	for i := range timeSamples {
 		now += time.Second
-		s.hear(now, s.at(now)-5000-int64(i%3)*100, true, false)
+		s.hear(now, s.at(now)-5000-clock.Even(i%3)*100, true, false)
 	}
 	if got := s.at(now); got != 1_006_000+10_000-5000 {
 		t.Errorf("after %d heartbeats that are five seconds behind: %d", timeSamples, got)
@@ -83,7 +85,7 @@ func TestLateHeartbeatIsMadeUpFor(t *testing.T) {
 
 func TestFormerLeaderKeepsItsTime(t *testing.T) {
 	var shared sharedTime
-	shared.lead(time.Second, time.Second, true)
+	shared.lead(time.Second, time.Second, true, shared.at(time.Second))
 	shared.hear(5*time.Second, 3000, true, false)
 	if shared.at(5*time.Second) != 5000 {
 		t.Error("one late heartbeat has set the time back")
@@ -103,7 +105,7 @@ func TestRestartedLeaderTakesTheTime(t *testing.T) {
 				w.node("a").d.LearnTime(t.Context())
 				for range 100 {
 					for _, name := range abc {
-						if off := time.Since(time.UnixMilli(w.node(name).d.Time())); off.Abs() > timeTolerance {
+						if off := time.Since(clock.Real(w.node(name).d.Time()).Time()); off.Abs() > timeTolerance {
 							t.Fatalf("a clock wrong by %v, %v without the others: the time of %s is off by %v", wrong, unheard, name, off)
 						}
 					}
@@ -125,7 +127,7 @@ func TestTimeBeginsAgainWithoutANode(t *testing.T) {
 		w.start("b", 2)
 		began := time.Now()
 		w.node("b").d.LearnTime(t.Context())
-		if off := time.Since(time.UnixMilli(w.node("b").d.Time())); off.Abs() > timeTolerance || time.Since(began) >= timeWait {
+		if off := time.Since(clock.Real(w.node("b").d.Time()).Time()); off.Abs() > timeTolerance || time.Since(began) >= timeWait {
 			t.Errorf("the time is off by %v after %v", off, time.Since(began))
 		}
 	})
@@ -153,7 +155,7 @@ func TestStartWaitsForAPromptAnswer(t *testing.T) {
 		w.node("b").d.HandleHeartbeat("a", held)
 		time.AfterFunc(100*time.Millisecond, func() { w.isolate("b", false) })
 		w.node("b").d.LearnTime(t.Context())
-		if off := time.Since(time.UnixMilli(w.node("b").d.Time())); off.Abs() > timeTolerance {
+		if off := time.Since(clock.Real(w.node("b").d.Time()).Time()); off.Abs() > timeTolerance {
 			t.Errorf("the time is off by %v", off)
 		}
 	})
@@ -165,14 +167,14 @@ func TestSlowLineDoesNotSetTheTimeBack(t *testing.T) {
 		time.Sleep(time.Second)
 		w.with(func() { w.delay = 300 * time.Millisecond })
 		time.Sleep(30 * time.Second)
-		if behind := w.node("a").d.Time() - w.node("b").d.Time(); behind > 5 {
+		if behind := w.node("a").d.Time().Sub(w.node("b").d.Time()); behind > 5 {
 			t.Errorf("a follower's time is %d ms behind", behind)
 		}
 		w.with(func() { w.delay = 0 })
 		time.Sleep(time.Second)
 		w.node("b").d.time.ahead.Add(250) // as a fast quartz does in some hours
 		time.Sleep(30 * time.Second)
-		if ahead := w.node("b").d.Time() - w.node("a").d.Time(); ahead > 5 {
+		if ahead := w.node("b").d.Time().Sub(w.node("a").d.Time()); ahead > 5 {
 			t.Errorf("a follower's time stays %d ms ahead", ahead)
 		}
 	})
@@ -182,10 +184,10 @@ func TestSlowLineDoesNotSetTheTimeBack(t *testing.T) {
 func TestNewLeaderMakesUpForLateHeartbeats(t *testing.T) {
 	var shared sharedTime
 	shared.hear(4*time.Second, 1000, false, false)
-	if shared.lead(4*time.Second, time.Second, true) {
+	if shared.lead(4*time.Second, time.Second, true, shared.at(4*time.Second)) {
 		t.Error("it does not wait for a prompt heartbeat")
 	}
-	if !shared.lead(5*time.Second, time.Second, true) {
+	if !shared.lead(5*time.Second, time.Second, true, shared.at(5*time.Second)) {
 		t.Error("it waits for longer than its patience")
 	}
 	shared.hear(6*time.Second, 6000, false, true)
@@ -214,7 +216,7 @@ func TestStartTellsDelayFromAFastClock(t *testing.T) {
 				w.with(func() { w.delay = 0 })
 				for range 100 {
 					for _, name := range abc {
-						if off := time.Since(time.UnixMilli(w.node(name).d.Time())); off.Abs() > 10*time.Millisecond {
+						if off := time.Since(clock.Real(w.node(name).d.Time()).Time()); off.Abs() > 10*time.Millisecond {
 							t.Fatalf("%v start with %+v: the time of %s is off by %v", starts, c, name, off)
 						}
 					}

@@ -102,7 +102,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 	f.changed.Add(int64(len(changes)))
 	if len(changes) > 0 {
 		for _, fn := range f.subs {
-			fn(l.Index, l.AppendedAt, changes)
+			fn(l.Index, instantOf(l), changes)
 		}
 	}
 	f.progress.advance(l.Index)

@@ -204,7 +204,7 @@ func (s *Store) commit(ctx context.Context, cmd state.Command, req state.Request
 			resume := s.withdraw(cmd)
 			defer resume()
 		}
-		f = s.raft.Apply(data, enqueueTimeout)
+		f = s.raft.ApplyLog(raft.Log{Data: data, Extensions: s.instant()}, enqueueTimeout)
 		_ = f.Error() // await reads it again; no promise is given until it is known, even if ctx ends
 		return f
 	})

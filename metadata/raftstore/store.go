@@ -87,6 +87,8 @@ type Config struct {
 	Logger *slog.Logger
 	// Clock is positive, and should run on while the machine sleeps. Default: Go's monotonic clock.
 	Clock func() time.Duration
+	// RealTime dates the entries that this node appends. May be nil.
+	RealTime func() time.Time
 	// RoundTrip is the measured round trip to a node. Default: 0.
 	RoundTrip func(node string) time.Duration
 	// Committed, if not nil, is told how long each proposal of this node took until it was applied here.

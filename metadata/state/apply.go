@@ -139,6 +139,8 @@ func (s *State) executeTopology(index uint64, cmd Command) Result {
 		return s.setArguments(index, c)
 	case *SetTracing:
 		return s.setTracing(c)
+	case *BeginEra:
+		return s.beginEra(index, c)
 	case *PauseQueue:
 		return s.pauseQueue(c)
 	case *Protect:

@@ -41,6 +41,8 @@ const (
 	FeaturesChanged
 	// SubscriptionRemoved: Binding was that of MQTT clients, who have not asked for its removal.
 	SubscriptionRemoved
+	// CalendarChanged: another era has begun.
+	CalendarChanged
 )
 
 // Change tells the node what a command changed, so that it can reconcile. The records are immutable.

@@ -38,6 +38,7 @@ var laterFields = map[string]bool{
 
 // laterCommands have a file of their own, so that the file of a release never changes.
 var laterCommands = map[string]string{
+	"*state.BeginEra":      "commands-warren_0_6.txt",
 	"*state.CountLateEnd":  "commands-warren_0_5.txt",
 	"*state.ClaimSalvage":  "commands-warren_0_5.txt",
 	"*state.MendSession":   "commands-warren_0_5.txt",

@@ -66,6 +66,8 @@ func FeatureOf(cmd Command) string {
 		return FeatureBatches
 	case n == numCountLateEnd, n == numClaimSalvage, n == numMendSession, n == numNoteSource, n == numSwapSeal, n == numPauseQueue:
 		return FeatureRelease5
+	case n == numBeginEra:
+		return FeatureRelease6
 	case n == numSetZone:
 		return FeatureZones
 	case n == numMoveMirror:

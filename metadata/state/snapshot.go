@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/vmihailenco/msgpack/v5"
+
+	"warren/metadata/clock"
 )
 
 // A snapshot is one version byte and a msgpack map of sorted lists: the same state gives the same bytes on every node.
@@ -38,6 +40,7 @@ type snapshot struct {
 	Forgotten   uint64             `msgpack:"forgotten,omitempty"`
 	Replays     []*replay          `msgpack:"replays,omitempty"`
 	Expired     []uint64           `msgpack:"expired,omitempty"`
+	Calendar    clock.Calendar     `msgpack:"calendar,omitempty"`
 }
 
 // Image is the content of a state at one index. Taking it is cheap (the records are shared), and it may be encoded while
@@ -52,6 +55,7 @@ func (s *State) Image() *Image {
 		Queues: largeAll(&s.queues), Topics: tableAll(&s.topics), VhostLimits: tableAll(&s.vhostLimits), UserLimits: tableAll(&s.userLimits),
 		Globals: tableAll(&s.globals), Parameters: tableAll(&s.parameters), Features: s.Features(), LastQueue: s.lastQueue, Forgotten: s.forgotten}}
 	im.snap.Replays, im.snap.Expired = tableAll(&s.replays), s.ExpiredQueues()
+	im.snap.Calendar = s.calendar
 	for _, se := range s.sessions.vals {
 		c := *se
 		c.Done = append([]answer(nil), se.Done...)
@@ -147,7 +151,7 @@ func (snap *snapshot) state() *State {
 
 func (s *State) loadOperators(snap *snapshot) {
 	s.features, s.lastQueue, s.forgotten = snap.Features, snap.LastQueue, snap.Forgotten
-	s.expired = slices.Clip(snap.Expired)
+	s.expired, s.calendar = slices.Clip(snap.Expired), snap.Calendar
 	for _, p := range snap.Topics {
 		tablePut(&s.topics, key(p.Vhost, p.User, p.Exchange), p)
 	}

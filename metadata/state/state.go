@@ -1,6 +1,10 @@
 package state
 
-import "slices"
+import (
+	"slices"
+
+	"warren/metadata/clock"
+)
 
 // State is the replicated metadata of a cluster. See the package documentation for who may call what when.
 type State struct {
@@ -27,6 +31,7 @@ type State struct {
 	lastQueue   uint64                    // newest queue ID that is not the index of its command (Import)
 	forgotten   uint64                    // see ForgottenIncarnation
 	expired     []uint64                  // see ExpiredQueues
+	calendar    clock.Calendar
 
 	// Derived, not in snapshots.
 	bindingsTo largeTable[string, *Binding] // vhost, kind, destination, then as above

@@ -205,6 +205,15 @@ groups:
           todo: Check the network for lost packets and its bandwidth, unless "warren doctor" blames the processor of one of the two.
           runbook_url: docs/troubleshooting.md#link_slow
 
+      - alert: WarrenClockWrong
+        expr: warren_clock_offset_seconds > 2 or warren_clock_offset_seconds < -2
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} is off by {{ $value | humanizeDuration }}"
+          todo: Run NTP on all hosts. Set the clock while its node runs.
+          runbook_url: docs/troubleshooting.md#clock_wrong
+
       - alert: WarrenProcessorThrottled
         expr: rate(warren_cpu_throttled_seconds_total[3m]) > 0.25
         for: 5m

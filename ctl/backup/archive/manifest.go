@@ -28,6 +28,8 @@ type Backup struct {
 	FromData    bool      `json:"from_data,omitempty"`
 	Finished    time.Time `json:"finished"`
 	VHosts      []string  `json:"vhosts,omitempty"` // sorted; empty: all
+	// Clocks is nil if the tool or the cluster was older than version 0.6.
+	Clocks *Clocks `json:"clocks,omitempty"`
 	// Index is the highest ID that the metadata of a backup from data directories can have given to a queue.
 	Index uint64 `json:"index,omitempty"`
 	// Missing are the queues whose messages are not in the backup, or not all of them.
@@ -155,6 +157,8 @@ type Queue struct {
 	Left uint64 `json:"left,omitempty"`
 	// MaxBytes is its max-length-bytes.
 	MaxBytes *int64 `json:"max_bytes,omitempty"`
+	// MaxAge is its max-age in milliseconds.
+	MaxAge *int64 `json:"max_age,omitempty"`
 	// Next is the position that the queue's next message was to get.
 	Next   uint64  `json:"next"`
 	Blocks []Block `json:"blocks,omitempty"` // in the order of the queue

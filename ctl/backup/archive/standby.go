@@ -58,10 +58,10 @@ func (d *Dir) WriteStandby(record []byte, urgent bool) error {
 // SameAs reports whether two backups differ only in when they were made.
 func (b *Backup) SameAs(other *Backup) bool {
 	twin := *b
-	twin.ID, twin.Finished, twin.Verified = other.ID, other.Finished, other.Verified
+	twin.ID, twin.Finished, twin.Verified, twin.Clocks = other.ID, other.Finished, other.Verified, other.Clocks
 	one, err := json.Marshal(twin)
 	two, otherErr := json.Marshal(other)
-	return err == nil && otherErr == nil && bytes.Equal(one, two)
+	return err == nil && otherErr == nil && bytes.Equal(one, two) && b.Clocks.agree(other.Clocks)
 }
 
 // Outdates is the size of the blocks that an earlier backup, which may be nil, has written, and that b does without.

@@ -22,17 +22,36 @@ type converter struct {
 	lost  []string
 }
 
-// FromDefinitions makes a catalog of the JSON definitions of a backup that has none. lost names the definitions that
-// cannot be read. clusterName is in the names of the queues that shovels and links have at other brokers.
-func FromDefinitions(all []admin.Definition, clusterName string) (objects []Object, lost []string, _ error) {
+func newConverter(clusterName string) (*converter, error) {
 	c := &converter{trial: state.NewTrial(state.New().Image()), node: declare.Node{Name: "rabbit@backup"}}
 	for _, cmd := range []state.Command{
 		&state.InitCluster{ID: "backup", Name: clusterName, Features: state.SupportedFeatures(), Default: &state.InitialData{None: true}},
 		&state.NodeUp{Node: c.node.Name, Incarnation: 1, Versions: state.Versions{Features: state.SupportedFeatures()}},
 	} {
 		if _, err := c.trial.Do(cmd); err != nil {
-			return nil, nil, fmt.Errorf("convert the definitions: %w", err)
+			return nil, fmt.Errorf("convert the definitions: %w", err)
 		}
+	}
+	return c, nil
+}
+
+// Declared returns the queues of a catalog under their policies, as a single node would have them.
+func Declared(objects []Object) ([]*state.Queue, error) {
+	c, err := newConverter("backup")
+	if err != nil {
+		return nil, err
+	}
+	checked := check.Restore(Named(objects), c.trial.State().Image(), state.Quotas{}, check.Options{Node: c.node})
+	err = c.do(checked.Commands...)
+	return c.trial.State().Queues(), err
+}
+
+// FromDefinitions makes a catalog of the JSON definitions of a backup that has none. lost names the definitions that
+// cannot be read. clusterName is in the names of the queues that shovels and links have at other brokers.
+func FromDefinitions(all []admin.Definition, clusterName string) (objects []Object, lost []string, _ error) {
+	c, err := newConverter(clusterName)
+	if err != nil {
+		return nil, nil, err
 	}
 	var first, topology, last []admin.Definition
 	for _, d := range all {
@@ -52,7 +71,7 @@ func FromDefinitions(all []admin.Definition, clusterName string) (objects []Obje
 		}
 	}
 	c.importAll(last)
-	objects, err := (&exporter{s: c.trial.State(), fromJSON: true}).all()
+	objects, err = (&exporter{s: c.trial.State(), fromJSON: true}).all()
 	return objects, c.lost, err
 }
 

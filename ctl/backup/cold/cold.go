@@ -81,6 +81,7 @@ func Create(ctx context.Context, dir *archive.Dir, o Options) (_ *backup.Created
 	if out.ID, err = dir.NewID(time.Now()); err != nil {
 		return nil, err
 	}
+	out.Clocks = clocksOf(nodes)
 	w := dir.NewWriter(out.ID, out.Cluster)
 	err = copyQueues(ctx, w, nodes, out, o.Progress)
 	written, closing := w.Close()
@@ -152,7 +153,7 @@ func copyQueues(ctx context.Context, w *archive.Writer, nodes []*dataDir, out *b
 	for i, record := range queues {
 		q := archive.Queue{
 			Name: archive.Name{VHost: record.VHost, Name: record.Name}, Type: record.Type, ID: record.ID, Moves: record.Moves,
-			LossEpoch: record.LossEpoch,
+			LossEpoch: record.LossEpoch, MaxAge: record.MaxAge,
 		}
 		lacks, err := copyQueue(ctx, w, proof, &q)
 		if err != nil {

@@ -43,7 +43,7 @@ func (r *Recorder) notePause(was bool) (paused bool) {
 	if paused == was {
 		return paused
 	}
-	e := history.Event{Time: history.Now(), Kind: history.Pause, Node: r.cfg.Node}
+	e := history.Event{Time: r.n.Now().UnixMilli(), Kind: history.Pause, Node: r.cfg.Node}
 	e.Reason, e.Text = history.Ends, r.cfg.Node+" is not paused any more"
 	if paused {
 		e.Reason, e.Text = history.Begins, fmt.Sprintf("%s paused, and served no clients: %s", r.cfg.Node, why)
@@ -66,7 +66,7 @@ type bridgeState struct {
 // noteBridges returns the new states. A failure ends only where the shovel or link is seen to run, which may be on
 // another node than the one where it began.
 func (r *Recorder) noteBridges(before map[bridgeName]bridgeState) map[bridgeName]bridgeState {
-	now, states := history.Now(), map[bridgeName]bridgeState{}
+	now, states := r.n.Now().UnixMilli(), map[bridgeName]bridgeState{}
 	note := func(vhost, subject, status, failure string, defined func(*state.State) bool) {
 		name := bridgeName{vhost, subject}
 		s, known := before[name]
@@ -116,7 +116,7 @@ func (r *Recorder) noteBridges(before map[bridgeName]bridgeState) map[bridgeName
 // while its failure lasts, since it may be deleted before it has run anywhere.
 func (r *Recorder) noteDeletion(name bridgeName, s bridgeState, states map[bridgeName]bridgeState) {
 	e := history.Event{
-		Time: history.Now(), Kind: history.Bridge, Node: r.cfg.Node, VHost: name.vhost, Subject: name.subject,
+		Time: r.n.Now().UnixMilli(), Kind: history.Bridge, Node: r.cfg.Node, VHost: name.vhost, Subject: name.subject,
 		Reason: history.Ends, Text: name.subject + " was deleted",
 	}
 	defined := false

@@ -43,13 +43,13 @@ func (r *Recorder) followExpiries() {
 			}
 		}
 		logged = expired
-		noteExpiries(r.past.Events, r.cfg.Node, expired)
+		noteExpiries(r.past.Events, r.cfg.Node, expired, r.n.Now())
 	}
 }
 
 // noteExpiries goes by what the history has, since an expiry may have begun before the node's start.
-func noteExpiries(events *history.Log, node string, expired map[string]bool) {
-	e := history.Event{Time: history.Now(), Kind: history.Certificate, Node: node}
+func noteExpiries(events *history.Log, node string, expired map[string]bool, now time.Time) {
+	e := history.Event{Time: now.UnixMilli(), Kind: history.Certificate, Node: node}
 	for e.Subject = range expired {
 		if !events.Lasts(e) {
 			e.Reason, e.Text = history.Begins, e.Subject+" has expired"

@@ -17,9 +17,14 @@ func (r *Recorder) Observe(index uint64, at time.Time, changes []state.Change) {
 		return
 	}
 	r.past.Events.Add(history.Of(index, at.UnixMilli(), changes)...)
-	if !at.Before(r.began) { // not found in the log after a start
+	if r.isNews(at) {
 		r.tally.Apply(r.cfg.Node, changes)
 	}
+}
+
+// isNews tells a change from one that the node has found in its log after its start.
+func (r *Recorder) isNews(at time.Time) bool {
+	return r.attached.Load() && !at.Before(r.n.RealTime(r.began).Truncate(time.Millisecond))
 }
 
 // Add notes what an operator has done through this node.

@@ -4,6 +4,7 @@ package recorder
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"warren/ctl/admin"
@@ -20,6 +21,8 @@ type Recorder struct {
 	cfg  launch.Config
 	n    *broker.Node
 	from Sources
+	// attached is for Observe, which may be called while those two are set.
+	attached atomic.Bool
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -50,7 +53,10 @@ func New(cfg launch.Config) *Recorder {
 }
 
 // Attach gives the Recorder its node.
-func (r *Recorder) Attach(n *broker.Node, from Sources) { r.n, r.from = n, from }
+func (r *Recorder) Attach(n *broker.Node, from Sources) {
+	r.n, r.from = n, from
+	r.attached.Store(true)
+}
 
 // Start records until Close.
 func (r *Recorder) Start() {

@@ -115,19 +115,20 @@ func (r *Recorder) readSeries(queries []admin.SeriesQuery, read seriesReader) ([
 		return nil, admin.Errorf(admin.CodeBadRequest, "%d samples requested; the limit is %d", total, seriesLimit)
 	}
 	// The nodes sample by the cluster's time, so that their samples add up whatever their clocks say.
-	now := r.n.Time()
-	ahead := time.Since(time.UnixMilli(now)).Round(2 * series.Tiers()[0].Step)
+	calendar := r.n.Calendar().Rounded(2 * series.Tiers()[0].Step)
+	now := calendar.Read(r.n.Time())
+	began := calendar.Real(now.Even.Add(-time.Since(r.began).Milliseconds()))
 	out := make([]admin.FigureSeries, len(queries))
 	for i, q := range queries {
 		keys := make([]series.Key, len(q.Names))
 		for i, name := range q.Names {
 			keys[i] = series.Key{Kind: q.Kind, VHost: q.VHost, Name: name}
 		}
-		span := series.Range{Now: now + ahead.Milliseconds(), Age: q.Age, Step: q.Step, Ahead: ahead}
+		span := series.Range{Now: int64(now.Real), Age: q.Age, Step: q.Step, Calendar: calendar, Began: int64(began)}
 		out[i] = admin.FigureSeries{Columns: seriesColumns(q.Kind), Until: span.Newest()}
 		out[i].Samples = read(r.storeOf(q.Kind), span, q.Kind, keys)
 		if q.Kind == admin.SeriesQueue {
-			addAges(&out[i], ahead)
+			addAges(&out[i], calendar)
 		}
 	}
 	return out, nil
@@ -137,7 +138,7 @@ func (r *Recorder) readSeries(queries []admin.SeriesQuery, read seriesReader) ([
 func (r *Recorder) awaitRound(delay time.Duration) bool {
 	step := series.Tiers()[0].Step.Milliseconds()
 	select {
-	case <-time.After(time.Duration(step-(r.n.Time()-delay.Milliseconds())%step) * time.Millisecond):
+	case <-time.After(time.Duration(step-int64(r.n.Time().Add(-delay.Milliseconds()))%step) * time.Millisecond):
 		return true
 	case <-r.ctx.Done():
 		return false
@@ -154,7 +155,7 @@ func (r *Recorder) recordSeries() {
 		if !r.n.CaughtUp() { // it does not know the cluster's time yet
 			continue
 		}
-		now := r.n.Time()
+		now := int64(r.n.Time())
 		r.recordNow(now, sampler)
 		r.clientSeries.Sweep(now, func(series.Key) bool { return false })
 		if time.Since(swept) >= sweepInterval {

@@ -3,12 +3,12 @@ package recorder
 import (
 	"maps"
 	"slices"
-	"time"
 
 	"warren/ctl/admin"
 	"warren/ctl/series"
 	"warren/dataplane/ages"
 	"warren/dataplane/info"
+	"warren/metadata/clock"
 	"warren/metadata/state"
 )
 
@@ -98,16 +98,16 @@ const arrivalColumn = 2 + int(info.Deeds)
 
 func queueSample(f *info.Figures) []int64 {
 	levels := []int64{int64(f.MessagesReady), int64(f.MessagesUnacknowledged)}
-	return sampleOf(levels, f.MessageStats, f.OldestArrival/1000, int64(f.MessagesDelayed))
+	return sampleOf(levels, f.MessageStats, int64(f.OldestArrival)/1000, int64(f.MessagesDelayed))
 }
 
-// addAges turns the arrivals in a queue's samples into ages. ahead is that of series.Range.
-func addAges(s *admin.FigureSeries, ahead time.Duration) {
+// addAges turns the arrivals in a queue's samples into ages.
+func addAges(s *admin.FigureSeries, calendar clock.Calendar) {
 	for i, sample := range s.Samples {
 		figures := make([]int64, max(arrivalColumn+1, len(sample.Figures)))
 		copy(figures, sample.Figures)
 		if arrival := figures[arrivalColumn]; arrival != 0 {
-			figures[arrivalColumn] = ages.Seconds(1000*arrival, sample.Time-ahead.Milliseconds())
+			figures[arrivalColumn] = ages.Seconds(clock.Even(1000*arrival), calendar.Even(clock.Real(sample.Time)))
 		} else if figures[0]+figures[1] > 0 { // an older version has measured it
 			figures[arrivalColumn] = -1
 		}

@@ -6,6 +6,7 @@ import (
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/message"
+	"warren/metadata/clock"
 )
 
 // Type of a record. The numbers are on disk: never reuse one.
@@ -106,7 +107,7 @@ func AppendEntry(b []byte, e *backingqueue.Entry) []byte {
 		flags |= flagPersistent
 	}
 	b = append(b, flags, e.Message.Priority)
-	b = binary.AppendVarint(b, e.Message.Expiry)
+	b = binary.AppendVarint(b, int64(e.Message.Expiry))
 	b = appendString(b, e.Message.Exchange)
 	b = appendString(b, e.Message.RoutingKey)
 	return appendString(b, e.Message.Properties)
@@ -315,7 +316,7 @@ func (r *reader) entry(names *Names) (e backingqueue.Entry) {
 			names.key = string(key)
 		}
 		e.Message.Exchange, e.Message.RoutingKey = names.exchange, names.key
-		e.Message.Properties, e.Message.Priority, e.Message.Expiry = props, prio, expiry
+		e.Message.Properties, e.Message.Priority, e.Message.Expiry = props, prio, clock.Even(expiry)
 	}
 	return e
 }

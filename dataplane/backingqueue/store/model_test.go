@@ -14,6 +14,7 @@ import (
 	"warren/dataplane/backingqueue/record"
 	"warren/dataplane/message"
 	"warren/dataplane/vfs"
+	"warren/metadata/clock"
 )
 
 // pair drives the model and a store on a file system in memory with the same calls.
@@ -208,7 +209,7 @@ func (p *pair) entry(seq uint64) backingqueue.Entry {
 	e := backingqueue.Entry{Seq: seq, Ref: uint64(p.r.IntN(4)), Number: uint64(p.r.IntN(50)), Delivered: p.r.IntN(9) == 0}
 	e.Message = message.Message{
 		Exchange: "x", RoutingKey: fmt.Sprint("key", p.r.IntN(9)), Properties: []byte{1, byte(p.r.IntN(256))},
-		Body: make([]byte, size), Persistent: p.r.IntN(4) > 0, Priority: uint8(p.r.IntN(10)), Expiry: int64(p.r.IntN(3)) - 1,
+		Body: make([]byte, size), Persistent: p.r.IntN(4) > 0, Priority: uint8(p.r.IntN(10)), Expiry: clock.Even(p.r.IntN(3)) - 1,
 	}
 	for i := range e.Message.Body {
 		e.Message.Body[i] = byte(p.r.Uint32())

@@ -12,6 +12,7 @@ import (
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
+	"warren/metadata/clock"
 	"warren/metadata/state"
 )
 
@@ -194,7 +195,7 @@ func (q *Queues) assign(r *state.Queue) {
 	}
 	m := &master{self: self, q: r, process: queue.New(declare.OptionsOf(r, args))}
 	m.store = newStore(m.process, r.Epoch)
-	m.process.SetTime(time.Now().UnixMilli())
+	m.process.SetTime(clock.Exact(time.Now()).Even)
 	m.process.Configure(declare.SettingsOf(r, args).Settings)
 	q.masters[id] = m
 	q.check(m.process.SetNodes([]protocol.NodeID{{Name: Self, Incarnation: 1}}))
@@ -212,7 +213,7 @@ func (q *Queues) check(err error) {
 func (q *Queues) settle(m *master) {
 	for again := true; again; {
 		m.store.persist()
-		m.process.SetTime(time.Now().UnixMilli())
+		m.process.SetTime(clock.Exact(time.Now()).Even)
 		outs, more, err := m.process.Flush(true, func() bool { return true })
 		q.check(err)
 		for _, o := range outs {

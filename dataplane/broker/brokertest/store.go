@@ -7,6 +7,7 @@ import (
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/queue"
+	"warren/metadata/clock"
 )
 
 // store holds one queue's messages in memory (queue.Backing).
@@ -23,7 +24,7 @@ type store struct {
 	op      queue.Op
 	numbers map[backingqueue.OriginID]uint64 // the newest of each
 	returns map[uint64]int
-	dues    map[uint64]int64
+	dues    map[uint64]clock.Even
 }
 
 func newStore(e queue.Events, epoch uint64) *store {
@@ -103,17 +104,17 @@ func (s *store) SetReturns(seq uint64, count int) {
 	delete(s.dues, seq)
 }
 
-func (s *store) Due(seq uint64) int64 { return s.dues[seq] }
+func (s *store) Due(seq uint64) clock.Even { return s.dues[seq] }
 
-func (s *store) SetDue(seq uint64, due int64) {
+func (s *store) SetDue(seq uint64, due clock.Even) {
 	if s.dues == nil {
-		s.dues = map[uint64]int64{}
+		s.dues = map[uint64]clock.Even{}
 	}
 	s.dues[seq] = due
 }
 
-func (s *store) Dues() iter.Seq2[uint64, int64] {
-	maps.DeleteFunc(s.dues, func(seq uint64, _ int64) bool { _, held := s.entries[seq]; return !held })
+func (s *store) Dues() iter.Seq2[uint64, clock.Even] {
+	maps.DeleteFunc(s.dues, func(seq uint64, _ clock.Even) bool { _, held := s.entries[seq]; return !held })
 	return maps.All(s.dues)
 }
 

@@ -3,13 +3,11 @@
 package datadir
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
-	"log/slog"
 	"path/filepath"
 	"reflect"
 	"sync"
@@ -17,6 +15,7 @@ import (
 	"time"
 
 	"warren/dataplane/vfs"
+	"warren/metadata/clock"
 )
 
 // format is the version of the data directory's layout. A node refuses a directory of a newer one.
@@ -38,6 +37,8 @@ type Identity struct {
 	Cluster string `json:"cluster,omitempty"`
 	// TimeAhead is by how many milliseconds the cluster's time was ahead of this machine's clock.
 	TimeAhead int64 `json:"time_ahead,omitempty"`
+	// TimeReached is how far that time had come, so that a clock which is behind at the next start does not set it back.
+	TimeReached clock.Even `json:"time_reached,omitempty"`
 	// Joining: the node was let into a cluster by join_cluster and waits for that cluster's leader. It says so until it is up.
 	Joining bool `json:"joining,omitempty"`
 	// Identified: the cluster had enabled state.FeatureIdentity when the node was up last.
@@ -254,39 +255,6 @@ func (d *Dir) Retiring() bool { return d.Identity().Retiring }
 func (d *Dir) SetRetiring(retiring bool) error {
 	_, err := d.update(func(id *Identity) { id.Retiring = retiring })
 	return err
-}
-
-// timeStep is a change of the clock that is remembered. It is less than nodes may differ by, so that a restart adds little to that.
-const timeStep = 100 * time.Millisecond
-
-// SetTime remembers how far the cluster's time (detector.Time, Unix milliseconds) is from this machine's clock. Small changes, as they
-// happen all the time, are not written.
-func (d *Dir) SetTime(cluster int64) error {
-	ahead := cluster - d.now().UnixMilli()
-	if known := d.Identity().TimeAhead; max(ahead-known, known-ahead) < timeStep.Milliseconds() {
-		return nil
-	}
-	_, err := d.update(func(id *Identity) { id.TimeAhead = ahead })
-	return err
-}
-
-// timePoll is how often FollowTime looks at the time.
-const timePoll = time.Second
-
-// FollowTime remembers the cluster's time as SetTime does, until ctx ends.
-func (d *Dir) FollowTime(ctx context.Context, cluster func() int64, log *slog.Logger) {
-	tick := time.NewTicker(timePoll)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
-		if err := d.SetTime(cluster()); err != nil {
-			log.Warn("could not store the cluster's time; after a restart, messages may expire early or late", "error", err)
-		}
-	}
 }
 
 // Close lets others open the directory.

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"warren/dataplane/vfs"
+	"warren/metadata/clock"
 )
 
 const name = "rabbit@a"
@@ -170,7 +171,7 @@ func TestFollowTime(t *testing.T) {
 		var ahead atomic.Int64
 		go func() {
 			defer close(done)
-			d.FollowTime(ctx, func() int64 { return time.Now().UnixMilli() + ahead.Load() }, slog.New(slog.DiscardHandler))
+			d.FollowTime(ctx, func() clock.Even { return clock.Exact(time.Now()).Even.Add(ahead.Load()) }, slog.New(slog.DiscardHandler))
 		}()
 		for _, step := range []struct{ ahead, remembered int64 }{{99, 0}, {5000, 5000}, {5099, 5000}, {5100, 5100}, {-3000, -3000}} {
 			ahead.Store(step.ahead)

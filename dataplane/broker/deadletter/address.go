@@ -2,7 +2,6 @@ package deadletter
 
 import (
 	"slices"
-	"time"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/routing"
@@ -12,6 +11,7 @@ import (
 	"warren/dataplane/message"
 	"warren/dataplane/message/property"
 	"warren/dataplane/queue"
+	"warren/metadata/clock"
 	"warren/metadata/state"
 )
 
@@ -33,14 +33,14 @@ var reasons = map[queue.Reason]string{
 }
 
 // address makes the message of a letter that died at a time, and finds the queues that it goes to at present.
-func (o *Outbox) address(l *queue.Letter, died time.Time) addressed {
+func (o *Outbox) address(l *queue.Letter, died clock.Reading) addressed {
 	a := o.route(l, died)
 	// A restore counts the letter as passed on, and would not notice that a crash of the target has lost it.
 	a.message.Persistent = a.message.Persistent || l.Restored
 	return a
 }
 
-func (o *Outbox) route(l *queue.Letter, died time.Time) addressed {
+func (o *Outbox) route(l *queue.Letter, died clock.Reading) addressed {
 	q, to := o.q, o.to
 	if !to.On {
 		return undeliverable(o.losses.abandoned.miss("dead letter dropped: the queue has no dead letter exchange any more"))
@@ -57,7 +57,7 @@ func (o *Outbox) route(l *queue.Letter, died time.Time) addressed {
 	}
 	reason := reasons[l.Reason]
 	m, err := property.DeadLetter(&l.Message, property.Death{
-		Queue: q.Name, Reason: reason, Time: door.Timestamp(died.Unix()), Exchange: to.Exchange, HasKey: to.HasKey, Key: to.Key,
+		Queue: q.Name, Reason: reason, Time: door.Timestamp(died.Real.Seconds()), Exchange: to.Exchange, HasKey: to.HasKey, Key: to.Key,
 	})
 	if err != nil {
 		return undeliverable(o.losses.malformed.miss("message cannot be dead-lettered and is dropped", "reason", reason, "error", err))
@@ -143,12 +143,12 @@ func (o *Outbox) addressDue(l *queue.Letter) (a addressed) {
 }
 
 // addressReleased makes a will, or a message with QoS 2, as it was published. It is no loss if nobody has subscribed to it.
-func (o *Outbox) addressReleased(l *queue.Letter, released time.Time) (a addressed) {
+func (o *Outbox) addressReleased(l *queue.Letter, released clock.Reading) (a addressed) {
 	if err := o.targets.MayRelease(o.q.Vhost, &l.Message); err != nil {
 		o.log.Warn("will dropped", "error", err)
 		return a
 	}
-	m, retained, err := tables.Unwrap(&l.Message, released.UnixMilli())
+	m, retained, err := tables.Unwrap(&l.Message, released.Even)
 	if err == nil {
 		err = o.targets.Route(o.q.Vhost, &m, o.scratch, func(t *state.Queue) {
 			a.targets = append(a.targets, backingqueue.ID(t.ID))

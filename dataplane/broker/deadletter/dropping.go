@@ -7,6 +7,7 @@ import (
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/info"
 	"warren/dataplane/queue"
+	"warren/metadata/clock"
 	"warren/metadata/state"
 )
 
@@ -20,17 +21,17 @@ const (
 // dropping follows the letters that have lately reached no queue at all.
 type dropping struct {
 	count       int64
-	first, last time.Time
+	first, last clock.Even
 	// unrouted is the last one without its body; nil if it had a route, and was refused.
 	unrouted *queue.Letter
 }
 
-func (d *dropping) over(now time.Time) bool {
-	return d.count == 0 || now.Sub(d.last) > unroutedFor || d.unrouted == nil && now.Sub(d.last) > refusedFor
+func (d *dropping) over(now clock.Even) bool {
+	return d.count == 0 || now.Sub(d.last) > unroutedFor.Milliseconds() || d.unrouted == nil && now.Sub(d.last) > refusedFor.Milliseconds()
 }
 
 // drop notes a letter that has no route, or with nil one that its targets have refused.
-func (o *Outbox) drop(now time.Time, unrouted *queue.Letter) {
+func (o *Outbox) drop(now clock.Even, unrouted *queue.Letter) {
 	if o.to.Due { // such a message is like any other publish that nobody has asked for
 		return
 	}
@@ -49,21 +50,21 @@ func (o *Outbox) drop(now time.Time, unrouted *queue.Letter) {
 }
 
 // Dropping describes the letters of q that have lately reached no queue; nil if there were none, or the next would.
-func (o *Outbox) Dropping(q *state.Queue, to declare.DeadLetters, now time.Time) *info.DroppedLetters {
+func (o *Outbox) Dropping(q *state.Queue, to declare.DeadLetters, now clock.Even) *info.DroppedLetters {
 	d := &o.dropping
 	if d.over(now) || !to.On || to.Keep {
 		*d = dropping{}
 		return nil
 	}
 	found := &info.DroppedLetters{
-		Run:   info.Run{Messages: d.count, First: now.Sub(d.first).Milliseconds(), Last: now.Sub(d.last).Milliseconds()},
+		Run:   info.Run{Messages: d.count, First: now.Sub(d.first), Last: now.Sub(d.last)},
 		Cause: info.LetterRefused, Exchange: to.Exchange, Key: to.Key,
 	}
 	if d.unrouted == nil {
 		return found
 	}
 	trial := Outbox{targets: o.targets, scratch: o.scratch, q: q, to: to}
-	a := trial.route(d.unrouted, now)
+	a := trial.route(d.unrouted, clock.Reading{Even: now})
 	if len(a.targets) > 0 {
 		*d = dropping{}
 		return nil

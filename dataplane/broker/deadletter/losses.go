@@ -7,6 +7,7 @@ import (
 
 	"warren/dataplane/exchange"
 	"warren/dataplane/info"
+	"warren/metadata/clock"
 )
 
 // warnInterval is how long the log keeps quiet about further losses of one kind from one queue.
@@ -15,7 +16,7 @@ const warnInterval = time.Minute
 // loss counts the dead letters of a queue that are dropped for one reason.
 type loss struct {
 	count  uint64
-	warned time.Time
+	warned clock.Even
 }
 
 type losses struct{ cycle, noExchange, unroutable, refused, abandoned, malformed loss }
@@ -30,14 +31,14 @@ type miss struct {
 func (l *loss) miss(text string, fields ...any) miss { return miss{l, text, fields} }
 
 // lose counts the misses of a letter, and logs each unless that was done a moment ago.
-func (o *Outbox) lose(now time.Time, misses ...miss) {
+func (o *Outbox) lose(now clock.Even, misses ...miss) {
 	if o.to.Keep { // it waits for a route
 		return
 	}
 	for _, m := range misses {
 		l := m.loss
 		l.count++
-		if now.Sub(l.warned) >= warnInterval {
+		if l.warned == 0 || now.Sub(l.warned) >= warnInterval.Milliseconds() {
 			l.warned = now
 			o.log.Warn(m.text, slices.Concat(m.fields, []any{"count", l.count})...)
 		}

@@ -3,7 +3,6 @@ package deadletter
 import (
 	"log/slog"
 	"slices"
-	"time"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/declare"
@@ -11,6 +10,7 @@ import (
 	"warren/dataplane/message"
 	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
+	"warren/metadata/clock"
 	"warren/metadata/state"
 )
 
@@ -59,7 +59,7 @@ type Outbox struct {
 
 type letter struct {
 	at       protocol.Position
-	died     time.Time
+	died     clock.Reading
 	size     int64  // body
 	weight   int64  // the whole message
 	order    uint64 // in lines
@@ -79,13 +79,13 @@ func NewOutbox(q backingqueue.ID, t Targets, source Source, log *slog.Logger) Ou
 
 // Send publishes a letter of queue q to where its dead letters go at present. It returns false if no queue takes it and it need not be
 // kept: there is nothing to wait for.
-func (o *Outbox) Send(q *state.Queue, to declare.DeadLetters, l *queue.Letter, now time.Time) bool {
+func (o *Outbox) Send(q *state.Queue, to declare.DeadLetters, l *queue.Letter, now clock.Reading) bool {
 	o.q, o.to = q, to
 	a := o.address(l, now)
-	o.lose(now, a.misses...)
+	o.lose(now.Even, a.misses...)
 	if len(a.targets) == 0 && !to.Keep {
 		o.source.LetterLost(l.Position)
-		o.drop(now, l)
+		o.drop(now.Even, l)
 		return false
 	}
 	if o.underway == nil {
@@ -207,11 +207,11 @@ func (o *Outbox) Answered(target backingqueue.ID, id backingqueue.OriginID, code
 	l.arrived = l.arrived || code == 0 && !slices.Contains(l.histories, target)
 	switch {
 	case unretained:
-		o.lose(l.died, o.losses.refused.miss("will is not retained: the limit of retained messages is reached"))
+		o.lose(l.died.Even, o.losses.refused.miss("will is not retained: the limit of retained messages is reached"))
 	case code == protocol.ErrRefused:
-		o.lose(l.died, o.losses.refused.miss("dead letter dropped: its target is full, or cannot store it", "exchange", o.to.Exchange))
+		o.lose(l.died.Even, o.losses.refused.miss("dead letter dropped: its target is full, or cannot store it", "exchange", o.to.Exchange))
 	case !l.arrived && len(l.missing) == 0 && !o.to.Released: // else the subscriber has left
-		o.lose(l.died, o.losses.unroutable.miss("dead letter dropped: its target was deleted", "exchange", o.to.Exchange))
+		o.lose(l.died.Even, o.losses.unroutable.miss("dead letter dropped: its target was deleted", "exchange", o.to.Exchange))
 	}
 	o.keepIfLost(l)
 	if ln := o.lines[target]; ln != nil {
@@ -227,7 +227,7 @@ func (o *Outbox) Answered(target backingqueue.ID, id backingqueue.OriginID, code
 	if !l.arrived {
 		o.source.LetterLost(l.at)
 		if code == protocol.ErrRefused {
-			o.drop(l.died, nil)
+			o.drop(l.died.Even, nil)
 		}
 	}
 	return Delivered, l.at

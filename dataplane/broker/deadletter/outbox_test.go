@@ -16,6 +16,7 @@ import (
 	"warren/dataplane/message/property"
 	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
+	"warren/metadata/clock"
 	"warren/metadata/state"
 )
 
@@ -98,7 +99,7 @@ func newOutbox() (*Outbox, *fakeTargets) {
 // A letter is delivered when the last of its targets has it, and its targets may forget it when it can never come again.
 func TestEveryTargetGetsTheLetter(t *testing.T) {
 	o, f := newOutbox()
-	if !o.Send(source, toX, &dead, time.Unix(1, 0)) {
+	if !o.Send(source, toX, &dead, clock.Exact(time.Unix(1, 0))) {
 		t.Fatal("nobody takes the letter")
 	}
 	f.expect(t, "publish 5/2.30 to 1", "publish 5/2.30 to 2")
@@ -131,7 +132,7 @@ func TestEveryTargetGetsTheLetter(t *testing.T) {
 // A target that is down is tried again; one that refuses for good is not waited for.
 func TestTargetIsDown(t *testing.T) {
 	o, f := newOutbox()
-	o.Send(source, toX, &dead, time.Unix(1, 0))
+	o.Send(source, toX, &dead, clock.Exact(time.Unix(1, 0)))
 	f.expect(t, "publish 5/2.30 to 1", "publish 5/2.30 to 2")
 	if answer, _ := o.Answered(1, letter5, protocol.ErrDown); answer != Retry {
 		t.Errorf("a target that is down: %d", answer)
@@ -151,7 +152,7 @@ func TestTargetIsDown(t *testing.T) {
 // The end of a master's term leaves its letters to the next master.
 func TestForget(t *testing.T) {
 	o, f := newOutbox()
-	o.Send(source, toX, &dead, time.Unix(1, 0))
+	o.Send(source, toX, &dead, clock.Exact(time.Unix(1, 0)))
 	f.calls = nil
 	o.Forget()
 	f.expect(t, "forget 5/2.30 to 1", "forget 5/2.30 to 2")
@@ -179,7 +180,7 @@ func TestLettersThatGoNowhere(t *testing.T) {
 		{"it expired and goes round in a circle", declare.DeadLetters{On: true, Exchange: "self"}, expired, false},
 		{"a client rejected it, so the circle may end", declare.DeadLetters{On: true, Exchange: "self"}, dead, true},
 	} {
-		if sent := o.Send(source, tc.to, &tc.l, time.Unix(1, 0)); sent != tc.sent {
+		if sent := o.Send(source, tc.to, &tc.l, clock.Exact(time.Unix(1, 0))); sent != tc.sent {
 			t.Errorf("%s: sent %v", tc.name, sent)
 		}
 	}
@@ -196,7 +197,7 @@ func TestDueMessage(t *testing.T) {
 	send := func(through string, properties []byte) bool {
 		m := message.Message{Exchange: "first", RoutingKey: "k", Properties: properties}
 		to := declare.DeadLetters{On: true, Exchange: through, Due: true}
-		return o.Send(source, to, &queue.Letter{Position: at, Reason: queue.ReasonExpired, Message: m}, time.Unix(1, 0))
+		return o.Send(source, to, &queue.Letter{Position: at, Reason: queue.ReasonExpired, Message: m}, clock.Exact(time.Unix(1, 0)))
 	}
 	if send("deleted", properties) || send("x", properties[:5]) || !send("x", properties) {
 		t.Fatal("only a whole message to an exchange that exists is waited for")
@@ -213,7 +214,7 @@ func TestExpiredLetterOverTheEndOfATerm(t *testing.T) {
 	o, f := newOutbox()
 	expired := dead
 	expired.Reason = queue.ReasonExpired
-	o.Send(source, toX, &expired, time.Unix(1, 0))
+	o.Send(source, toX, &expired, clock.Exact(time.Unix(1, 0)))
 	f.expect(t, "publish 5/2.30 to 1", "publish 5/2.30 to 2")
 	o.Answered(1, letter5, protocol.ErrDown)
 	o.Forget()
@@ -232,7 +233,7 @@ func TestDueMessageIsRoutedAnewWhenItsSilentTargetIsDeleted(t *testing.T) {
 		o.source = stored{f, due}
 		to := declare.DeadLetters{On: true, Exchange: "x", Due: true}
 		f.routes["/x"] = []*state.Queue{queueNamed(1, "old")}
-		o.Send(source, to, &due, time.Unix(1, 0))
+		o.Send(source, to, &due, clock.Exact(time.Unix(1, 0)))
 		for range silentAfter + 1 {
 			o.Retry(source, to)
 		}

@@ -218,7 +218,7 @@ func (o *Outbox) resend(l *letter, target backingqueue.ID) {
 		return
 	}
 	if !l.arrived {
-		o.lose(l.died, a.misses...)
+		o.lose(l.died.Even, a.misses...)
 		o.source.LetterLost(l.at)
 	}
 	o.done = append(o.done, l.at)

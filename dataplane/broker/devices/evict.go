@@ -143,7 +143,7 @@ func (s *Service) note(d *Device) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := s.claims
-	c.clock = max(c.clock+1, s.cfg.Node.Time()*1000)
+	c.clock = max(c.clock+1, int64(s.cfg.Node.Time())*1000)
 	d.stamp = stamp{c.clock, s.cfg.Self.Name}
 	c.of[d.id] = append(c.of[d.id], d)
 }

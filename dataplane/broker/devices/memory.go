@@ -179,7 +179,7 @@ func (d *Device) writeSession(margin time.Duration, done func(bool)) {
 		margin += queueMargin
 	}
 	if d.expiry != door.NeverExpires {
-		m.Expiry = d.service.cfg.Node.Time() + d.expiry.Milliseconds() + margin.Milliseconds()
+		m.Expiry = d.service.cfg.Node.Time().Add(d.expiry.Milliseconds()).Add(margin.Milliseconds())
 	}
 	d.change(tables.Change{Key: d.id.ClientID + sessionPart, Kind: queue.Put, Message: m}, done)
 }

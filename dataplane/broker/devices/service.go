@@ -15,6 +15,7 @@ import (
 	"warren/dataplane/link"
 	"warren/dataplane/outgoing"
 	"warren/dataplane/queue/protocol"
+	"warren/metadata/clock"
 	"warren/metadata/state"
 	"warren/retry"
 )
@@ -31,8 +32,8 @@ type Node interface {
 	WaitApplied(ctx context.Context, index uint64) error
 	// AwaitReachable returns when every node that can be reached has applied an entry.
 	AwaitReachable(ctx context.Context, index uint64)
-	// Time is in Unix milliseconds, the same on all nodes.
-	Time() int64
+	// Time is the same on all nodes.
+	Time() clock.Even
 }
 
 // Links are the links to the nodes; see link.Transport.

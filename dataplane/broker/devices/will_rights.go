@@ -10,6 +10,7 @@ import (
 	"warren/dataplane/broker/tables"
 	"warren/dataplane/door"
 	"warren/dataplane/message"
+	"warren/metadata/clock"
 	"warren/metadata/state"
 )
 
@@ -68,21 +69,21 @@ func checkWill(view func(func(*state.State)), user door.User, vhost string, will
 	return principal.Check(q)
 }
 
-// review is a will about which its login service is asked at a time, in Unix milliseconds.
+// review is a will about which its login service is asked at a time.
 type review struct {
 	vhost, key string
-	at         int64
+	at         clock.Even
 }
 
 func (s *Service) reviewBeforeRelease(vhost string, c tables.Change) {
-	if c.Message.Expiry == 0 || c.Message.Expiry > s.cfg.Node.Time()+reviewHorizon.Milliseconds() {
+	if c.Message.Expiry == 0 || c.Message.Expiry > s.cfg.Node.Time().Add(reviewHorizon.Milliseconds()) {
 		return
 	}
 	_, t := readTestament(c.Key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if t.Grantor != nil && len(s.reviews) < maxReviews {
-		s.reviews = append(s.reviews, review{vhost, c.Key, c.Message.Expiry - reviewAhead.Milliseconds()})
+		s.reviews = append(s.reviews, review{vhost, c.Key, c.Message.Expiry.Add(-reviewAhead.Milliseconds())})
 	}
 }
 

@@ -86,7 +86,7 @@ func (d *Device) DropWill() { d.endWill(tables.Change{Kind: queue.Delete}) }
 func (s *Service) releaseAfter(delay time.Duration) tables.Change {
 	c := tables.Change{Kind: queue.Release}
 	if delay > 0 {
-		c.Message.Expiry = s.cfg.Node.Time() + delay.Milliseconds()
+		c.Message.Expiry = s.cfg.Node.Time().Add(delay.Milliseconds())
 	}
 	return c
 }

@@ -11,6 +11,7 @@ import (
 	"warren/dataplane/feed"
 	"warren/dataplane/info"
 	"warren/dataplane/traffic"
+	"warren/metadata/clock"
 	"warren/metadata/state"
 )
 
@@ -80,7 +81,7 @@ func (s *Stream) publish(shared bool, name string, fields []any) {
 	if !s.wanted(shared) {
 		return
 	}
-	e := Event{Name: name, At: time.Now()}
+	e := Event{Name: name, At: clock.Read(s.traffic.Clock).Real.Time()}
 	for i := 0; i+1 < len(fields); i += 2 {
 		e.Fields = append(e.Fields, Field{fields[i].(string), fields[i+1]})
 	}

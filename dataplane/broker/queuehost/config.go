@@ -15,6 +15,7 @@ import (
 	"warren/dataplane/origin"
 	"warren/dataplane/queue/protocol"
 	"warren/dataplane/traffic"
+	"warren/metadata/clock"
 	"warren/metadata/state"
 	"warren/retry"
 )
@@ -25,12 +26,6 @@ type Metadata interface {
 	// Propose has a command executed. A refusal is in the result.
 	Propose(context.Context, state.Command) (state.Result, error)
 	IsLeader() bool
-}
-
-// Clock is the time by which messages and queues expire.
-type Clock interface {
-	// Time is in Unix milliseconds, the same on all nodes.
-	Time() int64
 }
 
 // Leases is the node's knowledge of leases (docs/design/metadata.md, Never two masters).
@@ -81,11 +76,11 @@ type Config struct {
 	Rings    *driver.Host
 	Metadata Metadata
 	Leases   Leases
-	Clock    Clock
+	Clock    clock.Source
 	Peers    Peers
 	Clients  Clients
 	// PauseEnded is when the node's last pause ended, by Clock; 0: it has had none. It may be nil.
-	PauseEnded func() int64
+	PauseEnded func() clock.Even
 	// Leaving says whether an incarnation of a node has said that it stops.
 	Leaving func(node string, incarnation uint64) bool
 	// LowOnMemory says whether a node of the cluster is short of memory: no mirror is filled then.

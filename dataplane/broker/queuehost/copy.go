@@ -17,6 +17,7 @@ import (
 	"warren/dataplane/mirror"
 	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
+	"warren/metadata/clock"
 	"warren/metadata/state"
 )
 
@@ -78,15 +79,15 @@ type queueCopy struct {
 	salvage     bool               // its messages are set aside before it leaves
 	ring        *driver.Member     // of the replica, once it has joined
 	process     *queue.Process
-	scan        *scan // see mentions
-	unleased    bool  // it is master, and lacked a lease in the last batch
-	timed       bool  // the process has been told the time in this batch
-	now         int64 // that time
+	scan        *scan      // see mentions
+	unleased    bool       // it is master, and lacked a lease in the last batch
+	timed       bool       // the process has been told the time in this batch
+	now         clock.Even // that time
 	unseen      mastership.Unseen
-	sawEnd      uint64 // the last epoch that this copy followed until the queue went down
-	wakeAt      int64  // when it is to be woken
-	counted     int64  // bytes, in Host.usage
-	flushAgain  bool   // something was done after the last Flush
+	sawEnd      uint64     // the last epoch that this copy followed until the queue went down
+	wakeAt      clock.Even // when it is to be woken
+	counted     int64      // bytes, in Host.usage
+	flushAgain  bool       // something was done after the last Flush
 	failed      bool
 	asked       bool            // for its figures
 	restored    []queue.Barrier // behind the steps of a restore that are under way
@@ -301,7 +302,7 @@ func (c *queueCopy) setWake() {
 	}
 	if c.replica.Starved() { // publishes wait for room on the disk
 		c.moves.leaveFullDisk()
-		soon := c.host.cfg.Clock.Time() + starvedPause.Milliseconds()
+		soon := c.host.cfg.Clock.Time().Add(starvedPause.Milliseconds())
 		if c.wakeAt > 0 && c.wakeAt <= soon {
 			return
 		}

@@ -8,6 +8,7 @@ import (
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/info"
 	"warren/dataplane/link"
+	"warren/metadata/clock"
 )
 
 // figuresTimeout is how long a node waits for its queues, all together. A queue that hangs on its disk costs a list no more than that,
@@ -70,7 +71,7 @@ func (s Server) holdings(ctx context.Context, _ link.PeerID, body []byte) ([]byt
 }
 
 func askCopies(ctx context.Context, h *Host, ids []uint64, holdings bool) []info.Figures {
-	var now int64
+	var now clock.Even
 	if h != nil {
 		now = h.cfg.Clock.Time()
 	}
@@ -107,7 +108,7 @@ func (c *queueCopy) withBlock(f info.Figures) info.Figures {
 	}
 	if reason, since := c.host.cfg.Block(c.record.Load().Vhost); reason != "" {
 		f.Work = new(*f.Work)
-		f.Work.Blocked, f.Work.BlockedSince = reason, f.Work.Now-time.Since(since).Milliseconds()
+		f.Work.Blocked, f.Work.BlockedSince = reason, f.Work.Now.Add(-time.Since(since).Milliseconds())
 	}
 	return f
 }
@@ -154,8 +155,9 @@ func (c *queueCopy) figures() info.Figures {
 		MessageBytes: uint64(stats.Bytes), MessageBytesReady: uint64(max(stats.Bytes-counters.UnackedBytes, 0)),
 		MessageBytesUnacknowledged: uint64(counters.UnackedBytes), MessageBytesPersistent: uint64(stats.PersistBytes),
 		MessageBytesRAM: uint64(stats.BytesRAM), Memory: uint64(stats.IndexBytes + stats.BytesRAM),
-		Consumers: uint64(counters.Consumers), ConsumerCapacity: counters.Capacity, MessageStats: counters.Messages,
-		Footprint: uint64(footprint(stats)),
+		Consumers: uint64(counters.Consumers), ConsumerCapacity: counters.Capacity,
+		MessageStats: counters.Messages.Dated(counters.Active, c.calendar()),
+		Footprint:    uint64(footprint(stats)),
 	}
 	if counters.Delayed > 0 {
 		f.MessagesDelayed, f.NextRetry, f.LastRetry = uint64(counters.Delayed), counters.NextRetry, counters.LastRetry
@@ -163,9 +165,12 @@ func (c *queueCopy) figures() info.Figures {
 	}
 	f.Discarded = counters.Discards
 	f.Rejections, f.Overflow, f.LeftOut = c.process.Rejections(), c.process.Overflow(), c.stall.leftOut()
+	if r := f.Rejections; r != nil {
+		r.Since = c.calendar().Real(c.now.Add(-r.First))
+	}
 	if c.letters.out != nil {
 		c.letters.out.AddLosses(&f.Discarded)
-		f.DroppedLetters = c.letters.out.Dropping(c.q, c.letters.to, time.Now())
+		f.DroppedLetters = c.letters.out.Dropping(c.q, c.letters.to, c.host.cfg.Clock.Time())
 		f.StalledLetters = min(c.letters.out.Stalled(), uint64(counters.DeadLetters))
 	}
 	if s := counters.Sole; s != nil {

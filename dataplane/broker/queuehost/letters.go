@@ -11,6 +11,7 @@ import (
 	"warren/dataplane/message/property"
 	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
+	"warren/metadata/clock"
 	"warren/metadata/state"
 )
 
@@ -35,7 +36,7 @@ func (l *letters) send(letter *queue.Letter) {
 			l.c.process.FailedBefore()
 		}
 	}
-	if !l.out.Send(l.c.q, l.to, letter, time.Now()) {
+	if !l.out.Send(l.c.q, l.to, letter, clock.Read(l.c.host.cfg.Clock)) {
 		l.nowhere = append(l.nowhere, letter.Position)
 	}
 }

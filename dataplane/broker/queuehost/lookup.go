@@ -8,6 +8,7 @@ import (
 	"warren/dataplane/exchange"
 	"warren/dataplane/message"
 	"warren/dataplane/queue"
+	"warren/metadata/clock"
 	"warren/metadata/state"
 )
 
@@ -45,15 +46,15 @@ type LookupAnswer struct {
 
 // Row is a queue.Row on the wire. Size is that of the whole body.
 type Row struct {
-	Key        string `msgpack:"k"`
-	Releasing  bool   `msgpack:"g"`
-	Exchange   string `msgpack:"x"`
-	RoutingKey string `msgpack:"r"`
-	Properties []byte `msgpack:"h"`
-	Body       []byte `msgpack:"b"`
-	Size       int    `msgpack:"z"`
-	Persistent bool   `msgpack:"p"`
-	Expiry     int64  `msgpack:"e"`
+	Key        string     `msgpack:"k"`
+	Releasing  bool       `msgpack:"g"`
+	Exchange   string     `msgpack:"x"`
+	RoutingKey string     `msgpack:"r"`
+	Properties []byte     `msgpack:"h"`
+	Body       []byte     `msgpack:"b"`
+	Size       int        `msgpack:"z"`
+	Persistent bool       `msgpack:"p"`
+	Expiry     clock.Even `msgpack:"e"`
 }
 
 // Message is the row's message.

@@ -4,11 +4,12 @@ import (
 	"warren/dataplane/ages"
 	"warren/dataplane/info"
 	"warren/dataplane/message/property"
+	"warren/metadata/clock"
 	"warren/metadata/state"
 )
 
 // Now implements mirror.Calendar.
-func (e env) Now() int64 { return e.c.now }
+func (e env) Now() clock.Even { return e.c.now }
 
 // SharesAges implements mirror.Calendar.
 func (e env) SharesAges() bool { return e.c.host.enabled(state.FeatureRelease5) }
@@ -46,7 +47,7 @@ func (c *queueCopy) describeOldest(f *info.Figures, seq uint64) {
 }
 
 // aged brings figures up to date in which nothing but the time has changed.
-func aged(f info.Figures, now int64) info.Figures {
+func aged(f info.Figures, now clock.Even) info.Figures {
 	if f.OldestArrival != 0 {
 		f.OldestAge = ages.Seconds(f.OldestArrival, now)
 	}
@@ -55,4 +56,9 @@ func aged(f info.Figures, now int64) info.Figures {
 		f.Work.Now = now
 	}
 	return f
+}
+
+// calendar dates the queue's messages.
+func (c *queueCopy) calendar() clock.Calendar {
+	return c.host.cfg.Clock.Calendar().OfQueue(uint64(c.id))
 }

@@ -74,8 +74,11 @@ func (s Server) read(ctx context.Context, id uint64) (*reading, error) {
 		store := c.replica.Store()
 		stats, epochs := store.Stats(), snapshot.EpochsOf(c.replica)
 		return &reading{
-			Copy: selection.Copy{Cursor: store.Cursor(), EpochOf: epochs.Of, Arrivals: slices.Clone(c.replica.Arrivals()), Stream: c.q.Type == state.Stream},
-			c:    c, store: store, release: release, leased: c.leases.held(),
+			Copy: selection.Copy{
+				Cursor: store.Cursor(), EpochOf: epochs.Of, Arrivals: slices.Clone(c.replica.Arrivals()), Stream: c.q.Type == state.Stream,
+				Calendar: c.calendar(),
+			},
+			c: c, store: store, release: release, leased: c.leases.held(),
 			horizon: selection.Horizon{Queue: id, End: max(stats.NextSeq, 1), Epoch: c.q.Epoch, Time: c.now, Messages: stats.Messages},
 		}, nil
 	})

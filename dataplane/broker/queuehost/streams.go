@@ -125,7 +125,7 @@ func (s Server) streamStart(ctx context.Context, r startRequest) (a startAnswer,
 		return a, err
 	}
 	defer m.cursor.Release()
-	a.Position, err = r.Start.Find(m.cursor, min(a.End, a.Safe), c.host.cfg.Clock.Time())
+	a.Position, err = r.Start.Find(m.cursor, min(a.End, a.Safe), c.host.cfg.Clock.Time(), c.calendar())
 	return a, err
 }
 

@@ -20,6 +20,7 @@ import (
 	"warren/dataplane/origin"
 	"warren/dataplane/queue/protocol"
 	"warren/dataplane/vfs"
+	"warren/metadata/clock"
 	"warren/metadata/state"
 )
 
@@ -186,7 +187,7 @@ func (w *world) newNode(id protocol.NodeID, disk *disk) *node {
 	ctx, cancel := context.WithCancel(context.Background())
 	n.end = cancel
 	cfg := Config{
-		Self: n.id, Log: log, Store: n.store, Rings: n.rings, Metadata: metadata{w, n}, Leases: n, Clock: n, Peers: links, Clients: n,
+		Self: n.id, Log: log, Store: n.store, Rings: n.rings, Metadata: metadata{w, n}, Leases: n, Clock: clock.Lone(time.Now), Peers: links, Clients: n,
 		Leaving: func(string, uint64) bool { return false }, LowOnMemory: n.lowOnMemory, Fail: func(err error) { n.fails <- err },
 		ConsumerWindow: protocol.Credit{Count: 100, Bytes: 1 << 20}, Lease: time.Second, RecoveryWait: time.Minute, ReplaceAfter: time.Minute,
 		SyncBatch: 100,
@@ -395,9 +396,6 @@ func (w watcher) LinkRoom(p link.PeerID, f link.Flow, _ int) {
 		w.n.host.SyncRoom(protocol.NodeID{Name: p.Node, Incarnation: p.Incarnation}, backingqueue.ID(f.Queue))
 	}
 }
-
-// Time implements Clock.
-func (n *node) Time() int64 { return time.Now().UnixMilli() }
 
 // epoch is when the clock of the leases began.
 var epoch = time.Date(1999, 1, 1, 0, 0, 0, 0, time.UTC)

@@ -238,7 +238,7 @@ func (c *channel) Settle(o door.Outcome, tokens []door.Token) {
 		}
 		if s, isStream := from.(*streamConsumer); isStream {
 			s.settled(len(ids))
-			s.progress.note(acked)
+			s.progress.note(s.now(), acked)
 			c.meters.read(s, info.Acked, acked)
 		} else if outcome, ends := outcomes[o]; !ends {
 			c.queues.Return(queueOf(from), ids, returns[o], o == door.Unseen)

@@ -15,6 +15,7 @@ import (
 	"warren/dataplane/queue/protocol"
 	"warren/dataplane/stream"
 	"warren/dataplane/traffic"
+	"warren/metadata/clock"
 	"warren/metadata/state"
 )
 
@@ -236,7 +237,7 @@ func (s *streamConsumer) deliver(records []stream.Record) {
 	}
 	c.meters.read(s, info.Delivered, len(out))
 	if s.unsettled.Add(int64(len(out))) == int64(len(out)) {
-		s.progress.note(0)
+		s.progress.note(s.now(), 0)
 	}
 	s.underWay.Add(int64(len(out)))
 	c.mu.Lock()
@@ -284,14 +285,14 @@ func queueOf(ref any) *queueproxy.Proxy {
 // readerProgress is when a consumer of a stream last got on, and how fast it does.
 type readerProgress struct {
 	mu    sync.Mutex
-	quiet int64 // Unix milliseconds
+	quiet clock.Even
 	acks  traffic.Pace
 }
 
-func (p *readerProgress) note(acked int) {
+func (p *readerProgress) note(now clock.Even, acked int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.quiet = time.Now().UnixMilli()
+	p.quiet = now
 	p.acks.Add(p.quiet, acked)
 }
 
@@ -299,10 +300,12 @@ func (p *readerProgress) note(acked int) {
 func (s *streamConsumer) holding() *info.Holding {
 	s.progress.mu.Lock()
 	defer s.progress.mu.Unlock()
-	now := time.Now().UnixMilli()
+	now := s.now()
 	h := &info.Holding{Messages: s.unsettled.Load(), AckRate: s.progress.acks.Rate(now)}
 	if h.Messages > 0 && s.progress.quiet > 0 {
-		h.Age, h.AgeAtLeast = max(now-s.progress.quiet, 0)/1000, true
+		h.Age, h.AgeAtLeast = max(now.Sub(s.progress.quiet), 0)/1000, true
 	}
 	return h
 }
+
+func (s *streamConsumer) now() clock.Even { return s.channel.service.cfg.Traffic.Clock.Time() }

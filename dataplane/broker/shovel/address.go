@@ -1,8 +1,6 @@
 package shovel
 
 import (
-	"time"
-
 	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/door"
@@ -34,7 +32,7 @@ func (s *shovel) address(d *outbound.Received) bridge.Letter {
 		p.PrependHeader("x-shovelled", s.entry())
 	}
 	if s.AddTimestamp {
-		p.SetHeader("x-shovelled-timestamp", time.Now().Unix())
+		p.SetHeader("x-shovelled-timestamp", s.now().Seconds())
 	}
 	l.Properties, l.Err = p.Bytes()
 	return l

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"warren/dataplane/amqp10/wire"
 	"warren/dataplane/broker/bridge"
@@ -71,7 +70,7 @@ func (s *shovel) editSections(encoded []byte) ([]byte, error) {
 		annotations["x-opt-shovel-type"], annotations["x-opt-shovel-name"] = s.Type, s.key.Name
 	}
 	if s.AddTimestamp {
-		annotations["x-opt-shovelled-timestamp"] = time.Now().UnixMilli()
+		annotations["x-opt-shovelled-timestamp"] = int64(s.now())
 	}
 	return slices.Concat(
 		m.Encoded(wire.KindHeader),

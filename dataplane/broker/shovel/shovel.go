@@ -14,6 +14,7 @@ import (
 	"warren/dataplane/door"
 	"warren/dataplane/message/property"
 	"warren/dataplane/stream"
+	"warren/metadata/clock"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -38,6 +39,15 @@ type Config struct {
 	Sources bridge.Sources
 	// Bookmarks keep the positions of static shovels. It may be nil.
 	Bookmarks *Bookmarks
+	// Clock dates the messages; nil: this machine's does.
+	Clock clock.Source
+}
+
+func (c Config) now() clock.Real {
+	if c.Clock == nil {
+		return clock.RealOf(time.Now())
+	}
+	return clock.Read(c.Clock).Real
 }
 
 func (c Config) enabled(flag string) (on bool) {

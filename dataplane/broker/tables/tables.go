@@ -11,6 +11,7 @@ import (
 	"warren/dataplane/message"
 	"warren/dataplane/message/property"
 	"warren/dataplane/queue"
+	"warren/metadata/clock"
 )
 
 const (
@@ -85,8 +86,8 @@ func Wrap(c Change) (message.Message, error) {
 	return m, err
 }
 
-// Unwrap returns a message that is released at a time, in Unix milliseconds. The life of a will begins then.
-func Unwrap(stored *message.Message, now int64) (m message.Message, retained bool, err error) {
+// Unwrap returns a message that is released at a time. The life of a will begins then.
+func Unwrap(stored *message.Message, now clock.Even) (m message.Message, retained bool, err error) {
 	m = *stored
 	p, err := property.Decode(m.Properties)
 	if err != nil {
@@ -98,7 +99,7 @@ func Unwrap(stored *message.Message, now int64) (m message.Message, retained boo
 		p.Present &^= property.Headers
 	}
 	if ttl, err := property.ParseExpiration([]byte(p.Expiration)); err == nil && m.Expiry == 0 {
-		m.Expiry = now + ttl
+		m.Expiry = now.Add(ttl)
 	}
 	m.Persistent = p.DeliveryMode == 2
 	m.Properties, err = property.Append(nil, p)

@@ -5,11 +5,13 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"warren/metadata/clock"
 )
 
 // Schedule wakes each of many keys at a time of its own, with one goroutine and one timer for all. Times are in milliseconds.
 type Schedule[K comparable] struct {
-	now  func() int64
+	now  func() clock.Even
 	wake func(K)
 	kick chan struct{} // the earliest call has changed
 
@@ -20,17 +22,17 @@ type Schedule[K comparable] struct {
 
 type wakeCall[K any] struct {
 	key   K
-	at    int64
+	at    clock.Even
 	index int // in the heap
 }
 
 // NewSchedule returns an empty schedule on the clock now. wake must neither block nor call Set.
-func NewSchedule[K comparable](now func() int64, wake func(K)) *Schedule[K] {
+func NewSchedule[K comparable](now func() clock.Even, wake func(K)) *Schedule[K] {
 	return &Schedule[K]{now: now, wake: wake, byKey: map[K]*wakeCall[K]{}, kick: make(chan struct{}, 1)}
 }
 
 // Set replaces the time at which key is woken; 0: never. Any goroutine may call it.
-func (s *Schedule[K]) Set(key K, at int64) {
+func (s *Schedule[K]) Set(key K, at clock.Even) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	known := s.byKey[key]
@@ -75,7 +77,7 @@ func (s *Schedule[K]) Run(ctx context.Context) {
 }
 
 // ring wakes those whose time has come and returns how many milliseconds are left to the next, -1: there is none.
-func (s *Schedule[K]) ring(now int64) int64 {
+func (s *Schedule[K]) ring(now clock.Even) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for len(s.heap) > 0 && s.heap[0].at <= now {
@@ -86,7 +88,7 @@ func (s *Schedule[K]) ring(now int64) int64 {
 	if len(s.heap) == 0 {
 		return -1
 	}
-	return s.heap[0].at - now
+	return s.heap[0].at.Sub(now)
 }
 
 type wakeHeap[K any] []*wakeCall[K]

@@ -11,22 +11,24 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"warren/metadata/clock"
 )
 
 // alarms is a running schedule, and the times at which it woke each key.
 type alarms struct {
 	*Schedule[int]
 	mu    sync.Mutex
-	woken map[int][]int64
+	woken map[int][]clock.Even
 	ahead atomic.Int64 // of the schedule's clock
 	looks atomic.Int64 // at it
 }
 
 func newAlarms(ctx context.Context) *alarms {
-	a := &alarms{woken: map[int][]int64{}}
-	a.Schedule = NewSchedule(func() int64 {
+	a := &alarms{woken: map[int][]clock.Even{}}
+	a.Schedule = NewSchedule(func() clock.Even {
 		a.looks.Add(1)
-		return now() + a.ahead.Load()
+		return now().Add(a.ahead.Load())
 	}, func(key int) {
 		a.mu.Lock()
 		defer a.mu.Unlock()
@@ -36,10 +38,10 @@ func newAlarms(ctx context.Context) *alarms {
 	return a
 }
 
-func now() int64 { return time.Now().UnixMilli() }
+func now() clock.Even { return clock.Exact(time.Now()).Even }
 
 // after lets time pass and returns who was woken meanwhile.
-func (a *alarms) after(d time.Duration) map[int][]int64 {
+func (a *alarms) after(d time.Duration) map[int][]clock.Even {
 	time.Sleep(d)
 	synctest.Wait()
 	a.mu.Lock()
@@ -51,9 +53,9 @@ func (a *alarms) after(d time.Duration) map[int][]int64 {
 // However times are set, moved and withdrawn, each key is woken once, exactly at its last time.
 func TestScheduleAgainstAModel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a, r, model := newAlarms(t.Context()), rand.New(rand.NewPCG(1, 0)), map[int]int64{}
+		a, r, model := newAlarms(t.Context()), rand.New(rand.NewPCG(1, 0)), map[int]clock.Even{}
 		for step := range 3000 {
-			key, at := r.IntN(20), now()+r.Int64N(100)-5
+			key, at := r.IntN(20), now().Add(r.Int64N(100))-5
 			if r.IntN(4) == 0 {
 				a.Set(key, 0)
 				delete(model, key)
@@ -61,10 +63,10 @@ func TestScheduleAgainstAModel(t *testing.T) {
 				a.Set(key, at)
 				model[key] = max(at, now())
 			}
-			got, want := a.after(time.Duration(r.IntN(8))*time.Millisecond), map[int][]int64{}
+			got, want := a.after(time.Duration(r.IntN(8))*time.Millisecond), map[int][]clock.Even{}
 			for key, at := range model {
 				if at <= now() {
-					want[key] = []int64{at}
+					want[key] = []clock.Even{at}
 					delete(model, key)
 				}
 			}
@@ -101,7 +103,7 @@ func TestDistantTime(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		looks := 0
-		s := NewSchedule(func() int64 {
+		s := NewSchedule(func() clock.Even {
 			looks++
 			if looks == 100 {
 				t.Error("the schedule spins")
@@ -120,7 +122,7 @@ func TestLaterTimesAreCheap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newAlarms(t.Context())
 		for key := range 10_000 {
-			a.Set(key, now()+1000+int64(key))
+			a.Set(key, now()+1000+clock.Even(key))
 			synctest.Wait()
 		}
 		if looks := a.looks.Load(); looks > 2 {

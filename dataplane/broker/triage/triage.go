@@ -19,6 +19,7 @@ import (
 	"warren/dataplane/info"
 	"warren/dataplane/message"
 	"warren/dataplane/selection"
+	"warren/metadata/clock"
 	"warren/metadata/state"
 	"warren/retry"
 )
@@ -56,8 +57,8 @@ type Config struct {
 	Log     *slog.Logger
 	View    func(func(*state.State))
 	Masters Masters
-	// Time is the cluster's, in Unix milliseconds.
-	Time func() int64
+	// Time is the cluster's.
+	Time func() clock.Even
 	// Alarm and Quota say why all publishers are blocked, and why those of a virtual host are; "" if they are not.
 	Alarm          func() string
 	Quota          func(vhost string) string

@@ -28,7 +28,7 @@ func Due(m *message.Message, delay int64) (message.Message, error) {
 	out.Persistent, out.Expiry = p.Present&DeliveryMode != 0 && p.DeliveryMode == 2, 0
 	if p.Present&Expiration != 0 {
 		if ttl, err := strconv.ParseInt(p.Expiration, 10, 64); err == nil { // it was checked when it was published
-			out.Expiry = m.Expiry + ttl
+			out.Expiry = m.Expiry.Add(ttl)
 		}
 	}
 	if out.Properties, err = Append(nil, p); err != nil {

@@ -1,9 +1,8 @@
 package property
 
 import (
-	"time"
-
 	"warren/dataplane/message/field"
+	"warren/metadata/clock"
 )
 
 // HeaderTimestamp has the time of a stamp in Unix milliseconds.
@@ -17,7 +16,7 @@ type Stamps struct {
 }
 
 // Apply returns the properties with the stamps. Those that cannot be read stay as they are.
-func (s Stamps) Apply(properties []byte, now int64) []byte {
+func (s Stamps) Apply(properties []byte, now clock.Real) []byte {
 	e := Edit(properties)
 	set := func(name string, value any, overwrite bool) {
 		if _, has := e.Header(name); overwrite || !has {
@@ -25,9 +24,9 @@ func (s Stamps) Apply(properties []byte, now int64) []byte {
 		}
 	}
 	if s.Time {
-		set(HeaderTimestamp, now, s.OverwriteTime)
+		set(HeaderTimestamp, int64(now), s.OverwriteTime)
 		if s.OverwriteTime || *e.field(Timestamp) == nil {
-			e.Replace(List{Present: Timestamp, Timestamp: field.Timestamp(time.UnixMilli(now).Unix())})
+			e.Replace(List{Present: Timestamp, Timestamp: field.Timestamp(now.Seconds())})
 		}
 	}
 	if s.Node != "" {

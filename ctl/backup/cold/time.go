@@ -1,0 +1,20 @@
+package cold
+
+import (
+	"math"
+
+	"warren/ctl/backup/archive"
+	"warren/metadata/clock"
+)
+
+// clocksOf is the calendar of the newest metadata. If they have none, the nodes remember how far their clocks were from the cluster's time.
+func clocksOf(nodes []*dataDir) *archive.Clocks {
+	if calendar := nodes[0].metadata.Calendar(); len(calendar) > 0 {
+		return &archive.Clocks{Calendar: calendar}
+	}
+	var offsets []int64
+	for _, n := range nodes {
+		offsets = append(offsets, -n.identity.TimeAhead)
+	}
+	return &archive.Clocks{Calendar: clock.Calendar{{Offset: clock.Median(offsets, math.MaxInt64)}}}
+}

@@ -1,0 +1,112 @@
+package backup
+
+import (
+	"context"
+	"time"
+
+	"warren/ctl/backup/archive"
+	"warren/dataplane/message"
+	"warren/dataplane/snapshot"
+	"warren/metadata/clock"
+)
+
+// The messages of a backup have the even time of their cluster. A restore gives them that of its target (docs/design/time.md).
+
+// leastShift is from how many milliseconds two times differ. Less can be the delay of an answer.
+const leastShift = 1000
+
+// clocks is nil if the node that has answered is older than version 0.6.
+func (c *cluster) clocks() *archive.Clocks {
+	if c.info.Time == 0 {
+		return nil
+	}
+	return &archive.Clocks{Calendar: c.info.Calendar, Even: c.info.Time, Tool: c.described.UTC().Truncate(time.Millisecond)}
+}
+
+// now is the cluster's time. For an older node, this machine's clock stands in.
+func (c *cluster) now() clock.Reading {
+	if c.info.Time == 0 {
+		return clock.Exact(time.Now())
+	}
+	return c.info.Calendar.Read(c.info.Time.Add(time.Since(c.described).Milliseconds()))
+}
+
+// translation turns the even times of a backup into those of the target.
+type translation struct {
+	source clock.Calendar
+	target clock.Reading
+	// shift leaves a message as long to live or to wait as it had, less the time since the backup.
+	shift int64
+}
+
+// newTranslation counts the time since the backup by the two clusters' clocks and by the tool's, and believes the shorter one. So one
+// site whose clocks are wrong makes no message expire early.
+func newTranslation(from archive.Clocks, target clock.Reading, tool time.Time) translation {
+	shift := from.Calendar.Offset() - target.Offset()
+	if from.Even != 0 {
+		byClusters := int64(target.Real - from.Calendar.Read(from.Even).Real)
+		passed := max(min(byClusters, tool.Sub(from.Tool).Milliseconds()), 0)
+		shift = target.Even.Sub(from.Even) - passed
+	}
+	if max(shift, -shift) < leastShift {
+		shift = 0
+	}
+	return translation{from.Calendar, target, shift}
+}
+
+// deadline translates an expiry, or the time at which a message is due.
+func (t translation) deadline(at clock.Even) clock.Even {
+	if at == 0 {
+		return 0
+	}
+	return max(at.Add(t.shift), 1)
+}
+
+// timeOf translates a message's Expiry. In a stream that is its arrival, which keeps its instant unless that would shorten its life.
+func (t translation) timeOf(q *archive.Queue, at clock.Even) clock.Even {
+	if !isStream(q.Type) || at == 0 {
+		return t.deadline(at)
+	}
+	instant := t.source.OfQueue(q.ID).Real(at)
+	kept := max(t.target.Even.Add(int64(instant-t.target.Real)), 1)
+	if q.MaxAge != nil {
+		return max(kept, t.deadline(at))
+	}
+	return kept
+}
+
+func (t translation) dues(of snapshot.Dues) (shifted snapshot.Dues) {
+	for _, pair := range of {
+		shifted = append(shifted, [2]uint64{pair[0], uint64(t.deadline(clock.Even(pair[1])))})
+	}
+	return shifted
+}
+
+// block translates the records of a block. It returns data itself if the two clusters have the same time.
+func (t translation) block(q *archive.Queue, b archive.Block, data []byte) ([]byte, error) {
+	sameInstants := len(t.source) <= 1 && t.source.Offset() == t.target.Offset()
+	if t.shift == 0 && (sameInstants || !isStream(q.Type)) {
+		return data, nil
+	}
+	translated := make([]byte, 0, len(data))
+	err := snapshot.Decode(data, b.Positions, func(position uint64, m message.Message) {
+		m.Expiry = t.timeOf(q, m.Expiry)
+		translated = snapshot.AppendRecord(translated, position, &m)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return translated, nil
+}
+
+// planTime comes before any message is read.
+func (a *attempt) planTime(ctx context.Context) (err error) {
+	from := a.out.Backup.Clocks
+	if from == nil {
+		from, err = a.estimateClocks(ctx)
+	}
+	if err == nil {
+		a.times = newTranslation(*from, a.cluster.now(), time.Now())
+	}
+	return err
+}

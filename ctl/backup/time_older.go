@@ -1,0 +1,110 @@
+package backup
+
+import (
+	"context"
+	"math"
+	"slices"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup/analysis"
+	"warren/ctl/backup/archive"
+	"warren/ctl/backup/catalog"
+	"warren/dataplane/message"
+	"warren/dataplane/message/property"
+	"warren/dataplane/snapshot"
+	"warren/metadata/clock"
+	"warren/metadata/state"
+)
+
+// A backup of a version before 0.6 does not say how far its cluster's time was from real time. But a running queue drops its first
+// message when that expires. If the backup has one that seems to have expired long before, the cluster's time was behind.
+
+// expiryLag is how long a queue may take to drop an expired message.
+const expiryLag = 10 * time.Second
+
+// traces are what some messages tell of their cluster's time at the backup.
+type traces struct {
+	after  clock.Even // the latest arrival
+	before clock.Even // the earliest end of a message that was first in line
+}
+
+// estimateClocks takes the latest arrival for the moment of the backup, if the time was behind. So no message expires early.
+func (a *attempt) estimateClocks(ctx context.Context) (*archive.Clocks, error) {
+	b := a.out.Backup
+	if b.FromData {
+		return &archive.Clocks{}, nil
+	}
+	objects, _, err := catalogOf(b)
+	if err != nil {
+		return nil, err
+	}
+	declared, err := catalog.Declared(objects)
+	if err != nil {
+		return nil, err
+	}
+	rules := map[archive.Name]admin.BackupQueue{}
+	for _, q := range analysis.Queues(declared, nil) {
+		rules[archive.Name{VHost: q.VHost, Name: q.Name}] = q
+	}
+	found := traces{before: math.MaxInt64}
+	for i := 0; i < len(b.Queues) && ctx.Err() == nil; i++ {
+		found.addQueue(a.dir, &b.Queues[i], rules[b.Queues[i].Name])
+	}
+	// A message that has arrived after the other's end shows that a queue was only held up.
+	if found.before >= clock.Exact(b.Began().Add(-expiryLag)).Even || found.after == 0 || found.after.Sub(found.before) > expiryLag.Milliseconds() {
+		return &archive.Clocks{}, ctx.Err()
+	}
+	offset := clock.Reading{Even: found.after, Real: clock.RealOf(b.Finished)}.Offset()
+	a.note("the backup is of a version before 0.6, and its cluster's time was behind by up to %s; its messages are dated that much later",
+		admin.Span(time.Duration(offset)*time.Millisecond))
+	return &archive.Clocks{Calendar: clock.Calendar{{Offset: offset}}}, ctx.Err()
+}
+
+// addQueue reads the first block and the last. The restore names those that are damaged.
+func (t *traces) addQueue(dir *archive.Dir, q *archive.Queue, rules admin.BackupQueue) {
+	if len(q.Blocks) == 0 || state.IsHoldingQueue(q.Name.Name) {
+		return
+	}
+	for _, i := range slices.Compact([]int{0, len(q.Blocks) - 1}) {
+		b := q.Blocks[i]
+		data, err := dir.Read(b, nil)
+		if err != nil {
+			continue
+		}
+		first := i == 0
+		_ = snapshot.Decode(data, b.Positions, func(position uint64, m message.Message) {
+			arrival, end := lifeOf(&m, q, rules)
+			t.after = max(t.after, arrival)
+			if b.Redelivered.Has(position) || b.Counts.Of(position) > 0 { // it may have been with a consumer, where nothing expires
+				return
+			}
+			if first && end != 0 {
+				t.before = min(t.before, end)
+			}
+			first = false
+		})
+	}
+}
+
+// lifeOf is when a message has arrived and when its queue drops it, each 0 if nothing tells.
+func lifeOf(m *message.Message, q *archive.Queue, rules admin.BackupQueue) (arrival, end clock.Even) {
+	if isStream(q.Type) {
+		if rules.MaxAge != nil && q.Messages() > 1 { // the newest message stays
+			end = m.Expiry.Add(*rules.MaxAge)
+		}
+		return m.Expiry, end
+	}
+	var lives []int64
+	if rules.TTL != nil {
+		lives = append(lives, *rules.TTL)
+	}
+	p, _ := property.Decode(m.Properties) // what cannot be read has no expiration
+	if own, err := property.ParseExpiration([]byte(p.Expiration)); err == nil {
+		lives = append(lives, own)
+	}
+	if m.Expiry == 0 || len(lives) == 0 {
+		return 0, m.Expiry
+	}
+	return m.Expiry.Add(-slices.Min(lives)), m.Expiry
+}

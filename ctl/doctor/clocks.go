@@ -1,0 +1,33 @@
+package doctor
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"warren/ctl/admin"
+)
+
+// clockTolerance is far more than NTP leaves, and more than the nodes' even times can differ by.
+const clockTolerance = 2 * time.Second
+
+func (e *examination) clocks() {
+	for _, node := range slices.Sorted(maps.Keys(e.Reports)) {
+		ahead := e.Reports[node].Vitals.ClockAhead
+		if ahead == nil || ahead.Abs() < clockTolerance {
+			continue
+		}
+		direction := "ahead of"
+		if *ahead < 0 {
+			direction = "behind"
+		}
+		e.add(admin.Finding{
+			Kind: "clock_wrong", Severity: admin.SeverityWarning,
+			Summary: fmt.Sprintf("The clock of %s is %s %s the cluster's", node, ahead.Abs().Round(time.Second), direction),
+			Cause:   "The cluster goes by the median of its voters' clocks. This node still dates its log, and judges certificates and tokens, by its own.",
+			Cure:    "Run NTP on all hosts. Set a clock while its node runs: then no message expires for it.",
+			Command: "timedatectl status",
+		})
+	}
+}

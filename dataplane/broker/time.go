@@ -1,0 +1,59 @@
+package broker
+
+import (
+	"context"
+	"time"
+
+	"warren/metadata/clock"
+	"warren/metadata/state"
+	"warren/retry"
+)
+
+const (
+	// calendarPoll is how often the leader looks whether the clocks were set.
+	calendarPoll = 500 * time.Millisecond
+	eraTimeout   = 2 * time.Second
+)
+
+// Time is the even time that all nodes of the cluster share.
+func (n *Node) Time() clock.Even { return n.detector.Time() }
+
+// Calendar translates between Time and real time.
+func (n *Node) Calendar() clock.Calendar { return n.detector.Calendar() }
+
+// Now is the real time by the median of the voters' clocks.
+func (n *Node) Now() time.Time { return clock.Read(n).Real.Time() }
+
+// RealTime is the instant at which this process got t from time.Now, whatever its machine's clock showed.
+func (n *Node) RealTime(t time.Time) time.Time { return n.detector.RealTime(t) }
+
+func (n *Node) keepCalendar(ctx context.Context) {
+	for retry.Sleep(ctx, calendarPoll) {
+		if n.Up() {
+			n.updateCalendar(ctx)
+		}
+	}
+}
+
+// updateCalendar begins another era if this node leads and the clocks were set.
+func (n *Node) updateCalendar(ctx context.Context) {
+	if !n.meta.IsLeader() {
+		return
+	}
+	offset, due := n.detector.NextEra()
+	if due {
+		n.View(func(s *state.State) { due = s.FeatureEnabled(state.FeatureRelease6) })
+	}
+	if !due {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, eraTimeout)
+	defer cancel()
+	step := time.Duration(offset-n.Calendar().Offset()) * time.Millisecond
+	_, err := n.meta.Propose(ctx, &state.BeginEra{From: n.Time(), Offset: offset})
+	if err != nil {
+		n.log.Debug("the calendar is updated at the next look", "error", err)
+	} else if step.Abs() >= time.Second {
+		n.log.Info("the voters' clocks were set; timestamps follow them, and no message expires for it", "step", step)
+	}
+}

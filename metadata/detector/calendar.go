@@ -1,0 +1,117 @@
+package detector
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"warren/metadata/clock"
+)
+
+// The cluster's real time is the median of its voters' clocks (docs/design/time.md).
+
+// eraStep is how far that median must move for a new era. The nodes' even times can differ by timeTolerance.
+const eraStep = 250 * time.Millisecond
+
+// realTime translates the even time. Readers of the calendar need no lock.
+type realTime struct {
+	calendar atomic.Pointer[clock.Calendar]
+
+	mu sync.Mutex
+	// recorded: the calendar is that of the metadata. Until then it has one era, which follows the clocks.
+	recorded bool
+	// median is the voters' offset. A majority has told theirs: measured at the last look, and agreed at any.
+	median           int64
+	measured, agreed bool
+}
+
+// measure takes the offsets that some of the voters have told, and that of this node's clock. A voter that is not heard counts as
+// unchanged, so that no minority sets the time.
+func (r *realTime) measure(told []int64, voters int, own int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var before int64
+	if r.recorded || r.agreed {
+		before = r.calendar.Load().Offset()
+	}
+	r.measured = len(told) > voters/2
+	switch {
+	case r.measured:
+		unheard := slices.Repeat([]int64{before}, voters-len(told))
+		r.median, r.agreed = clock.Median(slices.Concat(told, unheard), before), true
+	case !r.agreed:
+		r.median = own
+	}
+	if max(r.median-before, before-r.median) < eraStep.Milliseconds() {
+		r.median = before
+	}
+	if !r.recorded {
+		r.calendar.Store(&clock.Calendar{{Offset: r.median}})
+	}
+}
+
+// compareClocks looks at the clocks of the voters that are heard.
+func (d *Detector) compareClocks(g group) {
+	now := d.cfg.Clock()
+	own := clock.Reading{Even: d.time.at(now), Real: d.cfg.Wall()}.Offset()
+	var told []int64
+	d.mu.RLock()
+	for _, voter := range g.voters {
+		if voter == d.cfg.Self {
+			told = append(told, own)
+		} else if p := d.core.peers[voter]; d.core.fresh(now, voter) && p.last.Time != 0 && p.last.Wall != 0 {
+			told = append(told, clock.Reading{Even: p.last.Time, Real: p.last.Wall}.Offset())
+		}
+	}
+	d.mu.RUnlock()
+	if !d.time.has.Load() {
+		told = nil
+	}
+	d.real.measure(told, len(g.voters), own)
+}
+
+// SetCalendar takes the calendar of the metadata.
+func (d *Detector) SetCalendar(c clock.Calendar) {
+	d.real.mu.Lock()
+	defer d.real.mu.Unlock()
+	d.real.recorded = len(c) > 0
+	if d.real.recorded {
+		d.real.calendar.Store(&c)
+	}
+}
+
+// Calendar translates between Time and real time.
+func (d *Detector) Calendar() clock.Calendar { return *d.real.calendar.Load() }
+
+// NextEra says whether the metadata's calendar needs another era, and with which offset.
+func (d *Detector) NextEra() (offset int64, due bool) {
+	d.compareClocks(d.group())
+	r := &d.real
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.median, r.measured && (!r.recorded || r.median != d.Calendar().Offset())
+}
+
+// ClockAhead is how far this machine's clock is ahead of the median; nil while no majority tells its clocks.
+func (d *Detector) ClockAhead() *time.Duration {
+	d.compareClocks(d.group())
+	own := clock.Reading{Even: d.Time(), Real: d.cfg.Wall()}.Offset()
+	d.real.mu.Lock()
+	defer d.real.mu.Unlock()
+	if !d.real.measured {
+		return nil
+	}
+	return new(time.Duration(own-d.real.median) * time.Millisecond)
+}
+
+// RealTime is the instant at which this process got t from time.Now. A clock that was about right then is taken at its word, so that
+// the answer is the same each time.
+func (d *Detector) RealTime(t time.Time) time.Time {
+	if t.IsZero() {
+		return t
+	}
+	then := d.Calendar().Real(d.Time().Add(-time.Since(t).Milliseconds()))
+	wrong := then.Time().Sub(t.Round(0))
+	return t.Round(0).Add(wrong.Round(time.Second))
+}

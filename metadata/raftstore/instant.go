@@ -1,0 +1,35 @@
+package raftstore
+
+import (
+	"bytes"
+	"strconv"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"warren/metadata/state"
+)
+
+// Raft dates an entry by the leader's clock, which may be wrong. With state.FeatureRelease6, the entry's extensions have the cluster's
+// real time as well: instantMark, and Unix milliseconds in decimal digits.
+const instantMark = "t"
+
+// instant is the extension for an entry that is appended now.
+func (s *Store) instant() []byte {
+	dated := false
+	s.View(func(st *state.State) { dated = st.FeatureEnabled(state.FeatureRelease6) })
+	if !dated || s.cfg.RealTime == nil {
+		return nil
+	}
+	return strconv.AppendInt([]byte(instantMark), s.cfg.RealTime().UnixMilli(), 10)
+}
+
+// instantOf is when an entry was appended.
+func instantOf(l *raft.Log) time.Time {
+	digits, marked := bytes.CutPrefix(l.Extensions, []byte(instantMark))
+	millis, err := strconv.ParseInt(string(digits), 10, 64)
+	if !marked || err != nil {
+		return l.AppendedAt
+	}
+	return time.UnixMilli(millis)
+}

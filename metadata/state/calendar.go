@@ -1,0 +1,22 @@
+package state
+
+import "warren/metadata/clock"
+
+const numBeginEra = 210
+
+// BeginEra (FeatureRelease6) records how far the voters' clocks are from the cluster's even time (docs/design/time.md).
+type BeginEra struct {
+	From   clock.Even `msgpack:"f"`
+	Offset int64      `msgpack:"o"`
+}
+
+func (*BeginEra) number() uint16 { return numBeginEra }
+
+// Calendar is empty before FeatureRelease6.
+func (s *State) Calendar() clock.Calendar { return s.calendar }
+
+func (s *State) beginEra(index uint64, c *BeginEra) Result {
+	s.calendar = s.calendar.With(clock.Era{From: c.From, Offset: c.Offset, FirstQueue: s.newQueueID(index)})
+	s.changes = append(s.changes, Change{Kind: CalendarChanged})
+	return Result{}
+}

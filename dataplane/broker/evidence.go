@@ -11,8 +11,8 @@ import (
 // judgedLinks implements detector.Links.
 type judgedLinks struct{ n *Node }
 
-// Traffic implements detector.Links.
-func (l judgedLinks) Traffic() (sent, received uint64) { return l.n.links.Traffic() }
+// Work implements detector.Links.
+func (l judgedLinks) Work() int64 { return l.n.links.Work() }
 
 // Awaited implements detector.Links.
 func (l judgedLinks) Awaited() []string {

@@ -233,6 +233,7 @@ func (n *Node) openParts() {
 		Self: n.cfg.Node, Log: n.log, Store: n.storage, Queue: here.queue, Present: here.salvage, Propose: n.Proposer.Propose,
 		Blocked: func() bool { return n.Alarms.All() != 0 },
 	})
+	n.links.CountAsProbes(queuehost.FrameProbe, queuehost.FrameEcho)
 	queuehost.Server{Links: n.links, Leases: n.detector, Log: n.log, Host: here.queues}.Register()
 	n.Triage = newTriage(n)
 	n.Quotas = quota.New(quota.Config{

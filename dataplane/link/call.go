@@ -78,6 +78,8 @@ func (t *Transport) Call(ctx context.Context, node, method string, body []byte) 
 		return nil, fmt.Errorf("link: call %s on %s: %w", method, node, a.err)
 	case a.code != 0:
 		return nil, &CallError{Node: node, Method: method, Code: a.code, Text: string(a.body)}
+	case method == callEcho:
+		t.countEcho(body)
 	}
 	return a.body, nil
 }

@@ -127,7 +127,8 @@ func (t *Transport) LacksRoute(node string) bool { return t.seeksDetours.Load() 
 // watchRoute has another route sought if the link is broken or congested. It does not wait.
 func (p *peer) watchRoute() {
 	broken := p.failing()
-	if (broken || p.trips.overdue(detourAfter/2)) && p.t.seeksDetours.Load() {
+	_, missing := p.t.live(p.node)
+	if missing == nil && (broken || p.trips.overdue(detourAfter/2)) && p.t.seeksDetours.Load() {
 		p.exerciseOthers(broken)
 	}
 	if !broken && !p.trips.congested() || !p.t.seeksDetours.Load() || p.searching.Swap(true) {
@@ -157,6 +158,9 @@ func (p *peer) search(old *route) (via string, found bool) {
 	ctx, cancel := context.WithTimeout(old.ctx, 2*p.t.Timeout(searchTimeout/2))
 	defer cancel()
 	routes := p.detours(ctx)
+	if len(routes) > 0 { // so a link that is missing is broken, and its node has not ended
+		p.exerciseOthers(true)
+	}
 	if _, err := p.t.live(p.node); old.via != "" || err != nil && len(routes) > 0 {
 		routes = append(routes, "")
 	}

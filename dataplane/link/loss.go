@@ -56,9 +56,6 @@ const fullPacket = 1500
 // exerciseOthers sends packets on this node's other links when one fails. The fault may be its own, and an idle link shows its
 // losses or a wrong MTU too late. A full packet finds the second, and the series of small ones the first.
 func (p *peer) exerciseOthers(series bool) {
-	if _, err := p.t.live(p.node); err != nil {
-		return
-	}
 	for _, c := range p.t.Connected() {
 		if other := p.t.peer(c.ID.Node); other != nil && other != p && c.Via == "" && !other.exercising.Swap(true) {
 			p.t.spawn(func() {

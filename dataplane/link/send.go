@@ -13,6 +13,7 @@ func (t *Transport) Send(node string, kind FrameKind, parts ...[]byte) error {
 	s, err := t.user(node, kind)
 	if err == nil {
 		if err = s.send(kind, parts...); err == nil {
+			t.countProbe(kind, parts...)
 			s.signal()
 		}
 	}

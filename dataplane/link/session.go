@@ -193,6 +193,7 @@ func (s *session) readLoop() error {
 func (s *session) dispatch(kind FrameKind, body []byte) error {
 	switch {
 	case kind >= FirstUserKind:
+		s.t.countProbe(kind, body)
 		if h := s.frames[kind]; h != nil {
 			h(s.id, body)
 		}

@@ -25,22 +25,24 @@ const maxHandshakes = 256
 //
 // Lock order: Transport.mu, peer.mu, session.mu; no callback runs under any of them.
 type Transport struct {
-	cfg      Config
-	log      *slog.Logger
-	ln       net.Listener
-	ctx      context.Context
-	cancel   context.CancelFunc
-	wg       sync.WaitGroup
-	admit    *places.Set // of the connections in handshake
-	session  atomic.Uint64
-	gen      atomic.Uint64 // raised by Rehello
-	refused  logLimiter
-	auth     acceptor
-	names    names
-	chunks   sync.Pool // outgoing buffers
-	bodies   recycled
-	sent     atomic.Uint64
-	received atomic.Uint64
+	cfg        Config
+	log        *slog.Logger
+	ln         net.Listener
+	ctx        context.Context
+	cancel     context.CancelFunc
+	wg         sync.WaitGroup
+	admit      *places.Set // of the connections in handshake
+	session    atomic.Uint64
+	gen        atomic.Uint64 // raised by Rehello
+	refused    logLimiter
+	auth       acceptor
+	names      names
+	chunks     sync.Pool // outgoing buffers
+	bodies     recycled
+	sent       atomic.Uint64
+	received   atomic.Uint64
+	probed     atomic.Int64 // see Work
+	probeKinds []FrameKind
 
 	encryption         atomic.Uint32 // an Encryption
 	encryptionRequired atomic.Bool
@@ -88,7 +90,7 @@ func New(cfg Config) (*Transport, error) {
 	t.calls = callPool{limit: cfg.MaxHandlers, queueLimit: cfg.MaxCalls, wg: &t.wg}
 	t.chunks.New = func() any { b := make([]byte, 0, chunkSize); return &b }
 	t.names.t, t.names.byName, t.cfg.Dial = t, cfg.Dial, t.names.dial
-	t.methods[callEcho] = func(_ context.Context, _ PeerID, body []byte) ([]byte, error) { return body, nil }
+	t.methods[callEcho] = t.answerEcho
 	if !cfg.NoDetours {
 		t.handlers[protoTunnel], t.methods[callHears] = t.carry, t.hears
 	}

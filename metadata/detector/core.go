@@ -47,8 +47,7 @@ type core struct {
 	own            report
 	outside        map[string]int  // for how many ticks each node has been in no sound majority
 	limping        map[string]bool // those that lossy links keep out
-	carried        uint64
-	awaitedUntil   time.Duration
+	carried        int64
 	busyUntil      time.Duration
 
 	seq  uint64
@@ -77,6 +76,7 @@ type peer struct {
 	pausedSince  time.Duration // since when it has said so, without a break of contact
 	greetedUntil time.Duration // so long it counts as answering on new connections
 	refusal      refusal
+	standstills  standstills
 }
 
 func newCore(self string, incarnation uint64, t Timing, now time.Duration) *core {
@@ -278,7 +278,7 @@ func (c *core) setNode(now time.Duration, n *state.Node) (deposed bool) {
 	p := c.peer(now, n.Name)
 	if n.Status.Up() && (old == nil || !old.Status.Up() || old.Incarnation != n.Incarnation) {
 		p.heard, p.answered = max(p.heard, now), max(p.answered, now) // its time begins with its NodeUp
-		p.pausedSince = now
+		p.pausedSince, p.standstills = now, 0
 	}
 	if !n.Status.Up() && old != nil && old.Status.Up() {
 		c.noteDown(now, n.Name, p)

@@ -7,19 +7,10 @@ import (
 	"warren/metadata/state"
 )
 
-const (
-	// busyRate is from how many bytes a second a node's links count as busy. Heartbeats and probes stay far below that.
-	busyRate = 100_000
-	// busyFor outlasts the losses by which a link counts as lossy.
-	busyFor = 6 * time.Second
-	// awaitedFor is for how long a standstill counts, since lossy links stop work in fits.
-	awaitedFor = 3 * time.Second
-)
-
 // observation is what a node finds out about itself at a tick.
 type observation struct {
 	sound, lossy map[string]bool // its links
-	carried      uint64          // bytes that they have sent and received so far
+	carried      int64           // see Links.Work
 	awaited      []string
 	diskFailure  string
 	stalled      time.Duration
@@ -32,15 +23,7 @@ func (c *core) observe(now time.Duration, g group, o observation) {
 		c.noteLinks(now, o.sound, o.lossy)
 		c.noteOutsiders(now, g.voters)
 	}
-	if float64(o.carried-c.carried) >= busyRate*c.t.Interval.Seconds() {
-		c.busyUntil = now + busyFor
-	}
-	c.carried = o.carried
-	if len(o.awaited) > 0 {
-		c.awaitedUntil = now + awaitedFor
-	} else if now < c.awaitedUntil {
-		o.awaited = c.own.Awaited
-	}
+	c.noteTraffic(now, o.carried)
 	c.own = report{Awaited: o.awaited, Busy: now < c.busyUntil, Stalled: o.stalled >= stallNotice}
 	for _, name := range c.order {
 		p, n := c.peers[name], c.nodes[name]
@@ -53,6 +36,7 @@ func (c *core) observe(now time.Duration, g group, o observation) {
 			c.own.Paused = append(c.own.Paused, name)
 		}
 	}
+	c.noteStandstills(now)
 	c.noteDisk(now, g, o)
 	c.noteHunger(now, g)
 }
@@ -89,7 +73,7 @@ func (c *core) anyReports(now time.Duration, says func(report) bool) bool {
 
 // evidence gathers what is known of a peer's incarnation. silence is how long this node waits for its answer.
 func (c *core) evidence(now time.Duration, g group, of state.Place, silence time.Duration) evidence {
-	p, itself := c.peers[of.Node], c.reportOf(of.Node)
+	p := c.peers[of.Node]
 	justElected := g.leads && now-c.elected < 2*c.t.Interval // the network may have returned only now
 	serving := g.count(func(voter string) bool { return c.serves(now, voter) })
 	e := evidence{
@@ -100,8 +84,9 @@ func (c *core) evidence(now time.Duration, g group, of state.Place, silence time
 		pauseRelayed: c.anyReports(now, func(r report) bool { return slices.Contains(r.Paused, of.Node) }) && serving >= g.majority(),
 		pauseLasts:   p.last.Paused && c.fresh(now, of.Node) && p.lastAt-p.pausedSince >= c.t.Unreachable && serving >= g.majority(),
 		lossy:        c.limping[of.Node] && c.outside[of.Node] >= lossyTicks,
-		awaited:      len(itself.Awaited) > 0 || c.anyReports(now, func(r report) bool { return slices.Contains(r.Awaited, of.Node) }),
-		busy:         itself.Busy || p.last.Report == nil,
+		outside:      c.outside[of.Node] >= outsideTicks,
+		awaited:      p.standstills.lately(),
+		longAwaited:  p.standstills.mostly(),
 	}
 	if r := p.refusal; r.of == of && r.at >= p.lastAt && now-r.at < c.t.Unreachable {
 		e.refusedBy = r.voters

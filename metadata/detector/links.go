@@ -6,8 +6,8 @@ import "time"
 type Links interface {
 	// Quality says whether a node's link is direct and without losses, and whether it loses many packets.
 	Quality(node string) (sound, lossy bool)
-	// Traffic is how many bytes all links have carried.
-	Traffic() (sent, received uint64)
+	// Work is about how many bytes all links have carried, probes aside.
+	Work() int64
 	// Awaited are the other members of the rings for which the clients of this node's masters wait in vain.
 	Awaited() []string
 	// BetterWithout says whether the queues gain if these nodes are declared down.
@@ -18,14 +18,20 @@ type Links interface {
 const (
 	// lossyTicks leaves a lossy link the time to take a detour.
 	lossyTicks = 2
-	// outsideTicks is for a leader whose links are broken in other ways. It is also the pause between two attempts.
+	// outsideTicks is for a node whose links are broken in other ways. It is also the pause between two attempts.
 	outsideTicks = 4
 )
 
-// noteOutsiders counts for how many ticks each node has been in no sound majority.
+// noteOutsiders counts for how many ticks each node has been in no sound majority. Its silence neither adds to that nor ends it, since
+// links that flap are silent half of the time.
 func (c *core) noteOutsiders(now time.Duration, voters []string) {
 	before := c.outside
 	c.outside, c.limping = map[string]int{}, map[string]bool{c.self: c.limps(now, voters)}
+	for name, ticks := range before {
+		if !c.fresh(now, name) {
+			c.outside[name] = ticks
+		}
+	}
 	for name, lossy := range c.outsiders(now, voters) {
 		c.outside[name], c.limping[name] = before[name]+1, lossy
 	}

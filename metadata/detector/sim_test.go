@@ -134,7 +134,7 @@ func (w *world) downs() []string {
 // Links.
 
 func (n *simNode) Quality(string) (sound, lossy bool) { return true, false }
-func (n *simNode) Traffic() (sent, received uint64)   { return 0, 0 }
+func (n *simNode) Work() int64                        { return 0 }
 func (n *simNode) Awaited() []string                  { return nil }
 func (n *simNode) BetterWithout([]string) bool        { return true }
 

@@ -64,9 +64,8 @@ func (d *Detector) group() group {
 }
 
 func (d *Detector) observe() observation {
-	sent, received := d.cfg.Links.Traffic()
 	o := observation{
-		sound: map[string]bool{}, lossy: map[string]bool{}, carried: sent + received, awaited: d.cfg.Links.Awaited(),
+		sound: map[string]bool{}, lossy: map[string]bool{}, carried: d.cfg.Links.Work(), awaited: d.cfg.Links.Awaited(),
 		diskFailure: d.cfg.Disk.Failure(), stalled: d.cfg.Disk.Stalled(),
 	}
 	for _, name := range d.peerNames() {

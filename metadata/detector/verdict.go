@@ -20,7 +20,7 @@ const (
 	refuses      cause = "it refuses the connections of a majority"
 	unreachable  cause = "a majority has no contact with it"
 	pausedItself cause = "it reports that it has paused"
-	holdsUpWork  cause = "work stands still behind its lossy links"
+	holdsUpWork  cause = "work stands still behind its bad links"
 )
 
 // evidence is what this node knows of another one's incarnation.
@@ -35,8 +35,9 @@ type evidence struct {
 	pauseLasts   bool // it has said so itself for a while, although a majority serves
 
 	lossy   bool // lossy links keep it out of every sound majority
-	awaited bool // clients wait for a ring that it is in
-	busy    bool // its links carry much, so their losses may be those of a rate limit
+	outside bool // links that are unsound in whatever way have done so for a while
+	// Clients have waited for a ring that it is in, and no full link or stalled disk explains that: lately, and for seconds on end.
+	awaited, longAwaited bool
 }
 
 // verdict decides whether an incarnation is down.
@@ -52,7 +53,7 @@ func (e evidence) verdict(majority int) cause {
 		return unreachable
 	case e.silent && e.pauseRelayed, e.pauseLasts:
 		return pausedItself
-	case e.lossy && e.awaited && !e.busy:
+	case e.lossy && e.awaited, e.outside && e.longAwaited:
 		return holdsUpWork
 	}
 	return stays
@@ -120,23 +121,32 @@ func (c *core) decide(now time.Duration, g group) (d decision) {
 }
 
 // condemn is the leader's verdict on the incarnations that count as up. Nodes that fell silent within the same heartbeat interval
-// are declared down together, so that none of them is promoted.
+// are declared down together, and so are those that hold up work together. So none of them is promoted, or holds up a new master.
 func (c *core) condemn(now time.Duration, g group) []condemned {
-	down := c.condemnAfter(now, g, c.t.Unreachable)
-	if slices.ContainsFunc(down, func(n condemned) bool { return n.cause == unreachable }) {
-		return c.condemnAfter(now, g, c.t.Unreachable-c.t.Interval)
+	down := c.condemnBeside(now, g, nil)
+	if len(down) == 0 {
+		return nil
 	}
-	return down
+	return c.condemnBeside(now, g, down)
 }
 
-func (c *core) condemnAfter(now time.Duration, g group, silence time.Duration) (down []condemned) {
+func (c *core) condemnBeside(now time.Duration, g group, others []condemned) (down []condemned) {
+	beside := func(why cause) bool {
+		return slices.ContainsFunc(others, func(n condemned) bool { return n.cause == why })
+	}
+	silence := c.t.Unreachable
+	if beside(unreachable) {
+		silence -= c.t.Interval
+	}
 	for _, name := range c.order {
 		n := c.nodes[name]
 		if n == nil || !n.Status.Up() || name == c.self {
 			continue
 		}
 		of := state.Place{Node: name, Incarnation: n.Incarnation}
-		if why := c.evidence(now, g, of, silence).verdict(g.majority()); why != stays {
+		e := c.evidence(now, g, of, silence)
+		e.longAwaited = e.longAwaited || e.awaited && beside(holdsUpWork)
+		if why := e.verdict(g.majority()); why != stays {
 			down = append(down, c.down(now, of, why))
 		}
 	}
@@ -157,5 +167,5 @@ func (c *core) down(now time.Duration, of state.Place, why cause) condemned {
 // leaderFails is a follower's verdict on the leader. Raft would keep it as long as its own small packets pass.
 func (c *core) leaderFails(now time.Duration, g group) bool {
 	e := c.evidence(now, g, state.Place{Node: g.leader}, c.t.Unreachable)
-	return e.silent && e.unheardBy >= g.majority() || e.lossy || c.outside[g.leader] >= outsideTicks
+	return e.silent && e.unheardBy >= g.majority() || e.lossy || e.outside
 }

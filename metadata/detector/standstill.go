@@ -1,0 +1,52 @@
+package detector
+
+import (
+	"math/bits"
+	"slices"
+	"time"
+)
+
+const (
+	// busyRate is from how many bytes a second a node's links count as busy: whoever waits for them may be behind a rate limit.
+	busyRate = 100_000
+	// busyFor is how long a flood counts at most. It outlasts the losses by which a link counts as lossy.
+	busyFor = 6 * time.Second
+	// probesUnderWay is by how many bytes Links.Work may fall and come back. More were lost with their link.
+	probesUnderWay = 512 << 10
+)
+
+// noteTraffic lets each byte count for as long as it would take at busyRate, so that a single burst does not pass for a flood.
+func (c *core) noteTraffic(now time.Duration, carried int64) {
+	earned := time.Duration(max(carried-c.carried, 0)) * (time.Second / busyRate)
+	c.busyUntil = min(max(c.busyUntil, now-c.t.Interval)+earned, now+busyFor)
+	c.carried = min(max(c.carried, carried), carried+probesUnderWay)
+}
+
+// standstills has a bit for each of the last ticks, the newest lowest. It is set if clients waited for a ring of a node although its
+// links were not busy and no disk stalled. Bad links stop work in fits, so no single tick tells.
+type standstills uint16
+
+// among is how many of the last ticks were standstills.
+func (s standstills) among(ticks int) int { return bits.OnesCount16(uint16(s) & (1<<ticks - 1)) }
+
+// lately says that work has stood still for longer than one burst behind a rate limit explains.
+func (s standstills) lately() bool { return s.among(10) >= 3 }
+
+// mostly says that work stands still, and has for longer than the search for a detour takes.
+func (s standstills) mostly() bool { return s.among(1) > 0 && s.among(12) >= 8 }
+
+func (c *core) noteStandstills(now time.Duration) {
+	stalled := c.anyReports(now, func(r report) bool { return r.Stalled })
+	for _, name := range c.order {
+		p := c.peers[name]
+		itself := p.last.Report
+		if itself == nil || itself.Busy || stalled {
+			p.standstills = 0
+			continue
+		}
+		p.standstills <<= 1
+		if len(itself.Awaited) > 0 || c.anyReports(now, func(r report) bool { return slices.Contains(r.Awaited, name) }) {
+			p.standstills |= 1
+		}
+	}
+}

@@ -49,7 +49,7 @@ func (e *examination) slowness() {
 	}
 	e.addAbout(rest, "queue confirms slowly", "queues confirm slowly", admin.Finding{
 		Kind: "confirms_slow", Severity: admin.SeverityNote,
-		Cause: "No part of a node is found at fault, so publishers probably send as much as the cluster can take.",
+		Cause: "No disk, link or limit is faulty, so the load is probably as much as the machines can take.",
 		Cure:  "Let publishers keep fewer messages unconfirmed, or give the nodes more of what takes the time.",
 	}, e.explain)
 }
@@ -146,7 +146,7 @@ func (s *slowness) throttledNodes() {
 	for _, node := range s.nodesThat(func(n info.Node) bool { return s.vitals.Throttled(n.Name) }) {
 		s.addSlow(admin.Finding{
 			Kind: "processor_throttled", Severity: admin.SeverityWarning, Summary: node + " is slowed by its processor limit",
-			Cause:   fmt.Sprintf("The limit of its container or service stops it for %.0f%% of the time.", 100*s.vitals[node].Processor.Throttled),
+			Cause:   "The limit of its container or service stops it " + s.vitals.ThrottledFor(node) + ".",
 			Cure:    "Raise or remove the limit: resources.limits.cpu in Kubernetes, --cpus in Docker, CPUQuota in systemd.",
 			Command: Command("rabbitmq-diagnostics", node, "status"),
 		}, admin.TroubleProcessor, []string{node})

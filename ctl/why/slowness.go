@@ -48,7 +48,8 @@ func (v Vitals) Slowness(q *state.Queue) *Slowness {
 			ring = append(ring, m.Node)
 		}
 	}
-	total, links := confirms.Took, v.links(entry, q.Master, ring)
+	hops := hopsOf(entry, q.Master, ring)
+	total, links := confirms.Took, v.links(hops)
 	links.takes = min(links.takes, total)
 	var disks step
 	if q.Durable && (confirms.Persistent || q.Type.ByMajority()) {
@@ -56,7 +57,13 @@ func (v Vitals) Slowness(q *state.Queue) *Slowness {
 		// A publish waits for its own commit, and perhaps for the one that is under way.
 		disks.takes = min(max(disks.takes, min(2*disks.takes, total-links.takes)), total)
 	}
-	processor := v.processor(append(slices.Clip(ring), entry), total-links.takes-disks.takes)
+	rest := total - links.takes - disks.takes
+	processor := v.processor(append(slices.Clip(ring), entry), rest)
+	// A ping overtakes the messages that wait for a full link, so it shows that they wait, but not for how long.
+	full := v.links(slices.DeleteFunc(hops, func(hop [2]string) bool { return !v.congested(hop[0], hop[1]) }))
+	if full.takes > 0 && 2*rest > total && (processor.takes == 0 || full.takes >= slowLink) {
+		links = step{admin.TroubleLink, full.name + ", where messages wait to be sent", links.takes + rest, full.nodes}
+	}
 	slowest := slices.MaxFunc([]step{disks, links, processor}, func(a, b step) int { return cmp.Compare(a.takes, b.takes) })
 	unknown := slices.DeleteFunc(ring, func(node string) bool { _, told := v[node]; return told })
 	return &Slowness{Trouble: slowest.explain(total, unknown), Reading: confirms.Reading, Step: slowest.cause, Nodes: slowest.nodes}
@@ -74,7 +81,7 @@ func (s step) explain(total time.Duration, unknown []string) admin.Trouble {
 	case len(unknown) > 0:
 		text += " The times of " + Listed(unknown) + " are unknown."
 	default:
-		text += " Most of the time is spent waiting: behind earlier messages, or for the queue to take publishes again."
+		text += " No single step takes most of the time, so messages probably wait behind earlier ones, or are large."
 	}
 	return admin.Trouble{Cause: admin.TroubleLoad, Text: text}
 }
@@ -97,19 +104,24 @@ func (v Vitals) disks(ring []string) step {
 	return s
 }
 
-// links are passed one after the other: to the master, once round the ring, and back.
-func (v Vitals) links(entry, master string, ring []string) step {
+// hopsOf is the way of a publish: to the master, once round the ring, and back.
+func hopsOf(entry, master string, ring []string) [][2]string {
 	hops := [][2]string{{entry, master}, {master, entry}}
 	for i, node := range ring {
 		hops = append(hops, [2]string{node, ring[(i+1)%len(ring)]})
 	}
+	return hops
+}
+
+// links are passed one after the other, so their times add up.
+func (v Vitals) links(hops [][2]string) step {
 	s := step{cause: admin.TroubleLink}
 	var worst time.Duration
 	for _, hop := range hops {
 		trip := v.roundTrip(hop[0], hop[1])
 		s.takes, worst = s.takes+trip/2, max(worst, trip)
 	}
-	hops = slices.DeleteFunc(hops, func(hop [2]string) bool { return !alike(v.roundTrip(hop[0], hop[1]), worst) })
+	hops = slices.DeleteFunc(slices.Clone(hops), func(hop [2]string) bool { return !alike(v.roundTrip(hop[0], hop[1]), worst) })
 	s.name, s.nodes = NameLinks(hops)
 	return s
 }

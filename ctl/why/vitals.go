@@ -11,12 +11,13 @@ import (
 
 // The thresholds of docs/reference/rules/vitals.md. The packaged alerts have the same.
 const (
-	slowLink       = 20 * time.Millisecond
-	unusualFactor  = 4
-	hopelessLink   = 250 * time.Millisecond
-	throttledShare = 0.25
-	waitingShare   = 0.5
-	busyShare      = 0.9
+	slowLink        = 20 * time.Millisecond
+	unusualFactor   = 4
+	hopelessLink    = 250 * time.Millisecond
+	leastCongestion = 2 * time.Millisecond
+	throttledShare  = 0.25
+	waitingShare    = 0.5
+	busyShare       = 0.9
 	// limitPeriod is how often Linux renews a processor limit, unless it is told otherwise. timeSlice is how long Go
 	// lets a goroutine run while others wait.
 	limitPeriod = 100 * time.Millisecond
@@ -53,11 +54,19 @@ func (v Vitals) Throttled(node string) bool {
 	return p.Turn.Lasting() && p.Throttled >= throttledShare
 }
 
+// ThrottledFor says how much of the time that is. Linux adds up the time of all processors, so it is an upper bound.
+func (v Vitals) ThrottledFor(node string) string {
+	if share := v[node].Processor.Throttled; share < busyShare {
+		return fmt.Sprintf("for up to %.0f%% of the time", 100*share)
+	}
+	return "most of the time"
+}
+
 // Shortage says in a clause why a node lacks processor time; "" if it does not.
 func (v Vitals) Shortage(node string) string {
 	switch p := v[node].Processor; {
 	case p.Throttled >= throttledShare:
-		return fmt.Sprintf("its processor limit stops the node for %.0f%% of the time", 100*p.Throttled)
+		return "its processor limit stops the node " + v.ThrottledFor(node)
 	case p.Busy >= busyShare:
 		return fmt.Sprintf("the node keeps its processors %.0f%% busy", 100*p.Busy)
 	case p.Waiting >= waitingShare:
@@ -94,6 +103,12 @@ func (v Vitals) SlowLink(a, b string) (slow, faulty bool) {
 	l, trip := v.Link(a, b), v.roundTrip(a, b)
 	slow = l.Lasting() && trip >= slowLink
 	return slow, slow && (trip >= unusualFactor*l.Usual || trip >= hopelessLink)
+}
+
+// congested says whether pings wait behind other bytes on a link, or for lost packets.
+func (v Vitals) congested(a, b string) bool {
+	usual := v.Link(a, b).Usual
+	return usual > 0 && v.roundTrip(a, b) >= max(unusualFactor*usual, usual+leastCongestion)
 }
 
 // LeftOut adds to a master's reason for leaving a mirror out what that node measures now.

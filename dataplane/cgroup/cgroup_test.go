@@ -52,3 +52,26 @@ func TestCgroupMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestThrottled(t *testing.T) {
+	for name, files := range map[string]map[string]string{
+		"a service and its slice": {
+			"proc/self/cgroup":                     "0::/slice/service\n",
+			"sys/fs/cgroup/slice/cpu.stat":         "usage_usec 9000000\nthrottled_usec 1000000\n",
+			"sys/fs/cgroup/slice/service/cpu.stat": "nr_throttled 7\nthrottled_usec 2000000\n",
+		},
+		"a container of version 1": {
+			"proc/self/cgroup":                   "3:cpuset:/docker/1\n2:cpu,cpuacct:/docker/1\n",
+			"proc/self/mountinfo":                "31 22 0:27 /docker/1 /sys/fs/cgroup/cpu,cpuacct ro - cgroup cgroup rw,cpu,cpuacct\n",
+			"sys/fs/cgroup/cpu,cpuacct/cpu.stat": "nr_periods 90\nthrottled_time 3000000000\n",
+		},
+	} {
+		root := fstest.MapFS{}
+		for path, text := range files {
+			root[path] = &fstest.MapFile{Data: []byte(text)}
+		}
+		if got := Throttled(root); got.Seconds() != 3 {
+			t.Errorf("%s: %s", name, got)
+		}
+	}
+}

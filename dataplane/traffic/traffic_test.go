@@ -51,3 +51,17 @@ func TestSumsOutliveChannels(t *testing.T) {
 		t.Errorf("after the virtual host was deleted: %+v", sums)
 	}
 }
+
+func TestOpenChannelDoesNotBringADeletedVHostBack(t *testing.T) {
+	r := NewRegister()
+	channel, exchange, other := r.Channel("gone"), r.Exchange("gone", ""), r.Channel("kept")
+	r.Attribute(channel, info.ProtocolLabels()[0])
+	r.ForgetVHost("gone")
+	for _, m := range []*Meter{channel, exchange, other} {
+		m.Count(info.Published, 1)
+		r.Close(m)
+	}
+	if sums := r.Sums(); len(sums) != 1 || sums[0].VHost != "kept" || r.Protocols()[0].Messages.Count(info.Published) != 1 {
+		t.Errorf("the sums are %+v, and the protocols %+v", sums, r.Protocols())
+	}
+}

@@ -267,10 +267,11 @@ groups:
           todo: Run "rabbitmqctl why QUEUE", which names the exchange or queue that is missing.
           runbook_url: docs/troubleshooting.md#dead_letters_dropped
 
+      # The count stays when the quarantine ends after seven days, but nothing can be done about it then.
       - alert: WarrenMessagesInDoubt
         expr: >-
           warren_queue_messages_in_doubt > 0
-          unless warren_queue_messages_in_doubt <= warren_queue_messages_in_doubt offset 7d
+          unless (warren_queue_messages_in_doubt <= min_over_time(warren_queue_messages_in_doubt[7d]) and warren_queue_messages_in_doubt offset 7d)
         for: 1m
         labels: {severity: warning}
         annotations:

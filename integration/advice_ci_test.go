@@ -37,7 +37,7 @@ func TestCertificateIsJudgedByItsLife(t *testing.T) {
 	files.Key = ours.write("mq.key", "PRIVATE KEY", secret)
 	replaceFile(t, files.CA, contentOf(t, "/etc/ssl/certs/ca-certificates.crt")+contentOf(t, files.CA), 0o600)
 	c := cluster.StartConfigured(t, 1, certificateLoginKeys(harness.FreeAddress(t), files))
-	if kinds, status := diagnose(t, c, 1); status != 0 || slices.Contains(kinds, "certificate") {
+	if kinds, status := diagnose(t, c, 1); status != 0 || slices.Contains(kinds, "certificate") || slices.Contains(kinds, "next_start") {
 		t.Errorf("the doctor exits with %d and finds %v", status, kinds)
 	}
 	if said, err := c.Shell("env -u RABBITMQ_NODENAME " + cluster.Binary(t) + " doctor").CombinedOutput(); err != nil ||

@@ -153,6 +153,7 @@ func slowTroubles() map[string][]scraped {
 	return map[string][]scraped{
 		"DiskSlow":                   one(times("disk_commit", 2, 38)),
 		"a cheap volume":             one(times("disk_commit", 16, 16)),
+		"a cheap volume under load":  one(times("disk_commit", 16, 33).with(scraped{written: "0+16000000x54"})),
 		"a disk that was cured":      one(times("disk_commit", 120, 2)),
 		"a volume in a flood":        one(times("disk_commit", 2, 66).with(scraped{written: "0+800000000x54"})),
 		"LinkSlow":                   one(times("link_round_trip", 1, 40)),

@@ -126,8 +126,13 @@ func (r *request) listNodes() (any, error) {
 	for _, n := range cluster.Nodes {
 		all = append(all, describeNode(n, statuses))
 	}
-	return list[node]{all: all, complete: r.nodeChurns, known: []string{"name", "running", "type", "being_drained", "mem_used", "disk_free", "fd_used", "uptime"}}, nil
+	return list[node]{
+		all: all, complete: r.nodeChurns, sample: sampleRows(r, (*node).subject),
+		known: []string{"name", "running", "type", "being_drained", "mem_used", "disk_free", "fd_used", "uptime", "warren_vitals"},
+	}, nil
 }
+
+func (n *node) subject() subject { return subject{kind: admin.SeriesNode, names: []string{n.Name}} }
 
 func (r *request) nodeChurns(all []node) error {
 	activities, err := r.activities(r.Context())
@@ -155,7 +160,7 @@ func (r *request) getNode() (any, error) {
 		m := memoryOf(s)
 		out.Memory = &m
 	}
-	return r.sampled(out, subject{kind: admin.SeriesNode, names: []string{n.Name}})
+	return r.sampled(out, out.subject())
 }
 
 // findNode returns the node of the path, and its status if it runs.

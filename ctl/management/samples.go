@@ -114,7 +114,6 @@ func (r *request) sampleAll(all []any, of [][]subject) ([]any, error) {
 		}
 		if object, is := out[i].(map[string]any); is {
 			makeRoom(object, columns[i], of[i])
-			makeRoomForVitals(object, columns[i])
 		}
 		addSamples(out[i], columns[i], until)
 	}
@@ -246,6 +245,7 @@ func makeRoom(object map[string]any, columns map[string][]series.Sample, of []su
 			return
 		}
 	}
+	makeRoomForVitals(object, columns)
 	for name, samples := range columns {
 		had := slices.ContainsFunc(samples, func(s series.Sample) bool { return s.Figures[0] != 0 })
 		if !had || !slices.Contains(charted, name) {

@@ -22,7 +22,7 @@ func (c *collector) vitals(t *vitals.Totals) {
 		c.found.histogram("warren_link_round_trip_seconds", "Histogram of the round trip to another node", t.RoundTrips[peer], label("peer", peer))
 	}
 	c.sendAs("warren_disk_commit_bytes_total", "Bytes of the writes that warren_disk_commit_seconds counts", float64(t.DiskBytes), nil)
-	c.sendAs("warren_metadata_elections_total", "Elections of the metadata's leader in the life of the cluster (Raft's term)", float64(t.Elections), nil)
+	c.sendAs("warren_metadata_elections_total", "Elections of the metadata's leader in the life of the cluster, also those that nobody won", float64(t.Elections), nil)
 	c.sendAs("warren_cpu_throttled_seconds_total", "Time for which the processor limit of its container or service has stopped the node",
 		t.Throttled.Seconds(), nil)
 	if t.ClockAhead != nil {

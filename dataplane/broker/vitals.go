@@ -12,8 +12,9 @@ import (
 // Totals are the times that this node has measured since Start.
 func (n *Node) Totals() vitals.Totals {
 	t := n.vitals.Totals()
-	_, t.Elections = n.meta.Leader()
 	t.ClockAhead = n.detector.ClockAhead()
+	_, term := n.meta.Leader()
+	t.Elections = max(term, 1) - 1 // a cluster is founded in term 1
 	if live, dead, known := n.storage.Store().Size(); known {
 		t.Store = &vitals.StoreSize{Live: live, Dead: dead}
 	}

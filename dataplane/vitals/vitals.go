@@ -10,10 +10,12 @@ import (
 
 const (
 	// SlowDisk is the Readings.DiskLatency from which on a disk is slow. The alert WarrenDiskSlow has the same, and
-	// the same diskRate.
+	// the same allowance.
 	SlowDisk = 25 * time.Millisecond
 	// diskRate is how many bytes a second any disk should write.
 	diskRate = 40e6
+	// A commit of largeCommit bytes writes new blocks, so it also waits for the file system's own journal.
+	largeCommit = 16e3
 	// usualFor is how long a link's best round trip is remembered after it was last nearly reached.
 	usualFor = 24 * time.Hour
 )
@@ -44,7 +46,7 @@ type StoreSize struct {
 
 // Readings are what a node has measured recently.
 type Readings struct {
-	// Disk is the time of a commit. DiskLatency is that without the time which its bytes need on any disk.
+	// Disk is the time of a commit. DiskLatency is that without the allowance for its size.
 	Disk        Reading         `msgpack:"disk"`
 	DiskLatency Reading         `msgpack:"disk_latency"`
 	Links       map[string]Link `msgpack:"links"` // by peer
@@ -93,13 +95,18 @@ func (m *Meter) Confirmed(took time.Duration, n int) {
 
 // DiskCommitted notes a write with its sync.
 func (m *Meter) DiskCommitted(took time.Duration, bytes int) {
-	now, transfer := time.Now(), time.Duration(float64(bytes)/diskRate*float64(time.Second))
+	now := time.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.totals.DiskCommits.Add(took, 1)
 	m.totals.DiskBytes += uint64(bytes)
 	m.disk.Add(now, took, 1)
-	m.diskLatency.Add(now, took-transfer, 1)
+	m.diskLatency.Add(now, took-allowance(float64(bytes)), 1)
+}
+
+// allowance is how much longer than a small commit one of some bytes may take on a sound disk.
+func allowance(bytes float64) time.Duration {
+	return time.Duration(bytes/diskRate*float64(time.Second) + min(bytes/largeCommit, 1)*float64(SlowDisk))
 }
 
 // MetadataCommitted notes a change of the metadata that this node has proposed.

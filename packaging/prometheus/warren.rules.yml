@@ -179,11 +179,13 @@ groups:
           summary: A mirror of a queue on {{ $labels.instance }} is so far behind that publishers have to wait for it
           todo: '"warren ctl ring QUEUE" shows the slow mirror; look at the disk and the network of its node.'
           runbook_url: docs/operating/distance.md#keep-or-drop-a-slow-mirror
-      # A disk that writes much is busy, not slow, so the time that its bytes need at 40 MB/s does not count.
+      # A disk that writes much is busy, not slow, so a large commit may take twice as long, and its bytes' time at 40 MB/s.
+      - record: warren:disk:commit_bytes
+        expr: rate(warren_disk_commit_bytes_total[3m]) / (rate(warren_disk_commit_seconds_count[3m]) > 0)
       - alert: WarrenDiskSlow
         expr: >-
           rate(warren_disk_commit_seconds_sum[3m]) / (rate(warren_disk_commit_seconds_count[3m]) > 0)
-          > 0.025 + rate(warren_disk_commit_bytes_total[3m]) / rate(warren_disk_commit_seconds_count[3m]) / 40e6
+          > 0.025 * (1 + clamp_max(warren:disk:commit_bytes / 16e3, 1)) + warren:disk:commit_bytes / 40e6
           + 0.1 * rate(warren_cpu_throttled_seconds_total[3m])
         for: 5m
         labels: {severity: warning}

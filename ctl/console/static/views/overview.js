@@ -23,7 +23,8 @@ class Overview extends View {
       page: 1, page_size: 5 * topQueues, sort, sort_reverse: 'true', columns: 'name,vhost,messages,messages_details,consumers,state,type,warren_needs_no_consumer,message_stats.publish_details.rate', ...narrowed(), ...more,
     }), topSeconds];
     return {
-      overview: 'overview' + api.query({ ...sampled('lengths', 'msg_rates', 'node_stats'), ...narrowed() }), nodes: api.may(user, 'monitoring') && 'nodes', diagnosis: 'findings',
+      overview: 'overview' + api.query({ ...sampled('lengths', 'msg_rates'), ...narrowed() }), nodes: api.may(user, 'monitoring') && 'nodes', diagnosis: 'findings',
+      times: api.may(user, 'monitoring') && 'nodes' + api.query({ ...sampled('node_stats'), columns: 'warren_vitals' }),
       growing: first('messages_details.rate', { lengths_age: 60, lengths_incr: 5 }), longest: first('messages'),
     };
   }
@@ -32,7 +33,7 @@ class Overview extends View {
     ...others, growing: top(growing, grows), longest: top(longest, (q) => q.messages > 0),
   });
 
-  show({ overview, nodes, diagnosis, growing, longest }) {
+  show({ overview, nodes, times, diagnosis, growing, longest }) {
     const unknown = overview.warren_unknown_queues > 0 && `The figures of ${plural('queue', overview.warren_unknown_queues)} are unknown.`;
     const { message_stats: stats, queue_totals: totals, object_totals: objects } = overview;
     return [
@@ -60,7 +61,7 @@ class Overview extends View {
           { name: 'Unroutable, returned', points: rates(stats.return_unroutable_details), shape: 'line' },
         ], { format: rate }),
         churn(overview.churn_rates),
-        timeCharts(overview.warren_vitals, 'Mean of all nodes, in milliseconds')),
+        times && timeCharts(times.map((n) => n.warren_vitals ?? {}), 'Mean of the slowest node, in milliseconds')),
       nodes && panel('Nodes', {}, table(nodeColumns(nodes), nodes, { key: (n) => n.name, label: 'Nodes' })),
       h('div', { class: 'columns' },
         panel('Queues that grow', { about: 'More messages come than go' }, growing.length > 0

@@ -84,7 +84,7 @@ func scrape(t *testing.T, path string) map[string]*described {
 var placeholders = strings.NewReplacer("{{ $labels.instance }}", "NODE", "{{ $labels.rabbitmq_cluster }}", "CLUSTER", "{{ $value }}", "N",
 	"takes {{ $value | humanizeDuration }}", "takes TIME", "take {{ $value | humanizeDuration }}", "take TIME", "{{ $labels.queue }}", "QUEUE",
 	"{{ $value | humanizeTimestamp }}", "TIME", "{{ $value | humanizePercentage }}", "N%", "{{ $labels.peer }}", "PEER",
-	"in {{ $value | humanizeDuration }}", "in TIME", "{{ $labels.filled_by }}", "Warren or another program",
+	"by {{ $value | humanizeDuration }}", "by TIME", "in {{ $value | humanizeDuration }}", "in TIME", "{{ $labels.filled_by }}", "Warren or another program",
 	"{{ $value | humanizeDuration }}", "over 26 hours", "{{ $labels.kind }}", "shovel or link", "{{ $labels.name }}", "NAME",
 	"{{ $labels.vhost }}", "VHOST", "{{ $labels.file }}", "FILE")
 

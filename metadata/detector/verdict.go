@@ -121,32 +121,23 @@ func (c *core) decide(now time.Duration, g group) (d decision) {
 }
 
 // condemn is the leader's verdict on the incarnations that count as up. Nodes that fell silent within the same heartbeat interval
-// are declared down together, and so are those that hold up work together. So none of them is promoted, or holds up a new master.
+// are declared down together, so that none of them is promoted.
 func (c *core) condemn(now time.Duration, g group) []condemned {
-	down := c.condemnBeside(now, g, nil)
-	if len(down) == 0 {
-		return nil
+	down := c.condemnAfter(now, g, c.t.Unreachable)
+	if slices.ContainsFunc(down, func(n condemned) bool { return n.cause == unreachable }) {
+		return c.condemnAfter(now, g, c.t.Unreachable-c.t.Interval)
 	}
-	return c.condemnBeside(now, g, down)
+	return down
 }
 
-func (c *core) condemnBeside(now time.Duration, g group, others []condemned) (down []condemned) {
-	beside := func(why cause) bool {
-		return slices.ContainsFunc(others, func(n condemned) bool { return n.cause == why })
-	}
-	silence := c.t.Unreachable
-	if beside(unreachable) {
-		silence -= c.t.Interval
-	}
+func (c *core) condemnAfter(now time.Duration, g group, silence time.Duration) (down []condemned) {
 	for _, name := range c.order {
 		n := c.nodes[name]
 		if n == nil || !n.Status.Up() || name == c.self {
 			continue
 		}
 		of := state.Place{Node: name, Incarnation: n.Incarnation}
-		e := c.evidence(now, g, of, silence)
-		e.longAwaited = e.longAwaited || e.awaited && beside(holdsUpWork)
-		if why := e.verdict(g.majority()); why != stays {
+		if why := c.evidence(now, g, of, silence).verdict(g.majority()); why != stays {
 			down = append(down, c.down(now, of, why))
 		}
 	}

@@ -21,14 +21,15 @@ type stall struct {
 	lag   mastership.Lag
 	named time.Time // since when the copy has been seen named master without acting, or when that was last reported
 
-	watched watched
-	rounds  mastership.Rounds
-	rested  int           // looks since something was last under way
-	wrote   bool          // this copy's disk has worked for it since the last look
-	called  bool          // a node's clients have sent something since the master last held its leases
-	lapsed  time.Duration // since when clients have waited for a lease; 0: they do not
-	since   atomic.Int64  // rounds.Since or lapsed, for the host's probes
-	leaving atomic.Bool   // a mirror is being left out
+	watched   watched
+	rounds    mastership.Rounds
+	rested    int           // looks since something was last under way
+	wrote     bool          // this copy's disk has worked for it since the last look
+	called    bool          // a node's clients have sent something since the master last held its leases
+	lapsed    time.Duration // since when clients have waited for a lease; 0: they do not
+	since     atomic.Int64  // rounds.Since or lapsed, for the host's probes
+	leaving   atomic.Bool   // a mirror is being left out
+	promoting atomic.Bool   // vacant, for Awaited
 }
 
 // restingLooks is after how many looks at an idle ring its master is not watched any more. A ring in use is idle between any two messages.
@@ -58,6 +59,9 @@ func (s *stall) vacant() bool { return s.c.replica != nil && s.c.replica.Role() 
 func (s *stall) endBatch() {
 	p, ok := s.progress()
 	busy, vacant := ok && !p.Idle(), s.vacant()
+	if vacant != s.promoting.Load() {
+		s.promoting.Store(vacant)
+	}
 	if !vacant {
 		s.named = time.Time{}
 	}

@@ -79,6 +79,21 @@ func (w *watch) usedQueues(most int) (ids []uint64) {
 	return ids
 }
 
+// promotingCopies are some of the masters that cannot act yet.
+func (w *watch) promotingCopies() (some []*queueCopy) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for c := range w.unused {
+		if len(some) == crowdedRings {
+			break
+		}
+		if c.stall.promoting.Load() {
+			some = append(some, c)
+		}
+	}
+	return some
+}
+
 // unusedCopies are the other masters that wait. If they are a crowd they are returned only on request.
 func (w *watch) unusedCopies(evenCrowd bool) (all []*queueCopy, crowded bool) {
 	w.mu.Lock()
@@ -143,12 +158,13 @@ func (h *Host) keepsMirrors() bool { return h.cfg.KeepsMirrors != nil && h.cfg.K
 // standstill is longer than TCP takes to repair the loss of one packet.
 const standstill = 300 * time.Millisecond
 
-// Awaited are the nodes of the mirrors of those masters whose clients have waited for a standstill.
+// Awaited are the nodes of the mirrors of those masters whose clients have waited for a standstill, or that cannot act yet.
 func (h *Host) Awaited() (nodes []string) {
 	used, _ := h.watch.usedCopies(nil)
 	now := h.age()
-	for _, c := range used {
-		if since := time.Duration(c.stall.since.Load()); since == 0 || now-since < standstill {
+	for _, c := range append(used, h.watch.promotingCopies()...) {
+		since := time.Duration(c.stall.since.Load())
+		if (since == 0 || now-since < standstill) && !c.stall.promoting.Load() {
 			continue
 		}
 		for _, m := range mastership.Downstream(c.record.Load()) {

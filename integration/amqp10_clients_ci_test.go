@@ -24,13 +24,14 @@ func TestAMQP10Page(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := cluster.Start(t, 1)
+	c := cluster.Start(t, 2)
 	text := strings.NewReplacer("127.0.0.1:5672", c.Address(1), "rabbitmqctl ", "bin/rabbitmqctl -n "+c.Name(1)+" ",
 		"rabbitmqadmin ", "bin/rabbitmqadmin --port "+strings.Split(c.HTTPAddress(1), ":")[2]+" ").Replace(string(page))
 	blocks := regexp.MustCompile("(?s)```\\w*\n(.*?)```").FindAllStringSubmatch(text, -1)
 	if out, err := c.Shell("set -e\n" + blocks[0][1]).CombinedOutput(); err != nil || len(blocks) != 2 {
 		t.Fatalf("the first of %d blocks: %v:\n%s", len(blocks), err, out)
 	}
+	harness.AwaitCopiesAt(t, c, 1, "orders", "it has a mirror", harness.InSync(1))
 	ctx, cancel := context.WithTimeout(t.Context(), harness.Hang)
 	defer cancel()
 	if out, err := exec.CommandContext(ctx, "/usr/bin/python3", "-c", blocks[1][1]).CombinedOutput(); string(out) != "first order\n" {

@@ -27,6 +27,9 @@ func TestRetireNodes(t *testing.T) {
 		return strings.Contains(c.Ctl(1, "-s", "list_queues", "slave_pids"), "rabbit")
 	})
 	harness.HTTPAPI(t, c, 3, "PUT", "queues/%2F/passing", `{"durable":false}`)
+	harness.PublishBodies(t, c, 3, "passing", 1, 7, 0)
+	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, retire...), 69, "it would delete the messages (7) of transient queues")
+	retire = append(retire, "--discard-transient")
 	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, retire...), 0, "queue 'passing' in vhost '/' is transient and not mirrored, so it is deleted")
 	cluster.Eventually(t, harness.Hang, "one node is left", func() bool {
 		_, nodes := harness.HTTPAPI(t, c, 1, "GET", "nodes?columns=name", "")

@@ -26,7 +26,7 @@ func TestRetriesPage(t *testing.T) {
 	_, port, _ := strings.Cut(c.Address(1), ":")
 	e := &examples{
 		t: t, here: c, dir: t.TempDir(), unused: blocksOfThePages(t),
-		words: strings.NewReplacer(`("localhost"`, `("127.0.0.1", `+port),
+		words: strings.NewReplacer(`("localhost"`, `("127.0.0.1", `+port, "rabbitmqadmin ", "rabbitmqadmin --port "+strings.Split(c.HTTPAddress(1), ":")[2]+" "),
 	}
 	e.shell(e.take(retriesPage, 0))
 	harness.DeclareQueue(t, c, 2, "jobs")

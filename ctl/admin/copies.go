@@ -15,6 +15,8 @@ const (
 	History List[history.Query, history.Event] = "history"
 	// TryPolicy says what setting a policy would do. It changes nothing. Errors: those of SetPolicy.
 	TryPolicy Query[PolicyTrial, PolicyOutcome] = "try_policy"
+	// PolicyWarnings is PolicyOutcome.Warnings alone, for which no other node is asked.
+	PolicyWarnings Query[PolicyTrial, []string] = "policy_warnings"
 )
 
 // QueueCopies are the places of a queue. Wanted is how many its policy asks for, as far as the cluster has nodes.
@@ -77,6 +79,8 @@ type PolicyOutcome struct {
 	Bytes      uint64        `msgpack:"bytes" json:"bytes"`
 	// PassedOver says for which queues it would be passed over because of their type.
 	PassedOver []string `msgpack:"passed_over" json:"passed_over,omitempty"`
+	// Warnings say which queues would have fewer copies or a weaker guarantee, and whose dead letters would have no route.
+	Warnings []string `msgpack:"warnings" json:"warnings,omitempty"`
 }
 
 // CopiesMoved are the nodes that a queue would get copies on, and lose copies from.

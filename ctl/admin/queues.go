@@ -262,6 +262,8 @@ type Salvage struct {
 	RoutingKey string `msgpack:"routing_key"`
 	Restart    bool   `msgpack:"restart"`
 	Keep       bool   `msgpack:"keep"`
+	// AllowOverflow lets the messages push others out of a full queue.
+	AllowOverflow bool `msgpack:"allow_overflow,omitempty"`
 }
 
 // Salvaged says what came of it: Published now, Before by earlier calls. Kept: the set is still there. Damage: what of it could not

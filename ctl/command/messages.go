@@ -26,6 +26,7 @@ type messagesCall struct {
 	queue      string
 	conditions selection.Selection
 	cluster    *redialingNode
+	moreAsText int // see selection.Found
 }
 
 // conditionFlags are the conditions of a selection, by their names in the HTTP API.
@@ -38,6 +39,8 @@ var conditionFlags = [][2]string{
 	{"reason", "dead letters whose last `REASON` is rejected, expired, maxlen or delivery_limit"},
 	{"source", "dead letters that last died in this `QUEUE`"},
 	{"body", "those whose body contains `TEXT`"},
+	{"text", "like --body, but also where JSON has escaped the `TEXT`, or AMQP 1.0 has encoded it"},
+	{"without", "those that lack this `PROPERTY`: message-id, correlation-id, routing-key or reason"},
 	{"older_than", "those that have been in the queue for at least `AGE`, such as 15m or 7d"},
 	{"newer_than", "those that have been in the queue for less than `AGE`"},
 	{"limit", "only the first `N` of them"},
@@ -58,6 +61,7 @@ func messagesCommand(env Env) *cli.Command {
 		&cli.BoolFlag{Name: "yes", Usage: "do it; without this, only say what would be done"},
 		&cli.IntFlag{Name: "rate", Usage: "at most `N` messages a second", DefaultText: "no limit"},
 	}
+	overflowing := []cli.Flag{&cli.BoolFlag{Name: "allow-overflow", Usage: "go on although the oldest messages are pushed out of a full queue"}}
 	vhost := new(single)
 	common := append([]cli.Flag{
 		&cli.GenericFlag{Name: "vhost", Usage: "the queue's `VHOST` (default: /)", Value: vhost},
@@ -74,6 +78,7 @@ func messagesCommand(env Env) *cli.Command {
 					return c.failure(err)
 				}
 				defer c.cluster.close()
+				defer c.sayMoreAsText()
 				return c.failure(run(c, cc.Context))
 			},
 		}
@@ -87,10 +92,10 @@ func messagesCommand(env Env) *cli.Command {
 			sub("show", "show the properties and bodies of the selected messages", (*messagesCall).show, selecting, formatted),
 			sub("move", "move the selected messages to another queue, or dead letters back to theirs", (*messagesCall).move, []cli.Flag{
 				once("to", "move them to this `QUEUE`"), &cli.BoolFlag{Name: "back", Usage: "send each dead letter back to the queue in which it died"},
-			}, changing, selecting, formatted),
+			}, changing, overflowing, selecting, formatted),
 			sub("delete", "delete the selected messages", (*messagesCall).delete, changing, selecting, formatted),
 			sub("export", "write the selected messages to standard output, one line of JSON each", (*messagesCall).export, selecting),
-			sub("import", "publish the lines of an export from standard input into the queue", (*messagesCall).importLines, formatted),
+			sub("import", "publish the lines of an export from standard input into the queue", (*messagesCall).importLines, overflowing, formatted),
 			sub("tasks", "list the moves and deletions of the last hour", (*messagesCall).tasks, formatted),
 			sub("cancel", "cancel the running moves and deletions", (*messagesCall).cancel,
 				[]cli.Flag{once("task", "only the one with this `ID`")}, formatted),
@@ -112,10 +117,11 @@ func (c *messagesCall) prepare() error {
 	}
 	for _, f := range conditionFlags {
 		values, _ := cc.Generic(dashed(f[0])).(*repeated)
-		for i := 0; values != nil && i < len(*values); i++ {
-			if err := c.conditions.Set(f[0], (*values)[i]); err != nil {
-				return &cliUsageError{fmt.Sprintf("--%s: %v", dashed(f[0]), err)}
-			}
+		if values == nil {
+			continue
+		}
+		if err := c.conditions.SetAll(f[0], *values); err != nil {
+			return &cliUsageError{fmt.Sprintf("--%s: %v", dashed(f[0]), err)}
 		}
 	}
 	dial, err := shared.dial()
@@ -130,6 +136,12 @@ func (c *messagesCall) prepare() error {
 
 func (c *messagesCall) hasCondition() bool {
 	return slices.ContainsFunc(conditionFlags, func(f [2]string) bool { return c.cc.IsSet(dashed(f[0])) })
+}
+
+func (c *messagesCall) sayMoreAsText() {
+	if c.moreAsText > 0 {
+		print(c.env.Stderr, fmt.Sprintf("%d more would match with --text in place of --body: JSON has escaped the text there, or AMQP 1.0 has encoded it.\n", c.moreAsText))
+	}
 }
 
 // failure gives an error its exit status.

@@ -20,7 +20,12 @@ import (
 	"warren/retry"
 )
 
-const importedAtOnce = 4096
+const (
+	importedAtOnce = 4096
+	// roomWait is how long an import waits for the consumers of a full queue.
+	roomWait       = 10 * time.Second
+	overflowAdvice = "Make room, raise the queue's limit, or accept the loss with --allow-overflow."
+)
 
 // escapedSize is how many bytes JSON takes for one at most.
 const escapedSize = 6
@@ -31,17 +36,19 @@ var errImportsStandardInput = &cliUsageError{"messages import reads standard inp
 type importer struct {
 	*messagesCall
 	maxSize int64
+	room    *selection.Room // as last measured, less what was sent since
 
 	batch    []selection.Content
 	lines    []int // of batch
 	bytes    int
 	imported int
+	total    int
 	waited   bool
 }
 
 // importLines reads its input twice, so that a faulty line is found before anything is published.
 func (c *messagesCall) importLines(ctx context.Context) error {
-	limits, err := admin.ImportMessages.Ask(ctx, c.cluster, selection.Import{VHost: c.vhost, Queue: c.queue})
+	limits, err := admin.ImportMessages.Ask(ctx, c.cluster, c.importOf(nil))
 	if err != nil {
 		return err
 	}
@@ -50,17 +57,23 @@ func (c *messagesCall) importLines(ctx context.Context) error {
 		return err
 	}
 	defer done()
-	im, total := importer{messagesCall: c, maxSize: limits.MaxMessageSize}, 0
-	if err := im.each(ctx, first, func(int, selection.Content) error { total++; return nil }); err != nil {
-		return errorf(exitDataErr, "%s\nNothing was imported.", format.Escape(err.Error()))
+	im := importer{messagesCall: c, maxSize: limits.MaxMessageSize}
+	if limits.Room != nil {
+		im.room = new(*limits.Room)
+	}
+	if im.total, err = im.check(ctx, first, limits.Room); err != nil {
+		return err
 	}
 	progress, began := c.progress(), time.Now()
 	err = im.each(ctx, second, func(line int, m selection.Content) error {
+		if err := im.takeRoom(ctx, line, int64(len(m.Body))); err != nil {
+			return err
+		}
 		if len(im.batch) == importedAtOnce || im.bytes+len(m.Body)+len(m.Properties) > admin.BodyPiece {
 			if err := im.flush(ctx); err != nil {
 				return err
 			}
-			progress.draw(timedBar(im.imported, total, began))
+			progress.draw(timedBar(im.imported, im.total, began))
 		}
 		im.batch, im.lines, im.bytes = append(im.batch, m), append(im.lines, line), im.bytes+len(m.Body)+len(m.Properties)
 		return nil
@@ -70,10 +83,57 @@ func (c *messagesCall) importLines(ctx context.Context) error {
 	}
 	progress.end()
 	if c.format == format.FormatJSON {
-		return errors.Join(err, writeJSON(c.env.Stdout, map[string]int{"imported": im.imported, "messages": total}))
+		return errors.Join(err, writeJSON(c.env.Stdout, map[string]int{"imported": im.imported, "messages": im.total}))
 	}
-	print(c.env.Stdout, fmt.Sprintf("%d of %d imported.\n", im.imported, total))
+	print(c.env.Stdout, fmt.Sprintf("%d of %d imported.\n", im.imported, im.total))
 	return err
+}
+
+func (c *messagesCall) importOf(batch []selection.Content) selection.Import {
+	return selection.Import{VHost: c.vhost, Queue: c.queue, Messages: batch, AllowOverflow: c.cc.Bool("allow-overflow")}
+}
+
+// check counts the messages. It refuses faulty lines, and more than the queue has room for unless consumers can make that.
+func (im *importer) check(ctx context.Context, in io.Reader, room *selection.Room) (total int, _ error) {
+	surplus := 0
+	err := im.each(ctx, in, func(_ int, m selection.Content) error {
+		total++
+		if surplus > 0 || !room.Take(int64(len(m.Body))) {
+			surplus++
+		}
+		return nil
+	})
+	switch {
+	case err != nil:
+		return 0, errorf(exitDataErr, "%s\nNothing was imported.", format.Escape(err.Error()))
+	case surplus > 0 && !room.Drained:
+		return 0, errorf(exitUnavailable, "the queue has room for %d of the %d messages, and the other %d would push its oldest ones out\n"+
+			"Nothing was imported. %s", total-surplus, total, surplus, overflowAdvice)
+	}
+	return total, nil
+}
+
+// takeRoom waits while consumers make room for the message of a line.
+func (im *importer) takeRoom(ctx context.Context, line int, size int64) error {
+	if im.room.Take(size) {
+		return nil
+	}
+	if err := im.flush(ctx); err != nil {
+		return err
+	}
+	known := fmt.Sprintf("All lines before line %d are imported, and no other.", line)
+	for end := time.Now().Add(roomWait); time.Now().Before(end); retry.Sleep(ctx, taskPoll) {
+		now, err := admin.ImportMessages.Ask(ctx, im.cluster, im.importOf(nil))
+		if err != nil {
+			return errorf(exitTempFail, "%s\n%s", admin.TextOf(err), known)
+		}
+		im.room = now.Room
+		if im.room.Take(size) {
+			return nil
+		}
+	}
+	return errorf(exitUnavailable, "the queue has been full for %v, and the other %d messages would push its oldest ones out\n%s %s",
+		roomWait, im.total-im.imported, known, overflowAdvice)
 }
 
 // twice returns two readers of the same input. What comes through a pipe is kept in a file that has no name.
@@ -174,7 +234,7 @@ func lineRange(first, last int) string {
 
 // send sends the batch. A large message is alone in it, and goes in pieces.
 func (im *importer) send(ctx context.Context) (answer selection.Imported, err error) {
-	r, m := selection.Import{VHost: im.vhost, Queue: im.queue, Messages: im.batch}, im.batch[0]
+	r, m := im.importOf(im.batch), im.batch[0]
 	if len(m.Body) <= admin.BodyPiece {
 		return admin.ImportMessages.Ask(ctx, im.cluster, r)
 	}

@@ -14,7 +14,6 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
-	"unicode"
 
 	"warren/ctl/admin"
 	"warren/ctl/format"
@@ -41,6 +40,7 @@ func (c *messagesCall) search(ctx context.Context, s selection.Search, each func
 		progress.end()
 		err := each(found)
 		examined += found.Examined
+		c.moreAsText += found.MoreAsText
 		progress.draw(timedBar(examined, found.Horizon.Messages, began))
 		return err
 	})
@@ -94,7 +94,7 @@ func writeJSON(w io.Writer, v any) error {
 	}
 	out := bufio.NewWriter(w)
 	for _, r := range string(text) {
-		if unicode.IsControl(r) {
+		if format.IsControl(r) {
 			print(out, fmt.Sprintf(`\u%04x`, r))
 		} else {
 			_, _ = out.WriteRune(r) // Flush reports it
@@ -154,6 +154,9 @@ func (c *messagesCall) eachShown(ctx context.Context, truncate int, plain func(t
 				print(out, map[bool]string{true: "[\n", false: ","}[shown == 1])
 				err = writeJSON(out, m)
 			} else if err == nil {
+				if m.Value != nil {
+					m.Payload, m.Encoding = *m.Value, "value"
+				}
 				plain(table, &m, shown == 1)
 			}
 			if err != nil {
@@ -180,7 +183,7 @@ func (c *messagesCall) list(ctx context.Context) error {
 		}
 		if m.Encoding == "base64" {
 			m.Payload = "(binary)"
-		} else if int64(len(m.Payload)) < m.PayloadBytes {
+		} else if m.Cut {
 			m.Payload += "…"
 		}
 		t.row(m.ID, ageText(m.Age, m.AtLeast), m.State, m.Reason, m.Source, m.PayloadBytes, m.Payload)
@@ -205,7 +208,10 @@ func (c *messagesCall) show(ctx context.Context) error {
 		t.row("exchange", m.Exchange)
 		t.row("routing_key", m.RoutingKey)
 		t.fields("", []byte(m.Properties))
-		t.row("body", fmt.Sprintf("%d bytes%s", m.PayloadBytes, map[string]string{"base64": ", in base64"}[m.Encoding]))
+		for _, name := range slices.Sorted(maps.Keys(m.AMQP10)) {
+			t.row("AMQP 1.0 "+name, m.AMQP10[name])
+		}
+		t.row("body", fmt.Sprintf("%d bytes%s", m.PayloadBytes, map[string]string{"base64": ", in base64", "value": ", a value of AMQP 1.0"}[m.Encoding]))
 		print(t, "\n")
 		for line := range strings.Lines(m.Payload) {
 			print(t, format.Escape(strings.ReplaceAll(strings.TrimSuffix(line, "\n"), "\t", "    "))+"\n")

@@ -44,6 +44,10 @@ func (c *messagesCall) carryOut(ctx context.Context, dest *selection.Destination
 	if c.cc.IsSet("rate") && o.Rate < 1 {
 		return &cliUsageError{"--rate must be 1 or more messages a second"}
 	}
+	if name := dashed(o.Select.Blank()); name != "" {
+		return &cliUsageError{fmt.Sprintf("--%s is empty, which would select every message that has none; if you mean those, write --without %[1]s", name)}
+	}
+	o.AllowOverflow = c.cc.Bool("allow-overflow")
 	o.Login = cmp.Or(c.env.Getenv("SUDO_USER"), c.env.Getenv("USER"))
 	progress, began := c.progress(), time.Now()
 	defer progress.end()
@@ -73,6 +77,7 @@ func (c *messagesCall) carryOut(ctx context.Context, dest *selection.Destination
 		}
 	}
 	progress.end()
+	c.moreAsText = t.MoreAsText
 	return c.sayOutcome(ctx, &t)
 }
 
@@ -157,6 +162,9 @@ func (c *messagesCall) sayOutcome(ctx context.Context, t *selection.Task) (err e
 		_, err = fmt.Fprint(c.env.Stdout, text)
 		if slices.ContainsFunc(t.Causes, func(c selection.Cause) bool { return c.Text == selection.HeldByConsumer }) {
 			print(c.env.Stderr, c.heldAdvice(ctx))
+		}
+		if t.Spared {
+			print(c.env.Stderr, "Make room in the full queue, or add --allow-overflow to push its oldest messages out.\n")
 		}
 	}
 	switch {

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"warren/ctl/admin"
+	"warren/ctl/format"
 	"warren/dataplane/info"
 )
 
@@ -92,13 +93,18 @@ func setPolicy(ctx context.Context, c *call, node Client, w policyWords) error {
 	if !json.Valid([]byte(p.Definition)) {
 		return &admin.Error{Code: admin.CodeBadJSON}
 	}
+	trial := admin.PolicyTrial{Policy: p, Operator: w.prefix != ""}
+	warnings, err := admin.PolicyWarnings.Ask(ctx, node, trial) // first, since it compares with what the queues have
+	if optional(err) != nil {
+		warnings = []string{"what it does to its queues could not be checked: " + admin.TextOf(err)}
+	}
 	if err := w.set.Do(ctx, node, p); err != nil {
 		return err
 	}
-	warnOfTies(ctx, c, node, admin.PolicyTrial{Policy: p, Operator: w.prefix != ""})
-	passed, _ := admin.PolicyPassedOver.Ask(ctx, node, admin.PolicyTrial{Policy: p, Operator: w.prefix != ""}) // the node's log has it, too
-	for _, sentence := range passed {
-		print(c.env.Stderr, fmt.Sprintf("Warning: policy '%s' is set, but %s\n", p.Name, sentence))
+	warnOfTies(ctx, c, node, trial)
+	passed, _ := admin.PolicyPassedOver.Ask(ctx, node, trial) // the node's log has it, too
+	for _, sentence := range append(passed, warnings...) {
+		print(c.env.Stderr, fmt.Sprintf("Warning: policy '%s' is set, but %s\n", p.Name, format.Escape(sentence)))
 	}
 	return c.done()
 }

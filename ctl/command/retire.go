@@ -19,8 +19,12 @@ func retireNodesCommand() command {
 	return command{
 		name: "retire_nodes", tools: []string{toolCtl}, group: "Cluster",
 		summary: "Moves the queues off running nodes, takes the nodes out of the cluster and empties them",
-		usage:   "<node> [<node> ...] [--force] [--timeout <timeout>]",
-		details: []string{"<node>", "node to retire, other than --node; skipped if it has already left"},
+		usage:   "<node> [<node> ...] [--discard-transient] [--force] [--timeout <timeout>]",
+		details: []string{
+			"<node>", "node to retire, other than --node; skipped if it has already left",
+			"--discard-transient", "accept that transient queues without a mirror lose their messages",
+		},
+		flags:   []flag{{"discard-transient", 0, flagBool}},
 		guides:  []string{"clustering"},
 		least:   1,
 		most:    anyNumber,
@@ -134,13 +138,13 @@ func (c *call) on(ctx context.Context, n info.Node, step func(context.Context, *
 }
 
 // queues are those of all virtual hosts.
-func (r retirement) queues(ctx context.Context) (all []info.Queue, err error) {
+func (r retirement) queues(ctx context.Context, figures bool) (all []info.Queue, err error) {
 	vhosts, err := admin.ListVHosts.All(ctx, r.staying, admin.None{})
 	if err != nil {
 		return nil, err
 	}
 	for _, v := range vhosts {
-		queues, err := admin.ListQueues.All(ctx, r.staying, admin.QueueQuery{VHost: v.Name})
+		queues, err := admin.ListQueues.All(ctx, r.staying, admin.QueueQuery{VHost: v.Name, Figures: figures})
 		if err != nil {
 			return nil, err
 		}
@@ -149,12 +153,16 @@ func (r retirement) queues(ctx context.Context) (all []info.Queue, err error) {
 	return all, nil
 }
 
-// warnOfTransient names the queues that end with their nodes, as they would at a restart.
+// transient are the queues that end with some nodes, as they would at a restart.
+func (r retirement) transient(ctx context.Context, nodes ...string) ([]info.Queue, error) {
+	queues, err := r.queues(ctx, true)
+	return slices.DeleteFunc(queues, func(q info.Queue) bool {
+		return q.Exclusive || q.Durable || q.Mirrored || !slices.Contains(nodes, q.Node)
+	}), err
+}
+
 func (r retirement) warnOfTransient(ctx context.Context) error {
-	queues, err := r.queues(ctx)
-	queues = slices.DeleteFunc(queues, func(q info.Queue) bool {
-		return q.Exclusive || q.Durable || q.Mirrored || !slices.Contains(r.leaving, q.Node)
-	})
+	queues, err := r.transient(ctx, r.leaving...)
 	for _, q := range queues[:min(len(queues), shownSubjects)] {
 		r.warn(fmt.Sprintf("queue '%s' in vhost '%s' is transient and not mirrored, so it is deleted with its messages when %s leaves",
 			q.Name, q.VHost, q.Node))
@@ -167,7 +175,7 @@ func (r retirement) warnOfTransient(ctx context.Context) error {
 
 // masters are the queues on a node that would outlive its restart. It fails while one is down, which may need the node's copy to go on.
 func (r retirement) masters(ctx context.Context, node string) (on []info.Queue, err error) {
-	queues, err := r.queues(ctx)
+	queues, err := r.queues(ctx, false)
 	if err != nil {
 		return nil, err
 	}
@@ -195,20 +203,42 @@ func (r retirement) check(ctx context.Context, n info.Node) error {
 			"start the nodes of their mirrors, mirror them by a policy, give quorum queues and streams another member, or delete them",
 			n.Name, len(alone), alone[0].Name, alone[0].VHost)
 	}
-	return r.on(ctx, n, func(ctx context.Context, _ *call, node Client) error {
+	return r.on(ctx, n, func(ctx context.Context, there *call, node Client) error {
 		if !n.Running() { // its application is stopped, and cannot be asked
 			return errorf(exitUnavailable, "cannot retire %s: it is %s; start it with 'rabbitmqctl start_app' first", n.Name, n.Status)
 		}
-		sets, err := admin.ListSalvage.All(ctx, node, admin.None{})
-		if len(sets) > 0 {
-			return errorf(exitUnavailable, "cannot retire %s: it has quarantined messages; publish them again with 'salvage'", n.Name)
-		}
-		return err
+		return r.checkLeftovers(ctx, there, node)
 	})
 }
 
+// checkLeftovers refuses to go on while a node has messages that do not move. They can arrive while others are moved.
+func (r retirement) checkLeftovers(ctx context.Context, there *call, node Client) error {
+	sets, err := admin.ListSalvage.All(ctx, node, admin.None{})
+	if len(sets) > 0 {
+		return errorf(exitUnavailable, "cannot retire %s: it has quarantined messages; publish them again with 'salvage'", there.node)
+	}
+	if err != nil || r.set["discard-transient"] || r.set["force"] {
+		return err
+	}
+	queues, err := r.transient(ctx, there.node)
+	queues = slices.DeleteFunc(queues, func(q info.Queue) bool { return q.Known && q.Messages == 0 })
+	if err != nil || len(queues) == 0 {
+		return err
+	}
+	var messages uint64
+	for _, q := range queues {
+		if !q.Known {
+			return errorf(exitTempFail, "cannot retire %s: it does not say how many messages queue '%s' in vhost '%s' has; try again", there.node, q.Name, q.VHost)
+		}
+		messages += q.Messages
+	}
+	return errorf(exitUnavailable, "cannot retire %s: it would delete the messages (%d) of transient queues without a mirror (%d), such as '%s' in vhost '%s'. "+
+		"Mirror those by a policy, let their consumers finish, or accept the loss with --discard-transient",
+		there.node, messages, len(queues), queues[0].Name, queues[0].VHost)
+}
+
 func (r retirement) retire(ctx context.Context, n info.Node) error {
-	for _, step := range []func(context.Context, *call, Client) error{r.moveMasters, r.moveMirrors, stopApp, r.empty} {
+	for _, step := range []func(context.Context, *call, Client) error{r.checkLeftovers, r.moveMasters, r.moveMirrors, r.checkLeftovers, stopApp, r.empty} {
 		if err := r.on(ctx, n, step); err != nil {
 			return err
 		}

@@ -31,7 +31,7 @@ func salvageCommand() command {
 	return command{
 		name: "salvage", tools: []string{toolCtl}, group: "Queues",
 		summary: "Lists quarantined messages on a node, or publishes them again",
-		usage:   "[<set>] [--vhost <vhost>] [--to-queue <queue> | --exchange <exchange> [--routing-key <key>]] [--keep] [--restart]",
+		usage:   "[<set>] [--vhost <vhost>] [--to-queue <queue> | --exchange <exchange> [--routing-key <key>]] [--keep] [--restart] [--allow-overflow]",
 		details: []string{
 			"<set>", "name of a set, as the command lists it without this argument",
 			"--vhost <vhost>", "virtual host to publish to; default: the vhost of the set's queue",
@@ -40,10 +40,12 @@ func salvageCommand() command {
 			"--routing-key <key>", "routing key for --exchange; default: each message's own",
 			"--keep", "keep the set afterwards",
 			"--restart", "start from the first message, even if some were already published",
+			"--allow-overflow", "go on although messages are pushed out of a full queue",
 		},
 		guides: []string{"ha"},
 		flags: []flag{
 			{"to-queue", 0, flagText}, {"exchange", 0, flagText}, {"routing-key", 0, flagText}, {"keep", 0, flagBool}, {"restart", 0, flagBool},
+			{"allow-overflow", 0, flagBool},
 		},
 		most:    1,
 		running: true,
@@ -65,10 +67,12 @@ func checkSalvage(c *call) error {
 	_, exchange := c.text["exchange"]
 	_, key := c.text["routing-key"]
 	switch {
-	case len(c.args) == 0 && (queue || exchange || key || c.set["keep"] || c.set["restart"]):
+	case len(c.args) == 0 && (queue || exchange || key || c.set["keep"] || c.set["restart"] || c.set["allow-overflow"]):
 		return badArguments("not enough arguments: which set?")
 	case queue && exchange:
 		return badArguments("--to-queue and --exchange are mutually exclusive")
+	case queue && c.text["to-queue"] == "":
+		return badArguments("--to-queue must not be empty; leave it out for the original queue")
 	case key && !exchange:
 		return badArguments("--routing-key needs --exchange")
 	case exchange && c.text["exchange"] == "":
@@ -87,7 +91,7 @@ func salvage(ctx context.Context, c *call, node Client) error {
 	}
 	done, err := admin.PublishSalvage.Ask(ctx, node, admin.Salvage{
 		Set: c.args[0], VHost: c.text["vhost"], Queue: c.text["to-queue"], Exchange: c.text["exchange"], RoutingKey: c.text["routing-key"],
-		Keep: c.set["keep"], Restart: c.set["restart"],
+		Keep: c.set["keep"], Restart: c.set["restart"], AllowOverflow: c.set["allow-overflow"],
 	})
 	if code := admin.CodeOf(err); code == admin.CodeNotFound || code == admin.CodeInUse {
 		return errorf(exitUnavailable, "%s", textOf(err))

@@ -171,7 +171,7 @@ func harmless(cells []string) []string {
 // Escape escapes the control characters in a text for people. Clients choose many of these texts, and could otherwise
 // forge rows or command the operator's terminal. A tab stays, as in RabbitMQ.
 func Escape(text string) string {
-	if utf8.ValidString(text) && !strings.ContainsFunc(text, unicode.IsControl) {
+	if utf8.ValidString(text) && !strings.ContainsFunc(text, IsControl) {
 		return text
 	}
 	var b strings.Builder
@@ -180,7 +180,7 @@ func Escape(text string) string {
 		if size == 1 { // a byte that is not UTF-8 is a control character where it would be one in Latin-1
 			r = rune(text[0])
 		}
-		if unicode.IsControl(r) && r != '\t' {
+		if IsControl(r) && r != '\t' {
 			b.WriteString(strings.Trim(strconv.Quote(text[:size]), `"`))
 		} else {
 			b.WriteString(text[:size])
@@ -188,6 +188,11 @@ func Escape(text string) string {
 		text = text[size:]
 	}
 	return b.String()
+}
+
+// IsControl reports whether a character acts on a terminal, or changes the order or the lines in which others are shown.
+func IsControl(r rune) bool {
+	return unicode.IsControl(r) || r > unicode.MaxLatin1 && unicode.In(r, unicode.Bidi_Control, unicode.Zl, unicode.Zp)
 }
 
 func csvLine(cells []string) string {

@@ -25,11 +25,12 @@ func publishConfirmed(ctx context.Context, ch *outbound.Channel, m outbound.Cont
 	return verdict == outbound.Confirmed, err
 }
 
-// moved says how many messages left a queue, and how many stayed because there was no queue for them.
+// moved says how many messages left a queue, and how many stayed because there was no queue or no room for them.
 type moved struct {
-	Moved     int `json:"moved"`
-	Stayed    int `json:"stayed"`
-	Uncertain int `json:"uncertain,omitempty"` // see selection.Task
+	Moved     int  `json:"moved"`
+	Stayed    int  `json:"stayed"`
+	Uncertain int  `json:"uncertain,omitempty"` // see selection.Task
+	Spared    bool `json:"needs_allow_overflow,omitempty"`
 }
 
 // move moves the next messages of a queue to another one, or, if none is named, each dead letter back to the queue that it came from. A
@@ -60,11 +61,14 @@ func (r *request) move() (any, error) {
 	if o.DryRun, err = b.flag("dry_run"); err != nil {
 		return nil, err
 	}
+	if o.AllowOverflow, err = b.flag("allow_overflow"); err != nil {
+		return nil, err
+	}
 	if offset, err := b.number("offset"); err != nil || offset != 0 || b.has("select") {
 		return nil, badRequest("this route moves the next messages, and takes neither offset nor select; choose messages with messages/move")
 	}
 	t, err := admin.MoveMessages.Ask(r.Context(), r.node(), o)
-	result := moved{t.Done, t.Failed, t.Uncertain}
+	result := moved{t.Done, t.Failed, t.Uncertain, t.Spared}
 	if admin.CodeOf(err) == admin.CodeUnsupported && !o.DryRun {
 		result, err = r.moveAsClient(count, to)
 	}

@@ -57,16 +57,15 @@ func setCondition(s *selection.Selection, name string, raw json.RawMessage) erro
 	if len(values) == 0 {
 		return errors.New("it has no value")
 	}
+	var texts []string
 	for _, v := range values {
 		text := string(v)
 		if text == "null" || json.Unmarshal(v, &text) != nil && json.Unmarshal(v, new(json.Number)) != nil {
 			return errors.New("it must be a string or a number")
 		}
-		if err := s.Set(name, text); err != nil {
-			return err
-		}
+		texts = append(texts, text)
 	}
-	return nil
+	return s.SetAll(name, texts)
 }
 
 // messageFault answers a node's refusal as that of a channel is answered.
@@ -85,9 +84,10 @@ func messageFault(err error) error {
 // searched says how far a search has come. After, if it is there, is the condition with which it goes on. Before is the
 // condition that keeps a later request to the messages that the queue had.
 type searched struct {
-	Examined int    `json:"examined"`
-	After    uint64 `json:"after,omitempty"`
-	Before   uint64 `json:"before"`
+	Examined   int    `json:"examined"`
+	After      uint64 `json:"after,omitempty"`
+	Before     uint64 `json:"before"`
+	MoreAsText int    `json:"more_as_text,omitempty"`
 }
 
 func (r *request) search(s selection.Search, each func(*selection.Found) error) (out searched, err error) {
@@ -96,6 +96,7 @@ func (r *request) search(s selection.Search, each func(*selection.Found) error) 
 	err = admin.EachStep(r.Context(), r.node(), s, func(found *selection.Found) error {
 		err := each(found)
 		out.Examined, out.After, out.Before = out.Examined+found.Examined, found.After, found.Horizon.End
+		out.MoreAsText += found.MoreAsText
 		if found.Done {
 			out.After = 0
 		}
@@ -162,7 +163,7 @@ func (r *request) listSelected() (any, error) {
 			if err != nil {
 				return err
 			}
-			all, size = append(all, m), size+jsonSize(m.Payload)+len(m.Properties)
+			all, size = append(all, m), size+jsonSize(m.Payload)+m.Size()
 			if size > selection.StepBytes {
 				found.After, found.Done = m.Position, false
 				return errEnough
@@ -207,16 +208,17 @@ func (r *request) deleteSelected() (any, error) {
 }
 
 func (r *request) moveSelected() (any, error) {
-	b, o, err := r.order("to", "back")
+	b, o, err := r.order("to", "back", "allow_overflow")
 	to, errOfTo := b.text("to")
 	back, errOfBack := b.flag("back")
-	if err := errors.Join(err, errOfTo, errOfBack); err != nil {
+	overflow, errOfOverflow := b.flag("allow_overflow")
+	if err := errors.Join(err, errOfTo, errOfBack, errOfOverflow); err != nil {
 		return nil, err
 	}
 	if back == (to != "") {
 		return nil, badRequest(`a move needs either "to":"QUEUE" or "back":true`)
 	}
-	o.Destination = &selection.Destination{To: to}
+	o.Destination, o.AllowOverflow = &selection.Destination{To: to}, overflow
 	return r.startTask(o)
 }
 

@@ -13,10 +13,11 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"unicode"
 	"unicode/utf8"
 
 	"warren/ctl/admin"
+	"warren/ctl/format"
+	"warren/dataplane/amqp10/convert"
 	"warren/dataplane/message/field"
 	"warren/dataplane/message/property"
 	"warren/dataplane/selection"
@@ -31,7 +32,7 @@ func appendString(b []byte, text string) []byte {
 			b = append(b, '\\', byte(r))
 		case r == '\n':
 			b = append(b, `\n`...)
-		case unicode.IsControl(r):
+		case format.IsControl(r):
 			b = fmt.Appendf(b, `\u%04x`, r)
 		default:
 			b = utf8.AppendRune(b, r)
@@ -73,6 +74,13 @@ func Append(b []byte, id selection.ID, c *selection.Content) []byte {
 	b = fmt.Appendf(b, `{"id":"%s","arrived":"%s","exchange":`, id, timeText(c.Arrived))
 	b = appendText(append(appendText(b, c.Exchange), `,"routing_key":`...), c.RoutingKey)
 	b = appendProperties(append(b, `,"properties":`...), c.Properties)
+	if differs := convert.Differences(c.Properties); len(differs) > 0 && id.Marked() { // an older tool would refuse the key
+		b = append(b, `,"amqp10_differs":[`...)
+		for _, name := range differs {
+			b = append(appendText(b, name), ',')
+		}
+		b[len(b)-1] = ']'
+	}
 	return append(appendText(append(b, `,"body":`...), string(c.Body)), "}\n"...)
 }
 
@@ -110,11 +118,12 @@ const byteOrderMark = "\uFEFF"
 // Parse reads a line. Only its body is required.
 func Parse(line []byte) (c selection.Content, err error) {
 	var l struct {
-		ID, Arrived string // for people
+		ID, Arrived string
 		Exchange    text
 		RoutingKey  text `json:"routing_key"`
 		Properties  map[string]json.RawMessage
 		Body        *text
+		Differs     []text `json:"amqp10_differs"`
 	}
 	if !utf8.Valid(line) {
 		return c, errors.New(`it is not UTF-8; write other bytes as {"base64":"…"}`)
@@ -133,8 +142,26 @@ func Parse(line []byte) (c selection.Content, err error) {
 		return c, errors.New("the message has no body")
 	}
 	c = selection.Content{Exchange: string(l.Exchange), RoutingKey: string(l.RoutingKey), Body: []byte(*l.Body)}
-	c.Properties, err = parseProperties(l.Properties)
+	if c.Properties, err = parseProperties(l.Properties); err != nil {
+		return c, err
+	}
+	c.Body = convert.EditedBody(c.Properties, c.Body)
+	c.Properties, err = convert.ApplyEdits(c.Properties, unedited(l.ID, l.Differs, c.Properties))
 	return c, err
+}
+
+// unedited returns the differences between a message's two forms that it had when it was exported. An older export does not
+// name them.
+func unedited(id string, named []text, properties []byte) (names []string) {
+	if headerless := convert.Headerless(properties); len(headerless) > 0 {
+		if parsed, err := selection.ParseID(id); err == nil && !parsed.Marked() {
+			return headerless
+		}
+	}
+	for _, name := range named {
+		names = append(names, string(name))
+	}
+	return names
 }
 
 // blankProperties have a value of each property's type.

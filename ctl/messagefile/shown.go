@@ -7,6 +7,8 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"warren/dataplane/amqp10/convert"
+	"warren/dataplane/amqp10/legible"
 	"warren/dataplane/info"
 	"warren/dataplane/message/field"
 	"warren/dataplane/message/property"
@@ -32,6 +34,11 @@ type Shown struct {
 	PayloadBytes int64     `json:"payload_bytes"`
 	Payload      string    `json:"payload"`
 	Encoding     string    `json:"payload_encoding"` // string or base64
+	// Value is the payload as text, if that is an encoded value of AMQP 1.0. AMQP10 is what else only its receivers see.
+	Value  *string           `json:"amqp10_value,omitempty"`
+	AMQP10 map[string]string `json:"amqp10_properties,omitempty"`
+	// Cut: the payload is only the body's beginning.
+	Cut bool `json:"-"`
 }
 
 // Show describes a hit that has its content.
@@ -40,7 +47,10 @@ func Show(found *selection.Found, hit *selection.Hit) (s Shown, err error) {
 	s = Shown{
 		ID: found.ID(hit).String(), Position: hit.Seq, State: hit.State.String(), Arrived: timeText(c.Arrived), Age: c.Age, AtLeast: c.AtLeast,
 		Reason: hit.Death.Reason, Source: hit.Death.Queue, Redelivered: c.Redelivered, Returns: c.Returns, Exchange: c.Exchange,
-		RoutingKey: c.RoutingKey, PayloadBytes: hit.Size,
+		RoutingKey: c.RoutingKey, PayloadBytes: hit.Size, Cut: int64(len(c.Body)) < hit.Size, AMQP10: convert.Unshared(c.Properties),
+	}
+	if value, ok := legible.Body(c.Properties, c.Body); ok {
+		s.Value = &value
 	}
 	if body := WholeCharacters(c.Body, hit.Size); utf8.Valid(body) {
 		s.Payload, s.Encoding = string(body), "string"
@@ -54,6 +64,18 @@ func Show(found *selection.Found, hit *selection.Hit) (s Shown, err error) {
 }
 
 func timeText(at clock.Real) string { return at.Time().UTC().Format(time.RFC3339) }
+
+// Size is about how many bytes it has beside its payload.
+func (s *Shown) Size() int {
+	size := len(s.Properties)
+	if s.Value != nil {
+		size += len(*s.Value)
+	}
+	for name, value := range s.AMQP10 {
+		size += len(name) + len(value)
+	}
+	return size
+}
 
 // WholeCharacters drops the last bytes of a body's beginning if that is text and was cut within a character.
 func WholeCharacters(body []byte, size int64) []byte {

@@ -31,6 +31,7 @@ func (a policyAdmin) handlers() []admin.Handler {
 	return []admin.Handler{
 		admin.HandleQuery(admin.PolicyTies, a.policyTies),
 		admin.HandleQuery(admin.TryPolicy, a.tryPolicy),
+		admin.HandleQuery(admin.PolicyWarnings, a.policyWarnings),
 		admin.HandleQuery(admin.PolicyPassedOver, a.policyPassedOver),
 		admin.HandleAction(admin.SetPolicy, set(false)),
 		admin.HandleAction(admin.ClearPolicy, clear(false)),
@@ -154,24 +155,40 @@ func (a policyAdmin) listPolicies(vhost string, operator bool) ([]info.Policy, e
 	return out, nil
 }
 
-func (a policyAdmin) policyPassedOver(ctx context.Context, t admin.PolicyTrial) ([]string, error) {
+func (a policyAdmin) policyPassedOver(_ context.Context, t admin.PolicyTrial) ([]string, error) {
 	set, err := a.policyCommand(t.Policy, t.Operator)
 	if err != nil {
 		return nil, err
 	}
-	if t.Operator {
-		return a.passedOver(&set.Policy), nil
+	return a.passedOver(&set.Policy), nil
+}
+
+func (a policyAdmin) policyWarnings(ctx context.Context, t admin.PolicyTrial) ([]string, error) {
+	set, err := a.policyCommand(t.Policy, t.Operator)
+	if err != nil {
+		return nil, err
 	}
-	return append(a.passedOver(&set.Policy), a.displacedMirrors(ctx, &set.Policy)...), nil
+	changes, after, err := a.try(ctx, set)
+	if err != nil {
+		return nil, refusal(err)
+	}
+	return warningsOf(ctx, set, changes, after), nil
+}
+
+// warningsOf judges the trial of a policy.
+func warningsOf(ctx context.Context, set *state.SetPolicy, changes []state.Change, after *state.State) []string {
+	warnings := check.Weakened(set, changes, after.Nodes())
+	if len(warnings) == 0 && !set.Operator {
+		warnings = displacedMirrors(ctx, after, &set.Policy)
+	}
+	return append(warnings, check.DeadEnds(after, &set.Policy)...)
 }
 
 // displacedMirrors names a queue that has no mirrors because this policy, which is set, comes before another one.
-func (a policyAdmin) displacedMirrors(ctx context.Context, p *state.Policy) []string {
+func displacedMirrors(ctx context.Context, s *state.State, p *state.Policy) []string {
 	ctx, cancel := context.WithTimeout(ctx, tiesTimeout)
 	defer cancel()
-	var queues []*state.Queue
-	var others []*state.Policy
-	a.n.View(func(s *state.State) { queues, others = s.VhostQueues(p.Vhost), s.Policies(p.Vhost, false) })
+	queues, others := s.VhostQueues(p.Vhost), s.Policies(p.Vhost, false)
 	queues = slices.DeleteFunc(queues, func(q *state.Queue) bool {
 		_, mirrored := q.Effective.String("ha-mode")
 		return q.Policy != p.Name || mirrored || q.Exclusive || q.DeclaredType() != state.Classic

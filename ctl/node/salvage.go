@@ -27,6 +27,7 @@ func (a replicaAdmin) listSalvage(context.Context, admin.None) (out []admin.Asid
 func (a replicaAdmin) salvage(ctx context.Context, s admin.Salvage) (admin.Salvaged, error) {
 	done, err := a.n.Salvage.Publish(ctx, salvage.Request{
 		Set: s.Set, VHost: s.VHost, Queue: s.Queue, Exchange: s.Exchange, RoutingKey: s.RoutingKey, Restart: s.Restart, Keep: s.Keep,
+		AllowOverflow: s.AllowOverflow,
 	})
 	out := admin.Salvaged{Published: done.Published, Before: done.Before, Kept: done.Kept, Damage: done.Damage, Target: done.Target}
 	switch {

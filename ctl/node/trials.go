@@ -56,7 +56,7 @@ func (a policyAdmin) tryPolicy(ctx context.Context, t admin.PolicyTrial) (admin.
 	if err != nil {
 		return out, refusal(err)
 	}
-	out.PassedOver = a.passedOver(&set.Policy)
+	out.PassedOver, out.Warnings = a.passedOver(&set.Policy), warningsOf(ctx, set, changes, after)
 	for _, q := range after.VhostQueues(t.Policy.VHost) {
 		if t.Operator && q.HasOperator && q.OperatorPolicy == t.Policy.Name || !t.Operator && q.HasPolicy && q.Policy == t.Policy.Name {
 			fate(&out.Matches, q, "")

@@ -229,13 +229,13 @@ func (n *Node) openParts() {
 	n.Maintenance = &maintenance.Maintenance{Self: n.cfg.Node, Metadata: n.Proposer, Group: n.meta, Node: here, Disk: n.data}
 	n.Masters = masters.New(n.cfg.Node, logcategory.Mirroring.Of(n.log), n.Proposer,
 		queuehost.Remote{Caller: n.links, Self: n.cfg.Node, Host: present{n}.queues}, n, n.Alarms.Pools.Histories)
+	n.Triage = newTriage(n)
 	n.Salvage = salvage.New(salvage.Config{
 		Self: n.cfg.Node, Log: n.log, Store: n.storage, Queue: here.queue, Present: here.salvage, Propose: n.Proposer.Propose,
-		Blocked: func() bool { return n.Alarms.All() != 0 },
+		Blocked: func() bool { return n.Alarms.All() != 0 }, Room: n.Triage.Room,
 	})
 	n.links.CountAsProbes(queuehost.FrameProbe, queuehost.FrameEcho)
 	queuehost.Server{Links: n.links, Leases: n.detector, Log: n.log, Host: here.queues}.Register()
-	n.Triage = newTriage(n)
 	n.Quotas = quota.New(quota.Config{
 		View: n.View, Nodes: here.upNodes, Ask: queuehost.Remote{Caller: n.links}.Usage, Changed: here.updateClients, Log: n.log,
 	})

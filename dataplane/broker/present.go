@@ -66,7 +66,9 @@ func (p present) salvage() (salvage.Incarnation, bool) {
 		return salvage.Incarnation{}, false
 	}
 	up := salvage.Incarnation{Context: inc.ctx, Routes: inc.routes, Proxies: inc.proxies}
-	p.meta.View(func(s *state.State) { up.NotesTargets = s.FeatureEnabled(state.FeatureRelease3) })
+	p.meta.View(func(s *state.State) {
+		up.NotesTargets, up.Spares = s.FeatureEnabled(state.FeatureRelease3), s.FeatureEnabled(state.FeatureRelease5)
+	})
 	return up, true
 }
 

@@ -350,6 +350,11 @@ type originState struct {
 	tried    uint64 // highest number that was sent to any master
 }
 
+// spares reports whether this is a channel of the node itself that keeps what is refused. It has no need to push others out.
+func (o *originState) spares() bool {
+	return o.id.Connection == 0 && o.id.Channel&protocol.ResendMark != 0
+}
+
 type keptPublish struct {
 	message message.Message
 	size    int64

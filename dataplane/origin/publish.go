@@ -44,7 +44,7 @@ func (a *Attachment) pump() {
 			o.attached = true
 			a.seal()
 			a.send(&protocol.Attach{Header: a.head(), Origins: []protocol.AttachOrigin{
-				{Ref: o.ref, ID: o.id, Lowest: o.base + uint64(o.sent), Tried: o.tried},
+				{Ref: o.ref, ID: o.id, Lowest: o.base + uint64(o.sent), Tried: o.tried, Spares: o.spares()},
 			}})
 		}
 		if most := a.largest[a.master]; most > 0 && k.size > most {

@@ -216,7 +216,7 @@ func (a *Attachment) attachOrigins() {
 			at = &protocol.Attach{Header: a.head()}
 			a.send(at)
 		}
-		at.Origins = append(at.Origins, protocol.AttachOrigin{Ref: o.ref, ID: o.id, Lowest: o.base, Tried: o.tried})
+		at.Origins = append(at.Origins, protocol.AttachOrigin{Ref: o.ref, ID: o.id, Lowest: o.base, Tried: o.tried, Spares: o.spares()})
 		o.attached, o.sent = true, 0
 		longest = max(longest, o.kept.Len())
 	}

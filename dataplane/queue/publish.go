@@ -21,7 +21,7 @@ type originState struct {
 	tried     uint64 // highest number that its node had sent to a master when it attached
 	closing   bool
 	kept      bool // a letter that its source keeps if it is refused
-	spares    bool // a letter that is to be refused rather than push another message out
+	spares    bool // its messages are to be refused rather than push others out
 }
 
 // publish takes what it can; the rest waits in order until the ring's window opens.
@@ -174,6 +174,7 @@ func (p *Process) SetInSync(enough bool) {
 	if p.stableDue > p.stable {
 		p.OpStable(p.stableDue)
 	}
+	p.answerPurges()
 }
 
 // confirmDue confirms what has waited for more synchronised members.

@@ -21,10 +21,15 @@ func (p *Process) servePurge(n *node, id uint64) {
 	p.answerPurges()
 }
 
-// answerPurges sends the answers whose removals are on the disks of the view. They do not wait for copies that are
-// away, since a purge is also the remedy for a full disk that keeps those out.
+// PurgeStored reports whether a purge is on the disks of the view, and has had no answer.
+func (p *Process) PurgeStored() bool {
+	return len(p.purges) > 0 && p.active() && p.purges[0].op <= max(p.stable, p.stableDue)
+}
+
+// answerPurges waits for the dismissal of copies that are away, and not for their return, since a purge is also the remedy for a
+// full disk that keeps those out.
 func (p *Process) answerPurges() {
-	for len(p.purges) > 0 && p.active() && p.purges[0].op <= max(p.stable, p.stableDue) {
+	for p.PurgeStored() && !p.set.Dismissible {
 		a := p.purges[0]
 		p.purges = p.purges[1:]
 		if a.node.open && a.node.session == a.session {

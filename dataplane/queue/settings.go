@@ -65,6 +65,8 @@ type Settings struct {
 	Majority bool
 	// Reserve: a member that is not synchronised may continue the queue, so the same holds for removals.
 	Reserve bool
+	// Dismissible: there is a reserve, and the owner can end it. A purge is not answered before that.
+	Dismissible bool
 	// Retention needs Options.Log.
 	Retention Retention
 	// Respite is for how many milliseconds after an interruption a table releases no row by its time

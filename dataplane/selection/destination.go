@@ -15,7 +15,7 @@ type Destination struct {
 	// To is a queue. Without it, each dead letter returns to its source with the exchange and the keys that it had there.
 	To string `msgpack:"to"`
 	// AsPublish makes it what a client would get by basic.get and a publish to the default exchange: the messages go in
-	// the order of delivery, have their target's name as their key, and may push others out of it.
+	// the order of delivery, and have their target's name as their key.
 	AsPublish bool `msgpack:"as_publish"`
 	// User, if not empty, is the only user_id that a message keeps.
 	User string `msgpack:"user"`

@@ -21,6 +21,8 @@ type Import struct {
 	Upload   string    `msgpack:"upload"`
 	Offset   int       `msgpack:"offset"`
 	More     bool      `msgpack:"more"`
+	// AllowOverflow lets the messages push others out.
+	AllowOverflow bool `msgpack:"allow_overflow,omitempty"`
 }
 
 // Imported answers an Import, also one without messages. If Blocked says why, nothing was taken.
@@ -28,6 +30,28 @@ type Imported struct {
 	Refused        []int  `msgpack:"refused"` // indexes; all others are confirmed
 	Blocked        string `msgpack:"blocked"`
 	MaxMessageSize int64  `msgpack:"max_message_size"`
+	// Room answers an Import without messages, if the queue would drop its oldest ones for more.
+	Room *Room `msgpack:"room,omitempty"`
+}
+
+// Room is what a queue can take below its length limits.
+type Room struct {
+	Messages int64 `msgpack:"messages"`
+	Bytes    int64 `msgpack:"bytes"`
+	// Drained: it has consumers, which may make more.
+	Drained bool `msgpack:"drained"`
+}
+
+// Take uses up the room for a body, if there is enough. A nil Room has no limit.
+func (r *Room) Take(size int64) bool {
+	if r == nil {
+		return true
+	}
+	if r.Messages < 1 || r.Bytes < size {
+		return false
+	}
+	r.Messages, r.Bytes = r.Messages-1, r.Bytes-size
+	return true
 }
 
 // Published returns the message as if a client had published it now, or why that client would be refused.

@@ -101,6 +101,8 @@ type Found struct {
 	Done     bool    `msgpack:"d"`
 	// InTurn is false if the turn of the messages is that of their positions, by which the search then goes on.
 	InTurn bool `msgpack:"u"`
+	// MoreAsText counts the messages that Selection.Decoded would add.
+	MoreAsText int `msgpack:"n,omitempty"`
 	// Later says why the master cannot answer now.
 	Later string `msgpack:"l"`
 }
@@ -197,7 +199,14 @@ func (s *scan) examine(seq uint64) error {
 		arrival = ages.Arrival{From: e.Message.Expiry, To: e.Message.Expiry}
 	}
 	c := content{Message: e.Message}
-	if !step.Select.takesAge(arrival, now) || !step.Select.takesContent(&c) {
+	if !step.Select.takesAge(arrival, now) {
+		return nil
+	}
+	takes, nearly := step.Select.takesContent(&c)
+	if nearly {
+		s.found.MoreAsText++
+	}
+	if !takes {
 		return nil
 	}
 	age := ages.Seconds(arrival.Since(), now)

@@ -5,8 +5,11 @@ package selection
 import (
 	"bytes"
 	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,7 +27,8 @@ const (
 	longestText = 4096
 )
 
-// ID names one message for ever. A queue's number is never used again, and a position only in another epoch.
+// ID names one message for ever. A queue's number is never used again, and a position only in another epoch. Operators
+// see that number with the cluster's Mark added.
 type ID struct {
 	Queue uint64 `msgpack:"q"`
 	Epoch uint64 `msgpack:"e"`
@@ -34,10 +38,22 @@ type ID struct {
 // String implements fmt.Stringer.
 func (id ID) String() string { return fmt.Sprintf("%d-%d-%d", id.Queue, id.Epoch, id.Seq) }
 
+// leastMark is far above the numbers of a young cluster's queues.
+const leastMark = 1_000_000_000
+
+// Mark tells the ids of one cluster from those of another, whose queues have the same numbers.
+func Mark(clusterID string) uint64 {
+	sum := sha256.Sum256([]byte(clusterID))
+	return leastMark + binary.BigEndian.Uint64(sum[:])%(8*leastMark)
+}
+
+// Marked is false for an id from before state.FeatureRelease6.
+func (id ID) Marked() bool { return id.Queue >= leastMark }
+
 // ParseID reads what String has written.
 func ParseID(text string) (id ID, _ error) {
 	if _, err := fmt.Sscanf(text, "%d-%d-%d", &id.Queue, &id.Epoch, &id.Seq); err != nil || id.String() != text {
-		return id, fmt.Errorf("%.80q is not the id of a message; the list of messages has ids such as 57-1-4711", text)
+		return id, fmt.Errorf("%.80q is not the id of a message; the list of messages has ids such as 4081532957-1-4711", text)
 	}
 	return id, nil
 }
@@ -50,9 +66,13 @@ type Selection struct {
 	RoutingKey    *string           `msgpack:"routing_key,omitempty"`
 	Headers       map[string]string `msgpack:"headers,omitempty"`
 	// Reason and Source are those of the last death. They are empty for a message that is no dead letter.
-	Reason    *string       `msgpack:"reason,omitempty"`
-	Source    *string       `msgpack:"source,omitempty"`
-	Body      string        `msgpack:"body,omitempty"` // is contained
+	Reason *string `msgpack:"reason,omitempty"`
+	Source *string `msgpack:"source,omitempty"`
+	Body   string  `msgpack:"body,omitempty"` // is contained
+	// Decoded: Body is also looked for in what an application makes of the body; see content.reads.
+	Decoded bool `msgpack:"decoded,omitempty"`
+	// Without names the conditions whose values are empty on purpose.
+	Without   []string      `msgpack:"without,omitempty"`
 	OlderThan time.Duration `msgpack:"older_than,omitempty"`
 	NewerThan time.Duration `msgpack:"newer_than,omitempty"`
 	// After and Before are positions. They continue a search, or keep to what an earlier one has seen.
@@ -65,7 +85,7 @@ type Selection struct {
 func Conditions() []string {
 	return []string{
 		"id", "message_id", "correlation_id", "routing_key", "header", "reason", "source", "body", "older_than", "newer_than", "limit",
-		"after", "before",
+		"after", "before", "text", "without",
 	}
 }
 
@@ -95,10 +115,16 @@ func (s *Selection) Set(name, value string) error {
 			return fmt.Errorf("it must be rejected, expired, maxlen or delivery_limit, not %.80q", value)
 		}
 		return once(&s.Reason, &value, nil)
-	case "body":
+	case "without":
+		return s.addWithout(strings.ReplaceAll(value, "-", "_"))
+	case "body", "text":
 		if value == "" {
 			return errors.New("it must not be empty")
 		}
+		if s.Body != "" && s.Decoded != (name == "text") {
+			return errors.New("a selection has either body or text")
+		}
+		s.Decoded = name == "text"
 		return once(&s.Body, value, nil)
 	case "older_than", "newer_than":
 		age, err := parseAge(value)
@@ -111,6 +137,45 @@ func (s *Selection) Set(name, value string) error {
 		return once(map[string]*uint64{"after": &s.After, "before": &s.Before}[name], uint64(n), err)
 	}
 	return fmt.Errorf("there is no such condition; use %s", strings.Join(Conditions(), ", "))
+}
+
+// SetAll is Set for all values of a condition. Ids may come as lines, some of which are empty.
+func (s *Selection) SetAll(name string, values []string) error {
+	if ids := strings.Fields(strings.Join(values, " ")); name == "id" && len(ids) > 0 {
+		values = ids
+	}
+	for _, value := range values {
+		if err := s.Set(name, value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// optional are the conditions on what a message may lack. Source is not among them: its empty value is the documented way to
+// the messages that are no dead letters.
+func (s *Selection) optional() map[string]*string {
+	return map[string]*string{"message_id": s.MessageID, "correlation_id": s.CorrelationID, "routing_key": s.RoutingKey, "reason": s.Reason}
+}
+
+func (s *Selection) addWithout(name string) error {
+	if _, known := s.optional()[name]; !known {
+		return fmt.Errorf("it must be message-id, correlation-id, routing-key or reason, not %.80q", name)
+	}
+	s.Without = append(s.Without, name)
+	return s.Set(name, "")
+}
+
+// Blank returns a condition whose value is empty, as a script's unset variable is; "" if there is none. It selects all messages
+// that lack the property, so nothing is moved or deleted by it.
+func (s *Selection) Blank() string {
+	values := s.optional()
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		if v := values[name]; v != nil && *v == "" && !slices.Contains(s.Without, name) {
+			return name
+		}
+	}
+	return ""
 }
 
 func once[T comparable](field *T, value T, err error) error {
@@ -183,10 +248,18 @@ func (s *Selection) takesAge(a ages.Arrival, now clock.Even) bool {
 	return (s.OlderThan == 0 || now.Sub(a.To) >= s.OlderThan.Milliseconds()) && (s.NewerThan == 0 || !a.Vague() && now.Sub(a.From) < s.NewerThan.Milliseconds())
 }
 
-func (s *Selection) takesContent(c *content) bool {
+// takesContent also reports whether Decoded alone is missing for it.
+func (s *Selection) takesContent(c *content) (takes, nearly bool) {
+	if s.Body == "" || bytes.Contains(c.Body, []byte(s.Body)) {
+		return s.takesProperties(c), false
+	}
+	reads := c.reads(s.Body) && s.takesProperties(c)
+	return reads && s.Decoded, reads && !s.Decoded
+}
+
+func (s *Selection) takesProperties(c *content) bool {
 	switch {
 	case s.RoutingKey != nil && *s.RoutingKey != c.RoutingKey,
-		s.Body != "" && !bytes.Contains(c.Body, []byte(s.Body)),
 		s.MessageID != nil && *s.MessageID != c.properties().Text(property.MessageID),
 		s.CorrelationID != nil && *s.CorrelationID != c.properties().Text(property.CorrelationID),
 		s.Reason != nil && *s.Reason != c.death().Reason,

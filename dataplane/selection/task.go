@@ -25,6 +25,8 @@ type Order struct {
 	Destination *Destination `msgpack:"way"`
 	Rate        int          `msgpack:"rate"` // messages a second; 0: no limit
 	DryRun      bool         `msgpack:"dry_run"`
+	// AllowOverflow lets a move push messages out of its target.
+	AllowOverflow bool `msgpack:"allow_overflow,omitempty"`
 	// Login is who runs the tool, by its own account.
 	Login string `msgpack:"login"`
 }
@@ -61,6 +63,10 @@ type Task struct {
 	Failed    int     `msgpack:"failed" json:"failed"`       // they could not move, and have stayed
 	Uncertain int     `msgpack:"uncertain" json:"uncertain"` // their answers were lost with a master
 	Causes    []Cause `msgpack:"causes" json:"causes"`
+	// Spared: some have failed that Order.AllowOverflow would move.
+	Spared bool `msgpack:"spared,omitempty" json:"needs_allow_overflow,omitempty"`
+	// MoreAsText are not selected; see Found.
+	MoreAsText int `msgpack:"more_as_text,omitempty" json:"more_as_text,omitempty"`
 }
 
 // MarshalJSON implements json.Marshaler. The causes are always a list, though an empty one arrives from another node as nil.

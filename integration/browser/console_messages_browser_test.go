@@ -110,3 +110,34 @@ func TestConsoleExplainsMessages(t *testing.T) {
 	b.click("Stop")
 	b.sees("moved to parked. Stopped.")
 }
+
+func TestConsoleShowsMessagesAndPoliciesTruly(t *testing.T) {
+	c := cluster.Start(t, 1)
+	_, ch := harness.DialChannel(t, c, 1)
+	harness.DeclareWith(t, ch, "q", nil)
+	for _, m := range []amqp.Publishing{
+		{Body: []byte(`{"price":1.10,"2":1e3,"2":[],"to":"Z\u00fcrich","file":"a` + "\u202e" + `b"}`)},
+		{Body: []byte("\x00\x53\x77\xa1\x0bfirst order"), Type: "amqp-1.0"},
+	} {
+		if err := ch.Publish("", "q", false, false, m); err != nil {
+			t.Fatal(err)
+		}
+	}
+	harness.Holds(t, c, "q", 2)
+	b := startBrowser(t, c.HTTPAddress(1)+"/")
+	b.signIn("guest", "guest")
+	b.open("queues/%2F/q?tab=messages")
+	b.sees(`"price": 1.10`, `"2": 1e3`, `"2": []`, `"to": "Zürich"`, `"file": "a\u202eb"`, "first order")
+	b.fill(map[string]string{"text": "Zürich"})
+	b.click("Find")
+	b.sees("1 more would match", "No message matches")
+	b.click("Include them")
+	b.sees(`"price": 1.10`)
+
+	c.Ctl(1, "set_policy", "safe", "^", `{"max-length":9,"overflow":"reject-publish"}`)
+	b.open("policies")
+	b.click("Add a policy")
+	b.fill(map[string]string{"name": "p", "pattern": "^q", "priority": "1", "others": `{"max-length":9,"dead-letter-exchange":"dlx"}`})
+	b.sees("It weakens queue 'q'", "exchange 'dlx' does not exist")
+	b.clean("messages and policies")
+}

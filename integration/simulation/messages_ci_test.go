@@ -297,3 +297,22 @@ func TestStagedMoveOutOfAQueueThatLacksCopiesIsBounded(t *testing.T) {
 		}
 	})
 }
+
+// The tool measures the room first, but a publisher may take it.
+func TestStagedMasterRefusesAnImportThatWouldPushOut(t *testing.T) {
+	stageOn(t, 2, func(t *testing.T, c *Cluster) {
+		ch := c.Nodes[0].channel()
+		declareQueue(t, ch, "q", rabbit.Table{"x-max-length": 3})
+		publish(t, ch, "q", 0, 2)
+		must(t, c.Nodes[1].Connect().Close())
+		line := selection.Content{Properties: []byte{0, 0}, Body: []byte("x")}
+		must(t, c.Nodes[1].Ask(func(ctx context.Context, n admin.Node) error {
+			answer, err := admin.ImportMessages.Ask(ctx, n, selection.Import{VHost: "/", Queue: "q", Messages: []selection.Content{line, line}})
+			if !slices.Equal(answer.Refused, []int{1}) {
+				t.Errorf("the answer is %+v", answer)
+			}
+			return err
+		}))
+		c.Nodes[0].gives("q", "0 1 x")
+	})
+}

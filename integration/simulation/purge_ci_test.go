@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	rabbit "github.com/rabbitmq/amqp091-go"
 )
 
 func TestStagedPurgeOutlastsAPowerFailure(t *testing.T) {
@@ -47,6 +49,45 @@ func TestStagedPurgeSucceedsInHardship(t *testing.T) {
 				time.Sleep(10 * time.Second)
 				purge()
 				c.Nodes[0].delivers()
+			})
+		})
+	}
+}
+
+func TestStagedCopyThatWasAwayUndoesNoRemoval(t *testing.T) {
+	purge := func(n *Node) {
+		_, err := n.channel().QueuePurge("q", false)
+		must(n.c.t, err)
+	}
+	for name, tc := range map[string]struct {
+		args    rabbit.Table
+		minimum int
+		remove  func(*Node)
+	}{
+		"purge":           {nil, 2, purge},
+		"without minimum": {nil, 1, purge},
+		"quorum":          {rabbit.Table{"x-queue-type": "quorum", "x-quorum-initial-group-size": 2}, 2, purge},
+		"delete":          {nil, 2, func(n *Node) { n.ends(n.begins("delete", `{"select":{}}`), "3 deleted") }},
+		"move":            {nil, 2, func(n *Node) { n.ends(n.begins("move", `{"select":{},"to":"parked"}`), "3 moved") }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			stageOn(t, 3, func(t *testing.T, c *Cluster) {
+				master, mirror, other := c.Nodes[0], c.Nodes[1], c.Nodes[2]
+				ch := master.channel()
+				must(t, mirror.Connect().Close())
+				declareQueue(t, other.channel(), "parked", nil)
+				master.putPolicy("two", "^q$", 0, withMinimum(placed(master, mirror), tc.minimum))
+				declareQueue(t, ch, "q", tc.args)
+				master.seesInSync(1)
+				publish(t, ch, "q", 0, 3)
+				must(t, mirror.Stop())
+				tc.remove(master)
+				master.Kill()
+				mirror.Start()
+				time.Sleep(3 * time.Minute)
+				master.Start()
+				time.Sleep(time.Minute)
+				other.holdsNumbers("q")
 			})
 		})
 	}

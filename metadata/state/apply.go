@@ -143,6 +143,8 @@ func (s *State) executeTopology(index uint64, cmd Command) Result {
 		return s.beginEra(index, c)
 	case *PauseQueue:
 		return s.pauseQueue(c)
+	case *DismissReserve:
+		return s.dismissReserve(c)
 	case *Protect:
 		return s.protect(c)
 	case *PutUser:

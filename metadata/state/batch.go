@@ -48,6 +48,8 @@ func BatchQueue(cmd Command) (id uint64, ok bool) {
 		return c.Queue, true
 	case *KeepMaster:
 		return c.Queue, true
+	case *DismissReserve:
+		return c.Queue, true
 	case *DropMirror:
 		return c.Queue, true
 	case *LeaveOutMirror:

@@ -38,16 +38,17 @@ var laterFields = map[string]bool{
 
 // laterCommands have a file of their own, so that the file of a release never changes.
 var laterCommands = map[string]string{
-	"*state.BeginEra":      "commands-warren_0_6.txt",
-	"*state.CountLateEnd":  "commands-warren_0_5.txt",
-	"*state.ClaimSalvage":  "commands-warren_0_5.txt",
-	"*state.MendSession":   "commands-warren_0_5.txt",
-	"*state.NoteSource":    "commands-warren_0_5.txt",
-	"*state.PauseQueue":    "commands-warren_0_5.txt",
-	"*state.SwapSeal":      "commands-warren_0_5.txt",
-	"*state.NoteProgress":  "commands-warren_0_3.txt",
-	"*state.MarkDeparting": "commands-warren_0_3.txt",
-	"*state.SetArguments":  "commands-warren_0_3.txt",
+	"*state.BeginEra":       "commands-warren_0_6.txt",
+	"*state.DismissReserve": "commands-warren_0_6.txt",
+	"*state.CountLateEnd":   "commands-warren_0_5.txt",
+	"*state.ClaimSalvage":   "commands-warren_0_5.txt",
+	"*state.MendSession":    "commands-warren_0_5.txt",
+	"*state.NoteSource":     "commands-warren_0_5.txt",
+	"*state.PauseQueue":     "commands-warren_0_5.txt",
+	"*state.SwapSeal":       "commands-warren_0_5.txt",
+	"*state.NoteProgress":   "commands-warren_0_3.txt",
+	"*state.MarkDeparting":  "commands-warren_0_3.txt",
+	"*state.SetArguments":   "commands-warren_0_3.txt",
 }
 
 // fill sets every field of v to something that is not zero.

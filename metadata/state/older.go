@@ -66,7 +66,7 @@ func FeatureOf(cmd Command) string {
 		return FeatureBatches
 	case n == numCountLateEnd, n == numClaimSalvage, n == numMendSession, n == numNoteSource, n == numSwapSeal, n == numPauseQueue:
 		return FeatureRelease5
-	case n == numBeginEra:
+	case n == numBeginEra, n == numDismissReserve:
 		return FeatureRelease6
 	case n == numSetZone:
 		return FeatureZones

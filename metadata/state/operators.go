@@ -147,7 +147,7 @@ func (*SetUserPassword) number() uint16      { return numSetUserPassword }
 
 func operatorCommands() []Command {
 	return []Command{&PutVhost{}, &SetVhostLimits{}, &SetUserLimits{}, &SetTopicPermission{}, &ClearTopicPermission{},
-		&SetGlobalParameter{}, &ClearGlobalParameter{}, &SetUserTags{}, &SetUserPassword{}, &PauseQueue{}, &BeginEra{}}
+		&SetGlobalParameter{}, &ClearGlobalParameter{}, &SetUserTags{}, &SetUserPassword{}, &PauseQueue{}, &BeginEra{}, &DismissReserve{}}
 }
 
 // executeOperator carries out an operator's command; ok is false for any other.

@@ -5,6 +5,8 @@
 // other, and a receiver of AMQP 1.0 gets the bare message byte for byte.
 package convert
 
+import "warren/dataplane/amqp10/legible"
+
 // Options are the keys amqp1_0.convert_… of RabbitMQ 3.13. The zero value converts as RabbitMQ 4 does.
 type Options struct {
 	// NoHeaders keeps application properties from becoming headers, and NoApplicationProperties the reverse.
@@ -19,5 +21,4 @@ type Options struct {
 	TopicExchange string
 }
 
-// encodedBody is the property type of a message whose body is its encoded sections.
-const encodedBody = "amqp-1.0"
+const encodedBody = legible.EncodedBody

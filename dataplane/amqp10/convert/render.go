@@ -138,7 +138,8 @@ func (o Options) appendProperties(b []byte, p *property.List, key string) []byte
 	return wire.Append(b, wire.KindProperties.With(to[:]...))
 }
 
-func appendApplicationProperties(b []byte, headers door.Table) []byte {
+// simpleHeaders are those that become application properties.
+func simpleHeaders(headers door.Table) door.Table {
 	simple := door.Table{}
 	for name, v := range headers {
 		switch v.(type) {
@@ -149,6 +150,11 @@ func appendApplicationProperties(b []byte, headers door.Table) []byte {
 			}
 		}
 	}
+	return simple
+}
+
+func appendApplicationProperties(b []byte, headers door.Table) []byte {
+	simple := simpleHeaders(headers)
 	if len(simple) == 0 {
 		return b
 	}

@@ -218,6 +218,8 @@ func (l *letters) advance() {
 			l.dispatch(b)
 		case b.stage == sending && len(b.open) == 0:
 			l.remove(b)
+		case b.stage == removing && stored && l.c.reserveIsDismissible() && slices.Contains(b.fates, selection.Removed):
+			l.c.dismissReserve()
 		case b.stage == removing && stored:
 			l.finish(b)
 		}

@@ -89,6 +89,7 @@ type queueCopy struct {
 	counted     int64      // bytes, in Host.usage
 	flushAgain  bool       // something was done after the last Flush
 	failed      bool
+	dismissing  bool            // see dismissReserve
 	asked       bool            // for its figures
 	restored    []queue.Barrier // behind the steps of a restore that are under way
 	restoreTurn uint64          // see snapshot.Progress.Turn
@@ -279,6 +280,9 @@ func (c *queueCopy) EndBatch() {
 	}
 	if !c.check(c.letters.report()) || !c.check(c.replica.Flush()) {
 		return
+	}
+	if c.process.PurgeStored() {
+		c.dismissReserve()
 	}
 	c.stall.endBatch()
 	if c.replica.Role() == mirror.Master && !held {

@@ -46,6 +46,7 @@ type Host struct {
 	batches    atomic.Bool // state.FeatureBatches was seen enabled
 	release4   atomic.Bool // the same of state.FeatureRelease4
 	release5   atomic.Bool // see FollowFlags
+	release6   atomic.Bool
 
 	mu     sync.RWMutex
 	ended  bool // no copy is made any more
@@ -182,6 +183,9 @@ func (h *Host) SetHolds(set holds.Set) {
 // FollowFlags tells the copies when a flag is enabled that changes what their arguments mean.
 func (h *Host) FollowFlags(s *state.State) {
 	if s.FeatureEnabled(state.FeatureRelease5) && !h.release5.Swap(true) {
+		h.cfg.Rings.Announce(evSettings{})
+	}
+	if s.FeatureEnabled(state.FeatureRelease6) && !h.release6.Swap(true) {
 		h.cfg.Rings.Announce(evSettings{})
 	}
 }

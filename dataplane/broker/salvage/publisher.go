@@ -16,6 +16,7 @@ import (
 	"warren/dataplane/message"
 	"warren/dataplane/message/property"
 	"warren/dataplane/origin"
+	"warren/dataplane/selection"
 	"warren/metadata/state"
 )
 
@@ -32,6 +33,7 @@ type publisher struct {
 	seq     uint64 // of the newest publish
 	pending []pending
 	bytes   int
+	rooms   map[uint64]*selection.Room // by queue
 
 	mu      sync.Mutex
 	answers map[uint64]bool
@@ -43,7 +45,9 @@ type pending struct{ seq, position uint64 }
 
 func newPublisher(cfg *Config, up Incarnation, aside *store.Aside, to Request, target string) *publisher {
 	p := &publisher{cfg: cfg, up: up, aside: aside, to: to, target: target, answers: map[uint64]bool{}, told: make(chan struct{}, 1)}
-	p.ch = up.Proxies.NewInternalChannel(p)
+	// An exchange may have a history, which is meant to drop its head.
+	spare := up.Spares && !to.AllowOverflow && to.Exchange == ""
+	p.ch, p.rooms = up.Proxies.NewOperatorChannel(p, spare), map[uint64]*selection.Room{}
 	return p
 }
 
@@ -93,9 +97,16 @@ func (p *publisher) publish(ctx context.Context, e *backingqueue.Entry) error {
 	if err != nil {
 		return err
 	}
-	targets, err := p.route(&m)
+	queues, err := p.route(&m)
 	if err != nil {
 		return err
+	}
+	var targets []*queueproxy.Proxy
+	for _, q := range queues {
+		if err := p.takeRoom(ctx, q, int64(len(m.Body))); err != nil {
+			return err
+		}
+		targets = append(targets, p.up.Proxies.Proxy(backingqueue.ID(q.ID)))
 	}
 	if p.to.keepsRoute {
 		m.Exchange, m.RoutingKey = e.Message.Exchange, e.Message.RoutingKey
@@ -110,10 +121,35 @@ func (p *publisher) publish(ctx context.Context, e *backingqueue.Entry) error {
 	return p.wait(ctx, wait, 0)
 }
 
-func (p *publisher) route(m *message.Message) (targets []*queueproxy.Proxy, err error) {
-	err = p.up.Routes.Route(p.to.VHost, m, &p.scratch, func(q *state.Queue) {
-		targets = append(targets, p.up.Proxies.Proxy(backingqueue.ID(q.ID)))
-	})
+// fullError names a queue that has no room for the next message.
+type fullError struct{ queue string }
+
+// Error implements error.
+func (e *fullError) Error() string { return fmt.Sprintf("queue '%s' is full", e.queue) }
+
+// takeRoom stops before the first message that does not fit. A master would refuse that one, but might take later ones, which
+// the next call would publish again.
+func (p *publisher) takeRoom(ctx context.Context, q *state.Queue, size int64) error {
+	room, measured := p.rooms[q.ID]
+	if p.to.AllowOverflow || p.cfg.Room == nil || state.IsHoldingQueue(q.Name) || measured && room.Take(size) {
+		return nil
+	}
+	if err := p.mark(ctx); err != nil {
+		return err
+	}
+	room, err := p.cfg.Room(ctx, q)
+	if err != nil {
+		return err
+	}
+	p.rooms[q.ID] = room
+	if !room.Take(size) {
+		return &fullError{q.Name}
+	}
+	return nil
+}
+
+func (p *publisher) route(m *message.Message) (targets []*state.Queue, err error) {
+	err = p.up.Routes.Route(p.to.VHost, m, &p.scratch, func(q *state.Queue) { targets = append(targets, q) })
 	var unknown *exchange.UnknownExchangeError
 	if errors.As(err, &unknown) {
 		return nil, door.Errorf(door.NotFound, "no %s", p.target)

@@ -15,6 +15,7 @@ import (
 	"warren/dataplane/broker/routing"
 	"warren/dataplane/door"
 	"warren/dataplane/mirror"
+	"warren/dataplane/selection"
 	"warren/metadata/state"
 )
 
@@ -33,6 +34,7 @@ type Request struct {
 	VHost, Queue, Exchange, RoutingKey string
 	Restart                            bool // from the first message, whatever was published before
 	Keep                               bool // do not remove the set when all is published
+	AllowOverflow                      bool // the messages may push others out of a full queue
 
 	keepsRoute bool // consumers see the exchange and the routing key that each message had
 }
@@ -54,6 +56,8 @@ type Incarnation struct {
 	Proxies *queueproxy.Table
 	// NotesTargets: the feature flag is enabled with which a set remembers where it was published.
 	NotesTargets bool
+	// Spares: the feature flag is enabled with which a master refuses what would push others out.
+	Spares bool
 }
 
 // Store has the sets; see store.Store.
@@ -71,6 +75,8 @@ type Config struct {
 	Queue func(backingqueue.ID) (*state.Queue, bool)
 	// Propose has a command executed. A refusal is an error.
 	Propose func(context.Context, state.Command) (state.Result, error)
+	// Room, if set, says how much a queue takes before it drops its oldest messages; nil if it never does.
+	Room func(context.Context, *state.Queue) (*selection.Room, error)
 	// Blocked says whether publishers are blocked at present.
 	Blocked func() bool
 	// Present returns the present incarnation, false while the node takes no part in its cluster.
@@ -135,6 +141,11 @@ func (s *Salvager) Publish(ctx context.Context, r Request) (out Result, err erro
 	err = p.run(ctx)
 	out.Published = aside.Set.Published - out.Before
 	log := s.cfg.Log.With("set", aside.Set.Path, "vhost", r.VHost, "target", out.Target, "messages", out.Published)
+	if full, is := errors.AsType[*fullError](err); is {
+		return out, fmt.Errorf("%w: %d of the %d messages of set %s are published, and the other %d would push others out. The set is kept; "+
+			"make room and run the command again, or add --allow-overflow",
+			full, aside.Set.Published, aside.Set.Messages, r.Set, aside.Set.Messages-aside.Set.Published)
+	}
 	if err != nil {
 		log.Warn("salvage interrupted", "error", err)
 		return out, fmt.Errorf("republish set %s to %s: %d of %d messages are published (the same command resumes there; "+

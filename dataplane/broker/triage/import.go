@@ -12,6 +12,7 @@ import (
 	"warren/dataplane/message"
 	"warren/dataplane/origin"
 	"warren/dataplane/selection"
+	"warren/metadata/state"
 )
 
 const (
@@ -40,8 +41,11 @@ func (s *Service) Import(ctx context.Context, r selection.Import) (out selection
 		return out, err
 	}
 	out.Blocked = cmp.Or(s.cfg.Alarm(), s.cfg.Quota(r.VHost))
+	if len(r.Messages) == 0 && !r.AllowOverflow {
+		out.Room, err = s.Room(ctx, q)
+	}
 	if out.Blocked != "" || len(r.Messages) == 0 {
-		return out, nil
+		return out, err
 	}
 	if r.Upload != "" {
 		if r.Messages[0].Body, err = s.assemble(&r); err != nil || r.More {
@@ -59,7 +63,7 @@ func (s *Service) Import(ctx context.Context, r selection.Import) (out selection
 		return out, err
 	}
 	err = s.change(func() (err error) {
-		out.Refused, err = publish(ctx, up, backingqueue.ID(q.ID), all)
+		out.Refused, err = publish(ctx, up, backingqueue.ID(q.ID), all, !r.AllowOverflow && s.enabled(state.FeatureRelease5))
 		return err
 	})
 	return out, err
@@ -92,11 +96,11 @@ func (s *Service) assemble(r *selection.Import) ([]byte, error) {
 }
 
 // publish returns the indexes of the messages that the queue has refused.
-func publish(ctx context.Context, up Incarnation, queue backingqueue.ID, all []message.Message) (refused []int, _ error) {
+func publish(ctx context.Context, up Incarnation, queue backingqueue.ID, all []message.Message, spare bool) (refused []int, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, taskWait)
 	defer context.AfterFunc(up.Context, cancel)()
 	answers := make(confirms, len(all))
-	ch := up.Proxies.NewInternalChannel(answers)
+	ch := up.Proxies.NewOperatorChannel(answers, spare)
 	defer ch.Close(ctx)
 	defer cancel() // first, so that Close waits for nothing
 	for i, m := range all {

@@ -21,10 +21,11 @@ import (
 // trouble is what a task has learnt of a target, so that it does not try a million messages in vain.
 type trouble struct {
 	silent  bool
+	full    bool
 	refuses int64 // the smallest body that it has refused
 	// The room that a dry run takes it to have left, once that is measured.
-	measured        bool
-	messages, bytes int64
+	measured bool
+	room     *selection.Room
 }
 
 func (r *run) troubleOf(target *state.Queue) *trouble {
@@ -34,14 +35,21 @@ func (r *run) troubleOf(target *state.Queue) *trouble {
 	return r.troubles[target.ID]
 }
 
-func full(q *state.Queue) string { return fmt.Sprintf("queue '%s' is full", q.Name) }
+// full notes that a target has no room, and returns that in words.
+func (r *run) full(q *state.Queue) string {
+	if t := r.troubleOf(q); !t.full {
+		t.full = true
+		r.status.Spared = r.status.Spared || !r.order.AllowOverflow && dropsHead(q)
+	}
+	return fmt.Sprintf("queue '%s' is full", q.Name)
+}
 
 // learn takes a target's refusal or silence, and returns it in words.
 func (r *run) learn(c chosen, fate selection.Fate) string {
 	switch t := r.troubleOf(c.to); fate {
 	case selection.Refused:
 		t.refuses = min(t.refuses, c.Size)
-		return full(c.to)
+		return r.full(c.to)
 	case selection.Unanswered:
 		t.silent = true
 		return fmt.Sprintf("queue '%s' has not confirmed, but may have a copy; another move does not double that", c.to.Name)
@@ -83,7 +91,7 @@ func (r *router) route(ctx context.Context, hit *selection.Hit) (to *state.Queue
 	case t.silent:
 		return nil, fmt.Sprintf("queue '%s' does not answer", cached.to.Name)
 	case hit.Size >= t.refuses, r.order.DryRun && !r.wouldFit(ctx, cached.to, t, hit.Size):
-		return nil, full(cached.to)
+		return nil, r.full(cached.to)
 	}
 	return cached.to, ""
 }
@@ -109,7 +117,7 @@ func (r *router) find(d selection.Death) (_ *state.Queue, obstacle string) {
 		obstacle = "is down"
 	case !mastership.InSync(to):
 		obstacle = "has too few synchronised copies"
-	case !r.release5 && !r.asPublish() && dropsHead(to):
+	case !r.release5 && !r.order.AllowOverflow && dropsHead(to):
 		obstacle = "has a length limit, which a move respects once the feature flag " + state.FeatureRelease5 + " is enabled"
 	default:
 		return to, ""
@@ -146,28 +154,13 @@ func dropsHead(q *state.Queue) bool {
 
 // wouldFit takes room for a message of a dry run. It does not count on the target's consumers.
 func (r *router) wouldFit(ctx context.Context, to *state.Queue, t *trouble, size int64) bool {
-	if !t.measured {
-		t.measured, t.messages, t.bytes = true, math.MaxInt64, math.MaxInt64
-		limits := settingsOf(to)
-		if (limits.MaxLength.Set || limits.MaxBytes.Set) && (!r.asPublish() || !dropsHead(to)) {
-			figures, err := r.s.cfg.Masters.Figures(ctx, to.Master, []uint64{to.ID})
-			t.silent = err != nil || !figures[0].Known
-			if t.silent {
-				return false
-			}
-			if f := &figures[0]; limits.MaxLength.Set {
-				t.messages = limits.MaxLength.Value - int64(f.Messages-f.MessagesUnacknowledged)
-			}
-			if limits.MaxBytes.Set {
-				t.bytes = limits.MaxBytes.Value - int64(figures[0].MessageBytesReady)
-			}
-		}
+	if !t.measured && (!r.order.AllowOverflow || !dropsHead(to)) {
+		var err error
+		t.room, err = r.s.room(ctx, to, to.Master)
+		t.silent = err != nil
 	}
-	if t.messages < 1 || t.bytes < size {
-		return false
-	}
-	t.messages, t.bytes = t.messages-1, t.bytes-size
-	return true
+	t.measured = true
+	return !t.silent && t.room.Take(size)
 }
 
 func (r *router) batch(all []chosen) *selection.Batch {
@@ -181,7 +174,7 @@ func (r *router) batch(all []chosen) *selection.Batch {
 	if r.order.Destination == nil {
 		return b
 	}
-	b.Destination, b.Spare = new(*r.order.Destination), r.release5 && !r.asPublish()
+	b.Destination, b.Spare = new(*r.order.Destination), r.release5 && !r.order.AllowOverflow
 	b.CutDeaths = (r.asPublish() || !r.release5) && settingsOf(all[0].to).DeadLetter
 	if p := r.principal; p != nil && !p.User().MayImpersonate() {
 		b.Destination.User = p.User().Name

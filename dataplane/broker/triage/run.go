@@ -123,6 +123,7 @@ func (r *run) walk(ctx context.Context) error {
 			return err
 		}
 		t.Total, matched = found.Horizon.Messages, matched+len(found.Hits)
+		t.MoreAsText += found.MoreAsText
 		if err := r.handle(ctx, &found); err != nil {
 			return err
 		}

@@ -57,6 +57,12 @@ func (s *Service) prepare(ctx context.Context, o selection.Order, by Operator) (
 	case o.Destination != nil && o.Destination.To == q.Name:
 		return nil, door.Errorf(door.PreconditionFailed, "the messages are in queue '%s' already", q.Name)
 	}
+	if err := s.refuseDoubtful(q, &o.Select); err != nil {
+		return nil, err
+	}
+	if o.Select, err = s.forMaster(q, o.Select); err != nil {
+		return nil, err
+	}
 	r := &run{s: s, order: o, q: q, by: by, troubles: map[uint64]*trouble{}, show: func(selection.Task) {}}
 	r.status = selection.Task{
 		Node: s.cfg.Self, VHost: q.Vhost, Queue: q.Name, Verb: "delete", DryRun: o.DryRun, By: by.Name, Began: time.Now().UnixMilli(),

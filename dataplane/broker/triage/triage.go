@@ -199,9 +199,16 @@ func (s *Service) Search(ctx context.Context, r selection.Search) (none selectio
 	if err != nil {
 		return none, err
 	}
-	if r.Horizon.Queue != 0 && r.Horizon.Queue != q.ID {
+	if r.Horizon.Queue != 0 && r.Horizon.Queue != q.ID && r.Horizon.Queue != s.marked(q) {
 		return none, door.Errorf(door.NotFound, "%s was deleted", nameOf(q))
 	}
+	if r.Select, err = s.forMaster(q, r.Select); err != nil {
+		return none, err
+	}
 	step := selection.Step{Queue: q.ID, Select: r.Select, Horizon: r.Horizon, Detail: r.Detail, By: r.By, Truncate: r.Truncate}
-	return s.step(ctx, q, &step, searchWait, func(string) {})
+	found, err := s.step(ctx, q, &step, searchWait, func(string) {})
+	if s.enabled(state.FeatureRelease6) {
+		found.Horizon.Queue = s.marked(q)
+	}
+	return found, err
 }

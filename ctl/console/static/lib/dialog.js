@@ -76,7 +76,7 @@ export function tell(text) {
     document.body.append(list);
   }
   const line = document.createElement('p');
-  line.textContent = text;
+  draw(line, text);
   list.append(line);
   setTimeout(() => line.remove(), 4000);
 }

@@ -1,7 +1,7 @@
 // Virtual nodes, and the smallest change of the document that shows them. A view draws itself anew with each answer of the API; what
 // did not change keeps its focus, its selection and its place on the screen.
 
-import { asText } from './json.js';
+import { asText, inOrder } from './json.js';
 
 const SVG = 'http://www.w3.org/2000/svg';
 const DRAWN = Symbol('drawn'); // on an element: the virtual nodes that are its children, each with its DOM node
@@ -18,7 +18,7 @@ export function h(tag, props, ...children) {
 }
 
 const isSomething = (c) => c !== null && c !== undefined && c !== false && c !== '';
-const toNode = (c) => (c[ELEMENT] ? c : { text: asText(c) });
+const toNode = (c) => (c[ELEMENT] ? c : { text: inOrder(asText(c)) });
 
 // draw makes nodes the children of an element.
 export function draw(parent, ...nodes) {

@@ -38,3 +38,40 @@ export const asText = (value) => (typeof value === 'object' ? JSON.stringify(val
  * @returns {value is Record<string, any>}
  */
 export const isTable = (value) => typeof value === 'object' && value !== null && Object.getPrototypeOf(value) === Object.prototype;
+
+const deepest = 64;
+
+/**
+ * Indents JSON. Its numbers keep their digits, and its keys their order and their repeats. Any other text stays as it is.
+ * @param {string} text
+ * @returns {string}
+ */
+export function indented(text) {
+  try {
+    JSON.parse(text);
+  } catch {
+    return text;
+  }
+  let depth = 0;
+  const line = () => '\n' + '  '.repeat(Math.min(depth, deepest));
+  return text.replace(/"(?:[^"\\]|\\.)*"|\[\s*\]|\{\s*\}|[[\]{},:]|\s+/g, (token) => {
+    switch (token) {
+      case '[': case '{':
+        depth++;
+        return token + line();
+      case ']': case '}':
+        depth--;
+        return line() + token;
+      case ',': return token + line();
+      case ':': return ': ';
+      default: return token[0] === '"' ? JSON.stringify(JSON.parse(token)) : token.replace(/\s/g, '');
+    }
+  });
+}
+
+/**
+ * Writes out the characters that would change the order in which others are shown.
+ * @param {string} text
+ * @returns {string}
+ */
+export const inOrder = (text) => text.replace(/\p{Bidi_Control}/gu, (c) => '\\u' + c.charCodeAt(0).toString(16).padStart(4, '0'));

@@ -14,7 +14,7 @@ export class Browsing {
   conditions = {};
   /** The position after which each page up to the present one begins. */
   pages = [0];
-  /** @type {{messages: any[], after?: number, before?: number, examined?: number} | null} */
+  /** @type {{messages: any[], after?: number, before?: number, examined?: number, more_as_text?: number} | null} */
   found = null;
   /** @type {{groups: any[], messages: number, after?: number} | null} */
   summary = null;

@@ -2,16 +2,21 @@
 
 import { h } from '../lib/dom.js';
 import { count, duration } from '../lib/format.js';
-import { button, table } from '../lib/parts.js';
+import { button, notice, table } from '../lib/parts.js';
 
 /** @typedef {import('./browsing.js').Browsing} Browsing */
 
 /** @type {Record<string, string>} */
 const labels = {
-  body: 'Body contains', message_id: 'Message id', correlation_id: 'Correlation id', routing_key: 'Routing key', header: 'Header (name=value)',
+  body: 'Body contains', text: 'Decoded body contains',
+  message_id: 'Message id', correlation_id: 'Correlation id', routing_key: 'Routing key', header: 'Header (name=value)',
   reason: 'Reason', source: 'Source', older_than: 'Older than (15m, 7d)', newer_than: 'Newer than (15m, 7d)', id: 'Id',
+  without: 'Without (message_id, routing_key)',
 };
 const mostGroups = 20;
+
+/** @type {(name: string, value: string) => Record<string, string>} */
+const narrower = (name, value) => (name === 'reason' && !value ? { without: name } : { [name]: value });
 
 /** @param {Browsing} browsing */
 export function searchForm(browsing) {
@@ -35,7 +40,7 @@ export function summary(browsing) {
   const sums = browsing.summary;
   if (!sums?.groups.some((g) => g.source)) return null;
   const narrowing = (/** @type {string} */ name) => (/** @type {any} */ g) =>
-    button(g[name] || 'none', () => browsing.search({ ...browsing.conditions, [name]: g[name] }), 'plain', { title: `Show only this ${name}` });
+    button(g[name] || 'none', () => browsing.search({ ...browsing.conditions, ...narrower(name, g[name]) }), 'plain', { title: `Show only this ${name}` });
   const columns = [
     { head: 'Reason', cell: narrowing('reason') }, { head: 'Source', cell: narrowing('source'), class: 'name' },
     { head: 'Messages', cell: (/** @type {any} */ g) => count(g.messages), number: true },
@@ -46,4 +51,13 @@ export function summary(browsing) {
   return h('div', { class: 'finder', key: 'summary' }, table(columns, sums.groups.slice(0, mostGroups), options),
     sums.groups.length > mostGroups && h('p', { class: 'second small' }, `These are the ${mostGroups} largest of ${count(sums.groups.length)} groups.`),
     sums.after && h('p', { class: 'second small' }, `This counts the oldest ${count(sums.messages)} messages. warren messages count takes them all.`));
+}
+
+/** @param {Browsing} browsing */
+export function moreAsText(browsing) {
+  const more = browsing.found?.more_as_text;
+  const { body, ...others } = browsing.conditions;
+  if (!more || !body) return null;
+  return notice('warn', `${browsing.found?.after ? 'At least ' : ''}${count(more)} more would match where JSON has escaped the text, or AMQP 1.0 has encoded it. `,
+    button('Include them', () => browsing.search({ ...others, text: body })));
 }

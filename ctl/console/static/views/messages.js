@@ -4,11 +4,11 @@ import * as api from '../lib/api.js';
 import { dialog, field } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
 import { bytes, count, duration, plural } from '../lib/format.js';
-import { asText, isTable, parse } from '../lib/json.js';
+import { asText, indented, isTable } from '../lib/json.js';
 import { badge, button, empty, facts, inside, link, notice, panel } from '../lib/parts.js';
 import { to } from '../lib/view.js';
 import { Browsing, pageSize } from './browsing.js';
-import { searchForm, summary } from './finding.js';
+import { moreAsText, searchForm, summary } from './finding.js';
 import { readObject } from './queues.js';
 import { askToMove, askToRemove, progress } from './tasks.js';
 
@@ -33,7 +33,7 @@ export function messagesOf(view, { queue: q, at }) {
     ? empty(`None of ${plural('message', found.examined)} matches`, null, button('Search on', () => browsing.look([...browsing.pages, found.after])))
     : empty(narrowed ? 'No message matches' : 'There are no messages here', null));
   return panel('Messages', { about: 'Oldest first. Looking changes nothing: they stay in their places.', actions: pager(browsing, q) },
-    inside(h('div', { class: 'stack' }, progress(browsing), summary(browsing), searchForm(browsing), browsing.failure && notice('warn', browsing.failure), verbs,
+    inside(h('div', { class: 'stack' }, progress(browsing), summary(browsing), searchForm(browsing), moreAsText(browsing), browsing.failure && notice('warn', browsing.failure), verbs,
       messages.map((m, i) => h('div', { class: 'choosable', key: m.id ?? m.position }, changeable && tick(m), message(m, i, q.vhost))),
       found && messages.length === 0 && none())));
 }
@@ -86,7 +86,7 @@ function message(m, i, vhost) {
   const age = m.age !== undefined && `${m.age_at_least ? 'over ' : ''}${duration(m.age)}`;
   const readable = { delivery_mode: (v) => (v === 2 ? 'persistent' : 'transient'), timestamp: (v) => `${moment(v)} (${asText(v)})` };
   return h('details', { class: 'message', open: i === 0 },
-    h('summary', {}, h('code', {}, m.payload.slice(0, 120) || '(empty)'),
+    h('summary', {}, h('code', {}, (m.amqp10_value ?? m.payload).slice(0, 120) || '(empty)'),
       h('span', { class: 'chips' }, states[m.state] && badge('busy', states[m.state]), m.redelivered && badge('', 'redelivered'), deaths.length > 0 && badge('warn', deaths[0].reason.slice(0, 20)), h('span', { class: 'quiet' }, age), h('span', { class: 'quiet' }, bytes(m.payload_bytes)))),
     facts([
       ['Id', m.id], ['Arrived', age && `${m.age_at_least ? 'before ' : ''}${moment(m.arrived)}, ${age} ago`], ['Failed deliveries', m.delivery_count],
@@ -94,6 +94,7 @@ function message(m, i, vhost) {
       ['Exchange', m.exchange || '(default)'], ['Routing key', m.routing_key],
       ...Object.entries(properties).map(([k, v]) => [title(k), (readable[k] ?? asText)(v)]),
       ...others.map(([k, v]) => [k, typeof v === 'object' ? h('code', {}, asText(v)) : String(v)]),
+      ...Object.entries(m.amqp10_properties ?? {}).map(([k, v]) => [`AMQP 1.0 ${k}`, v]),
       ['Body', aboutBody(m)],
     ]),
     h('pre', { tabindex: 0 }, pretty(m)));
@@ -102,20 +103,14 @@ function message(m, i, vhost) {
 const title = (name) => name[0].toUpperCase() + name.slice(1).replaceAll('_', ' ');
 
 // aboutBody says how what is shown differs from the body.
-function aboutBody({ payload, payload_encoding: encoding, payload_bytes: size }) {
+function aboutBody({ payload, payload_encoding: encoding, payload_bytes: size, amqp10_value: value }) {
   const binary = encoding === 'base64';
   const shown = binary ? atob(payload).length : new TextEncoder().encode(payload).length;
-  return [binary && 'binary, shown in base64', shown < size && `only the first ${bytes(shown)} of ${bytes(size)}`].filter(Boolean).join('; ') || undefined;
+  return [value !== undefined ? 'a value of AMQP 1.0' : binary && 'binary, shown in base64', shown < size && `only the first ${bytes(shown)} of ${bytes(size)}`].filter(Boolean).join('; ') || undefined;
 }
 
-function pretty({ payload, payload_encoding: encoding }) {
-  if (encoding === 'base64') return payload;
-  try {
-    return JSON.stringify(parse(payload), null, 2);
-  } catch {
-    return payload;
-  }
-}
+const pretty = ({ payload, payload_encoding: encoding, amqp10_value: value }) =>
+  (value === undefined && encoding === 'base64' ? payload : indented(value ?? payload));
 
 // publish puts a message into a queue, or into an exchange.
 export function publish({ queue, exchange }, published) {

@@ -121,12 +121,12 @@ async function foresee(kind, v, replaces) {
   }
   const { matches, changes, added, dropped, unmirrored, messages, bytes: size } = outcome;
   const bare = unmirrored > 0 && `${plural('queue', unmirrored)} ${unmirrored === 1 ? 'loses its' : 'lose their'} spare`;
-  const passedOver = (outcome.passed_over ?? []).map((text) => h('p', {}, h('strong', {}, `${text[0].toUpperCase()}${text.slice(1)}.`)));
+  const warnings = [...outcome.passed_over ?? [], ...outcome.warnings ?? []].map((text) => h('p', {}, h('strong', {}, `${text[0].toUpperCase()}${text.slice(1)}.`)));
   const first = (replaced || bare) && h('p', {}, replaced, replaced && bare && '; ', bare && h('strong', {}, bare), '.');
   const mirrors = [added > 0 && `${plural('mirror', added)} would come`, dropped > 0 && `${plural('mirror', dropped)} would go`].filter(Boolean).join(', ');
   const copying = messages > 0 && ` ${plural('message', messages)} (${bytes(size)}) would be copied.`;
   const some = matches.queues.slice(0, 8).map((q) => q.name).join(', ');
-  return notice(first || passedOver.length > 0 ? 'warn' : changes > 0 ? 'busy' : 'off', first, passedOver,
+  return notice(first || warnings.length > 0 ? 'warn' : changes > 0 ? 'busy' : 'off', first, warnings,
     matches.count === 0 ? 'No queue would have this policy now.' : h('strong', {}, `${plural('queue', matches.count)} would have this policy.`), ' ',
     changes > 0 ? `${mirrors}.` : matches.count > 0 && 'No copy moves.', copying, h('small', { class: 'quiet block' }, some, matches.count > 8 && ' …'),
     matches.count > 0 && h('small', { class: 'quiet block' }, `A queue has one ${kinds[kind].one} at a time, and loses all keys of the one before.`));

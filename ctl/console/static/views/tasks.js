@@ -41,7 +41,8 @@ function ask(browsing, verb, orderOf, options) {
       if (!orderOf(values)) return null;
       const task = await give({ ...order(values), dry_run: true });
       if (task.state === 'running') await api.remove(at + 'tasks/' + task.id);
-      return h('div', { role: 'status' }, h('p', {}, task.state !== 'finished' && `Of the first ${count(task.examined)}, `, numbers(task)), causes(task));
+      return h('div', { role: 'status' }, h('p', {}, task.state !== 'finished' && `Of the first ${count(task.examined)}, `, numbers(task)), causes(task),
+        task.more_as_text > 0 && h('p', { class: 'second small' }, `${count(task.more_as_text)} more would match under “Decoded body contains”, and stay.`));
     },
     run: async (values) => browsing.began(await give(order(values))),
   });

@@ -1,0 +1,94 @@
+package check
+
+import (
+	"fmt"
+	"slices"
+
+	"warren/dataplane/broker/declare"
+	"warren/dataplane/exchange"
+	"warren/metadata/policy"
+	"warren/metadata/state"
+)
+
+// DeadEnds says where the dead letters of a policy, which is set in s, reach no queue or may reach the wrong one. It is silent
+// where that depends on each message's own key or headers.
+func DeadEnds(s *state.State, p *state.Policy) []string {
+	var own declare.DeadLetters
+	own.Exchange, own.On = p.Definition.String("dead-letter-exchange")
+	own.Key, own.HasKey = p.Definition.String("dead-letter-routing-key")
+	if !own.On && !own.HasKey || p.ApplyTo == policy.ApplyToExchanges {
+		return nil
+	}
+	queues := slices.DeleteFunc(s.VhostQueues(p.Vhost), func(q *state.Queue) bool {
+		return !q.HasPolicy || q.Policy != p.Name || q.Type == state.Stream || state.IsHoldingQueue(q.Name)
+	})
+	if why := deadEnd(s, p.Vhost, own); len(queues) == 0 && own.On && why != "" {
+		return []string{"its dead letters have no route: " + why}
+	}
+	var found queueFindings
+	ends := map[declare.DeadLetters]string{}
+	for _, q := range queues {
+		to := settingsOf(q).DeadLetters
+		if _, known := ends[to]; !known {
+			ends[to] = deadEnd(s, p.Vhost, to)
+		}
+		mixed := own.On && own.HasKey && to.Exchange != own.Exchange && to.Key == own.Key
+		switch why := ends[to]; {
+		case why != "" && mixed:
+			found.add("the dead letters of ", q, " have no route: "+why+". The exchange is the queue's own, and the key is the policy's")
+		case why != "":
+			found.add("the dead letters of ", q, " have no route: "+why)
+		case mixed:
+			found.add("the dead letters of ", q, fmt.Sprintf(" go to the queue's own exchange '%s' with the policy's key '%s'", to.Exchange, to.Key))
+		}
+	}
+	return found.sentences()
+}
+
+// deadEnd says why no dead letter reaches a queue; "" if one may.
+func deadEnd(s *state.State, vhost string, to declare.DeadLetters) string {
+	switch _, exists := s.Exchange(vhost, to.Exchange); {
+	case !to.On:
+		return "there is no dead-letter-exchange"
+	case leadsToQueue(s, vhost, to, map[string]bool{}):
+		return ""
+	case to.Exchange == "":
+		return fmt.Sprintf("queue '%s' does not exist", to.Key)
+	case !exists:
+		return fmt.Sprintf("exchange '%s' does not exist", to.Exchange)
+	case to.HasKey:
+		return fmt.Sprintf("exchange '%s' leads to no queue for the key '%s'", to.Exchange, to.Key)
+	}
+	return fmt.Sprintf("exchange '%s' leads to no queue", to.Exchange)
+}
+
+func leadsToQueue(s *state.State, vhost string, to declare.DeadLetters, seen map[string]bool) bool {
+	if to.Exchange == "" {
+		_, exists := s.Queue(vhost, to.Key)
+		return exists || !to.HasKey
+	}
+	x, exists := s.Exchange(vhost, to.Exchange)
+	if !exists || seen[x.Name] {
+		return false
+	}
+	seen[x.Name] = true
+	args, _ := declare.Arguments(x.Arguments) // arguments that cannot be read have no effect
+	kind := x.Type
+	if kind == state.DelayedExchange {
+		kind, _ = args["x-delayed-type"].(string)
+	}
+	for _, b := range s.BindingsFrom(vhost, x.Name) {
+		if to.HasKey && (kind == "direct" && b.RoutingKey != to.Key || kind == "topic" && !exchange.Matches(b.RoutingKey, to.Key)) {
+			continue
+		}
+		to.Exchange = b.Destination
+		if b.Kind == state.KindQueue || leadsToQueue(s, vhost, to, seen) {
+			return true
+		}
+	}
+	to.Exchange, exists = args["alternate-exchange"].(string)
+	if !exists {
+		to.Exchange, exists = x.Effective.String("alternate-exchange")
+	}
+	return exists && leadsToQueue(s, vhost, to, seen)
+}

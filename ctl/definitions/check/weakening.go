@@ -1,0 +1,111 @@
+package check
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"warren/dataplane/broker/declare"
+	"warren/dataplane/queue"
+	"warren/metadata/state"
+)
+
+// Weakened says what queues have lost by the changes of a policy: copies, or a guarantee. The queues that fare alike share a sentence.
+func Weakened(set *state.SetPolicy, changes []state.Change, nodes []*state.Node) []string {
+	var found queueFindings
+	for _, c := range changes {
+		if c.Kind != state.QueueChanged {
+			continue
+		}
+		was, now := c.OldQueue, c.Queue
+		losses := slices.Concat(lostCopies(was, now, nodes), lostSafeguards(settingsOf(was), settingsOf(now)))
+		if len(losses) == 0 {
+			continue
+		}
+		text := ": " + strings.Join(losses, ", ")
+		if was.HasPolicy && was.Policy != set.Policy.Name && !set.Operator {
+			text += fmt.Sprintf(". Only one policy applies to a queue, so repeat the keys of policy '%s'", was.Policy)
+		}
+		found.add("it weakens ", now, text)
+	}
+	return found.sentences()
+}
+
+func settingsOf(q *state.Queue) declare.Settings {
+	args, _ := declare.Arguments(q.Arguments) // arguments that cannot be read have no effect
+	return declare.SettingsOf(q, args)
+}
+
+func lostCopies(was, now *state.Queue, nodes []*state.Node) (losses []string) {
+	if had, has := was.CopiesWanted(nodes), now.CopiesWanted(nodes); has < had {
+		losses = append(losses, fmt.Sprintf("the copies go from %d to %d", had, has))
+	}
+	if now.Type.ByMajority() || !was.Mirrored() {
+		return losses
+	}
+	if had, has := was.MinCopies(), now.MinCopies(); has < had {
+		losses = append(losses, fmt.Sprintf("ha-min-in-sync goes from %d to %d", had, has))
+	}
+	had, has := was.Effective.HA(), now.Effective.HA()
+	for _, k := range []struct{ key, safe, had, has string }{
+		{"ha-sync-mode", "automatic", had.SyncMode, has.SyncMode},
+		{"ha-promote-on-failure", "when-synced", had.PromoteOnFailure, has.PromoteOnFailure},
+		{"ha-promote-on-shutdown", "when-synced", had.PromoteOnShutdown, has.PromoteOnShutdown},
+	} {
+		if now.Mirrored() && k.had == k.safe && k.has != k.safe {
+			losses = append(losses, fmt.Sprintf("%s goes from %s to %s", k.key, k.had, k.has))
+		}
+	}
+	return losses
+}
+
+func lostSafeguards(had, has declare.Settings) (losses []string) {
+	if had.DeadLetter && !has.DeadLetter {
+		losses = append(losses, "dead letters are dropped for lack of a dead-letter-exchange")
+	} else if had.KeepLetters && !has.KeepLetters {
+		losses = append(losses, "dead-lettering goes from at-least-once to at-most-once")
+	}
+	if had.Overflow != queue.DropHead && has.Overflow == queue.DropHead && (has.MaxLength.Set || has.MaxBytes.Set) {
+		losses = append(losses, "overflow goes from refusing publishes to drop-head")
+	}
+	return losses
+}
+
+// mostFindings is how many sentences of one kind a policy gets.
+const mostFindings = 5
+
+// queueFindings gathers sentences that differ only in their queue.
+type queueFindings struct {
+	all    []queueFinding
+	others int
+}
+
+type queueFinding struct {
+	before, first, after string
+	more                 int
+}
+
+func (f *queueFindings) add(before string, q *state.Queue, after string) {
+	switch i := slices.IndexFunc(f.all, func(o queueFinding) bool { return o.before == before && o.after == after }); {
+	case i >= 0:
+		f.all[i].more++
+	case len(f.all) < mostFindings:
+		f.all = append(f.all, queueFinding{before: before, first: q.Name, after: after})
+	default:
+		f.others++
+	}
+}
+
+func (f *queueFindings) sentences() (all []string) {
+	for _, o := range f.all {
+		subject := fmt.Sprintf("queue '%s'", o.first)
+		if o.more > 0 {
+			subject += fmt.Sprintf(" and %d more", o.more)
+		}
+		all = append(all, o.before+subject+o.after)
+	}
+	if f.others > 0 {
+		all = append(all, fmt.Sprintf("the like holds for more queues (%d)", f.others))
+	}
+	return all
+}

@@ -1,0 +1,32 @@
+package queuehost
+
+import (
+	"time"
+
+	"warren/metadata/state"
+)
+
+// reserveIsDismissible reports whether the queue has a reserve that must end before a purge, a deletion or a move is answered.
+func (c *queueCopy) reserveIsDismissible() bool {
+	return len(c.q.Reserve) > 0 && c.host.release6.Load()
+}
+
+// dismissReserve is called in each batch for as long as an answer waits for that.
+func (c *queueCopy) dismissReserve() {
+	if c.dismissing || !c.reserveIsDismissible() {
+		return
+	}
+	c.dismissing = true
+	cmd := &state.DismissReserve{Queue: c.q.ID, Epoch: c.q.Epoch}
+	c.submit(cmd, func(err error) {
+		if err == nil {
+			c.log.Warn("messages were removed while copies were away; those cannot continue the queue until they are synchronised")
+		}
+		time.AfterFunc(retryPause, func() {
+			c.do(func() error {
+				c.dismissing = false
+				return nil
+			})
+		})
+	})
+}

@@ -1,0 +1,101 @@
+//go:build ci
+
+package integration
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+
+	"warren/dataplane/selection"
+	"warren/integration/cluster"
+	"warren/integration/harness"
+)
+
+// withQueues has a node with durable queues, of which "narrow" has room for 100 messages.
+func withQueues(t *testing.T) (*examples, *amqp.Channel) {
+	c := cluster.Start(t, 1)
+	_, ch := harness.DialChannel(t, c, 1)
+	harness.DeclareWith(t, ch, "q", nil)
+	harness.DeclareWith(t, ch, "narrow", amqp.Table{"x-max-length": 100})
+	return &examples{t: t, here: c, dir: t.TempDir()}, ch
+}
+
+func importing(count int, body, queue string) string {
+	return fmt.Sprintf(`seq %d | sed 's/.*/{"body":"%s &"}/' | warren messages import %s`, count, body, queue)
+}
+
+func TestEmptyValuesTakeNoMessage(t *testing.T) {
+	t.Parallel()
+	e, _ := withQueues(t)
+	e.shell(importing(5, "order", "q"))
+	for _, name := range selection.Conditions() {
+		if name == "source" {
+			continue
+		}
+		for verb, more := range map[string][2]string{"delete": {}, "move": {"--to narrow", `,"to":"narrow"`}} {
+			e.shell(fmt.Sprintf("warren messages %s q %s --%s '' --yes || echo status $?", verb, more[0], strings.ReplaceAll(name, "_", "-")), "status 64")
+			status, text := harness.HTTPAPI(t, e.here, 1, "POST", "queues/%2F/q/messages/"+verb, fmt.Sprintf(`{"select":{%q:""}%s}`, name, more[1]))
+			if status != 400 {
+				t.Errorf("%s by an empty %s: %d %s", verb, name, status, text)
+			}
+		}
+	}
+	e.shell("warren messages delete q --header tenant= --yes", "0 deleted")
+	e.shell("warren messages count q --message-id ''", "5")
+	e.shell("warren messages move q --source '' --limit 2 --to narrow --yes", "2 moved")
+	e.shell("warren messages delete q --without message-id --limit 1 --yes", "1 deleted")
+	e.shell(`(warren messages export q; echo) | cut -d'"' -f4 | sed 's/^/--id=/' | xargs warren messages delete q --yes`, "2 deleted")
+}
+
+func TestNoToolPushesMessagesOutUnasked(t *testing.T) {
+	t.Parallel()
+	e, ch := withQueues(t)
+	e.shell(importing(90, "live", "narrow") + ";" + importing(20, "parked", "q"))
+	e.shell(importing(50, "repaired", "narrow")+" || echo status $?", "room for 10 of the 50", "other 40", "--allow-overflow", "status 69")
+	_, text := harness.HTTPAPI(t, e.here, 1, "POST", "queues/%2F/q/move", `{"to":"narrow"}`)
+	harness.HasAll(t, text, `"moved":10`, `"stayed":10`, `"needs_allow_overflow":true`)
+	e.shell("warren messages move q --to narrow --yes || echo status $?", "10 failed", "--allow-overflow", "status 69")
+	e.shell("warren messages count narrow --body live", "90")
+	e.shell("warren messages move q --to narrow --allow-overflow --yes;"+importing(5, "repaired", "narrow --allow-overflow"), "10 moved", "5 of 5")
+	e.shell("warren messages count narrow --body live", "75")
+
+	deliveries, err := ch.Consume("narrow", "", true, false, false, false, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	e.shell(importing(300, "drained", "narrow"), "300 of 300")
+	for i := range 400 {
+		select {
+		case <-deliveries:
+		case <-time.After(harness.Hang):
+			t.Fatalf("the consumer has got %d of 400", i)
+		}
+	}
+}
+
+func TestMessagesAreShownAsApplicationsSeeThem(t *testing.T) {
+	t.Parallel()
+	e, ch := withQueues(t)
+	for _, m := range []amqp.Publishing{
+		{Body: []byte(`"Zürich"`)}, {Body: []byte(`"Z\u00fcrich"`)}, {Body: []byte("a\u202eb"), Headers: amqp.Table{"\u2067": "\u202e"}},
+		{Body: []byte("\x00\x53\x77\xc1\x06\x02\xa1\x01n\x54\x2f"), Type: "amqp-1.0"},
+	} {
+		if err := ch.Publish("", "q", false, false, m); err != nil {
+			t.Fatal(err)
+		}
+	}
+	harness.Holds(t, e.here, "q", 4)
+	for _, verb := range []string{"list", "list --formatter json", "show --limit 9", "export"} {
+		if out := e.shell("warren messages "+verb+" q", `a\u202eb`); strings.ContainsAny(out, "\u202e\u2067") {
+			t.Errorf("%s prints %q", verb, out)
+		}
+	}
+	e.shell("warren messages list q --text 47", `{"n":47}`)
+	e.shell("warren messages count q --body Zürich", "1 more would match with --text")
+	e.shell("warren messages delete q --body Zürich --yes", "1 deleted", "1 more would match with --text")
+	e.shell("warren messages delete q --text Zürich --yes", "1 deleted")
+}

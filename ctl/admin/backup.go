@@ -86,6 +86,8 @@ type BackupClusterInfo struct {
 	// Seals: the feature flag is enabled that a standby needs.
 	Seals bool       `msgpack:"seals"`
 	Seal  state.Seal `msgpack:"seal"`
+	// KeepsSurplus: every node keeps the messages with which a seal or a restore takes a queue over its length limit.
+	KeepsSurplus bool `msgpack:"keeps_surplus,omitempty"`
 	// Version is that of Node. LoadsDefinitions and StaticShovels are from its configuration.
 	Version          string `msgpack:"version"`
 	LoadsDefinitions bool   `msgpack:"loads_definitions"`
@@ -125,6 +127,8 @@ type BackupDefinitions struct {
 	Origins []byte `msgpack:"origins"`
 	// Senders are queues that get messages. See BackupDefined.Targets.
 	Senders []QueueName `msgpack:"senders"`
+	// Sizes say how many bytes each copy of the Senders gets. See BackupDefined.Disks.
+	Sizes []int64 `msgpack:"sizes,omitempty"`
 }
 
 // BackupDefined is the answer to BackupDefine.
@@ -142,6 +146,15 @@ type BackupDefined struct {
 	Targets []BackupQueue `msgpack:"targets"`
 	// Reached answers Origins.
 	Reached []BackupReached `msgpack:"reached"`
+	// Disks answers Sizes, by node. Nodes before version 0.6 do not.
+	Disks map[string]BackupDisk `msgpack:"disks,omitempty"`
+}
+
+// BackupDisk compares the bytes that a node Gets with the Room that it has above its disk_free_limit, if that is Known.
+type BackupDisk struct {
+	Gets  int64 `msgpack:"gets"`
+	Room  int64 `msgpack:"room"`
+	Known bool  `msgpack:"known"`
 }
 
 // BackupReached is a queue of the cluster that has messages and a limit, and to which messages of origins can move on.

@@ -117,6 +117,10 @@ func (e estate) findings() (all []finding) {
 			return (q.expires() || q.wouldDrop(2*q.Messages)) && slices.Contains(ahead, q.Name) ||
 				hashed.messages > 0 && q.wouldDrop(hashed.messages) && slices.Contains(sharded, q.Name)
 		}))
+	add("limits", "these queues exceed their length limits with what their consumers hold, and drop their oldest messages when those "+
+		"reconnect; raise the limits, or let the queues get shorter", pick(e.queues, func(q queue) (string, bool) {
+		return fmt.Sprintf("%s (%d of %d held)", q.Name, q.Unacknowledged, q.Messages), q.moves() && q.Unacknowledged > 0 && q.wouldDrop(q.Messages)
+	}))
 	add("limits", "the other cluster's policies or arguments for these queues can drop what arrives; change them there",
 		e.threatened(sharded, hashed))
 	add("limits", "the other cluster's policies take the alternate exchange from these exchanges, which can then drop what no binding matches; "+

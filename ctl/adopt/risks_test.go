@@ -17,3 +17,10 @@ func TestShovelsOfOthersAreARisk(t *testing.T) {
 	e.queues = []queue{{Name: "amq.gen-1", Exclusive: true}}
 	bt.Says(t, e.accepted(nil), ": Shovel far (--accept links)")
 }
+
+func TestHeldMessagesBeyondALimitAreARisk(t *testing.T) {
+	q := queue{Name: "orders", Durable: true, Arguments: door.Table{"x-max-length": int32(100)}.Describe(), Messages: 90, Unacknowledged: 50}
+	bt.Check(t, estate{stock: stock{queues: []queue{q}}}.accepted(nil))
+	q.Messages = 140
+	bt.Says(t, estate{stock: stock{queues: []queue{q}}}.accepted(nil), "orders (50 of 140 held) (--accept limits)")
+}

@@ -14,7 +14,7 @@ import (
 // smallestBatch crosses a line of a few kilobytes a second within callTimeout.
 const smallestBatch = 16 << 10
 
-// batchSize is how much one request reads. A slow line cannot carry a whole block before the request counts as unanswered. The zero value
+// batchSize is how much one request reads or writes. A slow line cannot carry a whole block before the request counts as unanswered. The zero value
 // reads whole blocks.
 type batchSize struct {
 	mu    sync.Mutex
@@ -42,6 +42,8 @@ func (s *batchSize) adapt(took time.Duration, bytes int, err error) {
 	switch {
 	case timedOut(err):
 		s.bytes = smallestBatch
+	case err == nil && took > callTimeout/3 && bytes > smallestBatch:
+		s.bytes = min(max(uint64(bytes)/uint64(took/(callTimeout/8)), smallestBatch), snapshot.BlockBytes)
 	case err == nil && took < callTimeout/8 && uint64(bytes) >= s.bytes/2:
 		s.bytes *= 2
 		if s.bytes >= snapshot.BlockBytes {
@@ -55,4 +57,14 @@ func (s *batchSize) limit() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return cmp.Or(s.bytes, snapshot.BlockBytes)
+}
+
+// piece is how much of a block one request carries from an offset on. A batch ends after the message that passes its limit, and
+// still fits the first piece unless that message is large. The first piece tells whether the line is fast.
+func (s *batchSize) piece(offset int) int {
+	limit := int(s.limit())
+	if offset > 0 && limit == snapshot.BlockBytes {
+		return snapshot.PieceBytes / 2
+	}
+	return limit + limit/8
 }

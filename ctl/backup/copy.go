@@ -276,9 +276,7 @@ func (c *creation) copy(ctx context.Context, queues []*source, throttled bool) (
 func (c *creation) copyPart(ctx context.Context, p part, throttled bool) (fault, err error) {
 	q := p.of
 	for left := p.positions; len(left) > 0 && !q.failed(); {
-		began := time.Now()
 		block, fault := c.read(ctx, q, c.cluster.batchSize.first(left, q.meanSize()))
-		c.cluster.batchSize.adapt(time.Since(began), len(block.Data), fault)
 		if fault != nil {
 			return fault, ctx.Err()
 		}
@@ -318,11 +316,16 @@ func (c *creation) read(ctx context.Context, q *source, positions snapshot.Set) 
 	r := snapshot.ReadRequest{Address: snapshot.Address{Node: q.reader.Node, Session: c.session}, Target: q.target(), Positions: positions}
 	for {
 		var piece snapshot.Block
+		r.Most = c.cluster.batchSize.piece(r.Offset)
+		began := time.Now()
 		err := c.cluster.at(ctx, r.Node, func(ctx context.Context, n admin.Node) (err error) {
 			piece, err = admin.BackupRead.Ask(ctx, n, r)
 			return err
 		})
+		c.cluster.batchSize.adapt(time.Since(began), len(piece.Data), err)
 		switch {
+		case timedOut(err) && r.Offset > 0 && c.cluster.batchSize.piece(r.Offset) < r.Most:
+			continue // the line has become slower, and what has crossed it is still good
 		case err != nil:
 			return block, err
 		case r.Offset == 0 && (piece.Next <= positions.First() || piece.Size > snapshot.MaxBlock), r.Offset > 0 && len(piece.Data) == 0:

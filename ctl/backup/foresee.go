@@ -44,6 +44,10 @@ func (c *contents) expiredUnder(rules admin.BackupQueue) uint64 {
 
 // scan reads a queue's messages in the backup, and notes the damaged blocks. due is the time of a message's retry, or 0.
 func (a *attempt) scan(ctx context.Context, q *destination, visit func(m *message.Message, due clock.Even)) error {
+	return a.scanBlocks(ctx, q, func(b *archive.Block, position uint64, m *message.Message) { visit(m, a.times.deadline(b.Dues.Of(position))) })
+}
+
+func (a *attempt) scanBlocks(ctx context.Context, q *destination, visit func(b *archive.Block, position uint64, m *message.Message)) error {
 	var buffer []byte
 	for i, b := range q.source.Blocks {
 		data, err := a.read(ctx, q, i, buffer)
@@ -52,7 +56,7 @@ func (a *attempt) scan(ctx context.Context, q *destination, visit func(m *messag
 		}
 		if data != nil {
 			buffer = data
-			err := snapshot.Decode(data, b.Positions, func(position uint64, m message.Message) { visit(&m, a.times.deadline(b.Dues.Of(position))) })
+			err := snapshot.Decode(data, b.Positions, func(position uint64, m message.Message) { visit(&b, position, &m) })
 			if err != nil {
 				q.damaged[i] = err
 			}
@@ -86,7 +90,7 @@ func (c *limitCheck) announceDrops(ctx context.Context, survey admin.BackupDefin
 	for _, q := range c.queues.active() {
 		q.rules = rules[q.Name]
 		for _, foresee := range []func(context.Context, *destination, admin.BackupQueue) error{
-			c.foreseeLength, c.foreseeBytes, c.foreseeExpiry, c.foreseeAge, c.foreseeFull,
+			c.planSurplus, c.foreseeLength, c.foreseeBytes, c.foreseeExpiry, c.foreseeAge, c.foreseeFull,
 		} {
 			if err := foresee(ctx, q, q.rules); err != nil {
 				return err
@@ -110,7 +114,7 @@ func (c *limitCheck) announceExcess(q *destination, key string, limit int64, n u
 }
 
 func (c *limitCheck) foreseeLength(_ context.Context, q *destination, rules admin.BackupQueue) error {
-	if most := rules.MaxLength; most != nil {
+	if most := rules.MaxLength; most != nil && !q.exempt {
 		c.announceExcess(q, "max-length", *most, q.readable()-min(q.readable(), uint64(*most)))
 	}
 	return nil
@@ -122,7 +126,7 @@ func (c *limitCheck) foreseeBytes(ctx context.Context, q *destination, rules adm
 	for _, b := range q.source.Blocks {
 		atMost += int64(b.Size)
 	}
-	if rules.MaxBytes == nil || atMost <= *rules.MaxBytes {
+	if rules.MaxBytes == nil || q.exempt || atMost <= *rules.MaxBytes {
 		return nil
 	}
 	if err := c.readAhead(ctx, q); err != nil {

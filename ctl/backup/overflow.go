@@ -19,7 +19,7 @@ const overflowRemedy = "the backup still has its own (raise the limit, and resto
 
 // accountForOverflows comes after account.
 func (r *restoration) accountForOverflows(ctx context.Context) error {
-	if r.DryRun || r.AllowOverflow {
+	if r.AllowOverflow {
 		return nil
 	}
 	say := func(format string, args ...any) {
@@ -30,7 +30,9 @@ func (r *restoration) accountForOverflows(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if n > 0 {
+		if n > 0 && r.DryRun {
+			r.out.Overflows = append(r.out.Overflows, fmt.Sprintf("%s would drop %d messages of the backup at its length limit", q.Name, n))
+		} else if n > 0 {
 			say("%s has dropped %d messages of the backup at its length limit", q.Name, n)
 		}
 	}
@@ -51,7 +53,10 @@ func (r *restoration) accountForOverflows(ctx context.Context) error {
 
 // overLimit is how many of the messages that a queue has dropped had neither expired nor left the original.
 func (r *restoration) overLimit(ctx context.Context, q *destination) (uint64, error) {
-	line, rules := q.line(false), r.queues.current(q)
+	line, rules := q.line(r.DryRun), r.queues.current(q)
+	if r.DryRun {
+		rules = q.rules
+	}
 	if line.Dropped == 0 || cmp.Or(rules.MaxLength, rules.MaxBytes) == nil || state.IsHoldingQueue(q.Name.Name) {
 		return 0, nil
 	}

@@ -234,7 +234,7 @@ func (r *restoration) spare(q *destination) bool {
 
 // verify reads the messages of the queues that are to be purged, and in a dry run those of all.
 func (r *restoration) verify(ctx context.Context) error {
-	queues := filter(r.queues.active(), func(q *destination) bool { return r.DryRun || r.purges(q) })
+	queues := filter(r.queues.active(), func(q *destination) bool { return r.DryRun && !r.Unverified || r.purges(q) })
 	err := each(ctx, readers, queues, r.readAhead)
 	if err != nil {
 		return err

@@ -21,7 +21,7 @@ type RehearseOptions struct {
 // Rehearse restores a backup into an empty cluster, and compares that with the manifest. Shovels and federation
 // upstreams are checked, and not created. Whatever does not come back is among the result's Losses or Failures.
 func Rehearse(ctx context.Context, dir *archive.Dir, o RehearseOptions) (*Restored, error) {
-	options := RestoreOptions{Selection: Selection{ID: o.ID}, Meter: o.Meter}
+	options := RestoreOptions{Selection: Selection{ID: o.ID}, Meter: o.Meter, Sealed: dir.IsStandby()}
 	r := newRestoration(&attempt{RestoreOptions: options, dir: dir, rehearsal: true})
 	r.targets.warnOfTarget = o.Warn
 	sh, err := r.look(dir)

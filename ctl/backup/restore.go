@@ -32,6 +32,8 @@ type RestoreOptions struct {
 	DryRun     bool
 	// AllowOverflow lets the restore push other messages over a length limit.
 	AllowOverflow bool
+	// Sealed: the cluster has no clients during the restore. Unverified: a dry run does not read the messages to find damage.
+	Sealed, Unverified bool
 	// ForwardAnyway lets messages move on although the restore is not whole.
 	ForwardAnyway bool
 	// Reread, if not nil, is asked for the records of a block that is damaged in the directory. It returns none if they are gone for good.
@@ -62,8 +64,10 @@ type Restored struct {
 	Notes, Losses []string
 	// NotInBackup and Unrouted are those of the Losses that the backup never had, and that were passed on to no queue.
 	NotInBackup, Unrouted []string
-	// Overflows say how many messages length limits have cost. The restore is finished all the same.
+	// Overflows say how many messages length limits have cost, or would. The restore is finished all the same.
 	Overflows []string
+	// Surplus names the queues that keep more than their length limits allow, and NoRoom the nodes whose disks are too small.
+	Surplus, NoRoom []string
 	// TooFewCopies: some queues get their messages, but will refuse publishes.
 	TooFewCopies bool
 	// Failures name the queues that are not finished: the same restore goes on with them.
@@ -226,6 +230,11 @@ func (r *restoration) carryOut(ctx context.Context) error {
 	}
 	if err := r.queues.list(ctx); err != nil {
 		return err
+	}
+	for _, q := range filter(r.queues.active(), func(*destination) bool { return r.rehearsal }) { // it has no survey
+		if err := r.planSurplus(ctx, q, r.queues.current(q)); err != nil {
+			return err
+		}
 	}
 	for before := r.run.Counted; ; {
 		if err := r.settle(ctx); err != nil {

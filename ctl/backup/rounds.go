@@ -65,6 +65,7 @@ type destination struct {
 	earlier  snapshot.Progress // of an earlier attempt, if that has begun here
 	turn     uint64            // its snapshot.Progress.Turn at that time
 	excess   uint64            // of the backup's messages, which its rules are known to drop
+	exempt   bool              // it keeps them all, although they exceed its length limit
 	rules    admin.BackupQueue // its limits once the definitions are restored
 	contents *contents         // nil until its messages in the backup are read ahead
 	unknown  bool              // it did not say whether it has any
@@ -256,11 +257,15 @@ func (s *queueSet) ask(
 	request.Queue, request.Source = q.id, q.source.ID
 	data := request.Data
 	for request.Size = len(data); ; {
-		request.Data = data[request.Offset:min(len(data), request.Offset+snapshot.PieceBytes)]
+		request.Data = data[request.Offset:min(len(data), request.Offset+s.cluster.batchSize.piece(request.Offset))]
+		began := time.Now()
 		err = s.cluster.at(ctx, request.Node, func(ctx context.Context, n admin.Node) (err error) {
 			p, err = admin.BackupRestore.Ask(ctx, n, request)
 			return err
 		})
+		if len(data) > 0 {
+			s.cluster.batchSize.adapt(time.Since(began), len(request.Data), err)
+		}
 		request.Offset += len(request.Data)
 		if err != nil || request.Offset == len(data) {
 			return p, err

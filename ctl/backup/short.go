@@ -75,7 +75,7 @@ func batchParts(parts []part, most uint64) (batches [][]part, long []part) {
 func (c *creation) readMany(ctx context.Context, node string, batch []part) (blocks []snapshot.Block, err error) {
 	r := snapshot.ReadRequests{Address: snapshot.Address{Node: node, Session: c.session}}
 	for _, p := range batch {
-		r.Reads = append(r.Reads, snapshot.ReadRequest{Target: p.of.target(), Positions: p.positions})
+		r.Reads = append(r.Reads, snapshot.ReadRequest{Target: p.of.target(), Positions: p.positions, Most: c.cluster.batchSize.piece(0)})
 	}
 	began, size := time.Now(), 0
 	err = c.cluster.at(ctx, node, func(ctx context.Context, n admin.Node) (err error) {

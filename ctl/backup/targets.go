@@ -81,6 +81,7 @@ func (w *targetWatch) foresee(ctx context.Context) error {
 	request := w.objects.definitions(true, false)
 	for _, q := range w.queues.active() {
 		request.Senders = append(request.Senders, admin.QueueName{VHost: q.VHost, Name: q.Name.Name})
+		request.Sizes = append(request.Sizes, q.diskNeeded())
 	}
 	if len(request.Senders) == 0 {
 		return nil
@@ -89,6 +90,7 @@ func (w *targetWatch) foresee(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	w.judgeDisks(defined.Disks)
 	// To keep only the newest messages is the purpose of a history.
 	w.reached = slices.DeleteFunc(defined.Targets, func(q admin.BackupQueue) bool {
 		return state.IsHistoryQueue(q.Name)

@@ -304,6 +304,8 @@ func (c *backupCall) sayRestored(r *backup.Restored, dryRun bool) error {
 	case len(r.Failures) > 0:
 		return errorf(exitUnavailable, "%s\nThe restore is not finished; the same command goes on with it",
 			strings.Join(slices.Concat(r.Losses, r.Overflows, r.Failures), "\n"))
+	case len(r.Overflows) > 0 && dryRun:
+		return errorf(exitDataErr, "%s\nRaise the limit first, or accept that with --allow-overflow", strings.Join(slices.Concat(r.Losses, r.Overflows), "\n"))
 	case len(r.Losses)+len(r.Overflows) > 0:
 		return errorf(exitDataErr, "%s", strings.Join(slices.Concat(r.Losses, r.Overflows), "\n"))
 	}

@@ -56,6 +56,8 @@ func standbyCommand(env Env) *cli.Command {
 				&cli.StringFlag{Name: "primary-cookie-file", Usage: "`FILE` with the cookie of the primary (default: the follower's)"},
 				&cli.BoolFlag{Name: "force", Usage: "go on if the primary does not answer, or the new cluster cannot take everything"},
 				&cli.BoolFlag{Name: "partial", Usage: "take the newest cut although it lacks queues that are down"},
+				&cli.BoolFlag{Name: "complete", Usage: "with --force, take the last complete cut although a partial one has newer messages"},
+				&cli.BoolFlag{Name: "discard-transient", Usage: "leave the messages of queues that are not durable behind"},
 				&cli.BoolFlag{Name: "dry-run", Usage: "check both clusters and the cut, and seal nothing"})...),
 			sub("unseal", "", "remove the seal of a cluster, so that it serves again", standbyCall.unseal, ofNode("a `NODE` of the cluster")...),
 		},
@@ -159,11 +161,15 @@ func (c standbyCall) promote(ctx context.Context) error {
 	}
 	o := standby.PromoteOptions{
 		Version: Version, Force: c.cc.Bool("force"), Partial: c.cc.Bool("partial"), DryRun: c.cc.Bool("dry-run"),
+		Complete: c.cc.Bool("complete"), DiscardTransient: c.cc.Bool("discard-transient"),
 		Say: func(text string) { c.say("%s", text) },
 		Restore: backup.RestoreOptions{Meter: backup.Meter{Progress: progress.show}, Waiting: progress.waiting, Report: func(r *backup.Restored) {
 			progress.end()
 			c.sayAccount(r, "restored")
 		}},
+	}
+	if o.Partial && o.Complete {
+		return &cliUsageError{"a take-over has one cut: give either --partial or --complete"}
 	}
 	if o.Restore.MapNodes, err = c.nodeMap(); err != nil {
 		return err

@@ -45,9 +45,12 @@ func statusFields(s *standby.Status) map[string]any {
 	fields := map[string]any{
 		"primary": s.Primary.Node, "following": s.Following, "taken_over": s.Takeover != nil && s.Takeover.Done,
 		"problems": append([]string{}, s.Troubles...), "notes": append([]string{}, s.Notes...), "complete": nil, "partial": nil,
-		"lost": lostIn(s.Takeover), "delay": s.Delay,
+		"lost": lostIn(s.Takeover), "delay": s.Delay, "chosen": nil,
 	}
 	for name, cut := range map[string]*standby.Cut{"complete": s.Complete, "partial": s.Partial} {
+		if cut != nil && cut == s.Chosen {
+			fields["chosen"] = name
+		}
 		if cut != nil {
 			fields[name] = map[string]any{
 				"backup": cut.Backup, "moment": cut.Moment.UTC(), "age_seconds": cut.Age().Seconds(), "queues": cut.Queues,
@@ -69,10 +72,12 @@ func (c standbyCall) sayStatus(s *standby.Status) {
 	c.say("Standby of the cluster of %s", s.Primary.Node)
 	if cut := s.Complete; cut != nil {
 		c.say("The last complete cut is %s old (%s)", admin.Span(cut.Age()), cut.Moment.UTC().Format(time.RFC3339))
-		c.sayOutlook(cut)
 	}
 	if cut := s.Partial; cut != nil {
 		c.say("A partial cut is %s old, and has %d messages in %d queues; promote --partial takes it", admin.Span(cut.Age()), cut.Messages, cut.Queues)
+	}
+	if s.Chosen != nil {
+		c.sayOutlook(s.Chosen)
 	}
 	if s.Delay != "" {
 		c.say("Warning: the round is slow: %s", s.Delay)

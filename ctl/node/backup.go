@@ -106,6 +106,8 @@ func (a backupAdmin) backupCluster(ctx context.Context, _ admin.None) (c admin.B
 		}
 		_, older := s.Unsupported(state.FeatureRelease3)
 		c.Counts, c.Predecessors = !older, analysis.Predecessors(s)
+		_, trims := s.Unsupported(state.FeatureRelease6)
+		c.KeepsSurplus = !trims
 		for _, n := range s.Nodes() {
 			c.Addresses[n.Name] = n.Addresses.Internode
 		}

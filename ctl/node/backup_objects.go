@@ -47,6 +47,7 @@ func (a backupAdmin) backupDefine(ctx context.Context, d admin.BackupDefinitions
 		}
 		var commands []state.Command
 		if out, commands, err = cluster.Analyse(ctx, now, d); err != nil || d.DryRun {
+			a.measureDisks(ctx, out.Disks)
 			return out, accessRefusal(err)
 		}
 		err = a.execute(ctx, commands)
@@ -60,6 +61,21 @@ func (a backupAdmin) backupDefine(ctx context.Context, d admin.BackupDefinitions
 		case attempt == importAttempts: // before that, somebody may have changed what it was checked against
 			return out, accessRefusal(fmt.Errorf("no definition was restored: %w", err))
 		}
+	}
+}
+
+// measureDisks adds the room of the nodes that answer.
+func (a backupAdmin) measureDisks(ctx context.Context, disks map[string]admin.BackupDisk) {
+	for name, node := range standbyAdmin(a).nodesUp() {
+		disk, gets := disks[name]
+		if !gets {
+			continue
+		}
+		asking, cancel := context.WithTimeout(ctx, peerTimeout)
+		s, err := admin.Status.Ask(asking, node, admin.None{})
+		cancel()
+		disk.Known, disk.Room = err == nil && s.DiskUnmeasured == "", int64(s.DiskFree-min(s.DiskFree, s.DiskFreeLimit))
+		disks[name] = disk
 	}
 }
 

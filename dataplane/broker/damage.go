@@ -31,7 +31,8 @@ func openStore(cfg raftstore.Config, data *datadir.Dir, log *slog.Logger) (*raft
 		return store, err
 	}
 	if !data.Identity().Unused() && (cfg.Cluster == "" || len(others) == 0) {
-		return nil, fmt.Errorf("%w. No other node has them: restore the data directory from a backup, or move it away to start empty", err)
+		return nil, fmt.Errorf("%w. No other node has them: restore the data directory from a backup, or move it away to start empty. "+
+			"'warren backup create DIR --from-data DATA_DIRECTORY' saves its messages and definitions for the empty node", err)
 	}
 	to, err := raftstore.SetAside(cfg.Dir)
 	if err != nil {

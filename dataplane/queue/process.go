@@ -436,7 +436,9 @@ func (p *Process) offer() (more bool) {
 		if !more {
 			p.plain.tried = p.b.Stats().NextSeq
 			p.nextExpiry = p.kind.expire()
-			p.trim()
+			if !p.keepsSurplus() {
+				p.trim()
+			}
 		}
 	}
 	return more

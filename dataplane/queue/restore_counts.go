@@ -21,7 +21,9 @@ type OriginIndex interface {
 // restores knows which messages the open restores have brought, and counts what becomes of them.
 type restores struct {
 	*term
-	open []openRestore
+	open    []openRestore
+	surplus surplus
+	exempt  bool // see Restore.Exempt
 }
 
 // openRestore is a restore that has begun in the queue and has not ended.
@@ -42,7 +44,7 @@ func counterOf(id backingqueue.OriginID, mark uint64) backingqueue.OriginID {
 
 // load reads the open restores from the table of origins.
 func (s *restores) load() {
-	s.open = nil
+	s.open, s.surplus = nil, surplus{}
 	if s.originTable == nil {
 		return
 	}
@@ -51,6 +53,7 @@ func (s *restores) load() {
 	for _, line := range lines {
 		numbers[line.ID] = line.Number
 	}
+	s.surplus = surplusOf(numbers)
 	for _, line := range lines {
 		if !protocol.HasRestoreMark(line.ID.Channel) {
 			_, holds := numbers[counterOf(line.ID, protocol.HoldMark)]

@@ -53,6 +53,16 @@ type ReadRequest struct {
 	Target    Target `msgpack:"target"`
 	Positions Set    `msgpack:"positions"`
 	Offset    int    `msgpack:"offset"`
+	// Most, unless 0, is how many bytes the tool's line carries in time. Nodes before version 0.6 send up to PieceBytes.
+	Most int `msgpack:"most,omitempty"`
+}
+
+// Piece is the size of the largest answer.
+func (r *ReadRequest) Piece() int {
+	if r.Most <= 0 {
+		return PieceBytes
+	}
+	return min(r.Most, PieceBytes)
 }
 
 // ReadRequests are up to MaxTargets requests to one node. Their own addresses are empty.
@@ -110,6 +120,8 @@ type RestoreRequest struct {
 	Dues        Dues   `msgpack:"dues,omitempty"`
 	// With Spare, the queue takes no message that would push one of another source over its limit.
 	Spare bool `msgpack:"spare"`
+	// With Exempt, the queue keeps the messages although they exceed its limit.
+	Exempt bool `msgpack:"exempt,omitempty"`
 	// Data is the piece at Offset of a block of Size bytes.
 	Data   []byte `msgpack:"data"`
 	Offset int    `msgpack:"offset"`

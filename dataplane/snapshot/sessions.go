@@ -194,8 +194,8 @@ func (s *Sessions) Offer(t Transfer, data []byte) error {
 	return s.hold(t, data)
 }
 
-// Piece returns the piece at an offset of a block that was offered. The block is dropped with its last piece.
-func (s *Sessions) Piece(t Transfer, offset int) ([]byte, error) {
+// Piece returns a copy of the piece at an offset of a block that was offered. The block is dropped with its last piece.
+func (s *Sessions) Piece(t Transfer, offset, size int) ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	one := s.find(t.Session)
@@ -203,10 +203,10 @@ func (s *Sessions) Piece(t Transfer, offset int) ([]byte, error) {
 		return nil, errNoPiece
 	}
 	rest := one.transfers[t][offset:]
-	if len(rest) <= PieceBytes {
+	if len(rest) <= size {
 		delete(one.transfers, t)
 	}
-	return rest[:min(len(rest), PieceBytes)], nil
+	return slices.Clone(rest[:min(len(rest), size)]), nil // whoever sends it recycles it
 }
 
 // Assemble takes the piece at an offset of a block of a size, and returns the block with its last piece.

@@ -143,7 +143,8 @@ func TestStandbyKeepsItsCompleteCutWhileAQueueIsDown(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			s.cutLine(true)
 			s.refuses(standby.PromoteOptions{}, "With --force")
-			s.mustPromote(standby.PromoteOptions{Force: true, Partial: partial})
+			s.mustPromote(standby.PromoteOptions{Force: true, Complete: !partial})
+			s.refuses(standby.PromoteOptions{Force: true, Complete: partial, Partial: !partial}, "has used the other cut")
 			s.target.Nodes[0].holdsNumbers("q", 0, last)
 		})
 	}

@@ -22,7 +22,7 @@ import (
 // Faults strike both sites, the line and the tools. SEED= is the first history, SEEDS= how many.
 func TestStandbyHistories(t *testing.T) {
 	first := number("SEED", 1)
-	for seed := first; seed < first+number("SEEDS", 2); seed++ {
+	for seed := first; seed < first+number("SEEDS", 3); seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { playStandby(t, uint64(seed)) }) })
 	}
 }
@@ -35,6 +35,8 @@ type standbyHistory struct {
 	settled map[int]time.Time
 	// calm is when the last fault of the primary was over. A failover may bring back what was acknowledged before.
 	calm time.Time
+	// bounded: consumers hold messages of full queues at the take-over.
+	bounded bool
 }
 
 func playStandby(t *testing.T, seed uint64) {
@@ -62,6 +64,11 @@ func playStandby(t *testing.T, seed uint64) {
 	}
 	forced := seed%2 == 0
 	time.Sleep(upTo(rng, 5*time.Second))
+	h.bounded = seed%4 != 3
+	if h.bounded {
+		h.primary.overfill(h.primary.Nodes[rng.IntN(3)])
+		h.awaitCut()
+	}
 	h.cutLine(forced)
 	over := h.takeOver(forced)
 	moment := over.Cut.Moment
@@ -77,6 +84,9 @@ func playStandby(t *testing.T, seed uint64) {
 		t.Error("the old cluster serves after the take-over")
 	}
 	stopClients()
+	if h.bounded {
+		h.target.Nodes[0].boundedHold(0, overfull)
+	}
 	if !forced {
 		promised = h.promised(time.Now(), time.Now())
 	}
@@ -142,7 +152,7 @@ func (h *standbyHistory) takeOver(forced bool) (over *standby.Takeover) {
 		switch {
 		case attempt >= 2:
 			try()
-		case forced:
+		case forced || h.holding():
 			h.disturb(h.target, try)
 		default:
 			h.disturb(oneOf(h.rng, h.primary, h.target), try)
@@ -160,6 +170,10 @@ func (h *standbyHistory) takeOver(forced bool) (over *standby.Takeover) {
 		}
 	}
 }
+
+// holding reports whether the consumers of the bounded queues are still there. If a fault ended them, the queues would drop messages
+// by their own rule, so the primary meets its faults only once it is sealed.
+func (h *standbyHistory) holding() bool { return h.bounded && h.primary.admits() }
 
 func (h *standbyHistory) cutEnded(cut *standby.Cut) time.Time {
 	dir, err := archive.Open(h.dir)

@@ -56,6 +56,7 @@ func (c Cluster) Analyse(
 	}
 	if len(d.Senders) > 0 {
 		out.Targets = newRoutes(after).targets(d.Senders)
+		out.Disks = disksOf(after, d.Senders, d.Sizes)
 	}
 	if len(origins) > 0 {
 		out.Reached, err = c.reached(ctx, origins, now.State(), after)

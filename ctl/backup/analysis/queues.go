@@ -106,3 +106,18 @@ func Predecessors(s *state.State) (ids []string) {
 	}
 	return ids
 }
+
+// disksOf adds up what each node gets of queues with these sizes.
+func disksOf(s *state.State, queues []admin.QueueName, sizes []int64) map[string]admin.BackupDisk {
+	disks := map[string]admin.BackupDisk{}
+	for i, name := range queues[:min(len(queues), len(sizes))] {
+		q, exists := s.Queue(name.VHost, name.Name)
+		if !exists {
+			continue
+		}
+		for _, m := range q.Members {
+			disks[m.Node] = admin.BackupDisk{Gets: disks[m.Node].Gets + sizes[i]}
+		}
+	}
+	return disks
+}

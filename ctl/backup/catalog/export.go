@@ -3,6 +3,7 @@ package catalog
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"warren/ctl/admin"
@@ -196,4 +197,15 @@ func (e *exporter) recreationOf(p *state.Parameter) *state.SetParameter {
 		set.Position = new(state.UnknownPosition(name))
 	}
 	return set
+}
+
+// WithQueue adds a queue to the objects of Export, and its virtual host if that is missing.
+func WithQueue(objects []Object, q *state.DeclareQueue) ([]Object, error) {
+	var e exporter
+	if !slices.ContainsFunc(objects, func(o Object) bool { return o.Kind == VHost && o.VHost == q.Vhost }) {
+		e.add(Object{Kind: VHost, VHost: q.Vhost}, &state.PutVhost{Name: q.Vhost})
+	}
+	e.objects = append(e.objects, objects...)
+	e.add(Object{Kind: Queue, VHost: q.Vhost, Name: q.Name}, q)
+	return e.objects, e.err
 }

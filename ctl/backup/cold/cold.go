@@ -7,11 +7,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
+	"syscall"
 	"time"
 
 	"warren/ctl/admin"
@@ -66,8 +68,15 @@ func Create(ctx context.Context, dir *archive.Dir, o Options) (_ *backup.Created
 			out.Notes = append(out.Notes, fmt.Sprintf("the node of %s was not stopped in order, so nothing tells whether "+
 				"this is the last state of its disk", path))
 		}
-		if n.metadata == nil {
-			out.Notes = append(out.Notes, fmt.Sprintf("only the messages of %s are used: %v", path, n.metadataFault))
+	}
+	readable := slices.ContainsFunc(nodes, func(n *dataDir) bool { return n.metadata != nil })
+	for _, n := range nodes {
+		// A wrong user or a full disk has a better remedy.
+		passing := errors.Is(n.metadataFault, fs.ErrPermission) || errors.Is(n.metadataFault, syscall.ENOSPC)
+		if !readable && !passing {
+			out.Notes = append(out.Notes, n.rescueMetadata())
+		} else if n.metadata == nil {
+			out.Notes = append(out.Notes, fmt.Sprintf("only the messages of %s are used: %v", n.path, n.metadataFault))
 		}
 	}
 	slices.SortStableFunc(nodes, newestFirst)
@@ -77,6 +86,7 @@ func Create(ctx context.Context, dir *archive.Dir, o Options) (_ *backup.Created
 	if out.Backup, err = describe(nodes[0].metadata, o); err != nil {
 		return nil, err
 	}
+	out.Cluster = cmp.Or(out.Cluster, nodes[0].identity.Cluster)
 	out.Notes = slices.Concat(out.Notes, leftOut(nodes), setAside(nodes))
 	if out.ID, err = dir.NewID(time.Now()); err != nil {
 		return nil, err
@@ -155,7 +165,7 @@ func copyQueues(ctx context.Context, w *archive.Writer, nodes []*dataDir, out *b
 			Name: archive.Name{VHost: record.VHost, Name: record.Name}, Type: record.Type, ID: record.ID, Moves: record.Moves,
 			LossEpoch: record.LossEpoch, MaxAge: record.MaxAge,
 		}
-		lacks, err := copyQueue(ctx, w, proof, &q)
+		lacks, err := copyQueue(ctx, w, proof, &q, false)
 		if err != nil {
 			return fmt.Errorf("%s: %w", q.Name, err)
 		}
@@ -168,7 +178,11 @@ func copyQueues(ctx context.Context, w *archive.Writer, nodes []*dataDir, out *b
 			progress(uint64(i+1), uint64(len(queues)))
 		}
 	}
-	out.Missing = append(out.Missing, nameless(nodes)...)
+	if nodes[0].rescued.lost == 0 {
+		out.Missing = append(out.Missing, nameless(nodes)...)
+	} else if err := rescueOrphans(ctx, w, proof, out); err != nil {
+		return err
+	}
 	out.Missing = append(out.Missing, proof.unheardOf()...)
 	out.Notes = append(out.Notes, earlierLosses(out.Backup)...)
 	return nil
@@ -177,6 +191,9 @@ func copyQueues(ctx context.Context, w *archive.Writer, nodes []*dataDir, out *b
 // leftOut notes the directories with queues that the newest metadata have deleted. The cluster may have given those up with a removed node,
 // and the disks do not tell whether the last deletions in the log were ever committed.
 func leftOut(nodes []*dataDir) (notes []string) {
+	if nodes[0].rescued.lost > 0 { // rescueOrphans takes them
+		return nil
+	}
 	newest := nodes[0].metadata
 	for _, n := range nodes {
 		gone := 0
@@ -216,7 +233,7 @@ func nameless(nodes []*dataDir) (missing []archive.Missing) {
 }
 
 // copyQueue stores the messages of a queue from its best copies, and says why it may lack some.
-func copyQueue(ctx context.Context, w *archive.Writer, proof *evidence, q *archive.Queue) (lacks string, err error) {
+func copyQueue(ctx context.Context, w *archive.Writer, proof *evidence, q *archive.Queue, unknown bool) (lacks string, err error) {
 	var copies []*queueCopy
 	defer func() {
 		for _, c := range copies {
@@ -241,15 +258,19 @@ func copyQueue(ctx context.Context, w *archive.Writer, proof *evidence, q *archi
 		lacks = "no copy in the data directories is both synchronised and undamaged"
 	} else if !endIsKnown(copies) {
 		lacks = endUnknown
-	} else {
+	} else if proof.queues[q.ID] != nil {
 		lacks = proof.doubt(proof.queues[q.ID], copies)
 	}
 	for _, p := range pieces {
+		get := getter(p.from, copies)
+		if unknown {
+			get = withoutExpiry(get)
+		}
 		for left := p.positions; len(left) > 0; {
 			if err := ctx.Err(); err != nil {
 				return "", err
 			}
-			block, err := snapshot.Collect(getter(p.from, copies), p.from.Epochs, left)
+			block, err := snapshot.Collect(get, p.from.Epochs, left)
 			if err != nil {
 				return "", err
 			}

@@ -26,6 +26,7 @@ type dataDir struct {
 	// metadata is nil if they cannot be read, and metadataFault says why.
 	metadata      *state.State
 	metadataFault error
+	rescued       rescued
 	term          uint64             // of the last entry in their log
 	members       []raftstore.Member // of their group
 	store         *store.Store

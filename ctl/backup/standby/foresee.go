@@ -1,7 +1,9 @@
 package standby
 
 import (
+	"cmp"
 	"fmt"
+	"os"
 	"slices"
 
 	"golang.org/x/sys/unix"
@@ -36,7 +38,7 @@ func foresee(b *archive.Backup, primary admin.BackupClusterInfo, mapNodes map[st
 				catalog.Describe(o), nodes[i]))
 		}
 		if catalog.IsTransientQueue(o) {
-			transient = append(transient, catalog.Describe(o)+" is not durable, so its messages stay behind")
+			transient = append(transient, catalog.Describe(o)+" is not durable, so its messages stay behind; if it has any, a switch needs --discard-transient")
 		}
 	}
 	problems, notes = slices.Concat(few(missing), few(b.Caveats), few(unmapped)), few(transient)
@@ -91,6 +93,8 @@ type Status struct {
 	Following, Promoting bool
 	// Troubles are the reasons not to rely on it.
 	Troubles []string
+	// Chosen is the cut that promote --force takes; nil if there is none, or the operator has to choose.
+	Chosen *Cut
 }
 
 // Look reads a directory, and asks no cluster. Its errors are those of Read.
@@ -122,13 +126,19 @@ func Look(path string) (*Status, error) {
 	if unix.Statfs(path, &disk) == nil && disk.Blocks > 0 && disk.Bavail == 0 { // the follower could not even record its failure
 		s.Troubles = append(s.Troubles, "the directory's disk is full")
 	}
+	if err := checkOwner(path, os.Geteuid()); err != nil {
+		r.Notes = append(r.Notes, "this user cannot take over: "+admin.TextOf(err))
+	}
 	if r.Complete == nil {
 		return s, nil
+	}
+	if s.Chosen, err = forcedCut(dir, r); err != nil {
+		s.Troubles = append(s.Troubles, admin.TextOf(err))
 	}
 	if r.Complete.Age() > admin.StandbyBehind {
 		s.Troubles = append(s.Troubles, "the last complete cut is older than "+admin.Span(admin.StandbyBehind))
 	}
-	if err := checkFiles(dir, r.Complete.Backup); err != nil {
+	if err := checkFiles(dir, cmp.Or(s.Chosen, r.Complete).Backup); err != nil {
 		s.Troubles = append(s.Troubles, err.Error())
 	}
 	return s, nil

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
 
 	"golang.org/x/sys/unix"
 
-	"warren/ctl/admin"
 	"warren/dataplane/vfs"
 	"warren/retry"
 )
@@ -24,10 +24,8 @@ const (
 
 // lock waits a moment, because locked takes the file for an instant. Error: vfs.ErrLocked.
 func lock(ctx context.Context, dir, name string) (*os.File, error) {
-	var s unix.Stat_t
-	if unix.Stat(filepath.Join(dir, followerLock), &s) == nil && int(s.Uid) != os.Geteuid() {
-		return nil, admin.Errorf(admin.CodeRefused, "the follower of %s runs as another user, and could not read what this one writes; "+
-			"run the command with sudo -u '#%d'", dir, s.Uid)
+	if err := checkOwner(dir, os.Geteuid()); err != nil {
+		return nil, err
 	}
 	f, err := os.OpenFile(filepath.Join(dir, name), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
@@ -43,6 +41,24 @@ func lock(ctx context.Context, dir, name string) (*os.File, error) {
 		err = fmt.Errorf("%w: another warren standby %s is running there", vfs.ErrLocked, name[1:])
 	}
 	return nil, errors.Join(fmt.Errorf("%s: %w", dir, err), f.Close())
+}
+
+// checkOwner refuses a user whose files the follower could not read. A share may show all files as somebody else's, so it is a new
+// file that is compared with the follower's.
+func checkOwner(dir string, user int) error {
+	var theirs, own unix.Stat_t
+	if unix.Stat(filepath.Join(dir, followerLock), &theirs) != nil || int(theirs.Uid) == user {
+		return nil
+	}
+	probe, err := os.CreateTemp(dir, ".owner-")
+	if err == nil {
+		err = errors.Join(unix.Fstat(int(probe.Fd()), &own), probe.Close(), os.Remove(probe.Name()))
+	}
+	if err == nil && own.Uid == theirs.Uid || err != nil && !errors.Is(err, fs.ErrPermission) { // a full disk must not stop a take-over
+		return nil
+	}
+	return refuse("the follower of %s runs as another user, and could not read what this one writes; run the command with sudo -u '#%d'",
+		dir, theirs.Uid)
 }
 
 func locked(dir, name string) bool {

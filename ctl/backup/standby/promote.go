@@ -32,9 +32,11 @@ type PromoteOptions struct {
 	Version         string
 	// Force goes on without the primary, and without what the target refuses.
 	Force bool
-	// Partial takes the newest cut although it lacks queues.
-	Partial bool
-	DryRun  bool
+	// Partial takes the newest cut although it lacks queues, and Complete the last one that has them all.
+	Partial, Complete bool
+	// DiscardTransient leaves the messages of queues that are not durable behind.
+	DiscardTransient bool
+	DryRun           bool
 	// Restore has MapNodes, if they differ from the follower's, and the callbacks of the restore.
 	Restore backup.RestoreOptions
 	Say     func(text string)
@@ -140,6 +142,8 @@ func (p *promotion) run(ctx context.Context) (*Takeover, error) {
 			t.Target.Node, t.Target.ID)
 	case t != nil && p.o.DryRun:
 		return nil, refuse("a dry run is too late: a take-over by the cluster of %s has begun", t.Target.Node)
+	case resumed && p.named() != nil && p.named().Backup != t.Cut.Backup:
+		return nil, p.tooLateFor(p.named())
 	case p.silence != nil && !p.o.Force && (!resumed || !t.Forced && !t.Fenced):
 		return nil, p.needsForce()
 	case resumed:
@@ -166,19 +170,6 @@ func (p *promotion) needsForce() error {
 		p.silence, p.target.Info().Node, cut.Messages, admin.Span(cut.Age()))
 }
 
-// choose returns the cut for a take-over now.
-func (p *promotion) choose() (*Cut, error) {
-	switch {
-	case p.Partial != nil && p.o.Partial:
-		return p.Partial, nil
-	case p.Partial != nil && (p.silence == nil || p.Complete == nil):
-		return nil, refuse("%s\nBring those queues back, or take over without their messages with --partial", lines(p.Problems))
-	case p.Complete == nil:
-		return nil, refuse("%s has no cut yet, so there is nothing to take over with", p.dir.Path())
-	}
-	return p.Complete, nil
-}
-
 // prepare does all that can be done while the primary serves.
 func (p *promotion) prepare(ctx context.Context) (*Cut, error) {
 	if err := p.checkTarget(ctx); err != nil {
@@ -202,11 +193,8 @@ func (p *promotion) prepare(ctx context.Context) (*Cut, error) {
 	for _, text := range p.Notes {
 		p.say("Note: %s", text)
 	}
-	if p.Partial != nil && cut != p.Partial {
-		p.say("Note: this takes the last complete cut; --partial takes the one that is only %s old", admin.Span(p.Partial.Age()))
-	}
-	if p.o.Force && !p.o.DryRun {
-		return cut, nil
+	if p.Partial != nil && p.named() == nil {
+		p.say("Note: of the two cuts, this takes the one that is %s old, since it has every message of the other", admin.Span(cut.Age()))
 	}
 	return cut, p.try(ctx, cut)
 }
@@ -224,6 +212,9 @@ func (p *promotion) catchUp(ctx context.Context) error {
 		risks = append(risks, fmt.Sprintf("%s runs version %s, and the primary %s", to.Node, to.Version, from.Version))
 	}
 	if err := p.accept(risks, "Nothing was changed; --force switches all the same"); err != nil {
+		return err
+	}
+	if err := p.checkTransient(ctx); err != nil {
 		return err
 	}
 	if p.Takeover != nil { // with another target, or without a cut; the round may remove the one that it names
@@ -268,6 +259,9 @@ func (p *promotion) sealAndCut(ctx context.Context) (*Cut, error) {
 	if err := p.round(ctx, nil); err != nil {
 		return nil, fmt.Errorf("take the last cut: %w", err)
 	}
+	if err := p.checkTransient(ctx); err != nil {
+		return nil, err
+	}
 	return p.choose()
 }
 
@@ -303,7 +297,9 @@ func (p *promotion) finish(ctx context.Context) error {
 	if !t.Accepted {
 		p.say("Filling the cluster of %s with %d messages in %d queues, from a cut that is %s old",
 			t.Target.Node, t.Cut.Messages, t.Cut.Queues, admin.Span(t.Cut.Age()))
-		if err := p.fill(ctx); err != nil {
+		if err := p.fill(ctx); errors.Is(err, errBlocked) {
+			return p.giveUp(ctx, err)
+		} else if err != nil {
 			return err
 		}
 		if err := p.accept(t.Losses, "To lose nothing, unseal the primary, empty the new cluster and switch again; --force accepts the loss"); err != nil {

@@ -47,19 +47,23 @@ func (p *promotion) checkTarget(ctx context.Context) error {
 
 // checkAlarms refuses a target that takes no messages: the clients of both sites would wait until its alarm has ended.
 func (p *promotion) checkAlarms(ctx context.Context) error {
+	alarms, err := p.alarms(ctx)
+	if err != nil {
+		return err
+	}
+	return p.accept(alarms, "Nothing was changed; make room there, and run the command again")
+}
+
+func (p *promotion) alarms(ctx context.Context) (all []string, _ error) {
 	var status admin.Cluster
 	err := p.target.Ask(ctx, func(ctx context.Context, n admin.Node) (err error) {
 		status, err = admin.ClusterStatus.Ask(ctx, n, admin.None{})
 		return err
 	})
-	if err != nil {
-		return err
-	}
-	var alarms []string
 	for _, a := range status.Alarms {
-		alarms = append(alarms, "the new cluster takes no messages: "+a.Text)
+		all = append(all, "the new cluster takes no messages: "+a.Text)
 	}
-	return p.accept(alarms, "Nothing was changed; make room there, and run the command again")
+	return all, err
 }
 
 // clearUsers removes the users that the cut has, too, so that they get its passwords and rights. It also removes a guest with the
@@ -95,7 +99,7 @@ func (p *promotion) clearUsers(ctx context.Context) error {
 func (p *promotion) restoreOptions(cut *Cut) backup.RestoreOptions {
 	o := p.o.Restore
 	o.Dial, o.ID, o.MapNodes = p.target.Dial, cut.Backup, p.MapNodes
-	o.Obstacle = p.warn
+	o.Obstacle, o.Sealed = p.warn, true
 	return o
 }
 
@@ -103,11 +107,23 @@ func (p *promotion) restoreOptions(cut *Cut) backup.RestoreOptions {
 func (p *promotion) try(ctx context.Context, cut *Cut) error {
 	o := p.restoreOptions(cut)
 	o.DryRun, o.Report = true, nil
+	o.Unverified = p.o.Force && !p.o.DryRun // the clients may be waiting, and damage would not stop it
 	r, err := backup.Restore(ctx, p.dir, o)
 	if err != nil {
 		return err
 	}
-	faults := lacks(r)
+	if len(r.NoRoom) > 0 { // the fill would never end, so --force is of no use
+		return refuse("%s\nNothing was changed; enlarge the disks, or lower the limit with rabbitmqctl set_disk_free_limit", lines(r.NoRoom))
+	}
+	if o.Unverified {
+		return nil
+	}
+	faults := slices.Concat(lacks(r), r.Overflows)
+	if p.silence == nil && !p.primary.Info().KeepsSurplus {
+		for _, text := range r.Surplus {
+			faults = append(faults, text+", and the primary's version drops the oldest when it closes them; raise the limit")
+		}
+	}
 	if r.TooFewCopies {
 		faults = append(faults, "the new cluster has too few nodes, so queues would refuse publishes: "+admin.CureTooFewCopies)
 	}
@@ -157,6 +173,7 @@ func (p *promotion) fill(ctx context.Context) error {
 	o := p.restoreOptions(t.Cut)
 	if !t.Forced {
 		o.Reread = p.reread(stop)
+		defer p.watchAlarms(ctx, &o.Meter, stop)()
 	}
 	o.Report = func(r *backup.Restored) {
 		if p.o.Restore.Report != nil {

@@ -68,7 +68,8 @@ func checkMetadata(settings broker.Config, cfg offline.Config, stored *state.Sta
 	members, _ := datadir.ReadMembers(cfg.Files, settings.DataDir) // a start goes on without them, too
 	others := slices.ContainsFunc(members, func(m datadir.Member) bool { return m.Node != settings.Node })
 	peers := slices.ContainsFunc(settings.Peers, func(p config.Peer) bool { return p.Node != settings.Node })
-	const alone = "No other node has them: restore the data directory from a backup, or move it away to start empty"
+	const alone = "No other node has them: restore the data directory from a backup, or move it away to start empty. " +
+		"'warren backup create DIR --from-data DATA_DIRECTORY' saves its messages and definitions for the empty node"
 	var damage *raftstore.DamageError
 	damaged := errors.As(unread, &damage)
 	switch {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/snapshot"
@@ -91,7 +92,7 @@ func (b Backups) Read(ctx context.Context, r snapshot.ReadRequest) (block snapsh
 	}
 	transfer := snapshot.Transfer{Session: r.Session, Queue: r.Target.Queue, First: r.Positions.First()}
 	if r.Offset != 0 {
-		block.Data, err = b.Sessions.Piece(transfer, r.Offset)
+		block.Data, err = b.Sessions.Piece(transfer, r.Offset, r.Piece())
 		return block, err
 	}
 	block, err = b.collect(ctx, r)
@@ -100,9 +101,9 @@ func (b Backups) Read(ctx context.Context, r snapshot.ReadRequest) (block snapsh
 	}
 	b.Sessions.Served(r.Session, r.Target.Queue, block)
 	block.Encode()
-	if block.Size > snapshot.PieceBytes {
+	if block.Size > r.Piece() {
 		err = b.Sessions.Offer(transfer, block.Data)
-		block.Data = block.Data[:snapshot.PieceBytes]
+		block.Data = slices.Clone(block.Data[:r.Piece()]) // whoever sends it recycles it
 	}
 	return block, err
 }
@@ -131,7 +132,7 @@ func (b Backups) ReadMany(ctx context.Context, many snapshot.ReadRequests) (bloc
 		}
 		block, err := b.collect(ctx, r)
 		size += block.Size
-		if err != nil || size > snapshot.PieceBytes {
+		if err != nil || size > r.Piece() {
 			break
 		}
 		b.Sessions.Served(r.Session, r.Target.Queue, block)

@@ -30,7 +30,8 @@ func (c *queueCopy) configure() {
 	if c.q.IsTable() {
 		c.host.limitTable(c.q.Name, &settings.Settings)
 	}
-	if settings.Expires.Set || c.q.AutoDelete || c.q.DeclaredType() == state.Quorum { // a seal costs a quorum queue no attempt
+	bounded := (settings.MaxLength.Set || settings.MaxBytes.Set) && !state.IsHoldingQueue(c.q.Name)
+	if bounded || settings.Expires.Set || c.q.AutoDelete || c.q.DeclaredType() == state.Quorum { // a seal costs a quorum queue no attempt
 		settings.Held = c.host.Holds().Of(c.q)
 	}
 	if !c.host.release5.Load() {

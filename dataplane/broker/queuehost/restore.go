@@ -196,6 +196,9 @@ func (re restoring) write(ctx context.Context, r snapshot.RestoreRequest) (p sna
 				rest = rest[:re.restore().RoomFor(rest)]
 			}
 			full = len(rest) == 0
+			if r.Exempt && !full {
+				re.restore().Exempt()
+			}
 			return re.take(next, rest)
 		})
 		if err != nil {

@@ -11,7 +11,7 @@ import (
 
 func TestIDsHoldOnlyInTheirCluster(t *testing.T) {
 	atDesk(t, some(1), func(t *testing.T, d *desk) {
-		d.meta.Must(&state.EnableFeature{Name: state.FeatureRelease6})
+		d.meta.Must(&state.EnableFeature{Names: []string{state.FeatureRelease6}})
 		q, _ := d.queue("/", "q")
 		found, err := d.Search(d.ctx, selection.Search{VHost: "/", Queue: "q", Select: selection.Selection{Limit: 1}})
 		if err != nil {

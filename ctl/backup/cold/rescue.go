@@ -1,0 +1,156 @@
+package cold
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+
+	"warren/ctl/backup"
+	"warren/ctl/backup/archive"
+	"warren/ctl/backup/catalog"
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/snapshot"
+	"warren/metadata/raftstore"
+	"warren/metadata/state"
+)
+
+// When no directory has whole metadata, the backup takes what is left of them (backup.md, Damaged metadata).
+
+// rescued is what a directory knows beside metadata that were put together from their remains.
+type rescued struct {
+	// lost counts the entries of the log that could not be read.
+	lost uint64
+	// refused are the declarations that have failed for lack of those, by the ids that their queues had.
+	refused map[uint64]*state.DeclareQueue
+}
+
+// rescueMetadata returns a note for the operator.
+func (d *dataDir) rescueMetadata() string {
+	remains := raftstore.ReadRemains(filepath.Join(d.path, "raft"))
+	d.metadata, d.term = remains.Base, remains.Term
+	d.rescued = rescued{lost: remains.Lost, refused: map[uint64]*state.DeclareQueue{}}
+	for _, e := range remains.Entries {
+		d.replay(e)
+	}
+	d.members = nil
+	for _, n := range d.metadata.Nodes() {
+		d.members = append(d.members, raftstore.Member{Peer: raftstore.Peer{Name: n.Name}, Voter: true})
+	}
+	if d.rescued.lost == 0 {
+		return fmt.Sprintf("the metadata in %s are damaged, but their checksums and copies have given all of them back", d.path)
+	}
+	return fmt.Sprintf("the metadata in %s are damaged, and entries of their log are lost (%d). So a definition can be missing, and a "+
+		"removed user or permission can be back: check them after the restore", d.path, d.rescued.lost)
+}
+
+// replay applies a command. After a gap it is prepared again, as its leader did: it names the versions of the policies and
+// objects that it has seen, and would be refused for others.
+func (d *dataDir) replay(e raftstore.RemainingEntry) {
+	cmd, request, _, err := state.Decode(e.Data)
+	if err != nil {
+		d.rescued.lost++
+		return
+	}
+	declaration, declares := cmd.(*state.DeclareQueue)
+	// A declaration without a copy may be one that was refused and repeated. It must not take the name with another id.
+	if e.AfterGap && (!declares || d.queues[backingqueue.ID(e.Index)]) {
+		if again, err := prepareAgain(cmd, request, d.metadata); err == nil {
+			e.Data = again
+		}
+	}
+	result, _ := d.metadata.Apply(e.Index, e.Data)
+	if declares && result.Queue != e.Index {
+		d.rescued.refused[e.Index] = declaration
+	}
+}
+
+func prepareAgain(cmd state.Command, request state.Request, s *state.State) (_ []byte, err error) {
+	p := state.Gather(cmd, s)
+	if p == nil {
+		return nil, errors.ErrUnsupported
+	}
+	if cmd, err = p.Complete(func() error { return nil }); err != nil {
+		return nil, err
+	}
+	return state.Encode(cmd, request)
+}
+
+// rescueOrphans adds the queues whose messages are on the disks, and whose records were lost with the metadata.
+func rescueOrphans(ctx context.Context, w *archive.Writer, proof *evidence, out *backup.Created) error {
+	objects, err := catalog.Unpack(out.Catalog)
+	if err != nil {
+		return err
+	}
+	orphans := map[uint64]bool{}
+	for _, d := range proof.dirs {
+		for id := range d.queues {
+			if proof.queues[uint64(id)] == nil {
+				orphans[uint64(id)] = true
+			}
+		}
+	}
+	newest := proof.dirs[0]
+	for _, id := range slices.Sorted(maps.Keys(orphans)) {
+		declaration, named := newest.declarationOf(id, out.Backup)
+		if !named && !out.Covers(declaration.Vhost) {
+			return errors.New("the virtual host of some queues is lost with the metadata; back up without --vhost")
+		}
+		if !declaration.Durable || !out.Covers(declaration.Vhost) {
+			continue
+		}
+		record := state.Queue{Compared: declaration.Compared}
+		q := archive.Queue{Name: archive.Name{VHost: declaration.Vhost, Name: declaration.Name}, Type: record.DeclaredType().String(), ID: id}
+		lacks, err := copyQueue(ctx, w, proof, &q, !named)
+		if err != nil {
+			return fmt.Errorf("%s: %w", q.Name, err)
+		}
+		if !named && q.Messages() == 0 && lacks == "" {
+			continue
+		}
+		if objects, err = catalog.WithQueue(objects, declaration); err != nil {
+			return err
+		}
+		out.Queues, out.Index = append(out.Queues, q), max(out.Index, id)
+		if lacks != "" {
+			out.Missing = append(out.Missing, archive.Missing{Name: q.Name, Reason: lacks})
+		}
+		if named {
+			out.Notes = append(out.Notes, fmt.Sprintf("%s has lost its bindings", q.Name))
+		} else {
+			out.Notes = append(out.Notes, fmt.Sprintf("%s has the %d messages of a queue whose name is lost; "+
+				"after the restore, warren messages shows and exports them", q.Name, q.Messages()))
+		}
+	}
+	out.Missing = append(out.Missing, archive.Missing{
+		Name:   archive.Name{Name: "damaged metadata"},
+		Reason: "definitions may be missing; the messages of all queues on these disks are saved, unless another line says otherwise",
+	})
+	out.Catalog, err = catalog.Pack(objects)
+	return err
+}
+
+// declarationOf returns that of an orphan, or makes one up if it is lost or its name is taken.
+func (d *dataDir) declarationOf(id uint64, b *archive.Backup) (_ *state.DeclareQueue, named bool) {
+	if c := d.rescued.refused[id]; c != nil && !state.IsHoldingQueue(c.Name) {
+		_, taken := d.metadata.Queue(c.Vhost, c.Name)
+		if !taken && !slices.ContainsFunc(b.Queues, func(q archive.Queue) bool { return q.VHost == c.Vhost && q.Name.Name == c.Name }) {
+			return &state.DeclareQueue{
+				Vhost: c.Vhost, Name: c.Name, Durable: c.Durable && !c.Exclusive, AutoDelete: c.AutoDelete, Arguments: c.Arguments, Compared: c.Compared,
+			}, true
+		}
+	}
+	// Nobody knows whose messages they are, so they go where no user has rights and no policy drops them.
+	return &state.DeclareQueue{Vhost: "rescued", Name: fmt.Sprintf("queue-%d", id), Durable: true}, false
+}
+
+// withoutExpiry is for the messages of an unknown queue. In a stream, that field has the time of their arrival.
+func withoutExpiry(get snapshot.Getter) snapshot.Getter {
+	return func(position uint64) (backingqueue.Entry, bool, error) {
+		e, ok, err := get(position)
+		e.Message.Expiry = 0
+		return e, ok, err
+	}
+}

@@ -1,0 +1,53 @@
+package standby
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"warren/ctl/backup"
+	"warren/metadata/state"
+	"warren/retry"
+)
+
+// blockedFor is how long an alarm of the target may hold up a planned switch. No consumer can end it there, and neither site serves.
+const blockedFor = 30 * time.Second
+
+var errBlocked = errors.New("the switch cannot be finished")
+
+// watchAlarms stops a fill that has stood still under an alarm for blockedFor.
+func (p *promotion) watchAlarms(ctx context.Context, meter *backup.Meter, stop func(error)) (end func()) {
+	var advanced atomic.Bool
+	show := meter.Progress
+	meter.Progress = func(done, total uint64) {
+		advanced.Store(true)
+		if show != nil {
+			show(done, total)
+		}
+	}
+	var watching sync.WaitGroup
+	ctx, cancel := context.WithCancel(ctx)
+	watching.Go(func() {
+		for since := time.Now(); retry.Sleep(ctx, noticeAfter); {
+			alarms, _ := p.alarms(ctx) // the fill reports a target that does not answer
+			if advanced.Swap(false) || len(alarms) == 0 {
+				since = time.Now()
+			} else if time.Since(since) >= blockedFor {
+				stop(fmt.Errorf("%w: %s", errBlocked, lines(alarms)))
+			}
+		}
+	})
+	return func() { cancel(); watching.Wait() }
+}
+
+// giveUp lets the primary serve again. The target has some of its messages, and so stays sealed.
+func (p *promotion) giveUp(ctx context.Context, cause error) error {
+	if err := swap(ctx, p.primary, p.seal(state.SealLeaving), state.Seal{}); err != nil {
+		return errors.Join(cause, fmt.Errorf("unseal the primary: %w", err))
+	}
+	p.Takeover = nil
+	return errors.Join(refuse("%v\nIt is given up, and the primary serves. Empty the new cluster and give it more room before you try again", cause), p.save())
+}

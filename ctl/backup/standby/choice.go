@@ -1,0 +1,129 @@
+package standby
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup/archive"
+	"warren/dataplane/snapshot"
+)
+
+// rivalry compares the last complete cut with a newer one that lacks queues. The two cannot be mixed.
+type rivalry struct {
+	complete, partial *Cut
+	missing           []string
+	// onlyPartial and onlyComplete count the messages that the other cut lacks. inMissing are those of onlyComplete in the missing queues.
+	onlyPartial, onlyComplete, inMissing uint64
+	// redefined: the definitions differ.
+	redefined bool
+}
+
+// compareCuts is for a record that has both.
+func compareCuts(dir *archive.Dir, r *Record) (v rivalry, _ error) {
+	complete, _, err := dir.Load(r.Complete.Backup)
+	partial, _, errOfPartial := dir.Load(r.Partial.Backup)
+	if err = cmp.Or(err, errOfPartial); err != nil {
+		return v, refuse("the two cuts cannot be compared: %v\nChoose one with --partial or --complete", err)
+	}
+	v = rivalry{complete: r.Complete, partial: r.Partial, redefined: !bytes.Equal(complete.Catalog, partial.Catalog)}
+	_, v.onlyPartial = onlyIn(partial, complete)
+	byQueue, all := onlyIn(complete, partial)
+	v.onlyComplete = all
+	for _, m := range partial.Missing {
+		v.inMissing += byQueue[m.Name]
+		v.missing = append(v.missing, m.Name.String())
+	}
+	return v, nil
+}
+
+// onlyIn counts the messages of one backup that another lacks.
+func onlyIn(b, other *archive.Backup) (byQueue map[archive.Name]uint64, all uint64) {
+	type term struct{ queue, epoch uint64 }
+	has := map[term]snapshot.Set{}
+	for _, q := range other.Queues {
+		for _, block := range q.Blocks { // they ascend
+			has[term{q.ID, block.Epoch}] = append(has[term{q.ID, block.Epoch}], block.Positions...)
+		}
+	}
+	byQueue = map[archive.Name]uint64{}
+	for _, q := range b.Queues {
+		for _, block := range q.Blocks {
+			n := block.Positions.Count() - block.Positions.And(has[term{q.ID, block.Epoch}]).Count()
+			byQueue[q.Name] += n
+			all += n
+		}
+	}
+	return byQueue, all
+}
+
+// better is the cut that has all messages of the other. If there is none, the operator has to choose.
+func (v rivalry) better() (*Cut, error) {
+	switch {
+	case v.onlyPartial == 0 && !v.redefined:
+		return v.complete, nil
+	case v.onlyComplete == 0:
+		return v.partial, nil
+	}
+	newer := fmt.Sprintf("%d newer messages", v.onlyPartial)
+	if v.redefined {
+		newer += " and the newer definitions"
+	}
+	return nil, refuse("each of the two cuts has something that the other lacks, so a take-over needs one of these options:\n"+
+		"  --partial takes the cut that is %s old, and gives up the %d messages that the other has of %s\n"+
+		"  --complete takes the cut that is %s old, gives up %s, and brings back %d that have left their queues since",
+		admin.Span(v.partial.Age()), v.inMissing, strings.Join(few(v.missing), ", "), admin.Span(v.complete.Age()), newer, v.onlyComplete-v.inMissing)
+}
+
+// forcedCut is what a take-over without the primary uses if the operator names no cut.
+func forcedCut(dir *archive.Dir, r *Record) (*Cut, error) {
+	switch {
+	case r.Partial == nil && r.Complete == nil:
+		return nil, refuse("%s has no cut yet, so there is nothing to take over with", dir.Path())
+	case r.Partial == nil:
+		return r.Complete, nil
+	case r.Complete == nil:
+		return nil, r.needsPartial()
+	}
+	v, err := compareCuts(dir, r)
+	if err != nil {
+		return nil, err
+	}
+	return v.better()
+}
+
+func (r *Record) needsPartial() error {
+	return refuse("%s\nBring those queues back, or take over without their messages with --partial", lines(r.Problems))
+}
+
+// named is the cut that the operator has asked for, or nil.
+func (p *promotion) named() *Cut {
+	switch {
+	case p.o.Partial:
+		return p.Partial
+	case p.o.Complete:
+		return p.Complete
+	}
+	return nil
+}
+
+// choose returns the cut for a take-over now. A planned switch takes only the newest.
+func (p *promotion) choose() (*Cut, error) {
+	switch {
+	case p.Partial != nil && p.silence == nil && !p.o.Partial:
+		return nil, p.needsPartial()
+	case p.named() != nil:
+		return p.named(), nil
+	}
+	return forcedCut(p.dir, p.Record)
+}
+
+// tooLateFor refuses another cut than the one that the target has got.
+func (p *promotion) tooLateFor(cut *Cut) error {
+	return refuse("the take-over has used the other cut, of %s, and that cannot be changed. To add a queue's messages from this one "+
+		"once it is finished, with repeats, run:\n  warren backup restore %s -n %s --id %s --vhost VHOST --queue QUEUE --if-not-empty append",
+		p.Takeover.Cut.Moment.UTC().Format(time.RFC3339), p.dir.Path(), p.Takeover.Target.Node, cut.Backup)
+}

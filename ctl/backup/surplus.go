@@ -1,0 +1,60 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup/archive"
+	"warren/dataplane/message"
+	"warren/metadata/state"
+)
+
+// planSurplus decides whether a queue keeps more messages than its length limit allows. It does if those that consumers had got
+// explain the excess, since the original did not count them either, and always in a sealed cluster.
+func (a *attempt) planSurplus(ctx context.Context, q *destination, rules admin.BackupQueue) error {
+	if !a.cluster.info.KeepsSurplus || cmp.Or(rules.MaxLength, rules.MaxBytes) == nil || isStream(q.source.Type) ||
+		state.IsHoldingQueue(q.Name.Name) || q.occupied > 0 && !a.purges(q) {
+		return nil
+	}
+	all, waiting, err := a.weigh(ctx, q, rules)
+	if err != nil || !all.exceeds(rules) {
+		return err
+	}
+	held := waiting.messages < all.messages
+	waiting.messages -= int64(q.source.Left)
+	q.exempt = a.Sealed || held && !waiting.exceeds(rules)
+	if q.exempt {
+		text := fmt.Sprintf("%s has %d messages with those that consumers held, which is beyond its %s", q.Name, all.messages,
+			rulesOf(admin.BackupQueue{MaxLength: rules.MaxLength, MaxBytes: rules.MaxBytes}))
+		a.out.Surplus = append(a.out.Surplus, text)
+		a.note("%s; it keeps them all", text)
+	}
+	return nil
+}
+
+type weight struct{ messages, bytes int64 }
+
+func (w weight) exceeds(rules admin.BackupQueue) bool {
+	return rules.MaxLength != nil && w.messages > *rules.MaxLength || rules.MaxBytes != nil && w.bytes > *rules.MaxBytes
+}
+
+// weigh counts a queue's messages, and those that no consumer had got. It reads the bodies only where their sizes decide.
+func (a *attempt) weigh(ctx context.Context, q *destination, rules admin.BackupQueue) (all, waiting weight, err error) {
+	for _, b := range q.source.Blocks {
+		all = weight{all.messages + int64(b.Positions.Count()), all.bytes + int64(b.Size)}
+		waiting.messages += int64(b.Positions.Without(b.Redelivered).Count())
+	}
+	if rules.MaxBytes == nil || all.bytes <= *rules.MaxBytes {
+		return all, waiting, nil
+	}
+	all.bytes = 0
+	err = a.scanBlocks(ctx, q, func(b *archive.Block, position uint64, m *message.Message) {
+		all.bytes += int64(len(m.Body))
+		if !b.Redelivered.Has(position) {
+			waiting.bytes += int64(len(m.Body))
+		}
+	})
+	return all, waiting, err
+}

@@ -1,0 +1,197 @@
+//go:build ci
+
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	rabbit "github.com/rabbitmq/amqp091-go"
+
+	"warren/ctl/admin"
+	"warren/ctl/backup"
+	"warren/ctl/backup/standby"
+	"warren/metadata/state"
+)
+
+// Each of the boundedQueues has room for 10 messages of boundedSize, and gets overfull ones, of which a consumer holds 5.
+const (
+	boundedSize = 100
+	overfull    = 14
+)
+
+var boundedQueues = []struct {
+	name string
+	args rabbit.Table
+}{
+	{"by-length", rabbit.Table{"x-max-length": 10}},
+	{"by-bytes", rabbit.Table{"x-max-length-bytes": 10*boundedSize + boundedSize/2}},
+	{"with-letters", rabbit.Table{"x-max-length": 10, "x-dead-letter-exchange": "nowhere", "x-max-priority": 2}},
+	{"by-majority", rabbit.Table{"x-max-length": 10, "x-queue-type": "quorum"}},
+}
+
+func (c *Cluster) overfill(n *Node) {
+	for _, q := range boundedQueues {
+		ch := n.channel()
+		declareQueue(c.t, ch, q.name, q.args)
+		publishSized(c.t, ch, q.name, 0, 5, boundedSize)
+		for range 5 {
+			if _, got, err := ch.Get(q.name, false); !got {
+				c.t.Fatalf("%s gives no message: %v", q.name, err)
+			}
+		}
+		publishSized(c.t, ch, q.name, 5, overfull, boundedSize)
+	}
+}
+
+func (n *Node) boundedGet(from, to int) {
+	for _, q := range boundedQueues {
+		publishSized(n.c.t, n.channel(), q.name, from, to, boundedSize)
+	}
+}
+
+func (n *Node) boundedHold(from, to int) {
+	n.c.t.Helper()
+	for _, q := range boundedQueues {
+		n.holdsNumbers(q.name, from, to)
+	}
+}
+
+func TestStandbySwitchKeepsWhatConsumersHeld(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s := twoSites(t, 1, 1, 3)
+		old, n := s.primary.Nodes[0], s.target.Nodes[0]
+		must(t, setPolicy(old, mirrored))
+		s.primary.overfill(old)
+		s.follow()
+		s.awaitCut()
+		s.mustPromote(standby.PromoteOptions{})
+		for _, n := range s.target.Nodes { // failovers and publishers come before the consumers
+			n.Kill()
+			n.Start()
+			time.Sleep(20 * time.Second)
+		}
+		n.boundedGet(overfull, overfull+3)
+		n.boundedHold(0, overfull+3)
+		n.boundedGet(0, 12)
+		n.boundedHold(2, 12)
+
+		must(t, old.Stop())
+		old.Start()
+		time.Sleep(10 * time.Second)
+		s.unseal(s.primary)
+		old.holdsNumbers("by-length", 0, overfull)
+		old.boundedGet(20, 31) // these alone are too many
+		old.boundedHold(21, 31)
+	})
+}
+
+func TestRestoreKeepsWhatConsumersHeld(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s := twoSites(t, 1, 1, 1)
+		s.primary.overfill(s.primary.Nodes[0])
+		tool{node: s.primary.Nodes[0], dir: s.dir}.create()
+		n := s.target.Nodes[0]
+		b := tool{node: n, dir: s.dir}
+		n.putPolicy("short", "^by-length$", 0, `{"max-length":3}`)
+		says(t, b.restore(backup.RestoreOptions{DryRun: true}).Overflows, "would drop 11 messages")
+		n.putPolicy("short", "^by-length$", 0, `{"max-length":10}`)
+		for _, dryRun := range []bool{true, false} {
+			if r := b.restore(backup.RestoreOptions{DryRun: dryRun}); len(r.Overflows) > 0 || len(r.Surplus) != len(boundedQueues) {
+				t.Errorf("the result is %+v", r)
+			}
+		}
+		n.putPolicy("short", "^by-length$", 0, `{"max-length":3}`)
+		n.holdsNumbers("by-length", overfull-3, overfull)
+		n.holdsNumbers("by-bytes", 0, overfull)
+	})
+}
+
+func TestStandbyAsksWhichCutToGiveUp(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s, _ := followed(t, 3)
+		s.primary.fill(s.primary.Nodes[2], "alone", 3)
+		s.awaitCut()
+		s.primary.Nodes[2].Kill()
+		s.await("a partial cut", func(r *standby.Record) bool { return r.Partial != nil })
+		publish(t, s.primary.Nodes[0].channel(), "q", 5, 7)
+		s.await("the new messages", func(r *standby.Record) bool { return r.Partial.Messages == 7 })
+		s.cutLine(true)
+		status, err := standby.Look(s.dir)
+		must(t, err)
+		says(t, status.Troubles, "gives up 2 newer messages")
+		s.refuses(standby.PromoteOptions{Force: true, DryRun: true}, "gives up 2 newer messages")
+		s.refuses(standby.PromoteOptions{Force: true}, `gives up the 3 messages that the other has of queue "alone"`)
+		s.mustPromote(standby.PromoteOptions{Force: true, Partial: true})
+		tool{node: s.target.Nodes[0], dir: s.dir}.restore(backup.RestoreOptions{
+			Selection: backup.Selection{ID: status.Complete.Backup, Queue: "alone"}, IfNotEmpty: backup.Append,
+		})
+		s.target.Nodes[0].holdsNumbers("q", 0, 7)
+		s.target.Nodes[0].holdsNumbers("alone", 0, 3)
+	})
+}
+
+func TestStandbyLeavesThePrimaryServingIfTheDiskIsTooSmall(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s, _ := followed(t, 1)
+		n := s.target.Nodes[0]
+		publishSized(t, s.primary.Nodes[0].channel(), "q", 5, 45, 100_000)
+		var status admin.NodeStatus
+		must(t, n.Ask(func(ctx context.Context, a admin.Node) (err error) {
+			status, err = admin.Status.Ask(ctx, a, admin.None{})
+			return err
+		}))
+		free := n.disk.occupy(int64(status.DiskFreeLimit) + 2e6)
+		time.Sleep(15 * time.Second)
+		for _, o := range []standby.PromoteOptions{{DryRun: true}, {}, {Force: true}} {
+			s.refuses(o, "needs about 4.4 MB")
+		}
+		free()
+		time.Sleep(15 * time.Second)
+		_, err := s.promote(standby.PromoteOptions{}, func(_ string, args any) bool {
+			if c, ok := args.(admin.SealChange); ok && c.Now.Role == state.SealLeaving { // another program takes the room
+				n.disk.occupy(int64(status.DiskFreeLimit) - 1e6)
+				time.Sleep(12 * time.Second)
+			}
+			return false
+		})
+		says(t, []string{fmt.Sprint(err)}, "It is given up, and the primary serves")
+		s.awaitCut()
+		s.primary.Nodes[0].holdsNumbers("q", 0, 45)
+		if s.target.admits() {
+			t.Error("both sites serve")
+		}
+	})
+}
+
+func TestStandbyNamesTheTransientMessagesThatWouldStay(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s, _ := followed(t, 1)
+		ch := s.primary.Nodes[0].channel()
+		_, err := ch.QueueDeclare("passing", false, false, false, false, nil)
+		must(t, err)
+		s.mustPromote(standby.PromoteOptions{DryRun: true})
+		publish(t, ch, "passing", 0, 4)
+		s.refuses(standby.PromoteOptions{DryRun: true}, "its 4 messages would stay behind")
+		s.refuses(standby.PromoteOptions{}, "--discard-transient")
+		s.mustPromote(standby.PromoteOptions{DiscardTransient: true})
+	})
+}
+
+func TestStandbyCarriesLargeMessagesOverSlowLines(t *testing.T) {
+	for _, bytesPerSecond := range []float64{125e3, 20e3} {
+		synctest.Test(t, func(t *testing.T) {
+			s, _ := followed(t, 1)
+			slow := func(p *Path) { p.Bandwidth = bytesPerSecond }
+			s.primary.changeLine(s.host, slow)
+			s.target.changeLine(s.host, slow)
+			publishSized(t, s.primary.Nodes[0].channel(), "q", 5, 6, 3e6)
+			s.awaitCut()
+			s.mustPromote(standby.PromoteOptions{})
+			s.target.Nodes[0].holdsNumbers("q", 0, 6)
+		})
+	}
+}

@@ -1,0 +1,152 @@
+package raftstore
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"hash/crc32"
+	"hash/crc64"
+	"maps"
+	"math/bits"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+
+	"github.com/hashicorp/go-msgpack/v2/codec"
+	"github.com/hashicorp/raft"
+
+	"warren/metadata/state"
+)
+
+// Remains is what can be read of damaged files (backup.md, Damaged metadata). No node runs on it.
+type Remains struct {
+	// Base is the newest snapshot that can be read, or an empty state. Entries are the commands after it, in order.
+	Base    *state.State
+	Entries []RemainingEntry
+	// Term is that of the last entry. Lost counts the entries that are in neither.
+	Term, Lost uint64
+}
+
+// RemainingEntry is a command whose checksum fits.
+type RemainingEntry struct {
+	Index uint64
+	Data  []byte
+	// AfterGap: an earlier entry is lost.
+	AfterGap bool
+}
+
+// ReadRemains changes nothing in dir, and does not rely on the structure of its log file. What cannot be read counts as lost.
+func ReadRemains(dir string) Remains {
+	r := Remains{Base: state.New()}
+	at, end := r.readSnapshots(filepath.Join(dir, "snapshots"))
+	file, _ := os.ReadFile(filepath.Join(dir, "raft.db")) // it returns what came before an error
+	entries := findEntries(file)
+	for _, index := range slices.Sorted(maps.Keys(entries)) {
+		l := entries[index]
+		if index <= at || l.Term < r.Term { // a free page may have the entries of a deposed leader
+			continue
+		}
+		r.Lost += index - at - 1
+		at, r.Term = index, l.Term
+		if l.Type == raft.LogCommand {
+			r.Entries = append(r.Entries, RemainingEntry{index, l.Data, r.Lost > 0})
+		}
+	}
+	r.Lost += max(end, readWatermark(dir).index, at, 1) - at
+	return r
+}
+
+// readSnapshots returns the index of Base, and that of the newest snapshot.
+func (r *Remains) readSnapshots(dir string) (at, end uint64) {
+	ids, _, _ := (&snapshots{dir: dir}).names()
+	for _, id := range ids {
+		var term, index uint64
+		_, _ = fmt.Sscanf(id, "%d-%d-", &term, &index) // any other name has the index 0
+		end = max(end, index)
+		if index <= at {
+			continue
+		}
+		if s := readSnapshot(filepath.Join(dir, id)); s != nil {
+			r.Base, r.Term, at = s, term, index
+		}
+	}
+	return at, end
+}
+
+func readSnapshot(dir string) *state.State {
+	read := func(name string) []byte {
+		content, _ := os.ReadFile(filepath.Join(dir, name)) // the checksums tell
+		return content
+	}
+	description, data := read("meta.json"), read("state.bin")
+	if sum, err := strconv.ParseUint(string(bytes.TrimSpace(read(sumName))), 16, 32); err == nil {
+		mendBit(description, sum^uint64(crc32.Checksum(description, castagnoli)), crc32.Castagnoli)
+	}
+	var meta struct{ CRC []byte }
+	if json.Unmarshal(description, &meta) != nil || len(meta.CRC) != crc64.Size {
+		return nil
+	}
+	if !mendBit(data, binary.BigEndian.Uint64(meta.CRC)^crc64.Checksum(data, crc64.MakeTable(crc64.ECMA)), crc64.ECMA) {
+		return nil
+	}
+	s, err := state.Load(data)
+	if err != nil {
+		return nil
+	}
+	return s
+}
+
+// mendBit reports whether data are whole, after it has flipped back the one bit that explains the difference between their CRC
+// and the stored one. That difference depends only on the bit's distance from the end.
+func mendBit(data []byte, difference, polynomial uint64) bool {
+	if bits.OnesCount64(difference) <= 1 { // the bit is one of the stored CRC
+		return true
+	}
+	effect := uint64(1)
+	for bit := 8*len(data) - 1; bit >= 0; bit-- {
+		effect = effect>>1 ^ polynomial*(effect&1)
+		if effect == difference {
+			data[bit/8] ^= 1 << (bit % 8)
+			return true
+		}
+	}
+	return false
+}
+
+// entryStart is how raft-boltdb's encoding of each entry begins: a map of six, and its first key.
+var entryStart = []byte("\x86\xaaAppendedAt")
+
+// findEntries searches a log file for entries, by index. Its free pages often have a second copy.
+func findEntries(file []byte) map[uint64]*raft.Log {
+	found := map[uint64]*raft.Log{}
+	for at := bytes.Index(file, entryStart); at >= 0; at = bytes.Index(file, entryStart) {
+		l, size := new(raft.Log), len(entryStart)
+		d := codec.NewDecoderBytes(file[at:], &codec.MsgpackHandle{})
+		if d.Decode(l) == nil && mendEntry(l) {
+			size = d.NumBytesRead() // what a client has put into a command is no entry
+			if other := found[l.Index]; other == nil || other.Term < l.Term {
+				found[l.Index] = l
+			}
+		}
+		file = file[at+size:]
+	}
+	return found
+}
+
+// mendEntry reports whether an entry fits its checksum, with one bit flipped at most.
+func mendEntry(l *raft.Log) bool {
+	if len(l.Extensions) != len(sumMark)+sumSize {
+		return false
+	}
+	head := append(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, l.Index), l.Term), byte(l.Type))
+	summed := slices.Concat(head, l.Data)
+	difference := binary.BigEndian.Uint32(l.Extensions[len(sumMark):]) ^ binary.BigEndian.Uint32(entrySum(l, nil))
+	if !mendBit(summed, uint64(difference), crc32.Castagnoli) {
+		return false
+	}
+	l.Index, l.Term = binary.BigEndian.Uint64(summed), binary.BigEndian.Uint64(summed[8:])
+	l.Type, l.Data = raft.LogType(summed[len(head)-1]), summed[len(head):]
+	return true
+}

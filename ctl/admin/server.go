@@ -229,7 +229,9 @@ func (s *server) flushPeriodically() (stop func()) {
 			case <-done:
 				return
 			case <-tick.C:
-				s.mu.Lock()
+				if !s.mu.TryLock() { // a row is being written
+					continue
+				}
 				if s.out.Buffered() > 0 {
 					_ = s.out.Flush() // bufio keeps the error for the next frame
 				}

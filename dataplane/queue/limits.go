@@ -25,13 +25,13 @@ func (p *Process) exceeded(messages int, bytes int64) bool {
 
 // trim drops the head of a queue that is too long.
 func (p *Process) trim() {
-	if !p.limited() || p.set.Overflow != DropHead || !p.active() || !p.exceeded(0, 0) || p.spared == p.limits() {
+	if !p.limited() || p.set.Overflow != DropHead || !p.active() || !p.overflows(0, 0) || p.spared == p.limits() {
 		return
 	}
 	p.progress.overflowed = p.now
 	var rs []backingqueue.Range
 	gone, bytes := 0, int64(0)
-	for p.active() && p.letters.canDiscard() && p.exceeded(-gone, -bytes) {
+	for p.active() && p.letters.canDiscard() && p.overflows(-gone, -bytes) {
 		e, ok := p.takeHead()
 		if !ok {
 			break
@@ -71,11 +71,11 @@ const (
 
 // crowded: with this publish more would have to be dropped than may wait for their letters.
 func (p *Process) crowded(item *protocol.PublishItem) bool {
-	if !p.exceeded(1, int64(len(item.Message.Body))) {
+	if !p.overflows(1, int64(len(item.Message.Body))) {
 		return false
 	}
 	room := int64(p.opt.PendingLetters - len(p.letters.pending))
-	return room <= 0 || p.set.MaxLength.Set && int64(p.length())+1-p.set.MaxLength.Value > room
+	return room <= 0 || p.set.MaxLength.Set && int64(p.length()-p.restores.surplus.messages)+1-p.set.MaxLength.Value > room
 }
 
 // judge looks at a publish: the queue may be full, or have too few members in sync.

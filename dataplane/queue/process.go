@@ -436,9 +436,8 @@ func (p *Process) offer() (more bool) {
 		if !more {
 			p.plain.tried = p.b.Stats().NextSeq
 			p.nextExpiry = p.kind.expire()
-			if !p.keepsSurplus() {
-				p.trim()
-			}
+			p.reviewSurplus()
+			p.trim()
 		}
 	}
 	return more

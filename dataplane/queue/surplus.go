@@ -6,61 +6,71 @@ import (
 )
 
 // Limits do not count what consumers hold. A switch of sites and a restore make all that ready at once, and a queue
-// that drops its head would lose it. So the messages that it has then are its surplus, which its limits do not count (standby.md,
-// Full queues). That ends when the queue is within its limits, when later messages alone exceed them, or when they are lowered.
+// that drops its head would lose it. So the messages that it has then are its surplus, by which its limits are raised (standby.md,
+// Full queues). That ends when the queue is within its limits, when it overflows after those messages have left, or when a
+// limit is lowered.
 
-// surplusOrigin keeps the surplus on all copies, as two counts of a restore that does not exist. Older versions pass over those.
+// surplusOrigin keeps the surplus on all copies, as three counts of a restore that does not exist. Older versions pass over those.
 var surplusOrigin = RestoreOrigin(0, 0)
 
 const (
 	surplusMessages = protocol.DroppedMark
 	surplusBytes    = protocol.ConsumedMark
+	surplusLast     = protocol.PassedOnMark
 )
 
 type surplus struct {
 	messages int
 	bytes    int64
+	last     uint64 // the position of the newest
 	// limits are those of the last look, in this term.
 	limits limits
 }
 
 func surplusOf(counts map[backingqueue.OriginID]uint64) surplus {
-	return surplus{messages: int(counts[counterOf(surplusOrigin, surplusMessages)]), bytes: int64(counts[counterOf(surplusOrigin, surplusBytes)])}
+	count := func(mark uint64) uint64 { return counts[counterOf(surplusOrigin, mark)] }
+	return surplus{messages: int(count(surplusMessages)), bytes: int64(count(surplusBytes)), last: count(surplusLast)}
 }
 
 // Exempt makes what a restore appends in this event a part of the surplus.
 func (re Restore) Exempt() { re.p.restores.exempt = true }
 
-// keepsSurplus brings the surplus up to date, and reports whether the queue is to stay above its limits.
-func (p *Process) keepsSurplus() bool {
+// reviewSurplus comes before each trim.
+func (p *Process) reviewSurplus() {
 	s := &p.restores.surplus
 	grows := p.set.Held == HeldBySeal || p.restores.exempt
 	p.restores.exempt = false
-	if !grows && s.messages == 0 || !p.active() {
-		return false
-	}
-	over, lowered := p.set.Overflow == DropHead && p.exceeded(0, 0), s.limits != limits{} && p.limits().below(s.limits)
-	s.limits = p.limits()
-	switch {
-	case over && grows:
-		p.growSurplus()
-	case over && !lowered && !p.exceeded(-s.messages, -s.bytes):
-	case s.messages > 0:
-		p.fail("end a surplus", p.b.CloseOrigin(counterOf(surplusOrigin, surplusBytes)))
-		p.fail("end a surplus", p.b.CloseOrigin(counterOf(surplusOrigin, surplusMessages)))
-		*s = surplus{}
-	}
-	return s.messages > 0
-}
-
-func (p *Process) growSurplus() {
-	s := &p.restores.surplus
-	if p.length() <= s.messages && p.readyBytes() <= s.bytes {
+	if !grows && *s == (surplus{}) || !p.active() {
 		return
 	}
-	s.messages, s.bytes = max(s.messages, p.length()), max(s.bytes, p.readyBytes())
-	p.restores.storeCount(surplusOrigin, surplusBytes, uint64(s.bytes))
+	over, lowered := p.set.Overflow == DropHead && p.exceeded(0, 0), s.limits != limits{} && p.limits().below(s.limits)
+	switch stats := p.b.Stats(); {
+	case over && grows:
+		p.storeSurplus(surplus{max(s.messages, p.length()), max(s.bytes, p.readyBytes()), max(s.last, stats.LastSeq), p.limits()})
+	case over && !lowered && (stats.FirstSeq <= s.last || !p.overflows(0, 0)):
+		s.limits = p.limits()
+	case *s != (surplus{}):
+		*s = surplus{}
+		for _, mark := range []uint64{surplusLast, surplusBytes, surplusMessages} {
+			p.fail("end a surplus", p.b.CloseOrigin(counterOf(surplusOrigin, mark)))
+		}
+	}
+}
+
+// storeSurplus takes one that is no smaller than before.
+func (p *Process) storeSurplus(s surplus) {
+	if s == p.restores.surplus {
+		return
+	}
+	p.restores.surplus = s
 	p.restores.storeCount(surplusOrigin, surplusMessages, uint64(s.messages))
+	p.restores.storeCount(surplusOrigin, surplusBytes, uint64(s.bytes))
+	p.restores.storeCount(surplusOrigin, surplusLast, s.last)
+}
+
+// overflows is exceeded for the limits that the surplus has raised.
+func (p *Process) overflows(messages int, bytes int64) bool {
+	return p.exceeded(messages-p.restores.surplus.messages, bytes-p.restores.surplus.bytes)
 }
 
 // below reports whether any of the limits is new, or lower than it was.

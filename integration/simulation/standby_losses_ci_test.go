@@ -83,9 +83,11 @@ func TestStandbySwitchKeepsWhatConsumersHeld(t *testing.T) {
 		old.Start()
 		time.Sleep(10 * time.Second)
 		s.unseal(s.primary)
-		old.holdsNumbers("by-length", 0, overfull)
-		old.boundedGet(20, 31) // these alone are too many
-		old.boundedHold(21, 31)
+		old.boundedGet(overfull, overfull+11) // these alone are one too many
+		old.holdsNumbers("by-length", 1, overfull+11)
+		old.boundedGet(30, 59)
+		old.boundedGet(59, 60)
+		old.boundedHold(50, 60)
 	})
 }
 

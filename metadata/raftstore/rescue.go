@@ -137,16 +137,18 @@ func findEntries(file []byte) map[uint64]*raft.Log {
 
 // mendEntry reports whether an entry fits its checksum, with one bit flipped at most.
 func mendEntry(l *raft.Log) bool {
-	if len(l.Extensions) != len(sumMark)+sumSize {
+	if len(l.Extensions) < len(sumMark)+sumSize {
 		return false
 	}
+	sumAt := len(l.Extensions) - sumSize
+	own := l.Extensions[:sumAt-len(sumMark)]
 	head := append(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, l.Index), l.Term), byte(l.Type))
-	summed := slices.Concat(head, l.Data)
-	difference := binary.BigEndian.Uint32(l.Extensions[len(sumMark):]) ^ binary.BigEndian.Uint32(entrySum(l, nil))
+	summed := slices.Concat(head, l.Data, own)
+	difference := binary.BigEndian.Uint32(l.Extensions[sumAt:]) ^ binary.BigEndian.Uint32(entrySum(l, own))
 	if !mendBit(summed, uint64(difference), crc32.Castagnoli) {
 		return false
 	}
 	l.Index, l.Term = binary.BigEndian.Uint64(summed), binary.BigEndian.Uint64(summed[8:])
-	l.Type, l.Data = raft.LogType(summed[len(head)-1]), summed[len(head):]
+	l.Type, l.Data = raft.LogType(summed[len(head)-1]), summed[len(head):][:len(l.Data)]
 	return true
 }

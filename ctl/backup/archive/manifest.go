@@ -135,6 +135,9 @@ func (m Missing) Nameless() bool { return m.VHost == "" }
 
 // String names what is missing, and says why.
 func (m Missing) String() string {
+	if m.Name == (Name{}) {
+		return m.Reason
+	}
 	if m.Nameless() {
 		return fmt.Sprintf("any queue that is newer than the backup's metadata (%s): %s", m.Name.Name, m.Reason)
 	}

@@ -54,7 +54,7 @@ func Create(ctx context.Context, dir *archive.Dir, o Options) (_ *backup.Created
 	}()
 	out := &backup.Created{}
 	for i, path := range o.DataDirs {
-		n, err := openDataDir(path, filepath.Join(scratch, strconv.Itoa(i)))
+		n, err := openDataDir(path, filepath.Join(scratch, strconv.Itoa(i)), len(o.DataDirs) == 1)
 		if err != nil {
 			return nil, fmt.Errorf("data directory %s: %w", path, err)
 		}

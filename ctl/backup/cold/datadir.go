@@ -2,6 +2,7 @@ package cold
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -46,9 +47,12 @@ func IsDataDir(path string) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
-func openDataDir(path, scratch string) (d *dataDir, err error) {
+// openDataDir can do without the identity of the only directory, since no other has to be compared with it.
+func openDataDir(path, scratch string, only bool) (d *dataDir, err error) {
 	d = &dataDir{path: path, queues: map[backingqueue.ID]bool{}}
-	if d.identity, err = datadir.ReadIdentity(path); err != nil {
+	d.identity, err = datadir.ReadIdentity(path)
+	garbled := errors.As(err, new(*json.SyntaxError)) || errors.As(err, new(*json.UnmarshalTypeError))
+	if err != nil && !(garbled && only) {
 		return nil, err
 	}
 	if running(path) {

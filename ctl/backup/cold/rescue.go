@@ -39,6 +39,9 @@ func (d *dataDir) rescueMetadata() string {
 	for _, n := range d.metadata.Nodes() {
 		d.members = append(d.members, raftstore.Member{Peer: raftstore.Peer{Name: n.Name}, Voter: true})
 	}
+	if nodes := d.metadata.Nodes(); d.identity.Node == "" && len(nodes) == 1 {
+		d.identity.Node, d.identity.Incarnation, d.identity.Closed = nodes[0].Name, nodes[0].Incarnation, nodes[0].Status == state.NodeStopped
+	}
 	if d.rescued.lost == 0 {
 		return fmt.Sprintf("the metadata in %s are damaged, but their checksums and copies have given all of them back", d.path)
 	}
@@ -125,8 +128,7 @@ func rescueOrphans(ctx context.Context, w *archive.Writer, proof *evidence, out 
 		}
 	}
 	out.Missing = append(out.Missing, archive.Missing{
-		Name:   archive.Name{Name: "damaged metadata"},
-		Reason: "definitions may be missing; the messages of all queues on these disks are saved, unless another line says otherwise",
+		Reason: "any queue on other disks than these that the damaged metadata have forgotten; definitions may be missing, too",
 	})
 	out.Catalog, err = catalog.Pack(objects)
 	return err

@@ -28,7 +28,7 @@ func TestBackupFromDataOutlivesDamagedMetadata(t *testing.T) {
 		vhost             string
 	}{
 		"bit":         {"orders", "orderr", 0, 0, "/"},
-		"policy":      {"earlier", "EARLIER", 69, 65, "/"},
+		"policy":      {"max-length", "MAX-LENGTH", 69, 65, "/"},
 		"node":        {c.Name(1), strings.ToUpper(c.Name(1)), 69, 65, "rescued"},
 		"declaration": {"orders", "ORDERS", 69, 65, "rescued"},
 		"everything":  {"e", "", 69, 65, "rescued"},

@@ -15,6 +15,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/messagefile"
 	"warren/dataplane/selection"
+	"warren/metadata/state"
 )
 
 // TestSortingHistories plays an operator who moves and deletes messages by selection, beside a consumer.
@@ -272,7 +273,8 @@ func TestStagedRouteMoveTakesTheNextDeliveries(t *testing.T) {
 
 // The target has to remember each message that the absent copy could send again.
 func TestStagedMoveOutOfAQueueThatLacksCopiesIsBounded(t *testing.T) {
-	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+	keepingReserve := slices.DeleteFunc(state.SupportedFeatures(), func(f string) bool { return f == state.FeatureRelease6 })
+	stageWith(t, 3, keepingReserve, func(t *testing.T, c *Cluster) {
 		const messages, toAlone = 24_000, `{"select":{},"to":"alone"}`
 		n := c.Nodes[0]
 		must(t, setPolicy(n, `{"ha-mode":"all","ha-sync-mode":"automatic","ha-min-in-sync":3}`))

@@ -42,7 +42,7 @@ func (p *Process) attach(n *node, m *protocol.Attach) {
 		return
 	}
 	for i := range m.Consumers {
-		p.consume(n, &m.Consumers[i], m.Consumers[i].Call)
+		p.attachConsumer(n, &m.Consumers[i])
 	}
 	for i := range m.Outstanding {
 		p.attachOutstanding(n, &m.Outstanding[i])
@@ -50,6 +50,15 @@ func (p *Process) attach(n *node, m *protocol.Attach) {
 	if m.Last {
 		p.nodeAttached(n)
 	}
+}
+
+// attachConsumer takes over a consumer that was admitted before. One that still waits for its answer comes after all of those.
+func (p *Process) attachConsumer(n *node, c *protocol.Consumer) {
+	if c.Call != 0 && n.consumers[c.ID] == nil {
+		p.call(n, &protocol.Call{ID: c.Call, Op: protocol.OpConsume, Consumer: *c})
+		return
+	}
+	p.consume(n, c, c.Call)
 }
 
 func (p *Process) attachOrigin(n *node, a protocol.AttachOrigin) {

@@ -16,12 +16,13 @@ type pendingCall struct {
 }
 
 // call takes a call. It is served by a Flush, after what was published before it was offered to the consumers and has met the queue's
-// limits: what one channel does must look as if it was done in that order. While the nodes attach nobody knows what is ready, and only
-// consumers come and go at once. The consumers of a channel that is closed (no reply is wanted) go at once, too: nobody takes what they
-// would be given.
+// limits: what one channel does must look as if it was done in that order. While the nodes attach nobody knows what is ready, nor who
+// consumes: a newcomer could take the place of an exclusive consumer. So only the known consumers change and go at once. Those of a
+// channel that is closed (no reply is wanted) go at once, too: nobody takes what they would be given.
 func (p *Process) call(n *node, m *protocol.Call) {
-	gathering := p.state == gathering && (m.Op == protocol.OpConsume || m.Op == protocol.OpCancel && !p.opt.AutoDelete)
-	if c := n.consumers[m.Consumer.ID]; m.Op == protocol.OpConsume && m.ID == 0 && m.Consumer.Credited {
+	c := n.consumers[m.Consumer.ID]
+	gathering := p.state == gathering && c != nil && (m.Op == protocol.OpConsume || m.Op == protocol.OpCancel && !p.opt.AutoDelete)
+	if m.Op == protocol.OpConsume && m.ID == 0 && m.Consumer.Credited {
 		if c != nil { // a new quota holds at once, also for what is given back behind it
 			p.consume(n, &m.Consumer, 0)
 		}

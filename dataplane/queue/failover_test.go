@@ -414,3 +414,39 @@ func TestOriginStaysWhileGathering(t *testing.T) {
 		t.Errorf("closed %d", r.b.closed)
 	}
 }
+
+// Whoever asks while the master changes comes after the consumers that the old master had admitted.
+func TestNewcomerDisplacesNoConsumer(t *testing.T) {
+	for _, exclusive := range [][2]bool{{true, true}, {true, false}, {false, true}} {
+		for _, beforePromotion := range []bool{false, true} {
+			r := newRig(t, queue.Options{})
+			r.consume("c", 1, origin.Consume{Tag: "worker ", Exclusive: exclusive[0]})
+			standby := origin.Consume{Tag: "standby ", Exclusive: exclusive[1]}
+			if beforePromotion {
+				r.cut["b"] = true
+				r.consume("b", 1, standby)
+			}
+			r.cut["b"], r.cut["c"] = false, true
+			r.failover("b", len(r.b.log), true)
+			if !beforePromotion {
+				r.consume("b", 1, standby)
+			}
+			r.cut["c"] = false
+			r.proc.LinkUp(nid("c"))
+			r.want("b1 failed: queue in exclusive use")
+			r.pub("b", 2, "m1")
+			r.want("c1 worker m1")
+		}
+	}
+}
+
+func TestNewcomerFollowsAnExclusiveConsumerWhoseNodeDies(t *testing.T) {
+	r := newRig(t, queue.Options{})
+	r.consume("c", 1, origin.Consume{Tag: "worker ", Exclusive: true})
+	r.cut["c"] = true
+	r.failover("b", len(r.b.log), false)
+	r.consume("b", 1, origin.Consume{Tag: "standby ", Exclusive: true})
+	r.die("c")
+	r.pub("b", 2, "m1")
+	r.want("b1 standby m1")
+}

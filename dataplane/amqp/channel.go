@@ -67,6 +67,9 @@ func (ch *channel) run(ctx context.Context) {
 	if err == nil {
 		closed, err = ch.loop(ctx)
 	}
+	if ch.tx != nil {
+		ch.tx.publishes.Drop()
+	}
 	backend.Flush()
 	ch.ended.Store(true)
 	backend.Close()

@@ -18,7 +18,7 @@ func (s *shown) transaction(t *tx) {
 	for _, one := range t.settled {
 		acks += len(one.entries)
 	}
-	s.publishes.Store(int64(len(t.publishes)))
+	s.publishes.Store(int64(t.publishes.Len()))
 	s.acks.Store(int64(acks))
 }
 

@@ -11,7 +11,7 @@ import (
 // deliveries. The commit is atomic for each publish, not over several queues, and is answered when all publishes are as safe
 // as confirmed ones.
 type tx struct {
-	publishes []door.Accepted
+	publishes door.Postponed
 	size      door.Uncommitted
 	settled   []txSettled
 }
@@ -42,7 +42,7 @@ func (ch *channel) txSelect() error {
 		return door.Errorf(door.PreconditionFailed, "cannot switch from confirm to tx mode")
 	}
 	if ch.tx == nil {
-		ch.tx = &tx{}
+		ch.txBegin()
 		ch.shown.transactional.Store(true)
 		ch.out.mu.Lock()
 		ch.out.tx.active = true
@@ -50,6 +50,11 @@ func (ch *channel) txSelect() error {
 	}
 	ch.out.reply(&codec.TxSelectOk{}, false)
 	return nil
+}
+
+func (ch *channel) txBegin() {
+	ch.tx = &tx{publishes: ch.backend.Postpone()}
+	ch.shown.transaction(ch.tx)
 }
 
 // txPublish keeps a publish for the commit.
@@ -60,9 +65,8 @@ func (ch *channel) txPublish(accepted door.Accepted) error {
 	if err := ch.tx.size.Add(accepted.Size()); err != nil {
 		return err
 	}
-	ch.tx.publishes = append(ch.tx.publishes, accepted)
 	ch.shown.publishes.Add(1)
-	return nil
+	return ch.tx.publishes.Add(accepted)
 }
 
 func (ch *channel) txCommit(ctx context.Context) error {
@@ -70,12 +74,10 @@ func (ch *channel) txCommit(ctx context.Context) error {
 	if t == nil {
 		return door.Errorf(door.PreconditionFailed, "channel is not transactional")
 	}
-	ch.tx = &tx{}
-	ch.shown.transaction(ch.tx)
-	for i := range t.publishes {
-		if err := ch.publishNow(ctx, &t.publishes[i]); err != nil {
-			return err
-		}
+	ch.txBegin()
+	err := t.publishes.Commit(func(a door.Accepted, _ []string) error { return ch.publishNow(ctx, &a) })
+	if err != nil {
+		return err
 	}
 	for _, s := range t.settled {
 		ch.settleNow(s.outcome, s.entries)
@@ -110,8 +112,8 @@ func (ch *channel) txRollback() error {
 	if t == nil {
 		return door.Errorf(door.PreconditionFailed, "channel is not transactional")
 	}
-	ch.tx = &tx{}
-	ch.shown.transaction(ch.tx)
+	ch.txBegin()
+	t.publishes.Drop()
 	var back []door.Unsettled
 	for _, s := range t.settled {
 		back = append(back, s.entries...)

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"warren/dataplane/memory"
@@ -64,6 +65,8 @@ type Account struct {
 	intake *Intake
 	ctx    context.Context
 	from   Publisher
+
+	shelved atomic.Int64 // bytes that its shelves have in memory
 
 	mu         sync.Mutex
 	bodies     map[*Body]struct{}

@@ -3,7 +3,7 @@ package memory
 // Pools are the pools of one node. They are separate because a message passes several, so that holders of a single one
 // could wait for each other. The zero value has no limits.
 type Pools struct {
-	// Incoming has the bodies that clients have not sent completely.
+	// Incoming has the bodies that clients have not sent completely, and the messages of open transactions.
 	Incoming *Pool
 	// FanOut has the unconfirmed copies of messages that go to many queues.
 	FanOut *Pool

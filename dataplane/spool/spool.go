@@ -110,9 +110,12 @@ func (e Extent) span() (first, end int64) {
 	return e.at / PieceSize, (e.at+e.size-1)/PieceSize + 1
 }
 
+// HasRoom reports whether so many more bytes may be written.
+func (s *Spool) HasRoom(bytes int64) bool { return s.disk != nil && s.disk.HasRoom(bytes) }
+
 // Put writes b. The caller frees the extent.
 func (s *Spool) Put(b []byte) (Extent, error) {
-	if s.disk == nil || !s.disk.HasRoom(int64(len(b))) {
+	if !s.HasRoom(int64(len(b))) {
 		return Extent{}, errNoRoom
 	}
 	e, ok := s.reserve(int64(len(b)), nil)

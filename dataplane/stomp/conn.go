@@ -228,8 +228,7 @@ func (c *conn) handle(f *frame) error {
 	case "BEGIN":
 		return c.receipted(f, c.begin(f))
 	case "ABORT":
-		_, err := c.endTransaction(f)
-		return c.receipted(f, err)
+		return c.receipted(f, c.abort(f))
 	case "COMMIT":
 		return c.commit(f)
 	case "DISCONNECT":

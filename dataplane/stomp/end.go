@@ -93,6 +93,9 @@ func (c *conn) release() {
 	if c.released {
 		return
 	}
+	for _, tx := range c.transactions {
+		tx.messages.Drop()
+	}
 	c.released, c.transactions = true, nil
 	if c.channel != nil {
 		c.channel.Flush()

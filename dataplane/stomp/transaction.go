@@ -10,7 +10,7 @@ import (
 // transaction keeps messages and acknowledgements until its COMMIT. As in RabbitMQ, the commit is atomic for each
 // message, not for all together.
 type transaction struct {
-	messages    []sending
+	messages    door.Postponed // their notes are the destination, and the receipt if one is wanted
 	settlements []settlement
 	size        door.Uncommitted
 	refused     int // frames that got an ERROR
@@ -43,14 +43,14 @@ func (c *conn) begin(f *frame) error {
 		return err
 	}
 	if c.transactions[name] != nil { // as in RabbitMQ, it begins anew
-		if _, err := c.endTransaction(f); err != nil {
+		if err := c.abort(f); err != nil {
 			return err
 		}
 	}
 	if c.transactions == nil {
 		c.transactions = map[string]*transaction{}
 	}
-	tx := &transaction{}
+	tx := &transaction{messages: c.channel.Postpone()}
 	c.transactions[strings.Clone(name)] = tx
 	return c.count(tx, len(name))
 }
@@ -66,9 +66,15 @@ func (c *conn) postponeSend(tx *transaction, m sending) error {
 	if err := c.channel.Check(&m.Accepted); err != nil {
 		return err
 	}
-	tx.messages = append(tx.messages, m)
+	if err := c.count(tx, m.Size()+len(m.destination)); err != nil {
+		return err
+	}
+	notes := []string{m.destination}
+	if m.receipt.wanted {
+		notes = append(notes, m.receipt.id)
+	}
 	c.out.show(func(shown *info.Channel) { shown.Uncommitted++ })
-	return c.count(tx, m.Size()+len(m.destination))
+	return tx.messages.Add(m.Accepted, notes...)
 }
 
 func (c *conn) postponeSettlement(tx *transaction, s settlement) error {
@@ -100,10 +106,18 @@ func (c *conn) endTransaction(f *frame) (*transaction, error) {
 	c.uncommitted.Entries -= tx.size.Entries
 	c.uncommitted.Bytes -= tx.size.Bytes
 	c.out.show(func(shown *info.Channel) {
-		shown.Uncommitted -= uint64(len(tx.messages))
+		shown.Uncommitted -= uint64(tx.messages.Len())
 		shown.AcksOpen -= uint64(len(tx.settlements))
 	})
 	return tx, nil
+}
+
+func (c *conn) abort(f *frame) error {
+	tx, err := c.endTransaction(f)
+	if err == nil {
+		tx.messages.Drop()
+	}
+	return err
 }
 
 // commit settles only when the transaction's messages are confirmed. A worker that sends its result and acknowledges its
@@ -113,6 +127,7 @@ func (c *conn) commit(f *frame) error {
 	if err != nil {
 		return err
 	}
+	defer tx.messages.Drop()
 	if tx.refused > 0 {
 		return complain("Transaction failed", "%d of its frames got an ERROR. None of the others was carried out.\n", tx.refused)
 	}
@@ -120,21 +135,25 @@ func (c *conn) commit(f *frame) error {
 		return err
 	}
 	var result outcome
-	for i := range tx.messages {
-		tx.messages[i].commit = &result
+	err = tx.messages.Commit(func(a door.Accepted, notes []string) error {
+		m := sending{a, unconfirmed{destination: notes[0], commit: &result}}
+		if len(notes) > 1 {
+			m.receipt = receipt{notes[1], true}
+		}
 		if err := c.client.AwaitAdmission(); err != nil {
 			return err
 		}
-		if err := c.publish(&tx.messages[i]); err != nil {
-			return err
-		}
+		return c.publish(&m)
+	})
+	if err != nil {
+		return err
 	}
 	if err := c.await(func(*outbox) bool { return result.open == 0 }, nil); err != nil {
 		return err
 	}
 	if result.refused > 0 {
 		return complain("Transaction failed", "%d of its %d messages were refused. Its ACK and NACK frames were not carried out.\n",
-			result.refused, len(tx.messages))
+			result.refused, tx.messages.Len())
 	}
 	for _, s := range tx.settlements {
 		if err := c.settle(s); err != nil {

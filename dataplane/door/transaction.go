@@ -1,0 +1,158 @@
+package door
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+
+	"github.com/vmihailenco/msgpack/v5"
+
+	"warren/dataplane/incoming"
+)
+
+const (
+	// postponedCost is the memory that a message of a transaction takes besides its texts, in bytes.
+	postponedCost = 256
+	// recordBytes is after how many bytes of messages a record of the spool ends.
+	recordBytes = 64 << 10
+)
+
+// Postponed has the messages of an open transaction. Those for which the node has no memory wait on disk, or they would
+// raise the alarm that keeps their commit from being read. One goroutine at a time uses it, and ends it with Commit or Drop.
+type Postponed struct {
+	channel *Channel
+	shelf   incoming.Shelf
+	newest  []postponed // they follow those in the spool
+	count   int
+}
+
+// postponed is an Accepted that can be encoded. The spool does not outlast the process, so it needs no version.
+type postponed struct {
+	Publish Publish
+	TTL     int64
+	Foreign bool
+	Notes   []string
+}
+
+func (p *postponed) cost() int64 {
+	m := &p.Publish.Message
+	cost := postponedCost + len(m.Exchange) + len(m.RoutingKey) + len(m.Properties) + len(m.Body)
+	for _, note := range p.Notes {
+		cost += len(note)
+	}
+	return int64(cost)
+}
+
+// Postpone begins a transaction.
+func (ch *Channel) Postpone() Postponed {
+	return Postponed{channel: ch, shelf: ch.client.Bodies.Shelf()}
+}
+
+// Len is how many messages were added.
+func (p *Postponed) Len() int { return p.count }
+
+// Add keeps a message, with notes that the protocol gets back at the commit. After an error the transaction has to end.
+func (p *Postponed) Add(a Accepted, notes ...string) error {
+	m := postponed{a.publish, a.ttl, a.foreign, notes}
+	p.newest = append(p.newest, m)
+	p.count++
+	p.shelf.Count(m.cost())
+	if p.shelf.Crowded() && !p.spool() && p.shelf.Overdrawn() {
+		return Errorf(PreconditionFailed, "the node has neither memory nor disk space for the open transactions; "+
+			"commit more often, or free disk space")
+	}
+	return nil
+}
+
+// spool moves messages to the disk, and reports whether that has taken all.
+func (p *Postponed) spool() bool {
+	for len(p.newest) > 0 {
+		n, cost := 0, int64(0)
+		for ; n < len(p.newest) && cost < recordBytes; n++ {
+			cost += p.newest[n].cost()
+		}
+		if !p.shelf.HasDisk(cost) || !p.putRecord(p.newest[:n]) {
+			return false
+		}
+		clear(p.newest[:n])
+		p.newest = p.newest[n:]
+		p.shelf.Count(-cost)
+	}
+	p.newest = nil
+	return true
+}
+
+// putRecord writes the last body as a part of its own. Only that one can be large, and so it is not copied.
+func (p *Postponed) putRecord(run []postponed) bool {
+	last := &run[len(run)-1].Publish.Message
+	body := last.Body
+	var rest bytes.Buffer
+	encoder := msgpack.NewEncoder(&rest)
+	encoder.UseArrayEncodedStructs(true)
+	last.Body = nil
+	err := encoder.Encode(run)
+	last.Body = body
+	return err == nil && p.shelf.Put(rest.Bytes(), body)
+}
+
+// takeRecord waits during an alarm.
+func (p *Postponed) takeRecord() (run []postponed, err error) {
+	p.channel.Flush()
+	parts, err := p.shelf.Take(p.admit)
+	for errors.Is(err, incoming.ErrAlarm) {
+		p.channel.client.AwaitAlarm()
+		parts, err = p.shelf.Take(p.admit)
+	}
+	if err == nil {
+		err = msgpack.Unmarshal(parts[0], &run)
+	}
+	if err != nil {
+		p.channel.client.Log.Warn("commit was not completed", "error", err)
+		return nil, fmt.Errorf("commit a transaction: %w", err)
+	}
+	run[len(run)-1].Publish.Message.Body = parts[1]
+	return run, nil
+}
+
+// admit lets a commit whose connection has ended go on despite an alarm, so that it is not left half done, unless the
+// node could run out of memory.
+func (p *Postponed) admit(bytes int64) error {
+	c := p.channel.client
+	switch afford := c.door.cfg.Memory.Afford; {
+	case !c.Alarmed():
+	case c.Context.Err() == nil:
+		return incoming.ErrAlarm
+	case afford != nil:
+		return afford(bytes)
+	}
+	return nil
+}
+
+// Commit hands the messages to publish in their order, up to the first error, and ends the transaction.
+func (p *Postponed) Commit(publish func(a Accepted, notes []string) error) error {
+	defer p.Drop()
+	publishAll := func(run []postponed) error {
+		for _, m := range run {
+			if err := publish(Accepted{m.Publish, m.TTL, m.Foreign}, m.Notes); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	for p.shelf.Spooled() {
+		run, err := p.takeRecord()
+		if err == nil {
+			err = publishAll(run)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return publishAll(p.newest)
+}
+
+// Drop gives up the messages that are left.
+func (p *Postponed) Drop() {
+	p.shelf.Free()
+	p.newest = nil
+}

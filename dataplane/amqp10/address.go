@@ -90,6 +90,6 @@ func parseFirstFormat(text string) (a address, ok bool) {
 
 // nameDynamic tells the client the queue that it has asked for.
 func nameDynamic(t *wire.Terminus, queue string) {
-	t.Address, t.Durable, t.ExpiryPolicy = convert.QueueAddress(queue), 0, "link-detach"
+	t.Address, t.Durable, t.ExpiryPolicy = convert.QueueAddress(queue), 0, expiresWithLink
 	t.NodeProperties = wire.Map{{Key: wire.Symbol("lifetime-policy"), Value: wire.KindDeleteOnClose.With()}}
 }

@@ -24,6 +24,7 @@ type consumer struct {
 	settled bool   // the client wants no say in the outcome
 	takes   bool   // its messages leave a queue, and can go back there
 	counts  bool   // its queue counts deliveries, and keeps annotations
+	durable bool   // its queue is that of a durable subscription
 
 	pending deque.Deque[delivery]
 	parked  int  // the first so many of pending are with the pager

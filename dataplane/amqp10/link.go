@@ -141,8 +141,8 @@ func checkAttach(a *wire.Attach) error {
 		return errSettleSecond
 	case len(a.Name) > maxLinkName:
 		return wire.Errorf(wire.InvalidField, "the name of a link has at most %d bytes", maxLinkName)
-	case a.Receiver && a.Source == nil || !a.Receiver && a.Target == nil:
-		return wire.Errorf(wire.InvalidField, "a receiver needs a source, and a sender a target")
+	case !a.Receiver && a.Target == nil:
+		return wire.Errorf(wire.InvalidField, "a sender needs a target")
 	}
 	return nil
 }

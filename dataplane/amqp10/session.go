@@ -175,7 +175,7 @@ func (s *session) handle(f *frame) {
 		s.attach(p)
 	case *wire.Detach:
 		if l := s.link(p.Handle); l != nil {
-			s.detach(l, &wire.Detach{Handle: p.Handle, Closed: p.Closed})
+			s.answerDetach(l, p)
 		}
 		s.detached.remove(p.Handle)
 	case *wire.End, *wire.Close:

@@ -25,10 +25,18 @@ var streamFilters = map[string]string{
 	"rabbitmq:stream-match-unfiltered": "x-stream-match-unfiltered",
 }
 
+var errFilters = unsupported("Filters on queues are", "read a stream instead")
+
 var outcomes = wire.ArrayOf[wire.Symbol](
 	"amqp:accepted:list", "amqp:rejected:list", "amqp:released:list", "amqp:modified:list")
 
-func (l *consumer) attach(a, answer *wire.Attach) error {
+func (l *consumer) attach(a, answer *wire.Attach) (err error) {
+	if a.Source == nil {
+		if a.Source, err = l.recallSource(); err != nil {
+			return err
+		}
+		answer.Source = a.Source
+	}
 	s, d, source := l.session, &l.session.delivering, a.Source
 	l.convert, l.maxSize = s.conn.cfg.Convert, a.MaxMessageSize
 	l.management = source.Address == managementAddress && !source.Dynamic
@@ -46,7 +54,6 @@ func (l *consumer) attach(a, answer *wire.Attach) error {
 	}
 	d.attached++
 	request := door.Consume{Tag: fmt.Sprintf("link-%d", d.attached), Credited: true}
-	var err error
 	if request.Arguments, err = consumerArguments(a); err != nil {
 		return err
 	}
@@ -90,26 +97,20 @@ func (l *consumer) findQueue(source *wire.Terminus, request *door.Consume) error
 		q, err = l.provideQueue(from, source.Durable > 0)
 	case !from.first || from.exchange == "":
 		err = wire.Errorf(wire.InvalidField, "bad address %.200q: a source is /queues/NAME", source.Address)
+	case len(source.Filter) > 0:
+		return errFilters
 	default:
-		if source.Durable > 0 {
-			l.session.client.Log.Warn("durable subscription ends with its link", "link", l.shortName(),
-				"reason", "its address names an exchange; bind a durable queue, and subscribe to /queues/NAME")
-		}
-		source.Durable = 0 // no later link could find the queue
-		if err = l.declareTemporary(); err == nil {
-			binding := door.Binding{Destination: l.queue, Source: from.exchange, RoutingKey: from.key}
-			err = l.session.channel.QueueBind(l.session.ctx, binding)
-		}
+		q, err = l.subscribe(source, from)
 	}
 	l.takes, l.counts = q.Type != "stream", q.Type == "quorum"
 	switch {
 	case err != nil:
 	case !l.takes:
 		request.Prefetch = math.MaxUint16
-	case source.DistributionMode == "copy" && !l.temporary && !source.Has(topic) && !source.Has(temporaryTopic):
+	case source.DistributionMode == "copy" && !l.temporary && !l.durable && !source.Has(topic) && !source.Has(temporaryTopic):
 		return unsupported("Browsing a queue is", "read a stream instead")
 	case len(source.Filter) > 0:
-		return unsupported("Filters on queues are", "read a stream instead")
+		return errFilters
 	}
 	return err
 }

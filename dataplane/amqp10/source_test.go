@@ -40,3 +40,48 @@ func TestTemporaryTopicHasOneSubscriber(t *testing.T) {
 		b.gets(c, "a")
 	})
 }
+
+func TestDurableSubscription(t *testing.T) {
+	withBroker(t, func(t *testing.T, b rig) {
+		subscribe := func(name, address string) *bt.Frames {
+			a := copying(from(address))
+			a.Name, a.Source.ExpiryPolicy = name, "never"
+			c := b.session(a, bt.Credit(0, 10))
+			if granted := bt.Hear[*wire.Attach](c).Source; granted.ExpiryPolicy != "never" {
+				t.Fatalf("the subscription was granted as %+v", granted)
+			}
+			return c
+		}
+		leave := func(c *bt.Frames, closed bool) {
+			c.Say(&wire.Detach{Closed: closed})
+			if err := bt.Hear[*wire.Detach](c).Error; err != nil {
+				t.Fatal(err)
+			}
+		}
+		leave(subscribe("one", "/topic/k"), false)
+		leave(subscribe("two", "/topic/k"), false)
+		b.Publish("amq.topic", "k", "ab")
+		resumed := subscribe("one", "/topic/k")
+		b.gets(resumed, "ab")
+		leave(resumed, false)
+
+		replaced := subscribe("two", "/exchange/amq.topic/other")
+		b.Publish("amq.topic", "k", "c")
+		b.Publish("amq.topic", "other", "d")
+		b.gets(replaced, "d")
+
+		lookUp := &wire.Attach{Name: "one", Receiver: true}
+		leave(b.session(lookUp), true)
+		bt.Says(t, bt.Hear[*wire.Detach](b.session(lookUp)).Error, "not-found")
+	})
+}
+
+func TestSubscriberHearsThatItsQueueEndsWithTheLink(t *testing.T) {
+	withBroker(t, func(t *testing.T, b rig) {
+		a := from("/topic/k")
+		a.Source.ExpiryPolicy = "never"
+		if granted := bt.Hear[*wire.Attach](b.session(a)).Source; granted.ExpiryPolicy != "link-detach" {
+			t.Errorf("the subscription was granted as %+v", granted)
+		}
+	})
+}

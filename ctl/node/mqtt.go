@@ -91,7 +91,7 @@ func (a mqttAdmin) storedSession(_ context.Context, client admin.Named) (out adm
 				continue
 			}
 			arguments, _ := declare.Arguments(b.Arguments) // what cannot be read has no effect
-			if mqtt.MarksPair(b.RoutingKey, arguments) {
+			if mqtt.IsNote(b.RoutingKey, arguments) {
 				continue
 			}
 			filter, qos := topics.SubscriptionOf(b.RoutingKey, arguments, queueQoS)

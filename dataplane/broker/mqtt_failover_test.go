@@ -328,3 +328,32 @@ func TestMQTTChangesMeetTheRowsThatComeBack(t *testing.T) {
 		n[0].device(hello{}).on("r/#", 1).gets("stays")
 	})
 }
+
+func TestMQTTRetainedMessagesComeUntilTheyAreAcknowledged(t *testing.T) {
+	for qos := byte(1); qos <= 2; qos++ {
+		eachEnd(t, "", func(t *testing.T, n []*member, goes func()) {
+			n[2].device(hello{}).put(retained("had", "0", qos), retained("a/1", "1", qos), retained("a/2", "2", qos), retained("not", "3", qos))
+			narrow := lasting("d")
+			narrow.more = packet.Properties{{ID: packet.ReceiveMaximum, Number: 1}}
+			d := n[0].device(narrow)
+			d.on("had", qos).gets("0")
+			check(t, d.trySubscribe(packet.Filter{Text: "not", QoS: qos, RetainHandling: 2}))
+			d.on("a/+", qos).peek("1")
+			goes()
+			d = n[1].comeBack(lasting("d")).isPresent(true)
+			if qos == 2 { // the old exchange is ended, so that the client frees its identifier
+				release, err := d.Answer(testContext(t), packet.PubRel)
+				check(t, err)
+				check(t, d.Send(&packet.Packet{Type: packet.PubComp, ID: release.ID}))
+			}
+			if again := d.gets("1", "2"); !again[0].Retain || again[0].QoS != qos {
+				t.Errorf("it comes again as %+v", again[0])
+			}
+			d.Close()
+			d = n[2].comeBack(lasting("d")).isPresent(true)
+			d.gets()
+			d.on("had", 1).peek("0")
+			n[1].comeBack(lasting("d")).isPresent(true).gets("0")
+		})
+	}
+}

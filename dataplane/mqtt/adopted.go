@@ -20,5 +20,7 @@ func OptionArguments(noLocal, retainAsPublished bool, id uint32) door.Table {
 // IsOwnArgument reports whether an argument of a binding is one that only Warren's sessions understand.
 func IsOwnArgument(name string) bool { return strings.HasPrefix(name, "x-mqtt-") }
 
-// MarksGroup reports whether a binding with this argument is no subscription, but notes a shared one, or the session's other queue.
-func MarksGroup(name string) bool { return name == argumentShared || name == argumentPaired }
+// MarksGroup reports whether a binding with this argument is no subscription, but a note, such as that of a shared one.
+func MarksGroup(name string) bool {
+	return name == argumentShared || name == argumentPaired || name == argumentRetained
+}

@@ -132,7 +132,11 @@ func (c *conn) carryOut(head packet.Head, body []byte) error {
 	case err != nil:
 		return err
 	}
-	return c.handle(&p)
+	if err := c.handle(&p); err != nil {
+		return err
+	}
+	c.unmarkIfPaid()
+	return nil
 }
 
 // checkHead refuses a packet before its body is read.

@@ -34,6 +34,8 @@ type flights struct {
 	// leftOver are those of earlier connections whose messages may come from the queue again.
 	leftOver []*flight
 	settling int
+	// retained has the subscription's key for each retained message that the client has not acknowledged.
+	retained map[*flight]string
 }
 
 // settlement is what the channel is to be told of a delivery. then, if not nil, is called when that is safe.
@@ -64,6 +66,13 @@ func (all *flights) add(f *flight) {
 		all.byID = map[uint16]*flight{}
 	}
 	all.byID[f.ID] = f
+}
+
+func (all *flights) noteRetained(f *flight, key string) {
+	if all.retained == nil {
+		all.retained = map[*flight]string{}
+	}
+	all.retained[f] = key
 }
 
 // releaseAgain repeats the PUBRELs of earlier connections.
@@ -172,6 +181,7 @@ func (o *outbox) answered(p *packet.Packet) (s settlement) {
 
 // settleFlight lets go of an exchange's message, if the connection holds it.
 func (o *outbox) settleFlight(f *flight, outcome door.Outcome) settlement {
+	delete(o.flights.retained, f)
 	s := o.settlementOf(f.delivery, outcome)
 	f.delivery = 0
 	switch {

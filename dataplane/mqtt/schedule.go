@@ -143,6 +143,7 @@ func (o *outbox) prepareRetained() {
 	}
 	if out.qos > 0 {
 		out.flight = o.newFlight(out.qos, "")
+		o.flights.noteRetained(out.flight, s.key)
 		o.launch(out.flight, 0)
 	}
 	o.ready.Push(out)

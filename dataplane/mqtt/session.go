@@ -24,6 +24,8 @@ type session struct {
 	remembered bool       // rememberSession has run
 	subscribes bool       // the client has sent a SUBSCRIBE
 	incomplete [2]bool    // by QoS: the CONNACK has told of that queue's lost subscription
+	// owed are the marks of retained messages that the client has not acknowledged.
+	owed []door.Binding
 }
 
 // life is the session's expiry as the device takes it.
@@ -132,6 +134,7 @@ func (c *conn) takeSession(clean bool) (present bool, err error) {
 			err = c.resumeQueue(byte(qos), q.Bindings)
 		}
 	}
+	c.resumeOwed()
 	return present, err
 }
 
@@ -161,7 +164,7 @@ func (c *conn) isWhole(kept [2]*door.SessionQueue) bool {
 			return false
 		}
 		for _, b := range q.Bindings {
-			if MarksPair(b.RoutingKey, b.Arguments) && kept[1-qos] == nil {
+			if marksPair(b.RoutingKey, b.Arguments) && kept[1-qos] == nil {
 				return false
 			}
 			if shared, marks := b.Arguments[argumentShared].(string); marks && b.RoutingKey == sharedMark {
@@ -238,7 +241,11 @@ func (c *conn) resumeQueue(qos byte, bindings []door.Binding) error {
 		if b.Source != c.cfg.Exchange {
 			continue
 		}
-		if MarksPair(b.RoutingKey, b.Arguments) {
+		if owedKeys(b) != nil {
+			c.session.owed = append(c.session.owed, b)
+			continue
+		}
+		if marksPair(b.RoutingKey, b.Arguments) {
 			if err := c.unpairIfAlone(qos); err != nil {
 				return err
 			}
@@ -350,6 +357,9 @@ func (c *conn) endSession() {
 		c.channel.Close()
 		c.calls.Unlock()
 		c.discardEnded()
+	}
+	if c.open && c.session.expiry > 0 {
+		c.updateOwed()
 	}
 	c.client.Close()
 	if c.device != nil {

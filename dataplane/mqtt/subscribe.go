@@ -16,6 +16,7 @@ func (c *conn) subscribe(p *packet.Packet) (failure error) {
 	c.session.subscribes = true
 	answer := packet.Packet{Type: packet.SubAck, ID: p.ID}
 	var retained []*subscription
+	someNew := false
 	for _, f := range p.Filters {
 		var s *subscription
 		var isNew bool
@@ -33,7 +34,7 @@ func (c *conn) subscribe(p *packet.Packet) (failure error) {
 		}
 		answer.Reasons = append(answer.Reasons, packet.Reason(s.qos))
 		if s.shared == "" && s.key != "" && (f.RetainHandling == packet.RetainedAlways || f.RetainHandling == packet.RetainedIfNew && isNew) {
-			retained = append(retained, s)
+			retained, someNew = append(retained, s), someNew || isNew
 		}
 	}
 	if failure != nil {
@@ -43,7 +44,17 @@ func (c *conn) subscribe(p *packet.Packet) (failure error) {
 	if err := c.mendSession(); err != nil {
 		return err
 	}
-	c.out.subscribed(&answer, c.firstPages(retained))
+	runs := c.firstPages(retained)
+	// Many clients subscribe again at each connect. Their queues have had these messages, so they cost no write here.
+	if someNew {
+		if err := c.markOwed(c.ctx, owedBy(runs)); err != nil {
+			for _, run := range runs {
+				releaseAll(run.page)
+			}
+			return c.reasonOf(err)
+		}
+	}
+	c.out.subscribed(&answer, runs)
 	return nil
 }
 

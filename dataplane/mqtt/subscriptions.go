@@ -50,6 +50,8 @@ const (
 	sharedMark     = state.MarkKey
 	// argumentPaired is in such a binding of each queue of a session that has two.
 	argumentPaired = state.ArgMarkPaired
+	// argumentRetained is in such a binding while retained messages are owed.
+	argumentRetained = state.ArgMarkRetained
 )
 
 // table returns the arguments for a binding to the queue of a QoS.
@@ -189,8 +191,13 @@ func (all *subscriptions) describe(cfg *Config) []any {
 	return list
 }
 
-// MarksPair reports whether a binding to a session's queue is no subscription, but notes that the session has two queues.
-func MarksPair(key string, arguments door.Table) bool {
+// IsNote reports whether a binding to a session's queue stands for no subscription.
+func IsNote(key string, arguments door.Table) bool {
+	return marksPair(key, arguments) || key == sharedMark && arguments[argumentRetained] != nil
+}
+
+// marksPair reports whether such a binding notes that the session has two queues.
+func marksPair(key string, arguments door.Table) bool {
 	return key == sharedMark && arguments[argumentPaired] != nil
 }
 

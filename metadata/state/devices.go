@@ -21,12 +21,14 @@ const (
 	// SessionTable holds its wills, and how far its exchanges with QoS 2 have come.
 	SessionTable = "amq.mqtt.sessions"
 
-	// MarkKey is the key of a binding to a session's queue that is only a note, if it has one of the two arguments below.
+	// MarkKey is the key of a binding to a session's queue that is only a note, if it has one of the three arguments below.
 	MarkKey = "$share"
 	// ArgMarkShared names a group that the session is in.
 	ArgMarkShared = "x-mqtt-shared"
 	// ArgMarkPaired stands at each queue of a session that has two.
 	ArgMarkPaired = "x-mqtt-paired"
+	// ArgMarkRetained (FeatureRelease6) lists subscriptions whose retained messages the client has not acknowledged.
+	ArgMarkRetained = "x-mqtt-retained"
 
 	// ArgCopies is how many copies a classic queue has unless a policy has an ha-mode for it.
 	ArgCopies = "x-warren-copies"
@@ -49,7 +51,7 @@ func IsSessionQueue(name string) bool { return strings.HasPrefix(name, SessionPr
 // IsMark says whether a binding with these arguments is a note of a session. Nobody was asked for a right to its key, so it routes nothing.
 func (b *Binding) IsMark(arguments map[string]any) bool {
 	return b.RoutingKey == MarkKey && b.Kind == KindQueue && IsSessionQueue(b.Destination) &&
-		(arguments[ArgMarkShared] != nil || arguments[ArgMarkPaired] != nil)
+		(arguments[ArgMarkShared] != nil || arguments[ArgMarkPaired] != nil || arguments[ArgMarkRetained] != nil)
 }
 
 // SessionQueueCount is how many of the cluster's queues are those of sessions.

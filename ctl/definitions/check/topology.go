@@ -56,6 +56,9 @@ func (c *checker) exchange(d admin.Definition) error {
 	if err == nil {
 		err = c.do(cmd, false)
 	}
+	if err == nil {
+		c.noteIneffective(o, declare.IneffectiveOnExchange(x.Type, field.TableOf(x.Arguments)))
+	}
 	if err == nil && state.OwnQueue(x.Name, x.Type) != "" {
 		var hold *state.DeclareQueue
 		if hold, err = declare.HoldingQueue(cmd, c.o.Node, 0); err == nil {
@@ -63,6 +66,12 @@ func (c *checker) exchange(d admin.Definition) error {
 		}
 	}
 	return c.lacking(o, err)
+}
+
+func (c *checker) noteIneffective(o object, notes []declare.Note) {
+	for _, note := range notes {
+		c.change(o.String(), "its argument '"+note.Argument+"' has no effect", note.Reason)
+	}
 }
 
 // stays notes that an object that exists is not changed. err is how the file's differs.
@@ -139,10 +148,8 @@ func (c *checker) queue(d admin.Definition) error {
 		}
 		err = c.do(cmd, false)
 	}
-	for _, note := range declare.Ineffective(declaration.Arguments) {
-		if err == nil {
-			c.change(o.String(), "its argument '"+note.Argument+"' has no effect", note.Reason)
-		}
+	if err == nil {
+		c.noteIneffective(o, declare.Ineffective(declaration.Arguments))
 	}
 	if err == nil && node.Types.Pending && declaration.Arguments[state.ArgQueueType] == state.Quorum.String() && !c.o.Alone {
 		c.change(o.String(), "it is a mirrored queue until the cluster has quorum queues", "enable the feature flag "+state.FeatureQueueTypes)

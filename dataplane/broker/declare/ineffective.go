@@ -7,20 +7,23 @@ import (
 	"strings"
 
 	"warren/dataplane/door"
+	"warren/dataplane/exchange"
 	"warren/dataplane/message/field"
 	"warren/metadata/state"
 )
 
-// Note says why an argument of a queue has no effect.
+// Note says why an argument of a queue or an exchange has no effect.
 type Note struct{ Argument, Reason string }
 
-// Ineffective returns a note for each argument that looks like a request, and that neither RabbitMQ nor Warren acts on. Other unknown
+// Ineffective returns a note for each argument that looks like a request, and that Warren does not act on. Other unknown
 // arguments are the application's own.
 func Ineffective(args door.Table) (notes []Note) {
 	for _, key := range slices.Sorted(maps.Keys(args)) {
-		meant := "x-" + strings.TrimPrefix(strings.ToLower(strings.ReplaceAll(key, "_", "-")), "x-")
+		meant := usualSpelling(key)
 		_, isInteger := field.Integer(args[key])
 		switch {
+		case asksToDeduplicate(key, args[key]):
+			notes = append(notes, Note{key, noDeduplication})
 		case key == "x-consumer-timeout" && !isInteger:
 			notes = append(notes, Note{key, "it must be an integer, in milliseconds"})
 		case key == "x-delivery-limit" && !isInteger:
@@ -38,4 +41,34 @@ func Ineffective(args door.Table) (notes []Note) {
 		}
 	}
 	return notes
+}
+
+// IneffectiveOnExchange is Ineffective for the arguments of an exchange.
+func IneffectiveOnExchange(exchangeType string, args door.Table) (notes []Note) {
+	for _, key := range slices.Sorted(maps.Keys(args)) {
+		switch meant := usualSpelling(key); {
+		case asksToDeduplicate(key, args[key]):
+			notes = append(notes, Note{key, noDeduplication})
+		case meant == "x-alternate-exchange" && args["alternate-exchange"] == nil:
+			notes = append(notes, Note{key, "the argument is spelt alternate-exchange"})
+		case (meant == "x-delayed-exchange" || meant == "x-delayed-type") && args[key] != false && exchangeType != exchange.Delayed:
+			notes = append(notes, Note{key, "only an exchange of the type " + exchange.Delayed + " delays messages"})
+		}
+	}
+	return notes
+}
+
+func usualSpelling(key string) string {
+	return "x-" + strings.TrimPrefix(strings.ToLower(strings.ReplaceAll(key, "_", "-")), "x-")
+}
+
+const noDeduplication = "Warren does not deduplicate messages; let the consumers recognise repeats by an id"
+
+// asksToDeduplicate knows the arguments of RabbitMQ's deduplication plugin and of LavinMQ.
+func asksToDeduplicate(key string, value any) bool {
+	switch key {
+	case "x-cache-size", "x-cache-ttl", "x-cache-persistence", "x-deduplication-header":
+		return true
+	}
+	return usualSpelling(key) == "x-message-deduplication" && value != false
 }

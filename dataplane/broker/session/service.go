@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"math/rand/v2"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -88,6 +89,7 @@ type Service struct {
 	connections atomic.Uint64
 	replies     replies
 	owners      owners
+	noted       sync.Map // see isNews
 }
 
 // New makes a service.
@@ -96,6 +98,12 @@ func New(cfg Config) *Service {
 		cfg.Pager = outgoing.NewPager(outgoing.Config{})
 	}
 	return &Service{cfg: cfg, replies: replies{byName: map[string]*replyConsumer{}}, owners: owners{open: map[uint64]bool{}}}
+}
+
+// isNews is true once for each reason. Clients may declare a queue without a name for each request, which must not flood the log.
+func (s *Service) isNews(note declare.Note) bool {
+	_, known := s.noted.LoadOrStore(note.Reason, true)
+	return !known
 }
 
 // UsersChanged says that users or permissions are not what they were.

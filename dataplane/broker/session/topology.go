@@ -56,9 +56,16 @@ func (c *topology) ExchangeDeclare(ctx context.Context, d door.ExchangeDeclare) 
 		}
 	}
 	if state.OwnQueue(d.Name, d.Type) != "" && !exists {
-		return refusal(c.declareWithQueue(ctx, cmd))
+		err = c.declareWithQueue(ctx, cmd)
+	} else {
+		_, err = c.propose(ctx, cmd)
 	}
-	_, err = c.propose(ctx, cmd)
+	if err == nil && !exists {
+		for _, note := range declare.IneffectiveOnExchange(d.Type, d.Arguments) {
+			c.service.cfg.Log.Warn("exchange argument has no effect", "exchange", d.Name, "vhost", c.vhost,
+				"argument", note.Argument, "reason", note.Reason)
+		}
+	}
 	return refusal(err)
 }
 
@@ -334,10 +341,13 @@ func (c *topology) createQueue(ctx context.Context, d door.QueueDeclare) (create
 	if err != nil {
 		return false, refusal(err)
 	}
-	if r.Created && !d.ServerNamed {
+	if r.Created {
 		var notes []declare.Note
 		c.service.cfg.Node.View(func(s *state.State) { notes = declare.IneffectiveIn(s, d.Arguments) })
 		for _, note := range notes {
+			if d.ServerNamed && !c.service.isNews(note) {
+				continue
+			}
 			c.service.cfg.Log.Warn("queue argument has no effect", "queue", d.Name, "vhost", c.vhost,
 				"argument", note.Argument, "reason", note.Reason, logcategory.Queue.Attr())
 		}

@@ -1,7 +1,7 @@
 # The benchmarks. The Makefile includes this file.
 
 ##@ Benchmarks
-.PHONY: bench bench-full bench-rates bench-growth bench-parts bench-amqp10 bench-mqtt
+.PHONY: bench bench-full bench-rates bench-growth bench-parts bench-perftest bench-amqp10 bench-mqtt
 
 # Takes about an hour. Compares with RabbitMQ 3.13.7 and 4.2.5, which bench/peer/rabbitmq-cluster installs (micromamba) and starts;
 # BENCH_PEER= (empty) measures Warren alone. The clusters live in .warren/. Nothing else should run meanwhile. If a measurement fails, the
@@ -23,6 +23,9 @@ bench-growth: build ## measure clusters with more and more queues, connections, 
 
 bench-parts: ## run the Go benchmarks of single packages
 	$(GO) test -run '^$$' -bench . -benchmem ./dataplane/... ./metadata/...
+
+bench-perftest: build ## measure Warren, RabbitMQ 3.13.7 and 4.2.5 with RabbitMQ's PerfTest, and print a table (needs Java and Maven)
+	WARREN_TEST_BINARY=$(CURDIR)/bin/warren $(GO) test -tags compare -timeout 30m -count=1 -v -run TestPerfTestFigures ./integration/compare
 
 bench-amqp10: build ## measure AMQP 1.0 beside a quorum queue of RabbitMQ 4.2.5
 	$(GO) test -tags compare -timeout 1h -count=1 -v -run TestAMQP10Figures ./integration/compare

@@ -4,10 +4,13 @@ package compare
 
 import (
 	"fmt"
+	"net"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -33,6 +36,31 @@ func TestAMQP10RestartsWithProton(t *testing.T) {
 	thereAndBack(t, "amqp://"+address, "far", func() { kill(); start() })
 }
 
+func TestShovelsWithArtemis(t *testing.T) {
+	install(t, "maven", "../clients/artemis", "artemis")
+	dir, port := t.TempDir(), fmt.Sprint(harness.FreePort(t))
+	var server *exec.Cmd
+	start := func() {
+		server = exec.Command("../clients/artemis/run", dir, port)
+		server.Stderr = t.Output()
+		if err := server.Start(); err != nil {
+			t.Fatal(err)
+		}
+		cluster.Eventually(t, 4*harness.Hang, "Artemis listens", func() bool {
+			nc, err := net.Dial("tcp", "127.0.0.1:"+port)
+			return err == nil && nc.Close() == nil
+		})
+	}
+	end := func(how os.Signal) { _, _ = server.Process.Signal(how), server.Wait() }
+	defer end(os.Kill)
+	start()
+	for _, how := range []os.Signal{os.Kill, syscall.SIGTERM} {
+		t.Run(how.String(), func(t *testing.T) {
+			thereAndBack(t, "amqp://guest:guest@127.0.0.1:"+port, "far", func() { end(how); start() })
+		})
+	}
+}
+
 func TestAMQP10RestartsWithRabbitMQ(t *testing.T) {
 	for _, version := range []string{"4.2.5", "3.13.7"} {
 		t.Run(version, func(t *testing.T) {
@@ -48,13 +76,14 @@ func TestAMQP10RestartsWithRabbitMQ(t *testing.T) {
 // thereAndBack has one shovel send messages to another broker, and one fetch them. Each side is killed meanwhile.
 func thereAndBack(t *testing.T, uri, address string, restartPeer func()) {
 	const batch = 3000
-	c := cluster.Start(t, 1)
+	c := cluster.Start(t, 3)
+	c.Ctl(1, "set_policy", "ha", "^", `{"ha-mode":"all","ha-sync-mode":"automatic"}`)
 	c.Ctl(1, "set_parameter", "shovel", "push", fmt.Sprintf(`{"src-uri":"amqp://","src-queue":"out","src-prefetch-count":50,
 		"dest-protocol":"amqp10","dest-uri":%q,"dest-address":%q,"reconnect-delay":1}`, uri, address))
 	c.Ctl(1, "set_parameter", "shovel", "pull", fmt.Sprintf(`{"dest-uri":"amqp://","dest-queue":"in","src-prefetch-count":200,
 		"src-protocol":"amqp10","src-uri":%q,"src-address":%q,"reconnect-delay":1}`, uri, address))
 	cluster.Eventually(t, harness.Hang, "both shovels run", func() bool {
-		return strings.Count(c.Ctl(1, "shovel_status"), "running") == 2
+		return strings.Count(c.Ctl(1, "shovel_status")+c.Ctl(2, "shovel_status")+c.Ctl(3, "shovel_status"), "running") == 2
 	})
 	missing := map[string]bool{}
 	receiveUntil := func(left int) {
@@ -72,8 +101,10 @@ func thereAndBack(t *testing.T, uri, address string, restartPeer func()) {
 		}
 	}
 	restartWarren := func() {
-		c.Kill(1)
-		c.StartNode(1)
+		for node := 1; node <= 3; node++ {
+			c.Kill(node)
+		}
+		c.StartNodes(1, 2, 3)
 	}
 	for round, restart := range []func(){restartPeer, restartWarren} {
 		_, ch := harness.ChannelTo(t, c.URI(1))
@@ -93,8 +124,9 @@ func thereAndBack(t *testing.T, uri, address string, restartPeer func()) {
 		restart()
 		receiveUntil(0)
 	}
-	for line := range strings.Lines(c.Log(1)) {
-		if strings.Contains(line, "closed the channel") && !strings.Contains(line, "the connection was lost") {
+	for line := range strings.Lines(c.Log(1) + c.Log(2) + c.Log(3)) {
+		restarted := strings.Contains(line, "the connection was lost") || strings.Contains(line, "amqp:connection:forced")
+		if strings.Contains(line, "closed the channel") && !restarted {
 			t.Errorf("a shovel has failed without a restart: %s", line)
 		}
 	}

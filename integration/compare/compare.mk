@@ -2,12 +2,12 @@
 
 ##@ Comparisons with RabbitMQ and foreign clients
 .PHONY: compare compare-generated compare-adopt compare-adopt-large compare-mqtt compare-stomp compare-ctl compare-amqp compare-amqp10 \
-	compare-frameworks compare-streams compare-amqp091 compare-prometheus compare-management
+	compare-frameworks compare-ledgers compare-streams compare-amqp091 compare-prometheus compare-management
 
 # The comparisons start RabbitMQ as `make bench` does. PEER_VERSION= selects another release than 3.13.7. The short
 # ones come first. compare-adopt-large and compare-streams are measurements of an hour each, and run by themselves.
 compare: ## all comparisons with a live RabbitMQ cluster, and a table of their results
-	@MAKE="$(MAKE)" .ci/each $(addprefix compare-,amqp091 prometheus management frameworks amqp amqp10 ctl generated stomp mqtt adopt)
+	@MAKE="$(MAKE)" .ci/each $(addprefix compare-,amqp091 prometheus management frameworks ledgers amqp amqp10 ctl generated stomp mqtt adopt)
 
 # SCRIPTS= is how many, SEED= the first, NODES= the sizes of Warren's clusters.
 compare-generated: ## play random scripts on RabbitMQ and Warren, and shrink those that differ
@@ -38,6 +38,11 @@ compare-amqp: build ## compare what foreign AMQP clients see
 
 compare-frameworks: build ## run Celery and oslo.messaging on quorum queues and streams while a node is killed
 	$(GO) test -tags compare -timeout 20m -count=1 -v -run TestFrameworks ./integration/compare
+
+# Needs Java 17, Maven, Python with venv, and Cargo. With CLIENT=, only those ledgers run.
+compare-ledgers: build ## run Spring Boot, Celery, FastStream, lapin and Qpid JMS through failovers; PerfTest's options; shovels with Artemis
+	CLIENT="$(CLIENT)" $(GO) test -tags compare -timeout 1h -count=1 -v \
+		-run 'TestLedgers$(if $(CLIENT),,|TestPerfTestOptions|TestShovelsWithArtemis)' ./integration/compare
 
 compare-streams: build ## measure streams beside RabbitMQ's, and one of MESSAGES (20 million) messages
 	$(GO) test -tags compare -timeout 60m -count=1 -v -run StreamFigures ./integration/compare

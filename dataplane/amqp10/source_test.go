@@ -61,7 +61,7 @@ func TestDurableSubscription(t *testing.T) {
 		leave(subscribe("one", "/topic/k"), false)
 		leave(subscribe("two", "/topic/k"), false)
 		b.Publish("amq.topic", "k", "ab")
-		resumed := subscribe("one", "/topic/k")
+		resumed := subscribe("one", "/exchange/amq.topic/k")
 		b.gets(resumed, "ab")
 		leave(resumed, false)
 

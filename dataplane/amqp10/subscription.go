@@ -57,8 +57,10 @@ func (l *consumer) subscribeDurably(text string, from address) (door.QueueDetail
 	s := l.session
 	l.queue = l.subscriptionQueue()
 	q, err := s.channel.Links().FindQueue(s.ctx, l.queue, false)
+	stored, _ := q.Arguments[argumentAddress].(string)
+	before, _ := parseAddress(stored) // one that cannot be read is another one
 	switch {
-	case err == nil && q.Arguments[argumentAddress] == text:
+	case err == nil && before == from:
 		err = l.bind(from)
 		l.durable = err == nil
 		return q, err

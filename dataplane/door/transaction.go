@@ -104,7 +104,7 @@ func (p *Postponed) takeRecord() (run []postponed, err error) {
 		parts, err = p.shelf.Take(p.admit)
 	}
 	if err == nil {
-		err = msgpack.Unmarshal(parts[0], &run)
+		err = msgpack.NewDecoder(bytes.NewReader(parts[0])).Decode(&run) // the spool has checked that these are our bytes
 	}
 	if err != nil {
 		p.channel.client.Log.Warn("commit was not completed", "error", err)

@@ -98,7 +98,7 @@ func (s *checked) GetLog(index uint64, l *raft.Log) error {
 		switch {
 		case l.Index != index:
 			err = fmt.Errorf("found entry %d instead", l.Index)
-		case sum == nil && len(own) == len(sumMark)+sumSize: // nothing but a checksum has ever been written there
+		case sum == nil && len(own) >= len(sumMark)+sumSize: // nothing so long has ever been written without a checksum
 			err = errors.New("the mark of its checksum is altered")
 		case sum != nil && !bytes.Equal(sum, entrySum(l, own)):
 			err = errors.New("its checksum does not match")

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
+	"warren/ctl/doctor"
 	"warren/ctl/locate"
 	"warren/dataplane/info"
 )
@@ -215,7 +216,8 @@ func (r retirement) check(ctx context.Context, n info.Node) error {
 func (r retirement) checkLeftovers(ctx context.Context, there *call, node Client) error {
 	sets, err := admin.ListSalvage.All(ctx, node, admin.None{})
 	if len(sets) > 0 {
-		return errorf(exitUnavailable, "cannot retire %s: it has quarantined messages; publish them again with 'salvage'", there.node)
+		return errorf(exitUnavailable, "cannot retire %s: it has quarantined messages; publish them again with: %s", there.node,
+			doctor.Command("rabbitmqctl", there.node, "salvage", sets[0].Name))
 	}
 	if err != nil || r.set["discard-transient"] || r.set["force"] {
 		return err

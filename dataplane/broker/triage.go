@@ -7,7 +7,7 @@ import (
 
 func newTriage(n *Node) *triage.Service {
 	return triage.New(triage.Config{
-		Self: n.cfg.Node, Log: n.log, View: n.meta.View, Masters: queuehost.Remote{Caller: n.links}, Time: n.Time,
+		Self: n.cfg.Node, Log: n.log, View: n.meta.View, Masters: queuehost.Remote{Caller: n.links}, Clock: n,
 		Alarm:          func() string { return n.Alarms.All().Reason() },
 		Quota:          func(vhost string) string { return n.Quotas.Blocked()[vhost] },
 		MaxMessageSize: n.cfg.MaxMessageSize,

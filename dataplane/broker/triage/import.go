@@ -52,7 +52,7 @@ func (s *Service) Import(ctx context.Context, r selection.Import) (out selection
 			return out, err
 		}
 	}
-	all, now := make([]message.Message, len(r.Messages)), s.cfg.Time()
+	all, now := make([]message.Message, len(r.Messages)), s.cfg.Clock.Time()
 	for i := range all {
 		if all[i], err = r.Messages[i].Published(now, s.cfg.MaxMessageSize); err != nil {
 			return out, door.Errorf(door.PreconditionFailed, "%v", err)

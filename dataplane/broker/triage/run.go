@@ -23,6 +23,7 @@ type run struct {
 	order selection.Order
 	q     *state.Queue
 	by    Operator
+	began time.Time
 	until time.Time // zero: no limit
 	show  func(selection.Task)
 
@@ -76,7 +77,7 @@ func (r *run) record(outcome string) {
 // report lets others see how far the task is.
 func (r *run) report(note string) {
 	t := r.status
-	if !r.announced && !t.DryRun && t.State == selection.Running && time.Since(time.UnixMilli(t.Began)) >= announceAfter {
+	if !r.announced && !t.DryRun && t.State == selection.Running && time.Since(r.began) >= announceAfter {
 		r.announced = true
 		r.record("began")
 	}

@@ -12,6 +12,7 @@ import (
 	"warren/dataplane/door"
 	"warren/dataplane/message"
 	"warren/dataplane/selection"
+	"warren/metadata/clock"
 	"warren/metadata/state"
 )
 
@@ -63,9 +64,9 @@ func (s *Service) prepare(ctx context.Context, o selection.Order, by Operator) (
 	if o.Select, err = s.forMaster(q, o.Select); err != nil {
 		return nil, err
 	}
-	r := &run{s: s, order: o, q: q, by: by, troubles: map[uint64]*trouble{}, show: func(selection.Task) {}}
+	r := &run{s: s, order: o, q: q, by: by, began: time.Now(), troubles: map[uint64]*trouble{}, show: func(selection.Task) {}}
 	r.status = selection.Task{
-		Node: s.cfg.Self, VHost: q.Vhost, Queue: q.Name, Verb: "delete", DryRun: o.DryRun, By: by.Name, Began: time.Now().UnixMilli(),
+		Node: s.cfg.Self, VHost: q.Vhost, Queue: q.Name, Verb: "delete", DryRun: o.DryRun, By: by.Name, Began: int64(clock.Read(s.cfg.Clock).Real),
 		State: selection.Running, Causes: []selection.Cause{},
 	}
 	if r.up, err = s.present(); err != nil || o.Destination == nil {

@@ -57,8 +57,7 @@ type Config struct {
 	Log     *slog.Logger
 	View    func(func(*state.State))
 	Masters Masters
-	// Time is the cluster's.
-	Time func() clock.Even
+	Clock   clock.Source
 	// Alarm and Quota say why all publishers are blocked, and why those of a virtual host are; "" if they are not.
 	Alarm          func() string
 	Quota          func(vhost string) string

@@ -161,6 +161,9 @@ func (p *peer) search(old *route) (via string, found bool) {
 	if len(routes) > 0 { // so a link that is missing is broken, and its node has not ended
 		p.exerciseOthers(true)
 	}
+	if !p.brokenFor(lossyDetourAfter) {
+		routes = slices.DeleteFunc(routes, p.t.beginsWithLosses)
+	}
 	if _, err := p.t.live(p.node); old.via != "" || err != nil && len(routes) > 0 {
 		routes = append(routes, "")
 	}
@@ -187,6 +190,14 @@ func (p *peer) search(old *route) (via string, found bool) {
 		}
 	}
 	return via, true
+}
+
+// beginsWithLosses says whether the link to a detour's first carrier loses packets, too, as all do behind a node's rate limit. A trial may
+// pass there by luck, and the change of route would then cost seconds.
+func (t *Transport) beginsWithLosses(via string) bool {
+	carrier, _, _ := strings.Cut(via, carrierMark)
+	sound, _ := t.Quality(carrier)
+	return !sound
 }
 
 // tryRoute says whether the peer answers on a route, and without the delays that lost packets cause.

@@ -59,6 +59,8 @@ type report struct {
 	// Awaited is Links.Awaited. Busy: its links have carried much lately.
 	Awaited []string `msgpack:"a,omitempty"`
 	Busy    bool     `msgpack:"b,omitempty"`
+	// Slow: a call to its disk takes so long that it explains a standstill.
+	Slow bool `msgpack:"w,omitempty"`
 	// Stalled: its disk does not answer, and the receiver is to make a test write.
 	Stalled bool `msgpack:"s,omitempty"`
 	// ProofAge is how long ago its last test write ended; 0: it has made none lately.

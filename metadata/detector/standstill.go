@@ -11,6 +11,8 @@ const (
 	busyRate = 100_000
 	// busyFor is how long a flood counts at most. It outlasts the losses by which a link counts as lossy.
 	busyFor = 6 * time.Second
+	// slowCall is from when a disk counts as slow. A ring can wait for a few calls in a row.
+	slowCall = 100 * time.Millisecond
 	// probesUnderWay is by how many bytes Links.Work may fall and come back. More were lost with their link.
 	probesUnderWay = 512 << 10
 )
@@ -23,7 +25,7 @@ func (c *core) noteTraffic(now time.Duration, carried int64) {
 }
 
 // standstills has a bit for each of the last ticks, the newest lowest. It is set if clients waited for a ring of a node although its
-// links were not busy and no disk stalled. Bad links stop work in fits, so no single tick tells.
+// links were not busy and no disk was slow. Bad links stop work in fits, so no single tick tells.
 type standstills uint16
 
 // among is how many of the last ticks were standstills.
@@ -36,11 +38,11 @@ func (s standstills) lately() bool { return s.among(10) >= 3 }
 func (s standstills) mostly() bool { return s.among(1) > 0 && s.among(12) >= 8 }
 
 func (c *core) noteStandstills(now time.Duration) {
-	stalled := c.anyReports(now, func(r report) bool { return r.Stalled })
+	slow := c.anyReports(now, func(r report) bool { return r.Slow })
 	for _, name := range c.order {
 		p := c.peers[name]
 		itself := p.last.Report
-		if itself == nil || itself.Busy || stalled {
+		if itself == nil || itself.Busy || slow {
 			p.standstills = 0
 			continue
 		}

@@ -17,7 +17,7 @@ func TestTrafficExcusesAStandstillForAsLongAsItTakes(t *testing.T) {
 
 func TestStandstillsThatHaveAnotherCauseDoNotCount(t *testing.T) {
 	waits := []string{"a"}
-	reports := map[rune]*report{'.': {}, 'w': {Awaited: waits}, 'b': {Awaited: waits, Busy: true}, 's': {Awaited: waits, Stalled: true}}
+	reports := map[rune]*report{'.': {}, 'w': {Awaited: waits}, 'b': {Awaited: waits, Busy: true}, 's': {Awaited: waits, Slow: true}}
 	for ticks, want := range map[string][2]bool{
 		"w..w..w...": {true, false}, "w..w..w....": {}, "ww": {}, "wwww": {true, false}, "www.www..ww": {true, true}, "wwwwwwww.": {true, false},
 		"wbbbbbbbb.": {}, "wssssssss.": {},

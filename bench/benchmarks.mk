@@ -1,7 +1,7 @@
 # The benchmarks. The Makefile includes this file.
 
 ##@ Benchmarks
-.PHONY: bench bench-full bench-rates bench-growth bench-parts bench-perftest bench-amqp10 bench-mqtt
+.PHONY: bench bench-full bench-rates bench-volumes bench-growth bench-parts bench-perftest bench-amqp10 bench-mqtt
 
 # Takes about an hour. Compares with RabbitMQ 3.13.7 and 4.2.5, which bench/peer/rabbitmq-cluster installs (micromamba) and starts;
 # BENCH_PEER= (empty) measures Warren alone. The clusters live in .warren/. Nothing else should run meanwhile. If a measurement fails, the
@@ -16,6 +16,15 @@ bench-full: build ## the same with more measurements
 bench-rates: build ## measure only the README's rates, and write bin/rates.md (FLAGS= for each measurement)
 	rm -f bin/rates.jsonl
 	bin/warren-bench suite --peer "$(BENCH_PEER)" --only '-z 20' --page bin/rates.md --json bin/rates.jsonl -- $(FLAGS)
+
+bin/slow-volume: $(wildcard bench/slow-volume/*.go)
+	$(GO) build -o bin/ ./bench/slow-volume
+
+GRADES ?= ordinary cheap
+bench-volumes: build bin/slow-volume ## measure on imitated cloud volumes, as root, and write docs/benchmarks/volumes-*.md (GRADES=)
+	for grade in $(GRADES); do \
+		bench/on-volumes $$grade suite --peer "$(BENCH_PEER)" --page docs/benchmarks/volumes-$$grade.md --json .warren/$$grade.jsonl || exit; \
+	done
 
 bench-growth: build ## measure clusters with more and more queues, connections, …, and write docs/benchmarks/growth.md
 	bin/warren-bench growth -z 2 --warmup 1 -q 500 --pictures docs/benchmarks/pictures $(if $(BENCH_PEER),--peer $(BENCH_PEER)) > bin/growth.md

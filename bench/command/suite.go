@@ -67,9 +67,20 @@ var fullSet = append(slices.Clone(shortSet),
 	"sync --depth 10k,100k,1000k --strategy delta --no-peer",
 )
 
+// volumeSet is what `make bench-volumes` measures on each grade of volume.
+var volumeSet = []string{
+	"everyday --kinds mirrored --runs 3 --warmup 0.5 -z 2 subscribe-alone subscribe transactions",
+	"latency -c 1 --rate 0 -q 500 -z 2" + loads,
+	"throughput -q 500 -z 4" + loads,
+	"throughput -s 1048576 -c 5 -q 50 -z 4" + loads,
+	"failover --victim follower --rate 500 -z 1 --peer-runs 1" + ordinary,
+	"sync --depth 10k --strategy online,blocking --fill-once --peer-runs 1" + ordinary,
+}
+
 // suite runs several measurements.
 type suite struct {
 	full    bool
+	volume  string
 	peer    string
 	page    string
 	json    string
@@ -87,6 +98,7 @@ func runSuite(ctx context.Context, args []string, stdout, stderr io.Writer) erro
 	fs := flag.NewFlagSet("warren-bench suite", flag.ContinueOnError)
 	fs.SetOutput(stderr)
 	fs.BoolVar(&s.full, "full", false, "the full set, which takes hours")
+	fs.StringVar(&s.volume, "volume", "", "the set and the page for volumes of this `grade`; bench/on-volumes mounts them, and passes this flag")
 	fs.StringVar(&s.peer, "peer", "", "measure another broker beside Warren: rabbitmq (3.13.7 and 4.2.5)")
 	fs.StringVar(&s.page, "page", "docs/benchmarks/README.md", "the `file` to write, with pictures in the directory pictures beside it")
 	fs.StringVar(&s.json, "json", ".warren/bench.jsonl", "the `file` of the results; it is overwritten")
@@ -113,6 +125,8 @@ func (s *suite) run(ctx context.Context) error {
 	set := shortSet
 	if s.full {
 		set = fullSet
+	} else if s.volume != "" {
+		set = volumeSet
 	}
 	var failed error
 	var failures []string
@@ -218,7 +232,11 @@ func (s *suite) write(failures []string) error {
 	}
 	documented, _ := os.ReadFile(s.page) // without one, no figure is compared, and the list says so
 	var measured strings.Builder
-	err = report.Summary(io.MultiWriter(page, &measured), filepath.Join(filepath.Dir(s.page), "pictures"), results, failures)
+	if s.volume != "" {
+		err = report.Volume(io.MultiWriter(page, &measured), s.volume, machine(), results, failures)
+	} else {
+		err = report.Summary(io.MultiWriter(page, &measured), filepath.Join(filepath.Dir(s.page), "pictures"), results, failures)
+	}
 	if err = errors.Join(err, page.Chmod(0o644), page.Close()); err == nil {
 		err = os.Rename(page.Name(), s.page)
 	}

@@ -22,3 +22,14 @@ func TestOnlyTheLongestRunsOfALoadCount(t *testing.T) {
 		t.Errorf("%v\n%s", err, &page)
 	}
 }
+
+func TestPageOfAVolumeHasCommandsThatRunAnywhere(t *testing.T) {
+	var page strings.Builder
+	r := &measure.Result{Command: "warren-bench everyday --dir /a --peer-dir /b --json c subscribe"}
+	if err := Volume(&page, "cheap", "", []*measure.Result{r}, []string{"sync"}); err != nil {
+		t.Fatal(err)
+	}
+	if want := "1. `bench/on-volumes cheap everyday subscribe`\n\nThis has failed: sync\n"; !strings.HasSuffix(page.String(), want) {
+		t.Errorf("the page ends otherwise than with %q:\n%s", want, &page)
+	}
+}

@@ -105,6 +105,7 @@ type metadataDisk struct {
 }
 
 func (metadataDisk) Applied(uint64) error { return nil }
+func (metadataDisk) Upgrade()             {}
 
 func (metadataDisk) Close() error { return nil }
 

@@ -254,3 +254,6 @@ func (m *metadataDisk) Applied(index uint64) error {
 
 // Close implements raftstore.Disk.
 func (m *metadataDisk) Close() error { return nil }
+
+// Upgrade implements raftstore.Disk. The simulated log has one format.
+func (*metadataDisk) Upgrade() {}

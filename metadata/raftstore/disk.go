@@ -23,11 +23,13 @@ type Disk interface {
 	io.Closer
 	// Applied notes, without a sync, that the log must reach this entry when it is opened again.
 	Applied(index uint64) error
+	// Upgrade says that no version before 0.6 will read the disk.
+	Upgrade()
 }
 
 // files is the Disk of a real node.
 type files struct {
-	*raftboltdb.BoltStore
+	*logFiles
 	*snapshots
 	applied *watermark
 }
@@ -54,7 +56,11 @@ func OpenFiles(dir string, log hclog.Logger) (Disk, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open metadata snapshots in %s: %w", dir, err), bolt.Close())
 	}
-	f := files{bolt, &snapshots{snaps, filepath.Join(dir, "snapshots")}, readWatermark(dir)}
+	entries, err := openLog(bolt, filepath.Join(dir, recentName), created)
+	if err != nil {
+		return nil, errors.Join(err, bolt.Close())
+	}
+	f := files{entries, &snapshots{snaps, filepath.Join(dir, "snapshots")}, readWatermark(dir)}
 	if err := f.checkEnd(created); err != nil {
 		return nil, errors.Join(err, bolt.Close())
 	}

@@ -25,3 +25,12 @@ func (s *Store) learnCluster(uint64, time.Time, []state.Change) {
 		}
 	})
 }
+
+// upgradeDisk is a Subscriber.
+func (s *Store) upgradeDisk(uint64, time.Time, []state.Change) {
+	s.View(func(st *state.State) {
+		if st.FeatureEnabled(state.FeatureRelease6) {
+			s.disk.Upgrade()
+		}
+	})
+}

@@ -42,7 +42,8 @@ func ReadRemains(dir string) Remains {
 	r := Remains{Base: state.New()}
 	at, end := r.readSnapshots(filepath.Join(dir, "snapshots"))
 	file, _ := os.ReadFile(filepath.Join(dir, "raft.db")) // it returns what came before an error
-	entries := findEntries(file)
+	recent, _ := os.ReadFile(filepath.Join(dir, recentName))
+	entries := findEntries(append(file, recent...))
 	for _, index := range slices.Sorted(maps.Keys(entries)) {
 		l := entries[index]
 		if index <= at || l.Term < r.Term { // a free page may have the entries of a deposed leader

@@ -215,6 +215,7 @@ func (s *Store) start(hlog hclog.Logger) error {
 	}
 	s.Subscribe(s.raiseWatermark())
 	s.Subscribe(s.learnCluster)
+	s.Subscribe(s.upgradeDisk)
 	s.trans.start(s.raft)
 	s.wg.Go(func() { s.watchLeadership(notify) })
 	s.wg.Go(s.nudgeLoop)

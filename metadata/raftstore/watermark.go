@@ -70,7 +70,7 @@ func (f files) Close() (err error) {
 	if w := f.applied; w.file != nil {
 		err, w.file = w.file.Close(), nil
 	}
-	return errors.Join(err, f.BoltStore.Close())
+	return errors.Join(err, f.logFiles.Close())
 }
 
 // checkEnd compares the end of the log with the watermark. created: there was no log file.

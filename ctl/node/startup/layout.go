@@ -35,7 +35,7 @@ func checkLayout(dataDir string) error {
 			return err
 		}
 	}
-	for _, name := range []string{"lock", "node", "members", "raft/raft.db", "queues/LOCK", "queues/FORMAT"} {
+	for _, name := range []string{"lock", "node", "members", "raft/raft.db", "raft/recent", "queues/LOCK", "queues/FORMAT"} {
 		if err := checkEntry(filepath.Join(dataDir, name), false); err != nil {
 			return err
 		}

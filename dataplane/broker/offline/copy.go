@@ -79,8 +79,10 @@ func copyRaft(to, from string) error {
 		return nil
 	}
 	written := func() (nanoseconds int64) {
-		if log, err := os.Stat(filepath.Join(from, "raft.db")); err == nil {
-			nanoseconds = log.ModTime().UnixNano()
+		for _, name := range []string{"raft.db", "recent"} {
+			if log, err := os.Stat(filepath.Join(from, name)); err == nil {
+				nanoseconds = max(nanoseconds, log.ModTime().UnixNano())
+			}
 		}
 		return nanoseconds
 	}

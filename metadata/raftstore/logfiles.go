@@ -1,0 +1,165 @@
+package raftstore
+
+import (
+	"bytes"
+	"errors"
+	"io/fs"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+)
+
+// logFiles is the Raft log of a real node. A commit of bbolt syncs twice and writes several pages, so the newest entries go to the file
+// "recent" with one write, and from there to bbolt in bulk.
+type logFiles struct {
+	*raftboltdb.BoltStore
+	path    string // of recent
+	enabled atomic.Bool
+	// pending are the entries that bbolt lacks. Readers look here first, and a move ends here last, so they need no lock.
+	pending atomic.Pointer[[]*raft.Log]
+
+	writing sync.Mutex
+	onDisk  bool     // recent may exist
+	recent  *os.File // nil unless this process has made it
+	used    int64    // slots with pending entries
+}
+
+// openLog writes nothing, except that it removes the recent entries of another log if bolt was only just created.
+func openLog(bolt *raftboltdb.BoltStore, path string, created bool) (*logFiles, error) {
+	_, err := os.Stat(path)
+	l := &logFiles{BoltStore: bolt, path: path, onDisk: !errors.Is(err, fs.ErrNotExist)}
+	l.pending.Store(new([]*raft.Log))
+	if created {
+		return l, l.retire()
+	}
+	last, err := bolt.LastIndex()
+	if err != nil {
+		return nil, err
+	}
+	pending, err := readRecent(path, last)
+	l.pending.Store(&pending)
+	return l, err
+}
+
+// Upgrade implements Disk.
+func (l *logFiles) Upgrade() { l.enabled.Store(true) }
+
+// LastIndex implements raft.LogStore.
+func (l *logFiles) LastIndex() (uint64, error) {
+	if pending := *l.pending.Load(); len(pending) > 0 {
+		return pending[len(pending)-1].Index, nil
+	}
+	return l.BoltStore.LastIndex()
+}
+
+// GetLog implements raft.LogStore.
+func (l *logFiles) GetLog(index uint64, to *raft.Log) error {
+	pending := *l.pending.Load()
+	if len(pending) == 0 || index < pending[0].Index || index > pending[len(pending)-1].Index {
+		return l.BoltStore.GetLog(index, to)
+	}
+	*to = *pending[index-pending[0].Index]
+	to.Data, to.Extensions = bytes.Clone(to.Data), bytes.Clone(to.Extensions) // bbolt decodes the next entry into the same memory
+	return nil
+}
+
+// StoreLog implements raft.LogStore.
+func (l *logFiles) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
+
+// StoreLogs implements raft.LogStore. The first entry always goes to bbolt, so that FirstIndex is bbolt's.
+func (l *logFiles) StoreLogs(entries []*raft.Log) error {
+	l.writing.Lock()
+	defer l.writing.Unlock()
+	last, err := l.LastIndex()
+	if err != nil {
+		return err
+	}
+	if !l.enabled.Load() || last == 0 || !follow(entries, last) {
+		return l.retire(entries...)
+	}
+	slot := encodeSlot(entries)
+	switch {
+	case l.recent == nil:
+		return l.begin(entries)
+	case slot == nil || l.used == slotCount:
+		return l.move(entries)
+	}
+	if _, err := l.recent.WriteAt(slot, l.used*slotSize); err != nil {
+		return l.retire(entries...) // the slot may have been written all the same
+	}
+	l.used++
+	l.pending.Store(new(append(*l.pending.Load(), entries...)))
+	return nil
+}
+
+// follow says whether entries continue a log without a gap.
+func follow(entries []*raft.Log, last uint64) bool {
+	return len(entries) > 0 && entries[0].Index == last+1 && entries[len(entries)-1].Index == last+uint64(len(entries))
+}
+
+// begin stores entries, and makes the file for the next ones.
+func (l *logFiles) begin(entries []*raft.Log) error {
+	if err := l.retire(entries...); err != nil {
+		return err
+	}
+	l.onDisk = true
+	l.recent, _ = createRecent(l.path) // on a disk without room for it, bbolt does the work alone
+	return nil
+}
+
+// move commits the pending entries and some more to bbolt. The slots are free then, since a reader skips what bbolt has.
+func (l *logFiles) move(more []*raft.Log) error {
+	if all := slices.Concat(*l.pending.Load(), more); len(all) > 0 {
+		if err := l.BoltStore.StoreLogs(all); err != nil {
+			return err
+		}
+	}
+	l.pending.Store(new([]*raft.Log))
+	l.used = 0
+	return nil
+}
+
+// retire is move, after which the file goes.
+func (l *logFiles) retire(more ...*raft.Log) error {
+	if err := l.move(more); err != nil || !l.onDisk {
+		return err
+	}
+	l.closeRecent()
+	err := removeRecent(l.path)
+	l.onDisk = err != nil
+	return err
+}
+
+func (l *logFiles) closeRecent() {
+	if l.recent != nil {
+		_ = l.recent.Close() // each of its writes was durable
+		l.recent = nil
+	}
+}
+
+// DeleteRange implements raft.LogStore. Before bbolt's end is cut off, the file goes, or its slots would bring that end back.
+func (l *logFiles) DeleteRange(from, to uint64) error {
+	l.writing.Lock()
+	defer l.writing.Unlock()
+	last, err := l.BoltStore.LastIndex()
+	if err == nil && to >= last {
+		err = l.retire()
+	}
+	if err != nil {
+		return err
+	}
+	return l.BoltStore.DeleteRange(from, to)
+}
+
+// Close implements io.Closer. After an orderly stop, bbolt has the whole log.
+func (l *logFiles) Close() error {
+	l.writing.Lock()
+	defer l.writing.Unlock()
+	_ = l.retire() // if the disk refuses, the next start reads the file as it does after a crash
+	l.closeRecent()
+	return l.BoltStore.Close()
+}

@@ -1,0 +1,122 @@
+package raftstore
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+)
+
+func upgradedFiles(t *testing.T, dir string) files {
+	t.Helper()
+	d, err := OpenFiles(dir, hclog.NewNullLogger())
+	if err != nil {
+		t.Fatal(err)
+	}
+	d.Upgrade()
+	return d.(files)
+}
+
+// crash leaves the files as they are.
+func (l *logFiles) crash() error {
+	l.closeRecent()
+	return l.BoltStore.Close()
+}
+
+func TestLogSurvivesCrashesBetweenAppendsAndDeletions(t *testing.T) {
+	dir, rng, model := t.TempDir(), rand.New(rand.NewPCG(1, 2)), raft.NewInmemStore()
+	d, next, laps := upgradedFiles(t, dir), uint64(1), 0
+	defer func() { _ = d.Close() }()
+	for step := range uint64(1500) {
+		first, _ := model.FirstIndex()
+		var err error
+		switch n := rng.IntN(20 + int(step)/3); {
+		case n == 0 && first != 0:
+			from := max(first, next-min(next, 1+rng.Uint64N(6)))
+			err, next = errors.Join(d.DeleteRange(from, next-1), model.DeleteRange(from, next-1)), from
+		case n == 1 && first != 0:
+			to := first + rng.Uint64N(next-first)
+			err = errors.Join(d.DeleteRange(first, to), model.DeleteRange(first, to))
+		case n < 6:
+			err = d.crash()
+			d = upgradedFiles(t, dir)
+		default:
+			var entries []*raft.Log
+			for range 1 + rng.IntN(3) {
+				entries = append(entries, &raft.Log{Index: next, Term: step, Data: make([]byte, map[bool]int{true: slotSize}[n == 6])})
+				next++
+			}
+			err = errors.Join(d.StoreLogs(entries), model.StoreLogs(entries))
+			laps += int(d.used / slotCount)
+		}
+		if got, want := outline(d), outline(model); err != nil || got != want {
+			t.Fatalf("step %d: %v; the log has\n%s\nand should have\n%s", step, err, got, want)
+		}
+	}
+	if laps == 0 {
+		t.Error("the slots were never used up")
+	}
+}
+
+// outline has the bounds of a log, and the terms of its last entries.
+func outline(log raft.LogStore) string {
+	first, _ := log.FirstIndex()
+	last, _ := log.LastIndex()
+	text := fmt.Sprint(first, "-", last)
+	for i := max(first, last-min(last, 20)); i <= last+1; i++ {
+		var l raft.Log
+		err := log.GetLog(i, &l)
+		text += fmt.Sprint(" ", l.Term, err)
+	}
+	return text
+}
+
+func TestDamagedSlotIsToldFromATornOne(t *testing.T) {
+	for _, tc := range []struct {
+		altered string
+		applied uint64
+		opens   bool
+	}{{"entry 5", 4, true}, {"entry 5", 5, false}, {"entry 4", 3, false}} {
+		dir := t.TempDir()
+		d, path := upgradedFiles(t, dir), filepath.Join(dir, recentName)
+		var err error
+		for i := range uint64(5) {
+			err = errors.Join(err, (&checked{Disk: d}).StoreLog(&raft.Log{Index: i + 1, Data: fmt.Append(nil, "entry ", i+1)}))
+		}
+		content, _ := os.ReadFile(path)
+		content = bytes.Replace(content, []byte(tc.altered), []byte("altered"), 1)
+		if err := errors.Join(err, d.Applied(tc.applied), d.crash(), os.WriteFile(path, content, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		if n := len(ReadRemains(dir).Entries); n != 4 {
+			t.Errorf("a rescue finds %d of the 4 whole entries", n)
+		}
+		again, err := OpenFiles(dir, hclog.NewNullLogger())
+		if !tc.opens {
+			if !errors.As(err, new(*DamageError)) {
+				t.Errorf("%+v: %v, want damage", tc, err)
+			}
+			continue
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		var reused raft.Log
+		for _, index := range []uint64{4, 1, 4} {
+			if err := (&checked{Disk: again}).GetLog(index, &reused); err != nil {
+				t.Error(err)
+			}
+		}
+		last, _ := again.LastIndex()
+		err = again.Close()
+		if _, gone := os.Stat(path); err != nil || last != 4 || gone == nil {
+			t.Errorf("the log ends at %d, closes with %v, and leaves the file with %v", last, err, gone)
+		}
+	}
+}

@@ -55,7 +55,7 @@ func (c *clusters) carrier(toWarren bool) *carrier {
 	old.URI.Local = false
 	c.ledger.begin(parameter.Adoption{Here: !toWarren, Phase: parameter.Cutting})
 	c.ledger.list(c.listed, true)
-	out := &carrier{from: here, to: old, ledger: c.ledger, shards: c.topology.shards(), moved: func(int) {}, refused: func(error) {}}
+	out := &carrier{from: here, to: old, ledger: c.ledger, shards: c.topology.shards(), moved: func(int) {}, refused: func(error) {}, now: time.Now}
 	if toWarren {
 		out.from, out.to = old, here
 	}

@@ -116,6 +116,7 @@ func Examine(f Facts) admin.Diagnosis {
 	e.quotas()
 	e.queues()
 	e.doubts()
+	e.unconfirmedEnds()
 	e.slowness()
 	e.clocks()
 	if e.acts() { // otherwise no queue passes anything on, whatever its targets

@@ -3,10 +3,13 @@ package doctor
 import (
 	"cmp"
 	"fmt"
+	"maps"
+	"slices"
 
 	"warren/ctl/admin"
 	"warren/ctl/why"
 	"warren/dataplane/info"
+	"warren/dataplane/mirror"
 )
 
 // failingWork finds the queues that stay short because their messages are rejected or destroyed.
@@ -68,4 +71,24 @@ func (e *examination) doubts() {
 		Kind: "messages_in_doubt", Severity: admin.SeverityNote, Cause: cause,
 		Cure: "No node has them in quarantine any more. A queue keeps this note until it is deleted.",
 	}, e.explain)
+}
+
+// unconfirmedEnds names what any kill can leave behind. But only the operator knows whether several disks were set back.
+func (e *examination) unconfirmedEnds() {
+	var ends subjects
+	var first string
+	for _, node := range slices.Sorted(maps.Keys(e.Reports)) {
+		for _, set := range e.Reports[node].Quarantine {
+			if set.Reason == mirror.WhyUnconfirmed && (!e.Limited || slices.Contains(e.VHosts, set.VHost)) {
+				command := Command("rabbitmqctl", node, "salvage", set.Name)
+				first = cmp.Or(first, command)
+				ends.add(set.VHost, set.Queue, fmt.Sprintf("%d in quarantine; %s", set.Messages, command))
+			}
+		}
+	}
+	e.addAbout(ends, "copy has messages that its queue went on without", "copies have messages that their queues went on without", admin.Finding{
+		Kind: "messages_in_doubt", Severity: admin.SeverityNote,
+		Cause: "The other copies lack them, so they were never confirmed, unless those disks were all set back.",
+		Cure:  "If disks were restored from snapshots, publish the messages again within seven days. Otherwise nothing is to be done.",
+	}, func(admin.Subject) string { return first })
 }

@@ -33,11 +33,10 @@ func (a examiner) handlers() []admin.Handler {
 }
 
 // reports asks all members, whatever the metadata say of them. One that does not tell its status is left out.
-func (a examiner) reports(ctx context.Context, nodes []string, queues ...*state.Queue) map[string]admin.NodeReport {
-	sections := append(sectionsAbout(queues...), admin.ReportStatus, admin.ReportRefusals, admin.ReportPorts, admin.ReportLogins,
+func (a examiner) reports(ctx context.Context, nodes []string) map[string]admin.NodeReport {
+	all := a.prober.Gather(ctx, nodes, admin.ReportStatus, admin.ReportRefusals, admin.ReportPorts, admin.ReportLogins,
 		admin.ReportDisk, admin.ReportNewLinks, admin.ReportTLS, admin.ReportCertificates, admin.ReportRevocation,
-		admin.ReportShovels, admin.ReportFederation)
-	all := a.prober.Gather(ctx, nodes, sections...)
+		admin.ReportShovels, admin.ReportFederation, admin.ReportVitals, admin.ReportQuarantine)
 	for node, r := range all {
 		if !r.Status.Running { // its state is the finding
 			r.Refusals, r.Prospects, r.LoginFaults = nil, nil, nil
@@ -79,7 +78,7 @@ func (a examiner) examine(ctx context.Context, scope admin.Scope) (admin.Diagnos
 	a.n.View(func(s *state.State) { readDefinitionFacts(s, &f) })
 	a.n.View(func(s *state.State) { f.Standbys, f.Seal = a.standbys.now(s, a.n.Now()), s.Seal() })
 	a.n.View(func(s *state.State) { f.NoUsers = len(s.Users()) == 0 && startup.OnlyOwnUsers(a.cfg.Config) })
-	f.Reports = a.reports(ctx, slices.Sorted(maps.Keys(f.Quiet)), f.Outlook.Queues...)
+	f.Reports = a.reports(ctx, slices.Sorted(maps.Keys(f.Quiet)))
 	unheard := a.n.UnheardMembers(ctx)
 	f.Apart, f.Unlinked, f.Rivals = unheard.Apart, unheard.Unlinked, a.n.Rivals()
 	if cluster.Knowledge.Stale { // with a majority, an empty node is about to join

@@ -99,9 +99,9 @@ func (a replicaAdmin) addTroubles(ctx context.Context, ring *admin.RingInfo, q *
 	return vitals
 }
 
-// sectionsAbout are the parts of the nodes' reports that explain some queues.
-func sectionsAbout(queues ...*state.Queue) []admin.ReportSection {
-	if slices.ContainsFunc(queues, func(q *state.Queue) bool { return q.LateMessages() > 0 }) { // it reads the disk
+// sectionsAbout are the parts of the nodes' reports that explain a queue.
+func sectionsAbout(q *state.Queue) []admin.ReportSection {
+	if q.LateMessages() > 0 { // it reads the disk
 		return []admin.ReportSection{admin.ReportVitals, admin.ReportQuarantine}
 	}
 	return []admin.ReportSection{admin.ReportVitals}

@@ -8,6 +8,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/info"
+	"warren/dataplane/mirror"
 	"warren/metadata/state"
 )
 
@@ -31,7 +32,7 @@ func Troubles(q *state.Queue, f info.Figures, v Vitals, now time.Time) (all []ad
 
 // Rejecting is the rest of a sentence that begins with the queue.
 func Rejecting(r *info.Rejections, now time.Time) string {
-	text := fmt.Sprintf("has rejected everything %s: %d messages", since(r.Run, now), r.Messages)
+	text := fmt.Sprintf("has rejected everything %s: %s", since(r.Run, now), counted(r.Messages, "message"))
 	if r.Acknowledged > 0 {
 		text = fmt.Sprintf("has rejected nearly everything %s: %d of %d messages", since(r.Run, now), r.Messages, r.Messages+r.Acknowledged)
 	}
@@ -98,7 +99,7 @@ func SalvageCommand(q *state.Queue, reports map[string]admin.NodeReport) (comman
 	most := 0
 	for _, node := range slices.Sorted(maps.Keys(reports)) {
 		for _, set := range reports[node].Quarantine {
-			if set.ID == q.ID && set.VHost == q.Vhost && set.Queue == q.Name && set.Messages > most {
+			if set.Reason != mirror.WhyUnconfirmed && set.ID == q.ID && set.VHost == q.Vhost && set.Queue == q.Name && set.Messages > most {
 				most, command = set.Messages, "rabbitmqctl -n "+Quote(node)+" salvage "+Quote(set.Name)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
+	"warren/dataplane/broker/mastership"
 	"warren/dataplane/vitals"
 )
 
@@ -114,15 +115,18 @@ func (v Vitals) congested(a, b string) bool {
 // LeftOut adds to a master's reason for leaving a mirror out what that node measures now.
 func (v Vitals) LeftOut(reason, node, master string) string {
 	slow, _ := v.SlowLink(master, node)
+	disk, link := reason == string(mastership.CauseDisk), reason == string(mastership.CauseLink)
 	switch {
 	case reason == "":
 		return ""
-	case v.SlowDisk(node):
+	case v.SlowDisk(node) && !link:
 		return fmt.Sprintf("%s (a commit of its disk takes %s)", reason, Took(v[node].Disk.Took))
-	case slow:
+	case v.Throttled(node): // to the master, that looks like a slow disk or link
+		return fmt.Sprintf("it is slow (%s)", v.Shortage(node))
+	case slow && !disk:
 		return fmt.Sprintf("%s (a round trip to it takes %s)", reason, Took(v.Link(master, node).Took))
-	case v.Throttled(node):
-		return fmt.Sprintf("%s (%s)", reason, v.Shortage(node))
+	case disk && v[node].Disk.Took > 0:
+		return fmt.Sprintf("its disk was slow (a commit of its disk now takes %s)", Took(v[node].Disk.Took))
 	}
 	return reason
 }

@@ -44,6 +44,8 @@ const (
 	WhyMissed = "the queue continued without these messages while this node ran without its store"
 	// WhyLate: the messages count as in doubt until they are salvaged.
 	WhyLate = "the queue continued from a shorter copy after an outage; these messages may have been confirmed"
+	// WhyUnconfirmed: other copies vouch for that.
+	WhyUnconfirmed = "the queue continued from a shorter copy; these messages were not confirmed, unless a disk was set back"
 )
 
 // missed tells whether the queue of a Position has continued without anything that this copy holds, for want of its
@@ -88,8 +90,7 @@ func (r *Replica) keepLateEnd(end []backingqueue.Range, lines []originLine) erro
 		return nil
 	}
 	if !late || r.a.Late.Proven && !r.a.Late.Alone {
-		return r.setAsidePart(unknown, n, "the queue continued from a shorter copy; these messages were not confirmed, "+
-			"unless a disk was set back")
+		return r.setAsidePart(unknown, n, WhyUnconfirmed)
 	}
 	if err := r.setAsidePart(unknown, n, WhyLate); err != nil {
 		return err

@@ -27,6 +27,7 @@ type rejections struct {
 	first, last clock.Even
 	// A message may be returned first and end later, so the greater of these is how many have failed.
 	returned, ended int64
+	seconds         int64 // in which something has failed
 	discarded       int64
 	acked           int64
 	weight          int64 // that acknowledgements have yet to outweigh
@@ -41,6 +42,9 @@ func (r *rejections) over(now clock.Even) bool {
 func (r *rejections) fail(now clock.Even) {
 	if r.over(now) {
 		*r = rejections{first: now}
+	}
+	if now/1000 != r.last/1000 {
+		r.seconds++
 	}
 	r.last, r.ackedLast = now, false
 }
@@ -69,11 +73,11 @@ func (p *Process) noteOutcome(u *unacked, m *protocol.Ack) {
 	case u.carried:
 	case m.Outcome == protocol.Rejected:
 		p.noteFailed()
-	case !m.Asked || m.Unseen || m.Cause == protocol.NoPenalty || u.consumer == nil: // who gets a message may only look at it
-	case !u.again:
+	case m.Unseen || m.Cause == protocol.NoPenalty || m.Asked && u.consumer == nil: // who gets a message may only look at it
+	case !u.again && m.Asked, u.again && r.over(p.now):
 		r.fail(p.now)
 		r.count(&r.returned)
-	case !r.over(p.now):
+	case u.again: // also without an answer, as when the worker crashes on it each time
 		r.fail(p.now)
 	}
 }
@@ -99,7 +103,10 @@ func (p *Process) FailedBefore() {
 func (p *Process) Rejections() *info.Rejections {
 	r := &p.progress.rejections
 	n := r.messages()
-	lasting := n >= fewRejections && r.last.Sub(r.first) >= failingMillis || n >= manyRejections && p.now.Sub(r.first) >= failingMillis
+	blocking := r.acked == 0 && r.seconds >= fewRejections && p.active() && p.readyCount() >= fewRejections
+	// A worker that stops gives its whole prefetch back at once, and an operator may discard many with a get.
+	burst := r.ended >= manyRejections && (p.consumers.count > 0 || p.progress.served)
+	lasting := (n >= fewRejections || blocking) && r.last.Sub(r.first) >= failingMillis || burst && p.now.Sub(r.first) >= failingMillis
 	if !p.active() || r.over(p.now) || !lasting || n < ackWeight*r.acked {
 		return nil
 	}
@@ -127,5 +134,5 @@ func (p *Process) justOverflowed() bool {
 // failuresStill reports whether time alone changes neither Rejections nor Overflow.
 func (p *Process) failuresStill() bool {
 	r := &p.progress.rejections
-	return (r.over(p.now) || r.messages() < fewRejections) && !p.justOverflowed()
+	return (r.over(p.now) || max(r.messages(), r.seconds) < fewRejections) && !p.justOverflowed()
 }

@@ -3,6 +3,7 @@
 package simulation
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -199,11 +200,15 @@ type workCase struct {
 	first   int
 	fails   func(delivery int) bool // nil: it has no consumer
 	requeue bool
-	says    string
+	// prefetch limits the worker, and one that stops gives all back.
+	prefetch int
+	stops    bool
+	says     string
 }
 
 func workCases() map[string]workCase {
 	always := func(int) bool { return true }
+	slowly := func(int) bool { return !(<-time.After(time.Second / 4)).IsZero() }
 	into := func(queue string, more ...any) rabbit.Table {
 		args := rabbit.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": queue}
 		for i := 0; i < len(more); i += 2 {
@@ -213,22 +218,25 @@ func workCases() map[string]workCase {
 	}
 	const everything = `^Queue '\w+' has rejected everything since 00:00 UTC: 1\d\d messages`
 	return map[string]workCase{
-		"payments":  {args: into("dead"), fails: always, says: everything + `\.$`},
-		"careless":  {fails: always, says: everything + `; it has no dead letter exchange, so 1\d\d were dropped\.$`},
-		"batch":     {args: into("dead"), first: 150, fails: always, says: `everything since 00:00 UTC \(the last .* ago\): 150 messages\.$`},
-		"mostly":    {args: into("dead"), fails: func(i int) bool { return i%30 > 0 }, says: `nearly everything since 00:00 UTC: 1\d\d of 1\d\d messages\.$`},
-		"patient":   {args: rabbit.Table{"x-delayed-retry-type": "all", "x-delayed-retry-min": 600_000}, fails: always, requeue: true, says: everything},
-		"few":       {args: into("dead"), fails: func(i int) bool { return i%5 == 0 }},
-		"secondTry": {fails: func(i int) bool { return i%2 == 1 }, requeue: true},
-		"poisoned":  {args: into("waiting"), first: 3, fails: always},
-		"waiting":   {args: into("poisoned", "x-message-ttl", 2000), first: 1},
-		"rung1":     {args: into("rung2", "x-message-ttl", 2000)},
-		"rung2":     {args: into("dead", "x-message-ttl", 4000), first: 1},
-		"dead":      {first: 1},
-		"latest":    {args: rabbit.Table{"x-max-length": 5}, first: 8, says: `^The queue is full, and drops its oldest messages \(3 so far\)\.$`},
-		"justFull":  {args: rabbit.Table{"x-max-length": 5}, first: 5},
-		"tiny":      {args: rabbit.Table{"x-max-length": 1, "x-overflow": "reject-publish"}, first: 1, says: `full, and refuses new messages`},
-		"refused":   {args: into("tiny", "x-message-ttl", 100), says: `^The dead letters of 'refused' are refused, and 1\d\d were dropped`},
+		"payments":   {args: into("dead"), fails: always, says: everything + `\.$`},
+		"careless":   {fails: always, says: everything + `; it has no dead letter exchange, so 1\d\d were dropped\.$`},
+		"batch":      {args: into("dead"), first: 150, fails: always, says: `everything since 00:00 UTC \(the last .* ago\): 150 messages\.$`},
+		"mostly":     {args: into("dead"), fails: func(i int) bool { return i%30 > 0 }, says: `nearly everything since 00:00 UTC: 1\d\d of 1\d\d messages\.$`},
+		"patient":    {args: rabbit.Table{"x-delayed-retry-type": "all", "x-delayed-retry-min": 600_000}, fails: always, requeue: true, says: everything},
+		"looping":    {prefetch: 1, fails: slowly, requeue: true, says: `has rejected everything since 00:00 UTC: 1 message\.$`},
+		"onlyPoison": {first: 1, fails: slowly, requeue: true},
+		"stopping":   {first: 150, stops: true, fails: always},
+		"few":        {args: into("dead"), fails: func(i int) bool { return i%5 == 0 }},
+		"secondTry":  {fails: func(i int) bool { return i%2 == 1 }, requeue: true},
+		"poisoned":   {args: into("waiting"), first: 3, fails: always},
+		"waiting":    {args: into("poisoned", "x-message-ttl", 2000), first: 1},
+		"rung1":      {args: into("rung2", "x-message-ttl", 2000)},
+		"rung2":      {args: into("dead", "x-message-ttl", 4000), first: 1},
+		"dead":       {first: 1},
+		"latest":     {args: rabbit.Table{"x-max-length": 5}, first: 8, says: `^The queue is full, and drops its oldest messages \(3 so far\)\.$`},
+		"justFull":   {args: rabbit.Table{"x-max-length": 5}, first: 5},
+		"tiny":       {args: rabbit.Table{"x-max-length": 1, "x-overflow": "reject-publish"}, first: 1, says: `full, and refuses new messages`},
+		"refused":    {args: into("tiny", "x-message-ttl", 100), says: `^The dead letters of 'refused' are refused, and 1\d\d were dropped`},
 		"typo": {args: rabbit.Table{"x-message-ttl": 100, "x-dead-letter-exchange": "nowhere"}, first: 1,
 			says: `have no route, and 1 was dropped .*: the exchange 'nowhere' does not exist\.$`},
 		"jobs": {args: into("failed", "x-queue-type", "quorum", "x-delivery-limit", 1), fails: always, requeue: true,
@@ -247,8 +255,15 @@ func (w workCase) start(t *testing.T, n *Node, queue string, fixed *atomic.Bool)
 	if w.fails == nil {
 		return
 	}
+	must(t, ch.Qos(w.prefetch, 0, false))
 	deliveries, err := ch.Consume(queue, "", false, false, false, false, nil)
 	must(t, err)
+	if w.stops {
+		for range w.first {
+			<-deliveries
+		}
+		must(t, errors.Join(ch.Nack(0, true, true), ch.Close()))
+	}
 	n.c.all.Go(func() {
 		for d := range deliveries { // the sentence would show an error
 			if !fixed.Load() && w.fails(int(d.DeliveryTag)) {
@@ -281,7 +296,7 @@ func TestStagedFailingWorkIsNamed(t *testing.T) {
 			matches(t, queue, asked.troubles(queue), w.says)
 		}
 		const kinds = "consumers_failing dead_letters_dropped"
-		matches(t, "the doctor", asked.findingLines(kinds), `^warning 6 queues get no work done .*\nwarning 3 queues drop their dead letters .*\n$`)
+		matches(t, "the doctor", asked.findingLines(kinds), `^warning 7 queues get no work done .*\nwarning 3 queues drop their dead letters .*\n$`)
 		if c.alarming("rejecting_since_timestamp_seconds", "payments") == 0 || c.alarming("dead_letters_dropping", "typo") != 1 {
 			t.Error("the alerts have nothing to go by")
 		}

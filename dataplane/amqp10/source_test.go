@@ -61,6 +61,9 @@ func TestDurableSubscription(t *testing.T) {
 		leave(subscribe("one", "/topic/k"), false)
 		leave(subscribe("two", "/topic/k"), false)
 		b.Publish("amq.topic", "k", "ab")
+		mistyped := copying(from("/exchange/typo/k"))
+		mistyped.Name, mistyped.Source.ExpiryPolicy = "one", "never"
+		bt.Says(t, bt.Hear[*wire.Detach](b.session(mistyped)).Error, "not-found")
 		resumed := subscribe("one", "/exchange/amq.topic/k")
 		b.gets(resumed, "ab")
 		leave(resumed, false)

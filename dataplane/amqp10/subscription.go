@@ -2,6 +2,7 @@ package amqp10
 
 import (
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"net/url"
 
@@ -49,7 +50,23 @@ func (l *consumer) subscribe(source *wire.Terminus, from address) (q door.QueueD
 }
 
 func (l *consumer) bind(from address) error {
-	return l.session.channel.QueueBind(l.session.ctx, door.Binding{Destination: l.queue, Source: from.exchange, RoutingKey: from.key})
+	return l.session.channel.QueueBind(l.session.ctx, l.bindingTo(from))
+}
+
+func (l *consumer) bindingTo(from address) door.Binding {
+	return door.Binding{Destination: l.queue, Source: from.exchange, RoutingKey: from.key}
+}
+
+// makeWayFor ends the subscription, after a binding has shown that the new address exists and may be read.
+func (l *consumer) makeWayFor(from address) error {
+	if err := l.bind(from); err != nil {
+		return err
+	}
+	if err := l.unsubscribe(); err != nil {
+		return errors.Join(err, l.session.channel.QueueUnbind(l.session.ctx, l.bindingTo(from)))
+	}
+	l.session.client.Log.Info("durable subscription replaced with one to another address; its messages are deleted", "queue", l.queue)
+	return nil
 }
 
 // subscribeDurably resumes the subscription, or begins it. As JMS wants it, one with another address is replaced.
@@ -65,7 +82,7 @@ func (l *consumer) subscribeDurably(text string, from address) (door.QueueDetail
 		l.durable = err == nil
 		return q, err
 	case err == nil:
-		err = l.unsubscribe()
+		err = l.makeWayFor(from)
 	case hasCode(err, door.NotFound):
 		err = nil
 	}

@@ -30,6 +30,21 @@ func TestRetireNodes(t *testing.T) {
 	harness.PublishBodies(t, c, 3, "passing", 1, 7, 0)
 	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, retire...), 69, "it would delete the messages (7) of transient queues")
 	retire = append(retire, "--discard-transient")
+	harness.HTTPAPI(t, c, 1, "PUT", "queues/%2F/full", `{"durable":true,"arguments":{"x-max-length":2}}`)
+	harness.PublishBodies(t, c, 1, "full", 1, 2, 0)
+	_, worker := harness.DialChannel(t, c, 3)
+	if err := worker.Qos(2, 0, false); err != nil {
+		t.Fatal(err)
+	}
+	held, err := worker.Consume("full", "", false, false, false, false, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, _ = <-held, <-held
+	harness.PublishBodies(t, c, 1, "full", 1, 2, 0)
+	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, retire...), 69, "queue 'full' in vhost '/' is full, and drops up to 2 messages")
+	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, "adopt", "finish", "--vhost", ""), 64, "--vhost is empty")
+	retire = append(retire, "--allow-overflow")
 	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, retire...), 0, "queue 'passing' in vhost '/' is transient and not mirrored, so it is deleted")
 	cluster.Eventually(t, harness.Hang, "one node is left", func() bool {
 		_, nodes := harness.HTTPAPI(t, c, 1, "GET", "nodes?columns=name", "")

@@ -44,7 +44,9 @@ func (c *contents) expiredUnder(rules admin.BackupQueue) uint64 {
 
 // scan reads a queue's messages in the backup, and notes the damaged blocks. due is the time of a message's retry, or 0.
 func (a *attempt) scan(ctx context.Context, q *destination, visit func(m *message.Message, due clock.Even)) error {
-	return a.scanBlocks(ctx, q, func(b *archive.Block, position uint64, m *message.Message) { visit(m, a.times.deadline(b.Dues.Of(position))) })
+	return a.scanBlocks(ctx, q, func(b *archive.Block, position uint64, m *message.Message) {
+		visit(m, a.times.deadline(b.Dues.Of(position)))
+	})
 }
 
 func (a *attempt) scanBlocks(ctx context.Context, q *destination, visit func(b *archive.Block, position uint64, m *message.Message)) error {
@@ -175,7 +177,7 @@ func (c *limitCheck) foreseeExpiry(ctx context.Context, q *destination, rules ad
 		q.excess = max(q.excess, expired)
 		fate := "a dead letter exchange of the queue gets them"
 		if !rules.Moves {
-			fate = "the queue has no dead letter exchange; the backup still has them"
+			fate = "the queue has no dead letter exchange"
 		}
 		c.announce(fmt.Sprintf("%s: %d of its %d messages have expired since the backup, so it drops them (%s)",
 			q.Name, expired, q.readable(), fate))

@@ -41,6 +41,9 @@ func adoptCommand() command {
 			flag{"ignore-clients", 0, flagBool}, flag{"force", 0, flagBool}),
 		least: 1, most: anyNumber, running: true, limit: admin.MaxTimeout,
 		check: func(c *call) error {
+			if vhost, given := c.text["vhost"]; given && vhost == "" && slices.Contains([]string{"start", "switch", "back", "finish"}, c.args[0]) {
+				return badArguments("--vhost is empty; name a virtual host, or leave the option out for all of them.")
+			}
 			alone := len(c.args) == 1
 			if alone && slices.Contains([]string{"status", "switch", "back", "finish"}, c.args[0]) || !alone && c.args[0] == "start" ||
 				strings.Contains(c.args[0], "://") {

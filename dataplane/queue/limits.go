@@ -123,3 +123,8 @@ func (p *Process) judge(o *originState, item *protocol.PublishItem) verdict {
 type limits [2]Limit
 
 func (p *Process) limits() limits { return limits{p.set.MaxLength, p.set.MaxBytes} }
+
+// OverflowsOnReturn reports whether the queue would destroy its oldest messages if its consumers gave back what they hold.
+func (p *Process) OverflowsOnReturn() bool {
+	return p.active() && len(p.unacked) > 0 && p.set.Overflow == DropHead && !p.set.DeadLetter && p.overflows(len(p.unacked), p.unackedBytes)
+}

@@ -163,7 +163,7 @@ func (c *queueCopy) figures() info.Figures {
 		f.MessagesDelayed, f.NextRetry, f.LastRetry = uint64(counters.Delayed), counters.NextRetry, counters.LastRetry
 		f.Messages += f.MessagesDelayed
 	}
-	f.Discarded = counters.Discards
+	f.Discarded, f.OverflowsOnReturn = counters.Discards, c.process.OverflowsOnReturn()
 	f.Rejections, f.Overflow, f.LeftOut = c.process.Rejections(), c.process.Overflow(), c.stall.leftOut()
 	if r := f.Rejections; r != nil {
 		r.Since = c.calendar().Real(c.now.Add(-r.First))

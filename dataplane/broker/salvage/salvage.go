@@ -180,14 +180,14 @@ func (s *Salvager) uncount(ctx context.Context, set *store.AsideSet) error {
 	return nil
 }
 
-// begin chooses the first message. A set that has gone elsewhere as a whole, as for a look at it, is published anew: it would otherwise
-// be removed although this target has got nothing.
+// begin chooses the first message. A set that has gone elsewhere, as for a look at it, is published anew: it would otherwise
+// be removed although this target lacks messages of it.
 func (r *Request) begin(aside *store.Aside, target string, notesTargets bool) {
 	set := &aside.Set
 	if r.RoutingKey != "" {
 		target += fmt.Sprintf(" with key '%s'", r.RoutingKey)
 	}
-	if r.Restart || set.Published >= set.Messages && set.Target != "" && set.Target != target {
+	if r.Restart || set.Target != "" && set.Target != target {
 		aside.Restart()
 	}
 	if notesTargets {

@@ -356,3 +356,21 @@ func TestNamesOfSets(t *testing.T) {
 		}
 	})
 }
+
+func TestUnfinishedLookCountsForNoOtherTarget(t *testing.T) {
+	for target, want := range map[string]int{"look": 5, "orders": 0} {
+		brokertest.Run(t, func(t *testing.T) {
+			r := newRig(t)
+			aside, err := r.cfg.Store.OpenAside(r.setAside(r.declare("orders"), ofOrders, 12))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer aside.Close()
+			aside.Set.Published, aside.Set.Target = 5, "look"
+			new(Request).begin(aside, target, true)
+			if aside.Set.Published != want {
+				t.Errorf("%s begins after %d messages, want %d", target, aside.Set.Published, want)
+			}
+		})
+	}
+}

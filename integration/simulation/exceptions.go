@@ -46,7 +46,7 @@ var (
 		"applications/retries.md", "After a crash or a broken link, a message may come early.")
 	sharedTime = except("sharedTime",
 		"messages expire, or are due, up to skew from their time",
-		"design/metadata.md", "A heartbeat sets a time back only if its own delay cannot explain the difference.")
+		"design/time.md", "A heartbeat sets it back only if its own delay cannot explain the difference.")
 	delayedOrder = except("delayedOrder",
 		"delayed messages overtake each other",
 		"applications/delayed.md", "Messages that have waited so can arrive in any order.")

@@ -147,7 +147,7 @@ func TestTransientSpill(t *testing.T) {
 	if err := errors.Join(r.s.page(), r.s.tend()); err != nil {
 		t.Fatal(err)
 	}
-	if names := r.files("data/queues/2"); len(names) > 0 {
+	if names, _ := r.fs.ReadDir("data/queues/2"); len(names) > 0 { // the janitor may have removed the empty directory, too
 		t.Fatalf("after all is consumed there are %v", names)
 	}
 	r.restart()

@@ -17,6 +17,7 @@ import (
 	"warren/dataplane/info"
 	"warren/dataplane/message"
 	"warren/dataplane/selection"
+	"warren/metadata/clock"
 	"warren/metadata/state"
 )
 
@@ -55,7 +56,8 @@ func atDesk(t *testing.T, sizes []int64, test func(t *testing.T, d *desk)) {
 		}}
 		up.Context, d.stop = context.WithCancel(t.Context())
 		d.Service = New(Config{
-			Self: brokertest.Self, Log: slog.New(slog.DiscardHandler), View: d.meta.View, Masters: master{d}, MaxMessageSize: 10,
+			Clock: clock.Lone(time.Now),
+			Self:  brokertest.Self, Log: slog.New(slog.DiscardHandler), View: d.meta.View, Masters: master{d}, MaxMessageSize: 10,
 			Quota:   func(string) string { return "" },
 			Alarm:   func() string { return map[bool]string{true: "an alarm"}[d.blocked.Load()] },
 			Present: func() (Incarnation, bool) { return up, up.Context.Err() == nil },

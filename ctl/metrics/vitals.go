@@ -26,7 +26,7 @@ func (c *collector) vitals(t *vitals.Totals) {
 	c.sendAs("warren_cpu_throttled_seconds_total", "Time for which the processor limit of its container or service has stopped the node",
 		t.Throttled.Seconds(), nil)
 	if t.ClockAhead != nil {
-		c.sendAs("warren_clock_offset_seconds", "How far the node's clock is ahead of the median of the voters' clocks", t.ClockAhead.Seconds(), nil)
+		c.sendAs("warren_clock_offset_seconds", "How far the node's clock is ahead of the median of the nodes' clocks", t.ClockAhead.Seconds(), nil)
 	}
 	if s := t.Store; s != nil {
 		c.sendAs("warren_store_live_bytes", "Bytes in the files of persistent messages that queues still need", float64(s.Live), nil)

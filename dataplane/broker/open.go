@@ -163,7 +163,7 @@ func (n *Node) openMetadata() (err error) {
 		Network: n.peers, Raft: group, Events: n, Timing: n.cfg.detectorTiming(), Logger: n.log,
 		Disk: judgedDisk{n}, Yield: n.host.Yield, RoundTrip: n.links.RoundTrip,
 		CatchUp: func(ctx context.Context) error { return group.CatchUp(ctx) }, Stored: func() uint64 { return group.Stored() },
-		Links: judgedLinks{n},
+		Links: judgedLinks{n}, Members: func() []string { return group.MemberNames() },
 	})
 	n.peers.Serve(n.detector)
 	n.Traffic.Clock = n.detector

@@ -21,7 +21,7 @@ func (n *Node) Time() clock.Even { return n.detector.Time() }
 // Calendar translates between Time and real time.
 func (n *Node) Calendar() clock.Calendar { return n.detector.Calendar() }
 
-// Now is the real time by the median of the voters' clocks.
+// Now is the real time by the median of the nodes' clocks.
 func (n *Node) Now() time.Time { return clock.Read(n).Real.Time() }
 
 // RealTime is the instant at which this process got t from time.Now, whatever its machine's clock showed.
@@ -54,6 +54,6 @@ func (n *Node) updateCalendar(ctx context.Context) {
 	if err != nil {
 		n.log.Debug("the calendar is updated at the next look", "error", err)
 	} else if step.Abs() >= time.Second {
-		n.log.Info("the voters' clocks were set; timestamps follow them, and no message expires for it", "step", step)
+		n.log.Info("the nodes' clocks were set; timestamps follow them, and no message expires for it", "step", step)
 	}
 }

@@ -34,7 +34,7 @@ type Totals struct {
 	// The node adds the rest. Elections are those of the cluster's life. Store is nil until the store uses packs.
 	Elections uint64     `msgpack:"elections"`
 	Store     *StoreSize `msgpack:"store"`
-	// ClockAhead is how far its clock is ahead of the median of the voters' clocks; nil while it hears no majority of them.
+	// ClockAhead is how far its clock is ahead of the median of the nodes' clocks; nil while it hears no majority of them.
 	ClockAhead *time.Duration `msgpack:"clock"`
 }
 

@@ -186,14 +186,18 @@ func (n *Node) outlivesMortals(since time.Time) {
 }
 
 func TestStopOfAllCountsByTheMedianClock(t *testing.T) {
-	for i := range 3 { // one of them is elected
+	for i := range 6 { // one of them is elected; after orderly stops, the last is the only voter
 		eitherWay(t, fmt.Sprint("clock ", i), func(t *testing.T, wrong time.Duration) {
 			c := serving(t, 1, 3)
 			since := c.Nodes[0].holdsMortals()
 			for _, n := range c.Nodes {
-				n.PowerOff()
+				if i < 3 {
+					n.PowerOff()
+				} else {
+					must(t, n.Stop())
+				}
 			}
-			c.setClocks(wrong, c.Nodes[i])
+			c.setClocks(wrong, c.Nodes[i%3])
 			time.Sleep(time.Minute)
 			c.ensureAll()
 			c.Nodes[0].outlivesMortals(since)

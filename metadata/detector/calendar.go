@@ -9,7 +9,7 @@ import (
 	"warren/metadata/clock"
 )
 
-// The cluster's real time is the median of its voters' clocks (docs/design/time.md).
+// The cluster's real time is the median of its members' clocks (docs/design/time.md).
 
 // eraStep is how far that median must move for a new era. The nodes' even times can differ by timeTolerance.
 const eraStep = 250 * time.Millisecond
@@ -21,24 +21,24 @@ type realTime struct {
 	mu sync.Mutex
 	// recorded: the calendar is that of the metadata. Until then it has one era, which follows the clocks.
 	recorded bool
-	// median is the voters' offset. A majority has told theirs: measured at the last look, and agreed at any.
+	// median is the members' offset. A majority has told theirs: measured at the last look, and agreed at any.
 	median           int64
 	measured, agreed bool
 }
 
-// measure takes the offsets that some of the voters have told, and that of this node's clock. A voter that is not heard counts as
+// measure takes the offsets that some of the members have told, and that of this node's clock. A member that is not heard counts as
 // unchanged, so that no minority sets the time.
-func (r *realTime) measure(told []int64, voters int, own int64) {
+func (r *realTime) measure(told []int64, members int, own int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var before int64
 	if r.recorded || r.agreed {
 		before = r.calendar.Load().Offset()
 	}
-	r.measured = len(told) > voters/2
+	r.measured = len(told) > members/2
 	switch {
 	case r.measured:
-		unheard := slices.Repeat([]int64{before}, voters-len(told))
+		unheard := slices.Repeat([]int64{before}, members-len(told))
 		r.median, r.agreed = clock.Median(slices.Concat(told, unheard), before), true
 	case !r.agreed:
 		r.median = own
@@ -51,16 +51,16 @@ func (r *realTime) measure(told []int64, voters int, own int64) {
 	}
 }
 
-// compareClocks looks at the clocks of the voters that are heard.
-func (d *Detector) compareClocks(g group) {
+// compareClocks looks at the clocks of the members that are heard.
+func (d *Detector) compareClocks(members []string) {
 	now := d.cfg.Clock()
 	own := clock.Reading{Even: d.time.at(now), Real: d.cfg.Wall()}.Offset()
 	var told []int64
 	d.mu.RLock()
-	for _, voter := range g.voters {
-		if voter == d.cfg.Self {
+	for _, member := range members {
+		if member == d.cfg.Self {
 			told = append(told, own)
-		} else if p := d.core.peers[voter]; d.core.fresh(now, voter) && p.last.Time != 0 && p.last.Wall != 0 {
+		} else if p := d.core.peers[member]; d.core.fresh(now, member) && p.last.Time != 0 && p.last.Wall != 0 {
 			told = append(told, clock.Reading{Even: p.last.Time, Real: p.last.Wall}.Offset())
 		}
 	}
@@ -68,7 +68,7 @@ func (d *Detector) compareClocks(g group) {
 	if !d.time.has.Load() {
 		told = nil
 	}
-	d.real.measure(told, len(g.voters), own)
+	d.real.measure(told, len(members), own)
 }
 
 // SetCalendar takes the calendar of the metadata.
@@ -86,7 +86,7 @@ func (d *Detector) Calendar() clock.Calendar { return *d.real.calendar.Load() }
 
 // NextEra says whether the metadata's calendar needs another era, and with which offset.
 func (d *Detector) NextEra() (offset int64, due bool) {
-	d.compareClocks(d.group())
+	d.compareClocks(d.cfg.Members())
 	r := &d.real
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -95,7 +95,7 @@ func (d *Detector) NextEra() (offset int64, due bool) {
 
 // ClockAhead is how far this machine's clock is ahead of the median; nil while no majority tells its clocks.
 func (d *Detector) ClockAhead() *time.Duration {
-	d.compareClocks(d.group())
+	d.compareClocks(d.cfg.Members())
 	own := clock.Reading{Even: d.Time(), Real: d.cfg.Wall()}.Offset()
 	d.real.mu.Lock()
 	defer d.real.mu.Unlock()

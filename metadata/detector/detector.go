@@ -65,11 +65,13 @@ type Config struct {
 	Wall        func() clock.Real
 	TimeAhead   int64
 	TimeReached clock.Even
-	Network     Network
-	Raft        Raft
-	Events      Events
-	Disk        Disk
-	Links       Links
+	// Members are all nodes of the Raft group, whose clocks count: those that stop in good order give up their votes. nil: the voters.
+	Members func() []string
+	Network Network
+	Raft    Raft
+	Events  Events
+	Disk    Disk
+	Links   Links
 	// CatchUp returns when this node has applied all that the leader has. A paused node waits for that. May be nil.
 	CatchUp func(context.Context) error
 	// Stored is the last entry of this node's Raft log, applied or not. May be nil.
@@ -126,6 +128,9 @@ func New(cfg Config) *Detector {
 	if cfg.RoundTrip == nil {
 		cfg.RoundTrip = func(string) time.Duration { return 0 }
 	}
+	if cfg.Members == nil {
+		cfg.Members = func() []string { return cfg.Raft.Voters() }
+	}
 	core := newCore(cfg.Self, cfg.Incarnation, cfg.Timing, cfg.Clock())
 	core.before = cfg.Before
 	core.end(cfg.Self, cfg.Before)
@@ -133,7 +138,7 @@ func New(cfg Config) *Detector {
 		work: make(chan func(context.Context), 64), heard: make(chan struct{}), taken: make(chan struct{})}
 	d.stalls.ticked.Store(int64(cfg.Clock()))
 	d.guessTime()
-	d.compareClocks(group{})
+	d.compareClocks(nil)
 	return d
 }
 

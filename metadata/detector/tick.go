@@ -12,7 +12,7 @@ func (d *Detector) tick() {
 	d.noteTick(now)
 	g, seen := d.group(), d.observe()
 	d.guessTime()
-	d.compareClocks(g)
+	d.compareClocks(d.cfg.Members())
 
 	d.mu.Lock()
 	c := d.core

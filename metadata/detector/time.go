@@ -11,7 +11,7 @@ import (
 )
 
 // What expires (messages, unused queues) has to live as long on one node as on another, whatever their clocks show: a master may move at
-// any moment, and a clock that is set must not end what is alive. So the nodes of a cluster share a time. It begins by the voters'
+// any moment, and a clock that is set must not end what is alive. So the nodes of a cluster share a time. It begins by the members'
 // clocks, goes on by each node's count of elapsed time, and is what the leader says: its heartbeats carry it, and one that takes
 // over goes on from what it was. A node that starts has only its clock, which may be wrong: it tells nobody a time until it has the cluster's.
 
@@ -59,11 +59,11 @@ func (d *Detector) guessTime() {
 	d.time.guess(d.cfg.Clock(), max(byClock, d.cfg.TimeReached))
 }
 
-// medianGuess is the median of the voters' guesses. Of two middle ones it is the earlier, by which no message expires early.
-func (c *core) medianGuess(now time.Duration, voters []string, own clock.Even) clock.Even {
+// medianGuess is the median of the members' guesses. Of two middle ones it is the earlier, by which no message expires early.
+func (c *core) medianGuess(now time.Duration, members []string, own clock.Even) clock.Even {
 	ahead := []int64{0}
-	for _, voter := range voters {
-		if p := c.peers[voter]; voter != c.self && p != nil && p.last.Guess != 0 {
+	for _, member := range members {
+		if p := c.peers[member]; member != c.self && p != nil && p.last.Guess != 0 {
 			ahead = append(ahead, p.last.Guess.Sub(own)+(now-p.lastAt).Milliseconds())
 		}
 	}
@@ -82,7 +82,7 @@ func (t *sharedTime) tell(now time.Duration) clock.Even {
 	return t.at(now)
 }
 
-// lead says whether this node, which leads, has the cluster's time. The guess becomes that time if no voter has one to tell: when all
+// lead says whether this node, which leads, has the cluster's time. The guess becomes that time if no member has one to tell: when all
 // were heard, or after timeout. So long it also waits for a prompt heartbeat.
 func (t *sharedTime) lead(now, timeout time.Duration, allHeard bool, guess clock.Even) bool {
 	t.mu.Lock()
@@ -162,17 +162,17 @@ func (d *Detector) leadTime() bool {
 	now, allHeard := d.cfg.Clock(), true
 	guess := d.time.at(now)
 	if !d.time.has.Load() {
-		voters := d.cfg.Raft.Voters()
+		members := d.cfg.Members()
 		d.mu.RLock()
-		allHeard = d.core.heardAll(voters)
-		guess = max(d.core.medianGuess(now, voters, guess), d.cfg.TimeReached)
+		allHeard = d.core.heardAll(members)
+		guess = max(d.core.medianGuess(now, members, guess), d.cfg.TimeReached)
 		d.mu.RUnlock()
 	}
-	return d.time.lead(now, d.voterWait(), allHeard, guess)
+	return d.time.lead(now, d.memberWait(), allHeard, guess)
 }
 
-// voterWait is for how long a leader without the cluster's time waits for silent voters.
-func (d *Detector) voterWait() time.Duration { return 2 * d.cfg.Timing.Interval }
+// memberWait is for how long a leader without the cluster's time waits for silent members.
+func (d *Detector) memberWait() time.Duration { return 2 * d.cfg.Timing.Interval }
 
 // Time is the time that all nodes of the cluster share. It flows evenly: clocks that are set do not move it.
 func (d *Detector) Time() clock.Even { return d.time.at(d.cfg.Clock()) }
@@ -183,8 +183,8 @@ func (d *Detector) SharedTime() clock.Even { return d.time.tell(d.cfg.Clock()) }
 // LearnTime waits until Time is the cluster's: until this node leads, or the leader has answered promptly. It gives up when ctx ends,
 // and after three seconds or six heartbeats. A node calls it before its queues run, since their messages would expire by its own clock.
 func (d *Detector) LearnTime(ctx context.Context) {
-	defer func() { d.compareClocks(d.group()) }()
-	late := time.NewTimer(max(timeWait, 3*d.voterWait()))
+	defer func() { d.compareClocks(d.cfg.Members()) }()
+	late := time.NewTimer(max(timeWait, 3*d.memberWait()))
 	defer late.Stop()
 	again := time.NewTicker(d.cfg.Timing.Interval)
 	defer again.Stop()

@@ -109,7 +109,7 @@ func (s *Store) Answer() Answer {
 	case last == 0:
 		a.Standing = Orphaned
 	case last == 1:
-		a.Members = s.memberNames()
+		a.Members = s.MemberNames()
 		a.Standing = Begun
 		if len(a.Members) == 1 {
 			a.Standing = Settled // it needs nobody, and lets others in as soon as it leads

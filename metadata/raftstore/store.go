@@ -352,7 +352,8 @@ func (s *Store) Members() ([]Member, error) {
 	return out, nil
 }
 
-func (s *Store) memberNames() (names []string) {
+// MemberNames are those of the voters and the other members.
+func (s *Store) MemberNames() (names []string) {
 	ms, err := s.Members()
 	if err != nil {
 		return nil

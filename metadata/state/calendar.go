@@ -4,7 +4,7 @@ import "warren/metadata/clock"
 
 const numBeginEra = 210
 
-// BeginEra (FeatureRelease6) records how far the voters' clocks are from the cluster's even time (docs/design/time.md).
+// BeginEra (FeatureRelease6) records how far the nodes' clocks are from the cluster's even time (docs/design/time.md).
 type BeginEra struct {
 	From   clock.Even `msgpack:"f"`
 	Offset int64      `msgpack:"o"`

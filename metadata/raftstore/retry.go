@@ -58,6 +58,16 @@ func (d *retrying) write(f func() error) error {
 	}
 }
 
+// Applied implements Disk. A single node applies an entry whose write was given up, and its next start must not miss that one.
+func (d *retrying) Applied(index uint64) error {
+	select {
+	case <-d.over:
+		return nil
+	default:
+		return d.Disk.Applied(index)
+	}
+}
+
 // StoreLog implements raft.LogStore.
 func (d *retrying) StoreLog(l *raft.Log) error {
 	return d.write(func() error { return d.Disk.StoreLog(l) })

@@ -15,6 +15,7 @@ type badDisk struct {
 	Disk
 	why      error
 	refusals int
+	applied  uint64
 }
 
 func (d *badDisk) SetUint64([]byte, uint64) error {
@@ -50,5 +51,20 @@ func TestWritesAreRetried(t *testing.T) {
 	}
 	if err := <-done; err != nil {
 		t.Errorf("a write that waits while the disk is closed ends hashicorp/raft's process: %v", err)
+	}
+}
+
+func (d *badDisk) Applied(index uint64) error {
+	d.applied = index
+	return nil
+}
+
+func TestEntryThatWasGivenUpIsNotExpectedAtTheNextStart(t *testing.T) {
+	full := &badDisk{}
+	disk := Retrying(full, nil, slog.New(slog.DiscardHandler))
+	before := disk.Applied(1)
+	disk.(*retrying).giveUp()
+	if err := errors.Join(before, disk.Applied(2)); err != nil || full.applied != 1 {
+		t.Errorf("the log must reach entry %d: %v", full.applied, err)
 	}
 }

@@ -35,10 +35,12 @@ func TestBackupFromDataOutlivesDamagedMetadata(t *testing.T) {
 	} {
 		data := filepath.Join(p.root, name)
 		err := os.CopyFS(data, os.DirFS(c.DataDir(1)))
-		log, errOfLog := os.ReadFile(data + "/raft/raft.db")
-		log = bytes.ReplaceAll(log, []byte(tc.was), []byte(tc.now))
-		if err := errors.Join(err, errOfLog, os.WriteFile(data+"/raft/raft.db", log, 0o600)); err != nil {
-			t.Fatal(err)
+		for _, file := range []string{data + "/raft/raft.db", data + "/raft/recent"} {
+			log, errOfLog := os.ReadFile(file)
+			log = bytes.ReplaceAll(log, []byte(tc.was), []byte(tc.now))
+			if err := errors.Join(err, errOfLog, os.WriteFile(file, log, 0o600)); err != nil {
+				t.Fatal(err)
+			}
 		}
 		p.says(p.shell(c, "warren backup create /backup/of-"+name+" --from-data /mnt/"+name, tc.created), "are damaged", ": 50 messages in 1 queues")
 		p.says(p.shell(fresh, "warren backup restore -n rabbit@host1 /backup/of-"+name, tc.restored), `in vhost "`+tc.vhost+`": 50 messages`)

@@ -107,7 +107,7 @@ func checkBucket(name []byte, b *bbolt.Bucket) error {
 }
 
 func knownKey(key []byte) bool {
-	return bytes.Equal(key, condemnedKey) || slices.ContainsFunc(stableKeys, func(name string) bool {
+	return bytes.Equal(key, condemnedKey) || bytes.Equal(key, keyRecent) || slices.ContainsFunc(stableKeys, func(name string) bool {
 		return string(key) == name || bytes.Equal(key, sumKey([]byte(name)))
 	})
 }

@@ -28,13 +28,22 @@ type logFiles struct {
 	used    int64    // slots with pending entries
 }
 
+// keyRecent is 1 in bbolt while the file may have entries, so that its loss shows.
+var keyRecent = []byte("Recent")
+
 // openLog writes nothing, except that it removes the recent entries of another log if bolt was only just created.
 func openLog(bolt *raftboltdb.BoltStore, path string, created bool) (*logFiles, error) {
-	_, err := os.Stat(path)
-	l := &logFiles{BoltStore: bolt, path: path, onDisk: !errors.Is(err, fs.ErrNotExist)}
+	file, err := os.Stat(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	l := &logFiles{BoltStore: bolt, path: path, onDisk: err == nil}
 	l.pending.Store(new([]*raft.Log))
 	if created {
 		return l, l.retire()
+	}
+	if expected, _ := bolt.Get(keyRecent); bytes.Equal(expected, []byte{1}) && (err != nil || file.Size() != slotCount*slotSize) {
+		return nil, &DamageError{Where: path, What: "the end of the log", Err: errors.New("the file is missing or cut short")}
 	}
 	last, err := bolt.LastIndex()
 	if err != nil {
@@ -106,8 +115,11 @@ func (l *logFiles) begin(entries []*raft.Log) error {
 	if err := l.retire(entries...); err != nil {
 		return err
 	}
-	l.onDisk = true
 	l.recent, _ = createRecent(l.path) // on a disk without room for it, bbolt does the work alone
+	l.onDisk = l.recent != nil
+	if l.onDisk && l.Set(keyRecent, []byte{1}) != nil {
+		l.closeRecent()
+	}
 	return nil
 }
 
@@ -129,6 +141,9 @@ func (l *logFiles) retire(more ...*raft.Log) error {
 		return err
 	}
 	l.closeRecent()
+	if err := l.Set(keyRecent, []byte{0}); err != nil {
+		return err
+	}
 	err := removeRecent(l.path)
 	l.onDisk = err != nil
 	return err

@@ -120,3 +120,17 @@ func TestDamagedSlotIsToldFromATornOne(t *testing.T) {
 		}
 	}
 }
+
+func TestLossOfTheRecentEntriesShows(t *testing.T) {
+	for name, lose := range map[string]func(string) error{"removed": os.Remove, "emptied": func(path string) error { return os.Truncate(path, 0) }} {
+		dir := t.TempDir()
+		d := upgradedFiles(t, dir)
+		err := errors.Join(d.StoreLog(&raft.Log{Index: 1}), d.StoreLog(&raft.Log{Index: 2}), d.StoreLog(&raft.Log{Index: 3}))
+		if err := errors.Join(err, d.crash(), lose(filepath.Join(dir, recentName))); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := OpenFiles(dir, hclog.NewNullLogger()); !errors.As(err, new(*DamageError)) {
+			t.Errorf("%s: %v, want damage", name, err)
+		}
+	}
+}

@@ -78,7 +78,7 @@ func readRecent(path string, after uint64) (entries []*raft.Log, _ error) {
 // createRecent writes all slots, so that no later write has to wait for the file system's own journal. Each write to the file is
 // durable when it returns.
 func createRecent(path string) (*os.File, error) {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL|syscall.O_DSYNC, 0o600)
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC|syscall.O_DSYNC, 0o600)
 	if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 	"warren/ctl/backup/analysis"
 	"warren/ctl/backup/archive"
 	"warren/ctl/backup/catalog"
+	"warren/dataplane/exchange"
 	"warren/dataplane/message"
 	"warren/dataplane/message/property"
 	"warren/dataplane/snapshot"
@@ -19,17 +20,19 @@ import (
 
 // A backup of a version before 0.6 does not say how far its cluster's time was from real time. But a running queue drops its first
 // message when that expires. If the backup has one that seems to have expired long before, the cluster's time was behind.
+// If it has one that has arrived after the backup, that time was ahead.
 
 // expiryLag is how long a queue may take to drop an expired message.
 const expiryLag = 10 * time.Second
 
 // traces are what some messages tell of their cluster's time at the backup.
 type traces struct {
-	after  clock.Even // the latest arrival
-	before clock.Even // the earliest end of a message that was first in line
+	after       clock.Even // the latest arrival
+	surelyAfter clock.Even // the same without those that a lowered TTL of their queue can misdate
+	before      clock.Even // the earliest end of a message that was first in line
 }
 
-// estimateClocks takes the latest arrival for the moment of the backup, if the time was behind. So no message expires early.
+// estimateClocks takes the latest arrival for the moment of the backup, if the time was off. So no message expires early.
 func (a *attempt) estimateClocks(ctx context.Context) (*archive.Clocks, error) {
 	b := a.out.Backup
 	if b.FromData {
@@ -51,19 +54,25 @@ func (a *attempt) estimateClocks(ctx context.Context) (*archive.Clocks, error) {
 	for i := 0; i < len(b.Queues) && ctx.Err() == nil; i++ {
 		found.addQueue(a.dir, &b.Queues[i], rules[b.Queues[i].Name])
 	}
-	// A message that has arrived after the other's end shows that a queue was only held up.
-	if found.before >= clock.Exact(b.Began().Add(-expiryLag)).Even || found.after == 0 || found.after.Sub(found.before) > expiryLag.Milliseconds() {
-		return &archive.Clocks{}, ctx.Err()
+	finished := clock.Exact(b.Finished)
+	var offset int64
+	switch lag := expiryLag.Milliseconds(); {
+	case found.surelyAfter.Sub(finished.Even) > lag:
+		offset = finished.Even.Sub(found.surelyAfter)
+		a.note("the backup is of a version before 0.6, and its cluster's time was ahead by at least %s; its messages are dated that much earlier",
+			admin.Span(-time.Duration(offset)*time.Millisecond))
+	case found.after == 0, found.after.Sub(found.before) > lag: // an arrival after the other's end shows that a queue was only held up
+	case found.before < clock.Exact(b.Began().Add(-expiryLag)).Even:
+		offset = finished.Even.Sub(found.after)
+		a.note("the backup is of a version before 0.6, and its cluster's time was behind by up to %s; its messages are dated that much later",
+			admin.Span(time.Duration(offset)*time.Millisecond))
 	}
-	offset := clock.Reading{Even: found.after, Real: clock.RealOf(b.Finished)}.Offset()
-	a.note("the backup is of a version before 0.6, and its cluster's time was behind by up to %s; its messages are dated that much later",
-		admin.Span(time.Duration(offset)*time.Millisecond))
 	return &archive.Clocks{Calendar: clock.Calendar{{Offset: offset}}}, ctx.Err()
 }
 
 // addQueue reads the first block and the last. The restore names those that are damaged.
 func (t *traces) addQueue(dir *archive.Dir, q *archive.Queue, rules admin.BackupQueue) {
-	if len(q.Blocks) == 0 || state.IsHoldingQueue(q.Name.Name) {
+	if len(q.Blocks) == 0 || state.IsHoldingQueue(q.Name.Name) && !holdsDelayed(q.Name.Name) {
 		return
 	}
 	for _, i := range slices.Compact([]int{0, len(q.Blocks) - 1}) {
@@ -75,7 +84,8 @@ func (t *traces) addQueue(dir *archive.Dir, q *archive.Queue, rules admin.Backup
 		first := i == 0
 		_ = snapshot.Decode(data, b.Positions, func(position uint64, m message.Message) {
 			arrival, end := lifeOf(&m, q, rules)
-			t.after = max(t.after, arrival)
+			byItself, _ := lifeOf(&m, q, admin.BackupQueue{})
+			t.after, t.surelyAfter = max(t.after, arrival), max(t.surelyAfter, byItself)
 			if b.Redelivered.Has(position) || b.Counts.Of(position) > 0 { // it may have been with a consumer, where nothing expires
 				return
 			}
@@ -94,6 +104,10 @@ func lifeOf(m *message.Message, q *archive.Queue, rules admin.BackupQueue) (arri
 			end = m.Expiry.Add(*rules.MaxAge)
 		}
 		return m.Expiry, end
+	}
+	if holdsDelayed(q.Name.Name) { // one that is overdue may only wait for its target
+		headers, _ := property.HeadersOf(m.Properties) // they were read when it was delayed
+		return m.Expiry.Add(-exchange.Delay(headers)), 0
 	}
 	var lives []int64
 	if rules.TTL != nil {

@@ -281,7 +281,7 @@ func TestDryRunCountsWhatHasExpiredSinceTheBackup(t *testing.T) {
 	for _, tc := range []struct {
 		wrong time.Duration
 		older bool
-	}{{2 * time.Hour, false}, {-2 * time.Hour, false}, {-2 * time.Hour, true}, {0, true}} {
+	}{{2 * time.Hour, false}, {-2 * time.Hour, false}, {-2 * time.Hour, true}, {2 * time.Hour, true}, {0, true}} {
 		synctest.Test(t, func(t *testing.T) {
 			s := twoSites(t, 1, 1, 1)
 			s.primary.beginAnew(tc.wrong)

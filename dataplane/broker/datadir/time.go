@@ -14,8 +14,8 @@ const (
 	timeStep = 100 * time.Millisecond
 	// timePoll is how often FollowTime looks at the time.
 	timePoll = time.Second
-	// timeStride is how far Identity.TimeReached may lag after a crash.
-	timeStride = time.Minute
+	// timeStride is how far Identity.TimeReached may lag after a crash. Each stride costs an idle node two syncs.
+	timeStride = 5 * time.Minute
 )
 
 // SetTime remembers the cluster's time, unless that is 0, and how far it is from this machine's clock. Small changes, as they happen

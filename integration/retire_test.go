@@ -42,9 +42,23 @@ func TestRetireNodes(t *testing.T) {
 	}
 	_, _ = <-held, <-held
 	harness.PublishBodies(t, c, 1, "full", 1, 2, 0)
-	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, retire...), 69, "queue 'full' in vhost '/' is full, and drops up to 2 messages")
+	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, retire...), 69, "up to 2 messages are dropped because full queues")
 	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, "adopt", "finish", "--vhost", ""), 64, "--vhost is empty")
 	retire = append(retire, "--allow-overflow")
+	for _, queue := range []string{"auto1", "auto2"} {
+		harness.HTTPAPI(t, c, 1, "PUT", "queues/%2F/"+queue, `{"durable":true,"auto_delete":true}`)
+		harness.PublishBodies(t, c, 1, queue, 1, 5, 0)
+		if _, err := worker.Consume(queue, "", false, false, false, false, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, retire...), 69, "up to 10 messages are dropped because auto-delete queues")
+	_, staying := harness.DialChannel(t, c, 1)
+	for _, queue := range []string{"auto1", "auto2"} {
+		if _, err := staying.Consume(queue, "", false, false, false, false, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
 	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, retire...), 0, "queue 'passing' in vhost '/' is transient and not mirrored, so it is deleted")
 	cluster.Eventually(t, harness.Hang, "one node is left", func() bool {
 		_, nodes := harness.HTTPAPI(t, c, 1, "GET", "nodes?columns=name", "")

@@ -56,7 +56,7 @@ func (r retirement) run(ctx context.Context) error {
 		}
 		r.leaving = append(r.leaving, n.Name)
 	}
-	if err := r.checkHeld(ctx); err != nil {
+	if err := r.checkConsumers(ctx); err != nil {
 		return err
 	}
 	outcome, err := r.foresee(ctx, r.staying, admin.Plan{Remove: r.leaving})
@@ -214,30 +214,6 @@ func (r retirement) check(ctx context.Context, n info.Node) error {
 		}
 		return r.checkLeftovers(ctx, there, node)
 	})
-}
-
-// checkHeld refuses to disconnect consumers whose messages would push others out of a full queue.
-func (r retirement) checkHeld(ctx context.Context) error {
-	if r.set["allow-overflow"] || r.set["force"] {
-		return nil
-	}
-	queues, err := r.queues(ctx, true)
-	if err != nil {
-		return err
-	}
-	for _, q := range slices.DeleteFunc(queues, func(q info.Queue) bool { return !q.OverflowsOnReturn || q.Exclusive }) {
-		consumers, err := admin.ListConsumers.All(ctx, r.staying, admin.Named{VHost: q.VHost, Name: q.Name})
-		if err != nil {
-			return err
-		}
-		if slices.ContainsFunc(consumers, func(c info.Consumer) bool {
-			return c.Queue == q.Name && c.Ack && slices.Contains(r.leaving, c.Channel.Node)
-		}) {
-			return errorf(exitUnavailable, "cannot retire %s: queue '%s' in vhost '%s' is full, and drops up to %d messages when its consumers there give theirs back. "+
-				"Raise its limit, let it get shorter, or accept the loss with --allow-overflow", strings.Join(r.leaving, " and "), q.Name, q.VHost, q.MessagesUnacknowledged)
-		}
-	}
-	return nil
 }
 
 // checkLeftovers refuses to go on while a node has messages that do not move. They can arrive while others are moved.

@@ -14,7 +14,7 @@ import (
 const (
 	slowLink        = 20 * time.Millisecond
 	unusualFactor   = 4
-	hopelessLink    = 250 * time.Millisecond
+	hopelessLink    = 1200 * time.Millisecond // a cluster may span one second
 	leastCongestion = 2 * time.Millisecond
 	throttledShare  = 0.25
 	waitingShare    = 0.5

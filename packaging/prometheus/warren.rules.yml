@@ -199,7 +199,7 @@ groups:
       - alert: WarrenLinkSlow
         expr: >-
           warren:link:round_trip > 0.02 and warren:link:round_trip > 4 * min_over_time(warren:link:round_trip[1d])
-          or warren:link:round_trip > 0.25
+          or warren:link:round_trip > 1.2
         for: 5m
         labels: {severity: warning}
         annotations:

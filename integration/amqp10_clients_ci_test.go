@@ -28,7 +28,7 @@ func TestAMQP10Page(t *testing.T) {
 	text := strings.NewReplacer("127.0.0.1:5672", c.Address(1), "rabbitmqctl ", "bin/rabbitmqctl -n "+c.Name(1)+" ",
 		"rabbitmqadmin ", "bin/rabbitmqadmin --port "+strings.Split(c.HTTPAddress(1), ":")[2]+" ").Replace(string(page))
 	blocks := regexp.MustCompile("(?s)```\\w*\n(.*?)```").FindAllStringSubmatch(text, -1)
-	if out, err := c.Shell("set -e\n" + blocks[0][1]).CombinedOutput(); err != nil || len(blocks) != 2 {
+	if out, err := c.Shell("set -e\n" + blocks[0][1]).CombinedOutput(); err != nil || len(blocks) != 3 { // the third is a fragment of Java
 		t.Fatalf("the first of %d blocks: %v:\n%s", len(blocks), err, out)
 	}
 	harness.AwaitCopiesAt(t, c, 1, "orders", "it has a mirror", harness.InSync(1))

@@ -204,7 +204,9 @@ func TestExamplesOfThePages(t *testing.T) {
 	e.shell(e.take("migrating/by-hand.md", 0), "definitions.json")
 	e.shell(e.take("applications/mqtt.md", 3))
 	e.shell(e.take("operating/security.md", 0)+"rabbitmqctl list_permissions -p shop", "billing\t^billing")
+	e.shell(e.take("applications/spring.md", 0)+"rabbitmqctl list_policies", "ha\t.\t")
 
+	e.take("applications/spring.md", 1, 2, 3, 4)   // fragments of an application, which needs Java
 	e.take("migrating/adopt.md", 0, 1, 2, 3, 4, 5) // TestAdoption
 	e.take("applications/mqtt.md", 0, 1, 2)        // TestMQTTPage
 	e.take("operating/security.md", 1)             // TestCookieIsReplacedUnderLoad

@@ -2,7 +2,6 @@ package management
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"net/url"
@@ -332,7 +331,7 @@ func addSamples(v any, columns map[string][]series.Sample, until map[string]int6
 		}
 		if len(samples) == 0 {
 			figure := strings.TrimSuffix(name, "_details")
-			samples = presentSample(object, figure, cmp.Or(until[classOf(figure)], time.Now().UnixMilli()))
+			samples = presentSample(object, figure, presentTime(until[classOf(figure)]))
 		}
 		type sample struct {
 			Sample    int64 `json:"sample"`
@@ -351,6 +350,16 @@ func addSamples(v any, columns map[string][]series.Sample, until map[string]int6
 			details["warren_until"] = newest
 		}
 	}
+}
+
+// presentTime is this node's time, kept shortly after that of the cluster's newest sample in case its clock is wrong.
+func presentTime(newest int64) int64 {
+	const longestLag = 10_000
+	now := time.Now().UnixMilli()
+	if newest == 0 {
+		return now
+	}
+	return min(max(now, newest), newest+longestLag)
 }
 
 // presentSample is a figure as it is now, if it is known. Clients count on one sample, also before the first is recorded.

@@ -180,8 +180,8 @@ func (s *Salvager) uncount(ctx context.Context, set *store.AsideSet) error {
 	return nil
 }
 
-// begin chooses the first message. A set that has gone elsewhere, as for a look at it, is published anew: it would otherwise
-// be removed although this target lacks messages of it.
+// begin chooses the first message. What has gone elsewhere from a set that was to be kept, as for a look at it, is published anew: the
+// set would otherwise be removed although this target lacks messages of it. Any other salvage may go on into another target.
 func (r *Request) begin(aside *store.Aside, target string, notesTargets bool) {
 	set := &aside.Set
 	if r.RoutingKey != "" {
@@ -190,7 +190,8 @@ func (r *Request) begin(aside *store.Aside, target string, notesTargets bool) {
 	if r.Restart || set.Target != "" && set.Target != target {
 		aside.Restart()
 	}
-	if notesTargets {
+	set.Target = ""
+	if notesTargets && (r.Keep || len(aside.Damage) > 0) {
 		set.Target = target
 	}
 }

@@ -124,7 +124,7 @@ func TestStagedSlownessNamesItsCause(t *testing.T) {
 				says("meanwhile", tc.why, tc.doctor)
 				mend()
 				time.Sleep(30 * time.Second)
-				says("after the cure", `^$|is slow; the master tries`, `^$`)
+				says("after the cure", `^$|(link is slow|disk was slow \(.* now takes \d ms\)); the master tries`, `^$`)
 				time.Sleep(15 * time.Second)
 				says("in the end", `^$`, `^$`)
 			})

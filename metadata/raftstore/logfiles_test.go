@@ -90,7 +90,7 @@ func TestDamagedSlotIsToldFromATornOne(t *testing.T) {
 			err = errors.Join(err, (&checked{Disk: d}).StoreLog(&raft.Log{Index: i + 1, Data: fmt.Append(nil, "entry ", i+1)}))
 		}
 		content, _ := os.ReadFile(path)
-		content = bytes.Replace(content, []byte(tc.altered), []byte("altered"), 1)
+		content = bytes.ReplaceAll(content, []byte(tc.altered), []byte("altered"))
 		if err := errors.Join(err, d.Applied(tc.applied), d.crash(), os.WriteFile(path, content, 0o600)); err != nil {
 			t.Fatal(err)
 		}
@@ -118,6 +118,21 @@ func TestDamagedSlotIsToldFromATornOne(t *testing.T) {
 		if _, gone := os.Stat(path); err != nil || last != 4 || gone == nil {
 			t.Errorf("the log ends at %d, closes with %v, and leaves the file with %v", last, err, gone)
 		}
+	}
+}
+
+func TestSlotOutlastsAnyFlippedBit(t *testing.T) {
+	slot := make([]byte, slotSize)
+	size := copy(slot, encodeSlot([]*raft.Log{{Index: 7, Data: []byte("delete a user")}}))
+	if size == 0 {
+		t.Fatal("the entry does not fit")
+	}
+	for bit := range 8 * size {
+		slot[bit/8] ^= 1 << (bit % 8)
+		if found := decodeSlot(slot); len(found) != 1 || found[0].Index != 7 || string(found[0].Data) != "delete a user" {
+			t.Fatalf("with bit %d flipped, the slot has %v", bit, found)
+		}
+		slot[bit/8] ^= 1 << (bit % 8)
 	}
 }
 

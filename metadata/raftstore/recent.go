@@ -18,8 +18,11 @@ import (
 
 // The file "recent" (state.FeatureRelease6) has slots, each with the entries of one append (docs/decisions/0009-recent-entries.md):
 //
-//	a CRC-32C of the rest, slotVersion, the size of the entries in 4 bytes, and the entries as a MessagePack list
+//	slot:  head, head, body, body
+//	head:  a CRC-32C of the rest and of the body, slotVersion, and the size of the body in 4 bytes
+//	body:  the entries as a MessagePack list
 //
+// Both stand twice, because a flipped bit in the last slot would pass for a torn write, and undo a change that was confirmed.
 // No append shares a page with another one, which a power failure could tear. None reaches into the next slot, where a client's
 // bytes could pass for entries.
 const (
@@ -33,26 +36,38 @@ const (
 // encodeSlot returns nil for entries that do not fit.
 func encodeSlot(entries []*raft.Log) []byte {
 	var body []byte
-	if codec.NewEncoderBytes(&body, &codec.MsgpackHandle{}).Encode(entries) != nil || slotHead+len(body) > slotSize {
+	if codec.NewEncoderBytes(&body, &codec.MsgpackHandle{}).Encode(entries) != nil || 2*(slotHead+len(body)) > slotSize {
 		return nil
 	}
 	head := binary.BigEndian.AppendUint32([]byte{slotVersion}, uint32(len(body)))
-	return slices.Concat(checksum(head, body), head, body)
+	head = slices.Concat(checksum(head, body), head)
+	return slices.Concat(head, head, body, body)
 }
 
-// decodeSlot returns nil for a slot that is empty, torn or damaged.
+// decodeSlot returns nil for a slot that is empty or torn, or damaged in both copies.
 func decodeSlot(slot []byte) (entries []*raft.Log) {
-	if len(slot) < slotHead || slot[sumSize] != slotVersion {
-		return nil
+	for number := range int64(2) {
+		body, whole := slotBody(slot, number)
+		if whole && codec.NewDecoderBytes(body, &codec.MsgpackHandle{}).Decode(&entries) == nil {
+			return entries
+		}
 	}
-	end := slotHead + int64(binary.BigEndian.Uint32(slot[sumSize+1:]))
-	if end > int64(len(slot)) || !bytes.Equal(slot[:sumSize], checksum(slot[sumSize:end])) {
-		return nil
+	return nil
+}
+
+// slotBody returns copy 0 or 1 of a slot's body, and whether it matches its head.
+func slotBody(slot []byte, number int64) (body []byte, whole bool) {
+	if len(slot) < 2*slotHead {
+		return nil, false
 	}
-	if codec.NewDecoderBytes(slot[slotHead:end], &codec.MsgpackHandle{}).Decode(&entries) != nil {
-		return nil
+	head := slot[number*slotHead:][:slotHead]
+	size := int64(binary.BigEndian.Uint32(head[sumSize+1:]))
+	start := 2*slotHead + number*size
+	if head[sumSize] != slotVersion || start+size > int64(len(slot)) {
+		return nil, false
 	}
-	return entries
+	body = slot[start : start+size]
+	return body, bytes.Equal(head[:sumSize], checksum(head[sumSize:], body))
 }
 
 // readRecent returns the entries that follow an index. Error: a *DamageError if some are missing before others.

@@ -50,4 +50,9 @@ func TestPolicyThatWeakensOrMisroutesWarns(t *testing.T) {
 		}
 		c.Ctl(1, "clear_policy", "p")
 	}
+	c.Ctl(1, "set_policy", "--priority", "1", "p", "^", "{"+safe+"}")
+	if r := c.Tool("rabbitmqctl", 1, "clear_policy", "p"); r.Code != 0 || r.Stderr != "" {
+		t.Errorf("a policy that changes nothing is cleared: %+v", r)
+	}
+	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, "clear_policy", "ha"), 0, "and 1 more: the copies go from 2 to 1")
 }

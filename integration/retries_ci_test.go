@@ -31,6 +31,7 @@ func TestRetriesPage(t *testing.T) {
 	e.shell(e.take(retriesPage, 0))
 	harness.DeclareQueue(t, c, 2, "jobs")
 	harness.AwaitCopiesAt(t, c, 1, "jobs", "it has two mirrors", harness.InSync(2))
+	harness.AwaitCopiesAt(t, c, 1, "failed", "it has two mirrors", harness.InSync(2))
 	e.failingWorker(func() { c.Kill(2) })
 
 	c.Ctl(1, "set_policy", "--priority", "1", "jobs", "^jobs$",

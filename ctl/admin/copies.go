@@ -17,6 +17,8 @@ const (
 	TryPolicy Query[PolicyTrial, PolicyOutcome] = "try_policy"
 	// PolicyWarnings is PolicyOutcome.Warnings alone, for which no other node is asked.
 	PolicyWarnings Query[PolicyTrial, []string] = "policy_warnings"
+	// ClearingWarnings says what queues would lose without a policy, of which only the name and the virtual host count.
+	ClearingWarnings Query[PolicyTrial, []string] = "policy_warnings_on_clear"
 )
 
 // QueueCopies are the places of a queue. Wanted is how many its policy asks for, as far as the cluster has nodes.

@@ -94,10 +94,7 @@ func setPolicy(ctx context.Context, c *call, node Client, w policyWords) error {
 		return &admin.Error{Code: admin.CodeBadJSON}
 	}
 	trial := admin.PolicyTrial{Policy: p, Operator: w.prefix != ""}
-	warnings, err := admin.PolicyWarnings.Ask(ctx, node, trial) // first, since it compares with what the queues have
-	if optional(err) != nil {
-		warnings = []string{"what it does to its queues could not be checked: " + admin.TextOf(err)}
-	}
+	warnings := askForWarnings(ctx, node, admin.PolicyWarnings, trial)
 	if err := w.set.Do(ctx, node, p); err != nil {
 		return err
 	}
@@ -107,6 +104,15 @@ func setPolicy(ctx context.Context, c *call, node Client, w policyWords) error {
 		print(c.env.Stderr, fmt.Sprintf("Warning: policy '%s' is set, but %s\n", p.Name, format.Escape(sentence)))
 	}
 	return c.done()
+}
+
+// askForWarnings comes before the change, since the node compares with what the queues have.
+func askForWarnings(ctx context.Context, node Client, q admin.Query[admin.PolicyTrial, []string], t admin.PolicyTrial) []string {
+	warnings, err := q.Ask(ctx, node, t)
+	if optional(err) != nil {
+		return []string{"what it does to its queues could not be checked: " + admin.TextOf(err)}
+	}
+	return warnings
 }
 
 // warnOfTies warns that another policy of the same priority matches the same queue.
@@ -135,9 +141,14 @@ func clearPolicyCommand(w policyWords) command {
 			return []string{fmt.Sprintf(`Clearing %s "%s" on vhost "%s" ...`, w.clear, c.args[0], c.vhost)}
 		},
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
+			trial := admin.PolicyTrial{Policy: info.Policy{VHost: c.vhost, Name: c.args[0]}, Operator: w.prefix != ""}
+			warnings := askForWarnings(ctx, node, admin.ClearingWarnings, trial)
 			err := w.remove.Do(ctx, node, admin.Named{VHost: c.vhost, Name: c.args[0]})
 			switch admin.CodeOf(err) {
 			case "":
+				for _, sentence := range warnings {
+					c.warn(fmt.Sprintf("policy '%s' is cleared, but %s", c.args[0], format.Escape(sentence)))
+				}
 				return c.done()
 			case admin.CodeNotFound, admin.CodeNoSuchVHost:
 				return errorf(exitUnavailable, "Parameter does not exist")

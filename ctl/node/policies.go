@@ -32,6 +32,7 @@ func (a policyAdmin) handlers() []admin.Handler {
 		admin.HandleQuery(admin.PolicyTies, a.policyTies),
 		admin.HandleQuery(admin.TryPolicy, a.tryPolicy),
 		admin.HandleQuery(admin.PolicyWarnings, a.policyWarnings),
+		admin.HandleQuery(admin.ClearingWarnings, a.clearingWarnings),
 		admin.HandleQuery(admin.PolicyPassedOver, a.policyPassedOver),
 		admin.HandleAction(admin.SetPolicy, set(false)),
 		admin.HandleAction(admin.ClearPolicy, clear(false)),
@@ -173,6 +174,14 @@ func (a policyAdmin) policyWarnings(ctx context.Context, t admin.PolicyTrial) ([
 		return nil, refusal(err)
 	}
 	return warningsOf(ctx, set, changes, after), nil
+}
+
+func (a policyAdmin) clearingWarnings(ctx context.Context, t admin.PolicyTrial) ([]string, error) {
+	changes, after, err := a.try(ctx, &state.ClearPolicy{Vhost: t.Policy.VHost, Name: t.Policy.Name, Operator: t.Operator})
+	if err != nil {
+		return nil, refusal(err)
+	}
+	return check.Weakened(nil, changes, after.Nodes()), nil
 }
 
 // warningsOf judges the trial of a policy.

@@ -11,6 +11,7 @@ import (
 )
 
 // Weakened says what queues have lost by the changes of a policy: copies, or a guarantee. The queues that fare alike share a sentence.
+// set is nil if the policy was cleared.
 func Weakened(set *state.SetPolicy, changes []state.Change, nodes []*state.Node) []string {
 	var found queueFindings
 	for _, c := range changes {
@@ -23,7 +24,7 @@ func Weakened(set *state.SetPolicy, changes []state.Change, nodes []*state.Node)
 			continue
 		}
 		text := ": " + strings.Join(losses, ", ")
-		if was.HasPolicy && was.Policy != set.Policy.Name && !set.Operator {
+		if set != nil && was.HasPolicy && was.Policy != set.Policy.Name && !set.Operator {
 			text += fmt.Sprintf(". Only one policy applies to a queue, so repeat the keys of policy '%s'", was.Policy)
 		}
 		found.add("it weakens ", now, text)

@@ -99,3 +99,41 @@ func TestMessagesAreShownAsApplicationsSeeThem(t *testing.T) {
 	e.shell("warren messages delete q --body Zürich --yes", "1 deleted", "1 more would match with --text")
 	e.shell("warren messages delete q --text Zürich --yes", "1 deleted")
 }
+
+func TestNoToolPushesMessagesOutOfADeadLetterQueue(t *testing.T) {
+	t.Parallel()
+	e, ch := withQueues(t)
+	for name, args := range map[string]amqp.Table{
+		"passing": {"x-message-ttl": 0}, "lasting": {"x-message-ttl": 3_600_000}, "rejecting": {"x-max-length": 2, "x-overflow": "reject-publish-dlx"},
+	} {
+		args["x-dead-letter-exchange"], args["x-dead-letter-routing-key"] = "", "narrow"
+		harness.DeclareWith(t, ch, name, args)
+	}
+	harness.DeclareWith(t, ch, "sink", amqp.Table{"x-message-ttl": 0})
+	e.shell(importing(90, "live", "narrow") + ";" + importing(30, "parked", "q"))
+	e.shell(importing(50, "repaired", "passing")+" || echo status $?", "room for 10 of the 50", "fill queue 'narrow'", "status 69")
+	e.shell(importing(50, "repaired", "rejecting")+" || echo status $?", "2 of 50", "status 69")
+	e.shell(importing(50, "repaired", "lasting"), "50 of 50")
+	for _, yes := range []string{"", "--yes"} {
+		e.shell("warren messages move q --to sink "+yes+" || echo status $?", "30: queue 'sink' drops", "status 69")
+		e.shell("warren messages move q --to rejecting "+yes+" || echo status $?", "30: queue 'rejecting' is full", "status 69")
+		e.shell("warren messages move q --to passing "+yes+" || echo status $?", "20: the dead letters", "--allow-overflow", "status 69")
+	}
+	harness.Holds(t, e.here, "narrow", 100)
+	e.shell("warren messages count narrow --body live", "90")
+	e.shell("warren messages move q --to passing --allow-overflow --yes", "20 moved")
+}
+
+func TestUpgradeAndRestoreMindWhatConsumersHold(t *testing.T) {
+	t.Parallel()
+	e, ch := withQueues(t)
+	e.shell(importing(5, "held", "narrow"))
+	for range 5 {
+		if _, got, err := ch.Get("narrow", false); !got {
+			t.Fatalf("the queue gives no message: %v", err)
+		}
+	}
+	e.shell(importing(98, "live", "narrow") + "; warren backup create saved")
+	e.shell("warren cluster upgrade --dir "+e.here.Dir+" --binary $(command -v warren) || echo status $?", "up to 3 messages", "--allow-overflow", "status 69")
+	e.shell("rabbitmqctl delete_queue narrow; warren backup restore saved; rabbitmqctl why narrow", "103 restored", "max-length is raised by 3 ")
+}

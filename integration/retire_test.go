@@ -53,6 +53,15 @@ func TestRetireNodes(t *testing.T) {
 		}
 	}
 	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, retire...), 69, "up to 10 messages are dropped because auto-delete queues")
+	harness.HTTPAPI(t, c, 1, "PUT", "queues/%2F/brief", `{"durable":true,"arguments":{"x-message-ttl":0}}`)
+	if _, err := worker.Consume("brief", "", false, false, false, false, nil); err != nil {
+		t.Fatal(err)
+	}
+	harness.PublishBodies(t, c, 1, "brief", 1, 1, 0)
+	cluster.Eventually(t, harness.Hang, "the refusal names the held message that has expired", func() bool {
+		return strings.Contains(c.Tool("rabbitmqctl", 1, retire...).Stderr, "accept the loss with --discard-expired")
+	})
+	retire = append(retire, "--discard-expired")
 	_, staying := harness.DialChannel(t, c, 1)
 	for _, queue := range []string{"auto1", "auto2"} {
 		if _, err := staying.Consume(queue, "", false, false, false, false, nil); err != nil {

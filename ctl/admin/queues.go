@@ -148,10 +148,11 @@ type RingInfo struct {
 	Troubles []Trouble `msgpack:"troubles,omitempty" json:"troubles,omitempty"`
 	// Ineffective has a sentence for each argument, policy key and policy that has no effect on the queue.
 	Ineffective []string `msgpack:"ineffective" json:"-"`
-	// Delayed, NextRetry and LastRetry are as in info.Figures.
-	Delayed   uint64 `msgpack:"delayed,omitempty" json:"-"`
-	NextRetry int64  `msgpack:"next_retry,omitempty" json:"-"`
-	LastRetry int64  `msgpack:"last_retry,omitempty" json:"-"`
+	// Surplus, Delayed, NextRetry and LastRetry are as in info.Figures.
+	Surplus   info.Surplus `msgpack:"surplus" json:"-"`
+	Delayed   uint64       `msgpack:"delayed,omitempty" json:"-"`
+	NextRetry int64        `msgpack:"next_retry,omitempty" json:"-"`
+	LastRetry int64        `msgpack:"last_retry,omitempty" json:"-"`
 	// OwnMode: Mode comes from the queue's arguments, although a policy may apply to it.
 	OwnMode bool `msgpack:"own_mode,omitempty" json:"-"`
 

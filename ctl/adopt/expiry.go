@@ -2,6 +2,7 @@ package adopt
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -28,6 +29,10 @@ func (q queue) expiresWithin(d time.Duration) bool {
 
 // expiryFindings adds the queues that the mover may fail to keep. ahead are those that are copied before the cut.
 func (e estate) expiryFindings(add func(risk, text string, about []string), s shards, ahead []string) {
+	add("limits", "consumers hold messages of these queues beyond their time to live, which are dropped when they reconnect; let them "+
+		"finish, or add a dead letter exchange", pick(e.queues, func(q queue) (string, bool) {
+		return fmt.Sprintf("%s (%d)", q.Name, q.overdue), q.moves() && q.overdue > 0
+	}))
 	add("limits", "a hash exchange can give these queues the messages of others that keep them longer or safer; let those get empty first",
 		s.weakerSiblings(e.queues))
 	add("limits", "RabbitMQ lets these queues expire with what has arrived if Warren fails during the move; let them get empty first",

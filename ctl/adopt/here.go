@@ -46,6 +46,11 @@ func (h here) named(ctx context.Context, name string, figures bool) (all []queue
 			Exclusive: q.Exclusive, Arguments: q.Arguments, Messages: q.Messages, Bytes: q.MessageBytes, Unacknowledged: q.MessagesUnacknowledged,
 			paused: q.Paused, delayed: q.MessagesDelayed > 0,
 		}
+		if q.ReturnLoss != nil {
+			for _, messages := range q.ReturnLoss.Expired {
+				one.overdue += messages
+			}
+		}
 		if figures {
 			one.Messages, one.letters = max(q.Messages, q.MessagesDLX), q.MessagesDLX > 0 // only an at-least-once queue counts its letters itself
 			one.uncounted, one.lost = q.State == "down" || q.State == "unknown", q.Lost

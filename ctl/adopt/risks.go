@@ -87,6 +87,7 @@ func survey(ctx context.Context, home side, has stock) (e estate, err error) {
 			hashes, _ := shards.hashesOf(q.Name)
 			return q.Type == quorum && !q.uncounted && len(hashes) > 0
 		})
+		o.countOverdue(ctx, e.queues)
 	}
 	e.streamShovels = streamShovels(ctx, home, e.links)
 	return e, err

@@ -29,6 +29,7 @@ type queue struct {
 	Unacknowledged uint64 `json:"messages_unacknowledged,omitempty"`
 	uncounted      bool
 	lost           uint64 // what disks and promotions have cost it so far; only Warren tells
+	overdue        uint64 // of the Unacknowledged: they expire when they are given back
 	inOld          bool   // RabbitMQ reads its settings
 	letters        bool   // dead letters wait in it
 	paused         bool   // only Warren pauses queues

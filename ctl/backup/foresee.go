@@ -97,27 +97,43 @@ func (c *limitCheck) announceDrops(ctx context.Context, survey admin.BackupDefin
 			if err := foresee(ctx, q, q.rules); err != nil {
 				return err
 			}
+			if q.skipped || q.failure != nil {
+				break
+			}
 		}
 	}
 	return nil
 }
 
-// announceExcess says that a limit drops the oldest n messages.
-func (c *limitCheck) announceExcess(q *destination, key string, limit int64, n uint64) {
+// judgeExcess is about a limit that drops the oldest n messages. It holds the queue back if the restore would be the cause of their
+// loss. A take-over has made that decision before.
+func (c *limitCheck) judgeExcess(ctx context.Context, q *destination, key string, limit int64, n uint64) error {
 	if isStream(q.source.Type) && n > 0 && n == q.readable() {
 		n-- // a stream keeps its newest message
 	}
 	if n == 0 {
-		return
+		return nil
+	}
+	if !c.AllowOverflow && !c.Sealed && !q.rules.Moves && q.remaining() > 0 {
+		lost, err := c.overLimit(ctx, q, q.rules, n)
+		if err != nil {
+			return err
+		}
+		if lost > 0 {
+			c.holdBack(q, fmt.Sprintf("its %s is %d, so it would drop the oldest %d of its %d messages; raise the limit and restore it again, "+
+				"or use --queue with --to-queue; --allow-overflow accepts the loss", key, limit, n, q.readable()))
+			return nil
+		}
 	}
 	q.excess = max(q.excess, n)
 	c.announce(fmt.Sprintf("%s: its %s is %d, so it drops the oldest %d of its %d messages unless consumers take "+
 		"them (raise the limit, and restore it with --if-not-empty replace)", q.Name, key, limit, n, q.readable()))
+	return nil
 }
 
-func (c *limitCheck) foreseeLength(_ context.Context, q *destination, rules admin.BackupQueue) error {
+func (c *limitCheck) foreseeLength(ctx context.Context, q *destination, rules admin.BackupQueue) error {
 	if most := rules.MaxLength; most != nil && !q.exempt {
-		c.announceExcess(q, "max-length", *most, q.readable()-min(q.readable(), uint64(*most)))
+		return c.judgeExcess(ctx, q, "max-length", *most, q.readable()-min(q.readable(), uint64(*most)))
 	}
 	return nil
 }
@@ -145,8 +161,10 @@ func (c *limitCheck) foreseeBytes(ctx context.Context, q *destination, rules adm
 			n++
 		}
 	})
-	c.announceExcess(q, "max-length-bytes", *rules.MaxBytes, n)
-	return err
+	if err != nil {
+		return err
+	}
+	return c.judgeExcess(ctx, q, "max-length-bytes", *rules.MaxBytes, n)
 }
 
 func (c *limitCheck) foreseeAge(ctx context.Context, q *destination, rules admin.BackupQueue) error {
@@ -160,8 +178,10 @@ func (c *limitCheck) foreseeAge(ctx context.Context, q *destination, rules admin
 			n++
 		}
 	})
-	c.announceExcess(q, "max-age in seconds", *rules.MaxAge/1000, n)
-	return err
+	if err != nil {
+		return err
+	}
+	return c.judgeExcess(ctx, q, "max-age in seconds", *rules.MaxAge/1000, n)
 }
 
 // foreseeExpiry finds messages with an expiration of their own only in a queue that is read ahead for another reason.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"warren/ctl/admin"
 	"warren/dataplane/message"
 	"warren/metadata/clock"
 	"warren/metadata/state"
@@ -26,7 +27,11 @@ func (r *restoration) accountForOverflows(ctx context.Context) error {
 		r.out.Overflows = append(r.out.Overflows, fmt.Sprintf(format, args...)+"; "+overflowRemedy)
 	}
 	for _, q := range r.queues.all {
-		n, err := r.overLimit(ctx, q)
+		rules := r.queues.current(q)
+		if r.DryRun {
+			rules = q.rules
+		}
+		n, err := r.overLimit(ctx, q, rules, q.line(r.DryRun).Dropped)
 		if err != nil {
 			return err
 		}
@@ -51,22 +56,18 @@ func (r *restoration) accountForOverflows(ctx context.Context) error {
 	return nil
 }
 
-// overLimit is how many of the messages that a queue has dropped had neither expired nor left the original.
-func (r *restoration) overLimit(ctx context.Context, q *destination) (uint64, error) {
-	line, rules := q.line(r.DryRun), r.queues.current(q)
-	if r.DryRun {
-		rules = q.rules
-	}
-	if line.Dropped == 0 || cmp.Or(rules.MaxLength, rules.MaxBytes) == nil || state.IsHoldingQueue(q.Name.Name) {
+// overLimit is how many of the messages that a queue drops had neither expired nor left the original.
+func (a *attempt) overLimit(ctx context.Context, q *destination, rules admin.BackupQueue, dropped uint64) (uint64, error) {
+	if dropped == 0 || cmp.Or(rules.MaxLength, rules.MaxBytes) == nil || state.IsHoldingQueue(q.Name.Name) {
 		return 0, nil
 	}
-	stream, now := isStream(q.source.Type), r.cluster.now().Even
+	stream, now := isStream(q.source.Type), a.cluster.now().Even
 	if was := q.source.MaxBytes; stream && was != nil && *was <= *rules.MaxBytes {
 		return 0, nil // the original was about to drop the same
 	}
 	explained := q.source.Left
 	var found contents
-	err := r.scan(ctx, q, func(m *message.Message, due clock.Even) {
+	err := a.scan(ctx, q, func(m *message.Message, due clock.Even) {
 		if !stream {
 			found.add(m, due, now)
 		} else if rules.MaxAge != nil && m.Expiry < now.Add(-*rules.MaxAge) {
@@ -74,5 +75,5 @@ func (r *restoration) overLimit(ctx context.Context, q *destination) (uint64, er
 		}
 	})
 	explained += found.expiredUnder(q.rules)
-	return line.Dropped - min(line.Dropped, explained), err
+	return dropped - min(dropped, explained), err
 }

@@ -66,8 +66,8 @@ type Restored struct {
 	NotInBackup, Unrouted []string
 	// Overflows say how many messages length limits have cost, or would. The restore is finished all the same.
 	Overflows []string
-	// Surplus names the queues that keep more than their length limits allow, and NoRoom the nodes whose disks are too small.
-	Surplus, NoRoom []string
+	// NoRoom names the nodes whose disks are too small.
+	NoRoom []string
 	// TooFewCopies: some queues get their messages, but will refuse publishes.
 	TooFewCopies bool
 	// Failures name the queues that are not finished: the same restore goes on with them.

@@ -3,7 +3,6 @@ package backup
 import (
 	"cmp"
 	"context"
-	"fmt"
 
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
@@ -26,10 +25,8 @@ func (a *attempt) planSurplus(ctx context.Context, q *destination, rules admin.B
 	waiting.messages -= int64(q.source.Left)
 	q.exempt = a.Sealed || held && !waiting.exceeds(rules)
 	if q.exempt {
-		text := fmt.Sprintf("%s has %d messages with those that consumers held, which is beyond its %s", q.Name, all.messages,
+		a.note("%s has %d messages with those that consumers held, which is beyond its %s; it keeps them all", q.Name, all.messages,
 			rulesOf(admin.BackupQueue{MaxLength: rules.MaxLength, MaxBytes: rules.MaxBytes}))
-		a.out.Surplus = append(a.out.Surplus, text)
-		a.note("%s; it keeps them all", text)
 	}
 	return nil
 }

@@ -99,7 +99,15 @@ func (w *targetWatch) foresee(ctx context.Context) error {
 	if w.warnOfTarget != nil {
 		warn = w.warnOfTarget
 	}
-	ruled := slices.DeleteFunc(slices.Clone(w.reached), func(q admin.BackupQueue) bool { return rulesOf(q) == "" })
+	var ruled []admin.BackupQueue
+	for _, q := range w.reached {
+		if w.Sealed && w.cluster.info.KeepsSurplus && !isStream(q.Type) { // a sealed queue drops nothing for its length
+			q.MaxLength, q.MaxBytes = nil, nil
+		}
+		if rulesOf(q) != "" {
+			ruled = append(ruled, q)
+		}
+	}
 	for _, q := range ruled[:min(len(ruled), targetsNamed)] {
 		warn(fmt.Sprintf("%s has %s, and restored messages that are due, dead or shovelled can reach it all at once; "+
 			"that can cost those, and restored messages of its own (raise the limit until its consumers have caught up)",

@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"warren/ctl/admin"
+	"warren/ctl/disconnect"
 	"warren/ctl/localcluster"
 	"warren/dataplane/info"
 )
@@ -22,7 +23,12 @@ const upgradeStepLimit = 5 * time.Minute
 func clusterUpgradeCommand(env Env, dir cli.Flag) *cli.Command {
 	return &cli.Command{
 		Name: "upgrade", Usage: "restart the nodes with another binary, one at a time, while clients keep working",
-		Flags: []cli.Flag{dir, &cli.StringFlag{Name: "binary", Required: true, Usage: "the `PATH` of the warren to run"}},
+		Flags: []cli.Flag{
+			dir, &cli.StringFlag{Name: "binary", Required: true, Usage: "the `PATH` of the warren to run"},
+			&cli.BoolFlag{Name: "allow-overflow", Usage: allowOverflowHelp},
+			&cli.BoolFlag{Name: "discard-expired", Usage: discardExpiredHelp},
+			&cli.BoolFlag{Name: "force", Usage: "accept both, and that auto-delete queues with messages lose their last consumers"},
+		},
 		Action: func(cc *cli.Context) error {
 			r, err := openCluster(cc, env)
 			if err != nil {
@@ -34,19 +40,39 @@ func clusterUpgradeCommand(env Env, dir cli.Flag) *cli.Command {
 			if info, err := os.Stat(r.Binary); err != nil || info.IsDir() || info.Mode()&0o111 == 0 {
 				return &exitError{exitDataErr, fmt.Sprintf("Error: %s is not an executable file", r.Binary)}
 			}
+			if err := checkUpgrade(cc, r, env); err != nil {
+				return err
+			}
 			return upgradeCluster(cc.Context, r, env)
 		},
 	}
 }
 
-// upgradeCluster does design/upgrades.md's procedure, node by node, and stops at the first that fails: the nodes after it
-// run as before.
-func upgradeCluster(ctx context.Context, r *localcluster.Runner, env Env) error {
+// checkUpgrade refuses an upgrade that would stop the queues, or cost messages.
+func checkUpgrade(cc *cli.Context, r *localcluster.Runner, env Env) error {
+	plan := disconnect.Plan{InTurn: true}
 	for _, n := range r.Nodes() {
 		if _, ok := n.Process(); !ok {
 			return fmt.Errorf("%s is not running; start it first: the other nodes serve the queues while one restarts", n.Name)
 		}
+		plan.Nodes = append(plan.Nodes, n.Name)
 	}
+	ctx, cancel := context.WithTimeout(cc.Context, upgradeStepLimit)
+	defer cancel()
+	var losses disconnect.Losses
+	err := withNode(ctx, env, r.Nodes()[0], func(node Client) (err error) {
+		losses, err = plan.Losses(ctx, node)
+		return err
+	})
+	if optional(err) != nil && !cc.Bool("force") {
+		return fmt.Errorf("find out what the consumers hold (--force goes on without that): %w", err)
+	}
+	return acceptLosses(env, "upgrade", losses, cc.Bool)
+}
+
+// upgradeCluster does design/upgrades.md's procedure, node by node, and stops at the first that fails: the nodes after it
+// run as before.
+func upgradeCluster(ctx context.Context, r *localcluster.Runner, env Env) error {
 	for _, n := range r.Nodes() {
 		if err := upgradeNode(ctx, r, env, n); err != nil {
 			return fmt.Errorf("upgrade %s: %w", n.Name, err)

@@ -22,8 +22,6 @@ import (
 
 const (
 	importedAtOnce = 4096
-	// roomWait is how long an import waits for the consumers of a full queue.
-	roomWait       = 10 * time.Second
 	overflowAdvice = "Make room, raise the queue's limit, or accept the loss with --allow-overflow."
 )
 
@@ -107,10 +105,17 @@ func (im *importer) check(ctx context.Context, in io.Reader, room *selection.Roo
 	case err != nil:
 		return 0, errorf(exitDataErr, "%s\nNothing was imported.", format.Escape(err.Error()))
 	case surplus > 0 && !room.Drained:
-		return 0, errorf(exitUnavailable, "the queue has room for %d of the %d messages, and the other %d would push its oldest ones out\n"+
-			"Nothing was imported. %s", total-surplus, total, surplus, overflowAdvice)
+		return 0, errorf(exitUnavailable, "the queue has room for %d of the %d messages, and the other %d would %s\n"+
+			"Nothing was imported. %s", total-surplus, total, surplus, costOfMore(room), overflowAdvice)
 	}
 	return total, nil
+}
+
+func costOfMore(room *selection.Room) string {
+	if room.Beyond != "" {
+		return "cause a loss: " + format.Escape(room.Beyond)
+	}
+	return "push its oldest ones out"
 }
 
 // takeRoom waits while consumers make room for the message of a line.
@@ -122,7 +127,7 @@ func (im *importer) takeRoom(ctx context.Context, line int, size int64) error {
 		return err
 	}
 	known := fmt.Sprintf("All lines before line %d are imported, and no other.", line)
-	for end := time.Now().Add(roomWait); time.Now().Before(end); retry.Sleep(ctx, taskPoll) {
+	for end := time.Now().Add(selection.RoomWait); time.Now().Before(end); retry.Sleep(ctx, taskPoll) {
 		now, err := admin.ImportMessages.Ask(ctx, im.cluster, im.importOf(nil))
 		if err != nil {
 			return errorf(exitTempFail, "%s\n%s", admin.TextOf(err), known)
@@ -132,8 +137,8 @@ func (im *importer) takeRoom(ctx context.Context, line int, size int64) error {
 			return nil
 		}
 	}
-	return errorf(exitUnavailable, "the queue has been full for %v, and the other %d messages would push its oldest ones out\n%s %s",
-		roomWait, im.total-im.imported, known, overflowAdvice)
+	return errorf(exitUnavailable, "the queue has been full for %v, and the other %d messages would %s\n%s %s",
+		selection.RoomWait, im.total-im.imported, costOfMore(im.room), known, overflowAdvice)
 }
 
 // twice returns two readers of the same input. What comes through a pipe is kept in a file that has no name.

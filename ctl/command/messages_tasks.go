@@ -164,7 +164,7 @@ func (c *messagesCall) sayOutcome(ctx context.Context, t *selection.Task) (err e
 			print(c.env.Stderr, c.heldAdvice(ctx))
 		}
 		if t.Spared {
-			print(c.env.Stderr, "Make room in the full queue, or add --allow-overflow to push its oldest messages out.\n")
+			print(c.env.Stderr, "Make room, or accept the loss of messages with --allow-overflow.\n")
 		}
 	}
 	switch {
@@ -172,7 +172,6 @@ func (c *messagesCall) sayOutcome(ctx context.Context, t *selection.Task) (err e
 		return errorf(exitTempFail, "the task was cancelled; the other messages are where they were")
 	case t.State == selection.Aborted:
 		return errorf(exitUnavailable, "the task was aborted: %s", format.Escape(t.Note))
-	case t.DryRun:
 	case t.Failed > 0:
 		return &exitError{status: exitUnavailable}
 	case t.Skipped > 0 && len(c.conditions.IDs) > 0:

@@ -20,13 +20,14 @@ func retireNodesCommand() command {
 	return command{
 		name: "retire_nodes", tools: []string{toolCtl}, group: "Cluster",
 		summary: "Moves the queues off running nodes, takes the nodes out of the cluster and empties them",
-		usage:   "<node> [<node> ...] [--discard-transient] [--allow-overflow] [--force] [--timeout <timeout>]",
+		usage:   "<node> [<node> ...] [--discard-transient] [--discard-expired] [--allow-overflow] [--force] [--timeout <timeout>]",
 		details: []string{
 			"<node>", "node to retire, other than --node; skipped if it has already left",
 			"--discard-transient", "accept that transient queues without a mirror lose their messages",
-			"--allow-overflow", "accept that full queues drop their oldest messages for those that the node's consumers give back",
+			"--discard-expired", discardExpiredHelp,
+			"--allow-overflow", allowOverflowHelp,
 		},
-		flags:   []flag{{"discard-transient", 0, flagBool}, {"allow-overflow", 0, flagBool}},
+		flags:   []flag{{"discard-transient", 0, flagBool}, {"discard-expired", 0, flagBool}, {"allow-overflow", 0, flagBool}},
 		guides:  []string{"clustering"},
 		least:   1,
 		most:    anyNumber,

@@ -3,66 +3,42 @@ package command
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
-	"warren/ctl/admin"
-	"warren/dataplane/info"
+	"warren/ctl/disconnect"
 )
 
 // checkConsumers refuses to disconnect consumers if that costs messages.
 func (r retirement) checkConsumers(ctx context.Context) error {
-	queues, err := r.queues(ctx, true)
+	losses, err := disconnect.Plan{Nodes: r.leaving}.Losses(ctx, r.staying)
 	if err != nil {
 		return err
 	}
-	leaves := func(c info.Consumer) bool { return slices.Contains(r.leaving, c.Channel.Node) }
-	var overflow, deletion consumerLoss
-	for _, q := range queues {
-		deletable := q.AutoDelete && q.Durable && q.Messages > 0
-		if q.Exclusive || !deletable && !q.OverflowsOnReturn {
-			continue
-		}
-		consumers, err := admin.ListConsumers.All(ctx, r.staying, admin.Named{VHost: q.VHost, Name: q.Name})
-		if err != nil {
-			return err
-		}
-		consumers = slices.DeleteFunc(consumers, func(c info.Consumer) bool { return c.Queue != q.Name })
-		someStay := slices.ContainsFunc(consumers, func(c info.Consumer) bool { return !leaves(c) })
+	return acceptLosses(r.env, "retire "+strings.Join(r.leaving, " and "), losses, func(option string) bool { return r.set[option] })
+}
+
+// acceptLosses warns of the losses that the given options allow, and refuses all others at once.
+func acceptLosses(env Env, action string, losses disconnect.Losses, given func(option string) bool) error {
+	var refused []string
+	check := func(loss disconnect.Loss, option string) {
 		switch {
-		case deletable && len(consumers) > 0 && !someStay:
-			deletion.add(q, q.Messages)
-		case q.OverflowsOnReturn && slices.ContainsFunc(consumers, func(c info.Consumer) bool { return c.Ack && leaves(c) }):
-			overflow.add(q, q.MessagesUnacknowledged)
+		case loss.Messages == 0:
+		case given(option) || given("force"):
+			print(env.Stderr, fmt.Sprintf("Warning: %s\n", loss))
+		default:
+			refused = append(refused, fmt.Sprintf("cannot %s: %s. %s, or accept the loss with --%s", action, loss, loss.Remedy, option))
 		}
 	}
-	if err := r.acceptLoss(deletion, "auto-delete queues lose their last consumers", "Let them get empty, consume at a node that stays", "force"); err != nil {
-		return err
-	}
-	return r.acceptLoss(overflow, "full queues get back what their consumers hold", "Raise their limits, let them get shorter", "allow-overflow")
-}
-
-// consumerLoss is what some queues lose for one cause when their consumers are disconnected.
-type consumerLoss struct {
-	queues   []info.Queue
-	messages uint64
-}
-
-func (l *consumerLoss) add(q info.Queue, messages uint64) {
-	l.queues = append(l.queues, q)
-	l.messages += messages
-}
-
-// acceptLoss warns of a loss that an option allows, and refuses any other.
-func (r retirement) acceptLoss(loss consumerLoss, cause, remedy, option string) error {
-	if len(loss.queues) == 0 {
+	check(losses.Deletion, "force")
+	check(losses.Overflow, "allow-overflow")
+	check(losses.Expiry, "discard-expired")
+	if len(refused) == 0 {
 		return nil
 	}
-	cost := fmt.Sprintf("up to %d messages are dropped because %s (queues: %d, such as '%s' in vhost '%s')",
-		loss.messages, cause, len(loss.queues), loss.queues[0].Name, loss.queues[0].VHost)
-	if r.set[option] || r.set["force"] {
-		r.warn(cost)
-		return nil
-	}
-	return errorf(exitUnavailable, "cannot retire %s: %s. %s, or accept the loss with --%s", strings.Join(r.leaving, " and "), cost, remedy, option)
+	return errorf(exitUnavailable, "%s", strings.Join(refused, "\n"))
 }
+
+const (
+	allowOverflowHelp  = "accept that full queues drop their oldest messages for those that consumers give back"
+	discardExpiredHelp = "accept the loss of messages that consumers hold beyond their time to live"
+)

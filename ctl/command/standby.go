@@ -58,6 +58,7 @@ func standbyCommand(env Env) *cli.Command {
 				&cli.BoolFlag{Name: "partial", Usage: "take the newest cut although it lacks queues that are down"},
 				&cli.BoolFlag{Name: "complete", Usage: "with --force, take the last complete cut although a partial one has newer messages"},
 				&cli.BoolFlag{Name: "discard-transient", Usage: "leave the messages of queues that are not durable behind"},
+				&cli.BoolFlag{Name: "discard-expired", Usage: discardExpiredHelp},
 				&cli.BoolFlag{Name: "dry-run", Usage: "check both clusters and the cut, and seal nothing"})...),
 			sub("unseal", "", "remove the seal of a cluster, so that it serves again", standbyCall.unseal, ofNode("a `NODE` of the cluster")...),
 		},
@@ -161,7 +162,7 @@ func (c standbyCall) promote(ctx context.Context) error {
 	}
 	o := standby.PromoteOptions{
 		Version: Version, Force: c.cc.Bool("force"), Partial: c.cc.Bool("partial"), DryRun: c.cc.Bool("dry-run"),
-		Complete: c.cc.Bool("complete"), DiscardTransient: c.cc.Bool("discard-transient"),
+		Complete: c.cc.Bool("complete"), DiscardTransient: c.cc.Bool("discard-transient"), DiscardExpired: c.cc.Bool("discard-expired"),
 		Say: func(text string) { c.say("%s", text) },
 		Restore: backup.RestoreOptions{Meter: backup.Meter{Progress: progress.show}, Waiting: progress.waiting, Report: func(r *backup.Restored) {
 			progress.end()

@@ -106,8 +106,7 @@ func (a backupAdmin) backupCluster(ctx context.Context, _ admin.None) (c admin.B
 		}
 		_, older := s.Unsupported(state.FeatureRelease3)
 		c.Counts, c.Predecessors = !older, analysis.Predecessors(s)
-		_, trims := s.Unsupported(state.FeatureRelease6)
-		c.KeepsSurplus = !trims
+		c.KeepsSurplus = s.FeatureEnabled(state.FeatureRelease6) // until then, a rollback would drop it
 		for _, n := range s.Nodes() {
 			c.Addresses[n.Name] = n.Addresses.Internode
 		}

@@ -50,6 +50,7 @@ func Explain(queue admin.Named, r admin.RingInfo) []Reason {
 		all = append(all, Reason{Kind: Warn, Text: text})
 	}
 	all = append(all, retries(r)...)
+	all = append(all, raisedLimits(r.Surplus)...)
 	behind := false // one cure is for all mirrors
 	for _, m := range r.Members {
 		reason := Reason{Kind: OK, Node: m.Node, Text: m.Node + " " + memberPhrase(r, m)}

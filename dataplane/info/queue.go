@@ -128,8 +128,9 @@ type Figures struct {
 	Rejections     *Rejections     `json:"-" msgpack:"rejections"`
 	DroppedLetters *DroppedLetters `json:"-" msgpack:"dropped_letters"`
 	Overflow       *Overflow       `json:"-" msgpack:"overflow"`
-	// OverflowsOnReturn: its length limit would destroy messages if the consumers gave back what they hold.
-	OverflowsOnReturn bool `json:"-" msgpack:"overflows_on_return"`
+	// ReturnLoss is nil if no consumer holds a message, and if the master's version cannot tell.
+	ReturnLoss *ReturnLoss `json:"-" msgpack:"return_loss"`
+	Surplus    Surplus     `json:"-" msgpack:"surplus"`
 	// LeftOut says in a clause why the master has taken a mirror out of the ring, by its node.
 	LeftOut map[string]string `json:"-" msgpack:"left_out"`
 

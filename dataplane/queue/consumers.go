@@ -307,6 +307,7 @@ func (p *Process) give(n *node, c *consumer, e *backingqueue.Entry, carried bool
 	p.hold(e.Seq, unacked{
 		node: n, consumer: c, session: n.session, size: int64(len(e.Message.Body)), carried: carried,
 		again: e.Delivered, since: p.now, behind: c != nil && c.unacked > info.Hoard,
+		dated: true, expiry: e.Message.Expiry,
 	})
 	p.attempts.give(e, carried)
 }

@@ -15,12 +15,23 @@ func (p *Process) readyBytes() int64 {
 
 // exceeded tells whether so many messages and bytes more than are ready would be too much.
 func (p *Process) exceeded(messages int, bytes int64) bool {
+	messages, bytes = p.excess(messages, bytes)
+	return messages > 0 || bytes > 0
+}
+
+// excess says by how much.
+func (p *Process) excess(messages int, bytes int64) (overLength int, overBytes int64) {
 	s := &p.set
 	if s.KeepLetters {
 		messages, bytes = messages+len(p.letters.pending), bytes+p.letters.bytes
 	}
-	return s.MaxLength.Set && int64(p.length()+messages) > s.MaxLength.Value ||
-		s.MaxBytes.Set && p.readyBytes()+bytes > s.MaxBytes.Value
+	if s.MaxLength.Set {
+		overLength = int(max(0, int64(max(0, p.length()+messages))-s.MaxLength.Value))
+	}
+	if s.MaxBytes.Set {
+		overBytes = max(0, max(0, p.readyBytes()+bytes)-s.MaxBytes.Value)
+	}
+	return overLength, overBytes
 }
 
 // trim drops the head of a queue that is too long.
@@ -111,7 +122,7 @@ func (p *Process) judge(o *originState, item *protocol.PublishItem) verdict {
 		return accept
 	case p.state == gathering || p.someRoom() && p.readyCount() > 0:
 		return wait // nobody knows yet what is ready, or it is about to be delivered
-	case p.set.Overflow == RejectPublishDLX && p.set.DeadLetter && !o.marked(protocol.ResendMark) && !o.kept:
+	case p.set.Overflow == RejectPublishDLX && p.set.DeadLetter && !o.marked(protocol.ResendMark) && !o.kept && !o.spares:
 		p.progress.overflowed = p.now
 		return deadLetter
 	}
@@ -123,8 +134,3 @@ func (p *Process) judge(o *originState, item *protocol.PublishItem) verdict {
 type limits [2]Limit
 
 func (p *Process) limits() limits { return limits{p.set.MaxLength, p.set.MaxBytes} }
-
-// OverflowsOnReturn reports whether the queue would destroy its oldest messages if its consumers gave back what they hold.
-func (p *Process) OverflowsOnReturn() bool {
-	return p.active() && len(p.unacked) > 0 && p.set.Overflow == DropHead && !p.set.DeadLetter && p.overflows(len(p.unacked), p.unackedBytes)
-}

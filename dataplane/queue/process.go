@@ -143,7 +143,9 @@ type unacked struct {
 	again     bool                   // it had been delivered before
 	inherited bool                   // from an earlier term, so it is older than since says
 	behind    bool                   // its consumer had more than info.Hoard with it
+	dated     bool                   // expiry is known
 	since     clock.Even             // when it was delivered
+	expiry    clock.Even             // of the message
 }
 
 // New makes a process without a backing: it ignores everything until Promote.

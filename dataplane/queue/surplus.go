@@ -2,13 +2,14 @@ package queue
 
 import (
 	"warren/dataplane/backingqueue"
+	"warren/dataplane/info"
 	"warren/dataplane/queue/protocol"
 )
 
 // Limits do not count what consumers hold. A switch of sites and a restore make all that ready at once, and a queue
-// that drops its head would lose it. So the messages that it has then are its surplus, by which its limits are raised (standby.md,
-// Full queues). That ends when the queue is within its limits, when it overflows after those messages have left, or when a
-// limit is lowered.
+// that drops its head would lose it. So what it then has beyond its limits is its surplus, by which they are raised (standby.md,
+// Full queues). That ends when the queue is within its limits with what consumers hold, when it overflows after the messages
+// of that time have left, or when a limit is lowered.
 
 // surplusOrigin keeps the surplus on all copies, as three counts of a restore that does not exist. Older versions pass over those.
 var surplusOrigin = RestoreOrigin(0, 0)
@@ -32,6 +33,11 @@ func surplusOf(counts map[backingqueue.OriginID]uint64) surplus {
 	return surplus{messages: int(count(surplusMessages)), bytes: int64(count(surplusBytes)), last: count(surplusLast)}
 }
 
+// Surplus is by how much the limits are raised.
+func (p *Process) Surplus() info.Surplus {
+	return info.Surplus{Messages: int64(p.restores.surplus.messages), Bytes: p.restores.surplus.bytes}
+}
+
 // Exempt makes what a restore appends in this event a part of the surplus.
 func (re Restore) Exempt() { re.p.restores.exempt = true }
 
@@ -43,10 +49,11 @@ func (p *Process) reviewSurplus() {
 	if !grows && *s == (surplus{}) || !p.active() {
 		return
 	}
-	over, lowered := p.set.Overflow == DropHead && p.exceeded(0, 0), s.limits != limits{} && p.limits().below(s.limits)
+	messages, bytes := p.excess(len(p.unacked), p.unackedBytes)
+	over, lowered := p.set.Overflow == DropHead && (messages > 0 || bytes > 0), s.limits != limits{} && p.limits().below(s.limits)
 	switch stats := p.b.Stats(); {
 	case over && grows:
-		p.storeSurplus(surplus{max(s.messages, p.length()), max(s.bytes, p.readyBytes()), max(s.last, stats.LastSeq), p.limits()})
+		p.storeSurplus(surplus{max(s.messages, messages), max(s.bytes, bytes), max(s.last, stats.LastSeq), p.limits()})
 	case over && !lowered && (stats.FirstSeq <= s.last || !p.overflows(0, 0)):
 		s.limits = p.limits()
 	case *s != (surplus{}):

@@ -3,6 +3,7 @@ package selection
 import (
 	"fmt"
 	"math"
+	"time"
 
 	"warren/dataplane/message"
 	"warren/dataplane/message/property"
@@ -30,7 +31,7 @@ type Imported struct {
 	Refused        []int  `msgpack:"refused"` // indexes; all others are confirmed
 	Blocked        string `msgpack:"blocked"`
 	MaxMessageSize int64  `msgpack:"max_message_size"`
-	// Room answers an Import without messages, if the queue would drop its oldest ones for more.
+	// Room answers an Import without messages, if more would cost messages.
 	Room *Room `msgpack:"room,omitempty"`
 }
 
@@ -40,7 +41,14 @@ type Room struct {
 	Bytes    int64 `msgpack:"bytes"`
 	// Drained: it has consumers, which may make more.
 	Drained bool `msgpack:"drained"`
+	// Refuses: beyond it, the queue refuses messages, and loses none.
+	Refuses bool `msgpack:"refuses,omitempty"`
+	// Beyond is set if the queue's messages expire at once. It says in a clause what is in the way of more.
+	Beyond string `msgpack:"beyond,omitempty"`
 }
+
+// RoomWait is how long a tool waits for consumers to make room.
+const RoomWait = 10 * time.Second
 
 // Take uses up the room for a body, if there is enough. A nil Room has no limit.
 func (r *Room) Take(size int64) bool {

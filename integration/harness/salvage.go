@@ -87,6 +87,16 @@ func Salvage(t *testing.T, c *cluster.Cluster, i int, queue string) {
 	}
 	c.Ctl(i, "salvage", set, "--restart", "--exchange", "amq.direct", "--routing-key", "there", "--keep")
 	wantSalvaged(t, c, "other", set, queue, 1, TableMessages)
+	DeclareWith(t, ch, "narrow", amqp.Table{"x-max-length": 7})
+	DeclareWith(t, ch, "passing", amqp.Table{"x-message-ttl": 0, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "narrow"})
+	refused("fill queue 'narrow': 7 of the 20", set, "--restart", "--to-queue", "passing")
+	Holds(t, c, "narrow", 7)
+	wantSalvaged(t, c, "narrow", set, queue, 1, 7)
+	if err := ch.QueueBind("full", "there", "amq.direct", false, nil); err != nil {
+		t.Fatal(err)
+	}
+	refused("5 of 20 messages are published", set, "--restart", "--exchange", "amq.direct", "--routing-key", "there")
+	wantSalvaged(t, c, "other", set, queue, 1, 5)
 	c.Ctl(i, "salvage", set, "--restart")
 	wantSalvaged(t, c, queue, set, queue, 1, TableMessages)
 	if _, err := os.Stat(first.Path); !errors.Is(err, os.ErrNotExist) || AsideOf(t, c, i, queue).Set != "" {

@@ -66,7 +66,7 @@ func TestRestoreCountsWhatRulesDrop(t *testing.T) {
 		b.node = serving(t, 2, 1).Nodes[0]
 		must(t, order(b.node, admin.SetPolicy, info.Policy{VHost: "/", Name: "cap", Pattern: "^capped$", Definition: `{"max-length":2}`}))
 		var got []string
-		for _, q := range b.restore(backup.RestoreOptions{}).Queues {
+		for _, q := range b.restore(backup.RestoreOptions{AllowOverflow: true}).Queues {
 			got = append(got, fmt.Sprintf("%s %d=%d+%d+%d", q.Name.Name, q.InBackup, q.Messages, q.PassedOn, q.Dropped))
 		}
 		if want := []string{"brief 3=0+3+0", "capped 5=2+0+3", "dead 2=2+0+0"}; !slices.Equal(got, want) {

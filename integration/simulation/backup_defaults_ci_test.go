@@ -38,11 +38,20 @@ func TestRestoreByVHostOverrulesTheDefaults(t *testing.T) {
 	})
 }
 
-func TestRestoreCountsWhatItsOwnLimitDrops(t *testing.T) {
+func TestRestoreStopsBeforeItsOwnLimitDrops(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		b := afterLoss(t, func(n *Node, _ *rabbit.Channel) { n.c.fill(n, "q", 5) })
 		b.node.putPolicy("short", "^q$", 9, `{"max-length":2}`)
-		says(t, b.restore(backup.RestoreOptions{}).Overflows, "has dropped 3 messages of the backup at its length limit")
+		b.node.c.fill(b.node, "q", 1)
+		for _, dryRun := range []bool{true, false} {
+			r, err := b.tryRestore(t.Context(), backup.RestoreOptions{DryRun: dryRun, IfNotEmpty: backup.Replace})
+			must(t, err)
+			says(t, r.Losses, "would drop the oldest 3 of its 5")
+		}
+		b.node.holdsNumbers("q", 0, 1)
+		b.node.putPolicy("short", "^q$", 9, `{"max-length":5}`)
+		b.restore(backup.RestoreOptions{})
+		b.node.holdsNumbers("q", 0, 5)
 	})
 }
 

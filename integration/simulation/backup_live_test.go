@@ -71,7 +71,7 @@ func TestRestoreForeseesWhatRulesDrop(t *testing.T) {
 				}
 				for _, dryRun := range []bool{true, false} {
 					var said []string
-					b.restore(backup.RestoreOptions{DryRun: dryRun, Obstacle: func(text string) { said = append(said, text) }})
+					b.restore(backup.RestoreOptions{DryRun: dryRun, AllowOverflow: strings.Contains(want, "bytes"), Obstacle: func(text string) { said = append(said, text) }})
 					says(t, said, want)
 				}
 			})

@@ -166,7 +166,7 @@ func TestRestoreNamesALengthLimitFirst(t *testing.T) {
 		must(t, setPolicy(n, `{"max-length":1}`))
 		for _, dryRun := range []bool{true, false} {
 			var obstacles []string
-			r := b.restore(backup.RestoreOptions{DryRun: dryRun, Obstacle: func(text string) { obstacles = append(obstacles, text) }})
+			r := b.restore(backup.RestoreOptions{DryRun: dryRun, AllowOverflow: true, Obstacle: func(text string) { obstacles = append(obstacles, text) }})
 			says(t, obstacles, "drops the oldest 2 of its 3")
 			if q := r.Queues[0]; q.Messages != 1 || q.Dropped != 2 {
 				t.Errorf("with dry run %t the account is %+v", dryRun, q)

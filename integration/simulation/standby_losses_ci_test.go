@@ -5,6 +5,8 @@ package simulation
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -69,13 +71,21 @@ func TestStandbySwitchKeepsWhatConsumersHeld(t *testing.T) {
 		s.follow()
 		s.awaitCut()
 		s.mustPromote(standby.PromoteOptions{})
-		for _, n := range s.target.Nodes { // failovers and publishers come before the consumers
+		for _, n := range s.target.Nodes { // failovers come before the consumers
 			n.Kill()
 			n.Start()
 			time.Sleep(20 * time.Second)
 		}
-		n.boundedGet(overfull, overfull+3)
-		n.boundedHold(0, overfull+3)
+		ch := n.channel()
+		for _, q := range boundedQueues { // a worker that only prefetches
+			for range 8 {
+				_, _, err := ch.Get(q.name, false)
+				must(t, err)
+			}
+		}
+		must(t, ch.Close())
+		time.Sleep(time.Second)
+		n.boundedHold(0, overfull)
 		n.boundedGet(0, 12)
 		n.boundedHold(2, 12)
 
@@ -83,8 +93,8 @@ func TestStandbySwitchKeepsWhatConsumersHeld(t *testing.T) {
 		old.Start()
 		time.Sleep(10 * time.Second)
 		s.unseal(s.primary)
-		old.boundedGet(overfull, overfull+11) // these alone are one too many
-		old.holdsNumbers("by-length", 1, overfull+11)
+		old.boundedGet(overfull, overfull+1) // the queue is still full
+		old.holdsNumbers("by-length", 1, overfull+1)
 		old.boundedGet(30, 59)
 		old.boundedGet(59, 60)
 		old.boundedHold(50, 60)
@@ -99,10 +109,12 @@ func TestRestoreKeepsWhatConsumersHeld(t *testing.T) {
 		n := s.target.Nodes[0]
 		b := tool{node: n, dir: s.dir}
 		n.putPolicy("short", "^by-length$", 0, `{"max-length":3}`)
-		says(t, b.restore(backup.RestoreOptions{DryRun: true}).Overflows, "would drop 11 messages")
+		planned, err := b.tryRestore(t.Context(), backup.RestoreOptions{DryRun: true})
+		must(t, err)
+		says(t, planned.Losses, "would drop the oldest 11")
 		n.putPolicy("short", "^by-length$", 0, `{"max-length":10}`)
 		for _, dryRun := range []bool{true, false} {
-			if r := b.restore(backup.RestoreOptions{DryRun: dryRun}); len(r.Overflows) > 0 || len(r.Surplus) != len(boundedQueues) {
+			if r := b.restore(backup.RestoreOptions{DryRun: dryRun}); len(r.Overflows)+len(r.Losses) > 0 {
 				t.Errorf("the result is %+v", r)
 			}
 		}
@@ -196,4 +208,69 @@ func TestStandbyCarriesLargeMessagesOverSlowLines(t *testing.T) {
 			s.target.Nodes[0].holdsNumbers("q", 0, 6)
 		})
 	}
+}
+
+// holdExpiring declares a queue, and holds three messages that live for a minute.
+func holdExpiring(t *testing.T, ch *rabbit.Channel, queue string, args rabbit.Table) {
+	args["x-message-ttl"] = 60_000
+	declareQueue(t, ch, queue, args)
+	publish(t, ch, queue, 0, 3)
+	for range 3 {
+		_, _, err := ch.Get(queue, false)
+		must(t, err)
+	}
+}
+
+func TestStandbyNamesTheHeldMessagesThatWouldExpire(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s, _ := followed(t, 3)
+		must(t, setPolicy(s.primary.Nodes[0], mirrored))
+		declareQueue(t, s.primary.Nodes[1].channel(), "brief", rabbit.Table{"x-message-ttl": 60_000})
+		ch := s.primary.Nodes[0].channel()
+		declareQueue(t, ch, "dead", rabbit.Table{"x-max-length": 2})
+		holdExpiring(t, ch, "brief", rabbit.Table{})
+		holdExpiring(t, ch, "safe", rabbit.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"})
+		s.mustPromote(standby.PromoteOptions{DryRun: true})
+		time.Sleep(time.Minute)
+		s.refuses(standby.PromoteOptions{DryRun: true}, "up to 3 messages are dropped")
+		s.primary.Nodes[1].Kill() // the next master inherits the deliveries
+		time.Sleep(30 * time.Second)
+		s.refuses(standby.PromoteOptions{}, "--discard-expired")
+		s.mustPromote(standby.PromoteOptions{DiscardExpired: true})
+		s.target.Nodes[0].holdsNumbers("dead", 0, 3)
+		if said := fmt.Sprint(s.said); strings.Contains(said, "all at once") {
+			t.Errorf("the switch warns of an overflow: %s", said)
+		}
+	})
+}
+
+func TestStagedMoveNamesTheHeldMessagesThatWouldExpire(t *testing.T) {
+	afterSwitch(t, func(t *testing.T, c *Cluster, _ *Node, ch *rabbit.Channel) {
+		holdExpiring(t, ch, "brief", rabbit.Table{})
+		time.Sleep(61 * time.Second)
+		says(t, []string{fmt.Sprint(c.Nodes[0].askToMove(admin.AdoptionChange{Back: true}))}, "brief (3) (--accept limits)")
+	})
+}
+
+func TestStandbyNamesWhatOverflowsBeforeTheFlag(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s := twoSites(t, 1, 1, 1)
+		old := s.primary.Nodes[0]
+		old.features = slices.DeleteFunc(state.SupportedFeatures(), func(f string) bool { return f == state.FeatureRelease6 })
+		old.wipe()
+		s.primary.ensureAll()
+		s.primary.overfill(old)
+		s.follow()
+		s.awaitCut()
+		const loss = "up to 13 messages are dropped" // 4 by each length, and all 5 by the bytes
+		s.refuses(standby.PromoteOptions{}, loss)
+		planned, err := s.promote(standby.PromoteOptions{Force: true, DryRun: true}, nil)
+		must(t, err)
+		if planned.Cut.Messages != 4*overfull-13 {
+			t.Errorf("the dry run promises %d messages", planned.Cut.Messages)
+		}
+		s.said = nil
+		s.mustPromote(standby.PromoteOptions{Force: true})
+		says(t, s.said, loss)
+	})
 }

@@ -18,13 +18,16 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(cluster.Main(m)) }
 
+// firstTellingLimits is the index of 0.3.0 among the releases. Earlier ones do not tell a tool their queues' length limits.
+const firstTellingLimits = 3
+
 // TestUpgrades runs the tests of the files *_upgrade_test.go for each release of testdata/releases.txt.
 func TestUpgrades(t *testing.T) {
 	releases, err := os.ReadFile(filepath.Join("..", "testdata", "releases.txt"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, release := range strings.Fields(string(releases)) {
+	for i, release := range strings.Fields(string(releases)) {
 		t.Run(release, func(t *testing.T) {
 			old := buildRelease(t, release)
 			t.Run("data of a stopped node", func(t *testing.T) { dataOpensWhole(t, old, 1, (*cluster.Cluster).StopNode) })
@@ -33,6 +36,9 @@ func TestUpgrades(t *testing.T) {
 			t.Run("rolling, two nodes", func(t *testing.T) { rollingUpgrade(t, old, 2) })
 			if hasBackups(t, old) {
 				t.Run("backup", func(t *testing.T) { backupComesBack(t, old) })
+			}
+			if i >= firstTellingLimits {
+				t.Run("held messages", func(t *testing.T) { heldMessagesStopTheUpgrade(t, old) })
 			}
 			t.Run("suspended listeners", func(t *testing.T) { suspendedDuringUpgrade(t, old) })
 			t.Run("tools", func(t *testing.T) { toolsDuringUpgrade(t, old) })
@@ -68,6 +74,22 @@ func rollingUpgrade(t *testing.T, old string, nodes int) {
 		harness.RollUnderLoad(t, c, to)
 	}
 	enableAllFlags(t, c)
+}
+
+func heldMessagesStopTheUpgrade(t *testing.T, old string) {
+	c := cluster.StartWith(t, 1, old)
+	_, ch := harness.DialChannel(t, c, 1)
+	harness.DeclareWith(t, ch, "full", map[string]any{"x-max-length": 2})
+	harness.PublishBodies(t, c, 1, "full", 1, 2, 0)
+	if _, got, err := ch.Get("full", false); !got {
+		t.Fatalf("the queue gives no message: %v", err)
+	}
+	harness.PublishBodies(t, c, 1, "full", 1, 1, 0)
+	this := cluster.Binary(t)
+	out, err := c.Shell(this + " cluster upgrade --dir " + c.Dir + " --binary " + this).CombinedOutput()
+	if err == nil || !strings.Contains(string(out), "up to 1 messages are dropped because full queues") {
+		t.Errorf("the upgrade ends with %v: %s", err, out)
+	}
 }
 
 func enableAllFlags(t *testing.T, c *cluster.Cluster) {

@@ -36,7 +36,9 @@ type PromoteOptions struct {
 	Partial, Complete bool
 	// DiscardTransient leaves the messages of queues that are not durable behind.
 	DiscardTransient bool
-	DryRun           bool
+	// DiscardExpired gives up the messages that consumers hold beyond their time to live.
+	DiscardExpired bool
+	DryRun         bool
 	// Restore has MapNodes, if they differ from the follower's, and the callbacks of the restore.
 	Restore backup.RestoreOptions
 	Say     func(text string)
@@ -112,12 +114,15 @@ func (p *promotion) sayOnce(text string) {
 
 func lines(all []string) string { return strings.Join(few(all), "\n") }
 
-// accept refuses losses, unless the operator has forced the take-over.
+// accept refuses losses, unless the operator has forced the take-over: then it warns of them.
 func (p *promotion) accept(losses []string, remedy string) error {
-	if len(losses) == 0 || p.o.Force {
-		return nil
+	if len(losses) > 0 && !p.o.Force {
+		return refuse("%s\n%s", lines(losses), remedy)
 	}
-	return refuse("%s\n%s", lines(losses), remedy)
+	for _, text := range few(losses) {
+		p.warn(text)
+	}
+	return nil
 }
 
 func (p *promotion) run(ctx context.Context) (*Takeover, error) {
@@ -170,7 +175,7 @@ func (p *promotion) needsForce() error {
 		p.silence, p.target.Info().Node, cut.Messages, admin.Span(cut.Age()))
 }
 
-// prepare does all that can be done while the primary serves.
+// prepare does all that can be done while the primary serves, and returns what the take-over would bring.
 func (p *promotion) prepare(ctx context.Context) (*Cut, error) {
 	if err := p.checkTarget(ctx); err != nil {
 		return nil, err
@@ -196,7 +201,13 @@ func (p *promotion) prepare(ctx context.Context) (*Cut, error) {
 	if p.Partial != nil && p.named() == nil {
 		p.say("Note: of the two cuts, this takes the one that is %s old, since it has every message of the other", admin.Span(cut.Age()))
 	}
-	return cut, p.try(ctx, cut)
+	if err := p.try(ctx, cut); err != nil || p.silence != nil {
+		return cut, err
+	}
+	lost, err := p.checkHeld(ctx) // last, since more expire all the time
+	expected := *cut
+	expected.Messages -= min(lost, cut.Messages)
+	return &expected, err
 }
 
 func (p *promotion) catchUp(ctx context.Context) error {

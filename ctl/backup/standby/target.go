@@ -116,14 +116,9 @@ func (p *promotion) try(ctx context.Context, cut *Cut) error {
 		return refuse("%s\nNothing was changed; enlarge the disks, or lower the limit with rabbitmqctl set_disk_free_limit", lines(r.NoRoom))
 	}
 	if o.Unverified {
-		return nil
+		return p.accept(r.Overflows, "")
 	}
 	faults := slices.Concat(lacks(r), r.Overflows)
-	if p.silence == nil && !p.primary.Info().KeepsSurplus {
-		for _, text := range r.Surplus {
-			faults = append(faults, text+", and the primary's version drops the oldest when it closes them; raise the limit")
-		}
-	}
 	if r.TooFewCopies {
 		faults = append(faults, "the new cluster has too few nodes, so queues would refuse publishes: "+admin.CureTooFewCopies)
 	}

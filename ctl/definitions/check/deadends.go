@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"warren/dataplane/broker/deadletter"
 	"warren/dataplane/broker/declare"
-	"warren/dataplane/exchange"
 	"warren/metadata/policy"
 	"warren/metadata/state"
 )
@@ -50,7 +50,7 @@ func deadEnd(s *state.State, vhost string, to declare.DeadLetters) string {
 	switch _, exists := s.Exchange(vhost, to.Exchange); {
 	case !to.On:
 		return "there is no dead-letter-exchange"
-	case leadsToQueue(s, vhost, to, map[string]bool{}):
+	case to.Exchange == "" && !to.HasKey, len(deadletter.Reachable(s, vhost, to)) > 0:
 		return ""
 	case to.Exchange == "":
 		return fmt.Sprintf("queue '%s' does not exist", to.Key)
@@ -60,35 +60,4 @@ func deadEnd(s *state.State, vhost string, to declare.DeadLetters) string {
 		return fmt.Sprintf("exchange '%s' leads to no queue for the key '%s'", to.Exchange, to.Key)
 	}
 	return fmt.Sprintf("exchange '%s' leads to no queue", to.Exchange)
-}
-
-func leadsToQueue(s *state.State, vhost string, to declare.DeadLetters, seen map[string]bool) bool {
-	if to.Exchange == "" {
-		_, exists := s.Queue(vhost, to.Key)
-		return exists || !to.HasKey
-	}
-	x, exists := s.Exchange(vhost, to.Exchange)
-	if !exists || seen[x.Name] {
-		return false
-	}
-	seen[x.Name] = true
-	args, _ := declare.Arguments(x.Arguments) // arguments that cannot be read have no effect
-	kind := x.Type
-	if kind == state.DelayedExchange {
-		kind, _ = args["x-delayed-type"].(string)
-	}
-	for _, b := range s.BindingsFrom(vhost, x.Name) {
-		if to.HasKey && (kind == "direct" && b.RoutingKey != to.Key || kind == "topic" && !exchange.Matches(b.RoutingKey, to.Key)) {
-			continue
-		}
-		to.Exchange = b.Destination
-		if b.Kind == state.KindQueue || leadsToQueue(s, vhost, to, seen) {
-			return true
-		}
-	}
-	to.Exchange, exists = args["alternate-exchange"].(string)
-	if !exists {
-		to.Exchange, exists = x.Effective.String("alternate-exchange")
-	}
-	return exists && leadsToQueue(s, vhost, to, seen)
 }

@@ -33,7 +33,7 @@ type idleFigures struct {
 func (c *queueCopy) rememberFigures() {
 	c.asked = false
 	f := c.figures()
-	if f.DroppedLetters != nil { // a new binding ends that, and does not wake the queue
+	if f.DroppedLetters != nil || f.ReturnLoss != nil && f.ReturnLoss.Growing { // neither a new binding nor time wakes the queue
 		return
 	}
 	if f.Known && c.process.Counters().Steady && f.Work.Still() && !f.Syncing && f.MirrorLag == 0 && f.MirrorWindow == 0 {
@@ -163,7 +163,7 @@ func (c *queueCopy) figures() info.Figures {
 		f.MessagesDelayed, f.NextRetry, f.LastRetry = uint64(counters.Delayed), counters.NextRetry, counters.LastRetry
 		f.Messages += f.MessagesDelayed
 	}
-	f.Discarded, f.OverflowsOnReturn = counters.Discards, c.process.OverflowsOnReturn()
+	f.Discarded, f.ReturnLoss, f.Surplus = counters.Discards, c.process.ReturnLoss(), c.process.Surplus()
 	f.Rejections, f.Overflow, f.LeftOut = c.process.Rejections(), c.process.Overflow(), c.stall.leftOut()
 	if r := f.Rejections; r != nil {
 		r.Since = c.calendar().Real(c.now.Add(-r.First))

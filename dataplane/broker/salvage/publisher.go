@@ -1,10 +1,12 @@
 package salvage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"warren/dataplane/backingqueue"
@@ -35,6 +37,7 @@ type publisher struct {
 	bytes   int
 	rooms   map[uint64]*selection.Room // by queue
 
+	refused atomic.Bool // some publish was
 	mu      sync.Mutex
 	answers map[uint64]bool
 	told    chan struct{} // has room for one
@@ -66,7 +69,7 @@ func (p *publisher) run(ctx context.Context) error {
 		if err := p.publish(ctx, &e); err != nil {
 			return errors.Join(err, p.mark(ctx))
 		}
-		if len(p.pending) < batchCount && p.bytes < batchBytes {
+		if len(p.pending) < batchCount && p.bytes < batchBytes && !p.refused.Load() {
 			continue
 		}
 		if err := p.mark(ctx); err != nil {
@@ -122,30 +125,45 @@ func (p *publisher) publish(ctx context.Context, e *backingqueue.Entry) error {
 }
 
 // fullError names a queue that has no room for the next message.
-type fullError struct{ queue string }
+type fullError struct {
+	queue string
+	room  *selection.Room
+}
 
 // Error implements error.
-func (e *fullError) Error() string { return fmt.Sprintf("queue '%s' is full", e.queue) }
+func (e *fullError) Error() string {
+	return cmp.Or(e.room.Beyond, fmt.Sprintf("queue '%s' is full", e.queue))
+}
 
 // takeRoom stops before the first message that does not fit. A master would refuse that one, but might take later ones, which
 // the next call would publish again.
 func (p *publisher) takeRoom(ctx context.Context, q *state.Queue, size int64) error {
 	room, measured := p.rooms[q.ID]
-	if p.to.AllowOverflow || p.cfg.Room == nil || state.IsHoldingQueue(q.Name) || measured && room.Take(size) {
+	if p.cfg.Room == nil || state.IsHoldingQueue(q.Name) || measured && room.Take(size) {
 		return nil
 	}
 	if err := p.mark(ctx); err != nil {
 		return err
 	}
-	room, err := p.cfg.Room(ctx, q)
-	if err != nil {
-		return err
+	for end := time.Now().Add(selection.RoomWait); ; {
+		room, err := p.cfg.Room(ctx, q)
+		if err != nil {
+			return err
+		}
+		if room != nil && p.to.AllowOverflow && !room.Refuses {
+			room = nil
+		}
+		p.rooms[q.ID] = room
+		if room.Take(size) {
+			return nil
+		}
+		if !room.Drained || time.Now().After(end) {
+			return &fullError{q.Name, room}
+		}
+		if err := p.wait(ctx, nil, alarmPause); err != nil {
+			return err
+		}
 	}
-	p.rooms[q.ID] = room
-	if !room.Take(size) {
-		return &fullError{q.Name}
-	}
-	return nil
 }
 
 func (p *publisher) route(m *message.Message) (targets []*state.Queue, err error) {
@@ -211,6 +229,9 @@ func (p *publisher) answered(batch []pending) bool {
 
 // Confirm implements queueproxy.Receiver.
 func (p *publisher) Confirm(seqs []uint64, ok bool) {
+	if !ok {
+		p.refused.Store(true)
+	}
 	p.mu.Lock()
 	for _, seq := range seqs {
 		p.answers[seq] = ok

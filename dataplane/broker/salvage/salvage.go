@@ -75,7 +75,7 @@ type Config struct {
 	Queue func(backingqueue.ID) (*state.Queue, bool)
 	// Propose has a command executed. A refusal is an error.
 	Propose func(context.Context, state.Command) (state.Result, error)
-	// Room, if set, says how much a queue takes before it drops its oldest messages; nil if it never does.
+	// Room, if set, says how much a queue takes before it is full; nil if it never is.
 	Room func(context.Context, *state.Queue) (*selection.Room, error)
 	// Blocked says whether publishers are blocked at present.
 	Blocked func() bool
@@ -141,8 +141,11 @@ func (s *Salvager) Publish(ctx context.Context, r Request) (out Result, err erro
 	err = p.run(ctx)
 	out.Published = aside.Set.Published - out.Before
 	log := s.cfg.Log.With("set", aside.Set.Path, "vhost", r.VHost, "target", out.Target, "messages", out.Published)
-	if full, is := errors.AsType[*fullError](err); is {
-		return out, fmt.Errorf("%w: %d of the %d messages of set %s are published, and the other %d would push others out. The set is kept; "+
+	if full, is := errors.AsType[*fullError](err); is && full.room.Refuses {
+		return out, fmt.Errorf("%w: %d of %d messages are published. Set %s is kept; make room and run the command again",
+			full, aside.Set.Published, aside.Set.Messages, r.Set)
+	} else if is {
+		return out, fmt.Errorf("%w: %d of the %d messages of set %s are published, and the other %d would push others out or be lost. The set is kept; "+
 			"make room and run the command again, or add --allow-overflow",
 			full, aside.Set.Published, aside.Set.Messages, r.Set, aside.Set.Messages-aside.Set.Published)
 	}

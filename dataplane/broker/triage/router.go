@@ -23,7 +23,7 @@ type trouble struct {
 	silent  bool
 	full    bool
 	refuses int64 // the smallest body that it has refused
-	// The room that a dry run takes it to have left, once that is measured.
+	// The room that it is taken to have left, once that is measured.
 	measured bool
 	room     *selection.Room
 }
@@ -37,7 +37,12 @@ func (r *run) troubleOf(target *state.Queue) *trouble {
 
 // full notes that a target has no room, and returns that in words.
 func (r *run) full(q *state.Queue) string {
-	if t := r.troubleOf(q); !t.full {
+	t := r.troubleOf(q)
+	if t.room != nil && t.room.Beyond != "" {
+		t.full, r.status.Spared = true, true
+		return t.room.Beyond
+	}
+	if !t.full {
 		t.full = true
 		r.status.Spared = r.status.Spared || !r.order.AllowOverflow && dropsHead(q)
 	}
@@ -74,6 +79,9 @@ func (r *run) newRouter(ctx context.Context) (*router, error) {
 	p, err := reader(ctx, r.q.Vhost, r.q.Name)
 	ro := &router{run: r, principal: p, routes: map[selection.Death]route{}}
 	r.s.cfg.View(func(s *state.State) { ro.release5 = s.FeatureEnabled(state.FeatureRelease5) })
+	for _, t := range r.troubles {
+		t.measured = t.measured && (r.order.DryRun || t.full)
+	}
 	return ro, err
 }
 
@@ -90,7 +98,7 @@ func (r *router) route(ctx context.Context, hit *selection.Hit) (to *state.Queue
 	switch t := r.troubleOf(cached.to); {
 	case t.silent:
 		return nil, fmt.Sprintf("queue '%s' does not answer", cached.to.Name)
-	case hit.Size >= t.refuses, r.order.DryRun && !r.wouldFit(ctx, cached.to, t, hit.Size):
+	case hit.Size >= t.refuses, !r.wouldFit(ctx, cached.to, t, hit.Size):
 		return nil, r.full(cached.to)
 	}
 	return cached.to, ""
@@ -152,15 +160,26 @@ func dropsHead(q *state.Queue) bool {
 	return (s.MaxLength.Set || s.MaxBytes.Set) && s.Overflow == queue.DropHead
 }
 
-// wouldFit takes room for a message of a dry run. It does not count on the target's consumers.
+// wouldFit takes room for a message. It does not count on consumers.
 func (r *router) wouldFit(ctx context.Context, to *state.Queue, t *trouble, size int64) bool {
-	if !t.measured && (!r.order.AllowOverflow || !dropsHead(to)) {
+	if !t.measured {
 		var err error
-		t.room, err = r.s.room(ctx, to, to.Master)
-		t.silent = err != nil
+		t.room, err = r.measure(ctx, to)
+		t.measured, t.silent = true, err != nil
 	}
-	t.measured = true
 	return !t.silent && t.room.Take(size)
+}
+
+// measure returns the room that the task itself has to respect. In earnest, the target's master sees to its own limits.
+func (r *router) measure(ctx context.Context, to *state.Queue) (*selection.Room, error) {
+	if !r.order.DryRun && (r.order.AllowOverflow || !expiresSoon(to)) {
+		return nil, nil
+	}
+	room, err := r.s.room(ctx, to, map[uint64]bool{r.q.ID: true})
+	if room == nil || r.order.AllowOverflow && !room.Refuses || !r.order.DryRun && room.Beyond == "" {
+		return nil, err
+	}
+	return room, err
 }
 
 func (r *router) batch(all []chosen) *selection.Batch {

@@ -1,0 +1,117 @@
+// Package disconnect finds out which messages are lost if a command closes the connections of consumers.
+package disconnect
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"warren/ctl/admin"
+	"warren/dataplane/info"
+)
+
+// Loss is what some queues lose for one cause.
+type Loss struct {
+	Messages uint64
+	// Remedy avoids it. It is the beginning of a sentence.
+	Remedy string
+
+	cause  string
+	queues []admin.QueueName
+}
+
+func (l *Loss) add(q *info.Queue, messages uint64) {
+	if messages > 0 {
+		l.queues = append(l.queues, admin.QueueName{VHost: q.VHost, Name: q.Name})
+		l.Messages += messages
+	}
+}
+
+// String describes a loss that has messages.
+func (l Loss) String() string {
+	return fmt.Sprintf("up to %d messages are dropped because %s (queues: %d, such as '%s' in vhost '%s')",
+		l.Messages, l.cause, len(l.queues), l.queues[0].Name, l.queues[0].VHost)
+}
+
+// Losses has a Loss for each cause.
+type Losses struct{ Deletion, Overflow, Expiry Loss }
+
+// Plan says whose consumers are closed.
+type Plan struct {
+	Nodes []string
+	// InTurn: the consumers of one node are back before those of the next are closed.
+	InTurn bool
+}
+
+// Losses asks a cluster what the plan would cost now.
+func (p Plan) Losses(ctx context.Context, n admin.Node) (Losses, error) {
+	all := Losses{
+		Deletion: Loss{cause: "auto-delete queues lose their last consumers", Remedy: "Let them get empty, consume at another node"},
+		Overflow: Loss{cause: "full queues get back what their consumers hold", Remedy: "Let them get shorter, give them a dead letter exchange"},
+		Expiry: Loss{
+			cause: "consumers hold them beyond their time to live", Remedy: "Let the consumers finish, give the queues a dead letter exchange",
+		},
+	}
+	queues, err := inUse(ctx, n)
+	if err != nil {
+		return all, err
+	}
+	if err := estimateOlder(ctx, n, queues); err != nil {
+		return all, err
+	}
+	for _, q := range queues {
+		if err := p.judge(ctx, n, q, &all); err != nil {
+			return all, err
+		}
+	}
+	return all, nil
+}
+
+// inUse lists the queues that have messages and consumers, except those that belong to a connection.
+func inUse(ctx context.Context, n admin.Node) (queues []*info.Queue, _ error) {
+	vhosts, err := admin.ListVHosts.All(ctx, n, admin.None{})
+	if err != nil {
+		return nil, err
+	}
+	for _, v := range vhosts {
+		err := admin.ListQueues.Each(ctx, n, admin.QueueQuery{VHost: v.Name, Figures: true}, func(q info.Queue) error {
+			if !q.Exclusive && q.Messages > 0 && q.Consumers+q.MessagesUnacknowledged > 0 {
+				queues = append(queues, &q)
+			}
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return queues, nil
+}
+
+func (p Plan) judge(ctx context.Context, n admin.Node, q *info.Queue, all *Losses) error {
+	var expired uint64
+	for _, node := range p.Nodes {
+		expired += q.ReturnLoss.Expired[node]
+	}
+	all.Expiry.add(q, expired)
+	deletable := q.AutoDelete && q.Durable
+	if !deletable && q.ReturnLoss.Overflow == 0 {
+		return nil
+	}
+	consumers, err := admin.ListConsumers.All(ctx, n, admin.Named{VHost: q.VHost, Name: q.Name})
+	if err != nil {
+		return err
+	}
+	consumers = slices.DeleteFunc(consumers, func(c info.Consumer) bool { return c.Queue != q.Name })
+	closed := func(c info.Consumer) bool { return slices.Contains(p.Nodes, c.Channel.Node) }
+	stays := func(c info.Consumer) bool {
+		return !closed(c) || p.InTurn && c.Channel.Node != consumers[0].Channel.Node
+	}
+	if deletable && len(consumers) > 0 && !slices.ContainsFunc(consumers, stays) {
+		all.Deletion.add(q, q.Messages)
+	}
+	// Without a consumer, the messages were taken by basic.get, at any node.
+	if len(consumers) == 0 || slices.ContainsFunc(consumers, func(c info.Consumer) bool { return c.Ack && closed(c) }) {
+		all.Overflow.add(q, q.ReturnLoss.Overflow)
+	}
+	return nil
+}

@@ -23,8 +23,6 @@ const (
 	proposeTimeout = 30 * time.Second
 	// timePerObject is added for an import.
 	timePerObject = time.Millisecond
-	// atOnce is how many commands of ProposeAll are under way.
-	atOnce = 64
 )
 
 // ErrNotUp: the node takes no part in its cluster at present.
@@ -216,40 +214,4 @@ func (p *Proposer) propose(ctx context.Context, cmd state.Command) (state.Result
 		return r, fmt.Errorf("the metadata could not be changed: %w", err)
 	}
 	return r, r.Refusal()
-}
-
-// ProposeAll executes commands that do not depend on each other's order, many at a time, and returns when every node that can be reached
-// has applied them. It stops at the first refusal, which it returns; commands under way then are still executed.
-func (p *Proposer) ProposeAll(ctx context.Context, cmds []state.Command) error {
-	if !p.Up() {
-		return ErrNotUp
-	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	var wg sync.WaitGroup
-	var mu sync.Mutex
-	var last uint64
-	slots := make(chan struct{}, atOnce)
-	for _, cmd := range cmds {
-		slots <- struct{}{}
-		if ctx.Err() != nil {
-			break
-		}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			r, err := p.propose(ctx, cmd)
-			if err != nil {
-				cancel(err)
-				return
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			last = max(last, r.Index)
-		})
-	}
-	wg.Wait()
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	return p.Await(ctx, Serving, last)
 }

@@ -121,30 +121,12 @@ func TestProposeWaitsNotForLong(t *testing.T) {
 	})
 }
 
-// Commands of a batch are made together, waited for once, and end with the first refusal.
-func TestProposeAll(t *testing.T) {
-	p, c := newProposer(t, t.Context, "b")
-	var cmds []state.Command
-	for i := range 3 * atOnce {
-		cmds = append(cmds, &state.AddVhost{Name: fmt.Sprint("v", i)})
-	}
-	if err := p.ProposeAll(t.Context(), cmds); err != nil {
-		t.Fatal(err)
-	}
-	if got, want := c.called(), []string{fmt.Sprintf("b metadata.applied %d", c.Applied())}; !slices.Equal(got, want) {
-		t.Errorf("asked %v, want %v", got, want)
-	}
-	if err := p.ProposeAll(t.Context(), cmds); !errors.Is(err, state.ErrExists) {
-		t.Errorf("vhosts that exist: %v", err)
-	}
-}
-
 func TestNotUp(t *testing.T) {
 	p, c := newProposer(t, func() context.Context { return nil })
 	before := c.Applied()
 	_, err := p.Propose(t.Context(), &state.AddVhost{Name: "x"})
-	if all := p.ProposeAll(t.Context(), []state.Command{&state.AddVhost{Name: "x"}}); !errors.Is(err, ErrNotUp) || !errors.Is(all, ErrNotUp) {
-		t.Errorf("%v, %v", err, all)
+	if !errors.Is(err, ErrNotUp) {
+		t.Errorf("%v, want %v", err, ErrNotUp)
 	}
 	if p.Up() || c.Applied() != before {
 		t.Error("a node that is not up changed the metadata")
@@ -159,29 +141,21 @@ func (leaderless) Propose(ctx context.Context, _ state.Command) (state.Result, e
 	return state.Result{}, ctx.Err()
 }
 
-// Without a leader a change ends with the time limit or with the incarnation, whether it is alone or one of an import.
+// Without a leader a change ends with the time limit or with the incarnation.
 func TestNoLeader(t *testing.T) {
-	cmd := &state.AddVhost{Name: "x"}
-	for name, propose := range map[string]func(context.Context, *Proposer) error{
-		"one": func(ctx context.Context, p *Proposer) error { _, err := p.Propose(ctx, cmd); return err },
-		"many": func(ctx context.Context, p *Proposer) error {
-			return p.ProposeAll(ctx, slices.Repeat([]state.Command{cmd}, 3*atOnce))
-		},
-	} {
-		for _, life := range []time.Duration{time.Second, time.Hour} {
-			synctest.Test(t, func(t *testing.T) {
-				up, end := context.WithTimeout(t.Context(), life)
-				defer end()
-				ctx, cancel := context.WithTimeout(t.Context(), 2*time.Hour)
-				defer cancel()
-				p, c := newProposer(t, func() context.Context { return up })
-				p.cfg.Metadata = leaderless{c}
-				began := time.Now()
-				if err := propose(ctx, p); err == nil || time.Since(began) != min(life, proposeTimeout) {
-					t.Errorf("%s, incarnation of %v: %v after %v", name, life, err, time.Since(began))
-				}
-			})
-		}
+	for _, life := range []time.Duration{time.Second, time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			up, end := context.WithTimeout(t.Context(), life)
+			defer end()
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Hour)
+			defer cancel()
+			p, c := newProposer(t, func() context.Context { return up })
+			p.cfg.Metadata = leaderless{c}
+			began := time.Now()
+			if _, err := p.Propose(ctx, &state.AddVhost{Name: "x"}); err == nil || time.Since(began) != min(life, proposeTimeout) {
+				t.Errorf("incarnation of %v: %v after %v", life, err, time.Since(began))
+			}
+		})
 	}
 }
 
@@ -192,17 +166,6 @@ func TestNodeThatIsDownIsNotAwaited(t *testing.T) {
 	p.AwaitEverywhere(t.Context())
 	if len(c.called()) > 0 {
 		t.Error("it was asked")
-	}
-}
-
-// An import that was cancelled proposes nothing more.
-func TestCancelledImport(t *testing.T) {
-	p, c := newProposer(t, t.Context)
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	before := c.Applied()
-	if err := p.ProposeAll(ctx, []state.Command{&state.AddVhost{Name: "x"}}); !errors.Is(err, context.Canceled) || c.Applied() != before {
-		t.Errorf("%v; %d commands were applied", err, c.Applied()-before)
 	}
 }
 

@@ -1,7 +1,7 @@
 # The slower tests and the simulation. The Makefile includes this file.
 
 ##@ More tests
-.PHONY: ci-test console-test upgrade-test flakes race race-broker soak
+.PHONY: ci-test console-test upgrade-test flakes race race-broker soak life-test
 
 ci-test: build ## run the slower tests, of real processes and of the simulation (build tag ci)
 	.ci/need /usr/sbin/slapd=slapd stomp=python3-stomp mosquitto_sub=mosquitto-clients promtool=prometheus /usr/sbin/haproxy=haproxy
@@ -51,6 +51,11 @@ soak: ## run the tests that take longer than `make test` may (hours)
 	SEEDS=$(SEEDS) SEED=$(SEED) $(GO) test -timeout 12h -count=1 -v -run 'TestSimulation$$' ./dataplane/gm/gmtest ./dataplane/mirror ./dataplane/queue
 	CRASHES=$(CRASHES) $(GO) test -timeout 2h -count=1 -v -run 'TestKill$$' ./dataplane/backingqueue/store
 	.ci/tagged soak -timeout 12h -v
+
+# The test's mounts are in a namespace of their own, so that no other program holds them.
+life-test: ## take three nodes on slow volumes through upgrades and faults, as root (LIFE= minutes, 90; LIFE_DIR= for its records)
+	.ci/need ip=iproute2 nft=nftables mkfs.ext4=e2fsprogs curl
+	LIFE_DIR="$(abspath $(LIFE_DIR))" $(GO) test -C integration/life -exec 'unshare --mount' -tags soak -vet=off -timeout 0 -count=1 -v
 
 ##@ The simulation
 .PHONY: simulate replay shrink simulate-scenarios simulate-fixed simulate-coverage

@@ -95,6 +95,7 @@ func offer(d *disk, dir string) (path string, unmount func() error, _ error) {
 		AttrTimeout: new(time.Hour),
 		MountOptions: fuse.MountOptions{
 			DirectMountStrict: true, DisableXAttrs: true, MaxWrite: 1 << 20, MaxBackground: 128, ExtraCapabilities: fuse.CAP_ASYNC_DIO,
+			DisableSplice: true, // the largest reads fit into no pipe, which the library would log each time
 		},
 		OnAdd: func(ctx context.Context) {
 			root.AddChild("disk", root.NewPersistentInode(ctx, d, fs.StableAttr{}), false)

@@ -79,10 +79,11 @@ type Cluster struct {
 	Offset int
 	Nodes  int
 	// Provoked is a text of the alarms below that the test causes on purpose.
-	Provoked string
-	bin      string
-	t        testing.TB
-	apart    *Namespaces // nil: all nodes are on the loopback interface
+	Provoked  string
+	bin       string
+	installed map[int]string // by node: a binary in the place of bin
+	t         testing.TB
+	apart     *Namespaces // nil: all nodes are on the loopback interface
 }
 
 // Start starts n nodes and stops them when the test ends; a failed test prints the end of each node's log.
@@ -158,7 +159,7 @@ func (c *Cluster) Upgrade(binary string) string {
 // Prepare makes a cluster of n nodes of which none runs yet.
 func Prepare(t testing.TB, n int) *Cluster {
 	t.Helper()
-	c := &Cluster{Dir: t.TempDir(), Nodes: n, bin: Binary(t), t: t}
+	c := &Cluster{Dir: t.TempDir(), Nodes: n, bin: Binary(t), installed: map[int]string{}, t: t}
 	if err := protect(c.Dir); err != nil {
 		t.Fatal(err)
 	}
@@ -180,7 +181,7 @@ func (c *Cluster) Spawn(i int) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		_ = c.beside(ctx, i, c.bin, "cluster", "start-node", "--dir", c.Dir, strconv.Itoa(i)).Run() // it is interrupted while it waits
+		_ = c.beside(ctx, i, c.binaryOf(i), "cluster", "start-node", "--dir", c.Dir, strconv.Itoa(i)).Run() // it is interrupted while it waits
 	})
 	Eventually(c.t, startTimeout, c.Name(i)+" runs", func() bool { _, err := c.pid(i); return err == nil })
 	cancel()
@@ -294,12 +295,14 @@ func (c *Cluster) InternodeAddress(i int) string {
 func (c *Cluster) CookieFile() string { return filepath.Join(c.Dir, ".cookie") }
 
 // Address is where node i listens for AMQP clients.
-func (c *Cluster) Address(i int) string {
+func (c *Cluster) Address(i int) string { return c.address(i, amqpPort) }
+
+func (c *Cluster) address(i, firstPort int) string {
 	host := "127.0.0.1"
 	if c.apart != nil {
 		host = c.apart.host(i)
 	}
-	return net.JoinHostPort(host, strconv.Itoa(amqpPort+c.Offset+i-1))
+	return net.JoinHostPort(host, strconv.Itoa(firstPort+c.Offset+i-1))
 }
 
 // URI is the AMQP URI of node i for the default user.
@@ -307,12 +310,12 @@ func (c *Cluster) URI(i int) string { return "amqp://guest:guest@" + c.Address(i
 
 // HTTPAddress is where node i's HTTP API is.
 func (c *Cluster) HTTPAddress(i int) string {
-	return "http://" + net.JoinHostPort("127.0.0.1", strconv.Itoa(managementPort+c.Offset+i-1))
+	return "http://" + c.address(i, managementPort)
 }
 
 // MetricsAddress is where node i's metrics are.
 func (c *Cluster) MetricsAddress(i int) string {
-	return "http://" + net.JoinHostPort("127.0.0.1", strconv.Itoa(prometheusPort+c.Offset+i-1))
+	return "http://" + c.address(i, prometheusPort)
 }
 
 // Result is what a command printed and how it ended.
@@ -360,7 +363,7 @@ func (c *Cluster) verb(verb string, i int) {
 	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
 	args := []string{"cluster", verb, "--dir", c.Dir, strconv.Itoa(i)}
-	if out, err := c.beside(ctx, i, c.bin, args...).CombinedOutput(); err != nil {
+	if out, err := c.beside(ctx, i, c.binaryOf(i), args...).CombinedOutput(); err != nil {
 		c.t.Errorf("warren %s: %v\n%s", strings.Join(args, " "), err, out)
 	}
 }
@@ -379,7 +382,7 @@ func (c *Cluster) StartFails(i int) string {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
-	out, err := c.beside(ctx, i, c.bin, "cluster", "start-node", "--dir", c.Dir, strconv.Itoa(i)).CombinedOutput()
+	out, err := c.beside(ctx, i, c.binaryOf(i), "cluster", "start-node", "--dir", c.Dir, strconv.Itoa(i)).CombinedOutput()
 	if err == nil || c.Runs(i) {
 		c.t.Fatalf("%s was to end, and runs\n%s", c.Name(i), out)
 	}
@@ -468,9 +471,12 @@ func (c *Cluster) pid(i int) (int, error) {
 	return pid, nil
 }
 
+// LogFile is where node i logs.
+func (c *Cluster) LogFile(i int) string { return filepath.Join(c.nodeDir(i), "log") }
+
 // Log is all that node i has logged.
 func (c *Cluster) Log(i int) string {
-	b, err := os.ReadFile(filepath.Join(c.nodeDir(i), "log"))
+	b, err := os.ReadFile(c.LogFile(i))
 	if err != nil {
 		return err.Error()
 	}

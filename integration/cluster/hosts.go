@@ -76,7 +76,7 @@ func (h *Hosts) variables(i int) []string {
 func (h *Hosts) Launch(i int) {
 	h.t.Helper()
 	h.awaitEnd(i)
-	log, err := os.OpenFile(filepath.Join(h.nodeDir(i), "log"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	log, err := os.OpenFile(h.LogFile(i), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
 		h.t.Fatal(err)
 	}

@@ -12,13 +12,28 @@ import (
 
 // Namespaces gives each node a network namespace of its own, all on one switch. Unlike with a Network, the kernel's TCP meets the faults,
 // and a crash looks like a crash. It needs Linux, root, ip and nsenter.
-type Namespaces struct{ c *Cluster }
+type Namespaces struct {
+	c       *Cluster
+	filters int // how many were made
+}
 
 // StartApart is Start with each node in its namespace. Tools run beside the node that they ask; clients come from outside.
 func StartApart(t testing.TB, n int) (*Cluster, *Namespaces) {
 	t.Helper()
+	c, w := PrepareApart(t, n, "")
+	var all []int
+	for i := 1; i <= n; i++ {
+		all = append(all, i)
+	}
+	c.StartNodes(all...)
+	return c, w
+}
+
+// PrepareApart is Prepare with each node in its namespace, and with lines added to its configuration.
+func PrepareApart(t testing.TB, n int, lines string) (*Cluster, *Namespaces) {
+	t.Helper()
 	c := Prepare(t, n)
-	w := &Namespaces{c}
+	w := &Namespaces{c: c}
 	c.apart = w
 	for i := range n + 1 {
 		w.ip("netns add %s", w.name(i))
@@ -26,14 +41,11 @@ func StartApart(t testing.TB, n int) (*Cluster, *Namespaces) {
 	}
 	w.ip("-n %s link add switch up type bridge", w.name(0))
 	w.plug(0, "")
-	var all []int
 	for i := 1; i <= n; i++ {
 		w.plug(i, "-n "+w.name(i))
 		w.ip("-n %s link set lo up", w.name(i))
-		c.Configure(i, w.config(i))
-		all = append(all, i)
+		c.Configure(i, w.config(i)+lines)
 	}
-	c.StartNodes(all...)
 	return c, w
 }
 
@@ -48,13 +60,14 @@ func (w *Namespaces) plug(i int, in string) {
 	w.ip("%s link add %s type veth peer name port%d netns %s", in, w.name(i), i, w.name(0))
 	w.ip("-n %s link set port%d master switch up", w.name(0), i)
 	w.ip("%s address add %s/24 dev %s", in, w.host(i), w.name(i))
-	w.ip("%s link set %s up", in, w.name(i))
+	w.ip("%s link set %s up gso_max_size 1500", in, w.name(i)) // so that a Filter sees the packets of a wire
 }
 
 func (w *Namespaces) config(i int) string {
 	port := func(base, i int) int { return base + w.c.Offset + i - 1 }
 	lines := fmt.Sprintf("loopback_users = none\nlisteners.tcp.1 = 0.0.0.0:%d\n", port(amqpPort, i))
 	lines += fmt.Sprintf("warren.internode.listen = 0.0.0.0:%[2]d\nwarren.internode.address = %[1]s:%[2]d\n", w.host(i), port(internodePort, i))
+	lines += "management.tcp.ip = 0.0.0.0\nprometheus.tcp.ip = 0.0.0.0\n"
 	for j := 1; j <= w.c.Nodes; j++ {
 		lines += fmt.Sprintf("warren.cluster_formation.address.%d = %s:%d\n", j, w.host(j), port(internodePort, j))
 	}
@@ -73,6 +86,11 @@ func (w *Namespaces) ip(format string, args ...any) {
 func (w *Namespaces) Cut(from, to int) (heal func()) {
 	w.ip("-n %[1]s neighbour replace %[2]s dev %[1]s lladdr 02:00:00:00:00:01 nud permanent", w.name(from), w.host(to))
 	return func() { w.ip("-n %[1]s neighbour delete %[2]s dev %[1]s", w.name(from), w.host(to)) }
+}
+
+// Command makes a command that runs in the namespace of node i.
+func (w *Namespaces) Command(ctx context.Context, i int, program string, args ...string) *exec.Cmd {
+	return w.c.beside(ctx, i, program, args...)
 }
 
 // beside makes a command that runs where node i does.

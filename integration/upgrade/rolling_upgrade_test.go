@@ -5,7 +5,6 @@ package upgrade
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -29,7 +28,7 @@ func TestUpgrades(t *testing.T) {
 	}
 	for i, release := range strings.Fields(string(releases)) {
 		t.Run(release, func(t *testing.T) {
-			old := buildRelease(t, release)
+			old := cluster.Build(t, cluster.SourcesOf(t, release), "./ctl/warren")
 			t.Run("data of a stopped node", func(t *testing.T) { dataOpensWhole(t, old, 1, (*cluster.Cluster).StopNode) })
 			t.Run("data of a killed cluster", func(t *testing.T) { dataOpensWhole(t, old, 3, (*cluster.Cluster).Kill) })
 			t.Run("rolling, three nodes", func(t *testing.T) { rollingUpgrade(t, old, 3) })
@@ -44,23 +43,6 @@ func TestUpgrades(t *testing.T) {
 			t.Run("tools", func(t *testing.T) { toolsDuringUpgrade(t, old) })
 		})
 	}
-}
-
-// buildRelease builds warren from the history, and returns the binary.
-func buildRelease(t *testing.T, release string) string {
-	t.Helper()
-	dir := t.TempDir()
-	run := func(in, name string, args ...string) {
-		cmd := exec.CommandContext(t.Context(), name, args...)
-		cmd.Dir, cmd.Env = in, append(os.Environ(), "CGO_ENABLED=0")
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%s %s: %v\n%s\nA shallow clone needs `git fetch --unshallow` first.", name, strings.Join(args, " "), err, out)
-		}
-	}
-	run("../..", "git", "archive", "--prefix", "src/", "-o", filepath.Join(dir, "src.tar"), release)
-	run(dir, "tar", "-xf", "src.tar")
-	run(filepath.Join(dir, "src"), "go", "build", "-trimpath", "-o", filepath.Join(dir, "warren"), "./ctl/warren")
-	return filepath.Join(dir, "warren")
 }
 
 // rollingUpgrade upgrades a cluster, goes back, and upgrades for good, while publishers with confirms and a consumer work: nothing is lost,

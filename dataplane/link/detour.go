@@ -111,10 +111,11 @@ func (p *peer) brokenFor(span time.Duration) bool {
 	return declared && quiet > span+2*time.Duration(p.trips.least.Load())
 }
 
-// failing says whether the link is broken, or loses many packets.
+// failing says whether the link is broken, or loses many packets and carries little. A busy one may be at its node's rate limit. A
+// detour would meet that limit, too, however sound it looks while it is idle, and heartbeats would wait in its carrier.
 func (p *peer) failing() bool {
 	_, lossy := p.t.Quality(p.node)
-	return p.brokenFor(detourAfter) || lossy
+	return p.brokenFor(detourAfter) || lossy && !p.losses.busy()
 }
 
 // SeekDetours has broken links take detours from now on, unless Config.NoDetours is set. Before, the node only follows

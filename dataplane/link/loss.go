@@ -50,6 +50,12 @@ func (t *Transport) Quality(node string) (sound, lossy bool) {
 	return !l.loss.Doubtful(), l.loss.Lossy()
 }
 
+func (l *losses) busy() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.loss.Busy()
+}
+
 // fullPacket is more bytes than a packet of Ethernet holds.
 const fullPacket = 1500
 

@@ -75,6 +75,18 @@ func TestStagedRateLimitClosesNoClient(t *testing.T) {
 	})
 }
 
+// The publisher's node floods one of its links, so the other looks sound.
+func TestStagedRateLimitDrawsNoDetour(t *testing.T) {
+	inThree(t, withDetours, `{"max-length":10}`, func(t *testing.T, c *Cluster, _, _, other *Node) {
+		other.limitRate(leastRate, false)
+		flood(c, other, 2, 500_000)(30 * time.Second)
+		if strings.Contains(c.log.text(), "another node carries it") {
+			t.Error("a link at its node's rate limit has taken a detour")
+		}
+		c.hasNotOverreacted()
+	})
+}
+
 func TestStagedLossyNodeStaysWhileNoWorkWaits(t *testing.T) {
 	inThree(t, withDetours, mirrored, func(t *testing.T, c *Cluster, _, master, _ *Node) {
 		master.seesInSync(2)

@@ -8,10 +8,16 @@ const (
 	lossyShare   = 0.08
 )
 
+// busyBytes is from how many bytes a sample a link that loses packets may just be at a rate limit.
+const busyBytes = 50_000
+
 // Loss follows how many packets a connection loses. The zero value has seen none.
 type Loss struct {
 	last    TCPStats
-	samples [lossSamples]struct{ packets, lost int32 }
+	samples [lossSamples]struct {
+		packets, lost int32
+		arrived       uint64
+	}
 	count   int
 }
 
@@ -22,6 +28,7 @@ func (l *Loss) Observe(s TCPStats) {
 	}
 	sample := &l.samples[l.count%lossSamples]
 	sample.packets, sample.lost = int32(s.Packets-l.last.Packets), int32(s.Lost-l.last.Lost)
+	sample.arrived = s.Arrived - l.last.Arrived
 	l.last = s
 	l.count++
 }
@@ -34,6 +41,21 @@ func (l *Loss) Lossy() bool { return l.lostAt(lossySamples) }
 
 // Doubtful is the first sign of that.
 func (l *Loss) Doubtful() bool { return l.lostAt(1) }
+
+// Busy says whether the link has carried much at half of the samples with losses, as it does at a rate limit.
+func (l *Loss) Busy() bool {
+	var lossy, busy int
+	for _, sample := range l.samples {
+		if sample.lost <= 0 {
+			continue
+		}
+		lossy++
+		if sample.arrived >= busyBytes {
+			busy++
+		}
+	}
+	return busy > 0 && 2*busy >= lossy
+}
 
 func (l *Loss) lostAt(least int32) bool {
 	var packets, lost, samples int32

@@ -26,3 +26,27 @@ func TestLoss(t *testing.T) {
 		}
 	}
 }
+
+func TestBusy(t *testing.T) {
+	type sample struct{ packets, lost uint32 }
+	flood, limited, bad := sample{5000, 0}, sample{300, 100}, sample{10, 2}
+	for name, c := range map[string]struct {
+		samples []sample
+		busy    bool
+	}{
+		"at a rate limit":       {[]sample{limited, limited, limited}, true},
+		"with a stall":          {[]sample{limited, limited, bad}, true},
+		"a fault after a flood": {[]sample{flood, flood, bad, bad, bad}, false},
+		"a fault during one":    {[]sample{flood, {5000, 2}, bad, bad, bad}, false},
+	} {
+		var l Loss
+		var s TCPStats
+		for _, one := range c.samples {
+			s.Packets, s.Lost, s.Arrived = s.Packets+one.packets, s.Lost+one.lost, s.Arrived+1400*uint64(one.packets-one.lost)
+			l.Observe(s)
+		}
+		if !l.Lossy() || l.Busy() != c.busy {
+			t.Errorf("%s: lossy is %v, and busy %v", name, l.Lossy(), l.Busy())
+		}
+	}
+}

@@ -43,7 +43,7 @@ func (l *life) startLoad() {
 
 	backlog := l.declare(&flow{name: "backlog", size: 1024})
 	l.fill(backlog, deepBacklog, 4000) // below the rate limit, at which the previous release declares nodes down
-	l.feed(backlog, 1, 1) // leaves a few survivors in every journal file
+	l.feed(backlog, 1, 1)              // leaves a few survivors in every journal file
 
 	l.load.latest = l.declare(&flow{name: "latest", size: 256 << 10, args: amqp.Table{"x-max-length": bound}})
 	l.feed(l.load.latest, 2, 2)

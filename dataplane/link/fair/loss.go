@@ -18,7 +18,7 @@ type Loss struct {
 		packets, lost int32
 		arrived       uint64
 	}
-	count   int
+	count int
 }
 
 // Observe takes a sample, about twice a second. While nothing arrives, the link is silent and not lossy.

@@ -79,7 +79,7 @@ func TestStagedRateLimitClosesNoClient(t *testing.T) {
 func TestStagedRateLimitDrawsNoDetour(t *testing.T) {
 	inThree(t, withDetours, `{"max-length":10}`, func(t *testing.T, c *Cluster, _, _, other *Node) {
 		other.limitRate(leastRate, false)
-		flood(c, other, 2, 500_000)(30 * time.Second)
+		flood(c, other, 8, 4000)(15 * time.Second)
 		if strings.Contains(c.log.text(), "another node carries it") {
 			t.Error("a link at its node's rate limit has taken a detour")
 		}

@@ -147,6 +147,9 @@ func (d *Detector) Run(ctx context.Context) {
 	tick := time.NewTicker(d.cfg.Timing.Interval)
 	defer tick.Stop()
 	defer d.idle.Wait()
+	d.mu.Lock()
+	d.core.wake(d.cfg.Clock()) // a slow start is no suspension
+	d.mu.Unlock()
 	d.beat()
 	for {
 		select {

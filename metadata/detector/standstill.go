@@ -11,6 +11,8 @@ const (
 	busyRate = 100_000
 	// busyFor is how long a flood counts at most. It outlasts the losses by which a link counts as lossy.
 	busyFor = 6 * time.Second
+	// busyBeforeLosses is how long it counts while the node's links are not lossy. It covers the three looks that find a link lossy.
+	busyBeforeLosses = 1500 * time.Millisecond
 	// slowCall is from when a disk counts as slow. A ring can wait for a few calls in a row.
 	slowCall = 100 * time.Millisecond
 	// probesUnderWay is by how many bytes Links.Work may fall and come back. More were lost with their link.
@@ -18,9 +20,15 @@ const (
 )
 
 // noteTraffic lets each byte count for as long as it would take at busyRate, so that a single burst does not pass for a flood.
+// What sound links have carried says little of what they carry once they lose packets.
 func (c *core) noteTraffic(now time.Duration, carried int64) {
 	earned := time.Duration(max(carried-c.carried, 0)) * (time.Second / busyRate)
-	c.busyUntil = min(max(c.busyUntil, now-c.t.Interval)+earned, now+busyFor)
+	most := busyBeforeLosses
+	if c.limping[c.self] {
+		most = busyFor
+	}
+	until := max(c.busyUntil, now-c.t.Interval) + earned
+	c.busyUntil = max(c.busyUntil, min(until, now+most))
 	c.carried = min(max(c.carried, carried), carried+probesUnderWay)
 }
 

@@ -8,10 +8,19 @@ import (
 func TestTrafficExcusesAStandstillForAsLongAsItTakes(t *testing.T) {
 	for bytes, want := range map[int64]time.Duration{20_000: 0, 100_000: time.Second / 2, 400_000: 3500 * time.Millisecond, 1 << 30: busyFor} {
 		c := newCore("a", 1, DefaultTiming(), 0)
+		c.limping = map[string]bool{"a": true}
 		c.noteTraffic(time.Minute, bytes)
 		if got := max(c.busyUntil-time.Minute, 0); got != want {
 			t.Errorf("after %d bytes the links are busy for %v, want %v", bytes, got, want)
 		}
+	}
+}
+
+func TestTrafficOfSoundLinksIsAShortExcuse(t *testing.T) {
+	c := newCore("a", 1, DefaultTiming(), 0)
+	c.noteTraffic(time.Minute, 1<<30)
+	if got := c.busyUntil - time.Minute; got != busyBeforeLosses {
+		t.Errorf("the links are busy for %v, want %v", got, busyBeforeLosses)
 	}
 }
 

@@ -63,6 +63,27 @@ func TestStagedLeaderWithoutLinksIsReplaced(t *testing.T) {
 	})
 }
 
+// The leader's heartbeats still arrive, and say that it leads.
+func TestStagedDeafLeaderPausesNobodyElse(t *testing.T) {
+	for phase := time.Duration(0); phase < time.Second/2; phase += 130 * time.Millisecond {
+		inThree(t, withDetours, `{"max-length":10}`, func(t *testing.T, c *Cluster, leader, master, other *Node) {
+			c.fill(leader, "at the leader", 0)
+			sound := []*rabbit.Channel{master.channel(), other.channel()}
+			time.Sleep(phase)
+			for _, size := range []int{1, 2 * mtu} {
+				c.paths(func(_, to string) bool { return to == leader.Machine.Name }, func(p *Path, _ bool) { p.SmallOnly = size > mtu })
+				for _, ch := range sound {
+					must(t, ch.Publish("", "at the leader", false, false, rabbit.Publishing{Body: make([]byte, size)}))
+				}
+				time.Sleep(servedWithin)
+			}
+			for _, ch := range sound {
+				must(t, ch.QueueBind("q", "new", "amq.direct", false, nil))
+			}
+		})
+	}
+}
+
 func TestStagedRateLimitClosesNoClient(t *testing.T) {
 	inThree(t, withDetours, shortQueue, func(t *testing.T, c *Cluster, _, master, _ *Node) {
 		master.seesInSync(2)

@@ -80,7 +80,7 @@ func (c *core) evidence(now time.Duration, g group, of state.Place, silence time
 		ended:        c.ended(of),
 		superseded:   p.ever && p.incarnation > of.Incarnation,
 		silent:       c.quiet(now, p) >= silence && !justElected,
-		unheardBy:    g.count(func(voter string) bool { return c.lacksContact(now, g, voter, of.Node) }),
+		unheardBy:    c.unheardBy(now, g, of.Node),
 		pauseRelayed: c.anyReports(now, func(r report) bool { return slices.Contains(r.Paused, of.Node) }) && serving >= g.majority(),
 		pauseLasts:   p.last.Paused && c.fresh(now, of.Node) && p.lastAt-p.pausedSince >= c.t.Unreachable && serving >= g.majority(),
 		lossy:        c.limping[of.Node] && c.outside[of.Node] >= lossyTicks,
@@ -100,6 +100,11 @@ func (c *core) serves(now time.Duration, node string) bool {
 		return !c.inMinority
 	}
 	return c.fresh(now, node) && !c.peers[node].last.Paused
+}
+
+// unheardBy is how many voters have no contact with a node that is silent to this one.
+func (c *core) unheardBy(now time.Duration, g group, node string) int {
+	return g.count(func(voter string) bool { return c.lacksContact(now, g, voter, node) })
 }
 
 // lacksContact says whether a voter confirms that a node, which is silent to this one, does not answer. A voter that is not heard

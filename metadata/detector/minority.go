@@ -4,28 +4,25 @@ import "time"
 
 // minority says whether this node has to pause, and why: for longer than the lease it reached less than a majority of the
 // voters, or a peer that it hears knows a current leader that it does not hear itself.
-func (c *core) minority(now time.Duration, voters []string, term uint64) (why string) {
-	reached := 0
-	for _, v := range voters {
-		if v == c.self || c.reached(now, v) {
-			reached++
-		}
-	}
-	if len(voters) > 0 && reached <= len(voters)/2 {
+func (c *core) minority(now time.Duration, g group) (why string) {
+	reached := g.count(func(voter string) bool { return voter == c.self || c.reached(now, voter) })
+	if len(g.voters) > 0 && reached < g.majority() {
 		return "cannot reach a majority of the voters"
 	}
 	for _, name := range c.order {
 		p := c.peers[name]
 		leader := p.last.Leader
-		if !p.ever || now-p.heard >= 2*c.t.Interval || leader == "" || leader == c.self || p.last.Term < term {
+		if !p.ever || now-p.heard >= 2*c.t.Interval || leader == "" || leader == c.self || p.last.Term < g.term {
 			continue
 		}
-		if !c.reached(now, leader) && leader == name {
+		// A leader without a majority is about to be replaced, and can declare nobody down.
+		if c.reached(now, leader) || c.unheardBy(now, g, leader) >= g.majority() {
+			continue
+		}
+		if leader == name {
 			return "the leader " + leader + " is heard, but does not hear this node"
 		}
-		if !c.reached(now, leader) {
-			return "the leader " + leader + " cannot be reached, but " + name + " reaches it"
-		}
+		return "the leader " + leader + " cannot be reached, but " + name + " reaches it"
 	}
 	return ""
 }

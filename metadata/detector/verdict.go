@@ -113,7 +113,7 @@ func (c *core) decide(now time.Duration, g group) (d decision) {
 	case starved != "":
 		d.pause, d.cure, d.mute = starved, starvedCure, true
 	default:
-		d.pause, d.cure = cmp.Or(c.minority(now, g.voters, g.term), c.leaderless(now, g.voters)), MajorityCure
+		d.pause, d.cure = cmp.Or(c.minority(now, g), c.leaderless(now, g.voters)), MajorityCure
 	}
 	hears := func(voter string) bool { return !slices.Contains(c.own.Unheard, voter) }
 	d.keepMirrors = d.pause != "" || c.stallIsShared(now, g) || c.limping[c.self] || g.count(hears) < g.majority()

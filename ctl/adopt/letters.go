@@ -2,6 +2,7 @@ package adopt
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
@@ -40,6 +41,29 @@ func (e estate) letterRoutes(s shards) reach.Graph {
 func (e estate) letterFindings(add func(risk, text string, about []string), s shards, ahead []string) {
 	add("limits", "these queues can get the dead letters of long queues while their consumers are still in the other cluster, and drop them by "+
 		"length or age; raise their limits in both clusters, unless no message expires during the move", e.endangeredTargets(s, ahead))
+	add("limits", "the messages of delay queues begin their time to live anew and fall due together, which overflows these queues; "+
+		"raise their limits, or let the delay queues get shorter", e.floodedTargets(s))
+}
+
+// floodedTargets names the queues that have no room for all that waits in the delay queues before them.
+func (e estate) floodedTargets(s shards) []string {
+	consumed := map[string]bool{}
+	for _, c := range e.consumers {
+		consumed[c.Queue.Name] = true
+	}
+	delaying := func(q queue) bool { return q.moves() && q.Messages > 0 && q.has("message-ttl") && !consumed[q.Name] }
+	incoming := e.lettersFrom(s, except(e.queues, func(q queue) bool { return !delaying(q) }))
+	return pick(e.queues, func(q queue) (string, bool) {
+		letters, reached := incoming[q.Name]
+		return fmt.Sprintf("%s (%d fall due)", q.Name, letters.messages),
+			reached && (q.below("max-length", letters.messages) || q.below("max-length-bytes", letters.bytes))
+	})
+}
+
+// below says whether the queue has a limit that is smaller than an amount.
+func (q queue) below(key string, amount uint64) bool {
+	n, limited := q.limit(key)
+	return limited && uint64(n) < amount
 }
 
 // lettersFrom says how much each queue can get if all messages of some queues die.
@@ -65,8 +89,7 @@ func (e estate) endangeredTargets(s shards, ahead []string) []string {
 	}
 	return names(targets, func(q queue) bool {
 		letters, reached := incoming[q.Name]
-		below := func(key string, most uint64) bool { n, limited := q.limit(key); return limited && uint64(n) < most }
-		return reached && (below("max-length", q.Messages+2*letters.messages) || below("max-length-bytes", q.Bytes+2*letters.bytes) ||
-			q.expires() && below("message-ttl", uint64(briefLife.Milliseconds())))
+		return reached && (q.below("max-length", q.Messages+2*letters.messages) || q.below("max-length-bytes", q.Bytes+2*letters.bytes) ||
+			q.expires() && q.below("message-ttl", uint64(briefLife.Milliseconds())))
 	})
 }

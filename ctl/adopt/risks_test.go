@@ -24,3 +24,17 @@ func TestHeldMessagesBeyondALimitAreARisk(t *testing.T) {
 	q.Messages = 140
 	bt.Says(t, estate{stock: stock{queues: []queue{q}}}.accepted(nil), "orders (50 of 140 held) (--accept limits)")
 }
+
+func TestDelayQueueBeforeABoundedOneIsARisk(t *testing.T) {
+	delay := door.Table{"x-message-ttl": int32(20_000), "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "work"}
+	e := estate{stock: stock{queues: []queue{
+		{Name: "waiting", Durable: true, Arguments: delay.Describe(), Messages: 100},
+		{Name: "work", Durable: true, Arguments: door.Table{"x-max-length": int32(100)}.Describe()},
+	}}}
+	bt.Check(t, e.accepted(nil))
+	e.queues[0].Messages = 300
+	bt.Says(t, e.accepted(nil), "work (300 fall due) (--accept limits)")
+	e.consumers = make([]consumer, 1)
+	e.consumers[0].Queue.Name, e.consumers[0].Acks = "waiting", true
+	bt.Check(t, e.accepted(nil))
+}

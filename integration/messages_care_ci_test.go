@@ -54,6 +54,8 @@ func TestEmptyValuesTakeNoMessage(t *testing.T) {
 func TestNoToolPushesMessagesOutUnasked(t *testing.T) {
 	t.Parallel()
 	e, ch := withQueues(t)
+	harness.DeclareWith(t, ch, "unrouted", amqp.Table{"x-message-ttl": 2000, "x-dead-letter-exchange": "amq.fanout"})
+	e.shell(importing(50, "repaired", "unrouted")+" || echo status $?", "no queue gets its dead letters", "status 69")
 	e.shell(importing(90, "live", "narrow") + ";" + importing(20, "parked", "q"))
 	e.shell(importing(50, "repaired", "narrow")+" || echo status $?", "room for 10 of the 50", "other 40", "--allow-overflow", "status 69")
 	_, text := harness.HTTPAPI(t, e.here, 1, "POST", "queues/%2F/q/move", `{"to":"narrow"}`)

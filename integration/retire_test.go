@@ -26,11 +26,22 @@ func TestRetireNodes(t *testing.T) {
 	cluster.Eventually(t, harness.Hang, "the queue has a mirror", func() bool {
 		return strings.Contains(c.Ctl(1, "-s", "list_queues", "slave_pids"), "rabbit")
 	})
+	harness.HTTPAPI(t, c, 1, "PUT", "queues/%2F/subscriber", `{"durable":false,"auto_delete":true}`)
+	harness.PublishBodies(t, c, 1, "subscriber", 1, 4, 0)
+	_, subscriber := harness.DialChannel(t, c, 3)
+	if err := subscriber.Qos(1, 0, false); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := subscriber.Consume("subscriber", "", false, false, false, false, nil); err != nil {
+		t.Fatal(err)
+	}
+	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, retire...), 69, "up to 4 messages are dropped because transient auto-delete queues")
+	harness.HTTPAPI(t, c, 1, "DELETE", "queues/%2F/subscriber", "")
 	harness.HTTPAPI(t, c, 3, "PUT", "queues/%2F/passing", `{"durable":false}`)
 	harness.PublishBodies(t, c, 3, "passing", 1, 7, 0)
 	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, retire...), 69, "it would delete the messages (7) of transient queues")
 	retire = append(retire, "--discard-transient")
-	harness.HTTPAPI(t, c, 1, "PUT", "queues/%2F/full", `{"durable":true,"arguments":{"x-max-length":2}}`)
+	harness.HTTPAPI(t, c, 1, "PUT", "queues/%2F/full", `{"durable":true,"arguments":{"x-max-length":2,"x-dead-letter-exchange":"amq.fanout"}}`)
 	harness.PublishBodies(t, c, 1, "full", 1, 2, 0)
 	_, worker := harness.DialChannel(t, c, 3)
 	if err := worker.Qos(2, 0, false); err != nil {

@@ -50,7 +50,7 @@ func clusterUpgradeCommand(env Env, dir cli.Flag) *cli.Command {
 
 // checkUpgrade refuses an upgrade that would stop the queues, or cost messages.
 func checkUpgrade(cc *cli.Context, r *localcluster.Runner, env Env) error {
-	plan := disconnect.Plan{InTurn: true}
+	var plan disconnect.Plan
 	for _, n := range r.Nodes() {
 		if _, ok := n.Process(); !ok {
 			return fmt.Errorf("%s is not running; start it first: the other nodes serve the queues while one restarts", n.Name)
@@ -67,6 +67,7 @@ func checkUpgrade(cc *cli.Context, r *localcluster.Runner, env Env) error {
 	if optional(err) != nil && !cc.Bool("force") {
 		return fmt.Errorf("find out what the consumers hold (--force goes on without that): %w", err)
 	}
+	losses.Transient = disconnect.Loss{} // nothing transient is promised to outlast a restart
 	return acceptLosses(env, "upgrade", losses, cc.Bool)
 }
 

@@ -211,8 +211,13 @@ func (im *importer) flush(ctx context.Context) error {
 	}
 	im.imported += len(im.batch) - len(answer.Refused)
 	if len(answer.Refused) > 0 {
+		var advice string
+		if im.room != nil {
+			advice = "\nOther publishers may have taken the room. " + overflowAdvice
+		}
 		return errorf(exitUnavailable, "the queue is full, down or short of copies, and has not confirmed these lines: %s\n"+
-			"All others up to line %d are imported, and none after it. If its node has failed meanwhile, it may have some of those, too.", im.refusedLines(answer.Refused), last)
+			"All others up to line %d are imported, and none after it. If its node has failed meanwhile, it may have some of those, too.%s",
+			im.refusedLines(answer.Refused), last, advice)
 	}
 	im.batch, im.lines, im.bytes = nil, nil, 0
 	return nil

@@ -30,6 +30,7 @@ func acceptLosses(env Env, action string, losses disconnect.Losses, given func(o
 		}
 	}
 	check(losses.Deletion, "force")
+	check(losses.Transient, "discard-transient")
 	check(losses.Overflow, "allow-overflow")
 	check(losses.Expiry, "discard-expired")
 	if len(refused) == 0 {

@@ -34,22 +34,19 @@ func (l Loss) String() string {
 }
 
 // Losses has a Loss for each cause.
-type Losses struct{ Deletion, Overflow, Expiry Loss }
+type Losses struct{ Deletion, Transient, Overflow, Expiry Loss }
 
-// Plan says whose consumers are closed.
-type Plan struct {
-	Nodes []string
-	// InTurn: the consumers of one node are back before those of the next are closed.
-	InTurn bool
-}
+// Plan says whose consumers are closed. Closing one node after the other saves nothing, since the consumers gather on the remaining ones.
+type Plan struct{ Nodes []string }
 
 // Losses asks a cluster what the plan would cost now.
 func (p Plan) Losses(ctx context.Context, n admin.Node) (Losses, error) {
 	all := Losses{
-		Deletion: Loss{cause: "auto-delete queues lose their last consumers", Remedy: "Let them get empty, consume at another node"},
-		Overflow: Loss{cause: "full queues get back what their consumers hold", Remedy: "Let them get shorter, give them a dead letter exchange"},
+		Deletion:  Loss{cause: "auto-delete queues lose their last consumers", Remedy: "Let them get empty, consume at a node that stays up"},
+		Transient: Loss{cause: "transient auto-delete queues lose their last consumers", Remedy: "Let them get empty"},
+		Overflow:  Loss{cause: "full queues get back what their consumers hold", Remedy: "Let them get shorter, route their dead letters to a queue"},
 		Expiry: Loss{
-			cause: "consumers hold them beyond their time to live", Remedy: "Let the consumers finish, give the queues a dead letter exchange",
+			cause: "consumers hold them beyond their time to live", Remedy: "Let the consumers finish, route the dead letters to a queue",
 		},
 	}
 	queues, err := inUse(ctx, n)
@@ -93,8 +90,7 @@ func (p Plan) judge(ctx context.Context, n admin.Node, q *info.Queue, all *Losse
 		expired += q.ReturnLoss.Expired[node]
 	}
 	all.Expiry.add(q, expired)
-	deletable := q.AutoDelete && q.Durable
-	if !deletable && q.ReturnLoss.Overflow == 0 {
+	if !q.AutoDelete && q.ReturnLoss.Overflow == 0 {
 		return nil
 	}
 	consumers, err := admin.ListConsumers.All(ctx, n, admin.Named{VHost: q.VHost, Name: q.Name})
@@ -103,11 +99,12 @@ func (p Plan) judge(ctx context.Context, n admin.Node, q *info.Queue, all *Losse
 	}
 	consumers = slices.DeleteFunc(consumers, func(c info.Consumer) bool { return c.Queue != q.Name })
 	closed := func(c info.Consumer) bool { return slices.Contains(p.Nodes, c.Channel.Node) }
-	stays := func(c info.Consumer) bool {
-		return !closed(c) || p.InTurn && c.Channel.Node != consumers[0].Channel.Node
-	}
-	if deletable && len(consumers) > 0 && !slices.ContainsFunc(consumers, stays) {
+	stays := func(c info.Consumer) bool { return !closed(c) }
+	switch deleted := q.AutoDelete && len(consumers) > 0 && !slices.ContainsFunc(consumers, stays); {
+	case deleted && q.Durable:
 		all.Deletion.add(q, q.Messages)
+	case deleted && q.MessagesReady > 0: // a subscriber that keeps up always holds a few
+		all.Transient.add(q, q.Messages)
 	}
 	// Without a consumer, the messages were taken by basic.get, at any node.
 	if len(consumers) == 0 || slices.ContainsFunc(consumers, func(c info.Consumer) bool { return c.Ack && closed(c) }) {

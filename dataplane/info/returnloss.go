@@ -10,7 +10,7 @@ type ReturnLoss struct {
 	Overflow uint64 `msgpack:"o"`
 	// Expired counts the held messages whose time to live has passed, by the nodes of their consumers.
 	Expired map[string]uint64 `msgpack:"e"`
-	// Growing: time alone can add to Expired.
+	// Growing: the figures can change while the queue is idle.
 	Growing bool `msgpack:"-"`
 }
 

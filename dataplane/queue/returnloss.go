@@ -9,14 +9,16 @@ const (
 )
 
 // ReturnLoss says what the queue would destroy if its consumers gave back what they hold; nil if they hold nothing.
-func (p *Process) ReturnLoss() *info.ReturnLoss {
+// routed says whether its dead letters may reach a queue.
+func (p *Process) ReturnLoss(routed func() bool) *info.ReturnLoss {
 	if !p.active() || len(p.unacked) == 0 {
 		return nil
 	}
 	loss := &info.ReturnLoss{}
-	if p.set.DeadLetter || p.kind != &p.plain {
+	if p.kind != &p.plain || p.set.DeadLetter && (p.set.KeepLetters || routed()) {
 		return loss
 	}
+	loss.Growing = p.set.DeadLetter // a new binding is no event of this queue
 	if s := &p.restores.surplus; p.set.Overflow == DropHead {
 		messages, bytes := p.excess(len(p.unacked)-s.messages, p.unackedBytes-s.bytes)
 		loss.SetOverflow(uint64(len(p.unacked)), int64(messages), bytes)

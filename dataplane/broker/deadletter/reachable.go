@@ -51,3 +51,9 @@ func reachable(s *state.State, vhost string, to declare.DeadLetters, seen map[st
 	}
 	return all
 }
+
+// HasRoute says whether dead letters may reach any queue.
+func HasRoute(s *state.State, vhost string, to declare.DeadLetters) bool {
+	byOwnKeys := to.Exchange == "" && !to.HasKey
+	return to.On && (byOwnKeys || len(Reachable(s, vhost, to)) > 0)
+}

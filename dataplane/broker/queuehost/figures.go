@@ -6,9 +6,11 @@ import (
 	"time"
 
 	"warren/dataplane/backingqueue"
+	"warren/dataplane/broker/deadletter"
 	"warren/dataplane/info"
 	"warren/dataplane/link"
 	"warren/metadata/clock"
+	"warren/metadata/state"
 )
 
 // figuresTimeout is how long a node waits for its queues, all together. A queue that hangs on its disk costs a list no more than that,
@@ -163,7 +165,7 @@ func (c *queueCopy) figures() info.Figures {
 		f.MessagesDelayed, f.NextRetry, f.LastRetry = uint64(counters.Delayed), counters.NextRetry, counters.LastRetry
 		f.Messages += f.MessagesDelayed
 	}
-	f.Discarded, f.ReturnLoss, f.Surplus = counters.Discards, c.process.ReturnLoss(), c.process.Surplus()
+	f.Discarded, f.ReturnLoss, f.Surplus = counters.Discards, c.process.ReturnLoss(c.lettersHaveRoute), c.process.Surplus()
 	f.Rejections, f.Overflow, f.LeftOut = c.process.Rejections(), c.process.Overflow(), c.stall.leftOut()
 	if r := f.Rejections; r != nil {
 		r.Since = c.calendar().Real(c.now.Add(-r.First))
@@ -201,4 +203,9 @@ func (c *queueCopy) figures() info.Figures {
 	c.syncing.figures(&f)
 	f.Syncing = f.Syncing || c.replica.Retrieving()
 	return f
+}
+
+func (c *queueCopy) lettersHaveRoute() (routed bool) {
+	c.host.cfg.Metadata.View(func(s *state.State) { routed = deadletter.HasRoute(s, c.q.Vhost, c.letters.to) })
+	return routed
 }

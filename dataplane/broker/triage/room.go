@@ -19,7 +19,7 @@ const briefMillis = 5000
 
 func expiresSoon(q *state.Queue) bool {
 	s := settingsOf(q)
-	return s.TTL.Set && (s.TTL.Value == 0 || s.DeadLetter && s.TTL.Value <= briefMillis)
+	return s.TTL.Set && s.TTL.Value <= briefMillis
 }
 
 // Room says how much a queue takes before it, or a queue that gets its messages at once, is full; nil if there is no such limit.
@@ -45,11 +45,14 @@ func (s *Service) room(ctx context.Context, q *state.Queue, seen map[uint64]bool
 	if set.MaxBytes.Set {
 		room.Bytes = set.MaxBytes.Value - int64(f.MessageBytesReady)
 	}
+	saved := set.KeepLetters
+	s.cfg.View(func(st *state.State) { saved = saved || deadletter.HasRoute(st, q.Vhost, set.DeadLetters) })
 	switch {
-	case !expiresSoon(q), room.Drained && (set.TTL.Value > 0 || !set.DeadLetter):
+	case !expiresSoon(q), room.Drained && (set.TTL.Value > 0 || !saved):
 		return room, nil
-	case !set.DeadLetter:
-		return &selection.Room{Beyond: fmt.Sprintf("queue '%s' drops what it gets, since its message-ttl is 0 and nobody consumes", q.Name)}, nil
+	case !saved:
+		const dropping = "queue '%s' drops what it gets, since its message-ttl is %d, nobody consumes, and no queue gets its dead letters"
+		return &selection.Room{Beyond: fmt.Sprintf(dropping, q.Name, set.TTL.Value)}, nil
 	}
 	return room, s.narrow(ctx, room, q, &f, seen)
 }

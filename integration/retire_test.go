@@ -54,8 +54,12 @@ func TestRetireNodes(t *testing.T) {
 	_, _ = <-held, <-held
 	harness.PublishBodies(t, c, 1, "full", 1, 2, 0)
 	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, retire...), 69, "up to 2 messages are dropped because full queues")
+	harness.HTTPAPI(t, c, 1, "PUT", "queues/%2F/dead", `{"durable":true,"arguments":{"x-max-length":3}}`)
+	harness.HTTPAPI(t, c, 1, "POST", "bindings/%2F/e/amq.fanout/q/dead", `{}`)
+	harness.PublishBodies(t, c, 1, "dead", 1, 2, 0)
+	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, retire...), 69, "up to 2 messages are dropped because full queues")
 	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, "adopt", "finish", "--vhost", ""), 64, "--vhost is empty")
-	retire = append(retire, "--allow-overflow")
+	c.Ctl(1, "purge_queue", "dead")
 	for _, queue := range []string{"auto1", "auto2"} {
 		harness.HTTPAPI(t, c, 1, "PUT", "queues/%2F/"+queue, `{"durable":true,"auto_delete":true}`)
 		harness.PublishBodies(t, c, 1, queue, 1, 5, 0)
@@ -64,6 +68,11 @@ func TestRetireNodes(t *testing.T) {
 		}
 	}
 	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, retire...), 69, "up to 10 messages are dropped because auto-delete queues")
+	if said := c.Tool("rabbitmqctl", 1, retire...).Stderr; strings.Contains(said, "full queues") {
+		t.Errorf("the dead letters have room, but the command says %s", said)
+	}
+	harness.HTTPAPI(t, c, 1, "DELETE", "queues/%2F/dead", "")
+	retire = append(retire, "--allow-overflow")
 	harness.HTTPAPI(t, c, 1, "PUT", "queues/%2F/brief", `{"durable":true,"arguments":{"x-message-ttl":0}}`)
 	if _, err := worker.Consume("brief", "", false, false, false, false, nil); err != nil {
 		t.Fatal(err)

@@ -44,16 +44,20 @@ func (p Plan) Losses(ctx context.Context, n admin.Node) (Losses, error) {
 	all := Losses{
 		Deletion:  Loss{cause: "auto-delete queues lose their last consumers", Remedy: "Let them get empty, consume at a node that stays up"},
 		Transient: Loss{cause: "transient auto-delete queues lose their last consumers", Remedy: "Let them get empty"},
-		Overflow:  Loss{cause: "full queues get back what their consumers hold", Remedy: "Let them get shorter, route their dead letters to a queue"},
+		Overflow:  Loss{cause: "full queues get back what their consumers hold", Remedy: "Let them get shorter, route their dead letters to a queue with room"},
 		Expiry: Loss{
-			cause: "consumers hold them beyond their time to live", Remedy: "Let the consumers finish, route the dead letters to a queue",
+			cause: "consumers hold them beyond their time to live", Remedy: "Let the consumers finish, route the dead letters to a queue with room",
 		},
 	}
-	queues, err := inUse(ctx, n)
+	filled, err := withMessages(ctx, n)
 	if err != nil {
 		return all, err
 	}
+	queues := slices.DeleteFunc(slices.Clone(filled), func(q *info.Queue) bool { return q.Consumers+q.MessagesUnacknowledged == 0 })
 	if err := estimateOlder(ctx, n, queues); err != nil {
+		return all, err
+	}
+	if err := p.spareDeadLetters(ctx, n, queues, filled); err != nil {
 		return all, err
 	}
 	for _, q := range queues {
@@ -64,15 +68,15 @@ func (p Plan) Losses(ctx context.Context, n admin.Node) (Losses, error) {
 	return all, nil
 }
 
-// inUse lists the queues that have messages and consumers, except those that belong to a connection.
-func inUse(ctx context.Context, n admin.Node) (queues []*info.Queue, _ error) {
+// withMessages lists the queues that have messages, except those that belong to a connection.
+func withMessages(ctx context.Context, n admin.Node) (queues []*info.Queue, _ error) {
 	vhosts, err := admin.ListVHosts.All(ctx, n, admin.None{})
 	if err != nil {
 		return nil, err
 	}
 	for _, v := range vhosts {
 		err := admin.ListQueues.Each(ctx, n, admin.QueueQuery{VHost: v.Name, Figures: true}, func(q info.Queue) error {
-			if !q.Exclusive && q.Messages > 0 && q.Consumers+q.MessagesUnacknowledged > 0 {
+			if !q.Exclusive && q.Messages > 0 {
 				queues = append(queues, &q)
 			}
 			return nil
@@ -84,12 +88,15 @@ func inUse(ctx context.Context, n admin.Node) (queues []*info.Queue, _ error) {
 	return queues, nil
 }
 
-func (p Plan) judge(ctx context.Context, n admin.Node, q *info.Queue, all *Losses) error {
-	var expired uint64
+func (p Plan) expired(q *info.Queue) (messages uint64) {
 	for _, node := range p.Nodes {
-		expired += q.ReturnLoss.Expired[node]
+		messages += q.ReturnLoss.Expired[node]
 	}
-	all.Expiry.add(q, expired)
+	return messages
+}
+
+func (p Plan) judge(ctx context.Context, n admin.Node, q *info.Queue, all *Losses) error {
+	all.Expiry.add(q, p.expired(q))
 	if !q.AutoDelete && q.ReturnLoss.Overflow == 0 {
 		return nil
 	}

@@ -10,6 +10,8 @@ type ReturnLoss struct {
 	Overflow uint64 `msgpack:"o"`
 	// Expired counts the held messages whose time to live has passed, by the nodes of their consumers.
 	Expired map[string]uint64 `msgpack:"e"`
+	// Bounded are the queues with a length limit that get those messages as dead letters. Nothing is lost while they have room.
+	Bounded []string `msgpack:"b,omitempty"`
 	// Growing: the figures can change while the queue is idle.
 	Growing bool `msgpack:"-"`
 }

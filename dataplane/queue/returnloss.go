@@ -9,16 +9,23 @@ const (
 )
 
 // ReturnLoss says what the queue would destroy if its consumers gave back what they hold; nil if they hold nothing.
-// routed says whether its dead letters may reach a queue.
-func (p *Process) ReturnLoss(routed func() bool) *info.ReturnLoss {
+// route says whether its dead letters may reach a queue, and names those queues that have a length limit.
+func (p *Process) ReturnLoss(route func() (routed bool, bounded []string)) *info.ReturnLoss {
 	if !p.active() || len(p.unacked) == 0 {
 		return nil
 	}
 	loss := &info.ReturnLoss{}
-	if p.kind != &p.plain || p.set.DeadLetter && (p.set.KeepLetters || routed()) {
+	if p.kind != &p.plain || p.set.DeadLetter && p.set.KeepLetters {
 		return loss
 	}
-	loss.Growing = p.set.DeadLetter // a new binding is no event of this queue
+	if p.set.DeadLetter {
+		routed, bounded := route()
+		if routed && len(bounded) == 0 {
+			return loss
+		}
+		loss.Bounded = bounded
+		loss.Growing = true // a new binding is no event of this queue
+	}
 	if s := &p.restores.surplus; p.set.Overflow == DropHead {
 		messages, bytes := p.excess(len(p.unacked)-s.messages, p.unackedBytes-s.bytes)
 		loss.SetOverflow(uint64(len(p.unacked)), int64(messages), bytes)

@@ -1,6 +1,8 @@
 package deadletter
 
 import (
+	"slices"
+
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/exchange"
 	"warren/metadata/state"
@@ -56,4 +58,16 @@ func reachable(s *state.State, vhost string, to declare.DeadLetters, seen map[st
 func HasRoute(s *state.State, vhost string, to declare.DeadLetters) bool {
 	byOwnKeys := to.Exchange == "" && !to.HasKey
 	return to.On && (byOwnKeys || len(Reachable(s, vhost, to)) > 0)
+}
+
+// Bounded names the reachable queues that have a length limit.
+func Bounded(s *state.State, vhost string, to declare.DeadLetters) (names []string) {
+	for _, q := range Reachable(s, vhost, to) {
+		args, _ := declare.Arguments(q.Arguments) // arguments that cannot be read have no effect
+		if set := declare.SettingsOf(q, args); set.MaxLength.Set || set.MaxBytes.Set {
+			names = append(names, q.Name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }

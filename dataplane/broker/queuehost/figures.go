@@ -165,7 +165,7 @@ func (c *queueCopy) figures() info.Figures {
 		f.MessagesDelayed, f.NextRetry, f.LastRetry = uint64(counters.Delayed), counters.NextRetry, counters.LastRetry
 		f.Messages += f.MessagesDelayed
 	}
-	f.Discarded, f.ReturnLoss, f.Surplus = counters.Discards, c.process.ReturnLoss(c.lettersHaveRoute), c.process.Surplus()
+	f.Discarded, f.ReturnLoss, f.Surplus = counters.Discards, c.process.ReturnLoss(c.routeOfLetters), c.process.Surplus()
 	f.Rejections, f.Overflow, f.LeftOut = c.process.Rejections(), c.process.Overflow(), c.stall.leftOut()
 	if r := f.Rejections; r != nil {
 		r.Since = c.calendar().Real(c.now.Add(-r.First))
@@ -205,7 +205,10 @@ func (c *queueCopy) figures() info.Figures {
 	return f
 }
 
-func (c *queueCopy) lettersHaveRoute() (routed bool) {
-	c.host.cfg.Metadata.View(func(s *state.State) { routed = deadletter.HasRoute(s, c.q.Vhost, c.letters.to) })
-	return routed
+func (c *queueCopy) routeOfLetters() (routed bool, bounded []string) {
+	c.host.cfg.Metadata.View(func(s *state.State) {
+		routed = deadletter.HasRoute(s, c.q.Vhost, c.letters.to)
+		bounded = deadletter.Bounded(s, c.q.Vhost, c.letters.to)
+	})
+	return routed, bounded
 }

@@ -60,7 +60,7 @@ type NodeReport struct {
 	Shovels       []info.Shovel         `msgpack:"shovels"`
 	Links         []info.FederationLink `msgpack:"federation_links"`
 	Vitals        vitals.Readings       `msgpack:"vitals"`
-	Quarantine    []AsideSet            `msgpack:"quarantine"` // what queues went on without after an outage
+	Quarantine    []AsideSet            `msgpack:"quarantine"` // what queues went on without after an outage, and deleted queues
 }
 
 // Outcome is how the probe of a section has ended.

@@ -92,3 +92,19 @@ func (e *examination) unconfirmedEnds() {
 		Cure:  "If disks were restored from snapshots, publish the messages again within seven days. Otherwise nothing is to be done.",
 	}, func(admin.Subject) string { return first })
 }
+
+// blameQuarantine adds to a disk alarm the space of the queues that were deleted while the node was away.
+func (e *examination) blameQuarantine(f *admin.Finding) {
+	var bytes uint64
+	for _, set := range e.Reports[f.Node].Quarantine {
+		if set.Reason == mirror.WhyDeleted {
+			bytes += uint64(set.Bytes)
+		}
+	}
+	if bytes < 1<<20 {
+		return
+	}
+	f.Cause += " The messages of deleted queues take " + size(bytes) + " in its quarantine."
+	f.Cure = "First delete the folders that the command lists with the reason '" + mirror.WhyDeleted + "'. " + f.Cure
+	f.Command = Command("rabbitmqctl", f.Node, "salvage")
+}

@@ -426,6 +426,9 @@ func (e *examination) alarms() {
 				column = footprintColumn
 			}
 			e.blame(&f, column, withCopyOn(n.Name))
+			if resource == "disk" {
+				e.blameQuarantine(&f)
+			}
 			e.add(f)
 		}
 	}

@@ -28,6 +28,7 @@ import (
 	"warren/dataplane/broker/tasks"
 	"warren/dataplane/link"
 	"warren/dataplane/logcategory"
+	"warren/dataplane/mirror"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/detector"
 	"warren/metadata/raftstore"
@@ -351,7 +352,7 @@ func (inc *incarnation) setAside(id backingqueue.ID) {
 }
 
 func (inc *incarnation) setAsideNow(id backingqueue.ID) {
-	path, err := inc.node.storage.Store().SetAsideContext(inc.ctx, id, store.Label{Why: "the queue does not exist any more"})
+	path, err := inc.node.storage.Store().SetAsideContext(inc.ctx, id, store.Label{Why: mirror.WhyDeleted})
 	if err != nil {
 		inc.log.Error("could not set the messages of an unknown queue aside", "queue", id, "error", err)
 		return

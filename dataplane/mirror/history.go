@@ -113,3 +113,6 @@ func (l *originLine) settles(number uint64, proven bool) bool {
 	}
 	return proven || queue.IsLetter(l.origin.ID)
 }
+
+// WhyDeleted is the reason for setting aside the copy of a queue that was deleted while its node was away.
+const WhyDeleted = "the queue does not exist any more"

@@ -372,3 +372,21 @@ func TestStagedUnconfirmedEndIsADoubtAndNoLoss(t *testing.T) {
 		c.reportedHealthy()
 	})
 }
+
+func TestStagedDiskAlarmNamesTheQuarantine(t *testing.T) {
+	t.Parallel()
+	inThree(t, usual, mirrored, func(t *testing.T, _ *Cluster, asked, master, away *Node) {
+		master.seesInSync(2)
+		master.store(strings.Repeat("x", 2<<20))
+		away.Kill()
+		_, err := master.channel().QueueDelete("q", false, false, false)
+		must(t, err)
+		away.Start()
+		time.Sleep(30 * time.Second)
+		insist(away, admin.SetDiskFreeLimit, admin.Threshold{Absolute: 1 << 50})
+		time.Sleep(10 * time.Second)
+		d, err := asked.diagnose()
+		must(t, err)
+		matches(t, "the doctor", fmt.Sprint(d.Findings), `deleted queues take 2.0 MiB in its quarantine.* salvage`)
+	})
+}

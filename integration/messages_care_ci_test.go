@@ -137,5 +137,5 @@ func TestUpgradeAndRestoreMindWhatConsumersHold(t *testing.T) {
 	}
 	e.shell(importing(98, "live", "narrow") + "; warren backup create saved")
 	e.shell("warren cluster upgrade --dir "+e.here.Dir+" --binary $(command -v warren) || echo status $?", "up to 3 messages", "--allow-overflow", "status 69")
-	e.shell("rabbitmqctl delete_queue narrow; warren backup restore saved; rabbitmqctl why narrow", "103 restored", "max-length is raised by 3 ")
+	e.shell("rabbitmqctl delete_queue narrow; warren backup restore saved; rabbitmqctl why narrow", "103 restored", "max-length is raised by 103 ")
 }

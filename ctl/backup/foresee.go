@@ -105,7 +105,7 @@ func (c *limitCheck) announceDrops(ctx context.Context, survey admin.BackupDefin
 	return nil
 }
 
-// judgeExcess is about a limit that drops the oldest n messages. It holds the queue back if the restore would be the cause of their
+// judgeExcess is about a limit that drops the oldest n messages. It holds the queue back if a lower limit would be the cause of their
 // loss. A take-over has made that decision before.
 func (c *limitCheck) judgeExcess(ctx context.Context, q *destination, key string, limit int64, n uint64) error {
 	if isStream(q.source.Type) && n > 0 && n == q.readable() {
@@ -114,7 +114,7 @@ func (c *limitCheck) judgeExcess(ctx context.Context, q *destination, key string
 	if n == 0 {
 		return nil
 	}
-	if !c.AllowOverflow && !c.Sealed && !q.rules.Moves && q.remaining() > 0 {
+	if !c.AllowOverflow && !c.Sealed && !q.rules.Moves && q.remaining() > 0 && !c.hasOriginalRoom(q, q.rules) {
 		lost, err := c.overLimit(ctx, q, q.rules, n)
 		if err != nil {
 			return err

@@ -10,26 +10,40 @@ import (
 	"warren/metadata/state"
 )
 
-// planSurplus decides whether a queue keeps more messages than its length limit allows. It does if those that consumers had got
-// explain the excess, since the original did not count them either, and always in a sealed cluster.
+// planSurplus decides whether a queue's length limit is raised for the backup's messages. It is if the original had them under the same
+// limit, or if those that consumers had got explain the excess. A sealed cluster also keeps the room that those had left.
 func (a *attempt) planSurplus(ctx context.Context, q *destination, rules admin.BackupQueue) error {
 	if !a.cluster.info.KeepsSurplus || cmp.Or(rules.MaxLength, rules.MaxBytes) == nil || isStream(q.source.Type) ||
 		state.IsHoldingQueue(q.Name.Name) || q.occupied > 0 && !a.purges(q) {
 		return nil
 	}
 	all, waiting, err := a.weigh(ctx, q, rules)
-	if err != nil || !all.exceeds(rules) {
+	if err != nil {
 		return err
 	}
 	held := waiting.messages < all.messages
+	if !all.exceeds(rules) {
+		q.exempt = a.Sealed && held
+		return nil
+	}
 	waiting.messages -= int64(q.source.Left)
-	q.exempt = a.Sealed || held && !waiting.exceeds(rules)
+	q.exempt = a.Sealed || a.hasOriginalRoom(q, rules) || held && !waiting.exceeds(rules)
 	if q.exempt {
-		a.note("%s has %d messages with those that consumers held, which is beyond its %s; it keeps them all", q.Name, all.messages,
+		a.note("%s has %d messages with those that were held or under way, which is beyond its %s; it keeps them all", q.Name, all.messages,
 			rulesOf(admin.BackupQueue{MaxLength: rules.MaxLength, MaxBytes: rules.MaxBytes}))
 	}
 	return nil
 }
+
+// hasOriginalRoom reports whether no length limit of a queue is lower than in the backup. One from before 0.6 does not say, and gets
+// the benefit of the doubt unless the operator accepts drops.
+func (a *attempt) hasOriginalRoom(q *destination, rules admin.BackupQueue) bool {
+	unknown := a.out.Backup.Clocks == nil && !a.AllowOverflow && !isStream(q.source.Type)
+	return unknown || noLower(rules.MaxLength, q.source.MaxLength) && noLower(rules.MaxBytes, q.source.MaxBytes)
+}
+
+// noLower compares two limits, of which nil is none.
+func noLower(now, was *int64) bool { return now == nil || was != nil && *now >= *was }
 
 type weight struct{ messages, bytes int64 }
 

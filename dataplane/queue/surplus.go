@@ -7,9 +7,9 @@ import (
 )
 
 // Limits do not count what consumers hold. A switch of sites and a restore make all that ready at once, and a queue
-// that drops its head would lose it. So what it then has beyond its limits is its surplus, by which they are raised (standby.md,
-// Full queues). That ends when the queue is within its limits with what consumers hold, when it overflows after the messages
-// of that time have left, or when a limit is lowered.
+// that drops its head would lose it. So the messages that it has then are its surplus, by which its limits are raised (standby.md,
+// Full queues). That ends when a limit is lowered. After those messages have left, it also ends when the queue overflows, or is within
+// its limits with what consumers hold.
 
 // surplusOrigin keeps the surplus on all copies, as three counts of a restore that does not exist. Older versions pass over those.
 var surplusOrigin = RestoreOrigin(0, 0)
@@ -34,8 +34,14 @@ func surplusOf(counts map[backingqueue.OriginID]uint64) surplus {
 }
 
 // Surplus is by how much the limits are raised.
-func (p *Process) Surplus() info.Surplus {
-	return info.Surplus{Messages: int64(p.restores.surplus.messages), Bytes: p.restores.surplus.bytes}
+func (p *Process) Surplus() (by info.Surplus) {
+	if p.set.MaxLength.Set {
+		by.Messages = int64(p.restores.surplus.messages)
+	}
+	if p.set.MaxBytes.Set {
+		by.Bytes = p.restores.surplus.bytes
+	}
+	return by
 }
 
 // Exempt makes what a restore appends in this event a part of the surplus.
@@ -44,17 +50,17 @@ func (re Restore) Exempt() { re.p.restores.exempt = true }
 // reviewSurplus comes before each trim.
 func (p *Process) reviewSurplus() {
 	s := &p.restores.surplus
-	grows := p.set.Held == HeldBySeal || p.restores.exempt
+	sealed, exempt := p.set.Held == HeldBySeal, p.restores.exempt
 	p.restores.exempt = false
-	if !grows && *s == (surplus{}) || !p.active() {
+	if !sealed && !exempt && *s == (surplus{}) || !p.active() {
 		return
 	}
-	messages, bytes := p.excess(len(p.unacked), p.unackedBytes)
-	over, lowered := p.set.Overflow == DropHead && (messages > 0 || bytes > 0), s.limits != limits{} && p.limits().below(s.limits)
+	drops, over := p.limited() && p.set.Overflow == DropHead, p.exceeded(len(p.unacked), p.unackedBytes)
+	lowered := s.limits != limits{} && p.limits().below(s.limits)
 	switch stats := p.b.Stats(); {
-	case over && grows:
-		p.storeSurplus(surplus{max(s.messages, messages), max(s.bytes, bytes), max(s.last, stats.LastSeq), p.limits()})
-	case over && !lowered && (stats.FirstSeq <= s.last || !p.overflows(0, 0)):
+	case drops && (exempt || sealed && over):
+		p.storeSurplus(surplus{max(s.messages, stats.Messages), max(s.bytes, stats.Bytes), max(s.last, stats.LastSeq), p.limits()})
+	case drops && !lowered && (stats.Messages > 0 && stats.FirstSeq <= s.last || over && !p.overflows(0, 0)):
 		s.limits = p.limits()
 	case *s != (surplus{}):
 		*s = surplus{}

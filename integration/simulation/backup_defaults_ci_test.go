@@ -57,16 +57,22 @@ func TestRestoreStopsBeforeItsOwnLimitDrops(t *testing.T) {
 
 // The cut takes more of a busy queue than that ever held at once.
 func TestRestoreOfAFullQueueIsNoOverflow(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		n := serving(t, 1, 1).Nodes[0]
-		ch := n.channel()
-		declareQueue(t, ch, "q", rabbit.Table{"x-max-length": 3})
-		publish(t, ch, "q", 0, 3)
-		b := tool{n, t.TempDir(), nth(1, func(snap.MarkRequest) bool { return true }, func(snap.MarkRequest) { publish(t, ch, "q", 3, 5) })}
-		b.create()
-		b.node = serving(t, 2, 1).Nodes[0]
-		if r := b.restore(backup.RestoreOptions{}); r.Queues[0].Dropped != 2 || len(r.Overflows) > 0 {
-			t.Errorf("the account is %+v, with %q", r.Queues, r.Overflows)
-		}
-	})
+	for key, limit := range map[string]int{"x-max-length": 3, "x-max-length-bytes": 300} {
+		t.Run(key, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				n := serving(t, 1, 1).Nodes[0]
+				ch := n.channel()
+				declareQueue(t, ch, "q", rabbit.Table{key: limit})
+				publishSized(t, ch, "q", 0, 3, 100)
+				more := func(snap.MarkRequest) { publishSized(t, ch, "q", 3, 5, 100) }
+				b := tool{n, t.TempDir(), nth(1, func(snap.MarkRequest) bool { return true }, more)}
+				b.create()
+				b.node = serving(t, 2, 1).Nodes[0]
+				if r := b.restore(backup.RestoreOptions{}); len(r.Overflows) > 0 {
+					t.Errorf("the account is %+v, with %q", r.Queues, r.Overflows)
+				}
+				b.node.holdsNumbers("q", 0, 5)
+			})
+		})
+	}
 }

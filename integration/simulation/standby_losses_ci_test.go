@@ -93,12 +93,33 @@ func TestStandbySwitchKeepsWhatConsumersHeld(t *testing.T) {
 		old.Start()
 		time.Sleep(10 * time.Second)
 		s.unseal(s.primary)
-		old.boundedGet(overfull, overfull+1) // the queue is still full
-		old.holdsNumbers("by-length", 1, overfull+1)
+		old.boundedGet(overfull, overfull+1) // the queue has the room that it had
+		old.holdsNumbers("by-length", 0, overfull+1)
 		old.boundedGet(30, 59)
 		old.boundedGet(59, 60)
 		old.boundedHold(50, 60)
 	})
+}
+
+func TestStandbySwitchKeepsTheRoomOfAQueue(t *testing.T) {
+	for _, ready := range []int{2, 7} { // within the limit with what is held, and beyond it
+		synctest.Test(t, func(t *testing.T) {
+			s, _ := followed(t, 1)
+			ch, n := s.primary.Nodes[0].channel(), s.target.Nodes[0]
+			declareQueue(t, ch, "work", rabbit.Table{"x-max-length": 10})
+			publish(t, ch, "work", 0, 6)
+			for range 6 {
+				_, _, err := ch.Get("work", false)
+				must(t, err)
+			}
+			publish(t, ch, "work", 6, 6+ready)
+			s.mustPromote(standby.PromoteOptions{})
+			publish(t, n.channel(), "work", 6+ready, 16)
+			n.holdsNumbers("work", 0, 16)
+			publish(t, n.channel(), "work", 0, 12)
+			n.holdsNumbers("work", 2, 12)
+		})
+	}
 }
 
 func TestRestoreKeepsWhatConsumersHeld(t *testing.T) {

@@ -158,8 +158,9 @@ type Queue struct {
 	Lost uint64 `json:"lost,omitempty"`
 	// Left is how many of its messages had left the queue again by the end of the cut. By so many, a full queue exceeds its limit here.
 	Left uint64 `json:"left,omitempty"`
-	// MaxBytes is its max-length-bytes.
-	MaxBytes *int64 `json:"max_bytes,omitempty"`
+	// MaxLength and MaxBytes are the limits beyond which it dropped messages. Releases before 0.6 wrote no MaxLength.
+	MaxLength *int64 `json:"max_length,omitempty"`
+	MaxBytes  *int64 `json:"max_bytes,omitempty"`
 	// MaxAge is its max-age in milliseconds.
 	MaxAge *int64 `json:"max_age,omitempty"`
 	// Next is the position that the queue's next message was to get.

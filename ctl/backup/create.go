@@ -314,7 +314,7 @@ func (c *creation) describe(b *archive.Backup) {
 		}
 		b.Queues = append(b.Queues, archive.Queue{
 			Name: name, Type: q.Type, ID: q.ID, Term: q.Term, Moves: q.Moves, Next: q.survey.Next, Blocks: q.blocks,
-			LossEpoch: q.LossEpoch, Lost: q.survey.Lost, Left: q.left, MaxLength: q.MaxLength, MaxBytes: q.MaxBytes, MaxAge: q.MaxAge,
+			LossEpoch: q.LossEpoch, Lost: q.survey.Lost, Left: q.left, MaxLength: q.MaxLength, MaxBytes: q.MaxBytes, MaxAge: q.MaxAge, TTL: q.TTL,
 		})
 	}
 }

@@ -168,6 +168,7 @@ func (f *filler) write(ctx context.Context, q *destination, b archive.Block, dat
 	_, err := f.queues.step(ctx, q, snapshot.RestoreRequest{
 		Step: snapshot.StepWrite, After: after, First: first, Positions: b.Positions, Redelivered: b.Redelivered, Counts: b.Counts,
 		Dues: b.Dues, Data: data, Spare: !f.rehearsal && !f.AllowOverflow && !state.IsHistoryQueue(q.Name.Name), Exempt: q.exempt,
+		KeepExpiry: f.keepsExpiry(q, f.queues.current(q)),
 	})
 	if err != nil {
 		return err

@@ -184,29 +184,45 @@ func (c *limitCheck) foreseeAge(ctx context.Context, q *destination, rules admin
 	return c.judgeExcess(ctx, q, "max-age in seconds", *rules.MaxAge/1000, n)
 }
 
+// keepsExpiry reports whether a queue leaves the expiry of the backup's messages alone. It does unless its time to live is shorter
+// than the original's, which did not apply to messages that are older than its policy either.
+func (a *attempt) keepsExpiry(q *destination, rules admin.BackupQueue) bool {
+	return a.cluster.info.KeepsSurplus && !a.ResetExpiry && q.source.TTL != nil && noLower(rules.TTL, q.source.TTL)
+}
+
 // foreseeExpiry finds messages with an expiration of their own only in a queue that is read ahead for another reason.
 func (c *limitCheck) foreseeExpiry(ctx context.Context, q *destination, rules admin.BackupQueue) error {
-	if isStream(q.source.Type) || state.IsHoldingQueue(q.Name.Name) || rules.TTL == nil && q.contents == nil {
+	if isStream(q.source.Type) || state.IsHoldingQueue(q.Name.Name) || rules.TTL == nil && q.contents == nil && c.ToQueue == "" {
 		return nil
 	}
 	if err := c.readAhead(ctx, q); err != nil {
 		return err
 	}
 	expired := min(q.contents.expiredUnder(rules), q.readable())
+	if expired > 0 && expired == q.remaining() && expired == q.readable() && c.ToQueue != "" && !rules.Moves {
+		c.holdBack(q, fmt.Sprintf("all %d messages have expired since the backup; --reset-expiry restores them all the same", expired))
+		return nil
+	}
 	if expired > 0 {
 		q.excess = max(q.excess, expired)
 		fate := "a dead letter exchange of the queue gets them"
 		if !rules.Moves {
 			fate = "the queue has no dead letter exchange"
 		}
+		if c.Queue != "" {
+			fate += "; --reset-expiry keeps them"
+		}
 		c.announce(fmt.Sprintf("%s: %d of its %d messages have expired since the backup, so it drops them (%s)",
 			q.Name, expired, q.readable(), fate))
+	}
+	if c.keepsExpiry(q, rules) {
+		return nil
 	}
 	if n := q.readable() - expired; n > 0 && rules.TTL != nil && *rules.TTL == 0 {
 		q.excess = q.readable()
 		c.announce(fmt.Sprintf("%s: its message-ttl is 0, so it drops %d messages that no consumer takes at once "+
 			"(remove the TTL, and restore it again)", q.Name, n))
-	} else if n := q.contents.timeless; n > 0 && rules.TTL != nil {
+	} else if n := q.contents.timeless; n > 0 && rules.TTL != nil && !c.ResetExpiry {
 		c.announce(fmt.Sprintf("%s: its message-ttl is %d, so %d messages that had no expiry get one "+
 			"(remove the TTL first)", q.Name, *rules.TTL, n))
 	}

@@ -119,5 +119,8 @@ func (r *run) options() []string {
 	if r.ToQueue != "" {
 		options = append(options, "--to-queue", r.ToQueue)
 	}
+	if r.ResetExpiry {
+		options = append(options, "--reset-expiry")
+	}
 	return options
 }

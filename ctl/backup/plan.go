@@ -77,6 +77,7 @@ func (r *restoration) plan(ctx context.Context, sh *shelf) error {
 		return err
 	}
 	r.planKeeps()
+	r.run.targets = holdsOn(r.targets.sheltered, func(q admin.BackupQueue) (string, string) { return q.VHost, q.Name })
 	r.forwarder.tellOfHolds()
 	r.takeover.tellOfRivals()
 	r.run.noteOtherRestores()
@@ -145,6 +146,9 @@ func (r *restoration) selectQueues(sh *shelf) {
 // checkTypes refuses to mix streams and queues: a stream's messages have their time where others have their expiry.
 func (r *restoration) checkTypes() {
 	for _, q := range r.queues.all {
+		if r.ResetExpiry && isStream(q.source.Type) {
+			r.note("%s is a stream, so --reset-expiry has no effect", q.Name)
+		}
 		if now, exists := r.queues.records[q.Name]; exists && isStream(now.Type) != isStream(q.source.Type) {
 			r.refuse(q, "it is of type %s, and the messages are from one of type %s; delete it and restore it with --queue, or "+
 				"use --queue with --to-queue and a new name", cmp.Or(now.Type, "classic"), cmp.Or(q.source.Type, "classic"))

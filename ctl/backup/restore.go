@@ -10,6 +10,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
 	"warren/ctl/backup/catalog"
+	"warren/metadata/state"
 )
 
 // IfNotEmpty is what a restore does with a queue that has messages.
@@ -32,6 +33,8 @@ type RestoreOptions struct {
 	DryRun     bool
 	// AllowOverflow lets the restore push other messages over a length limit.
 	AllowOverflow bool
+	// ResetExpiry takes the expiry from the messages, so that only the time to live of their queue applies, from now on. It needs Queue.
+	ResetExpiry bool
 	// Sealed: the cluster has no clients during the restore. Unverified: a dry run does not read the messages to find damage.
 	Sealed, Unverified bool
 	// ForwardAnyway lets messages move on although the restore is not whole.
@@ -146,6 +149,9 @@ func newRestoration(a *attempt) *restoration {
 func Restore(ctx context.Context, dir *archive.Dir, o RestoreOptions) (*Restored, error) {
 	if err := o.Normalise(); err != nil {
 		return nil, err
+	}
+	if o.ResetExpiry && (o.Queue == "" || state.IsHoldingQueue(o.Queue)) {
+		return nil, noSuch("--reset-expiry needs --queue, with a queue that clients consume")
 	}
 	sh, err := o.look(dir)
 	if err != nil {

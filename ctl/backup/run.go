@@ -39,8 +39,8 @@ type run struct {
 	// superseded are the names of the records of the same selection from other backups.
 	superseded []string
 	// earlier are those records and the run's own, as they were found. others are the records of other selections.
-	earlier, others []parameter.Restore
-	holds, keeps    map[string]*parameter.Hold
+	earlier, others       []parameter.Restore
+	holds, keeps, targets map[string]*parameter.Hold
 }
 
 // storedRun is the whole record. The nodes read it as a parameter.Restore.
@@ -49,6 +49,7 @@ type storedRun struct {
 	Options []string                   `json:"options,omitempty"`
 	Holds   map[string]*parameter.Hold `json:"holds,omitempty"`
 	Keeps   map[string]*parameter.Hold `json:"keeps,omitempty"`
+	Targets map[string]*parameter.Hold `json:"targets,omitempty"`
 }
 
 func digest(text string) string {
@@ -177,7 +178,7 @@ func (r *run) consider(p info.Parameter) error {
 }
 
 func (r *run) record(ctx context.Context) error {
-	return r.cluster.setGlobal(ctx, r.recordName(r.out.Backup), storedRun{r.runRecord, r.options(), r.holds, r.keeps})
+	return r.cluster.setGlobal(ctx, r.recordName(r.out.Backup), storedRun{r.runRecord, r.options(), r.holds, r.keeps, r.targets})
 }
 
 // begin clears the records that it gives up last, so that no shovel is free in between.

@@ -72,6 +72,8 @@ type targetWatch struct {
 	// warnOfTarget, if not nil, gets the warnings in place of Obstacle.
 	warnOfTarget func(text string)
 	reached      []admin.BackupQueue
+	// sheltered are those of them that take dead letters beyond their length limits.
+	sheltered []admin.BackupQueue
 	// before is nil until the restore lets messages go.
 	before map[archive.Name]reading
 }
@@ -100,9 +102,14 @@ func (w *targetWatch) foresee(ctx context.Context) error {
 		warn = w.warnOfTarget
 	}
 	var ruled []admin.BackupQueue
+	// What shovels bring has no shelter, and the restore of one queue does not look for them.
+	shovels := !w.Sealed && (w.Queue != "" || len(transfersOf(slices.Concat(w.objects.present, w.objects.late))) > 0)
 	for _, q := range w.reached {
-		if w.Sealed && w.cluster.info.KeepsSurplus && !isStream(q.Type) { // a sealed queue drops nothing for its length
-			q.MaxLength, q.MaxBytes = nil, nil
+		if w.shelters(q) {
+			w.sheltered = append(w.sheltered, q)
+			if !shovels {
+				q.MaxLength, q.MaxBytes, q.FullLength, q.FullBytes = nil, nil, nil, nil
+			}
 		}
 		if rulesOf(q) != "" {
 			ruled = append(ruled, q)
@@ -117,6 +124,12 @@ func (w *targetWatch) foresee(ctx context.Context) error {
 		warn(fmt.Sprintf("restored messages can reach %d more queues with a limit (--vhost restores less at a time)", more))
 	}
 	return nil
+}
+
+// shelters reports whether a target is to take dead letters beyond its length limit.
+func (w *targetWatch) shelters(q admin.BackupQueue) bool {
+	return w.cluster.info.KeepsSurplus && (w.Sealed || !w.AllowOverflow) && !isStream(q.Type) && !state.IsHoldingQueue(q.Name) &&
+		cmp.Or(q.MaxLength, q.MaxBytes, q.FullLength, q.FullBytes) != nil
 }
 
 // read leaves out the targets that do not answer. The account names those.

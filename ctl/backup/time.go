@@ -37,6 +37,8 @@ type translation struct {
 	target clock.Reading
 	// shift leaves a message as long to live or to wait as it had, less the time since the backup.
 	shift int64
+	// reset: see RestoreOptions.ResetExpiry.
+	reset bool
 }
 
 // newTranslation counts the time since the backup by the two clusters' clocks and by the tool's, and believes the shorter one. So one
@@ -51,7 +53,7 @@ func newTranslation(from archive.Clocks, target clock.Reading, tool time.Time) t
 	if max(shift, -shift) < leastShift {
 		shift = 0
 	}
-	return translation{from.Calendar, target, shift}
+	return translation{source: from.Calendar, target: target, shift: shift}
 }
 
 // deadline translates an expiry, or the time at which a message is due.
@@ -64,6 +66,9 @@ func (t translation) deadline(at clock.Even) clock.Even {
 
 // timeOf translates a message's Expiry. In a stream that is its arrival, which keeps its instant unless that would shorten its life.
 func (t translation) timeOf(q *archive.Queue, at clock.Even) clock.Even {
+	if t.reset && !isStream(q.Type) {
+		return 0
+	}
 	if !isStream(q.Type) || at == 0 {
 		return t.deadline(at)
 	}
@@ -85,7 +90,7 @@ func (t translation) dues(of snapshot.Dues) (shifted snapshot.Dues) {
 // block translates the records of a block. It returns data itself if the two clusters have the same time.
 func (t translation) block(q *archive.Queue, b archive.Block, data []byte) ([]byte, error) {
 	sameInstants := len(t.source) <= 1 && t.source.Offset() == t.target.Offset()
-	if t.shift == 0 && (sameInstants || !isStream(q.Type)) {
+	if t.shift == 0 && !t.reset && (sameInstants || !isStream(q.Type)) {
 		return data, nil
 	}
 	translated := make([]byte, 0, len(data))
@@ -107,6 +112,7 @@ func (a *attempt) planTime(ctx context.Context) (err error) {
 	}
 	if err == nil {
 		a.times = newTranslation(*from, a.cluster.now(), time.Now())
+		a.times.reset = a.ResetExpiry
 	}
 	return err
 }

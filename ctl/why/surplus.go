@@ -11,7 +11,7 @@ func raisedLimits(s info.Surplus) (all []Reason) {
 	add := func(key string, by int64) {
 		if by > 0 {
 			all = append(all, Reason{Kind: OK, Text: fmt.Sprintf("Its %s is raised by %d until its consumers have caught up, "+
-				"so that it keeps what they held at a switch of sites or a backup.", key, by)})
+				"so that it keeps what a switch of sites or a restore has brought.", key, by)})
 		}
 	}
 	add("max-length", s.Messages)

@@ -46,7 +46,7 @@ func (p *Process) inUse() bool {
 }
 
 func (p *Process) held() bool {
-	return p.set.Held == HeldByName || p.set.Held == HeldBySeal || p.set.Held == HeldIfRestoring && len(p.restores.open) > 0
+	return p.set.Held != NotHeld && (p.set.Held != HeldIfRestoring || len(p.restores.open) > 0)
 }
 
 // unused tells that nobody has used the queue for so long that it expires.

@@ -107,6 +107,9 @@ func (p *Process) judge(o *originState, item *protocol.PublishItem) verdict {
 	case o.marked(protocol.AdoptMark):
 		p.spared = p.limits()
 		return accept
+	case p.shelters(o) && !o.spares && p.exceeded(1, int64(len(item.Message.Body))):
+		p.restores.exempt = true
+		return accept
 	}
 	p.spared = limits{}
 	if p.set.Overflow == DropHead && !o.spares {

@@ -32,8 +32,10 @@ func (q *plain) regained(seq uint64) {
 }
 
 func (q *plain) stampRestored(_ backingqueue.OriginID, m *Restoring) error {
-	q.stamp(&m.Message)
-	q.expiring = q.expiring || m.Returns > DeathMark
+	if !m.KeepExpiry {
+		q.stamp(&m.Message)
+	}
+	q.expiring = q.expiring || m.Message.Expiry != 0 || m.Returns > DeathMark
 	return nil
 }
 

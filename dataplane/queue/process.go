@@ -438,6 +438,7 @@ func (p *Process) offer() (more bool) {
 		if !more {
 			p.plain.tried = p.b.Stats().NextSeq
 			p.nextExpiry = p.kind.expire()
+			p.reviewShelter()
 			p.reviewSurplus()
 			p.trim()
 		}

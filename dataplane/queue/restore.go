@@ -29,6 +29,8 @@ type Restoring struct {
 	Returns   int
 	Due       clock.Even // of its delayed retry
 	Message   message.Message
+	// KeepExpiry: the queue's time to live does not apply to it.
+	KeepExpiry bool
 }
 
 // RestoreState is how a restore stands in a queue.

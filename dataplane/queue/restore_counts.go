@@ -24,6 +24,7 @@ type restores struct {
 	open    []openRestore
 	surplus surplus
 	exempt  bool // see Restore.Exempt
+	shelter shelter
 }
 
 // openRestore is a restore that has begun in the queue and has not ended.

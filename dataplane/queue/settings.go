@@ -34,6 +34,8 @@ const (
 	// HeldBySeal: the cluster has closed its clients, so the queue does not end with its last consumer either, and what they held
 	// loses no attempt.
 	HeldBySeal
+	// HeldAsTarget: restored messages can move on to it, and its length limit must not cost them.
+	HeldAsTarget
 )
 
 // Settings are what arguments, policies and holds say of a queue and may change while it runs.

@@ -122,6 +122,8 @@ type RestoreRequest struct {
 	Spare bool `msgpack:"spare"`
 	// With Exempt, the queue keeps the messages although they exceed its limit.
 	Exempt bool `msgpack:"exempt,omitempty"`
+	// With KeepExpiry, the queue's time to live does not apply to the messages.
+	KeepExpiry bool `msgpack:"keep_expiry,omitempty"`
 	// Data is the piece at Offset of a block of Size bytes.
 	Data   []byte `msgpack:"data"`
 	Offset int    `msgpack:"offset"`

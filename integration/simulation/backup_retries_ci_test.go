@@ -65,8 +65,9 @@ func TestRestoreDoesNotCallWaitingRetriesExpired(t *testing.T) {
 
 		declareQueue(t, ch, "prompt", rabbit.Table{"x-message-ttl": 10_000})
 		selected := backup.Selection{VHosts: []string{"/"}, Queue: "q", ToQueue: "prompt"}
-		b.restore(backup.RestoreOptions{Selection: selected, Obstacle: func(text string) { warnings = append(warnings, text) }})
-		says(t, warnings, "3 of its 3 messages have expired")
+		r, err := b.tryRestore(t.Context(), backup.RestoreOptions{Selection: selected})
+		must(t, err)
+		says(t, r.Losses, "all 3 messages have expired")
 		n.holdsInAll("prompt", 0)
 	})
 }

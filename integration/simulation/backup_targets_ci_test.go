@@ -5,6 +5,7 @@ package simulation
 import (
 	"context"
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"warren/ctl/backup/archive"
 	"warren/dataplane/info"
 	snap "warren/dataplane/snapshot"
+	"warren/metadata/state"
 )
 
 // What becomes of restored definitions, and of messages that were passed on, before a restore ends.
@@ -92,6 +94,42 @@ func withTarget(t *testing.T, args rabbit.Table, own int) tool {
 	})
 }
 
+// beforeTheFlag begins the tool's cluster anew, as one whose queues take nothing beyond their limits.
+func (b tool) beforeTheFlag() tool {
+	b.node.features = slices.DeleteFunc(state.SupportedFeatures(), func(f string) bool { return f == state.FeatureRelease6 })
+	b.node.wipe()
+	b.node.c.ensureAll()
+	return b
+}
+
+func TestRestoreOverflowsNoTarget(t *testing.T) {
+	for _, overflow := range []string{"drop-head", "reject-publish"} {
+		t.Run(overflow, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				b := afterLoss(t, func(_ *Node, ch *rabbit.Channel) {
+					declareDelayed(t, ch, overflow)
+					publish(t, ch, "work", 0, 2)
+					publish(t, ch, "wait", 2, 20)
+				})
+				if r, said := b.foretold(backup.RestoreOptions{}); len(r.Overflows)+len(r.Losses)+len(r.Targets) > 0 {
+					t.Errorf("the result is %+v, after %q", r, said)
+				}
+				time.Sleep(2 * time.Minute)
+				b.node.holdsNumbers("work", 0, 20)
+			})
+		})
+	}
+}
+
+func TestRestoreOverflowsNoTargetOfDelayedMessages(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		r := withTarget(t, rabbit.Table{"x-max-length": 1}, 0).restore(backup.RestoreOptions{})
+		if r.Queues[0].PassedOn != 3 || len(r.Targets) > 0 {
+			t.Errorf("the result is %+v", r)
+		}
+	})
+}
+
 func TestAccountHasWhatTargetsDrop(t *testing.T) {
 	for name, c := range map[string]struct {
 		args    rabbit.Table
@@ -106,7 +144,7 @@ func TestAccountHasWhatTargetsDrop(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
-				r, said := withTarget(t, c.args, c.own).foretold(backup.RestoreOptions{})
+				r, said := withTarget(t, c.args, c.own).beforeTheFlag().foretold(backup.RestoreOptions{})
 				says(t, said, "can reach it all at once")
 				if len(r.Targets) != 1 || !r.Targets[0].Known || r.Targets[0].Dropped != c.dropped {
 					t.Errorf("the targets are %+v, want %d dropped", r.Targets, c.dropped)
@@ -133,7 +171,7 @@ func TestRepeatDoesNotVouchForTargets(t *testing.T) {
 
 func TestRehearsalCountsWhatTargetsDrop(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		b := withTarget(t, rabbit.Table{"x-max-length": 1}, 0)
+		b := withTarget(t, rabbit.Table{"x-max-length": 1}, 0).beforeTheFlag()
 		dir, err := archive.Open(b.dir)
 		must(t, err)
 		defer dir.Close()
@@ -167,7 +205,12 @@ func TestExpiredMessagesInADryRunAndInACopy(t *testing.T) {
 		}
 		declareQueue(t, b.node.channel(), "jobs", nil)
 		aside := backup.Selection{Queue: "retry", ToQueue: "look"}
-		if q := b.restore(backup.RestoreOptions{Selection: aside}).Queues[0]; q.Dropped != 1 {
+		for _, dryRun := range []bool{true, false} {
+			r, err := b.tryRestore(t.Context(), backup.RestoreOptions{Selection: aside, DryRun: dryRun})
+			must(t, err)
+			says(t, r.Losses, "all 1 messages have expired since the backup; --reset-expiry")
+		}
+		if q := b.restore(backup.RestoreOptions{Selection: aside, ResetExpiry: true}).Queues[0]; q.Messages != 1 {
 			t.Errorf("the copy's account is %+v", q)
 		}
 		b.node.holdsNumbers("jobs")
@@ -219,7 +262,7 @@ func TestAccountHasWhatTargetsRefuse(t *testing.T) {
 			must(t, ch.QueueBind("roomy", "", "amq.fanout", false, nil))
 			forwarders["expired"](t, n, ch)
 		})
-		r, said := b.foretold(backup.RestoreOptions{})
+		r, said := b.foretold(backup.RestoreOptions{AllowOverflow: true})
 		says(t, said, "reject-publish at max-length 1")
 		if len(r.Targets) != 1 || r.Targets[0].Refused != 2 {
 			t.Errorf("the targets are %+v, want 2 refused", r.Targets)

@@ -254,6 +254,9 @@ func TestStandbyNamesTheHeldMessagesThatWouldExpire(t *testing.T) {
 		s.mustPromote(standby.PromoteOptions{DryRun: true})
 		time.Sleep(time.Minute)
 		s.refuses(standby.PromoteOptions{DryRun: true}, "up to 3 messages are dropped")
+		status, err := standby.Look(s.dir)
+		must(t, err)
+		says(t, status.Notes, "a switch needs --discard-expired")
 		s.primary.Nodes[1].Kill() // the next master inherits the deliveries
 		time.Sleep(30 * time.Second)
 		s.refuses(standby.PromoteOptions{}, "--discard-expired")
@@ -285,6 +288,9 @@ func TestStandbyNamesWhatOverflowsBeforeTheFlag(t *testing.T) {
 		s.awaitCut()
 		const loss = "up to 13 messages are dropped" // 4 by each length, and all 5 by the bytes
 		s.refuses(standby.PromoteOptions{}, loss)
+		status, err := standby.Look(s.dir)
+		must(t, err)
+		says(t, status.Notes, "a switch needs the feature flag")
 		planned, err := s.promote(standby.PromoteOptions{Force: true, DryRun: true}, nil)
 		must(t, err)
 		if planned.Cut.Messages != 4*overfull-13 {
@@ -293,5 +299,50 @@ func TestStandbyNamesWhatOverflowsBeforeTheFlag(t *testing.T) {
 		s.said = nil
 		s.mustPromote(standby.PromoteOptions{Force: true})
 		says(t, s.said, loss)
+	})
+}
+
+// declareDelayed declares "wait", whose messages go on to "work" after 30 seconds. That has room for three.
+func declareDelayed(t *testing.T, ch *rabbit.Channel, overflow string) {
+	declareQueue(t, ch, "work", rabbit.Table{"x-max-length": 3, "x-overflow": overflow})
+	args := lettersTo("work")
+	args["x-message-ttl"] = 30_000
+	declareQueue(t, ch, "wait", args)
+}
+
+func TestStandbyKeepsLettersUntilTheWorkersAreBack(t *testing.T) {
+	for overflow, first := range map[string]int{"drop-head": 2, "reject-publish": 0} {
+		for _, forced := range []bool{false, true} { // the letters fall due after the take-over, or before it
+			t.Run(fmt.Sprint(overflow, forced), func(t *testing.T) {
+				inBubble(t, func(t *testing.T) {
+					s, _ := followed(t, 1)
+					ch, n := s.primary.Nodes[0].channel(), s.target.Nodes[0]
+					declareDelayed(t, ch, overflow)
+					publish(t, ch, "wait", 0, 20)
+					if forced {
+						s.awaitCut()
+						s.cutLine(true)
+						time.Sleep(time.Minute)
+					}
+					s.mustPromote(standby.PromoteOptions{Force: forced})
+					time.Sleep(40 * time.Second)
+					n.holdsNumbers("work", 0, 20)
+					publish(t, n.channel(), "wait", 0, 5)
+					time.Sleep(40 * time.Second)
+					n.holdsNumbers("work", first, first+3)
+				})
+			})
+		}
+	}
+}
+
+func TestStandbyGivesOlderMessagesNoTimeToLive(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		s, _ := followed(t, 1)
+		s.primary.Nodes[0].putPolicy("brief", "^q$", 9, `{"message-ttl":30000}`)
+		publish(t, s.primary.Nodes[0].channel(), "q", 5, 8)
+		s.mustPromote(standby.PromoteOptions{})
+		time.Sleep(time.Minute)
+		s.target.Nodes[0].holdsNumbers("q", 0, 5)
 	})
 }

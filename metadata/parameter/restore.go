@@ -20,6 +20,8 @@ type Restore struct {
 	Holds Holds `json:"holds,omitempty"`
 	// Keeps say, by virtual host, which queues do not expire. They have no Movers.
 	Keeps Holds `json:"keeps,omitempty"`
+	// Targets say which queues take dead letters beyond their length limits. They have no Movers.
+	Targets Holds `json:"targets,omitempty"`
 }
 
 // Holds name queues, shovels and upstreams by their virtual hosts.

@@ -161,6 +161,8 @@ type Queue struct {
 	// MaxLength and MaxBytes are the limits beyond which it dropped messages. Releases before 0.6 wrote no MaxLength.
 	MaxLength *int64 `json:"max_length,omitempty"`
 	MaxBytes  *int64 `json:"max_bytes,omitempty"`
+	// TTL is its message-ttl.
+	TTL *int64 `json:"message_ttl,omitempty"`
 	// MaxAge is its max-age in milliseconds.
 	MaxAge *int64 `json:"max_age,omitempty"`
 	// Next is the position that the queue's next message was to get.

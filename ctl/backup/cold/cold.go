@@ -163,7 +163,7 @@ func copyQueues(ctx context.Context, w *archive.Writer, nodes []*dataDir, out *b
 	for i, record := range queues {
 		q := archive.Queue{
 			Name: archive.Name{VHost: record.VHost, Name: record.Name}, Type: record.Type, ID: record.ID, Moves: record.Moves,
-			LossEpoch: record.LossEpoch, MaxLength: record.MaxLength, MaxBytes: record.MaxBytes, MaxAge: record.MaxAge,
+			LossEpoch: record.LossEpoch, MaxLength: record.MaxLength, MaxBytes: record.MaxBytes, MaxAge: record.MaxAge, TTL: record.TTL,
 		}
 		lacks, err := copyQueue(ctx, w, proof, &q, false)
 		if err != nil {

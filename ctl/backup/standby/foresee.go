@@ -118,7 +118,7 @@ func Look(path string) (*Status, error) {
 	if r.Takeover != nil {
 		return s, nil
 	}
-	s.Troubles = r.troubles()
+	s.Troubles, r.Notes = r.troubles(), append(r.Notes, r.Held...)
 	if !s.Following {
 		s.Troubles = append(s.Troubles, "no follower is running")
 	}

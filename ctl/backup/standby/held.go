@@ -8,9 +8,27 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
+	"warren/ctl/backup/archive"
 	"warren/ctl/disconnect"
 	"warren/metadata/state"
 )
+
+// heldAtRisk names the queues of a cut for which checkHeld may refuse. Only the primary knows whether it will.
+func heldAtRisk(b *archive.Backup, primary admin.BackupClusterInfo) (notes []string) {
+	for _, q := range b.Queues {
+		if q.Moves || !slices.ContainsFunc(q.Blocks, func(b archive.Block) bool { return len(b.Redelivered) > 0 }) {
+			continue
+		}
+		if q.TTL != nil {
+			notes = append(notes, fmt.Sprintf("%s has a message-ttl; if consumers hold messages beyond it, a switch needs --discard-expired", q.Name))
+		}
+		if !primary.KeepsSurplus && (q.MaxLength != nil || q.MaxBytes != nil) {
+			notes = append(notes, fmt.Sprintf("%s has a length limit; if it has no room for what consumers hold, a switch needs the feature flag %s",
+				q.Name, state.FeatureRelease6))
+		}
+	}
+	return notes
+}
 
 // checkHeld refuses a planned switch whose seal would cost messages that consumers hold. It returns how many the operator has given up.
 func (p *promotion) checkHeld(ctx context.Context) (lost uint64, _ error) {

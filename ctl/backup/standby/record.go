@@ -44,6 +44,8 @@ type Record struct {
 	// Problems would make a take-over fail or fall short. Notes say what it leaves to the operator.
 	Problems []string `json:"problems,omitempty"`
 	Notes    []string `json:"notes,omitempty"`
+	// Held are notes that come and go with the consumers' work, so the follower does not say them.
+	Held []string `json:"held,omitempty"`
 
 	Takeover *Takeover `json:"takeover,omitempty"`
 }

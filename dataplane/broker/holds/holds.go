@@ -24,6 +24,8 @@ type hold struct {
 	owner string
 	// kept do not expire. No shovel or link reads those that are closed.
 	kept, closed parameter.Holds
+	// targets take dead letters beyond their length limits.
+	targets parameter.Holds
 	// emptied are those that no client reads, and whose messages have to leave for another cluster.
 	emptied parameter.Holds
 	// seal: the hold is on all queues, shovels and links.
@@ -66,7 +68,9 @@ func ofGlobals(s *state.State) (set Set) {
 	}
 	for _, g := range s.Globals() {
 		if r, ok := parameter.ParseRestore(g.Name, g.Value); ok {
-			set = append(set, hold{vhost: global, owner: fmt.Sprintf("the restore of backup %q", r.Backup), kept: r.Keeps, closed: r.Holds})
+			set = append(set, hold{
+				vhost: global, owner: fmt.Sprintf("the restore of backup %q", r.Backup), kept: r.Keeps, closed: r.Holds, targets: r.Targets,
+			})
 		}
 	}
 	return set
@@ -115,11 +119,15 @@ func (set Set) Empties(q *state.Queue) bool {
 
 // Of says how a queue is held.
 func (set Set) Of(q *state.Queue) (held queue.Held) {
+	named := func(name string) bool { return name == q.Name }
+	if slices.ContainsFunc(set, func(h hold) bool { return h.targets.HasQueue(q.Vhost, named) }) {
+		return queue.HeldAsTarget
+	}
 	for _, h := range set {
 		if h.seal && q.Durable {
 			return queue.HeldBySeal
 		}
-		if h.seal || h.kept.HasQueue(q.Vhost, func(name string) bool { return name == q.Name }) {
+		if h.seal || h.kept.HasQueue(q.Vhost, named) {
 			return queue.HeldByName
 		}
 		if h.vhost == global {

@@ -172,6 +172,7 @@ func (re restoring) write(ctx context.Context, r snapshot.RestoreRequest) (p sna
 	err = snapshot.Decode(data, r.Positions, func(at uint64, m message.Message) {
 		messages = append(messages, queue.Restoring{
 			Position: at, Delivered: r.Redelivered.Has(at), Returns: int(r.Counts.Of(at)), Due: r.Dues.Of(at), Message: m,
+			KeepExpiry: r.KeepExpiry,
 		})
 	})
 	if err != nil {

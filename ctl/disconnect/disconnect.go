@@ -37,7 +37,11 @@ func (l Loss) String() string {
 type Losses struct{ Deletion, Transient, Overflow, Expiry Loss }
 
 // Plan says whose consumers are closed. Closing one node after the other saves nothing, since the consumers gather on the remaining ones.
-type Plan struct{ Nodes []string }
+type Plan struct {
+	Nodes []string
+	// Sheltered: a seal has the durable queues take dead letters beyond their limits.
+	Sheltered bool
+}
 
 // Losses asks a cluster what the plan would cost now.
 func (p Plan) Losses(ctx context.Context, n admin.Node) (Losses, error) {

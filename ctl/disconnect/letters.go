@@ -27,7 +27,7 @@ func (p Plan) spareDeadLetters(ctx context.Context, n admin.Node, queues, filled
 	full := map[admin.QueueName]bool{}
 	err := admin.BackupQueues.Each(ctx, n, admin.None{}, func(rules admin.BackupQueue) error {
 		name := admin.QueueName{VHost: rules.VHost, Name: rules.Name}
-		full[name] = rules.Type != "stream" && !targets[name].fits(rules)
+		full[name] = !p.Sheltered && rules.Type != "stream" && !targets[name].fits(rules)
 		return nil
 	})
 	if err != nil {

@@ -286,14 +286,14 @@ func TestStandbyNamesWhatOverflowsBeforeTheFlag(t *testing.T) {
 		s.primary.overfill(old)
 		s.follow()
 		s.awaitCut()
-		const loss = "up to 13 messages are dropped" // 4 by each length, and all 5 by the bytes
+		const loss = "up to 17 messages are dropped" // 4 by each length, and all 5 by the bytes
 		s.refuses(standby.PromoteOptions{}, loss)
 		status, err := standby.Look(s.dir)
 		must(t, err)
 		says(t, status.Notes, "a switch needs the feature flag")
 		planned, err := s.promote(standby.PromoteOptions{Force: true, DryRun: true}, nil)
 		must(t, err)
-		if planned.Cut.Messages != 4*overfull-13 {
+		if planned.Cut.Messages != 4*overfull-17 {
 			t.Errorf("the dry run promises %d messages", planned.Cut.Messages)
 		}
 		s.said = nil

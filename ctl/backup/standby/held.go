@@ -32,7 +32,7 @@ func heldAtRisk(b *archive.Backup, primary admin.BackupClusterInfo) (notes []str
 
 // checkHeld refuses a planned switch whose seal would cost messages that consumers hold. It returns how many the operator has given up.
 func (p *promotion) checkHeld(ctx context.Context) (lost uint64, _ error) {
-	plan := disconnect.Plan{Nodes: slices.Collect(maps.Keys(p.primary.Info().Addresses))}
+	plan := disconnect.Plan{Nodes: slices.Collect(maps.Keys(p.primary.Info().Addresses)), Sheltered: p.primary.Info().KeepsSurplus}
 	var losses disconnect.Losses
 	err := p.primary.Ask(ctx, func(ctx context.Context, n admin.Node) (err error) {
 		losses, err = plan.Losses(ctx, n)

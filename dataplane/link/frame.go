@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 
 	"warren/dataplane/link/fair"
@@ -24,8 +25,8 @@ const (
 	maxStreams = 1 << 16
 )
 
-// frameReader cuts a byte stream into frames. Small bodies are carved from a chunk that is read into and never reused,
-// so that they need no copy; a body that does not fit gets a buffer of its own, and so does one that comes in pieces.
+// frameReader cuts a byte stream into frames. Each body gets memory of its own, because a queue may keep a message in it for a long time,
+// and would keep all that shares that memory. Small bodies are read in bulk and copied; large ones are read into place.
 type frameReader struct {
 	r          io.Reader
 	max        int  // largest body
@@ -33,7 +34,6 @@ type frameReader struct {
 	bodies     *recycled
 	buf        []byte
 	start, end int
-	carved     bool // bodies in buf were handed out: it is not read into again
 	open       map[uint64]*openFrame
 	makers     sync.WaitGroup // of buffers for open; the owner waits for them
 }
@@ -77,8 +77,7 @@ func (f *frameReader) body(size int) ([]byte, error) {
 	}
 	from := f.start + frameHeader
 	f.start = from + size
-	f.carved = true
-	return f.buf[from:f.start:f.start], nil
+	return slices.Clip(slices.Clone(f.buf[from:f.start])), nil
 }
 
 // piece reads a piece of a frame into that frame's buffer, and returns the frame when it is complete.
@@ -143,12 +142,11 @@ func (f *frameReader) begin(head []byte) (o *openFrame, used int, err error) {
 func (f *frameReader) fill(n int) error {
 	for f.end-f.start < n {
 		if f.start+n > len(f.buf) || f.end == len(f.buf) {
-			next := f.buf
-			if f.carved || next == nil {
-				next = make([]byte, chunkSize)
+			if f.buf == nil {
+				f.buf = make([]byte, chunkSize)
 			}
-			f.end = copy(next, f.buf[f.start:f.end])
-			f.buf, f.start, f.carved = next, 0, false
+			f.end = copy(f.buf, f.buf[f.start:f.end])
+			f.start = 0
 		}
 		got, err := f.r.Read(f.buf[f.end:])
 		f.end += got

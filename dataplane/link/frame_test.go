@@ -6,9 +6,11 @@ import (
 	"errors"
 	"io"
 	"math/rand/v2"
+	"runtime"
 	"sync"
 	"testing"
 	"testing/iotest"
+	"weak"
 
 	"warren/dataplane/link/fair"
 )
@@ -50,6 +52,26 @@ func TestFrameReaderAnyCut(t *testing.T) {
 			}
 		}
 	}
+}
+
+// A backlog that grows slowly keeps one frame among many that are done.
+func TestKeptFrameDoesNotKeepItsNeighbours(t *testing.T) {
+	frame := append(putHeader(nil, testKind, 1024), make([]byte, 1024)...)
+	f := frameReader{r: bytes.NewReader(bytes.Repeat(frame, 2)), max: 1 << 20}
+	next := func() []byte {
+		_, body, err := f.next()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return body
+	}
+	kept := next()
+	neighbour := weak.Make(&next()[0])
+	runtime.GC()
+	if neighbour.Value() != nil {
+		t.Error("the memory of a frame that is done is still in use")
+	}
+	runtime.KeepAlive(kept)
 }
 
 // Frames that a scheduler cuts in pieces arrive whole, however the stream is cut.

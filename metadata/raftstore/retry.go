@@ -33,18 +33,17 @@ type retrying struct {
 // giveUp ends writes that wait, as if they had succeeded. Nothing that the node says may reach others any more.
 func (d *retrying) giveUp() { d.once.Do(func() { close(d.over) }) }
 
-// write repeats f until the disk takes it.
+// write repeats f until the disk takes it. Every error counts as the disk's, since bbolt hides the cause when its file cannot grow.
 func (d *retrying) write(f func() error) error {
 	for {
 		err := f()
-		var refused unix.Errno
-		if !errors.As(err, &refused) {
-			if err == nil && d.failing.Swap(false) {
+		if err == nil {
+			if d.failing.Swap(false) {
 				d.log.Info("the metadata can be written again")
 			}
-			return err
+			return nil
 		}
-		if (refused == unix.ENOSPC || refused == unix.EDQUOT) && d.makeRoom() {
+		if (errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT)) && d.makeRoom() {
 			continue
 		}
 		if !d.failing.Swap(true) {

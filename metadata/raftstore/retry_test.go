@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"testing"
 
-	"github.com/hashicorp/raft"
+	bolterrors "go.etcd.io/bbolt/errors"
 	"golang.org/x/sys/unix"
 )
 
@@ -26,8 +26,7 @@ func (d *badDisk) SetUint64([]byte, uint64) error {
 	return nil
 }
 
-func (d *badDisk) StoreLogs([]*raft.Log) error { return errors.New("broken") }
-func (d *badDisk) Close() error                { return nil }
+func (d *badDisk) Close() error { return nil }
 
 func TestWritesAreRetried(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
@@ -36,12 +35,11 @@ func TestWritesAreRetried(t *testing.T) {
 	if err := disk.SetUint64(nil, 1); err != nil || reserved != -1 {
 		t.Errorf("%v; makeRoom was called %d times", err, 1-reserved)
 	}
-	if err := disk.StoreLogs(nil); err == nil {
-		t.Error("an error that is not the disk's is hidden")
-	}
-	failing := &badDisk{why: unix.EIO, refusals: 2}
-	if err := Retrying(failing, nil, log).SetUint64(nil, 1); err != nil || failing.refusals != -1 {
-		t.Errorf("%v; %d refusals are left", err, failing.refusals)
+	for _, why := range []error{unix.EIO, errors.New("file sync error: input/output error"), bolterrors.ErrInvalidMapping} {
+		failing := &badDisk{why: why, refusals: 2}
+		if err := Retrying(failing, nil, log).SetUint64(nil, 1); err != nil || failing.refusals != -1 {
+			t.Errorf("%v; %d refusals are left", err, failing.refusals)
+		}
 	}
 	never := Retrying(&badDisk{why: unix.EIO, refusals: 1 << 30}, nil, log)
 	done := make(chan error)

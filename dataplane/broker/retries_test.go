@@ -96,6 +96,24 @@ func TestDrainCostsNoRetry(t *testing.T) {
 	})
 }
 
+func TestDrainTakesNoLastAttemptOfAQuorumQueue(t *testing.T) {
+	inCluster(t, 3, "", func(t *testing.T, n []*member) {
+		c := n[0].client().declare("q", map[string]any{"x-queue-type": "quorum", "x-delivery-limit": 0})
+		c.publish("q", "job", "job")
+		n[1].client().take("q")
+		link := n[1].linkClient()
+		link.gets(link.from("/queues/q", azure.ReceiverOptions{}), "job")
+		check(t, n[1].Maintenance.Drain(t.Context()))
+		in := c.consume("q")
+		check(t, next(t, in).Reject(true))
+		check(t, next(t, in).Reject(true))
+		c.publish("q", "later")
+		if d := next(t, in); string(d.Body) != "later" {
+			t.Errorf("%s has outlasted an attempt that failed", d.Body)
+		}
+	})
+}
+
 func TestRetriesWaitForTheFlag(t *testing.T) {
 	withComputers(t, 1, "", func(t *testing.T, n []*member) {
 		startWithout(n, state.FeatureRelease5)

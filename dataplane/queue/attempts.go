@@ -229,7 +229,7 @@ func (p *Process) requeue(seq uint64, m *protocol.Ack, carried bool) {
 	switch {
 	case carried:
 		p.ready.giveBack(seq)
-	case m.Unseen, m.Cause == protocol.NoPenalty && (p.set.Retry.Attempts != nil || p.set.Held == HeldBySeal):
+	case m.Unseen, m.Cause == protocol.NoPenalty && p.waives(seq):
 		p.attempts.withdraw(seq)
 		p.ready.giveBack(seq)
 	case p.returned(seq):
@@ -242,6 +242,15 @@ func (p *Process) requeue(seq uint64, m *protocol.Ack, carried bool) {
 	}
 }
 
+// waives says whether a return for which no consumer is to blame costs a message no attempt. A quorum queue without retries
+// counts it, as in RabbitMQ, unless that would end the message.
+func (p *Process) waives(seq uint64) bool {
+	if p.set.Retry.Attempts != nil || p.set.Held == HeldBySeal {
+		return true
+	}
+	return p.counter() != nil && p.set.DeliveryLimit.Set && int64(p.attempts.withReturn(seq)) > p.set.DeliveryLimit.Value
+}
+
 // DeathMark and a Reason stand in place of the count of a message whose letter is parked: the next master makes a
 // letter of it again, and does not deliver it.
 const DeathMark = 1 << 30
@@ -251,10 +260,18 @@ func (a *attempts) countReturn(seq uint64) int {
 	if a.counter() == nil {
 		return 0
 	}
+	n := a.withReturn(seq)
+	if n != a.b.Returns(seq) {
+		a.b.SetReturns(seq, n)
+	}
+	return n
+}
+
+// withReturn is the count of a delivered message once it has come back.
+func (a *attempts) withReturn(seq uint64) int {
 	n := a.b.Returns(seq)
 	if n == 0 || !a.set.CountDeliveries {
-		n = min(n+1, DeathMark)
-		a.b.SetReturns(seq, n)
+		return min(n+1, DeathMark)
 	}
 	return n
 }

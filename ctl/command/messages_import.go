@@ -33,8 +33,9 @@ var errImportsStandardInput = &cliUsageError{"messages import reads standard inp
 // importer publishes checked lines, a batch at a time.
 type importer struct {
 	*messagesCall
-	maxSize int64
-	room    *selection.Room // as last measured, less what was sent since
+	maxSize  int64
+	room     *selection.Room // as last measured, less what was sent since
+	patience selection.Patience
 
 	batch    []selection.Content
 	lines    []int // of batch
@@ -104,7 +105,7 @@ func (im *importer) check(ctx context.Context, in io.Reader, room *selection.Roo
 	switch {
 	case err != nil:
 		return 0, errorf(exitDataErr, "%s\nNothing was imported.", format.Escape(err.Error()))
-	case surplus > 0 && !room.Drained:
+	case surplus > 0 && !room.Drained && !room.Refuses:
 		return 0, errorf(exitUnavailable, "the queue has room for %d of the %d messages, and the other %d would %s\n"+
 			"Nothing was imported. %s", total-surplus, total, surplus, costOfMore(room), overflowAdvice)
 	}
@@ -120,25 +121,32 @@ func costOfMore(room *selection.Room) string {
 
 // takeRoom waits while consumers make room for the message of a line.
 func (im *importer) takeRoom(ctx context.Context, line int, size int64) error {
-	if im.room.Take(size) {
+	// A queue that refuses names the lines itself.
+	take := func() bool { return im.room.Take(size) || im.room.Refuses }
+	if im.patience.Pause(im.room, size, time.Now()) == 0 && take() {
 		return nil
 	}
 	if err := im.flush(ctx); err != nil {
 		return err
 	}
 	known := fmt.Sprintf("All lines before line %d are imported, and no other.", line)
-	for end := time.Now().Add(selection.RoomWait); time.Now().Before(end); retry.Sleep(ctx, taskPoll) {
+	for {
 		now, err := admin.ImportMessages.Ask(ctx, im.cluster, im.importOf(nil))
 		if err != nil {
 			return errorf(exitTempFail, "%s\n%s", admin.TextOf(err), known)
 		}
 		im.room = now.Room
-		if im.room.Take(size) {
-			return nil
+		pause := im.patience.Pause(im.room, size, time.Now())
+		if pause == 0 {
+			break
 		}
+		retry.Sleep(ctx, pause)
 	}
-	return errorf(exitUnavailable, "the queue has been full for %v, and the other %d messages would %s\n%s %s",
-		selection.RoomWait, im.total-im.imported, costOfMore(im.room), known, overflowAdvice)
+	if take() {
+		return nil
+	}
+	return errorf(exitUnavailable, "no consumer makes room, and the other %d messages would %s\n%s %s",
+		im.total-im.imported, costOfMore(im.room), known, overflowAdvice)
 }
 
 // twice returns two readers of the same input. What comes through a pipe is kept in a file that has no name.
@@ -212,7 +220,7 @@ func (im *importer) flush(ctx context.Context) error {
 	im.imported += len(im.batch) - len(answer.Refused)
 	if len(answer.Refused) > 0 {
 		var advice string
-		if im.room != nil {
+		if im.room != nil && !im.room.Refuses {
 			advice = "\nOther publishers may have taken the room. " + overflowAdvice
 		}
 		return errorf(exitUnavailable, "the queue is full, down or short of copies, and has not confirmed these lines: %s\n"+

@@ -3,7 +3,6 @@ package selection
 import (
 	"fmt"
 	"math"
-	"time"
 
 	"warren/dataplane/message"
 	"warren/dataplane/message/property"
@@ -33,33 +32,6 @@ type Imported struct {
 	MaxMessageSize int64  `msgpack:"max_message_size"`
 	// Room answers an Import without messages, if more would cost messages.
 	Room *Room `msgpack:"room,omitempty"`
-}
-
-// Room is what a queue can take below its length limits.
-type Room struct {
-	Messages int64 `msgpack:"messages"`
-	Bytes    int64 `msgpack:"bytes"`
-	// Drained: it has consumers, which may make more.
-	Drained bool `msgpack:"drained"`
-	// Refuses: beyond it, the queue refuses messages, and loses none.
-	Refuses bool `msgpack:"refuses,omitempty"`
-	// Beyond is set if the queue's messages expire at once. It says in a clause what is in the way of more.
-	Beyond string `msgpack:"beyond,omitempty"`
-}
-
-// RoomWait is how long a tool waits for consumers to make room.
-const RoomWait = 10 * time.Second
-
-// Take uses up the room for a body, if there is enough. A nil Room has no limit.
-func (r *Room) Take(size int64) bool {
-	if r == nil {
-		return true
-	}
-	if r.Messages < 1 || r.Bytes < size {
-		return false
-	}
-	r.Messages, r.Bytes = r.Messages-1, r.Bytes-size
-	return true
 }
 
 // Published returns the message as if a client had published it now, or why that client would be refused.

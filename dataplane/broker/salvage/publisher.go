@@ -35,12 +35,18 @@ type publisher struct {
 	seq     uint64 // of the newest publish
 	pending []pending
 	bytes   int
-	rooms   map[uint64]*selection.Room // by queue
+	rooms   map[uint64]*allowance // by queue
 
 	refused atomic.Bool // some publish was
 	mu      sync.Mutex
 	answers map[uint64]bool
 	told    chan struct{} // has room for one
+}
+
+// allowance is the room of a queue as last measured, less what was published since.
+type allowance struct {
+	room *selection.Room
+	selection.Patience
 }
 
 // pending is a publish that is not marked in the set yet.
@@ -50,7 +56,7 @@ func newPublisher(cfg *Config, up Incarnation, aside *store.Aside, to Request, t
 	p := &publisher{cfg: cfg, up: up, aside: aside, to: to, target: target, answers: map[uint64]bool{}, told: make(chan struct{}, 1)}
 	// An exchange may have a history, which is meant to drop its head.
 	spare := up.Spares && !to.AllowOverflow && to.Exchange == ""
-	p.ch, p.rooms = up.Proxies.NewOperatorChannel(p, spare), map[uint64]*selection.Room{}
+	p.ch, p.rooms = up.Proxies.NewOperatorChannel(p, spare), map[uint64]*allowance{}
 	return p
 }
 
@@ -138,14 +144,18 @@ func (e *fullError) Error() string {
 // takeRoom stops before the first message that does not fit. A master would refuse that one, but might take later ones, which
 // the next call would publish again.
 func (p *publisher) takeRoom(ctx context.Context, q *state.Queue, size int64) error {
-	room, measured := p.rooms[q.ID]
-	if p.cfg.Room == nil || state.IsHoldingQueue(q.Name) || measured && room.Take(size) {
+	a, measured := p.rooms[q.ID]
+	if p.cfg.Room == nil || state.IsHoldingQueue(q.Name) || measured && a.Pause(a.room, size, time.Now()) == 0 && a.room.Take(size) {
 		return nil
+	}
+	if !measured {
+		a = &allowance{}
+		p.rooms[q.ID] = a
 	}
 	if err := p.mark(ctx); err != nil {
 		return err
 	}
-	for end := time.Now().Add(selection.RoomWait); ; {
+	for {
 		room, err := p.cfg.Room(ctx, q)
 		if err != nil {
 			return err
@@ -153,14 +163,15 @@ func (p *publisher) takeRoom(ctx context.Context, q *state.Queue, size int64) er
 		if room != nil && p.to.AllowOverflow && !room.Refuses {
 			room = nil
 		}
-		p.rooms[q.ID] = room
-		if room.Take(size) {
+		a.room = room
+		pause := a.Pause(room, size, time.Now())
+		if pause == 0 && room.Take(size) {
 			return nil
 		}
-		if !room.Drained || time.Now().After(end) {
+		if pause == 0 {
 			return &fullError{q.Name, room}
 		}
-		if err := p.wait(ctx, nil, alarmPause); err != nil {
+		if err := p.wait(ctx, nil, pause); err != nil {
 			return err
 		}
 	}

@@ -33,6 +33,8 @@ type desk struct {
 
 	hits    []selection.Hit
 	figures info.Figures // of every target
+	// measured gives the figures of each, if it is set.
+	measured func(queue uint64) info.Figures
 	// answer plays the master for the nth batch. Without it, all messages are removed.
 	answer  func(n int, b *selection.Batch) (selection.Settled, error)
 	batches []selection.Batch
@@ -99,7 +101,10 @@ func (m master) Settle(_ context.Context, _ string, b *selection.Batch) (selecti
 	return m.answer(n, b)
 }
 
-func (m master) Figures(context.Context, string, []uint64) ([]info.Figures, error) {
+func (m master) Figures(_ context.Context, _ string, queues []uint64) ([]info.Figures, error) {
+	if m.measured != nil {
+		return []info.Figures{m.measured(queues[0])}, nil
+	}
 	return []info.Figures{m.figures}, nil
 }
 

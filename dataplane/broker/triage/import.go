@@ -41,7 +41,7 @@ func (s *Service) Import(ctx context.Context, r selection.Import) (out selection
 		return out, err
 	}
 	out.Blocked = cmp.Or(s.cfg.Alarm(), s.cfg.Quota(r.VHost))
-	if len(r.Messages) == 0 && !r.AllowOverflow && (dropsHead(q) || expiresSoon(q)) {
+	if len(r.Messages) == 0 && !r.AllowOverflow {
 		out.Room, err = s.Room(ctx, q)
 	}
 	if out.Blocked != "" || len(r.Messages) == 0 {

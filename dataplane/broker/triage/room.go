@@ -1,12 +1,14 @@
 package triage
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"math"
+	"slices"
+	"time"
 
 	"warren/dataplane/broker/deadletter"
+	"warren/dataplane/broker/declare"
 	"warren/dataplane/info"
 	"warren/dataplane/queue"
 	"warren/dataplane/selection"
@@ -14,70 +16,186 @@ import (
 	"warren/retry"
 )
 
-// briefMillis is the longest time to live under which a queue without consumers counts as passing its messages on at once.
-const briefMillis = 5000
+const (
+	// A queue without consumers may just be waiting for them. It counts as dropping its messages if they live for briefLife at
+	// most, and as a delay queue if they live for less than longLife or go on to a queue with consumers.
+	briefLife = 5 * time.Second
+	longLife  = time.Hour
+	// longestDelay is how long a tool waits for messages to pass through delay queues.
+	longestDelay = time.Minute
+	// One part in reservedPart of a limit is left to other publishers.
+	reservedPart = 5
 
-func expiresSoon(q *state.Queue) bool {
-	s := settingsOf(q)
-	return s.TTL.Set && s.TTL.Value <= briefMillis
+	unlimited = math.MaxInt64
+)
+
+// stage is a queue on the way of a tool's messages (docs/design/messages.md, Room).
+type stage struct {
+	// own is the room below its length limits.
+	own selection.Room
+	// exits are the limits that its messages meet if they expire. So many more are timely, and reach its consumers before that.
+	exits  []exit
+	timely int64
+	// passes: its messages are likely to expire.
+	passes bool
 }
 
-// Room says how much a queue takes before it, or a queue that gets its messages at once, is full; nil if there is no such limit.
+// exit leads to a room that other stages may share.
+type exit struct {
+	room   *selection.Room
+	delay  time.Duration
+	beyond string
+}
+
+// survey has the stages of some targets, by queue. One that is nil sets no limit.
+type survey map[uint64]*stage
+
+// Room says how much a queue takes without a loss there, or in the queues that get its expired messages; nil if there is no limit.
 func (s *Service) Room(ctx context.Context, q *state.Queue) (*selection.Room, error) {
-	return s.room(ctx, q, map[uint64]bool{})
+	st, err := s.stageOf(ctx, q, survey{})
+	return st.room(), err
 }
 
-// room passes over the queues that are seen: a message that returns to one has made room there.
-func (s *Service) room(ctx context.Context, q *state.Queue, seen map[uint64]bool) (*selection.Room, error) {
+// stageOf measures a queue, unless the survey has it.
+func (s *Service) stageOf(ctx context.Context, q *state.Queue, all survey) (*stage, error) {
+	if st, known := all[q.ID]; known {
+		return st, nil
+	}
+	all[q.ID] = nil // a message that returns to it has made room there
 	set := settingsOf(q)
-	if seen[q.ID] || !set.MaxLength.Set && !set.MaxBytes.Set && !expiresSoon(q) {
+	if !set.MaxLength.Set && !set.MaxBytes.Set && !set.TTL.Set || q.Type == state.Stream {
 		return nil, nil
 	}
-	seen[q.ID] = true
 	f, err := s.figures(ctx, q)
 	if err != nil {
 		return nil, err
 	}
-	room := &selection.Room{Messages: math.MaxInt64, Bytes: math.MaxInt64, Drained: f.Consumers > 0 && !q.Paused, Refuses: set.Overflow != queue.DropHead}
-	if set.MaxLength.Set {
-		room.Messages = set.MaxLength.Value - int64(f.Messages-f.MessagesUnacknowledged)
+	st := &stage{own: selection.Room{Drained: f.Consumers > 0 && !q.Paused, Refuses: set.Overflow != queue.DropHead}}
+	st.own.Messages, st.own.ReservedMessages = below(set.MaxLength, f.Messages-f.MessagesUnacknowledged)
+	st.own.Bytes, st.own.ReservedBytes = below(set.MaxBytes, f.MessageBytesReady)
+	if set.TTL.Set {
+		st.passes = !st.own.Drained || set.TTL.Value == 0
+		st.timely = s.timely(q.ID, &f, lifeOf(&set))
+		st.exits, err = s.exitsOf(ctx, q, st.own.Drained, all)
 	}
-	if set.MaxBytes.Set {
-		room.Bytes = set.MaxBytes.Value - int64(f.MessageBytesReady)
+	for _, e := range st.exits {
+		debit(e.room, int64(f.MessagesReady+f.MessagesDLX), int64(f.MessageBytesReady))
 	}
-	saved := set.KeepLetters
-	s.cfg.View(func(st *state.State) { saved = saved || deadletter.HasRoute(st, q.Vhost, set.DeadLetters) })
-	switch {
-	case !expiresSoon(q), room.Drained && (set.TTL.Value > 0 || !saved):
-		return room, nil
-	case !saved:
-		const dropping = "queue '%s' drops what it gets, since its message-ttl is %d, nobody consumes, and no queue gets its dead letters"
-		return &selection.Room{Beyond: fmt.Sprintf(dropping, q.Name, set.TTL.Value)}, nil
-	}
-	return room, s.narrow(ctx, room, q, &f, seen)
+	all[q.ID] = st
+	return st, err
 }
 
-// narrow limits the room of a queue to what the targets of its dead letters have left after the messages that it has now.
-func (s *Service) narrow(ctx context.Context, room *selection.Room, q *state.Queue, f *info.Figures, seen map[uint64]bool) error {
-	set, consumed := settingsOf(q), room.Drained
+func lifeOf(set *declare.Settings) time.Duration {
+	return time.Duration(min(set.TTL.Value, math.MaxUint32)) * time.Millisecond
+}
+
+func below(limit queue.Limit, used uint64) (room, reserved int64) {
+	if !limit.Set {
+		return unlimited, 0
+	}
+	return limit.Value - int64(used), limit.Value / reservedPart
+}
+
+func limited(r *selection.Room) bool { return r.Messages != unlimited || r.Bytes != unlimited }
+
+func debit(r *selection.Room, messages, bytes int64) {
+	if r.Messages != unlimited {
+		r.Messages -= messages
+	}
+	if r.Bytes != unlimited {
+		r.Bytes -= bytes
+	}
+}
+
+// exitsOf follows the dead letters of a queue that has a time to live. If they have no route, its exit has no room.
+func (s *Service) exitsOf(ctx context.Context, q *state.Queue, consumed bool, all survey) (exits []exit, _ error) {
+	set := settingsOf(q)
+	life, saved := lifeOf(&set), set.KeepLetters
 	var targets []*state.Queue
-	s.cfg.View(func(st *state.State) { targets = deadletter.Reachable(st, q.Vhost, set.DeadLetters) })
-	for _, to := range targets {
-		next, err := s.room(ctx, to, seen)
-		if err != nil {
-			return err
+	s.cfg.View(func(st *state.State) {
+		if deadletter.HasRoute(st, q.Vhost, set.DeadLetters) {
+			saved, targets = true, deadletter.Reachable(st, q.Vhost, set.DeadLetters)
 		}
-		if next == nil || next.Refuses && set.KeepLetters {
-			continue
+	})
+	if !saved && (consumed || life <= briefLife) {
+		const dropping = "queue '%s' drops what it gets, since its message-ttl is %d, %s, and no queue gets its dead letters"
+		why := "nobody consumes"
+		if consumed {
+			why = "its consumers do not keep up"
 		}
-		messages, bytes := next.Messages-int64(f.MessagesReady+f.MessagesDLX), next.Bytes-int64(f.MessageBytesReady)
-		if room.Beyond == "" || messages < room.Messages || bytes < room.Bytes {
-			room.Beyond = cmp.Or(next.Beyond, fmt.Sprintf("the dead letters of queue '%s' fill queue '%s'", q.Name, to.Name))
-			room.Messages, room.Bytes = min(room.Messages, messages), min(room.Bytes, bytes)
-			room.Drained, room.Refuses = consumed || next.Drained, false
+		return []exit{{room: &selection.Room{Bytes: unlimited}, beyond: fmt.Sprintf(dropping, q.Name, set.TTL.Value, why)}}, nil
+	}
+	add := func(e exit) {
+		e.delay += life
+		known := slices.ContainsFunc(exits, func(other exit) bool { return other.room == e.room })
+		if !known && (consumed || e.delay < longLife || e.room.Drained) {
+			exits = append(exits, e)
 		}
 	}
-	return nil
+	for _, to := range targets {
+		if to.Status == state.QueueDown && life > briefLife { // it may be back in time
+			continue
+		}
+		next, err := s.stageOf(ctx, to, all)
+		if err != nil {
+			return nil, err
+		}
+		if next != nil && limited(&next.own) && !(next.own.Refuses && set.KeepLetters) {
+			add(exit{room: &next.own, beyond: fmt.Sprintf("the dead letters of queue '%s' fill queue '%s'", q.Name, to.Name)})
+		}
+		if next != nil && next.passes {
+			for _, e := range next.exits {
+				add(e)
+			}
+		}
+	}
+	return exits, nil
+}
+
+// room is the least of a stage's own and that of its exits.
+func (st *stage) room() *selection.Room {
+	if st == nil || len(st.exits) == 0 && !limited(&st.own) {
+		return nil
+	}
+	room := st.own
+	for _, e := range st.exits {
+		next := st.behind(e)
+		if next.Messages < room.Messages || next.Bytes < room.Bytes {
+			room.Beyond, room.Drained, room.Delay, room.Refuses = e.beyond, next.Drained, next.Delay, false
+		}
+		if next.Messages < room.Messages {
+			room.Messages, room.ReservedMessages = next.Messages, next.ReservedMessages
+		}
+		if next.Bytes < room.Bytes {
+			room.Bytes, room.ReservedBytes = next.Bytes, next.ReservedBytes
+		}
+	}
+	return &room
+}
+
+// behind is the room that an exit leaves a stage. Timely messages need none there.
+func (st *stage) behind(e exit) selection.Room {
+	room := *e.room
+	switch {
+	case !st.own.Drained:
+		room.Drained, room.Delay = room.Drained && e.delay <= longestDelay, e.delay
+		return room
+	case st.timely > 0 && (st.timely > room.Messages || room.Bytes != unlimited):
+		room.Messages, room.Bytes = st.timely, unlimited
+	}
+	return selection.Room{Messages: room.Messages, Bytes: room.Bytes, Drained: true}
+}
+
+// take notes that a stage gets a body.
+func (st *stage) take(size int64) {
+	if st == nil {
+		return
+	}
+	st.timely--
+	debit(&st.own, 1, size)
+	for _, e := range st.exits {
+		debit(e.room, 1, size)
+	}
 }
 
 // figures waits for a master that answers. Unlike atMaster, it needs no right to read the queue.

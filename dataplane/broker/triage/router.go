@@ -1,11 +1,14 @@
 package triage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
+	"time"
 
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/mastership"
@@ -20,12 +23,10 @@ import (
 
 // trouble is what a task has learnt of a target, so that it does not try a million messages in vain.
 type trouble struct {
-	silent  bool
-	full    bool
-	refuses int64 // the smallest body that it has refused
-	// The room that it is taken to have left, once that is measured.
-	measured bool
-	room     *selection.Room
+	silent   bool
+	refuses  int64  // the smallest body for which it had no room
+	beyond   string // see selection.Room
+	patience selection.Patience
 }
 
 func (r *run) troubleOf(target *state.Queue) *trouble {
@@ -35,25 +36,23 @@ func (r *run) troubleOf(target *state.Queue) *trouble {
 	return r.troubles[target.ID]
 }
 
-// full notes that a target has no room, and returns that in words.
-func (r *run) full(q *state.Queue) string {
+// noRoom notes that a target cannot take a body.
+func (r *run) noRoom(q *state.Queue, size int64, beyond string) {
 	t := r.troubleOf(q)
-	if t.room != nil && t.room.Beyond != "" {
-		t.full, r.status.Spared = true, true
-		return t.room.Beyond
-	}
-	if !t.full {
-		t.full = true
-		r.status.Spared = r.status.Spared || !r.order.AllowOverflow && dropsHead(q)
-	}
-	return fmt.Sprintf("queue '%s' is full", q.Name)
+	t.refuses, t.beyond = min(t.refuses, size), beyond
+	r.status.Spared = r.status.Spared || beyond != "" || !r.order.AllowOverflow && dropsHead(q)
+}
+
+// full says that in words.
+func (r *run) full(q *state.Queue) string {
+	return cmp.Or(r.troubleOf(q).beyond, fmt.Sprintf("queue '%s' is full", q.Name))
 }
 
 // learn takes a target's refusal or silence, and returns it in words.
 func (r *run) learn(c chosen, fate selection.Fate) string {
 	switch t := r.troubleOf(c.to); fate {
 	case selection.Refused:
-		t.refuses = min(t.refuses, c.Size)
+		r.noRoom(c.to, c.Size, "")
 		return r.full(c.to)
 	case selection.Unanswered:
 		t.silent = true
@@ -68,19 +67,28 @@ type router struct {
 	principal *rights.Principal
 	release5  bool // its feature flag is enabled
 	routes    map[selection.Death]route
+	// pause is set when the batch has to end, because the next message waits for room.
+	pause time.Duration
 }
 
 type route struct {
 	to       *state.Queue
 	obstacle string
+	// overflows: the operator lets the target drop what it has no room for.
+	overflows bool
 }
 
 func (r *run) newRouter(ctx context.Context) (*router, error) {
 	p, err := reader(ctx, r.q.Vhost, r.q.Name)
 	ro := &router{run: r, principal: p, routes: map[selection.Death]route{}}
 	r.s.cfg.View(func(s *state.State) { ro.release5 = s.FeatureEnabled(state.FeatureRelease5) })
-	for _, t := range r.troubles {
-		t.measured = t.measured && (r.order.DryRun || t.full)
+	if r.survey == nil || !r.order.DryRun {
+		r.survey = survey{r.q.ID: nil} // a message that returns to its source has made room there
+		for _, name := range r.feeders {
+			if to, err := r.s.queue(r.q.Vhost, name); err == nil {
+				ro.measure(ctx, to)
+			}
+		}
 	}
 	return ro, err
 }
@@ -90,15 +98,20 @@ func (r *router) route(ctx context.Context, hit *selection.Hit) (to *state.Queue
 	cached, known := r.routes[hit.Death]
 	if !known {
 		cached.to, cached.obstacle = r.find(hit.Death)
+		cached.overflows = cached.to != nil && r.order.AllowOverflow && settingsOf(cached.to).Overflow == queue.DropHead
 		r.routes[hit.Death] = cached
 	}
 	if cached.obstacle != "" {
 		return nil, cached.obstacle
 	}
-	switch t := r.troubleOf(cached.to); {
+	t := r.troubleOf(cached.to)
+	if hit.Size < t.refuses && !cached.overflows {
+		r.takeRoom(ctx, cached.to, hit.Size)
+	}
+	switch {
 	case t.silent:
 		return nil, fmt.Sprintf("queue '%s' does not answer", cached.to.Name)
-	case hit.Size >= t.refuses, !r.wouldFit(ctx, cached.to, t, hit.Size):
+	case hit.Size >= t.refuses:
 		return nil, r.full(cached.to)
 	}
 	return cached.to, ""
@@ -160,26 +173,42 @@ func dropsHead(q *state.Queue) bool {
 	return (s.MaxLength.Set || s.MaxBytes.Set) && s.Overflow == queue.DropHead
 }
 
-// wouldFit takes room for a message. It does not count on consumers.
-func (r *router) wouldFit(ctx context.Context, to *state.Queue, t *trouble, size int64) bool {
-	if !t.measured {
-		var err error
-		t.room, err = r.measure(ctx, to)
-		t.measured, t.silent = true, err != nil
+// takeRoom takes room for a message, has it wait, or notes that there is none.
+func (r *router) takeRoom(ctx context.Context, to *state.Queue, size int64) {
+	st := r.measure(ctx, to)
+	room := st.room()
+	if room == nil {
+		return
 	}
-	return !t.silent && t.room.Take(size)
+	if r.order.AllowOverflow {
+		room = new(st.own)
+	}
+	if !r.order.DryRun {
+		r.pause = r.troubleOf(to).patience.Pause(room, size, time.Now())
+	}
+	switch {
+	case r.pause > 0:
+	case room.Take(size), r.order.DryRun && room.Drained:
+		st.take(size)
+	case r.order.DryRun || len(st.exits) > 0:
+		r.noRoom(to, size, room.Beyond)
+	default: // its master decides, since it may have this message from an interrupted move
+		st.take(size)
+	}
 }
 
-// measure returns the room that the task itself has to respect. In earnest, the target's master sees to its own limits.
-func (r *router) measure(ctx context.Context, to *state.Queue) (*selection.Room, error) {
-	if !r.order.DryRun && (r.order.AllowOverflow || !expiresSoon(to)) {
-		return nil, nil
+// measure returns nil for a target that is silent.
+func (r *router) measure(ctx context.Context, to *state.Queue) *stage {
+	t := r.troubleOf(to)
+	if t.silent {
+		return nil
 	}
-	room, err := r.s.room(ctx, to, map[uint64]bool{r.q.ID: true})
-	if room == nil || r.order.AllowOverflow && !room.Refuses || !r.order.DryRun && room.Beyond == "" {
-		return nil, err
+	st, err := r.s.stageOf(ctx, to, r.survey)
+	t.silent = err != nil
+	if st != nil && len(st.exits) > 0 && !slices.Contains(r.feeders, to.Name) {
+		r.feeders = append(r.feeders, to.Name)
 	}
-	return room, err
+	return st
 }
 
 func (r *router) batch(all []chosen) *selection.Batch {

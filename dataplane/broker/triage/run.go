@@ -29,6 +29,8 @@ type run struct {
 
 	status    selection.Task
 	troubles  map[uint64]*trouble // by target
+	survey    survey              // as of this batch; a dry run has only one
+	feeders   []string            // the targets whose messages will take room that others may count on
 	due       time.Time           // of the next batch, by the rate
 	announced bool
 }
@@ -156,7 +158,11 @@ func (r *run) handle(ctx context.Context, found *selection.Found) error {
 		}
 		batch := make([]chosen, 0, min(len(open), r.wanted()))
 		for most := r.wanted(); len(open) > 0 && len(batch) < most; open = open[1:] {
-			if c, goes := r.choose(ctx, open[0].Hit, router); goes {
+			c, goes := r.choose(ctx, open[0].Hit, router)
+			if router.pause > 0 {
+				break
+			}
+			if goes {
 				batch = append(batch, c)
 			} else {
 				most = r.wanted()
@@ -172,6 +178,9 @@ func (r *run) handle(ctx context.Context, found *selection.Found) error {
 		}
 		r.status.Examined = before + found.Examined*(len(found.Hits)-len(open))/len(found.Hits)
 		r.report("")
+		if router.pause > 0 {
+			retry.Sleep(ctx, router.pause)
+		}
 	}
 	r.status.Examined = before + found.Examined
 	r.report("")

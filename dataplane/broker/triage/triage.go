@@ -76,10 +76,13 @@ type Service struct {
 	tasks   []*task // oldest first
 	started int64   // see newID
 	pieces  map[string]*pieces
+	paces   map[uint64]pace // by queue
 }
 
 // New makes a Service.
-func New(cfg Config) *Service { return &Service{cfg: cfg, pieces: map[string]*pieces{}} }
+func New(cfg Config) *Service {
+	return &Service{cfg: cfg, pieces: map[string]*pieces{}, paces: map[uint64]pace{}}
+}
 
 func nameOf(q *state.Queue) string { return fmt.Sprintf("queue '%s' in vhost '%s'", q.Name, q.Vhost) }
 

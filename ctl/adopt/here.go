@@ -55,6 +55,9 @@ func (h here) named(ctx context.Context, name string, figures bool) (all []queue
 			one.Messages, one.letters = max(q.Messages, q.MessagesDLX), q.MessagesDLX > 0 // only an at-least-once queue counts its letters itself
 			one.uncounted, one.lost = q.State == "down" || q.State == "unknown", q.Lost
 			_ = json.Unmarshal([]byte(q.EffectivePolicy), &one.Policy) // a queue without a policy has no definition
+			if millis, _ := one.limit("message-ttl"); one.expiresByPolicy() && one.overdue == 0 && !one.delayed && outlived(q.OldestAge, millis) {
+				one.ageless = q.MessagesReady
+			}
 		}
 		all = append(all, one)
 		return nil

@@ -60,6 +60,28 @@ func (e estate) floodedTargets(s shards) []string {
 	})
 }
 
+// overdueLosses names the queues whose overdue messages reach no other queue, or one that has no room for them.
+func (e estate) overdueLosses(s shards) []string {
+	dying := pick(e.queues, func(q queue) (queue, bool) {
+		q.Messages, q.Bytes = q.overdue, q.Bytes/max(q.Messages, 1)*q.overdue
+		return q, q.moves() && q.overdue > 0 && !(q.has(deadLetterKey) && q.keepsDeadLetters())
+	})
+	g, incoming, full := e.letterRoutes(s), e.lettersFrom(s, dying), map[string]bool{}
+	for _, q := range e.queues {
+		if letters, reached := incoming[q.Name]; reached && q.movesOrIsCopied() {
+			full[q.Name] = q.moves() && (q.below("max-length", q.Messages+letters.messages) || q.below("max-length-bytes", q.Bytes+letters.bytes))
+		}
+	}
+	return pick(dying, func(q queue) (string, bool) {
+		source, routed, crowded := reach.Node{Name: q.Name}, false, false
+		for to := range g.Copies(source, g[source]) {
+			isFull, exists := full[to.Name]
+			routed, crowded = routed || exists, crowded || isFull
+		}
+		return fmt.Sprintf("%s (%d)", q.Name, q.overdue), crowded || !routed
+	})
+}
+
 // below says whether the queue has a limit that is smaller than an amount.
 func (q queue) below(key string, amount uint64) bool {
 	n, limited := q.limit(key)

@@ -1,11 +1,15 @@
 package adopt
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
+
+	"warren/dataplane/info"
 )
 
 const (
@@ -21,12 +25,43 @@ const (
 type recentDeliveries struct {
 	Held  uint64 `json:"messages_unacknowledged"`
 	Stats struct {
-		Total   uint64 `json:"deliver_get"`
-		Details struct {
-			Samples []struct{ Sample uint64 }
-		} `json:"deliver_get_details"`
+		Total     uint64  `json:"deliver_get"`
+		Details   sampled `json:"deliver_get_details"`
+		Published sampled `json:"publish_details"`
 	} `json:"message_stats"`
+	Ready sampled `json:"messages_ready_details"`
 }
+
+type sampled struct{ Samples []sample }
+
+type sample struct{ Sample uint64 }
+
+// growth is the difference between the oldest sample and the newest.
+func (s sampled) growth() uint64 {
+	if len(s.Samples) == 0 {
+		return 0
+	}
+	return s.Samples[0].Sample - min(s.Samples[0].Sample, s.Samples[len(s.Samples)-1].Sample)
+}
+
+// lasting is how many messages have been ready throughout the samples, in a queue that has only grown by its publishes.
+func (d recentDeliveries) lasting() uint64 {
+	lengths := d.Ready.Samples
+	neverShorter := slices.IsSortedFunc(lengths, func(a, b sample) int { return cmp.Compare(b.Sample, a.Sample) })
+	arrived := d.Stats.Published.growth()
+	if len(lengths) < 2 || !neverShorter || d.Stats.Details.growth() > 0 || d.Ready.growth() > 0 && arrived == 0 {
+		return 0
+	}
+	return min(lengths[len(lengths)-1].Sample, lengths[0].Sample-min(lengths[0].Sample, arrived))
+}
+
+// expiresByPolicy says whether a queue that drops old messages may have some from before that rule.
+func (q queue) expiresByPolicy() bool {
+	return q.expires() && slices.ContainsFunc(q.Policy, func(a info.Argument) bool { return a.Name == "message-ttl" })
+}
+
+// outlived allows for ages that are known within a second or 2 %.
+func outlived(ageSeconds int64, ttlMillis int) bool { return (ageSeconds-1)*980 > int64(ttlMillis) }
 
 // earlier is how many of the held messages were delivered before the oldest sample, at least.
 func (d recentDeliveries) earlier() uint64 {
@@ -39,20 +74,25 @@ func (d recentDeliveries) earlier() uint64 {
 }
 
 // countOverdue finds messages that consumers have held for longer than their queue's message-ttl. RabbitMQ tells no message's age,
-// but a queue that has more outstanding than it has delivered in that time must have such messages.
+// but a queue that has more outstanding than it has delivered in that time must have such messages. It finds the ageless ones likewise.
 func (o old) countOverdue(ctx context.Context, all []queue) {
 	var asking errgroup.Group
 	asking.SetLimit(overdueAtOnce)
 	for i, q := range all {
 		millis, _ := q.limit("message-ttl")
-		if !q.moves() || !q.expires() || q.Unacknowledged == 0 || millis/1000 > longestHold {
+		ready := q.Messages - min(q.Messages, q.Unacknowledged)
+		held, waiting := q.has("message-ttl") && q.Unacknowledged > 0, q.expiresByPolicy() && ready > 0
+		if !q.moves() || !held && !waiting || millis/1000 > longestHold {
 			continue
 		}
 		asking.Go(func() error {
 			var d recentDeliveries
-			err := o.get(ctx, fmt.Sprintf("queues/%s/%s?msg_rates_age=%d&msg_rates_incr=%d",
+			err := o.get(ctx, fmt.Sprintf("queues/%s/%s?msg_rates_age=%d&msg_rates_incr=%d&lengths_age=%[3]d&lengths_incr=%[4]d",
 				url.PathEscape(o.vhost), url.PathEscape(q.Name), (millis/1000/sampleSeconds+1)*sampleSeconds, sampleSeconds), &d)
 			all[i].overdue = min(q.Unacknowledged, d.earlier())
+			if waiting {
+				all[i].ageless = min(ready, d.lasting())
+			}
 			return err
 		})
 	}

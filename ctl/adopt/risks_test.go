@@ -38,3 +38,16 @@ func TestDelayQueueBeforeABoundedOneIsARisk(t *testing.T) {
 	e.consumers[0].Queue.Name, e.consumers[0].Acks = "waiting", true
 	bt.Check(t, e.accepted(nil))
 }
+
+func TestOverdueMessagesNeedADeadLetterQueueWithRoom(t *testing.T) {
+	letters := door.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"}
+	e := estate{stock: stock{queues: []queue{
+		{Name: "work", Durable: true, Arguments: letters.Describe(), Messages: 50, Unacknowledged: 5, overdue: 5},
+		{Name: "dead", Durable: true, Arguments: door.Table{"x-max-length": int32(10)}.Describe(), Messages: 5},
+	}}}
+	bt.Check(t, e.accepted(nil))
+	e.queues[1].Messages++
+	bt.Says(t, e.accepted(nil), "work (5) (--accept limits)")
+	e.queues = e.queues[:1]
+	bt.Says(t, e.accepted(nil), "work (5) (--accept limits)")
+}

@@ -30,6 +30,7 @@ type queue struct {
 	uncounted      bool
 	lost           uint64 // what disks and promotions have cost it so far; only Warren tells
 	overdue        uint64 // of the Unacknowledged: they expire when they are given back
+	ageless        uint64 // they came before its message-ttl, and so have none
 	inOld          bool   // RabbitMQ reads its settings
 	letters        bool   // dead letters wait in it
 	paused         bool   // only Warren pauses queues

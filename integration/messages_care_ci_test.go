@@ -139,3 +139,21 @@ func TestUpgradeAndRestoreMindWhatConsumersHold(t *testing.T) {
 	e.shell("warren cluster upgrade --dir "+e.here.Dir+" --binary $(command -v warren) || echo status $?", "up to 3 messages", "--allow-overflow", "status 69")
 	e.shell("rabbitmqctl delete_queue narrow; warren backup restore saved; rabbitmqctl why narrow", "103 restored", "max-length is raised by 103 ")
 }
+
+func TestUpgradeNamesTransientMessages(t *testing.T) {
+	t.Parallel()
+	e, ch := withQueues(t)
+	for name, exclusive := range map[string]bool{"fleeting": false, "empty": false, "own": true} {
+		if _, err := ch.QueueDeclare(name, false, false, exclusive, false, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	e.shell(importing(5, "a", "q") + ";" + importing(6, "b", "fleeting") + ";" + importing(7, "c", "own"))
+	e.shell(`echo '{"properties":{"delivery_mode":2},"body":"x"}' | warren messages import q`)
+	upgrade := "warren cluster upgrade --dir " + e.here.Dir + " --binary $(command -v warren)"
+	e.shell(upgrade+" || echo status $?", "up to 11 messages", "up to 7 messages", "--discard-transient", "status 69")
+	harness.Holds(t, e.here, "q", 6)
+	e.shell(upgrade+" --discard-transient", "Warning: up to 11 messages")
+	harness.Holds(t, e.here, "q", 1)
+	e.shell(upgrade, "all nodes run")
+}

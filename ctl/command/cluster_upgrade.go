@@ -27,7 +27,8 @@ func clusterUpgradeCommand(env Env, dir cli.Flag) *cli.Command {
 			dir, &cli.StringFlag{Name: "binary", Required: true, Usage: "the `PATH` of the warren to run"},
 			&cli.BoolFlag{Name: "allow-overflow", Usage: allowOverflowHelp},
 			&cli.BoolFlag{Name: "discard-expired", Usage: discardExpiredHelp},
-			&cli.BoolFlag{Name: "force", Usage: "accept both, and that auto-delete queues with messages lose their last consumers"},
+			&cli.BoolFlag{Name: "discard-transient", Usage: "accept the loss of transient messages without a mirror, and of those in temporary queues"},
+			&cli.BoolFlag{Name: "force", Usage: "accept every loss, also that of durable auto-delete queues"},
 		},
 		Action: func(cc *cli.Context) error {
 			r, err := openCluster(cc, env)
@@ -50,7 +51,7 @@ func clusterUpgradeCommand(env Env, dir cli.Flag) *cli.Command {
 
 // checkUpgrade refuses an upgrade that would stop the queues, or cost messages.
 func checkUpgrade(cc *cli.Context, r *localcluster.Runner, env Env) error {
-	var plan disconnect.Plan
+	plan := disconnect.Plan{Restarts: true}
 	for _, n := range r.Nodes() {
 		if _, ok := n.Process(); !ok {
 			return fmt.Errorf("%s is not running; start it first: the other nodes serve the queues while one restarts", n.Name)
@@ -67,7 +68,6 @@ func checkUpgrade(cc *cli.Context, r *localcluster.Runner, env Env) error {
 	if optional(err) != nil && !cc.Bool("force") {
 		return fmt.Errorf("find out what the consumers hold (--force goes on without that): %w", err)
 	}
-	losses.Transient = disconnect.Loss{} // nothing transient is promised to outlast a restart
 	return acceptLosses(env, "upgrade", losses, cc.Bool)
 }
 

@@ -23,7 +23,7 @@ func retireNodesCommand() command {
 		usage:   "<node> [<node> ...] [--discard-transient] [--discard-expired] [--allow-overflow] [--force] [--timeout <timeout>]",
 		details: []string{
 			"<node>", "node to retire, other than --node; skipped if it has already left",
-			"--discard-transient", "accept that transient queues without a mirror lose their messages",
+			"--discard-transient", "accept that exclusive queues, and transient ones without a mirror, lose their messages",
 			"--discard-expired", discardExpiredHelp,
 			"--allow-overflow", allowOverflowHelp,
 		},

@@ -31,6 +31,9 @@ func acceptLosses(env Env, action string, losses disconnect.Losses, given func(o
 	}
 	check(losses.Deletion, "force")
 	check(losses.Transient, "discard-transient")
+	check(losses.Exclusive, "discard-transient")
+	check(losses.Restart, "discard-transient")
+	check(losses.LastAttempt, "force")
 	check(losses.Overflow, "allow-overflow")
 	check(losses.Expiry, "discard-expired")
 	if len(refused) == 0 {

@@ -58,7 +58,7 @@ func standbyCommand(env Env) *cli.Command {
 				&cli.BoolFlag{Name: "partial", Usage: "take the newest cut although it lacks queues that are down"},
 				&cli.BoolFlag{Name: "complete", Usage: "with --force, take the last complete cut although a partial one has newer messages"},
 				&cli.BoolFlag{Name: "discard-transient", Usage: "leave the messages of queues that are not durable behind"},
-				&cli.BoolFlag{Name: "discard-expired", Usage: discardExpiredHelp},
+				&cli.BoolFlag{Name: "discard-expired", Usage: discardExpiredHelp + ", or that expire during the pause"},
 				&cli.BoolFlag{Name: "dry-run", Usage: "check both clusters and the cut, and seal nothing"})...),
 			sub("unseal", "", "remove the seal of a cluster, so that it serves again", standbyCall.unseal, ofNode("a `NODE` of the cluster")...),
 		},

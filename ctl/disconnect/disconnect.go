@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"warren/ctl/admin"
 	"warren/dataplane/info"
@@ -22,7 +23,7 @@ type Loss struct {
 
 func (l *Loss) add(q *info.Queue, messages uint64) {
 	if messages > 0 {
-		l.queues = append(l.queues, admin.QueueName{VHost: q.VHost, Name: q.Name})
+		l.queues = append(l.queues, nameOf(q))
 		l.Messages += messages
 	}
 }
@@ -34,13 +35,17 @@ func (l Loss) String() string {
 }
 
 // Losses has a Loss for each cause.
-type Losses struct{ Deletion, Transient, Overflow, Expiry Loss }
+type Losses struct{ Deletion, Transient, Exclusive, Restart, Overflow, Expiry, Pause, Stranded, LastAttempt Loss }
 
 // Plan says whose consumers are closed. Closing one node after the other saves nothing, since the consumers gather on the remaining ones.
 type Plan struct {
 	Nodes []string
 	// Sheltered: a seal has the durable queues take dead letters beyond their limits.
 	Sheltered bool
+	// Restarts: the nodes stop and start, one after the other.
+	Restarts bool
+	// Pause is how long a switch of sites keeps all consumers away.
+	Pause time.Duration
 }
 
 // Losses asks a cluster what the plan would cost now.
@@ -52,13 +57,23 @@ func (p Plan) Losses(ctx context.Context, n admin.Node) (Losses, error) {
 		Expiry: Loss{
 			cause: "consumers hold them beyond their time to live", Remedy: "Let the consumers finish, route the dead letters to a queue with room",
 		},
+		Exclusive: Loss{cause: "exclusive queues end with their connections", Remedy: "Let them get empty"},
+		Restart:   Loss{cause: "they or their queues are transient, and have no mirror", Remedy: "Mirror the queues by a policy, let them get empty"},
+		Pause: Loss{
+			cause: "their time to live is within the pause of about " + admin.Span(p.Pause), Remedy: "Let the queues get empty, add a dead letter exchange",
+		},
+		Stranded: Loss{cause: "they expire into queues that are not durable", Remedy: "Let the queues get empty, route their dead letters to durable ones"},
+		LastAttempt: Loss{
+			cause: "consumers hold them on their last attempt, which a node before 0.6.0 counts", Remedy: "Let the consumers finish, add a dead letter exchange",
+		},
 	}
 	filled, err := withMessages(ctx, n)
 	if err != nil {
 		return all, err
 	}
+	filled = slices.DeleteFunc(filled, func(q *info.Queue) bool { return p.judgeTransient(q, &all) })
 	queues := slices.DeleteFunc(slices.Clone(filled), func(q *info.Queue) bool { return q.Consumers+q.MessagesUnacknowledged == 0 })
-	if err := estimateOlder(ctx, n, queues); err != nil {
+	if err := p.estimateOlder(ctx, n, queues, &all); err != nil {
 		return all, err
 	}
 	if err := p.spareDeadLetters(ctx, n, queues, filled); err != nil {
@@ -69,10 +84,11 @@ func (p Plan) Losses(ctx context.Context, n admin.Node) (Losses, error) {
 			return all, err
 		}
 	}
-	return all, nil
+	err = p.judgePause(ctx, n, filled, &all)
+	return all, err
 }
 
-// withMessages lists the queues that have messages, except those that belong to a connection.
+// withMessages lists the queues that have messages.
 func withMessages(ctx context.Context, n admin.Node) (queues []*info.Queue, _ error) {
 	vhosts, err := admin.ListVHosts.All(ctx, n, admin.None{})
 	if err != nil {
@@ -80,7 +96,7 @@ func withMessages(ctx context.Context, n admin.Node) (queues []*info.Queue, _ er
 	}
 	for _, v := range vhosts {
 		err := admin.ListQueues.Each(ctx, n, admin.QueueQuery{VHost: v.Name, Figures: true}, func(q info.Queue) error {
-			if !q.Exclusive && q.Messages > 0 {
+			if q.Messages > 0 {
 				queues = append(queues, &q)
 			}
 			return nil

@@ -237,7 +237,7 @@ func (e *examination) restores() {
 			Kind: "restore_unfinished", Severity: admin.SeverityWarning,
 			Summary: fmt.Sprintf("The restore of backup %q is not finished", r.Backup),
 			Cause: "It is still running, was interrupted, or has met an obstacle. Queues may lack messages, and the " +
-				"shovels, links and due or dead messages that it holds wait.",
+				"shovels, links and due or dead messages that it holds wait. Its targets take dead letters beyond their length limits.",
 			Cure:    "Unless it is running, repeat it. To give it up, clear the global parameter " + why.Quote(r.Name) + ".",
 			Command: command,
 		})

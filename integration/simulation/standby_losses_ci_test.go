@@ -276,6 +276,42 @@ func TestStagedMoveNamesTheHeldMessagesThatWouldExpire(t *testing.T) {
 	})
 }
 
+func TestStagedMoveNamesMessagesThatAreOlderThanTheirTimeToLive(t *testing.T) {
+	afterSwitch(t, func(t *testing.T, c *Cluster, _ *Node, ch *rabbit.Channel) {
+		declareQueue(t, ch, "aged", nil)
+		publish(t, ch, "aged", 0, 3)
+		must(t, setPolicy(c.Nodes[0], `{"message-ttl":5000}`))
+		time.Sleep(10 * time.Second)
+		says(t, []string{fmt.Sprint(c.Nodes[0].askToMove(admin.AdoptionChange{Back: true}))}, "aged (3)")
+	})
+}
+
+func TestStandbyDryRunNamesWhatThePauseWouldCost(t *testing.T) {
+	for want, args := range map[string]rabbit.Table{
+		"their time to live is within the pause":       {"x-message-ttl": 3000},
+		"they expire into queues that are not durable": {"x-message-ttl": 3000, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "fleeting"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s, _ := followed(t, 1)
+			ch := s.primary.Nodes[0].channel()
+			_, err := ch.QueueDeclare("fleeting", false, false, false, false, nil)
+			must(t, err)
+			for name, args := range map[string]rabbit.Table{
+				"brief": args, "long": {"x-message-ttl": 60_000},
+				"saved": {"x-message-ttl": 3000, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "q"},
+			} {
+				declareQueue(t, ch, name, args)
+				_, err := ch.Consume(name, "", false, false, false, false, nil)
+				must(t, err)
+				publish(t, ch, name, 0, 3)
+			}
+			_, err = s.promote(standby.PromoteOptions{DryRun: true}, nil)
+			says(t, []string{fmt.Sprint(err)}, "up to 3 messages are dropped because "+want)
+			s.mustPromote(standby.PromoteOptions{DiscardExpired: true, DiscardTransient: true})
+		})
+	}
+}
+
 func TestStandbyNamesWhatOverflowsBeforeTheFlag(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		s := twoSites(t, 1, 1, 1)

@@ -20,6 +20,9 @@ func TestMain(m *testing.M) { os.Exit(cluster.Main(m)) }
 // firstTellingLimits is the index of 0.3.0 among the releases. Earlier ones do not tell a tool their queues' length limits.
 const firstTellingLimits = 3
 
+// countingLastAttempts is the index of 0.5.0, which shows a tool the last attempts that its drain would end.
+const countingLastAttempts = 5
+
 // TestUpgrades runs the tests of the files *_upgrade_test.go for each release of testdata/releases.txt.
 func TestUpgrades(t *testing.T) {
 	releases, err := os.ReadFile(filepath.Join("..", "testdata", "releases.txt"))
@@ -38,6 +41,9 @@ func TestUpgrades(t *testing.T) {
 			}
 			if i >= firstTellingLimits {
 				t.Run("held messages", func(t *testing.T) { heldMessagesStopTheUpgrade(t, old) })
+			}
+			if i == countingLastAttempts {
+				t.Run("last attempt", func(t *testing.T) { lastAttemptStopsTheUpgrade(t, old) })
 			}
 			t.Run("suspended listeners", func(t *testing.T) { suspendedDuringUpgrade(t, old) })
 			t.Run("tools", func(t *testing.T) { toolsDuringUpgrade(t, old) })
@@ -150,4 +156,21 @@ func suspendedDuringUpgrade(t *testing.T, old string) {
 	}
 	c.Ctl(3, "suspend_listeners")
 	harness.RefusedWith(t, gate(), 69, "no node would serve clients")
+}
+
+func lastAttemptStopsTheUpgrade(t *testing.T, old string) {
+	c := cluster.StartWith(t, 1, old)
+	_, ch := harness.DialChannel(t, c, 1)
+	for name, limit := range map[string]int{"once": 0, "twice": 1} {
+		harness.DeclareWith(t, ch, name, map[string]any{"x-queue-type": "quorum", "x-delivery-limit": limit})
+		harness.PublishBodies(t, c, 1, name, 1, 2, 0)
+		if _, got, err := ch.Get(name, false); !got {
+			t.Fatalf("the queue gives no message: %v", err)
+		}
+	}
+	this := cluster.Binary(t)
+	out, err := c.Shell(this + " cluster upgrade --dir " + c.Dir + " --binary " + this).CombinedOutput()
+	if err == nil || !strings.Contains(string(out), "up to 1 messages are dropped because consumers hold them on their last attempt") {
+		t.Errorf("the upgrade ends with %v: %s", err, out)
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
@@ -14,12 +15,14 @@ import (
 )
 
 // heldAtRisk names the queues of a cut for which checkHeld may refuse. Only the primary knows whether it will.
-func heldAtRisk(b *archive.Backup, primary admin.BackupClusterInfo) (notes []string) {
+func heldAtRisk(b *archive.Backup, primary admin.BackupClusterInfo, pause time.Duration) (notes []string) {
 	for _, q := range b.Queues {
 		if q.Moves || !slices.ContainsFunc(q.Blocks, func(b archive.Block) bool { return len(b.Redelivered) > 0 }) {
 			continue
 		}
-		if q.TTL != nil {
+		if q.TTL != nil && *q.TTL <= pause.Milliseconds() {
+			notes = append(notes, fmt.Sprintf("%s has a message-ttl within the pause; if its consumers have messages, a switch needs --discard-expired", q.Name))
+		} else if q.TTL != nil {
 			notes = append(notes, fmt.Sprintf("%s has a message-ttl; if consumers hold messages beyond it, a switch needs --discard-expired", q.Name))
 		}
 		if !primary.KeepsSurplus && (q.MaxLength != nil || q.MaxBytes != nil) {
@@ -30,9 +33,9 @@ func heldAtRisk(b *archive.Backup, primary admin.BackupClusterInfo) (notes []str
 	return notes
 }
 
-// checkHeld refuses a planned switch whose seal would cost messages that consumers hold. It returns how many the operator has given up.
-func (p *promotion) checkHeld(ctx context.Context) (lost uint64, _ error) {
-	plan := disconnect.Plan{Nodes: slices.Collect(maps.Keys(p.primary.Info().Addresses)), Sheltered: p.primary.Info().KeepsSurplus}
+// checkHeld refuses a planned switch whose seal would cost messages by closing the consumers. It returns how many of the cut's are given up.
+func (p *promotion) checkHeld(ctx context.Context, cut *Cut) (lost uint64, _ error) {
+	plan := disconnect.Plan{Nodes: slices.Collect(maps.Keys(p.primary.Info().Addresses)), Sheltered: p.primary.Info().KeepsSurplus, Pause: cut.Duration()}
 	var losses disconnect.Losses
 	err := p.primary.Ask(ctx, func(ctx context.Context, n admin.Node) (err error) {
 		losses, err = plan.Losses(ctx, n)
@@ -45,7 +48,6 @@ func (p *promotion) checkHeld(ctx context.Context) (lost uint64, _ error) {
 	}
 	var refused []string
 	check := func(loss disconnect.Loss, accepted bool, option string) {
-		lost += loss.Messages
 		switch {
 		case loss.Messages == 0:
 		case accepted:
@@ -55,7 +57,13 @@ func (p *promotion) checkHeld(ctx context.Context) (lost uint64, _ error) {
 		}
 	}
 	check(losses.Expiry, p.o.DiscardExpired || p.o.Force, "discard-expired")
+	check(losses.Pause, p.o.DiscardExpired || p.o.Force, "discard-expired")
+	for _, loss := range []disconnect.Loss{losses.Transient, losses.Exclusive, losses.Stranded} {
+		check(loss, p.o.DiscardTransient || p.o.Force, "discard-transient")
+	}
+	lost = losses.Expiry.Messages + losses.Pause.Messages
 	if !p.primary.Info().KeepsSurplus {
+		lost += losses.Overflow.Messages
 		losses.Overflow.Remedy += ", upgrade the primary and enable its feature flag " + state.FeatureRelease6
 		check(losses.Overflow, p.o.Force, "force")
 	}

@@ -70,13 +70,14 @@ func (k *keeper) round(ctx context.Context, compactor *archive.Compactor) error 
 	before := *k.Record
 	k.outdated = r.Outdated
 	k.Partial = &Cut{Backup: r.ID, Moment: r.Moment, Queues: len(r.Queues), Messages: r.Messages(), Bytes: r.Bytes()}
+	pause := k.Partial.Duration()
 	if r.Complete() {
 		k.Complete, k.Partial = k.Partial, nil
 	}
 	k.Primary.Addresses, k.Failure = k.primary.Info().Addresses, ""
 	k.Problems, k.Notes = foresee(r.Backup, k.primary.Info(), k.MapNodes)
 	k.Notes = slices.Concat(k.Notes, few(r.Notes))
-	k.Held = few(heldAtRisk(r.Backup, k.primary.Info()))
+	k.Held = few(heldAtRisk(r.Backup, k.primary.Info(), pause))
 	if k.unswept {
 		k.Notes = append(k.Notes, "the directory grows for as long as another command reads it")
 	}

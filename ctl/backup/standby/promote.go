@@ -36,7 +36,7 @@ type PromoteOptions struct {
 	Partial, Complete bool
 	// DiscardTransient leaves the messages of queues that are not durable behind.
 	DiscardTransient bool
-	// DiscardExpired gives up the messages that consumers hold beyond their time to live.
+	// DiscardExpired gives up the messages that consumers hold beyond their time to live, or that expire during the pause.
 	DiscardExpired bool
 	DryRun         bool
 	// Restore has MapNodes, if they differ from the follower's, and the callbacks of the restore.
@@ -204,7 +204,7 @@ func (p *promotion) prepare(ctx context.Context) (*Cut, error) {
 	if err := p.try(ctx, cut); err != nil || p.silence != nil {
 		return cut, err
 	}
-	lost, err := p.checkHeld(ctx) // last, since more expire all the time
+	lost, err := p.checkHeld(ctx, cut) // last, since more expire all the time
 	expected := *cut
 	expected.Messages -= min(lost, cut.Messages)
 	return &expected, err

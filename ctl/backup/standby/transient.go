@@ -11,8 +11,8 @@ import (
 	"warren/metadata/state"
 )
 
-// checkTransient refuses a planned switch that would leave messages behind, in queues that no cut has. Exclusive and auto-delete
-// queues end with their clients' connections anyway.
+// checkTransient refuses a planned switch that would leave messages behind, in queues that no cut has. Those that end with their
+// clients' connections are for checkHeld.
 func (p *promotion) checkTransient(ctx context.Context) error {
 	if p.o.DiscardTransient || p.o.Force {
 		return nil

@@ -38,22 +38,11 @@ func (p Process) Alive() bool {
 	if p.PID <= 0 || !exists(p.PID) {
 		return false
 	}
-	start, state, err := stat(p.PID)
+	start, ended, err := stat(p.PID)
 	if err != nil { // no /proc: the number is all there is
 		return !errors.Is(err, os.ErrNotExist) || !hasProc()
 	}
-	ended := state == 'X' || state == 'Z' && threads(p.PID) <= 1
 	return !ended && (p.Start == 0 || p.Start == start)
-}
-
-// threads counts a process's threads. While a killed process still has others than its first, which is a zombie by then, its
-// files are open and its ports taken.
-func threads(pid int) int {
-	tasks, err := os.ReadDir("/proc/" + strconv.Itoa(pid) + "/task")
-	if err != nil {
-		return 0
-	}
-	return len(tasks)
 }
 
 // Signal sends a signal to this process, and never to a later one with the same number. Error: os.ErrProcessDone.
@@ -80,21 +69,23 @@ func hasProc() bool {
 	return err == nil
 }
 
-// stat reads a process's start time and state (proc(5), fields 22 and 3).
-func stat(pid int) (start uint64, state byte, err error) {
+// stat reads a process's start time, and whether it has ended (proc(5)). While a killed process still has other threads than its first,
+// which is a zombie by then, its files are open and its ports taken.
+func stat(pid int) (start uint64, ended bool, err error) {
 	content, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
 	if err != nil {
-		return 0, 0, err
+		return 0, false, err
 	}
 	end := bytes.LastIndexByte(content, ')') // the command's name may hold spaces and brackets
 	fields := strings.Fields(string(content[end+1:]))
-	const stateField, startField = 0, 19
+	const stateField, threadsField, startField = 0, 17, 19
 	if end < 0 || len(fields) <= startField {
-		return 0, 0, fmt.Errorf("process %d: /proc has an unknown format", pid)
+		return 0, false, fmt.Errorf("process %d: /proc has an unknown format", pid)
 	}
 	start, err = strconv.ParseUint(fields[startField], 10, 64)
 	if err != nil {
-		return 0, 0, fmt.Errorf("process %d: start time: %w", pid, err)
+		return 0, false, fmt.Errorf("process %d: start time: %w", pid, err)
 	}
-	return start, fields[stateField][0], nil
+	state, threads := fields[stateField], fields[threadsField]
+	return start, state == "X" || state == "Z" && (threads == "0" || threads == "1"), nil
 }

@@ -147,7 +147,7 @@ func flap(n *Node, rng *rand.Rand) (mend func()) {
 	return func() { close(stop); <-done }
 }
 
-// rot flips bits in files with messages. The mend is a restart, at which the node reads its journal.
+// rot flips bits in files with messages. The mend is a restart, after which the node checks its files.
 func rot(n *Node, rng *rand.Rand) (mend func()) {
 	for _, p := range below(n.disk.mem, dataDir+"/queues") {
 		b, _ := vfs.ReadFile(n.disk.mem, p)
@@ -157,7 +157,7 @@ func rot(n *Node, rng *rand.Rand) (mend func()) {
 			n.c.Note(fmt.Sprintf("flip a bit at %d of %d in %s: %v", at, written, p, n.disk.mem.FlipBit(p, int64(at), rng.UintN(8))))
 		}
 	}
-	return func() { ending((*Node).Kill)(n, rng)() }
+	return func() { ending((*Node).killBeforeScrub)(n, rng)() }
 }
 
 // misdirect has one write of messages land on earlier sectors of its file, and be reported as done. The mend is that of rot.
@@ -172,7 +172,7 @@ func misdirect(n *Node, rng *rand.Rand) (mend func()) {
 	n.disk.astray.Store(&astray)
 	time.Sleep(2 * time.Second)
 	n.disk.astray.Store(nil) // after the next fault, this may be the only copy
-	return func() { ending((*Node).Kill)(n, rng)() }
+	return func() { ending((*Node).killBeforeScrub)(n, rng)() }
 }
 
 // wipe ends the node and empties its disk.

@@ -199,6 +199,9 @@ func (s *stage) inspect() {
 		tolerated = append(tolerated, "messages_in_doubt")
 	}
 	s.c.reportedHealthy(tolerated...)
+	if s.rots {
+		s.c.awaitScrubs(s.t)
+	}
 	s.t.fill(s.c)
 	time.Sleep(3 * time.Second) // what expires has expired, and removals are written
 	s.c.usesAtMost(atRest)

@@ -164,9 +164,7 @@ func (r *Replica) Assign(a Assignment) error {
 	if err := r.connect(); err != nil {
 		return err
 	}
-	if err := r.reconcile(); err != nil {
-		return err
-	}
+	r.reconcile()
 	if err := r.endRetrievals(func(m gm.Member) bool { return !holds(a.View, m) }); err != nil {
 		return err
 	}
@@ -216,8 +214,9 @@ func (r *Replica) connect() error {
 	return nil
 }
 
-// reconcile compares what the record says of this copy with what it knows.
-func (r *Replica) reconcile() error {
+// reconcile compares what the record says of this copy with what it knows. The record never makes a copy synchronised: the master may
+// have vouched for it before its disk lost a message.
+func (r *Replica) reconcile() {
 	for i, m := range r.a.View.Members {
 		if i < len(r.a.Synchronised) && r.a.Synchronised[i] {
 			delete(r.joiners, m)
@@ -227,17 +226,12 @@ func (r *Replica) reconcile() error {
 	r.unknown = r.unknown || empty // the disk should not be
 	if !r.recorded(r.self) || r.lossy() {
 		r.contested = false
-		return nil
+		return
 	}
 	r.damaged = r.damaged || empty
 	if r.role == Idle && r.ring != nil && len(r.meta.epochs) == 0 && r.next == 1 && !r.damaged && !r.torn {
 		r.anchored = true // a new queue: it begins here as everywhere
 	}
-	if r.anchored && r.meta.unreconciled {
-		r.meta.unreconciled, r.missing, r.unknown = false, 0, false
-		return r.saveMeta()
-	}
-	return nil
 }
 
 // appoint changes the role as the record says.

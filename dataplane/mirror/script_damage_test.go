@@ -148,3 +148,22 @@ func TestQueueLearnsOfMessagesFromAnInterruptedRetrieval(t *testing.T) {
 		t.Errorf("it wants %q, and is retrieving: %t", g.rep.LostPositions(), g.rep.Retrieving())
 	}
 }
+
+// The master has vouched for a mirror, whose disk loses a message before that is committed.
+func TestLateRecordDoesNotMakeADamagedMirrorWhole(t *testing.T) {
+	g := newRig(t, mB, nil)
+	g.mirror(3)
+	g.assign(2, 1, mA, 1, mA, mB)
+	g.meetDamage(2)
+	g.hear(mA, encodeOrigins(true, nil))
+	g.hear(mA, encodePosition(&op{epoch: 1, seq: 4, oldest: 1, count: 3, members: []gm.Member{mB}, epochs: []epochStart{{1, 1}}}))
+	g.proposed = nil
+	g.assign(2, 1, mA, 2, mA, mB)
+	g.holds("the mirror", 1, 3)
+	if g.rep.Synchronised() || len(g.proposed) != 1 {
+		t.Fatalf("it counts as synchronised: %v; it proposes %v", g.rep.Synchronised(), g.proposed)
+	}
+	if _, objects := g.proposed[0].(*state.MirrorUnsynchronised); !objects {
+		t.Errorf("it proposes %T", g.proposed[0])
+	}
+}

@@ -51,6 +51,7 @@ func TestLossyPromotion(t *testing.T) {
 	for _, m := range g.sent {
 		h.hear(mB, m.payload)
 	}
+	h.hear(mB, encodeSyncEnd(0, 0, []gm.Member{mC}))
 	h.assign(6, 3, mC, 1, mC)
 	h.closed(mB)
 	h.role(Master)

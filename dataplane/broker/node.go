@@ -178,12 +178,14 @@ func (n *Node) Run(ctx context.Context) error {
 		case <-detecting.Done():
 		}
 	})
-	err := n.incarnate(ctx, &background)
-	stopDetecting()
-	return errors.Join(err, n.storage.AwaitClosing(n.meta.Stalled, func() error {
-		background.Wait()
-		return n.closeAll()
-	}))
+	return n.storage.AwaitStop(ctx, func() error {
+		err := n.incarnate(ctx, &background)
+		stopDetecting()
+		return errors.Join(err, n.storage.AwaitClosing(n.meta.Stalled, func() error {
+			background.Wait()
+			return n.closeAll()
+		}))
+	})
 }
 
 // incarnate runs one incarnation after the other. One that ended by itself is followed by the next after a pause that grows, so that a fault

@@ -39,6 +39,25 @@ func TestStagedStopOnAHungDisk(t *testing.T) {
 	})
 }
 
+// A node stops although its disk has begun to hang before it was up.
+func TestStagedStopOfAStartThatHangs(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		_, n, _ := c.roles()
+		must(t, n.Stop())
+		n.disk.raftLive = true
+		join := c.cut(n.touches)
+		n.Start()
+		time.Sleep(500 * time.Millisecond) // it has opened its files, and waits for the others
+		defer n.disk.hang()()
+		join()
+		time.Sleep(10 * time.Second)
+		if n.Stop() == nil {
+			t.Error("the node says that it has closed its files")
+		}
+		time.Sleep(time.Minute) // the goroutines of a simulated process have to end by themselves
+	})
+}
+
 // Another program fills the disk while the node writes a message that is larger than its reserve. Removals are still stored.
 func TestStagedDiskFillsDuringALargeWrite(t *testing.T) {
 	for name, size := range map[string]int{"in a batch": 6 << 20, "in a lane": 17 << 20} {

@@ -141,7 +141,31 @@ func (s *Storage) AwaitClosing(stalled func() time.Duration, closeAll func() err
 		case <-time.After(time.Second):
 		}
 	}
-	return errors.New("the disk does not respond: exiting without closing its files")
+	return errHangs
+}
+
+var errHangs = errors.New("the disk does not respond: exiting without closing its files")
+
+// stopTimeout is how long one call to the disk may hold up a node that was told to stop.
+const stopTimeout = 30 * time.Second
+
+// AwaitStop runs a node that stops when ctx ends, and gives up if a disk that hangs keeps it from that, as one can during its start.
+func (s *Storage) AwaitStop(ctx context.Context, run func() error) error {
+	ended := make(chan error, 1)
+	go func() { ended <- run() }()
+	select {
+	case err := <-ended:
+		return err
+	case <-ctx.Done():
+	}
+	for began := time.Now(); min(s.cfg.Files.Stalled(), time.Since(began)) < stopTimeout; {
+		select {
+		case err := <-ended:
+			return err
+		case <-time.After(time.Second):
+		}
+	}
+	return errHangs
 }
 
 // Stalled is for how long nothing could be written to the node's files.

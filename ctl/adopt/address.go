@@ -76,7 +76,7 @@ func (a *addresser) noteExpiry(expiration string) {
 func (a *addresser) open() (*outbound.Channel, error) {
 	l := looker{conn: a.to}
 	_, err := l.look(a.queue.Name)
-	if outbound.Refused(err, door.NotFound) && a.queue.reserved() && !a.to.URI.Local {
+	if outbound.Missing(err) && a.queue.reserved() && !a.to.URI.Local {
 		return nil, fmt.Errorf("RabbitMQ cannot declare queues whose names begin with 'amq.'; %s: %w", cureForReserved, err)
 	}
 	if outbound.Refused(err, door.NotFound) {

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"warren/dataplane/amqp/outbound"
-	"warren/dataplane/door"
 	"warren/metadata/policy"
 )
 
@@ -223,7 +222,7 @@ func (c *carrier) checkArrival(p passage) {
 	q, err := c.to.Inspect(t.Name)
 	hashes, _ := c.shards.hashesOf(t.Name)
 	// Clients take messages, hash exchanges send them elsewhere, and RabbitMQ's figures of a stream are seconds old.
-	countable := (err == nil || outbound.Refused(err, door.NotFound)) && !c.sweeping && q.Consumers == 0 &&
+	countable := (err == nil || outbound.Missing(err)) && !c.sweeping && q.Consumers == 0 &&
 		!c.inherits(t.Name) && len(hashes) == 0 && (c.to.URI.Local || !p.to.isStream())
 	var dropped uint64
 	if countable {

@@ -8,7 +8,6 @@ import (
 
 	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
-	"warren/dataplane/door"
 	"warren/retry"
 )
 
@@ -83,7 +82,7 @@ func (c *carrier) auditCopies(ctx context.Context, queues []string) error {
 		}
 		err := whole(c.from, name)
 		t := c.ledger.update(name, func(t *tally) { t.awaitsCopy = errors.Is(err, bridge.ErrAwaitsCopy) })
-		if t.awaitsCopy || outbound.Refused(err, door.NotFound) { // the account names it, or it is gone
+		if t.awaitsCopy || outbound.Missing(err) { // the account names it, or it is gone
 			return nil
 		}
 		return err

@@ -11,7 +11,6 @@ import (
 
 	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
-	"warren/dataplane/door"
 	"warren/dataplane/stream"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
@@ -76,7 +75,7 @@ func readsStream(ctx context.Context, home side, s parameter.Shovel) (bool, erro
 	}
 	defer c.Close()
 	is, err := c.IsStream(*s.Source.Queue)
-	if outbound.Refused(err, door.NotFound) {
+	if outbound.Missing(err) {
 		return false, nil
 	}
 	return is, err

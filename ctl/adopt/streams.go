@@ -87,7 +87,7 @@ func (c *carrier) examineStream(ctx context.Context, name string) (p *streamPair
 	asking.Go(func() { p.destinationEnd, errDestination = c.to.StreamEnd(ctx, name, idle) })
 	p.sourceEnd, err = c.from.StreamEnd(ctx, name, idle)
 	asking.Wait()
-	if c.sweeping && (outbound.Refused(errDestination, door.NotFound) || outbound.Refused(errDestination, door.PreconditionFailed)) { // or it is a queue now
+	if c.sweeping && (outbound.Missing(errDestination) || outbound.Refused(errDestination, door.PreconditionFailed)) { // or it is a queue now
 		errDestination = nil
 	}
 	if err = errors.Join(err, errDestination); err != nil {

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"testing"
+	"time"
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 
@@ -32,31 +33,67 @@ func TestNextNodeEmptiesTheOldQueueOfAShovel(t *testing.T) {
 	})
 }
 
+// leaveOldQueueOfALink gives a link another source while the queue "to" refuses two of three messages.
+func leaveOldQueueOfALink(t *testing.T, n []*member) {
+	c := n[0].client().declare("to", roomForOne)
+	check(t, c.ExchangeDeclare("down", "fanout", true, false, false, false, nil))
+	check(t, c.QueueBind("to", "", "down", false, nil))
+	d, err := policy.Parse(`{"federation-upstream":"up"}`, false)
+	check(t, err)
+	n[0].do(&state.SetPolicy{Policy: state.Policy{Vhost: "/", Name: "f", Pattern: "^down$", ApplyTo: policy.ApplyToAll, Definition: d}})
+	follow := func(exchange string) {
+		n[0].do(&state.SetParameter{
+			Vhost: "/", Component: parameter.ComponentUpstream, Name: "up", Value: `{"uri":"amqp://","prefetch-count":1,"exchange":"` + exchange + `"}`,
+		})
+		until(t, "the link runs", func() bool {
+			var all []bridge.Status
+			for _, m := range n {
+				all = append(all, m.Jobs().Statuses(federation.ExchangeLink)...)
+			}
+			return len(all) == 1 && all[0].State == bridge.Running && all[0].About.(federation.Link).Source() == exchange
+		})
+	}
+	follow("amq.fanout")
+	c.broadcast("1", "2", "3")
+	check(t, c.ExchangeDeclare("other", "fanout", true, false, false, false, nil))
+	follow("other")
+}
+
 func TestOldQueueOfALinkIsEmptiedAfterARestart(t *testing.T) {
 	inCluster(t, 1, "", func(t *testing.T, n []*member) {
-		c := n[0].client().declare("to", roomForOne)
-		check(t, c.ExchangeDeclare("down", "fanout", true, false, false, false, nil))
-		check(t, c.QueueBind("to", "", "down", false, nil))
-		d, err := policy.Parse(`{"federation-upstream":"up"}`, false)
-		check(t, err)
-		n[0].do(&state.SetPolicy{Policy: state.Policy{Vhost: "/", Name: "f", Pattern: "^down$", ApplyTo: policy.ApplyToAll, Definition: d}})
-		follow := func(exchange string) {
-			n[0].do(&state.SetParameter{
-				Vhost: "/", Component: parameter.ComponentUpstream, Name: "up", Value: `{"uri":"amqp://","prefetch-count":1,"exchange":"` + exchange + `"}`,
-			})
-			until(t, "the link runs", func() bool {
-				all := n[0].Jobs().Statuses(federation.ExchangeLink)
-				return len(all) == 1 && all[0].State == bridge.Running && all[0].About.(federation.Link).Source() == exchange
-			})
-		}
-		follow("amq.fanout")
-		c.broadcast("1", "2", "3")
-		check(t, c.ExchangeDeclare("other", "fanout", true, false, false, false, nil))
-		follow("other")
+		leaveOldQueueOfALink(t, n)
 		stopAll(n...)
 		startAll(n...)
 		n[0].client().empties("to", "1", "2", "3")
 		until(t, "the old queue is gone", func() bool { return len(n[0].queuesNamed(state.FederationBuffer)) == 1 })
+	})
+}
+
+func TestShovelWaitsForAnOldQueueThatIsDown(t *testing.T) {
+	inCluster(t, 3, "", func(t *testing.T, n []*member) {
+		c := n[0].client().declare("ha.to", roomForOne).declare("ha.other", nil)
+		setShovel(n, `"src-uri":["amqp://guest:guest@a","amqp://guest:guest@b"]`+fromFanout)
+		c.broadcast("1", "2", "3")
+		setShovel(n, sourceHere+`,"src-queue":"ha.other"`)
+		home := byRole(n, n[0].queuesNamed(state.ShovelBuffer)[0])[0]
+		stopAll(home)
+		time.Sleep(time.Minute)
+		awaitStatus(t, awaitShovel(without(n, home)).shovelStatus, bridge.Blocked, "is down", 0)
+		startAll(home)
+		time.Sleep(time.Minute)
+		home.client().empties("ha.to", "1", "2", "3")
+	})
+}
+
+func TestLinkWaitsForAnOldQueueThatIsDown(t *testing.T) {
+	inCluster(t, 3, "", func(t *testing.T, n []*member) {
+		leaveOldQueueOfALink(t, n)
+		home := byRole(n, n[0].queuesNamed(state.FederationBuffer + "amq.fanout")[0])[0]
+		stopAll(home)
+		time.Sleep(time.Minute)
+		startAll(home)
+		time.Sleep(time.Minute)
+		home.client().empties("to", "1", "2", "3")
 	})
 }
 

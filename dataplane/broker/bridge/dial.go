@@ -78,7 +78,7 @@ func (d Dialer) LeadsTo(ctx context.Context, all []parameter.URI, vhost string, 
 	if other.VHost != c.VHost || other.Cluster() != c.Cluster() {
 		return false, nil
 	}
-	if _, err = other.Inspect(queue); outbound.Refused(err, door.NotFound) {
+	if _, err = other.Inspect(queue); outbound.Missing(err) {
 		return false, nil
 	}
 	return err == nil, err

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"warren/dataplane/amqp/outbound"
 	"warren/retry"
 )
 
@@ -83,7 +84,8 @@ func (r *Runner) clean(now *running, ended func()) {
 			return
 		}
 		ended()
-		if errors.Is(err, ErrEmptying) {
+		down := outbound.QueueDown(err) // it may hold messages, so it is awaited like one that does
+		if errors.Is(err, ErrEmptying) || down && emptying == nil {
 			if emptying == nil {
 				now.progress.log.Warn(leftoverWaits, "error", err)
 			}
@@ -93,7 +95,7 @@ func (r *Runner) clean(now *running, ended func()) {
 		if emptying != nil {
 			emptying.Refused(err)
 		}
-		if errors.Is(err, ErrNotEmpty) {
+		if errors.Is(err, ErrNotEmpty) || down {
 			if wait == time.Second {
 				now.progress.log.Warn(leftoverWaits, "error", err)
 			}

@@ -163,7 +163,7 @@ func (l *link) existing(names []string) (found []string, err error) {
 		switch _, err := l.up.Inspect(name); {
 		case err == nil:
 			found = append(found, name)
-		case !outbound.Refused(err, door.NotFound) && !outbound.Refused(err, door.AccessRefused):
+		case !outbound.Missing(err) && !outbound.Refused(err, door.AccessRefused):
 			return nil, err
 		}
 	}

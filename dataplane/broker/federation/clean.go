@@ -80,7 +80,7 @@ func (l *cleaner) clean(ctx context.Context, emptying *bridge.Progress) (err err
 		return err
 	}
 	err = l.up.Do(func(ch *outbound.Channel) error { return l.unbind(queues, ch) })
-	if err != nil && !outbound.Refused(err, door.NotFound) { // the exchange may be gone
+	if err != nil && !outbound.Missing(err) { // the exchange may be gone
 		return err
 	}
 	l.progress = emptying

@@ -279,7 +279,7 @@ func (s *shovel) predecessors(name string) (found []string) {
 			return false
 		}
 		q, err := s.from.Inspect(other)
-		return err != nil || q.Consumers > 0
+		return err != nil && !outbound.QueueDown(err) || q.Consumers > 0
 	})
 }
 

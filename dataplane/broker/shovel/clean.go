@@ -58,7 +58,7 @@ func (s *cleaner) clean(ctx context.Context, emptying *bridge.Progress) error {
 	}
 	for _, name := range names {
 		err := s.cleanBuffer(ctx, c, name, now)
-		if err != nil && !outbound.Refused(err, door.AccessRefused) && !outbound.Refused(err, door.NotFound) { // then it was never declared
+		if err != nil && !outbound.Refused(err, door.AccessRefused) && !outbound.Missing(err) { // then it was never declared
 			return fmt.Errorf("queue '%s' at %s: %w", name, c.URI.Redacted(), err)
 		}
 	}
@@ -86,7 +86,7 @@ func (s *cleaner) cleanBuffer(ctx context.Context, c *bridge.Connection, name st
 		_ = c.Do(func(ch *outbound.Channel) error { return ch.QueueBind(bindingOf(*now, name), false) })
 	}
 	err := c.Do(func(ch *outbound.Channel) error { return ch.QueueUnbind(was) })
-	if used || now.Queue != nil && *now.Queue == name || err != nil && !outbound.Refused(err, door.NotFound) { // the exchange may be gone
+	if used || now.Queue != nil && *now.Queue == name || err != nil && !outbound.Missing(err) { // the exchange may be gone
 		return err
 	}
 	return s.empty(ctx, c, name)

@@ -33,7 +33,7 @@ func (s *shovel) unbindFormer(ctx context.Context, buffer string) error {
 		err := c.Do(func(ch *outbound.Channel) error {
 			return ch.QueueUnbind(door.Binding{Source: b.Exchange, Destination: buffer, RoutingKey: b.Key})
 		})
-		if err == nil || outbound.Refused(err, door.NotFound) {
+		if err == nil || outbound.Missing(err) {
 			continue
 		}
 		if err = fmt.Errorf("unbind queue '%s' from exchange '%s' with key '%s': %w", buffer, b.Exchange, b.Key, err); !outbound.Refused(err, door.AccessRefused) {

@@ -6,7 +6,6 @@ import (
 
 	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
-	"warren/dataplane/door"
 	"warren/dataplane/stream"
 )
 
@@ -26,7 +25,7 @@ func (s *shovel) noteLacking(queue string) error {
 	switch {
 	case errors.Is(err, bridge.ErrAwaitsCopy):
 		s.count.lacking = true
-	case !outbound.Refused(err, door.NotFound): // the shovel may be about to declare it
+	case !outbound.Missing(err): // the shovel may be about to declare it
 		return err
 	}
 	return nil
@@ -39,7 +38,7 @@ func (s *shovel) awaitLacking(ctx context.Context, queue string) error {
 	}
 	waited, err := s.from.AwaitCopies(ctx, queue, s.progress)
 	s.count.lacking = s.count.lacking || waited
-	if outbound.Refused(err, door.NotFound) && !s.count.lacking { // an auto-delete queue has gone with the consumer
+	if outbound.Missing(err) && !s.count.lacking { // an auto-delete queue has gone with the consumer
 		return nil
 	}
 	return s.atSource(err)

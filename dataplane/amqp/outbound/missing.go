@@ -1,0 +1,27 @@
+package outbound
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"warren/dataplane/door"
+)
+
+// downReasons begin the texts with which RabbitMQ and Warren answer NOT_FOUND for a queue that exists. Their ends cannot be used,
+// since a long name cuts them off.
+var downReasons = []string{"home node '", "failed to perform operation on ", "queue '"}
+
+// QueueDown reports whether a broker has refused because a queue does not run at present. The queue may still hold messages.
+func QueueDown(err error) bool {
+	var e *door.Error
+	if !errors.As(err, &e) || e.Code != door.NotFound {
+		return false
+	}
+	return slices.ContainsFunc(downReasons, func(start string) bool { return strings.HasPrefix(e.Text, start) })
+}
+
+// Missing reports whether a broker has refused because a queue or an exchange does not exist.
+func Missing(err error) bool {
+	return Refused(err, door.NotFound) && !QueueDown(err)
+}

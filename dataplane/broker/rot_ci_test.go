@@ -52,6 +52,19 @@ func TestStreamReadersGetPastDamage(t *testing.T) {
 	}
 }
 
+func TestStreamReaderWaitsForASoundCopyThatRestarts(t *testing.T) {
+	inCluster(t, 3, "", func(t *testing.T, n []*member) {
+		storeOnDisk(n, n[0].client().declare("s", streamArgs(nil)), "s", 3)
+		stopAll(n[2])
+		n[0].rot(1)
+		n[1].rot(1)
+		reader := n[0].readStream(9, fromOffset("first"))
+		time.Sleep(10 * time.Second)
+		startAll(n[2])
+		reads(t, reader, "0:"+traceable(0), "1:"+traceable(1), "2:"+traceable(2))
+	})
+}
+
 func TestShovelWaitsForTheCopyThatHasALostMessage(t *testing.T) {
 	for _, source := range []string{sourceHere, sourceElsewhere} {
 		inCluster(t, 3, "", func(t *testing.T, n []*member) {
@@ -62,7 +75,7 @@ func TestShovelWaitsForTheCopyThatHasALostMessage(t *testing.T) {
 			c := n[0].client().declare("ha.to", nil)
 			setShovel(n[:2], source+`,"src-queue":"s","src-consumer-args":{"x-stream-offset":"first"}`)
 			time.Sleep(2 * time.Minute)
-			reads(t, n[0].readStream(9, fromOffset("first")), "0:"+traceable(0), "2:"+traceable(2)) // consumers do not wait
+			reads(t, n[0].readStream(9, fromOffset("first")), "0:"+traceable(0), "2:"+traceable(2)) // consumers have given up
 			startAll(n[2])
 			c.empties("ha.to", traceable(0), traceable(1), traceable(2), traceable(3))
 		})

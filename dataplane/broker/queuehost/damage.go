@@ -39,8 +39,8 @@ func (c *queueCopy) heedDamage() error {
 }
 
 // mayPass reports whether a reader of a stream may pass over positions that this copy does not hold. Only the master
-// lets it pass a lost message, and only when the copies on the running nodes do not have it either.
-// With awaitCopies, a reader waits for all copies, unless retention has removed what follows the lost message.
+// lets it pass a lost message, and only when no other copy has it either, or none has brought it back in time.
+// With awaitCopies, a reader waits without that limit, unless retention has removed what follows the lost message.
 func (c *queueCopy) mayPass(from, to uint64, awaitCopies bool) bool {
 	switch {
 	case !c.replica.Wants(from, to):
@@ -49,11 +49,8 @@ func (c *queueCopy) mayPass(from, to uint64, awaitCopies bool) bool {
 		return false
 	case awaitCopies && c.replica.Wants(to-1, to):
 		return c.allSearched(to - 1)
-	case time.Since(c.damage.lostAt) > searchWait:
-		return true
 	}
-	unsearched := func(m state.Member) bool { return m.State != state.MemberAway && !m.Synchronised }
-	return !c.replica.Retrieving() && !slices.ContainsFunc(c.q.Members, unsearched)
+	return !c.MayRegain() || time.Since(c.damage.lostAt) > searchWait
 }
 
 // allSearched reports whether no copy is left that may have the lost message at a position.

@@ -85,12 +85,12 @@ func (r backupBench) fill(messages int) {
 	r.settle()
 }
 
-// settle waits until the nodes have moved the backlog from their journals to segments, and returns how long that took.
+// settle waits until the nodes have moved the backlog from their journals to packs, and returns how long that took.
 func (r backupBench) settle() time.Duration {
 	began := time.Now()
 	for node := 1; node <= r.c.Nodes; node++ {
 		cluster.Eventually(r.b, time.Hour, "the journal is short", func() bool {
-			files, err := filepath.Glob(filepath.Join(r.c.DataDir(node), "queues", "journal", "*"))
+			files, err := filepath.Glob(filepath.Join(r.c.DataDir(node), "queues", "journal", "*.journal"))
 			r.must(err)
 			return len(files) > 0 && len(files) <= 6
 		})

@@ -12,19 +12,22 @@ import (
 	"warren/dataplane/info"
 )
 
-// Leases alone keep two masters apart: they are short here, and the old master's node pauses long after the others have replaced it. That
-// holds for a mirror, and for one that joins while the old master does not hear of the new view any more.
+// Leases alone keep two masters apart until the old master's node pauses, which it does only with a heartbeat. So these leases end between
+// two heartbeats, and the cut comes at several phases. That holds for a mirror, and for one that joins while the old master does not hear
+// of the new view any more.
 func TestLeases(t *testing.T) {
 	for _, joining := range []bool{false, true} {
-		for _, lease := range []time.Duration{time.Second, 5 * time.Second} { // the shorter may end before anybody has to wait for it
-			t.Run(fmt.Sprint("joining=", joining, ",lease=", lease), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) { leases(t, joining, lease) })
-			})
+		for _, lease := range []time.Duration{1100 * time.Millisecond, 5100 * time.Millisecond} { // the shorter may end before anybody has to wait for it
+			for _, phase := range []time.Duration{0, 150 * time.Millisecond, 300 * time.Millisecond} {
+				t.Run(fmt.Sprint("joining=", joining, ",lease=", lease, ",phase=", phase), func(t *testing.T) {
+					synctest.Test(t, func(t *testing.T) { leases(t, joining, lease, phase) })
+				})
+			}
 		}
 	}
 }
 
-func leases(t *testing.T, joining bool, lease time.Duration) {
+func leases(t *testing.T, joining bool, lease, phase time.Duration) {
 	c := New(t, Options{Nodes: 3, Path: Path{Latency: 100 * time.Microsecond}, Configure: func(c *config.Config) {
 		c.Timing.Lease, c.Timing.UnreachableAfter = lease, 10*time.Second
 	}})
@@ -34,6 +37,7 @@ func leases(t *testing.T, joining bool, lease time.Duration) {
 	next, old, _ := c.roles()
 	c.fill(old, "q", 50)
 	ch := old.channel()
+	time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second + phase)))
 	// The old master hears of everything long after the leader has decided it.
 	c.net.set(next.Machine.Name, old.Machine.Name, func(p *Path) { p.Latency = 100 * time.Millisecond })
 	must(t, setPolicy(next, fmt.Sprintf(`{"ha-mode":"nodes","ha-params":[%q,%q],"ha-sync-mode":"automatic"}`, old.Name(), next.Name())))

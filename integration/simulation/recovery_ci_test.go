@@ -109,3 +109,26 @@ func TestStagedMirroredQueueContinuesFromItsReserve(t *testing.T) {
 		other.seesLost(0)
 	})
 }
+
+// A mirror that has missed a confirmed message is no reserve, so the queue waits for the copies that have it.
+func TestStagedMirrorThatMissedAConfirmIsNoReserve(t *testing.T) {
+	stageOn(t, 5, func(t *testing.T, c *Cluster) {
+		complete, master, stale := c.roles()
+		must(t, setPolicy(master, withMinimum(placed(master, complete, stale), 2)))
+		c.fill(master, "q", 0)
+		master.seesInSync(2)
+		master.store("one")
+		stale.Kill()
+		master.seesInSync(1)
+		master.store("two")
+		complete.Kill()
+		master.wipe()
+		master.PowerOn()
+		stale.Start()
+		time.Sleep(time.Minute) // longer than a queue waits for its last master
+		complete.Start()
+		stale.seesInSync(2)
+		stale.delivers("one", "two")
+		stale.seesLost(0)
+	})
+}

@@ -33,6 +33,10 @@ func TestFiguresForAlerts(t *testing.T) {
 	}
 	api("PUT", "parameters/shovel/%2F/caf%E9", `{"value":{"src-uri":"amqp://","src-queue":"stream","dest-uri":"amqp://","dest-queue":"read",
 		"src-consumer-args":{"x-stream-offset":"first"}}}`)
+	// A shovel that starts on a stream with messages reads the last one to find the end, which counts as a delivery.
+	cluster.Eventually(t, harness.Hang, "the shovel runs", func() bool {
+		return strings.Contains(api("GET", "shovels", ""), `"state":"running"`)
+	})
 	cluster.Eventually(t, harness.Hang, "the link has bound its queue", func() bool {
 		const message = `{"properties":{},"routing_key":"","payload":"m","payload_encoding":"string"}`
 		return strings.Contains(api("POST", "exchanges/%2F/amq.fanout/publish", message), "true")

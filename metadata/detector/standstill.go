@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// busyRate is from how many bytes a second a node's links count as busy: whoever waits for them may be behind a rate limit.
-	busyRate = 100_000
+	// trickle is how many bytes a second may still pass a link that loses a third of its packets.
+	trickle = 50_000
 	// busyFor is how long a flood counts at most. It outlasts the losses by which a link counts as lossy.
 	busyFor = 6 * time.Second
 	// busyBeforeLosses is how long it counts while the node's links are not lossy. It covers the three looks that find a link lossy.
@@ -19,10 +19,17 @@ const (
 	probesUnderWay = 512 << 10
 )
 
+// busyRate is from how many bytes a second a node's links count as busy: whoever waits for them may be behind a rate limit.
+// The trickles of bad links add up, while a limit is for the whole node. So the rate stays below a third of a limit of 5 Mbit/s.
+func busyRate(voters int) int {
+	links := min(max(voters-1, 2), 4)
+	return links * trickle
+}
+
 // noteTraffic lets each byte count for as long as it would take at busyRate, so that a single burst does not pass for a flood.
 // What sound links have carried says little of what they carry once they lose packets.
-func (c *core) noteTraffic(now time.Duration, carried int64) {
-	earned := time.Duration(max(carried-c.carried, 0)) * (time.Second / busyRate)
+func (c *core) noteTraffic(now time.Duration, carried int64, voters int) {
+	earned := time.Duration(max(carried-c.carried, 0)) * (time.Second / time.Duration(busyRate(voters)))
 	most := busyBeforeLosses
 	if c.limping[c.self] {
 		most = busyFor

@@ -1,6 +1,7 @@
 package detector
 
 import (
+	"strings"
 	"testing"
 	"time"
 )
@@ -9,7 +10,7 @@ func TestTrafficExcusesAStandstillForAsLongAsItTakes(t *testing.T) {
 	for bytes, want := range map[int64]time.Duration{20_000: 0, 100_000: time.Second / 2, 400_000: 3500 * time.Millisecond, 1 << 30: busyFor} {
 		c := newCore("a", 1, DefaultTiming(), 0)
 		c.limping = map[string]bool{"a": true}
-		c.noteTraffic(time.Minute, bytes)
+		c.noteTraffic(time.Minute, bytes, 3)
 		if got := max(c.busyUntil-time.Minute, 0); got != want {
 			t.Errorf("after %d bytes the links are busy for %v, want %v", bytes, got, want)
 		}
@@ -18,9 +19,29 @@ func TestTrafficExcusesAStandstillForAsLongAsItTakes(t *testing.T) {
 
 func TestTrafficOfSoundLinksIsAShortExcuse(t *testing.T) {
 	c := newCore("a", 1, DefaultTiming(), 0)
-	c.noteTraffic(time.Minute, 1<<30)
+	c.noteTraffic(time.Minute, 1<<30, 3)
 	if got := c.busyUntil - time.Minute; got != busyBeforeLosses {
 		t.Errorf("the links are busy for %v, want %v", got, busyBeforeLosses)
+	}
+}
+
+func TestTheTricklesOfManyLinksAreNoFlood(t *testing.T) {
+	for _, k := range []struct {
+		voters    string
+		perSecond int64
+		busy      bool
+	}{
+		{"a", 80_000, false}, {"abc", 80_000, false}, {"abc", 160_000, true},
+		{"abcde", 160_000, false}, {"abcde", 250_000, true}, {"abcdefg", 250_000, true},
+	} {
+		c := newCore("a", 1, DefaultTiming(), 0)
+		g := group{voters: strings.Split(k.voters, "")}
+		for tick := range int64(10) {
+			c.observe(time.Duration(tick)*time.Second/2, g, observation{carried: tick * k.perSecond / 2})
+		}
+		if c.own.Busy != k.busy {
+			t.Errorf("%d voters, %d bytes a second: busy is %t", len(g.voters), k.perSecond, c.own.Busy)
+		}
 	}
 }
 

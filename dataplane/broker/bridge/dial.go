@@ -67,23 +67,6 @@ func FirstOf[C any](all []parameter.URI, first int, dial func(parameter.URI) (C,
 	return c, err
 }
 
-// LeadsTo reports whether addresses lead to the same virtual host of the same cluster as c does. Clusters may have the
-// same name, so a queue that c has must be there, too.
-func (d Dialer) LeadsTo(ctx context.Context, all []parameter.URI, vhost string, c *Connection, queue string) (bool, error) {
-	other, err := d.DialAny(ctx, all, 0, vhost, "Warren")
-	if err != nil {
-		return false, err
-	}
-	defer other.Close()
-	if other.VHost != c.VHost || other.Cluster() != c.Cluster() {
-		return false, nil
-	}
-	if _, err = other.Inspect(queue); outbound.Missing(err) {
-		return false, nil
-	}
-	return err == nil, err
-}
-
 // vhostOf is the virtual host that Dial opens.
 func vhostOf(to parameter.URI, otherwise string) string {
 	if to.HasVHost {

@@ -1,0 +1,84 @@
+package bridge
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"reflect"
+
+	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/door"
+	"warren/metadata/parameter"
+	"warren/metadata/state"
+)
+
+// LeadsTo reports whether addresses lead to the very queue that c has. The names of clusters cannot tell: two clusters may share
+// one, and each node of a RabbitMQ that was given none announces its own.
+func (d Dialer) LeadsTo(ctx context.Context, all []parameter.URI, vhost string, c *Connection, queue string) (bool, error) {
+	other, err := d.DialAny(ctx, all, 0, vhost, "Warren")
+	if err != nil {
+		return false, err
+	}
+	defer other.Close()
+	if other.VHost != c.VHost {
+		return false, nil
+	}
+	_, err = other.Inspect(queue)
+	switch {
+	case outbound.Missing(err):
+		return false, nil
+	case err != nil:
+		return false, err
+	case reflect.DeepEqual(other.URI, c.URI):
+		return true, nil
+	}
+	same, err := c.locksOut(other, queue)
+	if outbound.Refused(err, door.AccessRefused) || outbound.Refused(err, door.PreconditionFailed) { // by a permission or a limit
+		return c.looksLike(other, queue)
+	}
+	return same, err
+}
+
+// locksOut reports whether an exclusive queue of c is in the way of another connection. Its name begins like that of a queue which
+// the users may declare.
+func (c *Connection) locksOut(other *Connection, queue string) (bool, error) {
+	name := FitName(fmt.Sprintf("%s (probe %s)", queue, rand.Text()))
+	probe := door.QueueDeclare{Name: name, Exclusive: true, Arguments: door.Table{state.ArgQueueType: "classic"}}
+	if _, err := c.Declare(probe); err != nil {
+		return false, fmt.Errorf("declare queue '%s': %w", name, err)
+	}
+	defer func() { // if this fails, the queue ends with the connection
+		_ = c.Do(func(ch *outbound.Channel) error { return ch.QueueDelete(door.QueueDelete{Name: name}) })
+	}()
+	_, err := other.Declare(probe)
+	if outbound.Refused(err, door.ResourceLocked) {
+		return true, nil
+	}
+	if err == nil {
+		_, err = c.Declare(probe) // a connection that has lost its queue meanwhile proves nothing
+	}
+	if err != nil {
+		return false, fmt.Errorf("declare queue '%s': %w", name, err)
+	}
+	return false, nil
+}
+
+// looksLike reports whether another connection sees a cluster of the same name, or a queue with the same figures.
+func (c *Connection) looksLike(other *Connection, queue string) (_ bool, err error) {
+	if other.Cluster() == c.Cluster() {
+		return true, nil
+	}
+	var seen [3]door.QueueInfo
+	for i, through := range []*Connection{c, other, c} {
+		if seen[i], err = through.Inspect(queue); err != nil {
+			return false, err
+		}
+	}
+	before, there, after := seen[0], seen[1], seen[2]
+	sameConsumers := between(there.Consumers, before.Consumers, after.Consumers)
+	sameLength := between(there.Messages, before.Messages, after.Messages)
+	consumed := before.Consumers+after.Consumers > 0 // then its length rises and falls
+	return sameConsumers && (consumed || sameLength), nil
+}
+
+func between(n, a, b uint32) bool { return min(a, b) <= n && n <= max(a, b) }

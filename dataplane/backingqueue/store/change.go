@@ -32,25 +32,47 @@ func (h *handle) Admit(e backingqueue.Entry) error {
 	return h.secure(cost(&e), 0)
 }
 
-// secure is admit for a caller without the queue's lock. Now and then, and for every large message, it also extends the cover.
+// secure takes what is missing of room for n bytes, of which so many may come from the floor. Now and then, and for
+// every large message, it also extends the cover. Both may wait for the disk, so the queue's lock is not held.
 func (h *handle) secure(n, fromFloor int64) error {
-	h.q.mu.Lock()
-	more := n - h.admitted
-	if h.closed || more <= 0 {
-		h.q.mu.Unlock()
+	missing := h.missingRoom(n)
+	if missing <= 0 {
 		return nil
 	}
-	err := h.admit(n, fromFloor)
-	h.uncovered += more
-	look := err == nil && h.uncovered >= coverEvery
-	if look {
-		h.uncovered = 0
-	}
-	h.q.mu.Unlock()
-	if !look {
+	if err := h.q.st.admit(missing, fromFloor); err != nil {
 		return err
 	}
+	if coverDue := h.addRoom(missing); !coverDue {
+		return nil
+	}
 	return h.claim(n)
+}
+
+// missingRoom is how many of n bytes have not been admitted yet. A closed queue needs none.
+func (h *handle) missingRoom(n int64) int64 {
+	h.q.mu.Lock()
+	defer h.q.mu.Unlock()
+	if h.closed {
+		return 0
+	}
+	return n - h.admitted
+}
+
+// addRoom keeps n bytes that the store has admitted, unless the queue was closed meanwhile.
+func (h *handle) addRoom(n int64) (coverDue bool) {
+	h.q.mu.Lock()
+	defer h.q.mu.Unlock()
+	h.admitted += n
+	if h.closed {
+		h.giveBackRoom()
+		return false
+	}
+	h.uncovered += n
+	if h.uncovered < coverEvery {
+		return false
+	}
+	h.uncovered = 0
+	return true
 }
 
 // giveBackRoom gives up what was admitted and not used; the queue's lock is held.
@@ -58,18 +80,6 @@ func (h *handle) giveBackRoom() {
 	h.q.st.space.left.Add(h.admitted)
 	h.admitted = 0
 	h.unclaim()
-}
-
-// admit takes what is missing of room for n bytes, of which so many may come from the floor; the queue's lock is held.
-func (h *handle) admit(n, fromFloor int64) error {
-	if n <= h.admitted {
-		return nil
-	}
-	if err := h.q.st.admit(n-h.admitted, fromFloor); err != nil {
-		return err
-	}
-	h.admitted = n
-	return nil
 }
 
 // Append implements backingqueue.Queue.

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"warren/dataplane/backingqueue"
@@ -139,6 +140,30 @@ func TestMessageWithoutRoom(t *testing.T) {
 	r.fill(q, 2, 10, 1000)
 	r.flush()
 	r.check(q, 1, 11)
+}
+
+// TestQueueIsNotLockedWhileRoomIsMeasured: the alarms visit every queue under the store's lock, so one message that
+// waited for the disk under its queue's lock would hold up all other queues.
+func TestQueueIsNotLockedWhileRoomIsMeasured(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, _ := smallDisk(t)
+		defer r.s.Close()
+		q, _ := r.open(1)
+		r.s.space.mu.Lock() // as does the janitor while it waits for the disk
+		r.s.space.left.Store(0)
+		admitted := make(chan error)
+		go func() { admitted <- q.Admit(testEntry(1, 1000)) }()
+		synctest.Wait()
+		if lock := &q.(*handle).q.mu; lock.TryLock() {
+			lock.Unlock()
+		} else {
+			t.Error("the queue is locked")
+		}
+		r.s.space.mu.Unlock()
+		if err := <-admitted; err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 // TestMostIsRemovedFromAFullDisk: what is removed from a full disk comes back although each file still has something that is wanted.

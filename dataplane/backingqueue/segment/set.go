@@ -183,31 +183,44 @@ func (s *Set) room(size int) (*file, error) {
 // Undo takes back what was added since the last Commit, after one of Append, Control and Commit has failed: nothing of it was
 // durable, and what it took of the disk is given back.
 func (s *Set) Undo() error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	n := len(s.files)
-	s.buf, s.newName = nil, false
-	if s.synced || n == 0 || !s.files[n-1].Active {
+	f, whole := s.forgetUncommitted()
+	if f == nil {
 		return nil
 	}
-	f := s.files[n-1]
-	s.synced = true
-	if s.before == nil {
-		s.files = s.files[:n-1]
-		s.bufOff = 0
+	if whole {
 		if err := errors.Join(f.f.Close(), s.o.FS.Remove(s.path(f.ID)), s.o.FS.SyncDir(s.o.Dir)); err != nil {
 			return fmt.Errorf("roll back %s: %w", s.path(f.ID), err)
 		}
 		return nil
 	}
-	live := f.Live
-	*f, s.before = *s.before, nil
-	f.Live, s.bufOff = live, f.Size
 	// Durably: only the newest file may end in half a record, and the next record may begin another.
-	if err := errors.Join(f.f.Truncate(f.Size), f.f.Sync()); err != nil {
+	if err := errors.Join(f.f.Truncate(s.bufOff), f.f.Sync()); err != nil {
 		return fmt.Errorf("roll back the end of %s: %w", s.path(f.ID), err)
 	}
 	return nil
+}
+
+// forgetUncommitted is the part of Undo that needs the lock, which readers must get while the disk works. It returns
+// the file that was written to, or nil; whole says that all of it goes.
+func (s *Set) forgetUncommitted() (f *file, whole bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	n := len(s.files)
+	s.buf, s.newName = nil, false
+	if s.synced || n == 0 || !s.files[n-1].Active {
+		return nil, false
+	}
+	f = s.files[n-1]
+	s.synced = true
+	if s.before == nil {
+		s.files = s.files[:n-1]
+		s.bufOff = 0
+		return f, true
+	}
+	live := f.Live
+	*f, s.before = *s.before, nil
+	f.Live, s.bufOff = live, f.Size
+	return f, false
 }
 
 // begin starts the next file.

@@ -178,9 +178,17 @@ func TestUndo(t *testing.T) {
 		if err = errors.Join(err, s.Commit()); !errors.Is(err, unix.ENOSPC) {
 			t.Fatalf("the disk is full: %v", err)
 		}
+		fsys.Fault(func(op vfs.Op) error {
+			if !s.mu.TryRLock() {
+				return fmt.Errorf("readers wait during %+v", op)
+			}
+			s.mu.RUnlock()
+			return nil
+		})
 		if err := s.Undo(); err != nil {
 			t.Fatal(err)
 		}
+		fsys.Fault(nil)
 		if got := s.Files(); !reflect.DeepEqual(got, files) {
 			t.Errorf("files %+v, before %+v", got, files)
 		}

@@ -95,8 +95,17 @@ func (d *Disk) fail(err error) (mend func()) {
 	}
 }
 
+// forbidMutex fails a history in which the caller uses the disk under a mutex. If the disk hung, so would all who
+// want that mutex, but few histories have both at the same moment.
+func forbidMutex() {
+	if holdsMutex() {
+		panic("the disk is used under a mutex; release that first, or make it a vfs.DiskLock")
+	}
+}
+
 // answer returns once the disk answers, with an error if the process is gone by then.
 func (d *Disk) answer(p *process) error {
+	forbidMutex()
 	d.mu.Lock()
 	hung := d.hung
 	d.mu.Unlock()
@@ -300,6 +309,7 @@ func (d *Disk) occupy(leave int64) (free func()) {
 
 // Space implements vfs.FS.
 func (f files) Space(path string) (vfs.Space, error) {
+	forbidMutex()
 	space, err := f.Mem.Space(path)
 	space.Total += uint64(f.d.foreign.Load())
 	return space, err

@@ -14,6 +14,9 @@ import (
 // startReplay has a seed decide the order of goroutines. Package overlay sets it; it is nil with Go's own runtime.
 var startReplay func(seed uint64) (steps func() uint64)
 
+// holdsMutex says whether the caller has locked a mutex. Package overlay sets it; Go's own runtime cannot tell.
+var holdsMutex = func() bool { return false }
+
 // recording is set in a process that plays one scenario and nothing else. Otherwise it is nil, and records nothing.
 var recording *recorder
 

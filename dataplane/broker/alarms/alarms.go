@@ -19,6 +19,7 @@ import (
 	"warren/dataplane/memory"
 	"warren/dataplane/outgoing"
 	"warren/dataplane/spool"
+	"warren/dataplane/vfs"
 )
 
 // How often the resources are looked at; more often when a limit is near.
@@ -87,8 +88,8 @@ type Alarms struct {
 
 	diskUnwatched atomic.Bool
 
-	measuring sync.Mutex // one at a time; before mu
-	telling   sync.Mutex // so that the newest Set is sent last; before mu
+	measuring vfs.DiskLock // one at a time; before mu
+	telling   sync.Mutex   // so that the newest Set is sent last; before mu
 
 	hearing  sync.Mutex      // guards unlinked; before mu
 	unlinked map[string]loss // the peers that have said nothing since their link ended

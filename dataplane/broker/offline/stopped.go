@@ -44,7 +44,7 @@ type Stopped struct {
 	data  *datadir.Dir
 	links *link.Transport
 
-	changing sync.Mutex // one change at a time
+	changing vfs.DiskLock // one change at a time
 	once     sync.Once
 	asked    chan struct{} // closed by Stop and StartApp
 	start    bool          // StartApp was the one; written before asked is closed

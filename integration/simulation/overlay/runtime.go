@@ -59,6 +59,13 @@ var edits = []edit{
 
 	// Nodes send each other their process's number, whose length decides when a slow line has carried it.
 	{"os/exec.go", "func Getpid() int {", "$ if runtime.Replaying() { return 1 };"},
+
+	// Each goroutine counts its mutexes, so that a disk can tell who would block others if it hung.
+	{"runtime/runtime2.go", "valgrindStackID uintptr", "$; mutexes int"},
+	{"sync/mutex.go", `"internal/sync"`, `$; "runtime"`},
+	{"sync/mutex.go", "m.mu.Lock()", "$; runtime.AddMutexes(1)"},
+	{"sync/mutex.go", "return m.mu.TryLock()", "if !m.mu.TryLock() { return false }; runtime.AddMutexes(1); return true"},
+	{"sync/mutex.go", "m.mu.Unlock()", "$; runtime.AddMutexes(-1)"},
 }
 
 const mapHashDeclaration = `package maps
@@ -78,7 +85,7 @@ const hook = `package simulation
 
 import "runtime"
 
-func init() { startReplay = runtime.StartReplay }
+func init() { startReplay, holdsMutex = runtime.StartReplay, runtime.HoldsMutex }
 `
 
 // Runtime returns the changes to the Go in goroot by which a seed decides a whole history of the module in root. The

@@ -25,7 +25,7 @@ type stall struct {
 	rounds    mastership.Rounds
 	rested    int           // looks since something was last under way
 	wrote     bool          // this copy's disk has worked for it since the last look
-	called    bool          // a node's clients have sent something since the master last held its leases
+	called    bool          // clients have sent or awaited something since the master last held its leases
 	lapsed    time.Duration // since when clients have waited for a lease; 0: they do not
 	since     atomic.Int64  // rounds.Since or lapsed, for the host's probes
 	leaving   atomic.Bool   // a mirror is being left out
@@ -71,8 +71,10 @@ func (s *stall) endBatch() {
 	if s.rounds.Moved(p) {
 		s.rounds.Note(s.c.host.age(), p)
 	}
+	// Clients that have waited for the ring go on waiting if a lease has run out meanwhile.
+	waited := s.watched == watchedUsed && s.since.Load() != 0
 	// A new master is greeted by all nodes, whether they have clients or not.
-	s.called = s.called && ok && s.c.unleased && s.c.process.Serving()
+	s.called = (s.called || waited) && ok && s.c.unleased && s.c.process.Serving()
 	if !s.called {
 		s.lapsed = 0
 	} else if s.lapsed == 0 {

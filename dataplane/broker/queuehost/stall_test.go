@@ -3,6 +3,7 @@ package queuehost
 import (
 	"bytes"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -33,4 +34,30 @@ func TestMasterThatDoesNotActIsReported(t *testing.T) {
 			t.Errorf("reported %d times, want once", n)
 		}
 	}, func(c *Config) { c.Log = slog.New(slog.NewTextHandler(&reported, nil)) })
+}
+
+// A publisher that waits for its confirm sends nothing more, so only the ring can tell that it is there.
+func TestClientsStillWaitIfALeaseEndsWhileTheRingStands(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		a, b := w.nodes[0], w.nodes[1]
+		w.SetPolicy("^q$", `{"ha-mode":"all","ha-sync-mode":"automatic","ha-mirror-timeout":3600000}`)
+		q := w.declare(a, "q")
+		w.synced(q, 2)
+		heal := b.disk.hang()
+		number := a.publish(q, "1")
+		time.Sleep(2 * standstill)
+		a.lease(b, false)
+		heal()
+		time.Sleep(10 * standstill)
+		if got := a.host.Awaited(); a.confirmed(q, number) || !slices.Equal(got, []string{"b"}) {
+			t.Errorf("without the lease, clients wait for %v", got)
+		}
+		a.lease(b, true)
+		w.until("the message is confirmed", func() bool { return a.confirmed(q, number) })
+		a.lease(b, false)
+		time.Sleep(10 * standstill)
+		if got := a.host.Awaited(); len(got) > 0 {
+			t.Errorf("after the confirm, clients wait for %v", got)
+		}
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -60,6 +61,9 @@ func checkUpgrade(cc *cli.Context, r *localcluster.Runner, env Env) error {
 	}
 	ctx, cancel := context.WithTimeout(cc.Context, upgradeStepLimit)
 	defer cancel()
+	if err := checkRollback(ctx, r, env); err != nil {
+		return err
+	}
 	var losses disconnect.Losses
 	err := withNode(ctx, env, r.Nodes()[0], func(node Client) (err error) {
 		losses, err = plan.Losses(ctx, node)
@@ -69,6 +73,32 @@ func checkUpgrade(cc *cli.Context, r *localcluster.Runner, env Env) error {
 		return fmt.Errorf("find out what the consumers hold (--force goes on without that): %w", err)
 	}
 	return acceptLosses(env, "upgrade", losses, cc.Bool)
+}
+
+// checkRollback refuses a binary from before a release whose feature flag is enabled: its first node would not start.
+func checkRollback(ctx context.Context, r *localcluster.Runner, env Env) error {
+	release, known := r.Release(ctx)
+	if !known {
+		return nil
+	}
+	var status admin.Cluster
+	err := withNode(ctx, env, r.Nodes()[0], func(node Client) (err error) {
+		status, err = admin.ClusterStatus.Ask(ctx, node, admin.None{})
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("find out which feature flags are enabled: %w", err)
+	}
+	for _, flag := range status.FeatureFlags {
+		var since [2]int
+		_, err := fmt.Sscanf(flag.Name, "warren_%d_%d", &since[0], &since[1])
+		if err == nil && flag.State == "enabled" && slices.Compare(release[:], since[:]) < 0 {
+			return errorf(exitUnavailable, "%s is of version %d.%d, and lacks the feature flag %s, which is enabled for good. "+
+				"No node was stopped. Name a binary of version %d.%d or later.",
+				r.Binary, release[0], release[1], flag.Name, since[0], since[1])
+		}
+	}
+	return nil
 }
 
 // upgradeCluster does design/upgrades.md's procedure, node by node, and stops at the first that fails: the nodes after it
@@ -110,7 +140,8 @@ func upgradeNode(ctx context.Context, r *localcluster.Runner, env Env, n localcl
 		return err
 	}
 	if err := r.StartNode(ctx, n); err != nil {
-		return err
+		return fmt.Errorf("%w\nThe nodes after it run as before. If it has ended, start it with 'cluster start-node' "+
+			"of the binary that it ran, and end its maintenance with 'rabbitmq-upgrade revive'", err)
 	}
 	if drained {
 		r.Progress("%s: reviving", n.Name)

@@ -62,6 +62,11 @@ func rollingUpgrade(t *testing.T, old string, nodes int) {
 		harness.RollUnderLoad(t, c, to)
 	}
 	enableAllFlags(t, c)
+	out, err := c.Shell(cluster.Binary(t) + " cluster upgrade --dir " + c.Dir + " --binary " + old).CombinedOutput()
+	if err == nil || !strings.Contains(string(out), "lacks the feature flag warren_0_") {
+		t.Errorf("a rollback after the flags ends with %v: %s", err, out)
+	}
+	harness.MirrorsListed(t, c, 1, "orders", nodes-1)
 }
 
 func heldMessagesStopTheUpgrade(t *testing.T, old string) {

@@ -300,5 +300,8 @@ func (r *Replica) Wants(from, to uint64) bool {
 	})
 }
 
+// Wanted is how many such messages there are.
+func (r *Replica) Wanted() int { return positionsIn(r.meta.lost.wanted) }
+
 // Retrieving reports whether this master is fetching lost messages from a mirror.
 func (r *Replica) Retrieving() bool { return len(r.retrievals) > 0 }

@@ -103,6 +103,8 @@ type Found struct {
 	InTurn bool `msgpack:"u"`
 	// MoreAsText counts the messages that Selection.Decoded would add.
 	MoreAsText int `msgpack:"n,omitempty"`
+	// Regainable counts the queue's messages that a disk has lost, and that another copy may still bring back.
+	Regainable int `msgpack:"g,omitempty"`
 	// Later says why the master cannot answer now.
 	Later string `msgpack:"l"`
 }

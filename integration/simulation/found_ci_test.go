@@ -38,3 +38,15 @@ func TestStagedMasterFailsDuringARepair(t *testing.T) {
 		})
 	}
 }
+
+func TestStagedTaskNamesTheMessagesThatMayComeBack(t *testing.T) {
+	stageOn(t, 3, func(t *testing.T, c *Cluster) {
+		const order = `{"select":{"body":"second"}}`
+		master, _, whole := loseOneOfThree(c)
+		master.ends(master.begins("delete", order), "finished: 0 deleted", "may still bring them back 1")
+		whole.Start()
+		master.seesInSync(2)
+		master.ends(master.begins("delete", order), "finished: 1 deleted, 0 skipped, 0 failed[]")
+		master.delivers("the first", "the third")
+	})
+}

@@ -72,3 +72,11 @@ func (c *queueCopy) MayRegain() bool {
 	unsearched := func(m state.Member) bool { return !m.Synchronised }
 	return c.replica.Retrieving() || c.replica.Wants(0, math.MaxUint64) && slices.ContainsFunc(c.q.Members, unsearched)
 }
+
+// regainable is how many messages that disks have lost may still return to the queue.
+func (c *queueCopy) regainable() int {
+	if !c.MayRegain() {
+		return 0
+	}
+	return c.replica.Wanted()
+}

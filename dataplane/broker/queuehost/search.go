@@ -52,6 +52,8 @@ type reading struct {
 	release func()
 	// leased: the master held its leases when the horizon was fixed, so no successor had confirmed a message.
 	leased bool
+	// regainable is as of that moment, too: a message may return at a position that the reading has passed.
+	regainable int
 	// barrier is behind the publishes of all that a request moves. One for each batch would also wait for the removals of those
 	// before it. The actor owns it.
 	barrier queue.Barrier
@@ -78,7 +80,7 @@ func (s Server) read(ctx context.Context, id uint64) (*reading, error) {
 				Cursor: store.Cursor(), EpochOf: epochs.Of, Arrivals: slices.Clone(c.replica.Arrivals()), Stream: c.q.Type == state.Stream,
 				Calendar: c.calendar(),
 			},
-			c: c, store: store, release: release, leased: c.leases.held(),
+			c: c, store: store, release: release, leased: c.leases.held(), regainable: c.regainable(),
 			horizon: selection.Horizon{Queue: id, End: max(stats.NextSeq, 1), Epoch: c.q.Epoch, Time: c.now, Messages: stats.Messages},
 		}, nil
 	})
@@ -162,6 +164,7 @@ func (r *reading) withStates(found selection.Found, from uint64) func() (selecti
 		if c := r.c; !r.valid() || state.IsHistoryQueue(c.q.Name) && !c.mayPass(from, math.MaxUint64, false) {
 			return found, errUnsettled
 		}
+		found.Regainable = max(r.regainable, r.c.regainable())
 		for i := range found.Hits {
 			hit, returns := &found.Hits[i], 0
 			hit.State, returns = r.c.process.StateOf(hit.Seq)

@@ -33,6 +33,8 @@ type run struct {
 	feeders   []string            // the targets whose messages will take room that others may count on
 	due       time.Time           // of the next batch, by the rate
 	announced bool
+
+	regainable int // the most that a step has reported; see selection.Found
 }
 
 // chosen is a message with its target, which is nil for a deletion.
@@ -45,6 +47,9 @@ func (r *run) asPublish() bool { return r.order.Destination != nil && r.order.De
 
 func (r *run) carryOut(ctx context.Context) error {
 	err, t := r.walk(ctx), &r.status
+	if r.regainable > 0 {
+		t.Explain(r.regainable, "not examined: a disk has lost them, and another copy may still bring them back")
+	}
 	note := ""
 	switch refusal, refused := errors.AsType[*door.Error](err); {
 	case err == nil:
@@ -127,6 +132,7 @@ func (r *run) walk(ctx context.Context) error {
 		}
 		t.Total, matched = found.Horizon.Messages, matched+len(found.Hits)
 		t.MoreAsText += found.MoreAsText
+		r.regainable = max(r.regainable, found.Regainable)
 		if err := r.handle(ctx, &found); err != nil {
 			return err
 		}

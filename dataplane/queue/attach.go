@@ -84,8 +84,8 @@ func (p *Process) attachOrigin(n *node, a protocol.AttachOrigin) {
 // meantime stays there; the acknowledgement of either counts.
 func (p *Process) attachOutstanding(n *node, d *protocol.Outstanding) {
 	c := n.consumers[d.Consumer]
-	if c == nil && d.Consumer != 0 && p.opt.SingleActive {
-		c = p.turns.formerConsumer()
+	if d.Consumer != 0 && p.opt.SingleActive {
+		c = p.turns.holder(c)
 	}
 	seq, ok := p.locate(&d.Named)
 	if !ok {

@@ -253,6 +253,30 @@ func TestSingleActive(t *testing.T) {
 	r.wantHeld("m2 m3")
 }
 
+// The answer to a cancel is lost, so the node names that consumer again. It is last in line then, and holds up the next.
+func TestSingleActiveWaitsForAConsumerWhoseCancelIsRepeated(t *testing.T) {
+	r := newRig(t, queue.Options{SingleActive: true})
+	r.consume("b", 1, origin.Consume{Tag: "x ", Prefetch: 1})
+	r.consume("c", 1, origin.Consume{Tag: "y "})
+	r.pub("c", 2, "m1", "m2")
+	r.want("b1 x m1")
+	r.cut["b"] = true
+	_, err := r.atts["b"].Cancel(ch(1), "x ")
+	r.must(err)
+	r.run()
+	for _, m := range r.wires["b"] {
+		r.must(r.proc.Handle(nid("b"), m))
+	}
+	r.wires["b"] = nil
+	r.want()
+	r.atts["b"].LinkDown(nid("a"))
+	r.cut["b"], r.narrow = false, true
+	r.atts["b"].LinkUp(nid("a"))
+	r.want()
+	r.ack("b", 1, "m1")
+	r.want("c1 y m2")
+}
+
 // What expired behind a message that is got is not counted with what is left (RabbitMQ).
 func TestGetCountsWhatLives(t *testing.T) {
 	r := newRig(t, queue.Options{})

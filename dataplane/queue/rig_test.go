@@ -17,6 +17,7 @@ import (
 // rig drives one queue process and the attachments of nodes a, b, c by hand: run carries messages until nothing moves.
 type rig struct {
 	doubt   bool // the last master may have delivered without telling anybody
+	narrow  bool // each batch of the master has only one message of a node
 	t       *testing.T
 	opt     queue.Options
 	proc    *queue.Process
@@ -133,6 +134,9 @@ func (r *rig) run() {
 				r.wires[n] = r.wires[n][1:]
 				r.must(r.proc.Handle(nid(n), m))
 				moved = true
+				if r.narrow {
+					break
+				}
 			}
 		}
 		r.proc.SetTime(r.now)

@@ -81,11 +81,19 @@ func (t *turns) resume() {
 		return cmp.Or(cmp.Compare(min(a.unacked, 1), min(b.unacked, 1)), a.args.Turn.Active.Compare(b.args.Turn.Active))
 	})
 	t.makeSole(last) // of equals it is the first, whose turn is next
-	for _, c := range t.waiting {
-		if c.unacked > 0 { // a master of an older version has served several
-			t.former = append(t.former, c)
-		}
+}
+
+// holder is for a consumer whose node says that it holds a message; nil is one that has ended. Unless it is the active
+// one, that has to wait for it. A waiting consumer holds messages if a master of an older version has served several,
+// or if its node has missed the answer to its cancel, and named it again.
+func (t *turns) holder(c *consumer) *consumer {
+	if c == nil {
+		return t.formerConsumer()
 	}
+	if c != t.sole && !slices.Contains(t.former, c) {
+		t.former = append(t.former, c)
+	}
+	return c
 }
 
 // formerConsumer stands for consumers that ended under an earlier master and still hold messages.
@@ -101,7 +109,7 @@ func (t *turns) begin() (began bool) {
 	if t.sole == nil || !t.sole.idle {
 		return false
 	}
-	t.former = slices.DeleteFunc(t.former, func(c *consumer) bool { return c.unacked == 0 })
+	t.former = slices.DeleteFunc(t.former, func(c *consumer) bool { return c.unacked == 0 || c == t.sole })
 	if len(t.former) > 0 {
 		return false
 	}

@@ -216,7 +216,7 @@ func TestStagedLossyNodeIsTakenOutUntilItIsMended(t *testing.T) {
 					}
 				}
 			}
-			lose(0.15)
+			lose(0.25) // enough for work to stand still, without which a node stays
 			for began := time.Now(); time.Since(began) < 30*time.Second; time.Sleep(50 * time.Millisecond) {
 				if at, took := time.Since(began), confirmTime(t, ch); at > 20*time.Second && took > 150*time.Millisecond {
 					t.Fatalf("after %v, a confirm has taken %v", at, took)

@@ -240,7 +240,7 @@ func TestPowerFailsAtEachStepOfTheJanitor(t *testing.T) {
 func TestConversionNeedsLittleRoom(t *testing.T) {
 	onSmallDiskWith(t, record.Version2, func(t *testing.T, r *rig) {
 		q, _ := r.open(1)
-		r.fill(q, 1, 200, 100_000)
+		r.fillInSteps(q, 200, 100_000)
 		r.retireAll()
 		r.leave(5 << 20)
 		r.tended()
@@ -329,7 +329,7 @@ func TestStartOnADiskThatKeepsFilling(t *testing.T) {
 func TestQueueThatFillsTheDiskIsSetAsideInParts(t *testing.T) {
 	r, _ := smallDisk(t)
 	q, _ := r.open(1)
-	r.fill(q, 1, 280, 100_000)
+	r.fillInSteps(q, 280, 100_000)
 	r.tended()
 	r.must(q.Close())
 	ended, cancel := context.WithCancel(t.Context())

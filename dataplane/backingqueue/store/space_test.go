@@ -31,6 +31,17 @@ func smallDiskWith(t *testing.T, format int) (r *rig, low *atomic.Int32) {
 	return r, low
 }
 
+// fillInSteps waits for the journal after every ten messages. What is being written counts twice against the disk, so
+// a small disk refuses a flood before it is full.
+func (r *rig) fillInSteps(q backingqueue.Queue, n uint64, size int) {
+	r.t.Helper()
+	const step = 10
+	for done := uint64(0); done < n; done += step {
+		r.fill(q, done+1, min(step, n-done), size)
+		r.flush()
+	}
+}
+
 // fillUp appends until the disk takes no more.
 func (r *rig) fillUp(q backingqueue.Queue, size int) (next uint64) {
 	r.t.Helper()

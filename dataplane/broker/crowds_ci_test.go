@@ -60,7 +60,7 @@ func TestCrowdWaitsWhereTheDiskIsFull(t *testing.T) {
 			if q.Messages < 4 || u.Used > 2*beyondBuffers+4096 || len(u.Waiters) != 1 {
 				t.Errorf("%d messages are ready, and the pool stands at %+v", q.Messages, u)
 			}
-			if at.Alarms.Plan(0).SpoolFault == nil {
+			if at.Alarms.Plan().SpoolFault == nil {
 				t.Error("the doctor is not told why deliveries wait")
 			}
 
@@ -80,7 +80,7 @@ func TestCrowdWaitsWhereTheDiskIsFull(t *testing.T) {
 
 			check(t, crowd.Read(testContext(t), true))
 			at.holdsNothing()
-			check(t, at.Alarms.Plan(0).SpoolFault)
+			check(t, at.Alarms.Plan().SpoolFault)
 		})
 	}
 }

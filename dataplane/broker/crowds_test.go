@@ -54,7 +54,7 @@ func (m *member) holdsNothing() {
 		}
 	}()
 	until(m.t, m.name+" has given all room back", func() bool {
-		plan := m.Alarms.Plan(0)
+		plan := m.Alarms.Plan()
 		held = nil
 		for _, p := range plan.Pools {
 			if p.Name != "read_ahead" && (p.Used != 0 || p.Waiting != 0) {
@@ -177,7 +177,7 @@ func TestNodeNearItsLimitRefusesNewcomers(t *testing.T) {
 		if short := n[0].Clients.Server().Shortage(); short != door.ShortOfMemory {
 			t.Errorf("health checks are told of the shortage %d", short)
 		}
-		if refused := n[0].Alarms.Plan(0).Refused; refused != uint64(len(speakers)+2) {
+		if refused := n[0].Alarms.Plan().Refused; refused != uint64(len(speakers)+2) {
 			t.Errorf("%d refusals are counted", refused)
 		}
 		for version, want := range map[packet.Version]packet.Reason{packet.V311: 3, packet.V5: packet.Unavailable} {

@@ -216,8 +216,9 @@ func (n *Node) Stop() error {
 	select {
 	case <-r.done:
 	case <-time.After(stopping):
-		_ = pprof.Lookup("goroutine").WriteTo(n.c.log, 1)
-		n.c.t.Errorf("%s does not stop within %s", n.Name(), stopping)
+		var stacks strings.Builder // a history keeps only the log lines of its nodes
+		_ = pprof.Lookup("goroutine").WriteTo(&stacks, 1)
+		n.c.t.Errorf("%s does not stop within %s\n%s", n.Name(), stopping, &stacks)
 		r.p.kill(true)
 		<-r.done
 	}

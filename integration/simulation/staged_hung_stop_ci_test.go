@@ -9,6 +9,8 @@ import (
 
 	rabbit "github.com/rabbitmq/amqp091-go"
 	"golang.org/x/sys/unix"
+
+	"warren/ctl/admin"
 )
 
 func TestStagedStopWhileTheDiskHangsAtTheStart(t *testing.T) {
@@ -31,6 +33,24 @@ func TestStagedStopWhileTheDiskHangsAfterAFailure(t *testing.T) {
 		defer n.disk.hang()()
 		mend()
 		time.Sleep(time.Minute) // of virtual time; the next attempt to open the store hangs, and logs nothing
+		says(t, []string{fmt.Sprint(n.Stop())}, "exiting without closing")
+	})
+}
+
+// A message that is larger than the reserve has disk space allocated for it, and nobody can measure the disk meanwhile.
+func TestStagedStatusAndStopWhileAnAllocationHangs(t *testing.T) {
+	stageOn(t, 1, func(t *testing.T, c *Cluster) {
+		n := c.Nodes[0]
+		c.fill(n, "alone", 1)
+		ch := n.channel()
+		defer n.disk.hang()()
+		large := rabbit.Publishing{DeliveryMode: rabbit.Persistent, Body: make([]byte, 4<<20)}
+		must(t, ch.Publish("", "alone", false, false, large))
+		time.Sleep(time.Minute) // of virtual time, in which the node takes samples for its charts
+		status, err := answer(n, 5*time.Second, admin.Status, admin.None{})
+		if err != nil || status.DiskUnmeasured != "the disk does not respond" {
+			t.Errorf("the status says %q of the disk: %v", status.DiskUnmeasured, err)
+		}
 		says(t, []string{fmt.Sprint(n.Stop())}, "exiting without closing")
 	})
 }

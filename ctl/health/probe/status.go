@@ -56,7 +56,7 @@ func (p *Prober) Status(context.Context, admin.None) (admin.NodeStatus, error) {
 	}
 	memory, _ := p.n.Alarms.Limits()
 	s.MemoryTotal, s.MemoryLimit, s.MemoryLimitSetting = r.Memory, r.MemoryLimit, setting(memory)
-	s.MemoryPlan = memoryPlan(p.n.Alarms.Plan(r.Bodies))
+	s.MemoryPlan = memoryPlan(p.n.Alarms.Plan())
 	s.DiskFree, s.DiskFreeLimit = r.DiskFree, r.DiskFreeLimit
 	if r.DiskUnmeasured != nil {
 		s.DiskFree = 0

@@ -214,7 +214,7 @@ func TestFullDisk(t *testing.T) {
 	r.fill(q, 1, 10, 50)
 	r.flush()
 	u, err := r.s.Usage()
-	if err != nil || u.Free == 0 || u.Bodies < 500 || u.Index == 0 {
+	if err != nil || u.Free == 0 || u.Bodies < 500 {
 		t.Fatalf("usage %+v %v", u, err)
 	}
 	r.fs.Limit(8 << 10)

@@ -188,6 +188,9 @@ func (q *queue) unspill(err error) error {
 // Flood. When bodies come faster than they are paged out, this node's own publishers are held (Calm) from five quarters of the
 // budget on, until the budget holds; what other nodes send goes on, and from twice the budget on it is an alarm (Flooded).
 
+// Bodies is how many bytes the messages in memory take. It does not wait for the disk.
+func (s *Store) Bodies() int64 { return s.ram.Load() }
+
 // Flooded says that message bodies take twice their budget. It costs nothing.
 func (s *Store) Flooded() bool { return s.ram.Load() > 2*s.budget.Load() }
 
@@ -228,7 +231,6 @@ func (s *Store) subside() {
 type Usage struct {
 	Bodies  int64  // messages in memory
 	Budget  int64  // what Bodies is kept to
-	Index   int64  // memory of the queues' indexes
 	Pending int64  // memory of what waits for the journal
 	Free    uint64 // on the disk, less Pending
 	Total   uint64 // of the file system that holds the directory
@@ -239,7 +241,6 @@ type Usage struct {
 // publishers. Call it about once a second, not for every message.
 func (s *Store) Usage() (Usage, error) {
 	u := Usage{Bodies: s.ram.Load(), Budget: s.budget.Load(), Pending: s.j.Pending()}
-	u.Index = s.indexBytes()
 	err := s.measure()
 	if s.space.tight.Load() || s.undone.Load() {
 		s.kick(s.tendC)

@@ -153,8 +153,8 @@ func TestMessageWithoutRoom(t *testing.T) {
 	r.check(q, 1, 11)
 }
 
-// TestQueueIsNotLockedWhileRoomIsMeasured: the alarms visit every queue under the store's lock, so one message that
-// waited for the disk under its queue's lock would hold up all other queues.
+// TestQueueIsNotLockedWhileRoomIsMeasured: a message that waited for the disk under its queue's lock would hold up
+// whoever visits all queues.
 func TestQueueIsNotLockedWhileRoomIsMeasured(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _ := smallDisk(t)

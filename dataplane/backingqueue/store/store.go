@@ -80,7 +80,6 @@ type Store struct {
 	mu     sync.Mutex
 	queues map[backingqueue.ID]*queue
 	closed bool
-	index  indexSize
 
 	ram    atomic.Int64 // bytes of messages in memory, with what holding them costs
 	cached atomic.Int64 // of these, the disk has so many as well, or will have them with the next commit

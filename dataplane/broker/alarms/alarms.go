@@ -4,6 +4,7 @@ package alarms
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -19,6 +20,7 @@ import (
 	"warren/dataplane/memory"
 	"warren/dataplane/outgoing"
 	"warren/dataplane/spool"
+	"warren/dataplane/stall"
 	"warren/dataplane/vfs"
 )
 
@@ -28,9 +30,13 @@ const (
 	hurried  = 100 * time.Millisecond
 )
 
+// diskTimeout is how long a report of the resources waits for the disk.
+const diskTimeout = 2 * time.Second
+
 // Store is the node's store of messages; see store.Store.
 type Store interface {
 	Usage() (store.Usage, error)
+	Bodies() int64
 	Flooded() bool
 	NoRoom() error
 	SetBudget(bytes int64)
@@ -87,6 +93,7 @@ type Alarms struct {
 	memory, diskFree config.Limit
 
 	diskUnwatched atomic.Bool
+	diskReports   stall.Guard
 
 	measuring vfs.DiskLock // one at a time; before mu
 	telling   sync.Mutex   // so that the newest Set is sent last; before mu
@@ -299,9 +306,10 @@ func (a *Alarms) List() (out []Alarm) {
 type Resources struct {
 	Memory, MemoryLimit     uint64
 	DiskFree, DiskFreeLimit uint64
-	Bodies, Index           int64 // of the store
 	DiskUnmeasured          error // why DiskFree is unknown
 }
+
+var errDiskHangs = errors.New("the disk does not respond")
 
 // Plan is how the node's plan for its memory stands.
 type Plan struct {
@@ -314,24 +322,28 @@ type Plan struct {
 	AdmissionLimit, Refused uint64
 }
 
-// Plan looks at the pools; bodies is Resources.Bodies.
-func (a *Alarms) Plan(bodies int64) Plan {
+// Plan looks at the pools.
+func (a *Alarms) Plan() Plan {
 	return Plan{
-		Pools: a.poolUsage(bodies), Spooled: a.Pager.Spooled(), SpoolFault: a.Pager.Fault(),
+		Pools: a.poolUsage(), Spooled: a.Pager.Spooled(), SpoolFault: a.Pager.Fault(),
 		AdmissionLimit: admissionLimit(a.MemoryLimit(), a.total.Load()), Refused: a.refused.Load(),
 	}
 }
 
-// Resources measures now.
+// Resources measures now. A disk that hangs leaves its figure unknown, so that it holds up neither a report nor the
+// node's stop.
 func (a *Alarms) Resources() (Resources, error) {
 	memory, err := a.cfg.Machine.MemoryUsed()
 	if err != nil {
 		return Resources{}, fmt.Errorf("measure the memory in use: %w", err)
 	}
-	u, unmeasured := a.cfg.Store.Usage()
+	u, unmeasured := stall.Get(&a.diskReports, "", diskTimeout, a.cfg.Store.Usage)
+	if errors.Is(unmeasured, stall.ErrNoAnswer) {
+		unmeasured = errDiskHangs
+	}
 	_, diskFree := a.Limits()
 	return Resources{
-		Memory: memory, MemoryLimit: a.MemoryLimit(), DiskFree: u.Free, DiskFreeLimit: Bytes(diskFree), Bodies: u.Bodies, Index: u.Index,
+		Memory: memory, MemoryLimit: a.MemoryLimit(), DiskFree: u.Free, DiskFreeLimit: Bytes(diskFree),
 		DiskUnmeasured: unmeasured,
 	}, nil
 }

@@ -88,6 +88,7 @@ func (n *node) Usage() (store.Usage, error) {
 	defer n.mu.Unlock()
 	return n.usage, n.failure
 }
+func (n *node) Bodies() int64         { return n.usage.Bodies }
 func (n *node) Flooded() bool         { return false }
 func (n *node) SetBudget(bytes int64) { n.budget = bytes }
 func (n *node) NoRoom() error         { return nil }
@@ -116,7 +117,7 @@ func (n *node) SendTo(to link.PeerID, _ link.FrameKind, parts ...[]byte) error {
 }
 
 func newNode(name string) *node {
-	n := &node{name: name, usage: store.Usage{Free: 1 << 40, Bodies: 3, Index: 4}}
+	n := &node{name: name, usage: store.Usage{Free: 1 << 40, Bodies: 3}}
 	n.Alarms = New(Config{
 		Self: name, Machine: machine.Real{}, Log: slog.New(slog.DiscardHandler), Store: n, Links: n, Memory: config.Limit{Absolute: 1 << 50}, DiskFree: config.Limit{Absolute: 1 << 20},
 		Pools: NewPools(1 << 50), Changed: func() { n.changed++ }, Up: func(link.PeerID) bool { return false },
@@ -187,7 +188,7 @@ func TestResources(t *testing.T) {
 		t.Errorf("%d bytes in use: %v", r.Memory, err)
 	}
 	r.Memory = 0
-	if want := (Resources{MemoryLimit: 1 << 50, DiskFree: 1 << 40, DiskFreeLimit: 1 << 20, Bodies: 3, Index: 4}); !reflect.DeepEqual(r, want) {
+	if want := (Resources{MemoryLimit: 1 << 50, DiskFree: 1 << 40, DiskFreeLimit: 1 << 20}); !reflect.DeepEqual(r, want) {
 		t.Errorf("resources %+v, want %+v", r, want)
 	}
 	a.failure = errors.New("disk is gone")

@@ -98,8 +98,8 @@ type PoolUsage struct {
 }
 
 // poolUsage lists the pools in the order of the plan.
-func (a *Alarms) poolUsage(bodies int64) []PoolUsage {
-	all := []PoolUsage{{QueuesPool, memory.Usage{Used: bodies, Limit: BodiesBytes(a.MemoryLimit())}}}
+func (a *Alarms) poolUsage() []PoolUsage {
+	all := []PoolUsage{{QueuesPool, memory.Usage{Used: a.cfg.Store.Bodies(), Limit: BodiesBytes(a.MemoryLimit())}}}
 	for _, p := range plan {
 		all = append(all, PoolUsage{p.name, (*p.pool(&a.Pools)).Usage()})
 	}

@@ -247,6 +247,9 @@ func (s *Storage) Close() (clean bool, err error) {
 // Usage implements alarms.Store.
 func (s *Storage) Usage() (store.Usage, error) { return s.Store().Usage() }
 
+// Bodies implements alarms.Store.
+func (s *Storage) Bodies() int64 { return s.Store().Bodies() }
+
 // Flooded implements alarms.Store.
 func (s *Storage) Flooded() bool { return s.Store().Flooded() }
 

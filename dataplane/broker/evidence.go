@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"warren/dataplane/broker/queuehost"
 	"warren/metadata/forecast"
 	"warren/metadata/state"
 )
@@ -15,11 +16,12 @@ type judgedLinks struct{ n *Node }
 func (l judgedLinks) Work() int64 { return l.n.links.Work() }
 
 // Awaited implements detector.Links.
-func (l judgedLinks) Awaited() []string {
-	if inc := l.n.current.Load(); inc != nil {
-		return inc.queues.Awaited()
+func (l judgedLinks) Awaited(lossy []string) []string {
+	inc := l.n.current.Load()
+	if inc == nil {
+		return nil
 	}
-	return nil
+	return append(inc.queues.Awaited(), inc.proxies.AwaitedMasters(lossy, queuehost.Standstill)...)
 }
 
 // Quality implements detector.Links.

@@ -208,24 +208,66 @@ func TestStagedLossyNodeIsTakenOutUntilItIsMended(t *testing.T) {
 		inThree(t, withDetours, mirrored, func(t *testing.T, c *Cluster, leader, master, other *Node) {
 			bad, ch := map[bool]*Node{false: master, true: leader}[leads], other.channel()
 			master.seesInSync(2)
-			lose := func(share float64) {
-				for _, n := range c.Nodes {
-					if n != bad {
-						c.net.set(bad.Machine.Name, n.Machine.Name, func(p *Path) { p.Loss = share })
-						c.net.set(n.Machine.Name, bad.Machine.Name, func(p *Path) { p.Loss = share })
-					}
-				}
-			}
-			lose(0.25) // enough for work to stand still, without which a node stays
+			bad.losePackets(0.25) // enough for work to stand still, without which a node stays
 			for began := time.Now(); time.Since(began) < 30*time.Second; time.Sleep(50 * time.Millisecond) {
 				if at, took := time.Since(began), confirmTime(t, ch); at > 20*time.Second && took > 150*time.Millisecond {
 					t.Fatalf("after %v, a confirm has taken %v", at, took)
 				}
 			}
-			lose(0)
+			bad.losePackets(0)
 			other.seesInSync(2)
 		})
 	}
+}
+
+// losePackets has all links between the node and the others lose a share of their packets.
+func (n *Node) losePackets(share float64) {
+	for _, peer := range n.c.Nodes {
+		if peer != n {
+			n.c.net.set(n.Machine.Name, peer.Machine.Name, func(p *Path) { p.Loss = share })
+			n.c.net.set(peer.Machine.Name, n.Machine.Name, func(p *Path) { p.Loss = share })
+		}
+	}
+}
+
+// At this loss the ring alone stands still too seldom for a verdict in time. Which packets are lost is chance, so the
+// test counts: one cluster in a hundred is late, and half of them if the publisher's own waits are no evidence.
+func TestStagedWaitsForALossyMasterCount(t *testing.T) {
+	const clusters, mostLate, inTime = 20, 3, 11 * time.Second
+	late := 0
+	for range clusters {
+		inThree(t, withDetours, mirrored, func(t *testing.T, _ *Cluster, _, master, other *Node) {
+			ch := other.channel()
+			master.seesInSync(2)
+			master.losePackets(0.15)
+			for began := time.Now(); time.Since(began) < inTime+3*time.Second; time.Sleep(50 * time.Millisecond) {
+				if confirmTime(t, ch) > 150*time.Millisecond && time.Since(began) > inTime {
+					late++
+					return
+				}
+			}
+		})
+	}
+	if late > mostLate {
+		t.Errorf("%d of %d clusters had slow confirms after %v", late, clusters, inTime)
+	}
+}
+
+func TestStagedLossyNodeStaysForItsUnmirroredQueue(t *testing.T) {
+	inThree(t, withDetours, `{"max-length":1000}`, func(t *testing.T, c *Cluster, _, master, other *Node) {
+		ch := other.channel()
+		_, err := master.channel().QueueDelete("q", false, false, false)
+		must(t, err)
+		_, err = master.channel().QueueDeclare("q", false, false, false, false, nil) // it would end with its node
+		must(t, err)
+		master.losePackets(0.15)
+		for began := time.Now(); time.Since(began) < 20*time.Second; time.Sleep(50 * time.Millisecond) {
+			confirmTime(t, ch)
+		}
+		if strings.Contains(c.log.text(), "work stands still behind its bad links") {
+			t.Error("the node was declared down for the waits")
+		}
+	})
 }
 
 func TestStagedAlarmHoldsThroughADetour(t *testing.T) {

@@ -8,8 +8,9 @@ type Links interface {
 	Quality(node string) (sound, lossy bool)
 	// Work is about how many bytes all links have carried, probes aside.
 	Work() int64
-	// Awaited are the other members of the rings for which the clients of this node's masters wait in vain.
-	Awaited() []string
+	// Awaited are the nodes for which clients wait in vain: the members of the rings of this node's masters, and those
+	// of the lossy peers whose masters do not answer this node's publishers.
+	Awaited(lossy []string) []string
 	// BetterWithout says whether the queues gain if these nodes are declared down.
 	BetterWithout(nodes []string) bool
 }

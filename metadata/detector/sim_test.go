@@ -135,7 +135,7 @@ func (w *world) downs() []string {
 
 func (n *simNode) Quality(string) (sound, lossy bool) { return true, false }
 func (n *simNode) Work() int64                        { return 0 }
-func (n *simNode) Awaited() []string                  { return nil }
+func (n *simNode) Awaited([]string) []string          { return nil }
 func (n *simNode) BetterWithout([]string) bool        { return true }
 
 // Disk.

@@ -39,7 +39,7 @@ func (c *core) noteTraffic(now time.Duration, carried int64, voters int) {
 	c.carried = min(max(c.carried, carried), carried+probesUnderWay)
 }
 
-// standstills has a bit for each of the last ticks, the newest lowest. It is set if clients waited for a ring of a node although its
+// standstills has a bit for each of the last ticks, the newest lowest. It is set if clients waited for a node although its
 // links were not busy and no disk was slow. Bad links stop work in fits, so no single tick tells.
 type standstills uint16
 
@@ -62,7 +62,8 @@ func (c *core) noteStandstills(now time.Duration) {
 			continue
 		}
 		p.standstills <<= 1
-		if len(itself.Awaited) > 0 || c.anyReports(now, func(r report) bool { return slices.Contains(r.Awaited, name) }) {
+		awaits := func(r report) bool { return slices.Contains(r.Awaited, name) }
+		if awaits(*itself) || c.anyReports(now, awaits) {
 			p.standstills |= 1
 		}
 	}

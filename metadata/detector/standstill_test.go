@@ -46,11 +46,12 @@ func TestTheTricklesOfManyLinksAreNoFlood(t *testing.T) {
 }
 
 func TestStandstillsThatHaveAnotherCauseDoNotCount(t *testing.T) {
-	waits := []string{"a"}
+	waits := []string{"a", "b"}
 	reports := map[rune]*report{'.': {}, 'w': {Awaited: waits}, 'b': {Awaited: waits, Busy: true}, 's': {Awaited: waits, Slow: true}}
+	reports['o'] = &report{Awaited: []string{"a"}} // its publishers wait for the master of another node
 	for ticks, want := range map[string][2]bool{
 		"w..w..w...": {true, false}, "w..w..w....": {}, "ww": {}, "wwww": {true, false}, "www.www..ww": {true, true}, "wwwwwwww.": {true, false},
-		"wbbbbbbbb.": {}, "wssssssss.": {},
+		"wbbbbbbbb.": {}, "wssssssss.": {}, "oooooooo": {},
 	} {
 		c := newCore("a", 1, DefaultTiming(), 0)
 		for i, tick := range ticks {

@@ -65,12 +65,17 @@ func (d *Detector) group() group {
 
 func (d *Detector) observe() observation {
 	o := observation{
-		sound: map[string]bool{}, lossy: map[string]bool{}, carried: d.cfg.Links.Work(), awaited: d.cfg.Links.Awaited(),
+		sound: map[string]bool{}, lossy: map[string]bool{}, carried: d.cfg.Links.Work(),
 		diskFailure: d.cfg.Disk.Failure(), stalled: d.cfg.Disk.Stalled(),
 	}
+	var lossy []string
 	for _, name := range d.peerNames() {
 		o.sound[name], o.lossy[name] = d.cfg.Links.Quality(name)
+		if o.lossy[name] {
+			lossy = append(lossy, name)
+		}
 	}
+	o.awaited = d.cfg.Links.Awaited(lossy)
 	return o
 }
 

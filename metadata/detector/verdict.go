@@ -36,7 +36,7 @@ type evidence struct {
 
 	lossy   bool // lossy links keep it out of every sound majority
 	outside bool // links that are unsound in whatever way have done so for a while
-	// Clients have waited for a ring that it is in, and no full link or slow disk explains that: lately, and for seconds on end.
+	// Clients have waited for it, and no full link or slow disk explains that: lately, and for seconds on end.
 	awaited, longAwaited bool
 }
 

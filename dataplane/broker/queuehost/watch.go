@@ -155,16 +155,16 @@ func (h *Host) watchWhileWaiting() {
 
 func (h *Host) keepsMirrors() bool { return h.cfg.KeepsMirrors != nil && h.cfg.KeepsMirrors() }
 
-// standstill is longer than TCP takes to repair the loss of one packet.
-const standstill = 300 * time.Millisecond
+// Standstill is longer than TCP takes to repair the loss of one packet.
+const Standstill = 300 * time.Millisecond
 
-// Awaited are the nodes of the mirrors of those masters whose clients have waited for a standstill, or that cannot act yet.
+// Awaited are the nodes in the rings of those masters whose clients have waited for a Standstill, or that cannot act yet.
 func (h *Host) Awaited() (nodes []string) {
 	used, _ := h.watch.usedCopies(nil)
 	now := h.age()
 	for _, c := range append(used, h.watch.promotingCopies()...) {
 		since := time.Duration(c.stall.since.Load())
-		if (since == 0 || now-since < standstill) && !c.stall.promoting.Load() {
+		if (since == 0 || now-since < Standstill) && !c.stall.promoting.Load() {
 			continue
 		}
 		for _, m := range mastership.Downstream(c.record.Load()) {
@@ -172,6 +172,9 @@ func (h *Host) Awaited() (nodes []string) {
 				nodes = append(nodes, m.Node)
 			}
 		}
+	}
+	if len(nodes) > 0 {
+		nodes = append(nodes, h.cfg.Self.Name)
 	}
 	return nodes
 }

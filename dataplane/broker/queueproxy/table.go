@@ -129,6 +129,12 @@ func (t *Table) find(id backingqueue.ID) *Proxy {
 	return t.proxies[id]
 }
 
+func (t *Table) all() []*Proxy {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return slices.Collect(maps.Values(t.proxies))
+}
+
 // Awaited says whether a call waits for the master of a queue.
 func (t *Table) Awaited(id backingqueue.ID) bool {
 	p := t.find(id)
@@ -142,11 +148,8 @@ func (t *Table) Awaited(id backingqueue.ID) bool {
 
 // ConnectionsUsing returns the numbers of the connections whose channels use a queue with its master on a node.
 func (t *Table) ConnectionsUsing(master protocol.NodeID) map[uint64]bool {
-	t.mu.RLock()
-	all := slices.Collect(maps.Values(t.proxies))
-	t.mu.RUnlock()
 	numbers := map[uint64]bool{}
-	for _, p := range all {
+	for _, p := range t.all() {
 		p.mu.Lock()
 		if p.core.Master() == master {
 			for key := range p.channels {

@@ -21,8 +21,8 @@ const (
 // confirmTimes is how long this node's publishers wait for one queue.
 type confirmTimes struct {
 	recent vitals.Recent
-	// persistentUntil is by the clock of arrival.
-	persistentUntil time.Duration
+	// persistentUntil and the last confirm are by the clock of arrival.
+	persistentUntil, last time.Duration
 }
 
 // arrival is when a publish has come, counted from the table's beginning; 0 if nobody waits for its confirm.
@@ -76,7 +76,8 @@ func (t *confirmTimer) flush() {
 		t.now = time.Now()
 	}
 	table := t.proxy.table
-	took := t.now.Sub(table.began) - t.came
+	t.proxy.confirms.last = t.now.Sub(table.began)
+	took := t.proxy.confirms.last - t.came
 	t.proxy.confirms.recent.Add(t.now, took, t.taken)
 	if t.complete > 0 && table.cfg.Confirmed != nil {
 		table.cfg.Confirmed(took, t.complete)
@@ -86,11 +87,8 @@ func (t *confirmTimer) flush() {
 
 // SlowestConfirms says how long this node's publishers have recently waited for the slowest queues, by their IDs.
 func (t *Table) SlowestConfirms() map[uint64]vitals.Confirms {
-	t.mu.RLock()
-	proxies := slices.Collect(maps.Values(t.proxies))
-	t.mu.RUnlock()
 	now, all := time.Now(), map[uint64]vitals.Confirms{}
-	for _, p := range proxies {
+	for _, p := range t.all() {
 		if c := p.readConfirms(now); c.Periods > 0 {
 			all[uint64(p.id)] = c
 		}

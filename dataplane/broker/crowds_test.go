@@ -44,7 +44,7 @@ func testContext(t *testing.T) context.Context {
 	return ctx
 }
 
-// holdsNothing waits until the node's pools and its spool are empty.
+// holdsNothing waits until the node's spool and its clients' pools are empty. Its queues may still have messages.
 func (m *member) holdsNothing() {
 	m.t.Helper()
 	var held []string
@@ -57,7 +57,7 @@ func (m *member) holdsNothing() {
 		plan := m.Alarms.Plan()
 		held = nil
 		for _, p := range plan.Pools {
-			if p.Name != "read_ahead" && (p.Used != 0 || p.Waiting != 0) {
+			if p.Name != "read_ahead" && p.Name != alarms.QueuesPool && (p.Used != 0 || p.Waiting != 0) {
 				held = append(held, fmt.Sprint(p))
 			}
 		}

@@ -220,6 +220,28 @@ func TestStagedLossyNodeIsTakenOutUntilItIsMended(t *testing.T) {
 	}
 }
 
+// A node that learns of its verdict ends its incarnation, and tells the others. So its leases need not run out. The test counts,
+// since TCP delays that word in one cluster of ten. Eight are late if nobody heeds it.
+func TestStagedPromotionDoesNotWaitForANodeThatHasGivenUp(t *testing.T) {
+	const clusters, mostLate = 20, 10
+	late := 0
+	for range clusters {
+		inThree(t, withDetours, mirrored, func(t *testing.T, c *Cluster, _, master, other *Node) {
+			master.seesInSync(2)
+			flood(c, other, 1, 100)
+			master.losePackets(0.25)
+			c.Eventually(time.Minute, "a mirror is promoted", func() bool { return strings.Contains(c.log.text(), "copy is promoted") })
+			master.losePackets(0)
+			if confirmTime(t, other.channel()) > 1500*time.Millisecond {
+				late++
+			}
+		})
+	}
+	if late > mostLate {
+		t.Errorf("%d of %d promoted masters have waited for leases", late, clusters)
+	}
+}
+
 // losePackets has all links between the node and the others lose a share of their packets.
 func (n *Node) losePackets(share float64) {
 	for _, peer := range n.c.Nodes {

@@ -88,7 +88,7 @@ func waitGrantsClear(ctx context.Context, l Leases, index uint64) error {
 		if left <= 0 {
 			return nil
 		}
-		if !retry.Sleep(ctx, left) {
+		if !retry.Sleep(ctx, min(left, leasePause)) { // a node that learns of its verdict says that its incarnation has ended
 			return ctx.Err()
 		}
 	}

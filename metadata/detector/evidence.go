@@ -24,7 +24,7 @@ func (c *core) observe(now time.Duration, g group, o observation) {
 		c.noteOutsiders(now, g.voters)
 	}
 	c.noteTraffic(now, o.carried, len(g.voters))
-	c.own = report{Awaited: o.awaited, Busy: now < c.busyUntil, Slow: o.stalled >= slowCall, Stalled: o.stalled >= stallNotice}
+	c.own = report{Awaited: o.awaited, BusyFor: max(c.busyUntil-now, 0), Slow: o.stalled >= slowCall, Stalled: o.stalled >= stallNotice}
 	for _, name := range c.order {
 		p, n := c.peers[name], c.nodes[name]
 		up := n != nil && n.Status.Up()

@@ -56,9 +56,10 @@ type report struct {
 	// Unheard are the nodes with which it has no two-way contact, and Paused those that tell it that they have paused.
 	Unheard []string `msgpack:"u,omitempty"`
 	Paused  []string `msgpack:"p,omitempty"`
-	// Awaited is Links.Awaited. Busy: its links have carried much lately.
+	// Awaited is Links.Awaited.
 	Awaited []string `msgpack:"a,omitempty"`
-	Busy    bool     `msgpack:"b,omitempty"`
+	// BusyFor is for how much longer what its links have carried makes them count as busy.
+	BusyFor time.Duration `msgpack:"f,omitempty"`
 	// Slow: a call to its disk takes so long that it explains a standstill.
 	Slow bool `msgpack:"w,omitempty"`
 	// Stalled: its disk does not answer, and the receiver is to make a test write.

@@ -52,18 +52,22 @@ func (s standstills) lately() bool { return s.among(10) >= 3 }
 // mostly says that work stands still, and has for longer than the search for a detour takes.
 func (s standstills) mostly() bool { return s.among(1) > 0 && s.among(12) >= 8 }
 
+// noteStandstills lets traffic excuse only the ticks for which it counts. A slow disk shows at some ticks only, and so explains
+// the earlier ones, too.
 func (c *core) noteStandstills(now time.Duration) {
 	slow := c.anyReports(now, func(r report) bool { return r.Slow })
 	for _, name := range c.order {
 		p := c.peers[name]
 		itself := p.last.Report
-		if itself == nil || itself.Busy || slow {
+		if itself == nil || slow {
 			p.standstills = 0
 			continue
 		}
 		p.standstills <<= 1
+		// A report stands until the next is due. Beyond that, silence does not prolong the excuse.
+		busy := itself.BusyFor > 0 && now < p.lastAt+c.t.Interval+itself.BusyFor
 		awaits := func(r report) bool { return slices.Contains(r.Awaited, name) }
-		if awaits(*itself) || c.anyReports(now, awaits) {
+		if !busy && (awaits(*itself) || c.anyReports(now, awaits)) {
 			p.standstills |= 1
 		}
 	}

@@ -39,19 +39,20 @@ func TestTheTricklesOfManyLinksAreNoFlood(t *testing.T) {
 		for tick := range int64(10) {
 			c.observe(time.Duration(tick)*time.Second/2, g, observation{carried: tick * k.perSecond / 2})
 		}
-		if c.own.Busy != k.busy {
-			t.Errorf("%d voters, %d bytes a second: busy is %t", len(g.voters), k.perSecond, c.own.Busy)
+		if busy := c.own.BusyFor > 0; busy != k.busy {
+			t.Errorf("%d voters, %d bytes a second: busy is %t", len(g.voters), k.perSecond, busy)
 		}
 	}
 }
 
 func TestStandstillsThatHaveAnotherCauseDoNotCount(t *testing.T) {
 	waits := []string{"a", "b"}
-	reports := map[rune]*report{'.': {}, 'w': {Awaited: waits}, 'b': {Awaited: waits, Busy: true}, 's': {Awaited: waits, Slow: true}}
+	reports := map[rune]*report{'.': {}, 'w': {Awaited: waits}, 'b': {Awaited: waits, BusyFor: time.Second}, 's': {Awaited: waits, Slow: true}}
 	reports['o'] = &report{Awaited: []string{"a"}} // its publishers wait for the master of another node
 	for ticks, want := range map[string][2]bool{
 		"w..w..w...": {true, false}, "w..w..w....": {}, "ww": {}, "wwww": {true, false}, "www.www..ww": {true, true}, "wwwwwwww.": {true, false},
 		"wbbbbbbbb.": {}, "wssssssss.": {}, "oooooooo": {},
+		"wwbbbw": {true, false}, "wwwwbbwwww": {true, true}, "wwsssw": {},
 	} {
 		c := newCore("a", 1, DefaultTiming(), 0)
 		for i, tick := range ticks {
@@ -60,6 +61,20 @@ func TestStandstillsThatHaveAnotherCauseDoNotCount(t *testing.T) {
 		}
 		if s := c.peers["b"].standstills; [2]bool{s.lately(), s.mostly()} != want {
 			t.Errorf("%s: lately %t, mostly %t; want %v", ticks, s.lately(), s.mostly(), want)
+		}
+	}
+}
+
+func TestSilenceDoesNotProlongAnExcuse(t *testing.T) {
+	for busyFor, want := range map[time.Duration]int{time.Second: 4, busyFor: 0} {
+		c := newCore("a", 1, DefaultTiming(), 0)
+		c.hear(0, "b", heartbeat{Incarnation: 1, Seq: 1, Report: &report{BusyFor: busyFor}})
+		c.own.Awaited = []string{"b"}
+		for now := c.t.Interval; now <= 3*time.Second; now += c.t.Interval {
+			c.noteStandstills(now)
+		}
+		if got := c.peers["b"].standstills.among(10); got != want {
+			t.Errorf("a node that was busy for %v has %d standstills after 3 s of silence, want %d", busyFor, got, want)
 		}
 	}
 }

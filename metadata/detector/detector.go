@@ -40,6 +40,8 @@ type Raft interface {
 	Voters() []string
 	// NodesDown proposes the command and waits for its outcome.
 	NodesDown(ctx context.Context, down []state.DownNode) error
+	// FormerLeader is the leader that a candidate has made this node forget, while it has no other.
+	FormerLeader() string
 	// ElectNow starts an election if this node is next after a leader that is surely dead.
 	ElectNow(dead string) bool
 }

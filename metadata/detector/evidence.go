@@ -42,7 +42,7 @@ func (c *core) observe(now time.Duration, g group, o observation) {
 }
 
 func (c *core) noteGroup(now time.Duration, g group) {
-	for _, name := range append([]string{g.leader}, g.voters...) {
+	for _, name := range append([]string{g.leader, g.former}, g.voters...) {
 		if name != "" && name != c.self {
 			c.peer(now, name)
 		}

@@ -267,6 +267,8 @@ func (n *simNode) NodesDown(_ context.Context, down []state.DownNode) error {
 	return r.Refusal()
 }
 
+func (n *simNode) FormerLeader() string { return "" }
+
 func (n *simNode) ElectNow(string) bool {
 	n.w.with(func() { n.elected++ })
 	return true

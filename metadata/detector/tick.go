@@ -42,10 +42,10 @@ func (d *Detector) tick() {
 	} else {
 		d.declare(d.worthDeclaring(down))
 	}
-	if decided.replaceLeader && d.backoff == 0 {
+	if decided.failedLeader != "" && d.backoff == 0 {
 		d.backoff = outsideTicks
-		d.log.Warn("the metadata leader has no sound links to a majority", "peer", g.leader)
-		d.startOnce("replace the leader", func(context.Context) { d.cfg.Raft.ElectNow(g.leader) })
+		d.log.Warn("the metadata leader has no sound links to a majority", "peer", decided.failedLeader)
+		d.startOnce("replace the leader", func(context.Context) { d.cfg.Raft.ElectNow(decided.failedLeader) })
 	}
 	if decided.pause == "" && paused && !d.mayResume() {
 		return
@@ -57,6 +57,7 @@ func (d *Detector) tick() {
 func (d *Detector) group() group {
 	g := group{voters: d.cfg.Raft.Voters(), leads: d.cfg.Raft.IsLeader(), stored: math.MaxUint64}
 	g.leader, g.term = d.cfg.Raft.Leader()
+	g.former = d.cfg.Raft.FormerLeader()
 	if d.cfg.Stored != nil {
 		g.stored = d.cfg.Stored()
 	}

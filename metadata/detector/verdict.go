@@ -63,6 +63,7 @@ func (e evidence) verdict(majority int) cause {
 type group struct {
 	voters []string
 	leader string
+	former string // see Raft.FormerLeader
 	term   uint64
 	leads  bool
 	stored uint64 // the last entry of its log
@@ -88,8 +89,8 @@ type condemned struct {
 
 // decision is what a node does at a tick.
 type decision struct {
-	down          []condemned
-	replaceLeader bool
+	down         []condemned
+	failedLeader string
 	// pause says why this node closes its clients, and cure what its operator can do. With mute it also sends no heartbeats, so
 	// that the others go on without it.
 	pause, cure string
@@ -100,10 +101,12 @@ type decision struct {
 
 // decide makes the verdicts of a tick, after observe.
 func (c *core) decide(now time.Duration, g group) (d decision) {
+	// The first candidate may lack an entry. Unless the others stand, too, the failed leader can win again.
+	leader := cmp.Or(g.leader, g.former)
 	if g.leads {
 		d.down = c.condemn(now, g)
-	} else if g.leader != "" && g.leader != c.self {
-		d.replaceLeader = c.leaderFails(now, g)
+	} else if leader != "" && leader != c.self && c.leaderFails(now, g, leader) {
+		d.failedLeader = leader
 	}
 	switch starved := c.starved(now); {
 	case c.disk.failure != "":
@@ -156,7 +159,7 @@ func (c *core) down(now time.Duration, of state.Place, why cause) condemned {
 }
 
 // leaderFails is a follower's verdict on the leader. Raft would keep it as long as its own small packets pass.
-func (c *core) leaderFails(now time.Duration, g group) bool {
-	e := c.evidence(now, g, state.Place{Node: g.leader}, c.t.Unreachable)
+func (c *core) leaderFails(now time.Duration, g group, leader string) bool {
+	e := c.evidence(now, g, state.Place{Node: leader}, c.t.Unreachable)
 	return e.silent && e.unheardBy >= g.majority() || e.lossy || e.outside
 }

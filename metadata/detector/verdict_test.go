@@ -91,3 +91,15 @@ func TestStallCountsWhileAMajorityProvesItsDisks(t *testing.T) {
 		}
 	}
 }
+
+func TestFailedLeaderIsJudgedAfterACandidateHasFailed(t *testing.T) {
+	for links, want := range map[string]string{"a~c b~c": "c", "b~c": ""} {
+		c := told(abc, links)
+		for range lossyTicks {
+			c.noteOutsiders(0, abc)
+		}
+		if got := c.decide(0, group{voters: abc, former: "c"}).failedLeader; got != want {
+			t.Errorf("with the links %s the failed leader is %q, want %q", links, got, want)
+		}
+	}
+}

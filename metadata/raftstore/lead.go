@@ -102,7 +102,10 @@ func (l *leading) changed() {
 func (s *Store) watchLeadership(notify <-chan bool) {
 	obs := make(chan raft.Observation, 64)
 	o := raft.NewObserver(obs, false, func(o *raft.Observation) bool {
-		_, ok := o.Data.(raft.LeaderObservation)
+		seen, ok := o.Data.(raft.LeaderObservation)
+		if seen.LeaderID != "" { // here, since the channel drops observations
+			s.lastLeader.Store(&seen.LeaderID)
+		}
 		return ok
 	})
 	s.raft.RegisterObserver(o)

@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/binary"
@@ -146,6 +147,8 @@ type Store struct {
 	twins         twins
 	verifications verifications
 	answerer      atomic.Pointer[answerer]
+
+	lastLeader atomic.Pointer[raft.ServerID]
 
 	leading   leading
 	transfers sync.Map // by member: the last term in which Raft was asked to hand it the leadership
@@ -408,6 +411,16 @@ func (s *Store) configured() bool {
 	return err == nil && len(ms) > 0
 }
 
+// FormerLeader is the leader that a candidate has made this node forget. It is "" once the node has a leader again, or stands itself.
+func (s *Store) FormerLeader() string {
+	leader, _ := s.Leader()
+	last := s.lastLeader.Load()
+	if leader != "" || last == nil || s.raft.State() != raft.Follower {
+		return ""
+	}
+	return string(*last)
+}
+
 // ElectNow starts an election at once if this node is the voter next by name after the leader that is known to be dead
 // (metadata.md, Failure detection), and says whether it did. The others stand one after the other if they have heard of no new
 // leader: the first cannot win if it lacks an entry that another has. The caller must be sure that the leader's process is gone;
@@ -415,7 +428,7 @@ func (s *Store) configured() bool {
 func (s *Store) ElectNow(dead string) bool {
 	leader, _ := s.Leader()
 	ms, err := s.Members()
-	if err != nil || leader != dead || dead == s.cfg.Self {
+	if err != nil || cmp.Or(leader, s.FormerLeader()) != dead || dead == s.cfg.Self {
 		return false
 	}
 	rank := 0
@@ -424,6 +437,9 @@ func (s *Store) ElectNow(dead string) bool {
 		if rank > len(ms) {
 			return false // no voter
 		}
+	}
+	if leader == "" { // another voter stands already
+		rank = max(rank, 1)
 	}
 	if rank > 0 {
 		s.wg.Go(func() {

@@ -246,12 +246,13 @@ func TestElectNowBehind(t *testing.T) {
 	c.kill(leader)
 	c.nodes[next].stream.cutOff(false)
 	began := time.Now()
-	for name, n := range c.nodes { // before the request for a vote makes the other one forget its leader
+	c.at(next).ElectNow(leader)
+	for name, n := range c.nodes {
 		if n.store != nil && name != next {
+			c.eventually("the request for a vote makes the other voter forget its leader", func() bool { return n.store.FormerLeader() == leader })
 			n.store.ElectNow(leader)
 		}
 	}
-	c.at(next).ElectNow(leader)
 	other := c.leader()
 	if took := time.Since(began); took > 3*time.Second {
 		t.Errorf("took %v, the timeout is 4 s or more", took)

@@ -28,20 +28,22 @@ func TestStagedLeaderReturnsWithAWrongClock(t *testing.T) {
 
 // A master whose clock was set while its node was down waits for the cluster's time before anything expires.
 func TestStagedMasterReturnsWithAWrongClock(t *testing.T) {
-	stageOn(t, 3, func(t *testing.T, c *Cluster) {
-		leader, master, away := c.roles()
-		must(t, setPolicy(leader, `{"message-ttl":600000}`))
-		c.fill(master, "q", 1)
-		master.Kill()
-		c.fill(leader, "newer", 0) // with the longer log, the leader is elected again
-		leader.Kill()
-		away.Kill()
-		master.ahead.Store(int64(time.Hour))
-		leader.ensure()
-		master.ensure()
-		time.Sleep(20 * time.Second)
-		master.takes("0", true)
-	})
+	for range 4 { // by chance, a node that does not wait may get the time early enough
+		stageOn(t, 3, func(t *testing.T, c *Cluster) {
+			leader, master, away := c.roles()
+			must(t, setPolicy(leader, `{"message-ttl":600000}`))
+			c.fill(master, "q", 1)
+			master.Kill()
+			c.fill(leader, "newer", 0) // with the longer log, the leader is elected again
+			leader.Kill()
+			away.Kill()
+			master.ahead.Store(int64(time.Hour))
+			leader.ensure()
+			master.ensure()
+			time.Sleep(20 * time.Second)
+			master.takes("0", true)
+		})
+	}
 }
 
 // A majority starts while the only node that has the time is far away. The delay of its heartbeats does not lengthen a message's life.

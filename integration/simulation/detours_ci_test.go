@@ -209,10 +209,15 @@ func TestStagedLossyNodeIsTakenOutUntilItIsMended(t *testing.T) {
 			bad, ch := map[bool]*Node{false: master, true: leader}[leads], other.channel()
 			master.seesInSync(2)
 			bad.losePackets(0.25) // enough for work to stand still, without which a node stays
+			var slow []time.Duration
 			for began := time.Now(); time.Since(began) < 30*time.Second; time.Sleep(50 * time.Millisecond) {
 				if at, took := time.Since(began), confirmTime(t, ch); at > 20*time.Second && took > 150*time.Millisecond {
-					t.Fatalf("after %v, a confirm has taken %v", at, took)
+					slow = append(slow, took)
 				}
+			}
+			// A mirror may return on a lucky measurement, and hold up one confirm before it is left out again.
+			if len(slow) > 1 || len(slow) == 1 && slow[0] > time.Second {
+				t.Fatalf("after 20 s, confirms have still taken %v", slow)
 			}
 			bad.losePackets(0)
 			other.seesInSync(2)

@@ -248,4 +248,6 @@ type Config struct {
 	Pages func() bool
 	// Calendar may be nil: the copy then notes no ages.
 	Calendar Calendar
+	// Limits has every field set (Limits.WithDefaults), and may be shared between copies. nil: the defaults.
+	Limits *Limits
 }

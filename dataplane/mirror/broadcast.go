@@ -15,14 +15,11 @@ func (r *Replica) cast(class gm.Class, payload []byte, n need) error {
 	return r.castDeferred(deferred{class: class, payload: payload, lsn: r.q.Last(), need: r.durable(n)})
 }
 
-// gatherBytes is at which size gathered operations are sent without waiting for the end of the batch.
-const gatherBytes = 16 << 10
-
 // gather is tell for operations that come by the hundred, and for which nobody waits: each dead letter opens and closes an
 // origin. They leave as one message, before any other broadcast or with the next Flush.
 func (r *Replica) gather(payload []byte) error {
 	r.term.gathered = joinOps(r.term.gathered, payload)
-	if len(r.term.gathered) < gatherBytes {
+	if !r.limits.Hit("GatherBytes", len(r.term.gathered) >= r.limits.GatherBytes) {
 		return nil
 	}
 	return r.tellGathered()
@@ -46,8 +43,8 @@ func (r *Replica) castDeferred(d deferred) error {
 			return err
 		}
 	}
-	if len(r.term.outbox) >= maxOutbox {
-		return r.failed("broadcast", fmt.Errorf("%d operations wait: %w", maxOutbox, gm.ErrWindowFull))
+	if r.limits.Hit("OutboxOperations", len(r.term.outbox) >= r.limits.OutboxOperations) {
+		return r.failed("broadcast", fmt.Errorf("%d operations wait: %w", len(r.term.outbox), gm.ErrWindowFull))
 	}
 	r.term.outbox = append(r.term.outbox, d)
 	return nil
@@ -94,9 +91,6 @@ func (r *Replica) windowOpen() error {
 
 // unsentNumber stands for the number of an operation in the outbox.
 const unsentNumber = math.MaxUint64
-
-// maxOutbox limits the operations that wait because the ring takes not even control messages.
-const maxOutbox = 1 << 16
 
 // deferred is a broadcast that waits for the window.
 type deferred struct {

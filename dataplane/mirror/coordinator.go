@@ -7,9 +7,6 @@ import (
 	"warren/metadata/state"
 )
 
-// originsPerMessage limits the lines of the table of origins in one ring message.
-const originsPerMessage = 256
-
 // sendPosition tells the mirrors that do not follow the stream where they begin, with the tables that they need. It comes
 // when a view brings a member, when the record says that one is not synchronised any more, and when a mirror asks.
 func (r *Replica) sendPosition() error {
@@ -27,7 +24,10 @@ func (r *Replica) sendPosition() error {
 	}
 	lines := r.originLines()
 	for first := true; first || len(lines) > 0; first = false {
-		n := min(len(lines), originsPerMessage)
+		n := len(lines)
+		if r.limits.Hit("OriginsPerMessage", n > r.limits.OriginsPerMessage) {
+			n = r.limits.OriginsPerMessage
+		}
 		if err := r.cast(gm.Control, encodeOrigins(first, lines[:n]), needNothing); err != nil {
 			return err
 		}

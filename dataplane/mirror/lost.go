@@ -18,9 +18,6 @@ type lostMessages struct {
 	wanted []backingqueue.Range // where some of them stood: a copy that comes back is asked for them, and not told to drop them
 }
 
-// maxWanted limits the runs of wanted positions; the oldest are kept.
-const maxWanted = 500
-
 // fields is how many fields append adds: none for a queue that lost nothing, and few that an older version does not know.
 func (l *lostMessages) fields() int {
 	switch {
@@ -60,7 +57,7 @@ func (l *lostMessages) raise(of lostMessages) {
 }
 
 // want adds positions.
-func (l *lostMessages) want(rs []backingqueue.Range) {
+func (l *lostMessages) want(rs []backingqueue.Range, limits *Limits) {
 	all := slices.Clone(l.wanted)
 	for _, r := range rs {
 		covers := func(w backingqueue.Range) bool { return w.First <= r.First && r.Last <= w.Last }
@@ -74,7 +71,10 @@ func (l *lostMessages) want(rs []backingqueue.Range) {
 		}
 		return 1
 	})
-	l.wanted = all[:min(len(all), maxWanted)]
+	if limits.Hit("WantedRanges", len(all) > limits.WantedRanges) {
+		all = all[:limits.WantedRanges]
+	}
+	l.wanted = all
 }
 
 // wants tells whether the position is one of those.
@@ -267,7 +267,7 @@ func (r *Replica) forsake(lost []backingqueue.Range) error {
 	if len(lost) == 0 {
 		return nil
 	}
-	r.meta.lost.want(lost)
+	r.meta.lost.want(lost, r.limits)
 	if _, err := r.q.Remove(lost); err != nil {
 		return r.failed("give up lost messages", err)
 	}

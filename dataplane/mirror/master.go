@@ -9,9 +9,6 @@ import (
 	"warren/dataplane/queue"
 )
 
-// maxRanges limits the ranges of one Remove on the ring; more go in several messages.
-const maxRanges = 1024
-
 // term is a master's state while it is one; received, persisted and last are the ring member's and outlive it.
 type term struct {
 	Term
@@ -416,7 +413,7 @@ func (b backing) Remove(rs []backingqueue.Range, reason queue.Reason) (queue.Op,
 		return 0, err
 	}
 	for len(rs) > 0 {
-		part := rs[:min(len(rs), maxRanges)]
+		part := r.limits.rangesInMessage(rs)
 		rs = rs[len(part):]
 		n, persistent, err := r.drop(part)
 		if err != nil {

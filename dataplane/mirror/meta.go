@@ -14,13 +14,6 @@ const metaVersion = 1
 // metaFields is how many fields this version writes; the first had 9, the next 13.
 const metaFields = 15
 
-// Limits of what Meta holds, which together stay below backingqueue.MaxMeta.
-const (
-	maxEpochs  = 256  // the newest; a message of an older one counts as of the oldest that is left
-	maxLosses  = 2500 // origins that published before a loss and have not attached since
-	maxRefused = 1000 // runs of refused publishes, all origins together
-)
-
 // epochStart is one line of the epoch table: epoch gave positions from first on.
 type epochStart struct{ epoch, first uint64 }
 
@@ -71,7 +64,7 @@ func (m *meta) lastEpoch() uint64 {
 
 // begin notes that epoch gives positions from first on. Epochs that gave none beyond first never happened. A master that is opened again
 // within its epoch goes on with it.
-func (m *meta) begin(epoch, first uint64) {
+func (m *meta) begin(epoch, first uint64, l *Limits) {
 	if epoch == m.lastEpoch() {
 		return
 	}
@@ -79,7 +72,7 @@ func (m *meta) begin(epoch, first uint64) {
 		m.epochs = m.epochs[:n-1]
 	}
 	m.epochs = append(m.epochs, epochStart{epoch, first})
-	if n := len(m.epochs) - maxEpochs; n > 0 {
+	if n := len(m.epochs) - l.Epochs; l.Hit("Epochs", n > 0) {
 		m.epochs = slices.Clone(m.epochs[n:])
 	}
 }
@@ -119,19 +112,19 @@ func (m *meta) epochOf(seq uint64) uint64 {
 }
 
 // refuse notes that number was nacked.
-func (m *meta) refuse(ref, number uint64) {
+func (m *meta) refuse(ref, number uint64, l *Limits) {
 	rs := m.refused[ref]
 	if n := len(rs); n > 0 && rs[n-1].Last+1 == number {
 		rs[n-1].Last = number
 		return
 	}
 	m.refused[ref] = append(rs, backingqueue.Range{First: number, Last: number})
-	m.forgetRefusals()
+	m.forgetRefusals(l)
 }
 
 // forgetRefusals keeps the number of runs within its limit. The origin that has most gives up its oldest, and is treated as if it had lost
 // messages up to there: a repeat is nacked unless the message is held.
-func (m *meta) forgetRefusals() {
+func (m *meta) forgetRefusals(l *Limits) {
 	total, most := 0, uint64(0)
 	for ref, rs := range m.refused {
 		total += len(rs)
@@ -139,7 +132,7 @@ func (m *meta) forgetRefusals() {
 			most = ref
 		}
 	}
-	if total <= maxRefused {
+	if !l.Hit("RefusedRanges", total > l.RefusedRanges) {
 		return
 	}
 	rs := m.refused[most]
@@ -180,26 +173,28 @@ func (r *Replica) saveMeta() error {
 	stored := r.meta
 	// The more a write costs, or the more dead letters are under way, the more origins open without one.
 	stored.nextRef += uint64(len(stored.losses) + len(stored.refused) + len(r.origin.byRef)/2)
-	if _, err := r.q.SetMeta(stored.encode()); err != nil {
+	if _, err := r.q.SetMeta(stored.encode(r.limits)); err != nil {
 		return r.failed("write meta", err)
 	}
 	r.storedRef = stored.nextRef
 	return nil
 }
 
-func (m *meta) encode() []byte {
+func (m *meta) encode(l *Limits) []byte {
 	b := wire.AppendArray(make([]byte, 0, 128), metaFields)
 	b = appendFloor(appendEpochs(wire.AppendUint(b, metaVersion), m.epochs), m.floor)
 	b = wire.AppendBool(wire.AppendUint(wire.AppendBool(b, m.unreconciled), m.baseline), m.baselineKnown)
 	b = wire.AppendUint(b, m.nextRef)
 	refs := slices.Sorted(maps.Keys(m.losses))
-	refs = refs[max(0, len(refs)-maxLosses):]
+	if l.Hit("LossOrigins", len(refs) > l.LossOrigins) {
+		refs = refs[len(refs)-l.LossOrigins:]
+	}
 	b = wire.AppendArray(b, 2*len(refs))
 	for _, ref := range refs {
 		b = wire.AppendUint(wire.AppendUint(b, ref), m.losses[ref])
 	}
 	refs = slices.Sorted(maps.Keys(m.refused))
-	refs = refs[max(0, len(refs)-maxRefused):]
+	refs = refs[max(0, len(refs)-l.RefusedRanges):]
 	b = wire.AppendArray(b, 2*len(refs))
 	for _, ref := range refs {
 		b = appendRanges(wire.AppendUint(b, ref), m.refused[ref])

@@ -100,18 +100,18 @@ func TestMeta(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for e := uint64(1); e <= 2*maxEpochs; e++ {
-		m.begin(e, e*1000)
+	for e := uint64(1); e <= 2*uint64(defaultLimits.Epochs); e++ {
+		m.begin(e, e*1000, &defaultLimits)
 	}
-	for i := uint64(1); i <= 2*maxLosses; i++ {
+	for i := uint64(1); i <= 2*uint64(defaultLimits.LossOrigins); i++ {
 		m.losses[i] = i << 30
 	}
-	for i := uint64(1); i <= 3*maxRefused; i++ {
-		m.refuse(i%7, i*2)
+	for i := uint64(1); i <= 3*uint64(defaultLimits.RefusedRanges); i++ {
+		m.refuse(i%7, i*2, &defaultLimits)
 	}
 	m.floor, m.unreconciled, m.baseline, m.baselineKnown, m.nextRef = floor{3, 4, true}, true, 99, true, 1234
 	m.lacks, m.lost = shortfall{17, true}, lostMessages{shortfall{1 << 40, false}, 3, []backingqueue.Range{{First: 4, Last: 5}}}
-	b := m.encode()
+	b := m.encode(&defaultLimits)
 	if len(b) > backingqueue.MaxMeta {
 		t.Fatalf("%d bytes", len(b))
 	}
@@ -120,7 +120,7 @@ func TestMeta(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(got.losses) != maxLosses || got.losses[2*maxLosses] == 0 {
+	if len(got.losses) != defaultLimits.LossOrigins || got.losses[2*uint64(defaultLimits.LossOrigins)] == 0 {
 		t.Fatalf("%d losses", len(got.losses))
 	}
 	got.losses = m.losses
@@ -138,19 +138,19 @@ func TestEpochTable(t *testing.T) {
 	if _, ok := m.again(); ok {
 		t.Error("no epoch, and messages were published again")
 	}
-	m.begin(1, 1)
+	m.begin(1, 1, &defaultLimits)
 	if _, ok := m.again(); ok {
 		t.Error("one epoch, and messages were published again")
 	}
-	m.begin(2, 10)
-	m.begin(4, 10) // epoch 2 gave nothing
-	m.begin(5, 30)
+	m.begin(2, 10, &defaultLimits)
+	m.begin(4, 10, &defaultLimits) // epoch 2 gave nothing
+	m.begin(5, 30, &defaultLimits)
 	if from, ok := m.again(); !ok || from != 10 {
 		t.Errorf("published again from %d on", from)
 	}
 	first := meta{}
-	first.begin(1, 1)
-	first.begin(2, 1) // all that epoch 1 gave died with its master
+	first.begin(1, 1, &defaultLimits)
+	first.begin(2, 1, &defaultLimits) // all that epoch 1 gave died with its master
 	if from, ok := first.again(); !ok || from != 1 {
 		t.Errorf("published again from %d on", from)
 	}

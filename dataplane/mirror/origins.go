@@ -94,7 +94,7 @@ func (r *Replica) open(ref, number uint64, id backingqueue.OriginID) error {
 
 // refuse applies Refused. What is refused is durable before the number that covers it is.
 func (r *Replica) refuse(s *originState, number uint64) error {
-	r.meta.refuse(s.Ref, number)
+	r.meta.refuse(s.Ref, number, r.limits)
 	if err := r.saveMeta(); err != nil {
 		return err
 	}
@@ -118,7 +118,7 @@ func (r *Replica) close(s *originState) error {
 // assumeUnstoredLosses marks the origins for which the stored meta may have had no room. Else a repeat of what was refused or lost
 // would be confirmed.
 func (r *Replica) assumeUnstoredLosses() {
-	if len(r.meta.losses) < maxLosses {
+	if len(r.meta.losses) < r.limits.LossOrigins {
 		return
 	}
 	lowest := slices.Min(slices.Collect(maps.Keys(r.meta.losses)))

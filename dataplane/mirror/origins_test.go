@@ -45,11 +45,11 @@ func TestOriginsAfterALossCostLittleEach(t *testing.T) {
 }
 
 func TestNoRefusalIsConfirmedAfterARestart(t *testing.T) {
-	const origins = maxRefused + maxLosses + 100
+	origins := uint64(defaultLimits.RefusedRanges) + uint64(defaultLimits.LossOrigins) + 100
 	g := newRig(t, mA, nil)
 	for ref := uint64(1); ref <= origins; ref++ {
 		g.must(g.rep.open(ref, 1, backingqueue.OriginID{Node: "a", Channel: ref}))
-		g.rep.meta.refuse(ref, 1)
+		g.rep.meta.refuse(ref, 1, &defaultLimits)
 	}
 	g.must(g.rep.saveMeta())
 	again, err := New(g.rep.cfg)

@@ -131,7 +131,7 @@ func (r *Replica) act() error {
 	r.unwantHeld()
 	r.returns.forgetIf(func(seq uint64) bool { held, _ := r.q.Next(seq); return held != seq })
 	r.term.FirstSeq = r.next
-	r.meta.begin(r.a.Epoch, r.next)
+	r.meta.begin(r.a.Epoch, r.next, r.limits)
 	if err := r.forsake(lost); err != nil {
 		return err
 	}

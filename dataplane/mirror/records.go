@@ -96,9 +96,12 @@ func (rec countRecord) decode(visit func(returnCount)) error {
 }
 
 // recordStore reads and writes the records in a store. A write becomes durable with the store's next sync.
-type recordStore struct{ q backingqueue.Queue }
+type recordStore struct {
+	q      backingqueue.Queue
+	limits *Limits
+}
 
-func (r *Replica) records() recordStore { return recordStore{r.q} }
+func (r *Replica) records() recordStore { return recordStore{r.q, r.limits} }
 
 func (s recordStore) read() (records, error) {
 	var all records

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 
@@ -14,6 +15,7 @@ import (
 // goroutines at once.
 type Replica struct {
 	cfg     Config
+	limits  *Limits
 	env     Env
 	q       backingqueue.Queue
 	meta    meta
@@ -58,7 +60,6 @@ type Replica struct {
 	run        *syncRun
 	retrievals map[gm.Member]*retrieval // under way, of a master
 	runs       uint64                   // that this copy has begun
-	size       syncSize
 
 	term    term
 	starved bool  // a publish found no room on the disk
@@ -94,8 +95,8 @@ func New(c Config) (*Replica, error) {
 		return nil, fmt.Errorf("open copy of queue %q in vhost %q: %w", c.Name, c.VHost, err)
 	}
 	r := &Replica{
-		cfg: c, env: c.Env, q: c.Store, meta: m, torn: c.Recovery.Damaged || c.Outdated, outdated: c.Outdated,
-		joiners: map[gm.Member]joiner{}, departed: map[gm.Member]bool{}, size: syncSize{offerHeld, walkLength},
+		cfg: c, limits: cmp.Or(c.Limits, &defaultLimits), env: c.Env, q: c.Store, meta: m, torn: c.Recovery.Damaged || c.Outdated, outdated: c.Outdated,
+		joiners: map[gm.Member]joiner{}, departed: map[gm.Member]bool{},
 	}
 	r.missing, r.unknown = int(m.lacks.messages+c.Recovery.Lost), m.lacks.more || c.Recovery.More || c.Outdated
 	r.next = max(1, r.q.Stats().NextSeq)

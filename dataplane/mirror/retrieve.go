@@ -73,7 +73,7 @@ func (r *Replica) askBack(m gm.Member) {
 	// A position is noted when its loss is found, and again when the mirror offers it. An answer that ended between the two would be
 	// asked for without end.
 	v.asked, v.rest = true, backingqueue.Union(v.rest)
-	w := syncMessage{kind: syncWant, epoch: r.term.Epoch, gone: v.rest[:min(len(v.rest), maxRanges)]}
+	w := syncMessage{kind: syncWant, epoch: r.term.Epoch, gone: r.limits.rangesInMessage(v.rest)}
 	if !r.env.SendSync(m, w.encode(), nil) {
 		delete(r.retrievals, m) // it offers them again when it is back
 	}
@@ -104,7 +104,7 @@ func (r *Replica) giveFound(node string, incarnation uint64, m *syncMessage) {
 		if err != nil {
 			break // the store is closed
 		}
-		if f.count > 0 && len(entries) >= batchBytes {
+		if f.count > 0 && r.limits.Hit("BatchBytes", len(entries) >= r.limits.BatchBytes) {
 			f.to = e.Seq - 1
 			break
 		}

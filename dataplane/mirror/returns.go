@@ -12,9 +12,6 @@ import (
 
 // How the master's counts (counts.go) reach the mirrors.
 
-// returnsPerMessage limits the counts in one ring message.
-const returnsPerMessage = 1024
-
 // urgent reports whether a count must be on every disk before what the master does next.
 func (c returnCount) urgent() bool { return c.count > queue.DeathMark || c.seq == queue.DoubtLine }
 
@@ -58,7 +55,8 @@ func (r *Replica) tellMarks() error {
 	if err := r.storeReturns(); err != nil || r.ring == nil {
 		return err
 	}
-	for part := range slices.Chunk(counts, returnsPerMessage) {
+	r.limits.Hit("CountsPerMessage", len(counts) > r.limits.CountsPerMessage)
+	for part := range slices.Chunk(counts, r.limits.CountsPerMessage) {
 		if err := r.cast(gm.Barrier, encodeReturns(part), needSoon); err != nil {
 			return err
 		}
@@ -67,8 +65,11 @@ func (r *Replica) tellMarks() error {
 }
 
 // take returns a ring message's worth of the untold counts of some pages, and the pages that are left.
-func (t *returns) take(numbers []uint64) (counts []returnCount, left []uint64) {
-	for ; len(numbers) > 0 && len(counts)+pageSize <= returnsPerMessage; numbers = numbers[1:] {
+func (t *returns) take(numbers []uint64, l *Limits) (counts []returnCount, left []uint64) {
+	for ; len(numbers) > 0; numbers = numbers[1:] {
+		if len(counts) > 0 && l.Hit("CountsPerMessage", len(counts)+pageSize > l.CountsPerMessage) {
+			break
+		}
 		page := t.pages[numbers[0]]
 		for i := range page {
 			if page[i].untold {
@@ -104,7 +105,7 @@ func (r *Replica) tellReturns(lastChance bool) error {
 	}
 	for numbers := slices.Sorted(maps.Keys(t.untold)); len(numbers) > 0; {
 		var counts []returnCount
-		counts, numbers = t.take(numbers)
+		counts, numbers = t.take(numbers, r.limits)
 		if len(counts) == 0 {
 			break
 		}

@@ -39,13 +39,13 @@ func TestReturnsOutliveTheMaster(t *testing.T) {
 
 	b := g.rep.Backing()
 	g.full = true
-	for n := range 2 * maxOutbox {
+	for n := range 2 * defaultLimits.OutboxOperations {
 		b.SetReturns(1, n+1)
 		g.flush()
 	}
 	g.full = false
 	g.must(g.rep.Output(gm.Output{Kind: gm.WindowOpen}))
-	told(returnCount{1, 2 * maxOutbox, 0})
+	told(returnCount{1, 2 * defaultLimits.OutboxOperations, 0})
 
 	b.SetReturns(3, 3)
 	_, err := b.Remove([]backingqueue.Range{{First: 1, Last: 100}}, queue.ReasonPurged)

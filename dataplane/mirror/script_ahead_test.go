@@ -46,7 +46,7 @@ func TestSyncAheadIsLimited(t *testing.T) {
 	p := largePair(t, 80, size)
 	p.offers()
 	first := steps(p.a)
-	if n := sizeOf(first); n < aheadBytes || n > aheadBytes+batchBytes+2*size {
+	if n := sizeOf(first); n < defaultLimits.AheadBytes || n > defaultLimits.AheadBytes+defaultLimits.BatchBytes+2*size {
 		t.Fatalf("%d bytes are sent before an answer", n)
 	}
 	sent := 0
@@ -54,7 +54,7 @@ func TestSyncAheadIsLimited(t *testing.T) {
 		sent += sizeOf(batches)
 		p.take(batches)
 	}
-	if sent < unstoredBytes || sent > unstoredBytes+aheadBytes+batchBytes+2*size {
+	if sent < defaultLimits.UnstoredBytes || sent > defaultLimits.UnstoredBytes+defaultLimits.AheadBytes+defaultLimits.BatchBytes+2*size {
 		t.Fatalf("%d bytes are sent to a mirror whose disk stands still", sent)
 	}
 	for range 20 {
@@ -111,7 +111,7 @@ func TestPieces(t *testing.T) {
 
 // The memory of a batch is used again once all mirrors that were sent it have answered, and not before.
 func TestBatchMemoryIsUsedAgain(t *testing.T) {
-	n := &syncRun{}
+	n := &syncRun{limits: &defaultLimits}
 	a, b := &target{}, &target{}
 	s := &shared{b: n.buffer(), users: 1}
 	a.sending(10, s)
@@ -143,7 +143,7 @@ func TestLittleIsStoredToo(t *testing.T) {
 	p.a.must(err)
 	batches := p.a.synced
 	p.a.synced = nil
-	if n := sizeOf(batches); n == 0 || n >= storeBytes {
+	if n := sizeOf(batches); n == 0 || n >= defaultLimits.StoreBytes {
 		t.Fatalf("%d bytes are sent", n)
 	}
 	p.take(batches)

@@ -37,7 +37,8 @@ func (c counted) Insert(e backingqueue.Entry) (backingqueue.LSN, error) {
 func longestTurn(t *testing.T, n uint64, store *backingqueue.Memory) (most, turns int) {
 	t.Helper()
 	p := newPair(t, n, SyncPolicy{Automatic: true}, store)
-	p.a.rep.size, p.b.rep.size = syncSize{offer: 1000, walk: 250}, syncSize{offer: 1000, walk: 250}
+	limits := Limits{OfferMessages: 1000, WalkMessages: 250}.WithDefaults()
+	p.a.rep.limits, p.b.rep.limits = &limits, &limits
 	work := 0
 	p.a.rep.q, p.b.rep.q = counted{p.a.rep.q, &work}, counted{p.b.rep.q, &work}
 	turn := func(f func() error) {

@@ -378,12 +378,14 @@ func (n *simNode) open() {
 		n.s.fail("%s: open: %v", n.name, err)
 		return
 	}
-	n.rep, err = New(Config{Queue: simQueue, Name: "q", VHost: "/", Node: n.name, Incarnation: n.inc, Durable: true, Store: q, Recovery: rec, Env: n})
+	n.rep, err = New(Config{
+		Queue: simQueue, Name: "q", VHost: "/", Node: n.name, Incarnation: n.inc, Durable: true, Store: q, Recovery: rec, Env: n,
+		Limits: &n.s.limits,
+	})
 	if err != nil {
 		n.s.fail("%s: new: %v", n.name, err)
 		return
 	}
-	n.rep.size = syncSize{offer: 3, walk: 5}
 }
 
 // restart is what a process does that learns that it was declared down.

@@ -32,6 +32,7 @@ type sim struct {
 	incs     uint64
 	proposed []proposal
 	mode     simMode
+	limits   Limits
 	resting  bool
 
 	truth
@@ -98,6 +99,7 @@ func newSim(seed uint64) *sim {
 		policies: s.chance(30), power: s.chance(50), whenSync: s.chance(30),
 		batch: 2 + s.rng.IntN(4), backlog: s.chance(60), damage: s.chance(30),
 	}
+	s.limits = smallLimits(seed)
 	for i := range s.mode.nodes {
 		n := &simNode{s: s, id: i, name: fmt.Sprintf("n%d", i), store: backingqueue.NewMemory()}
 		s.nodes = append(s.nodes, n)
@@ -110,6 +112,21 @@ func newSim(seed uint64) *sim {
 		n.boot()
 	}
 	return s
+}
+
+// smallLimits makes some limits tiny, so that short histories reach them.
+func smallLimits(seed uint64) Limits {
+	rng := rand.New(rand.NewPCG(seed, 2))
+	l := Limits{OfferMessages: 3, WalkMessages: 5}
+	for _, limit := range []*int{
+		&l.OfferMessages, &l.WalkMessages, &l.BatchBytes, &l.AheadBytes, &l.AheadBatches, &l.UnstoredBytes, &l.StoreBytes, &l.StoreBatches,
+		&l.RangesPerMessage, &l.OriginsPerMessage, &l.GatherBytes,
+	} {
+		if rng.IntN(4) == 0 {
+			*limit = 1 + rng.IntN(2)
+		}
+	}
+	return l.WithDefaults()
 }
 
 func (s *sim) chance(percent int) bool { return s.rng.IntN(100) < percent }

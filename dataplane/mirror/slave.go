@@ -123,7 +123,7 @@ func (r *Replica) applyNewMaster(sender gm.Member, p *op) error {
 		}
 		return r.lose(why)
 	}
-	r.meta.begin(p.epoch, p.seq)
+	r.meta.begin(p.epoch, p.seq, r.limits)
 	r.hearLoss(p.lost)
 	if p.flags&flagLossy != 0 {
 		r.markLoss()

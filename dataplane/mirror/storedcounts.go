@@ -9,14 +9,8 @@ import (
 	"warren/dataplane/queue"
 )
 
-// On disk, delivery counts are grouped into pages. The doubt line has a record of its own, and so has each count without Config.Pages.
-// The store rewrites all records now and then, so they are limited. Further counts are in memory alone.
-const (
-	maxStoredRecords = 100_000
-	maxStoredBytes   = 16 << 20
-)
-
-// storedReturns knows which records of counts the store has.
+// storedReturns knows which records of counts the store has. On disk, delivery counts are grouped into pages. The doubt line has
+// a record of its own, and so has each count without Config.Pages.
 type storedReturns struct {
 	sizes map[countKey]int // the bytes of a page; 0 for a single count
 	bytes int
@@ -40,10 +34,14 @@ func (d *storedReturns) note(rec countRecord) {
 	}
 }
 
+func (d *storedReturns) full(l *Limits) bool {
+	return l.Hit("CountRecords", len(d.sizes) >= l.CountRecords) || l.Hit("CountBytes", d.bytes >= l.CountBytes)
+}
+
 // put writes a record, unless it is a further one beyond the limits.
 func (d *storedReturns) put(s recordStore, rec countRecord) error {
-	full := len(d.sizes) >= maxStoredRecords || d.bytes >= maxStoredBytes
-	if full && !d.has(rec.key) && rec.key != singleKey(queue.DoubtLine) {
+	further := !d.has(rec.key) && rec.key != singleKey(queue.DoubtLine)
+	if further && d.full(s.limits) {
 		return nil
 	}
 	d.note(rec)

@@ -30,7 +30,7 @@ func TestAHundredThousandDeliveryCountsAreStored(t *testing.T) {
 }
 
 func TestPagesReplaceSingleCounts(t *testing.T) {
-	const messages = 2 * maxStoredRecords
+	messages := 2 * uint64(defaultLimits.CountRecords)
 	g := newRig(t, mB, nil)
 	g.rep.a.StoreReturns = true
 	of := func(seq uint64) returnCount { return returnCount{seq, int(1 + seq%5), clock.Even(seq%3) << 40} }

@@ -12,32 +12,11 @@ import (
 	"warren/dataplane/message/wire"
 )
 
-// Limits of a synchronisation.
+// stalledAfter is how many ticks a mirror may leave the walk waiting before it is left out, for pausedFor ticks.
 const (
-	// offerHeld is how many messages one part of an offer tells of at most.
-	offerHeld = 1 << 14
-	// batchBytes ends a batch, with the message that reaches it.
-	batchBytes = 128 << 10
-	// walkLength is how many messages of the master one step of the walk looks at.
-	walkLength = 1 << 13
-	// aheadBytes and aheadBatches limit what one mirror was sent and has not taken: it is what other queues' frames have to
-	// wait for on the link.
-	aheadBytes   = 512 << 10
-	aheadBatches = 64
-	// unstoredBytes limits what it was sent and does not have on disk: it is what other queues' syncs have to wait for there.
-	// The mirror asks its disk for a sync at once after storeBytes or storeBatches, which must be less, and soon for what is less.
-	unstoredBytes = 2 << 20
-	storeBytes    = 512 << 10
-	storeBatches  = aheadBatches / 2
-	// stalledAfter is how many ticks a mirror may leave the walk waiting before it is left out, for pausedFor ticks.
 	stalledAfter = 10
 	pausedFor    = 2
-	// defaultBatch is the number of messages in a batch where nobody says it.
-	defaultBatch = 4096
 )
-
-// syncSize holds what a simulation makes smaller.
-type syncSize struct{ offer, walk int }
 
 // SyncPolicy is what the queue's policy says of synchronisation.
 type SyncPolicy struct {
@@ -45,7 +24,7 @@ type SyncPolicy struct {
 	Automatic bool
 	// Blocking: the queue takes no operation meanwhile (Replica.Blocked).
 	Blocking bool
-	// Batch is the largest number of messages in a batch, 0: 4096.
+	// Batch is the largest number of messages in a batch, 0: Limits.BatchMessages.
 	Batch int
 }
 
@@ -264,7 +243,7 @@ func (r *Replica) SyncTick() error {
 	}
 	if r.run != nil {
 		for m, t := range r.run.targets {
-			if t.waits(r.run.cursor) {
+			if t.waits(r.run.cursor, r.limits) {
 				t.ticks++
 			}
 			if t.ticks > stalledAfter {

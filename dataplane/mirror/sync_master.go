@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2/roaring64"
 
@@ -14,6 +13,7 @@ import (
 // syncRun is a synchronisation as the master sees it: one walk for all mirrors that take part.
 type syncRun struct {
 	id       uint64
+	limits   *Limits
 	cursor   uint64 // what is below has been compared, and sent where it was missing
 	targets  map[gm.Member]*target
 	copying  bool // a mirror wants what the walk finds
@@ -28,12 +28,6 @@ type shared struct {
 	users int // mirrors that have not answered
 }
 
-// maxSpare and spareSize limit what is kept for the next batches.
-const (
-	maxSpare  = aheadBytes / batchBytes
-	spareSize = 2 * batchBytes
-)
-
 // buffer is an empty one for a batch.
 func (n *syncRun) buffer() []byte {
 	if i := len(n.spare) - 1; i >= 0 {
@@ -41,13 +35,15 @@ func (n *syncRun) buffer() []byte {
 		n.spare = n.spare[:i]
 		return b[:0]
 	}
-	return make([]byte, 0, batchBytes+batchBytes/8)
+	return make([]byte, 0, n.limits.BatchBytes+n.limits.BatchBytes/8)
 }
 
 // release gives back a buffer of which a mirror was sent something, or nobody was.
 func (n *syncRun) release(s *shared) {
 	s.users--
-	if s.users <= 0 && len(n.spare) < maxSpare && cap(s.b) > 0 && cap(s.b) <= spareSize {
+	wanted := len(n.spare) < n.limits.AheadBytes/n.limits.BatchBytes
+	usual := cap(s.b) > 0 && cap(s.b) <= 2*n.limits.BatchBytes
+	if s.users <= 0 && wanted && usual {
 		n.spare = append(n.spare, s.b)
 	}
 }
@@ -77,13 +73,16 @@ type offer struct {
 }
 
 // waits tells whether the walk can do nothing for t until t speaks.
-func (t *target) waits(cursor uint64) bool {
-	return !t.decided || t.acked < t.sent || t.full() || len(t.offers) == 0 && !t.finished && cursor < t.baseline
+func (t *target) waits(cursor uint64, l *Limits) bool {
+	offerDue := len(t.offers) == 0 && !t.finished && cursor < t.baseline
+	return !t.decided || t.acked < t.sent || t.full(l) || offerDue
 }
 
 // full tells whether as much is under way to t as may be.
-func (t *target) full() bool {
-	return t.sent-t.acked >= aheadBatches || t.ahead >= aheadBytes || t.unstored >= unstoredBytes
+func (t *target) full(l *Limits) bool {
+	return l.Hit("AheadBatches", t.sent-t.acked >= uint64(l.AheadBatches)) ||
+		l.Hit("AheadBytes", t.ahead >= l.AheadBytes) ||
+		l.Hit("UnstoredBytes", t.unstored >= l.UnstoredBytes)
 }
 
 // sending counts a batch.
@@ -152,7 +151,7 @@ func (r *Replica) startRun() error {
 		}
 	}
 	r.runs++
-	r.run = &syncRun{id: r.runs, cursor: ^uint64(0), targets: map[gm.Member]*target{}}
+	r.run = &syncRun{id: r.runs, limits: r.limits, cursor: ^uint64(0), targets: map[gm.Member]*target{}}
 	for _, m := range to {
 		r.run.targets[m] = &target{baseline: r.joiners[m].baseline}
 	}
@@ -271,7 +270,7 @@ func (r *Replica) walk() (more bool, err error) {
 			limit = 0
 		case !t.finished:
 			open = append(open, m)
-			if len(t.offers) == 0 || t.full() {
+			if len(t.offers) == 0 || t.full(r.limits) {
 				limit = 0
 			} else {
 				limit = min(limit, t.offers[0].to)
@@ -318,7 +317,9 @@ func (r *Replica) window(open []gm.Member, limit uint64) (more bool, err error) 
 	if err := w.fill(); err != nil {
 		return false, err
 	}
-	for marks := range slices.Chunk(w.delivered, maxRanges) {
+	for len(w.delivered) > 0 {
+		marks := r.limits.rangesInMessage(w.delivered)
+		w.delivered = w.delivered[len(marks):]
 		if err := r.tell(encodeDelivered(marks)); err != nil {
 			return false, err
 		}
@@ -383,14 +384,10 @@ func (p pieces) of(buffer []byte) []byte {
 // fill collects what the mirrors lack; to becomes the end of what was looked at.
 func (w *window) fill() error {
 	r := w.r
-	batch := r.a.Sync.Batch
-	if batch <= 1 {
-		batch = defaultBatch
-	}
 	messages, walked := 0, 0
 	for seq, ok := r.q.Next(w.from); ok && seq < w.to; seq, ok = r.q.Next(seq + 1) {
 		walked++
-		if walked > r.size.walk || messages >= batch || len(w.buffer) >= batchBytes {
+		if w.full(walked, messages) {
 			w.to = seq
 			break
 		}
@@ -425,6 +422,18 @@ func (w *window) fill() error {
 		r.run.progress.Done++
 	}
 	return nil
+}
+
+// full tells whether the window ends before the walked-th message, when it has that many messages to send.
+func (w *window) full(walked, messages int) bool {
+	l := w.r.limits
+	if l.Hit("WalkMessages", walked > l.WalkMessages) || l.Hit("BatchBytes", len(w.buffer) >= l.BatchBytes) {
+		return true
+	}
+	if batch := w.r.a.Sync.Batch; batch > 1 {
+		return messages >= batch
+	}
+	return l.Hit("BatchMessages", messages >= l.BatchMessages)
 }
 
 // lacks tells whether the mirror is to be sent seq.

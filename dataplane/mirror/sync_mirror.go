@@ -100,7 +100,7 @@ func (r *Replica) offerStep() (more bool) {
 	n := 0
 	for seq, ok := r.q.Next(in.offered); ok && seq < r.meta.baseline; seq, ok = r.q.Next(seq + 1) {
 		n++
-		if n > r.size.offer {
+		if r.limits.Hit("OfferMessages", n > r.limits.OfferMessages) {
 			m.to = seq
 			break
 		}
@@ -194,7 +194,8 @@ func (r *Replica) endBatch(bytes int) {
 	in.to = 0
 	in.storing = append(in.storing, storing{in.batch, r.q.Last()})
 	in.bytes += bytes
-	if in.bytes >= storeBytes || in.batch-in.asked >= storeBatches {
+	l := r.limits
+	if l.Hit("StoreBytes", in.bytes >= l.StoreBytes) || l.Hit("StoreBatches", in.batch-in.asked >= uint64(l.StoreBatches)) {
 		in.bytes, in.asked = 0, in.batch
 		r.q.Sync()
 	} else {

@@ -12,6 +12,7 @@ import (
 	"warren/dataplane/gm/driver"
 	"warren/dataplane/link"
 	"warren/dataplane/memory"
+	"warren/dataplane/mirror"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue/protocol"
 	"warren/dataplane/traffic"
@@ -121,6 +122,9 @@ type Config struct {
 	// SyncThroughput is how many bytes per second all synchronisations of this node may send together, 0: no limit; it may change at
 	// any time. nil: never a limit.
 	SyncThroughput func() uint64
+
+	// MirrorLimits are the limits of all copies, and the node's budget of synchronisation. A field that is zero has its default.
+	MirrorLimits mirror.Limits
 
 	// RetainedLimit and RetainedBytes bound the retained messages of each virtual host.
 	RetainedLimit, RetainedBytes int64

@@ -72,12 +72,13 @@ func (e env) SendSync(to gm.Member, head, rest []byte) bool {
 	if !ok || info.ID.Incarnation != to.Incarnation {
 		return false
 	}
+	limits := &e.c.host.cfg.MirrorLimits
 	for first := true; first || len(head)+len(rest) > 0; first = false {
-		h := head[:min(len(head), syncPart)]
-		r := rest[:min(len(rest), syncPart-len(h))]
+		h := head[:min(len(head), limits.FrameBytes)]
+		r := rest[:min(len(rest), limits.FrameBytes-len(h))]
 		head, rest = head[len(h):], rest[len(r):]
 		more := byte(0)
-		if len(head)+len(rest) > 0 {
+		if limits.Hit("FrameBytes", len(head)+len(rest) > 0) {
 			more = 1
 		}
 		name := append(binary.AppendUvarint(make([]byte, 0, 11), uint64(e.c.id)), more)

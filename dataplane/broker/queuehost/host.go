@@ -60,6 +60,8 @@ type Host struct {
 func New(ctx context.Context, cfg Config) *Host {
 	h := &Host{ctx: ctx, cfg: cfg, copies: map[backingqueue.ID]*queueCopy{}, nodes: map[string]*state.Node{}}
 	h.cfg.Log, h.made = events.Summarised(cfg.Log), time.Now()
+	h.cfg.MirrorLimits = cfg.MirrorLimits.WithDefaults()
+	h.budget.Limits = &h.cfg.MirrorLimits
 	h.watch.init()
 	h.probes.init(h)
 	h.lanes.init(ctx, cfg.Metadata, &h.tasks)

@@ -10,6 +10,7 @@ import (
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/mirror"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
@@ -122,7 +123,7 @@ func TestSynchronisation(t *testing.T) {
 	inWorld(t, 2, func(t *testing.T, w *world) {
 		a, b := w.nodes[0], w.nodes[1]
 		q := w.declare(a, "q")
-		large := strings.Repeat("0123456789", 3*syncPart/10)
+		large := strings.Repeat("0123456789", 3*mirror.DefaultLimits().FrameBytes/10)
 		last := a.publish(q, large)
 		w.until("it is confirmed", func() bool { return a.confirmed(q, last) })
 		w.SetPolicy("^q$", `{"ha-mode":"all"}`)

@@ -215,7 +215,7 @@ func (c *queueCopy) newReplica(r backingqueue.Recovery) (*mirror.Replica, error)
 		Queue:    c.id, VHost: c.q.Vhost, Name: c.q.Name, Node: self.Name, Incarnation: self.Incarnation,
 		Durable: c.q.Durable, StoreAll: c.q.StoresAll(), Log: c.q.Type == state.Stream,
 		Store: c.store, Recovery: r, Outdated: r.Found && c.outdated(), Env: env{c},
-		Pages: c.host.release5.Load,
+		Pages: c.host.release5.Load, Limits: &c.host.cfg.MirrorLimits,
 	})
 }
 

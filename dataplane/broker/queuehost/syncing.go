@@ -15,9 +15,6 @@ import (
 )
 
 const (
-	// syncPart is the largest part of a message of a synchronisation in one frame, so that other queues' frames do not wait. It
-	// has room for a batch with all but the largest messages: what comes in one frame is not copied.
-	syncPart = 256 << 10
 	// maxSyncMessage limits what is put together from parts: the largest message body and a batch's rest.
 	maxSyncMessage = 600 << 20
 	// syncTick is how often a master looks whether its synchronisation makes progress.
@@ -143,7 +140,7 @@ func (s *syncing) step() error {
 	if c.host.cfg.LowOnMemory() || ok && (s.paced(p) || !s.room()) {
 		return nil
 	}
-	if ok && p.BytesAhead > syncPart {
+	if ok && p.BytesAhead > uint64(c.host.cfg.MirrorLimits.FrameBytes) {
 		// The budget learns of a piece only once it is read, so all queues could find room there at once. Two read at a time.
 		pool := c.host.cfg.Pools.Sync
 		half := pool.Limit() - pool.Limit()/2

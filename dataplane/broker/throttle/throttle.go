@@ -6,13 +6,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"warren/dataplane/mirror"
 )
 
-// What all synchronisations of this node together may have under way to one other node, in bytes: on the link, where other
-// queues' frames wait behind it, and before that node's disk, where their syncs do. One queue alone is limited by its replica.
 const (
-	maxAhead    = 1 << 20
-	maxUnstored = 4 << 20
 	// syncRetry is after how long a synchronisation that found no room looks again, where up to syncLookers wait.
 	syncRetry   = 5 * time.Millisecond
 	syncLookers = 16
@@ -29,8 +27,11 @@ type Underway struct {
 	Ahead, Unstored int
 }
 
-// Budget adds up what is under way to each node. The zero value is ready for use by any goroutine.
+// Budget adds up what is under way to each node. Any goroutine may use it.
 type Budget struct {
+	// Limits has the size of the budget, in NodeAheadBytes and NodeUnstoredBytes. It is set before the first use.
+	Limits *mirror.Limits
+
 	mu      sync.Mutex
 	nodes   map[string]Underway
 	waiting atomic.Int64 // synchronisations that found no room and are to look again
@@ -105,7 +106,8 @@ func (s *Budget) Room(to []Underway, throughput uint64) bool {
 		return false
 	}
 	for _, u := range to {
-		if n := s.nodes[u.Node]; n.Ahead >= maxAhead || n.Unstored >= maxUnstored {
+		n, l := s.nodes[u.Node], s.Limits
+		if l.Hit("NodeAheadBytes", n.Ahead >= l.NodeAheadBytes) || l.Hit("NodeUnstoredBytes", n.Unstored >= l.NodeUnstoredBytes) {
 			return false
 		}
 	}

@@ -6,16 +6,19 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"warren/dataplane/mirror"
 )
 
 // What several queues have under way to a node adds up, and there is room again when they have less, or end.
 func TestSyncBudget(t *testing.T) {
-	var s Budget
+	limits := mirror.DefaultLimits()
+	s := Budget{Limits: &limits}
 	to := []Underway{{Node: "b"}, {Node: "c"}}
 	if !s.Room(to, 0) {
 		t.Fatal("no room at the beginning")
 	}
-	half := []Underway{{"b", maxAhead / 2, 10}}
+	half := []Underway{{"b", limits.NodeAheadBytes / 2, 10}}
 	s.Replace(nil, half)
 	if !s.Room(to, 0) {
 		t.Error("no room beside one queue")
@@ -24,7 +27,7 @@ func TestSyncBudget(t *testing.T) {
 	if s.Room(to, 0) || !s.Room([]Underway{{Node: "c"}}, 0) {
 		t.Error("two queues that fill the link to b: room there, or none to c")
 	}
-	less := []Underway{{"b", 0, 10}, {"c", 0, maxUnstored}}
+	less := []Underway{{"b", 0, 10}, {"c", 0, limits.NodeUnstoredBytes}}
 	s.Replace(half, less)
 	if s.Room(to, 0) || !s.Room([]Underway{{Node: "b"}}, 0) {
 		t.Error("room at c's disk, or none on the link to b")

@@ -1,0 +1,124 @@
+package mirror
+
+import (
+	"cmp"
+
+	"warren/dataplane/backingqueue"
+)
+
+// Limits holds every window, cap and batch size of a copy. Users cannot set them. Tests make them small, so that short
+// histories reach them. The smallest legal value of each field is 1, unless its comment names another. All copies of a
+// queue must have the same limits, also after a restart.
+type Limits struct {
+	// OfferMessages is how many messages one part of a mirror's offer names.
+	OfferMessages int
+	// WalkMessages is how many of its messages a master compares with the offers in one step.
+	WalkMessages int
+	// BatchBytes ends a batch of a synchronisation or of a retrieval, with the message that reaches this size.
+	BatchBytes int
+	// BatchMessages is the number of messages in a batch where SyncPolicy.Batch does not give one.
+	BatchMessages int
+	// FrameBytes is the largest part of a batch in one frame of a link, so that other queues' frames do not wait. By
+	// default a frame has room for a batch with all but the largest messages, and such a batch is not copied.
+	FrameBytes int
+
+	// AheadBytes and AheadBatches limit what one mirror was sent and has not taken. Other queues' frames wait behind
+	// those batches on the link.
+	AheadBytes, AheadBatches int
+	// UnstoredBytes limits what one mirror was sent and does not have on disk. Other queues' syncs wait behind those
+	// bytes on its disk.
+	UnstoredBytes int
+	// StoreBytes and StoreBatches say after how much a mirror asks its disk for a sync at once. For less it asks for a
+	// sync soon.
+	StoreBytes, StoreBatches int
+	// NodeAheadBytes and NodeUnstoredBytes are the node's budget of synchronisation: they are AheadBytes and
+	// UnstoredBytes for all queues together that synchronise to one other node. The host of the copies enforces them.
+	NodeAheadBytes, NodeUnstoredBytes int
+
+	// RangesPerMessage is how many runs of positions one message names. Further runs go in further messages.
+	RangesPerMessage int
+	// OriginsPerMessage is how many lines of the table of origins one ring message carries.
+	OriginsPerMessage int
+	// CountsPerMessage is how many delivery counts one ring message carries. Counts that are not urgent go in whole
+	// pages, so a message may carry one page of 64 whatever the limit.
+	CountsPerMessage int
+	// GatherBytes is the size at which gathered operations are sent without waiting for the end of the batch.
+	GatherBytes int
+	// OutboxOperations is how many operations may wait because the ring takes not even control messages. With one
+	// more, the copy fails and is repaired.
+	OutboxOperations int
+
+	// The next four keep a copy's meta below backingqueue.MaxMeta, so none may be larger than its default.
+
+	// Epochs is how many lines the epoch table keeps. A copy that returns from an older epoch shares no history with
+	// the master.
+	Epochs int
+	// LossOrigins is for how many origins the meta stores that they published before a loss. After a restart, all older
+	// origins count as such.
+	LossOrigins int
+	// RefusedRanges is how many runs of refused publishes are remembered, for all origins together. Beyond them, a repeat
+	// is nacked unless its message is held.
+	RefusedRanges int
+	// WantedRanges is how many runs of lost positions the meta and a ring message name.
+	WantedRanges int
+
+	// CountRecords and CountBytes limit the delivery counts on disk, because the store rewrites all of them now and then.
+	// Further counts are in memory alone, and begin anew after a restart of all copies.
+	CountRecords, CountBytes int
+
+	// Reached, if not nil, is called with the name of a field whenever that limit holds something back or cuts something.
+	// It is called from the goroutines of all copies.
+	Reached func(name string)
+}
+
+// DefaultLimits returns the limits of a real node.
+func DefaultLimits() Limits { return Limits{}.WithDefaults() }
+
+// WithDefaults returns l with the default value in each field that is zero.
+func (l Limits) WithDefaults() Limits {
+	return Limits{
+		OfferMessages:     cmp.Or(l.OfferMessages, 1<<14),
+		WalkMessages:      cmp.Or(l.WalkMessages, 1<<13),
+		BatchBytes:        cmp.Or(l.BatchBytes, 128<<10),
+		BatchMessages:     cmp.Or(l.BatchMessages, 4096),
+		FrameBytes:        cmp.Or(l.FrameBytes, 256<<10),
+		AheadBytes:        cmp.Or(l.AheadBytes, 512<<10),
+		AheadBatches:      cmp.Or(l.AheadBatches, 64),
+		UnstoredBytes:     cmp.Or(l.UnstoredBytes, 2<<20),
+		StoreBytes:        cmp.Or(l.StoreBytes, 512<<10),
+		StoreBatches:      cmp.Or(l.StoreBatches, 32),
+		NodeAheadBytes:    cmp.Or(l.NodeAheadBytes, 1<<20),
+		NodeUnstoredBytes: cmp.Or(l.NodeUnstoredBytes, 4<<20),
+		RangesPerMessage:  cmp.Or(l.RangesPerMessage, 1024),
+		OriginsPerMessage: cmp.Or(l.OriginsPerMessage, 256),
+		CountsPerMessage:  cmp.Or(l.CountsPerMessage, 1024),
+		GatherBytes:       cmp.Or(l.GatherBytes, 16<<10),
+		OutboxOperations:  cmp.Or(l.OutboxOperations, 1<<16),
+		Epochs:            cmp.Or(l.Epochs, 256),
+		LossOrigins:       cmp.Or(l.LossOrigins, 2500),
+		RefusedRanges:     cmp.Or(l.RefusedRanges, 1000),
+		WantedRanges:      cmp.Or(l.WantedRanges, 500),
+		CountRecords:      cmp.Or(l.CountRecords, 100_000),
+		CountBytes:        cmp.Or(l.CountBytes, 16<<20),
+		Reached:           l.Reached,
+	}
+}
+
+// defaultLimits is shared by all copies whose Config has no limits.
+var defaultLimits = DefaultLimits()
+
+// Hit returns reached, and tells Reached the name of the limit if reached is true.
+func (l *Limits) Hit(name string, reached bool) bool {
+	if reached && l.Reached != nil {
+		l.Reached(name)
+	}
+	return reached
+}
+
+// rangesInMessage returns those of the runs that the next message names.
+func (l *Limits) rangesInMessage(rs []backingqueue.Range) []backingqueue.Range {
+	if l.Hit("RangesPerMessage", len(rs) > l.RangesPerMessage) {
+		return rs[:l.RangesPerMessage]
+	}
+	return rs
+}

@@ -105,6 +105,9 @@ func ownFlags() map[string]ownFlag {
 		state.FeatureRelease6: {
 			"0.6.0", "Shared files for old messages, waits for stalled disks and complete copies, and all else that version 0.6 stores or sends",
 		},
+		state.FeatureRelease7: {
+			"0.7.0", "Everything that version 0.7 stores or sends and older versions cannot read",
+		},
 	}
 }
 

@@ -54,6 +54,8 @@ const (
 	FeatureRelease5 = "warren_0_5"
 	// FeatureRelease6: everything that version 0.6 adds to disk and wire.
 	FeatureRelease6 = "warren_0_6"
+	// FeatureRelease7: everything that version 0.7 adds to disk and wire.
+	FeatureRelease7 = "warren_0_7"
 )
 
 // SupportedFeatures are the flags that this version knows, sorted. A node names them in NodeUp.
@@ -63,6 +65,7 @@ func SupportedFeatures() []string {
 		FeatureRelease4,
 		FeatureRelease5,
 		FeatureRelease6,
+		FeatureRelease7,
 		FeatureAdoption,
 		FeatureBackup,
 		FeatureBatches,

@@ -15,6 +15,8 @@ type Pools struct {
 	Streams *Pool
 	// DiskReads has the large records that the store is reading, and ReadAhead what it has read before it was asked.
 	DiskReads, ReadAhead *Pool
+	// Maintenance has the messages and indexes of the files that the store is copying or checking.
+	Maintenance *Pool
 	// Transfers has the messages of shovels, links, adoptions and traces.
 	Transfers *Pool
 	// Histories has those that are being replayed to new bindings.

@@ -1,6 +1,6 @@
 // Package pack keeps the messages that outlive the journal, in files that all queues share and that never change.
 //
-// A pack is a journal file that was renamed ([Set.Adopt]), or the survivors of other files, sorted by queue ([Set.Write]). It gets its
+// A pack is a journal file that was renamed ([Set.Adopt]), or the survivors of other files, sorted by queue ([Set.Create]). It gets its
 // name only when it is complete and synced, so no crash can tear it. Its index, in two copies, says which messages are where. A start
 // reads only the index and the pack's header. An index that cannot be used is rebuilt from its copy or its pack.
 //

@@ -72,12 +72,12 @@ func indexSize(payload []byte) int64 {
 
 // Locations lists a pack's messages, some of which may be dead, and repairs its index. complete is false if the pack and both copies
 // of the index are damaged: then only the whole records are listed.
-func (s *Set) Locations(p record.Pack) (locations []record.Location, complete bool, err error) {
+func (s *Set) Locations(p record.Pack) (locations *record.Locations, complete bool, err error) {
 	return s.locations(p, nil)
 }
 
 // locations is Locations for a caller that may have read the index already.
-func (s *Set) locations(p record.Pack, index []byte) (locations []record.Location, complete bool, err error) {
+func (s *Set) locations(p record.Pack, index []byte) (locations *record.Locations, complete bool, err error) {
 	if index == nil {
 		index = s.repairIndex(p)
 	}
@@ -95,21 +95,26 @@ func (s *Set) locations(p record.Pack, index []byte) (locations []record.Locatio
 }
 
 // scan reads a whole pack. Of two messages at one position, the later one stays behind the other.
-func (s *Set) scan(p record.Pack) (locations []record.Location, complete bool, err error) {
+func (s *Set) scan(p record.Pack) (locations *record.Locations, complete bool, err error) {
 	content, err := vfs.ReadAround(s.o.FS, s.Path(p.ID), nil)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, false, fmt.Errorf("read a pack: %w", err)
 	}
+	var found []record.Location
 	holes, err := p.Frames().ScanAll(content, p.Size, func(off int64, size int, payload []byte) error {
 		rec, err := record.DecodeSlim(payload)
 		if rec.Type == record.TypeAppend || rec.Type == record.TypeInsert {
-			locations = append(locations, record.Locate(&rec, off, size))
+			found = append(found, record.Locate(&rec, off, size))
 		}
 		return err
 	})
 	if err != nil {
 		return nil, false, fmt.Errorf("%s: %w", s.Path(p.ID), err)
 	}
-	slices.SortStableFunc(locations, byPosition)
+	slices.SortStableFunc(found, byPosition)
+	locations = &record.Locations{}
+	for _, l := range found {
+		locations.Add(l)
+	}
 	return locations, len(holes) == 0, nil
 }

@@ -116,7 +116,7 @@ func (s *Set) load(p record.Pack, fault string, index []byte, to Loader) error {
 	case err != nil:
 		return err
 	case fault == "" && complete:
-		for _, l := range locations {
+		for l := range locations.All {
 			to.Message(p.ID, l, false)
 		}
 		return nil
@@ -125,5 +125,5 @@ func (s *Set) load(p record.Pack, fault string, index []byte, to Loader) error {
 	}
 	s.MarkDamaged(p.ID)
 	to.Damaged(p.ID, fault)
-	return s.Read(p, locations, func(l record.Location, payload []byte) { to.Message(p.ID, l, payload == nil) })
+	return s.Check(Source{p, locations}, func(l record.Location, whole bool) { to.Message(p.ID, l, !whole) })
 }

@@ -15,13 +15,16 @@ const (
 )
 
 // scattered says whether reading a file queue by queue would spend more time on seeks than on bytes.
-func scattered(locations []record.Location, size int64) bool {
+func scattered(locations *record.Locations, size int64) bool {
 	var seeks int64
-	for i := 1; i < len(locations); i++ {
-		gap := int64(locations[i].Off) - locations[i-1].End()
-		if locations[i].Queue == locations[i-1].Queue && (gap < 0 || gap > Near) {
+	var before record.Location
+	for l := range locations.All {
+		gap := int64(l.Off) - before.End()
+		sameQueue := before.Size > 0 && l.Queue == before.Queue
+		if sameQueue && (gap < 0 || gap > Near) {
 			seeks++
 		}
+		before = l
 	}
 	return seeks > size/seekCost
 }

@@ -1,45 +1,94 @@
 package pack
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
-	"slices"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/backingqueue/record"
 	"warren/dataplane/vfs"
 )
 
-// Records are read together if no more than readGap lies between them, up to readStep bytes at once.
+// Records are read together if no more than readGap lies between them, up to readStep bytes at once. A larger record is read in pieces.
 const (
 	readGap  = 64 << 10
 	readStep = 1 << 20
 )
 
-// Read checks the records at some locations of a pack, which it sorts by their offsets. visit gets each payload, which is valid during
-// the call, or nil if the record is damaged or missing.
-func (s *Set) Read(p record.Pack, locations []record.Location, visit func(l record.Location, payload []byte)) error {
-	slices.SortFunc(locations, func(a, b record.Location) int { return cmp.Compare(a.Off, b.Off) })
-	read, frames := vfs.ReaderAround(s.file(p.ID).content), p.Frames()
-	var buf []byte
-	for len(locations) > 0 {
-		from, n := int64(locations[0].Off), 1
-		for n < len(locations) && int64(locations[n].Off)-locations[n-1].End() <= readGap && locations[n].End()-from <= readStep {
+// reader reads and checks the records of one pack.
+type reader struct {
+	frames record.Frames
+	readAt func(b []byte, off int64) error
+	buf    []byte // has readStep bytes
+}
+
+func (s *Set) reader(p record.Pack, buf []byte) reader {
+	return reader{frames: p.Frames(), readAt: vfs.ReaderAround(s.file(p.ID).content), buf: buf}
+}
+
+// read returns the bytes from one offset to another, which are valid until the next call. What the disk does not have comes as zeroes.
+func (r reader) read(from, to int64) ([]byte, error) {
+	b := r.buf[:to-from]
+	clear(b)
+	if err := r.readAt(b, from); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("read a pack: %w", err)
+	}
+	return b, nil
+}
+
+// readAll checks the records of some entries, which are sorted by their offsets. keep gets the payload of each whole record that is
+// not large.
+func (r reader) readAll(entries []*entry, keep func(e *entry, payload []byte)) (err error) {
+	for len(entries) > 0 {
+		if first := entries[0]; first.large() {
+			if first.whole, err = r.readLarge(first.Location, func(uint32) {}, func([]byte) {}); err != nil {
+				return err
+			}
+			entries = entries[1:]
+			continue
+		}
+		from, n := int64(entries[0].Off), 1
+		for n < len(entries) && int64(entries[n].Off)-entries[n-1].End() <= readGap && entries[n].End()-from <= readStep {
 			n++
 		}
-		buf = append(buf[:0], make([]byte, locations[n-1].End()-from)...)
-		if err := read(buf, from); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("read a pack: %w", err)
+		b, err := r.read(from, entries[n-1].End())
+		if err != nil {
+			return err
 		}
-		for _, l := range locations[:n] {
-			payload, _ := frames.Payload(buf[int64(l.Off)-from:l.End()-from], int64(l.Off))
-			visit(l, payload)
+		for _, e := range entries[:n] {
+			if payload, err := r.frames.Payload(b[int64(e.Off)-from:e.End()-from], int64(e.Off)); err == nil {
+				e.whole = true
+				keep(e, payload)
+			}
 		}
-		locations = locations[n:]
+		entries = entries[n:]
 	}
 	return nil
+}
+
+// readLarge reads one record in pieces. begin is told the checksum of the payload, and piece gets the payload's parts in order.
+func (r reader) readLarge(l record.Location, begin func(sum uint32), piece func([]byte)) (whole bool, err error) {
+	payloadAt := int64(l.Off) + int64(r.frames.FrameSize())
+	frame, err := r.read(int64(l.Off), payloadAt)
+	if err != nil {
+		return false, err
+	}
+	want, ok := r.frames.PayloadSum(frame, int64(l.Off), int64(l.Size))
+	if !ok {
+		return false, nil
+	}
+	begin(want)
+	var sum uint32
+	for from := payloadAt; from < l.End(); from += readStep {
+		b, err := r.read(from, min(from+readStep, l.End()))
+		if err != nil {
+			return false, err
+		}
+		sum = record.AddToSum(sum, b)
+		piece(b)
+	}
+	return sum == want, nil
 }
 
 // identify reads what a file says of itself. It returns backingqueue.ErrDamaged, and the size, if the header cannot be read.

@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"warren/dataplane/backingqueue/record"
+	"warren/dataplane/memory"
 	"warren/dataplane/vfs"
 )
 
@@ -39,6 +40,7 @@ type Options struct {
 	Indexes string // directory of the indexes
 	Owner   record.Owner
 	Log     *slog.Logger
+	Pool    *memory.Pool // counts and bounds the memory for checking and copying messages
 }
 
 // Info describes a pack.

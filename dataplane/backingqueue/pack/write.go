@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 
 	"warren/dataplane/backingqueue/record"
 	"warren/dataplane/vfs"
@@ -17,23 +16,17 @@ const (
 	writeStep = 1 << 20
 )
 
-// Message is a whole record of a file, on its way into a pack.
-type Message struct {
-	record.Location
-	File    uint32
-	Payload []byte
-}
-
 func byPosition(a, b record.Location) int {
 	return cmp.Or(cmp.Compare(a.Queue, b.Queue), cmp.Compare(a.Seq, b.Seq))
 }
 
 // Adopt makes a pack of a complete, synced file in the Set's directory. Each queue's locations stand together, in order. It returns
 // fs.ErrNotExist if the file is gone. After that error, and after a lack of room, the file is where it was.
-func (s *Set) Adopt(path string, frames record.Frames, size int64, locations []record.Location) (id uint32, err error) {
+func (s *Set) Adopt(path string, frames record.Frames, size int64, locations *record.Locations) (id uint32, err error) {
 	p := Info{Pack: record.Pack{ID: s.Next(), Header: frames.File(), Size: size, Key: frames.Key()}, Scattered: scattered(locations, size)}
 	index := record.AppendIndex(nil, p.Pack, locations)
 	p.IndexSize = indexSize(index)
+	defer s.count(locations.Memory() + 2*int64(len(index)))() // the index is framed in a second buffer
 	s.writeIndex(p.Pack, index, indexSuffixes[:]...)
 	if err := s.o.FS.Rename(path, s.Path(p.ID)); err != nil {
 		return 0, fmt.Errorf("make a pack of %s: %w", path, err)
@@ -46,46 +39,40 @@ func (s *Set) Adopt(path string, frames record.Frames, size int64, locations []r
 	return p.ID, nil
 }
 
-// Write sorts messages by queue and position, writes them to a new pack, and returns where each is now. wrote is told of each step's
-// bytes.
-func (s *Set) Write(messages []Message, wrote func(bytes int64)) (id uint32, locations []record.Location, err error) {
-	slices.SortFunc(messages, func(a, b Message) int { return byPosition(a.Location, b.Location) })
-	path := s.Path(s.Next()) + unfinishedSuffix
+// Writer writes a new pack, and syncs it in steps. Its first error sticks. Only one may exist at a time, and it ends with Finish or Abandon.
+type Writer struct {
+	set       *Set
+	path      string
+	frames    record.Frames
+	file      vfs.File // nil until the first step is written
+	wrote     func(bytes int64)
+	locations record.Locations
+	buf       []byte
+	off       int64 // of buf
+	err       error
+}
+
+// Create begins a pack. wrote is told of each step's bytes.
+func (s *Set) Create(wrote func(bytes int64)) *Writer {
 	frames := record.NewFrames(record.Version2, uint64(s.Next())).Owned(s.o.Owner)
-	f, err := s.o.FS.Create(path)
-	if err != nil {
-		return 0, nil, fmt.Errorf("create a pack: %w", err)
-	}
-	w := writer{file: f, wrote: wrote, buf: frames.AppendHeader(nil)}
-	locations = make([]record.Location, len(messages))
-	for i, m := range messages {
-		off := w.off + int64(len(w.buf))
-		w.buf = frames.AppendFrame(w.buf, off, len(m.Payload), record.Checksum(m.Payload, nil))
-		w.add(m.Payload)
-		m.Off, m.Size = uint32(off), uint32(frames.FrameSize()+len(m.Payload))
-		locations[i] = m.Location
-	}
-	w.flush()
-	if err = errors.Join(w.err, f.Close()); err == nil {
-		id, err = s.Adopt(path, frames, w.off, locations)
-	}
-	if err != nil {
-		_ = s.o.FS.Remove(path) // or the next start does
-		return 0, nil, fmt.Errorf("write a pack: %w", err)
-	}
-	return id, locations, nil
+	return &Writer{set: s, path: s.Path(s.Next()) + unfinishedSuffix, frames: frames, wrote: wrote, buf: frames.AppendHeader(nil)}
 }
 
-// writer writes and syncs a file in steps. Its first error sticks.
-type writer struct {
-	file  vfs.File
-	wrote func(int64)
-	buf   []byte
-	off   int64 // of buf
-	err   error
+// Add appends a message. The messages of one queue should follow each other, in order.
+func (w *Writer) Add(l record.Location, payload []byte) {
+	w.begin(l, len(payload), record.Checksum(payload, nil))
+	w.add(payload)
 }
 
-func (w *writer) add(p []byte) {
+// begin appends the frame of a message, whose payload has to follow.
+func (w *Writer) begin(l record.Location, length int, sum uint32) {
+	off := w.off + int64(len(w.buf))
+	w.buf = w.frames.AppendFrame(w.buf, off, length, sum)
+	l.Off, l.Size = uint32(off), uint32(w.frames.FrameSize()+length)
+	w.locations.Add(l)
+}
+
+func (w *Writer) add(p []byte) {
 	for len(p) > 0 {
 		if len(w.buf) >= writeStep {
 			w.flush()
@@ -96,14 +83,50 @@ func (w *writer) add(p []byte) {
 	}
 }
 
-func (w *writer) flush() {
+func (w *Writer) flush() {
+	if w.err == nil && w.file == nil {
+		w.file, w.err = w.set.o.FS.Create(w.path)
+	}
 	if w.err == nil {
 		_, w.err = w.file.WriteAt(w.buf, w.off)
 	}
 	if w.err == nil {
 		w.err = w.file.Sync()
 	}
-	w.wrote(int64(len(w.buf)))
+	if w.err == nil {
+		w.wrote(int64(len(w.buf)))
+	}
 	w.off += int64(len(w.buf))
 	w.buf = w.buf[:0]
+}
+
+// Finish adds the pack to the Set, and returns where each message is now. A Writer without messages makes no pack.
+func (w *Writer) Finish() (id uint32, locations *record.Locations, err error) {
+	if w.locations.Len() == 0 {
+		return 0, &w.locations, nil
+	}
+	w.flush()
+	if err = errors.Join(w.err, w.close()); err == nil {
+		id, err = w.set.Adopt(w.path, w.frames, w.off, &w.locations)
+	}
+	if err != nil {
+		w.Abandon()
+		return 0, nil, fmt.Errorf("write a pack: %w", err)
+	}
+	return id, &w.locations, nil
+}
+
+// Abandon removes what was written. If that fails, the next start does it.
+func (w *Writer) Abandon() {
+	_ = w.close()
+	_ = w.set.o.FS.Remove(w.path)
+}
+
+func (w *Writer) close() error {
+	file := w.file
+	if file == nil {
+		return nil
+	}
+	w.file = nil
+	return file.Close()
 }

@@ -185,11 +185,11 @@ func (f Frames) check(lengthAndSum []byte, off int64) uint32 {
 
 // Checksum is the CRC-32C of a payload made of head and body.
 func Checksum(head, body []byte) uint32 {
-	return addToSum(addToSum(0, head), body)
+	return AddToSum(AddToSum(0, head), body)
 }
 
-// addToSum goes piece by piece: a sum can no more be interrupted than a copy.
-func addToSum(sum uint32, b []byte) uint32 {
+// AddToSum continues a Checksum with more bytes. It goes piece by piece: a sum can no more be interrupted than a copy.
+func AddToSum(sum uint32, b []byte) uint32 {
 	for ; len(b) > large.Piece; b = b[large.Piece:] {
 		sum = crc32.Update(sum, castagnoli, b[:large.Piece])
 	}
@@ -206,6 +206,19 @@ func (f Frames) Payload(rec []byte, off int64) ([]byte, error) {
 		return nil, fmt.Errorf("record checksum: %w", backingqueue.ErrDamaged)
 	}
 	return rec[f.FrameSize():], nil
+}
+
+// PayloadSum checks the frame of a record of so many bytes, as read from off, and returns the Checksum that the payload must have.
+// With AddToSum, it checks a record that is too large to be read at once.
+func (f Frames) PayloadSum(frame []byte, off, size int64) (sum uint32, ok bool) {
+	if int64(binary.LittleEndian.Uint32(frame)) != size-int64(f.FrameSize()) {
+		return 0, false
+	}
+	sum = binary.LittleEndian.Uint32(frame[4:])
+	if f.version < Version2 {
+		return sum, true
+	}
+	return sum ^ binary.LittleEndian.Uint32(f.key[4:]), f.check(frame[:8], off) == binary.LittleEndian.Uint32(frame[8:])
 }
 
 // framed says how long the record at the beginning of b is, if there is the frame of one that fits.

@@ -81,23 +81,76 @@ func (l Location) predictNext() locationFields {
 	return l.fields()
 }
 
-// AppendIndex appends a TypeIndex payload.
-func AppendIndex(b []byte, of Pack, locations []Location) []byte {
-	b = appendPack(append(b, byte(TypeIndex)), of)
-	b = binary.AppendUvarint(b, uint64(len(locations)))
-	var before Location
-	for _, l := range locations {
-		predicted, mask := before.predictNext(), len(b)
-		b = append(b, 0)
-		for i, value := range l.fields() {
-			if value != predicted[i] {
-				b[mask] |= 1 << i
-				b = binary.AppendVarint(b, int64(value-predicted[i]))
-			}
+// Locations is a list of locations in the encoding of an index. It takes a few bytes for each, so that a file of a million small
+// messages can be listed in memory. The zero value is an empty list.
+type Locations struct {
+	encoded []byte
+	count   int
+	last    Location
+}
+
+// Add appends a location.
+func (ls *Locations) Add(l Location) {
+	predicted, mask := ls.last.predictNext(), len(ls.encoded)
+	b := append(ls.encoded, 0)
+	for i, value := range l.fields() {
+		if value != predicted[i] {
+			b[mask] |= 1 << i
+			b = binary.AppendVarint(b, int64(value-predicted[i]))
 		}
-		before = l
 	}
-	return b
+	ls.encoded, ls.last = b, l
+	ls.count++
+}
+
+// Len is the number of locations.
+func (ls *Locations) Len() int { return ls.count }
+
+// Memory is how many bytes the list takes.
+func (ls *Locations) Memory() int64 { return int64(cap(ls.encoded)) }
+
+// All yields the locations in the order in which they were added.
+func (ls *Locations) All(yield func(Location) bool) {
+	for c := ls.Cursor(); c.Next(); {
+		if !yield(c.Location) {
+			return
+		}
+	}
+}
+
+// Cursor walks over Locations. Its Location is valid after Next has returned true.
+type Cursor struct {
+	Location
+	rest reader
+	left int
+}
+
+// Cursor returns a cursor that stands before the first location.
+func (ls *Locations) Cursor() *Cursor { return &Cursor{rest: reader{b: ls.encoded}, left: ls.count} }
+
+// Next moves to the next location, and reports whether there is one.
+func (c *Cursor) Next() bool {
+	if c.left == 0 {
+		return false
+	}
+	c.left--
+	f, mask := c.predictNext(), c.rest.byte()
+	for i := range f {
+		if mask&(1<<i) != 0 {
+			f[i] += uint64(c.rest.varint())
+		}
+	}
+	c.Location = Location{
+		Queue: backingqueue.ID(f[0]), Seq: f[1], Ref: f[2], Number: f[3], Off: uint32(f[4]), Size: uint32(f[5] + f[6]), Body: uint32(f[6]),
+	}
+	return !c.rest.bad
+}
+
+// AppendIndex appends a TypeIndex payload.
+func AppendIndex(b []byte, of Pack, locations *Locations) []byte {
+	b = appendPack(append(b, byte(TypeIndex)), of)
+	b = binary.AppendUvarint(b, uint64(locations.count))
+	return append(b, locations.encoded...)
 }
 
 // IsIndexOf says whether a payload is the index of this pack.
@@ -106,25 +159,17 @@ func IsIndexOf(payload []byte, p Pack) bool {
 	return Type(r.byte()) == TypeIndex && r.pack() == p
 }
 
-// DecodeIndex takes a TypeIndex payload apart.
-func DecodeIndex(payload []byte) ([]Location, error) {
+// DecodeIndex checks a TypeIndex payload and returns its locations, which alias the payload.
+func DecodeIndex(payload []byte) (*Locations, error) {
 	r := reader{b: payload}
 	_, _ = r.byte(), r.pack()
-	locations := make([]Location, r.count(1))
-	var l Location
-	for n := range locations {
-		f, mask := l.predictNext(), r.byte()
-		for i := range f {
-			if mask&(1<<i) != 0 {
-				f[i] += uint64(r.varint())
-			}
-		}
-		l = Location{
-			Queue: backingqueue.ID(f[0]), Seq: f[1], Ref: f[2], Number: f[3], Off: uint32(f[4]), Size: uint32(f[5] + f[6]), Body: uint32(f[6]),
-		}
-		locations[n] = l
+	locations := &Locations{count: r.count(1)}
+	locations.encoded = r.b
+	c := locations.Cursor()
+	for c.Next() {
+		locations.last = c.Location
 	}
-	if r.bad {
+	if r.bad || c.rest.bad {
 		return nil, fmt.Errorf("index is truncated: %w", backingqueue.ErrDamaged)
 	}
 	return locations, nil

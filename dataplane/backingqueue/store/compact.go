@@ -4,13 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
 	"warren/dataplane/backingqueue/pack"
-	"warren/dataplane/backingqueue/record"
-	"warren/dataplane/large"
 )
 
 // tendPacks gives each job one turn. One that finds no room does not stop the others, which may make some.
@@ -89,18 +86,7 @@ func (s *Store) compact() (worked bool, err error) {
 		return false, err
 	}
 	defer s.space.moving.Store(0)
-	var messages []pack.Message
-	payloads := make([]byte, 0, size)
-	for _, p := range sources {
-		err := s.readAlive(p.Pack, func(l record.Location, payload []byte) {
-			payloads = large.Append(payloads, payload)
-			messages = append(messages, pack.Message{Location: l, File: p.ID, Payload: payloads[len(payloads)-len(payload):]})
-		})
-		if err != nil {
-			return false, err
-		}
-	}
-	return true, s.writePack(messages)
+	return true, s.copyPacks(sources)
 }
 
 // promisePack takes room for a new pack. Only one that gains room may use the floor and the reserve.
@@ -119,54 +105,38 @@ func (s *Store) promisePack(size int64, gains bool) error {
 	return nil
 }
 
-// writePack moves messages to a new pack, for which room was promised.
-func (s *Store) writePack(messages []pack.Message) error {
-	if len(messages) == 0 {
-		return nil
+// copyPacks moves what is alive in some packs to a new one, for which room was promised.
+func (s *Store) copyPacks(packs []pack.Info) error {
+	var sources []pack.Source
+	isSource := map[uint32]bool{}
+	for _, p := range packs {
+		source, err := s.survivors(p.Pack)
+		if err != nil {
+			return err
+		}
+		sources = append(sources, source)
+		isSource[p.ID] = true
 	}
-	id, locations, err := s.packs.Write(messages, func(bytes int64) { s.space.moving.Store(max(0, s.space.moving.Load()-bytes)) })
-	if err == nil {
-		s.relocate(id, locations, func(i int) (file, off uint32) { return messages[i].File, messages[i].Off })
+	found := damage{}
+	w := s.packs.Create(s.wrote)
+	if err := s.packs.Copy(w, sources, found.add); err != nil {
+		w.Abandon()
+		return err
 	}
-	return err
+	if err := s.finishPack(w, func(_ *queue, file uint32) bool { return isSource[file] }); err != nil {
+		return err
+	}
+	return s.condemnAll(found)
 }
 
-// readAlive visits the messages that are alive in a pack, and condemns those that are damaged. A payload is valid during the call.
-func (s *Store) readAlive(p record.Pack, visit func(l record.Location, payload []byte)) error {
-	locations, complete, err := s.packs.Locations(p)
-	if err != nil {
-		return err
+// wrote notes that the janitor has written so many of the bytes that it was promised.
+func (s *Store) wrote(bytes int64) { s.space.moving.Store(max(0, s.space.moving.Load()-bytes)) }
+
+// finishPack completes a pack, and tells the queues that their messages have left the old files for it.
+func (s *Store) finishPack(w *pack.Writer, isOld func(q *queue, file uint32) bool) error {
+	id, locations, err := w.Finish()
+	if err == nil {
+		s.relocate(id, locations, isOld)
 	}
-	var alive []record.Location
-	owners := map[*queue]bool{}
-	s.eachLocked(locations, func(q *queue, i int) {
-		if it, ok := q.idx.get(locations[i].Seq); ok && it.file == p.ID && it.off == locations[i].Off {
-			alive = append(alive, locations[i])
-			owners[q] = true
-		}
-	})
-	var holes []record.Hole // each from one whole record to the next
-	end, damaged := int64(0), !complete
-	err = s.packs.Read(p, alive, func(l record.Location, payload []byte) {
-		if payload == nil {
-			damaged = true
-			return
-		}
-		if damaged && end < int64(l.Off) {
-			holes = append(holes, record.Hole{From: end, To: int64(l.Off)})
-		}
-		end, damaged = l.End(), !complete
-		visit(l, payload)
-	})
-	if damaged {
-		holes = append(holes, record.Hole{From: end, To: p.Size})
-	}
-	if err != nil || len(holes) == 0 {
-		return err
-	}
-	s.packs.MarkDamaged(p.ID)
-	if !complete {
-		return s.condemnIn(p.ID, holes, s.all())
-	}
-	return s.condemnIn(p.ID, holes, slices.Collect(maps.Keys(owners)))
+	return err
 }

@@ -3,7 +3,6 @@ package store
 import (
 	"errors"
 
-	"warren/dataplane/backingqueue/pack"
 	"warren/dataplane/backingqueue/record"
 	"warren/dataplane/backingqueue/segment"
 )
@@ -74,15 +73,21 @@ func (s *Store) packSegments(batch []oldSegment) error {
 		return err
 	}
 	defer s.space.moving.Store(0)
-	var messages []pack.Message
+	type ownedFile struct {
+		q    *queue
+		file uint32
+	}
+	converted := map[ownedFile]bool{}
+	w := s.packs.Create(s.wrote)
 	for _, g := range batch {
+		converted[ownedFile{g.q, g.ID}] = true
 		holes, err := g.q.segs.Scan(g.ID, func(off int64, size int, payload []byte) error {
 			rec, err := record.DecodeSlim(payload)
 			if err != nil || rec.Queue != g.q.id || rec.Type != record.TypeAppend && rec.Type != record.TypeInsert {
 				return err
 			}
 			if _, _, ok := g.q.wants(rec.Entry.Seq, g.ID, uint32(off)); ok {
-				messages = append(messages, pack.Message{Location: record.Locate(&rec, off, size), File: g.ID, Payload: payload})
+				w.Add(record.Locate(&rec, off, size), payload)
 			}
 			return nil
 		})
@@ -90,10 +95,11 @@ func (s *Store) packSegments(batch []oldSegment) error {
 			err = s.condemnIn(g.ID, holes, []*queue{g.q})
 		}
 		if err != nil {
+			w.Abandon()
 			return err
 		}
 	}
-	if err := s.writePack(messages); err != nil {
+	if err := s.finishPack(w, func(q *queue, file uint32) bool { return converted[ownedFile{q, file}] }); err != nil {
 		return err
 	}
 	return s.commitManifest(nil)

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"math"
@@ -77,14 +78,15 @@ func (s *Store) retire(f journal.FileInfo) error {
 		return err
 	}
 	queues := s.all()
-	alive := make([]record.Location, 0, f.Live)
+	slices.SortFunc(queues, func(a, b *queue) int { return cmp.Compare(a.id, b.id) })
+	alive := &record.Locations{}
 	for _, q := range queues {
-		alive = q.appendAlive(alive, f.ID)
+		q.addAlive(alive, f.ID)
 	}
 	if err := s.supersede(f.ID, queues); err != nil {
 		return err
 	}
-	if len(alive) == 0 {
+	if alive.Len() == 0 {
 		return s.j.Drop(f.ID, s.hurries())
 	}
 	err := s.j.HandOver(f.ID, func(path string, frames record.Frames, damaged bool) error {
@@ -95,7 +97,7 @@ func (s *Store) retire(f journal.FileInfo) error {
 		if damaged {
 			s.packs.MarkDamaged(id)
 		}
-		s.relocate(id, alive, func(i int) (file, off uint32) { return f.ID, alive[i].Off })
+		s.relocate(id, alive, func(_ *queue, file uint32) bool { return file == f.ID })
 		return nil
 	})
 	if errors.Is(err, fs.ErrNotExist) && s.j.Missing(f.ID) { // the next attempt finds nothing alive
@@ -155,8 +157,8 @@ func (q *queue) noteJournaled(file uint32, seq uint64) {
 	q.spans = append(q.spans, span{file, seq, seq})
 }
 
-// appendAlive appends the messages that the queue holds in a complete journal file.
-func (q *queue) appendAlive(alive []record.Location, file uint32) []record.Location {
+// addAlive lists the messages that the queue holds in a complete journal file.
+func (q *queue) addAlive(alive *record.Locations, file uint32) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	within := span{first: math.MaxUint64}
@@ -170,7 +172,7 @@ func (q *queue) appendAlive(alive []record.Location, file uint32) []record.Locat
 		c, bit, _ := q.idx.at(seq)
 		if it := c.item(bit); it.file == file {
 			ref, number := c.origin(bit)
-			alive = append(alive, record.Location{Queue: q.id, Seq: seq, Ref: ref, Number: number, Off: it.off, Size: it.size, Body: it.body})
+			alive.Add(record.Location{Queue: q.id, Seq: seq, Ref: ref, Number: number, Off: it.off, Size: it.size, Body: it.body})
 		}
 		visited++
 		if visited%settleStep == 0 { // the queue's owner may be waiting
@@ -178,34 +180,35 @@ func (q *queue) appendAlive(alive []record.Location, file uint32) []record.Locat
 			q.mu.Lock()
 		}
 	}
-	return alive
 }
 
 // eachLocked visits the locations of the queues that exist, each under its queue's lock.
-func (s *Store) eachLocked(locations []record.Location, visit func(q *queue, i int)) {
-	for from, to := 0, 0; from < len(locations); from = to {
-		for to < min(len(locations), from+settleStep) && locations[to].Queue == locations[from].Queue {
-			to++
-		}
-		q := s.lookup(locations[from].Queue)
+func (s *Store) eachLocked(locations *record.Locations, visit func(q *queue, l record.Location)) {
+	c := locations.Cursor()
+	for more := c.Next(); more; {
+		id := c.Queue
+		q := s.lookup(id)
 		if q == nil {
+			for more && c.Queue == id {
+				more = c.Next()
+			}
 			continue
 		}
 		q.mu.Lock()
-		for i := from; i < to; i++ {
-			visit(q, i)
+		for visited := 0; more && c.Queue == id && visited < settleStep; visited++ {
+			visit(q, c.Location)
+			more = c.Next()
 		}
 		q.freeRest()
 		q.mu.Unlock()
 	}
 }
 
-// relocate tells the queues that their messages are in a new pack, but for those that have left their old places meanwhile.
-func (s *Store) relocate(pack uint32, locations []record.Location, oldPlace func(i int) (file, off uint32)) {
-	s.eachLocked(locations, func(q *queue, i int) {
-		l := locations[i]
-		file, off := oldPlace(i)
-		if it, ok := q.idx.get(l.Seq); ok && it.file == file && it.off == off {
+// relocate tells the queues that their messages are in a new pack, but for those that have left their old files meanwhile. The old
+// files take no more records, so a message that a queue still has in one of them is the message that was listed.
+func (s *Store) relocate(pack uint32, locations *record.Locations, isOld func(q *queue, file uint32) bool) {
+	s.eachLocked(locations, func(q *queue, l record.Location) {
+		if it, ok := q.idx.get(l.Seq); ok && isOld(q, it.file) {
 			s.packs.Hold(pack, int64(l.Size))
 			q.move(l.Seq, slot{file: pack, off: l.Off, size: l.Size, body: l.Body})
 			q.free(it.slot)

@@ -123,7 +123,17 @@ func (s *Store) checkPack(p record.Pack) error {
 		s.log.Error("a pack file "+fault, "file", s.packs.Path(p.ID))
 		s.packs.MarkDamaged(p.ID)
 	}
-	return s.readAlive(p, func(record.Location, []byte) {})
+	source, err := s.survivors(p)
+	if err != nil {
+		return err
+	}
+	found := damage{}
+	err = s.packs.Check(source, func(l record.Location, whole bool) {
+		if !whole {
+			found.add(p.ID, l)
+		}
+	})
+	return errors.Join(err, s.condemnAll(found))
 }
 
 // scrubFile reads a file slowly from the disk, checks what was read, and drops what it has lost of the queues.

@@ -30,7 +30,7 @@ type Options struct {
 	FS vfs.FS
 	// Budget is how many bytes of memory message bodies may take; 0: DefaultBudget().
 	Budget int64
-	// Pools has those for reading: DiskReads and ReadAhead.
+	// Pools has those for reading, DiskReads and ReadAhead, and the one for the janitor, Maintenance.
 	Pools memory.Pools
 	// Cache is how many bytes of memory messages may take that are on disk as well; 0: DefaultCache.
 	Cache int64
@@ -185,7 +185,9 @@ func (s *Store) prepare() error {
 		return errors.Join(err, lock.Close())
 	}
 	s.lock = lock
-	s.packs = pack.New(pack.Options{FS: s.fs, Dir: s.dir("journal"), Indexes: s.dir("digests"), Owner: s.owner.Owner, Log: s.log})
+	s.packs = pack.New(pack.Options{
+		FS: s.fs, Dir: s.dir("journal"), Indexes: s.dir("digests"), Owner: s.owner.Owner, Log: s.log, Pool: s.o.Pools.Maintenance,
+	})
 	return nil
 }
 

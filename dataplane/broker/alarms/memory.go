@@ -49,11 +49,12 @@ var plan = []planned{
 	{"stream_batches", 2, 0, func(p *memory.Pools) **memory.Pool { return &p.Streams }},
 	{"disk_reads", 3, 32 << 20, func(p *memory.Pools) **memory.Pool { return &p.DiskReads }},
 	{"read_ahead", 3, 0, func(p *memory.Pools) **memory.Pool { return &p.ReadAhead }},
-	{"transfers", 10, 0, func(p *memory.Pools) **memory.Pool { return &p.Transfers }},
+	{"maintenance", 3, 16 << 20, func(p *memory.Pools) **memory.Pool { return &p.Maintenance }},
+	{"transfers", 9, 0, func(p *memory.Pools) **memory.Pool { return &p.Transfers }},
 	{"histories", 2, 0, func(p *memory.Pools) **memory.Pool { return &p.Histories }},
 	{"firehose", 3, 32 << 20, func(p *memory.Pools) **memory.Pool { return &p.Firehose }},
 	{"synchronisation", 1, 0, func(p *memory.Pools) **memory.Pool { return &p.Sync }},
-	{"backups", 8, 64 << 20, func(p *memory.Pools) **memory.Pool { return &p.Backups }},
+	{"backups", 6, 64 << 20, func(p *memory.Pools) **memory.Pool { return &p.Backups }},
 	{"http_answers", 4, 0, func(p *memory.Pools) **memory.Pool { return &p.HTTP }},
 }
 

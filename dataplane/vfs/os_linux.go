@@ -30,8 +30,21 @@ func (f *osFile) Allocate(end int64) error {
 		case err != nil:
 			return fmt.Errorf("allocate %d bytes for %s: %w", end, f.Name(), err)
 		}
-		return nil
+		return f.checkAllocated(end)
 	}
+}
+
+// checkAllocated fails if the file takes far fewer blocks than its first end bytes need. On ZFS, fallocate succeeds and reserves nothing.
+func (f *osFile) checkAllocated(end int64) error {
+	const blockUnit = 512 // of st_blocks
+	var st unix.Stat_t
+	if err := unix.Fstat(int(f.Fd()), &st); err != nil {
+		return fmt.Errorf("check the space that is allocated for %s: %w", f.Name(), err)
+	}
+	if taken := st.Blocks * blockUnit; taken < end/2 {
+		return fmt.Errorf("allocate %d bytes for %s: the file takes only %d: %w", end, f.Name(), taken, errors.ErrUnsupported)
+	}
+	return nil
 }
 
 // Discard gives the disk space of a range back, which then reads as zeroes. It may run beside Close.

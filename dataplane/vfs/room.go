@@ -41,6 +41,10 @@ func (r *roomFS) Rename(from, to string) error {
 	return r.retry(func() error { return r.FS.Rename(from, to) })
 }
 
+func (r *roomFS) MkdirAll(path string) error {
+	return r.retry(func() error { return r.FS.MkdirAll(path) })
+}
+
 type roomFile struct {
 	File
 	fs *roomFS

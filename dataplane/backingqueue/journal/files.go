@@ -31,16 +31,13 @@ func (j *Journal) file(id uint32) *File {
 
 // FileInfo describes a file.
 type FileInfo struct {
-	ID      uint32
-	Size    int64
-	Live    int64 // entries in it that were not freed
-	Entries int64 // that were put, or there when the journal was loaded
+	ID     uint32
+	Size   int64
+	Live   int64 // entries in it that were not freed
+	Wanted int64 // bytes of those entries
 
 	unfinished bool
 }
-
-// Wanted is about how many bytes of the file are alive.
-func (f FileInfo) Wanted() int64 { return f.Size * f.Live / max(f.Entries, 1) }
 
 // worthwhile is the size from which on a file is worth giving back early, in bytes.
 const worthwhile = 1 << 20
@@ -52,8 +49,10 @@ func (j *Journal) Wasteful(again, enough int64) bool {
 	var size, wanted int64
 	for _, f := range j.Files() {
 		size += f.Size
-		wanted += f.Wanted()
-		if size >= worthwhile && (wanted <= size/2 || size-wanted >= enough) && size-wanted >= 2*again {
+		wanted += f.Wanted
+		halfDead := size >= worthwhile && wanted <= size/2
+		worthIt := halfDead || size-wanted >= enough
+		if worthIt && size-wanted >= 2*again {
 			return true
 		}
 	}
@@ -66,25 +65,21 @@ func (j *Journal) Files() []FileInfo {
 	defer j.files.RUnlock()
 	is := make([]FileInfo, len(j.files.order))
 	for i, f := range j.files.order {
-		is[i] = FileInfo{ID: f.ID, unfinished: f.unfinished.Load(), Size: f.size.Load(), Live: f.live.Load(), Entries: f.entries.Load()}
+		is[i] = FileInfo{ID: f.ID, unfinished: f.unfinished.Load(), Size: f.size.Load(), Live: f.live.Load(), Wanted: f.wanted.Load()}
 	}
 	return is
 }
 
-// Hold says that n more entries were found in the file that are wanted, Free that n fewer are. An unknown file is ignored.
-func (j *Journal) Hold(id uint32, n int) {
+// Hold says that n more entries, of so many bytes, were found in the file that are wanted. An unknown file is ignored.
+func (j *Journal) Hold(id uint32, n int, bytes int64) {
 	if f := j.file(id); f != nil {
 		f.live.Add(int64(n))
-		f.entries.Add(int64(n))
+		f.wanted.Add(bytes)
 	}
 }
 
 // Free is the opposite of Hold.
-func (j *Journal) Free(id uint32, n int) {
-	if f := j.file(id); f != nil {
-		f.live.Add(-int64(n))
-	}
-}
+func (j *Journal) Free(id uint32, n int, bytes int64) { j.Hold(id, -n, -bytes) }
 
 // Started says whether the journal has a file on disk.
 func (j *Journal) Started() bool { return j.committed.Load() > 1<<32 }

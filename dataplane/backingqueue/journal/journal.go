@@ -95,8 +95,8 @@ type File struct {
 	frames record.Frames
 	size   atomic.Int64 // as put
 	live   atomic.Int64 // entries that some queue still has here
-	// entries is how many there ever were, as far as is known.
-	entries atomic.Int64
+	// wanted is how many bytes the live entries take.
+	wanted atomic.Int64
 	// unfinished: it is empty on disk, and a lane will replace it.
 	unfinished atomic.Bool
 	f          vfs.File // nil until the committer made it; guarded by Journal.files
@@ -231,7 +231,7 @@ func (j *Journal) Put(s *Stream, lsn uint64, head, body []byte, entry bool) (Pos
 	}
 	if entry {
 		file.live.Add(1)
-		file.entries.Add(1)
+		file.wanted.Add(int64(pos.Size))
 	}
 	j.touch(s, lsn)
 	return pos, nil

@@ -38,10 +38,22 @@ type Policy struct {
 	Most int64
 	// Slack is how many bytes the packs may take beyond twice what is alive.
 	Slack int64
-	// Tight: the disk has little room, so every pack goes that is half dead. Blocked: publishers wait, and a quarter is enough.
+	// Tight: the disk has little room, so every pack goes that is half dead. Blocked: publishers wait, so every pack goes that has
+	// anything dead.
 	Tight, Blocked bool
 	// SortBelow is the ID below which scattered packs are sorted.
 	SortBelow uint32
+}
+
+// Excess is how many bytes the packs with live messages take beyond twice what is alive and the slack. It is negative within that bound.
+func Excess(packs []Info, slack int64) int64 {
+	excess := -slack
+	for _, p := range packs {
+		if p.Live > 0 {
+			excess += p.Size + p.IndexSize - 2*p.Live
+		}
+	}
+	return excess
 }
 
 // Plan chooses the packs whose messages are written to one new pack next.
@@ -50,19 +62,16 @@ type Policy struct {
 // Unless publishers are blocked, such a step copies less than it frees, and a byte is freed only once: all steps together copy less
 // than was published. Sorting copies a message once more at most, because no pack that is written is scattered.
 func Plan(packs []Info, policy Policy) []Info {
-	excess := -policy.Slack
-	var rest []Info
-	for _, p := range packs {
-		if p.Live > 0 { // the others are dropped anyway
-			excess += p.Size + p.IndexSize - 2*p.Live
-			rest = append(rest, p)
-		}
-	}
+	excess := Excess(packs, policy.Slack)
+	rest := slices.DeleteFunc(slices.Clone(packs), func(p Info) bool { return p.Live <= 0 }) // they are dropped anyway
 	var s step
 	slices.SortStableFunc(rest, func(a, b Info) int { return cmp.Compare(a.Live*b.Size, b.Live*a.Size) })
 	rest = s.take(rest, func(p Info) bool {
-		sparse := p.Garbage() > p.Live || policy.Blocked && 3*p.Garbage() > p.Live
-		return sparse && (policy.Tight || s.freed < excess) && (s.copied == 0 || s.copied+p.Live <= policy.Most)
+		unblocks := policy.Blocked && p.Garbage() > 0
+		sparse := p.Garbage() > p.Live
+		needed := policy.Tight || s.freed < excess
+		fits := s.copied == 0 || s.copied+p.Live <= policy.Most
+		return (unblocks || sparse && needed) && fits
 	})
 	rest = s.take(rest, func(p Info) bool {
 		return s.copied == 0 && (p.Damaged || p.Scattered && p.ID < policy.SortBelow && !policy.Tight)

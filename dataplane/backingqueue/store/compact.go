@@ -12,11 +12,13 @@ import (
 
 // tendPacks gives each job one turn. One that finds no room does not stop the others, which may make some.
 func (s *Store) tendPacks() (worked bool, short error) {
+	defer s.endMove()
 	for _, job := range []func() (bool, error){s.retireDue, s.dropDead, s.compact, s.dropDead, s.convert} {
 		if s.stopping.Load() {
 			return false, nil
 		}
 		did, err := job()
+		s.noteIfNoRoom(err)
 		if err != nil && !noRoom(err) {
 			return false, err
 		}
@@ -50,17 +52,36 @@ func (s *Store) dropDead() (worked bool, err error) {
 	}
 	hurry := s.hurries() || len(dead) > 2
 	for _, p := range dead {
-		if err := errors.Join(s.packs.Drop(p.ID), s.j.Discard(s.packs.Path(p.ID), p.Size, hurry)); err != nil {
+		if err := s.deletePack(p, hurry); err != nil {
 			return false, fmt.Errorf("drop a pack: %w", err)
 		}
 	}
-	return true, nil
+	return true, s.measureIfTight()
+}
+
+// deletePack deletes a pack that the manifest does not list any more.
+func (s *Store) deletePack(p pack.Info, hurry bool) error {
+	d := &s.space
+	if d.tight.Load() { // a measurement between the next two steps could raise the alarm
+		d.mu.Lock()
+		defer d.mu.Unlock()
+	}
+	d.moved.Store(max(0, d.moved.Load()-p.Size))
+	return errors.Join(s.packs.Drop(p.ID), s.j.Discard(s.packs.Path(p.ID), p.Size, hurry))
+}
+
+// measureIfTight finds out whether deleting a file has ended the alarm, so that the janitor copies no more than is needed.
+func (s *Store) measureIfTight() error {
+	if !s.space.tight.Load() {
+		return nil
+	}
+	return s.measure()
 }
 
 func (s *Store) policy() pack.Policy {
 	p := pack.Policy{
 		Most: s.o.JournalFileSize, Slack: int64(s.o.JournalFiles-s.keptFiles()) * s.o.JournalFileSize,
-		Tight: s.space.tight.Load(), Blocked: s.space.told.Load(),
+		Tight: s.space.tight.Load(), Blocked: s.reclaims(),
 	}
 	if p.Blocked {
 		p.Most = min(p.Most, s.space.floor/2)
@@ -73,20 +94,43 @@ func (s *Store) policy() pack.Policy {
 
 // compact copies what is alive in some packs to a new one, which leaves them dead.
 func (s *Store) compact() (worked bool, err error) {
-	sources := pack.Plan(s.packs.Files(), s.policy())
+	packs, policy := s.packs.Files(), s.policy()
+	sources, err := s.plan(packs, policy)
+	if noRoom(err) { // smaller packs may fit, and make room for the others
+		room := s.space.left.Load() - s.j.Ahead() + s.leeway()
+		policy.Most = min(policy.Most, room)
+		fitting := slices.DeleteFunc(slices.Clone(packs), func(p pack.Info) bool { return copySize(p) > room })
+		if smaller, _ := s.plan(fitting, policy); len(smaller) > 0 {
+			sources, err = smaller, nil
+		}
+	}
+	s.notePace(packs, policy.Slack)
+	if err != nil || len(sources) == 0 {
+		return false, err
+	}
+	return true, s.copyPacks(sources)
+}
+
+// copySize is about how much room the copy of a pack takes, with its index.
+func copySize(p pack.Info) int64 { return p.Live + p.IndexSize*p.Live/p.Size }
+
+// plan chooses the packs that are copied next, and takes room for their copy.
+func (s *Store) plan(packs []pack.Info, policy pack.Policy) ([]pack.Info, error) {
+	sources := pack.Plan(packs, policy)
 	if len(sources) == 0 {
-		return false, nil
+		return nil, nil
 	}
 	var size, garbage int64
 	for _, p := range sources {
-		size += p.Live
+		size += copySize(p)
 		garbage += p.Garbage()
 	}
-	if err := s.promisePack(size, 3*garbage > size); err != nil {
-		return false, err
+	gainsMuch := 3*garbage > size
+	gains := gainsMuch || policy.Blocked && s.worthALoan()
+	if err := s.promisePack(size, gains); err != nil {
+		return nil, err
 	}
-	defer s.space.moving.Store(0)
-	return true, s.copyPacks(sources)
+	return sources, nil
 }
 
 // promisePack takes room for a new pack. Only one that gains room may use the floor and the reserve.
@@ -107,6 +151,7 @@ func (s *Store) promisePack(size int64, gains bool) error {
 
 // copyPacks moves what is alive in some packs to a new one, for which room was promised.
 func (s *Store) copyPacks(packs []pack.Info) error {
+	defer s.space.moving.Store(0)
 	var sources []pack.Source
 	isSource := map[uint32]bool{}
 	for _, p := range packs {
@@ -118,22 +163,32 @@ func (s *Store) copyPacks(packs []pack.Info) error {
 		isSource[p.ID] = true
 	}
 	found := damage{}
-	w := s.packs.Create(s.wrote)
-	if err := s.packs.Copy(w, sources, found.add); err != nil {
-		w.Abandon()
-		return err
-	}
-	if err := s.finishPack(w, func(_ *queue, file uint32) bool { return isSource[file] }); err != nil {
+	fill := func(w *pack.Writer) error { return s.packs.Copy(w, sources, found.add) }
+	if err := s.writePack(fill, func(_ *queue, file uint32) bool { return isSource[file] }); err != nil {
 		return err
 	}
 	return s.condemnAll(found)
 }
 
-// wrote notes that the janitor has written so many of the bytes that it was promised.
-func (s *Store) wrote(bytes int64) { s.space.moving.Store(max(0, s.space.moving.Load()-bytes)) }
-
-// finishPack completes a pack, and tells the queues that their messages have left the old files for it.
-func (s *Store) finishPack(w *pack.Writer, isOld func(q *queue, file uint32) bool) error {
+// writePack makes a pack of the messages that fill adds, and tells the queues that those have left their old files.
+func (s *Store) writePack(fill func(*pack.Writer) error, isOld func(q *queue, file uint32) bool) (err error) {
+	var written int64
+	defer func() {
+		s.space.quota.unlisted.Add(-written)
+		if err != nil {
+			s.space.moved.Add(-written)
+		}
+	}()
+	defer s.pace.release()
+	w := s.packs.Create(func(bytes int64) {
+		written += bytes
+		s.wrote(bytes)
+		s.paceBy(bytes)
+	})
+	if err := fill(w); err != nil {
+		w.Abandon()
+		return err
+	}
 	id, locations, err := w.Finish()
 	if err == nil {
 		s.relocate(id, locations, isOld)

@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 
+	"warren/dataplane/backingqueue/pack"
 	"warren/dataplane/backingqueue/record"
 	"warren/dataplane/backingqueue/segment"
 )
@@ -72,37 +73,44 @@ func (s *Store) packSegments(batch []oldSegment) error {
 	if err := s.promisePack(estimate, 4*estimate < 3*total); err != nil {
 		return err
 	}
-	defer s.space.moving.Store(0)
+	defer s.endMove()
 	type ownedFile struct {
 		q    *queue
 		file uint32
 	}
 	converted := map[ownedFile]bool{}
-	w := s.packs.Create(s.wrote)
-	for _, g := range batch {
-		converted[ownedFile{g.q, g.ID}] = true
-		holes, err := g.q.segs.Scan(g.ID, func(off int64, size int, payload []byte) error {
-			rec, err := record.DecodeSlim(payload)
-			if err != nil || rec.Queue != g.q.id || rec.Type != record.TypeAppend && rec.Type != record.TypeInsert {
+	fill := func(w *pack.Writer) error {
+		for _, g := range batch {
+			converted[ownedFile{g.q, g.ID}] = true
+			if err := s.copySegment(w, g); err != nil {
 				return err
 			}
-			if _, _, ok := g.q.wants(rec.Entry.Seq, g.ID, uint32(off)); ok {
-				w.Add(record.Locate(&rec, off, size), payload)
-			}
-			return nil
-		})
-		if err == nil {
-			err = s.condemnIn(g.ID, holes, []*queue{g.q})
 		}
-		if err != nil {
-			w.Abandon()
-			return err
-		}
+		return nil
 	}
-	if err := s.finishPack(w, func(q *queue, file uint32) bool { return converted[ownedFile{q, file}] }); err != nil {
+	if err := s.writePack(fill, func(q *queue, file uint32) bool { return converted[ownedFile{q, file}] }); err != nil {
 		return err
 	}
 	return s.commitManifest(nil)
+}
+
+// copySegment adds the live messages of a segment to a pack, and condemns those that are damaged.
+func (s *Store) copySegment(w *pack.Writer, g oldSegment) error {
+	holes, err := g.q.segs.Scan(g.ID, func(off int64, size int, payload []byte) error {
+		rec, err := record.DecodeSlim(payload)
+		isEntry := rec.Type == record.TypeAppend || rec.Type == record.TypeInsert
+		if err != nil || rec.Queue != g.q.id || !isEntry {
+			return err
+		}
+		if _, _, ok := g.q.wants(rec.Entry.Seq, g.ID, uint32(off)); ok {
+			w.Add(record.Locate(&rec, off, size), payload)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return s.condemnIn(g.ID, holes, []*queue{g.q})
 }
 
 // dropSegments deletes segments whose messages are gone or in packs.

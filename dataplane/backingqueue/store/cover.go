@@ -44,6 +44,7 @@ func (h *handle) claim(n int64) error {
 	if err == nil {
 		return nil
 	}
+	s.space.wanted.Store(max(s.space.wanted.Load(), n))
 	h.q.mu.Lock()
 	defer h.q.mu.Unlock()
 	h.giveBackRoom()
@@ -84,7 +85,7 @@ func (s *Store) growCover() (err error) {
 	if !noRoom(err) {
 		return nil
 	}
-	s.space.left.Store(-s.space.floor) // until the disk is measured again
+	s.NoteNoRoom(need - c.size.Load())
 	return err
 }
 

@@ -148,6 +148,7 @@ func (s *Store) help(asked <-chan struct{}, work func() error) {
 				return
 			}
 			err := work()
+			s.noteIfNoRoom(err)
 			switch full := noRoom(err); {
 			case err == nil || s.stopping.Load():
 				short = false
@@ -183,6 +184,7 @@ func (s *Store) tend() error {
 	waiting := map[*queue]struct{}{}
 	defer s.chores.giveBack(waiting, nil)
 	for {
+		s.probeQuota()
 		untidy, deleted := s.chores.take()
 		if err := s.clearAll(deleted); err != nil {
 			s.chores.giveBack(untidy, nil)
@@ -216,7 +218,12 @@ func (s *Store) wasteful() bool {
 	if s.space.told.Load() { // publishers wait
 		enough = s.space.floor
 	}
-	return s.j.Wasteful(s.restatedSize(), enough)
+	restated := s.restatedSize()
+	s.space.restated.Store(restated)
+	if s.reclaims() {
+		enough = leastFromJournal
+	}
+	return s.j.Wasteful(restated, enough)
 }
 
 // clear gives back what a deleted queue held.

@@ -10,39 +10,69 @@ import (
 // What has to be copied before a file can go may be larger than the floor. Nothing would come back then, so
 // the janitor borrows the reserve and the workspace. Messages get none of that.
 
-// loanDelay is how long the janitor waits for other room first: the reserve is meant for a disk that somebody else fills.
+// loanDelay is how long the janitor waits for other room before it borrows what is meant for a disk that somebody else fills.
 const loanDelay = 5 * time.Second
 
-// leeway is how much more than messages the janitor may take for a move that frees more than it takes; work is held.
-func (s *Store) leeway() (now, withLoan int64) {
+// unspentLoan is what the janitor has borrowed and not written yet; space.mu is held.
+func (d *space) unspentLoan() int64 { return max(0, d.lent-d.moved.Load()) }
+
+// janitorsFloor is how much of the floor a move may use that frees more than it takes.
+func (d *space) janitorsFloor() int64 { return d.floor / 16 * 15 }
+
+// aboveFloor says that the floor is free, so that no other program can have filled the disk.
+func (d *space) aboveFloor() bool { return d.free.Load() >= d.floor }
+
+// leeway is how much more than messages the janitor may take for such a move, with all that it may borrow now; work is held.
+func (s *Store) leeway() int64 {
 	d := &s.space
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	now = d.floor/16*15 + d.lent
-	if s.stuckAt.IsZero() || time.Since(s.stuckAt) < loanDelay {
-		return now, now
+	leeway := d.janitorsFloor() + d.unspentLoan()
+	if s.waitedForRoom() {
+		leeway += d.workspace + sizeOf(s.fs, s.dir(reserveFile))
 	}
-	return now, now + d.workspace + sizeOf(s.fs, s.dir(reserveFile))
+	return leeway
 }
 
-// promiseGain is promise for such a move.
+func (s *Store) waitedForRoom() bool {
+	return !s.stuckAt.IsZero() && time.Since(s.stuckAt) >= loanDelay
+}
+
+// promiseGain is promise for such a move. It prefers the workspace to the floor, so that messages are not refused meanwhile.
 func (s *Store) promiseGain(n int64) error {
 	d := &s.space
-	now, withLoan := s.leeway()
-	err := s.promise(n, now)
-	if !errors.Is(err, backingqueue.ErrFull) || now == withLoan || n > d.left.Load()-s.j.Ahead()+withLoan {
+	err := s.promise(n, 0)
+	if !errors.Is(err, backingqueue.ErrFull) {
 		return err
 	}
+	if d.aboveFloor() {
+		s.borrowWorkspace()
+	}
+	err = s.promise(n, d.janitorsFloor())
+	if !errors.Is(err, backingqueue.ErrFull) || !s.waitedForRoom() || n > d.left.Load()-s.j.Ahead()+s.leeway() {
+		return err
+	}
+	s.borrowWorkspace()
+	s.borrowReserve()
+	return s.promise(n, d.janitorsFloor())
+}
+
+func (s *Store) borrowWorkspace() {
+	d := &s.space
 	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.lent += s.releaseWorkspace()
+}
+
+func (s *Store) borrowReserve() {
+	d := &s.space
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	size := sizeOf(s.fs, s.dir(reserveFile))
 	if shrink(s.fs, s.dir(reserveFile), size) {
 		d.reserved = false
 		d.lent += size
 	}
-	d.lent += s.releaseWorkspace()
-	d.mu.Unlock()
-	now, _ = s.leeway()
-	return s.promise(n, now)
 }
 
 // returnReserve ends a loan. If there is no room for the file now, measure makes it later.
@@ -53,7 +83,7 @@ func (s *Store) returnReserve() {
 	if d.lent > 0 {
 		s.keepWorkspace(d.lent)
 		d.lent = 0
-		if d.free.Load() > d.floor/2 {
+		if !d.reserved && d.free.Load() > d.floor/2 {
 			_, d.reserved = s.reserve(reserveFile, d.floor)
 		}
 	}

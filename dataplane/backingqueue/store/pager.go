@@ -194,9 +194,13 @@ func (s *Store) Bodies() int64 { return s.ram.Load() }
 // Flooded says that message bodies take twice their budget. It costs nothing.
 func (s *Store) Flooded() bool { return s.ram.Load() > 2*s.budget.Load() }
 
-// Calm is nil, or during a flood a channel that is closed at its end. It costs nothing.
+// Calm is nil, or a channel that is closed when publishers may go on: during a flood, and while they outrun the janitor (pace.go). It
+// costs nothing.
 func (s *Store) Calm() <-chan struct{} {
 	if c := s.calm.Load(); c != nil {
+		return *c
+	}
+	if c := s.pace.hold.Load(); c != nil {
 		return *c
 	}
 	return nil
@@ -234,7 +238,10 @@ type Usage struct {
 	Pending int64  // memory of what waits for the journal
 	Free    uint64 // on the disk, less Pending
 	Total   uint64 // of the file system that holds the directory
-	Least   uint64 // publishers must be blocked while less than this is free: soon messages are refused, or one waits for room
+	Least   uint64 // publishers must be blocked while less than this is free: soon messages are refused, one waits for room, or a quota is near
+	// Reclaimable is how many bytes of removed messages have yet to come back. It is 0 unless publishers must be blocked, and in a
+	// store without packs.
+	Reclaimable uint64
 }
 
 // Usage measures the store, for the memory and disk alarms: whoever sees too little Free, or too much memory, blocks
@@ -247,8 +254,14 @@ func (s *Store) Usage() (Usage, error) {
 	}
 	sp, err2 := s.fs.Space(s.o.Dir)
 	u.Free, u.Total, u.Least = uint64(s.space.free.Load()), sp.Total, uint64(s.space.floor+max(s.space.floor, s.space.wanted.Load()))
+	if s.space.missing.Load() > 0 && s.packing.Load() {
+		u.Reclaimable = uint64(s.reclaimable())
+	}
 	if u.Free >= u.Least {
 		s.space.wanted.Store(0) // it may come again
+	}
+	if hidden := uint64(s.space.quota.hidden.Load()); hidden > 0 { // Free is what the file system reports, so the limit moves instead
+		u.Free, u.Least = u.Free+hidden, max(u.Least, uint64(s.space.alarm()))+hidden
 	}
 	return u, errors.Join(err, err2)
 }

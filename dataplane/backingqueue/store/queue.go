@@ -278,7 +278,7 @@ func (q *queue) letGo(file uint32, n int, bytes int64) {
 			q.st.untidy(q)
 		}
 	default:
-		q.st.j.Free(file, n)
+		q.st.j.Free(file, n, bytes)
 	}
 }
 

@@ -158,7 +158,7 @@ func (q *queue) replay(rec record.Record, pos journal.Pos) {
 			q.release(rec.Entry.Seq, rec.Entry.Seq)
 		}
 		q.found(rec.Entry.Seq, rec.Entry.Seq)
-		q.st.j.Hold(pos.File, 1)
+		q.st.j.Hold(pos.File, 1, int64(pos.Size))
 		q.hold(&rec.Entry, slot{file: pos.File, off: pos.Off, size: pos.Size}, false)
 		if rec.Type == record.TypeAppend {
 			q.nextSeq = max(q.nextSeq, rec.Entry.Seq+1)

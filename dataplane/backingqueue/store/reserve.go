@@ -79,7 +79,7 @@ func shrink(files vfs.FS, name string, bytes int64) bool {
 }
 
 // reserve brings a file of reserved space to its size, and returns how many bytes that took. Where the file system cannot allocate
-// there is none, and that counts as done.
+// there is none, and that counts as done; space.mu is held.
 func (s *Store) reserve(name string, size int64) (taken int64, done bool) {
 	f, err := s.fs.Create(s.dir(name))
 	if errors.Is(err, fs.ErrExist) {
@@ -90,14 +90,33 @@ func (s *Store) reserve(name string, size int64) (taken int64, done bool) {
 	}
 	defer f.Close()
 	before, err := f.Size()
-	if err != nil || before >= size {
-		return 0, err == nil
+	if err != nil {
+		return 0, false
 	}
-	if err := f.Allocate(size); err != nil {
-		s.log.Debug("could not reserve disk space", "error", errors.Join(err, f.Truncate(before)))
-		return 0, errors.Is(err, errors.ErrUnsupported)
+	err = f.Allocate(size) // also for a file that has its size: an older release did not check that it takes blocks
+	if vfs.NoRoom(err) {
+		err = writeFiller(f, before, size) // only a write proves that the disk has no room
 	}
-	return size - before, true
+	switch {
+	case err == nil:
+		return max(0, size-before), true
+	case errors.Is(err, errors.ErrUnsupported):
+		s.noteUnreserved(errors.Join(err, f.Truncate(0)))
+		return 0, true
+	}
+	s.log.Debug("could not reserve disk space", "error", errors.Join(err, f.Truncate(before)))
+	if vfs.NoRoom(err) {
+		s.NoteNoRoom(size - before) // or messages would take the room that is meant for their removal
+	}
+	return 0, false
+}
+
+func (s *Store) noteUnreserved(why error) {
+	if !s.space.unreserved {
+		s.space.unreserved = true
+		s.log.Warn("the file system cannot reserve disk space, so messages cannot be removed if another program fills the disk; "+
+			"give the data directory a volume of its own, or on ZFS a dataset with a reservation", "dir", s.o.Dir, "error", why)
+	}
 }
 
 // keepReserves fills both files up if there is room, and returns how many bytes that took; space.mu is held.
@@ -107,7 +126,8 @@ func (s *Store) keepReserves(free int64) int64 {
 		d.reserved, d.forStart = false, false
 	}
 	var first, second int64
-	if d.lent == 0 && !d.reserved && free > 4*d.floor {
+	if d.lent == 0 && !d.reserved && free >= 2*d.floor {
+		// No alarm ends below twice the floor, so messages never get the room of a reserve that has been used.
 		first, d.reserved = s.reserve(reserveFile, d.floor)
 		d.releasing = false
 	}
@@ -136,7 +156,7 @@ func (s *Store) releaseReserve() bool {
 // MakeRoom gives back reserved space because a write has failed on the full disk; false: there is none left. The caller repeats
 // the write at once, and calls again if need be.
 func (s *Store) MakeRoom() bool {
-	s.space.left.Store(-s.space.floor) // until the disk is measured again
+	s.NoteNoRoom(0)
 	s.kick(s.tendC)
 	return s.releaseCover() || s.releaseReserve()
 }

@@ -44,7 +44,10 @@ func (s *Store) retireDue() (worked bool, err error) {
 		}
 		worked = true
 	}
-	return worked, nil
+	if !worked {
+		return false, nil
+	}
+	return true, s.measureIfTight()
 }
 
 // hurries says whether files are deleted at once instead of gently: their space is wanted, or the janitor has fallen behind.

@@ -43,8 +43,7 @@ func (s *Store) stillStuck(f journal.FileInfo) bool {
 	}
 	room := s.space.left.Load() - s.j.Ahead()
 	if s.wasteful() {
-		_, leeway := s.leeway()
-		room += leeway
+		room += s.leeway()
 	}
 	return room < s.stuck.Size
 }

@@ -20,15 +20,22 @@ type space struct {
 	total  atomic.Int64 // a disk may be enlarged while it is used
 	floor  int64        // messages are refused while less is free
 	left   atomic.Int64 // what they may take until the disk is measured again
-	free   atomic.Int64 // at the last measurement, less what waits to be written
+	free   atomic.Int64 // at the last measurement, less what waits to be written, and as if the janitor's move had not begun
 	moving atomic.Int64 // what the janitor was promised and may not have written yet
+	moved  atomic.Int64 // what the janitor has written of messages whose old files it has yet to delete
 	low    atomic.Int64 // Options.OnLow is called when less is free
 	told   atomic.Bool  // OnLow was called since free was last above that
 	wanted atomic.Int64 // size of the largest message that was refused since the last look
 
+	missing     atomic.Int64 // how much more must be free to end the disk alarm; 0: there is none
+	restated    atomic.Int64 // Store.restatedSize, when the janitor last needed it
+	asideCopies atomic.Int64 // the sizes of the queues that are being copied into quarantine at once
+	quota       quota
+
 	mu          vfs.DiskLock // one measurement at a time
 	reserved    bool         // the file of reserved space is known to be whole
 	forStart    bool         // so is the one for the next start
+	unreserved  bool         // the file system cannot reserve space, and the log says so
 	releasing   bool         // the log says that the reserve is being used
 	startedFull bool         // the disk has had no room since the start, whose reserve may therefore be used
 	workspace   int64        // size of that file
@@ -61,23 +68,29 @@ func (s *Store) measure() error {
 	if !s.cover.used.Swap(false) {
 		s.shrinkCover(s.coverNeeded())
 	}
-	pending, moving := s.unwritten(), d.moving.Load()
+	pending, moving, moved := s.unwritten(), d.moving.Load(), d.moved.Load()
 	sp, err := s.fs.Space(s.o.Dir)
 	if err != nil {
 		return fmt.Errorf("measure free disk space: %w", err)
 	}
 	d.total.Store(max(d.total.Load(), int64(sp.Total))) // a pool that others fill seems to shrink; it is only full
-	free := int64(sp.Free) + s.cover.size.Load()
+	usable := s.withinQuota(int64(sp.Free))
+	hidden := int64(sp.Free) - usable
+	free := usable + s.cover.size.Load()
 	pending = max(pending, s.unwritten()) // the journal may have allocated meanwhile what still counts as free
-	free -= d.lent
 	if d.lent == 0 {
-		free -= s.keepWorkspace(free - max(0, pending) - moving - 4*d.floor)
+		free -= s.keepWorkspace(free - max(0, pending) - moving - d.floor)
 	}
-	free -= s.keepReserves(free)
-	d.left.Store(free - d.floor - pending - moving)
+	unspent := max(0, d.lent-moved) // a move spends the loan first
+	free -= s.keepReserves(free - unspent)
+	d.left.Store(free - d.floor - pending - max(moving, unspent))
+	free += moved - d.lent // a move gives back what it takes, so it neither raises nor ends an alarm
 	d.free.Store(max(0, free-max(0, pending)))
+	d.quota.hidden.Store(hidden)
 	d.told.Store(d.free.Load() < d.alarm())
-	d.tight.Store(free < max(d.alarm(), d.floor+d.wanted.Load())+int64(s.o.JournalFiles+1)*s.o.JournalFileSize)
+	needed := max(d.alarm(), d.floor+d.wanted.Load())
+	d.missing.Store(max(0, needed-d.free.Load()))
+	d.tight.Store(free < needed+int64(s.o.JournalFiles+1)*s.o.JournalFileSize)
 	return nil
 }
 
@@ -126,21 +139,38 @@ func (s *Store) admit(n, fromFloor int64) error {
 }
 
 // promise takes room for n bytes that the janitor is about to write, so that no message is admitted to it meanwhile. Up to fromFloor bytes
-// of the floor may be used. The janitor lowers space.moving as it writes.
+// of the floor may be used, and so may a loan. The janitor lowers space.moving as it writes.
 func (s *Store) promise(n, fromFloor int64) error {
+	s.space.moving.Store(0) // the promise before has ended
 	if err := s.measure(); err != nil {
 		return err
 	}
 	d := &s.space
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	loan := d.unspentLoan()
 	// What the journal has allocated ahead is room for messages, but not for other files.
-	if over := -d.left.Add(-n) + s.j.Ahead() - fromFloor; over > 0 {
+	if over := -d.left.Add(-n) + s.j.Ahead() - fromFloor - loan; over > 0 {
 		d.left.Add(n)
 		return fmt.Errorf("move %d bytes of messages, there is room for %d: %w", n, max(n-over, 0), backingqueue.ErrFull)
 	}
+	d.left.Add(min(n, loan))
 	d.moving.Store(n)
 	return nil
+}
+
+// wrote notes that the janitor has written so many of the bytes that it was promised, to a file that the store does not list.
+func (s *Store) wrote(bytes int64) {
+	d := &s.space
+	d.moving.Store(max(0, d.moving.Load()-bytes))
+	d.moved.Add(bytes)
+	d.quota.unlisted.Add(bytes)
+}
+
+// endMove ends a promise. From now on, what the janitor has written counts as used, whether the old files are gone or not.
+func (s *Store) endMove() {
+	s.space.moving.Store(0)
+	s.space.moved.Store(0)
 }
 
 // SetLow says at how much free space, in bytes, the node blocks publishers. The store calls Options.OnLow there, and gives back what it
@@ -159,7 +189,7 @@ func (s *Store) Full() error { return s.j.Full() }
 // wait for the disk. known is false for a store without packs.
 func (s *Store) Size() (live, dead int64, known bool) {
 	for _, f := range s.j.Files() {
-		live, dead = live+f.Wanted(), dead+f.Size-f.Wanted()
+		live, dead = live+f.Wanted, dead+f.Size-f.Wanted
 	}
 	for _, p := range s.packs.Files() {
 		live, dead = live+p.Live, dead+p.Size-p.Live

@@ -102,6 +102,7 @@ type Store struct {
 	paging    vfs.DiskLock // one writer of transient messages at a time; inside work
 	chores    chores
 	burst     burst
+	pace      pace
 	stuck     journal.FileInfo              // the journal file that found no room when it was to go, with the size that it needed; inside work
 	stuckAt   time.Time                     // since when no file has found room; inside work
 	undone    atomic.Bool                   // the janitor found no room

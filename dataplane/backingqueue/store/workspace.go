@@ -13,7 +13,7 @@ const workspaceFile = "journal/workspace.dropped" // every version removes a fil
 
 // workspaceNeeded is rounded up, so that the file seldom changes.
 func (s *Store) workspaceNeeded() (size int64) {
-	if s.j == nil {
+	if s.j == nil || s.space.unreserved {
 		return 0
 	}
 	for _, f := range s.j.Files() {
@@ -44,8 +44,8 @@ func (s *Store) keepWorkspace(spare int64) (taken int64) {
 		return 0
 	}
 	defer f.Close()
-	if size > d.workspace && f.Allocate(size) != nil {
-		size = d.workspace // a part may have been allocated
+	for size > d.workspace && f.Allocate(size) != nil { // a quota may leave room for a part
+		size -= d.floor
 	}
 	if f.Truncate(size) == nil {
 		taken, d.workspace = size-d.workspace, size

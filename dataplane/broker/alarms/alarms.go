@@ -307,6 +307,8 @@ type Resources struct {
 	Memory, MemoryLimit     uint64
 	DiskFree, DiskFreeLimit uint64
 	DiskUnmeasured          error // why DiskFree is unknown
+	// DiskReclaimable is how many bytes of removed messages have yet to come back, during a disk alarm.
+	DiskReclaimable uint64
 }
 
 var errDiskHangs = errors.New("the disk does not respond")
@@ -344,6 +346,6 @@ func (a *Alarms) Resources() (Resources, error) {
 	_, diskFree := a.Limits()
 	return Resources{
 		Memory: memory, MemoryLimit: a.MemoryLimit(), DiskFree: u.Free, DiskFreeLimit: Bytes(diskFree),
-		DiskUnmeasured: unmeasured,
+		DiskUnmeasured: unmeasured, DiskReclaimable: u.Reclaimable,
 	}, nil
 }

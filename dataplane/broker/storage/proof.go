@@ -139,6 +139,9 @@ func (s *Storage) noteProof(err error) {
 	default:
 		s.disproof.Store(&failure{err, time.Now()})
 		s.cfg.Log.Error("the disk refuses a test write", "error", err)
+		if noRoom(err) {
+			s.Store().NoteNoRoom(proofSize)
+		}
 	}
 	s.cfg.Low()
 }

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"warren/dataplane/backingqueue"
-	"warren/dataplane/backingqueue/store"
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/clients"
 	"warren/dataplane/broker/devices"
@@ -28,7 +27,6 @@ import (
 	"warren/dataplane/broker/tasks"
 	"warren/dataplane/link"
 	"warren/dataplane/logcategory"
-	"warren/dataplane/mirror"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/detector"
 	"warren/metadata/raftstore"
@@ -338,26 +336,6 @@ func (inc *incarnation) takeOver(s *state.State) (unknown []backingqueue.ID) {
 		}
 	}
 	return unknown
-}
-
-// setAside moves what an unknown queue left on disk out of the way: the metadata say that it does not exist, but a lost
-// metadata store must not delete messages (storage.md, recovery).
-// The start does not wait while a backlog is copied, unless a new queue might get the same ID.
-func (inc *incarnation) setAside(id backingqueue.ID) {
-	if uint64(id) <= inc.loaded.Load() && inc.node.storage.Store().HasBacklog(id) {
-		inc.tasks.Go(func() { inc.setAsideNow(id) })
-	} else {
-		inc.setAsideNow(id)
-	}
-}
-
-func (inc *incarnation) setAsideNow(id backingqueue.ID) {
-	path, err := inc.node.storage.Store().SetAsideContext(inc.ctx, id, store.Label{Why: mirror.WhyDeleted})
-	if err != nil {
-		inc.log.Error("could not set the messages of an unknown queue aside", "queue", id, "error", err)
-		return
-	}
-	inc.queueLog.Warn("messages of a deleted queue set aside for seven days", "queue", id, "path", path)
 }
 
 // apply takes the changes of one command; called in log order under Node.applyMu.

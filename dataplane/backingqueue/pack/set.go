@@ -103,6 +103,16 @@ func (s *Set) file(id uint32) *file {
 	return s.files[id]
 }
 
+// Info describes a pack; ok is false if it is not in the Set.
+func (s *Set) Info(id uint32) (p Info, ok bool) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if f := s.files[id]; f != nil {
+		return f.Info, true
+	}
+	return Info{}, false
+}
+
 // Has says whether a pack is in the Set.
 func (s *Set) Has(id uint32) bool { return s.file(id) != nil }
 

@@ -82,6 +82,9 @@ type Set struct {
 // New returns an empty Set; nothing is done on disk before the first record.
 func New(o Options) *Set { return &Set{o: o, next: 1, synced: true} }
 
+// NewAfter is New for files that continue those of another Set, whose last one had that number.
+func NewAfter(o Options, number uint32) *Set { return &Set{o: o, next: number + 1, synced: true} }
+
 func (s *Set) bit() uint32 {
 	if s.o.Volatile {
 		return VolatileBit

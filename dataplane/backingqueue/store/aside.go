@@ -12,6 +12,7 @@ import (
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/backingqueue/record"
 	"warren/dataplane/vfs"
+	"warren/retry"
 )
 
 // asideFor is how long what was set aside is kept (design/storage.md).
@@ -65,15 +66,51 @@ func (s *Store) SetAsideAs(id backingqueue.ID, l Label) (string, error) {
 	return s.SetAsideContext(context.Background(), id, l)
 }
 
-// HasBacklog says whether a queue holds more than fits into one file, so that setting it aside may take long.
+// HasBacklog says whether setting a queue aside may take long: the queue holds more than fits into one file, or the files that it
+// shares with others may have to be copied as well.
 func (s *Store) HasBacklog(id backingqueue.ID) bool {
 	q := s.lookup(id)
-	return q != nil && (&handle{q: q}).Stats().Stored > s.o.JournalFileSize
+	if q == nil {
+		return false
+	}
+	size := q.storedBytes()
+	return size > s.o.JournalFileSize || size > s.smallCopy() && s.space.tight.Load()
+}
+
+func (q *queue) storedBytes() int64 {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.stored
 }
 
 // SetAsideContext is SetAsideAs that gives up when ctx ends. The queue keeps what is in no set by then.
 func (s *Store) SetAsideContext(ctx context.Context, id backingqueue.ID, l Label) (string, error) {
-	to, err := s.setAside(ctx, id, l)
+	return s.setAside(ctx, id, &asideMover{s: s, label: l})
+}
+
+// SetDeletedAside is SetAsideContext for a queue that nobody will open again. It waits for room on the disk. If the messages cannot
+// be copied at once, their set is listed from the beginning, and deleting its directory also discards those that are not in it yet.
+func (s *Store) SetDeletedAside(ctx context.Context, id backingqueue.ID, l Label) (string, error) {
+	return s.setAside(ctx, id, &asideMover{s: s, label: l, ofDeleted: true})
+}
+
+func (s *Store) setAside(ctx context.Context, id backingqueue.ID, m *asideMover) (to string, err error) {
+	if m.q, err = s.claimQueue(id); err != nil {
+		return "", fmt.Errorf("set queue %d aside: %w", id, err)
+	}
+	defer s.unclaimQueue(m.q)
+	defer m.end()
+	s.complete.aside.Store(id, nil)
+	to, err = s.trySetAside(ctx, m)
+	if m.ofDeleted && noRoom(err) {
+		s.log.Warn("quarantining the messages of a deleted queue waits for free disk space", "queue", uint64(id), "error", err)
+	}
+	for backoff := (retry.Backoff{First: time.Second, Max: loanDelay}); m.ofDeleted && noRoom(err); {
+		if !retry.SleepOr(ctx, backoff.Next(), s.end) || s.stopping.Load() {
+			break
+		}
+		to, err = s.trySetAside(ctx, m)
+	}
 	if err != nil {
 		return "", fmt.Errorf("set queue %d aside: %w", id, err)
 	}
@@ -81,41 +118,45 @@ func (s *Store) SetAsideContext(ctx context.Context, id backingqueue.ID, l Label
 	return to, nil
 }
 
-func (s *Store) setAside(ctx context.Context, id backingqueue.ID, l Label) (string, error) {
+// claimQueue keeps others from opening a queue until unclaimQueue.
+func (s *Store) claimQueue(id backingqueue.ID) (*queue, error) {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	q := s.queues[id]
-	var err error
 	switch {
 	case s.closed:
-		err = backingqueue.ErrClosed
+		return nil, backingqueue.ErrClosed
 	case q == nil:
-		err = backingqueue.ErrNotFound
+		return nil, backingqueue.ErrNotFound
 	case q.h != nil || q.busy:
-		err = backingqueue.ErrOpen
-	default:
-		q.busy = true
+		return nil, backingqueue.ErrOpen
 	}
-	s.mu.Unlock()
-	if err != nil {
-		return "", err
-	}
-	s.complete.aside.Store(id, nil)
-	var to string
-	s.work.Lock()
-	if s.packing.Load() {
-		s.work.Unlock()
-		to, err = s.copyOff(ctx, q, l)
-	} else {
-		defer s.work.Unlock()
-		to, err = s.carryOff(q, l)
-	}
+	q.busy = true
+	return q, nil
+}
+
+func (s *Store) unclaimQueue(q *queue) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	q.busy = false
+}
+
+// trySetAside makes one attempt, after whose success the store has forgotten the queue.
+func (s *Store) trySetAside(ctx context.Context, m *asideMover) (to string, err error) {
+	s.work.Lock()
+	if s.packing.Load() {
+		s.work.Unlock()
+		to, err = s.copyOff(ctx, m)
+	} else {
+		defer s.work.Unlock()
+		to, err = s.carryOff(m.q, m.label)
+	}
 	if err != nil {
 		return "", err
 	}
-	return to, s.forget(q)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return to, s.forget(m.q)
 }
 
 // carryOff puts all of a queue into its directory and gives that another name. The name goes before the journal forgets
@@ -145,21 +186,31 @@ func (s *Store) finishAside(q *queue, from string, l Label, messages int, bytes 
 	if err := s.fs.MkdirAll(from); err != nil {
 		return "", err
 	}
-	q.mu.Lock()
-	head := record.AppendState(record.Head(nil, record.TypeState, q.id, q.number), q.state())
-	q.mu.Unlock()
-	b := record.AppendFrame(nil, uint32(len(head)), record.Checksum(head, nil))
-	if err := vfs.ReplaceFile(s.fs, from+"/STATE", append(b, head...)); err != nil { // an attempt that failed may have left one
+	if err := s.writeState(from, q); err != nil {
 		return "", err
 	}
-	if err := s.writeNote(from, q.id, l, messages, bytes); err != nil {
+	if err := writeNote(s.fs, from, q.id, l, messages, bytes); err != nil {
 		return "", err
 	}
-	to := s.asidePath("queue-" + strconv.FormatUint(uint64(q.id), 10))
+	to := s.newSetPath(q.id)
 	if err := s.renameAside(from, to); err != nil {
 		return "", err
 	}
 	return to, nil
+}
+
+// newSetPath is the directory for a new set of a queue's messages.
+func (s *Store) newSetPath(id backingqueue.ID) string {
+	return s.asidePath("queue-" + strconv.FormatUint(uint64(id), 10))
+}
+
+// writeState writes the file STATE of a set, or replaces the one that a failed attempt has left.
+func (s *Store) writeState(dir string, q *queue) error {
+	q.mu.Lock()
+	head := record.AppendState(record.Head(nil, record.TypeState, q.id, q.number), q.state())
+	q.mu.Unlock()
+	frame := record.AppendFrame(nil, uint32(len(head)), record.Checksum(head, nil))
+	return vfs.ReplaceFile(s.fs, dir+"/STATE", append(frame, head...))
 }
 
 // renameAside moves a queue's directory durably. After a failure it is in its old place, where the queue still looks for its files.

@@ -1,12 +1,11 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"iter"
-	"math"
 	"strconv"
 
 	"warren/dataplane/backingqueue"
@@ -15,26 +14,62 @@ import (
 // unfinishedAside begins the name of a set that is being copied. Its queue still has all of it, so a start removes it.
 const unfinishedAside = "unfinished-"
 
-// copyOff copies a queue out of the files that it shares with others. The janitor goes on meanwhile.
-func (s *Store) copyOff(ctx context.Context, q *queue, l Label) (string, error) {
-	if s.HasBacklog(q.id) {
-		s.copyingOff.Lock()
-		defer s.copyingOff.Unlock()
-	}
-	if err := s.j.Flush(); err != nil {
+func (s *Store) unfinishedPath(id backingqueue.ID) string {
+	return s.dir("aside", unfinishedAside+strconv.FormatUint(uint64(id), 10))
+}
+
+// copyOff takes a queue out of the files that it shares with others. It copies the queue at once if the disk has room to spare for
+// that, and moves it in steps otherwise. The janitor goes on meanwhile.
+func (s *Store) copyOff(ctx context.Context, m *asideMover) (to string, err error) {
+	if err := cmp.Or(ctx.Err(), s.j.Flush()); err != nil {
 		return "", err
 	}
-	h := &handle{q: q}
+	h := &handle{q: m.q}
 	defer h.read.reset(&s.ahead)
-	if err := s.shrinkToFit(ctx, h, l); err != nil {
-		return "", err
+	if m.path == "" {
+		copied, err := m.tryAtOnce(m.q.storedBytes(), func() (err error) {
+			to, err = s.copyWhole(m.q, m.label, h.readable(ctx))
+			return err
+		})
+		if copied || err != nil {
+			return to, err
+		}
 	}
-	dir := s.dir("aside", unfinishedAside+strconv.FormatUint(uint64(q.id), 10))
+	return m.moveQueue(h.readable(ctx))
+}
+
+// smallCopy is the size up to which a copy is made at once even during an alarm. Moving it would mean copying a whole pack.
+func (s *Store) smallCopy() int64 { return s.space.floor / 16 }
+
+// tryAtOnce makes a copy of so many bytes, if all such copies together take at most half of the room that is left until the alarm.
+// copied is false if there is no room for the copy, which may also turn out while it is made.
+func (m *asideMover) tryAtOnce(size int64, copyAll func() error) (copied bool, err error) {
+	d := &m.s.space
+	if err := m.s.measure(); err != nil {
+		return false, err
+	}
+	together := d.asideCopies.Add(size)
+	defer d.asideCopies.Add(-size)
+	spare := together <= (d.free.Load()-d.alarm())/2
+	small := size <= min(m.s.smallCopy(), max(0, d.left.Load()))
+	if !spare && !small {
+		return false, nil
+	}
+	err = copyAll()
+	if noRoom(err) {
+		m.refused = true
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// copyWhole makes a set of all messages of a queue. The set gets its name when it is complete.
+func (s *Store) copyWhole(q *queue, l Label, entries iter.Seq2[backingqueue.Entry, error]) (to string, err error) {
+	dir := s.unfinishedPath(q.id)
 	if err := s.fs.RemoveAll(dir); err != nil {
 		return "", err
 	}
-	messages, bytes, err := s.writeEntries(dir, q.id, h.readable(ctx))
-	var to string
+	messages, bytes, err := s.writeEntries(dir, q.id, entries)
 	if err == nil {
 		to, err = s.finishAside(q, dir, l, messages, bytes)
 	}
@@ -42,54 +77,6 @@ func (s *Store) copyOff(ctx context.Context, q *queue, l Label) (string, error) 
 		return "", errors.Join(err, s.fs.RemoveAll(dir))
 	}
 	return to, nil
-}
-
-// shrinkToFit moves the beginning of a queue to sets of its own, until the disk has room for a copy of the rest.
-func (s *Store) shrinkToFit(ctx context.Context, h *handle, l Label) error {
-	for {
-		if err := s.measure(); err != nil {
-			return err
-		}
-		size, room := h.Stats().Stored, max(0, s.space.left.Load())
-		// If possible, publishers are not blocked.
-		part := min(room, max((s.space.free.Load()-s.space.alarm())/2, 2*s.o.JournalFileSize))
-		if size <= part {
-			return nil
-		}
-		if part < s.o.JournalFileSize { // less would free no file
-			return fmt.Errorf("its copy takes %d bytes, and there is room for %d: %w", size, room, backingqueue.ErrFull)
-		}
-		if err := s.moveFirstAside(ctx, h, l, part); err != nil {
-			return err
-		}
-		if err := s.tend(); err != nil && !noRoom(err) {
-			s.j.Fail(err)
-			return err
-		}
-	}
-}
-
-// moveFirstAside moves about so many bytes. The queue counts them as lost, so that it does not pass for whole after a crash.
-func (s *Store) moveFirstAside(ctx context.Context, h *handle, l Label, bytes int64) error {
-	q, last := h.q, uint64(math.MaxUint64)
-	_, err := s.SetPartAside(q.id, l, func(yield func(backingqueue.Entry, error) bool) {
-		for e, err := range h.readable(ctx) {
-			bytes -= cost(&e)
-			if !yield(e, err) || bytes <= 0 {
-				last = e.Seq
-				return
-			}
-		}
-	})
-	if err != nil {
-		return err
-	}
-	held, _ := h.Positions()
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.release(0, last)
-	q.lose(held)
-	return q.putState()
 }
 
 // readable yields the messages of a queue that nobody has open. It leaves out damaged ones, but ends at an error of the disk: the

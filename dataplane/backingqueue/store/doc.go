@@ -29,6 +29,7 @@
 //	aside/TIME-NAME                a file that was found here and belongs elsewhere, kept for seven days
 //	aside/TIME-queue-7/            what a copy of queue 7 had to give up: segments, a NOTE of what it is, STATE if it was the whole
 //	                               copy, PROGRESS if publishing it again has begun (salvage.go)
+//	aside/unfinished-7/            segments on their way into such a set; deleted at start
 //
 // FORMAT says the version of all this, and whose store it is (format.go); BOOT, whether there may have been a power failure;
 // COMPLETE, since when no queue can have vanished (complete.go); SCRUB, where the scrubber goes on.

@@ -30,8 +30,8 @@ const (
 	asideVersion = 1
 )
 
-// asideNote is the content of a NOTE. It is written when all else is durable: a set without one was left by a version that wrote
-// none, or was not finished, and then the queue still has what is in it.
+// asideNote is the content of a NOTE. It is written when the messages that it counts are durable: a set without one was left by a version
+// that wrote none, or was not finished, and then the queue still has what is in it.
 type asideNote struct {
 	Version  int    `json:"version"`
 	Queue    uint64 `json:"queue"`
@@ -65,15 +65,12 @@ type AsideSet struct {
 	last      uint64 // position of the last of them
 }
 
-func (s *Store) writeNote(dir string, id backingqueue.ID, l Label, messages int, bytes int64) error {
+func writeNote(files vfs.FS, dir string, id backingqueue.ID, l Label, messages int, bytes int64) error {
 	b, err := json.Marshal(asideNote{asideVersion, uint64(id), l.VHost, l.Name, l.Why, messages, bytes})
 	if err != nil {
 		return fmt.Errorf("record set-aside messages: %w", err)
 	}
-	if err := s.fs.Remove(dir + "/" + noteFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("record set-aside messages: %w", err)
-	}
-	return vfs.WriteFile(s.fs, dir+"/"+noteFile, b)
+	return vfs.ReplaceFile(files, dir+"/"+noteFile, b)
 }
 
 // Asides are the sets of messages that were set aside on this node, oldest first. It reads sets without a note as a whole.
@@ -125,6 +122,9 @@ func (s *Store) asideSet(name string) (set AsideSet, ok bool, err error) {
 	set.Published, set.last, set.Target = p.Messages, p.Last, p.Target
 	if set.Noted {
 		set.Label, set.Messages, set.Bytes = Label{n.VHost, n.Name, n.Why}, n.Messages, n.Bytes
+		if whole, growing := s.growingSets.Load(name); growing {
+			set.Messages, set.Bytes = whole.(asideCount).messages, whole.(asideCount).bytes
+		}
 		return set, true, nil
 	}
 	places, _, err := s.scanAside(set.Path)

@@ -28,8 +28,11 @@ type Aside struct {
 	opened uint32
 }
 
-// OpenAside opens a set by its name. Errors: backingqueue.ErrNotFound; backingqueue.ErrOpen if somebody reads it.
+// OpenAside opens a set by its name. Errors: backingqueue.ErrNotFound; backingqueue.ErrOpen if somebody reads it, or it is not complete yet.
 func (s *Store) OpenAside(name string) (*Aside, error) {
+	if _, growing := s.growingSets.Load(name); growing {
+		return nil, fmt.Errorf("open set-aside messages %s: they are still being moved into quarantine, so try again later: %w", name, backingqueue.ErrOpen)
+	}
 	if !s.beginAside(name) {
 		return nil, fmt.Errorf("open set-aside messages %s: %w", name, backingqueue.ErrOpen)
 	}

@@ -113,9 +113,9 @@ type Store struct {
 	end       chan struct{}  // closed when stopping is set
 	helpers   sync.WaitGroup // janitor, pager and scrubber
 
-	copyingOff vfs.DiskLock // one backlog is set aside at a time, or each would count on the same room; outside work
-	asideMu    sync.Mutex
-	asideUsed  map[string]bool // sets that are being read (salvage.go)
+	growingSets sync.Map // by name, the asideCount that a set will have when all messages of its deleted queue are in it
+	asideMu     sync.Mutex
+	asideUsed   map[string]bool // sets that are being read (salvage.go) or filled (aside_move.go)
 }
 
 // Open opens the store in o.Dir and recovers every queue in it. vfs.ErrLocked if another process has it open, ErrFormat if

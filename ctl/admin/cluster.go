@@ -131,6 +131,8 @@ type NodeStatus struct {
 	DiskFree           uint64 `msgpack:"disk_free"`
 	DiskUnmeasured     string `msgpack:"disk_unmeasured"` // why DiskFree is unknown; "" if it is known
 	DiskFreeLimit      uint64 `msgpack:"disk_free_limit"`
+	// DiskReclaimable is how many bytes of removed messages have yet to come back during a disk alarm; 0 without one.
+	DiskReclaimable uint64 `msgpack:"disk_reclaimable,omitempty"`
 
 	DiskFilling *DiskFilling `msgpack:"disk_filling,omitempty"` // nil: no alarm is foreseen
 

@@ -427,6 +427,7 @@ func (e *examination) alarms() {
 			}
 			e.blame(&f, column, withCopyOn(n.Name))
 			if resource == "disk" {
+				addReclaimable(&f, status)
 				e.blameQuarantine(&f)
 			}
 			e.add(f)

@@ -58,6 +58,8 @@ type nodeFigures struct {
 	Masters       uint64 `json:"warren_masters"` // of queues: a node that is drained gives up those that have a synchronised mirror
 
 	MemoryPlan *admin.MemoryPlan `json:"warren_memory,omitempty"`
+	// DiskReclaimable is how many bytes of removed messages have yet to come back during a disk alarm.
+	DiskReclaimable uint64 `json:"warren_disk_reclaimable,omitempty"`
 	unmeasured
 	nodeChurn
 }
@@ -208,7 +210,7 @@ func describeNode(n info.Node, statuses map[string]admin.NodeStatus) node {
 	out.FDTotal, out.FDUsed, out.SocketsTotal, out.SocketsUsed = s.FilesLimit, s.FilesUsed, s.SocketsLimit, s.SocketsUsed
 	out.MemLimit, out.MemUsed, out.DiskFreeLimit, out.DiskFree = s.MemoryLimit, s.MemoryTotal, s.DiskFreeLimit, s.KnownDiskFree()
 	out.MemAlarm, out.DiskFreeAlarm = slices.Contains(s.AlarmResources, "memory"), slices.Contains(s.AlarmResources, "disk")
-	out.MemoryPlan = s.MemoryPlan
+	out.MemoryPlan, out.DiskReclaimable = s.MemoryPlan, s.DiskReclaimable
 	out.ProcUsed, out.ProcTotal = s.Goroutines, 1<<20
 	out.Applications = append(out.Applications, application{"rabbit", "Warren", s.Version})
 	for _, m := range s.AuthMechanisms {

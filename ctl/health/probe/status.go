@@ -57,7 +57,7 @@ func (p *Prober) Status(context.Context, admin.None) (admin.NodeStatus, error) {
 	memory, _ := p.n.Alarms.Limits()
 	s.MemoryTotal, s.MemoryLimit, s.MemoryLimitSetting = r.Memory, r.MemoryLimit, setting(memory)
 	s.MemoryPlan = memoryPlan(p.n.Alarms.Plan())
-	s.DiskFree, s.DiskFreeLimit = r.DiskFree, r.DiskFreeLimit
+	s.DiskFree, s.DiskFreeLimit, s.DiskReclaimable = r.DiskFree, r.DiskFreeLimit, r.DiskReclaimable
 	if r.DiskUnmeasured != nil {
 		s.DiskFree = 0
 		s.DiskUnmeasured, _, _ = strings.Cut(r.DiskUnmeasured.Error(), "\n")

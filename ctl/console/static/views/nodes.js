@@ -20,6 +20,16 @@ function nodeStatus(n) {
 
 const share = (part, of, alarm) => [meter(of > 0 ? part / of : 0, alarm ? 'bad' : part > 0.8 * of ? 'warn' : ''), ' ', h('span', { class: 'second' }, bytes(part))];
 
+// reclaimable says how much space of removed messages a node with a disk alarm is still freeing; it is empty if there is none.
+const reclaimable = (n) => (n.warren_disk_reclaimable > 0 ? `${bytes(n.warren_disk_reclaimable)} still to come back` : '');
+
+function diskFree(n) {
+  if (n.disk_free_alarm) return [badge('bad', bytes(n.disk_free)), reclaimable(n) && h('small', {}, reclaimable(n))];
+  return n.disk_free === null ? 'unknown' : bytes(n.disk_free);
+}
+
+const aboutDisk = (n) => [`Publishers are held up below ${bytes(n.disk_free_limit)}`, reclaimable(n)].filter(Boolean).join(' · ');
+
 // nodeColumns are the columns of tables of nodes. A node that is down has its row, without figures.
 export function nodeColumns() {
   const up = (f) => (n) => (n.running ? f(n) : h('span', { class: 'zero' }, '–'));
@@ -27,7 +37,7 @@ export function nodeColumns() {
     { head: 'Node', cell: (n) => [link(to(['nodes', n.name]), n.name), n.witness && h('small', {}, 'witness: it votes and keeps no queues')], class: 'name' },
     { head: 'State', cell: nodeStatus, tight: true },
     { head: 'Memory', from: 's', cell: up((n) => share(n.mem_used, n.mem_limit, n.mem_alarm)) },
-    { head: 'Disk free', from: 'm', cell: up((n) => (n.disk_free_alarm ? badge('bad', bytes(n.disk_free)) : n.disk_free === null ? 'unknown' : bytes(n.disk_free))), number: true },
+    { head: 'Disk free', from: 'm', cell: up(diskFree), number: true },
     { head: 'Descriptors', from: 'l', cell: up((n) => `${count(n.fd_used)} of ${count(n.fd_total)}`), number: true, title: 'Open files and sockets' },
     { head: 'Connections', from: 'm', cell: up((n) => count(Math.max(0, n.connection_created - n.connection_closed))), number: true, title: 'Of clients, without those to the HTTP API' },
     { head: 'Masters', from: 's', cell: up((n) => count(n.warren_masters)), number: true, title: 'Queues whose master is there' },
@@ -77,7 +87,7 @@ class Node extends View {
       n.running ? service(this, data) : absence(data, service(this, data)),
       h('div', { class: 'columns' },
         chart('Memory', [{ name: 'Used', points: levels(n.mem_used_details), shape: 'area' }], { about: n.running && `Publishers are held up at ${bytes(n.mem_limit)}`, format: bytes }),
-        chart('Disk', [{ name: 'Free', points: levels(n.disk_free_details), shape: 'area' }], { about: n.running && `Publishers are held up below ${bytes(n.disk_free_limit)}`, format: bytes }),
+        chart('Disk', [{ name: 'Free', points: levels(n.disk_free_details), shape: 'area' }], { about: n.running && aboutDisk(n), format: bytes }),
         nodeCharts(n.warren_vitals)),
       pools(n.warren_memory),
       panel('About this node', {}, inside(facts([

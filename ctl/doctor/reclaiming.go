@@ -1,0 +1,15 @@
+package doctor
+
+import "warren/ctl/admin"
+
+// addReclaimable adds to a disk alarm how much space of removed messages has yet to come back, and whether that is enough.
+func addReclaimable(f *admin.Finding, status admin.NodeStatus) {
+	if status.DiskReclaimable == 0 {
+		return
+	}
+	f.Cause += " " + size(status.DiskReclaimable) + " of removed messages are still to come back, as the node copies their files."
+	belowLimit := status.DiskFree < status.DiskFreeLimit
+	if belowLimit && status.DiskFree+status.DiskReclaimable >= status.DiskFreeLimit {
+		f.Cure = "Wait, because that space is enough to reach the limit. If the figure does not fall: " + f.Cure
+	}
+}

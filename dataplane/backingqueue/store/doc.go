@@ -6,7 +6,8 @@
 // body in memory. The committer makes it durable and tells the queue's owner. If it is removed soon, that was all: when
 // its journal file gets old nothing in it is alive and the file is dropped. If not, the janitor (janitor.go, retire.go)
 // makes a pack of the file (package pack), and later copies the survivors of sparse packs to a new one (compact.go). Until UsePacks it
-// copies them to segments of their queues instead (segments.go), which are converted afterwards (convert.go).
+// copies them to segments of their queues instead (segments.go), which are converted afterwards (convert.go). During a disk alarm it
+// copies more (reclaim.go), and while it is behind it slows the publishers (pace.go).
 //
 // When bodies take more than the budget the
 // pager (pager.go) forgets those that the disk has, and writes transient ones to disk; Get (read.go) reads them back,
@@ -64,5 +65,5 @@
 //
 // A failed write or sync ends the store (backingqueue.ErrFatal, Options.OnFatal); nothing is tried again, but the store may be closed and
 // opened anew. A full disk does not: messages
-// are refused with backingqueue.ErrFull, and all else waits for room.
+// are refused with backingqueue.ErrFull, and all else waits for room (space.go, quota.go).
 package store

@@ -239,8 +239,8 @@ type Usage struct {
 	Free    uint64 // on the disk, less Pending
 	Total   uint64 // of the file system that holds the directory
 	Least   uint64 // publishers must be blocked while less than this is free: soon messages are refused, one waits for room, or a quota is near
-	// Reclaimable is how many bytes of removed messages have yet to come back. It is 0 unless publishers must be blocked, and in a
-	// store without packs.
+	// Reclaimable is how many bytes of removed messages have yet to come back. It is 0 unless the janitor is freeing them to end
+	// a disk alarm (reclaim.go).
 	Reclaimable uint64
 }
 
@@ -254,7 +254,7 @@ func (s *Store) Usage() (Usage, error) {
 	}
 	sp, err2 := s.fs.Space(s.o.Dir)
 	u.Free, u.Total, u.Least = uint64(s.space.free.Load()), sp.Total, uint64(s.space.floor+max(s.space.floor, s.space.wanted.Load()))
-	if s.space.missing.Load() > 0 && s.packing.Load() {
+	if s.reclaims() {
 		u.Reclaimable = uint64(s.reclaimable())
 	}
 	if u.Free >= u.Least {

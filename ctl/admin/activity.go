@@ -23,6 +23,8 @@ type NodeActivity struct {
 	Deaths  []info.Deaths  `json:"deaths"`
 	// AbandonedLetters is how many dead letters were deleted with their queues.
 	AbandonedLetters uint64 `json:"abandoned_letters,omitempty"`
+	// Defects is how often a queue or its ring has seen something that its protocol excludes.
+	Defects uint64 `json:"defects,omitempty"`
 	// Protocols is Traffic by the protocols of the clients.
 	Protocols []info.ProtocolTraffic `json:"protocols,omitempty"`
 	// QueueTypes is what consumers did with each type of queue, and Streams what they read from each stream.

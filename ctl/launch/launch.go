@@ -8,12 +8,13 @@ import (
 
 	"warren/ctl/logtail"
 	"warren/dataplane/broker/config"
+	"warren/dataplane/broker/flow"
 	"warren/dataplane/broker/machine"
 	"warren/metadata/state"
 )
 
-// Config is what a node is started with. All fields but ConfigFile, Cookies, Machine, Features, JournalFileSize, Observe and those
-// that ask for something other than a start are set.
+// Config is what a node is started with. All fields but ConfigFile, Cookies, Machine, Features, JournalFileSize, Flow, Observe
+// and those that ask for something other than a start are set.
 type Config struct {
 	Node       string // full name
 	DataDir    string // absolute; it exists if the cookie is in it, and is not locked yet
@@ -54,6 +55,8 @@ type Config struct {
 	Features []string
 	// JournalFileSize bounds the files of messages, in bytes; 0: it follows from the size of the disk.
 	JournalFileSize int64
+	// Flow has the windows, caps and batch sizes of queues. Only tests set it.
+	Flow flow.Limits
 	// Observe is told of the changes of the metadata as the node applies them, and must not block. May be nil.
 	Observe func(index uint64, changes []state.Change)
 	// Recover asks for the recovery of a node instead of running it; nil: run it.

@@ -89,7 +89,7 @@ func TestQueuesDoNotEmptyThemselvesIntoTheSpool(t *testing.T) {
 		deliveries, err := ch.Consume("q", "", true, false, false, false, nil)
 		check(t, err)
 		time.Sleep(10 * time.Second)
-		if spooled := n[0].Alarms.Pager.Spooled(); spooled == 0 || spooled > consumerWindow.Bytes+2*size {
+		if spooled := n[0].Alarms.Pager.Spooled(); spooled == 0 || spooled > n[0].consumerWindow().Bytes+2*size {
 			t.Errorf("%d bytes are spooled", spooled)
 		}
 		close(stalling.resumed)

@@ -27,7 +27,10 @@ import (
 )
 
 // consumerWindow is what may be under way to one consumer that its client has not read.
-var consumerWindow = protocol.Credit{Count: 1024, Bytes: 4 << 20}
+func (n *Node) consumerWindow() protocol.Credit {
+	limits := n.cfg.Flow.Queue.WithDefaults()
+	return limits.ConsumerWindow()
+}
 
 // hostConfig is what this node's copies of queues work with.
 func (inc *incarnation) hostConfig(again bool) queuehost.Config {
@@ -49,8 +52,9 @@ func (inc *incarnation) hostConfig(again bool) queuehost.Config {
 		Deaths:         &n.Traffic.Deaths,
 		RetainedLimit:  n.cfg.MQTT.RetainedLimit, RetainedBytes: n.cfg.MQTT.RetainedBytes,
 		WillGrace: n.cfg.MQTT.WillGrace, Behind: func() bool { return n.Paused() != "" || !inc.stall.passed() },
-		PauseEnded:     func() clock.Even { return clock.Even(n.pauseEnded.Load()) },
-		ConsumerWindow: consumerWindow, Lease: n.cfg.Timing.Lease, RecoveryWait: n.cfg.Timing.RecoveryWait,
+		PauseEnded:  func() clock.Even { return clock.Even(n.pauseEnded.Load()) },
+		QueueLimits: n.cfg.Flow.Queue, MirrorLimits: n.cfg.Flow.Mirror, RingLimits: n.cfg.Flow.Ring, Defects: &n.Traffic.Defects,
+		Lease: n.cfg.Timing.Lease, RecoveryWait: n.cfg.Timing.RecoveryWait,
 		ReplaceAfter: n.cfg.Timing.MirrorReplacementDelay, SyncBatch: n.cfg.SyncBatchSize, SyncMaxThroughput: n.cfg.SyncMaxThroughput,
 		SyncThroughput: func() (throughput uint64) {
 			n.meta.View(func(s *state.State) { throughput = s.SyncThroughput() })
@@ -148,7 +152,7 @@ func (p proxyNode) LetterAnswered(target backingqueue.ID, letter backingqueue.Or
 func (inc *incarnation) sessionConfig() session.Config {
 	cfg := inc.node.cfg
 	return session.Config{
-		Log: inc.log, Self: inc.self, Node: sessionNode{inc}, Routes: inc.routes, Queues: inc.proxies, ReplyWindow: consumerWindow.Count,
+		Log: inc.log, Self: inc.self, Node: sessionNode{inc}, Routes: inc.routes, Queues: inc.proxies, ReplyWindow: inc.node.consumerWindow().Count,
 		Traffic: inc.node.Traffic, Peek: inc.peek, ReadStream: inc.readStream, AwaitsCopy: inc.awaitsCopy,
 		Tap: inc.tap, Event: inc.node.Events.Publish, EventVhost: cfg.EventExchangeVhost(),
 		Declare: cfg.DeclareNode(), Pools: inc.node.Alarms.Pools, Pager: inc.node.Alarms.Pager, Stalls: inc.node.detector.Stalls(),
@@ -249,7 +253,7 @@ func (inc *incarnation) clientsConfig() clients.Config {
 		n.meta.View(func(s *state.State) { name = s.ClusterName() })
 		return name
 	}
-	server.WindowMessages, server.WindowBytes = int(consumerWindow.Count), consumerWindow.Bytes
+	server.WindowMessages, server.WindowBytes = int(n.consumerWindow().Count), n.consumerWindow().Bytes
 	return clients.Config{
 		Self: inc.self, Log: inc.log, AMQP: server, Listeners: n.listeners, Sessions: inc.sessions, Cluster: n.Clients, Node: clientNode{inc},
 		Devices:  inc.devices,

@@ -15,6 +15,7 @@ import (
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/declare"
+	"warren/dataplane/broker/flow"
 	"warren/dataplane/broker/machine"
 	"warren/dataplane/broker/offline"
 	"warren/dataplane/link"
@@ -57,6 +58,8 @@ type Config struct {
 	Features []string
 	// JournalFileSize bounds the files of messages, in bytes; 0: it follows from the size of the disk.
 	JournalFileSize int64
+	// Flow has the windows, caps and batch sizes of queues. Only tests set it.
+	Flow flow.Limits
 }
 
 func (c Config) features() []string {

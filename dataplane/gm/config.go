@@ -34,6 +34,30 @@ type Config struct {
 	MaxMessage int
 	// MaxFrame limits one frame. It must leave room for Fragment and the members' names.
 	MaxFrame int
+	// BatchMessages and BatchBytes limit the messages that share one frame, and their payloads. The defaults, 1024 and
+	// 64 KiB, are also the largest values.
+	BatchMessages, BatchBytes int
+	// WaitingFrames limits the frames that wait behind messages without credit. Past it the link is reset. They are few,
+	// since each stems from a Start or a round of tokens. Default 256.
+	WaitingFrames int
+	// Views is how many views a predecessor may lag behind before its frames cannot be read any more. Default 256.
+	Views int
+	// Watcher, if not nil, is told of the limits that are reached.
+	Watcher LimitWatcher
+}
+
+// LimitWatcher lets a test see which limits its histories reach.
+type LimitWatcher interface {
+	// Reached is called with the name of a field of Config whenever that limit holds something back or cuts something.
+	Reached(name string)
+}
+
+// hit returns reached, and tells the Watcher the name of the limit if reached is true.
+func (c *Config) hit(name string, reached bool) bool {
+	if reached && c.Watcher != nil {
+		c.Watcher.Reached(name)
+	}
+	return reached
 }
 
 func (c Config) withDefaults() Config {
@@ -48,6 +72,11 @@ func (c Config) withDefaults() Config {
 	def(&c.MaxMessage, DefaultMaxMessage)
 	def(&c.KeepAside, c.Window+c.MaxMessage+(1<<20))
 	def(&c.MaxFrame, max(DefaultMaxFrame, 2*c.Fragment))
+	def(&c.BatchMessages, maxBatch)
+	def(&c.BatchBytes, batchBytes)
+	def(&c.WaitingFrames, 256)
+	def(&c.Views, 256)
+	c.BatchMessages, c.BatchBytes = min(c.BatchMessages, maxBatch), min(c.BatchBytes, batchBytes, c.Fragment)
 	return c
 }
 

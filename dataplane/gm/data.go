@@ -27,7 +27,7 @@ func (g *Group) BroadcastParts(head, tail []byte, c Class) (uint64, error) {
 	case size > g.cfg.MaxMessage:
 		return 0, fmt.Errorf("gm: broadcast %d bytes, limit %d: %w", size, g.cfg.MaxMessage, ErrTooLarge)
 	case g.succ == nil:
-	case c == Bulk && g.Full(), c != Bulk && g.control >= int64(g.cfg.ControlWindow):
+	case c == Bulk && g.Full(), c != Bulk && g.cfg.hit("ControlWindow", g.control >= int64(g.cfg.ControlWindow)):
 		g.wantOpen = true
 		return 0, ErrWindowFull
 	}
@@ -38,7 +38,7 @@ func (g *Group) BroadcastParts(head, tail []byte, c Class) (uint64, error) {
 
 // Full says whether the window has no room for Bulk now, so that a payload need not be made. WindowOpen follows if so.
 func (g *Group) Full() bool {
-	full := !g.expelled && !g.fresh && g.succ != nil && (!g.out.started || g.unstable >= int64(g.cfg.Window))
+	full := !g.expelled && !g.fresh && g.succ != nil && (!g.out.started || g.cfg.hit("Window", g.unstable >= int64(g.cfg.Window)))
 	g.wantOpen = g.wantOpen || full
 	return full
 }

@@ -58,9 +58,6 @@ type viewNames struct {
 	ring    []*sender
 }
 
-// maxHist limits how many views a predecessor may lag behind before its frames cannot be read any more.
-const maxHist = 256
-
 // New makes a member that has no view yet. Tell it LinkUp for every link that is up already, then Install every view from
 // the one that brought it, in order.
 func New(cfg Config) *Group { return NewMutated(cfg, mutation.Mutation{}) }
@@ -80,7 +77,7 @@ func (g *Group) Install(v View) {
 	g.finish()
 	if g.in.started {
 		g.hist = append(g.hist, viewNames{g.view.Version, g.ring})
-		if len(g.hist) > maxHist {
+		if g.cfg.hit("Views", len(g.hist) > g.cfg.Views) {
 			g.hist = g.hist[1:]
 		}
 	}

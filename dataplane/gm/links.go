@@ -62,9 +62,6 @@ type resume struct {
 	has     []Baseline // resolved when it is answered: a fresh member learns of senders by its own Start
 }
 
-// maxMarks limits the frames that wait for credit; they are few, since each stems from a Start or a round of tokens.
-const maxMarks = 256
-
 func (o *outLink) dropTokens() {
 	k := 0
 	for _, m := range o.marks {
@@ -368,7 +365,7 @@ func (g *Group) addMark(m mark) {
 	if !g.out.started {
 		return
 	}
-	if len(g.out.marks) >= maxMarks {
+	if g.cfg.hit("WaitingFrames", len(g.out.marks) >= g.cfg.WaitingFrames) {
 		g.reset(g.succ.id)
 		return
 	}

@@ -102,7 +102,7 @@ func (g *Group) inOneFrame(e *entry) int {
 	case whole:
 		most = int(e.of)
 	case g.gathers(e):
-		most, room = maxBatch, g.batchBytes()
+		most, room = g.cfg.BatchMessages, g.cfg.BatchBytes
 	}
 	n, credit := 0, g.out.credit
 	for x := e; x != nil && n < most && x.s == e.s && x.pos <= limit; x = x.next {
@@ -114,7 +114,7 @@ func (g *Group) inOneFrame(e *entry) int {
 		}
 		if n > 0 && !whole {
 			room -= x.len()
-			if room < 0 || g.asItCame(x) || !g.gathers(x) {
+			if g.cfg.hit("BatchBytes", room < 0) || g.asItCame(x) || !g.gathers(x) {
 				break
 			}
 		} else {
@@ -122,15 +122,14 @@ func (g *Group) inOneFrame(e *entry) int {
 		}
 		n++
 	}
+	g.cfg.hit("BatchMessages", !whole && n == g.cfg.BatchMessages)
 	return n
 }
 
 // gathers tells whether a message may share a frame with its neighbours.
 func (g *Group) gathers(e *entry) bool {
-	return e.class != classClosed && e.len() <= g.batchBytes()
+	return e.class != classClosed && e.len() <= g.cfg.BatchBytes
 }
-
-func (g *Group) batchBytes() int { return min(batchBytes, g.cfg.Fragment) }
 
 // charge takes the credit for n messages, from e on along the log.
 func (g *Group) charge(e *entry, n int) {
@@ -159,7 +158,7 @@ func (g *Group) transmit(e *entry, n int, room *int64) bool {
 	case n > 1:
 		frame, rest := encodeBatch(v, e, n)
 		g.emit(Output{Kind: Send, To: g.succ.id, Frame: frame, Rest: rest, Lazy: lazy})
-	case e.len() > g.cfg.Fragment:
+	case g.cfg.hit("Fragment", e.len() > g.cfg.Fragment):
 		return g.fragment(e, room)
 	default:
 		g.encode(e)

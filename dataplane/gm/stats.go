@@ -50,6 +50,12 @@ type Defects struct {
 	BulkSenders uint64 // R10: two members broadcast bulk at the same time
 }
 
+// Defects is the sum of Stats.Defects, and costs no walk.
+func (g *Group) Defects() uint64 {
+	d := &g.defects
+	return d.Gaps + d.StableAhead + d.UnknownView + d.Overflow + d.AfterClose + d.CloseAt + d.BulkSenders
+}
+
 // SenderStats is what this member knows of one sender.
 type SenderStats struct {
 	Sender    Member

@@ -80,7 +80,7 @@ func (a *Attachment) settle(ch *channel, ids []uint64, all verdict) {
 			a.keptAcks.Push(keptAck{Named: d.Named, batch: batch, outcome: v.outcome})
 			a.settled++
 		} else if !v.unseen && !ch.noPenalty && ch.key.Channel&protocol.ResendMark == 0 {
-			a.recent.add(d.Position, v.cause)
+			a.recent.add(d.Position, v.cause, &a.cfg.Limits)
 		}
 	}
 }
@@ -88,7 +88,7 @@ func (a *Attachment) settle(ch *channel, ids []uint64, all verdict) {
 // sendAck adds to the newest Ack or begins another, and returns its number. bySeq: the master of the session delivered it.
 func (a *Attachment) sendAck(n protocol.Named, v verdict, bySeq bool) uint64 {
 	ack := a.openAck
-	if ack == nil || !v.matches(ack) || a.openCovered >= protocol.MaxItems {
+	if ack == nil || !v.matches(ack) || a.batchFull(a.openCovered) {
 		ack = &protocol.Ack{Header: a.head(), Outcome: v.outcome, Asked: v.asked, Unseen: v.unseen, Cause: v.cause, Note: v.note}
 		if v.outcome != protocol.Requeued {
 			a.ackNumber++

@@ -135,15 +135,7 @@ type call struct {
 
 // New makes an attachment that knows no master yet.
 func New(cfg Config) *Attachment {
-	if cfg.Limits.Publishes <= 0 {
-		cfg.Limits.Publishes = DefaultPublishes
-	}
-	if cfg.Limits.Bytes <= 0 {
-		cfg.Limits.Bytes = DefaultBytes
-	}
-	if cfg.Limits.Unsent <= 0 {
-		cfg.Limits.Unsent = min(cfg.Limits.Bytes, DefaultUnsent)
-	}
+	cfg.Limits = cfg.Limits.WithDefaults()
 	return &Attachment{
 		cfg: cfg, links: map[protocol.NodeID]bool{cfg.Self: true},
 		channels: map[Channel]*channel{}, byRef: map[uint64]*originState{}, consumers: map[uint64]*consumer{},
@@ -167,8 +159,9 @@ func (a *Attachment) Idle() bool {
 
 // Blocked reports whether Publish would return ErrBlocked now.
 func (a *Attachment) Blocked() bool {
-	return a.keptCount >= a.cfg.Limits.Publishes || a.keptBytes >= a.cfg.Limits.Bytes ||
-		a.linkFull() && a.unsentBytes >= a.cfg.Limits.Unsent
+	l := &a.cfg.Limits
+	return l.hit("Publishes", a.keptCount >= l.Publishes) || l.hit("Bytes", a.keptBytes >= l.Bytes) ||
+		l.hit("Unsent", a.linkFull() && a.unsentBytes >= l.Unsent)
 }
 
 // linkFull: publishes wait for the link to the master, and not for the master.
@@ -307,7 +300,7 @@ func (a *Attachment) Taken(consumer uint64, count, bytes int64) {
 }
 
 func (a *Attachment) grant(c *consumer, credit protocol.Credit) {
-	if a.openGrant == nil || len(a.openGrant.Items) >= protocol.MaxItems {
+	if a.openGrant == nil || a.batchFull(len(a.openGrant.Items)) {
 		a.openGrant = &protocol.CreditGrant{Header: a.head()}
 		a.send(a.openGrant)
 	}

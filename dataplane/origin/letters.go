@@ -114,7 +114,7 @@ func (a *Attachment) nameLetter(l *letter) {
 		return
 	}
 	l.named = true
-	if at := a.openLetters; at == nil || len(at.Origins) >= protocol.MaxItems {
+	if at := a.openLetters; at == nil || a.batchFull(len(at.Origins)) {
 		a.openLetters = &protocol.Attach{Header: a.head()}
 		a.send(a.openLetters)
 		a.openLetterItems = nil
@@ -131,7 +131,7 @@ func (a *Attachment) sendLetter(l *letter) {
 	}
 	a.nameLetter(l)
 	p := a.openLetterItems
-	if p == nil || len(p.Items) >= protocol.MaxItems || a.openLetterBytes >= protocol.BatchBytes {
+	if p == nil || a.publishBatchFull(p, a.openLetterBytes) {
 		p = &protocol.Publish{Header: a.head()}
 		a.openLetterItems, a.openLetterBytes = p, 0
 		a.send(p)
@@ -171,7 +171,7 @@ func (a *Attachment) sortedLetters() []*letter {
 func (a *Attachment) attachLetters() {
 	var at *protocol.Attach
 	for _, l := range a.sortedLetters() {
-		if at == nil || len(at.Origins) >= protocol.MaxItems {
+		if at == nil || a.batchFull(len(at.Origins)) {
 			at = &protocol.Attach{Header: a.head()}
 			a.send(at)
 		}

@@ -80,21 +80,6 @@ type Reply struct {
 	Get       *Delivery // OpGet; nil if the queue is empty
 }
 
-// Limits bound what an attachment keeps for publishers. The bound is passed by one message at most.
-type Limits struct {
-	Publishes int
-	Bytes     int64
-	// Unsent is how many bytes may wait for a link that is full.
-	Unsent int64
-}
-
-// What is used where a limit is zero.
-const (
-	DefaultPublishes = 16384
-	DefaultBytes     = 16 << 20
-	DefaultUnsent    = 256 << 10
-)
-
 // Consume are the arguments of a basic.consume.
 type Consume struct {
 	Tag       string

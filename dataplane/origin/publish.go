@@ -29,7 +29,7 @@ func (a *Attachment) pump() {
 		}
 		a.sendLetter(a.unsentLetters.Pop())
 	}
-	for a.unsent.Len() > 0 && a.room > 0 && a.credit.Count > 0 && a.credit.Bytes > 0 {
+	for a.unsent.Len() > 0 && a.room > 0 && a.hasCredit() {
 		o := *a.unsent.At(0)
 		if o.sent >= o.kept.Len() {
 			a.unsent.Pop() // answered in the meantime
@@ -51,7 +51,7 @@ func (a *Attachment) pump() {
 			a.unsentBytes -= k.size - protocol.Overhead
 			a.nack(o, o.base+uint64(o.sent), o.base+uint64(o.sent))
 		}
-		if a.openPublish == nil || len(a.openPublish.Items) >= protocol.MaxItems || a.openBytes >= protocol.BatchBytes {
+		if a.openPublish == nil || a.publishBatchFull(a.openPublish, a.openBytes) {
 			a.openPublish, a.openBytes = &protocol.Publish{Header: a.head(), Items: make([]protocol.PublishItem, 0, a.openItems)}, 0
 			a.send(a.openPublish)
 		}
@@ -73,6 +73,12 @@ func (a *Attachment) pump() {
 			a.closeOriginIfDone(o)
 		}
 	}
+}
+
+// hasCredit reports whether the master's window has room for another publish.
+func (a *Attachment) hasCredit() bool {
+	l := &a.cfg.Limits
+	return !l.hit("PublishCount", a.credit.Count <= 0) && !l.hit("PublishBytes", a.credit.Bytes <= 0)
 }
 
 // result takes the master's answer to publishes of one origin.

@@ -19,8 +19,8 @@ type recentReturn struct {
 	cause protocol.Cause
 }
 
-func (r *recentReturns) add(at protocol.Position, cause protocol.Cause) {
-	if r.list.Len() == protocol.MaxItems {
+func (r *recentReturns) add(at protocol.Position, cause protocol.Cause, limits *Limits) {
+	if limits.hit("RecentReturns", r.list.Len() >= limits.RecentReturns) {
 		r.list.Pop()
 	}
 	r.list.Push(recentReturn{at, cause})

@@ -212,7 +212,7 @@ func (a *Attachment) attachOrigins() {
 	var at *protocol.Attach
 	longest := 0
 	for _, o := range a.origins {
-		if at == nil || len(at.Origins) >= protocol.MaxItems {
+		if at == nil || a.batchFull(len(at.Origins)) {
 			at = &protocol.Attach{Header: a.head()}
 			a.send(at)
 		}
@@ -232,7 +232,7 @@ func (a *Attachment) attachOrigins() {
 func (a *Attachment) attachConsumers() {
 	var at *protocol.Attach
 	for _, c := range a.sortedConsumers() {
-		if at == nil || len(at.Consumers) >= protocol.MaxItems {
+		if at == nil || a.batchFull(len(at.Consumers)) {
 			at = &protocol.Attach{Header: a.head()}
 			a.send(at)
 		}
@@ -257,7 +257,7 @@ func (a *Attachment) attachOutstanding() {
 	sort.Slice(all, func(i, j int) bool { return all[i].id < all[j].id })
 	var at *protocol.Attach
 	for _, d := range all {
-		if at == nil || len(at.Outstanding) >= protocol.MaxItems {
+		if at == nil || a.batchFull(len(at.Outstanding)) {
 			at = &protocol.Attach{Header: a.head()}
 			a.send(at)
 		}

@@ -58,7 +58,7 @@ func (p *Process) ack(n *node, m *protocol.Ack) {
 		b := n.acks.At(n.acks.Len() - 1)
 		b.op, b.items = p.lastOp, items
 		n.unstable += items
-		n.throttled = n.throttled || n.unstable >= p.opt.UnstableAcks
+		n.throttled = n.throttled || p.opt.hit("UnstableAcks", n.unstable >= p.opt.UnstableAcks)
 		n.releaseAcks()
 		if n.throttled && p.state == serving {
 			p.recordMissingLetters()
@@ -83,7 +83,7 @@ func (p *Process) endDelivery(seq uint64, u unacked) {
 // settle ends one delivery: the message is given back, or added to what is to be removed.
 func (p *Process) settle(rs []backingqueue.Range, seq uint64, u unacked, m *protocol.Ack) []backingqueue.Range {
 	p.endDelivery(seq, u)
-	p.notes.add(seq, m.Note, p.opt.Attempts)
+	p.notes.add(seq, m.Note, &p.opt)
 	if m.Outcome == protocol.Requeued {
 		p.requeue(seq, m, u.carried)
 		p.noteSettled(seq, &u, m)
@@ -107,7 +107,7 @@ func (p *Process) settleNamed(rs []backingqueue.Range, n *node, m *protocol.Ack,
 			return p.settle(rs, seq, u, m)
 		case !held && m.Outcome != protocol.Requeued:
 			delete(p.ready.redelivered, seq)
-			p.notes.add(seq, m.Note, p.opt.Attempts)
+			p.notes.add(seq, m.Note, &p.opt)
 			return addRange(rs, seq) // a dead letter included: somebody has dealt with it after all
 		case !held:
 			p.postponeUnheard(seq, m)

@@ -30,7 +30,7 @@ func (p *Process) hello(n *node, h *protocol.Hello) {
 	}
 	p.dropWhere(func(c pendingCall) bool { return c.node == n }) // it makes them again
 	n.send(&protocol.Welcome{
-		Header: n.head(), Publish: p.opt.PublishWindow, Consumer: p.opt.ConsumerWindow,
+		Header: n.head(), Publish: p.opt.publishWindow(), Consumer: p.opt.ConsumerWindow(),
 	})
 }
 

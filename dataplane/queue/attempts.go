@@ -22,9 +22,6 @@ import (
 // DoubtLine is a position that no message has. Its count is the position below which marks may have been made in doubt.
 const DoubtLine = 0
 
-// mostUnderWay limits the messages whose marks are looked at when a doubt begins.
-const mostUnderWay = 100_000
-
 // doubtAhead is how far the DoubtLine is set beyond a carried message, because each move of it goes to every disk.
 const doubtAhead = 1024
 
@@ -131,7 +128,7 @@ func (a *attempts) raiseDoubtLine(end uint64) {
 		return
 	}
 	a.b.SetReturns(DoubtLine, int(end))
-	for range mostUnderWay {
+	for marks := 0; !a.opt.hit("DoubtMarks", marks == a.opt.DoubtMarks); marks++ {
 		seq, held := a.b.Next(from)
 		if !held || seq >= end {
 			return

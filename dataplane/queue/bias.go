@@ -14,8 +14,6 @@ const (
 	// before the next attempt when it does not.
 	pacedPeriods = 3
 	restPeriods  = 30
-	// pacedBatch is how many publishes are let in at a time, so that they still share frames and commits.
-	pacedBatch = 128
 )
 
 // consumerBias decides when publishes wait for deliveries.
@@ -56,10 +54,10 @@ func (b *consumerBias) countPublish(body []byte) {
 	b.allowed -= weight(body)
 }
 
-func (b *consumerBias) countDelivery(body []byte) {
+func (b *consumerBias) countDelivery(body []byte, limits *Limits) {
 	b.delivered += weight(body)
 	b.earned += weight(body)
-	if b.earned >= pacedBatch {
+	if limits.hit("PacedPublishes", b.earned >= limits.PacedPublishes) {
 		b.allowed, b.earned = b.allowed+b.earned, 0
 	}
 }

@@ -62,7 +62,7 @@ func sortedConsumers(n *node) []*consumer {
 func (p *Process) consume(n *node, args *protocol.Consumer, call uint64) {
 	if c := n.consumers[args.ID]; c != nil {
 		if c.stale {
-			c.stale, c.credit, c.sent = false, p.opt.ConsumerWindow, 0
+			c.stale, c.credit, c.sent = false, p.opt.ConsumerWindow(), 0
 		}
 		c.args.Prefetch, c.args.Quota = args.Prefetch, args.Quota
 		if args.Turn != c.args.Turn { // what told the node may have been lost with a link
@@ -76,7 +76,7 @@ func (p *Process) consume(n *node, args *protocol.Consumer, call uint64) {
 		p.consumed(n, args.ID, call, protocol.ErrExclusiveConsumer)
 		return
 	}
-	c := &consumer{node: n, args: *args, credit: p.opt.ConsumerWindow, quiet: p.now, reached: p.now}
+	c := &consumer{node: n, args: *args, credit: p.opt.ConsumerWindow(), quiet: p.now, reached: p.now}
 	n.consumers[args.ID] = c
 	if p.opt.SingleActive {
 		p.turns.join(c)
@@ -166,14 +166,21 @@ func (cs *consumers) drop(g *group) {
 }
 
 func (c *consumer) hasRoom() bool {
-	ok := !c.gone && !c.stale && !c.idle && c.node.attached && !c.node.throttled &&
-		(c.args.Prefetch == 0 || c.unacked < int(c.args.Prefetch)) && c.credit.Count > 0 && c.credit.Bytes > 0 &&
-		(!c.args.Credited || c.sent < c.args.Quota)
-	if ok && c.node.room <= 0 {
-		c.node.crowded = true
+	n := c.node
+	attends := !c.gone && !c.stale && !c.idle && n.attached && !n.throttled
+	withinPrefetch := c.args.Prefetch == 0 || c.unacked < int(c.args.Prefetch)
+	withinQuota := !c.args.Credited || c.sent < c.args.Quota
+	if !attends || !withinPrefetch || !withinQuota {
 		return false
 	}
-	return ok
+	if n.opt.hit("ConsumerCount", c.credit.Count <= 0) || n.opt.hit("ConsumerBytes", c.credit.Bytes <= 0) {
+		return false
+	}
+	if n.room <= 0 {
+		n.crowded = true
+		return false
+	}
+	return true
 }
 
 // activate puts c at the end of the line if it has room.
@@ -223,12 +230,12 @@ func (p *Process) dispatch() (more bool) {
 	for _, c := range passed {
 		c.activate()
 	}
-	for budget := flushBudget; p.active() && !p.set.Paused; {
+	for budget := p.opt.FlushDeliveries; p.active() && !p.set.Paused; {
 		c := p.consumers.next()
 		if c == nil {
 			break
 		}
-		if budget == 0 {
+		if p.opt.hit("FlushDeliveries", budget == 0) {
 			c.unget()
 			more = true
 			break
@@ -269,7 +276,7 @@ func (p *Process) deliver(c *consumer, e *backingqueue.Entry) {
 	c.sent++
 	c.credit.Count--
 	c.credit.Bytes -= size
-	if n.deliver == nil || len(n.deliver.Items) >= protocol.MaxItems || n.deliverBytes >= protocol.BatchBytes {
+	if n.deliver == nil || n.deliverIsFull() {
 		n.deliver, n.deliverBytes, n.deliverRefs = &protocol.Deliver{Header: n.head()}, 0, n.deliverRefs[:0]
 		n.deliver.Items = make([]protocol.DeliverItem, 0, n.deliverItems)
 		p.outs = append(p.outs, Output{Kind: ToNode, Node: n.id, Message: n.deliver})

@@ -74,7 +74,7 @@ func (d *delayLine) regained(seq uint64) {
 }
 
 func (d *delayLine) load() (more bool) {
-	for i := 0; i < scanBatch && !d.loaded && d.active(); i++ {
+	for i := 0; i < d.opt.FlushReads && !d.loaded && d.active(); i++ {
 		seq, ok := d.b.Next(d.cursor)
 		d.loaded = !ok
 		if ok {

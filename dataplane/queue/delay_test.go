@@ -63,7 +63,7 @@ func TestHeldBack(t *testing.T) {
 }
 
 func TestPurgeSparesOverdueMessages(t *testing.T) {
-	r := newRig(t, queue.Options{Delays: byBody{}, PendingLetters: 1})
+	r := newRig(t, queue.Options{Delays: byBody{}, Limits: queue.Limits{PendingLetters: 1}})
 	r.set(queue.Settings{DeadLetter: true})
 	r.at(1000)
 	r.pub("b", 1, "10", "500", "20", "30")

@@ -292,7 +292,7 @@ func TestGetCountsWhatLives(t *testing.T) {
 
 // A dead letter stays until all its targets have it; then it goes, and when that is stable its targets may forget it.
 func TestLetters(t *testing.T) {
-	r := newRig(t, queue.Options{Letters: 2})
+	r := newRig(t, queue.Options{Limits: queue.Limits{Letters: 2}})
 	r.set(queue.Settings{DeadLetter: true, TTL: limit(100)})
 	r.pub("b", 1, "m1", "m2", "m3", "m4")
 	r.get("c", 1)
@@ -337,7 +337,7 @@ func (r *rig) done(which ...int) {
 
 // Publishers of a full queue wait while its dead letters do not leave; a purge leaves those alone.
 func TestLettersLimit(t *testing.T) {
-	r := newRig(t, queue.Options{Letters: 2, PendingLetters: 2})
+	r := newRig(t, queue.Options{Limits: queue.Limits{Letters: 2, PendingLetters: 2}})
 	r.set(queue.Settings{DeadLetter: true, MaxLength: limit(1)})
 	for _, m := range []string{"m1", "m2", "m3", "m4", "m5"} {
 		r.pub("b", 1, m)
@@ -376,7 +376,7 @@ func TestRejectPublishDLX(t *testing.T) {
 
 // While the target of its dead letters is down, a queue takes, drops, expires and delivers as usual; the letters leave when it is back.
 func TestLettersDelayNobody(t *testing.T) {
-	r := newRig(t, queue.Options{Letters: 2})
+	r := newRig(t, queue.Options{Limits: queue.Limits{Letters: 2}})
 	r.set(queue.Settings{DeadLetter: true, MaxLength: limit(1)})
 	r.pub("b", 1, "m1", "m2", "m3", "m4", "m5", "m6")
 	r.stable()

@@ -58,17 +58,6 @@ type removedLetter struct {
 	positions []protocol.Position
 }
 
-const (
-	// letterCount and letterBytes are how much may be under way to the dead letter exchange.
-	letterCount = 512
-	letterBytes = 4 << 20
-	// pendingLetters is how many messages may wait for their letters. Each costs some 200 bytes of memory; the message
-	// is in the store.
-	pendingLetters = 1 << 20
-	// discardBudget is how many messages become letters in one Flush.
-	discardBudget = 4096
-)
-
 // letters keeps the messages that have died until their targets have them.
 type letters struct {
 	*term
@@ -91,7 +80,7 @@ type letters struct {
 
 // canDiscard tells whether messages may be dropped from the head now: without a dead letter exchange always.
 func (l *letters) canDiscard() bool {
-	return !l.set.DeadLetter || len(l.pending) < l.opt.PendingLetters && l.discarded < discardBudget
+	return !l.set.DeadLetter || !l.opt.hit("PendingLetters", len(l.pending) >= l.opt.PendingLetters) && l.mayDiscardNow()
 }
 
 // add makes a dead letter of a message.
@@ -204,7 +193,8 @@ func (l *letters) send() {
 // due tells whether a letter may be sent now.
 func (l *letters) due() bool {
 	stored := l.barrier <= l.stable || !l.set.Majority && l.barrier <= l.stableDue
-	return l.behindBarrier > 0 && stored && l.out < l.opt.Letters && l.outBytes < letterBytes
+	return l.behindBarrier > 0 && stored &&
+		!l.opt.hit("Letters", l.out >= l.opt.Letters) && !l.opt.hit("LetterBytes", l.outBytes >= int64(l.opt.LetterBytes))
 }
 
 // forget drops the letter of a message that is gone; the Ack that waits for it is stable with everything removed so

@@ -50,9 +50,15 @@ func (n *node) resync() {
 	n.send(&protocol.Ready{Header: protocol.Header{Epoch: n.epoch}})
 }
 
+// deliverIsFull reports whether the newest Deliver to n takes no further message.
+func (n *node) deliverIsFull() bool {
+	return n.opt.hit("BatchItems", len(n.deliver.Items) >= n.opt.BatchItems) ||
+		n.opt.hit("BatchBytes", n.deliverBytes >= int64(n.opt.BatchBytes))
+}
+
 // growingConfirm is the Confirm to n that may still grow.
 func (n *node) growingConfirm() *protocol.Confirm {
-	if n.confirm == nil || len(n.confirm.Results) >= protocol.MaxItems {
+	if n.confirm == nil || n.opt.hit("BatchItems", len(n.confirm.Results) >= n.opt.BatchItems) {
 		c := &protocol.Confirm{Header: n.head()}
 		n.outs = append(n.outs, Output{Kind: ToNode, Node: n.id, Message: c})
 		n.confirm = c

@@ -6,11 +6,8 @@ import (
 	"warren/dataplane/queue/protocol"
 )
 
-const (
-	// maxNoteBytes bounds the notes of one queue. Beyond it messages keep the notes that they have.
-	maxNoteBytes = 4 << 20
-	noteOverhead = 64
-)
+// noteOverhead is what a note counts towards Limits.NoteBytes besides its own size.
+const noteOverhead = 64
 
 // notes are the headers that consumers have added to the messages of a quorum queue when they gave them back. A stored
 // message never changes, so only the master has them, and they end with its term.
@@ -19,12 +16,12 @@ type notes struct {
 	bytes int
 }
 
-func (n *notes) add(seq uint64, note []byte, with Attempts) {
-	if len(note) == 0 || with == nil {
+func (n *notes) add(seq uint64, note []byte, opt *Options) {
+	if len(note) == 0 || opt.Attempts == nil {
 		return
 	}
-	merged := with.Annotate(n.bySeq[seq], note)
-	if len(merged) > protocol.MaxNote || n.bytes+len(merged) > maxNoteBytes {
+	merged := opt.Attempts.Annotate(n.bySeq[seq], note)
+	if len(merged) > protocol.MaxNote || opt.hit("NoteBytes", n.bytes+len(merged) > opt.NoteBytes) {
 		return
 	}
 	n.drop(seq)

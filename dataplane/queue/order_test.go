@@ -6,7 +6,6 @@ import (
 	"warren/dataplane/message"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue"
-	"warren/dataplane/queue/protocol"
 )
 
 // What a channel does looks as if it was done in that order: what it published before a call has met consumers and limits by then. All of
@@ -25,7 +24,7 @@ func TestCallsFollowPublishes(t *testing.T) {
 		"its own TTL": {ttl: true},
 	} {
 		for _, op := range []string{"get", "depth", "purge", "consume"} {
-			r := newRig(t, queue.Options{PublishWindow: protocol.Credit{Count: 1, Bytes: 1 << 20}}) // so that the call overtakes publishes
+			r := newRig(t, queue.Options{Limits: queue.Limits{PublishCount: 1, PublishBytes: 1 << 20}}) // so that the call overtakes publishes
 			r.at(1000)
 			r.set(tc.set)
 			a := r.atts["b"]

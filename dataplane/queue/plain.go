@@ -131,7 +131,7 @@ func (q *plain) next(t *taker) (backingqueue.Entry, bool) {
 		}
 		q.ready.popHead(l, e.Seq)
 		q.remove(rs, ReasonExpired)
-		q.ready.bias.countDelivery(e.Message.Body)
+		q.ready.bias.countDelivery(e.Message.Body, &q.opt.Limits)
 		return e, true
 	}
 	if t.waits {

@@ -9,9 +9,6 @@ import (
 // Priority queues. Each level's ready messages are known by position: eight bytes or less each. After a promotion the
 // levels are made again from what is there before anything is delivered.
 
-// scanBatch is how many messages one Flush reads to make the levels.
-const scanBatch = 2048
-
 func (r *ready) levelOf(priority uint8) int { return min(int(priority), len(r.levels)-1) }
 
 // scan makes the levels; it reports whether there is more to read.
@@ -19,7 +16,7 @@ func (r *ready) scan() (more bool) {
 	if r.levels == nil || r.scanned {
 		return false
 	}
-	for range scanBatch {
+	for reads := 0; !r.opt.hit("FlushReads", reads == r.opt.FlushReads); reads++ {
 		seq, ok := r.b.Next(r.cursor)
 		if !ok {
 			r.scanned = true

@@ -11,17 +11,13 @@ import (
 	"warren/metadata/clock"
 )
 
-// Options of a Process. Zero windows mean the defaults.
+// Options of a Process.
 type Options struct {
+	Limits
 	// AutoDelete: tell LastConsumerGone. HadConsumers: the metadata remember that there was one (so that the queue goes
 	// even if its only consumer died with the old master).
 	AutoDelete   bool
 	HadConsumers bool
-	// PublishWindow is how much of publishes one node may have under way: what the ring does not take at once waits
-	// here.
-	PublishWindow protocol.Credit
-	// ConsumerWindow is how much may be under way to one consumer whose channel does not take it.
-	ConsumerWindow protocol.Credit
 	// Priorities is how many levels a priority queue has (x-max-priority and one); 0: it is none.
 	Priorities int
 	// SingleActive: only one consumer at a time is given messages (x-single-active-consumer).
@@ -35,27 +31,11 @@ type Options struct {
 	Permits Permits
 	// Log is not nil if the queue is a stream (stream.go). Its Backing is a LogBacking then.
 	Log Log
-	// Letters is how many dead letters may be under way.
-	Letters int
 	// Attempts is not nil if the queue counts how often a message was given back (attempts.go).
 	Attempts Attempts
-	// PendingLetters is how many messages may wait for their dead letters before publishers do.
-	PendingLetters int
-	// UnstableAcks is how many acknowledgements of one node may wait for their stability before it gets no deliveries.
-	UnstableAcks int
 	// Deaths, if not nil, counts the messages that are given up.
 	Deaths *traffic.Deaths
 }
-
-const (
-	// Defaults of Options.
-	publishWindowCount  = 4096
-	publishWindowBytes  = 8 << 20
-	consumerWindowCount = 1024
-	consumerWindowBytes = 512 << 10
-	defaultUnstableAcks = 1 << 17
-	flushBudget         = 2048 // deliveries of one Flush
-)
 
 // OutputKind names an Output.
 type OutputKind uint8
@@ -150,21 +130,7 @@ type unacked struct {
 
 // New makes a process without a backing: it ignores everything until Promote.
 func New(opt Options) *Process {
-	if opt.PublishWindow.Count <= 0 || opt.PublishWindow.Bytes <= 0 {
-		opt.PublishWindow = protocol.Credit{Count: publishWindowCount, Bytes: publishWindowBytes}
-	}
-	if opt.ConsumerWindow.Count <= 0 || opt.ConsumerWindow.Bytes <= 0 {
-		opt.ConsumerWindow = protocol.Credit{Count: consumerWindowCount, Bytes: consumerWindowBytes}
-	}
-	if opt.UnstableAcks <= 0 {
-		opt.UnstableAcks = defaultUnstableAcks
-	}
-	if opt.PendingLetters <= 0 {
-		opt.PendingLetters = pendingLetters
-	}
-	if opt.Letters <= 0 {
-		opt.Letters = letterCount
-	}
+	opt.Limits = opt.Limits.WithDefaults()
 	// Its parts come with its first term: most copies are mirrors for all their lives.
 	return &Process{term: term{opt: opt}}
 }
@@ -397,9 +363,6 @@ func (p *Process) Due() bool {
 	return p.err == nil && (len(p.outs) > 0 || p.delivers() && p.letters.due())
 }
 
-// maxDelayed is how many Flushes calls wait where consumers take a long backlog.
-const maxDelayed = 4
-
 // work delivers, serves calls, and delivers again what these have changed.
 func (p *Process) work() (more bool) {
 	if p.kind.load() {
@@ -413,7 +376,7 @@ func (p *Process) work() (more bool) {
 	more = p.offer()
 	if len(p.calls) > 0 {
 		p.delayed++
-		if !more || p.delayed > maxDelayed {
+		if !more || p.opt.hit("CallDelay", p.delayed > p.opt.CallDelay) {
 			p.delayed = 0
 			if p.serveCalls() && p.delivers() {
 				more = p.offer()
@@ -421,7 +384,7 @@ func (p *Process) work() (more bool) {
 		}
 	}
 	p.letters.send()
-	return more || due || p.discarded >= discardBudget
+	return more || due || !p.mayDiscardNow()
 }
 
 // offer delivers, and does what follows from what could not be delivered.

@@ -26,7 +26,7 @@ type originState struct {
 
 // publish takes what it can; the rest waits in order until the ring's window opens.
 func (p *Process) publish(n *node, m *protocol.Publish) {
-	if int64(n.held.Len()+len(m.Items)) > p.opt.PublishWindow.Count {
+	if n.held.Len()+len(m.Items) > p.opt.PublishCount {
 		p.stats.defects++
 		n.resync()
 		return
@@ -59,11 +59,10 @@ func (p *Process) WindowOpen() {
 			n.heldLetters.Pop()
 		}
 	}
-	const turn = 64
 	for idle := 0; idle < len(p.order) && p.active(); {
 		n := p.order[p.nextHeldRun%len(p.order)]
 		idle++
-		for range turn {
+		for range p.opt.HeldTurn {
 			if n.held.Len() == 0 {
 				break
 			}
@@ -73,6 +72,7 @@ func (p *Process) WindowOpen() {
 			n.held.Pop()
 			idle = 0
 		}
+		p.opt.hit("HeldTurn", n.held.Len() > 0)
 		p.nextHeldRun++
 	}
 }

@@ -40,6 +40,9 @@ type level struct {
 	returned seqHeap
 }
 
+// keptHeapSize is for how many positions an empty seqHeap keeps its memory.
+const keptHeapSize = 4096
+
 type seqHeap []uint64
 
 func (h seqHeap) Len() int           { return len(h) }
@@ -50,7 +53,7 @@ func (h *seqHeap) Pop() any {
 	old := *h
 	x := old[len(old)-1]
 	*h = old[:len(old)-1]
-	if len(*h) == 0 && cap(old) > releaseBudget { // a whole backlog may have been here
+	if len(*h) == 0 && cap(old) > keptHeapSize { // a whole backlog may have been here
 		*h = nil
 	}
 	return x

@@ -36,9 +36,6 @@ func (r *Retry) delays(cause protocol.Cause) bool {
 	return cause == protocol.Failed && r.Failed || cause == protocol.Returned && r.Returned
 }
 
-// releaseBudget is how many messages become ready in one Flush.
-const releaseBudget = 4096
-
 // postpone has a message wait whose return was counted.
 func (p *Process) postpone(seq uint64) {
 	p.waitUntil(seq, p.now.Add(p.set.Retry.delay(p.b.Returns(seq))))
@@ -85,7 +82,7 @@ func (p *Process) releaseRetries() (more bool) {
 	// The policy may have been shortened or removed, or the clock set back.
 	p.retries.shorten(p.now.Add(p.set.Retry.Max), p.b.SetDue)
 	p.used()
-	for range releaseBudget {
+	for released := 0; !p.opt.hit("FlushRetries", released == p.opt.FlushRetries); released++ {
 		next, ok := p.retries.first()
 		if !ok || next.at > p.now || !p.active() {
 			return false

@@ -2,12 +2,6 @@ package queue
 
 import "warren/dataplane/info"
 
-// One look reads at most so many inherited deliveries, and so many bytes of them, to learn when they expire.
-const (
-	datedAtOnce      = 1024
-	datedBytesAtOnce = 8 << 20
-)
-
 // ReturnLoss says what the queue would destroy if its consumers gave back what they hold; nil if they hold nothing.
 // route says whether its dead letters may reach a queue, and names those queues that have a length limit.
 func (p *Process) ReturnLoss(route func() (routed bool, bounded []string)) *info.ReturnLoss {
@@ -38,8 +32,11 @@ func (p *Process) ReturnLoss(route func() (routed bool, bounded []string)) *info
 
 func (p *Process) countExpired(loss *info.ReturnLoss) {
 	reads, bytes := 0, 0
+	mayRead := func() bool {
+		return !p.opt.hit("DatedReads", reads >= p.opt.DatedReads) && !p.opt.hit("DatedBytes", bytes >= p.opt.DatedBytes)
+	}
 	for seq, u := range p.unacked {
-		if !u.dated && reads < datedAtOnce && bytes < datedBytesAtOnce && p.active() {
+		if !u.dated && p.active() && mayRead() {
 			e, _ := p.read(seq)
 			reads, bytes = reads+1, bytes+len(e.Message.Body)
 			u.dated, u.expiry = true, e.Message.Expiry

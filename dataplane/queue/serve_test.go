@@ -214,7 +214,7 @@ func TestPrefetchChanges(t *testing.T) {
 
 // A consumer whose channel does not take its deliveries holds up nobody else, and gets more when it does.
 func TestConsumerCredit(t *testing.T) {
-	r := newRig(t, queue.Options{ConsumerWindow: protocol.Credit{Count: 2, Bytes: 1 << 20}})
+	r := newRig(t, queue.Options{Limits: queue.Limits{ConsumerCount: 2, ConsumerBytes: 1 << 20}})
 	r.consume("b", 1, origin.Consume{Tag: "slow "})
 	r.pub("c", 1, "m1", "m2", "m3")
 	r.want("b1 slow m1", "b1 slow m2")
@@ -232,7 +232,7 @@ func TestConsumerCredit(t *testing.T) {
 
 // A full ring holds the stream in order, and the pressure reaches the channel.
 func TestBackPressure(t *testing.T) {
-	r := newRig(t, queue.Options{PublishWindow: protocol.Credit{Count: 3, Bytes: 1 << 20}})
+	r := newRig(t, queue.Options{Limits: queue.Limits{PublishCount: 3, PublishBytes: 1 << 20}})
 	r.b.window = 2
 	for i := range 8 {
 		r.pub("b", 1, fmt.Sprint("m", i+1))
@@ -256,7 +256,7 @@ func TestBackPressure(t *testing.T) {
 
 // Acknowledgements that do not become stable stop deliveries to their node, not to others.
 func TestUnstableAcks(t *testing.T) {
-	r := newRig(t, queue.Options{UnstableAcks: 2})
+	r := newRig(t, queue.Options{Limits: queue.Limits{UnstableAcks: 2}})
 	r.consume("b", 1, origin.Consume{Tag: "t ", Prefetch: 2})
 	r.pub("c", 1, "m1", "m2", "m3")
 	r.want("b1 t m1", "b1 t m2")
@@ -389,7 +389,7 @@ func (f failing) AttachOrigin(backingqueue.OriginID, uint64) error { return f.er
 // One Flush delivers so much and no more; the next goes on where it stopped.
 func TestFlushBudget(t *testing.T) {
 	const n = 5000
-	r := newRig(t, queue.Options{ConsumerWindow: protocol.Credit{Count: n, Bytes: 1 << 40}})
+	r := newRig(t, queue.Options{Limits: queue.Limits{ConsumerCount: n, ConsumerBytes: 1 << 40}})
 	id := backingqueue.OriginID{Node: "rabbit@x"}
 	r.b.append(fakeOp{kind: 'a', origin: id, number: 1})
 	for i := range uint64(n) {

@@ -23,6 +23,9 @@ import (
 
 const simNodes = 3
 
+// simWindow is how many deliveries a consumer may have that its client has not read.
+const simWindow = 3
+
 type simNode struct {
 	id       protocol.NodeID
 	att      *origin.Attachment
@@ -82,8 +85,9 @@ type sim struct {
 func newSim(t testing.TB, seed uint64) *sim {
 	s := &sim{t: t, seed: seed, r: rand.New(rand.NewPCG(seed, 1)), codec: seed%8 == 0, storm: seed%3 == 0, check: newChecker()}
 	opt := queue.Options{
-		PublishWindow:  protocol.Credit{Count: 4, Bytes: 4000},
-		ConsumerWindow: protocol.Credit{Count: 3, Bytes: 2000}, UnstableAcks: 6, Letters: 3,
+		Limits: queue.Limits{
+			PublishCount: 4, PublishBytes: 4000, ConsumerCount: simWindow, ConsumerBytes: 2000, UnstableAcks: 6, Letters: 3,
+		},
 		SingleActive: seed%7 == 3,
 	}
 	if seed%5 == 1 {

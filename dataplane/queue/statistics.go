@@ -77,6 +77,9 @@ func (p *Process) Counters() Counters {
 	return c
 }
 
+// Defects counts the messages from nodes that the protocol excludes, over all terms. Each of them shows a bug.
+func (p *Process) Defects() uint64 { return p.stats.defects }
+
 // capacityMillis is over how long the consumers' capacity is averaged.
 const capacityMillis = 5000
 

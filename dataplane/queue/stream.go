@@ -41,8 +41,6 @@ const (
 	// retentionPause is the time in milliseconds between two removals. A message stays at least that long after it
 	// became safe.
 	retentionPause = 1000
-	// retentionBudget is how many messages one Flush removes.
-	retentionBudget = 1 << 16
 )
 
 // stream is the kind of queue that keeps its messages, in the order of their times, until its retention ends.
@@ -132,12 +130,12 @@ func (s *stream) expire() (next clock.Even) {
 	if stats.Messages < 2 {
 		return 0
 	}
-	limit := min(s.removable, stats.LastSeq, stats.FirstSeq+retentionBudget)
+	limit := min(s.removable, stats.LastSeq, stats.FirstSeq+uint64(s.opt.FlushRetention))
 	end := max(s.excessEnd(stats, limit), s.agedEnd(limit))
 	if end > stats.FirstSeq {
 		s.remove([]backingqueue.Range{{First: 1, Last: end - 1}}, ReasonDropped)
 	}
-	if end == stats.FirstSeq+retentionBudget {
+	if s.opt.hit("FlushRetention", end == stats.FirstSeq+uint64(s.opt.FlushRetention)) {
 		return s.now
 	}
 	s.pausedUntil = s.now + retentionPause

@@ -168,7 +168,7 @@ func (t *table) readAll() bool {
 func (t *table) load() (more bool) {
 	for i := 0; t.active(); i++ {
 		seq, ok := t.b.Next(t.cursor)
-		if !ok || i == scanBatch {
+		if !ok || t.opt.hit("FlushReads", i == t.opt.FlushReads) {
 			t.removeSpent()
 			return ok
 		}
@@ -232,15 +232,12 @@ func (t *table) stored(seq uint64, m *message.Message) {
 	}
 }
 
-// maxTombstones bounds how many changes a table keeps for rows that may come back.
-const maxTombstones = 100_000
-
 func (t *table) mayRegain() bool { return t.opt.Copies != nil && t.opt.Copies.MayRegain() }
 
 // spendOrKeep is for a change that ends rows. A row that comes back takes its old position, and must then meet the
 // change.
 func (t *table) spendOrKeep(seq uint64) {
-	if len(t.tombstones) < maxTombstones && t.mayRegain() {
+	if t.mayRegain() && !t.opt.hit("Tombstones", len(t.tombstones) >= t.opt.Tombstones) {
 		t.tombstones = append(t.tombstones, seq)
 	} else {
 		t.spend(seq)
@@ -330,7 +327,7 @@ func (t *table) expire() (next clock.Even) {
 		t.spend(t.tombstones...)
 		t.tombstones = nil
 	}
-	for len(t.timed) > 0 && t.timed[0].due <= t.now && t.discarded < discardBudget && t.readAll() {
+	for len(t.timed) > 0 && t.timed[0].due <= t.now && t.mayDiscardNow() && t.readAll() {
 		t.discarded++
 		switch r := t.timed[0]; {
 		case r.release != 0 && t.releaseTime(r) > t.now:

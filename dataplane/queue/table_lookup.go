@@ -6,13 +6,6 @@ import (
 	"warren/dataplane/message"
 )
 
-// Limits of one Lookup, which holds up the table.
-const (
-	lookupKeys  = 10_000
-	lookupRows  = 256
-	lookupBytes = 1 << 20
-)
-
 // Query selects rows of a table.
 type Query struct {
 	Prefix string
@@ -60,7 +53,8 @@ func (t *table) lookup(q Query) (page Page, err error) {
 		if !strings.HasPrefix(key, q.Prefix) {
 			return false
 		}
-		if keys == lookupKeys || len(page.Rows) == lookupRows || bytes >= lookupBytes {
+		if t.opt.hit("LookupKeys", keys == t.opt.LookupKeys) || t.opt.hit("LookupRows", len(page.Rows) == t.opt.LookupRows) ||
+			t.opt.hit("LookupBytes", bytes >= int64(t.opt.LookupBytes)) {
 			page.Next, page.More = key, true
 			return false
 		}

@@ -33,7 +33,7 @@ type term struct {
 	lastOp, stable Op
 	stableDue      Op       // as the Backing reported, while the nodes keep their acknowledgements
 	restores       restores // they count what is removed
-	discarded      int      // in this Flush; see discardBudget
+	discarded      int      // in this Flush; see Limits.FlushDiscards
 	notes          notes
 	retries        waitlist
 	outs           []Output
@@ -51,6 +51,11 @@ func (t *term) read(seq uint64) (e backingqueue.Entry, ok bool) {
 
 func (t *term) active() bool {
 	return t.err == nil && (t.state == gathering || t.state == serving)
+}
+
+// mayDiscardNow reports whether this Flush may make another dead letter.
+func (t *term) mayDiscardNow() bool {
+	return !t.opt.hit("FlushDiscards", t.discarded >= t.opt.FlushDiscards)
 }
 
 // fail notes that the Backing failed: nothing that was not flushed yet may be believed.

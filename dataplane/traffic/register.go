@@ -60,6 +60,8 @@ type Register struct {
 	Node *Meter
 	// Deaths are of the queues whose masters are here.
 	Deaths Deaths
+	// Defects counts how often a queue or its ring has seen something that its protocol excludes.
+	Defects atomic.Uint64
 	// Streams and queueTypes count deliveries and acknowledgements once more.
 	Streams    Streams
 	queueTypes map[string]*ByQueueType // by info.GlobalLabel; it never changes

@@ -54,7 +54,7 @@ func Settings(cfg launch.Config) broker.Config {
 		Config: cfg.Config, Node: cfg.Node, DataDir: cfg.DataDir, Cookie: cfg.Cookie, Version: cfg.Version,
 		Log: cfg.Log, Machine: cfg.Machine,
 		RecoverCommand: RecoverCommand(cfg), Features: cfg.Features, Cookies: cfg.Cookies, CookieKnown: cfg.CookieKnown,
-		JournalFileSize: cfg.JournalFileSize,
+		JournalFileSize: cfg.JournalFileSize, Flow: cfg.Flow,
 	}
 }
 

@@ -4,16 +4,19 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/backingqueue/store"
 	"warren/dataplane/broker/deadletter"
+	"warren/dataplane/gm"
 	"warren/dataplane/gm/driver"
 	"warren/dataplane/link"
 	"warren/dataplane/memory"
 	"warren/dataplane/mirror"
 	"warren/dataplane/origin"
+	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
 	"warren/dataplane/traffic"
 	"warren/metadata/clock"
@@ -111,8 +114,9 @@ type Config struct {
 	// Held reports whether another node has a shortage. Host.Resume follows then. It may be nil.
 	Held func(node string, queue backingqueue.ID, s memory.Shortage) bool
 
-	ConsumerWindow protocol.Credit // what may be under way to one consumer whose client does not read it
-	Deaths         *traffic.Deaths // counts the messages that queues give up
+	Deaths *traffic.Deaths // counts the messages that queues give up
+	// Defects counts the violations of the protocols' invariants that copies have seen. It may be nil.
+	Defects *atomic.Uint64
 
 	Lease             time.Duration // how long a lease lasts
 	RecoveryWait      time.Duration // before another than the last master goes on with a queue that is down
@@ -125,6 +129,9 @@ type Config struct {
 
 	// MirrorLimits are the limits of all copies, and the node's budget of synchronisation. A field that is zero has its default.
 	MirrorLimits mirror.Limits
+	// QueueLimits and RingLimits are the same for queue processes and for rings.
+	QueueLimits queue.Limits
+	RingLimits  gm.Config
 
 	// RetainedLimit and RetainedBytes bound the retained messages of each virtual host.
 	RetainedLimit, RetainedBytes int64

@@ -95,6 +95,7 @@ type queueCopy struct {
 	restoreTurn uint64          // see snapshot.Progress.Turn
 
 	damage  damage
+	defects defects
 	failure failure
 	leases  leases
 	entry   entry
@@ -122,7 +123,7 @@ func (c *queueCopy) prepare() {
 	c.readArguments(q)
 	c.unseen = mastership.Unseen{Self: h.cfg.Self.Name, Crashed: h.cfg.Crashed}
 	options := declare.OptionsOf(q, c.args)
-	options.ConsumerWindow, options.Deaths = h.cfg.ConsumerWindow, h.cfg.Deaths
+	options.Limits, options.Deaths = h.cfg.QueueLimits, h.cfg.Deaths
 	options.Copies, options.Permits = c, &c.permits
 	c.process = queue.New(options)
 	c.leases.init(c)
@@ -243,6 +244,7 @@ func (c *queueCopy) EndBatch() {
 	c.timed = false
 	defer c.permits.endBatch()
 	defer c.countUsage()
+	c.reportNewDefects()
 	if c.replica == nil || c.failed {
 		return
 	}

@@ -25,11 +25,13 @@ var _ mirror.Env = env{}
 
 // JoinRing implements mirror.Env.
 func (e env) JoinRing(self gm.Member) (mirror.Ring, error) {
-	m, err := e.c.host.cfg.Rings.Join(e.c.actor, uint64(e.c.id), gm.Config{Self: self})
+	cfg := e.c.host.cfg.RingLimits
+	cfg.Self = self
+	m, err := e.c.host.cfg.Rings.Join(e.c.actor, uint64(e.c.id), cfg)
 	if err != nil {
 		return nil, err
 	}
-	e.c.ring = m
+	e.c.ring, e.c.defects.ofRing = m, 0
 	return m, nil
 }
 
@@ -175,7 +177,7 @@ func (e env) Report(ev mirror.Event) {
 	case mirror.BaselineKnown:
 		log.Info("this node's copy follows the master", "messages_missing", ev.Messages)
 	case mirror.Defect:
-		log.Error("protocol invariant violated", "detail", ev.Detail)
+		e.c.reportDefects(1, ev.Detail)
 	case mirror.SyncStarted:
 		log.Info("synchronisation started", "peer", ev.Member.Node, "messages", ev.Messages)
 	case mirror.SyncDone:

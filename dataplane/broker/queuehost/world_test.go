@@ -18,6 +18,7 @@ import (
 	"warren/dataplane/gm/driver"
 	"warren/dataplane/link"
 	"warren/dataplane/origin"
+	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
 	"warren/dataplane/vfs"
 	"warren/metadata/clock"
@@ -189,7 +190,7 @@ func (w *world) newNode(id protocol.NodeID, disk *disk) *node {
 	cfg := Config{
 		Self: n.id, Log: log, Store: n.store, Rings: n.rings, Metadata: metadata{w, n}, Leases: n, Clock: clock.Lone(time.Now), Peers: links, Clients: n,
 		Leaving: func(string, uint64) bool { return false }, LowOnMemory: n.lowOnMemory, Fail: func(err error) { n.fails <- err },
-		ConsumerWindow: protocol.Credit{Count: 100, Bytes: 1 << 20}, Lease: time.Second, RecoveryWait: time.Minute, ReplaceAfter: time.Minute,
+		QueueLimits: queue.Limits{ConsumerCount: 100, ConsumerBytes: 1 << 20}, Lease: time.Second, RecoveryWait: time.Minute, ReplaceAfter: time.Minute,
 		SyncBatch: 100,
 	}
 	for _, change := range w.configure {

@@ -1,0 +1,110 @@
+package queue
+
+import (
+	"cmp"
+
+	"warren/dataplane/queue/protocol"
+)
+
+// Limits holds every window, cap and batch size of a queue process. Users cannot set them: the length limits of a queue
+// are in Settings. Tests make them small, so that short histories reach them. A field that is zero has its default, and
+// the smallest legal value is 1.
+type Limits struct {
+	// PublishCount and PublishBytes are the window of one node's publishes. The publishes that the ring does not take at
+	// once wait at the master.
+	PublishCount, PublishBytes int
+	// ConsumerCount and ConsumerBytes are the window of one consumer: the deliveries that its client has not read yet.
+	// All nodes of a cluster must have the same ConsumerCount.
+	ConsumerCount, ConsumerBytes int
+	// UnstableAcks is how many acknowledgements of one node may wait for the copies' disks. Beyond that number the node's
+	// consumers get no deliveries.
+	UnstableAcks int
+	// Letters and LetterBytes are the window of dead letters on their way to their targets.
+	Letters, LetterBytes int
+	// PendingLetters is how many messages that wait for their dead letters have a record of some 200 bytes in memory.
+	// Beyond that number, a publish that would push another message out has to wait.
+	PendingLetters int
+
+	// BatchItems and BatchBytes end a message to a node. BatchItems is at most protocol.MaxItems.
+	BatchItems, BatchBytes int
+	// HeldTurn is how many waiting publishes of one node are taken before those of the next node.
+	HeldTurn int
+	// PacedPublishes is how many publishes are let in at a time while consumers come first, so that the publishes still
+	// share frames and commits.
+	PacedPublishes int
+
+	// The work of one Flush is limited, so that the owner can see to other events. FlushDeliveries counts deliveries,
+	// FlushDiscards the messages that become dead letters, FlushRetries the retries that become ready, FlushReads the
+	// messages that a new master reads to sort them, and FlushRetention the messages that a stream removes.
+	FlushDeliveries, FlushDiscards, FlushRetries, FlushReads, FlushRetention int
+	// CallDelay is for how many Flushes calls wait while consumers take a long backlog.
+	CallDelay int
+
+	// DoubtMarks is how many delivery marks are turned into counts when the doubt line moves. Further messages lose the
+	// count of one attempt.
+	DoubtMarks int
+	// NoteBytes bounds the headers that consumers have added to messages. Beyond it, messages keep the headers that they
+	// have.
+	NoteBytes int
+	// DatedReads and DatedBytes bound how many of the messages that consumers hold one ReturnLoss reads, to learn when
+	// the messages expire.
+	DatedReads, DatedBytes int
+	// Tombstones is how many changes a table keeps for rows that a damaged disk may get back.
+	Tombstones int
+	// LookupKeys, LookupRows and LookupBytes end a page of a Lookup, which holds up its table.
+	LookupKeys, LookupRows, LookupBytes int
+
+	// Reached, if not nil, is called with the name of a field whenever that limit holds something back or cuts something.
+	Reached func(name string)
+}
+
+// WithDefaults returns l with the default value in each field that is zero.
+func (l Limits) WithDefaults() Limits {
+	return Limits{
+		PublishCount:    cmp.Or(l.PublishCount, 4096),
+		PublishBytes:    cmp.Or(l.PublishBytes, 8<<20),
+		ConsumerCount:   cmp.Or(l.ConsumerCount, 1024),
+		ConsumerBytes:   cmp.Or(l.ConsumerBytes, 4<<20),
+		UnstableAcks:    cmp.Or(l.UnstableAcks, 1<<17),
+		Letters:         cmp.Or(l.Letters, 512),
+		LetterBytes:     cmp.Or(l.LetterBytes, 4<<20),
+		PendingLetters:  cmp.Or(l.PendingLetters, 1<<20),
+		BatchItems:      cmp.Or(l.BatchItems, protocol.MaxItems),
+		BatchBytes:      cmp.Or(l.BatchBytes, protocol.BatchBytes),
+		HeldTurn:        cmp.Or(l.HeldTurn, 64),
+		PacedPublishes:  cmp.Or(l.PacedPublishes, 128),
+		FlushDeliveries: cmp.Or(l.FlushDeliveries, 2048),
+		FlushDiscards:   cmp.Or(l.FlushDiscards, 4096),
+		FlushRetries:    cmp.Or(l.FlushRetries, 4096),
+		FlushReads:      cmp.Or(l.FlushReads, 2048),
+		FlushRetention:  cmp.Or(l.FlushRetention, 1<<16),
+		CallDelay:       cmp.Or(l.CallDelay, 4),
+		DoubtMarks:      cmp.Or(l.DoubtMarks, 100_000),
+		NoteBytes:       cmp.Or(l.NoteBytes, 4<<20),
+		DatedReads:      cmp.Or(l.DatedReads, 1024),
+		DatedBytes:      cmp.Or(l.DatedBytes, 8<<20),
+		Tombstones:      cmp.Or(l.Tombstones, 100_000),
+		LookupKeys:      cmp.Or(l.LookupKeys, 10_000),
+		LookupRows:      cmp.Or(l.LookupRows, 256),
+		LookupBytes:     cmp.Or(l.LookupBytes, 1<<20),
+		Reached:         l.Reached,
+	}
+}
+
+// ConsumerWindow is the credit with which a consumer begins.
+func (l *Limits) ConsumerWindow() protocol.Credit {
+	return protocol.Credit{Count: int64(l.ConsumerCount), Bytes: int64(l.ConsumerBytes)}
+}
+
+// publishWindow is the credit with which a node begins a session.
+func (l *Limits) publishWindow() protocol.Credit {
+	return protocol.Credit{Count: int64(l.PublishCount), Bytes: int64(l.PublishBytes)}
+}
+
+// hit returns reached, and tells Reached the name of the limit if reached is true.
+func (l *Limits) hit(name string, reached bool) bool {
+	if reached && l.Reached != nil {
+		l.Reached(name)
+	}
+	return reached
+}

@@ -219,7 +219,6 @@ func (s *Store) wasteful() bool {
 		enough = s.space.floor
 	}
 	restated := s.restatedSize()
-	s.space.restated.Store(restated)
 	if s.reclaims() {
 		enough = leastFromJournal
 	}

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"warren/dataplane/backingqueue"
 	"warren/dataplane/vfs"
 )
 
@@ -30,6 +31,7 @@ type quota struct {
 
 	// Guarded by space.mu.
 	known     bool
+	logged    bool
 	bytes     int64 // how large ownSize can be
 	nextProbe time.Time
 }
@@ -47,8 +49,9 @@ func (s *Store) NoteNoRoom(bytes int64) {
 	}
 }
 
+// noteIfNoRoom leaves out the journal's error, which was noted when the write failed and may be out of date.
 func (s *Store) noteIfNoRoom(err error) {
-	if vfs.NoRoom(err) {
+	if vfs.NoRoom(err) && !errors.Is(err, backingqueue.ErrFull) {
 		s.NoteNoRoom(0)
 	}
 }
@@ -58,8 +61,7 @@ func (s *Store) withinQuota(reported int64) int64 {
 	q := &s.space.quota
 	if q.refused.Swap(false) {
 		if !q.known {
-			s.log.Warn("the disk refuses writes although it reports free space; check its quota and its inodes", "dir", s.o.Dir)
-			q.nextProbe = time.Now().Add(probeEvery)
+			q.nextProbe, q.logged = time.Now().Add(probeEvery), false
 		}
 		q.known, q.bytes = true, s.ownSize()
 	}
@@ -120,6 +122,10 @@ func (s *Store) probeQuota() {
 	d.mu.Lock()
 	q.refused.Store(false) // the probe may have caused it
 	q.known, q.bytes = room < most, s.ownSize()+room
+	if q.known && !q.logged {
+		q.logged = true
+		s.log.Warn("the disk refuses writes although it reports free space; check its quota and its inodes", "dir", s.o.Dir)
+	}
 	q.nextProbe = time.Now().Add(max(probeEvery, probeRest*time.Since(began)))
 	d.mu.Unlock()
 	_ = s.measure() // Usage reports an error

@@ -113,6 +113,9 @@ func TestQuotaThatTheDiskDoesNotReport(t *testing.T) {
 			if r.alarmEnds(2 * probeEvery) {
 				t.Fatalf("%s: the alarm has ended by itself", name)
 			}
+			if n := strings.Count(r.log.String(), "refuses writes although"); n != 1 {
+				t.Errorf("%s: the quota was logged %d times", name, n)
+			}
 			if err := q.Admit(testEntry(last+1, 20_000)); !errors.Is(err, backingqueue.ErrFull) {
 				t.Errorf("%s: a message beyond the quota: %v", name, err)
 			}

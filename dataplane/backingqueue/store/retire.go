@@ -68,6 +68,7 @@ func (s *Store) restatedSize() int64 {
 		size += int64(q.stateSize)
 		q.mu.Unlock()
 	}
+	s.space.restated.Store(size)
 	return size
 }
 

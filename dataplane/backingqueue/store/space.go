@@ -79,7 +79,11 @@ func (s *Store) measure() error {
 	free := usable + s.cover.size.Load()
 	pending = max(pending, s.unwritten()) // the journal may have allocated meanwhile what still counts as free
 	if d.lent == 0 {
-		free -= s.keepWorkspace(free - max(0, pending) - moving - d.floor)
+		spare := free - max(0, pending) - moving - d.floor
+		if !d.reserved { // the reserve comes first
+			spare -= d.floor
+		}
+		free -= s.keepWorkspace(spare)
 	}
 	unspent := max(0, d.lent-moved) // a move spends the loan first
 	free -= s.keepReserves(free - unspent)

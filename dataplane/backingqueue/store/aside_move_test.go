@@ -49,12 +49,12 @@ func TestQuarantineTakesNoRoomAndRaisesNoAlarm(t *testing.T) {
 			disk := &beforeSyncs{FS: r.fs}
 			r.o.FS = disk
 			r.restart()
-			queues := r.openMany(2)
+			queues := r.openMany(3)
 			last := r.fillTogether(queues, 10_000)
 			r.retireAll()
 			r.tended()
-			r.leave(4<<20 + 3<<19) // the journal allocates 1 MiB ahead
-			r.tended()
+			r.leave(5 << 20)
+			r.s.SetLow(r.tended() - 100_000) // less than a file
 			disk.set(func() {
 				if r.alarmed() {
 					t.Errorf("%s: there is an alarm", name)

@@ -176,11 +176,21 @@ func (m *mix) verify() {
 	}
 }
 
+// mostlyForeign is a disk that counts as large however little room a test leaves on it.
+type mostlyForeign struct{ vfs.FS }
+
+func (d mostlyForeign) Space(path string) (vfs.Space, error) {
+	sp, err := d.FS.Space(path)
+	sp.Total += 5 << 30
+	return sp, err
+}
+
 // On a large disk, a pack is larger than what is free during an alarm. A restart, which deletes the workspace, must not change that.
 func TestPurgeEndsTheAlarmOfALargeDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _ := smallDisk(t)
 		r.fs.Limit(5 << 30)
+		r.o.FS = mostlyForeign{r.fs}
 		r.restart()
 		queues := r.openMany(8)
 		for seq := uint64(1); seq <= 30; seq++ {
@@ -197,6 +207,9 @@ func TestPurgeEndsTheAlarmOfALargeDisk(t *testing.T) {
 		}
 		queues = r.openMany(8)
 		r.leave(20 << 20)
+		if r.alarmEnds(time.Minute) {
+			t.Fatal("there is no alarm")
+		}
 		r.remove(queues[0], 1, 30)
 		if !r.alarmEnds(time.Second) {
 			t.Errorf("the alarm lasts; %s", r.log)
@@ -342,7 +355,7 @@ func TestRemovalAloneSlowsNobody(t *testing.T) {
 			}
 			r.fill(queues[0], seq, 1, 100_000)
 			r.flush()
-			time.Sleep(20 * time.Millisecond)
+			time.Sleep(10 * time.Millisecond)
 		}
 	})
 }

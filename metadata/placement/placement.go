@@ -17,6 +17,9 @@ type Rule struct {
 	Mode  string
 	Count int      // ModeExactly: the master included, at least 1
 	Nodes []string // ModeNodes
+	// AsRelease6 has Adjust decide as version 0.6 did, which gave copies up while listed nodes were down or drained.
+	// All nodes of a cluster must decide alike, so it is set until all of them have been upgraded.
+	AsRelease6 bool
 }
 
 // Node is a node of the cluster as placement sees it. Lists of nodes stand in ascending order of their names.
@@ -42,6 +45,8 @@ type Copy struct {
 	JoinIndex    uint64
 	// StandInFor names the member that this one replaces while that is away.
 	StandInFor string
+	// Filled: this stand-in has been synchronised, so it keeps its place as any other copy does.
+	Filled bool
 	// Leaving: it is to be dropped as soon as that is safe, and holds no place.
 	Leaving bool
 }
@@ -121,13 +126,14 @@ func Mirrors(rule Rule, master string, nodes []Node) []string {
 
 // Adjust compares a queue's copies with its rule: add are nodes that shall get a mirror, drop are places to give up. The
 // master is never dropped. A copy that holds something is dropped only while as many synchronised copies as the rule wants are
-// in the view; of the surplus the unsynchronised go first, then the youngest. A stand-in that is not yet synchronised goes when
+// in the view; of the surplus the unsynchronised go first, then the youngest. A stand-in that was never synchronised goes when
 // the one whom it replaces is back. One that is leaving goes when as many others are synchronised as the rule wants.
 func Adjust(rule Rule, master string, copies []Copy, nodes []Node) (add, drop []string) {
 	drop = overtaken(copies)
 	if len(drop) > 0 {
 		copies = slices.DeleteFunc(slices.Clone(copies), func(c Copy) bool { return slices.Contains(drop, c.Node) })
 	}
+	var unwanted []string
 	switch rule.Mode {
 	case ModeAll:
 		for _, n := range nodes {
@@ -136,22 +142,60 @@ func Adjust(rule Rule, master string, copies []Copy, nodes []Node) (add, drop []
 			}
 		}
 	case ModeNodes:
-		a, d := adjustNodes(rule.Nodes, master, copies, nodes)
-		add, drop = a, append(drop, d...)
-	case ModeExactly:
-		a, d := adjustCount(max(rule.Count, 1), master, copies, nodes)
-		add, drop = a, append(drop, d...)
+		add, unwanted = adjustNodes(rule.Nodes, master, copies, nodes)
 	default:
-		_, d := adjustCount(1, master, copies, nodes)
-		drop = append(drop, d...)
+		add, unwanted = adjustCount(rule.copies(nodes), master, copies, nodes)
 	}
-	return add, drop
+	if len(unwanted) > 0 && !rule.AsRelease6 {
+		unwanted = dispensable(unwanted, rule.copies(nodes), copies)
+	}
+	return add, append(drop, unwanted...)
+}
+
+// copies is how many copies the rule asks for. Members of the cluster count whether they are up, down or drained. Unknown
+// names and witnesses do not count, because they never get a copy.
+func (r Rule) copies(nodes []Node) (count int) {
+	switch r.Mode {
+	case ModeExactly:
+		return max(r.Count, 1)
+	case ModeAll, ModeNodes:
+		for _, n := range nodes {
+			listed := r.Mode == ModeAll || slices.Contains(r.Nodes, n.Name)
+			if listed && !n.Witness {
+				count++
+			}
+		}
+	}
+	return max(count, 1)
+}
+
+// dispensable returns those of the unwanted copies that may be deleted now. A copy that holds something is deleted only
+// if the needed number of other copies is synchronised.
+func dispensable(unwanted []string, needed int, copies []Copy) (drop []string) {
+	synchronised := 0
+	for _, c := range copies {
+		if c.InView && c.Synchronised {
+			synchronised++
+		}
+	}
+	for _, node := range unwanted {
+		c := copies[slices.IndexFunc(copies, func(c Copy) bool { return c.Node == node })]
+		others := synchronised
+		if c.InView && c.Synchronised {
+			others--
+		}
+		if c.fresh() || others >= needed {
+			drop = append(drop, node)
+			synchronised = others
+		}
+	}
+	return drop
 }
 
 // overtaken are the stand-ins whose originals came back before they were synchronised.
 func overtaken(copies []Copy) (drop []string) {
 	for _, c := range copies {
-		if c.StandInFor == "" || c.Synchronised {
+		if c.StandInFor == "" || c.Synchronised || c.Filled {
 			continue
 		}
 		for _, o := range copies {

@@ -72,6 +72,16 @@ func TestAdjust(t *testing.T) {
 		{"a stand-in holds the seat of the one away", exactly(2), "a+ b/ c>b", "a b! c", "add [] drop []"},
 		{"nodes: the listed ones that are up", list("b", "c", "x"), "a+", "a b c!", "add [b] drop []"},
 		{"nodes: unlisted ones stay until the listed are synchronised", list("c", "d"), "a+ b+ c- d-", "a b c d", "add [] drop []"},
+		{"nodes: a listed one that is down counts", list("a", "c"), "a+ b+ c/", "a b c!", "add [] drop []"},
+		{"nodes: also without a copy", list("a", "c"), "a+ b+", "a b c!", "add [] drop []"},
+		{"nodes: a drained one counts", list("a", "c"), "a+ b+", "a b c~", "add [] drop []"},
+		{"nodes: an unlisted one that is away stays meanwhile", list("a", "c"), "a+ b/ c/", "a b! c!", "add [] drop []"},
+		{"nodes: only as many stay as are listed", list("a", "d"), "a+ b+ c+ d/", "a b c d!", "add [] drop [b]"},
+		{"nodes: unknown names and witnesses do not count", list("a", "w", "x"), "a+ b+", "a b w*", "add [] drop [b]"},
+		{
+			"nodes: before the upgrade is complete, all decide as the older nodes do",
+			Rule{Mode: ModeNodes, Nodes: []string{"a", "c"}, AsRelease6: true}, "a+ b+ c/", "a b c!", "add [] drop [b]",
+		},
 		{"nodes: and go then", list("c", "d"), "a+ b+ c+ d+", "a b c d", "add [] drop [b]"},
 		{"nodes: none of the listed exists", list("x"), "a+ b+", "a b", "add [] drop []"},
 	} {

@@ -66,7 +66,7 @@ func (s *State) execute(index uint64, cmd Command) Result {
 	case *RecoverQueue:
 		return s.recoverQueue(index, c)
 	case *MasterActing:
-		return s.masterActing(c)
+		return s.masterActing(index, c)
 	case *TransferMaster:
 		return s.transferMaster(index, c)
 	case *KeepMaster:

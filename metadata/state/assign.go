@@ -20,18 +20,19 @@ func (q *Queue) copies() []placement.Copy {
 	out := make([]placement.Copy, len(q.Members))
 	for i, m := range q.Members {
 		out[i] = placement.Copy{Node: m.Node, InView: m.State == MemberUp, Away: m.State == MemberAway,
-			Synchronised: m.Synchronised, JoinIndex: m.JoinIndex, StandInFor: m.Replaces, Leaving: m.Leaving}
+			Synchronised: m.Synchronised, JoinIndex: m.JoinIndex, StandInFor: m.Replaces, Filled: m.Filled, Leaving: m.Leaving}
 	}
 	return out
 }
 
 // MoveTo is the node to which the master should be moved (mirroring.md, planned moves) because the policy does not list its
-// own; ok is false if it shall stay.
-func (q *Queue) MoveTo() (node string, ok bool) {
+// own; ok is false if it shall stay. fit says whether a node takes masters.
+func (q *Queue) MoveTo(fit func(node string) bool) (node string, ok bool) {
 	if q.Status != QueueRunning {
 		return "", false
 	}
-	return placement.MoveTo(q.rule(), q.Master, q.copies())
+	targets := slices.DeleteFunc(q.copies(), func(c placement.Copy) bool { return !fit(c.Node) })
+	return placement.MoveTo(q.rule(), q.Master, targets)
 }
 
 // CopiesWanted is how many copies the queue's policy asks for, the master included, as far as there are nodes for them: up or not.
@@ -57,8 +58,19 @@ func (s *State) assign(q *Queue) {
 	if q.Status != QueueRunning {
 		return
 	}
+	release7 := s.FeatureEnabled(FeatureRelease7)
 	rule := q.rule()
+	rule.AsRelease6 = !release7
+	if release7 && len(q.Members) <= rule.Count { // the policy was raised, and has a place for the mirror that was to leave
+		for i := range q.Members {
+			q.Members[i].Leaving = false
+		}
+	}
 	add, drop := placement.Adjust(rule, q.Master, q.copies(), s.placementNodes())
+	if release7 && len(q.LastSynchronised) > 0 {
+		drop = nil // a revived master that has not acted may yet turn out to be damaged
+		add = slices.DeleteFunc(add, func(node string) bool { return q.member(node) != nil })
+	}
 	q.Members = slices.DeleteFunc(q.Members, func(m Member) bool { return slices.Contains(drop, m.Node) })
 	for _, name := range add {
 		n, _ := tableGet(&s.nodes, name)
@@ -69,7 +81,7 @@ func (s *State) assign(q *Queue) {
 			q.Members[i].Leaving = false
 		}
 		if m.Replaces != "" && !slices.ContainsFunc(q.Members, func(o Member) bool { return o.Node == m.Replaces }) {
-			q.Members[i].Replaces = "" // it has inherited the place
+			q.Members[i].Replaces, q.Members[i].Filled = "", false // it has inherited the place
 		}
 	}
 }
@@ -100,6 +112,7 @@ func (s *State) publish(index uint64, q *Queue, damaged ...string) {
 		return
 	}
 	if ok {
+		s.noteFilled(q)
 		s.limitVoters(q)
 		s.keepReserve(q, was, damaged)
 		s.forgetLate(q)
@@ -109,6 +122,15 @@ func (s *State) publish(index uint64, q *Queue, damaged ...string) {
 		q.ViewVersion = index
 	}
 	s.putQueue(q)
+}
+
+// noteFilled remembers which stand-ins have been synchronised.
+func (s *State) noteFilled(q *Queue) {
+	for i, m := range q.Members {
+		if m.Replaces != "" && m.Synchronised && s.FeatureEnabled(FeatureRelease7) {
+			q.Members[i].Filled = true
+		}
+	}
 }
 
 // sameView is slices.Equal of the two views. The members that are up stand first.
@@ -191,7 +213,7 @@ func (s *State) awaitsFailedMaster(q *Queue, reason Reason) bool {
 func (q *Queue) promote(node string, loss bool) {
 	q.Status, q.Master = QueueRunning, node
 	q.Unwritten, q.Written, q.Empty, q.Torn = nil, false, nil, nil
-	q.Fallbacks = nil
+	q.Fallbacks, q.MasterForgotten = nil, false
 	q.Epoch++
 	m := q.member(node)
 	m.Synchronised, m.Leaving = true, false // the master is what the others are measured by

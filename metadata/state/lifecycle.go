@@ -138,7 +138,7 @@ func (s *State) forgetInQueue(index uint64, was *Queue, node string) {
 			s.dropQueue(was) // nobody has a copy
 			return
 		}
-		q.Master = heir
+		q.Master, q.MasterForgotten = heir, s.FeatureEnabled(FeatureRelease7)
 	}
 	if len(q.Empty) > 0 { // it may have waited for that node
 		s.reviveUnvouched(index, q)

@@ -168,7 +168,7 @@ func (s *State) promoteMirror(index uint64, c *PromoteMirror) Result {
 	return r
 }
 
-func (s *State) masterActing(c *MasterActing) Result {
+func (s *State) masterActing(index uint64, c *MasterActing) Result {
 	q, r, ok := s.onQueue(c.Queue)
 	if !ok {
 		return r
@@ -177,8 +177,14 @@ func (s *State) masterActing(c *MasterActing) Result {
 	if !running || q.Epoch != c.Epoch || m.Node != c.Node || m.Incarnation != c.Incarnation {
 		return unfit(q, "%s/%d is not its master in epoch %d", c.Node, c.Incarnation, c.Epoch)
 	}
-	if len(q.LastSynchronised) > 0 {
-		q.LastSynchronised = nil
+	if len(q.LastSynchronised) == 0 {
+		return r
+	}
+	q.LastSynchronised = nil
+	if s.FeatureEnabled(FeatureRelease7) {
+		s.assign(q) // surplus copies may go now
+		s.publish(index, q)
+	} else {
 		s.putQueue(q)
 	}
 	return r

@@ -34,9 +34,10 @@ func (s *State) nodeUp(index uint64, c *NodeUp) Result {
 		if m := q.member(c.Node); m != nil {
 			m.Incarnation, m.State = c.Incarnation, MemberJoining
 		}
+		s.forgetFormerVouchers(q)
 		s.reviveUnvouched(index, q)
 		s.assign(q)
-		if !slices.Equal(was.Members, q.Members) || was.Status != q.Status {
+		if !slices.Equal(was.Members, q.Members) || was.Status != q.Status || len(was.LastSynchronised) != len(q.LastSynchronised) {
 			s.publish(index, q)
 		}
 	}
@@ -103,9 +104,10 @@ func (s *State) closeInQueue(index uint64, was *Queue, down []DownNode) {
 	for _, m := range q.Members {
 		d := closed(down, m.Node, m.Incarnation)
 		if d != nil && m.State != MemberAway {
+			unfilled := m.Replaces != "" && !m.Synchronised && !m.Filled
 			if m.Node == q.Master && q.Status == QueueRunning {
 				masterGone = d
-			} else if m.JoinIndex == 0 || m.Replaces != "" && !m.Synchronised {
+			} else if m.JoinIndex == 0 || unfilled {
 				continue // it has nothing that would be worth keeping its place for
 			}
 			m.State, m.Synchronised = MemberAway, false
@@ -165,6 +167,14 @@ func closed(down []DownNode, node string, incarnation uint64) *DownNode {
 		}
 	}
 	return nil
+}
+
+// forgetFormerVouchers ends the wait for nodes that are no longer members. Releases before 0.7 could leave such records.
+func (s *State) forgetFormerVouchers(q *Queue) {
+	if len(q.LastSynchronised) > 0 && s.FeatureEnabled(FeatureRelease7) {
+		q.LastSynchronised = slices.DeleteFunc(q.LastSynchronised, func(p Place) bool { return q.member(p.Node) == nil })
+		q.recallTorn()
+	}
 }
 
 // reviveUnvouched applies the promotion table for "none synchronised" to a queue that is down and for which nobody vouches

@@ -59,6 +59,9 @@ func (s *State) replan(index uint64, vhost string, p Plan) {
 			q.setMatch(m)
 		}
 		q.setEffective(s.effectiveOrNone(vhost, q.match(), func(m Match) { q.setMatch(m) }))
+		if s.FeatureEnabled(FeatureRelease7) {
+			s.reviveUnvouched(index, q) // the policy may allow that now
+		}
 		s.assign(q)
 		if !slices.Equal(was.Members, q.Members) || was.match() != q.match() || !slices.Equal(was.Effective, q.Effective) {
 			s.publish(index, q)

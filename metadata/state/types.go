@@ -211,6 +211,8 @@ type Member struct {
 	State        MemberState `msgpack:"s"`
 	// Replaces names the away member that this one stands in for (ReplaceMirror).
 	Replaces string `msgpack:"r"`
+	// Filled (FeatureRelease7): this stand-in has been synchronised. It keeps its place when it is away or behind.
+	Filled bool `msgpack:"f,omitempty"`
 	// Leaving: the mirror gives its place up once enough others are synchronised (MoveMirror).
 	Leaving bool `msgpack:"l,omitempty"`
 }
@@ -290,6 +292,9 @@ type Queue struct {
 	Missed []string `msgpack:"miss,omitempty"`
 	// Fallbacks (FeatureRelease6) are the unsynchronised mirrors, oldest first, whose promotion waits for a complete copy.
 	Fallbacks []string `msgpack:"fall,omitempty"`
+	// MasterForgotten (FeatureRelease7): the last master of this queue, which is down, was removed from the cluster.
+	// Master names the member for which the queue waits instead.
+	MasterForgotten bool `msgpack:"mf,omitempty"`
 	// Recovered: the queue is older than a recovery of its cluster, so it may lack what the lost nodes had confirmed.
 	Recovered bool `msgpack:"rc,omitempty"`
 	// LastLossEpoch is the epoch of the last promotion that counted a loss; 0: none.

@@ -30,9 +30,9 @@ type Moves struct {
 }
 
 // Due returns where the policy wants the master of q, "" if it may stay. wait is for how long the move is to be put off; 0: it is
-// made now, and counts as an attempt.
-func (m *Moves) Due(now time.Time, q *state.Queue) (to string, wait time.Duration) {
-	to, wanted := q.MoveTo()
+// made now, and counts as an attempt. fit says whether a node takes masters.
+func (m *Moves) Due(now time.Time, q *state.Queue, fit func(node string) bool) (to string, wait time.Duration) {
+	to, wanted := q.MoveTo(fit)
 	if !wanted {
 		return "", 0
 	}

@@ -47,16 +47,16 @@ func TestMovesOfAPolicy(t *testing.T) {
 	var m Moves
 	q := record("a", synced("a"), up("b", 1))
 	q.Effective = effective(t, `{"ha-mode":"nodes","ha-params":["b"]}`)
-	if to, _ := m.Due(now, q); to != "" {
+	if to, _ := m.Due(now, q, func(string) bool { return true }); to != "" {
 		t.Errorf("moves to %s, which is not synchronised", to)
 	}
 	q.Members[1].Synchronised = true
 	var pauses []time.Duration
 	for range 8 {
-		if to, wait := m.Due(now, q); to != "b" || wait != 0 {
+		if to, wait := m.Due(now, q, func(string) bool { return true }); to != "b" || wait != 0 {
 			t.Fatalf("a move to %q in %v, want one to b now", to, wait)
 		}
-		to, wait := m.Due(now, q)
+		to, wait := m.Due(now, q, func(string) bool { return true })
 		if to != "b" {
 			t.Fatalf("the next move goes to %q", to)
 		}

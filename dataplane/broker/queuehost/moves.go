@@ -29,7 +29,7 @@ func (m *moves) review() {
 	if !c.acting() {
 		return
 	}
-	to, wait := m.pace.Due(time.Now(), c.q)
+	to, wait := m.pace.Due(time.Now(), c.q, c.host.takesMasters)
 	switch {
 	case to == "":
 	case wait > 0:

@@ -98,6 +98,8 @@ type Assignment struct {
 	Late   state.LateCopy
 	Missed bool
 	Sync   SyncPolicy
+	// Returning are the nodes whose mirrors are synchronised without being asked, also where Sync is not Automatic.
+	Returning []string
 	// StoreReturns: how often messages were given back is kept on disk, also without Config.Pages.
 	StoreReturns bool
 }
@@ -246,6 +248,8 @@ type Config struct {
 	Env      Env
 	// Pages, if not nil, reports whether warren_0_5 is enabled, which counts with times (storedcounts.go) and consumer statistics need.
 	Pages func() bool
+	// Release7, if not nil, reports whether warren_0_7 is enabled, which records of lost positions need (storedwanted.go).
+	Release7 func() bool
 	// Calendar may be nil: the copy then notes no ages.
 	Calendar Calendar
 	// Limits has every field set (Limits.WithDefaults), and may be shared between copies. nil: the defaults.

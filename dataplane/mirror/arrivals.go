@@ -75,10 +75,11 @@ func (r *Replica) dateUnmarked() error {
 		return nil
 	}
 	stats := r.q.Stats()
-	if a := &r.arrivals; len(a.table) == 0 && stats.Messages+r.missing > 0 {
+	missing := int(r.lacks().messages)
+	if a := &r.arrivals; len(a.table) == 0 && stats.Messages+missing > 0 {
 		a.table, a.changed = ages.Table{{Arrival: ages.Arrival{To: r.cfg.Calendar.Now()}}}, true
 	}
-	if stats.Persistent+r.missing == 0 {
+	if stats.Persistent+missing == 0 {
 		return nil
 	}
 	return r.storeArrivals()

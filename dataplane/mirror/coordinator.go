@@ -22,6 +22,11 @@ func (r *Replica) sendPosition() error {
 	if len(to) == 0 {
 		return nil
 	}
+	st := r.q.Stats()
+	empty, err := r.removedAllBelow(r.next) // a mirror drops all that an empty master does not want
+	if err != nil {
+		return err
+	}
 	lines := r.originLines()
 	for first := true; first || len(lines) > 0; first = false {
 		n := len(lines)
@@ -33,7 +38,6 @@ func (r *Replica) sendPosition() error {
 		}
 		lines = lines[n:]
 	}
-	st := r.q.Stats()
 	p := &op{
 		epoch: r.term.Epoch, seq: r.next, oldest: st.FirstSeq, count: st.Messages, ref: r.meta.nextRef, members: to,
 		epochs: r.meta.epochs, floor: r.meta.floor, lost: r.meta.lost,
@@ -51,7 +55,7 @@ func (r *Replica) sendPosition() error {
 	}
 	r.safety.told = 0
 	for _, m := range to {
-		r.joiners[m] = joiner{baseline: r.next, number: r.newest(), whole: st.Messages == 0 && !r.meta.lost.wantsBelow(r.next)}
+		r.joiners[m] = joiner{baseline: r.next, number: r.newest(), whole: empty && st.Messages == 0}
 	}
 	return nil
 }
@@ -74,17 +78,8 @@ func (r *Replica) vouch() error {
 	if len(r.joiners) == 0 {
 		return nil
 	}
-	st := r.q.Stats()
-	var gone []gm.Member
-	for _, m := range r.a.View.Members {
-		if j, ok := r.joiners[m]; ok && !j.whole && drained(st, j) && !r.asks(j) {
-			gone = append(gone, m)
-		}
-	}
-	if len(gone) > 0 {
-		if err := r.endRun(gone, flagDrained); err != nil {
-			return err
-		}
+	if err := r.endDrained(); err != nil {
+		return err
 	}
 	for _, m := range r.a.View.Members {
 		j, ok := r.joiners[m]
@@ -97,6 +92,35 @@ func (r *Replica) vouch() error {
 		}
 	}
 	return nil
+}
+
+// endDrained ends the synchronisation of the mirrors below whose baselines consumers have emptied the queue.
+func (r *Replica) endDrained() error {
+	if r.findsUntold() {
+		return nil
+	}
+	var done []gm.Member
+	for _, m := range r.a.View.Members {
+		j, ok := r.joiners[m]
+		if !ok || j.whole {
+			continue
+		}
+		removed, err := r.removedAllBelow(j.baseline)
+		if err != nil {
+			return err
+		}
+		holdsNothing := j.declined && drained(r.q.Stats(), j.baseline)
+		if removed || holdsNothing {
+			done = append(done, m)
+		}
+	}
+	if len(done) == 0 {
+		return nil
+	}
+	if err := r.endRun(done, flagDrained); err != nil {
+		return err
+	}
+	return r.settleRun()
 }
 
 // move is a planned move under way (mirroring.md, planned moves).
@@ -114,13 +138,13 @@ func (r *Replica) HandOver(to gm.Member) error {
 	if r.role != Master || r.ring == nil {
 		return fmt.Errorf("hand over queue %q, epoch %d: %w", r.cfg.Name, r.a.Epoch, ErrNotActing)
 	}
-	if to == r.self || !r.recorded(to) {
+	if to == r.self || !r.recorded(to) || r.term.behind[to] {
 		return fmt.Errorf("hand over queue %q to %s: %w", r.cfg.Name, to.Node, ErrNoTarget)
 	}
 	if err := r.tellReturns(true); err != nil {
 		return err
 	}
-	r.role, r.run = Ending, nil
+	r.role, r.run, r.retrievals = Ending, nil, nil
 	r.stream.ended = true
 	r.env.Resigned(Suspended)
 	if err := r.tell(encodeMasterEnds(r.term.Epoch)); err != nil {

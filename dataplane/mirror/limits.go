@@ -50,8 +50,9 @@ type Limits struct {
 
 	// The next four keep a copy's meta below backingqueue.MaxMeta, so none may be larger than its default.
 
-	// Epochs is how many lines the epoch table keeps. A copy that returns from an older epoch shares no history with
-	// the master.
+	// Epochs is how many lines the epoch table keeps. It must be more than the number of terms for which a consumer
+	// may hold a delivery, or the acknowledgement may not find its message. A copy that returns from an older epoch than
+	// those is quarantined.
 	Epochs int
 	// LossOrigins is for how many origins the meta stores that they published before a loss. After a restart, all older
 	// origins count as such.
@@ -59,7 +60,8 @@ type Limits struct {
 	// RefusedRanges is how many runs of refused publishes are remembered, for all origins together. Beyond them, a repeat
 	// is nacked unless its message is held.
 	RefusedRanges int
-	// WantedRanges is how many runs of lost positions the meta and a ring message name.
+	// WantedRanges is how many runs of lost positions the meta names. Further runs go into records of their own. Before
+	// warren_0_7 they are joined instead, and consumed messages between them may come back after a restart.
 	WantedRanges int
 
 	// CountRecords and CountBytes limit the delivery counts on disk, because the store rewrites all of them now and then.

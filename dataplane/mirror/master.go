@@ -26,6 +26,10 @@ type term struct {
 	move move
 	// lossUntold: the queue's losses have changed since the mirrors last heard of them.
 	lossUntold bool
+	// syncSteps counts the answers of mirrors that have advanced a synchronisation or a retrieval.
+	syncSteps uint64
+	// behind are the mirrors that the record counts as synchronised, although they lack messages that this master has found.
+	behind map[gm.Member]bool
 }
 
 // waiting is something that becomes stable. number is the ring's, once it is sent; 0 means that only the local disk counts.

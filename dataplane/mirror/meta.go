@@ -50,11 +50,6 @@ type shortfall struct {
 	more     bool
 }
 
-// raise takes what another copy knows: it never becomes less.
-func (s *shortfall) raise(other shortfall) {
-	s.messages, s.more = max(s.messages, other.messages), s.more || other.more
-}
-
 func (m *meta) lastEpoch() uint64 {
 	if len(m.epochs) == 0 {
 		return 0
@@ -83,6 +78,8 @@ func (m *meta) again() (from uint64, ok bool) {
 	switch {
 	case len(m.epochs) == 0:
 		return 0, false
+	case isCut(m.epochs): // the epochs of the oldest positions are forgotten, so those are searched as well
+		return 0, true
 	case m.epochs[0].epoch > 1:
 		return m.epochs[0].first, true
 	case len(m.epochs) == 1:
@@ -169,11 +166,15 @@ func (m *meta) settle(ref, number uint64) {
 }
 
 func (r *Replica) saveMeta() error {
-	r.meta.lacks = shortfall{uint64(r.missing), r.unknown}
+	r.meta.lacks = r.lacks()
 	stored := r.meta
 	// The more a write costs, or the more dead letters are under way, the more origins open without one.
 	stored.nextRef += uint64(len(stored.losses) + len(stored.refused) + len(r.origin.byRef)/2)
-	if _, err := r.q.SetMeta(stored.encode(r.limits)); err != nil {
+	err := r.storedWanted.replace(r.records(), r.exactRecords(), func() error {
+		_, err := r.q.SetMeta(stored.encode(r.limits))
+		return err
+	})
+	if err != nil {
 		return r.failed("write meta", err)
 	}
 	r.storedRef = stored.nextRef
@@ -199,7 +200,8 @@ func (m *meta) encode(l *Limits) []byte {
 	for _, ref := range refs {
 		b = appendRanges(wire.AppendUint(b, ref), m.refused[ref])
 	}
-	return m.lost.append(appendShortfall(b, m.lacks), 4)
+	lost := m.lost.coarse(l.WantedRanges)
+	return lost.append(appendShortfall(b, m.lacks), 4)
 }
 
 func decodeMeta(b []byte) (meta, error) {

@@ -1,13 +1,8 @@
 package mirror
 
-import (
-	"github.com/RoaringBitmap/roaring/v2/roaring64"
+import "warren/dataplane/backingqueue"
 
-	"warren/dataplane/backingqueue"
-)
-
-// A master that gets a lost message back (retrieve.go) is ahead of its mirrors until they are synchronised again. This file
-// keeps a mirror's account of lost messages true meanwhile, since the master may fail at any point of that.
+// This file keeps a mirror's count of what it lacks true at every moment, since the master may fail at any of them.
 
 // hasHistory tells whether this copy has been like its master and has missed no operation since, whatever the record says.
 // Then it holds nothing that was removed, and can name all that it lacks.
@@ -15,70 +10,74 @@ func (r *Replica) hasHistory() bool {
 	return r.anchored && !r.damaged && (r.unbroken || !r.meta.unreconciled)
 }
 
-// hearLoss takes the master's account of lost messages. What the master no longer asks for, this copy may still lack.
-func (r *Replica) hearLoss(of lostMessages) {
-	for _, g := range r.meta.lost.wanted {
-		if r.owed == nil {
-			r.owed = roaring64.New()
-		}
-		r.owed.AddRange(g.First, g.Last+1)
+// lacks is how many messages the master holds and this copy does not, without those that its account has as lost. The
+// number is exact or too high, unless it is marked as unknown.
+func (r *Replica) lacks() shortfall {
+	switch {
+	case !r.anchored:
+		return r.lacked
+	case !r.meta.unreconciled:
+		return shortfall{}
 	}
-	r.meta.lost.raise(of)
-	r.forgetOwed(of.wanted)
+	lost := &r.meta.lost
+	held := r.q.Stats().Messages - r.count(lost.wanted)
+	missing := max(0, r.expected-int(lost.missing())-held)
+	// A message that was not compared yet may have been removed in this copy's absence, and then hides a missing one.
+	first, holdsAny := r.q.Next(r.verified)
+	uncompared := holdsAny && first < r.meta.baseline && !r.unbroken
+	return shortfall{messages: uint64(missing), more: uncompared}
 }
 
-func (r *Replica) forgetOwed(rs []backingqueue.Range) {
-	if r.owed == nil {
-		return
+// lacksWith is lacks together with the positions that the disk has lost.
+func (r *Replica) lacksWith(damaged []backingqueue.Range) shortfall {
+	lacks, named := r.lacks(), r.meta.lost.uncounted(damaged)
+	if r.anchored {
+		lacks.messages = max(lacks.messages, named) // a copy that follows counts what it holds, so it has seen them go
+	} else {
+		lacks.messages += named
 	}
-	for _, g := range rs {
-		r.owed.RemoveRange(g.First, g.Last) // without Last, which may be the highest that there is
-		r.owed.Remove(g.Last)
-	}
+	return lacks
 }
 
-// withOwed adds to what the disk has lost the messages that this copy was still to be sent.
-func (r *Replica) withOwed(lost []backingqueue.Range) (all []backingqueue.Range) {
-	if r.owed == nil || !r.hasHistory() {
-		return lost
+// Lacks is how many of the messages below its baseline, which the master holds, this copy does not have; more: it may lack others.
+func (r *Replica) Lacks() (messages int, more bool) {
+	lacks := r.lacksWith(r.q.Lost())
+	messages = int(lacks.messages) + positionsIn(r.owed)
+	comparing := r.anchored && messages == 0 // nothing is known to be missing, and the master is about to find out
+	return messages, lacks.more && !comparing
+}
+
+// hearLoss takes the master's account of lost messages. A master that gets a lost message back (retrieve.go) is ahead of
+// its mirrors until they are synchronised again. So a copy with history keeps such a message in its own account, also on
+// disk, and the message is owed to it.
+func (r *Replica) hearLoss(of lostMessages, history bool) {
+	r.owed = nil
+	if history {
+		found := subtract(r.meta.lost.wanted, of.wanted)
+		r.owed = subtract(found, r.held(found))
 	}
-	lacking := r.owed.Clone()
-	for _, g := range lost {
-		lacking.AddRange(g.First, g.Last+1)
-	}
-	for it := lacking.Iterator(); it.HasNext(); {
-		if seq := it.Next(); !r.q.Has(seq) {
-			all = extend(all, seq)
-		}
-	}
-	return all
+	r.meta.lost.adopt(of, r.owed)
+}
+
+// settleOwed is for a copy that has become like its master. It says whether the account has changed.
+func (r *Replica) settleOwed() bool {
+	owed := r.owed
+	r.owed = nil
+	return r.meta.lost.regain(owed)
 }
 
 // unwantRemoved comes before a Remove is applied. A message that leaves the queue in the ordinary way was not lost: the
 // master had it back, or this copy holds it.
 func (r *Replica) unwantRemoved(p *op) error {
-	r.forgetOwed(p.ranges)
-	if len(r.meta.lost.wanted) == 0 {
+	removed := backingqueue.Union(intersect(r.meta.lost.wanted, p.ranges))
+	if len(removed) == 0 {
 		return nil
 	}
-	next := r.q.Next
-	if p.count > 0 && p.count == positionsIn(p.ranges) { // the master held a message at each position
-		next = func(seq uint64) (uint64, bool) { return seq, true }
+	if masterHeldAll := p.count == positionsIn(p.ranges); !masterHeldAll {
+		removed = backingqueue.Union(r.held(removed), intersect(r.owed, removed))
 	}
-	before := r.meta.lost.found
-	for _, w := range r.meta.lost.wanted {
-		for _, g := range p.ranges {
-			first, last := max(w.First, g.First), min(w.Last, g.Last)
-			if first > last {
-				continue
-			}
-			for seq, ok := next(first); ok && seq <= last; seq, ok = next(seq + 1) {
-				r.meta.lost.unwant(seq)
-				r.meta.lost.found++
-			}
-		}
-	}
-	if r.meta.lost.found == before {
+	r.owed = subtract(r.owed, removed)
+	if !r.meta.lost.regain(removed) {
 		return nil
 	}
 	return r.saveMeta()

@@ -38,9 +38,9 @@ func (r *Replica) obstacle() obstacle {
 		return senderOpen
 	case ends.ended && r.stream != ends && holds(r.view, ends.master):
 		return masterActs
-	case r.ring != nil && r.grants < r.a.View.Version:
+	case r.hadRing && r.grants < r.a.View.Version:
 		return leasesLeft
-	case !r.lossy() && (!r.Synchronised() || r.meta.lastEpoch() < r.lastLoss):
+	case !r.lossy() && (!r.Synchronised() || r.missedLoss()):
 		return contentLacking
 	case r.a.Recovering:
 		return uncommitted
@@ -113,32 +113,24 @@ func (r *Replica) act() error {
 		Term:     Term{Epoch: r.a.Epoch, HandedOver: handedOver, Missed: missed, Lossy: lossy, New: fresh},
 		received: t.received, persisted: t.persisted, last: t.last, outbox: t.outbox,
 	}
-	lost, lostBefore := r.q.Lost(), r.meta.lost.messages
+	damaged, lostBefore := r.q.Lost(), r.meta.lost.messages
+	loss := shortfall{messages: r.meta.lost.uncounted(damaged)}
 	if lossy {
-		lost = r.withOwed(lost)
-		r.term.Lost, r.unknown = max(r.missing, r.meta.lost.uncounted(lost)), r.unknown || r.leftBehind()
-		if err := r.settleContent(); err != nil {
+		var err error
+		if loss, err = r.acceptLoss(damaged); err != nil {
 			return err
 		}
-		r.meta.lost.messages += uint64(r.term.Lost)
-		r.meta.lost.more = r.meta.lost.more || r.unknown
-		if r.unknown {
-			r.term.Lost = -1
-		}
-		r.markLoss()
 		flags |= flagLossy
 	}
-	r.unwantHeld()
+	r.meta.lost.add(loss, damaged)
+	r.meta.lost.regain(r.held(r.meta.lost.wanted)) // what the master before had lost, and this copy holds, is not lost
 	r.returns.forgetIf(func(seq uint64) bool { held, _ := r.q.Next(seq); return held != seq })
 	r.term.FirstSeq = r.next
 	r.meta.begin(r.a.Epoch, r.next, r.limits)
-	if err := r.forsake(lost); err != nil {
-		return err
-	}
-	r.meta.unreconciled, r.damaged, r.torn, r.anchored, r.missing, r.unknown = false, false, false, true, 0, false
-	r.doubtful, r.accepted, r.outdated = false, false, false
+	r.meta.unreconciled, r.damaged, r.torn, r.anchored = false, false, false, true
+	r.doubtful, r.accepted, r.outdated, r.unsure, r.partial = false, false, false, false, false
 	r.lines, r.run, r.catchUp, r.retrievals = nil, nil, catchUp{}, nil
-	if err := r.saveMeta(); err != nil {
+	if err := r.forsake(damaged); err != nil {
 		return err
 	}
 	r.persist.want(r.q.Last(), r.durable(needNow)) // after damage to the disk, a queue that is not found there counts as lost
@@ -152,6 +144,7 @@ func (r *Replica) act() error {
 	for m, j := range r.joiners {
 		r.joiners[m] = joiner{baseline: j.baseline}
 	}
+	r.askAll(r.meta.lost.wanted)
 	for _, ref := range r.origin.refs() {
 		s := r.origin.byRef[ref]
 		s.attached, s.confirmed, s.due = false, 0, 0
@@ -166,6 +159,25 @@ func (r *Replica) act() error {
 	}
 	r.announce(int(r.meta.lost.messages - lostBefore))
 	return nil
+}
+
+// acceptLoss is for a copy that begins a term without being synchronised. It returns what the queue loses by that. The
+// number is never too low, unless it is marked as unknown (mirroring.md, Counting losses).
+func (r *Replica) acceptLoss(damaged []backingqueue.Range) (shortfall, error) {
+	loss := r.lacksWith(damaged)
+	loss.more = loss.more || r.leftBehind()
+	quarantined, err := r.settleContent()
+	if err != nil {
+		return loss, err
+	}
+	loss.messages += uint64(quarantined)
+	r.term.Lost = int(loss.messages)
+	if loss.more {
+		r.term.Lost = -1
+	}
+	clear(r.joiners) // they may hold what this copy lacks: each begins anew, and tells
+	r.markLoss()
+	return loss, nil
 }
 
 // leftBehind tells, at a promotion with loss, whether this copy has heard nothing since it left the view. It cannot know
@@ -195,54 +207,45 @@ func (r *Replica) announce(lost int) {
 	r.term.events = r.env.Acting(r.term.Term)
 }
 
-// settleContent decides what of an unsynchronised copy is the queue now (mirroring.md, synchronised or not): not what it had
-// before it joined, and not what precedes a loss that it did not see. What is not is set aside, and the floor recorded.
-// A copy that continues a queue which was down was opened for that, and keeps all that it holds, as the operator was told.
-func (r *Replica) settleContent() error {
-	if (r.torn || r.accepted) && !r.damaged && !r.meta.unreconciled && r.meta.lastEpoch() >= r.lastLoss {
-		return nil // it was synchronised, and knows what its disk has lost: the rest is the queue's history as before
-	}
-	f := floor{epoch: r.a.Epoch, seq: r.meta.baseline, known: r.meta.baselineKnown}
+// settleContent decides what of an unsynchronised copy is the queue now (mirroring.md, Synchronised or not), sets the rest
+// aside, and records the floor. It returns how many of those messages count as lost. A copy that continues a queue which
+// was down was opened for that, and keeps all that it holds, as the operator was told.
+func (r *Replica) settleContent() (quarantined int, err error) {
+	keepsFloor := r.keepsFloor()
 	held := r.q.Stats().Messages
-	stale := r.meta.lastEpoch() < r.lastLoss || r.doubtful
-	interrupted := r.meta.unreconciled && !r.meta.baselineKnown
 	switch {
-	case r.hasHistory() && !stale:
-		f = r.meta.floor // it can name what it lacks, so the others keep their content and are asked for that
-	case r.anchored:
-		unseen := []backingqueue.Range{{First: r.verified, Last: max(f.seq, 1) - 1}}
-		if n := r.count(unseen); r.meta.unreconciled && n > 0 {
-			r.unknown = true // the old master may have held any of them
-			if err := r.setAsidePart(unseen, n, "promoted before it was known which of these messages were removed in its absence"); err != nil {
-				return err
-			}
-		}
-	case stale && held > 0:
-		if err := r.setAside(held, "promoted without being synchronised, and these messages date from an earlier membership"); err != nil {
-			return err
-		}
-		r.term.Lost += held
-		f.known = false
-	case !stale && interrupted && f.seq == wholeHistory:
-		f = r.meta.floor // the others share its history, and are asked for what its disk has lost
+	case r.anchored && r.lacks().more:
+		unseen := []backingqueue.Range{{First: r.verified, Last: r.meta.baseline - 1}}
+		err = r.setAsidePart(unseen, r.count(unseen), "promoted before it was known which of these messages were removed in its absence")
+	case r.doubtful && held > 0:
+		quarantined = held
+		err = r.setAside(held, "promoted without being synchronised, and these messages date from an earlier membership")
 	}
-	clear(r.joiners) // they may hold what this copy lacks: each begins anew, and tells
-	r.meta.floor = f
-	return nil
+	if !keepsFloor {
+		r.meta.floor = floor{epoch: r.a.Epoch, seq: r.meta.baseline, known: r.meta.baselineKnown && !r.unsure}
+	}
+	return quarantined, err
+}
+
+// keepsFloor tells whether this unsynchronised copy can name every earlier message that it lacks. Then the other copies
+// keep their content, and are asked for those messages. Otherwise they must not take what it lacks for removed.
+func (r *Replica) keepsFloor() bool {
+	if r.missedLoss() || r.doubtful || r.unsure {
+		return false
+	}
+	damaged := (r.torn || r.accepted) && r.namesItsLosses()
+	awaitedBaseline := r.meta.unreconciled && !r.meta.baselineKnown && r.meta.baseline == wholeHistory
+	return damaged || awaitedBaseline || r.hasHistory()
 }
 
 // Losses is how many messages the queue is known to have lost in its life, through disks and promotions of unsynchronised copies; more:
 // and others, nobody knows how many.
 func (r *Replica) Losses() (messages uint64, more bool) {
-	l := &r.meta.lost
-	return l.messages - min(l.found, l.messages), l.more
+	return r.meta.lost.missing(), r.meta.lost.more
 }
 
 // LostPositions names where lost messages stood, as far as that is known: "13-20, 33".
 func (r *Replica) LostPositions() string { return describe(r.meta.lost.wanted) }
-
-// Lacks is how many of the messages below its baseline, which the master holds, this copy does not have; more: it may lack others.
-func (r *Replica) Lacks() (messages int, more bool) { return r.missing, r.unknown }
 
 // NodeDown closes the origins of an incarnation that is gone: their publishes cannot come again.
 func (r *Replica) NodeDown(node string, incarnation uint64) error {

@@ -28,7 +28,8 @@ func TestObstacle(t *testing.T) {
 		}, none},
 		{"a planned move, and the old master has died", func(r *Replica) { r.awaitEnds = stream{1, old, true} }, none},
 		{"grants of an older view are gone", func(r *Replica) { r.grants = 4 }, leasesLeft},
-		{"there is no ring, so nobody granted anything", func(r *Replica) { r.ring, r.grants = nil, 0 }, none},
+		{"there was no ring, so nobody granted anything", func(r *Replica) { r.ring, r.hadRing, r.grants = nil, false, 0 }, none},
+		{"the policy was removed after the promotion", func(r *Replica) { r.ring, r.grants = nil, 0 }, leasesLeft},
 		{"it is damaged", func(r *Replica) { r.damaged = true }, contentLacking},
 		{"it was not brought up to date", func(r *Replica) { r.meta.unreconciled = true }, contentLacking},
 		{"it did not see a loss", func(r *Replica) { r.lastLoss = 2 }, contentLacking},
@@ -38,7 +39,7 @@ func TestObstacle(t *testing.T) {
 		{"grants before content", func(r *Replica) { r.grants, r.damaged = 4, true }, leasesLeft},
 	} {
 		r := &Replica{
-			self: mA, ring: simRing{}, grants: 5, departed: map[gm.Member]bool{}, view: gm.View{Version: 5, Members: []gm.Member{mA}},
+			self: mA, ring: simRing{}, hadRing: true, grants: 5, departed: map[gm.Member]bool{}, view: gm.View{Version: 5, Members: []gm.Member{mA}},
 			meta: meta{epochs: []epochStart{{1, 1}}},
 			a: Assignment{
 				Mirrored: true, Status: Running, Epoch: 3, Master: mA, Synchronised: []bool{true}, View: gm.View{Version: 5, Members: []gm.Member{mA}},

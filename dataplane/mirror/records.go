@@ -10,12 +10,14 @@ import (
 	"warren/metadata/clock"
 )
 
-// The store's format has one table of small keyed records, the table of origins. A copy also keeps consumer statistics, arrival marks
-// and delivery counts there, in fields that are named for origins. Only this file knows how:
+// The store's format has one table of small keyed records, the table of origins. A copy also keeps consumer statistics, arrival marks,
+// lost positions and delivery counts there, in fields that are named for origins. Only this file knows how:
 //
 //	Ref                Number        ID.Connection  ID.Channel  ID.Node
 //	consumerStatsRef   1 if Served   Usual          Longest
 //	arrivalRef+index   the position  From           To
+//	wantedRef          wantedVersion the lists      1 if more
+//	wantedRef+1+index  wantedVersion                            runs of positions
 //	countRef+position  the count
 //	pageRef+page       pageVersion                              slot, count, due time, slot, …
 //
@@ -24,10 +26,13 @@ const (
 	consumerStatsRef = arrivalRef - 1
 	arrivalRef       = 1 << 60
 	arrivalRefEnd    = arrivalRef + 1<<32
+	wantedRef        = 1 << 61
+	wantedRefEnd     = wantedRef + 1<<32
 	countRef         = 1 << 63
 	pageRef          = countRef + 1<<62
 
-	pageVersion = 1
+	pageVersion   = 1
+	wantedVersion = 1
 )
 
 // records is the content of a table of origins, by kind. Each list is in the order of its keys.
@@ -35,6 +40,7 @@ type records struct {
 	origins       []backingqueue.Origin
 	consumerStats queue.ConsumerStats
 	marks         []markRecord
+	wanted        wantedRecords
 	counts        []countRecord // single counts, and then pages
 }
 
@@ -112,6 +118,10 @@ func (s recordStore) read() (records, error) {
 		case ref >= arrivalRef && ref < arrivalRefEnd:
 			mark := ages.Mark{Seq: line.Number, Arrival: ages.Arrival{From: clock.Even(id.Connection), To: clock.Even(id.Channel)}}
 			all.marks = append(all.marks, markRecord{index: int(ref - arrivalRef), mark: mark})
+		case ref >= wantedRef && ref < wantedRefEnd:
+			if err := all.wanted.read(line); err != nil {
+				return records{}, err
+			}
 		case ref >= pageRef:
 			if line.Number != pageVersion {
 				return records{}, fmt.Errorf("read delivery counts: %w: page of version %d", ErrDefect, line.Number)
@@ -137,6 +147,38 @@ func (s recordStore) putMark(index int, mark ages.Mark) error {
 }
 
 func (s recordStore) deleteMark(index int) error { return s.delete(arrivalRef + uint64(index)) }
+
+// read takes a line. A crash may have left gaps between the lists, but then it has left no head.
+func (w *wantedRecords) read(line backingqueue.Origin) error {
+	switch {
+	case line.Number != wantedVersion:
+		return fmt.Errorf("read lost positions: %w: record of version %d", ErrDefect, line.Number)
+	case line.Ref == wantedRef:
+		w.head = &wantedHead{lists: int(line.ID.Connection), more: line.ID.Channel != 0}
+	default:
+		gap := make([]string, int(line.Ref-wantedRef-1)-len(w.lists))
+		w.lists = append(append(w.lists, gap...), line.ID.Node)
+	}
+	return nil
+}
+
+func (s recordStore) putWantedHead(head wantedHead) error {
+	id := backingqueue.OriginID{Connection: uint64(head.lists)}
+	if head.more {
+		id.Channel = 1
+	}
+	return s.put(wantedRef, wantedVersion, id)
+}
+
+func (s recordStore) deleteWantedHead() error { return s.delete(wantedRef) }
+
+func (s recordStore) putWantedList(index int, runs string) error {
+	return s.put(wantedRef+1+uint64(index), wantedVersion, backingqueue.OriginID{Node: runs})
+}
+
+func (s recordStore) deleteWantedList(index int) error {
+	return s.delete(wantedRef + 1 + uint64(index))
+}
 
 func (s recordStore) putCounts(rec countRecord) error {
 	if rec.key.isPage() {

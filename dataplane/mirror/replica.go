@@ -31,18 +31,19 @@ type Replica struct {
 	ring     Ring
 	view     gm.View // the newest that the ring was told
 	fresh    bool    // the ring has not told where the stream begins
+	hadRing  bool    // it has been in a ring, so another node may have been master, with leases
 	persist  persistQueue
 
 	stream    stream
 	anchored  bool         // this copy follows the stream from meta.baseline on
 	damaged   bool         // what is here is not the queue's, or was lost as a whole
 	torn      bool         // the disk has lost some messages (backingqueue.Queue.Lost); what is here is the queue's
+	unsure    bool         // it was torn when it was opened, and cannot name all that it has lost
 	accepted  bool         // it was torn, and has given those messages up as the last copy that vouched (AcceptDamage)
 	partial   bool         // see History
 	outdated  bool         // Config.Outdated, until it has a baseline or acts
 	doubtful  bool         // since it was opened it has been in a ring without following it, while consumers went on
-	missing   int          // how many messages below the baseline the master holds and this copy does not
-	unknown   bool         // it may be more than that
+	lacked    shortfall    // what lacks said when this copy last followed the stream
 	lines     []originLine // of the Origins messages since the first one
 	table     bool         // the first one was there
 	joiners   map[gm.Member]joiner
@@ -54,6 +55,7 @@ type Replica struct {
 
 	arrivals      arrivals
 	consumerStats consumerStats
+	storedWanted  wantedRecords
 	storedRef     uint64 // meta.nextRef as the disk has it, which may be ahead
 
 	catchUp
@@ -80,11 +82,12 @@ type joiner struct {
 	whole    bool   // it was told that it has all that the master holds below the baseline
 	proposed bool
 
-	requested bool // an operator asks for it
-	declined  bool // it has nothing to offer, and nobody asks for a copy
-	gives     bool // it can be asked for messages (retrieve.go)
-	cancelled bool
-	paused    int // ticks until it is tried again
+	requested   bool // an operator asks for it
+	declined    bool // it has nothing to offer, and nobody asks for a copy
+	gives       bool // it can be asked for messages (retrieve.go)
+	cancelled   bool
+	paused      int    // ticks until it is tried again
+	interrupted string // why it was last left out
 }
 
 // New makes the copy over its open backing queue. It is Idle until the first Assign that holds this node. An error means
@@ -96,9 +99,11 @@ func New(c Config) (*Replica, error) {
 	}
 	r := &Replica{
 		cfg: c, limits: cmp.Or(c.Limits, &defaultLimits), env: c.Env, q: c.Store, meta: m, torn: c.Recovery.Damaged || c.Outdated, outdated: c.Outdated,
+		unsure:  c.Recovery.More,
 		joiners: map[gm.Member]joiner{}, departed: map[gm.Member]bool{},
 	}
-	r.missing, r.unknown = int(m.lacks.messages+c.Recovery.Lost), m.lacks.more || c.Recovery.More || c.Outdated
+	unnamed := c.Recovery.Lost - min(c.Recovery.Lost, uint64(positionsIn(r.q.Lost())))
+	r.lacked = shortfall{m.lacks.messages + unnamed, m.lacks.more || c.Recovery.More || c.Outdated}
 	r.next = max(1, r.q.Stats().NextSeq)
 	if err := r.loadRecords(); err != nil {
 		return nil, fmt.Errorf("open copy of queue %q in vhost %q: %w", c.Name, c.VHost, err)
@@ -117,6 +122,10 @@ func (r *Replica) loadRecords() error {
 	r.origin.load(stored.origins)
 	r.consumerStats.ConsumerStats = stored.consumerStats
 	r.arrivals.load(stored.marks, r.next)
+	r.storedWanted = stored.wanted
+	if err := stored.wanted.refine(&r.meta.lost); err != nil {
+		return err
+	}
 	return r.returns.load(stored.counts)
 }
 
@@ -130,7 +139,10 @@ func (r *Replica) Self() gm.Member { return r.self }
 func (r *Replica) Store() backingqueue.Queue { return r.q }
 
 // Synchronised tells whether this copy itself holds that it has all the queue's content: what it vouches for.
-func (r *Replica) Synchronised() bool { return !r.damaged && !r.torn && !r.meta.unreconciled }
+func (r *Replica) Synchronised() bool {
+	reconciled := !r.meta.unreconciled || r.partial
+	return !r.damaged && !r.torn && reconciled
+}
 
 // Assign takes the next state of the queue's record in the metadata.
 func (r *Replica) Assign(a Assignment) error {
@@ -166,7 +178,7 @@ func (r *Replica) Assign(a Assignment) error {
 		return err
 	}
 	r.reconcile()
-	if err := r.endRetrievals(func(m gm.Member) bool { return !holds(a.View, m) }); err != nil {
+	if err := r.reviewRetrievals(); err != nil {
 		return err
 	}
 	if err := r.dateUnmarked(); err != nil {
@@ -184,7 +196,7 @@ func (r *Replica) connect() error {
 		if err != nil {
 			return r.failed("join the ring", err)
 		}
-		r.ring, r.view, r.fresh = ring, gm.View{}, true
+		r.ring, r.view, r.fresh, r.hadRing = ring, gm.View{}, true, true
 	case !r.a.Mirrored && r.ring != nil:
 		r.ring.Leave()
 		r.ring, r.view, r.fresh = nil, gm.View{}, false
@@ -224,13 +236,14 @@ func (r *Replica) reconcile() {
 		}
 	}
 	empty := r.role == Idle && !r.cfg.Recovery.Found && r.a.Epoch > 1 && r.a.Master == r.self
-	r.unknown = r.unknown || empty // the disk should not be
+	r.lacked.more = r.lacked.more || empty // the disk should not be
 	if !r.recorded(r.self) || r.lossy() {
 		r.contested = false
 		return
 	}
 	r.damaged = r.damaged || empty
-	if r.role == Idle && r.ring != nil && len(r.meta.epochs) == 0 && r.next == 1 && !r.damaged && !r.torn {
+	blank := len(r.meta.epochs) == 0 && r.next == 1
+	if r.role == Idle && r.ring != nil && blank && !r.damaged && !r.torn && !r.missedLoss() {
 		r.anchored = true // a new queue: it begins here as everywhere
 	}
 }
@@ -272,7 +285,7 @@ func (r *Replica) depose() {
 		r.env.Resigned(Deposed)
 		r.env.Report(r.event(MasterStopped, r.a.Master, 0, "another member is master"))
 	}
-	r.run = nil
+	r.run, r.retrievals = nil, nil
 	r.term = term{received: r.term.received, persisted: r.term.persisted, last: r.term.last, Term: Term{Epoch: r.term.Epoch}}
 }
 
@@ -285,6 +298,10 @@ func (r *Replica) settle() error {
 		if err := r.sendPosition(); err != nil {
 			return err
 		}
+		r.resumeRetrievals()
+		if err := r.settleRun(); err != nil {
+			return err
+		}
 		return r.startRun()
 	case Ending:
 		r.tryTransfer()
@@ -294,6 +311,9 @@ func (r *Replica) settle() error {
 		}
 		if r.recorded(r.self) && r.ring != nil && (!r.anchored || r.meta.unreconciled || r.damaged || r.torn) {
 			r.contest("this copy does not follow the stream")
+		}
+		if r.recorded(r.self) && len(r.owed) > 0 {
+			r.contest("the master has recovered lost messages that this copy lacks")
 		}
 	}
 	return nil
@@ -358,8 +378,8 @@ func (r *Replica) joined(bs []gm.Baseline) error {
 	if r.anchored || r.role == Promoting || r.view.Members[0] == r.self {
 		return nil
 	}
-	r.doubtful = true
-	if r.meta.unreconciled && !r.meta.baselineKnown {
+	r.doubtful, r.partial = true, false
+	if noted := r.meta.unreconciled && !r.meta.baselineKnown; noted && !r.unsure {
 		return nil
 	}
 	return r.awaitBaseline()
@@ -391,7 +411,12 @@ func (r *Replica) ProposalFailed(c state.Command) error {
 			r.joiners[m] = j
 		}
 	case *state.MirrorUnsynchronised:
-		r.contested = false
+		m := gm.Member{Node: c.Node, Incarnation: c.Incarnation, JoinIndex: c.JoinIndex}
+		if m == r.self {
+			r.contested = false
+		} else if r.term.behind[m] {
+			r.proposeBehind(m)
+		}
 	case *state.MasterActing:
 		r.acting = false
 	case *state.TransferMaster:
@@ -447,6 +472,9 @@ func (r *Replica) Flush() error {
 func (r *Replica) Close() error {
 	if r.role != Idle && r.err == nil {
 		_ = r.dateUnmarked() // the feature flag may have come while the queue was idle; a failure costs only the ages
+	}
+	if r.role == Slave && r.anchored && r.meta.unreconciled {
+		_ = r.saveMeta() // it lacks less than when it began; after a failure the older, higher number counts
 	}
 	if r.role != Expelled {
 		r.stop("closed", false)

@@ -7,16 +7,17 @@ func (r *Replica) Intact() bool { return !r.damaged && !r.torn && len(r.q.Lost()
 
 // AcceptReserve is for a copy in the reserve of a queue that is down (recovery.md, The reserve). Such a copy holds every message that was
 // confirmed, even if its synchronisation was cut short. What it lacks is unconfirmed, so a repeat of it is nacked and no loss is counted.
+// Its disk keeps the note "unreconciled" until it acts, so it is known to be partial after a restart, too.
 func (r *Replica) AcceptReserve() error {
-	if r.role != Idle || !r.meta.unreconciled || !r.Intact() {
+	if r.role != Idle || !r.meta.unreconciled || r.partial || !r.Intact() {
 		return nil
 	}
 	if err := r.cutAtGap(); err != nil {
 		return err
 	}
-	r.meta.unreconciled, r.missing, r.unknown, r.partial = false, 0, false, true
+	r.partial = true
 	r.markLoss()
-	return r.saveMeta()
+	return nil
 }
 
 // cutAtGap ends a stream where its synchronisation has come to. Nothing behind that was safe.

@@ -10,10 +10,11 @@ import (
 func askingMaster(t *testing.T, positions ...uint64) *rig {
 	g := newRig(t, mA, nil)
 	g.assign(2, 1, mA, 1, mA, mB)
+	var wanted []backingqueue.Range
 	for _, seq := range positions {
-		g.rep.retrieve(mB, seq)
+		wanted = append(wanted, backingqueue.Range{First: seq, Last: seq})
 	}
-	g.rep.askBack(mB)
+	g.rep.retrieve(mB, wanted)
 	return g
 }
 

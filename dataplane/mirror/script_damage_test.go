@@ -3,6 +3,7 @@ package mirror
 import (
 	"testing"
 
+	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
 	"warren/metadata/state"
 )
@@ -134,18 +135,22 @@ func TestQueueLearnsOfMessagesFromAnInterruptedRetrieval(t *testing.T) {
 	g.must(err)
 	g.meetDamage(1)
 	g.meetDamage(2)
-	g.assign(3, 2, mB, 1, mB)
+	giver := member3("c", 1, 4)
+	g.assign(3, 2, mB, 1, mB, giver)
 	g.closed(mA)
 	g.role(Master)
-	giver := member3("c", 1, 4)
-	g.rep.retrieve(giver, 1)
-	g.rep.retrieve(giver, 2)
-	g.must(g.rep.takeFound(g.rep.retrievals[giver], &first))
-	g.events = nil
+	g.rep.retrieve(giver, []backingqueue.Range{{First: 1, Last: 2}})
+	found := syncMessage{kind: syncFound, epoch: 2, to: 1, count: 1}
+	g.must(g.rep.SyncMessage(giver.Node, giver.Incarnation, appendEntry(found.encode(), &first)))
+	g.events, g.synced = nil, nil
 	g.must(g.rep.LinkDown(giver.Node, giver.Incarnation))
 	g.wants("the link has ended", "restored 1")
-	if g.rep.Retrieving() || g.rep.Wants(1, 2) || !g.rep.Wants(2, 3) {
-		t.Errorf("it wants %q, and is retrieving: %t", g.rep.LostPositions(), g.rep.Retrieving())
+	if g.rep.Wants(1, 2) || !g.rep.Wants(2, 3) {
+		t.Errorf("it wants %q", g.rep.LostPositions())
+	}
+	g.must(g.rep.SyncTick())
+	if len(g.synced) != 1 || !g.rep.Retrieving() {
+		t.Errorf("it has asked for the rest %d times", len(g.synced))
 	}
 }
 

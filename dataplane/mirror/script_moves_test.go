@@ -325,13 +325,13 @@ func (g *rig) publishUnknown() {
 }
 
 // If all the elders of a view died, the queue is what the joiner has. What it held before it joined is not part of the queue
-// once it has delivered anything of the new stream; if it has not, or saw no loss in between, it goes on from it.
+// once it has delivered anything of the new stream; if it has not, it goes on from that content.
 func TestEldersDied(t *testing.T) {
 	for name, c := range map[string]struct {
 		joined    bool
 		priorLoss uint64
 		held      int
-	}{"joined": {true, 0, 0}, "never joined": {false, 0, 3}, "a loss in its absence": {false, 2, 0}} {
+	}{"joined": {true, 0, 0}, "never joined": {false, 0, 3}, "a loss in its absence": {false, 2, 3}} {
 		g := newRig(t, mB, nil)
 		g.mirror(3)
 		g.sync()

@@ -250,9 +250,11 @@ func TestDelta(t *testing.T) {
 	p.ring()
 	p.b.holds("the stream goes on", 1, 3, 4)
 	p.offers()
-	p.take(steps(p.a))
+	batches := steps(p.a)
+	pr := p.a.rep.run.progress
+	p.take(batches)
 	p.b.holds("compared", 1, 3, 4, 5, 6)
-	if pr := p.a.rep.run.progress; pr.Sent != 2 {
+	if pr.Sent != 2 {
 		t.Fatalf("progress %+v", pr)
 	}
 }

@@ -78,6 +78,7 @@ type simTerm struct {
 	ops       map[queue.Op]opAck
 	waiting   []opAck // acknowledgements of repeats that have not come
 	stableTo  queue.Op
+	withheld  []downMessage // confirms that wait for enough synchronised copies
 }
 
 type opAck struct {
@@ -103,9 +104,37 @@ func (t *simTerm) Confirmable(o backingqueue.OriginID, number uint64) {
 		s.fail("%s epoch %d: origin %v confirmed up to %d twice", t.n.name, t.epoch, o, number)
 	}
 	t.confirmed[o] = number
-	if c := s.session(t.n, t.epoch, o.Node); c != nil {
-		c.down = append(c.down, downMessage{origin: o, number: number})
+	t.withheld = append(t.withheld, downMessage{origin: o, number: number})
+	t.confirm()
+}
+
+// inSync tells whether the master knows of as many synchronised copies as a confirm needs.
+func (t *simTerm) inSync() bool {
+	s := t.n.s
+	return !s.mode.reserve || len(s.synced(&s.log[t.n.applied-1])) >= 2
+}
+
+// confirm sends the confirms that are due, and says whether there were any.
+func (t *simTerm) confirm() bool {
+	if len(t.withheld) == 0 || !t.inSync() {
+		return false
 	}
+	s := t.n.s
+	for _, m := range t.withheld {
+		c := s.session(t.n, t.epoch, m.origin.Node)
+		if c == nil || c.channel == nil || c.channel.id != m.origin {
+			continue
+		}
+		c.down = append(c.down, m)
+		for _, p := range c.channel.kept {
+			nacked := p.void || slices.ContainsFunc(c.down, func(d downMessage) bool { return d.nack && d.origin == m.origin && d.number == p.number })
+			if p.number <= m.number && !nacked {
+				s.promised[p.id] = true
+			}
+		}
+	}
+	t.withheld = nil
+	return true
 }
 
 // OpStable implements queue.Events.
@@ -245,6 +274,9 @@ func (n *simNode) ack() {
 // take lets the master's queue process take the next message of a node's session; false: nothing can be taken.
 func (t *simTerm) take(from *simNode) bool {
 	n := t.n
+	if n.heedDamage() || t.confirm() {
+		return true
+	}
 	if from.epoch != t.epoch || from.to != n.id || len(from.up) == 0 || n.rep.Role() != Master ||
 		n.downs[incarnation{from.id, from.inc}] {
 		return false
@@ -289,7 +321,7 @@ func (t *simTerm) publish(b queue.Backing, from *simNode, m upMessage) bool {
 	if refuse {
 		taken, err = b.Refuse(m.origin, m.pub.number)
 	} else {
-		e := backingqueue.Entry{Number: m.pub.number, Message: message.Message{Body: encodeID(m.pub.id), Persistent: m.pub.persistent}}
+		e := backingqueue.Entry{Number: m.pub.number, Message: message.Message{Body: encodeID(m.pub.id, t.epoch), Persistent: m.pub.persistent}}
 		taken, seq, err = b.Publish(m.origin, e)
 	}
 	s.tracef("%s epoch %d: publish id %d number %d of %v: taken %d seq %d refuse %v", t.n.name, t.epoch, m.pub.id, m.pub.number, m.origin, taken, seq, refuse)
@@ -311,6 +343,7 @@ func (t *simTerm) publish(b queue.Backing, from *simNode, m upMessage) bool {
 		}
 		from.down = append(from.down, downMessage{origin: m.origin, number: m.pub.number, nack: true, refused: taken != queue.TakenLost})
 	default:
+		s.placed[m.pub.id] = t.epoch
 		t.arrived(b, m, seq)
 	}
 	return true
@@ -332,6 +365,9 @@ func (t *simTerm) arrived(b queue.Backing, m upMessage, seq uint64) {
 }
 
 func (t *simTerm) remove(b queue.Backing, a opAck, seq uint64) {
+	if err := b.Consumed(seq); err != nil {
+		t.n.s.fail("%s: consumed: %v", t.n.name, err)
+	}
 	op, err := b.Remove([]backingqueue.Range{{First: seq, Last: seq}}, queue.ReasonAcked)
 	if err != nil {
 		t.n.s.fail("%s: remove: %v", t.n.name, err)

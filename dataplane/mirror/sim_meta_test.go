@@ -29,8 +29,11 @@ type record struct {
 	members    []member
 	lastLoss   uint64
 	lastSync   map[int]bool
+	torn       map[int]bool // those who have left lastSync, and can name what they have lost
+	reserve    map[int]bool
 	recovering bool
 	ups        map[int]uint64 // node → incarnation that counts as up
+	damaged    []int          // who has said in this entry that its copy is not whole
 	down       []downEntry    // declared by this entry
 }
 
@@ -51,9 +54,10 @@ func (s *sim) rec() *record { return &s.log[len(s.log)-1] }
 func (s *sim) next() *record {
 	r := *s.rec()
 	s.index++
-	r.index, r.down = s.index, nil
+	r.index, r.down, r.damaged = s.index, nil, nil
 	r.members = slices.Clone(r.members)
 	r.lastSync, r.ups = maps.Clone(r.lastSync), maps.Clone(r.ups)
+	r.torn, r.reserve = maps.Clone(r.torn), maps.Clone(r.reserve)
 	return &r
 }
 
@@ -64,6 +68,7 @@ func (s *sim) commit(r *record) {
 		}
 		return a.node - b.node
 	})
+	s.keepReserve(r)
 	s.log = append(s.log, *r)
 	s.tracef("#%d status=%d master=n%d epoch=%d view=%d loss=%d recovering=%v members=%+v", len(s.log), r.status, r.master, r.epoch,
 		r.view, r.lastLoss, r.recovering, r.members)
@@ -79,7 +84,10 @@ func (r *record) member(node int) *member {
 }
 
 func (s *sim) declare() {
-	r := record{index: s.index, status: Running, mirrored: !s.mode.policies, auto: s.chance(50), epoch: 1, view: s.index, lastSync: map[int]bool{}, ups: map[int]uint64{}}
+	r := record{
+		index: s.index, status: Running, mirrored: !s.mode.policies, auto: s.chance(50) || s.mode.reserve, epoch: 1, view: s.index,
+		lastSync: map[int]bool{}, torn: map[int]bool{}, reserve: map[int]bool{}, ups: map[int]uint64{},
+	}
 	for i := range s.mode.nodes {
 		r.members = append(r.members, member{node: i})
 	}
@@ -201,6 +209,10 @@ func (s *sim) recover(node int) {
 	r.status, r.master, r.recovering = Running, node, true
 	r.epoch++
 	r.view = r.index
+	clear(r.torn)
+	if r.reserve[node] {
+		s.lastStale = s.lastID
+	}
 	s.Recovered++
 	s.recovered()
 	s.commit(r)
@@ -230,7 +242,7 @@ func (s *sim) setPolicy(mirrored bool) {
 // setSync changes ha-sync-mode.
 func (s *sim) setSync(auto bool) {
 	r := s.next()
-	if r.auto != auto && r.status == Running {
+	if r.auto != auto && !s.mode.reserve && r.status == Running {
 		r.auto = auto
 		s.commit(r)
 	}
@@ -284,6 +296,7 @@ func (s *sim) chooseAgain(r *record, m *member) {
 	r.view = r.index
 	node := m.node
 	delete(r.lastSync, node)
+	r.damaged = []int{node}
 	if r.recovering && len(r.lastSync) > 0 {
 		r.takeDown()
 		return
@@ -351,6 +364,9 @@ func (n *simNode) apply() {
 	}
 	maps.DeleteFunc(n.joiners, func(j int, _ bool) bool { return r.member(j).up })
 	m := r.member(n.id)
+	if r.status == Down && n.rep != nil && n.rep.Follows() {
+		n.sawEnd = r.epoch
+	}
 	wanted := m.inc == n.inc && (m.up || r.status == Running && r.mirrored)
 	if n.rep != nil && (n.rep.Role() == Expelled || !wanted) {
 		n.do("close", func(r *Replica) error { return r.Close() })
@@ -359,7 +375,9 @@ func (n *simNode) apply() {
 	if n.rep == nil && wanted {
 		n.open()
 	}
-	n.do("assign", func(rep *Replica) error { return rep.Assign(s.assignment(r)) })
+	a := s.assignment(r)
+	a.Absent = n.sawEnd+1 != r.epoch
+	n.do("assign", func(rep *Replica) error { return rep.Assign(a) })
 	for _, d := range r.down {
 		n.do("node down", func(rep *Replica) error { return rep.NodeDown(s.nodes[d.node].name, d.inc) })
 	}
@@ -378,14 +396,18 @@ func (n *simNode) open() {
 		n.s.fail("%s: open: %v", n.name, err)
 		return
 	}
+	n.amend(q, &rec)
+	n.found, n.unheeded = rec.Found, false
 	n.rep, err = New(Config{
-		Queue: simQueue, Name: "q", VHost: "/", Node: n.name, Incarnation: n.inc, Durable: true, Store: q, Recovery: rec, Env: n,
-		Limits: &n.s.limits,
+		Queue: simQueue, Name: "q", VHost: "/", Node: n.name, Incarnation: n.inc, Durable: true, Store: watchedStore{q, n}, Recovery: rec, Env: n,
+		Limits: &n.s.limits, Outdated: rec.Found && n.s.rec().member(n.id).join < n.outdatedBefore,
+		Pages: func() bool { return true }, Release7: func() bool { return n.s.mode.release7 },
 	})
 	if err != nil {
 		n.s.fail("%s: new: %v", n.name, err)
 		return
 	}
+	n.s.checkState(n, n.rep, closedState)
 }
 
 // restart is what a process does that learns that it was declared down.
@@ -445,4 +467,92 @@ func (n *simNode) expire() bool {
 		return o.inc != g.inc || !n.renews(o)
 	})
 	return len(n.grants) < before
+}
+
+// keepReserve notes the members whose departure has left too few for a confirm (recovery.md, The reserve).
+func (s *sim) keepReserve(r *record) {
+	if !s.mode.reserve || len(s.log) == 0 {
+		return
+	}
+	was := s.rec()
+	if len(s.synced(r)) >= 2 || r.lastLoss != was.lastLoss {
+		clear(r.reserve)
+		return
+	}
+	for _, m := range r.members {
+		switch {
+		case m.synced || slices.Contains(r.damaged, m.node):
+			delete(r.reserve, m.node)
+		case was.member(m.node).synced && !m.up:
+			r.reserve[m.node] = true
+		}
+		if r.status == Down && r.reserve[m.node] {
+			r.lastSync[m.node] = true
+		}
+	}
+}
+
+// stand is what a host does with its copy of a queue that is down: it continues the queue, or says that it cannot.
+func (n *simNode) stand() {
+	s := n.s
+	for n.applied < len(s.log) && !n.paused {
+		n.apply()
+	}
+	r := s.rec()
+	if n.paused || r.status != Down || r.ups[n.id] != n.inc || !r.lastSync[n.id] && len(r.lastSync) > 0 {
+		return
+	}
+	if len(r.lastSync) == 0 {
+		s.continueWithLoss(n.id)
+		return
+	}
+	if n.rep == nil {
+		n.open()
+	}
+	if len(r.lastSync) == 1 {
+		n.do("accept damage", (*Replica).AcceptDamage)
+	}
+	if n.found && r.reserve[n.id] {
+		n.do("accept reserve", (*Replica).AcceptReserve)
+	}
+	if n.found && n.rep.Synchronised() {
+		if n.rep.History().Partial {
+			s.Partial++
+		}
+		s.recover(n.id)
+		return
+	}
+	s.withdraw(n.id, n.found && n.rep.KnowsItsDamage())
+}
+
+// withdraw takes a copy out of the last synchronised set. If none is left, one that can name its damage vouches again.
+func (s *sim) withdraw(node int, torn bool) {
+	r := s.next()
+	delete(r.lastSync, node)
+	r.damaged = []int{node}
+	if torn {
+		r.torn[node] = true
+	}
+	if len(r.lastSync) == 0 && len(r.torn) > 0 {
+		recalled := slices.Min(slices.Collect(maps.Keys(r.torn)))
+		delete(r.torn, recalled)
+		r.lastSync[recalled] = true
+	}
+	s.commit(r)
+}
+
+// continueWithLoss promotes a copy of a queue for which nobody vouches, as the policy or an operator does.
+func (s *sim) continueWithLoss(node int) {
+	r := s.next()
+	m := r.member(node)
+	if m.join == 0 {
+		return
+	}
+	m.up, m.synced, m.join = true, true, r.index
+	r.status, r.master, r.view = Running, node, r.index
+	r.epoch++
+	r.lastLoss = r.epoch
+	clear(r.torn)
+	s.lossy(r.index)
+	s.commit(r)
 }

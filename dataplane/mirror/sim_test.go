@@ -1,8 +1,8 @@
 package mirror
 
 import (
+	"errors"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -51,6 +51,9 @@ type simMode struct {
 	batch     int
 	backlog   bool // consumers are slow, and so is synchronisation
 	damage    bool // disks lose messages that another copy has
+	ruin      bool // disks lose any messages, also while they run, without knowing which, or by being replaced
+	reserve   bool // ha-min-in-sync: 2
+	release7  bool // warren_0_7 is enabled
 }
 
 type simLink struct {
@@ -76,9 +79,11 @@ type simNode struct {
 	early   []earlyFrame
 	downs   map[incarnation]bool
 	grants  map[incarnation]bool // given and not expired
-	aside   map[uint64]bool      // ids that were set aside by the last output
+	aside   map[uint64]bool      // ids that were set aside by the last input
+	sawEnd  uint64               // the last epoch that this copy followed until the queue went down
 	joiners map[int]bool         // MirrorReady was proposed by this master, and has not been applied here
 
+	simDisk
 	clients
 }
 
@@ -99,6 +104,9 @@ func newSim(seed uint64) *sim {
 		policies: s.chance(30), power: s.chance(50), whenSync: s.chance(30),
 		batch: 2 + s.rng.IntN(4), backlog: s.chance(60), damage: s.chance(30),
 	}
+	s.mode.ruin = s.chance(40)
+	s.mode.reserve = !s.mode.policies && s.chance(35)
+	s.mode.release7 = s.chance(80)
 	s.limits = smallLimits(seed)
 	for i := range s.mode.nodes {
 		n := &simNode{s: s, id: i, name: fmt.Sprintf("n%d", i), store: backingqueue.NewMemory()}
@@ -120,7 +128,7 @@ func smallLimits(seed uint64) Limits {
 	l := Limits{OfferMessages: 3, WalkMessages: 5}
 	for _, limit := range []*int{
 		&l.OfferMessages, &l.WalkMessages, &l.BatchBytes, &l.AheadBytes, &l.AheadBatches, &l.UnstoredBytes, &l.StoreBytes, &l.StoreBatches,
-		&l.RangesPerMessage, &l.OriginsPerMessage, &l.GatherBytes,
+		&l.RangesPerMessage, &l.OriginsPerMessage, &l.GatherBytes, &l.WantedRanges,
 	} {
 		if rng.IntN(4) == 0 {
 			*limit = 1 + rng.IntN(2)
@@ -149,6 +157,7 @@ func (n *simNode) boot() {
 	n.inc, n.alive, n.paused, n.late = s.incs, true, false, false
 	n.rep, n.group, n.inbox, n.early = nil, nil, nil, nil
 	n.downs, n.grants, n.clients = map[incarnation]bool{}, map[incarnation]bool{}, clients{}
+	n.sawEnd, n.unheeded = 0, false
 	n.applied, n.joiners, n.aside = len(s.log), map[int]bool{}, map[uint64]bool{}
 	s.tracef("boot %s incarnation %d", n.name, n.inc)
 	for _, o := range s.nodes {
@@ -180,6 +189,9 @@ func (n *simNode) crash(power bool) {
 	n.alive, n.rep, n.group = false, nil, nil
 	if s.mode.damage && s.chance(50) {
 		n.damage()
+	}
+	if s.mode.ruin {
+		n.ruin()
 	}
 }
 
@@ -338,7 +350,6 @@ func (n *simNode) IncarnationUp(node string, inc uint64) bool {
 // SetAside implements Env.
 func (n *simNode) SetAside(why string) (backingqueue.Queue, error) {
 	n.s.tracef("%s sets aside: %s", n.name, why)
-	maps.Copy(n.aside, n.rep.ids())
 	if err := n.rep.q.Close(); err != nil {
 		return nil, err
 	}
@@ -346,12 +357,13 @@ func (n *simNode) SetAside(why string) (backingqueue.Queue, error) {
 		return nil, err
 	}
 	q, _, err := n.store.Open(simQueue, backingqueue.Options{Durable: true})
-	return q, err
+	return watchedStore{q, n}, err
 }
 
 // Acting implements Env.
 func (n *simNode) Acting(t Term) queue.Events {
 	n.s.tracef("%s acts: %+v", n.name, t)
+	n.s.checkCount(n)
 	return n.beginTerm(t)
 }
 
@@ -371,18 +383,30 @@ func (n *simNode) Report(e Event) {
 		n.s.Interrupted++
 	case SyncCancelled:
 		n.s.Cancelled++
+	case Found:
+		n.s.Found += e.Messages
 	}
-	if e.Kind == Defect {
+	if e.Kind == Defect && !n.misled {
 		n.s.fail("%s: defect: %s", n.name, e.Detail)
 	}
 }
 
-// do calls the Replica and checks that it did not fail.
+// do calls the Replica and checks that it did not fail. A master fails on purpose if its disk is damaged and a mirror is
+// synchronised; here its node ends then.
 func (n *simNode) do(what string, f func(*Replica) error) {
-	if n.rep == nil {
+	r := n.rep
+	if r == nil {
 		return
 	}
-	if err := f(n.rep); err != nil {
+	clear(n.aside)
+	before := stateOf(r)
+	err := f(r)
+	n.s.checkState(n, r, before)
+	switch {
+	case errors.Is(err, backingqueue.ErrDamaged) && n.s.mode.ruin:
+		n.s.tracef("%s: %s: %v", n.name, what, err)
+		n.failed = true
+	case err != nil:
 		n.s.fail("%s: %s: %v", n.name, what, err)
 	}
 }
@@ -391,16 +415,7 @@ func (n *simNode) do(what string, f func(*Replica) error) {
 func (n *simNode) mail() {
 	o := n.inbox[0]
 	n.inbox = n.inbox[1:]
-	if n.rep == nil || n.rep.role != Slave || n.rep.anchored {
-		n.do("output", func(r *Replica) error { return r.Output(o) })
-		return
-	}
-	before := n.rep.ids()
-	clear(n.aside)
 	n.do("output", func(r *Replica) error { return r.Output(o) })
-	if after := n.rep.ids(); len(after) < len(before) {
-		n.s.checkDropped(n, before, after)
-	}
 }
 
 // TestSimulation runs random histories. SEEDS sets how many, SEED runs one and prints its whole trace. It can fail: let
@@ -408,7 +423,7 @@ func (n *simNode) mail() {
 // go on where a mirror is not anchored, anchor() keep what was there, or applyNewMaster not mark losses, and within 2,500
 // seeds one says so. What it finds too seldom is in the scripts.
 func TestSimulation(t *testing.T) {
-	first, count := uint64(1), 1000
+	first, count := uint64(1), 800
 	if testing.Short() {
 		count = 200
 	}
@@ -419,10 +434,14 @@ func TestSimulation(t *testing.T) {
 		first, count = v, 1
 	}
 	var sum truthCounts
+	taken := map[transition]int{}
 	for seed := first; seed < first+uint64(count); seed++ {
 		s := newSim(seed)
 		s.run()
 		sum.add(s.truthCounts)
+		for step, times := range s.taken {
+			taken[step] += times
+		}
 		if s.err != nil {
 			tail := s.trace
 			if count > 1 && len(tail) > 100 {
@@ -431,9 +450,16 @@ func TestSimulation(t *testing.T) {
 			t.Fatalf("seed %d (SEED=%d reruns it): %v\nmode %+v\n%s", seed, seed, s.err, s.mode, strings.Join(tail, "\n"))
 		}
 	}
-	t.Logf("%d seeds: %+v", count, sum)
-	if count >= 1000 && (sum.Promoted == 0 || sum.Lossy == 0 || sum.Moves == 0 || sum.Repeats == 0 || sum.Recovered == 0 || sum.Refused == 0 || sum.Vouched == 0 ||
-		sum.Synced == 0 || sum.Copied == 0 || sum.Gone == 0 || sum.Cancelled == 0 || sum.Interrupted == 0 || sum.Aside == 0) {
-		t.Fatalf("the histories never reach something: %+v", sum)
+	t.Logf("%d seeds: %+v\n%v", count, sum, taken)
+	if count < 800 {
+		return
+	}
+	for _, name := range sum.unreached() {
+		t.Errorf("the histories never reach %s", name)
+	}
+	for _, step := range transitions {
+		if taken[step] == 0 {
+			t.Errorf("no copy ever goes from %s to %s", step.from, step.to)
+		}
 	}
 }

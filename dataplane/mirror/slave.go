@@ -124,7 +124,7 @@ func (r *Replica) applyNewMaster(sender gm.Member, p *op) error {
 		return r.lose(why)
 	}
 	r.meta.begin(p.epoch, p.seq, r.limits)
-	r.hearLoss(p.lost)
+	r.hearLoss(p.lost, r.hasHistory())
 	if p.flags&flagLossy != 0 {
 		r.markLoss()
 	}
@@ -144,6 +144,7 @@ func (r *Replica) applyPublish(p *op) error {
 		return r.failed("store a publish", err)
 	}
 	r.next++
+	r.expected++
 	if s != nil {
 		s.Number = max(s.Number, p.number)
 	}
@@ -154,7 +155,7 @@ func (r *Replica) applyRemove(p *op) (need, error) {
 	if err := r.unwantRemoved(p); err != nil {
 		return needNothing, err
 	}
-	n, persistent, err := r.drop(p.ranges)
+	_, persistent, err := r.drop(p.ranges)
 	if err != nil {
 		return needNothing, err
 	}
@@ -162,7 +163,7 @@ func (r *Replica) applyRemove(p *op) (need, error) {
 	if r.incoming != nil {
 		r.noteBelow(r.incoming.removed, p.ranges)
 	}
-	r.missing = max(0, r.missing-max(0, p.count-n))
+	r.expected -= p.count
 	return needFor(persistent > 0, removalNeed(queue.Reason(p.reason))), nil
 }
 
@@ -197,7 +198,7 @@ func (r *Replica) applyPosition(sender gm.Member, p *op) error {
 		return r.defect(fmt.Sprintf("the master is at %d, this copy is at %d", p.seq, r.next))
 	}
 	if r.anchored && len(p.members) == 0 { // see tellLoss
-		r.hearLoss(p.lost)
+		r.hearLoss(p.lost, r.hasHistory())
 		return r.saveMeta()
 	}
 	return nil
@@ -211,21 +212,24 @@ func (r *Replica) anchor(sender gm.Member, p *op, lines []originLine) error {
 	if err != nil {
 		return err
 	}
+	if p.seq > r.next { // after a crash before the last write below, the disk must not claim the skipped positions as its history
+		r.meta.baseline = 0
+		if err := r.noteUnreconciled(); err != nil {
+			return err
+		}
+	}
 	if _, err := r.q.Truncate(p.seq); err != nil {
 		return r.failed("discard an earlier content", err)
 	}
 	if _, err := r.q.SkipTo(p.seq); err != nil {
 		return r.failed("set the position", err)
 	}
-	r.next, r.missing, r.unknown = p.seq, max(0, p.count-kept), false
+	r.next, r.expected = p.seq, p.count+int(p.lost.missing())
 	r.setSafe(0)
 	r.incoming, r.from, r.verified = nil, 0, 0
 	r.returns.forgetIf(func(uint64) bool { return true }) // the master tells them again
 	r.meta.epochs, r.meta.floor, r.meta.nextRef = p.epochs, p.floor, p.ref
-	r.hearLoss(p.lost)
-	if !r.unbroken {
-		r.owed = nil
-	}
+	r.hearLoss(p.lost, r.unbroken && p.count > 0)
 	r.meta.unreconciled, r.meta.baseline, r.meta.baselineKnown = p.count > 0 || kept > 0, p.seq, true
 	if err := r.replaceOrigins(lines); err != nil {
 		return err
@@ -234,7 +238,7 @@ func (r *Replica) anchor(sender gm.Member, p *op, lines []originLine) error {
 		return err
 	}
 	r.damaged, r.torn, r.doubtful, r.anchored = false, false, false, true
-	r.accepted, r.outdated = false, false
+	r.accepted, r.outdated, r.unsure, r.partial = false, false, false, false
 	r.noteUnsent()
 	if !r.meta.unreconciled {
 		if err := r.forgetUnsent(); err != nil {
@@ -243,7 +247,8 @@ func (r *Replica) anchor(sender gm.Member, p *op, lines []originLine) error {
 	}
 	r.returns.forgetIf(func(seq uint64) bool { return p.count == 0 || seq < p.oldest || seq >= p.seq }) // removed meanwhile
 	r.stream = stream{epoch: p.epoch, master: sender}
-	r.env.Report(r.event(BaselineKnown, sender, r.missing, fmt.Sprintf("from position %d on", p.seq)))
+	missing, _ := r.Lacks()
+	r.env.Report(r.event(BaselineKnown, sender, missing, fmt.Sprintf("from position %d on", p.seq)))
 	return r.saveMeta()
 }
 
@@ -257,7 +262,7 @@ func (r *Replica) setAside(n int, why string) error {
 	r.persist.replaced()
 	r.term.replaced()
 	r.returns.disk = storedReturns{}
-	r.arrivals = arrivals{}
+	r.arrivals, r.storedWanted = arrivals{}, wantedRecords{}
 	r.env.Report(r.event(SetAside, r.self, n, why))
 	if _, err := r.q.SkipTo(r.next); err != nil {
 		return r.failed("set the position", err)
@@ -280,11 +285,13 @@ func (r *Replica) lose(why string) error {
 
 // stopFollowing asks the master for a new baseline.
 func (r *Replica) stopFollowing(why string) error {
+	r.lacked = r.lacks()
 	r.anchored, r.incoming = false, nil
 	r.setSafe(0)
 	if err := r.awaitBaseline(); err != nil {
 		return err
 	}
+	r.persist.want(r.q.Last(), r.durable(needNow)) // what it skips from here on counts as persisted only with that note
 	if r.recorded(r.self) {
 		r.contest(why)
 	}
@@ -295,12 +302,16 @@ func (r *Replica) stopFollowing(why string) error {
 // from where on it had the queue's history.
 func (r *Replica) awaitBaseline() error {
 	switch {
-	case r.damaged:
+	case r.damaged || r.unsure:
 		r.meta.baseline = 0
 	case !r.meta.unreconciled:
 		r.meta.baseline = wholeHistory
 	}
-	r.meta.unreconciled, r.meta.baselineKnown, r.unknown = true, false, true
+	return r.noteUnreconciled()
+}
+
+func (r *Replica) noteUnreconciled() error {
+	r.meta.unreconciled, r.meta.baselineKnown, r.lacked.more = true, false, true
 	return r.saveMeta()
 }
 

@@ -7,7 +7,6 @@ import (
 	"github.com/RoaringBitmap/roaring/v2/roaring64"
 
 	"warren/dataplane/backingqueue"
-	"warren/dataplane/gm"
 	"warren/dataplane/message"
 	"warren/dataplane/message/wire"
 )
@@ -215,8 +214,8 @@ func (r *Replica) SyncMessage(node string, incarnation uint64, payload []byte) e
 	return r.failed(fmt.Sprintf("receive synchronisation data from %s", node), err)
 }
 
-// SyncPending tells whether SyncTick is needed: this master has mirrors that are not synchronised.
-func (r *Replica) SyncPending() bool { return r.role == Master && len(r.joiners) > 0 }
+// SyncPending tells whether SyncTick is needed: this master has mirrors that are not synchronised, or asks for lost messages.
+func (r *Replica) SyncPending() bool { return r.role == Master && len(r.joiners)+len(r.retrievals) > 0 }
 
 // SyncSending says that a link still carries what was sent to an incarnation of a node: that it does not answer is not its fault.
 func (r *Replica) SyncSending(node string, incarnation uint64) {
@@ -241,9 +240,12 @@ func (r *Replica) SyncTick() error {
 			r.joiners[m] = j
 		}
 	}
+	for _, v := range r.retrievals {
+		v.paused = false
+	}
 	if r.run != nil {
 		for m, t := range r.run.targets {
-			if t.waits(r.run.cursor, r.limits) {
+			if t.waits(r.run.cursor) {
 				t.ticks++
 			}
 			if t.ticks > stalledAfter {
@@ -256,7 +258,7 @@ func (r *Replica) SyncTick() error {
 
 // LinkDown says that the link to an incarnation of a node has ended, and what was under way to it is lost.
 func (r *Replica) LinkDown(node string, incarnation uint64) error {
-	if err := r.endRetrievals(func(m gm.Member) bool { return m.Node == node && m.Incarnation == incarnation }); err != nil {
+	if err := r.pauseRetrievals(node, incarnation); err != nil {
 		return err
 	}
 	if r.run == nil {

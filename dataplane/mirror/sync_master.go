@@ -2,6 +2,8 @@ package mirror
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2/roaring64"
 
@@ -73,9 +75,9 @@ type offer struct {
 }
 
 // waits tells whether the walk can do nothing for t until t speaks.
-func (t *target) waits(cursor uint64, l *Limits) bool {
+func (t *target) waits(cursor uint64) bool {
 	offerDue := len(t.offers) == 0 && !t.finished && cursor < t.baseline
-	return !t.decided || t.acked < t.sent || t.full(l) || offerDue
+	return !t.decided || t.stored < t.sent || offerDue
 }
 
 // full tells whether as much is under way to t as may be.
@@ -110,20 +112,25 @@ func (n *syncRun) took(t *target, number, stored uint64) {
 	t.ticks = 0
 }
 
-// drained tells whether the master holds nothing below j's baseline.
-func drained(st backingqueue.Stats, j joiner) bool {
-	return st.Messages == 0 || st.FirstSeq >= j.baseline
+// eligible tells whether a mirror is to take part in a synchronisation now.
+func (r *Replica) eligible(m gm.Member, j joiner) bool { return j.paused == 0 && r.needsRun(m, j) }
+
+// needsRun tells whether a mirror is to be synchronised, now or after a pause.
+func (r *Replica) needsRun(m gm.Member, j joiner) bool {
+	wanted := !j.declined || r.copiesTo(m, j)
+	repaired := wanted && !j.cancelled
+	return !j.whole && (repaired || r.asks(j))
 }
 
-// eligible tells whether a mirror is to take part in a synchronisation.
-func (r *Replica) eligible(j joiner) bool {
-	return !j.whole && j.paused == 0 && (r.asks(j) || !j.cancelled && (!j.declined || j.requested || r.a.Sync.Automatic))
+// copiesTo tells whether a mirror is filled even if it holds nothing.
+func (r *Replica) copiesTo(m gm.Member, j joiner) bool {
+	return j.requested || r.a.Sync.Automatic || slices.Contains(r.a.Returning, m.Node)
 }
 
 // asks tells whether a mirror has all that the master holds, but is asked for lost messages first. Nothing is copied to it, so whether
 // an operator wants that does not matter.
 func (r *Replica) asks(j joiner) bool {
-	return !j.declined && r.meta.lost.wantsBelow(j.baseline) && drained(r.q.Stats(), j)
+	return !j.declined && r.meta.lost.wantsBelow(j.baseline) && drained(r.q.Stats(), j.baseline)
 }
 
 // startRun begins a synchronisation if a mirror needs one. One that is under way is begun anew for a mirror that has come:
@@ -136,7 +143,7 @@ func (r *Replica) startRun() error {
 	more := false
 	for _, m := range r.a.View.Members {
 		j, ok := r.joiners[m]
-		if !ok || !r.eligible(j) {
+		if !ok || !r.eligible(m, j) {
 			continue
 		}
 		to = append(to, m)
@@ -180,9 +187,10 @@ func (r *Replica) endRun(done []gm.Member, flags uint64) error {
 		return err
 	}
 	for _, m := range done {
-		j := r.joiners[m]
-		j.whole, j.number = true, r.newest()
-		r.joiners[m] = j
+		if j, ok := r.joiners[m]; ok {
+			j.whole, j.number = true, r.newest()
+			r.joiners[m] = j
+		}
 	}
 	return nil
 }
@@ -191,7 +199,7 @@ func (r *Replica) endRun(done []gm.Member, flags uint64) error {
 func (r *Replica) leaveOut(m gm.Member, why string) {
 	delete(r.run.targets, m)
 	if j, ok := r.joiners[m]; ok {
-		j.paused = pausedFor
+		j.paused, j.interrupted = pausedFor, why
 		r.joiners[m] = j
 		r.env.Report(r.event(SyncInterrupted, m, 0, why))
 	}
@@ -222,7 +230,7 @@ func (r *Replica) takeOffer(node string, incarnation uint64, m *syncMessage) {
 	}
 	if !t.decided {
 		j := r.joiners[g]
-		if !r.a.Sync.Automatic && !j.requested && !m.returner && m.from == 0 && m.held.IsEmpty() {
+		if !r.copiesTo(g, j) && !m.returner && m.from == 0 && m.held.IsEmpty() {
 			j.declined = true
 			r.joiners[g] = j
 			delete(r.run.targets, g)
@@ -240,6 +248,9 @@ func (r *Replica) takeOffer(node string, incarnation uint64, m *syncMessage) {
 
 func (r *Replica) takeAck(node string, incarnation uint64, m *syncMessage) {
 	if _, t := r.target(node, incarnation, m); t != nil && m.number <= t.sent {
+		if m.number > t.acked || m.stored > t.stored {
+			r.term.syncSteps++
+		}
 		r.run.took(t, m.number, m.stored)
 	}
 }
@@ -250,47 +261,59 @@ func (r *Replica) below(baseline uint64) int {
 	return max(0, st.Messages-int(min(r.next-baseline, uint64(st.Messages))))
 }
 
-// walk does one step of the run.
+// settleRun takes the mirrors out of the run that are finished or gone, and ends the run with the last of them. It follows
+// every input and sends no message, so it never waits for the budget that those mirrors occupy.
+func (r *Replica) settleRun() error {
+	if r.run == nil {
+		return nil
+	}
+	answered := func(t *target) bool { return t != nil && t.finished && t.acked == t.sent }
+	for _, t := range r.run.targets {
+		if answered(t) {
+			// The walk has passed over what the disk has lost, so the mirror must hear of the loss before its SyncEnd.
+			if err := r.DiskDamaged(); err != nil {
+				return err
+			}
+			break
+		}
+	}
+	maps.DeleteFunc(r.run.targets, func(m gm.Member, t *target) bool {
+		j, ok := r.joiners[m]
+		return !ok || j.whole || j.baseline != t.baseline || !holds(r.a.View, m) // gone, drained, or begun anew
+	})
+	var done []gm.Member
+	for _, m := range r.a.View.Members {
+		if answered(r.run.targets[m]) && !r.findsUntold() {
+			done = append(done, m)
+			delete(r.run.targets, m)
+			r.env.Report(r.event(SyncDone, m, int(r.run.progress.Sent), fmt.Sprintf("%d bytes sent", r.run.progress.Bytes)))
+		}
+	}
+	switch {
+	case len(r.run.targets) == 0:
+		return r.endRun(done, flagOver)
+	case len(done) > 0:
+		return r.endRun(done, 0)
+	}
+	return nil
+}
+
+// walk does one step of the run, unless a mirror has yet to answer.
 func (r *Replica) walk() (more bool, err error) {
 	if r.role != Master {
 		return false, nil
 	}
 	limit := ^uint64(0)
-	var done, open []gm.Member
+	var open []gm.Member
 	for _, m := range r.a.View.Members {
-		t := r.run.targets[m]
-		switch {
-		case t == nil:
-		case r.joiners[m].whole || r.joiners[m].baseline != t.baseline:
-			delete(r.run.targets, m) // drained, gone, or begun anew
-		case t.finished && t.acked == t.sent:
-			done = append(done, m)
-			delete(r.run.targets, m)
-		case !t.decided:
-			limit = 0
-		case !t.finished:
+		switch t := r.run.targets[m]; {
+		case t == nil || t.finished:
+		case len(t.offers) == 0 || t.full(r.limits):
+			return false, nil
+		default:
 			open = append(open, m)
-			if len(t.offers) == 0 || t.full(r.limits) {
-				limit = 0
-			} else {
-				limit = min(limit, t.offers[0].to)
-			}
+			limit = min(limit, t.offers[0].to)
 		}
-	}
-	for m := range r.run.targets {
-		if !holds(r.a.View, m) {
-			delete(r.run.targets, m)
-		}
-	}
-	flags := uint64(0)
-	if len(r.run.targets) == 0 {
-		flags = flagOver
-	}
-	if len(done) > 0 || flags != 0 {
-		for _, m := range done {
-			r.env.Report(r.event(SyncDone, m, int(r.run.progress.Sent), fmt.Sprintf("%d bytes sent", r.run.progress.Bytes)))
-		}
-		return false, r.endRun(done, flags)
 	}
 	if limit == 0 || len(open) == 0 {
 		return false, nil
@@ -328,8 +351,9 @@ func (r *Replica) window(open []gm.Member, limit uint64) (more bool, err error) 
 	s.b = w.buffer
 	for i, m := range open {
 		t, b := w.targets[i], &w.batches[i]
-		w.gone(m, t, b)
-		r.askBack(m)
+		if err := w.gone(m, t, b); err != nil {
+			return false, err
+		}
 		for len(t.offers) > 0 && t.offers[0].to <= n.cursor {
 			t.offers = t.offers[1:]
 		}
@@ -441,36 +465,27 @@ func (t *target) lacks(seq uint64) bool {
 	return seq >= t.from && seq < t.baseline && !t.offers[0].held.Contains(seq)
 }
 
-// gone collects what the mirror holds in the window and the master does not: it was removed while the mirror was away.
-func (w *window) gone(m gm.Member, t *target, b *syncMessage) {
+// gone sorts what the mirror holds in the window and the master does not. The mirror drops what was removed while it was
+// away, and is asked for what the master has lost.
+func (w *window) gone(m gm.Member, t *target, b *syncMessage) error {
+	var absent []backingqueue.Range
 	it := t.offers[0].held.Iterator()
 	it.AdvanceIfNeeded(max(w.from, t.from))
-	for it.HasNext() {
-		seq := it.Next()
-		if seq >= w.to || seq >= t.baseline {
-			return
+	for it.HasNext() && it.PeekNext() < min(w.to, t.baseline) {
+		if seq := it.Next(); !w.r.q.Has(seq) {
+			absent = extend(absent, seq)
 		}
-		if w.r.q.Has(seq) {
-			continue
-		}
-		if w.r.meta.lost.wants(seq) { // it is not known to have been removed
-			if t.gives {
-				w.r.retrieve(m, seq)
-			}
-			continue
-		}
-		w.r.run.progress.Discarded++
-		b.gone = extend(b.gone, seq)
 	}
-}
-
-// extend adds a position that is above all in rs.
-func extend(rs []backingqueue.Range, seq uint64) []backingqueue.Range {
-	if n := len(rs); n > 0 && rs[n-1].Last+1 == seq {
-		rs[n-1].Last = seq
-		return rs
+	removed, wanted, err := w.r.removedOf(absent)
+	if err != nil {
+		return err
 	}
-	return append(rs, backingqueue.Range{First: seq, Last: seq})
+	b.gone = removed
+	w.r.run.progress.Discarded += uint64(positionsIn(removed))
+	if t.gives {
+		w.r.retrieve(m, wanted)
+	}
+	return nil
 }
 
 // SyncQueue asks that all mirrors be synchronised, whatever the policy says of copying. It reports how many are not.

@@ -3,7 +3,6 @@ package mirror
 import (
 	"errors"
 	"fmt"
-	"iter"
 
 	"github.com/RoaringBitmap/roaring/v2/roaring64"
 
@@ -47,8 +46,11 @@ type catchUp struct {
 	verified uint64 // nothing is held below that a master had not in this membership
 	// unbroken: it was synchronised when its baseline came, and has missed no operation. It lacks only what is owed.
 	unbroken bool
-	// owed are the positions that it knew as lost, and that a master has since stopped asking for.
-	owed *roaring64.Bitmap
+	// owed are the positions that it lacks and has as lost, and that a master has since stopped asking for.
+	owed []backingqueue.Range
+	// expected is how many messages the queue would have if none were lost: what the master held and missed at the
+	// baseline, with the publishes and removals since. Losses and finds do not change it.
+	expected int
 }
 
 // applySyncStart begins to offer.
@@ -70,15 +72,15 @@ func (r *Replica) applySyncEnd(p *op) (need, error) {
 		}
 		return needNothing, nil
 	}
-	r.incoming, r.missing, r.unknown = nil, 0, false
-	r.owed = nil
+	r.incoming = nil
+	regained := r.settleOwed()
 	if err := r.forgetUnsent(); err != nil {
 		return needNothing, err
 	}
-	if !r.meta.unreconciled {
+	if !r.meta.unreconciled && !regained {
 		return needNow, nil
 	}
-	if p.flags&flagDrained != 0 && r.meta.baseline > 0 {
+	if r.meta.unreconciled && p.flags&flagDrained != 0 && r.meta.baseline > 0 {
 		if _, _, err := r.drop([]backingqueue.Range{{First: 0, Last: r.meta.baseline - 1}}); err != nil {
 			return needNothing, err
 		}
@@ -149,7 +151,6 @@ func (r *Replica) takeEntry(e *backingqueue.Entry) error {
 	} else if err != nil {
 		return r.failed("store a synchronised message", err)
 	}
-	r.missing = max(0, r.missing-1)
 	if r.unsent != nil {
 		r.unsent.Remove(e.Seq)
 	}
@@ -229,142 +230,6 @@ func (r *Replica) noteBelow(set *roaring64.Bitmap, rs []backingqueue.Range) {
 	for _, g := range rs {
 		if g.First < r.meta.baseline {
 			set.AddRange(g.First, min(g.Last+1, r.meta.baseline))
-		}
-	}
-}
-
-// shared is the run of positions [lo, hi) at which what this copy holds is what the master of a Position has, or had and
-// removed (mirroring.md, delta): up to the smaller end of the newest epoch that both tables have, and not below the floor of a
-// loss that this copy did not see.
-func (r *Replica) shared(p *op) (lo, hi uint64) {
-	if r.damaged {
-		return 0, 0
-	}
-	hi = min(commonEnd(r.meta.epochs, r.next, p.epochs, p.seq), p.seq)
-	if f := p.floor; f.epoch > 0 && f != r.meta.floor {
-		lo = p.seq
-		for _, e := range p.epochs {
-			if e.epoch >= f.epoch {
-				lo = e.first
-				break
-			}
-		}
-		if f.known {
-			lo = min(lo, f.seq)
-		}
-	}
-	return min(lo, hi), hi
-}
-
-// commonEnd is the smaller of the two ends of the newest epoch in both tables, 0 if they have none in common.
-func commonEnd(a []epochStart, nextA uint64, b []epochStart, nextB uint64) uint64 {
-	end := func(es []epochStart, i int, next uint64) uint64 {
-		if i+1 < len(es) {
-			return es[i+1].first
-		}
-		return next
-	}
-	i, j := len(a)-1, len(b)-1
-	for i >= 0 && j >= 0 {
-		switch {
-		case a[i] == b[j]:
-			return min(end(a, i, nextA), end(b, j, nextB))
-		case a[i].epoch > b[j].epoch:
-			i--
-		case a[i].epoch < b[j].epoch:
-			j--
-		default:
-			i, j = i-1, j-1
-		}
-	}
-	return 0
-}
-
-// keepShared drops what this copy held before it joined and does not share with the master: set aside if a loss was counted
-// in its absence. It returns how many messages are left.
-func (r *Replica) keepShared(p *op, lines []originLine) (kept int, err error) {
-	st := r.q.Stats()
-	held := st.Messages
-	if held == 0 {
-		return 0, nil
-	}
-	r.returner = true
-	lo, hi := r.shared(p)
-	var other []backingqueue.Range
-	if lo > 0 {
-		other = append(other, backingqueue.Range{First: 0, Last: lo - 1})
-	}
-	other = append(other, backingqueue.Range{First: hi, Last: max(hi, st.LastSeq)})
-	n := r.count(other)
-	loss := r.a.LastLossEpoch > r.meta.lastEpoch() || p.floor.epoch > 0 && p.floor != r.meta.floor
-	switch {
-	case n == 0:
-	case loss && n == held && r.missed(p, hi):
-		return 0, r.setAside(n, WhyMissed)
-	case loss && n == held:
-		why := fmt.Sprintf("a loss was counted in epoch %d, this copy ends with epoch %d", r.a.LastLossEpoch, r.meta.lastEpoch())
-		if r.a.LastLossEpoch <= r.meta.lastEpoch() {
-			why = fmt.Sprintf("a loss was counted in epoch %d: consumed messages cannot be distinguished from lost ones", r.a.LastLossEpoch)
-		}
-		return 0, r.setAside(n, why)
-	case loss:
-		why := fmt.Sprintf("a loss was counted in epoch %d; of this copy only positions %d to %d are shared", r.a.LastLossEpoch, lo, hi)
-		if err := r.setAsidePart(other, n, why); err != nil {
-			return 0, err
-		}
-	default:
-		if err := r.keepLateEnd(other, lines); err != nil {
-			return 0, err
-		}
-		if dropped, _, err := r.drop(other); err != nil {
-			return 0, err
-		} else if dropped > 0 {
-			r.env.Report(r.event(Discarded, r.self, dropped, "content of an earlier membership; the master's content replaces it"))
-		}
-	}
-	if p.count > 0 {
-		return held - n, nil
-	}
-	if held > n {
-		if _, _, err := r.drop(p.lost.unwanted()); err != nil {
-			return 0, err
-		}
-	}
-	return r.q.Stats().Messages, nil
-}
-
-// count is how many messages this copy holds in the ranges.
-func (r *Replica) count(rs []backingqueue.Range) (n int) {
-	for _, g := range rs {
-		for seq, ok := r.q.Next(g.First); ok && seq <= g.Last; seq, ok = r.q.Next(seq + 1) {
-			n++
-		}
-	}
-	return n
-}
-
-// setAsidePart keeps n messages out of the queue's way, and goes on with the rest.
-func (r *Replica) setAsidePart(rs []backingqueue.Range, n int, why string) error {
-	if err := r.env.SetAsidePart(why, r.entries(rs)); err != nil {
-		return r.failed("set part of the content aside", err)
-	}
-	r.env.Report(r.event(SetAside, r.self, n, why))
-	_, _, err := r.drop(rs)
-	return err
-}
-
-// entries are what this copy holds in the ranges. It passes over what the disk has lost: DiskDamaged follows for that.
-func (r *Replica) entries(rs []backingqueue.Range) iter.Seq2[backingqueue.Entry, error] {
-	return func(yield func(backingqueue.Entry, error) bool) {
-		for _, g := range rs {
-			for seq, ok := r.q.Next(g.First); ok && seq <= g.Last; seq, ok = r.q.Next(seq + 1) {
-				e, held, err := r.q.Get(seq)
-				if held || err != nil && !errors.Is(err, backingqueue.ErrDamaged) {
-					if !yield(e, err) || err != nil {
-						return
-					}
-				}
-			}
 		}
 	}
 }

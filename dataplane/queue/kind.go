@@ -50,6 +50,9 @@ func (p *Process) chooseKind() {
 // Restored implements Events.
 func (p *Process) Restored(seq uint64) {
 	if p.active() {
+		if p.opt.Log == nil { // only the copy that lost the message knew of its latest deliveries
+			p.attempts.markInDoubt([]backingqueue.Range{{First: seq, Last: seq}})
+		}
 		p.kind.regained(seq)
 	}
 }

@@ -1,0 +1,183 @@
+package mirror
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"math"
+
+	"warren/dataplane/backingqueue"
+)
+
+// While it is being synchronised, a copy deletes a message that may have been confirmed only if the queue is known to have
+// removed it (mirroring.md, What a returning copy deletes). Every such decision is in this file, in two steps:
+//
+//   - The copy keeps only the history that it shares with the master (keepShared), and quarantines what the queue may have lost.
+//   - Within that history the master can name every message that it has lost. It takes those back, and calls the other
+//     absent ones removed (removedOf).
+
+// removedOf returns those of the positions that the queue is known to have removed, and those that it wants back. The
+// caller has found that this master holds no message at any of them.
+func (r *Replica) removedOf(absent []backingqueue.Range) (removed, wanted []backingqueue.Range, err error) {
+	if len(absent) == 0 {
+		return nil, nil, nil
+	}
+	// The store drops a damaged message at any time, and tells of it only afterwards.
+	if err := r.DiskDamaged(); err != nil {
+		return nil, nil, err
+	}
+	removed, wanted = r.meta.lost.sort(absent)
+	return removed, wanted, nil
+}
+
+// sort is removedOf for an account that has all damage in it.
+func (l *lostMessages) sort(absent []backingqueue.Range) (removed, wanted []backingqueue.Range) {
+	wanted = intersect(l.wanted, absent)
+	return subtract(absent, wanted), wanted
+}
+
+// removedAllBelow tells whether the queue is known to have removed every message below a position.
+func (r *Replica) removedAllBelow(end uint64) (bool, error) {
+	if !drained(r.q.Stats(), end) {
+		return false, nil
+	}
+	_, wanted, err := r.removedOf([]backingqueue.Range{{First: 0, Last: max(end, 1) - 1}})
+	return len(wanted) == 0, err
+}
+
+// drained tells whether a store holds nothing below a position.
+func drained(st backingqueue.Stats, end uint64) bool { return st.Messages == 0 || st.FirstSeq >= end }
+
+// shared is the run of positions [lo, hi) at which what this copy holds is what the master of a Position has, or had and
+// removed (mirroring.md, delta): up to the smaller end of the newest epoch that both tables have, and not below the floor of a
+// loss that this copy did not see.
+func (r *Replica) shared(p *op) (lo, hi uint64) {
+	if r.damaged {
+		return 0, 0
+	}
+	hi = min(commonEnd(r.meta.epochs, r.next, p.epochs, p.seq), p.seq)
+	if f := p.floor; f.epoch > 0 && f != r.meta.floor {
+		lo = p.seq
+		for _, e := range p.epochs {
+			if e.epoch >= f.epoch {
+				lo = e.first
+				break
+			}
+		}
+		if f.known {
+			lo = min(lo, f.seq)
+		}
+	}
+	return min(lo, hi), hi
+}
+
+// commonEnd is the smaller of the two ends of the newest epoch in both tables, 0 if they have none in common.
+func commonEnd(a []epochStart, nextA uint64, b []epochStart, nextB uint64) uint64 {
+	end := func(es []epochStart, i int, next uint64) uint64 {
+		if i+1 < len(es) {
+			return es[i+1].first
+		}
+		return next
+	}
+	i, j := len(a)-1, len(b)-1
+	for i >= 0 && j >= 0 {
+		switch {
+		case a[i] == b[j]:
+			return min(end(a, i, nextA), end(b, j, nextB))
+		case a[i].epoch > b[j].epoch:
+			i--
+		case a[i].epoch < b[j].epoch:
+			j--
+		default:
+			i, j = i-1, j-1
+		}
+	}
+	return 0
+}
+
+// isCut tells whether an epoch table has dropped its oldest lines (Limits.Epochs).
+func isCut(epochs []epochStart) bool { return len(epochs) > 0 && epochs[0].first > 1 }
+
+// keepShared drops what this copy held before it joined and does not share with the master: set aside if a loss was counted
+// in its absence. It returns how many messages are left.
+func (r *Replica) keepShared(p *op, lines []originLine) (kept int, err error) {
+	st := r.q.Stats()
+	held := st.Messages
+	if held == 0 {
+		return 0, nil
+	}
+	r.returner = true
+	lo, hi := r.shared(p)
+	var other []backingqueue.Range
+	if lo > 0 {
+		other = append(other, backingqueue.Range{First: 0, Last: lo - 1})
+	}
+	other = append(other, backingqueue.Range{First: hi, Last: max(hi, st.LastSeq)})
+	n := r.count(other)
+	unseenFloor := p.floor.epoch > 0 && p.floor != r.meta.floor
+	loss := r.a.LastLossEpoch > r.meta.lastEpoch() || unseenFloor
+	forgotten := hi == 0 && (isCut(p.epochs) || isCut(r.meta.epochs))
+	switch {
+	case n == 0:
+	case !loss && (r.damaged || forgotten):
+		return 0, r.setAside(n, "the history of this copy cannot be compared with the master's")
+	case loss && n == held && r.missed(p, hi):
+		return 0, r.setAside(n, WhyMissed)
+	case loss && n == held:
+		why := fmt.Sprintf("a loss was counted in epoch %d, this copy ends with epoch %d", r.a.LastLossEpoch, r.meta.lastEpoch())
+		if r.a.LastLossEpoch <= r.meta.lastEpoch() {
+			why = fmt.Sprintf("a loss was counted in epoch %d: consumed messages cannot be distinguished from lost ones", r.a.LastLossEpoch)
+		}
+		return 0, r.setAside(n, why)
+	case loss:
+		why := fmt.Sprintf("a loss was counted in epoch %d; of this copy only positions %d to %d are shared", r.a.LastLossEpoch, lo, hi)
+		if err := r.setAsidePart(other, n, why); err != nil {
+			return 0, err
+		}
+	default:
+		if err := r.keepLateEnd(other, lines); err != nil {
+			return 0, err
+		}
+		if dropped, _, err := r.drop(other); err != nil {
+			return 0, err
+		} else if dropped > 0 {
+			r.env.Report(r.event(Discarded, r.self, dropped, "content of an earlier membership; the master's content replaces it"))
+		}
+	}
+	if p.count > 0 {
+		return held - n, nil
+	}
+	if held > n {
+		removed, _ := p.lost.sort([]backingqueue.Range{{First: 0, Last: math.MaxUint64}})
+		if _, _, err := r.drop(removed); err != nil {
+			return 0, err
+		}
+	}
+	return r.q.Stats().Messages, nil
+}
+
+// setAsidePart keeps n messages out of the queue's way, and goes on with the rest.
+func (r *Replica) setAsidePart(rs []backingqueue.Range, n int, why string) error {
+	if err := r.env.SetAsidePart(why, r.entries(rs)); err != nil {
+		return r.failed("set part of the content aside", err)
+	}
+	r.env.Report(r.event(SetAside, r.self, n, why))
+	_, _, err := r.drop(rs)
+	return err
+}
+
+// entries are what this copy holds in the ranges. It passes over what the disk has lost: DiskDamaged follows for that.
+func (r *Replica) entries(rs []backingqueue.Range) iter.Seq2[backingqueue.Entry, error] {
+	return func(yield func(backingqueue.Entry, error) bool) {
+		for _, g := range rs {
+			for seq, ok := r.q.Next(g.First); ok && seq <= g.Last; seq, ok = r.q.Next(seq + 1) {
+				e, held, err := r.q.Get(seq)
+				if held || err != nil && !errors.Is(err, backingqueue.ErrDamaged) {
+					if !yield(e, err) || err != nil {
+						return
+					}
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,92 @@
+package mirror
+
+import (
+	"fmt"
+	"slices"
+
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/message/wire"
+)
+
+// The meta has room for only Limits.WantedRanges runs of wanted positions. Beyond that it holds a coarse account. With
+// warren_0_7, the exact one then stands in records: lists of runs, and a head. The head is deleted before anything else
+// changes, and is written last. So after a crash at any point, either the exact account is whole or the coarse one counts.
+
+// runsPerRecord is how many runs one list has.
+const runsPerRecord = 256
+
+// wantedRecords is the exact account in the form of records.
+type wantedRecords struct {
+	lists []string
+	head  *wantedHead // nil: the lists do not count
+}
+
+type wantedHead struct {
+	lists int
+	more  bool // lostMessages.more, which is always set in a coarse account
+}
+
+// exactRecords are the records that the present account needs; none if the meta has room for it.
+func (r *Replica) exactRecords() (records wantedRecords) {
+	lost := &r.meta.lost
+	fits := !r.limits.Hit("WantedRanges", len(lost.wanted) > r.limits.WantedRanges)
+	if fits || r.cfg.Release7 == nil || !r.cfg.Release7() {
+		return records
+	}
+	for runs := range slices.Chunk(lost.wanted, runsPerRecord) {
+		records.lists = append(records.lists, string(appendRanges(nil, runs)))
+	}
+	records.head = &wantedHead{lists: len(records.lists), more: lost.more}
+	return records
+}
+
+// replace makes the store's records those of next, and calls writeMeta while no head is stored.
+func (w *wantedRecords) replace(s recordStore, next wantedRecords, writeMeta func() error) error {
+	if w.head != nil && next.head != nil && *w.head == *next.head && slices.Equal(w.lists, next.lists) {
+		return writeMeta()
+	}
+	if w.head != nil {
+		if err := s.deleteWantedHead(); err != nil {
+			return err
+		}
+	}
+	if err := writeMeta(); err != nil {
+		return err
+	}
+	for i := range max(len(w.lists), len(next.lists)) {
+		var err error
+		switch {
+		case i >= len(next.lists):
+			err = s.deleteWantedList(i)
+		case i >= len(w.lists) || w.lists[i] != next.lists[i]:
+			err = s.putWantedList(i, next.lists[i])
+		}
+		if err != nil {
+			return err
+		}
+	}
+	*w = next
+	if next.head == nil {
+		return nil
+	}
+	return s.putWantedHead(*next.head)
+}
+
+// refine replaces a coarse account by the exact one, if that is stored.
+func (w *wantedRecords) refine(lost *lostMessages) error {
+	if w.head == nil {
+		return nil
+	}
+	if w.head.lists != len(w.lists) {
+		return fmt.Errorf("read lost positions: %w: %d of %d records are there", ErrDefect, len(w.lists), w.head.lists)
+	}
+	lost.wanted, lost.more = nil, w.head.more
+	for _, list := range w.lists {
+		r := wire.NewReader([]byte(list))
+		lost.wanted = backingqueue.JoinRanges(lost.wanted, readRanges(&r)...)
+		if err := r.Err(); err != nil {
+			return fmt.Errorf("read lost positions: %w", err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,58 @@
+package mirror
+
+import "warren/dataplane/gm"
+
+// SyncState says whether a master has a synchronisation to finish, and what that waits for.
+type SyncState struct {
+	// Steps grows whenever a mirror's answer advances a synchronisation of the present term.
+	Steps uint64
+	// Node is that of a mirror that is being synchronised or asked for lost messages; "": there is none.
+	Node string
+	// Cause says in a clause what is expected of a mirror; "": the next step is the master's.
+	Cause string
+}
+
+// SyncState is for operators, who want to know why a synchronisation makes no progress.
+func (r *Replica) SyncState() SyncState {
+	s := SyncState{Steps: r.term.syncSteps}
+	if !r.SyncPending() {
+		return s
+	}
+	for _, m := range r.a.View.Members {
+		cause, active := r.awaitedOf(m)
+		if active && s.Cause == "" {
+			s.Node, s.Cause = m.Node, cause
+		}
+	}
+	return s
+}
+
+// awaitedOf says what this master waits for on behalf of a member, and whether it has anything to finish there.
+func (r *Replica) awaitedOf(m gm.Member) (cause string, active bool) {
+	j, joins := r.joiners[m]
+	var t *target
+	if r.run != nil {
+		t = r.run.targets[m]
+	}
+	switch v := r.retrievals[m]; {
+	case v != nil && v.paused:
+		return "lost messages cannot be fetched from the mirror, because the link is down or the master's disk is full", true
+	case v != nil:
+		return "the mirror does not send the lost messages that it was asked for", true
+	case !joins:
+		return "", false
+	case j.whole && j.proposed:
+		return "the metadata have not recorded the mirror as synchronised", true
+	case j.whole:
+		return "a disk has not stored the end of the synchronisation, or the master lacks a lease", true
+	case t == nil:
+		return "the mirror was left out, because " + j.interrupted, r.needsRun(m, j)
+	case t.acked < t.sent:
+		return "the mirror does not take what it is sent", true
+	case t.stored < t.sent:
+		return "the mirror's disk does not store what it is sent", true
+	case t.waits(r.run.cursor):
+		return "the mirror does not say which messages it holds", true
+	}
+	return "", true
+}

@@ -131,6 +131,8 @@ type Figures struct {
 	// ReturnLoss is nil if no consumer holds a message, and if the master's version cannot tell.
 	ReturnLoss *ReturnLoss `json:"-" msgpack:"return_loss"`
 	Surplus    Surplus     `json:"-" msgpack:"surplus"`
+	// SyncStall is nil unless a synchronisation has made no progress for a while.
+	SyncStall *SyncStall `json:"-" msgpack:"sync_stall,omitempty"`
 	// LeftOut says in a clause why the master has taken a mirror out of the ring, by its node.
 	LeftOut map[string]string `json:"-" msgpack:"left_out"`
 
@@ -171,6 +173,13 @@ func (f *Figures) KnownLost() uint64 { return f.Lost - min(f.Lost, f.InDoubt) }
 
 // FootprintBytes is Footprint. A master of an earlier version tells only of the bodies.
 func (f *Figures) FootprintBytes() uint64 { return max(f.Footprint, f.MessageBytes) }
+
+// SyncStall is a synchronisation that makes no progress.
+type SyncStall struct {
+	Node    string `msgpack:"node"` // of a mirror that waits
+	Seconds int64  `msgpack:"seconds"`
+	Cause   string `msgpack:"cause"` // a clause
+}
 
 // ConsumerID names a consumer of a queue. Number is unique among its node's consumers of the queue; 0: there is none, or it is not known.
 type ConsumerID struct {

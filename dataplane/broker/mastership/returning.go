@@ -23,11 +23,3 @@ func (r *Returning) Note(was, now *state.Queue) {
 		return !ok || m.Synchronised
 	})
 }
-
-// Back says whether one of them is in the view of q.
-func (r Returning) Back(q *state.Queue) bool {
-	return slices.ContainsFunc(r, func(node string) bool {
-		m, _ := q.Member(node)
-		return m.State == state.MemberUp
-	})
-}

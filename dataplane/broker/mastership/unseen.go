@@ -1,6 +1,9 @@
 package mastership
 
-import "warren/metadata/state"
+import (
+	"warren/dataplane/mirror"
+	"warren/metadata/state"
+)
 
 // Unseen tracks whether an earlier master may have delivered messages of which this copy has not heard. A master tells
 // its mirrors of a delivery, but does not wait until they know. So only a master that has handed the queue over in
@@ -19,6 +22,10 @@ func (u *Unseen) Note(was, now *state.Queue) {
 	if u.Crashed && now.Master == u.Self && now.Status == state.QueueRunning && len(now.LastSynchronised) > 0 {
 		u.ownCrash, u.failover = true, true
 	}
+	waitsForHeir := now.Status == state.QueueDown && now.Epoch == was.Epoch && now.Master != was.Master
+	if now.MasterForgotten || waitsForHeir { // the record may name this node, which was not the last master
+		u.otherMaster, u.failover = true, true
+	}
 	if now.Epoch == was.Epoch || was.Master == u.Self {
 		return
 	}
@@ -29,10 +36,12 @@ func (u *Unseen) Note(was, now *state.Queue) {
 }
 
 // Begin says which messages get the flag in a term of this copy: those that it holds, and those that nodes publish
-// again. handedOver is whether it has heard the master before it end its term. The latter messages may have been
-// delivered several masters ago, since nothing limits when a node repeats them.
-func (u *Unseen) Begin(handedOver bool) (held, repeated bool) {
-	held = u.ownCrash || u.otherMaster && !handedOver
+// again. The latter messages may have been delivered several masters ago, since nothing limits when a node repeats them.
+func (u *Unseen) Begin(t mirror.Term) (held, repeated bool) {
+	incomplete := t.Lossy || t.Missed // this copy has not heard all that earlier masters told
+	untold := u.otherMaster && !t.HandedOver
+	held = u.ownCrash || incomplete || untold
+	u.failover = u.failover || incomplete
 	u.ownCrash, u.otherMaster = false, false
 	return held, held || u.failover
 }

@@ -49,6 +49,7 @@ type (
 	evDurable  struct{} // the store's watermark has moved
 	evWake     struct{} // a time has come that the queue process asked for
 	evSettings struct{} // the holds or the feature flags have changed
+	evRevived  struct{} // a node has left maintenance, and takes masters again
 	evFlush    struct{} // there is more to do
 
 	// step is any other event. An error means that the copy has failed.
@@ -201,6 +202,8 @@ func (c *queueCopy) HandleEvent(ev any) {
 		err = c.assign(ev.q)
 	case evSettings:
 		c.configure()
+	case evRevived:
+		c.moves.review()
 	case evDeleted:
 		err = c.deleted()
 	case evNodes:
@@ -245,6 +248,7 @@ func (c *queueCopy) EndBatch() {
 	defer c.permits.endBatch()
 	defer c.countUsage()
 	c.reportNewDefects()
+	defer c.syncing.count() // whatever has ended a synchronisation in this batch
 	if c.replica == nil || c.failed {
 		return
 	}

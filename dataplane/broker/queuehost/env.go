@@ -138,7 +138,7 @@ func (e env) Acting(t mirror.Term) queue.Events {
 	c.targeted.Store(true)
 	c.letters.forget()
 	c.check(c.process.Promote(c.replica.Backing(), t.Epoch, t.New))
-	if held, repeated := c.unseen.Begin(t.HandedOver); held || t.Missed {
+	if held, repeated := c.unseen.Begin(t); held {
 		c.check(c.process.Doubt())
 	} else if repeated {
 		c.process.DoubtRepeats()

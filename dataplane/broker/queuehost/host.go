@@ -31,6 +31,7 @@ type Host struct {
 	grants     *grants
 	wakes      *tasks.Schedule[*queueCopy]
 	budget     throttle.Budget
+	syncParts  syncParts
 	expired    expiredLeases
 	watch      watch
 	probes     probes
@@ -116,7 +117,13 @@ func (h *Host) NodeChanged(n *state.Node) {
 	up, copies := h.nodesUp(), len(h.copies)
 	h.up = up
 	h.mu.Unlock()
-	if copies == 0 || old != nil && old.Status.Up() == n.Status.Up() && old.Incarnation == n.Incarnation {
+	if copies == 0 {
+		return
+	}
+	if old != nil && old.Status.Up() == n.Status.Up() && old.Incarnation == n.Incarnation {
+		if old.Status == state.NodeDraining && n.Status == state.NodeRunning {
+			h.cfg.Rings.Announce(evRevived{})
+		}
 		return
 	}
 	ev := evNodes{up: up}
@@ -191,6 +198,8 @@ func (h *Host) FollowFlags(s *state.State) {
 		h.cfg.Rings.Announce(evSettings{})
 	}
 }
+
+func (h *Host) hasRelease7() bool { return h.enabled(state.FeatureRelease7) }
 
 // QueueChanged brings this node's copy of a queue in line with its record, and makes one if the record has a place for it.
 func (h *Host) QueueChanged(q *state.Queue) {
@@ -278,7 +287,10 @@ func (h *Host) LetterAnswered(target backingqueue.ID, letter backingqueue.Origin
 func (h *Host) LinkUp(node protocol.NodeID) { h.cfg.Rings.Announce(evLinkUp{node}) }
 
 // LinkDown says that what was under way to and from the node is lost.
-func (h *Host) LinkDown(node protocol.NodeID) { h.cfg.Rings.Announce(evLinkDown{node}) }
+func (h *Host) LinkDown(node protocol.NodeID) {
+	h.syncParts.forget(node)
+	h.cfg.Rings.Announce(evLinkDown{node})
+}
 
 // LinkRoom says that the way of a queue's messages to the clients' side on a node, which was full, takes so many bytes.
 func (h *Host) LinkRoom(node protocol.NodeID, queue backingqueue.ID, room int64) {

@@ -2,6 +2,7 @@ package queuehost
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -11,7 +12,7 @@ import (
 	"warren/dataplane/origin"
 )
 
-// rot flips a bit in the middle of each file of messages.
+// rot flips a bit in each stored message that begins with "damaged here".
 func (n *node) rot() {
 	n.w.t.Helper()
 	names, err := n.disk.ReadDir("/data/journal")
@@ -22,8 +23,8 @@ func (n *node) rot() {
 		buf := make([]byte, 1<<20)
 		size, _ := f.ReadAt(buf, 0)
 		n.w.must(f.Close())
-		if i := strings.Index(string(buf[:size]), "damaged here"); i >= 0 {
-			n.w.must(n.disk.FlipBit("/data/journal/"+name, int64(i), 3))
+		for _, at := range regexp.MustCompile("damaged here").FindAllIndex(buf[:size], -1) {
+			n.w.must(n.disk.FlipBit("/data/journal/"+name, int64(at[0]), 3))
 		}
 	}
 }

@@ -92,6 +92,7 @@ func (c *queueCopy) assign(q *state.Queue) error {
 	}
 	a := mastership.Assignment(q)
 	a.Sync, a.Absent = c.syncing.policy(q), c.sawEnd+1 != q.Epoch
+	a.Returning = slices.Clone(c.syncing.returning)
 	a.Late, _ = q.LateCopy(self.Name)
 	a.Missed = slices.Contains(q.Missed, self.Name) && !state.IsHoldingQueue(q.Name)
 	if err := c.replica.Assign(a); err != nil {
@@ -198,8 +199,8 @@ func (c *queueCopy) open() error {
 	if c.replica, err = c.newReplica(recovery); err == nil {
 		return nil
 	}
-	// The messages may be whole, but not what tells where they belong.
-	recovery = backingqueue.Recovery{Found: true, Damaged: true, Lost: uint64(c.store.Stats().Messages)}
+	// The messages may be whole, but not what tells where they belong, nor the account of earlier losses.
+	recovery = backingqueue.Recovery{Found: true, Damaged: true, More: true, Lost: uint64(c.store.Stats().Messages)}
 	c.log.Error("this node's copy of the queue cannot be read; it is set aside, and begins empty", "messages", recovery.Lost, "error", err)
 	if c.store, err = (env{c}).SetAside("its state cannot be read: " + err.Error()); err != nil {
 		return err
@@ -215,7 +216,7 @@ func (c *queueCopy) newReplica(r backingqueue.Recovery) (*mirror.Replica, error)
 		Queue:    c.id, VHost: c.q.Vhost, Name: c.q.Name, Node: self.Name, Incarnation: self.Incarnation,
 		Durable: c.q.Durable, StoreAll: c.q.StoresAll(), Log: c.q.Type == state.Stream,
 		Store: c.store, Recovery: r, Outdated: r.Found && c.outdated(), Env: env{c},
-		Pages: c.host.release5.Load, Limits: &c.host.cfg.MirrorLimits,
+		Pages: c.host.release5.Load, Release7: c.host.hasRelease7, Limits: &c.host.cfg.MirrorLimits,
 	})
 }
 

@@ -193,8 +193,13 @@ func (s Server) syncFrame(from link.PeerID, body []byte) {
 		s.Links.Reset(from.Node)
 		return
 	}
-	if c, err := s.copy(id); err == nil {
-		node, part, more := protocol.NodeID{Name: from.Node, Incarnation: from.Incarnation}, body[size+1:], body[size] == 1
-		c.do(func() error { return c.syncing.receive(node, part, more) })
+	h := s.Host()
+	if h == nil {
+		return
+	}
+	node := protocol.NodeID{Name: from.Node, Incarnation: from.Incarnation}
+	if err := h.takeSyncPart(node, backingqueue.ID(id), body[size+1:], body[size] == 1); err != nil {
+		s.Log.Error("bad synchronisation message, closing peer link", "peer", from.Node, "error", err)
+		s.Links.Reset(from.Node)
 	}
 }

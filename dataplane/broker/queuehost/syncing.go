@@ -1,45 +1,48 @@
 package queuehost
 
 import (
-	"fmt"
+	"cmp"
 	"time"
 
 	"warren/dataplane/broker/mastership"
 	"warren/dataplane/broker/throttle"
 	"warren/dataplane/gm"
 	"warren/dataplane/info"
-	"warren/dataplane/large"
 	"warren/dataplane/mirror"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
 )
 
-const (
-	// maxSyncMessage limits what is put together from parts: the largest message body and a batch's rest.
-	maxSyncMessage = 600 << 20
-	// syncTick is how often a master looks whether its synchronisation makes progress.
-	syncTick = time.Second
-)
+// syncTick is how often a master looks whether its synchronisation makes progress.
+const syncTick = time.Second
+
+// syncStalledAfter is after how long without progress a synchronisation is reported.
+const syncStalledAfter = 30 * time.Second
+
+const heldByMemory = "a node is short of memory"
 
 // syncing is a copy's part in synchronisations, its own as master and those in which it is a mirror: when their next piece is done, and
 // what waits for them.
 type syncing struct {
 	c     *queueCopy
 	timer *time.Timer // of the next tick; nil: none is needed
-	// parts are the beginnings of messages that arrive in several frames, by sender.
-	parts map[protocol.NodeID][]byte
 	// held are the events of clients that wait until a blocking synchronisation is done; the clients' credit bounds them.
 	held []any
 	// course are points of the synchronisation that is under way, from which its rate is taken: its begin or some seconds ago, and later
 	// ones. Zero: there is none.
 	course [2]point
 	pace   throttle.Pace
-	// underway is what this copy was counted with last in the host's budget; waits: it found no room and is to look again.
-	underway, spare []throttle.Underway
-	waits           bool
+	// share is this copy's part of the node's budget. Only count changes it.
+	share throttle.Share
+	waits bool // it has found no room, and is to look again
 	// full are the nodes whose link takes no more of this queue's synchronisation now (Host.SyncRoom).
 	full      map[protocol.NodeID]bool
 	returning mastership.Returning
+	// steps is mirror.SyncState.Steps at the last tick, and since is when that last changed; zero: nothing is to be done.
+	steps uint64
+	since time.Time
+	// heldBy says in a clause why this node has put off the last step; "": it has not.
+	heldBy string
 }
 
 // filled notes that the link to a node takes no more.
@@ -63,42 +66,15 @@ const rateSpan = 3 * time.Second
 func (s *syncing) policy(q *state.Queue) mirror.SyncPolicy {
 	ha := q.Effective.HA()
 	p := mirror.SyncPolicy{Automatic: ha.SyncMode == "automatic", Blocking: ha.SyncStrategy == "blocking", Batch: ha.SyncBatchSize}
-	p.Automatic = p.Automatic || s.returning.Back(q)
 	if p.Batch == 0 {
 		p.Batch = s.c.host.cfg.SyncBatch
 	}
 	return p
 }
 
-// receive puts the parts of a message together and hands it over when it is whole. more: it continues in the next frame.
-func (s *syncing) receive(from protocol.NodeID, part []byte, more bool) error {
-	replica := s.c.replica
-	if replica == nil {
-		return nil
-	}
-	whole, begun := s.parts[from]
-	if begun || more {
-		if len(whole)+len(part) > maxSyncMessage {
-			delete(s.parts, from)
-			return fmt.Errorf("synchronisation message from %s is larger than %d bytes", from.Name, maxSyncMessage)
-		}
-		whole = large.Append(whole, part)
-	} else {
-		whole = part
-	}
-	if more {
-		if s.parts == nil {
-			s.parts = map[protocol.NodeID][]byte{}
-		}
-		s.parts[from] = whole
-		return nil
-	}
-	delete(s.parts, from)
-	return replica.SyncMessage(from.Name, from.Incarnation, whole)
-}
-
 func (s *syncing) tick() error {
 	s.timer = nil
+	s.watchProgress()
 	if s.c.replica == nil || s.c.host.cfg.LowOnMemory() {
 		return nil // step arms it again
 	}
@@ -108,9 +84,36 @@ func (s *syncing) tick() error {
 	return s.c.replica.SyncTick()
 }
 
+// watchProgress notes when a synchronisation last came on.
+func (s *syncing) watchProgress() {
+	var now mirror.SyncState
+	if s.c.replica != nil {
+		now = s.c.replica.SyncState()
+	}
+	switch {
+	case now.Node == "":
+		s.since = time.Time{}
+	case s.since.IsZero() || now.Steps != s.steps:
+		s.since = time.Now()
+	}
+	s.steps = now.Steps
+}
+
+// stall describes a synchronisation that makes no progress; nil if there is none.
+func (s *syncing) stall() *info.SyncStall {
+	now := s.c.replica.SyncState()
+	if now.Node == "" || s.since.IsZero() || now.Steps != s.steps || time.Since(s.since) < syncStalledAfter {
+		return nil
+	}
+	cause := cmp.Or(now.Cause, s.heldBy, "the master's queue is too busy for the next step")
+	if s.heldBy == heldByMemory { // the mirror stands still for the same reason
+		cause = heldByMemory
+	}
+	return &info.SyncStall{Node: now.Node, Seconds: int64(time.Since(s.since).Seconds()), Cause: cause}
+}
+
 // linkDown forgets what was under way to and from a node.
 func (s *syncing) linkDown(node protocol.NodeID) error {
-	delete(s.parts, node)
 	delete(s.full, node)
 	if s.c.replica == nil {
 		return nil
@@ -137,7 +140,8 @@ func (s *syncing) step() error {
 		s.course = [2]point{s.course[1], {time.Now(), p.Done}}
 	}
 	s.count()
-	if c.host.cfg.LowOnMemory() || ok && (s.paced(p) || !s.room()) {
+	s.heldBy = s.obstacle(p, ok)
+	if s.heldBy != "" {
 		return nil
 	}
 	if ok && p.BytesAhead > uint64(c.host.cfg.MirrorLimits.FrameBytes) {
@@ -145,6 +149,7 @@ func (s *syncing) step() error {
 		pool := c.host.cfg.Pools.Sync
 		half := pool.Limit() - pool.Limit()/2
 		if !pool.TryTake(half) {
+			s.heldBy = "other queues' synchronisations occupy the node's memory for reading"
 			s.lookAgain()
 			return nil
 		}
@@ -200,33 +205,46 @@ func (s *syncing) release() {
 	}
 }
 
-// count tells the host's budget what this copy has under way.
+// count makes this copy's share of the node's budget what its replica has under way. It is called after every batch of
+// events and when the replica is closed, so the share is returned however a synchronisation ends.
 func (s *syncing) count() {
-	now := s.spare[:0]
+	var now []throttle.Underway
 	if s.c.replica != nil && !s.c.failed {
 		s.c.replica.SyncAhead(func(m gm.Member, ahead, unstored int) {
 			now = append(now, throttle.Underway{Node: m.Node, Ahead: ahead, Unstored: unstored})
 		})
 	}
-	s.c.host.budget.Replace(s.underway, now)
-	s.underway, s.spare = now, s.underway
+	s.c.host.budget.Set(&s.share, now)
 }
 
-// room says whether this copy may send more now; if not, it looks again soon.
-func (s *syncing) room() bool {
-	if len(s.full) > 0 {
-		return false // SyncRoom follows, or the link's end
+// obstacle says in a clause why this node puts off the next step; "" if it does not. copying says whether this copy is
+// a master that sends messages. The copy looks again when the obstacle may be gone.
+func (s *syncing) obstacle(p mirror.Progress, copying bool) string {
+	cfg := &s.c.host.cfg
+	switch {
+	case cfg.LowOnMemory():
+		return heldByMemory
+	case !copying:
+		return ""
+	case s.paced(p):
+		return "mirroring_sync_max_throughput holds it back"
+	case len(s.full) > 0:
+		return "the link to the mirror's node is full" // SyncRoom follows, or the link's end
+	}
+	throughput := uint64(0)
+	if cfg.SyncThroughput != nil {
+		throughput = cfg.SyncThroughput()
 	}
 	budget := &s.c.host.budget
-	throughput := uint64(0)
-	if limit := s.c.host.cfg.SyncThroughput; limit != nil {
-		throughput = limit()
+	switch {
+	case !budget.Paid(throughput):
+		s.lookAgain()
+		return "set_sync_throughput holds it back"
+	case !budget.Room(&s.share):
+		s.lookAgain()
+		return "the mirror's node has yet to take or store what other queues have sent to it"
 	}
-	if budget.Room(s.underway, throughput) {
-		return true
-	}
-	s.lookAgain()
-	return false
+	return ""
 }
 
 func (s *syncing) lookAgain() {
@@ -244,6 +262,7 @@ func (s *syncing) lookAgain() {
 
 // figures adds how far a synchronisation has come.
 func (s *syncing) figures(f *info.Figures) {
+	f.SyncStall = s.stall()
 	p, ok := s.c.replica.Syncing()
 	if !ok {
 		return

@@ -105,10 +105,10 @@ func (d *disk) hang() (heal func()) {
 
 func newDisk() *disk { return &disk{Mem: vfs.NewMem()} }
 
-// inWorld runs a test in a cluster of up to three nodes: rabbit@a, b and c.
+// inWorld runs a test in a cluster of up to five nodes: rabbit@a, b, c, d and e.
 func inWorld(t *testing.T, nodes int, test func(t *testing.T, w *world), configure ...func(*Config)) {
 	brokertest.Run(t, func(t *testing.T) {
-		names := []string{brokertest.Self, "b", "c"}[:nodes]
+		names := []string{brokertest.Self, "b", "c", "d", "e"}[:nodes]
 		w := &world{t: t, Metadata: brokertest.NewMetadata(t, names[1:]...), release: make(chan struct{}), configure: configure}
 		w.Follow(func(_ uint64, changes []state.Change) {
 			for _, n := range w.all() {

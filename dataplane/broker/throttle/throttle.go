@@ -70,8 +70,13 @@ func (s *Budget) Sent(bytes uint64) {
 	s.debt.add(time.Now(), float64(bytes))
 }
 
-// Replace counts what a queue has under way now instead of what it had.
-func (s *Budget) Replace(before, now []Underway) {
+// Share is what one queue has under way, as a Budget counts it. It belongs to that queue's copy.
+type Share struct{ underway []Underway }
+
+// Set replaces what a share counts. The share keeps now; nil returns the share to the budget.
+func (s *Budget) Set(share *Share, now []Underway) {
+	before := share.underway
+	share.underway = now
 	if len(before) == 0 && len(now) == 0 {
 		return
 	}
@@ -98,14 +103,18 @@ func (s *Budget) add(node string, ahead, unstored int) {
 	s.nodes[node] = u
 }
 
-// Room says whether more may be sent to all those nodes, at a throughput in bytes per second; 0: no limit.
-func (s *Budget) Room(to []Underway, throughput uint64) bool {
+// Paid says whether a throughput, in bytes per second, has made up for what was sent; 0: no limit.
+func (s *Budget) Paid(throughput uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.debt.paid(time.Now(), throughput) {
-		return false
-	}
-	for _, u := range to {
+	return s.debt.paid(time.Now(), throughput)
+}
+
+// Room says whether more may be under way to all nodes of a share.
+func (s *Budget) Room(share *Share) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, u := range share.underway {
 		n, l := s.nodes[u.Node], s.Limits
 		if l.Hit("NodeAheadBytes", n.Ahead >= l.NodeAheadBytes) || l.Hit("NodeUnstoredBytes", n.Unstored >= l.NodeUnstoredBytes) {
 			return false

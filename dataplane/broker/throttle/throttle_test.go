@@ -14,27 +14,25 @@ import (
 func TestSyncBudget(t *testing.T) {
 	limits := mirror.DefaultLimits()
 	s := Budget{Limits: &limits}
-	to := []Underway{{Node: "b"}, {Node: "c"}}
-	if !s.Room(to, 0) {
-		t.Fatal("no room at the beginning")
-	}
+	toB, toC := &Share{[]Underway{{Node: "b"}}}, &Share{[]Underway{{Node: "c"}}}
+	var first, second Share
 	half := []Underway{{"b", limits.NodeAheadBytes / 2, 10}}
-	s.Replace(nil, half)
-	if !s.Room(to, 0) {
+	s.Set(&first, half)
+	s.Set(&first, half)
+	if !s.Room(toB) {
 		t.Error("no room beside one queue")
 	}
-	s.Replace(nil, half)
-	if s.Room(to, 0) || !s.Room([]Underway{{Node: "c"}}, 0) {
+	s.Set(&second, half)
+	if s.Room(toB) || !s.Room(toC) {
 		t.Error("two queues that fill the link to b: room there, or none to c")
 	}
-	less := []Underway{{"b", 0, 10}, {"c", 0, limits.NodeUnstoredBytes}}
-	s.Replace(half, less)
-	if s.Room(to, 0) || !s.Room([]Underway{{Node: "b"}}, 0) {
+	s.Set(&second, []Underway{{"b", 0, 10}, {"c", 0, limits.NodeUnstoredBytes}})
+	if s.Room(toC) || !s.Room(toB) {
 		t.Error("room at c's disk, or none on the link to b")
 	}
-	s.Replace(less, nil)
-	s.Replace(half, nil)
-	if !s.Room(to, 0) || len(s.nodes) != 0 {
+	s.Set(&first, nil)
+	s.Set(&second, nil)
+	if !s.Room(toC) || len(s.nodes) != 0 {
 		t.Errorf("left over: %v", s.nodes)
 	}
 }
@@ -109,7 +107,7 @@ func TestQueuesShareTheThroughput(t *testing.T) {
 			for range queues {
 				all.Go(func() {
 					for time.Now().Before(end) && sent.Load() < 2*seconds*throughput {
-						if b.Room(nil, throughput) {
+						if b.Paid(throughput) {
 							b.Sent(batch)
 							sent.Add(batch)
 							continue

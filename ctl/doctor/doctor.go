@@ -80,7 +80,8 @@ var Kinds = []string{
 	"processor_throttled", "disk_slow", "link_slow", "clock_wrong",
 	"zone_majority", "policy_unmet", "queues_down", "queues_not_confirming", "messages_lost", "messages_in_doubt",
 	"consumers_failing", "dead_letters_dropped",
-	"queues_unknown", "queues_one_disk", "queues_short_of_copies", "dead_letters_stuck", "delayed_messages_stuck", "restore_unfinished",
+	"queues_unknown", "sync_stalled",
+	"queues_one_disk", "queues_short_of_copies", "dead_letters_stuck", "delayed_messages_stuck", "restore_unfinished",
 	"mqtt_messages_stuck", "mqtt_messages_dropped", "shovels_failing", "links_failing", "link_queues_unread",
 	"standby_behind", "standby_unfit", "certificate", "next_start", "key_files", "log_file", "stray_data",
 	"consumers_stuck", "consumers_blocked", "messages_returning", "queues_growing", "queues_paused", "confirms_slow",
@@ -115,6 +116,7 @@ func Examine(f Facts) admin.Diagnosis {
 	e.vhostQueueLimits()
 	e.quotas()
 	e.queues()
+	e.stalledSyncs()
 	e.doubts()
 	e.unconfirmedEnds()
 	e.slowness()

@@ -386,6 +386,8 @@ func TestCallIsAbandoned(t *testing.T) {
 	r.table.ctx = short
 	if _, _, err := ch.Depth(context.Background(), q); !errors.Is(err, why) {
 		t.Errorf("at the incarnation's end: %v", err)
+	} else if told, _ := door.AsError(err); told.Code != door.ConnectionForced {
+		t.Errorf("at the incarnation's end a client is told %v", told)
 	}
 }
 

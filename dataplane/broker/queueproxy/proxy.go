@@ -121,7 +121,9 @@ func (p *Proxy) call(ctx context.Context, c *Channel, start func(core *origin.At
 	case <-ctx.Done():
 		cause = context.Cause(ctx)
 	case <-p.table.ctx.Done():
-		cause = context.Cause(p.table.ctx)
+	}
+	if ended := p.table.ctx.Err(); ended != nil { // with this error, a client is told to connect again, whatever has ended the incarnation
+		cause = fmt.Errorf("%w: %w", ended, context.Cause(p.table.ctx))
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -72,16 +72,16 @@ func (a *Attachment) settle(ch *channel, ids []uint64, all verdict) {
 		if id == ch.noted {
 			v.note, ch.note = ch.note, nil
 		}
+		if v.outcome == protocol.Requeued {
+			a.sendReturn(unsentReturn{ch.held(id, &d), v}, d.epoch == a.epoch)
+			continue
+		}
 		var batch uint64
 		if a.state == open {
 			batch = a.sendAck(d.Named, v, d.epoch == a.epoch)
 		}
-		if v.outcome != protocol.Requeued { // a requeue needs no keeping: what nobody has outstanding is ready
-			a.keptAcks.Push(keptAck{Named: d.Named, batch: batch, outcome: v.outcome})
-			a.settled++
-		} else if !v.unseen && !ch.noPenalty && ch.key.Channel&protocol.ResendMark == 0 {
-			a.recent.add(d.Position, v.cause, &a.cfg.Limits)
-		}
+		a.keptAcks.Push(keptAck{Named: d.Named, batch: batch, outcome: v.outcome})
+		a.settled++
 	}
 }
 

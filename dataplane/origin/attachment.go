@@ -22,6 +22,8 @@ type Config struct {
 	// Short, if not nil, reports whether the node has no room for small deliveries. A consumer that has read all of them
 	// then says so at once, which earns it another memory.Allowance.
 	Short func() bool
+	// TakesRepeats, if not nil, reports whether every master knows returns that are repeated within its term (returns.go).
+	TakesRepeats func() bool
 }
 
 // Attachment is this node's half of one queue. See the package comment for how to drive it.
@@ -61,10 +63,11 @@ type Attachment struct {
 	window       protocol.Credit // of each consumer
 
 	// Acknowledgements until they are stable.
-	keptAcks  deque.Deque[keptAck]
-	recent    recentReturns
-	settled   uint64 // deliveries whose acknowledgements were ever kept
-	ackNumber uint64
+	keptAcks      deque.Deque[keptAck]
+	recent        recentReturns
+	unsentReturns []unsentReturn
+	settled       uint64 // deliveries whose acknowledgements were ever kept
+	ackNumber     uint64
 
 	// Dead letters (letters.go).
 	letters       map[backingqueue.OriginID]*letter
@@ -113,9 +116,10 @@ type consumer struct {
 	active  bool   // the master has answered
 	pending uint64 // the call that has to be answered first
 	turn    protocol.Turn
-	// Credit: what the channel has to take, what of that belongs to an earlier session, and what is to be granted back.
-	untaken, skip, taken protocol.Credit
-	rationed             bool // a delivery has come while Config.Short
+	// Credit: untaken is what the channel has yet to take, and owed what the master is to be granted. With the master's own
+	// credit and the deliveries under way they add up to the window. So owed is negative while untaken alone is larger.
+	untaken, owed protocol.Credit
+	rationed      bool // a delivery has come while Config.Short
 	// Deliveries in all: how many it may have (see Allow), has had, and had had when this session began.
 	allowed, received, before uint64
 }
@@ -154,7 +158,8 @@ func (a *Attachment) Outputs() []Output {
 // Idle reports whether the attachment holds nothing: no channel, publish, acknowledgement or call. Only then may its owner
 // drop it, since a channel's publishes are numbered here.
 func (a *Attachment) Idle() bool {
-	return len(a.channels) == 0 && len(a.origins) == 0 && a.keptAcks.Len() == 0 && len(a.calls) == 0 && len(a.letters) == 0
+	return len(a.channels) == 0 && len(a.origins) == 0 && a.keptAcks.Len() == 0 && len(a.calls) == 0 && len(a.letters) == 0 &&
+		len(a.unsentReturns) == 0
 }
 
 // Blocked reports whether Publish would return ErrBlocked now.
@@ -285,18 +290,35 @@ func (a *Attachment) Taken(consumer uint64, count, bytes int64) {
 	}
 	c.untaken.Count -= count
 	c.untaken.Bytes -= bytes
-	skip := protocol.Credit{Count: min(count, c.skip.Count), Bytes: min(bytes, c.skip.Bytes)}
-	c.skip.Count -= skip.Count
-	c.skip.Bytes -= skip.Bytes
-	c.taken.Count += count - skip.Count
-	c.taken.Bytes += bytes - skip.Bytes
-	due := c.taken.Count*2 >= a.window.Count || c.taken.Bytes*2 >= a.window.Bytes ||
-		c.rationed && c.untaken.Count == 0 && c.taken.Count > 0
-	if a.state != open || !due {
-		return
+	c.owed.Count += count
+	c.owed.Bytes += bytes
+	halfRead := c.owed.Count*2 >= a.window.Count || c.owed.Bytes*2 >= a.window.Bytes
+	rationRead := c.rationed && c.untaken.Count == 0
+	if a.state == open && (halfRead || rationRead) {
+		a.grantOwed(c)
+		c.rationed = false
 	}
-	a.grant(c, c.taken)
-	c.taken, c.rationed = protocol.Credit{}, false
+}
+
+// grantOwed grants the master what it is owed, if anything.
+func (a *Attachment) grantOwed(c *consumer) {
+	credit := protocol.Credit{Count: max(0, c.owed.Count), Bytes: max(0, c.owed.Bytes)}
+	if credit != (protocol.Credit{}) {
+		a.grant(c, credit)
+		c.owed.Count -= credit.Count
+		c.owed.Bytes -= credit.Bytes
+	}
+}
+
+// correctCredit follows a consumer's attachment, with which the master gives it a whole window. The deliveries of earlier
+// sessions that the channel has not taken yet still need their part of that window.
+func (a *Attachment) correctCredit(c *consumer) {
+	c.owed = protocol.Credit{}
+	if c.untaken.Count > 0 {
+		a.grant(c, protocol.Credit{}) // takes the window away
+		c.owed = protocol.Credit{Count: a.window.Count - c.untaken.Count, Bytes: a.window.Bytes - c.untaken.Bytes}
+		a.grantOwed(c)
+	}
 }
 
 func (a *Attachment) grant(c *consumer, credit protocol.Credit) {

@@ -164,6 +164,9 @@ func (a *Attachment) submit(c *call) {
 }
 
 func (a *Attachment) sendCall(c *call) {
+	if o := a.byRef[c.After.Ref]; o != nil { // its first publish may still wait for credit
+		a.nameOrigin(o)
+	}
 	a.seal()
 	wire := c.Call
 	wire.Header = a.head()

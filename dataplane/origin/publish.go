@@ -31,22 +31,12 @@ func (a *Attachment) pump() {
 	}
 	for a.unsent.Len() > 0 && a.room > 0 && a.hasCredit() {
 		o := *a.unsent.At(0)
-		if o.sent >= o.kept.Len() {
-			a.unsent.Pop() // answered in the meantime
-			continue
-		}
 		k := o.kept.At(o.sent)
 		if !a.takeTurn(&k.message, &k.turn) {
 			return
 		}
 		a.unsent.Pop()
-		if !o.attached {
-			o.attached = true
-			a.seal()
-			a.send(&protocol.Attach{Header: a.head(), Origins: []protocol.AttachOrigin{
-				{Ref: o.ref, ID: o.id, Lowest: o.base + uint64(o.sent), Tried: o.tried, Spares: o.spares()},
-			}})
-		}
+		a.nameOrigin(o)
 		if most := a.largest[a.master]; most > 0 && k.size > most {
 			a.unsentBytes -= k.size - protocol.Overhead
 			a.nack(o, o.base+uint64(o.sent), o.base+uint64(o.sent))
@@ -70,9 +60,24 @@ func (a *Attachment) pump() {
 		o.sent++
 		if k.void {
 			a.dropAnswered(o)
+			a.unblock()
 			a.closeOriginIfDone(o)
 		}
 	}
+}
+
+// nameOrigin tells the master an origin that is new in this session, before a publish or a call refers to it.
+func (a *Attachment) nameOrigin(o *originState) {
+	if o.attached {
+		return
+	}
+	o.attached = true
+	a.seal()
+	a.send(&protocol.Attach{Header: a.head(), Origins: []protocol.AttachOrigin{o.wire()}})
+}
+
+func (o *originState) wire() protocol.AttachOrigin {
+	return protocol.AttachOrigin{Ref: o.ref, ID: o.id, Lowest: o.base, Tried: o.tried, Spares: o.spares()}
 }
 
 // hasCredit reports whether the master's window has room for another publish.
@@ -133,9 +138,10 @@ func (a *Attachment) nack(o *originState, first, last uint64) {
 	}
 }
 
-// dropAnswered forgets nacked publishes once nothing before them is kept.
+// dropAnswered forgets nacked publishes once nothing before them is kept. The master needs every number, so a nacked
+// publish also stays until it was sent in this session.
 func (a *Attachment) dropAnswered(o *originState) {
-	for o.kept.Len() > 0 && o.kept.At(0).void {
+	for o.sent > 0 && o.kept.At(0).void {
 		a.popKept(o)
 	}
 }
@@ -145,11 +151,8 @@ func (a *Attachment) popKept(o *originState) {
 	k := o.kept.Pop()
 	a.keptCount--
 	a.keptBytes -= k.size
-	if o.sent == 0 {
-		a.unsentBytes -= k.size
-	}
 	o.base++
-	o.sent = max(o.sent-1, 0)
+	o.sent--
 }
 
 func (a *Attachment) unblock() {
@@ -192,6 +195,7 @@ func (a *Attachment) answerAll(deleted bool) {
 	a.unsent = deque.Deque[*originState]{}
 	for _, o := range append([]*originState(nil), a.origins...) {
 		if n := o.kept.Len(); n > 0 {
+			o.sent = n // none of them has to be sent any more
 			if last := o.base + uint64(n) - 1; deleted {
 				a.confirmDeleted(o, last)
 			} else {

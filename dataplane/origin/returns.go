@@ -5,10 +5,38 @@ import (
 	"warren/dataplane/queue/protocol"
 )
 
-// A master does not answer a return, since what nobody has outstanding is ready. But where returns are delayed, one that
-// has missed its master would come again at once. So the node names its latest returns to the next master.
+// A master does not answer a return, since what nobody has outstanding is ready. But a return that misses its master would skip
+// its retry delay and the delivery limit. So a return that is made between two sessions waits for the next one. And since a return
+// can be lost on its way, the node repeats its latest returns in the next session.
 
-// recentReturns are those since the session with the master of epoch began.
+// unsentReturn is a return that waits for a session.
+type unsentReturn struct {
+	heldDelivery
+	verdict verdict
+}
+
+// sendReturn sends a return, or keeps it for the next session. bySeq is that of sendAck.
+func (a *Attachment) sendReturn(r unsentReturn, bySeq bool) {
+	if a.state != open {
+		a.unsentReturns = append(a.unsentReturns, r)
+		return
+	}
+	a.sendAck(r.Named, r.verdict, bySeq)
+	if isAttempt := !r.verdict.unseen && r.verdict.cause != protocol.NoPenalty && !r.Carried; isAttempt {
+		a.recent.add(r.Position, r.verdict.cause, &a.cfg.Limits)
+	}
+}
+
+// sendUnsentReturns comes after the node has named those deliveries as outstanding, so the master takes each return as usual.
+func (a *Attachment) sendUnsentReturns() {
+	unsent := a.unsentReturns
+	a.unsentReturns = nil
+	for _, r := range unsent {
+		a.sendReturn(r, false)
+	}
+}
+
+// recentReturns are those that were sent in the last session, which was with the master of epoch.
 type recentReturns struct {
 	epoch uint64
 	list  deque.Deque[recentReturn]
@@ -26,14 +54,26 @@ func (r *recentReturns) add(at protocol.Position, cause protocol.Cause, limits *
 	r.list.Push(recentReturn{at, cause})
 }
 
-// repeatReturns comes before the node says what it has outstanding. The same master gets no repeats: it may have
-// delivered those messages here again, and would take them back.
-func (a *Attachment) repeatReturns() {
-	for a.recent.epoch != a.epoch && a.recent.list.Len() > 0 {
-		r := a.recent.list.Pop()
-		a.sendAck(protocol.Named{Position: r.at}, verdict{outcome: protocol.Requeued, cause: r.cause}, false)
-	}
+// repeatReturns comes before the node says which deliveries it holds. It leaves out the messages that have come here again.
+//
+// A master of 0.6.0 or earlier gets no repeats within its term. It would take a repeat for the return of a later delivery that was
+// lost with the link, and the delivery limit could then end a message one attempt too early.
+func (a *Attachment) repeatReturns(held []heldDelivery) {
+	recent := a.recent
 	a.recent = recentReturns{epoch: a.epoch}
+	takesRepeats := recent.epoch != a.epoch || (a.cfg.TakesRepeats != nil && a.cfg.TakesRepeats())
+	if !takesRepeats || recent.list.Len() == 0 {
+		return
+	}
+	cameAgain := make(map[protocol.Position]bool, len(held))
+	for i := range held {
+		cameAgain[held[i].Position] = true
+	}
+	for recent.list.Len() > 0 {
+		if r := recent.list.Pop(); !cameAgain[r.at] {
+			a.sendAck(protocol.Named{Position: r.at}, verdict{outcome: protocol.Requeued, cause: r.cause}, false)
+		}
+	}
 }
 
 // Return says how deliveries go back to their queue. See protocol.Ack.

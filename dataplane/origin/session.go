@@ -88,7 +88,7 @@ func (a *Attachment) loseMaster(epoch uint64) bool {
 func (a *Attachment) Delete() {
 	a.fail(protocol.ErrDeleted)
 	a.closed = true
-	a.keptAcks = deque.Deque[keptAck]{}
+	a.keptAcks, a.unsentReturns = deque.Deque[keptAck]{}, nil
 	for _, ch := range a.channels {
 		clear(ch.outstanding)
 	}
@@ -193,10 +193,13 @@ func (a *Attachment) welcome(w *protocol.Welcome) {
 		k := a.keptAcks.At(i)
 		k.batch = a.sendAck(k.Named, verdict{outcome: k.outcome}, false)
 	}
-	a.repeatReturns()
+	held := a.heldDeliveries()
+	a.repeatReturns(held)
 	a.seal()
 	a.attachConsumers()
-	a.attachOutstanding()
+	a.attachOutstanding(held)
+	a.sendUnsentReturns()
+	a.seal()
 	a.send(&protocol.Attach{Header: a.head(), Last: true})
 	for _, c := range a.calls {
 		if c.Op != protocol.OpConsume { // those went with the consumers
@@ -216,7 +219,7 @@ func (a *Attachment) attachOrigins() {
 			at = &protocol.Attach{Header: a.head()}
 			a.send(at)
 		}
-		at.Origins = append(at.Origins, protocol.AttachOrigin{Ref: o.ref, ID: o.id, Lowest: o.base, Tried: o.tried, Spares: o.spares()})
+		at.Origins = append(at.Origins, o.wire())
 		o.attached, o.sent = true, 0
 		longest = max(longest, o.kept.Len())
 	}
@@ -231,30 +234,46 @@ func (a *Attachment) attachOrigins() {
 
 func (a *Attachment) attachConsumers() {
 	var at *protocol.Attach
-	for _, c := range a.sortedConsumers() {
+	consumers := a.sortedConsumers()
+	for _, c := range consumers {
 		if at == nil || a.batchFull(len(at.Consumers)) {
 			at = &protocol.Attach{Header: a.head()}
 			a.send(at)
 		}
 		c.before = c.received
 		at.Consumers = append(at.Consumers, c.wire())
-		c.skip, c.taken = c.untaken, protocol.Credit{}
+	}
+	for _, c := range consumers {
+		a.correctCredit(c)
 	}
 }
 
-func (a *Attachment) attachOutstanding() {
-	type numbered struct {
-		id uint64
-		protocol.Outstanding
-	}
-	var all []numbered
+// heldDelivery is a delivery that the master must count as outstanding.
+type heldDelivery struct {
+	id uint64
+	protocol.Outstanding
+}
+
+// heldDeliveries are those that the channels have, and those whose returns have not been sent, in the order of their delivery.
+func (a *Attachment) heldDeliveries() (all []heldDelivery) {
 	for _, ch := range a.channels {
-		carried := ch.key.Channel&protocol.ResendMark != 0
 		for id, d := range ch.outstanding {
-			all = append(all, numbered{id, protocol.Outstanding{Consumer: d.consumer, Named: d.Named, Carried: carried}})
+			all = append(all, ch.held(id, &d))
 		}
 	}
+	for _, r := range a.unsentReturns {
+		all = append(all, r.heldDelivery)
+	}
 	sort.Slice(all, func(i, j int) bool { return all[i].id < all[j].id })
+	return all
+}
+
+func (ch *channel) held(id uint64, d *outstanding) heldDelivery {
+	carried := ch.key.Channel&protocol.ResendMark != 0
+	return heldDelivery{id, protocol.Outstanding{Consumer: d.consumer, Named: d.Named, Carried: carried}}
+}
+
+func (a *Attachment) attachOutstanding(all []heldDelivery) {
 	var at *protocol.Attach
 	for _, d := range all {
 		if at == nil || a.batchFull(len(at.Outstanding)) {

@@ -40,6 +40,8 @@ type Config struct {
 	// Limits bound what each proxy keeps for publishers; zero: origin's defaults.
 	Limits origin.Limits
 	Pools  memory.Pools
+	// TakesRepeats is origin.Config.TakesRepeats. It must not wait.
+	TakesRepeats func() bool
 	// Calm, if not nil, returns nil unless messages come faster than this node can page them out. It must not wait.
 	Calm func() <-chan struct{}
 	// Timeout, if not nil, adds the round trips between nodes to a timeout.

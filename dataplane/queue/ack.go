@@ -58,7 +58,10 @@ func (p *Process) ack(n *node, m *protocol.Ack) {
 		b := n.acks.At(n.acks.Len() - 1)
 		b.op, b.items = p.lastOp, items
 		n.unstable += items
-		n.throttled = n.throttled || p.opt.hit("UnstableAcks", n.unstable >= p.opt.UnstableAcks)
+		if !n.throttled && p.opt.hit("UnstableAcks", n.unstable >= p.opt.UnstableAcks) {
+			n.throttled = true
+			p.letters.markWhere(func(d *pendingLetter) bool { return d.rejection.current() && d.rejection.node == n })
+		}
 		n.releaseAcks()
 		if n.throttled && p.state == serving {
 			p.recordMissingLetters()
@@ -102,10 +105,16 @@ func (p *Process) settleNamed(rs []backingqueue.Range, n *node, m *protocol.Ack,
 	seq, ok := p.locate(nm)
 	if ok {
 		u, held := p.unacked[seq]
+		repeatedReturn := held && u.node == n && u.session != n.session && m.Outcome == protocol.Requeued
 		switch {
+		case repeatedReturn: // it may be the return of an earlier delivery, if the present one was lost with the link
+			p.takeBack(seq, u, !u.carried && p.set.Retry.delays(m.Cause))
 		case held && (u.node == n || m.Outcome != protocol.Requeued):
 			return p.settle(rs, seq, u, m)
 		case !held && m.Outcome != protocol.Requeued:
+			if m.Outcome == protocol.Acked || !p.set.DeadLetter { // it is removed
+				p.letters.dropOverflow(seq)
+			}
 			delete(p.ready.redelivered, seq)
 			p.notes.add(seq, m.Note, &p.opt)
 			return addRange(rs, seq) // a dead letter included: somebody has dealt with it after all
@@ -183,7 +192,7 @@ func (p *Process) arrived(o *originState, number, seq uint64, stored bool) {
 		switch m.outcome {
 		case 0:
 			p.hold(seq, unacked{
-				node: m.node, consumer: m.consumer, session: m.session, pin: p.pin(k.origin), size: p.sizeOf(seq),
+				node: m.node, consumer: m.consumer, session: m.session, pin: p.pin(k.origin), size: p.b.BodySize(seq),
 				carried: m.carried,
 			})
 			if m.consumer != nil {

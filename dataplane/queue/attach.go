@@ -10,7 +10,7 @@ import (
 
 // hello begins a session: what the node says from here on replaces what it said before.
 func (p *Process) hello(n *node, h *protocol.Hello) {
-	if h.Session <= n.session {
+	if h.Session <= n.session || p.takeReceipt(n, h) {
 		return
 	}
 	if p.frozenBy != nil {
@@ -22,6 +22,7 @@ func (p *Process) hello(n *node, h *protocol.Hello) {
 	n.session, n.open, n.attached = h.Session, true, false
 	n.refs = map[uint64]*originState{}
 	n.held, n.heldLetters = deque.Deque[protocol.PublishItem]{}, deque.Deque[protocol.PublishItem]{}
+	n.heldLong = false
 	n.acks, n.firstAck, n.unstable, n.throttled = deque.Deque[ackBatch]{}, 1, 0, false
 	n.confirm, n.deliver = nil, nil
 	n.room = math.MaxInt64 // until Room says otherwise: this is another link, perhaps
@@ -83,6 +84,7 @@ func (p *Process) attachOrigin(n *node, a protocol.AttachOrigin) {
 // attachOutstanding notes a delivery that n's channel still has. One that the process has given to somebody else in the
 // meantime stays there; the acknowledgement of either counts.
 func (p *Process) attachOutstanding(n *node, d *protocol.Outstanding) {
+	n.sent.answers = true
 	c := n.consumers[d.Consumer]
 	if d.Consumer != 0 && p.opt.SingleActive {
 		c = p.turns.holder(c)
@@ -95,7 +97,7 @@ func (p *Process) attachOutstanding(n *node, d *protocol.Outstanding) {
 		return
 	}
 	u, held := p.unacked[seq]
-	_, dead := p.letters.pending[seq]
+	dead := p.letters.has(seq)
 	switch {
 	case dead || held && u.node != n:
 		return
@@ -107,7 +109,7 @@ func (p *Process) attachOutstanding(n *node, d *protocol.Outstanding) {
 	if c != nil {
 		c.unacked++
 	}
-	now := unacked{node: n, consumer: c, session: n.session, size: p.sizeOf(seq), carried: d.Carried}
+	now := unacked{node: n, consumer: c, session: n.session, size: p.b.BodySize(seq), carried: d.Carried}
 	if d.Position != (protocol.Position{Epoch: p.b.EpochOf(seq), Seq: seq}) {
 		now.pin = p.pin(d.Origin)
 	}
@@ -193,14 +195,23 @@ func (p *Process) returnOutstanding(n *node, which func(unacked) bool) {
 	}
 	sort.Slice(seqs, func(i, j int) bool { return seqs[i] < seqs[j] })
 	for _, seq := range seqs {
-		u := p.unacked[seq]
-		p.endDelivery(seq, u)
-		if !u.carried {
-			p.attempts.countReturn(seq)
-		}
-		p.ready.giveBack(seq)
+		p.takeBack(seq, p.unacked[seq], false)
 	}
 	p.closeUnpinned()
+}
+
+// takeBack ends a delivery of which it is not certain that a client has seen it, so the delivery limit does not end the
+// message. With delayed, the message waits for its retry.
+func (p *Process) takeBack(seq uint64, u unacked, delayed bool) {
+	p.endDelivery(seq, u)
+	if !u.carried {
+		p.attempts.countReturn(seq)
+	}
+	if delayed {
+		p.postpone(seq)
+	} else {
+		p.ready.giveBack(seq)
+	}
 }
 
 // openGate begins to serve once no node is awaited: everything that was not claimed is ready (mirroring.md, Failover,

@@ -248,10 +248,6 @@ func (p *Process) waives(seq uint64) bool {
 	return p.counter() != nil && p.set.DeliveryLimit.Set && int64(p.attempts.withReturn(seq)) > p.set.DeliveryLimit.Value
 }
 
-// DeathMark and a Reason stand in place of the count of a message whose letter is parked: the next master makes a
-// letter of it again, and does not deliver it.
-const DeathMark = 1 << 30
-
 // countReturn counts a message that has come back, and returns its attempts so far.
 func (a *attempts) countReturn(seq uint64) int {
 	if a.counter() == nil {
@@ -281,7 +277,7 @@ func (p *Process) returned(seq uint64) (over bool) {
 	}
 	p.noteFailed()
 	if p.set.DeadLetter {
-		p.letters.add(seq, pendingLetter{reason: ReasonDeliveryLimit, size: p.sizeOf(seq)})
+		p.letters.add(seq, pendingLetter{reason: ReasonDeliveryLimit, size: p.b.BodySize(seq)})
 	} else {
 		p.letters.died(ReasonDeliveryLimit, false, 1)
 		p.remove([]backingqueue.Range{{First: seq, Last: seq}}, ReasonDropped)

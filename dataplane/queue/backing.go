@@ -60,9 +60,13 @@ type Backing interface {
 	Due(seq uint64) clock.Even
 	SetDue(seq uint64, due clock.Even)
 	Dues() iter.Seq2[uint64, clock.Even]
+	// DeathMarks yields the positions whose count is above DeathMark, in any order.
+	DeathMarks() iter.Seq[uint64]
 	// Find looks a message up by origin and number (an acknowledgement whose position the new master does not know).
 	Find(origin backingqueue.OriginID, number uint64) (seq uint64, ok bool)
 	Get(seq uint64) (e backingqueue.Entry, ok bool, err error)
+	// BodySize is 0 for a message that is not there. It reads nothing from the disk.
+	BodySize(seq uint64) int64
 	Next(from uint64) (seq uint64, ok bool)
 	// EpochOf is the epoch in which seq was given.
 	EpochOf(seq uint64) uint64

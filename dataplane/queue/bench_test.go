@@ -71,6 +71,8 @@ func (b *thin) Returns(uint64) int                                { return 0 }
 func (b *thin) Due(uint64) clock.Even                             { return 0 }
 func (b *thin) SetDue(uint64, clock.Even)                         {}
 func (b *thin) Dues() iter.Seq2[uint64, clock.Even]               { return func(func(uint64, clock.Even) bool) {} }
+func (b *thin) DeathMarks() iter.Seq[uint64]                      { return func(func(uint64) bool) {} }
+func (b *thin) BodySize(uint64) int64                             { return 0 }
 func (b *thin) SetReturns(uint64, int)                            {}
 func (b *thin) Delivered([]backingqueue.Range, bool) error        { return nil }
 func (b *thin) Find(backingqueue.OriginID, uint64) (uint64, bool) { return 0, false }

@@ -40,7 +40,10 @@ func (p *Process) call(n *node, m *protocol.Call) {
 func (p *Process) due(c *pendingCall) bool {
 	after := c.call.After
 	o := c.node.refs[after.Ref]
-	return o == nil || o.arrived >= after.Number && (c.node.held.Len() == 0 || o.heard >= after.Number || p.letterbound)
+	if o == nil || c.node.heldLong {
+		return true
+	}
+	return o.arrived >= after.Number && (c.node.held.Len() == 0 || o.heard >= after.Number)
 }
 
 // serveCalls serves the calls that are due, in the order in which they came. Those that a frozen queue does not take are made again if
@@ -95,7 +98,7 @@ func (p *Process) serve(n *node, m *protocol.Call) {
 		if carries(&m.Consumer) { // it asks how much there is to move
 			p.reply(n, m.ID, 0, p.length())
 		} else {
-			p.reply(n, m.ID, 0, p.readyCount())
+			p.reply(n, m.ID, 0, max(0, p.readyCount()-p.untrimmed()))
 		}
 	case protocol.OpPurge:
 		p.servePurge(n, m.ID)
@@ -147,6 +150,7 @@ func (p *Process) get(n *node, m *protocol.Call) (served bool) {
 	}
 	if ok {
 		p.stats.countDelivery(m.NoAck, info.Got, info.GotNoAck, e.Delivered)
+		n.sent.addDelivery(m.NoAck)
 		n.deliverRefs = n.deliverRefs[:0]
 		r.Get = &protocol.Deliver{Header: r.Header}
 		r.Get.Items = []protocol.DeliverItem{p.item(n, r.Get, 0, &e)}
@@ -170,7 +174,7 @@ func (p *Process) prepareDelete(n *node, m *protocol.Call) {
 	switch count := p.length(); {
 	case m.IfUnused && p.consumers.count > 0, m.IfExpired() && !p.life.expiredUnused:
 		p.reply(n, m.ID, protocol.ErrInUse, count)
-	case m.IfEmpty && (count > 0 || len(p.letters.pending) > 0):
+	case m.IfEmpty && (count > 0 || p.letters.count() > 0):
 		// The call has waited for the letters that are only on their way.
 		p.reply(n, m.ID, protocol.ErrNotEmpty, count)
 	default:

@@ -273,6 +273,7 @@ func (p *Process) deliver(c *consumer, e *backingqueue.Entry) {
 	n := c.node
 	p.stats.countDelivery(c.args.NoAck, info.Delivered, info.DeliveredNoAck, e.Delivered)
 	size := protocol.Size(&e.Message)
+	n.sent.addDelivery(c.args.NoAck)
 	c.sent++
 	c.credit.Count--
 	c.credit.Bytes -= size

@@ -99,7 +99,7 @@ func (d *delayLine) expire() clock.Even {
 		if next.at > d.now {
 			return next.at
 		}
-		if !d.letters.canDiscard() {
+		if !d.letters.canForward() {
 			break // until others have left
 		}
 		heap.Pop(&d.later)

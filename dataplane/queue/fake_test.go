@@ -36,6 +36,7 @@ type fake struct {
 	closed    int
 	read      func() // called by Get; nil: nothing
 	returns   map[uint64]int
+	markedAt  map[uint64]int // the length of log when a count was set; only death marks reach the next master
 	dues      map[uint64]clock.Even
 }
 
@@ -78,6 +79,11 @@ func (f *fake) promote(epoch uint64, n int) *fake {
 	g.log, g.epochs = nil, nil
 	for _, op := range f.log[:n] {
 		g.append(op)
+	}
+	for seq := range f.DeathMarks() {
+		if f.markedAt[seq] <= n {
+			g.SetReturns(seq, f.returns[seq])
+		}
 	}
 	g.persisted = min(f.persisted, n)
 	g.append(fakeOp{kind: 'n', epoch: epoch})
@@ -166,6 +172,7 @@ func (f *fake) drop(seq uint64) {
 	if i, ok := slices.BinarySearch(f.seqs, seq); ok {
 		f.seqs = slices.Delete(f.seqs, i, i+1)
 		delete(f.entries, seq)
+		delete(f.returns, seq)
 	}
 }
 
@@ -263,9 +270,9 @@ func (f *fake) Returns(seq uint64) int { return f.returns[seq] }
 
 func (f *fake) SetReturns(seq uint64, count int) {
 	if f.returns == nil {
-		f.returns = map[uint64]int{}
+		f.returns, f.markedAt = map[uint64]int{}, map[uint64]int{}
 	}
-	f.returns[seq] = count
+	f.returns[seq], f.markedAt[seq] = count, len(f.log)
 	delete(f.dues, seq)
 }
 
@@ -281,6 +288,13 @@ func (f *fake) SetDue(seq uint64, due clock.Even) {
 func (f *fake) Dues() iter.Seq2[uint64, clock.Even] {
 	maps.DeleteFunc(f.dues, func(seq uint64, _ clock.Even) bool { _, held := f.entries[seq]; return !held })
 	return maps.All(f.dues)
+}
+
+func (f *fake) BodySize(seq uint64) int64 { return int64(len(f.entries[seq].Message.Body)) }
+
+func (f *fake) DeathMarks() iter.Seq[uint64] {
+	unmarked := func(seq uint64) bool { return seq == queue.DoubtLine || f.returns[seq] <= queue.DeathMark }
+	return slices.Values(slices.DeleteFunc(slices.Collect(maps.Keys(f.returns)), unmarked))
 }
 
 func (f *fake) Delivered(rs []backingqueue.Range, _ bool) error {

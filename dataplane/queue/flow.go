@@ -22,7 +22,8 @@ type Limits struct {
 	// Letters and LetterBytes are the window of dead letters on their way to their targets.
 	Letters, LetterBytes int
 	// PendingLetters is how many messages that wait for their dead letters have a record of some 200 bytes in memory.
-	// Beyond that number, a publish that would push another message out has to wait.
+	// Beyond that number, a publish that would push another message out has to wait, and delayed messages that are due
+	// stay where they are.
 	PendingLetters int
 
 	// BatchItems and BatchBytes end a message to a node. BatchItems is at most protocol.MaxItems.

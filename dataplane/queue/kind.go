@@ -30,7 +30,8 @@ type kind interface {
 type forwarder interface {
 	forward(seq uint64, size int64)
 	has(seq uint64) bool
-	canDiscard() bool
+	// canForward reports whether forward may be called now. If not, a Flush follows when letters have left.
+	canForward() bool
 }
 
 // chooseKind is called when a term begins.

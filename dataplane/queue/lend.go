@@ -21,7 +21,7 @@ func (p *Process) Acts() bool { return p.active() }
 
 // Lends reports whether it is known who has which message, and whether messages may leave.
 func (p *Process) Lends() bool {
-	return p.active() && p.state == serving && p.frozenBy == nil && !p.life.ending
+	return p.delivers()
 }
 
 // StateOf says who has the message at a position, and how often it was given back. It needs Acts.
@@ -35,7 +35,7 @@ func (p *Process) StateOf(seq uint64) (_ selection.State, returns int) {
 		return selection.Held, returns
 	case d != nil && d.lent:
 		return selection.Moving, returns
-	case d != nil || p.b.Returns(seq) > DeathMark:
+	case p.letters.has(seq) || p.b.Returns(seq) > DeathMark:
 		return selection.Leaving, returns
 	case p.retries.has(seq):
 		return selection.Delayed, returns

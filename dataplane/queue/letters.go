@@ -15,8 +15,9 @@ import (
 // recognise by its source, or the death, and nothing is lost or doubled (mirroring.md, Origins).
 //
 // At most a window of letters is under way. Beyond it messages wait for their letters as positions, out of the way of
-// what is ready, so that a target that is down delays nobody. Only when very many wait do the others stay at the head,
-// and the publishers wait in the end (field report B56).
+// what is ready, so that a target that is down delays nobody. When very many wait, further ones take a bit each
+// (letters_overflow.go), and publishers that would push messages out have to wait (field report B56). A letter that waits
+// for long is marked on all copies (letters_marks.go).
 
 // Letter is a message that died and is to be published to the dead letter exchange.
 type Letter struct {
@@ -48,7 +49,7 @@ type pendingLetter struct {
 	lent    bool // it is no letter, but being moved (lend.go)
 	passed  bool // lent, and ready has forgotten it
 	delayed bool // lent while it waited for a retry
-	// rejection is the Ack that rejected it, if any. That is stable only when the message is removed.
+	// rejection is the Ack that rejected it, if any. That Ack is stable only when the message is removed or marked.
 	rejection ackRef
 }
 
@@ -76,29 +77,45 @@ type letters struct {
 	removed       deque.Deque[removedLetter]
 	awaited       bool // see LettersAwaited
 	lent          int  // of pending
+	overflow      overflow
 }
 
-// canDiscard tells whether messages may be dropped from the head now: without a dead letter exchange always.
-func (l *letters) canDiscard() bool {
-	return !l.set.DeadLetter || !l.opt.hit("PendingLetters", len(l.pending) >= l.opt.PendingLetters) && l.mayDiscardNow()
+// count is how many messages wait for their letters, or are lent.
+func (l *letters) count() int { return len(l.pending) + l.overflow.count }
+
+// size is the bytes of their bodies.
+func (l *letters) size() int64 { return l.bytes + l.overflow.bytes }
+
+// canDiscard tells whether messages may be dropped from the head in this Flush: without a dead letter exchange always.
+func (l *letters) canDiscard() bool { return !l.set.DeadLetter || l.mayDiscardNow() }
+
+// canForward implements forwarder.
+func (l *letters) canForward() bool {
+	return !l.set.DeadLetter || (l.hasRecordRoom() && l.mayDiscardNow())
 }
 
-// add makes a dead letter of a message.
-func (l *letters) add(seq uint64, d pendingLetter) {
-	unmarked := l.b.Returns(seq) <= DeathMark // else a master has parked its letter, and counted it
-	if old, again := l.pending[seq]; again {
+// add makes a dead letter of a message. It reports whether it has marked the message in place of blocking its rejection, which
+// must then wait for a barrier.
+func (l *letters) add(seq uint64, d pendingLetter) (marked bool) {
+	unmarked := l.b.Returns(seq) <= DeathMark // else a master has marked the message, and counted its death
+	if l.has(seq) {
 		// A node repeats its rejections in a new session, and must keep them for as long as in the old one.
-		if old.reason == ReasonRejected && !old.rejection.current() && unmarked {
-			old.rejection = d.rejection
-			old.rejection.block()
+		old := l.pending[seq]
+		if old == nil || old.reason != ReasonRejected || old.rejection.current() || !unmarked {
+			return false
 		}
-		return
+		old.rejection = d.rejection
+		return l.holdRejection(seq, old)
 	}
-	d.rejection.block()
 	if unmarked {
 		l.died(d.reason, true, 1)
 	}
+	if !l.hasRecordRoom() {
+		l.addOverflow(seq, d.size)
+		return l.mark(seq, d.reason)
+	}
 	l.enqueue(seq, &d)
+	return l.holdRejection(seq, &d)
 }
 
 // forward implements forwarder.
@@ -108,7 +125,9 @@ func (l *letters) forward(seq uint64, size int64) {
 	}
 }
 
-func (l *letters) has(seq uint64) bool { return len(l.pending) > 0 && l.pending[seq] != nil }
+func (l *letters) has(seq uint64) bool {
+	return (len(l.pending) > 0 && l.pending[seq] != nil) || l.overflow.has(seq)
+}
 
 func (l *letters) enqueue(seq uint64, d *pendingLetter) {
 	l.endWait(seq)
@@ -142,10 +161,16 @@ func (l *letters) reject(rs []backingqueue.Range, by ackRef) {
 		l.remove(rs, ReasonRejected)
 		return
 	}
+	anyMarked := false
 	for _, r := range rs {
 		for seq := r.First; seq <= r.Last; seq++ {
-			l.add(seq, pendingLetter{reason: ReasonRejected, size: l.sizeOf(seq), rejection: by})
+			if l.add(seq, pendingLetter{reason: ReasonRejected, size: l.b.BodySize(seq), rejection: by}) {
+				anyMarked = true
+			}
 		}
+	}
+	if anyMarked {
+		l.remove(emptyRemoval(), ReasonDropped)
 	}
 }
 
@@ -207,6 +232,7 @@ func (l *letters) forget(seq uint64, d *pendingLetter) {
 	if l.left != nil {
 		l.left(seq)
 	}
+	l.refill()
 }
 
 func (l *letters) leaveWindow(d *pendingLetter) {
@@ -222,26 +248,18 @@ func (l *letters) leaveWindow(d *pendingLetter) {
 func (p *Process) LettersParked(positions []protocol.Position) { p.letters.park(positions) }
 
 func (l *letters) park(positions []protocol.Position) {
-	var marked []*pendingLetter
+	var toMark []uint64
 	for _, at := range positions {
 		d := l.pending[at.Seq]
 		if d == nil || !d.sent || !l.active() {
 			continue
 		}
 		l.leaveWindow(d)
-		if l.set.KeepLetters && l.set.Majority && d.reason != ReasonExpired {
-			l.b.SetReturns(at.Seq, DeathMark+int(d.reason))
-			marked = append(marked, d)
+		if l.isForCopies(d) {
+			toMark = append(toMark, at.Seq)
 		}
 	}
-	if len(marked) > 0 {
-		l.remove(emptyRemoval(), ReasonDropped) // a node may forget its rejection only when every copy has the mark
-	}
-	for _, d := range marked {
-		if l.active() {
-			d.rejection.unblock()
-		}
-	}
+	l.markPending(toMark)
 }
 
 // LetterAt reads a letter that was sent in this term; ok is false if the queue does not hold its message any more.
@@ -330,7 +348,7 @@ func (p *Process) Forgotten(positions []protocol.Position) (gone []protocol.Posi
 }
 
 func (l *letters) underWay() bool {
-	return l.unsent.Len() > 0 || l.out > 0 || l.lent > 0 || l.awaited || l.set.KeepLetters && len(l.pending) > 0
+	return l.unsent.Len() > 0 || l.out > 0 || l.lent > 0 || l.awaited || (l.set.KeepLetters && l.count() > 0)
 }
 
 // LettersAwaited says whether parked letters are on their way to a target that is only silent. It reports whether that

@@ -10,7 +10,7 @@ import (
 func (p *Process) limited() bool { return p.set.MaxLength.Set || p.set.MaxBytes.Set }
 
 func (p *Process) readyBytes() int64 {
-	return max(0, p.b.Stats().Bytes-p.unackedBytes-p.letters.bytes-p.drops.bytes)
+	return max(0, p.b.Stats().Bytes-p.unackedBytes-p.letters.size()-p.drops.bytes)
 }
 
 // exceeded tells whether so many messages and bytes more than are ready would be too much.
@@ -23,7 +23,7 @@ func (p *Process) exceeded(messages int, bytes int64) bool {
 func (p *Process) excess(messages int, bytes int64) (overLength int, overBytes int64) {
 	s := &p.set
 	if s.KeepLetters {
-		messages, bytes = messages+len(p.letters.pending), bytes+p.letters.bytes
+		messages, bytes = messages+p.letters.count(), bytes+p.letters.size()
 	}
 	if s.MaxLength.Set {
 		overLength = int(max(0, int64(max(0, p.length()+messages))-s.MaxLength.Value))
@@ -34,9 +34,26 @@ func (p *Process) excess(messages int, bytes int64) (overLength int, overBytes i
 	return overLength, overBytes
 }
 
+// mustTrim reports whether the queue is too long, and drops its head for that.
+func (p *Process) mustTrim() bool {
+	return p.limited() && p.set.Overflow == DropHead && p.active() && p.overflows(0, 0) && p.spared.origin == nil
+}
+
+// untrimmed is how many messages beyond its length limit the queue is going to drop, because one Flush could not drop them all.
+func (p *Process) untrimmed() int {
+	if !p.mustTrim() {
+		return 0
+	}
+	messages, _ := p.excess(-p.restores.surplus.messages, 0)
+	return messages
+}
+
 // trim drops the head of a queue that is too long.
 func (p *Process) trim() {
-	if !p.limited() || p.set.Overflow != DropHead || !p.active() || !p.overflows(0, 0) || p.spared == p.limits() {
+	if p.spared.limits != p.limits() {
+		p.endSparing()
+	}
+	if !p.mustTrim() {
 		return
 	}
 	p.progress.overflowed = p.now
@@ -47,9 +64,9 @@ func (p *Process) trim() {
 		if !ok {
 			break
 		}
-		before := len(p.letters.pending)
+		before := p.letters.count()
 		rs = p.plain.discard(rs, &e, ReasonDropped)
-		if len(p.letters.pending) == before { // else it does not count as ready any more
+		if p.letters.count() == before { // else it does not count as ready any more
 			gone, bytes = gone+1, bytes+int64(len(e.Message.Body))
 		}
 	}
@@ -85,7 +102,7 @@ func (p *Process) crowded(item *protocol.PublishItem) bool {
 	if !p.overflows(1, int64(len(item.Message.Body))) {
 		return false
 	}
-	room := int64(p.opt.PendingLetters - len(p.letters.pending))
+	room := int64(p.opt.PendingLetters - p.letters.count())
 	return room <= 0 || p.set.MaxLength.Set && int64(p.length()-p.restores.surplus.messages)+1-p.set.MaxLength.Value > room
 }
 
@@ -105,13 +122,13 @@ func (p *Process) judge(o *originState, item *protocol.PublishItem) verdict {
 	case !p.limited():
 		return accept
 	case o.marked(protocol.AdoptMark):
-		p.spared = p.limits()
+		p.spare(o.id)
 		return accept
 	case p.shelters(o) && !o.spares && p.exceeded(1, int64(len(item.Message.Body))):
 		p.restores.exempt = true
 		return accept
 	}
-	p.spared = limits{}
+	p.endSparing()
 	if p.set.Overflow == DropHead && !o.spares {
 		// What is to be dropped stays until its letters have left; only other queues' dead letters may come meanwhile,
 		// or two full queues might wait for each other for ever.
@@ -123,8 +140,8 @@ func (p *Process) judge(o *originState, item *protocol.PublishItem) verdict {
 	switch {
 	case !p.exceeded(1, int64(len(item.Message.Body))):
 		return accept
-	case p.state == gathering || p.someRoom() && p.readyCount() > 0:
-		return wait // nobody knows yet what is ready, or it is about to be delivered
+	case p.state == gathering, p.handover.begun, p.someRoom() && p.readyCount() > 0:
+		return wait // consumers may be about to make room
 	case p.set.Overflow == RejectPublishDLX && p.set.DeadLetter && !o.marked(protocol.ResendMark) && !o.kept && !o.spares:
 		p.progress.overflowed = p.now
 		return deadLetter

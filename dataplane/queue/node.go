@@ -17,8 +17,11 @@ type node struct {
 	refs        map[uint64]*originState
 	held        deque.Deque[protocol.PublishItem]
 	heldLetters deque.Deque[protocol.PublishItem]
+	heldLong    bool // the first of held waits for dead letters to leave or for a majority, which may take long
 
 	consumers map[uint64]*consumer
+	sent      exposure // in this session
+	receipt   receipt
 
 	acks      deque.Deque[ackBatch] // numbers firstAck, firstAck+1, …
 	firstAck  uint64
@@ -95,11 +98,8 @@ func (n *node) answer(o *originState, item *protocol.PublishItem, taken Taken) {
 	}
 }
 
-// credit gives back what a publish took of the node's window; letters take none.
-func (n *node) credit(o *originState, item *protocol.PublishItem) {
-	if o != nil && IsLetter(o.id) {
-		return
-	}
+// credit gives back what a publish took of the node's window.
+func (n *node) credit(item *protocol.PublishItem) {
 	c := n.growingConfirm()
 	c.Credit.Count++
 	if item.Void {

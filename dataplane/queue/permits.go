@@ -15,8 +15,6 @@ type Permits interface {
 	MayHoard(to protocol.NodeID) bool
 	// Spend says that a message with such a body is sent, which takes size bytes in all.
 	Spend(to protocol.NodeID, body, size int64)
-	// BodySize reads nothing from the disk; 0 if the message is not there.
-	BodySize(seq uint64) int64
 }
 
 // taker is a consumer or a basic.get that wants the next message.
@@ -42,7 +40,7 @@ func (t *taker) mayRead(r *ready) bool {
 	}
 	for l := r.count() - 1; l >= 0; l-- {
 		if seq, _, ok := r.headOf(l); ok {
-			body := permits.BodySize(seq)
+			body := r.b.BodySize(seq)
 			t.waits = body > memory.Allowance && !permits.Room(t.node.id, body)
 			break
 		}

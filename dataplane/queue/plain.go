@@ -120,7 +120,8 @@ func (q *plain) next(t *taker) (backingqueue.Entry, bool) {
 		}
 		if reason, dies := q.doomed(&e); dies {
 			if !q.letters.canDiscard() {
-				return e, false // until letters have left
+				t.waits = true // for the next Flush
+				return e, false
 			}
 			q.ready.popHead(l, e.Seq)
 			rs = q.discard(rs, &e, reason)

@@ -96,10 +96,8 @@ type Process struct {
 	sources  bool // letters may have come here
 
 	waiting     bool // held publishes wait for something else than the ring's window
-	letterbound bool // they wait for dead letters to leave or for a majority, which may take long
 	nextHeldRun int
-	// spared are the limits that adopted messages may exceed, until they change or anybody else publishes.
-	spared limits
+	spared      spared
 
 	unacked      map[uint64]unacked
 	unackedBytes int64
@@ -110,6 +108,7 @@ type Process struct {
 	purges   []purgeAnswer
 	delayed  int   // Flushes in a row that had more to deliver and left calls waiting
 	frozenBy *node // a PrepareDelete holds
+	handover handover
 }
 
 // unacked is a message that somebody has outstanding. consumer is nil for a get or a consumer that ended.
@@ -161,6 +160,7 @@ func (p *Process) reset() {
 	p.unacked, p.unackedBytes, p.drops = map[uint64]unacked{}, 0, drops{}
 	p.nextExpiry, p.stableDue, p.waiting = 0, 0, false
 	p.calls, p.purges, p.delayed, p.frozenBy = nil, nil, 0, nil
+	p.handover, p.spared = handover{}, spared{}
 }
 
 // SetNodes says which nodes (incarnations) the metadata count as up, the own one included. Messages of others are
@@ -198,6 +198,8 @@ func (p *Process) Promote(b Backing, epoch uint64, fresh bool) error {
 	p.sources = !fresh
 	p.chooseKind()
 	p.restores.load()
+	p.loadSpared()
+	p.letters.loadMarked()
 	p.loadRetries()
 	p.loadConsumerStats()
 	if b.Returns(DoubtLine) == 0 {
@@ -256,11 +258,15 @@ func (p *Process) Handle(from protocol.NodeID, m protocol.Message) error {
 		p.hello(n, h)
 		return p.err
 	}
-	if !n.open || m.Head().Session != n.session {
+	if m.Head().Session != n.session || p.life.ending { // if the queue is ending, its deletion answers
 		return nil
 	}
-	if p.life.ending {
-		return nil // the queue's deletion answers
+	if ack, ok := m.(*protocol.Ack); ok && ack.Outcome == protocol.Requeued {
+		p.ack(n, ack) // also in a session that is being reset, since a node does not keep its returns
+		return p.err
+	}
+	if !n.open {
+		return nil
 	}
 	if p.frozenBy != nil {
 		if c, ok := m.(*protocol.Call); ok && c.Op == protocol.OpAbortDelete && n == p.frozenBy {
@@ -303,6 +309,7 @@ func (p *Process) LinkUp(id protocol.NodeID) {
 func (p *Process) LinkDown(id protocol.NodeID) {
 	if n := p.nodes[id]; n != nil {
 		n.open, n.attached = false, false
+		n.sent, n.receipt = exposure{}, receipt{} // what was under way is lost
 	}
 }
 
@@ -393,7 +400,7 @@ func (p *Process) offer() (more bool) {
 	more = p.dispatch()
 	if !more && p.active() {
 		if p.waiting {
-			p.waiting, p.letterbound = false, false
+			p.waiting = false
 			before := p.heldCount()
 			p.WindowOpen()
 			more = p.heldCount() < before
@@ -419,9 +426,10 @@ func (p *Process) heldCount() (held int) {
 // Serving reports whether every node has attached, so that messages are delivered.
 func (p *Process) Serving() bool { return p.state == serving }
 
-// delivers reports whether messages may be given to consumers: a deletion that is prepared or under way holds them.
+// delivers reports whether messages may be given to consumers. A deletion that is prepared or under way holds them, and so
+// does a handover.
 func (p *Process) delivers() bool {
-	return p.active() && p.state == serving && p.frozenBy == nil && !p.life.ending
+	return p.active() && p.state == serving && p.frozenBy == nil && !p.life.ending && !p.handover.begun
 }
 
 func (p *Process) node(id protocol.NodeID) *node {

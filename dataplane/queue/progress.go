@@ -185,8 +185,7 @@ func (p *Process) poisoned() bool {
 		return false
 	}
 	next, held := p.b.Next(seq)
-	_, dead := p.letters.pending[seq]
-	return held && next == seq && !dead
+	return held && next == seq && !p.letters.has(seq)
 }
 
 // Work is nil outside a term. Its owner, who reads the oldest message, adds Death and may withdraw Expiring.

@@ -3,6 +3,7 @@ package queue
 import (
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/info"
+	"warren/dataplane/queue/deque"
 	"warren/dataplane/queue/protocol"
 )
 
@@ -24,77 +25,112 @@ type originState struct {
 	spares    bool // its messages are to be refused rather than push others out
 }
 
-// publish takes what it can; the rest waits in order until the ring's window opens.
+// uptake is what became of an attempt to take a publish.
+type uptake uint8
+
+const (
+	isTaken   uptake = iota // or answered otherwise
+	isWaiting               // for a cause of its own, so the publishes of other lines may be taken
+	ringFull                // nothing can be taken until WindowOpen
+)
+
+// publish takes what it can, and the rest waits. Each node has two lines, which keep their order and do not hold each other
+// up: the publishes of its channels, for which it needs credit, and dead letters.
 func (p *Process) publish(n *node, m *protocol.Publish) {
-	if n.held.Len()+len(m.Items) > p.opt.PublishCount {
-		p.stats.defects++
-		n.resync()
-		return
-	}
 	for i := range m.Items {
-		o := n.refs[m.Items[i].Ref]
-		if o != nil {
-			o.arrived = max(o.arrived, m.Items[i].Number)
+		item := &m.Items[i]
+		o := n.refs[item.Ref]
+		if o == nil { // a dead letter whose source has forgotten it
+			continue
 		}
-		if o != nil && IsLetter(o.id) {
-			if n.heldLetters.Len() > 0 || !p.take(n, &m.Items[i]) {
-				n.heldLetters.Push(m.Items[i])
+		o.arrived = max(o.arrived, item.Number)
+		if IsLetter(o.id) {
+			if n.heldLetters.Len() > 0 || p.takeLetter(n, item) != isTaken {
+				n.heldLetters.Push(*item)
 			}
-		} else if n.held.Len() > 0 || !p.take(n, &m.Items[i]) {
-			n.held.Push(m.Items[i])
+			continue
+		}
+		if n.held.Len() >= p.opt.PublishCount { // the node had no credit for it
+			p.stats.defects++
+			n.resync()
+			return
+		}
+		if n.held.Len() > 0 || p.takePublish(n, item) != isTaken {
+			n.held.Push(*item)
 		}
 	}
 }
 
-// WindowOpen implements Events: what was held is taken, the nodes in turn.
+// WindowOpen implements Events: what was held is taken, dead letters first, and then the nodes' publishes in turn.
 func (p *Process) WindowOpen() {
-	if !p.active() || len(p.order) == 0 {
-		return
-	}
 	for _, n := range p.order {
-		for n.heldLetters.Len() > 0 && p.active() {
-			if !p.take(n, n.heldLetters.At(0)) {
-				return
-			}
-			n.heldLetters.Pop()
+		if _, last := p.takeLine(n, &n.heldLetters, n.heldLetters.Len(), p.takeLetter); last == ringFull {
+			return
 		}
 	}
-	for idle := 0; idle < len(p.order) && p.active(); {
+	for idle := 0; idle < len(p.order) && p.active(); p.nextHeldRun++ {
 		n := p.order[p.nextHeldRun%len(p.order)]
+		taken, last := p.takeLine(n, &n.held, p.opt.HeldTurn, p.takePublish)
+		if last == ringFull {
+			return
+		}
+		p.opt.hit("HeldTurn", taken == p.opt.HeldTurn && n.held.Len() > 0)
 		idle++
-		for range p.opt.HeldTurn {
-			if n.held.Len() == 0 {
-				break
-			}
-			if !p.take(n, n.held.At(0)) {
-				return
-			}
-			n.held.Pop()
+		if taken > 0 {
 			idle = 0
 		}
-		p.opt.hit("HeldTurn", n.held.Len() > 0)
-		p.nextHeldRun++
 	}
 }
 
-// take hands one publish to the Backing; false: the window is full, try again later.
-func (p *Process) take(n *node, item *protocol.PublishItem) bool {
-	if !p.active() {
-		return true
+// takeLine takes at most so many items from the front of one of a node's lines. last is what became of the last attempt.
+func (p *Process) takeLine(
+	n *node, line *deque.Deque[protocol.PublishItem], most int, take func(*node, *protocol.PublishItem) uptake,
+) (taken int, last uptake) {
+	for ; taken < most && line.Len() > 0 && p.active(); taken++ {
+		if last = take(n, line.At(0)); last != isTaken {
+			break
+		}
+		line.Pop()
 	}
+	return taken, last
+}
+
+// takePublish takes a publish of a channel, and gives its credit back.
+func (p *Process) takePublish(n *node, item *protocol.PublishItem) uptake {
+	n.heldLong = false
 	o := n.refs[item.Ref]
-	if o == nil { // confirmed while its repeat waited here, and then closed
-		n.credit(nil, item)
+	if o != nil { // else it was confirmed while its repeat waited here, and its channel has closed
+		if result := p.take(n, o, item); result != isTaken {
+			return result
+		}
 	}
-	if o == nil || o.node != n || IsLetter(o.id) && item.Ref != o.ref { // or a letter whose later attempt gets the answer
-		return true
+	n.credit(item)
+	return isTaken
+}
+
+// takeLetter takes a dead letter, unless its origin was closed or a later attempt gets the answer.
+func (p *Process) takeLetter(n *node, item *protocol.PublishItem) uptake {
+	o := n.refs[item.Ref]
+	if o == nil || o.node != n || item.Ref != o.ref {
+		return isTaken
+	}
+	return p.take(n, o, item)
+}
+
+// take hands one publish to the Backing.
+func (p *Process) take(n *node, o *originState, item *protocol.PublishItem) uptake {
+	if !p.active() {
+		return isTaken
 	}
 	ruling := accept
 	if !item.Void {
 		ruling = p.judge(o, item)
 		if ruling == wait || ruling == waitLong {
-			p.waiting, p.letterbound = true, ruling == waitLong
-			return false
+			p.waiting = true
+			if !IsLetter(o.id) {
+				n.heldLong = ruling == waitLong
+			}
+			return isWaiting
 		}
 	}
 	var taken Taken
@@ -112,12 +148,11 @@ func (p *Process) take(n *node, item *protocol.PublishItem) bool {
 	}
 	if err != nil {
 		p.fail("store a publish", err)
-		return true
+		return isTaken
 	}
 	if taken == TakenFull {
-		return false
+		return ringFull
 	}
-	n.credit(o, item)
 	if taken == TakenGap {
 		p.stats.defects++
 	} else {
@@ -134,6 +169,7 @@ func (p *Process) take(n *node, item *protocol.PublishItem) bool {
 			p.letters.add(seq, pendingLetter{reason: ReasonDropped, size: int64(len(item.Message.Body))})
 			if !IsLetter(o.id) { // an older node does not say that it keeps its letters, and each attempt would die here once more
 				taken = TakenRefused
+				n.sent.answers = true
 			}
 		}
 	}
@@ -141,7 +177,7 @@ func (p *Process) take(n *node, item *protocol.PublishItem) bool {
 	if len(p.missing) > 0 {
 		p.arrived(o, item.Number, seq, taken == TakenNew && !item.Void)
 	}
-	return true
+	return isTaken
 }
 
 // Confirmable implements Events.

@@ -51,7 +51,7 @@ func (p *Process) purgeReady(spared []uint64) int {
 	if count == 0 {
 		return 0
 	}
-	held := make([]uint64, 0, len(p.unacked)+len(p.letters.pending)+p.drops.messages+len(spared))
+	held := make([]uint64, 0, len(p.unacked)+p.letters.count()+p.drops.messages+len(spared))
 	held = append(held, spared...)
 	for _, r := range p.drops.ranges {
 		for seq := r.First; seq <= r.Last; seq++ {
@@ -61,7 +61,7 @@ func (p *Process) purgeReady(spared []uint64) int {
 	for seq := range p.unacked {
 		held = append(held, seq)
 	}
-	for seq, d := range p.letters.pending {
+	for seq, d := range p.letters.all() {
 		d.passed = true
 		held = append(held, seq)
 	}

@@ -213,7 +213,7 @@ func (p *Process) readyCount() int { return max(0, p.length()-p.retries.count) }
 
 // length counts the messages that are ready, or wait for a retry.
 func (p *Process) length() int {
-	return max(0, p.b.Stats().Messages-len(p.unacked)-len(p.letters.pending)-p.drops.messages)
+	return max(0, p.b.Stats().Messages-len(p.unacked)-p.letters.count()-p.drops.messages)
 }
 
 // purged forgets all up to a position.

@@ -157,7 +157,7 @@ func (re Restore) holdsOthers() bool {
 			own--
 		}
 	}
-	for seq := range re.p.letters.pending {
+	for seq := range re.p.letters.all() {
 		if inRuns(runs, seq) {
 			own--
 		}
@@ -202,7 +202,7 @@ func (re Restore) Count() RestoreCounts {
 		Held: held, Consumed: r.consumed, Dropped: r.dropped, PassedOn: r.passedOn, Unrouted: r.unrouted,
 		Purged: r.purged, Delivering: len(re.p.unacked) > 0, Holding: r.holds,
 	}
-	for seq, letter := range re.p.letters.pending {
+	for seq, letter := range re.p.letters.all() {
 		switch {
 		case !inRuns(runs, seq):
 		case letter.reason == ReasonRejected && letter.byConsumer():

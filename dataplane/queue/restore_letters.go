@@ -34,7 +34,7 @@ func (l *letters) purgeHeld(chosen func(*openRestore) bool) (count int) {
 		return 0
 	}
 	var held []uint64
-	for seq, d := range l.pending {
+	for seq, d := range l.all() {
 		if r := l.restores.of(seq); r != nil && r.holds && chosen(r) && !d.sent && !d.byConsumer() {
 			held = append(held, seq)
 		}
@@ -42,6 +42,7 @@ func (l *letters) purgeHeld(chosen func(*openRestore) bool) (count int) {
 	slices.Sort(held)
 	var rs []backingqueue.Range
 	for _, seq := range held {
+		l.dropOverflow(seq)
 		rs = addRange(rs, seq)
 	}
 	l.remove(rs, ReasonPurged)

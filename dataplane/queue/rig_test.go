@@ -16,22 +16,24 @@ import (
 
 // rig drives one queue process and the attachments of nodes a, b, c by hand: run carries messages until nothing moves.
 type rig struct {
-	doubt   bool // the last master may have delivered without telling anybody
-	narrow  bool // each batch of the master has only one message of a node
-	t       *testing.T
-	opt     queue.Options
-	proc    *queue.Process
-	b       *fake
-	epoch   uint64
-	master  string
-	atts    map[string]*origin.Attachment
-	cut     map[string]bool // no link to the master: messages wait
-	wires   map[string][]protocol.Message
-	seen    []string // what channels and the owner were told
-	ids     map[string]uint64
-	call    *origin.Reply
-	letters []queue.Letter
-	now     clock.Even
+	doubt    bool // the last master may have delivered without telling anybody
+	narrow   bool // each batch of the master has only one message of a node
+	t        *testing.T
+	opt      queue.Options
+	proc     *queue.Process
+	b        *fake
+	epoch    uint64
+	master   string
+	atts     map[string]*origin.Attachment
+	cut      map[string]bool // no link to the master: messages wait
+	wires    map[string][]protocol.Message
+	underWay map[string][]protocol.Message // from the master to the nodes whose links are slow
+	settings queue.Settings
+	seen     []string // what channels and the owner were told
+	ids      map[string]uint64
+	call     *origin.Reply
+	letters  []queue.Letter
+	now      clock.Even
 }
 
 func nid(name string) protocol.NodeID { return protocol.NodeID{Name: name, Incarnation: 1} }
@@ -45,9 +47,12 @@ func newRig(t *testing.T, opt queue.Options) *rig {
 	r := &rig{
 		t: t, opt: opt, proc: queue.New(opt), epoch: 1, master: "a", atts: map[string]*origin.Attachment{},
 		cut: map[string]bool{}, wires: map[string][]protocol.Message{}, ids: map[string]uint64{}, b: newFake(1, 100),
+		underWay: map[string][]protocol.Message{},
 	}
 	for _, n := range []string{"a", "b", "c"} {
-		r.atts[n] = origin.New(origin.Config{Self: nid(n), Limits: origin.Limits{Publishes: 8, Bytes: 1 << 20}})
+		r.atts[n] = origin.New(origin.Config{
+			Self: nid(n), Limits: origin.Limits{Publishes: 8, Bytes: 1 << 20}, TakesRepeats: func() bool { return true },
+		})
 		for _, m := range []string{"a", "b", "c"} {
 			r.atts[n].LinkUp(nid(m))
 		}
@@ -156,7 +161,9 @@ func (r *rig) run() {
 			case queue.LettersConfirmed:
 				r.seen = append(r.seen, fmt.Sprintf("removedLetter %d", len(o.Positions)))
 			case queue.ToNode:
-				if a := r.atts[o.Node.Name]; a != nil && !r.cut[o.Node.Name] {
+				if earlier, slow := r.underWay[o.Node.Name]; slow {
+					r.underWay[o.Node.Name] = append(earlier, o.Message)
+				} else if a := r.atts[o.Node.Name]; a != nil && !r.cut[o.Node.Name] {
 					a.Handle(nid(r.master), o.Message)
 				}
 			}
@@ -164,6 +171,27 @@ func (r *rig) run() {
 		}
 		moved = moved || more
 	}
+}
+
+// slow keeps the master's messages to a node under way.
+func (r *rig) slow(n string) { r.underWay[n] = nil }
+
+// step has the first of those messages arrive.
+func (r *rig) step(n string) {
+	r.t.Helper()
+	m := r.underWay[n][0]
+	r.underWay[n] = r.underWay[n][1:]
+	r.atts[n].Handle(nid(r.master), m)
+	r.run()
+}
+
+// arrive has all of them arrive, and makes the link fast again.
+func (r *rig) arrive(n string) {
+	r.t.Helper()
+	for len(r.underWay[n]) > 0 {
+		r.step(n)
+	}
+	delete(r.underWay, n)
 }
 
 // stable makes everything persisted, and runs.
@@ -237,6 +265,7 @@ func (r *rig) at(now clock.Even) {
 
 func (r *rig) set(s queue.Settings) {
 	r.t.Helper()
+	r.settings = s
 	r.proc.Configure(s)
 	r.run()
 }

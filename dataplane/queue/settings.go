@@ -60,7 +60,9 @@ type Settings struct {
 	CountDeliveries bool
 	// DeadLetter: what is rejected, expired or dropped goes through the owner as a Letter first.
 	DeadLetter bool
-	// KeepLetters: letters may wait for long, so they count towards the limits and hold up no acknowledgement.
+	// DeathMarks: all nodes run a version whose masters read the death marks of every queue (letters_marks.go).
+	DeathMarks bool
+	// KeepLetters: letters may wait for long, so they count towards the limits.
 	KeepLetters bool
 	// Majority: while too few members are synchronised, publishes wait instead of being refused, and no removal counts
 	// as stable.

@@ -21,7 +21,7 @@ type statistics struct {
 // Counters are what lists of queues show.
 type Counters struct {
 	Ready, Unacked, Consumers int
-	UnackedBytes              int64      // bodies
+	ReadyBytes, UnackedBytes  int64      // bodies; those of Delayed count as ready
 	Delayed                   int        // messages that wait for a retry
 	NextRetry, LastRetry      clock.Even // when the first of them is due, and by when all are
 	DeadLetters               int        // messages whose dead letters are not stable yet
@@ -48,7 +48,7 @@ type Consumer struct {
 func (p *Process) Counters() Counters {
 	c := Counters{
 		Unacked: len(p.unacked) + p.letters.lent, Consumers: p.consumers.count, Defects: p.stats.defects,
-		DeadLetters: len(p.letters.pending) - p.letters.lent, Held: p.heldCount(),
+		DeadLetters: p.letters.count() - p.letters.lent, Held: p.heldCount(),
 		UnackedBytes: p.unackedBytes, Messages: p.stats.window.Messages(&p.stats.tally), Active: p.stats.window.Since(), Discards: p.stats.discards,
 	}
 	if p.set.KeepLetters {
@@ -68,7 +68,7 @@ func (p *Process) Counters() Counters {
 		}
 	}
 	if p.active() {
-		c.Ready = p.readyCount()
+		c.Ready, c.ReadyBytes = p.readyCount(), p.readyBytes()
 		next, _ := p.retries.first()
 		c.Delayed, c.NextRetry, c.LastRetry = p.retries.count, next.at, p.retries.latest
 		c.Messages.Growth = new(p.stats.growth.Rates())

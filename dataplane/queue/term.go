@@ -83,15 +83,6 @@ func (t *term) remove(rs []backingqueue.Range, reason Reason) {
 // emptyRemoval is a barrier: once it is stable, so is everything that was broadcast before it.
 func emptyRemoval() []backingqueue.Range { return []backingqueue.Range{{}} }
 
-// sizeOf is the size of a body where it matters.
-func (t *term) sizeOf(seq uint64) int64 {
-	if !t.set.MaxBytes.Set {
-		return 0
-	}
-	e, _ := t.read(seq)
-	return int64(len(e.Message.Body))
-}
-
 // addRange adds seq to the ranges, growing the last where it can.
 func addRange(rs []backingqueue.Range, seq uint64) []backingqueue.Range {
 	if k := len(rs); k > 0 && rs[k-1].Last+1 == seq {

@@ -193,7 +193,9 @@ func (q *Queues) assign(r *state.Queue) {
 	if err != nil {
 		q.t.Errorf("arguments of queue %s: %v", r.Name, err)
 	}
-	m := &master{self: self, q: r, process: queue.New(declare.OptionsOf(r, args))}
+	options := declare.OptionsOf(r, args)
+	options.ConsumerBytes = 512 << 10 // so that a few messages fill a consumer's window
+	m := &master{self: self, q: r, process: queue.New(options)}
 	m.store = newStore(m.process, r.Epoch)
 	m.process.SetTime(clock.Exact(time.Now()).Even)
 	m.process.Configure(declare.SettingsOf(r, args).Settings)

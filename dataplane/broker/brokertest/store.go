@@ -118,6 +118,13 @@ func (s *store) Dues() iter.Seq2[uint64, clock.Even] {
 	return maps.All(s.dues)
 }
 
+func (s *store) BodySize(seq uint64) int64 { return int64(len(s.entries[seq].Message.Body)) }
+
+func (s *store) DeathMarks() iter.Seq[uint64] {
+	unmarked := func(seq uint64) bool { return seq == queue.DoubtLine || s.returns[seq] <= queue.DeathMark }
+	return slices.Values(slices.DeleteFunc(slices.Collect(maps.Keys(s.returns)), unmarked))
+}
+
 func (s *store) Delivered(rs []backingqueue.Range, _ bool) error {
 	s.each(rs, func(seq uint64) {
 		e := s.entries[seq]

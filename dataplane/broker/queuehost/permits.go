@@ -147,9 +147,6 @@ func (p *permits) Spend(to protocol.NodeID, body, size int64) {
 	}
 }
 
-// BodySize implements queue.Permits.
-func (p *permits) BodySize(seq uint64) int64 { return p.c.store.BodySize(seq) }
-
 // noteLink takes how much room the link to a node has left for the queue.
 func (p *permits) noteLink(to protocol.NodeID, room int64) {
 	if f, ok := p.links[to]; ok {

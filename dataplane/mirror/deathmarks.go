@@ -1,0 +1,18 @@
+package mirror
+
+import (
+	"iter"
+
+	"warren/dataplane/queue"
+)
+
+// DeathMarks implements queue.Backing.
+func (b backing) DeathMarks() iter.Seq[uint64] {
+	return func(yield func(uint64) bool) {
+		for c := range b.r.returns.all() {
+			if c.count > queue.DeathMark && !yield(c.seq) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,88 @@
+package queue
+
+import "slices"
+
+// Only the master knows why a message has died, unless it has expired. A rejection is known to its node, too, which keeps it with
+// all later acknowledgements until it is stable. That is enough for a letter that leaves at once. Any other gets a death mark: its
+// reason is stored on all copies in place of its delivery count. The next master then sends the letter and does not deliver the
+// message, and the node may forget its rejection (mirroring.md, Dead letters).
+
+// DeathMark and a Reason stand in place of the count of a message that waits for its letter.
+const DeathMark = 1 << 30
+
+// mark gives a message its death mark, which is stable with the next removal. It reports whether the message needed one.
+func (l *letters) mark(seq uint64, reason Reason) bool {
+	if reason == ReasonExpired || l.b.Returns(seq) > DeathMark || !l.active() {
+		return false
+	}
+	l.b.SetReturns(seq, DeathMark+int(reason))
+	return true
+}
+
+// isForCopies reports whether a letter that has to wait is marked. A master of 0.6.0 or earlier reads marks only in queues that
+// keep their letters, so while there may be such a master, a node keeps its rejection for as long as it can.
+func (l *letters) isForCopies(d *pendingLetter) bool {
+	everyMasterReads := l.set.DeathMarks || (l.set.KeepLetters && l.set.Majority)
+	return !d.lent && (everyMasterReads || !d.rejection.current())
+}
+
+// markPending marks pending letters, and lets their rejections become stable with the marks.
+func (l *letters) markPending(seqs []uint64) {
+	var all []*pendingLetter
+	anyMarked := false
+	for _, seq := range seqs {
+		d := l.pending[seq]
+		all = append(all, d)
+		if l.mark(seq, d.reason) {
+			anyMarked = true
+		}
+	}
+	if anyMarked {
+		l.remove(emptyRemoval(), ReasonDropped)
+	}
+	for _, d := range all {
+		if l.active() {
+			d.rejection.unblock()
+		}
+	}
+}
+
+// markWhere is markPending for all letters that chosen accepts.
+func (l *letters) markWhere(chosen func(*pendingLetter) bool) {
+	var seqs []uint64
+	for seq, d := range l.pending {
+		if chosen(d) {
+			seqs = append(seqs, seq)
+		}
+	}
+	slices.Sort(seqs)
+	l.markPending(seqs)
+}
+
+// holdRejection has the node keep the rejection of a pending letter, if there is one. A node that keeps too much already gets a
+// mark instead, and holdRejection reports that.
+func (l *letters) holdRejection(seq uint64, d *pendingLetter) (marked bool) {
+	if d.rejection.current() && d.rejection.node.throttled {
+		d.rejection.ack = 0
+		return l.mark(seq, d.reason)
+	}
+	d.rejection.block()
+	return false
+}
+
+// reasonOf is why a message has died that has no record.
+func (l *letters) reasonOf(seq uint64) Reason {
+	if count := l.b.Returns(seq); count > DeathMark {
+		return Reason(count - DeathMark)
+	}
+	return ReasonExpired
+}
+
+// loadMarked makes letters again of the messages that earlier masters have marked.
+func (l *letters) loadMarked() {
+	for _, seq := range slices.Sorted(l.b.DeathMarks()) {
+		if at, held := l.b.Next(seq); held && at == seq {
+			l.add(seq, pendingLetter{reason: l.reasonOf(seq), size: l.b.BodySize(seq)})
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/format"
 	"warren/ctl/locate"
+	"warren/dataplane/info"
 )
 
 // Commands by which an operator decides about the masters of mirrored queues. RabbitMQ has none of them.
@@ -29,12 +30,23 @@ func transferCommand() command {
 			if err != nil {
 				return err
 			}
+			warnIfMoveDeletes(ctx, c, node, to)
 			err = admin.TransferQueue.Do(ctx, node, admin.QueueOnNode{VHost: c.vhost, Name: c.args[0], Node: to})
 			if err != nil {
 				return noQueue(c, err)
 			}
 			return c.done()
 		}),
+	}
+}
+
+// warnIfMoveDeletes warns before a move that deletes its queue. The move itself reports a queue that cannot be found or asked.
+func warnIfMoveDeletes(ctx context.Context, c *call, node Client, to string) {
+	queues, _ := admin.ListQueues.All(ctx, node, admin.QueueQuery{VHost: c.vhost, Name: c.args[0], Figures: true})
+	for _, q := range queues {
+		if q.Name == c.args[0] && q.EndsWithMove && q.Node != to {
+			c.warn(fmt.Sprintf("queue '%s' has %d messages, and %s", q.Name, q.Messages, info.EndsWithMoveText))
+		}
 	}
 }
 

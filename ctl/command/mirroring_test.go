@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"warren/ctl/admin"
+	"warren/dataplane/info"
 )
 
 func TestTransfer(t *testing.T) {
@@ -17,6 +18,15 @@ func TestTransfer(t *testing.T) {
 	s.node.byHand = admin.Errorf(admin.CodeRefused, "queue 'plain' in vhost '/' is not mirrored")
 	s.run("rabbitmqctl", "-q", "transfer", "plain", "rmq2").want(t, exitUnavailable, "", "Error:\nqueue 'plain' in vhost '/' is not mirrored\n")
 	s.run("rabbitmqctl", "transfer", "plain").want(t, exitUsage, "", "not enough arguments")
+}
+
+func TestTransferWarnsOfADeletion(t *testing.T) {
+	s := newSession(t)
+	q := info.Queue{Name: "replies", VHost: "/", Node: "rmq1@localhost", Figures: info.Figures{Known: true, Messages: 20, EndsWithMove: true}}
+	s.node.queues = append(s.node.queues, q)
+	s.run("rabbitmqctl", "-q", "transfer", "replies", "rmq2@localhost").want(t, exitOK, "",
+		"Warning: queue 'replies' has 20 messages, and "+info.EndsWithMoveText+"\n")
+	s.run("rabbitmqctl", "-q", "transfer", "replies", "rmq1@localhost").want(t, exitOK, "", "")
 }
 
 func TestPromoteTellsFirst(t *testing.T) {

@@ -88,7 +88,7 @@ func newIncarnation(n *Node, again bool) *incarnation {
 	inc.queues = queuehost.New(ctx, host)
 	inc.proxies = queueproxy.New(ctx, queueproxy.Config{
 		Self: inc.self, Node: proxyNode{inc}, Go: inc.tasks.Go, Calm: sessionNode{inc}.Calm, Pools: n.Alarms.Pools,
-		Timeout: n.links.Timeout, Confirmed: n.vitals.Confirmed, Limits: n.cfg.Flow.Origin,
+		Timeout: n.links.Timeout, Confirmed: n.vitals.Confirmed, Limits: n.cfg.Flow.Origin, TakesRepeats: inc.queues.KnowsRelease7,
 	})
 	inc.tap = tap.New(inc.tapConfig())
 	inc.sessions = session.New(inc.sessionConfig())

@@ -135,6 +135,10 @@ type Figures struct {
 	SyncStall *SyncStall `json:"-" msgpack:"sync_stall,omitempty"`
 	// LeftOut says in a clause why the master has taken a mirror out of the ring, by its node.
 	LeftOut map[string]string `json:"-" msgpack:"left_out"`
+	// EndsWithMove: see EndsWithMoveText. A master before 0.7.0 does not tell.
+	EndsWithMove bool `json:"-" msgpack:"ends_with_move,omitempty"`
+	// MoveAbandoned says why the master has given up its last planned move, and goes on in the same epoch.
+	MoveAbandoned string `json:"-" msgpack:"move_abandoned,omitempty"`
 
 	// Lost counts the messages that disks and promotions of unsynchronised mirrors are known to have cost the queue. LostMore: there are
 	// others.
@@ -187,3 +191,6 @@ type ConsumerID struct {
 	Incarnation uint64 `json:"incarnation"`
 	Number      uint64 `json:"number"`
 }
+
+// EndsWithMoveText explains Figures.EndsWithMove to operators.
+const EndsWithMoveText = "it is an auto-delete queue whose consumers all have x-cancel-on-ha-failover, so a move deletes it with its messages"

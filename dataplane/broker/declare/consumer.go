@@ -50,6 +50,13 @@ func ConsumerOf(vhost string, t state.QueueType, r door.Consume, client door.Tab
 	return c, nil
 }
 
+// CancelsOnFailover reports whether the encoded arguments of a consumer ask for its cancellation when the master changes.
+func CancelsOnFailover(encoded []byte) bool {
+	args, err := Arguments(encoded)
+	on, _ := args["x-cancel-on-ha-failover"].(bool)
+	return err == nil && on
+}
+
 // announces says whether a client's properties announce a capability.
 func announces(client door.Table, capability string) bool {
 	capabilities, _ := client["capabilities"].(door.Table)

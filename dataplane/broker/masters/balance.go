@@ -42,7 +42,8 @@ func (m *Masters) KeepBalanced(ctx context.Context, leads func() bool) {
 			continue
 		}
 		if rates, known := m.measure(ctx, &meter, queues); known {
-			steps := plan(nodes, queues, rates, int(round/stepPause))
+			stays := func(q *state.Queue) bool { return meter.counts[q.ID].endsWithMove }
+			steps := plan(nodes, queues, rates, stays, int(round/stepPause))
 			m.carryOut(ctx, steps, func() (same bool) {
 				m.metadata.View(func(s *state.State) { same = calmness(s.Nodes()) == calm })
 				return same && leads()
@@ -72,6 +73,7 @@ type rateMeter struct {
 type handled struct {
 	epoch, messages uint64
 	rate            float64
+	endsWithMove    bool
 }
 
 // measure returns the queues' messages per second since the last call. known is false at the first, and if a master does not answer.
@@ -80,7 +82,7 @@ func (m *Masters) measure(ctx context.Context, meter *rateMeter, queues []*state
 	rates = map[uint64]float64{}
 	complete, _ := m.Figures(ctx, queues, func(q *state.Queue, f info.Figures) error {
 		was, seen := meter.counts[q.ID]
-		is := handled{q.Epoch, messagesOf(f), was.rate} // a new master counts anew: the rate under the last one holds for a round
+		is := handled{q.Epoch, messagesOf(f), was.rate, f.EndsWithMove} // a new master counts anew: the rate under the last one holds for a round
 		if seen && f.Known && was.epoch == is.epoch && is.messages >= was.messages {
 			is.rate = float64(is.messages-was.messages) / now.Sub(meter.at).Seconds()
 		}
@@ -123,7 +125,7 @@ func (m *Masters) take(ctx context.Context, s step) error {
 		return m.repairZones(ctx, s.q)
 	case s.from == "":
 		log.Info("automatic rebalancing moves a master", "from", s.q.Master, "to", s.to)
-		return m.Transfer(ctx, s.q, s.to)
+		return m.transferIntact(ctx, s.q, s.to)
 	}
 	log.Info("automatic rebalancing moves a mirror", "from", s.from, "to", s.to)
 	return m.moveMirror(ctx, s.q, s.from, s.to)

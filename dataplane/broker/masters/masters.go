@@ -25,6 +25,8 @@ const (
 	// movePoll and syncPoll are how often the metadata, or the master, are looked at while something is awaited.
 	movePoll = 10 * time.Millisecond
 	syncPoll = 50 * time.Millisecond
+	// abandonedPoll is how often a master whose move takes long is asked whether it has given up.
+	abandonedPoll = 500 * time.Millisecond
 )
 
 // What an operator is told about a synchronisation that cannot be begun or ended.
@@ -105,6 +107,9 @@ func (m *Masters) Transfer(ctx context.Context, q *state.Queue, to string) error
 		return fmt.Errorf("%s cannot be moved from %s to %s: %w", nameOf(q), q.Master, to, err)
 	}
 	now, err := m.awaitEpoch(ctx, q)
+	if why, is := errors.AsType[abandoned](err); is {
+		return fmt.Errorf("%s cannot be moved from %s to %s: %w", nameOf(q), q.Master, to, why)
+	}
 	if err != nil {
 		return fmt.Errorf("%s: the outcome of the move to %s is unknown: %w", nameOf(q), to, err)
 	}
@@ -115,11 +120,40 @@ func (m *Masters) Transfer(ctx context.Context, q *state.Queue, to string) error
 	return nil
 }
 
-// awaitEpoch waits until the queue has another epoch than in q, and returns its record; nil: it was deleted.
+// abandoned says why a master has given up its move.
+type abandoned string
+
+// Error implements error.
+func (a abandoned) Error() string { return string(a) }
+
+// figuresOf asks the master of one queue. If the master does not answer, the figures are not Known.
+func (m *Masters) figuresOf(ctx context.Context, q *state.Queue) info.Figures {
+	figures, _ := askFigures(ctx, m.copies.Figures, q.Master, []*state.Queue{q})
+	return figures[0]
+}
+
+// checkSurvives returns an error if a move of its master would delete the queue. Rebalancing leaves such a queue where it is.
+func (m *Masters) checkSurvives(ctx context.Context, q *state.Queue) error {
+	if q.AutoDelete && m.figuresOf(ctx, q).EndsWithMove {
+		return fmt.Errorf("%s stays on %s: %s", nameOf(q), q.Master, info.EndsWithMoveText)
+	}
+	return nil
+}
+
+// transferIntact is Transfer for a move that nobody has asked for by the queue's name.
+func (m *Masters) transferIntact(ctx context.Context, q *state.Queue, to string) error {
+	if err := m.checkSurvives(ctx, q); err != nil {
+		return err
+	}
+	return m.Transfer(ctx, q, to)
+}
+
+// awaitEpoch waits until the queue has another epoch than in q, and returns its record; nil: it was deleted. The error is an abandoned
+// if the master has given up its move.
 func (m *Masters) awaitEpoch(ctx context.Context, q *state.Queue) (*state.Queue, error) {
 	tick := time.NewTicker(movePoll)
 	defer tick.Stop()
-	for {
+	for asked := time.Now(); ; {
 		now, ok := m.record(q.ID)
 		if !ok {
 			return nil, nil
@@ -129,6 +163,12 @@ func (m *Masters) awaitEpoch(ctx context.Context, q *state.Queue) (*state.Queue,
 		}
 		if !m.metadata.Up() {
 			return nil, proposer.ErrNotUp
+		}
+		if time.Since(asked) >= abandonedPoll {
+			if why := m.figuresOf(ctx, q).MoveAbandoned; why != "" {
+				return nil, abandoned(why)
+			}
+			asked = time.Now()
 		}
 		select {
 		case <-tick.C:

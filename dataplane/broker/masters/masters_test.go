@@ -33,8 +33,9 @@ type cluster struct {
 	syncs []queuehost.SyncAnswer                // answers of the master's node, one after the other
 	holds map[string]int                        // messages by node; missing: it does not say
 
-	active info.ConsumerID // of every queue
-	late   string          // the queue whose master does not answer in time
+	active    info.ConsumerID // of every queue
+	abandoned string          // why each master has given up its move
+	late      string          // the queue whose master does not answer in time
 }
 
 func (c *cluster) Voters() []string                         { return []string{brokertest.Self, "b", "c"} }
@@ -121,7 +122,8 @@ func (c *cluster) Figures(_ context.Context, node string, queues []uint64) (out 
 			out = append(out, info.Figures{ID: id, Late: late})
 			continue
 		}
-		out = append(out, info.Figures{ID: id, Known: true, Messages: id, Active: c.active})
+		out = append(out, info.Figures{ID: id, Known: true, Messages: id, Active: c.active, MoveAbandoned: c.abandoned,
+			EndsWithMove: c.Queue(id).AutoDelete})
 	}
 	return out, nil
 }
@@ -192,6 +194,11 @@ func TestTransferWithoutAnEnd(t *testing.T) {
 		}
 		if err := m.Transfer(t.Context(), q, "c"); !errors.Is(err, errTakenBack) {
 			t.Errorf("a queue that was deleted: %v", err)
+		}
+		c.moves, c.abandoned = func(*state.Queue, string) error { return nil }, "the link is too slow"
+		err := m.Transfer(t.Context(), c.Declare("m2", "b", "c"), "c")
+		if err == nil || !strings.HasSuffix(err.Error(), "cannot be moved from b to c: the link is too slow") {
+			t.Errorf("a move that its master gives up: %v", err)
 		}
 	})
 }

@@ -38,15 +38,15 @@ type planner struct {
 }
 
 // plan returns at most so many steps towards an even spread, one for a queue at most: zones first, then the load of masters, their number, and
-// the number of copies.
-func plan(nodes []placement.Node, queues []*state.Queue, rates map[uint64]float64, most int) []step {
+// the number of copies. A queue that stays gets no step.
+func plan(nodes []placement.Node, queues []*state.Queue, rates map[uint64]float64, stays func(*state.Queue) bool, most int) []step {
 	p := planner{nodes: nodes, rates: rates, load: map[string]float64{}, masters: map[string]int{}, copies: map[string]int{}, most: most}
 	for _, n := range nodes {
 		p.masters[n.Name], p.copies[n.Name] = n.Masters, n.Replicas
 	}
 	for _, q := range queues {
 		p.load[q.Master] += rates[q.ID]
-		if q.Mirrored() && complete(q) {
+		if q.Mirrored() && complete(q) && !stays(q) {
 			p.queues = append(p.queues, q)
 		}
 	}

@@ -46,7 +46,7 @@ func TestPlan(t *testing.T) {
 func planned(m *brokertest.Metadata, rates map[uint64]float64) string {
 	var steps []string
 	m.View(func(s *state.State) {
-		for _, s := range plan(s.Placement(), s.Queues(), rates, 10) {
+		for _, s := range plan(s.Placement(), s.Queues(), rates, func(*state.Queue) bool { return false }, 10) {
 			steps = append(steps, strings.TrimSuffix(s.q.Name+":"+s.from, ":")+">"+s.to)
 		}
 	})

@@ -89,7 +89,7 @@ func (m *Masters) Rebalance(
 // toMirror moves the master of q to a mirror on a node that has fewer, if there is one.
 func (m *Masters) toMirror(ctx context.Context, s spread, q *state.Queue) error {
 	if to := s.lighter(q); to != "" {
-		return m.Transfer(ctx, q, to)
+		return m.transferIntact(ctx, q, to)
 	}
 	return nil
 }
@@ -100,12 +100,15 @@ func (m *Masters) toNewNode(ctx context.Context, s spread, q *state.Queue) error
 	if to == "" {
 		return nil
 	}
+	if err := m.checkSurvives(ctx, q); err != nil {
+		return err
+	}
 	err := m.moveMirror(ctx, q, from, to)
 	q, known := m.record(q.ID)
 	if err != nil || !known {
 		return err
 	}
-	return m.Transfer(ctx, q, to)
+	return m.transferIntact(ctx, q, to)
 }
 
 func (m *Masters) spread(match func(*state.Queue) bool) (s spread) {

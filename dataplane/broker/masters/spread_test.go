@@ -1,6 +1,7 @@
 package masters
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"testing"
 
 	"warren/dataplane/broker/brokertest"
+	"warren/dataplane/info"
 	"warren/metadata/policy"
 	"warren/metadata/state"
 )
@@ -51,6 +53,26 @@ func TestRebalance(t *testing.T) {
 		defer m.rebalancing.Unlock()
 		if _, _, err := m.Rebalance(t.Context(), match); !errors.Is(err, ErrRebalancing) {
 			t.Errorf("two at once: %v", err)
+		}
+	})
+}
+
+func TestRebalancingLeavesQueuesThatAMoveDeletes(t *testing.T) {
+	brokertest.Run(t, func(t *testing.T) {
+		m, c := newMasters(t)
+		for _, name := range []string{"m1", "m2", "m3"} {
+			id := c.Must(&state.DeclareQueue{Vhost: "/", Name: name, Durable: true, AutoDelete: true, Node: "b"}).Queue
+			c.Mirror(id, "c")
+		}
+		_, stayed, err := m.Rebalance(t.Context(), all)
+		if err != nil || !strings.Contains(stayed["b"], info.EndsWithMoveText) {
+			t.Errorf("the masters stayed for the reasons %q, with the error %v", stayed, err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 10*minRound)
+		defer cancel()
+		m.KeepBalanced(ctx, func() bool { return true })
+		if slices.ContainsFunc(c.calls, func(call string) bool { return strings.HasPrefix(call, "move") }) {
+			t.Errorf("masters were moved: %q", c.calls)
 		}
 	})
 }

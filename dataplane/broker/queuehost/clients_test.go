@@ -28,6 +28,8 @@ type attachment struct {
 	letters  int // answers to letters
 	got      []origin.Delivery
 	ended    map[string]protocol.Code // consumers that the queue ended
+	slow     bool
+	underWay []func() // messages of masters that have not arrived, while slow
 }
 
 var channel = origin.Channel{Connection: 1, Channel: 1}
@@ -69,10 +71,33 @@ func (n *node) Send(queue backingqueue.ID, to protocol.NodeID, m protocol.Messag
 	n.mu.Unlock()
 	for _, o := range n.w.all() {
 		if o.id == to {
-			o.attachment(queue).do(func(core *origin.Attachment) { core.Handle(n.id, m) })
+			o.attachment(queue).receive(n.id, m)
 		}
 	}
 	return room
+}
+
+func (a *attachment) receive(from protocol.NodeID, m protocol.Message) {
+	a.do(func(core *origin.Attachment) {
+		if a.slow {
+			a.underWay = append(a.underWay, func() { core.Handle(from, m) })
+		} else {
+			core.Handle(from, m)
+		}
+	})
+}
+
+// slowDown keeps the messages of masters under way until arrive is called.
+func (a *attachment) slowDown() (arrive func()) {
+	a.do(func(*origin.Attachment) { a.slow = true })
+	return func() {
+		a.do(func(*origin.Attachment) {
+			for _, handle := range a.underWay {
+				handle()
+			}
+			a.slow, a.underWay = false, nil
+		})
+	}
 }
 
 // NoteConsumer implements Clients.

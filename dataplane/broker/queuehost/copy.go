@@ -260,6 +260,7 @@ func (c *queueCopy) EndBatch() {
 		c.leases.beginBatch()
 		defer c.leases.endBatch()
 	}
+	_ = c.moves.advance() // a move that is given up is logged, and shown in the figures
 	if !c.check(c.replica.Flush()) {
 		return
 	}

@@ -154,7 +154,7 @@ func (c *queueCopy) figures() info.Figures {
 	f = info.Figures{
 		ID: uint64(c.id), Known: true, Messages: uint64(counters.Ready + counters.Unacked + counters.KeptLetters), MessagesReady: uint64(counters.Ready),
 		MessagesUnacknowledged: uint64(counters.Unacked), MessagesPersistent: uint64(stats.Persistent), MessagesRAM: uint64(stats.MessagesRAM),
-		MessageBytes: uint64(stats.Bytes), MessageBytesReady: uint64(max(stats.Bytes-counters.UnackedBytes, 0)),
+		MessageBytes: uint64(stats.Bytes), MessageBytesReady: uint64(counters.ReadyBytes),
 		MessageBytesUnacknowledged: uint64(counters.UnackedBytes), MessageBytesPersistent: uint64(stats.PersistBytes),
 		MessageBytesRAM: uint64(stats.BytesRAM), Memory: uint64(stats.IndexBytes + stats.BytesRAM),
 		Consumers: uint64(counters.Consumers), ConsumerCapacity: counters.Capacity,
@@ -167,6 +167,7 @@ func (c *queueCopy) figures() info.Figures {
 	}
 	f.Discarded, f.ReturnLoss, f.Surplus = counters.Discards, c.process.ReturnLoss(c.routeOfLetters), c.process.Surplus()
 	f.Rejections, f.Overflow, f.LeftOut = c.process.Rejections(), c.process.Overflow(), c.stall.leftOut()
+	f.EndsWithMove, f.MoveAbandoned = c.endsWithMove(), c.moves.whyAbandoned()
 	if r := f.Rejections; r != nil {
 		r.Since = c.calendar().Real(c.now.Add(-r.First))
 	}

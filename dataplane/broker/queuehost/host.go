@@ -48,6 +48,7 @@ type Host struct {
 	release4   atomic.Bool // the same of state.FeatureRelease4
 	release5   atomic.Bool // see FollowFlags
 	release6   atomic.Bool
+	release7   atomic.Bool
 
 	mu     sync.RWMutex
 	ended  bool // no copy is made any more
@@ -195,6 +196,9 @@ func (h *Host) FollowFlags(s *state.State) {
 		h.cfg.Rings.Announce(evSettings{})
 	}
 	if s.FeatureEnabled(state.FeatureRelease6) && !h.release6.Swap(true) {
+		h.cfg.Rings.Announce(evSettings{})
+	}
+	if s.FeatureEnabled(state.FeatureRelease7) && !h.release7.Swap(true) {
 		h.cfg.Rings.Announce(evSettings{})
 	}
 }

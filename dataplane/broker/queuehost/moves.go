@@ -8,25 +8,28 @@ import (
 	"time"
 
 	"warren/dataplane/broker/mastership"
+	"warren/dataplane/info"
 	"warren/dataplane/mirror"
 	"warren/metadata/state"
+	"warren/retry"
 )
 
 var errMoving = errors.New("a move of its master is under way")
 
 // moves are the planned moves of a copy's master (docs/design/mirroring.md, Planned moves).
 type moves struct {
-	c       *queueCopy
-	pace    mastership.Moves
-	timeout *time.Timer // of the move under way
-	later   *time.Timer // to look at the policy again
-	fled    time.Time   // when it last tried to leave a full disk
+	c        *queueCopy
+	pace     mastership.Moves
+	handover handover
+	timeout  *time.Timer // of the move under way
+	later    *time.Timer // to look at the policy again
+	fled     time.Time   // when it last tried to leave a full disk
 }
 
 // review moves the master to the node that the policy wants it on, as soon as the record has a synchronised mirror there.
 func (m *moves) review() {
 	c := m.c
-	if !c.acting() {
+	if !c.acting() || m.handover.to != "" {
 		return
 	}
 	to, wait := m.pace.Due(time.Now(), c.q, c.host.takesMasters)
@@ -34,6 +37,9 @@ func (m *moves) review() {
 	case to == "":
 	case wait > 0:
 		m.reviewLater(wait)
+	case c.endsWithMove():
+		c.log.Warn("the master is not moved to the node that the policy names: "+info.EndsWithMoveText, "peer", to, "epoch", c.q.Epoch)
+		m.reviewLater(0) // the attempt has begun a pause
 	default:
 		c.log.Info("moving the master to the node that the policy names", "peer", to, "epoch", c.q.Epoch)
 		if err := m.to(to); err != nil {
@@ -63,20 +69,15 @@ func (m *moves) reviewLater(wait time.Duration) {
 func (m *moves) to(node string) error {
 	c := m.c
 	switch {
-	case c.replica != nil && c.replica.Role() == mirror.Ending:
+	case m.handover.to != "", c.replica != nil && c.replica.Role() == mirror.Ending:
 		return errMoving
 	case !c.acting():
 		return errNotMaster
 	}
-	target, err := mastership.MoveTarget(c.q, node)
-	if err != nil {
+	if _, err := mastership.MoveTarget(c.q, node); err != nil {
 		return err
 	}
-	if err := c.replica.HandOver(mastership.RingMember(target)); err != nil {
-		return err
-	}
-	m.timeout = time.AfterFunc(c.host.moveTimeout(), func() { c.do(m.timedOut) })
-	return nil
+	return m.begin(node)
 }
 
 // moveTimeout allows for the way round the ring, and to the leader of the metadata and back.
@@ -88,7 +89,7 @@ func (m *moves) handOver() error { return m.handOverTo("") }
 // handOverTo is handOver, but tries the mirror on a preferred node first.
 func (m *moves) handOverTo(preferred string) error {
 	c := m.c
-	if !c.acting() {
+	if !c.acting() || m.handover.to != "" {
 		return nil
 	}
 	targets := mastership.MoveTargets(c.q, c.host.takesMasters)
@@ -143,8 +144,11 @@ func (m *moves) end() {
 // movesAtOnce is how many masters a node hands over at a time. A move stops its queue, and is taken back if it takes too long.
 const movesAtOnce = 512
 
+// handOverPoll is how often a node looks whether its masters have moved.
+const handOverPoll = 10 * time.Millisecond
+
 // HandOverMasters moves every master that has a synchronised mirror elsewhere, those in use first. It returns when all have moved, or
-// with how many have not when ctx ends.
+// with how many have not when ctx ends. After a deadline it still waits for deliveries with automatic acknowledgement.
 func (h *Host) HandOverMasters(ctx context.Context) (left int) { return h.handOver(ctx, nil) }
 
 // SpreadMasters is HandOverMasters for a drain: the masters go to the nodes that have the fewest.
@@ -155,7 +159,7 @@ func (h *Host) SpreadMasters(ctx context.Context) (left int) {
 }
 
 func (h *Host) handOver(ctx context.Context, heirs map[uint64]string) (left int) {
-	tick := time.NewTicker(10 * time.Millisecond)
+	tick := time.NewTicker(handOverPoll)
 	defer tick.Stop()
 	var todo []*queueCopy
 	for moving := map[*queueCopy]time.Time{}; ; {
@@ -178,8 +182,21 @@ func (h *Host) handOver(ctx context.Context, heirs map[uint64]string) (left int)
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
+			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+				h.awaitProlongedMoves()
+			}
 			return len(h.movableCopies())
 		}
+	}
+}
+
+// awaitProlongedMoves waits for the moves whose deliveries with automatic acknowledgement are still under way. The end of the node would
+// lose those deliveries.
+func (h *Host) awaitProlongedMoves() {
+	waiting := slices.DeleteFunc(h.movableCopies(), func(c *queueCopy) bool { return !c.moves.handover.prolonged.Load() })
+	ctx, cancel := context.WithTimeout(h.ctx, receiptTimeout)
+	defer cancel()
+	for slices.ContainsFunc(waiting, h.movable) && retry.Sleep(ctx, handOverPoll) {
 	}
 }
 

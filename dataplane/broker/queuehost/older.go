@@ -121,3 +121,6 @@ func (h *Host) KnowsRelease4() bool {
 	}
 	return h.release4.Load()
 }
+
+// KnowsRelease7 reports whether state.FeatureRelease7 is enabled. It does not wait.
+func (h *Host) KnowsRelease7() bool { return h.release7.Load() }

@@ -41,7 +41,7 @@ func (c *queueCopy) configure() {
 	settings.CountDeliveries = settings.Retry.Attempts != nil ||
 		c.q.DeclaredType().ByMajority() && c.host.enabled(state.FeatureRelease3)
 	settings.Reserve, settings.Paused = len(c.q.Reserve) > 0, c.q.Paused
-	settings.Dismissible = c.reserveIsDismissible()
+	settings.Dismissible, settings.DeathMarks = c.reserveIsDismissible(), c.host.KnowsRelease7()
 	if (settings.Paused || settings.Retry.Max > 0) && c.host.Holds().Empties(c.q) {
 		settings.Paused, settings.Retry = false, queue.Retry{Attempts: settings.Retry.Attempts}
 	}

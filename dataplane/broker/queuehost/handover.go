@@ -1,0 +1,123 @@
+package queuehost
+
+import (
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"warren/dataplane/broker/declare"
+	"warren/dataplane/broker/mastership"
+)
+
+// receiptTimeout is how long a move waits for a node to which deliveries with automatic acknowledgement are under way. Then the move
+// is given up. For other deliveries it waits only as long as for its commit, and then goes on, since the next master repeats them.
+const receiptTimeout = 30 * time.Second
+
+// handover is the first part of a planned move, in which the master waits for the nodes' receipts (see queue.Process.BeginHandover).
+type handover struct {
+	to        string // "": none is under way
+	began     time.Time
+	timer     *time.Timer
+	prolonged atomic.Bool // it waits for deliveries with automatic acknowledgement
+	// abandoned says why the last move was given up, and abandonedIn in which epoch.
+	abandoned   string
+	abandonedIn uint64
+}
+
+// begin stops the deliveries. The error is that of a move that has failed at once.
+func (m *moves) begin(to string) error {
+	c, h := m.c, &m.handover
+	if c.endsWithMove() {
+		c.log.Warn("the move cancels all consumers of this auto-delete queue, so the queue will be deleted with its messages",
+			"peer", to, "messages", c.store.Stats().Messages)
+	}
+	h.to, h.began, h.abandoned = to, time.Now(), ""
+	c.process.BeginHandover()
+	return m.advance()
+}
+
+// advance ends the master's term once the receipts are there. It is called after each batch of events. The error is the cause for
+// which the move was given up.
+func (m *moves) advance() error {
+	c, h := m.c, &m.handover
+	if h.to == "" {
+		return nil
+	}
+	if !c.acting() || !c.process.HandingOver() { // the term has ended
+		h.end()
+		return nil
+	}
+	missing, atRisk := c.process.MissingReceipts()
+	waited, usual := time.Since(h.began), c.host.moveTimeout()
+	switch {
+	case len(missing) > 0 && waited < usual:
+		m.wakeAfter(usual - waited)
+		return nil
+	case len(atRisk) == 0:
+		return m.complete()
+	case waited < receiptTimeout:
+		h.prolonged.Store(true)
+		c.process.ProlongHandover()
+		m.wakeAfter(receiptTimeout - waited)
+		return nil
+	}
+	return m.abandon(fmt.Errorf("deliveries with automatic acknowledgement have not reached %s within %v, and a move would lose them",
+		strings.Join(atRisk, ", "), receiptTimeout))
+}
+
+func (m *moves) wakeAfter(wait time.Duration) {
+	if h := &m.handover; h.timer != nil {
+		h.timer.Reset(wait)
+	} else {
+		h.timer = time.AfterFunc(wait, func() { m.c.post(evFlush{}) })
+	}
+}
+
+// complete hands the queue over, unless its record has changed so that the target cannot take it.
+func (m *moves) complete() error {
+	c := m.c
+	target, err := mastership.MoveTarget(c.q, m.handover.to)
+	if err == nil {
+		err = c.process.CompleteHandover()
+	}
+	if err == nil {
+		err = c.replica.HandOver(mastership.RingMember(target))
+	}
+	if err != nil {
+		return m.abandon(err)
+	}
+	m.handover.end()
+	m.timeout = time.AfterFunc(c.host.moveTimeout(), func() { c.do(m.timedOut) })
+	return nil
+}
+
+// abandon lets the master go on in its term.
+func (m *moves) abandon(cause error) error {
+	c, h := m.c, &m.handover
+	c.log.Warn("gave up the move of the master", "peer", h.to, "epoch", c.q.Epoch, "error", cause)
+	c.process.CancelHandover()
+	h.abandoned, h.abandonedIn = cause.Error(), c.q.Epoch
+	h.end()
+	m.reviewLater(time.Second)
+	return cause
+}
+
+func (h *handover) end() {
+	h.to = ""
+	h.prolonged.Store(false)
+	if h.timer != nil {
+		h.timer.Stop()
+	}
+}
+
+// whyAbandoned says why a move was given up in the present term, unless another has begun since.
+func (m *moves) whyAbandoned() string {
+	if h := &m.handover; h.abandonedIn == m.c.q.Epoch {
+		return h.abandoned
+	}
+	return ""
+}
+
+// endsWithMove reports whether a move of the master would delete the queue.
+func (c *queueCopy) endsWithMove() bool { return c.process.EndsWithMove(declare.CancelsOnFailover) }

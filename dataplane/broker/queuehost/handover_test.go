@@ -1,0 +1,119 @@
+package queuehost
+
+import (
+	"context"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/door"
+	"warren/dataplane/message/field"
+	"warren/dataplane/origin"
+	"warren/dataplane/queue/protocol"
+	"warren/metadata/state"
+)
+
+// withDeliveryUnderWay makes a queue on the first of three nodes, with a delivery that does not reach the third until arrive is called.
+func withDeliveryUnderWay(w *world, noAck bool) (q backingqueue.ID, arrive func()) {
+	a, c := w.nodes[0], w.nodes[2]
+	w.SetPolicy("^q$", `{"ha-mode":"nodes","ha-params":["rabbit@a","b"]}`)
+	q = w.declare(a, "q")
+	w.synced(q, 2)
+	c.consume(q, origin.Consume{NoAck: noAck})
+	arrive = c.attachment(q).slowDown()
+	number := a.publish(q, "m")
+	w.until("the message is confirmed", func() bool { return a.confirmed(q, number) })
+	return q, arrive
+}
+
+func (w *world) wantMaster(q backingqueue.ID, want *node) {
+	w.t.Helper()
+	synctest.Wait()
+	if got := w.record(q).Master; got != want.id.Name {
+		w.t.Fatalf("the master is on %s, want %s", got, want.id.Name)
+	}
+}
+
+func TestMoveWaitsLongOnlyForAutomaticAcknowledgement(t *testing.T) {
+	for _, noAck := range []bool{false, true} {
+		inWorld(t, 3, func(t *testing.T, w *world) {
+			a, b, c := w.nodes[0], w.nodes[1], w.nodes[2]
+			q, arrive := withDeliveryUnderWay(w, noAck)
+			w.must(Remote{Caller: a.links}.Move(t.Context(), a.id.Name, uint64(q), "b"))
+			w.wantMaster(q, a)
+			time.Sleep(receiptTimeout / 2)
+			w.wantMaster(q, map[bool]*node{false: b, true: a}[noAck])
+			arrive()
+			w.until("b is master", func() bool { return w.acting(q) == b })
+			if got := c.deliveries(q); len(got) != 1 {
+				t.Errorf("with noAck=%t, the consumer has got %d deliveries", noAck, len(got))
+			}
+		})
+	}
+}
+
+func TestMoveIsGivenUpRatherThanLoseADelivery(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		a, c := w.nodes[0], w.nodes[2]
+		q, arrive := withDeliveryUnderWay(w, true)
+		w.must(Remote{Caller: a.links}.Move(t.Context(), a.id.Name, uint64(q), "b"))
+		time.Sleep(receiptTimeout + time.Second)
+		w.wantMaster(q, a)
+		if why := figures(t.Context(), a.host, []uint64{uint64(q)})[0].MoveAbandoned; !strings.Contains(why, "have not reached c") {
+			t.Errorf("the move was given up for the cause %q", why)
+		}
+		arrive()
+		a.publish(q, "n")
+		got := 0
+		w.until("the consumer has both messages", func() bool {
+			got += len(c.deliveries(q))
+			return got == 2
+		})
+	})
+}
+
+func TestStopWaitsBeyondItsDeadlineForDeliveries(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		q, arrive := withDeliveryUnderWay(w, true)
+		time.AfterFunc(receiptTimeout/2, arrive)
+		ctx, cancel := context.WithTimeout(t.Context(), receiptTimeout/4)
+		defer cancel()
+		if left := w.nodes[0].host.HandOverMasters(ctx); left != 0 || len(w.nodes[2].deliveries(q)) != 1 {
+			t.Errorf("%d masters have stayed, or the delivery is lost", left)
+		}
+	})
+}
+
+func TestPolicyMovesNoQueueThatTheMoveDeletes(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		a, b := w.nodes[0], w.nodes[1]
+		w.SetPolicy("^q$", `{"ha-mode":"all"}`)
+		q := backingqueue.ID(w.Must(&state.DeclareQueue{Vhost: "/", Name: "q", Durable: true, AutoDelete: true, Node: a.id.Name}).Queue)
+		w.synced(q, 2)
+		args, err := field.AppendTable(nil, door.Table{"x-cancel-on-ha-failover": true})
+		w.must(err)
+		b.consume(q, origin.Consume{Tag: "cancelled", Args: args, CancelOnFailover: true})
+		w.SetPolicy("^q$", `{"ha-mode":"nodes","ha-params":["b"]}`)
+		time.Sleep(10 * time.Second)
+		w.wantMaster(q, a)
+		b.consume(q, origin.Consume{Tag: "stays"})
+		time.Sleep(time.Minute)
+		w.wantMaster(q, b)
+	})
+}
+
+func TestDefectsAreCounted(t *testing.T) {
+	var defects atomic.Uint64
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		a := w.nodes[0]
+		q := w.declare(a, "q")
+		w.synced(q, 1)
+		session := protocol.Header{Epoch: w.record(q).Epoch, Session: 1000}
+		a.host.Deliver(a.id, q, &protocol.Hello{Header: session})
+		a.host.Deliver(a.id, q, &protocol.Attach{Header: session, Origins: make([]protocol.AttachOrigin, 2)}) // numbers begin with 1
+		w.until("both defects are counted", func() bool { return defects.Load() == 2 })
+	}, func(cfg *Config) { cfg.Defects = &defects })
+}

@@ -117,7 +117,7 @@ func (s *clients) receive(q *Queue, rng *rand.Rand) {
 		defer stop()
 		in := make(chan rabbit.Delivery)
 		reading.Go(func() { forward(ctx, r, in) })
-		s.work(ctx, q, session, credit, rng, func(ctx context.Context) ([]rabbit.Delivery, bool) {
+		s.work(ctx, q, session, credit, rng, sleepFor, func(ctx context.Context) ([]rabbit.Delivery, bool) {
 			return gather(ctx, in, credit)
 		})
 	})

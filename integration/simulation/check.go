@@ -19,19 +19,28 @@ type place struct {
 // may be lost, even if somebody saw it.
 func (t *Topology) Missing(events []Event) (missing []string) {
 	done, confirmed := map[place]bool{}, map[Message]bool{}
-	last := map[place]int{}
+	last, published := map[place]int{}, map[Message]int{}
+	healed, lost := 0, map[string]int{} // the last events of these kinds; lost by the queue of the consumer
 	for i, e := range events {
 		last[place{e.Queue, e.Message}] = i
 		confirmed[e.Message] = confirmed[e.Message] || e.Kind == Confirmed
-		if e.Kind == Acked || e.Kind == Rejected {
+		switch e.Kind {
+		case Acked, Rejected, AutoAcked:
 			done[place{e.Queue, e.Message}] = true
+		case Published:
+			published[e.Message] = i
+		case Healed:
+			healed = i
+		case Lost:
+			lost[e.Queue] = i
 		}
 	}
 	want := func(queue string, m Message, why string) {
 		if q := t.queue(queue); q.polled() && !done[place{queue, m}] {
 			queue = q.Letters[0]
 		}
-		if !done[place{queue, m}] {
+		sentInVain := t.queue(queue).AutoAck && published[m] < max(healed, lost[queue])
+		if !done[place{queue, m}] && !automaticAck.allows(sentInVain) {
 			missing = append(missing, fmt.Sprintf("%s in %s, which was %s", m, queue, why))
 		}
 	}
@@ -128,7 +137,7 @@ func (j *judge) event(e *Event) {
 	case Acked, Rejected:
 		j.acked[at] = e.Session
 		delete(j.held, at)
-	case Returned:
+	case Returned, AutoAcked: // a failover may undo an automatic acknowledgement
 		delete(j.held, at)
 	case Counted:
 		if most := j.t.queue(e.Queue).Limit; most > 0 && e.Count > most {

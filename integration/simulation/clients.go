@@ -18,14 +18,16 @@ const mostPrefetch = 20
 
 // clients publish and consume until they are told to stop, whatever happens to their connections.
 type clients struct {
-	c       *Cluster
-	t       *Topology
-	h       *History
-	ctx     context.Context // ends the publishers
-	done    context.Context // ends the consumers
-	pace    pace
-	senders sync.WaitGroup
-	all     sync.WaitGroup
+	c    *Cluster
+	t    *Topology
+	h    *History
+	ctx  context.Context // ends the publishers
+	done context.Context // ends the consumers
+	pace pace
+	// ordinary clients have the habits in habits.go.
+	ordinary bool
+	senders  sync.WaitGroup
+	all      sync.WaitGroup
 }
 
 // start starts the publishers and consumers; each has randomness of its own.
@@ -62,6 +64,8 @@ func (s *clients) serve(q *Queue, rng *rand.Rand) {
 		s.readStream(q, rng)
 	case q.SingleActive:
 		s.takeTurns(q, rng)
+	case q.AutoAck:
+		s.consumeAutomatically(q, rng)
 	case q.polled():
 		s.poll(q, rng)
 	default:
@@ -94,7 +98,8 @@ func (s *clients) retry(ctx context.Context, c *Cluster, rng *rand.Rand, use fun
 			go func() {
 				defer close(watch)
 				select {
-				case <-closed:
+				case why := <-closed:
+					s.h.closedWith541(why)
 				case <-life.Done():
 				}
 				cancel()
@@ -102,6 +107,11 @@ func (s *clients) retry(ctx context.Context, c *Cluster, rng *rand.Rand, use fun
 			use(life, conn)
 			cancel()
 			<-watch
+			select {
+			case why := <-closed: // it has come at the same time as the end of use
+				s.h.closedWith541(why)
+			default:
+			}
 			_ = conn.CloseDeadline(time.Now().Add(2 * time.Second))
 		}
 		_ = sleep(ctx, time.Duration(100+rng.IntN(400))*time.Millisecond)
@@ -123,6 +133,9 @@ func (s *clients) publish(publisher string, r Route, rng *rand.Rand) {
 			send, err = b.transaction, ch.Tx()
 		} else {
 			err = ch.Confirm(false)
+		}
+		if err == nil && s.ordinary && !r.Transactions && rng.IntN(3) == 0 {
+			send, err = b.withUnconfirmed(conn)
 		}
 		for err == nil && ctx.Err() == nil {
 			if err = send(ctx, rng); err == nil {
@@ -156,10 +169,32 @@ func (b *batch) send(ctx context.Context) (Message, *rabbit.DeferredConfirmation
 	return m, d, err
 }
 
+// withUnconfirmed returns confirmed for a publisher that has a second channel, on which it asks for no confirms.
+func (b *batch) withUnconfirmed(conn *rabbit.Connection) (send func(context.Context, *rand.Rand) error, err error) {
+	careless := *b
+	careless.name += "u" // only a channel has an order
+	careless.ch, err = conn.Channel()
+	return func(ctx context.Context, rng *rand.Rand) error {
+		for range rng.IntN(3) {
+			if _, _, err := careless.send(ctx); err != nil {
+				return err
+			}
+		}
+		return b.confirmed(ctx, rng)
+	}, err
+}
+
+func (b *batch) size(rng *rand.Rand) int {
+	if b.s.ordinary {
+		return ordinaryBatch(rng)
+	}
+	return 1 + rng.IntN(5)
+}
+
 func (b *batch) confirmed(ctx context.Context, rng *rand.Rand) error {
 	var waiting []*rabbit.DeferredConfirmation
 	var messages []Message
-	for range 1 + rng.IntN(5) {
+	for range b.size(rng) {
 		m, d, err := b.send(ctx)
 		if err != nil {
 			return err
@@ -227,6 +262,12 @@ func (s *clients) consume(q *Queue, rng *rand.Rand) {
 	s.retry(s.done, s.c.side(q.Far), rng, func(ctx context.Context, conn *rabbit.Connection) {
 		session, prefetch := s.h.session(), 1+rng.IntN(mostPrefetch)
 		defer func() { s.h.add(Event{Kind: Lost, Session: session}) }()
+		busy := sleepFor
+		// The checks of priorities, counts and retries allow for what a prefetch lets be under way.
+		if s.ordinary && !q.Ranked && q.Members == 0 && q.Retry == 0 {
+			prefetch = ordinaryPrefetch(rng)
+			busy = func(ctx context.Context, span time.Duration) { s.c.stopReading(ctx, conn, span) }
+		}
 		ch, err := conn.Channel()
 		if err != nil || ch.Qos(prefetch, 0, false) != nil {
 			return
@@ -235,13 +276,18 @@ func (s *clients) consume(q *Queue, rng *rand.Rand) {
 		if err != nil {
 			return
 		}
-		s.work(ctx, q, session, prefetch, rng, func(ctx context.Context) ([]rabbit.Delivery, bool) { return gather(ctx, in, prefetch) })
+		most := mostHeld(prefetch)
+		s.work(ctx, q, session, most, rng, busy, func(ctx context.Context) ([]rabbit.Delivery, bool) { return gather(ctx, in, most) })
 	})
 }
 
+// sleepFor is how a consumer is busy whose library goes on reading.
+func sleepFor(ctx context.Context, span time.Duration) { _ = sleep(ctx, span) }
+
 // work notes and settles what a consumer of any protocol gets, until its connection ends.
 func (s *clients) work(
-	ctx context.Context, q *Queue, session, prefetch int, rng *rand.Rand, receive func(context.Context) ([]rabbit.Delivery, bool),
+	ctx context.Context, q *Queue, session, prefetch int, rng *rand.Rand, busy func(context.Context, time.Duration),
+	receive func(context.Context) ([]rabbit.Delivery, bool),
 ) {
 	slowness := oneOf(rng, 10*time.Millisecond, time.Second, 8*time.Second)
 	for open := true; open; {
@@ -252,7 +298,7 @@ func (s *clients) work(
 		}
 		// A consumer that keeps up hides losses: it has the message before the fault comes.
 		if s.ctx.Err() == nil && rng.IntN(3) == 0 {
-			_ = sleep(ctx, upTo(rng, slowness))
+			busy(ctx, upTo(rng, slowness))
 		}
 		for i := range ds {
 			if s.settle(q, session, &ds[i], rng) != nil {

@@ -26,6 +26,7 @@ import (
 	"warren/ctl/logtail"
 	"warren/ctl/node"
 	"warren/dataplane/broker/config"
+	"warren/dataplane/broker/flow"
 	"warren/dataplane/link"
 	"warren/integration/simulation/trace"
 )
@@ -55,6 +56,8 @@ type Options struct {
 	DiskSize int64
 	// JournalFileSize bounds the files of messages, in bytes; 0: it follows from the size of the disk.
 	JournalFileSize int64
+	// Flow has the windows, caps and batch sizes of queues; zero: those of a real node.
+	Flow flow.Limits
 	// Detours lets broken links take them, as they do by default. Without, a staged cut keeps its two nodes apart.
 	Detours bool
 	// Configure changes a node's configuration. May be nil.
@@ -192,7 +195,7 @@ func (n *Node) Start() {
 	level := new(slog.LevelVar)
 	cfg := launch.Config{
 		Node: n.Name(), DataDir: dataDir, Config: n.conf, Cookie: []byte(cmp.Or(n.cookie, cookie)), Version: "simulation",
-		Machine: r.p, Features: n.features, Observe: n.c.witness.observe, JournalFileSize: n.c.o.JournalFileSize,
+		Machine: r.p, Features: n.features, Observe: n.c.witness.observe, JournalFileSize: n.c.o.JournalFileSize, Flow: n.c.o.Flow,
 		Log: slog.New(slog.NewTextHandler(tail, &slog.HandlerOptions{Level: level})), LogLevel: level, LogTail: tail,
 	}
 	n.c.all.Go(func() {

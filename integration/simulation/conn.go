@@ -34,6 +34,8 @@ type pipe struct {
 	read    int       // of these, bytes that were read
 	gone    bool      // nobody reads any more
 	over    error     // nothing more can be written
+	// readerStopped: the reader is busy, and its socket takes only busySocketBuffer.
+	readerStopped bool
 
 	sent, lost uint32 // packets so far
 	bytes      uint64
@@ -134,7 +136,11 @@ func (p *pipe) send(data []byte, end error) (ok bool, err error) {
 	if !p.ack.Cut {
 		p.unacked, p.read = p.unacked-p.read, 0
 	}
-	if end == nil && p.unacked > 0 && p.unacked+len(data) > window {
+	room := window
+	if p.readerStopped {
+		room = busySocketBuffer
+	}
+	if end == nil && p.unacked > 0 && p.unacked+len(data) > room {
 		return false, nil
 	}
 	if p.net.tap != nil {
@@ -164,7 +170,7 @@ func (p *pipe) send(data []byte, end error) (ok bool, err error) {
 func (p *pipe) receive(b []byte) (n int, wait time.Duration, err error) {
 	p.net.mu.Lock()
 	defer p.net.mu.Unlock()
-	if p.path.Held {
+	if p.path.Held || p.readerStopped {
 		return 0, 0, nil
 	}
 	now := time.Now()

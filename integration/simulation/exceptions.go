@@ -26,6 +26,10 @@ var (
 	lostConsumer = except("lostConsumer",
 		"what a consumer held or had just settled comes again, or goes to its successor, once its connection is lost",
 		"applications/clients.md", "An acknowledgement that is under way when the connection ends may be lost, too.")
+	automaticAck = except("automaticAck",
+		"a message with automatic acknowledgement is missing that was published before a fault or the end of its consumer",
+		"reference/rules/failures.md", "With automatic acknowledgement, a delivery is lost if a node, a link or the client's "+
+			"connection fails while the delivery is under way.")
 	lateDelivery = except("lateDelivery",
 		"a consumer that is about to lose its connection gets a message out of turn, or after its repetition",
 		"reference/rules/failures.md", "A node that was suspended or cut off can also hand a delivery to its consumer after another "+
@@ -37,7 +41,7 @@ var (
 	countsUnderWay = except("countsUnderWay",
 		"up to mostInDoubt delivery counts in a row are wrong",
 		"reference/rules/failures.md", "The count can be off only for messages that were on their way to or from a consumer when a "+
-			"node or a link failed, or when the master moved.")
+			"node or a link failed, or for more than a second when the master moved.")
 	untoldAttempt = except("untoldAttempt",
 		"a delivery count is too low when the message has gone to another consumer",
 		"design/mirroring.md", "| reached its consumer, but the mirrors did not hear of it | one too low |")

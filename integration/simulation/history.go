@@ -64,13 +64,17 @@ const (
 	Lost     // a consumer's connection ended
 	Owed     // to a queue that was bound to a history exchange
 	Resigned // a consumer is about to cancel
+	// AutoAcked follows a delivery with automatic acknowledgement.
+	AutoAcked
+	// Healed: no fault comes any more, and all publishers are served.
+	Healed
 )
 
 // String implements fmt.Stringer.
 func (k Kind) String() string {
 	return [...]string{
 		"?", "published", "confirmed", "refused", "rolled back", "delivered", "acknowledged", "rejected", "returned", "counted", "connection lost",
-		"owed", "resigned",
+		"owed", "resigned", "acknowledged automatically", "healed",
 	}[k]
 }
 

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -58,6 +59,7 @@ func eachSeed(t *testing.T, seeds int, test func(t *testing.T, seed int)) {
 type figures struct {
 	histories, faults, messages int
 	virtual, stall, cpu         time.Duration
+	reached                     map[string]int // by limit, in how many histories
 }
 
 func (f *figures) add(p *played) {
@@ -69,6 +71,8 @@ func (f *figures) add(p *played) {
 			f.faults++
 		case l.Kind == trace.Client && l.Text == Confirmed.String():
 			f.messages++
+		case l.Kind == trace.Note && l.Text == limitReached:
+			f.reached[l.Subject]++
 		case l.Kind == trace.Served:
 			stall, _ := time.ParseDuration(l.Text) // stage.serving has written it
 			f.stall = max(f.stall, stall)
@@ -80,9 +84,9 @@ func (f *figures) add(p *played) {
 }
 
 // playSeeds plays a plot with several seeds, and sums them up.
-func playSeeds(t *testing.T, p plot, seeds int) {
+func playSeeds(t *testing.T, p plot, seeds int) figures {
 	var mu sync.Mutex
-	var sum figures
+	sum := figures{reached: map[string]int{}}
 	eachSeed(t, seeds, func(t *testing.T, seed int) {
 		history := judged(t, p.asked(seed).scenario(), p.asked(seed).name())
 		mu.Lock()
@@ -94,6 +98,15 @@ func playSeeds(t *testing.T, p plot, seeds int) {
 	if p.kind != restoreKind {
 		t.Logf("%d faults, %d confirmed messages, longest stall %.1f s", sum.faults, sum.messages, sum.stall.Seconds())
 	}
+	if len(sum.reached) > 0 {
+		t.Logf("limits reached, and in how many histories: %v\nnot reached: %v", sum.reached, sum.unreached())
+	}
+	return sum
+}
+
+// unreached are the limits that can be made small, and that no history has reached.
+func (f *figures) unreached() []string {
+	return slices.DeleteFunc(smallLimitNames(), func(name string) bool { return f.reached[name] > 0 })
 }
 
 // TestHistories plays random histories. SEED= is the first, SEEDS= how many, NODES= how large the cluster is, FAULTS=

@@ -37,12 +37,12 @@ func emptyStage(t *testing.T, sc *Scenario) *stage {
 	latency := time.Duration(sc.Latency)
 	c := New(t, Options{
 		Seed: sc.Seed, Nodes: sc.Nodes, Path: Path{Latency: latency, Jitter: latency},
-		Disk: Speed{Sync: time.Duration(sc.Sync)}, DiskSize: 64 << 20, Detours: true,
+		Disk: Speed{Sync: time.Duration(sc.Sync)}, DiskSize: 64 << 20, Detours: true, Flow: flowLimits(sc.Limits),
 		JournalFileSize: 8 << 10 << (sc.Seed % 4), // so small that messages outlive the journal
 		Configure:       func(c *config.Config) { c.DiskFree, c.SnapshotAfter = config.Limit{Absolute: 4 << 20}, sc.Snapshots },
 	})
 	s := &stage{
-		clients: &clients{c: c, t: everyRoute().labelled(sc.Routes), h: &History{began: time.Now()}},
+		clients: &clients{c: c, t: everyRoute().labelled(sc.Routes), h: &History{began: time.Now()}, ordinary: sc.Ordinary},
 		rng:     seeded(sc.Seed), policies: []string{mirrored, blocking, fewer}, rots: sc.has(Corrupting),
 	}
 	c.net.agreement = &agreement{complain: s.h.complain, entries: map[entryOf]*raft.Log{}}
@@ -122,6 +122,7 @@ func play(t *testing.T, sc *Scenario) {
 		s.demandRestraint(seeded(sc.Seed + 2))
 	}
 	s.upgrade(len(s.older))
+	s.h.add(Event{Kind: Healed})
 	s.awaitOperators()
 	s.c.Eventually(recovery, "all feature flags can be enabled", func() bool { return enableFeatures(s.c.Nodes[0]) == nil })
 	s.c.Eventually(recovery, "the policy can be set", func() bool { return setPolicy(s.c.Nodes[0], mirrored) == nil })
@@ -139,7 +140,7 @@ func play(t *testing.T, sc *Scenario) {
 	}
 	s.drainAndJudge(end)
 	if !t.Failed() {
-		s.inspect()
+		s.inspect(sc)
 	}
 }
 
@@ -182,7 +183,7 @@ func (s *stage) finish(clients *sync.WaitGroup) {
 }
 
 // inspect looks at what a history has left.
-func (s *stage) inspect() {
+func (s *stage) inspect(sc *Scenario) {
 	// A change of the policy whose answer was lost in the last fault may have come after the one that was meant to be the last.
 	s.c.Eventually(recovery, "the policy can be set", func() bool { return setPolicy(s.c.Nodes[0], mirrored) == nil })
 	s.inspectInstants()
@@ -201,6 +202,11 @@ func (s *stage) inspect() {
 	s.c.reportedHealthy(tolerated...)
 	if s.rots {
 		s.c.awaitScrubs(s.t)
+	}
+	if sc.Moves {
+		s.moveUnderLoad(seeded(sc.Seed + 5))
+		s.judge(nil)
+		s.c.settled(s.t)
 	}
 	s.t.fill(s.c)
 	time.Sleep(3 * time.Second) // what expires has expired, and removals are written

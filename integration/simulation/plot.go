@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -15,6 +16,7 @@ type plot struct {
 	errands       bool          // for certain; otherwise every eighth seed has them
 	sorting       bool          // the same, for every fourth
 	tenant        bool          // for certain; otherwise every fourth seed has one
+	limits        int           // how many limits are small; 0: the seed chooses a few
 	only          string        // the label of its only route; "": the seed chooses several
 }
 
@@ -49,6 +51,7 @@ func (p plot) scenario() *Scenario {
 	if p.kind == livenessKind && p.seed%3 == 2 { // two nodes and a witness cannot bear what the storms demand
 		a.Witness, a.Routes, p.faults = true, topology.some(rng, 2).labels(), 0
 	}
+	a.chooseLoad(p)
 	if p.kind == harmlessKind {
 		return a.Scenario
 	}
@@ -91,6 +94,23 @@ func (a *author) chooseClients(p plot) {
 	}
 	if a.needsFar() {
 		a.FarNodes, a.faults = 1, append(a.faults, farFault)
+	}
+}
+
+// chooseLoad adds ordinary clients, small limits and planned moves. The histories of one feature or of adoptions have none.
+func (a *author) chooseLoad(p plot) {
+	everyQueue := p.kind == queuesKind || p.kind == livenessKind || p.kind == harmlessKind
+	if !everyQueue || p.only != "" {
+		return
+	}
+	rng := rand.New(rand.NewPCG(p.seed, 5))
+	a.Ordinary, a.Moves = true, !a.Witness
+	if p.kind != queuesKind { // the others demand times, and a small window is slow
+		return
+	}
+	a.Limits = chooseLimits(rng, cmp.Or(p.limits, 3+rng.IntN(8)))
+	if rng.IntN(3) == 0 {
+		a.Routes = append(a.Routes, automatic.labels()...)
 	}
 }
 

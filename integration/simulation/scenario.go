@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -36,6 +37,11 @@ type Scenario struct {
 	Older     bool   `json:",omitempty"` // the nodes begin with an older version
 	Witness   bool   `json:",omitempty"` // the last node is one
 
+	// Limits are those that are made small, by their names in smallLimits.
+	Limits map[string]int `json:",omitempty"`
+
+	Ordinary   bool     `json:",omitempty"` // the clients have the habits in habits.go
+	Moves      bool     `json:",omitempty"` // in the end, masters are moved under clients that must notice nothing (moves.go)
 	Routes     []string `json:",omitempty"` // each has a publisher, and its queues have consumers
 	Bystanders []string `json:",omitempty"`
 	Errands    bool     `json:",omitempty"` // an operator sets up shovels and links, changes them, and removes them
@@ -80,7 +86,9 @@ func (s *Span) UnmarshalText(text []byte) error {
 
 func seeded(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 4)) }
 
-func everyRoute() *Topology { return topology.with(&newer).with(&bridged).with(&spoken).with(&linked) }
+func everyRoute() *Topology {
+	return topology.with(&newer).with(&bridged).with(&spoken).with(&linked).with(&automatic)
+}
 
 // fault is the zero value if there is none of that name.
 func (s Strike) fault() Fault {
@@ -115,6 +123,7 @@ func (sc *Scenario) text() []byte {
 
 func (sc *Scenario) clone() *Scenario {
 	c := *sc
+	c.Limits = maps.Clone(sc.Limits)
 	c.Routes, c.Bystanders, c.Storms = slices.Clone(sc.Routes), slices.Clone(sc.Bystanders), slices.Clone(sc.Storms)
 	for i := range c.Storms {
 		c.Storms[i].Strikes = slices.Clone(c.Storms[i].Strikes)
@@ -154,6 +163,7 @@ func (sc *Scenario) check() error {
 	err := errors.Join(
 		unknown("kind", []string{sc.Kind}, []string{queuesKind, devicesKind, livenessKind, harmlessKind, adoptionKind, restoreKind}),
 		unknown("route", sc.Routes, everyRoute().labels()), unknown("bystander", sc.Bystanders, allBystanders()),
+		unknown("limit", slices.Collect(maps.Keys(sc.Limits)), smallLimitNames()),
 		unknown("fault", struck, append(faults, farFault.Name)))
 	switch {
 	case err != nil || sc.Kind == restoreKind:
@@ -187,6 +197,12 @@ func (sc *Scenario) cast() string {
 	fmt.Fprintf(&b, "\nThe scenario is of the kind %q. Clients use the routes %q.", sc.Kind, sc.Routes)
 	if len(sc.Bystanders) > 0 {
 		fmt.Fprintf(&b, " Beside them work %q.", sc.Bystanders)
+	}
+	if len(sc.Limits) > 0 {
+		fmt.Fprintf(&b, " These limits are small: %v.", sc.Limits)
+	}
+	if sc.Moves {
+		b.WriteString(" In the end, masters are moved under load.")
 	}
 	if sc.Errands {
 		b.WriteString(" An operator runs errands with shovels and links.")

@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -116,6 +117,8 @@ func (v *variants) withFewerFaults() {
 
 func (v *variants) withFewerClients() {
 	v.add(func(c *Scenario) { c.Bystanders = nil })
+	v.add(func(c *Scenario) { c.Ordinary = false })
+	v.add(func(c *Scenario) { c.Moves = false })
 	v.add(func(c *Scenario) { c.Errands = false })
 	v.add(func(c *Scenario) { c.Tenant = false })
 	v.add(func(c *Scenario) { c.Sorting = false })
@@ -139,6 +142,10 @@ func (v *variants) withFewerDetails() {
 		v.add(func(c *Scenario) {
 			c.Storms[i].Lasts, c.Storms[i].CalmUntil = min(storm.Lasts, Span(12*time.Second)), 0
 		})
+	}
+	v.add(func(c *Scenario) { c.Limits = nil })
+	for _, name := range slices.Sorted(maps.Keys(v.of.Limits)) {
+		v.add(func(c *Scenario) { delete(c.Limits, name) })
 	}
 	v.add(func(c *Scenario) { c.Older = false })
 	v.add(func(c *Scenario) { c.Snapshots = 0 })

@@ -162,7 +162,7 @@ func (s *clients) subscribe(q *Queue, rng *rand.Rand) {
 			"prefetch-count", strconv.Itoa(prefetch)) != nil {
 			return
 		}
-		s.work(ctx, q, session, prefetch, rng, func(ctx context.Context) (ds []rabbit.Delivery, open bool) {
+		s.work(ctx, q, session, prefetch, rng, sleepFor, func(ctx context.Context) (ds []rabbit.Delivery, open bool) {
 			frames, open := gather(ctx, c.Messages, prefetch)
 			for _, f := range frames {
 				attempts, _ := strconv.ParseInt(f.Header.Get("x-delivery-count"), 10, 64)

@@ -50,6 +50,8 @@ type Queue struct {
 	TTL   time.Duration
 	// Retry is how long a message waits when it is first given back, if it is not 0.
 	Retry time.Duration
+	// AutoAck queues have a consumer with automatic acknowledgement.
+	AutoAck bool
 	// Ranked queues deliver by priority.
 	Ranked bool
 	// SingleActive queues have several consumers, which take turns.
@@ -166,6 +168,12 @@ var newer = Topology{
 		{Name: "retrying", Retry: 2 * time.Second, Letters: []string{"given up"}}, {Name: "given up"},
 		{Name: "retrying voted", Members: 3, Retry: 2 * time.Second},
 	},
+}
+
+// automatic is the route whose consumer acknowledges nothing.
+var automatic = Topology{
+	Routes: []Route{{Key: "automatic", Queues: []string{"automatic"}}},
+	Queues: []Queue{{Name: "automatic", AutoAck: true}},
 }
 
 // with returns both topologies as one.

@@ -75,14 +75,21 @@ func (p *Process) takeReceipt(n *node, h *protocol.Hello) (waits bool) {
 	return waits
 }
 
-// ProlongHandover lets the nodes that have answered go on publishing, while the master waits for the others.
+// ProlongHandover lets the nodes that have answered go on publishing, while the master waits for the others. It closes the sessions of
+// those others: they will ignore whatever follows the request for their receipt, also if the move is cancelled.
 func (p *Process) ProlongHandover() {
+	if p.handover.prolonged {
+		return
+	}
 	p.handover.prolonged = true
 	for _, n := range p.order {
 		if h := n.receipt.hello; h != nil {
 			p.hello(n, h)
+		} else if n.receipt.awaited {
+			n.open, n.attached = false, false
 		}
 	}
+	p.WindowOpen() // for the publishes that waited because consumers come first
 }
 
 // CancelHandover lets the queue go on as before.

@@ -104,6 +104,50 @@ func TestProlongedAndCancelledMove(t *testing.T) {
 	r.wantCounts(0, 2)
 }
 
+// The node leaves its session when the request for its receipt arrives, so nothing may be delivered behind that request.
+func TestCancelledMoveDeliversNothingInVain(t *testing.T) {
+	r := newRig(t, queue.Options{})
+	r.consume("c", 1, origin.Consume{NoAck: true})
+	r.slow("c")
+	r.pub("a", 1, "m1")
+	r.proc.BeginHandover()
+	r.pub("a", 1, "m2")
+	r.proc.CancelHandover()
+	r.run()
+	r.arrive("c")
+	r.want("c1 m1", "c1 m2")
+}
+
+// While a move keeps the consumers from making room, a full queue neither grows nor drops or refuses a message.
+func TestFullQueueHoldsPublishesDuringAMove(t *testing.T) {
+	for _, overflow := range []queue.Overflow{queue.DropHead, queue.RejectPublish} {
+		r := newRig(t, queue.Options{})
+		r.set(queue.Settings{MaxLength: limit(1), Overflow: overflow})
+		r.consume("c", 1, origin.Consume{})
+		r.proc.BeginHandover()
+		r.pub("a", 1, "m1", "m2")
+		r.stable()
+		r.want("a1 confirmed 1-1")
+		r.proc.CancelHandover()
+		r.want("c1 m1", "c1 m2")
+	}
+}
+
+// A master of 0.6.0 would show the mark as a delivery count.
+func TestQueueWithRetriesIsMarkedOnlyWithTheFlag(t *testing.T) {
+	for _, flag := range []bool{false, true} {
+		r := newRig(t, queue.Options{})
+		settings := retrying()
+		settings.DeadLetter, settings.DeathMarks, settings.MaxLength = true, flag, limit(0)
+		r.set(settings)
+		r.pub("b", 1, "m")
+		r.must(r.proc.CompleteHandover())
+		if marked := r.b.Returns(1) > queue.DeathMark; marked != flag {
+			t.Errorf("with the flag %t, the message is marked: %t", flag, marked)
+		}
+	}
+}
+
 func TestMoveWaitsForNoNodeWhoseLinkIsDown(t *testing.T) {
 	r := newRig(t, queue.Options{})
 	r.consume("c", 1, origin.Consume{})

@@ -15,7 +15,7 @@ import (
 // recognise by its source, or the death, and nothing is lost or doubled (mirroring.md, Origins).
 //
 // At most a window of letters is under way. Beyond it messages wait for their letters as positions, out of the way of
-// what is ready, so that a target that is down delays nobody. When very many wait, further ones take a bit each
+// what is ready, so that a target that is down delays nobody. When very many wait, further ones get no record
 // (letters_overflow.go), and publishers that would push messages out have to wait (field report B56). A letter that waits
 // for long is marked on all copies (letters_marks.go).
 

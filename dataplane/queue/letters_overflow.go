@@ -6,7 +6,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2/roaring64"
 )
 
-// overflow are the messages that wait for their letters beyond Limits.PendingLetters. Only their positions are kept, so that any
+// overflow are the messages that wait for their letters beyond Limits.PendingLetters. The master keeps only their positions, so that any
 // number of them stays out of the consumers' way. The reason of each is its death mark, or else its expiry. They get records, the
 // lowest position first, as other letters leave.
 type overflow struct {

@@ -117,7 +117,7 @@ func (p *Process) judge(o *originState, item *protocol.PublishItem) verdict {
 		return refuse
 	case p.ready.closed:
 		return p.kind.admit(o, &item.Message)
-	case p.ready.bias.holds() && !IsLetter(o.id):
+	case p.ready.bias.holds() && !IsLetter(o.id) && !p.handover.begun:
 		return wait
 	case !p.limited():
 		return accept
@@ -127,6 +127,9 @@ func (p *Process) judge(o *originState, item *protocol.PublishItem) verdict {
 	case p.shelters(o) && !o.spares && p.exceeded(1, int64(len(item.Message.Body))):
 		p.restores.exempt = true
 		return accept
+	}
+	if p.handover.begun && p.exceeded(1, int64(len(item.Message.Body))) {
+		return wait // the move has stopped the consumers, which must cost no message
 	}
 	p.endSparing()
 	if p.set.Overflow == DropHead && !o.spares {
@@ -140,7 +143,7 @@ func (p *Process) judge(o *originState, item *protocol.PublishItem) verdict {
 	switch {
 	case !p.exceeded(1, int64(len(item.Message.Body))):
 		return accept
-	case p.state == gathering, p.handover.begun, p.someRoom() && p.readyCount() > 0:
+	case p.state == gathering, p.someRoom() && p.readyCount() > 0:
 		return wait // consumers may be about to make room
 	case p.set.Overflow == RejectPublishDLX && p.set.DeadLetter && !o.marked(protocol.ResendMark) && !o.kept && !o.spares:
 		p.progress.overflowed = p.now

@@ -84,10 +84,8 @@ func (q *plain) expire() (next clock.Even) {
 
 // doomed reports whether a message at the head must die instead of being delivered, and why.
 func (q *plain) doomed(e *backingqueue.Entry) (Reason, bool) {
-	if q.opt.Attempts != nil {
-		if n := q.b.Returns(e.Seq); n > DeathMark {
-			return Reason(n - DeathMark), true
-		}
+	if n := q.b.Returns(e.Seq); n > DeathMark { // a restore or another copy has brought the message back with its mark
+		return Reason(n - DeathMark), true
 	}
 	return ReasonExpired, q.expired(e)
 }

@@ -16,13 +16,14 @@ const receiptTimeout = 30 * time.Second
 
 // handover is the first part of a planned move, in which the master waits for the nodes' receipts (see queue.Process.BeginHandover).
 type handover struct {
-	to        string // "": none is under way
-	began     time.Time
-	timer     *time.Timer
-	prolonged atomic.Bool // it waits for deliveries with automatic acknowledgement
-	// abandoned says why the last move was given up, and abandonedIn in which epoch.
-	abandoned   string
-	abandonedIn uint64
+	to    string // "": none is under way
+	began time.Time
+	timer *time.Timer
+	// atRisk: the move has had to wait for deliveries with automatic acknowledgement, and has not ended. Any goroutine may read it.
+	atRisk atomic.Bool
+	// abandoned says why the last move was given up, abandonedTo where it was to go, and abandonedIn in which epoch.
+	abandoned, abandonedTo string
+	abandonedIn            uint64
 }
 
 // begin stops the deliveries. The error is that of a move that has failed at once.
@@ -45,10 +46,14 @@ func (m *moves) advance() error {
 		return nil
 	}
 	if !c.acting() || !c.process.HandingOver() { // the term has ended
+		h.atRisk.Store(false)
 		h.end()
 		return nil
 	}
 	missing, atRisk := c.process.MissingReceipts()
+	if len(atRisk) > 0 {
+		h.atRisk.Store(true)
+	}
 	waited, usual := time.Since(h.began), c.host.moveTimeout()
 	switch {
 	case len(missing) > 0 && waited < usual:
@@ -57,7 +62,6 @@ func (m *moves) advance() error {
 	case len(atRisk) == 0:
 		return m.complete()
 	case waited < receiptTimeout:
-		h.prolonged.Store(true)
 		c.process.ProlongHandover()
 		m.wakeAfter(receiptTimeout - waited)
 		return nil
@@ -97,7 +101,8 @@ func (m *moves) abandon(cause error) error {
 	c, h := m.c, &m.handover
 	c.log.Warn("gave up the move of the master", "peer", h.to, "epoch", c.q.Epoch, "error", cause)
 	c.process.CancelHandover()
-	h.abandoned, h.abandonedIn = cause.Error(), c.q.Epoch
+	h.abandoned, h.abandonedTo, h.abandonedIn = cause.Error(), h.to, c.q.Epoch
+	h.atRisk.Store(false)
 	h.end()
 	m.reviewLater(time.Second)
 	return cause
@@ -105,7 +110,6 @@ func (m *moves) abandon(cause error) error {
 
 func (h *handover) end() {
 	h.to = ""
-	h.prolonged.Store(false)
 	if h.timer != nil {
 		h.timer.Stop()
 	}

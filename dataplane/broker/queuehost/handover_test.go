@@ -65,8 +65,9 @@ func TestMoveIsGivenUpRatherThanLoseADelivery(t *testing.T) {
 		if why := figures(t.Context(), a.host, []uint64{uint64(q)})[0].MoveAbandoned; !strings.Contains(why, "have not reached c") {
 			t.Errorf("the move was given up for the cause %q", why)
 		}
+		number := a.publish(q, "n") // it must not follow the request for the receipt
+		w.until("the message is confirmed", func() bool { return a.confirmed(q, number) })
 		arrive()
-		a.publish(q, "n")
 		got := 0
 		w.until("the consumer has both messages", func() bool {
 			got += len(c.deliveries(q))

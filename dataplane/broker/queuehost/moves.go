@@ -96,6 +96,9 @@ func (m *moves) handOverTo(preferred string) error {
 	if i := slices.IndexFunc(targets, func(m state.Member) bool { return m.Node == preferred }); i > 0 {
 		targets[0], targets[i] = targets[i], targets[0]
 	}
+	if len(targets) > 1 && m.whyAbandoned() != "" && targets[0].Node == m.handover.abandonedTo {
+		targets = append(targets[1:], targets[0])
+	}
 	for _, target := range targets {
 		err := m.to(target.Node)
 		if err == nil {
@@ -138,6 +141,7 @@ func (m *moves) end() {
 	if m.c.replica.Role() != mirror.Ending && m.timeout != nil {
 		m.timeout.Stop()
 		m.timeout = nil
+		m.handover.atRisk.Store(false)
 	}
 }
 
@@ -183,20 +187,21 @@ func (h *Host) handOver(ctx context.Context, heirs map[uint64]string) (left int)
 		case <-tick.C:
 		case <-ctx.Done():
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-				h.awaitProlongedMoves()
+				h.awaitMovesAtRisk()
 			}
 			return len(h.movableCopies())
 		}
 	}
 }
 
-// awaitProlongedMoves waits for the moves whose deliveries with automatic acknowledgement are still under way. The end of the node would
+// awaitMovesAtRisk waits for the moves whose deliveries with automatic acknowledgement are still under way. The end of the node would
 // lose those deliveries.
-func (h *Host) awaitProlongedMoves() {
-	waiting := slices.DeleteFunc(h.movableCopies(), func(c *queueCopy) bool { return !c.moves.handover.prolonged.Load() })
+func (h *Host) awaitMovesAtRisk() {
+	atRisk := func(c *queueCopy) bool { return c.moves.handover.atRisk.Load() && h.movable(c) }
+	waiting := slices.DeleteFunc(h.all(), func(c *queueCopy) bool { return !atRisk(c) })
 	ctx, cancel := context.WithTimeout(h.ctx, receiptTimeout)
 	defer cancel()
-	for slices.ContainsFunc(waiting, h.movable) && retry.Sleep(ctx, handOverPoll) {
+	for slices.ContainsFunc(waiting, atRisk) && retry.Sleep(ctx, handOverPoll) {
 	}
 }
 

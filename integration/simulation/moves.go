@@ -31,6 +31,9 @@ const (
 // boundedLength is the length limit of boundedQueue.
 const boundedLength = 5
 
+// lettersLength is never reached. With a limit on lettersQueue, the figures of movedQueue say what its consumers' returns would cost.
+const lettersLength = 10_000
+
 // moves are the planned moves of one history.
 type moves struct {
 	c       *Cluster
@@ -114,7 +117,7 @@ func (m *moves) declare() {
 	defer home.Close()
 	there, err := home.Channel()
 	m.must("open a channel", err)
-	_, err = there.QueueDeclare(lettersQueue, true, false, false, false, nil)
+	_, err = there.QueueDeclare(lettersQueue, true, false, false, false, rabbit.Table{"x-max-length": int64(lettersLength)})
 	m.must("declare a queue", err)
 
 	_, ch := m.connect()

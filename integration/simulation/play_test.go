@@ -39,7 +39,12 @@ func emptyStage(t *testing.T, sc *Scenario) *stage {
 		Seed: sc.Seed, Nodes: sc.Nodes, Path: Path{Latency: latency, Jitter: latency},
 		Disk: Speed{Sync: time.Duration(sc.Sync)}, DiskSize: 64 << 20, Detours: true, Flow: flowLimits(sc.Limits),
 		JournalFileSize: 8 << 10 << (sc.Seed % 4), // so small that messages outlive the journal
-		Configure:       func(c *config.Config) { c.DiskFree, c.SnapshotAfter = config.Limit{Absolute: 4 << 20}, sc.Snapshots },
+		Configure: func(c *config.Config) {
+			c.DiskFree, c.SnapshotAfter = config.Limit{Absolute: 4 << 20}, sc.Snapshots
+			if sc.Limits["Mirror.BatchMessages"] > 0 {
+				c.SyncBatchSize = 0 // it would take the place of that limit
+			}
+		},
 	})
 	s := &stage{
 		clients: &clients{c: c, t: everyRoute().labelled(sc.Routes), h: &History{began: time.Now()}, ordinary: sc.Ordinary},

@@ -284,6 +284,9 @@ func (s *stage) serving(when string, publishers []string) {
 // judge reports what must not have happened.
 func (s *stage) judge(missing []string) {
 	events, log := s.h.Events(), s.c.log.text()
+	for _, wrong := range s.c.witness.placements.complaints() {
+		s.c.t.Errorf("%s", wrong)
+	}
 	for i := range missing {
 		missing[i] = "no consumer has settled " + missing[i]
 	}

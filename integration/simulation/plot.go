@@ -33,6 +33,9 @@ func (p plot) scenario() *Scenario {
 	if p.kind == restoreKind {
 		return &Scenario{Kind: p.kind, Seed: p.seed}
 	}
+	if p.kind == copiesKind {
+		return p.copiesScenario()
+	}
 	rng := rand.New(rand.NewPCG(p.seed, 1))
 	a := author{rng: rng, brittle: 2 + rng.IntN(p.nodes-1), Scenario: &Scenario{
 		Kind: p.kind, Seed: p.seed, Nodes: p.nodes, Snapshots: oneOf[uint64](rng, 0, 0, 40),
@@ -155,4 +158,17 @@ func (a *author) storm() Storm {
 		storm.Strikes = append(storm.Strikes, s)
 	}
 	return storm
+}
+
+// copiesScenario has a tiny budget of synchronisation in most seeds, and batches so small that faults meet them.
+func (p plot) copiesScenario() *Scenario {
+	rng := rand.New(rand.NewPCG(p.seed, 6))
+	limits := map[string]int{"Mirror.BatchBytes": oneOf(rng, 1, 500), "Mirror.AheadBatches": oneOf(rng, 1, 2)}
+	if budget := oneOf(rng, "Mirror.NodeAheadBytes", "Mirror.NodeUnstoredBytes", ""); budget != "" {
+		limits[budget] = 1
+	}
+	return &Scenario{
+		Kind: p.kind, Seed: p.seed, Nodes: p.nodes, Limits: limits, Episodes: p.faults,
+		Latency: Span(oneOf(rng, time.Millisecond, 5*time.Millisecond)), Sync: Span(oneOf(rng, time.Millisecond, 8*time.Millisecond)),
+	}
 }

@@ -19,6 +19,7 @@ const (
 	livenessKind = "liveness" // the same clients; after the storms, the links outside one majority stay broken
 	harmlessKind = "harmless" // the same clients, under conditions to which the cluster must not react
 	adoptionKind = "adoption" // a virtual host moves to and from the far cluster
+	copiesKind   = "copies"   // synchronisations, policies and damaged disks in episodes, all of which the seed chooses
 	restoreKind  = "restore"  // a backup is restored under crashes, all of which the seed chooses
 )
 
@@ -42,6 +43,7 @@ type Scenario struct {
 
 	Ordinary   bool     `json:",omitempty"` // the clients have the habits in habits.go
 	Moves      bool     `json:",omitempty"` // in the end, masters are moved under clients that must notice nothing (moves.go)
+	Episodes   int      `json:",omitempty"` // of a history of copies
 	Routes     []string `json:",omitempty"` // each has a publisher, and its queues have consumers
 	Bystanders []string `json:",omitempty"`
 	Errands    bool     `json:",omitempty"` // an operator sets up shovels and links, changes them, and removes them
@@ -161,13 +163,15 @@ func (sc *Scenario) check() error {
 		}
 	}
 	err := errors.Join(
-		unknown("kind", []string{sc.Kind}, []string{queuesKind, devicesKind, livenessKind, harmlessKind, adoptionKind, restoreKind}),
+		unknown("kind", []string{sc.Kind}, []string{queuesKind, devicesKind, livenessKind, harmlessKind, adoptionKind, copiesKind, restoreKind}),
 		unknown("route", sc.Routes, everyRoute().labels()), unknown("bystander", sc.Bystanders, allBystanders()),
 		unknown("limit", slices.Collect(maps.Keys(sc.Limits)), smallLimitNames()),
 		unknown("fault", struck, append(faults, farFault.Name)))
 	switch {
 	case err != nil || sc.Kind == restoreKind:
 		return err
+	case sc.Kind == copiesKind && sc.Nodes >= 3:
+		return nil
 	case sc.Nodes < 3 || len(sc.Routes) == 0:
 		return errors.New("a scenario needs three nodes or more, and a route")
 	case sc.FarNodes == 0 && sc.needsFar():
@@ -185,6 +189,9 @@ func (sc *Scenario) needsFar() bool {
 func (sc *Scenario) cast() string {
 	if sc.Kind == restoreKind {
 		return "A random cluster is backed up, and restored while the tool and nodes crash."
+	}
+	if sc.Kind == copiesKind {
+		return fmt.Sprintf("The copies on %d nodes go through %d episodes. These limits are small: %v.", sc.Nodes, sc.Episodes, sc.Limits)
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d nodes are %v apart, and their disks sync in %v.", sc.Nodes, time.Duration(sc.Latency), time.Duration(sc.Sync))

@@ -16,6 +16,7 @@ type witness struct {
 	joining     map[copyOf]bool // the copies whose last synchronisation has not ended
 	fromReserve map[string]bool // the queues that were down, and have continued from such a copy
 	lossy       []string        // the durable queues, for each promotion of an unsynchronised mirror
+	placements  placements
 }
 
 type copyOf struct{ queue, node string }
@@ -33,6 +34,7 @@ func (w *witness) observe(index uint64, changes []state.Change) {
 		return
 	}
 	w.index = index
+	w.placements.observe(changes)
 	if w.joining == nil {
 		w.joining, w.fromReserve = map[copyOf]bool{}, map[string]bool{}
 	}

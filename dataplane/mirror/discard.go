@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"warren/dataplane/backingqueue"
+	"warren/dataplane/mirror/standing"
 )
 
 // While it is being synchronised, a copy deletes a message that may have been confirmed only if the queue is known to have
@@ -52,7 +53,7 @@ func drained(st backingqueue.Stats, end uint64) bool { return st.Messages == 0 |
 // removed (mirroring.md, delta): up to the smaller end of the newest epoch that both tables have, and not below the floor of a
 // loss that this copy did not see.
 func (r *Replica) shared(p *op) (lo, hi uint64) {
-	if r.damaged {
+	if r.standing.Content() == standing.Foreign {
 		return 0, 0
 	}
 	hi = min(commonEnd(r.meta.epochs, r.next, p.epochs, p.seq), p.seq)
@@ -116,10 +117,11 @@ func (r *Replica) keepShared(p *op, lines []originLine) (kept int, err error) {
 	n := r.count(other)
 	unseenFloor := p.floor.epoch > 0 && p.floor != r.meta.floor
 	loss := r.a.LastLossEpoch > r.meta.lastEpoch() || unseenFloor
+	foreign := r.standing.Content() == standing.Foreign
 	forgotten := hi == 0 && (isCut(p.epochs) || isCut(r.meta.epochs))
 	switch {
 	case n == 0:
-	case !loss && (r.damaged || forgotten):
+	case !loss && (foreign || forgotten):
 		return 0, r.setAside(n, "the history of this copy cannot be compared with the master's")
 	case loss && n == held && r.missed(p, hi):
 		return 0, r.setAside(n, WhyMissed)

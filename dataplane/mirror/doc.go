@@ -31,13 +31,15 @@
 //
 // Reading order: api.go (what it asks and tells), replica.go (inputs and roles), slave.go (applying the stream), master.go
 // (the queue process's operations, and what becomes stable when), promote.go (who may act, and what a term begins with),
-// coordinator.go (mirrors that are not synchronised, planned moves), sync.go, sync_master.go, sync_mirror.go, origins.go, persist.go, meta.go, ops.go.
+// coordinator.go (mirrors that are not synchronised, planned moves), sync.go, sync_master.go, sync_mirror.go, discard.go (what
+// a returning copy may delete), account.go, lost.go, owed.go and retrieve.go (lost messages), origins.go, persist.go, meta.go, ops.go.
+// The states of a copy are in the package standing, and the windows and caps in limits.go.
 //
 // # A mirror's part of the queue
 //
 // A member that joins drops everything that the ring delivers until a Position names it. That operation carries the master's
 // epoch table, floor and next position, and behind Origins messages comes its table of origins: from there on, the baseline,
-// the mirror follows the stream (it is anchored). Of what it had from an earlier life it keeps what stands in the history that
+// the mirror follows the stream (standing.Following). Of what it had from an earlier life it keeps what stands in the history that
 // both share, found from the two epoch tables; the rest is dropped, or set aside if a loss was counted in its absence.
 // The master proposes MirrorSynchronised once the mirror has what it holds below the baseline and both facts are durable there.
 // A copy that misses a part of the stream stops following, takes back what it vouched for, and asks for another Position

@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"warren/dataplane/backingqueue"
+	"warren/dataplane/mirror/standing"
 	"warren/dataplane/queue"
 	"warren/metadata/state"
 )
@@ -20,7 +21,8 @@ type History struct {
 
 // History is this copy's.
 func (r *Replica) History() History {
-	return History{Epoch: r.meta.lastEpoch(), Next: r.next, Partial: r.partial, Held: r.q.Stats().Persistent}
+	partial := r.standing.Extent() == standing.Partial
+	return History{Epoch: r.meta.lastEpoch(), Next: r.next, Partial: partial, Held: r.q.Stats().Persistent}
 }
 
 // Compare is positive if h is the longer history. Copies apply the same operations in the same order, so of two that
@@ -48,11 +50,13 @@ const (
 	WhyUnconfirmed = "the queue continued from a shorter copy; these messages were not confirmed, unless a disk was set back"
 )
 
+func (r *Replica) outdated() bool { return r.standing.Extent() == standing.Outdated }
+
 // missed tells whether the queue of a Position has continued without anything that this copy holds, for want of its
 // store. common is where their common history ends.
 func (r *Replica) missed(p *op, common uint64) bool {
 	st := r.q.Stats()
-	return r.outdated && r.a.Missed && (st.FirstSeq >= common || p.lost.messages >= uint64(st.Messages))
+	return r.outdated() && r.a.Missed && (st.FirstSeq >= common || p.lost.messages >= uint64(st.Messages))
 }
 
 // KeepEnd is for a late copy that has lost its place, and is about to be deleted. It sets aside what it holds beyond
@@ -69,7 +73,7 @@ func (r *Replica) KeepEnd(late state.LateCopy) error {
 // continued from disk without comparing it. lines are the master's table of origins.
 func (r *Replica) keepLateEnd(end []backingqueue.Range, lines []originLine) error {
 	late := r.a.Late.Concerns(r.meta.lastEpoch())
-	if !late && !r.outdated {
+	if !late && !r.outdated() {
 		return nil
 	}
 	theirs := make(map[backingqueue.OriginID]*originLine, len(lines))

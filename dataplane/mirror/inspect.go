@@ -17,13 +17,13 @@ func (r *Replica) Complete() bool {
 	case Master, Ending:
 		return len(r.q.Lost()) == 0
 	case Slave, Promoting:
-		return r.anchored && r.Synchronised() && len(r.q.Lost()) == 0
+		return r.standing.Follows() && r.Synchronised() && len(r.q.Lost()) == 0
 	}
 	return false
 }
 
 // Follows reports whether this copy is a mirror that receives all that is added to the queue.
-func (r *Replica) Follows() bool { return r.role == Slave && r.anchored }
+func (r *Replica) Follows() bool { return r.role == Slave && r.standing.Follows() }
 
 // Epochs calls each for the lines of the epoch table, oldest first: epoch gave the positions from first on.
 func (r *Replica) Epochs(each func(epoch, first uint64)) {

@@ -7,6 +7,7 @@ import (
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
+	"warren/dataplane/mirror/standing"
 	"warren/dataplane/queue"
 )
 
@@ -58,10 +59,10 @@ func (r *Replica) DiskDamaged() error {
 		return r.giveUp()
 	case Slave:
 		// It follows the stream for as long as the record counts on it: it may be the last copy that does.
-		r.torn = true
+		r.standing.Damage()
 		return r.settle()
 	case Promoting, Ending, Idle:
-		r.torn = true
+		r.standing.Damage()
 	}
 	return nil
 }
@@ -73,26 +74,25 @@ func (r *Replica) AcceptDamage() error {
 	if r.role != Idle || !r.KnowsItsDamage() {
 		return nil
 	}
-	r.accepted = true
 	return r.acceptDamage()
 }
 
 // KnowsItsDamage tells whether this copy is synchronised but for messages that its disk has lost, and can name those.
 func (r *Replica) KnowsItsDamage() bool {
-	return r.torn && !r.outdated && !r.lacks().more && r.namesItsLosses()
+	return r.standing.Content() == standing.Holed && !r.outdated() && !r.lacks().more && r.namesItsLosses()
 }
 
 // namesItsLosses tells whether this copy was synchronised, has seen every loss of its queue, and can name every message
 // that its disk has lost since.
 func (r *Replica) namesItsLosses() bool {
-	return !r.unsure && !r.damaged && !r.meta.unreconciled && !r.missedLoss()
+	return r.standing.NamesItsHoles() && !r.meta.unreconciled && !r.missedLoss()
 }
 
 // missedLoss tells whether a loss was counted in an epoch that this copy does not know.
 func (r *Replica) missedLoss() bool { return r.meta.lastEpoch() < r.lastLoss }
 
 func (r *Replica) acceptDamage() error {
-	r.torn = false
+	r.standing.WriteOff()
 	r.markLoss() // a publish that is repeated must not be confirmed for a message that is gone
 	return r.giveUp()
 }

@@ -7,14 +7,14 @@ import "warren/dataplane/backingqueue"
 // hasHistory tells whether this copy has been like its master and has missed no operation since, whatever the record says.
 // Then it holds nothing that was removed, and can name all that it lacks.
 func (r *Replica) hasHistory() bool {
-	return r.anchored && !r.damaged && (r.unbroken || !r.meta.unreconciled)
+	return r.standing.Follows() && (r.unbroken || !r.meta.unreconciled)
 }
 
 // lacks is how many messages the master holds and this copy does not, without those that its account has as lost. The
 // number is exact or too high, unless it is marked as unknown.
 func (r *Replica) lacks() shortfall {
 	switch {
-	case !r.anchored:
+	case !r.standing.Follows():
 		return r.lacked
 	case !r.meta.unreconciled:
 		return shortfall{}
@@ -31,7 +31,7 @@ func (r *Replica) lacks() shortfall {
 // lacksWith is lacks together with the positions that the disk has lost.
 func (r *Replica) lacksWith(damaged []backingqueue.Range) shortfall {
 	lacks, named := r.lacks(), r.meta.lost.uncounted(damaged)
-	if r.anchored {
+	if r.standing.Follows() {
 		lacks.messages = max(lacks.messages, named) // a copy that follows counts what it holds, so it has seen them go
 	} else {
 		lacks.messages += named
@@ -43,7 +43,7 @@ func (r *Replica) lacksWith(damaged []backingqueue.Range) shortfall {
 func (r *Replica) Lacks() (messages int, more bool) {
 	lacks := r.lacksWith(r.q.Lost())
 	messages = int(lacks.messages) + positionsIn(r.owed)
-	comparing := r.anchored && messages == 0 // nothing is known to be missing, and the master is about to find out
+	comparing := r.standing.Follows() && messages == 0 // nothing is known to be missing, and the master is about to find out
 	return messages, lacks.more && !comparing
 }
 

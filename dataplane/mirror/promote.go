@@ -5,6 +5,7 @@ import (
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
+	"warren/dataplane/mirror/standing"
 	"warren/metadata/state"
 )
 
@@ -65,8 +66,8 @@ func (r *Replica) WaitsFor() string {
 
 // tryAct makes a promoted copy the acting master as soon as nothing stands in the way, and does what it can about the rest.
 func (r *Replica) tryAct() error {
-	if !r.torn && !r.lossy() && len(r.q.Lost()) > 0 { // DiskDamaged has not come yet
-		r.torn = true
+	if r.standing.Trusted() && !r.lossy() && len(r.q.Lost()) > 0 { // DiskDamaged has not come yet
+		r.standing.Damage()
 	}
 	switch r.obstacle() {
 	case none:
@@ -105,7 +106,8 @@ func (r *Replica) closing() bool {
 func (r *Replica) act() error {
 	lossy := r.lossy()
 	fresh := len(r.meta.epochs) == 0 && r.a.Epoch == 1
-	missed := r.outdated || !r.anchored && r.meta.lastEpoch()+1 < r.a.Epoch
+	skippedEpochs := !r.standing.Follows() && r.meta.lastEpoch()+1 < r.a.Epoch
+	missed := r.outdated() || skippedEpochs
 	handedOver := r.stream.ended && r.stream.epoch+1 == r.a.Epoch
 	var flags uint64
 	t := &r.term
@@ -127,8 +129,8 @@ func (r *Replica) act() error {
 	r.returns.forgetIf(func(seq uint64) bool { held, _ := r.q.Next(seq); return held != seq })
 	r.term.FirstSeq = r.next
 	r.meta.begin(r.a.Epoch, r.next, r.limits)
-	r.meta.unreconciled, r.damaged, r.torn, r.anchored = false, false, false, true
-	r.doubtful, r.accepted, r.outdated, r.unsure, r.partial = false, false, false, false, false
+	r.meta.unreconciled = false
+	r.standing.Follow()
 	r.lines, r.run, r.catchUp, r.retrievals = nil, nil, catchUp{}, nil
 	if err := r.forsake(damaged); err != nil {
 		return err
@@ -183,7 +185,8 @@ func (r *Replica) acceptLoss(damaged []backingqueue.Range) (shortfall, error) {
 // leftBehind tells, at a promotion with loss, whether this copy has heard nothing since it left the view. It cannot know
 // what the queue has taken meanwhile, however well it knows its own damage. A damaged copy of a queue without mirrors was left behind by nobody.
 func (r *Replica) leftBehind() bool {
-	return (r.Synchronised() || r.a.Mirrored && r.a.Absent) && !r.anchored && r.meta.lastEpoch() < r.a.Epoch
+	absent := r.a.Mirrored && r.a.Absent
+	return (r.Synchronised() || absent) && !r.standing.Follows() && r.meta.lastEpoch() < r.a.Epoch
 }
 
 // newest is the number of the newest own operation; while it waits for the window, one that is replaced when it is sent.
@@ -214,15 +217,15 @@ func (r *Replica) settleContent() (quarantined int, err error) {
 	keepsFloor := r.keepsFloor()
 	held := r.q.Stats().Messages
 	switch {
-	case r.anchored && r.lacks().more:
+	case r.standing.Follows() && r.lacks().more:
 		unseen := []backingqueue.Range{{First: r.verified, Last: r.meta.baseline - 1}}
 		err = r.setAsidePart(unseen, r.count(unseen), "promoted before it was known which of these messages were removed in its absence")
-	case r.doubtful && held > 0:
+	case r.standing.Link() == standing.Waiting && held > 0:
 		quarantined = held
 		err = r.setAside(held, "promoted without being synchronised, and these messages date from an earlier membership")
 	}
 	if !keepsFloor {
-		r.meta.floor = floor{epoch: r.a.Epoch, seq: r.meta.baseline, known: r.meta.baselineKnown && !r.unsure}
+		r.meta.floor = floor{epoch: r.a.Epoch, seq: r.meta.baseline, known: r.meta.baselineKnown && r.standing.Content() != standing.Unsure}
 	}
 	return quarantined, err
 }
@@ -230,10 +233,11 @@ func (r *Replica) settleContent() (quarantined int, err error) {
 // keepsFloor tells whether this unsynchronised copy can name every earlier message that it lacks. Then the other copies
 // keep their content, and are asked for those messages. Otherwise they must not take what it lacks for removed.
 func (r *Replica) keepsFloor() bool {
-	if r.missedLoss() || r.doubtful || r.unsure {
+	if r.missedLoss() || r.standing.Link() == standing.Waiting || r.standing.Content() == standing.Unsure {
 		return false
 	}
-	damaged := (r.torn || r.accepted) && r.namesItsLosses()
+	harmed := r.standing.Content() != standing.Sound || r.outdated()
+	damaged := harmed && r.namesItsLosses()
 	awaitedBaseline := r.meta.unreconciled && !r.meta.baselineKnown && r.meta.baseline == wholeHistory
 	return damaged || awaitedBaseline || r.hasHistory()
 }

@@ -30,13 +30,13 @@ func TestObstacle(t *testing.T) {
 		{"grants of an older view are gone", func(r *Replica) { r.grants = 4 }, leasesLeft},
 		{"there was no ring, so nobody granted anything", func(r *Replica) { r.ring, r.hadRing, r.grants = nil, false, 0 }, none},
 		{"the policy was removed after the promotion", func(r *Replica) { r.ring, r.grants = nil, 0 }, leasesLeft},
-		{"it is damaged", func(r *Replica) { r.damaged = true }, contentLacking},
+		{"it is damaged", func(r *Replica) { r.standing.Disown() }, contentLacking},
 		{"it was not brought up to date", func(r *Replica) { r.meta.unreconciled = true }, contentLacking},
 		{"it did not see a loss", func(r *Replica) { r.lastLoss = 2 }, contentLacking},
-		{"it is damaged, and the loss is counted", func(r *Replica) { r.damaged, r.a.LastLossEpoch = true, 3 }, none},
-		{"it is damaged, and the record knows", func(r *Replica) { r.damaged, r.a.Synchronised[0] = true, false }, none},
+		{"it is damaged, and the loss is counted", func(r *Replica) { r.standing.Disown(); r.a.LastLossEpoch = 3 }, none},
+		{"it is damaged, and the record knows", func(r *Replica) { r.standing.Disown(); r.a.Synchronised[0] = false }, none},
 		{"the queue was down", func(r *Replica) { r.a.Recovering = true }, uncommitted},
-		{"grants before content", func(r *Replica) { r.grants, r.damaged = 4, true }, leasesLeft},
+		{"grants before content", func(r *Replica) { r.standing.Disown(); r.grants = 4 }, leasesLeft},
 	} {
 		r := &Replica{
 			self: mA, ring: simRing{}, hadRing: true, grants: 5, departed: map[gm.Member]bool{}, view: gm.View{Version: 5, Members: []gm.Member{mA}},

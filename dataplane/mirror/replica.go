@@ -7,6 +7,7 @@ import (
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
+	"warren/dataplane/mirror/standing"
 	"warren/dataplane/queue"
 	"warren/metadata/state"
 )
@@ -35,14 +36,7 @@ type Replica struct {
 	persist  persistQueue
 
 	stream    stream
-	anchored  bool         // this copy follows the stream from meta.baseline on
-	damaged   bool         // what is here is not the queue's, or was lost as a whole
-	torn      bool         // the disk has lost some messages (backingqueue.Queue.Lost); what is here is the queue's
-	unsure    bool         // it was torn when it was opened, and cannot name all that it has lost
-	accepted  bool         // it was torn, and has given those messages up as the last copy that vouched (AcceptDamage)
-	partial   bool         // see History
-	outdated  bool         // Config.Outdated, until it has a baseline or acts
-	doubtful  bool         // since it was opened it has been in a ring without following it, while consumers went on
+	standing  standing.Standing
 	lacked    shortfall    // what lacks said when this copy last followed the stream
 	lines     []originLine // of the Origins messages since the first one
 	table     bool         // the first one was there
@@ -98,9 +92,9 @@ func New(c Config) (*Replica, error) {
 		return nil, fmt.Errorf("open copy of queue %q in vhost %q: %w", c.Name, c.VHost, err)
 	}
 	r := &Replica{
-		cfg: c, limits: cmp.Or(c.Limits, &defaultLimits), env: c.Env, q: c.Store, meta: m, torn: c.Recovery.Damaged || c.Outdated, outdated: c.Outdated,
-		unsure:  c.Recovery.More,
-		joiners: map[gm.Member]joiner{}, departed: map[gm.Member]bool{},
+		cfg: c, limits: cmp.Or(c.Limits, &defaultLimits), env: c.Env, q: c.Store, meta: m,
+		standing: standing.Open(standing.Disk{Damaged: c.Recovery.Damaged, Unnamed: c.Recovery.More, Outdated: c.Outdated}),
+		joiners:  map[gm.Member]joiner{}, departed: map[gm.Member]bool{},
 	}
 	unnamed := c.Recovery.Lost - min(c.Recovery.Lost, uint64(positionsIn(r.q.Lost())))
 	r.lacked = shortfall{m.lacks.messages + unnamed, m.lacks.more || c.Recovery.More || c.Outdated}
@@ -140,8 +134,8 @@ func (r *Replica) Store() backingqueue.Queue { return r.q }
 
 // Synchronised tells whether this copy itself holds that it has all the queue's content: what it vouches for.
 func (r *Replica) Synchronised() bool {
-	reconciled := !r.meta.unreconciled || r.partial
-	return !r.damaged && !r.torn && reconciled
+	reconciled := !r.meta.unreconciled || r.standing.Extent() == standing.Partial
+	return r.standing.Trusted() && reconciled
 }
 
 // Assign takes the next state of the queue's record in the metadata.
@@ -241,10 +235,12 @@ func (r *Replica) reconcile() {
 		r.contested = false
 		return
 	}
-	r.damaged = r.damaged || empty
+	if empty {
+		r.standing.Disown()
+	}
 	blank := len(r.meta.epochs) == 0 && r.next == 1
-	if r.role == Idle && r.ring != nil && blank && !r.damaged && !r.torn && !r.missedLoss() {
-		r.anchored = true // a new queue: it begins here as everywhere
+	if r.role == Idle && r.ring != nil && blank && r.standing.Trusted() && !r.missedLoss() {
+		r.standing.Follow() // a new queue: it begins here as everywhere
 	}
 }
 
@@ -306,10 +302,10 @@ func (r *Replica) settle() error {
 	case Ending:
 		r.tryTransfer()
 	case Slave:
-		if r.torn && r.anchored && !r.recorded(r.self) {
-			return r.stopFollowing("the disk has lost messages")
+		if r.standing.Follows() && !r.standing.Trusted() && !r.recorded(r.self) {
+			return r.stopFollowing((*standing.Standing).Detach, "the disk has lost messages")
 		}
-		if r.recorded(r.self) && r.ring != nil && (!r.anchored || r.meta.unreconciled || r.damaged || r.torn) {
+		if complete := r.standing.Follows() && r.Synchronised(); r.recorded(r.self) && r.ring != nil && !complete {
 			r.contest("this copy does not follow the stream")
 		}
 		if r.recorded(r.self) && len(r.owed) > 0 {
@@ -342,7 +338,7 @@ func (r *Replica) Output(o gm.Output) error {
 		err = r.joined(o.Baselines)
 	case gm.BaselineRaised:
 		r.table = false
-		if r.anchored {
+		if r.standing.Follows() {
 			err = r.lose(fmt.Sprintf("baseline of %s raised from %d to %d", o.Sender.Node, o.From, o.Number))
 		}
 	case gm.Expelled:
@@ -375,11 +371,11 @@ func (r *Replica) joined(bs []gm.Baseline) error {
 		}
 	}
 	maps.DeleteFunc(r.departed, func(_ gm.Member, closed bool) bool { return closed })
-	if r.anchored || r.role == Promoting || r.view.Members[0] == r.self {
+	if r.standing.Follows() || r.role == Promoting || r.view.Members[0] == r.self {
 		return nil
 	}
-	r.doubtful, r.partial = true, false
-	if noted := r.meta.unreconciled && !r.meta.baselineKnown; noted && !r.unsure {
+	r.standing.AwaitBaseline()
+	if noted := r.meta.unreconciled && !r.meta.baselineKnown; noted && r.standing.Content() != standing.Unsure {
 		return nil
 	}
 	return r.awaitBaseline()
@@ -473,7 +469,7 @@ func (r *Replica) Close() error {
 	if r.role != Idle && r.err == nil {
 		_ = r.dateUnmarked() // the feature flag may have come while the queue was idle; a failure costs only the ages
 	}
-	if r.role == Slave && r.anchored && r.meta.unreconciled {
+	if r.role == Slave && r.standing.Follows() && r.meta.unreconciled {
 		_ = r.saveMeta() // it lacks less than when it began; after a failure the older, higher number counts
 	}
 	if r.role != Expelled {
@@ -564,7 +560,7 @@ func (r *Replica) contest(why string) {
 		r.contested = true
 		r.env.Propose(&state.MirrorUnsynchronised{
 			Queue: uint64(r.cfg.Queue), Node: r.self.Node, Incarnation: r.self.Incarnation, JoinIndex: r.self.JoinIndex, Reason: why,
-			UnlessLast: r.KnowsItsDamage() && (r.anchored || r.role == Promoting),
+			UnlessLast: r.KnowsItsDamage() && (r.standing.Follows() || r.role == Promoting),
 		})
 	}
 }

@@ -1,21 +1,24 @@
 package mirror
 
-import "warren/dataplane/backingqueue"
+import (
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/mirror/standing"
+)
 
 // Intact reports whether this copy has everything that it ever stored and was not told to remove.
-func (r *Replica) Intact() bool { return !r.damaged && !r.torn && len(r.q.Lost()) == 0 }
+func (r *Replica) Intact() bool { return r.standing.Trusted() && len(r.q.Lost()) == 0 }
 
 // AcceptReserve is for a copy in the reserve of a queue that is down (recovery.md, The reserve). Such a copy holds every message that was
 // confirmed, even if its synchronisation was cut short. What it lacks is unconfirmed, so a repeat of it is nacked and no loss is counted.
 // Its disk keeps the note "unreconciled" until it acts, so it is known to be partial after a restart, too.
 func (r *Replica) AcceptReserve() error {
-	if r.role != Idle || !r.meta.unreconciled || r.partial || !r.Intact() {
+	if r.role != Idle || !r.meta.unreconciled || r.standing.Extent() == standing.Partial || !r.Intact() {
 		return nil
 	}
 	if err := r.cutAtGap(); err != nil {
 		return err
 	}
-	r.partial = true
+	r.standing.StandForReserve()
 	r.markLoss()
 	return nil
 }

@@ -130,7 +130,7 @@ func (r *Replica) giveFound(node string, incarnation uint64, m *syncMessage) {
 	f := syncMessage{kind: syncFound, epoch: m.epoch, to: m.gone[len(m.gone)-1].Last}
 	var entries []byte
 	for e, err := range r.entries(m.gone) {
-		if err != nil || !r.anchored {
+		if err != nil || !r.standing.Follows() {
 			break // with an error, the store is closed
 		}
 		if f.count > 0 && r.limits.Hit("BatchBytes", len(entries) >= r.limits.BatchBytes) {

@@ -363,7 +363,7 @@ func (s *sim) rest() {
 			m := s.nodes[s.rec().master].rep
 			s.fail("does not come to rest: joiners %+v, run %+v", m.joiners, m.run)
 			for _, n := range s.nodes {
-				s.tracef("%s: role %v anchored %v meta %+v incoming %+v, ring %+v", n.name, n.rep.role, n.rep.anchored, n.rep.meta, n.rep.incoming, n.group.Stats())
+				s.tracef("%s: role %v standing %v meta %+v incoming %+v, ring %+v", n.name, n.rep.role, stateOf(n.rep), n.rep.meta, n.rep.incoming, n.group.Stats())
 			}
 			return
 		}

@@ -82,30 +82,7 @@ type copyState [3]string
 var closedState = copyState{"closed", "closed", "closed"}
 
 func stateOf(r *Replica) copyState {
-	s := copyState{"detached", "sound", "current"}
-	switch {
-	case r.anchored:
-		s[0] = "following"
-	case r.doubtful:
-		s[0] = "waiting"
-	}
-	switch {
-	case r.damaged:
-		s[1] = "foreign"
-	case r.unsure:
-		s[1] = "unsure"
-	case r.torn && (!r.outdated || len(r.q.Lost()) > 0):
-		s[1] = "holed"
-	case r.accepted:
-		s[1] = "written off"
-	}
-	switch {
-	case r.outdated:
-		s[2] = "outdated"
-	case r.partial:
-		s[2] = "partial"
-	}
-	return s
+	return copyState{r.standing.Link().String(), r.standing.Content().String(), r.standing.Extent().String()}
 }
 
 // transition is a change of one part of a copy's state.

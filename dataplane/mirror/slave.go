@@ -6,6 +6,7 @@ import (
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
+	"warren/dataplane/mirror/standing"
 	"warren/dataplane/queue"
 )
 
@@ -44,7 +45,7 @@ func (r *Replica) apply(sender gm.Member, p *op) (need, error) {
 	case opNewMaster:
 		return needNow, r.applyNewMaster(sender, p)
 	case opMasterEnds:
-		if r.stream.master == sender || !r.anchored {
+		if r.stream.master == sender || !r.standing.Follows() {
 			r.stream = stream{p.epoch, sender, true}
 		}
 		r.incoming = nil
@@ -61,7 +62,7 @@ func (r *Replica) apply(sender gm.Member, p *op) (need, error) {
 		r.beginAnew(sender)
 		return needNothing, nil
 	}
-	if !r.anchored {
+	if !r.standing.Follows() {
 		return needNothing, nil // before its baseline: not of this copy's part of the queue
 	}
 	if sender != r.stream.master || r.stream.ended {
@@ -113,7 +114,7 @@ func (r *Replica) apply(sender gm.Member, p *op) (need, error) {
 func (r *Replica) applyNewMaster(sender gm.Member, p *op) error {
 	r.stream = stream{epoch: p.epoch, master: sender}
 	r.incoming, r.from = nil, 0
-	if !r.anchored {
+	if !r.standing.Follows() {
 		return nil
 	}
 	if p.seq != r.next {
@@ -194,10 +195,10 @@ func (r *Replica) applyPosition(sender gm.Member, p *op) error {
 	if named {
 		return r.anchor(sender, p, lines)
 	}
-	if r.anchored && p.seq != r.next {
+	if r.standing.Follows() && p.seq != r.next {
 		return r.defect(fmt.Sprintf("the master is at %d, this copy is at %d", p.seq, r.next))
 	}
-	if r.anchored && len(p.members) == 0 { // see tellLoss
+	if r.standing.Follows() && len(p.members) == 0 { // see tellLoss
 		r.hearLoss(p.lost, r.hasHistory())
 		return r.saveMeta()
 	}
@@ -237,8 +238,7 @@ func (r *Replica) anchor(sender gm.Member, p *op, lines []originLine) error {
 	if err := r.awaitArrivals(); err != nil {
 		return err
 	}
-	r.damaged, r.torn, r.doubtful, r.anchored = false, false, false, true
-	r.accepted, r.outdated, r.unsure, r.partial = false, false, false, false
+	r.standing.Follow()
 	r.noteUnsent()
 	if !r.meta.unreconciled {
 		if err := r.forgetUnsent(); err != nil {
@@ -273,20 +273,19 @@ func (r *Replica) setAside(n int, why string) error {
 // defect protects the copy from something that the rules exclude.
 func (r *Replica) defect(why string) error {
 	r.env.Report(r.event(Defect, r.self, 0, why))
-	r.damaged = true
-	return r.lose(why)
+	return r.stopFollowing((*standing.Standing).Disown, why)
 }
 
 // lose stops following the stream: part of it will never come. The master is asked for a new baseline.
 func (r *Replica) lose(why string) error {
-	r.doubtful = true
-	return r.stopFollowing(why)
+	return r.stopFollowing((*standing.Standing).AwaitBaseline, why)
 }
 
-// stopFollowing asks the master for a new baseline.
-func (r *Replica) stopFollowing(why string) error {
+// stopFollowing takes a transition out of the state "following", and asks the master for a new baseline.
+func (r *Replica) stopFollowing(transition func(*standing.Standing), why string) error {
 	r.lacked = r.lacks()
-	r.anchored, r.incoming = false, nil
+	transition(&r.standing)
+	r.incoming = nil
 	r.setSafe(0)
 	if err := r.awaitBaseline(); err != nil {
 		return err
@@ -302,7 +301,7 @@ func (r *Replica) stopFollowing(why string) error {
 // from where on it had the queue's history.
 func (r *Replica) awaitBaseline() error {
 	switch {
-	case r.damaged || r.unsure:
+	case !r.standing.NamesItsHoles():
 		r.meta.baseline = 0
 	case !r.meta.unreconciled:
 		r.meta.baseline = wholeHistory

@@ -152,7 +152,7 @@ func (p proxyNode) LetterAnswered(target backingqueue.ID, letter backingqueue.Or
 func (inc *incarnation) sessionConfig() session.Config {
 	cfg := inc.node.cfg
 	return session.Config{
-		Log: inc.log, Self: inc.self, Node: sessionNode{inc}, Routes: inc.routes, Queues: inc.proxies, ReplyWindow: inc.node.consumerWindow().Count,
+		Log: inc.log, Self: inc.self, Node: sessionNode{inc}, Routes: inc.routes, Queues: inc.proxies, ConsumerWindow: inc.node.consumerWindow().Count,
 		Traffic: inc.node.Traffic, Peek: inc.peek, ReadStream: inc.readStream, AwaitsCopy: inc.awaitsCopy,
 		Tap: inc.tap, Event: inc.node.Events.Publish, EventVhost: cfg.EventExchangeVhost(),
 		Declare: cfg.DeclareNode(), Pools: inc.node.Alarms.Pools, Pager: inc.node.Alarms.Pager, Stalls: inc.node.detector.Stalls(),

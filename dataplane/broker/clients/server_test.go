@@ -97,7 +97,7 @@ func newRig(t *testing.T) *rig {
 	r.server = New(ctx, Config{
 		Self: self, Log: log, AMQP: server, Listeners: listeners, Cluster: r.cluster, Node: node{r}, Go: start,
 		Sessions: session.New(session.Config{
-			Log: log, Self: self, Node: node{r}, Routes: routes, Queues: proxies, Declare: declare.Node{Name: self.Name}, ReplyWindow: 10, Traffic: traffic.NewRegister(),
+			Log: log, Self: self, Node: node{r}, Routes: routes, Queues: proxies, Declare: declare.Node{Name: self.Name}, ConsumerWindow: 10, Traffic: traffic.NewRegister(),
 		}),
 		Accounts: checker, LoopbackUsers: []string{"local"},
 		Fail: func(err error) {

@@ -152,7 +152,7 @@ func (r *replyConsumer) drained(tag string, n int) bool {
 func (r *replyConsumer) take(m *message.Message) bool {
 	r.mu.Lock()
 	i := slices.IndexFunc(r.boxes, func(b *mailbox) bool { return b.name == m.RoutingKey })
-	if i < 0 || r.boxes[i].unread >= r.service.cfg.ReplyWindow {
+	if i < 0 || r.boxes[i].unread >= r.service.cfg.ConsumerWindow {
 		r.mu.Unlock()
 		return false
 	}

@@ -65,8 +65,8 @@ type Config struct {
 	ReadStream func(ctx context.Context, q *state.Queue, start stream.Start, filter *stream.Filter) (StreamReader, error)
 	// Declare is what declarations need to know of the node.
 	Declare declare.Node
-	// ReplyWindow is how many replies to a channel may be under way that its client has not read.
-	ReplyWindow int64
+	// ConsumerWindow is how many direct replies or messages of a stream may be under way to a consumer whose client has not read them.
+	ConsumerWindow int64
 	// Pools and Pager are the node's. They may be left out: then nothing is limited.
 	Pools memory.Pools
 	Pager *outgoing.Pager

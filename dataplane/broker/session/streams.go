@@ -31,8 +31,7 @@ type StreamReader interface {
 	Close()
 }
 
-// How much may be on its way to a consumer of a stream whose client does not read. The AMQP front closes a connection that is given more
-// deliveries than its window, which is no smaller than this.
+// How much may be on its way to a consumer of a stream whose client does not read, unless Config.ConsumerWindow is smaller.
 const (
 	streamWindow         = 512 << 10 // bytes
 	streamWindowMessages = 256
@@ -166,7 +165,8 @@ func (s *streamConsumer) roomNow() int {
 	if unwritten >= streamWindow || unwritten > 0 && len(s.read) == 0 && s.channel.service.cfg.Pools.Small.Full() {
 		return 0
 	}
-	room := min(s.prefetch-s.unsettled.Load(), streamWindowMessages-s.underWay.Load(), s.allowed.Load()-s.delivered)
+	window := min(streamWindowMessages, s.channel.service.cfg.ConsumerWindow)
+	room := min(s.prefetch-s.unsettled.Load(), window-s.underWay.Load(), s.allowed.Load()-s.delivered)
 	return int(max(room, 0))
 }
 

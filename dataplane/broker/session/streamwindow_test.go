@@ -31,6 +31,7 @@ func TestStreamWaitsForAClientThatDoesNotRead(t *testing.T) {
 	for size, want := range map[int]int{1: 256, 32 << 10: 16} {
 		brokertest.Run(t, func(t *testing.T) {
 			r := newRig(t)
+			r.service.cfg.ConsumerWindow = 1024
 			r.service.cfg.ReadStream = func(context.Context, *state.Queue, stream.Start, *stream.Filter) (StreamReader, error) {
 				return &endlessStream{body: make([]byte, size)}, nil
 			}

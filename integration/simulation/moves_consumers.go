@@ -1,6 +1,8 @@
 package simulation
 
 import (
+	"cmp"
+	"context"
 	"math/rand/v2"
 	"time"
 
@@ -14,6 +16,7 @@ const slowBandwidth = 700_000
 func (m *moves) moveWhileConsuming() {
 	confirming := m.confirming()
 	_, careless := m.connect()
+	_, counting := m.connect()
 	m.allConfirmed(m.publish(confirming, movedQueue, m.bodies(m.moved, 60)))
 	if m.rng.IntN(2) == 0 {
 		m.c.Note("the links are slow")
@@ -33,7 +36,9 @@ func (m *moves) moveWhileConsuming() {
 		await := m.send(confirming, movedQueue, m.bodies(m.moved, m.rng.IntN(20)))
 		m.send(careless, movedQueue, m.bodies(m.moved, m.rng.IntN(10)))
 		time.Sleep(upTo(m.rng, oneOf(m.rng, time.Millisecond, 100*time.Millisecond)))
+		stopCounting := m.startCounting(counting)
 		m.move(movedQueue)
+		stopCounting()
 		m.allConfirmed(await())
 	}
 	m.c.Eventually(10*time.Second, "a consumer that has asked for it is cancelled by a move", func() bool { return isDone(cancelled) })
@@ -112,6 +117,22 @@ func (m *moves) startGetting(rng *rand.Rand) {
 			}
 		}
 	})
+}
+
+// startCounting has a client ask for the queue's length again and again, so that a call waits for the next master.
+func (m *moves) startCounting(ch *rabbit.Channel) (stop func()) {
+	ctx, cancel := context.WithCancel(m.ctx)
+	done := make(chan struct{})
+	m.clients.Go(func() {
+		defer close(done)
+		for err := error(nil); err == nil; err = cmp.Or(err, sleep(ctx, 3*time.Millisecond)) {
+			_, err = ch.QueueDeclarePassive(movedQueue, true, false, false, false, nil) // connect complains of a channel that is closed
+		}
+	})
+	return func() {
+		cancel()
+		m.c.Eventually(recovery, "a call is answered after a move", func() bool { return isDone(done) })
+	}
 }
 
 // startCancellable starts a consumer with x-cancel-on-ha-failover, and returns what is closed when that consumer has ended.

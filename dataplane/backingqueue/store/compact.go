@@ -62,9 +62,10 @@ func (s *Store) dropDead() (worked bool, err error) {
 // deletePack deletes a pack that the manifest does not list any more.
 func (s *Store) deletePack(p pack.Info, hurry bool) error {
 	d := &s.space
-	if d.tight.Load() { // a measurement between the next two steps could raise the alarm
-		d.mu.Lock()
+	if d.tight.Load() {
+		d.mu.Lock() // a measurement between the next steps could raise the alarm
 		defer d.mu.Unlock()
+		empty(s.fs, s.packs.Path(p.ID))
 	}
 	d.moved.Store(max(0, d.moved.Load()-p.Size))
 	return errors.Join(s.packs.Drop(p.ID), s.j.Discard(s.packs.Path(p.ID), p.Size, hurry))

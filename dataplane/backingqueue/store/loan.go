@@ -69,6 +69,7 @@ func (s *Store) borrowReserve() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	size := sizeOf(s.fs, s.dir(reserveFile))
+	empty(s.fs, s.dir(reserveFile))
 	if shrink(s.fs, s.dir(reserveFile), size) {
 		d.reserved = false
 		d.lent += size

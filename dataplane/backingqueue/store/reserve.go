@@ -65,6 +65,14 @@ func sizeOf(files vfs.FS, name string) int64 {
 	return size
 }
 
+// empty gives back the space of a file that is about to be removed, as far as it can. XFS frees the blocks of a removed file in the
+// background, but those of a truncated one at once, so that the next measurement finds them.
+func empty(files vfs.FS, name string) {
+	if f, err := files.Open(name); err == nil {
+		_ = errors.Join(f.Truncate(0), f.Close()) // the removal frees the space in any case
+	}
+}
+
 // shrink gives back up to so many bytes of a file, and reports whether it could. A disk that copies on write may be too full to
 // truncate a file; then all of it goes.
 func shrink(files vfs.FS, name string, bytes int64) bool {

@@ -55,7 +55,11 @@ func (s *Store) keepWorkspace(spare int64) (taken int64) {
 
 // releaseWorkspace returns how many bytes it has freed; space.mu is held.
 func (s *Store) releaseWorkspace() (freed int64) {
-	if s.space.workspace > 0 && vfs.Forget(s.fs, s.dir(workspaceFile)) == nil {
+	if s.space.workspace == 0 {
+		return 0
+	}
+	empty(s.fs, s.dir(workspaceFile))
+	if vfs.Forget(s.fs, s.dir(workspaceFile)) == nil {
 		freed, s.space.workspace = s.space.workspace, 0
 	}
 	return freed

@@ -37,14 +37,24 @@ func drain(ctx context.Context, c *call, node Client) error {
 	}
 	after, err := c.foresee(ctx, node, admin.Plan{Stop: self})
 	if left := after.Move; len(left.Queues) > 0 {
-		c.warn(fmt.Sprintf("%s keeps %d of its masters, such as that of '%s' in vhost '%s': no synchronised mirror on a node "+
-			"in service has taken over in time; run drain again, or see 'rabbitmqctl why'",
-			status.Name, left.Count, left.Queues[0].Name, left.Queues[0].VHost))
+		c.warn(fmt.Sprintf("%s keeps %d of its masters, such as that of '%s' in vhost '%s': %s",
+			status.Name, left.Count, left.Queues[0].Name, left.Queues[0].VHost, whyMasterStayed(ctx, node, left.Queues[0].VHost, left.Queues[0].Name)))
 	}
 	if len(after.Costs) > 0 {
 		c.warn("if " + status.Name + " is stopped now, " + clauses(after.Costs))
 	}
 	return err
+}
+
+// whyMasterStayed asks a queue why a drain has not moved its master.
+func whyMasterStayed(ctx context.Context, node Client, vhost, name string) string {
+	switch q := describedQueue(ctx, node, vhost, name); {
+	case q.EndsWithMove:
+		return info.EndsWithMoveText + ", and so will a stop"
+	case q.MoveAbandoned != "":
+		return q.MoveAbandoned + "; run drain again"
+	}
+	return "no synchronised mirror on a node in service has taken over in time; run drain again, or see 'rabbitmqctl why'"
 }
 
 // peerTimeout is how long another member may take to give a forecast.

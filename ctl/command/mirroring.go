@@ -40,13 +40,21 @@ func transferCommand() command {
 	}
 }
 
-// warnIfMoveDeletes warns before a move that deletes its queue. The move itself reports a queue that cannot be found or asked.
-func warnIfMoveDeletes(ctx context.Context, c *call, node Client, to string) {
-	queues, _ := admin.ListQueues.All(ctx, node, admin.QueueQuery{VHost: c.vhost, Name: c.args[0], Figures: true})
-	for _, q := range queues {
-		if q.Name == c.args[0] && q.EndsWithMove && q.Node != to {
-			c.warn(fmt.Sprintf("queue '%s' has %d messages, and %s", q.Name, q.Messages, info.EndsWithMoveText))
+// describedQueue is a queue with its figures, for a warning. It is the zero value if the queue cannot be found or asked.
+func describedQueue(ctx context.Context, node Client, vhost, name string) info.Queue {
+	queues, _ := admin.ListQueues.All(ctx, node, admin.QueueQuery{VHost: vhost, Name: name, Figures: true})
+	for _, q := range queues { // a node of an older version lists all
+		if q.Name == name {
+			return q
 		}
+	}
+	return info.Queue{}
+}
+
+// warnIfMoveDeletes warns before a move that deletes its queue.
+func warnIfMoveDeletes(ctx context.Context, c *call, node Client, to string) {
+	if q := describedQueue(ctx, node, c.vhost, c.args[0]); q.EndsWithMove && q.Node != to {
+		c.warn(fmt.Sprintf("queue '%s' has %d messages, and %s", q.Name, q.Messages, info.EndsWithMoveText))
 	}
 }
 

@@ -95,7 +95,7 @@ func (inc *incarnation) handOverMasters(ctx context.Context, move func(context.C
 	stop := context.AfterFunc(inc.ctx, cancel)
 	defer stop()
 	if left := move(ctx); left > 0 && inc.ctx.Err() == nil {
-		inc.log.Warn("could not hand over all masters before shutdown", "queues", left)
+		inc.log.Warn("could not hand over all masters in time", "queues", left)
 	}
 }
 

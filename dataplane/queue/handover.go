@@ -9,11 +9,15 @@ import "warren/dataplane/queue/protocol"
 // behind its acknowledgements and returns. Nodes of all versions do that.
 
 // handover is the state of a planned move before the master's term ends.
-type handover struct {
-	begun bool
-	// prolonged: the move takes long, so nodes that have answered get a new session in which they go on publishing.
-	prolonged bool
-}
+type handover uint8
+
+const (
+	noHandover handover = iota
+	// collecting: nothing is delivered, and the nodes that have answered wait for the next master.
+	collecting
+	// postponed: some nodes take long to answer. The queue serves all others meanwhile, and asks them again afterwards.
+	postponed
+)
 
 // exposure says what a node would lose with its session.
 type exposure struct {
@@ -31,17 +35,19 @@ func (e *exposure) addDelivery(noAck bool) {
 // receipt is one node's part in a handover.
 type receipt struct {
 	awaited bool
+	// late: the move was postponed for this node. It gets no new session until the move ends, or it would be late again.
+	late bool
 	// hello is the node's answer while the node waits for the next master. Until it is welcomed, the node keeps all that its
 	// clients do.
 	hello *protocol.Hello
 }
 
-// BeginHandover stops deliveries and calls, and asks the nodes for their receipts. CompleteHandover or CancelHandover follows,
-// unless the term ends.
+// BeginHandover stops deliveries and calls, and asks the nodes for their receipts. It also continues a postponed handover.
+// CompleteHandover or CancelHandover follows in the end, unless the term ends.
 func (p *Process) BeginHandover() {
-	p.handover = handover{begun: true}
+	p.handover = collecting
 	for _, n := range p.order {
-		if n.sent.answers {
+		if n.sent.answers && !n.receipt.awaited {
 			n.receipt.awaited = true
 			n.send(&protocol.Ready{Header: protocol.Header{Epoch: p.epoch}})
 		}
@@ -49,7 +55,7 @@ func (p *Process) BeginHandover() {
 }
 
 // HandingOver reports whether a handover has begun in this term, and has not been cancelled.
-func (p *Process) HandingOver() bool { return p.handover.begun && p.active() }
+func (p *Process) HandingOver() bool { return p.handover != noHandover && p.active() }
 
 // MissingReceipts names the nodes that have not answered yet. atRisk are those of them that were sent deliveries with automatic
 // acknowledgement, which a move would lose.
@@ -67,37 +73,38 @@ func (p *Process) MissingReceipts() (all, atRisk []string) {
 
 // takeReceipt notes that a node has left its session. It reports whether the node is to wait for the next master.
 func (p *Process) takeReceipt(n *node, h *protocol.Hello) (waits bool) {
-	waits = (n.receipt.awaited || n.receipt.hello != nil) && !p.handover.prolonged
-	n.sent, n.receipt = exposure{}, receipt{}
+	wasAsked := n.receipt.awaited || n.receipt.hello != nil
+	waits = n.receipt.late || (wasAsked && p.handover == collecting)
+	n.sent, n.receipt = exposure{}, receipt{late: n.receipt.late}
 	if waits {
 		n.open, n.attached, n.receipt.hello = false, false, h
 	}
 	return waits
 }
 
-// ProlongHandover lets the nodes that have answered go on publishing, while the master waits for the others. It closes the sessions of
-// those others: they will ignore whatever follows the request for their receipt, also if the move is cancelled.
-func (p *Process) ProlongHandover() {
-	if p.handover.prolonged {
-		return
-	}
-	p.handover.prolonged = true
+// PostponeHandover lets the queue go on for all nodes but those whose receipts are missing. It closes the sessions of those
+// nodes, which will ignore whatever follows the request for their receipt.
+func (p *Process) PostponeHandover() {
+	p.handover = postponed
 	for _, n := range p.order {
 		if h := n.receipt.hello; h != nil {
 			p.hello(n, h)
 		} else if n.receipt.awaited {
-			n.open, n.attached = false, false
+			n.open, n.attached, n.receipt.late = false, false, n.sent.messages
 		}
 	}
-	p.WindowOpen() // for the publishes that waited because consumers come first
 }
 
 // CancelHandover lets the queue go on as before.
 func (p *Process) CancelHandover() {
-	p.ProlongHandover()
-	p.handover = handover{}
+	p.PostponeHandover()
+	p.handover = noHandover
 	for _, n := range p.order {
+		h := n.receipt.hello
 		n.receipt = receipt{}
+		if h != nil {
+			p.hello(n, h)
+		}
 	}
 }
 

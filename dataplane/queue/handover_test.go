@@ -79,8 +79,8 @@ func TestMoveWaitsForDeliveriesUnderWay(t *testing.T) {
 	}
 }
 
-// A move that takes long stops the deliveries, but not the publishers of a node that has answered. If it is given up, all goes on.
-func TestProlongedAndCancelledMove(t *testing.T) {
+// A move that waits for a slow node lets the others go on. The slow node gets nothing more, so the second round is short.
+func TestPostponedMove(t *testing.T) {
 	r := newRig(t, queue.Options{})
 	r.consume("b", 1, origin.Consume{})
 	r.consume("c", 1, origin.Consume{NoAck: true})
@@ -93,15 +93,21 @@ func TestProlongedAndCancelledMove(t *testing.T) {
 	r.pub("b", 2, "m3")
 	r.stable()
 	r.want()
-	r.proc.ProlongHandover()
+	r.proc.PostponeHandover()
 	r.run()
 	r.stable()
-	r.want("b2 confirmed 1-1")
-	r.proc.CancelHandover()
-	r.want("b1 m3")
+	r.want("b2 confirmed 1-1", "b1 m3")
 	r.arrive("c")
-	r.want("c1 m2")
-	r.wantCounts(0, 2)
+	r.pub("a", 1, "m4", "m5")
+	r.want("c1 m2", "b1 m4", "b1 m5")
+	r.proc.BeginHandover()
+	r.wantMissing([]string{"b"}, nil)
+	r.run()
+	r.proc.CancelHandover()
+	r.run()
+	r.ack("b", 1, "m1", "m3", "m4", "m5")
+	r.pub("a", 1, "m6", "m7")
+	r.wantCounts(0, 1) // each consumer has got one
 }
 
 // The node leaves its session when the request for its receipt arrives, so nothing may be delivered behind that request.

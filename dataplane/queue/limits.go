@@ -117,7 +117,7 @@ func (p *Process) judge(o *originState, item *protocol.PublishItem) verdict {
 		return refuse
 	case p.ready.closed:
 		return p.kind.admit(o, &item.Message)
-	case p.ready.bias.holds() && !IsLetter(o.id) && !p.handover.begun:
+	case p.ready.bias.holds() && !IsLetter(o.id):
 		return wait
 	case !p.limited():
 		return accept
@@ -128,7 +128,7 @@ func (p *Process) judge(o *originState, item *protocol.PublishItem) verdict {
 		p.restores.exempt = true
 		return accept
 	}
-	if p.handover.begun && p.exceeded(1, int64(len(item.Message.Body))) {
+	if p.handover == collecting && p.exceeded(1, int64(len(item.Message.Body))) {
 		return wait // the move has stopped the consumers, which must cost no message
 	}
 	p.endSparing()

@@ -160,7 +160,7 @@ func (p *Process) reset() {
 	p.unacked, p.unackedBytes, p.drops = map[uint64]unacked{}, 0, drops{}
 	p.nextExpiry, p.stableDue, p.waiting = 0, 0, false
 	p.calls, p.purges, p.delayed, p.frozenBy = nil, nil, 0, nil
-	p.handover, p.spared = handover{}, spared{}
+	p.handover, p.spared = noHandover, spared{}
 }
 
 // SetNodes says which nodes (incarnations) the metadata count as up, the own one included. Messages of others are
@@ -427,9 +427,9 @@ func (p *Process) heldCount() (held int) {
 func (p *Process) Serving() bool { return p.state == serving }
 
 // delivers reports whether messages may be given to consumers. A deletion that is prepared or under way holds them, and so
-// does a handover.
+// does a handover while it collects receipts.
 func (p *Process) delivers() bool {
-	return p.active() && p.state == serving && p.frozenBy == nil && !p.life.ending && !p.handover.begun
+	return p.active() && p.state == serving && p.frozenBy == nil && !p.life.ending && p.handover != collecting
 }
 
 func (p *Process) node(id protocol.NodeID) *node {

@@ -10,14 +10,15 @@ import (
 	"warren/dataplane/broker/mastership"
 )
 
-// receiptTimeout is how long a move waits for a node to which deliveries with automatic acknowledgement are under way. Then the move
-// is given up. For other deliveries it waits only as long as for its commit, and then goes on, since the next master repeats them.
+// receiptTimeout is for how long a move is postponed while deliveries with automatic acknowledgement are under way. Then the move is
+// given up. For other deliveries it waits only as long as for its commit, and then goes on, since the next master repeats them.
 const receiptTimeout = 30 * time.Second
 
 // handover is the first part of a planned move, in which the master waits for the nodes' receipts (see queue.Process.BeginHandover).
 type handover struct {
 	to    string // "": none is under way
 	began time.Time
+	asked time.Time // when the deliveries were stopped; zero while the move is postponed
 	timer *time.Timer
 	// atRisk: the move has had to wait for deliveries with automatic acknowledgement, and has not ended. Any goroutine may read it.
 	atRisk atomic.Bool
@@ -34,7 +35,12 @@ func (m *moves) begin(to string) error {
 			"peer", to, "messages", c.store.Stats().Messages)
 	}
 	h.to, h.began, h.abandoned = to, time.Now(), ""
-	c.process.BeginHandover()
+	return m.askForReceipts()
+}
+
+func (m *moves) askForReceipts() error {
+	m.handover.asked = time.Now()
+	m.c.process.BeginHandover()
 	return m.advance()
 }
 
@@ -54,16 +60,21 @@ func (m *moves) advance() error {
 	if len(atRisk) > 0 {
 		h.atRisk.Store(true)
 	}
-	waited, usual := time.Since(h.began), c.host.moveTimeout()
-	switch {
-	case len(missing) > 0 && waited < usual:
-		m.wakeAfter(usual - waited)
+	postponed, paused := h.asked.IsZero(), time.Since(h.asked)
+	switch usual := c.host.moveTimeout(); {
+	case postponed && len(atRisk) == 0:
+		return m.askForReceipts()
+	case !postponed && len(missing) > 0 && paused < usual:
+		m.wakeAfter(usual - paused)
 		return nil
 	case len(atRisk) == 0:
 		return m.complete()
-	case waited < receiptTimeout:
-		c.process.ProlongHandover()
-		m.wakeAfter(receiptTimeout - waited)
+	case time.Since(h.began) < receiptTimeout:
+		if !postponed {
+			h.asked = time.Time{}
+			c.process.PostponeHandover()
+			m.wakeAfter(receiptTimeout - time.Since(h.began))
+		}
 		return nil
 	}
 	return m.abandon(fmt.Errorf("deliveries with automatic acknowledgement have not reached %s within %v, and a move would lose them",

@@ -45,6 +45,9 @@ func TestMoveWaitsLongOnlyForAutomaticAcknowledgement(t *testing.T) {
 			w.must(Remote{Caller: a.links}.Move(t.Context(), a.id.Name, uint64(q), "b"))
 			w.wantMaster(q, a)
 			time.Sleep(receiptTimeout / 2)
+			if noAck && b.get(q) != nil { // the other nodes are served meanwhile
+				t.Error("the message is still in the queue")
+			}
 			w.wantMaster(q, map[bool]*node{false: b, true: a}[noAck])
 			arrive()
 			w.until("b is master", func() bool { return w.acting(q) == b })
@@ -88,7 +91,7 @@ func TestStopWaitsBeyondItsDeadlineForDeliveries(t *testing.T) {
 	})
 }
 
-func TestPolicyMovesNoQueueThatTheMoveDeletes(t *testing.T) {
+func TestPolicyAndDrainMoveNoQueueThatTheMoveDeletes(t *testing.T) {
 	inWorld(t, 2, func(t *testing.T, w *world) {
 		a, b := w.nodes[0], w.nodes[1]
 		w.SetPolicy("^q$", `{"ha-mode":"all"}`)
@@ -97,6 +100,7 @@ func TestPolicyMovesNoQueueThatTheMoveDeletes(t *testing.T) {
 		args, err := field.AppendTable(nil, door.Table{"x-cancel-on-ha-failover": true})
 		w.must(err)
 		b.consume(q, origin.Consume{Tag: "cancelled", Args: args, CancelOnFailover: true})
+		a.host.SpreadMasters(t.Context())
 		w.SetPolicy("^q$", `{"ha-mode":"nodes","ha-params":["b"]}`)
 		time.Sleep(10 * time.Second)
 		w.wantMaster(q, a)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"warren/dataplane/broker/mastership"
@@ -151,58 +152,82 @@ const movesAtOnce = 512
 // handOverPoll is how often a node looks whether its masters have moved.
 const handOverPoll = 10 * time.Millisecond
 
-// HandOverMasters moves every master that has a synchronised mirror elsewhere, those in use first. It returns when all have moved, or
-// with how many have not when ctx ends. After a deadline it still waits for deliveries with automatic acknowledgement.
-func (h *Host) HandOverMasters(ctx context.Context) (left int) { return h.handOver(ctx, nil) }
+// HandOverMasters is for a node that stops. It moves every master that has a synchronised mirror elsewhere, those in use first. It returns
+// when all have moved, or with how many have not when ctx ends. After a deadline it still waits for deliveries with automatic acknowledgement.
+func (h *Host) HandOverMasters(ctx context.Context) (left int) {
+	left, atRisk := h.handOver(ctx, nil, false)
+	for _, c := range atRisk {
+		q := c.record.Load()
+		h.cfg.Log.Error("the node stops although deliveries with automatic acknowledgement are still under way; their messages may be lost",
+			"queue", q.Name, "vhost", q.Vhost)
+	}
+	return left
+}
 
-// SpreadMasters is HandOverMasters for a drain: the masters go to the nodes that have the fewest.
+// SpreadMasters is HandOverMasters for a drain: the masters go to the nodes that have the fewest. A queue that its move would delete stays.
 func (h *Host) SpreadMasters(ctx context.Context) (left int) {
 	var queues []*state.Queue
 	h.cfg.Metadata.View(func(s *state.State) { queues = s.Queues() })
-	return h.handOver(ctx, mastership.Heirs(queues, h.cfg.Self.Name, h.takesMasters))
+	left, _ = h.handOver(ctx, mastership.Heirs(queues, h.cfg.Self.Name, h.takesMasters), true)
+	return left
 }
 
-func (h *Host) handOver(ctx context.Context, heirs map[uint64]string) (left int) {
+// handOver returns how many masters have stayed, and those of them that have waited in vain for deliveries. With keepIntact, it passes over
+// the queues that a move would delete.
+func (h *Host) handOver(ctx context.Context, heirs map[uint64]string, keepIntact bool) (left int, atRisk []*queueCopy) {
+	var passedOver sync.Map // of *queueCopy
+	stays := func(c *queueCopy) bool {
+		_, passed := passedOver.Load(c)
+		return passed
+	}
 	tick := time.NewTicker(handOverPoll)
 	defer tick.Stop()
 	var todo []*queueCopy
 	for moving := map[*queueCopy]time.Time{}; ; {
 		overdue := 2 * h.moveTimeout()
 		maps.DeleteFunc(moving, func(c *queueCopy, since time.Time) bool {
-			return !h.movable(c) || time.Since(since) >= overdue // one whose move fell through comes again
+			return !h.movable(c) || stays(c) || time.Since(since) >= overdue // one whose move fell through comes again
 		})
 		if len(todo)+len(moving) == 0 {
-			todo = h.movableCopies()
+			todo = slices.DeleteFunc(h.movableCopies(), stays)
 			if len(todo) == 0 {
-				return 0
+				return 0, nil
 			}
 		}
 		for ; len(todo) > 0 && len(moving) < movesAtOnce; todo = todo[1:] {
 			c, heir := todo[0], heirs[uint64(todo[0].id)]
 			delete(heirs, uint64(c.id)) // if that move falls through, the oldest mirror is next
 			moving[c] = time.Now()
-			c.do(func() error { return c.moves.handOverTo(heir) })
+			c.do(func() error {
+				if !keepIntact || !c.endsWithMove() {
+					return c.moves.handOverTo(heir)
+				}
+				c.log.Warn("the master stays on the drained node: "+info.EndsWithMoveText, "epoch", c.q.Epoch)
+				passedOver.Store(c, true)
+				return nil
+			})
 		}
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-				h.awaitMovesAtRisk()
+				atRisk = h.awaitMovesAtRisk()
 			}
-			return len(h.movableCopies())
+			return len(h.movableCopies()), atRisk
 		}
 	}
 }
 
 // awaitMovesAtRisk waits for the moves whose deliveries with automatic acknowledgement are still under way. The end of the node would
-// lose those deliveries.
-func (h *Host) awaitMovesAtRisk() {
+// lose those deliveries. It returns the masters that have stayed nevertheless.
+func (h *Host) awaitMovesAtRisk() (stayed []*queueCopy) {
 	atRisk := func(c *queueCopy) bool { return c.moves.handover.atRisk.Load() && h.movable(c) }
 	waiting := slices.DeleteFunc(h.all(), func(c *queueCopy) bool { return !atRisk(c) })
 	ctx, cancel := context.WithTimeout(h.ctx, receiptTimeout)
 	defer cancel()
 	for slices.ContainsFunc(waiting, atRisk) && retry.Sleep(ctx, handOverPoll) {
 	}
+	return slices.DeleteFunc(waiting, func(c *queueCopy) bool { return !h.movable(c) })
 }
 
 // movableCopies are the masters here that a synchronised mirror elsewhere could take, those in use first.

@@ -183,10 +183,10 @@ func (r *Replica) acceptLoss(damaged []backingqueue.Range) (shortfall, error) {
 }
 
 // leftBehind tells, at a promotion with loss, whether this copy has heard nothing since it left the view. It cannot know
-// what the queue has taken meanwhile, however well it knows its own damage. A damaged copy of a queue without mirrors was left behind by nobody.
+// what the queue has taken meanwhile, however well it knows its own damage.
+// That also holds for a queue without mirrors, whose policy or disk may have changed since.
 func (r *Replica) leftBehind() bool {
-	absent := r.a.Mirrored && r.a.Absent
-	return (r.Synchronised() || absent) && !r.standing.Follows() && r.meta.lastEpoch() < r.a.Epoch
+	return (r.Synchronised() || r.a.Absent) && !r.standing.Follows() && r.meta.lastEpoch() < r.a.Epoch
 }
 
 // newest is the number of the newest own operation; while it waits for the window, one that is replaced when it is sent.

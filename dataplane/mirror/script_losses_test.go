@@ -215,3 +215,20 @@ func TestSetsOfPositions(t *testing.T) {
 		}
 	}
 }
+
+// The queue is no longer mirrored when a copy with holes is promoted. Another master may have gone on without that copy.
+func TestAbsentCopyOfAnUnmirroredQueueCannotCountItsLoss(t *testing.T) {
+	b2 := member3("b", 2, 9)
+	g := newRig(t, mB, nil)
+	g.mirror(3)
+	g.rot(2)
+	g = g.reopen(b2)
+	g.must(g.rep.Assign(Assignment{
+		Status: Running, View: gm.View{Version: 9, Members: []gm.Member{b2}}, Synchronised: []bool{true}, Master: b2,
+		Epoch: 2, LastLossEpoch: 2, Absent: true,
+	}))
+	g.role(Master)
+	if lost, unknown := g.rep.Losses(); lost != 1 || !unknown {
+		t.Errorf("%d messages count as lost (unknown: %t)", lost, unknown)
+	}
+}

@@ -3,6 +3,7 @@ package mirror
 import (
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 
@@ -191,6 +192,11 @@ func (s *sim) checkContent(master *Replica) {
 			s.fail("id %d is out of order", id)
 		}
 		seen[id], last[k.origin] = true, k.number
+	}
+	for _, m := range s.rec().members {
+		if master.joiners[s.gmMember(m)].cancelled { // what this mirror holds comes back with its next synchronisation
+			maps.Copy(seen, s.nodes[m.node].rep.ids())
+		}
 	}
 	ids := make([]uint64, 0, len(s.confirmed))
 	for id := range s.confirmed {

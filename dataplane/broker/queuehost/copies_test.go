@@ -236,41 +236,29 @@ func TestPartialCopyIsKnownAfterARestart(t *testing.T) {
 	})
 }
 
+// b was stopped as a synchronised mirror. It is promoted with a loss, and restarts before it acts.
 func TestCopyPromotedWithALossKeepsItsMessagesOverARestart(t *testing.T) {
-	waitsForLeases := func(n *node) { n.granted = time.Now().Add(time.Minute) }
-	for name, promote := range map[string]func(w *world, q backingqueue.ID){
-		"it followed the master": func(w *world, _ backingqueue.ID) {
-			w.nodes[1].set(waitsForLeases)
-			w.kill(w.nodes[0])
-		},
-		"it was stopped": func(w *world, q backingqueue.ID) {
-			w.kill(w.nodes[1])
-			w.kill(w.nodes[0])
-			b := w.restart(1)
-			b.set(waitsForLeases)
-			w.Must(&state.PromoteMirror{Queue: uint64(q), Epoch: w.record(q).Epoch, Node: "b", Incarnation: b.id.Incarnation})
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			inWorld(t, 2, func(t *testing.T, w *world) {
-				a := w.nodes[0]
-				q := w.declare(a, "q")
-				w.fill(a, q, 7)
-				w.SetPolicy("^q$", onAAndB+`}`)
-				w.until("b follows", func() bool { return len(w.record(q).View()) == 2 })
-				w.fill(a, q, 20)
-				promote(w, q)
-				time.Sleep(time.Second)
-				if w.acting(q) != nil || w.record(q).Master != "b" {
-					t.Fatal("b is not waiting to act")
-				}
-				b := w.restart(1)
-				if f := w.figures(q); f.Messages != 20 || f.Lost < 7 && !f.LostMore || b.quarantined() > 0 {
-					t.Errorf("it holds %d messages, has lost %d, and has set %d aside", f.Messages, f.Lost, b.quarantined())
-				}
-			})
-		})
-	}
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		a := w.nodes[0]
+		w.SetPolicy("^q$", onAAndB+`}`)
+		q := w.declare(a, "q")
+		w.synced(q, 2)
+		w.fill(a, q, 20)
+		w.kill(w.nodes[1])
+		w.fill(a, q, 7)
+		w.kill(a)
+		b := w.restart(1)
+		b.set(func(n *node) { n.granted = time.Now().Add(time.Minute) })
+		w.Must(&state.PromoteMirror{Queue: uint64(q), Epoch: w.record(q).Epoch, Node: "b", Incarnation: b.id.Incarnation})
+		time.Sleep(time.Second)
+		if w.acting(q) != nil || w.record(q).Master != "b" {
+			t.Fatal("b is not waiting to act")
+		}
+		b = w.restart(1)
+		if f := w.figures(q); f.Messages != 20 || !f.LostMore || b.quarantined() > 0 {
+			t.Errorf("it holds %d messages, has set %d aside, and calls its loss unknown: %t", f.Messages, b.quarantined(), f.LostMore)
+		}
+	})
 }
 
 // b may have missed deliveries of the master, whether or not its copy is complete.

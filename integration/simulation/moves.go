@@ -302,6 +302,29 @@ func (m *moves) moveAtRest() {
 	for i := range held[1:] {
 		m.acknowledge(&held[1+i])
 	}
+	m.workBehindRejection(ch)
+}
+
+// workBehindRejection has the channel whose rejection may still wait for its dead letter acknowledge many messages, one at a time.
+func (m *moves) workBehindRejection(ch *rabbit.Channel) {
+	var bodies [][]byte
+	for range 35 {
+		bodies = append(bodies, m.moved.enter(0))
+	}
+	m.allConfirmed(m.publish(ch, movedQueue, bodies))
+	m.must("set a prefetch", ch.Qos(1, 0, false))
+	in, err := ch.Consume(movedQueue, "behind", false, false, false, false, nil)
+	m.must("consume", err)
+	for ready, _ := m.moved.sum(isReady); ready > 0; ready-- {
+		select {
+		case d := <-in:
+			m.moved.delivered(&d, isHeld)
+			m.acknowledge(&d)
+		case <-time.After(recovery):
+			m.c.t.Fatalf("a consumer that has rejected a message gets none of the %d that are ready", ready)
+		}
+	}
+	m.must("cancel", ch.Cancel("behind", false))
 }
 
 // collectLetters takes each message that was rejected or refused from lettersQueue.

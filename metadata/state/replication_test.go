@@ -296,6 +296,25 @@ func TestMirrorMoves(t *testing.T) {
 	m.expect(q.ID, "running c e2: c+ d+") // the youngest went
 }
 
+// ha-params is raised while b gives its place to c. Nodes of 0.6.0 let b leave, and fill d in its stead.
+func TestRaisedPolicyKeepsALeavingMirror(t *testing.T) {
+	for _, test := range []struct {
+		features []string
+		want     string
+	}{
+		{[]string{FeatureRelease7}, "running a e1: a+ b+ c."},
+		{nil, "running a e1: a+ b+ c. d."},
+	} {
+		m := newMachine(t, "a", "b", "c", "d")
+		m.s.addFeatures(test.features)
+		m.policy("ha", "^q", haTwo)
+		q := m.declare("q", "a")
+		m.ok(&MoveMirror{Queue: q.ID, From: "b", To: "c"})
+		m.policy("ha", "^q", `{"ha-mode":"exactly","ha-params":3}`)
+		m.expect(q.ID, test.want)
+	}
+}
+
 func TestExclusiveAndTransient(t *testing.T) {
 	m := newMachine(t, "a", "b")
 	m.policy("ha", "^", haAll)

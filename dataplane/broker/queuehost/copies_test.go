@@ -321,3 +321,31 @@ func TestScatteredDamageIsRepaired(t *testing.T) {
 		}
 	})
 }
+
+// The meta of the only copy cannot be decoded, so the copy is set aside and the queue begins empty. A copy that waits for
+// an operator is opened again, and then knows only that the size of its loss is unknown.
+func TestUnreadableOnlyCopyCountsAsALoss(t *testing.T) {
+	for promotion, atLeast := range map[string]int{"always": 20, "when-synced": 0} {
+		t.Run(promotion, func(t *testing.T) {
+			inWorld(t, 1, func(t *testing.T, w *world) {
+				a := w.nodes[0]
+				w.SetPolicy("^q$", `{"ha-mode":"all","ha-promote-on-failure":"`+promotion+`"}`)
+				q := w.declare(a, "q")
+				w.fill(a, q, 20)
+				c := a.host.copy(q)
+				c.do(func() error {
+					_, err := c.store.SetMeta([]byte{0x9d, 200})
+					return errors.Join(err, errBroken)
+				})
+				w.until("the copy is set aside", func() bool { return a.quarantined() == 20 })
+				if promotion == "when-synced" {
+					w.until("the queue waits", func() bool { return w.record(q).Status == state.QueueDown })
+					w.Must(&state.PromoteMirror{Queue: uint64(q), Epoch: w.record(q).Epoch, Node: a.id.Name, Incarnation: a.id.Incarnation})
+				}
+				if f := w.figures(q); f.Messages != 0 || int(f.Lost) < atLeast || !f.LostMore {
+					t.Errorf("the queue holds %d messages, and has lost %d (perhaps more: %t)", f.Messages, f.Lost, f.LostMore)
+				}
+			})
+		})
+	}
+}

@@ -144,6 +144,9 @@ func (r *Replica) HandOver(to gm.Member) error {
 	if err := r.tellReturns(true); err != nil {
 		return err
 	}
+	if err := r.tellUntoldMarks(); err != nil {
+		return err
+	}
 	r.role, r.run, r.retrievals = Ending, nil, nil
 	r.stream.ended = true
 	r.env.Resigned(Suspended)

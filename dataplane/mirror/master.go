@@ -23,7 +23,8 @@ type term struct {
 	outbox              []deferred
 	gathered            []byte // see Replica.gather
 
-	move move
+	move   move
+	untold untoldMarks
 	// lossUntold: the queue's losses have changed since the mirrors last heard of them.
 	lossUntold bool
 	// syncSteps counts the answers of mirrors that have advanced a synchronisation or a retrieval.
@@ -453,8 +454,8 @@ func (r *Replica) removed(op queue.Op, rs []backingqueue.Range, reason queue.Rea
 	return nil
 }
 
-// Delivered implements queue.Backing. It is a hint: where the ring is full it is not sent. A mark that counts nothing may wait for
-// company, since a master that follows a failed one marks every message anyway.
+// Delivered implements queue.Backing. A master that follows a failed one marks every message anyway. So a mark that counts nothing
+// may wait for company, and where the ring is full, marks wait for a planned move.
 func (b backing) Delivered(rs []backingqueue.Range, counted bool) error {
 	r := b.r
 	if r.role != Master {
@@ -466,7 +467,11 @@ func (b backing) Delivered(rs []backingqueue.Range, counted bool) error {
 	if _, err := r.q.SetDelivered(rs); err != nil {
 		return r.failed("mark as delivered", err)
 	}
-	if r.ring == nil || len(r.term.outbox) > 0 {
+	if r.ring == nil {
+		return nil
+	}
+	if len(r.term.outbox) > 0 {
+		r.term.untold.include(rs)
 		return nil
 	}
 	return r.castDeferred(deferred{class: gm.Control, payload: encodeDelivered(rs), lsn: r.q.Last(), lazy: !counted})

@@ -213,6 +213,26 @@ func TestUnmirroredAndBack(t *testing.T) {
 	g.wants("durable again", "confirm 4")
 }
 
+// The next master of a planned move flags only what it has heard of, so it must hear of the marks that found the ring full.
+func TestMarksOfAFullRingAreHandedOver(t *testing.T) {
+	g := newRig(t, mA, nil)
+	g.assign(2, 1, mA, 2, mA, mB)
+	g.attach(1)
+	for number := range uint64(4) {
+		g.publish(1+number, queue.TakenNew)
+	}
+	g.full = true
+	want := []backingqueue.Range{{First: 2, Last: 2}, {First: 4, Last: 4}}
+	g.must(g.rep.Backing().Delivered([]backingqueue.Range{{First: 1, Last: 1}}, false)) // waits in the outbox
+	g.must(g.rep.Backing().Delivered(want, false))
+	g.full = false
+	g.must(g.rep.Output(gm.Output{Kind: gm.WindowOpen}))
+	g.must(g.rep.HandOver(mB))
+	if got := g.lastOf(opDelivered).ranges; !slices.Equal(got, want) {
+		t.Errorf("the last marks on the ring are %v, want %v", got, want)
+	}
+}
+
 // What the ring does not take waits in order; publishes are answered TakenFull until it is gone.
 func TestOutbox(t *testing.T) {
 	g := newRig(t, mA, nil)

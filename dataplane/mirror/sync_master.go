@@ -340,12 +340,8 @@ func (r *Replica) window(open []gm.Member, limit uint64) (more bool, err error) 
 	if err := w.fill(); err != nil {
 		return false, err
 	}
-	for len(w.delivered) > 0 {
-		marks := r.limits.rangesInMessage(w.delivered)
-		w.delivered = w.delivered[len(marks):]
-		if err := r.tell(encodeDelivered(marks)); err != nil {
-			return false, err
-		}
+	if err := r.tellDelivered(w.delivered); err != nil {
+		return false, err
 	}
 	n.cursor = max(w.to, w.from)
 	s.b = w.buffer

@@ -1,0 +1,45 @@
+package mirror
+
+import "warren/dataplane/backingqueue"
+
+// untoldMarks spans the positions whose delivery marks the ring had no room for. The next master of a planned move trusts its marks,
+// so it must get these, too.
+type untoldMarks struct{ first, last uint64 } // both 0: there are none
+
+func (u *untoldMarks) include(rs []backingqueue.Range) {
+	for _, r := range rs {
+		if u.last == 0 || r.First < u.first {
+			u.first = r.First
+		}
+		u.last = max(u.last, r.Last)
+	}
+}
+
+// tellUntoldMarks broadcasts the marks of all messages in that span.
+func (r *Replica) tellUntoldMarks() error {
+	span := r.term.untold
+	r.term.untold = untoldMarks{}
+	var marked []backingqueue.Range
+	for seq, held := r.q.Next(span.first); held && seq <= span.last; seq, held = r.q.Next(seq + 1) {
+		switch last := len(marked) - 1; {
+		case !r.q.Delivered(seq):
+		case last >= 0 && marked[last].Last+1 == seq:
+			marked[last].Last = seq
+		default:
+			marked = append(marked, backingqueue.Range{First: seq, Last: seq})
+		}
+	}
+	return r.tellDelivered(marked)
+}
+
+// tellDelivered broadcasts delivery marks, in as many messages as they need.
+func (r *Replica) tellDelivered(marked []backingqueue.Range) error {
+	for len(marked) > 0 {
+		part := r.limits.rangesInMessage(marked)
+		marked = marked[len(part):]
+		if err := r.tell(encodeDelivered(part)); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -3,6 +3,7 @@ package declare
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -280,7 +281,7 @@ func TestImpossibleArguments(t *testing.T) {
 func TestOptions(t *testing.T) {
 	args := door.Table{"x-max-priority": int32(4), "x-single-active-consumer": true}
 	got := OptionsOf(&state.Queue{AutoDelete: true, HadConsumers: true}, args)
-	if want := (queue.Options{AutoDelete: true, HadConsumers: true, Priorities: 5, SingleActive: true}); got != want {
+	if want := (queue.Options{AutoDelete: true, HadConsumers: true, Priorities: 5, SingleActive: true}); !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v, want %+v", got, want)
 	}
 	for _, n := range []int64{-1, maxPriority + 1} { // of a file that somebody has changed

@@ -1,7 +1,6 @@
 package simulation
 
 import (
-	"cmp"
 	"context"
 	"math/rand/v2"
 	"time"
@@ -119,14 +118,18 @@ func (m *moves) startGetting(rng *rand.Rand) {
 	})
 }
 
-// startCounting has a client ask for the queue's length again and again, so that a call waits for the next master.
+// startCounting has a client publish a few messages and ask for the queue's length, again and again. So the next master finds a call
+// that waits behind a backlog.
 func (m *moves) startCounting(ch *rabbit.Channel) (stop func()) {
 	ctx, cancel := context.WithCancel(m.ctx)
 	done := make(chan struct{})
-	m.clients.Go(func() {
+	m.clients.Go(func() { // connect complains of a channel that is closed
 		defer close(done)
-		for err := error(nil); err == nil; err = cmp.Or(err, sleep(ctx, 3*time.Millisecond)) {
-			_, err = ch.QueueDeclarePassive(movedQueue, true, false, false, false, nil) // connect complains of a channel that is closed
+		for round := 0; round < 6 && sleep(ctx, 8*m.c.o.Path.Latency) == nil; round++ {
+			for range 5 {
+				_, _ = publishBody(ch, movedQueue, m.moved.enter(0))
+			}
+			_, _ = ch.QueueDeclarePassive(movedQueue, true, false, false, false, nil)
 		}
 	})
 	return func() {

@@ -23,6 +23,10 @@ func (r *Replica) sendPosition() error {
 		return nil
 	}
 	st := r.q.Stats()
+	// A message that the store has just dropped is missing from st, so the Position must have it in the account of losses.
+	if err := r.DiskDamaged(); err != nil {
+		return err
+	}
 	empty, err := r.removedAllBelow(r.next) // a mirror drops all that an empty master does not want
 	if err != nil {
 		return err

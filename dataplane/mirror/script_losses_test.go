@@ -232,3 +232,18 @@ func TestAbsentCopyOfAnUnmirroredQueueCannotCountItsLoss(t *testing.T) {
 		t.Errorf("%d messages count as lost (unknown: %t)", lost, unknown)
 	}
 }
+
+// The scrubber drops two of eight messages just before a mirror joins. The mirror is promoted before it is sent any.
+func TestDamageJustBeforeAPositionIsCounted(t *testing.T) {
+	p := alone(t, 8)
+	p.a.rot(2)
+	p.a.rot(3)
+	p.join(SyncPolicy{}, nil)
+	p.a.must(p.a.rep.DiskDamaged())
+	p.a.flush()
+	p.ring()
+	p.b.promoteWithLoss(p.self)
+	if lost, unknown := p.b.rep.Losses(); lost != 8 || unknown {
+		t.Errorf("%d messages count as lost (unknown: %t)", lost, unknown)
+	}
+}

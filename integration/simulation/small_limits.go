@@ -98,6 +98,12 @@ func chooseLimits(rng *rand.Rand, count int) map[string]int {
 	for _, i := range rng.Perm(len(names))[:count] {
 		chosen[names[i]] = oneOf(rng, smallLimits[names[i]]...)
 	}
+	if chosen["Queue.CallDelay"] > 0 { // calls wait only while deliveries take several Flushes
+		chosen["Queue.FlushDeliveries"] = 1
+	} else if chosen["Queue.BatchBytes"] > 0 { // these would end each batch sooner
+		delete(chosen, "Queue.FlushDeliveries")
+		delete(chosen, "Queue.BatchItems")
+	}
 	return chosen
 }
 

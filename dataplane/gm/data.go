@@ -38,7 +38,8 @@ func (g *Group) BroadcastParts(head, tail []byte, c Class) (uint64, error) {
 
 // Full says whether the window has no room for Bulk now, so that a payload need not be made. WindowOpen follows if so.
 func (g *Group) Full() bool {
-	full := !g.expelled && !g.fresh && g.succ != nil && (!g.out.started || g.cfg.hit("Window", g.unstable >= int64(g.cfg.Window)))
+	hasSuccessor := !g.expelled && !g.fresh && g.succ != nil
+	full := hasSuccessor && (!g.out.started || g.cfg.hit("Window", g.unstable >= int64(g.cfg.Window)))
 	g.wantOpen = g.wantOpen || full
 	return full
 }

@@ -174,7 +174,8 @@ func (r *Replica) entries(rs []backingqueue.Range) iter.Seq2[backingqueue.Entry,
 		for _, g := range rs {
 			for seq, ok := r.q.Next(g.First); ok && seq <= g.Last; seq, ok = r.q.Next(seq + 1) {
 				e, held, err := r.q.Get(seq)
-				if held || err != nil && !errors.Is(err, backingqueue.ErrDamaged) {
+				readFailed := err != nil && !errors.Is(err, backingqueue.ErrDamaged)
+				if held || readFailed {
 					if !yield(e, err) || err != nil {
 						return
 					}

@@ -74,7 +74,8 @@ func (s *Store) HasBacklog(id backingqueue.ID) bool {
 		return false
 	}
 	size := q.storedBytes()
-	return size > s.o.JournalFileSize || size > s.smallCopy() && s.space.tight.Load()
+	largeForATightDisk := size > s.smallCopy() && s.space.tight.Load()
+	return size > s.o.JournalFileSize || largeForATightDisk
 }
 
 func (q *queue) storedBytes() int64 {

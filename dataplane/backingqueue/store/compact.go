@@ -127,7 +127,7 @@ func (s *Store) plan(packs []pack.Info, policy pack.Policy) ([]pack.Info, error)
 		garbage += p.Garbage()
 	}
 	gainsMuch := 3*garbage > size
-	gains := gainsMuch || policy.Blocked && s.worthALoan()
+	gains := gainsMuch || (policy.Blocked && s.worthALoan())
 	if err := s.promisePack(size, gains); err != nil {
 		return nil, err
 	}

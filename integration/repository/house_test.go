@@ -54,7 +54,7 @@ func forbidden(from, to string) string {
 	pure := []string{
 		"warren/dataplane/gm", "warren/metadata/state", "warren/metadata/policy", "warren/metadata/placement",
 		"warren/dataplane/exchange", "warren/dataplane/broker/declare", "warren/dataplane/broker/transfer", "warren/metadata/forecast",
-		"warren/ctl/reach",
+		"warren/ctl/reach", "warren/dataplane/loss",
 	}
 	timed := []string{"warren/dataplane/broker/mastership"} // see TestClocksAreArguments
 	servers := []string{"warren/dataplane/amqp", "warren/dataplane/amqp10", "warren/dataplane/stomp"}

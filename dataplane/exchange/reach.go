@@ -1,0 +1,49 @@
+package exchange
+
+// Reach is Route for messages of which only the exchange is known, and the routing key if hasKey. It returns the queues
+// that such a message may go to; a queue's value says whether every such message does. A delay counts as passed. Without a
+// key, the default exchange may lead to any queue, and Reach names none.
+func (t *Table) Reach(exchange, key string, hasKey bool) map[string]bool {
+	queues, visited := map[string]bool{}, map[string]bool{}
+	var visit func(to target, certain bool)
+	visit = func(to target, certain bool) {
+		wasCertain, seen := visited[to.name]
+		switch e := t.exchanges[to.name]; {
+		case !to.toExchange:
+			queues[to.name] = queues[to.name] || certain
+		case to.name == "" && hasKey:
+			visit(target{name: key}, certain)
+		case e != nil && (!seen || certain && !wasCertain):
+			visited[to.name] = certain
+			targets, exact := e.candidates(key, hasKey)
+			for _, next := range targets {
+				visit(next, certain && exact)
+			}
+			if mayMatchNone := len(targets) == 0 || !exact; mayMatchNone && e.alternate != "" {
+				visit(target{e.alternate, true}, certain && len(targets) == 0)
+			}
+		}
+	}
+	visit(target{exchange, true}, true)
+	return queues
+}
+
+// candidates are the targets of the bindings that may match. exact says that they all do, whatever else a message has.
+func (e *entry) candidates(key string, hasKey bool) (targets []target, exact bool) {
+	byKey := e.Type == Direct || e.Type == Topic
+	if exact = e.Type == Fanout || e.Type == History || byKey && hasKey; !exact {
+		for id := range e.bindings {
+			targets = append(targets, id.to)
+		}
+		return targets, false
+	}
+	var s Scratch
+	e.route(&s, &Message{Key: key})
+	for _, name := range s.queues {
+		targets = append(targets, target{name: name})
+	}
+	for _, name := range s.visited {
+		targets = append(targets, target{name, true})
+	}
+	return targets, true
+}

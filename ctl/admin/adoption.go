@@ -47,6 +47,8 @@ type AdoptionChange struct {
 	IgnoreClients bool   `msgpack:"ignore_clients"`
 	// Accept names the risks that the operator takes.
 	Accept []string `msgpack:"accept"`
+	// Earlier, for CheckAdoptionMove, are the virtual hosts that will have moved by then.
+	Earlier []string `msgpack:"earlier,omitempty"`
 }
 
 // AdoptionQuery selects a virtual host, or with "" all. Census: both clusters are asked for their figures.

@@ -28,10 +28,10 @@ func (e *estate) compareAlternates(ctx context.Context, home, other side, r reco
 		then = then.refreshed(now, r.Imported)
 	}
 	before, after := now.alternates(!r.Here), then.alternates(r.Here)
-	e.alternates = map[string][]string{}
+	e.alternates = map[string]string{}
 	for _, x := range e.topology.Exchanges {
 		was := except(before(x), func(name string) bool { return name == "" })
-		e.alternates[x.Name] = was
+		e.alternates[x.Name] = cmp.Or(was...)
 		if len(was) > 0 && slices.ContainsFunc(after(x), func(name string) bool { return !slices.Contains(was, name) }) {
 			e.losingAlternate = append(e.losingAlternate, x.Name)
 		}

@@ -13,7 +13,7 @@ import (
 // The destination confirms a message and may drop it all the same, by limits that the source does not have. So these are
 // looked at before a move, and what has stayed is counted after it (adoption.md, The destination's limits).
 
-const deadLetterKey = "dead-letter-exchange"
+const deadLetterKey, deadLetterRoutingKey = "dead-letter-exchange", "dead-letter-routing-key"
 
 // passage is a queue in the cluster that its messages leave, and in the one where they arrive.
 type passage struct{ from, to queue }
@@ -87,7 +87,7 @@ func (p passage) threatsToLetters() (all []string) {
 	if !p.to.has(deadLetterKey) {
 		return []string{"no " + deadLetterKey}
 	}
-	for _, key := range []string{deadLetterKey, "dead-letter-routing-key"} {
+	for _, key := range []string{deadLetterKey, deadLetterRoutingKey} {
 		if p.from.has(key) != p.to.has(key) || p.from.setting(key) != p.to.setting(key) {
 			all = append(all, "another "+key)
 		}

@@ -59,11 +59,11 @@ func (s *Service) usedBy(own string) (all []string) {
 }
 
 // visitors names the links of the old cluster's other virtual hosts that use this one.
-func (o old) visitors(ctx context.Context) (all []string, _ error) {
+func (o old) visitors(ctx context.Context, moved []string) (all []string, _ error) {
 	byVHost, err := o.linksByVHost(ctx)
 	for vhost, links := range byVHost {
 		all = append(all, pick(links, func(l link) (string, bool) {
-			return fmt.Sprintf("%s of vhost '%s'", l.Name, vhost), slices.Contains(l.otherVHosts(vhost), o.vhost)
+			return fmt.Sprintf("%s of vhost '%s'", l.Name, vhost), slices.Contains(l.otherVHosts(vhost), o.vhost) && !slices.Contains(moved, vhost)
 		})...)
 	}
 	return all, err

@@ -30,7 +30,7 @@ func (q queue) expiresWithin(d time.Duration) bool {
 // expiryFindings adds the queues that the mover may fail to keep. ahead are those that are copied before the cut.
 func (e estate) expiryFindings(add func(risk, text string, about []string), s shards, ahead []string) {
 	add("limits", "consumers hold messages of these queues beyond their time to live, which are dropped when they reconnect; let them "+
-		"finish, or route the dead letters to a queue with room", e.overdueLosses(s))
+		"finish, or route the dead letters to a queue with room", e.overdueLosses())
 	add("limits", "messages of these queues are older than their message-ttl policy, and would get that time to live by moving; "+
 		"consume them, or remove the policy", pick(e.queues, func(q queue) (string, bool) {
 		return fmt.Sprintf("%s (%d)", q.Name, q.ageless), q.moves() && q.ageless > 0

@@ -4,114 +4,106 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"time"
 
 	"warren/ctl/reach"
+	"warren/dataplane/info"
+	"warren/dataplane/loss"
 )
 
-// A message that is copied ahead can expire at the destination, and no listing shows its expiration. Its dead letter then reaches queues
-// whose consumers are still in the other cluster.
+// A move takes at most leastMoveMillis, and millisPerMessage for each message. Both are far above what moves take.
+const (
+	leastMoveMillis  = 15 * 60 * 1000
+	millisPerMessage = 2
+)
 
-// briefLife is the time to live below which a dead letter may not outlast a move.
-const briefLife = 24 * time.Hour
-
-func (o object) node() reach.Node { return reach.Node{Name: o.name, Exchange: o.kind == kindExchange} }
-
-// letterRoutes says where a dead letter can go next from each queue and exchange, whatever the bindings' keys.
-func (e estate) letterRoutes(s shards) reach.Graph {
-	g, exchange := reach.Graph{}, func(name string) reach.Node { return object{kindExchange, name}.node() }
-	for to, feeders := range s.feeders {
-		for _, x := range feeders {
-			g[exchange(x)] = append(g[exchange(x)], reach.Edge{To: to.node()})
-		}
-	}
-	for x, alternates := range e.alternates {
-		for _, to := range alternates {
-			g[exchange(x)] = append(g[exchange(x)], reach.Edge{To: exchange(to)})
-		}
-	}
-	for _, q := range e.queues {
-		if x, key := q.setting(deadLetterKey), q.setting("dead-letter-routing-key"); q.has(deadLetterKey) {
-			g[reach.Node{Name: q.Name}] = []reach.Edge{{To: exchange(x), Key: key, HasKey: x == ""}}
-		}
-	}
-	return g
+// expiresSoon says whether a queue's message-ttl can pass during the move.
+func (e estate) expiresSoon(q queue) bool {
+	ttl, set := q.limit("message-ttl")
+	return set && uint64(ttl) < leastMoveMillis+millisPerMessage*(e.Messages+e.Bytes/messageBytes)
 }
 
-func (e estate) letterFindings(add func(risk, text string, about []string), s shards, ahead []string) {
-	add("limits", "these queues can get the dead letters of long queues while their consumers are still in the other cluster, and drop them by "+
-		"length or age; raise their limits in both clusters, unless no message expires during the move", e.endangeredTargets(s, ahead))
-	add("limits", "the messages of delay queues begin their time to live anew and fall due together, which overflows these queues; "+
-		"raise their limits, or let the delay queues get shorter", e.floodedTargets(s))
+// amount is so many messages of the queue's average size.
+func (q queue) amount(messages uint64) loss.Amount {
+	size := cmp.Or(q.Bytes/max(q.Messages, 1), messageBytes) // only the statistics have bytes
+	return loss.Amount{Messages: int64(messages), Bytes: int64(min(messages, loss.Unbounded/size) * size)}
+}
+
+func (q queue) limits() (l loss.Limits) {
+	if n, set := q.limit("max-length"); set {
+		l.MaxLength = new(int64(n))
+	}
+	if n, set := q.limit("max-length-bytes"); set {
+		l.MaxBytes = new(int64(n))
+	}
+	return l
+}
+
+// predict says what becomes of the arrivals among some queues. adjust completes the facts of each.
+func (e estate) predict(among []queue, arrivals []loss.Arrival, adjust func(queue, *loss.Queue)) loss.Outcome {
+	facts := map[string]*loss.Queue{}
+	for _, q := range among {
+		f := &loss.Queue{Refuses: q.rejects(), Holds: q.amount(q.Messages), KeepsLetters: q.has(deadLetterKey) && q.keepsDeadLetters()}
+		if q.has(deadLetterKey) {
+			f.DeadLetters = &loss.Address{Exchange: q.setting(deadLetterKey), Key: q.setting(deadLetterRoutingKey), HasKey: q.has(deadLetterRoutingKey)}
+		}
+		if q.moves() {
+			f.Limits = q.limits()
+		}
+		if q.movesOrIsCopied() {
+			adjust(q, f)
+			facts[q.Name] = f
+		}
+	}
+	bindings := pick(e.topology.Bindings, func(b binding) (info.Binding, bool) { return b.Binding, true })
+	return reach.Topology(facts, e.topology.Exchanges, bindings, e.alternates).Predict(arrivals...)
+}
+
+func (q queue) dying(messages uint64) loss.Arrival {
+	return loss.Arrival{Queue: loss.Name{Name: q.Name}, Amount: q.amount(messages), Dying: true}
+}
+
+// overdueLosses names the queues whose overdue messages reach no other queue, or one that has no room for them.
+func (e estate) overdueLosses() []string {
+	overdue := pick(e.queues, func(q queue) (loss.Arrival, bool) { return q.dying(q.overdue), q.moves() && q.overdue > 0 })
+	risks := e.predict(e.queues, overdue, func(queue, *loss.Queue) {}).Risks()
+	return pick(overdue, func(a loss.Arrival) (string, bool) {
+		return fmt.Sprintf("%s (%d)", a.Queue.Name, a.Messages), slices.ContainsFunc(risks, func(l loss.Loss) bool { return l.Origin == a.Queue })
+	})
 }
 
 // floodedTargets names the queues that have no room for all that waits in the delay queues before them.
-func (e estate) floodedTargets(s shards) []string {
+func (e estate) floodedTargets() []string {
 	consumed := map[string]bool{}
 	for _, c := range e.consumers {
 		consumed[c.Queue.Name] = true
 	}
-	delaying := func(q queue) bool { return q.moves() && q.Messages > 0 && q.has("message-ttl") && !consumed[q.Name] }
-	incoming := e.lettersFrom(s, except(e.queues, func(q queue) bool { return !delaying(q) }))
-	return pick(e.queues, func(q queue) (string, bool) {
-		letters, reached := incoming[q.Name]
-		return fmt.Sprintf("%s (%d fall due)", q.Name, letters.messages),
-			reached && (q.below("max-length", letters.messages) || q.below("max-length-bytes", letters.bytes))
+	delays := func(q queue) bool { return q.moves() && q.has("message-ttl") && !consumed[q.Name] }
+	due := pick(e.queues, func(q queue) (loss.Arrival, bool) { return q.dying(q.Messages), delays(q) })
+	// By then, a target has passed on what it holds today.
+	outcome := e.predict(e.queues, due, func(q queue, f *loss.Queue) { f.Holds, f.Expires = loss.Amount{}, delays(q) && f.DeadLetters != nil })
+	risks := outcome.Risks()
+	return pick(outcome.Visits, func(v *loss.Visit) (string, bool) {
+		overflows := func(l loss.Loss) bool { return l.Queue == v.Queue && l.Cause != loss.Expired }
+		return fmt.Sprintf("%s (%d fall due)", v.Queue.Name, v.Messages), slices.ContainsFunc(risks, overflows)
 	})
 }
 
-// overdueLosses names the queues whose overdue messages reach no other queue, or one that has no room for them.
-func (e estate) overdueLosses(s shards) []string {
-	dying := pick(e.queues, func(q queue) (queue, bool) {
-		q.Messages, q.Bytes = q.overdue, q.Bytes/max(q.Messages, 1)*q.overdue
-		return q, q.moves() && q.overdue > 0 && !(q.has(deadLetterKey) && q.keepsDeadLetters())
+// waitingLosses names the queues that lose the messages which expire in those that are copied ahead, while their consumers wait. These
+// may double meanwhile. Without a message-ttl, any message may have an expiration of its own, which no listing shows.
+func (e estate) waitingLosses(ahead []string) []string {
+	soon, passing := names(e.queues, e.expiresSoon), names(e.queues, func(q queue) bool { return q.has(deadLetterKey) })
+	expiring := pick(e.queues, func(q queue) (loss.Arrival, bool) {
+		return q.dying(2 * q.Messages), slices.Contains(ahead, q.Name) && (e.expiresSoon(q) || !q.has("message-ttl"))
 	})
-	g, incoming, full := e.letterRoutes(s), e.lettersFrom(s, dying), map[string]bool{}
-	for _, q := range e.queues {
-		if letters, reached := incoming[q.Name]; reached && q.movesOrIsCopied() {
-			full[q.Name] = q.moves() && (q.below("max-length", q.Messages+letters.messages) || q.below("max-length-bytes", q.Bytes+letters.bytes))
-		}
-	}
-	return pick(dying, func(q queue) (string, bool) {
-		source, routed, crowded := reach.Node{Name: q.Name}, false, false
-		for to := range g.Copies(source, g[source]) {
-			isFull, exists := full[to.Name]
-			routed, crowded = routed || exists, crowded || isFull
-		}
-		return fmt.Sprintf("%s (%d)", q.Name, q.overdue), crowded || !routed
-	})
-}
-
-// below says whether the queue has a limit that is smaller than an amount.
-func (q queue) below(key string, amount uint64) bool {
-	n, limited := q.limit(key)
-	return limited && uint64(n) < amount
-}
-
-// lettersFrom says how much each queue can get if all messages of some queues die.
-func (e estate) lettersFrom(s shards, dying []queue) map[string]load {
-	g, incoming := e.letterRoutes(s), map[string]load{}
-	for _, q := range dying {
-		source := reach.Node{Name: q.Name}
-		for to := range g.Copies(source, g[source]) {
-			sum := incoming[to.Name]
-			incoming[to.Name] = load{sum.messages + q.Messages, sum.bytes + cmp.Or(q.Bytes, q.Messages*messageBytes)}
-		}
-	}
-	return incoming
-}
-
-// endangeredTargets names the queues that could drop the dead letters of those that are copied ahead.
-func (e estate) endangeredTargets(s shards, ahead []string) []string {
-	incoming := e.lettersFrom(s, except(e.queues, func(q queue) bool { return !slices.Contains(ahead, q.Name) }))
-	targets := slices.Clone(e.queues)
-	for _, p := range passages(e.queues, e.there) { // the limits of both clusters apply
+	there := pick(passages(e.queues, e.there), func(p passage) (queue, bool) { // the limits of both clusters apply
 		p.to.Messages, p.to.Bytes = p.to.Messages+p.from.Messages, p.to.Bytes+p.from.Bytes
-		targets = append(targets, p.to)
-	}
-	return names(targets, func(q queue) bool {
-		letters, reached := incoming[q.Name]
-		return reached && (q.below("max-length", q.Messages+2*letters.messages) || q.below("max-length-bytes", q.Bytes+2*letters.bytes) ||
-			q.expires() && q.below("message-ttl", uint64(briefLife.Milliseconds())))
+		return p.to, true
+	})
+	adjust := func(q queue, f *loss.Queue) { f.Expires = e.expiresSoon(q) }
+	risks := slices.Concat(e.predict(e.queues, expiring, adjust).Risks(), e.predict(there, expiring, adjust).Risks())
+	return pick(risks, func(l loss.Loss) (string, bool) {
+		// A mere guess of expirations is no reason to object to a queue's own route, such as a retry loop.
+		byRoute := l.Queue == l.Origin || (l.Cause == loss.Expired && slices.Contains(passing, l.Queue.Name))
+		return l.Queue.Name, !byRoute || slices.Contains(soon, l.Origin.Name)
 	})
 }

@@ -26,8 +26,8 @@ func (s *Service) CheckMove(ctx context.Context, c admin.AdoptionChange) error {
 	return err
 }
 
-// obstacles surveys a virtual host, and returns all that stands in the way of its move in one error. Unless it is the
-// next to move, the links of other virtual hosts do not count, since those move first.
+// obstacles surveys a virtual host, and returns all that stands in the way of its move in one error. next says
+// that the move begins at once.
 func (s *Service) obstacles(ctx context.Context, r record, c admin.AdoptionChange, settings []entry, next bool) (e estate, err error) {
 	if err := s.old(r).oneCluster(ctx); err != nil {
 		return e, err
@@ -52,9 +52,7 @@ func (s *Service) obstacles(ctx context.Context, r record, c admin.AdoptionChang
 		}
 	} else if err == nil {
 		e.tied = r.tiedLinks(e.links)
-		if next {
-			e.visitors, err = s.old(r).visitors(ctx)
-		}
+		e.visitors, err = s.old(r).visitors(ctx, c.Earlier)
 	}
 	e.back = c.Back
 	if err == nil {

@@ -49,8 +49,8 @@ type estate struct {
 	visitors []string
 	// tied are the names of its links that name a node of the old cluster, before a switch.
 	tied []string
-	// alternates are the alternate exchanges that each exchange may have, also by a policy.
-	alternates map[string][]string
+	// alternates has the alternate exchange of each exchange, also one by a policy.
+	alternates map[string]string
 	// losingAlternate are the exchanges whose alternate exchange the other cluster's policies change.
 	losingAlternate []string
 	// forgetful: Warren cannot note that a shovel has run before.
@@ -113,10 +113,11 @@ func (e estate) findings() (all []finding) {
 		}
 	}
 	e.streamFindings(add)
-	add("limits", "these queues drop messages by length or age, and get longer during the move; let them get short first",
+	add("limits", "these queues drop messages by length, and get longer during the move; let them get short first",
 		queues(func(q queue) bool {
-			return (q.expires() || q.wouldDrop(2*q.Messages)) && slices.Contains(ahead, q.Name) ||
-				hashed.messages > 0 && q.wouldDrop(hashed.messages) && slices.Contains(sharded, q.Name)
+			outgrows := q.wouldDrop(2*q.Messages) && slices.Contains(ahead, q.Name)
+			getsOthers := hashed.messages > 0 && q.wouldDrop(hashed.messages) && slices.Contains(sharded, q.Name)
+			return outgrows || getsOthers
 		}))
 	add("limits", "these queues exceed their length limits with what their consumers hold, and drop their oldest messages when those "+
 		"reconnect; raise the limits, or let the queues get shorter", pick(e.queues, func(q queue) (string, bool) {
@@ -126,7 +127,10 @@ func (e estate) findings() (all []finding) {
 		e.threatened(sharded, hashed))
 	add("limits", "the other cluster's policies take the alternate exchange from these exchanges, which can then drop what no binding matches; "+
 		"change them there", e.losingAlternate)
-	e.letterFindings(add, shards, ahead)
+	add("limits", "these queues can drop, by length or age, what expires in long queues while their consumers wait; let the long queues get short, "+
+		"or raise the limits in both clusters, unless no message expires during the move", e.waitingLosses(ahead))
+	add("limits", "the messages of delay queues begin their time to live anew and fall due together, which overflows these queues; "+
+		"raise their limits, or let the delay queues get shorter", e.floodedTargets())
 	e.expiryFindings(add, shards, ahead)
 	add("delivery-limit", fmt.Sprintf("a move that is interrupted counts as a delivery; raise the limit to %d first", lowDeliveryLimit),
 		queues(func(q queue) bool {

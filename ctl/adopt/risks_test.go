@@ -5,6 +5,7 @@ import (
 
 	bt "warren/dataplane/broker/bridge/bridgetest"
 	"warren/dataplane/door"
+	"warren/dataplane/info"
 )
 
 // RabbitMQ's shovel from an exchange has a server-named queue that goes with its connection.
@@ -50,4 +51,42 @@ func TestOverdueMessagesNeedADeadLetterQueueWithRoom(t *testing.T) {
 	bt.Says(t, e.accepted(nil), "work (5) (--accept limits)")
 	e.queues = e.queues[:1]
 	bt.Says(t, e.accepted(nil), "work (5) (--accept limits)")
+}
+
+// sharing is a layout in which "work" has some arguments, and its dead letter exchange leads to "dead" for one key.
+func sharing(work queue, arguments door.Table, boundKey string) estate {
+	work.Name, work.Durable, work.Arguments = "work", true, arguments.Describe()
+	e := estate{stock: stock{queues: []queue{work, {Name: "dead", Durable: true, Arguments: door.Table{"x-max-length": int32(100)}.Describe()}}}}
+	e.topology.Exchanges = []info.Exchange{{Name: "dlx", Type: "direct"}}
+	e.topology.Bindings = []binding{{Binding: info.Binding{Source: "dlx", Destination: "dead", DestinationKind: kindQueue, RoutingKey: boundKey}}}
+	return e
+}
+
+func TestDeadLettersGoByTheirKeys(t *testing.T) {
+	held := queue{Messages: 20, Unacknowledged: 20, overdue: 20}
+	for _, arguments := range []door.Table{
+		{"x-message-ttl": int32(4000), "x-dead-letter-exchange": "dlx", "x-dead-letter-routing-key": "work"},
+		{"x-message-ttl": int32(4000), "x-dead-letter-exchange": "dlx"},
+	} {
+		bt.Check(t, sharing(held, arguments, "work").accepted(nil))
+		bt.Says(t, sharing(held, arguments, "mail").accepted(nil), "work (20) (--accept limits)")
+		bt.Check(t, sharing(queue{Messages: 300}, arguments, "mail").accepted(nil))
+		bt.Says(t, sharing(queue{Messages: 300}, arguments, "work").accepted(nil), "dead (300 fall due) (--accept limits)")
+	}
+}
+
+func TestOnlyATimeToLiveNearTheMoveIsARisk(t *testing.T) {
+	backlog := queue{Messages: 1500}
+	bt.Check(t, sharing(backlog, door.Table{"x-message-ttl": int32(86_400_000)}, "").accepted(nil))
+	bt.Says(t, sharing(backlog, door.Table{"x-message-ttl": int32(60_000)}, "").accepted(nil), "work (--accept limits)")
+	huge := sharing(queue{Messages: 50_000_000}, door.Table{"x-message-ttl": int32(86_400_000)}, "")
+	huge.Messages = 50_000_000
+	bt.Says(t, huge.accepted(nil), "work (--accept limits)")
+}
+
+func TestBacklogInARetryLoopIsNoRisk(t *testing.T) {
+	e := sharing(queue{Messages: 1500}, door.Table{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "retry"}, "")
+	back := door.Table{"x-message-ttl": int32(5000), "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "work"}
+	e.queues = append(e.queues, queue{Name: "retry", Durable: true, Arguments: back.Describe(), Messages: 10})
+	bt.Check(t, e.accepted(nil))
 }

@@ -49,10 +49,8 @@ func (q queue) expires() bool { return q.has("message-ttl") && !q.has(deadLetter
 
 // wouldDrop says whether the queue might drop messages if it held so many of its average size.
 func (q queue) wouldDrop(messages uint64) bool {
-	length, byLength := q.limit("max-length")
-	bytes, byBytes := q.limit("max-length-bytes")
-	return q.dropsHead() && (q.uncounted || byLength && messages > uint64(length) ||
-		byBytes && (q.Bytes == 0 || q.Bytes/max(q.Messages, 1)*messages > uint64(bytes)))
+	sizeUnknown := q.Bytes == 0 && q.has("max-length-bytes")
+	return q.dropsHead() && (q.uncounted || sizeUnknown || q.limits().Exceeded(q.amount(messages)))
 }
 
 // limit is the smallest number that counts for a key. A negative one sets no limit.

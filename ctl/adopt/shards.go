@@ -13,13 +13,14 @@ import (
 // mapping depends on the order of its bindings, which it does not tell. So a message that came through a hash exchange goes through it again
 // in the other cluster, and waits in the queue that its key's later messages will reach.
 type shards struct {
+	topology topology
 	hashes   map[string]bool // true if it leads straight to queues that move, and does nothing else
 	internal map[string]bool
 	feeders  map[object][]string // the exchanges that lead to a queue or an exchange
 }
 
 func (t topology) shards() shards {
-	s := shards{hashes: map[string]bool{}, internal: map[string]bool{}, feeders: map[object][]string{}}
+	s := shards{topology: t, hashes: map[string]bool{}, internal: map[string]bool{}, feeders: map[object][]string{}}
 	feed := func(from string, to object) {
 		if !slices.Contains(s.feeders[to], from) {
 			s.feeders[to] = append(s.feeders[to], from)

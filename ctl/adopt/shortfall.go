@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"warren/dataplane/loss"
 )
 
 // arrivals compare what was sent to a queue with what its destination holds.
@@ -47,17 +49,17 @@ func (c *carrier) noteShortfall(ctx context.Context, queues []string) {
 
 // noteLetters marks the queues whose length proves nothing, because the dead letters of others may stand in for their own messages.
 func (c *carrier) noteLetters(held map[string]uint64) {
-	e := estate{stock: stock{queues: c.ledger.queuesListed()}}
-	var died []queue
-	for _, q := range e.queues {
-		if moved := c.ledger.tally(q.Name).moved; moved > held[q.Name] {
-			q.Messages = moved - held[q.Name]
-			died = append(died, q)
-		}
+	e := estate{stock: stock{queues: c.ledger.queuesListed()}, topology: c.shards.topology}
+	died := pick(e.queues, func(q queue) (loss.Arrival, bool) {
+		moved := c.ledger.tally(q.Name).moved
+		return q.dying(moved - min(moved, held[q.Name])), true
+	})
+	incoming := map[string]uint64{}
+	for _, v := range e.predict(e.queues, died, func(_ queue, f *loss.Queue) { f.Expires = true }).Visits {
+		incoming[v.Queue.Name] = uint64(v.Messages)
 	}
-	incoming := e.lettersFrom(c.shards, died)
 	for name, length := range held {
-		letters := incoming[name].messages
+		letters := incoming[name]
 		c.ledger.update(name, func(t *tally) { t.unverifiable = letters > 0 && length < t.moved+letters })
 	}
 }

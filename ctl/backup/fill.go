@@ -28,7 +28,7 @@ type filler struct {
 
 	losing sync.Mutex // guards emptied within a round
 	// emptied are the virtual hosts in which a queue has lost messages since resendPassedOn last ran.
-	emptied map[string]loss
+	emptied map[string]shortfall
 }
 
 // fill gives the queues their messages, round after round.

@@ -8,6 +8,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
 	"warren/ctl/backup/catalog"
+	"warren/dataplane/loss"
 	"warren/dataplane/queue"
 )
 
@@ -190,6 +191,5 @@ func fits(to admin.BackupReached, senders map[*destination]uint64, copies map[*d
 		}
 	}
 	bytes += overheadOf(to.Queue.Type) * messages
-	within := func(amount int64, limit *int64) bool { return limit == nil || amount <= *limit }
-	return to.Known && within(messages, to.Queue.MaxLength) && within(bytes, to.Queue.MaxBytes)
+	return to.Known && !limitsOf(to.Queue).Exceeded(loss.Amount{Messages: messages, Bytes: bytes})
 }

@@ -10,12 +10,12 @@ import (
 // A restore can be interrupted after messages have moved on. Nobody knows which queues have got them. So when a queue
 // turns out to have been emptied, all that was passed on in its virtual host is sent again: twice is better than never.
 
-// loss is which messages a queue may have lost.
-type loss int
+// shortfall is which messages a queue may have lost.
+type shortfall int
 
 const (
 	// transientMessages do not include the letters of a restore, which their targets keep on disk.
-	transientMessages loss = iota + 1
+	transientMessages shortfall = iota + 1
 	anyMessages
 )
 

@@ -133,7 +133,7 @@ func newRestoration(a *attempt) *restoration {
 	r.run = &run{attempt: a}
 	r.queues = &queueSet{attempt: a, run: r.run}
 	r.objects = &objectSet{attempt: a}
-	r.filler = &filler{attempt: a, queues: r.queues, objects: r.objects, emptied: map[string]loss{}}
+	r.filler = &filler{attempt: a, queues: r.queues, objects: r.objects, emptied: map[string]shortfall{}}
 	r.targets = &targetWatch{attempt: a, queues: r.queues, objects: r.objects}
 	r.limits = &limitCheck{attempt: a, queues: r.queues, objects: r.objects}
 	r.takeover = &takeover{attempt: a, run: r.run, queues: r.queues, objects: r.objects}

@@ -6,6 +6,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup/archive"
+	"warren/dataplane/loss"
 	"warren/dataplane/message"
 	"warren/metadata/state"
 )
@@ -21,15 +22,15 @@ func (a *attempt) planSurplus(ctx context.Context, q *destination, rules admin.B
 	if err != nil {
 		return err
 	}
-	held := waiting.messages < all.messages
-	if !all.exceeds(rules) {
+	held := waiting.Messages < all.Messages
+	if !limitsOf(rules).Exceeded(all) {
 		q.exempt = a.Sealed && held
 		return nil
 	}
-	waiting.messages -= int64(q.source.Left)
-	q.exempt = a.Sealed || a.hasOriginalRoom(q, rules) || held && !waiting.exceeds(rules)
+	waiting.Messages -= int64(q.source.Left)
+	q.exempt = a.Sealed || a.hasOriginalRoom(q, rules) || held && !limitsOf(rules).Exceeded(waiting)
 	if q.exempt {
-		a.note("%s has %d messages with those that were held or under way, which is beyond its %s; it keeps them all", q.Name, all.messages,
+		a.note("%s has %d messages with those that were held or under way, which is beyond its %s; it keeps them all", q.Name, all.Messages,
 			rulesOf(admin.BackupQueue{MaxLength: rules.MaxLength, MaxBytes: rules.MaxBytes}))
 	}
 	return nil
@@ -45,26 +46,24 @@ func (a *attempt) hasOriginalRoom(q *destination, rules admin.BackupQueue) bool 
 // noLower compares two limits, of which nil is none.
 func noLower(now, was *int64) bool { return now == nil || was != nil && *now >= *was }
 
-type weight struct{ messages, bytes int64 }
-
-func (w weight) exceeds(rules admin.BackupQueue) bool {
-	return rules.MaxLength != nil && w.messages > *rules.MaxLength || rules.MaxBytes != nil && w.bytes > *rules.MaxBytes
+func limitsOf(rules admin.BackupQueue) loss.Limits {
+	return loss.Limits{MaxLength: rules.MaxLength, MaxBytes: rules.MaxBytes}
 }
 
 // weigh counts a queue's messages, and those that no consumer had got. It reads the bodies only where their sizes decide.
-func (a *attempt) weigh(ctx context.Context, q *destination, rules admin.BackupQueue) (all, waiting weight, err error) {
+func (a *attempt) weigh(ctx context.Context, q *destination, rules admin.BackupQueue) (all, waiting loss.Amount, err error) {
 	for _, b := range q.source.Blocks {
-		all = weight{all.messages + int64(b.Positions.Count()), all.bytes + int64(b.Size)}
-		waiting.messages += int64(b.Positions.Without(b.Redelivered).Count())
+		all = all.Plus(loss.Amount{Messages: int64(b.Positions.Count()), Bytes: int64(b.Size)})
+		waiting.Messages += int64(b.Positions.Without(b.Redelivered).Count())
 	}
-	if rules.MaxBytes == nil || all.bytes <= *rules.MaxBytes {
+	if rules.MaxBytes == nil || all.Bytes <= *rules.MaxBytes {
 		return all, waiting, nil
 	}
-	all.bytes = 0
+	all.Bytes = 0
 	err = a.scanBlocks(ctx, q, func(b *archive.Block, position uint64, m *message.Message) {
-		all.bytes += int64(len(m.Body))
+		all.Bytes += int64(len(m.Body))
 		if !b.Redelivered.Has(position) {
-			waiting.bytes += int64(len(m.Body))
+			waiting.Bytes += int64(len(m.Body))
 		}
 	})
 	return all, waiting, err

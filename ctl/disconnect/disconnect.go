@@ -23,7 +23,7 @@ type Loss struct {
 
 func (l *Loss) add(q *info.Queue, messages uint64) {
 	if messages > 0 {
-		l.queues = append(l.queues, nameOf(q))
+		l.queues = append(l.queues, admin.QueueName{VHost: q.VHost, Name: q.Name})
 		l.Messages += messages
 	}
 }
@@ -67,45 +67,36 @@ func (p Plan) Losses(ctx context.Context, n admin.Node) (Losses, error) {
 			cause: "consumers hold them on their last attempt, which a node before 0.6.0 counts", Remedy: "Let the consumers finish, add a dead letter exchange",
 		},
 	}
-	filled, err := withMessages(ctx, n)
-	if err != nil {
-		return all, err
+	vhosts, err := admin.ListVHosts.All(ctx, n, admin.None{})
+	for i := 0; err == nil && i < len(vhosts); i++ {
+		err = p.judgeVHost(ctx, n, vhosts[i].Name, &all)
 	}
-	filled = slices.DeleteFunc(filled, func(q *info.Queue) bool { return p.judgeTransient(q, &all) })
-	queues := slices.DeleteFunc(slices.Clone(filled), func(q *info.Queue) bool { return q.Consumers+q.MessagesUnacknowledged == 0 })
-	if err := p.estimateOlder(ctx, n, queues, &all); err != nil {
-		return all, err
-	}
-	if err := p.spareDeadLetters(ctx, n, queues, filled); err != nil {
-		return all, err
-	}
-	for _, q := range queues {
-		if err := p.judge(ctx, n, q, &all); err != nil {
-			return all, err
-		}
-	}
-	err = p.judgePause(ctx, n, filled, &all)
 	return all, err
 }
 
-// withMessages lists the queues that have messages.
-func withMessages(ctx context.Context, n admin.Node) (queues []*info.Queue, _ error) {
-	vhosts, err := admin.ListVHosts.All(ctx, n, admin.None{})
-	if err != nil {
-		return nil, err
-	}
-	for _, v := range vhosts {
-		err := admin.ListQueues.Each(ctx, n, admin.QueueQuery{VHost: v.Name, Figures: true}, func(q info.Queue) error {
-			if q.Messages > 0 {
-				queues = append(queues, &q)
-			}
-			return nil
-		})
-		if err != nil {
-			return nil, err
+func (p Plan) judgeVHost(ctx context.Context, n admin.Node, vhost string, all *Losses) error {
+	var queues, consumed []*info.Queue
+	err := admin.ListQueues.Each(ctx, n, admin.QueueQuery{VHost: vhost, Figures: true}, func(q info.Queue) error {
+		if ends := q.Messages > 0 && p.judgeTransient(&q, all); !ends {
+			queues = append(queues, &q)
+		}
+		return nil
+	})
+	for _, q := range queues {
+		if q.Messages > 0 && q.Consumers+q.MessagesUnacknowledged > 0 {
+			consumed = append(consumed, q)
+		}
+		if err == nil && q.ReturnLoss == nil {
+			err = p.estimateOlder(ctx, n, q, all)
 		}
 	}
-	return queues, nil
+	if err == nil {
+		err = p.judgeLetters(ctx, n, queues, all)
+	}
+	for i := 0; err == nil && i < len(consumed); i++ {
+		err = p.judge(ctx, n, consumed[i], all)
+	}
+	return err
 }
 
 func (p Plan) expired(q *info.Queue) (messages uint64) {

@@ -2,84 +2,54 @@ package disconnect
 
 import (
 	"context"
-	"slices"
 
 	"warren/ctl/admin"
 	"warren/dataplane/info"
+	"warren/dataplane/queue"
 	"warren/dataplane/selection"
 )
 
-// estimateOlder gives each queue a ReturnLoss. Masters before 0.6.0 tell none, so theirs follows from their rules and figures.
-func (p Plan) estimateOlder(ctx context.Context, n admin.Node, queues []*info.Queue, all *Losses) error {
-	untold := map[admin.QueueName]*info.Queue{}
-	for _, q := range queues {
-		if q.ReturnLoss != nil {
-			continue
-		}
-		q.ReturnLoss = &info.ReturnLoss{}
-		if q.MessagesUnacknowledged > 0 {
-			untold[nameOf(q)] = q
-		}
-	}
-	if len(untold) == 0 {
+// estimateOlder gives a queue its ReturnLoss. Masters before 0.6.0 tell none, so theirs follows from their rules and figures.
+func (p Plan) estimateOlder(ctx context.Context, n admin.Node, q *info.Queue, all *Losses) error {
+	q.ReturnLoss = &info.ReturnLoss{}
+	if q.MessagesUnacknowledged == 0 {
 		return nil
 	}
-	var counting []*info.Queue
-	err := admin.BackupQueues.Each(ctx, n, admin.None{}, func(rules admin.BackupQueue) error {
-		if q := untold[admin.QueueName{VHost: rules.VHost, Name: rules.Name}]; q != nil && !rules.Moves && rules.Type != "stream" {
-			estimate(q, rules)
-			if q.Type == "quorum" && rules.RetryMax == 0 && p.Pause == 0 { // a seal costs no attempt
-				counting = append(counting, q)
-			}
-		}
-		return nil
-	})
-	for i := 0; err == nil && i < len(counting); i++ {
-		err = countLastAttempts(ctx, n, counting[i], &all.LastAttempt)
-	}
-	if admin.Unsupported(err) {
+	set := settingsOf(q)
+	if set.DeadLetter {
 		return nil
 	}
-	return err
-}
-
-func estimate(q *info.Queue, rules admin.BackupQueue) {
-	over := func(amount uint64, limit *int64) int64 {
-		if limit == nil {
+	over := func(amount uint64, limit queue.Limit) int64 {
+		if !limit.Set || set.Overflow != queue.DropHead {
 			return 0
 		}
-		return int64(amount) - *limit
+		return int64(amount) - limit.Value
 	}
-	q.ReturnLoss.SetOverflow(q.MessagesUnacknowledged, over(q.Messages, rules.MaxLength), over(q.MessageBytes, rules.MaxBytes))
-	if rules.TTL == nil || q.Work == nil {
-		return
-	}
-	for _, h := range q.Work.Quiet {
-		if q.Work.Now.Sub(h.Since) >= max(*rules.TTL, info.PromptMillis) {
-			q.ReturnLoss.AddExpired(h.Channel.Node, uint64(h.Messages))
+	q.ReturnLoss.SetOverflow(q.MessagesUnacknowledged, over(q.Messages, set.MaxLength), over(q.MessageBytes, set.MaxBytes))
+	if set.TTL.Set && q.Work != nil {
+		for _, h := range q.Work.Quiet {
+			if q.Work.Now.Sub(h.Since) >= max(set.TTL.Value, info.PromptMillis) {
+				q.ReturnLoss.AddExpired(h.Channel.Node, uint64(h.Messages))
+			}
 		}
 	}
+	if q.Type != "quorum" || !set.DeliveryLimit.Set || set.Retry.Max > 0 || p.Pause > 0 { // a seal costs no attempt
+		return nil
+	}
+	if err := countLastAttempts(ctx, n, q, set.DeliveryLimit.Value, &all.LastAttempt); !admin.Unsupported(err) {
+		return err
+	}
+	return nil
 }
 
 // countLastAttempts looks at the head of a quorum queue, where its held messages are.
-func countLastAttempts(ctx context.Context, n admin.Node, q *info.Queue, loss *Loss) error {
-	var policy info.Arguments
-	_ = q.EffectivePolicy.Read(&policy) // a queue without a policy has no definition
-	var limits []int64
-	for _, a := range slices.Concat(q.Arguments, policy) {
-		if (a.Name == "x-delivery-limit" || a.Name == "delivery-limit") && a.Value.Int >= 0 {
-			limits = append(limits, a.Value.Int)
-		}
-	}
-	if len(limits) == 0 {
-		return nil
-	}
+func countLastAttempts(ctx context.Context, n admin.Node, q *info.Queue, limit int64, loss *Loss) error {
 	search := selection.Search{VHost: q.VHost, Queue: q.Name, Detail: selection.Contents, Truncate: 1}
 	search.Select.Limit = 2 * int(q.MessagesUnacknowledged)
 	var last uint64
 	err := admin.EachStep(ctx, n, search, func(found *selection.Found) error {
 		for _, hit := range found.Hits {
-			if hit.State == selection.Held && int64(hit.Content.Returns) >= slices.Min(limits) {
+			if hit.State == selection.Held && int64(hit.Content.Returns) >= limit {
 				last++
 			}
 		}

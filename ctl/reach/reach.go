@@ -1,75 +1,39 @@
-// Package reach predicts where messages can go without a client's doing: as dead letters, or through shovels. Restores
-// and adoptions use it to name the queues whose limits may drop messages. It is pure, and errs towards "reachable".
+// Package reach makes the topology for a prediction of losses out of what a cluster lists, be it Warren or RabbitMQ.
 package reach
 
-import "slices"
+import (
+	"warren/dataplane/exchange"
+	"warren/dataplane/info"
+	"warren/dataplane/loss"
+	"warren/dataplane/message/field"
+)
 
-// Node is a queue or an exchange.
-type Node struct {
-	VHost, Name string
-	Exchange    bool
-}
-
-// Edge leads to a node. Out of a queue, Key is the routing key that messages are published with; without one, they may
-// have any. Out of an exchange, it is the only key that passes; without one, all do.
-type Edge struct {
-	To     Node
-	Key    string
-	HasKey bool
-}
-
-// Graph has the edges out of each node. A default exchange needs edges only for messages whose key is unknown.
-type Graph map[Node][]Edge
-
-// MaxCopies keeps the number of paths, and its products, from overflowing.
-const MaxCopies = 1 << 16
-
-// Copies returns the queues that a message can reach which leaves origin by the first edges, and on how many paths
-// without a cycle. The origin is not among them: a message that returns to it has made room there.
-func (g Graph) Copies(origin Node, first []Edge) map[Node]int {
-	var finished []Edge // each stands behind all that it leads to
-	onward, done := map[Edge]map[Edge]bool{}, map[Edge]bool{}
-	var visit func(at Edge, next []Edge)
-	visit = func(at Edge, next []Edge) {
-		onward[at] = map[Edge]bool{}
-		for _, e := range next {
-			if !e.To.Exchange {
-				e = Edge{To: e.To}
-			}
-			if onward[e] == nil {
-				visit(e, g.after(e))
-			}
-			if done[e] {
-				onward[at][e] = true
-			}
+// Topology is that of one virtual host. It gives the queues their Keys. alternates are the alternate exchanges that
+// policies give, by exchange.
+func Topology(queues map[string]*loss.Queue, exchanges []info.Exchange, bindings []info.Binding, alternates map[string]string) loss.Topology {
+	table := exchange.NewTable()
+	for _, x := range exchanges {
+		args := map[string]any{"alternate-exchange": alternates[x.Name]}
+		for name, value := range field.TableOf(x.Arguments) {
+			args[name] = value
 		}
-		done[at], finished = true, append(finished, at)
-	}
-	visit(Edge{To: origin}, first)
-	paths, copies := map[Edge]int{{To: origin}: 1}, map[Node]int{}
-	for _, at := range slices.Backward(finished) {
-		for e := range onward[at] {
-			paths[e] = min(paths[e]+paths[at], MaxCopies)
-			if !e.To.Exchange {
-				copies[e.To] = paths[e]
-			}
+		if table.Declare(exchange.Exchange{Name: x.Name, Type: x.Type, Args: args}) != nil {
+			// Any binding of a plugin's exchange may match, as with headers.
+			_ = table.Declare(exchange.Exchange{Name: x.Name, Type: exchange.Headers, Args: args})
 		}
 	}
-	return copies
-}
-
-// after returns the next steps of a message that has arrived by an edge, each with the message's key.
-func (g Graph) after(at Edge) (next []Edge) {
-	switch {
-	case !at.To.Exchange:
-		return g[at.To]
-	case at.To.Name == "" && at.HasKey:
-		return []Edge{{To: Node{VHost: at.To.VHost, Name: at.Key}}}
+	for name, q := range queues {
+		q.Keys = []string{name}
 	}
-	for _, e := range g[at.To] {
-		if !at.HasKey || !e.HasKey || e.Key == at.Key {
-			next = append(next, Edge{e.To, at.Key, at.HasKey})
+	for _, b := range bindings {
+		toExchange := b.DestinationKind == "exchange"
+		err := table.Bind(exchange.Binding{Source: b.Source, Destination: b.Destination, ToExchange: toExchange, Key: b.RoutingKey})
+		if q := queues[b.Destination]; q != nil && !toExchange && err == nil {
+			q.BoundBy(table.Type(b.Source), b.RoutingKey)
 		}
 	}
-	return next
+	return loss.Topology{
+		Queue: func(name loss.Name) *loss.Queue { return queues[name.Name] },
+		Reach: func(to loss.Address) map[string]bool { return table.Reach(to.Exchange, to.Key, to.HasKey) },
+	}
 }

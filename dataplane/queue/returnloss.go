@@ -12,7 +12,7 @@ func (p *Process) ReturnLoss(route func() (routed bool, bounded []string)) *info
 	if p.kind != &p.plain || p.set.DeadLetter && p.set.KeepLetters {
 		return loss
 	}
-	if p.set.DeadLetter {
+	if canDie := p.limited() || p.plain.expiring; canDie && p.set.DeadLetter {
 		routed, bounded := route()
 		if routed && len(bounded) == 0 {
 			return loss

@@ -8,6 +8,14 @@ type Limit struct {
 	Value int64
 }
 
+// OrNil is the value, or nil if the limit is not set.
+func (l Limit) OrNil() *int64 {
+	if !l.Set {
+		return nil
+	}
+	return &l.Value
+}
+
 // Overflow says what a full queue does (RabbitMQ's x-overflow).
 type Overflow uint8
 

@@ -40,14 +40,14 @@ func backupQueue(q *state.Queue) admin.BackupQueue {
 	}
 	settings := settingsOf(q)
 	b.Moves, b.RetryMax = settings.DeadLetter, settings.Retry.Max
-	b.TTL, b.MaxAge = limitValue(settings.TTL), limitValue(settings.Retention.MaxAge)
+	b.TTL, b.MaxAge = settings.TTL.OrNil(), settings.Retention.MaxAge.OrNil()
 	switch {
 	case q.Type == state.Stream:
-		b.MaxBytes = limitValue(settings.Retention.MaxBytes)
+		b.MaxBytes = settings.Retention.MaxBytes.OrNil()
 	case settings.Overflow == queue.DropHead:
-		b.MaxLength, b.MaxBytes = limitValue(settings.MaxLength), limitValue(settings.MaxBytes)
+		b.MaxLength, b.MaxBytes = settings.MaxLength.OrNil(), settings.MaxBytes.OrNil()
 	default:
-		b.FullLength, b.FullBytes = limitValue(settings.MaxLength), limitValue(settings.MaxBytes)
+		b.FullLength, b.FullBytes = settings.MaxLength.OrNil(), settings.MaxBytes.OrNil()
 	}
 	for _, m := range q.Members {
 		place := admin.BackupCopy{Node: m.Node, JoinIndex: m.JoinIndex}
@@ -62,13 +62,6 @@ func backupQueue(q *state.Queue) admin.BackupQueue {
 		}
 	}
 	return b
-}
-
-func limitValue(l queue.Limit) *int64 {
-	if !l.Set {
-		return nil
-	}
-	return &l.Value
 }
 
 // limitedQueues describes those of the queues that have a limit of length or age, or delay their retries.

@@ -10,11 +10,11 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/backup/catalog"
-	"warren/ctl/reach"
-	"warren/dataplane/broker/declare"
+	"warren/dataplane/broker/deadletter"
+	"warren/dataplane/broker/routing"
 	"warren/dataplane/broker/shovel"
-	"warren/dataplane/exchange"
 	"warren/dataplane/info"
+	"warren/dataplane/loss"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -31,7 +31,7 @@ func (c Cluster) reached(
 			}
 		}
 	}
-	places := map[reach.Node]int{}
+	places := map[loss.Name]int{}
 	_, err := c.Figures(ctx, limited, func(was *state.Queue, f info.Figures) error {
 		if q, _ := after.QueueByID(was.ID); !f.Known || f.Messages > 0 {
 			places[queueNode(q.Vhost, q.Name)] = len(all)
@@ -51,7 +51,7 @@ func (c Cluster) reached(
 			return nil, ctx.Err()
 		}
 		every, letters := r.from(o)
-		either := map[reach.Node]int{}
+		either := map[loss.Name]int{}
 		maps.Copy(either, letters)
 		maps.Copy(either, every)
 		for to := range either {
@@ -72,22 +72,26 @@ func (c Cluster) reached(
 	return slices.DeleteFunc(all, func(q admin.BackupReached) bool { return len(q.ByAll)+len(q.ByLetters) == 0 }), nil
 }
 
-func queueNode(vhost, name string) reach.Node { return reach.Node{VHost: vhost, Name: name} }
+func queueNode(vhost, name string) loss.Name { return loss.Name{VHost: vhost, Name: name} }
 
-func exchangeNode(vhost, name string) reach.Node {
-	return reach.Node{VHost: vhost, Name: name, Exchange: true}
+// toQueue is the address of a queue at the default exchange.
+func toQueue(vhost, name string) loss.Address {
+	return loss.Address{VHost: vhost, Key: name, HasKey: true}
 }
+
+// maxCopies keeps the products of a number of copies from overflowing.
+const maxCopies = 1 << 16
 
 // routes are the connections between the queues and exchanges of a cluster.
 type routes struct {
 	s *state.State
 	// shovels are the destinations of shovels, by their source queues.
-	shovels reach.Graph
-	graph   reach.Graph
+	shovels map[loss.Name][]loss.Address
+	reaches map[loss.Address]map[string]bool
 }
 
 func newRoutes(s *state.State) *routes {
-	r := &routes{s: s, shovels: reach.Graph{}, graph: reach.Graph{}}
+	r := &routes{s: s, shovels: map[loss.Name][]loss.Address{}, reaches: map[loss.Address]map[string]bool{}}
 	for _, p := range s.AllParameters() {
 		if p.Component != parameter.ComponentShovel {
 			continue
@@ -103,21 +107,41 @@ func newRoutes(s *state.State) *routes {
 			}
 		}
 	}
-	for _, v := range s.Vhosts() {
-		for _, x := range s.Exchanges(v.Name) {
-			if x.Name != "" {
-				r.graph[exchangeNode(v.Name, x.Name)] = bindingsOf(s, x)
+	return r
+}
+
+// copies says how often each queue can get a message that leaves origin for some addresses. The backup's messages may have
+// any routing key, and any queue with a time to live or a length limit may pass them on.
+func (r *routes) copies(origin loss.Name, first ...loss.Address) map[loss.Name]int {
+	t := loss.Topology{Reach: r.reach, Queue: func(name loss.Name) *loss.Queue {
+		q, exists := r.s.Queue(name.VHost, name.Name)
+		if name == origin {
+			return &loss.Queue{Shovels: first}
+		} else if !exists {
+			return nil
+		}
+		set := settingsOf(q)
+		passes := set.TTL.Set || set.MaxLength.Set || set.MaxBytes.Set
+		return &loss.Queue{Shovels: r.shovels[name], DeadLetters: deadletter.Facts(q.Vhost, set).DeadLetters, Expires: passes}
+	}}
+	copies := map[loss.Name]int{}
+	for _, v := range t.Predict(loss.Arrival{Queue: origin, Amount: loss.Amount{Messages: 1}}).Visits {
+		copies[v.Queue] = int(min(v.Messages, maxCopies))
+	}
+	delete(copies, origin) // a message that returns to it has made room there
+	return copies
+}
+
+func (r *routes) reach(to loss.Address) map[string]bool {
+	if r.reaches[to] == nil {
+		r.reaches[to] = routing.Reach(r.s, to)
+		if to.Exchange == "" && !to.HasKey {
+			for _, q := range r.s.VhostQueues(to.VHost) {
+				r.reaches[to][q.Name] = false
 			}
 		}
 	}
-	for _, q := range s.Queues() {
-		self, nameless := queueNode(q.Vhost, q.Name), exchangeNode(q.Vhost, "")
-		r.graph[self], r.graph[nameless] = r.shovels[self], append(r.graph[nameless], reach.Edge{To: self})
-		if settings := settingsOf(q); settings.TTL.Set || settings.MaxLength.Set || settings.MaxBytes.Set {
-			r.graph[self] = slices.Concat(r.shovels[self], lettersOf(q, settings))
-		}
-	}
-	return r
+	return r.reaches[to]
 }
 
 // sourcesOf names the queues of a virtual host from which a shovel reads.
@@ -148,14 +172,14 @@ func (r *routes) vhostsOf(end parameter.End, own string) (vhosts []string) {
 }
 
 // destinationsOf returns where a shovel, or the links of an upstream, publish in this cluster.
-func (r *routes) destinationsOf(p *state.Parameter) (edges []reach.Edge) {
+func (r *routes) destinationsOf(p *state.Parameter) (addresses []loss.Address) {
 	if p.Component == parameter.ComponentUpstream { // a federated queue fetches only for consumers that are waiting
 		for _, x := range r.s.Exchanges(p.Vhost) {
 			if named, federated := x.Effective.Upstreams(); federated && (named.Name == "" || named.Name == p.Name) {
-				edges = append(edges, reach.Edge{To: exchangeNode(p.Vhost, x.Name)})
+				addresses = append(addresses, loss.Address{VHost: p.Vhost, Exchange: x.Name})
 			}
 		}
-		return edges
+		return addresses
 	}
 	settings, err := parameter.ParseShovel(p.Value)
 	if err != nil {
@@ -165,20 +189,20 @@ func (r *routes) destinationsOf(p *state.Parameter) (edges []reach.Edge) {
 	for _, vhost := range r.vhostsOf(to, p.Vhost) {
 		switch {
 		case to.Queue != nil:
-			edges = append(edges, reach.Edge{To: queueNode(vhost, *to.Queue)})
+			addresses = append(addresses, toQueue(vhost, *to.Queue))
 		case to.Exchange != nil && to.Key != nil:
-			edges = append(edges, reach.Edge{To: exchangeNode(vhost, *to.Exchange), Key: *to.Key, HasKey: true})
+			addresses = append(addresses, loss.Address{VHost: vhost, Exchange: *to.Exchange, Key: *to.Key, HasKey: true})
 		case to.Exchange != nil:
-			edges = append(edges, reach.Edge{To: exchangeNode(vhost, *to.Exchange)})
+			addresses = append(addresses, loss.Address{VHost: vhost, Exchange: *to.Exchange})
 		default: // messages keep their exchange, and the default exchange leads to every queue
-			edges = append(edges, reach.Edge{To: exchangeNode(vhost, "")})
+			addresses = append(addresses, loss.Address{VHost: vhost})
 		}
 	}
-	return edges
+	return addresses
 }
 
 // from returns what every message of an origin can reach, and what only those can that expire or exceed its limit.
-func (r *routes) from(o catalog.Object) (every, letters map[reach.Node]int) {
+func (r *routes) from(o catalog.Object) (every, letters map[loss.Name]int) {
 	switch o.Kind {
 	case catalog.Queue:
 		q, exists := r.s.Queue(o.VHost, o.Name)
@@ -187,32 +211,34 @@ func (r *routes) from(o catalog.Object) (every, letters map[reach.Node]int) {
 		}
 		self, settings := queueNode(o.VHost, o.Name), settingsOf(q)
 		if settings.DeadLetters.Due || settings.TTL.Set {
-			return r.graph.Copies(self, slices.Concat(r.shovels[self], lettersOf(q, settings))), nil
+			return r.copies(self, slices.Concat(r.shovels[self], lettersOf(q))...), nil
 		}
-		return r.graph.Copies(self, r.shovels[self]), r.graph.Copies(self, lettersOf(q, settings))
+		return r.copies(self, r.shovels[self]...), r.copies(self, lettersOf(q)...)
 	case catalog.Parameter:
 		if p, exists := r.s.Parameter(o.VHost, o.Detail, o.Name); exists {
-			return r.graph.Copies(reach.Node{}, r.destinationsOf(p)), nil
+			return r.copies(loss.Name{}, r.destinationsOf(p)...), nil
 		}
 	case catalog.Tracing:
-		return r.graph.Copies(reach.Node{}, []reach.Edge{{To: exchangeNode(o.VHost, state.TraceExchange)}}), nil
+		return r.copies(loss.Name{}, loss.Address{VHost: o.VHost, Exchange: state.TraceExchange}), nil
 	case catalog.Binding:
-		to := reach.Node{VHost: o.VHost, Name: o.Name, Exchange: catalog.BindsExchange(o)}
-		return r.graph.Copies(reach.Node{}, []reach.Edge{{To: to}}), nil
+		if catalog.BindsExchange(o) {
+			return r.copies(loss.Name{}, loss.Address{VHost: o.VHost, Exchange: o.Name}), nil
+		}
+		return r.copies(loss.Name{}, toQueue(o.VHost, o.Name)), nil
 	}
 	return nil, nil
 }
 
 // targets describes the queues that any message of the senders can reach, in the order of the metadata.
 func (r *routes) targets(senders []admin.QueueName) (targets []admin.BackupQueue) {
-	var first []reach.Edge
+	var first []loss.Address
 	for _, name := range senders {
 		if q, exists := r.s.Queue(name.VHost, name.Name); exists {
 			first = append(first, r.shovels[queueNode(q.Vhost, q.Name)]...)
-			first = append(first, lettersOf(q, settingsOf(q))...)
+			first = append(first, lettersOf(q)...)
 		}
 	}
-	reached := r.graph.Copies(reach.Node{}, first)
+	reached := r.copies(loss.Name{}, first...)
 	for _, q := range r.s.Queues() {
 		if reached[queueNode(q.Vhost, q.Name)] > 0 {
 			targets = append(targets, backupQueue(q))
@@ -221,28 +247,10 @@ func (r *routes) targets(senders []admin.QueueName) (targets []admin.BackupQueue
 	return targets
 }
 
-func lettersOf(q *state.Queue, settings declare.Settings) []reach.Edge {
-	to := settings.DeadLetters
-	if !to.On || q.Name == state.RetainedTable { // unlike a will, a retained message is never published again
+func lettersOf(q *state.Queue) []loss.Address {
+	to := deadletter.Facts(q.Vhost, settingsOf(q)).DeadLetters
+	if to == nil || q.Name == state.RetainedTable { // unlike a will, a retained message is never published again
 		return nil
 	}
-	return []reach.Edge{{To: exchangeNode(q.Vhost, to.Exchange), Key: to.Key, HasKey: to.HasKey}}
-}
-
-// bindingsOf looks at the keys of direct exchanges only.
-func bindingsOf(s *state.State, x *state.Exchange) (edges []reach.Edge) {
-	for _, b := range s.BindingsFrom(x.Vhost, x.Name) {
-		to := reach.Node{VHost: x.Vhost, Name: b.Destination, Exchange: b.Kind == state.KindExchange}
-		edges = append(edges, reach.Edge{To: to, Key: b.RoutingKey, HasKey: x.Type == exchange.Direct})
-	}
-	args, _ := declare.Arguments(x.Arguments) // arguments that cannot be read have no effect
-	if name, own := args["alternate-exchange"].(string); own {
-		edges = append(edges, reach.Edge{To: exchangeNode(x.Vhost, name)})
-	} else if name, set := x.Effective.String("alternate-exchange"); set {
-		edges = append(edges, reach.Edge{To: exchangeNode(x.Vhost, name)})
-	}
-	if x.Type == exchange.History {
-		edges = append(edges, reach.Edge{To: queueNode(x.Vhost, state.HistoryQueue(x.Name))})
-	}
-	return edges
+	return []loss.Address{*to}
 }

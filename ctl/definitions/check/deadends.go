@@ -2,10 +2,12 @@ package check
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
-	"warren/dataplane/broker/deadletter"
 	"warren/dataplane/broker/declare"
+	"warren/dataplane/broker/routing"
+	"warren/dataplane/loss"
 	"warren/metadata/policy"
 	"warren/metadata/state"
 )
@@ -47,10 +49,15 @@ func DeadEnds(s *state.State, p *state.Policy) []string {
 
 // deadEnd says why no dead letter reaches a queue; "" if one may.
 func deadEnd(s *state.State, vhost string, to declare.DeadLetters) string {
+	reached := routing.Reach(s, loss.Address{VHost: vhost, Exchange: to.Exchange, Key: to.Key, HasKey: to.HasKey})
+	maps.DeleteFunc(reached, func(name string, _ bool) bool {
+		_, exists := s.Queue(vhost, name)
+		return !exists || state.IsHistoryQueue(name)
+	})
 	switch _, exists := s.Exchange(vhost, to.Exchange); {
 	case !to.On:
 		return "there is no dead-letter-exchange"
-	case to.Exchange == "" && !to.HasKey, len(deadletter.Reachable(s, vhost, to)) > 0:
+	case to.Exchange == "" && !to.HasKey, len(reached) > 0:
 		return ""
 	case to.Exchange == "":
 		return fmt.Sprintf("queue '%s' does not exist", to.Key)

@@ -73,7 +73,7 @@ func (o *Outbox) Dropping(q *state.Queue, to declare.DeadLetters, now clock.Even
 		found.Key = d.unrouted.Message.RoutingKey
 	}
 	l := &trial.losses
-	found.Cause = map[*loss]string{
+	found.Cause = map[*lossCount]string{
 		&l.noExchange: info.LetterNoExchange, &l.unroutable: info.LetterUnroutable, &l.cycle: info.LetterCycle, &l.malformed: info.LetterMalformed,
 	}[a.misses[0].loss]
 	return found

@@ -13,22 +13,22 @@ import (
 // warnInterval is how long the log keeps quiet about further losses of one kind from one queue.
 const warnInterval = time.Minute
 
-// loss counts the dead letters of a queue that are dropped for one reason.
-type loss struct {
+// lossCount counts the dead letters of a queue that are dropped for one reason.
+type lossCount struct {
 	count  uint64
 	warned clock.Even
 }
 
-type losses struct{ cycle, noExchange, unroutable, refused, abandoned, malformed loss }
+type losses struct{ cycle, noExchange, unroutable, refused, abandoned, malformed lossCount }
 
 // miss is why a letter does not reach a queue: what counts it, and what the log says.
 type miss struct {
-	loss   *loss
+	loss   *lossCount
 	text   string
 	fields []any
 }
 
-func (l *loss) miss(text string, fields ...any) miss { return miss{l, text, fields} }
+func (l *lossCount) miss(text string, fields ...any) miss { return miss{l, text, fields} }
 
 // lose counts the misses of a letter, and logs each unless that was done a moment ago.
 func (o *Outbox) lose(now clock.Even, misses ...miss) {

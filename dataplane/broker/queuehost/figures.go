@@ -207,9 +207,6 @@ func (c *queueCopy) figures() info.Figures {
 }
 
 func (c *queueCopy) routeOfLetters() (routed bool, bounded []string) {
-	c.host.cfg.Metadata.View(func(s *state.State) {
-		routed = deadletter.HasRoute(s, c.q.Vhost, c.letters.to)
-		bounded = deadletter.Bounded(s, c.q.Vhost, c.letters.to)
-	})
+	c.host.cfg.Metadata.View(func(s *state.State) { routed, bounded = deadletter.Prospect(s, c.q) })
 	return routed, bounded
 }

@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"slices"
 	"time"
 
 	"warren/dataplane/broker/deadletter"
-	"warren/dataplane/broker/declare"
+	"warren/dataplane/broker/routing"
 	"warren/dataplane/info"
+	"warren/dataplane/loss"
 	"warren/dataplane/queue"
 	"warren/dataplane/selection"
 	"warren/metadata/state"
@@ -75,7 +75,7 @@ func (s *Service) stageOf(ctx context.Context, q *state.Queue, all survey) (*sta
 	st.own.Bytes, st.own.ReservedBytes = below(set.MaxBytes, f.MessageBytesReady)
 	if set.TTL.Set {
 		st.passes = !st.own.Drained || set.TTL.Value == 0
-		st.timely = s.timely(q.ID, &f, lifeOf(&set))
+		st.timely = s.timely(q.ID, &f, lifeOf(q))
 		st.exits, err = s.exitsOf(ctx, q, st.own.Drained, all)
 	}
 	for _, e := range st.exits {
@@ -85,8 +85,8 @@ func (s *Service) stageOf(ctx context.Context, q *state.Queue, all survey) (*sta
 	return st, err
 }
 
-func lifeOf(set *declare.Settings) time.Duration {
-	return time.Duration(min(set.TTL.Value, math.MaxUint32)) * time.Millisecond
+func lifeOf(q *state.Queue) time.Duration {
+	return time.Duration(min(settingsOf(q).TTL.Value, math.MaxUint32)) * time.Millisecond
 }
 
 func below(limit queue.Limit, used uint64) (room, reserved int64) {
@@ -107,49 +107,55 @@ func debit(r *selection.Room, messages, bytes int64) {
 	}
 }
 
-// exitsOf follows the dead letters of a queue that has a time to live. If they have no route, its exit has no room.
-func (s *Service) exitsOf(ctx context.Context, q *state.Queue, consumed bool, all survey) (exits []exit, _ error) {
-	set := settingsOf(q)
-	life, saved := lifeOf(&set), set.KeepLetters
-	var targets []*state.Queue
-	s.cfg.View(func(st *state.State) {
-		if deadletter.HasRoute(st, q.Vhost, set.DeadLetters) {
-			saved, targets = true, deadletter.Reachable(st, q.Vhost, set.DeadLetters)
+// exitsOf turns the prediction for a message that expires in a queue into exits. Where the message is lost, the exit has no room.
+func (s *Service) exitsOf(ctx context.Context, source *state.Queue, consumed bool, all survey) (exits []exit, err error) {
+	origin, queues := loss.Name{VHost: source.Vhost, Name: source.Name}, map[loss.Name]*state.Queue{}
+	t := loss.Topology{Reach: func(to loss.Address) (reached map[string]bool) {
+		s.cfg.View(func(st *state.State) { reached = routing.Reach(st, to) })
+		return reached
+	}}
+	direct, _ := t.Targets(deadletter.Facts(source.Vhost, settingsOf(source)))
+	t.Queue = func(name loss.Name) *loss.Queue {
+		q, missing := s.queue(name.VHost, name.Name)
+		if missing != nil || state.IsHistoryQueue(q.Name) {
+			return nil
 		}
-	})
-	if !saved && (consumed || life <= briefLife) {
-		const dropping = "queue '%s' drops what it gets, since its message-ttl is %d, %s, and no queue gets its dead letters"
-		why := "nobody consumes"
-		if consumed {
-			why = "its consumers do not keep up"
+		facts := deadletter.Facts(q.Vhost, settingsOf(q))
+		queues[name], facts.Limits = q, loss.Limits{} // the stages keep count of the room
+		_, isDirect := direct[q.Name]
+		if neededSoon := isDirect && lifeOf(source) <= briefLife; err == nil && (neededSoon || q.Status != state.QueueDown) {
+			var next *stage
+			next, err = s.stageOf(ctx, q, all)
+			facts.Expires = next != nil && next.passes
 		}
-		return []exit{{room: &selection.Room{Bytes: unlimited}, beyond: fmt.Sprintf(dropping, q.Name, set.TTL.Value, why)}}, nil
+		return facts
 	}
+	outcome := t.Predict(loss.Arrival{Queue: origin, Amount: loss.Amount{Messages: 1}, Dying: true})
 	add := func(e exit) {
-		e.delay += life
-		known := slices.ContainsFunc(exits, func(other exit) bool { return other.room == e.room })
-		if !known && (consumed || e.delay < longLife || e.room.Drained) {
+		if consumed || e.delay < longLife || e.room.Drained {
 			exits = append(exits, e)
 		}
 	}
-	for _, to := range targets {
-		if to.Status == state.QueueDown && life > briefLife { // it may be back in time
-			continue
-		}
-		next, err := s.stageOf(ctx, to, all)
-		if err != nil {
-			return nil, err
-		}
-		if next != nil && limited(&next.own) && !(next.own.Refuses && set.KeepLetters) {
-			add(exit{room: &next.own, beyond: fmt.Sprintf("the dead letters of queue '%s' fill queue '%s'", q.Name, to.Name)})
-		}
-		if next != nil && next.passes {
-			for _, e := range next.exits {
-				add(e)
-			}
+	delays := map[loss.Name]time.Duration{}
+	for _, v := range outcome.Visits {
+		from, next := queues[v.From], all[queues[v.Queue].ID]
+		delays[v.Queue] = delays[v.From] + lifeOf(from)
+		if next != nil && limited(&next.own) && !(next.own.Refuses && settingsOf(from).KeepLetters) {
+			add(exit{&next.own, delays[v.Queue], fmt.Sprintf("the dead letters of queue '%s' fill queue '%s'", from.Name, v.Queue.Name)})
 		}
 	}
-	return exits, nil
+	for _, l := range outcome.Risks() {
+		const dropping = "queue '%s' drops what it gets, since its message-ttl is %d, %s, and no queue gets its dead letters"
+		q, why := queues[l.Queue], "nobody consumes"
+		hasConsumers := (l.Queue == origin && consumed) || (all[q.ID] != nil && all[q.ID].own.Drained)
+		if hasConsumers {
+			why = "its consumers do not keep up"
+		}
+		if hasConsumers || lifeOf(q) <= briefLife {
+			add(exit{&selection.Room{Bytes: unlimited}, delays[l.Queue], fmt.Sprintf(dropping, q.Name, settingsOf(q).TTL.Value, why)})
+		}
+	}
+	return exits, err
 }
 
 // room is the least of a stage's own and that of its exits.

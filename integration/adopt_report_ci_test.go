@@ -42,9 +42,12 @@ func TestAdoptionNamesAllObstaclesAtOnce(t *testing.T) {
 	}
 
 	device.Close()
-	for _, vhost := range []string{"/", "shop"} {
-		c.Ctl(1, "clear_policy", "-p", vhost, "brief")
+	c.Ctl(1, "clear_policy", "brief")
+	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, "adopt", "switch", "--ignore-clients"), 69, "No move was begun")
+	if status := c.Ctl(1, "adopt", "status"); strings.Count(status, "served by the old cluster") != 2 {
+		t.Errorf("a virtual host has moved although the next was refused:\n%s", status)
 	}
+	c.Ctl(1, "clear_policy", "-p", "shop", "brief")
 	said := c.Tool("rabbitmqctl", 1, "adopt", "switch", "--ignore-clients").Stdout
 	harness.HasAll(t, said, `5         5         0  "q"`, "not listed: 1")
 	if strings.Contains(said, `"idle"`) {

@@ -194,11 +194,17 @@ func changeAdoptions(ctx context.Context, c *call, node Client) error {
 	if c.args[0] == "switch" {
 		all = linkOwnersFirst(all)
 	}
+	change := admin.AdoptionChange{Back: c.args[0] == "back", Force: c.set["force"], IgnoreClients: c.set["ignore-clients"]}
+	change.Accept = strings.FieldsFunc(c.text["accept"], func(r rune) bool { return r == ',' })
+	if c.args[0] != "finish" && !change.Force && len(all) > 1 { // a single move makes its own checks first
+		if err := checkMoves(ctx, node, change, all); err != nil {
+			return err
+		}
+	}
 	var incomplete []string
 	var arrived []admin.AdoptionChange
 	for i, a := range all {
-		change := admin.AdoptionChange{VHost: a.VHost, Back: c.args[0] == "back", Force: c.set["force"], IgnoreClients: c.set["ignore-clients"]}
-		change.Accept = strings.FieldsFunc(c.text["accept"], func(r rune) bool { return r == ',' })
+		change.VHost = a.VHost
 		if c.args[0] != "finish" {
 			if err = moveAdoption(ctx, c, node, change); err == nil && a.VHost != all[len(all)-1].VHost {
 				arrived = append(arrived, change)
@@ -217,7 +223,11 @@ func changeAdoptions(ctx context.Context, c *call, node Client) error {
 		if errors.Is(err, errIncomplete) { // it does not hold up the other virtual hosts
 			incomplete = append(incomplete, fmt.Sprintf("vhost '%s': %v", a.VHost, err))
 		} else if err != nil {
-			return withLaterRefusals(ctx, c, node, err, change, all[i:])
+			if i > 0 {
+				print(c.env.Stderr, fmt.Sprintf("The command has stopped at vhost '%s', after %d of %d. Remove the cause, and run it again to go on.\n",
+					a.VHost, i, len(all)))
+			}
+			return err
 		}
 	}
 	for _, change := range arrived {
@@ -239,21 +249,27 @@ func changeAdoptions(ctx context.Context, c *call, node Client) error {
 	return c.done()
 }
 
-// withLaterRefusals adds to the refusal of the first of some moves what the others would be refused for.
-func withLaterRefusals(ctx context.Context, c *call, node Client, err error, change admin.AdoptionChange, rest []info.Adoption) error {
-	first, refused := errors.AsType[*admin.Error](err)
-	if !refused || c.args[0] == "finish" || change.Force || len(rest) == 1 {
-		return err
-	}
-	all := *first
-	for _, a := range rest[1:] {
+// checkMoves returns in one error what the moves of some virtual hosts, in their order, would be refused for.
+func checkMoves(ctx context.Context, node Client, change admin.AdoptionChange, all []info.Adoption) error {
+	var refusals *admin.Error
+	for _, a := range all {
 		change.VHost = a.VHost
-		later, ok := errors.AsType[*admin.Error](admin.CheckAdoptionMove.Do(ctx, node, change))
-		if ok && later.Code == first.Code {
-			all.Text += "\n" + later.Text
+		err := optional(admin.CheckAdoptionMove.Do(ctx, node, change))
+		change.Earlier = append(change.Earlier, a.VHost)
+		switch refusal, refused := errors.AsType[*admin.Error](err); {
+		case refused && refusals == nil:
+			refusals = new(*refusal)
+		case refused:
+			refusals.Text += "\n" + refusal.Text
+		case err != nil:
+			return err
 		}
 	}
-	return &all
+	if refusals == nil {
+		return nil
+	}
+	refusals.Text += "\nNo move was begun. --vhost moves one virtual host alone"
+	return refusals
 }
 
 // linkOwnersFirst puts each virtual host before those that its links use, as far as they form no cycle. The links then leave the old

@@ -4,6 +4,7 @@ package integration
 
 import (
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -51,4 +52,27 @@ func TestJoinKeepsTheLastCopy(t *testing.T) {
 	harness.RefusedWith(t, c.Tool("rabbitmqctl", 3, "reset"), 69, "last complete copies")
 	harness.RefusedWith(t, c.Tool("rabbitmqctl", 3, "join_cluster", "stranger@localhost"), 69, "last complete copies")
 	c.Ctl(3, "join_cluster", c.Name(1))
+}
+
+// A transient queue without a mirror moves with its messages, and keeps its policy. A dry run changes nothing.
+func TestRetireMovesTransientQueues(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, 3)
+	c.Ctl(1, "set_policy", "bounded", "^news", `{"max-length":1000}`)
+	harness.HTTPAPI(t, c, 3, "PUT", "queues/%2F/news.(a)", `{"durable":false}`)
+	harness.PublishBodies(t, c, 3, "news.(a)", 1, 100, 0)
+	if out := c.Ctl(1, "retire_nodes", c.Name(3), "--dry-run"); !strings.Contains(out, "Nothing was changed") {
+		t.Errorf("the dry run says %s", out)
+	}
+	harness.RefusedWith(t, c.Tool("rabbitmqctl", 3, "status"), 0, "Is under maintenance?: false")
+	c.Ctl(1, "retire_nodes", c.Name(3))
+	if got := harness.QueueColumns(c, 1, "news.(a)", "policy", "messages"); !slices.Equal(got, []string{"bounded", "100"}) {
+		t.Errorf("the queue has the policy and length %v", got)
+	}
+	if left := c.Ctl(1, "-s", "list_operator_policies"); strings.TrimSpace(left) != "" {
+		t.Errorf("operator policies are left: %s", left)
+	}
+	if got := harness.TakeReady(t, c, 1, "news.(a)", 0); !slices.Equal(harness.Clipped(got), harness.Numbers(1, 100)) {
+		t.Errorf("the queue has %v", got)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -20,12 +21,13 @@ func retireNodesCommand() command {
 	return command{
 		name: "retire_nodes", tools: []string{toolCtl}, group: "Cluster",
 		summary: "Moves the queues off running nodes, takes the nodes out of the cluster and empties them",
-		usage:   "<node> [<node> ...] [--discard-transient] [--discard-expired] [--allow-overflow] [--force] [--timeout <timeout>]",
+		usage:   "<node> [<node> ...] [--discard-transient] [--discard-expired] [--allow-overflow] [--force] [--dry-run] [--timeout <timeout>]",
 		details: []string{
 			"<node>", "node to retire, other than --node; skipped if it has already left",
-			"--discard-transient", "accept that exclusive queues, and transient ones without a mirror, lose their messages",
+			"--discard-transient", "accept that exclusive queues lose their messages, and delete transient ones without a mirror instead of moving them",
 			"--discard-expired", discardExpiredHelp,
 			"--allow-overflow", allowOverflowHelp,
+			"--dry-run", "refuses and warns as the command would, and changes nothing",
 		},
 		flags:   []flag{{"discard-transient", 0, flagBool}, {"discard-expired", 0, flagBool}, {"allow-overflow", 0, flagBool}},
 		guides:  []string{"clustering"},
@@ -33,6 +35,7 @@ func retireNodesCommand() command {
 		most:    anyNumber,
 		limit:   retireLimit,
 		running: true,
+		dryRun:  true,
 		run: withClient(func(ctx context.Context, c *call, node Client) error {
 			return retirement{call: c, staying: node}.run(ctx)
 		}),
@@ -44,6 +47,8 @@ type retirement struct {
 	*call
 	staying Client
 	leaving []string
+	// homes are the nodes that stay and can take queues.
+	homes []string
 }
 
 func (r retirement) run(ctx context.Context) error {
@@ -67,16 +72,16 @@ func (r retirement) run(ctx context.Context) error {
 	if err := r.accept(strings.Join(r.leaving, " and "), outcome.Lasting); err != nil {
 		return err
 	}
-	if err := r.warnOfTransient(ctx); err != nil {
+	if err := r.checkTransient(ctx); err != nil {
 		return err
 	}
-	for _, n := range nodes {
-		if err := r.message("Taking node " + n.Name + " out of the cluster ..."); err != nil {
-			return err
+	for i, n := range nodes {
+		if r.set["dry-run"] {
+			err = r.message("Node " + n.Name + " can be taken out of the cluster. Nothing was changed")
+		} else if err = r.message("Taking node " + n.Name + " out of the cluster ..."); err == nil {
+			err = r.retire(ctx, n, r.leaving[i:])
 		}
-		if err := r.retire(ctx, n); err != nil {
-			print(r.env.Stderr, "Node "+n.Name+" keeps its data. If its application is stopped, run 'rabbitmqctl start_app' on it. "+
-				"Then run this command again, or put it back into service with 'rabbitmq-upgrade revive'.\n")
+		if err != nil {
 			return err
 		}
 	}
@@ -96,8 +101,8 @@ func (r retirement) accept(nodes string, costs []string) error {
 		nodes, clauses(costs))
 }
 
-// members are those of the named nodes that are in the cluster.
-func (r retirement) members(ctx context.Context) (nodes []info.Node, err error) {
+// members are those of the named nodes that are in the cluster. It notes the homes among the others.
+func (r *retirement) members(ctx context.Context) (nodes []info.Node, err error) {
 	cluster, err := admin.ClusterStatus.Ask(ctx, r.staying, admin.None{})
 	if err != nil {
 		return nil, err
@@ -115,6 +120,11 @@ func (r retirement) members(ctx context.Context) (nodes []info.Node, err error) 
 			cluster.Nodes = slices.Delete(cluster.Nodes, i, i+1)
 		} else if err := r.message("Node " + name + " is not in the cluster"); err != nil {
 			return nil, err
+		}
+	}
+	for _, n := range cluster.Nodes {
+		if n.Status == "running" && !n.Witness {
+			r.homes = append(r.homes, n.Name)
 		}
 	}
 	return nodes, nil
@@ -159,26 +169,6 @@ func (r retirement) queues(ctx context.Context, figures bool) (all []info.Queue,
 	return all, nil
 }
 
-// transient are the queues that end with some nodes, as they would at a restart.
-func (r retirement) transient(ctx context.Context, nodes ...string) ([]info.Queue, error) {
-	queues, err := r.queues(ctx, true)
-	return slices.DeleteFunc(queues, func(q info.Queue) bool {
-		return q.Exclusive || q.Durable || q.Mirrored || !slices.Contains(nodes, q.Node)
-	}), err
-}
-
-func (r retirement) warnOfTransient(ctx context.Context) error {
-	queues, err := r.transient(ctx, r.leaving...)
-	for _, q := range queues[:min(len(queues), shownSubjects)] {
-		r.warn(fmt.Sprintf("queue '%s' in vhost '%s' is transient and not mirrored, so it is deleted with its messages when %s leaves",
-			q.Name, q.VHost, q.Node))
-	}
-	if more := len(queues) - shownSubjects; more > 0 {
-		r.warn(fmt.Sprintf("%d more transient queues are deleted", more))
-	}
-	return err
-}
-
 // masters are the queues on a node that would outlive its restart. It fails while one is down, which may need the node's copy to go on.
 func (r retirement) masters(ctx context.Context, node string) (on []info.Queue, err error) {
 	queues, err := r.queues(ctx, false)
@@ -187,7 +177,7 @@ func (r retirement) masters(ctx context.Context, node string) (on []info.Queue, 
 	}
 	for _, q := range queues {
 		switch {
-		case q.Exclusive || !q.Durable && !q.Mirrored:
+		case q.Exclusive, !q.Durable && (!q.Mirrored || q.OperatorPolicy == movingPolicy):
 		case q.State == "down":
 			return nil, errorf(exitUnavailable, "cannot retire %s while queue '%s' in vhost '%s' is down; 'rabbitmqctl why' says what it needs",
 				node, q.Name, q.VHost)
@@ -206,8 +196,10 @@ func (r retirement) check(ctx context.Context, n info.Node) error {
 	}
 	if alone := slices.DeleteFunc(queues, func(q info.Queue) bool { return len(q.Mirrors) > 0 }); len(alone) > 0 {
 		return errorf(exitUnavailable, "cannot retire %s: it has queues without a mirror (%d), such as '%s' in vhost '%s'; "+
-			"start the nodes of their mirrors, mirror them by a policy, give quorum queues and streams another member, or delete them",
-			n.Name, len(alone), alone[0].Name, alone[0].VHost)
+			"start the nodes of their mirrors, give quorum queues and streams another member, delete them, or mirror them by a policy, such as: %s",
+			n.Name, len(alone), alone[0].Name, alone[0].VHost,
+			doctor.Command("rabbitmqctl", r.node, "set_operator_policy", "-p", alone[0].VHost, "--apply-to", "queues", "mirror-"+alone[0].Name,
+				"^"+regexp.QuoteMeta(alone[0].Name)+"$", `{"ha-mode":"exactly","ha-params":2}`))
 	}
 	return r.on(ctx, n, func(ctx context.Context, there *call, node Client) error {
 		if !n.Running() { // its application is stopped, and cannot be asked
@@ -217,36 +209,32 @@ func (r retirement) check(ctx context.Context, n info.Node) error {
 	})
 }
 
-// checkLeftovers refuses to go on while a node has messages that do not move. They can arrive while others are moved.
+// checkLeftovers refuses to go on while a node has quarantined messages, which do not move. They can arrive while others are moved.
 func (r retirement) checkLeftovers(ctx context.Context, there *call, node Client) error {
 	sets, err := admin.ListSalvage.All(ctx, node, admin.None{})
 	if len(sets) > 0 {
 		return errorf(exitUnavailable, "cannot retire %s: it has quarantined messages; publish them again with: %s", there.node,
 			doctor.Command("rabbitmqctl", there.node, "salvage", sets[0].Name))
 	}
-	if err != nil || r.set["discard-transient"] || r.set["force"] {
-		return err
-	}
-	queues, err := r.transient(ctx, there.node)
-	queues = slices.DeleteFunc(queues, func(q info.Queue) bool { return q.Known && q.Messages == 0 })
-	if err != nil || len(queues) == 0 {
-		return err
-	}
-	var messages uint64
-	for _, q := range queues {
-		if !q.Known {
-			return errorf(exitTempFail, "cannot retire %s: it does not say how many messages queue '%s' in vhost '%s' has; try again", there.node, q.Name, q.VHost)
-		}
-		messages += q.Messages
-	}
-	return errorf(exitUnavailable, "cannot retire %s: it would delete the messages (%d) of transient queues without a mirror (%d), such as '%s' in vhost '%s'. "+
-		"Mirror those by a policy, let their consumers finish, or accept the loss with --discard-transient",
-		there.node, messages, len(queues), queues[0].Name, queues[0].VHost)
+	return err
 }
 
-func (r retirement) retire(ctx context.Context, n info.Node) error {
-	for _, step := range []func(context.Context, *call, Client) error{r.checkLeftovers, r.moveMasters, r.moveMirrors, r.checkLeftovers, stopApp, r.empty} {
+// retire takes one node out. If it fails, it says how to go on with the nodes that are left, or to go back.
+func (r retirement) retire(ctx context.Context, n info.Node, left []string) error {
+	steps := []func(context.Context, *call, Client) error{
+		r.checkLeftovers, r.moveMasters, r.moveTransient, r.moveMirrors, r.checkLeftovers, stopApp, r.empty,
+	}
+	for _, step := range steps {
 		if err := r.on(ctx, n, step); err != nil {
+			again := append([]string{"retire_nodes"}, left...)
+			for _, option := range []string{"discard-transient", "discard-expired", "allow-overflow", "force"} {
+				if r.set[option] {
+					again = append(again, "--"+option)
+				}
+			}
+			print(r.env.Stderr, fmt.Sprintf("Node %s keeps its data, and may be out of service. If its application is stopped, run: %s\n"+
+				"Then go on with: %s\nOr put it back into service with: %s\n", n.Name, doctor.Command("rabbitmqctl", n.Name, "start_app"),
+				doctor.Command("rabbitmqctl", r.node, again...), doctor.Command("rabbitmq-upgrade", n.Name, "revive")))
 			return err
 		}
 	}

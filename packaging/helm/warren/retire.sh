@@ -1,7 +1,8 @@
 #!/bin/bash
-# retire.sh NAME DOMAIN PODS SECONDS retires the nodes that a StatefulSet loses when it shrinks to PODS pods.
+# retire.sh NAME DOMAIN PODS SECONDS [OPTION...] retires the nodes that a StatefulSet loses when it shrinks to PODS pods.
 set -eu
 name=$1 domain=$2 wanted=$3 timeout=$4
+shift 4
 
 for ((pod = 0; pod < wanted; pod++)); do
   staying=rabbit@$name-$pod.$domain
@@ -13,7 +14,7 @@ for ((pod = 0; pod < wanted; pod++)); do
     [ "$number" -lt "$wanted" ] || leaving+=("rabbit@$name-$number.$domain")
   done
   [ ${#leaving[@]} -gt 0 ] || exit 0
-  rabbitmqctl --node="$staying" --timeout="$timeout" retire_nodes "${leaving[@]}"
+  rabbitmqctl --node="$staying" --timeout="$timeout" retire_nodes "${leaving[@]}" "$@"
   exit 0
 done
 

@@ -68,6 +68,9 @@ resources:
 # How long a pod that stops waits until the cluster can do without it, and how long nodes may take to retire, in seconds.
 synchronisationTimeout: 600
 
+# Options of retire_nodes that accept a loss when the cluster shrinks, such as [--discard-transient].
+retireOptions: []
+
 service:
   type: ClusterIP
   annotations: {}

@@ -55,6 +55,12 @@ spec:
             - {{ quote $domain }}
             - {{ quote $wanted }}
             - {{ int .Values.synchronisationTimeout | quote }}
+            {{- range .Values.retireOptions }}
+            {{- if not (has . (list "--discard-transient" "--discard-expired" "--allow-overflow" "--force")) }}
+            {{- fail (printf "retireOptions has %q; it takes --discard-transient, --discard-expired, --allow-overflow and --force" (toString .)) }}
+            {{- end }}
+            - {{ quote . }}
+            {{- end }}
           env:
             - name: RABBITMQ_ERLANG_COOKIE
               valueFrom:

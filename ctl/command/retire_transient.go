@@ -1,0 +1,122 @@
+package command
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"warren/ctl/admin"
+	"warren/dataplane/info"
+)
+
+// A transient queue without a mirror would end with its node. An operator policy that names another node moves it there, and is
+// cleared afterwards. The user's policy stays in effect meanwhile.
+const (
+	movingPolicy = "retire_nodes"
+	// movedAtOnce keeps the policy's pattern short. Each such group of queues goes to the next node that stays.
+	movedAtOnce = 50
+	// clearingLimit is how long clearing the policy may take, also when the command's time is up.
+	clearingLimit = 10 * time.Second
+)
+
+// transient are the queues without a mirror that would end with some nodes: those that the command moves, and those that it deletes.
+func (r retirement) transient(ctx context.Context, nodes ...string) (moved, deleted []info.Queue, err error) {
+	queues, err := r.queues(ctx, true)
+	for _, q := range queues {
+		hasOperatorPolicy := q.OperatorPolicy != "" && q.OperatorPolicy != movingPolicy // a queue can have only one
+		switch {
+		case q.Exclusive || q.Durable || !slices.Contains(nodes, q.Node):
+		case q.Mirrored && q.OperatorPolicy != movingPolicy:
+		case hasOperatorPolicy || q.EndsWithMove || len(r.homes) == 0 || r.discardsTransient():
+			deleted = append(deleted, q)
+		default:
+			moved = append(moved, q)
+		}
+	}
+	return moved, deleted, err
+}
+
+func (r retirement) discardsTransient() bool { return r.set["discard-transient"] || r.set["force"] }
+
+// checkTransient refuses to delete transient queues that have messages or consumers, and warns of all that are deleted.
+func (r retirement) checkTransient(ctx context.Context) error {
+	_, deleted, err := r.transient(ctx, r.leaving...)
+	for _, q := range deleted {
+		switch {
+		case r.discardsTransient():
+		case !q.Known:
+			return errorf(exitTempFail, "cannot retire %s: it does not say how many messages queue '%s' in vhost '%s' has; try again", q.Node, q.Name, q.VHost)
+		case q.Messages > 0 || (q.Consumers > 0 && !q.AutoDelete): // it fills while its consumers reconnect
+			return errorf(exitUnavailable, "cannot retire %s: it would delete the messages (%d, and those still to come) of transient queues that "+
+				"cannot move, such as '%s' in vhost '%s'. Mirror those by a policy, stop their clients, or accept the loss with --discard-transient",
+				q.Node, q.Messages, q.Name, q.VHost)
+		}
+	}
+	for _, q := range deleted[:min(len(deleted), shownSubjects)] {
+		r.warn(fmt.Sprintf("queue '%s' in vhost '%s' is transient and not mirrored, so it is deleted with its messages when %s leaves",
+			q.Name, q.VHost, q.Node))
+	}
+	if more := len(deleted) - shownSubjects; more > 0 {
+		r.warn(fmt.Sprintf("%d more transient queues are deleted", more))
+	}
+	return err
+}
+
+// moveTransient returns when the transient queues that can move have left a node.
+func (r retirement) moveTransient(ctx context.Context, there *call, _ Client) error {
+	for turn := 0; ; turn++ {
+		queues, _, err := r.transient(ctx, there.node)
+		if err != nil || len(queues) == 0 {
+			return errors.Join(err, r.clearMovingPolicies(ctx))
+		}
+		vhost := queues[0].VHost
+		queues = slices.DeleteFunc(queues, func(q info.Queue) bool { return q.VHost != vhost })
+		if err := r.moveByPolicy(ctx, queues[:min(len(queues), movedAtOnce)], r.homes[turn%len(r.homes)]); err != nil {
+			err = errors.Join(err, r.clearMovingPolicies(ctx))
+			return errorf(exitUnavailable, "move transient queue '%s' in vhost '%s' off %s: %v; --discard-transient deletes such queues instead",
+				queues[0].Name, vhost, there.node, err)
+		}
+	}
+}
+
+// moveByPolicy moves queues of one virtual host and node.
+func (r retirement) moveByPolicy(ctx context.Context, queues []info.Queue, to string) error {
+	vhost, from := queues[0].VHost, queues[0].Node
+	var names []string
+	for _, q := range queues {
+		names = append(names, regexp.QuoteMeta(q.Name))
+	}
+	definition, _ := json.Marshal(map[string]any{"ha-mode": "nodes", "ha-params": []string{to}, "ha-sync-mode": "automatic"})
+	err := admin.SetOperatorPolicy.Do(ctx, r.staying, info.Policy{
+		VHost: vhost, Name: movingPolicy, Pattern: "^(" + strings.Join(names, "|") + ")$", ApplyTo: "queues",
+		Definition: info.JSON(definition), Priority: math.MaxInt32,
+	})
+	if err != nil {
+		return err
+	}
+	return waitFor(ctx, func() (bool, error) {
+		now, err := admin.ListQueues.All(ctx, r.staying, admin.QueueQuery{VHost: vhost})
+		return !slices.ContainsFunc(now, func(q info.Queue) bool { return q.Node == from && slices.Contains(names, regexp.QuoteMeta(q.Name)) }), err
+	})
+}
+
+// clearMovingPolicies also clears those of a command that was killed.
+func (r retirement) clearMovingPolicies(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), clearingLimit)
+	defer cancel()
+	vhosts, err := admin.ListVHosts.All(ctx, r.staying, admin.None{})
+	for _, v := range vhosts {
+		policies, listing := admin.ListOperatorPolicies.All(ctx, r.staying, admin.Named{VHost: v.Name})
+		err = errors.Join(err, optional(listing))
+		if slices.ContainsFunc(policies, func(p info.Policy) bool { return p.Name == movingPolicy }) {
+			err = errors.Join(err, admin.ClearOperatorPolicy.Do(ctx, r.staying, admin.Named{VHost: v.Name, Name: movingPolicy}))
+		}
+	}
+	return err
+}

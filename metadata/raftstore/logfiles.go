@@ -23,9 +23,9 @@ type logFiles struct {
 	pending atomic.Pointer[[]*raft.Log]
 
 	writing sync.Mutex
-	onDisk  bool     // recent may exist
-	recent  *os.File // nil unless this process has made it
-	used    int64    // slots with pending entries
+	onDisk  bool         // recent may exist
+	recent  *durableFile // nil unless this process has made it
+	used    int64        // slots with pending entries
 }
 
 // keyRecent is 1 in bbolt while the file may have entries, so that its loss shows.
@@ -97,7 +97,7 @@ func (l *logFiles) StoreLogs(entries []*raft.Log) error {
 	case slot == nil || l.used == slotCount:
 		return l.move(entries)
 	}
-	if _, err := l.recent.WriteAt(slot, l.used*slotSize); err != nil {
+	if err := l.recent.write(slot, l.used*slotSize); err != nil {
 		return l.retire(entries...) // the slot may have been written all the same
 	}
 	l.used++
@@ -151,7 +151,7 @@ func (l *logFiles) retire(more ...*raft.Log) error {
 
 func (l *logFiles) closeRecent() {
 	if l.recent != nil {
-		_ = l.recent.Close() // each of its writes was durable
+		_ = l.recent.file.Close() // each of its writes was durable
 		l.recent = nil
 	}
 }

@@ -149,3 +149,29 @@ func TestLossOfTheRecentEntriesShows(t *testing.T) {
 		}
 	}
 }
+
+func TestRecentEntriesAreSyncedWhereWritesAreNotDurable(t *testing.T) {
+	for _, writesSync := range []bool{true, false} {
+		file := &recordingFile{}
+		if err := (&durableFile{file: file, writesSync: writesSync}).write([]byte("entries"), 0); err != nil {
+			t.Fatal(err)
+		}
+		if want := map[bool]string{true: "write;", false: "write;sync;"}[writesSync]; file.calls != want {
+			t.Errorf("the system syncs each write: %v; the file saw %q, want %q", writesSync, file.calls, want)
+		}
+	}
+}
+
+type recordingFile struct{ calls string }
+
+func (f *recordingFile) WriteAt(b []byte, _ int64) (int, error) {
+	f.calls += "write;"
+	return len(b), nil
+}
+
+func (f *recordingFile) Sync() error {
+	f.calls += "sync;"
+	return nil
+}
+
+func (f *recordingFile) Close() error { return nil }

@@ -6,9 +6,11 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"syscall"
 
@@ -90,18 +92,40 @@ func readRecent(path string, after uint64) (entries []*raft.Log, _ error) {
 	return entries, nil
 }
 
-// createRecent writes all slots, so that no later write has to wait for the file system's own journal. Each write to the file is
-// durable when it returns.
-func createRecent(path string) (*os.File, error) {
+// dsyncIsDurable is true where a write to a file that was opened with O_DSYNC also empties the drive's cache. On macOS it does not:
+// only F_FULLFSYNC does, which File.Sync uses there.
+const dsyncIsDurable = runtime.GOOS == "linux"
+
+// durableFile is a file whose writes are durable when they return.
+type durableFile struct {
+	file interface {
+		io.WriterAt
+		io.Closer
+		Sync() error
+	}
+	// writesSync is true if the system makes each write durable by itself.
+	writesSync bool
+}
+
+// write writes content at an offset, and returns when it is durable.
+func (f *durableFile) write(content []byte, offset int64) error {
+	if _, err := f.file.WriteAt(content, offset); err != nil || f.writesSync {
+		return err
+	}
+	return f.file.Sync()
+}
+
+// createRecent writes all slots, so that no later write has to wait for the file system's own journal.
+func createRecent(path string) (*durableFile, error) {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC|syscall.O_DSYNC, 0o600)
 	if err != nil {
 		return nil, err
 	}
-	_, err = f.Write(make([]byte, slotCount*slotSize))
-	if err = errors.Join(err, syncDir(filepath.Dir(path))); err != nil {
+	recent := &durableFile{file: f, writesSync: dsyncIsDurable}
+	if err := errors.Join(recent.write(make([]byte, slotCount*slotSize), 0), syncDir(filepath.Dir(path))); err != nil {
 		return nil, errors.Join(err, f.Close(), os.Remove(path))
 	}
-	return f, nil
+	return recent, nil
 }
 
 func removeRecent(path string) error {

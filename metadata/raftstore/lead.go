@@ -104,7 +104,7 @@ func (s *Store) watchLeadership(notify <-chan bool) {
 	o := raft.NewObserver(obs, false, func(o *raft.Observation) bool {
 		seen, ok := o.Data.(raft.LeaderObservation)
 		if seen.LeaderID != "" { // here, since the channel drops observations
-			s.lastLeader.Store(&seen.LeaderID)
+			s.lastLeader.Store(&knownLeader{name: string(seen.LeaderID)})
 		}
 		return ok
 	})

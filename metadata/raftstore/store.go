@@ -1,7 +1,6 @@
 package raftstore
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/binary"
@@ -18,7 +17,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"warren/metadata/state"
-	"warren/retry"
 )
 
 // Peer is a node of the cluster as Raft knows it.
@@ -148,7 +146,7 @@ type Store struct {
 	verifications verifications
 	answerer      atomic.Pointer[answerer]
 
-	lastLeader atomic.Pointer[raft.ServerID]
+	lastLeader atomic.Pointer[knownLeader]
 
 	leading   leading
 	transfers sync.Map // by member: the last term in which Raft was asked to hand it the leadership
@@ -409,81 +407,6 @@ func (s *Store) shuns(cmd any) bool {
 func (s *Store) configured() bool {
 	ms, err := s.Members()
 	return err == nil && len(ms) > 0
-}
-
-// FormerLeader is the leader that a candidate has made this node forget. It is "" once the node has a leader again, or stands itself.
-func (s *Store) FormerLeader() string {
-	leader, _ := s.Leader()
-	last := s.lastLeader.Load()
-	if leader != "" || last == nil || s.raft.State() != raft.Follower {
-		return ""
-	}
-	return string(*last)
-}
-
-// ElectNow starts an election at once if this node is the voter next by name after the leader that is known to be dead
-// (metadata.md, Failure detection), and says whether it did. The others stand one after the other if they have heard of no new
-// leader: the first cannot win if it lacks an entry that another has. The caller must be sure that the leader's process is gone;
-// if it is not, the election costs a change of leader and nothing else.
-func (s *Store) ElectNow(dead string) bool {
-	leader, _ := s.Leader()
-	ms, err := s.Members()
-	if err != nil || cmp.Or(leader, s.FormerLeader()) != dead || dead == s.cfg.Self {
-		return false
-	}
-	rank := 0
-	for next := nextVoter(ms, dead); next != s.cfg.Self; next = nextVoter(ms, next) {
-		rank++
-		if rank > len(ms) {
-			return false // no voter
-		}
-	}
-	if leader == "" { // another voter stands already
-		rank = max(rank, 1)
-	}
-	if rank > 0 {
-		s.wg.Go(func() {
-			s.standLater(dead, time.Duration(rank)*(s.cfg.StandPause+3*s.voteWrites()+s.roundTrip(nextVoter(ms, dead))))
-		})
-		return false
-	}
-	s.log.Info("metadata leader is dead or silent; starting an election", "dead", dead)
-	s.trans.timeoutNow(s.header())
-	return true
-}
-
-// standLater stands for election unless there is a leader after a while.
-func (s *Store) standLater(dead string, pause time.Duration) {
-	s.trans.standsBack.Add(1)
-	slept := retry.Sleep(s.ctx, pause)
-	s.trans.standsBack.Add(-1)
-	if !slept {
-		return
-	}
-	if leader, _ := s.Leader(); leader == dead || leader == "" {
-		s.log.Info("metadata leader is dead and has no successor yet; starting an election", "dead", dead)
-		s.trans.timeoutNow(s.header())
-	}
-}
-
-// nextVoter is the voter that follows after by name, around the end of the list.
-func nextVoter(ms []Member, after string) string {
-	first, next := "", ""
-	for _, m := range ms {
-		if !m.Voter || m.Name == after {
-			continue
-		}
-		if first == "" {
-			first = m.Name
-		}
-		if next == "" && m.Name > after {
-			next = m.Name
-		}
-	}
-	if next == "" {
-		return first
-	}
-	return next
 }
 
 func (s *Store) header() raft.RPCHeader {

@@ -262,6 +262,26 @@ func TestElectNowBehind(t *testing.T) {
 	}
 }
 
+// A voter that lacks an entry loses the election that it forces. It forces no second one, which could end the term of a voter that is winning.
+func TestOneForcedElectionForEachLeader(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, "a", "b", "c").start("a", "b", "c")
+	for range 2 {
+		leader := c.leader()
+		follower := c.at(c.follower())
+		follower.trans.gate.hold(true) // it wins no election, and hears of no new leader
+		if !follower.challenge(leader, "first") {
+			t.Error("the follower forced no election")
+		}
+		if follower.challenge(leader, "second") {
+			t.Error("the follower forced a second election against the same leader")
+		}
+		c.eventually("the follower stands", func() bool { return follower.raft.State() == raft.Candidate })
+		follower.Release()
+		c.eventually("the follower knows a new leader", func() bool { return !follower.lastLeader.Load().challenged.Load() })
+	}
+}
+
 func TestNextVoter(t *testing.T) {
 	ms := []Member{{Peer{Name: "a"}, true}, {Peer{Name: "b"}, false}, {Peer{Name: "c"}, true}, {Peer{Name: "d"}, true}}
 	for after, want := range map[string]string{"a": "c", "c": "d", "d": "a"} {

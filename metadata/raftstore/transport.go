@@ -239,11 +239,14 @@ func (t *transport) close() error {
 // timeoutNow makes this node's Raft start an election as if the leader had asked it to (hashicorp/raft's leadership
 // transfer), so that the others vote although they have heard of a leader not long ago. It gives up if Raft takes no message,
 // as while the disk fails: the node's stop waits for the caller, and a late election would only depose the next leader.
-func (t *transport) timeoutNow(h raft.RPCHeader) {
+// It reports whether Raft has taken the message.
+func (t *transport) timeoutNow(h raft.RPCHeader) bool {
 	resp := make(chan raft.RPCResponse, 1)
 	select {
 	case t.out <- raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: h}, RespChan: resp}:
+		return true
 	case <-t.stop:
 	case <-time.After(raftTimeout):
 	}
+	return false
 }

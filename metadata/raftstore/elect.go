@@ -1,0 +1,107 @@
+package raftstore
+
+import (
+	"cmp"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"warren/retry"
+)
+
+// When the leader is known to be dead, the voters stand for election in turn, without waiting for Raft's timeout.
+
+// knownLeader is a leader that this node has learnt of. A leader that is elected again is a new knownLeader.
+type knownLeader struct {
+	name string
+	// challenged is true once this node has forced an election to replace the leader.
+	challenged atomic.Bool
+}
+
+// FormerLeader is the leader that a candidate has made this node forget. It is "" once the node has a leader again, or stands itself.
+func (s *Store) FormerLeader() string {
+	leader, _ := s.Leader()
+	last := s.lastLeader.Load()
+	if leader != "" || last == nil || s.raft.State() != raft.Follower {
+		return ""
+	}
+	return last.name
+}
+
+// ElectNow starts an election at once if this node is the voter next by name after the leader that is known to be dead
+// (metadata.md, Failure detection), and says whether it did. The others stand one after the other if they have heard of no new
+// leader: the first cannot win if it lacks an entry that another has. The caller must be sure that the leader's process is gone;
+// if it is not, the election costs a change of leader and nothing else.
+func (s *Store) ElectNow(dead string) bool {
+	leader, _ := s.Leader()
+	ms, err := s.Members()
+	if err != nil || cmp.Or(leader, s.FormerLeader()) != dead || dead == s.cfg.Self {
+		return false
+	}
+	rank := 0
+	for next := nextVoter(ms, dead); next != s.cfg.Self; next = nextVoter(ms, next) {
+		rank++
+		if rank > len(ms) {
+			return false // no voter
+		}
+	}
+	if leader == "" { // another voter stands already
+		rank = max(rank, 1)
+	}
+	if rank > 0 {
+		s.wg.Go(func() {
+			s.standLater(dead, time.Duration(rank)*(s.cfg.StandPause+3*s.voteWrites()+s.roundTrip(nextVoter(ms, dead))))
+		})
+		return false
+	}
+	return s.challenge(dead, "metadata leader is dead or silent; starting an election")
+}
+
+// challenge forces an election, at most once for each leader, and reports whether it did. A forced election has no pre-vote, so it ends
+// the term of whichever voter is about to win. A voter whose log is too short to win would otherwise do that again and again.
+func (s *Store) challenge(dead, message string) bool {
+	last := s.lastLeader.Load()
+	if last != nil && last.challenged.Swap(true) {
+		return false
+	}
+	s.log.Info(message, "dead", dead)
+	taken := s.trans.timeoutNow(s.header())
+	if last != nil && !taken {
+		last.challenged.Store(false)
+	}
+	return taken
+}
+
+// standLater stands for election unless there is a leader after a while.
+func (s *Store) standLater(dead string, pause time.Duration) {
+	s.trans.standsBack.Add(1)
+	slept := retry.Sleep(s.ctx, pause)
+	s.trans.standsBack.Add(-1)
+	if !slept {
+		return
+	}
+	if leader, _ := s.Leader(); leader == dead || leader == "" {
+		s.challenge(dead, "metadata leader is dead and has no successor yet; starting an election")
+	}
+}
+
+// nextVoter is the voter that follows after by name, around the end of the list.
+func nextVoter(ms []Member, after string) string {
+	first, next := "", ""
+	for _, m := range ms {
+		if !m.Voter || m.Name == after {
+			continue
+		}
+		if first == "" {
+			first = m.Name
+		}
+		if next == "" && m.Name > after {
+			next = m.Name
+		}
+	}
+	if next == "" {
+		return first
+	}
+	return next
+}

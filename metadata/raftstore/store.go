@@ -211,7 +211,7 @@ func (s *Store) start(hlog hclog.Logger) error {
 	s.trans.distant.lease, s.trans.distant.roundTrip = s.cfg.LeaderLease, s.cfg.RoundTrip
 	s.trans.gate.set(!empty || s.cfg.Join, empty)
 	s.trans.gate.hold(s.cfg.Hold && !empty)
-	if s.raft, err = raft.NewRaft(rc, s.fsm, s.logs, &orderedVotes{StableStore: s.disk}, s.disk, s.trans); err != nil {
+	if s.raft, err = raft.NewRaft(rc, s.fsm, newAheadLog(s), &orderedVotes{StableStore: s.disk}, s.disk, s.trans); err != nil {
 		return errors.Join(fmt.Errorf("start raft: %w", err), s.trans.close())
 	}
 	s.Subscribe(s.raiseWatermark())

@@ -116,6 +116,7 @@ func (j *Journal) writeFile(chunks []chunk) error {
 	file, parts, bytes := chunks[0].file, make([][]byte, 0, 4), 0
 	for i := range chunks {
 		c := &chunks[i]
+		copy(c.buf, c.uncopied)
 		bytes += len(c.buf) - c.lead
 		whole := c.buf[:len(c.buf)-len(c.rest())]
 		if i+1 == len(chunks) {
@@ -127,15 +128,15 @@ func (j *Journal) writeFile(chunks []chunk) error {
 	}
 	last := &chunks[len(chunks)-1]
 	end := (last.end() + vfs.Block - 1) &^ (vfs.Block - 1)
-	j.reserve(file, end)
-	if bytes <= smallBatch {
-		parts[len(parts)-1] = file.zeroAhead(parts[len(parts)-1], end)
-	}
+	zeroes := j.prepare(file, int64(bytes), end)
+	parts = j.appendZeroes(parts, zeroes)
 	began := time.Now()
 	if err := vfs.WriteSync(file.f, chunks[0].off, j.keep(), parts...); err != nil {
 		return fmt.Errorf("write journal file %d: %w", file.ID, err)
 	}
 	took := time.Since(began)
+	j.history.note(int64(bytes), took, end <= file.prepared)
+	file.prepared = max(file.prepared, end+zeroes)
 	if j.o.OnSynced != nil {
 		j.o.OnSynced(took, bytes)
 	}
@@ -153,17 +154,6 @@ func (j *Journal) Commits() (writes, bytes uint64, took time.Duration) {
 	return j.metrics.syncs.Load(), j.metrics.bytes.Load(), time.Duration(j.metrics.nanos.Load())
 }
 
-// zeroAhead adds zeroes to a write that is the first to reach end. A block's first write changes the file's metadata, allocated or not,
-// and the sync waits for that, too. So one batch pays it for many.
-func (f *File) zeroAhead(b []byte, end int64) []byte {
-	if end <= f.zeroed || f.refused {
-		return b
-	}
-	n := min(zeroAtOnce, f.allocated-end, int64(cap(b)-len(b))) &^ (vfs.Block - 1)
-	f.zeroed = end + n
-	return append(b, make([]byte, n)...)
-}
-
 // padded fills the last block of b with zeroes.
 func padded(b []byte) []byte {
 	whole := b[:(len(b)+vfs.Block-1)&^(vfs.Block-1)]
@@ -172,25 +162,6 @@ func padded(b []byte) []byte {
 }
 
 func (j *Journal) keep() bool { return j.o.Keep != nil && j.o.Keep() }
-
-// reserve allocates the file ahead, up to its bound. Where that fails the file is written as it is: a disk that has no room for
-// what is written says so itself.
-func (j *Journal) reserve(file *File, end int64) {
-	if end <= file.allocated || file.refused {
-		return
-	}
-	more := int64(allocate)
-	if j.o.Spare != nil {
-		more = min(more, j.o.Spare())
-	}
-	ahead := max(end, min(end+more, j.o.FileSize))
-	if err := file.f.Allocate(ahead); err != nil {
-		file.refused = true
-		j.ahead.Store(0)
-		j.o.Log.Debug("could not preallocate a journal file", "file", file.ID, "error", err)
-	}
-	file.allocated = ahead
-}
 
 // trim gives back what was allocated and not used, once nothing more is written to the file: only the newest file of a
 // journal ends in zeroes.

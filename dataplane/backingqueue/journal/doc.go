@@ -6,9 +6,8 @@
 // the node the more confirms share a sync, and an idle node waits for nobody. SyncSoon, for removals, waits up to 20 ms for
 // somebody else's sync to share.
 //
-// The newest file is allocated ahead, a MiB at a time, so that a sync need not write its size and place as well; it
-// ends in zeroes while it is written, and recovery cuts them as it cuts a torn end. A file that is full, and the last one at
-// Close, is cut to what was written.
+// The newest file is allocated ahead and filled with zeroes (prepare.go), so that a sync need not write the file's metadata as
+// well. Recovery cuts the zeroes as it cuts a torn end. A file that is full, and the last one at Close, is cut to what was written.
 //
 // When the current file is full the next record begins a new one. Files are dropped oldest first by Drop, after the
 // caller has moved what is still alive in them elsewhere, renamed to NAME.dropped and given back to the

@@ -21,11 +21,6 @@ const (
 	DefaultFileSize = 64 << 20
 	// DefaultLarge is the size from which on an entry is written beside the batches.
 	DefaultLarge = 16 << 20
-	// allocate is how much of a file is allocated ahead of what is written.
-	allocate = 1 << 20
-	// zeroAtOnce is how much of that is written ahead with a batch of at most smallBatch.
-	zeroAtOnce = 128 << 10
-	smallBatch = 16 << 10
 	// soonWithin bounds the wait of SyncSoon.
 	soonWithin = 20 * time.Millisecond
 	// pushAt is how much unsynced content starts a commit that nobody asked for.
@@ -108,7 +103,7 @@ type File struct {
 	// Of the committer: what was allocated, 0 if nothing was; whether the file system refused.
 	allocated int64
 	refused   bool
-	zeroed    int64 // up to here its blocks have been written
+	prepared  int64 // up to here its blocks have been written, with records or with zeroes
 }
 
 // chunk is a part of a batch: a piece of one file. It begins with a whole block (vfs.Block), of which the first bytes may have been
@@ -118,6 +113,8 @@ type chunk struct {
 	off  int64
 	lead int // bytes that belong to the chunk before
 	buf  []byte
+	// uncopied is a part of a long body that fills all of buf. The committer copies it, so that Put need not hold the lock that long.
+	uncopied []byte
 }
 
 // end is where the chunk ends in its file.
@@ -176,6 +173,8 @@ type Journal struct {
 	writing    *File  // what it wrote last
 	digest     digest
 	coalescing company.Predictor
+	history    writeHistory
+	zeroes     []byte        // see zeroBuffer
 	retry      chan struct{} // has room for one: there may be room on the disk again
 
 	files struct {
@@ -244,8 +243,8 @@ func (j *Journal) batch(head, body []byte, sum uint32) (Pos, *File) {
 	file, off := c.file, c.end()
 	size := file.frames.FrameSize() + length
 	c.buf = file.frames.AppendFrame(c.buf, off, length, sum)
-	j.gather(head)
-	j.gather(body)
+	j.gather(head, false)
+	j.gather(body, true)
 	file.size.Add(int64(size))
 	if j.o.Digests != "" {
 		file.digester.Add(head)
@@ -330,12 +329,17 @@ func (j *Journal) room(size int) *chunk {
 	return &j.chunks[len(j.chunks)-1]
 }
 
-// gather copies p to the end of the batch.
-func (j *Journal) gather(p []byte) {
+// gather adds p to the end of the batch. If p does not change afterwards, the buffers that p fills completely are left to the committer.
+func (j *Journal) gather(p []byte, unchanging bool) {
 	for {
 		c := &j.chunks[len(j.chunks)-1]
 		n := min(len(p), cap(c.buf)-len(c.buf))
-		c.buf, p = append(c.buf, p[:n]...), p[n:]
+		if unchanging && n == cap(c.buf) {
+			c.buf, c.uncopied = c.buf[:n], p[:n]
+		} else {
+			c.buf = append(c.buf, p[:n]...)
+		}
+		p = p[n:]
 		if len(p) == 0 {
 			return
 		}

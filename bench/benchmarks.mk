@@ -21,9 +21,9 @@ bin/slow-volume: $(wildcard bench/slow-volume/*.go)
 	$(GO) build -o bin/ ./bench/slow-volume
 
 GRADES ?= ordinary cheap
-bench-volumes: build bin/slow-volume ## measure on imitated cloud volumes, as root, and write docs/benchmarks/volumes-*.md (GRADES=)
+bench-volumes: build bin/slow-volume ## measure on imitated cloud volumes, as root, and write docs/benchmarks/volumes.md (GRADES=)
 	for grade in $(GRADES); do \
-		bench/on-volumes $$grade suite --peer "$(BENCH_PEER)" --page docs/benchmarks/volumes-$$grade.md --json .warren/$$grade.jsonl || exit; \
+		bench/on-volumes $$grade suite --peer "$(BENCH_PEER)" --page docs/benchmarks/volumes.md --json .warren/$$grade.jsonl || exit; \
 	done
 
 bench-growth: build ## measure clusters with more and more queues, connections, …, and write docs/benchmarks/growth.md

@@ -235,6 +235,10 @@ func (s *session) targets(clusters []peer.Cluster) []measure.Target {
 		release, isPeer := peer.ReleaseNamed(c.Name())
 		for _, k := range kinds {
 			t := measure.Target{Cluster: c, Kind: measure.Kind(k)}
+			hasQueueVersions := release.Mirrors || len(s.o.uris) > 0
+			if t.Kind == measure.MirroredV1 && !hasQueueVersions {
+				t.Kind = measure.Mirrored
+			}
 			if isPeer && !release.Mirrors && t.Kind == measure.Mirrored {
 				t.Kind = measure.Quorum
 			}

@@ -67,12 +67,18 @@ var fullSet = append(slices.Clone(shortSet),
 	"sync --depth 10k,100k,1000k --strategy delta --no-peer",
 )
 
+// onVolumes are the flags of volumeSet. RabbitMQ's two queue versions differ most where the disk is slow.
+const onVolumes = " --client amqp091 --kinds mirrored,mirrored.v1 --runs 3 --warmup 1 --connect split"
+
 // volumeSet is what `make bench-volumes` measures on each grade of volume.
 var volumeSet = []string{
-	"everyday --kinds mirrored --runs 3 --warmup 0.5 -z 2 subscribe-alone subscribe transactions",
-	"latency -c 1 --rate 0 -q 500 -z 2" + loads,
-	"throughput -q 500 -z 4" + loads,
-	"throughput -s 1048576 -c 5 -q 50 -z 4" + loads,
+	"everyday --kinds mirrored,mirrored.v1 --runs 3 --warmup 0.5 -z 2 subscribe-alone subscribe transactions",
+	"latency -c 1 --rate 0 -q 500 -z 2 --peer-runs 1" + onVolumes,
+	"latency -s 20480 -c 1 --rate 0 -q 500 -z 2 --peer-runs 1" + onVolumes,
+	"latency -s 102400 -c 1 --rate 0 -q 500 -z 2 --peer-runs 1" + onVolumes,
+	"throughput -c 50 -q 500 -z 2 --peer-runs 1" + onVolumes,
+	"throughput -q 500 -z 4" + onVolumes,
+	"throughput -s 1048576 -c 5 -q 50 -z 4 --peer-runs 1" + onVolumes,
 	"failover --victim follower --rate 500 -z 1 --peer-runs 1" + ordinary,
 	"sync --depth 10k --strategy online,blocking --fill-once --peer-runs 1" + ordinary,
 }
@@ -98,7 +104,7 @@ func runSuite(ctx context.Context, args []string, stdout, stderr io.Writer) erro
 	fs := flag.NewFlagSet("warren-bench suite", flag.ContinueOnError)
 	fs.SetOutput(stderr)
 	fs.BoolVar(&s.full, "full", false, "the full set, which takes hours")
-	fs.StringVar(&s.volume, "volume", "", "the set and the page for volumes of this `grade`; bench/on-volumes mounts them, and passes this flag")
+	fs.StringVar(&s.volume, "volume", "", "the set and the page's section for volumes of this `grade`; bench/on-volumes mounts them, and passes this flag")
 	fs.StringVar(&s.peer, "peer", "", "measure another broker beside Warren: rabbitmq (3.13.7 and 4.2.5)")
 	fs.StringVar(&s.page, "page", "docs/benchmarks/README.md", "the `file` to write, with pictures in the directory pictures beside it")
 	fs.StringVar(&s.json, "json", ".warren/bench.jsonl", "the `file` of the results; it is overwritten")
@@ -230,10 +236,15 @@ func (s *suite) write(failures []string) error {
 	if err != nil {
 		return fmt.Errorf("begin the page: %w", err)
 	}
-	documented, _ := os.ReadFile(s.page) // without one, no figure is compared, and the list says so
+	old, _ := os.ReadFile(s.page) // without one, no figure is compared, and the list says so
+	documented := string(old)
 	var measured strings.Builder
 	if s.volume != "" {
-		err = report.Volume(io.MultiWriter(page, &measured), s.volume, machine(), results, failures)
+		documented = report.VolumeSection(documented, s.volume)
+		err = report.Volume(&measured, s.volume, machine(), results, failures)
+		if err == nil {
+			_, err = io.WriteString(page, report.VolumesPage(string(old), s.volume, measured.String()))
+		}
 	} else {
 		err = report.Summary(io.MultiWriter(page, &measured), filepath.Join(filepath.Dir(s.page), "pictures"), results, failures)
 	}
@@ -244,6 +255,6 @@ func (s *suite) write(failures []string) error {
 		return errors.Join(fmt.Errorf("write %s: %w", s.page, err), os.Remove(page.Name()))
 	}
 	fmt.Fprintf(s.stderr, "wrote %s after %.0f s\n", s.page, time.Since(s.started).Seconds())
-	fmt.Fprint(s.stderr, report.Slower(string(documented), measured.String()))
+	fmt.Fprint(s.stderr, report.Slower(documented, measured.String()))
 	return nil
 }

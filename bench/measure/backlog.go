@@ -24,7 +24,7 @@ type Backlog struct {
 
 // NewBacklog fills a queue that has one copy with p.Depth messages. Close deletes it. Error: peer.ErrUnsupported, load.ErrClaim.
 func NewBacklog(ctx context.Context, t Target, p Params) (*Backlog, error) {
-	if t.Kind != Mirrored {
+	if !t.Kind.hasMirrors() {
 		return nil, fmt.Errorf("synchronisation of a %s queue: %w", t.Kind, peer.ErrUnsupported)
 	}
 	b := &Backlog{target: t, params: p, group: load.New(ctx)}

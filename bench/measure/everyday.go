@@ -20,7 +20,7 @@ type Everyday struct {
 
 // Mirror sets the policy that a target's kind of queues needs.
 func Mirror(ctx context.Context, t Target) error {
-	if t.Kind != Mirrored {
+	if !t.Kind.hasMirrors() {
 		return nil
 	}
 	return t.Cluster.SetPolicy(ctx, policyName, `^bench\.mirrored\.`, automaticMirrors)

@@ -56,8 +56,11 @@ func declare(uri, name string, kind Kind) error {
 }
 
 func argumentsOf(kind Kind) amqp.Table {
-	if kind == Quorum {
+	switch kind {
+	case Quorum:
 		return amqp.Table{"x-queue-type": "quorum"}
+	case MirroredV1:
+		return amqp.Table{"x-queue-version": int32(1)}
 	}
 	return amqp.Table{"x-queue-version": int32(2)} // the faster storage of RabbitMQ's classic queues
 }

@@ -18,7 +18,13 @@ const (
 	Plain    Kind = "plain"    // classic, on one node
 	Mirrored Kind = "mirrored" // classic, a copy on every node (ha-mode all)
 	Quorum   Kind = "quorum"   // a quorum queue with a member on every node
+	// MirroredV1 is Mirrored with version 1 of RabbitMQ's storage, the default of 3.13, which syncs before it confirms. The other classic
+	// kinds have version 2, which does not. The name begins with that of Mirrored, so that the same policy matches its queues.
+	MirroredV1 Kind = "mirrored.v1"
 )
+
+// hasMirrors reports whether queues of the kind are classic mirrored queues.
+func (k Kind) hasMirrors() bool { return k == Mirrored || k == MirroredV1 }
 
 // Target is a cluster and the kind of queue to measure there.
 type Target struct {

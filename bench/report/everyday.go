@@ -29,35 +29,53 @@ func Everyday(w io.Writer, results []*measure.Result) error {
 	if !slices.ContainsFunc(results, inEveryday) {
 		return nil
 	}
-	out := `
+	const introduction = `
 ## Everyday loads
 
 Units of work per second. Clients spread over the nodes. Queues are mirrored, or quorum queues on RabbitMQ 4, unless a row says otherwise.
 The ratios are Warren's median divided by that of each RabbitMQ. Processor time is that of Warren's nodes together.
-
-| load | one unit | Warren | RabbitMQ, mirrored | RabbitMQ 4, quorum | ratios | µs per unit |
-|` + strings.Repeat(" --- |", 7) + "\n"
-	weakest, least := "", math.Inf(1)
-	for _, l := range measure.Loads {
-		warren, mirrored, quorum := everydayRuns(results, l, 0), everydayRuns(results, l, 1), everydayRuns(results, l, 2)
-		if len(warren)+len(mirrored)+len(quorum) == 0 {
-			continue
-		}
-		a, b := ratio(warren, mirrored), ratio(warren, quorum)
-		rate, spent := row{value: perSecond}, row{value: cpu}
-		out += fmt.Sprintf("| `%s` | %s | %s | %s | %s | %s; %s | %s |\n", l.Name, l.What,
-			rate.cell(warren), rate.cell(mirrored), rate.cell(quorum), ratioText(a), ratioText(b), spent.cell(warren))
-		if min(a, b) < least {
-			weakest, least = l.Name, min(a, b)
-		}
-	}
-	if weakest != "" {
-		out += fmt.Sprintf("\nBeside the faster RabbitMQ, Warren is weakest at `%s`.\n", weakest)
-	}
-	if _, err := io.WriteString(w, out); err != nil {
+`
+	if _, err := io.WriteString(w, introduction+everydayTable(results)); err != nil {
 		return fmt.Errorf("write the everyday loads: %w", err)
 	}
 	return nil
+}
+
+// everydayTable has a column for RabbitMQ's queue version 1 only if that was measured.
+func everydayTable(results []*measure.Result) string {
+	peers := []int{mirroredColumn, quorumColumn}
+	if slices.ContainsFunc(results, func(r *measure.Result) bool { return inEveryday(r) && columnOf(r) == versionOneColumn }) {
+		peers = slices.Insert(peers, 0, versionOneColumn)
+	}
+	out := "\n| load | one unit | Warren |"
+	for _, column := range peers {
+		out += " " + headlineColumns[column].title + " |"
+	}
+	out += " ratios | µs per unit |\n|" + strings.Repeat(" --- |", 5+len(peers)) + "\n"
+	weakest, least := "", math.Inf(1)
+	for _, l := range measure.Loads {
+		if !slices.ContainsFunc(results, func(r *measure.Result) bool { return inEveryday(r) && r.Params.Load == l.Name }) {
+			continue
+		}
+		rate, spent := row{value: perSecond}, row{value: cpu}
+		warren := everydayRuns(results, l, warrenColumn)
+		out += fmt.Sprintf("| `%s` | %s | %s |", l.Name, l.What, rate.cell(warren))
+		var ratios []string
+		for _, column := range peers {
+			other := everydayRuns(results, l, column)
+			out += " " + rate.cell(other) + " |"
+			quotient := ratio(warren, other)
+			ratios = append(ratios, ratioText(quotient))
+			if quotient < least {
+				weakest, least = l.Name, quotient
+			}
+		}
+		out += fmt.Sprintf(" %s | %s |\n", strings.Join(ratios, "; "), spent.cell(warren))
+	}
+	if weakest != "" {
+		out += fmt.Sprintf("\nBeside the fastest RabbitMQ, Warren is weakest at `%s`.\n", weakest)
+	}
+	return out
 }
 
 // everydayRuns are the longest runs of a load on the cluster of one of headlineColumns.

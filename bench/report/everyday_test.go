@@ -33,3 +33,31 @@ func TestPageOfAVolumeHasCommandsThatRunAnywhere(t *testing.T) {
 		t.Errorf("the page ends otherwise than with %q:\n%s", want, &page)
 	}
 }
+
+func TestPageOfVolumesKeepsTheOtherGrade(t *testing.T) {
+	section := func(grade, text string) string { return volumeHeading(grade) + "\n" + text + "\n" }
+	page := VolumesPage("", "ordinary", section("ordinary", "old"))
+	page = VolumesPage(page, "cheap", section("cheap", "kept"))
+	page = VolumesPage(page, "ordinary", section("ordinary", "new"))
+	if want := aboutVolumes + section("ordinary", "new") + section("cheap", "kept"); page != want {
+		t.Errorf("the page is\n%s\nand should be\n%s", page, want)
+	}
+}
+
+func TestVolumeShowsBothQueueVersions(t *testing.T) {
+	var results []*measure.Result
+	for _, run := range []struct {
+		peer string
+		kind measure.Kind
+		rate float64
+	}{{"warren", measure.Mirrored, 60}, {"rabbitmq", measure.MirroredV1, 20}, {"rabbitmq", measure.Mirrored, 120}} {
+		results = append(results, &measure.Result{
+			Command: "warren-bench everyday", Peer: run.peer, Queue: run.kind, Everyday: &measure.Everyday{PerSec: run.rate},
+			Params: measure.Params{Load: "transactions", Library: load.AMQP091},
+		})
+	}
+	var page strings.Builder
+	if err := Volume(&page, "cheap", "", results, nil); err != nil || !strings.Contains(page.String(), "| 20, 1 run | 120, 1 run | – | 3.00; 0.50; – |") {
+		t.Errorf("%v\n%s", err, &page)
+	}
+}

@@ -19,10 +19,22 @@ type row struct {
 	value    func(*measure.Result) float64
 }
 
-// headlineColumns are the clusters that the headline compares, by their labels.
+// The clusters that the pages compare, as indexes of headlineColumns.
+const (
+	warrenColumn = iota
+	mirroredColumn
+	quorumColumn
+	chainColumn
+	versionOneColumn
+)
+
+// headlineColumns are the clusters that the pages compare, by their labels.
 var headlineColumns = []struct{ label, title string }{
-	{"warren mirrored", "Warren"}, {"rabbitmq mirrored", "RabbitMQ, mirrored"}, {"rabbitmq4 quorum", "RabbitMQ 4, quorum"},
-	{"bare chain", "bare chain"},
+	warrenColumn:     {"warren mirrored", "Warren"},
+	mirroredColumn:   {"rabbitmq mirrored", "RabbitMQ, mirrored, version 2"},
+	quorumColumn:     {"rabbitmq4 quorum", "RabbitMQ 4, quorum"},
+	chainColumn:      {"bare chain", "bare chain"},
+	versionOneColumn: {"rabbitmq mirrored.v1", "RabbitMQ, mirrored, version 1"},
 }
 
 const kib = 1024 // the size of the messages in the headline, unless a row names another
@@ -155,9 +167,6 @@ var (
 	headlineRows = slices.Concat(allSyncRows, loadRows, ordinaryRows)
 )
 
-// mirroredColumns is how many of headlineColumns have mirrors to synchronise.
-const mirroredColumns = 2
-
 const aboutSync = `
 ## Synchronising a mirror
 
@@ -179,23 +188,24 @@ func columnOf(r *measure.Result) int {
 
 // inHeadline reports whether the headline has a figure from r.
 func inHeadline(r *measure.Result) bool {
-	return columnOf(r) >= 0 && slices.ContainsFunc(headlineRows, func(a row) bool { return a.of(r) })
+	return columnOf(r) >= 0 && columnOf(r) != versionOneColumn && slices.ContainsFunc(headlineRows, func(a row) bool { return a.of(r) })
 }
 
 // Headline writes the tables that compare the clusters: for each the median with the smallest and the largest run, and
 // the number of the row's command. Synchronisation comes first, with syncPictures, which is Markdown.
 func Headline(w io.Writer, results []*measure.Result, syncPictures string) error {
-	out := comparison(aboutSync+syncPictures, allSyncRows, mirroredColumns, results) +
-		comparison("\n## Throughput and failover\n", loadRows, len(headlineColumns), results) +
-		comparison("\n## Ordinary rates\n", ordinaryRows, len(headlineColumns), results)
+	withChain := []int{warrenColumn, mirroredColumn, quorumColumn, chainColumn}
+	out := comparison(aboutSync+syncPictures, allSyncRows, []int{warrenColumn, mirroredColumn}, results) +
+		comparison("\n## Throughput and failover\n", loadRows, withChain, results) +
+		comparison("\n## Ordinary rates\n", ordinaryRows, withChain, results)
 	if _, err := io.WriteString(w, out); err != nil {
 		return fmt.Errorf("write the headline: %w", err)
 	}
 	return nil
 }
 
-// comparison is a table of the first columns below its introduction. What was not measured is left out.
-func comparison(introduction string, rows []row, columns int, results []*measure.Result) string {
+// comparison is a table of some of headlineColumns below its introduction. What was not measured is left out.
+func comparison(introduction string, rows []row, columns []int, results []*measure.Result) string {
 	lines := ""
 	for _, a := range rows {
 		lines += a.line(results, columns)
@@ -204,13 +214,13 @@ func comparison(introduction string, rows []row, columns int, results []*measure
 		return ""
 	}
 	out := introduction + "\n| |"
-	for _, c := range headlineColumns[:columns] {
-		out += " " + c.title + " |"
+	for _, column := range columns {
+		out += " " + headlineColumns[column].title + " |"
 	}
-	return out + " command |\n|" + strings.Repeat(" --- |", columns+2) + "\n" + lines
+	return out + " command |\n|" + strings.Repeat(" --- |", len(columns)+2) + "\n" + lines
 }
 
-func (a *row) line(results []*measure.Result, columns int) string {
+func (a *row) line(results []*measure.Result, columns []int) string {
 	runs := make([][]*measure.Result, len(headlineColumns))
 	var numbers []string
 	all := commands(results)
@@ -226,8 +236,8 @@ func (a *row) line(results []*measure.Result, columns int) string {
 		return ""
 	}
 	out := "| " + a.what
-	for _, of := range runs[:columns] {
-		best, window := atBestWindow(of)
+	for _, column := range columns {
+		best, window := atBestWindow(runs[column])
 		out += " | " + a.cell(best) + window
 	}
 	return out + " | " + strings.Join(numbers, ", ") + " |\n"

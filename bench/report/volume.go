@@ -9,20 +9,68 @@ import (
 	"warren/bench/measure"
 )
 
-const aboutVolume = "# Benchmarks on %s volumes\n\n" +
+const aboutVolumes = "# Benchmarks on rented volumes\n\n" +
 	"Each of three nodes has [an imitated volume](../design/costs.md#waits-for-the-disk) of its own. The imitation and the client share the processors with\n" +
-	"the brokers, which take turns. A figure is the median of its runs, with the smallest and the largest in brackets. `make bench-volumes` writes this page.\n\n%s\n"
+	"the brokers, which take turns. A figure is the median of its runs, with the smallest and the largest in brackets. `make bench-volumes` writes this page.\n\n" +
+	"**Not every column syncs.** Warren, quorum queues, and RabbitMQ 3.13.7's classic queues of version 1, which are its default, confirm a message when the\n" +
+	"disks have it. Classic queues of version 2 confirm without syncing, so a power failure can cost them confirmed messages.\n\n" +
+	"The everyday loads count units of work per second, with clients spread over the nodes. Their ratios are Warren's median divided by that of each\n" +
+	"RabbitMQ, and their processor time is that of Warren's nodes together.\n"
 
-// Volume writes the page of one grade of rented volumes. failures are the measurements that have no result.
-func Volume(w io.Writer, grade, machine string, results []*measure.Result, failures []string) error {
-	const brokers = 3
-	var page strings.Builder
-	fmt.Fprintf(&page, aboutVolume, grade, machine)
-	page.WriteString(comparison("\n## Throughput, failover and synchronisation\n", slices.Concat(loadRows, allSyncRows), brokers, results))
-	if err := Everyday(&page, results); err != nil {
-		return err
+// volumeRows are the rows of a grade of volumes. One publisher sends, and the rows count messages that were both confirmed and delivered.
+var volumeRows = slices.Concat([]row{
+	{"1 KiB, one at a time: messages per second", 0, single, passed},
+	{"… p99 of the wait for a confirm, ms", 1, single, confirmP99},
+	{"20 KiB, one at a time: messages per second", 0, onePublisher(20*kib, 1), passed},
+	{"100 KiB, one at a time: messages per second", 0, onePublisher(100*kib, 1), passed},
+	{"1 KiB, several at a time: messages per second", 0, onePublisher(kib, 50), passed},
+	{"1 KiB, many at a time: messages per second", 0, onePublisher(kib, 1000), passed},
+	{"… processor time of all nodes per message, µs", 0, onePublisher(kib, 1000), cpu},
+	{"… memory of all nodes, MB", 0, onePublisher(kib, 1000), func(r *measure.Result) float64 { return r.MB }},
+	{"1 MiB: messages per second", 0, large, passed},
+	{"master killed: time to the next confirm, ms", 0, failing(measure.FailKill, measure.VictimFollower), firstConfirm},
+}, allSyncRows)
+
+// onePublisher selects the runs with messages of a size, and a window of unconfirmed messages.
+func onePublisher(size, window int) func(*measure.Result) bool {
+	return shape{queues: 1, size: size, window: window, prefetch: 500}.selects
+}
+
+const sectionMark = "\n## "
+
+func volumeHeading(grade string) string { return sectionMark + "On " + grade + " volumes\n" }
+
+// VolumeSection returns the section of a grade from the page on volumes, or "" if the page has none.
+func VolumeSection(page, grade string) string {
+	_, rest, found := strings.Cut(page, volumeHeading(grade))
+	if !found {
+		return ""
 	}
-	page.WriteString("\n## Commands\n\n")
+	body, _, _ := strings.Cut(rest, sectionMark)
+	return volumeHeading(grade) + body
+}
+
+// VolumesPage returns the page on volumes with a new section for one grade. The other sections of the old page stay.
+func VolumesPage(old, grade, section string) string {
+	sections := ""
+	if first := strings.Index(old, sectionMark); first >= 0 {
+		sections = old[first:]
+	}
+	if replaced := VolumeSection(sections, grade); replaced != "" {
+		return aboutVolumes + strings.Replace(sections, replaced, section, 1)
+	}
+	return aboutVolumes + sections + section
+}
+
+// Volume writes the section of one grade of rented volumes. failures are the measurements that have no result.
+func Volume(w io.Writer, grade, machine string, results []*measure.Result, failures []string) error {
+	var page strings.Builder
+	fmt.Fprintf(&page, "%s\n%s\n", volumeHeading(grade), machine)
+	page.WriteString(comparison("", volumeRows, []int{warrenColumn, versionOneColumn, mirroredColumn, quorumColumn}, results))
+	if slices.ContainsFunc(results, inEveryday) {
+		page.WriteString(everydayTable(results))
+	}
+	page.WriteString("\n")
 	for i, command := range commands(results) {
 		words := strings.Fields(command)[1:]
 		for _, place := range []string{"--dir", "--peer-dir", "--json"} { // the script chooses these

@@ -1,7 +1,7 @@
-// Command slow-volume mounts an empty ext4 file system that is as slow as a rented volume, and removes it at SIGINT or SIGTERM.
+// Command slow-volume mounts an empty file system that is as slow as a rented volume, and removes it at SIGINT or SIGTERM.
 // It needs Linux, root, FUSE and loop devices.
 //
-//	slow-volume ordinary|cheap DIRECTORY
+//	slow-volume ordinary|cheap DIRECTORY [ext4|xfs]
 package main
 
 import (
@@ -24,13 +24,23 @@ var grades = map[string]grade{
 	"cheap":    {latency: 8 * time.Millisecond, requests: 500, bytes: 60 << 20},
 }
 
+// formatters are the commands that make each file system. A lazy format would write in the background of the measurement.
+var formatters = map[string][]string{
+	"ext4": {"mkfs.ext4", "-q", "-E", "lazy_itable_init=0,lazy_journal_init=0"},
+	"xfs":  {"mkfs.xfs", "-q"},
+}
+
 func main() {
-	if len(os.Args) != 3 || grades[os.Args[1]] == (grade{}) {
-		fmt.Fprintln(os.Stderr, "usage: slow-volume ordinary|cheap DIRECTORY")
+	args := os.Args[1:]
+	if len(args) == 2 {
+		args = append(args, "ext4")
+	}
+	if len(args) != 3 || grades[args[0]] == (grade{}) || formatters[args[2]] == nil {
+		fmt.Fprintln(os.Stderr, "usage: slow-volume ordinary|cheap DIRECTORY [ext4|xfs]")
 		os.Exit(64)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := serve(ctx, grades[os.Args[1]], os.Args[2])
+	err := serve(ctx, grades[args[0]], args[1], formatters[args[2]])
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "slow-volume:", err)
@@ -39,7 +49,7 @@ func main() {
 }
 
 // serve stacks the file system on a loop device, and that on a file whose reads and writes this process delays.
-func serve(ctx context.Context, g grade, dir string) (err error) {
+func serve(ctx context.Context, g grade, dir string, formatter []string) (err error) {
 	undo := func(step func() error) { err = errors.Join(err, step()) }
 	scratch, err := os.MkdirTemp("", "slow-volume-")
 	if err != nil {
@@ -54,8 +64,7 @@ func serve(ctx context.Context, g grade, dir string) (err error) {
 	if err := image.Truncate(size); err != nil {
 		return err
 	}
-	// A lazy format would write in the background of the measurement.
-	if err := run("mkfs.ext4", "-q", "-E", "lazy_itable_init=0,lazy_journal_init=0", image.Name()); err != nil {
+	if err := run(append(formatter, image.Name())...); err != nil {
 		return err
 	}
 	slowed, unmount, err := offer(&disk{image: image, grade: g}, filepath.Join(scratch, "fuse"))

@@ -144,7 +144,7 @@ func (j *Journal) writeFile(chunks []chunk) error {
 	j.metrics.bytes.Add(uint64(bytes))
 	j.metrics.syncs.Add(1)
 	if !file.refused {
-		j.ahead.Store(file.allocated - last.end())
+		j.ahead.Store(max(0, file.allocated-last.end())) // a write that is repeated may be to a file that has been trimmed
 	}
 	return nil
 }

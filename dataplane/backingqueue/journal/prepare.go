@@ -65,6 +65,8 @@ func (h *writeHistory) toPrepare(batch int64) int64 {
 	switch {
 	case timeToWriteTwice < h.saving():
 		return min(max(batchesPrepared*batch, leastPrepared), mostPrepared)
+	case h.prepared == 0: // the saving is unknown until a batch has found prepared blocks
+		return min(max(2*batch, leastPrepared), mostPrepared)
 	case batch <= smallBatch:
 		return leastPrepared
 	}

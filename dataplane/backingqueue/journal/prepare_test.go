@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -12,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"warren/dataplane/backingqueue"
 	"warren/dataplane/vfs"
 )
 
@@ -53,8 +55,8 @@ func (v *volume) serve(op vfs.Op) error {
 	return nil
 }
 
-// journal returns a journal on the volume that has written two small batches, as every node's has soon after its start.
-func (v *volume) journal(t *testing.T, o Options) (*vfs.Mem, *Journal, *numbered) {
+// journal returns a journal on the volume that has written three batches of a size, and so has measured the volume.
+func (v *volume) journal(t *testing.T, o Options, size int) (*vfs.Mem, *Journal, *numbered) {
 	t.Helper()
 	fsys := vfs.NewMem()
 	if err := errors.Join(fsys.MkdirAll("j"), fsys.MkdirAll("d"), fsys.SyncDir(".")); err != nil {
@@ -70,7 +72,7 @@ func (v *volume) journal(t *testing.T, o Options) (*vfs.Mem, *Journal, *numbered
 	j.Start()
 	t.Cleanup(func() { _ = j.Close() })
 	queue := &numbered{Stream: NewStream(nil), queue: 1}
-	if err := queue.confirm(j, 2, 10); err != nil {
+	if err := queue.confirm(j, 3, size); err != nil {
 		t.Fatal(err)
 	}
 	v.writes, v.bytes = 0, 0
@@ -110,7 +112,7 @@ func TestBatchesFindPreparedBlocks(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				const batches = 40
-				_, j, queue := c.disk.journal(t, Options{})
+				_, j, queue := c.disk.journal(t, Options{}, c.size)
 				if err := queue.confirm(j, batches, c.size); err != nil {
 					t.Fatal(err)
 				}
@@ -135,7 +137,7 @@ func TestSmallBatchAmongLargeOnesPreparesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const rounds, small, large = 8, 64 << 10, 2 << 20
 		disk := volume{write: 8 * time.Millisecond}
-		_, j, queue := disk.journal(t, Options{})
+		_, j, queue := disk.journal(t, Options{}, 10)
 		for round := range rounds + 4 {
 			if round == 4 { // the average has settled
 				disk.bytes = 0
@@ -162,7 +164,7 @@ func TestPreparingKeepsToTheFreeSpaceAndTheFileSize(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				disk := volume{write: 8 * time.Millisecond}
-				_, j, queue := disk.journal(t, c.options)
+				_, j, queue := disk.journal(t, c.options, 10)
 				if err := queue.confirm(j, 1, size); err != nil {
 					t.Fatal(err)
 				}
@@ -175,13 +177,35 @@ func TestPreparingKeepsToTheFreeSpaceAndTheFileSize(t *testing.T) {
 	}
 }
 
+// A batch that spans two files is repeated when the second finds no room. The first file has been trimmed by then.
+func TestRepeatedBatchAllocatesNothingNegative(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var disk volume
+		fsys, j, queue := disk.journal(t, Options{FileSize: 4 << 20}, 1<<20)
+		fsys.Limit(4<<20 + 100<<10)
+		for _, size := range []int{500 << 10, 1 << 20} {
+			body := bytes.Repeat([]byte{1}, size)
+			if _, err := j.Put(queue.Stream, queue.Durable()+1, payload(1), body, false); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := j.Flush(); !errors.Is(err, backingqueue.ErrFull) {
+			t.Fatalf("on the full disk: %v", err)
+		}
+		<-time.After(2 * retryFull)
+		if ahead := j.Ahead(); ahead < 0 {
+			t.Errorf("%d bytes are allocated ahead", ahead)
+		}
+	})
+}
+
 // The power fails at each operation in turn, while batches prepare more than a buffer of blocks, and while the committer copies long bodies.
 func TestPowerFailsWhileBlocksArePrepared(t *testing.T) {
 	for at, failed := 1, true; failed; at++ {
 		t.Run(fmt.Sprint("operation ", at), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				disk := volume{write: 8 * time.Millisecond}
-				fsys, j, queue := disk.journal(t, Options{FileSize: 4 << 20})
+				fsys, j, queue := disk.journal(t, Options{FileSize: 4 << 20}, 10)
 				disk.opsLeft = at
 				_ = queue.confirm(j, 3, 80<<10)
 				_ = queue.confirm(j, 1, 3*vfs.BufferSize)

@@ -2,6 +2,8 @@ package raftstore
 
 import (
 	"fmt"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -13,23 +15,19 @@ import (
 const (
 	// slowWrite is the duration of a write from which on it pays to send entries ahead.
 	slowWrite = time.Millisecond
-	// largestAhead is the size in bytes of the largest batch that is sent ahead. Raft sends each entry a second time.
+	// largestAhead is the size in bytes of the most entries that one request sends ahead. Raft sends each entry a second time.
 	largestAhead = 64 << 10
-	// aheadPerFollower is how many requests may be under way to one follower. The leader's next batch usually begins just
-	// before the follower has answered the previous one.
-	aheadPerFollower = 2
 )
 
 // aheadLog is the log that Raft writes to. Only Raft's main loop calls StoreLogs, so its fields need no lock.
 type aheadLog struct {
 	raft.LogStore
-	store *Store
-	// underWay has a channel for each follower, which holds one token for each request that is not answered yet.
-	underWay map[raft.ServerID]chan struct{}
+	store     *Store
+	followers map[raft.ServerID]*aheadFollower
 }
 
 func newAheadLog(s *Store) *aheadLog {
-	return &aheadLog{LogStore: s.logs, store: s, underWay: map[raft.ServerID]chan struct{}{}}
+	return &aheadLog{LogStore: s.logs, store: s, followers: map[raft.ServerID]*aheadFollower{}}
 }
 
 // StoreLogs implements raft.LogStore. Raft calls it both for the entries that it appends as leader and for those it gets as a follower.
@@ -77,24 +75,69 @@ func areSmallCommands(entries []*raft.Log) bool {
 	return len(entries) > 0 && size <= largestAhead
 }
 
-// sendTo sends a request in the background, unless too many are under way to the follower. Neither a skipped request nor a failed
-// one does harm, because Raft sends the same entries after the leader's write.
-func (l *aheadLog) sendTo(follower raft.Server, request raft.AppendEntriesRequest) {
-	tokens := l.underWay[follower.ID]
-	if tokens == nil {
-		tokens = make(chan struct{}, aheadPerFollower)
-		l.underWay[follower.ID] = tokens
+// sendTo sends a request in the background. A request that fails does no harm, because Raft sends the same entries after the leader's write.
+func (l *aheadLog) sendTo(member raft.Server, request raft.AppendEntriesRequest) {
+	follower := l.followers[member.ID]
+	if follower == nil {
+		follower = &aheadFollower{}
+		l.followers[member.ID] = follower
 	}
-	select {
-	case tokens <- struct{}{}:
-	default:
+	if !follower.add(request) {
 		return
 	}
 	s := l.store
 	s.wg.Go(func() {
-		defer func() { <-tokens }()
-		if err := s.trans.appendEntries(follower.ID, follower.Address, &request, &raft.AppendEntriesResponse{}); err != nil {
-			s.log.Debug("could not send metadata entries ahead", "node", string(follower.ID), "error", err)
+		for request, due := follower.take(); due && s.ctx.Err() == nil; request, due = follower.take() {
+			var response raft.AppendEntriesResponse
+			if err := s.trans.appendEntries(member.ID, member.Address, &request, &response); err != nil {
+				s.log.Debug("could not send metadata entries ahead", "node", string(member.ID), "error", err)
+			} else if response.Success {
+				follower.stored(request)
+			}
 		}
 	})
+}
+
+// aheadFollower holds the entries that are to be sent ahead to one follower. One request is under way at a time, so that the batches
+// arrive in order. Entries that the follower has refused stay, and go with the next batch: Raft's own request for them may not
+// have arrived by then, and the follower would refuse that batch, too.
+type aheadFollower struct {
+	mu       sync.Mutex
+	unstored raft.AppendEntriesRequest // the entries that the follower is not known to have
+	due      bool                      // entries were added since the last request was taken
+	sending  bool                      // a goroutine takes the requests
+}
+
+// add adds the entries of a request. It reports whether the caller has to start the goroutine that takes the requests.
+func (f *aheadFollower) add(next raft.AppendEntriesRequest) (start bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	held := f.unstored
+	continues := held.Term == next.Term && held.PrevLogEntry+uint64(len(held.Entries)) == next.PrevLogEntry
+	if joined := slices.Concat(held.Entries, next.Entries); continues && areSmallCommands(joined) {
+		f.unstored.Entries = joined
+	} else {
+		f.unstored = next
+	}
+	start = !f.sending
+	f.due, f.sending = true, true
+	return start
+}
+
+// take returns the request that is due. If none is, the goroutine that has called take must end.
+func (f *aheadFollower) take() (request raft.AppendEntriesRequest, due bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.sending, f.due = f.due, false
+	return f.unstored, f.sending
+}
+
+// stored drops the entries of a request that the follower has accepted.
+func (f *aheadFollower) stored(sent raft.AppendEntriesRequest) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.unstored.Term == sent.Term && f.unstored.PrevLogEntry == sent.PrevLogEntry {
+		f.unstored.PrevLogEntry += uint64(len(sent.Entries))
+		f.unstored.Entries = f.unstored.Entries[len(sent.Entries):]
+	}
 }

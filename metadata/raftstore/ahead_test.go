@@ -161,6 +161,41 @@ func TestTransfersWhileEntriesAreSentAhead(t *testing.T) {
 	})
 }
 
+func TestBatchesForAFollowerAreSentInOrder(t *testing.T) {
+	var follower aheadFollower
+	add := func(term, index uint64, size int) bool {
+		entries := []*raft.Log{{Index: index, Term: term, Data: make([]byte, size)}}
+		return follower.add(raft.AppendEntriesRequest{Term: term, PrevLogEntry: index - 1, PrevLogTerm: term, Entries: entries})
+	}
+	take := func(when string, first uint64, count int) raft.AppendEntriesRequest {
+		t.Helper()
+		request, due := follower.take()
+		if !due || request.PrevLogEntry+1 != first || len(request.Entries) != count || request.Entries[0].Index != first {
+			t.Fatalf("%s: due: %v, with %d entries after %d", when, due, len(request.Entries), request.PrevLogEntry)
+		}
+		return request
+	}
+	if !add(1, 10, 1) {
+		t.Fatal("the first batch starts no sender")
+	}
+	first := take("at first", 10, 1)
+	if add(1, 11, 1) || add(1, 12, 1) {
+		t.Fatal("a second sender was started")
+	}
+	follower.stored(first)
+	take("after an answer", 11, 2)
+	if _, due := follower.take(); due {
+		t.Fatal("a refused request is repeated without a new batch")
+	}
+	add(1, 13, 1)
+	replaced := take("after a refusal", 11, 3)
+	add(1, 14, largestAhead)
+	follower.stored(replaced)
+	take("beyond the largest size", 14, 1)
+	add(2, 15, 0)
+	take("in a new term", 15, 1)
+}
+
 func TestWhatIsNotSentAhead(t *testing.T) {
 	t.Parallel()
 	c := slowCluster(t)

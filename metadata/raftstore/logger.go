@@ -19,7 +19,7 @@ const (
 	maxComplaints = 256
 )
 
-// complaints are the lines that raft repeats several times a second for as long as a peer is away, each with the key of what names
+// complaints are the lines that raft repeats several times a second for as long as a peer is away or behind, each with the key of what names
 // the peer ("": there is none).
 var complaints = map[string]string{
 	"failed to heartbeat to":                                   "peer",
@@ -27,6 +27,7 @@ var complaints = map[string]string{
 	"failed to contact":                                        "server-id",
 	"failed to make requestVote RPC":                           "target",
 	"unable to get address for server, using fallback address": "id",
+	"failed to get previous log":                               "",
 	"Election timeout reached, restarting election":            "",
 }
 

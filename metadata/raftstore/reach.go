@@ -26,9 +26,8 @@ func (t *transport) appendEntries(id raft.ServerID, to raft.ServerAddress, args 
 	return pastDeadConnections(func() error { return t.NetworkTransport.AppendEntries(id, to, args, resp) })
 }
 
-// maxPooled is how many idle connections to a member are kept: one each for entries, heartbeats, nudges and verifications, and
-// those for entries that are sent ahead.
-const maxPooled = 4 + aheadPerFollower
+// maxPooled is how many idle connections to a member are kept: for entries, entries that are sent ahead, heartbeats, nudges and verifications.
+const maxPooled = 5
 
 // pastDeadConnections repeats a message at once whose connection was dead. Nobody reads an idle connection, so those to
 // a member that has restarted stay in the pool. Raft's messages may all be repeated.

@@ -85,3 +85,24 @@ func TestChart(t *testing.T) {
 		t.Error("packaging/kubernetes/warren.yaml is not what the chart renders; run make manifests")
 	}
 }
+
+// OpenShift admits no pod that names its user or a group, and the sidecar of a service mesh would keep a job from ending.
+func TestChartOnOpenShiftAndInAServiceMesh(t *testing.T) {
+	const pods, jobs = 3, 2
+	for settings, counts := range map[string]map[string]int{
+		"replicas=3": {"runAsUser: 999": pods},
+		"podSecurityContext.runAsUser=null,podSecurityContext.runAsGroup=null,podSecurityContext.fsGroup=null": {
+			": 999": 0, "runAsNonRoot: true": pods,
+		},
+		"podSecurityContext=null,containerSecurityContext=null": {"securityContext:": 0},
+		"podAnnotations.all=yes,jobPodAnnotations.mesh=none":    {`all: "yes"`: pods, "mesh: none": jobs},
+	} {
+		rendered := do(t, "helm", "template", "warren", "../helm/warren", "--api-versions", "apps/v1/StatefulSet",
+			"--set", "backup.enabled=true,"+settings)
+		for text, want := range counts {
+			if got := strings.Count(rendered, text); got != want {
+				t.Errorf("with %s, %q stands %d times, want %d", settings, text, got, want)
+			}
+		}
+	}
+}

@@ -104,7 +104,27 @@ backup:
 
 clusterDomain: cluster.local
 
+# For all pods, those of the jobs included. Set a key to null to omit it, or the whole value to omit the context. OpenShift chooses
+# runAsUser, runAsGroup and fsGroup itself, so omit these three there.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 999
+  runAsGroup: 999
+  fsGroup: 999
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
+# For all containers, in the same way.
+containerSecurityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: ["ALL"]
+
+# For all pods, those of the jobs included.
 podAnnotations: {}
+# For the pods of the jobs alone, on top of podAnnotations. A job with the sidecar of a service mesh may never end.
+jobPodAnnotations: {}
 nodeSelector: {}
 tolerations: []
 # Instead of keeping pods on different machines where that is possible.

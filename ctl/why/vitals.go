@@ -55,7 +55,7 @@ func (v Vitals) Throttled(node string) bool {
 	return p.Turn.Lasting() && p.Throttled >= throttledShare
 }
 
-// ThrottledFor says how much of the time that is. Linux adds up the time of all processors, so it is an upper bound.
+// ThrottledFor says how much of the time that is. It is an upper bound, since the node may also have been idle in those periods.
 func (v Vitals) ThrottledFor(node string) string {
 	if share := v[node].Processor.Throttled; share < busyShare {
 		return fmt.Sprintf("for up to %.0f%% of the time", 100*share)

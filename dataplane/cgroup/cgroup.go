@@ -27,19 +27,42 @@ func MemoryLimit(root fs.FS) int64 {
 	return least
 }
 
-// Throttled is for how long processor limits have stopped the process's group and the groups above it.
-func Throttled(root fs.FS) (sum time.Duration) {
-	units := map[string]time.Duration{"throttled_usec": time.Microsecond, "throttled_time": time.Nanosecond}
+// Throttling is what the processor limits of the process's group and of the groups above it have done.
+type Throttling struct {
+	// Stopped is for how long they have stopped the groups, added up over the processors.
+	Stopped time.Duration
+	// Periods is the length of the periods in which that has happened, and Quota the processor time that those have allowed.
+	Periods, Quota time.Duration
+}
+
+// Throttled reads the counts of the processor limits.
+func Throttled(root fs.FS) (sum Throttling) {
 	for _, dir := range directories(root, "cpu") {
-		text, _ := fs.ReadFile(root, path.Join(dir, "cpu.stat")) // without the controller, nothing throttles
-		for line := range strings.Lines(string(text)) {
-			name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
-			if n, err := strconv.ParseInt(value, 10, 64); err == nil {
-				sum += time.Duration(n) * units[name]
-			}
+		words := func(file string) []string {
+			text, _ := fs.ReadFile(root, path.Join(dir, file)) // without the controller, nothing throttles
+			return strings.Fields(string(text))
+		}
+		counts := map[string]time.Duration{}
+		for pair := range slices.Chunk(words("cpu.stat"), 2) {
+			counts[pair[0]] = number(pair[len(pair)-1])
+		}
+		sum.Stopped += counts["throttled_usec"]*time.Microsecond + counts["throttled_time"]
+		periods := counts["nr_throttled"]
+		if periods == 0 {
+			continue
+		}
+		if limit := slices.Concat(words("cpu.max"), words("cpu.cfs_quota_us"), words("cpu.cfs_period_us")); len(limit) == 2 {
+			sum.Quota += periods * number(limit[0]) * time.Microsecond
+			sum.Periods += periods * number(limit[1]) * time.Microsecond
 		}
 	}
 	return sum
+}
+
+// number is 0 for the words that stand for no limit.
+func number(word string) time.Duration {
+	n, _ := strconv.ParseInt(word, 10, 64)
+	return time.Duration(max(n, 0))
 }
 
 // directories are those in which a controller may have files about the process, in both versions of control groups.

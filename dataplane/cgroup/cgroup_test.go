@@ -4,6 +4,7 @@ import (
 	"math"
 	"testing"
 	"testing/fstest"
+	"time"
 )
 
 func TestCgroupMemory(t *testing.T) {
@@ -59,19 +60,23 @@ func TestThrottled(t *testing.T) {
 			"proc/self/cgroup":                     "0::/slice/service\n",
 			"sys/fs/cgroup/slice/cpu.stat":         "usage_usec 9000000\nthrottled_usec 1000000\n",
 			"sys/fs/cgroup/slice/service/cpu.stat": "nr_throttled 7\nthrottled_usec 2000000\n",
+			"sys/fs/cgroup/slice/service/cpu.max":  "50000 100000\n",
 		},
 		"a container of version 1": {
-			"proc/self/cgroup":                   "3:cpuset:/docker/1\n2:cpu,cpuacct:/docker/1\n",
-			"proc/self/mountinfo":                "31 22 0:27 /docker/1 /sys/fs/cgroup/cpu,cpuacct ro - cgroup cgroup rw,cpu,cpuacct\n",
-			"sys/fs/cgroup/cpu,cpuacct/cpu.stat": "nr_periods 90\nthrottled_time 3000000000\n",
+			"proc/self/cgroup":                            "3:cpuset:/docker/1\n2:cpu,cpuacct:/docker/1\n",
+			"proc/self/mountinfo":                         "31 22 0:27 /docker/1 /sys/fs/cgroup/cpu,cpuacct ro - cgroup cgroup rw,cpu,cpuacct\n",
+			"sys/fs/cgroup/cpu,cpuacct/cpu.stat":          "nr_periods 90\nnr_throttled 7\nthrottled_time 3000000000\n",
+			"sys/fs/cgroup/cpu,cpuacct/cpu.cfs_quota_us":  "50000\n",
+			"sys/fs/cgroup/cpu,cpuacct/cpu.cfs_period_us": "100000\n",
 		},
 	} {
 		root := fstest.MapFS{}
 		for path, text := range files {
 			root[path] = &fstest.MapFile{Data: []byte(text)}
 		}
-		if got := Throttled(root); got.Seconds() != 3 {
-			t.Errorf("%s: %s", name, got)
+		want := Throttling{Stopped: 3 * time.Second, Periods: 700 * time.Millisecond, Quota: 350 * time.Millisecond}
+		if got := Throttled(root); got != want {
+			t.Errorf("%s: %+v", name, got)
 		}
 	}
 }

@@ -10,6 +10,20 @@ type ProcessorUse struct {
 	Turns       int64
 	// Throttled is for how long a limit has stopped the process, added up over the processors.
 	Throttled time.Duration
+	// ThrottledPeriods is the length of the limit's periods in which that has happened, and ThrottledQuota the processor time that the
+	// limit has allowed in those periods.
+	ThrottledPeriods, ThrottledQuota time.Duration
+}
+
+// throttledSince is for how long by the clock a limit has stopped the process. In a period with a stop, the processors first use the
+// quota up and then all wait. So the stop has the same share of that period as of the processors' time, however many they are.
+func (u ProcessorUse) throttledSince(last ProcessorUse) time.Duration {
+	summed := max(u.Throttled-last.Throttled, 0)
+	periods, quota := u.ThrottledPeriods-last.ThrottledPeriods, u.ThrottledQuota-last.ThrottledQuota
+	if periods <= 0 || quota <= 0 {
+		return summed // the limit is unknown, or has been changed
+	}
+	return min(summed, time.Duration(float64(periods)*float64(summed)/float64(summed+quota)))
 }
 
 // Processor says how short of processor time a node has recently been. Shares are from 0 to 1.
@@ -49,8 +63,9 @@ func (p *processorMeter) add(now time.Time, u ProcessorUse) {
 	share := func(d time.Duration) time.Duration {
 		return min(time.Duration(float64(max(d, 0))/now.Sub(since).Seconds()), time.Second)
 	}
-	p.totalThrottled += min(max(u.Throttled-last.Throttled, 0), now.Sub(since))
-	p.throttled.Add(now, share(u.Throttled-last.Throttled), 1)
+	throttled := min(u.throttledSince(last), now.Sub(since))
+	p.totalThrottled += throttled
+	p.throttled.Add(now, share(throttled), 1)
 	p.waiting.Add(now, share(u.Waited-last.Waited), 1)
 	p.busy.Add(now, share((u.Run-last.Run)/time.Duration(max(u.Processors, 1))), 1)
 	p.turn.Add(now, max(u.Waited-last.Waited, 0)/time.Duration(max(u.Turns-last.Turns, 1)), 1)

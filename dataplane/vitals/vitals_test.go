@@ -50,3 +50,18 @@ func TestLinkThatStaysSlowBecomesUsual(t *testing.T) {
 		t.Errorf("%s is usual within a day, and %s after it", soon, late)
 	}
 }
+
+func TestThrottledTimeDoesNotGrowWithTheProcessors(t *testing.T) {
+	const period, stop = 100 * time.Millisecond, 20 * time.Millisecond
+	for _, processors := range []time.Duration{1, 2, 64} {
+		var meter processorMeter
+		began := time.Now()
+		meter.add(began, ProcessorUse{})
+		meter.add(began.Add(time.Second), ProcessorUse{
+			Throttled: processors * stop, ThrottledPeriods: period, ThrottledQuota: processors * (period - stop),
+		})
+		if got := meter.totalThrottled.Round(time.Millisecond); got != stop {
+			t.Errorf("a stop of %v on %d processors counts as %v", stop, processors, got)
+		}
+	}
+}

@@ -12,7 +12,10 @@ import (
 
 // ProcessorUse is what this computer has counted for the process. Only Linux tells.
 func ProcessorUse() vitals.ProcessorUse {
-	u := vitals.ProcessorUse{Processors: runtime.GOMAXPROCS(0), Throttled: cgroup.Throttled(os.DirFS("/"))}
+	limits := cgroup.Throttled(os.DirFS("/"))
+	u := vitals.ProcessorUse{
+		Processors: runtime.GOMAXPROCS(0), Throttled: limits.Stopped, ThrottledPeriods: limits.Periods, ThrottledQuota: limits.Quota,
+	}
 	threads, _ := os.ReadDir("/proc/self/task")
 	for _, thread := range threads {
 		text, _ := os.ReadFile("/proc/self/task/" + thread.Name() + "/schedstat") // it may have ended

@@ -105,6 +105,8 @@ type Critical struct {
 	Unmirrored []string `msgpack:"unmirrored,omitempty"`
 	// Unchecked says in clauses what could not be found out. That does not forbid the stop.
 	Unchecked []string `msgpack:"unchecked,omitempty"`
+	// Last: all other nodes have stopped in good order, so the whole cluster is being stopped.
+	Last bool `msgpack:"last,omitempty"`
 	// Counted: the node has counted the cluster's votes. One of an earlier version has not.
 	Counted bool `msgpack:"counted,omitempty"`
 }

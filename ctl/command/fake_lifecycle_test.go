@@ -49,7 +49,15 @@ func (f *fakeNode) drain(context.Context, admin.None) error { return nil }
 func (f *fakeNode) revive(context.Context, admin.None) error { return nil }
 
 func (f *fakeNode) criticalQueues(context.Context, admin.None) (admin.Critical, error) {
-	return admin.Critical{Queues: f.critical, Counted: true}, nil
+	critical := f.stopCosts
+	critical.Queues, critical.Counted = f.critical, true
+	return critical, nil
+}
+
+func (f *fakeNode) quorumCritical(context.Context, admin.None) (admin.Critical, error) {
+	critical := f.stopCosts
+	critical.Counted = true
+	return critical, nil
 }
 
 func (f *fakeNode) enableFeature(_ context.Context, t admin.Named) error {

@@ -26,9 +26,10 @@ type fakeNode struct {
 	invalid   map[string]string // policy definition or pattern → the validator's text
 	stopped   bool
 	critical  []admin.QueueName
-	lost      string // a node that is not up
-	queueErr  error  // at the end of ListQueues
-	hang      bool   // Status never answers
+	stopCosts admin.Critical // what both checks before a stop say of the cluster
+	lost      string         // a node that is not up
+	queueErr  error          // at the end of ListQueues
+	hang      bool           // Status never answers
 
 	strict      bool // policies are checked as a node does
 	operators   []info.Policy
@@ -61,7 +62,7 @@ func (f *fakeNode) node() admin.Node {
 		admin.HandleAction(admin.Revive, f.revive),
 		admin.HandleAction(admin.EnableFeature, f.enableFeature),
 		admin.HandleQuery(admin.CriticalQueues, f.criticalQueues),
-		admin.HandleQuery(admin.QuorumCritical, func(context.Context, admin.None) (admin.Critical, error) { return admin.Critical{Counted: true}, nil }),
+		admin.HandleQuery(admin.QuorumCritical, f.quorumCritical),
 	}, []admin.Handler{
 		admin.HandleAction(admin.SetPolicy, f.setPolicy),
 		admin.HandleAction(admin.ClearPolicy, f.clearPolicy),

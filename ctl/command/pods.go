@@ -115,7 +115,7 @@ func awaitSafeStop(ctx context.Context, c *call) error {
 	case c.set["in-pod"]:
 		c.warn("--in-pod has no effect, since the node's name does not end in the full name of a service")
 	}
-	err := awaitUncritical("time is up, and the cluster still needs the node", admin.QuorumCritical, admin.CriticalQueues)(ctx, c)
+	err := awaitUncritical(stillNeeded, admin.QuorumCritical, admin.CriticalQueues)(ctx, c)
 	if err != nil && errors.Is(context.Cause(ctx), errUninstalled) {
 		return c.message("The service " + service + " is deleted, so no other node will return")
 	}

@@ -281,19 +281,21 @@ func awaitQuorumCommand() command {
 	}
 }
 
-// awaitUncritical waits until none of the requests forbids stopping the node. It prints the warnings of the last one.
+const stillNeeded = "time is up, and the cluster still needs the node"
+
+// awaitUncritical waits until none of the requests forbids stopping the node. It prints the warnings of the last one. The last
+// node of a cluster that is being stopped has nothing to wait for. timeUp is the error's first line if queues forbid the stop.
 func awaitUncritical(timeUp string, requests ...admin.Query[admin.None, admin.Critical]) func(context.Context, *call) error {
 	return withClient(func(ctx context.Context, c *call, node Client) error {
-		var last health.Verdict
-		var costs []string
+		var last, refusal health.Verdict
 		err := waitFor(ctx, func() (bool, error) {
 			for _, request := range requests {
 				verdict, err := health.Critical(ctx, node, request)
 				if err != nil {
 					return false, err
 				}
-				if !verdict.Safe() {
-					costs = verdict.Costs
+				if !verdict.Safe() && !verdict.Last {
+					refusal = verdict
 					return false, nil
 				}
 				last = verdict
@@ -301,12 +303,16 @@ func awaitUncritical(timeUp string, requests ...admin.Query[admin.None, admin.Cr
 			return true, nil
 		})
 		switch late := errors.Is(err, context.DeadlineExceeded) || admin.CodeOf(err) == admin.CodeTimeout; {
-		case late && len(costs) > 0:
-			return errorf(exitUnavailable, "%s\n%s", timeUp, c.ifStopped(costs))
+		case late && len(refusal.Costs) > 0 && len(refusal.Queues) == 0:
+			return errorf(exitUnavailable, "%s\n%s", stillNeeded, c.ifStopped(refusal.Costs))
+		case late && len(refusal.Costs) > 0:
+			return errorf(exitUnavailable, "%s\n%s", timeUp, c.ifStopped(refusal.Costs))
 		case late:
 			return errorf(exitUnavailable, "%s", timeUp)
 		case err == nil && last.Alone:
 			return c.message("Target node seems to be the only one in a single node cluster, the command does not apply")
+		case err == nil && last.Last && len(last.Costs) > 0:
+			c.warn("all other nodes have been stopped, so there is nothing to wait for. " + c.ifStopped(last.Costs))
 		case err == nil:
 			c.warnDespiteApproval(last)
 		}

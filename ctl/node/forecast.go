@@ -148,9 +148,11 @@ func (a forecaster) tryZone(ctx context.Context, zone admin.Named) (admin.ZoneOu
 
 func (a forecaster) critical(ctx context.Context, judge func(forecast.Cluster) masters.Danger) admin.Critical {
 	asked := a.prober.Survey(ctx, a.cfg.Node)
-	danger := judge(asked.Complete(a.n.Masters.Outlook(), a.cfg.Node))
+	outlook := asked.Complete(a.n.Masters.Outlook(), a.cfg.Node)
+	danger := judge(outlook)
 	out := admin.Critical{Alone: danger.Alone, Cluster: danger.ClusterCosts(), Unmirrored: danger.Unmirrored.Costs()}
 	out.Costs, out.Counted, out.Unchecked = danger.Costs(), true, asked.Unchecked()
+	out.Last = a.n.Paused() == "" && outlook.StoppedExcept(a.cfg.Node)
 	if why := a.n.Paused(); why != "" && !danger.Alone && len(out.Cluster) == 0 {
 		out.Cluster = []string{"this node is paused (" + why + "), and does not know what its stop would cost"}
 		out.Costs = out.Cluster

@@ -58,6 +58,14 @@ func (c Cluster) Zone(zone string) (nodes []string) {
 	return nodes
 }
 
+// StoppedExcept says whether all nodes but one have stopped in good order, and none of them is back.
+func (c Cluster) StoppedExcept(node string) bool {
+	return !slices.ContainsFunc(c.Nodes, func(n *state.Node) bool {
+		stopped := n.Status == state.NodeStopped && !slices.Contains(c.Open, n.Name)
+		return n.Name != node && !stopped
+	})
+}
+
 // Step is something that happens to nodes.
 type Step struct {
 	nodes []string

@@ -249,3 +249,18 @@ func TestProtocolOfANodeThatIsOutOfServiceOrUnasked(t *testing.T) {
 		}
 	}
 }
+
+func TestLastNodeOfAClusterThatStops(t *testing.T) {
+	for status, want := range map[state.NodeStatus]bool{state.NodeStopped: true, state.NodeDown: false, state.NodeRunning: false} {
+		c := forecast.Cluster{Nodes: []*state.Node{
+			{Name: "a", Status: state.NodeRunning}, {Name: "b", Status: state.NodeStopped}, {Name: "c", Status: status},
+		}}
+		if got := c.StoppedExcept("a"); got != want {
+			t.Errorf("beside a node that is %v, the node is the last: %t", status, got)
+		}
+		c.Open = []string{"b"}
+		if c.StoppedExcept("a") {
+			t.Error("the node is the last although another serves clients again")
+		}
+	}
+}

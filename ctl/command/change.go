@@ -89,11 +89,14 @@ func (c *call) password(i int) (string, error) {
 	print(c.env.Stdout, "Password: ")
 	text := ""
 	if c.env.Stdin != nil {
-		read, err := bufio.NewReader(io.LimitReader(c.env.Stdin, maxPassword)).ReadString('\n')
+		read, err := bufio.NewReader(io.LimitReader(c.env.Stdin, maxPassword+1)).ReadString('\n')
 		if err != nil && !errors.Is(err, io.EOF) {
 			return "", fmt.Errorf("read the password: %w", err)
 		}
 		text = strings.TrimRight(read, "\r\n")
+		if len(text) > maxPassword {
+			return "", errorf(exitSoftware, "the password is longer than the limit of %d bytes", maxPassword)
+		}
 	}
 	print(c.env.Stdout, "\n")
 	if text == "" {

@@ -2,10 +2,10 @@ package command
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -15,6 +15,7 @@ import (
 	"warren/ctl/format"
 	"warren/ctl/private"
 	"warren/dataplane/broker/config"
+	"warren/dataplane/textfile"
 )
 
 // Export and import of definitions: files of RabbitMQ's form, in both directions.
@@ -146,7 +147,7 @@ func readDefinitions(c *call) ([]byte, error) {
 	if in == nil {
 		return nil, nil
 	}
-	text, err := io.ReadAll(io.LimitReader(in, admin.MaxDefinitions+1))
+	text, err := textfile.ReadAll(in, cmp.Or(definitionFile(c), "the input"), admin.MaxDefinitions)
 	if err != nil {
 		return nil, errorf(exitSoftware, "read the definitions: %v", err)
 	}

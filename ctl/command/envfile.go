@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"warren/dataplane/broker/config"
+	"warren/dataplane/textfile"
 )
 
 // withEnvFile adds to the environment what a file like RabbitMQ's rabbitmq-env.conf sets: lines NAME=VALUE, which stand for the variable
@@ -21,7 +22,7 @@ func withEnvFile(getenv func(string) string, file string) func(string) string {
 
 // readEnvFile returns the variables of a file, and the names of those whose values would need a shell.
 func readEnvFile(file string) (set map[string]string, unread []string) {
-	content, _ := os.ReadFile(file) // most have none; checkEnvFile reports one that cannot be read
+	content, _ := textfile.Read(file) // most have none; checkEnvFile reports one that cannot be read
 	set = map[string]string{}
 	for _, text := range shellLines(string(content)) {
 		for _, word := range assignments(text) {
@@ -40,7 +41,7 @@ func readEnvFile(file string) (set map[string]string, unread []string) {
 // skippedCommands returns the first words of a file's commands that a shell would use to set variables. The rest of
 // such a command may be a secret.
 func skippedCommands(file string) (skipped []string) {
-	content, _ := os.ReadFile(file) // checkEnvFile reports one that cannot be read
+	content, _ := textfile.Read(file) // checkEnvFile reports one that cannot be read
 	for _, command := range shellLines(string(content)) {
 		words := shellWords(command)
 		if len(words) == 0 || len(assignments(command)) > 0 {
@@ -138,7 +139,7 @@ func rabbitEnvFile(getenv func(string) string, etc string) string {
 // checkEnvFile refuses a rabbitmq-env.conf of which a part that may restrict access cannot be read.
 func checkEnvFile(env Env) error {
 	file := rabbitEnvFile(env.Getenv, env.Etc)
-	if _, err := os.ReadFile(file); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if _, err := textfile.Read(file); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("%w; let the node's user read it, or name another file in RABBITMQ_CONF_ENV_FILE", err)
 	}
 	restricting := []string{

@@ -234,11 +234,15 @@ func logMessageOfTheDay(log *slog.Logger, path string) {
 	var text []byte
 	if err == nil {
 		defer file.Close()
-		text, err = io.ReadAll(io.LimitReader(file, maxMessageOfTheDay))
+		text, err = io.ReadAll(io.LimitReader(file, maxMessageOfTheDay+1))
 	}
 	if err != nil {
 		log.Warn("cannot read motd_file", "error", err)
 		return
+	}
+	if len(text) > maxMessageOfTheDay {
+		text = text[:maxMessageOfTheDay]
+		log.Warn("motd_file is larger than its limit, and only its beginning is logged", "limit_bytes", maxMessageOfTheDay)
 	}
 	log.Info("message of the day", "text", strings.TrimSpace(string(text)))
 }

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strconv"
 	"strings"
 	"time"
 
 	"warren/ctl/admin"
 	"warren/ctl/locate"
+	"warren/dataplane/textfile"
 )
 
 // Commands that wait for a node or stop one.
@@ -214,7 +214,7 @@ func askToChangeState(ctx context.Context, node admin.Node, change admin.Action[
 
 // readPIDFile reads the number in a file's first line.
 func readPIDFile(file string) (locate.Process, error) {
-	content, err := os.ReadFile(file)
+	content, err := textfile.Read(file)
 	if err != nil {
 		return locate.Process{}, errorf(exitDataErr, "could not read the pid file: %v", err)
 	}

@@ -68,7 +68,7 @@ func rabbitPlugins(configFile string, env Env) (source string, names []string, l
 		return "environment variable RABBITMQ_ENABLED_PLUGINS", pluginName.FindAllString(text, -1), true, nil
 	}
 	source = enabledPluginsFile(configFile, env)
-	content, err := os.ReadFile(source)
+	content, err := textfile.Read(source)
 	if errors.Is(err, os.ErrNotExist) {
 		return source, nil, false, nil
 	}

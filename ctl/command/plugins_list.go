@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"warren/dataplane/textfile"
 )
 
 // pluginsFile is where rabbitmq-plugins lists the plugins that are explicitly enabled. That is Warren's own file, with
@@ -30,7 +32,7 @@ func (c *call) pluginsFile() (file string, ofRabbitMQ bool) {
 // explicitPlugins are the usual ones, until the list is changed.
 func (c *call) explicitPlugins() ([]string, error) {
 	file, _ := c.pluginsFile()
-	text, err := os.ReadFile(file)
+	text, err := textfile.Read(file)
 	if errors.Is(err, os.ErrNotExist) {
 		return usualPlugins(), nil
 	} else if err != nil {

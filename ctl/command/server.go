@@ -2,7 +2,6 @@ package command
 
 import (
 	"cmp"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -20,6 +19,7 @@ import (
 	"warren/ctl/locate"
 	"warren/ctl/volume"
 	"warren/dataplane/broker/config"
+	"warren/dataplane/textfile"
 )
 
 // serverCommand is "warren server".
@@ -137,7 +137,7 @@ func register(s launch.Config, env Env) (unregister func() error, err error) {
 // serverName is the host under which other nodes know this one, unless its certificate also names the host that tools dial.
 func serverName(s launch.Config, dialled string) string {
 	in := s.Config.Internode
-	own, err := tls.LoadX509KeyPair(in.TLS.CertFile, in.TLS.KeyFile)
+	own, err := textfile.ReadKeyPair(in.TLS.CertFile, in.TLS.KeyFile)
 	if err != nil || own.Leaf.VerifyHostname(dialled) == nil { // the start reports the error
 		return ""
 	}

@@ -12,6 +12,7 @@ import (
 	"warren/ctl/volume"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/datadir"
+	"warren/dataplane/textfile"
 )
 
 // erlangCookie is the cookie that RabbitMQ's runtime would take, and where it is from. source is empty if there is none.
@@ -19,7 +20,7 @@ import (
 func erlangCookie(env Env) (secret, source string, err error) {
 	secret, source = config.CookieArgument(env.Getenv)
 	if layout, inImage := volume.Of(env.Getenv); source == "" && inImage {
-		content, err := os.ReadFile(layout.CookieFile())
+		content, err := textfile.Read(layout.CookieFile())
 		if errors.Is(err, os.ErrNotExist) {
 			return "", "", nil
 		} else if err != nil {

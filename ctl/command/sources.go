@@ -12,6 +12,7 @@ import (
 	"warren/ctl/launch"
 	"warren/ctl/redact"
 	"warren/dataplane/broker/config"
+	"warren/dataplane/textfile"
 )
 
 // readConfig fills in the node's configuration: from the one file that is named by a flag, or else from all files in the usual places,
@@ -30,7 +31,7 @@ func readConfig(s *launch.Config, flag string, env Env) ([]config.Warning, error
 	}
 	sources := config.Sources{Getenv: getenv, Node: s.Node, Open: config.OpenFiles}
 	for _, name := range s.ConfigFiles {
-		content, err := os.ReadFile(name)
+		content, err := textfile.Read(name)
 		if err != nil {
 			return nil, &exitError{exitConfig, fmt.Sprintf("Error: read configuration: %v; another file can be named with --config", err)}
 		}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"warren/ctl/volume"
+	"warren/dataplane/textfile"
 )
 
 // warnOfVariables logs each of RabbitMQ's environment variables that is set and has no effect.
@@ -54,7 +55,7 @@ func withSecretFiles(getenv func(string) string) (func(string) string, error) {
 		if file == "" || getenv(name) != "" {
 			continue
 		}
-		content, err := os.ReadFile(file)
+		content, err := textfile.Read(file)
 		if err != nil {
 			return nil, fmt.Errorf("%s_FILE: %w; name a file that user %d can read", name, err, os.Getuid())
 		}

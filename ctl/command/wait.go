@@ -3,13 +3,13 @@ package command
 import (
 	"context"
 	"fmt"
-	"os"
 	"strconv"
 	"strings"
 	"time"
 
 	"warren/ctl/admin"
 	"warren/ctl/locate"
+	"warren/dataplane/textfile"
 )
 
 // peersGrace is how long "wait" gives the peers of an empty node to appear. Where all nodes are started together, it
@@ -45,7 +45,7 @@ func waitForStart(ctx context.Context, c *call) error {
 			return err
 		}
 		err := waitFor(ctx, func() (bool, error) {
-			content, err := os.ReadFile(c.args[0])
+			content, err := textfile.Read(c.args[0])
 			if err != nil {
 				return false, nil
 			}

@@ -14,11 +14,12 @@ import (
 
 	"warren/ctl/locate"
 	"warren/ctl/private"
+	"warren/dataplane/textfile"
 )
 
 // Process is the node's process; ok is false when none runs.
 func (n Node) Process() (p locate.Process, ok bool) {
-	content, err := os.ReadFile(n.PIDFile())
+	content, err := textfile.Read(n.PIDFile())
 	if err != nil {
 		return locate.Process{}, false
 	}
@@ -95,7 +96,7 @@ func (c *Cluster) spawn(n Node, binary string) (*child, error) {
 	if _, err := locate.EnsureCookie(n.CookieFile); err != nil {
 		return fail(err)
 	}
-	extra, err := os.ReadFile(n.ExtraConfigFile())
+	extra, err := textfile.Read(n.ExtraConfigFile())
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fail(err)
 	}

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"warren/dataplane/textfile"
 )
 
 // CookieName is the cookie's file in a node's data directory.
@@ -48,7 +50,7 @@ func ReadCookie(file string) ([]byte, error) {
 	if info.Size() > maxCookie {
 		return nil, &CookieError{file, fmt.Errorf("has %d bytes; the limit is %d", info.Size(), maxCookie)}
 	}
-	content, err := os.ReadFile(file)
+	content, err := textfile.Read(file)
 	if err != nil {
 		return nil, &CookieError{file, err}
 	}

@@ -9,8 +9,9 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
+
+	"warren/dataplane/textfile"
 )
 
 // api sends requests to a node.
@@ -40,7 +41,7 @@ func newAPI(o *options) (*api, error) {
 func tlsOf(o *options) (*tls.Config, error) {
 	c := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: o.flag("ssl-insecure")} //nolint:gosec // the user asks for it
 	if file := *o.text["ssl-ca-cert-file"]; file != "" {
-		text, err := os.ReadFile(file)
+		text, err := textfile.Read(file)
 		if err != nil {
 			return nil, fmt.Errorf("*** %w", err)
 		}
@@ -54,7 +55,7 @@ func tlsOf(o *options) (*tls.Config, error) {
 		if key == "" {
 			key = cert
 		}
-		pair, err := tls.LoadX509KeyPair(cert, key)
+		pair, err := textfile.ReadKeyPair(cert, key)
 		if err != nil {
 			return nil, fmt.Errorf("*** %w", err)
 		}

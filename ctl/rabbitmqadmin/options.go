@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+
+	"warren/dataplane/textfile"
 )
 
 // options are those of the command line, with what a configuration file and the defaults add.
@@ -114,7 +116,7 @@ func (o *options) configure() error {
 		}
 		path = filepath.Join(home, ".rabbitmqadmin.conf")
 	}
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		if file != "" {
 			return fmt.Errorf("*** Could not read %s: %w", path, err)

@@ -9,6 +9,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"warren/dataplane/textfile"
 )
 
 // Run runs a command line without its first word, and returns the exit status: 0, or 1 with the reason on stderr. version is RabbitMQ's that
@@ -248,11 +250,14 @@ func (t *tool) export(words []string) (string, error) {
 	return t.said(fmt.Sprintf("Exported definitions for %s to %q", *t.text["host"], words[0]), err)
 }
 
+// maxInput is the limit in bytes for a file of definitions or a payload. It is the highest management.http.max_body_size.
+const maxInput = 1 << 30
+
 func (t *tool) load(words []string) (string, error) {
 	if len(words) != 1 {
 		return "", usagef("import needs a file")
 	}
-	text, err := os.ReadFile(words[0])
+	text, err := textfile.ReadWithin(words[0], maxInput)
 	if err != nil {
 		return "", fmt.Errorf("*** %w", err)
 	}
@@ -268,7 +273,7 @@ func (t *tool) publish(words []string) (string, error) {
 		return "", err
 	}
 	if given["payload"] == nil {
-		text, err := io.ReadAll(t.stdin)
+		text, err := textfile.ReadAll(t.stdin, "the input", maxInput)
 		if err != nil {
 			return "", fmt.Errorf("*** Could not read the payload: %w", err)
 		}

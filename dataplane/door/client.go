@@ -15,6 +15,7 @@ import (
 
 	"warren/dataplane/incoming"
 	"warren/dataplane/outgoing"
+	"warren/dataplane/reissue"
 	"warren/metadata/clock"
 )
 
@@ -149,7 +150,7 @@ func (c *Client) handshakeTLS() error {
 	case ctx.Err() != nil:
 		return fmt.Errorf("TLS handshake: timed out after %v", c.door.cfg.TLSTimeout)
 	case err != nil:
-		return fmt.Errorf("TLS handshake: %w", err)
+		return fmt.Errorf("TLS handshake: %w", reissue.Explain(err))
 	}
 	state := tc.ConnectionState()
 	c.Info.TLS = &state

@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"github.com/vmihailenco/msgpack/v5"
+
+	"warren/dataplane/reissue"
 )
 
 const (
@@ -134,7 +136,7 @@ func binding(conn net.Conn) ([]byte, error) {
 		return make([]byte, bindingSize), nil
 	}
 	if err := secure.Handshake(); err != nil {
-		return nil, fmt.Errorf("link: secure the connection: %w", err)
+		return nil, fmt.Errorf("link: secure the connection: %w", reissue.Explain(err))
 	}
 	state := secure.ConnectionState()
 	b, err := state.ExportKeyingMaterial("EXPORTER-Channel-Binding", nil, bindingSize)
@@ -421,8 +423,8 @@ func secure(conn net.Conn, addr string, conf *tls.Config) net.Conn {
 	return tls.Client(conn, conf)
 }
 
-// sealCurves are those of the TLS that the handshake adds by itself: one that is quick.
-var sealCurves = []tls.CurveID{tls.X25519}
+// sealCurves are those of the TLS that the handshake adds by itself: one that is quick, and one that Go's mode for FIPS 140-3 allows.
+var sealCurves = []tls.CurveID{tls.X25519, tls.CurveP256}
 
 // sealCertificate makes the certificate that TLS cannot do without. Nobody verifies it; see clientAuth.
 func sealCertificate() (tls.Certificate, error) {

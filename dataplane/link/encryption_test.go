@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -239,4 +241,14 @@ func benchmarkLink(b *testing.B, encryption Encryption, receive func(PeerID, []b
 	}
 	<-rec.change
 	return nodes[0], rec.link(0)
+}
+
+// The mode for FIPS 140-3 can only be chosen when a process starts.
+func TestLinksAreEncryptedInFIPSMode(t *testing.T) {
+	t.Parallel()
+	child := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^TestWhichLinksAreEncrypted$", "-test.timeout=1m")
+	child.Env = append(os.Environ(), "GODEBUG=fips140=on")
+	if out, err := child.CombinedOutput(); err != nil || !bytes.Contains(out, []byte("--- PASS")) {
+		t.Errorf("%v:\n%s", err, out)
+	}
 }

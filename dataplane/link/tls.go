@@ -4,7 +4,8 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"os"
+
+	"warren/dataplane/textfile"
 )
 
 // TLSFiles name the PEM files of one end of an inter-node connection: the authority that signs every node and tool of the
@@ -17,7 +18,7 @@ type TLSFiles struct {
 // authority signed, and a client that takes only such servers, under the host name or address that it dials. TLS 1.3.
 // The files are read once: a renewed certificate counts from the next start. It fails if a file is missing or nonsense.
 func (f TLSFiles) Load() (server, client *tls.Config, err error) {
-	pem, err := os.ReadFile(f.CA)
+	pem, err := textfile.Read(f.CA)
 	if err != nil {
 		return nil, nil, fmt.Errorf("link: read the inter-node CA file: %w", err)
 	}
@@ -25,7 +26,7 @@ func (f TLSFiles) Load() (server, client *tls.Config, err error) {
 	if !pool.AppendCertsFromPEM(pem) {
 		return nil, nil, fmt.Errorf("link: the inter-node CA file %s holds no PEM certificate", f.CA)
 	}
-	cert, err := tls.LoadX509KeyPair(f.Cert, f.Key)
+	cert, err := textfile.ReadKeyPair(f.Cert, f.Key)
 	if err != nil {
 		return nil, nil, fmt.Errorf("link: load the inter-node certificate %s with key %s: %w", f.Cert, f.Key, err)
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net/http"
 	"net/url"
@@ -14,12 +13,13 @@ import (
 	"warren/ctl/definitions"
 	"warren/dataplane/broker/clienttls"
 	"warren/dataplane/broker/config"
+	"warren/dataplane/reissue"
+	"warren/dataplane/textfile"
 )
 
 const (
-	// fetchTimeout bounds the download of definitions, and maxFetched their size in bytes.
+	// fetchTimeout bounds the download of definitions.
 	fetchTimeout = 2 * time.Minute
-	maxFetched   = 256 << 20
 	maxRedirects = 10
 )
 
@@ -62,15 +62,11 @@ func download(ctx context.Context, from config.DefinitionsServer) ([]byte, error
 	}
 	answer, err := client.Do(request)
 	if err != nil {
-		return nil, err
+		return nil, reissue.Explain(err)
 	}
 	defer answer.Body.Close()
 	if answer.StatusCode/100 != 2 {
 		return nil, fmt.Errorf("the server answers with the status %d", answer.StatusCode)
 	}
-	text, err := io.ReadAll(io.LimitReader(answer.Body, maxFetched+1))
-	if len(text) > maxFetched {
-		return nil, fmt.Errorf("the answer has more than %d bytes", maxFetched)
-	}
-	return text, err
+	return textfile.ReadAll(answer.Body, "the answer", admin.MaxDefinitions)
 }

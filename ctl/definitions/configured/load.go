@@ -15,6 +15,7 @@ import (
 	"warren/ctl/definitions"
 	"warren/ctl/definitions/check"
 	"warren/dataplane/broker/config"
+	"warren/dataplane/textfile"
 	"warren/metadata/state"
 )
 
@@ -55,7 +56,7 @@ func readDefinitions(path string) (all []admin.Definition, err error) {
 		}
 	}
 	for _, file := range files {
-		text, err := os.ReadFile(file)
+		text, err := textfile.ReadWithin(file, admin.MaxDefinitions)
 		if err != nil {
 			return nil, fmt.Errorf("load_definitions: %w", err)
 		}

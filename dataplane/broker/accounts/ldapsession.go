@@ -13,6 +13,7 @@ import (
 	"github.com/go-ldap/ldap/v3"
 
 	"warren/dataplane/broker/config"
+	"warren/dataplane/reissue"
 )
 
 // noAttributes asks for the names of entries only (RFC 4511, 4.5.1.8).
@@ -138,7 +139,7 @@ func (s *ldapSession) connect(server string) error {
 		encrypted := tls.Client(raw, secure)
 		if err := encrypted.Handshake(); err != nil {
 			hangUp()
-			return err
+			return reissue.Explain(err)
 		}
 		nc = encrypted
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"warren/dataplane/broker/clienttls"
+	"warren/dataplane/reissue"
 	"warren/metadata/parameter"
 )
 
@@ -46,7 +47,7 @@ func (n Network) Connect(ctx context.Context, uri string) (net.Conn, error) {
 	}
 	if err != nil {
 		_ = nc.Close() // the cause is known
-		return nil, err
+		return nil, reissue.Explain(err)
 	}
 	return secure, nil
 }

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"warren/dataplane/stall"
+	"warren/dataplane/textfile"
 )
 
 // disk reads certificates and lists, and waits that long for each answer; 0: without end.
@@ -37,7 +38,7 @@ func ask[T any](d disk, directory, name string, call func(string) (T, error)) (T
 }
 
 func (d disk) readFile(name string) ([]byte, error) {
-	return ask(d, filepath.Dir(name), name, os.ReadFile)
+	return ask(d, filepath.Dir(name), name, textfile.Read)
 }
 
 func (d disk) stat(name string) (fs.FileInfo, error) {

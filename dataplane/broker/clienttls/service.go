@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"warren/dataplane/broker/config"
+	"warren/dataplane/reissue"
 )
 
 // Service is what the node connects with to a service that checks logins. It reads changed files again. Its methods may
@@ -57,7 +58,8 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	current := t.current
 	t.mu.Unlock()
-	return current.RoundTrip(r)
+	answer, err := current.RoundTrip(r)
+	return answer, reissue.Explain(err)
 }
 
 func (d disk) serviceConfig(group string, o config.ServiceTLS, revoked *revocation, log *slog.Logger) (*tls.Config, error) {

@@ -3,10 +3,11 @@ package config
 import (
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"warren/dataplane/textfile"
 )
 
 // maxIncludes is how many files the include lines of a configuration may name in all.
@@ -62,7 +63,7 @@ func OpenFiles(pattern string) (files []File, err error) {
 		}
 	}
 	for _, name := range names {
-		content, err := os.ReadFile(name)
+		content, err := textfile.Read(name)
 		if err != nil {
 			return nil, err
 		}

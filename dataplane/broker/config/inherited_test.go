@@ -40,3 +40,17 @@ func TestValuesWithWhichRabbitMQStarts(t *testing.T) {
 		}
 	}
 }
+
+func TestWordsThatSwitchTheConsumerTimeoutOff(t *testing.T) {
+	for _, word := range []string{"undefined", "false", "infinity"} {
+		arguments := map[string]string{"RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": "-rabbit consumer_timeout " + word}
+		for _, from := range []Sources{
+			{Getenv: func(name string) string { return arguments[name] }},
+			{Files: []File{{"advanced.config", []byte("[{rabbit, [{consumer_timeout, " + word + "}]}].")}}},
+		} {
+			if c, _, err := Read(from); err != nil || c.ConsumerTimeout != 0 {
+				t.Errorf("%s does not switch the timeout off: %v", word, err)
+			}
+		}
+	}
+}

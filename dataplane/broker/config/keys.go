@@ -166,11 +166,12 @@ func frameMax() form[uint32] {
 	return f
 }
 
-// consumerTimeout is switched off by "undefined", or in effect by a number of years: RabbitMQ's users do both.
+// consumerTimeout is switched off by a word, or in effect by a number of years: RabbitMQ's users do both. RabbitMQ takes whatever
+// is no number for "no timeout". These are the words that mean so.
 func consumerTimeout() form[time.Duration] {
 	f := whole(time.Millisecond, time.Millisecond, 100*365*day)
 	return form[time.Duration]{func(s string) (time.Duration, error) {
-		if s == "undefined" {
+		if s == "undefined" || s == "false" || s == "infinity" {
 			return 0, nil
 		}
 		return f.read(s)

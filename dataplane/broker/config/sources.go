@@ -3,7 +3,6 @@ package config
 import (
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
@@ -47,7 +46,7 @@ func Parse(file string, content []byte) (*Config, []Warning, error) {
 
 // Load is Parse of the file of that name; a file that cannot be read is an error that names it.
 func Load(file string) (*Config, []Warning, error) {
-	content, err := os.ReadFile(file)
+	content, err := textfile.Read(file)
 	if err != nil {
 		return nil, nil, fmt.Errorf("read configuration: %w", err)
 	}

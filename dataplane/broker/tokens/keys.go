@@ -10,7 +10,6 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
-	"os"
 	"strings"
 	"sync"
 	"time"
@@ -19,6 +18,7 @@ import (
 
 	"warren/dataplane/broker/clienttls"
 	"warren/dataplane/broker/config"
+	"warren/dataplane/textfile"
 )
 
 const (
@@ -53,7 +53,7 @@ type keys struct {
 func newKeys(cfg config.OAuth2, log *slog.Logger) (*keys, error) {
 	k := &keys{cfg: cfg, log: log, own: map[string]any{}, asking: make(chan struct{}, 1)}
 	for name, path := range cfg.SigningKeys {
-		text, err := os.ReadFile(path)
+		text, err := textfile.Read(path)
 		if err != nil {
 			return nil, fmt.Errorf("auth_oauth2.signing_keys.%s: %w", name, err)
 		}

@@ -82,13 +82,14 @@ const (
 	Certificate        Kind = "certificate" // one has expired, or was replaced then
 	Detour             Kind = "detour"      // a link between two nodes takes one, or is direct again
 	Messages           Kind = "messages"    // an operator has moved or deleted some
+	Heartbeats         Kind = "heartbeats"  // a client has missed them, and was closed
 )
 
 // Kinds are all kinds.
 func Kinds() []Kind {
 	return []Kind{
 		NodeUp, NodeDown, Maintenance, Promotion, Loss, QueueDown, QueueUp, MirrorJoined, MirrorSynchronised, MirrorDropped, PolicyChange, Alarm,
-		QueueDeleted, Pause, Bridge, VHostDeleted, Certificate, Detour, Messages, Doubt,
+		QueueDeleted, Pause, Bridge, VHostDeleted, Certificate, Detour, Messages, Doubt, Heartbeats,
 	}
 }
 

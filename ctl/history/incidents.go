@@ -115,7 +115,8 @@ func incidents(events []Event, scope string) []Incident {
 	g.explained = map[Event]bool{}
 	var effects []Event
 	for _, e := range events {
-		if e.Kind != Messages && !g.addCause(e) { // what operators do with messages is no incident
+		// What operators do with messages is no incident, and neither is the end of a single client.
+		if e.Kind != Messages && e.Kind != Heartbeats && !g.addCause(e) {
 			effects = append(effects, e)
 		}
 	}

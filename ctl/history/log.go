@@ -71,7 +71,7 @@ func (l *Log) LastLoss(node string) (at int64) {
 
 // routine events come by the thousand, and no incident is told by them.
 func (e Event) routine() bool {
-	return e.Kind == MirrorJoined || e.Kind == MirrorSynchronised || e.Kind == MirrorDropped || e.Kind == Messages
+	return e.Kind == MirrorJoined || e.Kind == MirrorSynchronised || e.Kind == MirrorDropped || e.Kind == Messages || e.Kind == Heartbeats
 }
 
 // trim keeps the newest events. Routine ones get half of the room, or what the others leave.

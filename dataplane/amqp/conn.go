@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"os"
 	"sync"
 	"time"
 
@@ -83,6 +84,8 @@ func newConn(s *Server, client *door.Client) *conn {
 	}
 }
 
+var errMissedHeartbeats = errors.New("the client has missed its heartbeats")
+
 // Read feeds the frame reader; it limits the wait for the peer, but not the time in which the reader is held back.
 func (c *conn) Read(b []byte) (int, error) {
 	if len(c.unread) > 0 {
@@ -98,6 +101,10 @@ func (c *conn) Read(b []byte) (int, error) {
 	}
 	n, err := c.client.Read(b)
 	c.filled = n == len(b)
+	if c.timeout > 0 && errors.Is(err, os.ErrDeadlineExceeded) && !c.Closing() {
+		c.client.NoteSilence(c.timeout)
+		err = errMissedHeartbeats
+	}
 	return n, err
 }
 

@@ -11,6 +11,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -49,7 +50,10 @@ func piped(t *testing.T, s *Server) *rawClient {
 func TestHeartbeats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFakeBroker()
-		_, r := pipe(t, b, Config{}, codec.ConnectionTuneOk{ChannelMax: 1, FrameMax: 4096, Heartbeat: 10})
+		var cfg Config
+		var reported atomic.Int64
+		cfg.Silent = func(_, _ string, silence time.Duration) { reported.Add(int64(silence)) }
+		_, r := pipe(t, b, cfg, codec.ConnectionTuneOk{ChannelMax: 1, FrameMax: 4096, Heartbeat: 10})
 		start := time.Now()
 		for i := range 5 { // sent while nothing else is, and received: the connection stays
 			f, err := r.fr.Next()
@@ -68,10 +72,13 @@ func TestHeartbeats(t *testing.T) {
 		if n, err := io.Copy(io.Discard, r.fr.In); err != nil || n == 0 {
 			t.Errorf("until the end: %d octets, %v", n, err)
 		}
-		if since := time.Since(start); since < 15*time.Second || since > 21*time.Second {
-			t.Errorf("a silent client was dropped after %s, want two intervals", since)
+		if since := time.Since(start); since != 30*time.Second {
+			t.Errorf("a silent client was dropped after %s, want three intervals", since)
 		}
 		synctest.Wait()
+		if silence := time.Duration(reported.Load()); silence != 30*time.Second {
+			t.Errorf("a silence of %s was reported", silence)
+		}
 		if b.sessions != 0 {
 			t.Error("the session was not closed")
 		}

@@ -85,7 +85,7 @@ func (c *conn) started() error {
 	failure := c.failure
 	c.passing = c.far != nil // heartbeats are then the other broker's matter
 	if failure == nil && !c.passing {
-		c.timeout = 2 * time.Duration(c.info.HeartbeatSeconds) * time.Second
+		c.timeout = door.MissedHeartbeats * time.Duration(c.info.HeartbeatSeconds) * time.Second
 		c.w = newWriter(c.client, c.info.FrameMax)
 	}
 	c.mu.Unlock()

@@ -61,6 +61,8 @@ type Config struct {
 	Stamp func(properties []byte, now clock.Real) []byte
 	// AwaitAwake is door.Config.AwaitAwake.
 	AwaitAwake func(context.Context)
+	// Silent is door.Config.Silent.
+	Silent func(vhost, client string, silence time.Duration)
 	// CheckCertificate is door.Config.CheckCertificate.
 	CheckCertificate func(s *tls.ConnectionState, protocol string) error
 }
@@ -106,7 +108,7 @@ func (c Config) Door() door.Config {
 		MaxConnections: c.MaxConnections, MaxConsumers: c.MaxConsumers, Prefetch: c.Prefetch, GlobalPrefetch: c.GlobalPrefetch,
 		MaxHandshakes: c.MaxHandshakes, EvictAfter: c.EvictAfter, MaxDescriptor: c.MaxDescriptor, RefusalDelay: c.RefusalDelay,
 		Logger: c.Logger, Clock: c.Clock, QueueTimeout: c.QueueTimeout, Admit: c.Admit, HostName: c.HostName, CertUser: c.CertUser,
-		CheckCertificate: c.CheckCertificate, AwaitAwake: c.AwaitAwake, Stamp: c.Stamp,
+		CheckCertificate: c.CheckCertificate, AwaitAwake: c.AwaitAwake, Silent: c.Silent, Stamp: c.Stamp,
 	}
 }
 

@@ -147,7 +147,7 @@ func (c *conn) open(o *wire.Open) error {
 		return refusal
 	}
 	c.maxPayload = int(about.FrameMax) - wire.MaxTransferHead
-	c.in.maxFrame, c.in.timeout = c.cfg.FrameMax, 2*c.cfg.Heartbeat
+	c.in.maxFrame, c.in.timeout = c.cfg.FrameMax, door.MissedHeartbeats*c.cfg.Heartbeat
 	c.out.keepAlive(idle / 2)
 	c.client.Established()
 	return c.client.Socket.SetDeadline(time.Time{})

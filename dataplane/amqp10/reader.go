@@ -75,6 +75,7 @@ func (r *reader) Read(b []byte) (int, error) {
 	case client.Context.Err() != nil:
 		return 0, door.ErrGone
 	case r.timeout > 0 && errors.Is(err, os.ErrDeadlineExceeded):
+		client.NoteSilence(r.timeout)
 		return 0, wire.Errorf(wire.ResourceLimitExceeded, "idle timeout: the client has sent nothing for %v", r.timeout)
 	}
 	return n, err

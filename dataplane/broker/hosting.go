@@ -247,6 +247,9 @@ func (inc *incarnation) clientsConfig() clients.Config {
 		Incoming: n.Alarms.Pools.Incoming, Pager: n.Alarms.Pager, Afford: n.Alarms.Afford, Measure: n.Alarms.MeasureMemory,
 	}
 	server.Clock, server.Admit, server.QueueTimeout = n.detector, inc.gate.Admit, inc.sessions.ConsumerTimeout
+	server.Silent = func(vhost, client string, silence time.Duration) {
+		n.Events.Publish("connection.heartbeats.missed", "node", n.cfg.Node, "vhost", vhost, "client", client, "silence", silence.String())
+	}
 	server.AwaitAwake = inc.stall.await
 	server.CheckCertificate = n.listeners.CheckCertificate
 	server.ClusterName = func() (name string) {

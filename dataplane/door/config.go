@@ -44,6 +44,8 @@ type Config struct {
 	Stamp func(properties []byte, now clock.Real) []byte
 	// AwaitAwake, if not nil, is called after each read from a client, and holds it while the node may not act on it.
 	AwaitAwake func(context.Context)
+	// Silent, if not nil, is told of each client that is given up for its missed heartbeats.
+	Silent func(vhost, client string, silence time.Duration)
 	// CheckCertificate, if not nil, repeats the checks of a TLS handshake at the login. protocol is
 	// ConnectionInfo.Protocol: WebSockets have certificates of their own.
 	CheckCertificate func(s *tls.ConnectionState, protocol string) error

@@ -12,6 +12,7 @@
 //	publish.go     size, user_id and time to live of a message; the size of a transaction
 //	bodies.go      the memory of unfinished bodies
 //	sendbuffer.go  how frames are gathered into writes
+//	heartbeats.go  clients that have fallen silent
 //	overdue.go     the consumer timeout
 //	backend.go     what the broker behind the door implements
 //

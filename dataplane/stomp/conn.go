@@ -185,6 +185,9 @@ func (c *conn) failToRead(err error) error {
 		c.failWith(cmp.Or[error](c.client.CheckSize(uint64(size)),
 			door.Errorf(door.FrameError, "the frame is larger than stomp.max_frame_size, %d bytes", c.cfg.MaxFrame)))
 	case errors.As(err, &timeout) && timeout.Timeout():
+		if c.timeout > 0 && !c.Closing() {
+			c.client.NoteSilence(c.timeout)
+		}
 		c.Fail(door.Errorf(door.ConnectionForced, "the client has sent no heart-beat for %v", c.timeout))
 	}
 	return err

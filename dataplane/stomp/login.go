@@ -16,9 +16,6 @@ const supportedVersions = "1.0,1.1,1.2"
 // Subprotocols are the names of STOMP in a WebSocket's handshake, the best first.
 func Subprotocols() []string { return []string{"v12.stomp", "v11.stomp", "v10.stomp"} }
 
-// missedBeats is after how many of its intervals a silent client is taken for dead.
-const missedBeats = 3
-
 func (c *conn) protocol() string {
 	if c.web != nil {
 		return info.ProtocolWebSTOMP
@@ -62,7 +59,7 @@ func (c *conn) logIn(f *frame) (*frame, error) {
 	if err := c.open(vhost); err != nil {
 		return nil, err
 	}
-	c.timeout = missedBeats * receive
+	c.timeout = door.MissedHeartbeats * receive
 	c.out.beatEvery(send / 2)
 	connected := &frame{command: "CONNECTED", headers: []header{
 		{"session", c.session}, {"heart-beat", fmt.Sprintf("%d,%d", send.Milliseconds(), receive.Milliseconds())}, {"version", c.version},

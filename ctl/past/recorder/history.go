@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"time"
 
 	"warren/ctl/history"
 	"warren/dataplane/broker/events"
+	"warren/dataplane/door"
 	"warren/metadata/state"
 )
 
@@ -34,8 +36,12 @@ func (r *Recorder) history(_ context.Context, q history.Query) ([]history.Event,
 	return r.past.Events.Read(q), nil
 }
 
-// followEvents notes what only this node knows: its alarms and detours, and how many messages were lost.
+// silentClientsPause is the least time between two entries about silent clients of a virtual host. A broken network silences thousands.
+const silentClientsPause = time.Minute
+
+// followEvents notes what only this node knows: its alarms, detours and silent clients, and how many messages were lost.
 func (r *Recorder) followEvents() {
+	silentClientNoted := map[string]time.Time{}              // by virtual host
 	_ = r.n.Events.Watch(r.ctx, func(h events.Event) error { // it ends with the context
 		about := map[string]any{}
 		for _, f := range h.Fields {
@@ -60,6 +66,16 @@ func (r *Recorder) followEvents() {
 				e.Reason = history.Begins
 				e.Text = fmt.Sprintf("the link between %s and %s is broken, and takes a detour through %s", e.Node, e.Subject, about["via"])
 			}
+		case "connection.heartbeats.missed":
+			e.Kind, e.VHost = history.Heartbeats, about["vhost"].(string)
+			now := time.Now()
+			maps.DeleteFunc(silentClientNoted, func(_ string, at time.Time) bool { return now.Sub(at) >= silentClientsPause })
+			if _, noted := silentClientNoted[e.VHost]; noted {
+				return nil
+			}
+			silentClientNoted[e.VHost] = now
+			e.Text = fmt.Sprintf("client '%s' missed its heartbeats for %s, and %s closed its connection; %s",
+				about["client"], about["silence"], e.Node, door.SilenceRemedy)
 		case "queue.messages.doubted":
 			e.Kind, e.VHost, e.Queue = history.Doubt, about["vhost"].(string), about["name"].(string)
 			e.Text = fmt.Sprintf("queue '%s' lacks messages that were possibly confirmed (%d); %s has quarantined them", e.Queue, about["messages"], e.Node)

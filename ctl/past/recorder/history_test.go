@@ -1,8 +1,10 @@
 package recorder
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"warren/ctl/history"
 	"warren/ctl/launch"
@@ -40,4 +42,22 @@ func TestHistoryNamesTheResourceOfAnAlarm(t *testing.T) {
 			t.Errorf("%q is called %q, want %q", resource, got, want)
 		}
 	}
+}
+
+func TestHistoryNamesOneSilentClientAMinute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := New(launch.Config{Node: "here"})
+		r.Attach(&broker.Node{Events: events.New("here", traffic.NewRegister())}, Sources{})
+		defer r.Close()
+		r.wg.Go(r.followEvents)
+		synctest.Wait()
+		for _, client := range []string{"first", "second", "third"} {
+			r.n.Events.Publish("connection.heartbeats.missed", "node", "here", "vhost", "/", "client", client, "silence", "3m0s")
+			time.Sleep(silentClientsPause / 2)
+		}
+		got := r.past.Events.Read(history.Query{Kinds: []history.Kind{history.Heartbeats}, Everywhere: true, Limit: 10})
+		if len(got) != 2 || !strings.HasPrefix(got[0].Text, "client 'third' missed its heartbeats for 3m0s") {
+			t.Errorf("the history has %+v, want the third client and the first", got)
+		}
+	})
 }

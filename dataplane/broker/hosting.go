@@ -47,6 +47,7 @@ func (inc *incarnation) hostConfig(again bool) queuehost.Config {
 		Pools:          n.Alarms.Pools,
 		Held:           n.relay.Held,
 		Limping:        n.detector.Limping,
+		SoundWithout:   n.soundWithout,
 		KeepsMirrors:   n.detector.KeepsMirrors,
 		Stalls:         n.detector.Stalls(),
 		Deaths:         &n.Traffic.Deaths,

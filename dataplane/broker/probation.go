@@ -58,8 +58,8 @@ func (n *Node) serveProbation(ctx context.Context) {
 	p.deposed, p.returned = false, time.Now()
 }
 
-// linksAreSteady says whether this node and those to which it has steady links are a majority.
-func (n *Node) linksAreSteady(ctx context.Context) bool {
+// linksAreSteady says whether this node and those to which it has steady links are a majority without some nodes.
+func (n *Node) linksAreSteady(ctx context.Context, without ...string) bool {
 	var nodes []*state.Node
 	n.meta.View(func(s *state.State) {
 		if s.FeatureEnabled(state.FeatureRelease5) {
@@ -72,13 +72,20 @@ func (n *Node) linksAreSteady(ctx context.Context) bool {
 	var trials sync.WaitGroup
 	for _, o := range nodes {
 		trials.Go(func() {
-			if o.Name != n.cfg.Node && n.links.Steady(ctx, o.Name) {
+			if o.Name != n.cfg.Node && !slices.Contains(without, o.Name) && n.links.Steady(ctx, o.Name) {
 				steady.Add(1)
 			}
 		})
 	}
 	trials.Wait()
 	return int(steady.Load()) >= len(nodes)/2 && !n.detector.Limping(n.cfg.Node)
+}
+
+// soundWithout says whether this node may take the masters of a node whose links are lossy. It needs steady links to a majority in
+// which no node has had lossy links lately. So nothing moves when all nodes have the same trouble.
+func (n *Node) soundWithout(ctx context.Context, lossy string) bool {
+	distrusted := n.detector.Distrusted()
+	return !n.cfg.Witness && !slices.Contains(distrusted, n.cfg.Node) && n.linksAreSteady(ctx, append(distrusted, lossy)...)
 }
 
 // needed says whether this node leads, or the cluster needs it.

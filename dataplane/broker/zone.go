@@ -37,7 +37,9 @@ func (inc *incarnation) recordZone(ctx context.Context) error {
 func (inc *incarnation) startPlacement(ctx context.Context) {
 	n := inc.node
 	if n.cfg.Replication.AutoRebalance {
-		inc.tasks.Go(func() { n.Masters.KeepBalanced(inc.ctx, n.meta.IsLeader) })
+		// Rebalancing would bring back the masters that have left a node with lossy links.
+		inCharge := func() bool { return n.meta.IsLeader() && len(n.detector.Distrusted()) == 0 }
+		inc.tasks.Go(func() { n.Masters.KeepBalanced(inc.ctx, inCharge) })
 	}
 	err := inc.recordZone(ctx)
 	if err == nil {

@@ -47,6 +47,7 @@ type core struct {
 	own            report
 	outside        map[string]int  // for how many ticks each node has been in no sound majority
 	limping        map[string]bool // those that lossy links keep out
+	distrust       map[string]distrust
 	carried        int64
 	busyUntil      time.Duration
 
@@ -80,7 +81,7 @@ type peer struct {
 }
 
 func newCore(self string, incarnation uint64, t Timing, now time.Duration) *core {
-	return &core{self: self, incarnation: incarnation, t: t, started: now, lastTick: now,
+	return &core{self: self, incarnation: incarnation, t: t, started: now, lastTick: now, distrust: map[string]distrust{},
 		peers: map[string]*peer{}, nodes: map[string]*state.Node{}, given: map[state.Place]time.Duration{}, over: map[string]uint64{}}
 }
 

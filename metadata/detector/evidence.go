@@ -23,7 +23,7 @@ func (c *core) observe(now time.Duration, g group, o observation) {
 		c.noteLinks(now, o.sound, o.lossy)
 		c.noteOutsiders(now, g.voters)
 	}
-	c.noteTraffic(now, o.carried, len(g.voters))
+	c.noteTraffic(now, o.carried)
 	c.own = report{Awaited: o.awaited, BusyFor: max(c.busyUntil-now, 0), Slow: o.stalled >= slowCall, Stalled: o.stalled >= stallNotice}
 	for _, name := range c.order {
 		p, n := c.peers[name], c.nodes[name]
@@ -85,8 +85,7 @@ func (c *core) evidence(now time.Duration, g group, of state.Place, silence time
 		pauseLasts:   p.last.Paused && c.fresh(now, of.Node) && p.lastAt-p.pausedSince >= c.t.Unreachable && serving >= g.majority(),
 		lossy:        c.limping[of.Node] && c.outside[of.Node] >= lossyTicks,
 		outside:      c.outside[of.Node] >= outsideTicks,
-		awaited:      p.standstills.lately(),
-		longAwaited:  p.standstills.mostly(),
+		awaited:      p.standstills.persist(),
 	}
 	if r := p.refusal; r.of == of && r.at >= p.lastAt && now-r.at < c.t.Unreachable {
 		e.refusedBy = r.voters

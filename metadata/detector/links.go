@@ -26,7 +26,7 @@ const (
 // noteOutsiders counts for how many ticks each node has been in no sound majority. Its silence neither adds to that nor ends it, since
 // links that flap are silent half of the time.
 func (c *core) noteOutsiders(now time.Duration, voters []string) {
-	before := c.outside
+	before, limped := c.outside, c.limping
 	c.outside, c.limping = map[string]int{}, map[string]bool{c.self: c.limps(now, voters)}
 	for name, ticks := range before {
 		if !c.fresh(now, name) {
@@ -35,6 +35,11 @@ func (c *core) noteOutsiders(now time.Duration, voters []string) {
 	}
 	for name, lossy := range c.outsiders(now, voters) {
 		c.outside[name], c.limping[name] = before[name]+1, lossy
+	}
+	for name, limps := range c.limping {
+		if limps && limped[name] { // a single tick may be chance
+			c.distrust[name] = c.distrust[name].renewed(now)
+		}
 	}
 }
 

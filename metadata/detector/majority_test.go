@@ -2,8 +2,10 @@ package detector
 
 import (
 	"maps"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // told is node a, to which the first end of each link has said that it is lossy (a~b) or otherwise unsound (a/b).
@@ -46,6 +48,27 @@ func TestOutsiders(t *testing.T) {
 		c := told(voters, tc.links)
 		if got := c.outsiders(0, voters); !maps.Equal(got, tc.want) {
 			t.Errorf("%+v: the outsiders are %v", tc, got)
+		}
+	}
+}
+
+func TestLossyNodeIsDistrustedForLongerAfterEachRelapse(t *testing.T) {
+	c := told(abc, "c~a c~b")
+	c.noteOutsiders(0, abc)
+	if got := c.distrusted(0); len(got) > 0 {
+		t.Errorf("%v are distrusted after a single tick", got)
+	}
+	c.noteOutsiders(0, abc)
+	if got := c.distrusted(distrustMin - 1); !slices.Equal(got, []string{"c"}) || len(c.distrusted(distrustMin)) > 0 {
+		t.Errorf("%v are distrusted, want c for %v", got, distrustMin)
+	}
+	d := c.distrust["c"]
+	for _, step := range []struct{ at, span time.Duration }{
+		{time.Second, time.Minute}, {2 * time.Minute, 2 * time.Minute}, {5 * time.Minute, 4 * time.Minute}, {2 * time.Hour, time.Minute},
+	} {
+		d = d.renewed(step.at)
+		if d.until != step.at+step.span {
+			t.Errorf("after losses at %v the node is distrusted for %v, want %v", step.at, d.until-step.at, step.span)
 		}
 	}
 }

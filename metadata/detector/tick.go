@@ -69,7 +69,8 @@ func (d *Detector) observe() observation {
 		sound: map[string]bool{}, lossy: map[string]bool{}, carried: d.cfg.Links.Work(),
 		diskFailure: d.cfg.Disk.Failure(), stalled: d.cfg.Disk.Stalled(),
 	}
-	var lossy []string
+	// A link forgets its losses when it tries another route, so the peers count whose links were lossy a moment ago.
+	lossy := slices.DeleteFunc(d.Distrusted(), func(node string) bool { return node == d.cfg.Self })
 	for _, name := range d.peerNames() {
 		o.sound[name], o.lossy[name] = d.cfg.Links.Quality(name)
 		if o.lossy[name] {

@@ -36,8 +36,7 @@ type evidence struct {
 
 	lossy   bool // lossy links keep it out of every sound majority
 	outside bool // links that are unsound in whatever way have done so for a while
-	// Clients have waited for it, and no full link or slow disk explains that: lately, and for seconds on end.
-	awaited, longAwaited bool
+	awaited bool // clients have waited for it for seconds, and no full link or slow disk explains that
 }
 
 // verdict decides whether an incarnation is down.
@@ -53,7 +52,7 @@ func (e evidence) verdict(majority int) cause {
 		return unreachable
 	case e.silent && e.pauseRelayed, e.pauseLasts:
 		return pausedItself
-	case e.lossy && e.awaited, e.outside && e.longAwaited:
+	case e.outside && e.awaited:
 		return holdsUpWork
 	}
 	return stays

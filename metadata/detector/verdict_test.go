@@ -46,12 +46,10 @@ func TestPausesOfAnOutageCondemnNobodyAfterIt(t *testing.T) {
 
 func TestLossCondemnsOnlyWhileWorkStandsStill(t *testing.T) {
 	for e, want := range map[evidence]cause{
-		{lossy: true}:                      stays,
-		{awaited: true}:                    stays,
-		{outside: true, awaited: true}:     stays,
-		{awaited: true, longAwaited: true}: stays,
-		{outside: true, longAwaited: true}: holdsUpWork,
-		{lossy: true, awaited: true}:       holdsUpWork,
+		{lossy: true, outside: true}:   stays,
+		{awaited: true}:                stays,
+		{lossy: true, awaited: true}:   stays,
+		{outside: true, awaited: true}: holdsUpWork,
 	} {
 		if got := e.verdict(2); got != want {
 			t.Errorf("%+v: %q, want %q", e, got, want)

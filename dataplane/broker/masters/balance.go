@@ -21,15 +21,15 @@ const (
 	stepTimeout = 10 * time.Minute
 )
 
-// KeepBalanced spreads masters and copies, one at a time, while this node leads the metadata and the cluster is calm. It returns when ctx
-// ends.
-func (m *Masters) KeepBalanced(ctx context.Context, leads func() bool) {
+// KeepBalanced spreads masters and copies, one at a time, while this node is in charge of that and the cluster is calm. It returns when
+// ctx ends.
+func (m *Masters) KeepBalanced(ctx context.Context, inCharge func() bool) {
 	var meter rateMeter
 	for before, round := "", minRound; retry.Sleep(ctx, round); {
 		var nodes []placement.Node
 		var queues []*state.Queue
 		calm := ""
-		if leads() && len(m.absent()) == 0 {
+		if inCharge() && len(m.absent()) == 0 {
 			m.metadata.View(func(s *state.State) { calm, nodes, queues = calmness(s.Nodes()), s.Placement(), s.Queues() })
 		}
 		round = max(minRound, time.Duration(len(queues))*roundPerQueue)
@@ -46,7 +46,7 @@ func (m *Masters) KeepBalanced(ctx context.Context, leads func() bool) {
 			steps := plan(nodes, queues, rates, stays, int(round/stepPause))
 			m.carryOut(ctx, steps, func() (same bool) {
 				m.metadata.View(func(s *state.State) { same = calmness(s.Nodes()) == calm })
-				return same && leads()
+				return same && inCharge()
 			})
 			round = max(round-time.Duration(len(steps))*stepPause, minRound/4)
 		}

@@ -111,6 +111,8 @@ type Config struct {
 	Limping      func(node string) bool
 	KeepsMirrors func() bool
 	Stalls       *retry.Stalls
+	// SoundWithout tries whether this node's links are sound enough for the masters of a node with lossy links. It may be nil.
+	SoundWithout func(ctx context.Context, lossy string) bool
 	// Held reports whether another node has a shortage. Host.Resume follows then. It may be nil.
 	Held func(node string, queue backingqueue.ID, s memory.Shortage) bool
 

@@ -81,6 +81,9 @@ func New(ctx context.Context, cfg Config) *Host {
 func (h *Host) Start() {
 	h.usage.started.Store(true)
 	h.tasks.Go(h.watchRings)
+	if h.cfg.Limping != nil {
+		h.tasks.Go(h.leaveLossyLinks)
+	}
 	h.tasks.Go(h.dropStaleCopies)
 	h.tasks.Go(func() {
 		replacement.Run(h.ctx, h.cfg.Metadata, h.cfg.ReplaceAfter, logcategory.Mirroring.Of(h.cfg.Log))

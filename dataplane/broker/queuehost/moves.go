@@ -85,15 +85,15 @@ func (m *moves) to(node string) error {
 func (h *Host) moveTimeout() time.Duration { return h.cfg.Peers.Timeout(mastership.MoveTimeout) }
 
 // handOver moves the master to the oldest synchronised mirror whose node takes masters; without one nothing happens.
-func (m *moves) handOver() error { return m.handOverTo("") }
+func (m *moves) handOver() error { return m.handOverTo("", m.c.host.takesMasters) }
 
-// handOverTo is handOver, but tries the mirror on a preferred node first.
-func (m *moves) handOverTo(preferred string) error {
+// handOverTo is handOver among the nodes that are fit, and tries the mirror on a preferred node first.
+func (m *moves) handOverTo(preferred string, fit func(node string) bool) error {
 	c := m.c
 	if !c.acting() || m.handover.to != "" {
 		return nil
 	}
-	targets := mastership.MoveTargets(c.q, c.host.takesMasters)
+	targets := mastership.MoveTargets(c.q, fit)
 	if i := slices.IndexFunc(targets, func(m state.Member) bool { return m.Node == preferred }); i > 0 {
 		targets[0], targets[i] = targets[i], targets[0]
 	}
@@ -155,7 +155,7 @@ const handOverPoll = 10 * time.Millisecond
 // HandOverMasters is for a node that stops. It moves every master that has a synchronised mirror elsewhere, those in use first. It returns
 // when all have moved, or with how many have not when ctx ends. After a deadline it still waits for deliveries with automatic acknowledgement.
 func (h *Host) HandOverMasters(ctx context.Context) (left int) {
-	left, atRisk := h.handOver(ctx, nil, false)
+	left, atRisk := h.handOver(ctx, departure{fit: h.takesMasters})
 	for _, c := range atRisk {
 		q := c.record.Load()
 		h.cfg.Log.Error("the node stops although deliveries with automatic acknowledgement are still under way; their messages may be lost",
@@ -166,15 +166,26 @@ func (h *Host) HandOverMasters(ctx context.Context) (left int) {
 
 // SpreadMasters is HandOverMasters for a drain: the masters go to the nodes that have the fewest. A queue that its move would delete stays.
 func (h *Host) SpreadMasters(ctx context.Context) (left int) {
+	return h.spreadMasters(ctx, h.takesMasters)
+}
+
+// spreadMasters hands the masters to those of the fit nodes that have the fewest. A queue that its move would delete stays.
+func (h *Host) spreadMasters(ctx context.Context, fit func(node string) bool) (left int) {
 	var queues []*state.Queue
 	h.cfg.Metadata.View(func(s *state.State) { queues = s.Queues() })
-	left, _ = h.handOver(ctx, mastership.Heirs(queues, h.cfg.Self.Name, h.takesMasters), true)
+	left, _ = h.handOver(ctx, departure{fit: fit, heirs: mastership.Heirs(queues, h.cfg.Self.Name, fit), keepIntact: true})
 	return left
 }
 
-// handOver returns how many masters have stayed, and those of them that have waited in vain for deliveries. With keepIntact, it passes over
-// the queues that a move would delete.
-func (h *Host) handOver(ctx context.Context, heirs map[uint64]string, keepIntact bool) (left int, atRisk []*queueCopy) {
+// departure says how the masters leave this node.
+type departure struct {
+	fit        func(node string) bool // whether a node may get masters
+	heirs      map[uint64]string      // the nodes that are tried first, by the queue's ID
+	keepIntact bool                   // the queues that a move would delete stay
+}
+
+// handOver returns how many masters have stayed, and those of them that have waited in vain for deliveries.
+func (h *Host) handOver(ctx context.Context, d departure) (left int, atRisk []*queueCopy) {
 	var passedOver sync.Map // of *queueCopy
 	stays := func(c *queueCopy) bool {
 		_, passed := passedOver.Load(c)
@@ -186,23 +197,23 @@ func (h *Host) handOver(ctx context.Context, heirs map[uint64]string, keepIntact
 	for moving := map[*queueCopy]time.Time{}; ; {
 		overdue := 2 * h.moveTimeout()
 		maps.DeleteFunc(moving, func(c *queueCopy, since time.Time) bool {
-			return !h.movable(c) || stays(c) || time.Since(since) >= overdue // one whose move fell through comes again
+			return !h.movable(c, d.fit) || stays(c) || time.Since(since) >= overdue // one whose move fell through comes again
 		})
 		if len(todo)+len(moving) == 0 {
-			todo = slices.DeleteFunc(h.movableCopies(), stays)
+			todo = slices.DeleteFunc(h.movableCopies(d.fit), stays)
 			if len(todo) == 0 {
 				return 0, nil
 			}
 		}
 		for ; len(todo) > 0 && len(moving) < movesAtOnce; todo = todo[1:] {
-			c, heir := todo[0], heirs[uint64(todo[0].id)]
-			delete(heirs, uint64(c.id)) // if that move falls through, the oldest mirror is next
+			c, heir := todo[0], d.heirs[uint64(todo[0].id)]
+			delete(d.heirs, uint64(c.id)) // if that move falls through, the oldest mirror is next
 			moving[c] = time.Now()
 			c.do(func() error {
-				if !keepIntact || !c.endsWithMove() {
-					return c.moves.handOverTo(heir)
+				if !d.keepIntact || !c.endsWithMove() {
+					return c.moves.handOverTo(heir, d.fit)
 				}
-				c.log.Warn("the master stays on the drained node: "+info.EndsWithMoveText, "epoch", c.q.Epoch)
+				c.log.Warn("the master stays on this node: "+info.EndsWithMoveText, "epoch", c.q.Epoch)
 				passedOver.Store(c, true)
 				return nil
 			})
@@ -213,7 +224,7 @@ func (h *Host) handOver(ctx context.Context, heirs map[uint64]string, keepIntact
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 				atRisk = h.awaitMovesAtRisk()
 			}
-			return len(h.movableCopies()), atRisk
+			return len(h.movableCopies(d.fit)), atRisk
 		}
 	}
 }
@@ -221,21 +232,21 @@ func (h *Host) handOver(ctx context.Context, heirs map[uint64]string, keepIntact
 // awaitMovesAtRisk waits for the moves whose deliveries with automatic acknowledgement are still under way. The end of the node would
 // lose those deliveries. It returns the masters that have stayed nevertheless.
 func (h *Host) awaitMovesAtRisk() (stayed []*queueCopy) {
-	atRisk := func(c *queueCopy) bool { return c.moves.handover.atRisk.Load() && h.movable(c) }
+	atRisk := func(c *queueCopy) bool { return c.moves.handover.atRisk.Load() && h.movable(c, h.takesMasters) }
 	waiting := slices.DeleteFunc(h.all(), func(c *queueCopy) bool { return !atRisk(c) })
 	ctx, cancel := context.WithTimeout(h.ctx, receiptTimeout)
 	defer cancel()
 	for slices.ContainsFunc(waiting, atRisk) && retry.Sleep(ctx, handOverPoll) {
 	}
-	return slices.DeleteFunc(waiting, func(c *queueCopy) bool { return !h.movable(c) })
+	return slices.DeleteFunc(waiting, func(c *queueCopy) bool { return !h.movable(c, h.takesMasters) })
 }
 
-// movableCopies are the masters here that a synchronised mirror elsewhere could take, those in use first.
-func (h *Host) movableCopies() []*queueCopy {
+// movableCopies are the masters here that a synchronised mirror on a fit node could take, those in use first.
+func (h *Host) movableCopies(fit func(node string) bool) []*queueCopy {
 	var busy, idle []*queueCopy
 	for _, c := range h.all() {
 		switch {
-		case !h.movable(c):
+		case !h.movable(c, fit):
 		case c.actor.IsBusy():
 			busy = append(busy, c)
 		default:
@@ -245,12 +256,12 @@ func (h *Host) movableCopies() []*queueCopy {
 	return append(busy, idle...)
 }
 
-func (h *Host) movable(c *queueCopy) bool {
+func (h *Host) movable(c *queueCopy, fit func(node string) bool) bool {
 	if !c.master.Load() {
 		return false
 	}
 	q, ok := h.queue(uint64(c.id))
-	return ok && q.Master == h.cfg.Self.Name && len(mastership.MoveTargets(q, h.takesMasters)) > 0
+	return ok && q.Master == h.cfg.Self.Name && len(mastership.MoveTargets(q, fit)) > 0
 }
 
 // queue finds a queue's newest record.

@@ -44,6 +44,7 @@ func (s Server) Register() {
 	s.Links.HandleCall(callOffers, s.offers)
 	s.Links.HandleCall(callCandidates, s.candidates)
 	s.Links.HandleCall(callRates, s.rates)
+	s.Links.HandleCall(callSoundLinks, s.soundLinks)
 	s.Links.HandleCall(callFigures, s.legacyFigures)
 	s.Links.HandleCall(callQueues, s.figures)
 	s.Links.HandleCall(callLetters, s.letters)

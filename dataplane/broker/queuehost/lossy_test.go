@@ -1,0 +1,43 @@
+package queuehost
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"warren/dataplane/broker/brokertest"
+)
+
+func TestMastersLeaveALossyNodeForSoundLinksOnly(t *testing.T) {
+	var lossy, sound atomic.Bool
+	var trials atomic.Int64
+	judged := func(cfg *Config) {
+		self := cfg.Self.Name
+		cfg.Limping = func(node string) bool { return node == brokertest.Self && lossy.Load() }
+		cfg.SoundWithout = func(_ context.Context, asker string) bool {
+			trials.Add(1)
+			return asker == brokertest.Self && self == "c" && sound.Load()
+		}
+	}
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		a, c := w.nodes[0], w.nodes[2]
+		w.SetPolicy("^q$", `{"ha-mode":"all"}`)
+		q := w.declare(a, "q")
+		w.synced(q, 3)
+		w.View(a.host.FollowFlags)
+		time.Sleep(time.Minute)
+		if trials.Load() > 0 {
+			t.Error("a node with sound links has asked for trials")
+		}
+		lossy.Store(true)
+		time.Sleep(time.Minute)
+		w.wantMaster(q, a)
+		if n := trials.Load(); n == 0 || n > 20 {
+			t.Errorf("the two other nodes have made %d trials in a minute", n)
+		}
+		sound.Store(true)
+		time.Sleep(lossyPauseMax + time.Second)
+		w.wantMaster(q, c)
+	}, judged)
+}

@@ -2,6 +2,9 @@ package doctor
 
 import (
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 
 	"warren/ctl/admin"
 	"warren/dataplane/info"
@@ -38,6 +41,30 @@ func (e *examination) deadLetters() {
 		Cure: "Declare the dead letter exchange and bind a queue to it, or make room in that queue or bring it back.",
 	}, e.explain)
 }
+
+// letterCycles names the queues that dead-letter into each other so that messages multiply.
+func (e *examination) letterCycles() {
+	var cycles subjects
+	for _, vhost := range slices.Sorted(maps.Keys(e.LetterCycles)) {
+		for _, queues := range e.LetterCycles[vhost] {
+			others := queues[1:]
+			detail := "with " + strings.Join(others[:min(len(others), namedInCycle)], ", ")
+			if len(others) > namedInCycle {
+				detail += fmt.Sprintf(" and %d more", len(others)-namedInCycle)
+			}
+			cycles.add(vhost, queues[0], detail)
+		}
+	}
+	e.addAbout(cycles, "cycle of dead letters multiplies messages", "cycles of dead letters multiply messages", admin.Finding{
+		Kind: "dead_letters_multiply", Severity: admin.SeverityWarning,
+		Cause: "These queues get each other's dead letters, and pass them on when they expire or overflow. " +
+			"Each round makes more copies, and no alarm holds that back.",
+		Cure: "Unbind the queues from their dead letter exchange, or give them one that leads only to queues without a dead letter exchange.",
+	}, func(s admin.Subject) string { return e.ctl("list_bindings", "-p", s.VHost) })
+}
+
+// namedInCycle is how many further queues of a cycle a finding names.
+const namedInCycle = 5
 
 // delayedMessages finds the messages of x-delayed-message exchanges that are due, and that a queue does not take.
 func (e *examination) delayedMessages() {

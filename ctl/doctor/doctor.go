@@ -43,6 +43,8 @@ type Facts struct {
 	// Earlier are the figures of a moment before, of the queues that kept dead letters then.
 	Earlier  map[uint64]info.Figures
 	Policies []*state.Policy
+	// LetterCycles are, by virtual host, the groups of queues whose dead letters go round and multiply.
+	LetterCycles map[string][][]string
 	// Upstreams are the parameters of federation.
 	Upstreams []*state.Parameter
 	// Shovels are those that are defined.
@@ -79,7 +81,7 @@ var Kinds = []string{
 	"node_starting", "node_maintenance", "node_suspended", "port_closed", "no_listener",
 	"processor_throttled", "disk_slow", "link_slow", "clock_wrong",
 	"zone_majority", "policy_unmet", "queues_down", "queues_not_confirming", "messages_lost", "messages_in_doubt",
-	"consumers_failing", "dead_letters_dropped",
+	"consumers_failing", "dead_letters_dropped", "dead_letters_multiply",
 	"queues_unknown", "sync_stalled",
 	"queues_one_disk", "queues_short_of_copies", "dead_letters_stuck", "delayed_messages_stuck", "restore_unfinished",
 	"mqtt_messages_stuck", "mqtt_messages_dropped", "shovels_failing", "links_failing", "link_queues_unread",
@@ -127,6 +129,7 @@ func Examine(f Facts) admin.Diagnosis {
 		e.backlogs()
 		e.failingWork()
 	}
+	e.letterCycles()
 	e.mqtt()
 	if !f.Limited {
 		e.policies()

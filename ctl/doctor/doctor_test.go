@@ -149,6 +149,7 @@ func TestFindings(t *testing.T) {
 			f.QueueCount = 10
 			reporting(func(r *admin.NodeReport) { r.Status.QueueLimit = 10 })(f)
 		}, "critical queue_limit"},
+		{func(f *Facts) { f.LetterCycles = map[string][][]string{"/": {{"a", "b", "c"}}} }, "warning dead_letters_multiply"},
 		{keptLetters(3, 3, 0), "warning dead_letters_stuck"},
 		{keptLetters(3, 5, 2), "warning dead_letters_stuck"},
 		{keptLetters(3, 5, 100), ""},

@@ -11,6 +11,7 @@ import (
 	"warren/ctl/health/probe"
 	"warren/ctl/node/startup"
 	"warren/dataplane/broker"
+	"warren/dataplane/broker/deadletter"
 	"warren/dataplane/broker/rights"
 	"warren/dataplane/info"
 	"warren/metadata/parameter"
@@ -78,6 +79,7 @@ func (a examiner) examine(ctx context.Context, scope admin.Scope) (admin.Diagnos
 	a.n.View(func(s *state.State) { readDefinitionFacts(s, &f) })
 	a.n.View(func(s *state.State) { f.Standbys, f.Seal = a.standbys.now(s, a.n.Now()), s.Seal() })
 	a.n.View(func(s *state.State) { f.NoUsers = len(s.Users()) == 0 && startup.OnlyOwnUsers(a.cfg.Config) })
+	f.LetterCycles = a.letterCycles(f.Outlook.Queues)
 	f.Reports = a.reports(ctx, slices.Sorted(maps.Keys(f.Quiet)))
 	unheard := a.n.UnheardMembers(ctx)
 	f.Apart, f.Unlinked, f.Rivals = unheard.Apart, unheard.Unlinked, a.n.Rivals()
@@ -147,6 +149,17 @@ func (a examiner) measureLettersAgain(ctx context.Context, f *doctor.Facts) erro
 		return nil
 	})
 	return err
+}
+
+// letterCycles searches the virtual hosts of some queues for cycles of dead letters.
+func (a examiner) letterCycles(queues []*state.Queue) map[string][][]string {
+	cycles := map[string][][]string{}
+	for _, q := range queues {
+		if _, searched := cycles[q.Vhost]; !searched {
+			cycles[q.Vhost] = deadletter.MultiplyingCycles(a.n.View, q.Vhost)
+		}
+	}
+	return cycles
 }
 
 func readDefinitionFacts(s *state.State, f *doctor.Facts) {

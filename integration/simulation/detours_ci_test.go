@@ -257,9 +257,8 @@ func (n *Node) losePackets(share float64) {
 	}
 }
 
-// At this loss the ring alone stands still too seldom for a verdict in time. Which packets are lost is chance, so the
-// test counts: one cluster in a hundred is late, and half of them if the publisher's own waits are no evidence.
-func TestStagedWaitsForALossyMasterCount(t *testing.T) {
+// At this loss the master either moves in time, or its node is declared down. Which packets are lost is chance, so the test counts.
+func TestStagedLossyMasterIsReplacedInTime(t *testing.T) {
 	const clusters, mostLate, inTime = 20, 3, 11 * time.Second
 	late := 0
 	for range clusters {

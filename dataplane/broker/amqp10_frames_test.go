@@ -169,7 +169,7 @@ func TestAMQP10Refusals(t *testing.T) {
 			"framing-error: a frame has 4294967295 bytes": "\xff\xff\xff\xff\x02\x00\x00\x00",
 			"decode-error: cannot read a frame":           "\x00\x00\x00\x09\x02\x00\x00\x00\x01",
 			"channel 5, which has no session":             string(wire.AppendFrame(nil, 5, &wire.End{}, 0)),
-			"has sent nothing for 20s":                    wire.EmptyFrame,
+			"has sent nothing for 30s":                    wire.EmptyFrame,
 		} {
 			c := n[0].frames(1)
 			c.raw(input)

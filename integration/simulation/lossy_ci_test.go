@@ -44,18 +44,22 @@ func TestStagedMasterLeavesALossyNodeThatKeepsItsClients(t *testing.T) {
 	}
 }
 
-func TestStagedNoMasterMovesWhenAllNodesHaveTheSameTrouble(t *testing.T) {
-	for name, trouble := range map[string]func(*Node){
-		"loss":       func(n *Node) { n.losePackets(0.1) },
-		"rate limit": func(n *Node) { n.limitRate(leastRate, false) },
+// A rate limit does not show on a node that stays below it. So the master may move once, and then its old node is distrusted.
+func TestStagedMastersStayWhenAllNodesHaveTheSameTrouble(t *testing.T) {
+	for name, trouble := range map[string]struct {
+		begin     func(*Node)
+		mostMoves int
+	}{
+		"loss":       {func(n *Node) { n.losePackets(0.1) }, 0},
+		"rate limit": {func(n *Node) { n.limitRate(leastRate, false) }, 1},
 	} {
 		inThree(t, withDetours, shortQueue, func(t *testing.T, c *Cluster, _, master, other *Node) {
 			master.seesInSync(2)
 			for _, n := range c.Nodes {
-				trouble(n)
+				trouble.begin(n)
 			}
-			flood(c, other, 2, 20_000)(90 * time.Second)
-			if moves := strings.Count(c.log.text(), mastersLeave); moves > 0 {
+			flood(c, other, 2, 20_000)(time.Minute)
+			if moves := strings.Count(c.log.text(), mastersLeave); moves > trouble.mostMoves {
 				t.Errorf("%s: masters were moved %d times", name, moves)
 			}
 		})

@@ -24,7 +24,7 @@ func retireNodesCommand() command {
 		usage:   "<node> [<node> ...] [--discard-transient] [--discard-expired] [--allow-overflow] [--force] [--dry-run] [--timeout <timeout>]",
 		details: []string{
 			"<node>", "node to retire, other than --node; skipped if it has already left",
-			"--discard-transient", "accept that exclusive queues lose their messages, and delete transient ones without a mirror instead of moving them",
+			"--discard-transient", "accept that exclusive queues, and transient ones that cannot move, lose their messages",
 			"--discard-expired", discardExpiredHelp,
 			"--allow-overflow", allowOverflowHelp,
 			"--dry-run", "refuses and warns as the command would, and changes nothing",
@@ -196,10 +196,8 @@ func (r retirement) check(ctx context.Context, n info.Node) error {
 	}
 	if alone := slices.DeleteFunc(queues, func(q info.Queue) bool { return len(q.Mirrors) > 0 }); len(alone) > 0 {
 		return errorf(exitUnavailable, "cannot retire %s: it has queues without a mirror (%d), such as '%s' in vhost '%s'; "+
-			"start the nodes of their mirrors, give quorum queues and streams another member, delete them, or mirror them by a policy, such as: %s",
-			n.Name, len(alone), alone[0].Name, alone[0].VHost,
-			doctor.Command("rabbitmqctl", r.node, "set_operator_policy", "-p", alone[0].VHost, "--apply-to", "queues", "mirror-"+alone[0].Name,
-				"^"+regexp.QuoteMeta(alone[0].Name)+"$", `{"ha-mode":"exactly","ha-params":2}`))
+			"start the nodes of their mirrors, give quorum queues and streams another member, delete them, or mirror them by a policy%s",
+			n.Name, len(alone), alone[0].Name, alone[0].VHost, r.howToMirror(alone[0]))
 	}
 	return r.on(ctx, n, func(ctx context.Context, there *call, node Client) error {
 		if !n.Running() { // its application is stopped, and cannot be asked
@@ -207,6 +205,16 @@ func (r retirement) check(ctx context.Context, n info.Node) error {
 		}
 		return r.checkLeftovers(ctx, there, node)
 	})
+}
+
+// howToMirror ends the advice to mirror a queue by a policy. A second operator policy would displace the first, with its limits.
+func (r retirement) howToMirror(q info.Queue) string {
+	const keys = `"ha-mode":"exactly","ha-params":2`
+	if q.OperatorPolicy != "" {
+		return fmt.Sprintf(", such as by adding %s to its operator policy '%s'", keys, q.OperatorPolicy)
+	}
+	return ", such as: " + doctor.Command("rabbitmqctl", r.node, "set_operator_policy", "-p", q.VHost, "--apply-to", "queues", "mirror-"+q.Name,
+		"^"+regexp.QuoteMeta(q.Name)+"$", "{"+keys+"}")
 }
 
 // checkLeftovers refuses to go on while a node has quarantined messages, which do not move. They can arrive while others are moved.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"warren/ctl/admin"
+	"warren/ctl/doctor"
 	"warren/dataplane/info"
 )
 
@@ -23,6 +24,8 @@ const (
 	movedAtOnce = 50
 	// clearingLimit is how long clearing the policy may take, also when the command's time is up.
 	clearingLimit = 10 * time.Second
+	// discardAfter is how long a group of queues may take to move if the operator has accepted their loss.
+	discardAfter = time.Minute
 )
 
 // transient are the queues without a mirror that would end with some nodes: those that the command moves, and those that it deletes.
@@ -33,7 +36,7 @@ func (r retirement) transient(ctx context.Context, nodes ...string) (moved, dele
 		switch {
 		case q.Exclusive || q.Durable || !slices.Contains(nodes, q.Node):
 		case q.Mirrored && q.OperatorPolicy != movingPolicy:
-		case hasOperatorPolicy || q.EndsWithMove || len(r.homes) == 0 || r.discardsTransient():
+		case hasOperatorPolicy || q.EndsWithMove || len(r.homes) == 0:
 			deleted = append(deleted, q)
 		default:
 			moved = append(moved, q)
@@ -47,16 +50,24 @@ func (r retirement) discardsTransient() bool { return r.set["discard-transient"]
 // checkTransient refuses to delete transient queues that have messages or consumers, and warns of all that are deleted.
 func (r retirement) checkTransient(ctx context.Context) error {
 	_, deleted, err := r.transient(ctx, r.leaving...)
+	if err != nil {
+		return err
+	}
+	var inUse []info.Queue
+	var messages uint64
 	for _, q := range deleted {
 		switch {
 		case r.discardsTransient():
 		case !q.Known:
 			return errorf(exitTempFail, "cannot retire %s: it does not say how many messages queue '%s' in vhost '%s' has; try again", q.Node, q.Name, q.VHost)
 		case q.Messages > 0 || (q.Consumers > 0 && !q.AutoDelete): // it fills while its consumers reconnect
-			return errorf(exitUnavailable, "cannot retire %s: it would delete the messages (%d, and those still to come) of transient queues that "+
-				"cannot move, such as '%s' in vhost '%s'. Mirror those by a policy, stop their clients, or accept the loss with --discard-transient",
-				q.Node, q.Messages, q.Name, q.VHost)
+			inUse, messages = append(inUse, q), messages+q.Messages
 		}
+	}
+	if len(inUse) > 0 {
+		return errorf(exitUnavailable, "cannot retire %s: it would delete the messages (%d, and those still to come) of transient queues that "+
+			"cannot move (%d), such as '%s' in vhost '%s'. Mirror those by a policy, stop their clients, or accept the loss with --discard-transient",
+			inUse[0].Node, messages, len(inUse), inUse[0].Name, inUse[0].VHost)
 	}
 	for _, q := range deleted[:min(len(deleted), shownSubjects)] {
 		r.warn(fmt.Sprintf("queue '%s' in vhost '%s' is transient and not mirrored, so it is deleted with its messages when %s leaves",
@@ -65,22 +76,30 @@ func (r retirement) checkTransient(ctx context.Context) error {
 	if more := len(deleted) - shownSubjects; more > 0 {
 		r.warn(fmt.Sprintf("%d more transient queues are deleted", more))
 	}
-	return err
+	return nil
 }
 
-// moveTransient returns when the transient queues that can move have left a node.
-func (r retirement) moveTransient(ctx context.Context, there *call, _ Client) error {
+// moveTransient returns when the transient queues that can move have left a node. If the operator has accepted their loss,
+// a move that fails does not stop the command.
+func (r retirement) moveTransient(ctx context.Context, there *call, _ Client) (err error) {
+	defer func() { err = errors.Join(err, r.clearMovingPolicies(ctx)) }()
 	for turn := 0; ; turn++ {
 		queues, _, err := r.transient(ctx, there.node)
 		if err != nil || len(queues) == 0 {
-			return errors.Join(err, r.clearMovingPolicies(ctx))
+			return err
 		}
-		vhost := queues[0].VHost
-		queues = slices.DeleteFunc(queues, func(q info.Queue) bool { return q.VHost != vhost })
-		if err := r.moveByPolicy(ctx, queues[:min(len(queues), movedAtOnce)], r.homes[turn%len(r.homes)]); err != nil {
-			err = errors.Join(err, r.clearMovingPolicies(ctx))
-			return errorf(exitUnavailable, "move transient queue '%s' in vhost '%s' off %s: %v; --discard-transient deletes such queues instead",
-				queues[0].Name, vhost, there.node, err)
+		left, first := len(queues), queues[0]
+		queues = slices.DeleteFunc(queues, func(q info.Queue) bool { return q.VHost != first.VHost })
+		err = r.moveByPolicy(ctx, queues[:min(len(queues), movedAtOnce)], r.homes[turn%len(r.homes)])
+		switch {
+		case err == nil:
+		case r.discardsTransient() && ctx.Err() == nil:
+			r.warn(fmt.Sprintf("up to %d transient queues, such as '%s' in vhost '%s', are deleted with their messages when %s leaves: %v",
+				left, first.Name, first.VHost, there.node, err))
+			return nil
+		default:
+			return errorf(exitUnavailable, "move transient queue '%s' in vhost '%s' off %s: %v; --discard-transient deletes queues that fail to move",
+				first.Name, first.VHost, there.node, err)
 		}
 	}
 }
@@ -100,22 +119,42 @@ func (r retirement) moveByPolicy(ctx context.Context, queues []info.Queue, to st
 	if err != nil {
 		return err
 	}
+	began := time.Now()
 	return waitFor(ctx, func() (bool, error) {
+		if r.discardsTransient() && time.Since(began) > discardAfter {
+			return false, fmt.Errorf("the move to %s has taken more than %s", to, admin.Span(discardAfter))
+		}
 		now, err := admin.ListQueues.All(ctx, r.staying, admin.QueueQuery{VHost: vhost})
-		return !slices.ContainsFunc(now, func(q info.Queue) bool { return q.Node == from && slices.Contains(names, regexp.QuoteMeta(q.Name)) }), err
+		waits := func(q info.Queue) bool { return q.Node == from && slices.Contains(names, regexp.QuoteMeta(q.Name)) }
+		return !slices.ContainsFunc(now, waits), err
 	})
 }
 
-// clearMovingPolicies also clears those of a command that was killed.
+// clearMovingPolicies also clears those of a command that was killed. It has a connection of its own, because a request that
+// is interrupted closes the command's connection.
 func (r retirement) clearMovingPolicies(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), clearingLimit)
 	defer cancel()
-	vhosts, err := admin.ListVHosts.All(ctx, r.staying, admin.None{})
+	node, err := r.env.Dial(ctx, r.target())
+	if err == nil {
+		defer node.Close()
+		err = clearOperatorPolicies(ctx, node, movingPolicy)
+	}
+	if err != nil {
+		r.warn("a temporary operator policy may be left, which keeps queues on one node. In each virtual host that has it, run: " +
+			doctor.Command("rabbitmqctl", r.node, "clear_operator_policy", "-p", "VHOST", movingPolicy))
+	}
+	return err
+}
+
+// clearOperatorPolicies clears the operator policy of a name in all virtual hosts that have it.
+func clearOperatorPolicies(ctx context.Context, node Client, name string) error {
+	vhosts, err := admin.ListVHosts.All(ctx, node, admin.None{})
 	for _, v := range vhosts {
-		policies, listing := admin.ListOperatorPolicies.All(ctx, r.staying, admin.Named{VHost: v.Name})
+		policies, listing := admin.ListOperatorPolicies.All(ctx, node, admin.Named{VHost: v.Name})
 		err = errors.Join(err, optional(listing))
-		if slices.ContainsFunc(policies, func(p info.Policy) bool { return p.Name == movingPolicy }) {
-			err = errors.Join(err, admin.ClearOperatorPolicy.Do(ctx, r.staying, admin.Named{VHost: v.Name, Name: movingPolicy}))
+		if slices.ContainsFunc(policies, func(p info.Policy) bool { return p.Name == name }) {
+			err = errors.Join(err, admin.ClearOperatorPolicy.Do(ctx, node, admin.Named{VHost: v.Name, Name: name}))
 		}
 	}
 	return err

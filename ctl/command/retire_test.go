@@ -1,0 +1,100 @@
+package command
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"warren/ctl/admin"
+	"warren/dataplane/info"
+)
+
+// scriptedClient is a connection whose requests first pass a hook. Like a real one, it breaks when a request is interrupted.
+type scriptedClient struct {
+	admin.Node
+	before func(request string)
+	broken bool
+}
+
+func (c *scriptedClient) Call(ctx context.Context, request string, args any, row func(any) error) error {
+	c.before(request)
+	if c.broken = c.broken || ctx.Err() != nil; c.broken {
+		return errors.New("use of closed network connection")
+	}
+	return c.Node.Call(ctx, request, args, row)
+}
+
+func (c *scriptedClient) Close() error { return nil }
+
+// retiring prepares the retirement of the node "leaving", which has a transient queue "news". whileMoving runs before each
+// listing of queues while an operator policy is set.
+func retiring(option string, whileMoving func(*fakeNode)) (r retirement, f *fakeNode, stderr *bytes.Buffer) {
+	f, stderr = &fakeNode{vhosts: []string{"/"}}, &bytes.Buffer{}
+	f.queues = []info.Queue{{Name: "news", VHost: "/", Node: "leaving", Figures: info.Figures{Known: true, Messages: 5}}}
+	connect := func() Client {
+		return &scriptedClient{Node: f.node(), before: func(request string) {
+			if request == string(admin.ListQueues) && len(f.operators) > 0 {
+				whileMoving(f)
+			}
+		}}
+	}
+	env := Env{Stderr: stderr, Getenv: func(string) string { return "" }}
+	env.Dial = func(context.Context, Target) (Client, error) { return connect(), nil }
+	c := &call{node: "staying"}
+	c.env, c.set = env, map[string]bool{option: true}
+	return retirement{call: c, staying: connect(), leaving: []string{"leaving"}, homes: []string{"staying"}}, f, stderr
+}
+
+func TestInterruptedRetirementClearsItsPolicy(t *testing.T) {
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	r, f, _ := retiring("", func(*fakeNode) { interrupt() })
+	if err := r.moveTransient(ctx, &call{node: "leaving"}, nil); err == nil || len(f.operators) > 0 {
+		t.Errorf("the error is %v, and the operator policies are %v", err, f.operators)
+	}
+}
+
+func TestAcceptedLossSparesTheQueuesThatCanMove(t *testing.T) {
+	for _, option := range []string{"discard-transient", "force"} {
+		r, f, stderr := retiring(option, func(f *fakeNode) { f.queues[0].Node = "staying" })
+		err := errors.Join(r.checkTransient(t.Context()), r.moveTransient(t.Context(), &call{node: "leaving"}, nil))
+		if err != nil || f.queues[0].Node != "staying" || stderr.Len() > 0 {
+			t.Errorf("--%s: the queue is on %s; error %v, warnings %q", option, f.queues[0].Node, err, stderr)
+		}
+	}
+}
+
+func TestAcceptedLossGivesUpAMoveThatHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, f, stderr := retiring("discard-transient", func(*fakeNode) {})
+		err := r.moveTransient(t.Context(), &call{node: "leaving"}, nil)
+		if err != nil || len(f.operators) > 0 || !strings.Contains(stderr.String(), "such as 'news' in vhost '/', are deleted") {
+			t.Errorf("error %v, operator policies %v, warnings %q", err, f.operators, stderr)
+		}
+	})
+}
+
+func TestRefusalCountsAllTransientQueuesThatCannotMove(t *testing.T) {
+	r, f, _ := retiring("", nil)
+	f.queues[0].OperatorPolicy = "limits"
+	f.queues = append(f.queues, f.queues[0])
+	f.queues[1].Name, f.queues[1].Messages = "more news", 1000
+	const want = "(1005, and those still to come) of transient queues that cannot move (2)"
+	if err := r.checkTransient(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("the refusal is %v", err)
+	}
+}
+
+func TestAdviceToMirrorKeepsAnOperatorPolicy(t *testing.T) {
+	r, f, _ := retiring("", nil)
+	f.queues[0].Durable = true
+	for policy, want := range map[string]string{"": "set_operator_policy", "limits": "to its operator policy 'limits'"} {
+		f.queues[0].OperatorPolicy = policy
+		if err := r.check(t.Context(), info.Node{Name: "leaving"}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("with the operator policy %q, the refusal is %v", policy, err)
+		}
+	}
+}

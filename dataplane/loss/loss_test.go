@@ -145,3 +145,19 @@ func TestVisits(t *testing.T) {
 		}
 	}
 }
+
+// With unknown keys, each work queue may feed each retry queue, and the other way round. A restore predicts that once for every queue.
+func TestRetryLoopsOnSharedExchangesCostLittle(t *testing.T) {
+	const pairs = 60
+	layout := "W direct; R direct; -w0 1"
+	for i := range pairs {
+		layout += fmt.Sprintf("; w%d expires dlx=R; r%[1]d expires dlx=W; W>w%[1]d k%[1]d; R>r%[1]d k%[1]d", i)
+	}
+	topology, arrivals := parse(t, layout)
+	var outcome Outcome
+	// Each search for a cycle allocates, so this number measures the searches without a clock.
+	allocations := testing.AllocsPerRun(1, func() { outcome = topology.Predict(arrivals...) })
+	if len(outcome.Visits) != 2*pairs || allocations > 480*pairs {
+		t.Errorf("%d queues were reached with %.0f allocations", len(outcome.Visits), allocations)
+	}
+}

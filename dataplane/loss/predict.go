@@ -12,7 +12,7 @@ const mostWays = 64
 type flow struct {
 	least, most Amount
 	// diedIn are queues in which each of the messages has died. The broker drops a dead letter that comes to one again.
-	diedIn []Name
+	diedIn []*station
 	// mixed says that a length limit has pushed the messages out, so that they may have died in further queues before.
 	mixed bool
 }
@@ -88,8 +88,8 @@ func (p *prediction) arrive(s *station, f flow, refusalLoses bool) {
 	}
 	for _, to := range s.Shovels {
 		for _, name := range slices.Sorted(maps.Keys(p.Reach(to))) {
-			if next := p.station(Name{to.VHost, name}); next != nil && next != s && !slices.Contains(f.diedIn, next.name) {
-				p.pass(s, next, flow{most: f.most, diedIn: append(slices.Clip(f.diedIn), s.name), mixed: f.mixed}, false)
+			if next := p.station(Name{to.VHost, name}); next != nil && next != s && !slices.Contains(f.diedIn, next) {
+				p.pass(s, next, flow{most: f.most, diedIn: append(slices.Clip(f.diedIn), s), mixed: f.mixed}, false)
 			}
 		}
 	}
@@ -105,15 +105,17 @@ func (p *prediction) follow(s *station, f flow, cause Cause) {
 	if f.most.Messages == 0 {
 		return
 	}
-	f.diedIn = append(slices.Clip(f.diedIn), s.name)
+	f.diedIn = append(slices.Clip(f.diedIn), s)
 	targets, anywhere := p.Targets(s.Queue)
 	var surelyTaken, perhapsTaken, perhapsCycle bool
 	for _, name := range slices.Sorted(maps.Keys(targets)) {
 		next, letters := p.station(Name{s.DeadLetters.VHost, name}), f
-		if next == nil || slices.Contains(f.diedIn, next.name) {
+		if next == nil || slices.Contains(f.diedIn, next) {
 			continue
 		}
 		switch {
+		case perhapsCycle && !targets[name] && next.saturated(): // a search for a further cycle is costly, and would change no verdict
+			perhapsTaken = true
 		case f.mixed && next.leadsTo(s, map[*station]bool{}): // each letter that gets in may push out another, round after round
 			perhapsCycle, p.unsure = true, true
 			letters.least, letters.most = Amount{}, Amount{Unbounded, Unbounded}
@@ -140,17 +142,23 @@ func (p *prediction) pass(from, to *station, f flow, refusalLoses bool) {
 	if p.ways[to] > mostWays {
 		f, p.unsure = flow{most: Amount{Unbounded, Unbounded}, mixed: true}, true
 	}
-	if to.visit.Messages < Unbounded { // otherwise all that can follow has been noted
+	if !to.saturated() {
 		to.visit.Amount = to.visit.Plus(f.most)
 		p.arrive(to, f, refusalLoses)
 	}
 }
 
+// saturated reports whether the queue has got an Unbounded number of messages, so that all that can follow has been noted.
+func (s *station) saturated() bool { return s.visit != nil && s.visit.Messages >= Unbounded }
+
 // leadsTo reports whether messages have been passed from s to another queue, by any way.
 func (s *station) leadsTo(other *station, seen map[*station]bool) bool {
+	if s.feeds[other] {
+		return true
+	}
 	seen[s] = true
 	for next := range s.feeds {
-		if next == other || !seen[next] && next.leadsTo(other, seen) {
+		if !seen[next] && next.leadsTo(other, seen) {
 			return true
 		}
 	}

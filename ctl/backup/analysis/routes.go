@@ -3,6 +3,7 @@ package analysis
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"net"
 	"slices"
@@ -88,10 +89,13 @@ type routes struct {
 	// shovels are the destinations of shovels, by their source queues.
 	shovels map[loss.Name][]loss.Address
 	reaches map[loss.Address]map[string]bool
+	// shared are the predictions without an origin, by their first addresses.
+	shared map[string]map[loss.Name]int
 }
 
 func newRoutes(s *state.State) *routes {
 	r := &routes{s: s, shovels: map[loss.Name][]loss.Address{}, reaches: map[loss.Address]map[string]bool{}}
+	r.shared = map[string]map[loss.Name]int{}
 	for _, p := range s.AllParameters() {
 		if p.Component != parameter.ComponentShovel {
 			continue
@@ -110,9 +114,24 @@ func newRoutes(s *state.State) *routes {
 	return r
 }
 
-// copies says how often each queue can get a message that leaves origin for some addresses. The backup's messages may have
-// any routing key, and any queue with a time to live or a length limit may pass them on.
+// copies says how often each queue can get a message that leaves origin for some addresses. Hundreds of queues may have the
+// same dead letter exchange. They share one prediction, unless the message returns to its origin on ways that can be counted.
 func (r *routes) copies(origin loss.Name, first ...loss.Address) map[loss.Name]int {
+	key := fmt.Sprintf("%#v", first)
+	if r.shared[key] == nil {
+		r.shared[key] = r.predict(loss.Name{}, first)
+	}
+	copies := maps.Clone(r.shared[key])
+	if returns := copies[origin]; returns > 0 && returns < maxCopies {
+		copies = r.predict(origin, first)
+	}
+	delete(copies, origin) // a message that returns to it has made room there
+	return copies
+}
+
+// predict counts the copies of one message. The backup's messages may have any routing key, and any queue with a time to live
+// or a length limit may pass them on.
+func (r *routes) predict(origin loss.Name, first []loss.Address) map[loss.Name]int {
 	t := loss.Topology{Reach: r.reach, Queue: func(name loss.Name) *loss.Queue {
 		q, exists := r.s.Queue(name.VHost, name.Name)
 		if name == origin {
@@ -128,7 +147,6 @@ func (r *routes) copies(origin loss.Name, first ...loss.Address) map[loss.Name]i
 	for _, v := range t.Predict(loss.Arrival{Queue: origin, Amount: loss.Amount{Messages: 1}}).Visits {
 		copies[v.Queue] = int(min(v.Messages, maxCopies))
 	}
-	delete(copies, origin) // a message that returns to it has made room there
 	return copies
 }
 

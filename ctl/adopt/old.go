@@ -22,6 +22,7 @@ import (
 	"warren/ctl/admin"
 	"warren/dataplane/broker/bridge"
 	"warren/dataplane/info"
+	"warren/dataplane/reissue"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 	"warren/retry"
@@ -147,7 +148,7 @@ func (o old) request(ctx context.Context, method, path string, body []byte, answ
 		}}
 		response, err := web.Do(r)
 		if err != nil {
-			return fmt.Errorf("ask the old cluster's HTTP API (--management): %w", err)
+			return fmt.Errorf("ask the old cluster's HTTP API (--management): %w", reissue.Explain(err))
 		}
 		defer response.Body.Close() // it was only read
 		if err := readAnswer(response, answer); err != nil {

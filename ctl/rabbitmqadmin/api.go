@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"strings"
 
+	"warren/dataplane/reissue"
 	"warren/dataplane/textfile"
 )
 
@@ -89,7 +90,7 @@ func (a *api) call(verb, path, body string) (string, error) {
 		if inner := (*url.Error)(nil); errors.As(err, &inner) {
 			err = inner.Err
 		}
-		return "", fmt.Errorf("*** Could not connect: %w", err)
+		return "", fmt.Errorf("*** Could not connect: %w", reissue.Explain(err))
 	}
 	defer answer.Body.Close()
 	text, err := io.ReadAll(answer.Body)

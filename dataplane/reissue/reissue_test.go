@@ -42,6 +42,9 @@ func TestRefusalSaysHowToIssueTheCertificateAgain(t *testing.T) {
 		if err := Explain(refusal); refusal == nil || !errors.Is(err, refusal) || !strings.Contains(err.Error(), remedy) {
 			t.Errorf("the error is %v, want one with %s", err, remedy)
 		}
+		if err := ExplainFor(errors.New(refusal.Error()), check.DNSName); !strings.Contains(err.Error(), remedy) {
+			t.Errorf("from its text alone the error is %v, want one with %s", err, remedy)
+		}
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"log"
 	"log/slog"
 	"net"
 	"net/http"
@@ -165,7 +166,7 @@ func (w *Server) serveOn(ln net.Listener, secure *tls.Config, handler http.Handl
 		Handler: keepingPlace(handler), ConnContext: withPlace,
 		ReadHeaderTimeout: webHeaderTimeout, ReadTimeout: webReadTimeout, IdleTimeout: webIdleTimeout,
 		MaxHeaderBytes: webHeaderBytes,
-		ErrorLog:       slog.NewLogLogger(w.cfg.Log.Handler(), slog.LevelDebug),
+		ErrorLog:       log.New(serverErrors{w.cfg.Log}, "", 0),
 		BaseContext:    func(net.Listener) context.Context { return w.ctx },
 	}
 	stop := context.AfterFunc(w.ctx, func() { _ = server.Close() })

@@ -147,7 +147,7 @@ func (s *ldapSession) connect(server string) error {
 	s.conn.Start()
 	s.conn.SetTimeout(s.cfg.Timeout)
 	if s.cfg.StartTLS {
-		return s.conn.StartTLS(secure)
+		return reissue.ExplainFor(s.conn.StartTLS(secure), secure.ServerName)
 	}
 	return nil
 }

@@ -106,3 +106,14 @@ func TestChartOnOpenShiftAndInAServiceMesh(t *testing.T) {
 		}
 	}
 }
+
+// helm upgrade --reuse-values renders the chart with the values of the older one.
+func TestChartKeepsItsSecurityContextsWithOlderValues(t *testing.T) {
+	render := func(settings string) string {
+		return do(t, "helm", "template", "warren", "../helm/warren", "--api-versions", "apps/v1/StatefulSet", "--set", "backup.enabled=true,"+settings)
+	}
+	older := render("valuesVersion=null,podSecurityContext=null,containerSecurityContext=null,jobPodAnnotations=null")
+	if older != render("replicas=3") {
+		t.Errorf("with older values, the chart renders\n%s", older)
+	}
+}

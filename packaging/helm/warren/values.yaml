@@ -131,3 +131,6 @@ tolerations: []
 affinity: {}
 # Instead of spreading pods over the zones where that is possible.
 topologySpreadConstraints: []
+
+# Do not change this. It tells these values from those of an older chart, which helm upgrade --reuse-values keeps.
+valuesVersion: 2

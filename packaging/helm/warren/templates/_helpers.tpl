@@ -97,3 +97,22 @@ web-mqtt-tls: 15676
 {{- end }}
 {{- end }}
 {{- end }}
+
+{{/*
+The security contexts as YAML. helm upgrade --reuse-values keeps the values of an older chart, which have neither the contexts nor
+valuesVersion. Such a release keeps its contexts, whereas a value that was set to null omits one.
+*/}}
+{{- define "warren.podSecurityContext" -}}
+{{- if .Values.podSecurityContext }}{{ toYaml .Values.podSecurityContext }}
+{{- else if not .Values.valuesVersion }}
+{{- toYaml (dict "runAsNonRoot" true "runAsUser" 999 "runAsGroup" 999 "fsGroup" 999 "fsGroupChangePolicy" "OnRootMismatch"
+  "seccompProfile" (dict "type" "RuntimeDefault")) }}
+{{- end }}
+{{- end }}
+
+{{- define "warren.containerSecurityContext" -}}
+{{- if .Values.containerSecurityContext }}{{ toYaml .Values.containerSecurityContext }}
+{{- else if not .Values.valuesVersion }}
+{{- toYaml (dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL"))) }}
+{{- end }}
+{{- end }}

@@ -42,9 +42,9 @@ spec:
         spec:
           restartPolicy: Never
           automountServiceAccountToken: false
-          {{- with .Values.podSecurityContext }}
+          {{- with include "warren.podSecurityContext" . }}
           securityContext:
-            {{- toYaml . | nindent 12 }}
+            {{- . | nindent 12 }}
           {{- end }}
           {{- with .Values.image.pullSecrets }}
           imagePullSecrets:
@@ -113,9 +113,9 @@ image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.App
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 resources:
   {{- toYaml .Values.backup.resources | nindent 2 }}
-{{- with .Values.containerSecurityContext }}
+{{- with include "warren.containerSecurityContext" . }}
 securityContext:
-  {{- toYaml . | nindent 2 }}
+  {{- . | nindent 2 }}
 {{- end }}
 volumeMounts:
   - name: backup

@@ -28,9 +28,9 @@ spec:
     spec:
       restartPolicy: Never
       automountServiceAccountToken: false
-      {{- with .Values.podSecurityContext }}
+      {{- with include "warren.podSecurityContext" . }}
       securityContext:
-        {{- toYaml . | nindent 8 }}
+        {{- . | nindent 8 }}
       {{- end }}
       {{- with .Values.image.pullSecrets }}
       imagePullSecrets:
@@ -76,8 +76,8 @@ spec:
               memory: 256Mi
             limits:
               memory: 256Mi
-          {{- with .Values.containerSecurityContext }}
+          {{- with include "warren.containerSecurityContext" . }}
           securityContext:
-            {{- toYaml . | nindent 12 }}
+            {{- . | nindent 12 }}
           {{- end }}
 {{- end }}

@@ -34,9 +34,9 @@ spec:
     spec:
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: {{ add .Values.synchronisationTimeout 90 }}
-      {{- with .Values.podSecurityContext }}
+      {{- with include "warren.podSecurityContext" . }}
       securityContext:
-        {{- toYaml . | nindent 8 }}
+        {{- . | nindent 8 }}
       {{- end }}
       {{- with .Values.image.pullSecrets }}
       imagePullSecrets:
@@ -93,9 +93,9 @@ spec:
             {{- end }}
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
-          {{- with .Values.containerSecurityContext }}
+          {{- with include "warren.containerSecurityContext" . }}
           securityContext:
-            {{- toYaml . | nindent 12 }}
+            {{- . | nindent 12 }}
           {{- end }}
           volumeMounts:
             - name: data
@@ -188,9 +188,9 @@ spec:
                 command: ["rabbitmq-upgrade", "await_safe_stop", "--in-pod", "--timeout", "{{ .Values.synchronisationTimeout }}"]
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
-          {{- with .Values.containerSecurityContext }}
+          {{- with include "warren.containerSecurityContext" . }}
           securityContext:
-            {{- toYaml . | nindent 12 }}
+            {{- . | nindent 12 }}
           {{- end }}
           volumeMounts:
             - name: data

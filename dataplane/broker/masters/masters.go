@@ -113,8 +113,15 @@ func (m *Masters) Transfer(ctx context.Context, q *state.Queue, to string) error
 	if err != nil {
 		return fmt.Errorf("%s: the outcome of the move to %s is unknown: %w", nameOf(q), to, err)
 	}
-	if now == nil || now.Master != to || now.Status != state.QueueRunning {
+	switch {
+	case now == nil:
+		return fmt.Errorf("%s was deleted during its move", nameOf(q))
+	case now.Status != state.QueueRunning:
+		return fmt.Errorf("%s was not moved: %w", nameOf(q), ErrQueueDown)
+	case now.Master == q.Master:
 		return fmt.Errorf("%s: %w", nameOf(q), errTakenBack)
+	case now.Master != to:
+		return fmt.Errorf("%s was not moved to %s, because its master changed to %s meanwhile", nameOf(q), to, now.Master)
 	}
 	m.metadata.AwaitEverywhere(ctx)
 	return nil

@@ -177,6 +177,20 @@ func TestTransfer(t *testing.T) {
 	})
 }
 
+func TestTransferThatAnotherChangeOvertakes(t *testing.T) {
+	brokertest.Run(t, func(t *testing.T) {
+		m, c := newMasters(t)
+		q := c.Declare("m1", "b", brokertest.Self, "c")
+		c.moves = func(q *state.Queue, _ string) error {
+			c.Must(&state.TransferMaster{Queue: q.ID, Epoch: q.Epoch, To: brokertest.Self})
+			return nil
+		}
+		if err := m.Transfer(t.Context(), q, "c"); err == nil || !strings.Contains(err.Error(), "its master changed to "+brokertest.Self) {
+			t.Errorf("the transfer says: %v", err)
+		}
+	})
+}
+
 // A move whose end cannot be seen ends with the caller's timeout; a queue that is deleted meanwhile does not.
 func TestTransferWithoutAnEnd(t *testing.T) {
 	brokertest.Run(t, func(t *testing.T) {
@@ -192,7 +206,7 @@ func TestTransferWithoutAnEnd(t *testing.T) {
 			time.AfterFunc(time.Second, func() { c.Must(&state.DeleteQueue{Vhost: "/", Name: q.Name}) })
 			return nil
 		}
-		if err := m.Transfer(t.Context(), q, "c"); !errors.Is(err, errTakenBack) {
+		if err := m.Transfer(t.Context(), q, "c"); err == nil || !strings.Contains(err.Error(), "was deleted during its move") {
 			t.Errorf("a queue that was deleted: %v", err)
 		}
 		c.moves, c.abandoned = func(*state.Queue, string) error { return nil }, "the link is too slow"

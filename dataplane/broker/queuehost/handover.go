@@ -77,7 +77,8 @@ func (m *moves) advance() error {
 		}
 		return nil
 	}
-	return m.abandon(fmt.Errorf("deliveries with automatic acknowledgement have not reached %s within %v, and a move would lose them",
+	return m.abandon(fmt.Errorf("deliveries with automatic acknowledgement have not reached %s within %v, and a move would lose them; "+
+		"try again when the links are less busy, or stop those consumers first",
 		strings.Join(atRisk, ", "), receiptTimeout))
 }
 

@@ -115,7 +115,11 @@ func (r *retirement) members(ctx context.Context) (nodes []info.Node, err error)
 		if name == cluster.Node {
 			return nil, errorf(exitUsage, "%s cannot retire itself; ask a node that stays, with --node", name)
 		}
-		if i := slices.IndexFunc(cluster.Nodes, func(n info.Node) bool { return n.Name == name }); i >= 0 {
+		named := func(n info.Node) bool { return n.Name == name }
+		if slices.ContainsFunc(nodes, named) { // it was named twice
+			continue
+		}
+		if i := slices.IndexFunc(cluster.Nodes, named); i >= 0 {
 			nodes = append(nodes, cluster.Nodes[i])
 			cluster.Nodes = slices.Delete(cluster.Nodes, i, i+1)
 		} else if err := r.message("Node " + name + " is not in the cluster"); err != nil {

@@ -82,7 +82,8 @@ func TestRefusalCountsAllTransientQueuesThatCannotMove(t *testing.T) {
 	f.queues[0].OperatorPolicy = "limits"
 	f.queues = append(f.queues, f.queues[0])
 	f.queues[1].Name, f.queues[1].Messages = "more news", 1000
-	const want = "(1005, and those still to come) of transient queues that cannot move (2)"
+	const want = "(1005, and those still to come) of transient queues that cannot move (2), such as 'news' in vhost '/', " +
+		"because the move needs an operator policy, and the queue has 'limits' already"
 	if err := r.checkTransient(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("the refusal is %v", err)
 	}

@@ -32,17 +32,29 @@ const (
 func (r retirement) transient(ctx context.Context, nodes ...string) (moved, deleted []info.Queue, err error) {
 	queues, err := r.queues(ctx, true)
 	for _, q := range queues {
-		hasOperatorPolicy := q.OperatorPolicy != "" && q.OperatorPolicy != movingPolicy // a queue can have only one
 		switch {
 		case q.Exclusive || q.Durable || !slices.Contains(nodes, q.Node):
 		case q.Mirrored && q.OperatorPolicy != movingPolicy:
-		case hasOperatorPolicy || q.EndsWithMove || len(r.homes) == 0:
+		case r.whyUnmovable(q) != "":
 			deleted = append(deleted, q)
 		default:
 			moved = append(moved, q)
 		}
 	}
 	return moved, deleted, err
+}
+
+// whyUnmovable says why a transient queue without a mirror cannot be moved, or is empty if the queue can be.
+func (r retirement) whyUnmovable(q info.Queue) string {
+	switch {
+	case q.OperatorPolicy != "" && q.OperatorPolicy != movingPolicy:
+		return fmt.Sprintf("the move needs an operator policy, and the queue has '%s' already", q.OperatorPolicy)
+	case q.EndsWithMove:
+		return "a move would cancel its consumers, which deletes the queue"
+	case len(r.homes) == 0:
+		return "no node that stays can take queues"
+	}
+	return ""
 }
 
 func (r retirement) discardsTransient() bool { return r.set["discard-transient"] || r.set["force"] }
@@ -66,8 +78,8 @@ func (r retirement) checkTransient(ctx context.Context) error {
 	}
 	if len(inUse) > 0 {
 		return errorf(exitUnavailable, "cannot retire %s: it would delete the messages (%d, and those still to come) of transient queues that "+
-			"cannot move (%d), such as '%s' in vhost '%s'. Mirror those by a policy, stop their clients, or accept the loss with --discard-transient",
-			inUse[0].Node, messages, len(inUse), inUse[0].Name, inUse[0].VHost)
+			"cannot move (%d), such as '%s' in vhost '%s', because %s. Mirror those by a policy, stop their clients, or accept the loss with "+
+			"--discard-transient", inUse[0].Node, messages, len(inUse), inUse[0].Name, inUse[0].VHost, r.whyUnmovable(inUse[0]))
 	}
 	for _, q := range deleted[:min(len(deleted), shownSubjects)] {
 		r.warn(fmt.Sprintf("queue '%s' in vhost '%s' is transient and not mirrored, so it is deleted with its messages when %s leaves",
@@ -93,6 +105,8 @@ func (r retirement) moveTransient(ctx context.Context, there *call, _ Client) (e
 		err = r.moveByPolicy(ctx, queues[:min(len(queues), movedAtOnce)], r.homes[turn%len(r.homes)])
 		switch {
 		case err == nil:
+		case errors.Is(ctx.Err(), context.Canceled):
+			return errorf(exitUnavailable, "interrupted while moving transient queue '%s' in vhost '%s' off %s", first.Name, first.VHost, there.node)
 		case r.discardsTransient() && ctx.Err() == nil:
 			r.warn(fmt.Sprintf("up to %d transient queues, such as '%s' in vhost '%s', are deleted with their messages when %s leaves: %v",
 				left, first.Name, first.VHost, there.node, err))

@@ -24,8 +24,9 @@ const (
 	mostPrepared    = 4 << 20
 	// smallBatch is the size up to which a batch prepares blocks on every disk.
 	smallBatch = 16 << 10
-	// assumedBandwidth is a low estimate of how many bytes a disk writes in a second.
-	assumedBandwidth = 40 << 20
+	// assumedBandwidth is the bytes per second at which zeroes are reckoned. It is well below a cheap volume's bandwidth, because the
+	// nodes prepare at different moments, and a confirm waits for whichever of them is preparing.
+	assumedBandwidth = 24 << 20
 )
 
 // recentBatches is about how many batches the average size of a batch reflects.

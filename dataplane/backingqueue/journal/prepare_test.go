@@ -102,8 +102,8 @@ func TestBatchesFindPreparedBlocks(t *testing.T) {
 	}{
 		{"20 KiB on a cheap volume", volume{write: cheap}, 20 << 10, true},
 		{"100 KiB on a cheap volume", volume{write: cheap}, 100 << 10, true},
-		{"1 MiB on a cheap volume", volume{write: cheap}, 1 << 20, false},
-		{"100 KiB on an ordinary volume", volume{write: ordinary}, 100 << 10, true},
+		{"512 KiB on a cheap volume", volume{write: cheap}, 512 << 10, false},
+		{"64 KiB on an ordinary volume", volume{write: ordinary}, 64 << 10, true},
 		{"256 KiB on an ordinary volume", volume{write: ordinary}, 256 << 10, false},
 		{"4 KiB on a fast disk", volume{write: fast}, 4 << 10, true},
 		{"100 KiB on a fast disk", volume{write: fast}, 100 << 10, false},

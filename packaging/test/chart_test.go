@@ -94,8 +94,9 @@ func TestChartOnOpenShiftAndInAServiceMesh(t *testing.T) {
 		"podSecurityContext.runAsUser=null,podSecurityContext.runAsGroup=null,podSecurityContext.fsGroup=null": {
 			": 999": 0, "runAsNonRoot: true": pods,
 		},
-		"podSecurityContext=null,containerSecurityContext=null": {"securityContext:": 0},
-		"podAnnotations.all=yes,jobPodAnnotations.mesh=none":    {`all: "yes"`: pods, "mesh: none": jobs},
+		"podSecurityContext=null,containerSecurityContext=null":   {"securityContext:": 0},
+		"podAnnotations.all=yes,jobPodAnnotations.mesh=none":      {`all: "yes"`: pods, "mesh: none": jobs},
+		"podAnnotations.inject=on,jobPodAnnotations.inject=false": {`inject: "on"`: pods - jobs, `inject: "false"`: jobs},
 	} {
 		rendered := do(t, "helm", "template", "warren", "../helm/warren", "--api-versions", "apps/v1/StatefulSet",
 			"--set", "backup.enabled=true,"+settings)

@@ -116,3 +116,14 @@ valuesVersion. Such a release keeps its contexts, whereas a value that was set t
 {{- toYaml (dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL"))) }}
 {{- end }}
 {{- end }}
+
+{{- /* The annotations of the jobs' pods, as texts. Helm's merge would let podAnnotations win over a value that is false or empty. */}}
+{{- define "warren.jobPodAnnotations" -}}
+{{- $annotations := dict }}
+{{- range list .Values.podAnnotations .Values.jobPodAnnotations }}
+{{- range $name, $value := . }}
+{{- $_ := set $annotations $name (toString $value) }}
+{{- end }}
+{{- end }}
+{{- with $annotations }}{{ toYaml . }}{{ end }}
+{{- end }}

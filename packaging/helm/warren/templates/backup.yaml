@@ -34,10 +34,10 @@ spec:
     spec:
       backoffLimit: 3
       template:
-        {{- with merge (dict) (.Values.jobPodAnnotations | default dict) (.Values.podAnnotations | default dict) }}
+        {{- with include "warren.jobPodAnnotations" . }}
         metadata:
           annotations:
-            {{- toYaml . | nindent 12 }}
+            {{- . | nindent 12 }}
         {{- end }}
         spec:
           restartPolicy: Never

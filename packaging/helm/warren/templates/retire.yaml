@@ -20,10 +20,10 @@ metadata:
 spec:
   backoffLimit: 0
   template:
-    {{- with merge (dict) (.Values.jobPodAnnotations | default dict) (.Values.podAnnotations | default dict) }}
+    {{- with include "warren.jobPodAnnotations" . }}
     metadata:
       annotations:
-        {{- toYaml . | nindent 8 }}
+        {{- . | nindent 8 }}
     {{- end }}
     spec:
       restartPolicy: Never

@@ -139,8 +139,11 @@ func rabbitEnvFile(getenv func(string) string, etc string) string {
 // checkEnvFile refuses a rabbitmq-env.conf of which a part that may restrict access cannot be read.
 func checkEnvFile(env Env) error {
 	file := rabbitEnvFile(env.Getenv, env.Etc)
-	if _, err := textfile.Read(file); err != nil && !errors.Is(err, os.ErrNotExist) {
+	switch _, err := textfile.Read(file); {
+	case errors.Is(err, os.ErrPermission):
 		return fmt.Errorf("%w; let the node's user read it, or name another file in RABBITMQ_CONF_ENV_FILE", err)
+	case err != nil && !errors.Is(err, os.ErrNotExist):
+		return fmt.Errorf("%w; name another file in RABBITMQ_CONF_ENV_FILE", err)
 	}
 	restricting := []string{
 		"RABBITMQ_NODE_IP_ADDRESS", "RABBITMQ_CONFIG_FILE", "RABBITMQ_CONFIG_FILES", "RABBITMQ_ADVANCED_CONFIG_FILE",

@@ -57,7 +57,7 @@ func withSecretFiles(getenv func(string) string) (func(string) string, error) {
 		}
 		content, err := textfile.Read(file)
 		if err != nil {
-			return nil, fmt.Errorf("%s_FILE: %w; name a file that user %d can read", name, err, os.Getuid())
+			return nil, fmt.Errorf("%s_FILE: %w; name a file that holds only the value, and that user %d can read", name, err, os.Getuid())
 		}
 		read[name] = strings.TrimRight(string(content), "\r\n")
 		if read[name] == "" {

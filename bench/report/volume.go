@@ -70,7 +70,7 @@ func Volume(w io.Writer, grade, machine string, results []*measure.Result, failu
 	if slices.ContainsFunc(results, inEveryday) {
 		page.WriteString(everydayTable(results))
 	}
-	page.WriteString("\n")
+	page.WriteString("\n### Commands\n\n")
 	for i, command := range commands(results) {
 		words := strings.Fields(command)[1:]
 		for _, place := range []string{"--dir", "--peer-dir", "--json"} { // the script chooses these

@@ -9,8 +9,10 @@ import (
 const (
 	// busyRate is from how many bytes a second a node's links count as busy: whoever waits for them may be behind a rate limit.
 	busyRate = 100_000
-	// busyFor is how long a flood counts at most. It covers the pauses that TCP makes at a rate limit.
+	// busyFor is how long a flood counts at most while the node's links are sound. Traffic before a fault must not excuse the fault.
 	busyFor = 1500 * time.Millisecond
+	// busyWhileLossy is the same while the links are lossy. It covers the pauses that TCP makes at a rate limit.
+	busyWhileLossy = 6 * time.Second
 	// slowCall is from when a disk counts as slow. A ring can wait for a few calls in a row.
 	slowCall = 100 * time.Millisecond
 	// probesUnderWay is by how many bytes Links.Work may fall and come back. More were lost with their link.
@@ -28,7 +30,11 @@ const (
 func (c *core) noteTraffic(now time.Duration, carried int64) {
 	earned := time.Duration(max(carried-c.carried, 0)) * (time.Second / busyRate)
 	until := max(c.busyUntil, now-c.t.Interval) + earned
-	c.busyUntil = min(until, now+busyFor)
+	longest := busyFor
+	if c.limping[c.self] {
+		longest = busyWhileLossy
+	}
+	c.busyUntil = max(c.busyUntil, min(until, now+longest))
 	c.carried = min(max(c.carried, carried), carried+probesUnderWay)
 }
 

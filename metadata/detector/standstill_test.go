@@ -48,3 +48,15 @@ func TestSilenceDoesNotProlongAnExcuse(t *testing.T) {
 		}
 	}
 }
+
+// TCP pauses for seconds at a rate limit, and the node must not be declared down meanwhile.
+func TestFloodOnLossyLinksIsALongerExcuse(t *testing.T) {
+	c := newCore("a", 1, DefaultTiming(), 0)
+	c.limping = map[string]bool{"a": true}
+	c.noteTraffic(time.Minute, 1<<30)
+	c.limping = nil
+	c.noteTraffic(time.Minute+time.Second, 1<<30)
+	if got := c.busyUntil - time.Minute; got != busyWhileLossy {
+		t.Errorf("the links are busy for %v, want %v", got, busyWhileLossy)
+	}
+}

@@ -42,6 +42,7 @@ type Transport struct {
 	sent       atomic.Uint64
 	received   atomic.Uint64
 	probed     atomic.Int64 // see Work
+	relayed    atomic.Int64 // see Work
 	probeKinds []FrameKind
 
 	encryption         atomic.Uint32 // an Encryption

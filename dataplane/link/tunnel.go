@@ -120,11 +120,13 @@ func (t *Transport) carry(conn net.Conn) {
 	if errors.Join(writeMessage(conn, wireAck{}), conn.SetDeadline(time.Time{})) != nil {
 		return
 	}
-	var back sync.WaitGroup
-	if far != near {
-		back.Go(func() { pump(near, far) })
+	if far == near { // an echo
+		pump(near, near, io.Discard)
+		return
 	}
-	pump(far, near)
+	var back sync.WaitGroup
+	back.Go(func() { pump(near, far, &relayMeter{t: t}) })
+	pump(far, near, &relayMeter{t: t})
 	back.Wait()
 }
 
@@ -139,13 +141,13 @@ func (t *Transport) dialFor(request tunnelRequest) (net.Conn, error) {
 	return t.dialer(request.To, request.Via)(ctx, "tcp", s.p.address())
 }
 
-// pump copies one direction of a tunnel, and ends both when it ends.
-func pump(to, from net.Conn) {
+// pump copies one direction of a tunnel, and ends both when it ends. The meter is shown all that passes.
+func pump(to, from net.Conn, meter io.Writer) {
 	if tcp, ok := to.(*net.TCPConn); ok {
 		_ = setUnsentLimit(tcp, carriedBytes) // without it, heartbeats only wait longer
 	}
 	// The wrappers keep the kernel from splicing, which would put a buffer of a mebibyte in between.
-	_, _ = io.CopyBuffer(struct{ io.Writer }{to}, struct{ io.Reader }{from}, make([]byte, carriedBytes))
+	_, _ = io.CopyBuffer(struct{ io.Writer }{to}, io.TeeReader(from, meter), make([]byte, carriedBytes))
 	_ = to.Close()
 	_ = from.Close()
 }

@@ -41,7 +41,7 @@ func TestLinkThroughATunnel(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			a, b, _ := triangle(t, edit)
+			a, b, carrier := triangle(t, edit)
 			b.SeekDetours()
 			for began := time.Now(); len(a.Connected()) < 2; time.Sleep(20 * time.Millisecond) {
 				b.Measure("a@h")
@@ -53,6 +53,9 @@ func TestLinkThroughATunnel(t *testing.T) {
 			got, err := a.Call(t.Context(), "b@h", callEcho, sent)
 			if info, _ := a.Peer("b@h"); err != nil || !bytes.Equal(got, sent) || info.Via != "c@h" {
 				t.Errorf("%d bytes have come back through %q: %v", len(got), info.Via, err)
+			}
+			if work, least := carrier.Work(), 4*int64(len(sent)-trialAllowance); work < least {
+				t.Errorf("the carrier counts %d bytes as its work, and has relayed at least %d", work, least)
 			}
 		})
 	}

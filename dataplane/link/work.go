@@ -9,9 +9,26 @@ import (
 func (t *Transport) CountAsProbes(kinds ...FrameKind) { t.probeKinds = kinds }
 
 // Work is Traffic in both directions without the probes, of which a failing link draws many. It can fall while probes are under way.
+// It includes what this node carries for the detours of others, since that fills its line just as well.
 func (t *Transport) Work() int64 {
 	sent, received := t.Traffic()
-	return int64(sent+received) - t.probed.Load()
+	return int64(sent+received) + t.relayed.Load() - t.probed.Load()
+}
+
+// trialAllowance is how many bytes at the beginning of a tunnel do not count as work: the tunnel may be only the trial of a route.
+const trialAllowance = 16 * trialBytes
+
+// relayMeter adds one direction of a tunnel to the carrier's Work.
+type relayMeter struct {
+	t      *Transport
+	passed int64
+}
+
+// Write implements io.Writer. Each byte counts twice, since the carrier both receives and sends it.
+func (m *relayMeter) Write(b []byte) (int, error) {
+	m.passed += int64(len(b))
+	m.t.relayed.Add(2 * min(max(m.passed-trialAllowance, 0), int64(len(b))))
+	return len(b), nil
 }
 
 func (t *Transport) countProbe(kind FrameKind, parts ...[]byte) {

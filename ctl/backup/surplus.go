@@ -28,7 +28,7 @@ func (a *attempt) planSurplus(ctx context.Context, q *destination, rules admin.B
 		return nil
 	}
 	waiting.Messages -= int64(q.source.Left)
-	q.exempt = a.Sealed || a.hasOriginalRoom(q, rules) || held && !limitsOf(rules).Exceeded(waiting)
+	q.exempt = a.Sealed || a.hasOriginalRoom(q, rules) || (held && !limitsOf(rules).Exceeded(waiting))
 	if q.exempt {
 		a.note("%s has %d messages with those that were held or under way, which is beyond its %s; it keeps them all", q.Name, all.Messages,
 			rulesOf(admin.BackupQueue{MaxLength: rules.MaxLength, MaxBytes: rules.MaxBytes}))

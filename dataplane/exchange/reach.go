@@ -31,7 +31,7 @@ func (t *Table) Reach(exchange, key string, hasKey bool) map[string]bool {
 // candidates are the targets of the bindings that may match. exact says that they all do, whatever else a message has.
 func (e *entry) candidates(key string, hasKey bool) (targets []target, exact bool) {
 	byKey := e.Type == Direct || e.Type == Topic
-	if exact = e.Type == Fanout || e.Type == History || byKey && hasKey; !exact {
+	if exact = e.Type == Fanout || e.Type == History || (byKey && hasKey); !exact {
 		for id := range e.bindings {
 			targets = append(targets, id.to)
 		}

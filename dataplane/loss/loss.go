@@ -71,7 +71,7 @@ type Queue struct {
 
 // BoundBy adds to Keys what a binding to the queue lets in. Keys begins with the queue's name, for the default exchange.
 func (q *Queue) BoundBy(exchangeType, key string) {
-	literal := exchangeType == exchange.Direct || exchangeType == exchange.Topic && !strings.ContainsAny(key, "*#")
+	literal := exchangeType == exchange.Direct || (exchangeType == exchange.Topic && !strings.ContainsAny(key, "*#"))
 	if !literal {
 		q.Keys = nil
 	} else if q.Keys != nil && !slices.Contains(q.Keys, key) {

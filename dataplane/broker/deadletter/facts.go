@@ -12,7 +12,7 @@ import (
 func Facts(vhost string, set declare.Settings) *loss.Queue {
 	to := set.DeadLetters
 	// To dead-letter the newest message instead of the oldest changes no number.
-	q := &loss.Queue{Refuses: set.Overflow == queue.RejectPublish || !to.On && set.Overflow != queue.DropHead, KeepsLetters: to.Keep}
+	q := &loss.Queue{Refuses: set.Overflow == queue.RejectPublish || (!to.On && set.Overflow != queue.DropHead), KeepsLetters: to.Keep}
 	q.MaxLength, q.MaxBytes = set.MaxLength.OrNil(), set.MaxBytes.OrNil()
 	if to.On {
 		q.DeadLetters = &loss.Address{VHost: vhost, Exchange: to.Exchange, Key: to.Key, HasKey: to.HasKey}

@@ -276,7 +276,8 @@ func (l *letters) reread(at protocol.Position) (Letter, bool) {
 		return Letter{}, false
 	}
 	restored := l.restores.of(at.Seq) != nil
-	return Letter{Position: at, Again: true, Reason: d.reason, Message: e.Message, Restored: restored}, true
+	annotated := l.notes.apply(&e, l.opt.Attempts)
+	return Letter{Position: at, Again: true, Reason: d.reason, Message: annotated, Restored: restored}, true
 }
 
 // LettersDone says that letters of this term are stable in all their targets, or have none. LettersConfirmed follows

@@ -120,12 +120,27 @@ func (p *Process) dropConsumer(c *consumer) {
 	c.group.members--
 	if c.group.members == 0 {
 		p.consumers.drop(c.group)
+	} else {
+		c.group.dropEnded()
 	}
 	if p.opt.SingleActive {
 		p.turns.leave(c)
 	}
 	if p.consumers.count == 0 {
 		p.used()
+	}
+}
+
+// dropEnded takes the consumers that have ended out of the line, once they are more than half of it. Deliveries do that
+// too, but a group may get none for as long as consumers come and go.
+func (g *group) dropEnded() {
+	if g.line.Len() <= 2*g.members {
+		return
+	}
+	for range g.line.Len() {
+		if c := g.line.Pop(); !c.gone {
+			g.line.Push(c)
+		}
 	}
 }
 

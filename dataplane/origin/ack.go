@@ -23,11 +23,13 @@ type verdict struct {
 	note          []byte
 }
 
+// matches reports whether deliveries with this verdict can be added to ack.
 func (v verdict) matches(ack *protocol.Ack) bool {
 	return v.outcome == ack.Outcome && v.asked == ack.Asked && v.unseen == ack.Unseen && v.cause == ack.Cause &&
 		bytes.Equal(v.note, ack.Note)
 }
 
+// neverSeen is the verdict for deliveries that go back without having reached a client.
 var neverSeen = verdict{outcome: protocol.Requeued, unseen: true}
 
 // MarkUnseen says that the channel will not pass these deliveries on to its client. When they go back, by Requeue or
@@ -52,6 +54,9 @@ func (a *Attachment) Annotate(key Channel, id uint64, note []byte) {
 	}
 }
 
+// settle ends deliveries of a channel, which may be nil, with a verdict; unknown IDs are ignored. A delivery that was
+// marked unseen goes back whatever the verdict is. Acknowledgements and rejections are sent if a session is open, and
+// are kept until they are stable.
 func (a *Attachment) settle(ch *channel, ids []uint64, all verdict) {
 	if ch == nil || a.closed {
 		return
@@ -85,7 +90,9 @@ func (a *Attachment) settle(ch *channel, ids []uint64, all verdict) {
 	}
 }
 
-// sendAck adds to the newest Ack or begins another, and returns its number. bySeq: the master of the session delivered it.
+// sendAck adds a delivery to the open Ack, or to a new one if that is full or has another verdict. It returns the Ack's
+// number, which is 0 for returns. bySeq says that the present master made the delivery, so that the position alone
+// identifies it.
 func (a *Attachment) sendAck(n protocol.Named, v verdict, bySeq bool) uint64 {
 	ack := a.openAck
 	if ack == nil || !v.matches(ack) || a.batchFull(a.openCovered) {
@@ -110,7 +117,8 @@ func (a *Attachment) sendAck(n protocol.Named, v verdict, bySeq bool) uint64 {
 	return ack.Number
 }
 
-// acksStable forgets what needs no repeat any more.
+// acksStable forgets the kept acknowledgements that were sent in the Acks up to the number upTo, which the master has
+// reported as stable.
 func (a *Attachment) acksStable(upTo uint64) {
 	for a.keptAcks.Len() > 0 {
 		if b := a.keptAcks.At(0).batch; b == 0 || b > upTo {
@@ -120,7 +128,8 @@ func (a *Attachment) acksStable(upTo uint64) {
 	}
 }
 
-// Settled counts the deliveries that were acknowledged or rejected so far, and the first of them that can never come again.
+// Settled returns how many deliveries were acknowledged or rejected so far, and how many of those, counted from the
+// first, are stable and so can never come again.
 func (a *Attachment) Settled() (all, forGood uint64) {
 	return a.settled, a.settled - uint64(a.keptAcks.Len())
 }

@@ -37,10 +37,12 @@ type Attachment struct {
 	state   sessionState
 	links   map[protocol.NodeID]bool
 	largest map[protocol.NodeID]int64 // of nodes of older versions: bytes of a message
-	down    protocol.Code             // not 0: the queue has no master and none is to come soon
-	paused  bool                      // the same, but publishes and consumers wait for one
-	awaited bool                      // paused, and calls wait, too
-	closed  bool                      // deleted
+	// down is why the queue cannot be used, or 0. With ErrDown it has no master, and none is expected soon.
+	down protocol.Code
+	// paused is set if the queue has no master, but publishes and consumers wait for one. With awaited, calls wait too.
+	paused  bool
+	awaited bool // paused, and calls wait, too
+	closed  bool // deleted
 
 	channels map[Channel]*channel
 
@@ -54,7 +56,8 @@ type Attachment struct {
 	keptCount   int
 	keptBytes   int64
 	unsentBytes int64 // of keptBytes, what was not sent in this session
-	blocked     []*channel
+	// blocked lists the channels that got ErrBlocked, and are to be told Unblocked.
+	blocked []*channel
 
 	// Consumers and deliveries.
 	consumers    map[uint64]*consumer
@@ -85,8 +88,9 @@ type Attachment struct {
 	openLetters     *protocol.Attach
 	openLetterItems *protocol.Publish
 	openLetterBytes int64
-	openCovered     int
-	openGrant       *protocol.CreditGrant
+	// openCovered is the number of deliveries in openAck.
+	openCovered int
+	openGrant   *protocol.CreditGrant
 }
 
 type sessionState uint8
@@ -109,6 +113,7 @@ type channel struct {
 	noPenalty   bool // see RequeueWithoutPenalty
 }
 
+// consumer is one consumer of a local channel.
 type consumer struct {
 	id      uint64
 	ch      *channel
@@ -119,11 +124,14 @@ type consumer struct {
 	// Credit: untaken is what the channel has yet to take, and owed what the master is to be granted. With the master's own
 	// credit and the deliveries under way they add up to the window. So owed is negative while untaken alone is larger.
 	untaken, owed protocol.Credit
-	rationed      bool // a delivery has come while Config.Short
-	// Deliveries in all: how many it may have (see Allow), has had, and had had when this session began.
+	// rationed is set if a delivery has come while the node was short of memory (Config.Short).
+	rationed bool
+	// allowed is how many deliveries a credited consumer may have in all (see Allow), and received how many it has had.
+	// before is the value of received when this session began.
 	allowed, received, before uint64
 }
 
+// outstanding is a delivery that its channel has not settled yet.
 type outstanding struct {
 	protocol.Named
 	consumer uint64
@@ -131,6 +139,7 @@ type outstanding struct {
 	unseen   bool   // see MarkUnseen
 }
 
+// call is a request of a channel that the master has not answered yet.
 type call struct {
 	protocol.Call
 	ch  *channel
@@ -151,7 +160,7 @@ func New(cfg Config) *Attachment {
 func (a *Attachment) Outputs() []Output {
 	outs := a.outs
 	a.outs = nil
-	a.seal()
+	a.closeBatches()
 	return outs
 }
 
@@ -169,11 +178,11 @@ func (a *Attachment) Blocked() bool {
 		l.hit("Unsent", a.linkFull() && a.unsentBytes >= l.Unsent)
 }
 
-// linkFull: publishes wait for the link to the master, and not for the master.
+// linkFull reports whether publishes wait because the link to the master has no room.
 func (a *Attachment) linkFull() bool { return a.state == open && a.room <= 0 }
 
-// Room says how many bytes the way to the queue process on node takes now. Publishes beyond that wait for the next call. It is to be
-// called after messages were sent, and when a way that was full has room again. It may cause outputs.
+// Room says how many bytes the link to the queue process on node takes now. Publishes beyond that wait for the next
+// call. The owner calls Room after sending, and when a full link has room again. It may cause outputs.
 func (a *Attachment) Room(node protocol.NodeID, bytes int64) {
 	if node != a.master || a.state == detached {
 		return
@@ -191,6 +200,7 @@ func (a *Attachment) Kept() (publishes int, bytes int64, acks int) {
 // Session is the state of the session with the master: its epoch, and whether the node has attached.
 func (a *Attachment) Session() (epoch uint64, attached bool) { return a.epoch, a.state == open }
 
+// channel returns the state of a channel, and creates it on first use.
 func (a *Attachment) channel(key Channel) *channel {
 	ch := a.channels[key]
 	if ch == nil {
@@ -281,8 +291,9 @@ func (a *Attachment) Publish(key Channel, m message.Message) (number uint64, err
 	return number, nil
 }
 
-// Taken says that the channel has taken deliveries of a consumer off the attachment's hands (written them to its client,
-// say), which lets the master send more. Deliveries that are never taken stop that consumer, and nobody else.
+// Taken says that the channel has passed deliveries of a consumer on, for example by writing them to its client. Their
+// credit goes back to the master once half the window is owed, or at once if memory is short and the consumer has taken
+// everything. Deliveries that are never taken stop that consumer, and nobody else.
 func (a *Attachment) Taken(consumer uint64, count, bytes int64) {
 	c := a.consumers[consumer]
 	if c == nil {
@@ -300,7 +311,7 @@ func (a *Attachment) Taken(consumer uint64, count, bytes int64) {
 	}
 }
 
-// grantOwed grants the master what it is owed, if anything.
+// grantOwed sends the master the credit that a consumer owes it, as far as that is positive.
 func (a *Attachment) grantOwed(c *consumer) {
 	credit := protocol.Credit{Count: max(0, c.owed.Count), Bytes: max(0, c.owed.Bytes)}
 	if credit != (protocol.Credit{}) {
@@ -310,8 +321,9 @@ func (a *Attachment) grantOwed(c *consumer) {
 	}
 }
 
-// correctCredit follows a consumer's attachment, with which the master gives it a whole window. The deliveries of earlier
-// sessions that the channel has not taken yet still need their part of that window.
+// correctCredit is called when a consumer attaches, for which the master gives it a whole window. Deliveries of earlier
+// sessions that the channel has not taken yet still need their part of that window, so the master's credit is reduced
+// by them.
 func (a *Attachment) correctCredit(c *consumer) {
 	c.owed = protocol.Credit{}
 	if c.untaken.Count > 0 {
@@ -321,6 +333,7 @@ func (a *Attachment) correctCredit(c *consumer) {
 	}
 }
 
+// grant adds credit for a consumer to the open CreditGrant. An empty credit takes all of the consumer's credit away.
 func (a *Attachment) grant(c *consumer, credit protocol.Credit) {
 	if a.openGrant == nil || a.batchFull(len(a.openGrant.Items)) {
 		a.openGrant = &protocol.CreditGrant{Header: a.head()}
@@ -339,16 +352,18 @@ func (a *Attachment) Reject(key Channel, ids []uint64) {
 	a.settle(a.channels[key], ids, verdict{outcome: protocol.Rejected})
 }
 
+// head is the header of a message in the present session.
 func (a *Attachment) head() protocol.Header {
 	return protocol.Header{Epoch: a.epoch, Session: a.session}
 }
 
+// send outputs a message for the master.
 func (a *Attachment) send(m protocol.Message) {
 	a.outs = append(a.outs, Output{Kind: Send, To: a.master, Message: m})
 }
 
-// seal ends the batches under construction: what follows must not overtake them.
-func (a *Attachment) seal() {
+// closeBatches ends all open batches, so that nothing that is added later overtakes the next message.
+func (a *Attachment) closeBatches() {
 	a.openPublish, a.openAck, a.openGrant = nil, nil, nil
 	a.openLetters, a.openLetterItems = nil, nil
 }
@@ -365,11 +380,13 @@ type originState struct {
 	tried    uint64 // highest number that was sent to any master
 }
 
-// spares reports whether this is a channel of the node itself that keeps what is refused. It has no need to push others out.
+// spares reports whether a full queue is to refuse this origin's publishes instead of dropping other messages for them.
+// That holds for the node's own channels that publish again what is refused.
 func (o *originState) spares() bool {
 	return o.id.Connection == 0 && o.id.Channel&protocol.ResendMark != 0
 }
 
+// keptPublish is a publish that has not been confirmed yet. size is its protocol.Size.
 type keptPublish struct {
 	message message.Message
 	size    int64

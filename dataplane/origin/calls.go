@@ -56,7 +56,8 @@ func (a *Attachment) Allow(key Channel, tag string, total uint64) {
 	}
 }
 
-// update tells the master a consumer's limits.
+// update tells the master a consumer's prefetch and quota, and wants no reply. Without a session, the next attachment
+// tells them.
 func (a *Attachment) update(c *consumer) {
 	if a.state == open {
 		wire := c.wire()
@@ -94,7 +95,7 @@ func (a *Attachment) Depth(key Channel) (call uint64, err error) {
 }
 
 // PrepareDelete checks the conditions of a queue.delete at the master, which then takes no further operation until Delete,
-// AbortDelete or the end of the channel. Replied tells ErrInUse, ErrNotEmpty, or how many messages will go with the queue.
+// AbortDelete or the end of the session. Replied tells ErrInUse, ErrNotEmpty, or how many messages will go with the queue.
 // With neither condition the freeze only makes the count exact; ask with both false for that.
 func (a *Attachment) PrepareDelete(key Channel, ifUnused, ifEmpty bool) (call uint64, err error) {
 	return a.request(key, protocol.Call{Op: protocol.OpPrepareDelete, IfUnused: ifUnused, IfEmpty: ifEmpty}, "")
@@ -108,7 +109,7 @@ func (a *Attachment) PrepareExpiry(key Channel) (call uint64, err error) {
 // AbortDelete lets the queue go on after a PrepareDelete that succeeded; nothing is answered.
 func (a *Attachment) AbortDelete() {
 	if a.state == open {
-		a.seal()
+		a.closeBatches()
 		a.send(&protocol.Call{Header: a.head(), Op: protocol.OpAbortDelete})
 	}
 }
@@ -130,6 +131,7 @@ func (a *Attachment) Abandon(id uint64) {
 	}
 }
 
+// request makes a call for a channel, and returns its ID. It fails if the queue was deleted.
 func (a *Attachment) request(key Channel, c protocol.Call, tag string) (uint64, error) {
 	if a.closed {
 		return 0, fmt.Errorf("call to the queue: %w", ErrClosed)
@@ -139,6 +141,8 @@ func (a *Attachment) request(key Channel, c protocol.Call, tag string) (uint64, 
 	return cl.ID, nil
 }
 
+// newCall gives a call its ID, and notes the channel's latest kept publish, which the master must take before it serves
+// the call.
 func (a *Attachment) newCall(ch *channel, c protocol.Call, tag string) *call {
 	a.nextCall++
 	c.ID = a.nextCall
@@ -148,6 +152,7 @@ func (a *Attachment) newCall(ch *channel, c protocol.Call, tag string) *call {
 	return &call{Call: c, ch: ch, tag: tag}
 }
 
+// submit keeps a call until its reply, and sends it if a session is open. If the queue is down, the call fails at once.
 func (a *Attachment) submit(c *call) {
 	if a.paused && !a.awaited {
 		a.reply(c, &Reply{Code: protocol.ErrDown})
@@ -163,16 +168,18 @@ func (a *Attachment) submit(c *call) {
 	}
 }
 
+// sendCall sends a call behind all open batches.
 func (a *Attachment) sendCall(c *call) {
 	if o := a.byRef[c.After.Ref]; o != nil { // its first publish may still wait for credit
 		a.nameOrigin(o)
 	}
-	a.seal()
+	a.closeBatches()
 	wire := c.Call
 	wire.Header = a.head()
 	a.send(&wire)
 }
 
+// takeCall removes the unanswered call with this ID and returns it, or nil.
 func (a *Attachment) takeCall(id uint64) *call {
 	for i, c := range a.calls {
 		if c.ID == id {
@@ -183,7 +190,8 @@ func (a *Attachment) takeCall(id uint64) *call {
 	return nil
 }
 
-// reply finishes c: consumers come and go here, so that what follows in the outputs sees them as the channel does.
+// reply outputs the answer to a call. A consumer becomes active or is forgotten here, so that later outputs agree with
+// what its channel has been told.
 func (a *Attachment) reply(c *call, r *Reply) {
 	r.Call, r.Op, r.Tag = c.ID, c.Op, c.tag
 	k := a.consumers[c.Consumer.ID]
@@ -197,6 +205,8 @@ func (a *Attachment) reply(c *call, r *Reply) {
 	a.outs = append(a.outs, Output{Kind: Replied, Channel: c.ch.key, Reply: r})
 }
 
+// replied takes a Reply of the master, which tells a consumer's turn or answers a call. The message of a get that
+// nobody waits for any more is given back.
 func (a *Attachment) replied(m *protocol.Reply) {
 	if k := a.consumers[m.Consumer]; k != nil {
 		k.turn = m.Turn
@@ -221,6 +231,7 @@ func (a *Attachment) replied(m *protocol.Reply) {
 	a.reply(c, r)
 }
 
+// wire describes the consumer for the master. The quota counts from the beginning of the session.
 func (c *consumer) wire() protocol.Consumer {
 	return protocol.Consumer{
 		ID: c.id, Call: c.pending, Tag: c.args.Tag, Prefetch: c.args.Prefetch, NoAck: c.args.NoAck,
@@ -229,7 +240,7 @@ func (c *consumer) wire() protocol.Consumer {
 	}
 }
 
-// dropConsumer ends a consumer that its channel gave up.
+// dropConsumer ends a consumer that its channel gave up, and tells the master without waiting for a reply.
 func (a *Attachment) dropConsumer(c *consumer) {
 	a.forgetConsumer(c)
 	if a.state == open {
@@ -237,6 +248,7 @@ func (a *Attachment) dropConsumer(c *consumer) {
 	}
 }
 
+// forgetConsumer removes a consumer here, and tells nobody. Its outstanding deliveries stay with the channel.
 func (a *Attachment) forgetConsumer(c *consumer) {
 	delete(a.consumers, c.id)
 	if c.ch.tags[c.args.Tag] == c {
@@ -244,6 +256,7 @@ func (a *Attachment) forgetConsumer(c *consumer) {
 	}
 }
 
+// cancelConsumers ends the consumers that which selects, and tells their channels the code. The master is not told.
 func (a *Attachment) cancelConsumers(code protocol.Code, which func(*consumer) bool) {
 	for _, c := range a.sortedConsumers() {
 		if which(c) {
@@ -253,11 +266,13 @@ func (a *Attachment) cancelConsumers(code protocol.Code, which func(*consumer) b
 	}
 }
 
+// cancelled ends the consumer that the master has ended or refused.
 func (a *Attachment) cancelled(m *protocol.Cancelled) {
 	a.cancelConsumers(m.Code, func(c *consumer) bool { return c.id == m.Consumer })
 }
 
-// deliver hands deliveries to their channels, runs of one channel together.
+// deliver outputs the deliveries of a batch, with consecutive ones for the same channel in one Output. It records them
+// as outstanding and as not yet taken. Deliveries for consumers that have ended are given back.
 func (a *Attachment) deliver(m *protocol.Deliver) {
 	ds := make([]Delivery, 0, len(m.Items))
 	short := a.cfg.Short != nil && a.cfg.Short()
@@ -286,6 +301,7 @@ func (a *Attachment) deliver(m *protocol.Deliver) {
 	}
 }
 
+// newDelivery gives a delivery its ID.
 func (a *Attachment) newDelivery(item *protocol.DeliverItem) Delivery {
 	a.nextDelivery++
 	return Delivery{
@@ -294,6 +310,7 @@ func (a *Attachment) newDelivery(item *protocol.DeliverItem) Delivery {
 	}
 }
 
+// outstandingOf makes the record by which any master can find the delivered message: its position, origin and number.
 func (a *Attachment) outstandingOf(m *protocol.Deliver, item *protocol.DeliverItem) outstanding {
 	d := outstanding{consumer: item.Consumer, epoch: a.epoch, Named: protocol.Named{
 		Position: item.Position, Number: item.Number,

@@ -14,7 +14,7 @@ import (
 // use no credit: their source has a window of its own, and two full queues that dead-letter into each other must not wait
 // for each other.
 
-// letter is one of them.
+// letter is a dead letter on its way to this queue.
 type letter struct {
 	ref     uint64
 	id      backingqueue.OriginID
@@ -28,8 +28,8 @@ type letter struct {
 	named   bool // its origin, in this session
 }
 
-// PublishLetter takes a dead letter; a Lettered answers it once, however often the master changes. again: an earlier master of its source may
-// have sent it. kept: the source keeps it if it is refused.
+// PublishLetter takes a dead letter, which one Lettered answers, however often the master changes. again says that an
+// earlier master of its source may have sent it. kept says that the source keeps it if it is refused.
 func (a *Attachment) PublishLetter(id backingqueue.OriginID, m message.Message, again, kept bool) {
 	a.takeLetter(Moved{ID: id, Message: m, Again: again}, kept)
 }
@@ -48,6 +48,8 @@ func (a *Attachment) PublishMoved(all []Moved) {
 	}
 }
 
+// takeLetter keeps a letter, and has it sent if a session is open. A letter that is known already is sent again. If the
+// queue is down or deleted, the letter is answered at once.
 func (a *Attachment) takeLetter(m Moved, kept bool) {
 	id, code := m.ID, a.down
 	if a.closed {
@@ -79,19 +81,20 @@ func (a *Attachment) queueLetter(l *letter) {
 	}
 }
 
-// CloseLetter says that the letter will never be sent again.
+// CloseLetter says that the letter will never be sent again, so that the master can close its origin.
 func (a *Attachment) CloseLetter(id backingqueue.OriginID) {
 	if l := a.letters[id]; l != nil {
 		if a.state == open {
 			a.nameLetter(l)
-			a.seal()
+			a.closeBatches()
 			a.send(&protocol.CloseOrigin{Header: a.head(), Ref: l.ref})
 		}
 		a.ForgetLetter(id)
 	}
 }
 
-// ForgetLetter drops the letter without a word: its source is master elsewhere, or will send it again.
+// ForgetLetter drops the letter without telling the master, which goes on remembering it. The letter's source has its
+// master elsewhere now, or will send it again.
 func (a *Attachment) ForgetLetter(id backingqueue.OriginID) {
 	if l := a.letters[id]; l != nil {
 		a.endTurn(&l.turn)
@@ -100,6 +103,7 @@ func (a *Attachment) ForgetLetter(id backingqueue.OriginID) {
 	}
 }
 
+// origin describes the letter's origin for the master. The letter is its only publish, with the number 1.
 func (l *letter) origin() protocol.AttachOrigin {
 	o := protocol.AttachOrigin{Ref: l.ref, ID: l.id, Lowest: 1, Kept: l.kept, Spares: l.spares}
 	if l.tried {
@@ -122,8 +126,10 @@ func (a *Attachment) nameLetter(l *letter) {
 	a.openLetters.Origins = append(a.openLetters.Origins, l.origin())
 }
 
+// awaitsAnswer reports whether a letter has been neither answered nor forgotten.
 func (a *Attachment) awaitsAnswer(l *letter) bool { return !l.done && a.letters[l.id] == l }
 
+// sendLetter adds a letter to the open batch of letters, unless it has been answered or forgotten while it waited.
 func (a *Attachment) sendLetter(l *letter) {
 	l.waits = false
 	if !a.awaitsAnswer(l) {
@@ -143,7 +149,8 @@ func (a *Attachment) sendLetter(l *letter) {
 	a.room -= size
 }
 
-// letterResult takes the master's answer.
+// letterResult outputs the master's confirm or nack of a letter, and lets go of its message. The letter's origin stays
+// until CloseLetter.
 func (a *Attachment) letterResult(r protocol.Result) {
 	l := a.letterRefs[r.Ref]
 	if l == nil || l.done {
@@ -158,6 +165,7 @@ func (a *Attachment) letterResult(r protocol.Result) {
 	a.outs = append(a.outs, answer)
 }
 
+// sortedLetters returns all letters in the order of their arrival.
 func (a *Attachment) sortedLetters() []*letter {
 	ls := make([]*letter, 0, len(a.letters))
 	for _, l := range a.letters {
@@ -167,7 +175,7 @@ func (a *Attachment) sortedLetters() []*letter {
 	return ls
 }
 
-// attachLetters names the origins of all letters, with those of the channels.
+// attachLetters names the origins of all letters at the beginning of a session.
 func (a *Attachment) attachLetters() {
 	var at *protocol.Attach
 	for _, l := range a.sortedLetters() {
@@ -180,7 +188,7 @@ func (a *Attachment) attachLetters() {
 	}
 }
 
-// resendLetters has those sent again that were not answered.
+// resendLetters puts all unanswered letters in line to be sent in a new session.
 func (a *Attachment) resendLetters() {
 	a.openLetterItems, a.unsentLetters = nil, deque.Deque[*letter]{}
 	for _, l := range a.sortedLetters() {
@@ -191,7 +199,7 @@ func (a *Attachment) resendLetters() {
 	}
 }
 
-// failLetters answers all that wait: the queue is down or deleted.
+// failLetters forgets all letters because the queue is down or deleted, and answers the unanswered ones with the code.
 func (a *Attachment) failLetters(code protocol.Code) {
 	for _, l := range a.sortedLetters() {
 		a.ForgetLetter(l.id)

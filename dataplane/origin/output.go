@@ -8,8 +8,8 @@ import (
 	"warren/dataplane/queue/protocol"
 )
 
-// Channel names a channel of this node. Neither pair is ever used twice in one incarnation of the node: a channel number
-// that a client opens again is another Channel.
+// Channel names a channel of this node. No value is used twice in one incarnation of the node: a channel number that a
+// client opens again is another Channel.
 type Channel struct{ Connection, Channel uint64 }
 
 // ErrBlocked: the attachment keeps as much as its limits allow; nothing was taken. The channel publishes the same message

@@ -6,6 +6,7 @@ import (
 	"warren/dataplane/queue/protocol"
 )
 
+// newOrigin makes the origin of a channel, at its first publish to this queue.
 func (a *Attachment) newOrigin(ch *channel) *originState {
 	a.nextRef++
 	o := &originState{ref: a.nextRef, ch: ch, base: 1, id: backingqueue.OriginID{
@@ -18,7 +19,9 @@ func (a *Attachment) newOrigin(ch *channel) *originState {
 	return o
 }
 
-// pump sends what the link has room for and credit allows: dead letters, which need no credit, then publishes, oldest first.
+// pump sends waiting messages as far as the link has room: first dead letters, which need no credit, then publishes
+// while there is credit, oldest first. A message that waits for its turn (turns.go) stops those behind it. A publish
+// that is too large for a master of an older version is nacked, and is sent as void.
 func (a *Attachment) pump() {
 	if a.state != open {
 		return
@@ -72,10 +75,11 @@ func (a *Attachment) nameOrigin(o *originState) {
 		return
 	}
 	o.attached = true
-	a.seal()
+	a.closeBatches()
 	a.send(&protocol.Attach{Header: a.head(), Origins: []protocol.AttachOrigin{o.wire()}})
 }
 
+// wire describes the origin for the master.
 func (o *originState) wire() protocol.AttachOrigin {
 	return protocol.AttachOrigin{Ref: o.ref, ID: o.id, Lowest: o.base, Tried: o.tried, Spares: o.spares()}
 }
@@ -86,7 +90,8 @@ func (a *Attachment) hasCredit() bool {
 	return !l.hit("PublishCount", a.credit.Count <= 0) && !l.hit("PublishBytes", a.credit.Bytes <= 0)
 }
 
-// result takes the master's answer to publishes of one origin.
+// result takes the master's confirm or nack for publishes of one origin, or for a dead letter. It applies only to
+// publishes that were sent in this session.
 func (a *Attachment) result(r protocol.Result) {
 	o := a.byRef[r.Ref]
 	if o == nil {
@@ -106,6 +111,8 @@ func (a *Attachment) result(r protocol.Result) {
 	a.closeOriginIfDone(o)
 }
 
+// confirm drops the kept publishes up to the number last, and outputs Confirmed for each run of them that was not
+// nacked before.
 func (a *Attachment) confirm(o *originState, last uint64) {
 	for o.base <= last {
 		first := o.base
@@ -119,6 +126,8 @@ func (a *Attachment) confirm(o *originState, last uint64) {
 	}
 }
 
+// nack outputs Nacked for the kept publishes from first to last that have had no answer yet, and makes them void. Their
+// messages are released, and their numbers stay until dropAnswered.
 func (a *Attachment) nack(o *originState, first, last uint64) {
 	for n := first; n <= last; {
 		for n <= last && o.kept.At(int(n-o.base)).void {
@@ -146,6 +155,7 @@ func (a *Attachment) dropAnswered(o *originState) {
 	}
 }
 
+// popKept drops the oldest kept publish of an origin, which must count as sent.
 func (a *Attachment) popKept(o *originState) {
 	a.endTurn(&o.kept.At(0).turn)
 	k := o.kept.Pop()
@@ -155,6 +165,8 @@ func (a *Attachment) popKept(o *originState) {
 	o.sent--
 }
 
+// unblock tells the blocked channels to publish again once the kept publishes are well below the limits, or the queue
+// is down or deleted.
 func (a *Attachment) unblock() {
 	low := a.keptCount <= a.cfg.Limits.Publishes*3/4 && a.keptBytes <= a.cfg.Limits.Bytes*3/4 &&
 		(!a.linkFull() || a.unsentBytes <= a.cfg.Limits.Unsent/2)
@@ -170,8 +182,8 @@ func (a *Attachment) unblock() {
 	a.blocked = nil
 }
 
-// closeOriginIfDone ends the origin of a closed channel once nothing of it is kept. If the message is lost with the link,
-// the next Attach does without the origin, which says the same.
+// closeOriginIfDone ends the origin of a closed channel once none of its publishes is kept. If the CloseOrigin is lost
+// with the link, the next session does not name the origin, which tells the master the same.
 func (a *Attachment) closeOriginIfDone(o *originState) {
 	if o.ch != nil || o.kept.Len() > 0 {
 		return
@@ -184,13 +196,13 @@ func (a *Attachment) closeOriginIfDone(o *originState) {
 		}
 	}
 	if a.state == open && o.attached {
-		a.seal()
+		a.closeBatches()
 		a.send(&protocol.CloseOrigin{Header: a.head(), Ref: o.ref})
 	}
 }
 
-// answerAll answers every publish that waits: with a nack if the queue is down. Of a queue that was deleted they are confirmed, like
-// messages that go to no queue (RabbitMQ's rule): their publisher has nothing to repeat.
+// answerAll answers every kept publish. If the queue is down, they are nacked. If it was deleted, they are confirmed
+// like messages that go to no queue, as in RabbitMQ: their publisher has nothing to repeat.
 func (a *Attachment) answerAll(deleted bool) {
 	a.unsent = deque.Deque[*originState]{}
 	for _, o := range append([]*originState(nil), a.origins...) {
@@ -209,7 +221,8 @@ func (a *Attachment) answerAll(deleted bool) {
 	a.unblock()
 }
 
-// confirmDeleted marks its confirms, for a channel that has the only other copy of the messages.
+// confirmDeleted is confirm for a deleted queue. The outputs get the code ErrDeleted, so that a channel which holds the
+// only other copy of the messages can tell them from real confirms.
 func (a *Attachment) confirmDeleted(o *originState, last uint64) {
 	from := len(a.outs)
 	a.confirm(o, last)

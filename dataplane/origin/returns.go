@@ -15,7 +15,8 @@ type unsentReturn struct {
 	verdict verdict
 }
 
-// sendReturn sends a return, or keeps it for the next session. bySeq is that of sendAck.
+// sendReturn sends a return, or keeps it for the next session. A return that counts as an attempt is remembered for
+// repeatReturns. bySeq says that the present master made the delivery.
 func (a *Attachment) sendReturn(r unsentReturn, bySeq bool) {
 	if a.state != open {
 		a.unsentReturns = append(a.unsentReturns, r)
@@ -27,7 +28,8 @@ func (a *Attachment) sendReturn(r unsentReturn, bySeq bool) {
 	}
 }
 
-// sendUnsentReturns comes after the node has named those deliveries as outstanding, so the master takes each return as usual.
+// sendUnsentReturns sends the returns that were made between two sessions. The node has named those deliveries as
+// outstanding before, so the master takes each return as usual.
 func (a *Attachment) sendUnsentReturns() {
 	unsent := a.unsentReturns
 	a.unsentReturns = nil
@@ -47,6 +49,7 @@ type recentReturn struct {
 	cause protocol.Cause
 }
 
+// add remembers a return, and forgets the oldest one beyond Limits.RecentReturns.
 func (r *recentReturns) add(at protocol.Position, cause protocol.Cause, limits *Limits) {
 	if limits.hit("RecentReturns", r.list.Len() >= limits.RecentReturns) {
 		r.list.Pop()
@@ -54,7 +57,8 @@ func (r *recentReturns) add(at protocol.Position, cause protocol.Cause, limits *
 	r.list.Push(recentReturn{at, cause})
 }
 
-// repeatReturns comes before the node says which deliveries it holds. It leaves out the messages that have come here again.
+// repeatReturns sends the latest returns of the previous session again, since they may have been lost. It is called before the
+// node names the deliveries that it holds, and leaves out the messages that are among those.
 //
 // A master of 0.6.0 or earlier gets no repeats within its term. It would take a repeat for the return of a later delivery that was
 // lost with the link, and the delivery limit could then end a message one attempt too early.

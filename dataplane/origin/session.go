@@ -33,8 +33,8 @@ func (a *Attachment) LinkUp(node protocol.NodeID) {
 	}
 }
 
-// LinkDown says that the link to node broke, and that messages on their way may be lost. Whoever reports a new link
-// without having reported the end of the old one loses that: LinkDown comes first.
+// LinkDown says that the link to node broke, and that messages on their way may be lost. The owner must call it before
+// it reports a new link with LinkUp, or no new session repeats what was lost.
 func (a *Attachment) LinkDown(node protocol.NodeID) {
 	if node == a.cfg.Self {
 		return
@@ -46,9 +46,10 @@ func (a *Attachment) LinkDown(node protocol.NodeID) {
 	}
 }
 
-// Down says that the queue has no master since that of epoch, and that none is expected soon: publishes are nacked, calls fail
-// and consumers end. Acknowledgements and deliveries are kept for the master that returns (SetMaster with a higher epoch). That
-// master's own word may come before what this node's metadata say of the time before it: then Down is too old, and ignored.
+// Down says that the queue has had no master since that of epoch, and that none is expected soon. Publishes are nacked,
+// calls fail and consumers end. Acknowledgements and deliveries are kept for the next master (SetMaster with a higher
+// epoch). That master's Ready may arrive before this node's metadata report the time without a master; such a late Down
+// is ignored.
 func (a *Attachment) Down(epoch uint64) {
 	if a.loseMaster(epoch) {
 		a.fail(protocol.ErrDown)
@@ -61,19 +62,22 @@ func (a *Attachment) Pause(epoch uint64) { a.pause(epoch, false) }
 // Await is Down for a queue that is about to continue: everything waits, as in a failover. Down or Pause may follow.
 func (a *Attachment) Await(epoch uint64) { a.pause(epoch, true) }
 
+// pause ends the session while publishes and consumers wait for the next master. Calls wait too if awaited is true, and
+// otherwise fail.
 func (a *Attachment) pause(epoch uint64, awaited bool) {
 	if a.closed || !a.loseMaster(epoch) {
 		return
 	}
 	a.down, a.paused, a.awaited, a.state = 0, true, awaited, detached
-	a.seal()
+	a.closeBatches()
 	if !awaited {
 		a.failCalls(protocol.ErrDown)
 	}
 	a.unblock() // those that waited for room on the link
 }
 
-// loseMaster reports whether it is news that the master of epoch has no successor.
+// loseMaster notes that the master of epoch has no successor. It reports false if a later master is known, so that the
+// news is outdated.
 func (a *Attachment) loseMaster(epoch uint64) bool {
 	if epoch < a.epoch {
 		return false
@@ -94,18 +98,21 @@ func (a *Attachment) Delete() {
 	}
 }
 
+// fail ends the session because the queue is down or deleted. It answers all publishes, dead letters and calls, and
+// cancels the consumers.
 func (a *Attachment) fail(code protocol.Code) {
 	if a.closed {
 		return
 	}
 	a.down, a.paused, a.state = code, false, detached
-	a.seal()
+	a.closeBatches()
 	a.answerAll(code == protocol.ErrDeleted)
 	a.failLetters(code)
 	a.failCalls(code) // first, so that a consumer which its channel cancels ends by that
 	a.cancelConsumers(code, func(c *consumer) bool { return c.active })
 }
 
+// failCalls answers every waiting call with the code.
 func (a *Attachment) failCalls(code protocol.Code) {
 	calls := a.calls
 	a.calls = nil
@@ -120,9 +127,10 @@ func (a *Attachment) Master() protocol.NodeID { return a.master }
 // Attached reports whether the master has been told all that this node holds.
 func (a *Attachment) Attached() bool { return a.state == open }
 
+// greet ends the present session, and begins a new one with a Hello if there is a master and a link to it.
 func (a *Attachment) greet() {
 	a.state = detached
-	a.seal()
+	a.closeBatches()
 	if a.closed || a.down != 0 || a.paused || !a.links[a.master] {
 		return
 	}
@@ -166,7 +174,8 @@ func (a *Attachment) Handle(from protocol.NodeID, m protocol.Message) {
 	}
 }
 
-// ready: a master began its term, or asks for a new session. It is believed, as it knows its own term from the metadata.
+// ready takes a master's Ready: the master has begun its term, or asks for a new session. A later epoch is believed
+// even before this node's metadata know it, since the master has it from the metadata.
 func (a *Attachment) ready(from protocol.NodeID, epoch uint64) {
 	a.links[from] = true
 	switch {
@@ -177,14 +186,15 @@ func (a *Attachment) ready(from protocol.NodeID, epoch uint64) {
 	}
 }
 
-// welcome tells the master everything (mirroring.md: origins, acknowledgements, consumers, deliveries), then goes on
-// with the publishes, the oldest first.
+// welcome opens the session, and tells the master everything that the node holds: origins, kept acknowledgements,
+// recent returns, consumers, outstanding deliveries and unanswered calls. It then sends the kept letters and publishes
+// again.
 func (a *Attachment) welcome(w *protocol.Welcome) {
 	if a.state != greeting {
 		return
 	}
 	a.state = open
-	a.seal()
+	a.closeBatches()
 	a.credit, a.window = w.Publish, w.Consumer
 	a.attachOrigins()
 	a.attachLetters()
@@ -195,11 +205,11 @@ func (a *Attachment) welcome(w *protocol.Welcome) {
 	}
 	held := a.heldDeliveries()
 	a.repeatReturns(held)
-	a.seal()
+	a.closeBatches()
 	a.attachConsumers()
 	a.attachOutstanding(held)
 	a.sendUnsentReturns()
-	a.seal()
+	a.closeBatches()
 	a.send(&protocol.Attach{Header: a.head(), Last: true})
 	for _, c := range a.calls {
 		if c.Op != protocol.OpConsume { // those went with the consumers
@@ -210,6 +220,8 @@ func (a *Attachment) welcome(w *protocol.Welcome) {
 	a.pump()
 }
 
+// attachOrigins names all origins of channels in a new session, and puts all their kept publishes in line to be sent
+// again.
 func (a *Attachment) attachOrigins() {
 	a.unsent, a.unsentBytes = deque.Deque[*originState]{}, a.keptBytes
 	var at *protocol.Attach
@@ -232,6 +244,7 @@ func (a *Attachment) attachOrigins() {
 	}
 }
 
+// attachConsumers names all consumers in a new session, and corrects the credit that the master gives them.
 func (a *Attachment) attachConsumers() {
 	var at *protocol.Attach
 	consumers := a.sortedConsumers()
@@ -254,7 +267,8 @@ type heldDelivery struct {
 	protocol.Outstanding
 }
 
-// heldDeliveries are those that the channels have, and those whose returns have not been sent, in the order of their delivery.
+// heldDeliveries returns the deliveries that the channels hold, and those whose returns have not been sent, in the
+// order of their delivery.
 func (a *Attachment) heldDeliveries() (all []heldDelivery) {
 	for _, ch := range a.channels {
 		for id, d := range ch.outstanding {
@@ -268,11 +282,13 @@ func (a *Attachment) heldDeliveries() (all []heldDelivery) {
 	return all
 }
 
+// held describes an outstanding delivery of the channel for a new session.
 func (ch *channel) held(id uint64, d *outstanding) heldDelivery {
 	carried := ch.key.Channel&protocol.ResendMark != 0
 	return heldDelivery{id, protocol.Outstanding{Consumer: d.consumer, Named: d.Named, Carried: carried}}
 }
 
+// attachOutstanding names the held deliveries in a new session, in batches.
 func (a *Attachment) attachOutstanding(all []heldDelivery) {
 	var at *protocol.Attach
 	for _, d := range all {

@@ -25,7 +25,8 @@ func (a *Attachment) Resume() {
 	a.unblock()
 }
 
-// takeTurn reports whether a message may be sent now.
+// takeTurn reports whether a message may be sent now. A message that goes to many queues needs a turn, which is stored
+// in *turn.
 func (a *Attachment) takeTurn(m *message.Message, turn *Turn) bool {
 	if !m.FansOut || a.cfg.Turns == nil {
 		return true
@@ -35,6 +36,7 @@ func (a *Attachment) takeTurn(m *message.Message, turn *Turn) bool {
 	return *turn != 0
 }
 
+// endTurn gives back the turn in *turn, if there is one.
 func (a *Attachment) endTurn(turn *Turn) {
 	if *turn != 0 {
 		a.cfg.Turns.End(*turn)

@@ -10,6 +10,7 @@ import (
 	"warren/dataplane/queue/protocol"
 )
 
+// missingKey identifies a message by its origin and its number there, which stay the same when it is published again.
 type missingKey struct {
 	origin backingqueue.OriginID
 	number uint64
@@ -25,7 +26,9 @@ type missing struct {
 	carried  bool             // see unacked
 }
 
-// ack ends deliveries.
+// ack takes an Ack of a node: it removes, dead-letters or requeues the messages. A numbered Ack is remembered until it
+// is stable. A node with too many unstable acknowledgements is throttled: its consumers get nothing, and its rejections
+// are replaced by death marks so that they can become stable.
 func (p *Process) ack(n *node, m *protocol.Ack) {
 	if m.Number != 0 {
 		if m.Number != n.firstAck+uint64(n.acks.Len()) {
@@ -69,7 +72,7 @@ func (p *Process) ack(n *node, m *protocol.Ack) {
 	}
 }
 
-// endDelivery frees the consumer of a message.
+// endDelivery records that a message is no longer outstanding, which gives its consumer room for another.
 func (p *Process) endDelivery(seq uint64, u unacked) {
 	delete(p.unacked, seq)
 	p.unackedBytes -= u.size
@@ -79,11 +82,12 @@ func (p *Process) endDelivery(seq uint64, u unacked) {
 		c.activate()
 	}
 	if p.set.Majority && !p.inUse() {
-		p.used()
+		p.noteUse()
 	}
 }
 
-// settle ends one delivery: the message is given back, or added to what is to be removed.
+// settle ends one delivery. A requeued message is given back at once. Any other is added to rs, the ranges that the
+// caller removes or dead-letters.
 func (p *Process) settle(rs []backingqueue.Range, seq uint64, u unacked, m *protocol.Ack) []backingqueue.Range {
 	p.endDelivery(seq, u)
 	p.notes.add(seq, m.Note, &p.opt)
@@ -100,7 +104,9 @@ func (p *Process) settle(rs []backingqueue.Range, seq uint64, u unacked, m *prot
 	return addRange(rs, seq)
 }
 
-// settleNamed ends a delivery that another master, or an earlier session, made.
+// settleNamed is settle for a delivery that another master or an earlier session made. The message may be outstanding,
+// ready, gone, or not here yet. An acknowledgement or rejection counts whoever holds the message now; a return counts
+// only from the node that holds it.
 func (p *Process) settleNamed(rs []backingqueue.Range, n *node, m *protocol.Ack, nm *protocol.Named) []backingqueue.Range {
 	seq, ok := p.locate(nm)
 	if ok {
@@ -127,12 +133,13 @@ func (p *Process) settleNamed(rs []backingqueue.Range, n *node, m *protocol.Ack,
 		p.fail("note an acknowledgement", p.b.Consumed(nm.Seq))
 	}
 	if p.mayCome(nm) {
-		p.note(missing{ackRef: ackRef{n, n.session, m.Number}, outcome: m.Outcome}, nm)
+		p.noteMissing(missing{ackRef: ackRef{n, n.session, m.Number}, outcome: m.Outcome}, nm)
 	}
 	return rs
 }
 
-// locate finds the message by its position, or by who published it.
+// locate finds the present position of a named message: by its old position if that still holds it, and otherwise by
+// its origin and number.
 func (p *Process) locate(nm *protocol.Named) (seq uint64, ok bool) {
 	if seq, ok = p.b.Next(nm.Seq); ok && seq == nm.Seq && p.b.EpochOf(seq) == nm.Epoch {
 		return seq, true
@@ -143,7 +150,8 @@ func (p *Process) locate(nm *protocol.Named) (seq uint64, ok bool) {
 	return p.b.Find(nm.Origin, nm.Number)
 }
 
-// mayCome: the message may yet come as a repeat, as its origin has not attached so far or has not sent it yet.
+// mayCome reports whether a message that this master lacks may still arrive as a repeat, because its origin has not
+// attached yet or has not sent it again yet.
 func (p *Process) mayCome(nm *protocol.Named) bool {
 	if nm.Origin == (backingqueue.OriginID{}) {
 		return false
@@ -157,11 +165,12 @@ func (p *Process) mayCome(nm *protocol.Named) bool {
 	return p.state == gathering || p.missing[missingKey{nm.Origin, nm.Number}] != nil
 }
 
-// note remembers what is to become of a message that this master lacks, in place of what was known before.
-func (p *Process) note(m missing, nm *protocol.Named) {
+// noteMissing remembers what is to become of a message that this master lacks, in place of what was known before. The
+// message counts towards its consumer's prefetch, and its Ack does not become stable until forgetMissing.
+func (p *Process) noteMissing(m missing, nm *protocol.Named) {
 	k := missingKey{nm.Origin, nm.Number}
 	if old := p.missing[k]; old != nil {
-		p.unnote(k, old)
+		p.forgetMissing(k, old)
 	}
 	p.missing[k] = &m
 	m.block()
@@ -171,8 +180,9 @@ func (p *Process) note(m missing, nm *protocol.Named) {
 	p.recordMissingLetter(k)
 }
 
-// unnote ends what note began; the Ack that waited for it may become stable with everything removed so far.
-func (p *Process) unnote(k missingKey, m *missing) {
+// forgetMissing undoes noteMissing. The Ack that waited for the message becomes stable together with everything removed
+// so far.
+func (p *Process) forgetMissing(k missingKey, m *missing) {
 	delete(p.missing, k)
 	if m.consumer != nil {
 		m.consumer.unacked--
@@ -181,7 +191,8 @@ func (p *Process) unnote(k missingKey, m *missing) {
 	m.unblock()
 }
 
-// arrived is called for each publish while something is missing: number of o came and is at seq if stored.
+// arrived applies what nodes have said about a missing message, when its publish comes. If stored is true, the message
+// is now at seq, and becomes outstanding, redelivered, dead or removed. It is no longer missing in any case.
 func (p *Process) arrived(o *originState, number, seq uint64, stored bool) {
 	k := missingKey{o.id, number}
 	m := p.missing[k]
@@ -211,10 +222,10 @@ func (p *Process) arrived(o *originState, number, seq uint64, stored bool) {
 			}
 		}
 	}
-	p.unnote(k, m)
+	p.forgetMissing(k, m)
 }
 
-// voidMissing forgets messages that cannot come any more.
+// voidMissing forgets the missing messages that which selects, because they cannot come any more.
 func (p *Process) voidMissing(which func(missingKey) bool) {
 	var ks []missingKey
 	for k := range p.missing {
@@ -224,11 +235,11 @@ func (p *Process) voidMissing(which func(missingKey) bool) {
 	}
 	slices.SortFunc(ks, compareMissing)
 	for _, k := range ks {
-		p.unnote(k, p.missing[k])
+		p.forgetMissing(k, p.missing[k])
 	}
 }
 
-// voidUpTo forgets the messages of an origin up to a number.
+// voidUpTo forgets the missing messages of an origin up to a number.
 func (p *Process) voidUpTo(id backingqueue.OriginID, number uint64) {
 	if len(p.missing) == 0 {
 		return
@@ -236,17 +247,18 @@ func (p *Process) voidUpTo(id backingqueue.OriginID, number uint64) {
 	if !IsLetter(id) {
 		p.voidMissing(func(k missingKey) bool { return k.origin == id && k.number <= number })
 	} else if k := (missingKey{id, 1}); number > 0 && p.missing[k] != nil { // without a search: every letter comes this way
-		p.unnote(k, p.missing[k])
+		p.forgetMissing(k, p.missing[k])
 	}
 }
 
-// voidUnattached forgets the messages of origins that no node has named. Dead letters are remembered, since the next
-// master of their source may send them at any time, or never.
+// voidUnattached forgets the missing messages of origins that no node has named. Missing dead letters are remembered,
+// since the next master of their source may send them at any time, or never.
 func (p *Process) voidUnattached() {
 	p.voidMissing(func(k missingKey) bool { return p.origins[k.origin] == nil && !IsLetter(k.origin) })
 	p.recordMissingLetters()
 }
 
+// recordMissingLetters calls recordMissingLetter for every missing message, in a fixed order.
 func (p *Process) recordMissingLetters() {
 	for _, k := range slices.SortedFunc(maps.Keys(p.missing), compareMissing) {
 		p.recordMissingLetter(k)
@@ -270,9 +282,9 @@ func (p *Process) recordMissingLetter(k missingKey) {
 		p.sources = true
 		p.fail("record a dead letter as taken", p.b.AttachOrigin(k.origin, k.number+1))
 		p.remove(emptyRemoval(), ReasonAcked)
-		p.unnote(k, m)
+		p.forgetMissing(k, m)
 	case m.ack != 0 && m.node.throttled:
-		p.unnote(k, m)
+		p.forgetMissing(k, m)
 		p.missing[k] = m
 	case m.ack != 0:
 		p.sources = true
@@ -280,20 +292,23 @@ func (p *Process) recordMissingLetter(k missingKey) {
 	}
 }
 
+// compareMissing gives keys a fixed order, so that the process does not depend on the order of a map.
 func compareMissing(a, b missingKey) int {
 	x, y := a.origin, b.origin
 	return cmp.Or(cmp.Compare(a.number, b.number), cmp.Compare(x.Node, y.Node), cmp.Compare(x.Incarnation, y.Incarnation),
 		cmp.Compare(x.Connection, y.Connection), cmp.Compare(x.Channel, y.Channel))
 }
 
-// keepsAcks says whether the nodes must keep their acknowledgements, for a member that may continue the queue without
-// knowing of them. A classic queue gives them up rather than stop its consumers.
+// keepsAcks reports whether the nodes must keep their acknowledgements although the view has them on disk. That is so
+// while too few members are synchronised, and a member that does not know of them may continue the queue. A classic
+// queue gives the acknowledgements up rather than stop its consumers.
 func (p *Process) keepsAcks() bool {
 	throttled := func(n *node) bool { return n.throttled }
-	return p.short && (p.set.Majority || p.set.Reserve && !slices.ContainsFunc(p.order, throttled))
+	return p.short && (p.set.Majority || (p.set.Reserve && !slices.ContainsFunc(p.order, throttled)))
 }
 
-// OpStable implements Events.
+// OpStable implements Events. It releases what waited for the removals up to op: the nodes' Acks, finished dead
+// letters, and the answers to purges. While keepsAcks holds, only purges are answered.
 func (p *Process) OpStable(op Op) {
 	if p.keepsAcks() {
 		p.stableDue = max(p.stableDue, op)
@@ -311,7 +326,8 @@ func (p *Process) OpStable(op Op) {
 	p.answerPurges()
 }
 
-// hold notes that a node has a message.
+// hold records a message as outstanding. If it was outstanding already, the facts about its delivery are kept. A record
+// without a time is of a delivery by an earlier master.
 func (p *Process) hold(seq uint64, u unacked) {
 	if old, ok := p.unacked[seq]; ok {
 		p.unackedBytes -= old.size

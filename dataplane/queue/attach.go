@@ -8,7 +8,9 @@ import (
 	"warren/dataplane/queue/protocol"
 )
 
-// hello begins a session: what the node says from here on replaces what it said before.
+// hello begins a new session with a node, and answers with Welcome. What the node says from here on replaces what it
+// said before. So its held publishes, unstable Acks and pending calls are dropped, and its consumers are stale until it
+// names them again.
 func (p *Process) hello(n *node, h *protocol.Hello) {
 	if h.Session <= n.session || p.takeReceipt(n, h) {
 		return
@@ -29,12 +31,14 @@ func (p *Process) hello(n *node, h *protocol.Hello) {
 	for _, c := range n.consumers {
 		c.stale = true
 	}
-	p.dropWhere(func(c pendingCall) bool { return c.node == n }) // it makes them again
+	p.dropCalls(func(c pendingCall) bool { return c.node == n }) // it makes them again
 	n.send(&protocol.Welcome{
 		Header: n.head(), Publish: p.opt.publishWindow(), Consumer: p.opt.ConsumerWindow(),
 	})
 }
 
+// attach takes one part of what a node holds. Origins may come at any time of a session; consumers and outstanding
+// deliveries only until the part marked Last.
 func (p *Process) attach(n *node, m *protocol.Attach) {
 	for _, a := range m.Origins {
 		p.attachOrigin(n, a)
@@ -53,7 +57,8 @@ func (p *Process) attach(n *node, m *protocol.Attach) {
 	}
 }
 
-// attachConsumer takes over a consumer that was admitted before. One that still waits for its answer comes after all of those.
+// attachConsumer takes over a consumer that an earlier session or master has admitted. A consumer that still waits for
+// its answer becomes a pending call, so that it comes after all admitted ones.
 func (p *Process) attachConsumer(n *node, c *protocol.Consumer) {
 	if c.Call != 0 && n.consumers[c.ID] == nil {
 		p.call(n, &protocol.Call{ID: c.Call, Op: protocol.OpConsume, Consumer: *c})
@@ -62,6 +67,8 @@ func (p *Process) attachConsumer(n *node, c *protocol.Consumer) {
 	p.consume(n, c, c.Call)
 }
 
+// attachOrigin binds an origin to the short reference that the node uses for it in this session. The node will not send
+// numbers below a.Lowest again, so missing messages with such numbers are forgotten.
 func (p *Process) attachOrigin(n *node, a protocol.AttachOrigin) {
 	if a.Lowest == 0 {
 		p.stats.defects++
@@ -81,8 +88,8 @@ func (p *Process) attachOrigin(n *node, a protocol.AttachOrigin) {
 	p.voidUpTo(o.id, o.taken)
 }
 
-// attachOutstanding notes a delivery that n's channel still has. One that the process has given to somebody else in the
-// meantime stays there; the acknowledgement of either counts.
+// attachOutstanding notes a delivery that a channel of n still holds. If the process has given the message to somebody
+// else in the meantime, it stays there, and the acknowledgement of either holder counts.
 func (p *Process) attachOutstanding(n *node, d *protocol.Outstanding) {
 	n.sent.answers = true
 	c := n.consumers[d.Consumer]
@@ -92,7 +99,7 @@ func (p *Process) attachOutstanding(n *node, d *protocol.Outstanding) {
 	seq, ok := p.locate(&d.Named)
 	if !ok {
 		if p.mayCome(&d.Named) {
-			p.note(missing{ackRef: ackRef{node: n, session: n.session}, consumer: c, carried: d.Carried}, &d.Named)
+			p.noteMissing(missing{ackRef: ackRef{node: n, session: n.session}, consumer: c, carried: d.Carried}, &d.Named)
 		}
 		return
 	}
@@ -122,7 +129,9 @@ func (p *Process) attachOutstanding(n *node, d *protocol.Outstanding) {
 	}
 }
 
-// nodeAttached: the node has told all. What it had outstanding before and did not name was lost with the link.
+// nodeAttached is called when a node has named all that it holds. Whatever it had in an earlier session and has not
+// named is given up: such consumers end, such deliveries were lost with the link and become ready, and such origins are
+// closed.
 func (p *Process) nodeAttached(n *node) {
 	n.attached, n.awaited = true, false
 	for _, c := range sortedConsumers(n) {
@@ -140,10 +149,11 @@ func (p *Process) nodeAttached(n *node) {
 		p.loseOrigin(o)
 	}
 	n.activate()
-	p.openGate()
+	p.serveIfAttached()
 }
 
-// nodeDown: the incarnation is gone for good.
+// nodeDown forgets an incarnation of a node, which is gone for good. Its deliveries become ready, and its consumers,
+// calls and origins end.
 func (p *Process) nodeDown(n *node) {
 	delete(p.nodes, n.id)
 	for i := range p.order {
@@ -153,7 +163,7 @@ func (p *Process) nodeDown(n *node) {
 		}
 	}
 	n.gone, n.open, n.attached, n.awaited = true, false, false, false
-	p.dropWhere(func(c pendingCall) bool { return c.node == n })
+	p.dropCalls(func(c pendingCall) bool { return c.node == n })
 	p.returnOutstanding(n, func(unacked) bool { return true })
 	for _, c := range sortedConsumers(n) {
 		p.dropConsumer(c)
@@ -169,10 +179,11 @@ func (p *Process) nodeDown(n *node) {
 	if p.frozenBy == n {
 		p.unfreeze()
 	}
-	p.openGate()
+	p.serveIfAttached()
 }
 
-// loseClaim: the node that spoke of a missing message does so no longer. What it acknowledged stays acknowledged.
+// loseClaim is called when the node that spoke of a missing message has gone, or has not named it again. If the node
+// held the message, that counts as given back. An acknowledgement or rejection stays in force.
 func (p *Process) loseClaim(m *missing) {
 	m.ack = 0
 	if m.outcome == 0 {
@@ -184,8 +195,8 @@ func (p *Process) loseClaim(m *missing) {
 	}
 }
 
-// returnOutstanding makes ready what n has outstanding no longer. Nobody knows whether those messages have reached a
-// client, so the delivery limit does not end them.
+// returnOutstanding makes ready those messages outstanding at n that which selects. Nobody knows whether they have
+// reached a client, so the delivery limit does not end them.
 func (p *Process) returnOutstanding(n *node, which func(unacked) bool) {
 	var seqs []uint64
 	for seq, u := range p.unacked {
@@ -214,9 +225,10 @@ func (p *Process) takeBack(seq uint64, u unacked, delayed bool) {
 	}
 }
 
-// openGate begins to serve once no node is awaited: everything that was not claimed is ready (mirroring.md, Failover,
-// as a client sees it).
-func (p *Process) openGate() {
+// serveIfAttached lets a new master begin to serve once no node is awaited. Every message that no node has claimed is
+// then ready (mirroring.md, Failover, as a client sees it). At any time, it also closes the origins that have lost
+// their channels.
+func (p *Process) serveIfAttached() {
 	if p.state != gathering {
 		p.closeOrphans()
 		return
@@ -235,7 +247,8 @@ func (p *Process) openGate() {
 	p.closeOrphans()
 }
 
-// unfreeze goes on after a PrepareDelete from which nothing came: the nodes say again what was not taken meanwhile.
+// unfreeze lets the queue go on after a PrepareDelete that led to no deletion. Each node begins a new session, in which
+// it repeats what the frozen queue has ignored.
 func (p *Process) unfreeze() {
 	p.frozenBy = nil
 	for _, n := range p.order {

@@ -25,7 +25,8 @@ const DoubtLine = 0
 // doubtAhead is how far the DoubtLine is set beyond a carried message, because each move of it goes to every disk.
 const doubtAhead = 1024
 
-// Attempts marks messages.
+// Attempts writes the delivery count and the annotations of consumers into messages, whose format this package does not
+// know.
 type Attempts interface {
 	// Mark adds to a message how often it was given back.
 	Mark(m message.Message, attempts int) message.Message
@@ -42,14 +43,16 @@ type try struct {
 // attempts keeps the marks and counts that say whether, and how often, a message was delivered.
 type attempts struct {
 	*term
-	doubtful, doubtsRepeats bool // see Doubt and DoubtRepeats
-	// What leaves with this Flush is stored at its end.
+	// doubtful is set by Doubt, and doubtsRepeats by Doubt and DoubtRepeats.
+	doubtful, doubtsRepeats bool
+	// The marks and counts of the deliveries of this Flush are gathered here, and stored at its end.
 	marks   []backingqueue.Range // to be marked delivered
 	carried []backingqueue.Range // the same, without an attempt
 	tries   []try
 }
 
-// counter is nil unless the queue counts attempts.
+// counter returns the queue's Attempts, from its options or its retry settings. It is nil unless the queue counts
+// attempts.
 func (t *term) counter() Attempts {
 	if t.opt.Attempts != nil {
 		return t.opt.Attempts
@@ -57,15 +60,16 @@ func (t *term) counter() Attempts {
 	return t.set.Retry.Attempts
 }
 
-// beginCounting is for a classic queue that has not counted so far, and so does not know which of its marks were made in
-// doubt. None of them costs an attempt.
+// beginCounting moves the doubt line behind all present messages when a classic queue starts to count attempts. Such a
+// queue does not know which of its marks were made in doubt, so none of them costs an attempt.
 func (t *term) beginCounting() {
 	if t.active() && t.opt.Attempts == nil && t.counter() != nil {
 		t.b.SetReturns(DoubtLine, max(int(t.b.Stats().NextSeq), t.b.Returns(DoubtLine), 1))
 	}
 }
 
-// made is how often a ready message is known to have been delivered.
+// made returns how often a ready message is known to have been delivered: its count, or 1 for a mark that is not in
+// doubt.
 func (a *attempts) made(e *backingqueue.Entry) int {
 	n := a.b.Returns(e.Seq)
 	if n == 0 && e.Delivered && !a.inDoubt(e.Seq) {
@@ -84,8 +88,8 @@ func (p *Process) Doubt() error {
 	return p.err
 }
 
-// DoubtRepeats is Doubt for what nodes publish again only. The master in between has marked what it held, but may have
-// left before the repeats arrived.
+// DoubtRepeats is Doubt for only those messages that nodes publish again. It is for a master whose predecessor has
+// marked what it held, but may have left before the repeats arrived.
 func (p *Process) DoubtRepeats() { p.attempts.doubtsRepeats = true }
 
 // inDoubt reports whether the mark of a message may have been made without a delivery.
@@ -94,6 +98,7 @@ func (a *attempts) inDoubt(seq uint64) bool {
 	return seq < line || line == 0 && a.doubtful // without Settings.CountDeliveries only this term knows
 }
 
+// markDelivered has the Backing mark messages as delivered.
 func (a *attempts) markDelivered(rs []backingqueue.Range) {
 	a.fail("mark messages delivered", a.b.Delivered(rs, a.counter() != nil))
 }
@@ -106,7 +111,8 @@ func (a *attempts) markInDoubt(rs []backingqueue.Range) {
 	a.markDelivered(rs)
 }
 
-// markCarried marks messages as delivered so that the marks stand for no attempt.
+// markCarried marks messages as delivered, and first moves the doubt line beyond them so that the marks stand for no
+// attempt.
 func (a *attempts) markCarried(rs []backingqueue.Range) {
 	if len(rs) == 0 || !a.active() {
 		return
@@ -121,7 +127,8 @@ func (a *attempts) markCarried(rs []backingqueue.Range) {
 	a.markDelivered(rs)
 }
 
-// raiseDoubtLine turns the marks below end that stand for an attempt into counts.
+// raiseDoubtLine moves the doubt line up to end. The marks that it passes stood for one attempt each, so they are
+// turned into counts, up to Limits.DoubtMarks of them.
 func (a *attempts) raiseDoubtLine(end uint64) {
 	from := uint64(a.b.Returns(DoubtLine))
 	if end <= from {
@@ -144,7 +151,8 @@ func (a *attempts) raiseDoubtLine(end uint64) {
 	}
 }
 
-// counted is the message as a client gets it.
+// counted returns the message as a client gets it: with its delivery count and the annotations of earlier consumers, if
+// the queue counts attempts.
 func (a *attempts) counted(e *backingqueue.Entry) message.Message {
 	if a.counter() == nil {
 		return e.Message
@@ -152,7 +160,7 @@ func (a *attempts) counted(e *backingqueue.Entry) message.Message {
 	return a.counter().Mark(a.notes.apply(e, a.opt.Attempts), a.made(e))
 }
 
-// attempt notes a delivery for which the message's mark cannot stand.
+// attempt gathers the count to store for a delivery that begins now, unless the message's mark alone says as much.
 func (a *attempts) attempt(e *backingqueue.Entry) {
 	switch n := a.made(e); {
 	case !a.set.CountDeliveries:
@@ -165,7 +173,8 @@ func (a *attempts) attempt(e *backingqueue.Entry) {
 	}
 }
 
-// give notes a delivery that has to be acknowledged.
+// give gathers the mark and the count for a delivery that has to be acknowledged. A carried delivery gets a mark that
+// stands for no attempt.
 func (a *attempts) give(e *backingqueue.Entry, carried bool) {
 	if carried && a.counter() != nil {
 		if !e.Delivered {
@@ -181,7 +190,7 @@ func (a *attempts) give(e *backingqueue.Entry, carried bool) {
 	}
 }
 
-// store tells the Backing what leaves now.
+// store hands the marks and counts that this Flush has gathered to the Backing.
 func (a *attempts) store() {
 	if len(a.marks) > 0 && a.active() {
 		a.markDelivered(a.marks)
@@ -195,7 +204,8 @@ func (a *attempts) store() {
 	a.marks, a.carried, a.tries = nil, nil, nil
 }
 
-// withdraw takes back the count of a delivery that ended at the consumer's node.
+// withdraw takes back the attempt that was counted for a delivery, because no client saw the message or none is to
+// blame for its return.
 func (a *attempts) withdraw(seq uint64) {
 	if a.counter() == nil || !a.set.CountDeliveries || !a.active() {
 		return
@@ -208,7 +218,8 @@ func (a *attempts) withdraw(seq uint64) {
 	}
 }
 
-// returns is how often a message was given back, as far as that was counted.
+// returns is how often a message was given back, as far as that was counted. An attempt that is still under way is left
+// out, and a death mark counts as 0.
 func (p *Process) returns(seq uint64) int {
 	n := p.b.Returns(seq)
 	if n > DeathMark {
@@ -220,8 +231,10 @@ func (p *Process) returns(seq uint64) int {
 	return n
 }
 
-// requeue takes a message back. In a quorum queue without a delivery limit, one that a client asked to requeue goes to
-// the tail, so that a poison message does not block the queue; any other goes to its old position, at once or later.
+// requeue takes back a message that a node has returned. Unless the return is free of charge, it counts as an attempt,
+// and the message may reach the delivery limit or wait for a retry. In a quorum queue without a delivery limit, a
+// message that a client asked to requeue goes to the tail, so that a poison message does not block the queue. Any other
+// goes to its old position.
 func (p *Process) requeue(seq uint64, m *protocol.Ack, carried bool) {
 	switch {
 	case carried:
@@ -229,7 +242,7 @@ func (p *Process) requeue(seq uint64, m *protocol.Ack, carried bool) {
 	case m.Unseen, m.Cause == protocol.NoPenalty && p.waives(seq):
 		p.attempts.withdraw(seq)
 		p.ready.giveBack(seq)
-	case p.returned(seq):
+	case p.endAtDeliveryLimit(seq):
 	case p.set.Retry.delays(m.Cause):
 		p.postpone(seq)
 	case m.Asked && p.opt.Attempts != nil && !p.set.DeliveryLimit.Set:
@@ -248,7 +261,8 @@ func (p *Process) waives(seq uint64) bool {
 	return p.counter() != nil && p.set.DeliveryLimit.Set && int64(p.attempts.withReturn(seq)) > p.set.DeliveryLimit.Value
 }
 
-// countReturn counts a message that has come back, and returns its attempts so far.
+// countReturn stores the count of a message that has come back, and returns its attempts so far. It returns 0 if the
+// queue does not count.
 func (a *attempts) countReturn(seq uint64) int {
 	if a.counter() == nil {
 		return 0
@@ -260,7 +274,8 @@ func (a *attempts) countReturn(seq uint64) int {
 	return n
 }
 
-// withReturn is the count of a delivered message once it has come back.
+// withReturn is the count of a delivered message once it has come back. With Settings.CountDeliveries a stored count
+// includes the present attempt already.
 func (a *attempts) withReturn(seq uint64) int {
 	n := a.b.Returns(seq)
 	if n == 0 || !a.set.CountDeliveries {
@@ -269,8 +284,9 @@ func (a *attempts) withReturn(seq uint64) int {
 	return n
 }
 
-// returned counts a message that was given back. It reports whether that was once too often, and ends the message then.
-func (p *Process) returned(seq uint64) (over bool) {
+// endAtDeliveryLimit counts the return of a message. If that exceeds the delivery limit, it dead-letters or drops the
+// message, and reports true.
+func (p *Process) endAtDeliveryLimit(seq uint64) (over bool) {
 	n := p.attempts.countReturn(seq)
 	if limit := p.set.DeliveryLimit; n == 0 || !limit.Set || int64(n) <= limit.Value {
 		return false
@@ -279,12 +295,14 @@ func (p *Process) returned(seq uint64) (over bool) {
 	if p.set.DeadLetter {
 		p.letters.add(seq, pendingLetter{reason: ReasonDeliveryLimit, size: p.b.BodySize(seq)})
 	} else {
-		p.letters.died(ReasonDeliveryLimit, false, 1)
+		p.letters.countDeaths(ReasonDeliveryLimit, false, 1)
 		p.remove([]backingqueue.Range{{First: seq, Last: seq}}, ReasonDropped)
 	}
 	return true
 }
 
+// mark marks one message as delivered at once. It is for a delivery by an earlier master, of which a node has told this
+// one.
 func (a *attempts) mark(seq uint64, carried bool) {
 	rs := []backingqueue.Range{{First: seq, Last: seq}}
 	if carried {

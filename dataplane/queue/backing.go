@@ -10,7 +10,7 @@ import (
 // Op identifies a change made through a Backing, in the order of its epoch; 0 is "nothing to wait for".
 type Op uint64
 
-// Taken says what became of a publish.
+// Taken says what the Backing did with a publish.
 type Taken uint8
 
 const (
@@ -73,7 +73,7 @@ type Backing interface {
 	Stats() backingqueue.Stats
 }
 
-// Reason of a Remove.
+// Reason says why messages are removed, or why they have become dead letters.
 type Reason uint8
 
 const (
@@ -100,8 +100,9 @@ type Events interface {
 	Restored(seq uint64)
 }
 
-// OriginTable is what a Backing offers besides, if it can. Without it acknowledgements of deliveries from before a
-// failover are matched by position alone, and origins whose node died together with the old master stay in the table.
+// OriginTable is an optional interface of a Backing that gives access to the table of origins. Without it,
+// acknowledgements of deliveries from before a failover are matched by position alone, and origins whose node died
+// together with the old master stay in the table.
 type OriginTable interface {
 	// OriginOf is the origin that entries mention as ref; ok is false if it is closed.
 	OriginOf(ref uint64) (id backingqueue.OriginID, ok bool)

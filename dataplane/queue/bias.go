@@ -26,7 +26,8 @@ type consumerBias struct {
 	earned               int        // deliveries that have not been added to allowed
 }
 
-// advance ends the period if its time is over.
+// advance ends the present period if its time is over, and decides about the next. Pacing begins when publishes clearly
+// outnumber many deliveries. It is given up for restPeriods if it has not clearly raised the rate of deliveries.
 func (b *consumerBias) advance(now clock.Even) {
 	elapsed := now.Sub(b.began)
 	if 0 <= elapsed && elapsed < biasPeriod {
@@ -49,11 +50,14 @@ func (b *consumerBias) advance(now clock.Even) {
 // holds says whether the next publish has to wait.
 func (b *consumerBias) holds() bool { return b.paced > 0 && b.allowed <= 0 }
 
+// countPublish counts a stored publish, which uses up some of the allowance while publishers are paced.
 func (b *consumerBias) countPublish(body []byte) {
 	b.published += weight(body)
 	b.allowed -= weight(body)
 }
 
+// countDelivery counts a delivery. Deliveries earn an allowance for publishes, which is granted in portions of
+// Limits.PacedPublishes.
 func (b *consumerBias) countDelivery(body []byte, limits *Limits) {
 	b.delivered += weight(body)
 	b.earned += weight(body)
@@ -62,16 +66,17 @@ func (b *consumerBias) countDelivery(body []byte, limits *Limits) {
 	}
 }
 
-// weight is as how many messages one counts: a large body costs as much as many small ones.
+// weight returns as how many messages a body counts, since a large body costs as much as many small ones.
 func weight(body []byte) int { return 1 + len(body)/(8<<10) }
 
 // clearlyMore says whether a exceeds b by more than an eighth.
 func clearlyMore(a, b int) bool { return 8*a > 9*b }
 
-// caughtUp says that a consumer has room and nothing is ready.
+// caughtUp ends the pacing, because a consumer has room and nothing is ready.
 func (b *consumerBias) caughtUp() { b.paced = 0 }
 
-// wake returns the earlier of a time, where 0 is none, and that at which waiting publishes are to be looked at.
+// wake returns the earlier of at, where 0 means never, and the end of a paced period, when the waiting publishes are
+// tried again.
 func (b *consumerBias) wake(at clock.Even) clock.Even {
 	if end := b.began + biasPeriod; b.paced > 0 && (at == 0 || end < at) {
 		return end

@@ -15,28 +15,32 @@ type pendingCall struct {
 	call    *protocol.Call
 }
 
-// call takes a call. It is served by a Flush, after what was published before it was offered to the consumers and has met the queue's
-// limits: what one channel does must look as if it was done in that order. While the nodes attach nobody knows what is ready, nor who
-// consumes: a newcomer could take the place of an exclusive consumer. So only the known consumers change and go at once. Those of a
-// channel that is closed (no reply is wanted) go at once, too: nobody takes what they would be given.
+// call takes a call of a node. Most calls are served by a Flush, after earlier publishes were offered to the consumers
+// and have met the queue's limits, so that the actions of one channel take effect in their order.
+//
+// While the nodes attach, nobody knows what is ready or who consumes, and a newcomer could take the place of an
+// exclusive consumer. So only known consumers are changed or cancelled at once then. The consumers of a closed channel,
+// which wants no reply, are always cancelled at once, because nobody would take their deliveries.
 func (p *Process) call(n *node, m *protocol.Call) {
 	c := n.consumers[m.Consumer.ID]
-	gathering := p.state == gathering && c != nil && (m.Op == protocol.OpConsume || m.Op == protocol.OpCancel && !p.opt.AutoDelete)
+	keepsQueue := m.Op == protocol.OpConsume || (m.Op == protocol.OpCancel && !p.opt.AutoDelete)
+	knownWhileGathering := p.state == gathering && c != nil && keepsQueue
 	if m.Op == protocol.OpConsume && m.ID == 0 && m.Consumer.Credited {
 		if c != nil { // a new quota holds at once, also for what is given back behind it
 			p.consume(n, &m.Consumer, 0)
 		}
 		return
 	}
-	if gathering || m.Op == protocol.OpCancel && m.ID == 0 {
+	ofClosedChannel := m.Op == protocol.OpCancel && m.ID == 0
+	if knownWhileGathering || ofClosedChannel {
 		p.serve(n, m)
 		return
 	}
 	p.calls = append(p.calls, pendingCall{n, n.session, m})
 }
 
-// due tells whether what the channel published before the call has been taken, or waits for dead letters: a purge or a consumer may be
-// what the queue needs then.
+// due reports whether a call may be served: what its channel published before it has been taken. A call is also due if
+// the node's publishes wait for long, since a purge or a new consumer may be just what the queue needs then.
 func (p *Process) due(c *pendingCall) bool {
 	after := c.call.After
 	o := c.node.refs[after.Ref]
@@ -46,8 +50,8 @@ func (p *Process) due(c *pendingCall) bool {
 	return o.arrived >= after.Number && (c.node.held.Len() == 0 || o.heard >= after.Number)
 }
 
-// serveCalls serves the calls that are due, in the order in which they came. Those that a frozen queue does not take are made again if
-// it goes on.
+// serveCalls serves the pending calls that are due, in the order of their arrival, and reports whether it served any.
+// Calls of ended sessions are dropped. So are calls to a frozen queue, which their nodes repeat if the queue goes on.
 func (p *Process) serveCalls() (served bool) {
 	calls := p.calls
 	p.calls = nil
@@ -58,7 +62,7 @@ func (p *Process) serveCalls() (served bool) {
 			if c.node == p.frozenBy && c.call.Op == protocol.OpAbortDelete {
 				p.unfreeze()
 			}
-		case !p.due(&c) || p.deletes(c.call) && p.awaitsLetters() || c.call.Op == protocol.OpDepth && p.aboutToGo():
+		case !p.due(&c) || (p.deletes(c.call) && p.awaitsLetters()) || (c.call.Op == protocol.OpDepth && p.aboutToGo()):
 			p.calls = append(p.calls, c)
 		case c.call.Op == protocol.OpGet:
 			if p.get(c.node, c.call) {
@@ -77,9 +81,11 @@ func (p *Process) serveCalls() (served bool) {
 	return served
 }
 
+// serve carries out any call but a get, and answers it. Every call counts as a use of the queue, except the one that
+// prepares its expiry.
 func (p *Process) serve(n *node, m *protocol.Call) {
 	if !m.IfExpired() {
-		p.used()
+		p.noteUse()
 	}
 	switch m.Op {
 	case protocol.OpConsume:
@@ -88,7 +94,7 @@ func (p *Process) serve(n *node, m *protocol.Call) {
 		if c := n.consumers[m.Consumer.ID]; c != nil {
 			p.dropConsumer(c)
 		}
-		p.dropWhere(func(c pendingCall) bool { // it was given up before it began
+		p.dropCalls(func(c pendingCall) bool { // it was given up before it began
 			return c.node == n && c.call.Op == protocol.OpConsume && c.call.Consumer.ID == m.Consumer.ID
 		})
 		if !p.endIfUnused() { // else its deletion answers
@@ -105,7 +111,7 @@ func (p *Process) serve(n *node, m *protocol.Call) {
 	case protocol.OpPrepareDelete:
 		p.prepareDelete(n, m)
 	case protocol.OpAbortDelete: // nothing is frozen, but it may be about to be
-		if p.dropWhere(func(c pendingCall) bool { return c.node == n && c.call.Op == protocol.OpPrepareDelete }) {
+		if p.dropCalls(func(c pendingCall) bool { return c.node == n && c.call.Op == protocol.OpPrepareDelete }) {
 			n.resync() // another channel's may be among them
 		}
 	default:
@@ -113,6 +119,7 @@ func (p *Process) serve(n *node, m *protocol.Call) {
 	}
 }
 
+// reply answers the call id with a code, a number of messages and the number of consumers. An id of 0 wants no answer.
 func (p *Process) reply(n *node, id uint64, code protocol.Code, messages int) {
 	if id != 0 {
 		n.send(&protocol.Reply{
@@ -122,8 +129,8 @@ func (p *Process) reply(n *node, id uint64, code protocol.Code, messages int) {
 	}
 }
 
-// dropWhere forgets pending calls; it reports whether there were any.
-func (p *Process) dropWhere(which func(pendingCall) bool) bool {
+// dropCalls forgets the pending calls that which selects, and reports whether there were any.
+func (p *Process) dropCalls(which func(pendingCall) bool) bool {
 	before := len(p.calls)
 	p.calls = slices.DeleteFunc(p.calls, which)
 	return len(p.calls) < before
@@ -134,10 +141,11 @@ func (p *Process) someGet() bool {
 	return slices.ContainsFunc(p.calls, func(c pendingCall) bool { return c.call.Op == protocol.OpGet && p.due(&c) })
 }
 
-// get answers a basic.get. It runs in Flush alone, as what it delivers must reach its node or stay.
-// It reports false if the call has to wait for memory.
+// get answers a basic.get with the next ready message, or with none. It runs only within Flush, because a message that
+// it delivers must either reach its node or stay ready. It reports false if the call has to wait, for memory or for the
+// next Flush.
 func (p *Process) get(n *node, m *protocol.Call) (served bool) {
-	p.used()
+	p.noteUse()
 	r := &protocol.Reply{Header: n.head(), ID: m.ID}
 	var e backingqueue.Entry
 	ok := !p.set.Paused && p.fits(n) // if not, the queue is empty for that node
@@ -157,7 +165,7 @@ func (p *Process) get(n *node, m *protocol.Call) (served bool) {
 		if m.NoAck {
 			p.drops.add(&e)
 		} else {
-			p.give(n, nil, &e, carries(&m.Consumer))
+			p.holdDelivered(n, nil, &e, carries(&m.Consumer))
 		}
 	}
 	if !ok {
@@ -169,7 +177,8 @@ func (p *Process) get(n *node, m *protocol.Call) (served bool) {
 	return true
 }
 
-// prepareDelete checks the conditions; where they hold the queue stands still until the metadata decide.
+// prepareDelete checks the conditions of a deletion, and answers with the number of messages. If they hold, the queue
+// is frozen until the metadata have deleted it or the node aborts.
 func (p *Process) prepareDelete(n *node, m *protocol.Call) {
 	switch count := p.length(); {
 	case m.IfUnused && p.consumers.count > 0, m.IfExpired() && !p.life.expiredUnused:

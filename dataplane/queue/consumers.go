@@ -13,17 +13,21 @@ import (
 
 // consumer is one basic.consume of one node.
 type consumer struct {
-	node    *node
-	args    protocol.Consumer
+	node *node
+	args protocol.Consumer
+	// unacked counts its outstanding messages, missing ones included.
 	unacked int
-	credit  protocol.Credit
-	sent    uint64 // deliveries in its node's session
-	group   *group
-	queued  bool // in its group's line
-	gone    bool
-	stale   bool // not named in the node's newest session so far
-	idle    bool // of a queue with a single active consumer: its turn has not begun
-	at      int  // in turns.waiting, unless it is active
+	// credit is how much more may be sent before its node grants more.
+	credit protocol.Credit
+	sent   uint64 // deliveries in its node's session
+	group  *group
+	queued bool // in its group's line
+	gone   bool
+	// stale is set from the beginning of a session until the node names the consumer in it.
+	stale bool
+	// idle is set in a queue with a single active consumer until this consumer's turn begins.
+	idle bool
+	at   int // in turns.waiting, unless it is active
 
 	overdrawn bool // see taker
 
@@ -42,12 +46,16 @@ type consumers struct {
 	busy      float64     // the share of the recent time in which none had room
 }
 
+// group holds the consumers of one priority.
 type group struct {
 	priority int32
 	members  int
-	line     deque.Deque[*consumer] // who has room, next first; checked when taken out
+	// line holds the consumers that had room when they joined it, the next one first. Each is checked again when it is
+	// taken out.
+	line deque.Deque[*consumer]
 }
 
+// sortedConsumers returns the consumers of a node in the order of their IDs.
 func sortedConsumers(n *node) []*consumer {
 	cs := make([]*consumer, 0, len(n.consumers))
 	for _, c := range n.consumers {
@@ -57,8 +65,9 @@ func sortedConsumers(n *node) []*consumer {
 	return cs
 }
 
-// consume adds a consumer, takes over one of the node's former session, or changes the prefetch of one; call is 0 if no
-// reply is wanted.
+// consume adds a consumer, unless exclusive use forbids that. For a consumer that is known already, it takes the new
+// prefetch and quota, and renews the credit if the session is new. call is the ID to answer, or 0 if no reply is
+// wanted.
 func (p *Process) consume(n *node, args *protocol.Consumer, call uint64) {
 	if c := n.consumers[args.ID]; c != nil {
 		if c.stale {
@@ -68,12 +77,12 @@ func (p *Process) consume(n *node, args *protocol.Consumer, call uint64) {
 		if args.Turn != c.args.Turn { // what told the node may have been lost with a link
 			c.tellTurn()
 		}
-		p.consumed(n, args.ID, call, 0)
+		p.answerConsume(n, args.ID, call, 0)
 		c.activate()
 		return
 	}
 	if p.consumers.exclusive != nil || (args.Exclusive && p.consumers.count > 0) {
-		p.consumed(n, args.ID, call, protocol.ErrExclusiveConsumer)
+		p.answerConsume(n, args.ID, call, protocol.ErrExclusiveConsumer)
 		return
 	}
 	c := &consumer{node: n, args: *args, credit: p.opt.ConsumerWindow(), quiet: p.now, reached: p.now}
@@ -95,11 +104,13 @@ func (p *Process) consume(n *node, args *protocol.Consumer, call uint64) {
 		p.life.toldHad = true
 		p.outs = append(p.outs, Output{Kind: FirstConsumer})
 	}
-	p.consumed(n, args.ID, call, 0)
+	p.answerConsume(n, args.ID, call, 0)
 	c.activate()
 }
 
-func (p *Process) consumed(n *node, id, call uint64, code protocol.Code) {
+// answerConsume tells a node how its consume has ended. Without a call to answer, only a refusal is reported, as a
+// Cancelled.
+func (p *Process) answerConsume(n *node, id, call uint64, code protocol.Code) {
 	switch {
 	case call != 0:
 		p.reply(n, call, code, p.readyCount())
@@ -108,8 +119,8 @@ func (p *Process) consumed(n *node, id, call uint64, code protocol.Code) {
 	}
 }
 
-// dropConsumer ends a consumer; what it has outstanding stays with its node, and still names the consumer, which has no
-// room any more.
+// dropConsumer ends a consumer. Its outstanding messages stay with its node, and their records still point to the
+// consumer.
 func (p *Process) dropConsumer(c *consumer) {
 	c.gone = true
 	delete(c.node.consumers, c.args.ID)
@@ -127,7 +138,7 @@ func (p *Process) dropConsumer(c *consumer) {
 		p.turns.leave(c)
 	}
 	if p.consumers.count == 0 {
-		p.used()
+		p.noteUse()
 	}
 }
 
@@ -144,7 +155,7 @@ func (g *group) dropEnded() {
 	}
 }
 
-// someRoom tells whether a consumer seems to have room.
+// someRoom reports whether a message is likely to be taken soon: a get is due, or a consumer stands in a line.
 func (p *Process) someRoom() bool {
 	if p.set.Paused {
 		return false
@@ -160,6 +171,7 @@ func (p *Process) someRoom() bool {
 	return false
 }
 
+// groupOf returns the group of a priority, and creates it in its place if there is none.
 func (cs *consumers) groupOf(priority int32) *group {
 	i := sort.Search(len(cs.groups), func(i int) bool { return cs.groups[i].priority <= priority })
 	if i < len(cs.groups) && cs.groups[i].priority == priority {
@@ -171,6 +183,7 @@ func (cs *consumers) groupOf(priority int32) *group {
 	return cs.groups[i]
 }
 
+// drop removes a group that has lost its last member.
 func (cs *consumers) drop(g *group) {
 	for i := range cs.groups {
 		if cs.groups[i] == g {
@@ -180,6 +193,9 @@ func (cs *consumers) drop(g *group) {
 	}
 }
 
+// hasRoom reports whether the consumer may be given a message now: it is attached and has its turn, and its prefetch,
+// quota, credit and link allow another. If only the link is full, that is noted, so that Room puts the consumer in line
+// again.
 func (c *consumer) hasRoom() bool {
 	n := c.node
 	attends := !c.gone && !c.stale && !c.idle && n.attached && !n.throttled
@@ -192,13 +208,13 @@ func (c *consumer) hasRoom() bool {
 		return false
 	}
 	if n.room <= 0 {
-		n.crowded = true
+		n.awaitsRoom = true
 		return false
 	}
 	return true
 }
 
-// activate puts c at the end of the line if it has room.
+// activate puts the consumer at the end of its group's line, if it has room and is not there yet.
 func (c *consumer) activate() {
 	if !c.queued && c.hasRoom() {
 		c.queued = true
@@ -220,6 +236,8 @@ func (cs *consumers) next() *consumer {
 	return nil
 }
 
+// grant adds the credit that a node has returned to its consumers. An item without any credit takes all credit away
+// instead.
 func (p *Process) grant(n *node, m *protocol.CreditGrant) {
 	for _, g := range m.Items {
 		if c := n.consumers[g.Consumer]; c != nil && g.Count >= 0 && g.Bytes >= 0 {
@@ -234,8 +252,9 @@ func (p *Process) grant(n *node, m *protocol.CreditGrant) {
 	}
 }
 
-// dispatch delivers what is ready to the consumers in turn. It reports whether it stopped only because
-// it did enough for one Flush.
+// dispatch delivers ready messages to the consumers with room, by priority and in turn. A consumer that cannot take the
+// next message, for lack of memory or because its node's version is too old, is passed over until the next call.
+// dispatch reports whether it stopped only because it has done enough for one Flush.
 func (p *Process) dispatch() (more bool) {
 	if p.turns.begin() {
 		p.ready.recallBehind() // what its predecessors gave back comes first
@@ -251,7 +270,7 @@ func (p *Process) dispatch() (more bool) {
 			break
 		}
 		if p.opt.hit("FlushDeliveries", budget == 0) {
-			c.unget()
+			c.keepPlace()
 			more = true
 			break
 		}
@@ -267,7 +286,7 @@ func (p *Process) dispatch() (more bool) {
 		}
 		if !ok {
 			p.progress.dry = p.now
-			c.unget()
+			c.keepPlace()
 			break
 		}
 		c.overdrawn = t.overdrawn
@@ -278,12 +297,15 @@ func (p *Process) dispatch() (more bool) {
 	return more
 }
 
-// unget puts c back at the head of its line: it was not its fault.
-func (c *consumer) unget() {
+// keepPlace puts a consumer back at the head of its line, because it was taken out and given nothing.
+func (c *consumer) keepPlace() {
 	c.queued = true
 	c.group.line.Unpop(c)
 }
 
+// deliver adds a message for a consumer to the growing Deliver of its node, and charges the consumer's credit and the
+// link's room. The message is outstanding afterwards, or is removed at the end of the Flush if it needs no
+// acknowledgement.
 func (p *Process) deliver(c *consumer, e *backingqueue.Entry) {
 	n := c.node
 	p.stats.countDelivery(c.args.NoAck, info.Delivered, info.DeliveredNoAck, e.Delivered)
@@ -309,10 +331,10 @@ func (p *Process) deliver(c *consumer, e *backingqueue.Entry) {
 	if c.unacked == 1 {
 		c.quiet, c.reached, c.watched = p.now, p.now, true
 	}
-	p.give(n, c, e, carries(&c.args))
+	p.holdDelivered(n, c, e, carries(&c.args))
 }
 
-// drops are messages that are acknowledged as soon as they leave.
+// drops gathers the messages that this Flush delivers without acknowledgement. They are removed at its end.
 type drops struct {
 	ranges   []backingqueue.Range
 	messages int
@@ -325,8 +347,9 @@ func (d *drops) add(e *backingqueue.Entry) {
 	d.bytes += int64(len(e.Message.Body))
 }
 
-// give notes that n has the message.
-func (p *Process) give(n *node, c *consumer, e *backingqueue.Entry, carried bool) {
+// holdDelivered records a message that is delivered now as outstanding at n, and counts the attempt. c is nil for a
+// get.
+func (p *Process) holdDelivered(n *node, c *consumer, e *backingqueue.Entry, carried bool) {
 	p.hold(e.Seq, unacked{
 		node: n, consumer: c, session: n.session, size: int64(len(e.Message.Body)), carried: carried,
 		again: e.Delivered, since: p.now, behind: c != nil && c.unacked > info.Hoard,
@@ -335,6 +358,7 @@ func (p *Process) give(n *node, c *consumer, e *backingqueue.Entry, carried bool
 	p.attempts.give(e, carried)
 }
 
+// item makes the element of d that delivers a message to a consumer, which is 0 for a get.
 func (p *Process) item(n *node, d *protocol.Deliver, consumer uint64, e *backingqueue.Entry) protocol.DeliverItem {
 	return protocol.DeliverItem{
 		Consumer: consumer, Position: protocol.Position{Epoch: p.b.EpochOf(e.Seq), Seq: e.Seq},
@@ -342,7 +366,8 @@ func (p *Process) item(n *node, d *protocol.Deliver, consumer uint64, e *backing
 	}
 }
 
-// originIndex names the origin ref in d. It looks a few entries back only; one that is named twice does no harm.
+// originIndex returns the index, plus one, of the origin ref in d.Origins, and adds the origin if necessary. It returns
+// 0 if the origin is unknown. Only the latest entries are searched, since an origin that is listed twice does no harm.
 func (p *Process) originIndex(n *node, d *protocol.Deliver, ref uint64) uint32 {
 	if ref == 0 || p.originTable == nil {
 		return 0

@@ -26,17 +26,21 @@ const consumerStatsMillis = 60_000
 // stayMillis is how long consumers must be at a queue to be its own.
 const stayMillis = 60_000
 
-// visits tells a queue's own consumers from somebody who looks into it, which must not turn a delay queue into one that
-// has lost its workers.
+// visits tells a queue's own consumers from somebody who only looks into it. Such a look must not make a queue that
+// never has consumers, such as a delay queue, seem to have lost its workers.
 type visits struct {
-	since   clock.Even // the queue has had consumers; 0: it has none
+	// since is the time since which the queue has had consumers, or 0 if it has none.
+	since clock.Even
+	// settled counts the messages that consumers have acknowledged or rejected.
 	settled int64
-	taken   int64      // settled or delivered without acknowledgement
+	// taken is settled plus the deliveries without acknowledgement, as of the last look. takenAt is when the first was
+	// taken.
+	taken   int64
 	takenAt clock.Even // when the first was
 }
 
-// servedByNow reports whether consumers have stayed, or have come back to work as a periodic job does. One that only
-// waits counts when it leaves, so that an idle queue writes nothing.
+// servedByNow reports whether the queue has consumers of its own: they have stayed for stayMillis, or have come back to
+// work as a periodic job does. A consumer that only waits counts when it leaves, so that an idle queue writes nothing.
 func (p *Process) servedByNow() bool {
 	v, left := &p.progress.visits, p.consumers.count == 0
 	taken := v.settled + int64(p.stats.tally[info.DeliveredNoAck])
@@ -52,6 +56,7 @@ func (p *Process) servedByNow() bool {
 	return stayed || cameBack
 }
 
+// loadConsumerStats begins a term with the statistics that earlier masters have stored.
 func (p *Process) loadConsumerStats() {
 	if keeper, ok := p.b.(ConsumerStatsKeeper); ok {
 		g, stats := &p.progress, keeper.ConsumerStats()
@@ -59,7 +64,8 @@ func (p *Process) loadConsumerStats() {
 	}
 }
 
-// keepConsumerStats passes on what has changed much. That is rare, since it goes to every disk.
+// keepConsumerStats stores the statistics for later masters if they have changed much. That is kept rare, since each
+// update goes to every disk.
 func (p *Process) keepConsumerStats() {
 	g := &p.progress
 	g.served = g.served || p.servedByNow()
@@ -69,7 +75,9 @@ func (p *Process) keepConsumerStats() {
 	}
 	far := func(a, b int64) bool { return max(a, b) > 2*min(a, b) }
 	urgent := stats.Served != kept.Served || kept.Usual == 0 || stats.Longest > max(kept.Longest+kept.Longest/4, trendMillis)
-	if !urgent && (p.now.Sub(g.keptAt) < consumerStatsMillis || !far(stats.Usual, kept.Usual) && !far(stats.Longest, kept.Longest)) {
+	recent := p.now.Sub(g.keptAt) < consumerStatsMillis
+	similar := !far(stats.Usual, kept.Usual) && !far(stats.Longest, kept.Longest)
+	if !urgent && (recent || similar) {
 		return
 	}
 	g.kept, g.keptAt = stats, p.now

@@ -19,16 +19,18 @@ import (
 // Delays says how many milliseconds a message is held back.
 type Delays interface{ Of(*message.Message) int64 }
 
+// later is the position of a message, and the time when it is due.
 type later struct {
 	at  clock.Even // when it is due
 	seq uint64
 }
 
+// laterHeap is a heap with the message that is due first on top. Of two with the same time, the older comes first.
 type laterHeap []later
 
 func (h laterHeap) Len() int { return len(h) }
 func (h laterHeap) Less(i, j int) bool {
-	return h[i].at < h[j].at || h[i].at == h[j].at && h[i].seq < h[j].seq
+	return h[i].at < h[j].at || (h[i].at == h[j].at && h[i].seq < h[j].seq)
 }
 func (h laterHeap) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
 func (h *laterHeap) Push(x any)   { *h = append(*h, x.(later)) }
@@ -49,11 +51,12 @@ type delayLine struct {
 	loaded  bool
 }
 
-// stamp has a message kept as safely as the queue can until it is due.
+// stamp writes the time when a message is due into its Expiry, and makes it persistent so that it outlives a restart.
 func (d *delayLine) stamp(m *message.Message) {
 	m.Expiry, m.Persistent = d.now.Add(d.opt.Delays.Of(m)), true
 }
 
+// stampRestored stamps a message from a backup, unless it has a due time already.
 func (d *delayLine) stampRestored(_ backingqueue.OriginID, m *Restoring) error {
 	if m.Message.Expiry == 0 { // else it stays due when it was
 		d.stamp(&m.Message)
@@ -61,18 +64,21 @@ func (d *delayLine) stampRestored(_ backingqueue.OriginID, m *Restoring) error {
 	return nil
 }
 
+// stored schedules a new message. Until the term's load has ended, load finds the message instead.
 func (d *delayLine) stored(seq uint64, m *message.Message) {
 	if d.loaded {
 		heap.Push(&d.later, later{m.Expiry, seq})
 	}
 }
 
+// regained schedules a message that the disk had lost and another copy has given back.
 func (d *delayLine) regained(seq uint64) {
 	if d.loaded || seq < d.cursor { // else load finds it
 		d.schedule(seq)
 	}
 }
 
+// load reads the due times of some more stored messages at the beginning of a term, and reports whether any are left.
 func (d *delayLine) load() (more bool) {
 	for i := 0; i < d.opt.FlushReads && !d.loaded && d.active(); i++ {
 		seq, ok := d.b.Next(d.cursor)
@@ -92,7 +98,8 @@ func (d *delayLine) schedule(seq uint64) {
 	}
 }
 
-// expire lets go of what is due.
+// expire forwards the messages that are due, as far as there is room for their letters. It returns when the next one is
+// due, or 0 if there is none or if room is lacking.
 func (d *delayLine) expire() clock.Even {
 	for len(d.later) > 0 && d.active() {
 		next := d.later[0]
@@ -111,13 +118,14 @@ func (d *delayLine) expire() clock.Even {
 	return 0
 }
 
-// stillHolds is false for a message that was purged.
+// stillHolds reports whether the message of a heap entry is still stored. A purge leaves its entries in the heap.
 func (d *delayLine) stillHolds(l later) bool {
 	at, there := d.b.Next(l.seq)
 	return there && at == l.seq
 }
 
-// overdue are the messages that are due, and that expire has not come to yet.
+// overdue returns the sorted positions of the messages that are due and have not been forwarded yet. A purge spares
+// them.
 func (d *delayLine) overdue() (seqs []uint64) {
 	for _, l := range d.later {
 		if l.at <= d.now && !d.letters.has(l.seq) && d.stillHolds(l) {

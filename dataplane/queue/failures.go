@@ -24,18 +24,23 @@ const (
 
 // rejections follows a run in which consumers fail on all messages, or nearly. The zero value is no run.
 type rejections struct {
+	// first and last are the times of the run's first and latest failure.
 	first, last clock.Even
-	// A message may be returned first and end later, so the greater of these is how many have failed.
+	// returned counts the messages that were given back, and ended those that were rejected for good or used up their
+	// attempts. One message may count in both, so the greater is how many have failed.
 	returned, ended int64
-	seconds         int64 // in which something has failed
-	discarded       int64
-	acked           int64
-	weight          int64 // that acknowledgements have yet to outweigh
-	ackedLast       bool
+	// seconds counts the seconds in which something has failed.
+	seconds   int64
+	discarded int64
+	acked     int64
+	// weight is how much failure acknowledgements have yet to outweigh. The run is over at 0.
+	weight    int64
+	ackedLast bool
 }
 
+// over reports whether there is no run: acknowledgements have outweighed it, or its last failure is too long ago.
 func (r *rejections) over(now clock.Even) bool {
-	return r.weight == 0 || now.Sub(r.last) > forgetMillis || r.ackedLast && now.Sub(r.last) > curedMillis
+	return r.weight == 0 || now.Sub(r.last) > forgetMillis || (r.ackedLast && now.Sub(r.last) > curedMillis)
 }
 
 // fail begins a run, or continues it.
@@ -49,7 +54,8 @@ func (r *rejections) fail(now clock.Even) {
 	r.last, r.ackedLast = now, false
 }
 
-// count adds a message to returned or to ended.
+// count adds a message to the counter to, which is returned or ended. If that makes one more failed message, the weight
+// grows.
 func (r *rejections) count(to *int64) {
 	before := r.messages()
 	*to++
@@ -58,13 +64,15 @@ func (r *rejections) count(to *int64) {
 
 func (r *rejections) messages() int64 { return max(r.returned, r.ended) }
 
+// succeed counts n acknowledged messages against a run, if there is one.
 func (r *rejections) succeed(n int64) {
 	if r.weight > 0 && n > 0 {
 		r.acked, r.ackedLast, r.weight = r.acked+n, true, max(r.weight-ackWeight*n, 0)
 	}
 }
 
-// noteOutcome follows what a client has made of a message. Shovels and links have findings of their own.
+// noteOutcome updates the run of rejections with what a client has made of a message. Shovels and links are left out,
+// because they have findings of their own.
 func (p *Process) noteOutcome(u *unacked, m *protocol.Ack) {
 	r := &p.progress.rejections
 	switch {
@@ -73,7 +81,7 @@ func (p *Process) noteOutcome(u *unacked, m *protocol.Ack) {
 	case u.carried:
 	case m.Outcome == protocol.Rejected:
 		p.noteFailed()
-	case m.Unseen || m.Cause == protocol.NoPenalty || m.Asked && u.consumer == nil: // who gets a message may only look at it
+	case m.Unseen || m.Cause == protocol.NoPenalty || (m.Asked && u.consumer == nil): // a basic.get may be only a look
 	case !u.again && m.Asked, u.again && r.over(p.now):
 		r.fail(p.now)
 		r.count(&r.returned)
@@ -99,14 +107,16 @@ func (p *Process) FailedBefore() {
 	r.ended = max(r.ended-1, 0)
 }
 
-// Rejections is nil unless the consumers fail on all messages, or nearly.
+// Rejections describes the present run of failures for monitoring. It is nil unless the consumers have failed on all
+// messages, or nearly all, for failingMillis.
 func (p *Process) Rejections() *info.Rejections {
 	r := &p.progress.rejections
 	n := r.messages()
 	blocking := r.acked == 0 && r.seconds >= fewRejections && p.active() && p.readyCount() >= fewRejections
 	// A worker that stops gives its whole prefetch back at once, and an operator may discard many with a get.
 	burst := r.ended >= manyRejections && (p.consumers.count > 0 || p.progress.served)
-	lasting := (n >= fewRejections || blocking) && r.last.Sub(r.first) >= failingMillis || burst && p.now.Sub(r.first) >= failingMillis
+	steady := (n >= fewRejections || blocking) && r.last.Sub(r.first) >= failingMillis
+	lasting := steady || (burst && p.now.Sub(r.first) >= failingMillis)
 	if !p.active() || r.over(p.now) || !lasting || n < ackWeight*r.acked {
 		return nil
 	}
@@ -114,7 +124,8 @@ func (p *Process) Rejections() *info.Rejections {
 	return &info.Rejections{Run: run, Acknowledged: r.acked, Discarded: r.discarded}
 }
 
-// Overflow is nil unless the queue's limit has cost messages, and it is still full or was so a moment ago.
+// Overflow describes a full queue for monitoring. It is nil unless a length limit has cost messages in this term, and
+// the queue is still full or was so a moment ago.
 func (p *Process) Overflow() *info.Overflow {
 	if !p.active() || !p.limited() || p.progress.overflowed == 0 {
 		return nil
@@ -127,6 +138,7 @@ func (p *Process) Overflow() *info.Overflow {
 	return &info.Overflow{Refuses: refuses, Lettered: p.set.DeadLetter && (!refuses || p.set.Overflow == RejectPublishDLX)}
 }
 
+// justOverflowed reports whether a length limit has cost a message within the last fullMillis.
 func (p *Process) justOverflowed() bool {
 	return p.progress.overflowed != 0 && p.now.Sub(p.progress.overflowed) < fullMillis
 }

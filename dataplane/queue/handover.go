@@ -28,12 +28,14 @@ type exposure struct {
 	messages bool
 }
 
+// addDelivery notes that a delivery was sent in this session.
 func (e *exposure) addDelivery(noAck bool) {
 	e.answers, e.messages = true, e.messages || noAck
 }
 
 // receipt is one node's part in a handover.
 type receipt struct {
+	// awaited is set from the request for the node's receipt until its answer.
 	awaited bool
 	// late: the move was postponed for this node. It gets no new session until the move ends, or it would be late again.
 	late bool
@@ -71,7 +73,9 @@ func (p *Process) MissingReceipts() (all, atRisk []string) {
 	return all, atRisk
 }
 
-// takeReceipt notes that a node has left its session. It reports whether the node is to wait for the next master.
+// takeReceipt takes a Hello as the node's receipt: the node has got all that was sent in its old session. It reports
+// whether the node is to wait for the next master. In that case the Hello is kept, and is answered only if the move is
+// postponed or cancelled.
 func (p *Process) takeReceipt(n *node, h *protocol.Hello) (waits bool) {
 	wasAsked := n.receipt.awaited || n.receipt.hello != nil
 	waits = n.receipt.late || (wasAsked && p.handover == collecting)
@@ -95,7 +99,7 @@ func (p *Process) PostponeHandover() {
 	}
 }
 
-// CancelHandover lets the queue go on as before.
+// CancelHandover gives the planned move up. The nodes that waited for the next master get their sessions from this one.
 func (p *Process) CancelHandover() {
 	p.PostponeHandover()
 	p.handover = noHandover
@@ -108,14 +112,15 @@ func (p *Process) CancelHandover() {
 	}
 }
 
-// CompleteHandover tells the other copies what only this master knows. It comes right before the Backing hands the queue over.
+// CompleteHandover stores death marks for the waiting dead letters, whose reasons only this master knows. It comes
+// right before the Backing hands the queue over.
 func (p *Process) CompleteHandover() error {
 	p.letters.markWhere(p.letters.isForCopies)
 	return p.err
 }
 
-// EndsWithMove reports whether the queue is deleted when its master moves: it is an auto-delete queue, and cancels says of each
-// consumer's arguments that the consumer is cancelled by a move.
+// EndsWithMove reports whether a move of the master would delete the queue: it is an auto-delete queue, and a move
+// cancels all of its consumers. cancels tells from a consumer's arguments whether a move cancels it.
 func (p *Process) EndsWithMove(cancels func(args []byte) bool) bool {
 	if !p.opt.AutoDelete || p.consumers.count == 0 {
 		return false

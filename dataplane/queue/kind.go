@@ -34,7 +34,7 @@ type forwarder interface {
 	canForward() bool
 }
 
-// chooseKind is called when a term begins.
+// chooseKind sets the kind of the queue from its options when a term begins. reset has made it plain.
 func (p *Process) chooseKind() {
 	switch {
 	case p.opt.Log != nil:
@@ -48,7 +48,7 @@ func (p *Process) chooseKind() {
 	p.ready.closed = p.kind != &p.plain
 }
 
-// Restored implements Events.
+// Restored implements Events. It takes back a message that this disk had lost, and marks it as possibly delivered.
 func (p *Process) Restored(seq uint64) {
 	if p.active() {
 		if p.opt.Log == nil { // only the copy that lost the message knew of its latest deliveries

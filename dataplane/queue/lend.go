@@ -24,7 +24,8 @@ func (p *Process) Lends() bool {
 	return p.delivers()
 }
 
-// StateOf says who has the message at a position, and how often it was given back. It needs Acts.
+// StateOf returns the state of the message at a position, and how often it was given back. It may be called only if
+// Acts is true.
 func (p *Process) StateOf(seq uint64) (_ selection.State, returns int) {
 	if at, ok := p.b.Next(seq); !ok || at != seq {
 		return selection.Gone, 0
@@ -44,15 +45,17 @@ func (p *Process) StateOf(seq uint64) (_ selection.State, returns int) {
 	}
 }
 
-// Lend keeps a ready or delayed message from everybody until Discard, PutBack or the end of the term. It needs Lends.
+// Lend withholds a ready or delayed message from consumers until Discard, PutBack or the end of the term. size is that
+// of its body. It may be called only if Lends is true.
 func (p *Process) Lend(seq uint64, size int64) {
-	p.used()
+	p.noteUse()
 	p.letters.pending[seq] = &pendingLetter{lent: true, delayed: p.retries.has(seq), size: size}
 	p.retries.drop(seq)
 	p.letters.bytes += size
 	p.letters.lent++
 }
 
+// endLoan removes the record of a lent message, and returns that record.
 func (p *Process) endLoan(seq uint64) *pendingLetter {
 	d := p.letters.pending[seq]
 	p.letters.lent--
@@ -60,7 +63,8 @@ func (p *Process) endLoan(seq uint64) *pendingLetter {
 	return d
 }
 
-// PutBack returns a lent message to its place, with the flag and the time that it had.
+// PutBack returns a lent message to its place, with the redelivered flag and the time of retry that it had. If ready
+// has not passed over the message meanwhile, it is still in its place.
 func (p *Process) PutBack(seq uint64) {
 	d := p.endLoan(seq)
 	if due := p.b.Due(seq); d.delayed && due != 0 {
@@ -79,7 +83,8 @@ func (p *Process) PutBack(seq uint64) {
 	p.ready.giveBack(seq)
 }
 
-// Discard removes lent messages, as a consumer would. They count as purged unless they have moved.
+// Discard removes lent messages, as a consumer would, and returns the barrier that makes the removal stable. They count
+// as purged unless they have moved to another queue.
 func (p *Process) Discard(seqs []uint64, moved bool) Barrier {
 	var rs []backingqueue.Range
 	for _, seq := range slices.Sorted(slices.Values(seqs)) {
@@ -95,16 +100,19 @@ func (p *Process) Discard(seqs []uint64, moved bool) Barrier {
 	return p.Barrier()
 }
 
-// Stored is Passed without the wait for copies that are away, unless the queue needs their majority.
+// Stored reports whether the copies in the view have on disk what was done before b. Unlike Passed it does not wait for
+// copies that are away, unless the queue needs their majority.
 func (p *Process) Stored(b Barrier) (bool, error) {
 	passed, err := p.Passed(b)
-	return passed || err == nil && !p.set.Majority && b.op <= p.stableDue, err
+	return passed || (err == nil && !p.set.Majority && b.op <= p.stableDue), err
 }
 
-// passer answers ready, which forgets each message that it finds taken. A lent one has to be given back to it then.
-type passer struct{ p *Process }
+// takenCheck tells ready which messages are not ready. ready forgets each such message, so takenCheck notes for a lent
+// one that PutBack has to give it back.
+type takenCheck struct{ p *Process }
 
-func (a passer) taken(seq uint64) bool {
+// taken is Process.taken, and notes on a lent message that ready has passed over it.
+func (a takenCheck) taken(seq uint64) bool {
 	if a.p.letters.lent > 0 {
 		if d := a.p.letters.pending[seq]; d != nil {
 			d.passed = true
@@ -116,13 +124,13 @@ func (a passer) taken(seq uint64) bool {
 // Reorders reports whether consumers may get the messages in another order than that of their positions.
 func (p *Process) Reorders() bool { return p.ready.levels != nil || p.ready.behind.Len() > 0 }
 
-// InTurn returns ready messages below end in the order of their delivery: count of them after the first skip. known is
-// false while a new master sorts them.
+// InTurn returns the positions of ready messages below end in the order of their delivery: at most count of them, after
+// the first skip. known is false while the new master of a priority queue sorts its messages.
 func (p *Process) InTurn(end uint64, skip, count int) (seqs []uint64, known bool) {
 	if p.ready.levels != nil && !p.ready.scanned {
 		return nil, false
 	}
-	for l := p.ready.count() - 1; l >= 0; l-- {
+	for l := p.ready.levelCount() - 1; l >= 0; l-- {
 		for seq := range p.ready.inTurn(l) {
 			if len(seqs) == count {
 				return seqs, true
@@ -138,7 +146,8 @@ func (p *Process) InTurn(end uint64, skip, count int) (seqs []uint64, known bool
 	return seqs, true
 }
 
-// inTurn names what headOf would, one after the other, and changes nothing. It may name messages that are not ready.
+// inTurn yields the positions of level l in the order in which headOf would name them, and changes nothing. It merges
+// the returned messages with the others. It may yield messages that are not ready.
 func (r *ready) inTurn(l int) iter.Seq[uint64] {
 	return func(yield func(uint64) bool) {
 		early := r.early(l)
@@ -168,7 +177,8 @@ func (r *ready) inTurn(l int) iter.Seq[uint64] {
 	}
 }
 
-// early are the messages of a level that were given back, each with the position that it precedes.
+// early returns the messages of a level that were given back, in the order of their delivery. Each has the position
+// before which it is delivered.
 func (r *ready) early(l int) (all []requeued) {
 	returned := r.returned
 	if r.levels != nil {

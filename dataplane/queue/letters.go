@@ -40,20 +40,23 @@ func IsLetter(id backingqueue.OriginID) bool { return id.Node == "" }
 
 // pendingLetter is the dead letter of a message that the queue still holds, until all targets have it.
 type pendingLetter struct {
-	reason  Reason
-	size    int64 // body
-	weight  int64 // of the whole message, once it is sent
-	sent    bool
-	parked  bool // sent, and takes no room in the window
-	lost    bool // no queue has taken it
-	lent    bool // it is no letter, but being moved (lend.go)
-	passed  bool // lent, and ready has forgotten it
+	reason Reason
+	size   int64 // body
+	weight int64 // of the whole message, once it is sent
+	// sent is set once the letter was handed to the owner.
+	sent   bool
+	parked bool // sent, and takes no room in the window
+	lost   bool // no queue has taken it
+	lent   bool // it is no letter, but being moved (lend.go)
+	// passed is set if the message is lent and ready has passed over it, so that PutBack has to give it back.
+	passed  bool
 	delayed bool // lent while it waited for a retry
 	// rejection is the Ack that rejected it, if any. That Ack is stable only when the message is removed or marked.
 	rejection ackRef
 }
 
-// removedLetter are letters that all targets have; op removes their messages.
+// removedLetter is a batch of letters that all their targets have. op is the removal of their messages, which is not
+// stable yet.
 type removedLetter struct {
 	op        Op
 	positions []protocol.Position
@@ -66,27 +69,32 @@ type letters struct {
 	// left, if not nil, is told of each message whose letter has ended.
 	left func(seq uint64)
 
-	pending       map[uint64]*pendingLetter
-	bytes         int64               // of the bodies of pending
-	unsent        deque.Deque[uint64] // positions of pending
-	held          []uint64            // positions that a restore keeps from being sent, in their order
-	behindBarrier int                 // of unsent, from the front: those that wait for barrier
+	pending map[uint64]*pendingLetter
+	bytes   int64               // of the bodies of pending
+	unsent  deque.Deque[uint64] // positions of pending
+	held    []uint64            // positions that a restore keeps from being sent, in their order
+	// behindBarrier is how many letters at the front of unsent the latest barrier covers. They may be sent once it is
+	// stable.
+	behindBarrier int
 	barrier       Op
-	out           int // letters in the window
-	outBytes      int64
-	removed       deque.Deque[removedLetter]
-	awaited       bool // see LettersAwaited
-	lent          int  // of pending
-	overflow      overflow
+	// out and outBytes are the number and the size of the letters in the window: those that are sent and not parked.
+	out      int
+	outBytes int64
+	removed  deque.Deque[removedLetter]
+	awaited  bool // see LettersAwaited
+	// lent is how many records of pending are loans.
+	lent     int
+	overflow overflow
 }
 
 // count is how many messages wait for their letters, or are lent.
 func (l *letters) count() int { return len(l.pending) + l.overflow.count }
 
-// size is the bytes of their bodies.
+// size is the total size of the bodies of the messages that count counts.
 func (l *letters) size() int64 { return l.bytes + l.overflow.bytes }
 
-// canDiscard tells whether messages may be dropped from the head in this Flush: without a dead letter exchange always.
+// canDiscard reports whether this Flush may drop another message from the head. Only dead letters are limited per
+// Flush.
 func (l *letters) canDiscard() bool { return !l.set.DeadLetter || l.mayDiscardNow() }
 
 // canForward implements forwarder.
@@ -94,8 +102,9 @@ func (l *letters) canForward() bool {
 	return !l.set.DeadLetter || (l.hasRecordRoom() && l.mayDiscardNow())
 }
 
-// add makes a dead letter of a message. It reports whether it has marked the message in place of blocking its rejection, which
-// must then wait for a barrier.
+// add makes a dead letter of a message, or takes the repeated rejection of one that is a letter already. Normally the
+// rejection, if there is one, stays unstable until the letter has left. add returns true if it has given the message a
+// death mark instead; the caller must then issue a barrier.
 func (l *letters) add(seq uint64, d pendingLetter) (marked bool) {
 	unmarked := l.b.Returns(seq) <= DeathMark // else a master has marked the message, and counted its death
 	if l.has(seq) {
@@ -108,7 +117,7 @@ func (l *letters) add(seq uint64, d pendingLetter) (marked bool) {
 		return l.holdRejection(seq, old)
 	}
 	if unmarked {
-		l.died(d.reason, true, 1)
+		l.countDeaths(d.reason, true, 1)
 	}
 	if !l.hasRecordRoom() {
 		l.addOverflow(seq, d.size)
@@ -125,10 +134,12 @@ func (l *letters) forward(seq uint64, size int64) {
 	}
 }
 
+// has reports whether the message at seq waits for its letter, or is lent.
 func (l *letters) has(seq uint64) bool {
 	return (len(l.pending) > 0 && l.pending[seq] != nil) || l.overflow.has(seq)
 }
 
+// enqueue gives a message its record as a pending letter, and puts it in line to be sent.
 func (l *letters) enqueue(seq uint64, d *pendingLetter) {
 	l.endWait(seq)
 	l.pending[seq] = d
@@ -136,8 +147,8 @@ func (l *letters) enqueue(seq uint64, d *pendingLetter) {
 	l.unsent.Push(seq)
 }
 
-// died counts messages that are given up.
-func (l *letters) died(reason Reason, lettered bool, n uint64) {
+// countDeaths adds n messages that are given up to the statistics. lettered says whether they become dead letters.
+func (l *letters) countDeaths(reason Reason, lettered bool, n uint64) {
 	cause := [...]info.Cause{
 		ReasonExpired: info.Expired, ReasonDropped: info.OverLength, ReasonRejected: info.Rejected,
 		ReasonDeliveryLimit: info.OverDeliveryLimit,
@@ -152,11 +163,12 @@ func (l *letters) died(reason Reason, lettered bool, n uint64) {
 	l.stats.discards.Count(cause, lettered, n)
 }
 
-// reject ends what an Ack has rejected: it is removed, or becomes letters.
+// reject ends the messages that the Ack by has rejected. They become dead letters, or are removed if the queue has no
+// dead letter exchange.
 func (l *letters) reject(rs []backingqueue.Range, by ackRef) {
 	if !l.set.DeadLetter {
 		for _, r := range rs {
-			l.died(ReasonRejected, false, r.Last-r.First+1)
+			l.countDeaths(ReasonRejected, false, r.Last-r.First+1)
 		}
 		l.remove(rs, ReasonRejected)
 		return
@@ -174,9 +186,9 @@ func (l *letters) reject(rs []backingqueue.Range, by ackRef) {
 	}
 }
 
-// send gives letters to the owner as far as the window allows, once everything that was broadcast before they died is
-// stable: else a failover might lose the message here alone, and its publisher's repeat would die again at another
-// position.
+// send outputs the waiting letters as far as the window allows. A letter is sent only when everything that was
+// broadcast before its death is stable. Otherwise a failover might lose the message here alone, and its publisher's
+// repeat would die again at another position. Letters that a restore holds back are put aside.
 func (l *letters) send() {
 	if l.behindBarrier == 0 && l.unsent.Len() > 0 {
 		l.behindBarrier = l.unsent.Len()
@@ -215,15 +227,15 @@ func (l *letters) send() {
 	}
 }
 
-// due tells whether a letter may be sent now.
+// due reports whether a letter may be sent now: its barrier is stored, and the window has room.
 func (l *letters) due() bool {
-	stored := l.barrier <= l.stable || !l.set.Majority && l.barrier <= l.stableDue
+	stored := l.barrier <= l.stable || (!l.set.Majority && l.barrier <= l.stableDue)
 	return l.behindBarrier > 0 && stored &&
 		!l.opt.hit("Letters", l.out >= l.opt.Letters) && !l.opt.hit("LetterBytes", l.outBytes >= int64(l.opt.LetterBytes))
 }
 
-// forget drops the letter of a message that is gone; the Ack that waits for it is stable with everything removed so
-// far.
+// forget drops the record of a letter or loan that has ended, which makes room for one from the overflow. The rejection
+// that waited for the letter becomes stable together with everything removed so far.
 func (l *letters) forget(seq uint64, d *pendingLetter) {
 	delete(l.pending, seq)
 	l.bytes -= d.size
@@ -235,6 +247,7 @@ func (l *letters) forget(seq uint64, d *pendingLetter) {
 	l.refill()
 }
 
+// leaveWindow gives back the room that a sent letter takes in the window. A second call does nothing.
 func (l *letters) leaveWindow(d *pendingLetter) {
 	if d.sent && !d.parked {
 		d.parked = true
@@ -247,6 +260,8 @@ func (l *letters) leaveWindow(d *pendingLetter) {
 // reads them with LetterAt.
 func (p *Process) LettersParked(positions []protocol.Position) { p.letters.park(positions) }
 
+// park takes letters that wait for their targets out of the window, so that others can be sent. Since they may wait for
+// long, they get death marks where isForCopies allows that.
 func (l *letters) park(positions []protocol.Position) {
 	var toMark []uint64
 	for _, at := range positions {
@@ -265,6 +280,7 @@ func (l *letters) park(positions []protocol.Position) {
 // LetterAt reads a letter that was sent in this term; ok is false if the queue does not hold its message any more.
 func (p *Process) LetterAt(at protocol.Position) (l Letter, ok bool) { return p.letters.reread(at) }
 
+// reread reads a sent letter from the store for another attempt. If its message is gone, the letter is forgotten.
 func (l *letters) reread(at protocol.Position) (Letter, bool) {
 	d := l.pending[at.Seq]
 	if d == nil || !l.active() {
@@ -295,7 +311,7 @@ func (p *Process) LettersDone(positions []protocol.Position) error {
 	return p.err
 }
 
-// finish removes the messages of letters that all targets have.
+// finish removes the messages of letters that all targets have. LettersConfirmed is output once that removal is stable.
 func (l *letters) finish(positions []protocol.Position) {
 	l.countRestored(positions)
 	byReason := map[Reason][]backingqueue.Range{}
@@ -303,8 +319,8 @@ func (l *letters) finish(positions []protocol.Position) {
 		if d := l.pending[at.Seq]; d != nil && d.sent {
 			reason := d.reason
 			// A restored message that was rejected before its backup must not count as consumed since.
-			if reason == ReasonDeliveryLimit ||
-				reason == ReasonRejected && !d.byConsumer() && l.restores.of(at.Seq) != nil {
+			rejectedBeforeBackup := reason == ReasonRejected && !d.byConsumer() && l.restores.of(at.Seq) != nil
+			if reason == ReasonDeliveryLimit || rejectedBeforeBackup {
 				reason = ReasonDropped
 			}
 			byReason[reason] = addRange(byReason[reason], at.Seq)
@@ -325,7 +341,8 @@ func (l *letters) finish(positions []protocol.Position) {
 	}
 }
 
-// confirm reports the letters that nobody will ever send again.
+// confirm outputs LettersConfirmed for the letters whose removal has become stable, so that no master will send them
+// again.
 func (l *letters) confirm() {
 	for l.removed.Len() > 0 && l.removed.At(0).op <= l.stable {
 		l.outs = append(l.outs, Output{Kind: LettersConfirmed, Positions: l.removed.At(0).positions})
@@ -333,8 +350,9 @@ func (l *letters) confirm() {
 	}
 }
 
-// Forgotten tells, of positions of letters that a target remembers, which this master does not hold any more and so
-// never sends again. ok is false if it cannot tell now.
+// Forgotten answers a target that remembers the letters at these positions. It returns the positions whose messages
+// this queue no longer holds, and so never sends again. ok is false while the master does not serve, or has removals
+// that are not stable.
 func (p *Process) Forgotten(positions []protocol.Position) (gone []protocol.Position, ok bool) {
 	if p.state != serving || p.err != nil || p.stable < p.lastOp {
 		return nil, false
@@ -348,12 +366,14 @@ func (p *Process) Forgotten(positions []protocol.Position) (gone []protocol.Posi
 	return gone, true
 }
 
+// underWay reports whether there are letters or loans for which a deletion of the queue should wait. Parked letters
+// count only if their target is merely silent, or if the queue keeps its letters.
 func (l *letters) underWay() bool {
 	return l.unsent.Len() > 0 || l.out > 0 || l.lent > 0 || l.awaited || (l.set.KeepLetters && l.count() > 0)
 }
 
 // LettersAwaited says whether parked letters are on their way to a target that is only silent. It reports whether that
-// is news, after which the owner flushes again.
+// has changed, in which case the owner flushes again.
 func (p *Process) LettersAwaited(awaited bool) (changed bool) {
 	changed, p.letters.awaited = p.letters.awaited != awaited, awaited
 	return changed

@@ -7,10 +7,11 @@ import "slices"
 // reason is stored on all copies in place of its delivery count. The next master then sends the letter and does not deliver the
 // message, and the node may forget its rejection (mirroring.md, Dead letters).
 
-// DeathMark and a Reason stand in place of the count of a message that waits for its letter.
+// DeathMark plus a Reason is stored in place of the delivery count of a message that waits for its letter.
 const DeathMark = 1 << 30
 
-// mark gives a message its death mark, which is stable with the next removal. It reports whether the message needed one.
+// mark gives a message its death mark, which is stable with the next removal, and reports whether it did. An expired
+// message needs none, since every master can see its expiry.
 func (l *letters) mark(seq uint64, reason Reason) bool {
 	if reason == ReasonExpired || l.b.Returns(seq) > DeathMark || !l.active() {
 		return false
@@ -19,9 +20,10 @@ func (l *letters) mark(seq uint64, reason Reason) bool {
 	return true
 }
 
-// isForCopies reports whether a letter that has to wait is marked. A master of 0.6.0 or earlier ignores marks in a classic queue, and
-// shows them as delivery counts if that queue has retries. While there may be such a master, a node keeps its rejection for as long
-// as it can, and a classic queue with retries gets no marks that it can do without.
+// isForCopies reports whether a letter that has to wait should get a death mark on all copies. A master of 0.6.0 or
+// earlier ignores marks in a classic queue, and shows them as delivery counts if that queue has retries. While there
+// may be such a master, a node keeps its rejection for as long as it can, and a classic queue with retries gets no
+// marks that it can do without.
 func (l *letters) isForCopies(d *pendingLetter) bool {
 	everyMasterReads := l.set.DeathMarks || (l.set.KeepLetters && l.set.Majority)
 	takenForCount := l.opt.Attempts == nil && l.counter() != nil
@@ -62,8 +64,9 @@ func (l *letters) markWhere(chosen func(*pendingLetter) bool) {
 	l.markPending(seqs)
 }
 
-// holdRejection has the node keep the rejection of a pending letter, if there is one. A node that keeps too much already gets a
-// mark instead, and holdRejection reports that.
+// holdRejection keeps the rejection of a pending letter, if there is one, from becoming stable, so that its node would
+// repeat it to a new master. If the node is throttled, the message gets a death mark instead, and holdRejection reports
+// that.
 func (l *letters) holdRejection(seq uint64, d *pendingLetter) (marked bool) {
 	if d.rejection.current() && d.rejection.node.throttled {
 		d.rejection.ack = 0
@@ -73,7 +76,7 @@ func (l *letters) holdRejection(seq uint64, d *pendingLetter) (marked bool) {
 	return false
 }
 
-// reasonOf is why a message has died that has no record.
+// reasonOf returns why a message without a record has died: the reason in its death mark, or else its expiry.
 func (l *letters) reasonOf(seq uint64) Reason {
 	if count := l.b.Returns(seq); count > DeathMark {
 		return Reason(count - DeathMark)

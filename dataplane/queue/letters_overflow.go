@@ -22,6 +22,7 @@ func (l *letters) hasRecordRoom() bool {
 	return !l.opt.hit("PendingLetters", len(l.pending) >= l.opt.PendingLetters)
 }
 
+// addOverflow notes the position and the body size of a dead message for which there is no room for a record.
 func (l *letters) addOverflow(seq uint64, size int64) {
 	l.endWait(seq)
 	o := &l.overflow
@@ -54,7 +55,8 @@ func (l *letters) refill() {
 	}
 }
 
-// all yields every letter by its position, in any order. Those of the overflow have a record only for the moment.
+// all yields every letter and loan by its position, in any order. The records for letters of the overflow are
+// temporary, and are valid only until the next one is yielded.
 func (l *letters) all() iter.Seq2[uint64, *pendingLetter] {
 	return func(yield func(uint64, *pendingLetter) bool) {
 		for seq, d := range l.pending {

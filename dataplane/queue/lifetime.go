@@ -9,7 +9,9 @@ import (
 
 // lifetime is what decides when a queue ends by its own rules, auto-delete and x-expires.
 type lifetime struct {
-	had           bool // a consumer
+	// had is set once the queue has had a consumer, and toldHad once the metadata know that or FirstConsumer was
+	// output.
+	had           bool
 	toldHad       bool
 	ending        bool       // an auto-delete queue has lost its last consumer, and only waits for its deletion
 	expiredUnused bool       // the owner was told Unused, and nobody has used the queue since
@@ -26,8 +28,8 @@ const retryUnused = 5000
 // retryExpiry is after how many milliseconds a queue looks again whose expiry waits for dead letters.
 const retryExpiry = 100
 
-// used restarts the queue's own time to live.
-func (p *Process) used() {
+// noteUse restarts the time after which an unused queue expires (x-expires).
+func (p *Process) noteUse() {
 	p.life.lastUse, p.life.expiredUnused, p.life.expiringBelow = p.now, false, 0
 }
 
@@ -39,18 +41,21 @@ func (p *Process) NoteOutage(until clock.Even) {
 	}
 }
 
-// inUse keeps a queue from expiring. As in RabbitMQ, a client that holds a message of a quorum queue counts as its
-// consumer. A delayed message keeps it, too, since no client can take that.
+// inUse reports whether something keeps the queue from expiring: a consumer, a hold, or a message that waits for a
+// retry, which no client can take. As in RabbitMQ, a client that holds a message of a quorum queue counts as a
+// consumer.
 func (p *Process) inUse() bool {
-	return p.consumers.count > 0 || p.set.Majority && len(p.unacked) > 0 || p.retries.count > 0 || p.held()
+	return p.consumers.count > 0 || (p.set.Majority && len(p.unacked) > 0) || p.retries.count > 0 || p.onHold()
 }
 
-func (p *Process) held() bool {
+// onHold reports whether a restore, an adoption or a seal holds this queue; see Held.
+func (p *Process) onHold() bool {
 	return p.set.Held != NotHeld && (p.set.Held != HeldIfRestoring || len(p.restores.open) > 0)
 }
 
-// unused tells that nobody has used the queue for so long that it expires.
-func (p *Process) unused() {
+// tellIfExpired outputs Unused if nobody has used the queue for Settings.Expires, unless dead letters are still
+// leaving. It sets lastUse so that the queue is due again after a short while.
+func (p *Process) tellIfExpired() {
 	e := p.set.Expires
 	if !e.Set || p.inUse() || p.now < p.life.lastUse.Add(e.Value) {
 		return
@@ -73,8 +78,8 @@ func (p *Process) endIfUnused() bool {
 	return p.life.ending
 }
 
-// forgetConsumers has an auto-delete queue wait for its first consumer again, at the beginning and the end of a seal. The metadata do
-// the same, and refuse a deletion that was under way.
+// forgetConsumers has an auto-delete queue wait for its first consumer again. It is called at the beginning and at the
+// end of a seal. The metadata do the same, and refuse a deletion that was under way.
 func (p *Process) forgetConsumers() {
 	p.life.had = p.consumers.count > 0
 	p.opt.HadConsumers, p.life.toldHad, p.life.ending = false, false, false
@@ -94,13 +99,14 @@ func (p *Process) tellEnd() {
 // lettersTimeout is how many milliseconds a deletion waits for dead letters; new ones may come for ever.
 const lettersTimeout = 5000
 
-// awaitsLetters says whether the queue's deletion has to wait now. The first call that says so starts the timeout.
+// awaitsLetters reports whether the queue's deletion has to wait for dead letters now. The first call that finds
+// letters under way starts the timeout.
 func (p *Process) awaitsLetters() bool {
 	if !p.letters.underWay() {
 		return false
 	}
 	if p.life.lettersUntil == 0 || p.now >= p.life.lettersUntil+lettersTimeout {
-		// The deletion that has waited then did not happen.
+		// No deletion has waited yet, or the last one that waited did not happen and is long past.
 		p.life.lettersUntil = p.now + lettersTimeout
 	}
 	return p.now < p.life.lettersUntil
@@ -115,7 +121,8 @@ func (p *Process) expiryAwaitsLetters() bool {
 	return p.awaitsLetters()
 }
 
-// letterArrived renews the timeout of an expiry.
+// letterArrived renews the timeout of a queue that waits to expire, when the letter of a message that it had at that
+// time has reached its targets. It does not while a call waits, which may be a client's deletion.
 func (p *Process) letterArrived(seq uint64) {
 	if seq < p.life.expiringBelow && len(p.calls) == 0 {
 		p.life.lettersUntil = p.now + lettersTimeout
@@ -124,7 +131,7 @@ func (p *Process) letterArrived(seq uint64) {
 
 // deletes says whether a call would end the queue, or freeze it for its deletion.
 func (p *Process) deletes(m *protocol.Call) bool {
-	return m.Op == protocol.OpPrepareDelete || m.Op == protocol.OpCancel && p.opt.AutoDelete && p.consumers.count == 1
+	return m.Op == protocol.OpPrepareDelete || (m.Op == protocol.OpCancel && p.opt.AutoDelete && p.consumers.count == 1)
 }
 
 // aboutToGo says whether an auto-delete queue's last consumer has left, or waits to leave. A declaration must not find

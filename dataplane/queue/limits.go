@@ -7,19 +7,24 @@ import (
 
 // Limits count the ready and the delayed messages and their bodies, as RabbitMQ does: not what is unacknowledged.
 
+// limited reports whether the queue has a length limit, in messages or in bytes. As in RabbitMQ, the limits count the
+// ready and the delayed messages and their bodies, and not what is unacknowledged.
 func (p *Process) limited() bool { return p.set.MaxLength.Set || p.set.MaxBytes.Set }
 
+// readyBytes is the size of the bodies of the messages that are ready or wait for a retry.
 func (p *Process) readyBytes() int64 {
 	return max(0, p.b.Stats().Bytes-p.unackedBytes-p.letters.size()-p.drops.bytes)
 }
 
-// exceeded tells whether so many messages and bytes more than are ready would be too much.
+// exceeded reports whether the queue would be beyond a length limit with so many more messages and bytes. Both may be
+// negative.
 func (p *Process) exceeded(messages int, bytes int64) bool {
 	messages, bytes = p.excess(messages, bytes)
 	return messages > 0 || bytes > 0
 }
 
-// excess says by how much.
+// excess returns by how many messages and bytes the queue would be beyond its length limits with so many more. Dead
+// letters count if the queue keeps them.
 func (p *Process) excess(messages int, bytes int64) (overLength int, overBytes int64) {
 	s := &p.set
 	if s.KeepLetters {
@@ -34,7 +39,8 @@ func (p *Process) excess(messages int, bytes int64) (overLength int, overBytes i
 	return overLength, overBytes
 }
 
-// mustTrim reports whether the queue is too long, and drops its head for that.
+// mustTrim reports whether the queue has to drop messages from its head, because it is longer than its limits and its
+// surplus allow. It drops nothing while adopted messages are spared.
 func (p *Process) mustTrim() bool {
 	return p.limited() && p.set.Overflow == DropHead && p.active() && p.overflows(0, 0) && p.spared.origin == nil
 }
@@ -48,7 +54,8 @@ func (p *Process) untrimmed() int {
 	return messages
 }
 
-// trim drops the head of a queue that is too long.
+// trim drops or dead-letters messages from the head until the queue is within its limits, or this Flush has made enough
+// dead letters.
 func (p *Process) trim() {
 	if p.spared.limits != p.limits() {
 		p.endSparing()
@@ -73,7 +80,8 @@ func (p *Process) trim() {
 	p.remove(rs, ReasonDropped)
 }
 
-// takeHead takes the message that a full queue drops: the next ready one, or the next delayed one if that is older.
+// takeHead takes the message that a full queue drops: the next ready one, or the retry that is due next if that message
+// is older.
 func (p *Process) takeHead() (backingqueue.Entry, bool) {
 	l, e, ok := p.ready.first()
 	if next, waits := p.retries.first(); waits && (!ok || next.seq < e.Seq) {
@@ -86,7 +94,7 @@ func (p *Process) takeHead() (backingqueue.Entry, bool) {
 	return e, ok
 }
 
-// verdict on a publish that is about to be taken.
+// verdict is the decision about a publish that is about to be stored.
 type verdict uint8
 
 const (
@@ -97,16 +105,19 @@ const (
 	deadLetter // take it and dead-letter it, but nack it
 )
 
-// crowded: with this publish more would have to be dropped than may wait for their letters.
-func (p *Process) crowded(item *protocol.PublishItem) bool {
+// tooManyToDrop reports whether this publish would push out more messages than there is room for among the pending
+// letters.
+func (p *Process) tooManyToDrop(item *protocol.PublishItem) bool {
 	if !p.overflows(1, int64(len(item.Message.Body))) {
 		return false
 	}
 	room := int64(p.opt.PendingLetters - p.letters.count())
-	return room <= 0 || p.set.MaxLength.Set && int64(p.length()-p.restores.surplus.messages)+1-p.set.MaxLength.Value > room
+	return room <= 0 || (p.set.MaxLength.Set && int64(p.length()-p.restores.surplus.messages)+1-p.set.MaxLength.Value > room)
 }
 
-// judge looks at a publish: the queue may be full, or have too few members in sync.
+// judge decides whether a publish is accepted, waits, is refused or becomes a dead letter. It considers, in this order:
+// too few synchronised members, the rules of a kind that delivers nothing, the pacing of publishers, and the length
+// limits with their exemptions. A queue that drops its head accepts the publish, and is trimmed later.
 func (p *Process) judge(o *originState, item *protocol.PublishItem) verdict {
 	switch {
 	case p.short && p.set.Majority:
@@ -135,7 +146,7 @@ func (p *Process) judge(o *originState, item *protocol.PublishItem) verdict {
 	if p.set.Overflow == DropHead && !o.spares {
 		// What is to be dropped stays until its letters have left; only other queues' dead letters may come meanwhile,
 		// or two full queues might wait for each other for ever.
-		if p.set.DeadLetter && !IsLetter(o.id) && p.crowded(item) {
+		if p.set.DeadLetter && !IsLetter(o.id) && p.tooManyToDrop(item) {
 			return waitLong
 		}
 		return accept

@@ -8,13 +8,15 @@ import (
 // node is the master's end of its session with one node: what the node has sent, and the answers on their way to it.
 type node struct {
 	*term
-	id          protocol.NodeID
-	session     uint64
-	open        bool // Welcome was sent
-	gone        bool // it is down, or the term has ended
-	attached    bool
-	awaited     bool // nothing is ready before it has attached
-	refs        map[uint64]*originState
+	id       protocol.NodeID
+	session  uint64
+	open     bool // Welcome was sent
+	gone     bool // it is down, or the term has ended
+	attached bool
+	awaited  bool // nothing is ready before it has attached
+	// refs maps the short references of this session to their origins.
+	refs map[uint64]*originState
+	// held has the publishes, and heldLetters the dead letters, that have arrived and could not be stored yet.
 	held        deque.Deque[protocol.PublishItem]
 	heldLetters deque.Deque[protocol.PublishItem]
 	heldLong    bool // the first of held waits for dead letters to leave or for a majority, which may take long
@@ -23,12 +25,14 @@ type node struct {
 	sent      exposure // in this session
 	receipt   receipt
 
-	acks      deque.Deque[ackBatch] // numbers firstAck, firstAck+1, …
-	firstAck  uint64
+	acks     deque.Deque[ackBatch] // numbers firstAck, firstAck+1, …
+	firstAck uint64
+	// unstable counts the deliveries in acks. With too many the node is throttled, and its consumers get nothing.
 	unstable  int
 	throttled bool
 	room      int64 // bytes that the link to it takes now
-	crowded   bool  // a consumer waited for room
+	// awaitsRoom is set if a consumer was passed over because the link was full.
+	awaitsRoom bool
 
 	confirm      *protocol.Confirm // newest in outs, may still grow
 	deliver      *protocol.Deliver
@@ -37,11 +41,13 @@ type node struct {
 	deliverRefs  []uint64 // of deliver.Origins
 }
 
+// head is the header of a message in the node's present session.
 func (n *node) head() protocol.Header {
 	return protocol.Header{Epoch: n.epoch, Session: n.session}
 }
 
-// send adds a message that must not be overtaken by batches begun before it.
+// send outputs a message to the node. It ends the growing batches, so that nothing that is added later overtakes the
+// message.
 func (n *node) send(m protocol.Message) {
 	n.confirm, n.deliver = nil, nil
 	n.outs = append(n.outs, Output{Kind: ToNode, Node: n.id, Message: m})
@@ -59,7 +65,7 @@ func (n *node) deliverIsFull() bool {
 		n.opt.hit("BatchBytes", n.deliverBytes >= int64(n.opt.BatchBytes))
 }
 
-// growingConfirm is the Confirm to n that may still grow.
+// growingConfirm returns the Confirm to n that is in the outputs and may still grow. It begins a new one if necessary.
 func (n *node) growingConfirm() *protocol.Confirm {
 	if n.confirm == nil || n.opt.hit("BatchItems", len(n.confirm.Results) >= n.opt.BatchItems) {
 		c := &protocol.Confirm{Header: n.head()}
@@ -69,6 +75,8 @@ func (n *node) growingConfirm() *protocol.Confirm {
 	return n.confirm
 }
 
+// result adds an answer to the growing Confirm. It extends the last answer if that is of the same origin and kind, and
+// for nacks also adjacent.
 func (n *node) result(r protocol.Result) {
 	c := n.growingConfirm()
 	if k := len(c.Results); k > 0 && c.Results[k-1].Ref == r.Ref && c.Results[k-1].Nack == r.Nack {
@@ -81,6 +89,8 @@ func (n *node) result(r protocol.Result) {
 	c.Results = append(c.Results, r)
 }
 
+// answer gives a publish the answer that is known as soon as the Backing has seen it: a nack, or the confirm of a
+// repeat that is confirmable already. Other confirms follow in Confirmable. A void publish was answered before.
 func (n *node) answer(o *originState, item *protocol.PublishItem, taken Taken) {
 	switch taken {
 	case TakenNew, TakenRepeat:
@@ -109,6 +119,7 @@ func (n *node) credit(item *protocol.PublishItem) {
 	}
 }
 
+// activate puts each of the node's consumers that has room into its line.
 func (n *node) activate() {
 	for _, c := range sortedConsumers(n) {
 		c.activate()
@@ -117,12 +128,16 @@ func (n *node) activate() {
 
 // ackBatch is an Ack until it is stable.
 type ackBatch struct {
-	op      Op
-	items   int
-	missing int // of its messages, those whose repeat may still come
+	// op is the removal that has to be stable first, and items the number of deliveries.
+	op    Op
+	items int
+	// missing counts what else the Ack waits for: missing messages whose repeats may still come, and dead letters under
+	// way.
+	missing int
 }
 
-// releaseAcks tells n which of its Acks are stable, in order.
+// releaseAcks tells n up to which number its Acks are stable. It ends the throttling once at most half the limit is
+// unstable.
 func (n *node) releaseAcks() {
 	released := false
 	for n.acks.Len() > 0 {
@@ -151,12 +166,14 @@ type ackRef struct {
 	ack     uint64 // 0: none
 }
 
-// current reports whether the Ack is of its node's present session. A node sends the others again.
+// current reports whether there is an Ack, and it is of its node's present session. A node sends the Acks of earlier
+// sessions again.
 func (a ackRef) current() bool { return a.ack != 0 && a.session == a.node.session && !a.node.gone }
 
+// batch returns the record of the Ack, which must be current.
 func (a ackRef) batch() *ackBatch { return a.node.acks.At(int(a.ack - a.node.firstAck)) }
 
-// block keeps the Ack from becoming stable.
+// block keeps the Ack from becoming stable until unblock.
 func (a ackRef) block() {
 	if a.current() {
 		a.batch().missing++

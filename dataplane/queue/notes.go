@@ -16,6 +16,8 @@ type notes struct {
 	bytes int
 }
 
+// add merges a consumer's note into that of the message at seq. It ignores the note if the queue is no quorum queue, or
+// if the merged note or all notes together would be too large.
 func (n *notes) add(seq uint64, note []byte, opt *Options) {
 	if len(note) == 0 || opt.Attempts == nil {
 		return
@@ -31,6 +33,7 @@ func (n *notes) add(seq uint64, note []byte, opt *Options) {
 	n.bySeq[seq], n.bytes = merged, n.bytes+len(merged)+noteOverhead
 }
 
+// apply returns the message of e with the headers of its note, if it has one.
 func (n *notes) apply(e *backingqueue.Entry, with Attempts) message.Message {
 	m := e.Message
 	if note := n.bySeq[e.Seq]; note != nil {
@@ -39,6 +42,7 @@ func (n *notes) apply(e *backingqueue.Entry, with Attempts) message.Message {
 	return m
 }
 
+// drop forgets the note of one message.
 func (n *notes) drop(seq uint64) {
 	if note := n.bySeq[seq]; note != nil {
 		n.bytes -= len(note) + noteOverhead

@@ -2,7 +2,8 @@ package queue
 
 import "warren/dataplane/queue/protocol"
 
-// Largest says that a node of an older version takes no larger messages: they wait for consumers of other nodes.
+// Largest says that a node of an older version takes no messages larger than bytes. Larger ones wait for consumers on
+// other nodes.
 func (p *Process) Largest(id protocol.NodeID, bytes int64) {
 	if p.largest == nil {
 		p.largest = map[protocol.NodeID]int64{}

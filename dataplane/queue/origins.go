@@ -7,10 +7,11 @@ import (
 	"warren/dataplane/queue/protocol"
 )
 
-// When an origin may be closed. Its line in the table does two things: it recognises repeats, which a channel that is
-// gone does not send; and it finds, by origin and number, a message that a node knows by the position which it had
-// under an earlier master. So it stays as long as a node has such a message outstanding (a pin), and before every node
-// has attached, when nobody knows who has what.
+// This file decides when an origin may be closed. Its line in the table of origins has two purposes. It recognises
+// repeats, which a channel that is gone does not send. And it finds, by origin and number, a message that a node knows
+// only by the position which it had under an earlier master. So the line stays as long as a node has such a message
+// outstanding, which pins the origin. It also stays until every node has attached, because before that nobody knows who
+// has what.
 
 // pin keeps the origin open for a message that is outstanding under another position than it has here.
 func (p *Process) pin(id backingqueue.OriginID) *backingqueue.OriginID {
@@ -18,7 +19,8 @@ func (p *Process) pin(id backingqueue.OriginID) *backingqueue.OriginID {
 	return &id
 }
 
-// unpin takes a pin back; closeUnpinned follows, once what was acknowledged is removed.
+// unpin takes a pin back; id may be nil. The caller calls closeUnpinned later, once the acknowledged messages are
+// removed.
 func (p *Process) unpin(id *backingqueue.OriginID) {
 	if id == nil {
 		return
@@ -30,6 +32,7 @@ func (p *Process) unpin(id *backingqueue.OriginID) {
 	}
 }
 
+// closeUnpinned closes the origins that have lost their last pin, if nothing else keeps them open.
 func (p *Process) closeUnpinned() {
 	if len(p.unpinned) == 0 {
 		return
@@ -44,11 +47,14 @@ func (p *Process) closeUnpinned() {
 	p.closeOrphans()
 }
 
+// mayClose reports whether no node can need the origin's line to find a message: all nodes have attached, and nothing
+// pins it.
 func (p *Process) mayClose(id backingqueue.OriginID) bool {
 	return p.state == serving && p.pins[id] == 0
 }
 
-// closeOrphans drops origins that no channel here belongs to: their node is down, or has attached without them.
+// closeOrphans closes the stored origins of channels that no longer exist: their node is down, or has attached without
+// naming them.
 func (p *Process) closeOrphans() {
 	if p.originTable == nil || p.state != serving {
 		return
@@ -63,7 +69,7 @@ func (p *Process) closeOrphans() {
 	}
 }
 
-// originsWhere are those that which chooses, in a fixed order.
+// originsWhere returns the origins that which selects, in a fixed order.
 func (p *Process) originsWhere(which func(*originState) bool) []*originState {
 	var os []*originState
 	for _, o := range p.origins {
@@ -77,7 +83,8 @@ func (p *Process) originsWhere(which func(*originState) bool) []*originState {
 	return os
 }
 
-// Sources are the letters that this queue, as their target, remembers.
+// Sources returns the origins of the dead letters that this queue remembers as their target, and those of open
+// restores.
 func (p *Process) Sources() (ids []backingqueue.OriginID) {
 	if p.originTable == nil || p.state != serving || !p.sources {
 		return nil
@@ -92,7 +99,7 @@ func (p *Process) Sources() (ids []backingqueue.OriginID) {
 	return ids
 }
 
-// ForgetSources drops letters' origins that will never send again.
+// ForgetSources closes the origins of dead letters whose source queues will never send them again.
 func (p *Process) ForgetSources(ids []backingqueue.OriginID) error {
 	for _, id := range ids {
 		if p.state != serving || p.err != nil || !IsLetter(id) {

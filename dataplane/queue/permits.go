@@ -21,14 +21,16 @@ type Permits interface {
 type taker struct {
 	node    *node
 	unacked int
-	// overdrawn: it has had its memory.Allowance, and has not read that yet.
+	// overdrawn is set if the consumer got a small message without room in memory (memory.Allowance), and has not read
+	// it yet.
 	overdrawn bool
-	// waits: the next message found no room.
+	// waits is set if the next message has to stay where it is for now.
 	waits bool
 }
 
-// mayRead asks for room before a large message is read. Small messages mostly follow each other, and are spared the
-// look into the index.
+// mayRead reports whether the next message may be read from the store for this taker, and sets waits if not. A consumer
+// that holds very many messages needs a permit to get more, and a large body needs room in memory. After a small
+// message the size is not looked up, since small messages mostly follow each other.
 func (t *taker) mayRead(r *ready) bool {
 	permits := r.opt.Permits
 	if permits == nil {
@@ -38,7 +40,7 @@ func (t *taker) mayRead(r *ready) bool {
 	if t.waits || r.small {
 		return !t.waits
 	}
-	for l := r.count() - 1; l >= 0; l-- {
+	for l := r.levelCount() - 1; l >= 0; l-- {
 		if seq, _, ok := r.headOf(l); ok {
 			body := r.b.BodySize(seq)
 			t.waits = body > memory.Allowance && !permits.Room(t.node.id, body)
@@ -48,7 +50,8 @@ func (t *taker) mayRead(r *ready) bool {
 	return !t.waits
 }
 
-// take counts a message that was read, if there is room for it.
+// take charges a message that was read to the memory for deliveries, and reports whether it may be delivered. Without
+// room, a taker may still get one message within memory.Allowance.
 func (t *taker) take(r *ready, e *backingqueue.Entry) bool {
 	permits := r.opt.Permits
 	if permits == nil {

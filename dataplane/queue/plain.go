@@ -20,10 +20,13 @@ type plain struct {
 	expiring bool   // there may be messages that expire
 }
 
+// load sorts some more messages of a priority queue into their levels. Other queues have nothing to load.
 func (q *plain) load() (more bool) { return q.ready.scan() }
 
+// stored makes a new message ready.
 func (q *plain) stored(seq uint64, m *message.Message) { q.ready.published(seq, m.Priority) }
 
+// regained makes a message ready again that the disk had lost, unless it waits for a retry.
 func (q *plain) regained(seq uint64) {
 	if !q.retries.has(seq) {
 		q.ready.giveBack(seq)
@@ -31,6 +34,7 @@ func (q *plain) regained(seq uint64) {
 	q.expiring = true // it may have a time to live; expire finds out
 }
 
+// stampRestored gives a message from a backup the queue's time to live, unless it is to keep its expiry.
 func (q *plain) stampRestored(_ backingqueue.OriginID, m *Restoring) error {
 	if !m.KeepExpiry {
 		q.stamp(&m.Message)
@@ -39,7 +43,7 @@ func (q *plain) stampRestored(_ backingqueue.OriginID, m *Restoring) error {
 	return nil
 }
 
-// stamp gives a publish the queue's time to live.
+// stamp sets the expiry of a publish from the queue's time to live, unless the message's own expiry is earlier.
 func (q *plain) stamp(m *message.Message) {
 	if q.set.TTL.Set {
 		if at := q.now.Add(q.set.TTL.Value); m.Expiry == 0 || at < m.Expiry {
@@ -49,12 +53,13 @@ func (q *plain) stamp(m *message.Message) {
 	q.expiring = q.expiring || m.Expiry != 0
 }
 
-// expired: of what had its chance.
+// expired reports whether a message's time to live has run out, and the message has had its chance to be delivered.
 func (q *plain) expired(e *backingqueue.Entry) bool {
 	return e.Message.Expiry != 0 && e.Message.Expiry <= q.now && e.Seq < q.tried
 }
 
-// expire drops what has expired at the head (of a priority queue: of each level).
+// expire drops or dead-letters the expired messages at the head of the queue, or of each level of a priority queue. It
+// returns the earliest expiry of the remaining heads, or 0.
 func (q *plain) expire() (next clock.Even) {
 	if !q.expiring || !q.active() {
 		return 0
@@ -64,10 +69,10 @@ func (q *plain) expire() (next clock.Even) {
 		return 0
 	}
 	var rs []backingqueue.Range
-	for l := range q.ready.count() {
+	for l := range q.ready.levelCount() {
 		for q.active() && q.letters.canDiscard() {
 			e, ok := q.ready.peek(l)
-			reason, dies := q.doomed(&e)
+			reason, dies := q.mustDie(&e)
 			if !ok || !dies {
 				if ok && e.Message.Expiry != 0 && (next == 0 || e.Message.Expiry < next) {
 					next = e.Message.Expiry
@@ -82,18 +87,19 @@ func (q *plain) expire() (next clock.Even) {
 	return next
 }
 
-// doomed reports whether a message at the head must die instead of being delivered, and why.
-func (q *plain) doomed(e *backingqueue.Entry) (Reason, bool) {
+// mustDie reports whether a message at the head must die instead of being delivered, and why.
+func (q *plain) mustDie(e *backingqueue.Entry) (Reason, bool) {
 	if n := q.b.Returns(e.Seq); n > DeathMark { // a restore or another copy has brought the message back with its mark
 		return Reason(n - DeathMark), true
 	}
 	return ReasonExpired, q.expired(e)
 }
 
-// discard ends a message that was taken off the head: it is added to what is to be removed, or becomes a dead letter.
+// discard ends a message that was taken off the head. It becomes a dead letter if the queue has a dead letter exchange.
+// Otherwise it is added to rs, the ranges that the caller removes.
 func (q *plain) discard(rs []backingqueue.Range, e *backingqueue.Entry, reason Reason) []backingqueue.Range {
 	if !q.set.DeadLetter {
-		q.letters.died(reason, false, 1)
+		q.letters.countDeaths(reason, false, 1)
 		return addRange(rs, e.Seq)
 	}
 	q.letters.add(e.Seq, pendingLetter{reason: reason, size: int64(len(e.Message.Body))})
@@ -105,8 +111,8 @@ func (q *plain) discard(rs []backingqueue.Range, e *backingqueue.Entry, reason R
 	return rs
 }
 
-// next takes the ready message with the highest priority and the lowest position; what has expired on the way is
-// dropped. It stays if the taker has to wait for memory.
+// next takes the ready message with the highest priority and the lowest position, and discards expired messages on the
+// way. If the taker has to wait, for memory or for the next Flush, t.waits is set and the message stays ready.
 func (q *plain) next(t *taker) (backingqueue.Entry, bool) {
 	var rs []backingqueue.Range
 	for q.active() && t.mayRead(q.ready) {
@@ -116,7 +122,7 @@ func (q *plain) next(t *taker) (backingqueue.Entry, bool) {
 			q.ready.bias.caughtUp()
 			return e, false
 		}
-		if reason, dies := q.doomed(&e); dies {
+		if reason, dies := q.mustDie(&e); dies {
 			if !q.letters.canDiscard() {
 				t.waits = true // for the next Flush
 				return e, false

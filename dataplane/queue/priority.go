@@ -6,12 +6,13 @@ import (
 	"warren/dataplane/backingqueue"
 )
 
-// Priority queues. Each level's ready messages are known by position: eight bytes or less each. After a promotion the
-// levels are made again from what is there before anything is delivered.
+// A priority queue keeps the positions of its ready messages by level, as ranges. After a promotion, the master reads
+// all stored messages and sorts them into the levels again before it delivers anything.
 
+// levelOf returns the level of a priority. Priorities above the queue's maximum count as the maximum.
 func (r *ready) levelOf(priority uint8) int { return min(int(priority), len(r.levels)-1) }
 
-// scan makes the levels; it reports whether there is more to read.
+// scan sorts some more stored messages into their levels at the beginning of a term, and reports whether any are left.
 func (r *ready) scan() (more bool) {
 	if r.levels == nil || r.scanned {
 		return false
@@ -38,7 +39,8 @@ func (r *ready) scan() (more bool) {
 	return true
 }
 
-// published makes a new message ready.
+// published adds a new message to its level. Other queues need no record, and until the scan has ended, the scan finds
+// the message.
 func (r *ready) published(seq uint64, priority uint8) {
 	if r.levels != nil && r.scanned {
 		r.add(r.levelOf(priority), seq)
@@ -46,6 +48,7 @@ func (r *ready) published(seq uint64, priority uint8) {
 	}
 }
 
+// add appends a position to the line of level l, and extends the last range where it can.
 func (r *ready) add(l int, seq uint64) {
 	line := &r.levels[l].line
 	if k := line.Len(); k > 0 && line.At(k-1).Last+1 == seq {
@@ -55,6 +58,7 @@ func (r *ready) add(l int, seq uint64) {
 	line.Push(backingqueue.Range{First: seq, Last: seq})
 }
 
+// giveBackLevel is giveBack for a priority queue. It reads the message to learn its level.
 func (r *ready) giveBackLevel(seq uint64) {
 	if !r.scanned && seq >= r.cursor {
 		r.redelivered[seq] = struct{}{} // scan finds it
@@ -66,6 +70,8 @@ func (r *ready) giveBackLevel(seq uint64) {
 	}
 }
 
+// headOfLevel is headOf for a priority queue: the lower of the first returned message and the first message in the line
+// of level l. It forgets the positions on the way whose messages are gone or not ready.
 func (r *ready) headOfLevel(l int) (seq uint64, again, ok bool) {
 	v := &r.levels[l]
 	for len(v.returned) > 0 {
@@ -99,6 +105,7 @@ func (r *ready) headOfLevel(l int) (seq uint64, again, ok bool) {
 	return seq, again, ok
 }
 
+// dropFirst removes the first position from the line of level l.
 func (r *ready) dropFirst(l int) {
 	line := &r.levels[l].line
 	if first := line.At(0); first.First < first.Last {
@@ -108,6 +115,8 @@ func (r *ready) dropFirst(l int) {
 	}
 }
 
+// popHeadOfLevel is popHead for a priority queue. seq may be first among the returned messages, first in the line, or
+// both.
 func (r *ready) popHeadOfLevel(l int, seq uint64) {
 	v := &r.levels[l]
 	if len(v.returned) > 0 && v.returned[0] == seq {

@@ -11,14 +11,15 @@ import (
 	"warren/metadata/clock"
 )
 
-// Options of a Process.
+// Options are the properties of a queue that never change, and the services that its Process uses.
 type Options struct {
 	Limits
-	// AutoDelete: tell LastConsumerGone. HadConsumers: the metadata remember that there was one (so that the queue goes
-	// even if its only consumer died with the old master).
+	// With AutoDelete the process outputs LastConsumerGone when its last consumer leaves. HadConsumers says that the
+	// metadata remember an earlier consumer, so that the queue is deleted even if its only consumer died with the old
+	// master.
 	AutoDelete   bool
 	HadConsumers bool
-	// Priorities is how many levels a priority queue has (x-max-priority and one); 0: it is none.
+	// Priorities is the number of levels of a priority queue, x-max-priority plus one. It is 0 for other queues.
 	Priorities int
 	// SingleActive: only one consumer at a time is given messages (x-single-active-consumer).
 	SingleActive bool
@@ -84,47 +85,62 @@ type Process struct {
 	stats     statistics
 	progress  progress
 
-	up      []protocol.NodeID         // sorted
+	// up lists the nodes that the metadata count as up, sorted.
+	up      []protocol.NodeID
 	largest map[protocol.NodeID]int64 // see Largest
 	nodes   map[protocol.NodeID]*node
 	order   []*node // by name, then incarnation
 
-	origins  map[backingqueue.OriginID]*originState
-	missing  map[missingKey]*missing
+	origins map[backingqueue.OriginID]*originState
+	// missing holds what nodes have said about messages that this master lacks (ack.go).
+	missing map[missingKey]*missing
+	// pins counts the reasons to keep each origin open. unpinned lists the origins whose count has fallen to 0
+	// (origins.go).
 	pins     map[backingqueue.OriginID]int
 	unpinned []backingqueue.OriginID
-	sources  bool // letters may have come here
+	// sources is set if the table of origins may have lines of dead letters, so that Sources has to look.
+	sources bool
 
-	waiting     bool // held publishes wait for something else than the ring's window
+	// waiting is set if a held publish waits for something other than the ring's window. The next Flush then tries it
+	// again.
+	waiting bool
+	// nextHeldRun chooses the node whose held publishes are taken next, so that nodes take turns.
 	nextHeldRun int
 	spared      spared
 
+	// unacked holds the outstanding messages by position. unackedBytes is the size of their bodies.
 	unacked      map[uint64]unacked
 	unackedBytes int64
 	drops        drops      // delivered without acknowledgement
 	nextExpiry   clock.Even // see kind.expire
 
-	calls    []pendingCall
-	purges   []purgeAnswer
-	delayed  int   // Flushes in a row that had more to deliver and left calls waiting
-	frozenBy *node // a PrepareDelete holds
+	calls  []pendingCall
+	purges []purgeAnswer
+	// delayed counts the Flushes in a row that left calls waiting because there was more to deliver.
+	delayed int
+	// frozenBy is the node whose PrepareDelete has stopped the queue, or nil.
+	frozenBy *node
 	handover handover
 }
 
 // unacked is a message that somebody has outstanding. consumer is nil for a get or a consumer that ended.
 type unacked struct {
-	node      *node
-	consumer  *consumer
-	session   uint64                 // in which the node had it: delivered, or named when it attached
-	pin       *backingqueue.OriginID // keeps its origin open (origins.go)
-	size      int64                  // body
-	carried   bool                   // by a shovel, a link or a mover: it is no attempt
-	again     bool                   // it had been delivered before
-	inherited bool                   // from an earlier term, so it is older than since says
-	behind    bool                   // its consumer had more than info.Hoard with it
-	dated     bool                   // expiry is known
-	since     clock.Even             // when it was delivered
-	expiry    clock.Even             // of the message
+	node     *node
+	consumer *consumer
+	// session is the node's session in which the message was delivered, or in which the node named it while attaching.
+	session uint64
+	pin     *backingqueue.OriginID // keeps its origin open (origins.go)
+	size    int64                  // body
+	carried bool                   // by a shovel, a link or a mover: it is no attempt
+	again   bool                   // it had been delivered before
+	// inherited is set if the message was delivered in an earlier term, so that the delivery is older than since says.
+	inherited bool
+	// behind is set if the consumer held more than info.Hoard messages at the delivery, so that this one probably
+	// waited behind others.
+	behind bool
+	dated  bool       // expiry is known
+	since  clock.Even // when it was delivered
+	expiry clock.Even // of the message
 }
 
 // New makes a process without a backing: it ignores everything until Promote.
@@ -134,12 +150,13 @@ func New(opt Options) *Process {
 	return &Process{term: term{opt: opt}}
 }
 
-// reset ends a term. The Backing stays, and all parts stay usable: Resign may be called from within one of its methods.
+// reset forgets everything that belongs to a term. The Backing stays, and all parts stay usable, because Resign may be
+// called from within a method of the Backing.
 func (p *Process) reset() {
 	t := &p.term
 	t.state, t.err, t.lastOp, t.stable, t.outs = idle, nil, 0, 0, nil
 	t.restores.term, t.notes, t.retries = t, notes{}, waitlist{}
-	p.ready = ready{term: t, takers: passer{p}, redelivered: map[uint64]struct{}{}}
+	p.ready = ready{term: t, takers: takenCheck{p}, redelivered: map[uint64]struct{}{}}
 	if p.opt.Priorities > 0 {
 		p.ready.levels = make([]level, p.opt.Priorities)
 	}
@@ -184,16 +201,16 @@ func (p *Process) SetNodes(up []protocol.NodeID) error {
 	return p.err
 }
 
-// Promote begins the term of epoch on b. Everything known of an earlier term, outputs included, is forgotten. Unless
-// fresh (nobody can have been given a message of this queue), nothing becomes ready before every node that is up has
-// attached or is down.
+// Promote begins the term of epoch on b. Everything known of an earlier term is forgotten, outputs included. fresh says
+// that nobody can have been given a message of this queue. Otherwise nothing becomes ready until every node that is up
+// has attached or has gone down.
 func (p *Process) Promote(b Backing, epoch uint64, fresh bool) error {
 	p.reset()
 	p.b, p.epoch, p.state = b, epoch, gathering
 	p.originTable, _ = b.(OriginTable)
 	p.life.had = p.life.had || p.opt.HadConsumers
 	p.life.toldHad = p.opt.HadConsumers
-	p.used()
+	p.noteUse()
 	p.plain.tried, p.plain.expiring = b.Stats().NextSeq, !fresh
 	p.sources = !fresh
 	p.chooseKind()
@@ -213,12 +230,13 @@ func (p *Process) Promote(b Backing, epoch uint64, fresh bool) error {
 		n.awaited = !fresh
 		n.send(&protocol.Ready{Header: protocol.Header{Epoch: epoch}, Wait: !fresh})
 	}
-	p.openGate()
+	p.serveIfAttached()
 	return p.err
 }
 
-// anew begins the term again. Its operations go on where they are: what was done may not be stable yet.
-func (p *Process) anew() error {
+// restartTerm begins the present term again, so that all nodes attach anew. It keeps the doubts and the progress of
+// removals, because earlier removals may not be stable yet.
+func (p *Process) restartTerm() error {
 	last, stable, due := p.lastOp, p.stable, p.stableDue
 	doubtful, repeats := p.attempts.doubtful, p.attempts.doubtsRepeats
 	err := p.Promote(p.b, p.epoch, false)
@@ -235,7 +253,7 @@ func (p *Process) HadConsumers() { p.opt.HadConsumers, p.life.had = true, true }
 func (p *Process) Suspend() {
 	if p.state != idle {
 		p.state, p.outs, p.calls = suspended, nil, nil
-		p.seal()
+		p.closeBatches()
 	}
 }
 
@@ -293,8 +311,8 @@ func (p *Process) Handle(from protocol.NodeID, m protocol.Message) error {
 	return p.err
 }
 
-// LinkUp says that messages can be sent to a node: if it has not attached, it is asked to (what said so before may be
-// lost).
+// LinkUp says that messages can be sent to a node. A node that has not attached is asked to do so, since an earlier
+// request may have been lost.
 func (p *Process) LinkUp(id protocol.NodeID) {
 	if !p.active() || !p.isUp(id) {
 		return
@@ -304,8 +322,9 @@ func (p *Process) LinkUp(id protocol.NodeID) {
 	}
 }
 
-// LinkDown says that the link to a node broke: nothing is delivered to it until it attaches again. The node says so
-// itself by its next Hello; this only spares deliveries that would be lost, and given back redelivered.
+// LinkDown says that the link to a node broke. Nothing is delivered to the node until it attaches again. The node's
+// next Hello would have the same effect later; this call only avoids deliveries that would be lost and come again as
+// redelivered.
 func (p *Process) LinkDown(id protocol.NodeID) {
 	if n := p.nodes[id]; n != nil {
 		n.open, n.attached = false, false
@@ -313,19 +332,19 @@ func (p *Process) LinkDown(id protocol.NodeID) {
 	}
 }
 
-// Room says how many bytes the way to a node takes now. Beyond that its consumers are given nothing until the next
-// call, and others are served. It is to be called after messages were sent to the node, and when a way that was full
-// has room again. It returns whether consumers were waiting for this room: then Flush must be called again.
+// Room says how many bytes the link to a node takes now. Once those are used up, the node's consumers get nothing until
+// the next call, while others are served. The owner calls Room after sending to the node, and when a full link has room
+// again. If consumers were waiting for this room, Room returns true, and Flush must be called again.
 func (p *Process) Room(id protocol.NodeID, bytes int64) (waited bool) {
 	n := p.nodes[id]
 	if n == nil {
 		return false
 	}
 	n.room = bytes
-	if bytes <= 0 || !n.crowded {
+	if bytes <= 0 || !n.awaitsRoom {
 		return false
 	}
-	n.crowded = false
+	n.awaitsRoom = false
 	n.activate()
 	return true
 }
@@ -346,9 +365,9 @@ func (p *Process) Flush(allowed bool, still func() bool) (outs []Output, more bo
 			return nil, false, p.err
 		}
 		p.endIfUnused()
-		p.unused()
+		p.tellIfExpired()
 		if p.err == nil && len(p.outs) > 0 && !still() {
-			return nil, false, p.anew()
+			return nil, false, p.restartTerm()
 		}
 		p.attempts.store()
 		p.keepConsumerStats()
@@ -361,16 +380,17 @@ func (p *Process) Flush(allowed bool, still func() bool) (outs []Output, more bo
 		return nil, false, p.err
 	}
 	outs, p.outs = p.outs, nil
-	p.seal()
+	p.closeBatches()
 	return outs, more, nil
 }
 
 // Due tells whether an event of the Backing since the last Flush gave something to do: then Flush must be called again.
 func (p *Process) Due() bool {
-	return p.err == nil && (len(p.outs) > 0 || p.delivers() && p.letters.due())
+	return p.err == nil && (len(p.outs) > 0 || (p.delivers() && p.letters.due()))
 }
 
-// work delivers, serves calls, and delivers again what these have changed.
+// work does the work of one Flush: it releases retries, delivers, serves calls, delivers again what the calls have made
+// possible, and sends dead letters. It reports whether work is left for another Flush.
 func (p *Process) work() (more bool) {
 	if p.kind.load() {
 		return true
@@ -394,7 +414,9 @@ func (p *Process) work() (more bool) {
 	return more || due || !p.mayDiscardNow()
 }
 
-// offer delivers, and does what follows from what could not be delivered.
+// offer expires and delivers messages. When nothing more can be delivered, it tries the held publishes again. When none
+// of those is taken either, every message has had its chance, so offer applies times to live and length limits to all
+// of them. It reports whether another Flush can deliver more at once.
 func (p *Process) offer() (more bool) {
 	p.nextExpiry = p.kind.expire()
 	more = p.dispatch()
@@ -416,6 +438,7 @@ func (p *Process) offer() (more bool) {
 	return more
 }
 
+// heldCount is the number of publishes and incoming dead letters that have arrived and wait to be stored.
 func (p *Process) heldCount() (held int) {
 	for _, n := range p.order {
 		held += n.held.Len() + n.heldLetters.Len()
@@ -432,6 +455,7 @@ func (p *Process) delivers() bool {
 	return p.active() && p.state == serving && p.frozenBy == nil && !p.life.ending && p.handover != collecting
 }
 
+// node returns the state of a node, and creates it on first use.
 func (p *Process) node(id protocol.NodeID) *node {
 	n := p.nodes[id]
 	if n == nil {
@@ -447,6 +471,7 @@ func compareNodes(a, b protocol.NodeID) int {
 	return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Incarnation, b.Incarnation))
 }
 
+// sortedNodes returns ids in the order of compareNodes, without changing the argument.
 func sortedNodes(ids []protocol.NodeID) []protocol.NodeID {
 	if slices.IsSortedFunc(ids, compareNodes) {
 		return ids
@@ -456,13 +481,17 @@ func sortedNodes(ids []protocol.NodeID) []protocol.NodeID {
 
 func (p *Process) isUp(id protocol.NodeID) bool { return slices.Contains(p.up, id) }
 
-func (p *Process) seal() {
+// closeBatches ends the Confirm and Deliver of each node that could still grow, because the outputs have left or were
+// dropped.
+func (p *Process) closeBatches() {
 	for _, n := range p.order {
 		n.confirm, n.deliver = nil, nil
 	}
 }
 
-// Wake is when the next Flush is due though nothing else happens; 0: never.
+// Wake returns when the next Flush is due even if nothing else happens, or 0 for never. It is the earliest of the next
+// expiry, the next retry, the end of a period of pacing, the queue's own expiry, and the end of a deletion's wait for
+// dead letters.
 func (p *Process) Wake() clock.Even {
 	if p.life.ending && p.active() {
 		return p.life.endTold + retryUnused

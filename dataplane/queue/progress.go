@@ -22,41 +22,56 @@ const (
 
 // progress is how the consumers get on in this term (backlogs.md, What a master notes). See info.Work.
 type progress struct {
+	// finished counts the messages that were acknowledged or rejected, and repeats the returns of messages that had
+	// been delivered before.
 	finished, repeats int64
 	served            bool // see ConsumerStats
 	visits            visits
-	usual             float64
-	longest           int64
-	longestAt         clock.Even
-	dry               clock.Even
-	older, newer      milestone
-	newerTasks        int64 // finished at that time
-	poison            info.Returns
-	poisonSeq         uint64
-	retried           info.Returns
-	taken             int64 // standing.finished when followOutcomes looked last
-	attended          clock.Even
-	expiredBefore     uint64 // that time
-	kept              ConsumerStats
-	keptAt            clock.Even
-	rejections        rejections
-	unasked           int64      // deliveries that need no acknowledgement, when followOutcomes looked last
-	overflowed        clock.Even // when a limit has last cost a message
+	// usual and longest are the average and the longest time that a client worked at a message, in milliseconds.
+	usual     float64
+	longest   int64
+	longestAt clock.Even
+	// dry is when the queue was last seen without a ready message.
+	dry clock.Even
+	// older is the start of the period over which the trend is reported, and newer takes its place next.
+	older, newer milestone
+	// newerTasks is the value of finished when newer was taken.
+	newerTasks int64
+	// poison counts the returns of the message at poisonSeq, the oldest one that keeps coming back.
+	poison    info.Returns
+	poisonSeq uint64
+	// retried counts the repeated delayed retries since a message was last finished.
+	retried info.Returns
+	taken   int64 // standing.finished when followOutcomes looked last
+	// attended is when the queue last had a consumer, or a client last finished a message.
+	attended clock.Even
+	// expiredBefore is how many messages had expired at the time attended.
+	expiredBefore uint64
+	// kept is what was last stored for later masters, at keptAt.
+	kept       ConsumerStats
+	keptAt     clock.Even
+	rejections rejections
+	unasked    int64      // deliveries that need no acknowledgement, when followOutcomes looked last
+	overflowed clock.Even // when a limit has last cost a message
 }
 
+// milestone is the standing of the queue at one time.
 type milestone struct {
 	at clock.Even
 	standing
 }
 
+// standing holds the figures whose change is the trend: ready and outstanding messages, and the counts of progress.
 type standing struct{ length, finished, repeats int64 }
 
+// standing returns the present figures. Deliveries without acknowledgement count as finished.
 func (p *Process) standing() standing {
 	taken := int64(p.stats.tally[info.DeliveredNoAck] + p.stats.tally[info.GotNoAck])
 	return standing{int64(p.readyCount() + len(p.unacked)), p.progress.finished + taken, p.progress.repeats}
 }
 
-// followTrend is called before the time moves on to now. Nothing has happened in between.
+// followTrend takes a new milestone whenever a period has passed, so that Work can report the change over at least one
+// period. It is called before the time moves from p.now to now, and nothing has happened between those two times.
 func (p *Process) followTrend(now clock.Even) {
 	if !p.active() {
 		return
@@ -85,11 +100,12 @@ func (p *Process) followTrend(now clock.Even) {
 	}
 }
 
-// followOutcomes ends a run of retries once a client has finished a message, or none is left. It also notes until
-// when clients attend to the queue.
+// followOutcomes ends a run of retries once a client has finished a message, or no message is left. It also notes until
+// when clients attend to the queue, and counts deliveries without acknowledgement as successes against a run of
+// rejections.
 func (p *Process) followOutcomes(now clock.Even) {
 	g, here := &p.progress, p.standing()
-	if here.finished != g.taken || here.length == 0 && p.retries.count == 0 {
+	if here.finished != g.taken || (here.length == 0 && p.retries.count == 0) {
 		g.retried = info.Returns{}
 	}
 	switch {
@@ -103,7 +119,8 @@ func (p *Process) followOutcomes(now clock.Even) {
 	g.unasked = here.finished - g.finished
 }
 
-// noteSettled follows the end of a delivery.
+// noteSettled updates the statistics when a delivery ends: the consumer's activity, and either the counts of returns or
+// the times of tasks.
 func (p *Process) noteSettled(seq uint64, u *unacked, m *protocol.Ack) {
 	g, c := &p.progress, u.consumer
 	took := p.taskTime(u)
@@ -139,19 +156,20 @@ func (p *Process) noteSettled(seq uint64, u *unacked, m *protocol.Ack) {
 		g.usual = float64(took)
 	}
 	g.usual += (float64(took) - g.usual) / usualOf
-	if took >= g.longest || p.now.Sub(g.longestAt) > longestMillis && !u.behind {
+	if took >= g.longest || (p.now.Sub(g.longestAt) > longestMillis && !u.behind) {
 		g.longest, g.longestAt = took, p.now
 	}
 }
 
-// taskTime is how long a client has worked at a message that it settles now; 0: that is not known. One that takes its
-// many messages in order began with this one when it had settled the last.
+// taskTime returns how many milliseconds a client has worked at a message that it settles now, or 0 if that is not
+// known. A consumer that holds many messages and settles them in order began with this one when it had settled the
+// previous one.
 func (p *Process) taskTime(u *unacked) int64 {
 	c := u.consumer
 	switch {
 	case u.carried:
 		return 0
-	case c != nil && u.since >= c.reached && (u.behind || u.inherited && c.watched && c.unacked > info.Hoard):
+	case c != nil && u.since >= c.reached && (u.behind || (u.inherited && c.watched && c.unacked > info.Hoard)):
 		return p.now.Sub(max(u.since, c.quiet))
 	case u.inherited:
 		return 0
@@ -169,7 +187,7 @@ func (p *Process) noteReturn(seq uint64, u *unacked, m *protocol.Ack) {
 	if u.consumer == nil && m.Asked { // who gets a message and puts it back may only have looked at it
 		return
 	}
-	if seq < g.poisonSeq || seq > g.poisonSeq && !p.poisoned() {
+	if seq < g.poisonSeq || (seq > g.poisonSeq && !p.poisoned()) {
 		g.poisonSeq, g.poison = seq, info.Returns{First: p.now}
 	}
 	if seq == g.poisonSeq {
@@ -188,7 +206,8 @@ func (p *Process) poisoned() bool {
 	return held && next == seq && !p.letters.has(seq)
 }
 
-// Work is nil outside a term. Its owner, who reads the oldest message, adds Death and may withdraw Expiring.
+// Work describes how the consumers get on, for the diagnosis of backlogs. It is nil outside a term. The owner, who
+// reads the oldest message, adds Death and may withdraw Expiring.
 func (p *Process) Work() *info.Work {
 	if !p.active() {
 		return nil
@@ -225,6 +244,7 @@ func (p *Process) Work() *info.Work {
 	return w
 }
 
+// holder describes a consumer that holds messages, for Work.
 func (c *consumer) holder() info.Holder {
 	return info.Holder{
 		Channel: info.PID{Node: c.node.id.Name, Creation: c.node.id.Incarnation, ID: c.args.Connection, Serial: c.args.Channel},

@@ -9,20 +9,25 @@ import (
 
 // originState is one channel's publishes to this queue, as this term has seen them.
 type originState struct {
-	id        backingqueue.OriginID
-	node      *node
-	ref       uint64
-	session   uint64 // in which it was attached last
-	taken     uint64 // highest number seen; at least one below what the node still keeps
-	heard     uint64 // the same, of this session alone
-	arrived   uint64 // highest number that came in this session, taken or held
-	stored    uint64 // highest number that a confirm is owed for
-	confirmed uint64 // as the Backing reported
-	due       uint64 // as the Backing reported, but too few members are synchronised
-	tried     uint64 // highest number that its node had sent to a master when it attached
-	closing   bool
-	kept      bool // a letter that its source keeps if it is refused
-	spares    bool // its messages are to be refused rather than push others out
+	id      backingqueue.OriginID
+	node    *node
+	ref     uint64
+	session uint64 // in which it was attached last
+	// taken is the highest number that needs no repeat: the Backing has seen it, or the node no longer keeps it.
+	taken uint64
+	// heard is like taken, but counts only what has come in this session.
+	heard   uint64
+	arrived uint64 // highest number that came in this session, taken or held
+	stored  uint64 // highest number that a confirm is owed for
+	// confirmed is the highest number that the Backing has reported as confirmable.
+	confirmed uint64
+	// due is like confirmed, for reports that wait because too few members are synchronised.
+	due   uint64
+	tried uint64 // highest number that its node had sent to a master when it attached
+	// closing is set when the channel is gone. The origin is closed once its publishes are stable.
+	closing bool
+	kept    bool // a letter that its source keeps if it is refused
+	spares  bool // its messages are to be refused rather than push others out
 }
 
 // uptake is what became of an attempt to take a publish.
@@ -34,8 +39,9 @@ const (
 	ringFull                // nothing can be taken until WindowOpen
 )
 
-// publish takes what it can, and the rest waits. Each node has two lines, which keep their order and do not hold each other
-// up: the publishes of its channels, for which it needs credit, and dead letters.
+// publish stores the publishes of a batch as far as possible, and holds the rest. Each node has two lines of held
+// publishes, which keep their order and do not hold each other up: the publishes of its channels, for which it needs
+// credit, and dead letters.
 func (p *Process) publish(n *node, m *protocol.Publish) {
 	for i := range m.Items {
 		item := &m.Items[i]
@@ -95,7 +101,7 @@ func (p *Process) takeLine(
 	return taken, last
 }
 
-// takePublish takes a publish of a channel, and gives its credit back.
+// takePublish tries to store a publish of a channel. Unless the publish has to wait, the node gets its credit back.
 func (p *Process) takePublish(n *node, item *protocol.PublishItem) uptake {
 	n.heldLong = false
 	o := n.refs[item.Ref]
@@ -108,7 +114,8 @@ func (p *Process) takePublish(n *node, item *protocol.PublishItem) uptake {
 	return isTaken
 }
 
-// takeLetter takes a dead letter, unless its origin was closed or a later attempt gets the answer.
+// takeLetter tries to store a dead letter of another queue. It skips the letter if its origin was closed, or was
+// attached again for a later attempt, which then gets the answer.
 func (p *Process) takeLetter(n *node, item *protocol.PublishItem) uptake {
 	o := n.refs[item.Ref]
 	if o == nil || o.node != n || item.Ref != o.ref {
@@ -117,7 +124,9 @@ func (p *Process) takeLetter(n *node, item *protocol.PublishItem) uptake {
 	return p.take(n, o, item)
 }
 
-// take hands one publish to the Backing.
+// take judges one publish, and hands it to the Backing as a message or as a refusal. It sends the answer if that is
+// known at once, and applies what nodes have said about the message while it was missing. A publish that has to wait is
+// left untouched.
 func (p *Process) take(n *node, o *originState, item *protocol.PublishItem) uptake {
 	if !p.active() {
 		return isTaken
@@ -180,7 +189,8 @@ func (p *Process) take(n *node, o *originState, item *protocol.PublishItem) upta
 	return isTaken
 }
 
-// Confirmable implements Events.
+// Confirmable implements Events. It confirms the origin's publishes up to number, or defers that while too few members
+// are synchronised.
 func (p *Process) Confirmable(id backingqueue.OriginID, number uint64) {
 	o := p.origins[id]
 	if o == nil || !p.active() || number <= o.confirmed {
@@ -213,7 +223,8 @@ func (p *Process) SetInSync(enough bool) {
 	p.answerPurges()
 }
 
-// confirmDue confirms what has waited for more synchronised members.
+// confirmDue confirms the publishes that have waited for more synchronised members, and lets a stream's readers have
+// them.
 func (p *Process) confirmDue() {
 	if s, ok := p.kind.(*stream); ok {
 		s.advanceSafe()
@@ -223,7 +234,8 @@ func (p *Process) confirmDue() {
 	}
 }
 
-// detachOrigin: the channel is gone. Its line is dropped once all that it published is stable.
+// detachOrigin is called when an origin's channel is gone. Its line in the table is dropped once all that it published
+// is stable.
 func (p *Process) detachOrigin(o *originState) {
 	if o.node.refs[o.ref] == o {
 		delete(o.node.refs, o.ref)
@@ -233,8 +245,9 @@ func (p *Process) detachOrigin(o *originState) {
 	p.closeIfStable(o)
 }
 
-// loseOrigin: the node speaks of the origin no more. A letter's source may be master elsewhere by now, so its line
-// stays until that one says that it never sends it again.
+// loseOrigin is called when an origin's node is down, or has attached without it. The origin of a channel is closed.
+// The source of a dead letter may have its master elsewhere by now, so a letter's line stays in the table until that
+// master says that it never sends the letter again.
 func (p *Process) loseOrigin(o *originState) {
 	if !IsLetter(o.id) {
 		p.detachOrigin(o)
@@ -249,6 +262,7 @@ func (p *Process) loseOrigin(o *originState) {
 	}
 }
 
+// closeIfStable closes an origin whose channel is gone, once all its publishes are confirmed and nothing pins it.
 func (p *Process) closeIfStable(o *originState) {
 	if o.closing && o.confirmed >= o.stored && p.mayClose(o.id) {
 		delete(p.origins, o.id)

@@ -14,6 +14,7 @@ type purgeAnswer struct {
 	op          Op
 }
 
+// servePurge purges the queue for the call id of a node. The answer waits until the removal is on the disks.
 func (p *Process) servePurge(n *node, id uint64) {
 	messages := p.purge(p.kind.overdue()...)
 	// A purge that finds nothing waits, too: it may repeat one that is not on the disks yet.
@@ -21,13 +22,14 @@ func (p *Process) servePurge(n *node, id uint64) {
 	p.answerPurges()
 }
 
-// PurgeStored reports whether a purge is on the disks of the view, and has had no answer.
+// PurgeStored reports whether the oldest purge that has had no answer is on the disks of the view.
 func (p *Process) PurgeStored() bool {
 	return len(p.purges) > 0 && p.active() && p.purges[0].op <= max(p.stable, p.stableDue)
 }
 
-// answerPurges waits for the dismissal of copies that are away, and not for their return, since a purge is also the remedy for a
-// full disk that keeps those out.
+// answerPurges answers the purges that are on the disks of the view. If copies are away that could bring the messages
+// back, it waits until the owner has dismissed them (Settings.Dismissible). It does not wait for their return, since a
+// purge is also the remedy for a full disk that keeps them out.
 func (p *Process) answerPurges() {
 	for p.PurgeStored() && !p.set.Dismissible {
 		a := p.purges[0]
@@ -38,13 +40,15 @@ func (p *Process) answerPurges() {
 	}
 }
 
-// purge removes what is ready or delayed: everything but the unacked, what leaves with this Flush, and the ready
-// messages that are spared.
+// purge removes the messages that are ready or wait for a retry, except those at the positions spared, and also the
+// dead letters that restores hold back. It returns how many it removed.
 func (p *Process) purge(spared ...uint64) int {
 	letters := p.letters.purgeHeld(func(*openRestore) bool { return true })
 	return letters + p.purgeReady(spared)
 }
 
+// purgeReady removes all messages except the spared, the outstanding, those that leave with this Flush, and those that
+// are letters or lent. It removes the ranges between these, so it reads no message. It returns how many it removed.
 func (p *Process) purgeReady(spared []uint64) int {
 	stats := p.b.Stats()
 	count := p.length() - len(spared)

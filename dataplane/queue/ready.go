@@ -8,9 +8,10 @@ import (
 	"warren/dataplane/queue/deque"
 )
 
-// ready knows which messages nobody has: all that the Backing holds from cursor on, except the unacked, the dead
-// letters and the delayed, and those below it that were given back. So a backlog that was never delivered costs nothing
-// here. A priority queue knows each ready message by its level instead (priority.go).
+// ready keeps the order in which messages are delivered. The ready messages are those that were given back, and all
+// that the Backing holds from cursor on, except those that are taken: outstanding, dead or waiting for a retry. So a
+// backlog that was never delivered costs no memory here. A priority queue knows each ready message by its level instead
+// (priority.go).
 type ready struct {
 	*term
 	takers interface{ taken(seq uint64) bool }
@@ -31,18 +32,20 @@ type ready struct {
 	bias    consumerBias
 }
 
-// requeued is a message at the tail: it follows all positions below before.
+// requeued is a message that was given back to the tail. It is delivered after all positions below before.
 type requeued struct{ seq, before uint64 }
 
-// level is what is ready of one priority. It may name messages that are gone.
+// level holds the ready messages of one priority: line has them in the order of their arrival, and returned has those
+// that were given back to their old positions. Both may name messages that are gone.
 type level struct {
-	line     deque.Deque[backingqueue.Range] // ascending
+	line     deque.Deque[backingqueue.Range]
 	returned seqHeap
 }
 
 // keptHeapSize is for how many positions an empty seqHeap keeps its memory.
 const keptHeapSize = 4096
 
+// seqHeap is a heap of positions with the lowest on top.
 type seqHeap []uint64
 
 func (h seqHeap) Len() int           { return len(h) }
@@ -59,8 +62,8 @@ func (h *seqHeap) Pop() any {
 	return x
 }
 
-// count is how many heads there are.
-func (r *ready) count() int { return max(1, len(r.levels)) }
+// levelCount is the number of levels. A queue without priorities has one.
+func (r *ready) levelCount() int { return max(1, len(r.levels)) }
 
 // giveBack makes a message ready again, in its old position.
 func (r *ready) giveBack(seq uint64) {
@@ -96,7 +99,8 @@ func (r *ready) recallBehind() {
 	}
 }
 
-// headBehind is the first message at the tail, if its turn comes before that of the position next.
+// headBehind returns the first message that was given back to the tail; ok says whether its turn comes before that of
+// the position next. It forgets the entries on the way whose messages are gone or not ready.
 func (r *ready) headBehind(next uint64) (seq uint64, ok bool) {
 	for behind := &r.behind; behind.Len() > 0; behind.Pop() {
 		first := behind.At(0)
@@ -107,13 +111,14 @@ func (r *ready) headBehind(next uint64) (seq uint64, ok bool) {
 	return 0, false
 }
 
-// taken tells whether a message that is there is not ready.
+// taken reports whether a stored message is not ready, because it is outstanding, dead, lent or waiting for a retry.
 func (p *Process) taken(seq uint64) bool {
 	_, held := p.unacked[seq]
 	return held || p.letters.has(seq) || p.retries.has(seq)
 }
 
-// headOf is the lowest ready position (of level l in a priority queue). again: it was delivered before and given back.
+// headOf returns the position of the next message to deliver, of level l in a priority queue. again says that the
+// message was given back. It reads no message, and moves the cursor past those that are taken.
 func (r *ready) headOf(l int) (seq uint64, again, ok bool) {
 	if r.closed {
 		return 0, false, false
@@ -152,7 +157,7 @@ func (r *ready) headOf(l int) (seq uint64, again, ok bool) {
 	}
 }
 
-// popHead takes what headOf named.
+// popHead removes the position that headOf has just returned from the ready messages.
 func (r *ready) popHead(l int, seq uint64) {
 	if len(r.unseen) > 0 {
 		delete(r.unseen, seq)
@@ -175,7 +180,8 @@ func (r *ready) popHead(l int, seq uint64) {
 	}
 }
 
-// peek reads the head of a level without taking it.
+// peek reads the next message of a level without taking it. A message that was given back is marked as delivered in the
+// result, unless only an operator had it.
 func (r *ready) peek(l int) (e backingqueue.Entry, ok bool) {
 	for r.active() {
 		seq, again, ok := r.headOf(l)
@@ -199,9 +205,10 @@ func (r *ready) peek(l int) (e backingqueue.Entry, ok bool) {
 	return e, false
 }
 
-// first is what is to be delivered next, and its level.
+// first reads the message that is to be delivered next, the head of the highest level that has one, and returns that
+// level too.
 func (r *ready) first() (l int, e backingqueue.Entry, ok bool) {
-	for l = r.count() - 1; l >= 0; l-- {
+	for l = r.levelCount() - 1; l >= 0; l-- {
 		if e, ok = r.peek(l); ok {
 			return l, e, true
 		}
@@ -209,6 +216,7 @@ func (r *ready) first() (l int, e backingqueue.Entry, ok bool) {
 	return 0, e, false
 }
 
+// readyCount is the number of messages that can be delivered now.
 func (p *Process) readyCount() int { return max(0, p.length()-p.retries.count) }
 
 // length counts the messages that are ready, or wait for a retry.
@@ -216,7 +224,7 @@ func (p *Process) length() int {
 	return max(0, p.b.Stats().Messages-len(p.unacked)-p.letters.count()-p.drops.messages)
 }
 
-// purged forgets all up to a position.
+// purged forgets all ready messages after a purge, which has removed those up to the position last.
 func (r *ready) purged(last uint64) {
 	r.returned, r.behind = nil, deque.Deque[requeued]{}
 	clear(r.redelivered)

@@ -51,7 +51,7 @@ type Restore struct {
 // Restore returns the access of the restore with an origin.
 func (p *Process) Restore(id backingqueue.OriginID) Restore { return Restore{p, id} }
 
-// State returns how the restore stands. Error: ErrIdle.
+// State returns how far the restore has come in this queue. It fails with ErrIdle unless this is a master that serves.
 func (re Restore) State() (RestoreState, error) {
 	if !re.p.delivers() || re.p.originTable == nil {
 		return RestoreState{}, ErrIdle
@@ -65,8 +65,8 @@ func (re Restore) State() (RestoreState, error) {
 	return s, nil
 }
 
-// Begin opens the origin. With purge the ready messages are dropped first, and unfinished
-// restores lose their progress. With hold the dead letters of its messages wait for ReleaseLetters.
+// Begin opens the restore's origin. With purge, the ready messages are dropped first, and unfinished restores lose
+// their progress. With hold, the dead letters of the restore's messages wait for ReleaseLetters.
 func (re Restore) Begin(purge, hold bool) error {
 	if purge {
 		re.p.purge()
@@ -76,7 +76,7 @@ func (re Restore) Begin(purge, hold bool) error {
 			}
 		}
 	}
-	re.p.used()
+	re.p.noteUse()
 	if hold { // first, so that no crash leaves the restore open without it
 		re.p.fail("hold the dead letters of a restore", re.p.b.AttachOrigin(counterOf(re.id, protocol.HoldMark), 1))
 	}
@@ -85,10 +85,11 @@ func (re Restore) Begin(purge, hold bool) error {
 	return re.p.err
 }
 
-// Append appends messages with the numbers from first on, after State has returned a lower number. It returns how many
-// it took: fewer while the ring or the disk is full. A limit that refuses publishes does not refuse these.
+// Append stores messages of the backup under the numbers from first on, with their marks, counts and times of retry.
+// State must have returned a lower number. Append returns how many messages it took, which is fewer than all while the
+// ring or the disk is full. A length limit that refuses publishes does not refuse these.
 func (re Restore) Append(first uint64, messages []Restoring) (taken int, err error) {
-	re.p.used()
+	re.p.noteUse()
 	re.p.fail("continue a restore", re.p.b.AttachOrigin(re.id, first))
 	var m Restoring // a copy, since what is not taken is offered again
 	var delivered []backingqueue.Range
@@ -130,15 +131,17 @@ func (re Restore) Append(first uint64, messages []Restoring) (taken int, err err
 	return taken, re.p.err
 }
 
-// RoomFor returns how many of the messages a restore can append before a limit drops a message of another source. The
-// backup has only the restore's own.
+// RoomFor returns how many of the messages a restore can append before a limit would drop a message from another
+// source. The restore's own messages may be dropped, since the backup still has them.
 func (re Restore) RoomFor(messages []Restoring) int {
 	stats, bytes := re.p.b.Stats(), int64(0)
 	for i := range messages {
 		bytes += int64(len(messages[i].Message.Body))
 		retained := stats.Bytes + bytes + int64(stats.Messages+i+1)*RetainedOverhead
 		most := re.p.set.Retention.MaxBytes
-		if re.p.set.Overflow == DropHead && re.p.exceeded(i+1, bytes) || most.Set && retained > most.Value {
+		dropsHead := re.p.set.Overflow == DropHead && re.p.exceeded(i+1, bytes)
+		beyondRetention := most.Set && retained > most.Value
+		if dropsHead || beyondRetention {
 			if re.holdsOthers() {
 				return i
 			}
@@ -148,7 +151,7 @@ func (re Restore) RoomFor(messages []Restoring) int {
 	return len(messages)
 }
 
-// holdsOthers reports whether messages are ready that are not of a restore.
+// holdsOthers reports whether messages that this restore has not brought are ready or wait for a retry.
 func (re Restore) holdsOthers() bool {
 	r, _ := re.p.restores.byID(re.id)
 	runs, own := re.p.restores.within(r, allPositions)
@@ -165,13 +168,13 @@ func (re Restore) holdsOthers() bool {
 	return int64(re.p.length()) > int64(own)
 }
 
-// End forgets the origin and its counts.
+// End closes the restore's origin, and the origins that store its counts and its hold.
 func (re Restore) End() error {
 	for _, mark := range protocol.RestoreMarks {
 		re.p.fail("end a restore", re.p.b.CloseOrigin(counterOf(re.id, mark)))
 	}
 	re.p.fail("end a restore", re.p.b.CloseOrigin(re.id))
-	re.p.used()
+	re.p.noteUse()
 	re.reload()
 	return re.p.err
 }
@@ -253,8 +256,8 @@ func (re Restore) Rewind(hold bool) error {
 	return re.Begin(false, hold)
 }
 
-// ReleaseLetters ends the holds of all restores but those of some runs. So it also
-// ends the hold of a restore that was given up.
+// ReleaseLetters lets the held dead letters of all open restores leave, except those of the runs in exceptRuns. So it
+// also ends the hold of a restore that was given up.
 func (re Restore) ReleaseLetters(exceptRuns []uint64) error {
 	for _, r := range re.p.restores.open {
 		if r.holds && !slices.Contains(exceptRuns, r.id.Connection) {
@@ -265,7 +268,7 @@ func (re Restore) ReleaseLetters(exceptRuns []uint64) error {
 	return re.p.err
 }
 
-// reload follows each change of the origins of restores.
+// reload reads the open restores again after their origins have changed, and has the held dead letters reconsidered.
 func (re Restore) reload() {
 	re.p.restores.load()
 	re.p.letters.reviewHeld()

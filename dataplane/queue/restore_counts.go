@@ -29,21 +29,25 @@ type restores struct {
 
 // openRestore is a restore that has begun in the queue and has not ended.
 type openRestore struct {
-	id                backingqueue.OriginID
+	id backingqueue.OriginID
+	// ref is the short reference by which stored entries name the restore's origin.
 	ref               uint64
 	consumed, dropped uint64
 	// passedOn and unrouted are those of dropped whose dead letters have reached a queue, or none.
 	passedOn, unrouted uint64
 	purged             uint64
-	holds              bool
+	// holds is set while the dead letters of the restore's messages are held back.
+	holds bool
 }
 
+// counterOf returns the origin that stores one count of the restore id, or its hold. mark is one of
+// protocol.RestoreMarks.
 func counterOf(id backingqueue.OriginID, mark uint64) backingqueue.OriginID {
 	id.Channel |= mark
 	return id
 }
 
-// load reads the open restores from the table of origins.
+// load reads the open restores with their counts, and the surplus, from the table of origins.
 func (s *restores) load() {
 	s.open, s.surplus = nil, surplus{}
 	if s.originTable == nil {
@@ -68,6 +72,7 @@ func (s *restores) load() {
 	}
 }
 
+// byID returns a copy of the open restore with this origin.
 func (s *restores) byID(id backingqueue.OriginID) (r openRestore, ok bool) {
 	i := slices.IndexFunc(s.open, func(r openRestore) bool { return r.id == id })
 	if i < 0 {
@@ -93,7 +98,8 @@ func (s *restores) within(r openRestore, rs ...backingqueue.Range) (runs []backi
 
 var allPositions = backingqueue.Range{First: 1, Last: math.MaxUint64}
 
-// countRemovals is called before messages are removed. A crash between the two must not look like a loss.
+// countRemovals adds the messages in rs that open restores have brought to their counts of consumed, purged or dropped
+// messages. It is called before the removal, so that a crash between the two does not look like a loss.
 func (s *restores) countRemovals(rs []backingqueue.Range, reason Reason) {
 	for i := range s.open {
 		r := &s.open[i]
@@ -113,10 +119,13 @@ func (s *restores) countRemovals(rs []backingqueue.Range, reason Reason) {
 	}
 }
 
+// storeCount stores a count of a restore as the number of an origin. AttachOrigin takes the next number, which is one
+// more.
 func (s *restores) storeCount(id backingqueue.OriginID, mark, count uint64) {
 	s.fail("count the messages of a restore", s.b.AttachOrigin(counterOf(id, mark), count+1))
 }
 
+// inRuns reports whether one of the ascending ranges contains seq.
 func inRuns(runs []backingqueue.Range, seq uint64) bool {
 	_, found := slices.BinarySearchFunc(runs, seq, func(run backingqueue.Range, seq uint64) int {
 		switch {

@@ -14,7 +14,8 @@ import (
 // byConsumer reports whether a consumer has rejected the message in this term. Its node waits for the letter.
 func (d *pendingLetter) byConsumer() bool { return d.rejection.node != nil }
 
-// reviewHeld has send look at the held letters again, ahead of younger ones.
+// reviewHeld puts the letters that restores have held back in front of the unsent ones, so that send decides about them
+// again.
 func (l *letters) reviewHeld() {
 	if len(l.held) == 0 {
 		return
@@ -28,7 +29,8 @@ func (l *letters) reviewHeld() {
 	l.held, l.behindBarrier = nil, 0
 }
 
-// purgeHeld removes the messages whose letters are under the holds that chosen accepts, and counts them.
+// purgeHeld removes the messages whose dead letters are held back by the restores that chosen accepts, and returns
+// their number.
 func (l *letters) purgeHeld(chosen func(*openRestore) bool) (count int) {
 	if len(l.restores.open) == 0 {
 		return 0
@@ -54,13 +56,14 @@ func (l *letters) purgeHeld(chosen func(*openRestore) bool) (count int) {
 	return len(held)
 }
 
-// countRestored notes what has become of the letters of restored messages, before those are removed.
+// countRestored adds finished letters of restored messages to their restore's count of those that reached a queue, or
+// of those that reached none, and stores the changed counts. It is called before the messages are removed.
 func (l *letters) countRestored(positions []protocol.Position) {
 	before := slices.Clone(l.restores.open)
 	for _, at := range positions {
 		d, r := l.pending[at.Seq], l.restores.of(at.Seq)
 		switch {
-		case r == nil || d == nil || !d.sent || d.reason == ReasonRejected && d.byConsumer():
+		case r == nil || d == nil || !d.sent || (d.reason == ReasonRejected && d.byConsumer()):
 		case d.lost:
 			r.unrouted++
 		default:

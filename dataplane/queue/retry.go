@@ -32,21 +32,25 @@ func (r *Retry) delay(attempts int) int64 {
 	return int64(min(float64(r.Min)*factor, float64(r.Max)))
 }
 
+// delays reports whether a message that is given back for this cause waits before its next delivery.
 func (r *Retry) delays(cause protocol.Cause) bool {
-	return cause == protocol.Failed && r.Failed || cause == protocol.Returned && r.Returned
+	return (cause == protocol.Failed && r.Failed) || (cause == protocol.Returned && r.Returned)
 }
 
-// postpone has a message wait whose return was counted.
+// postpone has a message wait for its retry, for the delay that its attempts call for. Its return must have been
+// counted.
 func (p *Process) postpone(seq uint64) {
 	p.waitUntil(seq, p.now.Add(p.set.Retry.delay(p.b.Returns(seq))))
 }
 
+// waitUntil withholds a message until due, and stores that time for later masters.
 func (p *Process) waitUntil(seq uint64, due clock.Even) {
 	p.b.SetDue(seq, due)
 	p.retries.add(seq, due)
 }
 
-// postponeUnheard takes a return that a node has sent to the last master, which may not have got it. The node cannot
+// postponeUnheard starts the retry delay for a return that a node had sent to the previous master, which may not have
+// got it. It does nothing if the store shows that the return was handled, or once this master serves. The node cannot
 // know whether another delivery has followed, so the delivery limit does not end the message.
 func (p *Process) postponeUnheard(seq uint64, m *protocol.Ack) {
 	known := p.b.Due(seq) != 0 || p.taken(seq) || p.b.Returns(seq) > DeathMark
@@ -56,7 +60,8 @@ func (p *Process) postponeUnheard(seq uint64, m *protocol.Ack) {
 	}
 }
 
-// endWait is for a message that may be waiting, and that becomes something else than ready.
+// endWait cancels the retry of a message, if it waits for one, because the message becomes outstanding or dead, or is
+// dropped.
 func (t *term) endWait(seq uint64) {
 	if t.retries.has(seq) {
 		t.retries.drop(seq)
@@ -74,14 +79,15 @@ func (p *Process) loadRetries() {
 	}
 }
 
-// releaseRetries makes ready what is due. It reports whether more is.
+// releaseRetries makes the messages ready whose retries are due, up to Limits.FlushRetries. It reports whether it
+// stopped at that limit.
 func (p *Process) releaseRetries() (more bool) {
 	if p.retries.count == 0 {
 		return false
 	}
 	// The policy may have been shortened or removed, or the clock set back.
 	p.retries.shorten(p.now.Add(p.set.Retry.Max), p.b.SetDue)
-	p.used()
+	p.noteUse()
 	for released := 0; !p.opt.hit("FlushRetries", released == p.opt.FlushRetries); released++ {
 		next, ok := p.retries.first()
 		if !ok || next.at > p.now || !p.active() {

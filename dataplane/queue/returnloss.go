@@ -9,7 +9,7 @@ func (p *Process) ReturnLoss(route func() (routed bool, bounded []string)) *info
 		return nil
 	}
 	loss := &info.ReturnLoss{}
-	if p.kind != &p.plain || p.set.DeadLetter && p.set.KeepLetters {
+	if p.kind != &p.plain || (p.set.DeadLetter && p.set.KeepLetters) {
 		return loss
 	}
 	if canDie := p.limited() || p.plain.expiring; canDie && p.set.DeadLetter {
@@ -30,6 +30,9 @@ func (p *Process) ReturnLoss(route func() (routed bool, bounded []string)) *info
 	return loss
 }
 
+// countExpired adds to loss the outstanding messages whose time to live has run out, and which would die if they were
+// given back. It sets Growing if others may follow. The expiry of a message that an earlier master delivered is read
+// from the store, a limited number in each call.
 func (p *Process) countExpired(loss *info.ReturnLoss) {
 	reads, bytes := 0, 0
 	mayRead := func() bool {

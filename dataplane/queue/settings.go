@@ -88,13 +88,13 @@ type Settings struct {
 
 // Configure changes the settings; what follows from it happens at the next Flush.
 func (p *Process) Configure(s Settings) {
-	wasHeld := p.held()
+	wasHeld := p.onHold()
 	if (s.Held == HeldBySeal) != (p.set.Held == HeldBySeal) {
 		p.forgetConsumers()
 	}
 	p.set.Held = s.Held
-	if s != p.set || p.held() != wasHeld { // as in RabbitMQ, another policy counts as a use
-		p.used()
+	if s != p.set || p.onHold() != wasHeld { // as in RabbitMQ, another policy counts as a use
+		p.noteUse()
 	}
 	counted := p.counter() != nil
 	p.set = s
@@ -103,7 +103,8 @@ func (p *Process) Configure(s Settings) {
 	}
 }
 
-// SetTime tells the time. The owner says it before Handle and Flush.
+// SetTime tells the process the time, and advances its statistics and its pacing. The owner calls it before Handle and
+// Flush.
 func (p *Process) SetTime(now clock.Even) {
 	p.consumers.elapse(now.Sub(p.now))
 	p.followTrend(now)

@@ -12,11 +12,15 @@ import (
 // shelterMillis is how long the workers have for that after the hold.
 const shelterMillis = 60_000
 
-// shelter is known only to the master, so a failover after the hold ends it. What it has taken stays.
+// shelter is the time until which the queue takes dead letters beyond its length limits. Only the master knows it, so a
+// failover after the hold ends the shelter. The letters that were taken stay.
 type shelter struct{ until clock.Even }
 
+// shelters reports whether this kind of hold has a queue take dead letters beyond its length limits.
 func (h Held) shelters() bool { return h == HeldBySeal || h == HeldAsTarget }
 
+// reviewShelter keeps the shelter open during a hold, and for shelterMillis afterwards. It ends earlier when consumers
+// have emptied the queue.
 func (p *Process) reviewShelter() {
 	switch s := &p.restores.shelter; {
 	case p.set.Held.shelters():
@@ -28,7 +32,8 @@ func (p *Process) reviewShelter() {
 	}
 }
 
-// shelters reports whether the queue takes a publish beyond its limits. A source that keeps a refused letter needs no help.
+// shelters reports whether the queue takes a publish of this origin beyond its limits, which it does only for dead
+// letters. A letter that its source keeps after a refusal needs no shelter, unless it would push another message out.
 func (p *Process) shelters(o *originState) bool {
 	return (p.set.Held.shelters() || p.now < p.restores.shelter.until) && IsLetter(o.id) && (!o.kept || p.set.Overflow == DropHead)
 }

@@ -12,7 +12,8 @@ type spared struct {
 	limits limits
 }
 
-// spare is called for each adopted message.
+// spare suspends the trimming of the queue for an adopted message, and pins its origin so that later masters do the
+// same.
 func (p *Process) spare(id backingqueue.OriginID) {
 	if p.spared.origin == nil {
 		p.spared.origin = p.pin(id)
@@ -20,6 +21,7 @@ func (p *Process) spare(id backingqueue.OriginID) {
 	p.spared.limits = p.limits()
 }
 
+// endSparing lets the length limits apply to adopted messages again, and lets their origin be closed.
 func (p *Process) endSparing() {
 	if origin := p.spared.origin; origin != nil {
 		p.spared = spared{}

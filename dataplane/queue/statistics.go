@@ -44,7 +44,7 @@ type Consumer struct {
 	Node protocol.NodeID
 }
 
-// Counters are as of now.
+// Counters returns the present figures of the queue. Lent messages count as unacknowledged.
 func (p *Process) Counters() Counters {
 	c := Counters{
 		Unacked: len(p.unacked) + p.letters.lent, Consumers: p.consumers.count, Defects: p.stats.defects,
@@ -83,7 +83,7 @@ func (p *Process) Defects() uint64 { return p.stats.defects }
 // capacityMillis is over how long the consumers' capacity is averaged.
 const capacityMillis = 5000
 
-// busyNow is 1 if no consumer has room, else 0. A Flush leaves nobody without room at the head of the lines.
+// busyNow is 1 if no consumer stands in a line, which means that none has room, and otherwise 0.
 func (cs *consumers) busyNow() float64 {
 	for _, g := range cs.groups {
 		if g.line.Len() > 0 {
@@ -93,7 +93,7 @@ func (cs *consumers) busyNow() float64 {
 	return 1
 }
 
-// elapse notes that the consumers have been as they are for some milliseconds.
+// elapse updates the moving average busy, for millis in which the consumers have been as they are now.
 func (cs *consumers) elapse(millis int64) {
 	if cs.count == 0 {
 		cs.busy = 0
@@ -115,7 +115,8 @@ func (cs *consumers) capacity() (share float64, steady bool) {
 	return 1 - cs.busy, cs.busy == cs.busyNow()
 }
 
-// countDelivery notes a delivery, by whether it has to be acknowledged.
+// countDelivery counts a delivery as the deed acked, or as free if it needs no acknowledgement. again also counts a
+// redelivery.
 func (s *statistics) countDelivery(noAck bool, acked, free info.Deed, again bool) {
 	if noAck {
 		acked = free

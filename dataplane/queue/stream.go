@@ -47,13 +47,18 @@ const (
 type stream struct {
 	defaults
 	*term
-	log             LogBacking
-	persisted, safe uint64     // see WatchLog and SetSafe
+	log LogBacking
+	// persisted is the position before which the view has all messages on disk. safe is the position before which
+	// consumers may read.
+	persisted, safe uint64
 	newest          clock.Even // the time of the last message
 	removable       uint64     // positions below it have been safe for retentionPause
-	pausedUntil     clock.Even
+	// pausedUntil is the earliest time of the next removal.
+	pausedUntil clock.Even
 }
 
+// newStream begins the term of a stream. It continues from the time of the last stored message, and follows the
+// progress of the disks.
 func newStream(t *term) *stream {
 	last, _ := t.read(t.b.Stats().LastSeq)
 	s := &stream{term: t, log: t.b.(LogBacking), newest: last.Message.Expiry}
@@ -64,7 +69,8 @@ func newStream(t *term) *stream {
 	return s
 }
 
-// advanceSafe follows the rule of confirms: nothing becomes safe while a majority is missing.
+// advanceSafe lets consumers read all that is persisted. As with confirms, nothing becomes safe while a majority is
+// missing.
 func (s *stream) advanceSafe() {
 	if s.persisted > s.safe && !s.short && s.active() {
 		s.safe = s.persisted
@@ -80,8 +86,11 @@ func (p *Process) SafeEnd() uint64 {
 	return 0
 }
 
+// stamp gives a publish the present time. A stream stores the time of a message in its Expiry.
 func (s *stream) stamp(m *message.Message) { s.stampTime(m, s.now) }
 
+// stampRestored lets a message from the backup of a stream keep its time, and its position if the stream has not passed
+// that. A message without a time is stamped like a publish.
 func (s *stream) stampRestored(_ backingqueue.OriginID, m *Restoring) error {
 	at := s.now
 	if m.Message.Expiry != 0 {
@@ -98,7 +107,8 @@ func (s *stream) stampTime(m *message.Message, at clock.Even) {
 	m.Expiry = s.newest
 }
 
-// keepPosition lets a message from elsewhere have the position that it had there, unless the stream has passed that.
+// keepPosition skips ahead so that the next message gets the position that it had in another stream. It reports false
+// if this stream has passed that position.
 func (s *stream) keepPosition(position uint64) (kept bool) {
 	next := max(s.b.Stats().NextSeq, 1)
 	if position > next {
@@ -117,7 +127,9 @@ func (s *stream) admit(o *originState, m *message.Message) verdict {
 	return accept
 }
 
-// expire removes what is too old or too much. The newest message stays.
+// expire removes the oldest messages that are beyond the retention's age or size, once in each retentionPause. It
+// removes only messages that were safe at the previous removal, and never the newest. It returns when it wants to be
+// called again, or 0.
 func (s *stream) expire() (next clock.Even) {
 	keep := s.set.Retention
 	if keep == (Retention{}) || !s.active() {
@@ -149,7 +161,8 @@ func (s *stream) expire() (next clock.Even) {
 	return next
 }
 
-// excessEnd is the position, up to limit, from which on the stream fits MaxBytes.
+// excessEnd returns the position before which messages have to be removed for the stream to fit MaxBytes. It goes no
+// further than limit, and is the first position if nothing has to be removed.
 func (s *stream) excessEnd(stats backingqueue.Stats, limit uint64) uint64 {
 	most, end := s.set.Retention.MaxBytes, stats.FirstSeq
 	excess := stats.Bytes + int64(stats.Messages)*RetainedOverhead - most.Value
@@ -164,7 +177,8 @@ func (s *stream) excessEnd(stats backingqueue.Stats, limit uint64) uint64 {
 	return min(end, max(limit, stats.FirstSeq))
 }
 
-// agedEnd is the position, up to limit, from which on messages are younger than MaxAge.
+// agedEnd returns the position, at most limit, before which the messages are older than MaxAge. It is 0 without a
+// MaxAge.
 func (s *stream) agedEnd(limit uint64) uint64 {
 	age := s.set.Retention.MaxAge
 	if !age.Set {

@@ -20,14 +20,17 @@ const (
 	surplusLast     = protocol.PassedOnMark
 )
 
+// surplus is by how many messages and bytes the length limits are raised.
 type surplus struct {
 	messages int
 	bytes    int64
-	last     uint64 // the position of the newest
-	// limits are those of the last look, in this term.
+	// last is the position of the newest message of the surplus.
+	last uint64
+	// limits are the queue's limits at the last review in this term, so that lowering them is noticed.
 	limits limits
 }
 
+// surplusOf reads the surplus from the numbers of the origins of restores.
 func surplusOf(counts map[backingqueue.OriginID]uint64) surplus {
 	count := func(mark uint64) uint64 { return counts[counterOf(surplusOrigin, mark)] }
 	return surplus{messages: int(count(surplusMessages)), bytes: int64(count(surplusBytes)), last: count(surplusLast)}
@@ -47,20 +50,23 @@ func (p *Process) Surplus() (by info.Surplus) {
 // Exempt makes what a restore appends in this event a part of the surplus.
 func (re Restore) Exempt() { re.p.restores.exempt = true }
 
-// reviewSurplus comes before each trim.
+// reviewSurplus raises, keeps or ends the surplus before each trim. It raises the surplus to all stored messages after
+// an exempt publish, and during a seal in which the queue would overflow with what consumers hold. The rules for its
+// end are at the top of this file.
 func (p *Process) reviewSurplus() {
 	s := &p.restores.surplus
 	sealed, exempt := p.set.Held == HeldBySeal, p.restores.exempt
 	p.restores.exempt = false
-	if !sealed && !exempt && *s == (surplus{}) || !p.active() {
+	unconcerned := !sealed && !exempt && *s == (surplus{})
+	if unconcerned || !p.active() {
 		return
 	}
 	drops, over := p.limited() && p.set.Overflow == DropHead, p.exceeded(len(p.unacked), p.unackedBytes)
 	lowered := s.limits != limits{} && p.limits().below(s.limits)
 	switch stats := p.b.Stats(); {
-	case drops && (exempt || sealed && over):
+	case drops && (exempt || (sealed && over)):
 		p.storeSurplus(surplus{max(s.messages, stats.Messages), max(s.bytes, stats.Bytes), max(s.last, stats.LastSeq), p.limits()})
-	case drops && !lowered && (stats.Messages > 0 && stats.FirstSeq <= s.last || over && !p.overflows(0, 0)):
+	case drops && !lowered && ((stats.Messages > 0 && stats.FirstSeq <= s.last) || (over && !p.overflows(0, 0))):
 		s.limits = p.limits()
 	case *s != (surplus{}):
 		*s = surplus{}
@@ -70,7 +76,8 @@ func (p *Process) reviewSurplus() {
 	}
 }
 
-// storeSurplus takes one that is no smaller than before.
+// storeSurplus sets the surplus, and stores it on all copies if it has changed. No part of s may be smaller than
+// before, since the parts are stored as the numbers of origins, which only grow.
 func (p *Process) storeSurplus(s surplus) {
 	if s == p.restores.surplus {
 		return
@@ -81,7 +88,8 @@ func (p *Process) storeSurplus(s surplus) {
 	p.restores.storeCount(surplusOrigin, surplusLast, s.last)
 }
 
-// overflows is exceeded for the limits that the surplus has raised.
+// overflows reports whether the queue would be beyond its limits, as raised by the surplus, with so many more messages
+// and bytes.
 func (p *Process) overflows(messages int, bytes int64) bool {
 	return p.exceeded(messages-p.restores.surplus.messages, bytes-p.restores.surplus.bytes)
 }

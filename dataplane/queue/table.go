@@ -63,12 +63,14 @@ type row struct {
 	at      int        // in rows.timed, if due is not 0
 }
 
-// cause are the changes that have released messages. They stay until those have left, so that the next master releases
-// them, too.
+// cause holds the positions of the changes that have released some messages. These changes stay in the store until the
+// messages have left, so that the next master would release the messages, too.
 type cause struct {
-	seqs  []uint64
-	open  int    // letters
-	owner string // the first part of their keys
+	seqs []uint64
+	// open counts the released messages that have not left yet.
+	open int
+	// owner is the part of their keys before the first KeySeparator.
+	owner string
 }
 
 // rows is a table as its master has read it so far.
@@ -77,7 +79,8 @@ type rows struct {
 	bytes  int64
 	cursor uint64 // the first position that was not read
 	timed  dueRows
-	// To be removed together: a later master must not find a row without the change that ended it.
+	// spent are the positions of messages that are no longer needed. They are removed together, since a later master
+	// must not find a row without the change that ended it.
 	spent   []backingqueue.Range
 	causes  map[uint64]*cause // by the position of a letter
 	leaving map[string]int    // causes, by owner
@@ -87,11 +90,12 @@ type rows struct {
 
 func newRows() *rows { return &rows{causes: map[uint64]*cause{}, leaving: map[string]int{}} }
 
+// dueRows is a heap of the rows that have a due time, with the earliest on top.
 type dueRows []*row
 
 func (h dueRows) Len() int { return len(h) }
 func (h dueRows) Less(i, j int) bool {
-	return h[i].due < h[j].due || h[i].due == h[j].due && h[i].seq < h[j].seq
+	return h[i].due < h[j].due || (h[i].due == h[j].due && h[i].seq < h[j].seq)
 }
 func (h dueRows) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]
@@ -120,6 +124,7 @@ func (t *rows) setDue(r *row, due clock.Even) {
 	}
 }
 
+// spend notes messages that are no longer needed, for removeSpent. Positions that are 0 are skipped.
 func (t *rows) spend(seqs ...uint64) {
 	for _, seq := range seqs {
 		if seq != 0 {
@@ -152,6 +157,8 @@ type table struct {
 	respite respite
 }
 
+// regained has the table read again from its beginning if a lost message has come back among those that were read
+// already.
 func (t *table) regained(seq uint64) {
 	if seq < t.cursor {
 		t.purged()
@@ -164,7 +171,7 @@ func (t *table) readAll() bool {
 	return !more
 }
 
-// load reads the changes that this master has not taken itself; it reports whether there are more.
+// load applies some more of the stored changes that have not been read in this term, and reports whether any are left.
 func (t *table) load() (more bool) {
 	for i := 0; t.active(); i++ {
 		seq, ok := t.b.Next(t.cursor)
@@ -181,13 +188,15 @@ func (t *table) load() (more bool) {
 	return false
 }
 
+// removeSpent removes the messages that are no longer needed from the store, in one operation.
 func (t *table) removeSpent() {
 	spent := t.spent
 	t.spent = nil
 	t.remove(spent, ReasonAcked)
 }
 
-// stored carries out the message at a position.
+// stored applies the change that the message at seq makes to the rows; see Change. A change that leaves nothing to
+// remember is spent at once.
 func (t *table) stored(seq uint64, m *message.Message) {
 	t.cursor = seq + 1
 	key, change := t.opt.Keys.Of(m)
@@ -232,10 +241,11 @@ func (t *table) stored(seq uint64, m *message.Message) {
 	}
 }
 
+// mayRegain reports whether another copy may still give back messages that this disk has lost.
 func (t *table) mayRegain() bool { return t.opt.Copies != nil && t.opt.Copies.MayRegain() }
 
-// spendOrKeep is for a change that ends rows. A row that comes back takes its old position, and must then meet the
-// change.
+// spendOrKeep disposes of a change that has ended rows. While lost messages may come back, the change stays as a
+// tombstone: a row that comes back takes its old position, and must then meet the change again.
 func (t *table) spendOrKeep(seq uint64) {
 	if t.mayRegain() && !t.opt.hit("Tombstones", len(t.tombstones) >= t.opt.Tombstones) {
 		t.tombstones = append(t.tombstones, seq)
@@ -244,11 +254,13 @@ func (t *table) spendOrKeep(seq uint64) {
 	}
 }
 
+// rowSize is what a row counts towards the table's limit of bytes.
 func rowSize(m *message.Message) int64 {
 	return int64(len(m.RoutingKey) + len(m.Properties) + len(m.Body))
 }
 
-// endChildren drops the children of a key, and returns those that have to be released instead, oldest first.
+// endChildren drops the rows whose keys begin with key and the separator. Held ones are not dropped but returned,
+// oldest first, for the caller to release.
 func (t *table) endChildren(key string) (held []*row) {
 	var children []*row
 	prefix := key + KeySeparator
@@ -270,7 +282,8 @@ func (t *table) endChildren(key string) (held []*row) {
 	return held
 }
 
-// releaseRows makes letters of held rows, because of the message at a position, or 0.
+// releaseRows takes rows out of the table, and sends their messages on as letters. because is the position of the
+// message that caused this, or 0.
 func (t *table) releaseRows(held []*row, because uint64) {
 	for _, r := range held {
 		t.unlist(r)
@@ -278,7 +291,8 @@ func (t *table) releaseRows(held []*row, because uint64) {
 	t.sendRows(held, because)
 }
 
-// sendRows is releaseRows for rows that are not listed.
+// sendRows sends the messages of rows that are not in the table on as letters. The message at because, and the rows'
+// own Release changes, are spent when all letters have left.
 func (t *table) sendRows(held []*row, because uint64) {
 	if len(held) == 0 {
 		t.spend(because)
@@ -294,7 +308,8 @@ func (t *table) sendRows(held []*row, because uint64) {
 	}
 }
 
-// rowLeft notes that a released message is removed.
+// rowLeft is called when the letter of a released message has ended. After the last letter of a cause, the changes of
+// that cause are spent.
 func (t *table) rowLeft(seq uint64) {
 	c := t.causes[seq]
 	if c == nil {
@@ -321,7 +336,8 @@ func (t *table) mayGetChildren(r *row) bool {
 	return t.awaitsRestore(r) && strings.Contains(r.key, KeySeparator)
 }
 
-// expire ends or releases the rows that are due.
+// expire ends or releases the rows that are due, drops tombstones that are no longer needed, and removes what is spent.
+// It returns when the table wants to be called again, or 0.
 func (t *table) expire() (next clock.Even) {
 	if len(t.tombstones) > 0 && !t.mayRegain() {
 		t.spend(t.tombstones...)

@@ -44,6 +44,8 @@ func (p *Process) Lookup(q Query) (page Page, err error) {
 	return page, ErrIdle
 }
 
+// lookup gathers one page of the rows that q selects, within the limits of a page. It leaves out rows that have
+// expired.
 func (t *table) lookup(q Query) (page Page, err error) {
 	owner, _, _ := strings.Cut(q.Prefix, KeySeparator)
 	page.Leaving = t.leaving[owner] > 0
@@ -60,7 +62,7 @@ func (t *table) lookup(q Query) (page Page, err error) {
 		}
 		keys++
 		selected, withMessage := q.Match(key, r.held)
-		if !selected || r.release == 0 && r.due != 0 && r.due <= t.now {
+		if !selected || (r.release == 0 && r.due != 0 && r.due <= t.now) {
 			return true
 		}
 		page.Rows, seqs = append(page.Rows, Row{Key: key, Releasing: r.release != 0}), append(seqs, 0)
@@ -76,7 +78,8 @@ func (t *table) lookup(q Query) (page Page, err error) {
 	return page, err
 }
 
-// withMessages reads the messages of rows, and leaves out the rows whose messages are gone.
+// withMessages reads the message at seqs[i] into rows[i], unless that position is 0. It leaves out the rows whose
+// messages are gone.
 func withMessages(b Backing, rows []Row, seqs []uint64) ([]Row, error) {
 	found := rows[:0]
 	for i, r := range rows {

@@ -6,8 +6,8 @@ import "warren/metadata/clock"
 // table does not serve, so after an interruption the rows that were held before it are not released for
 // Settings.Respite.
 
-// respiteLook is every how many milliseconds a table looks whether it serves while a row is nearly due. An idle one
-// would not notice.
+// respiteLook is the interval, in milliseconds, at which a table checks that it still serves while a row is nearly due.
+// An idle table would not notice an interruption.
 const respiteLook = 500
 
 // respite is what a table's master knows of the last interruption. The beginning of its term is one.
@@ -27,7 +27,7 @@ func (p *Process) NoteService(usable bool) {
 	}
 	r := &t.respite
 	serves := usable && p.delivers()
-	if !r.known || r.serving && !serves {
+	if !r.known || (r.serving && !serves) {
 		*r = respite{known: true, before: p.b.Stats().NextSeq}
 	}
 	if serves && !r.serving {
@@ -35,7 +35,8 @@ func (p *Process) NoteService(usable bool) {
 	}
 }
 
-// releaseTime is when a row that is due for its release may leave.
+// releaseTime returns when a row that is due for its release may leave. A row from before the last interruption waits
+// until the table has served again for Settings.Respite.
 func (t *table) releaseTime(of *row) clock.Even {
 	switch r := t.respite; {
 	case of.seq >= r.before:
@@ -46,7 +47,8 @@ func (t *table) releaseTime(of *row) clock.Even {
 	return t.now.Add(t.set.Respite)
 }
 
-// nextLook is when a table wakes whose first row is due at a time.
+// nextLook returns when the table has to wake if its first row is due at due. Within the last Settings.Respite before
+// that time, it wakes every respiteLook.
 func (t *table) nextLook(due clock.Even) clock.Even {
 	return min(due, max(due.Add(-t.set.Respite), t.now+respiteLook))
 }

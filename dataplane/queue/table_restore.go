@@ -15,9 +15,10 @@ type HoldingKeys interface {
 	AsSend(hold message.Message) (message.Message, error)
 }
 
-// stampRestored decides what a table stores for a change from a backup. A row of the table's own has taken the place of
-// the backup's, so the held children of that one leave, as at its End. That must be in the message: a later master
-// cannot tell what a restore brought.
+// stampRestored decides what a table stores for a change from a backup. If the parent of a held message is a row that
+// this restore has not brought, that row has replaced the backup's parent. The held message must then leave, as at its
+// parent's End, so it is stored as a Send. The decision has to be in the message, because a later master cannot tell
+// what a restore brought.
 func (t *table) stampRestored(id backingqueue.OriginID, m *Restoring) (err error) {
 	for t.active() && !t.readAll() {
 		t.load()
@@ -43,19 +44,20 @@ func (t *table) awaitsRestore(r *row) bool {
 	return of != nil && of.holds
 }
 
-// displace removes a row, which may be nil, for the message at a position. A held message whose release may still come
-// from the backup leaves. So does one whose client has forgotten it: next, if not nil, is held in its place and is no
-// repeat.
+// displace removes the row old, which may be nil, because the message at the position by replaces it. next is that
+// message if it is a Hold. The old message is dropped, except that a held one is released in two cases: its release may
+// still come from a backup, or its client has forgotten it, since next is no repeat of it.
 func (t *table) displace(old *row, by uint64, next *message.Message) {
 	if old != nil && old.held &&
-		(t.awaitsRestore(old) && t.restores.of(by) == nil || next != nil && t.differs(old, next)) {
+		((t.awaitsRestore(old) && t.restores.of(by) == nil) || (next != nil && t.differs(old, next))) {
 		t.releaseRows([]*row{old}, 0)
 	} else {
 		t.drop(old)
 	}
 }
 
-// differs leaves out the properties, which a node writes anew for each repeat.
+// differs reports whether m has another routing key or body than the message of the row. It ignores the properties,
+// which a node writes anew for each repeat.
 func (t *table) differs(r *row, m *message.Message) bool {
 	e, ok := t.read(r.seq)
 	return ok && (e.Message.RoutingKey != m.RoutingKey || !bytes.Equal(e.Message.Body, m.Body))

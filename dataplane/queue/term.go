@@ -7,6 +7,7 @@ import (
 	"warren/metadata/clock"
 )
 
+// state says whether this node is the queue's master, and how far its term has come.
 type state uint8
 
 const (
@@ -30,13 +31,15 @@ type term struct {
 	state       state
 	short       bool // too few members are synchronised (SetInSync); it outlives a term
 
+	// lastOp is the latest removal of this term, and stable the latest that counts as stable.
 	lastOp, stable Op
-	stableDue      Op       // as the Backing reported, while the nodes keep their acknowledgements
-	restores       restores // they count what is removed
-	discarded      int      // in this Flush; see Limits.FlushDiscards
-	notes          notes
-	retries        waitlist
-	outs           []Output
+	// stableDue is the latest removal that the Backing has reported as stable while Process.keepsAcks held it back.
+	stableDue Op
+	restores  restores // they count what is removed
+	discarded int      // in this Flush; see Limits.FlushDiscards
+	notes     notes
+	retries   waitlist
+	outs      []Output
 }
 
 // read returns a message, if it is there and can be read.
@@ -49,6 +52,7 @@ func (t *term) read(seq uint64) (e backingqueue.Entry, ok bool) {
 	return e, ok
 }
 
+// active reports whether this is an acting master whose Backing has not failed.
 func (t *term) active() bool {
 	return t.err == nil && (t.state == gathering || t.state == serving)
 }
@@ -58,13 +62,16 @@ func (t *term) mayDiscardNow() bool {
 	return !t.opt.hit("FlushDiscards", t.discarded >= t.opt.FlushDiscards)
 }
 
-// fail notes that the Backing failed: nothing that was not flushed yet may be believed.
+// fail records err, unless it is nil, as the failure of the Backing that ends the term. Outputs that were not flushed
+// yet never leave. what names the action that failed.
 func (t *term) fail(what string, err error) {
 	if err != nil && t.active() { // once the term has ended, the Backing refuses everything
 		t.err = fmt.Errorf("queue process, epoch %d: %s: %w", t.epoch, what, err)
 	}
 }
 
+// remove removes messages from the Backing for good, with their notes and retries, and counts those of open restores.
+// The removal becomes lastOp.
 func (t *term) remove(rs []backingqueue.Range, reason Reason) {
 	if len(rs) == 0 || !t.active() {
 		return
@@ -80,7 +87,8 @@ func (t *term) remove(rs []backingqueue.Range, reason Reason) {
 	t.lastOp = max(t.lastOp, op)
 }
 
-// emptyRemoval is a barrier: once it is stable, so is everything that was broadcast before it.
+// emptyRemoval returns a range without any message. Its removal is a barrier: once it is stable, so is everything that
+// was broadcast before it.
 func emptyRemoval() []backingqueue.Range { return []backingqueue.Range{{}} }
 
 // addRange adds seq to the ranges, growing the last where it can.
@@ -98,7 +106,7 @@ type Barrier struct {
 	op    Op
 }
 
-// Barrier marks all that was done so far.
+// Barrier returns a point in the term after all that was done so far. Passed tells when that is stable.
 func (t *term) Barrier() Barrier {
 	t.remove(emptyRemoval(), ReasonDropped)
 	return Barrier{t.epoch, t.lastOp}

@@ -12,22 +12,23 @@ import (
 // node keeps its place (protocol.Turn), so the next master goes on where this one was. A consumer that becomes active
 // is given nothing while an earlier one holds messages.
 
-// turns is who is active, and who is next.
+// turns knows which consumer of a queue with a single active consumer is active, and which ones are next.
 type turns struct {
 	*term
 	moments uint64    // see moment; it outlives a term
 	sole    *consumer // the active one; nil while the nodes attach
 	waiting waiting
-	former  []*consumer // those that may still hold messages, and are not active
+	// former holds the consumers that are not active and may still hold messages. The active one waits for them.
+	former []*consumer
 }
 
-// moment is later than all that any master of the queue has made before.
+// moment returns a new Moment, which is later than all that any master of the queue has made before.
 func (t *turns) moment() protocol.Moment {
 	t.moments++
 	return protocol.Moment{Epoch: t.epoch, Count: t.moments}
 }
 
-// tellTurn has the consumer's node keep its place.
+// tellTurn sends the consumer's place to its node, which keeps it for the next master.
 func (c *consumer) tellTurn() {
 	c.node.send(&protocol.Reply{Header: c.node.head(), Consumer: c.args.ID, Turn: c.args.Turn})
 }
@@ -43,7 +44,8 @@ func (t *turns) join(c *consumer) {
 	t.nextSole()
 }
 
-// leave takes out a consumer that has ended.
+// leave takes out a consumer that has ended. If it was the active one, the next becomes active, and waits for the
+// messages that it still holds.
 func (t *turns) leave(c *consumer) {
 	if c.unacked > 0 {
 		t.former = append(t.former, c)
@@ -64,6 +66,7 @@ func (t *turns) nextSole() {
 	}
 }
 
+// makeSole makes a waiting consumer the active one, and tells its node. The consumer stays idle until begin.
 func (t *turns) makeSole(c *consumer) {
 	heap.Remove(&t.waiting, c.at)
 	t.sole = c
@@ -83,9 +86,10 @@ func (t *turns) resume() {
 	t.makeSole(last) // of equals it is the first, whose turn is next
 }
 
-// holder is for a consumer whose node says that it holds a message; nil is one that has ended. Unless it is the active
-// one, that has to wait for it. A waiting consumer holds messages if a master of an older version has served several,
-// or if its node has missed the answer to its cancel, and named it again.
+// holder returns the consumer to which an outstanding message is charged when a node names it while attaching. c is nil
+// if its consumer has ended, and a stand-in is returned then. The active consumer has to wait for any other holder. A
+// waiting consumer holds messages if a master of an older version has served several, or if its node has missed the
+// answer to its cancel and has named it again.
 func (t *turns) holder(c *consumer) *consumer {
 	if c == nil {
 		return t.formerConsumer()
@@ -96,7 +100,7 @@ func (t *turns) holder(c *consumer) *consumer {
 	return c
 }
 
-// formerConsumer stands for consumers that ended under an earlier master and still hold messages.
+// formerConsumer returns a stand-in, which has no node, for consumers that have ended and still hold messages.
 func (t *turns) formerConsumer() *consumer {
 	if n := len(t.former); n == 0 || t.former[n-1].node != nil {
 		t.former = append(t.former, &consumer{gone: true})
@@ -104,7 +108,8 @@ func (t *turns) formerConsumer() *consumer {
 	return t.former[len(t.former)-1]
 }
 
-// begin lets the active consumer begin once its predecessors hold nothing.
+// begin lets the active consumer have deliveries once its predecessors hold nothing. It reports whether that has
+// happened in this call.
 func (t *turns) begin() (began bool) {
 	if t.sole == nil || !t.sole.idle {
 		return false
@@ -118,7 +123,8 @@ func (t *turns) begin() (began bool) {
 	return true
 }
 
-// waiting is a heap of the consumers that are not active. First is, of the highest priority, who has waited longest.
+// waiting is a heap of the consumers that are not active. On top is the one that has waited longest among those of the
+// highest priority.
 type waiting []*consumer
 
 // Len implements heap.Interface.

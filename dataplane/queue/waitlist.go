@@ -14,12 +14,15 @@ import (
 type waitlist struct {
 	count int
 	words map[uint64]uint64 // a bit for each position, by position/64
-	// byTime may name messages that wait no more, or until another time than they once did, but not as its first.
+	// byTime is a heap of the due times. It may have stale entries, but never on top.
 	byTime laterHeap
-	latest clock.Even // none waits longer
-	times  interface{ Due(seq uint64) clock.Even }
+	// latest is a time by which all messages are due.
+	latest clock.Even
+	// times gives the stored due times, by which stale entries are recognised.
+	times interface{ Due(seq uint64) clock.Even }
 }
 
+// has reports whether the message at seq waits for a retry.
 func (w *waitlist) has(seq uint64) bool { return w.count > 0 && w.words[seq/64]>>(seq%64)&1 != 0 }
 
 // add takes a message that does not wait yet.
@@ -40,6 +43,7 @@ func (w *waitlist) first() (l later, ok bool) {
 	return w.byTime[0], true
 }
 
+// drop forgets one message, if it waits.
 func (w *waitlist) drop(seq uint64) { w.remove([]backingqueue.Range{{First: seq, Last: seq}}) }
 
 // remove forgets those messages of the ranges that wait.
@@ -66,6 +70,7 @@ func (w *waitlist) remove(rs []backingqueue.Range) {
 	}
 }
 
+// clearBits forgets the positions of r that lie in one word of the bitmap.
 func (w *waitlist) clearBits(word uint64, r backingqueue.Range) {
 	low, high := max(r.First, word*64)%64, min(r.Last, word*64+63)%64
 	had := w.words[word]
@@ -78,6 +83,7 @@ func (w *waitlist) clearBits(word uint64, r backingqueue.Range) {
 	}
 }
 
+// stale reports whether an entry of byTime is outdated: its message no longer waits, or is due at another time.
 func (w *waitlist) stale(l later) bool { return !w.has(l.seq) || w.times.Due(l.seq) != l.at }
 
 // tidy takes what is stale off the top of byTime, and gives memory back when most of it is unused.
@@ -94,7 +100,7 @@ func (w *waitlist) tidy() {
 	}
 }
 
-// shorten makes all messages due by a time, and has the new times stored.
+// shorten makes every message due by the time to at the latest, and calls store for each time that it changes.
 func (w *waitlist) shorten(to clock.Even, store func(seq uint64, due clock.Even)) {
 	if w.latest <= to {
 		return

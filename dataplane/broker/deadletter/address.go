@@ -15,7 +15,8 @@ import (
 	"warren/metadata/state"
 )
 
-// addressed is a letter as it is published. If it has no target, it has a miss.
+// addressed is a letter's message as it is published, with the queues that it goes to, and the reasons why it misses
+// others.
 type addressed struct {
 	message message.Message
 	targets []backingqueue.ID
@@ -24,6 +25,7 @@ type addressed struct {
 	histories []backingqueue.ID
 }
 
+// undeliverable is the result for a letter that goes to no queue.
 func undeliverable(why miss) addressed { return addressed{misses: []miss{why}} }
 
 // reasons are those of the header x-death.
@@ -40,6 +42,9 @@ func (o *Outbox) address(l *queue.Letter, died clock.Reading) addressed {
 	return a
 }
 
+// route makes the message of a letter, with its x-death header, and routes it through the dead letter exchange. It
+// leaves out the queues with which the letter would close a cycle, and in a storm (storm.go) all that dead-letter
+// themselves. Delayed and released messages have routes of their own.
 func (o *Outbox) route(l *queue.Letter, died clock.Reading) addressed {
 	q, to := o.q, o.to
 	if !to.On {
@@ -104,7 +109,8 @@ func (o *Outbox) route(l *queue.Letter, died clock.Reading) addressed {
 	return a
 }
 
-// hopsAfter is message.Message.Hops of a letter. A delivery limit is reached by rejections, too.
+// hopsAfter returns message.Message.Hops for a letter: how often the message has died since a consumer last rejected
+// it. Reaching a delivery limit counts as a rejection.
 func hopsAfter(l *queue.Letter) uint8 {
 	if l.Reason == queue.ReasonRejected || l.Reason == queue.ReasonDeliveryLimit {
 		return 0
@@ -121,7 +127,8 @@ func (o *Outbox) cycleCause() string {
 	return cause + "give one of its queues another dead letter exchange or routing key"
 }
 
-// addressDue makes a message that was held back as it goes on through its exchange, and finds the queues that it goes to.
+// addressDue makes the message for a delayed message that is due, and routes it through the exchange that has held it
+// back.
 func (o *Outbox) addressDue(l *queue.Letter) (a addressed) {
 	name := o.to.Exchange
 	headers, err := property.HeadersOf(l.Message.Properties)
@@ -142,7 +149,8 @@ func (o *Outbox) addressDue(l *queue.Letter) (a addressed) {
 	return a
 }
 
-// addressReleased makes a will, or a message with QoS 2, as it was published. It is no loss if nobody has subscribed to it.
+// addressReleased unwraps a will, or a message with QoS 2, as it was published, and routes it. A retained one also goes
+// to the table of retained messages. It is no loss if nobody has subscribed to it.
 func (o *Outbox) addressReleased(l *queue.Letter, released clock.Reading) (a addressed) {
 	if err := o.targets.MayRelease(o.q.Vhost, &l.Message); err != nil {
 		o.log.Warn("will dropped", "error", err)

@@ -56,6 +56,7 @@ func MultiplyingCycles(view func(func(*state.State)), vhost string) (cycles [][]
 	return cycles
 }
 
+// cycleSearch is the state of MultiplyingCycles. reached caches the results of reach.
 type cycleSearch struct {
 	view    func(func(*state.State))
 	vhost   string
@@ -63,7 +64,8 @@ type cycleSearch struct {
 	reached map[loss.Address]map[string]bool
 }
 
-// reach is routing.Reach among the queues that pass messages on.
+// reach returns the queues that pass messages on and that a letter to this address may reach. The value is true if the
+// letter is certain to reach the queue.
 func (c *cycleSearch) reach(to loss.Address) map[string]bool {
 	if _, known := c.reached[to]; !known {
 		c.view(func(s *state.State) { c.reached[to] = routing.Reach(s, to) })
@@ -78,7 +80,8 @@ func (c *cycleSearch) mayLeadOn(name string) bool {
 	return len(c.reach(loss.Address{VHost: to.VHost, Exchange: to.Exchange})) >= 2
 }
 
-// keysOf are routing keys that the dead letters of a queue can have. The pattern of a binding stands for the keys that it matches.
+// keysOf returns routing keys that the dead letters of a queue can have: its dead letter routing key, or else its name
+// and the keys of its bindings. The pattern of a binding stands for the keys that it matches.
 func (c *cycleSearch) keysOf(name string) (keys []string) {
 	if to := c.passing[name].DeadLetters; to.HasKey {
 		return []string{to.Key}

@@ -1,7 +1,19 @@
-// Package deadletter brings the dead letters of queues to their targets: each at least once, and recognised there if it comes again
-// (docs/design/mirroring.md, Dead letters).
+// Package deadletter routes the dead letters of a queue, and delivers them to their target queues through failures and
+// failovers. Each letter is sent at least once, and a target recognises a repeat (docs/design/mirroring.md, Dead
+// letters). Delayed messages that are due, and MQTT's wills and messages with QoS 2, travel in the same way.
 //
-// An [Outbox] belongs to the master of one queue. It follows each letter until every target has it. A [Sweeper] belongs to a node.
-// A target remembers where a letter came from until the source says that it will not come again; where that word was lost the
-// Sweeper asks.
+// An [Outbox] belongs to the master of one queue, the source. It follows each letter until every target has it or will
+// never take it. The message stays in the source until then, so the next master can send it again. A [Sweeper] belongs
+// to a node. A target remembers the origin of a letter, which is the source's ID and the message's position, until the
+// source says that the letter will not come again. Where that word was lost, the Sweeper asks.
+//
+// # Terms
+//   - A flight is one letter on its way to one target, without an answer yet.
+//   - A line holds the letters that wait for a target that is down, full or silent. Its window is how many of them may
+//     be in flight.
+//   - A letter is parked once it waits. The outbox keeps no message, and reads it from the source for each further
+//     attempt.
+//   - A queue keeps its letters if they must not be dropped: they wait for a route and for room.
+//   - A miss is a reason why a letter does not reach a queue.
+//   - An interval is the time between two calls of Outbox.Retry, and the outbox's unit of time.
 package deadletter

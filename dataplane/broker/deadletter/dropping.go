@@ -11,8 +11,9 @@ import (
 	"warren/metadata/state"
 )
 
-// How long dropped letters are reported after the last one. Whether a letter would find a route can be tried, so that
-// report ends with its cure, and may last long otherwise. Whether a target would take it cannot.
+// These are the times for which dropped letters are reported after the last one. Whether a letter would find a route
+// now can be tested, so that report ends as soon as the route exists, and may otherwise last long. Whether a target
+// would take a letter cannot be tested, so that report is short.
 const (
 	unroutedFor = time.Hour
 	refusedFor  = time.Minute
@@ -22,15 +23,17 @@ const (
 type dropping struct {
 	count       int64
 	first, last clock.Even
-	// unrouted is the last one without its body; nil if it had a route, and was refused.
+	// unrouted is the latest dropped letter without its body. It is nil if that letter had a route and was refused.
 	unrouted *queue.Letter
 }
 
+// over reports whether there is nothing to report: no letter was dropped, or the last one is too long ago.
 func (d *dropping) over(now clock.Even) bool {
-	return d.count == 0 || now.Sub(d.last) > unroutedFor.Milliseconds() || d.unrouted == nil && now.Sub(d.last) > refusedFor.Milliseconds()
+	return d.count == 0 || now.Sub(d.last) > unroutedFor.Milliseconds() || (d.unrouted == nil && now.Sub(d.last) > refusedFor.Milliseconds())
 }
 
-// drop notes a letter that has no route, or with nil one that its targets have refused.
+// drop notes for Dropping that a letter has reached no queue. unrouted is the letter if it had no route, and nil if its
+// targets refused it.
 func (o *Outbox) drop(now clock.Even, unrouted *queue.Letter) {
 	if o.to.Due { // such a message is like any other publish that nobody has asked for
 		return
@@ -49,7 +52,8 @@ func (o *Outbox) drop(now clock.Even, unrouted *queue.Letter) {
 	}
 }
 
-// Dropping describes the letters of q that have lately reached no queue; nil if there were none, or the next would.
+// Dropping describes the letters of q that have lately reached no queue. It routes the latest of them again to find the
+// cause, and returns nil if that letter would find a queue now, or if there were none.
 func (o *Outbox) Dropping(q *state.Queue, to declare.DeadLetters, now clock.Even) *info.DroppedLetters {
 	d := &o.dropping
 	if d.over(now) || !to.On || to.Keep {

@@ -8,7 +8,8 @@ import (
 	"warren/metadata/state"
 )
 
-// Facts describes a queue with these settings for a prediction.
+// Facts describes a queue with these settings for the predictions of package loss: its limits, its overflow, and where
+// its dead letters go.
 func Facts(vhost string, set declare.Settings) *loss.Queue {
 	to := set.DeadLetters
 	// To dead-letter the newest message instead of the oldest changes no number.
@@ -20,7 +21,8 @@ func Facts(vhost string, set declare.Settings) *loss.Queue {
 	return q
 }
 
-// Prospect says whether the dead letters of a queue may reach another, and names those that have a length limit.
+// Prospect reports whether the dead letters of a queue may reach another queue, and names the targets that have a
+// length limit.
 func Prospect(s *state.State, source *state.Queue) (routed bool, bounded []string) {
 	t := loss.Topology{Reach: func(to loss.Address) map[string]bool { return routing.Reach(s, to) }}
 	t.Queue = func(name loss.Name) *loss.Queue {

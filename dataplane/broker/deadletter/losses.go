@@ -19,18 +19,21 @@ type lossCount struct {
 	warned clock.Even
 }
 
+// losses has a count for each reason why dead letters are dropped.
 type losses struct{ cycle, noExchange, unroutable, refused, abandoned, malformed lossCount }
 
-// miss is why a letter does not reach a queue: what counts it, and what the log says.
+// miss is why a letter does not reach a queue: the count to raise, and the text and fields for the log.
 type miss struct {
 	loss   *lossCount
 	text   string
 	fields []any
 }
 
+// miss makes a miss that this count counts.
 func (l *lossCount) miss(text string, fields ...any) miss { return miss{l, text, fields} }
 
-// lose counts the misses of a letter, and logs each unless that was done a moment ago.
+// lose counts the misses of a letter, and logs each kind at most once in warnInterval. A queue that keeps its letters
+// counts none.
 func (o *Outbox) lose(now clock.Even, misses ...miss) {
 	if o.to.Keep { // it waits for a route
 		return
@@ -45,7 +48,8 @@ func (o *Outbox) lose(now clock.Even, misses ...miss) {
 	}
 }
 
-// unrouted is the miss of a letter for which the exchange has found no queue; err is the routing's.
+// unrouted returns the miss of a letter for which the exchange name has found no queue. what is the log's word for the
+// letter, and err is the error of the routing, if any.
 func (l *losses) unrouted(what, name, key string, err error) miss {
 	if unknown := (*exchange.UnknownExchangeError)(nil); errors.As(err, &unknown) {
 		return l.noExchange.miss(what+" dropped: the "+what+" exchange does not exist", "exchange", name)
@@ -57,7 +61,7 @@ func (l *losses) unrouted(what, name, key string, err error) miss {
 	return l.unroutable.miss(what+" dropped: the exchange routes it to no queue", fields...)
 }
 
-// AddLosses fills in the letters that were dropped.
+// AddLosses sets the counts of dropped dead letters in d.
 func (o *Outbox) AddLosses(d *info.Discards) {
 	l := &o.losses
 	d.Cycle, d.NoExchange, d.Unroutable = l.cycle.count, l.noExchange.count, l.unroutable.count

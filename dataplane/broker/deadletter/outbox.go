@@ -50,23 +50,28 @@ type Outbox struct {
 	underway map[backingqueue.OriginID]*letter
 	losses   losses
 	dropping dropping
-	flights  map[flight]uint64 // since which interval
-	lines    map[backingqueue.ID]*line
+	// flights holds the interval in which each flight began.
+	flights map[flight]uint64
+	lines   map[backingqueue.ID]*line
 
+	// intervals counts the calls of Retry, and order the places that were given out for lines.
 	intervals, order uint64
 	done, parked     []protocol.Position // for Take
 }
 
+// letter is the state of one dead letter, from Send until its removal from the source is stable.
 type letter struct {
-	at       protocol.Position
-	died     clock.Reading
-	size     int64  // body
-	weight   int64  // the whole message
-	order    uint64 // in lines
-	targets  []backingqueue.ID
-	missing  map[backingqueue.ID]bool
-	arrived  bool // at some target
-	parked   bool
+	at     protocol.Position
+	died   clock.Reading
+	size   int64  // body
+	weight int64  // the whole message
+	order  uint64 // in lines
+	// targets are the queues that the letter is addressed to, and missing those for which it still waits.
+	targets []backingqueue.ID
+	missing map[backingqueue.ID]bool
+	arrived bool // at some target
+	parked  bool
+	// refusals counts the attempts that failed because a target refused the letter or was down.
 	refusals int
 	// histories are as in addressed.
 	histories []backingqueue.ID
@@ -98,12 +103,14 @@ func (o *Outbox) Send(q *state.Queue, to declare.DeadLetters, l *queue.Letter, n
 	return true
 }
 
+// nextOrder returns a place behind all letters so far.
 func (o *Outbox) nextOrder() uint64 {
 	o.order++
 	return o.order
 }
 
-// dispatch gives a letter to those of the targets that it was not given to before.
+// dispatch publishes a letter to those of its targets that it was not addressed to before. If a target has a line, the
+// letter waits there instead.
 func (o *Outbox) dispatch(l *letter, a addressed, again bool) {
 	for _, t := range a.targets {
 		if slices.Contains(l.targets, t) {
@@ -122,7 +129,8 @@ func (o *Outbox) dispatch(l *letter, a addressed, again bool) {
 	o.keepIfLost(l, a.misses...)
 }
 
-// keepIfLost has a letter wait for a route if it must arrive somewhere and has no target left.
+// keepIfLost has a letter wait for a route if the queue keeps its letters, and the letter has arrived nowhere and has
+// no target left. The first letter of that line is logged.
 func (o *Outbox) keepIfLost(l *letter, misses ...miss) {
 	if !o.to.Keep || l.arrived || len(l.missing) > 0 {
 		return
@@ -139,6 +147,7 @@ func (o *Outbox) keepIfLost(l *letter, misses ...miss) {
 	o.wait(l, unrouted)
 }
 
+// publish sends a letter to one target, and records the flight, also in the target's line if it has one.
 func (o *Outbox) publish(l *letter, target backingqueue.ID, m message.Message, again bool) {
 	o.flights[flight{l, target}] = o.intervals
 	if ln := o.lines[target]; ln != nil {
@@ -148,9 +157,10 @@ func (o *Outbox) publish(l *letter, target backingqueue.ID, m message.Message, a
 	o.targets.Publish(target, o.id(l.at), m, again, o.keepsRefused())
 }
 
+// keepsRefused reports whether a letter that a target refuses is tried again instead of being dropped.
 func (o *Outbox) keepsRefused() bool { return o.to.Keep || o.to.Due }
 
-// land ends a flight; ok is false if there was none.
+// land ends a flight, which frees its room in the target's line. ok is false if there was no such flight.
 func (o *Outbox) land(f flight) (ok bool) {
 	if _, ok = o.flights[f]; !ok {
 		return false
@@ -163,12 +173,14 @@ func (o *Outbox) land(f flight) (ok bool) {
 	return true
 }
 
-// Take returns the positions of letters that have nothing to wait for any more, and of those that were parked, since the last call.
+// Take returns and clears two lists of positions: the letters that have ended without an answer of a target, and the
+// letters that were parked.
 func (o *Outbox) Take() (done, parked []protocol.Position) {
 	done, parked, o.done, o.parked = o.done, o.parked, nil, nil
 	return done, parked
 }
 
+// id returns the origin under which the letter at a position is published.
 func (o *Outbox) id(at protocol.Position) backingqueue.OriginID {
 	l := queue.Letter{Position: at}
 	return l.ID(o.queue)
@@ -186,7 +198,9 @@ const (
 	Retry
 )
 
-// Answered takes a target's answer to Publish. at is the letter's position if it is Delivered.
+// Answered takes a target's answer to Publish; code is 0 if the target has the letter. The letter waits for another
+// attempt if the target is down, or has refused a letter that must be kept. Any other answer ends the wait for that
+// target, and lets more letters of its line go. at is the letter's position if the result is Delivered.
 func (o *Outbox) Answered(target backingqueue.ID, id backingqueue.OriginID, code protocol.Code) (a Answer, at protocol.Position) {
 	l := o.underway[id]
 	if l == nil || !o.land(flight{l, target}) {
@@ -204,7 +218,7 @@ func (o *Outbox) Answered(target backingqueue.ID, id backingqueue.OriginID, code
 		return Retry, at
 	}
 	delete(l.missing, target)
-	l.arrived = l.arrived || code == 0 && !slices.Contains(l.histories, target)
+	l.arrived = l.arrived || (code == 0 && !slices.Contains(l.histories, target))
 	switch {
 	case unretained:
 		o.lose(l.died.Even, o.losses.refused.miss("will is not retained: the limit of retained messages is reached"))
@@ -264,6 +278,7 @@ func (o *Outbox) Forget() {
 	o.underway, o.flights, o.lines, o.done, o.parked = nil, nil, nil, nil, nil
 }
 
+// forget drops a letter and its flights. Its targets go on remembering its origin.
 func (o *Outbox) forget(id backingqueue.OriginID, l *letter) {
 	for _, t := range l.targets {
 		o.land(flight{l, t})

@@ -14,8 +14,9 @@ import (
 // mostWays is how many of those ways a letter may take. Up to six queues stay below it, and so behave as in RabbitMQ.
 const mostWays = 1000
 
-// storms says whether a letter has multiplied too often to go on to further queues that dead-letter. onward is their number.
-// passed are the queues that it would come to again; those count that it has reached through the same exchange before.
+// storms reports whether a letter has multiplied too often to go on to further queues that dead-letter. onward is the
+// number of those queues. passed are the queues that the letter would come to again; of these, only the ones count that
+// it has reached through the same exchange before. Each of them multiplies the number of ways.
 func storms(headers door.Table, exchange string, passed []string, onward int) bool {
 	ways, rounds := onward, 0
 	for _, name := range passed {

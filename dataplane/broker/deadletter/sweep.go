@@ -57,6 +57,7 @@ func (s *Sweeper) Run(ctx context.Context) {
 	}
 }
 
+// round sweeps every queue whose master is on this node, and remembers the letters that are new for the next round.
 func (s *Sweeper) round(ctx context.Context) {
 	next := sources{}
 	for _, target := range s.queues.Masters() {
@@ -65,7 +66,9 @@ func (s *Sweeper) round(ctx context.Context) {
 	s.seen = next
 }
 
-// sweep asks about the letters that a queue remembered in the last round already: what is younger is most likely under way.
+// sweep asks the sources about the letters that target remembered in the previous round already, and has target forget
+// those that will never come again. Other letters are most likely still under way, and are only noted in next. At most
+// MaxPositions letters of each source are asked about.
 func (s *Sweeper) sweep(ctx context.Context, target backingqueue.ID, next sources) {
 	ctx, cancel := context.WithTimeout(ctx, sweepTimeout)
 	defer cancel()
@@ -101,6 +104,7 @@ func (s *Sweeper) sweep(ctx context.Context, target backingqueue.ID, next source
 	}
 }
 
+// originsOf returns the origins under which a source has published the letters at these positions.
 func originsOf(source backingqueue.ID, letters []protocol.Position) (ids []backingqueue.OriginID) {
 	for _, at := range letters {
 		l := queue.Letter{Position: at}

@@ -33,15 +33,17 @@ const unrouted backingqueue.ID = 0
 
 // line holds the letters that wait for one target.
 type line struct {
-	waiting  letterHeap
-	flying   int   // letters under way
-	bytes    int64 // their weight
-	window   int   // how many may be under way; 0 until the next probe
-	pause    int   // intervals from one probe to the next
-	probeAt  uint64
-	movedAt  uint64 // the interval in which the line was opened, or the target last took a letter
-	logged   bool   // that it has stalled
-	smallest int64  // body
+	waiting letterHeap
+	flying  int   // letters under way
+	bytes   int64 // their weight
+	window  int   // how many may be under way; 0 until the next probe
+	pause   int   // intervals from one probe to the next
+	// probeAt is the interval from which the next probe may be sent.
+	probeAt uint64
+	movedAt uint64 // the interval in which the line was opened, or the target last took a letter
+	logged  bool   // that it has stalled
+	// smallest is the size of the smallest body that has waited in the line.
+	smallest int64
 }
 
 // flight is a letter on its way to one target.
@@ -50,6 +52,7 @@ type flight struct {
 	target backingqueue.ID
 }
 
+// letterHeap is a heap of waiting letters with the lowest order on top.
 type letterHeap []*letter
 
 func (h letterHeap) Len() int           { return len(h) }
@@ -80,7 +83,7 @@ func (o *Outbox) lineOf(target backingqueue.ID) *line {
 	return ln
 }
 
-// wait puts a letter into the line of a target.
+// wait parks a letter in the line of a target, and returns that line.
 func (o *Outbox) wait(l *letter, target backingqueue.ID) *line {
 	ln := o.lineOf(target)
 	heap.Push(&ln.waiting, l)
@@ -89,7 +92,9 @@ func (o *Outbox) wait(l *letter, target backingqueue.ID) *line {
 	return ln
 }
 
-// again has a letter wait that its target did not take, and the line with it.
+// again puts a letter that its target did not take into the target's line, and closes the line's window until the next
+// probe. The pause between probes doubles up to maxPause. A large letter that keeps failing goes to the end of the
+// line.
 func (o *Outbox) again(l *letter, target backingqueue.ID) {
 	// A letter that is larger than the target's limit of bytes would hold up the line for ever.
 	l.refusals++
@@ -102,6 +107,8 @@ func (o *Outbox) again(l *letter, target backingqueue.ID) {
 	}
 }
 
+// park notes, once for each letter, that it waits. Take reports that to the owner, so that the letter leaves its
+// queue's window.
 func (o *Outbox) park(l *letter) {
 	if !l.parked {
 		l.parked = true
@@ -135,6 +142,7 @@ func (o *Outbox) Stalled() (n uint64) {
 	return n
 }
 
+// stalls reports whether the target of a line has taken no letter for more than stalledAfter intervals.
 func (o *Outbox) stalls(ln *line) bool { return o.intervals-ln.movedAt > stalledAfter }
 
 // Retry probes the targets for which letters wait, and finds those that do not answer. q and to are as in Send.
@@ -178,7 +186,8 @@ func (o *Outbox) advance(target backingqueue.ID, ln *line) {
 	}
 }
 
-// reroute looks for targets of letters that had none; those that still have none go to the end of the line.
+// reroute routes some of the letters again that had no target. Those that still have none go to the end of the line.
+// The next round follows soon if any letter has found a target.
 func (o *Outbox) reroute(ln *line) {
 	ln.probeAt = o.intervals + maxPause
 	for range min(len(ln.waiting), rerouteCount) {

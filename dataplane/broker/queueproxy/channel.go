@@ -33,10 +33,13 @@ type Channel struct {
 	to    Receiver
 
 	// Of the channel's own goroutine.
-	corked    []*Proxy // those that gather what this channel does, until Flush
+	corked []*Proxy // those that gather what this channel does, until Flush
+	// published counts the channel's publishes, and so numbers the held ones.
 	published uint64
-	stamp     time.Duration // see arrival
-	stamped   int           // publishes that have it
+	// stamp is the latest reading of the clock for arrival, and stamped counts the publishes that were timed since the
+	// last Flush.
+	stamp   time.Duration
+	stamped int // publishes that have it
 
 	noPenalty atomic.Bool
 	retrying  sync.Mutex // one retryHeld at a time
@@ -63,12 +66,15 @@ const maxCorked = 32
 // fenceTimeout bounds how long the close of a channel waits for masters; one that is just being replaced is not waited for.
 const fenceTimeout = time.Second
 
-// room is closed when all queues have taken a publish that was held.
+// room tracks a publish that was held. missing counts the queues that have not taken it yet, and closed is closed when
+// none is left.
 type room struct {
 	missing int
 	closed  chan struct{}
 }
 
+// heldPublish is a publish for one queue. number is its place among the channel's publishes, and seq its number for the
+// confirm, or 0.
 type heldPublish struct {
 	to     *Proxy
 	number uint64
@@ -82,7 +88,7 @@ func (t *Table) NewChannel(key origin.Channel, to Receiver) *Channel {
 	return &Channel{table: t, key: key, to: to, uses: map[*Proxy]*use{}, votes: map[uint64]*vote{}}
 }
 
-// begin and forget are called under the proxy's lock, when the channel first uses a queue and when that is deleted.
+// begin creates the channel's record of a queue when it first uses the queue. It is called under the proxy's lock.
 func (c *Channel) begin(p *Proxy) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -91,13 +97,14 @@ func (c *Channel) begin(p *Proxy) {
 	}
 }
 
+// forget drops the channel's record of a queue that was deleted. It is called under the proxy's lock.
 func (c *Channel) forget(p *Proxy) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.uses, p)
 }
 
-// draw notes that the channel takes messages from a queue.
+// draw notes that the channel takes messages from a queue, so that Close waits until that queue has them back.
 func (c *Channel) draw(p *Proxy) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -115,8 +122,9 @@ func (t *Table) NewInternalChannel(to Receiver) *Channel {
 	return t.NewChannel(origin.Channel{Channel: t.internal.Add(1)}, to)
 }
 
-// Publish hands a message to all the queues that take it. If seq is not 0, one Receiver.Confirm follows, perhaps before Publish returns. The
-// message has been taken also if wait is not nil, but what must not overtake it may be published only when wait is closed.
+// Publish hands a message to all targets. If seq is not 0, one Receiver.Confirm follows, perhaps before Publish
+// returns. If wait is not nil, some target has no room yet. The channel holds the message for it, and a message that
+// must not overtake this one may be published only after wait is closed.
 func (c *Channel) Publish(targets []*Proxy, seq uint64, m message.Message) (wait <-chan struct{}) {
 	if seq != 0 && (len(targets) > 1 || c.resends != nil) {
 		targets = c.openVote(targets, seq, m)
@@ -139,6 +147,8 @@ func (c *Channel) PublishMandatory(targets []*Proxy, seq uint64, m message.Messa
 	return c.handOver(targets, seq, m)
 }
 
+// handOver gives a message to the proxy of each target. It returns a channel to wait for if any of them had no room,
+// and otherwise nil.
 func (c *Channel) handOver(targets []*Proxy, seq uint64, m message.Message) (wait <-chan struct{}) {
 	m = m.For(len(targets))
 	c.published++
@@ -158,8 +168,8 @@ func (c *Channel) handOver(targets []*Proxy, seq uint64, m message.Message) (wai
 	return nil
 }
 
-// publishTo hands a message to a proxy, which has it held where there is no room. A queue that was deleted since the message was routed
-// is passed over.
+// publishTo hands a message to one proxy, which has the channel hold it if there is no room. A queue that was deleted
+// since the message was routed counts as having answered.
 func (c *Channel) publishTo(h *heldPublish) {
 	if err := h.to.publish(c, h); err != nil && h.seq != 0 {
 		c.skipped(h.seq)
@@ -180,7 +190,8 @@ func (c *Channel) hold(h *heldPublish) {
 	c.rooms[h.number].missing++
 }
 
-// retryHeld publishes again what was held, and ends the waits of what is taken now.
+// retryHeld offers the held publishes to their proxies again. It ends the wait of each publish that all its queues have
+// taken now; the others are held again.
 func (c *Channel) retryHeld() {
 	c.retrying.Lock()
 	defer c.retrying.Unlock()
@@ -204,13 +215,15 @@ func (c *Channel) retryHeld() {
 	}
 }
 
-// Settle says what became of deliveries of one queue; ids are origin.Delivery.ID.
+// Settle acknowledges or rejects deliveries of one queue; ids are origin.Delivery.ID. The master hears of it by the
+// next Flush.
 func (c *Channel) Settle(p *Proxy, o protocol.Outcome, ids []uint64) {
 	p.settle(c, o, ids)
 	c.cork(p)
 }
 
-// Return is Settle for deliveries that go back. Unseen ones lose no attempt.
+// Return gives deliveries back to their queue, by the next Flush. unseen says that the client never got them, so that
+// they lose no attempt.
 func (c *Channel) Return(p *Proxy, ids []uint64, how origin.Return, unseen bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -224,17 +237,17 @@ func (c *Channel) Return(p *Proxy, ids []uint64, how origin.Return, unseen bool)
 	c.cork(p)
 }
 
-// RequeueWithoutPenalty is origin.Attachment.RequeueWithoutPenalty for all queues.
+// RequeueWithoutPenalty says that no consumer is to blame for what the channel gives back from now on, to any queue.
 func (c *Channel) RequeueWithoutPenalty() { c.noPenalty.Store(true) }
 
-// Annotate is origin.Attachment.Annotate.
+// Annotate attaches headers to the delivery id, which the channel settles next. See origin.Attachment.Annotate.
 func (c *Channel) Annotate(p *Proxy, id uint64, note []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.core.Annotate(c.key, id, note)
 }
 
-// Allow is origin.Attachment.Allow.
+// Allow sets how many deliveries a credited consumer may have had in all. See origin.Attachment.Allow.
 func (c *Channel) Allow(p *Proxy, tag string, total uint64) {
 	p.do(func(core *origin.Attachment) { core.Allow(c.key, tag, total) })
 }
@@ -244,7 +257,8 @@ func (c *Channel) Ack(p *Proxy, ids []uint64) {
 	p.do(func(core *origin.Attachment) { core.Ack(c.key, ids) })
 }
 
-// cork notes that the proxy gathers: a run of publishes and settlements becomes few messages to the queue's master.
+// cork notes that a proxy has outputs of this channel that wait for Flush. So a run of publishes and settlements
+// becomes few messages to the queue's master.
 func (c *Channel) cork(p *Proxy) {
 	if !slices.Contains(c.corked, p) {
 		c.corked = append(c.corked, p)
@@ -261,7 +275,8 @@ func (c *Channel) Flush() {
 	c.corked = c.corked[:0]
 }
 
-// output takes what a proxy says to this channel; called under the proxy's lock.
+// output passes an output of a proxy on to the channel's Receiver, or has the held publishes tried again. It is called
+// under the proxy's lock.
 func (c *Channel) output(p *Proxy, o *origin.Output) {
 	switch o.Kind {
 	case origin.Confirmed:
@@ -317,8 +332,9 @@ func (c *Channel) Close(ctx context.Context) {
 	wg.Wait()
 }
 
-// fence waits until the queue's master has all that a channel, which was closed just now, gave back: a consumer that the client starts
-// elsewhere then finds it in its place. What was under way here comes before the first answer and goes back before the second question.
+// fence waits until the queue's master has all that a channel, which was closed just now, gave back. A consumer that
+// the client starts elsewhere then finds those messages in their places. It takes two round trips: deliveries that were
+// under way arrive before the first answer, and go back before the second question.
 func (p *Proxy) fence(ctx context.Context) {
 	c := p.table.NewInternalChannel(nil)
 	for range 2 {
@@ -377,8 +393,9 @@ func (c *Channel) Depth(ctx context.Context, p *Proxy) (messages, consumers uint
 	return r.Messages, r.Consumers, nil
 }
 
-// PrepareDelete checks the conditions of a deletion and returns how many messages will go with the queue. The master takes nothing more
-// until the queue is deleted, AbortDelete, or Close.
+// PrepareDelete checks the conditions of a deletion, and returns how many messages will go with the queue. If it
+// succeeds, the master takes nothing more until the queue is deleted, AbortDelete is called, or this node's session
+// with the master ends.
 func (c *Channel) PrepareDelete(ctx context.Context, p *Proxy, ifUnused, ifEmpty bool) (messages uint64, err error) {
 	r, err := p.call(ctx, c, func(core *origin.Attachment) (uint64, error) { return core.PrepareDelete(c.key, ifUnused, ifEmpty) })
 	if err != nil {

@@ -1,4 +1,4 @@
-// Package queueproxy is how the channels of a node use queues, wherever their masters are.
+// Package queueproxy lets the channels of a node publish to queues and consume from them, wherever their masters are.
 //
 // A [Table] holds the node's proxies during one incarnation of the node. A [Proxy] is the node's half of one queue: it speaks with the
 // queue process on the master's node, keeps what must not be lost when another node becomes master, and tells the new master. All of
@@ -9,6 +9,11 @@
 //
 //	channel ── Publish, Consume, … ──> Channel ──> Proxy (queue 1) ──> Node.Send ──> queue process on the master's node
 //	                                          └──> Proxy (queue 2) ──> …
+//
+// Each publish that wants a confirm has a sequence number (seq) on its channel, and gets exactly one answer. A vote gathers the
+// answers of its queues. A publish is held while a proxy has no room for it. A proxy is corked while it gathers a channel's
+// publishes and settlements into batches, until the channel flushes. To settle a delivery is to acknowledge, reject or return it.
+// A letter is a dead letter on its way to a target queue.
 //
 // Lock order: Table.mu, Proxy.mu, Channel.mu. What a Proxy tells its Channel, the Channel's Receiver and the Node, it tells under its lock:
 // they must not wait, and not call it back.

@@ -8,7 +8,8 @@ import (
 	"warren/dataplane/queue/protocol"
 )
 
-// Largest says that a node of an older version takes no larger messages, before LinkUp says that it is linked.
+// Largest tells all proxies, present and future, that a node of an older version takes no messages larger than bytes.
+// It is called before LinkUp for that node.
 func (t *Table) Largest(node protocol.NodeID, bytes int64) {
 	t.mu.Lock()
 	t.largest[node] = bytes

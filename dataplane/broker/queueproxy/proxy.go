@@ -31,12 +31,13 @@ type Proxy struct {
 	confirms *confirmTimes // nil until a publisher waits for one
 }
 
-// ID is the queue's.
+// ID returns the ID of the queue.
 func (p *Proxy) ID() backingqueue.ID { return p.id }
 
 // Quorum says whether the queue is a quorum queue.
 func (p *Proxy) Quorum() bool { return p.quorum.Load() }
 
+// newProxy makes a proxy whose core knows no master and no link yet.
 func newProxy(t *Table, id backingqueue.ID) *Proxy {
 	p := &Proxy{table: t, id: id, channels: map[origin.Channel]*Channel{}, replies: map[uint64]chan *origin.Reply{}}
 	p.core = origin.New(origin.Config{
@@ -59,7 +60,8 @@ func (p *Proxy) do(f func(core *origin.Attachment)) {
 	p.carryOut()
 }
 
-// admit makes a channel known that uses the queue. It is called with mu held.
+// admit registers a channel that uses the queue, so that it gets its outputs. It does nothing once the queue is
+// deleted. It is called with mu held.
 func (p *Proxy) admit(c *Channel) {
 	if p.channels[c.key] != c && !p.deleted {
 		p.channels[c.key] = c
@@ -67,8 +69,9 @@ func (p *Proxy) admit(c *Channel) {
 	}
 }
 
-// publish takes a message of c for this queue. If there is no room, c holds it and tries again when the core says Unblocked (c.hold runs
-// under the lock so that this cannot be missed). What follows from it gathers until flush.
+// publish gives a message of c to the core; the outputs wait until flush. If there is no room, c holds the message, and
+// tries again when the core says Unblocked. c.hold runs under the lock, so that Unblocked cannot be missed. The error
+// says that the queue was deleted.
 func (p *Proxy) publish(c *Channel, h *heldPublish) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -85,7 +88,7 @@ func (p *Proxy) publish(c *Channel, h *heldPublish) error {
 	return nil
 }
 
-// settle passes on what a channel decided about deliveries. What follows from it gathers until flush.
+// settle gives a channel's acknowledgements or rejections to the core. The outputs wait until flush.
 func (p *Proxy) settle(c *Channel, o protocol.Outcome, ids []uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -100,7 +103,8 @@ func (p *Proxy) settle(c *Channel, o protocol.Outcome, ids []uint64) {
 // flush carries out what publishes and settlements have gathered, unless another call has done so.
 func (p *Proxy) flush() { p.do(func(*origin.Attachment) {}) }
 
-// call starts a call of c and waits for its reply. An error of the queue process is a protocol.Code.
+// call starts a call of c with start, and waits for its reply. If ctx or the node's incarnation ends first, the call is
+// abandoned. An error of the queue process is a protocol.Code.
 func (p *Proxy) call(ctx context.Context, c *Channel, start func(core *origin.Attachment) (uint64, error)) (*origin.Reply, error) {
 	reply := make(chan *origin.Reply, 1)
 	p.mu.Lock()
@@ -137,7 +141,8 @@ func (p *Proxy) call(ctx context.Context, c *Channel, start func(core *origin.At
 	return r, r.Code.Err()
 }
 
-// closeChannel forgets c: what it did not settle goes back to the queue.
+// closeChannel forgets c. The deliveries that c has not settled go back to the queue, and those that its client never
+// saw lose no attempt.
 func (p *Proxy) closeChannel(c *Channel) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -150,7 +155,8 @@ func (p *Proxy) closeChannel(c *Channel) {
 	p.carryOut()
 }
 
-// carryOut is called with mu held.
+// carryOut carries out the outputs of the core until there are no more, and then calls those who wait in WhenSettled.
+// It is called with mu held.
 func (p *Proxy) carryOut() {
 	for outs := p.core.Outputs(); len(outs) > 0; outs = p.core.Outputs() {
 		for i := range outs {
@@ -162,6 +168,7 @@ func (p *Proxy) carryOut() {
 	}
 }
 
+// output carries out one output of the core. After a send, it tells the core how much room the link has left.
 func (p *Proxy) output(o *origin.Output) {
 	switch o.Kind {
 	case origin.Send:
@@ -183,7 +190,8 @@ func (p *Proxy) output(o *origin.Output) {
 // RecoveryTimeout is how long clients wait for a queue that only waits for its recovery. Then it is down for them.
 const RecoveryTimeout = time.Minute
 
-// assign takes the queue's record: who is master, or that nobody is.
+// assign tells the core what the queue's record in the metadata says: who is master, that the queue waits for its
+// recovery, or that it is down.
 func (p *Proxy) assign(q *state.Queue) {
 	p.quorum.Store(q.Type == state.Quorum)
 	p.do(func(core *origin.Attachment) {
@@ -200,7 +208,8 @@ func (p *Proxy) assign(q *state.Queue) {
 	})
 }
 
-// awaitRecovery is called with mu held, as endWait and down are. A further record does not lengthen the wait.
+// awaitRecovery has clients wait for a queue that is about to recover, and declares it down after RecoveryTimeout. A
+// further record does not lengthen the wait. It is called with mu held.
 func (p *Proxy) awaitRecovery(q *state.Queue) {
 	if p.recovery != nil {
 		return
@@ -213,6 +222,7 @@ func (p *Proxy) awaitRecovery(q *state.Queue) {
 	})
 }
 
+// endWait stops the timer of awaitRecovery. It is called with mu held.
 func (p *Proxy) endWait() {
 	if p.recovery != nil {
 		p.recovery.Stop()
@@ -220,6 +230,8 @@ func (p *Proxy) endWait() {
 	}
 }
 
+// down tells the core that the queue has no master. Publishes to a queue that confirms by majority wait, and others are
+// nacked. It is called with mu held.
 func (p *Proxy) down(q *state.Queue) {
 	if q.Type.ByMajority() {
 		p.core.Pause(q.Epoch)
@@ -228,7 +240,8 @@ func (p *Proxy) down(q *state.Queue) {
 	}
 }
 
-// delete answers all that waits, and has the channels forget the queue: they may outlive any number of queues.
+// delete is called when the queue is gone. It answers all that waits, and has the channels forget the queue, since a
+// channel may outlive any number of queues.
 func (p *Proxy) delete() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -24,6 +24,7 @@ func (c *Channel) ExpectResends() {
 	c.resends = &resends{partial: map[[sha256.Size]byte][][]*Proxy{}}
 }
 
+// digest identifies a message by its exchange, routing key, properties and body, so that its repeat is recognised.
 func digest(m *message.Message) (sum [sha256.Size]byte) {
 	h := sha256.New()
 	fmt.Fprintf(h, "%q%q%q", m.Exchange, m.RoutingKey, m.Properties)
@@ -32,7 +33,8 @@ func digest(m *message.Message) (sum [sha256.Size]byte) {
 	return sum
 }
 
-// note is called with the channel's mu held, when a vote has ended with a refusal.
+// note remembers which queues have a message that others refused, unless maxPartial messages are remembered already. It
+// is called with the channel's mu held.
 func (r *resends) note(v *vote) {
 	if len(v.took) > 0 && r.count < maxPartial {
 		key := digest(v.message)
@@ -41,7 +43,8 @@ func (r *resends) note(v *vote) {
 	}
 }
 
-// openVote returns the targets that still lack the message, and expects their answers.
+// openVote begins to gather the answers for the publish seq, and returns the targets to which it must go. For the
+// repeat of a partly refused message, those are only the queues that lack it.
 func (c *Channel) openVote(targets []*Proxy, seq uint64, m message.Message) []*Proxy {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -61,6 +64,7 @@ func (c *Channel) openVote(targets []*Proxy, seq uint64, m message.Message) []*P
 	return targets
 }
 
+// take returns and forgets the queues that have a partly refused message with this digest, or nil if there is none.
 func (r *resends) take(key [sha256.Size]byte) []*Proxy {
 	all := r.partial[key]
 	if len(all) == 0 {

@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// AwaitedMasters are those of some nodes with a master that has confirmed nothing for so long, while a publisher has
-// waited for it and a mirror could take over. Unless no node is asked for, it visits every proxy.
+// AwaitedMasters returns the nodes in among that have a stalled master: it has confirmed nothing for the duration long,
+// a publisher has waited for it all that time, and a mirror could take over. It visits every proxy, unless among is
+// empty.
 func (t *Table) AwaitedMasters(among []string, long time.Duration) (nodes []string) {
 	if len(among) == 0 {
 		return nil
@@ -21,7 +22,8 @@ func (t *Table) AwaitedMasters(among []string, long time.Duration) (nodes []stri
 	return nodes
 }
 
-// hasSuccessor is false for a queue that would stop without its master's node, which is worse than being slow.
+// hasSuccessor reports whether the queue has a synchronised mirror. Without one it would stop with its master's node,
+// which is worse than being slow.
 func (p *Proxy) hasSuccessor() bool {
 	q, known := p.table.cfg.Node.Queue(p.id)
 	if !known {
@@ -31,7 +33,8 @@ func (p *Proxy) hasSuccessor() bool {
 	return len(synchronised) > 0
 }
 
-// awaitedSince returns the master's node if a publisher has waited for it in vain since then.
+// awaitedSince returns the master's node if a publisher has waited for a confirm since the time since, and the queue
+// has confirmed nothing after that time. Times count from the table's beginning.
 func (p *Proxy) awaitedSince(since time.Duration) (node string, awaited bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -46,7 +49,8 @@ func (p *Proxy) awaitedSince(since time.Duration) (node string, awaited bool) {
 	return "", false
 }
 
-// awaitsConfirm says whether the channel's oldest publish to a queue had come by then, and is to be confirmed.
+// awaitsConfirm reports whether the channel's oldest unanswered publish to a queue wants a confirm, and had come by the
+// time since.
 func (c *Channel) awaitsConfirm(p *Proxy, since time.Duration) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -90,7 +90,8 @@ func New(ctx context.Context, cfg Config) *Table {
 	return t
 }
 
-// Proxy finds or makes the proxy of a queue. That of a queue that does not exist answers everything with that.
+// Proxy finds or makes the proxy of a queue. For a queue that does not exist, it returns a proxy that behaves as that
+// of a deleted queue.
 func (t *Table) Proxy(id backingqueue.ID) *Proxy {
 	if p := t.find(id); p != nil && p.shared.Load() {
 		return p
@@ -102,7 +103,8 @@ func (t *Table) Proxy(id backingqueue.ID) *Proxy {
 	return p
 }
 
-// proxy is Proxy with mu held.
+// proxy finds or makes the proxy of a queue, without marking it as handed out. A new proxy is told the links and the
+// master. It is called with mu held.
 func (t *Table) proxy(id backingqueue.ID) *Proxy {
 	if p := t.proxies[id]; p != nil {
 		return p
@@ -125,6 +127,7 @@ func (t *Table) proxy(id backingqueue.ID) *Proxy {
 	return p
 }
 
+// find returns the proxy of a queue, or nil if there is none.
 func (t *Table) find(id backingqueue.ID) *Proxy {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -163,7 +166,8 @@ func (t *Table) ConnectionsUsing(master protocol.NodeID) map[uint64]bool {
 	return numbers
 }
 
-// QueueChanged takes a queue's new record: who is master, or that nobody is.
+// QueueChanged passes a queue's new record to its proxy, and takes the announcement of its master if that came before
+// the record.
 func (t *Table) QueueChanged(q *state.Queue) {
 	id := backingqueue.ID(q.ID)
 	t.mu.Lock()
@@ -244,7 +248,8 @@ func (t *Table) Receive(from protocol.NodeID, id backingqueue.ID, m protocol.Mes
 	}
 }
 
-// dropUnused drops a proxy that was made only to tell a new master that this node's clients hold nothing. The master asks again if it has to.
+// dropUnused drops a proxy that was made only to tell a new master that this node's clients hold nothing. If the master
+// needs another session, its next Ready makes a new proxy.
 func (t *Table) dropUnused(p *Proxy) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -253,7 +258,8 @@ func (t *Table) dropUnused(p *Proxy) {
 	}
 }
 
-// keepReady keeps an announcement for QueueChanged, if it is early: this node has not heard of the queue yet.
+// keepReady keeps a master's announcement for QueueChanged if this node has not heard of the queue yet, and reports
+// whether that is so. Beyond maxPendingReady the announcement is dropped.
 func (t *Table) keepReady(id backingqueue.ID, r pendingReady) (early bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -25,7 +25,8 @@ type confirmTimes struct {
 	persistentUntil, last time.Duration
 }
 
-// arrival is when a publish has come, counted from the table's beginning; 0 if nobody waits for its confirm.
+// arrival returns when a publish has come, counted from the table's beginning, or 0 if nobody waits for its confirm. Up
+// to sharedStamps publishes between two flushes share one reading of the clock.
 func (c *Channel) arrival(seq uint64) time.Duration {
 	if seq == 0 {
 		return 0
@@ -37,7 +38,8 @@ func (c *Channel) arrival(seq uint64) time.Duration {
 	return c.stamp
 }
 
-// awaitConfirm is called with mu held.
+// awaitConfirm prepares the timing of confirms for a publish that wants one, and notes if it is persistent. It is
+// called with mu held.
 func (p *Proxy) awaitConfirm(h *heldPublish) {
 	if p.confirms == nil {
 		p.confirms = &confirmTimes{}
@@ -57,6 +59,8 @@ type confirmTimer struct {
 	taken, complete int
 }
 
+// add counts a publish that the queue has taken, and that arrived at came. complete says that the publish is confirmed
+// with this answer.
 func (t *confirmTimer) add(came time.Duration, complete bool) {
 	if came != t.came {
 		t.flush()
@@ -68,6 +72,8 @@ func (t *confirmTimer) add(came time.Duration, complete bool) {
 	}
 }
 
+// flush records the waiting time of the publishes that add has counted: for the queue, and for the node if they are
+// complete.
 func (t *confirmTimer) flush() {
 	if t.taken == 0 {
 		return
@@ -100,6 +106,8 @@ func (t *Table) SlowestConfirms() map[uint64]vitals.Confirms {
 	return all
 }
 
+// readConfirms returns how long publishers have recently waited for this queue, and whether persistent messages were
+// among theirs.
 func (p *Proxy) readConfirms(now time.Time) vitals.Confirms {
 	p.mu.Lock()
 	defer p.mu.Unlock()

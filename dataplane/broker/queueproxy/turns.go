@@ -14,16 +14,21 @@ type turns struct {
 	proxy   *Proxy
 	running map[origin.Turn]runningTurn
 	newest  origin.Turn
-	inLine  bool
-	granted int64 // bytes, while the proxy is being resumed
+	// inLine is set while the proxy waits in the pool's line.
+	inLine bool
+	// granted is the bytes that the pool has granted, while resume lets the core use them.
+	granted int64
 }
 
+// runningTurn is a turn that holds size bytes of the pool until its message is answered, or until expiry gives them
+// back.
 type runningTurn struct {
 	size   int64
 	expiry *time.Timer
 }
 
-// Take implements origin.Turns.
+// Take implements origin.Turns. It takes size bytes from the pool, or uses those that resume has brought. If the pool
+// has no room or the node is flooded, the proxy joins the pool's line, and Take returns 0.
 func (k *turns) Take(size int64) origin.Turn {
 	t := k.proxy.table
 	pool := t.cfg.Pools.FanOut
@@ -48,7 +53,8 @@ func (k *turns) Take(size int64) origin.Turn {
 	return k.newest
 }
 
-// resume lets the proxy use the room that it has waited for.
+// resume is called when the pool has granted the size bytes that the proxy waited for. On another goroutine it waits
+// for the end of a flood, and lets the core send. What the core does not use goes back to the pool.
 func (k *turns) resume(size int64) {
 	t := k.proxy.table
 	pool := t.cfg.Pools.FanOut
@@ -72,7 +78,7 @@ func (k *turns) resume(size int64) {
 	})
 }
 
-// End implements origin.Turns.
+// End implements origin.Turns. It gives the turn's bytes back, unless longestTurn has passed and done so.
 func (k *turns) End(turn origin.Turn) {
 	if r, ok := k.running[turn]; ok && r.expiry.Stop() {
 		k.proxy.table.cfg.Pools.FanOut.Give(r.size)
@@ -80,7 +86,9 @@ func (k *turns) End(turn origin.Turn) {
 	delete(k.running, turn)
 }
 
-// flood is Config.Calm. Transient messages are answered while they are still in memory, so their turns do not bound it.
+// flood returns nil unless messages come faster than the node can page them out, and otherwise a channel to wait for
+// (Config.Calm). Turns alone do not prevent that, because transient messages are answered while they are still in
+// memory.
 func (t *Table) flood() <-chan struct{} {
 	if t.cfg.Calm == nil {
 		return nil

@@ -7,8 +7,9 @@ import (
 	"warren/dataplane/queue/deque"
 )
 
-// numbering translates the numbers of a channel's publishes to one queue: seqs[i] has the channel's sequence number of publish base+i, 0 if
-// nobody waits for its confirm, or wasAnswered: refusals come before the confirms of what was published earlier.
+// numbering translates the numbers that a queue's proxy gives a channel's publishes into the channel's sequence
+// numbers. seqs[i] is for the publish base+i. Its seq is 0 if nobody waits for the confirm. It is wasAnswered if the
+// answer has come before that of an earlier publish, as a refusal can.
 type numbering struct {
 	base uint64
 	seqs deque.Deque[numbered]
@@ -33,6 +34,7 @@ const (
 
 // vote gathers the answers for one publish; it is confirmed if every queue took it.
 type vote struct {
+	// missing counts the queues that have not answered yet.
 	missing int
 	refused bool
 	// needsQueue is set while no queue has taken a mandatory message.
@@ -53,7 +55,8 @@ func (c *Channel) notePublished(p *Proxy, h *heldPublish) {
 	c.uses[p].published.seqs.Push(numbered{h.seq, h.came})
 }
 
-// answered turns answers for publishes first to last to one queue into confirms of the channel.
+// answered takes one queue's answer to its publishes first to last. It tells the Receiver of each publish for which all
+// queues have answered now, and times the confirms. It is called under the proxy's lock.
 func (c *Channel) answered(p *Proxy, first, last uint64, a answer) {
 	c.mu.Lock()
 	q := &c.uses[p].published
@@ -92,10 +95,10 @@ func (c *Channel) answered(p *Proxy, first, last uint64, a answer) {
 	}
 }
 
-// count takes the answer of one queue for a publish: whether all its queues have answered, and whether all have taken it. Called with mu
-// held.
+// count adds the answer of one queue to the vote on a publish. complete says that all its queues have answered, and all
+// that the publish is to be confirmed. It is called with mu held.
 func (c *Channel) count(p *Proxy, seq uint64, a answer) (complete, all bool) {
-	ok := a == answerTaken || a == answerDeleted && c.confirmsDeleted()
+	ok := a == answerTaken || (a == answerDeleted && c.confirmsDeleted())
 
 	v := c.votes[seq]
 	if v == nil {
@@ -122,7 +125,8 @@ func (c *Channel) count(p *Proxy, seq uint64, a answer) (complete, all bool) {
 // no queue. A shovel or link gets a refusal: it would take the confirm for an arrival, and its repeat is routed anew.
 func (c *Channel) confirmsDeleted() bool { return c.resends == nil }
 
-// skipped counts a queue that was deleted after the message had been routed.
+// skipped counts the answer of a queue that was deleted after the publish seq had been routed, and tells the Receiver
+// if that was the last answer.
 func (c *Channel) skipped(seq uint64) {
 	c.mu.Lock()
 	complete, all := c.count(nil, seq, answerDeleted)

@@ -7,8 +7,9 @@ type Withholder interface {
 	Surrender(from *Proxy, tag string) []uint64
 }
 
-// reclaim takes from the receiver what its client has not seen. It is called under the proxy's lock, so that no
-// delivery comes in between.
+// reclaim takes back the deliveries that the receiver has withheld from its client, of one consumer or of all if tag is
+// empty. It marks them as unseen, and returns their IDs. It is called under the proxy's lock, so that no delivery comes
+// in between.
 func (c *Channel) reclaim(p *Proxy, tag string) []uint64 {
 	w, withholds := c.to.(Withholder)
 	if !withholds {

@@ -56,7 +56,8 @@ func (d *Deque[T]) PopBack() {
 	d.n--
 }
 
-// grow is not inlined, since every package that can reach a Deque compiles its methods again.
+// grow doubles the buffer of a full Deque, and moves the front to its start. It is not inlined, since every package
+// that can reach a Deque compiles its methods again.
 //
 //go:noinline
 func (d *Deque[T]) grow() {

@@ -67,6 +67,7 @@ func Decode(b []byte) (Message, error) {
 	return m, nil
 }
 
+// decoder reads the elements of one message. It remembers its first error, so that callers check only at the end.
 type decoder struct {
 	wire.Reader
 	err error // beyond those of the Reader
@@ -74,6 +75,7 @@ type decoder struct {
 	more int
 }
 
+// failed returns the first error of the Reader, or else that of refuse.
 func (d *decoder) failed() error {
 	if err := d.Err(); err != nil {
 		return err
@@ -81,12 +83,14 @@ func (d *decoder) failed() error {
 	return d.err
 }
 
+// refuse records why the message is malformed, unless a reason is known already.
 func (d *decoder) refuse(format string, args ...any) {
 	if d.err == nil {
 		d.err = fmt.Errorf(format, args...)
 	}
 }
 
+// body reads the fields that every version writes for a message of kind k.
 func (d *decoder) body(k Kind, h Header) Message {
 	switch k {
 	case KindPublish:
@@ -193,6 +197,8 @@ func (d *decoder) result() Result {
 	return Result{Ref: d.Uint(), First: d.Uint(), Last: d.Uint(), Nack: d.Bool()}
 }
 
+// ack reads the body of an Ack. It refuses an unknown outcome, and ranges that run backwards or cover more than
+// MaxItems positions.
 func (d *decoder) ack(h Header) *Ack {
 	m := &Ack{Header: h, Number: d.Uint(), Outcome: Outcome(d.small(255))}
 	m.Seqs = list(d, 2, func(d *decoder) backingqueue.Range { return backingqueue.Range{First: d.Uint(), Last: d.Uint()} })
@@ -211,6 +217,7 @@ func (d *decoder) ack(h Header) *Ack {
 	return m
 }
 
+// reply reads the body of a Reply. Its last element is an empty array, or the Deliver with the one message of a get.
 func (d *decoder) reply(h Header) *Reply {
 	m := &Reply{Header: h, ID: d.Uint(), Code: Code(d.small(255)), Messages: d.Uint(), Consumers: d.Uint()}
 	n := d.Array()
@@ -230,6 +237,7 @@ func (d *decoder) reply(h Header) *Reply {
 	return m
 }
 
+// attachOrigin reads an AttachOrigin, with as many of its optional fields as the sender has written.
 func (d *decoder) attachOrigin() AttachOrigin {
 	o := AttachOrigin{Ref: d.Uint(), ID: d.origin(), Lowest: d.Uint()}
 	if d.more > 0 {
@@ -262,7 +270,8 @@ func (d *decoder) named() Named {
 
 func (d *decoder) origin() backingqueue.OriginID { return element(d, 4, (*decoder).originFields) }
 
-// originFields interns the node's name: it outlives the buffer, and there are few of them.
+// originFields reads the fields of an origin's ID. It interns the node's name, which outlives the buffer and has few
+// different values.
 func (d *decoder) originFields() backingqueue.OriginID {
 	return backingqueue.OriginID{
 		Node: unique.Make(d.String()).Value(), Incarnation: d.Uint(), Connection: d.Uint(), Channel: d.Uint(),
@@ -271,6 +280,7 @@ func (d *decoder) originFields() backingqueue.OriginID {
 
 func (d *decoder) consumers() []Consumer { return list(d, 8, (*decoder).consumer) }
 
+// consumer reads a Consumer, with as many of its optional fields as the sender has written. A quota makes it Credited.
 func (d *decoder) consumer() Consumer {
 	c := Consumer{
 		ID: d.Uint(), Call: d.Uint(), Tag: strings.Clone(d.String()), Prefetch: uint32(d.small(1<<32 - 1)),
@@ -315,6 +325,7 @@ func (d *decoder) message() message.Message {
 	return m
 }
 
+// small reads an unsigned number, and refuses one above most.
 func (d *decoder) small(most uint64) uint64 {
 	v := d.Uint()
 	if v > most {

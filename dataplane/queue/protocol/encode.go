@@ -16,7 +16,8 @@ const Version = 1
 // where structs within are arrays of their fields (embedded ones inline). Decode reads it.
 func Append(b []byte, m Message) []byte { return appendMessage(b, m, nil) }
 
-// Parts is what Append makes of head, in parts: bodies that are not small stay where they are.
+// Parts returns the bytes of Append(head, m) as a list of slices. Large bodies are not copied, but are slices of their
+// own.
 func Parts(head []byte, m Message) [][]byte {
 	size, bodies := measure(m)
 	p := parts{list: make([][]byte, 0, 2*bodies+1)}
@@ -24,10 +25,11 @@ func Parts(head []byte, m Message) [][]byte {
 	return append(p.list, last)
 }
 
-// parts are those that are complete.
+// parts gathers the slices of Parts that are complete.
 type parts struct{ list [][]byte }
 
-// message is message.Append, but may end the part b and return the next one. With a nil receiver it never does.
+// message appends m to b. If m has a large body, it adds b and the body to the list, and returns the empty start of the
+// next part. With a nil receiver it always copies the body.
 func (p *parts) message(b []byte, m *message.Message) []byte {
 	body, _ := message.Split(m)
 	if p == nil || body == nil {
@@ -38,6 +40,7 @@ func (p *parts) message(b []byte, m *message.Message) []byte {
 	return b[len(b):]
 }
 
+// appendMessage is Append. If p is not nil, large bodies go to p instead of being copied.
 func appendMessage(b []byte, m Message, p *parts) []byte {
 	h := m.Head()
 	n := 4
@@ -88,8 +91,8 @@ var bodyFields = [...]int{
 // laterFields is how many elements were added since; an older node neither sends nor reads them.
 var laterFields = [len(bodyFields)]int{KindCall: 2, KindAck: 1, KindReply: 1 + turnFields}
 
-// measure returns how many bodies Parts leaves in place, and the size of the rest: at least that of a Publish or Deliver, about that of the
-// others.
+// measure returns how many bodies Parts leaves in place, and the size of the buffer for everything else. The size is an
+// upper bound for a Publish or a Deliver, and an estimate for other messages.
 func measure(m Message) (size, bodies int) {
 	size = 64
 	add := func(m *message.Message) {
@@ -215,6 +218,7 @@ func appendAttach(b []byte, m *Attach) []byte {
 	return wire.AppendBool(b, m.Last)
 }
 
+// appendAttachOrigin writes the optional fields Kept and Spares only up to the last that is set.
 func appendAttachOrigin(b []byte, o *AttachOrigin) []byte {
 	fields := 4
 	if o.Spares {
@@ -270,6 +274,7 @@ func appendCall(b []byte, m *Call) []byte {
 	return wire.AppendUint(wire.AppendUint(b, m.After.Ref), m.After.Number)
 }
 
+// appendReply writes the fields of a Reply that every version knows. Without a message, Get is an empty array.
 func appendReply(b []byte, m *Reply, p *parts) []byte {
 	b = wire.AppendUint(b, m.ID)
 	b = wire.AppendUint(b, uint64(m.Code))
@@ -304,6 +309,7 @@ func appendOrigin(b []byte, id *backingqueue.OriginID) []byte {
 	return wire.AppendUint(b, id.Channel)
 }
 
+// namedFields is the number of elements that appendNamed writes.
 const namedFields = 4
 
 func appendNamed(b []byte, n *Named) []byte {
@@ -336,6 +342,7 @@ func appendConsumer(b []byte, c *Consumer) []byte {
 	return b
 }
 
+// turnFields is the number of elements that appendTurn writes.
 const turnFields = 4
 
 func appendTurn(b []byte, t Turn) []byte {

@@ -129,7 +129,7 @@ func (ch *channel) exception(err error) {
 		return
 	}
 	ch.log(slog.LevelDebug, "channel closed by the server", "reason", e.Error())
-	ch.out.reply(&codec.ChannelClose{ReplyCode: e.Code, ReplyText: e.Error(), ClassId: uint16(e.Cause >> 16), MethodId: uint16(e.Cause)}, true)
+	ch.out.sendClose(&codec.ChannelClose{ReplyCode: e.Code, ReplyText: e.Error(), ClassId: uint16(e.Cause >> 16), MethodId: uint16(e.Cause)})
 }
 
 func (ch *channel) log(level slog.Level, text string, args ...any) {

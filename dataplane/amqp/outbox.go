@@ -70,6 +70,9 @@ type outbox struct {
 	tx        txWait        // replaces confirms towards the client if active
 	room      chan struct{} // signalled when weight fell
 	window    int
+
+	// serverClosed and clientClosed say which sides have sent channel.close; see answerCrossedClose.
+	serverClosed, clientClosed bool
 }
 
 // maxWeight is how much a client may leave unread before its channel handles no further method.
@@ -119,6 +122,37 @@ func (o *outbox) reply(m codec.Method, last bool) {
 	o.push(item{kind: itemReply, m: m, last: last})
 	o.mu.Unlock()
 	o.ready()
+}
+
+// sendClose queues the server's channel.close, which ends the channel after a failure.
+func (o *outbox) sendClose(m *codec.ChannelClose) {
+	o.mu.Lock()
+	o.push(item{kind: itemReply, m: m, last: true})
+	o.serverClosed = true
+	o.answerCrossedClose()
+	o.mu.Unlock()
+	o.ready()
+}
+
+// noteClientClose records that the reader has put the client's channel.close into the inbox.
+func (o *outbox) noteClientClose() {
+	o.mu.Lock()
+	o.clientClosed = true
+	answered := o.answerCrossedClose()
+	o.mu.Unlock()
+	if answered {
+		o.ready()
+	}
+}
+
+// answerCrossedClose queues close-ok if both sides have sent channel.close, and reports whether it has. A channel that fails
+// never gets to the client's channel.close in its inbox, but the client still waits for the answer. The caller holds mu.
+func (o *outbox) answerCrossedClose() bool {
+	crossed := o.serverClosed && o.clientClosed
+	if crossed { // push would refuse it, because channel.close has closed the outbox
+		o.items = append(o.items, item{kind: itemReply, m: &codec.ChannelCloseOk{}})
+	}
+	return crossed
 }
 
 // shut has everything ignored that is still to come.

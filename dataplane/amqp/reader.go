@@ -260,6 +260,7 @@ func (c *conn) plainMethod(f codec.Frame, s *slot, b []byte) error {
 	s.asm.cmd.m = m
 	c.deliver(s)
 	if m.ID() == codec.IDChannelClose {
+		s.ch.out.noteClientClose()
 		delete(c.channels, f.Channel)
 	}
 	return nil

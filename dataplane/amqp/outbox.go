@@ -86,10 +86,8 @@ func (o *outbox) push(it item) {
 	if o.closed {
 		return
 	}
-	if it.last && !o.tx.active {
-		for _, f := range o.confirms.flush(nil) { // what was confirmed before the close is still told
-			o.items = append(o.items, item{kind: itemReply, m: f.method()})
-		}
+	if it.last { // what was confirmed before the close is still told
+		o.pushConfirms()
 	}
 	o.items = append(o.items, it)
 	if it.kind != itemReply {
@@ -102,6 +100,17 @@ func (o *outbox) push(it item) {
 		o.weight += itemWeight + len(it.msg.Body) + len(it.msg.Properties)
 	}
 	o.closed = it.last
+}
+
+// pushConfirms turns the answers that the writer has not taken yet into replies, which count towards the outbox's weight.
+// A transaction's answers are never sent. The caller holds mu.
+func (o *outbox) pushConfirms() {
+	if o.tx.active {
+		return
+	}
+	for _, f := range o.confirms.flush(nil) {
+		o.push(item{kind: itemReply, m: f.method()})
+	}
 }
 
 // ready has the writer come; the caller does not hold mu.

@@ -52,6 +52,9 @@ func (ch *channel) Confirm(seqs []uint64, ok bool) {
 	}
 	o.tx.check(&o.confirms)
 	limit := ch.conn.limits.MaxUnconfirmed
+	if len(o.confirms.early) >= limit { // the client does not read, and the tracker would grow with each further publish
+		o.pushConfirms()
+	}
 	fell := before >= limit && o.confirms.open < limit
 	o.mu.Unlock()
 	if fell {

@@ -70,7 +70,9 @@ func (ch *channel) settle(o door.Outcome, tag uint64, multiple bool) error {
 		return door.Errorf(door.PreconditionFailed, "unknown delivery tag %d", tag)
 	}
 	if ch.tx != nil {
-		ch.tx.settled = append(ch.tx.settled, txSettled{o, entries})
+		if len(entries) > 0 { // a client may settle "all" again and again while nothing is unsettled
+			ch.tx.settled = append(ch.tx.settled, txSettled{o, entries})
+		}
 		ch.shown.acks.Add(int64(len(entries)))
 		return nil
 	}

@@ -120,7 +120,11 @@ func (c *channel) Deliver(from *queueproxy.Proxy, ds []origin.Delivery) {
 			out = append(out, delivery)
 		}
 	}
-	c.mu.Unlock()
+	if len(c.global.waiting) > 0 { // without the lock, a Settle could hand on the waiting deliveries before these
+		defer c.mu.Unlock()
+	} else {
+		c.mu.Unlock()
+	}
 	if len(out) > 0 {
 		c.sink.Deliver(out)
 	}

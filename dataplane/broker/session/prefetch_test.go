@@ -11,6 +11,7 @@ import (
 	"warren/dataplane/door"
 	"warren/dataplane/memory"
 	"warren/dataplane/message"
+	"warren/dataplane/origin"
 	"warren/dataplane/outgoing"
 )
 
@@ -143,6 +144,32 @@ func TestRepeatedQosDoesNotVisitTheConsumers(t *testing.T) {
 		}
 		if n := testing.AllocsPerRun(100, func() { c.must(c.Qos(t.Context(), 0)) }); n > 1 {
 			t.Errorf("a basic.qos that changes nothing allocates %v times", n)
+		}
+	})
+}
+
+// A batch of deliveries is cut by the channel's prefetch. An acknowledgement that arrives at that moment must not let the rest overtake.
+func TestGlobalPrefetchKeepsTheOrderOfABatch(t *testing.T) {
+	withQueue(t, func(t *testing.T, r *rig, c *client) {
+		q, _ := r.service.cfg.Routes.Queue("/", "q")
+		from, ch := r.service.proxy(q), c.sess.openChannels()[0]
+		c.must(c.Qos(t.Context(), 2))
+		var seen []uint64
+		ch.sink = deliverTo{see: func(ds []door.Delivery) {
+			if ds[0].Token.Pos == 2 && ch.mu.TryLock() { // what Settle does on the channel's goroutine, if it gets the lock
+				ch.global.settled([]door.Token{{Ref: from, Pos: 1}})
+				ch.deliverWaiting()
+				ch.mu.Unlock()
+			}
+			for _, d := range ds {
+				seen = append(seen, d.Token.Pos)
+			}
+		}}
+		ch.Deliver(from, []origin.Delivery{{Tag: "t", ID: 1}})
+		ch.Deliver(from, []origin.Delivery{{Tag: "t", ID: 2}, {Tag: "t", ID: 3}})
+		c.must(c.Qos(t.Context(), 0))
+		if !slices.Equal(seen, []uint64{1, 2, 3}) {
+			t.Errorf("the client got the deliveries in the order %v", seen)
 		}
 	})
 }

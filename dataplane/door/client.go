@@ -327,14 +327,15 @@ func (c *Client) Alarmed() bool { return c.alarm() != nil }
 // AwaitAlarmWithin is AwaitAlarm for a part of the connection that ends with ctx. It may be called from any goroutine
 // on which Conn.Blocked may.
 func (c *Client) AwaitAlarmWithin(ctx context.Context) {
-	for a := c.alarm(); a != nil && ctx.Err() == nil; a = c.alarm() {
+	for a := c.alarm(); a != nil && ctx.Err() == nil; {
 		c.block(a.reason)
 		select {
 		case <-a.over:
 		case <-ctx.Done():
 			c.held.Store(false)
 		}
-		if c.alarm() == nil {
+		a = c.alarm() // read once, or an alarm could end between this test and that of the loop
+		if a == nil {
 			c.block("")
 		}
 	}

@@ -16,8 +16,8 @@ import (
 type channel struct {
 	conn    *conn
 	info    door.ChannelInfo
-	in      inbox
-	out     outbox
+	in      inbox  // commands from the reader
+	out     outbox // replies, deliveries and confirms for the writer
 	backend *door.Channel
 	done    chan struct{} // closed when run has returned
 
@@ -25,18 +25,18 @@ type channel struct {
 	// discards what still comes on the channel.
 	ended    atomic.Bool
 	failOnce sync.Once
-	failErr  error // written before failed is closed
+	failErr  error // the first error given to Fail; written before failed is closed
 	failed   chan struct{}
 
-	// Of run alone.
-	confirming bool
-	tx         *tx
-	prefetch   uint16
-	lastQueue  string
-	tokens     []door.Token
-	entries    []door.Unsettled
+	// Only the goroutine of run uses these fields.
+	confirming bool             // the client has sent confirm.select
+	tx         *tx              // nil unless the client has sent tx.select
+	prefetch   uint16           // for each consumer that starts from now on; 0: no limit
+	lastQueue  string           // the queue declared last, which an empty queue name stands for
+	tokens     []door.Token     // a buffer that settleNow reuses
+	entries    []door.Unsettled // a buffer that settle reuses
 
-	shown shown
+	stats channelStats
 }
 
 func newChannel(c *conn, info door.ChannelInfo) *channel {
@@ -46,7 +46,8 @@ func newChannel(c *conn, info door.ChannelInfo) *channel {
 	return ch
 }
 
-// run is the channel's goroutine. ctx ends when the connection is gone.
+// run is the channel's goroutine. It opens the backend's channel, carries out the client's commands, closes the backend's channel,
+// and then sends close-ok or the exception that has ended the channel. ctx ends when the connection is gone.
 func (ch *channel) run(ctx context.Context) {
 	defer func() {
 		close(ch.done)
@@ -81,14 +82,17 @@ func (ch *channel) run(ctx context.Context) {
 	}
 }
 
-// loop handles commands until the client closed the channel, the connection ended (both without error), or a failure.
+// loop carries out the commands of the inbox in order. It returns closed if the client has sent channel.close, an error if a
+// command or the backend has failed, and neither if the connection has ended. Commands that arrived before the end of the
+// connection are still handled.
 func (ch *channel) loop(ctx context.Context) (closed bool, err error) {
 	var cmds []command
 	for {
 		gone := ctx.Err() != nil
 		var done bool
 		cmds, done = ch.in.take(cmds)
-		if done || gone && len(cmds) == 0 {
+		drained := gone && len(cmds) == 0
+		if done || drained {
 			return false, nil
 		}
 		if len(cmds) == 0 {
@@ -114,7 +118,8 @@ func (ch *channel) loop(ctx context.Context) (closed bool, err error) {
 	}
 }
 
-// exception answers an error: channel.close, or the end of the connection if it is hard.
+// exception tells the client of the error that has ended the channel. A soft error is sent as channel.close. A hard error (see
+// door.Error.Hard) closes the whole connection.
 func (ch *channel) exception(err error) {
 	ch.ended.Store(true)
 	if errors.Is(err, door.ErrGone) || ch.conn.ctx.Err() != nil {
@@ -171,7 +176,7 @@ func (ch *channel) handle(ctx context.Context, c *command) error {
 	return withMethod(err, c.id)
 }
 
-// withMethod notes in an AMQP error which method caused it.
+// withMethod returns a copy of an AMQP error that names the method which caused it. Any other error is returned unchanged.
 func withMethod(err error, id uint32) error {
 	if err == nil {
 		return nil
@@ -185,13 +190,16 @@ func withMethod(err error, id uint32) error {
 	return &out
 }
 
-// waitRoom holds the channel while its client leaves too much unread.
+// waitRoom blocks the channel's goroutine while the outbox holds more than maxWeight of replies that the writer has not taken.
 func (ch *channel) waitRoom(ctx context.Context) error {
 	return ch.wait(ctx, func(o *outbox) bool { return o.weight <= maxWeight })
 }
 
-// wait waits until ok, which is asked under the outbox's lock whenever something changed. No window bounds gets and
-// returns, so it also waits until the client has read those that were spooled.
+// wait blocks until ok returns true, the connection ends (door.ErrGone) or the channel fails. ok is called under the outbox's
+// lock, whenever the outbox signals room.
+//
+// No consumer's window bounds basic.get and basic.return, so a client that does not read could fill the spool with their messages.
+// After each maxWeight of such messages, wait therefore also blocks until the client has read what is spooled.
 func (ch *channel) wait(ctx context.Context, ok func(*outbox) bool) error {
 	for {
 		ch.out.mu.Lock()

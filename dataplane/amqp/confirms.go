@@ -4,7 +4,7 @@ import (
 	"warren/dataplane/amqp/codec"
 )
 
-// States of a publish in the tracker.
+// The states of a publish in the confirms tracker. confirmSent means that its answer was sent ahead of earlier publishes.
 const (
 	confirmWaiting uint8 = iota
 	confirmAcked
@@ -25,21 +25,24 @@ func (f confirmFrame) method() codec.Method {
 	return &codec.BasicAck{DeliveryTag: f.tag, Multiple: f.multiple}
 }
 
-// confirms turns confirms that come in any order into few frames. What has been answered without a gap goes out as one
-// frame with multiple; what comes out of turn (another queue is slower) goes out alone, at once, as RabbitMQ does it. A frame with
-// multiple never stretches over a publish that was answered alone before: clients that put answers in order again (such
-// as amqp091-go) would count that twice. The tracker is used under its channel's lock.
+// confirms tracks the publishes of a channel in confirm mode, and turns the backend's answers, which come in any order, into few
+// frames.
+//
+// Consecutive equal answers, starting at the oldest open publish, go out as one frame with the flag multiple. An answer that comes
+// ahead of an earlier publish (whose queue is slower) goes out alone and at once, as in RabbitMQ. A frame with multiple never
+// covers a publish that was answered alone before, because clients that put answers in order again (such as amqp091-go) would
+// count that publish twice. The tracker is used under the lock of its outbox.
 type confirms struct {
-	base   uint64  // the lowest publish whose answer was not sent
-	states []uint8 // of base, base+1, … in a ring
-	head   int     // where base is in states
-	n      int     // publishes from base on
-	early  []uint64
-	open   int // publishes not yet answered by the backend
-	dirty  bool
+	base   uint64   // the lowest publish whose answer was not sent
+	states []uint8  // a ring buffer with the states of the publishes base, base+1, …
+	head   int      // where base is in states
+	n      int      // publishes from base on
+	early  []uint64 // the publishes that were answered since the last flush
+	open   int      // publishes not yet answered by the backend
+	dirty  bool     // there are answers that flush has not seen
 }
 
-// add notes the next publish and gives its number.
+// add registers the next publish and returns its sequence number. Numbers begin at 1.
 func (c *confirms) add() uint64 {
 	if c.base == 0 {
 		c.base = 1
@@ -56,7 +59,8 @@ func (c *confirms) add() uint64 {
 	return c.base + uint64(c.n) - 1
 }
 
-// answer notes the backend's answer; a repeated or unknown one is ignored, which false tells.
+// answer records the backend's ack (ok) or nack of a publish. It returns false, and changes nothing, if the publish is unknown or
+// has been answered already.
 func (c *confirms) answer(seq uint64, ok bool) bool {
 	if seq < c.base || seq >= c.base+uint64(c.n) {
 		return false
@@ -75,19 +79,20 @@ func (c *confirms) answer(seq uint64, ok bool) bool {
 	return true
 }
 
-// reset forgets all publishes so far.
+// reset forgets all publishes so far without sending their answers, as a commit needs. The numbering goes on.
 func (c *confirms) reset() {
 	c.base += uint64(c.n)
 	c.n, c.head, c.open, c.dirty, c.early = 0, 0, 0, false, c.early[:0]
 }
 
-// flush appends the frames for what was answered since the last flush.
+// flush appends the frames for the answers that came since the last flush: first one frame for each run of equal answers from base
+// on, and then one for each answer that is ahead of an unanswered publish.
 func (c *confirms) flush(out []confirmFrame) []confirmFrame {
 	if !c.dirty {
 		return out
 	}
 	c.dirty = false
-	first := uint64(0) // of the run that is being gathered, 0: none
+	first := uint64(0) // the first publish of the current run of equal answers; 0: no run has begun
 	var state uint8
 	end := func() {
 		if first != 0 {

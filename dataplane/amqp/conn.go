@@ -15,21 +15,21 @@ import (
 	"warren/dataplane/message/field"
 )
 
-// The reader's buffer has quietReadSize until the client fills it, since there may be very many connections that say
-// little, and readSize from then on.
+// A connection's read buffer has quietReadSize bytes at first, because there may be very many connections that send little.
+// Once a read fills the buffer, it grows to readSize.
 const (
 	quietReadSize = 512
 	readSize      = 8 << 10
 )
 
-// errClosed: the client sent connection.close.
+// errClosed ends the reader when the client has sent connection.close.
 var errClosed = errors.New("closed by the client")
 
-// conn is one connection. Its goroutine, Serve, waits for the handshake and then reads.
+// conn is one client connection. The goroutine that calls Serve waits for the handshake, and then is the connection's reader.
 type conn struct {
 	srv    *Server
 	client *door.Client
-	// These are the client's.
+	// These fields are shortcuts to those of client.
 	nc     *door.Meter
 	log    *slog.Logger
 	info   *door.ConnectionInfo
@@ -37,40 +37,40 @@ type conn struct {
 	limits *door.Config
 
 	fr    codec.FrameReader
-	names field.Interner
+	names field.Interner // saves allocations for the names that the client repeats
 	caps  capabilities
 	w     *writer
 	ended chan struct{}           // signalled when a channel's goroutine ends
-	login codec.ConnectionStartOk // until the vhost is open
-	far   *far                    // if the connection is passed through
+	login codec.ConnectionStartOk // kept until the vhost is open, to log in at the old cluster with it
+	far   *far                    // nil unless the connection is passed through to the old cluster of an adoption
 
-	// Of Serve alone.
+	// Only the goroutine of Serve uses these fields.
 	channels  map[uint16]*slot
-	running   []*channel // whose goroutine may still run
-	reapAt    int        // how long running may become before it is cleaned up
-	channelID uint64
-	timeout   time.Duration // for a read, 0: none
+	running   []*channel    // the channels whose goroutines may still run, including closed ones
+	reapAt    int           // the length of running at which reap removes the ended channels
+	channelID uint64        // the last door.ChannelInfo.ID that was given out
+	timeout   time.Duration // how long a read may wait for the client; 0: no limit
 	gathering gathering
 	refused   bool   // its login was refused
-	filled    bool   // the last read took all the room that it had
+	filled    bool   // the last read filled the buffer that it was given
 	unread    []byte // what the small buffer held when it was replaced
 
 	mu        sync.Mutex
-	successor door.Conn     // another protocol has the connection
-	passing   bool          // pass has the connection
+	successor door.Conn     // the protocol that has taken the connection over, such as AMQP 1.0
+	passing   bool          // the connection is being passed through; see pass
 	answered  bool          // close-ok is sent, and only the socket is left
-	failure   *door.Error   // why we close it
-	stopping  chan struct{} // closed with failure
+	failure   *door.Error   // why the server closes the connection; nil while it does not
+	stopping  chan struct{} // closed when failure is set
 	linger    *time.Timer   // cuts the connection if close-ok does not come
 }
 
-// slot is what the reader knows of a channel number.
+// slot is the reader's state for one open channel number: the channel, and the command that is being assembled from frames.
 type slot struct {
 	ch  *channel
 	asm assembly
 }
 
-// capabilities that the client announced and that matter here.
+// capabilities are the protocol extensions that the client has announced, as far as the server acts on them.
 type capabilities struct {
 	consumerCancelNotify  bool
 	connectionBlocked     bool
@@ -86,7 +86,8 @@ func newConn(s *Server, client *door.Client) *conn {
 
 var errMissedHeartbeats = errors.New("the client has missed its heartbeats")
 
-// Read feeds the frame reader; it limits the wait for the peer, but not the time in which the reader is held back.
+// Read is the source of the frame reader's buffer. It fails with errMissedHeartbeats if the client stays silent for c.timeout. The
+// deadline is set anew for each read, so the time in which the server holds the reader back does not count.
 func (c *conn) Read(b []byte) (int, error) {
 	if len(c.unread) > 0 {
 		n := copy(b, c.unread)
@@ -108,7 +109,8 @@ func (c *conn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// enlargeBuffer gives the reader its full buffer, unless it has that.
+// enlargeBuffer replaces the small read buffer by one of readSize. Read returns the bytes that were left in the small buffer
+// first.
 func (c *conn) enlargeBuffer() {
 	if small := c.fr.In; small.Size() < readSize {
 		c.unread, _ = small.Peek(small.Buffered()) // cannot fail: it reads nothing
@@ -116,7 +118,8 @@ func (c *conn) enlargeBuffer() {
 	}
 }
 
-// handshakeAside spares the reader, which lives as long as the connection, the large stack that a login needs.
+// handshakeAside runs the handshake on a goroutine of its own and waits for it. A login needs a large stack, which the reader's
+// goroutine would otherwise keep for as long as the connection lives.
 func (c *conn) handshakeAside() (err error) {
 	var shaking sync.WaitGroup
 	shaking.Go(func() { err = c.handshake() })
@@ -153,24 +156,27 @@ func (c *conn) Fail(e *door.Error) {
 	c.w.send(closeMethod(e), true)
 }
 
+// closeMethod makes the connection.close that reports e.
 func closeMethod(e *door.Error) *codec.ConnectionClose {
 	return &codec.ConnectionClose{ReplyCode: e.Code, ReplyText: e.Error(), ClassId: uint16(e.Cause >> 16), MethodId: uint16(e.Cause)}
 }
 
+// failed returns the error with which the server is closing the connection, or nil.
 func (c *conn) failed() *door.Error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.failure
 }
 
-// Closing implements door.Conn.
+// Closing implements door.Conn. It also asks the protocol that has taken the connection over.
 func (c *conn) Closing() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.failure != nil || c.successor != nil && c.successor.Closing()
+	return c.failure != nil || (c.successor != nil && c.successor.Closing())
 }
 
-// Blocked implements door.Conn: the client is told if it can take that.
+// Blocked implements door.Conn. It sends connection.blocked, or connection.unblocked for an empty reason, if the client has
+// announced that capability.
 func (c *conn) Blocked(reason string) {
 	switch {
 	case !c.caps.connectionBlocked:
@@ -181,7 +187,8 @@ func (c *conn) Blocked(reason string) {
 	}
 }
 
-// Serve implements door.Conn.
+// Serve implements door.Conn. After the handshake, it hands the connection to another protocol, passes it through to the old
+// cluster, or starts the writer and reads frames until the connection ends.
 func (c *conn) Serve() {
 	defer func() {
 		c.mu.Lock()
@@ -231,7 +238,8 @@ func (c *conn) awaitHangUp() {
 	}
 }
 
-// teardown ends the channels and the session after the reader has ended with err.
+// teardown ends the channels and the session after the reader has ended with err. If the client has closed the connection in an
+// orderly way, the channels get CloseTimeout to finish their commands, and close-ok is queued at the end.
 func (c *conn) teardown(err error) {
 	limit, stop := context.WithTimeout(context.Background(), c.limits.CloseTimeout)
 	defer stop()

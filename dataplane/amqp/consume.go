@@ -8,6 +8,7 @@ import (
 	"warren/dataplane/outgoing"
 )
 
+// basicMethod dispatches the methods of the class basic other than publish, ack, nack and reject.
 func (ch *channel) basicMethod(ctx context.Context, m codec.Method) error {
 	switch m := m.(type) {
 	case *codec.BasicQos:
@@ -30,6 +31,8 @@ func (ch *channel) basicMethod(ctx context.Context, m codec.Method) error {
 	return door.Errorf(door.CommandInvalid, "unimplemented method")
 }
 
+// qos handles basic.qos. With global, the prefetch bounds all consumers of the channel together. Without it, the prefetch applies
+// to each consumer that starts later.
 func (ch *channel) qos(ctx context.Context, m *codec.BasicQos) error {
 	if m.PrefetchSize != 0 {
 		return door.Errorf(door.NotImplemented, "prefetch_size!=0 (%d)", m.PrefetchSize)
@@ -41,23 +44,26 @@ func (ch *channel) qos(ctx context.Context, m *codec.BasicQos) error {
 	if err := ch.backend.Qos(ctx, global); err != nil {
 		return err
 	}
-	ch.shown.global.Store(uint32(global))
+	ch.stats.global.Store(uint32(global))
 	if !m.Global {
 		ch.prefetch = m.PrefetchCount
-		ch.shown.prefetch.Store(uint32(m.PrefetchCount))
+		ch.stats.prefetch.Store(uint32(m.PrefetchCount))
 	}
 	ch.out.reply(&codec.BasicQosOk{}, false)
 	return nil
 }
 
+// defaultQos gives a new channel the prefetch that the node's configuration sets.
 func (ch *channel) defaultQos(ctx context.Context) error {
 	each, global, err := ch.backend.DefaultQos(ctx)
 	ch.prefetch = each
-	ch.shown.prefetch.Store(uint32(each))
-	ch.shown.global.Store(uint32(global))
+	ch.stats.prefetch.Store(uint32(each))
+	ch.stats.global.Store(uint32(global))
 	return err
 }
 
+// consume handles basic.consume. The consumer is registered as waiting before the backend is called, because the backend may
+// deliver before it returns, and no delivery may precede consume-ok.
 func (ch *channel) consume(ctx context.Context, m *codec.BasicConsume) error {
 	queue, err := ch.queueName(m.Queue)
 	if err != nil {
@@ -81,7 +87,7 @@ func (ch *channel) consume(ctx context.Context, m *codec.BasicConsume) error {
 	return err
 }
 
-// consumerTag is the client's, or a new one if it gave none.
+// consumerTag returns the tag that the client has given, or a random tag if the client gave none.
 func consumerTag(given string) string {
 	if given == "" {
 		return "amq.ctag-" + door.RandomName()
@@ -89,7 +95,8 @@ func consumerTag(given string) string {
 	return given
 }
 
-// consuming ends the wait for consume-ok: what came for c meanwhile follows it.
+// consuming completes a basic.consume for which the backend has returned err. After an error it removes the consumer. Otherwise it
+// queues consume-ok, and then the deliveries and the cancellation that arrived for c in the meantime.
 func (ch *channel) consuming(c *consumer, err error, noWait bool) {
 	o := &ch.out
 	o.mu.Lock()
@@ -107,7 +114,7 @@ func (ch *channel) consuming(c *consumer, err error, noWait bool) {
 			ch.cancelled(c)
 		}
 	}
-	var early outgoing.Tally
+	var early outgoing.Tally // Deliver has counted the held deliveries, and o.deliver has counted them again
 	for i := range c.held {
 		early.Add(&c.held[i].Message)
 	}
@@ -118,6 +125,7 @@ func (ch *channel) consuming(c *consumer, err error, noWait bool) {
 	o.ready()
 }
 
+// cancel handles basic.cancel. An unknown tag is no error.
 func (ch *channel) cancel(ctx context.Context, m *codec.BasicCancel) error {
 	o := &ch.out
 	o.mu.Lock()
@@ -135,6 +143,7 @@ func (ch *channel) cancel(ctx context.Context, m *codec.BasicCancel) error {
 	return ch.answer(nil, m.NoWait, &codec.BasicCancelOk{ConsumerTag: m.ConsumerTag})
 }
 
+// get handles basic.get. The message takes the channel's next delivery tag, like a delivery to a consumer.
 func (ch *channel) get(ctx context.Context, m *codec.BasicGet) error {
 	queue, err := ch.queueName(m.Queue)
 	if err != nil {
@@ -160,7 +169,7 @@ func (ch *channel) get(ctx context.Context, m *codec.BasicGet) error {
 	return nil
 }
 
-// recover requeues everything that is not settled.
+// recover handles basic.recover: it requeues all deliveries of the channel that are not settled.
 func (ch *channel) recover(requeue bool) error {
 	if !requeue {
 		return door.Errorf(door.NotImplemented, "requeue=false")

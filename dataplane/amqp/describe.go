@@ -6,14 +6,16 @@ import (
 	"warren/dataplane/info"
 )
 
-// shown is what others may see of a channel's state; the channel's goroutine writes it.
-type shown struct {
+// channelStats is a copy of the channel's settings and transaction counters that other goroutines may read for listings. Only the
+// channel's goroutine writes it.
+type channelStats struct {
 	transactional, confirm atomic.Bool
 	prefetch, global       atomic.Uint32
 	publishes, acks        atomic.Int64
 }
 
-func (s *shown) transaction(t *tx) {
+// transaction sets the counters of uncommitted publishes and acknowledgements to what t holds.
+func (s *channelStats) transaction(t *tx) {
 	acks := 0
 	for _, one := range t.settled {
 		acks += len(one.entries)
@@ -25,9 +27,9 @@ func (s *shown) transaction(t *tx) {
 // Describe implements door.Front.
 func (ch *channel) Describe() info.Channel {
 	d := info.Channel{
-		Transactional: ch.shown.transactional.Load(),
-		Confirm:       ch.shown.confirm.Load(), Prefetch: uint16(ch.shown.prefetch.Load()), GlobalPrefetch: uint16(ch.shown.global.Load()),
-		Uncommitted: uint64(ch.shown.publishes.Load()), AcksOpen: uint64(ch.shown.acks.Load()),
+		Transactional: ch.stats.transactional.Load(),
+		Confirm:       ch.stats.confirm.Load(), Prefetch: uint16(ch.stats.prefetch.Load()), GlobalPrefetch: uint16(ch.stats.global.Load()),
+		Uncommitted: uint64(ch.stats.publishes.Load()), AcksOpen: uint64(ch.stats.acks.Load()),
 	}
 	o := &ch.out
 	o.mu.Lock()

@@ -1,4 +1,4 @@
-// Package amqp speaks AMQP 0-9-1 with clients as RabbitMQ does: its connections and channels. The rules that hold
+// Package amqp serves the connections and channels of AMQP 0-9-1 clients, as RabbitMQ does. The rules that hold
 // for all protocols are in package door; this package knows no queue, no exchange and no storage.
 //
 // # Where to start
@@ -18,6 +18,15 @@
 // What the backend tells a channel through its [door.Sink] goes into the channel's outbox (outbox.go) and never blocks the
 // backend: deliveries are bounded by a window per consumer, confirms are bits that are coalesced when the writer gets to
 // them, and replies are bounded because a channel handles no further method while its outbox is too full.
+//
+// # Terms
+//
+//   - The backend is the broker behind the door, which routes and stores.
+//   - To settle a delivery is to acknowledge, reject or requeue it.
+//   - A consumer's window bounds the deliveries that the backend has handed over and the writer has not written yet.
+//   - A hard error closes the connection, and a soft error only its channel.
+//   - The spool is the disk space that takes what a slow client does not read (package outgoing).
+//   - During an adoption, a client is passed through to the old cluster, which is its far end (pass.go).
 //
 // Frames and methods are in package codec, and the other side of the protocol is package outbound.
 package amqp

@@ -19,7 +19,7 @@ const (
 	leastGathered = 4
 )
 
-// gatherer is a connection that can let input gather; see socket.Conn.
+// gatherer is a socket that can tell whether all input has been read, and can pause so that more input gathers; see socket.Conn.
 type gatherer interface {
 	Drained() bool
 	Gather(time.Duration)
@@ -27,13 +27,14 @@ type gatherer interface {
 
 // gathering decides when the reader pauses.
 type gathering struct {
-	streak int  // commands in a row that nobody waits for
-	depth  int  // of the channel of the last one
+	streak int  // consecutive commands whose channels had at least gatherDepth messages open
+	depth  int  // how many messages the channel of the last command had open
 	since  int  // commands since the last pause
 	paused bool // there was a pause in this streak
 }
 
-// note counts a command of a channel that has depth others open.
+// note counts a command whose channel has depth publishes or deliveries open. A small depth suggests that the client waits for
+// answers, and ends the streak.
 func (g *gathering) note(depth int) {
 	if depth < gatherDepth {
 		*g = gathering{}
@@ -42,8 +43,9 @@ func (g *gathering) note(depth int) {
 	g.streak, g.since, g.depth = g.streak+1, g.since+1, depth
 }
 
-// due is asked when all input has been read. A pause that brought little is not worth its timer; one that brought a good part of the
-// client's window would leave the client idle.
+// due reports whether the reader should pause now that it has read all input. The streak ends if the last pause brought too few
+// commands to be worth a timer, or more than half of what the client has open, because a further pause would leave the client
+// idle.
 func (g *gathering) due() bool {
 	if g.paused && (g.since < leastGathered || g.since > g.depth/2) {
 		*g = gathering{}
@@ -55,7 +57,8 @@ func (g *gathering) due() bool {
 	return true
 }
 
-// depth is how many publishes of the channel are unconfirmed, or how many deliveries unacknowledged, if the command is one of that kind.
+// depth returns the number of unconfirmed publishes if id is basic.publish, that of unacknowledged deliveries if id is basic.ack,
+// and 0 for any other method.
 func (ch *channel) depth(id uint32) int {
 	ch.out.mu.Lock()
 	defer ch.out.mu.Unlock()
@@ -68,7 +71,7 @@ func (ch *channel) depth(id uint32) int {
 	return 0
 }
 
-// gather is called before each read from the client.
+// gather pauses before a read from the client, if the socket has no more input and a pause is due.
 func (c *conn) gather() {
 	if g, ok := c.nc.Data().(gatherer); ok && g.Drained() && c.gathering.due() {
 		g.Gather(gatherFor)

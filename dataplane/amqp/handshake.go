@@ -15,10 +15,12 @@ import (
 	"warren/dataplane/message/field"
 )
 
-// errQuiet ends a connection without connection.close: nobody would understand it.
+// errQuiet marks a handshake failure that ends the connection without connection.close, because the client would not understand
+// that method or does not expect it.
 var errQuiet = errors.New("closed without an answer")
 
-// handshake runs from the protocol header to connection.open-ok (AMQP 0-9-1 section 2.2.4). All of it has one limit in time.
+// handshake runs from the protocol header to connection.open-ok (AMQP 0-9-1 section 2.2.4), under one deadline. It also returns
+// nil if another protocol has taken the connection over; c.successor is then set.
 func (c *conn) handshake() error {
 	if err := c.client.Handshake(); err != nil {
 		return fmt.Errorf("%w: %w", errQuiet, err)
@@ -26,7 +28,7 @@ func (c *conn) handshake() error {
 	if err := c.nc.SetDeadline(time.Now().Add(c.limits.HandshakeTimeout)); err != nil {
 		return fmt.Errorf("set the handshake deadline: %w", err)
 	}
-	if c.failed() != nil { // its deadline was just overwritten
+	if c.failed() != nil { // Fail has set a deadline to end the handshake, which the line above may have overwritten
 		return c.failed()
 	}
 	var header [8]byte
@@ -68,7 +70,8 @@ func (c *conn) handshake() error {
 	return c.started()
 }
 
-// handOver reports whether another protocol has taken the connection.
+// handOver offers a connection with a foreign protocol header to Config.TakeOver, together with all bytes read so far. It reports
+// whether another protocol has taken the connection.
 func (c *conn) handOver(header []byte) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -79,7 +82,8 @@ func (c *conn) handOver(header []byte) bool {
 	return c.successor != nil
 }
 
-// started hands the sending side over to the writer, unless a failure came first.
+// started ends a successful handshake. It sets the heartbeat timeout and makes the writer, unless the connection is passed
+// through. If Fail was called in the meantime, it closes the session and returns that failure.
 func (c *conn) started() error {
 	c.mu.Lock()
 	failure := c.failure
@@ -97,6 +101,8 @@ func (c *conn) started() error {
 	return nil
 }
 
+// closeSession closes what opening the vhost has made: the connection to the old cluster if the client is passed through, and
+// otherwise the backend's session.
 func (c *conn) closeSession() {
 	if c.far != nil {
 		_ = c.far.Close() // all is said
@@ -105,6 +111,7 @@ func (c *conn) closeSession() {
 	c.client.Close()
 }
 
+// write sends a method on channel 0 straight to the socket. It is used during the handshake, before there is a writer.
 func (c *conn) write(m codec.Method) error {
 	if _, err := c.nc.Write(codec.AppendMethodFrame(nil, 0, m)); err != nil {
 		return fmt.Errorf("send %s: %w", m.Name(), err)
@@ -112,7 +119,8 @@ func (c *conn) write(m codec.Method) error {
 	return nil
 }
 
-// receive reads the next method of the handshake, which must be one of want's kind; m is decoded into it.
+// receive reads the next method of the handshake into want, and skips heartbeats. Any other method or frame is an error, whose
+// text names the handshake's state. A connection.close is answered.
 func (c *conn) receive(want codec.Method, state string) error {
 	for {
 		f, err := c.fr.Next()
@@ -147,6 +155,7 @@ func (c *conn) receive(want codec.Method, state string) error {
 	}
 }
 
+// serverProperties is what connection.start tells the client about the broker and its capabilities.
 func (c *conn) serverProperties() door.Table {
 	caps := door.Table{}
 	for _, name := range append([]string{"publisher_confirms", "exchange_exchange_bindings", "basic.nack",
@@ -164,6 +173,8 @@ func (c *conn) serverProperties() door.Table {
 	return p
 }
 
+// authenticate reads connection.start-ok, notes the client's properties and capabilities, and logs the client in. The reason for a
+// refusal goes only to the log. A client without the capability authentication_failure_close gets no answer at all.
 func (c *conn) authenticate() error {
 	var ok codec.ConnectionStartOk
 	if err := c.receive(&ok, "starting"); err != nil {
@@ -206,6 +217,7 @@ func parseAMQPlain(response string) (user, password string, err error) {
 	return user, password, nil
 }
 
+// tune offers the server's limits in connection.tune, and checks and adopts those that the client chooses in tune-ok.
 func (c *conn) tune() error {
 	cfg := &c.srv.cfg
 	offer := codec.ConnectionTune{ChannelMax: cfg.ChannelMax, FrameMax: cfg.FrameMax, Heartbeat: uint16(max(0, cfg.Heartbeat/time.Second))}
@@ -227,13 +239,13 @@ func (c *conn) tune() error {
 	}
 	c.info.FrameMax, c.info.ChannelMax, c.info.HeartbeatSeconds = ok.FrameMax, ok.ChannelMax, ok.Heartbeat
 	c.fr.Max = ok.FrameMax
-	if c.client.Local != nil && c.info.Resends() { // it carries what another broker has accepted
+	if c.client.Local != nil && c.info.Resends() { // a shovel or link may carry content headers that exceed frame_max
 		c.fr.Max = max(c.fr.Max, codec.LargestFrame)
 	}
 	return nil
 }
 
-// negotiated refuses more than was offered; 0 is "no limit", and so more.
+// negotiated refuses a limit that the client has chosen above the server's offer. 0 means "no limit", and so is refused too.
 func negotiated(field string, client, server uint32) error {
 	switch {
 	case client == 0:
@@ -244,6 +256,7 @@ func negotiated(field string, client, server uint32) error {
 	return nil
 }
 
+// openVHost reads connection.open and opens the virtual host, here or at the old cluster of an adoption.
 func (c *conn) openVHost() error {
 	var open codec.ConnectionOpen
 	if err := c.receive(&open, "opening"); err != nil {
@@ -257,7 +270,8 @@ func (c *conn) openVHost() error {
 	return nil
 }
 
-// refuse ends a connection whose handshake failed: with connection.close if the client can be expected to understand it.
+// refuse logs a failed handshake and ends the connection. The client gets connection.close if the error is an AMQP exception.
+// After a refused login the connection is kept for RefusalDelay.
 func (c *conn) refuse(err error) {
 	if c.client.CrowdedOut() {
 		return
@@ -271,7 +285,7 @@ func (c *conn) refuse(err error) {
 	}
 	c.log.Log(c.ctx, level, "handshake failed", "error", err)
 	if c.refused {
-		defer c.penalise(time.Now().Add(c.limits.RefusalDelay))
+		defer c.delayClose(time.Now().Add(c.limits.RefusalDelay))
 	}
 	var e *door.Error
 	if !errors.As(err, &e) {
@@ -287,8 +301,9 @@ func (c *conn) refuse(err error) {
 	}
 }
 
-// penalise keeps a connection whose login was refused until then, or until the client leaves.
-func (c *conn) penalise(until time.Time) {
+// delayClose keeps a connection whose login was refused open until the given time, or until the client leaves. That slows down the
+// guessing of passwords.
+func (c *conn) delayClose(until time.Time) {
 	c.timeout = 0
 	if err := c.nc.SetReadDeadline(until); err != nil || c.failed() != nil {
 		return
@@ -296,8 +311,8 @@ func (c *conn) penalise(until time.Time) {
 	_, _ = io.Copy(io.Discard, c.fr.In) // how it ends does not matter
 }
 
-// drain reads until close-ok or the end: unread octets at the close would reset the connection, and that could destroy what
-// was sent last. The caller has set a limit.
+// drain discards frames until connection.close-ok or the end of the stream. Closing a socket with unread input would reset the
+// connection, which could destroy the connection.close that was just sent. The caller has set a deadline or a timer.
 func (c *conn) drain() {
 	for {
 		f, err := c.fr.Next()

@@ -7,8 +7,8 @@ import (
 	"warren/dataplane/message"
 )
 
-// command is one method, with its content, on its way from the reader to a channel's goroutine. The frequent methods do
-// without m.
+// command is one method, with its content, on its way from the reader to a channel's goroutine. For publish, ack, nack and reject,
+// m is nil and the arguments are in the other fields, which saves an allocation.
 type command struct {
 	id        uint32
 	m         codec.Method
@@ -29,17 +29,18 @@ const (
 type inbox struct {
 	mu     sync.Mutex
 	cmds   []command
-	bytes  int
+	bytes  int // of the bodies and properties in cmds
 	closed bool
-	wake   chan struct{} // to the channel: there is something, or closed
-	room   chan struct{} // to the reader
+	wake   chan struct{} // signals the channel's goroutine that a command has come, or that the inbox is closed
+	room   chan struct{} // signals the reader that the inbox was emptied or closed
 }
 
 func newInbox() inbox {
 	return inbox{wake: make(chan struct{}, 1), room: make(chan struct{}, 1)}
 }
 
-// offer takes c, unless the inbox is full. A closed one swallows everything.
+// offer appends a copy of c, and returns false if the inbox is full. An empty inbox takes a command of any size. A closed inbox
+// discards the command and returns true.
 func (in *inbox) offer(c *command) bool {
 	in.mu.Lock()
 	if in.closed {
@@ -58,6 +59,7 @@ func (in *inbox) offer(c *command) bool {
 	return true
 }
 
+// signal puts a token into c without blocking.
 func (in *inbox) signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -74,7 +76,7 @@ func (in *inbox) close() {
 	in.signal(in.room)
 }
 
-// take swaps what is there into buf's memory; done tells that nothing is there and nothing more comes.
+// take returns all waiting commands, and keeps buf's memory for the next ones. done reports that the inbox is empty and closed.
 func (in *inbox) take(buf []command) (cmds []command, done bool) {
 	in.mu.Lock()
 	cmds, in.cmds = in.cmds, buf[:0]

@@ -14,7 +14,8 @@ const (
 	external = door.MechanismExternal
 )
 
-// mechanisms are those that this client is offered: EXTERNAL needs TLS.
+// mechanisms lists the login mechanisms that this client is offered. EXTERNAL needs TLS, except for a connection from within this
+// process, which is offered nothing else.
 func (c *conn) mechanisms() []string {
 	if c.client.Local != nil {
 		return []string{external}
@@ -26,7 +27,8 @@ func (c *conn) mechanisms() []string {
 	return all
 }
 
-// credentials reads what the client offers. The error is an *Error; AccessRefused if it is a refusal.
+// credentials extracts the user and the password from connection.start-ok. With EXTERNAL, the user is that of the client's
+// certificate. The error is a *door.Error.
 func (c *conn) credentials(ok *codec.ConnectionStartOk) (cred door.Credentials, err error) {
 	cred = door.Credentials{Mechanism: ok.Mechanism}
 	if !slices.Contains(c.mechanisms(), ok.Mechanism) {

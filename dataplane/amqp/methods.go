@@ -17,7 +17,7 @@ func (ch *channel) method(ctx context.Context, m codec.Method) error {
 	case *codec.BasicQos, *codec.BasicConsume, *codec.BasicCancel, *codec.BasicGet, *codec.BasicRecover, *codec.BasicRecoverAsync:
 		return ch.basicMethod(ctx, m)
 	case *codec.BasicCancelOk, *codec.ChannelFlowOk:
-		return nil // the client's answer to what we asked without waiting
+		return nil // answers to the server's own methods, for which the server does not wait
 	case *codec.ChannelFlow:
 		if !m.Active {
 			return door.Errorf(door.NotImplemented, "active=false")
@@ -39,19 +39,20 @@ func (ch *channel) method(ctx context.Context, m codec.Method) error {
 	return door.Errorf(door.CommandInvalid, "unimplemented method")
 }
 
+// confirmSelect handles confirm.select, which a transactional channel may not use.
 func (ch *channel) confirmSelect(m *codec.ConfirmSelect) error {
 	if ch.tx != nil {
 		return door.Errorf(door.PreconditionFailed, "cannot switch from tx to confirm mode")
 	}
 	ch.confirming = true
-	ch.shown.confirm.Store(true)
+	ch.stats.confirm.Store(true)
 	if !m.Nowait {
 		ch.out.reply(&codec.ConfirmSelectOk{}, false)
 	}
 	return nil
 }
 
-// answer sends ok unless the request failed or asked for no answer.
+// answer queues the reply ok unless err is set or the client has asked for no answer. It returns err.
 func (ch *channel) answer(err error, noWait bool, ok codec.Method) error {
 	if err == nil && !noWait {
 		ch.out.reply(ok, false)
@@ -78,7 +79,7 @@ func (ch *channel) exchangeMethod(ctx context.Context, m codec.Method) error {
 	return door.Errorf(door.CommandInvalid, "unimplemented method")
 }
 
-// queueName resolves "", which means the queue that the channel declared last.
+// queueName resolves the queue name of a method. An empty name means the queue that the channel declared last.
 func (ch *channel) queueName(name string) (string, error) {
 	if name != "" {
 		return door.CleanName(name), nil
@@ -123,7 +124,8 @@ func (ch *channel) queueMethod(ctx context.Context, m codec.Method) error {
 	return door.Errorf(door.CommandInvalid, "unimplemented method")
 }
 
-// queueBinding: queue and routing key both empty mean the last declared queue for both (AMQP 0-9-1, queue.bind).
+// queueBinding makes the binding of queue.bind or queue.unbind. If both the queue and the routing key are empty, the name of the
+// queue declared last stands for both (AMQP 0-9-1, queue.bind).
 func (ch *channel) queueBinding(queue, exchange, key string, args door.Table) (door.Binding, error) {
 	name, err := ch.queueName(queue)
 	if err != nil {

@@ -17,59 +17,60 @@ const (
 	itemReturn
 )
 
-// item is one thing to send on a channel.
+// item is one thing to send on a channel: a method alone (itemReply), or a delivery, get-ok or return with its message.
 type item struct {
 	kind        uint8
 	redelivered bool
-	last        bool // nothing follows on the channel
-	code        uint16
-	count       uint32
-	tag         uint64
-	text        string
+	last        bool   // nothing follows on the channel
+	code        uint16 // the reply code of a return
+	count       uint32 // get-ok: the messages that remain in the queue
+	tag         uint64 // the delivery tag
+	text        string // the reply text of a return
 	m           codec.Method
 	consumer    *consumer
 	msg         message.Message
 }
 
-// consumer is a channel's consumer.
+// consumer is the outbox's state for one consumer of the channel.
 type consumer struct {
 	tag   string
 	noAck bool
-	// Under the outbox's lock: what is under way, to hold the backend to the window.
+	// The outbox's lock guards these fields. messages and bytes count the deliveries that the writer has not encoded yet,
+	// which the backend must keep within the consumer's window.
 	messages int
 	bytes    int64
-	gone     bool
+	gone     bool            // the client or the backend has cancelled the consumer
 	waiting  bool            // consume-ok was not queued yet
-	held     []door.Delivery // that came before it
-	// Of the writer alone: what was written and not yet given back.
+	held     []door.Delivery // the deliveries that came while waiting was set
+	// Only the writer uses these fields: the deliveries that it has encoded and not yet reported with outbox.sent.
 	drained      int
 	drainedBytes int64
 }
 
-// outbox gathers what a channel has to say, in order, from the channel's goroutine and from the backend's. Nothing here
-// blocks. What it holds is bounded: deliveries by the consumers' windows, confirms by MaxUnconfirmed, and everything else
-// because the channel handles no method while weight is above maxWeight.
+// outbox collects what a channel has to send, in order, from the channel's goroutine and from the backend's goroutines. No method
+// blocks. Its content is bounded all the same: deliveries by the consumers' windows, confirms by MaxUnconfirmed, and everything
+// else because the channel handles no method while weight is above maxWeight.
 type outbox struct {
 	w       *writer
 	channel uint16
-	drained func(tag string, messages int, bytes int64)
+	drained func(tag string, messages int, bytes int64) // gives a consumer's window back to the backend
 
 	mu        sync.Mutex
 	items     []item
-	arrived   outgoing.Tally // of the items, what the connection's account has not been told
+	arrived   outgoing.Tally // the messages that the connection's account has not been told of yet
 	fetched   int            // octets of gets and returns since the channel last waited for the spool
 	weight    int            // octets, roughly, of replies, gets and returns
-	queued    bool
-	closed    bool
+	queued    bool           // the outbox is in the writer's list
+	closed    bool           // the channel has ended, and push drops further items
 	confirms  confirms
-	unacked   door.Deliveries
-	nextTag   uint64
+	unacked   door.Deliveries // the deliveries that the client has not settled
+	nextTag   uint64          // the last delivery tag that was given out
 	consumers map[string]*consumer
 	calling   bool          // the channel carries out a method that has a reply
-	cancelled []*consumer   // meanwhile; the client is told after the reply
-	tx        txWait        // replaces confirms towards the client if active
-	room      chan struct{} // signalled when weight fell
-	window    int
+	cancelled []*consumer   // consumers that the backend cancelled during calling; the client is told after the reply
+	tx        txWait        // in a transactional channel, the commit takes the place of confirms
+	room      chan struct{} // signalled when weight or the number of unconfirmed publishes has fallen
+	window    int           // the most deliveries that one consumer may have in the outbox
 
 	// serverClosed and clientClosed say which sides have sent channel.close; see answerCrossedClose.
 	serverClosed, clientClosed bool
@@ -81,7 +82,8 @@ const maxWeight = 1 << 20
 // itemWeight is what an item weighs besides its body and properties.
 const itemWeight = 256
 
-// push adds an item; the caller holds mu.
+// push appends an item and counts its weight. An item with last closes the outbox. The caller holds mu, and calls ready
+// afterwards.
 func (o *outbox) push(it item) {
 	if o.closed {
 		return
@@ -113,7 +115,8 @@ func (o *outbox) pushConfirms() {
 	}
 }
 
-// ready has the writer come; the caller does not hold mu.
+// ready counts the new messages in the connection's account, and puts the outbox into the writer's list unless it is there. The
+// caller does not hold mu.
 func (o *outbox) ready() {
 	o.mu.Lock()
 	o.w.held.Hold(&o.arrived)
@@ -125,7 +128,7 @@ func (o *outbox) ready() {
 	}
 }
 
-// reply sends a method on the channel.
+// reply queues a method for the client. With last, the outbox takes nothing after it.
 func (o *outbox) reply(m codec.Method, last bool) {
 	o.mu.Lock()
 	o.push(item{kind: itemReply, m: m, last: last})
@@ -164,7 +167,7 @@ func (o *outbox) answerCrossedClose() bool {
 	return crossed
 }
 
-// shut has everything ignored that is still to come.
+// shut makes the outbox drop all later items. What is queued is still sent.
 func (o *outbox) shut() {
 	o.mu.Lock()
 	o.closed = true
@@ -177,8 +180,8 @@ type batch struct {
 	confirms []confirmFrame
 }
 
-// take swaps what is waiting into b, whose memory is used again. Items and confirms are taken together, so that a return
-// that came before its confirm is sent before it.
+// take moves the waiting items and confirms into b, whose memory it reuses, and wakes a channel that waits for room. Items and
+// confirms are taken together, so that a return that came before its confirm is sent before it.
 func (o *outbox) take(b *batch) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -196,7 +199,7 @@ func (o *outbox) take(b *batch) {
 	}
 }
 
-// sent gives window back after n deliveries to c were encoded.
+// sent gives c's window back to the backend, after the writer has encoded so many deliveries with so many bytes of bodies.
 func (o *outbox) sent(c *consumer, messages int, bytes int64) {
 	o.mu.Lock()
 	c.messages -= messages

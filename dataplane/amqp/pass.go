@@ -13,7 +13,8 @@ import (
 	"warren/dataplane/door"
 )
 
-// A connection that is passed through to another broker (adoption.md, Passing through).
+// This file relays the frames of a client to the old cluster, while that still serves the client's virtual host (adoption.md,
+// Passing through). "Far" is the old cluster's end. A withheld queue is one that is being moved, and gives clients no messages.
 
 // passGrace is how long a client that is passed through has to answer connection.close. All other clients of its virtual host may be waiting.
 const passGrace = 500 * time.Millisecond
@@ -24,16 +25,18 @@ const (
 	forGet     = "\x00g"
 )
 
-// absentQueues are names that no client can declare, by the request to a withheld queue that their passive declaration stands in for.
+// absentQueues maps the deletion and the purge of a withheld queue to the names of queues that no client can declare. withhold
+// declares such a name passively, so that the old cluster closes the channel.
 var absentQueues = map[uint32]string{codec.IDQueueDelete: "amq.warren.no-delete", codec.IDQueuePurge: "amq.warren.no-purge"}
 
-// lane is one direction of a passage. After connection.close it carries only close-ok.
+// lane is the sending side of one direction of a passage. After connection.close it carries only close-ok.
 type lane struct {
 	mu     sync.Mutex
 	w      *bufio.Writer
 	closed bool
 }
 
+// send writes one frame, or drops it if the lane is closed. It flushes if asked to, and always after connection.close or close-ok.
 func (l *lane) send(p codec.Packet, flush bool) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -46,7 +49,7 @@ func (l *lane) send(p codec.Packet, flush bool) error {
 	binary.BigEndian.PutUint32(head[3:], uint32(len(p.Body)))
 	_, _ = l.w.Write(head) // the writer keeps its first error
 	_, _ = l.w.Write(p.Body)
-	if err := l.w.WriteByte(codec.FrameEnd); err != nil || !flush && !l.closed {
+	if err := l.w.WriteByte(codec.FrameEnd); err != nil || !(flush || l.closed) {
 		return err
 	}
 	return l.w.Flush()
@@ -56,7 +59,7 @@ func (l *lane) send(p codec.Packet, flush bool) error {
 type passage struct {
 	*conn
 	toClient, toFar lane
-	declared        map[uint16]string // by channel: what an empty name of a queue means
+	declared        map[uint16]string // the queue that each channel declared last, which an empty queue name stands for
 }
 
 // pass carries frames both ways until either end closes, or the connection is failed. If the other broker answers, it has carried out all
@@ -88,6 +91,8 @@ func (c *conn) pass() {
 	both.Wait()
 }
 
+// fromClient forwards the client's frames to the old cluster until the client's close-ok or an error. The answer to a
+// connection.close that this node has sent itself is not forwarded.
 func (p *passage) fromClient() {
 	for {
 		next, err := codec.ReadPacket(&p.fr)
@@ -103,7 +108,8 @@ func (p *passage) fromClient() {
 	}
 }
 
-// fromFar reads on when the client is gone: the other broker's close-ok says that it is done with the connection.
+// fromFar forwards the old cluster's frames to the client. It reads on when the client is gone, because only the old cluster's
+// close-ok proves that it is done with the connection. If the old cluster is lost, the client is closed with 320.
 func (p *passage) fromFar() {
 	for {
 		next, err := codec.ReadPacket(&p.far.fr)
@@ -122,9 +128,11 @@ func (p *passage) fromFar() {
 	}
 }
 
-// withhold turns a request for messages of a withheld queue into the cancellation of a consumer that does not exist. The other broker answers
-// that in its turn among the channel's other frames, which an answer from here could cut in two. A purge or deletion becomes a request that
-// closes the channel there.
+// withhold rewrites a client's request that concerns a withheld queue, and returns other frames unchanged.
+//
+// basic.get and basic.consume become the cancellation of a consumer that does not exist, whose answer answerWithheld translates
+// back. This node cannot answer by itself, because its answer could land amid the frames of a message from the old cluster. A
+// purge or a deletion becomes a request that makes the old cluster close the channel.
 func (p *passage) withhold(next codec.Packet) (codec.Packet, error) {
 	withheld := func(queue string) bool {
 		if queue == "" {
@@ -138,7 +146,10 @@ func (p *passage) withhold(next codec.Packet) (codec.Packet, error) {
 			p.declared[next.Channel] = m.Queue
 		}
 	case codec.IDQueueDelete, codec.IDQueuePurge:
-		if d, purge := (codec.QueueDelete{}), (codec.QueuePurge{}); next.Is(&d) && withheld(d.Queue) || next.Is(&purge) && withheld(purge.Queue) {
+		d, purge := codec.QueueDelete{}, codec.QueuePurge{}
+		deletes := next.Is(&d) && withheld(d.Queue)
+		purges := next.Is(&purge) && withheld(purge.Queue)
+		if deletes || purges {
 			return codec.PacketOf(next.Channel, &codec.QueueDeclare{Queue: absentQueues[next.Method()], Passive: true}), nil
 		}
 	case codec.IDBasicGet:
@@ -156,7 +167,8 @@ func (p *passage) withhold(next codec.Packet) (codec.Packet, error) {
 	return next, nil
 }
 
-// answerWithheld turns the answer to what withhold sent into the one that the client waits for.
+// answerWithheld translates the old cluster's answer to a request that withhold has rewritten into the answer that the client
+// waits for: get-empty, consume-ok or a refusal. Other frames are returned unchanged.
 func answerWithheld(next codec.Packet) codec.Packet {
 	if next.Method() == codec.IDChannelClose {
 		return refuseWithheld(next)
@@ -174,7 +186,8 @@ func answerWithheld(next codec.Packet) codec.Packet {
 	return next
 }
 
-// refuseWithheld gives a channel.close that withhold has provoked its true reason.
+// refuseWithheld replaces a channel.close that withhold has provoked by one that says that the queue is moving. Such a close is
+// recognised by the name from absentQueues, which the old cluster repeats in its text.
 func refuseWithheld(next codec.Packet) codec.Packet {
 	var m codec.ChannelClose
 	for request, name := range absentQueues {

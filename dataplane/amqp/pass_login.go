@@ -16,13 +16,14 @@ import (
 // farTimeout is how long one node of the other broker has to let a client in, before the next one is asked.
 const farTimeout = 3 * time.Second
 
-// far is the connection to the broker that a client is passed through to.
+// far is the connection to the old cluster of an adoption, to which a client is passed through.
 type far struct {
 	net.Conn
 	fr codec.FrameReader
 }
 
-// openFar logs in at the other broker as the client did here. The error is an *Error.
+// openFar logs in at the old cluster with the client's own credentials, and sets c.far. It tries the old cluster's nodes in turn,
+// until one accepts or refuses the client. The error is a *door.Error.
 func (c *conn) openFar() (err error) {
 	switch vhost := c.info.VHost; {
 	case c.client.Local != nil:
@@ -36,7 +37,9 @@ func (c *conn) openFar() (err error) {
 	}
 	for _, dial := range c.client.Ticket.Elsewhere {
 		var refused *door.Error
-		if err = c.tryFar(dial); err == nil || errors.As(err, &refused) && refused.Code != door.InternalError && refused.Code != door.ConnectionForced {
+		err = c.tryFar(dial)
+		finalRefusal := errors.As(err, &refused) && refused.Code != door.InternalError && refused.Code != door.ConnectionForced
+		if err == nil || finalRefusal {
 			return err
 		}
 	}
@@ -45,6 +48,7 @@ func (c *conn) openFar() (err error) {
 	return door.Errorf(door.ConnectionForced, "vhost '%s' is served by the old cluster, which cannot be reached; connect again", c.info.VHost)
 }
 
+// tryFar connects to one node of the old cluster and logs in there within farTimeout. On success it sets c.far.
 func (c *conn) tryFar(dial func(context.Context) (net.Conn, error)) error {
 	ctx, cancel := context.WithTimeout(c.ctx, farTimeout)
 	defer cancel()
@@ -64,7 +68,8 @@ func (c *conn) tryFar(dial func(context.Context) (net.Conn, error)) error {
 	return nil
 }
 
-// logIn agrees on what the client has agreed on, so that frames and heartbeats can pass as they are.
+// logIn runs the handshake with the old cluster. It negotiates the frame size and the heartbeat that the client has negotiated
+// here, so that frames and heartbeats can pass unchanged.
 func (f *far) logIn(login codec.ConnectionStartOk, client *door.ConnectionInfo) error {
 	login.ClientProperties = door.Table{door.ViaProperty: client.Remote.String()}
 	maps.Copy(login.ClientProperties, client.ClientProperties)

@@ -8,7 +8,8 @@ import (
 	"warren/dataplane/message/property"
 )
 
-// publish handles basic.publish: it completes the message from its properties and hands it over.
+// publish handles basic.publish. It validates the properties, lets the door check the message, and then publishes the message or
+// adds it to the open transaction.
 func (ch *channel) publish(ctx context.Context, c *command) error {
 	if c.immediate {
 		return door.Errorf(door.NotImplemented, "immediate=true")
@@ -30,7 +31,9 @@ func (ch *channel) publish(ctx context.Context, c *command) error {
 	return ch.publishNow(ctx, &accepted)
 }
 
-// publishNow numbers the publish if it is to be confirmed, and gives it to the backend, whose back-pressure it obeys.
+// publishNow gives a message to the backend, with a sequence number if a confirm or a commit will wait for it. Before, it waits
+// for room in the outbox and below MaxUnconfirmed. Afterwards, it waits while the backend asks for back-pressure. The message is
+// published even if the connection has ended meanwhile.
 func (ch *channel) publishNow(ctx context.Context, accepted *door.Accepted) error {
 	limit := ch.conn.limits.MaxUnconfirmed
 	err := ch.wait(ctx, func(o *outbox) bool { return o.weight <= maxWeight && o.confirms.open < limit })
@@ -57,11 +60,12 @@ func (ch *channel) publishNow(ctx context.Context, accepted *door.Accepted) erro
 	return nil
 }
 
-// settle handles basic.ack, nack, reject.
+// settle handles basic.ack, nack and reject. It removes the deliveries from those that are unacknowledged, and tells the backend
+// at once or, in a transaction, at the commit.
 func (ch *channel) settle(o door.Outcome, tag uint64, multiple bool) error {
 	entries := ch.entries[:0]
 	if ch.tx != nil {
-		entries = nil // they are kept
+		entries = nil // the transaction keeps the slice, so the buffer cannot be used
 	}
 	ch.out.mu.Lock()
 	entries, ok := ch.out.unacked.Take(tag, multiple, entries)
@@ -73,7 +77,7 @@ func (ch *channel) settle(o door.Outcome, tag uint64, multiple bool) error {
 		if len(entries) > 0 { // a client may settle "all" again and again while nothing is unsettled
 			ch.tx.settled = append(ch.tx.settled, txSettled{o, entries})
 		}
-		ch.shown.acks.Add(int64(len(entries)))
+		ch.stats.acks.Add(int64(len(entries)))
 		return nil
 	}
 	ch.settleNow(o, entries)
@@ -85,6 +89,7 @@ func (ch *channel) settle(o door.Outcome, tag uint64, multiple bool) error {
 	return nil
 }
 
+// settleNow tells the backend the outcome of deliveries.
 func (ch *channel) settleNow(o door.Outcome, entries []door.Unsettled) {
 	if len(entries) == 0 {
 		return

@@ -21,19 +21,19 @@ const (
 	skipBody // too large: it is counted and thrown away
 )
 
-// assembly gathers a publish from its frames.
+// assembly builds a channel's next command from its frames. A publish has a method frame, a header frame and body frames.
 type assembly struct {
 	state     uint8
 	cmd       command
-	remaining int64
-	props     []byte         // of the content whose body begins with the next frame
+	remaining int64          // bytes of the body that have not come yet
+	props     []byte         // the properties of the publish, until allocate copies them
 	body      *incoming.Body // nil unless the body has begun, and does not come in one ordinary frame
 }
 
-// read handles frames until the client closes the connection (errClosed) or it breaks. After a failure it discards all
-// until close-ok.
+// read is the reader's loop. It handles frames until the client closes the connection (errClosed) or the connection breaks. An
+// AMQP error fails the connection, after which frames are discarded until the client's close-ok.
 func (c *conn) read() error {
-	c.filled = false // by the login
+	c.filled = false // a large login is no reason for a large buffer
 	for {
 		if c.filled {
 			c.enlargeBuffer()
@@ -58,7 +58,8 @@ func (c *conn) read() error {
 	}
 }
 
-// frame handles one frame; an AMQP error closes the connection.
+// frame reads the payload of one frame and dispatches it by its channel and type. An AMQP error that it returns closes the
+// connection.
 func (c *conn) frame(f codec.Frame) error {
 	switch {
 	case f.Type == codec.FrameHeartbeat:
@@ -88,7 +89,8 @@ func (c *conn) frame(f codec.Frame) error {
 	return c.bodyFrame(f, s)
 }
 
-// control handles channel 0.
+// control handles a frame on channel 0. It returns errClosed for connection.close, and io.EOF for the close-ok that answers the
+// server's own close.
 func (c *conn) control(f codec.Frame) error {
 	b, err := c.fr.Payload(f)
 	if err != nil {
@@ -126,7 +128,8 @@ func (c *conn) control(f codec.Frame) error {
 	return withMethod(door.Errorf(door.ChannelError, "unexpected method in connection state running"), m.ID())
 }
 
-// updateSecret: a channel's error would have no channel to close, so a refusal closes the connection in any case.
+// updateSecret handles connection.update-secret. A refusal always gets a code that closes the connection, because there is no
+// channel to close.
 func (c *conn) updateSecret(m *codec.ConnectionUpdateSecret) error {
 	err := c.client.Session.UpdateSecret(c.ctx, m.NewSecret, m.Reason)
 	if err == nil {
@@ -143,7 +146,7 @@ func (c *conn) updateSecret(m *codec.ConnectionUpdateSecret) error {
 	return withMethod(out, m.ID())
 }
 
-// decode decodes any method.
+// decode decodes the payload of a method frame. A method that is unknown or malformed is a frame error.
 func (c *conn) decode(b []byte) (codec.Method, error) {
 	d := field.Decoder{Rest: b, Names: &c.names, Arguments: true}
 	id := d.Long()
@@ -166,8 +169,8 @@ func (c *conn) decode(b []byte) (codec.Method, error) {
 
 var errTrailing = errors.New("octets follow the last field")
 
-// endedFrame handles a frame on a channel for which channel.close is on its way to the client: only the client's
-// close-ok, or a channel.close that crossed ours, counts.
+// endedFrame handles a frame on a channel that the server is closing or has closed. Such frames are discarded, except for the
+// client's close-ok and a channel.close that has crossed the server's. Both free the channel's number.
 func (c *conn) endedFrame(f codec.Frame, s *slot) error {
 	b, err := c.fr.Payload(f)
 	if err != nil || f.Type != codec.FrameMethod {
@@ -185,7 +188,7 @@ func (c *conn) endedFrame(f codec.Frame, s *slot) error {
 	return nil
 }
 
-// forget makes the channel's number free.
+// forget frees the number of a channel that has ended, and drops the body that was arriving on it.
 func (c *conn) forget(number uint16, s *slot) {
 	s.asm.body.Free()
 	delete(c.channels, number)
@@ -193,6 +196,8 @@ func (c *conn) forget(number uint16, s *slot) {
 	s.ch.in.close()
 }
 
+// methodFrame handles a method frame; s is nil if the channel is not open. The frequent methods (publish, ack, nack and reject)
+// are decoded here without an allocation. A publish then waits for its content; other methods go to the inbox at once.
 func (c *conn) methodFrame(f codec.Frame, s *slot) error {
 	b, err := c.fr.Payload(f)
 	if err != nil {
@@ -245,7 +250,8 @@ func (c *conn) methodFrame(f codec.Frame, s *slot) error {
 	return nil
 }
 
-// plainMethod handles the methods that are not on the hot path.
+// plainMethod decodes a method other than publish, ack, nack and reject, and puts it into the channel's inbox. channel.close frees
+// the channel's number at once.
 func (c *conn) plainMethod(f codec.Frame, s *slot, b []byte) error {
 	m, err := c.decode(b)
 	if err != nil {
@@ -266,7 +272,8 @@ func (c *conn) plainMethod(f codec.Frame, s *slot, b []byte) error {
 	return nil
 }
 
-// unopened handles a method on a channel that is not open.
+// unopened handles a method on a channel that is not open. channel.open starts a channel and its goroutine, close-ok is ignored,
+// and anything else is an error.
 func (c *conn) unopened(f codec.Frame, b []byte) error {
 	m, err := c.decode(b)
 	if err != nil {
@@ -292,8 +299,9 @@ func (c *conn) unopened(f codec.Frame, b []byte) error {
 	return nil
 }
 
-// reap forgets channels whose goroutines have ended, now and then, so that it costs little per channel; and it waits if a
-// client closes channels faster than they end.
+// reap removes the channels whose goroutines have ended from c.running. It does so only when the list has grown to reapAt, which
+// keeps the cost per channel low. It blocks while more than ChannelMax closed channels are still ending, so that a client cannot
+// pile up goroutines by opening and closing channels.
 func (c *conn) reap() {
 	if len(c.running) < c.reapAt {
 		return
@@ -321,6 +329,8 @@ func (c *conn) reap() {
 	}
 }
 
+// headerFrame handles the content header of a publish. A message that is too large fails its channel, and its body is skipped.
+// Otherwise the reader waits here while an alarm blocks publishers.
 func (c *conn) headerFrame(f codec.Frame, s *slot) error {
 	b, err := c.fr.Payload(f)
 	if err != nil {
@@ -358,7 +368,7 @@ func (c *conn) headerFrame(f codec.Frame, s *slot) error {
 	return nil
 }
 
-// allocate makes memory for the properties and a body of n octets.
+// allocate gives the message one buffer for its properties, which it copies from a.props, and for a body of n octets.
 func (a *assembly) allocate(n int) {
 	p := len(a.props)
 	buf := make([]byte, p+n)
@@ -370,6 +380,8 @@ func (a *assembly) allocate(n int) {
 	}
 }
 
+// bodyFrame handles a body frame. A body that comes whole in one ordinary frame is read straight into the message. All other
+// bodies go through bodyPart.
 func (c *conn) bodyFrame(f codec.Frame, s *slot) error {
 	if s == nil || s.asm.state != wantBody {
 		if _, err := c.fr.Payload(f); err != nil {
@@ -392,11 +404,13 @@ func (c *conn) bodyFrame(f codec.Frame, s *slot) error {
 	return nil
 }
 
-// ordinaryFrame is up to which size a frame belongs to the cost of its connection.
+// ordinaryFrame is the size up to which a body in one frame is read without taking room in the pool of incoming bodies.
 const ordinaryFrame = 128 << 10
 
-// bodyPart returns only the errors that end the reading. After the others the connection is ending, and frames are
-// discarded until the client has heard why.
+// bodyPart adds a frame to a body that is gathered in an incoming.Body, and publishes the message when the body is complete.
+//
+// It returns only the errors that end the reading. After any other error of the body the connection is being failed, and frames
+// are discarded until the client has learnt why.
 func (c *conn) bodyPart(f codec.Frame, s *slot) (readErr error) {
 	a, read := &s.asm, false
 	if a.body == nil {
@@ -406,7 +420,7 @@ func (c *conn) bodyPart(f codec.Frame, s *slot) (readErr error) {
 		read, readErr = true, c.fr.Into(f, b)
 		return readErr
 	})
-	if !read { // it is beyond its limit, so the rest is not even discarded
+	if !read { // the connection has too many unfinished bytes, so the rest is not even read
 		c.client.Bodies.Close()
 		time.Sleep(c.limits.RefusalDelay) // or the reset could overtake connection.close
 		return err
@@ -427,7 +441,8 @@ func (c *conn) bodyPart(f codec.Frame, s *slot) (readErr error) {
 	return readErr
 }
 
-// strayBody handles a body frame that is not part of a content, or of one that is skipped.
+// strayBody handles a body frame for which no body is being gathered. It counts the frame if the body is being skipped, and
+// otherwise returns the protocol error.
 func (c *conn) strayBody(f codec.Frame, s *slot) error {
 	switch {
 	case s == nil:
@@ -450,7 +465,8 @@ func (c *conn) publish(s *slot) {
 	c.deliver(s)
 }
 
-// deliver puts the assembled command into its channel's inbox; while that is full, the client is not read.
+// deliver puts the assembled command into its channel's inbox. While the inbox is full, the reader waits, and so the client is not
+// read. The command is dropped if the connection fails meanwhile.
 func (c *conn) deliver(s *slot) {
 	c.gathering.note(s.ch.depth(s.asm.cmd.id))
 	for !s.ch.in.offer(&s.asm.cmd) {

@@ -99,7 +99,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Door is the part of the configuration that holds for all protocols.
+// Door returns the part of the configuration that holds for all protocols.
 func (c Config) Door() door.Config {
 	return door.Config{
 		MaxMessageSize: c.MaxMessageSize, Memory: c.Memory, ConsumerTimeout: c.ConsumerTimeout,
@@ -115,13 +115,13 @@ func (c Config) Door() door.Config {
 // Server serves AMQP 0-9-1 at a door. Its methods may be called from any goroutine.
 type Server struct {
 	*door.Door
-	cfg Config // of AMQP 0-9-1 alone; the door has the rest
+	cfg Config // only its settings for AMQP 0-9-1 are used; the door has the others
 }
 
 // NewServer makes a server with a door of its own; Serve gives it listeners.
 func NewServer(cfg Config, b door.Backend) *Server { return ServerAt(door.New(cfg.Door(), b), cfg) }
 
-// ServerAt makes a server at a door that other protocols may share.
+// ServerAt makes a server that uses an existing door, which other protocols may share.
 func ServerAt(d *door.Door, cfg Config) *Server {
 	return &Server{Door: d, cfg: cfg.withDefaults()}
 }

@@ -12,7 +12,8 @@ import (
 // The channel is the front of a door.Channel.
 var _ door.Front = (*channel)(nil)
 
-// Deliver implements Sink.
+// Deliver implements door.Sink. It queues deliveries in the outbox, holds back those whose consumer has not got consume-ok yet,
+// and ignores those for consumers that are gone. A backend that exceeds a consumer's window fails the connection.
 func (ch *channel) Deliver(ds []door.Delivery) {
 	o := &ch.out
 	o.mu.Lock()
@@ -40,7 +41,8 @@ func (ch *channel) Deliver(ds []door.Delivery) {
 	}
 }
 
-// Confirm implements Sink.
+// Confirm implements door.Sink. It records the answers to publishes, ends a commit that has waited for them, and wakes a channel
+// that has waited at MaxUnconfirmed.
 func (ch *channel) Confirm(seqs []uint64, ok bool) {
 	o := &ch.out
 	o.mu.Lock()
@@ -63,7 +65,7 @@ func (ch *channel) Confirm(seqs []uint64, ok bool) {
 	o.ready()
 }
 
-// Return implements Sink.
+// Return implements door.Sink: it queues basic.return.
 func (ch *channel) Return(code uint16, text string, m message.Message) {
 	o := &ch.out
 	o.mu.Lock()
@@ -72,7 +74,8 @@ func (ch *channel) Return(code uint16, text string, m message.Message) {
 	o.ready()
 }
 
-// ConsumerCancelled implements Sink.
+// ConsumerCancelled implements door.Sink. The client is told at once, unless consume-ok or the reply to another method has to come
+// first.
 func (ch *channel) ConsumerCancelled(tag string) {
 	o := &ch.out
 	o.mu.Lock()
@@ -117,7 +120,8 @@ func (ch *channel) call(ctx context.Context, m codec.Method) error {
 	return err
 }
 
-// cancelled tells the client that c is gone; the caller holds the outbox's lock.
+// cancelled removes a consumer that the backend has cancelled, and queues basic.cancel if the client has announced that it
+// understands that method. The caller holds the outbox's lock.
 func (ch *channel) cancelled(c *consumer) {
 	delete(ch.out.consumers, c.tag)
 	if ch.conn.caps.consumerCancelNotify {
@@ -125,14 +129,14 @@ func (ch *channel) cancelled(c *consumer) {
 	}
 }
 
-// Waiting implements door.Front.
+// Waiting implements door.Front. It returns the ages of the unacknowledged deliveries, for the consumer timeout.
 func (ch *channel) Waiting(now time.Time) door.Ages {
 	ch.out.mu.Lock()
 	defer ch.out.mu.Unlock()
 	return ch.out.unacked.Look(now, nil)
 }
 
-// Fail implements Sink.
+// Fail implements door.Sink. The channel's goroutine ends with the first error that is given.
 func (ch *channel) Fail(err error) {
 	ch.failOnce.Do(func() {
 		ch.failErr = err
@@ -140,6 +144,7 @@ func (ch *channel) Fail(err error) {
 	})
 }
 
+// signalRoom wakes the channel's goroutine if that is blocked in wait.
 func (ch *channel) signalRoom() {
 	select {
 	case ch.out.room <- struct{}{}:

@@ -16,6 +16,7 @@ type tx struct {
 	settled   []txSettled
 }
 
+// txSettled is an ack, nack or reject that takes effect at the commit.
 type txSettled struct {
 	outcome door.Outcome
 	entries []door.Unsettled
@@ -23,12 +24,12 @@ type txSettled struct {
 
 // txWait waits for the answers to a commit's publishes; it is used under the outbox's lock.
 type txWait struct {
-	active bool
+	active bool          // the channel is transactional, so its client gets no confirms
 	nacked bool          // one of the publishes was refused
 	done   chan struct{} // closed when all are answered; nil: no commit waits
 }
 
-// check ends the wait if no publish is open.
+// check wakes a waiting commit once the backend has answered all its publishes, and forgets those answers.
 func (t *txWait) check(c *confirms) {
 	if t.active && t.done != nil && c.open == 0 {
 		close(t.done)
@@ -37,13 +38,14 @@ func (t *txWait) check(c *confirms) {
 	}
 }
 
+// txSelect handles tx.select, which a channel in confirm mode may not use. Repeating it has no effect.
 func (ch *channel) txSelect() error {
 	if ch.confirming {
 		return door.Errorf(door.PreconditionFailed, "cannot switch from confirm to tx mode")
 	}
 	if ch.tx == nil {
 		ch.txBegin()
-		ch.shown.transactional.Store(true)
+		ch.stats.transactional.Store(true)
 		ch.out.mu.Lock()
 		ch.out.tx.active = true
 		ch.out.mu.Unlock()
@@ -52,12 +54,13 @@ func (ch *channel) txSelect() error {
 	return nil
 }
 
+// txBegin starts an empty transaction in place of the current one.
 func (ch *channel) txBegin() {
 	ch.tx = &tx{publishes: ch.backend.Postpone()}
-	ch.shown.transaction(ch.tx)
+	ch.stats.transaction(ch.tx)
 }
 
-// txPublish keeps a publish for the commit.
+// txPublish keeps a publish for the commit. It fails now if the publish would fail, or if the transaction is too large.
 func (ch *channel) txPublish(accepted door.Accepted) error {
 	if err := ch.backend.Check(&accepted); err != nil {
 		return err
@@ -65,10 +68,12 @@ func (ch *channel) txPublish(accepted door.Accepted) error {
 	if err := ch.tx.size.Add(accepted.Size()); err != nil {
 		return err
 	}
-	ch.shown.publishes.Add(1)
+	ch.stats.publishes.Add(1)
 	return ch.tx.publishes.Add(accepted)
 }
 
+// txCommit handles tx.commit. It publishes the transaction's messages, settles its deliveries, and answers when the queues have
+// confirmed all messages. If a queue has refused one, the channel is closed, and the rest stays done.
 func (ch *channel) txCommit(ctx context.Context) error {
 	t := ch.tx
 	if t == nil {
@@ -107,6 +112,8 @@ func (ch *channel) txCommit(ctx context.Context) error {
 	return nil
 }
 
+// txRollback handles tx.rollback. It drops the transaction's publishes. The deliveries that the transaction has settled become
+// unacknowledged again, and are not requeued.
 func (ch *channel) txRollback() error {
 	t := ch.tx
 	if t == nil {

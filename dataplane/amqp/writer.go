@@ -12,33 +12,33 @@ import (
 )
 
 const (
-	// drainEvery: window is given back after so many items, and at the end of a batch.
+	// drainEvery is after how many encoded items the consumers get their windows back. They also do at the end of a batch.
 	drainEvery = 64
-	// maxBacklog is how many outboxes and methods on channel 0 may wait. It holds the reader, not channels.
+	// maxBacklog is how many outboxes and methods on channel 0 may wait for the writer before the reader is held back.
 	maxBacklog = 1 << 13
 )
 
 // writer owns the sending side of a connection once the handshake is done. Channels that have something to say queue up;
 // the writer serves one outbox after the other, so that none holds up the others for longer than one batch.
 type writer struct {
-	visible  func(properties []byte) []byte
+	visible  func(properties []byte) []byte // strips the headers that this client must not see
 	nc       *door.Meter
-	held     *outgoing.Account
+	held     *outgoing.Account // counts the messages that wait to be written
 	frameMax int
 
 	mu      sync.Mutex
-	waiting []*outbox
+	waiting []*outbox      // the outboxes that have something to send
 	control []codec.Method // on channel 0
 	final   bool           // connection.close or close-ok is in control; nothing follows it
 	wake    chan struct{}
-	room    chan struct{} // the backlog fell
-	broken  func()
+	room    chan struct{} // signalled when the writer has taken waiting and control
+	broken  func()        // cancels the connection's context after a failed write
 	stop    chan struct{} // closed: write what is there and end
 	done    chan struct{} // closed when run has returned
 
-	// Of run alone.
+	// Only the goroutine of run uses these fields.
 	out   door.SendBuffer
-	sent  uint64 // writes at the last tick
+	sent  uint64 // the socket's count of writes at the last heartbeat tick
 	ended bool   // the final method was encoded
 	batch batch
 }
@@ -56,6 +56,7 @@ func newWriter(c *door.Client, frameMax uint32) *writer {
 	}
 }
 
+// signal wakes run without blocking.
 func (w *writer) signal() {
 	select {
 	case w.wake <- struct{}{}:
@@ -63,6 +64,7 @@ func (w *writer) signal() {
 	}
 }
 
+// enqueue adds an outbox to those that the writer has to serve.
 func (w *writer) enqueue(o *outbox) {
 	w.mu.Lock()
 	w.waiting = append(w.waiting, o)
@@ -81,7 +83,8 @@ func (w *writer) send(m codec.Method, final bool) {
 	w.signal()
 }
 
-// waitRoom holds the reader back while a client that does not read makes too much wait here, by opening and closing channels.
+// waitRoom blocks the reader while more than maxBacklog outboxes and methods wait for the writer. A client that opens and closes
+// channels without reading could otherwise make that list grow without end.
 func (w *writer) waitRoom(stopping <-chan struct{}) {
 	for {
 		w.mu.Lock()
@@ -100,7 +103,8 @@ func (w *writer) waitRoom(stopping <-chan struct{}) {
 	}
 }
 
-// run writes until stop is closed or a write fails; then it closes the connection, so that the reader notices.
+// run is the writer's goroutine. It writes what is queued, and a heartbeat after half an interval without a write. It returns when
+// stop is closed or a write fails. After a failed write it closes the socket, so that the reader notices.
 func (w *writer) run(heartbeat time.Duration) {
 	defer close(w.done)
 	w.sent = w.out.Writes()
@@ -125,7 +129,7 @@ func (w *writer) run(heartbeat time.Duration) {
 		w.serve()
 		if w.out.Err() != nil {
 			_ = w.nc.Close() // the reader reports what happened
-			w.broken()       // it may be waiting for a channel, and that for room here
+			w.broken()       // the reader may be waiting for a channel that waits for this writer
 			return
 		}
 		if stopping {
@@ -134,7 +138,8 @@ func (w *writer) run(heartbeat time.Duration) {
 	}
 }
 
-// serve writes everything that is waiting.
+// serve writes until nothing is waiting or a write fails. In each round, the channels' outboxes come before the methods on channel
+// 0, so that connection.close follows what was queued before it.
 func (w *writer) serve() {
 	defer w.out.End()
 	for w.out.Err() == nil {
@@ -165,7 +170,7 @@ func (w *writer) serve() {
 	}
 }
 
-// reuse gives the slice's memory back for the next turn.
+// reuse keeps the memory of a served list for the next outboxes, unless a new list has been begun.
 func (w *writer) reuse(waiting []*outbox) {
 	clear(waiting)
 	w.mu.Lock()
@@ -175,7 +180,8 @@ func (w *writer) reuse(waiting []*outbox) {
 	w.mu.Unlock()
 }
 
-// outbox encodes one channel's turn.
+// outbox takes what one outbox holds and encodes it: first the items, then the confirms. After the connection's final method it
+// discards them instead.
 func (w *writer) outbox(o *outbox) {
 	o.take(&w.batch)
 	if w.ended {
@@ -198,7 +204,8 @@ func (w *writer) outbox(o *outbox) {
 	}
 }
 
-// report lets go of items that are written, and gives window back for the deliveries among them.
+// report releases encoded items from the connection's account, and gives the consumers their windows back for the deliveries among
+// them.
 func (w *writer) report(o *outbox, items []item) {
 	var written outgoing.Tally
 	for i := range items {
@@ -219,6 +226,7 @@ func (w *writer) report(o *outbox, items []item) {
 	clear(items)
 }
 
+// item encodes one item with its content. A delivery is counted for the next report.
 func (w *writer) item(o *outbox, it *item) {
 	start := len(w.out.Bytes)
 	switch it.kind {
@@ -254,6 +262,7 @@ func (w *writer) content(channel uint16, m *message.Message) {
 	}
 }
 
+// confirm appends the frame of a basic.ack or basic.nack to b, without allocating a method.
 func (w *writer) confirm(b []byte, channel uint16, c confirmFrame) []byte {
 	start := len(b)
 	b = codec.OpenFrame(b, codec.FrameMethod, channel)

@@ -34,7 +34,7 @@ type Frame struct {
 	Size    uint32
 }
 
-// FrameReader cuts frames. It allocates at most max octets, and that only for frames that say that they are so large.
+// FrameReader cuts a stream into frames. It allocates at most Max octets, and only for a frame that announces that size.
 type FrameReader struct {
 	In  *bufio.Reader
 	Max uint32 // frame-max
@@ -42,7 +42,8 @@ type FrameReader struct {
 	hdr [7]byte
 }
 
-// Next reads a frame's header and refuses what no frame can be, before anything is allocated for it.
+// Next reads a frame's header. It refuses an unknown type and a size above Max before anything is allocated. The caller must then
+// read the payload with Payload or Into.
 func (r *FrameReader) Next() (Frame, error) {
 	if _, err := io.ReadFull(r.In, r.hdr[:]); err != nil {
 		return Frame{}, err
@@ -86,7 +87,7 @@ func (r *FrameReader) Into(f Frame, b []byte) error {
 	return nil
 }
 
-// noEOF: in the middle of a frame the end of the stream is never expected.
+// noEOF turns io.EOF into io.ErrUnexpectedEOF, because a stream must not end in the middle of a frame.
 func noEOF(err error) error {
 	if err == io.EOF {
 		return io.ErrUnexpectedEOF
@@ -94,7 +95,7 @@ func noEOF(err error) error {
 	return err
 }
 
-// OpenFrame begins a frame; closeFrame, with the position where it began, ends it.
+// OpenFrame appends a frame header whose size is still 0. The caller appends the payload and calls CloseFrame.
 func OpenFrame(b []byte, typ uint8, channel uint16) []byte {
 	return append(b, typ, byte(channel>>8), byte(channel), 0, 0, 0, 0)
 }
@@ -104,17 +105,20 @@ func OpenBodyFrame(b []byte, channel uint16, size int) []byte {
 	return binary.BigEndian.AppendUint32(append(b, FrameBody, byte(channel>>8), byte(channel)), uint32(size))
 }
 
+// CloseFrame ends the frame that OpenFrame has begun at b[start]: it fills in the size, and appends the end octet.
 func CloseFrame(b []byte, start int) []byte {
 	binary.BigEndian.PutUint32(b[start+3:], uint32(len(b)-start-7))
 	return append(b, FrameEnd)
 }
 
+// AppendMethodFrame appends a whole frame that carries m.
 func AppendMethodFrame(b []byte, channel uint16, m Method) []byte {
 	start := len(b)
 	return CloseFrame(m.Append(OpenFrame(b, FrameMethod, channel)), start)
 }
 
-// AppendHeaderFrame: properties are the flags and the list as the publisher sent them.
+// AppendHeaderFrame appends the content header for a body of size octets. properties are the flags and the list as the publisher
+// sent them; nil means that there are none.
 func AppendHeaderFrame(b []byte, channel uint16, size int, properties []byte) []byte {
 	start := len(b)
 	b = OpenFrame(b, FrameHeader, channel)
@@ -136,6 +140,6 @@ type Method interface {
 	Decode(d *field.Decoder) // the arguments
 }
 
-// LargestFrame is the largest one that a node reads from another broker. RabbitMQ sends a content header in one
-// Frame, whatever frame_max is.
+// LargestFrame is the size of the largest frame that a node reads from another broker. RabbitMQ sends a content header in one
+// frame, whatever frame_max is.
 const LargestFrame = 16 << 20

@@ -16,6 +16,7 @@ type Packet struct {
 	Body []byte
 }
 
+// ReadPacket reads the next frame with its payload.
 func ReadPacket(r *FrameReader) (p Packet, err error) {
 	if p.Frame, err = r.Next(); err == nil {
 		p.Body, err = r.Payload(p.Frame)
@@ -23,6 +24,7 @@ func ReadPacket(r *FrameReader) (p Packet, err error) {
 	return p, err
 }
 
+// PacketOf encodes a method as a packet. The packet's Size stays 0; the length of Body counts.
 func PacketOf(channel uint16, m Method) Packet {
 	return Packet{Frame{Type: FrameMethod, Channel: channel}, m.Append(nil)}
 }
@@ -35,7 +37,7 @@ func (p Packet) Method() uint32 {
 	return binary.BigEndian.Uint32(p.Body)
 }
 
-// Is decodes the packet into m if it is such a method.
+// Is reports whether the packet holds a well-formed method of m's type, and decodes it into m.
 func (p Packet) Is(m Method) bool {
 	if p.Method() != m.ID() {
 		return false
@@ -68,6 +70,8 @@ func ExchangeMethods(w io.Writer, r *FrameReader, want Method, send ...Method) e
 	}
 }
 
+// RemoteError turns another broker's reply code and text into an error. It removes the code's name from the text, because
+// door.Error adds that name again.
 func RemoteError(code uint16, text string) *door.Error {
 	return &door.Error{Code: code, Text: strings.TrimPrefix(text, door.CodeName(code)+" - ")}
 }

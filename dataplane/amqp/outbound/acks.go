@@ -9,6 +9,7 @@ import (
 // method of the protocol waits for an acknowledgement.
 const ackLead = 25 * time.Millisecond
 
+// noteAck records the time of an acknowledgement, so that Close can give it a head start of ackLead.
 func (ch *Channel) noteAck() {
 	if TakesResends(ch.conn.Server) { // Warren keeps the order
 		return
@@ -19,7 +20,7 @@ func (ch *Channel) noteAck() {
 	ch.conn.lastAck = ch.lastAck
 }
 
-// awaitAcks lets ackLead pass since last, which c.mu guards.
+// awaitAcks waits until ackLead has passed since the acknowledgement at *last, or the connection has ended. c.mu guards *last.
 func (c *Conn) awaitAcks(last *time.Time) {
 	c.mu.Lock()
 	wait := time.Until(last.Add(ackLead))

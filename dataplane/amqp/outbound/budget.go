@@ -9,18 +9,18 @@ import (
 )
 
 const (
-	// longestTurn is for how long a message beyond the budget keeps the next such message waiting, if it is stuck.
+	// longestTurn is how long a message that is in memory beyond the budget keeps the next such message waiting.
 	longestTurn = 5 * time.Second
-	// maxTurns is how many such messages may be in memory when all of them are stuck.
+	// maxTurns is how many messages may be in memory beyond the budget, if each has been there for longestTurn.
 	maxTurns = 2
-	// longestYield is for how long a message that was refused lets others have their turns first.
+	// longestYield is how long a message that its destination has refused lets other messages take their turns first.
 	longestYield = 30 * time.Second
 	// longestAsk is for how long a source that has not answered keeps the next one from being asked.
 	longestAsk = time.Second
 )
 
-// Budget is how the windows of a node share their pool. They do not wait in its line, because an answer may lie behind
-// the message that would wait: what finds no room goes to the spool, or takes a turn beyond the limit.
+// Budget is the memory that the windows of a node share. A window never waits in the pool's line, because the answer to a call may
+// lie behind the delivery that would wait. A message that finds no room goes to the spool, or takes a turn beyond the limit.
 type Budget struct {
 	*memory.Pool
 	// Short, if not nil, reports whether the node has a memory alarm. Windows then take nothing from other brokers.
@@ -29,13 +29,14 @@ type Budget struct {
 	Spool Spool
 
 	mu     sync.Mutex
-	turns  map[any]time.Time // since when a message beyond the limit is in memory, by its holder
-	wanted time.Time         // when a message that nobody has refused last waited for a turn
+	turns  map[any]time.Time // when each turn began, by its holder: a *Window or a *Spooled
+	wanted time.Time         // when a message that does not yield was last denied a turn
 	asking chan struct{}     // holds a token during Ask
 }
 
-// takeTurn reports whether a message for which the budget has no room may be in memory now. Such messages go one after
-// the other, since each costs several times its size while it moves. yields: other messages that wait go first.
+// takeTurn reports whether holder may keep a message in memory although the budget has no room, and if so begins its turn. Such
+// messages go one after the other, since each costs several times its size while it moves. With yields, the turn is denied while
+// other messages are waiting for one.
 func (b *Budget) takeTurn(holder any, yields bool) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -56,15 +57,16 @@ func (b *Budget) takeTurn(holder any, yields bool) bool {
 	return true
 }
 
+// endTurn ends the turn of holder, if it has one.
 func (b *Budget) endTurn(holder any) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	delete(b.turns, holder)
 }
 
-// Ask waits until a source may be asked for a message of unknown size, and the caller calls the result when that has
-// come. The memory for it is taken before any window can count it, so jobs that start together ask one after the other.
-// The budget may be nil.
+// Ask waits until the caller may ask a source for a message of unknown size. The caller calls answered when the message has come.
+// Such a message takes memory before any window can count it, so jobs that start together ask one after the other. The next job
+// waits for longestAsk at most. b may be nil.
 func (b *Budget) Ask(ctx context.Context) (answered func()) {
 	if b == nil {
 		return func() {}

@@ -63,26 +63,27 @@ type Channel struct {
 	done    chan struct{}
 	turn    chan struct{} // holds a token while a call waits for its answer
 	answers chan answer
-	gate    atomic.Pointer[bodyGate] // of the call that waits, if it has one
+	gate    atomic.Pointer[bodyGate] // set while a GetWithin waits for its message
 
 	// Guarded by conn.mu.
 	err        error
-	closing    bool
+	closing    bool // this side has sent channel.close
 	lastAck    time.Time
 	requests   requests
-	arriving   *arriving
+	arriving   *arriving // nil unless a message's frames are coming
 	deliveries []Received
 	window     *Window
-	awaits     bool // an answer, and is counted in conn.awaited
-	cancelled  bool
+	awaits     bool // a call waits for its answer, and is counted in conn.awaited
+	cancelled  bool // the broker has cancelled a consumer
 	confirming bool
-	observing  bool
-	returns    int
-	sent       []unconfirmed
-	read       uint64 // verdicts that were read: sent[0] has the sequence number read+1
-	decided    int    // sent[:decided] all have their verdicts
+	observing  bool          // see Observe
+	returns    int           // see TakeReturns
+	sent       []unconfirmed // the publishes whose verdicts have not been read, oldest first
+	read       uint64        // verdicts that were read: sent[0] has the sequence number read+1
+	decided    int           // sent[:decided] all have their verdicts
 }
 
+// answer is the broker's reply to a call. Only basic.get-ok has a message.
 type answer struct {
 	method  codec.Method
 	message Received
@@ -93,10 +94,10 @@ type arriving struct {
 	answer
 	size    uint64
 	got     uint64 // bytes of the body
-	dropped bool   // by the window
+	dropped bool   // the message is read and thrown away
 }
 
-// Channel opens a channel.
+// Channel opens a channel under the lowest free number.
 func (c *Conn) Channel() (*Channel, error) {
 	ch := &Channel{
 		conn: c, id: 1, news: make(chan struct{}, 1), done: make(chan struct{}), turn: make(chan struct{}, 1), answers: make(chan answer, 1),
@@ -122,7 +123,7 @@ func (c *Conn) Channel() (*Channel, error) {
 	return ch, nil
 }
 
-// Connection is the one that the channel belongs to.
+// Connection returns the connection that the channel belongs to.
 func (ch *Channel) Connection() *Conn { return ch.conn }
 
 // News has a value when there may be a delivery or a verdict to read, or the state of the channel has changed. One goroutine reads it.
@@ -147,6 +148,7 @@ func (ch *Channel) Close() {
 	}
 }
 
+// beginClose sends channel.close without waiting for the answer. It returns false if the channel is closing or has ended.
 func (ch *Channel) beginClose() (first bool) {
 	ch.conn.mu.Lock()
 	defer ch.conn.mu.Unlock()
@@ -159,6 +161,7 @@ func (ch *Channel) beginClose() (first bool) {
 	return true
 }
 
+// late returns a channel that fires after Login.CallTimeout, or nil, which never fires, if there is no timeout.
 func (c *Conn) late() <-chan time.Time {
 	if c.timeout == 0 {
 		return nil
@@ -166,7 +169,7 @@ func (c *Conn) late() <-chan time.Time {
 	return time.After(c.timeout)
 }
 
-// end is called with conn.mu held.
+// end frees the channel's number, drops its unread deliveries, and wakes all who wait on it. It is called with conn.mu held.
 func (ch *Channel) end(cause error) {
 	delete(ch.conn.channels, ch.id)
 	ch.err, ch.deliveries = cause, nil
@@ -175,7 +178,7 @@ func (ch *Channel) end(cause error) {
 	ch.conn.drained.Broadcast()
 }
 
-// usable is called with conn.mu held.
+// usable returns nil while the channel is open, and otherwise why it is not. It is called with conn.mu held.
 func (ch *Channel) usable() error {
 	if ch.err == nil && ch.closing {
 		return ErrClosed
@@ -183,7 +186,7 @@ func (ch *Channel) usable() error {
 	return ch.err
 }
 
-// cast sends a method that has no answer.
+// cast queues a method for the broker without waiting for an answer.
 func (ch *Channel) cast(m codec.Method) error {
 	ch.conn.mu.Lock()
 	defer ch.conn.mu.Unlock()
@@ -195,15 +198,17 @@ func (ch *Channel) cast(m codec.Method) error {
 	return err
 }
 
+// ask sends a method and waits for the broker's answer.
 func (ch *Channel) ask(m codec.Method) (answer, error) { return ch.askWithin(m, nil) }
 
-// bodyGate lets a call decide when the body of its answer is read.
+// bodyGate lets a GetWithin decide, once the size is known, whether and when the reader takes the body of its message.
 type bodyGate struct {
-	size chan int64 // has room for one, like read
-	read chan bool
+	size chan int64 // from the reader: the size of the body
+	read chan bool  // to the reader: true to keep the body; closed to discard it
 }
 
-// admits is called with conn.mu held, which it gives up meanwhile. g may be nil.
+// admits tells the waiting call the size of the body, and waits for its decision whether to keep the body. A nil gate admits
+// everything. It is called with conn.mu held, and releases that lock while it waits.
 func (g *bodyGate) admits(c *Conn, size int64) bool {
 	if g == nil {
 		return true
@@ -214,7 +219,9 @@ func (g *bodyGate) admits(c *Conn, size int64) bool {
 	return <-g.read
 }
 
-// askWithin is ask with the room of GetWithin, which may be nil.
+// askWithin sends a method and waits for its answer, after any other call of the channel. room is that of GetWithin, and may be
+// nil. If the answer does not come within the timeout, the channel is closed, since a late answer would be taken for that of the
+// next call.
 func (ch *Channel) askWithin(m codec.Method, room func(body int64) error) (answer, error) {
 	ch.turn <- struct{}{}
 	defer func() { <-ch.turn }()
@@ -257,7 +264,8 @@ func call[T codec.Method](ch *Channel, m codec.Method) (T, error) {
 	return reply, err
 }
 
-// receive takes a frame. It is called with conn.mu held, and its error ends the connection.
+// receive handles a frame that the broker has sent on this channel. It is called with conn.mu held, and its error ends the
+// connection.
 func (ch *Channel) receive(p codec.Packet) error {
 	if p.Type != codec.FrameMethod {
 		return ch.receiveContent(p)
@@ -296,6 +304,7 @@ func (ch *Channel) receive(p codec.Packet) error {
 	return nil
 }
 
+// answer hands the broker's reply to the call that waits for it. The reply is dropped if an earlier one has not been taken.
 func (ch *Channel) answer(a answer) {
 	select {
 	case ch.answers <- a:
@@ -304,6 +313,9 @@ func (ch *Channel) answer(a answer) {
 	}
 }
 
+// receiveContent adds a header or body frame to the arriving message. At the header it decides where the body goes: to memory, to
+// the spool, or nowhere; that may wait for room. A complete message becomes a delivery, the answer to a get, or a return. It is
+// called with conn.mu held.
 func (ch *Channel) receiveContent(p codec.Packet) error {
 	in := ch.arriving
 	switch {
@@ -363,8 +375,9 @@ func (ch *Channel) receiveContent(p codec.Packet) error {
 	return nil
 }
 
-// noteReturn marks the publish that came back. A return does not name it, and comes before its confirm. So all that look the same and have
-// no verdict are marked: at worst one is published twice.
+// noteReturn marks the publish that the broker has returned. A return does not name its publish, and comes before the confirm. So
+// every mandatory publish without a verdict is marked that has the same routing key and body. At worst, a message is published
+// twice.
 func (ch *Channel) noteReturn(c Content) {
 	if ch.observing {
 		ch.returns++
@@ -375,12 +388,15 @@ func (ch *Channel) noteReturn(c Content) {
 		if s.content.Properties == nil || s.content.RoutingKey != c.RoutingKey || s.content.BodySize() != len(c.Body) {
 			continue
 		}
-		if bytes.Equal(s.content.Body, c.Body) || s.content.Spooled != nil && s.content.BodySum() == c.BodySum() {
+		sameSpooledBody := s.content.Spooled != nil && s.content.BodySum() == c.BodySum()
+		if sameSpooledBody || bytes.Equal(s.content.Body, c.Body) {
 			s.returned = true
 		}
 	}
 }
 
+// decide records the broker's verdict on the publish seq and, with multiple, on all earlier publishes that have none. The confirm
+// of a publish that has come back becomes Returned. Unknown numbers are ignored. It is called with conn.mu held.
 func (ch *Channel) decide(seq uint64, multiple bool, v Verdict) {
 	if seq <= ch.read || seq-ch.read > uint64(len(ch.sent)) {
 		return

@@ -60,18 +60,18 @@ type Conn struct {
 	maxHeader int // the largest content header that the broker takes
 	workers   sync.WaitGroup
 	done      chan struct{}
-	pending   chan struct{} // has room for one: out is not empty
+	pending   chan struct{} // signals the writer that out is not empty
 
 	mu       sync.Mutex
 	drained  *sync.Cond // out has shrunk, a window has room, an answer is awaited, or the connection or a channel has ended
-	out      []byte
-	methods  int // in out
+	out      []byte     // encoded frames that the writer has not taken yet
+	methods  int        // how many methods out holds; see maxUnwrittenMethods
 	channels map[uint16]*Channel
-	awaited  int // answers
+	awaited  int // how many answers are awaited; see expectAnswer
 	// admitting: the reader waits in Window.admit.
 	admitting bool
 	lastAck   time.Time // of any channel
-	blocked   string
+	blocked   string    // the reason of the broker's connection.blocked, or ""
 	err       error
 }
 
@@ -96,6 +96,7 @@ func Connect(nc net.Conn, l Login) (*Conn, error) {
 	return c, nil
 }
 
+// logIn runs the client's side of the handshake, and sets the broker's properties and the negotiated limits.
 func (c *Conn) logIn(l Login) error {
 	if _, err := io.WriteString(c.nc, codec.ProtocolHeader); err != nil {
 		return fmt.Errorf("send the protocol header: %w", err)
@@ -128,6 +129,7 @@ func (c *Conn) logIn(l Login) error {
 	return codec.ExchangeMethods(c.nc, &c.fr, &codec.ConnectionOpenOk{}, &c.tuned, &codec.ConnectionOpen{VirtualHost: l.VHost})
 }
 
+// answer makes connection.start-ok, with the first of the login's mechanisms that the broker offers.
 func (l Login) answer(offered []string) (*codec.ConnectionStartOk, error) {
 	i := slices.IndexFunc(l.Mechanisms, func(m string) bool { return slices.Contains(offered, m) })
 	if i < 0 {
@@ -197,7 +199,7 @@ func (c *Conn) fail(cause error) {
 	_ = c.nc.Close() // the cause is known
 }
 
-// send is called with mu held.
+// send queues a method for the writer, and never waits. It is called with mu held.
 func (c *Conn) send(channel uint16, m codec.Method) {
 	c.out = codec.AppendMethodFrame(c.out, channel, m)
 	if _, binds := m.(*codec.QueueBind); !binds { // a link may send any number of those without waiting
@@ -206,6 +208,7 @@ func (c *Conn) send(channel uint16, m codec.Method) {
 	notify(c.pending)
 }
 
+// notify puts a token into c without blocking.
 func notify(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -213,6 +216,8 @@ func notify(c chan struct{}) {
 	}
 }
 
+// write is the writer's goroutine. It sends what has gathered in c.out, and heartbeats, until the connection ends or a write
+// fails.
 func (c *Conn) write() error {
 	var beat <-chan time.Time
 	if c.tuned.Heartbeat > 0 {
@@ -246,6 +251,8 @@ func (c *Conn) write() error {
 	}
 }
 
+// read is the reader's goroutine. It dispatches frames until either side closes the connection, or the broker has been silent for
+// three heartbeat intervals. It returns why the connection has ended.
 func (c *Conn) read() error {
 	silence := 3 * time.Duration(c.tuned.Heartbeat) * time.Second
 	var renewed time.Time
@@ -273,6 +280,8 @@ func (c *Conn) read() error {
 	}
 }
 
+// dispatch hands a frame to its channel, or handles connection.blocked and unblocked. Other frames are ignored. It fails if the
+// broker has left too many methods unread.
 func (c *Conn) dispatch(p codec.Packet) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

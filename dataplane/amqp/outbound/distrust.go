@@ -8,7 +8,7 @@ import (
 	"warren/dataplane/amqp/codec"
 )
 
-// Whatever a broker sends, at most its connection fails. So it may not send what nothing here would bound.
+// This file protects the node from a faulty broker. Input that nothing else would bound ends the broker's connection.
 
 const (
 	// maxUnwrittenMethods bounds the acknowledgements and answers for a broker that does not read.
@@ -32,15 +32,15 @@ func RecoverPanic(handle func() error) (err error) {
 	return handle()
 }
 
-// requests is which messages a channel has asked its broker for.
+// requests records which messages a channel has asked its broker for, so that admit can refuse all others.
 type requests struct {
-	prefetch       uint64 // of all its consumers so far
-	gets           uint64 // that have brought no message
-	taken, settled uint64 // messages, which are numbered like their tags
-	largestSent    uint64 // body
+	prefetch       uint64 // the sum of all prefetch counts that the channel has set
+	gets           uint64 // the basic.get requests since the last get-ok
+	taken, settled uint64 // the highest delivery tags that were received and that were settled
+	largestSent    uint64 // the size of the largest body that was published; no return can be larger
 }
 
-// note is called with each method that the channel's user sends.
+// note records what a method that the channel sends asks for or settles.
 func (r *requests) note(m codec.Method) {
 	switch m := m.(type) {
 	case *codec.BasicQos:

@@ -2,8 +2,8 @@ package outbound
 
 import "sync"
 
-// Mailbox is the part of a Channel that keeps deliveries and verdicts, for a client of another protocol to fill. So
-// both have the same windows.
+// Mailbox keeps deliveries and verdicts like a Channel, but is filled by the client of another protocol, and sends nothing. So the
+// users of both protocols have the same windows.
 type Mailbox struct {
 	readable
 	ch *Channel
@@ -21,7 +21,7 @@ type readable interface {
 	TakeReturns() int
 }
 
-// NewMailbox returns an empty one. The budget may be nil.
+// NewMailbox returns an empty mailbox. The budget may be nil.
 func NewMailbox(budget *Budget) *Mailbox {
 	c := &Conn{budget: budget}
 	c.drained = sync.NewCond(&c.mu)
@@ -29,7 +29,8 @@ func NewMailbox(budget *Budget) *Mailbox {
 	return &Mailbox{ch, ch}
 }
 
-// Deliver waits until the window has room for a message, or has overflowed. It needs an open window.
+// Deliver adds a message once the window has room for it, in memory or in the spool. If the window overflows instead, the message
+// is dropped. OpenWindow must have been called.
 func (m *Mailbox) Deliver(d Received) {
 	m.ch.conn.mu.Lock()
 	defer m.ch.conn.mu.Unlock()
@@ -56,10 +57,10 @@ func (m *Mailbox) Decide(v Verdict) {
 	notify(m.ch.news)
 }
 
-// Wake gives News a value.
+// Wake signals the reader of News.
 func (m *Mailbox) Wake() { notify(m.ch.news) }
 
-// End sets Err, unless that is set.
+// End makes Err return cause, and drops the unread deliveries. Only the first call counts.
 func (m *Mailbox) End(cause error) {
 	m.ch.conn.mu.Lock()
 	defer m.ch.conn.mu.Unlock()

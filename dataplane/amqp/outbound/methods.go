@@ -13,7 +13,8 @@ import (
 	"warren/dataplane/message/property"
 )
 
-// checkedCall is call for a method with arguments and names, whose answer says nothing.
+// checkedCall sends a method and waits for an answer of type T, whose content it ignores. It first refuses names and arguments
+// that are too long for the protocol.
 func checkedCall[T codec.Method](ch *Channel, m codec.Method, args door.Table, names ...string) error {
 	err := field.CheckShort(args, names...)
 	if err == nil {
@@ -138,7 +139,7 @@ func (ch *Channel) Nack(tag uint64, requeue bool) error {
 	return ch.cast(&codec.BasicNack{DeliveryTag: tag, Multiple: true, Requeue: requeue})
 }
 
-// Confirm has the broker answer each later publish with a Verdict.
+// Confirm puts the channel into confirm mode: the broker answers each later publish with a Verdict.
 func (ch *Channel) Confirm() error {
 	_, err := call[*codec.ConfirmSelectOk](ch, &codec.ConfirmSelect{})
 	ch.conn.mu.Lock()
@@ -166,7 +167,9 @@ func (ch *Channel) TakeReturns() int {
 	return n
 }
 
-// Publish sends a message. It waits while the broker does not read.
+// Publish queues a message for the broker. It waits while the connection's send buffer is full. A message that would make the
+// broker close the connection is refused with field.ErrUnsendable. In confirm mode a mandatory message is kept until its verdict,
+// so that its return can be recognised.
 func (ch *Channel) Publish(m Content, mandatory bool) error {
 	c := ch.conn
 	room := int(c.tuned.FrameMax - codec.FrameOverhead)
@@ -213,7 +216,7 @@ func (ch *Channel) Publish(m Content, mandatory bool) error {
 	return nil
 }
 
-// AwaitVerdict is NextVerdict for a user that does nothing else meanwhile.
+// AwaitVerdict waits for the next verdict, the end of the channel, or the end of ctx. It reads News, so nobody else may.
 func (ch *Channel) AwaitVerdict(ctx context.Context) (Verdict, error) {
 	for {
 		err := ch.Err()

@@ -33,11 +33,11 @@ type spoolFile struct {
 type Spooled struct {
 	file     *spoolFile
 	at, size int64
-	sum      uint32
+	sum      uint32 // the CRC-32 of what has been written
 
 	// Guarded by the lock of the window's connection.
 	lent      bool      // it counts as being in memory; see Window.Lend
-	refused   bool      // it has been lent before
+	refused   bool      // an earlier loan has ended, so the body lets others take their turns first
 	waitsFrom time.Time // zero unless it waits for a turn
 }
 
@@ -79,10 +79,12 @@ func (w *Window) UseSpool() {
 	}
 }
 
-// spool finds a place on disk for a delivery's body; nil if there is none. It is called with conn.mu held.
+// spool reserves space on disk for a delivery's body, and counts the properties as being in memory. It returns nil if the window
+// does not spool, the disk has no room, or spooling would save too little memory. It is called with conn.mu held.
 func (w *Window) spool(properties, body int64) *Spooled {
-	if w.spooled == nil || body == 0 || w.held+properties > 2*minWindow && body < max(minWindow, properties) ||
-		!w.budget.Spool.HasRoom(body) {
+	// Properties stay in memory, so a window that holds much already spools only large bodies.
+	savesLittle := w.held+properties > 2*minWindow && body < max(minWindow, properties)
+	if w.spooled == nil || body == 0 || savesLittle || !w.budget.Spool.HasRoom(body) {
 		return nil
 	}
 	if w.file == nil || w.file.end >= w.size {
@@ -126,7 +128,8 @@ func (w *Window) Lend(s *Spooled) bool {
 		s.waitsFrom = time.Now()
 	}
 	// Blocked windows may fill the budget for good, so loans have a window's size on top of it.
-	within := w.lent+s.size <= minWindow || s.size <= w.size && w.budget.Used()+s.size <= w.budget.Limit()+w.size
+	fitsBudget := s.size <= w.size && w.budget.Used()+s.size <= w.budget.Limit()+w.size
+	within := w.lent+s.size <= minWindow || fitsBudget
 	if !within && !w.budget.takeTurn(s, s.refused && time.Since(s.waitsFrom) < longestYield) {
 		return false
 	}
@@ -136,7 +139,7 @@ func (w *Window) Lend(s *Spooled) bool {
 	return true
 }
 
-// TakeBack ends the loan for a body that was refused. s may be nil.
+// TakeBack ends the loan of a body that its destination has refused. The body stays in the spool. s may be nil.
 func (w *Window) TakeBack(s *Spooled) {
 	if s == nil {
 		return
@@ -146,6 +149,7 @@ func (w *Window) TakeBack(s *Spooled) {
 	w.takeBack(s)
 }
 
+// takeBack returns the memory and the turn of a lent body to the budget. It is called with conn.mu held.
 func (w *Window) takeBack(s *Spooled) {
 	if !s.lent {
 		return
@@ -156,7 +160,7 @@ func (w *Window) takeBack(s *Spooled) {
 	w.budget.endTurn(s)
 }
 
-// Unspool says that a body is not needed any more. s may be nil.
+// Unspool frees a spooled body that is not needed any more, which makes room in the window. s may be nil.
 func (w *Window) Unspool(s *Spooled) {
 	if s == nil {
 		return
@@ -167,6 +171,7 @@ func (w *Window) Unspool(s *Spooled) {
 	w.ch.conn.drained.Broadcast()
 }
 
+// unspool ends the body's loan, forgets the body, and closes its file if that holds no other. It is called with conn.mu held.
 func (w *Window) unspool(s *Spooled) {
 	w.takeBack(s)
 	delete(w.spooled, s)
@@ -181,7 +186,9 @@ func (w *Window) unspool(s *Spooled) {
 	}
 }
 
-// sendSpooled sends the frames of a body as fast as the broker reads them. It is called with conn.mu held.
+// sendSpooled reads a body from the spool and queues it in frames of at most room bytes, as fast as the broker reads them. A read
+// error or a wrong checksum ends the connection before the last frame. It is called with conn.mu held, and releases that lock
+// while it reads or waits.
 func (ch *Channel) sendSpooled(s *Spooled, room int) error {
 	c := ch.conn
 	buffer := make([]byte, min(int64(room), s.size, maxOutboundBuffer))
@@ -213,7 +220,7 @@ func (ch *Channel) sendSpooled(s *Spooled, room int) error {
 	return nil
 }
 
-// awaitBuffer waits until more may be written. It is called with conn.mu held.
+// awaitBuffer waits until the connection's send buffer has room, and fails if the channel ends. It is called with conn.mu held.
 func (ch *Channel) awaitBuffer() error {
 	for len(ch.conn.out) > maxOutboundBuffer && ch.usable() == nil {
 		ch.conn.drained.Wait()

@@ -6,13 +6,13 @@ import (
 	"warren/dataplane/memory"
 )
 
-// A prefetch count bounds how many deliveries an Channel holds, and says nothing of their size. A window bounds
+// A prefetch count bounds how many deliveries a Channel holds, and says nothing of their size. A window bounds
 // their bytes: the connection is not read while the window is full, so the rest waits at the broker.
 
 const (
 	// MaxWindow is the size of a window, unless that is more than a quarter of the Budget.
 	MaxWindow = 32 << 20
-	// minWindow is what a window may hold however much the others do, so that no stuck one stops them.
+	// minWindow is what a window may always hold, so that stuck windows which fill the budget do not stop the others.
 	minWindow = 256 << 10
 	// localCredit is how much this node may deliver beyond PrefetchBytes, apart from one message.
 	localCredit = 4 << 20
@@ -32,13 +32,13 @@ type Window struct {
 	size   int64
 
 	// Guarded by ch.conn.mu.
-	held       int64 // bytes in memory
-	onDisk     int64
-	lent       int64                 // of those on disk
+	held       int64                 // bytes in memory
+	onDisk     int64                 // bytes in the spool
+	lent       int64                 // the part of onDisk that is lent; see Lend
 	spooled    map[*Spooled]struct{} // nil: the window does not spool
 	file       *spoolFile            // for the next body
-	overflowed bool
-	starved    bool // a delivery waits for the end of a memory alarm
+	overflowed bool                  // all further deliveries are thrown away
+	starved    bool                  // a delivery waits for the end of a memory alarm
 }
 
 // Size is what a message takes of a Window's memory. A spooled body takes none.
@@ -89,7 +89,8 @@ func (w *Window) Starved() bool {
 	return w.starved
 }
 
-// Congested reports whether a delivery waits for room in any window of the connection. A call could overflow that.
+// Congested reports whether the connection's reader waits for room in any of its windows. A call on the connection could then make
+// that window overflow.
 func (w *Window) Congested() bool {
 	w.ch.conn.mu.Lock()
 	defer w.ch.conn.mu.Unlock()
@@ -108,6 +109,8 @@ func (w *Window) Close() {
 	w.ch.conn.drained.Broadcast()
 }
 
+// add changes the bytes that the window and the budget count in memory. A window that holds nothing any more ends its turn. It is
+// called with conn.mu held.
 func (w *Window) add(bytes int64) {
 	w.held += bytes
 	w.budget.Add(bytes)
@@ -116,14 +119,17 @@ func (w *Window) add(bytes int64) {
 	}
 }
 
-// fits reports whether a delivery has room in the memory of a window that is enlarged by a factor.
+// fits reports whether a delivery of so many bytes has room in memory, if the window's size and the budget's limit are multiplied
+// by factor.
 func (w *Window) fits(bytes, factor int64) bool {
 	after := w.held + w.onDisk + bytes
-	return after <= minWindow || after <= factor*w.size && w.budget.Used()+bytes <= factor*w.budget.Limit()
+	withinLimits := after <= factor*w.size && w.budget.Used()+bytes <= factor*w.budget.Limit()
+	return after <= minWindow || withinLimits
 }
 
-// admit waits until a delivery has room, and says whether to keep it, and where on disk if not in memory. The
-// connection's reader calls it with conn.mu held.
+// admit waits until a delivery with properties and a body of these sizes has room. s is the body's place in the spool, or nil if
+// the body stays in memory. keep is false if the window has overflowed or the channel has ended. While an answer is awaited, the
+// window doubles its size and overflows rather than wait. The connection's reader calls admit with conn.mu held.
 func (w *Window) admit(properties, body int64) (s *Spooled, keep bool) {
 	c := w.ch.conn
 	c.admitting = true
@@ -160,7 +166,8 @@ func (w *Window) admit(properties, body int64) (s *Spooled, keep bool) {
 	return nil, false
 }
 
-// place finds room for a delivery in a window that is not full.
+// place finds room for a delivery in a window that is not full, and counts the delivery. It prefers memory within the ordinary
+// limits, then the spool, and then memory within the limits times factor. An empty window may also exceed its size.
 func (w *Window) place(properties, body, factor int64) (s *Spooled, found bool) {
 	bytes := properties + body
 	if !w.fits(bytes, 1) {
@@ -171,19 +178,24 @@ func (w *Window) place(properties, body, factor int64) (s *Spooled, found bool) 
 	}
 	// An answer cannot wait for a turn, and throwing away the only message would cost it an attempt each time.
 	alone, awaited := w.held+w.onDisk == 0, factor > 1
-	if w.fits(bytes, factor) || alone && (awaited || w.budget.Used()+bytes <= w.budget.Limit() || w.budget.takeTurn(w, false)) {
+	mayExceed := func() bool {
+		return awaited || w.budget.Used()+bytes <= w.budget.Limit() || w.budget.takeTurn(w, false)
+	}
+	if w.fits(bytes, factor) || (alone && mayExceed()) {
 		w.add(bytes)
 		return nil, true
 	}
 	return nil, false
 }
 
+// overflow makes the window throw all further deliveries away, and wakes the channel's user. It is called with conn.mu held.
 func (w *Window) overflow() {
 	w.overflowed = true
 	notify(w.ch.news)
 }
 
-// expectAnswer keeps the connection read, however full its windows are, until the result is called.
+// expectAnswer keeps the reader going, however full the windows are, until answered is called. The answer would otherwise be stuck
+// behind a delivery that waits for room.
 func (c *Conn) expectAnswer() (answered func()) {
 	count := func(n int) {
 		c.mu.Lock()
@@ -195,8 +207,8 @@ func (c *Conn) expectAnswer() (answered func()) {
 	return func() { count(-1) }
 }
 
-// expectAnswer is that of the connection, but also ends when the reader takes the answer. Deliveries that follow it at
-// once would otherwise overflow the window before the caller wakes.
+// expectAnswer is like Conn.expectAnswer, but its effect also ends as soon as the reader has taken the answer. Deliveries that
+// follow the answer could otherwise overflow the window before the caller wakes.
 func (ch *Channel) expectAnswer() (answered func()) {
 	ch.conn.mu.Lock()
 	defer ch.conn.mu.Unlock()
@@ -208,7 +220,8 @@ func (ch *Channel) expectAnswer() (answered func()) {
 	}
 }
 
-// setAwaits is called with conn.mu held.
+// setAwaits records whether the channel waits for an answer, and keeps the connection's count in step. It is called with conn.mu
+// held.
 func (ch *Channel) setAwaits(awaits bool) {
 	switch {
 	case awaits && !ch.awaits:

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Limits of connections before they log in. A client costs its node a descriptor and some memory before anyone knows who it is, so
-// those that say nothing yield to others as soon as places are short.
+// These are the limits of connections that have not logged in. Such a connection costs the node a descriptor and some memory before
+// anyone knows who the client is. So a silent connection is closed in favour of a new one as soon as places are short.
 const (
 	// defaultHandshakes is how many connections may be in their handshake at once.
 	defaultHandshakes = 1024
@@ -21,19 +21,20 @@ const (
 	defaultRefusalDelay = 3 * time.Second
 )
 
-// lobby holds the connections that have not opened a vhost yet.
-type lobby struct {
+// pendingLogins is the set of connections that have not opened a vhost yet.
+type pendingLogins struct {
 	mu     sync.Mutex
-	conns  map[*Client]string // by address, without the port
-	byHost map[string]int
-	left   chan struct{} // signalled when a connection logged in or ended
+	conns  map[*Client]string // each connection's remote IP address
+	byHost map[string]int     // how many connections each address has
+	left   chan struct{}      // signalled when a connection logged in or ended
 }
 
-func newLobby() lobby {
-	return lobby{conns: map[*Client]string{}, byHost: map[string]int{}, left: make(chan struct{}, 1)}
+func newPendingLogins() pendingLogins {
+	return pendingLogins{conns: map[*Client]string{}, byHost: map[string]int{}, left: make(chan struct{}, 1)}
 }
 
-func (l *lobby) enter(c *Client) {
+// enter adds a connection that was just accepted.
+func (l *pendingLogins) enter(c *Client) {
 	host := hostOf(c.Info.Remote)
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -41,7 +42,8 @@ func (l *lobby) enter(c *Client) {
 	l.byHost[host]++
 }
 
-func (l *lobby) leave(c *Client) {
+// leave removes a connection that has logged in or ended, if it is still there, and wakes admit.
+func (l *pendingLogins) leave(c *Client) {
 	l.mu.Lock()
 	host, there := l.conns[c]
 	if there {
@@ -55,22 +57,23 @@ func (l *lobby) leave(c *Client) {
 	l.signal()
 }
 
-func (l *lobby) signal() {
+func (l *pendingLogins) signal() {
 	select {
 	case l.left <- struct{}{}:
 	default:
 	}
 }
 
-func (l *lobby) count(host string) (all, ofHost int) {
+// count returns the number of all pending connections, and of those from host.
+func (l *pendingLogins) count(host string) (all, ofHost int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.conns), l.byHost[host]
 }
 
-// evict closes the connection that has been silent for longest, of the host, or ("") of the host with the most connections here; none
-// that has been silent for less than evictAfter. It reports whether there was one.
-func (l *lobby) evict(host string, evictAfter time.Duration) bool {
+// evict closes the connection of host that has been silent for longest, provided that is at least evictAfter. An empty host means
+// the one with the most pending connections. evict reports whether it has closed a connection.
+func (l *pendingLogins) evict(host string, evictAfter time.Duration) bool {
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -102,6 +105,7 @@ func (l *lobby) evict(host string, evictAfter time.Duration) bool {
 	return true
 }
 
+// hostOf returns the IP address of a TCP peer, and "" for any other kind of connection.
 func hostOf(a net.Addr) string {
 	if tcp, ok := a.(*net.TCPAddr); ok {
 		return tcp.IP.String()
@@ -109,7 +113,8 @@ func hostOf(a net.Addr) string {
 	return ""
 }
 
-// silent is how long the node has waited for the client to say something, during the handshake.
+// silent returns how long the node has been waiting for the client's input during the handshake. It is 0 while the node is the one
+// that has to act.
 func (c *Client) silent(now time.Time) time.Duration {
 	since := c.waiting.Load()
 	if since == 0 {
@@ -124,13 +129,13 @@ var (
 	errConnectionMax  = errors.New("connection_max is reached")
 )
 
-// admit waits until there is a place for c, which was just accepted: connections that have not logged in and say nothing yield to it.
-// It returns why there is no place, nil if there is one. Meanwhile no other connection is accepted, so that clients wait in the
-// system's line instead of being turned away.
+// admit waits until there is a place for the new connection c, and makes one by closing a silent pending connection if it can. It
+// returns why there is no place: at once at connection_max, and otherwise after HandshakeTimeout. The listener accepts nothing
+// meanwhile, so further clients wait in the kernel's backlog instead of being turned away.
 func (d *Door) admit(c *Client) error {
 	host := hostOf(c.Info.Remote)
-	if _, n := d.lobby.count(host); n >= max(1, d.cfg.MaxHandshakes/addressShare) {
-		d.lobby.evict(host, d.cfg.EvictAfter)
+	if _, n := d.pendingLogins.count(host); n >= max(1, d.cfg.MaxHandshakes/addressShare) {
+		d.pendingLogins.evict(host, d.cfg.EvictAfter)
 	}
 	why := d.crowded(c)
 	if why == nil {
@@ -142,7 +147,7 @@ func (d *Door) admit(c *Client) error {
 	tick := time.NewTicker(d.cfg.EvictAfter / 10)
 	defer tick.Stop()
 	for {
-		if d.lobby.evict("", d.cfg.EvictAfter) {
+		if d.pendingLogins.evict("", d.cfg.EvictAfter) {
 			d.logCrowded(why)
 			return nil
 		}
@@ -150,7 +155,7 @@ func (d *Door) admit(c *Client) error {
 			return why
 		}
 		select {
-		case <-d.lobby.left:
+		case <-d.pendingLogins.left:
 		case <-tick.C: // somebody may have been silent for long enough
 		case <-deadline.C:
 			return why
@@ -166,7 +171,7 @@ func (d *Door) admit(c *Client) error {
 	}
 }
 
-// crowded says why there is no place for c, which is not counted yet.
+// crowded returns the limit that leaves no place for c, or nil. c itself is not counted yet.
 func (d *Door) crowded(c *Client) error { return d.crowdedFor(descriptor(c.Socket.Conn)) }
 
 // crowdedFor is crowded for a connection whose descriptor has the number fd.
@@ -175,7 +180,7 @@ func (d *Door) crowdedFor(fd int) error {
 	if d.cfg.MaxDescriptor > 0 && fd > d.cfg.MaxDescriptor {
 		return errDescriptors
 	}
-	if n, _ := d.lobby.count(""); n >= d.cfg.MaxHandshakes {
+	if n, _ := d.pendingLogins.count(""); n >= d.cfg.MaxHandshakes {
 		return errManyHandshakes
 	}
 	d.mu.Lock()
@@ -186,12 +191,13 @@ func (d *Door) crowdedFor(fd int) error {
 	return nil
 }
 
-// logCrowded tells operators that silent connections are being closed, at most every logInterval.
+// logCrowded counts a silent connection that was closed for the reason why, and logs the count at most once per logInterval.
 func (d *Door) logCrowded(why error) {
 	d.crowdedOut.Add(1)
 	now := time.Now().UnixNano()
 	last := d.crowdedLog.Load()
-	if now-last < int64(logInterval) && last != 0 || !d.crowdedLog.CompareAndSwap(last, now) {
+	loggedRecently := last != 0 && now-last < int64(logInterval)
+	if loggedRecently || !d.crowdedLog.CompareAndSwap(last, now) {
 		return
 	}
 	d.cfg.Logger.Warn("too many pending logins; closing idle connections", "reason", why,

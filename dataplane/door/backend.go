@@ -61,7 +61,7 @@ type User struct {
 // TagImpersonator is the tag of a user who may publish under other users' names.
 const TagImpersonator = "impersonator"
 
-// Standing is what has become of a login since the password was checked. Its methods may be called from any goroutine.
+// Standing tells what has happened to a user since the login. Its methods may be called from any goroutine.
 type Standing interface {
 	// Ended says whether the user was deleted since, or an operator has closed the user's connections.
 	Ended() bool
@@ -80,7 +80,7 @@ func (u User) MayImpersonate() bool {
 	return u.Impersonator
 }
 
-// Rights are the permissions of a user whom another service than the cluster's metadata knows.
+// Rights are the permissions of a user who is known to an external service, and not to the cluster's metadata.
 type Rights interface {
 	// Allows answers a question; false also if the service cannot be asked. It returns within ten seconds, and at once if the same was
 	// asked a moment ago. It may be called from any goroutine.
@@ -113,7 +113,7 @@ const (
 	KindTopic    = "topic" // a routing key with an exchange of type topic
 )
 
-// Pass is a login that ends. Its methods may be called from any goroutine.
+// Pass is a credential that expires, such as a token. Its methods may be called from any goroutine.
 type Pass interface {
 	// Expires is when the login ends.
 	Expires() time.Time
@@ -145,6 +145,7 @@ func (c ConnectionInfo) Name() string {
 	return withoutBrackets.Replace(shownAddress(c.Remote, c.RemoteName) + " -> " + shownAddress(c.Local, c.LocalName))
 }
 
+// shownAddress formats an address as host:port, with name in place of the IP address unless name is empty.
 func shownAddress(a net.Addr, name string) string {
 	if name == "" {
 		return fmt.Sprint(a)
@@ -275,11 +276,11 @@ type Got struct {
 type Outcome uint8
 
 const (
-	// Acked: basic.ack.
+	// Acked means that the client has processed the message: basic.ack.
 	Acked Outcome = iota + 1
-	// Rejected without requeue: dropped or dead-lettered.
+	// Rejected means that the message is not requeued, but dropped or dead-lettered.
 	Rejected
-	// Requeued: basic.nack with requeue, basic.recover.
+	// Requeued means that the client asks for the message to be delivered again: basic.nack with requeue, basic.recover.
 	Requeued
 	// Released goes back to its position in any type of queue.
 	Released

@@ -22,14 +22,15 @@ type Front interface {
 	Waiting(now time.Time) Ages
 }
 
-// Channel is a ChannelBackend behind the rules that hold for all protocols. Its methods are called as that one's are.
+// Channel wraps a ChannelBackend in the rules that hold for all protocols. Its methods are called under the same conditions as
+// those of ChannelBackend.
 type Channel struct {
-	backend ChannelBackend
-	client  *Client
-	front   Front
-	info    ChannelInfo
-	closed  chan struct{}
-	looks   looks // of watchDeliveries
+	backend  ChannelBackend
+	client   *Client
+	front    Front
+	info     ChannelInfo
+	closed   chan struct{}   // closed when Close has finished
+	schedule overdueSchedule // when the consumer timeout is checked next
 }
 
 // OpenChannel begins a channel; it may be called from any goroutine. Exactly one Close follows if err is nil.
@@ -53,6 +54,7 @@ func (c *Client) OpenChannel(ctx context.Context, info ChannelInfo, front Front)
 	return ch, nil
 }
 
+// openChannels returns a snapshot of the connection's open channels.
 func (c *Client) openChannels() []*Channel {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -72,7 +74,8 @@ func (ch *Channel) Close() {
 	close(ch.closed)
 }
 
-// ExchangeDeclare lets a client declare again what the prefix amq. is reserved for, and nothing else with it.
+// ExchangeDeclare refuses the default exchange. A name with the reserved prefix amq. may be declared only if that exchange exists
+// already.
 func (ch *Channel) ExchangeDeclare(ctx context.Context, d ExchangeDeclare) error {
 	d.Name = CleanName(d.Name)
 	if err := notDefault(d.Name); err != nil {
@@ -93,7 +96,7 @@ func (ch *Channel) ExchangeDeclare(ctx context.Context, d ExchangeDeclare) error
 	return ch.backend.ExchangeDeclare(ctx, d)
 }
 
-// ExchangeDelete refuses the broker's own exchanges.
+// ExchangeDelete refuses the default exchange and the exchanges with the prefix amq., and deletes any other.
 func (ch *Channel) ExchangeDelete(ctx context.Context, d ExchangeDelete) error {
 	d.Name = CleanName(d.Name)
 	if err := notDefault(d.Name); err != nil {
@@ -125,6 +128,8 @@ func (ch *Channel) QueueUnbind(ctx context.Context, b Binding) error {
 	return bind(ctx, ch.backend.QueueUnbind, b, false)
 }
 
+// bind cleans the names of a binding and calls change, which adds or removes the binding. It refuses the default exchange as the
+// source and, with toExchange, as the destination.
 func bind(ctx context.Context, change func(context.Context, Binding) error, b Binding, toExchange bool) error {
 	b.Source, b.Destination = CleanName(b.Source), CleanName(b.Destination)
 	err := notDefault(b.Source)
@@ -137,7 +142,8 @@ func bind(ctx context.Context, change func(context.Context, Binding) error, b Bi
 	return change(ctx, b)
 }
 
-// QueueDeclare names a queue that has no name, and refuses the prefix amq. otherwise.
+// QueueDeclare generates a name for a queue that has none. It refuses the reserved prefix amq., except in a passive declaration
+// and for the names of direct reply-to.
 func (ch *Channel) QueueDeclare(ctx context.Context, d QueueDeclare) (QueueInfo, error) {
 	d.Name = CleanName(d.Name)
 	switch {
@@ -150,7 +156,7 @@ func (ch *Channel) QueueDeclare(ctx context.Context, d QueueDeclare) (QueueInfo,
 	return ch.backend.QueueDeclare(ctx, d)
 }
 
-// QueueDelete is ChannelBackend.QueueDelete.
+// QueueDelete is ChannelBackend.QueueDelete, but refuses a queue that is being moved.
 func (ch *Channel) QueueDelete(ctx context.Context, d QueueDelete) (uint32, error) {
 	d.Name = CleanName(d.Name)
 	if ch.client.Ticket.Withholds(d.Name) {
@@ -159,7 +165,7 @@ func (ch *Channel) QueueDelete(ctx context.Context, d QueueDelete) (uint32, erro
 	return ch.backend.QueueDelete(ctx, d)
 }
 
-// QueuePurge is ChannelBackend.QueuePurge.
+// QueuePurge is ChannelBackend.QueuePurge, but refuses a queue that is being moved.
 func (ch *Channel) QueuePurge(ctx context.Context, queue string) (uint32, error) {
 	queue = CleanName(queue)
 	if ch.client.Ticket.Withholds(queue) {
@@ -168,8 +174,9 @@ func (ch *Channel) QueuePurge(ctx context.Context, queue string) (uint32, error)
 	return ch.backend.QueuePurge(ctx, queue)
 }
 
-// Consume attaches a consumer beside the others that the channel has, and gives it its window. One of a queue that the
-// client's ticket withholds gets nothing.
+// Consume starts a consumer with the configured window, unless the channel has too many consumers or the node too little memory.
+// others is how many consumers the channel has already. For a queue that the client's ticket withholds, Consume succeeds without
+// attaching anything.
 func (ch *Channel) Consume(ctx context.Context, c Consume, others int) error {
 	cfg := &ch.client.door.cfg
 	if cfg.MaxConsumers > 0 && others >= cfg.MaxConsumers {
@@ -194,8 +201,8 @@ func (ch *Channel) Get(ctx context.Context, queue string, noAck bool) (g Got, ok
 	return ch.backend.Get(ctx, queue, noAck)
 }
 
-// DefaultQos gives a client's new channel the configured prefetch, and returns that of each consumer and that of all
-// together. The node's own connections choose theirs.
+// DefaultQos applies the configured default prefetch to a new channel. It returns the limit of each consumer and that of all
+// consumers together; 0 means none. The node's own connections get no default.
 func (ch *Channel) DefaultQos(ctx context.Context) (each, global uint16, err error) {
 	cfg := &ch.client.door.cfg
 	switch {
@@ -219,7 +226,8 @@ func (ch *Channel) Settle(o Outcome, tokens []Token) { ch.backend.Settle(o, toke
 // Flush is ChannelBackend.Flush.
 func (ch *Channel) Flush() { ch.backend.Flush() }
 
-// Drained is ChannelBackend.Drained, once the client has read what is spooled.
+// Drained gives a consumer's window back to the backend. If the connection has a backlog in the spool, that is put off until the
+// client has read the backlog.
 func (ch *Channel) Drained(tag string, messages int, bytes int64) {
 	if c := ch.client; c.Socket.Spooled() {
 		c.unread.add(unreadRun{ch, tag, messages, bytes}, c.Socket.backlog)
@@ -228,10 +236,12 @@ func (ch *Channel) Drained(tag string, messages int, bytes int64) {
 	ch.backend.Drained(tag, messages, bytes)
 }
 
+// reserved makes the refusal of a name that only the broker may use.
 func reserved(format string, args ...any) error {
 	return Errorf(AccessRefused, format, args...).OfKind(ReservedName)
 }
 
+// notDefault refuses the default exchange, whose name is empty.
 func notDefault(exchange string) error {
 	if exchange == "" {
 		return reserved("operation not permitted on the default exchange")

@@ -57,17 +57,17 @@ type Client struct {
 	Session Session
 
 	door         *Door
-	conn         Conn
+	conn         Conn // the protocol's side of the connection
 	cancel       context.CancelCauseFunc
-	returnTicket func()
-	connected    clock.Real
-	open         atomic.Bool
+	returnTicket func()       // see ReturnTicket
+	connected    clock.Real   // when the connection was accepted
+	open         atomic.Bool  // the connection has a session, and is listed
 	passed       atomic.Bool  // it is logged in, and another cluster serves it
-	waiting      atomic.Int64 // before the login: since when the client has been silent, ms since 1970; 0: it is the node's turn
-	crowdedOut   atomic.Bool  // closed by lobby.evict
-	held         atomic.Bool  // it is not read, as it publishes while memory or disk are short
-	unread       unread
-	sealedOut    bool // its login has failed in a sealed cluster
+	waiting      atomic.Int64 // before the login: since when the node waits for input, in ms since 1970; 0: it does not wait
+	crowdedOut   atomic.Bool  // closed by pendingLogins.evict
+	held         atomic.Bool  // the connection is blocked: it publishes while memory or disk space is short
+	unread       unread       // the windows to give back when the client has read the spool
+	sealedOut    bool         // the login came while the cluster was sealed, so Open refuses the client
 
 	mu       sync.Mutex
 	channels map[*Channel]struct{}
@@ -92,13 +92,14 @@ func (c *Client) Limits() *Config { return &c.door.cfg }
 // Cancel ends Context. Like Cut, it may be called from any goroutine.
 func (c *Client) Cancel() { c.cancel(ErrGone) }
 
-// Cut ends the connection without a word.
+// Cut closes the socket without telling the client why.
 func (c *Client) Cut() { _ = c.Socket.Close() } // both directions fail from now on, which is the point
 
 // CrowdedOut reports whether the connection was cut in favour of another. The door has logged that.
 func (c *Client) CrowdedOut() bool { return c.crowdedOut.Load() }
 
-// Read reads the socket. Until the login, it notes for how long the client is silent.
+// Read reads from the socket. Before the login, it records since when the client has been silent. After a read, it waits while
+// Config.AwaitAwake says that the node may not act on input.
 func (c *Client) Read(b []byte) (int, error) {
 	if !c.open.Load() {
 		c.waiting.Store(time.Now().UnixMilli())
@@ -131,6 +132,8 @@ func (c *Client) Handshake() error {
 	return c.Socket.SetDeadline(time.Time{})
 }
 
+// handshakeTLS completes the TLS handshake within Config.TLSTimeout, and sets Info.TLS. It does nothing on a connection without
+// TLS. TLS may lie beneath a WebSocket.
 func (c *Client) handshakeTLS() error {
 	nc := c.Socket.Conn
 	tc, secure := nc.(*tls.Conn)
@@ -172,7 +175,8 @@ func (c *Client) Certified() (string, error) {
 	return name, nil
 }
 
-// LogIn is Backend.Authenticate. After a refusal the protocol keeps the connection for Config.RefusalDelay.
+// LogIn authenticates the client with Backend.Authenticate, and sets Info.User. A local connection has its user already. After a
+// refusal, the protocol keeps the connection open for Config.RefusalDelay.
 func (c *Client) LogIn(cred Credentials) (err error) {
 	cred.Remote, c.Info.Mechanism = c.Info.Remote, cred.Mechanism
 	if c.Local != nil {
@@ -191,8 +195,8 @@ func (c *Client) LogIn(cred Credentials) (err error) {
 	return c.checkCertificate()
 }
 
-// checkCertificate refuses a certificate that was revoked since the TLS handshake. Until the login the connection was
-// nobody's, so an operator who has closed its user's connections has missed it.
+// checkCertificate refuses a client certificate that was revoked since the TLS handshake. Before the login the connection belonged
+// to no user, so an operator who has closed the user's connections has missed this one.
 func (c *Client) checkCertificate() error {
 	check, secure := c.door.cfg.CheckCertificate, c.Info.TLS
 	if check == nil || secure == nil || len(secure.PeerCertificates) == 0 {
@@ -204,8 +208,9 @@ func (c *Client) checkCertificate() error {
 	return nil
 }
 
-// Open begins the use of a virtual host. If another cluster serves that, it calls passThrough; a protocol that cannot be
-// passed through gives nil.
+// Open begins the use of a virtual host: it takes the connection's ticket, and opens a session with the backend. If the old
+// cluster of an adoption serves the virtual host, Open calls passThrough instead. A protocol that cannot be passed through gives
+// nil, and its client is refused.
 func (c *Client) Open(vhost string, passThrough func() error) *Error {
 	c.Info.VHost = vhost
 	if c.sealedOut { // also if the seal has gone since
@@ -239,7 +244,7 @@ func (c *Client) Open(vhost string, passThrough func() error) *Error {
 	return e
 }
 
-// lookUpHosts finds the names of both ends, if the door shows names.
+// lookUpHosts resolves the host names of both ends of the connection, if Config.HostName is set.
 func (c *Client) lookUpHosts() {
 	name := c.door.cfg.HostName
 	if name == nil || c.Local != nil {
@@ -252,7 +257,7 @@ func (c *Client) lookUpHosts() {
 
 // Established ends the login. From now on a connection with a session is listed.
 func (c *Client) Established() {
-	c.door.lobby.leave(c)
+	c.door.pendingLogins.leave(c)
 	if c.Session == nil {
 		c.passed.Store(true)
 		return
@@ -276,10 +281,11 @@ func (c *Client) Close() {
 	c.open.Store(false)
 }
 
-// ReturnTicket says that the connection can do nothing to any queue any more. The end of Conn.Serve says so, too.
+// ReturnTicket tells an adoption or a seal that the connection can no longer affect any queue. The door also calls it when
+// Conn.Serve returns.
 func (c *Client) ReturnTicket() { c.returnTicket() }
 
-// Note logs what is usual.
+// Note logs an ordinary event of the connection: at the level info, or debug for a local connection.
 func (c *Client) Note(text string, args ...any) {
 	level := slog.LevelInfo
 	if c.Local != nil {
@@ -288,8 +294,8 @@ func (c *Client) Note(text string, args ...any) {
 	c.Log.Log(c.Context, level, text, args...)
 }
 
-// LogEnd logs why an established connection has ended: for a failure, else for the reader's error; with neither, the
-// client has said goodbye.
+// LogEnd logs why an established connection has ended. failure is the error with which the server closed it, and err that of the
+// reader. If both are nil, the client has closed the connection in an orderly way.
 func (c *Client) LogEnd(failure *Error, err error) {
 	c.door.logTurn.Lock()
 	defer c.door.logTurn.Unlock()
@@ -307,12 +313,12 @@ func (c *Client) LogEnd(failure *Error, err error) {
 	}
 }
 
-// AwaitAlarm holds the reader of a publish while publishers are blocked.
+// AwaitAlarm blocks the reader of a publish until no alarm blocks this client, or the connection ends.
 func (c *Client) AwaitAlarm() { c.AwaitAlarmWithin(c.Context) }
 
-// AwaitAdmission is AwaitAlarm for a reader that has the message at hand. It fails if the connection ends while the virtual host is over
-// its quota, which may last for good: clients that give up and connect again would get a message past it each time. An alarm drops
-// nothing, as in RabbitMQ.
+// AwaitAdmission is AwaitAlarm for a reader that has read the whole message already. It returns ErrGone if the connection ends
+// while the virtual host is over its quota, and the caller then drops the message. A quota may be exceeded for good, and a client
+// that gives up and reconnects would otherwise get one message past it each time. An alarm drops nothing, as in RabbitMQ.
 func (c *Client) AwaitAdmission() error {
 	c.AwaitAlarm()
 	if c.Context.Err() != nil && c.door.blockedVHosts()[c.Info.VHost] != nil {
@@ -353,7 +359,8 @@ func (c *Client) endIfBroken() {
 	}
 }
 
-// alarm is nil unless one holds for this client. No quota holds for a mover, since the consumers that would make room wait for it.
+// alarm returns the alarm that blocks this client, or nil. An alarm of the node comes first, unless it spares the client as one of
+// the node's jobs. The quota of a virtual host never blocks a mover, since the consumers that would make room wait for the mover.
 func (c *Client) alarm() *alarm {
 	if a := c.door.alarm.Load(); a != nil && !(a.spares && c.Local != nil && c.Info.Resends()) {
 		return a
@@ -364,7 +371,7 @@ func (c *Client) alarm() *alarm {
 	return nil
 }
 
-// block notes why the client is not read; "": it is read again.
+// block marks the connection as blocked for a reason, or as unblocked for "", and has the protocol tell the client.
 func (c *Client) block(reason string) {
 	c.held.Store(reason != "")
 	c.conn.Blocked(reason)

@@ -9,8 +9,8 @@ type Unsettled struct {
 	settled bool
 }
 
-// Deliveries are a channel's deliveries that wait for their acknowledgement, in the order of their tags. Settled entries in
-// the middle stay as holes until they are the majority, so memory is proportional to what waits. Their owner locks them.
+// Deliveries holds a channel's deliveries that wait for their acknowledgement, in the order of their tags. A settled entry stays
+// as a hole until holes are the majority, so memory is proportional to what waits. The owner does the locking.
 type Deliveries struct {
 	entries []Unsettled
 	holes   int
@@ -24,13 +24,13 @@ func (u *Deliveries) Add(tag uint64, t Token) {
 	u.last = tag
 }
 
-// Len counts those that wait.
+// Len returns the number of deliveries that are not settled.
 func (u *Deliveries) Len() int { return len(u.entries) - u.holes }
 
 // Has reports whether the delivery with the tag is not settled yet.
 func (u *Deliveries) Has(tag uint64) bool { return u.find(tag) >= 0 }
 
-// find is the index of the entry with the tag; -1 if there is none.
+// find returns the index of the unsettled entry with the tag, or -1.
 func (u *Deliveries) find(tag uint64) int {
 	i := sort.Search(len(u.entries), func(i int) bool { return u.entries[i].Tag >= tag })
 	if i == len(u.entries) || u.entries[i].Tag != tag || u.entries[i].settled {
@@ -64,7 +64,7 @@ func (u *Deliveries) Take(tag uint64, multiple bool, out []Unsettled) ([]Unsettl
 	return out, true
 }
 
-// PutBack adds entries that Take removed (tx.rollback).
+// PutBack makes entries that Take has removed unsettled again, for tx.rollback. It takes over the memory of es.
 func (u *Deliveries) PutBack(es []Unsettled) {
 	for _, e := range u.entries {
 		if !e.settled {
@@ -75,6 +75,7 @@ func (u *Deliveries) PutBack(es []Unsettled) {
 	u.entries, u.holes = es, 0
 }
 
+// compact removes the holes if all entries are holes, or if there are at least 32 and they make up half of the entries.
 func (u *Deliveries) compact() {
 	if u.holes == len(u.entries) {
 		u.entries, u.holes = u.entries[:0], 0

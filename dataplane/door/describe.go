@@ -29,6 +29,7 @@ func (d *Door) DescribeSystem() []Description {
 	return d.describe(func(c *Client) bool { return c.Local != nil && c.Local.System })
 }
 
+// describe describes the open connections that wanted selects.
 func (d *Door) describe(wanted func(*Client) bool) []Description {
 	clients := d.snapshot()
 	all := make([]Description, 0, len(clients))
@@ -40,13 +41,14 @@ func (d *Door) describe(wanted func(*Client) bool) []Description {
 	return all
 }
 
-// Clients lists the connections that Describe would describe, in no order. A description takes kilobytes, so whoever
-// may meet a crowd chooses first, and describes one at a time.
+// Clients lists the connections that Describe would describe, in no order. A description takes kilobytes, so a caller that may
+// meet very many connections selects among these first, and describes one at a time.
 func (d *Door) Clients() []*Client {
 	return slices.DeleteFunc(d.snapshot(), func(c *Client) bool { return !c.open.Load() || c.Local != nil })
 }
 
-// Briefs is Describe without the clients' properties and details, which make most of its cost, and one at a time.
+// Briefs calls each with the description of one connection after the other. The descriptions lack the clients' properties and
+// details, which make up most of the cost.
 func (d *Door) Briefs(each func(Description)) {
 	for _, c := range d.Clients() {
 		each(c.brief())
@@ -64,6 +66,7 @@ func (c *Client) Describe() Description {
 	return d
 }
 
+// brief describes the connection and its channels, without the client's properties and the protocol's details.
 func (c *Client) brief() Description {
 	traffic := c.Socket.traffic()
 	d := Description{ConnectionInfo: c.Info, Session: c.Session, Info: info.Connection{
@@ -91,7 +94,8 @@ func (c *Client) brief() Description {
 	return d
 }
 
-// hostPort splits an address; a pipe has neither.
+// hostPort splits an address into its host and port. An address without a port, such as that of a pipe, is returned whole as the
+// host.
 func hostPort(a net.Addr) (host string, port uint16) {
 	if a == nil {
 		return "", 0

@@ -78,13 +78,14 @@ type SessionQueue struct {
 	Incomplete bool
 }
 
-// Outlasts reports whether the queue is kept for longer than it would be with an expiry, where 0 is for ever.
+// Outlasts reports whether the queue's present expiry is longer than the given one. For both, 0 means "never".
 func (q SessionQueue) Outlasts(expiry time.Duration) bool {
 	return expiry > 0 && (q.Expires == 0 || expiry < q.Expires)
 }
 
-// DeviceMemory is what outlives a device's node beside its queues. Changes are stored in the order of the calls, which may come from
-// any goroutine and do not wait. A change's done, which may be nil, is told whether it is stored; it must not wait.
+// DeviceMemory is the replicated state of a device's session besides its queues: its QoS 2 exchanges and its will. Changes are
+// stored in the order of the calls, which may come from any goroutine and do not wait. A change's done, which may be nil, is told
+// whether the change is stored; it must not wait.
 type DeviceMemory interface {
 	// Recall reads what earlier connections have left, and cancels their wills. With clean it sends those that were delayed.
 	// A session that another user has left, and that has no queues to guard it, is taken only if seize returns nil. The same
@@ -140,7 +141,8 @@ type DeviceSink interface {
 	Fail(error)
 }
 
-// Device comes after Open. Exactly one Close follows if err is nil.
+// Device returns the backend's services for a client with a lasting identity. It is called after Open. Exactly one Device.Close
+// follows if err is nil.
 func (c *Client) Device(sink DeviceSink) (Device, error) {
 	s, ok := c.Session.(DeviceSession)
 	if !ok {

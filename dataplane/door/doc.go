@@ -1,5 +1,9 @@
-// Package door is where the clients of all protocols come in. It holds the broker's rules about connections, channels and
-// publishes, so that a protocol only parses, translates and writes (docs/design/protocols.md).
+// Package door accepts the connections of clients, and enforces the rules on connections, channels and publishes that all
+// protocols share. A protocol then only parses, translates and writes (docs/design/protocols.md).
+//
+// A [Door] owns the listeners. A [Client] is the door's side of one connection, and a [Conn] the protocol's side. Likewise, a
+// [Channel] is the door's side of one channel, and a [Front] the protocol's. The [Backend] is the broker behind the door, which no
+// protocol can reach past these rules.
 //
 //	client ── Protocol ──calls──▶ Client, Channel ──calls──▶ Backend, Session, ChannelBackend
 //	                   ◀──calls── Conn, Front     ◀──calls── Sink
@@ -10,11 +14,24 @@
 //	ticket.go      the gate of an adoption
 //	channel.go     reserved names, and limits of consumers
 //	publish.go     size, user_id and time to live of a message; the size of a transaction
-//	bodies.go      the memory of unfinished bodies
+//	transaction.go the messages of open transactions
+//	memory.go      the memory of newcomers, unfinished bodies and unread deliveries
 //	sendbuffer.go  how frames are gathered into writes
 //	heartbeats.go  clients that have fallen silent
 //	overdue.go     the consumer timeout
 //	backend.go     what the broker behind the door implements
+//
+// # Terms
+//
+//   - A local connection comes from within this process. A job is a local shovel, federation link or mover.
+//   - An adoption takes a virtual host over from an old cluster. Its mover copies the messages. A [Ticket] says whether a
+//     client is served here or passed through to the old cluster, and which queues are withheld because they are being moved.
+//   - A sealed cluster refuses all clients, because its work is being switched to another site.
+//   - An alarm blocks publishers: their connections are not read.
+//   - To settle a delivery is to acknowledge, reject or requeue it.
+//   - A consumer's window bounds its deliveries that are not written to the socket yet; see [Consume].
+//   - The spool is disk space for what clients have yet to read, to complete or to commit.
+//   - A device is a client with a lasting identity, as in MQTT. A link is a sender or receiver of AMQP 1.0.
 //
 // Errors have the codes of AMQP 0-9-1, and arguments are its field tables, since RabbitMQ uses both for every protocol.
 package door

@@ -39,27 +39,27 @@ var ErrClosed = errors.New("the server is closed")
 
 // Door accepts connections and serves a Backend over them. Its methods may be called from any goroutine.
 type Door struct {
-	cfg     Config
-	backend Backend
-	nextID  atomic.Uint64
-	alarm   atomic.Pointer[alarm]
-	vhosts  atomic.Pointer[map[string]*alarm] // see BlockVHosts
-	wg      sync.WaitGroup                    // connections and watchDeliveries
-	over    chan struct{}                     // closed by Shutdown
-	lobby   lobby
-	intake  *incoming.Intake
-	ended   atomic.Uint64 // connections
+	cfg           Config
+	backend       Backend
+	nextID        atomic.Uint64
+	alarm         atomic.Pointer[alarm]             // nil unless the node blocks publishers
+	vhosts        atomic.Pointer[map[string]*alarm] // see BlockVHosts
+	wg            sync.WaitGroup                    // connections and watchDeliveries
+	over          chan struct{}                     // closed by Shutdown
+	pendingLogins pendingLogins
+	intake        *incoming.Intake
+	ended         atomic.Uint64 // counts the connections that have ended and freed a descriptor
 
-	crowdedOut atomic.Int64 // connections, since it was logged
-	crowdedLog atomic.Int64 // when, ns since 1970
+	crowdedOut atomic.Int64 // silent connections that were closed since the last log line about them
+	crowdedLog atomic.Int64 // when that line was logged, in ns since 1970
 
-	// logTurn is where connections wait to log their end. In the log's own line each would have doubled its stack,
-	// which a crowd that leaves at once cannot afford.
+	// logTurn lets one connection at a time log its end. Waiting inside the logger would double each goroutine's stack, which the node
+	// cannot afford when very many clients leave at once.
 	logTurn sync.Mutex
 
 	mu        sync.Mutex
 	closed    bool
-	watching  bool
+	watching  bool // watchDeliveries has been started
 	listeners map[net.Listener]struct{}
 	clients   map[uint64]*Client // by ConnectionInfo.ID
 }
@@ -67,8 +67,8 @@ type Door struct {
 // alarm is why publishers are blocked.
 type alarm struct {
 	reason string
-	over   chan struct{} // closed when it ends, or holds for other clients
-	spares bool          // the node's own jobs
+	over   chan struct{} // closed when the alarm ends, or is replaced by one that blocks other clients
+	spares bool          // the alarm does not block the node's own jobs
 }
 
 // New makes a door; Serve gives it listeners.
@@ -76,11 +76,11 @@ func New(cfg Config, b Backend) *Door {
 	cfg = cfg.withDefaults()
 	return &Door{
 		cfg: cfg, backend: b,
-		over:      make(chan struct{}),
-		lobby:     newLobby(),
-		intake:    cfg.Memory.intake(cfg.MaxMessageSize),
-		listeners: make(map[net.Listener]struct{}),
-		clients:   make(map[uint64]*Client),
+		over:          make(chan struct{}),
+		pendingLogins: newPendingLogins(),
+		intake:        cfg.Memory.intake(cfg.MaxMessageSize),
+		listeners:     make(map[net.Listener]struct{}),
+		clients:       make(map[uint64]*Client),
 	}
 }
 
@@ -155,7 +155,7 @@ func (d *Door) Enter(nc net.Conn, p Protocol, local *User) {
 	if len(d.clients) >= roomySockets {
 		control(nc, func(fd int) { limitUnsent(fd, mostUnsent) })
 	}
-	d.lobby.enter(c)
+	d.pendingLogins.enter(c)
 	d.clients[c.Info.ID] = c
 	d.wg.Go(func() {
 		c.conn.Serve()
@@ -168,7 +168,7 @@ func (d *Door) Enter(nc net.Conn, p Protocol, local *User) {
 		if !c.crowdedOut.Load() { // else its descriptor was passed on already
 			d.ended.Add(1)
 		}
-		d.lobby.leave(c)
+		d.pendingLogins.leave(c)
 		c.Bodies.Close()
 	})
 }
@@ -206,20 +206,23 @@ func (d *Door) Shutdown(ctx context.Context, text string) error {
 	return fmt.Errorf("close the clients' connections: %w", ctx.Err())
 }
 
+// snapshot returns all connections, including those that have not logged in.
 func (d *Door) snapshot() []*Client {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return slices.Collect(maps.Values(d.clients))
 }
 
-// Block stops taking publishes: a connection that publishes is not read any more, and is told the reason if it can take
-// it. Unblock ends that. Connections that only consume go on.
+// Block stops taking publishes until Unblock. A connection that publishes is not read any more, and is told the reason if its
+// protocol allows that. Connections that only consume go on.
 func (d *Door) Block(reason string) { d.raise(&alarm{reason: reason}) }
 
 // BlockAllButJobs is Block for a node that is itself short of memory. Its shovels, links and movers go on, because only
 // their publishes free the memory of the messages that they hold.
 func (d *Door) BlockAllButJobs(reason string) { d.raise(&alarm{reason: reason, spares: true}) }
 
+// raise sets or replaces the node's alarm. Blocked connections are woken only if the new alarm differs in whom it spares, so that
+// they check whether it still applies to them.
 func (d *Door) raise(a *alarm) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -243,7 +246,8 @@ func (d *Door) Unblock() {
 	}
 }
 
-// BlockVHosts is Block for the clients of some virtual hosts, each with its reason. It replaces the last call.
+// BlockVHosts is Block for the clients of the virtual hosts in reasons. Virtual hosts that an earlier call has blocked, and that
+// reasons lacks, are unblocked.
 func (d *Door) BlockVHosts(reasons map[string]string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -262,6 +266,7 @@ func (d *Door) BlockVHosts(reasons map[string]string) {
 	}
 }
 
+// blockedVHosts returns the alarms of BlockVHosts by virtual host. The map must not be changed.
 func (d *Door) blockedVHosts() map[string]*alarm {
 	if all := d.vhosts.Load(); all != nil {
 		return *all
@@ -283,11 +288,12 @@ func (d *Door) Connections() []ConnectionInfo {
 
 // Pending counts the connections that have not opened a vhost yet.
 func (d *Door) Pending() int {
-	n, _ := d.lobby.count("")
+	n, _ := d.pendingLogins.count("")
 	return n
 }
 
-// ClosePassed is CloseConnection for the connections of some users that are passed through, which no list shows.
+// ClosePassed closes, with 320 and the text, the connections that are passed through to an old cluster for the users that of
+// selects. It returns their number. No listing shows such connections, so CloseConnection cannot be used for them.
 func (d *Door) ClosePassed(of func(User) bool, text string) (closed uint64) {
 	for _, c := range d.snapshot() {
 		if c.passed.Load() && of(c.Info.User) {

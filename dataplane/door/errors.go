@@ -37,7 +37,7 @@ type Error struct {
 	Text string
 
 	Cause uint32 // the request that caused it, as its protocol numbers them; 0 if unknown
-	// Kind tells apart what has one code in AMQP 0-9-1, and several in other protocols.
+	// Kind distinguishes errors that share one code in AMQP 0-9-1, but have different codes in other protocols.
 	Kind ErrorKind
 }
 

@@ -19,7 +19,8 @@ const (
 	ShortOfMemory
 )
 
-// Shortage says why a client that connected now would find no place. It foretells what admit would decide.
+// Shortage says why a client that connected now would find no place or no memory. It predicts the decision of admit, and changes
+// nothing.
 func (d *Door) Shortage() Shortage {
 	if afford := d.cfg.Memory.Afford; afford != nil && afford(0) != nil {
 		return ShortOfMemory
@@ -29,7 +30,7 @@ func (d *Door) Shortage() Shortage {
 		next = nextDescriptor(d.cfg.MaxDescriptor)
 	}
 	switch why := d.crowdedFor(next); {
-	case why == nil, d.lobby.canYield(d.cfg.EvictAfter):
+	case why == nil, d.pendingLogins.canYield(d.cfg.EvictAfter):
 		return NoShortage
 	case errors.Is(why, errDescriptors):
 		return ShortOfDescriptors
@@ -39,7 +40,8 @@ func (d *Door) Shortage() Shortage {
 	return ShortOfConnections
 }
 
-// nextDescriptor is the number that the next socket would get, or one above limit if it would get none.
+// nextDescriptor returns the number that the next socket would get, by opening and closing a file. It returns limit+1 if no
+// descriptor is left, and 0 if it cannot tell.
 func nextDescriptor(limit int) int {
 	fd, err := syscall.Open(os.DevNull, syscall.O_RDONLY|syscall.O_CLOEXEC, 0)
 	if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) {
@@ -51,8 +53,9 @@ func nextDescriptor(limit int) int {
 	return fd
 }
 
-// canYield reports whether evict would find a connection to close.
-func (l *lobby) canYield(evictAfter time.Duration) bool {
+// canYield reports whether a host with the most pending connections has one that has been silent for evictAfter, and that evict
+// could therefore close.
+func (l *pendingLogins) canYield(evictAfter time.Duration) bool {
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -13,7 +13,7 @@ func TestShortages(t *testing.T) {
 	} {
 		d := New(cfg, nil)
 		d.clients[1] = waiting
-		d.lobby.enter(waiting)
+		d.pendingLogins.enter(waiting)
 		waiting.waiting.Store(0)
 		if got := d.Shortage(); got != want {
 			t.Errorf("shortage %d, want %d", got, want)

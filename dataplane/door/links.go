@@ -42,7 +42,7 @@ type QueueDetails struct {
 	Messages, Consumers            uint64
 }
 
-// Links needs a backend that is a LinkBackend.
+// Links returns the backend's methods for AMQP 1.0. It panics if the backend is no LinkBackend.
 func (ch *Channel) Links() LinkBackend { return ch.backend.(LinkBackend) }
 
 // AdmitLink refuses a link without a consumer if the node cannot spare its memory.
@@ -53,10 +53,10 @@ func (ch *Channel) AdmitLink() error {
 	return nil
 }
 
-// Backlog is what a consumer's queue has left.
+// Backlog tells how many messages a consumer's queue still has ready.
 type Backlog struct {
-	Known bool
+	Known bool // false if the queue did not answer, or is a stream
 	Ready uint64
-	// Due: the consumer may have some of that. If it has credit, the messages only wait for memory.
+	// Due says that the consumer is entitled to some of the ready messages. If it has credit, they only wait for memory.
 	Due bool
 }

@@ -21,15 +21,15 @@ type MemoryPlan struct {
 	Measure func()
 }
 
-// What a node expects a newcomer to cost, in bytes.
+// These are the bytes of memory that a node expects a new connection, channel or consumer to take.
 const (
 	connectionCost = 64 << 10
 	channelCost    = 16 << 10
 	consumerCost   = 4 << 10
 )
 
-// The system takes up to 4 MiB for each client that does not read. A container's limit counts that, and the node has to
-// remember each delivery in it. So only a door's first roomySockets connections get all that, and the others mostUnsent.
+// The kernel buffers up to 4 MiB for each client that does not read. A container's limit counts that memory, and the node has to
+// remember each delivery in it. So once a door has roomySockets connections, a new socket buffers only mostUnsent unsent bytes.
 const (
 	roomySockets = 32
 	mostUnsent   = 64 << 10
@@ -45,6 +45,7 @@ func (m MemoryPlan) withDefaults() MemoryPlan {
 	return m
 }
 
+// intake makes the store for unfinished bodies; largest is the size of the largest message.
 func (m MemoryPlan) intake(largest int64) *incoming.Intake {
 	return incoming.New(incoming.Config{Pool: m.Incoming, Spool: m.Pager.Spool(), Largest: largest, Measure: m.Measure})
 }
@@ -57,8 +58,10 @@ type publisher struct{ *Client }
 
 func (p publisher) Name() string { return p.Info.Name() }
 
+// Refuse implements incoming.Publisher: it closes the connection with 506 RESOURCE_ERROR.
 func (p publisher) Refuse(why error) { p.conn.Fail(Errorf(ResourceError, "%v", why)) }
 
+// Waits implements incoming.Publisher: the connection counts as blocked while it waits for room for a body.
 func (p publisher) Waits(waits bool) {
 	if waits {
 		p.block("low on memory")
@@ -67,7 +70,8 @@ func (p publisher) Waits(waits bool) {
 	}
 }
 
-// afford refuses what the client wants to begin, with a code. The node's own connections are bounded otherwise.
+// afford returns a refusal with the given code if the node cannot spare so many bytes for a new connection, channel, consumer or
+// link, which what names. Local connections are never refused, since other limits bound them.
 func (c *Client) afford(what string, bytes int64, code uint16) *Error {
 	afford := c.door.cfg.Memory.Afford
 	if afford == nil || c.Local != nil {
@@ -83,7 +87,8 @@ func (c *Client) afford(what string, bytes int64, code uint16) *Error {
 // before it brings messages into memory that no consumer's window bounds.
 func (c *Client) AwaitSent(ctx context.Context) { c.Socket.awaitSent(ctx.Done()) }
 
-// finish gives the client time to read what is spooled, and frees all that the connection has held.
+// finish ends a connection whose protocol has returned. It releases the messages that the connection held, gives the client
+// CloseTimeout to read what is spooled, and closes the socket.
 func (c *Client) finish() {
 	c.Held.Close()
 	if c.Socket.Spooled() {
@@ -95,13 +100,14 @@ func (c *Client) finish() {
 	c.Socket.backlog.Wait()
 }
 
-// unread are the deliveries that were written to the spool. Their consumers get their windows back only when the
-// client has read them, or the queues would empty themselves into the spool.
+// unread remembers the deliveries that were written to the spool. Their consumers get their windows back only when the client has
+// read the spool, or the queues would empty themselves into the spool.
 type unread struct {
 	mu   sync.Mutex
 	runs []unreadRun
 }
 
+// unreadRun holds the arguments of one postponed call of ChannelBackend.Drained.
 type unreadRun struct {
 	channel  *Channel
 	tag      string
@@ -109,6 +115,8 @@ type unreadRun struct {
 	bytes    int64
 }
 
+// add postpones a run until the connection behind has sent its backlog. If the backlog is gone already, the run is reported at
+// once.
 func (u *unread) add(run unreadRun, behind *outgoing.Conn) {
 	u.mu.Lock()
 	u.runs = append(u.runs, run)
@@ -118,6 +126,7 @@ func (u *unread) add(run unreadRun, behind *outgoing.Conn) {
 	}
 }
 
+// report gives the windows of all postponed runs back to their consumers.
 func (u *unread) report() {
 	u.mu.Lock()
 	runs := u.runs

@@ -20,15 +20,17 @@ type Traffic struct {
 	Pending         uint64
 }
 
-// Meter counts what a connection carries.
+// Meter is a client's socket, with counters of its traffic. Its writes pass through an outgoing.Conn, which can divert them to the
+// spool.
 type Meter struct {
 	net.Conn
-	data, out                     net.Conn // the same, for reading and for writing
-	backlog                       *outgoing.Conn
+	data, out                     net.Conn       // the connections that Read and Write use
+	backlog                       *outgoing.Conn // the layer that spools what the client does not read
 	received, reads, sent, writes atomic.Uint64
 }
 
-// newMeter looks for the outgoing.Conn beneath TLS and WebSockets, which their listeners have to put there.
+// newMeter wraps an accepted connection. A plain socket gets a new outgoing.Conn. With TLS or a WebSocket that layer has to lie
+// beneath, where the listener has put it, so newMeter looks for it there.
 func newMeter(nc net.Conn) *Meter {
 	m := &Meter{Conn: nc, data: socket.Wrap(nc)}
 	m.backlog = outgoing.Wrap(m.data)
@@ -46,10 +48,11 @@ func newMeter(nc net.Conn) *Meter {
 	return m
 }
 
-// Close implements net.Conn. The last words of TLS would wait behind what is spooled.
+// Close implements net.Conn. If data are spooled, it closes the lowest layer first, because the closing alert of TLS would wait
+// behind them.
 func (m *Meter) Close() error {
 	if m.backlog.Spooled() > 0 {
-		_ = m.backlog.Close() // the next one reports what there is to say
+		_ = m.backlog.Close() // the Close below reports any error
 	}
 	return m.Conn.Close()
 }
@@ -73,6 +76,7 @@ func (m *Meter) CloseWrite() error {
 // Spooled reports whether the client has yet to read what was written to the spool; see package outgoing.
 func (m *Meter) Spooled() bool { return m.backlog.Spooled() > 0 }
 
+// awaitSent waits until nothing is spooled for the connection, or stop is closed. stop may be nil.
 func (m *Meter) awaitSent(stop <-chan struct{}) {
 	for sent := m.backlog.Sent(); sent != nil; sent = m.backlog.Sent() {
 		select {
@@ -103,7 +107,7 @@ func (m *Meter) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// partWriter is a WebSocket.
+// partWriter is a connection that writes several slices as one message, as a WebSocket does.
 type partWriter interface {
 	WriteMessage(parts [][]byte) (int64, error)
 }
@@ -127,6 +131,7 @@ func (m *Meter) writeParts(parts net.Buffers) (err error) {
 	return err
 }
 
+// traffic returns the connection's counters.
 func (m *Meter) traffic() Traffic {
 	return Traffic{
 		Received: m.received.Load(), Reads: m.reads.Load(), Sent: m.sent.Load(), Writes: m.writes.Load(), Pending: pending(m.Conn),

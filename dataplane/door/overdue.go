@@ -7,8 +7,8 @@ import (
 	"warren/dataplane/logcategory"
 )
 
-// A channel with deliveries that wait for their acknowledgement is looked at four times within their shortest timeout, but within these
-// bounds. The longer one is RabbitMQ's interval.
+// This file enforces the consumer timeout. A "look" is one check of a channel's unacknowledged deliveries. A channel gets four looks
+// within the shortest timeout of its deliveries, but the pause between them stays within these bounds. longestLook is RabbitMQ's interval.
 const (
 	shortestLook = time.Second
 	longestLook  = time.Minute
@@ -20,8 +20,8 @@ type mark struct {
 	tag uint64
 }
 
-// watchDeliveries closes channels with a delivery that has waited for its acknowledgement for too long, and
-// blocked connections that are broken, until stop.
+// watchDeliveries runs until stop is closed. At each tick it closes the channels that have a delivery beyond its consumer timeout,
+// and the blocked connections whose clients are gone.
 func (d *Door) watchDeliveries(stop <-chan struct{}) {
 	tick := time.NewTicker(max(min(cmp.Or(d.cfg.ConsumerTimeout/4, shortestLook), shortestLook), time.Millisecond))
 	defer tick.Stop()
@@ -41,10 +41,10 @@ func (d *Door) watchDeliveries(stop <-chan struct{}) {
 	}
 }
 
-// checkOverdue fails the channel if a delivery is overdue. Deliveries have no time of their own; what was given by each look is
-// enough: a channel is closed at most two looks late.
+// checkOverdue fails the channel if a delivery has exceeded its consumer timeout. A delivery has no timestamp of its own: its age
+// counts from the first look that saw it. So a channel is closed at most two looks late.
 func (ch *Channel) checkOverdue(now time.Time) {
-	timeout := ch.looks.overdue(now, ch.front.Waiting, ch.client.door.timeoutOf)
+	timeout := ch.schedule.overdue(now, ch.front.Waiting, ch.client.door.timeoutOf)
 	if timeout == 0 {
 		return
 	}
@@ -54,11 +54,12 @@ func (ch *Channel) checkOverdue(now time.Time) {
 		"This timeout value can be configured, see consumers doc guide to learn more", ch.info.Number, timeout.Milliseconds()))
 }
 
-// looks says when a channel is looked at next.
-type looks struct{ next time.Time }
+// overdueSchedule says when a channel's deliveries are checked next.
+type overdueSchedule struct{ next time.Time }
 
-// overdue returns the timeout that a delivery has exceeded; 0 if none has.
-func (l *looks) overdue(now time.Time, look func(time.Time) Ages, timeoutOf func(ref any) time.Duration) time.Duration {
+// overdue checks a channel's deliveries if a check is due, and schedules the next one. look returns the ages of the deliveries by
+// their queue, and timeoutOf a queue's timeout. The result is the timeout that a delivery has exceeded, or 0.
+func (l *overdueSchedule) overdue(now time.Time, look func(time.Time) Ages, timeoutOf func(ref any) time.Duration) time.Duration {
 	if now.Before(l.next) {
 		return 0
 	}
@@ -76,10 +77,12 @@ func (l *looks) overdue(now time.Time, look func(time.Time) Ages, timeoutOf func
 	return 0
 }
 
-// Ages say, by Token.Ref, at which look the oldest delivery that waits was first seen.
+// Ages maps each Token.Ref, which stands for a queue, to the time at which a look first saw the oldest of its unsettled
+// deliveries.
 type Ages map[any]time.Time
 
-// Look adds the ages of the deliveries to since, which may be nil. Only the marks of deliveries that wait are kept.
+// Look adds the ages of the unsettled deliveries to since, which may be nil, and returns it. It marks the present highest tag with
+// now. A delivery's time is that of the earliest mark that covers its tag. Marks that date no unsettled delivery are dropped.
 func (u *Deliveries) Look(now time.Time, since Ages) Ages {
 	if len(u.entries) == 0 {
 		u.marks = nil
@@ -107,7 +110,8 @@ func (u *Deliveries) Look(now time.Time, since Ages) Ages {
 	return since
 }
 
-// timeoutOf is the time to acknowledge deliveries with a Token.Ref; 0: for ever.
+// timeoutOf returns the consumer timeout for deliveries with this Token.Ref: that of their queue, or else that of the node. 0
+// means none.
 func (d *Door) timeoutOf(ref any) time.Duration {
 	if d.cfg.QueueTimeout != nil {
 		if own, ok := d.cfg.QueueTimeout(ref); ok {

@@ -7,13 +7,13 @@ import (
 
 // waits is as much of a channel as the consumer timeout needs.
 type waits struct {
-	looks
+	overdueSchedule
 	unacked Deliveries
 	nextTag uint64
 }
 
 func (w *waits) overdue(now time.Time, timeoutOf func(any) time.Duration) time.Duration {
-	return w.looks.overdue(now, func(now time.Time) Ages { return w.unacked.Look(now, nil) }, timeoutOf)
+	return w.overdueSchedule.overdue(now, func(now time.Time) Ages { return w.unacked.Look(now, nil) }, timeoutOf)
 }
 
 // TestOverdue looks at a channel every minute: only a delivery that has waited for the whole timeout closes it.

@@ -9,8 +9,8 @@ type PenaltyWaiver interface {
 	RequeueWithoutPenalty()
 }
 
-// WaivePenaltyIfLeaving is called before an ending channel gives its deliveries back: the node may have sent the client away, because it stops
-// or its cluster is sealed.
+// WaivePenaltyIfLeaving exempts the deliveries that a closing channel gives back from the retry penalty of their queues, if the
+// node itself has sent the client away because it stops or its cluster is sealed. It is called before they are given back.
 func (ch *Channel) WaivePenaltyIfLeaving() {
 	if backend, ok := ch.backend.(PenaltyWaiver); ok && (ch.client.Leaving() || ch.client.Ticket.Sealed()) {
 		backend.RequeueWithoutPenalty()

@@ -30,7 +30,8 @@ func (c *Client) CheckSize(size uint64) error {
 	return nil
 }
 
-// Accept refuses a message that is too large, or that has another user's name or a malformed expiration.
+// Accept checks a message before it is published or joins a transaction, and stamps it. It refuses a message that is too large,
+// that names another user without the right to do so, or that has a malformed expiration.
 func (ch *Channel) Accept(p Publish, claims Claims) (Accepted, error) {
 	if err := ch.client.CheckSize(uint64(len(p.Message.Body))); err != nil {
 		return Accepted{}, err
@@ -47,7 +48,8 @@ func (ch *Channel) Accept(p Publish, claims Claims) (Accepted, error) {
 	return Accepted{}, err
 }
 
-// Stamped applies Config.Stamp, as Accept does. A message that is only being moved keeps the stamps that it has.
+// Stamped returns the properties with the additions of Config.Stamp, as Accept does. A mover's message keeps the stamps that it
+// has.
 func (ch *Channel) Stamped(properties []byte) []byte {
 	if cfg := &ch.client.door.cfg; cfg.Stamp != nil && !ch.client.Info.Mover() {
 		return cfg.Stamp(properties, clock.Read(cfg.Clock).Real)
@@ -55,6 +57,7 @@ func (ch *Channel) Stamped(properties []byte) []byte {
 	return properties
 }
 
+// checkClaims checks the user_id against the connection's user, and returns the expiration in milliseconds, or noTTL.
 func (ch *Channel) checkClaims(c Claims) (ttl int64, err error) {
 	user := &ch.client.Info.User
 	if c.UserID != nil && string(c.UserID) != user.Name && !user.MayImpersonate() {
@@ -105,7 +108,7 @@ func (u *Uncommitted) Add(bytes int) error {
 	return nil
 }
 
-// Size is what a message counts in Uncommitted.
+// Size returns the bytes of the body and the properties, which Uncommitted counts.
 func (a *Accepted) Size() int { return len(a.publish.Message.Body) + len(a.publish.Message.Properties) }
 
 // Check returns the error that Publish would return now. It is asked when a message joins a transaction.

@@ -30,7 +30,7 @@ type SendBuffer struct {
 // NewSendBuffer makes the buffer of a socket.
 func NewSendBuffer(socket *Meter) SendBuffer { return SendBuffer{socket: socket} }
 
-// Begin takes the memory, unless the buffer has it.
+// Begin borrows memory from a shared pool, unless the buffer has some already.
 func (b *SendBuffer) Begin() {
 	if b.memory == nil {
 		b.memory = sendMemory.Get().(*[]byte)
@@ -48,8 +48,9 @@ func (b *SendBuffer) End() {
 	b.memory, b.Bytes = nil, nil
 }
 
-// AddBody adds a body and the bytes that end its frame. It writes if enough has gathered, so small frames never add up to a copy of a large
-// message. It cuts nothing apart, since browsers take each message of a WebSocket for a whole frame.
+// AddBody adds a body, and the bytes that end its frame. A small body is copied, and the buffer is written once it is full. A
+// large body is written at once, without a copy, behind what has gathered. The body and end always leave in one write, since
+// browsers take each message of a WebSocket for a whole frame.
 func (b *SendBuffer) AddBody(body []byte, end string) {
 	if len(body) < directSize {
 		b.Bytes = append(append(b.Bytes, body...), end...)

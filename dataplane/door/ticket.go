@@ -52,18 +52,21 @@ func (t *Ticket) Sealed() bool {
 	return t.Revoked != nil && errors.Is(context.Cause(t.Revoked), ErrSealed)
 }
 
-// Withholds reports whether the client gets nothing from a queue.
+// Withholds reports whether a queue is being moved, so that the client gets no messages from it.
 func (t *Ticket) Withholds(queue string) bool {
 	_, found := slices.BinarySearch(t.Withheld, queue)
 	return found
 }
 
-// QueueIsMoving refuses to purge or delete a withheld queue. It may look empty and unused, and has messages in the other cluster.
+// QueueIsMoving returns the refusal to purge or delete a withheld queue. Such a queue may look empty and unused, but has messages
+// in the other cluster.
 func QueueIsMoving() *Error {
 	return Errorf(PreconditionFailed, "the queue is moving to another cluster; purge or delete it when the move has ended")
 }
 
-// takeTicket asks Config.Admit, and has the connection closed when the ticket is revoked.
+// takeTicket gets the connection's ticket from Config.Admit; a mover needs none. When the ticket is revoked, the connection is
+// failed. A connection that is served here then returns the ticket as soon as its channels are closed, without waiting for the
+// client.
 func (c *Client) takeTicket() (err error) {
 	if c.door.cfg.Admit == nil || c.Info.Mover() {
 		return nil
@@ -95,6 +98,7 @@ func (c *Client) takeTicket() (err error) {
 	return nil
 }
 
+// awaitChannels waits until the channels that are open now have been closed.
 func (c *Client) awaitChannels() {
 	for _, ch := range c.openChannels() {
 		<-ch.closed

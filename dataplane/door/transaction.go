@@ -21,8 +21,8 @@ const (
 // raise the alarm that keeps their commit from being read. One goroutine at a time uses it, and ends it with Commit or Drop.
 type Postponed struct {
 	channel *Channel
-	shelf   incoming.Shelf
-	newest  []postponed // they follow those in the spool
+	shelf   incoming.Shelf // counts the memory of newest, and keeps the older messages in the spool
+	newest  []postponed    // the messages in memory, which follow those in the spool
 	count   int
 }
 
@@ -34,6 +34,7 @@ type postponed struct {
 	Notes   []string
 }
 
+// cost estimates the bytes of memory that the message takes.
 func (p *postponed) cost() int64 {
 	m := &p.Publish.Message
 	cost := postponedCost + len(m.Exchange) + len(m.RoutingKey) + len(m.Properties) + len(m.Body)
@@ -43,7 +44,7 @@ func (p *postponed) cost() int64 {
 	return int64(cost)
 }
 
-// Postpone begins a transaction.
+// Postpone returns an empty store for the messages of a new transaction.
 func (ch *Channel) Postpone() Postponed {
 	return Postponed{channel: ch, shelf: ch.client.Bodies.Shelf()}
 }
@@ -51,7 +52,8 @@ func (ch *Channel) Postpone() Postponed {
 // Len is how many messages were added.
 func (p *Postponed) Len() int { return p.count }
 
-// Add keeps a message, with notes that the protocol gets back at the commit. After an error the transaction has to end.
+// Add keeps a message, with notes that the protocol gets back at the commit. If memory is short, the transaction moves to the
+// spool. Add fails if neither memory nor disk has room, and the transaction then has to end.
 func (p *Postponed) Add(a Accepted, notes ...string) error {
 	m := postponed{a.publish, a.ttl, a.foreign, notes}
 	p.newest = append(p.newest, m)
@@ -64,7 +66,8 @@ func (p *Postponed) Add(a Accepted, notes ...string) error {
 	return nil
 }
 
-// spool moves messages to the disk, and reports whether that has taken all.
+// spool moves the messages that are in memory to the disk, in records of about recordBytes. It reports whether the disk has taken
+// all of them.
 func (p *Postponed) spool() bool {
 	for len(p.newest) > 0 {
 		n, cost := 0, int64(0)
@@ -82,7 +85,8 @@ func (p *Postponed) spool() bool {
 	return true
 }
 
-// putRecord writes the last body as a part of its own. Only that one can be large, and so it is not copied.
+// putRecord writes messages to the spool as one record, and reports success. The last body is a separate part of the record: only
+// that body can be large, and this way it is not copied.
 func (p *Postponed) putRecord(run []postponed) bool {
 	last := &run[len(run)-1].Publish.Message
 	body := last.Body
@@ -95,7 +99,7 @@ func (p *Postponed) putRecord(run []postponed) bool {
 	return err == nil && p.shelf.Put(rest.Bytes(), body)
 }
 
-// takeRecord waits during an alarm.
+// takeRecord reads the oldest record back from the spool. It waits while an alarm blocks the connection.
 func (p *Postponed) takeRecord() (run []postponed, err error) {
 	p.channel.Flush()
 	parts, err := p.shelf.Take(p.admit)
@@ -114,8 +118,9 @@ func (p *Postponed) takeRecord() (run []postponed, err error) {
 	return run, nil
 }
 
-// admit lets a commit whose connection has ended go on despite an alarm, so that it is not left half done, unless the
-// node could run out of memory.
+// admit decides whether a record of so many bytes may be read back now. During an alarm it returns incoming.ErrAlarm, so that the
+// commit waits. A commit whose connection has ended goes on despite the alarm, so that it is not left half done, unless the node
+// could run out of memory.
 func (p *Postponed) admit(bytes int64) error {
 	c := p.channel.client
 	switch afford := c.door.cfg.Memory.Afford; {

@@ -11,33 +11,39 @@ import (
 	"warren/metadata/state"
 )
 
-// access turns the operations of a connection into questions for its principal.
+// access checks the permissions of one connection's user in its virtual host. Each check returns nil, or the refusal for the
+// client.
 type access struct {
 	service   *Service
 	principal *rights.Principal
 	vhost     string
 }
 
-// enter is for what needs no permission but one of any kind in the virtual host: passive declarations and direct
-// replies. Other services are asked that at the login only, but a token may be renewed with fewer scopes.
+// enter checks that the user may still use the virtual host at all, which is enough for passive declarations and direct replies.
+// For a user of an external service the answer at the login stands, unless the user has a token, which may have been renewed with
+// fewer scopes.
 func (a *access) enter() error {
-	if !a.principal.Internal() && a.principal.User().Pass == nil || a.principal.MayEnter(a.vhost) {
+	decidedAtLogin := !a.principal.Internal() && a.principal.User().Pass == nil
+	if decidedAtLogin || a.principal.MayEnter(a.vhost) {
 		return nil
 	}
 	return door.Errorf(door.AccessRefused, "access to vhost '%s' refused for user '%s'", a.vhost, a.principal.User().Name)
 }
 
-// configure and read are about queues; see exchange.
+// configure checks the permission to declare or delete a queue.
 func (a *access) configure(name string) error {
 	return a.check(rights.Configure, state.KindQueue, name)
 }
+
+// read checks the permission to take messages from a queue.
 func (a *access) read(name string) error { return a.check(rights.Read, state.KindQueue, name) }
 
-// exchange is what a user may do with an exchange: act is configure, write or read.
+// exchange checks a permission on an exchange; act is configure, write or read.
 func (a *access) exchange(act, name string) error { return a.check(act, state.KindExchange, name) }
 
-// targets says whether the user may declare a queue or an exchange whose messages go on to another exchange: that needs permission to read the
-// one and to write to the other. A target that is no name is none.
+// targets checks that the user may declare a queue or an exchange whose messages go on to the exchange to, as dead letters or
+// through an alternate exchange. That needs the permission to read name and to write to that exchange. If to is no string, there
+// is nothing to check.
 func (a *access) targets(kind state.Kind, name string, to any) error {
 	x, ok := to.(string)
 	if !ok {
@@ -49,11 +55,12 @@ func (a *access) targets(kind state.Kind, name string, to any) error {
 	return a.exchange(rights.Write, x)
 }
 
+// check checks the permission act on a queue or an exchange.
 func (a *access) check(act string, kind state.Kind, name string) error {
 	return a.principal.Check(door.Question{Kind: string(kind), VHost: a.vhost, Permission: act, Name: name})
 }
 
-// publish is whether the user may publish a message.
+// publish checks all permissions that publishing m needs: on its exchange, on a shovel's or link's queue, and on its topics.
 func (a *access) publish(m *message.Message) error {
 	if err := a.exchange(rights.Write, m.Exchange); err != nil {
 		return err
@@ -69,8 +76,8 @@ func (s *Service) MayPublish(p *rights.Principal, vhost string, m *message.Messa
 	return (&access{service: s, principal: p, vhost: vhost}).publish(m)
 }
 
-// buffer is whether the user may publish to a shovel's or link's queue by its name. The message goes on as if it had come
-// from the queue's exchange, so that needs the right to publish there.
+// buffer checks a publish that names the internal queue of a shovel or federation link through the default exchange. The message
+// goes on as if it had come from the exchanges that feed that queue, so the user needs the right to publish to each of them.
 func (a *access) buffer(m *message.Message) error {
 	if m.Exchange != "" || !state.IsBuffer(m.RoutingKey) {
 		return nil
@@ -86,7 +93,7 @@ func (a *access) buffer(m *message.Message) error {
 	return nil
 }
 
-// topics is whether the user may publish a message with its routing keys: its own, and those in the headers CC and BCC.
+// topics checks the topic permissions for all routing keys of a message: its own, and those in the headers CC and BCC.
 func (a *access) topics(m *message.Message) error {
 	if !a.restricted(m.Exchange) {
 		return nil
@@ -106,7 +113,8 @@ func (a *access) topics(m *message.Message) error {
 	return nil
 }
 
-// topic is whether the user may use a routing key with an exchange: act is write for a publish, read for a binding.
+// topic checks the topic permission for a routing key, if the exchange has such permissions. act is write for a publish, and read
+// for a binding.
 func (a *access) topic(act, name, key string) error {
 	if !a.restricted(name) {
 		return nil
@@ -114,7 +122,8 @@ func (a *access) topic(act, name, key string) error {
 	return a.routingKey(act, name, key)
 }
 
-// restricted tells whether the routing keys that the user may use with the exchange can be limited. Only those of topic exchanges can.
+// restricted reports whether topic permissions may limit the user's routing keys on an exchange. Only topic exchanges have such
+// limits.
 func (a *access) restricted(name string) bool {
 	if name == "" || !a.principal.RestrictsTopics(a.vhost, name) {
 		return false
@@ -123,6 +132,7 @@ func (a *access) restricted(name string) bool {
 	return x.Type == exchange.Topic
 }
 
+// routingKey checks the topic permission for one routing key on the exchange name.
 func (a *access) routingKey(act, name, key string) error {
 	return a.principal.Check(door.Question{Kind: door.KindTopic, VHost: a.vhost, Permission: act, Name: name, RoutingKey: key})
 }
@@ -140,6 +150,7 @@ func (s *Session) CheckConsumers() {
 	}
 }
 
+// openChannels returns a snapshot of the session's channels.
 func (s *Session) openChannels() []*channel {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -151,6 +162,8 @@ func (s *Session) CheckConsumersOf(queue string) {
 	s.checkConsumers(func(name string) bool { return name == queue })
 }
 
+// checkConsumers checks the user's rights again on the queues that of selects. It gives up the waiting operations that are no
+// longer allowed, and fails each channel that consumes from a queue which the user may not read.
 func (s *Session) checkConsumers(of func(queue string) bool) {
 	s.checkWaiting(of)
 	for _, c := range s.openChannels() {

@@ -8,16 +8,17 @@ import (
 	"warren/dataplane/message/field"
 )
 
-// byteLimit is door.PrefetchBytes, for the channel of a shovel or link. While that many bytes are not settled, what the
-// client has read is not reported to the queues. So they run out of credit, and read no further message from their disks.
+// byteLimit enforces door.PrefetchBytes on the channel of a shovel or link, by wrapping the channel's sink. While that many bytes
+// are unsettled, written deliveries are not reported to the queues. The queues then run out of credit, and read no further message
+// from their disks.
 type byteLimit struct {
 	door.Sink
 	limit atomic.Int64 // 0: none
 
 	mu        sync.Mutex
-	sizes     map[door.Token]int64
-	unsettled int64
-	withheld  map[string]int // deliveries that were read, by consumer tag
+	sizes     map[door.Token]int64 // the bytes of each unsettled delivery
+	unsettled int64                // the sum of sizes
+	withheld  map[string]int       // by consumer tag: the written deliveries that have not been reported
 }
 
 // consume takes the limit from a consumer's arguments.
@@ -35,6 +36,7 @@ func (b *byteLimit) Deliver(ds []door.Delivery) {
 	b.Sink.Deliver(ds)
 }
 
+// count adds deliveries to the unsettled bytes.
 func (b *byteLimit) count(ds []door.Delivery) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -48,7 +50,8 @@ func (b *byteLimit) count(ds []door.Delivery) {
 	}
 }
 
-// withholds reports whether deliveries that the client has read are to be reported later. b may be nil.
+// withholds reports whether the limit is reached. If so, it remembers that so many deliveries of the consumer were written, and
+// the caller must not report them to their queue yet. b may be nil.
 func (b *byteLimit) withholds(tag string, messages int) bool {
 	if b == nil || b.limit.Load() == 0 {
 		return false
@@ -65,7 +68,8 @@ func (b *byteLimit) withholds(tag string, messages int) bool {
 	return true
 }
 
-// settled returns what is to be reported now. b may be nil.
+// settled subtracts settled deliveries. If the channel is below its limit again, it returns the withheld counts by consumer tag,
+// which the caller now reports. b may be nil.
 func (b *byteLimit) settled(tokens []door.Token) (read map[string]int) {
 	if b == nil || b.limit.Load() == 0 {
 		return nil

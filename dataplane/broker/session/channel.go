@@ -26,10 +26,10 @@ type channel struct {
 	replies replyConsumer
 	bytes   *byteLimit // nil unless the client is a shovel or link
 
-	// Of the channel's own goroutine.
-	targets []*queueproxy.Proxy // of one publish
+	// Only the channel's own goroutine uses these fields.
+	targets []*queueproxy.Proxy // the result of the last route
 	scratch exchange.Scratch
-	ids     []uint64 // of one Settle
+	ids     []uint64 // a buffer that Settle reuses
 	via     string   // the hash exchange that a mover has declared after its queue
 
 	meters  meters
@@ -37,20 +37,23 @@ type channel struct {
 	loading sync.WaitGroup // see loadWaiting
 
 	mu sync.Mutex
-	// untaken are the deliveries given to the sink and not yet written, by consumer tag, in order.
-	untaken   map[string]*deque.Deque[untaken]
+	// unwritten holds, by consumer tag and in order, the deliveries that the connection has not written yet. Drained uses it to give
+	// each queue its credit back.
+	unwritten map[string]*deque.Deque[unwritten]
 	global    globalPrefetch
 	selfAcked map[string]bool     // tags of consumers without acknowledgements for which the node acknowledges
 	consumers map[string]consumer // by tag
 }
 
+// consumer is a consumer of a queue or a stream. Consumers of direct replies are in replyConsumer.
 type consumer struct {
 	info.Consumer
 	queue  *queueproxy.Proxy
 	stream *streamConsumer // nil unless the queue is a stream
 }
 
-type untaken struct {
+// unwritten is a delivery that has come from its queue, and that the connection has not written to the client yet.
+type unwritten struct {
 	from     *queueproxy.Proxy
 	consumer uint64
 	stream   *streamConsumer // in place of from and consumer
@@ -58,10 +61,11 @@ type untaken struct {
 	ack      uint64 // the delivery to acknowledge when the client has read it; 0: none
 }
 
+// newChannel makes a channel of the session. The channel of a shovel or link gets a byteLimit in front of its sink.
 func newChannel(s *Session, i door.ChannelInfo, sink door.Sink) *channel {
 	c := &channel{
 		topology: topology{service: s.service, sess: s, vhost: s.info.VHost, access: s.access}, info: i, sink: sink,
-		consumers: map[string]consumer{}, untaken: map[string]*deque.Deque[untaken]{}, selfAcked: map[string]bool{},
+		consumers: map[string]consumer{}, unwritten: map[string]*deque.Deque[unwritten]{}, selfAcked: map[string]bool{},
 	}
 	c.queues = s.service.cfg.Queues.NewChannel(origin.Channel{Connection: s.number, Channel: i.ID | marksOf(&s.info)}, c)
 	if s.info.ClientProperties[door.Inspects] == true {
@@ -78,7 +82,7 @@ func newChannel(s *Session, i door.ChannelInfo, sink door.Sink) *channel {
 	return c
 }
 
-// Confirm implements queueproxy.Receiver.
+// Confirm implements queueproxy.Receiver: it counts the answers to publishes, and passes them on to the client.
 func (c *channel) Confirm(seqs []uint64, ok bool) {
 	if ok {
 		c.meters.all.Count(info.Confirmed, len(seqs))
@@ -86,7 +90,8 @@ func (c *channel) Confirm(seqs []uint64, ok bool) {
 	c.sink.Confirm(seqs, ok)
 }
 
-// ConsumerCancelled implements queueproxy.Receiver.
+// ConsumerCancelled implements queueproxy.Receiver. It forgets a consumer that its queue has ended, and tells the client. down
+// means that the queue may come back, which only a door.LinkSink can express.
 func (c *channel) ConsumerCancelled(tag string, down bool) {
 	if k, consumed := c.forget(tag); consumed {
 		c.consumerEvent("consumer.deleted", k)
@@ -108,11 +113,11 @@ func (c *channel) Deliver(from *queueproxy.Proxy, ds []origin.Delivery) {
 		c.traceDeliveries(ds)
 	}
 	for _, d := range ds {
-		u := untaken{from: from, consumer: d.Consumer, size: d.Size}
+		u := unwritten{from: from, consumer: d.Consumer, size: d.Size}
 		if c.selfAcked[d.Tag] {
 			u.ack = d.ID
 		}
-		c.untakenBy(d.Tag).Push(u)
+		c.unwrittenOf(d.Tag).Push(u)
 		delivery := door.Delivery{
 			ConsumerTag: d.Tag, Token: door.Token{Ref: from, Pos: d.ID}, Redelivered: d.Redelivered, Message: d.Message,
 		}
@@ -130,34 +135,35 @@ func (c *channel) Deliver(from *queueproxy.Proxy, ds []origin.Delivery) {
 	}
 }
 
-// Surrender implements queueproxy.Withholder.
+// Surrender implements queueproxy.Withholder. It drops the deliveries of a queue that wait for the global prefetch, for one
+// consumer or for all if tag is empty, and returns their IDs.
 func (c *channel) Surrender(from *queueproxy.Proxy, tag string) (ids []uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, d := range c.global.drop(from, tag) {
 		ids = append(ids, d.Token.Pos)
-		if line := c.untaken[d.ConsumerTag]; line != nil && line.Len() > 0 {
+		if line := c.unwritten[d.ConsumerTag]; line != nil && line.Len() > 0 {
 			line.PopBack() // what waits is the newest of its consumer
 		}
 	}
 	return ids
 }
 
-// untakenBy is called under mu.
-func (c *channel) untakenBy(tag string) *deque.Deque[untaken] {
-	line := c.untaken[tag]
+// unwrittenOf returns the consumer's line of unwritten deliveries, which it makes if necessary. It is called under mu.
+func (c *channel) unwrittenOf(tag string) *deque.Deque[unwritten] {
+	line := c.unwritten[tag]
 	if line == nil {
-		line = &deque.Deque[untaken]{}
-		c.untaken[tag] = line
+		line = &deque.Deque[unwritten]{}
+		c.unwritten[tag] = line
 	}
 	return line
 }
 
 // dropIdleLine forgets the line of a consumer that has ended, once it is empty. It is called under mu.
 func (c *channel) dropIdleLine(tag string) {
-	if line := c.untaken[tag]; line != nil && line.Len() == 0 {
+	if line := c.unwritten[tag]; line != nil && line.Len() == 0 {
 		if _, consumes := c.consumers[tag]; !consumes {
-			delete(c.untaken, tag)
+			delete(c.unwritten, tag)
 		}
 	}
 }
@@ -170,7 +176,8 @@ func (c *channel) ended(tag string) {
 	c.dropIdleLine(tag)
 }
 
-// Drained implements door.ChannelBackend. It runs on the connection's writer and must not wait for long.
+// Drained implements door.ChannelBackend. The consumer's oldest deliveries have been written, so their queue or stream gets its
+// credit back, and those of a selfAcked consumer are acknowledged. It runs on the connection's writer and must not wait for long.
 func (c *channel) Drained(tag string, messages int, _ int64) {
 	type credit struct {
 		from         *queueproxy.Proxy
@@ -183,7 +190,7 @@ func (c *channel) Drained(tag string, messages int, _ int64) {
 		return
 	}
 	c.mu.Lock()
-	line := c.untaken[tag]
+	line := c.unwritten[tag]
 	for range messages {
 		if line == nil || line.Len() == 0 {
 			break
@@ -213,7 +220,8 @@ func (c *channel) Drained(tag string, messages int, _ int64) {
 	}
 }
 
-// outcomes end a message, and returns give it back.
+// These tables translate a client's decision for the queue. outcomes has the decisions that remove a message, and returns those
+// that give it back.
 var (
 	outcomes = map[door.Outcome]protocol.Outcome{door.Acked: protocol.Acked, door.Rejected: protocol.Rejected}
 	returns  = map[door.Outcome]origin.Return{
@@ -225,7 +233,8 @@ var (
 // RequeueWithoutPenalty implements door.PenaltyWaiver.
 func (c *channel) RequeueWithoutPenalty() { c.queues.RequeueWithoutPenalty() }
 
-// Settle implements door.ChannelBackend.
+// Settle implements door.ChannelBackend. It passes the outcome to the queues, in one call for each run of tokens from the same
+// queue. Then it delivers what the global prefetch has held back and now has room for.
 func (c *channel) Settle(o door.Outcome, tokens []door.Token) {
 	for tag, messages := range c.bytes.settled(tokens) {
 		c.Drained(tag, messages, 0)
@@ -261,7 +270,8 @@ func (c *channel) Settle(o door.Outcome, tokens []door.Token) {
 // Flush implements door.ChannelBackend.
 func (c *channel) Flush() { c.queues.Flush() }
 
-// Publish implements door.ChannelBackend.
+// Publish implements door.ChannelBackend. It routes and counts a message, and hands it to its queues. The publisher is asked to
+// wait if one of the queues or the node's store has no room.
 func (c *channel) Publish(p door.Publish) (<-chan struct{}, error) {
 	if err := c.replies.name(&p.Message); err != nil && c.into == nil { // a mover's message keeps the name that it has
 		return nil, err
@@ -300,7 +310,7 @@ func (c *channel) Publish(p door.Publish) (<-chan struct{}, error) {
 	return wait, nil
 }
 
-// route finds the queues that a message goes to; the result is good until the next call.
+// route checks that the user may publish m, and returns the queues that m goes to. The result is valid until the next call.
 func (c *channel) route(m *message.Message) ([]*queueproxy.Proxy, error) {
 	if c.into != nil {
 		return c.routeMoved(m)
@@ -323,7 +333,8 @@ func (c *channel) route(m *message.Message) ([]*queueproxy.Proxy, error) {
 	return c.targets, nil
 }
 
-// unrouted deals with a message that goes to no queue.
+// unrouted handles a message that goes to no queue. A direct reply is sent to its requester. Any other message is returned if it
+// is mandatory, and otherwise dropped. The publish is confirmed in each case.
 func (c *channel) unrouted(p *door.Publish) (wait <-chan struct{}) {
 	replied := false
 	if isReply(&p.Message) && reachableFrom(c.vhost, p.Message.RoutingKey) {
@@ -353,7 +364,7 @@ func (c *channel) Check(p door.Publish) error {
 	return err
 }
 
-// list returns the channel's consumers by their tags.
+// list describes the channel's consumers, sorted by their tags.
 func (c *channel) list() (out []info.Consumer) {
 	c.mu.Lock()
 	all := slices.Collect(maps.Values(c.consumers))

@@ -9,9 +9,10 @@ import (
 	"warren/metadata/state"
 )
 
-// What package devices needs of a session.
+// This file has what package devices needs of a session to serve MQTT clients.
 
-// publishForDevice ends the Publish of a message that is retained or deferred; targets are the queues that it is routed to.
+// publishForDevice completes the Publish of a retained or deferred message; targets are the queues that it is routed to. A
+// deferred message does not go to those queues yet. A retained message also goes to the virtual host's table of retained messages.
 func (c *channel) publishForDevice(targets []*queueproxy.Proxy, p *door.Publish) (<-chan struct{}, error) {
 	if len(targets) == 0 && p.Mandatory {
 		c.meters.unroutable(info.Returned)
@@ -43,7 +44,8 @@ func (s *Session) May(q door.Question) error {
 	return s.access.check(q.Permission, state.Kind(q.Kind), q.Name)
 }
 
-// CountUnqueued counts deliveries without acknowledgement that came from no queue of the connection's own.
+// CountUnqueued counts deliveries with QoS 0 that reached the client without a queue of its own. They are added to the statistics
+// of any one of the session's channels.
 func (s *Session) CountUnqueued(deliveries int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

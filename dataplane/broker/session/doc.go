@@ -1,8 +1,8 @@
-// Package session is what an AMQP connection and its channels do with queues and exchanges: publish, consume, declare, delete.
+// Package session carries out what clients ask of queues and exchanges: it publishes, consumes, declares, binds and deletes.
 //
 // A [Service] belongs to one incarnation of the node. A [Session] is one connection's use of one virtual host; it owns the connection's
 // exclusive queues. A channel checks what the user may do (access.go), finds the queues of a publish (package routing) and uses them through
-// its queueproxy.Channel. The AMQP server (package amqp) calls it.
+// its queueproxy.Channel. All protocols call it through package door.
 //
 //	channel.go     publishes, deliveries, settlements
 //	queues.go      consume, get, cancel, purge, delete
@@ -11,4 +11,20 @@
 //	prefetch.go    the limit of all consumers of a channel together
 //	access.go      what a user may do
 //	errors.go      refusals in RabbitMQ's words
+//	streams.go     consumers of streams
+//	history.go     the replay of an x-recent-history exchange to a new binding
+//	orphans.go     exclusive queues whose connection has ended
+//
+// A consumer gets the deliveries of its queue in order. Every operation checks the user's rights anew, and consumers and waiting
+// operations end when a right is lost. No exclusive queue outlasts its connection for long.
+//
+// # Terms
+//
+//   - An incarnation is one run of the node as a member of its cluster.
+//   - The metadata are the cluster's replicated definitions. To propose a command is to have the cluster execute it on them.
+//   - A proxy stands for a queue, wherever its master is. The sink is the protocol's side of a channel.
+//   - To settle a delivery is to acknowledge, reject or requeue it. A delivery is drained once it is written to the client.
+//   - A mover is the connection that copies messages from the old cluster during an adoption.
+//   - An exchange's own queue holds the messages of a delayed or history exchange.
+//   - A device is an MQTT client. A link is a sender or receiver of AMQP 1.0, or, beside "shovel", a federation link.
 package session

@@ -12,22 +12,24 @@ import (
 	"warren/metadata/state"
 )
 
+// noQueue is the refusal for a queue that does not exist.
 func noQueue(name, vhost string) error {
 	return door.Errorf(door.NotFound, "no queue '%s' in vhost '%s'", name, vhost)
 }
 
+// locked is the refusal for a queue that is exclusive to another connection.
 func locked(name, vhost string) error {
 	e := &state.Error{Code: state.CodeLocked, Kind: state.KindQueue, Name: name, Vhost: vhost}
 	return door.Errorf(door.ResourceLocked, "%s", e.Error())
 }
 
-// down is RabbitMQ's answer for a queue whose master's node is down and that nobody may take over.
+// down is RabbitMQ's refusal for a queue whose master's node is down, and that no other node may take over.
 func down(q *state.Queue) error {
 	e := &state.Error{Code: state.CodeQueueDown, Kind: state.KindQueue, Name: q.Name, Vhost: q.Vhost, Have: q.Master}
 	return refusal(e)
 }
 
-// unroutable translates an error of routing.Table.Route.
+// unroutable translates an error of routing.Table.Route into the error for the publisher.
 func unroutable(vhost string, m *message.Message, err error) error {
 	var unknown *exchange.UnknownExchangeError
 	if errors.As(err, &unknown) {
@@ -40,7 +42,8 @@ func unroutable(vhost string, m *message.Message, err error) error {
 	return fmt.Errorf("route a message to exchange %q: %w", m.Exchange, err)
 }
 
-// refusal translates a refused proposal for a client.
+// refusal translates the metadata's refusal of a command into the AMQP error for the client. Other errors, and nil, are returned
+// unchanged.
 func refusal(err error) error {
 	var e *state.Error
 	if !errors.As(err, &e) {
@@ -61,7 +64,8 @@ func refusal(err error) error {
 	return err
 }
 
-// callError translates what a queue's master answered.
+// callError translates the error of a call to q's master into the AMQP error for the client. Other errors, and nil, are returned
+// unchanged.
 func callError(q *state.Queue, err error) error {
 	if err == nil {
 		return nil

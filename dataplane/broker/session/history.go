@@ -62,7 +62,8 @@ func (c *topology) bindWithHistory(ctx context.Context, b state.Binding) error {
 	return failure // if the release failed too, releaseReplays repeats it, or the next bind seizes the replay
 }
 
-// claimReplay adds the binding, and reports whether this connection has to replay the history. It waits while another one does.
+// claimReplay adds the binding, and reports whether this connection has to replay the history. While another connection is
+// replaying it, claimReplay waits, and after replayTimeout takes the replay over.
 func (c *topology) claimReplay(ctx context.Context, b state.Binding) (bool, error) {
 	for deadline := time.Now().Add(replayTimeout); ; {
 		claim := &state.ReplayHistory{Binding: b, Owner: c.sess.owner(), Step: state.ReplayClaim}
@@ -78,8 +79,9 @@ func (c *topology) claimReplay(ctx context.Context, b state.Binding) (bool, erro
 	}
 }
 
-// releaseReplays frees the replays of connections that have ended, for which the next bind would wait. A node without a majority closes
-// its clients, and cannot release anything then.
+// releaseReplays gives up the replays that were claimed by this incarnation's connections which have ended, so that the next bind
+// need not wait for them. A connection cannot always do that itself: a node without a majority closes its clients, and cannot
+// propose anything then.
 func (s *Service) releaseReplays(ctx context.Context) {
 	var releases []*state.ReplayHistory
 	s.cfg.Node.View(func(st *state.State) { releases = st.ReplayReleases(s.cfg.Self.Name, s.cfg.Self.Incarnation) })
@@ -127,6 +129,8 @@ func (c *topology) replay(ctx context.Context, history []message.Message, b *sta
 	return err
 }
 
+// publishHistory publishes the history to the binding's destination on an internal channel, and waits for all confirms. It fails
+// if a queue lacks the messages for another reason than being full.
 func (c *topology) publishHistory(ctx context.Context, history []message.Message, b *state.Binding) error {
 	confirms := &replayConfirms{done: make(chan struct{})}
 	confirms.open.Store(int64(len(history)) + 1)
@@ -162,7 +166,8 @@ func (c *topology) publishHistory(ctx context.Context, history []message.Message
 	return nil
 }
 
-// shortfall says why queues that have answered a replay lack the history; "" if they have it, or may have been full.
+// shortfall says why the queues that have answered a replay lack the history; refused tells whether any message was nacked. It
+// returns "" if the queues have the history, or if a length limit can explain the nacks.
 func (c *topology) shortfall(queues map[string]bool, refused bool) string {
 	unexplained := refused
 	for name := range queues {
@@ -174,7 +179,8 @@ func (c *topology) shortfall(queues map[string]bool, refused bool) string {
 			return "queue '" + name + "' has too few synchronised copies"
 		default:
 			s := settingsOf(q)
-			unexplained = unexplained && (s.Overflow == queue.DropHead || !s.MaxLength.Set && !s.MaxBytes.Set)
+			refusesWhenFull := s.Overflow != queue.DropHead && (s.MaxLength.Set || s.MaxBytes.Set)
+			unexplained = unexplained && !refusesWhenFull
 		}
 	}
 	if unexplained {
@@ -183,15 +189,18 @@ func (c *topology) shortfall(queues map[string]bool, refused bool) string {
 	return ""
 }
 
+// settingsOf returns the settings that a queue's arguments and policy give it.
 func settingsOf(q *state.Queue) declare.Settings {
 	args, _ := declare.Arguments(q.Arguments) // arguments that cannot be read have no effect
 	return declare.SettingsOf(q, args)
 }
 
+// replayFailed is the refusal of a bind whose history could not be replayed.
 func replayFailed(b *state.Binding, why string) error {
 	return door.Errorf(door.NotFound, "the history of exchange '%s' cannot be replayed at present; bind again: %s", b.Source, why)
 }
 
+// await waits until done is closed, or returns the cause of ctx's end.
 func await(ctx context.Context, done <-chan struct{}) error {
 	select {
 	case <-done:
@@ -222,6 +231,7 @@ type replayConfirms struct {
 	refused atomic.Bool
 }
 
+// answered counts n answers, and closes done after the last one.
 func (r *replayConfirms) answered(n int) {
 	if n > 0 && r.open.Add(-int64(n)) == 0 {
 		close(r.done)

@@ -14,7 +14,8 @@ import (
 
 var _ door.LinkBackend = (*channel)(nil)
 
-// CheckTarget implements door.LinkBackend.
+// CheckTarget implements door.LinkBackend. It refuses an exchange that the user may not write to, that is missing, or that is
+// internal.
 func (c *topology) CheckTarget(ctx context.Context, exchange string) error {
 	if err := c.access.exchange(rights.Write, exchange); err != nil || exchange == "" {
 		return err
@@ -25,6 +26,7 @@ func (c *topology) CheckTarget(ctx context.Context, exchange string) error {
 	return c.notInternal(exchange)
 }
 
+// notInternal refuses an internal exchange, to which clients may not publish.
 func (c *topology) notInternal(exchange string) error {
 	if x, _ := c.service.cfg.Routes.Exchange(c.vhost, exchange); x.Internal {
 		return door.Errorf(door.AccessRefused, "cannot publish to internal exchange '%s' in vhost '%s'",
@@ -33,7 +35,8 @@ func (c *topology) notInternal(exchange string) error {
 	return nil
 }
 
-// FindQueue implements door.LinkBackend.
+// FindQueue implements door.LinkBackend. It describes a queue from the metadata, and with count asks the master for the numbers of
+// messages and consumers. The name of a waiting consumer of direct replies is described as a volatile queue.
 func (c *topology) FindQueue(ctx context.Context, name string, count bool) (d door.QueueDetails, err error) {
 	if err := c.access.enter(); err != nil {
 		return d, err
@@ -64,7 +67,8 @@ func (c *topology) FindQueue(ctx context.Context, name string, count bool) (d do
 	return d, callError(q, err)
 }
 
-// BindingArguments implements door.LinkBackend.
+// BindingArguments implements door.LinkBackend. It returns the arguments of each binding with b's source, destination and routing
+// key, from up-to-date metadata.
 func (c *topology) BindingArguments(ctx context.Context, b door.Binding, toExchange bool) (all []door.Table, _ error) {
 	if err := c.access.enter(); err != nil {
 		return nil, err
@@ -90,14 +94,15 @@ func (c *topology) BindingArguments(ctx context.Context, b door.Binding, toExcha
 // ReplyName implements door.LinkBackend.
 func (c *channel) ReplyName(tag string) string { return c.replies.nameOf(tag) }
 
-// consumerOf is the zero consumer for a tag that has no queue.
+// consumerOf returns the consumer with the tag, or the zero consumer if no consumer of a queue or stream has that tag.
 func (c *channel) consumerOf(tag string) consumer {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.consumers[tag]
 }
 
-// Allow implements door.LinkBackend.
+// Allow implements door.LinkBackend. It sets how many deliveries the consumer may have had in all, which is its credit in AMQP
+// 1.0.
 func (c *channel) Allow(tag string, total uint64) {
 	if k := c.consumerOf(tag); k.stream != nil {
 		k.stream.allowed.Store(int64(min(total, math.MaxInt64)))
@@ -107,7 +112,8 @@ func (c *channel) Allow(tag string, total uint64) {
 	}
 }
 
-// Sync implements door.LinkBackend. A master delivers before it answers calls.
+// Sync implements door.LinkBackend. It returns when the consumer has got what its credit allows at present. For a queue it asks
+// the master for the depth, because a master sends its deliveries before it answers a call.
 func (c *channel) Sync(ctx context.Context, tag string) door.Backlog {
 	if k := c.consumerOf(tag); k.stream != nil {
 		k.stream.sync(ctx)
@@ -118,7 +124,8 @@ func (c *channel) Sync(ctx context.Context, tag string) door.Backlog {
 	return door.Backlog{}
 }
 
-// servesAll reports whether each consumer of a queue gets messages.
+// servesAll reports whether each consumer of a queue can expect messages. That is not so if the queue is paused, or has a single
+// active consumer and several consumers. alone says that the queue has only one.
 func (c *channel) servesAll(queue string, alone bool) (all bool) {
 	c.service.cfg.Node.View(func(s *state.State) {
 		q, found := s.Queue(c.vhost, queue)
@@ -127,7 +134,8 @@ func (c *channel) servesAll(queue string, alone bool) (all bool) {
 	return all
 }
 
-// Annotate implements door.LinkBackend.
+// Annotate implements door.LinkBackend. It sends the queue the headers that a delivery's message shall have when it is delivered
+// again or dead-lettered.
 func (c *channel) Annotate(t door.Token, headers door.Table) error {
 	if len(headers) == 0 {
 		return nil

@@ -14,17 +14,18 @@ import (
 type meters struct {
 	register *traffic.Register
 	vhost    string
-	all      *traffic.Meter
-	types    *traffic.ByQueueType
-	fansOut  bool // its deliveries are counted when they reach the subscribers
+	all      *traffic.Meter       // the channel's own totals
+	types    *traffic.ByQueueType // the totals of the channel's protocol, by the type of the queue
+	fansOut  bool                 // the channel feeds MQTT subscribers, and its deliveries are counted when they reach those
 
-	// Of the channel's own goroutine.
+	// Only the channel's own goroutine uses these fields.
 	exchanges map[string]*traffic.Meter
-	kept      int    // of exchanges, when they were last looked through
-	last      string // exchange, whose meter is lastMeter
+	kept      int    // the length of exchanges after its last clean-up
+	last      string // the exchange of the last publish, whose meter is lastMeter
 	lastMeter *traffic.Meter
 }
 
+// open registers the meters of a new channel.
 func (m *meters) open(r *traffic.Register, vhost, protocol string) {
 	label := info.ProtocolLabel(protocol)
 	*m = meters{
@@ -41,6 +42,7 @@ func (m *meters) close() {
 	}
 }
 
+// published counts a message of size bytes that was routed to so many queues, for the channel and for the exchange.
 func (m *meters) published(exchange string, size, targets int) {
 	m.all.Count(info.Published, 1)
 	m.all.Count(info.Enqueued, targets)
@@ -52,7 +54,8 @@ func (m *meters) published(exchange string, size, targets int) {
 	m.lastMeter.Count(info.Routed, targets)
 }
 
-// of finds or opens the meter of an exchange. Whenever the meters have doubled, those of deleted exchanges go.
+// of returns the channel's meter for an exchange, which it opens if necessary. Whenever the map has doubled, the meters of deleted
+// exchanges are removed.
 func (m *meters) of(exchange string) *traffic.Meter {
 	if x := m.exchanges[exchange]; x != nil && !x.Forgotten() {
 		return x
@@ -72,7 +75,7 @@ func (m *meters) unroutable(how info.Deed) {
 	m.lastMeter.Count(how, 1)
 }
 
-// consumed counts what is done with the messages of a queue that is no stream.
+// consumed counts n events of the kind d on the messages of a classic or quorum queue.
 func (m *meters) consumed(from *queueproxy.Proxy, d info.Deed, n int) {
 	queueType := state.Classic
 	if from.Quorum() {
@@ -82,13 +85,14 @@ func (m *meters) consumed(from *queueproxy.Proxy, d info.Deed, n int) {
 	m.types.Of(string(queueType)).Count(d, n)
 }
 
-// read is consumed for a stream.
+// read counts n events of the kind d on the messages of a stream.
 func (m *meters) read(s *streamConsumer, d info.Deed, n int) {
 	m.all.Count(d, n)
 	m.types.Of(string(state.Stream)).Count(d, n)
 	s.meter.Count(d, n)
 }
 
+// delivered counts a queue's deliveries: those with and without acknowledgement, and the redeliveries among them.
 func (m *meters) delivered(from *queueproxy.Proxy, ds []origin.Delivery) {
 	if m.fansOut {
 		return
@@ -109,6 +113,7 @@ func (m *meters) delivered(from *queueproxy.Proxy, ds []origin.Delivery) {
 	m.consumed(from, info.Redelivered, again)
 }
 
+// got counts a basic.get that has brought a message; again says that the message was redelivered.
 func (m *meters) got(from *queueproxy.Proxy, noAck, again bool) {
 	if noAck {
 		m.consumed(from, info.GotNoAck, 1)

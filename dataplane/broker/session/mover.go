@@ -10,9 +10,10 @@ import (
 	"warren/metadata/state"
 )
 
-// What is different for the channels of an adoption's mover (adoption.md, Moving messages), and of shovels and links.
+// This file has the special rules for the channels of an adoption's mover (adoption.md, Moving messages), and of shovels and links.
 
-// marksOf tells the queues what kind of publisher a connection is.
+// marksOf returns the bits that are set in the IDs of a connection's channels to tell the queues that the publisher resends
+// refused messages, or is a mover.
 func marksOf(c *door.ConnectionInfo) (marks uint64) {
 	if c.Resends() {
 		marks |= protocol.ResendMark
@@ -23,13 +24,15 @@ func marksOf(c *door.ConnectionInfo) (marks uint64) {
 	return marks
 }
 
-// QueueDeclare implements door.ChannelBackend.
+// QueueDeclare implements door.ChannelBackend. A mover declares each queue before it sends that queue's messages, so the
+// declaration also ends the routing through the previous queue's hash exchange.
 func (c *channel) QueueDeclare(ctx context.Context, d door.QueueDeclare) (door.QueueInfo, error) {
 	c.via = ""
 	return c.topology.QueueDeclare(ctx, d)
 }
 
-// ExchangeDeclare implements door.ChannelBackend.
+// ExchangeDeclare implements door.ChannelBackend. If a mover declares an exchange after a queue, the messages that follow are
+// routed through that exchange; see routeMoved.
 func (c *channel) ExchangeDeclare(ctx context.Context, d door.ExchangeDeclare) error {
 	if c.into != nil {
 		c.via = d.Name
@@ -37,7 +40,8 @@ func (c *channel) ExchangeDeclare(ctx context.Context, d door.ExchangeDeclare) e
 	return c.topology.ExchangeDeclare(ctx, d)
 }
 
-// routeMoved is route for a mover. A message keeps its exchange, and goes where the hash exchange via sends it, or else to the queue into.
+// routeMoved is route for a mover. The message keeps the name of its original exchange, but is not routed by it. It goes where the
+// hash exchange c.via sends it, or else to the queue c.into.
 func (c *channel) routeMoved(m *message.Message) ([]*queueproxy.Proxy, error) {
 	c.targets = c.targets[:0]
 	if c.via != "" {

@@ -13,18 +13,18 @@ import (
 const (
 	// orphanInterval is how often exclusive queues are compared with the connections that are open.
 	orphanInterval = time.Second
-	// orphanWatch is how long that goes on after the end of a connection that may have left one: its declaration may
-	// still be executed.
+	// orphanWatch is how long the comparisons go on after the end of a connection that may have left an exclusive queue. The
+	// connection's declaration may still be executed during that time.
 	orphanWatch = time.Minute
 	// deletions is how many queues are deleted at a time.
 	deletions = 16
 )
 
-// owners are the connections that may own exclusive queues.
+// owners is the set of this incarnation's open connections. An exclusive queue whose connection is not in the set is an orphan.
 type owners struct {
-	mu      sync.Mutex
-	open    map[uint64]bool
-	doubted time.Time // when the last one ended that may have left a queue
+	mu          sync.Mutex
+	open        map[uint64]bool
+	suspectedAt time.Time // when suspectOrphans was last called
 }
 
 func (o *owners) add(number uint64) {
@@ -39,11 +39,11 @@ func (o *owners) remove(number uint64) {
 	delete(o.open, number)
 }
 
-// doubt has the queues searched for orphans.
-func (o *owners) doubt() {
+// suspectOrphans makes DeleteOrphans search the queues for orphans during the next orphanWatch.
+func (o *owners) suspectOrphans() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.doubted = time.Now()
+	o.suspectedAt = time.Now()
 }
 
 func (o *owners) isOpen(number uint64) bool {
@@ -52,8 +52,10 @@ func (o *owners) isOpen(number uint64) bool {
 	return o.open[number]
 }
 
-// DeleteOrphans deletes exclusive queues whose connection has ended, and releases its replays, until ctx ends. A connection deletes its own
-// when it closes; but the metadata may not take the deletion then, and a declaration may be executed after the connection has ended.
+// DeleteOrphans runs until ctx ends. It deletes the exclusive queues of connections that have ended, and releases their replays of
+// histories. A connection deletes its queues when it closes, but that deletion may fail, and a declaration may be executed after
+// the connection has ended. The queues are searched only while orphans are suspected, once more afterwards, and for as long as
+// some are found.
 func (s *Service) DeleteOrphans(ctx context.Context) {
 	tick := time.NewTicker(orphanInterval)
 	defer tick.Stop()
@@ -66,10 +68,10 @@ func (s *Service) DeleteOrphans(ctx context.Context) {
 		}
 		s.releaseReplays(ctx)
 		s.owners.mu.Lock()
-		recently := time.Since(s.owners.doubted) < orphanWatch
+		recently := time.Since(s.owners.suspectedAt) < orphanWatch
 		s.owners.mu.Unlock()
 		if watching && !recently && s.cfg.Node.CatchUp(ctx) != nil { // a declaration may wait in a log for as long as the majority is away
-			s.owners.doubt()
+			s.owners.suspectOrphans()
 			continue
 		}
 		due := watching || recently || left
@@ -85,11 +87,11 @@ func (s *Service) DeleteOrphans(ctx context.Context) {
 	}
 }
 
-// QueueChanged has a queue deleted that was declared after its connection had ended. No read of the metadata rules such a
-// declaration out: a leader whose followers cannot write still answers reads, and commits what waits in its log later.
+// QueueChanged starts a search for orphans if q is exclusive to a connection that has ended. No read of the metadata can rule out
+// such a late declaration: a leader whose followers cannot write still answers reads, and commits what waits in its log later.
 func (s *Service) QueueChanged(q *state.Queue) {
 	if s.hasOwned(q) && !s.owners.isOpen(q.Owner.Connection) {
-		s.owners.doubt()
+		s.owners.suspectOrphans()
 	}
 }
 
@@ -126,7 +128,7 @@ func (s *Service) deleteOwned(ctx context.Context, queues []*state.Queue) bool {
 			if !s.exists(q) {
 				return
 			}
-			s.awaitLetters(ctx, q)
+			s.awaitDeadLetters(ctx, q)
 			_, err := s.cfg.Node.Propose(ctx, &state.DeleteQueue{Vhost: q.Vhost, Name: q.Name, ID: q.ID, Owner: q.Owner})
 			if err != nil && !errors.Is(err, state.ErrNotFound) {
 				mu.Lock()
@@ -143,13 +145,14 @@ func (s *Service) deleteOwned(ctx context.Context, queues []*state.Queue) bool {
 	return failed == 0
 }
 
+// exists reports whether the metadata still have this very queue, and not only one of its name.
 func (s *Service) exists(q *state.Queue) (exists bool) {
 	s.cfg.Node.View(func(st *state.State) { _, exists = st.QueueByID(q.ID) })
 	return exists
 }
 
-// awaitLetters lets a queue that is about to be deleted pass on the dead letters that are under way.
-func (s *Service) awaitLetters(ctx context.Context, q *state.Queue) {
+// awaitDeadLetters lets a queue that is about to be deleted pass on the dead letters that are under way.
+func (s *Service) awaitDeadLetters(ctx context.Context, q *state.Queue) {
 	args, _ := declare.Arguments(q.Arguments) // arguments that cannot be read have no effect
 	if q.Status == state.QueueDown || !declare.SettingsOf(q, args).DeadLetters.On {
 		return

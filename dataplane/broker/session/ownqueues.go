@@ -13,8 +13,8 @@ import (
 // ownQueuePause is how long a node waits after it could not declare an exchange's queue, as at a limit of queues.
 const ownQueuePause = 10 * time.Second
 
-// ReplaceOwnQueues declares the queues of delayed and history exchanges anew that have gone with their last copy, until ctx ends.
-// No client can declare them.
+// ReplaceOwnQueues runs until ctx ends. It declares a new queue for each delayed or history exchange whose own queue was lost with
+// its last copy. No client can declare such a queue.
 func (s *Service) ReplaceOwnQueues(ctx context.Context) {
 	for {
 		var again <-chan time.Time
@@ -33,6 +33,7 @@ func (s *Service) ReplaceOwnQueues(ctx context.Context) {
 	}
 }
 
+// withoutOwnQueue lists the delayed and history exchanges of all virtual hosts that lack their own queue.
 func (s *Service) withoutOwnQueue() (all []*state.Exchange) {
 	s.cfg.Node.View(func(st *state.State) {
 		for _, v := range st.Vhosts() {
@@ -50,6 +51,8 @@ func (s *Service) withoutOwnQueue() (all []*state.Exchange) {
 	return all
 }
 
+// replaceOwnQueue declares an empty own queue for x. It then proposes to delete that queue, which the metadata accept only if the
+// exchange was deleted in the meantime.
 func (s *Service) replaceOwnQueue(ctx context.Context, x *state.Exchange) error {
 	of := &state.DeclareExchange{Vhost: x.Vhost, Name: x.Name, Type: x.Type, Arguments: x.Arguments}
 	cmd, err := declare.HoldingQueue(of, s.cfg.Declare, rand.Uint64())

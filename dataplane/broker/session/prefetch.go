@@ -16,22 +16,23 @@ import (
 // A consumer without acknowledgements gets nothing while the bound is reached, and does not count towards it. So that what it does not get
 // stays in its queue, the node acknowledges for it what the client has read (see channel.Drained).
 type globalPrefetch struct {
-	limit     int // 0: none
-	unsettled map[door.Token]bool
-	waiting   []heldDelivery
+	limit     int                 // 0: none
+	unsettled map[door.Token]bool // the deliveries that count towards limit
+	waiting   []heldDelivery      // the deliveries that the limit holds back, oldest first
 	pager     *outgoing.Pager
 	// stopLoading is not nil while the first message that waits is read from the spool.
 	stopLoading context.CancelFunc
 }
 
-// heldDelivery has its message in parked.
+// heldDelivery is a delivery that waits for the global prefetch. Its message is in parked, from where it may be moved to the
+// spool.
 type heldDelivery struct {
 	door.Delivery
 	noAck  bool
 	parked *outgoing.Parked
 }
 
-// share is what a consumer asks of its queue: its own prefetch, or the channel's if that is less.
+// share returns the prefetch that a consumer asks of its queue: its own, or the channel's if that is less. 0 means no limit.
 func (g *globalPrefetch) share(own uint32) uint32 {
 	if limit := uint32(g.limit); limit != 0 && (own == 0 || limit < own) {
 		return limit
@@ -39,7 +40,8 @@ func (g *globalPrefetch) share(own uint32) uint32 {
 	return own
 }
 
-// admit says whether a delivery may go to the client now; otherwise it keeps it.
+// admit reports whether a delivery may go to the client now, and counts it if so. Otherwise the delivery is parked behind those
+// that wait.
 func (g *globalPrefetch) admit(d door.Delivery, noAck bool) bool {
 	if len(g.waiting) > 0 || !g.hasRoom() {
 		parked := g.pager.Park(d.Message)
@@ -53,6 +55,7 @@ func (g *globalPrefetch) admit(d door.Delivery, noAck bool) bool {
 
 func (g *globalPrefetch) hasRoom() bool { return g.limit == 0 || len(g.unsettled) < g.limit }
 
+// count counts a delivery towards the limit, unless it needs no acknowledgement or there is no limit.
 func (g *globalPrefetch) count(t door.Token, noAck bool) {
 	if noAck || g.limit == 0 {
 		return
@@ -63,7 +66,7 @@ func (g *globalPrefetch) count(t door.Token, noAck bool) {
 	g.unsettled[t] = true
 }
 
-// settled forgets deliveries.
+// settled stops counting deliveries that the client has settled.
 func (g *globalPrefetch) settled(tokens []door.Token) {
 	if g.limit > 0 {
 		for _, t := range tokens {
@@ -72,10 +75,12 @@ func (g *globalPrefetch) settled(tokens []door.Token) {
 	}
 }
 
-// drop takes back what waits from a queue for one consumer, or for all if tag is empty: the client will not see it.
+// drop removes and returns the waiting deliveries from one queue, for one consumer or for all if tag is empty. The client will not
+// see them.
 func (g *globalPrefetch) drop(from any, tag string) (dropped []door.Delivery) {
 	g.waiting = slices.DeleteFunc(g.waiting, func(d heldDelivery) bool {
-		if d.Token.Ref != from || tag != "" && d.ConsumerTag != tag {
+		otherConsumer := tag != "" && d.ConsumerTag != tag
+		if d.Token.Ref != from || otherConsumer {
 			return false
 		}
 		dropped = append(dropped, d.Delivery)
@@ -85,7 +90,7 @@ func (g *globalPrefetch) drop(from any, tag string) (dropped []door.Delivery) {
 	return dropped
 }
 
-// set changes the limit; deliveries that went out before are not counted, as in RabbitMQ's limiter when it is switched on.
+// set changes the limit. Deliveries that went out while there was no limit do not count, as in RabbitMQ.
 func (g *globalPrefetch) set(limit int) {
 	g.limit = limit
 	if limit == 0 {
@@ -117,6 +122,7 @@ func (c *channel) deliverWaiting() {
 	}
 }
 
+// deliverFirst hands the oldest waiting delivery to the client, and releases s, which holds its message. It is called under mu.
 func (c *channel) deliverFirst(s *outgoing.Shared) {
 	g := &c.global
 	d := g.waiting[0]
@@ -128,7 +134,8 @@ func (c *channel) deliverFirst(s *outgoing.Shared) {
 	s.Release()
 }
 
-// loadWaiting begins to read the first message that waits from the spool. It is called under mu.
+// loadWaiting starts a goroutine that reads the oldest waiting message back from the spool and then resumes the deliveries, unless
+// one is running. A message that cannot be read fails the channel. It is called under mu.
 func (c *channel) loadWaiting() {
 	g := &c.global
 	if g.stopLoading != nil {
@@ -160,7 +167,8 @@ func (c *channel) loadWaiting() {
 	})
 }
 
-// endWaiting is called after the queues have forgotten the channel.
+// endWaiting drops the waiting deliveries of a closing channel, and waits for the goroutine of loadWaiting. It is called after the
+// queues have forgotten the channel.
 func (c *channel) endWaiting() {
 	c.mu.Lock()
 	c.global.close()

@@ -11,7 +11,8 @@ import (
 	"warren/metadata/state"
 )
 
-// Consume implements door.ChannelBackend.
+// Consume implements door.ChannelBackend. It starts a consumer of direct replies or of a queue. The wait for the queue's master
+// ends if the user loses the permission to read.
 func (c *channel) Consume(ctx context.Context, r door.Consume) error {
 	if c.bytes != nil {
 		c.bytes.consume(r)
@@ -27,6 +28,8 @@ func (c *channel) Consume(ctx context.Context, r door.Consume) error {
 	return refusalOr(ctx, c.consume(ctx, r))
 }
 
+// consume checks a consumer, records it in the channel, and attaches it at the queue's master. Under a global prefetch, a consumer
+// without acknowledgements is attached with them, and the node acknowledges for it; see globalPrefetch.
 func (c *channel) consume(ctx context.Context, r door.Consume) error {
 	q, from, err := c.readable(r.Queue)
 	if err != nil {
@@ -87,8 +90,8 @@ func (c *channel) readable(name string) (*state.Queue, *queueproxy.Proxy, error)
 	return q, c.service.proxy(q), nil
 }
 
-// Cancel implements door.ChannelBackend. What waits for the consumer because of the channel's global prefetch goes back: the client will
-// not see it.
+// Cancel implements door.ChannelBackend. Deliveries that the global prefetch has held back for the consumer go back to their
+// queue. An unknown tag is no error.
 func (c *channel) Cancel(ctx context.Context, tag string) error {
 	k, consumes := c.forget(tag)
 	if !consumes && c.replies.end(tag) {
@@ -145,6 +148,7 @@ func (c *channel) QueuePurge(ctx context.Context, name string) (uint32, error) {
 	return uint32(n), refusalOr(ctx, err)
 }
 
+// purge drops the ready messages of q through the channel c, and returns their number. It refuses a stream.
 func purge(ctx context.Context, c *queueproxy.Channel, q *state.Queue, at *queueproxy.Proxy) (uint64, error) {
 	if err := declare.NotForStreams("queue.purge", q); err != nil {
 		return 0, err
@@ -153,7 +157,8 @@ func purge(ctx context.Context, c *queueproxy.Channel, q *state.Queue, at *queue
 	return n, callError(q, err)
 }
 
-// Qos implements door.ChannelBackend.
+// Qos implements door.ChannelBackend. It sets the limit of all consumers together, delivers what that makes room for, and tells
+// each consumer's queue the consumer's new share.
 func (c *channel) Qos(_ context.Context, globalPrefetch uint16) error {
 	type share struct {
 		consumer

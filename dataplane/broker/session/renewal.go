@@ -30,7 +30,8 @@ func (c *topology) renewWhileWaiting(ctx context.Context, name string) (stop fun
 	}
 }
 
-// renew uses a queue that can expire again and again, until ctx ends or the queue is gone.
+// renew keeps a queue with x-expires alive by asking for its depth four times per expiry, which counts as a use. It returns when
+// ctx ends or the queue does not answer, and at once for a queue that cannot expire.
 func (c *topology) renew(ctx context.Context, name string) {
 	q, err := c.sess.queue(name)
 	if err != nil {

@@ -26,7 +26,7 @@ const (
 	replyToPrefix = replyTo + "."
 )
 
-// replyMark is the property reply-to with that name, as it stands among the properties.
+// replyMark is the encoding of the name replyTo as a short string. Properties that lack these bytes need not be decoded.
 var replyMark = []byte("\x15" + replyTo)
 
 // replyConsumer takes a channel's replies. A channel has one mailbox for them, or one for each link that asks.
@@ -40,12 +40,14 @@ type replyConsumer struct {
 	boxes []*mailbox
 }
 
+// mailbox is one consumer of direct replies.
 type mailbox struct {
 	tag    string
-	name   string // that replies come to
+	name   string // the routing key that leads to this mailbox
 	unread int64  // replies that the client has not read
 }
 
+// init ties the reply consumer to its channel, and encodes the channel's address for the names of its mailboxes.
 func (r *replyConsumer) init(c *channel) {
 	self := c.service.cfg.Self
 	r.service, r.sink, r.vhost = c.service, c.sink, c.vhost
@@ -53,7 +55,8 @@ func (r *replyConsumer) init(c *channel) {
 	r.origin = wire.AppendUint(wire.AppendUint(r.origin, c.sess.number), c.info.ID)
 }
 
-// consume makes the consumer.
+// consume opens a mailbox under a name that cannot be guessed, and registers that name with the node. A channel of AMQP 0-9-1 may
+// have one mailbox, and a session of AMQP 1.0 (Credited) one for each link.
 func (r *replyConsumer) consume(from door.Consume) error {
 	if !from.NoAck {
 		return door.Errorf(door.PreconditionFailed, "reply consumer cannot acknowledge")
@@ -83,12 +86,13 @@ func vhostSuffix(vhost string) string {
 	return "." + base64.RawURLEncoding.EncodeToString(sum[:12])
 }
 
-// reachableFrom reports whether a client of a virtual host may reply to a name.
+// reachableFrom reports whether a client of a virtual host may reply to a name: the name has no vhostSuffix, or has that of this
+// virtual host.
 func reachableFrom(vhost, name string) bool {
 	return !strings.Contains(strings.TrimPrefix(name, replyToPrefix), ".") || strings.HasSuffix(name, vhostSuffix(vhost))
 }
 
-// box is the mailbox with that tag, or any for "". It is nil if there is none, and needs the lock.
+// box returns the mailbox with the tag, or the first mailbox for "", or nil. The caller holds mu.
 func (r *replyConsumer) box(tag string) *mailbox {
 	for _, b := range r.boxes {
 		if tag == "" || b.tag == tag {
@@ -98,7 +102,7 @@ func (r *replyConsumer) box(tag string) *mailbox {
 	return nil
 }
 
-// nameOf is the name of box, or "".
+// nameOf returns the name of the mailbox with the tag, or of the first mailbox for "". It returns "" if there is none.
 func (r *replyConsumer) nameOf(tag string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -120,7 +124,8 @@ func (r *replyConsumer) end(tag string) bool {
 	return len(r.boxes) < before
 }
 
-// name replaces the name that a client may give as reply-to by the consumer's own.
+// name rewrites the property reply-to of a request from amq.rabbitmq.reply-to to the name of the channel's mailbox. It fails if
+// the channel has no mailbox, and leaves other messages alone.
 func (r *replyConsumer) name(m *message.Message) error {
 	if !bytes.Contains(m.Properties, replyMark) {
 		return nil
@@ -137,7 +142,8 @@ func (r *replyConsumer) name(m *message.Message) error {
 	return err
 }
 
-// drained gives room back; it reports whether the tag is the consumer's.
+// drained notes that n replies were written to the client, which makes room for more. It reports whether the tag belongs to a
+// mailbox.
 func (r *replyConsumer) drained(tag string, n int) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -148,7 +154,8 @@ func (r *replyConsumer) drained(tag string, n int) bool {
 	return b != nil
 }
 
-// take gives a reply to the client if it has room.
+// take delivers a reply to the mailbox that its routing key names. It returns false if that mailbox is gone, or has ConsumerWindow
+// replies unwritten.
 func (r *replyConsumer) take(m *message.Message) bool {
 	r.mu.Lock()
 	i := slices.IndexFunc(r.boxes, func(b *mailbox) bool { return b.name == m.RoutingKey })
@@ -169,6 +176,7 @@ type replies struct {
 	byName map[string]*replyConsumer
 }
 
+// set registers the consumer of a name, or removes the name if c is nil.
 func (r *replies) set(name string, c *replyConsumer) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -190,10 +198,11 @@ func isReply(m *message.Message) bool {
 	return m.Exchange == "" && strings.HasPrefix(m.RoutingKey, replyToPrefix)
 }
 
+// isReplyName reports whether a queue name is amq.rabbitmq.reply-to itself, or has the form of a mailbox's name.
 func isReplyName(name string) bool { return name == replyTo || strings.HasPrefix(name, replyToPrefix) }
 
-// reply sends a reply on its way; ok says whether there seems to be somebody to take it. For a mandatory one the other node is asked. wait is
-// as for door.ChannelBackend's Publish.
+// reply sends a direct reply to the node of its requester. ok is false if the reply is known to reach nobody. Only for a mandatory
+// reply is another node asked first whether the requester still waits. wait is as for door.ChannelBackend's Publish.
 func (s *Service) reply(m *message.Message, mandatory bool) (ok bool, wait <-chan struct{}) {
 	node, ok := s.replyNode(m.RoutingKey)
 	switch {
@@ -207,7 +216,8 @@ func (s *Service) reply(m *message.Message, mandatory bool) (ok bool, wait <-cha
 	return s.cfg.Node.SendReply(node, m)
 }
 
-// replyNode is the incarnation of a node that a reply name leads to; ok is false if it is none, or is not up.
+// replyNode decodes the node and incarnation from the name of a mailbox. ok is false if the name is malformed, or that incarnation
+// is not up.
 func (s *Service) replyNode(name string) (id protocol.NodeID, ok bool) {
 	encoded, _, _ := strings.Cut(strings.TrimPrefix(name, replyToPrefix), ".")
 	b, err := base64.RawURLEncoding.DecodeString(encoded)
@@ -222,8 +232,8 @@ func (s *Service) replyNode(name string) (id protocol.NodeID, ok bool) {
 	return id, r.Err() == nil && s.cfg.Node.Up(id)
 }
 
-// awaitsReplies says whether there is somebody, on whatever node, who awaits replies to a name. That with which clients ask for replies
-// is always there.
+// awaitsReplies reports whether a mailbox with this name is open on any node. The name amq.rabbitmq.reply-to itself always counts
+// as open.
 func (s *Service) awaitsReplies(ctx context.Context, name string) bool {
 	node, ok := s.replyNode(name)
 	switch {

@@ -86,10 +86,10 @@ type Config struct {
 type Service struct {
 	cfg         Config
 	users       atomic.Uint64 // grows when users or permissions change
-	connections atomic.Uint64
+	connections atomic.Uint64 // the last Session.Number that was given out
 	replies     replies
 	owners      owners
-	noted       sync.Map // see isNews
+	noted       sync.Map // see firstOccurrence
 }
 
 // New makes a service.
@@ -100,13 +100,14 @@ func New(cfg Config) *Service {
 	return &Service{cfg: cfg, replies: replies{byName: map[string]*replyConsumer{}}, owners: owners{open: map[uint64]bool{}}}
 }
 
-// isNews is true once for each reason. Clients may declare a queue without a name for each request, which must not flood the log.
-func (s *Service) isNews(note declare.Note) bool {
+// firstOccurrence reports whether this is the first warning with the note's reason. Clients may declare a queue without a name for
+// each request, which must not flood the log.
+func (s *Service) firstOccurrence(note declare.Note) bool {
 	_, known := s.noted.LoadOrStore(note.Reason, true)
 	return !known
 }
 
-// UsersChanged says that users or permissions are not what they were.
+// UsersChanged must be called when users or permissions have changed. It makes the connections check their rights anew.
 func (s *Service) UsersChanged() { s.users.Add(1) }
 
 // QueueCommand makes the command that declares a queue through this node. The error is an *door.Error.
@@ -118,7 +119,8 @@ func (s *Service) QueueCommand(vhost string, d door.QueueDeclare, owner state.Ow
 	return declare.Queue(vhost, d, owner, at, rand.Uint64())
 }
 
-// resolve gives a declaration its type.
+// resolve completes a declaration with the queue's type, which may come from a default, and returns the node's settings that apply
+// to the declaration.
 func (s *Service) resolve(vhost string, d door.QueueDeclare) (_ door.QueueDeclare, at declare.Node, err error) {
 	s.cfg.Node.View(func(st *state.State) { d, at, err = declare.Resolve(st, vhost, d, s.cfg.Declare) })
 	return d, at, refusal(err)
@@ -160,14 +162,15 @@ func (s *Service) DeleteCounting(ctx context.Context, q *state.Queue, ifUnused, 
 	return s.deleteQueue(ctx, c, q, state.Owner{}, ifUnused, ifEmpty)
 }
 
-// deleteQueue has the queue's master check the conditions; it takes nothing more while the metadata decide. A queue that is down can be
-// deleted too, unless its being empty is a condition, which nobody can know.
+// deleteQueue deletes a queue for owner, and returns how many ready messages it had, if a master could count them. The master
+// checks the conditions, and takes no more messages while the metadata decide. A queue that is down can be deleted too, but not
+// with ifEmpty, since nobody can check that. ifEmpty also fails while another copy may still bring lost messages back.
 func (s *Service) deleteQueue(
 	ctx context.Context, c *queueproxy.Channel, q *state.Queue, owner state.Owner, ifUnused, ifEmpty bool,
 ) (messages uint64, counted bool, err error) {
 	if ifEmpty && len(q.Members) > 1 && q.Status != state.QueueDown {
 		if ready, _, err := c.Depth(ctx, s.proxy(q)); err == nil && ready == 0 { // this waits for a master, which knows what is lost
-			if err := s.whole(ctx, q); err != nil {
+			if err := s.refuseIfIncomplete(ctx, q); err != nil {
 				return 0, false, err
 			}
 		}
@@ -197,7 +200,8 @@ func (s *Service) DeleteExpired(ctx context.Context, q *state.Queue) error {
 	return s.proposeDeletion(ctx, c, q, state.DeleteQueue{Expired: true}, true)
 }
 
-// proposeDeletion lets a master that was prepared go on if the deletion fails.
+// proposeDeletion removes q from the metadata. If that fails and the master was prepared for the deletion, the master is told to
+// go on. A queue that is gone already is no error.
 func (s *Service) proposeDeletion(ctx context.Context, c *queueproxy.Channel, q *state.Queue, end state.DeleteQueue, prepared bool) error {
 	at := s.proxy(q)
 	end.Vhost, end.Name, end.ID = q.Vhost, q.Name, q.ID
@@ -211,11 +215,13 @@ func (s *Service) proposeDeletion(ctx context.Context, c *queueproxy.Channel, q 
 	return refusal(err)
 }
 
+// proxy returns this node's handle for a queue, wherever its master is.
 func (s *Service) proxy(q *state.Queue) *queueproxy.Proxy {
 	return s.cfg.Queues.Proxy(backingqueue.ID(q.ID))
 }
 
-// ConsumerTimeout is door.Config.QueueTimeout.
+// ConsumerTimeout is door.Config.QueueTimeout. It returns the consumer timeout of the queue that a delivery's Token.Ref stands
+// for; ok is false if the queue sets none.
 func (s *Service) ConsumerTimeout(ref any) (timeout time.Duration, ok bool) {
 	var q *state.Queue
 	s.cfg.Node.View(func(st *state.State) { q, ok = st.QueueByID(uint64(queueOf(ref).ID())) })

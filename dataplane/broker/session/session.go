@@ -19,13 +19,13 @@ type Session struct {
 	access  *access
 
 	mu            sync.Mutex
-	exclusive     []*state.Queue // declared by this connection
-	kept          int            // of exclusive, when they were last looked through
+	exclusive     []*state.Queue // the exclusive queues that this connection has declared
+	kept          int            // the length of exclusive after its last clean-up
 	unsettled     int            // declarations of exclusive queues that are under way, or whose fate is unknown
 	closed        bool
 	countChannels func(change int) // may be nil
 	channels      map[uint64]*channel
-	waiting       map[*waitingCall]bool
+	waiting       map[*waitingCall]bool // see whileAllowed
 }
 
 var _ door.Session = (*Session)(nil)
@@ -33,9 +33,10 @@ var _ door.Session = (*Session)(nil)
 // Info describes the connection.
 func (s *Session) Info() door.ConnectionInfo { return s.info }
 
-// Number is the connection's, unique in the node's incarnation.
+// Number returns the connection's number, which is unique in the node's incarnation.
 func (s *Session) Number() uint64 { return s.number }
 
+// owner is how the metadata name this connection as the owner of an exclusive queue.
 func (s *Session) owner() state.Owner {
 	self := s.service.cfg.Self
 	return state.Owner{Node: self.Name, Incarnation: self.Incarnation, Connection: s.number}
@@ -51,6 +52,7 @@ func (s *Session) OpenChannel(_ context.Context, c door.ChannelInfo, sink door.S
 	return ch, nil
 }
 
+// closedChannel removes a channel that has closed from the session.
 func (s *Session) closedChannel(c *channel) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -62,6 +64,7 @@ func (s *Session) closedChannel(c *channel) {
 // must not call the session.
 func (s *Session) CountChannels(count func(change int)) { s.countChannels = count }
 
+// recount tells the function of CountChannels by how much the number of channels differs from before. It is called under mu.
 func (s *Session) recount(before int) {
 	if s.countChannels != nil {
 		s.countChannels(len(s.channels) - before)
@@ -97,7 +100,8 @@ func (s *Session) MessageStats(channel uint64) (m info.Messages) {
 	return m
 }
 
-// UpdateSecret implements door.Session: who knows how the user logged in renews the login before.
+// UpdateSecret implements door.Session, and does nothing. The caller, which knows how the user logged in, has renewed the login
+// already.
 func (s *Session) UpdateSecret(context.Context, string, string) error { return nil }
 
 // Close implements door.Session: the connection's exclusive queues go with it. Those that cannot be deleted now are left to
@@ -111,11 +115,12 @@ func (s *Session) Close(ctx context.Context) {
 	unsettled := s.unsettled
 	s.mu.Unlock()
 	if gone := s.service.deleteOwned(ctx, queues); !gone || unsettled > 0 {
-		s.service.owners.doubt()
+		s.service.owners.suspectOrphans()
 	}
 }
 
-// declareExclusive proposes an exclusive queue, and sees to it that the queue does not outlast the connection.
+// declareExclusive proposes an exclusive queue, and records it so that Close deletes it. A proposal that fails may still be
+// executed later, so it stays counted as unsettled, and Close then starts a search for orphans.
 func (s *Session) declareExclusive(ctx context.Context, cmd *state.DeclareQueue) (state.Result, error) {
 	s.noteUnsettled(+1)
 	r, err := s.service.cfg.Node.Propose(ctx, cmd)
@@ -129,17 +134,19 @@ func (s *Session) declareExclusive(ctx context.Context, cmd *state.DeclareQueue)
 	return r, nil
 }
 
+// noteUnsettled changes the count of exclusive declarations with an unknown outcome. If the session has closed meanwhile, it
+// starts a search for orphans.
 func (s *Session) noteUnsettled(change int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.unsettled += change
 	if s.closed {
-		s.service.owners.doubt()
+		s.service.owners.suspectOrphans()
 	}
 }
 
-// own notes an exclusive queue that this connection has declared. Whenever the notes have doubled, those of deleted
-// queues go: a connection may declare and delete one for each request.
+// own records an exclusive queue that this connection has declared. Whenever the list has doubled, the queues that were deleted
+// are removed from it, since a connection may declare and delete a queue for each request.
 func (s *Session) own(q *state.Queue) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -155,7 +162,7 @@ func (s *Session) own(q *state.Queue) {
 	s.exclusive = append(s.exclusive, q)
 }
 
-// queue finds a queue that this connection may use.
+// queue looks a queue up by its name. It refuses a queue that is missing, or exclusive to another connection.
 func (s *Session) queue(name string) (*state.Queue, error) {
 	q, ok := s.service.cfg.Routes.Queue(s.info.VHost, name)
 	switch {

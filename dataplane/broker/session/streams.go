@@ -46,18 +46,18 @@ type streamConsumer struct {
 	prefetch int64
 	meter    *traffic.Meter
 
-	unsettled atomic.Int64 // deliveries
-	unwritten atomic.Int64 // bytes
-	underWay  atomic.Int64 // deliveries that are not written
-	allowed   atomic.Int64 // deliveries in all; see door.LinkBackend.Allow
-	room      chan struct{}
+	unsettled atomic.Int64       // deliveries that the client has not settled
+	unwritten atomic.Int64       // bytes that the connection has not written yet
+	underWay  atomic.Int64       // deliveries that are not written
+	allowed   atomic.Int64       // deliveries in all; see door.LinkBackend.Allow
+	room      chan struct{}      // wakes run when the consumer may take more
 	syncs     chan chan struct{} // see sync
 
 	progress readerProgress
 
-	// Of run.
-	read      []stream.Record
-	delivered int64
+	// Only the goroutine of run uses these fields.
+	read      []stream.Record // the records that were read and not delivered yet
+	delivered int64           // deliveries in all, to compare with allowed
 
 	mu        sync.Mutex // held while it delivers, so that nothing follows stop
 	ctx       context.Context
@@ -65,7 +65,8 @@ type streamConsumer struct {
 	interrupt context.CancelFunc // ends the present wait of run; may be nil
 }
 
-// consumeStream carries out a basic.consume from a stream.
+// consumeStream carries out a basic.consume from a stream. It registers the consumer at the stream's master, opens a reader at the
+// requested offset, and starts the goroutine that delivers.
 func (c *channel) consumeStream(ctx context.Context, q *state.Queue, from *queueproxy.Proxy, r door.Consume, args origin.Consume) error {
 	s := &streamConsumer{channel: c, tag: r.Tag, queue: from, prefetch: int64(r.Prefetch), room: make(chan struct{}, 1)}
 	if r.Credited {
@@ -130,13 +131,15 @@ func (c *channel) endStreams() {
 	c.streams.Wait()
 }
 
+// stop ends the consumer. No delivery begins after stop has returned.
 func (s *streamConsumer) stop() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.cancel()
 }
 
-// run ends when the stream is deleted, too. Its master then cancels the consumers.
+// run is the consumer's goroutine. It reads and delivers whenever the consumer has room, and starts over when sync interrupts it.
+// It returns when the consumer is stopped or the stream is deleted. In the second case the stream's master cancels the consumer.
 func (s *streamConsumer) run(reader StreamReader) {
 	defer reader.Close()
 	defer s.cancel()
@@ -159,10 +162,12 @@ func (s *streamConsumer) run(reader StreamReader) {
 	}
 }
 
-// roomNow is how many messages the consumer takes now.
+// roomNow returns how many messages the consumer may be given now, by its prefetch, its window and its credit. While the node is
+// short of memory, a consumer with unwritten deliveries reads nothing new.
 func (s *streamConsumer) roomNow() int {
 	unwritten := s.unwritten.Load()
-	if unwritten >= streamWindow || unwritten > 0 && len(s.read) == 0 && s.channel.service.cfg.Pools.Small.Full() {
+	waitsForMemory := unwritten > 0 && len(s.read) == 0 && s.channel.service.cfg.Pools.Small.Full()
+	if unwritten >= streamWindow || waitsForMemory {
 		return 0
 	}
 	window := min(streamWindowMessages, s.channel.service.cfg.ConsumerWindow)
@@ -170,7 +175,8 @@ func (s *streamConsumer) roomNow() int {
 	return int(max(room, 0))
 }
 
-// pass delivers at most so many messages, and reads some first if it has none left.
+// pass delivers at most room messages. If none are left from the last read, it first gets more with read, which is reader.Read or
+// reader.Poll.
 func (s *streamConsumer) pass(
 	ctx context.Context, reader StreamReader, read func(context.Context, int) ([]stream.Record, error), room int,
 ) (err error) {
@@ -191,7 +197,8 @@ func (s *streamConsumer) pass(
 // syncTimeout is how long a sync waits for memory or for the stream's master.
 const syncTimeout = 5 * time.Second
 
-// sync returns when the consumer has looked at its stream anew.
+// sync interrupts run, and returns when run has polled the stream once and delivered what the consumer has room for. AMQP 1.0
+// needs that to drain or lower a link's credit.
 func (s *streamConsumer) sync(ctx context.Context) {
 	done := make(chan struct{})
 	select {
@@ -211,6 +218,7 @@ func (s *streamConsumer) sync(ctx context.Context) {
 	}
 }
 
+// answerSync serves a waiting sync, if there is one: it delivers what the stream has now, without waiting for new messages.
 func (s *streamConsumer) answerSync(reader StreamReader) {
 	select {
 	case done := <-s.syncs:
@@ -224,6 +232,8 @@ func (s *streamConsumer) answerSync(reader StreamReader) {
 	}
 }
 
+// deliver hands records to the client, and counts them as unsettled and unwritten. It does nothing if the consumer has been
+// stopped.
 func (s *streamConsumer) deliver(records []stream.Record) {
 	c := s.channel
 	out := make([]door.Delivery, len(records))
@@ -241,11 +251,11 @@ func (s *streamConsumer) deliver(records []stream.Record) {
 	}
 	s.underWay.Add(int64(len(out)))
 	c.mu.Lock()
-	line, traced := c.untakenBy(s.tag), c.traced()
+	line, traced := c.unwrittenOf(s.tag), c.traced()
 	for i := range out {
 		size := protocol.Size(&out[i].Message)
 		s.unwritten.Add(size)
-		line.Push(untaken{stream: s, size: size})
+		line.Push(unwritten{stream: s, size: size})
 		if traced {
 			c.traceDeliveries([]origin.Delivery{{Tag: s.tag, Message: out[i].Message}})
 		}
@@ -267,6 +277,7 @@ func (s *streamConsumer) settled(deliveries int) {
 	s.wake()
 }
 
+// wake makes run check its room again.
 func (s *streamConsumer) wake() {
 	select {
 	case s.room <- struct{}{}:
@@ -282,13 +293,14 @@ func queueOf(ref any) *queueproxy.Proxy {
 	return ref.(*queueproxy.Proxy)
 }
 
-// readerProgress is when a consumer of a stream last got on, and how fast it does.
+// readerProgress records when a consumer of a stream last made progress, and its rate of acknowledgements.
 type readerProgress struct {
 	mu    sync.Mutex
-	quiet clock.Even
+	quiet clock.Even // the last settlement, or the last delivery while nothing was unsettled
 	acks  traffic.Pace
 }
 
+// note records progress at now, with so many acknowledgements.
 func (p *readerProgress) note(now clock.Even, acked int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -296,7 +308,8 @@ func (p *readerProgress) note(now clock.Even, acked int) {
 	p.acks.Add(p.quiet, acked)
 }
 
-// holding counts the age from the last acknowledgement, since nothing is kept for a single delivery.
+// holding describes the consumer's unsettled messages for listings. Their age counts from the last progress and is only a lower
+// bound, since no time is kept for a single delivery.
 func (s *streamConsumer) holding() *info.Holding {
 	s.progress.mu.Lock()
 	defer s.progress.mu.Unlock()

@@ -34,7 +34,8 @@ func (c *topology) propose(ctx context.Context, cmd state.Command) (state.Result
 	return c.service.cfg.Node.Propose(ctx, cmd)
 }
 
-// ExchangeDeclare implements door.ChannelBackend.
+// ExchangeDeclare implements door.ChannelBackend. A passive declaration only finds the exchange. A new delayed or history exchange
+// is declared together with its own queue, and arguments without effect are logged.
 func (c *topology) ExchangeDeclare(ctx context.Context, d door.ExchangeDeclare) error {
 	if d.Passive {
 		if err := c.access.enter(); err != nil {
@@ -69,7 +70,7 @@ func (c *topology) ExchangeDeclare(ctx context.Context, d door.ExchangeDeclare) 
 	return refusal(err)
 }
 
-// declareWithQueue declares an exchange together with its own queue.
+// declareWithQueue declares a delayed or history exchange and its own queue in one command.
 func (c *topology) declareWithQueue(ctx context.Context, cmd *state.DeclareExchange) error {
 	hold, err := declare.HoldingQueue(cmd, c.service.cfg.Declare, rand.Uint64())
 	if err != nil {
@@ -114,6 +115,8 @@ func (c *topology) QueueUnbind(ctx context.Context, b door.Binding) error {
 	return c.unbind(ctx, b, state.KindQueue)
 }
 
+// bind checks and adds a binding whose destination is of the given kind. A binding from a history exchange also replays that
+// history.
 func (c *topology) bind(ctx context.Context, b door.Binding, kind state.Kind) error {
 	binding, err := c.checkedBinding(b, kind)
 	if err != nil {
@@ -141,8 +144,9 @@ func (c *topology) bind(ctx context.Context, b door.Binding, kind state.Kind) er
 	return refusal(err)
 }
 
-// find answers a passive declaration. What this node lacks may have been declared through another one, and what it has may have been
-// deleted. A queue's master tells that; an exchange has none.
+// find answers a passive declaration: it returns nil once every serving node knows the queue or exchange. A name that this node
+// lacks may have been declared through another node, so find catches up with the metadata before it refuses. An exchange that this
+// node has may have been deleted, so find refreshes first. For a queue, the later call to its master shows that.
 func (c *topology) find(ctx context.Context, name string, kind state.Kind) error {
 	node := c.service.cfg.Node
 	if kind == state.KindExchange && c.missingDestination(name, kind) == nil {
@@ -161,6 +165,8 @@ func (c *topology) find(ctx context.Context, name string, kind state.Kind) error
 	return node.AwaitRoute(ctx, state.RouteOf(kind, c.vhost, name))
 }
 
+// missingDestination returns the refusal for a queue or exchange that this node does not know, or for another connection's
+// exclusive queue. Otherwise it returns nil.
 func (c *topology) missingDestination(name string, kind state.Kind) error {
 	if kind == state.KindQueue {
 		_, err := c.sess.queue(name)
@@ -172,6 +178,8 @@ func (c *topology) missingDestination(name string, kind state.Kind) error {
 	return nil
 }
 
+// unbind checks and removes a binding; one that does not exist is no error. The removal is marked as foreign unless MQTT or a
+// mover makes it, so that an MQTT session can notice that it has lost a subscription.
 func (c *topology) unbind(ctx context.Context, b door.Binding, kind state.Kind) error {
 	binding, err := c.checkedBinding(b, kind)
 	if err != nil {
@@ -186,6 +194,8 @@ func (c *topology) unbind(ctx context.Context, b door.Binding, kind state.Kind) 
 	return refusal(err)
 }
 
+// checkedBinding checks the permissions to add or remove a binding, and returns the binding in the form in which the metadata
+// store it.
 func (c *topology) checkedBinding(b door.Binding, kind state.Kind) (state.Binding, error) {
 	a := c.access
 	if err := a.check("write", kind, b.Destination); err != nil {
@@ -202,7 +212,8 @@ func (c *topology) checkedBinding(b door.Binding, kind state.Kind) (state.Bindin
 	return binding, err
 }
 
-// QueueDeclare implements door.ChannelBackend.
+// QueueDeclare implements door.ChannelBackend. It creates or finds the queue, and asks its master for the counts. If a queue that
+// existed before is deleted between those steps, it is declared again, up to declareAttempts times.
 func (c *topology) QueueDeclare(ctx context.Context, d door.QueueDeclare) (door.QueueInfo, error) {
 	c.service.cfg.Traffic.Node.Count(info.QueueDeclared, 1)
 	if isReplyName(d.Name) { // clients ask so whether the requester is still there
@@ -228,7 +239,8 @@ func (c *topology) QueueDeclare(ctx context.Context, d door.QueueDeclare) (door.
 	}
 }
 
-// declareAttempts is how often a queue is declared that is deleted before the answer, as one is that has just lost its last consumer.
+// declareAttempts is how often a declaration is tried if its queue is deleted before the answer. That happens to an auto-delete
+// queue that has just lost its last consumer.
 const declareAttempts = 5
 
 // provideQueue creates a queue, or finds it for a passive declaration.
@@ -243,7 +255,8 @@ func (c *topology) provideQueue(ctx context.Context, d door.QueueDeclare) (creat
 	return false, c.find(ctx, d.Name, state.KindQueue)
 }
 
-// describeQueue answers a declaration. With an error, gone says whether the queue has been deleted meanwhile.
+// describeQueue returns the counts that answer a declaration, and makes the queue a mover's destination. With an error, gone says
+// whether the queue has been deleted meanwhile.
 func (c *topology) describeQueue(ctx context.Context, d door.QueueDeclare) (_ door.QueueInfo, gone bool, _ error) {
 	q, err := c.sess.queue(d.Name)
 	if err != nil {
@@ -272,10 +285,11 @@ func (c *topology) checkWhole(ctx context.Context, q *state.Queue, d door.QueueD
 	if !d.Passive || d.Arguments[queue.IfWhole] != true || len(q.Members) < 2 {
 		return nil
 	}
-	return c.service.whole(ctx, q)
+	return c.service.refuseIfIncomplete(ctx, q)
 }
 
-func (s *Service) whole(ctx context.Context, q *state.Queue) error {
+// refuseIfIncomplete returns a refusal if q has lost messages that another copy may still bring back.
+func (s *Service) refuseIfIncomplete(ctx context.Context, q *state.Queue) error {
 	awaits, err := s.cfg.AwaitsCopy(ctx, q)
 	if err != nil || !awaits {
 		return refusal(err)
@@ -284,7 +298,8 @@ func (s *Service) whole(ctx context.Context, q *state.Queue) error {
 		"queue '%s' in vhost '%s' may get lost messages back from another copy", q.Name, q.Vhost)
 }
 
-// mayDeclare says what is wrong with a declaration, as far as this node knows the queue.
+// mayDeclare checks a declaration against what this node knows. An existing queue must be equivalent to the declaration. For a new
+// queue, the user needs the permissions for its dead letter exchange.
 func (c *topology) mayDeclare(d door.QueueDeclare) error {
 	if q, ok := c.service.cfg.Routes.Queue(c.vhost, d.Name); ok {
 		d, _, err := c.service.resolve(c.vhost, d)
@@ -296,7 +311,8 @@ func (c *topology) mayDeclare(d door.QueueDeclare) error {
 	return c.access.targets(state.KindQueue, d.Name, d.Arguments["x-dead-letter-exchange"])
 }
 
-// awaitRecovery waits while a queue is about to continue. The metadata refuse to declare one that is down.
+// awaitRecovery waits for a queue that is down but about to be recovered, because the metadata refuse to declare a queue that is
+// down. Afterwards it checks the permission to configure again.
 func (c *topology) awaitRecovery(ctx context.Context, name string) error {
 	q, ok := c.service.cfg.Routes.Queue(c.vhost, name)
 	if !ok || !q.AwaitsRecovery() {
@@ -309,7 +325,8 @@ func (c *topology) awaitRecovery(ctx context.Context, name string) error {
 	return c.access.configure(name)
 }
 
-// createQueue proposes the queue; one that is the same already is fine.
+// createQueue checks and proposes a queue, and reports whether that has created it. An equivalent queue that exists already is no
+// error. The arguments of a new queue that have no effect are logged.
 func (c *topology) createQueue(ctx context.Context, d door.QueueDeclare) (created bool, _ error) {
 	if err := c.access.configure(d.Name); err != nil {
 		return false, err
@@ -345,7 +362,7 @@ func (c *topology) createQueue(ctx context.Context, d door.QueueDeclare) (create
 		var notes []declare.Note
 		c.service.cfg.Node.View(func(s *state.State) { notes = declare.IneffectiveIn(s, d.Arguments) })
 		for _, note := range notes {
-			if d.ServerNamed && !c.service.isNews(note) {
+			if d.ServerNamed && !c.service.firstOccurrence(note) {
 				continue
 			}
 			c.service.cfg.Log.Warn("queue argument has no effect", "queue", d.Name, "vhost", c.vhost,
@@ -355,7 +372,7 @@ func (c *topology) createQueue(ctx context.Context, d door.QueueDeclare) (create
 	return r.Created, nil
 }
 
-// QueueDelete implements door.ChannelBackend.
+// QueueDelete implements door.ChannelBackend. Deleting a queue that does not exist is no error.
 func (c *topology) QueueDelete(ctx context.Context, d door.QueueDelete) (uint32, error) {
 	ctx, done := c.sess.whileAllowed(ctx, d.Name, c.access.configure)
 	defer done()

@@ -10,8 +10,10 @@ import (
 	"warren/metadata/state"
 )
 
+// traced reports whether the firehose traces the messages of the channel's virtual host.
 func (c *channel) traced() bool { return c.service.cfg.Routes.Traced(c.vhost) }
 
+// tapChannel describes the channel for the headers of traced messages.
 func (c *channel) tapChannel() tap.Channel {
 	return tap.Channel{VHost: c.vhost, Connection: c.sess.info.Name(), User: c.sess.info.User.Name, Number: c.info.Number}
 }
@@ -44,6 +46,7 @@ func (c *channel) consumerEvent(name string, k consumer) {
 	c.event(name, "consumer_tag", k.Tag, "queue", k.Queue, "exclusive", k.Exclusive, "ack_required", k.Ack, "prefetch_count", int64(k.Prefetch))
 }
 
+// event publishes an event with the given fields, and adds the channel's virtual host, user and number.
 func (c *channel) event(name string, fields ...any) {
 	if publish := c.service.cfg.Event; publish != nil {
 		publish(name, append(fields, "vhost", c.vhost, "user", c.sess.info.User.Name, "number", int64(c.info.Number))...)

@@ -16,9 +16,9 @@ type waitingCall struct {
 	over    chan struct{}
 }
 
-// whileAllowed returns a context that ends when the user loses a permission on a queue, with the refusal as its cause.
-// A call that waited on would reach the next master, and take or destroy what was published after the permission had
-// ended. The caller checks the permission after this, and calls done when the operation is over.
+// whileAllowed returns a context that ends when the user loses a permission on a queue, with the refusal as its cause. A call that
+// kept waiting through a failover would reach the next master, and could take or destroy messages that were published after the
+// permission had ended. The caller checks the permission after this call, and calls done when the operation is over.
 func (s *Session) whileAllowed(ctx context.Context, queue string, allowed func(string) error) (_ context.Context, done func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	call := &waitingCall{queue: queue, allowed: allowed, cancel: cancel, over: make(chan struct{})}

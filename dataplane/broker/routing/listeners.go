@@ -2,7 +2,7 @@ package routing
 
 import "warren/metadata/state"
 
-// taps is what a virtual host has asked to be told of the broker's own work.
+// taps records whether tracing is on in a virtual host, and how many bindings its trace exchange and its event exchange have.
 type taps struct {
 	tracing                      bool
 	traceBindings, eventBindings int
@@ -42,6 +42,7 @@ func (t *Table) countTap(b *state.Binding, by int) {
 	t.findListeners()
 }
 
+// findListeners recomputes the virtual hosts that listen to traces or events, and publishes the result. The caller holds mu.
 func (t *Table) findListeners() {
 	l := &listeners{traced: map[string]bool{}}
 	for name, v := range t.vhosts {

@@ -9,7 +9,8 @@ import (
 	"warren/metadata/state"
 )
 
-// Reach is loss.Topology.Reach for any state of the metadata. It loads only the exchanges behind the address.
+// Reach returns the queues that a message to an address could reach in the given metadata, as loss.Topology.Reach does. It builds
+// a temporary table with only the exchanges and bindings that lie behind the address.
 func Reach(s *state.State, to loss.Address) map[string]bool {
 	t, loaded := New(slog.New(slog.DiscardHandler)), map[string]bool{"": true}
 	table := t.vhost(to.VHost).table

@@ -32,6 +32,7 @@ type Table struct {
 	ownGone   chan struct{}
 }
 
+// vhost is the routing state of one virtual host.
 type vhost struct {
 	table     *exchange.Table
 	exchanges map[string]Exchange
@@ -39,7 +40,7 @@ type vhost struct {
 	taps
 }
 
-// Exchange is what clients' rights and bindings depend on.
+// Exchange has the attributes of an exchange that decide what clients may do with it.
 type Exchange struct {
 	Type     string
 	Internal bool // clients may not publish to it
@@ -50,9 +51,11 @@ func New(log *slog.Logger) *Table {
 	return &Table{log: log, vhosts: map[string]*vhost{}, ownGone: make(chan struct{}, 1)}
 }
 
-// OwnQueueGone tells one reader that an exchange may be without its own queue.
+// OwnQueueGone returns a channel that is signalled when a delayed or history exchange may have lost its own queue. It is meant for
+// one reader.
 func (t *Table) OwnQueueGone() <-chan struct{} { return t.ownGone }
 
+// tellOwnQueueGone signals OwnQueueGone without blocking.
 func (t *Table) tellOwnQueueGone() {
 	select {
 	case t.ownGone <- struct{}{}:
@@ -81,7 +84,7 @@ func (t *Table) Reload(s *state.State) {
 	t.tellOwnQueueGone()
 }
 
-// Apply takes one change of the metadata.
+// Apply updates the table for one change of the metadata.
 func (t *Table) Apply(c state.Change) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -119,6 +122,7 @@ func (t *Table) Apply(c state.Change) {
 	}
 }
 
+// vhost returns the state of a virtual host, which it creates if necessary. The caller holds mu for writing.
 func (t *Table) vhost(name string) *vhost {
 	v := t.vhosts[name]
 	if v == nil {
@@ -128,6 +132,7 @@ func (t *Table) vhost(name string) *vhost {
 	return v
 }
 
+// declare adds or updates an exchange. An exchange that cannot be used is logged and left out. The caller holds mu.
 func (t *Table) declare(x *state.Exchange) {
 	if x.Name == "" {
 		return // the default exchange is always there
@@ -144,7 +149,8 @@ func (t *Table) declare(x *state.Exchange) {
 	v.exchanges[x.Name] = Exchange{Type: x.Type, Internal: x.Internal}
 }
 
-// withPolicy adds what a policy sets for an exchange. The exchange's own arguments come first.
+// withPolicy returns an exchange's arguments with the alternate exchange of its policy added, unless the arguments name one
+// themselves. args is not changed.
 func withPolicy(args door.Table, p policy.Definition) door.Table {
 	const key = "alternate-exchange"
 	name, ok := p.String(key)
@@ -156,6 +162,7 @@ func withPolicy(args door.Table, p policy.Definition) door.Table {
 	return all
 }
 
+// bind adds a binding. A binding that cannot be used is logged and left out. The caller holds mu.
 func (t *Table) bind(b *state.Binding) {
 	t.countTap(b, 1)
 	if eb, ok := t.binding(b); ok {
@@ -165,6 +172,8 @@ func (t *Table) bind(b *state.Binding) {
 	}
 }
 
+// binding converts a binding of the metadata for package exchange. It returns false for a binding that routes nothing: its
+// arguments cannot be read, or it is only a mark of an MQTT session.
 func (t *Table) binding(b *state.Binding) (exchange.Binding, bool) {
 	args, err := declare.Arguments(b.Arguments)
 	if err != nil {
@@ -234,8 +243,9 @@ func (t *Table) Route(vhost string, m *message.Message, s *exchange.Scratch, eac
 	return v.route(t.Node, m, more, s, each)
 }
 
-// leadsTo says whether routing from an exchange may end in a queue. Only its exchange puts messages into a holding queue. The subscribers
-// behind MQTT's queue go by a message's key, for which the default exchange asks no topic permission.
+// leadsTo reports whether a message that was published to exchange may be routed to queue by a binding or by name. A holding queue
+// takes messages only from its own exchange. MQTT's fan-out queue takes none from the default exchange, because its subscribers go
+// by the routing key, for which the default exchange checks no topic permission.
 func leadsTo(exchange, queue string) bool {
 	return !state.IsHoldingQueue(queue) && (exchange != "" || !strings.HasPrefix(queue, state.FanOutPrefix))
 }
@@ -246,7 +256,9 @@ func IsBridgeQueue(name string) bool {
 	return state.IsBuffer(name) && (strings.Contains(name, " -> ") || len(name) > shortestCut)
 }
 
-// route goes through exchanges and bindings; more are the keys of the message beside its routing key.
+// route calls each for the queues that m reaches through exchanges and bindings, and for the own queues of the history and delayed
+// exchanges on its way. more are the keys from the headers CC and BCC, and node is the node that routes. If route fails, it has
+// not called each.
 func (v *vhost) route(node string, m *message.Message, more []string, s *exchange.Scratch, each func(*state.Queue)) error {
 	var unreadable error
 	names, err := v.table.Route(s, exchange.Message{Exchange: m.Exchange, Key: m.RoutingKey, More: more, Headers: func() map[string]any {
@@ -284,7 +296,8 @@ func (v *vhost) route(node string, m *message.Message, more []string, s *exchang
 	return nil
 }
 
-// propertyOf is one that consistent-hash exchanges may route by, as text.
+// propertyOf returns, as text, a property by which a consistent-hash exchange may route. It returns "" for any other name, and for
+// unreadable properties.
 func propertyOf(m *message.Message, name string) string {
 	p, err := property.Decode(m.Properties)
 	switch {

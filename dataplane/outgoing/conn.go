@@ -19,19 +19,19 @@ import (
 // It lies beneath TLS and WebSockets, because those do not survive an interrupted write. It has one writer at a time.
 type Conn struct {
 	net.Conn
-	writing atomic.Bool
-	unusual atomic.Bool  // a write has to look at what mu guards
-	spooled atomic.Int64 // bytes
-	sending sync.WaitGroup
+	writing atomic.Bool    // a write is under way
+	unusual atomic.Bool    // the connection is or was diverted, so a write has to take the slow path
+	spooled atomic.Int64   // the bytes of backlog
+	sending sync.WaitGroup // the goroutine of sendBacklog
 
 	mu          sync.Mutex
-	pager       *Pager
+	pager       *Pager // whose spool takes the diverted writes
 	diverted    bool
 	interrupted bool      // the connection's deadline is in the past, to end a write that waits
-	deadline    time.Time // that its user has set for writes
+	deadline    time.Time // the write deadline that the user has set
 	backlog     deque.Deque[spool.Extent]
 	err         error         // why nothing more can be sent
-	changed     chan struct{} // nil unless somebody waits
+	changed     chan struct{} // see nextChange; nil unless somebody waits
 	whenSent    func()
 }
 
@@ -55,7 +55,8 @@ func (l listener) Accept() (net.Conn, error) {
 // NetConn is the connection that was wrapped.
 func (c *Conn) NetConn() net.Conn { return c.Conn }
 
-// Write implements net.Conn.
+// Write implements net.Conn. It writes straight to the socket, unless the connection has been diverted. The rest of a write that a
+// diversion interrupts goes to the spool.
 func (c *Conn) Write(b []byte) (n int, err error) {
 	c.writing.Store(true)
 	defer c.writing.Store(false)
@@ -68,7 +69,7 @@ func (c *Conn) Write(b []byte) (n int, err error) {
 	return n + int(rest), err
 }
 
-// WriteBuffers writes all of parts and takes out what has left, like net.Buffers.WriteTo.
+// WriteBuffers is Write for several slices. It removes what it has written from parts, like net.Buffers.WriteTo.
 func (c *Conn) WriteBuffers(parts *net.Buffers) (n int64, err error) {
 	c.writing.Store(true)
 	defer c.writing.Store(false)
@@ -81,6 +82,7 @@ func (c *Conn) WriteBuffers(parts *net.Buffers) (n int64, err error) {
 	return n + rest, err
 }
 
+// send writes parts to the socket, with one system call where the socket can do that.
 func (c *Conn) send(parts *net.Buffers) (int64, error) {
 	if gathering, ok := c.Conn.(interface {
 		WriteBuffers(*net.Buffers) (int64, error)
@@ -90,6 +92,7 @@ func (c *Conn) send(parts *net.Buffers) (int64, error) {
 	return parts.WriteTo(c.Conn)
 }
 
+// wasInterrupted reports whether a write has failed with err only because divert has set a deadline in the past.
 func (c *Conn) wasInterrupted(err error) bool {
 	if err == nil || !errors.Is(err, os.ErrDeadlineExceeded) {
 		return false
@@ -99,6 +102,8 @@ func (c *Conn) wasInterrupted(err error) bool {
 	return c.interrupted
 }
 
+// writeUnusual is the slow path of a write. It puts parts into the spool while the connection is diverted, and otherwise writes
+// them to the socket once the backlog is sent.
 func (c *Conn) writeUnusual(parts *net.Buffers) (written int64, err error) {
 	for len(*parts) > 0 {
 		pager, err := c.awaitTurn()
@@ -118,7 +123,8 @@ func (c *Conn) writeUnusual(parts *net.Buffers) (written int64, err error) {
 	return written, nil
 }
 
-// awaitTurn waits until the writer may use the spool of the pager that it returns, or (nil) the socket.
+// awaitTurn waits until the writer may go on. It returns the pager if the write has to go to the spool, and nil if the backlog is
+// empty and the write may go to the socket. It also restores the user's deadline after an interruption.
 func (c *Conn) awaitTurn() (*Pager, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -139,7 +145,7 @@ func (c *Conn) awaitTurn() (*Pager, error) {
 	return nil, nil
 }
 
-// nextChange and announce need the lock.
+// nextChange returns a channel that the next announce closes. The caller holds mu.
 func (c *Conn) nextChange() <-chan struct{} {
 	if c.changed == nil {
 		c.changed = make(chan struct{})
@@ -147,6 +153,8 @@ func (c *Conn) nextChange() <-chan struct{} {
 	return c.changed
 }
 
+// announce wakes those who wait because of the backlog: it has been sent, or the connection is diverted or has failed. The caller
+// holds mu.
 func (c *Conn) announce() {
 	if c.changed != nil {
 		close(c.changed)
@@ -154,7 +162,8 @@ func (c *Conn) announce() {
 	}
 }
 
-// spool adds to the backlog. If the disk does not take it, the writer waits for the socket until it is diverted again.
+// spool appends b to the backlog, and starts sendBacklog if the backlog was empty. If the disk does not take b, spool ends the
+// diversion and returns false, so the writer waits for the socket.
 func (c *Conn) spool(pager *Pager, b []byte) bool {
 	e, err := pager.put(b)
 	c.mu.Lock()
@@ -175,7 +184,8 @@ func (c *Conn) spool(pager *Pager, b []byte) bool {
 	return true
 }
 
-// sendBacklog runs until the backlog, which begins with e, is empty. After an error it only frees it.
+// sendBacklog is the goroutine that sends the backlog, which begins with e, until it is empty. It then ends the diversion and
+// calls the function of WhenSent. After an error it only frees the extents.
 func (c *Conn) sendBacklog(pager *Pager, e spool.Extent) {
 	buffer := make([]byte, spool.PieceSize)
 	var err error
@@ -204,6 +214,7 @@ func (c *Conn) sendBacklog(pager *Pager, e spool.Extent) {
 	}
 }
 
+// sendExtent copies one extent from the spool to the socket, a piece at a time through buffer.
 func (c *Conn) sendExtent(pager *Pager, e *spool.Extent, buffer []byte) error {
 	for i := range e.Pieces() {
 		piece, err := e.Read(i, buffer)
@@ -219,7 +230,7 @@ func (c *Conn) sendExtent(pager *Pager, e *spool.Extent, buffer []byte) error {
 	return nil
 }
 
-// fail closes the connection, so that its reader notices.
+// fail makes all later writes fail with err, and closes the connection, so that its reader notices.
 func (c *Conn) fail(err error) {
 	c.mu.Lock()
 	if c.err == nil {
@@ -230,7 +241,8 @@ func (c *Conn) fail(err error) {
 	_ = c.Conn.Close() // err says what has happened
 }
 
-// divert has the write that is under way, and those that follow, go to the spool.
+// divert makes the write that is under way, and the following ones, go to the spool. It interrupts a blocked write with a deadline
+// in the past. It does nothing if no write is under way.
 func (c *Conn) divert(pager *Pager) {
 	if !c.writing.Load() {
 		return
@@ -249,7 +261,8 @@ func (c *Conn) divert(pager *Pager) {
 	c.announce()
 }
 
-// endDiversion says that the writer holds nothing any more.
+// endDiversion lets later writes go to the socket again, behind the backlog. It is called when the connection holds no more
+// messages.
 func (c *Conn) endDiversion() {
 	if c.unusual.Load() {
 		c.mu.Lock()
@@ -258,7 +271,7 @@ func (c *Conn) endDiversion() {
 	}
 }
 
-// SetWriteDeadline implements net.Conn.
+// SetWriteDeadline implements net.Conn. During an interruption the deadline is only recorded, and applied when the writer goes on.
 func (c *Conn) SetWriteDeadline(t time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -277,7 +290,8 @@ func (c *Conn) SetDeadline(t time.Time) error {
 // Spooled is how many bytes wait in the spool.
 func (c *Conn) Spooled() int64 { return c.spooled.Load() }
 
-// Sent is nil if nothing waits in the spool. Otherwise it is closed when that may have changed.
+// Sent returns nil if nothing waits in the spool. Otherwise it returns a channel that is closed when the backlog may have been
+// sent; the caller then asks again.
 func (c *Conn) Sent() <-chan struct{} {
 	if c.Spooled() == 0 {
 		return nil

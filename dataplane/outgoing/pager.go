@@ -18,7 +18,8 @@ const (
 	// if it finds nothing that it could move.
 	lookInterval = 20 * time.Millisecond
 	idleInterval = 250 * time.Millisecond
-	// stalledAfter is at how many looks in a row a connection must have released nothing to count as stalled.
+	// stalledAfter is the value of Account.stalledChecks at which a connection counts as stalled. It has then released nothing between
+	// two checks.
 	stalledAfter = 2
 	// warnInterval is how often the log says that the spool takes nothing.
 	warnInterval = time.Minute
@@ -39,20 +40,20 @@ type Config struct {
 type Pager struct {
 	pools  [classes]*memory.Pool
 	spool  *spool.Spool
-	idle   bool // it has no disk
+	idle   bool // the pager has no disk, so Run has nothing to do
 	short  func() bool
 	log    *slog.Logger
 	wake   chan struct{}
 	failed atomic.Pointer[error] // why the spool has refused the last write, if it has
-	warned atomic.Int64          // when, in nanoseconds since 1970
+	warned atomic.Int64          // when that refusal was last logged, in nanoseconds since 1970
 
 	mu       sync.Mutex
-	accounts list.List // of *Account: at least those that hold something
-	places   map[*Account]*list.Element
-	parked   [classes]list.List // of *Parked that are in memory, the oldest first
-	known    map[fingerprint]*Parked
+	accounts list.List                  // of *Account: at least those that hold something
+	places   map[*Account]*list.Element // each account's element in accounts
+	parked   [classes]list.List         // of *Parked that are in memory, the oldest first
+	known    map[fingerprint]*Parked    // the messages of ParkOnce
 	seeds    seeds
-	unused   []spool.Extent // for Run to free
+	unused   []spool.Extent // the extents of released messages, which Run frees
 }
 
 // NewPager makes a pager; Run does its work. The zero Config gives one that has no limits and need not run.
@@ -73,7 +74,7 @@ func NewPager(cfg Config) *Pager {
 	return p
 }
 
-// Wake has the pager look whether memory is short.
+// Wake makes Run check whether memory is short, and free unused disk space. It does not block.
 func (p *Pager) Wake() {
 	select {
 	case p.wake <- struct{}{}:
@@ -95,7 +96,8 @@ func (p *Pager) Fault() error {
 	return nil
 }
 
-// Run works until ctx ends.
+// Run is the pager's goroutine, and returns when ctx ends. Once woken, it moves messages to the spool at short intervals for as
+// long as memory is short.
 func (p *Pager) Run(ctx context.Context) {
 	if p.idle {
 		return
@@ -107,7 +109,7 @@ func (p *Pager) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		for p.freeUnused(); p.pressed(small) || p.pressed(large); p.freeUnused() {
+		for p.freeUnused(); p.underPressure(small) || p.underPressure(large); p.freeUnused() {
 			pause := idleInterval
 			if found := p.look(); found && p.failed.Load() == nil {
 				pause = lookInterval
@@ -119,21 +121,27 @@ func (p *Pager) Run(ctx context.Context) {
 	}
 }
 
-func (p *Pager) pressed(class int) bool { return p.pools[class].Full() || p.short != nil && p.short() }
+// underPressure reports whether the pool of a class is full, or the node has a memory alarm.
+func (p *Pager) underPressure(class int) bool {
+	return p.pools[class].Full() || (p.short != nil && p.short())
+}
 
-// look reports whether more may have to be moved soon.
+// look makes one pass while memory is short. It diverts the stalled connections that hold messages of a class under pressure, and
+// moves parked messages to the spool. It reports whether more may have to be moved soon.
 func (p *Pager) look() (found bool) {
-	pressed := [classes]bool{p.pressed(small), p.pressed(large)}
+	underPressure := [classes]bool{p.underPressure(small), p.underPressure(large)}
 	for _, a := range p.holders() {
-		if !(pressed[small] && a.holds(small) || pressed[large] && a.holds(large)) {
+		holdsScarceSmall := underPressure[small] && a.holds(small)
+		holdsScarceLarge := underPressure[large] && a.holds(large)
+		if !holdsScarceSmall && !holdsScarceLarge {
 			continue
 		}
 		found = true
 		if a.moved.Swap(false) {
-			a.strikes = 0
+			a.stalledChecks = 0
 		}
-		a.strikes++
-		if a.strikes >= stalledAfter {
+		a.stalledChecks++
+		if a.stalledChecks >= stalledAfter {
 			if park := a.park.Load(); park != nil {
 				(*park)()
 			}
@@ -141,7 +149,7 @@ func (p *Pager) look() (found bool) {
 		}
 	}
 	for class := range classes {
-		for p.pressed(class) && p.pageOut(class) {
+		for p.underPressure(class) && p.pageOut(class) {
 			found = true
 		}
 	}
@@ -166,6 +174,7 @@ func (p *Pager) holders() (all []*Account) {
 	return all
 }
 
+// list adds an account to those that the pager checks, unless the account is there or is closed.
 func (p *Pager) list(a *Account) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -175,13 +184,14 @@ func (p *Pager) list(a *Account) {
 	a.listed.Store(true)
 }
 
+// unlist removes an account from those that the pager checks.
 func (p *Pager) unlist(a *Account) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.remove(a)
 }
 
-// remove needs the lock.
+// remove is unlist for a caller that holds mu.
 func (p *Pager) remove(a *Account) {
 	if e := p.places[a]; e != nil {
 		p.accounts.Remove(e)
@@ -189,7 +199,7 @@ func (p *Pager) remove(a *Account) {
 	}
 }
 
-// put is Spool.Put, and tells operators if that fails.
+// put writes b to the spool. A failure is recorded for Fault, and logged at most once per warnInterval.
 func (p *Pager) put(b []byte) (spool.Extent, error) {
 	e, err := p.spool.Put(b)
 	if err == nil {

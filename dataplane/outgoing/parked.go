@@ -26,6 +26,7 @@ func (p *Pager) Share(m message.Message) *Shared {
 	return p.counted(m)
 }
 
+// counted wraps a message whose memory is counted in its pool already. The caller is its first holder.
 func (p *Pager) counted(m message.Message) *Shared {
 	s := &Shared{Message: m, pager: p}
 	s.holders.Store(1)
@@ -35,7 +36,7 @@ func (p *Pager) counted(m message.Message) *Shared {
 // Retain adds a holder. Only a holder may call it.
 func (s *Shared) Retain() { s.holders.Add(1) }
 
-// Release removes a holder.
+// Release removes a holder. The last one gives the message's memory back to its pool.
 func (s *Shared) Release() {
 	if s.holders.Add(-1) == 0 {
 		s.pager.pools[classOf(&s.Message)].Give(sizeOf(&s.Message))
@@ -60,7 +61,8 @@ type Parked struct {
 // Park takes a message that may have to wait for long. The caller is its first holder.
 func (p *Pager) Park(m message.Message) *Parked { return p.Share(m).Park() }
 
-// Park turns one holder of s into a holder of the result. All who park s get the same one.
+// Park turns the caller's hold on s into a hold on a Parked message, which the pager may move to the spool. All who park the same
+// s get the same Parked.
 func (s *Shared) Park() *Parked {
 	p := s.pager
 	p.mu.Lock()
@@ -81,7 +83,8 @@ func (s *Shared) Park() *Parked {
 	return k
 }
 
-// keep takes over a holder of s. It needs the lock.
+// keep makes s the copy of k in memory, and puts k at the end of the pager's list. k takes over one hold on s. The caller holds
+// the pager's lock.
 func (k *Parked) keep(s *Shared) {
 	k.shared, s.parked = s, k
 	k.place = k.pager.parked[k.class].PushBack(k)
@@ -100,6 +103,7 @@ type (
 
 func newSeeds() seeds { return seeds{maphash.MakeSeed(), maphash.MakeSeed()} }
 
+// sum returns a hash of 128 bits, which a client cannot predict.
 func (s seeds) sum(b []byte) [2]uint64 {
 	return [2]uint64{maphash.Bytes(s[0], b), maphash.Bytes(s[1], b)}
 }
@@ -167,8 +171,9 @@ func (k *Parked) Load(ctx context.Context, who string) (*Shared, error) {
 	return s, nil
 }
 
-// LoadPart is Load for at least n bytes of the body from a position on, or for all the rest. The result has nothing but
-// a body, which begins at the position at. Get must have returned nil.
+// LoadPart reads a part of the body from the spool, once its pool has room: at least n bytes starting at from, or all the rest.
+// The part is rounded to whole pieces, and at is its position in the body. The result has nothing but a body. Get must have
+// returned nil.
 func (k *Parked) LoadPart(ctx context.Context, from, n int64, who string) (s *Shared, at int64, err error) {
 	p := k.pager
 	p.mu.Lock()
@@ -189,6 +194,7 @@ func (k *Parked) LoadPart(ctx context.Context, from, n int64, who string) (s *Sh
 	return p.Share(message.Message{Body: part}), at, nil
 }
 
+// read reads the whole message back from the spool, without counting its memory.
 func (k *Parked) read() (m message.Message, err error) {
 	k.pager.mu.Lock()
 	stored := k.stored
@@ -209,7 +215,8 @@ func (k *Parked) Retain() {
 	k.holders++
 }
 
-// Release removes a holder. It does not wait for the disk.
+// Release removes a holder. The last one frees the message's memory, and leaves its disk space for Pager.Run to free, so Release
+// never waits for the disk.
 func (k *Parked) Release() {
 	p := k.pager
 	p.mu.Lock()
@@ -231,7 +238,8 @@ func (k *Parked) Release() {
 	}
 }
 
-// forget returns what k has in memory, for the caller to release. It needs the lock.
+// forget detaches k's copy in memory and returns it, or nil if there is none. The caller holds the pager's lock, and releases the
+// result.
 func (k *Parked) forget() *Shared {
 	s := k.shared
 	if s != nil {
@@ -241,7 +249,8 @@ func (k *Parked) forget() *Shared {
 	return s
 }
 
-// pageOut moves the oldest parked message of a class out of memory. It reports whether it has.
+// pageOut moves the oldest parked message of a class out of memory, and writes it to the spool unless it is there from before. It
+// returns false if there is no such message, or the disk does not take it.
 func (p *Pager) pageOut(class int) bool {
 	p.mu.Lock()
 	oldest := p.parked[class].Front()

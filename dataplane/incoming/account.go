@@ -72,7 +72,7 @@ type Account struct {
 	bodies     map[*Body]struct{}
 	memory     int64 // bytes that the pool counts
 	unfinished int64 // bytes, in memory and in the spool
-	exempt     bool
+	exempt     bool  // the connection holds the intake's exemption
 }
 
 // Open begins the account of a connection that ends with ctx.
@@ -80,14 +80,16 @@ func (in *Intake) Open(ctx context.Context, from Publisher) *Account {
 	return &Account{intake: in, ctx: ctx, from: from}
 }
 
-// Close frees the bodies that are left. Nobody uses them any more.
+// Close frees the bodies that are left. No other goroutine may use them any more.
 func (a *Account) Close() {
 	for _, b := range slices.Collect(maps.Keys(a.bodies)) {
 		b.Free()
 	}
 }
 
-// charge counts more unfinished bytes, or fewer. The eighth is for what protocols wrap around the largest message.
+// charge adds to the connection's unfinished bytes, or subtracts from them. It returns an error if they exceed the pool's limit
+// plus the largest message; the bytes are counted all the same. An eighth of that message is added for what protocols wrap around
+// it.
 func (a *Account) charge(bytes int64) error {
 	cfg := &a.intake.cfg
 	most := cfg.Pool.Limit() + cfg.Largest + cfg.Largest/8
@@ -100,7 +102,8 @@ func (a *Account) charge(bytes int64) error {
 	return nil
 }
 
-// take counts memory if the pool has room, or the connection then has no more than it is allowed in any case.
+// take counts so many bytes of memory in the pool, and reports whether it has. It succeeds if the pool has room, if the connection
+// is exempt, or if the connection then holds at most allowed. It never waits.
 func (a *Account) take(bytes, allowed int64) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -113,6 +116,7 @@ func (a *Account) take(bytes, allowed int64) bool {
 	return true
 }
 
+// give returns memory to the pool. A connection that is back within its allowance gives up the exemption.
 func (a *Account) give(bytes int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -124,8 +128,9 @@ func (a *Account) give(bytes int64) {
 	a.intake.cfg.Pool.Give(bytes)
 }
 
-// await counts memory once there is room or the connection is exempt. It gives up, and reports false, as soon as
-// spooled succeeds or the connection ends.
+// await waits until the pool has room for so many bytes or the connection gets the exemption, and then counts them. Meanwhile it
+// calls spooled once per diskRetry, which tries the disk again. It returns false, having counted nothing, if spooled succeeds or
+// the connection ends.
 func (a *Account) await(bytes int64, spooled func() bool) (taken bool) {
 	granted := make(chan struct{})
 	ticket := a.intake.cfg.Pool.Enqueue(bytes, "connection "+a.from.Name(), func() { close(granted) })

@@ -30,14 +30,15 @@ var ErrAlarm = errors.New("an alarm blocks the publisher")
 // An error of its methods is that of the reader, or ErrAlarm, or else the connection is ending and its client knows why.
 type Body struct {
 	account *Account
-	size    int64 // or Unknown
-	spooled []spool.Extent
-	onDisk  int64
-	tail    []byte // the account counts its capacity
-	charged int64  // see Account.charge
+	size    int64          // or Unknown
+	spooled []spool.Extent // the beginning of the body
+	onDisk  int64          // the bytes of spooled
+	tail    []byte         // the rest of the body, in memory; the account counts its capacity
+	charged int64          // see Account.charge
 }
 
-// Begin makes a body of a size in bytes. It ends with Take, TryTake or Free, or with the account.
+// Begin starts a body whose announced size is given in bytes, or is Unknown. The body ends with Take, TryTake or Free, or with the
+// account.
 func (a *Account) Begin(size int64) *Body {
 	b := &Body{account: a, size: size, charged: overhead}
 	a.take(overhead, math.MaxInt64)
@@ -50,8 +51,10 @@ func (a *Account) Begin(size int64) *Body {
 	return b
 }
 
+// length returns how many bytes have come.
 func (b *Body) length() int64 { return b.onDisk + int64(len(b.tail)) }
 
+// charge counts more unfinished bytes for the connection, and ends the connection if it has too many.
 func (b *Body) charge(bytes int) error {
 	b.charged += int64(bytes)
 	err := b.account.charge(int64(bytes))
@@ -73,7 +76,7 @@ func (b *Body) Append(p []byte) error {
 	return nil
 }
 
-// Receive adds n bytes, which read has to fill. As a rule they need not be copied.
+// Receive adds n bytes, which read has to fill in. If memory has room, read writes straight into the body.
 func (b *Body) Receive(n int, read func([]byte) error) error {
 	if err := b.charge(n); err != nil {
 		return err
@@ -89,7 +92,7 @@ func (b *Body) Receive(n int, read func([]byte) error) error {
 	return b.overflow(p)
 }
 
-// Read returns a body that comes in one run, as Body.Take does.
+// Read reads a whole body of a known size from r, and returns it as Body.Take does. Memory is taken as the bytes come.
 func (a *Account) Read(r io.Reader, size int64) ([]byte, error) {
 	b := a.Begin(size)
 	defer b.Free()
@@ -103,7 +106,7 @@ func (a *Account) Read(r io.Reader, size int64) ([]byte, error) {
 	return b.Take()
 }
 
-// growth is by how much the tail's capacity grows if n more bytes do not fit.
+// growth returns by how much the tail's capacity has to grow for n more bytes, with a reserve for later ones.
 func (b *Body) growth(n int) int64 {
 	need := int64(len(b.tail) + n)
 	if b.size == Unknown {
@@ -112,9 +115,11 @@ func (b *Body) growth(n int) int64 {
 	return large.Room(need, b.size-b.onDisk) - int64(cap(b.tail))
 }
 
+// grow enlarges the tail's capacity by bytes that the account has counted already.
 func (b *Body) grow(by int64) { b.tail = large.Append(make([]byte, 0, int64(cap(b.tail))+by), b.tail) }
 
-// makeRoom reports whether n more bytes fit into the tail, perhaps after it has grown. See Account.take for allowed.
+// makeRoom reports whether n more bytes fit into the tail, and grows the tail if the account gets the memory without waiting. See
+// Account.take for allowed.
 func (b *Body) makeRoom(n int, allowed int64) bool {
 	if len(b.tail)+n <= cap(b.tail) {
 		return true
@@ -127,7 +132,8 @@ func (b *Body) makeRoom(n int, allowed int64) bool {
 	return true
 }
 
-// overflow adds what the pool has no room for. It waits only if the disk has none either.
+// overflow adds p when the pool has no room for it. It moves the body to the spool if it can. Otherwise it uses the connection's
+// larger allowance, and beyond that waits for memory or disk space.
 func (b *Body) overflow(p []byte) error {
 	spooled := func() bool { return b.spool(p) }
 	if spooled() {
@@ -144,7 +150,8 @@ func (b *Body) overflow(p []byte) error {
 	return nil
 }
 
-// spool moves the tail to the disk, and p behind it. If that fails, it changes nothing.
+// spool writes the tail and then p to the spool, and frees the tail's memory. If the disk does not take both, it changes nothing
+// and returns false.
 func (b *Body) spool(p []byte) bool {
 	before := len(b.spooled)
 	for _, part := range [...][]byte{b.tail, p} {
@@ -163,7 +170,7 @@ func (b *Body) spool(p []byte) bool {
 	return true
 }
 
-// unspool frees all but the first so many extents.
+// unspool frees the body's extents in the spool, except for the first keep.
 func (b *Body) unspool(keep int) {
 	for _, e := range b.spooled[keep:] {
 		b.account.intake.cfg.Spool.Free(e)
@@ -171,17 +178,19 @@ func (b *Body) unspool(keep int) {
 	b.spooled = b.spooled[:keep]
 }
 
-// End says that the body is complete, although it may have to wait. The caller bounds such bodies.
+// End says that the body is complete, although it may not be taken yet. It stops counting towards the connection's unfinished
+// bytes, so the caller has to bound the number of such bodies.
 func (b *Body) End() {
 	_ = b.account.charge(-b.charged) // an excess is that of other bodies
 	b.charged = 0
 }
 
-// Park precedes a long wait: the body must not keep up the alarm for whose end it waits. It reports false if the pool
-// has room, or the disk has none.
+// Park moves the body to the spool before a long wait, because in memory it could keep up the alarm for whose end it waits. It
+// does nothing and returns false if the pool has room, or the disk has none.
 func (b *Body) Park() bool { return b.account.intake.cfg.Pool.Full() && b.spool(nil) }
 
-// Take ends the body and returns it. One that is in the spool waits there during an alarm.
+// Take returns the whole body and frees what the Body has held. If a part is in the spool, Take waits while an alarm blocks the
+// publisher.
 func (b *Body) Take() ([]byte, error) {
 	for {
 		whole, err := b.TryTake()
@@ -207,7 +216,8 @@ func (b *Body) TryTake() (whole []byte, err error) {
 	return whole, err
 }
 
-// load looks at the memory before each body, because the disk is quicker than any client and than the alarms.
+// load reads the spooled part back, and returns it joined with the tail. The node loads one body at a time, and measures its
+// memory first, because the disk is quicker than any client and than the periodic alarms. load returns ErrAlarm during an alarm.
 func (b *Body) load() ([]byte, error) {
 	in, ctx := b.account.intake, b.account.ctx
 	select {
@@ -234,7 +244,7 @@ func (b *Body) load() ([]byte, error) {
 	return large.Append(whole, b.tail), nil
 }
 
-// Free gives a body up. It may be nil, or have ended already.
+// Free gives the body's memory and disk space back. b may be nil, or have ended already.
 func (b *Body) Free() {
 	if b == nil || b.account == nil {
 		return

@@ -21,7 +21,8 @@ type Shelf struct {
 // Shelf makes an empty shelf.
 func (a *Account) Shelf() Shelf { return Shelf{account: a} }
 
-// Count notes that the owner has more bytes in memory, or fewer.
+// Count adds bytes to the memory that the shelf's owner holds, or subtracts them if they are negative. The pool counts them even
+// if it is full.
 func (s *Shelf) Count(bytes int64) {
 	s.memory += bytes
 	s.account.shelved.Add(bytes)
@@ -39,7 +40,8 @@ func (s *Shelf) Crowded() bool {
 	return pool.Used() > pool.Limit()/2 && (s.memory > shelfAllowance || s.account.shelved.Load() > allowanceWithoutDisk)
 }
 
-// Overdrawn reports whether the owner has to give up if the spool takes nothing.
+// Overdrawn reports whether the pool is so far beyond its limit, and this connection holds so much, that the transaction has to be
+// refused if the spool takes nothing.
 func (s *Shelf) Overdrawn() bool {
 	pool := s.account.intake.cfg.Pool
 	return pool.Used()/overdraft > pool.Limit() && s.account.shelved.Load() > allowanceWithoutDisk
@@ -63,11 +65,11 @@ func (s *Shelf) Put(parts ...[]byte) bool {
 	return true
 }
 
-// Spooled reports whether a record is left.
+// Spooled reports whether the shelf has a record in the spool.
 func (s *Shelf) Spooled() bool { return len(s.spooled) > 0 }
 
-// Take removes the oldest record from the spool, unless admit refuses its size. As for a Body, the node reads one at a
-// time, and looks at its memory first.
+// Take reads the oldest record back and removes it from the spool. If admit refuses the record's size, Take returns that error and
+// keeps the record. As for a Body, the node reads one record at a time, and measures its memory first.
 func (s *Shelf) Take(admit func(bytes int64) error) (parts [][]byte, err error) {
 	in, record := s.account.intake, s.spooled[0]
 	in.loading <- struct{}{}
@@ -94,13 +96,14 @@ func (s *Shelf) Take(admit func(bytes int64) error) (parts [][]byte, err error) 
 	return parts, nil
 }
 
+// free gives the disk space of one record back.
 func (s *Shelf) free(record []spool.Extent) {
 	for _, e := range record {
 		s.account.intake.cfg.Spool.Free(e)
 	}
 }
 
-// Free empties the shelf.
+// Free drops the shelf's records, and gives its memory back to the pool.
 func (s *Shelf) Free() {
 	for _, record := range s.spooled {
 		s.free(record)

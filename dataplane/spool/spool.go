@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// fileSize is from which size on a file of the spool takes nothing more. It goes when all that it has was sent.
+	// fileSize is the size from which a file takes no further extent. The file is deleted when all its extents are freed.
 	fileSize = 64 << 20
 	// PieceSize is how much is read back at a time. Each piece has a checksum.
 	PieceSize = 16 << 10
@@ -50,19 +50,21 @@ func New(disk Disk) *Spool { return &Spool{disk: disk} }
 // Bytes is how much the spool has.
 func (s *Spool) Bytes() int64 { return s.bytes.Load() }
 
+// spoolFile is one file of a spool. The spool's lock guards its counters.
 type spoolFile struct {
 	File
-	end     int64
-	extents int
+	end     int64    // where the next extent begins
+	extents int      // how many are not freed yet
 	users   []uint16 // how many extents reach into each piece of the file
 }
 
-// Discarder is a File that can give the disk space of a range back. In any other, one extent keeps the whole file's.
+// Discarder is a File that can give the disk space of a range back. In any other File, a single extent keeps the space of the
+// whole file.
 type Discarder interface {
 	Discard(at, size int64) error
 }
 
-// use counts a new extent at the end.
+// use counts a new extent at the end of the file, in each piece that it touches.
 func (f *spoolFile) use(e Extent) {
 	f.end += e.size
 	f.extents++
@@ -73,7 +75,8 @@ func (f *spoolFile) use(e Extent) {
 	}
 }
 
-// release is the opposite of use, and returns the pieces that nobody will use again.
+// release stops counting an extent, and returns the range of pieces [first, end) whose disk space can be given back. A piece that
+// another extent touches, or that later extents may still fill, is not in the range.
 func (f *spoolFile) release(e Extent) (first, end int64) {
 	f.extents--
 	first, end = e.span()
@@ -99,10 +102,10 @@ type Extent struct {
 // Size is the extent's length in bytes.
 func (e Extent) Size() int64 { return e.size }
 
-// Pieces is its length in pieces.
+// Pieces returns the number of the extent's pieces. The last one may be short.
 func (e Extent) Pieces() int { return len(e.sums) }
 
-// span is the pieces of the file into which the extent reaches.
+// span returns the range [first, end) of the file's pieces that the extent touches.
 func (e Extent) span() (first, end int64) {
 	if e.size == 0 {
 		return 0, 0
@@ -113,7 +116,7 @@ func (e Extent) span() (first, end int64) {
 // HasRoom reports whether so many more bytes may be written.
 func (s *Spool) HasRoom(bytes int64) bool { return s.disk != nil && s.disk.HasRoom(bytes) }
 
-// Put writes b. The caller frees the extent.
+// Put writes b to disk, and returns its extent, which the caller has to free. It fails if the disk has no room.
 func (s *Spool) Put(b []byte) (Extent, error) {
 	if !s.HasRoom(int64(len(b))) {
 		return Extent{}, errNoRoom
@@ -139,7 +142,8 @@ func (s *Spool) Put(b []byte) (Extent, error) {
 	return e, nil
 }
 
-// reserve finds a place in the current file, or else in next, which may be nil.
+// reserve allots size bytes at the end of the current file. If that file is missing or full, next becomes the current file; if
+// next is nil, ok is false.
 func (s *Spool) reserve(size int64, next File) (e Extent, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -173,7 +177,8 @@ func (s *Spool) Free(e Extent) {
 	}
 }
 
-// Read fills b, which has room for whole pieces or for all the rest, from the piece with a number on.
+// Read reads the extent into b, starting at the piece with the number first, and verifies the checksums. b must have room for
+// whole pieces, or for all the rest. The result is the part of b that was filled.
 func (e Extent) Read(first int, b []byte) ([]byte, error) {
 	from := int64(first) * PieceSize
 	b = b[:min(int64(len(b)), e.size-from)]

@@ -131,7 +131,8 @@ func (r *Replica) endDrained() error {
 type move struct {
 	to       gm.Member
 	number   uint64 // of MasterEnds
-	proposed bool
+	proposed bool   // TransferMaster has been proposed, or must not be proposed any more
+	keeping  bool   // a KeepMaster has been proposed, and has not failed
 }
 
 // HandOver starts a planned move of the master to a synchronised mirror: this copy takes no more operations, and once all
@@ -172,12 +173,13 @@ func (r *Replica) tryTransfer() {
 	r.env.Propose(&state.TransferMaster{Queue: uint64(r.cfg.Queue), Epoch: r.term.Epoch, To: m.to.Node})
 }
 
-// HandOverTimeout says that nothing was committed in time. The old master asks to go on; whichever of the two proposals
-// commits first makes the other stale. The caller repeats it until Role is no longer Ending.
+// HandOverTimeout says that the move was not committed in time. The old master proposes KeepMaster; whichever of the two proposals
+// commits first makes the other stale. The caller repeats the call until Role is no longer Ending. Only one KeepMaster is under way at
+// a time, so that metadata which stand still do not gather an entry for each call.
 func (r *Replica) HandOverTimeout() {
-	if r.role != Ending {
+	if r.role != Ending || r.term.move.keeping {
 		return
 	}
-	r.term.move.proposed = true
+	r.term.move.proposed, r.term.move.keeping = true, true
 	r.env.Propose(&state.KeepMaster{Queue: uint64(r.cfg.Queue), Epoch: r.term.Epoch + 1, Node: r.self.Node})
 }

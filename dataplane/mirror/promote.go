@@ -39,7 +39,7 @@ func (r *Replica) obstacle() obstacle {
 		return senderOpen
 	case ends.ended && r.stream != ends && holds(r.view, ends.master):
 		return masterActs
-	case r.hadRing && r.grants < r.a.View.Version:
+	case r.hadRing && r.grants < r.a.View.Version && !r.handedOver():
 		return leasesLeft
 	case !r.lossy() && (!r.Synchronised() || r.missedLoss()):
 		return contentLacking
@@ -48,6 +48,10 @@ func (r *Replica) obstacle() obstacle {
 	}
 	return none
 }
+
+// handedOver reports whether the master of the previous epoch has ended its term by itself, with MasterEnds. That master had waited for
+// the leases of all earlier masters, so no other copy can still act, and its successor need not ask the members about their grants.
+func (r *Replica) handedOver() bool { return r.stream.ended && r.stream.epoch+1 == r.a.Epoch }
 
 // WaitsFor says, for operators, why a copy that was named master does not act yet; "" for any other copy.
 func (r *Replica) WaitsFor() string {
@@ -108,11 +112,10 @@ func (r *Replica) act() error {
 	fresh := len(r.meta.epochs) == 0 && r.a.Epoch == 1
 	skippedEpochs := !r.standing.Follows() && r.meta.lastEpoch()+1 < r.a.Epoch
 	missed := r.outdated() || skippedEpochs
-	handedOver := r.stream.ended && r.stream.epoch+1 == r.a.Epoch
 	var flags uint64
 	t := &r.term
 	r.term = term{
-		Term:     Term{Epoch: r.a.Epoch, HandedOver: handedOver, Missed: missed, Lossy: lossy, New: fresh},
+		Term:     Term{Epoch: r.a.Epoch, HandedOver: r.handedOver(), Missed: missed, Lossy: lossy, New: fresh},
 		received: t.received, persisted: t.persisted, last: t.last, outbox: t.outbox,
 	}
 	damaged, lostBefore := r.q.Lost(), r.meta.lost.messages

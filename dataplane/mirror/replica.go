@@ -419,6 +419,10 @@ func (r *Replica) ProposalFailed(c state.Command) error {
 		if c.Epoch == r.term.Epoch {
 			r.HandOverTimeout()
 		}
+	case *state.KeepMaster:
+		if c.Epoch == r.term.Epoch+1 {
+			r.term.move.keeping = false
+		}
 	}
 	return nil
 }

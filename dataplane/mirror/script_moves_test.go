@@ -148,6 +148,40 @@ func TestTransfer(t *testing.T) {
 	}
 }
 
+// A member behind a lossy link may take seconds to say that its grants are clear. Only an unplanned promotion needs that answer.
+func TestOnlyAnUnplannedPromotionWaitsForGrants(t *testing.T) {
+	for _, planned := range []bool{true, false} {
+		g := newRig(t, mB, nil)
+		g.mirror(0)
+		want := Promoting
+		if planned {
+			g.hear(mA, encodeMasterEnds(1))
+			want = Master
+		}
+		g.must(g.rep.Assign(Assignment{
+			Mirrored: true, Status: Running, View: gm.View{Version: 9, Members: []gm.Member{mB}}, Synchronised: []bool{true}, Master: mB, Epoch: 2,
+		}))
+		g.closed(mA)
+		g.role(want)
+	}
+}
+
+func TestOneKeepMasterIsUnderWayAtATime(t *testing.T) {
+	g := newRig(t, mA, nil)
+	g.assign(2, 1, mA, 2, mA, mB)
+	g.must(g.rep.HandOver(mB))
+	g.rep.HandOverTimeout()
+	g.rep.HandOverTimeout()
+	if !reflect.DeepEqual(g.proposed, []state.Command{keepMaster(2, mA)}) {
+		t.Fatalf("two timeouts have proposed %+v", g.proposed)
+	}
+	g.must(g.rep.ProposalFailed(keepMaster(2, mA)))
+	g.rep.HandOverTimeout()
+	if !reflect.DeepEqual(g.proposed, []state.Command{keepMaster(2, mA), keepMaster(2, mA)}) {
+		t.Fatalf("after the failure of the first proposal, there are %+v", g.proposed)
+	}
+}
+
 // A transfer whose proposal times out: KeepMaster commits first, and the old master resumes with a NewMaster of its own.
 func TestKeepMaster(t *testing.T) {
 	g := newRig(t, mA, nil)

@@ -25,6 +25,8 @@ type moves struct {
 	timeout  *time.Timer // of the move under way
 	later    *time.Timer // to look at the policy again
 	fled     time.Time   // when it last tried to leave a full disk
+
+	overdueIn uint64 // the epoch of the last move whose timeout was logged
 }
 
 // review moves the master to the node that the policy wants it on, as soon as the record has a synchronised mirror there.
@@ -131,7 +133,10 @@ func (m *moves) timedOut() error {
 	if c.replica == nil || c.replica.Role() != mirror.Ending || m.timeout == nil {
 		return nil
 	}
-	c.log.Warn("master transfer timed out; cancelling it", "epoch", c.q.Epoch)
+	if m.overdueIn != c.q.Epoch {
+		m.overdueIn = c.q.Epoch
+		c.log.Warn("master transfer timed out; cancelling it", "epoch", c.q.Epoch)
+	}
 	c.replica.HandOverTimeout()
 	m.timeout.Reset(c.host.moveTimeout())
 	return nil

@@ -47,7 +47,7 @@ func (n *Node) serveProbation(ctx context.Context) {
 	defer time.AfterFunc(probationMin/2, func() {
 		n.log.Warn("this node was declared down; it returns when its links have been steady, or when it is needed")
 	}).Stop()
-	for steady := time.Now(); !n.needed() && (time.Since(steady) < p.length || !n.linksAreSteady(ctx)); {
+	for steady := time.Now(); !n.needed() && (time.Since(steady) < p.length || !n.linksAreSteady(ctx, n.links.Steady)); {
 		if !retry.Sleep(ctx, probationPoll) {
 			return
 		}
@@ -58,8 +58,8 @@ func (n *Node) serveProbation(ctx context.Context) {
 	p.deposed, p.returned = false, time.Now()
 }
 
-// linksAreSteady says whether this node and those to which it has steady links are a majority without some nodes.
-func (n *Node) linksAreSteady(ctx context.Context, without ...string) bool {
+// linksAreSteady says whether this node and those whose links pass a trial are a majority without some nodes.
+func (n *Node) linksAreSteady(ctx context.Context, trial func(ctx context.Context, node string) bool, without ...string) bool {
 	var nodes []*state.Node
 	n.meta.View(func(s *state.State) {
 		if s.FeatureEnabled(state.FeatureRelease5) {
@@ -72,7 +72,7 @@ func (n *Node) linksAreSteady(ctx context.Context, without ...string) bool {
 	var trials sync.WaitGroup
 	for _, o := range nodes {
 		trials.Go(func() {
-			if o.Name != n.cfg.Node && !slices.Contains(without, o.Name) && n.links.Steady(ctx, o.Name) {
+			if o.Name != n.cfg.Node && !slices.Contains(without, o.Name) && trial(ctx, o.Name) {
 				steady.Add(1)
 			}
 		})
@@ -85,7 +85,8 @@ func (n *Node) linksAreSteady(ctx context.Context, without ...string) bool {
 // which no node has had lossy links lately. So nothing moves when all nodes have the same trouble.
 func (n *Node) soundWithout(ctx context.Context, lossy string) bool {
 	distrusted := n.detector.Distrusted()
-	return !n.cfg.Witness && !slices.Contains(distrusted, n.cfg.Node) && n.linksAreSteady(ctx, append(distrusted, lossy)...)
+	eligible := !n.cfg.Witness && !slices.Contains(distrusted, n.cfg.Node)
+	return eligible && n.linksAreSteady(ctx, n.links.SteadyUnderLoad, append(distrusted, lossy)...)
 }
 
 // needed says whether this node leads, or the cluster needs it.

@@ -21,7 +21,10 @@ type losses struct {
 
 // Quality asks the kernel whether a node's link loses many of this node's packets, or is sound: direct, and without a
 // sign of that. Of a detour it would see only the first hop.
-func (t *Transport) Quality(node string) (sound, lossy bool) {
+func (t *Transport) Quality(node string) (sound, lossy bool) { return t.quality(node, lossPause) }
+
+// quality is Quality by a sample that is younger than maxAge.
+func (t *Transport) quality(node string, maxAge time.Duration) (sound, lossy bool) {
 	p := t.peer(node)
 	if p == nil {
 		return false, false
@@ -41,7 +44,7 @@ func (t *Transport) Quality(node string) (sound, lossy bool) {
 		l.session = s.id.Session
 		l.loss.Reconnect()
 	}
-	if tcpStats := tcpStatsOf(bare(s.conn)); tcpStats != nil && time.Since(l.sampled) >= lossPause {
+	if tcpStats := tcpStatsOf(bare(s.conn)); tcpStats != nil && time.Since(l.sampled) >= maxAge {
 		if now, known := tcpStats(); known {
 			l.loss.Observe(now)
 		}

@@ -48,11 +48,20 @@ func (t *Transport) Steady(ctx context.Context, node string) bool {
 	took, err := callTrain(ctx, t, node)
 	info, _ := t.Peer(node)
 	carrier, _, _ := strings.Cut(info.Via, carrierMark)
-	sound, _ := t.Quality(cmp.Or(carrier, node))
+	sound, _ := t.quality(cmp.Or(carrier, node), 0)
 	return err == nil && even(took) && sound
 }
 
-// callTrain makes that series of calls, each in a packet of its own.
+// burstBytes is the size of the call that looks for a rate limit. A limit that drops packets lets only smaller bursts through.
+const burstBytes = 128 << 10
+
+// SteadyUnderLoad is Steady after a burst of data in both directions, because a rate limit does not show on an idle link.
+func (t *Transport) SteadyUnderLoad(ctx context.Context, node string) bool {
+	_, err := t.Call(ctx, node, callEcho, make([]byte, burstBytes))
+	return err == nil && t.Steady(ctx, node)
+}
+
+// callTrain makes the series of calls for Steady, each in a packet of its own.
 func callTrain(ctx context.Context, c Caller, node string) ([]time.Duration, error) {
 	const pause = 10 * time.Millisecond
 	took := make([]time.Duration, 25)

@@ -30,3 +30,10 @@ func (d *Discards) Count(cause Cause, lettered bool, n uint64) {
 		d.DeadLettered += n
 	}
 }
+
+// Destroyed counts the messages that the queue gave up without a dead letter exchange, and its dead letters that were
+// dropped. Purged and refused messages are not among them, since somebody knows of those.
+func (d *Discards) Destroyed() uint64 {
+	givenUp := d.Expired + d.OverLength + d.Rejected + d.DeliveryLimit
+	return givenUp - min(givenUp, d.DeadLettered) + d.Cycle + d.NoExchange + d.Unroutable + d.Declined + d.Abandoned + d.Malformed
+}

@@ -42,3 +42,14 @@ type Overflow struct {
 	Refuses  bool `msgpack:"r"`
 	Lettered bool `msgpack:"l"`
 }
+
+// FailureRates are how many messages a second have recently failed in a queue.
+type FailureRates struct {
+	//lint:ignore U1000 the encoder reads the tag
+	_msgpack struct{} `msgpack:",omitempty"`
+
+	// Rejected counts what clients have rejected or nacked, with or without requeueing.
+	Rejected float64 `json:"rejected" msgpack:"r"`
+	// Dropped counts what Discards.Destroyed does.
+	Dropped float64 `json:"dropped" msgpack:"d"`
+}

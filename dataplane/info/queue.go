@@ -124,6 +124,9 @@ type Figures struct {
 	MessageStats Messages `json:"message_stats"`      // since the queue's master is where it is
 	Discarded    Discards `json:"messages_discarded"` // as long
 
+	// FailureRates is nil if the rates are unknown, as with a master before 0.7.0.
+	FailureRates *FailureRates `json:"warren_failure_rates" msgpack:"fr"`
+
 	// Each of these is nil unless it goes on at present (docs/reference/rules/vitals.md).
 	Rejections     *Rejections     `json:"-" msgpack:"rejections"`
 	DroppedLetters *DroppedLetters `json:"-" msgpack:"dropped_letters"`

@@ -92,6 +92,9 @@ func (p *Process) settle(rs []backingqueue.Range, seq uint64, u unacked, m *prot
 	p.endDelivery(seq, u)
 	p.notes.add(seq, m.Note, &p.opt)
 	if m.Outcome == protocol.Requeued {
+		if m.Asked && !m.Unseen {
+			p.stats.requeued++
+		}
 		p.requeue(seq, m, u.carried)
 		p.noteSettled(seq, &u, m)
 		return rs

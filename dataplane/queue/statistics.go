@@ -15,6 +15,7 @@ type statistics struct {
 	window   traffic.Window
 	growth   traffic.Growth
 	discards info.Discards
+	requeued uint64 // messages that clients have rejected with requeueing
 	defects  uint64
 }
 
@@ -34,6 +35,7 @@ type Counters struct {
 	Messages                  info.Messages
 	Active                    clock.Even // what Messages.Since is the instant of
 	Discards                  info.Discards
+	Rejected                  uint64  // messages that clients have rejected, with or without requeueing
 	Capacity                  float64 // the share of the last seconds in which a consumer had room
 	Steady                    bool    // time alone changes neither rates nor capacity
 }
@@ -50,6 +52,7 @@ func (p *Process) Counters() Counters {
 		Unacked: len(p.unacked) + p.letters.lent, Consumers: p.consumers.count, Defects: p.stats.defects,
 		DeadLetters: p.letters.count() - p.letters.lent, Held: p.heldCount(),
 		UnackedBytes: p.unackedBytes, Messages: p.stats.window.Messages(&p.stats.tally), Active: p.stats.window.Since(), Discards: p.stats.discards,
+		Rejected: p.stats.discards.Rejected + p.stats.requeued,
 	}
 	if p.set.KeepLetters {
 		c.KeptLetters = c.DeadLetters

@@ -17,6 +17,7 @@ import (
 	"warren/dataplane/mirror"
 	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
+	"warren/dataplane/traffic"
 	"warren/metadata/clock"
 	"warren/metadata/state"
 )
@@ -90,8 +91,9 @@ type queueCopy struct {
 	counted     int64      // bytes, in Host.usage
 	flushAgain  bool       // something was done after the last Flush
 	failed      bool
-	dismissing  bool            // see dismissReserve
-	asked       bool            // for its figures
+	dismissing  bool // see dismissReserve
+	asked       bool // for its figures
+	failures    traffic.Failures
 	restored    []queue.Barrier // behind the steps of a restore that are under way
 	restoreTurn uint64          // see snapshot.Progress.Turn
 

@@ -38,7 +38,7 @@ func (c *queueCopy) rememberFigures() {
 	if f.DroppedLetters != nil || f.ReturnLoss != nil && f.ReturnLoss.Growing { // neither a new binding nor time wakes the queue
 		return
 	}
-	if f.Known && c.process.Counters().Steady && f.Work.Still() && !f.Syncing && f.MirrorLag == 0 && f.MirrorWindow == 0 {
+	if f.Known && c.process.Counters().Steady && c.failures.Still() && f.Work.Still() && !f.Syncing && f.MirrorLag == 0 && f.MirrorWindow == 0 {
 		c.idle.Store(&idleFigures{f, time.Now()})
 	}
 }
@@ -176,6 +176,7 @@ func (c *queueCopy) figures() info.Figures {
 		f.DroppedLetters = c.letters.out.Dropping(c.q, c.letters.to, c.host.cfg.Clock.Time())
 		f.StalledLetters = min(c.letters.out.Stalled(), uint64(counters.DeadLetters))
 	}
+	f.FailureRates = c.failures.Measure(c.now, counters.Rejected, f.Discarded.Destroyed())
 	if s := counters.Sole; s != nil {
 		f.SingleActiveConsumerTag = s.Tag
 		f.Active = info.ConsumerID{Node: s.Node.Name, Incarnation: s.Node.Incarnation, Number: s.ID}

@@ -50,7 +50,7 @@ type Cluster struct {
 	Node         string          `msgpack:"node"` // the one that answered
 	ClusterName  string          `msgpack:"cluster_name"`
 	Nodes        []info.Node     `msgpack:"nodes"`
-	Alarms       []info.NodeText `msgpack:"alarms"`
+	Alarms       []info.Alarm    `msgpack:"alarms"`
 	Unreachable  []info.NodeText `msgpack:"unreachable"` // which nodes the answering one cannot reach, and why
 	Listeners    []info.Listener `msgpack:"listeners"`   // without those for HTTP of other nodes: see ListListeners
 	FeatureFlags []FeatureFlag   `msgpack:"feature_flags"`

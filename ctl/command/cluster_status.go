@@ -54,7 +54,7 @@ func members(s admin.Cluster, keep func(info.Node) bool) []string {
 func running(n info.Node) bool { return n.Running() }
 
 // alarmTexts are the alarms' own lines, which name their nodes.
-func alarmTexts(alarms []info.NodeText) (lines []string) {
+func alarmTexts(alarms []info.Alarm) (lines []string) {
 	for _, a := range alarms {
 		lines = append(lines, a.Text)
 	}

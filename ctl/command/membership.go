@@ -110,7 +110,7 @@ func resetCommand(force bool) command {
 					"This node may have the last complete copies of queues, and a vote without which the others cannot go on. "+
 					"Run start_app here, start the other nodes, and use retire_nodes.\n"+
 					"Use force_reset only if the other nodes have a majority without this one, or are given up too: it deletes "+
-					"this node's messages unchecked. Then run forget_cluster_node on another member", c.node, textOf(err))
+					"this node's messages unchecked. Then run forget_cluster_node on another member", c.node, admin.TextOf(err))
 			}
 			return err
 		}),
@@ -172,22 +172,13 @@ func joinCluster(ctx context.Context, c *call, node Client) error {
 	err = admin.JoinCluster.Do(ctx, node, admin.Named{Name: target})
 	switch admin.CodeOf(err) {
 	case admin.CodeAlreadyExists:
-		return c.message(textOf(err))
+		return c.message(admin.TextOf(err))
 	case admin.CodeRefused:
-		return errorf(exitSoftware, "%s", textOf(err))
+		return errorf(exitSoftware, "%s", admin.TextOf(err))
 	case admin.CodeUnreachable:
-		return &unreachableError{Node: target, Reasons: strings.Split(textOf(err), "\n"), Err: err}
+		return &unreachableError{Node: target, Reasons: strings.Split(admin.TextOf(err), "\n"), Err: err}
 	}
 	return err
-}
-
-// textOf is a refusal's text without its code.
-func textOf(err error) string {
-	_, text, ok := strings.Cut(err.Error(), ": ")
-	if !ok {
-		return err.Error()
-	}
-	return text
 }
 
 func forgetNodeCommand() command {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -279,12 +280,18 @@ func purgeQueueCommand() command {
 			case "":
 				return c.done()
 			case admin.CodeNotFound, admin.CodeNoSuchVHost:
-				if e := new(admin.Error); errors.As(err, &e) && strings.HasSuffix(e.Text, "is down or inaccessible") {
-					return errorf(exitUnavailable, "not_found: %s", e.Text)
+				if queueExists(ctx, node, c.vhost, c.args[0]) { // it is down, which AMQP also calls not found
+					return errorf(exitUnavailable, "not_found: %s", admin.TextOf(err))
 				}
 				return errorf(exitUnavailable, "not_found")
 			}
 			return err
 		}),
 	}
+}
+
+// queueExists reports whether the node lists a queue, whatever its state.
+func queueExists(ctx context.Context, node Client, vhost, name string) bool {
+	queues, _ := admin.ListQueues.All(ctx, node, admin.QueueQuery{VHost: vhost, Name: name}) // without an answer, none is known
+	return slices.ContainsFunc(queues, func(q info.Queue) bool { return q.Name == name })
 }

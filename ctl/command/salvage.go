@@ -94,7 +94,7 @@ func salvage(ctx context.Context, c *call, node Client) error {
 		Keep: c.set["keep"], Restart: c.set["restart"], AllowOverflow: c.set["allow-overflow"],
 	})
 	if code := admin.CodeOf(err); code == admin.CodeNotFound || code == admin.CodeInUse {
-		return errorf(exitUnavailable, "%s", textOf(err))
+		return errorf(exitUnavailable, "%s", admin.TextOf(err))
 	} else if err != nil {
 		return err
 	}

@@ -181,6 +181,8 @@ type examination struct {
 	Facts
 	vitals why.Vitals
 	found  []admin.Finding
+	// toStart are the nodes that the cure of a lost majority starts.
+	toStart []string
 }
 
 func (e *examination) add(f admin.Finding) { e.found = append(e.found, f) }

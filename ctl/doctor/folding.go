@@ -30,7 +30,7 @@ func (e *examination) fold() {
 	}
 	pause := e.found[0]
 	for i, f := range e.found {
-		toBeStarted := f.Kind == "node_down" && f.Command == e.start(f.Node) && strings.Contains(pause.Command, f.Command)
+		toBeStarted := f.Kind == "node_down" && f.Command == e.start(f.Node) && slices.Contains(e.toStart, f.Node)
 		if toBeStarted || slices.Contains(effectsOfPause, f.Kind) {
 			e.found[i].Follows = pause.Kind
 		}

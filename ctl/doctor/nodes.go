@@ -119,6 +119,7 @@ func (e *examination) lostMajority() {
 		f.Summary, f.Cause = e.Cluster.Node+" is not in touch with a leader of the cluster", "An election is under way, or the node is starting. "
 		f.Cure, f.Command = "If this lasts for more than a few seconds, check the network between the nodes.", e.ctl("cluster_status")
 	default:
+		e.toStart = missing
 		f.Cure += " Only if their disks are lost for good, stop " + stop + ", and see what a recovery would cost: " + recover
 	}
 	f.Cause = strings.TrimSpace(f.Cause + admin.Knowledge{Stale: e.Cluster.Knowledge.Stale, Age: e.Cluster.Knowledge.Age}.Doubt())
@@ -416,7 +417,7 @@ func (e *examination) alarms() {
 				Cure:    "Consume or purge the largest queues, or raise vm_memory_high_watermark.",
 			}
 			column := "memory"
-			if resource == "disk" {
+			if resource == info.ResourceDisk {
 				f.Summary = "Free disk space alarm on node " + n.Name + ": all publishers wait"
 				f.Cause = fmt.Sprintf("The node has %d MiB free, and its limit is %d MiB.", status.DiskFree>>20, status.DiskFreeLimit>>20)
 				if status.DiskFree >= status.DiskFreeLimit {
@@ -426,7 +427,7 @@ func (e *examination) alarms() {
 				column = footprintColumn
 			}
 			e.blame(&f, column, withCopyOn(n.Name))
-			if resource == "disk" {
+			if resource == info.ResourceDisk {
 				addReclaimable(&f, status)
 				e.blameQuarantine(&f)
 			}

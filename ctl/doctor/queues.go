@@ -195,9 +195,6 @@ func (e *examination) policies() {
 			Cause:   strings.ToUpper(sentence[:1]) + sentence[1:] + ".",
 			Cure:    "Set the policy again with values that fit the cluster, or add nodes.", Command: e.ctl("list_policies", "-p", p.Vhost),
 		}
-		if strings.HasPrefix(sentence, "ha-") {
-			f.Cause = "Its " + sentence + "."
-		}
 		if fatal && slices.ContainsFunc(e.Outlook.Queues, func(q *state.Queue) bool { return q.Vhost == p.Vhost && q.Policy == p.Name }) {
 			f.Severity = admin.SeverityCritical
 		}

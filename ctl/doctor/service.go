@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"warren/ctl/admin"
+	"warren/ctl/health"
 	"warren/dataplane/info"
 )
 
@@ -37,7 +37,9 @@ func (e *examination) ports() {
 	for _, n := range e.Cluster.Nodes {
 		report := e.Reports[n.Name]
 		for _, p := range report.Prospects {
-			told := slices.ContainsFunc(report.Refusals, func(r admin.Refusal) bool { return strings.HasSuffix(r.Text, p.Refusal.Text) })
+			told := slices.ContainsFunc(report.Prospects, func(other admin.Prospect) bool { // ports may share their obstacle
+				return other.Refusal == p.Refusal && slices.Contains(report.Refusals, health.RefusalOfNode(other))
+			})
 			if r := p.Refusal; r.Kind == "" || told || !r.Trouble() || slices.Contains(withOwnFinding, r.Kind) {
 				continue
 			}

@@ -12,18 +12,15 @@ import (
 	"warren/dataplane/info"
 )
 
-// DescriptorAlarm begins the text of the alarm of a node that has used up its file descriptors. It blocks no publisher.
-const DescriptorAlarm = "File descriptor limit"
-
 // Alarms returns the alarms of the node named of, or of all for "", and how far the node that was asked can know them.
-func Alarms(ctx context.Context, node admin.Node, of string) ([]info.NodeText, admin.Knowledge, error) {
+func Alarms(ctx context.Context, node admin.Node, of string) ([]info.Alarm, admin.Knowledge, error) {
 	began := time.Now()
 	short, err := admin.ShortOfDescriptors.All(ctx, node, admin.Named{Name: of})
 	if err != nil && !admin.Unsupported(err) {
 		return nil, admin.Knowledge{}, err
 	}
 	c, err := admin.ClusterStatus.Ask(ctx, node, admin.None{}) // after the wait for the peers, so that it is current
-	all := slices.DeleteFunc(c.Alarms, func(a info.NodeText) bool { return of != "" && a.Node != of })
+	all := slices.DeleteFunc(c.Alarms, func(a info.Alarm) bool { return of != "" && a.Node != of })
 	for i, a := range all {
 		if slices.ContainsFunc(c.Nodes, func(n info.Node) bool { return n.Name == a.Node && n.Status == "down" }) {
 			all[i].Text += " (as last heard; that node is down now)"
@@ -33,7 +30,7 @@ func Alarms(ctx context.Context, node admin.Node, of string) ([]info.NodeText, a
 	for _, n := range short {
 		switch {
 		case !n.Silent:
-			all = append(all, info.NodeText{Node: n.Name, Text: DescriptorAlarm + " alarm on node " + n.Name})
+			all = append(all, info.Alarm{Node: n.Name, Text: "File descriptor limit alarm on node " + n.Name, Resource: info.ResourceDescriptors})
 		case !k.Misses(n.Name):
 			k.Unreachable = append(k.Unreachable, admin.Silence{Node: n.Name, For: time.Since(began)})
 		}

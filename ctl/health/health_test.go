@@ -70,7 +70,7 @@ func TestAlarmOfANodeThatIsDownIsMarkedAsOld(t *testing.T) {
 		admin.HandleQuery(admin.ClusterStatus, func(context.Context, admin.None) (admin.Cluster, error) {
 			return admin.Cluster{
 				Nodes:  []info.Node{{Name: "a", Status: "running"}, {Name: "b", Status: "down"}},
-				Alarms: []info.NodeText{{Node: "a", Text: "Memory"}, {Node: "b", Text: "Memory"}},
+				Alarms: []info.Alarm{{Node: "a", Text: "Memory"}, {Node: "b", Text: "Memory"}},
 			}, nil
 		}),
 	})

@@ -40,11 +40,7 @@ func RefusalsOfPorts(ports []admin.Prospect, amqpInCluster bool) (all []admin.Re
 		case p.Serves():
 			return nil
 		}
-		r := p.Refusal
-		if r.Kind == admin.RefusalCertificate {
-			r.Text = "it needs TLS at its port for " + p.Protocol + ", and " + r.Text
-		}
-		if !slices.Contains(all, r) {
+		if r := RefusalOfNode(p); !slices.Contains(all, r) {
 			all = append(all, r)
 		}
 	}
@@ -52,4 +48,13 @@ func RefusalsOfPorts(ports []admin.Prospect, amqpInCluster bool) (all []admin.Re
 		return []admin.Refusal{NoListener}
 	}
 	return all
+}
+
+// RefusalOfNode is the refusal of a port as its node reports it when no other port serves clients either.
+func RefusalOfNode(p admin.Prospect) admin.Refusal {
+	r := p.Refusal
+	if r.Kind == admin.RefusalCertificate {
+		r.Text = "it needs TLS at its port for " + p.Protocol + ", and " + r.Text
+	}
+	return r
 }

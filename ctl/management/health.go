@@ -37,13 +37,7 @@ func (r *request) alarms(node string) ([]alarm, admin.Knowledge, error) {
 	raised, knowledge, err := health.Alarms(r.Context(), r.node(), node)
 	var all []alarm
 	for _, a := range raised {
-		resource := "disk"
-		if strings.HasPrefix(a.Text, "Memory") {
-			resource = "memory"
-		} else if strings.HasPrefix(a.Text, health.DescriptorAlarm) {
-			resource = "file descriptors"
-		}
-		all = append(all, alarm{Node: a.Node, Resource: resource})
+		all = append(all, alarm{Node: a.Node, Resource: a.Resource})
 	}
 	return all, knowledge, err
 }
@@ -99,7 +93,7 @@ func (r *request) checkNode() (any, error) {
 		return unhealthy(knowledge.Doubt(), nil)
 	}
 	// Orchestrators restart a node that fails this check, which many clients are no reason for.
-	all = slices.DeleteFunc(all, func(a alarm) bool { return a.Resource == "file descriptors" })
+	all = slices.DeleteFunc(all, func(a alarm) bool { return a.Resource == info.ResourceDescriptors })
 	if err != nil || len(all) == 0 {
 		return healthyUnless(err)
 	}

@@ -18,10 +18,10 @@ func (n *alarmedNode) Self() admin.Node { return n }
 
 func (n *alarmedNode) Call(ctx context.Context, request string, args any, row func(any) error) error {
 	switch request {
-	case string(admin.Refusals):
+	case string(admin.Refusals), string(admin.ShortOfDescriptors):
 		return nil
 	case string(admin.ClusterStatus):
-		return row(admin.Cluster{Alarms: []info.NodeText{{Node: "b", Text: "Free disk space alarm on node b"}}})
+		return row(admin.Cluster{Alarms: []info.Alarm{{Node: "b", Text: "Some alarm on node b", Resource: info.ResourceMemory}}})
 	}
 	return n.fakeNode.Self().Call(ctx, request, args, row)
 }
@@ -31,6 +31,15 @@ func TestAlivenessNamesTheAlarmOfAnyNode(t *testing.T) {
 	defer a.Close()
 	w := ask(a, http.MethodGet, "/api/aliveness-test/%2F", "administrator", "")
 	if w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), "alarm on node b") {
+		t.Errorf("%d %s", w.Code, w.Body)
+	}
+}
+
+func TestResourceOfAnAlarmDoesNotDependOnItsText(t *testing.T) {
+	a := New(&alarmedNode{}, Config{Management: config.Default().Management}, slog.New(slog.DiscardHandler))
+	defer a.Close()
+	w := ask(a, http.MethodGet, "/api/health/checks/alarms", "administrator", "")
+	if w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), `"resource":"memory"`) {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
 }

@@ -37,7 +37,7 @@ type overview struct {
 	Listeners         []listener       `json:"listeners"`
 	Contexts          []webContext     `json:"contexts"`
 	Version           string           `json:"warren_version"`
-	Alarms            []info.NodeText  `json:"warren_alarms"`
+	Alarms            []info.Alarm     `json:"warren_alarms"`
 	Refusing          []string         `json:"warren_refusing_vhosts,omitempty"` // whose clients cannot be passed through to the old cluster
 	LastBackup        int64            `json:"warren_last_backup"`               // in Unix seconds; 0: never
 	StandbyAge        float64          `json:"warren_standby_age,omitempty"`     // in seconds
@@ -91,7 +91,7 @@ func (r *request) overview() (any, error) {
 		RatesMode: "basic", Retention: map[string][]int{"global": {600, 3600, 28800, 86400}, "basic": {600, 3600, 28800, 86400}, "detailed": {600}},
 		ExchangeTypes: exchangeTypes(), ClusterName: cluster.ClusterName, ErlangVersion: strings.TrimPrefix(runtime.Version(), "go"),
 		ErlangFullVersion: runtime.Version() + ", not Erlang", SupportStatus: "supported",
-		Node: cluster.Node, Contexts: []webContext{}, Listeners: []listener{}, Alarms: append([]info.NodeText{}, cluster.Alarms...),
+		Node: cluster.Node, Contexts: []webContext{}, Listeners: []listener{}, Alarms: append([]info.Alarm{}, cluster.Alarms...),
 	}
 	o.Doubt, o.Version = cluster.Knowledge.Doubt(), r.api.cfg.ProductVersion
 	o.DisableStats, o.QueueTotalsOn = r.asks(withoutStatistics), r.asks(withQueueTotals)

@@ -49,7 +49,7 @@ func (a clusterAdmin) clusterStatus(context.Context, admin.None) (admin.Cluster,
 		}
 	})
 	for _, alarm := range a.n.Alarms.List() {
-		s.Alarms = append(s.Alarms, info.NodeText{Node: alarm.Node, Text: probe.AlarmText(alarm)})
+		s.Alarms = append(s.Alarms, probe.DescribeAlarm(alarm))
 	}
 	for _, silence := range knowledge.Unreachable {
 		s.Unreachable = append(s.Unreachable, info.NodeText{

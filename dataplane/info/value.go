@@ -27,6 +27,20 @@ func (p PID) String() string {
 	return fmt.Sprintf("<%s.%d.%d.%d>", p.Node, p.Creation, p.ID, p.Serial)
 }
 
+// Alarm is a resource that a node is short of. A node before 0.7.0 sends no Resource.
+type Alarm struct {
+	Node     string `json:"node"`
+	Text     string `json:"text"`
+	Resource string `json:"resource"`
+}
+
+// Resources of an Alarm. A lack of file descriptors blocks no publisher.
+const (
+	ResourceMemory      = "memory"
+	ResourceDisk        = "disk"
+	ResourceDescriptors = "file descriptors"
+)
+
 // NodeText is a text about a node.
 type NodeText struct {
 	Node string `json:"node"`

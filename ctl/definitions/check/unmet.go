@@ -41,7 +41,7 @@ func Unmet(p *state.Policy, nodes []*state.Node) (sentence string, fatal bool) {
 	case ha.MinInSync > max(copies, 1):
 		return fmt.Sprintf("its queues refuse every publish: ha-min-in-sync demands %d synchronised copies, and %s", ha.MinInSync, limit), true
 	case len(strangers) > 0:
-		return "ha-params names " + strings.Join(strangers, " and ") + ", which the cluster does not have as nodes for queues", false
+		return "its ha-params names " + strings.Join(strangers, " and ") + ", which the cluster does not have as nodes for queues", false
 	case ha.Mode == placement.ModeExactly && ha.Count > copies:
 		return fmt.Sprintf("it asks for %d copies, and %s", ha.Count, limit), false
 	}

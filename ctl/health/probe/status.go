@@ -15,6 +15,7 @@ import (
 	"warren/dataplane/broker/alarms"
 	"warren/dataplane/broker/clients"
 	"warren/dataplane/broker/config"
+	"warren/dataplane/info"
 	"warren/metadata/state"
 )
 
@@ -66,9 +67,8 @@ func (p *Prober) Status(context.Context, admin.None) (admin.NodeStatus, error) {
 	}
 	for _, alarm := range p.n.Alarms.List() {
 		if alarm.Node == p.cfg.Node {
-			s.Alarms = append(s.Alarms, AlarmText(alarm))
-			s.AlarmResources = append(s.AlarmResources,
-				map[string]string{"Memory": "memory", "Free disk space": "disk"}[alarm.Resource])
+			described := DescribeAlarm(alarm)
+			s.Alarms, s.AlarmResources = append(s.Alarms, described.Text), append(s.AlarmResources, described.Resource)
 		}
 	}
 	return s, nil
@@ -124,8 +124,14 @@ func setting(l config.Limit) string {
 	return fmt.Sprintf("%v of available memory", l.Relative)
 }
 
-// AlarmText is RabbitMQ's line for an alarm.
-func AlarmText(a alarms.Alarm) string { return fmt.Sprintf("%s alarm on node %s", a.Resource, a.Node) }
+// DescribeAlarm gives an alarm RabbitMQ's line, and the name of its resource for programs.
+func DescribeAlarm(a alarms.Alarm) info.Alarm {
+	resource := info.ResourceDisk
+	if a.Resource == alarms.MemoryName {
+		resource = info.ResourceMemory
+	}
+	return info.Alarm{Node: a.Node, Text: fmt.Sprintf("%s alarm on node %s", a.Resource, a.Node), Resource: resource}
+}
 
 func (p *Prober) mqttStatus() admin.MQTTStatus {
 	c := &p.cfg.Config.MQTT

@@ -30,10 +30,10 @@ func (s Set) Reason() string {
 // names are how lists call the alarms ("Memory alarm on node …").
 func (s Set) names() (names []string) {
 	if s&Memory != 0 {
-		names = append(names, "Memory")
+		names = append(names, MemoryName)
 	}
 	if s&Disk != 0 {
-		names = append(names, "Free disk space")
+		names = append(names, DiskName)
 	}
 	return names
 }
@@ -71,3 +71,9 @@ func (u usage) judge(memoryLimit, diskFreeLimit uint64) (now Set, hurry bool) {
 	}
 	return now, hurry
 }
+
+// The values of Alarm.Resource.
+const (
+	MemoryName = "Memory"
+	DiskName   = "Free disk space"
+)

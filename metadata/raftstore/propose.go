@@ -58,8 +58,8 @@ func (s *Store) propose(ctx context.Context, cmd state.Command) (state.Result, e
 
 // request proposes a command under a new number.
 func (s *Store) request(ctx context.Context, cmd state.Command) (state.Result, error) {
-	req := s.begin()
-	defer s.end(req.Seq)
+	req, end := s.requests.begin()
+	defer end()
 	data, err := state.Encode(cmd, req)
 	if err != nil {
 		return state.Result{}, err
@@ -172,22 +172,6 @@ func (s *Store) changeMember(ctx context.Context, req request) error {
 		return errInDoubt
 	}
 	return rep.err()
-}
-
-func (s *Store) begin() state.Request {
-	s.seqMu.Lock()
-	defer s.seqMu.Unlock()
-	s.seq++
-	s.inFlight = append(s.inFlight, s.seq)
-	return state.Request{Session: s.session, Seq: s.seq, Lowest: s.inFlight[0]}
-}
-
-func (s *Store) end(seq uint64) {
-	s.seqMu.Lock()
-	defer s.seqMu.Unlock()
-	if i, ok := slices.BinarySearch(s.inFlight, seq); ok {
-		s.inFlight = slices.Delete(s.inFlight, i, i+1)
-	}
 }
 
 // Kinds of forwarded requests.

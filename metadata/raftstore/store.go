@@ -2,8 +2,6 @@ package raftstore
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -107,8 +105,7 @@ type Config struct {
 // ErrClosed: the Store is closed.
 var ErrClosed = errors.New("raftstore: closed")
 
-// maxInFlight bounds the proposals of one node that wait for an answer; more wait for a place. It stays below the
-// number of results that the state remembers for one proposer.
+// maxInFlight bounds the proposals of one node that wait for an answer; more wait for a place.
 const maxInFlight = 512
 
 // maxUrgent is the same for urgent proposals (state.Urgent), which do not wait behind the others.
@@ -125,7 +122,6 @@ type Store struct {
 	disk      *checked
 	questions questions
 	logs      *raft.LogCache
-	session   uint64
 	cluster   clusterID
 	damage    atomic.Bool // noteDamage was called
 
@@ -135,9 +131,7 @@ type Store struct {
 
 	slots, urgentSlots chan struct{} // one per proposal in flight
 
-	seqMu    sync.Mutex
-	seq      uint64
-	inFlight []uint64 // ascending
+	requests requestNumbers
 
 	capacity      capacity
 	trust         trust
@@ -170,7 +164,7 @@ func Open(cfg Config) (*Store, error) {
 	if err != nil {
 		return nil, errors.Join(err, raw.Close())
 	}
-	s := &Store{cfg: cfg, log: cfg.Logger, over: over, fsm: newFSM(), disk: disk, session: newSession(),
+	s := &Store{cfg: cfg, log: cfg.Logger, over: over, fsm: newFSM(), disk: disk,
 		slots: make(chan struct{}, maxInFlight), urgentSlots: make(chan struct{}, maxUrgent), nudges: make(chan nudge, 1)}
 	disk.damaged = s.noteDamage
 	s.fsm.mark = s.markLater
@@ -268,14 +262,6 @@ func (c Config) withDefaults() Config {
 
 // Release ends what Config.Hold began. Repeating it is harmless.
 func (s *Store) Release() { s.trans.gate.hold(false) }
-
-func newSession() uint64 {
-	var b [8]byte
-	if _, err := rand.Read(b[:]); err != nil {
-		panic(err) // crypto/rand never fails on the systems that Go supports
-	}
-	return max(binary.BigEndian.Uint64(b[:]), 1)
-}
 
 // Close leaves the group's work without leaving the group, and waits for everything that the Store started. Callers of
 // Propose get ErrClosed.

@@ -5,12 +5,15 @@ import (
 	"slices"
 )
 
-// Limits of the table of applied requests. A proposer keeps fewer than maxRemembered proposals in flight, so that the
-// results it may still ask for are never pushed out.
+// Limits of the table of applied requests: how many sessions it has, and how many results of each.
 const (
 	maxSessions   = 64
 	maxRemembered = 1024
 )
+
+// RequestWindow is how many consecutive requests a session may span, from the oldest that its proposer may still repeat to the newest.
+// Beyond that, the oldest request is answered with CodeForgotten.
+const RequestWindow = maxRemembered
 
 // session are the results of one proposing process that it may still ask for.
 type session struct {

@@ -69,6 +69,9 @@ func (s *checked) verifyEntries(trailing bool) error {
 			if now, lerr := s.List(); lerr == nil && len(now) > 0 && now[0].Index >= i {
 				return nil // a snapshot was made meanwhile
 			}
+			if end, lerr := s.LastIndex(); lerr == nil && end < i {
+				continue // Raft has dropped the uncommitted end of the log meanwhile
+			}
 			return &DamageError{Where: s.dir, What: fmt.Sprintf("entry %d", i), Err: errors.New("it is missing")}
 		case err != nil && !errors.Is(err, raft.ErrLogNotFound):
 			return err

@@ -68,11 +68,17 @@ func (s *snapshots) List() ([]*raft.SnapshotMeta, error) {
 		return nil, err
 	}
 	for _, id := range kept {
-		if err := s.verifyOne(id); err != nil {
+		if err := s.verifyOne(id); err != nil && !s.superseded(id) {
 			return nil, &DamageError{Where: filepath.Join(s.dir, id), What: "the snapshot", Err: err}
 		}
 	}
 	return s.FileSnapshotStore.List()
+}
+
+// superseded reports whether newer snapshots have taken the place of a snapshot. Raft removes such a snapshot, also while List reads it.
+func (s *snapshots) superseded(id string) bool {
+	kept, _, err := s.names()
+	return err == nil && len(kept) >= keptSnapshots && !slices.Contains(kept, id)
 }
 
 // names divides the directories of the snapshots into the newest, which are kept, and the surplus: older and unfinished ones. A surplus

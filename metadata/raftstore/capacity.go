@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"slices"
 	"sync"
 
 	"warren/metadata/state"
@@ -12,10 +13,13 @@ type QueueCounts struct{ Ordinary, Sessions int }
 // capacity keeps the number of queues within a limit. The limit is the leader's configuration, which Apply cannot know, so the
 // leader refuses before it proposes.
 type capacity struct {
-	mu       sync.Mutex
-	limit    QueueCounts // 0: none
-	reserved QueueCounts // for commands that are under way
+	mu    sync.Mutex
+	limit QueueCounts // 0: none
+	// pending has the queues that the commands under way declare, each with the number of its declarations.
+	pending map[queueName]int
 }
+
+type queueName struct{ vhost, name string }
 
 // LimitQueues sets how many queues the cluster may have while this node leads; 0, the default: any number.
 func (s *Store) LimitQueues(most int) {
@@ -37,21 +41,54 @@ func (s *Store) reserveQueues(cmd state.Command) (release func(), refused *state
 	if len(declared) == 0 {
 		return func() {}, nil
 	}
-	c, created := &s.capacity, QueueCounts{}
+	c := &s.capacity
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s.View(func(st *state.State) { created, refused = RoomForQueues(st, declared, c.reserved, c.limit) })
+	s.View(func(st *state.State) { refused = c.check(st, declared) })
 	if refused != nil {
 		return nil, refused
 	}
-	c.reserved.Ordinary += created.Ordinary
-	c.reserved.Sessions += created.Sessions
+	c.addPending(declared, +1)
 	return func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.reserved.Ordinary -= created.Ordinary
-		c.reserved.Sessions -= created.Sessions
+		c.addPending(declared, -1)
 	}, nil
+}
+
+// check refuses declarations that would exceed a limit together with the pending ones. A queue counts once, even if several commands
+// declare it, or if it exists already while its command is still pending. mu is held.
+func (c *capacity) check(st *state.State, declared []*state.DeclareQueue) *state.Error {
+	atMost := QueueCounts{Ordinary: len(c.pending), Sessions: len(c.pending)}
+	if _, refused := RoomForQueues(st, declared, atMost, c.limit); refused == nil {
+		return nil // far from the limits, the pending queues need not be looked up
+	}
+	var reserved QueueCounts
+	for q := range c.pending {
+		switch _, exists := st.Queue(q.vhost, q.name); {
+		case exists:
+		case state.IsSessionQueue(q.name):
+			reserved.Sessions++
+		default:
+			reserved.Ordinary++
+		}
+	}
+	isPending := func(d *state.DeclareQueue) bool { return c.pending[queueName{d.Vhost, d.Name}] > 0 }
+	_, refused := RoomForQueues(st, slices.DeleteFunc(slices.Clone(declared), isPending), reserved, c.limit)
+	return refused
+}
+
+// addPending adds delta to the number of pending declarations of each queue. mu is held.
+func (c *capacity) addPending(declared []*state.DeclareQueue, delta int) {
+	if c.pending == nil {
+		c.pending = map[queueName]int{}
+	}
+	for _, d := range declared {
+		q := queueName{d.Vhost, d.Name}
+		if c.pending[q] += delta; c.pending[q] == 0 {
+			delete(c.pending, q)
+		}
+	}
 }
 
 // RoomForQueues counts the queues that declarations create, or refuses them. reserved are those that are being created beside

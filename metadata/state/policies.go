@@ -67,10 +67,14 @@ func (s *State) replan(index uint64, vhost string, p Plan) {
 			s.publish(index, q)
 		}
 	}
+	exchanges := make(map[string]Match, len(p.Exchanges))
+	for _, m := range p.Exchanges {
+		exchanges[m.Exchange] = m.Match
+	}
 	for _, was := range s.Exchanges(vhost) {
 		x := *was
-		if i := slices.IndexFunc(p.Exchanges, func(m ExchangeMatch) bool { return m.Exchange == x.Name }); i >= 0 {
-			x.setMatch(p.Exchanges[i].Match)
+		if m, ok := exchanges[x.Name]; ok {
+			x.setMatch(m)
 		}
 		x.Effective = s.effectiveOrNone(vhost, x.match(), func(m Match) { x.setMatch(m) })
 		if was.match() != x.match() || !slices.Equal(was.Effective, x.Effective) {

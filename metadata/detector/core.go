@@ -301,8 +301,9 @@ func (c *core) wake(now time.Duration) (stalled time.Duration) {
 	}
 	c.disk.unproven = now // a write that was under way has had no time to return
 	for _, p := range c.peers {
-		p.heard += gap - c.t.Interval
-		p.answered += gap - c.t.Interval
+		// A heartbeat that has waited in the socket may have been read before this tick, and must not be dated into the future.
+		p.heard = min(p.heard+gap-c.t.Interval, now)
+		p.answered = min(p.answered+gap-c.t.Interval, now)
 	}
 	return gap
 }

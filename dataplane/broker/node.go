@@ -312,9 +312,7 @@ func (n *Node) applied(index uint64, at time.Time, changes []state.Change) {
 		n.followFlags(s)
 		n.detector.SetCalendar(s.Calendar())
 		if reset {
-			for _, node := range s.Nodes() {
-				n.detector.SetNode(node)
-			}
+			n.detector.SetNodes(s.Nodes())
 		}
 	})
 	if n.following == nil {

@@ -282,7 +282,21 @@ func (d *Detector) Apply(changes []state.Change) {
 	}
 }
 
-// SetNode takes a node's newest record: after a Reset the node calls it for every one.
+// SetNodes takes the records of all nodes after a state.Reset. A peer that counts as up here and has no record any more was stopped and
+// removed by commands that the snapshot has replaced, so it is taken as down.
+func (d *Detector) SetNodes(nodes []*state.Node) {
+	for _, n := range nodes {
+		d.SetNode(n)
+	}
+	for _, name := range d.peerNames() {
+		recorded := slices.ContainsFunc(nodes, func(n *state.Node) bool { return n.Name == name })
+		if incarnation := d.upIncarnation(name); incarnation != 0 && !recorded && name != d.cfg.Self {
+			d.SetNode(&state.Node{Name: name, Incarnation: incarnation, Status: state.NodeDown})
+		}
+	}
+}
+
+// SetNode takes a node's newest record. If the record says that this node's incarnation is down, Events.Deposed is called, once.
 func (d *Detector) SetNode(n *state.Node) {
 	d.mu.Lock()
 	deposed := d.core.setNode(d.cfg.Clock(), n) && d.deposed != n.Incarnation

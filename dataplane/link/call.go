@@ -176,7 +176,7 @@ func (s *session) serveCall(c callFrame) {
 		s.reply(c.id, CodeUnknownMethod, []byte("unknown method"))
 		return
 	}
-	ok := s.t.calls.run(func() {
+	ok := s.t.calls.run(c.method, func() {
 		ctx := s.ctx
 		if c.timeout > 0 {
 			var cancel context.CancelFunc
@@ -220,44 +220,56 @@ func (s *session) reply(id uint64, code int, body []byte) {
 	}
 }
 
-// callPool runs jobs on at most limit goroutines, which end when there is nothing to do; at most queueLimit jobs wait.
+// callPool runs the handlers of the peers' calls. Each method has at most limit goroutines, which end when there is nothing to do, and at
+// most queueLimit calls that wait. The limits are per method, so that calls which wait for seconds hold up no call of another method.
 type callPool struct {
 	limit, queueLimit int
 	wg                *sync.WaitGroup
 
 	mu      sync.Mutex
+	methods map[string]*methodCalls
+}
+
+// methodCalls are the calls of one method that run or wait.
+type methodCalls struct {
 	running int
 	queue   []func()
 }
 
 // run starts or queues job; false means that it was refused. It must be called from a goroutine that wg counts.
-func (p *callPool) run(job func()) bool {
+func (p *callPool) run(method string, job func()) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.running < p.limit {
-		p.running++
-		p.wg.Go(func() { p.work(job) })
+	calls := p.methods[method]
+	if calls == nil {
+		calls = &methodCalls{}
+		p.methods[method] = calls
+	}
+	if calls.running < p.limit {
+		calls.running++
+		p.wg.Go(func() { p.work(calls, job) })
 		return true
 	}
-	if len(p.queue) >= p.queueLimit {
+	if len(calls.queue) >= p.queueLimit {
 		return false
 	}
-	p.queue = append(p.queue, job)
+	calls.queue = append(calls.queue, job)
 	return true
 }
 
-func (p *callPool) work(job func()) {
+// work runs job, and then the queued calls of the same method until none is left.
+func (p *callPool) work(calls *methodCalls, job func()) {
 	for {
 		job()
 		p.mu.Lock()
-		if len(p.queue) == 0 {
-			p.running--
+		if len(calls.queue) == 0 {
+			calls.running--
 			p.mu.Unlock()
 			return
 		}
-		job = p.queue[0]
-		p.queue[0] = nil
-		p.queue = p.queue[1:]
+		job = calls.queue[0]
+		calls.queue[0] = nil
+		calls.queue = calls.queue[1:]
 		p.mu.Unlock()
 	}
 }

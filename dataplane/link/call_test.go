@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+	"time"
 )
 
 func TestCall(t *testing.T) {
@@ -123,5 +124,27 @@ func TestCallsAreBounded(t *testing.T) {
 	defer mu.Unlock()
 	if most > 2 {
 		t.Errorf("%d handlers ran at once", most)
+	}
+}
+
+// Forwarded proposals may wait for seconds, and the questions of a failover must not wait behind them.
+func TestCallsThatWaitHoldUpNoOtherMethod(t *testing.T) {
+	a, b := pair(t, func(c *Config) { c.MaxHandlers = 1 })
+	began := make(chan struct{})
+	b.HandleCall("hold", func(ctx context.Context, _ PeerID, _ []byte) ([]byte, error) {
+		close(began)
+		<-ctx.Done()
+		return nil, nil
+	})
+	var holding sync.WaitGroup
+	defer holding.Wait()
+	held, release := context.WithCancel(t.Context())
+	defer release()
+	holding.Go(func() { _, _ = a.Call(held, "b@h", "hold", nil) })
+	<-began
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+	defer cancel()
+	if _, err := a.Call(ctx, "b@h", callEcho, nil); err != nil {
+		t.Error(err)
 	}
 }

@@ -135,9 +135,9 @@ type Config struct {
 	// with it. Peers of protocol version 1 take 16 MiB at most.
 	MaxFrame int
 	// MaxCalls limits the own calls that wait for an answer, per peer, and the calls of peers that wait for a
-	// goroutine. Default 4096.
+	// goroutine, per method. Default 4096.
 	MaxCalls int
-	// MaxHandlers limits the goroutines that run calls of peers. Default 256.
+	// MaxHandlers limits the goroutines that run calls of peers, per method. Default 256.
 	MaxHandlers int
 	// RetryMin and RetryMax bound the pause between two attempts to connect. Default 20 ms and 1 s.
 	RetryMin, RetryMax time.Duration

@@ -88,7 +88,7 @@ func New(cfg Config) (*Transport, error) {
 		return nil, errors.Join(err, ln.Close())
 	}
 	t.auth = acceptor{cookies: cfg.Cookies, identity: t.identity, served: t.serves, older: cfg.AcceptV1, cert: cert}
-	t.calls = callPool{limit: cfg.MaxHandlers, queueLimit: cfg.MaxCalls, wg: &t.wg}
+	t.calls = callPool{limit: cfg.MaxHandlers, queueLimit: cfg.MaxCalls, wg: &t.wg, methods: map[string]*methodCalls{}}
 	t.chunks.New = func() any { b := make([]byte, 0, chunkSize); return &b }
 	t.names.t, t.names.byName, t.cfg.Dial = t, cfg.Dial, t.names.dial
 	t.methods[callEcho] = t.answerEcho

@@ -50,6 +50,13 @@ func (t *Transport) peer(node string) *peer {
 	return t.peers[node]
 }
 
+// isDeclared reports whether the last SetPeers has named the peer.
+func (p *peer) isDeclared() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.declared
+}
+
 func (p *peer) address() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -124,7 +124,9 @@ func (t *Transport) Timeout(work time.Duration) time.Duration {
 	defer t.mu.RUnlock()
 	var longest time.Duration
 	for _, p := range t.peers {
-		longest = max(longest, p.trips.get())
+		if trip := p.trips.get(); trip > longest && p.isDeclared() {
+			longest = trip
+		}
 	}
 	return work + TripsPerRequest*longest
 }

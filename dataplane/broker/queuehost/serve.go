@@ -143,9 +143,11 @@ func (s Server) sync(ctx context.Context, _ link.PeerID, body []byte) ([]byte, e
 		case SyncCancel:
 			a.Was, err = c.replica.CancelSync()
 		}
-		c.check(err)
+		if !c.check(err) { // the copy has failed, and its replica is closed
+			return a, err
+		}
 		a.Waiting = c.replica.Requested()
-		return a, err
+		return a, nil
 	})
 	if err != nil {
 		return nil, err

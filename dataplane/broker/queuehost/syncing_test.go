@@ -120,3 +120,24 @@ func TestPartsOfASynchronisationMessage(t *testing.T) {
 		t.Errorf("the first message of the next link is %q", got)
 	}
 }
+
+// The copy fails while it carries out sync_queue. The operator gets the error, and the copy is repaired.
+func TestCopyFailsDuringARequestToSynchronise(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		a := w.nodes[0]
+		q := w.declare(a, "q")
+		w.fill(a, q, 5)
+		w.SetPolicy("^q$", `{"ha-mode":"all"}`)
+		w.until("b follows", func() bool { return len(w.record(q).View()) == 2 })
+		time.Sleep(time.Second)
+		c := a.host.copy(q)
+		c.do(func() error { c.ring.Leave(); return nil }) // the next broadcast fails
+		if _, err := (Remote{Caller: a.links}).Sync(t.Context(), a.id.Name, uint64(q), SyncBegin); err == nil {
+			t.Error("the request has succeeded")
+		}
+		w.fill(a, q, 1)
+		if got := a.messages(q); got != 6 {
+			t.Errorf("the queue holds %d messages of 6", got)
+		}
+	})
+}

@@ -102,7 +102,7 @@ func (a *attachment) slowDown() (arrive func()) {
 
 // NoteConsumer implements Clients.
 func (n *node) NoteConsumer(ctx context.Context, q *state.Queue) error {
-	_, err := n.w.Propose(ctx, &state.SetHadConsumers{Queue: q.ID})
+	_, err := metadata{n.w, n}.Propose(ctx, &state.SetHadConsumers{Queue: q.ID})
 	return err
 }
 

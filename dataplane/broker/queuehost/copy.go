@@ -28,6 +28,8 @@ const (
 	proposeTimeout = 30 * time.Second
 	// retryPause is how long a proposal that failed waits before it is made again.
 	retryPause = 100 * time.Millisecond
+	// recordConsumerPause is the time between two attempts of recordConsumer.
+	recordConsumerPause = 5 * time.Second
 	// starvedPause is after how long a master looks for room on its disk again.
 	starvedPause = 200 * time.Millisecond
 )
@@ -336,10 +338,7 @@ func (c *queueCopy) carryOut(o *queue.Output) {
 			c.flushAgain = true
 		}
 	case queue.FirstConsumer:
-		q := c.q
-		c.background("record that the queue had a consumer", func(ctx context.Context) error {
-			return c.host.cfg.Clients.NoteConsumer(ctx, q)
-		})
+		c.recordConsumer()
 	case queue.DeadLetter:
 		c.letters.send(&o.Letter)
 	case queue.LettersConfirmed:
@@ -362,6 +361,25 @@ func (c *queueCopy) carryOut(o *queue.Output) {
 			return err
 		})
 	}
+}
+
+// recordConsumer has the metadata note that this auto-delete queue has had a consumer, so that the next master deletes the queue if
+// the consumer dies together with this one. The queue process asks only once in a term, so a proposal that fails is repeated here.
+func (c *queueCopy) recordConsumer() {
+	q := c.q
+	again := func() error {
+		if c.acting() && !c.q.HadConsumers && c.process.Counters().Consumers > 0 {
+			c.recordConsumer()
+		}
+		return nil
+	}
+	c.background("record that the queue had a consumer", func(ctx context.Context) error {
+		err := c.host.cfg.Clients.NoteConsumer(ctx, q)
+		if err != nil {
+			time.AfterFunc(recordConsumerPause, func() { c.do(again) })
+		}
+		return err
+	})
 }
 
 // background runs a proposal of this copy's that nobody waits for.

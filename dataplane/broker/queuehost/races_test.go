@@ -369,3 +369,21 @@ func TestMalformedSyncFrame(t *testing.T) {
 		})
 	})
 }
+
+// The metadata stand still when an auto-delete queue gets its first consumer. The next master must know of that consumer nevertheless.
+func TestFirstConsumerIsRecordedAfterAnOutageOfTheMetadata(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		a := w.nodes[0]
+		w.SetPolicy("^q$", mirrored)
+		q := backingqueue.ID(w.Must(&state.DeclareQueue{Vhost: "/", Name: "q", Durable: true, AutoDelete: true, Node: a.id.Name}).Queue)
+		w.synced(q, 2)
+		w.holdBack(everyCommand)
+		a.consume(q, origin.Consume{Tag: "t"})
+		time.Sleep(2 * proposeTimeout)
+		w.holdBack(nil)
+		time.Sleep(proposeTimeout)
+		if !w.record(q).HadConsumers {
+			t.Error("the record does not know of the consumer")
+		}
+	})
+}

@@ -122,3 +122,36 @@ func TestDefectsAreCounted(t *testing.T) {
 		w.until("both defects are counted", func() bool { return defects.Load() == 2 })
 	}, func(cfg *Config) { cfg.Defects = &defects })
 }
+
+// A master announces the end of its term, fails before the move is committed, and is opened again in the same epoch. So it acts
+// after its MasterEnds. The mirror that has heard that announcement must not rely on it at the next failover.
+func TestMasterEndsOfAReopenedMasterDoesNotCount(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		a, b := w.nodes[0], w.nodes[1]
+		w.SetPolicy("^q$", mirrored)
+		q := w.declare(a, "q")
+		w.synced(q, 2)
+		w.holdBack(everyCommand)
+		w.must(Remote{Caller: a.links}.Move(t.Context(), a.id.Name, uint64(q), "b"))
+		synctest.Wait()
+		time.Sleep(100 * time.Millisecond)
+		record := w.record(q)
+		mirror, _ := record.Member("b")
+		w.Must(&state.DropMirror{Queue: record.ID, Node: "b", JoinIndex: mirror.JoinIndex, View: record.ViewVersion})
+		a.breakCopy(q)
+		synctest.Wait()
+		w.holdBack(nil) // the transfer is refused, since b is no synchronised mirror
+		w.synced(q, 2)
+		w.fill(a, q, 1)
+		if node, epoch := w.master(q); node != a.id.Name || epoch != record.Epoch {
+			t.Fatalf("the master is %s in epoch %d", node, epoch)
+		}
+		last := time.Now().Add(5 * time.Second)
+		b.set(func(b *node) { b.granted = last })
+		w.kill(a)
+		w.until("b acts", func() bool { return w.acting(q) == b })
+		if early := time.Until(last); early > 0 {
+			t.Errorf("b acts %v before the lease of the old master has ended", early)
+		}
+	})
+}

@@ -7,16 +7,19 @@ import (
 	"warren/dataplane/message/wire"
 )
 
-// lostMessages is the account of what disks, and promotions of unsynchronised copies, have cost the queue in its life. It
-// goes from master to master.
+// lostMessages is the queue's account of all messages that it has ever lost, to damaged disks or to promotions of unsynchronised
+// copies. Each master passes the account on to its mirrors.
 type lostMessages struct {
 	shortfall
-	found uint64 // those of them that another copy still had, or that a consumer has acknowledged
-	// wanted is where some of them stood. A copy that holds one of those is asked for it, and is not told to drop it.
+	// found counts the lost messages that another copy still had, or that a consumer has acknowledged.
+	found uint64
+	// wanted has the positions of lost messages, as far as they are known. A copy that holds such a message is asked for it, and is
+	// not told to drop it.
 	wanted []backingqueue.Range
 }
 
-// fields is how many fields append adds: none for a queue that lost nothing, and few that an older version does not know.
+// fields returns how many fields the account needs on the wire: 0 if nothing was lost, 2 for the count alone, and 4 with found and
+// wanted. Older versions know only the first two.
 func (l *lostMessages) fields() int {
 	switch {
 	case l.found > 0 || len(l.wanted) > 0:
@@ -27,6 +30,7 @@ func (l *lostMessages) fields() int {
 	return 0
 }
 
+// append encodes the first 0, 2 or 4 fields of the account.
 func (l *lostMessages) append(b []byte, fields int) []byte {
 	if fields >= 2 {
 		b = appendShortfall(b, l.shortfall)
@@ -37,7 +41,7 @@ func (l *lostMessages) append(b []byte, fields int) []byte {
 	return b
 }
 
-// readLost reads what append added, of which fields are there, and says how many it knew.
+// readLost decodes an account from an array that has the given number of fields left. known is how many of them it has read.
 func readLost(r *wire.Reader, fields int) (l lostMessages, known int) {
 	if fields >= 2 {
 		l.shortfall, known = readShortfall(r), 2
@@ -51,8 +55,8 @@ func readLost(r *wire.Reader, fields int) (l lostMessages, known int) {
 // missing is how many messages are lost and were not found.
 func (l *lostMessages) missing() uint64 { return l.messages - min(l.found, l.messages) }
 
-// adopt takes a master's account, together with positions that this copy lacks although the master has found them. The
-// number of messages that were ever lost never becomes less, because backups compare it.
+// adopt replaces this account by the master's. owed are positions that the master has found again and this copy still lacks, so
+// they stay lost here. The total of messages ever lost never decreases, because backups compare it.
 func (l *lostMessages) adopt(of lostMessages, owed []backingqueue.Range) {
 	missing := of.missing() + uint64(positionsIn(owed))
 	l.messages = max(l.messages, of.messages, missing)
@@ -68,7 +72,7 @@ func (l *lostMessages) add(lost shortfall, positions []backingqueue.Range) {
 	l.wanted = backingqueue.Union(l.wanted, positions)
 }
 
-// regain notes that the messages at the positions are not lost, and says whether any of them was wanted.
+// regain notes that the messages at the positions are not lost after all. It reports whether any of the positions was wanted.
 func (l *lostMessages) regain(positions []backingqueue.Range) bool {
 	n := positionsIn(intersect(l.wanted, positions))
 	if n > 0 {
@@ -78,7 +82,7 @@ func (l *lostMessages) regain(positions []backingqueue.Range) bool {
 	return n > 0
 }
 
-// uncounted is how many of the positions are not wanted already.
+// uncounted returns how many of the positions the account does not have as lost yet.
 func (l *lostMessages) uncounted(rs []backingqueue.Range) uint64 {
 	return uint64(positionsIn(rs) - positionsIn(intersect(l.wanted, rs)))
 }
@@ -89,14 +93,15 @@ func (l *lostMessages) wants(seq uint64) bool { return l.wantsBetween(seq, seq+1
 // wantsBelow tells whether a position below seq is wanted.
 func (l *lostMessages) wantsBelow(seq uint64) bool { return l.wantsBetween(0, seq) }
 
-// wantsBetween tells whether a position from the first on, and below the second, is wanted.
+// wantsBetween reports whether a position in [from, to) is wanted.
 func (l *lostMessages) wantsBetween(from, to uint64) bool {
 	rest := reaching(l.wanted, from)
 	return from < to && len(rest) > 0 && rest[0].First < to
 }
 
-// coarse is the account with at most that many runs. Its last run covers all further ones and the positions between
-// them, so no copy drops a lost message. But a consumed message may be taken for a found one, so the count is unknown.
+// coarse returns the account with at most the given number of runs of wanted positions, so that it fits into the meta. The last
+// run then covers all further runs and the gaps between them, so no copy drops a lost message. A consumed message in such a gap
+// may be taken for a found one, so the count is marked as unknown.
 func (l lostMessages) coarse(runs int) lostMessages {
 	if len(l.wanted) <= runs {
 		return l

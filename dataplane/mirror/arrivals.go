@@ -18,7 +18,8 @@ type Calendar interface {
 	SharesAges() bool
 }
 
-// arrivals says when the messages came (mirroring.md, Ages). Each copy notes that by itself, so it costs the ring nothing.
+// arrivals records when the queue's messages arrived (mirroring.md, Ages). Each mark covers the messages from its position on.
+// Every copy notes the times by itself, so they cost the ring nothing.
 type arrivals struct {
 	table   ages.Table
 	stored  ages.Table // what the store has at each index
@@ -27,7 +28,7 @@ type arrivals struct {
 	awaited bool       // this copy has just joined, and takes the master's table
 }
 
-// load takes the stored marks of the positions before next.
+// load fills the table from the stored marks, and drops the marks of positions from next on.
 func (a *arrivals) load(marks []markRecord, next uint64) {
 	for _, rec := range marks {
 		a.table = append(a.table, rec.mark)
@@ -44,7 +45,8 @@ func (a *arrivals) load(marks []markRecord, next uint64) {
 // Arrivals says when the messages came. The table is valid until the copy is called again.
 func (r *Replica) Arrivals() ages.Table { return r.arrivals.table }
 
-// noteArrival comes before a message is appended, so that the disk never has the message without its mark.
+// noteArrival adds a mark for a new message unless the newest mark covers the present time, and thins the table whenever it has
+// doubled. It is called before the message is appended, so that the disk never has a persistent message without its mark.
 func (r *Replica) noteArrival(e *backingqueue.Entry) error {
 	a := &r.arrivals
 	if r.cfg.Calendar == nil {
@@ -63,13 +65,16 @@ func (r *Replica) noteArrival(e *backingqueue.Entry) error {
 	return nil
 }
 
-// mayHold reports whether this copy has a message in a range of positions, or may yet be given one.
+// mayHold reports whether this copy has a message at a position in [first, end), or may yet be sent one. The marks of such a range
+// must be kept.
 func (r *Replica) mayHold(first, end uint64) bool {
 	seq, ok := r.q.Next(first)
-	return ok && seq < end || !r.Synchronised() || r.meta.lost.wantsBelow(end)
+	holdsOne := ok && seq < end
+	return holdsOne || !r.Synchronised() || r.meta.lost.wantsBelow(end)
 }
 
-// dateUnmarked gives the messages of an older version an age of "at least", and stores what could not be stored before.
+// dateUnmarked gives messages that have no mark, such as those of an older version, a mark that says "arrived no later than now".
+// It also stores the marks that could not be stored before the feature flag was enabled.
 func (r *Replica) dateUnmarked() error {
 	if r.cfg.Calendar == nil {
 		return nil
@@ -85,7 +90,7 @@ func (r *Replica) dateUnmarked() error {
 	return r.storeArrivals()
 }
 
-// storeArrivals writes the marks that have changed. They share the sync of whatever follows them.
+// storeArrivals writes the marks that differ from the stored ones. They become durable with the store's next sync.
 func (r *Replica) storeArrivals() error {
 	a := &r.arrivals
 	a.changed = false
@@ -111,7 +116,8 @@ func (r *Replica) storeArrivals() error {
 	return nil
 }
 
-// tellArrivals follows a Position: the mirrors that begin there have not seen the older messages come.
+// tellArrivals broadcasts the master's marks after a Position, because the mirrors that begin there have not seen the older
+// messages arrive.
 func (r *Replica) tellArrivals() error {
 	if r.cfg.Calendar == nil || r.q.Stats().Messages == 0 || !r.cfg.Calendar.SharesAges() {
 		return nil
@@ -131,12 +137,14 @@ func readArrivals(r *wire.Reader) (table ages.Table) {
 	return table
 }
 
-// awaitArrivals forgets the marks of an earlier membership, in which the positions may have been other messages'.
+// awaitArrivals makes a mirror that gets a new baseline forget its marks and wait for the master's. In its earlier membership, the
+// same positions may have held other messages.
 func (r *Replica) awaitArrivals() error {
 	r.arrivals = arrivals{stored: r.arrivals.stored, awaited: true}
 	return r.dateUnmarked()
 }
 
+// hearArrivals adopts the master's marks if this mirror has just joined. Other mirrors keep their own.
 func (r *Replica) hearArrivals(table ages.Table) error {
 	if !r.arrivals.awaited {
 		return nil

@@ -9,14 +9,14 @@ import (
 	"warren/dataplane/gm"
 )
 
-// cast broadcasts an operation that was applied here and needs no credit; n: what must be durable
-// before it counts as persisted. If even that does not fit now it waits, in order, for WindowOpen.
+// cast broadcasts an operation that this copy has already applied, and that uses none of the ring's credit. n says how urgently
+// the local store must make the operation durable. If the ring has no room, the operation waits in the outbox.
 func (r *Replica) cast(class gm.Class, payload []byte, n need) error {
 	return r.castDeferred(deferred{class: class, payload: payload, lsn: r.q.Last(), need: r.durable(n)})
 }
 
-// gather is tell for operations that come by the hundred, and for which nobody waits: each dead letter opens and closes an
-// origin. They leave as one message, before any other broadcast or with the next Flush.
+// gather collects small operations for which nobody waits, and which come by the hundred: each dead letter opens and closes an
+// origin. They are broadcast as one message before any other broadcast, at the next Flush, or when they reach Limits.GatherBytes.
 func (r *Replica) gather(payload []byte) error {
 	r.term.gathered = joinOps(r.term.gathered, payload)
 	if !r.limits.Hit("GatherBytes", len(r.term.gathered) >= r.limits.GatherBytes) {
@@ -25,6 +25,7 @@ func (r *Replica) gather(payload []byte) error {
 	return r.tellGathered()
 }
 
+// tellGathered broadcasts the operations that gather has collected, if there are any.
 func (r *Replica) tellGathered() error {
 	payload := r.term.gathered
 	if payload == nil {
@@ -34,6 +35,8 @@ func (r *Replica) tellGathered() error {
 	return r.tell(payload)
 }
 
+// castDeferred broadcasts d behind all earlier operations. If the ring is full or others wait already, d joins the outbox. An
+// outbox beyond its limit makes the copy fail.
 func (r *Replica) castDeferred(d deferred) error {
 	if err := r.tellGathered(); err != nil {
 		return err
@@ -50,6 +53,8 @@ func (r *Replica) castDeferred(d deferred) error {
 	return nil
 }
 
+// send hands d to the ring, and notes what must be durable here before d counts as persisted. full reports that the ring had no
+// room and has not taken d.
 func (r *Replica) send(d deferred) (full bool, err error) {
 	n, err := r.ring.Broadcast(d.class, d.payload)
 	switch {
@@ -66,7 +71,8 @@ func (r *Replica) send(d deferred) (full bool, err error) {
 	return false, nil
 }
 
-// windowOpen sends what waits, and then lets the queue process go on.
+// windowOpen is called when the ring has room again. It sends the outbox in order. Once the outbox is empty, whatever waited for
+// an unsent operation waits for the newest one instead, and the queue process may publish again.
 func (r *Replica) windowOpen() error {
 	t := &r.term
 	for len(t.outbox) > 0 {
@@ -92,7 +98,8 @@ func (r *Replica) windowOpen() error {
 // unsentNumber stands for the number of an operation in the outbox.
 const unsentNumber = math.MaxUint64
 
-// deferred is a broadcast that waits for the window.
+// deferred is a broadcast that may have to wait in the outbox. lsn is the store's last change when the operation was applied, and
+// lazy lets the ring delay the operation to send it with others.
 type deferred struct {
 	class   gm.Class
 	payload []byte

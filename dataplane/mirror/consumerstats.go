@@ -5,7 +5,7 @@ import (
 	"warren/dataplane/queue"
 )
 
-// consumerStats is the queue.ConsumerStats that this copy knows.
+// consumerStats holds the newest statistics of how long the queue's consumers take, so that they survive a change of master.
 type consumerStats struct {
 	queue.ConsumerStats
 	untold bool // the master's disk or a mirror lacks it
@@ -24,7 +24,7 @@ func (b backing) KeepConsumerStats(stats queue.ConsumerStats) {
 // retell has the statistics sent again, for a mirror that joins.
 func (s *consumerStats) retell() { s.untold = s.ConsumerStats != queue.ConsumerStats{} }
 
-// servedFlag is Served as the ring and the disk have it.
+// servedFlag encodes stats.Served as the number that the ring and the disk have.
 func servedFlag(stats queue.ConsumerStats) uint64 {
 	if stats.Served {
 		return 1

@@ -7,8 +7,9 @@ import (
 	"warren/metadata/state"
 )
 
-// sendPosition tells the mirrors that do not follow the stream where they begin, with the tables that they need. It comes
-// when a view brings a member, when the record says that one is not synchronised any more, and when a mirror asks.
+// sendPosition tells each unsynchronised mirror that has no baseline yet where its part of the stream begins. It broadcasts the
+// table of origins, a Position, and the counts and ages, and registers those mirrors as joiners. It does nothing if there is no
+// such mirror.
 func (r *Replica) sendPosition() error {
 	if r.ring == nil {
 		return nil
@@ -64,7 +65,7 @@ func (r *Replica) sendPosition() error {
 	return nil
 }
 
-// beginAnew has a mirror that is not synchronised told where it begins once more: what was compared of its content does not count.
+// beginAnew forgets a joiner and its part in the present synchronisation, so that the next sendPosition gives it a new baseline.
 func (r *Replica) beginAnew(m gm.Member) {
 	delete(r.joiners, m)
 	if r.run != nil {
@@ -72,10 +73,9 @@ func (r *Replica) beginAnew(m gm.Member) {
 	}
 }
 
-// vouch proposes the mirrors that have become synchronised: everything from the baseline on reaches them, and they have all
-// that the master holds below, whether it was sent or has been consumed ("the missing part shrinks until it is gone"). Their
-// disks know both, so that a mirror that the record counts as synchronised finds itself reconciled after a power failure.
-func (r *Replica) vouch() error {
+// proposeSynchronised proposes MirrorSynchronised for each joiner that has everything that the master holds below its baseline, once all disks
+// have stored that fact. So a mirror that the record counts as synchronised finds itself reconciled after a power failure, too.
+func (r *Replica) proposeSynchronised() error {
 	if err := r.tellLoss(); err != nil {
 		return err
 	}
@@ -98,7 +98,8 @@ func (r *Replica) vouch() error {
 	return nil
 }
 
-// endDrained ends the synchronisation of the mirrors below whose baselines consumers have emptied the queue.
+// endDrained declares those joiners complete that need nothing copied, because consumers have emptied the queue below their
+// baselines.
 func (r *Replica) endDrained() error {
 	if r.findsUntold() {
 		return nil
@@ -127,7 +128,7 @@ func (r *Replica) endDrained() error {
 	return r.settleRun()
 }
 
-// move is a planned move under way (mirroring.md, planned moves).
+// move is the state of a planned move in the old master, from its MasterEnds on (mirroring.md, Planned moves).
 type move struct {
 	to       gm.Member
 	number   uint64 // of MasterEnds

@@ -28,7 +28,8 @@ type returns struct {
 	disk    storedReturns
 }
 
-// tally is what is known of one message.
+// tally is the delivery count of one message, and the time of its retry. untold says that the mirrors have not been sent these
+// values.
 type tally struct {
 	due    clock.Even // 0: it has not waited since its last delivery
 	count  int32
@@ -36,13 +37,14 @@ type tally struct {
 	untold bool
 }
 
-// returnCount is one count as it goes over the ring.
+// returnCount is a tally together with its position, as the ring carries it.
 type returnCount struct {
 	seq   uint64
 	count int
 	due   clock.Even
 }
 
+// on returns the tally with its full position, given the number of its page.
 func (c tally) on(page uint64) returnCount {
 	return returnCount{page*pageSize + uint64(c.slot), int(c.count), c.due}
 }
@@ -54,6 +56,7 @@ func (t *returns) find(seq uint64) (page []tally, i int, found bool) {
 	return page, i, found
 }
 
+// get returns the count of a position, which is zero if none is stored. The pseudo-position queue.DoubtLine holds the doubt line.
 func (t *returns) get(seq uint64) returnCount {
 	if seq == queue.DoubtLine {
 		return returnCount{count: t.line}
@@ -66,6 +69,7 @@ func (t *returns) get(seq uint64) returnCount {
 	return returnCount{seq: seq}
 }
 
+// set records a count in memory, and notes that the store is out of date.
 func (t *returns) set(c returnCount) {
 	t.touch(c.seq)
 	if c.seq == queue.DoubtLine {
@@ -83,6 +87,7 @@ func (t *returns) set(c returnCount) {
 	page[i].count, page[i].due = int32(min(c.count, math.MaxInt32)), c.due
 }
 
+// touch notes that the stored count of a position is out of date.
 func (t *returns) touch(seq uint64) {
 	if t.changed == nil {
 		t.changed = map[uint64]uint64{}
@@ -120,12 +125,14 @@ func (t *returns) forget(rs []backingqueue.Range) {
 	}
 }
 
+// forgetIf drops the counts of all positions for which gone is true.
 func (t *returns) forgetIf(gone func(seq uint64) bool) {
 	for number := range t.pages {
 		t.forgetOn(number, gone)
 	}
 }
 
+// forgetOn is forgetIf for one page. It deletes a page that becomes empty, and shrinks one that is mostly unused.
 func (t *returns) forgetOn(number uint64, gone func(seq uint64) bool) {
 	page := slices.DeleteFunc(t.pages[number], func(c tally) bool {
 		seq := c.on(number).seq

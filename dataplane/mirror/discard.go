@@ -17,8 +17,8 @@ import (
 //   - Within that history the master can name every message that it has lost. It takes those back, and calls the other
 //     absent ones removed (removedOf).
 
-// removedOf returns those of the positions that the queue is known to have removed, and those that it wants back. The
-// caller has found that this master holds no message at any of them.
+// removedOf divides positions at which this master holds no message: removed are those that the queue is known to have removed,
+// and wanted are those whose messages it has lost and wants back.
 func (r *Replica) removedOf(absent []backingqueue.Range) (removed, wanted []backingqueue.Range, err error) {
 	if len(absent) == 0 {
 		return nil, nil, nil
@@ -31,7 +31,7 @@ func (r *Replica) removedOf(absent []backingqueue.Range) (removed, wanted []back
 	return removed, wanted, nil
 }
 
-// sort is removedOf for an account that has all damage in it.
+// sort divides absent positions into removed and wanted ones. The account must already include all damage of the store.
 func (l *lostMessages) sort(absent []backingqueue.Range) (removed, wanted []backingqueue.Range) {
 	wanted = intersect(l.wanted, absent)
 	return subtract(absent, wanted), wanted
@@ -49,9 +49,9 @@ func (r *Replica) removedAllBelow(end uint64) (bool, error) {
 // drained tells whether a store holds nothing below a position.
 func drained(st backingqueue.Stats, end uint64) bool { return st.Messages == 0 || st.FirstSeq >= end }
 
-// shared is the run of positions [lo, hi) at which what this copy holds is what the master of a Position has, or had and
-// removed (mirroring.md, delta): up to the smaller end of the newest epoch that both tables have, and not below the floor of a
-// loss that this copy did not see.
+// shared returns the positions [lo, hi) at which this copy's history is that of the master who sent the Position p (mirroring.md,
+// Delta). The range ends where the newest epoch that both know ends first. It begins at the floor of a loss that this copy has not
+// seen, or else at 0.
 func (r *Replica) shared(p *op) (lo, hi uint64) {
 	if r.standing.Content() == standing.Foreign {
 		return 0, 0
@@ -72,7 +72,8 @@ func (r *Replica) shared(p *op) (lo, hi uint64) {
 	return min(lo, hi), hi
 }
 
-// commonEnd is the smaller of the two ends of the newest epoch in both tables, 0 if they have none in common.
+// commonEnd returns the position up to which two epoch tables describe one history: the smaller end of the newest epoch that both
+// contain, or 0 if they have none in common. nextA and nextB are where the tables' last epochs end.
 func commonEnd(a []epochStart, nextA uint64, b []epochStart, nextB uint64) uint64 {
 	end := func(es []epochStart, i int, next uint64) uint64 {
 		if i+1 < len(es) {
@@ -99,8 +100,9 @@ func commonEnd(a []epochStart, nextA uint64, b []epochStart, nextB uint64) uint6
 // isCut tells whether an epoch table has dropped its oldest lines (Limits.Epochs).
 func isCut(epochs []epochStart) bool { return len(epochs) > 0 && epochs[0].first > 1 }
 
-// keepShared drops what this copy held before it joined and does not share with the master: set aside if a loss was counted
-// in its absence. It returns how many messages are left.
+// keepShared is called when a copy gets a new baseline. It keeps the messages in the history that it shares with the master, and
+// returns their number. It sets the others aside if the queue may have lost them or if the histories cannot be compared, and
+// otherwise deletes them. If the master is empty, only the messages that it wants back are kept.
 func (r *Replica) keepShared(p *op, lines []originLine) (kept int, err error) {
 	st := r.q.Stats()
 	held := st.Messages
@@ -158,7 +160,7 @@ func (r *Replica) keepShared(p *op, lines []originLine) (kept int, err error) {
 	return r.q.Stats().Messages, nil
 }
 
-// setAsidePart keeps n messages out of the queue's way, and goes on with the rest.
+// setAsidePart quarantines the n messages in the ranges, and then removes them from this copy.
 func (r *Replica) setAsidePart(rs []backingqueue.Range, n int, why string) error {
 	if err := r.env.SetAsidePart(why, r.entries(rs)); err != nil {
 		return r.failed("set part of the content aside", err)
@@ -168,7 +170,8 @@ func (r *Replica) setAsidePart(rs []backingqueue.Range, n int, why string) error
 	return err
 }
 
-// entries are what this copy holds in the ranges. It passes over what the disk has lost: DiskDamaged follows for that.
+// entries yields the messages that this copy holds in the ranges. It skips damaged messages, which the store reports by itself
+// (DiskDamaged), and ends after any other error.
 func (r *Replica) entries(rs []backingqueue.Range) iter.Seq2[backingqueue.Entry, error] {
 	return func(yield func(backingqueue.Entry, error) bool) {
 		for _, g := range rs {

@@ -1,5 +1,28 @@
-// Package mirror is the replicated life of one queue's copy on one node: slave, master and coordinator
-// (design/mirroring.md).
+// Package mirror replicates one queue: it keeps a node's copy of the queue, either as the master that broadcasts every change or as
+// a mirror that applies the changes and can take over (design/mirroring.md).
+//
+// # Terms
+//
+//   - A copy is one node's [Replica] with its store (Replica.q). The queue process (package queue) serves clients through the master's copy.
+//   - The record is the queue's entry in the cluster's metadata; Replica.a is its newest [Assignment]. The view is the list of members
+//     that are up, and the ring (package gm) carries broadcasts among them. The stream is the sequence of the master's operations.
+//   - An epoch, or term, is one master's time in office. A position (seq) numbers a message in the queue, and grows for ever.
+//   - An origin is a source of publishes, such as a channel. It numbers its publishes, so that a master recognises a repeat. A ref is the
+//     short number of an origin.
+//   - A joiner is a mirror that the record does not count as synchronised. Its baseline is the position from which it follows the
+//     stream. A copy is unreconciled from when it joins until it has all that the master holds below that baseline.
+//   - The floor is the position below which a copy that was promoted with a loss cannot tell lost messages from consumed ones.
+//   - The account (lostMessages) counts the queue's lost messages. Wanted positions are those of lost messages that another copy may
+//     still have. A wanted message is owed to a mirror once the master has it back and the mirror does not.
+//   - To set messages aside is to quarantine them on disk, where an operator can salvage them.
+//   - A delivery mark says that a message was delivered. Returns are counts of delivery attempts. The doubt line is the position below
+//     which a mark stands for no attempt, and a death mark is a special count that says why a message waits to be dead-lettered.
+//   - An LSN numbers a change of the local store. The outbox holds broadcasts for which the ring has no room yet.
+//
+// # Invariants
+//
+// At most one copy of a queue acts as master (promote.go). A publish is confirmed only when every member of the view has it (master.go).
+// A copy deletes a message that may have been confirmed only if the queue is known to have removed it (discard.go).
 //
 // # The machine
 //

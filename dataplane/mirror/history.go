@@ -19,14 +19,14 @@ type History struct {
 	Held    int  `msgpack:"h"` // persistent messages
 }
 
-// History is this copy's.
+// History returns how far this copy has followed its queue.
 func (r *Replica) History() History {
 	partial := r.standing.Extent() == standing.Partial
 	return History{Epoch: r.meta.lastEpoch(), Next: r.next, Partial: partial, Held: r.q.Stats().Persistent}
 }
 
-// Compare is positive if h is the longer history. Copies apply the same operations in the same order, so of two that
-// have taken the same publishes, the one with fewer messages has seen more removals.
+// Compare is positive if h is the longer history. Copies apply the same operations in the same order, so of two that have taken
+// the same publishes, the one with fewer messages has seen more removals. A partial copy ranks behind a whole one.
 func (h History) Compare(other History) int {
 	if order := cmp.Or(cmp.Compare(h.Epoch, other.Epoch), cmp.Compare(h.Next, other.Next)); order != 0 {
 		return order
@@ -46,21 +46,22 @@ const (
 	WhyMissed = "the queue continued without these messages while this node ran without its store"
 	// WhyLate: the messages count as in doubt until they are salvaged.
 	WhyLate = "the queue continued from a shorter copy after an outage; these messages may have been confirmed"
-	// WhyUnconfirmed: other copies vouch for that.
+	// WhyUnconfirmed: other copies show that the messages were never confirmed.
 	WhyUnconfirmed = "the queue continued from a shorter copy; these messages were not confirmed, unless a disk was set back"
 )
 
+// outdated reports whether the node has run on another store since this copy was written.
 func (r *Replica) outdated() bool { return r.standing.Extent() == standing.Outdated }
 
-// missed tells whether the queue of a Position has continued without anything that this copy holds, for want of its
-// store. common is where their common history ends.
+// missed reports whether the queue has gone on without all of this copy's messages, because the node ran without this store
+// meanwhile. p is the master's Position, and common is where the common history ends.
 func (r *Replica) missed(p *op, common uint64) bool {
 	st := r.q.Stats()
 	return r.outdated() && r.a.Missed && (st.FirstSeq >= common || p.lost.messages >= uint64(st.Messages))
 }
 
-// KeepEnd is for a late copy that has lost its place, and is about to be deleted. It sets aside what it holds beyond
-// the end from which its queue has continued.
+// KeepEnd is called before a copy is deleted that has returned after its queue continued from a shorter copy. It sets aside the
+// messages beyond the position from which the queue continued, since they may have been confirmed.
 func (r *Replica) KeepEnd(late state.LateCopy) error {
 	if !late.Concerns(r.meta.lastEpoch()) {
 		return nil
@@ -69,8 +70,9 @@ func (r *Replica) KeepEnd(late state.LateCopy) error {
 	return r.keepLateEnd([]backingqueue.Range{{First: late.Next, Last: math.MaxUint64}}, nil)
 }
 
-// keepLateEnd sets aside what this copy holds in the ranges, which its master never had there, if the queue has
-// continued from disk without comparing it. lines are the master's table of origins.
+// keepLateEnd sets aside this copy's messages in the ranges, which lie beyond the master's history, if the queue has continued
+// from a disk without comparing it with this copy. It skips the publishes that lines, the master's table of origins, show as
+// settled. Messages that may have been confirmed are also reported as ReturnedLate.
 func (r *Replica) keepLateEnd(end []backingqueue.Range, lines []originLine) error {
 	late := r.a.Late.Concerns(r.meta.lastEpoch())
 	if !late && !r.outdated() {
@@ -93,7 +95,8 @@ func (r *Replica) keepLateEnd(end []backingqueue.Range, lines []originLine) erro
 	if n == 0 {
 		return nil
 	}
-	if !late || r.a.Late.Proven && !r.a.Late.Alone {
+	comparedAndProven := r.a.Late.Proven && !r.a.Late.Alone
+	if !late || comparedAndProven {
 		return r.setAsidePart(unknown, n, WhyUnconfirmed)
 	}
 	if err := r.setAsidePart(unknown, n, WhyLate); err != nil {
@@ -103,9 +106,9 @@ func (r *Replica) keepLateEnd(end []backingqueue.Range, lines []originLine) erro
 	return nil
 }
 
-// settles tells whether a line of the master's table, which may be nil, shows a publish as taken or refused. A channel
-// that attaches raises its number over all that was confirmed, so the number says nothing if the master's disk may have
-// forgotten confirmed messages.
+// settles reports whether a line of the master's table of origins, which may be nil, shows a publish as taken or refused. A
+// channel that attaches raises its number over all that was confirmed. So the number proves nothing unless proven says that the
+// master's disk has forgotten nothing.
 func (l *originLine) settles(number uint64, proven bool) bool {
 	if l == nil || number > l.origin.Number {
 		return false

@@ -26,8 +26,8 @@ func (b backing) Consumed(seq uint64) error {
 	return r.tell(encodeRemove(position, uint8(queue.ReasonAcked), 1))
 }
 
-// read is Get for a master. A message that its disk has lost ends this copy's term if another one is whole: that one takes over, and
-// this one is repaired from there. If there is none the message is given up, and ok is false.
+// read returns a message of the master's store. If the message is damaged and a synchronised mirror exists, this copy fails, so
+// that the mirror takes over and repairs it. Without such a mirror the message is counted as lost, and ok is false.
 func (r *Replica) read(seq uint64) (e backingqueue.Entry, ok bool, err error) {
 	e, ok, err = r.q.Get(seq)
 	switch {
@@ -39,12 +39,13 @@ func (r *Replica) read(seq uint64) (e backingqueue.Entry, ok bool, err error) {
 	return e, false, r.giveUp()
 }
 
-// backedUp tells whether another member of the view has all that this master holds.
+// backedUp reports whether the record counts another member of the view as synchronised.
 func (r *Replica) backedUp() bool {
 	return slices.ContainsFunc(r.a.View.Members, func(m gm.Member) bool { return m != r.self && r.recorded(m) })
 }
 
-// DiskDamaged says that the store may have lost messages of this copy (backingqueue.Options.OnDamage).
+// DiskDamaged handles messages that the store has lost (backingqueue.Options.OnDamage). A master fails if a synchronised mirror
+// can take over, and otherwise counts the messages as lost. Any other copy notes that it is damaged.
 func (r *Replica) DiskDamaged() error {
 	lost := r.q.Lost()
 	if len(lost) == 0 {
@@ -67,9 +68,9 @@ func (r *Replica) DiskDamaged() error {
 	return nil
 }
 
-// AcceptDamage is for the last copy that the record of a queue which is down vouches for. If it knows exactly which messages its disk has
-// lost, it gives them up, as a master without a synchronised mirror does, and is Synchronised again: waiting brings no better copy, and
-// those that return are asked for the messages. Any other copy stays as it is.
+// AcceptDamage is called for the last copy that vouches for a queue which is down. If the copy can name the messages that its disk
+// has lost, it counts them as lost and is Synchronised again, since waiting would bring no better copy. Copies that return later
+// are asked for those messages. Any other copy stays as it is.
 func (r *Replica) AcceptDamage() error {
 	if r.role != Idle || !r.KnowsItsDamage() {
 		return nil
@@ -91,13 +92,15 @@ func (r *Replica) namesItsLosses() bool {
 // missedLoss tells whether a loss was counted in an epoch that this copy does not know.
 func (r *Replica) missedLoss() bool { return r.meta.lastEpoch() < r.lastLoss }
 
+// acceptDamage counts the damaged messages as lost for the queue, and makes this copy trusted again without them.
 func (r *Replica) acceptDamage() error {
 	r.standing.WriteOff()
 	r.markLoss() // a publish that is repeated must not be confirmed for a message that is gone
 	return r.giveUp()
 }
 
-// giveUp counts what the disk has lost as lost for the queue, since no copy is known to have it.
+// giveUp adds the messages that the disk has lost to the queue's account, reports the loss, and asks the mirrors for them. It is
+// called when no copy is known to have them.
 func (r *Replica) giveUp() error {
 	lost := r.q.Lost()
 	n := positionsIn(lost)
@@ -106,7 +109,7 @@ func (r *Replica) giveUp() error {
 	}
 	r.meta.lost.add(shortfall{messages: r.meta.lost.uncounted(lost)}, lost)
 	r.term.lossUntold = true
-	if err := r.forsake(lost); err != nil {
+	if err := r.forgetLost(lost); err != nil {
 		return err
 	}
 	r.env.Report(r.event(Lost, r.self, n, fmt.Sprintf("positions %s", describe(lost))))
@@ -114,8 +117,8 @@ func (r *Replica) giveUp() error {
 	return nil
 }
 
-// tellLoss passes the queue's losses on to the mirrors that have begun before them, in a position that names nobody.
-// None of them counts as synchronised before it has that on disk, so the count survives this master.
+// tellLoss broadcasts the account of losses if it has changed, in a Position that names no mirror. No joiner is proposed as
+// synchronised before it has that Position on disk, so the count survives this master.
 func (r *Replica) tellLoss() error {
 	if !r.term.lossUntold || r.role != Master || r.ring == nil {
 		return nil
@@ -135,9 +138,9 @@ func (r *Replica) tellLoss() error {
 	return nil
 }
 
-// forsake stores the account, which has the lost positions, and only then has the store forget them. In the other order,
-// a crash could leave a copy that knows of no loss.
-func (r *Replica) forsake(lost []backingqueue.Range) error {
+// forgetLost stores the account, which already has the lost positions, and only then has the store forget them. In the other order, a
+// crash could leave a copy that knows of no loss.
+func (r *Replica) forgetLost(lost []backingqueue.Range) error {
 	if err := r.saveMeta(); err != nil || len(lost) == 0 {
 		return err
 	}
@@ -147,7 +150,7 @@ func (r *Replica) forsake(lost []backingqueue.Range) error {
 	return nil
 }
 
-// describe names positions, but not too many.
+// describe formats the first 20 runs of positions for operators, such as "13-20, 33".
 func describe(rs []backingqueue.Range) string {
 	s := ""
 	for i, r := range rs {
@@ -165,11 +168,10 @@ func describe(rs []backingqueue.Range) string {
 	return s
 }
 
-// Wants reports whether the queue has lost a message between two positions, the second excluded, that another copy may
-// still have.
+// Wants reports whether the queue has lost a message in [from, to) that another copy may still have.
 func (r *Replica) Wants(from, to uint64) bool { return r.meta.lost.wantsBetween(from, to) }
 
-// Wanted is how many such messages there are.
+// Wanted returns how many lost messages another copy may still have.
 func (r *Replica) Wanted() int { return positionsIn(r.meta.lost.wanted) }
 
 // Retrieving reports whether this master is fetching lost messages from a mirror.

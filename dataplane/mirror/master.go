@@ -9,7 +9,8 @@ import (
 	"warren/dataplane/queue"
 )
 
-// term is a master's state while it is one; received, persisted and last are the ring member's and outlive it.
+// term is the state of one master's time in office. The fields received, persisted and last describe this node's ring member, so
+// they are carried over to the next term.
 type term struct {
 	Term
 	events  queue.Events
@@ -33,7 +34,9 @@ type term struct {
 	behind map[gm.Member]bool
 }
 
-// waiting is something that becomes stable. number is the ring's, once it is sent; 0 means that only the local disk counts.
+// waiting is a publish or a removal that is not stable yet. It becomes stable when all members have received it or, with persist,
+// have it on disk. number is the ring's number of the broadcast to wait for, and 0 means that only the local disk counts, up to
+// lsn. unsent says that the broadcast is still in the outbox.
 type waiting struct {
 	origin  *originState // publishes
 	n       uint64       // publish number, or queue.Op
@@ -44,7 +47,8 @@ type waiting struct {
 	unsent  bool
 }
 
-// makeLocal says that the ring is gone and what was pending has only the local disk to wait for, up to the change it returns.
+// makeLocal is called when the queue stops being mirrored. Pending operations then wait only for the local disk. It returns the
+// change up to which that disk must be synced for them.
 func (t *term) makeLocal() (lsn backingqueue.LSN) {
 	for _, ws := range [][]waiting{t.pending, t.removes} {
 		for i := range ws {
@@ -58,7 +62,8 @@ func (t *term) makeLocal() (lsn backingqueue.LSN) {
 	return lsn
 }
 
-// sent says that nothing waits in the outbox: what waited for it waits for the newest message.
+// sent is called when the outbox has become empty. The operations that waited for an unsent broadcast wait for the newest
+// broadcast instead.
 func (t *term) sent() {
 	for _, ws := range [][]waiting{t.pending, t.removes} {
 		for i := len(ws) - 1; i >= 0 && ws[i].unsent; i-- {
@@ -70,7 +75,8 @@ func (t *term) sent() {
 	}
 }
 
-// replaced says that a new store took the old one's place.
+// replaced is called when an empty store has replaced one that was set aside. The old store was synced, so no pending operation
+// waits for its changes.
 func (t *term) replaced() {
 	for _, ws := range [][]waiting{t.pending, t.removes} {
 		for i := range ws {
@@ -79,7 +85,7 @@ func (t *term) replaced() {
 	}
 }
 
-// stable tells whether w has come about.
+// stable reports whether every member has received w or, if w must be persisted, has it on disk.
 func (r *Replica) stable(w *waiting) bool {
 	switch {
 	case w.unsent:
@@ -92,7 +98,8 @@ func (r *Replica) stable(w *waiting) bool {
 	return w.number <= r.term.received
 }
 
-// emit gives the events that are due: publishes in the order in which they came, each origin's as one.
+// emit tells the queue process which publishes can be confirmed and which removals are stable. Both lists are taken in order, up
+// to the first entry that is not stable. Each origin gets one event, with its highest number.
 func (r *Replica) emit() {
 	t := &r.term
 	var touched []*originState
@@ -158,6 +165,8 @@ var (
 	_ queue.OriginTable = backing{}
 )
 
+// attached returns the state of an origin that may publish. It fails unless this copy is the acting master and the origin was
+// attached in this term.
 func (b backing) attached(id backingqueue.OriginID) (*originState, error) {
 	if b.r.role != Master {
 		return nil, fmt.Errorf("queue %q, epoch %d: %w", b.r.cfg.Name, b.r.a.Epoch, ErrNotActing)
@@ -222,7 +231,7 @@ func (b backing) Publish(id backingqueue.OriginID, e backingqueue.Entry) (queue.
 // Starved tells whether publishes wait because this master's disk has no room for them: Retry is to be called once in a while.
 func (r *Replica) Starved() bool { return r.starved && r.role == Master }
 
-// Retry has the publishes taken that waited for room on the disk, if there is some.
+// Retry lets the queue process try the publishes again that found no room on the disk.
 func (r *Replica) Retry() {
 	if r.Starved() {
 		r.starved = false
@@ -230,7 +239,9 @@ func (r *Replica) Retry() {
 	}
 }
 
-// known tells what the table of origins says of the number; TakenNew: it is the next.
+// known classifies a publish by its number and the table of origins: TakenNew for the origin's next number, TakenGap beyond that,
+// and for a repeat TakenRefused, TakenLost or TakenRepeat. For TakenRepeat it also schedules the confirm. seq is the repeated
+// message's position if that had to be looked up.
 func (r *Replica) known(s *originState, number uint64) (taken queue.Taken, seq uint64) {
 	switch {
 	case number == s.Number+1:
@@ -252,7 +263,8 @@ func (r *Replica) known(s *originState, number uint64) (taken queue.Taken, seq u
 	return queue.TakenRepeat, seq
 }
 
-// wait makes w wait for all that was done so far.
+// wait returns w set to wait for everything that was stored and broadcast so far. Without a broadcast to wait for, it asks for a
+// sync of the local disk with the urgency n.
 func (r *Replica) wait(w waiting, n need) waiting {
 	w.lsn, w.number, w.unsent = r.q.Last(), r.term.last, len(r.term.outbox) > 0
 	if w.number == 0 && w.persist {
@@ -261,7 +273,8 @@ func (r *Replica) wait(w waiting, n need) waiting {
 	return w
 }
 
-// bulk broadcasts what uses credit; it must not overtake what waits.
+// bulk broadcasts an operation that uses the ring's credit, and returns its number. It returns gm.ErrWindowFull while the outbox
+// holds operations, which must not be overtaken.
 func (r *Replica) bulk(head, tail []byte) (uint64, error) {
 	if err := r.tellGathered(); err != nil {
 		return 0, err
@@ -280,7 +293,7 @@ func (r *Replica) bulk(head, tail []byte) (uint64, error) {
 	return 0, r.failed("broadcast a publish", err)
 }
 
-// track notes what must be durable here for an own operation.
+// track notes what the local disk must sync for a publish or a refusal of this master.
 func (r *Replica) track(w waiting) {
 	if r.ring != nil {
 		r.persist.push(r.self, w.number, w.lsn, needFor(w.persist, needNow))
@@ -359,21 +372,25 @@ func (r *Replica) tellOfOrigin(id backingqueue.OriginID, payload []byte, n need)
 	return r.tell(payload)
 }
 
-// openedNeed is what must be durable of an OriginOpened. A channel repeats its numbers to each master. A dead letter that counts as taken
-// was acknowledged before it came, and nothing else remembers that.
+// openedNeed says whether an OriginOpened must be durable. A channel repeats its numbers to each master, so its origin need not
+// be. But nothing else remembers that a dead letter was acknowledged before it came, nor the state of a restore.
 func openedNeed(id backingqueue.OriginID, number uint64) need {
-	return needFor(queue.IsLetter(id) && number > 0 || queue.IsRestore(id), needSoon)
+	takenLetter := queue.IsLetter(id) && number > 0
+	return needFor(takenLetter || queue.IsRestore(id), needSoon)
 }
 
-// closedNeed is the same for an OriginClosed. The origins of a restore are its state, such as the hold on its dead letters, and its
-// tool goes on when a barrier has passed them. Any other origin that comes back is closed again.
+// closedNeed says whether an OriginClosed must be durable. That is so for a restore, whose origins hold its state. Any other
+// origin that comes back after a crash is simply closed again.
 func closedNeed(id backingqueue.OriginID) need { return needFor(queue.IsRestore(id), needSoon) }
 
-// unsettled tells whether something is remembered of publishes of ref up to number, which never come again.
+// unsettled reports whether the meta still has a loss or a refusal of the origin's publishes up to number. The origin will not
+// repeat those publishes, so such entries can be dropped.
 func (r *Replica) unsettled(ref, number uint64) bool {
 	l, ok := r.meta.losses[ref]
 	rs := r.meta.refused[ref]
-	return ok && l <= number || len(rs) > 0 && rs[0].Last <= number
+	oldLoss := ok && l <= number
+	oldRefusal := len(rs) > 0 && rs[0].Last <= number
+	return oldLoss || oldRefusal
 }
 
 // CloseOrigin implements queue.Backing. One that is not known is ignored.
@@ -388,6 +405,7 @@ func (b backing) CloseOrigin(id backingqueue.OriginID) error {
 	return nil
 }
 
+// closeOrigin removes an origin from the master's table, and tells the mirrors.
 func (r *Replica) closeOrigin(s *originState) error {
 	s.attached = false
 	if err := r.close(s); err != nil {
@@ -396,7 +414,8 @@ func (r *Replica) closeOrigin(s *originState) error {
 	return r.tellOfOrigin(s.ID, encodeOriginClosed(s.Ref), closedNeed(s.ID))
 }
 
-// tell broadcasts a control operation that was applied here.
+// tell broadcasts a control operation that this copy has applied and that need not be durable. It does nothing for an unmirrored
+// queue.
 func (r *Replica) tell(payload []byte) error {
 	if r.ring == nil {
 		return nil
@@ -432,8 +451,8 @@ func (b backing) Remove(rs []backingqueue.Range, reason queue.Reason) (queue.Op,
 	return op, nil
 }
 
-// removed broadcasts a removal that was made here, and notes when it will be stable. What was removed before is stable
-// with all that was broadcast so far.
+// removed broadcasts that n messages were removed in the ranges, and notes when op will be stable. need says that the removal must
+// be durable. If n is 0, the messages had been removed before, so op only waits for all earlier broadcasts.
 func (r *Replica) removed(op queue.Op, rs []backingqueue.Range, reason queue.Reason, n int, need bool) error {
 	urgency := removalNeed(reason)
 	if n == 0 {
@@ -454,8 +473,9 @@ func (r *Replica) removed(op queue.Op, rs []backingqueue.Range, reason queue.Rea
 	return nil
 }
 
-// Delivered implements queue.Backing. A master that follows a failed one marks every message anyway. So a mark that counts nothing
-// may wait for company, and where the ring is full, marks wait for a planned move.
+// Delivered implements queue.Backing: it marks messages as delivered, and tells the mirrors. The successor of a failed master
+// marks every message anyway. So a mark that counts no attempt may be sent a little later, and while the ring is full, marks are
+// only remembered for a planned move.
 func (b backing) Delivered(rs []backingqueue.Range, counted bool) error {
 	r := b.r
 	if r.role != Master {
@@ -477,12 +497,12 @@ func (b backing) Delivered(rs []backingqueue.Range, counted bool) error {
 	return r.castDeferred(deferred{class: gm.Control, payload: encodeDelivered(rs), lsn: r.q.Last(), lazy: !counted})
 }
 
-// Find implements queue.Backing. A message can stand at another position than the one under which it was delivered only if it
-// was lost and published again under a later epoch, so only what the first failover left behind it is looked at. A caller that finds EpochOf(position) to be the epoch of the delivery need not ask: then the position is
-// shared history, and the message is there or was removed.
+// Find implements queue.Backing: it returns the position of an origin's publish. A message can have moved to another position only
+// if a failover lost it and its node published it again, so only the positions after the first epoch are searched. A caller need
+// not ask if EpochOf(position) is the epoch of the delivery.
 func (b backing) Find(id backingqueue.OriginID, number uint64) (seq uint64, ok bool) {
 	s := b.r.origin.find(id)
-	from, again := b.r.meta.again()
+	from, again := b.r.meta.republishedFrom()
 	if s == nil || number > s.Number || !again {
 		return 0, false
 	}

@@ -44,12 +44,13 @@ type meta struct {
 	lost  lostMessages
 }
 
-// shortfall is a number of messages that are not there; more: and others, nobody knows how many.
+// shortfall is a number of missing messages. more says that an unknown number of others is missing, too.
 type shortfall struct {
 	messages uint64
 	more     bool
 }
 
+// lastEpoch returns the newest epoch that this copy knows, or 0 if it knows none.
 func (m *meta) lastEpoch() uint64 {
 	if len(m.epochs) == 0 {
 		return 0
@@ -57,8 +58,8 @@ func (m *meta) lastEpoch() uint64 {
 	return m.epochs[len(m.epochs)-1].epoch
 }
 
-// begin notes that epoch gives positions from first on. Epochs that gave none beyond first never happened. A master that is opened again
-// within its epoch goes on with it.
+// begin adds an epoch that gives out positions from first on. It drops the epochs that gave out no position before first, and the
+// oldest lines beyond Limits.Epochs. A master that is opened again within its epoch changes nothing.
 func (m *meta) begin(epoch, first uint64, l *Limits) {
 	if epoch == m.lastEpoch() {
 		return
@@ -72,9 +73,10 @@ func (m *meta) begin(epoch, first uint64, l *Limits) {
 	}
 }
 
-// again is where the positions begin that may hold a message which an earlier epoch delivered from another position: what
-// only a master that died had was published again under the next one. ok is false if there was no next one.
-func (m *meta) again() (from uint64, ok bool) {
+// republishedFrom returns the first position at which a message may stand that an earlier epoch delivered from another position. That
+// happens when a master dies with a message that only it had, and the message is published again. ok is false if the queue is
+// still in its first epoch.
+func (m *meta) republishedFrom() (from uint64, ok bool) {
 	switch {
 	case len(m.epochs) == 0:
 		return 0, false
@@ -119,13 +121,15 @@ func (m *meta) refuse(ref, number uint64, l *Limits) {
 	m.forgetRefusals(l)
 }
 
-// forgetRefusals keeps the number of runs within its limit. The origin that has most gives up its oldest, and is treated as if it had lost
-// messages up to there: a repeat is nacked unless the message is held.
+// forgetRefusals keeps the number of runs of refused publishes within its limit. The origin with the most runs gives up its
+// oldest, and is treated as if it had lost messages up to there: a repeat is nacked unless the message is held.
 func (m *meta) forgetRefusals(l *Limits) {
 	total, most := 0, uint64(0)
 	for ref, rs := range m.refused {
 		total += len(rs)
-		if n := len(m.refused[most]); len(rs) > n || len(rs) == n && ref < most {
+		n := len(m.refused[most])
+		winsTie := len(rs) == n && ref < most
+		if len(rs) > n || winsTie {
 			most = ref
 		}
 	}
@@ -149,7 +153,8 @@ func (m *meta) isRefused(ref, number uint64) bool {
 	return false
 }
 
-// settle forgets what concerns publishes of ref up to number, which never come again. So it does no harm on disk, until the next write.
+// settle forgets the losses and refusals of an origin's publishes up to number, which will never be repeated. For the same reason,
+// the stale entries do no harm on disk until the next write.
 func (m *meta) settle(ref, number uint64) {
 	if l, ok := m.losses[ref]; ok && l <= number {
 		delete(m.losses, ref)
@@ -165,6 +170,8 @@ func (m *meta) settle(ref, number uint64) {
 	}
 }
 
+// saveMeta writes the meta, with the present count of what this copy lacks and with the exact list of lost positions. It stores
+// nextRef ahead of its true value, so that further origins can be opened without another write.
 func (r *Replica) saveMeta() error {
 	r.meta.lacks = r.lacks()
 	stored := r.meta
@@ -181,6 +188,7 @@ func (r *Replica) saveMeta() error {
 	return nil
 }
 
+// encode returns the stored form of the meta. It cuts the lists of losses, refusals and wanted positions to their limits.
 func (m *meta) encode(l *Limits) []byte {
 	b := wire.AppendArray(make([]byte, 0, 128), metaFields)
 	b = appendFloor(appendEpochs(wire.AppendUint(b, metaVersion), m.epochs), m.floor)
@@ -204,6 +212,7 @@ func (m *meta) encode(l *Limits) []byte {
 	return lost.append(appendShortfall(b, m.lacks), 4)
 }
 
+// decodeMeta reads the stored meta of this or an earlier version. No bytes give the meta of a new copy.
 func decodeMeta(b []byte) (meta, error) {
 	m := meta{losses: map[uint64]uint64{}, refused: map[uint64][]backingqueue.Range{}}
 	if len(b) == 0 {

@@ -77,6 +77,7 @@ type originLine struct {
 	refused []backingqueue.Range
 }
 
+// start returns a new payload that holds the version, with room for about n more bytes.
 func start(n int) []byte {
 	b := make([]byte, 0, n+32)
 	b = wire.AppendUint(b, opsVersion)
@@ -93,6 +94,7 @@ func joinOps(b, payload []byte) []byte {
 	return append(b, payload[r.Offset():]...)
 }
 
+// head appends the beginning of an operation: an array with the code and room for that many fields.
 func head(b []byte, fields int, code opCode) []byte {
 	return wire.AppendUint(wire.AppendArray(b, fields+1), uint64(code))
 }
@@ -111,6 +113,7 @@ func encodeMasterEnds(epoch uint64) []byte {
 	return wire.AppendUint(head(start(12), 1, opMasterEnds), epoch)
 }
 
+// encodePositionOp encodes an operation whose only field is a position: Safe or Skip.
 func encodePositionOp(code opCode, seq uint64) []byte {
 	return wire.AppendUint(head(start(12), 1, code), seq)
 }
@@ -140,8 +143,8 @@ func encodeDelivered(rs []backingqueue.Range) []byte {
 	return appendRanges(head(start(16+10*len(rs)), 1, opDelivered), rs)
 }
 
-// encodeReturns is a Delivered without ranges, so that versions which keep no counts skip them. Times follow only if
-// there are any, and so only with warren_0_5.
+// encodeReturns encodes delivery counts as a Delivered without ranges, so that versions which keep no counts skip them. Retry
+// times follow only if there are any, and so only with warren_0_5.
 func encodeReturns(counts []returnCount) []byte {
 	fields := 3
 	if slices.ContainsFunc(counts, func(c returnCount) bool { return c.due != 0 }) {
@@ -165,6 +168,7 @@ func encodeReturns(counts []returnCount) []byte {
 	return b
 }
 
+// readDues reads the retry times of a Delivered into the counts that were read before.
 func readDues(r *wire.Reader, counts []returnCount) {
 	if r.Array() != len(counts) {
 		r.Fail("times and positions differ in number")
@@ -319,7 +323,7 @@ func decodeOps(payload []byte, o *op, f func(*op) error) error {
 	return nil
 }
 
-// decode reads the fields behind the code, of which there are n, and says how many it knew.
+// decode reads the fields of o's code from an operation that has n fields. It returns how many fields this version knows.
 func (o *op) decode(r *wire.Reader, n int) (fields int, err error) {
 	switch o.code {
 	case opNewMaster:

@@ -135,23 +135,23 @@ func TestMeta(t *testing.T) {
 // TestEpochTable: the epoch of a position, and epochs that gave none.
 func TestEpochTable(t *testing.T) {
 	var m meta
-	if _, ok := m.again(); ok {
+	if _, ok := m.republishedFrom(); ok {
 		t.Error("no epoch, and messages were published again")
 	}
 	m.begin(1, 1, &defaultLimits)
-	if _, ok := m.again(); ok {
+	if _, ok := m.republishedFrom(); ok {
 		t.Error("one epoch, and messages were published again")
 	}
 	m.begin(2, 10, &defaultLimits)
 	m.begin(4, 10, &defaultLimits) // epoch 2 gave nothing
 	m.begin(5, 30, &defaultLimits)
-	if from, ok := m.again(); !ok || from != 10 {
+	if from, ok := m.republishedFrom(); !ok || from != 10 {
 		t.Errorf("published again from %d on", from)
 	}
 	first := meta{}
 	first.begin(1, 1, &defaultLimits)
 	first.begin(2, 1, &defaultLimits) // all that epoch 1 gave died with its master
-	if from, ok := first.again(); !ok || from != 1 {
+	if from, ok := first.republishedFrom(); !ok || from != 1 {
 		t.Errorf("published again from %d on", from)
 	}
 	for seq, want := range map[uint64]uint64{0: 0, 1: 1, 9: 1, 10: 4, 29: 4, 30: 5, 1000: 5} {

@@ -13,7 +13,8 @@ type originTable struct {
 	byID  map[backingqueue.OriginID]*originState // nil until find needs it, which it does only at a master
 }
 
-// originState is one origin. number is the highest publish number taken; the rest is the present term's.
+// originState is one origin. Origin.Number is the highest publish number that was taken. The other fields concern the master's
+// present term.
 type originState struct {
 	backingqueue.Origin
 	attached  bool
@@ -115,8 +116,8 @@ func (r *Replica) close(s *originState) error {
 	return nil
 }
 
-// assumeUnstoredLosses marks the origins for which the stored meta may have had no room. Else a repeat of what was refused or lost
-// would be confirmed.
+// assumeUnstoredLosses is called when a copy is opened. If the stored list of origins with losses is full, older origins may have
+// been cut from it, so it marks them all. Otherwise a repeat of a refused or lost publish could be confirmed.
 func (r *Replica) assumeUnstoredLosses() {
 	if len(r.meta.losses) < r.limits.LossOrigins {
 		return
@@ -129,7 +130,7 @@ func (r *Replica) assumeUnstoredLosses() {
 	}
 }
 
-// forgetClosed drops what the disk still says of origins that were closed since.
+// forgetClosed drops the losses and refusals that the stored meta still has of origins that are closed.
 func (r *Replica) forgetClosed() {
 	maps.DeleteFunc(r.meta.losses, func(ref, _ uint64) bool { return r.origin.byRef[ref] == nil })
 	maps.DeleteFunc(r.meta.refused, func(ref uint64, _ []backingqueue.Range) bool { return r.origin.byRef[ref] == nil })
@@ -167,7 +168,8 @@ func (r *Replica) writeOrigins() error {
 	return nil
 }
 
-// markLoss applies the NewMaster of a promotion that counted a loss: what each origin has published so far is held or lost.
+// markLoss notes that any publish so far may have been lost. From then on, a repeat of such a publish is nacked unless this copy
+// holds its message.
 func (r *Replica) markLoss() {
 	for ref, s := range r.origin.byRef {
 		if s.Number > 0 {

@@ -4,8 +4,8 @@ import "warren/dataplane/backingqueue"
 
 // This file keeps a mirror's count of what it lacks true at every moment, since the master may fail at any of them.
 
-// hasHistory tells whether this copy has been like its master and has missed no operation since, whatever the record says.
-// Then it holds nothing that was removed, and can name all that it lacks.
+// hasHistory reports whether this copy was once equal to its master and has missed no operation since, whatever the record says.
+// Such a copy holds no removed message, and can name every message that it lacks.
 func (r *Replica) hasHistory() bool {
 	return r.standing.Follows() && (r.unbroken || !r.meta.unreconciled)
 }
@@ -28,7 +28,7 @@ func (r *Replica) lacks() shortfall {
 	return shortfall{messages: uint64(missing), more: uncompared}
 }
 
-// lacksWith is lacks together with the positions that the disk has lost.
+// lacksWith returns lacks, including the damaged positions that the account does not have yet.
 func (r *Replica) lacksWith(damaged []backingqueue.Range) shortfall {
 	lacks, named := r.lacks(), r.meta.lost.uncounted(damaged)
 	if r.standing.Follows() {
@@ -39,7 +39,7 @@ func (r *Replica) lacksWith(damaged []backingqueue.Range) shortfall {
 	return lacks
 }
 
-// Lacks is how many of the messages below its baseline, which the master holds, this copy does not have; more: it may lack others.
+// Lacks returns how many of the master's messages this copy does not have, for operators. more says that it may lack others.
 func (r *Replica) Lacks() (messages int, more bool) {
 	lacks := r.lacksWith(r.q.Lost())
 	messages = int(lacks.messages) + positionsIn(r.owed)
@@ -47,9 +47,9 @@ func (r *Replica) Lacks() (messages int, more bool) {
 	return messages, lacks.more && !comparing
 }
 
-// hearLoss takes the master's account of lost messages. A master that gets a lost message back (retrieve.go) is ahead of
-// its mirrors until they are synchronised again. So a copy with history keeps such a message in its own account, also on
-// disk, and the message is owed to it.
+// hearLoss adopts the master's account of lost messages. A master that gets a lost message back (retrieve.go) is ahead of its
+// mirrors until they are synchronised again. So a mirror with an unbroken history keeps such a message in its own account as owed,
+// also on disk.
 func (r *Replica) hearLoss(of lostMessages, history bool) {
 	r.owed = nil
 	if history {
@@ -59,15 +59,16 @@ func (r *Replica) hearLoss(of lostMessages, history bool) {
 	r.meta.lost.adopt(of, r.owed)
 }
 
-// settleOwed is for a copy that has become like its master. It says whether the account has changed.
+// settleOwed is called when a synchronisation has ended, so that nothing is owed any more. It reports whether the account has
+// changed.
 func (r *Replica) settleOwed() bool {
 	owed := r.owed
 	r.owed = nil
 	return r.meta.lost.regain(owed)
 }
 
-// unwantRemoved comes before a Remove is applied. A message that leaves the queue in the ordinary way was not lost: the
-// master had it back, or this copy holds it.
+// unwantRemoved takes the positions of a Remove off the list of lost messages, before the Remove is applied. A message that leaves
+// the queue in the ordinary way was not lost: the master had it back, or this copy holds it.
 func (r *Replica) unwantRemoved(p *op) error {
 	removed := backingqueue.Union(intersect(r.meta.lost.wanted, p.ranges))
 	if len(removed) == 0 {

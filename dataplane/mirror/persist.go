@@ -16,7 +16,7 @@ type persistQueue struct {
 	soon    backingqueue.LSN // what SyncSoon was called for
 }
 
-// need says what the effect of an operation on the local store has to do with its being persisted.
+// need says whether, and how urgently, the local store must make an operation durable before the operation counts as persisted.
 type need uint8
 
 const (
@@ -25,6 +25,7 @@ const (
 	needNow
 )
 
+// needFor returns n if some is true, and needNothing otherwise.
 func needFor(some bool, n need) need {
 	if some {
 		return n
@@ -40,7 +41,7 @@ func removalNeed(reason queue.Reason) need {
 	return needSoon
 }
 
-// durable is what is left of n in this queue: nothing where nothing survives a restart.
+// durable returns n for a durable queue, and needNothing for a queue that does not survive a restart.
 func (r *Replica) durable(n need) need { return needFor(r.cfg.Durable, n) }
 
 // want notes that the store must be durable up to lsn.
@@ -53,6 +54,7 @@ func (p *persistQueue) want(lsn backingqueue.LSN, n need) {
 	}
 }
 
+// persistEntry says that the sender's messages up to number count as persisted here once the store is durable up to lsn.
 type persistEntry struct {
 	lsn    backingqueue.LSN
 	sender gm.Member
@@ -70,7 +72,7 @@ func (p *persistQueue) push(sender gm.Member, number uint64, lsn backingqueue.LS
 	p.entries = append(p.entries, persistEntry{p.needed, sender, number})
 }
 
-// reset forgets everything: the ring that it spoke of is gone.
+// reset drops all entries when the copy leaves its ring.
 func (p *persistQueue) reset() { p.entries = nil }
 
 // replaced says that a new store took the old one's place, after the old one had made everything durable.
@@ -81,7 +83,7 @@ func (p *persistQueue) replaced() {
 	p.needed, p.urgent, p.asked, p.soon = 0, 0, 0, 0
 }
 
-// drain tells the ring what is durable.
+// drain tells the ring which messages have become durable here, with one call for each run of one sender's entries.
 func (r *Replica) drain() {
 	p := &r.persist
 	if len(p.entries) == 0 || r.ring == nil {
@@ -104,7 +106,8 @@ func (r *Replica) drain() {
 	p.entries = append(p.entries[:0], p.entries[n:]...)
 }
 
-// sync asks the disk for what the ring, or a confirm of an unmirrored queue, waits for.
+// sync asks the store to sync what the ring or a confirm waits for: at once if a client waits, and otherwise soon. It does not ask
+// twice for the same changes.
 func (r *Replica) sync() {
 	p := &r.persist
 	done := max(p.asked, r.q.Durable())

@@ -29,7 +29,8 @@ const (
 	uncommitted
 )
 
-// obstacle is the first thing that stands in the way (docs/design/metadata.md, Never two masters).
+// obstacle returns the first reason why this copy, which the record names master, may not act yet (docs/design/metadata.md, Never
+// two masters).
 func (r *Replica) obstacle() obstacle {
 	ends := r.awaitEnds
 	switch {
@@ -49,8 +50,11 @@ func (r *Replica) obstacle() obstacle {
 	return none
 }
 
-// handedOver reports whether the master of the previous epoch has ended its term by itself, with MasterEnds. That master had waited for
-// the leases of all earlier masters, so no other copy can still act, and its successor need not ask the members about their grants.
+// handedOver reports whether the master of the previous epoch has ended its term by itself, with MasterEnds. That master had
+// waited for the leases of all earlier masters, so no other copy can still act, and its successor need not ask the members about
+// their grants. This rests on the old master never acting in that epoch again. KeepMaster gives it a new epoch. After a failure it
+// is opened again within its epoch only while it is alone in the view, and a mirror that has left the view returns with a new
+// Replica.
 func (r *Replica) handedOver() bool { return r.stream.ended && r.stream.epoch+1 == r.a.Epoch }
 
 // WaitsFor says, for operators, why a copy that was named master does not act yet; "" for any other copy.
@@ -68,7 +72,9 @@ func (r *Replica) WaitsFor() string {
 	}[r.obstacle()]
 }
 
-// tryAct makes a promoted copy the acting master as soon as nothing stands in the way, and does what it can about the rest.
+// tryAct makes a promoted copy the acting master if nothing stands in the way. A copy that lacks content tells the metadata so,
+// unless no better copy exists and it can count its damage as lost. A copy that continues a queue which was down proposes
+// MasterActing first.
 func (r *Replica) tryAct() error {
 	if r.standing.Trusted() && !r.lossy() && len(r.q.Lost()) > 0 { // DiskDamaged has not come yet
 		r.standing.Damage()
@@ -96,7 +102,7 @@ func (r *Replica) tryAct() error {
 	return nil
 }
 
-// closing tells whether a sender that left is not closed.
+// closing reports whether messages of a member that has left the view may still be delivered.
 func (r *Replica) closing() bool {
 	for _, closed := range r.departed {
 		if !closed {
@@ -106,7 +112,9 @@ func (r *Replica) closing() bool {
 	return false
 }
 
-// act begins a term: the epoch is written down and announced before anything else is done under it.
+// act begins this copy's term as master. It counts what the promotion has lost, stores the new epoch and broadcasts NewMaster
+// before anything else happens under that epoch. Then it closes the origins of nodes that are down, gives joiners their baselines,
+// and starts the queue process.
 func (r *Replica) act() error {
 	lossy := r.lossy()
 	fresh := len(r.meta.epochs) == 0 && r.a.Epoch == 1
@@ -135,7 +143,7 @@ func (r *Replica) act() error {
 	r.meta.unreconciled = false
 	r.standing.Follow()
 	r.lines, r.run, r.catchUp, r.retrievals = nil, nil, catchUp{}, nil
-	if err := r.forsake(damaged); err != nil {
+	if err := r.forgetLost(damaged); err != nil {
 		return err
 	}
 	r.persist.want(r.q.Last(), r.durable(needNow)) // after damage to the disk, a queue that is not found there counts as lost
@@ -192,7 +200,8 @@ func (r *Replica) leftBehind() bool {
 	return (r.Synchronised() || r.a.Absent) && !r.standing.Follows() && r.meta.lastEpoch() < r.a.Epoch
 }
 
-// newest is the number of the newest own operation; while it waits for the window, one that is replaced when it is sent.
+// newest returns the ring's number of this master's last broadcast. While the outbox holds operations it returns unsentNumber,
+// which windowOpen replaces.
 func (r *Replica) newest() uint64 {
 	if len(r.term.outbox) > 0 {
 		return unsentNumber
@@ -200,7 +209,8 @@ func (r *Replica) newest() uint64 {
 	return r.term.last
 }
 
-// announce tells the node that the term has begun, at the known cost of so many messages.
+// announce reports the promotion, and starts the queue process through Env.Acting. lost is how many messages the promotion is
+// known to have lost.
 func (r *Replica) announce(lost int) {
 	held := r.q.Stats().Messages
 	if r.term.Lossy {
@@ -213,9 +223,9 @@ func (r *Replica) announce(lost int) {
 	r.term.events = r.env.Acting(r.term.Term)
 }
 
-// settleContent decides what of an unsynchronised copy is the queue now (mirroring.md, Synchronised or not), sets the rest
-// aside, and records the floor. It returns how many of those messages count as lost. A copy that continues a queue which
-// was down was opened for that, and keeps all that it holds, as the operator was told.
+// settleContent decides which messages of an unsynchronised copy that is promoted belong to the queue (mirroring.md, Synchronised
+// or not). It sets aside those that may have been consumed in the copy's absence, and records the floor. It returns how many of
+// the messages that it has set aside count as lost. A copy that continues a queue which was down keeps all that it holds.
 func (r *Replica) settleContent() (quarantined int, err error) {
 	keepsFloor := r.keepsFloor()
 	held := r.q.Stats().Messages
@@ -262,6 +272,7 @@ func (r *Replica) NodeDown(node string, incarnation uint64) error {
 	return r.closeOrigins(func(id backingqueue.OriginID) bool { return id.Node == node && id.Incarnation <= incarnation })
 }
 
+// closeOrigins closes every origin for which gone is true.
 func (r *Replica) closeOrigins(gone func(backingqueue.OriginID) bool) error {
 	for _, ref := range r.origin.refs() {
 		s := r.origin.byRef[ref]

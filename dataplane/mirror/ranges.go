@@ -21,7 +21,7 @@ func positionsIn(rs []backingqueue.Range) (n int) {
 	return n
 }
 
-// reaching returns the runs from the first one on that ends at or after seq.
+// reaching returns the tail of rs that begins with the first run that ends at or after seq.
 func reaching(rs []backingqueue.Range, seq uint64) []backingqueue.Range {
 	return rs[sort.Search(len(rs), func(i int) bool { return rs[i].Last >= seq }):]
 }

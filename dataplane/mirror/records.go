@@ -64,11 +64,12 @@ func singleKey(seq uint64) countKey  { return countKey(countRef + seq) }
 func pageKey(number uint64) countKey { return countKey(pageRef + number) }
 func (k countKey) isPage() bool      { return k >= pageRef }
 
-// singleRecord has no room for the due time.
+// singleRecord makes the record of one count. That format has no room for the time of a retry.
 func singleRecord(c returnCount) countRecord {
 	return countRecord{key: singleKey(c.seq), count: c.count}
 }
 
+// pageRecord encodes a page of counts. Each retry time is stored as its distance from the one before.
 func pageRecord(number uint64, page []tally) countRecord {
 	b := make([]byte, 0, 8*pageSize)
 	var previousDue clock.Even
@@ -109,6 +110,7 @@ type recordStore struct {
 
 func (r *Replica) records() recordStore { return recordStore{r.q, r.limits} }
 
+// read sorts the lines of the store's table of origins by kind, and decodes them.
 func (s recordStore) read() (records, error) {
 	var all records
 	for _, line := range s.q.Origins() {
@@ -148,7 +150,8 @@ func (s recordStore) putMark(index int, mark ages.Mark) error {
 
 func (s recordStore) deleteMark(index int) error { return s.delete(arrivalRef + uint64(index)) }
 
-// read takes a line. A crash may have left gaps between the lists, but then it has left no head.
+// read takes one stored line of the lost positions: the head or a list. A crash may have left gaps between the lists, but then it
+// has left no head, and the lists do not count.
 func (w *wantedRecords) read(line backingqueue.Origin) error {
 	switch {
 	case line.Number != wantedVersion:

@@ -25,8 +25,9 @@ type Replica struct {
 	safety  safety
 	next    uint64 // the position after the highest
 
-	role     Role
-	self     gm.Member
+	role Role
+	self gm.Member
+	// a is the queue's newest record.
 	a        Assignment
 	lastLoss uint64 // the LastLossEpoch of assignments before this epoch
 	ring     Ring
@@ -35,17 +36,20 @@ type Replica struct {
 	hadRing  bool    // it has been in a ring, so another node may have been master, with leases
 	persist  persistQueue
 
-	stream    stream
-	standing  standing.Standing
-	lacked    shortfall    // what lacks said when this copy last followed the stream
-	lines     []originLine // of the Origins messages since the first one
-	table     bool         // the first one was there
-	joiners   map[gm.Member]joiner
-	departed  map[gm.Member]bool // false: left the view and is not closed; true: closed
-	awaitEnds stream             // a planned move: act only after these MasterEnds
-	grants    uint64             // GrantsClear covers views up to this version
-	contested bool               // MirrorUnsynchronised is proposed and not committed
-	acting    bool               // MasterActing is proposed and not committed
+	stream   stream
+	standing standing.Standing
+	lacked   shortfall // what lacks said when this copy last followed the stream
+	// lines collects the master's table of origins from Origins operations, until the Position that follows them.
+	lines []originLine
+	// table says that lines began with the first chunk, and so is complete when the Position comes.
+	table    bool
+	joiners  map[gm.Member]joiner
+	departed map[gm.Member]bool // false: left the view and is not closed; true: closed
+	// awaitEnds is, in a planned move, the state that stream must reach before this copy acts: the old master has ended its epoch.
+	awaitEnds stream
+	grants    uint64 // GrantsClear covers views up to this version
+	contested bool   // MirrorUnsynchronised is proposed and not committed
+	acting    bool   // MasterActing is proposed and not committed
 
 	arrivals      arrivals
 	consumerStats consumerStats
@@ -55,7 +59,8 @@ type Replica struct {
 	catchUp
 	run        *syncRun
 	retrievals map[gm.Member]*retrieval // under way, of a master
-	runs       uint64                   // that this copy has begun
+	// runs counts the synchronisations that this copy has begun as master, and gives each its number.
+	runs uint64
 
 	term    term
 	starved bool  // a publish found no room on the disk
@@ -69,16 +74,19 @@ type stream struct {
 	ended  bool
 }
 
-// joiner is a mirror that is not synchronised: it follows the stream from baseline on.
+// joiner is what a master knows of a mirror that is not synchronised. The mirror follows the stream from baseline on.
 type joiner struct {
 	baseline uint64
-	number   uint64 // what must be persisted by all before it can be synchronised
-	whole    bool   // it was told that it has all that the master holds below the baseline
+	// number is the broadcast that all members must have persisted before the mirror is proposed as synchronised.
+	number uint64
+	whole  bool // it was told that it has all that the master holds below the baseline
+	// proposed says that MirrorSynchronised is under way.
 	proposed bool
 
-	requested   bool // an operator asks for it
-	declined    bool // it has nothing to offer, and nobody asks for a copy
-	gives       bool // it can be asked for messages (retrieve.go)
+	requested bool // an operator asks for it
+	declined  bool // it has nothing to offer, and nobody asks for a copy
+	gives     bool // it can be asked for messages (retrieve.go)
+	// cancelled says that an operator has cancelled the mirror's synchronisation.
 	cancelled   bool
 	paused      int    // ticks until it is tried again
 	interrupted string // why it was last left out
@@ -108,6 +116,8 @@ func New(c Config) (*Replica, error) {
 	return r, nil
 }
 
+// loadRecords reads what the store keeps in its table of origins: origins, consumer statistics, ages, lost positions and delivery
+// counts.
 func (r *Replica) loadRecords() error {
 	stored, err := r.records().read()
 	if err != nil {
@@ -132,7 +142,7 @@ func (r *Replica) Self() gm.Member { return r.self }
 // Store is the backing queue, for reading.
 func (r *Replica) Store() backingqueue.Queue { return r.q }
 
-// Synchronised tells whether this copy itself holds that it has all the queue's content: what it vouches for.
+// Synchronised reports whether this copy, by its own knowledge, has the whole content of the queue. The record may say otherwise.
 func (r *Replica) Synchronised() bool {
 	reconciled := !r.meta.unreconciled || r.standing.Extent() == standing.Partial
 	return r.standing.Trusted() && reconciled
@@ -155,7 +165,8 @@ func (r *Replica) Assign(a Assignment) error {
 		r.lastLoss = max(r.lastLoss, a.LastLossEpoch)
 	}
 	self, in := r.find(a.View)
-	if !in || r.role != Idle && self != r.self {
+	rejoined := r.role != Idle && self != r.self
+	if !in || rejoined {
 		if r.role != Idle {
 			r.stop("this copy is not in the view", true)
 		}
@@ -182,7 +193,8 @@ func (r *Replica) Assign(a Assignment) error {
 	return r.settle()
 }
 
-// connect joins or leaves the ring as the policy has it, and hands over the view.
+// connect joins the ring if the queue has become mirrored, and leaves it if the queue no longer is. It then installs a new view in
+// the ring, and notes the members that have left, whose last messages may still come.
 func (r *Replica) connect() error {
 	switch {
 	case r.a.Mirrored && r.ring == nil:
@@ -221,8 +233,9 @@ func (r *Replica) connect() error {
 	return nil
 }
 
-// reconcile compares what the record says of this copy with what it knows. The record never makes a copy synchronised: the master may
-// have vouched for it before its disk lost a message.
+// reconcile compares the new record with what this copy knows. It forgets the joiners that are recorded as synchronised, distrusts
+// a named master that has found no store, and lets a first member of a new queue follow at once. The record never makes a copy
+// synchronised: its disk may have lost a message since the master vouched for it.
 func (r *Replica) reconcile() {
 	for i, m := range r.a.View.Members {
 		if i < len(r.a.Synchronised) && r.a.Synchronised[i] {
@@ -244,7 +257,9 @@ func (r *Replica) reconcile() {
 	}
 }
 
-// appoint changes the role as the record says.
+// appoint sets the role by the new record: Promoting if it names this copy master of a new epoch, and Slave if it names another
+// copy or none. If the previous master is still in the view, this is a planned move, and this copy must await that master's
+// MasterEnds.
 func (r *Replica) appoint(prev Assignment) {
 	if r.a.Epoch > prev.Epoch {
 		r.acting = false
@@ -275,7 +290,8 @@ func (r *Replica) appoint(prev Assignment) {
 	}
 }
 
-// depose ends a term because another member is master, or nobody.
+// depose ends this copy's term, if it had one, because the record names another master or none. It drops all state that only a
+// master has.
 func (r *Replica) depose() {
 	if r.role == Master || r.role == Ending {
 		r.env.Resigned(Deposed)
@@ -285,7 +301,8 @@ func (r *Replica) depose() {
 	r.term = term{received: r.term.received, persisted: r.term.persisted, last: r.term.last, Term: Term{Epoch: r.term.Epoch}}
 }
 
-// settle does what may have become possible after any input.
+// settle does what any input may have made possible. A promoted copy tries to act. A master serves its joiners. An ending master
+// proposes the transfer. A mirror stops following if it is damaged, and tells the metadata if the record counts on it wrongly.
 func (r *Replica) settle() error {
 	switch r.role {
 	case Promoting:
@@ -352,8 +369,8 @@ func (r *Replica) Output(o gm.Output) error {
 	return r.settle()
 }
 
-// closed notes that no message of m will come any more. While the ring is fresh it may say so of one whose leaving this
-// copy did not see, before it names it in its baselines.
+// closed notes that no further message of the departed member m will come. A ring that has not yet told where the stream begins
+// may say so before it names m in its baselines, so the fact is kept until joined.
 func (r *Replica) closed(m gm.Member) {
 	if r.fresh {
 		r.departed[m] = true
@@ -362,7 +379,9 @@ func (r *Replica) closed(m gm.Member) {
 	delete(r.departed, m)
 }
 
-// joined notes where the stream begins, and that what an earlier life left is not part of the queue yet.
+// joined is called when the ring tells where each sender's stream begins for this member. It notes the senders that have left
+// already. A mirror that does not follow the stream then waits for a baseline, and notes on disk that its old content is not the
+// queue.
 func (r *Replica) joined(bs []gm.Baseline) error {
 	r.fresh = false
 	for _, b := range bs {
@@ -381,7 +400,8 @@ func (r *Replica) joined(bs []gm.Baseline) error {
 	return r.awaitBaseline()
 }
 
-// DurableMoved says that the backing queue's watermark has risen. It takes effect at the next Flush.
+// DurableMoved is called when more of the store's changes have become durable. It tells the ring, and the master of a
+// synchronisation. Confirms follow at the next Flush.
 func (r *Replica) DurableMoved() {
 	r.drain()
 	if r.role != Expelled && r.batchesStored() {
@@ -396,8 +416,8 @@ func (r *Replica) GrantsClear(version uint64) error {
 	return r.settle()
 }
 
-// ProposalFailed says that nothing came, or will come, of a command. It is made again at a later Flush where it is still
-// wanted, so the caller should wait a little before it tells.
+// ProposalFailed says that a command of Env.Propose was refused or got no answer. The copy proposes it again if it is still
+// needed, so the caller should wait a moment before this call. A failed TransferMaster makes the old master ask to continue.
 func (r *Replica) ProposalFailed(c state.Command) error {
 	switch c := c.(type) {
 	case *state.MirrorSynchronised:
@@ -453,7 +473,7 @@ func (r *Replica) Flush() error {
 	if r.role != Master || r.ring != nil && !r.env.LeasesHeld() {
 		return nil
 	}
-	if err := r.vouch(); err != nil {
+	if err := r.proposeSynchronised(); err != nil {
 		return err
 	}
 	r.emit()
@@ -512,19 +532,20 @@ func (r *Replica) stop(why string, expelled bool) {
 	}
 }
 
-// failed stops the copy because of err, which the caller returns. Flush returns it, too: the queue process hears of no error once it has
-// resigned.
+// failed stops the copy because of err, and returns the error with its context. Flush returns the same error, because the queue
+// process ignores errors once it has resigned.
 func (r *Replica) failed(what string, err error) error {
 	r.stop(what, false)
 	r.err = fmt.Errorf("%s for queue %q in vhost %q, epoch %d: %w", what, r.cfg.Name, r.cfg.VHost, r.a.Epoch, err)
 	return r.err
 }
 
+// event makes an Event with the present epoch and view. n is its number of messages.
 func (r *Replica) event(k EventKind, m gm.Member, n int, detail string) Event {
 	return Event{Kind: k, Epoch: r.a.Epoch, View: r.a.View.Version, Member: m, Messages: n, Detail: detail}
 }
 
-// find is this node's incarnation in v.
+// find returns the member of v that is this incarnation of this node.
 func (r *Replica) find(v gm.View) (gm.Member, bool) {
 	for _, m := range v.Members {
 		if m.Node == r.cfg.Node && m.Incarnation == r.cfg.Incarnation {
@@ -549,6 +570,7 @@ func (r *Replica) lossy() bool {
 	return r.a.Status == Running && r.a.Master == r.self && (r.a.LastLossEpoch == r.a.Epoch || !r.recorded(r.self))
 }
 
+// holds reports whether m is a member of the view.
 func holds(v gm.View, m gm.Member) bool {
 	for _, x := range v.Members {
 		if x == m {
@@ -558,7 +580,8 @@ func holds(v gm.View, m gm.Member) bool {
 	return false
 }
 
-// contest tells the metadata that the record is wrong about this copy.
+// contest proposes MirrorUnsynchronised for this copy, which the record counts as synchronised although it is not. Only one such
+// proposal is under way at a time.
 func (r *Replica) contest(why string) {
 	if !r.contested {
 		r.contested = true

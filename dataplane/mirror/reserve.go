@@ -23,7 +23,8 @@ func (r *Replica) AcceptReserve() error {
 	return nil
 }
 
-// cutAtGap ends a stream where its synchronisation has come to. Nothing behind that was safe.
+// cutAtGap truncates a stream whose synchronisation was cut short. Such a copy has a gap before its baseline, and nothing behind
+// the gap was safe to read.
 func (r *Replica) cutAtGap() error {
 	first, end := r.q.Stats().FirstSeq, r.meta.baseline
 	if !r.cfg.Log || !r.meta.baselineKnown || first == 0 || first >= end || r.q.Has(end-1) {
@@ -39,7 +40,7 @@ func (r *Replica) cutAtGap() error {
 	return nil
 }
 
-// stored is a message as this copy keeps it.
+// stored returns the entry as this copy stores it: persistent, if the queue stores all messages.
 func (r *Replica) stored(e backingqueue.Entry) backingqueue.Entry {
 	e.Message.Persistent = e.Message.Persistent || r.cfg.StoreAll
 	return e

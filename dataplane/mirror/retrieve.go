@@ -50,7 +50,8 @@ func (r *Replica) retrieve(m gm.Member, wanted []backingqueue.Range) {
 	r.askBack(m, v)
 }
 
-// askAll asks every mirror for messages that this master lacks, as far as no offer will name them.
+// askAll asks the mirrors for lost messages that no offer will name. A mirror that can answer Want is asked directly. Any other
+// joiner whose offer would not cover the positions gets a new baseline, so that it offers all that it holds.
 func (r *Replica) askAll(lost []backingqueue.Range) {
 	if len(lost) == 0 || r.role != Master {
 		return
@@ -80,7 +81,8 @@ func (r *Replica) resumeRetrievals() {
 	}
 }
 
-// askBack sends the next Want, if the mirror can be asked now.
+// askBack sends a mirror the next Want, unless one is under way, the retrieval is paused, or the mirror may not know this master
+// yet.
 func (r *Replica) askBack(m gm.Member, v *retrieval) {
 	if v.asked || v.paused || v.after > r.term.persisted {
 		return
@@ -94,7 +96,8 @@ func (r *Replica) askBack(m gm.Member, v *retrieval) {
 	v.paused = !v.asked
 }
 
-// pauseRetrievals is for a link that has ended. What has come over it is passed on, and the rest is asked for again.
+// pauseRetrievals is called when the link to a node has ended. The messages that have come from its mirror are announced, and the
+// rest is asked for again after the next tick.
 func (r *Replica) pauseRetrievals(node string, incarnation uint64) error {
 	for m, v := range r.retrievals {
 		if m.Node == node && m.Incarnation == incarnation {
@@ -105,7 +108,8 @@ func (r *Replica) pauseRetrievals(node string, incarnation uint64) error {
 	return nil
 }
 
-// reviewRetrievals follows a change of the queue's record.
+// reviewRetrievals is called for each new record. It ends the retrievals from mirrors that have left the view, and forgets the
+// mirrors that were behind once the record has them as unsynchronised.
 func (r *Replica) reviewRetrievals() error {
 	maps.DeleteFunc(r.term.behind, func(m gm.Member, _ bool) bool { return !r.recorded(m) })
 	for m, v := range r.retrievals {
@@ -143,7 +147,7 @@ func (r *Replica) giveFound(node string, incarnation uint64, m *syncMessage) {
 	r.env.SendSync(master, f.encode(), entries)
 }
 
-// giver is the mirror that a Found comes from, if it was asked.
+// giver returns the mirror that has sent a Found, and its retrieval. The retrieval is nil unless this master awaits that answer.
 func (r *Replica) giver(node string, incarnation uint64, m *syncMessage) (gm.Member, *retrieval) {
 	for g, v := range r.retrievals {
 		if g.Node == node && g.Incarnation == incarnation && v.asked && m.epoch == r.term.Epoch && r.role == Master {
@@ -153,7 +157,7 @@ func (r *Replica) giver(node string, incarnation uint64, m *syncMessage) (gm.Mem
 	return gm.Member{}, nil
 }
 
-// takeFound puts one message back in its place.
+// takeFound stores a message of a Found at its old position, if it is still wanted. A full disk pauses the retrieval.
 func (r *Replica) takeFound(v *retrieval, e *backingqueue.Entry) error {
 	if v.paused || !r.meta.lost.wants(e.Seq) {
 		return nil
@@ -171,7 +175,8 @@ func (r *Replica) takeFound(v *retrieval, e *backingqueue.Entry) error {
 	return nil
 }
 
-// endFound notes that the mirror has answered up to a position, and asks for the rest, if there is any.
+// endFound is called after the last message of a Found, which answers all positions up to to. It takes the stored messages off the
+// account, and asks for the rest. When no further Want is under way, it announces what was found.
 func (r *Replica) endFound(from gm.Member, v *retrieval, to uint64) error {
 	v.asked = false
 	r.meta.lost.regain(v.batch)
@@ -203,7 +208,8 @@ func (r *Replica) findsUntold() bool {
 	return false
 }
 
-// tellFinds tells the other mirrors and the queue of what has come from one mirror.
+// tellFinds announces the lost messages that have come back from one mirror. It stores the account, has all other mirrors
+// synchronised again since they lack those messages, and gives the messages to the queue process.
 func (r *Replica) tellFinds(from gm.Member, v *retrieval) error {
 	got := v.got
 	v.got = nil
@@ -232,7 +238,8 @@ func (r *Replica) tellFinds(from gm.Member, v *retrieval) error {
 	return nil
 }
 
-// proposeBehind has the record stop counting a mirror as synchronised. A proposal that fails is made again.
+// proposeBehind proposes MirrorUnsynchronised for a mirror that lacks messages which this master has got back. Until the record
+// has changed, no planned move goes to that mirror, and a proposal that fails is repeated.
 func (r *Replica) proposeBehind(m gm.Member) {
 	if r.term.behind == nil {
 		r.term.behind = map[gm.Member]bool{}

@@ -12,7 +12,7 @@ import (
 
 // How the master's counts (counts.go) reach the mirrors.
 
-// urgent reports whether a count must be on every disk before what the master does next.
+// urgent reports whether a count must be on every disk before the master's next operation: a death mark, or the doubt line.
 func (c returnCount) urgent() bool { return c.count > queue.DeathMark || c.seq == queue.DoubtLine }
 
 // retell has all counts sent again, for a mirror that joins.
@@ -25,7 +25,7 @@ func (t *returns) retell() {
 	}
 }
 
-// toTell takes a count that has been set.
+// toTell notes that the mirrors must be sent a count that has just been set.
 func (t *returns) toTell(c returnCount) {
 	if c.urgent() {
 		t.marks = append(t.marks, c.seq)
@@ -64,7 +64,8 @@ func (r *Replica) tellMarks() error {
 	return nil
 }
 
-// take returns a ring message's worth of the untold counts of some pages, and the pages that are left.
+// take collects the unsent counts of the pages with the given numbers, as many as fit into one ring message, and marks them as
+// sent. left are the pages that did not fit.
 func (t *returns) take(numbers []uint64, l *Limits) (counts []returnCount, left []uint64) {
 	for ; len(numbers) > 0; numbers = numbers[1:] {
 		if len(counts) > 0 && l.Hit("CountsPerMessage", len(counts)+pageSize > l.CountsPerMessage) {
@@ -81,7 +82,8 @@ func (t *returns) take(numbers []uint64, l *Limits) (counts []returnCount, left 
 	return counts, numbers
 }
 
-// hearReturns takes counts from the master.
+// hearReturns applies counts from the master. Urgent counts are written at once and must become durable; others are written at the
+// next Flush.
 func (r *Replica) hearReturns(counts []returnCount) (need, error) {
 	for _, c := range counts {
 		r.returns.set(c)
@@ -92,8 +94,8 @@ func (r *Replica) hearReturns(counts []returnCount) (need, error) {
 	return needSoon, r.storeReturns()
 }
 
-// tellReturns broadcasts the counts that have changed. While the ring is full the rest waits, and holds nothing up,
-// unless this is the master's last chance.
+// tellReturns broadcasts the counts that have changed. While the ring is full, those that are not urgent wait for a later Flush.
+// With lastChance, which a planned move sets, they go into the outbox instead.
 func (r *Replica) tellReturns(lastChance bool) error {
 	t := &r.returns
 	if r.role != Master {
@@ -132,6 +134,7 @@ func (b backing) Due(seq uint64) clock.Even { return b.r.returns.get(seq).due }
 // SetDue implements queue.Backing.
 func (b backing) SetDue(seq uint64, due clock.Even) { b.change(returnCount{seq, b.Returns(seq), due}) }
 
+// change sets a count, and has it sent to the mirrors.
 func (b backing) change(c returnCount) {
 	b.r.returns.set(c)
 	b.r.returns.toTell(c)

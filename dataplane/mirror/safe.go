@@ -23,6 +23,7 @@ func (r *Replica) Safe() (end uint64, changed <-chan struct{}) {
 	return r.safety.end, r.safety.changed
 }
 
+// setSafe sets the position before which a stream may be read, and wakes the readers that wait for a change.
 func (r *Replica) setSafe(end uint64) {
 	s := &r.safety
 	s.end = end

@@ -13,7 +13,8 @@ import (
 // scratchOps spares each message an allocation, and each idle copy the size of an op.
 var scratchOps = sync.Pool{New: func() any { return new(op) }}
 
-// deliver applies a ring message of another member.
+// deliver applies the operations in a ring message of another member, and notes what must be durable here before the message
+// counts as persisted.
 func (r *Replica) deliver(o gm.Output) error {
 	need := needNothing
 	decoded := scratchOps.Get().(*op)
@@ -110,7 +111,8 @@ func (r *Replica) apply(sender gm.Member, p *op) (need, error) {
 	return closedNeed(s.ID), r.close(s)
 }
 
-// applyNewMaster begins an epoch. It counts as persisted when all that this copy holds is durable (gm.md).
+// applyNewMaster begins the sender's epoch. A mirror that follows the stream adopts the epoch and the master's account of losses.
+// If its next position is not the master's, it stops following and asks for a new baseline.
 func (r *Replica) applyNewMaster(sender gm.Member, p *op) error {
 	r.stream = stream{epoch: p.epoch, master: sender}
 	r.incoming, r.from = nil, 0
@@ -132,9 +134,11 @@ func (r *Replica) applyNewMaster(sender gm.Member, p *op) error {
 	return r.saveMeta()
 }
 
+// applyPublish appends a message at the next position. Any other position, or an unknown origin, is a defect.
 func (r *Replica) applyPublish(p *op) error {
 	s := r.origin.byRef[p.ref]
-	if p.seq != r.next || s == nil && p.ref != 0 {
+	unknownOrigin := s == nil && p.ref != 0
+	if p.seq != r.next || unknownOrigin {
 		return r.defect(fmt.Sprintf("publish at %d by origin %d, this copy is at %d", p.seq, p.ref, r.next))
 	}
 	e := r.stored(backingqueue.Entry{Seq: p.seq, Ref: p.ref, Number: p.number, Message: p.msg})
@@ -152,6 +156,8 @@ func (r *Replica) applyPublish(p *op) error {
 	return nil
 }
 
+// applyRemove removes messages with their counts. During a synchronisation it remembers the positions, so that a batch that is
+// under way does not bring the messages back.
 func (r *Replica) applyRemove(p *op) (need, error) {
 	if err := r.unwantRemoved(p); err != nil {
 		return needNothing, err
@@ -168,7 +174,7 @@ func (r *Replica) applyRemove(p *op) (need, error) {
 	return needFor(persistent > 0, removalNeed(queue.Reason(p.reason))), nil
 }
 
-// drop removes from the store, and says how many messages, and how many persistent ones, that were.
+// drop removes the ranges from the store. It returns how many messages it has removed, and how many of them were persistent.
 func (r *Replica) drop(rs []backingqueue.Range) (n, persistent int, err error) {
 	before := r.q.Stats()
 	if _, err := r.q.Remove(rs); err != nil {
@@ -178,7 +184,8 @@ func (r *Replica) drop(rs []backingqueue.Range) (n, persistent int, err error) {
 	return before.Messages - after.Messages, before.Persistent - after.Persistent, nil
 }
 
-// applyPosition tells a mirror that follows the stream nothing new; one that it names begins here.
+// applyPosition handles a Position. If the Position names this copy, the copy gets its baseline there. Other named mirrors are
+// noted as joiners, in case this copy becomes master. A Position that names nobody carries a new account of losses.
 func (r *Replica) applyPosition(sender gm.Member, p *op) error {
 	lines, whole := r.lines, r.table
 	r.lines, r.table = nil, false
@@ -193,7 +200,7 @@ func (r *Replica) applyPosition(sender gm.Member, p *op) error {
 		return r.lose("a position came without its table of origins")
 	}
 	if named {
-		return r.anchor(sender, p, lines)
+		return r.adoptBaseline(sender, p, lines)
 	}
 	if r.standing.Follows() && p.seq != r.next {
 		return r.defect(fmt.Sprintf("the master is at %d, this copy is at %d", p.seq, r.next))
@@ -205,9 +212,10 @@ func (r *Replica) applyPosition(sender gm.Member, p *op) error {
 	return nil
 }
 
-// anchor begins this copy's part of the queue: the master's tables, all that follows, and below the baseline what an earlier
-// membership left of the history that both share.
-func (r *Replica) anchor(sender gm.Member, p *op, lines []originLine) error {
+// adoptBaseline gives this mirror the baseline of the Position p, and makes it follow the stream from there. The mirror keeps the old
+// messages that belong to the history it shares with the master, and adopts the master's epochs, floor, losses and table of
+// origins (lines). It stays unreconciled unless neither copy holds anything below the baseline.
+func (r *Replica) adoptBaseline(sender gm.Member, p *op, lines []originLine) error {
 	r.unbroken = r.hasHistory() && p.seq == r.next && p.floor == r.meta.floor
 	kept, err := r.keepShared(p, lines)
 	if err != nil {
@@ -252,7 +260,7 @@ func (r *Replica) anchor(sender gm.Member, p *op, lines []originLine) error {
 	return r.saveMeta()
 }
 
-// setAside keeps what this copy holds out of the queue's way, and goes on with an empty store at the same position.
+// setAside quarantines all n messages of this copy, and continues with an empty store at the same position.
 func (r *Replica) setAside(n int, why string) error {
 	q, err := r.env.SetAside(why)
 	if err != nil {
@@ -270,13 +278,13 @@ func (r *Replica) setAside(n int, why string) error {
 	return r.writeOrigins()
 }
 
-// defect protects the copy from something that the rules exclude.
+// defect reports an operation that breaks the protocol. The copy then distrusts its whole content, and asks for a new baseline.
 func (r *Replica) defect(why string) error {
 	r.env.Report(r.event(Defect, r.self, 0, why))
 	return r.stopFollowing((*standing.Standing).Disown, why)
 }
 
-// lose stops following the stream: part of it will never come. The master is asked for a new baseline.
+// lose is called when the copy has missed a part of the stream. It stops following, and asks the master for a new baseline.
 func (r *Replica) lose(why string) error {
 	return r.stopFollowing((*standing.Standing).AwaitBaseline, why)
 }
@@ -309,10 +317,12 @@ func (r *Replica) awaitBaseline() error {
 	return r.noteUnreconciled()
 }
 
+// noteUnreconciled stores that this copy is not the queue, has no baseline, and lacks an unknown number of messages.
 func (r *Replica) noteUnreconciled() error {
 	r.meta.unreconciled, r.meta.baselineKnown, r.lacked.more = true, false, true
 	return r.saveMeta()
 }
 
-// wholeHistory is the first position.
+// wholeHistory is the first position of every queue. As the baseline of a copy that awaits a new one, it says that the copy had
+// the whole history.
 const wholeHistory = 1

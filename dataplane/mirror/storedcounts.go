@@ -23,6 +23,7 @@ func (d *storedReturns) has(key countKey) bool {
 	return stored
 }
 
+// note adds a record that the store has, or is about to get, to the sizes.
 func (d *storedReturns) note(rec countRecord) {
 	if d.sizes == nil {
 		d.sizes = map[countKey]int{}
@@ -34,11 +35,13 @@ func (d *storedReturns) note(rec countRecord) {
 	}
 }
 
+// full reports whether the stored counts have reached one of their limits.
 func (d *storedReturns) full(l *Limits) bool {
 	return l.Hit("CountRecords", len(d.sizes) >= l.CountRecords) || l.Hit("CountBytes", d.bytes >= l.CountBytes)
 }
 
-// put writes a record, unless it is a further one beyond the limits.
+// put writes a record. A new record beyond the limits is skipped, so its counts stay in memory only. The doubt line is always
+// written.
 func (d *storedReturns) put(s recordStore, rec countRecord) error {
 	further := !d.has(rec.key) && rec.key != singleKey(queue.DoubtLine)
 	if further && d.full(s.limits) {
@@ -48,6 +51,7 @@ func (d *storedReturns) put(s recordStore, rec countRecord) error {
 	return s.putCounts(rec)
 }
 
+// drop deletes a record if the store has it.
 func (d *storedReturns) drop(s recordStore, key countKey) error {
 	if !d.has(key) {
 		return nil
@@ -94,7 +98,8 @@ func (r *Replica) storeReturns() error {
 	return nil
 }
 
-// storeSingly gives the counts in some slots of a page a record each.
+// storeSingly writes one record for each count of the page whose bit is set in slots, and deletes the records of counts that are
+// zero.
 func (t *returns) storeSingly(s recordStore, number, slots uint64) (err error) {
 	for ; slots != 0 && err == nil; slots &= slots - 1 {
 		if c := t.get(number*pageSize + uint64(bits.TrailingZeros64(slots))); c.count > 0 {

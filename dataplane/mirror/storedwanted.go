@@ -26,7 +26,8 @@ type wantedHead struct {
 	more  bool // lostMessages.more, which is always set in a coarse account
 }
 
-// exactRecords are the records that the present account needs; none if the meta has room for it.
+// exactRecords returns the records that hold the exact list of lost positions. There are none if the meta has room for the list,
+// or before warren_0_7.
 func (r *Replica) exactRecords() (records wantedRecords) {
 	lost := &r.meta.lost
 	fits := !r.limits.Hit("WantedRanges", len(lost.wanted) > r.limits.WantedRanges)
@@ -40,7 +41,8 @@ func (r *Replica) exactRecords() (records wantedRecords) {
 	return records
 }
 
-// replace makes the store's records those of next, and calls writeMeta while no head is stored.
+// replace changes the stored records to next, and calls writeMeta. If the records change, the head is deleted first and written
+// last, so that a crash leaves either a whole exact list or only the meta's coarse one.
 func (w *wantedRecords) replace(s recordStore, next wantedRecords, writeMeta func() error) error {
 	if w.head != nil && next.head != nil && *w.head == *next.head && slices.Equal(w.lists, next.lists) {
 		return writeMeta()

@@ -99,8 +99,8 @@ func appendEntry(b []byte, e *backingqueue.Entry) []byte {
 	return message.Append(wire.AppendBool(b, e.Delivered), &e.Message)
 }
 
-// decodeSync reads a message and calls entry for each entry of a batch, which aliases b. The version and the head are there
-// before the first of them.
+// decodeSync decodes a message of a synchronisation, and passes it to head. If head returns true, entry is then called for each
+// message that a Batch or a Found carries. The entries alias b.
 func decodeSync(b []byte, head func(*syncMessage) (bool, error), entry func(*backingqueue.Entry) error) error {
 	r := wire.NewReader(b)
 	n := r.Array()
@@ -217,7 +217,8 @@ func (r *Replica) SyncMessage(node string, incarnation uint64, payload []byte) e
 // SyncPending tells whether SyncTick is needed: this master has mirrors that are not synchronised, or asks for lost messages.
 func (r *Replica) SyncPending() bool { return r.role == Master && len(r.joiners)+len(r.retrievals) > 0 }
 
-// SyncSending says that a link still carries what was sent to an incarnation of a node: that it does not answer is not its fault.
+// SyncSending says that the link to a node is still busy with what was sent to it. The mirror there is then not blamed for its
+// silence.
 func (r *Replica) SyncSending(node string, incarnation uint64) {
 	if r.run == nil {
 		return
@@ -229,7 +230,8 @@ func (r *Replica) SyncSending(node string, incarnation uint64) {
 	}
 }
 
-// SyncTick says that about a second has passed.
+// SyncTick is called about once a second. It ends the pauses of joiners and retrievals that are due, and leaves out a mirror that
+// has kept the synchronisation waiting for too long.
 func (r *Replica) SyncTick() error {
 	if r.role != Master {
 		return nil

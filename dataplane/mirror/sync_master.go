@@ -12,7 +12,8 @@ import (
 	"warren/dataplane/large"
 )
 
-// syncRun is a synchronisation as the master sees it: one walk for all mirrors that take part.
+// syncRun is one synchronisation as the master sees it. The master walks once through its messages for all mirrors that take part,
+// the targets.
 type syncRun struct {
 	id       uint64
 	limits   *Limits
@@ -30,7 +31,7 @@ type shared struct {
 	users int // mirrors that have not answered
 }
 
-// buffer is an empty one for a batch.
+// buffer returns an empty buffer for a batch, a spare one if there is any.
 func (n *syncRun) buffer() []byte {
 	if i := len(n.spare) - 1; i >= 0 {
 		b := n.spare[i]
@@ -40,7 +41,7 @@ func (n *syncRun) buffer() []byte {
 	return make([]byte, 0, n.limits.BatchBytes+n.limits.BatchBytes/8)
 }
 
-// release gives back a buffer of which a mirror was sent something, or nobody was.
+// release ends one use of a batch's buffer. After the last use, a buffer of the usual size is kept for another batch.
 func (n *syncRun) release(s *shared) {
 	s.users--
 	wanted := len(n.spare) < n.limits.AheadBytes/n.limits.BatchBytes
@@ -50,15 +51,19 @@ func (n *syncRun) release(s *shared) {
 	}
 }
 
-// target is one mirror in a run.
+// target is the state of one mirror in a run.
 type target struct {
 	baseline uint64
-	from     uint64
-	offers   []offer // that reach beyond the cursor, in order
-	decided  bool
-	gives    bool   // it can be asked for messages
-	sent     uint64 // number of the last batch
-	acked    uint64
+	// from is the position at which the mirror's first offer began. It has what lies below from an earlier run.
+	from   uint64
+	offers []offer // that reach beyond the cursor, in order
+	// decided says that the first offer has come, and that the mirror takes part.
+	decided bool
+	gives   bool   // it can be asked for messages
+	sent    uint64 // number of the last batch
+	// acked is the number of the last batch that the mirror has taken.
+	acked uint64
+	// stored is the number of the last batch that the mirror has on disk.
 	stored   uint64
 	sizes    []int     // of the batches from stored+1 to sent
 	buffers  []*shared // of the batches from acked+1 to sent
@@ -74,20 +79,20 @@ type offer struct {
 	held *roaring64.Bitmap
 }
 
-// waits tells whether the walk can do nothing for t until t speaks.
+// waits reports whether the master expects something of the mirror: its first or next offer, or word that a batch is on disk.
 func (t *target) waits(cursor uint64) bool {
 	offerDue := len(t.offers) == 0 && !t.finished && cursor < t.baseline
 	return !t.decided || t.stored < t.sent || offerDue
 }
 
-// full tells whether as much is under way to t as may be.
+// full reports whether the mirror must take or store earlier batches before it is sent another.
 func (t *target) full(l *Limits) bool {
 	return l.Hit("AheadBatches", t.sent-t.acked >= uint64(l.AheadBatches)) ||
 		l.Hit("AheadBytes", t.ahead >= l.AheadBytes) ||
 		l.Hit("UnstoredBytes", t.unstored >= l.UnstoredBytes)
 }
 
-// sending counts a batch.
+// sending counts a batch of that many bytes, in the buffer s, as under way to the mirror.
 func (t *target) sending(bytes int, s *shared) {
 	t.sent++
 	t.sizes = append(t.sizes, bytes)
@@ -97,7 +102,8 @@ func (t *target) sending(bytes int, s *shared) {
 	t.unstored += bytes
 }
 
-// took notes what t has taken, and what of it is on its disk.
+// took applies an Ack: the mirror has taken the batches up to number, and has those up to stored on disk. Their bytes stop
+// counting against its limits.
 func (n *syncRun) took(t *target, number, stored uint64) {
 	for ; t.acked < min(number, t.sent); t.acked++ {
 		t.ahead -= t.sizes[t.acked-t.stored]
@@ -115,7 +121,9 @@ func (n *syncRun) took(t *target, number, stored uint64) {
 // eligible tells whether a mirror is to take part in a synchronisation now.
 func (r *Replica) eligible(m gm.Member, j joiner) bool { return j.paused == 0 && r.needsRun(m, j) }
 
-// needsRun tells whether a mirror is to be synchronised, now or after a pause.
+// needsRun reports whether a joiner is to be synchronised, now or after its pause. That is so unless it is complete, was
+// cancelled, or has nothing and nobody has asked for a copy. A cancelled mirror still takes part if it is only asked for lost
+// messages.
 func (r *Replica) needsRun(m gm.Member, j joiner) bool {
 	wanted := !j.declined || r.copiesTo(m, j)
 	repaired := wanted && !j.cancelled
@@ -127,14 +135,14 @@ func (r *Replica) copiesTo(m gm.Member, j joiner) bool {
 	return j.requested || r.a.Sync.Automatic || slices.Contains(r.a.Returning, m.Node)
 }
 
-// asks tells whether a mirror has all that the master holds, but is asked for lost messages first. Nothing is copied to it, so whether
-// an operator wants that does not matter.
+// asks reports whether a joiner needs a run only so that its offer shows the master's lost messages. The master holds nothing
+// below its baseline, so nothing is copied, and the policy and operators have no say.
 func (r *Replica) asks(j joiner) bool {
 	return !j.declined && r.meta.lost.wantsBelow(j.baseline) && drained(r.q.Stats(), j.baseline)
 }
 
-// startRun begins a synchronisation if a mirror needs one. One that is under way is begun anew for a mirror that has come:
-// what was sent is not sent again.
+// startRun broadcasts SyncStart if a mirror needs a synchronisation and is not in the present run. That run is then ended and
+// begun again with all such mirrors. Their new offers keep what was sent from being sent twice.
 func (r *Replica) startRun() error {
 	if r.ring == nil || len(r.joiners) == 0 {
 		return nil
@@ -165,7 +173,8 @@ func (r *Replica) startRun() error {
 	return r.cast(gm.Control, encodeSyncStart(r.run.id, to), needNothing)
 }
 
-// endRun tells which mirrors are synchronised; with flagOver the run is over.
+// endRun broadcasts a SyncEnd that names the mirrors in done as complete, and marks them so. With flagOver the run ends for all
+// mirrors.
 func (r *Replica) endRun(done []gm.Member, flags uint64) error {
 	id := uint64(0)
 	if r.run != nil {
@@ -205,6 +214,7 @@ func (r *Replica) leaveOut(m gm.Member, why string) {
 	}
 }
 
+// target returns the mirror that has sent m, and its state in the run. The state is nil if m does not belong to the present run.
 func (r *Replica) target(node string, incarnation uint64, m *syncMessage) (gm.Member, *target) {
 	if r.run == nil || r.role != Master || m.epoch != r.term.Epoch || m.id != r.run.id {
 		return gm.Member{}, nil
@@ -246,6 +256,7 @@ func (r *Replica) takeOffer(node string, incarnation uint64, m *syncMessage) {
 	t.offers = append(t.offers, offer{m.to, m.held})
 }
 
+// takeAck applies a mirror's answer to its batches, and counts it as progress if it says anything new.
 func (r *Replica) takeAck(node string, incarnation uint64, m *syncMessage) {
 	if _, t := r.target(node, incarnation, m); t != nil && m.number <= t.sent {
 		if m.number > t.acked || m.stored > t.stored {
@@ -298,7 +309,8 @@ func (r *Replica) settleRun() error {
 	return nil
 }
 
-// walk does one step of the run, unless a mirror has yet to answer.
+// walk does the next step of the run, up to where the offers of all unfinished mirrors reach. It does nothing while one of them
+// has no offer left, or has too much under way.
 func (r *Replica) walk() (more bool, err error) {
 	if r.role != Master {
 		return false, nil
@@ -379,9 +391,10 @@ type window struct {
 	delivered []backingqueue.Range
 }
 
-// pieces are which parts of a buffer a mirror is sent.
+// pieces lists the byte ranges of a batch's buffer that one mirror is sent.
 type pieces []struct{ from, to int }
 
+// add appends a byte range, and joins it to the last one if they touch.
 func (p *pieces) add(from, to int) {
 	if n := len(*p); n > 0 && (*p)[n-1].to == from {
 		(*p)[n-1].to = to
@@ -390,6 +403,7 @@ func (p *pieces) add(from, to int) {
 	*p = append(*p, struct{ from, to int }{from, to})
 }
 
+// of returns the bytes of the pieces. It copies them only if there are several.
 func (p pieces) of(buffer []byte) []byte {
 	if len(p) == 1 {
 		return buffer[p[0].from:p[0].to:p[0].to]
@@ -401,7 +415,9 @@ func (p pieces) of(buffer []byte) []byte {
 	return out
 }
 
-// fill collects what the mirrors lack; to becomes the end of what was looked at.
+// fill walks the master's messages in the window, and encodes each message that any mirror lacks once. It also collects the
+// delivery marks of messages that a mirror has already. If the batch becomes full first, w.to is lowered to where the walk has
+// stopped.
 func (w *window) fill() error {
 	r := w.r
 	messages, walked := 0, 0
@@ -444,7 +460,7 @@ func (w *window) fill() error {
 	return nil
 }
 
-// full tells whether the window ends before the walked-th message, when it has that many messages to send.
+// full reports whether the window must end, after walked messages were looked at and messages of them were encoded.
 func (w *window) full(walked, messages int) bool {
 	l := w.r.limits
 	if l.Hit("WalkMessages", walked > l.WalkMessages) || l.Hit("BatchBytes", len(w.buffer) >= l.BatchBytes) {
@@ -461,8 +477,8 @@ func (t *target) lacks(seq uint64) bool {
 	return seq >= t.from && seq < t.baseline && !t.offers[0].held.Contains(seq)
 }
 
-// gone sorts what the mirror holds in the window and the master does not. The mirror drops what was removed while it was
-// away, and is asked for what the master has lost.
+// gone finds the positions in the window that the mirror holds and the master does not. Those that were removed in the mirror's
+// absence go into the batch b, to be dropped. The mirror is asked for those that the master has lost.
 func (w *window) gone(m gm.Member, t *target, b *syncMessage) error {
 	var absent []backingqueue.Range
 	it := t.offers[0].held.Iterator()
@@ -541,8 +557,8 @@ func (r *Replica) Syncing() (p Progress, ok bool) {
 	return p, true
 }
 
-// SyncAhead tells of each mirror that takes part in the synchronisation under way how many bytes it was sent and has not taken, and
-// how many are not on its disk.
+// SyncAhead calls f for each mirror of the present run, with the bytes that it was sent and has not taken, and the bytes that are
+// not on its disk.
 func (r *Replica) SyncAhead(f func(m gm.Member, ahead, unstored int)) {
 	if r.role != Master || r.run == nil {
 		return

@@ -39,11 +39,13 @@ type storing struct {
 // catchUp is how far a mirror's content below its baseline is known to be the master's.
 type catchUp struct {
 	incoming *incoming
-	returner bool   // came with content of an earlier membership
-	from     uint64 // the present master has been told what is held below, and has mended it
+	returner bool // came with content of an earlier membership
+	// from is the position below which the present master has compared and repaired this copy. The next offer begins there.
+	from uint64
 	// unsent are the positions that the disk had lost when the baseline came, and that the master has not sent since.
-	unsent   *roaring64.Bitmap
-	verified uint64 // nothing is held below that a master had not in this membership
+	unsent *roaring64.Bitmap
+	// verified is the position below which this copy holds only messages that a master has had since the copy joined.
+	verified uint64
 	// unbroken: it was synchronised when its baseline came, and has missed no operation. It lacks only what is owed.
 	unbroken bool
 	// owed are the positions that it lacks and has as lost, and that a master has since stopped asking for.
@@ -53,7 +55,7 @@ type catchUp struct {
 	expected int
 }
 
-// applySyncStart begins to offer.
+// applySyncStart begins a synchronisation if SyncStart names this mirror. SyncStep then sends the offers.
 func (r *Replica) applySyncStart(sender gm.Member, p *op) {
 	if !named(p.members, r.self) {
 		return
@@ -64,7 +66,9 @@ func (r *Replica) applySyncStart(sender gm.Member, p *op) {
 	}
 }
 
-// applySyncEnd ends a synchronisation; a copy that it names has all that the master holds below its baseline.
+// applySyncEnd handles a SyncEnd. A mirror that it names has all that the master holds below the baseline, and stores that it is
+// reconciled. With flagDrained the master holds nothing there, so the mirror drops what it has there. Other mirrors only end their
+// part if the run is over.
 func (r *Replica) applySyncEnd(p *op) (need, error) {
 	if !named(p.members, r.self) {
 		if p.flags&flagOver != 0 && r.incoming != nil && r.incoming.id == p.number {
@@ -113,7 +117,8 @@ func (r *Replica) offerStep() (more bool) {
 	return !in.ended
 }
 
-// beginBatch drops what the master removed while this copy was away.
+// beginBatch checks that a batch is the next one of the present synchronisation, and drops the messages that the batch names as
+// removed. wanted is false for any other batch, whose entries are skipped.
 func (r *Replica) beginBatch(node string, incarnation uint64, m *syncMessage) (wanted bool, err error) {
 	in := r.incoming
 	if in == nil || m.epoch != in.epoch || m.id != in.id || in.master.Node != node || in.master.Incarnation != incarnation || m.number != in.batch+1 {
@@ -157,7 +162,7 @@ func (r *Replica) takeEntry(e *backingqueue.Entry) error {
 	return nil
 }
 
-// noteUnsent remembers what the disk has lost, at a new baseline.
+// noteUnsent is called at a new baseline. It remembers the positions that the disk has lost, which the master may send again.
 func (r *Replica) noteUnsent() {
 	r.unsent = nil
 	for _, g := range r.q.Lost() {
@@ -168,8 +173,8 @@ func (r *Replica) noteUnsent() {
 	}
 }
 
-// forgetUnsent is for a copy that has all that the master holds. What its disk has lost and the master has not sent was
-// removed meanwhile, or counts as lost there. The store would go on calling it damage.
+// forgetUnsent is called once this copy has all that the master holds. A damaged message that the master has not sent again was
+// removed meanwhile, or counts as lost there. So its position is removed here, since the store would go on reporting it as damage.
 func (r *Replica) forgetUnsent() error {
 	if r.unsent == nil {
 		return nil
@@ -185,7 +190,8 @@ func (r *Replica) forgetUnsent() error {
 	return err
 }
 
-// endBatch tells the master that a batch of that many bytes was taken.
+// endBatch is called after the last entry of a batch. It asks the disk for a sync, at once if enough has gathered, and
+// acknowledges the batch.
 func (r *Replica) endBatch(bytes int) {
 	in := r.incoming
 	if in == nil || in.to == 0 {
@@ -206,7 +212,7 @@ func (r *Replica) endBatch(bytes int) {
 	r.ackBatches()
 }
 
-// batchesStored tells whether the disk has come on with the batches that were taken.
+// batchesStored notes which batches have become durable, and reports whether there are new ones.
 func (r *Replica) batchesStored() (moved bool) {
 	in := r.incoming
 	if in == nil || len(in.storing) == 0 {
@@ -219,6 +225,7 @@ func (r *Replica) batchesStored() (moved bool) {
 	return moved
 }
 
+// ackBatches tells the master the last batch that this mirror has taken, and the last one that it has on disk.
 func (r *Replica) ackBatches() {
 	in := r.incoming
 	m := syncMessage{kind: syncAck, epoch: in.epoch, id: in.id, number: in.batch, stored: in.stored}
@@ -234,6 +241,7 @@ func (r *Replica) noteBelow(set *roaring64.Bitmap, rs []backingqueue.Range) {
 	}
 }
 
+// named reports whether m is one of ms.
 func named(ms []gm.Member, m gm.Member) bool {
 	for _, x := range ms {
 		if x == m {

@@ -2,10 +2,11 @@ package mirror
 
 import "warren/dataplane/backingqueue"
 
-// untoldMarks spans the positions whose delivery marks the ring had no room for. The next master of a planned move trusts its marks,
-// so it must get these, too.
+// untoldMarks spans the positions whose delivery marks the ring had no room for. The next master of a planned move trusts its own
+// marks, so it must be sent these before the move.
 type untoldMarks struct{ first, last uint64 } // both 0: there are none
 
+// include widens the span so that it covers the ranges.
 func (u *untoldMarks) include(rs []backingqueue.Range) {
 	for _, r := range rs {
 		if u.last == 0 || r.First < u.first {
@@ -15,7 +16,7 @@ func (u *untoldMarks) include(rs []backingqueue.Range) {
 	}
 }
 
-// tellUntoldMarks broadcasts the marks of all messages in that span.
+// tellUntoldMarks broadcasts the delivery marks of all messages in the span of unsent marks, and clears the span.
 func (r *Replica) tellUntoldMarks() error {
 	span := r.term.untold
 	r.term.untold = untoldMarks{}

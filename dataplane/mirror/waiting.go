@@ -27,7 +27,8 @@ func (r *Replica) SyncState() SyncState {
 	return s
 }
 
-// awaitedOf says what this master waits for on behalf of a member, and whether it has anything to finish there.
+// awaitedOf says in a clause what this master waits for before the member is synchronised, or has handed back lost messages. cause
+// is empty if the next step is the master's. active is false if the master has nothing to finish with that member.
 func (r *Replica) awaitedOf(m gm.Member) (cause string, active bool) {
 	j, joins := r.joiners[m]
 	var t *target

@@ -81,13 +81,13 @@ func Open(disk Disk) (s Standing) {
 	return s
 }
 
-// Link is the first part of the state.
+// Link returns whether the copy receives the master's operations.
 func (s Standing) Link() Link { return s.link }
 
-// Content is the second part of the state.
+// Content returns what the copy's disk has lost.
 func (s Standing) Content() Content { return s.content }
 
-// Extent is the third part of the state.
+// Extent returns how far the copy's history reaches.
 func (s Standing) Extent() Extent { return s.extent }
 
 // Follows tells whether the copy applies every operation.

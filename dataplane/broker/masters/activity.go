@@ -43,7 +43,7 @@ func (m *Masters) Activities(ctx context.Context, vhost string) (of func(info.Co
 func (m *Masters) Holdings(ctx context.Context, vhost, name string) (of func(info.Consumer) *info.Holding) {
 	var queues []*state.Queue
 	m.metadata.View(func(s *state.State) { queues = s.VhostQueues(vhost) })
-	queues = slices.DeleteFunc(queues, func(q *state.Queue) bool { return q.Type == state.Stream || name != "" && q.Name != name })
+	queues = slices.DeleteFunc(queues, func(q *state.Queue) bool { return q.Type == state.Stream || (name != "" && q.Name != name) })
 	type key struct {
 		queue    string
 		consumer info.ConsumerID

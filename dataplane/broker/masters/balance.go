@@ -21,8 +21,8 @@ const (
 	stepTimeout = 10 * time.Minute
 )
 
-// KeepBalanced spreads masters and copies, one at a time, while this node is in charge of that and the cluster is calm. It returns when
-// ctx ends.
+// KeepBalanced is the automatic rebalancing, and runs until ctx ends. In each round it measures the queues' rates, plans steps and
+// takes them one at a time. It acts only while this node is in charge, and after all nodes have run unchanged for a whole round.
 func (m *Masters) KeepBalanced(ctx context.Context, inCharge func() bool) {
 	var meter rateMeter
 	for before, round := "", minRound; retry.Sleep(ctx, round); {
@@ -53,7 +53,8 @@ func (m *Masters) KeepBalanced(ctx context.Context, inCharge func() bool) {
 	}
 }
 
-// calmness is "" during maintenance, an outage or an upgrade. Otherwise it is a text that changes whenever a node does.
+// calmness returns "" during maintenance, an outage or an upgrade. Otherwise it returns a fingerprint of the nodes, which changes
+// when one of them restarts, joins, leaves or changes its zone.
 func calmness(nodes []*state.Node) (text string) {
 	for _, n := range nodes {
 		if n.Status != state.NodeRunning || n.Versions.Software != nodes[0].Versions.Software {
@@ -70,6 +71,8 @@ type rateMeter struct {
 	counts map[uint64]handled
 }
 
+// handled is what the last measurement found of one queue: its master's epoch and count of messages, the rate, and whether a move
+// would delete the queue.
 type handled struct {
 	epoch, messages uint64
 	rate            float64
@@ -97,7 +100,8 @@ func (m *Masters) measure(ctx context.Context, meter *rateMeter, queues []*state
 	return rates, known
 }
 
-// carryOut takes steps for as long as nothing else has happened.
+// carryOut takes the steps with a pause before each. It stops when the cluster is no longer calm, an operator is rebalancing, or a
+// step fails.
 func (m *Masters) carryOut(ctx context.Context, steps []step, calm func() bool) {
 	for _, s := range steps {
 		if !retry.Sleep(ctx, stepPause) || !calm() || !m.rebalancing.TryLock() {
@@ -112,6 +116,7 @@ func (m *Masters) carryOut(ctx context.Context, steps []step, calm func() bool) 
 	}
 }
 
+// take carries out one step, unless the queue's record has changed since the plan was made.
 func (m *Masters) take(ctx context.Context, s step) error {
 	if now, _ := m.record(s.q.ID); now != s.q {
 		return nil // its record has changed since the plan was made

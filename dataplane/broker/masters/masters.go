@@ -1,5 +1,14 @@
-// Package masters directs the masters of queues for operators, on whatever node they are: it moves, promotes, spreads and synchronises
-// them, and asks for their figures.
+// Package masters carries out operators' commands on queues anywhere in the cluster: it moves and promotes masters, rebalances them,
+// synchronises mirrors, adds and removes members, and collects the queues' statistics (figures).
+//
+// [Masters] keeps no state of any queue. It reads a queue's record, which is its entry in the metadata, proposes commands, and asks the
+// nodes of the copies through [Copies]. The metadata and the master judge each step again, so an outdated record leads to a refusal.
+// Only one rebalancing runs on a node at a time.
+//
+// A queue's view is the list of its members that are up, and its epoch grows with each new master. A copy vouches for a queue that
+// is down if the record counts on it to have every confirmed message. A node is absent if it counts as up, but is silent or stopping.
+// A node's share is the number of masters that it has when they are spread evenly. A forecast (package forecast) predicts what
+// the loss of a node or a member would cost.
 package masters
 
 import (
@@ -75,6 +84,7 @@ func New(self string, log *slog.Logger, m Metadata, c Copies, p Peers, histories
 	return &Masters{self: self, log: log, metadata: m, copies: c, peers: p, histories: histories}
 }
 
+// record returns the newest record of a queue that this node knows. ok is false if the queue does not exist.
 func (m *Masters) record(id uint64) (q *state.Queue, ok bool) {
 	m.metadata.View(func(s *state.State) { q, ok = s.QueueByID(id) })
 	return q, ok
@@ -155,8 +165,8 @@ func (m *Masters) transferIntact(ctx context.Context, q *state.Queue, to string)
 	return m.Transfer(ctx, q, to)
 }
 
-// awaitEpoch waits until the queue has another epoch than in q, and returns its record; nil: it was deleted. The error is an abandoned
-// if the master has given up its move.
+// awaitEpoch waits until the queue has another epoch than in q, and returns its record, or nil if the queue was deleted. If the
+// master has given up its move, the error has the type abandoned.
 func (m *Masters) awaitEpoch(ctx context.Context, q *state.Queue) (*state.Queue, error) {
 	tick := time.NewTicker(movePoll)
 	defer tick.Stop()
@@ -241,7 +251,8 @@ func (m *Masters) awaitRecorded(ctx context.Context, id uint64) {
 	}
 }
 
-// viewOf names the master's term and the members that it can synchronise. joining: others are about to be among them.
+// viewOf returns a text that changes whenever the queue's epoch or its members in the view do. joining reports that further
+// members are about to enter the view.
 func viewOf(q *state.Queue) (view string, joining bool) {
 	view = fmt.Sprint(q.Epoch)
 	for _, member := range q.Members {
@@ -313,6 +324,9 @@ func (m *Masters) Figures(ctx context.Context, queues []*state.Queue, row func(*
 // question asks a node about some of its masters.
 type question func(ctx context.Context, node string, queues []uint64) ([]info.Figures, error)
 
+// gather asks the nodes of the queues' masters with ask, all nodes at once, and calls row for each queue, one call at a time.
+// Queues that are down, or whose master's node is silent, get unknown figures without a question. The results are those of
+// Figures.
 func (m *Masters) gather(
 	ctx context.Context, ask question, queues []*state.Queue, row func(*state.Queue, info.Figures) error,
 ) (complete bool, err error) {
@@ -350,7 +364,8 @@ func (m *Masters) gather(
 	return complete, err
 }
 
-// askFigures always returns one entry per queue.
+// askFigures asks one node about its queues, and always returns one entry for each queue. The entries are not Known if node is ""
+// or the call fails.
 func askFigures(ctx context.Context, ask question, node string, queues []*state.Queue) ([]info.Figures, error) {
 	ids := make([]uint64, len(queues))
 	unknown := make([]info.Figures, len(queues))

@@ -61,6 +61,7 @@ func (m *Masters) DeleteMember(ctx context.Context, q *state.Queue, node string,
 	}
 }
 
+// moveMasterOff moves the master of q to a synchronised member if it is on node. It fails if no other member is synchronised.
 func (m *Masters) moveMasterOff(ctx context.Context, q *state.Queue, node string) error {
 	if q.Status != state.QueueRunning || q.Master != node || len(q.Members) == 1 {
 		return nil
@@ -72,7 +73,8 @@ func (m *Masters) moveMasterOff(ctx context.Context, q *state.Queue, node string
 	return m.Transfer(ctx, q, synchronised[0])
 }
 
-// awaitSpare returns the record of a queue once it can do without its member on a node. The doubtful nodes count as failed.
+// awaitSpare waits until the other members of a queue have caught up, and returns the record if the queue can then do without its
+// member on node. Otherwise, or shortly before ctx's deadline, it returns an *UnsafeError. The doubtful nodes count as failed.
 func (m *Masters) awaitSpare(ctx context.Context, q *state.Queue, node string, doubtful []string) (*state.Queue, error) {
 	if deadline, limited := ctx.Deadline(); limited {
 		var cancel context.CancelFunc

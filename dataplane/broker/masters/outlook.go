@@ -17,10 +17,10 @@ type Peers interface {
 	Uptime() time.Duration
 }
 
-// Outlook is what forecasts about all queues start from.
+// Outlook returns the state of the cluster from which forecasts about all queues start.
 func (m *Masters) Outlook() forecast.Cluster { return m.outlook((*state.State).Queues) }
 
-// OutlookOf is what forecasts about some queues, or about the nodes alone, start from.
+// OutlookOf is Outlook with only the given queues, or with none for a forecast about the nodes alone.
 func (m *Masters) OutlookOf(queues ...*state.Queue) forecast.Cluster {
 	return m.outlook(func(*state.State) []*state.Queue { return queues })
 }
@@ -41,7 +41,7 @@ type Danger struct {
 	Unmirrored forecast.Outcome
 }
 
-// Critical is the danger of a stop for the cluster and its mirrored queues.
+// Critical returns what a stop of this node would cost the cluster and its mirrored queues.
 func (m *Masters) Critical(outlook forecast.Cluster) Danger {
 	return m.danger(outlook, func(f forecast.Fate) bool {
 		// Whether quorum queues and streams keep their majority is the question of QuorumCritical.
@@ -57,6 +57,7 @@ func (m *Masters) QuorumCritical(outlook forecast.Cluster) Danger {
 	return danger
 }
 
+// danger forecasts a stop of this node. forbids chooses the queues whose fate forbids the stop.
 func (m *Masters) danger(outlook forecast.Cluster, forbids func(forecast.Fate) bool) Danger {
 	if !slices.ContainsFunc(outlook.Nodes, func(n *state.Node) bool { return n.Name != m.self && !n.Witness }) {
 		return Danger{Alone: true}

@@ -48,6 +48,8 @@ func (m *Masters) ReadHistory(ctx context.Context, q *state.Queue, count int) ([
 	return all, err
 }
 
+// readHistory reads up to mostBytes of an exchange's history, under a lease of that much memory. The bytes that it returns stay
+// counted in the pool until ctx ends.
 func (m *Masters) readHistory(ctx context.Context, q *state.Queue, count, mostBytes int) ([]queuehost.Peeked, error) {
 	// A reader finds out only after one more step that it has passed its limit.
 	release, err := m.histories.Lease(ctx, int64(mostBytes+selection.StepBytes), nameOf(q), historyTerm)
@@ -62,7 +64,7 @@ func (m *Masters) readHistory(ctx context.Context, q *state.Queue, count, mostBy
 	return all, err
 }
 
-// latest is for a caller that has waited: the queue may have another master by now.
+// latest returns the newest record of q, or q itself if the queue was deleted. After a wait, the queue may have another master.
 func (m *Masters) latest(q *state.Queue) *state.Queue {
 	if now, exists := m.record(q.ID); exists {
 		return now
@@ -77,6 +79,8 @@ func sizeOf(all []queuehost.Peeked) (bytes int) {
 	return bytes
 }
 
+// peekWithin is Peek with a limit in bytes, beyond which it returns ErrPeekTooLarge. It asks the master in steps, and follows a
+// successor if the master meets damage.
 func (m *Masters) peekWithin(ctx context.Context, q *state.Queue, skip, count, truncate, mostBytes int) ([]queuehost.Peeked, error) {
 	if q.Status == state.QueueDown {
 		return nil, fmt.Errorf("peek into %s: %w", nameOf(q), ErrQueueDown)

@@ -37,8 +37,9 @@ type planner struct {
 	most    int
 }
 
-// plan returns at most so many steps towards an even spread, one for a queue at most: zones first, then the load of masters, their number, and
-// the number of copies. A queue that stays gets no step.
+// plan returns at most that many steps towards an even spread, and at most one for each queue. It repairs zones first, and then
+// evens out the masters' load, the number of masters, and the number of copies. Only complete mirrored queues get a step, the
+// busiest first, and none for which stays is true.
 func plan(nodes []placement.Node, queues []*state.Queue, rates map[uint64]float64, stays func(*state.Queue) bool, most int) []step {
 	p := planner{nodes: nodes, rates: rates, load: map[string]float64{}, masters: map[string]int{}, copies: map[string]int{}, most: most}
 	for _, n := range nodes {
@@ -66,6 +67,8 @@ func plan(nodes []placement.Node, queues []*state.Queue, rates map[uint64]float6
 	return p.steps
 }
 
+// forZones chooses a repair for a queue whose copies are badly spread over the zones, or whose ring should change its order and
+// can spare a mirror for that.
 func (p *planner) forZones(q *state.Queue) (step, bool) {
 	_, _, misplaced := q.Misplaced(p.nodes)
 	mirrors := q.Reseat(p.nodes)
@@ -82,16 +85,19 @@ func (p *planner) forLoad(q *state.Queue) (step, bool) {
 	return p.moveMaster(q, to), true
 }
 
-// forMasters evens out the numbers of masters with queues whose load does not matter.
+// forMasters moves a master to a node that has at least two masters fewer. A queue that is not idle moves only if its new node
+// then has no more load than its old one.
 func (p *planner) forMasters(q *state.Queue) (step, bool) {
 	to, ok := lightest(q, func(node string) float64 { return float64(p.masters[node]) })
 	rate := p.rates[q.ID]
-	if !ok || p.masters[q.Master]-p.masters[to] < 2 || rate >= idleRate && p.load[to]+rate > p.load[q.Master]-rate {
+	overloads := rate >= idleRate && p.load[to]+rate > p.load[q.Master]-rate
+	if !ok || p.masters[q.Master]-p.masters[to] < 2 || overloads {
 		return step{}, false
 	}
 	return p.moveMaster(q, to), true
 }
 
+// moveMaster returns the step that moves the master of q, and counts its load and its master at the new node.
 func (p *planner) moveMaster(q *state.Queue, to string) step {
 	p.load[q.Master] -= p.rates[q.ID]
 	p.load[to] += p.rates[q.ID]

@@ -32,7 +32,8 @@ func (m *Masters) PlanPromotion(ctx context.Context, q *state.Queue, node string
 	}
 	var best Plan
 	for _, member := range q.Members {
-		if member.State != state.MemberJoining || member.JoinIndex == 0 || node != "" && member.Node != node {
+		otherWanted := node != "" && member.Node != node
+		if member.State != state.MemberJoining || member.JoinIndex == 0 || otherWanted {
 			continue
 		}
 		p := Plan{
@@ -40,7 +41,9 @@ func (m *Masters) PlanPromotion(ctx context.Context, q *state.Queue, node string
 			Vouched:  q.Vouches(member.Node),
 			Messages: m.messages(ctx, member.Node, q.ID),
 		}
-		if best.Node == "" || p.Vouched && !best.Vouched || p.Vouched == best.Vouched && p.Messages > best.Messages {
+		safer := p.Vouched && !best.Vouched
+		fuller := p.Vouched == best.Vouched && p.Messages > best.Messages
+		if best.Node == "" || safer || fuller {
 			best = p
 		}
 	}

@@ -37,7 +37,9 @@ func (m *Masters) Refresh(ctx context.Context) {
 	})
 }
 
-// awaitMirrors waits for the mirrors that masters could move to once they are synchronised, while any of them gets on.
+// awaitMirrors lets a rebalancing wait for returning mirrors that could take masters once they are synchronised. It counts the
+// steps that those mirrors have left: entering the view, and being synchronised. It returns when none is left, when the count has
+// not changed for returnTimeout, or after returnLimit.
 func (m *Masters) awaitMirrors(ctx context.Context, match func(*state.Queue) bool) {
 	began := time.Now()
 	for before, changed := 0, began; time.Since(began) < m.peers.Timeout(returnLimit); {
@@ -65,7 +67,7 @@ func (s spread) crowded(q *state.Queue) bool {
 	return i >= 0 && s.nodes[i].Masters > s.share
 }
 
-// unready finds a mirror that should take the master of q, and is not synchronised.
+// unready finds an unsynchronised mirror of q on a node below its share, if the master of q is on a node above its share.
 func (s spread) unready(q *state.Queue) (mirror state.Member, found bool) {
 	for _, m := range q.Members {
 		if i := s.at(m.Node); i >= 0 && s.nodes[i].Masters < s.share && !m.Synchronised && s.crowded(q) {
@@ -75,8 +77,8 @@ func (s spread) unready(q *state.Queue) (mirror state.Member, found bool) {
 	return mirror, false
 }
 
-// stayed says of each node with more than its share why a master has stayed there, given the moves that have failed.
-// A node is left out if the policies keep its masters there. The first node also names the absent ones.
+// stayed returns, by node, a sentence on why a node keeps more masters than its share, given the moves that have failed. A node
+// has no sentence if only the policies keep its masters there. The absent nodes are named in the sentence of the first node.
 func (s spread) stayed(failed map[uint64]error, absent []string) map[string]string {
 	reasons := map[string]string{}
 	for _, q := range s.queues {

@@ -86,7 +86,7 @@ func (m *Masters) Rebalance(
 	return s.nodes, s.stayed(failed, m.absent()), nil
 }
 
-// toMirror moves the master of q to a mirror on a node that has fewer, if there is one.
+// toMirror moves the master of q from a node above its share to a synchronised mirror on a node below it, if there is one.
 func (m *Masters) toMirror(ctx context.Context, s spread, q *state.Queue) error {
 	if to := s.lighter(q); to != "" {
 		return m.transferIntact(ctx, q, to)
@@ -94,7 +94,8 @@ func (m *Masters) toMirror(ctx context.Context, s spread, q *state.Queue) error 
 	return nil
 }
 
-// toNewNode does the same with a node that has no copy of q: a mirror gives it its place, and stays until the copy is complete.
+// toNewNode moves the master of q to a node below its share that has no copy of q. A mirror first gives its place to that node,
+// and stays until the new copy is complete.
 func (m *Masters) toNewNode(ctx context.Context, s spread, q *state.Queue) error {
 	from, to := s.newHome(q)
 	if to == "" {
@@ -111,6 +112,7 @@ func (m *Masters) toNewNode(ctx context.Context, s spread, q *state.Queue) error
 	return m.transferIntact(ctx, q, to)
 }
 
+// spread counts the masters of the matching queues on the nodes that are not absent.
 func (m *Masters) spread(match func(*state.Queue) bool) (s spread) {
 	absent := m.absent()
 	m.metadata.View(func(st *state.State) {
@@ -129,7 +131,7 @@ type spread struct {
 	zones  []placement.Node
 }
 
-// moved counts a master at another node.
+// moved counts one master less on from, and one more on to.
 func (s *spread) moved(from, to string) {
 	if i := s.at(from); i >= 0 {
 		s.nodes[i].Masters--
@@ -139,6 +141,8 @@ func (s *spread) moved(from, to string) {
 	}
 }
 
+// spreadOf counts the masters of the running mirrored queues that match, on the nodes that may have masters, and computes each
+// node's share.
 func spreadOf(nodes []*state.Node, queues []*state.Queue, match func(*state.Queue) bool) (s spread) {
 	for _, n := range nodes {
 		if n.Status == state.NodeRunning && !n.Witness {
@@ -160,6 +164,7 @@ func spreadOf(nodes []*state.Node, queues []*state.Queue, match func(*state.Queu
 	return s
 }
 
+// at returns the index of a node in s.nodes, or -1 if the node may have no masters.
 func (s *spread) at(node string) int {
 	return slices.IndexFunc(s.nodes, func(n NodeMasters) bool { return n.Node == node })
 }
@@ -184,7 +189,8 @@ func (s spread) newHome(q *state.Queue) (from, to string) {
 	return from, to
 }
 
-// lighter is the node where the master of q should go, "" if it should stay.
+// lighter returns the node with the fewest masters, below its share, that has a synchronised mirror of q. It returns "" if there
+// is none, or if the master's node is within its share.
 func (s spread) lighter(q *state.Queue) (to string) {
 	if !s.crowded(q) || q.Status != state.QueueRunning {
 		return ""

@@ -33,6 +33,8 @@ func (m *Masters) Vacate(ctx context.Context, node string, leaving []string) err
 	return group.Wait()
 }
 
+// vacate does the work of Vacate for one queue. It synchronises the members that stay, moves the mirror on node to a successor if
+// there is one, and repeats both until nothing is left to do. Then it checks that enough complete copies remain.
 func (m *Masters) vacate(ctx context.Context, id uint64, node string, leaving []string) error {
 	for {
 		q, known := m.record(id)
@@ -56,7 +58,8 @@ func (m *Masters) vacate(ctx context.Context, id uint64, node string, leaving []
 	}
 }
 
-// checkSuccessors refuses the removal of a complete copy that others should have replaced by now.
+// checkSuccessors returns an *UnsafeError if the queue would have too few complete copies without its synchronised copy on node.
+// Under ha-mode exactly it needs as many as the policy wants of the remaining nodes, and otherwise at most two.
 func (m *Masters) checkSuccessors(q *state.Queue, node string, leaving []string) error {
 	if own, _ := q.Member(node); !own.Synchronised {
 		return nil
@@ -84,7 +87,8 @@ func (m *Masters) checkSuccessors(q *state.Queue, node string, leaving []string)
 		nameOf(q), len(complete), needed, node)}
 }
 
-// successor is the node that is to take the place of a queue's mirror; ok is false if there is none, or it has.
+// successor chooses the node that is to take the place of the queue's mirror on node. ok is false if the policy is not ha-mode
+// exactly, if node has no mirror in the view, if a mirror is being moved already, or if no node is free.
 func (m *Masters) successor(q *state.Queue, node string, leaving []string) (to string, ok bool) {
 	mode, _, _ := q.Effective.Placement()
 	member, has := q.Member(node)

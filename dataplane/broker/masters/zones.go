@@ -24,7 +24,8 @@ func complete(q *state.Queue) bool {
 	return q.Status == state.QueueRunning && !slices.ContainsFunc(q.Members, func(m state.Member) bool { return !m.Synchronised || m.Leaving })
 }
 
-// repairZones spreads the copies of a queue over the zones, and has its ring visit each zone once.
+// repairZones moves the mirrors of a queue until its copies are spread over the zones. It then has mirrors leave and rejoin one at
+// a time, so that the ring visits each zone once. It stops if the queue cannot spare such a mirror.
 func (m *Masters) repairZones(ctx context.Context, q *state.Queue) error {
 	for range q.Members {
 		from, to, misplaced := q.Misplaced(m.nodes())
@@ -57,7 +58,7 @@ func (m *Masters) repairZones(ctx context.Context, q *state.Queue) error {
 	return nil
 }
 
-// moveMirror has a mirror give its place to a node without a copy, and returns when that one is filled.
+// moveMirror has the mirror on from give its place to the node to, and returns when the new copy is synchronised.
 func (m *Masters) moveMirror(ctx context.Context, q *state.Queue, from, to string) error {
 	if _, err := m.metadata.Propose(ctx, &state.MoveMirror{Queue: q.ID, From: from, To: to}); err != nil {
 		return fmt.Errorf("give %s a copy of %s: %w", to, nameOf(q), err)

@@ -7,7 +7,8 @@ import (
 	"warren/metadata/state"
 )
 
-// Capacity is what was measured before a mirror returns that has held up a queue. Rates are in bytes a second.
+// Capacity holds the measurements by which a master decides whether a mirror that has held up a queue may return. Rates are in
+// bytes a second.
 type Capacity struct {
 	// Theirs are the rates of the links of the mirror's node, and Own those of the master's, by the node at the other end.
 	Theirs, Own map[string]float64
@@ -15,7 +16,9 @@ type Capacity struct {
 	Load float64
 }
 
-// Suffices says whether the mirror's links to the members of the view carry the load, or are about as good as the others.
+// Suffices reports whether each of the mirror's links to the members of the view is fast enough. A link is fast enough if it
+// carries twice the load, or is not slowFactor times slower than the master's own link to that member. The link to the master is
+// compared with the master's best link.
 func (c Capacity) Suffices(q *state.Queue) bool {
 	best := slices.Max(append(slices.Collect(maps.Values(c.Own)), 0))
 	return !slices.ContainsFunc(q.Members, func(m state.Member) bool {

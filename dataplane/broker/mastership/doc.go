@@ -1,8 +1,17 @@
-// Package mastership decides about the master of one queue: whether it may act now, which mirror may enter its view, which
-// member holds up its ring, and where it moves.
+// Package mastership makes the decisions of a queue's master: whether it may act now, which mirror may enter its view, which
+// mirror is too slow, where the master moves, and which copy continues a queue that is down.
 //
 // It is pure: the time is an argument, and nothing here waits, reads or sends. Package queuehost asks it and carries out what
 // it decides.
+//
+// The main types are [Leases], [RingWatch] (a ring that stands still), [Pace] (silent and slow nodes), [Moves], [Recovery] and [Unseen].
+//
+// # Terms
+//
+// The record is a queue's entry in the metadata, and the view is the list of its members that are up. The ring carries the master's
+// numbered operations from member to member. A copy vouches for a queue that is down if the record counts on it to have every confirmed
+// message. A probe is a small frame that a node answers at once with an [Echo], and a padded probe measures the rate of a link. A
+// witness is another synchronised mirror that is asked whether a node is silent.
 //
 // # May this copy act as master now?
 //

@@ -18,7 +18,8 @@ type intake struct {
 	peakAt time.Duration
 }
 
-// note takes how many bytes the node has received so far.
+// note takes how many bytes the node has received so far, and adds a rate about once in each samplePeriod. After a gap or a
+// restart of that node it begins anew.
 func (in *intake) note(now time.Duration, total uint64) {
 	if in.at == 0 || now-in.at > sampleGap || total < in.total {
 		*in = intake{total: total, at: now}
@@ -42,8 +43,9 @@ func (in *intake) recent() float64 {
 	return slices.Max(in.rates)
 }
 
-// receivesMore says whether a node's link carries much more than its peers' do, as while a large message comes to it.
-// Probes wait on such a link, however good it is. So it is busy and not slow, unless a peer has just received much faster.
+// receivesMore reports whether the compared node receives more than twice as fast as each of its peers, as while a large message
+// comes to it. Probes wait on such a link, however good it is, so the link is busy and not slow. That does not hold if a peer has
+// lately received slowFactor times as fast.
 func (p *Pace) receivesMore(c Comparison) bool {
 	own := p.node(c.Node).intake.recent()
 	return !slices.ContainsFunc(c.LinkPeers, func(peer string) bool {

@@ -9,7 +9,8 @@ type Lag struct {
 	waited, before time.Duration // for mark up to the last look; for the mark before
 }
 
-// Look is called from time to time while the ring is busy.
+// Look is called from time to time while the ring is busy. It times how long the newest operation takes to reach all members, and
+// then goes on with the operation that is newest by then.
 func (l *Lag) Look(now time.Time, p Progress) {
 	switch {
 	case p.Received >= p.Last:
@@ -24,5 +25,6 @@ func (l *Lag) Look(now time.Time, p Progress) {
 // Rest says that no member lacks anything.
 func (l *Lag) Rest() { *l = Lag{} }
 
-// Behind is the lag. What is shorter than the time between two looks counts as none.
+// Behind returns the lag: the longer of the present wait and the one before it. A lag that is shorter than the time between two
+// looks counts as none.
 func (l *Lag) Behind() time.Duration { return max(l.waited, l.before) }

@@ -31,7 +31,8 @@ func NewLeases(self string, q *state.Queue) *Leases {
 	return l
 }
 
-// Assign takes the queue's next record.
+// Assign takes the queue's next record. The master then needs the leases of that record's view. An admitted mirror is no longer
+// tracked separately once it is in the view or has lost its place.
 func (l *Leases) Assign(q *state.Queue) {
 	l.view = l.view[:0]
 	for _, m := range q.Members {
@@ -40,7 +41,9 @@ func (l *Leases) Assign(q *state.Queue) {
 		}
 	}
 	for n := range l.admitted {
-		if m, ok := q.Member(n.Name); !ok || m.State == state.MemberUp && m.Incarnation == n.Incarnation {
+		m, ok := q.Member(n.Name)
+		entered := m.State == state.MemberUp && m.Incarnation == n.Incarnation
+		if !ok || entered {
 			delete(l.admitted, n)
 		}
 	}

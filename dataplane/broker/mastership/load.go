@@ -25,7 +25,7 @@ type Rounds struct {
 	held   int // looks in a row at which the ring had been busy for most of the time
 }
 
-// Moved says whether Note has anything to do. Only then the clock needs to be read.
+// Moved reports whether a round has begun or ended, so that Note must be called. The caller need not read the clock otherwise.
 func (r *Rounds) Moved(p Progress) bool {
 	if r.mark == 0 {
 		return !p.Idle()
@@ -33,7 +33,7 @@ func (r *Rounds) Moved(p Progress) bool {
 	return p.Idle() || min(p.Received, p.Persisted) >= r.mark
 }
 
-// Note takes the ring's progress, after Moved.
+// Note ends the round that was being timed, if any, and starts to time the newest operation unless the ring is idle.
 func (r *Rounds) Note(now time.Duration, p Progress) {
 	if r.mark != 0 {
 		r.busy += now - max(r.since, r.looked)
@@ -49,8 +49,9 @@ func (r *Rounds) Note(now time.Duration, p Progress) {
 // Since is when the operation was sent that the master waits for; 0: it waits for none.
 func (r *Rounds) Since() time.Duration { return r.since }
 
-// Look is called a few times a second. disk says whether the master's own disk has worked for the queue since the last look. held: the
-// ring sets the queue's pace at present; lasting: it has done so for as long as it takes to judge a node.
+// Look is called a few times a second, and returns the load since the last look. disk says whether the master's own disk has
+// worked for the queue meanwhile. held reports that the ring was busy for at least half of that time, and lasting that this was so
+// at enough looks in a row to judge a node.
 func (r *Rounds) Look(now time.Duration, disk bool) (load Load, held, lasting bool) {
 	if r.mark != 0 {
 		r.busy += now - max(r.since, r.looked)
@@ -66,7 +67,7 @@ func (r *Rounds) Look(now time.Duration, disk bool) (load Load, held, lasting bo
 	return r.load, r.held > 0, r.held >= samples
 }
 
-// Witnesses are the mirrors of q whose word counts on whether the one on a node is silent.
+// Witnesses returns the synchronised mirrors of q, other than the one on node. Their word counts on whether node is silent.
 func Witnesses(q *state.Queue, node string) (names []string) {
 	for _, m := range q.Members {
 		if m.State == state.MemberUp && m.Synchronised && m.Node != node && m.Node != q.Master {
@@ -76,8 +77,9 @@ func Witnesses(q *state.Queue, node string) (names []string) {
 	return names
 }
 
-// Compare says against whom the mirror of q on a node is judged. ok is false if it stays however slow it is: the queue cannot spare it, or
-// would be left with one zone. zoneOf names a node's zone.
+// Compare returns the peers against which the mirror of q on a node is judged. A mirror in another zone than the master's has its
+// link compared only with other such mirrors. ok is false if the mirror must stay however slow it is: the queue cannot spare it,
+// or it has no such peer. zoneOf names a node's zone.
 func Compare(q *state.Queue, node string, zoneOf func(string) string) (c Comparison, ok bool) {
 	mirrors, home := Witnesses(q, node), zoneOf(q.Master)
 	c = Comparison{Node: node, DiskPeers: append([]string{q.Master}, mirrors...)}

@@ -91,6 +91,7 @@ func Heirs(queues []*state.Queue, from string, fit func(node string) bool) map[u
 	return heirs
 }
 
+// takesOver reports whether the master of q may move to the member m: a synchronised mirror in the view.
 func takesOver(q *state.Queue, m state.Member) bool {
 	return m.Node != q.Master && m.State == state.MemberUp && m.Synchronised
 }

@@ -58,6 +58,8 @@ type Pace struct {
 	period  time.Duration
 }
 
+// nodePace is what Pace knows of one node: its unanswered probes, what it says as a witness, and samples of its round trips, its
+// disk and its link.
 type nodePace struct {
 	probed     time.Duration // last
 	unanswered int           // probes in a row
@@ -85,9 +87,11 @@ type nodePace struct {
 	measured  time.Duration   // when the newest of transfers was sent
 }
 
-// opinion is what a witness said of a node.
+// opinion is what a witness said of a node: for how long that node was silent. at is when the witness's echo came, and trip is the
+// echo's round trip.
 type opinion struct{ at, trip, silence time.Duration }
 
+// node returns the state of a node, which it makes on first use.
 func (p *Pace) node(name string) *nodePace {
 	n := p.nodes[name]
 	if n == nil {
@@ -139,6 +143,7 @@ func (p *Pace) Delayed(now, by time.Duration) {
 	p.longest[0] = max(p.longest[0], min(by, maxDelay))
 }
 
+// age moves the two remembered delays on to the present period of delayMemory.
 func (p *Pace) age(now time.Duration) {
 	switch period := now / delayMemory; {
 	case period == p.period+1:
@@ -154,7 +159,8 @@ func (p *Pace) SilenceLimit(now time.Duration) time.Duration {
 	return max(minSilenceLimit, silenceFactor*max(p.longest[0], p.longest[1]))
 }
 
-// Hear takes a node's echo.
+// Hear takes a node's echo, which ends that node's silence. The echo of a padded probe gives a rate of the link. Any other gives a
+// round trip, the node's word as a witness, and samples of its disk and its intake.
 func (p *Pace) Hear(now time.Duration, from string, e Echo) {
 	n, trip := p.node(from), now-e.Sent
 	n.unanswered = 0
@@ -178,8 +184,8 @@ func (p *Pace) Hear(now time.Duration, from string, e Echo) {
 // Wrote takes what this node's own journal has written.
 func (p *Pace) Wrote(now time.Duration, self string, w DiskWork) { p.node(self).sample(now, 0, w) }
 
-// Silent says whether a node has answered neither this node nor half of the witnesses for too long, while those answer promptly.
-// Fewer could be cut off together with this node.
+// Silent reports whether a node has been silent for longer than the limit, and at least half of the witnesses confirm that while
+// they answer promptly themselves. Fewer witnesses could be cut off together with this node.
 func (p *Pace) Silent(now time.Duration, node string, witnesses []string) bool {
 	limit := p.SilenceLimit(now)
 	if p.Silence(now, node) < limit {
@@ -197,13 +203,16 @@ func (p *Pace) Silent(now time.Duration, node string, witnesses []string) bool {
 	return silent
 }
 
-// Testify is Silence, for a master that asks this node as a witness.
+// Testify returns Silence for a master that asks this node as a witness. It marks a node that is silent for long as absent, so
+// that its late echoes do not count as delays.
 func (p *Pace) Testify(now time.Duration, node string) time.Duration {
 	silence := p.Silence(now, node)
 	p.node(node).absent = p.node(node).absent || silence >= minSilenceLimit/2
 	return silence
 }
 
+// sample takes one round trip and the state of the node's journal. About once in each samplePeriod it records the period's
+// quickest round trip, mean time of a commit, and rate of writing. After a gap or a restart of the node it begins anew.
 func (n *nodePace) sample(now, trip time.Duration, w DiskWork) {
 	if n.heard == 0 || now-n.heard > sampleGap || w.Commits < n.work.Commits {
 		n.trips, n.commits, n.written, n.transfers, n.doubted = nil, nil, nil, nil, 0
@@ -222,6 +231,7 @@ func (n *nodePace) sample(now, trip time.Duration, w DiskWork) {
 	}
 }
 
+// keepLast appends v to a list of at most that many values, and drops the oldest value if the list is full.
 func keepLast[T any](list []T, v T, most int) []T {
 	if len(list) == most {
 		list = slices.Delete(list, 0, 1)
@@ -239,6 +249,8 @@ func (p *Pace) Padding(now time.Duration, node string) int {
 	return n.padding
 }
 
+// transferred takes the echo of a padded probe, and records the transfer time, scaled to maxPadding bytes. If the transfer was too
+// quick to measure, it only makes the next padding larger. A long transfer makes the next padding smaller, and its pause longer.
 func (n *nodePace) transferred(now time.Duration, e Echo) {
 	n.padAfter = now + max(samplePeriod/2, rateDutyPart*e.Transfer)
 	if e.Transfer < measurable && e.Padding < maxPadding {
@@ -275,7 +287,9 @@ type Comparison struct {
 	SendRate float64
 }
 
-// Slow says why a mirror sets the pace of its queue, "" if it does not. measure: the rates of the links to it and to LinkPeers are needed.
+// Slow returns why a mirror sets the pace of its queue, or "" if it does not. A link counts as slow only after all compared links
+// were measured again since the first doubt. measure reports that the caller should send padded probes to the mirror and to
+// LinkPeers.
 func (p *Pace) Slow(now time.Duration, c Comparison) (cause Cause, measure bool) {
 	n := p.node(c.Node)
 	commit, known := p.typical(c.DiskPeers, samples, func(n *nodePace) []time.Duration { return n.commits })
@@ -294,7 +308,9 @@ func (p *Pace) Slow(now time.Duration, c Comparison) (cause Cause, measure bool)
 	return "", measure
 }
 
-// slowLink judges the link to a mirror. commit is how long the peers' disks take.
+// slowLink reports whether the link to a mirror is much slower than its peers' links: by its rate if the link is at least half
+// full, and otherwise by its round trips. commit is how long the peers' disks take. measure reports that the links' rates are
+// needed.
 func (p *Pace) slowLink(c Comparison, commit time.Duration) (slow, measure bool) {
 	n := p.node(c.Node)
 	trip, known := p.typical(c.LinkPeers, samples, func(n *nodePace) []time.Duration { return n.trips })

@@ -11,7 +11,8 @@ import (
 // InSync says whether as many members are synchronised as a confirm of q needs.
 func InSync(q *state.Queue) bool { return q.MinCopies() <= 1 || q.HasMinCopies() }
 
-// VouchesSince says whether the record counts on a node's disk to hold all that q has confirmed, and in which incarnation the node had that.
+// VouchesSince reports whether the record counts on a node's disk to hold every confirmed message of q. incarnation is that in
+// which the node was last known to hold them.
 func VouchesSince(q *state.Queue, node string) (incarnation uint64, ok bool) {
 	for _, p := range slices.Concat(q.LastSynchronised, q.Reserve) {
 		if p.Node == node {
@@ -48,9 +49,10 @@ func Assignment(q *state.Queue) mirror.Assignment {
 	return a
 }
 
-// UnwrittenTurn says what a copy that was never written does about its queue, which is down. Its disk may be an old snapshot, so it goes on
-// only as the last of those who vouch; before that it waits or says what it is. noted: the record keeps that (state.FeatureUnwritten).
-// Without, saying it means to withdraw, so one copy waits to be the last; never the master, for whom others wait.
+// UnwrittenTurn decides for a copy that was never written, and whose queue is down. Its disk may be an old snapshot, so it may
+// continue the queue only if it is the last of those that vouch (last). Before that it either waits, or reports that it is
+// unwritten. noted says that the record keeps such reports (state.FeatureUnwritten). Without that, a report withdraws the copy, so
+// one copy waits to be the last. That is never the master, for whom the others wait.
 func UnwrittenTurn(q *state.Queue, node string, noted bool) (last, waits bool) {
 	if noted {
 		last = !q.Written && q.OthersUnwritten(node)

@@ -76,13 +76,17 @@ func (r *Recovery) Decide(now time.Duration, heard map[string]Candidacy, linked 
 	if alone {
 		timeout = WaitAlone
 	}
-	if expected && now < max(r.Since, r.outranked)+timeout || alone && r.AwaitsMaster() && now < r.Since+r.Wait {
+	awaitsRival := expected && now < max(r.Since, r.outranked)+timeout
+	awaitsMaster := alone && r.AwaitsMaster() && now < r.Since+r.Wait
+	if awaitsRival || awaitsMaster {
 		return nil
 	}
 	return cmd
 }
 
-// yieldsTo ranks equal histories in the order of promotion, behind the last master.
+// yieldsTo reports whether the rival on a node goes before this candidate. The longer history wins. Of equal histories the last
+// master's goes first, and then the order of LastSynchronised. A copy in the reserve ranks like the master; if both propose, the
+// first command wins.
 func (r *Recovery) yieldsTo(node string, theirs mirror.History) bool {
 	if order := theirs.Compare(r.Own.History); order != 0 {
 		return order > 0
@@ -96,7 +100,8 @@ func (r *Recovery) yieldsTo(node string, theirs mirror.History) bool {
 	return rank(node) < rank(r.Self)
 }
 
-// AwaitsMaster says whether the candidate waits for the last master as long as it has heard no other.
+// AwaitsMaster reports whether a candidate that has heard no rival waits for the last master. It does so if that master vouches
+// for the queue, unless the master is away and the members that are up can confirm messages without it.
 func (r *Recovery) AwaitsMaster() bool {
 	q := r.Queue
 	if q.Master == r.Self || !q.Vouches(q.Master) || q.IsUnwritten(q.Master) { // one that came back with nothing does not count

@@ -11,7 +11,8 @@ import (
 // any may be master by then.
 type Returning []string
 
-// Note takes a change of the queue's record.
+// Note takes a change of the queue's record. It adds the synchronised mirrors that the change has taken out of the view, and drops
+// those that are synchronised again or are no members any more.
 func (r *Returning) Note(was, now *state.Queue) {
 	for _, m := range was.Members {
 		if m.Synchronised && m.Node != was.Master && TakenOut(now, m) {

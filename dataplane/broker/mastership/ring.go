@@ -36,7 +36,8 @@ type Report struct {
 // diskSpeed is how many bytes a disk must save per second: one that has much to save is slow later.
 const diskSpeed = 10 << 20
 
-// saving says whether the member's disk may still be at work after a standstill that is longer than the timeout by extra.
+// saving reports whether the member's disk may still be writing its unsaved bytes, at diskSpeed, when the standstill has lasted
+// for extra beyond the timeout.
 func (r *Report) saving(extra time.Duration) bool {
 	return extra.Seconds()*diskSpeed < float64(r.Unsaved)
 }
@@ -58,6 +59,7 @@ type standstill struct {
 	extra time.Duration // how much longer than the timeout it had lasted when the members were asked
 }
 
+// lasts reports whether the ring still stands at the same point, in the same view.
 func (s *standstill) lasts(p Progress, view uint64) bool {
 	return p.Received == s.Received && p.Persisted == s.Persisted && view == s.view
 }
@@ -110,7 +112,9 @@ func (w *RingWatch) Judge(p Progress, view uint64, own Report, reports []Report)
 	return v, member
 }
 
-// culprit finds who holds up the ring. p.Last was sent a while ago.
+// culprit finds what holds up the ring. The first member that does not answer is dropped. So is the first that has received
+// nothing new, unless the link to it is still busy. Otherwise the member with the slowest disk is dropped once it has had time to
+// save, and if that disk is the master's own, the master moves. p.Last was sent at least a timeout ago.
 func culprit(p Progress, extra time.Duration, own Report, reports []Report) (Verdict, int) {
 	before := &own
 	for i := range reports {
@@ -149,8 +153,9 @@ func culprit(p Progress, extra time.Duration, own Report, reports []Report) (Ver
 	return Wait, 0
 }
 
-// progressLost says whether all members have everything, and the word of that does not come round. The master reaches
-// each of them, so a link between two mirrors is broken. The ring gets shorter until it no longer needs that link.
+// progressLost reports whether all members have everything, although the master has not heard so through the ring. The master
+// reaches each of them, so a link between two mirrors is broken. Dropping the last member shortens the ring, until it no longer
+// needs that link.
 func progressLost(p Progress, own Report, reports []Report) bool {
 	busy := func(r Report) bool { return r.Sending || r.Persisted < p.Last }
 	return len(reports) > 1 && !busy(own) && !slices.ContainsFunc(reports, busy)
@@ -174,6 +179,7 @@ func Downstream(q *state.Queue) []state.Member {
 	return append(append([]state.Member(nil), up[at+1:]...), up[:at]...)
 }
 
+// keepOut says for how long, and why, one mirror must stay out of the view.
 type keepOut struct {
 	pause  time.Duration
 	until  time.Time
@@ -182,7 +188,8 @@ type keepOut struct {
 	cause  Cause
 }
 
-// again is for how long a mirror is kept out that holds up the ring once more.
+// again returns the next keepOut of a mirror that holds up the ring. The pause grows with each new membership that ends so, and
+// starts again at keepOutMin after a long time without one.
 func (k keepOut) again(now time.Time, joined uint64) keepOut {
 	pause := k.pause
 	switch {
@@ -218,11 +225,13 @@ func (w *RingWatch) LeaveOut(now time.Time, n protocol.NodeID, joined uint64, ca
 	return k.pause
 }
 
-// Recall ends the pause of the mirrors that were left out and that q cannot spare any more. While q confirms nothing,
-// the others have the shortest pause.
+// Recall ends the pause of the mirrors that were left out and that q cannot spare any more. While q has too few copies to confirm,
+// any mirror may return after keepOutMin.
 func (w *RingWatch) Recall(now time.Time, q *state.Queue) {
 	for n, k := range w.keptOut {
-		needed := k.spare && !q.CanSpare(n.Name) || !q.HasMinCopies() && k.pause-k.until.Sub(now) >= keepOutMin
+		noLongerSpare := k.spare && !q.CanSpare(n.Name)
+		blocksConfirms := !q.HasMinCopies() && k.pause-k.until.Sub(now) >= keepOutMin
+		needed := noLongerSpare || blocksConfirms
 		if needed && k.until.After(now) {
 			k.until = now
 			w.keptOut[n] = k

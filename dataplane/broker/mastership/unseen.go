@@ -17,7 +17,8 @@ type Unseen struct {
 	failover    bool // a master has left without a successor that it had named
 }
 
-// Note takes a change of the queue's record.
+// Note takes a change of the queue's record. It remembers whether another node has been master, whether a master has failed, and
+// whether this copy continues the queue after a crash of its own.
 func (u *Unseen) Note(was, now *state.Queue) {
 	if u.Crashed && now.Master == u.Self && now.Status == state.QueueRunning && len(now.LastSynchronised) > 0 {
 		u.ownCrash, u.failover = true, true

@@ -8,7 +8,8 @@ import (
 	"warren/dataplane/door"
 )
 
-// arguments remembers the table that was read last. Queues that come by the thousand have the same arguments, and share it.
+// arguments caches the queue arguments that were decoded last. Queues that are declared by the thousand have the same arguments,
+// and so share one table.
 type arguments struct{ last atomic.Pointer[readArguments] }
 
 type readArguments struct {
@@ -16,7 +17,7 @@ type readArguments struct {
 	table   door.Table
 }
 
-// read returns a table that must not be changed.
+// read decodes a queue's arguments, or returns the cached table for the same bytes. The caller must not change the table.
 func (a *arguments) read(encoded []byte) (door.Table, error) {
 	if last := a.last.Load(); last != nil && bytes.Equal(last.encoded, encoded) {
 		return last.table, nil

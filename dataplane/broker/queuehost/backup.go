@@ -28,7 +28,8 @@ func (c *queueCopy) tapped(q backingqueue.Queue) backingqueue.Queue {
 	return snapshot.NewTap(q, func() bool { return c.replica != nil && c.replica.Complete() })
 }
 
-// askComplete runs f as an event of the copy that t names, if that holds the whole queue.
+// askComplete runs f in the actor of the copy that t names. It fails unless that copy holds the whole queue, and is still the same
+// member of the view as when the backup chose it.
 func askComplete[T any](ctx context.Context, h *Host, t snapshot.Target, f func(*queueCopy, *snapshot.Tap) (T, error)) (none T, _ error) {
 	c := h.copy(backingqueue.ID(t.Queue))
 	if c == nil {
@@ -43,7 +44,8 @@ func askComplete[T any](ctx context.Context, h *Host, t snapshot.Target, f func(
 	})
 }
 
-// Survey tells what copies hold, and begins to watch them if the request says so.
+// Survey reports what each of the requested copies holds. With r.Watch it also makes the backup's session watch them. The error of
+// one copy goes into that copy's Fault.
 func (b Backups) Survey(ctx context.Context, r snapshot.SurveyRequest) (all []snapshot.Survey, _ error) {
 	if len(r.Targets) > snapshot.MaxTargets {
 		return nil, fmt.Errorf("request for %d queues exceeds the limit of %d", len(r.Targets), snapshot.MaxTargets)
@@ -66,7 +68,8 @@ func (b Backups) Survey(ctx context.Context, r snapshot.SurveyRequest) (all []sn
 	return all, nil
 }
 
-// Mark tells where watched copies end. It asks each copy's actor: a mirror passes a message on before it stores it.
+// Mark reports the position at which each watched copy ends now. It asks each copy's actor, because a mirror passes a message on
+// before it stores it.
 func (b Backups) Mark(ctx context.Context, r snapshot.MarkRequest) (all []snapshot.Mark, _ error) {
 	if len(r.Targets) > snapshot.MaxTargets {
 		return nil, fmt.Errorf("request for %d queues exceeds the limit of %d", len(r.Targets), snapshot.MaxTargets)
@@ -85,7 +88,8 @@ func (b Backups) Mark(ctx context.Context, r snapshot.MarkRequest) (all []snapsh
 	return all, nil
 }
 
-// Read returns a block, or a piece of one.
+// Read returns the next block of the requested messages. A block that is larger than one piece is kept in the session, and later
+// requests with an Offset fetch its other pieces.
 func (b Backups) Read(ctx context.Context, r snapshot.ReadRequest) (block snapshot.Block, err error) {
 	if len(r.Positions) == 0 {
 		return block, errors.New("request for messages names no position")
@@ -108,6 +112,8 @@ func (b Backups) Read(ctx context.Context, r snapshot.ReadRequest) (block snapsh
 	return block, err
 }
 
+// collect reads one block of messages from a complete copy, and notes the losses among the positions. It fails if the copy has not
+// reached the last position.
 func (b Backups) collect(ctx context.Context, r snapshot.ReadRequest) (snapshot.Block, error) {
 	return askComplete(ctx, b.Host, r.Target, func(c *queueCopy, tap *snapshot.Tap) (snapshot.Block, error) {
 		if r.Positions.Last() >= tap.Stats().NextSeq {
@@ -121,8 +127,8 @@ func (b Backups) collect(ctx context.Context, r snapshot.ReadRequest) (snapshot.
 	})
 }
 
-// ReadMany returns the first block of each request, as far as they fit into one piece. It ends before a request that fails: Read
-// tells why.
+// ReadMany returns the first block of each request, as far as the blocks fit into one piece. It stops before a request that fails,
+// whose error the caller can get with Read.
 func (b Backups) ReadMany(ctx context.Context, many snapshot.ReadRequests) (blocks []snapshot.Block, _ error) {
 	size := 0
 	for _, r := range many.Reads[:min(len(many.Reads), snapshot.MaxTargets)] {

@@ -30,7 +30,8 @@ const (
 	longestRequest  = time.Second
 )
 
-// mostUnconfirmed is after how many moved messages a master waits for its copies that are away.
+// mostUnconfirmed limits the messages that may be moved while a copy of their queue is away. Their targets must remember each of
+// them meanwhile.
 const mostUnconfirmed = 1 << 14
 
 var (
@@ -38,18 +39,20 @@ var (
 	errCopiesAway = errors.New("it has too few synchronised copies to move more; start their nodes, or lower ha-min-in-sync")
 )
 
-// unconfirmed are moved messages that a copy which is away still has. Their targets remember each, until the barrier is passed.
+// unconfirmed counts the moved messages that a copy which is away still has, and could send again as master. Their targets
+// remember each of them until the barrier is passed.
 type unconfirmed struct {
 	messages int
 	barrier  queue.Barrier
 }
 
-// Settle has a queue's master move or delete messages. After an error, some of them may have been.
+// Settle asks a queue's master to move or delete messages. After an error, some of the messages may have been moved or deleted.
 func (r Remote) Settle(ctx context.Context, node string, b *selection.Batch) (s selection.Settled, err error) {
 	err = r.askNewer(ctx, node, callSettle, b, &s)
 	return s, err
 }
 
+// stage is how far a batch has come.
 type stage uint8
 
 const (
@@ -61,7 +64,9 @@ const (
 	confirmed
 )
 
-// batch is a part of a selection.Batch at its master. Once it is taken, only the actor changes it.
+// batch is a part of an operator's request to move or delete messages. Its messages are borrowed from the queue process, so that
+// no consumer gets them. fates has the outcome for each message, and 0 while that is open. After letters.take, only the actor
+// changes the batch.
 type batch struct {
 	selection.Batch
 	messages []origin.Moved
@@ -74,6 +79,8 @@ type batch struct {
 	done     chan error // has room for the one answer
 }
 
+// id returns the origin under which the i-th message travels. It is made of the message's queue and position, so a target
+// recognises a repeat.
 func (b *batch) id(i int) backingqueue.OriginID {
 	l := queue.Letter{Position: protocol.Position{Epoch: b.Epochs[i], Seq: b.Seqs[i]}}
 	return l.ID(backingqueue.ID(b.Queue))
@@ -81,8 +88,13 @@ func (b *batch) id(i int) backingqueue.OriginID {
 
 func (b *batch) target(i int) backingqueue.ID { return backingqueue.ID(b.Targets[i]) }
 
+// settle moves or deletes the messages of a request at their master, and returns their fates in order. It keeps several batches
+// under way. It begins no further batch after a refusal or after longestRequest, so the answer may cover only a part of the
+// request.
 func (s Server) settle(ctx context.Context, request selection.Batch) (none selection.Settled, _ error) {
-	if n := len(request.Seqs); n > selection.StepMessages || len(request.Epochs) != n || request.Destination != nil && len(request.Targets) != n {
+	n := len(request.Seqs)
+	lacksTargets := request.Destination != nil && len(request.Targets) != n
+	if n > selection.StepMessages || len(request.Epochs) != n || lacksTargets {
 		return none, fmt.Errorf("request to settle %d messages is malformed", n)
 	}
 	r, err := s.read(ctx, request.Queue)
@@ -137,7 +149,8 @@ func (b *batch) await(ctx context.Context) error {
 	}
 }
 
-// read prepares as many messages as fit into the batch.
+// read takes as many messages of the request as fit into the batch. For a move it reads each message and rewrites it for its
+// destination. A message that is gone or malformed gets its fate at once.
 func (b *batch) read(r *reading) error {
 	most := min(len(b.Seqs), batchMessages)
 	if b.Destination != nil {
@@ -167,7 +180,9 @@ func (b *batch) read(r *reading) error {
 	return nil
 }
 
-// take borrows those messages of a batch that nobody else has.
+// take borrows the batch's messages from the queue process, and starts the batch's timeout. A message that is gone, held by a
+// consumer or leaving gets that fate instead. take refuses the whole batch if the master does not serve, if another batch has one
+// of the messages, or if too many moves are unconfirmed.
 func (l *letters) take(b *batch, r *reading) error {
 	p := l.c.process
 	if !r.serves() || !l.c.leases.held() {
@@ -208,7 +223,9 @@ func (l *letters) take(b *batch, r *reading) error {
 	return nil
 }
 
-// advance takes each batch as far as it can go.
+// advance moves each batch to its next stage where it can. A batch is sent once all copies have stored its messages, removed once
+// all targets have answered, and finished once the removal is stored. Before that, the reserve is dismissed, since its copies
+// still have the messages.
 func (l *letters) advance() {
 	for _, b := range slices.Clone(l.batches) {
 		stored, err := l.c.process.Stored(b.barrier)
@@ -226,6 +243,8 @@ func (l *letters) advance() {
 	}
 }
 
+// dispatch publishes the open messages of a batch, in runs with the same target. Without a destination the messages are only to be
+// deleted, and get that fate at once.
 func (l *letters) dispatch(b *batch) {
 	b.stage, l.c.flushAgain = sending, true
 	for i, end := 0, 0; i < len(b.fates); i = end {
@@ -269,7 +288,8 @@ func (l *letters) answeredMove(target backingqueue.ID, id backingqueue.OriginID,
 	return false
 }
 
-// giveUp keeps the messages that have had no answer. A target that has one remembers it for as long as it stays here.
+// giveUp ends the wait of a batch that has timed out. Its unanswered messages stay in this queue. A target that did get such a
+// message remembers it for as long as it stays here, so a second attempt does not double it.
 func (l *letters) giveUp(b *batch) {
 	if !slices.Contains(l.batches, b) || b.stage > sending || !l.c.process.Acts() {
 		return
@@ -289,6 +309,8 @@ func (l *letters) giveUp(b *batch) {
 	}
 }
 
+// remove deletes the messages that their targets have taken from the queue, and makes those that were refused or unanswered ready
+// again.
 func (l *letters) remove(b *batch) {
 	p := l.c.process
 	b.stage, l.c.flushAgain = removing, true
@@ -307,8 +329,9 @@ func (l *letters) remove(b *batch) {
 	b.barrier = p.Discard(leaving, b.Destination != nil)
 }
 
-// finish answers the operator. While a copy is away that may send the letters again, their targets must remember them;
-// the sweeper tells them later.
+// finish answers the operator once the removal is stored. If all copies have stored it, the targets are told to forget the
+// letters. Otherwise a copy that is away could send the letters again, so the targets must remember them until the sweeper says
+// otherwise.
 func (l *letters) finish(b *batch) {
 	if passed, _ := l.c.process.Passed(b.barrier); passed && b.Destination != nil {
 		for i, fate := range b.fates {
@@ -323,7 +346,8 @@ func (l *letters) finish(b *batch) {
 	l.drop(b, nil)
 }
 
-// drop ends a batch.
+// drop ends a batch, and answers its request with why, which is nil for success. Unless the batch is confirmed, this node stops
+// sending its letters.
 func (l *letters) drop(b *batch, why error) {
 	if b.Destination != nil && (b.stage == sending || b.stage == removing) {
 		for i, fate := range b.fates {

@@ -126,11 +126,13 @@ func (r Remote) Figures(ctx context.Context, node string, queues []uint64) (f []
 	return f, err
 }
 
+// forgotten asks the master of a queue which of the dead letters at the positions it will never send again.
 func (r Remote) forgotten(ctx context.Context, node string, queue uint64, ps []protocol.Position) (gone []protocol.Position, err error) {
 	err = r.ask(ctx, node, callLetters, &lettersRequest{queue, ps}, &gone)
 	return gone, err
 }
 
+// ask calls a method of a node with a question in msgpack, and decodes the reply into answer unless that is nil.
 func (r Remote) ask(ctx context.Context, node, method string, question, answer any) error {
 	body, err := msgpack.Marshal(question)
 	if err != nil {
@@ -139,6 +141,7 @@ func (r Remote) ask(ctx context.Context, node, method string, question, answer a
 	return r.exchange(ctx, node, method, body, answer)
 }
 
+// exchange is ask for a body that is already encoded.
 func (r Remote) exchange(ctx context.Context, node, method string, body []byte, answer any) error {
 	b, err := r.Call(ctx, node, method, body)
 	if err != nil || answer == nil {
@@ -150,9 +153,9 @@ func (r Remote) exchange(ctx context.Context, node, method string, body []byte, 
 	return nil
 }
 
-// Watermark is how much of its master's stream of operations a member of a queue has received, and has made safe.
-// Window is how many bytes of the most that it may, Limit, a member has in hand: the master, those that not all have received; a
-// mirror, those that it has not passed on and made safe. Limit is 0 where a node of an older version does not say.
+// Watermark says how much of its master's stream of operations a member of a queue has received, and has persisted. Window is how
+// many bytes of the ring the member holds: for the master those that not all have received, and for a mirror those that it has not
+// both passed on and persisted. Limit is the most that it may hold, or 0 if its version does not say.
 type Watermark struct {
 	Received  uint64 `msgpack:"r"`
 	Persisted uint64 `msgpack:"p"`

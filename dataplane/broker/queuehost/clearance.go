@@ -9,8 +9,9 @@ import (
 	"warren/metadata/state"
 )
 
-// clearances asks the members of views whether their new masters may begin (grants). One entry of the log names the masters of
-// thousands of queues, with few different views: those that have the same question share a goroutine.
+// clearances asks the members of a view whether their grants to dead nodes have expired, so that a promoted master may begin. One
+// entry of the log can promote the masters of thousands of queues, with few different views. Masters with the same question share
+// one goroutine.
 type clearances struct {
 	host *Host
 
@@ -26,7 +27,8 @@ type clearance struct {
 	waiting map[*queueCopy]struct{} // guarded by clearances.mu
 }
 
-// await has leases.cleared called once the members of the copy's view have answered. The copy waits no longer for before, which may be nil.
+// await makes c wait until all members of its view have answered, after which leases.cleared is called in c's actor. c stops
+// waiting for its earlier question before, which may be nil. A question for which nobody waits is cancelled.
 func (cs *clearances) await(c *queueCopy, before *clearance) *clearance {
 	var members []protocol.NodeID
 	for _, m := range c.q.Members {
@@ -55,6 +57,7 @@ func (cs *clearances) await(c *queueCopy, before *clearance) *clearance {
 	return a
 }
 
+// ask waits for the answer of each member, and then tells all masters that wait for the clearance.
 func (cs *clearances) ask(ctx context.Context, a *clearance, members []protocol.NodeID) {
 	defer a.cancel()
 	for _, m := range members {

@@ -73,28 +73,32 @@ type queueCopy struct {
 	targeted atomic.Bool                 // it may remember dead letters: the sweeper asks it
 	record   atomic.Pointer[state.Queue] // q
 
-	log         *slog.Logger
-	q           *state.Queue
-	args        door.Table // q's; other copies may share it
-	replica     *mirror.Replica
-	store       backingqueue.Queue // the replica's
-	found       bool               // the store had something of this queue when it was opened
-	unwritten   bool               // it had nothing, and shows no sign of having lost it
-	salvage     bool               // its messages are set aside before it leaves
-	ring        *driver.Member     // of the replica, once it has joined
-	process     *queue.Process
-	scan        *scan      // see mentions
-	unleased    bool       // it is master, and lacked a lease in the last batch
-	timed       bool       // the process has been told the time in this batch
-	now         clock.Even // that time
-	unseen      mastership.Unseen
-	sawEnd      uint64     // the last epoch that this copy followed until the queue went down
-	wakeAt      clock.Even // when it is to be woken
-	counted     int64      // bytes, in Host.usage
-	flushAgain  bool       // something was done after the last Flush
-	failed      bool
-	dismissing  bool // see dismissReserve
-	asked       bool // for its figures
+	log     *slog.Logger
+	q       *state.Queue
+	args    door.Table // q's; other copies may share it
+	replica *mirror.Replica
+	store   backingqueue.Queue // the replica's
+	// found says that the store had something of this queue when it was opened.
+	found bool
+	// unwritten says that the store had nothing of this queue, and shows no sign of having lost anything.
+	unwritten  bool
+	salvage    bool           // its messages are set aside before it leaves
+	ring       *driver.Member // of the replica, once it has joined
+	process    *queue.Process
+	scan       *scan      // see mentions
+	unleased   bool       // it is master, and lacked a lease in the last batch
+	timed      bool       // the process has been told the time in this batch
+	now        clock.Even // that time
+	unseen     mastership.Unseen
+	sawEnd     uint64     // the last epoch that this copy followed until the queue went down
+	wakeAt     clock.Even // when it is to be woken
+	counted    int64      // bytes, in Host.usage
+	flushAgain bool       // something was done after the last Flush
+	// failed says that the copy takes no further event, because the incarnation ends or the node's whole store has failed.
+	failed     bool
+	dismissing bool // see dismissReserve
+	// asked says that somebody has asked for the figures, so they are cached if the queue is idle.
+	asked       bool
 	failures    traffic.Failures
 	restored    []queue.Barrier // behind the steps of a restore that are under way
 	restoreTurn uint64          // see snapshot.Progress.Turn
@@ -112,7 +116,7 @@ type queueCopy struct {
 	oldest  oldest
 }
 
-// newCopy is called while the metadata wait, so it leaves the work to prepare.
+// newCopy makes a copy with its actor. It is called while the metadata wait, so it leaves the rest of the work to prepare.
 func newCopy(h *Host, q *state.Queue) *queueCopy {
 	c := &queueCopy{host: h, id: backingqueue.ID(q.ID), q: q}
 	c.permits.c = c
@@ -121,7 +125,7 @@ func newCopy(h *Host, q *state.Queue) *queueCopy {
 	return c
 }
 
-// prepare comes before the copy's first event.
+// prepare makes the queue process and sets up the copy's parts. The actor calls it before the copy's first event.
 func (c *queueCopy) prepare() {
 	h, q := c.host, c.q
 	c.log = h.cfg.Log.With("queue", q.Name, "vhost", q.Vhost)
@@ -140,10 +144,11 @@ func (c *queueCopy) prepare() {
 // closed it is dropped.
 func (c *queueCopy) post(ev any) { _ = c.actor.PostAlways(ev) }
 
-// do posts a step.
+// do posts f to the actor, and does not wait. An error of f makes the copy fail.
 func (c *queueCopy) do(f func() error) { c.post(step(f)) }
 
-// ask runs f as an event of a copy and returns what it answers. Errors: the copy was closed or has failed; ctx's, in which case f may still run.
+// ask runs f in the copy's actor, and returns its result. It fails if the copy is closed or has failed. If ctx ends first, f may
+// still run later.
 func ask[T any](ctx context.Context, c *queueCopy, f func() (T, error)) (T, error) {
 	var answer struct {
 		v   T
@@ -164,7 +169,8 @@ func ask[T any](ctx context.Context, c *queueCopy, f func() (T, error)) (T, erro
 	return answer.v, answer.err
 }
 
-// HandleEvent implements driver.Handler.
+// HandleEvent implements driver.Handler. It passes an event to the process or the replica. During a blocking synchronisation, the
+// events of the clients' side are kept for later.
 func (c *queueCopy) HandleEvent(ev any) {
 	if c.failed {
 		return
@@ -246,7 +252,9 @@ func (c *queueCopy) tellTime() {
 	}
 }
 
-// EndBatch implements driver.Handler: what was done is made durable, and what may leave leaves.
+// EndBatch implements driver.Handler. It does the work that follows a batch of events: it handles damage, advances a
+// synchronisation and a move, and flushes the replica. If the master holds its leases, it then sends the process's deliveries and
+// confirms. Last, it arranges when the copy is woken again.
 func (c *queueCopy) EndBatch() {
 	c.timed = false
 	defer c.permits.endBatch()
@@ -301,7 +309,7 @@ func (c *queueCopy) EndBatch() {
 	} else {
 		c.setWake()
 	}
-	if more || c.flushAgain || held && c.process.Due() {
+	if more || c.flushAgain || (held && c.process.Due()) {
 		c.flushAgain = false
 		c.post(evFlush{})
 	} else if c.asked {
@@ -309,7 +317,8 @@ func (c *queueCopy) EndBatch() {
 	}
 }
 
-// setWake asks to be woken when the queue process wants it.
+// setWake schedules the copy's next evWake: when the queue process wants it, or after starvedPause while publishes wait for room
+// on the disk.
 func (c *queueCopy) setWake() {
 	at := c.process.Wake()
 	if at != 0 { // what could not be done by now is not tried again at the same moment
@@ -329,6 +338,7 @@ func (c *queueCopy) setWake() {
 	}
 }
 
+// carryOut performs one output of the queue process: a message to a node's clients, a dead letter, or a proposal to the metadata.
 func (c *queueCopy) carryOut(o *queue.Output) {
 	switch o.Kind {
 	case queue.ToNode:
@@ -382,7 +392,8 @@ func (c *queueCopy) recordConsumer() {
 	})
 }
 
-// background runs a proposal of this copy's that nobody waits for.
+// background runs f, which changes the metadata, outside the actor and with a timeout. A failure is only logged, as "could not "
+// followed by what.
 func (c *queueCopy) background(what string, f func(context.Context) error) {
 	c.host.chores.Go(func() {
 		ctx, cancel := c.host.cfg.Stalls.WithTimeout(c.host.ctx, proposeTimeout)

@@ -28,8 +28,8 @@ func (c *queueCopy) onDamage() {
 	}
 }
 
-// heedDamage tells the replica of damage. It comes before anything is delivered or synchronised, which would pass over
-// the lost messages as if they had been removed.
+// heedDamage tells the replica of damage that the store has reported. It must come before anything is delivered or synchronised,
+// since both would pass over the lost messages as if they had been removed.
 func (c *queueCopy) heedDamage() error {
 	if !c.damage.reported.Load() {
 		return nil
@@ -38,9 +38,9 @@ func (c *queueCopy) heedDamage() error {
 	return c.replica.DiskDamaged()
 }
 
-// mayPass reports whether a reader of a stream may pass over positions that this copy does not hold. Only the master
-// lets it pass a lost message, and only when no other copy has it either, or none has brought it back in time.
-// With awaitCopies, a reader waits without that limit, unless retention has removed what follows the lost message.
+// mayPass reports whether a reader of a stream may skip the positions [from, to), which this copy does not hold. If a lost message
+// is among them, only the master lets the reader pass: when no other copy can have the message, or after searchWait. With
+// awaitCopies there is no such time limit, unless retention has removed what follows the lost message.
 func (c *queueCopy) mayPass(from, to uint64, awaitCopies bool) bool {
 	switch {
 	case !c.replica.Wants(from, to):
@@ -53,7 +53,8 @@ func (c *queueCopy) mayPass(from, to uint64, awaitCopies bool) bool {
 	return !c.MayRegain() || time.Since(c.damage.lostAt) > searchWait
 }
 
-// allSearched reports whether no copy is left that may have the lost message at a position.
+// allSearched reports whether no copy is left that may have the lost message at a position: all members are synchronised, and no
+// retrieval is under way. While it waits for a node that is down, it logs a warning once a minute.
 func (c *queueCopy) allSearched(position uint64) bool {
 	i := slices.IndexFunc(c.q.Members, func(m state.Member) bool { return !m.Synchronised })
 	if i < 0 {
@@ -67,10 +68,12 @@ func (c *queueCopy) allSearched(position uint64) bool {
 	return false
 }
 
-// MayRegain implements queue.Copies.
+// MayRegain implements queue.Copies. It reports whether a lost message may still come back, from a retrieval that is under way or
+// from a member that is not synchronised.
 func (c *queueCopy) MayRegain() bool {
 	unsearched := func(m state.Member) bool { return !m.Synchronised }
-	return c.replica.Retrieving() || c.replica.Wants(0, math.MaxUint64) && slices.ContainsFunc(c.q.Members, unsearched)
+	mayBeElsewhere := c.replica.Wants(0, math.MaxUint64) && slices.ContainsFunc(c.q.Members, unsearched)
+	return c.replica.Retrieving() || mayBeElsewhere
 }
 
 // regainable is how many messages that disks have lost may still return to the queue.

@@ -7,7 +7,7 @@ import (
 	"warren/dataplane/queue"
 )
 
-// Demand is that of a queue whose master is here. Any other queue has none.
+// Demand returns the queue.Demand of a queue whose master is on this node, and the zero value for any other queue.
 func (h *Host) Demand(ctx context.Context, id uint64) (queue.Demand, error) {
 	c := h.copy(backingqueue.ID(id))
 	if c == nil || !c.master.Load() {

@@ -7,8 +7,8 @@ import (
 	"warren/metadata/state"
 )
 
-// entry brings a copy into the view that the queue's record has a place for: as a mirror of the master, or, if the queue is down, as
-// its next master.
+// entry brings a copy that the record lists as joining into the view: as a mirror of the master or, if the queue is down, as its
+// next master.
 type entry struct {
 	c       *queueCopy
 	offered string      // the master's node, while the copy is offered to it
@@ -20,6 +20,8 @@ type entry struct {
 	fallbackAt    time.Duration // when the wait for a complete copy ends in that epoch
 }
 
+// start begins the copy's way into the view. If the queue is down, the copy tries to continue it. Otherwise it is offered to the
+// master, unless it is in the reserve and has come back damaged, which it must report first.
 func (e *entry) start() error {
 	c, q := e.c, e.c.q
 	if q.Status == state.QueueDown {
@@ -39,7 +41,8 @@ func (e *entry) start() error {
 	return nil
 }
 
-// stop ends what an older record began.
+// stop ends the offer, the candidacy and the timer that an earlier record has begun. Their late callbacks do nothing, since
+// attempt changes.
 func (e *entry) stop() {
 	e.attempt++
 	if e.offered != "" {
@@ -56,8 +59,9 @@ func (e *entry) stop() {
 	}
 }
 
-// recover has this copy stand as a candidate to continue a queue that is down (docs/design/recovery.md). A copy that does not have what
-// the record vouches for says so instead, unless it is the last one and knows what it lacks.
+// recover decides what this copy does for a queue that is down (docs/design/recovery.md). A copy that has what the record vouches
+// for becomes a candidate to continue the queue. A copy that lacks something reports that instead, unless it is the last one and
+// can name its losses. An unwritten copy waits until it is the last one.
 func (e *entry) recover() error {
 	c := e.c
 	if self := c.host.cfg.Self.Name; c.q.Vouches(self) && c.q.OthersUnwritten(self) {
@@ -97,7 +101,8 @@ func (e *entry) recover() error {
 	return nil
 }
 
-// fallBack has this unsynchronised copy promoted, as its policy allows, unless a complete one returns in time.
+// fallBack proposes the promotion of this unsynchronised copy after RecoveryWait, as its policy allows. If a complete copy returns
+// before, the new record cancels the proposal.
 func (e *entry) fallBack() {
 	c, wait := e.c, e.c.host.cfg.RecoveryWait
 	if e.fallbackEpoch != c.q.Epoch { // a further record does not lengthen the wait
@@ -109,7 +114,8 @@ func (e *entry) fallBack() {
 	e.proposeRecovery(e.fallbackAt-c.host.age(), cmd)
 }
 
-// stand makes this copy a candidate. It was last synchronised in that incarnation of its node.
+// stand makes this copy a candidate to continue its queue, and proposes RecoverQueue if it is chosen. since is the incarnation of
+// this node in which the copy was last known to be complete.
 func (e *entry) stand(since uint64) {
 	c, h, attempt := e.c, e.c.host, e.attempt
 	recovery := mastership.Recovery{
@@ -123,7 +129,7 @@ func (e *entry) stand(since uint64) {
 	h.recoveries.add(&candidate{Recovery: recovery, chosen: func(cmd *state.RecoverQueue) { e.proposeIn(attempt, 0, cmd) }})
 }
 
-// damageReport takes back what the record says of a member's copy.
+// damageReport returns the command that tells the metadata that a member's copy lacks what the record vouches for.
 func damageReport(q *state.Queue, m state.Member) *state.MirrorUnsynchronised {
 	return &state.MirrorUnsynchronised{
 		Queue: q.ID, Node: m.Node, Incarnation: m.Incarnation, JoinIndex: m.JoinIndex, Reason: "its copy on disk is missing or damaged",
@@ -145,7 +151,8 @@ func (e *entry) proposeRecovery(wait time.Duration, cmd state.Command) {
 	})
 }
 
-// proposeIn is proposeRecovery for any goroutine. It does nothing if the record has changed since that attempt.
+// proposeIn posts proposeRecovery to the actor, and may be called from any goroutine. Nothing is proposed if the record has
+// changed since the given attempt.
 func (e *entry) proposeIn(attempt uint64, wait time.Duration, cmd state.Command) {
 	e.c.do(func() error {
 		if e.attempt == attempt {

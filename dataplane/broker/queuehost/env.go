@@ -35,7 +35,7 @@ func (e env) JoinRing(self gm.Member) (mirror.Ring, error) {
 	return m, nil
 }
 
-// Propose implements mirror.Env.
+// Propose implements mirror.Env. A failure or a refusal is reported to the replica after retryPause.
 func (e env) Propose(cmd state.Command) {
 	c := e.c
 	if report, ok := cmd.(*state.MirrorUnsynchronised); ok && !c.host.enabled(state.FeatureRelease3) {
@@ -67,7 +67,8 @@ func (e env) IncarnationUp(node string, incarnation uint64) bool {
 	return e.c.host.incarnationUp(node, incarnation)
 }
 
-// SendSync implements mirror.Env.
+// SendSync implements mirror.Env. It cuts the message into frames of at most FrameBytes, each of which says whether another
+// follows. It notes when the link is full, so that the synchronisation pauses.
 func (e env) SendSync(to gm.Member, head, rest []byte) bool {
 	peers := e.c.host.cfg.Peers
 	info, ok := peers.Peer(to.Node)
@@ -131,7 +132,8 @@ func (e env) label(why string) store.Label {
 	return store.Label{VHost: e.c.q.Vhost, Name: e.c.q.Name, Why: why}
 }
 
-// Acting implements mirror.Env.
+// Acting implements mirror.Env. It starts the queue process as master, and has it flag messages as redelivered if an earlier
+// master may have delivered them unknown to this copy.
 func (e env) Acting(t mirror.Term) queue.Events {
 	c := e.c
 	c.master.Store(true)
@@ -147,7 +149,7 @@ func (e env) Acting(t mirror.Term) queue.Events {
 	return c.process
 }
 
-// Resigned implements mirror.Env.
+// Resigned implements mirror.Env. During a planned move the process is only suspended, since the move may be taken back.
 func (e env) Resigned(r mirror.Resignation) {
 	c := e.c
 	if r == mirror.Suspended {
@@ -159,7 +161,7 @@ func (e env) Resigned(r mirror.Resignation) {
 	c.resign()
 }
 
-// Report implements mirror.Env.
+// Report implements mirror.Env. It logs the replica's event, and passes losses on to operators.
 func (e env) Report(ev mirror.Event) {
 	log := e.c.log.With("epoch", ev.Epoch, "view", ev.View, logcategory.Mirroring.Attr())
 	switch ev.Kind {

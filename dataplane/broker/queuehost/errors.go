@@ -12,7 +12,7 @@ var (
 	errFailed    = errors.New("this node's copy of the queue has failed")
 )
 
-// unlessStale drops the refusal of a command that a newer record has overtaken.
+// unlessStale returns nil if err is the refusal of a command that a newer record has overtaken, and otherwise err.
 func unlessStale(err error) error {
 	if errors.Is(err, state.ErrStale) || errors.Is(err, state.ErrNotFound) {
 		return nil

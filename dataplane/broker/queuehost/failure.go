@@ -10,8 +10,8 @@ import (
 	"warren/retry"
 )
 
-// How long a copy that has failed is left alone before it is opened again: longer each time, and as at first once it has worked for
-// repairMax.
+// A copy that has failed is opened again after a pause. The pause grows from repairMin to repairMax with each failure, and starts
+// again at repairMin once the copy has worked for repairMax.
 const (
 	repairMin = 100 * time.Millisecond
 	repairMax = 5 * time.Minute
@@ -29,10 +29,12 @@ type failure struct {
 	pause time.Duration
 	timer *time.Timer
 
-	deleted bool // the queue is: only the copy's store is left to be deleted
+	// deleted says that the queue is deleted, so the repair only has to delete the copy's store.
+	deleted bool
 }
 
-// check handles an error of the copy; false: there was one.
+// check reports whether err is nil. Otherwise it closes the copy for repair, after which c.replica is nil. If the node's whole
+// store has failed, it ends the incarnation instead.
 func (c *queueCopy) check(err error) bool {
 	if err == nil {
 		return true
@@ -47,7 +49,7 @@ func (c *queueCopy) check(err error) bool {
 	return false
 }
 
-// begin closes the copy.
+// begin closes a copy that has failed, asks the metadata to take it out of the view, and schedules its repair.
 func (f *failure) begin(err error) {
 	c, now := f.c, time.Now()
 	f.pause = (retry.Backoff{Max: repairMax}).After(f.pause)
@@ -70,6 +72,7 @@ func (f *failure) begin(err error) {
 	f.retry(f.pause)
 }
 
+// retry schedules the next call of repair.
 func (f *failure) retry(after time.Duration) {
 	f.stop()
 	f.timer = time.AfterFunc(after, func() { f.c.do(f.repair) })
@@ -82,7 +85,8 @@ func (f *failure) stop() {
 	}
 }
 
-// repair opens the copy again, once nobody in a ring takes it for the member that has failed.
+// repair opens the copy again by its newest record. While the record still has the copy in a view with others, it repeats the
+// request to leave instead: the ring must not take the reopened copy for the member that has failed.
 func (f *failure) repair() error {
 	c := f.c
 	if !f.on {
@@ -100,7 +104,8 @@ func (f *failure) repair() error {
 	return c.assign(c.q)
 }
 
-// out says whether the record has this copy out of the view, or alone in it.
+// out reports whether the copy may be opened again: its queue is deleted, or the record has it out of the view or alone in the
+// view.
 func (f *failure) out() bool {
 	if f.deleted {
 		return true
@@ -113,7 +118,9 @@ func (f *failure) out() bool {
 	return len(f.c.q.View()) == 1
 }
 
-// leave has the copy taken out of the view. A master without a synchronised mirror keeps the queue, and the others leave.
+// leave proposes the change of the view that the repair waits for. A failed mirror is dropped. A failed master with a synchronised
+// mirror reports itself as unsynchronised, so that the mirror takes over. A master without such a mirror keeps the queue, and has
+// the other members dropped one by one.
 func (f *failure) leave() {
 	c, self := f.c, f.c.host.cfg.Self.Name
 	m, ok := c.q.Member(self)

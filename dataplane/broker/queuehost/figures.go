@@ -24,7 +24,7 @@ const (
 // them out meanwhile.
 const idleFiguresAge = time.Minute
 
-// idleFigures are the figures of a queue to which nothing has happened since.
+// idleFigures are the cached figures of a queue to which nothing has happened since the time at.
 type idleFigures struct {
 	info.Figures
 	at time.Time
@@ -35,7 +35,8 @@ type idleFigures struct {
 func (c *queueCopy) rememberFigures() {
 	c.asked = false
 	f := c.figures()
-	if f.DroppedLetters != nil || f.ReturnLoss != nil && f.ReturnLoss.Growing { // neither a new binding nor time wakes the queue
+	losingReturns := f.ReturnLoss != nil && f.ReturnLoss.Growing
+	if f.DroppedLetters != nil || losingReturns { // neither a new binding nor time wakes the queue
 		return
 	}
 	if f.Known && c.process.Counters().Steady && c.failures.Still() && f.Work.Still() && !f.Syncing && f.MirrorLag == 0 && f.MirrorWindow == 0 {
@@ -58,7 +59,8 @@ func (r Remote) Holdings(ctx context.Context, node string, queues []uint64) ([]i
 	ctx, cancel := context.WithTimeout(ctx, figuresCallTimeout)
 	defer cancel()
 	f, err := link.Ask[[]info.Figures](ctx, r, node, callHoldings, queues)
-	if errors.Is(err, link.ErrUnknownMethod) || err == nil && len(f) != len(queues) {
+	incomplete := err == nil && len(f) != len(queues)
+	if errors.Is(err, link.ErrUnknownMethod) || incomplete {
 		return r.Figures(ctx, node, queues)
 	}
 	return f, err
@@ -72,6 +74,8 @@ func (s Server) holdings(ctx context.Context, _ link.PeerID, body []byte) ([]byt
 	return link.Marshal(askCopies(ctx, s.Host(), ids, true))
 }
 
+// askCopies returns the figures of the queues, in their order; only those of masters on this node are Known. An idle queue is
+// answered from its cache without being woken. With holdings, the figures also say what each consumer holds. h may be nil.
 func askCopies(ctx context.Context, h *Host, ids []uint64, holdings bool) []info.Figures {
 	var now clock.Even
 	if h != nil {
@@ -103,7 +107,8 @@ func askCopies(ctx context.Context, h *Host, ids []uint64, holdings bool) []info
 	})
 }
 
-// withBlock adds why the consumers that hold messages may be waiting. That changes while the queue is idle.
+// withBlock adds why the publishers of the queue's virtual host are blocked, which may explain consumers that hold messages and
+// are quiet. It is not cached, since it changes while the queue is idle.
 func (c *queueCopy) withBlock(f info.Figures) info.Figures {
 	if f.Work == nil || len(f.Work.Quiet) == 0 || c.host.cfg.Block == nil {
 		return f
@@ -207,6 +212,7 @@ func (c *queueCopy) figures() info.Figures {
 	return f
 }
 
+// routeOfLetters reports whether the queue's dead letters would reach any queue, and names the targets that are bounded.
 func (c *queueCopy) routeOfLetters() (routed bool, bounded []string) {
 	c.host.cfg.Metadata.View(func(s *state.State) { routed, bounded = deadletter.Prospect(s, c.q) })
 	return routed, bounded

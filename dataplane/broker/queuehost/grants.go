@@ -24,6 +24,7 @@ type grants struct {
 	newest uint64 // index that anybody has waited for
 }
 
+// granter is what is known of one node's grants. question lets only one caller at a time ask that node.
 type granter struct {
 	question retry.Question
 	clear    atomic.Uint64 // as of this index of the log no grant is left
@@ -31,14 +32,14 @@ type granter struct {
 
 func newGrants(cfg *Config) *grants { return &grants{cfg: cfg, nodes: map[protocol.NodeID]*granter{}} }
 
-// wanted is the index to ask about: the answer then serves all who wait.
+// wanted returns the newest index of the log that anybody waits for. An answer as of that index serves all who wait.
 func (g *grants) wanted() uint64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.newest
 }
 
-// want notes that somebody waits for a node's answer as of index.
+// want notes that somebody waits for a node's answer as of index, and returns that node's state.
 func (g *grants) want(id protocol.NodeID, index uint64) *granter {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -67,6 +68,7 @@ func (g *grants) wait(ctx context.Context, id protocol.NodeID, index uint64) boo
 	}) == nil
 }
 
+// ask returns nil once the node has said that it has no grant left as of index. A call to another node is limited to two leases.
 func (g *grants) ask(ctx context.Context, id protocol.NodeID, index uint64) error {
 	if id == g.cfg.Self {
 		return waitGrantsClear(ctx, g.cfg.Leases, index)

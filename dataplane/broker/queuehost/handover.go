@@ -27,7 +27,8 @@ type handover struct {
 	abandonedIn            uint64
 }
 
-// begin stops the deliveries. The error is that of a move that has failed at once.
+// begin starts a planned move to a node, by stopping the deliveries and asking for receipts. The error is that of a move that has
+// failed at once.
 func (m *moves) begin(to string) error {
 	c, h := m.c, &m.handover
 	if c.endsWithMove() {
@@ -38,14 +39,16 @@ func (m *moves) begin(to string) error {
 	return m.askForReceipts()
 }
 
+// askForReceipts stops the deliveries, and asks each node to confirm that it has received the deliveries so far.
 func (m *moves) askForReceipts() error {
 	m.handover.asked = time.Now()
 	m.c.process.BeginHandover()
 	return m.advance()
 }
 
-// advance ends the master's term once the receipts are there. It is called after each batch of events. The error is the cause for
-// which the move was given up.
+// advance is called after each batch of events, and completes the move once the receipts are there or overdue. While deliveries
+// with automatic acknowledgement are unconfirmed, it postpones the move and lets the queue serve; after receiptTimeout it gives
+// the move up. The error is the cause for which the move was given up.
 func (m *moves) advance() error {
 	c, h := m.c, &m.handover
 	if h.to == "" {
@@ -82,6 +85,7 @@ func (m *moves) advance() error {
 		strings.Join(atRisk, ", "), receiptTimeout))
 }
 
+// wakeAfter has the actor run another batch after the wait, so that advance sees its timeouts.
 func (m *moves) wakeAfter(wait time.Duration) {
 	if h := &m.handover; h.timer != nil {
 		h.timer.Reset(wait)
@@ -90,7 +94,8 @@ func (m *moves) wakeAfter(wait time.Duration) {
 	}
 }
 
-// complete hands the queue over, unless its record has changed so that the target cannot take it.
+// complete ends the master's term and starts the timer of the transfer. If the target can no longer take the queue, the move is
+// given up.
 func (m *moves) complete() error {
 	c := m.c
 	target, err := mastership.MoveTarget(c.q, m.handover.to)
@@ -108,7 +113,7 @@ func (m *moves) complete() error {
 	return nil
 }
 
-// abandon lets the master go on in its term.
+// abandon gives the move up, lets the master go on in its term, and keeps the cause for operators. It returns the cause.
 func (m *moves) abandon(cause error) error {
 	c, h := m.c, &m.handover
 	c.log.Warn("gave up the move of the master", "peer", h.to, "epoch", c.q.Epoch, "error", cause)

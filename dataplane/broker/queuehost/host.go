@@ -77,7 +77,8 @@ func New(ctx context.Context, cfg Config) *Host {
 	return h
 }
 
-// Start begins what takes time: once the node is up in the cluster.
+// Start begins the host's background work: watching rings, leaving lossy links, dropping stale copies, replacing mirrors and
+// sweeping dead letters. It is called once the node is up in the cluster.
 func (h *Host) Start() {
 	h.usage.started.Store(true)
 	h.tasks.Go(h.watchRings)
@@ -113,7 +114,8 @@ func (h *Host) Close(ctx context.Context) error {
 // Wait returns when everything has ended that the host began. The context of New must have ended.
 func (h *Host) Wait() { h.tasks.Wait() }
 
-// NodeChanged takes a node's record.
+// NodeChanged takes a node's new record. It tells all copies if the node has come up, has gone down, has a new incarnation, or has
+// left maintenance.
 func (h *Host) NodeChanged(n *state.Node) {
 	h.mu.Lock()
 	old := h.nodes[n.Name]
@@ -147,7 +149,7 @@ func (h *Host) NodeForgotten(name string) {
 	h.up = h.nodesUp()
 }
 
-// nodesUp is called with mu held.
+// nodesUp returns the nodes that are up, sorted by name. The caller holds mu.
 func (h *Host) nodesUp() []protocol.NodeID {
 	var up []protocol.NodeID
 	for _, n := range h.nodes {
@@ -175,7 +177,7 @@ func (h *Host) takesMasters(node string) bool {
 	return n != nil && n.Status == state.NodeRunning && !h.cfg.Leaving(node, n.Incarnation)
 }
 
-// Holds are those that the copies obey.
+// Holds returns the holds that the copies obey at present.
 func (h *Host) Holds() holds.Set {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
@@ -249,7 +251,8 @@ func (h *Host) QueueDeleted(id backingqueue.ID) {
 	}
 }
 
-// forget drops a copy that was deleted. A record that it has not seen yet may have a place for this node again: a new copy takes that.
+// forget removes a copy that has deleted itself. A record that the copy had not handled yet may give this node a place again, and
+// a new copy is then made for it.
 func (h *Host) forget(c *queueCopy) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -290,7 +293,7 @@ func (h *Host) LetterAnswered(target backingqueue.ID, letter backingqueue.Origin
 	}
 }
 
-// LinkUp and LinkDown are told of each link to another node, in order.
+// LinkUp tells all copies that a link to another node has begun. The calls of LinkUp and LinkDown must keep their order.
 func (h *Host) LinkUp(node protocol.NodeID) { h.cfg.Rings.Announce(evLinkUp{node}) }
 
 // LinkDown says that what was under way to and from the node is lost.
@@ -299,7 +302,7 @@ func (h *Host) LinkDown(node protocol.NodeID) {
 	h.cfg.Rings.Announce(evLinkDown{node})
 }
 
-// LinkRoom says that the way of a queue's messages to the clients' side on a node, which was full, takes so many bytes.
+// LinkRoom says that the link which carries a queue's messages to the clients on a node was full, and takes room bytes again.
 func (h *Host) LinkRoom(node protocol.NodeID, queue backingqueue.ID, room int64) {
 	if c := h.copy(queue); c != nil {
 		c.do(func() error {
@@ -310,7 +313,7 @@ func (h *Host) LinkRoom(node protocol.NodeID, queue backingqueue.ID, room int64)
 	}
 }
 
-// SyncRoom says the same of the queue's synchronisation.
+// SyncRoom says that the link to a node has room again for a queue's synchronisation.
 func (h *Host) SyncRoom(node protocol.NodeID, queue backingqueue.ID) {
 	if c := h.copy(queue); c != nil {
 		c.do(func() error {

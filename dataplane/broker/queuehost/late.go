@@ -15,8 +15,9 @@ func (c *queueCopy) outdated() bool {
 	return c.host.cfg.OutdatedBefore != nil && m.JoinIndex < c.host.cfg.OutdatedBefore()
 }
 
-// countLateEnd has the messages that this copy has brought back too late counted as in doubt. The count is in the queue's
-// record, because a copy that has lost its place has no master to tell.
+// countLateEnd records in the metadata how many messages this copy has brought back after its queue continued without them. They
+// count as in doubt. The count is in the queue's record, because a copy that has lost its place has no master to tell. The
+// proposal is repeated until it succeeds or the queue is gone.
 func (c *queueCopy) countLateEnd(ev mirror.Event) {
 	h := c.host
 	if tell := h.cfg.Event; tell != nil {

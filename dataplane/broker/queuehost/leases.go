@@ -35,8 +35,9 @@ func (l *leases) held() bool {
 	return l.check()
 }
 
-// check is held, with a new look at the clock. No lease stops a master without mirrors whose node is behind. It would drop messages by
-// policies that are cleared, and dead letters for want of bindings that exist.
+// check reads the clock, and reports whether the master holds all its leases and its node's metadata are up to date. The second
+// condition stops a master without mirrors, which needs no lease. With outdated metadata it would drop messages by policies that
+// were cleared, and dead letters for want of bindings that exist.
 func (l *leases) check() bool {
 	known := l.c.host.cfg.Leases
 	until := l.need.Until(known.HeldUntil)
@@ -45,6 +46,7 @@ func (l *leases) check() bool {
 	return l.good
 }
 
+// beginBatch checks the leases once, and has held give that answer until endBatch.
 func (l *leases) beginBatch() {
 	l.check()
 	l.batch = true
@@ -75,8 +77,9 @@ func (l *leases) cleared(a *clearance) error {
 	return c.replica.GrantsClear(a.view)
 }
 
-// admit lets a mirror into the view whose copy is open: it proposes MirrorReady. From here on this master needs the mirror's lease,
-// whether or not the view has come.
+// admit handles a mirror's offer to enter the view, and proposes MirrorReady if the mirror may enter. From then on this master
+// needs the mirror's lease, because the mirror may be in the view before this node hears of it. The error says why the mirror may
+// not enter yet.
 func (l *leases) admit(from protocol.NodeID) error {
 	c := l.c
 	if !c.acting() {
@@ -118,7 +121,7 @@ func (l *leases) admit(from protocol.NodeID) error {
 // wakesPerPause is how many masters that miss a lease are woken every leasePause. More are woken less often.
 const wakesPerPause = 200
 
-// expiredLeases has masters, whose batch could not leave because a lease is missing, try again soon.
+// expiredLeases wakes the masters that could not deliver or confirm for want of a lease, so that they check again.
 type expiredLeases struct {
 	host *Host
 
@@ -127,6 +130,7 @@ type expiredLeases struct {
 	watching bool // watch runs
 }
 
+// add has a master woken after the next pause, and starts watch unless it runs.
 func (e *expiredLeases) add(c *queueCopy) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -140,7 +144,8 @@ func (e *expiredLeases) add(c *queueCopy) {
 	}
 }
 
-// watch runs while there is a master that misses a lease.
+// watch wakes the masters that were added, after each pause. A master that still lacks a lease adds itself again. watch returns
+// when no master is left.
 func (e *expiredLeases) watch() {
 	for pause := leasePause; ; {
 		if !retry.Sleep(e.host.ctx, pause) {
@@ -161,7 +166,8 @@ func (e *expiredLeases) watch() {
 	}
 }
 
-// noteOutage keeps the time in which no client could use a queue from counting towards its expiry.
+// noteOutage is called in each batch, with whether the master holds its leases. It restarts the queue's x-expires time after a
+// lack of leases or a pause of the node, in which no client could use the queue.
 func (c *queueCopy) noteOutage(leased bool) {
 	switch {
 	case leased && c.unleased:

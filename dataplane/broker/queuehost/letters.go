@@ -15,7 +15,7 @@ import (
 	"warren/metadata/state"
 )
 
-// letters are the dead letters of a copy that is master.
+// letters sends the dead letters of a copy that is master, and the messages that operators move (batches.go).
 type letters struct {
 	c       *queueCopy
 	to      declare.DeadLetters
@@ -27,6 +27,8 @@ type letters struct {
 	unconfirmed unconfirmed
 }
 
+// send publishes one dead letter to its targets. It tells the process if a message that has failed had died in this queue before.
+// A letter that no queue takes is noted for report.
 func (l *letters) send(letter *queue.Letter) {
 	if c := l.c; l.out == nil {
 		l.out = new(deadletter.NewOutbox(c.id, c.host.cfg.Clients, c.process, c.log))
@@ -41,7 +43,8 @@ func (l *letters) send(letter *queue.Letter) {
 	}
 }
 
-// report tells the process of letters that are parked, and of those that no queue takes.
+// report is called at the end of each batch. It advances the operators' batches, and tells the process which letters are done and
+// which are parked because their targets do not take them now. While letters wait, it keeps a timer that tries them again.
 func (l *letters) report() error {
 	l.advance()
 	if l.out == nil {
@@ -98,7 +101,8 @@ func (l *letters) abandon() {
 	}
 }
 
-// forget ends the master's term: the next master sends again what is not confirmed.
+// forget drops all letters and batches that are under way, at the end of a term. The next master sends again what was not
+// confirmed.
 func (l *letters) forget() {
 	for len(l.batches) > 0 {
 		l.drop(l.batches[0], errUnsettled)
@@ -113,7 +117,8 @@ func (l *letters) forget() {
 	}
 }
 
-// forgotten says which letters this copy will never send again; none if it cannot tell now.
+// forgotten returns those of the letters that this queue will never send again, so that their targets may forget them. It returns
+// none unless this copy is master and holds its leases.
 func (l *letters) forgotten(positions []protocol.Position) []protocol.Position {
 	gone, ok := l.c.process.Forgotten(positions)
 	if !ok || !l.c.master.Load() || !l.c.leases.held() {

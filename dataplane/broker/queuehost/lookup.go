@@ -82,7 +82,7 @@ func (s Server) lookup(ctx context.Context, r LookupRequest) (LookupAnswer, erro
 	})
 }
 
-// lookup is called by the actor. What it returns has no bytes of the store's.
+// lookup reads one page of a table's rows. It is called by the actor, and copies all bytes, since the answer outlives the event.
 func lookup(p *queue.Process, r LookupRequest) (LookupAnswer, error) {
 	page, err := p.Lookup(queue.Query{Prefix: r.Prefix, From: r.From, Most: r.Most, Match: func(key string, held bool) (bool, bool) {
 		return strings.Contains(key, r.Part) && (r.Pattern == "" || exchange.Matches(r.Pattern, key)), r.Held || !held

@@ -36,7 +36,8 @@ func (h *Host) leaveLossyLinks() {
 	}
 }
 
-// moveToSoundLinks makes one round of moves. stuck is true if there were masters to move, and none of them has moved.
+// moveToSoundLinks makes one round of moves, to the nodes that find their own links sound. stuck is true if there were masters to
+// move, and none of them has moved.
 func (h *Host) moveToSoundLinks() (stuck bool) {
 	waiting := h.movableCopies(h.takesMasters)
 	if len(waiting) == 0 {

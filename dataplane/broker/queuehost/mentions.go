@@ -55,6 +55,8 @@ func (s Server) mentions(ctx context.Context, r mentionRequest) (bool, error) {
 	return ask(ctx, c, func() (bool, error) { return c.mentions(r.ClientID) })
 }
 
+// mentions reports whether this synchronised copy of the table of sessions may have a row of the client. It reads the messages
+// that it has not scanned yet, and keeps the hashes of their clients. So true may be wrong, but false is certain.
 func (c *queueCopy) mentions(clientID string) (bool, error) {
 	own, _ := c.q.Member(c.host.cfg.Self.Name)
 	if c.replica == nil || own.State != state.MemberUp || !own.Synchronised || !c.replica.Synchronised() ||

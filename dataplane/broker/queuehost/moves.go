@@ -19,17 +19,18 @@ var errMoving = errors.New("a move of its master is under way")
 
 // moves are the planned moves of a copy's master (docs/design/mirroring.md, Planned moves).
 type moves struct {
-	c        *queueCopy
-	pace     mastership.Moves
-	handover handover
-	timeout  *time.Timer // of the move under way
-	later    *time.Timer // to look at the policy again
-	fled     time.Time   // when it last tried to leave a full disk
+	c          *queueCopy
+	pace       mastership.Moves
+	handover   handover
+	timeout    *time.Timer // of the move under way
+	later      *time.Timer // to look at the policy again
+	leftDiskAt time.Time   // when it last tried to leave a full disk
 
 	overdueIn uint64 // the epoch of the last move whose timeout was logged
 }
 
-// review moves the master to the node that the policy wants it on, as soon as the record has a synchronised mirror there.
+// review starts a move if the policy wants the master on another node that has a synchronised mirror. It looks again later if an
+// earlier attempt has begun a pause. A queue that the move would delete stays.
 func (m *moves) review() {
 	c := m.c
 	if !c.acting() || m.handover.to != "" {
@@ -51,6 +52,7 @@ func (m *moves) review() {
 	}
 }
 
+// reviewLater has review called in the actor after the wait, in place of an earlier such call.
 func (m *moves) reviewLater(wait time.Duration) {
 	again := func() {
 		m.c.do(func() error {
@@ -68,7 +70,8 @@ func (m *moves) reviewLater(wait time.Duration) {
 	m.later = time.AfterFunc(wait, again)
 }
 
-// to starts a move to a node; nil: it is under way.
+// to starts a planned move of the master to a node. It returns nil once the move is under way, and otherwise says why it cannot
+// begin.
 func (m *moves) to(node string) error {
 	c := m.c
 	switch {
@@ -83,13 +86,15 @@ func (m *moves) to(node string) error {
 	return m.begin(node)
 }
 
-// moveTimeout allows for the way round the ring, and to the leader of the metadata and back.
+// moveTimeout is how long a move may take to be committed. It allows for the way round the ring, and to the leader of the metadata
+// and back.
 func (h *Host) moveTimeout() time.Duration { return h.cfg.Peers.Timeout(mastership.MoveTimeout) }
 
 // handOver moves the master to the oldest synchronised mirror whose node takes masters; without one nothing happens.
 func (m *moves) handOver() error { return m.handOverTo("", m.c.host.takesMasters) }
 
-// handOverTo is handOver among the nodes that are fit, and tries the mirror on a preferred node first.
+// handOverTo starts a move to the first synchronised mirror on a fit node that works. It tries the preferred node first, unless
+// the last move to that node was given up. Failures are logged, and the result is always nil.
 func (m *moves) handOverTo(preferred string, fit func(node string) bool) error {
 	c := m.c
 	if !c.acting() || m.handover.to != "" {
@@ -112,17 +117,17 @@ func (m *moves) handOverTo(preferred string, fit func(node string) bool) error {
 	return nil
 }
 
-// fleeAgain is how long a master that could not leave a full disk waits before it tries again.
-const fleeAgain = 2 * time.Second
+// fullDiskPause is how long a master that could not leave a full disk waits before it tries again.
+const fullDiskPause = 2 * time.Second
 
-// leaveFullDisk hands over the table of MQTT's sessions. Other masters only hold up publishers, whom the disk alarm blocks anyway. This one
-// holds up consumers with QoS 2 and devices with a will, on all nodes.
+// leaveFullDisk moves the master of MQTT's table of sessions away from a full disk. Other masters stay: they only hold up
+// publishers, whom the disk alarm blocks anyway. That table holds up consumers with QoS 2 and devices with a will, on all nodes.
 func (m *moves) leaveFullDisk() {
 	c := m.c
-	if c.q.Name != state.SessionTable || time.Since(m.fled) < fleeAgain || len(mastership.MoveTargets(c.q, c.host.takesMasters)) == 0 {
+	if c.q.Name != state.SessionTable || time.Since(m.leftDiskAt) < fullDiskPause || len(mastership.MoveTargets(c.q, c.host.takesMasters)) == 0 {
 		return
 	}
-	m.fled = time.Now()
+	m.leftDiskAt = time.Now()
 	c.log.Warn("disk of the master's node is full; handing the master over", "epoch", c.q.Epoch)
 	c.do(m.handOver)
 }
@@ -189,7 +194,9 @@ type departure struct {
 	keepIntact bool                   // the queues that a move would delete stay
 }
 
-// handOver returns how many masters have stayed, and those of them that have waited in vain for deliveries.
+// handOver moves this node's masters away, at most movesAtOnce at a time, and tries again those whose moves fall through. It
+// returns when no movable master is left, or when ctx ends. left is then how many have stayed, and atRisk are those of them that
+// still have deliveries with automatic acknowledgement under way.
 func (h *Host) handOver(ctx context.Context, d departure) (left int, atRisk []*queueCopy) {
 	var passedOver sync.Map // of *queueCopy
 	stays := func(c *queueCopy) bool {
@@ -261,6 +268,7 @@ func (h *Host) movableCopies(fit func(node string) bool) []*queueCopy {
 	return append(busy, idle...)
 }
 
+// movable reports whether c is a master whose newest record has a synchronised mirror on a fit node.
 func (h *Host) movable(c *queueCopy, fit func(node string) bool) bool {
 	if !c.master.Load() {
 		return false

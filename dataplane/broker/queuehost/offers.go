@@ -34,13 +34,15 @@ type offers struct {
 	to map[string]*offerList // by the masters' node; each has a goroutine
 }
 
+// offerList holds the copies that are offered to the masters on one node. open are all that wait to enter their views, and added
+// wakes the list's goroutine.
 type offerList struct {
 	open       map[*queueCopy]bool
 	busy, idle []*queueCopy // are offered next; some may not be open any more
 	added      chan struct{}
 }
 
-// add offers a copy until it is removed.
+// add has a copy offered to its master's node, again and again, until remove is called.
 func (o *offers) add(master string, c *queueCopy) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -58,6 +60,7 @@ func (o *offers) add(master string, c *queueCopy) {
 	}
 }
 
+// push queues a copy for the next offers. Copies that clients use go first.
 func (l *offerList) push(c *queueCopy) {
 	if c.actor.IsBusy() {
 		l.busy = append(l.busy, c)
@@ -74,7 +77,8 @@ func (o *offers) remove(master string, c *queueCopy) {
 	}
 }
 
-// run makes the offers to one node for as long as there are any.
+// run offers the list's copies to one node until all have entered their views. When all were offered, it repeats the offers after
+// a pause that grows.
 func (o *offers) run(master string, l *offerList) {
 	ctx := o.host.ctx
 	for pause, again := offerMin, time.Now().Add(offerMin); ctx.Err() == nil; {
@@ -129,7 +133,7 @@ func (o *offers) repeat(l *offerList) int {
 	return len(l.open)
 }
 
-// hurry has the copies of queues that clients use opened and offered before the others.
+// hurry puts the copies of the queues that clients use at the master's node ahead of the idle ones.
 func (o *offers) hurry(l *offerList, used []uint64) {
 	hurried := o.host.hurry(used)
 	o.mu.Lock()
@@ -137,7 +141,8 @@ func (o *offers) hurry(l *offerList, used []uint64) {
 	l.busy = append(l.busy, slices.DeleteFunc(hurried, func(c *queueCopy) bool { return !l.open[c] })...)
 }
 
-// call offers copies, and returns the queues that clients use at that node.
+// call offers copies to their masters on one node, and returns the queues that clients use there. A failure is only logged, since
+// run repeats the offers.
 func (o *offers) call(master string, ids []uint64) (used []uint64) {
 	h := o.host
 	ctx, cancel := context.WithTimeout(h.ctx, callTimeout)
@@ -151,7 +156,8 @@ func (o *offers) call(master string, ids []uint64) (used []uint64) {
 	return used
 }
 
-// offers takes the offers of another node's copies.
+// offers answers callOffers. It has each master here consider the caller's copy, and waits until all have done so. The answer
+// names queues that clients use here.
 func (s Server) offers(ctx context.Context, from link.PeerID, body []byte) ([]byte, error) {
 	ids, err := questionedQueues(body)
 	if err != nil {

@@ -41,6 +41,7 @@ type legacyFigures struct {
 	SyncTimeToGo    time.Duration `msgpack:"se"`
 }
 
+// now converts the figures of an older node to today's form.
 func (f legacyFigures) now() info.Figures {
 	return info.Figures{
 		ID: f.Queue, Known: f.Known, Messages: f.Ready + f.Unacknowledged, MessagesReady: f.Ready, MessagesUnacknowledged: f.Unacknowledged,
@@ -53,6 +54,7 @@ func (f legacyFigures) now() info.Figures {
 	}
 }
 
+// toLegacy converts figures to the form that an older node understands.
 func toLegacy(f info.Figures) legacyFigures {
 	return legacyFigures{
 		Queue: f.ID, Known: f.Known, Ready: f.MessagesReady, Unacknowledged: f.MessagesUnacknowledged, Persistent: f.MessagesPersistent,
@@ -94,7 +96,7 @@ func (h *Host) offerSingly(ctx context.Context, master string, ids []uint64) {
 	calls.Wait()
 }
 
-// limit tells the process of a node that takes no large messages because its version is older.
+// limit tells the process how large a message may be for a node whose older version takes no large ones.
 func (c *queueCopy) limit(node protocol.NodeID) {
 	if info, ok := c.host.cfg.Peers.Peer(node.Name); ok && info.Limited() {
 		c.process.Largest(node, info.LargestMessage())
@@ -109,6 +111,7 @@ func (h *Host) canBatch() bool {
 	return h.batches.Load()
 }
 
+// enabled reports whether a feature flag is enabled in the metadata.
 func (h *Host) enabled(feature string) (enabled bool) {
 	h.cfg.Metadata.View(func(s *state.State) { enabled = s.FeatureEnabled(feature) })
 	return enabled

@@ -22,7 +22,8 @@ type oldest struct {
 	death      string // see info.Work
 }
 
-// describeOldest adds the figures of the oldest message, which is at seq; 0: the queue is empty.
+// describeOldest adds the age, the timestamp and other facts of the oldest message to the figures. seq is that message's position,
+// or 0 if the queue is empty. The message is read only when another one has become the oldest.
 func (c *queueCopy) describeOldest(f *info.Figures, seq uint64) {
 	if seq == 0 {
 		return

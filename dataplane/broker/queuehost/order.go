@@ -7,11 +7,12 @@ import (
 	"warren/metadata/state"
 )
 
-// manyChanges is from how many changes of one command on their order matters for the time of a failover.
+// manyChanges is the number of changes in one command from which BusyFirst reorders them. Fewer do not delay a failover.
 const manyChanges = 100
 
-// BusyFirst returns the changes of one command with those of the queues that clients use here before the other QueueChanged. A command
-// changes a queue once, so their order among each other means nothing.
+// BusyFirst reorders the changes of one command, so that the queues that clients use on this node get their QueueChanged before
+// idle queues do. Changes of other kinds keep their places. A command changes each queue once, so the order among queues means
+// nothing else.
 func (h *Host) BusyFirst(changes []state.Change) []state.Change {
 	if len(changes) < manyChanges {
 		return changes

@@ -49,7 +49,8 @@ func (r Remote) Peek(ctx context.Context, node string, q PeekRequest) (a PeekAns
 	return a, err
 }
 
-// peek is a step of a search without conditions, in the form that all versions know.
+// peek answers callPeek. It is one step of a search without conditions, in the form that all versions know. If the master meets
+// damage or its term ends, the answer tells the caller to ask the successor.
 func (s Server) peek(ctx context.Context, q PeekRequest) (a PeekAnswer, _ error) {
 	if min(q.Skip, q.Truncate) < 0 || q.Count < 1 {
 		return a, fmt.Errorf("request for messages has a negative number, or asks for none: %+v", q)

@@ -21,9 +21,10 @@ const (
 	purposes
 )
 
-// permits implements queue.Permits for a copy. It keeps room only until the end of the actor's batch, by when this
-// node's connections count what they were given; and for another node until the link has taken the message. The actor
-// owns it, but for the atomic fields.
+// permits implements queue.Permits: it takes room from the node's memory pools before the master reads and delivers a message. The
+// room is kept only until the end of the actor's batch, by when this node's connections count what they were given. Room for a
+// large message to another node is kept until the link has taken the message. The actor owns permits, apart from the atomic
+// fields.
 type permits struct {
 	c      *queueCopy
 	room   [purposes]reservation
@@ -51,7 +52,8 @@ func (p *permits) pool(purpose int) *memory.Pool {
 	}[purpose]
 }
 
-// purposeOf reports false for a small message to another node, which the link's own room bounds.
+// purposeOf returns the pool that a delivery to a node counts against. counted is false for a small message to another node, which
+// the link's own limit bounds.
 func (p *permits) purposeOf(to protocol.NodeID, body int64) (purpose int, counted bool) {
 	switch local, large := to.Name == p.c.host.cfg.Self.Name, memory.IsLarge(body); {
 	case !local:
@@ -62,7 +64,8 @@ func (p *permits) purposeOf(to protocol.NodeID, body int64) (purpose int, counte
 	return forSmall, true
 }
 
-// Room implements queue.Permits.
+// Room implements queue.Permits. It reports whether there is memory for a delivery of that size to a node. If not, the copy is
+// woken when there may be.
 func (p *permits) Room(to protocol.NodeID, body int64) bool {
 	purpose, counted := p.purposeOf(to, body)
 	shortage := memory.NoSmall
@@ -75,17 +78,20 @@ func (p *permits) Room(to protocol.NodeID, body int64) bool {
 	return !counted || p.reserve(purpose, max(body, smallStep))
 }
 
-// MayHoard implements queue.Permits. The master's node keeps something about each delivery, too.
+// MayHoard implements queue.Permits. It reports whether a consumer on a node may be given even more unacknowledged messages. Both
+// that node and the master's keep something about each delivery, so neither may be short of that memory.
 func (p *permits) MayHoard(to protocol.NodeID) bool {
 	return !p.held(to, memory.NoHoards) && (!p.pool(forHoards).Full() || p.reserve(forHoards, 1))
 }
 
+// held reports whether a node has asked for deliveries to be held back because of that shortage.
 func (p *permits) held(by protocol.NodeID, s memory.Shortage) bool {
 	held := p.c.host.cfg.Held
 	return held != nil && held(by.Name, p.c.id, s)
 }
 
-// reserve reports whether the copy has room left of a pool. If not, it takes so many bytes, or a place in the line.
+// reserve reports whether the copy has unspent room of a pool, and takes that many bytes if it has none. If the pool is full, the
+// copy queues for the bytes, is woken when they are granted, and reserve reports false.
 func (p *permits) reserve(purpose int, bytes int64) bool {
 	r := &p.room[purpose]
 	if r.taken > r.spent || r.ticket != nil && r.collect() {
@@ -126,7 +132,8 @@ func (r *reservation) collect() bool {
 	return bytes > 0
 }
 
-// Spend implements queue.Permits.
+// Spend implements queue.Permits. It counts a delivery of size bytes, and overdraws the pool if the reserved room is too small.
+// The room of a large message to another node passes to that node's link.
 func (p *permits) Spend(to protocol.NodeID, body, size int64) {
 	purpose, counted := p.purposeOf(to, body)
 	if !counted {

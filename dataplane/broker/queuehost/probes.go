@@ -38,7 +38,8 @@ type probe struct {
 	Lead    bool   `msgpack:"l"`
 }
 
-// probes is the shell around mastership.Pace. It sends nothing while no client waits for a ring.
+// probes sends and answers the probes by which mastership.Pace finds silent and slow mirrors. It sends nothing while no client
+// waits for a ring.
 type probes struct {
 	host *Host
 
@@ -69,7 +70,8 @@ func (p *probes) send(node string, kind link.FrameKind, v any) {
 	}
 }
 
-// tick probes the nodes that masters wait for, and has silent ones left out. late is by how much the tick is.
+// tick is called every ProbeInterval with the masters that clients use. It probes the mirrors of each master that has waited for
+// suspectAfter, and has silent mirrors left out. late is by how much this tick is late, which shows this node's own load.
 func (p *probes) tick(now, late time.Duration, used []*queueCopy) {
 	var stalled []*queueCopy
 	waiting := map[string][]uint64{}
@@ -108,7 +110,9 @@ func (p *probes) tick(now, late time.Duration, used []*queueCopy) {
 	}
 }
 
-// judgeSilence is called with mu held.
+// judgeSilence has a mirror of c left out if its node is among the quiet ones, has been silent for too long by the word of the
+// witnesses, and can be spared. If the silence goes on, it also asks for an election, in case that node leads the metadata. The
+// caller holds mu.
 func (p *probes) judgeSilence(now time.Duration, c *queueCopy, quiet []string) {
 	q := c.record.Load()
 	for _, node := range quiet {
@@ -128,7 +132,7 @@ func (p *probes) judgeSilence(now time.Duration, c *queueCopy, quiet []string) {
 	}
 }
 
-// sample is called with mu held.
+// sample probes the nodes whose speed is wanted, and measures this node's own disk and rate of sending. The caller holds mu.
 func (p *probes) sample(now time.Duration) {
 	maps.DeleteFunc(p.sampling, func(_ string, until time.Duration) bool { return now > until })
 	if len(p.sampling) == 0 {
@@ -146,7 +150,8 @@ func (p *probes) sample(now time.Duration) {
 	}
 }
 
-// slowMirror has the mirrors of a queue sampled whose ring sets its pace. If that is lasting it returns one that is to blame.
+// slowMirror is called for a queue whose ring sets its pace, and has the speed of its mirrors sampled. If the slowness is lasting
+// and a mirror is to blame, it returns that mirror and the cause. Otherwise the cause is empty.
 func (p *probes) slowMirror(q *state.Queue, load mastership.Load, lasting bool) (state.Member, mastership.Cause) {
 	for _, m := range q.Members {
 		c, ok := mastership.Compare(q, m.Node, p.host.zoneOf)
@@ -161,6 +166,8 @@ func (p *probes) slowMirror(q *state.Queue, load mastership.Load, lasting bool) 
 	return state.Member{}, ""
 }
 
+// judgeSpeed keeps the nodes of a comparison being sampled, and returns why its mirror is slow, or "". If the rates of the links
+// are needed, it sends each node a pair of probes. The second is padded, and the time between their arrivals gives the rate.
 func (p *probes) judgeSpeed(c mastership.Comparison) mastership.Cause {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -187,7 +194,8 @@ func (p *probes) judgeSpeed(c mastership.Comparison) mastership.Cause {
 	return cause
 }
 
-// answer answers another node's probe.
+// answer sends the echo of another node's probe. It gives priority to the queues for which that node waits, and probes the nodes
+// that it asks about, as a witness of their silence.
 func (p *probes) answer(from string, r probe) {
 	h := p.host
 	h.hurry(r.Waiting[:min(len(r.Waiting), maxNamed)])

@@ -65,6 +65,8 @@ func (c *queueCopy) submitOrWarn(failure string, cmd state.Command) {
 	})
 }
 
+// add queues a proposal, and starts a worker unless the lane has enough. batches says whether the cluster can apply several
+// commands as one entry.
 func (l *lane) add(p proposal, batches bool) {
 	size, workers := 1, singlesAtOnce
 	if batches {
@@ -83,7 +85,8 @@ func (l *lane) add(p proposal, batches bool) {
 	}
 }
 
-// take returns the next proposals, all about different queues. After none the caller works no more.
+// take returns up to size proposals, all about different queues; a second one about the same queue stays first in line. If it
+// returns none, the calling worker must end.
 func (l *lane) take(size int) (batch []proposal) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -108,6 +111,7 @@ func (l *lane) take(size int) (batch []proposal) {
 	return batch
 }
 
+// propose proposes a batch as one entry of the log, and gives each proposal its own outcome.
 func (l *lane) propose(batch []proposal) {
 	ctx, cancel := context.WithTimeout(l.ctx, proposeTimeout)
 	defer cancel()
@@ -128,6 +132,7 @@ func (l *lane) propose(batch []proposal) {
 	}
 }
 
+// commandOf returns the only command of a batch, or a state.Batch of all its commands.
 func commandOf(batch []proposal) (state.Command, error) {
 	if len(batch) == 1 {
 		return batch[0].cmd, nil

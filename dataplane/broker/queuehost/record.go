@@ -24,7 +24,8 @@ func (c *queueCopy) readArguments(q *state.Queue) {
 	c.args = args
 }
 
-// configure tells the queue process what arguments, policies and holds say now.
+// configure gives the queue process the settings that follow from the queue's arguments, its policies, the holds and the feature
+// flags.
 func (c *queueCopy) configure() {
 	settings := declare.SettingsOf(c.q, c.args)
 	if c.q.IsTable() {
@@ -48,7 +49,9 @@ func (c *queueCopy) configure() {
 	c.process.Configure(settings.Settings)
 }
 
-// assign brings the copy in line with the queue's record.
+// assign brings the copy in line with the queue's new record. A copy without a place is deleted. A copy that has left the view is
+// closed and opened again, and then tries to enter anew. For a member of the view, the replica gets the record, and a named master
+// starts to wait for the grants.
 func (c *queueCopy) assign(q *state.Queue) error {
 	c.unseen.Note(c.q, q)
 	c.syncing.returning.Note(c.q, q)
@@ -106,6 +109,7 @@ func (c *queueCopy) assign(q *state.Queue) error {
 	return nil
 }
 
+// nodesChanged tells the process which nodes are up, and forgets the leases, pauses and origins of an incarnation that is gone.
 func (c *queueCopy) nodesChanged(ev evNodes) error {
 	for _, node := range ev.up {
 		c.limit(node)
@@ -121,7 +125,7 @@ func (c *queueCopy) nodesChanged(ev evNodes) error {
 	return nil
 }
 
-// leave deletes this node's copy: the record has no place for it.
+// leave deletes this node's copy, because the record has no place for it. Messages that the queue may lack are set aside first.
 func (c *queueCopy) leave() error {
 	late, isLate := c.q.LateCopy(c.host.cfg.Self.Name)
 	if late.Next > 0 {
@@ -144,6 +148,7 @@ func (c *queueCopy) leave() error {
 	return c.end(c.replica.Delete())
 }
 
+// deleted deletes this node's copy, because the queue was deleted.
 func (c *queueCopy) deleted() error {
 	c.failure.deleted = true
 	c.letters.abandon()
@@ -158,7 +163,8 @@ func (c *queueCopy) deleted() error {
 	return nil
 }
 
-// end closes the actor after the copy was deleted.
+// end gives back everything that a deleted copy has held, and closes its actor. err is the result of the deletion. If that has
+// failed, end only returns the error, and the repair tries again.
 func (c *queueCopy) end(err error) error {
 	if err != nil {
 		return err // it is tried again
@@ -183,7 +189,8 @@ func (c *queueCopy) resign() {
 	c.letters.forget()
 }
 
-// open opens the copy's store and makes its replica, unless that was done.
+// open opens the copy's store and makes its replica, unless the copy is open. If the replica's stored state cannot be read, the
+// messages are set aside, and the copy begins empty and damaged.
 func (c *queueCopy) open() error {
 	if c.replica != nil {
 		return nil
@@ -220,6 +227,8 @@ func (c *queueCopy) newReplica(r backingqueue.Recovery) (*mirror.Replica, error)
 	})
 }
 
+// openStore opens the copy's store, and sets found and unwritten. An unwritten copy is reported to the replica as found, since it
+// lacks nothing.
 func (c *queueCopy) openStore() (backingqueue.Recovery, error) {
 	opened, recovery, err := c.host.cfg.Store.Open(c.id, backingqueue.Options{
 		Durable: c.q.Durable, OnDurable: env{c}.onDurable, OnDamage: c.onDamage,

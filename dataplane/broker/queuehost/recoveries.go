@@ -42,6 +42,8 @@ type candidate struct {
 	heard      map[string]mastership.Candidacy // in the present round
 }
 
+// add makes a copy a candidate, and decides at once if it can. A decided candidate stays in the list, so that its rivals can ask
+// for its history.
 func (r *recoveries) add(c *candidate) {
 	r.decide(c) // most queues have no rival
 	c.due = 0
@@ -66,6 +68,7 @@ func (r *recoveries) remove(queue uint64) {
 	}
 }
 
+// run compares the undecided candidates with their rivals, in rounds, until all are decided.
 func (r *recoveries) run() {
 	for {
 		due, more := r.due()
@@ -81,7 +84,7 @@ func (r *recoveries) run() {
 	}
 }
 
-// due returns the candidates whose pause is over. Without more, all are decided, and the caller works no more.
+// due returns the undecided candidates whose pause is over. If more is false, all are decided, and the calling goroutine must end.
 func (r *recoveries) due() (due []*candidate, more bool) {
 	now := r.host.age()
 	r.mu.Lock()
@@ -96,6 +99,7 @@ func (r *recoveries) due() (due []*candidate, more bool) {
 	return due, more
 }
 
+// decide lets a candidate judge by what its rivals have just answered. It either calls chosen, or doubles the candidate's pause.
 func (r *recoveries) decide(c *candidate) {
 	now := r.host.age()
 	cmd := c.Decide(now, c.heard, func(node string) bool {
@@ -109,7 +113,7 @@ func (r *recoveries) decide(c *candidate) {
 	}
 }
 
-// ask notes what the candidates' rivals answer, all nodes at once.
+// ask asks the nodes of the candidates' rivals for their histories, all nodes at once, and notes the answers in heard.
 func (r *recoveries) ask(round []*candidate) {
 	queues := map[string][]uint64{}
 	for _, c := range round {

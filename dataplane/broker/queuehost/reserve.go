@@ -6,12 +6,14 @@ import (
 	"warren/metadata/state"
 )
 
-// reserveIsDismissible reports whether the queue has a reserve that must end before a purge, a deletion or a move is answered.
+// reserveIsDismissible reports whether the queue has a reserve that must be ended before a purge, a deletion or a move of messages
+// is answered. The copies in the reserve still have those messages, and could bring them back.
 func (c *queueCopy) reserveIsDismissible() bool {
 	return len(c.q.Reserve) > 0 && c.host.release6.Load()
 }
 
-// dismissReserve is called in each batch for as long as an answer waits for that.
+// dismissReserve proposes to end the queue's reserve. It is called in each batch for as long as an answer waits for that, and has
+// one proposal under way at a time.
 func (c *queueCopy) dismissReserve() {
 	if c.dismissing || !c.reserveIsDismissible() {
 		return

@@ -33,7 +33,7 @@ type restoring struct {
 	origin backingqueue.OriginID
 }
 
-// restore may be called in events of the copy only.
+// restore returns the queue process's side of this restore. It may be called only in the copy's actor.
 func (re restoring) restore() queue.Restore { return re.c.process.Restore(re.origin) }
 
 // Restore carries out one step of a restore on a queue whose master is here.
@@ -90,7 +90,7 @@ func (re restoring) look(ctx context.Context) (snapshot.Progress, error) {
 	})
 }
 
-// count returns the progress with its account. With end the queue forgets the restore afterwards.
+// count returns the progress of the restore with its account of messages. With end, the queue forgets the restore afterwards.
 func (re restoring) count(ctx context.Context, end bool) (snapshot.Progress, error) {
 	var begun bool
 	var account queue.RestoreCounts
@@ -114,8 +114,8 @@ func (re restoring) count(ctx context.Context, end bool) (snapshot.Progress, err
 // cannot get: the tool names such a queue, and the backup still has its messages.
 func (re restoring) tooFewCopies(s queue.RestoreState) bool { return s.Short && !re.c.q.LacksMembers() }
 
-// change runs f as an event of the master, and returns the progress after it. A failure of the store reaches the copy with the
-// next Flush of its process.
+// change runs f in the master's actor, and returns the progress after it. During a blocking synchronisation it does not run f, and
+// says so in Waiting. A failure of the store reaches the copy with the next Flush of its process.
 func (re restoring) change(ctx context.Context, f func(queue.RestoreState) error) (snapshot.Progress, error) {
 	return ask(ctx, re.c, func() (snapshot.Progress, error) {
 		if !re.c.acting() {
@@ -135,7 +135,8 @@ func (re restoring) change(ctx context.Context, f func(queue.RestoreState) error
 	})
 }
 
-// settle is change, after which it waits until all copies have the result on disk.
+// settle is change, after which it waits up to restoreWait until all copies have the result on disk. With too few synchronised
+// copies it changes nothing. Waiting then says what the tool must wait for before it repeats the step.
 func (re restoring) settle(ctx context.Context, f func(queue.RestoreState) error) (snapshot.Progress, error) {
 	var barrier queue.Barrier
 	short := false
@@ -163,6 +164,8 @@ func (re restoring) settle(ctx context.Context, f func(queue.RestoreState) error
 	return p, err
 }
 
+// write takes a piece of a block of messages. Once the block is whole, it appends those messages that the queue does not have yet,
+// for at most restoreWait. The progress says how far the queue has come, and Waiting says why it has not taken all.
 func (re restoring) write(ctx context.Context, r snapshot.RestoreRequest) (p snapshot.Progress, err error) {
 	data, err := re.Sessions.Assemble(snapshot.Transfer{Session: r.Session, Queue: r.Queue, First: r.First}, r.Offset, r.Size, r.Data)
 	if err != nil || data == nil {
@@ -222,8 +225,8 @@ func (re restoring) write(ctx context.Context, r snapshot.RestoreRequest) (p sna
 	return p, err
 }
 
-// take appends messages step by step, while few steps are on their way to the disks. A full ring would make each commit of the journals
-// so long that other queues' confirms suffer.
+// take appends messages in steps of about restoreStep bytes, while fewer than restoreSteps are on their way to the disks. The
+// caller offers the rest again. A full ring would make each commit of the journals so long that other queues' confirms suffer.
 func (re restoring) take(first uint64, messages []queue.Restoring) error {
 	c := re.c
 	c.restored = slices.DeleteFunc(c.restored, func(b queue.Barrier) bool {

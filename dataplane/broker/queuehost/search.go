@@ -59,7 +59,8 @@ type reading struct {
 	barrier queue.Barrier
 }
 
-// read begins a reading, with room in memory for one step. The caller ends it.
+// read begins a reading of the queue whose master is on this node. It waits for room in memory for one step, and fixes the
+// horizon: the messages that the queue has now. The caller must call end.
 func (s Server) read(ctx context.Context, id uint64) (*reading, error) {
 	c, err := s.copy(id)
 	if err != nil {
@@ -102,9 +103,11 @@ func (r *reading) valid() bool {
 	return c.replica != nil && c.replica.Store() == r.store && c.process.Acts() && c.q.Epoch == r.horizon.Epoch && !c.damage.reported.Load()
 }
 
-// serves is valid for what must know who has which message.
+// serves reports whether the reading is valid and the process knows which messages consumers hold. It is called by the actor.
 func (r *reading) serves() bool { return r.valid() && r.c.process.Lends() && !r.c.replica.Blocked() }
 
+// search answers callSearch with one step of a search. If the master cannot do that now, the answer's Later says why, and the
+// caller tries again.
 func (s Server) search(ctx context.Context, step selection.Step) (selection.Found, error) {
 	r, err := s.read(ctx, step.Queue)
 	if err != nil {
@@ -121,6 +124,8 @@ func (s Server) search(ctx context.Context, step selection.Step) (selection.Foun
 	return found, nil
 }
 
+// scan does one step of a search outside the actor, by position or in the order of delivery. The actor then adds the state of each
+// hit.
 func (r *reading) scan(ctx context.Context, step *selection.Step) (found selection.Found, err error) {
 	var turn []uint64
 	first := step.Horizon.End == 0
@@ -141,6 +146,8 @@ func (r *reading) scan(ctx context.Context, step *selection.Step) (found selecti
 	return ask(ctx, r.c, r.withStates(found, step.Select.After+1))
 }
 
+// turn returns the positions of the step's next messages in the order of delivery. If the first step finds that this is the order
+// of positions, it clears step.InTurn instead. It is called by the actor.
 func (r *reading) turn(step *selection.Step, first bool) ([]uint64, error) {
 	p := r.c.process
 	if !r.serves() {
@@ -157,11 +164,12 @@ func (r *reading) turn(step *selection.Step, first bool) ([]uint64, error) {
 	return turn, nil
 }
 
-// withStates returns the actor's part of a step that began at a position.
+// withStates returns the function with which the actor completes a step that began at the position from. The function checks that
+// the reading is still valid, and adds each hit's state and count of returns.
 func (r *reading) withStates(found selection.Found, from uint64) func() (selection.Found, error) {
 	return func() (selection.Found, error) {
 		// The reader of a history waits while other copies are searched for a lost message: a binding gets its replay only once.
-		if c := r.c; !r.valid() || state.IsHistoryQueue(c.q.Name) && !c.mayPass(from, math.MaxUint64, false) {
+		if c := r.c; !r.valid() || (state.IsHistoryQueue(c.q.Name) && !c.mayPass(from, math.MaxUint64, false)) {
 			return found, errUnsettled
 		}
 		found.Regainable = max(r.regainable, r.c.regainable())

@@ -87,7 +87,7 @@ func (s Server) copy(id uint64) (*queueCopy, error) {
 	return nil, errNoCopy
 }
 
-// answer asks the copy whose queue the body names.
+// answer runs f in the actor of the copy whose queue ID the body holds, and encodes the result.
 func answer[T any](ctx context.Context, s Server, body []byte, f func(*queueCopy) (T, error)) ([]byte, error) {
 	id, size := binary.Uvarint(body)
 	if size <= 0 {
@@ -111,6 +111,7 @@ func (s Server) offer(ctx context.Context, from link.PeerID, body []byte) ([]byt
 	})
 }
 
+// move answers callMove: it starts a planned move of a master on this node, and does not wait for its end.
 func (s Server) move(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
 	var r moveRequest
 	if err := link.Unmarshal(body, &r); err != nil {
@@ -124,6 +125,8 @@ func (s Server) move(ctx context.Context, _ link.PeerID, body []byte) ([]byte, e
 	return nil, err
 }
 
+// sync answers callSync: it begins or cancels a synchronisation of a master on this node, and says how many requested mirrors
+// still wait.
 func (s Server) sync(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
 	var r syncRequest
 	if err := link.Unmarshal(body, &r); err != nil {
@@ -155,6 +158,8 @@ func (s Server) sync(ctx context.Context, _ link.PeerID, body []byte) ([]byte, e
 	return msgpack.Marshal(&a)
 }
 
+// letters answers callLetters with those of the dead letters that the queue will never send again. If no master here can tell, the
+// answer is empty.
 func (s Server) letters(ctx context.Context, _ link.PeerID, body []byte) ([]byte, error) {
 	var r lettersRequest
 	if err := link.Unmarshal(body, &r); err != nil {
@@ -178,6 +183,7 @@ func (s Server) figures(ctx context.Context, _ link.PeerID, body []byte) ([]byte
 	return link.Marshal(figures(ctx, s.Host(), ids))
 }
 
+// questionedQueues decodes the IDs of the queues that a request is about, at most FiguresAtOnce.
 func questionedQueues(body []byte) (ids []uint64, err error) {
 	if err := link.Unmarshal(body, &ids); err != nil {
 		return nil, fmt.Errorf("read a request for queues: %w", err)
@@ -188,7 +194,7 @@ func questionedQueues(body []byte) (ids []uint64, err error) {
 	return ids, nil
 }
 
-// syncFrame takes a frame of a synchronisation.
+// syncFrame takes a frame of a synchronisation. A malformed frame resets the link.
 func (s Server) syncFrame(from link.PeerID, body []byte) {
 	id, size := binary.Uvarint(body)
 	if size <= 0 || len(body) == size {

@@ -38,12 +38,14 @@ func (h *Host) dropStaleCopies() {
 	}
 }
 
+// placed reports whether the record lists this node as a member of the queue.
 func (h *Host) placed(q *state.Queue) bool {
 	_, placed := q.Member(h.cfg.Self.Name)
 	return placed
 }
 
-// dropJudged drops the stale copies of the queues whose records or masters say whether they have lost messages, and returns the others.
+// dropJudged drops each stale copy for which the record or the master says whether the queue has lost messages. The copy is set
+// aside if the queue has lost some or is down. It returns the queues of which that is not known yet.
 func (h *Host) dropJudged(stale []*state.Queue) (unknown []*state.Queue) {
 	byMaster := map[string][]*state.Queue{}
 	for _, was := range stale {
@@ -65,7 +67,8 @@ func (h *Host) dropJudged(stale []*state.Queue) (unknown []*state.Queue) {
 	return unknown
 }
 
-// dropAnswered is dropJudged for queues that run on one node.
+// dropAnswered asks one master's node about its queues, and drops their stale copies by the answers. It returns the queues without
+// an answer.
 func (h *Host) dropAnswered(master string, queues []*state.Queue) (unknown []*state.Queue) {
 	ids := make([]uint64, len(queues))
 	for i, q := range queues {
@@ -86,7 +89,8 @@ func (h *Host) dropAnswered(master string, queues []*state.Queue) (unknown []*st
 	return unknown
 }
 
-// dropStale makes a copy that leaves at once, so that a place which the node is given meanwhile waits for that.
+// dropStale removes a stale copy from the disk, after setting its messages aside if salvage is set. It does so through a queueCopy
+// that leaves at once, so that a new place which this node is given meanwhile waits for the removal.
 func (h *Host) dropStale(q *state.Queue, salvage bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

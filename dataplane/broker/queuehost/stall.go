@@ -52,10 +52,12 @@ func (s *stall) watchVacancy() {
 	}
 }
 
+// vacant reports whether the record names this copy master, and the copy does not act yet.
 func (s *stall) vacant() bool { return s.c.replica != nil && s.c.replica.Role() == mirror.Promoting }
 
-// endBatch notes whether the ring has something under way, or its master is yet to act, or its clients wait for a lease:
-// only then it is watched. A silent mirror holds up a queue through its lease, too, although the ring is idle.
+// endBatch decides after each batch whether the host watches this copy: while its ring has something under way, while it is named
+// master and does not act, or while its clients wait for a lease. A silent mirror holds up a queue through its lease even if the
+// ring is idle. endBatch also publishes since when the master has waited, for the probes.
 func (s *stall) endBatch() {
 	p, ok := s.progress()
 	busy, vacant := ok && !p.Idle(), s.vacant()
@@ -84,7 +86,7 @@ func (s *stall) endBatch() {
 		s.since.Store(since)
 	}
 	switch {
-	case s.lapsed != 0 || busy && (s.watched == watchedUsed || s.c.actor.IsBusy()):
+	case s.lapsed != 0, busy && (s.watched == watchedUsed || s.c.actor.IsBusy()):
 		s.rested = 0
 		s.watchAs(watchedUsed)
 	case busy || vacant:
@@ -98,6 +100,7 @@ func (s *stall) endBatch() {
 	}
 }
 
+// watchAs moves the copy into one of the host's sets of watched masters, or out of them.
 func (s *stall) watchAs(as watched) {
 	if s.watched != as {
 		s.watched = as
@@ -115,8 +118,9 @@ func (s *stall) progress() (p mastership.Progress, ok bool) {
 	return p, ok
 }
 
-// look checks the ring for progress, and asks the members how far they are if there is none for ha-mirror-timeout. Unless judge is
-// set it only looks for a master that does not act. With keep, the time does not count against a mirror that the queue needs.
+// look is called every watchInterval for a watched copy. It leaves out a slow mirror, and asks the members how far they are if the
+// ring has made no progress for ha-mirror-timeout. Without judge it only reports a master that does not act. With keep the fault
+// may lie elsewhere, so the time does not count towards that timeout.
 func (s *stall) look(judge, keep bool) error {
 	if s.vacant() {
 		s.watchVacancy()
@@ -125,7 +129,8 @@ func (s *stall) look(judge, keep bool) error {
 	c, q := s.c, s.c.q
 	p, ok := s.progress()
 	s.rested++
-	if !ok || p.Idle() && s.rested >= restingLooks {
+	resting := p.Idle() && s.rested >= restingLooks
+	if !ok || resting {
 		s.watchAs(notWatched)
 		return nil
 	}
@@ -157,7 +162,8 @@ func (s *stall) look(judge, keep bool) error {
 	return nil
 }
 
-// lookAtLeases drops a mirror for whose lease clients have waited too long. Their work does not enter the ring, so that shows no stall.
+// lookAtLeases drops a mirror whose lease has run out, once clients have waited for it for the timeout. Their work does not enter
+// the ring, so the ring shows no stall.
 func (s *stall) lookAtLeases(timeout time.Duration) {
 	c, known := s.c, s.c.host.cfg.Leases
 	if s.lapsed == 0 || c.host.age()-s.lapsed < timeout {
@@ -172,7 +178,8 @@ func (s *stall) lookAtLeases(timeout time.Duration) {
 	}
 }
 
-// lookAtPace leaves out a mirror that sets the pace of a queue in use.
+// lookAtPace leaves out a mirror that the queue can spare if its links lose packets, or if it has lastingly slowed a queue that
+// clients use.
 func (s *stall) lookAtPace() error {
 	c := s.c
 	for _, m := range c.q.Members {
@@ -215,7 +222,7 @@ func (s *stall) leaveOut(m state.Member, cause mastership.Cause) error {
 	return nil
 }
 
-// leftOut is info.Figures.LeftOut.
+// leftOut returns, by node, why mirrors that wait to enter the view were taken out of it. It fills info.Figures.LeftOut.
 func (s *stall) leftOut() (causes map[string]string) {
 	for _, m := range s.c.q.Members {
 		if m.State != state.MemberJoining {
@@ -236,7 +243,8 @@ func (s *stall) leftOut() (causes map[string]string) {
 	return causes
 }
 
-// askWatermarks asks members beside the ring.
+// askWatermarks asks the members directly how much of the master's stream they have, all at once. The report of a member that does
+// not answer within the limit is not Answered.
 func (h *Host) askWatermarks(queue uint64, members []state.Member, limit time.Duration) []mastership.Report {
 	ctx, cancel := context.WithTimeout(h.ctx, limit)
 	defer cancel()
@@ -253,7 +261,8 @@ func (h *Host) askWatermarks(queue uint64, members []state.Member, limit time.Du
 	return reports
 }
 
-// judge does what the members' reports call for.
+// judge acts on the members' reports about a ring that stands still. It drops the mirror that holds the ring up, or moves the
+// master if its own disk does.
 func (s *stall) judge(members []state.Member, reports []mastership.Report) error {
 	c := s.c
 	p, ok := s.progress()
@@ -283,7 +292,7 @@ func (s *stall) drop(m state.Member) {
 	c.submitOrWarn("could not remove a mirror from the view", cmd) // if the view has changed, the ring may make progress now
 }
 
-// report is what a ring's watch needs to know of it.
+// report converts a watermark to what mastership.RingWatch needs.
 func (w *Watermark) report() mastership.Report {
 	return mastership.Report{Answered: true, Received: w.Received, Persisted: w.Persisted, Sending: w.Sending, Unsaved: w.Window}
 }

@@ -63,14 +63,16 @@ func (h *Host) ReadStream(ctx context.Context, queue uint64, start stream.Start,
 	}
 }
 
-// findStart asks the master once. Unless the start is overdue, it takes no answer while earlier publishes are not safe.
+// findStart asks the master once where the consumer starts, and sets the position if the answer is final. An answer is final when
+// all that was published before the consumer came is safe or, if the start is overdue, when the master knows any safe position.
 func (r *StreamReader) findStart(ctx context.Context, overdue bool) error {
 	var a startAnswer
 	if err := r.askMaster(ctx, callTimeout, callStreamStart, r.start, &a); err != nil {
 		return err
 	}
 	r.start.End = a.End
-	if a.Safe >= a.End || a.Safe > 0 && overdue {
+	goodEnough := a.Safe > 0 && overdue
+	if a.Safe >= a.End || goodEnough {
 		r.position, r.start = a.Position, nil
 	}
 	return nil
@@ -87,6 +89,8 @@ func (r *StreamReader) Poll(ctx context.Context, wanted int) ([]stream.Record, e
 	return r.read(ctx, wanted, false)
 }
 
+// read takes room in memory and fetches batches until one has messages. When there is nothing to read, it returns at once unless
+// wait is set. Errors other than the stream's deletion are retried.
 func (r *StreamReader) read(ctx context.Context, wanted int, wait bool) ([]stream.Record, error) {
 	for backoff := (retry.Backoff{First: pollFirst, Max: pollLast}); ctx.Err() == nil; {
 		limit, err := r.room.take(ctx, wanted)
@@ -125,6 +129,7 @@ func (r *StreamReader) Close() {
 	r.see(logView{})
 }
 
+// see replaces the reader's view of the local copy, and releases the cursor of the old view.
 func (r *StreamReader) see(v logView) {
 	if r.view.cursor != nil {
 		r.view.cursor.Release()
@@ -132,7 +137,8 @@ func (r *StreamReader) see(v logView) {
 	r.view = v
 }
 
-// fetch reads a batch, which may be empty. If changed is not nil, there is nothing to read before it is closed.
+// fetch reads a batch, which may be empty: from the present view of the local copy, from a new view, or else from the master. If
+// changed is not nil, there is nothing to read before that channel is closed.
 func (r *StreamReader) fetch(ctx context.Context, limit stream.Limit) (b stream.Batch, changed <-chan struct{}, err error) {
 	if r.start != nil {
 		return b, nil, r.findStart(ctx, true)
@@ -164,6 +170,7 @@ func (r *StreamReader) fetch(ctx context.Context, limit stream.Limit) (b stream.
 	return b, nil, err
 }
 
+// askMaster calls a method at the node of the stream's present master. It returns errStreamGone if the stream has been deleted.
 func (r *StreamReader) askMaster(ctx context.Context, timeout time.Duration, method string, question, answer any) error {
 	var q *state.Queue
 	var exists bool

@@ -19,7 +19,9 @@ type streamRoom struct {
 	release func() // of the room for one message; may be nil
 }
 
-// take finds room for the next batch.
+// take gives back the room of the last batch, finds room for the next, and returns that batch's limits. It reads a whole batch
+// ahead if the pools have room, and otherwise only the wanted messages. It waits only if the last batch has named a message that
+// is too large for that.
 func (s *streamRoom) take(ctx context.Context, wanted int) (stream.Limit, error) {
 	s.give()
 	if !memory.IsLarge(s.needs) && !s.pools.Small.Full() && s.pools.Streams.TryTake(stream.BatchBytes) {
@@ -34,7 +36,7 @@ func (s *streamRoom) take(ctx context.Context, wanted int) (stream.Limit, error)
 	return stream.Limit{Messages: 1, Bytes: s.needs, Body: s.needs}, err
 }
 
-// keep holds on to as much room as a batch takes.
+// keep gives back the room that the batch b does not use, and notes the size of a message that did not fit.
 func (s *streamRoom) keep(b *stream.Batch) {
 	s.needs = b.Needs
 	if len(b.Records) == 0 {
@@ -46,6 +48,7 @@ func (s *streamRoom) keep(b *stream.Batch) {
 	}
 }
 
+// give returns all of the reader's room to the pools.
 func (s *streamRoom) give() {
 	s.pools.Streams.Give(s.ahead)
 	if s.release != nil {

@@ -60,7 +60,9 @@ type logView struct {
 	changed    <-chan struct{}
 }
 
-// viewLog passes over what retention has removed. Only the actor can tell that from what the disk has lost.
+// viewLog returns a view in which a reader can go on from a position, skipping what retention has removed. Only the actor can tell
+// such a gap from messages that the disk has lost. It fails if the copy is incomplete, or if the reader must wait at a lost
+// message.
 func (c *queueCopy) viewLog(ctx context.Context, from uint64, awaitCopies bool) (logView, error) {
 	return ask(ctx, c, func() (v logView, _ error) {
 		if c.replica == nil {
@@ -101,6 +103,8 @@ func handle[Request, Answer any](s Server, method string, f func(context.Context
 	})
 }
 
+// streamStart answers callStreamStart at the master: it finds the position at which a new consumer starts, among the safe messages
+// that were there when the consumer came.
 func (s Server) streamStart(ctx context.Context, r startRequest) (a startAnswer, err error) {
 	c, err := s.copy(r.Queue)
 	if err != nil {
@@ -129,7 +133,8 @@ func (s Server) streamStart(ctx context.Context, r startRequest) (a startAnswer,
 	return a, err
 }
 
-// streamRead does not wait for messages: readers would use up the link's handlers.
+// streamRead answers callStreamRead with one batch. It does not wait for messages, since waiting readers would use up the link's
+// handlers.
 func (s Server) streamRead(ctx context.Context, r readRequest) (stream.Batch, error) {
 	c, err := s.copy(r.Queue)
 	if err != nil {

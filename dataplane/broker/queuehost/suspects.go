@@ -39,7 +39,8 @@ type suspect struct {
 	sent  uint64        // by then
 }
 
-// add makes a node a suspect, also in its later incarnations.
+// add makes a node a suspect, also in its later incarnations. It forgets earlier measurements, and starts to count this node's
+// load anew.
 func (s *suspects) add(node string) {
 	if !s.host.enabled(state.FeatureRelease5) {
 		return
@@ -65,7 +66,9 @@ func (s *suspects) limps(q *state.Queue, node string) bool {
 	return limping != nil && q.CanSpare(node) && limping(node)
 }
 
-// keepOut says whether a node's mirror has to stay out of a queue, and has its links measured if that is due.
+// keepOut reports whether a node's mirror must stay out of a queue that can spare it: because its links lose packets, or because
+// it is a suspect without a recent measurement that suffices. It starts a measurement if one is due, and clears a suspect that has
+// passed.
 func (s *suspects) keepOut(q *state.Queue, node string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -89,6 +92,8 @@ func (s *suspects) keepOut(q *state.Queue, node string) bool {
 	return true
 }
 
+// measure finds the rates of this node's links and of the suspect's, and what this node has sent per second since the last
+// measurement.
 func (s *suspects) measure(node string, one *suspect) {
 	h := s.host
 	sent, _ := h.cfg.Peers.Traffic()
@@ -103,7 +108,8 @@ func (s *suspects) measure(node string, one *suspect) {
 	one.sent, _ = h.cfg.Peers.Traffic()
 }
 
-// rates measures the links to the nodes that are up, but for one. A link that fails has the rate 0.
+// rates measures the links to all other nodes that are up, except the named one, and returns a lower and an upper estimate for
+// each. A link that fails has the rate 0.
 func (h *Host) rates(ctx context.Context, except string) (least, most map[string]float64) {
 	ctx, cancel := context.WithTimeout(ctx, 2*h.cfg.Peers.Timeout(rateTimeout/2))
 	defer cancel()

@@ -21,17 +21,17 @@ const syncStalledAfter = 30 * time.Second
 
 const heldByMemory = "a node is short of memory"
 
-// syncing is a copy's part in synchronisations, its own as master and those in which it is a mirror: when their next piece is done, and
-// what waits for them.
+// syncing paces a copy's synchronisations, both as master and as mirror. It decides when the next step is done, and keeps the
+// events that wait for a blocking synchronisation.
 type syncing struct {
 	c     *queueCopy
 	timer *time.Timer // of the next tick; nil: none is needed
 	// held are the events of clients that wait until a blocking synchronisation is done; the clients' credit bounds them.
 	held []any
-	// course are points of the synchronisation that is under way, from which its rate is taken: its begin or some seconds ago, and later
-	// ones. Zero: there is none.
-	course [2]point
-	pace   throttle.Pace
+	// rateSamples are an older and a newer point of the present synchronisation. Its rate is measured from the older one. Both are
+	// zero while there is no synchronisation.
+	rateSamples [2]point
+	pace        throttle.Pace
 	// share is this copy's part of the node's budget. Only count changes it.
 	share throttle.Share
 	waits bool // it has found no room, and is to look again
@@ -72,6 +72,8 @@ func (s *syncing) policy(q *state.Queue) mirror.SyncPolicy {
 	return p
 }
 
+// tick is called every syncTick while the master has mirrors to synchronise. It lets the replica's timeouts run, except while
+// memory is short or for a mirror whose link is full.
 func (s *syncing) tick() error {
 	s.timer = nil
 	s.watchProgress()
@@ -84,7 +86,7 @@ func (s *syncing) tick() error {
 	return s.c.replica.SyncTick()
 }
 
-// watchProgress notes when a synchronisation last came on.
+// watchProgress notes when a synchronisation last made progress.
 func (s *syncing) watchProgress() {
 	var now mirror.SyncState
 	if s.c.replica != nil {
@@ -121,8 +123,8 @@ func (s *syncing) linkDown(node protocol.NodeID) error {
 	return s.c.replica.LinkDown(node.Name, node.Incarnation)
 }
 
-// step does the next piece of a synchronisation, and has the next one done after what came in the meantime. While a node is short of
-// memory nothing is copied to fill it; a synchronisation can be cancelled meanwhile.
+// step does the next piece of a synchronisation unless an obstacle holds it back, and charges what was sent to the node's budget.
+// If there is more to do, it posts an event, so that the events that came meanwhile go first.
 func (s *syncing) step() error {
 	c := s.c
 	if c.replica.SyncPending() && s.timer == nil {
@@ -131,13 +133,13 @@ func (s *syncing) step() error {
 	p, ok := c.replica.Syncing()
 	switch {
 	case !ok:
-		s.course = [2]point{}
+		s.rateSamples = [2]point{}
 		s.pace.Restart()
-	case s.course[0].at.IsZero():
-		s.course[0] = point{time.Now(), p.Done}
-		s.course[1] = s.course[0]
-	case time.Since(s.course[1].at) > rateSpan:
-		s.course = [2]point{s.course[1], {time.Now(), p.Done}}
+	case s.rateSamples[0].at.IsZero():
+		s.rateSamples[0] = point{time.Now(), p.Done}
+		s.rateSamples[1] = s.rateSamples[0]
+	case time.Since(s.rateSamples[1].at) > rateSpan:
+		s.rateSamples = [2]point{s.rateSamples[1], {time.Now(), p.Done}}
 	}
 	s.count()
 	s.heldBy = s.obstacle(p, ok)
@@ -166,7 +168,7 @@ func (s *syncing) step() error {
 	return err
 }
 
-// paced says whether the throughput limit lets nothing be sent now. The copy looks again when it does.
+// paced reports whether mirroring_sync_max_throughput forbids sending now. It has the copy woken when sending is allowed again.
 func (s *syncing) paced(p mirror.Progress) bool {
 	now := time.Now()
 	if again := s.pace.Sent(now, p.Bytes, s.c.host.cfg.SyncMaxThroughput); again > 0 {
@@ -188,7 +190,7 @@ func (s *syncing) hold(ev any) bool {
 	return false
 }
 
-// release handles what waited for a blocking synchronisation.
+// release handles the events that hold has kept, in order, for as long as no blocking synchronisation is under way.
 func (s *syncing) release() {
 	c := s.c
 	if len(s.held) == 0 || c.replica != nil && c.replica.Blocked() {
@@ -247,6 +249,7 @@ func (s *syncing) obstacle(p mirror.Progress, copying bool) string {
 	return ""
 }
 
+// lookAgain has the copy woken a little later by the node's budget, so that it tries the next step again.
 func (s *syncing) lookAgain() {
 	if s.waits {
 		return
@@ -268,7 +271,7 @@ func (s *syncing) figures(f *info.Figures) {
 		return
 	}
 	f.Syncing, f.SyncMessages, f.SyncToGo, f.SyncBytes, f.SyncBytesToGo = true, p.Done, p.ToGo, p.Bytes, p.BytesAhead
-	from := s.course[0]
+	from := s.rateSamples[0]
 	if from.at.IsZero() || p.Done < from.done {
 		return
 	}

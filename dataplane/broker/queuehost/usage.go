@@ -29,7 +29,8 @@ type usage struct {
 	byVHost map[string]int64
 }
 
-// countUsage goes by the queue's record, so that a master counts before it acts.
+// countUsage updates this copy's part of its virtual host's usage. A copy counts if the record names it master, so that it counts
+// before it acts.
 func (c *queueCopy) countUsage() {
 	var held int64
 	if c.replica != nil && c.q.Master == c.host.cfg.Self.Name {
@@ -69,6 +70,7 @@ func (h *Host) countFirst(ctx context.Context) error {
 	return nil
 }
 
+// usage answers callUsage with the footprints of the masters on this node, by virtual host.
 func (s Server) usage(ctx context.Context, vhosts []string) (map[string]int64, error) {
 	h := s.Host()
 	if h == nil || !h.usage.started.Load() {

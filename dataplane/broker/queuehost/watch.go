@@ -40,6 +40,7 @@ func (w *watch) init() {
 	w.used, w.unused, w.added = map[*queueCopy]struct{}{}, map[*queueCopy]struct{}{}, make(chan struct{}, 1)
 }
 
+// set puts a copy into the set that as names, or into none, and wakes watchRings for a copy that is watched.
 func (w *watch) set(c *queueCopy, as watched) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -59,7 +60,7 @@ func (w *watch) set(c *queueCopy, as watched) {
 	}
 }
 
-// usedCopies appends the masters that clients use. empty: no master waits at all.
+// usedCopies appends the watched masters that clients use to a slice. empty reports that no master is watched at all.
 func (w *watch) usedCopies(to []*queueCopy) (used []*queueCopy, empty bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -94,7 +95,8 @@ func (w *watch) promotingCopies() (some []*queueCopy) {
 	return some
 }
 
-// unusedCopies are the other masters that wait. If they are a crowd they are returned only on request.
+// unusedCopies returns the watched masters that no client uses. crowded reports that there are more than crowdedRings, and they
+// are then returned only with evenCrowd.
 func (w *watch) unusedCopies(evenCrowd bool) (all []*queueCopy, crowded bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -105,7 +107,7 @@ func (w *watch) unusedCopies(evenCrowd bool) (all []*queueCopy, crowded bool) {
 	return slices.Collect(maps.Keys(w.unused)), crowded
 }
 
-// watchRings runs until the incarnation ends.
+// watchRings runs watchWhileWaiting whenever a master is watched, until the incarnation ends.
 func (h *Host) watchRings() {
 	for {
 		select {
@@ -117,7 +119,8 @@ func (h *Host) watchRings() {
 	}
 }
 
-// watchWhileWaiting returns when no master waits for its ring.
+// watchWhileWaiting drives the probes every ProbeInterval, and has each watched master look at its ring every watchInterval. It
+// returns when no master is watched.
 func (h *Host) watchWhileWaiting() {
 	tick := time.NewTicker(mastership.ProbeInterval)
 	defer tick.Stop()
@@ -153,12 +156,15 @@ func (h *Host) watchWhileWaiting() {
 	}
 }
 
+// keepsMirrors reports whether the failure detector advises against dropping mirrors now, because the fault may lie elsewhere.
 func (h *Host) keepsMirrors() bool { return h.cfg.KeepsMirrors != nil && h.cfg.KeepsMirrors() }
 
-// Standstill is longer than TCP takes to repair the loss of one packet.
+// Standstill is how long clients must have waited before their ring's nodes count as Awaited. It is longer than TCP takes to
+// repair the loss of one packet.
 const Standstill = 300 * time.Millisecond
 
-// Awaited are the nodes in the rings of those masters whose clients have waited for a Standstill, or that cannot act yet.
+// Awaited returns the nodes in the rings of masters that cannot act yet, or whose clients have waited for a Standstill. This node
+// is among them if there is any.
 func (h *Host) Awaited() (nodes []string) {
 	used, _ := h.watch.usedCopies(nil)
 	now := h.age()
@@ -179,10 +185,11 @@ func (h *Host) Awaited() (nodes []string) {
 	return nodes
 }
 
-// age is the clock of the rings' watches. It is never 0.
+// age returns the time since the host was made, plus a second so that it is never 0. The watches of rings use it as their clock.
 func (h *Host) age() time.Duration { return time.Since(h.made) + time.Second }
 
-// hurry has the copies of queues that clients use at another node work before idle ones. It returns those that did not yet.
+// hurry gives priority to the copies of queues that clients use at another node. It returns the copies that did not have priority
+// yet.
 func (h *Host) hurry(queues []uint64) (hurried []*queueCopy) {
 	for _, id := range queues {
 		if c := h.copy(backingqueue.ID(id)); c != nil && !c.actor.IsBusy() {

@@ -55,7 +55,8 @@ func Run(ctx context.Context, meta Metadata, delay time.Duration, log *slog.Logg
 	}
 }
 
-// due returns the replacements that this node has to propose now.
+// due returns the replacements that this node must propose now. Every node notes which nodes are away, but only the leader walks
+// over the queues, and it does so less often the more queues there are.
 func due(now time.Time, a *absences, meta Metadata) (cmds []*state.ReplaceMirror) {
 	leader := meta.IsLeader()
 	meta.View(func(s *state.State) {
@@ -102,7 +103,7 @@ func newAbsences(delay time.Duration) *absences {
 	return &absences{delay: delay, away: map[string]time.Time{}, next: map[uint64]time.Time{}}
 }
 
-// look takes the nodes' records and returns those that have been away for longer than the delay.
+// look notes since when each node has been away, and returns the nodes that have been away for at least the delay.
 func (a *absences) look(now time.Time, nodes map[string]*state.Node) map[string]bool {
 	late := map[string]bool{}
 	maps.DeleteFunc(a.away, func(name string, _ time.Time) bool { return nodes[name] == nil })
@@ -123,7 +124,8 @@ func (a *absences) look(now time.Time, nodes map[string]*state.Node) map[string]
 	return late
 }
 
-// replace returns the member of q on a late node that is to be replaced now, "" if there is none.
+// replace returns the node of a member of q that is to be replaced now, or "". That is a member on a late node that has no
+// replacement yet, in a running queue with ha-mode exactly.
 func (a *absences) replace(now time.Time, q *state.Queue, late map[string]bool) string {
 	if q.Status != state.QueueRunning || q.Exclusive || now.Before(a.next[q.ID]) {
 		return ""
@@ -143,7 +145,7 @@ func (a *absences) replace(now time.Time, q *state.Queue, late map[string]bool) 
 	return ""
 }
 
-// postpone notes that no node was left for a replacement.
+// postpone puts off the next attempt for a queue for which no node was free.
 func (a *absences) postpone(now time.Time, queue uint64) {
 	a.next[queue] = now.Add(max(a.delay, 10*time.Second))
 }

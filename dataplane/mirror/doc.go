@@ -52,7 +52,8 @@
 // An error means that the copy has failed (disk, or a defect) and has stopped; its node must report it as lost. The errors
 // that are not so are named at the method (ErrNotActing, ErrUnknownOrigin, ErrNoTarget).
 //
-// Reading order: api.go (what it asks and tells), replica.go (inputs and roles), slave.go (applying the stream), master.go
+// Reading order: api.go (what it asks and tells), replica.go (inputs), assign.go (records and roles),
+// slave.go (applying the stream), master.go
 // (the queue process's operations, and what becomes stable when), promote.go (who may act, and what a term begins with),
 // coordinator.go (mirrors that are not synchronised, planned moves), sync.go, sync_master.go, sync_mirror.go, discard.go (what
 // a returning copy may delete), account.go, lost.go, owed.go and retrieve.go (lost messages), origins.go, persist.go, meta.go, ops.go.

@@ -1,0 +1,158 @@
+package mirror
+
+import "warren/dataplane/gm"
+
+// This file applies a new record of the queue: the view, who is synchronised, and who is master.
+
+// Assign takes the next state of the queue's record in the metadata.
+func (r *Replica) Assign(a Assignment) error {
+	if r.role == Expelled {
+		return nil
+	}
+	if a.Status == Deleted {
+		r.stop("queue is deleted", false)
+		if err := r.q.Delete(); err != nil {
+			return r.failed("delete", err)
+		}
+		return nil
+	}
+	prev := r.a
+	if a.LastLossEpoch < a.Epoch {
+		r.lastLoss = max(r.lastLoss, a.LastLossEpoch)
+	}
+	self, in := r.find(a.View)
+	rejoined := r.role != Idle && self != r.self
+	if !in || rejoined {
+		if r.role != Idle {
+			r.stop("this copy is not in the view", true)
+		}
+		return nil
+	}
+	if a.Sync != prev.Sync {
+		for m, j := range r.joiners {
+			j.cancelled = false
+			r.joiners[m] = j
+		}
+	}
+	r.a, r.self = a, self
+	if err := r.connect(); err != nil {
+		return err
+	}
+	r.reconcile()
+	if err := r.reviewRetrievals(); err != nil {
+		return err
+	}
+	if err := r.dateUnmarked(); err != nil {
+		return err
+	}
+	r.appoint(prev)
+	return r.settle()
+}
+
+// connect joins the ring if the queue has become mirrored, and leaves it if the queue no longer is. It then installs a new view in
+// the ring, and notes the members that have left, whose last messages may still come.
+func (r *Replica) connect() error {
+	switch {
+	case r.a.Mirrored && r.ring == nil:
+		ring, err := r.env.JoinRing(r.self)
+		if err != nil {
+			return r.failed("join the ring", err)
+		}
+		r.ring, r.view, r.fresh, r.hadRing = ring, gm.View{}, true, true
+	case !r.a.Mirrored && r.ring != nil:
+		r.ring.Leave()
+		r.ring, r.view, r.fresh = nil, gm.View{}, false
+		r.persist.want(r.term.makeLocal(), needNow)
+		r.persist.reset()
+		r.run, r.incoming = nil, nil
+		clear(r.joiners)
+		clear(r.departed)
+	}
+	if r.ring == nil || r.a.View.Version <= r.view.Version {
+		return nil
+	}
+	for _, m := range r.view.Members {
+		if !holds(r.a.View, m) {
+			if _, known := r.departed[m]; !known {
+				r.departed[m] = false
+			}
+			delete(r.joiners, m)
+		}
+	}
+	r.view = r.a.View
+	if r.view.Members[0] == r.self {
+		r.fresh = false
+	}
+	if err := r.ring.Install(r.a.View); err != nil {
+		return r.failed("install view", err)
+	}
+	return nil
+}
+
+// reconcile compares the new record with what this copy knows. It forgets the joiners that are recorded as synchronised, distrusts
+// a named master that has found no store, and lets a first member of a new queue follow at once. The record never makes a copy
+// synchronised: its disk may have lost a message since the master vouched for it.
+func (r *Replica) reconcile() {
+	for i, m := range r.a.View.Members {
+		if i < len(r.a.Synchronised) && r.a.Synchronised[i] {
+			delete(r.joiners, m)
+		}
+	}
+	empty := r.role == Idle && !r.cfg.Recovery.Found && r.a.Epoch > 1 && r.a.Master == r.self
+	r.lacked.more = r.lacked.more || empty // the disk should not be
+	if !r.recorded(r.self) || r.lossy() {
+		r.contested = false
+		return
+	}
+	if empty {
+		r.standing.Disown()
+	}
+	blank := len(r.meta.epochs) == 0 && r.next == 1
+	if r.role == Idle && r.ring != nil && blank && r.standing.Trusted() && !r.missedLoss() {
+		r.standing.Follow() // a new queue: it begins here as everywhere
+	}
+}
+
+// appoint sets the role by the new record: Promoting if it names this copy master of a new epoch, and Slave if it names another
+// copy or none. If the previous master is still in the view, this is a planned move, and this copy must await that master's
+// MasterEnds.
+func (r *Replica) appoint(prev Assignment) {
+	if r.a.Epoch > prev.Epoch {
+		r.acting = false
+		switch {
+		case r.role == Promoting && prev.Master == r.self: // named again before it acted: what it waited for still counts
+		case r.ring != nil && prev.Status == Running && prev.Master != r.self && holds(r.view, prev.Master):
+			r.awaitEnds = stream{prev.Epoch, prev.Master, true} // the old master lives: a planned move
+		default:
+			r.awaitEnds = stream{}
+		}
+	}
+	if r.a.Status != Running || r.a.Master != r.self {
+		if r.role != Slave {
+			r.depose()
+		}
+		r.role = Slave
+		return
+	}
+	switch {
+	case r.role == Idle || r.role == Slave:
+		r.role = Promoting
+	case r.role != Promoting && r.a.Epoch > r.term.Epoch:
+		if r.role == Master {
+			r.env.Resigned(Suspended)
+		}
+		r.role = Promoting
+		r.grants = max(r.grants, r.a.View.Version) // KeepMaster: nobody was master in between
+	}
+}
+
+// depose ends this copy's term, if it had one, because the record names another master or none. It drops all state that only a
+// master has.
+func (r *Replica) depose() {
+	if r.role == Master || r.role == Ending {
+		r.env.Resigned(Deposed)
+		r.env.Report(r.event(MasterStopped, r.a.Master, 0, "another member is master"))
+	}
+	r.run, r.retrievals = nil, nil
+	r.term = term{received: r.term.received, persisted: r.term.persisted, last: r.term.last, Term: Term{Epoch: r.term.Epoch}}
+}

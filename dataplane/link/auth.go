@@ -45,6 +45,7 @@ const (
 	statusNode
 )
 
+// statusError translates the status byte of the cookie handshake into an error; it is nil for statusOK.
 func statusError(s byte) error {
 	switch s {
 	case statusOK:
@@ -68,7 +69,8 @@ type Identity struct {
 	To      string `msgpack:"t,omitempty"` // the node that is expected at the other end; empty: any
 }
 
-// judge says whether a node serves one that dialled it.
+// judge returns the status with which this node answers a caller that has proved the cookie. It refuses a caller that expects another node, or that
+// belongs to another cluster. Questions about membership may come from any cluster.
 func (own Identity) judge(proto Proto, other Identity) byte {
 	switch {
 	case other.To != "" && other.To != own.Node:
@@ -80,7 +82,8 @@ func (own Identity) judge(proto Proto, other Identity) byte {
 	return statusOK
 }
 
-// refused explains a status other than statusOK; remote says whether the other side, which was dialled, found it.
+// refused turns a status other than statusOK into an error that names both sides. remote is true if this side has dialled and the other side has
+// refused.
 func (own Identity) refused(status byte, other Identity, remote bool) error {
 	dialler, dialled := own, other
 	if !remote {
@@ -115,7 +118,7 @@ type transcript struct {
 	binding []byte    // names the TLS session; zeroes without one
 }
 
-// proof is an HMAC over the transcript and what one side says: parts.
+// proof computes the HMAC by which one side, "client" or "server", proves the cookie. It covers the transcript and the parts that this side sends.
 func (t transcript) proof(role string, parts ...[]byte) []byte {
 	h := hmac.New(sha256.New, t.cookie)
 	for _, part := range append([][]byte{[]byte(authLabel + role), {byte(t.proto)}, t.nonces[0], t.nonces[1], t.binding}, parts...) {
@@ -146,7 +149,8 @@ func binding(conn net.Conn) ([]byte, error) {
 	return b, nil
 }
 
-// sealed says whether a protocol gets TLS of its own where none is configured: all do but the peer link in clear text.
+// sealed reports whether the handshake adds TLS to a connection. It does so unless the connection has configured TLS already, or is a peer link in
+// clear text.
 func sealed(proto Proto, conn net.Conn) bool {
 	if tracked, ok := conn.(*trackedConn); ok {
 		conn = tracked.Conn
@@ -155,7 +159,7 @@ func sealed(proto Proto, conn net.Conn) bool {
 	return proto != ProtoPeer && !secure
 }
 
-// belowTLS returns what the handshake's own TLS runs on.
+// belowTLS returns the connection on which the handshake's own TLS runs. Peer links and Raft get wrappers that make their system calls cheaper.
 func belowTLS(proto Proto, conn net.Conn) net.Conn {
 	if proto == protoEncryptedPeer {
 		return newRecordConn(conn)
@@ -238,6 +242,7 @@ func (t transcript) exchange(conn net.Conn, own Identity) error {
 	return nil
 }
 
+// encode returns the identity as it goes on the wire. It fails if the identity exceeds maxIdentity.
 func (own Identity) encode() ([]byte, error) {
 	b, err := msgpack.Marshal(own)
 	if err == nil && len(b) > maxIdentity {
@@ -249,7 +254,7 @@ func (own Identity) encode() ([]byte, error) {
 	return b, nil
 }
 
-// readIdentity reads an identity and the proof behind it.
+// readIdentity reads the other side's identity and the proof behind it. raw is the identity as it was sent, which the proofs cover.
 func readIdentity(r io.Reader) (id Identity, raw, mac []byte, err error) {
 	var size [2]byte
 	if _, err := io.ReadFull(r, size[:]); err != nil {
@@ -367,7 +372,7 @@ func DialAuthenticated(ctx context.Context, addr string, proto Proto, cookie []b
 	return tcp.Authenticated(ctx, addr, proto, cookie, tlsConf)
 }
 
-// Authenticated is DialAuthenticated through this Dialer.
+// Authenticated does what DialAuthenticated does, but opens the connection with this Dialer.
 func (d Dialer) Authenticated(ctx context.Context, addr string, proto Proto, cookie []byte, tlsConf *tls.Config) (net.Conn, error) {
 	return d.open(ctx, addr, proto, cookie, Identity{}, tlsConf)
 }

@@ -25,6 +25,7 @@ type PeerInfo struct {
 	Via       string // the nodes that carry the link; "": it is direct
 }
 
+// answer is the outcome of a call: the peer's code and body, or err if the link ended before the answer came.
 type answer struct {
 	code int
 	body []byte
@@ -42,7 +43,7 @@ func (t *Transport) HandleCall(method string, h CallHandler) {
 // frames. A call to the own node runs the handler in the caller's goroutine. ctx's deadline is the time that the other
 // node has for its work: the call waits for up to twice the round trip more. Errors: *CallError as the other side
 // answered; ErrBusy when Config.MaxCalls wait already; ErrNotConnected without a link, or when it broke before the
-// answer, so that whether the method ran is not known; ErrTooLarge, ErrOverflow; ctx's error.
+// answer, so that whether the method ran is not known; ErrTooLarge; ctx's error.
 func (t *Transport) Call(ctx context.Context, node, method string, body []byte) ([]byte, error) {
 	if len(method) > 255 {
 		return nil, fmt.Errorf("link: call: method name of %d bytes", len(method))
@@ -84,7 +85,8 @@ func (t *Transport) Call(ctx context.Context, node, method string, body []byte) 
 	return a.body, nil
 }
 
-// awaitAnswer outlasts ctx's deadline by the time that the call and its answer travel.
+// awaitAnswer waits for the answer to a call. If ctx reaches its deadline, it waits for two more round trips, so that the time on the network is not
+// taken from the peer. A failure that arrives during that extra time counts as no answer.
 func (s *session) awaitAnswer(ctx context.Context, ch <-chan answer) (a answer, answered bool) {
 	select {
 	case a = <-ch:
@@ -104,6 +106,7 @@ func (s *session) awaitAnswer(ctx context.Context, ch <-chan answer) (a answer, 
 	}
 }
 
+// callSelf runs a method of this node on the caller's goroutine, and reports errors as a remote call would.
 func (t *Transport) callSelf(ctx context.Context, method string, body []byte) ([]byte, error) {
 	h := t.method(method)
 	if h == nil {
@@ -117,12 +120,14 @@ func (t *Transport) callSelf(ctx context.Context, method string, body []byte) ([
 	return out, nil
 }
 
+// method returns the handler of a method, or nil if the method is not served.
 func (t *Transport) method(name string) CallHandler {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.methods[name]
 }
 
+// newCall registers a call that waits for its answer, and returns the call's number and the channel for the answer.
 func (s *session) newCall() (uint64, chan answer, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -138,12 +143,14 @@ func (s *session) newCall() (uint64, chan answer, error) {
 	return s.nextID, ch, nil
 }
 
+// dropCall forgets a call that nobody waits for any more. Its answer is then ignored.
 func (s *session) dropCall(id uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.calls, id)
 }
 
+// answered passes an answer from the peer to the call that waits for it. The answer to a ping becomes a sample of the round trip.
 func (s *session) answered(id uint64, a answer) {
 	if id == pingID {
 		s.p.trips.answered(s)
@@ -158,6 +165,7 @@ func (s *session) answered(id uint64, a answer) {
 	}
 }
 
+// failCalls ends all calls that still wait when the session is over, and makes the session refuse new calls.
 func (s *session) failCalls() {
 	s.mu.Lock()
 	calls := s.calls
@@ -202,7 +210,7 @@ func (s *session) serveCall(c callFrame) {
 	}
 }
 
-// sendCall sends a call or an answer: small ones are urgent, the others have a flow of their own.
+// sendCall sends a call or an answer. A small one is urgent. A large one waits in callFlow, where it shares the link with the queues.
 func (s *session) sendCall(kind FrameKind, head, body []byte) (err error) {
 	if len(body) <= urgentLimit {
 		err = s.send(kind, head, body)
@@ -213,6 +221,7 @@ func (s *session) sendCall(kind FrameKind, head, body []byte) (err error) {
 	return err
 }
 
+// reply sends the answer to the peer's call with that id. If the link has ended, the caller learns so from its own side.
 func (s *session) reply(id uint64, code int, body []byte) {
 	head := binary.AppendUvarint(binary.AppendUvarint(nil, id), uint64(code))
 	if err := s.sendCall(kindAnswer, head, body); err != nil {

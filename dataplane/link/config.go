@@ -145,6 +145,7 @@ type Config struct {
 	Log *slog.Logger
 }
 
+// withDefaults checks the required fields, and returns the configuration with defaults in place of zero values.
 func (c Config) withDefaults() (Config, error) {
 	if c.Node == "" {
 		return c, fmt.Errorf("link: no node name in the configuration")
@@ -183,6 +184,7 @@ func (c Config) withDefaults() (Config, error) {
 	return c, nil
 }
 
+// defaultTo sets a limit or a time to its default unless it is positive.
 func defaultTo[T int | time.Duration](v *T, def T) {
 	if *v <= 0 {
 		*v = def

@@ -49,6 +49,7 @@ type route struct {
 	cancel context.CancelFunc
 }
 
+// newRoute makes a route through the carriers in via. Its context ends at the latest when the Transport closes.
 func (t *Transport) newRoute(via string) *route {
 	ctx, cancel := context.WithCancel(t.ctx)
 	return &route{via: via, since: time.Now(), ctx: ctx, cancel: cancel}
@@ -60,7 +61,8 @@ func (p *peer) currentRoute() *route {
 	return p.route
 }
 
-// changeRoute gives a route up with all its connections, unless another has replaced it already.
+// changeRoute replaces the route old by one through via, and closes the link and all connections on the old route. It does nothing if old has been
+// replaced already. On a detour, the node that dials begins to watch whether the direct route works again.
 func (p *peer) changeRoute(old *route, via string) {
 	p.mu.Lock()
 	if p.route != old || old.via == via {
@@ -68,7 +70,8 @@ func (p *peer) changeRoute(old *route, via string) {
 		return
 	}
 	next, s := p.t.newRoute(via), p.cur
-	if p.probation == 0 || old.via == "" && time.Since(old.since) > probationMax {
+	directHasHeld := old.via == "" && time.Since(old.since) > probationMax
+	if p.probation == 0 || directHasHeld {
 		p.probation = probationMin
 	}
 	probation := p.probation
@@ -100,7 +103,8 @@ func (t *Transport) spawn(f func()) {
 	}
 }
 
-// brokenFor pings the peer, and says whether its link has been silent or missing for so long.
+// brokenFor reports whether the link to a declared peer has been silent or missing for longer than span plus two round trips. It sends a ping if
+// none is under way.
 func (p *peer) brokenFor(span time.Duration) bool {
 	p.mu.Lock()
 	s, declared, quiet := p.cur, p.declared, time.Since(p.missing)
@@ -111,11 +115,11 @@ func (p *peer) brokenFor(span time.Duration) bool {
 	return declared && quiet > span+2*time.Duration(p.trips.least.Load())
 }
 
-// failing says whether the link is broken, or loses many packets and carries little. A busy one may be at its node's rate limit. A
-// detour would meet that limit, too, however sound it looks while it is idle, and heartbeats would wait in its carrier.
+// failing reports whether the link needs another route: it is broken, or it loses many packets while it carries little. A busy link that loses
+// packets may just be at its node's rate limit. A detour would meet that limit too, and heartbeats would wait in its carrier.
 func (p *peer) failing() bool {
 	_, lossy := p.t.Quality(p.node)
-	return p.brokenFor(detourAfter) || lossy && !p.losses.busy()
+	return p.brokenFor(detourAfter) || (lossy && !p.losses.busy())
 }
 
 // SeekDetours has broken links take detours from now on, unless Config.NoDetours is set. Before, the node only follows
@@ -125,14 +129,16 @@ func (t *Transport) SeekDetours() { t.seeksDetours.Store(!t.cfg.NoDetours) }
 // LacksRoute says whether a node is silent although this one seeks detours.
 func (t *Transport) LacksRoute(node string) bool { return t.seeksDetours.Load() && t.Silent(node) }
 
-// watchRoute has another route sought if the link is broken or congested. It does not wait.
+// watchRoute starts a search for another route in the background if the link is failing or congested, and no search is under way. If the link is
+// failing or its ping is late, it also sends test packets on the other links, since the fault may be this node's own.
 func (p *peer) watchRoute() {
 	broken := p.failing()
 	_, missing := p.t.live(p.node)
 	if missing == nil && (broken || p.trips.overdue(detourAfter/2)) && p.t.seeksDetours.Load() {
 		p.exerciseOthers(broken)
 	}
-	if !broken && !p.trips.congested() || !p.t.seeksDetours.Load() || p.searching.Swap(true) {
+	healthy := !broken && !p.trips.congested()
+	if healthy || !p.t.seeksDetours.Load() || p.searching.Swap(true) {
 		return
 	}
 	p.t.spawn(func() {
@@ -151,8 +157,8 @@ func (p *peer) watchRoute() {
 	})
 }
 
-// search tries all other routes at once. The quickest wins, and the direct one if it is not much slower. A node that
-// was only held up answers on all routes at the same moment, so its link gets that time, too.
+// search tries all other routes at once, and returns the first that works. After that success it waits a moment, and prefers the direct route if
+// that has worked too. The wait also lets the present link recover if the peer was only held up; the caller checks for that.
 func (p *peer) search(old *route) (via string, found bool) {
 	var tries sync.WaitGroup
 	defer tries.Wait()
@@ -165,7 +171,7 @@ func (p *peer) search(old *route) (via string, found bool) {
 	if !p.brokenFor(lossyDetourAfter) {
 		routes = slices.DeleteFunc(routes, p.t.beginsWithLosses)
 	}
-	if _, err := p.t.live(p.node); old.via != "" || err != nil && len(routes) > 0 {
+	if _, err := p.t.live(p.node); old.via != "" || (err != nil && len(routes) > 0) {
 		routes = append(routes, "")
 	}
 	if len(routes) == 0 {
@@ -201,7 +207,8 @@ func (t *Transport) beginsWithLosses(via string) bool {
 	return !sound
 }
 
-// tryRoute says whether the peer answers on a route, and without the delays that lost packets cause.
+// tryRoute reports whether the peer echoes data on a route, and without the uneven delays that lost packets cause. Once the present link has been
+// broken for lossyDetourAfter, any route that echoes at all is good enough.
 func (p *peer) tryRoute(ctx context.Context, via string) bool {
 	const echoes = 30
 	conn, err := p.openEcho(ctx, via)
@@ -214,7 +221,7 @@ func (p *peer) tryRoute(ctx context.Context, via string) bool {
 		return false
 	}
 	var took []time.Duration
-	for began := time.Now(); len(took) < 2 || len(took) < echoes && time.Since(began) < trialPause; {
+	for began := time.Now(); len(took) < 2 || (len(took) < echoes && time.Since(began) < trialPause); {
 		sent := time.Now()
 		if p.brokenFor(lossyDetourAfter) {
 			return true
@@ -227,6 +234,7 @@ func (p *peer) tryRoute(ctx context.Context, via string) bool {
 	return even(took)
 }
 
+// echo writes b to a connection whose other end sends everything back, and reads it again.
 func echo(conn net.Conn, b []byte) error {
 	_, err := conn.Write(b)
 	if err == nil {
@@ -235,7 +243,8 @@ func echo(conn net.Conn, b []byte) error {
 	return err
 }
 
-// detours lead through the nodes that are linked directly to this one, and say promptly that they hear the peer.
+// detours lists the routes through other nodes that may reach the peer. It asks each node with a direct, live link whether that node hears the peer.
+// If that node's own link to the peer is a detour, the route includes those carriers.
 func (p *peer) detours(ctx context.Context) []string {
 	linked := p.t.Connected()
 	found := make([]string, len(linked))
@@ -256,7 +265,8 @@ func (p *peer) detours(ctx context.Context) []string {
 	return slices.DeleteFunc(found, func(via string) bool { return via == "" })
 }
 
-// hears answers callHears.
+// hears answers callHears: it returns the carriers of this node's link to the named node. It fails if that node is silent, or if a detour through
+// this node would be too long or would lead through the caller.
 func (t *Transport) hears(_ context.Context, from PeerID, node []byte) ([]byte, error) {
 	info, _ := t.Peer(string(node))
 	further := strings.Split(info.Via, carrierMark)
@@ -285,6 +295,7 @@ func (p *peer) awaitDirect(detour *route, probation time.Duration) {
 	p.changeRoute(detour, "")
 }
 
+// directHolds reports whether the direct route echoes test data promptly and without a gap for the whole probation.
 func (p *peer) directHolds(ctx context.Context, probation time.Duration) bool {
 	conn, err := p.openEcho(ctx, "")
 	if err != nil {
@@ -319,7 +330,7 @@ func (t *Transport) dialRouted(ctx context.Context, node, addr string, proto Pro
 	return routedConn{conn, context.AfterFunc(r.ctx, func() { _ = bare(conn).Close() })}, nil
 }
 
-// routedConn is a connection that its route would close.
+// routedConn is a connection that is closed when its route is given up. release cancels that arrangement.
 type routedConn struct {
 	net.Conn
 	release func() bool
@@ -331,7 +342,7 @@ func (c routedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// tellRoute reports a link whose route is another than that of the link before it.
+// tellRoute logs the session's route and tells Config.Rerouted of it, if the route differs from that of the peer's previous session.
 func (s *session) tellRoute() {
 	via := s.info.Via
 	if via == s.p.toldVia {

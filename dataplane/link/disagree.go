@@ -12,6 +12,7 @@ func Disagrees(err error) bool {
 	var certificate *tls.CertificateVerificationError
 	var notTLS tls.RecordHeaderError
 	var alert *net.OpError // package tls does not export the type of the alerts that it receives
+	gotAlert := errors.As(err, &alert) && alert.Op == "remote error"
 	return errors.Is(err, ErrCookie) || errors.Is(err, ErrAuthVersion) || errors.Is(err, ErrUnencrypted) ||
-		errors.As(err, &certificate) || errors.As(err, &notTLS) || errors.As(err, &alert) && alert.Op == "remote error"
+		errors.As(err, &certificate) || errors.As(err, &notTLS) || gotAlert
 }

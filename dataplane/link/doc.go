@@ -1,10 +1,21 @@
-// Package link is the inter-node transport of a Warren node: one TCP listener for every protocol that nodes and
-// tools speak to each other, and exactly one framed connection ("peer link") per pair of nodes that carries the ring
-// frames of all queues, heartbeats and small calls.
+// Package link connects the nodes of a cluster, and carries their frames and remote calls. A node has one TCP listener for every protocol that nodes
+// and tools speak to each other. Each pair of nodes has exactly one framed connection, the peer link, which carries the ring frames of all queues,
+// heartbeats and small calls.
 //
 // Start with [New], register what you serve ([Transport.Handle], [Transport.HandleCall], [Transport.HandleFrame],
 // [Transport.Watch]), then [Transport.Start], then declare the neighbours with [Transport.SetPeers]. A tool that has no
 // listener uses [DialAuthenticated].
+//
+// # Types and terms
+//
+// A [Transport] is one node's listener with all its links. It has a peer for each other node that was ever declared, and a peer has at most
+// one session, which is an established link. Of two nodes, the one whose name sorts lower dials. A session's callbacks come in the order
+// LinkUp, frames, LinkDown, and the next session begins only after that. Frames that have not left when a session ends are lost.
+//
+// The cookie is the cluster's shared secret. An incarnation numbers the lives of a node: it grows with each start or rejoin. A route is how
+// a peer is reached: directly, or by a detour through other nodes, the carriers. A string named via lists the carriers, and is empty for
+// the direct route. A tunnel is one connection on a detour. Probation is the time for which the direct route must work before it
+// replaces a detour. A link is lossy if TCP sends many of its packets again, and sound if it is direct and shows no sign of that.
 //
 // # Connections
 //

@@ -47,14 +47,16 @@ func (s *session) mustBeEncrypted() bool {
 	return !s.info.Encrypted && !s.t.allowsClearText(s.conn)
 }
 
+// wantsEncryption reports whether SetEncryption asks the handshake to add TLS to a peer link on this connection.
 func (t *Transport) wantsEncryption(conn net.Conn) bool {
 	if t.cfg.ClientTLS != nil {
 		return false // it is encrypted already
 	}
 	e := Encryption(t.encryption.Load())
-	return e == EncryptAlways || e == EncryptBetweenHosts && !sameHost(conn)
+	return e == EncryptAlways || (e == EncryptBetweenHosts && !sameHost(conn))
 }
 
+// allowsClearText reports whether a peer link on this connection may do without the handshake's TLS. Before RequireEncryption, every link may.
 func (t *Transport) allowsClearText(conn net.Conn) bool {
 	return !t.encryptionRequired.Load() || !t.wantsEncryption(conn)
 }
@@ -141,7 +143,8 @@ func newRecordConn(conn net.Conn) *recordConn {
 	return &recordConn{Conn: conn, fast: fast, in: bufio.NewReaderSize(fast, readAhead)}
 }
 
-// fastOf is a connection for reading and writing only, with system calls that do not wake the scheduler's monitor.
+// fastOf wraps a connection so that its reads and writes use system calls that do not wake the Go scheduler's monitor thread. The result is only for
+// reading and writing.
 func fastOf(conn net.Conn) net.Conn {
 	if tracked, ok := conn.(*trackedConn); ok {
 		conn = tracked.Conn
@@ -185,7 +188,7 @@ func (c *recordConn) Write(b []byte) (int, error) {
 	return c.fast.Write(b)
 }
 
-// hold ends the handshakes: from now on only what encrypt returns is sent.
+// hold is called when the handshakes are over. From then on, Write only collects the records, and the link's writer sends what encrypt returns.
 func (c *recordConn) hold() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

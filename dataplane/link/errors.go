@@ -84,7 +84,7 @@ type Cause struct {
 // String is for logs.
 func (c Cause) String() string { return fmt.Sprintf("%s: %v", c.Kind, c.Err) }
 
-// causeOf classes an error of a read or a write on a peer link.
+// causeOf classifies an error of a read or a write on a peer link.
 func causeOf(err error) Cause {
 	var ne net.Error
 	switch {
@@ -169,13 +169,13 @@ func (e *CallError) Error() string {
 
 // Is makes a CodeBusy answer match ErrBusy, and a CodeUnknownMethod answer match ErrUnknownMethod.
 func (e *CallError) Is(target error) bool {
-	return e.Code == CodeBusy && target == ErrBusy || e.Code == CodeUnknownMethod && target == ErrUnknownMethod
+	return (e.Code == CodeBusy && target == ErrBusy) || (e.Code == CodeUnknownMethod && target == ErrUnknownMethod)
 }
 
 // ErrUnknownMethod: the other node does not serve the method that it was called with; it is of another version.
 var ErrUnknownMethod = errors.New("unknown method")
 
-// callCode picks code and text of a handler's error.
+// callCode returns the code and the text with which a handler's error is sent to the caller.
 func callCode(err error) (int, string) {
 	var ce *CallError
 	if errors.As(err, &ce) && ce.Code > 0 {

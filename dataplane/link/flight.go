@@ -16,7 +16,7 @@ const (
 	latestLook  = 32 * time.Millisecond
 )
 
-// flight is the writer's view of the bytes that are on their way.
+// flight tracks the bytes that were written to a link and have not reached the other computer. It feeds a fair.Flight with the kernel's figures.
 type flight struct {
 	fair.Flight
 	tcpStats func() (fair.TCPStats, bool) // nil if the system does not tell
@@ -29,7 +29,7 @@ func newFlight(conn net.Conn, timeout time.Duration) *flight {
 	return &flight{tcpStats: tcpStatsOf(wireOf(conn)), began: time.Now(), moved: time.Now(), timeout: timeout}
 }
 
-// tcpStatsOf is nil if the system does not tell.
+// tcpStatsOf returns a function that reads the kernel's figures for a connection, or nil if the connection has none.
 func tcpStatsOf(conn net.Conn) func() (fair.TCPStats, bool) {
 	switch c := conn.(type) {
 	case *net.TCPConn:
@@ -40,6 +40,7 @@ func tcpStatsOf(conn net.Conn) func() (fair.TCPStats, bool) {
 	return nil
 }
 
+// wireOf returns the connection below TLS, or conn itself if it has no TLS.
 func wireOf(conn net.Conn) net.Conn {
 	if t, ok := conn.(*tls.Conn); ok {
 		return t.NetConn()
@@ -47,7 +48,8 @@ func wireOf(conn net.Conn) net.Conn {
 	return conn
 }
 
-// look says how much to write at a time, and whether all but urgent frames must wait. It fails as a write does that takes not a byte.
+// look updates the count of bytes in flight. It returns how many bytes to write at a time, and whether so many are in flight that all but urgent
+// frames must wait. It fails with a timeout if the link has been full and nothing has arrived for the link's timeout.
 func (f *flight) look() (write int, full bool, err error) {
 	if f.tcpStats == nil {
 		return fair.MostWrite, false, nil
@@ -70,7 +72,7 @@ func (f *flight) look() (write int, full bool, err error) {
 	return f.Write(), f.Full(), err
 }
 
-// nextLook is how long to wait for room: about as long as there has been none.
+// nextLook is how long the writer of a full link waits before it calls look again: about as long as no byte has arrived.
 func (f *flight) nextLook() time.Duration {
 	return min(max(time.Since(f.moved), soonestLook), latestLook)
 }

@@ -121,7 +121,7 @@ func (f *frameReader) piece(kind FrameKind, size int) (FrameKind, []byte, error)
 	return o.kind, o.whole(), nil
 }
 
-// begin reads what a first piece says of its frame.
+// begin parses the kind and the total size in the first piece of a frame. used is how many bytes of head they take.
 func (f *frameReader) begin(head []byte) (o *openFrame, used int, err error) {
 	if len(head) == 0 {
 		return nil, 0, fmt.Errorf("%w: first piece without a kind", ErrFrame)
@@ -138,7 +138,7 @@ func (f *frameReader) begin(head []byte) (o *openFrame, used int, err error) {
 	return &openFrame{kind: FrameKind(head[0]), size: int(size)}, 1 + n, nil
 }
 
-// fill makes n ≤ chunkSize/2 contiguous bytes available at start.
+// fill reads until the buffer holds at least n contiguous bytes from start on. n is at most chunkSize/2.
 func (f *frameReader) fill(n int) error {
 	for f.end-f.start < n {
 		if f.start+n > len(f.buf) || f.end == len(f.buf) {
@@ -160,7 +160,7 @@ func (f *frameReader) fill(n int) error {
 	return nil
 }
 
-// read fills b with what stands at start and what follows.
+// read fills b with the buffered bytes, and reads the rest directly from the connection.
 func (f *frameReader) read(b []byte) error {
 	got := copy(b, f.buf[f.start:f.end])
 	f.start += got
@@ -173,6 +173,7 @@ func (f *frameReader) read(b []byte) error {
 	return nil
 }
 
+// putHeader appends the header of a frame whose body has size bytes.
 func putHeader(b []byte, kind FrameKind, size int) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(size+1))
 	return append(b, byte(kind))
@@ -196,6 +197,7 @@ type callFrame struct {
 	body    []byte
 }
 
+// decodeCall parses the body of a frame of kindCall. The call's body shares the memory of b.
 func decodeCall(b []byte) (callFrame, error) {
 	var c callFrame
 	var n int
@@ -216,6 +218,7 @@ func decodeCall(b []byte) (callFrame, error) {
 	return c, nil
 }
 
+// encodeCall returns the head of a call: all that comes before the call's body.
 func encodeCall(c callFrame) []byte {
 	b := binary.AppendUvarint(nil, c.id)
 	b = binary.AppendUvarint(b, c.timeout)
@@ -223,6 +226,7 @@ func encodeCall(c callFrame) []byte {
 	return append(b, c.method...)
 }
 
+// decodeAnswer parses the body of a frame of kindAnswer.
 func decodeAnswer(b []byte) (id uint64, code int, body []byte, err error) {
 	id, n := binary.Uvarint(b)
 	if n <= 0 {

@@ -29,6 +29,7 @@ type wireHello struct {
 	Via string `msgpack:"via,omitempty"`
 }
 
+// wireReply is the acceptor's answer to a hello: its own hello, and either a refusal or the protocol version that it has chosen.
 type wireReply struct {
 	Hello    wireHello `msgpack:"hello"`
 	Code     int       `msgpack:"code"`
@@ -36,11 +37,13 @@ type wireReply struct {
 	Protocol int       `msgpack:"protocol"`
 }
 
+// wireAck ends a handshake or answers a tunnelRequest. A Code other than codeOK refuses, and Text says why.
 type wireAck struct {
 	Code int    `msgpack:"code"`
 	Text string `msgpack:"text"`
 }
 
+// hello returns what this node says of itself in a handshake now.
 func (t *Transport) hello() wireHello {
 	h := t.cfg.Hello()
 	if h.Min == 0 && h.Max == 0 {
@@ -51,10 +54,12 @@ func (t *Transport) hello() wireHello {
 	}
 }
 
+// public converts a hello from the wire into the exported type.
 func (h wireHello) public() Hello {
 	return Hello{Cluster: h.Cluster, Node: h.Node, Incarnation: h.Incarnation, Min: h.Lo, Max: h.Hi, Features: h.Features, Addr: h.Addr}
 }
 
+// validate refuses a hello whose fields are missing, too long or contradictory.
 func (h wireHello) validate() error {
 	switch {
 	case h.Node == "" || len(h.Node) > maxName:
@@ -89,6 +94,7 @@ func judge(own, other wireHello) (int, *RefusedError) {
 	return protocol, nil
 }
 
+// writeMessage sends one message of a handshake: its length, and v as msgpack.
 func writeMessage(w io.Writer, v any) error {
 	var buf bytes.Buffer
 	buf.Write(make([]byte, 4))
@@ -108,6 +114,7 @@ func writeMessage(w io.Writer, v any) error {
 	return nil
 }
 
+// readMessage reads a message that writeMessage has sent into v. It reads no byte beyond that message.
 func readMessage(r io.Reader, v any) error {
 	var size [4]byte
 	if _, err := io.ReadFull(r, size[:]); err != nil {

@@ -8,10 +8,10 @@ import (
 	"warren/dataplane/link/fair"
 )
 
-// lossPause is the least time between two samples at a link's losses.
+// lossPause is the least time between two samples of a link's losses.
 const lossPause = 400 * time.Millisecond
 
-// losses are those of the direct route to a peer, and outlast its links.
+// losses records the packet loss on the direct route to a peer. The record outlasts the peer's sessions.
 type losses struct {
 	mu      sync.Mutex
 	loss    fair.Loss
@@ -19,8 +19,9 @@ type losses struct {
 	session uint64
 }
 
-// Quality asks the kernel whether a node's link loses many of this node's packets, or is sound: direct, and without a
-// sign of that. Of a detour it would see only the first hop.
+// Quality reports whether the link to a node is sound, which means direct and without a sign of packet loss, and whether it is lossy. It takes a new
+// sample from the kernel if one is due. A detour is neither, because the kernel sees only its first hop. A missing link stays lossy if the last one
+// was.
 func (t *Transport) Quality(node string) (sound, lossy bool) { return t.quality(node, lossPause) }
 
 // quality is Quality by a sample that is younger than maxAge.
@@ -53,6 +54,7 @@ func (t *Transport) quality(node string, maxAge time.Duration) (sound, lossy boo
 	return !l.loss.Doubtful(), l.loss.Lossy()
 }
 
+// busy reports whether the link carried much data while it lost packets, as it does at a rate limit.
 func (l *losses) busy() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -62,8 +64,8 @@ func (l *losses) busy() bool {
 // fullPacket is more bytes than a packet of Ethernet holds.
 const fullPacket = 1500
 
-// exerciseOthers sends packets on this node's other links when one fails. The fault may be its own, and an idle link shows its
-// losses or a wrong MTU too late. A full packet finds the second, and the series of small ones the first.
+// exerciseOthers sends test packets on this node's other direct links when the link to p fails. The fault may be this node's own, and an idle link
+// would show that too late. One full packet reveals a wrong MTU. With series, a train of small calls also reveals packet loss.
 func (p *peer) exerciseOthers(series bool) {
 	for _, c := range p.t.Connected() {
 		if other := p.t.peer(c.ID.Node); other != nil && other != p && c.Via == "" && !other.exercising.Swap(true) {

@@ -17,7 +17,7 @@ const (
 	maxHosts = 1024
 )
 
-// names connects to hosts also while their names do not resolve, at the addresses that they had last.
+// names is a dialer that survives a failure of the name service: it remembers the last IP address of each host name, and falls back on it.
 type names struct {
 	t      *Transport
 	byName Dialer
@@ -26,7 +26,8 @@ type names struct {
 	last map[string]net.TCPAddr // by host
 }
 
-// note remembers where the host of addr is. Where a host has called from is only a guess, which replaces nothing.
+// note remembers the IP address at for the host name in addr. guess is true for an address from which the host has called; a guess never replaces a
+// known address.
 func (n *names) note(addr string, at net.Addr, guess bool) {
 	host, _, err := net.SplitHostPort(addr)
 	tcp, ok := at.(*net.TCPAddr)
@@ -43,6 +44,7 @@ func (n *names) note(addr string, at net.Addr, guess bool) {
 	}
 }
 
+// lastAddress returns addr with the remembered IP address in place of its host name.
 func (n *names) lastAddress(addr string) (last string, known bool) {
 	host, port, _ := net.SplitHostPort(addr)
 	n.mu.Lock()
@@ -51,6 +53,7 @@ func (n *names) lastAddress(addr string) (last string, known bool) {
 	return net.JoinHostPort((&net.IPAddr{IP: at.IP, Zone: at.Zone}).String(), port), known
 }
 
+// dialName connects through the name service, and remembers the address that it has reached.
 func (n *names) dialName(ctx context.Context, network, addr string) (net.Conn, error) {
 	conn, err := n.byName(ctx, network, addr)
 	if err == nil {
@@ -59,7 +62,8 @@ func (n *names) dialName(ctx context.Context, network, addr string) (net.Conn, e
 	return conn, err
 }
 
-// dial is a Dialer. Whoever answers at a last address has to prove who it is, like anybody.
+// dial is a Dialer that connects by name. If the name does not resolve, or connecting takes longer than fallbackDelay, it also tries the host's last
+// address, and the first connection wins. The handshake then proves who has answered.
 func (n *names) dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	last, known := n.lastAddress(addr)
 	if !known {

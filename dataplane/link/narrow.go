@@ -19,12 +19,14 @@ const (
 	raceLead   = 500 * time.Millisecond
 )
 
-// raceIsDue is for the goroutine that searches.
+// raceIsDue reports whether the route is direct and has not been compared with the detours for racePause. Only the goroutine that has set
+// peer.searching may call it.
 func (p *peer) raceIsDue(r *route) bool {
 	return r.via == "" && time.Since(p.raced) > racePause
 }
 
-// race returns a detour that carries a block of bytes much faster than the direct route does.
+// race sends a block of bytes over the direct route and all detours at once. It returns the quickest detour if the direct route is still not done
+// after raceFactor times that detour's time, plus raceLead.
 func (p *peer) race(direct *route) (via string, found bool) {
 	p.raced = time.Now()
 	var racing sync.WaitGroup
@@ -57,6 +59,7 @@ func (p *peer) race(direct *route) (via string, found bool) {
 	return "", false
 }
 
+// carries echoes rateBytes over a new connection on a route, and reports whether all of them came back. The caller measures the time.
 func (p *peer) carries(ctx context.Context, via string) bool {
 	conn, err := p.openEcho(ctx, via)
 	if err != nil {

@@ -18,6 +18,7 @@ const (
 	authLabelV1  = "warren-auth-1\x00"
 )
 
+// proofV1 computes the HMAC by which one side, "client" or "server", proves the cookie in version 1.
 func proofV1(cookie []byte, role string, proto Proto, nonceC, nonceS []byte) []byte {
 	h := hmac.New(sha256.New, cookie)
 	h.Write([]byte(authLabelV1))
@@ -66,7 +67,7 @@ func clientAuthV1(rw io.ReadWriter, proto Proto, cookie []byte) error {
 	return nil
 }
 
-// acceptV1 is the server's half, after the client's nonce.
+// acceptV1 is the server's half of version 1, after the client's nonce has been read.
 func (a *acceptor) acceptV1(rw net.Conn, proto Proto, nonceC []byte) error {
 	answer := make([]byte, 2+nonceSize)
 	answer[0] = authVersion1

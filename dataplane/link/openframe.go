@@ -27,7 +27,8 @@ type openFrame struct {
 	moved int
 }
 
-// room is where the next n bytes go. makers counts the goroutine that it may start.
+// room returns the memory into which the next n bytes of the frame are to be read. It grows the buffer up to growUpTo. Beyond that it has a
+// goroutine, counted in makers, allocate the final buffer, and returns temporary memory until that is ready.
 func (o *openFrame) room(n int, makers *sync.WaitGroup) []byte {
 	at := o.got
 	o.got += n
@@ -53,13 +54,15 @@ func (o *openFrame) room(n int, makers *sync.WaitGroup) []byte {
 	return o.body[at:o.got]
 }
 
+// move copies up to so many of the early pieces into the final buffer.
 func (o *openFrame) move(pieces int) {
 	for range min(pieces, len(o.early)) {
 		o.moveOne()
 	}
 }
 
-// moveOne is a call so that a long series can be interrupted (package large).
+// moveOne copies the oldest early piece into the final buffer. It is not inlined, so that the scheduler can interrupt a long series of copies
+// (package large).
 //
 //go:noinline
 func (o *openFrame) moveOne() {

@@ -39,6 +39,7 @@ func (o *outgoing) piece(p *fair.Piece) {
 	o.add(p.Parts)
 }
 
+// add appends bytes to the sequence. Small parts are copied into the current chunk; large parts are only referenced.
 func (o *outgoing) add(parts [][]byte) {
 	for _, p := range parts {
 		o.size += len(p)
@@ -52,7 +53,7 @@ func (o *outgoing) add(parts [][]byte) {
 	}
 }
 
-// room makes n bytes available in tail without moving it.
+// room makes sure that tail can take n more bytes, by beginning a new chunk from the pool if necessary.
 func (o *outgoing) room(n int) {
 	if cap(o.tail)-len(o.tail) >= n {
 		return
@@ -63,7 +64,7 @@ func (o *outgoing) room(n int) {
 	o.tail = chunk[:0]
 }
 
-// cut moves what stands in tail to bufs, and goes on behind it in the same chunk.
+// cut moves the bytes in tail to bufs. The rest of the chunk stays in use as the new tail.
 func (o *outgoing) cut() {
 	if len(o.tail) > 0 {
 		o.bufs = append(o.bufs, o.tail)
@@ -71,7 +72,7 @@ func (o *outgoing) cut() {
 	}
 }
 
-// append adds what another one holds, and empties that.
+// append moves the frames of other to the end of o, and leaves other empty.
 func (o *outgoing) append(other *outgoing) {
 	if other.size == 0 {
 		return

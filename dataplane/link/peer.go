@@ -18,9 +18,10 @@ import (
 // peer is what a Transport knows of one other node: whether it is declared, and its link. Its goroutine makes the link
 // (or asks for it) whenever it is missing. Peers are never forgotten, only no longer declared.
 type peer struct {
-	t     *Transport
-	node  string
-	kick  chan struct{} // something changed: look again, without waiting
+	t    *Transport
+	node string
+	// kick wakes the peer's goroutine, because something has changed.
+	kick  chan struct{}
 	turn  chan struct{} // holds one token: the right to serve a session
 	trips roundTrips
 
@@ -43,7 +44,7 @@ type peer struct {
 	probation time.Duration // of the direct route
 }
 
-// peer is nil for a node that was never declared.
+// peer returns the peer of that name, or nil if the node was never declared.
 func (t *Transport) peer(node string) *peer {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -111,6 +112,7 @@ func (t *Transport) Reset(node string) {
 	}
 }
 
+// peerList returns all peers by name, including those that are no longer declared.
 func (t *Transport) peerList() []*peer {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -133,6 +135,7 @@ func (t *Transport) startPeer(p *peer) {
 	}
 }
 
+// declare marks the peer as wanted at addr, and wakes its goroutine if that is news.
 func (p *peer) declare(addr string) {
 	p.mu.Lock()
 	changed := !p.declared || p.addr != addr
@@ -143,6 +146,7 @@ func (p *peer) declare(addr string) {
 	}
 }
 
+// revoke marks the peer as no longer wanted, and closes its link.
 func (p *peer) revoke() {
 	p.mu.Lock()
 	p.declared = false
@@ -150,6 +154,7 @@ func (p *peer) revoke() {
 	p.closeSession(Cause{Kind: CauseLocal, Err: fmt.Errorf("%w: %s", ErrUnknownPeer, p.node)})
 }
 
+// wakeUp has the peer's goroutine check at once whether it must connect. It does not block.
 func (p *peer) wakeUp() {
 	select {
 	case p.kick <- struct{}{}:
@@ -157,6 +162,7 @@ func (p *peer) wakeUp() {
 	}
 }
 
+// closeSession closes the peer's link, if there is one, with a goodbye. It does not wait.
 func (p *peer) closeSession(cause Cause) {
 	p.mu.Lock()
 	s := p.cur
@@ -166,6 +172,7 @@ func (p *peer) closeSession(cause Cause) {
 	}
 }
 
+// waitDown waits until the present session, if there is one, has ended and the watchers have been told.
 func (p *peer) waitDown() {
 	p.mu.Lock()
 	s := p.cur
@@ -175,6 +182,7 @@ func (p *peer) waitDown() {
 	}
 }
 
+// clear records that the session s has ended. On the node that does not dial, it wakes the peer's goroutine to ask for a new link.
 func (p *peer) clear(s *session) {
 	p.mu.Lock()
 	if p.cur == s {
@@ -231,7 +239,8 @@ func (p *peer) run() {
 	}
 }
 
-// pause waits before the next attempt; false means that the situation may have changed.
+// pause waits before the next attempt to connect, the longer the more attempts have failed. It returns whether to make the attempt now; with false,
+// the caller checks again whether a link is needed. A wake-up ends the pause early.
 func (p *peer) pause(fails int, dials bool) bool {
 	d := time.Duration(0)
 	if fails > 0 || !dials { // the one that asks lets the other one dial first
@@ -254,7 +263,8 @@ func (p *peer) pause(fails int, dials bool) bool {
 	}
 }
 
-// note logs an error of connecting when it differs from the last one.
+// note logs a failed attempt to connect, unless the previous attempt has failed in the same way. Refusals that will not pass by themselves are
+// warnings.
 func (p *peer) note(err error, addr string) {
 	text := ""
 	if err != nil {
@@ -269,7 +279,8 @@ func (p *peer) note(err error, addr string) {
 	}
 	level := slog.LevelInfo
 	var refused *RefusedError
-	if Disagrees(err) || errors.As(err, &refused) && refused.code != codeUnknownPeer && refused.code != codeStale {
+	lastingRefusal := errors.As(err, &refused) && refused.code != codeUnknownPeer && refused.code != codeStale
+	if Disagrees(err) || lastingRefusal {
 		level = slog.LevelWarn
 	}
 	p.t.log.Log(p.t.ctx, level, "cannot link", "peer", p.node, "addr", addr, "error", err)
@@ -292,7 +303,7 @@ func (p *peer) dial(r *route, addr string) error {
 	return nil
 }
 
-// ask requests that the other side, whose name is lower, dial. nil means that it was heard.
+// ask connects to a peer whose name sorts lower, only to request that the peer dial this node. nil means that the peer has accepted the request.
 func (p *peer) ask(r *route, addr string) error {
 	tc, conn, err := p.t.dialPeer(r, p.node, addr)
 	if err != nil {
@@ -305,7 +316,8 @@ func (p *peer) ask(r *route, addr string) error {
 	return err
 }
 
-// greet is the dialer's side of the peer handshake.
+// greet is the dialer's side of the peer handshake: it sends the own hello, checks the reply and sends the ack. It returns the peer's hello and the
+// protocol version of the link.
 func (p *peer) greet(r *route, conn net.Conn, own wireHello) (wireHello, int, error) {
 	own.Via = reversed(r.via)
 	defer context.AfterFunc(r.ctx, func() { _ = bare(conn).Close() })()
@@ -342,8 +354,8 @@ func (p *peer) greet(r *route, conn net.Conn, own wireHello) (wireHello, int, er
 	return other, protocol, conn.SetDeadline(time.Time{})
 }
 
-// acceptPeer is the acceptor's side, on an authenticated connection; it serves the link until it
-// ends. release gives the place among the connections in handshake back.
+// acceptPeer does the acceptor's side of the peer handshake on an authenticated connection, and then serves the link until it ends. release frees
+// the connection's place among those in handshake.
 func (t *Transport) acceptPeer(tc *trackedConn, conn net.Conn, release func()) {
 	_ = tc.SetDeadline(time.Now().Add(HandshakeTimeout))
 	gen := t.gen.Load()
@@ -361,7 +373,8 @@ func (t *Transport) acceptPeer(tc *trackedConn, conn net.Conn, release func()) {
 	s.p.serve(s)
 }
 
-// welcome does the handshake; both results nil: the peer asked, and was heard.
+// welcome reads the dialer's hello, replies, and returns the new session. It also adopts the route on which the dialer has come. It returns neither
+// a session nor an error if the dialer only asked to be dialled, or was refused for a reason that passes by itself.
 func (t *Transport) welcome(tc *trackedConn, conn net.Conn, own wireHello, gen uint64) (*session, error) {
 	var h wireHello
 	if err := readMessage(conn, &h); err != nil {
@@ -408,7 +421,8 @@ func (t *Transport) welcome(tc *trackedConn, conn net.Conn, own wireHello, gen u
 	return t.newSession(p, p.currentRoute(), tc, conn, h, protocol, gen), nil
 }
 
-// admitPeer says whether a link that fits otherwise is wanted now.
+// admitPeer finds the peer for a compatible hello, or refuses the link: the node is not declared, must not dial, comes directly although this side
+// has just chosen a detour, or is older than the incarnation that is linked.
 func (t *Transport) admitPeer(own, h wireHello) (*peer, *RefusedError) {
 	refuse := func(code int, format string, args ...any) (*peer, *RefusedError) {
 		return nil, &RefusedError{Node: h.Node, code: code, Text: fmt.Sprintf(format, args...)}
@@ -432,9 +446,8 @@ func (t *Transport) admitPeer(own, h wireHello) (*peer, *RefusedError) {
 	return p, nil
 }
 
-// asked hears a request to dial, at the address that the other side says if it says one: it may have moved, and is not known to be
-// anywhere else until it is linked. A link that seems to stand is given up only for a newer incarnation: one of the same
-// incarnation may just have been made.
+// asked handles the peer's request to be dialled. It takes over the address in the request, since the peer may have moved. An existing link is
+// closed only if the request comes from a newer incarnation, because a link to the same incarnation may just have been made.
 func (p *peer) asked(h wireHello) {
 	p.mu.Lock()
 	s := p.cur
@@ -448,7 +461,8 @@ func (p *peer) asked(h wireHello) {
 	p.wakeUp()
 }
 
-// serve makes s the peer's link and runs it, after the one before it was told down.
+// serve makes s the peer's session and runs it until it ends. It first closes the previous session and waits for its LinkDown. It drops s if s has
+// become outdated meanwhile: by a newer connection, a revocation, Rehello, another route, or RequireEncryption.
 func (p *peer) serve(s *session) {
 	p.mu.Lock()
 	p.ticket++

@@ -44,6 +44,7 @@ func Probe(ctx context.Context, addr string) (ProbeResult, error) {
 	return tcp.probe(ctx, addr)
 }
 
+// probe connects to addr and closes the connection, to find out whether something listens there.
 func (d Dialer) probe(ctx context.Context, addr string) (ProbeResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, HandshakeTimeout)
 	defer cancel()

@@ -18,7 +18,7 @@ const callEcho = "link.echo"
 // rateBytes is the size of the call that measures a link.
 const rateBytes = 64 << 10
 
-// Rate is between which bounds the bytes lie that a link echoes in a second. They are far apart if it is long or busy.
+// Rate is a lower and an upper bound for the bytes that a link echoes in a second. The bounds are far apart if the link is long or busy.
 type Rate struct {
 	Least float64
 	Most  float64
@@ -39,8 +39,8 @@ func MeasureRate(ctx context.Context, c Caller, node string) (Rate, error) {
 	return Rate{Least: in(took[2]), Most: in(took[2] - trips*took[0])}, nil
 }
 
-// Steady says whether a quick series of calls to a node loses no packets. A loss holds some of them up, or else the kernel
-// counts it on the route's first hop.
+// Steady reports whether a quick series of calls to a node loses no packets. A loss shows as an uneven delay, or in the kernel's count for the
+// route's first hop.
 func (t *Transport) Steady(ctx context.Context, node string) bool {
 	if _, err := t.Call(ctx, node, callEcho, make([]byte, trialBytes)); err != nil {
 		return false
@@ -61,7 +61,7 @@ func (t *Transport) SteadyUnderLoad(ctx context.Context, node string) bool {
 	return err == nil && t.Steady(ctx, node)
 }
 
-// callTrain makes the series of calls for Steady, each in a packet of its own.
+// callTrain makes 25 empty echo calls, 10 ms apart so that each has a packet of its own, and returns their round trips.
 func callTrain(ctx context.Context, c Caller, node string) ([]time.Duration, error) {
 	const pause = 10 * time.Millisecond
 	took := make([]time.Duration, 25)

@@ -9,7 +9,7 @@ const (
 	mostRecycled  = 136 << 10
 )
 
-// recycled holds *[]byte.
+// recycled is a pool of buffers (*[]byte) for the bodies of such frames.
 type recycled struct{ pool sync.Pool }
 
 // take returns a buffer of that length, whose content is to be overwritten. r may be nil.

@@ -67,9 +67,12 @@ func (r *roundTrips) congested() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	limit := congestedAfter + time.Duration(r.least.Load())
-	return r.session != 0 && time.Since(r.sent) > limit || len(r.samples) > 0 && r.samples[len(r.samples)-1] > limit
+	pendingIsLate := r.session != 0 && time.Since(r.sent) > limit
+	lastWasLate := len(r.samples) > 0 && r.samples[len(r.samples)-1] > limit
+	return pendingIsLate || lastWasLate
 }
 
+// answered takes the answer to the ping that is under way on session s as a sample, and updates the median and the least round trip.
 func (r *roundTrips) answered(s *session) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -104,6 +107,7 @@ func (t *Transport) RoundTrip(node string) time.Duration {
 	return 0
 }
 
+// get returns the usual round trip, which is the median of the last three samples; 0 without a sample.
 func (r *roundTrips) get() time.Duration { return time.Duration(r.median.Load()) }
 
 // Silent reports whether a node has no link, or has sent nothing in answer to a ping for much longer than its round
@@ -117,8 +121,8 @@ func (t *Transport) Silent(node string) bool {
 	return err != nil || s.p.trips.ping(s) > minSilence+2*s.p.trips.get()
 }
 
-// Timeout is the timeout for work that takes several round trips to whichever nodes, given the one on a single machine.
-// One Call needs none of this: it adds its round trip itself.
+// Timeout stretches work, a timeout that suits nodes on one machine, by TripsPerRequest round trips to the farthest declared peer. A single Call
+// does not need it, because Call adds its round trip itself.
 func (t *Transport) Timeout(work time.Duration) time.Duration {
 	t.mu.RLock()
 	defer t.mu.RUnlock()

@@ -108,6 +108,7 @@ func (t *Transport) Connected() []PeerInfo {
 // keepalives included, handshakes not.
 func (t *Transport) Traffic() (sent, received uint64) { return t.sent.Load(), t.received.Load() }
 
+// user returns the session on which a caller's frame for a node is sent. It refuses the kinds of frames that belong to this package.
 func (t *Transport) user(node string, kind FrameKind) (*session, error) {
 	if kind < FirstUserKind {
 		return nil, fmt.Errorf("%w: kind %d belongs to the link itself", ErrFrame, kind)
@@ -115,6 +116,7 @@ func (t *Transport) user(node string, kind FrameKind) (*session, error) {
 	return t.live(node)
 }
 
+// exact returns the session that id names, as user does, and fails if another session has replaced it.
 func (t *Transport) exact(id PeerID, kind FrameKind) (*session, error) {
 	s, err := t.user(id.Node, kind)
 	if err == nil && s.id != id {

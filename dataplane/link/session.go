@@ -26,14 +26,15 @@ type session struct {
 	records *recordConn // below data, if the handshake has added TLS
 	id      PeerID
 	info    PeerInfo
-	gen     uint64
-	ctx     context.Context // of the handlers of its calls
-	cancel  context.CancelFunc
-	frames  *[256]func(PeerID, []byte)
-	wake    chan struct{}
-	done    chan struct{} // closed after LinkDown
-	silent  atomic.Bool   // frames are not delivered any more
-	read    atomic.Uint64 // bytes
+	// gen is the value of Transport.gen when the handshake began. A later Rehello outdates the session.
+	gen    uint64
+	ctx    context.Context // of the handlers of its calls
+	cancel context.CancelFunc
+	frames *[256]func(PeerID, []byte)
+	wake   chan struct{}
+	done   chan struct{} // closed after LinkDown
+	silent atomic.Bool   // frames are not delivered any more
+	read   atomic.Uint64 // bytes
 
 	awaited  time.Time // since when the reader waits for bytes
 	maxFrame int       // largest body that the peer takes
@@ -43,16 +44,18 @@ type session struct {
 	onTheWay   *flight
 	coalescing company.Predictor
 	unsent     []byte // what such a sender has left for the writer, as it goes on the wire
-	spoke      bool   // since the last keepalive was due
+	// spoke is true if something was written since the last keepalive was due.
+	spoke bool
 
-	mu        sync.Mutex
-	closing   bool
-	flush     bool      // closing in good order: write what is there, and a goodbye
-	until     time.Time // at the latest
-	cause     Cause
-	urgent    outgoing // written first
-	next      outgoing // written next, while nothing waits
-	owes      bool     // frames wait for late
+	mu      sync.Mutex
+	closing bool
+	flush   bool      // closing in good order: write what is there, and a goodbye
+	until   time.Time // at the latest
+	cause   Cause
+	urgent  outgoing // written first
+	next    outgoing // written next, while nothing waits
+	// owes is true while frames that FlushSoon has left wait for the timer late.
+	owes      bool
 	late      *time.Timer
 	waiting   *fair.Scheduler
 	pace      fair.Pace
@@ -61,6 +64,7 @@ type session struct {
 	calls     map[uint64]chan answer
 }
 
+// newSession prepares the session for a connection whose handshakes are done. conn closes the connection, and data is for reading and writing.
 func (t *Transport) newSession(p *peer, r *route, conn *trackedConn, data net.Conn, other wireHello, protocol int, gen uint64) *session {
 	s := &session{
 		t: t, p: p, route: r, conn: conn, data: socket.Wrap(conn.Conn), gen: gen,
@@ -91,7 +95,8 @@ func (t *Transport) newSession(p *peer, r *route, conn *trackedConn, data net.Co
 	return s
 }
 
-// run serves the link until it ends and has been told down.
+// run serves the link until it ends. It tells the watchers LinkUp, reads on this goroutine and writes on another, and finally fails the waiting
+// calls and tells the watchers LinkDown.
 func (s *session) run() {
 	watchers := s.t.watcherList()
 	s.t.log.Info("link up", "peer", s.id.Node, "incarnation", s.id.Incarnation, "remote", s.conn.RemoteAddr().String(),
@@ -132,7 +137,8 @@ func (s *session) run() {
 	close(s.done)
 }
 
-// close ends the link; the first cause stands. In good order, what is queued and a goodbye are written first.
+// close begins the end of the link, and does not wait. Only the first cause counts. If orderly is true, the queued frames and a goodbye are written
+// first, within closeTimeout. Frames that arrive from now on are dropped.
 func (s *session) close(cause Cause, orderly bool) {
 	s.mu.Lock()
 	if s.closing {
@@ -169,6 +175,7 @@ func (d deadlineReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
+// readLoop reads and dispatches frames until the link fails or the peer says goodbye. It always returns an error.
 func (s *session) readLoop() error {
 	r := frameReader{r: deadlineReader{s}, max: s.maxFrame, pieces: s.info.Protocol >= protocolPieces, bodies: &s.t.bodies}
 	defer r.makers.Wait()
@@ -190,6 +197,8 @@ func (s *session) readLoop() error {
 	}
 }
 
+// dispatch hands a frame to its handler. A caller's kind without a handler is dropped; an unknown kind of this package is an error, which ends the
+// link.
 func (s *session) dispatch(kind FrameKind, body []byte) error {
 	switch {
 	case kind >= FirstUserKind:

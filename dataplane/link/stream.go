@@ -24,6 +24,7 @@ func (t *Transport) Stream(proto Proto) *Stream {
 	return s
 }
 
+// offer hands an authenticated connection to Accept, and closes the connection if nobody accepts it in time.
 func (s *Stream) offer(conn net.Conn) {
 	timer := time.NewTimer(HandshakeTimeout)
 	defer timer.Stop()

@@ -133,10 +133,9 @@ func (t *Transport) Handle(proto Proto, h func(net.Conn)) {
 	t.handlers[proto] = h
 }
 
-// HandleFrame sets who gets the frames of one kind (FirstUserKind or more). h owns body, which stands in a larger
-// buffer shared with neighbouring frames: who keeps a small one for long should copy it. h runs on the link's reader:
-// it must not block. Call it before Start. Frames of a kind without a handler are dropped, for a newer peer may send
-// them (design/upgrades.md).
+// HandleFrame sets the handler for the frames of one kind (FirstUserKind or more). h owns body, and may keep it. h runs on the link's reader, so it
+// must not block. Call HandleFrame before Start. Frames of a kind without a handler are dropped, because a newer peer may send them
+// (design/upgrades.md).
 func (t *Transport) HandleFrame(kind FrameKind, h func(from PeerID, body []byte)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -164,6 +163,7 @@ func (t *Transport) DialNode(ctx context.Context, node, addr string, proto Proto
 	return t.dialWith(ctx, t.cfg.Dial, node, addr, proto)
 }
 
+// dialWith is DialNode with a given Dialer, which may lead through a detour. It tries each of the cookies.
 func (t *Transport) dialWith(ctx context.Context, dial Dialer, node, addr string, proto Proto) (net.Conn, error) {
 	own := t.identity()
 	own.To = node
@@ -213,6 +213,7 @@ func (t *Transport) Close() error {
 	return nil
 }
 
+// acceptLoop accepts connections until the Transport closes, and serves each on a goroutine of its own. Transport.admit limits those in handshake.
 func (t *Transport) acceptLoop() {
 	defer t.wg.Done()
 	backoff := retry.Backoff{First: 5 * time.Millisecond, Max: time.Second}
@@ -281,12 +282,15 @@ func (t *Transport) serve(tc *trackedConn, place *places.Place) {
 	h(conn)
 }
 
+// serves reports whether the listener accepts a protocol on a connection. A peer link in clear text is refused where encryption is required.
 func (t *Transport) serves(conn net.Conn, p Proto) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	return p == protoEncryptedPeer || p == ProtoPeer && t.allowsClearText(conn) || t.handlers[p] != nil
+	clearLink := p == ProtoPeer && t.allowsClearText(conn)
+	return p == protoEncryptedPeer || clearLink || t.handlers[p] != nil
 }
 
+// logRefusal logs a refused connection, at most once a minute for each host and reason.
 func (t *Transport) logRefusal(remote net.Addr, err error) {
 	if t.refused.allow(remote, err, time.Now()) {
 		t.log.Warn("inter-node connection refused", "remote", remote.String(), "error", err)
@@ -301,6 +305,7 @@ type trackedConn struct {
 	err  error
 }
 
+// track registers a connection, so that Close closes it. If the Transport is closed already, track closes the connection and returns ErrClosed.
 func (t *Transport) track(conn net.Conn) (*trackedConn, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -333,6 +338,7 @@ type logLimiter struct {
 	seen map[string]time.Time
 }
 
+// allow reports whether this error from this host may be logged now, and if so remembers that it was.
 func (l *logLimiter) allow(remote net.Addr, err error, now time.Time) bool {
 	host, _, splitErr := net.SplitHostPort(remote.String())
 	if splitErr != nil {

@@ -56,7 +56,8 @@ func (t *Transport) dialer(node, via string) Dialer {
 	}
 }
 
-// openTunnel returns the bare connection to a carrier once that has taken the request.
+// openTunnel connects and authenticates to a carrier, and sends the request. It returns the bare socket, whose bytes the carrier then relays or
+// echoes.
 func (t *Transport) openTunnel(ctx context.Context, dial Dialer, carrier string, request tunnelRequest) (net.Conn, error) {
 	p := t.peer(carrier)
 	if p == nil {
@@ -97,7 +98,8 @@ func bare(conn net.Conn) net.Conn {
 	}
 }
 
-// carry serves a connection of protoTunnel.
+// carry serves a connection of protoTunnel. It reads the request, and then copies bytes between the caller and the peer that the request names,
+// until either side ends. Without a peer, it sends the caller's bytes back.
 func (t *Transport) carry(conn net.Conn) {
 	near := bare(conn)
 	defer conn.Close()

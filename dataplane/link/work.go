@@ -31,6 +31,7 @@ func (m *relayMeter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
+// countProbe records the bytes of a frame of one of the probeKinds, so that Work leaves them out.
 func (t *Transport) countProbe(kind FrameKind, parts ...[]byte) {
 	if !slices.Contains(t.probeKinds, kind) {
 		return
@@ -40,9 +41,10 @@ func (t *Transport) countProbe(kind FrameKind, parts ...[]byte) {
 	}
 }
 
-// countEcho counts a call of callEcho and its answer.
+// countEcho records the bytes of an echo call and of its answer, so that Work leaves them out.
 func (t *Transport) countEcho(body []byte) { t.probed.Add(2 * int64(len(body))) }
 
+// answerEcho is the handler of callEcho.
 func (t *Transport) answerEcho(_ context.Context, _ PeerID, body []byte) ([]byte, error) {
 	t.countEcho(body)
 	return body, nil

@@ -44,7 +44,8 @@ func (s *session) writeNow() bool {
 	return s.unsent == nil
 }
 
-// takeFew takes all that is queued, unless that is more than fewBytes, or has to wait for its turn.
+// takeFew takes all queued frames for a sender that writes them itself. ok is false, and nothing is taken, if the link is closing, frames wait in
+// the scheduler, or there are more than fewBytes.
 func (s *session) takeFew() (batch outgoing, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -56,7 +57,7 @@ func (s *session) takeFew() (batch outgoing, ok bool) {
 	return s.urgent.take(), true
 }
 
-// onTheWire makes one piece of a few bytes, and encrypts it if the link does.
+// onTheWire joins a few buffers into the bytes for one write, and encrypts them if the handshake has added TLS.
 func (s *session) onTheWire(bufs net.Buffers) ([]byte, error) {
 	switch {
 	case s.records != nil:
@@ -67,7 +68,7 @@ func (s *session) onTheWire(bufs net.Buffers) ([]byte, error) {
 	return slices.Concat(bufs...), nil
 }
 
-// takeUnsent returns what the kernel did not take from a sender. The caller has the turn.
+// takeUnsent returns the bytes that the kernel did not take in writeNow, which must be written before all others. The caller holds session.turn.
 func (s *session) takeUnsent() (bufs net.Buffers) {
 	if s.unsent != nil {
 		bufs, s.unsent = net.Buffers{s.unsent}, nil

@@ -18,10 +18,10 @@ const closeTimeout = time.Second
 // urgentLimit is the size up to which calls and answers are urgent.
 const urgentLimit = 16 << 10
 
-// callFlow is the flow of larger ones.
+// callFlow is the flow of the calls and answers that are too large to be urgent.
 var callFlow = Flow{}
 
-// send puts a frame before everything that waits.
+// send adds an urgent frame, which leaves before the frames of all flows. The caller wakes the writer.
 func (s *session) send(kind FrameKind, parts ...[]byte) error {
 	size, err := s.measure(kind, parts)
 	if err != nil {
@@ -36,7 +36,8 @@ func (s *session) send(kind FrameKind, parts ...[]byte) error {
 	return nil
 }
 
-// queue puts a frame into its flow's line. While nothing waits, that is the end of what is written next.
+// queue adds a frame to a flow, and returns how many more bytes the flow may add. While the scheduler is empty and the next write has room, the
+// frame skips the scheduler and joins that write.
 func (s *session) queue(f Flow, kind FrameKind, parts ...[]byte) (room int, err error) {
 	size, err := s.measure(kind, parts)
 	if err != nil {
@@ -54,6 +55,7 @@ func (s *session) queue(f Flow, kind FrameKind, parts ...[]byte) (room int, err 
 	return s.waiting.Push(f, fair.Frame{Kind: uint8(kind), Parts: slices.Clone(parts)}), nil
 }
 
+// measure returns the size of a frame's body, and ErrTooLarge if the peer would not take it.
 func (s *session) measure(kind FrameKind, parts [][]byte) (size int, err error) {
 	for _, p := range parts {
 		size += len(p)
@@ -64,6 +66,7 @@ func (s *session) measure(kind FrameKind, parts [][]byte) (size int, err error) 
 	return size, nil
 }
 
+// signal wakes the writer. It does not block.
 func (s *session) signal() {
 	select {
 	case s.wake <- struct{}{}:
@@ -71,7 +74,8 @@ func (s *session) signal() {
 	}
 }
 
-// signalSoon wakes the writer after Lateness. The timer is never stopped by a write, only moved on: to set it anew would wake a thread.
+// signalSoon has the writer woken after Lateness, unless that is arranged already. A write does not stop the timer: it is cheaper to move a running
+// timer than to start one, which would wake a thread.
 func (s *session) signalSoon() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -85,9 +89,9 @@ func (s *session) signalSoon() {
 	s.owes = true
 }
 
-// take hands the writer what to write next: urgent frames first, and about as much as the link carries in a few milliseconds.
-// That is at most most bytes, and nothing else if the way is full. drained are the flows that have room again. done: there is nothing,
-// and nothing will come.
+// take returns the writer's next batch: the urgent frames, and then frames of the flows up to about most bytes, or fewer on a slow link. If full is
+// true, too many bytes are in flight, and only urgent frames are taken. drained are the flows that may add share bytes again. The last batch of an
+// orderly close ends with the goodbye; after it, done is true.
 func (s *session) take(most int, full bool) (batch outgoing, drained []Flow, share int, done bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -167,7 +171,8 @@ func (s *session) writeLoop() error {
 	}
 }
 
-// rest gives up the turn until there may be something to write.
+// rest releases session.turn while the writer has nothing to write, and takes it again. It returns when the writer is woken, a keepalive is due, or
+// a full link is to be checked again. After a wake-up it may yield once, so that other senders can add to the batch.
 func (s *session) rest(full bool, keepalive <-chan time.Time) {
 	var again <-chan time.Time
 	if full {
@@ -200,7 +205,7 @@ func (s *session) queued() int {
 	return s.urgent.size + s.next.size + s.waiting.Waiting()
 }
 
-// wire is the connection that takes what is encrypted already, or needs not be.
+// wire returns the connection for bytes that are ready to leave: the socket below the handshake's TLS, or else the session's ordinary connection.
 func (s *session) wire() net.Conn {
 	if s.records != nil {
 		return s.records.fast
@@ -234,6 +239,7 @@ func (s *session) encrypt(bufs *net.Buffers) ([]byte, error) {
 	return records, nil
 }
 
+// writeTo writes all of bufs to conn. A write that reaches its deadline goes on with a new one if it has made progress.
 func (s *session) writeTo(conn net.Conn, bufs net.Buffers) error {
 	for len(bufs) > 0 {
 		s.extend()
@@ -259,6 +265,8 @@ func (s *session) writeTo(conn net.Conn, bufs net.Buffers) error {
 // tlsRecord is the most that TLS encrypts at a time. A write that timed out halfway cannot be continued, so each gets its time.
 const tlsRecord = 16 << 10
 
+// writeRecord writes at most one TLS record from the beginning of bufs, and removes those bytes from bufs. It serves connections without vectored
+// writes.
 func (s *session) writeRecord(bufs *net.Buffers) error {
 	b := (*bufs)[0]
 	n := min(len(b), tlsRecord)
@@ -272,7 +280,7 @@ func (s *session) writeRecord(bufs *net.Buffers) error {
 	return nil
 }
 
-// extend gives the write that follows its time. An orderly end has one deadline for all.
+// extend sets the deadline of the next write. During an orderly close it keeps the deadline that covers the whole close.
 func (s *session) extend() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -304,13 +312,14 @@ func (s *session) wrote(size int, took time.Duration) {
 	}
 }
 
+// idle tells the pace that the writer has run out of frames, so that the present measurement is discarded.
 func (s *session) idle() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.pace.Idle()
 }
 
-// limitUnsent keeps the kernel from taking more than it can send soon: what it has cannot be overtaken by urgent frames.
+// limitUnsent limits the bytes that the kernel accepts and has not sent yet, because urgent frames cannot overtake those.
 func (s *session) limitUnsent(bytes int) {
 	if tcp := s.tcp(); tcp != nil {
 		if err := setUnsentLimit(tcp, bytes); err != nil {
@@ -319,7 +328,7 @@ func (s *session) limitUnsent(bytes int) {
 	}
 }
 
-// tcp is the connection under the link, nil if it is none of TCP.
+// tcp returns the TCP connection below the link, or nil if the link runs on something else.
 func (s *session) tcp() *net.TCPConn {
 	tcp, _ := wireOf(s.conn.Conn).(*net.TCPConn)
 	return tcp

@@ -32,12 +32,13 @@ func (f *Flight) Wrote(bytes int) { f.written += int64(bytes) }
 // Arrived is how many bytes have reached the other computer, as of the last sample.
 func (f *Flight) Arrived() int64 { return f.arrived }
 
+// allowed is how many bytes may be in flight.
 func (f *Flight) allowed() int64 { return max(f.limit, f.least, leastFlight) }
 
 // Full reports whether, for all that is known, only urgent frames may be written.
 func (f *Flight) Full() bool { return f.written-f.arrived >= f.allowed() }
 
-// Due reports whether a sample is needed before the next write.
+// Due reports whether Observe must be called before the next write: the link seems full, or the period of measurement may be over.
 func (f *Flight) Due(now int64) bool { return f.Full() || now-f.began >= flightTime }
 
 // Write is the most to write at a time, a power of two.
@@ -49,7 +50,9 @@ func (f *Flight) Write() int {
 	return write
 }
 
-// Observe takes a sample.
+// Observe takes the kernel's figures at the time now, in nanoseconds. Within a period of measurement, the limit only grows, to the bytes that have
+// arrived in it. At the end of a period, the limit becomes what the link has carried, if that is more, or if bytes from before the period are still
+// in flight.
 func (f *Flight) Observe(now int64, s TCPStats) {
 	f.least = 2 * int64(s.Segment) // the other computer delays its acknowledgement of a single packet
 	f.arrived = max(f.arrived, f.written-int64(s.Unacknowledged))

@@ -8,7 +8,7 @@ const (
 	lossyShare   = 0.08
 )
 
-// busyBytes is from how many bytes a sample a link that loses packets may just be at a rate limit.
+// busyBytes is how many bytes a sample must have carried for its losses to be explained by a rate limit.
 const busyBytes = 50_000
 
 // Loss follows how many packets a connection loses. The zero value has seen none.
@@ -33,13 +33,13 @@ func (l *Loss) Observe(s TCPStats) {
 	l.count++
 }
 
-// Reconnect says that the next samples are at another connection on the same route.
+// Reconnect says that the next samples come from a new connection on the same route, whose counters begin at zero.
 func (l *Loss) Reconnect() { l.last = TCPStats{} }
 
 // Lossy says whether TCP spends much of its time waiting to send packets again.
 func (l *Loss) Lossy() bool { return l.lostAt(lossySamples) }
 
-// Doubtful is the first sign of that.
+// Doubtful reports the first sign of a lossy link: the share of lost packets is reached, if only with losses in a single sample.
 func (l *Loss) Doubtful() bool { return l.lostAt(1) }
 
 // Busy says whether the link has carried much at half of the samples with losses, as it does at a rate limit.
@@ -57,6 +57,8 @@ func (l *Loss) Busy() bool {
 	return busy > 0 && 2*busy >= lossy
 }
 
+// lostAt reports whether, for some number of the newest samples, at least least of them have losses, more than least packets were lost, and the lost
+// packets are at least lossyShare of all.
 func (l *Loss) lostAt(least int32) bool {
 	var packets, lost, samples int32
 	for i := range min(l.count, lossSamples) { // from the newest, so that a flood before the fault does not hide it

@@ -10,7 +10,8 @@ const (
 const (
 	writeTime = 2e6  // nanoseconds that a write should take on the wire
 	paceTime  = 20e6 // nanoseconds over which the rate is measured
-	busy      = 16
+	// maxDeliveryFactor is by what factor the kernel's delivery rate may raise the measured rate; see Adapt.
+	maxDeliveryFactor = 16
 )
 
 // Pace finds out how many bytes to write at a time. The zero value writes the most.
@@ -28,8 +29,8 @@ func (p *Pace) Write() int {
 	return p.write
 }
 
-// Wrote says that a write took so many nanoseconds, and began as soon as the one before had ended. One that was not full says nothing
-// about the link: it was short of data, and perhaps of processor time. enough: the link has been measured, call Adapt.
+// Wrote records a write that took so many nanoseconds and followed the previous write without a pause. A write below the present size restarts the
+// measurement, because the sender and not the link has limited it. enough is true when the caller should call Adapt.
 func (p *Pace) Wrote(bytes int, nanoseconds int64) (enough bool) {
 	if bytes < p.Write() {
 		p.Idle()
@@ -40,13 +41,13 @@ func (p *Pace) Wrote(bytes int, nanoseconds int64) (enough bool) {
 	return p.time >= paceTime
 }
 
-// Adapt has writes follow what was measured. delivered is the rate at which data reaches the other computer, in bytes per second,
-// if the kernel knows it, otherwise 0. Where it is higher than the rate of the writes, these waited for a busy node rather than for the
-// link, and small ones would keep both nodes busier still. It counts only up to busy times their rate: behind a proxy, the kernel sees
-// the way to the proxy alone.
+// Adapt sets the size of writes to what the link carries in writeTime, and restarts the measurement. delivered is the rate at which data reaches the
+// other computer, in bytes per second, or 0 if the kernel does not know it. If that rate is higher than the rate of the writes, a busy node and not
+// the link has held them up, and smaller writes would only add work. It counts up to maxDeliveryFactor times the measured rate, because behind a
+// proxy the kernel sees only the way to the proxy.
 func (p *Pace) Adapt(delivered uint64) {
 	rate := int64(p.bytes) * 1e9 / max(p.time, 1)
-	rate = max(rate, int64(min(delivered, uint64(busy*rate))))
+	rate = max(rate, int64(min(delivered, uint64(maxDeliveryFactor*rate))))
 	p.write = LeastWrite
 	for p.write < MostWrite && int64(p.write)*2 <= rate*writeTime/1e9 {
 		p.write *= 2

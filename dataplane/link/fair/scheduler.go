@@ -54,6 +54,7 @@ type Scheduler struct {
 	drained []Flow
 }
 
+// queue holds the waiting frames of all flows with the same Flow.Queue. They share one credit, and its lanes take turns.
 type queue struct {
 	id     uint64
 	credit int // bytes that it may send in this turn
@@ -62,12 +63,14 @@ type queue struct {
 	lanes  [Lanes]lane
 }
 
+// lane holds the waiting frames of one flow, in order.
 type lane struct {
 	frames deque.Deque[waiting]
 	bytes  int
 	full   bool // its owner was told so
 }
 
+// waiting is a frame of which sent bytes have been taken. stream is its number if it leaves in pieces, and otherwise 0.
 type waiting struct {
 	Frame
 	size, sent int
@@ -144,7 +147,8 @@ func (s *Scheduler) Next() (p Piece, ok bool) {
 	}
 }
 
-// take cuts the next piece off q, which has frames.
+// take removes the next piece from q, which has frames, and charges it to q's credit. A flow that was full and has fallen to half of its share is
+// noted for Drained.
 func (s *Scheduler) take(q *queue) Piece {
 	for q.lane %= Lanes; q.lanes[q.lane].frames.Len() == 0; q.lane = (q.lane + 1) % Lanes {
 	}
@@ -177,7 +181,7 @@ func (s *Scheduler) take(q *queue) Piece {
 	return p
 }
 
-// name finds a name for a frame that leaves in pieces.
+// name returns an unused stream number for a frame that leaves in pieces.
 func (s *Scheduler) name() uint64 {
 	if n := len(s.free); n > 0 {
 		stream := s.free[n-1]
@@ -188,7 +192,7 @@ func (s *Scheduler) name() uint64 {
 	return s.streams
 }
 
-// cut takes the next n bytes.
+// cut removes the next n bytes from the frame, and returns them without copying.
 func (w *waiting) cut(n int) [][]byte {
 	w.sent += n
 	if w.sent == w.size {

@@ -7,7 +7,7 @@ import (
 	"warren/metadata/state"
 )
 
-// QueueCounts are numbers of queues. Those of MQTT sessions have a limit of their own.
+// QueueCounts holds a number for ordinary queues and one for the queues of MQTT sessions, which have a limit of their own.
 type QueueCounts struct{ Ordinary, Sessions int }
 
 // capacity keeps the number of queues within a limit. The limit is the leader's configuration, which Apply cannot know, so the
@@ -91,8 +91,8 @@ func (c *capacity) addPending(declared []*state.DeclareQueue, delta int) {
 	}
 }
 
-// RoomForQueues counts the queues that declarations create, or refuses them. reserved are those that are being created beside
-// them. A limit of 0 allows any number.
+// RoomForQueues counts the new queues among declared, or refuses the first that would exceed limit. reserved counts the queues that other commands
+// are creating at the same time. A limit of 0 allows any number.
 func RoomForQueues(s *state.State, declared []*state.DeclareQueue, reserved, limit QueueCounts) (created QueueCounts, refused *state.Error) {
 	sessions := s.SessionQueueCount() + reserved.Sessions
 	ordinary := s.QueueCount() - s.SessionQueueCount() + reserved.Ordinary

@@ -66,6 +66,7 @@ func checkFile(path string) (err error) {
 	})
 }
 
+// checkPages checks the structure of the tree of pages in the bbolt file at path, by reading the file itself; see pages.go.
 func checkPages(path string, tx *bbolt.Tx) error {
 	file, err := os.Open(path)
 	if err != nil {
@@ -83,7 +84,8 @@ const (
 	stableBucket = "conf"
 )
 
-// checkBucket reads every page of a bucket. Names have no checksums, and what stands under an altered one would seem never written.
+// checkBucket reads every page of a bucket, and checks its name and the order of its keys. Names of buckets and keys have no checksums, so an
+// unknown name counts as damage: the data under an altered name would seem never to have been written.
 func checkBucket(name []byte, b *bbolt.Bucket) error {
 	stable := string(name) == stableBucket
 	if !stable && string(name) != logBucket {
@@ -95,7 +97,7 @@ func checkBucket(name []byte, b *bbolt.Bucket) error {
 		if last != nil && bytes.Compare(last, k) >= 0 {
 			return fmt.Errorf("%w: the entries of %q are not in order", errDamaged, name)
 		}
-		if v == nil || stable && !knownKey(k) { // without a value it is marked as a bucket
+		if v == nil || (stable && !knownKey(k)) { // without a value it is marked as a bucket
 			return fmt.Errorf("%w: it has an unknown key %.40q", errDamaged, k)
 		}
 		last = k
@@ -106,6 +108,7 @@ func checkBucket(name []byte, b *bbolt.Bucket) error {
 	})
 }
 
+// knownKey reports whether Warren or hashicorp/raft ever writes this key to the stable store.
 func knownKey(key []byte) bool {
 	return bytes.Equal(key, condemnedKey) || bytes.Equal(key, keyRecent) || slices.ContainsFunc(stableKeys, func(name string) bool {
 		return string(key) == name || bytes.Equal(key, sumKey([]byte(name)))

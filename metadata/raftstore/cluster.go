@@ -38,6 +38,7 @@ func (c *clusterID) isForming() bool {
 	return c.forming
 }
 
+// setForming marks the time during which this node bootstraps a cluster. Meanwhile it tells its peers that it is empty.
 func (c *clusterID) setForming(forming bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -54,13 +55,15 @@ func (s *Store) Waiting() string {
 	return s.cluster.waiting
 }
 
+// waitFor records the text that Waiting returns.
 func (s *Store) waitFor(what string) {
 	s.cluster.mu.Lock()
 	defer s.cluster.mu.Unlock()
 	s.cluster.waiting = what
 }
 
-// setCluster makes this node a member of a cluster for good. Connections of before end: they were made by one that belonged to none.
+// setCluster stores the id of this node's cluster for good. It closes Raft's pooled connections, because their handshakes named no cluster. An empty
+// or unchanged id does nothing.
 func (s *Store) setCluster(id string) error {
 	if id == "" || id == s.cluster.get() {
 		return nil
@@ -92,7 +95,8 @@ func (t *transport) DecodePeer(b []byte) raft.ServerAddress {
 	return t.NetworkTransport.DecodePeer(addr)
 }
 
-// foreign says whether a message comes from another cluster. A sender that names none is of an earlier version, or in none yet.
+// foreign reports whether a message of Raft names another cluster than this node's. A sender that names no cluster is of an earlier version or has
+// none yet, and is accepted.
 func (t *transport) foreign(cmd any) bool {
 	h, ok := cmd.(raft.WithRPCHeader)
 	if !ok {

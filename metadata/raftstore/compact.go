@@ -14,7 +14,7 @@ const (
 	compactPause = 5 * time.Second
 )
 
-// compactLoop runs until the Store is closed.
+// compactLoop takes a snapshot when many objects have changed since the last one, as described at heavyChanges. It runs until the Store is closed.
 func (s *Store) compactLoop() {
 	tick := time.NewTicker(compactPause)
 	defer tick.Stop()
@@ -27,7 +27,8 @@ func (s *Store) compactLoop() {
 		changes := s.fsm.changed.Load()
 		calm := changes-before < heavyChanges/50
 		before = changes
-		if changes < heavyChanges || !calm && changes < 10*heavyChanges {
+		canWaitForCalm := !calm && changes < 10*heavyChanges
+		if changes < heavyChanges || canWaitForCalm {
 			continue
 		}
 		err := s.await(s.ctx, func() raft.Future { return s.raft.Snapshot() })

@@ -30,12 +30,13 @@ const (
 	healAgain = time.Hour
 )
 
-// marks are the hashes of a node's state: by index, that of the state that all commands before it had led to.
+// marks holds the newest hashes of this node's state. The hash at an index is that of the state after all commands before that index.
 type marks struct {
 	mu sync.Mutex
 	at map[uint64][]byte
 }
 
+// put stores the hash of an image as the mark at index, and keeps only the newest marksKept marks.
 func (m *marks) put(index uint64, image *state.Image) {
 	data, err := image.Encode()
 	if err != nil {
@@ -58,7 +59,7 @@ func (s *Store) markLater(index uint64, image *state.Image) {
 	s.wg.Go(func() { s.marks.put(index, image) })
 }
 
-// all returns the marks and that of the present state.
+// all adds a mark for the present state, and returns a copy of all marks.
 func (m *marks) all(f *fsm) map[uint64][]byte {
 	f.mu.RLock()
 	image, next := f.st.Image(), f.st.Index()+1
@@ -69,7 +70,7 @@ func (m *marks) all(f *fsm) map[uint64][]byte {
 	return maps.Clone(m.at)
 }
 
-// compareLoop runs while this node leads.
+// compareLoop compares the states of the nodes at each Config.CompareEvery, until ctx ends with this node's leadership.
 func (s *Store) compareLoop(ctx context.Context) {
 	tick := time.NewTicker(s.cfg.CompareEvery)
 	defer tick.Stop()
@@ -120,7 +121,8 @@ func (s *Store) compare(ctx context.Context) {
 	}
 }
 
-// sameVersion are the nodes that are up with the leader's version, itself among them: another one may write the same state otherwise.
+// sameVersion returns the nodes that are up and run the same software version as this one, including this one. Another version may encode the same
+// state differently.
 func (s *Store) sameVersion() (names []string) {
 	s.View(func(st *state.State) {
 		own, ok := st.Node(s.cfg.Self)
@@ -133,6 +135,7 @@ func (s *Store) sameVersion() (names []string) {
 	return names
 }
 
+// marksOf returns the marks of a node, which may be this one.
 func (s *Store) marksOf(ctx context.Context, node string) (map[uint64][]byte, error) {
 	if node == s.cfg.Self {
 		return s.marks.all(s.fsm), nil
@@ -141,6 +144,7 @@ func (s *Store) marksOf(ctx context.Context, node string) (map[uint64][]byte, er
 	return rep.Marks, err
 }
 
+// tellOdd tells a node, which may be this one, that its state differs from that of the majority.
 func (s *Store) tellOdd(ctx context.Context, node, why string) error {
 	if node == s.cfg.Self {
 		s.differs(why)
@@ -150,7 +154,7 @@ func (s *Store) tellOdd(ctx context.Context, node, why string) error {
 	return err
 }
 
-// askNode asks a node that need not lead.
+// askNode sends a request to one particular node, which need not be the leader, and does not repeat it.
 func (s *Store) askNode(ctx context.Context, node string, req request) (rep reply, err error) {
 	data, err := encode(&req)
 	if err != nil {
@@ -169,7 +173,8 @@ func (s *Store) askNode(ctx context.Context, node string, req request) (rep repl
 	return rep, rep.err()
 }
 
-// outvoted finds the newest index at which states differ, 0 if none does, and the nodes that most others contradict there.
+// outvoted finds the newest index at which the nodes' hashes differ, or 0 if they agree everywhere. odd are the nodes that differ from the majority
+// there; it is empty if no hash has a majority.
 func outvoted(states map[string]map[uint64][]byte) (odd []string, index uint64) {
 	hashes := map[uint64]map[string][]string{} // nodes by index and hash
 	for node, marks := range states {
@@ -204,7 +209,8 @@ func outvoted(states map[string]map[uint64][]byte) (odd []string, index uint64) 
 	return odd, index
 }
 
-// differs is told that this node's state is not that of the others: it takes the metadata anew.
+// differs handles the news that this node's state differs from the majority's: it treats the disk as damaged, so that the node gets the metadata
+// anew. If the metadata were set aside within healAgain, it only logs an error, so that a bug causes no endless loop.
 func (s *Store) differs(why string) {
 	if info, err := os.Stat(s.cfg.Dir + asideSuffix); err == nil && time.Since(info.ModTime()) < healAgain {
 		s.log.Error("this node's metadata differ from those of the others again; please report this as a bug", "reason", why)

@@ -24,7 +24,7 @@ func (e *DamageError) Error() string {
 // Unwrap returns the cause.
 func (e *DamageError) Unwrap() error { return e.Err }
 
-// hasData says whether there is anything of a group. A term alone is nothing.
+// hasData reports whether the disk has a log entry or a snapshot. A stored term alone does not count.
 func (s *checked) hasData() (bool, error) {
 	last, err := s.LastIndex()
 	if err != nil || last > 0 {
@@ -37,14 +37,15 @@ func (s *checked) hasData() (bool, error) {
 // scrubEvery is how often a running node reads its files.
 const scrubEvery = time.Hour
 
-// mostEntries bounds how far back verify reads. What is older is behind a snapshot.
+// mostEntries is how many entries from the end of the log verify reads at most.
 const mostEntries = 100_000
 
 // verify reads everything and compares it with its checksums. It may run while Raft uses the files. The error is a *DamageError, or
 // the file cannot be read.
 func (s *checked) verify() error { return s.verifyEntries(true) }
 
-// verifyEntries is verify, which may leave out the trailing entries: those that the newest snapshot holds.
+// verifyEntries checks the snapshots, and the log from its end backwards. Every entry after the newest snapshot must be there. The entries that the
+// snapshot covers are read only if trailing is true.
 func (s *checked) verifyEntries(trailing bool) error {
 	all, err := s.List()
 	if err != nil {
@@ -63,7 +64,7 @@ func (s *checked) verifyEntries(trailing bool) error {
 		return fmt.Errorf("read the metadata log: %w", err)
 	}
 	var entry raft.Log
-	for i := last; i > 0 && (i > behind || trailing && i >= first) && last-i < mostEntries; i-- {
+	for i := last; i > 0 && (i > behind || (trailing && i >= first)) && last-i < mostEntries; i-- {
 		switch err := s.GetLog(i, &entry); {
 		case errors.Is(err, raft.ErrLogNotFound) && i > behind:
 			if now, lerr := s.List(); lerr == nil && len(now) > 0 && now[0].Index >= i {
@@ -80,10 +81,11 @@ func (s *checked) verifyEntries(trailing bool) error {
 	return nil
 }
 
-// condemnedKey has the reason why a disk must not be used again.
+// condemnedKey is the key in the stable store under which noteDamage records why the disk must not be used again.
 var condemnedKey = []byte("Condemned")
 
-// check reads all that a disk holds, and puts right what has a copy. The error is a *DamageError, or the disk cannot be read.
+// check wraps a disk in checksums and verifies all that it holds. It repairs the term and the vote from their copies where it can. The error is a
+// *DamageError, also for a disk that an earlier run has condemned, or says that the disk cannot be read.
 func check(disk Disk, cfg Config) (*checked, error) {
 	s := &checked{Disk: disk, dir: cfg.Dir, copyOnly: cfg.Identified}
 	why, err := disk.Get(condemnedKey)
@@ -109,7 +111,8 @@ func absent(err error) bool {
 	return err != nil && (errors.Is(err, raftboltdb.ErrKeyNotFound) || err.Error() == "not found")
 }
 
-// noteDamage is told of damage in the files while they are used.
+// noteDamage handles damage that is found while the Store runs. The first call logs it, marks the disk so that the next Open fails, and tells
+// Config.Damaged.
 func (s *Store) noteDamage(err error) {
 	if !s.damage.CompareAndSwap(false, true) {
 		return
@@ -123,7 +126,7 @@ func (s *Store) noteDamage(err error) {
 	}
 }
 
-// scrub reads the files again and again, since a disk may forget what nobody reads for long.
+// scrub verifies the files at each scrubEvery until the Store is closed, so that damage is found before a restart needs them.
 func (s *Store) scrub() {
 	tick := time.NewTicker(scrubEvery)
 	defer tick.Stop()

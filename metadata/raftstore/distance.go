@@ -23,11 +23,13 @@ const (
 	distantFor = 10 * time.Second
 )
 
+// roundTrip returns the round trip to a node, rounded down to distanceStep. It is 0 for a node nearby.
 func (s *Store) roundTrip(node string) time.Duration {
 	return s.cfg.RoundTrip(node).Truncate(distanceStep)
 }
 
-// voteWrites is how long this node's disk takes for a vote, which has three values.
+// voteWrites estimates how long this node's disk takes to store a vote. That takes three writes, or six while each value is also written for earlier
+// versions.
 func (s *Store) voteWrites() time.Duration {
 	took := 3 * s.disk.usualWrite()
 	if !s.disk.copyOnly {
@@ -36,8 +38,9 @@ func (s *Store) voteWrites() time.Duration {
 	return min(took.Truncate(distanceStep), raftTimeout)
 }
 
-// adaptTimeouts runs until the Store is closed. Raft sends a heartbeat only when the last one is answered, and a
-// candidate discards the votes that come after its timeout.
+// adaptTimeouts keeps Raft's heartbeat and election timeouts in line with the measured round trips and disk writes, until the Store is closed. They
+// must grow with distance, because Raft sends a heartbeat only when the last one is answered, and a candidate discards the votes that come after its
+// timeout.
 func (s *Store) adaptTimeouts() {
 	changed := make(chan struct{}, 1)
 	defer s.leading.onChange(func() {
@@ -70,8 +73,9 @@ func (s *Store) adaptTimeouts() {
 	}
 }
 
-// distantFollowers keeps a leader from stepping down because its majority is far away. Raft's lease is fixed at its
-// start. Only the choice of the leader rests on it; reads rest on verify.
+// distantFollowers keeps a leader from stepping down only because its majority is far away. Raft's leader lease cannot be changed at run time, so
+// the transport reports heartbeats to distant followers as answered while they are under way. That is safe, because reads rely on Store.verify and
+// not on the lease.
 type distantFollowers struct {
 	lease     time.Duration
 	roundTrip func(node string) time.Duration
@@ -89,7 +93,8 @@ type heartbeat struct {
 	err     error
 }
 
-// heartbeat sends one of Raft's heartbeats. If the answer is not due yet, it reports a success and leaves it under way.
+// heartbeat sends one of Raft's heartbeats. For a follower nearby it waits for the answer. For a distant follower it leaves the heartbeat under way
+// and reports success, until the follower has been silent for tripsPerDial round trips.
 func (t *transport) heartbeat(
 	id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
@@ -109,6 +114,8 @@ func (t *transport) heartbeat(
 	return h.err
 }
 
+// heartbeatUnderWay returns the heartbeat of this term that is under way to a distant follower, and starts one in the background if there is none.
+// contact is when the follower last answered.
 func (t *transport) heartbeatUnderWay(
 	id raft.ServerID, to raft.ServerAddress, args raft.AppendEntriesRequest,
 ) (h *heartbeat, contact time.Time) {
@@ -157,8 +164,8 @@ func (s *Store) toMajority() (d time.Duration, ok bool) {
 	return trips[len(voters)/2], true
 }
 
-// leadFromNearby runs while this node leads. Every change waits for the leader's round trip to a majority, so it hands
-// the leadership to a voter that has less than half of its own.
+// leadFromNearby runs while this node leads. Every change waits for the leader's round trip to a majority. If that round trip has been long for
+// distantFor, the leader hands over to a voter that reaches a majority in less than half the time.
 func (s *Store) leadFromNearby(ctx context.Context) {
 	for near := time.Now(); retry.Sleep(ctx, time.Second); {
 		own, _ := s.toMajority()
@@ -179,6 +186,7 @@ func (s *Store) leadFromNearby(ctx context.Context) {
 	}
 }
 
+// nearerVoter asks the other voters for their round trips to a majority, and returns the first with less than half of own; "" if there is none.
 func (s *Store) nearerVoter(ctx context.Context, own time.Duration) string {
 	for _, voter := range s.Voters() {
 		if voter == s.cfg.Self || !s.isUp(voter) {

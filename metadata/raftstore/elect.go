@@ -73,7 +73,8 @@ func (s *Store) challenge(dead, message string) bool {
 	return taken
 }
 
-// standLater stands for election unless there is a leader after a while.
+// standLater waits for pause, so that the voters before this one can win, and then forces an election unless there is a new leader. During the pause
+// this node asks for no pre-votes.
 func (s *Store) standLater(dead string, pause time.Duration) {
 	s.trans.standsBack.Add(1)
 	slept := retry.Sleep(s.ctx, pause)
@@ -86,7 +87,8 @@ func (s *Store) standLater(dead string, pause time.Duration) {
 	}
 }
 
-// nextVoter is the voter that follows after by name, around the end of the list.
+// nextVoter returns the voter whose name follows after, or the first voter if none follows. ms is sorted by name. The result is never after itself,
+// and is "" if there is no other voter.
 func nextVoter(ms []Member, after string) string {
 	first, next := "", ""
 	for _, m := range ms {

@@ -67,6 +67,7 @@ type gate struct {
 	held     bool // nothing passes, and no vote is asked for (Config.Hold)
 }
 
+// hold closes the gate for Config.Hold, or ends that.
 func (g *gate) hold(held bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -79,6 +80,7 @@ func (g *gate) isHeld() bool {
 	return g.held
 }
 
+// set says whether Raft's messages pass, and whether requests for votes are refused until the node has a configuration.
 func (g *gate) set(open, voteless bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -159,8 +161,10 @@ type delay struct {
 	ordinary string // if it happens at every first start: the reason alone
 }
 
+// delayed makes a delay that is not ordinary, and so is logged as a warning.
 func delayed(format string, args ...any) delay { return delay{reason: fmt.Sprintf(format, args...)} }
 
+// sayDelay logs why this node is not in a cluster yet, and makes that the answer of Waiting.
 func (s *Store) sayDelay(d delay) {
 	if d.ordinary != "" {
 		s.log.Info("this node has no data and waits for its peers", "reason", d.ordinary)
@@ -170,7 +174,8 @@ func (s *Store) sayDelay(d delay) {
 	s.waitFor(d.reason)
 }
 
-// formOnce takes the next step, if there is one.
+// formOnce decides on one round of the peers' answers. It enters an existing cluster if there is one, or bootstraps a new one if no peer can have
+// data. Otherwise done is false, and the delay says what the node waits for.
 func (s *Store) formOnce(peers []Peer, r round) (done bool, _ delay) {
 	own := s.cluster.get()
 	var claim Claim
@@ -213,6 +218,7 @@ func (s *Store) formOnce(peers []Peer, r round) (done bool, _ delay) {
 	return s.bootstrap(peers, s.newClusterID())
 }
 
+// newClusterID returns the id that this node proposes for a new cluster.
 func (s *Store) newClusterID() string {
 	if s.cfg.Init == nil {
 		return ""
@@ -220,7 +226,7 @@ func (s *Store) newClusterID() string {
 	return s.cfg.Init.ID
 }
 
-// enter has a cluster let this node in, without a vote until it is up.
+// enter asks the peer via to have its cluster admit this node, and then opens the gate for Raft's messages. The node gets its vote once it is up.
 func (s *Store) enter(via Peer, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()
@@ -253,7 +259,7 @@ func names(peers []Peer) (all []string) {
 	return all
 }
 
-// round is what the peers answered.
+// round sums up the peers' answers to one round of questions about their Standing.
 type round struct {
 	settled, begun *Peer // the first by name, if there is one
 	cluster        string
@@ -263,6 +269,7 @@ type round struct {
 	took           time.Duration
 }
 
+// askPeers asks all peers at once for their Standing, and sums up the answers. A peer that does not answer within timeout counts as silent.
 func (s *Store) askPeers(peers []Peer, timeout time.Duration) (r round) {
 	began := time.Now()
 	answers := make([]Answer, len(peers))
@@ -302,8 +309,8 @@ func (s *Store) askPeers(peers []Peer, timeout time.Duration) (r round) {
 	return r
 }
 
-// bootstrap begins the cluster and says whether it did. All peers do so with the same list and the same id, so they form one cluster; one
-// that will not vote in it gets its beginning from those who do.
+// bootstrap writes the first configuration of a new cluster, stores its id, and reports whether that succeeded. All peers do so with the same list
+// and id, so they form one cluster. Only the first MaxVoters peers vote; the others get the configuration from the leader.
 func (s *Store) bootstrap(peers []Peer, id string) (done bool, _ delay) {
 	votes := slices.IndexFunc(peers, func(p Peer) bool { return p.Name == s.cfg.Self }) < MaxVoters
 	var conf raft.Configuration

@@ -32,7 +32,8 @@ type fsm struct {
 
 	mu sync.RWMutex
 	st *state.State
-	// made is the entry that made each route, by its hash. Those that it lacks came with the snapshot at restored.
+	// made has, by the hash of a route, the index of the entry that made the route. Routes without an entry came with the snapshot at the index
+	// restored.
 	made     map[uint64]uint64
 	seed     maphash.Seed
 	restored uint64
@@ -46,8 +47,8 @@ func newFSM() *fsm {
 	return &fsm{st: state.New(), made: map[uint64]uint64{}, seed: maphash.MakeSeed()}
 }
 
-// execute applies a command; notify is held. A lengthy one is applied to a copy, because the links' readers look at the state, and
-// heartbeats wait behind them.
+// execute applies a command to the state; notify is held. A lengthy command is applied to a clone that then replaces the state, because the readers
+// of the links look at the state, and heartbeats would wait behind them.
 func (f *fsm) execute(l *raft.Log) (r state.Result, changes []state.Change) {
 	if at := l.Index - l.Index%markEvery; f.st.Index() < at && f.mark != nil {
 		f.mark(at, f.st.Image())
@@ -68,7 +69,8 @@ func (f *fsm) execute(l *raft.Log) (r state.Result, changes []state.Change) {
 	return r, changes
 }
 
-// noteIndexes is called with mu held, so that whoever sees a route or a right also sees its index.
+// noteIndexes records that the entry at index has made or removed routes, or may have taken rights away, for MadeAt and RightsChanged. mu is held,
+// so that whoever sees a route or a right also sees its index.
 func (f *fsm) noteIndexes(index uint64, changes []state.Change) {
 	for _, c := range changes {
 		switch route, removed, ok := c.Route(); {
@@ -153,6 +155,7 @@ func (f *fsm) view(fn func(*state.State)) {
 	fn(f.st)
 }
 
+// subscribe adds a subscriber and calls it with a Reset, before any further command is applied.
 func (f *fsm) subscribe(fn Subscriber) {
 	f.notify.Lock()
 	defer f.notify.Unlock()

@@ -14,7 +14,7 @@ import (
 // real time as well: instantMark, and Unix milliseconds in decimal digits.
 const instantMark = "t"
 
-// instant is the extension for an entry that is appended now.
+// instant returns the extension that dates a new entry with the cluster's real time. It is nil before the feature flag, or without Config.RealTime.
 func (s *Store) instant() []byte {
 	dated := false
 	s.View(func(st *state.State) { dated = st.FeatureEnabled(state.FeatureRelease6) })
@@ -24,7 +24,7 @@ func (s *Store) instant() []byte {
 	return strconv.AppendInt([]byte(instantMark), s.cfg.RealTime().UnixMilli(), 10)
 }
 
-// instantOf is when an entry was appended.
+// instantOf returns when an entry was appended: by the cluster's real time if the entry has it, and otherwise by the leader's clock.
 func instantOf(l *raft.Log) time.Time {
 	digits, marked := bytes.CutPrefix(l.Extensions, []byte(instantMark))
 	millis, err := strconv.ParseInt(string(digits), 10, 64)

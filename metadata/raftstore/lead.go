@@ -33,18 +33,20 @@ const (
 
 // leading is what this node knows of leadership, its own and others'.
 type leading struct {
-	mu        sync.Mutex
-	ready     chan struct{} // closed once this node leads and has taken the term's first steps
-	isReady   bool
-	term      atomic.Uint64 // in which it last took them
+	mu      sync.Mutex
+	ready   chan struct{} // closed once this node leads and has taken the term's first steps
+	isReady bool
+	// term is the term in which this node last completed the first steps of a leader.
+	term      atomic.Uint64
 	listeners map[int]func()
 	next      int
 
-	// gate holds back commands that create objects while policies are matched against all of them (state.Rematches), who take all of it.
+	// gate orders the commands that are matched against policies. Each takes one unit. A change of policies that is tried again takes all units, so
+	// that no object is created while it is matched.
 	gate *semaphore.Weighted
 }
 
-// wholeGate is more than there are commands at a time.
+// wholeGate is the weight of all of leading.gate. It exceeds any number of concurrent commands.
 const wholeGate = 1 << 30
 
 func (l *leading) init() {
@@ -52,6 +54,7 @@ func (l *leading) init() {
 	l.listeners, l.gate = map[int]func(){}, semaphore.NewWeighted(wholeGate)
 }
 
+// setReady records whether this node leads and has taken its first steps, and releases the requests that wait for that.
 func (l *leading) setReady(ready bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -64,6 +67,7 @@ func (l *leading) setReady(ready bool) {
 	l.isReady = ready
 }
 
+// wait returns when this node leads and has taken its first steps, or with ctx's error.
 func (l *leading) wait(ctx context.Context) error {
 	l.mu.Lock()
 	ready := l.ready
@@ -90,6 +94,7 @@ func (l *leading) onChange(fn func()) (stop func()) {
 	}
 }
 
+// changed calls the listeners of onChange.
 func (l *leading) changed() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -98,7 +103,8 @@ func (l *leading) changed() {
 	}
 }
 
-// watchLeadership follows who leads. When it is this node, it takes the term's first steps.
+// watchLeadership runs until the Store is closed, and tells the listeners of each change of the leader. When this node becomes leader, it takes the
+// first steps and starts the leader's background work, which ends with the leadership.
 func (s *Store) watchLeadership(notify <-chan bool) {
 	obs := make(chan raft.Observation, 64)
 	o := raft.NewObserver(obs, false, func(o *raft.Observation) bool {
@@ -138,8 +144,7 @@ func (s *Store) watchLeadership(notify <-chan bool) {
 	}
 }
 
-// takeOver are a new leader's first steps, before any other change goes through: initialise a new cluster, then close in one
-// command every incarnation that counts as up and does not answer (metadata.md, NodesDown).
+// takeOver repeats firstSteps until they succeed or the leadership ends. After a success, ordinary proposals and reads are served.
 func (s *Store) takeOver(ctx context.Context) {
 	for ctx.Err() == nil {
 		term := s.raft.CurrentTerm()
@@ -157,6 +162,8 @@ func (s *Store) takeOver(ctx context.Context) {
 	}
 }
 
+// firstSteps does what a new leader must do before any other change. It waits until all earlier entries are applied, initialises a new cluster, and
+// declares down, in one command, the incarnations that count as up and do not answer (metadata.md, NodesDown).
 func (s *Store) firstSteps(ctx context.Context) error {
 	if err := s.await(ctx, func() raft.Future { return s.raft.Barrier(enqueueTimeout) }); err != nil {
 		return fmt.Errorf("barrier: %w", err)
@@ -195,7 +202,8 @@ func (s *Store) firstSteps(ctx context.Context) error {
 	return nil
 }
 
-// commit has Raft commit a command as it is. When ctx ends first it may still be committed.
+// commit has Raft commit a prepared command, and returns the result of applying it. Before a command that may remove something, it withdraws the
+// promises. If ctx ends first, the command may still be committed.
 func (s *Store) commit(ctx context.Context, cmd state.Command, req state.Request) (state.Result, error) {
 	data, err := state.Encode(cmd, req)
 	if err != nil {
@@ -222,7 +230,8 @@ func (s *Store) commit(ctx context.Context, cmd state.Command, req state.Request
 	return r, nil
 }
 
-// serve answers a request at the leader.
+// serve answers a request of this node or another one. Every node answers the requests about marks, differing states, promises and distance. For all
+// others, a node that does not lead answers Retry. Reads and ordinary proposals wait for the leader's first steps.
 func (s *Store) serve(ctx context.Context, req request) reply {
 	ctx, cancel := context.WithTimeout(ctx, serveTimeout+time.Duration(len(req.Data))*timePerByte)
 	defer cancel()
@@ -241,7 +250,8 @@ func (s *Store) serve(ctx context.Context, req request) reply {
 	case !s.IsLeader():
 		return reply{Retry: true}
 	}
-	if req.Kind == kindPropose && !req.Early || req.Kind == kindRead {
+	ordinaryProposal := req.Kind == kindPropose && !req.Early
+	if ordinaryProposal || req.Kind == kindRead {
 		ready, cancelReady := context.WithCancel(ctx)
 		stop := s.leading.onChange(cancelReady)
 		err := s.leading.wait(ready)
@@ -281,8 +291,9 @@ func (s *Store) serve(ctx context.Context, req request) reply {
 	return reply{Failed: fmt.Sprintf("unknown request %d", req.Kind)}
 }
 
-// passOn leaves it to the next leader to take this one's vote. If this node alone stored that change and stopped, no leader
-// could be elected again: hashicorp/raft lets it stand for no election, and it refuses the others for their shorter logs.
+// passOn answers a request to remove or demote the leader itself: it hands the leadership over, and has the request repeated at the successor. If
+// the leader alone stored that change and stopped, no leader could be elected again. hashicorp/raft would not let it stand, and it would refuse the
+// other voters for their shorter logs.
 func (s *Store) passOn(ctx context.Context) reply {
 	if err := s.StepDown(ctx, s.Voters()); err != nil && !unsettled(err) {
 		return reply{Failed: "the leader keeps its vote: " + err.Error()}
@@ -290,6 +301,7 @@ func (s *Store) passOn(ctx context.Context) reply {
 	return reply{Retry: true}
 }
 
+// configured turns the outcome of a change of Raft's configuration into a reply.
 func configured(err error) reply {
 	switch {
 	case err == nil:
@@ -331,7 +343,8 @@ func (s *Store) lead(ctx context.Context, data []byte) reply {
 	}
 }
 
-// tryLead makes one attempt. again is true if the names have to be matched anew.
+// tryLead checks the command's feature flags, matches names against policies where the command needs that, and commits it. With alone, a change of
+// policies holds back all other matched commands meanwhile. again is true if the command was refused as stale and must be matched anew.
 func (s *Store) tryLead(ctx context.Context, cmd state.Command, req state.Request, alone bool) (rep reply, again bool) {
 	if rep, refused := s.unsupported(cmd); refused {
 		return rep, false
@@ -391,6 +404,7 @@ func (s *Store) unsupported(cmd state.Command) (rep reply, refused bool) {
 	return rep, rep.Refused != nil
 }
 
+// unprepared turns an error of matching names against policies into a reply.
 func unprepared(err error) reply {
 	var invalid *policy.ValidationError
 	var refused *state.Error

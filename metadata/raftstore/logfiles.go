@@ -17,9 +17,11 @@ import (
 // "recent" with one write, and from there to bbolt in bulk.
 type logFiles struct {
 	*raftboltdb.BoltStore
-	path    string // of recent
+	path string // of recent
+	// enabled is true once Upgrade has allowed the file "recent".
 	enabled atomic.Bool
-	// pending are the entries that bbolt lacks. Readers look here first, and a move ends here last, so they need no lock.
+	// pending holds the entries that are in the file "recent" and not yet in bbolt. Readers need no lock, because they look here first, and move
+	// clears the list only after bbolt has the entries.
 	pending atomic.Pointer[[]*raft.Log]
 
 	writing sync.Mutex
@@ -31,7 +33,8 @@ type logFiles struct {
 // keyRecent is 1 in bbolt while the file may have entries, so that its loss shows.
 var keyRecent = []byte("Recent")
 
-// openLog writes nothing, except that it removes the recent entries of another log if bolt was only just created.
+// openLog combines bbolt with the entries in the file "recent" at path. If bolt was only just created, that file belongs to another log and is
+// removed; otherwise openLog writes nothing. A file that should be there and is missing or cut short is a *DamageError.
 func openLog(bolt *raftboltdb.BoltStore, path string, created bool) (*logFiles, error) {
 	file, err := os.Stat(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -110,7 +113,7 @@ func follow(entries []*raft.Log, last uint64) bool {
 	return len(entries) > 0 && entries[0].Index == last+1 && entries[len(entries)-1].Index == last+uint64(len(entries))
 }
 
-// begin stores entries, and makes the file for the next ones.
+// begin stores entries in bbolt, and creates the file "recent" for the following ones.
 func (l *logFiles) begin(entries []*raft.Log) error {
 	if err := l.retire(entries...); err != nil {
 		return err
@@ -123,7 +126,8 @@ func (l *logFiles) begin(entries []*raft.Log) error {
 	return nil
 }
 
-// move commits the pending entries and some more to bbolt. The slots are free then, since a reader skips what bbolt has.
+// move commits the pending entries, followed by more, to bbolt. All slots of "recent" are free afterwards, because a reader skips the entries that
+// bbolt has.
 func (l *logFiles) move(more []*raft.Log) error {
 	if all := slices.Concat(*l.pending.Load(), more); len(all) > 0 {
 		if err := l.BoltStore.StoreLogs(all); err != nil {
@@ -135,7 +139,7 @@ func (l *logFiles) move(more []*raft.Log) error {
 	return nil
 }
 
-// retire is move, after which the file goes.
+// retire commits the pending entries, followed by more, to bbolt, and then removes the file "recent".
 func (l *logFiles) retire(more ...*raft.Log) error {
 	if err := l.move(more); err != nil || !l.onDisk {
 		return err

@@ -88,6 +88,7 @@ func (s *sink) repeated(msg string, args []any) bool {
 	return false
 }
 
+// newLogger returns a logger for hashicorp/raft that writes to log, until over is set.
 func newLogger(log *slog.Logger, over *atomic.Bool) hclog.Logger {
 	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: "raft", Level: hclog.Info, Output: io.Discard})
 	l.RegisterSink(&sink{log: log, over: over, now: time.Now, told: make(map[string]time.Time)})

@@ -64,7 +64,8 @@ func (s *Store) AwaitVote(ctx context.Context) {
 	}
 }
 
-// tendOnce makes at most one change of the configuration.
+// tendOnce takes one step to bring Raft's configuration in line with the state. It demotes a surplus voter, gives a vote to a member that is fit for
+// it, or updates an address. If none of these is needed, it forgets the nodes that have left the group.
 func (s *Store) tendOnce(ctx context.Context) error {
 	if voters := s.Voters(); len(voters) > MaxVoters { // a node of another zone has got a vote
 		surplus := placement.SurplusVoter(voters, s.cfg.Self, s.placement())
@@ -102,9 +103,9 @@ func (s *Store) tendOnce(ctx context.Context) error {
 	return s.forgetDeparted(ctx, members, nodes)
 }
 
-// fitToVote names a member without a vote that is up and says that it has metadata, if a seat is free or its zone has too few. One that lost
-// its disk may still count as up. It casts no vote until a leader has sent it the group's configuration, so a group that needs its vote would
-// never get one.
+// fitToVote returns the member that should get a vote next, or "". That is a member that is up and confirms that it has metadata, if a seat is free
+// or its zone has too few voters. The member is asked because one that has lost its disk may still count as up. Such a member casts no vote until a
+// leader has sent it the configuration, so a group that needed its vote would never get a leader.
 func (s *Store) fitToVote(ctx context.Context) string {
 	members, err := s.Members()
 	if err != nil {
@@ -118,11 +119,13 @@ func (s *Store) fitToVote(ctx context.Context) string {
 	return ""
 }
 
+// placement returns the nodes of the state as package placement sees them.
 func (s *Store) placement() (nodes []placement.Node) {
 	s.View(func(st *state.State) { nodes = st.Placement() })
 	return nodes
 }
 
+// hasMetadata asks a member whether it holds the metadata of a cluster. No answer counts as no.
 func (s *Store) hasMetadata(ctx context.Context, m Member) bool {
 	if s.cfg.Ask == nil {
 		return true
@@ -133,6 +136,7 @@ func (s *Store) hasMetadata(ctx context.Context, m Member) bool {
 	return err == nil && a.Standing == Settled
 }
 
+// addressOf returns where a member is reached now: the address from Config.AddressOf, or else the one in Raft's configuration.
 func (s *Store) addressOf(m Member) string {
 	if s.cfg.AddressOf != nil {
 		if a := s.cfg.AddressOf(m.Name); a != "" {
@@ -160,8 +164,8 @@ func (s *Store) forgetDeparted(ctx context.Context, members []Member, nodes []*s
 	return nil
 }
 
-// awaitsForgetting says whether forgetDeparted has yet to forget a node that is no member. If it were admitted before,
-// its queues would wait for its lost disk, and not be decided as the recovery has announced.
+// awaitsForgetting reports whether the state still has a record of a node that forgetDeparted is going to forget. If the node were admitted before
+// that, its queues would wait for its lost disk, and would not be decided as the recovery has announced.
 func (s *Store) awaitsForgetting(name string) (awaits bool) {
 	s.View(func(st *state.State) {
 		_, known := st.Node(name)
@@ -179,6 +183,8 @@ func (s *Store) Admit(ctx context.Context, p Peer) error {
 	return nil
 }
 
+// admit is the leader's side of Admit. It adds an empty node as a member without a vote. If the node is a member already, it has lost its disk, and
+// loses its vote.
 func (s *Store) admit(ctx context.Context, req request) reply {
 	id := raft.ServerID(req.Name)
 	ms, err := s.Members()
@@ -211,6 +217,7 @@ func (s *Store) KnowsMember(ctx context.Context, name string) (bool, error) {
 	return rep.Yes, nil
 }
 
+// knows is the leader's side of KnowsMember. It answers only after a barrier has shown that the configuration is committed.
 func (s *Store) knows(ctx context.Context, req request) reply {
 	term := s.raft.CurrentTerm()
 	ms, err := s.Members()

@@ -9,10 +9,10 @@ import (
 	"warren/retry"
 )
 
-// nudge names a committed entry. See the package documentation.
+// nudge tells a follower that the entry with this index and term is committed; see the package comment.
 type nudge struct{ index, term uint64 }
 
-// nudgeLater has the followers told of a commit; if the one before is still under way, the newest counts.
+// nudgeLater hands a nudge to nudgeLoop without blocking. If another nudge still waits there, only the one with the higher index is kept.
 func (s *Store) nudgeLater(n nudge) {
 	for {
 		select {
@@ -30,6 +30,7 @@ func (s *Store) nudgeLater(n nudge) {
 	}
 }
 
+// nudgeLoop passes each nudge on to all other members, until the Store is closed.
 func (s *Store) nudgeLoop() {
 	peers := map[raft.ServerID]*nudgePeer{}
 	var wg sync.WaitGroup
@@ -62,6 +63,8 @@ type nudgePeer struct {
 	newest uint64 // index
 }
 
+// send has a nudge sent to the follower in the background, unless a newer one was accepted before. While one is under way, only the newest further
+// nudge is kept.
 func (p *nudgePeer) send(s *Store, srv raft.Server, n nudge, wg *sync.WaitGroup) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -102,7 +105,8 @@ func (s *Store) repeatNudge(srv raft.Server, n nudge) {
 	}
 }
 
-// sendNudge is what hashicorp/raft would send after CommitTimeout. An error does no harm: then it will.
+// sendNudge sends the empty AppendEntries that hashicorp/raft would send after CommitTimeout. tooEarly is true if the follower does not have the
+// entry yet. A failure does no harm, because Raft's own message follows.
 func (s *Store) sendNudge(srv raft.Server, n nudge) (tooEarly bool) {
 	req := &raft.AppendEntriesRequest{RPCHeader: s.header(), Term: n.term,
 		PrevLogEntry: n.index, PrevLogTerm: n.term, LeaderCommitIndex: n.index}
@@ -114,7 +118,7 @@ func (s *Store) sendNudge(srv raft.Server, n nudge) (tooEarly bool) {
 	return !resp.Success && resp.Term == n.term
 }
 
-// committed is called by the leader when its entry at index is committed.
+// committed has the followers nudged after the leader has committed the entry at index.
 func (s *Store) committed(index uint64) {
 	var l raft.Log
 	if err := s.logs.GetLog(index, &l); err != nil {

@@ -6,13 +6,14 @@ import (
 	"warren/metadata/state"
 )
 
-// promising says whether every node that may become leader keeps the promises of its predecessor.
+// promising reports whether the leader may give promises. It may once the feature flag shows that every possible successor keeps them.
 func (s *Store) promising() (enabled bool) {
 	s.View(func(st *state.State) { enabled = st.FeatureEnabled(state.FeatureRelease3) })
 	return enabled
 }
 
-// learnCluster follows the state, for a node that was let in by one of an earlier version, or was of one itself.
+// learnCluster is a Subscriber that stores the cluster's id from the state. A node lacks the id if it was admitted by an earlier version, or ran
+// such a version itself.
 func (s *Store) learnCluster(uint64, time.Time, []state.Change) {
 	id := ""
 	s.View(func(st *state.State) { id = st.ClusterID() })
@@ -26,7 +27,7 @@ func (s *Store) learnCluster(uint64, time.Time, []state.Change) {
 	})
 }
 
-// upgradeDisk is a Subscriber.
+// upgradeDisk is a Subscriber that lets the disk use the formats of version 0.6 once their feature flag is enabled.
 func (s *Store) upgradeDisk(uint64, time.Time, []state.Change) {
 	s.View(func(st *state.State) {
 		if st.FeatureEnabled(state.FeatureRelease6) {

@@ -21,13 +21,14 @@ const (
 	bucketHeader = 16 // root page (8), sequence (8); if the root is 0, the bucket's only page follows
 )
 
+// pageTree checks the pages of a bbolt file. seen detects a page that is reached twice, as in a cycle.
 type pageTree struct {
 	file     io.ReaderAt
 	pageSize uint64
 	seen     []bool // by page
 }
 
-// read returns a page with its further pages, none of which may have been read before.
+// read returns a page together with its overflow pages. It fails if one of them is out of bounds or was read before.
 func (t *pageTree) read(id uint64) ([]byte, error) {
 	var content []byte
 	for at, last := id, id; at <= last; at++ {
@@ -62,7 +63,7 @@ func (t *pageTree) checkContent(page []byte, id uint64, low, high []byte) (err e
 	}
 	for _, e := range slices.Backward(elements) {
 		switch {
-		case bytes.Compare(e.key, low) < 0 || high != nil && bytes.Compare(e.key, high) >= 0:
+		case bytes.Compare(e.key, low) < 0 || (high != nil && bytes.Compare(e.key, high) >= 0):
 			err = fmt.Errorf("%w: the keys of page %d are not in order", errDamaged, id)
 		case e.branch:
 			err = t.check(e.child, e.key, high)
@@ -79,6 +80,7 @@ func (t *pageTree) checkContent(page []byte, id uint64, low, high []byte) (err e
 	return nil
 }
 
+// element is one entry of a branch page or a leaf page.
 type element struct {
 	key    []byte
 	branch bool
@@ -86,14 +88,16 @@ type element struct {
 	inline []byte // the page of a bucket without a root
 }
 
-// readElements relies on keys and values following the elements without a gap, which shows an altered count or size.
+// readElements parses the entries of a page; ok is false if the layout is wrong. bbolt writes the keys and values behind the elements without a gap,
+// so an altered count or size shows.
 func readElements(page []byte) (all []element, ok bool) {
 	if len(page) < pageHeader {
 		return nil, false
 	}
 	kind, count := binary.NativeEndian.Uint16(page[8:]), uint64(binary.NativeEndian.Uint16(page[10:]))
 	next := pageHeader + count*elementSize
-	if kind != leafPage && (kind != branchPage || count == 0) || next > uint64(len(page)) {
+	validKind := kind == leafPage || (kind == branchPage && count > 0)
+	if !validKind || next > uint64(len(page)) {
 		return nil, false
 	}
 	for i := range count {
@@ -105,7 +109,7 @@ func readElements(page []byte) (all []element, ok bool) {
 			isBucket, offset, keySize, valueSize, e.child = false, field(0), field(1), 0, binary.NativeEndian.Uint64(page[at+8:])
 		}
 		value, end := next+keySize, next+keySize+valueSize
-		if at+offset != next || end > uint64(len(page)) || isBucket && valueSize < bucketHeader {
+		if at+offset != next || end > uint64(len(page)) || (isBucket && valueSize < bucketHeader) {
 			return nil, false
 		}
 		if isBucket {

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 )
 
-// progress is the newest command that has been applied, and those who wait for later ones. Each is woken once: if
-// every command woke all, hundreds of proposals would keep the processors from the node's heartbeats.
+// progress holds the index of the newest applied command, and the callers that wait for later ones. A waiter is woken only when its own index is
+// reached. If every command woke all waiters, hundreds of proposals would take the processors from the node's heartbeats.
 type progress struct {
 	applied atomic.Uint64 // heartbeats read it without the lock
 
@@ -21,6 +21,7 @@ type waiter struct {
 	reached chan struct{}
 }
 
+// advance records that the command at index is applied, and wakes the waiters for it and for earlier ones.
 func (p *progress) advance(index uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -40,7 +41,8 @@ func (p *progress) upTo(index uint64) int {
 	return n
 }
 
-// expect returns nil if the command has been applied. Who stops waiting earlier must call abandon.
+// expect registers a waiter for the command at index, or returns nil if that command is applied already. A caller that stops waiting early must call
+// abandon.
 func (p *progress) expect(index uint64) *waiter {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -52,6 +54,7 @@ func (p *progress) expect(index uint64) *waiter {
 	return w
 }
 
+// abandon removes a waiter that has not been woken.
 func (p *progress) abandon(w *waiter) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -23,12 +23,12 @@ const (
 	shortPromise = 50 * time.Millisecond
 )
 
-// trusted is how long a node counts, from when it asked; the leader counts kept, from when it promised. The difference
-// is for clocks of unequal speed.
+// trusted returns for how long a node relies on a promise that the leader keeps for kept. The node counts from when it asked, and the leader from
+// when it promised. The tenth that is taken off allows for clocks of unequal speed.
 func trusted(kept time.Duration) time.Duration { return kept * 9 / 10 }
 
-// promiseFor is the longest promise that a node asks for. A new leader waits as long for the answers of all nodes (Prober),
-// so the promises of its predecessor do not delay a failover.
+// promiseFor returns the length of a node's promises: two of its heartbeat intervals, within shortPromise and longestPromise. A new leader waits as
+// long for the answers of all nodes anyway (Prober), so the promises of its predecessor do not delay a failover.
 func (s *Store) promiseFor(node string) time.Duration {
 	of, enabled := state.Place{Node: node}, false
 	s.View(func(st *state.State) {
@@ -43,7 +43,7 @@ func (s *Store) promiseFor(node string) time.Duration {
 	return min(max(cmp.Or(2*s.cfg.Interval(of), longestPromise), shortPromise), longestPromise)
 }
 
-// trust is the asking node's side of promises.
+// trust is what a node knows of the promise that it holds. until is the end of that promise, by Config.Clock.
 type trust struct {
 	question retry.Question
 
@@ -54,7 +54,7 @@ type trust struct {
 	until     time.Duration
 }
 
-// promises is the leader's side.
+// promises is what the leader knows of the promises that it has given, or has inherited from its predecessor.
 type promises struct {
 	mu       sync.Mutex
 	term     uint64               // in which the promises of earlier leaders were last taken over
@@ -107,7 +107,7 @@ func (s *Store) isWorthIt(promise time.Duration) bool {
 	return leader != "" && s.cfg.RoundTrip(leader) < trusted(promise)/2
 }
 
-// renewPromises keeps a node that has clients under a promise, until the Store is closed.
+// renewPromises renews this node's promise halfway through its time, while the node is up and can have clients. It runs until the Store is closed.
 func (s *Store) renewPromises() {
 	for {
 		wanted, serves := s.promiseFor(s.cfg.Self), false
@@ -128,7 +128,7 @@ func (s *Store) renewPromises() {
 	}
 }
 
-// fresh says whether a promise holds, or a later catch-up than that one has succeeded.
+// fresh reports whether Refresh may return: a promise holds, or a catch-up with a number above before has succeeded.
 func (s *Store) fresh(before uint64) bool {
 	t := &s.trust
 	t.mu.Lock()
@@ -160,15 +160,15 @@ func (s *Store) promise(node string, wanted time.Duration) (kept time.Duration) 
 	return kept
 }
 
-// extend is called with mu held.
+// extend records that a node may rely on a promise until then, unless it has a longer one. mu is held.
 func (p *promises) extend(node string, until time.Time) {
 	if until.After(p.until[node]) {
 		p.until[node] = until
 	}
 }
 
-// withdraw returns when no node trusts a promise. None is given until resume is called, which must be when the fate
-// of cmd is known.
+// withdraw takes back all promises before the leader commits cmd, which may remove something. It returns when every holder has given up its promise,
+// or the promise has run out. No promise is given until resume is called, which the caller does once the outcome of cmd is known.
 func (s *Store) withdraw(cmd state.Command) (resume func()) {
 	p := &s.promises
 	p.mu.Lock()
@@ -188,7 +188,8 @@ func (s *Store) withdraw(cmd state.Command) (resume func()) {
 	}
 }
 
-// holders are the nodes that may trust a promise. A new leader does not know whom its predecessor gave one.
+// holders returns the nodes that may still rely on a promise, with its end. At the first call in a term, every node that is up counts as a holder,
+// because a new leader does not know its predecessor's promises. If cmd declares processes ended, those are left out.
 func (s *Store) holders(cmd state.Command) map[string]time.Time {
 	p := &s.promises
 	p.mu.Lock()
@@ -211,7 +212,8 @@ func (s *Store) holders(cmd state.Command) map[string]time.Time {
 	return maps.Clone(p.until)
 }
 
-// forgetEnded spares a failover the wait for processes that have ended. promises.mu is held.
+// forgetEnded drops the promises of the processes that down declares ended for certain, so that a failover does not wait for them. promises.mu is
+// held.
 func (s *Store) forgetEnded(down *state.NodesDown) {
 	s.View(func(st *state.State) {
 		for _, d := range down.Nodes {

@@ -27,6 +27,8 @@ func (s *Store) Propose(ctx context.Context, cmd state.Command) (state.Result, e
 	return s.twins.once(ctx, cmd, func() (state.Result, error) { return s.propose(ctx, cmd) })
 }
 
+// propose waits for a place among the proposals in flight, checks the command's feature flags, and proposes it. If only a repeated copy's
+// CodeRefusedBefore comes back, it proposes the command anew to learn the reason.
 func (s *Store) propose(ctx context.Context, cmd state.Command) (state.Result, error) {
 	slots := s.slots
 	if state.Urgent(cmd) {
@@ -56,7 +58,7 @@ func (s *Store) propose(ctx context.Context, cmd state.Command) (state.Result, e
 	}
 }
 
-// request proposes a command under a new number.
+// request proposes a command under a new number, repeats it until a leader answers, and waits until the result is applied on this node.
 func (s *Store) request(ctx context.Context, cmd state.Command) (state.Result, error) {
 	req, end := s.requests.begin()
 	defer end()
@@ -78,8 +80,8 @@ func (s *Store) request(ctx context.Context, cmd state.Command) (state.Result, e
 	return rep.Result, nil
 }
 
-// leavesOut says whether a command only leaves mirrors out. That promotes nobody, so it need not wait until a new leader has found out
-// who is gone, which takes seconds if its predecessor is silent.
+// leavesOut reports whether a command only takes mirrors out of views. Such a command promotes no mirror, so it need not wait for a new leader's
+// first steps, which take seconds if the old leader is silent.
 func leavesOut(cmd state.Command) bool {
 	_, down := cmd.(*state.NodesDown)
 	return state.Urgent(cmd) && !down
@@ -189,7 +191,8 @@ const (
 	kindDistance
 )
 
-// request goes to the leader.
+// request is what one Store asks of another, usually of the leader. Data is the encoded command of kindPropose. Name and Addr name a member; for
+// kindDiffers, Name is the reason.
 type request struct {
 	Kind uint8  `msgpack:"k"`
 	Data []byte `msgpack:"d"`
@@ -207,7 +210,8 @@ type request struct {
 	verdict bool // it is never forwarded; see judgesOthers
 }
 
-// reply comes from it. Retry: not the leader, or no longer, or not ready; the outcome is unknown, ask again.
+// reply is the answer to a request. Retry means that the outcome is unknown and the request should be repeated: the node does not lead, is not
+// ready, or did not answer.
 type reply struct {
 	Retry   bool              `msgpack:"r"`
 	Result  state.Result      `msgpack:"s"`
@@ -222,6 +226,7 @@ type reply struct {
 	Distance time.Duration `msgpack:"x,omitempty"` // see Store.toMajority
 }
 
+// err returns the refusal or failure in a reply as an error. A refusal by the state is a result and not an error, except for CodeForgotten.
 func (r reply) err() error {
 	switch {
 	case r.Down:
@@ -256,6 +261,8 @@ func (s *Store) ask(ctx context.Context, req request) (reply, error) {
 	}
 }
 
+// askOnce makes one attempt to bring a request to the leader, which may be this node. The reply has Retry if there is no leader, or if the leader
+// changes before it answers.
 func (s *Store) askOnce(ctx context.Context, req request) reply {
 	leader, term := s.Leader()
 	if req.Kind == kindRead {
@@ -284,7 +291,7 @@ func (s *Store) askOnce(ctx context.Context, req request) reply {
 	return rep
 }
 
-// forward brings a request to another node.
+// forward sends a request to another node, and returns its reply. A failure to reach the node becomes Retry.
 func (s *Store) forward(ctx context.Context, node string, req request) reply {
 	data, err := encode(&req)
 	if err != nil {

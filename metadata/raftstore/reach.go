@@ -22,6 +22,7 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, args 
 	return insist(try, func() bool { return t.leads(args.Term, id) })
 }
 
+// appendEntries sends one AppendEntries and waits for the answer. Unlike AppendEntries, it repeats the message only for dead pooled connections.
 func (t *transport) appendEntries(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	return pastDeadConnections(func() error { return t.NetworkTransport.AppendEntries(id, to, args, resp) })
 }
@@ -39,6 +40,7 @@ func pastDeadConnections(send func() error) error {
 	return err
 }
 
+// connectionEnded reports whether an error means that an established connection was closed or broken, as opposed to a timeout or a failed dial.
 func connectionEnded(err error) bool {
 	var codec interface{ Cause() error } // go-msgpack's errors have no Unwrap
 	if errors.As(err, &codec) {
@@ -59,7 +61,7 @@ func (t *transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, arg
 	return t.NetworkTransport.InstallSnapshot(id, to, args, resp, data)
 }
 
-// insist tries until it succeeds or nobody wants it any more, and gives the last error then.
+// insist calls try at each reachEvery until it succeeds or wanted returns false, and then returns the last error.
 func insist(try func() error, wanted func() bool) error {
 	for {
 		err := try()
@@ -73,7 +75,7 @@ func insist(try func() error, wanted func() bool) error {
 	}
 }
 
-// leads tells whether this node leads that term, of a cluster that a member belongs to.
+// leads reports whether this node is the leader of that term, and id is still a member of the group.
 func (t *transport) leads(term uint64, id raft.ServerID) bool {
 	r := t.raft.Load()
 	if r == nil || r.State() != raft.Leader || r.CurrentTerm() != term {

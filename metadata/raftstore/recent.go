@@ -35,7 +35,7 @@ const (
 	slotCount   = 64
 )
 
-// encodeSlot returns nil for entries that do not fit.
+// encodeSlot returns the content of the slot for one append, or nil if the entries do not fit into a slot.
 func encodeSlot(entries []*raft.Log) []byte {
 	var body []byte
 	if codec.NewEncoderBytes(&body, &codec.MsgpackHandle{}).Encode(entries) != nil || 2*(slotHead+len(body)) > slotSize {
@@ -46,7 +46,8 @@ func encodeSlot(entries []*raft.Log) []byte {
 	return slices.Concat(head, head, body, body)
 }
 
-// decodeSlot returns nil for a slot that is empty or torn, or damaged in both copies.
+// decodeSlot returns the entries of a slot from the first copy that is whole. It returns nil for a slot that is empty or torn, or damaged in both
+// copies.
 func decodeSlot(slot []byte) (entries []*raft.Log) {
 	for number := range int64(2) {
 		body, whole := slotBody(slot, number)
@@ -115,7 +116,7 @@ func (f *durableFile) write(content []byte, offset int64) error {
 	return f.file.Sync()
 }
 
-// createRecent writes all slots, so that no later write has to wait for the file system's own journal.
+// createRecent creates the file "recent" and fills all its slots with zeroes, so that no later write has to wait for the file system's own journal.
 func createRecent(path string) (*durableFile, error) {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC|syscall.O_DSYNC, 0o600)
 	if err != nil {
@@ -128,6 +129,7 @@ func createRecent(path string) (*durableFile, error) {
 	return recent, nil
 }
 
+// removeRecent removes the file "recent" durably. A missing file is no error.
 func removeRecent(path string) error {
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err

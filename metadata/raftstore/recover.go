@@ -19,6 +19,7 @@ type stored struct {
 	trans raft.Transport
 }
 
+// openStored opens and verifies the files of a node that does not run, for the offline functions of hashicorp/raft. The caller closes the result.
 func openStored(dir, self, addr string) (*stored, error) {
 	disk, err := OpenFiles(dir, hclog.NewNullLogger())
 	if damage := (*DamageError)(nil); errors.As(err, &damage) {
@@ -102,6 +103,7 @@ func Found(dir, self, addr string) error {
 	return nil
 }
 
+// sole returns the configuration of a group with a single voter.
 func sole(self, addr string) raft.Configuration {
 	return raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(self), Address: raft.ServerAddress(addr)}}}
 }

@@ -59,7 +59,8 @@ func ReadRemains(dir string) Remains {
 	return r
 }
 
-// readSnapshots returns the index of Base, and that of the newest snapshot.
+// readSnapshots sets Base and Term from the newest snapshot in dir that can be read. It returns the index of that snapshot, and the index of the
+// newest snapshot, readable or not.
 func (r *Remains) readSnapshots(dir string) (at, end uint64) {
 	ids, _, _ := (&snapshots{dir: dir}).names()
 	for _, id := range ids {
@@ -76,6 +77,8 @@ func (r *Remains) readSnapshots(dir string) (at, end uint64) {
 	return at, end
 }
 
+// readSnapshot loads the snapshot in dir, and repairs one flipped bit in each of its files in memory. It returns nil if the snapshot is damaged
+// beyond that.
 func readSnapshot(dir string) *state.State {
 	read := func(name string) []byte {
 		content, _ := os.ReadFile(filepath.Join(dir, name)) // the checksums tell
@@ -99,8 +102,8 @@ func readSnapshot(dir string) *state.State {
 	return s
 }
 
-// mendBit reports whether data are whole, after it has flipped back the one bit that explains the difference between their CRC
-// and the stored one. That difference depends only on the bit's distance from the end.
+// mendBit repairs a single flipped bit in data, and reports whether data are whole afterwards. difference is the stored CRC xor the computed one.
+// For a single bit, the difference depends only on that bit's distance from the end, so the bit can be found.
 func mendBit(data []byte, difference, polynomial uint64) bool {
 	if bits.OnesCount64(difference) <= 1 { // the bit is one of the stored CRC
 		return true
@@ -119,7 +122,8 @@ func mendBit(data []byte, difference, polynomial uint64) bool {
 // entryStart is how raft-boltdb's encoding of each entry begins: a map of six, and its first key.
 var entryStart = []byte("\x86\xaaAppendedAt")
 
-// findEntries searches a log file for entries, by index. Its free pages often have a second copy.
+// findEntries scans the bytes of a log file for entries whose checksums fit, and returns them by index. It also finds the copies in bbolt's free
+// pages. Of two entries with one index, the higher term wins.
 func findEntries(file []byte) map[uint64]*raft.Log {
 	found := map[uint64]*raft.Log{}
 	for at := bytes.Index(file, entryStart); at >= 0; at = bytes.Index(file, entryStart) {
@@ -136,7 +140,7 @@ func findEntries(file []byte) map[uint64]*raft.Log {
 	return found
 }
 
-// mendEntry reports whether an entry fits its checksum, with one bit flipped at most.
+// mendEntry reports whether an entry fits its checksum, after it has repaired at most one flipped bit in the entry.
 func mendEntry(l *raft.Log) bool {
 	if len(l.Extensions) < len(sumMark)+sumSize {
 		return false

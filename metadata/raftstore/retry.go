@@ -21,6 +21,7 @@ func Retrying(d Disk, makeRoom func() bool, log *slog.Logger) Disk {
 	return &retrying{Disk: d, makeRoom: makeRoom, log: log, over: make(chan struct{})}
 }
 
+// retrying is the Disk that Retrying returns.
 type retrying struct {
 	Disk
 	makeRoom func() bool
@@ -30,7 +31,8 @@ type retrying struct {
 	once     sync.Once
 }
 
-// giveUp ends writes that wait, as if they had succeeded. Nothing that the node says may reach others any more.
+// giveUp makes the writes that wait return as if they had succeeded. The node's messages must not reach other nodes afterwards, because they could
+// vouch for what is not on disk.
 func (d *retrying) giveUp() { d.once.Do(func() { close(d.over) }) }
 
 // write repeats f until the disk takes it. Every error counts as the disk's, since bbolt hides the cause when its file cannot grow.

@@ -31,6 +31,7 @@ func (s *snapshots) Create(v raft.SnapshotVersion, index, term uint64, conf raft
 	return &snapshotSink{SnapshotSink: sink, store: s}, nil
 }
 
+// snapshotSink writes a snapshot, and adds the checksum of its meta.json when it is closed.
 type snapshotSink struct {
 	raft.SnapshotSink
 	store  *snapshots
@@ -127,6 +128,7 @@ func (s *snapshots) removeSurplus() error {
 	return err
 }
 
+// verifyOne compares both files of a snapshot with their checksums.
 func (s *snapshots) verifyOne(id string) error {
 	meta, err := os.ReadFile(filepath.Join(s.dir, id, "meta.json"))
 	if err != nil {

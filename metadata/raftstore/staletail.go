@@ -12,7 +12,9 @@ import (
 // position names an entry.
 type position struct{ index, term uint64 }
 
-// amend changes a leader's request so that Raft neither commits a stale tail nor judges the request by it. Only run calls it.
+// amend changes a leader's request before Raft sees it, because this node's log may end in stale entries of a deposed leader. It limits the commit
+// index to the entries that the request itself covers. If the request follows directly on the last snapshot that was sent, and that is applied, it
+// turns off the comparison with the previous entry. Only run calls amend.
 func (t *transport) amend(cmd any) {
 	switch req := cmd.(type) {
 	case *raft.InstallSnapshotRequest:
@@ -26,8 +28,8 @@ func (t *transport) amend(cmd any) {
 	}
 }
 
-// dropStaleEntries deletes the log up to the newest snapshot, unless it leads to that snapshot. As leader, this node would send
-// those entries to a follower that is far behind.
+// dropStaleEntries deletes the log up to the newest snapshot, unless the log has that snapshot's last entry with the same term. Otherwise the
+// entries may be stale, and as leader this node would send them to a follower that is far behind.
 func (s *Store) dropStaleEntries() error {
 	snapshots, err := s.disk.List()
 	if err != nil || len(snapshots) == 0 {
@@ -40,7 +42,8 @@ func (s *Store) dropStaleEntries() error {
 	}
 	var entry raft.Log
 	err = s.logs.GetLog(newest.Index, &entry)
-	if errors.Is(err, raft.ErrLogNotFound) || err == nil && entry.Term != newest.Term {
+	otherTerm := err == nil && entry.Term != newest.Term
+	if errors.Is(err, raft.ErrLogNotFound) || otherTerm {
 		return s.logs.DeleteRange(first, newest.Index)
 	}
 	return err

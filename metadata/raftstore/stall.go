@@ -22,7 +22,7 @@ const stallTimeout = 2 * time.Second
 // errStalled: this node's disk hangs.
 var errStalled = errors.New("this node's disk does not respond")
 
-// writes are those to the disk that are under way.
+// writes tracks the disk writes that are under way, so that a disk that hangs is noticed.
 type writes struct {
 	hang sync.RWMutex // a test that holds it has the disk hang
 
@@ -31,7 +31,7 @@ type writes struct {
 	since map[int]time.Time
 }
 
-// run runs a write.
+// run calls write, and counts it as under way until it returns.
 func (w *writes) run(write func() error) error {
 	w.mu.Lock()
 	w.next++
@@ -70,6 +70,8 @@ func (s *Store) Stalled() time.Duration {
 	return d
 }
 
+// hangs reports whether this node's disk has stalled for longer than stallTimeout while the other nodes could have gone on. Such a node does not
+// count as leader, and sends none of Raft's requests.
 func (s *Store) hangs() bool {
 	return s.Stalled() > stallTimeout && (s.cfg.StalledAlone == nil || s.cfg.StalledAlone() > stallTimeout)
 }
@@ -100,6 +102,7 @@ type brokenError struct{ error }
 
 func (e brokenError) Unwrap() error { return e.error }
 
+// asBroken wraps an error of an established connection in brokenError. It leaves nil, io.EOF and timeouts as they are.
 func asBroken(err error) error {
 	if err == nil || err == io.EOF || errors.Is(err, os.ErrDeadlineExceeded) { // Raft compares with io.EOF
 		return err
@@ -107,13 +110,14 @@ func asBroken(err error) error {
 	return brokenError{err}
 }
 
-// questions are those to Raft that have no answer yet.
+// questions counts the calls of await that Raft has not answered, so that Close can wait for them.
 type questions struct {
 	mu     sync.Mutex
 	closed bool
 	open   sync.WaitGroup
 }
 
+// begin counts a new question, and returns false if the Store is closing.
 func (q *questions) begin() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -123,7 +127,8 @@ func (q *questions) begin() bool {
 	return !q.closed
 }
 
-// close takes no question any more, and waits for the answers for a moment: Raft forgets some of them when it is shut down.
+// close refuses further questions, and waits for the open ones for at most stallTimeout. It runs before Raft's shutdown, which leaves some questions
+// unanswered for ever.
 func (q *questions) close() {
 	q.mu.Lock()
 	q.closed = true
@@ -139,8 +144,8 @@ func (q *questions) close() {
 	}
 }
 
-// await asks Raft for something and waits for its answer, which has no limit of its own, until ctx ends. What was asked for may still
-// happen then.
+// await calls ask on a goroutine of its own, and waits for the future's answer or the end of ctx, because Raft's futures have no timeout. What was
+// asked for may still happen after ctx has ended.
 func (s *Store) await(ctx context.Context, ask func() raft.Future) error {
 	if !s.questions.begin() {
 		return ErrClosed

@@ -180,6 +180,8 @@ func Open(cfg Config) (*Store, error) {
 	return s, nil
 }
 
+// start creates the transport and Raft on the opened disk, and starts the Store's goroutines. An empty node also begins to look for its cluster,
+// unless Config.Join is set.
 func (s *Store) start(hlog hclog.Logger) error {
 	var err error
 	if s.logs, err = raft.NewLogCache(512, s.disk); err != nil {
@@ -263,8 +265,8 @@ func (c Config) withDefaults() Config {
 // Release ends what Config.Hold began. Repeating it is harmless.
 func (s *Store) Release() { s.trans.gate.hold(false) }
 
-// Close leaves the group's work without leaving the group, and waits for everything that the Store started. Callers of
-// Propose get ErrClosed.
+// Close stops this node's Raft and waits for everything that the Store has started. The node stays a member of the group. Callers of Propose get
+// ErrClosed.
 func (s *Store) Close() error {
 	s.cancel()
 	s.over.Store(true)
@@ -390,11 +392,13 @@ func (s *Store) shuns(cmd any) bool {
 	return err == nil && !slices.ContainsFunc(ms, func(m Member) bool { return m.Name == string(header.ID) })
 }
 
+// configured reports whether this node has a Raft configuration with at least one member.
 func (s *Store) configured() bool {
 	ms, err := s.Members()
 	return err == nil && len(ms) > 0
 }
 
+// header returns the header for a message of Raft that this package sends itself.
 func (s *Store) header() raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(s.cfg.Self),
 		Addr: s.trans.EncodePeer(raft.ServerID(s.cfg.Self), raft.ServerAddress(s.cfg.Addr))}

@@ -29,6 +29,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
+// checksum returns the CRC-32C of the parts, one after the other, in four bytes.
 func checksum(parts ...[]byte) []byte {
 	sum := uint32(0)
 	for _, p := range parts {
@@ -37,6 +38,7 @@ func checksum(parts ...[]byte) []byte {
 	return binary.BigEndian.AppendUint32(nil, sum)
 }
 
+// entrySum returns the checksum of a log entry's index, term, type and data, and of the given extensions.
 func entrySum(l *raft.Log, extensions []byte) []byte {
 	head := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, l.Index), l.Term)
 	return checksum(append(head, byte(l.Type)), l.Data, extensions)
@@ -82,7 +84,7 @@ func (s *checked) StoreLogs(logs []*raft.Log) error {
 	return err
 }
 
-// usualWrite is how long a synced write takes. One that has met a stall does not count.
+// usualWrite estimates how long a synced write takes. It is the shorter of the last two appends, so that a single stall does not count.
 func (s *checked) usualWrite() time.Duration {
 	return time.Duration(min(s.appends[0].Load(), s.appends[1].Load()))
 }
@@ -152,7 +154,7 @@ func (s *checked) GetUint64(key []byte) (uint64, error) {
 	return binary.BigEndian.Uint64(b), nil
 }
 
-// splitCopy parts a value from its checksum; good says whether that fits.
+// splitCopy splits stored bytes into a value and its trailing checksum; good reports whether the checksum fits.
 func splitCopy(kept []byte) (value []byte, good bool) {
 	at := len(kept) - sumSize
 	if at < 0 {
@@ -166,13 +168,15 @@ func (s *checked) DeleteRange(first, last uint64) error {
 	return s.writes.run(func() error { return s.Disk.DeleteRange(first, last) })
 }
 
+// sumKey returns the key under which the copy of a value is stored with its checksum.
 func sumKey(key []byte) []byte { return append(bytes.Clone(key), ".sum"...) }
 
 // stableKeys are those of hashicorp/raft, in the order in which it first writes them.
 var stableKeys = []string{"CurrentTerm", voteTermKey, voteCandidateKey}
 
-// repairStable compares the values with their copies, and says which differed. If older is true, an earlier version may have written
-// since, which leaves the copies as they were: then the copies are renewed. Else they are right, unless their checksum does not fit.
+// repairStable compares the term and the vote with their checksummed copies, makes both agree, and returns the keys that it has restored from a
+// copy. If older is true, an earlier version may have changed the values without the copies, so the copies are renewed. Otherwise a copy with a
+// fitting checksum wins. With copyOnly, a damaged copy or a missing earlier key is a *DamageError.
 func (s *checked) repairStable(older bool) (repaired []string, err error) {
 	missing := ""
 	for _, name := range stableKeys {

@@ -59,7 +59,8 @@ type addr string
 func (a addr) Network() string { return "tcp" }
 func (a addr) String() string  { return string(a) }
 
-// transport is the network transport, with a way to hand this node's Raft a message of our own.
+// transport wraps Raft's network transport. It filters and amends the incoming messages, answers heartbeats, repeats failed messages, and can hand
+// this node's Raft a message that no peer has sent.
 type transport struct {
 	*raft.NetworkTransport
 	gate       gate
@@ -97,6 +98,8 @@ func (t *transport) start(r *raft.Raft) {
 	go t.run()
 }
 
+// run passes the incoming messages and the answered heartbeats on to Raft, until the transport closes. It answers the messages that must not reach
+// Raft itself.
 func (t *transport) run() {
 	defer close(t.done)
 	for {
@@ -134,7 +137,7 @@ func (t *transport) answersOldSnapshot(rpc raft.RPC) bool {
 	return true
 }
 
-// refuses says why a message may not reach Raft, if it may not.
+// refuses returns the error with which a message is answered instead of reaching Raft, or nil if the message may pass.
 func (t *transport) refuses(cmd any) error {
 	switch {
 	case t.raft.Load() == nil: // Raft takes heartbeats before NewRaft returns, and the answer needs Store.raft
@@ -147,7 +150,8 @@ func (t *transport) refuses(cmd any) error {
 	return nil
 }
 
-// aside runs f, which sends a heartbeat, on a goroutine that close waits for; false: the transport is closed.
+// aside runs f, which sends a message of Raft, on a goroutine that close waits for. It returns false, and does not run f, if the transport is
+// closed.
 func (t *transport) aside(f func()) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -160,6 +164,7 @@ func (t *transport) aside(f func()) bool {
 	}
 }
 
+// put waits until Raft takes a message, and returns false if the transport closes first.
 func (t *transport) put(rpc raft.RPC) bool {
 	select {
 	case t.out <- rpc:

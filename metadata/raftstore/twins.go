@@ -8,18 +8,20 @@ import (
 	"warren/metadata/state"
 )
 
-// twins are this node's proposals that two parties may make at once, such as a queue and the connection that owns it.
+// twins merges this node's concurrent proposals of which only the first can have an effect (state.Twin), so that the log gets only one. For example,
+// a queue and the connection that owns it may both propose its deletion.
 type twins struct {
 	mu       sync.Mutex
 	underWay map[state.Twin]*firstTwin
 }
 
+// firstTwin is the proposal that its later twins wait for.
 type firstTwin struct {
 	done     chan struct{}
 	executed uint64 // its index; 0 if it was refused or its fate is unknown
 }
 
-// once calls propose, unless a twin of cmd is under way and succeeds.
+// once calls propose, unless a twin of cmd is under way. In that case it waits for the twin, and calls propose only if the twin has failed.
 func (t *twins) once(ctx context.Context, cmd state.Command, propose func() (state.Result, error)) (state.Result, error) {
 	twin, ok := state.TwinOf(cmd)
 	if !ok {
@@ -45,6 +47,8 @@ func (t *twins) once(ctx context.Context, cmd state.Command, propose func() (sta
 	return state.AfterTwin(cmd, first.executed), nil
 }
 
+// join returns the proposal that is under way for twin. If there is none, it registers one and own is true: the caller must propose, and then call
+// leave.
 func (t *twins) join(twin state.Twin) (first *firstTwin, own bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -60,6 +64,7 @@ func (t *twins) join(twin state.Twin) (first *firstTwin, own bool) {
 	return first, true
 }
 
+// leave ends a proposal that join has registered, and wakes the twins that wait for it.
 func (t *twins) leave(twin state.Twin, first *firstTwin) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

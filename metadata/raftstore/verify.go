@@ -33,6 +33,7 @@ type confirmation struct {
 // confirmed says that a voter was in a term after so many verifications had begun.
 type confirmed struct{ term, begun uint64 }
 
+// of returns the confirmation of a voter, which it creates at the first use.
 func (v *verifications) of(voter string) *confirmation {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -45,8 +46,8 @@ func (v *verifications) of(voter string) *confirmation {
 	return v.voters[voter]
 }
 
-// verify reports whether a majority of the voters was in a term, which this node leads, after a read began. The node
-// that asks has said its term, so among three voters nobody else is asked.
+// verify reports whether a majority of the voters was still in term, which this node leads, after the read began. This node counts, and so does the
+// node that asks if it has named that term. Among three voters, a follower's read therefore needs no further message.
 func (s *Store) verify(ctx context.Context, term uint64, read request) bool {
 	members, err := s.Members()
 	if err != nil || !s.IsLeader() || s.raft.CurrentTerm() != term {
@@ -55,7 +56,8 @@ func (s *Store) verify(ctx context.Context, term uint64, read request) bool {
 	voters := slices.DeleteFunc(members, func(m Member) bool { return !m.Voter })
 	needed := len(voters)/2 + 1
 	unknown := slices.DeleteFunc(slices.Clone(voters), func(m Member) bool {
-		return m.Name == s.cfg.Self || m.Name == read.Asker && read.Term == term
+		askedInTerm := m.Name == read.Asker && read.Term == term
+		return m.Name == s.cfg.Self || askedInTerm
 	})
 	needed -= len(voters) - len(unknown)
 	if needed <= 0 {
@@ -86,7 +88,8 @@ func (s *Store) verify(ctx context.Context, term uint64, read request) bool {
 	return false
 }
 
-// confirms sends a voter a heartbeat, unless one that was sent late enough has been answered.
+// confirms reports whether a voter was in the wanted term after the verification began. It sends the voter a heartbeat, unless one that was sent
+// late enough has been answered. Concurrent verifications share their heartbeats.
 func (s *Store) confirms(ctx context.Context, voter Member, wanted confirmed) bool {
 	c := s.verifications.of(voter.Name)
 	answered := func() bool {
@@ -105,7 +108,8 @@ func (s *Store) confirms(ctx context.Context, voter Member, wanted confirmed) bo
 	}) == nil && answered()
 }
 
-// read answers a catch-up, perhaps with a promise.
+// read is the leader's answer to a catch-up: the newest applied index, and a promise if one is wanted and possible. It answers Retry unless a
+// majority confirms the leadership.
 func (s *Store) read(ctx context.Context, req request) reply {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -31,6 +31,7 @@ type watermark struct {
 	index uint64
 }
 
+// readWatermark reads the watermark in dir. A missing or unreadable file gives the index 0, which proves nothing.
 func readWatermark(dir string) *watermark {
 	w := &watermark{path: filepath.Join(dir, watermarkName)}
 	f, err := os.Open(w.path)
@@ -73,7 +74,8 @@ func (f files) Close() (err error) {
 	return errors.Join(err, f.logFiles.Close())
 }
 
-// checkEnd compares the end of the log with the watermark. created: there was no log file.
+// checkEnd returns a *DamageError if neither the log nor a snapshot reaches the watermark. created is true if there was no log file; a node without
+// any data then drops the watermark, and begins empty.
 func (f files) checkEnd(created bool) error {
 	w := f.applied
 	last, err := f.LastIndex()
@@ -95,7 +97,7 @@ func (f files) checkEnd(created bool) error {
 		Err: fmt.Errorf("the entries %d to %d were applied, and are missing", last+1, w.index)}
 }
 
-// raiseWatermark returns a Subscriber, which is done before the proposer has its answer.
+// raiseWatermark returns a Subscriber that writes the index of each change to the watermark, before the proposer gets its answer.
 func (s *Store) raiseWatermark() Subscriber {
 	var enabled, failed bool
 	return func(index uint64, _ time.Time, _ []state.Change) {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// Applied says that Apply or SetNode have been given all that the log says of nodes up to index.
+// Applied tells the detector that Apply or SetNodes has been given all changes of nodes up to the entry at index. It wakes WaitApplied.
 func (d *Detector) Applied(index uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -14,20 +14,22 @@ import (
 // eraStep is how far that median must move for a new era. The nodes' even times can differ by timeTolerance.
 const eraStep = 250 * time.Millisecond
 
-// realTime translates the even time. Readers of the calendar need no lock.
+// realTime holds the calendar that translates the cluster's even time, which clocks that are set do not move, into real time. An offset is real time
+// minus even time, in milliseconds. Readers of the calendar need no lock.
 type realTime struct {
 	calendar atomic.Pointer[clock.Calendar]
 
 	mu sync.Mutex
 	// recorded: the calendar is that of the metadata. Until then it has one era, which follows the clocks.
 	recorded bool
-	// median is the members' offset. A majority has told theirs: measured at the last look, and agreed at any.
+	// median is the median of the members' offsets. measured says that a majority has told its offsets at the last measurement, and agreed that one
+	// has at any so far.
 	median           int64
 	measured, agreed bool
 }
 
-// measure takes the offsets that some of the members have told, and that of this node's clock. A member that is not heard counts as
-// unchanged, so that no minority sets the time.
+// measure updates the median from the offsets that some of the members have told. A member that has not told one counts as unchanged, so that no
+// minority sets the time. Until a majority has been heard once, this node's own offset is used. A change below eraStep is ignored.
 func (r *realTime) measure(told []int64, members int, own int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -51,7 +53,8 @@ func (r *realTime) measure(told []int64, members int, own int64) {
 	}
 }
 
-// compareClocks looks at the clocks of the members that are heard.
+// compareClocks collects the offsets of the members' clocks from their fresh heartbeats, and updates the median. They count only once this node has
+// the cluster's time.
 func (d *Detector) compareClocks(members []string) {
 	now := d.cfg.Clock()
 	own := clock.Reading{Even: d.time.at(now), Real: d.cfg.Wall()}.Offset()
@@ -105,8 +108,8 @@ func (d *Detector) ClockAhead() *time.Duration {
 	return new(time.Duration(own-d.real.median) * time.Millisecond)
 }
 
-// RealTime is the instant at which this process got t from time.Now. A clock that was about right then is taken at its word, so that
-// the answer is the same each time.
+// RealTime converts t, which this process got from time.Now, into the cluster's real time. The correction is rounded to whole seconds, so a clock
+// that was about right is not corrected, and the answer is the same each time.
 func (d *Detector) RealTime(t time.Time) time.Time {
 	if t.IsZero() {
 		return t

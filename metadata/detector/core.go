@@ -34,13 +34,14 @@ type core struct {
 	t           Timing
 	started     time.Duration
 	lastTick    time.Duration
-	led         time.Duration // when this node last knew a leader, or was not up
-	inMinority  bool          // as of the last tick, at which the node has paused for it
-	hunger      hunger
-	disk        diskState
-	flags       Flags
-	elected     time.Duration // when it began to lead
-	electedIn   uint64
+	// led is when this node last knew a leader, or its incarnation was not in the metadata yet.
+	led        time.Duration
+	inMinority bool // as of the last tick, at which the node has paused for it
+	logLag     logLag
+	disk       diskState
+	flags      Flags
+	elected    time.Duration // when it began to lead
+	electedIn  uint64
 
 	// These are as of the last tick.
 	unsound, lossy []string // as in its heartbeats
@@ -48,8 +49,10 @@ type core struct {
 	outside        map[string]int  // for how many ticks each node has been in no sound majority
 	limping        map[string]bool // those that lossy links keep out
 	distrust       map[string]distrust
-	carried        int64
-	busyUntil      time.Duration
+	// carried is the value of Links.Work up to which traffic has been counted.
+	carried int64
+	// busyUntil is until when that traffic makes this node's links count as busy.
+	busyUntil time.Duration
 
 	seq  uint64
 	sent [sentKept]time.Duration // by seq modulo sentKept
@@ -72,9 +75,11 @@ type peer struct {
 	lastAt      time.Duration // when the heartbeat of lastSeq was heard
 	leaseOf     uint64        // incarnation of the granter
 	leaseUntil  time.Duration
-	pausesBy    time.Duration // see noteDown
+	// pausesBy is by when a node that was declared down must have paused; see noteDown.
+	pausesBy time.Duration
 
-	pausedSince  time.Duration // since when it has said so, without a break of contact
+	// pausedSince is since when its heartbeats have said that it is paused, without a break of contact.
+	pausedSince  time.Duration
 	greetedUntil time.Duration // so long it counts as answering on new connections
 	refusal      refusal
 	standstills  standstills
@@ -85,6 +90,7 @@ func newCore(self string, incarnation uint64, t Timing, now time.Duration) *core
 		peers: map[string]*peer{}, nodes: map[string]*state.Node{}, given: map[state.Place]time.Duration{}, over: map[string]uint64{}}
 }
 
+// peer returns what is known of a node. It adds an unknown node, whose silence then counts from now.
 func (c *core) peer(now time.Duration, node string) *peer {
 	p := c.peers[node]
 	if p == nil {
@@ -136,8 +142,8 @@ func (c *core) falters(now time.Duration, p *peer) bool {
 	return now-p.heard > 2*c.t.Interval || c.quiet(now, p) > 3*c.t.Interval
 }
 
-// mayGrant: only to an incarnation that the metadata applied here count as up. What they do not know yet may have been declared
-// down already, and a promoted master that asked before the grant would not hear of it.
+// mayGrant reports whether an incarnation may get a lease: only if the metadata that are applied here count it as up. An incarnation that they do
+// not know yet may have been declared down already, and a promoted master that has asked about grants before would not learn of this one.
 func (c *core) mayGrant(node string, incarnation uint64) bool {
 	n := c.nodes[node]
 	return n != nil && incarnation == n.Incarnation && n.Status.Up()
@@ -174,7 +180,8 @@ func (c *core) heardAll(nodes []string) bool {
 	})
 }
 
-// takeAnswer notes that the sender hears this node. One of an earlier version does not say whether it does.
+// takeAnswer records up to which of this node's heartbeats the sender of h has heard. A sender that names none, such as an earlier version, counts
+// as hearing this node now.
 func (c *core) takeAnswer(now time.Duration, p *peer, h heartbeat) {
 	if h.HeardOf == 0 {
 		p.answered = now
@@ -188,12 +195,14 @@ func (c *core) answered(h heartbeat) (sent time.Duration, ok bool) {
 	return c.sent[h.Heard%sentKept], h.HeardOf == c.incarnation && h.Heard <= c.seq && c.seq-h.Heard < sentKept
 }
 
-// quiet is for how long a node has given no answer: it was not heard, or does not hear this node, which is known one interval later.
+// quiet returns for how long there has been no two-way contact with a peer: it was not heard, or has not heard this node. The second is known only
+// from the peer's next heartbeat, so it gets one interval of grace.
 func (c *core) quiet(now time.Duration, p *peer) time.Duration {
 	return now - min(p.heard, p.answered+c.t.Interval)
 }
 
-// takeGrant counts the lease from when the heartbeat that the grant names was sent.
+// takeGrant extends the lease that this node holds from a peer, if h has a grant for this incarnation. The lease counts from when this node sent the
+// heartbeat that the grant answers.
 func (c *core) takeGrant(now time.Duration, p *peer, h heartbeat) {
 	if h.Holder == 0 || h.Holder != c.incarnation || h.Answers == 0 || h.Answers > c.seq || c.seq-h.Answers >= sentKept {
 		return
@@ -210,7 +219,7 @@ func (c *core) held(now time.Duration, of state.Place) bool {
 	return now < c.heldUntil(of)
 }
 
-// heldUntil is when the lease from a member ends that this node holds, 0 if it holds none; never for the node itself.
+// heldUntil returns when the lease that this node holds from an incarnation ends, or 0 if it holds none. The lease from this node itself never ends.
 func (c *core) heldUntil(of state.Place) time.Duration {
 	if of.Node == c.self {
 		return math.MaxInt64
@@ -257,6 +266,7 @@ func (c *core) end(node string, incarnation uint64) {
 	}
 }
 
+// ended reports whether an incarnation is known to have ended for certain.
 func (c *core) ended(of state.Place) bool { return of.Incarnation <= c.over[of.Node] }
 
 // renew begins a new incarnation: leases were granted to the old one, so none is held any more.
@@ -287,7 +297,8 @@ func (c *core) setNode(now time.Duration, n *state.Node) (deposed bool) {
 	return false
 }
 
-// wake notes a tick. After a gap in which this process did not run, nobody is blamed for not having been heard.
+// wake records a tick, and drops the grants that have run out. If more than two intervals have passed since the last tick, this process was
+// suspended: the gap is returned, and is taken off the peers' silence, so that no peer is blamed for it.
 func (c *core) wake(now time.Duration) (stalled time.Duration) {
 	gap := now - c.lastTick
 	c.lastTick = now

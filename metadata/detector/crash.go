@@ -37,7 +37,8 @@ func (v DialResult) String() string {
 // before its listener.
 var crashPauses = [...]time.Duration{0, 10 * time.Millisecond, 40 * time.Millisecond, 150 * time.Millisecond, 400 * time.Millisecond}
 
-// refusal says how many voters an incarnation has refused a connection, while it has let none wait or in.
+// refusal is the result of having the voters dial a node. voters is how many were refused. It is 0 if any voter that was asked got a connection or
+// no answer.
 type refusal struct {
 	of     state.Place
 	at     time.Duration // when they began to dial
@@ -88,7 +89,8 @@ func (d *Detector) crashed(r refusal) bool {
 	return evidence{ended: d.knowsEnd(r.of), refusedBy: r.voters}.verdict(d.group().majority()) != stays
 }
 
-// awaitRefusal has the voters dial a node a few times. Nobody is asked if the incarnation is known to have ended.
+// awaitRefusal has the voters dial a node, again after each of crashPauses, until the evidence of a crash is enough. It returns the last result. No
+// voter is asked if the incarnation is known to have ended.
 func (d *Detector) awaitRefusal(ctx context.Context, of state.Place) refusal {
 	r := refusal{of: of}
 	for _, pause := range crashPauses {
@@ -100,6 +102,8 @@ func (d *Detector) awaitRefusal(ctx context.Context, of state.Place) refusal {
 	return r
 }
 
+// dialFromAll dials a node, and if the connection is refused, has all other voters dial it too. It counts the refusals, unless a voter reports
+// another outcome.
 func (d *Detector) dialFromAll(ctx context.Context, of state.Place) refusal {
 	r := refusal{of: of, at: d.cfg.Clock()}
 	ctx, cancel := context.WithTimeout(ctx, d.cfg.Timing.Dial+2*d.cfg.RoundTrip(of.Node))
@@ -134,7 +138,8 @@ func (d *Detector) dialFromAll(ctx context.Context, of state.Place) refusal {
 	return r
 }
 
-// dialOthers finds the nodes that died with one, so that they are declared down together.
+// dialOthers checks whether the other nodes that are up, except the one named not, have crashed too. Nodes that died together are then declared down
+// together.
 func (d *Detector) dialOthers(ctx context.Context, not string) []refusal {
 	names := d.peerNames()
 	refusals := make([]refusal, len(names))
@@ -155,6 +160,7 @@ func (d *Detector) dialOthers(ctx context.Context, not string) []refusal {
 	return refusals
 }
 
+// noteRefusals stores the refusals as evidence for the next verdict, and wakes those who wait for news.
 func (d *Detector) noteRefusals(refusals ...refusal) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -200,12 +206,14 @@ func (d *Detector) seekProof(ctx context.Context, of state.Place) {
 	d.awaitEnd(ctx, of)
 }
 
+// knowsEnd reports whether this node knows for certain that an incarnation has ended.
 func (d *Detector) knowsEnd(of state.Place) bool {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	return d.core.ended(of)
 }
 
+// noteEnd records that an incarnation has ended for certain, and wakes those who wait for news.
 func (d *Detector) noteEnd(of state.Place) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

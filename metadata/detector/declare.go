@@ -14,6 +14,7 @@ func (n condemned) place() state.Place { return state.Place{Node: n.Node, Incarn
 // String is the form that the log has.
 func (n condemned) String() string { return fmt.Sprintf("%s/%d: %s", n.Node, n.Incarnation, n.cause) }
 
+// records returns the verdicts in the form that the command NodesDown takes.
 func records(down []condemned) (all []state.DownNode) {
 	for _, n := range down {
 		all = append(all, n.DownNode)
@@ -21,7 +22,8 @@ func records(down []condemned) (all []state.DownNode) {
 	return all
 }
 
-// declare proposes NodesDown for those that are not being declared already.
+// declare proposes NodesDown in the background, for those of the incarnations for which no such proposal is under way. A failure is logged, and the
+// next tick decides anew.
 func (d *Detector) declare(down []condemned) {
 	down = slices.DeleteFunc(down, func(n condemned) bool { return !d.claim(n.place()) })
 	if len(down) == 0 {

@@ -93,11 +93,13 @@ type Detector struct {
 	work chan func(context.Context) // for the loop's helpers
 	idle sync.WaitGroup
 
-	mu      sync.RWMutex
-	core    *core
-	time    sharedTime
-	real    realTime
-	paused  string
+	mu   sync.RWMutex
+	core *core
+	time sharedTime
+	real realTime
+	// paused is why this node is paused; "" if it is not.
+	paused string
+	// deposed is the last incarnation for which Events.Deposed was called.
 	deposed uint64
 	heard   chan struct{} // closed and replaced at each heartbeat
 	applied uint64        // the index of the last command that it has taken
@@ -194,13 +196,16 @@ func (d *Detector) startOnce(name string, fn func(context.Context)) {
 	}
 }
 
+// claim marks a task, which is a name or an incarnation, as under way. It returns false if the task was under way already.
 func (d *Detector) claim(task any) bool {
 	_, taken := d.underWay.LoadOrStore(task, true)
 	return !taken
 }
 
+// release ends a claim.
 func (d *Detector) release(task any) { d.underWay.Delete(task) }
 
+// peerNames returns the names of all nodes that the detector has heard of, ascending.
 func (d *Detector) peerNames() []string {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
@@ -214,6 +219,7 @@ func (d *Detector) beat() {
 	}
 }
 
+// send sends a node one heartbeat, unless this node is mute or its disk has failed. With ask, the node answers at once.
 func (d *Detector) send(node string, ask bool) {
 	if d.mute.Load() || d.cfg.Disk.Failure() != "" {
 		return
@@ -267,7 +273,7 @@ func (d *Detector) HandleHeartbeat(from string, payload []byte) {
 	}
 }
 
-// wake has those who wait for news look again; d.mu is held.
+// wake wakes the goroutines that wait on d.heard for a heartbeat or other evidence. d.mu is held.
 func (d *Detector) wake() {
 	close(d.heard)
 	d.heard = make(chan struct{})
@@ -370,7 +376,7 @@ func (d *Detector) Reachable(node string) bool {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	p := d.core.peers[node]
-	return node == d.cfg.Self || p != nil && p.ever && d.cfg.Clock()-p.heard < 2*d.cfg.Timing.Interval
+	return node == d.cfg.Self || (p != nil && p.ever && d.cfg.Clock()-p.heard < 2*d.cfg.Timing.Interval)
 }
 
 // upIncarnation is the incarnation of a node that counts as up; 0 if none does.

@@ -38,12 +38,15 @@ type diskState struct {
 	proved   time.Duration // when its own last test write ended; 0: none has
 }
 
-// stallLimit is for how long a disk may stall alone. It leaves room for stalls that begin and end 3 s apart.
+// stallLimit is for how long this node's disk may stall while a majority proves its disks, before the node pauses. It leaves room for shared stalls
+// that begin and end 3 s apart on different nodes.
 func (c *core) stallLimit() time.Duration { return max(5*time.Second, 10*c.t.Interval) }
 
 // proofLife is for how long a test write counts. A report of a stall brings the first proofs within that time.
 func (c *core) proofLife() time.Duration { return 750*time.Millisecond + 2*c.t.Interval }
 
+// noteDisk updates, at a tick, for how long this node's disk has stalled alone. The count begins anew while no majority proves its disks. Once the
+// node has gone mute, the whole stall counts.
 func (c *core) noteDisk(now time.Duration, g group, o observation) {
 	d := &c.disk
 	d.failure = o.diskFailure
@@ -67,6 +70,7 @@ func (c *core) provesDisk(now time.Duration, node string) bool {
 	return r == nil || r.ProofAge > 0 && now-p.lastAt+r.ProofAge < c.proofLife()
 }
 
+// anyStalls reports whether this node or a fresh peer reports a stalled disk.
 func (c *core) anyStalls(now time.Duration) bool {
 	return c.anyReports(now, func(r report) bool { return r.Stalled })
 }
@@ -97,7 +101,8 @@ func (d *Detector) proveDisk() {
 // waitLogAfter keeps disks that are merely slow out of the log.
 const waitLogAfter = 3 * time.Second
 
-// noteWait is called at each tick, with the nodes for whose disks the cluster waits.
+// noteWait is called at each tick with the nodes for whose disks the whole cluster waits. It adds the tick to the time for which the timeouts of
+// clients stand still, and logs the beginning and the end of a long wait.
 func (d *Detector) noteWait(stalled []string) {
 	logged := d.waited >= waitLogAfter
 	if len(stalled) == 0 {

@@ -12,13 +12,15 @@ const (
 	distrustMax = time.Hour
 )
 
-// distrust is what this node remembers of the lossy links of a node, which may be this one.
+// distrust is the period in which a node, which may be this one, gets no masters because its links were lossy. span is how long it lasts after the
+// last lossy tick.
 type distrust struct {
 	span         time.Duration
 	since, until time.Duration
 }
 
-// renewed is the distrust after a tick at which the node's links were lossy.
+// renewed returns the distrust after another tick with lossy links. If the previous distrust had ended, this is a relapse, and the span doubles.
+// After distrustMax without distrust, the span begins at distrustMin again.
 func (d distrust) renewed(now time.Duration) distrust {
 	switch {
 	case now >= d.until+distrustMax:
@@ -48,6 +50,7 @@ func (d *Detector) Distrusted() []string {
 	return d.core.distrusted(d.cfg.Clock())
 }
 
+// distrusted lists the nodes, this one included, whose distrust has not ended.
 func (c *core) distrusted(now time.Duration) (nodes []string) {
 	for _, name := range append([]string{c.self}, c.order...) {
 		if now < c.distrust[name].until {

@@ -16,7 +16,7 @@ type observation struct {
 	stalled      time.Duration
 }
 
-// observe takes the facts of a tick, and makes the report for the next heartbeats.
+// observe takes the facts of a tick into the core, and builds the report that the next heartbeats carry.
 func (c *core) observe(now time.Duration, g group, o observation) {
 	c.noteGroup(now, g)
 	if c.flags.Links {
@@ -38,9 +38,10 @@ func (c *core) observe(now time.Duration, g group, o observation) {
 	}
 	c.noteStandstills(now)
 	c.noteDisk(now, g, o)
-	c.noteHunger(now, g)
+	c.noteLogLag(now, g)
 }
 
+// noteGroup adds the voters and the leader to the known peers. It also records when this node last knew a leader, and when it was elected itself.
 func (c *core) noteGroup(now time.Duration, g group) {
 	for _, name := range append([]string{g.leader, g.former}, g.voters...) {
 		if name != "" && name != c.self {
@@ -66,7 +67,7 @@ func (c *core) reportOf(node string) report {
 	return report{}
 }
 
-// anyReports says whether this node, or one that it hears, reports something.
+// anyReports reports whether says is true for this node's own report, or for that of a fresh peer.
 func (c *core) anyReports(now time.Duration, says func(report) bool) bool {
 	return says(c.own) || slices.ContainsFunc(c.order, func(name string) bool { return c.fresh(now, name) && says(c.reportOf(name)) })
 }
@@ -101,7 +102,7 @@ func (c *core) serves(now time.Duration, node string) bool {
 	return c.fresh(now, node) && !c.peers[node].last.Paused
 }
 
-// unheardBy is how many voters have no contact with a node that is silent to this one.
+// unheardBy counts the voters that have no contact with a node. It assumes that the node is silent here, so this node counts if it votes.
 func (c *core) unheardBy(now time.Duration, g group, node string) int {
 	return g.count(func(voter string) bool { return c.lacksContact(now, g, voter, node) })
 }

@@ -31,15 +31,16 @@ func (d *Detector) Gone(ctx context.Context, up []state.Place) []state.DownNode 
 		d.mu.RLock()
 		news := d.heard
 		d.mu.RUnlock()
-		down, open := d.account(then, up)
+		down, open := d.classify(then, up)
 		if !open || !retry.SleepOr(ctx, gonePoll, news) {
 			return records(down)
 		}
 	}
 }
 
-// account returns those of the incarnations that are down. open says whether one is neither down nor was heard after then.
-func (d *Detector) account(then time.Duration, up []state.Place) (down []condemned, open bool) {
+// classify sorts the incarnations in up for Gone. down are those that are to be declared down, including an earlier incarnation of this node. open is
+// true while some other incarnation is neither down nor has been heard after then.
+func (d *Detector) classify(then time.Duration, up []state.Place) (down []condemned, open bool) {
 	all := d.condemnAbsent()
 	d.mu.RLock()
 	defer d.mu.RUnlock()

@@ -23,8 +23,8 @@ const (
 	outsideTicks = 4
 )
 
-// noteOutsiders counts for how many ticks each node has been in no sound majority. Its silence neither adds to that nor ends it, since
-// links that flap are silent half of the time.
+// noteOutsiders counts for how many ticks each node has been in no sound majority, and records which nodes limp. The count of a silent outsider is
+// kept, because a link that flaps is silent half of the time. A node that limps at two ticks in a row is distrusted.
 func (c *core) noteOutsiders(now time.Duration, voters []string) {
 	before, limped := c.outside, c.limping
 	c.outside, c.limping = map[string]int{}, map[string]bool{c.self: c.limps(now, voters)}

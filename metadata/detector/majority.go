@@ -8,7 +8,8 @@ import (
 // maxNamedBytes is how much of a heartbeat each list of links may take. Version 0.5 reads at most 4 KiB.
 const maxNamedBytes = 4096 / 3
 
-// noteLinks takes the state of this node's own links.
+// noteLinks builds the lists of unsound and lossy links for this node's heartbeats. A link to a peer that is not fresh is unsound. The lists end
+// where they would exceed maxNamedBytes.
 func (c *core) noteLinks(now time.Duration, sound, lossy map[string]bool) {
 	c.unsound, c.lossy = nil, nil
 	room := maxNamedBytes
@@ -27,12 +28,13 @@ func (c *core) noteLinks(now time.Duration, sound, lossy map[string]bool) {
 	}
 }
 
+// fresh reports whether a node is this one, or has been heard within the last three intervals.
 func (c *core) fresh(now time.Duration, node string) bool {
 	p := c.peers[node]
-	return node == c.self || p != nil && p.ever && now-p.heard < 3*c.t.Interval
+	return node == c.self || (p != nil && p.ever && now-p.heard < 3*c.t.Interval)
 }
 
-// linksOf are the lists of a node's last heartbeat.
+// linksOf returns the peers to which a node's links are unsound and lossy, as of its last heartbeat.
 func (c *core) linksOf(node string) (unsound, lossy []string) {
 	if node == c.self {
 		return c.unsound, c.lossy
@@ -43,15 +45,16 @@ func (c *core) linksOf(node string) (unsound, lossy []string) {
 	return nil, nil
 }
 
-// link is what both ends say of theirs.
+// link combines what both ends say of the link between two nodes. It is sound if neither end calls it unsound, and lossy if either end calls it
+// lossy.
 func (c *core) link(a, b string) (sound, lossy bool) {
 	unsoundA, lossyA := c.linksOf(a)
 	unsoundB, lossyB := c.linksOf(b)
 	return !slices.Contains(unsoundA, b) && !slices.Contains(unsoundB, a), slices.Contains(lossyA, b) || slices.Contains(lossyB, a)
 }
 
-// soundMajority returns a node and others, with a majority of the voters among them, who all have sound links to each
-// other; nil if there are none.
+// soundMajority searches for a group that contains the node with and a majority of the voters, and whose members all have sound links to each other.
+// It returns nil if there is none.
 func (c *core) soundMajority(now time.Duration, with string, voters []string) []string {
 	others := slices.DeleteFunc(slices.Clone(voters), func(v string) bool { return v == with || !c.fresh(now, v) })
 	missing := len(voters)/2 + 1
@@ -61,7 +64,8 @@ func (c *core) soundMajority(now time.Duration, with string, voters []string) []
 	return c.extend([]string{with}, others, missing)
 }
 
-// extend adds so many candidates to a group. They have sound links to all of it but its last member.
+// extend adds missing candidates to a group, by backtracking, so that all links within the group are sound. It returns nil if that is impossible.
+// The candidates are known to have sound links to all members except the last.
 func (c *core) extend(group, candidates []string, missing int) []string {
 	if missing == 0 {
 		return group
@@ -78,8 +82,8 @@ func (c *core) extend(group, candidates []string, missing int) []string {
 	return nil
 }
 
-// outsiders are the nodes that are in no sound majority, provided that this one is. Each is true if it has a lossy link
-// to this node's majority. Those that are only silent are left out.
+// outsiders returns the peers that are in no sound majority. The value is true for a peer with a lossy link to this node's sound majority. Peers
+// that are only silent are left out. The result is nil if this node is in no sound majority itself.
 func (c *core) outsiders(now time.Duration, voters []string) map[string]bool {
 	own := c.soundMajority(now, c.self, voters)
 	if own == nil {

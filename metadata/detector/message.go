@@ -78,6 +78,7 @@ func (h *heartbeat) encode() []byte {
 	return b.Bytes()
 }
 
+// decodeHeartbeat reads a heartbeat, and refuses one that is larger than maxHeartbeat.
 func decodeHeartbeat(p []byte) (h heartbeat, err error) {
 	if len(p) > maxHeartbeat {
 		return h, fmt.Errorf("heartbeat has an invalid size: %d bytes", len(p))

@@ -2,8 +2,8 @@ package detector
 
 import "time"
 
-// minority says whether this node has to pause, and why: for longer than the lease it reached less than a majority of the
-// voters, or a peer that it hears knows a current leader that it does not hear itself.
+// minority returns why this node has to pause for lack of contact, or "". Either it has not reached a majority of the voters for Timing.Grant, or a
+// peer reaches a current leader that this node does not reach. That leader may declare this node down.
 func (c *core) minority(now time.Duration, g group) (why string) {
 	reached := g.count(func(voter string) bool { return voter == c.self || c.reached(now, voter) })
 	if len(g.voters) > 0 && reached < g.majority() {
@@ -30,12 +30,13 @@ func (c *core) minority(now time.Duration, g group) (why string) {
 // electionWait is how long an election may take that needs the votes of nodes which have started anew.
 const electionWait = 10 * time.Second
 
-// leaderless says why this node has to pause although it reaches a majority, if it has to. A voter that has come back without its metadata, or with old ones,
-// sends heartbeats and casts no vote.
+// leaderless returns why this node has to pause although it reaches a majority, or "". It pauses if it has had no leader for electionWait, and the
+// majority depends on voters whose incarnations are not in the metadata yet. A voter that has come back without its metadata, or with old ones,
+// sends heartbeats but casts no vote.
 func (c *core) leaderless(now time.Duration, voters []string) (why string) {
 	settled := 0
 	for _, v := range voters {
-		if n, known := c.nodes[v]; v == c.self || known && c.reached(now, v) && n.Incarnation == c.peers[v].incarnation {
+		if n, known := c.nodes[v]; v == c.self || (known && c.reached(now, v) && n.Incarnation == c.peers[v].incarnation) {
 			settled++
 		}
 	}
@@ -45,6 +46,7 @@ func (c *core) leaderless(now time.Duration, voters []string) (why string) {
 	return "cannot reach a majority of the voters: some are still starting, and elect no leader"
 }
 
+// reached reports whether there has been two-way contact with a node within Timing.Grant.
 func (c *core) reached(now time.Duration, node string) bool {
 	return c.quiet(now, c.peer(now, node)) < c.t.Grant
 }

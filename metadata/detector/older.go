@@ -21,9 +21,10 @@ func (d *Detector) SetFlags(f Flags) {
 // detourIntervals is for how much longer than others a node may be silent whose link to the leader may still get a detour.
 const detourIntervals = 3
 
-// lacksContactWithoutReport is lacksContact for a voter that sends no report, and so relays no pause. The leader infers the pause:
-// a node pauses when it does not reach a leader that its peers reach.
+// lacksContactWithoutReport is lacksContact for a voter whose heartbeats have no report, as before state.FeatureRelease6. The voter confirms the
+// silence if it calls its link to the node unsound. The leader also takes it as confirmed once the node must have paused, since a node pauses when
+// it does not reach a leader that its peers reach.
 func (c *core) lacksContactWithoutReport(now time.Duration, g group, voter, node string) bool {
 	hasPaused := !c.flags.Links || c.quiet(now, c.peers[node]) >= c.t.Unreachable+detourIntervals*c.t.Interval
-	return slices.Contains(c.peers[voter].last.Unsound, node) || g.leads && hasPaused
+	return slices.Contains(c.peers[voter].last.Unsound, node) || (g.leads && hasPaused)
 }

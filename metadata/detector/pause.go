@@ -4,6 +4,7 @@ package detector
 const MajorityCure = "start the other nodes, or repair the network to them; only if their disks are lost for good, " +
 	"see 'warren recover --help'"
 
+// setPaused records why this node is paused; an empty reason ends the pause. When a pause begins or ends, it logs that and tells Events.Pause.
 func (d *Detector) setPaused(why, cure string) {
 	d.mu.Lock()
 	changed := (d.paused == "") != (why == "")

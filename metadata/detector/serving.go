@@ -15,6 +15,7 @@ func (d *Detector) MayServe(n *state.Node) bool {
 	return d.core.mayServe(d.cfg.Clock(), n)
 }
 
+// mayServe is MayServe at the time now. A witness and an unknown node have no clients.
 func (c *core) mayServe(now time.Duration, n *state.Node) bool {
 	p := c.peers[n.Name]
 	if n.Witness || p == nil {
@@ -36,8 +37,8 @@ func (c *core) mayServe(now time.Duration, n *state.Node) bool {
 	return quiet < c.grantTo(n.Name)+3*interval
 }
 
-// noteDown takes the moment at which a node is declared down. If it has been silent here for longer than the leader
-// waits, only the leader's silence tells when it was cut off.
+// noteDown is called when a node's record changes to down. If the node has been silent here for much longer than the leader waits, this node's own
+// contact does not show when it was cut off. pausesBy is then estimated from the time of the verdict.
 func (c *core) noteDown(now time.Duration, node string, p *peer) {
 	if c.quiet(now, p) > c.t.Unreachable+2*c.t.Interval {
 		p.pausesBy = now - c.t.Unreachable + c.grantTo(node) + 3*c.t.Interval
@@ -57,7 +58,8 @@ func (d *Detector) Interval(of state.Place) time.Duration {
 	return 0
 }
 
-// grantTo is how long a grant to a node runs. Nodes may have different settings, and the holder counts by its own.
+// grantTo returns how long a grant to a node runs. Nodes may have different settings, and the holder counts by its own, so the longer of the two
+// settings applies.
 func (c *core) grantTo(node string) time.Duration {
 	p := c.peers[node]
 	switch {
@@ -75,8 +77,8 @@ type resumption struct {
 	done     bool
 }
 
-// mayResume says whether a paused node that reaches a majority again has caught up with the leader, and sees to it. Others have not
-// waited for it, so its users, permissions and bindings may be old, and it may have been declared down.
+// mayResume reports whether a paused node that reaches a majority again has caught up with the leader, and starts that catch-up if none is under
+// way. The other nodes have not waited for it, so its users, permissions and bindings may be old, and it may have been declared down.
 func (d *Detector) mayResume() bool {
 	r := &d.resumption
 	if d.cfg.CatchUp == nil || r.done {

@@ -26,7 +26,8 @@ const (
 	standstillWindow = 30
 )
 
-// noteTraffic lets each byte count for as long as it would take at busyRate, so that a single burst does not pass for a flood.
+// noteTraffic extends the time for which this node's links count as busy. carried is the present Links.Work. Each new byte adds as much time as it
+// would take at busyRate, up to a limit, so that a single burst does not pass for a flood.
 func (c *core) noteTraffic(now time.Duration, carried int64) {
 	earned := time.Duration(max(carried-c.carried, 0)) * (time.Second / busyRate)
 	until := max(c.busyUntil, now-c.t.Interval) + earned
@@ -45,13 +46,13 @@ type standstills uint32
 // among is how many of the last ticks were standstills.
 func (s standstills) among(ticks int) int { return bits.OnesCount32(uint32(s) & (1<<ticks - 1)) }
 
-// persist says that work stands still at the newest tick, and has done so for seconds.
+// persist reports whether the newest tick was a standstill, and at least standstillTicks of the last standstillWindow ticks were.
 func (s standstills) persist() bool {
 	return s.among(1) > 0 && s.among(standstillWindow) >= standstillTicks
 }
 
-// noteStandstills lets traffic excuse only the ticks for which it counts. A slow disk shows at some ticks only, and so explains
-// the earlier ones, too.
+// noteStandstills records for each peer whether this tick is a standstill: some node reports that clients wait for the peer, and the peer's links
+// are not busy. A slow disk on any node clears the whole record, because it shows at some ticks only and so explains the earlier ones too.
 func (c *core) noteStandstills(now time.Duration) {
 	slow := c.anyReports(now, func(r report) bool { return r.Slow })
 	for _, name := range c.order {

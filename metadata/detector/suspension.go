@@ -5,16 +5,19 @@ import (
 	"time"
 )
 
-// stalls remembers when this process last stood still for so long that it may have been declared down.
+// stalls detects that this process was suspended for so long that it may have been declared down. ticked is the time of the last tick, and ended the
+// time at which the last such suspension ended.
 type stalls struct{ ticked, ended atomic.Int64 }
 
-func (d *Detector) stalledAt(now time.Duration) bool {
+// suspendedAt reports whether the last tick is so long before now that this process must have been suspended.
+func (d *Detector) suspendedAt(now time.Duration) bool {
 	t := &d.cfg.Timing
 	return now-time.Duration(d.stalls.ticked.Load()) > max(t.Unreachable/2, t.Interval*3/2)
 }
 
+// noteTick records the time of a tick, and whether it ends a suspension.
 func (d *Detector) noteTick(now time.Duration) {
-	if d.stalledAt(now) {
+	if d.suspendedAt(now) {
 		d.stalls.ended.Store(int64(now))
 	}
 	d.stalls.ticked.Store(int64(now))
@@ -23,7 +26,7 @@ func (d *Detector) noteTick(now time.Duration) {
 // AwakeSince is when, by Now, this process last woke from a stall in which the others may have declared it down; 0: never.
 // It does not wait for the detector's own goroutine to wake, and takes no lock.
 func (d *Detector) AwakeSince() time.Duration {
-	if now := d.cfg.Clock(); d.stalledAt(now) {
+	if now := d.cfg.Clock(); d.suspendedAt(now) {
 		return now
 	}
 	return time.Duration(d.stalls.ended.Load())

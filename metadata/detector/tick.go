@@ -54,6 +54,7 @@ func (d *Detector) tick() {
 	d.resumption = resumption{}
 }
 
+// group reads what this node's Raft knows now.
 func (d *Detector) group() group {
 	g := group{voters: d.cfg.Raft.Voters(), leads: d.cfg.Raft.IsLeader(), stored: math.MaxUint64}
 	g.leader, g.term = d.cfg.Raft.Leader()
@@ -64,6 +65,7 @@ func (d *Detector) group() group {
 	return g
 }
 
+// observe reads the state of this node's links and disk for a tick.
 func (d *Detector) observe() observation {
 	o := observation{
 		sound: map[string]bool{}, lossy: map[string]bool{}, carried: d.cfg.Links.Work(),
@@ -99,7 +101,8 @@ func (d *Detector) greet(unheard []string) {
 	}
 }
 
-// worthDeclaring spares the nodes that only hold up work, unless the queues gain without them. That forecast is costly.
+// worthDeclaring filters the leader's verdicts. Nodes that only hold up work stay in the list if the forecast says that the queues gain without
+// them. The forecast is costly, so after a negative one it rests for outsideTicks.
 func (d *Detector) worthDeclaring(down []condemned) []condemned {
 	var lossy []string
 	for _, n := range down {
@@ -116,15 +119,16 @@ func (d *Detector) worthDeclaring(down []condemned) []condemned {
 	return absent(down)
 }
 
-// absent leaves out the nodes that still serve.
+// absent removes the nodes that only hold up work from the list, in place. Those that are left are dead, unreachable or paused.
 func absent(down []condemned) []condemned {
 	return slices.DeleteFunc(down, func(n condemned) bool { return n.cause == holdsUpWork })
 }
 
-// condemnAbsent is the leader's verdict between two ticks.
+// condemnAbsent makes the leader's verdict between two ticks, without the nodes that only hold up work. It returns nil if this node does not lead,
+// or has just been suspended.
 func (d *Detector) condemnAbsent() []condemned {
 	g := d.group()
-	if !g.leads || d.stalledAt(d.cfg.Clock()) { // the next tick takes a suspension off the others' silence
+	if !g.leads || d.suspendedAt(d.cfg.Clock()) { // the next tick takes a suspension off the others' silence
 		return nil
 	}
 	d.mu.Lock()

@@ -44,7 +44,7 @@ func (t *sharedTime) at(now time.Duration) clock.Even {
 	return clock.Even(now.Milliseconds() + t.ahead.Load())
 }
 
-// guess sets the time as long as nothing runs by it.
+// guess sets the time to a guess, unless this node has the cluster's time or has finished its start.
 func (t *sharedTime) guess(now time.Duration, to clock.Even) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -53,7 +53,8 @@ func (t *sharedTime) guess(now time.Duration, to clock.Even) {
 	}
 }
 
-// guessTime counts the time since the node ran last by its clock, which may be set while the node waits for the others.
+// guessTime guesses the cluster's time from this machine's clock and from what the node stored when it last ran. It is repeated at each tick,
+// because the clock may be set while the node waits for the others.
 func (d *Detector) guessTime() {
 	byClock := clock.Even(d.cfg.Wall()).Add(d.cfg.TimeAhead)
 	d.time.guess(d.cfg.Clock(), max(byClock, d.cfg.TimeReached))
@@ -82,15 +83,16 @@ func (t *sharedTime) tell(now time.Duration) clock.Even {
 	return t.at(now)
 }
 
-// lead says whether this node, which leads, has the cluster's time. The guess becomes that time if no member has one to tell: when all
-// were heard, or after timeout. So long it also waits for a prompt heartbeat.
+// lead is called while this node leads, and reports whether it has the cluster's time. If no member has told a time, guess becomes that time, once
+// all members were heard or after timeout. If the time came from heartbeats that may have been delayed, lead waits for a prompt one, up to timeout.
 func (t *sharedTime) lead(now, timeout time.Duration, allHeard bool, guess clock.Even) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.led == 0 {
 		t.led = now
 	}
-	if (t.doubt || !t.has.Load() && !allHeard) && now-t.led < timeout {
+	memberMayKnow := !t.has.Load() && !allHeard
+	if (t.doubt || memberMayKnow) && now-t.led < timeout {
 		return false
 	}
 	if !t.has.Load() && !t.known.Load() {
@@ -101,8 +103,9 @@ func (t *sharedTime) lead(now, timeout time.Duration, allHeard bool, guess clock
 	return true
 }
 
-// hear takes the time that a heartbeat carries: any node's during the start, then the leader's. What it says was true when it was sent, so
-// this node's time is behind by at least the difference, and ahead by at most it. prompt: it was sent within timeTolerance.
+// hear adjusts this node's time to the time theirs in a heartbeat. During the start any node's time is taken, and afterwards the leader's. A later
+// time is taken at once, since no delay can make a sender seem ahead. An earlier time is taken only after timeSamples heartbeats agree, or from the
+// leader's first prompt answer. prompt means that the heartbeat was under way for at most timeTolerance.
 func (t *sharedTime) hear(now time.Duration, theirs clock.Even, leader, prompt bool) {
 	if leader && (prompt || theirs == 0) { // an earlier version tells no time
 		defer t.known.Store(true)
@@ -117,7 +120,7 @@ func (t *sharedTime) hear(now time.Duration, theirs clock.Even, leader, prompt b
 	switch {
 	case !t.has.Load():
 	case leader && prompt && !t.known.Load() && ahead < -timeTolerance.Milliseconds(): // a node of an earlier version has told its own clock
-	case !leader && (t.known.Load() && !doubted || ahead <= 1):
+	case !leader && ((t.known.Load() && !doubted) || ahead <= 1):
 		return
 	case ahead > 1: // more than rounding: no delay makes the leader seem ahead
 	case ahead >= -timeTolerance.Milliseconds():
@@ -144,8 +147,8 @@ func (t *sharedTime) mayBeLate(now time.Duration, theirs clock.Even, transit tim
 	return behind > timeTolerance.Milliseconds() && behind <= transit.Milliseconds()+1
 }
 
-// passOver notes a heartbeat that may be late. It reports whether it is time to ask for a prompt answer, which tells that from a time that
-// is behind.
+// passOver records that a heartbeat's time was ignored because the heartbeat may have been delayed. It reports whether to ask the sender for a
+// prompt answer, which shows whether its time is really behind. It asks at most once per interval.
 func (t *sharedTime) passOver(now, interval time.Duration) (ask bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -193,7 +196,8 @@ func (d *Detector) LearnTime(ctx context.Context) {
 		heard := d.heard
 		d.mu.RUnlock()
 		leader, _ := d.cfg.Raft.Leader()
-		if leader == d.cfg.Self && d.leadTime() || d.time.known.Load() {
+		leadsWithTime := leader == d.cfg.Self && d.leadTime()
+		if leadsWithTime || d.time.known.Load() {
 			return
 		}
 		if leader != "" && leader != d.cfg.Self && leader != asked {

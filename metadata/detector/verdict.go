@@ -132,6 +132,7 @@ func (c *core) condemn(now time.Duration, g group) []condemned {
 	return down
 }
 
+// condemnAfter returns the peers that count as up and are to be declared down, if a peer is taken as silent after that much silence.
 func (c *core) condemnAfter(now time.Duration, g group, silence time.Duration) (down []condemned) {
 	for _, name := range c.order {
 		n := c.nodes[name]
@@ -146,7 +147,8 @@ func (c *core) condemnAfter(now time.Duration, g group, silence time.Duration) (
 	return down
 }
 
-// down is the record of an incarnation that is given up. Only a proof of its end fences it, and so shortens its leases.
+// down builds the verdict on an incarnation. The incarnation is fenced only if its end is proved. Answers is set if the node seems to be running and
+// so will rejoin, because a queue may then wait for its copy.
 func (c *core) down(now time.Duration, of state.Place, why cause) condemned {
 	answers := why != ended && why != refuses
 	if why == unreachable {
@@ -157,8 +159,10 @@ func (c *core) down(now time.Duration, of state.Place, why cause) condemned {
 	}}
 }
 
-// leaderFails is a follower's verdict on the leader. Raft would keep it as long as its own small packets pass.
+// leaderFails reports whether a follower should have the leader replaced: a majority has no contact with the leader, or the leader is in no sound
+// majority. Raft alone would keep that leader as long as its own small packets pass.
 func (c *core) leaderFails(now time.Duration, g group, leader string) bool {
 	e := c.evidence(now, g, state.Place{Node: leader}, c.t.Unreachable)
-	return e.silent && e.unheardBy >= g.majority() || e.lossy || e.outside
+	lostByMajority := e.silent && e.unheardBy >= g.majority()
+	return lostByMajority || e.lossy || e.outside
 }

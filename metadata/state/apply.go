@@ -15,7 +15,7 @@ const (
 // Beyond that, the oldest request is answered with CodeForgotten.
 const RequestWindow = maxRemembered
 
-// session are the results of one proposing process that it may still ask for.
+// session holds the results of one series of proposals, so that a repeated proposal gets the result of its first copy.
 type session struct {
 	ID    uint64   `msgpack:"i"`
 	Used  uint64   `msgpack:"u"` // index of its newest command
@@ -23,6 +23,7 @@ type session struct {
 	Done  []answer `msgpack:"d"` // ascending Seq
 }
 
+// answer is the remembered result of the proposal with the number Seq.
 type answer struct {
 	Seq    uint64 `msgpack:"q"`
 	Result Result `msgpack:"r"`
@@ -52,6 +53,7 @@ func (s *State) Apply(index uint64, data []byte) (Result, []Change) {
 	return r, changes
 }
 
+// execute runs a decoded command. It has the commands about nodes, queues and policies, and passes the others on.
 func (s *State) execute(index uint64, cmd Command) Result {
 	switch c := cmd.(type) {
 	case *InitCluster:
@@ -120,6 +122,8 @@ func (s *State) execute(index uint64, cmd Command) Result {
 	return s.executeTopology(index, cmd)
 }
 
+// executeTopology runs the commands that execute does not have, mostly those about exchanges, bindings, virtual hosts and users. It panics on a
+// command that no function handles.
 func (s *State) executeTopology(index uint64, cmd Command) Result {
 	switch c := cmd.(type) {
 	case *DeclareExchange:
@@ -168,7 +172,8 @@ func (s *State) executeTopology(index uint64, cmd Command) Result {
 	panic(fmt.Sprintf("metadata entry %d: no case for %T", index, cmd))
 }
 
-// repeated is the result of a request that was applied before. ok is false for a new one.
+// repeated returns the result of a request that was applied before, or CodeForgotten if that result is no longer kept. ok is false for a new
+// request.
 func (s *State) repeated(req Request) (r Result, ok bool) {
 	se, ok := tableGet(&s.sessions, req.Session)
 	if !ok || req.Session == 0 {
@@ -186,8 +191,9 @@ func (s *State) repeated(req Request) (r Result, ok bool) {
 	return Result{}, false
 }
 
-// remember keeps what further copies of a request are answered with. A copy can be committed after its proposer was told of a
-// refusal, and must not succeed then. A stale command is the exception: the leader prepares it again under the same request.
+// remember stores a request's result for its later copies, and forgets the results that the proposer no longer needs or that exceed maxRemembered. A
+// refusal is stored too, because a copy can be committed after the proposer was told of the refusal, and must not succeed then. A stale command is
+// the exception: the leader prepares it again under the same request.
 func (s *State) remember(req Request, r Result) {
 	if req.Session == 0 {
 		return
@@ -228,7 +234,7 @@ func (s *State) remember(req Request, r Result) {
 	se.Done = slices.Delete(se.Done, 0, cut)
 }
 
-// evictSession forgets the process that has proposed nothing for the longest time.
+// evictSession forgets the session that has been unused for the longest time, if there are more than maxSessions.
 func (s *State) evictSession() {
 	if len(s.sessions.keys) <= maxSessions {
 		return
@@ -242,10 +248,12 @@ func (s *State) evictSession() {
 	tableDel(&s.sessions, oldest.ID)
 }
 
+// stale returns a refusal with CodeStale and a formatted detail.
 func stale(kind Kind, vhost, name, format string, args ...any) Result {
 	return Result{Err: &Error{Code: CodeStale, Kind: kind, Vhost: vhost, Name: name, Detail: fmt.Sprintf(format, args...)}}
 }
 
+// refused returns a refusal without a detail.
 func refused(code Code, kind Kind, vhost, name string) Result {
 	return Result{Err: &Error{Code: code, Kind: kind, Vhost: vhost, Name: name}}
 }

@@ -16,6 +16,7 @@ func (q *Queue) rule() placement.Rule {
 	return placement.Rule{Mode: mode, Count: count, Nodes: nodes}
 }
 
+// copies returns the queue's members as package placement sees them.
 func (q *Queue) copies() []placement.Copy {
 	out := make([]placement.Copy, len(q.Members))
 	for i, m := range q.Members {
@@ -44,6 +45,7 @@ func (q *Queue) CopiesWanted(nodes []*Node) int {
 	return 1 + len(placement.Mirrors(q.rule(), q.Master, all))
 }
 
+// placementNodes returns the nodes, with their numbers of copies and masters, as package placement sees them.
 func (s *State) placementNodes() []placement.Node {
 	out := make([]placement.Node, len(s.nodes.vals))
 	for i, n := range s.nodes.vals {
@@ -53,7 +55,8 @@ func (s *State) placementNodes() []placement.Node {
 	return out
 }
 
-// assign brings the members of q, which is not yet published, in line with its policy. A queue that is down is left as it is.
+// assign adds and drops members of q, an unpublished clone, so that its mirrors are those that its policy asks for. New members begin as joining. A
+// queue that is down is left as it is.
 func (s *State) assign(q *Queue) {
 	if q.Status != QueueRunning {
 		return
@@ -86,13 +89,15 @@ func (s *State) assign(q *Queue) {
 	}
 }
 
-// lostForGood says whether a queue is down and has nothing to wait for: a copy of a transient queue ends when it leaves the view.
+// lostForGood reports whether a queue is transient and down. It has nothing to wait for, because a copy of a transient queue ends when it leaves the
+// view.
 func (s *State) lostForGood(q *Queue) bool {
 	return q.Status == QueueDown && !q.Durable && s.FeatureEnabled(FeatureTransient)
 }
 
-// publish puts a changed queue, raising the view version if the view is another one. It deletes one that is lost for good. damaged are
-// members that have said that their copies are not whole.
+// publish stores q, a changed clone, as the queue's record. It sorts the members, updates the voters, the reserve and the late copies, and raises
+// the view version if the view has changed. A queue that is lost for good is deleted instead. damaged are members that have reported incomplete
+// copies, and so leave the reserve.
 func (s *State) publish(index uint64, q *Queue, damaged ...string) {
 	slices.SortStableFunc(q.Members, func(a, b Member) int {
 		if (a.State == MemberUp) != (b.State == MemberUp) {
@@ -133,7 +138,7 @@ func (s *State) noteFilled(q *Queue) {
 	}
 }
 
-// sameView is slices.Equal of the two views. The members that are up stand first.
+// sameView reports whether two records have the same view, without building the views. It relies on the members that are up standing first.
 func sameView(a, b *Queue) bool {
 	inView := func(q *Queue, i int) (ViewMember, bool) {
 		if i == len(q.Members) || q.Members[i].State != MemberUp {
@@ -149,7 +154,7 @@ func sameView(a, b *Queue) bool {
 	}
 }
 
-// member is a pointer to the node's place in a queue that is not yet published; nil if it has none.
+// member returns a pointer to the node's entry in Members, or nil. Only an unpublished clone may be changed through it.
 func (q *Queue) member(node string) *Member {
 	for i := range q.Members {
 		if q.Members[i].Node == node {
@@ -159,7 +164,7 @@ func (q *Queue) member(node string) *Member {
 	return nil
 }
 
-// byAge are the members in one of the states, oldest first.
+// byAge returns the members that are in the given state, oldest first.
 func (q *Queue) byAge(state MemberState) []Member {
 	out := make([]Member, 0, len(q.Members))
 	for _, m := range q.Members {
@@ -176,6 +181,7 @@ func (q *Queue) byAge(state MemberState) []Member {
 	return out
 }
 
+// candidates converts members for placement.Promote.
 func candidates(ms []Member) []placement.Candidate {
 	out := make([]placement.Candidate, len(ms))
 	for i, m := range ms {
@@ -184,7 +190,7 @@ func candidates(ms []Member) []placement.Candidate {
 	return out
 }
 
-// always says whether the policy lets an unsynchronised member be promoted when a master is lost for that reason. As with RabbitMQ
+// always reports whether the policy lets an unsynchronised member be promoted when the master is lost for that reason. As in RabbitMQ,
 // ha-promote-on-failure: when-synced also forbids what ha-promote-on-shutdown: always would allow.
 func (q *Queue) always(reason Reason) bool {
 	ha := q.Effective.HA()
@@ -194,7 +200,8 @@ func (q *Queue) always(reason Reason) bool {
 	return ha.PromoteOnFailure == "always"
 }
 
-// LossUnchosen says whether Warren has declared the queue for itself, and only the default of ha-promote-on-failure accepts a loss for it.
+// LossUnchosen reports whether nobody has chosen to accept a loss for this queue: it is a durable queue that Warren has declared for itself, its
+// mirrors synchronise automatically, and no policy sets ha-promote-on-failure.
 func (q *Queue) LossUnchosen() bool {
 	_, holding := q.HoldsFor()
 	if own := holding || markedMirrored(q.Compared) || declaredCopies(q.Compared) > 0; !own || !q.Durable {
@@ -204,12 +211,14 @@ func (q *Queue) LossUnchosen() bool {
 	return !chosen && q.Effective.HA().SyncMode == "automatic"
 }
 
-// awaitsFailedMaster says whether such a queue waits for a complete copy. Unlike under when-synced, it needs no operator once none is left.
+// awaitsFailedMaster reports whether a queue with LossUnchosen waits for a complete copy after its master has failed, instead of promoting an
+// unsynchronised mirror. Unlike under when-synced, it continues without an operator once no complete copy is left.
 func (s *State) awaitsFailedMaster(q *Queue, reason Reason) bool {
 	return reason != ReasonShutdown && q.LossUnchosen() && s.FeatureEnabled(FeatureRelease3)
 }
 
-// promote names a member that is in the view master under a new epoch.
+// promote makes a member of the view the master under a new epoch, and clears what was recorded while the queue was down. With loss, the epoch is
+// recorded as one that may have lost messages.
 func (q *Queue) promote(node string, loss bool) {
 	q.Status, q.Master = QueueRunning, node
 	q.Unwritten, q.Written, q.Empty, q.Torn = nil, false, nil, nil
@@ -222,7 +231,8 @@ func (q *Queue) promote(node string, loss bool) {
 	}
 }
 
-// takeDown makes the queue wait for its last master or another of those who vouch for all of it.
+// takeDown marks the queue as down and empties its view: the members that were up become joining and unsynchronised. The caller sets
+// LastSynchronised.
 func (q *Queue) takeDown() {
 	q.Status = QueueDown
 	for i := range q.Members {

@@ -3,7 +3,8 @@ package state
 // FeatureBackup is the flag for restores of backups, whose progress a queue keeps in its table of origins.
 const FeatureBackup = "warren_backup"
 
-// restoreGroupSize gives a queue that is being declared the size that operators had given it in another cluster.
+// restoreGroupSize gives a quorum queue or stream that is being restored the number of members that it had in the other cluster. A size of 0 changes
+// nothing.
 func (s *State) restoreGroupSize(q *Queue, size int) {
 	if size <= 0 || !q.Type.ByMajority() {
 		return

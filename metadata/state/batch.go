@@ -60,6 +60,7 @@ func BatchQueue(cmd Command) (id uint64, ok bool) {
 	return 0, false
 }
 
+// batch executes the parts of a Batch in order, and returns one code for each. A part is refused as stale if an earlier part has changed its queue.
 func (s *State) batch(index uint64, c *Batch) Result {
 	codes := make([]byte, len(c.Commands))
 	for i, data := range c.Commands {

@@ -94,6 +94,7 @@ func newCommand(number uint16) Command {
 
 var commandTypes = typesByNumber()
 
+// typesByNumber builds the table by which Decode finds a command's type.
 func typesByNumber() map[uint16]reflect.Type {
 	types := map[uint16]reflect.Type{}
 	for _, c := range commands() {
@@ -102,6 +103,7 @@ func typesByNumber() map[uint16]reflect.Type {
 	return types
 }
 
+// commands returns an empty value of every command that this version knows.
 func commands() []Command {
 	return append([]Command{&InitCluster{}, &NodeUp{}, &NodesDown{}, &MirrorReady{}, &MirrorSynchronised{}, &MirrorUnsynchronised{},
 		&RecoverQueue{}, &MasterActing{}, &TransferMaster{}, &KeepMaster{}, &DropMirror{}, &ReplaceMirror{}, &DeclareQueue{},

@@ -42,13 +42,14 @@ const (
 // IsTable says whether a name is that of a queue which keeps the last message of each key, and has no consumers.
 func IsTable(name string) bool { return name == RetainedTable || name == SessionTable }
 
-// IsTable says whether the queue is a table. The mark keeps a version without tables from seeing one.
+// IsTable reports whether the queue is one of MQTT's tables. It needs both the name and ArgMirrored, which only versions with tables set.
 func (q *Queue) IsTable() bool { return IsTable(q.Name) && markedMirrored(q.Compared) }
 
 // IsSessionQueue says whether a queue of this name counts against SessionLimit, in place of ClusterQueueLimit.
 func IsSessionQueue(name string) bool { return strings.HasPrefix(name, SessionPrefix) }
 
-// IsMark says whether a binding with these arguments is a note of a session. Nobody was asked for a right to its key, so it routes nothing.
+// IsMark reports whether a binding with these decoded arguments only stores a note of an MQTT session. Such a binding routes nothing, because no
+// permission was checked for its key.
 func (b *Binding) IsMark(arguments map[string]any) bool {
 	return b.RoutingKey == MarkKey && b.Kind == KindQueue && IsSessionQueue(b.Destination) &&
 		(arguments[ArgMarkShared] != nil || arguments[ArgMarkPaired] != nil || arguments[ArgMarkRetained] != nil)
@@ -62,7 +63,7 @@ func SessionLimitError(name string, limit int) *Error {
 	return &Error{Code: CodeLimit, Kind: KindQueue, Name: name, Key: SessionLimit, Detail: strconv.Itoa(limit)}
 }
 
-// declaredCopies is 0 for a queue without ArgCopies.
+// declaredCopies returns the number of copies that the argument ArgCopies asks for, or 0 without it.
 func declaredCopies(compared []Argument) int {
 	a, _ := argument(compared, ArgCopies)
 	n, _ := strconv.Atoi(a.Text)

@@ -9,7 +9,8 @@ const MaxExpired = 100_000
 // consumer, or with their MQTT session. Backups need not be kept for those. The caller must not change the result.
 func (s *State) ExpiredQueues() []uint64 { return slices.Clip(s.expired) }
 
-// noteExpired only appends, so images may share the list. A queue that is down may hold messages that nobody could get.
+// noteExpired adds a durable queue that ends by its own rule to ExpiredQueues. A queue that is down is left out, because it may hold messages that
+// nobody could get. The list is only appended to, so images may share it.
 func (s *State) noteExpired(q *Queue) {
 	if !q.Durable || q.Exclusive || q.Status == QueueDown || !s.FeatureEnabled(FeatureRelease4) {
 		return

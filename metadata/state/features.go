@@ -97,7 +97,7 @@ func (s *State) FeatureEnabled(name string) bool { return slices.Contains(s.feat
 // Features are the enabled flags, sorted.
 func (s *State) Features() []string { return slices.Clone(s.features) }
 
-// Unsupported is a node that does not support the flag; ok is false if all that are known do.
+// Unsupported returns a node that does not support a feature flag; ok is false if all nodes support it.
 func (s *State) Unsupported(feature string) (node string, ok bool) {
 	for _, n := range tableAll(&s.nodes) {
 		if !slices.Contains(n.Versions.Features, feature) {

@@ -22,6 +22,8 @@ func SourceBindingOf(value string) (b SourceBinding) {
 	return b
 }
 
+// formerBindings returns the bindings that a shovel's queue may still have from earlier definitions, after c has replaced was. The binding of the
+// new definition is not among them.
 func formerBindings(was *Parameter, c *SetParameter) (former []SourceBinding) {
 	now := SourceBindingOf(c.Value)
 	for _, b := range slices.Concat(was.Former, c.Former, []SourceBinding{SourceBindingOf(was.Value)}) {

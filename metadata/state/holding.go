@@ -54,8 +54,8 @@ func (q *Queue) HoldsFor() (exchange string, ok bool) {
 	return a.Text, ok
 }
 
-// mirroredForAll is the effective policy of a holding queue: it has a mirror on every node, since nobody knows yet to which queues its
-// messages will go, unless a policy for its name says otherwise. Other keys of policies are not for it.
+// mirroredForAll returns the effective policy of a holding queue whose policies say d. Only the ha- keys of d apply. Without an ha-mode, the queue
+// has a mirror on every node, since nobody knows yet to which queues its messages will go.
 func mirroredForAll(d policy.Definition) policy.Definition {
 	out := slices.DeleteFunc(slices.Clone(d), func(e policy.Entry) bool { return !strings.HasPrefix(e.Key, "ha-") })
 	if _, said := out.Raw("ha-mode"); !said {
@@ -72,7 +72,7 @@ func (s *State) dropHolding(x *Exchange) {
 	}
 }
 
-// holds says whether a queue is needed by its exchange.
+// holds reports whether q is the holding queue of an exchange that still exists. Such a queue cannot be deleted by itself.
 func (s *State) holds(q *Queue) bool {
 	exchange, ok := q.HoldsFor()
 	if ok {
@@ -81,8 +81,8 @@ func (s *State) holds(q *Queue) bool {
 	return ok
 }
 
-// spareHoldingSources unbinds a queue that is lost from the exchanges that hold messages, so that those stay although they are
-// auto-delete: the operator will restore the queue, and their messages have copies.
+// spareHoldingSources removes the bindings from exchanges with holding queues to a queue that is lost, before that queue is deleted. An auto-delete
+// exchange then survives with its waiting messages, which the operator needs after restoring the queue.
 func (s *State) spareHoldingSources(lost *Queue) {
 	if !s.FeatureEnabled(FeatureRelease3) {
 		return

@@ -51,6 +51,7 @@ func NewImport(cmds []Command) (*Import, error) {
 	return c, nil
 }
 
+// decode returns the commands of the import. It decodes them only once.
 func (c *Import) decode() ([]Command, error) {
 	if c.decoded != nil {
 		return c.decoded, nil
@@ -67,6 +68,8 @@ func (c *Import) decode() ([]Command, error) {
 	return out, nil
 }
 
+// importAll executes an Import. It runs the commands before the first declaration, applies the changed policies to the existing objects, and then
+// runs the rest. If any command is refused, it restores the previous state.
 func (s *State) importAll(index uint64, c *Import) Result {
 	cmds, err := c.decode()
 	if err != nil {
@@ -100,14 +103,15 @@ func (s *State) importFits(v *VhostPlan) (Result, bool) {
 	if is, ok := largeGet(&s.vhosts, v.Name); ok {
 		now = *is
 	}
-	if now.PolicyVersion != v.Plan.PolicyVersion || v.Rematch && now.ObjectVersion != v.Plan.ObjectVersion {
+	objectsChanged := v.Rematch && now.ObjectVersion != v.Plan.ObjectVersion
+	if now.PolicyVersion != v.Plan.PolicyVersion || objectsChanged {
 		return stale(KindVhost, "", v.Name, "policies are at %d and objects at %d, not %d and %d",
 			now.PolicyVersion, now.ObjectVersion, v.Plan.PolicyVersion, v.Plan.ObjectVersion), false
 	}
 	return Result{}, true
 }
 
-// declarations is where the first object is declared that policies are matched against.
+// declarations returns the position of the first command that declares a queue or an exchange, or len(cmds) if there is none.
 func declarations(cmds []Command) int {
 	for i, cmd := range cmds {
 		switch cmd.(type) {
@@ -118,6 +122,7 @@ func declarations(cmds []Command) int {
 	return len(cmds)
 }
 
+// importPart executes commands of an import in order, and stops at the first refusal.
 func (s *State) importPart(index uint64, cmds []Command) Result {
 	for _, cmd := range cmds {
 		if r := s.importOne(index, cmd); r.Err != nil {
@@ -127,7 +132,8 @@ func (s *State) importPart(index uint64, cmds []Command) Result {
 	return Result{}
 }
 
-// importOne executes one command of an import. Policies are only noted: the import matches them all at once.
+// importOne executes one command of an import. A policy is only stored, because importAll applies all policies at once. A declaration gets the
+// present policy version, since its match was computed with the import's own policies.
 func (s *State) importOne(index uint64, cmd Command) Result {
 	switch c := cmd.(type) {
 	case *SetPolicy:
@@ -153,6 +159,7 @@ func (s *State) importOne(index uint64, cmd Command) Result {
 	return s.execute(index, cmd)
 }
 
+// policyVersion returns a virtual host's PolicyVersion, or 0 if the virtual host does not exist.
 func (s *State) policyVersion(vhost string) uint64 {
 	if v, ok := largeGet(&s.vhosts, vhost); ok {
 		return v.PolicyVersion
@@ -160,10 +167,11 @@ func (s *State) policyVersion(vhost string) uint64 {
 	return 0
 }
 
-// newQueueID is the ID of a queue that is created at index: the index, unless an import that created several queues took it.
+// newQueueID returns the ID for a queue that is created at index. That is the index, unless an import of several queues has used up that ID.
 func (s *State) newQueueID(index uint64) uint64 { return max(index, s.lastQueue+1) }
 
-// HadQueue says whether a queue of that ID is there, or was there and is deleted; otherwise it may still be created.
+// HadQueue reports whether the ID lies in the past: a queue with that ID exists, was deleted, or will never exist. Otherwise it may still be
+// created.
 func (s *State) HadQueue(id uint64) bool { return id <= max(s.index, s.lastQueue) }
 
 // Trial executes the commands of an import on a copy of the metadata, one by one, to find all that would be refused.
@@ -189,6 +197,8 @@ func (t *Trial) State() *State { return t.s }
 // gatherImport takes what an import needs of the state: all of it, since it may create virtual hosts and policies for what it declares.
 func gatherImport(c *Import, s *State) *Preparation { return &Preparation{cmd: c, image: s.Image()} }
 
+// completeImport computes the matches of an Import. It tries the commands before the first declaration on a copy of the state, and matches the
+// existing and the declared objects against the resulting policies. It returns a new Import with those matches.
 func (p *Preparation) completeImport(c *Import) (Command, error) {
 	cmds, err := c.decode()
 	if err != nil {

@@ -88,7 +88,8 @@ func (s *State) Recreation(p *Parameter) *SetParameter {
 	}
 }
 
-// rename gives the cluster another name. The parameters that exist keep the old one as their site.
+// rename gives the cluster another name. The existing parameters keep the old name as their Site, so that their queues at other brokers keep their
+// names.
 func (s *State) rename(name string) {
 	if name == s.clusterName {
 		return
@@ -103,8 +104,9 @@ func (s *State) rename(name string) {
 	s.clusterName = name
 }
 
-// crashed reports whether the process of a parameter's runner has just ended without stopping in order. After the first
-// time, only runners count that had begun: when all nodes restart, each is named in turn before its death is known.
+// crashed reports whether the end of a parameter's runner counts as a crash of its job: the runner's process has ended for certain without an
+// orderly stop. After the first crash, only a runner counts that had begun the job, because when all nodes restart, each is named in turn before its
+// death is known.
 func (s *State) crashed(p *Parameter) bool {
 	n, known := tableGet(&s.nodes, p.Runner.Node)
 	died := known && n.Status == NodeDown && n.Fenced && n.Incarnation == p.Runner.Incarnation
@@ -115,6 +117,7 @@ func (s *State) crashed(p *Parameter) bool {
 // declares its queue so: it must outlast any node, and must not make publishers wait for a majority.
 const ArgMirrored = "x-warren-mirrored"
 
+// markedMirrored reports whether a queue's arguments have ArgMirrored.
 func markedMirrored(compared []Argument) bool {
 	a, ok := argument(compared, ArgMirrored)
 	return ok && a.Text == "true"

@@ -22,6 +22,7 @@ func largeLeaf[K cmp.Ordered, V any](t *largeTable[K, V], k K) int {
 	return max(sort.Search(len(t.leaves), func(i int) bool { return t.leaves[i].keys[0] > k })-1, 0)
 }
 
+// largeGet looks a key up.
 func largeGet[K cmp.Ordered, V any](t *largeTable[K, V], k K) (v V, ok bool) {
 	if t.size == 0 {
 		return v, false
@@ -29,6 +30,7 @@ func largeGet[K cmp.Ordered, V any](t *largeTable[K, V], k K) (v V, ok bool) {
 	return tableGet(&t.leaves[largeLeaf(t, k)], k)
 }
 
+// largePut sets the value of a key, and splits a leaf that has grown beyond maxLeaf.
 func largePut[K cmp.Ordered, V any](t *largeTable[K, V], k K, v V) {
 	if t.size == 0 {
 		t.leaves, t.size = []table[K, V]{{keys: []K{k}, vals: []V{v}}}, 1
@@ -47,6 +49,7 @@ func largePut[K cmp.Ordered, V any](t *largeTable[K, V], k K, v V) {
 	}
 }
 
+// largeDel removes a key, if it is there, and its leaf if that becomes empty.
 func largeDel[K cmp.Ordered, V any](t *largeTable[K, V], k K) {
 	if t.size == 0 {
 		return
@@ -61,7 +64,7 @@ func largeDel[K cmp.Ordered, V any](t *largeTable[K, V], k K) {
 	}
 }
 
-// largeAll is a copy, so that the caller may change the table while it walks.
+// largeAll returns a copy of all values in the order of their keys, so that the caller may change the table while it walks.
 func largeAll[K cmp.Ordered, V any](t *largeTable[K, V]) []V {
 	if t.size == 0 {
 		return nil
@@ -101,6 +104,7 @@ func tableUnder[V any](t *table[string, V], prefix string) []V {
 	return append([]V(nil), tableRun(t, prefix)...)
 }
 
+// largeUnder returns a copy of the values whose keys begin with prefix.
 func largeUnder[V any](t *largeTable[string, V], prefix string) (out []V) {
 	largeRuns(t, prefix, func(run []V) { out = append(out, run...) })
 	return out
@@ -117,6 +121,7 @@ func tableUnshare[K cmp.Ordered, V any](t *table[K, V]) {
 	t.keys, t.vals = slices.Clone(t.keys), slices.Clone(t.vals)
 }
 
+// largeUnshare gives the table memory of its own, so that a change does not reach the table that it was copied from.
 func largeUnshare[K cmp.Ordered, V any](t *largeTable[K, V]) {
 	t.leaves = slices.Clone(t.leaves)
 	for i := range t.leaves {

@@ -23,8 +23,8 @@ type LateCopy struct {
 	Behind bool `msgpack:"b,omitempty"`
 }
 
-// Concerns says whether the end of a copy whose last epoch is that one may be a late end. One that was behind by a
-// whole epoch has only what an ordinary failover has left over.
+// Concerns reports whether a copy whose last epoch is epoch may hold confirmed messages beyond the point from which the queue has continued. An
+// unsynchronised copy that was behind by more than one epoch has only the leftovers of an ordinary failover.
 func (l LateCopy) Concerns(epoch uint64) bool {
 	return epoch < l.Epoch && (!l.Behind || epoch+1 == l.Epoch)
 }
@@ -82,7 +82,8 @@ func (q *Queue) LateMessages() (n uint64) {
 	return n - q.LateSalvaged
 }
 
-// continueFromDisk names a member that vouches for a queue which is down its master.
+// continueFromDisk revives a queue that is down: the member c.Node, which vouches for it, enters the view and becomes master without a loss. The
+// copies that were not compared are recorded as late.
 func (s *State) continueFromDisk(index uint64, q *Queue, c *RecoverQueue) {
 	if s.FeatureEnabled(FeatureRelease5) {
 		q.noteLate(c)
@@ -92,7 +93,7 @@ func (s *State) continueFromDisk(index uint64, q *Queue, c *RecoverQueue) {
 	q.promote(c.Node, false)
 }
 
-// continueWithLoss is continueFromDisk for a member that does not vouch.
+// continueWithLoss revives a queue that is down with a member that does not vouch for it, and records the loss.
 func (s *State) continueWithLoss(index uint64, q *Queue, node string) {
 	if s.FeatureEnabled(FeatureRelease5) {
 		q.Missed = q.Empty
@@ -102,11 +103,13 @@ func (s *State) continueWithLoss(index uint64, q *Queue, node string) {
 	q.promote(node, true)
 }
 
-// noteLate remembers the copies that were not compared. One that has missed an earlier recovery keeps that entry.
+// noteLate adds to q.Late the members whose copies were not compared when c revived the queue, since they may hold more messages. Unsynchronised
+// copies are added only if c says where the queue continues. A copy that has missed an earlier recovery keeps its entry.
 func (q *Queue) noteLate(c *RecoverQueue) {
 	for _, m := range q.Members {
 		vouched := hasPlace(q.LastSynchronised, m.Node) || slices.Contains(q.Torn, m.Node)
-		if !vouched && c.Next == 0 || m.Node == c.Node || slices.Contains(c.Compared, m.Node) {
+		compared := m.Node == c.Node || slices.Contains(c.Compared, m.Node)
+		if compared || (!vouched && c.Next == 0) {
 			continue
 		}
 		i := slices.IndexFunc(q.Late, func(l LateCopy) bool { return l.Node == m.Node })
@@ -119,13 +122,13 @@ func (q *Queue) noteLate(c *RecoverQueue) {
 	}
 }
 
-// forgetLate drops the late copies that are synchronised again, or whose nodes were removed. One that has only lost its
-// place is still on its disk.
+// forgetLate drops the late copies that are synchronised again, or whose nodes were removed from the cluster. A copy whose node is merely no member
+// any more stays, because it is still on that node's disk.
 func (s *State) forgetLate(q *Queue) {
 	q.Late = slices.DeleteFunc(q.Late, func(l LateCopy) bool {
 		_, known := s.Node(l.Node)
 		m := q.member(l.Node)
-		return !known || m != nil && m.Synchronised
+		return !known || (m != nil && m.Synchronised)
 	})
 }
 

@@ -42,13 +42,14 @@ func lifecycleCommands() []Command {
 	return []Command{&SetDraining{}, &ForgetNode{}, &EnableFeature{}, &AddMember{}, &DeleteMember{}, &MarkDeparting{}, &CountLateEnd{}, &ClaimSalvage{}}
 }
 
+// addFeatures enables feature flags, and keeps the list sorted and without duplicates.
 func (s *State) addFeatures(names []string) {
 	all := append(slices.Clone(s.features), names...)
 	slices.Sort(all)
 	s.features = slices.Compact(all)
 }
 
-// lacks is the first enabled flag that a node of these versions does not know.
+// lacks returns the first enabled feature flag that a node with these versions does not support, or "".
 func (s *State) lacks(v Versions) string {
 	for _, f := range s.features {
 		if !slices.Contains(v.Features, f) {
@@ -79,6 +80,7 @@ func (s *State) setDraining(index uint64, c *SetDraining) Result {
 	return Result{}
 }
 
+// upStatus returns the status of a node that is up.
 func upStatus(draining bool) NodeStatus {
 	if draining {
 		return NodeDraining
@@ -122,6 +124,8 @@ func (s *State) forgetNode(index uint64, c *ForgetNode) Result {
 	return Result{}
 }
 
+// forgetInQueue takes a forgotten node out of one queue. If the queue is down and has waited for that node as its master, another member takes over,
+// or the queue waits for another member; it is deleted if no member has a copy.
 func (s *State) forgetInQueue(index uint64, was *Queue, node string) {
 	if was.member(node) == nil && was.Master != node && !slices.ContainsFunc(was.LastSynchronised, func(p Place) bool { return p.Node == node }) {
 		s.assignAgain(index, was)
@@ -147,6 +151,7 @@ func (s *State) forgetInQueue(index uint64, was *Queue, node string) {
 	s.publish(index, q)
 }
 
+// assignAgain brings a queue's mirrors and voters in line with the present nodes, and publishes the queue if they have changed.
 func (s *State) assignAgain(index uint64, was *Queue) {
 	q := was.clone()
 	s.limitVoters(q)
@@ -156,8 +161,8 @@ func (s *State) assignAgain(index uint64, was *Queue) {
 	}
 }
 
-// inherit gives a queue whose last master is forgotten to one who vouches for all of it and is up, or, where nobody vouches
-// any more, to whom the promotion table names. It is false if the queue has to go on waiting.
+// inherit tries to revive a queue whose last master is forgotten. It takes a member that vouches and is up, or, if no member vouches any more, the
+// one that the policy allows with a loss. It returns false if the queue stays down.
 func (s *State) inherit(index uint64, q *Queue) bool {
 	for _, p := range q.LastSynchronised {
 		if m := q.member(p.Node); m != nil && m.State == MemberJoining && q.Vouches(p.Node) {
@@ -169,8 +174,8 @@ func (s *State) inherit(index uint64, q *Queue) bool {
 	return q.Status == QueueRunning
 }
 
-// heir is the member that a queue that is down waits for once its last master is forgotten: one who vouches, or the oldest
-// that was ever in a view; ok is false if there is none, so that nobody has a copy.
+// heir returns the member for which a queue that is down waits once its last master is forgotten: a member that vouches, or else the oldest that was
+// ever in a view. ok is false if there is none, which means that no node has a copy.
 func (q *Queue) heir() (node string, ok bool) {
 	for _, p := range q.LastSynchronised {
 		if q.member(p.Node) != nil {

@@ -68,7 +68,7 @@ func hasPlace(places []Place, node string) bool {
 	return slices.ContainsFunc(places, func(p Place) bool { return p.Node == node })
 }
 
-// seats is how many members the queue has, without those that are about to be given up.
+// seats counts the queue's members, without those that are leaving and without the stand-ins for members that still have their places.
 func (q *Queue) seats() (n int) {
 	for _, m := range q.Members {
 		if !m.Leaving && (m.Replaces == "" || q.member(m.Replaces) == nil) {
@@ -88,8 +88,8 @@ func (s *State) dataNodes() (n int) {
 	return n
 }
 
-// admitVoters counts new members towards the majority, as far as the synchronised ones still are one: publishers never wait because a
-// group grows.
+// admitVoters raises the number of voters of a quorum queue or stream towards its number of members, but only as far as the synchronised members
+// remain a majority. So publishers never wait because a group grows.
 func (q *Queue) admitVoters() {
 	if q.Type.ByMajority() {
 		q.Voters = max(q.Voters, min(q.rule().Count, q.seats(), 2*synchronisedUp(q)-1))
@@ -103,10 +103,12 @@ func (s *State) limitVoters(q *Queue) {
 	}
 }
 
-// keepReserve notes the members that have left the view of a queue that cannot confirm any more. Nothing is confirmed without them, so each
-// of them can continue the queue if the remaining copies are lost. was is the record before the change.
+// keepReserve updates q.Reserve; was is the record before the change. While a queue has too few copies to confirm, a synchronised member that leaves
+// its view misses nothing that is confirmed, so it can continue the queue if the other copies are lost. The reserve ends when the queue can confirm
+// again, or has continued with a loss.
 func (s *State) keepReserve(q, was *Queue, damaged []string) {
-	keeps := q.Type.ByMajority() || q.Durable && q.MinCopies() > 1 && s.FeatureEnabled(FeatureRelease5)
+	classicWithMinimum := !q.Type.ByMajority() && q.Durable && q.MinCopies() > 1 && s.FeatureEnabled(FeatureRelease5)
+	keeps := q.Type.ByMajority() || classicWithMinimum
 	if !keeps || q.HasMinCopies() || q.LastLossEpoch != was.LastLossEpoch {
 		q.Reserve = nil
 		return
@@ -123,7 +125,7 @@ func (s *State) keepReserve(q, was *Queue, damaged []string) {
 	})
 }
 
-// callReserve lets the reserve vouch for a queue that is down.
+// callReserve adds the reserve of a queue that is down to the members that vouch for it.
 func (q *Queue) callReserve() {
 	if q.Status != QueueDown {
 		return
@@ -135,7 +137,7 @@ func (q *Queue) callReserve() {
 	}
 }
 
-// onGroup finds the queue whose members a command changes.
+// onGroup returns a clone of the running quorum queue or stream whose members a command changes. If there is none, it returns the refusal and false.
 func (s *State) onGroup(id uint64) (*Queue, Result, bool) {
 	q, r, ok := s.onQueue(id)
 	switch {
@@ -149,6 +151,7 @@ func (s *State) onGroup(id uint64) (*Queue, Result, bool) {
 	return q, r, true
 }
 
+// groupRefusal returns the refusal of AddMember or DeleteMember, with a formatted detail.
 func groupRefusal(q *Queue, code Code, format string, args ...any) Result {
 	return Result{Queue: q.ID, Err: &Error{Code: code, Kind: KindQueue, Vhost: q.Vhost, Name: q.Name, Detail: fmt.Sprintf(format, args...)}}
 }

@@ -7,7 +7,8 @@ import (
 	"warren/metadata/placement"
 )
 
-// onQueue finds the queue that a command is about.
+// onQueue returns a clone of the queue that a command is about, which the caller may change, and the result for success. If there is no such queue,
+// it returns the refusal and false.
 func (s *State) onQueue(id uint64) (*Queue, Result, bool) {
 	q, ok := largeGet(&s.queues, id)
 	if !ok {
@@ -16,7 +17,7 @@ func (s *State) onQueue(id uint64) (*Queue, Result, bool) {
 	return q.clone(), Result{Queue: id}, true
 }
 
-// unfit refuses a command about one member that no longer fits.
+// unfit refuses a command as stale, because it does not fit the queue's present record.
 func unfit(q *Queue, what string, args ...any) Result {
 	r := stale(KindQueue, q.Vhost, q.Name, what, args...)
 	r.Queue = q.ID
@@ -101,12 +102,14 @@ func (s *State) mirrorUnsynchronised(index uint64, c *MirrorUnsynchronised) Resu
 	return r
 }
 
+// forgetVoucher takes a node out of LastSynchronised.
 func (q *Queue) forgetVoucher(node string) {
 	q.LastSynchronised = slices.DeleteFunc(q.LastSynchronised, func(p Place) bool { return p.Node == node })
 }
 
-// chooseAgain: the named master has not acted and knows that it lacks something. It leaves the view, so that its successor
-// acts as after a death (its sender closes), unless it is itself the best that is left.
+// chooseAgain handles the report of the named master m, which has not acted, that its copy is incomplete. If it was revived and other members still
+// vouch, the queue goes down again. Otherwise the promotion table chooses anew. Unless m is chosen again, it leaves the view, so that its successor
+// takes over as after a crash.
 func (s *State) chooseAgain(q *Queue, m *Member) {
 	node := m.Node
 	m.Synchronised = false
@@ -240,6 +243,7 @@ func (s *State) dropMirror(index uint64, c *DropMirror) Result {
 	return r
 }
 
+// synchronisedUp counts the synchronised members of the view, including the master.
 func synchronisedUp(q *Queue) (n int) {
 	for _, m := range q.Members {
 		if m.State == MemberUp && m.Synchronised {
@@ -291,8 +295,10 @@ func (s *State) moveMirror(index uint64, c *MoveMirror) Result {
 	return r
 }
 
+// queueDown returns the refusal of a command for a queue that has no master.
 func queueDown(q *Queue) Result {
 	return Result{Queue: q.ID, Err: &Error{Code: CodeQueueDown, Kind: KindQueue, Vhost: q.Vhost, Name: q.Name, Have: q.Master}}
 }
 
+// formatID names a queue by its ID in an error.
 func formatID(id uint64) string { return "#" + strconv.FormatUint(id, 10) }

@@ -45,10 +45,11 @@ func (s *State) nodeUp(index uint64, c *NodeUp) Result {
 	return Result{}
 }
 
-// mayStillRun says whether the last incarnation of a node that is up again may not have ended. The name may have been given to another
-// machine, whose disk is new; before is what the new incarnation knows to have ended.
+// mayStillRun reports whether the previous incarnation of a node that comes up may still be running, as when the name was given to another machine.
+// before is the newest incarnation that the new one knows to have ended.
 func (s *State) mayStillRun(last *Node, before uint64) bool {
-	ended := last.Incarnation <= before || !last.Status.Up() && last.Fenced
+	fenced := !last.Status.Up() && last.Fenced
+	ended := last.Incarnation <= before || fenced
 	return !ended && s.FeatureEnabled(FeatureIdentity)
 }
 
@@ -70,7 +71,8 @@ func (s *State) nodesDown(index uint64, c *NodesDown) Result {
 	return Result{}
 }
 
-// closeNodes takes incarnations that are up, all gone together, out of every queue (metadata.md, NodesDown).
+// closeNodes marks incarnations that are up as down or stopped, takes all of them out of every queue at once, and gives their jobs to other nodes
+// (metadata.md, NodesDown).
 func (s *State) closeNodes(index uint64, down []DownNode) {
 	for _, d := range down {
 		n, _ := tableGet(&s.nodes, d.Node)
@@ -90,6 +92,9 @@ func (s *State) closeNodes(index uint64, down []DownNode) {
 	s.reassignRunners(index)
 }
 
+// closeInQueue applies the end of some incarnations to one queue. Their members become away, or lose their places if they hold nothing worth
+// keeping. If the master is among them, a successor is promoted or the queue goes down. An exclusive queue of such a node, and a transient queue
+// without a living copy, are deleted.
 func (s *State) closeInQueue(index uint64, was *Queue, down []DownNode) {
 	if was.Exclusive && closed(down, was.Owner.Node, was.Owner.Incarnation) != nil {
 		s.dropQueue(was)
@@ -133,7 +138,8 @@ func (s *State) closeInQueue(index uint64, was *Queue, down []DownNode) {
 	s.publish(index, q)
 }
 
-// succeed names the next master by the promotion table, or takes the queue down. vouching returns those who held everything before.
+// succeed names the next master by the promotion table; always allows an unsynchronised one. If no member qualifies, it takes the queue down, and
+// the members that vouching returns become its LastSynchronised.
 func (s *State) succeed(q *Queue, always bool, vouching func() []Place) {
 	node, loss, ok := placement.Promote(candidates(q.byAge(MemberUp)), always)
 	if ok {
@@ -145,8 +151,8 @@ func (s *State) succeed(q *Queue, always bool, vouching func() []Place) {
 	q.LastSynchronised = slices.Clone(vouching())
 }
 
-// vouching are those who hold everything that was confirmed: the synchronised members, or, while a revived master has
-// not acted, those from whom it was chosen.
+// vouching returns the members that hold everything that was confirmed. These are the synchronised members of the view, or LastSynchronised while
+// the queue is down or its revived master has not acted.
 func (q *Queue) vouching() []Place {
 	if len(q.LastSynchronised) > 0 {
 		return q.LastSynchronised
@@ -160,6 +166,7 @@ func (q *Queue) vouching() []Place {
 	return out
 }
 
+// closed returns the entry of down for an incarnation, or nil if the incarnation is not among them.
 func closed(down []DownNode, node string, incarnation uint64) *DownNode {
 	for i := range down {
 		if down[i].Node == node && down[i].Incarnation == incarnation {
@@ -177,9 +184,8 @@ func (s *State) forgetFormerVouchers(q *Queue) {
 	}
 }
 
-// reviveUnvouched applies the promotion table for "none synchronised" to a queue that is down and for which nobody vouches
-// any more: under always, the oldest member whose node is up goes on with what it has. It counts as a loss.
-// A member that is known to have nothing goes on only if no other has a copy, be it up or away.
+// reviveUnvouched revives a queue that is down and for which no member vouches any more, if its policy accepts a loss. The oldest member whose node
+// is up continues with what it has. A member that is known to be empty continues only if no other member, up or away, may have messages.
 func (s *State) reviveUnvouched(index uint64, q *Queue) {
 	if q.Status != QueueDown || len(q.LastSynchronised) > 0 || !q.always(ReasonFailure) || len(q.Awaited()) > 0 {
 		return

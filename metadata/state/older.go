@@ -13,7 +13,7 @@ import (
 // FeatureOf is the flag that has to be enabled before the command may be proposed; "" if none has to be. EnableFeature
 // needs none: it is refused by a node that does not know it before any node applies it.
 func FeatureOf(cmd Command) string {
-	if x, ok := cmd.(*DeclareExchange); ok && x.Type == "x-modulus-hash" || limitsBytes(cmd) {
+	if x, ok := cmd.(*DeclareExchange); (ok && x.Type == "x-modulus-hash") || limitsBytes(cmd) {
 		return FeatureRelease5
 	}
 	if p, ok := cmd.(*SetPolicy); ok {
@@ -104,7 +104,7 @@ func FeaturesOf(cmd Command) (names []string) {
 	return names
 }
 
-// needsPCRE reports whether a command stores such a pattern.
+// needsPCRE reports whether a command stores a pattern that needs FeaturePatterns.
 func needsPCRE(cmd Command) bool {
 	var patterns []string
 	switch c := cmd.(type) {
@@ -184,7 +184,8 @@ func (s *State) adoptTypes(index uint64, plans []VhostPlan) {
 	}
 }
 
-// markUnknownPositions tells the shovels that are older than the feature flag from those that have not begun.
+// markUnknownPositions runs when FeatureRelease3 is enabled. It gives each existing shovel from a queue an UnknownPosition, so that it is not
+// mistaken for a shovel that has not begun to read.
 func (s *State) markUnknownPositions() {
 	for _, was := range tableAll(&s.parameters) {
 		var source struct {

@@ -220,6 +220,7 @@ func (s *State) putVhost(index uint64, c *PutVhost) Result {
 	return Result{Created: created}
 }
 
+// sortedLimits makes the record of an owner's limits from a sorted copy of the list.
 func sortedLimits(owner string, limits []Limit) *Limits {
 	l := &Limits{Owner: owner, Limits: slices.Clone(limits)}
 	slices.SortFunc(l.Limits, func(a, b Limit) int { return cmp.Compare(a.Name, b.Name) })
@@ -285,6 +286,7 @@ func (s *State) clearTopicPermission(c *ClearTopicPermission) Result {
 	return Result{}
 }
 
+// userInVhost returns a refusal and false unless both the virtual host and the user exist.
 func (s *State) userInVhost(user, vhost string) (Result, bool) {
 	if _, ok := largeGet(&s.vhosts, vhost); !ok {
 		return refused(CodeNotFound, KindVhost, "", vhost), false
@@ -295,6 +297,7 @@ func (s *State) userInVhost(user, vhost string) (Result, bool) {
 	return Result{}, true
 }
 
+// changeUser replaces a user's record by a copy that change has edited, and reports UsersChanged.
 func (s *State) changeUser(name string, change func(*User)) Result {
 	was, ok := largeGet(&s.users, name)
 	if !ok {
@@ -307,7 +310,7 @@ func (s *State) changeUser(name string, change func(*User)) Result {
 	return Result{}
 }
 
-// forgetVhost and forgetUser drop what goes with a vhost and a user.
+// forgetVhost removes the topic permissions, limits and parameters of a virtual host that is deleted.
 func (s *State) forgetVhost(vhost string) {
 	for _, p := range tableUnder(&s.topics, key(vhost)) {
 		tableDel(&s.topics, key(p.Vhost, p.User, p.Exchange))
@@ -319,6 +322,7 @@ func (s *State) forgetVhost(vhost string) {
 	}
 }
 
+// forgetUser removes the topic permissions and limits of a user that is deleted.
 func (s *State) forgetUser(user string) {
 	for _, p := range tableAll(&s.topics) {
 		if p.User == user {
@@ -328,7 +332,7 @@ func (s *State) forgetUser(user string) {
 	tableDel(&s.userLimits, user)
 }
 
-// queueLimit refuses a queue that a vhost has no room for.
+// queueLimit returns a refusal and false if a virtual host has as many queues as its limit max-queues allows.
 func (s *State) queueLimit(vhost, name string) (Result, bool) {
 	limits, _ := tableGet(&s.vhostLimits, vhost)
 	limit, ok := limits.Get(LimitQueues)
@@ -352,10 +356,10 @@ func (s *State) UserLimits(user string) *Limits {
 	return l
 }
 
-// AllVhostLimits and AllUserLimits are those of all that have any, by ascending name.
+// AllVhostLimits are the limits of all virtual hosts that have any, by ascending name.
 func (s *State) AllVhostLimits() []*Limits { return tableAll(&s.vhostLimits) }
 
-// AllUserLimits see AllVhostLimits.
+// AllUserLimits are the limits of all users that have any, by ascending name.
 func (s *State) AllUserLimits() []*Limits { return tableAll(&s.userLimits) }
 
 // TopicPermission is a user's topic permission for an exchange.

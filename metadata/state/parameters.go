@@ -78,6 +78,7 @@ func parameterCommands() []Command {
 	return []Command{&SetParameter{}, &ClearParameter{}, &ReplaceParameter{}, &NoteProgress{}, &NoteSource{}, &SwapSeal{}}
 }
 
+// executeParameter runs a command about parameters or the seal; ok is false for any other command.
 func (s *State) executeParameter(index uint64, cmd Command) (r Result, ok bool) {
 	switch c := cmd.(type) {
 	case *SetParameter:
@@ -148,19 +149,22 @@ func (s *State) clearParameter(c *ClearParameter) Result {
 
 func parameterKey(p *Parameter) string { return key(p.Vhost, p.Component, p.Name) }
 
+// putParameter stores a parameter's record, and reports ParametersChanged.
 func (s *State) putParameter(p *Parameter) {
 	tablePut(&s.parameters, parameterKey(p), p)
 	s.parametersChanged(p.Vhost)
 }
 
+// parametersChanged adds ParametersChanged for a virtual host to the command's changes, unless it is there already.
 func (s *State) parametersChanged(vhost string) {
 	if !slices.ContainsFunc(s.changes, func(c Change) bool { return c.Kind == ParametersChanged && c.Vhost == vhost }) {
 		s.changes = append(s.changes, Change{Kind: ParametersChanged, Vhost: vhost})
 	}
 }
 
-// nameRunner gives a parameter to the node that runs the fewest, the first by name of equals; none if no node can. doubt: the runner
-// before may still be at work.
+// nameRunner gives a parameter's job to the running node with the fewest jobs, the first by name among equals, under a new term. The job has no
+// runner if no node can take it. doubt says that the previous runner may still be at work. An earlier doubt is kept if the job has had no runner
+// since.
 func (s *State) nameRunner(index uint64, p *Parameter, doubt bool) {
 	runs := map[string]int{}
 	for _, o := range s.parameters.vals {
@@ -173,10 +177,12 @@ func (s *State) nameRunner(index uint64, p *Parameter, doubt bool) {
 			p.Runner = Place{n.Name, n.Incarnation}
 		}
 	}
-	p.Doubt = doubt || p.Doubt && was.Node == ""
+	inherited := p.Doubt && was.Node == ""
+	p.Doubt = doubt || inherited
 }
 
-// reassignRunners names others for the parameters whose runner's incarnation is over, or which have none.
+// reassignRunners names a new runner for each parameter that has none, or whose runner is down, draining or an old incarnation. It counts a crash of
+// the job where the runner has died.
 func (s *State) reassignRunners(index uint64) {
 	for _, was := range tableAll(&s.parameters) {
 		n, known := tableGet(&s.nodes, was.Runner.Node)
@@ -184,7 +190,8 @@ func (s *State) reassignRunners(index uint64) {
 			continue
 		}
 		now := *was
-		ended := was.Runner.Node == "" || known && (n.Fenced || n.Incarnation > was.Runner.Incarnation && n.Replaced != was.Runner.Incarnation)
+		restarted := known && n.Incarnation > was.Runner.Incarnation && n.Replaced != was.Runner.Incarnation
+		ended := was.Runner.Node == "" || (known && n.Fenced) || restarted
 		if s.crashed(was) && s.FeatureEnabled(FeatureRelease3) {
 			now.Crashes++
 		}

@@ -29,6 +29,8 @@ func (s *State) clearPolicy(index uint64, c *ClearPolicy) Result {
 	return Result{}
 }
 
+// planFits returns a refusal and false unless the virtual host exists, and its policies and objects are still those from which the plan was
+// computed.
 func (s *State) planFits(vhost, name string, p Plan) (Result, bool) {
 	v, ok := largeGet(&s.vhosts, vhost)
 	if !ok {
@@ -83,6 +85,8 @@ func (s *State) replan(index uint64, vhost string, p Plan) {
 	}
 }
 
+// effectiveOrNone returns the merged definition of a match. If the match names a policy that does not exist, it clears the object's match through
+// set, and returns nil.
 func (s *State) effectiveOrNone(vhost string, m Match, set func(Match)) policy.Definition {
 	d, ok := s.effective(vhost, m)
 	if !ok {
@@ -92,10 +96,12 @@ func (s *State) effectiveOrNone(vhost string, m Match, set func(Match)) policy.D
 	return d
 }
 
+// setMatch records which policy and operator policy apply to the exchange.
 func (x *Exchange) setMatch(m Match) {
 	x.Policy, x.HasPolicy, x.OperatorPolicy, x.HasOperator = m.Policy, m.HasPolicy, m.Operator, m.HasOperator
 }
 
+// match returns which policy and operator policy apply to the exchange.
 func (x *Exchange) match() Match {
 	return Match{Policy: x.Policy, HasPolicy: x.HasPolicy, Operator: x.OperatorPolicy, HasOperator: x.HasOperator}
 }

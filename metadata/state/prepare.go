@@ -109,7 +109,8 @@ func (p *Preparation) Complete(check func() error) (Command, error) {
 	return p.cmd, nil
 }
 
-// change replaces the policy of a name, or removes it.
+// change applies the command's edit to the preparation's own list of policies: it replaces the policy of that name, or removes it if there is no
+// replacement. It records the edit for rematch.
 func (p *Preparation) change(operator bool, name string, replacement ...*Policy) {
 	list := &p.policies
 	if operator {
@@ -129,8 +130,9 @@ type policyEdit struct {
 	priorities map[string]int64 // of the policies of its kind, before the change
 }
 
-// rematch is rules.match for an object that had the match m before the edit. It runs no pattern whose result follows
-// from m, so that a slow one does not hold up the changes of other policies.
+// rematch returns an object's match after the edit, given its match m before. It runs only the patterns whose result does not follow from m: that of
+// the edited policy, and those that rank below the previous match. So a slow pattern does not hold up the changes of other policies. Without an
+// edit, it runs all patterns.
 func (e *policyEdit) rematch(r rules, kind policy.ApplyTo, name string, m Match) (Match, error) {
 	if e == nil || name == TraceExchange { // Apply creates that exchange without a match
 		return r.match(kind, name)
@@ -144,7 +146,7 @@ func (e *policyEdit) rematch(r rules, kind policy.ApplyTo, name string, m Match)
 	var err error
 	for i := 0; i < len(sorted) && !*has && err == nil; i++ {
 		rule := sorted[i]
-		untried := had && (rule.Priority < priority || rule.Priority == priority && rule.Name > was)
+		untried := had && (rule.Priority < priority || (rule.Priority == priority && rule.Name > was))
 		if rule.Name == e.name || untried {
 			*chosen, *has, err = policy.Choose(sorted[i:i+1], kind, name)
 		} else if had && rule.Name == was {
@@ -154,6 +156,7 @@ func (e *policyEdit) rematch(r rules, kind policy.ApplyTo, name string, m Match)
 	return m, tooLong(name, err)
 }
 
+// without returns a copy of the policies without the one of that name.
 func without(ps []*Policy, name string) []*Policy {
 	return slices.DeleteFunc(slices.Clone(ps), func(p *Policy) bool { return p.Name == name })
 }
@@ -163,6 +166,7 @@ type rules struct {
 	user, operator map[policy.ApplyTo][]policy.Rule
 }
 
+// matcher compiles the preparation's policies and operator policies.
 func (p *Preparation) matcher() (rules, error) {
 	user, err := compile(p.policies, p.byType)
 	if err != nil {
@@ -172,6 +176,8 @@ func (p *Preparation) matcher() (rules, error) {
 	return rules{user, operator}, err
 }
 
+// compile compiles the patterns of policies, and returns the rules for each kind of object in the order of their priority. With byType, a policy is
+// left out for a kind of object that does not support one of its keys.
 func compile(ps []*Policy, byType bool) (map[policy.ApplyTo][]policy.Rule, error) {
 	out := map[policy.ApplyTo][]policy.Rule{}
 	for _, p := range ps {
@@ -191,6 +197,7 @@ func compile(ps []*Policy, byType bool) (map[policy.ApplyTo][]policy.Rule, error
 	return out, nil
 }
 
+// match chooses the policy and the operator policy for an object of that kind and name.
 func (r rules) match(kind policy.ApplyTo, name string) (m Match, err error) {
 	if m.Policy, m.HasPolicy, err = policy.Choose(r.user[kind], kind, name); err != nil {
 		return m, tooLong(name, err)
@@ -201,6 +208,7 @@ func (r rules) match(kind policy.ApplyTo, name string) (m Match, err error) {
 	return m, nil
 }
 
+// tooLong turns the timeout of a pattern on a name into a refusal with CodePattern. Other errors, and nil, are returned as they are.
 func tooLong(name string, err error) error {
 	if !errors.Is(err, policy.ErrTimeout) {
 		return err

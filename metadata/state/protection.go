@@ -40,7 +40,7 @@ func (s *State) protect(c *Protect) Result {
 	return Result{}
 }
 
-// protected is the refusal to delete a vhost that is protected, or has a queue that is; nil: there is none.
+// protected returns the refusal to delete a virtual host that is protected or has a protected queue, or nil.
 func (s *State) protected(v *Vhost) *Error {
 	detail := ""
 	if v.Protected {
@@ -57,7 +57,7 @@ func (s *State) protected(v *Vhost) *Error {
 	return &Error{Code: CodeInvalid, Kind: KindVhost, Name: v.Name, Detail: detail}
 }
 
-// protectedExchange is the refusal to delete an exchange whose own queue is protected; nil: there is none.
+// protectedExchange returns the refusal to delete an exchange whose holding queue is protected, or nil.
 func (s *State) protectedExchange(x *Exchange) *Error {
 	name := OwnQueue(x.Name, x.Type)
 	if name == "" || !s.FeatureEnabled(FeatureRelease3) {

@@ -84,7 +84,8 @@ func (s *State) placeQueue(index uint64, q *Queue, c *DeclareQueue) *Error {
 // Redeclare is the answer to a declaration of a queue that is there: whether it is the same, or what differs, with RabbitMQ's
 // words and in its order: access, state, flags, arguments. It changes nothing.
 func Redeclare(q *Queue, c *DeclareQueue) Result {
-	if q.Exclusive != c.Exclusive || q.Exclusive && q.Owner != c.Owner {
+	otherOwner := q.Exclusive && q.Owner != c.Owner
+	if q.Exclusive != c.Exclusive || otherOwner {
 		return refused(CodeLocked, KindQueue, c.Vhost, c.Name)
 	}
 	if q.Status == QueueDown {
@@ -107,6 +108,7 @@ func Redeclare(q *Queue, c *DeclareQueue) Result {
 	return Result{Queue: q.ID}
 }
 
+// inequivalent returns the refusal of a declaration in which key has the value want, while the existing object has the value have.
 func inequivalent(kind Kind, vhost, name, key, have, want string) Result {
 	return Result{Err: &Error{Code: CodeInequivalent, Kind: kind, Vhost: vhost, Name: name, Key: key, Have: have, Want: want}}
 }
@@ -114,7 +116,8 @@ func inequivalent(kind Kind, vhost, name, key, have, want string) Result {
 // firstCompared are the arguments that RabbitMQ looks at first, in its order, when it looks for one that differs.
 var firstCompared = []string{"x-expires", "x-message-ttl", "x-dead-letter-exchange", "x-dead-letter-routing-key"}
 
-// compareArguments finds the first argument that differs. Integers of different widths are the same.
+// compareArguments compares the arguments of an existing object with those of a new declaration. It returns the refusal for the first that differs,
+// and false. Integers of different widths count as the same type.
 func compareArguments(kind Kind, vhost, name string, have, want []Argument) (Result, bool) {
 	keys := slices.Clone(firstCompared)
 	for _, args := range [][]Argument{have, want} {
@@ -138,6 +141,7 @@ func compareArguments(kind Kind, vhost, name string, have, want []Argument) (Res
 	return Result{}, true
 }
 
+// argument finds an argument by its key.
 func argument(args []Argument, key string) (Argument, bool) {
 	i := slices.IndexFunc(args, func(a Argument) bool { return a.Key == key })
 	if i < 0 {
@@ -146,10 +150,12 @@ func argument(args []Argument, key string) (Argument, bool) {
 	return args[i], true
 }
 
+// typed describes an argument's value and type in RabbitMQ's words.
 func typed(a Argument) string {
 	return fmt.Sprintf("the value '%s' of type '%s'", a.Text, a.Type)
 }
 
+// typeClass maps all integer types to one name, and both floating-point types to another, for comparing arguments.
 func typeClass(t string) string {
 	switch t {
 	case "byte", "short", "signedint", "long", "unsignedbyte", "unsignedshort", "unsignedint":
@@ -165,7 +171,7 @@ func (s *State) deleteQueue(c *DeleteQueue) Result {
 		return refused(CodeNotFound, KindVhost, "", c.Vhost)
 	}
 	q, ok := s.Queue(c.Vhost, c.Name)
-	if !ok || c.ID != 0 && c.ID != q.ID {
+	if !ok || (c.ID != 0 && c.ID != q.ID) {
 		return refused(CodeNotFound, KindQueue, c.Vhost, c.Name)
 	}
 	if q.Exclusive && c.Owner != (Owner{}) && q.Owner != c.Owner {
@@ -174,7 +180,8 @@ func (s *State) deleteQueue(c *DeleteQueue) Result {
 	if q.Protected {
 		return Result{Err: &Error{Code: CodeInvalid, Kind: KindQueue, Vhost: c.Vhost, Name: c.Name, Detail: protectedText}}
 	}
-	if s.holds(q) || c.Expired && q.Durable && s.Seal().Set() { // its master had not heard of the seal
+	expiredUnderSeal := c.Expired && q.Durable && s.Seal().Set() // its master had not heard of the seal
+	if s.holds(q) || expiredUnderSeal {
 		return refused(CodeInUse, KindQueue, c.Vhost, c.Name)
 	}
 	if c.Expired {
@@ -193,10 +200,12 @@ func (s *State) setHadConsumers(c *SetHadConsumers) Result {
 	return r
 }
 
+// setMatch records which policy and operator policy apply to the queue.
 func (q *Queue) setMatch(m Match) {
 	q.Policy, q.HasPolicy, q.OperatorPolicy, q.HasOperator = m.Policy, m.HasPolicy, m.Operator, m.HasOperator
 }
 
+// match returns which policy and operator policy apply to the queue.
 func (q *Queue) match() Match {
 	return Match{Policy: q.Policy, HasPolicy: q.HasPolicy, Operator: q.OperatorPolicy, HasOperator: q.HasOperator}
 }
@@ -221,7 +230,8 @@ func (s *State) effective(vhost string, m Match) (d policy.Definition, ok bool) 
 	return policy.Merge(user, operator), true
 }
 
-// objectCreated notes that the set of names that policies are matched against has grown.
+// objectCreated raises a virtual host's ObjectVersion after a queue or an exchange was created, so that a Plan which lacks the object is refused as
+// stale.
 func (s *State) objectCreated(index uint64, v *Vhost) {
 	now := *v
 	now.ObjectVersion = index

@@ -63,6 +63,7 @@ func (t QueueType) PolicyKind() policy.ApplyTo { return queueTypes[t].policies }
 // FeatureQueueTypes yet: clients see a quorum queue, and the metadata treat it as a mirrored one.
 func (q *Queue) DeclaredType() QueueType { return declaredType(q.Compared) }
 
+// declaredType returns the type that a queue's arguments name; Classic if they name none.
 func declaredType(compared []Argument) QueueType {
 	a, _ := argument(compared, ArgQueueType)
 	t, _ := ParseQueueType(a.Text)
@@ -102,6 +103,7 @@ func (q *Queue) PolicyDefinition() policy.Definition {
 	return withoutMirroring(q.Effective)
 }
 
+// withoutMirroring returns a copy of a definition without its ha- keys.
 func withoutMirroring(d policy.Definition) policy.Definition {
 	return slices.DeleteFunc(slices.Clone(d), func(e policy.Entry) bool { return strings.HasPrefix(e.Key, "ha-") })
 }
@@ -134,7 +136,8 @@ func (q *Queue) setEffective(d policy.Definition) {
 	}
 }
 
-// withGroup adds the keys for so many copies that synchronise by themselves, of which only a complete one is promoted.
+// withGroup adds to a definition the mirroring keys for size copies that synchronise automatically, and of which only a synchronised one is
+// promoted. It replaces ha-params, and keeps the other keys that d has.
 func withGroup(d policy.Definition, size int) policy.Definition {
 	out := slices.DeleteFunc(slices.Clone(d), func(e policy.Entry) bool { return e.Key == "ha-params" })
 	for _, e := range []policy.Entry{

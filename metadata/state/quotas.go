@@ -58,6 +58,8 @@ type countedObject struct {
 	what, setting   string
 }
 
+// newObject returns the object that a command would create, with its quota and the number of such objects. isNew is false if the object exists, or
+// the command creates nothing that is counted.
 func (q Quotas) newObject(s *State, cmd Command) (n countedObject, isNew bool) {
 	var exists bool
 	switch c := cmd.(type) {

@@ -21,6 +21,7 @@ func NewRehearsal(nodes []*Node, features []string, queues []*Queue) *Rehearsal 
 	return &Rehearsal{s}
 }
 
+// nextIndex returns the index for the next command that is tried out.
 func (r *Rehearsal) nextIndex() uint64 {
 	r.s.index++
 	return r.s.index

@@ -5,8 +5,9 @@ import "slices"
 // A policy may allow the promotion of an unsynchronised mirror. That is put off while a complete copy is about to return
 // (docs/design/verdicts.md, A complete copy that returns).
 
-// deferPromotion notes the mirrors that the policy would promote with a loss, if the queue should wait instead. q has just lost
-// its master by down, and was is its record before that.
+// deferPromotion decides whether a durable queue without a synchronised mirror waits instead of promoting a mirror with a loss. It waits if the node
+// of a complete copy is up, or was declared down but still answers. The mirrors of the view are then recorded as Fallbacks. q has just lost its
+// master by down, and was is its record before that.
 func (s *State) deferPromotion(q, was *Queue, down []DownNode) (deferred bool) {
 	if !q.Durable || synchronisedUp(q) > 0 || !s.FeatureEnabled(FeatureRelease6) {
 		return false
@@ -17,7 +18,7 @@ func (s *State) deferPromotion(q, was *Queue, down []DownNode) (deferred bool) {
 			return false
 		}
 		d := closed(down, m.Node, m.Incarnation)
-		return m.State != MemberAway || d != nil && d.Answers
+		return m.State != MemberAway || (d != nil && d.Answers)
 	}
 	if !slices.ContainsFunc(slices.Concat(was.vouching(), was.Reserve), returns) {
 		return false

@@ -20,7 +20,8 @@ func IsBuffer(queue string) bool {
 	return strings.HasPrefix(queue, ShovelBuffer) || strings.HasPrefix(queue, FederationBuffer)
 }
 
-// noteSource keeps the name of an exchange whose messages a shovel's or link's queue may hold when a binding goes.
+// noteSource is called when a binding is removed. If it led to the queue of a shovel or a federation link, the queue records the exchange in
+// Sources, because it may still hold that exchange's messages, which the exchange's permissions guard.
 func (s *State) noteSource(b *Binding) {
 	if b.Kind != KindQueue || !IsBuffer(b.Destination) || !s.FeatureEnabled(FeatureRelease3) {
 		return
@@ -46,7 +47,7 @@ func (s *State) SourcesOf(vhost, queue string) (sources []string) {
 	return slices.Compact(sources)
 }
 
-// restoreSources lets the exchanges that guarded a queue in another cluster guard it here.
+// restoreSources gives a restored queue the Sources that it had in the other cluster, up to mostSources.
 func (s *State) restoreSources(q *Queue, sources []string) {
 	if s.FeatureEnabled(FeatureRelease3) {
 		q.Sources = sources[:min(len(sources), mostSources)]
@@ -79,7 +80,8 @@ func (s *State) MayRevoke(cmd Command) bool {
 	return false
 }
 
-// MayRepeatRevocation says whether a command sets rights that are set already. It may take nothing away only because an earlier attempt has.
+// MayRepeatRevocation reports whether a command overwrites a user or a permission that exists. It may be the repetition of a command that has taken
+// a right away, although MayRevoke sees no difference any more.
 func (s *State) MayRepeatRevocation(cmd Command) (set bool) {
 	switch c := cmd.(type) {
 	case *PutUser:
@@ -92,6 +94,7 @@ func (s *State) MayRepeatRevocation(cmd Command) (set bool) {
 	return set
 }
 
+// lacksOne reports whether one of the tags in was is missing from now.
 func lacksOne(now, was []string) bool {
 	return slices.ContainsFunc(was, func(tag string) bool { return !slices.Contains(now, tag) })
 }

@@ -30,7 +30,7 @@ const (
 // Set reports whether the cluster is sealed.
 func (s Seal) Set() bool { return s != Seal{} }
 
-// Why is a clause about the cluster, for operators.
+// Why returns a clause for operators that says why the cluster is sealed.
 func (s Seal) Why() string {
 	switch s.Role {
 	case SealFilling:
@@ -41,7 +41,8 @@ func (s Seal) Why() string {
 	return fmt.Sprintf("the cluster of %s has taken over", s.PartnerNode)
 }
 
-// SwapSeal (FeatureRelease5) sets, changes or removes the seal. CodeStale if that is neither Was nor Now.
+// SwapSeal (FeatureRelease5) replaces the seal Was by Now; a zero Seal stands for none. It changes nothing if the seal is Now already, and is
+// refused with CodeStale if the seal is neither.
 type SwapSeal struct {
 	Was Seal `msgpack:"w"`
 	Now Seal `msgpack:"n"`

@@ -106,6 +106,7 @@ func Load(data []byte) (*State, error) {
 // change.
 func (im *Image) State() *State { return im.snap.state() }
 
+// state builds a State, with its derived indexes and counts, from the lists of a snapshot. The records are shared.
 func (snap *snapshot) state() *State {
 	s := New()
 	s.index, s.clusterID, s.clusterName = snap.Index, snap.ClusterID, snap.ClusterName
@@ -149,6 +150,7 @@ func (snap *snapshot) state() *State {
 	return s
 }
 
+// loadOperators loads the parts of a snapshot that the first version did not have, such as feature flags, limits and parameters.
 func (s *State) loadOperators(snap *snapshot) {
 	s.features, s.lastQueue, s.forgotten = snap.Features, snap.LastQueue, snap.Forgotten
 	s.expired, s.calendar = slices.Clip(snap.Expired), snap.Calendar

@@ -70,8 +70,9 @@ func (s *State) putQueue(now *Queue) {
 	s.touch(now.ID, Change{Kind: kind, Vhost: now.Vhost, Queue: now, OldQueue: was})
 }
 
-// wentAlong says whether a queue has gone while a command walks through all: the deletion of another can take an auto-delete exchange and
-// its own queue along. Earlier versions put such a queue back or count it off twice, and their logs must give the same state.
+// wentAlong reports whether a holding queue has been deleted while a command walks through all queues. That happens when the deletion of another
+// queue takes an auto-delete exchange and its holding queue along. Before FeatureRelease3 it reports false, because the logs of earlier versions
+// must give the same state.
 func (s *State) wentAlong(q *Queue) bool {
 	if !IsHoldingQueue(q.Name) {
 		return false
@@ -102,6 +103,7 @@ func (s *State) dropQueue(q *Queue) {
 	}
 }
 
+// touch adds a queue's change to the command's changes, and remembers its position, so that a further change of that queue updates the same entry.
 func (s *State) touch(id uint64, c Change) {
 	if s.touched == nil {
 		s.touched = map[uint64]int{}
@@ -110,7 +112,8 @@ func (s *State) touch(id uint64, c Change) {
 	s.changes = append(s.changes, c)
 }
 
-// recount is count for a changed queue. Most changes leave the copies where they are.
+// recount updates the counts of copies and masters per node for a queue whose record changes from was, which may be nil, to now. It does little if
+// the copies stay on their nodes, as most changes leave them.
 func (s *State) recount(was, now *Queue) {
 	moved := func(m Member) bool { return now.member(m.Node) == nil }
 	if was == nil || len(was.Members) != len(now.Members) || slices.ContainsFunc(was.Members, moved) {
@@ -122,6 +125,7 @@ func (s *State) recount(was, now *Queue) {
 	}
 }
 
+// count adds a queue to the counts of copies, masters and session queues, or with by = -1 takes it off. q may be nil.
 func (s *State) count(q *Queue, by int) {
 	if q == nil {
 		return
@@ -135,6 +139,7 @@ func (s *State) count(q *Queue, by int) {
 	}
 }
 
+// putNode stores a node's record. A command reports one NodeChanged for each node, with the newest record.
 func (s *State) putNode(n *Node) {
 	was, _ := tableGet(&s.nodes, n.Name)
 	tablePut(&s.nodes, n.Name, n)
@@ -147,6 +152,7 @@ func (s *State) putNode(n *Node) {
 	s.changes = append(s.changes, Change{Kind: NodeChanged, Node: n, OldNode: was})
 }
 
+// putExchange stores an exchange's record, and reports a change of that kind.
 func (s *State) putExchange(x *Exchange, kind ChangeKind) {
 	largePut(&s.exchanges, key(x.Vhost, x.Name), x)
 	s.changes = append(s.changes, Change{Kind: kind, Vhost: x.Vhost, Exchange: x})
@@ -166,21 +172,25 @@ func (s *State) dropExchange(x *Exchange) {
 	}
 }
 
+// bindingKey is a binding's key in State.bindings, which sorts by source.
 func bindingKey(b *Binding) string {
 	return key(b.Vhost, b.Source, string(b.Kind), b.Destination, b.RoutingKey, string(b.Arguments))
 }
 
+// bindingToKey is a binding's key in State.bindingsTo, which sorts by destination.
 func bindingToKey(b *Binding) string {
 	return key(b.Vhost, string(b.Kind), b.Destination, b.Source, b.RoutingKey, string(b.Arguments))
 }
 
+// putBinding stores a new binding in both tables, and reports BindingAdded.
 func (s *State) putBinding(b *Binding) {
 	largePut(&s.bindings, bindingKey(b), b)
 	largePut(&s.bindingsTo, bindingToKey(b), b)
 	s.changes = append(s.changes, Change{Kind: BindingAdded, Vhost: b.Vhost, Binding: b})
 }
 
-// dropBinding removes a binding, and its source when that was an auto-delete exchange's last one.
+// dropBinding removes a binding. If it was the last binding from an auto-delete exchange, the exchange is deleted too, unless its holding queue is
+// protected.
 func (s *State) dropBinding(b *Binding) {
 	if _, ok := largeGet(&s.bindings, bindingKey(b)); !ok {
 		return // gone already by the deletion of its source
@@ -192,6 +202,7 @@ func (s *State) dropBinding(b *Binding) {
 	}
 }
 
+// dropBindingAlone removes a binding, and leaves its source exchange in place.
 func (s *State) dropBindingAlone(b *Binding) {
 	s.noteSource(b)
 	largeDel(&s.bindings, bindingKey(b))
@@ -200,7 +211,8 @@ func (s *State) dropBindingAlone(b *Binding) {
 	s.changes = append(s.changes, Change{Kind: BindingRemoved, Vhost: b.Vhost, Binding: b})
 }
 
-// clone is a copy whose Members and LastSynchronised may be changed; the other slices stay shared and untouched.
+// clone returns a copy of the record in which Members, LastSynchronised, Reserve and Late may be changed. The other slices are shared, and must be
+// copied before they are written to.
 func (q *Queue) clone() *Queue {
 	c := *q
 	c.Members = slices.Clone(q.Members)

@@ -23,7 +23,8 @@ func (s *State) mendSession(c *MendSession) Result {
 	return r
 }
 
-// noteRemovedSubscription takes a binding that somebody else than its subscriber removes.
+// noteRemovedSubscription is called for a binding that is removed without its subscriber's request. If the binding is a subscription of MQTT, it
+// reports SubscriptionRemoved, and marks the session's queue as Incomplete until the client has been told.
 func (s *State) noteRemovedSubscription(b *Binding) {
 	subscribes := b.Kind == KindQueue && (IsSessionQueue(b.Destination) || strings.HasPrefix(b.Destination, FanOutPrefix))
 	if !subscribes || !s.FeatureEnabled(FeatureRelease5) {

@@ -24,6 +24,7 @@ func (s *State) initCluster(index uint64, c *InitCluster) Result {
 	return Result{Created: true}
 }
 
+// createVhost adds a virtual host with its predeclared exchanges.
 func (s *State) createVhost(index uint64, name string) {
 	largePut(&s.vhosts, name, &Vhost{Name: name, PolicyVersion: index, ObjectVersion: index})
 	s.changes = append(s.changes, Change{Kind: VhostCreated, Vhost: name})
@@ -145,6 +146,8 @@ func (s *State) declareExchange(index uint64, c *DeclareExchange) Result {
 	return Result{Created: true}
 }
 
+// redeclareExchange answers the declaration of an exchange that exists: with success if it is the same, or else with the first property that
+// differs.
 func redeclareExchange(x *Exchange, c *DeclareExchange) Result {
 	for _, f := range []struct{ key, have, want string }{{"type", x.Type, c.Type},
 		{"durable", fmt.Sprint(x.Durable), fmt.Sprint(c.Durable)}, {"auto_delete", fmt.Sprint(x.AutoDelete), fmt.Sprint(c.AutoDelete)},
@@ -175,7 +178,8 @@ func (s *State) deleteExchange(c *DeleteExchange) Result {
 	return Result{}
 }
 
-// bindable checks both ends of a binding.
+// bindable returns a refusal and false unless both ends of a binding exist, and owner may use the destination. A zero owner may bind an exclusive
+// queue.
 func (s *State) bindable(b Binding, owner Owner) (Result, bool) {
 	if _, ok := largeGet(&s.vhosts, b.Vhost); !ok {
 		return refused(CodeNotFound, KindVhost, "", b.Vhost), false
@@ -211,8 +215,8 @@ func (s *State) bind(c *Bind) Result {
 	return Result{Created: true}
 }
 
-// unbind removes a binding. That there is none is fine, also where another connection's exclusive queue is named; that there is no
-// such queue or exchange is told.
+// unbind removes a binding. A binding that does not exist is no error, even if it names another connection's exclusive queue. A missing queue or
+// exchange is refused.
 func (s *State) unbind(c *Unbind) Result {
 	if q, ok := s.Queue(c.Binding.Vhost, c.Binding.Destination); ok && c.Binding.Kind == KindQueue && q.Exclusive {
 		if _, ok := largeGet(&s.bindings, bindingKey(&c.Binding)); !ok {

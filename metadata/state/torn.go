@@ -5,8 +5,8 @@ import "slices"
 // A copy is torn if it was synchronised and its disk has lost messages that it can name. It stands back while a whole copy
 // may return. If none does, it can continue the queue as its history, so that the other copies are asked for the rest.
 
-// noteTorn remembers a torn copy that stops vouching for a queue that is down. Its report may come twice, because a copy
-// repeats it at each change of the record until it has seen it applied.
+// noteTorn updates q.Torn when a copy stops vouching for a queue that is down. The copy is torn if it has vouched, and its report says that it could
+// continue as the last copy. The same report may come twice, because a copy repeats it until it has seen it applied.
 func (q *Queue) noteTorn(report *MirrorUnsynchronised) {
 	vouched := hasPlace(q.LastSynchronised, report.Node) || slices.Contains(q.Torn, report.Node)
 	q.Torn = slices.DeleteFunc(slices.Clone(q.Torn), func(node string) bool { return node == report.Node })
@@ -15,7 +15,8 @@ func (q *Queue) noteTorn(report *MirrorUnsynchronised) {
 	}
 }
 
-// recallTorn lets one torn copy vouch again when no other does, if possible one whose node is up.
+// recallTorn makes one torn copy vouch for a queue that is down when no other member does. It prefers a copy whose node is up. It also drops the
+// torn copies that are no members any more.
 func (q *Queue) recallTorn() {
 	if len(q.Torn) == 0 {
 		return

@@ -22,6 +22,8 @@ func (q *Queue) OthersUnwritten(node string) bool {
 	return !slices.ContainsFunc(q.LastSynchronised, func(p Place) bool { return p.Node != node && !q.IsUnwritten(p.Node) })
 }
 
+// noteUnwritten records the report of a member that vouches for a queue which is down, and says that its copy was never written. The report is
+// refused as stale if the queue does not wait for that member, or another copy is known to have messages.
 func (s *State) noteUnwritten(index uint64, q *Queue, m Member) Result {
 	if q.Status != QueueDown || q.Written || !hasPlace(q.LastSynchronised, m.Node) || q.IsUnwritten(m.Node) {
 		return unfit(q, "it does not wait for %s", m.Node)
@@ -32,7 +34,8 @@ func (s *State) noteUnwritten(index uint64, q *Queue, m Member) Result {
 	return Result{Queue: q.ID}
 }
 
-// noteWritten takes the places of the copies that were never written, since another has messages. It returns their nodes.
+// noteWritten records that some copy has messages, which proves that the copies that were never written are incomplete. Those stop vouching, and
+// their nodes are returned.
 func (q *Queue) noteWritten() (withdrawn []string) {
 	for _, p := range q.Unwritten {
 		if q.IsUnwritten(p.Node) {
@@ -44,7 +47,8 @@ func (q *Queue) noteWritten() (withdrawn []string) {
 	return withdrawn
 }
 
-// noteEmpty remembers which of the copies that have stopped vouching hold nothing. The one that reports is the first.
+// noteEmpty updates q.Empty for the nodes in withdrawn, which have just stopped vouching. The first of them has sent the report, and counts as empty
+// unless the report says Written. The others were never written.
 func (s *State) noteEmpty(q *Queue, report *MirrorUnsynchronised, withdrawn []string) {
 	if !s.FeatureEnabled(FeatureUnwritten) || !s.FeatureEnabled(FeatureRelease3) {
 		return

@@ -252,6 +252,9 @@ func (s *Store) Usage() (Usage, error) {
 	if s.space.tight.Load() || s.undone.Load() {
 		s.kick(s.tendC)
 	}
+	if u.Bodies > u.Budget { // the pager may have found no room, and publishers that are held cause no commit that would wake it
+		s.kick(s.pageC)
+	}
 	sp, err2 := s.fs.Space(s.o.Dir)
 	u.Free, u.Total, u.Least = uint64(s.space.free.Load()), sp.Total, uint64(s.space.floor+max(s.space.floor, s.space.wanted.Load()))
 	if s.reclaims() {

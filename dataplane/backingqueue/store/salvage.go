@@ -63,6 +63,7 @@ type AsideSet struct {
 	Published int    // how many of Messages have been published again
 	Target    string // where the last of them went, as Aside.Mark found it; "": unknown
 	last      uint64 // position of the last of them
+	ignored   error  // why the set's NOTE or PROGRESS is treated as missing; nil if neither is damaged
 }
 
 func writeNote(files vfs.FS, dir string, id backingqueue.ID, l Label, messages int, bytes int64) error {
@@ -112,14 +113,15 @@ func (s *Store) asideSet(name string) (set AsideSet, ok bool, err error) {
 	}
 	set = AsideSet{Name: name, Path: s.dir("aside", name), When: when, Queue: queue}
 	var n asideNote
-	if set.Noted, err = s.readJSON(set.Path+"/"+noteFile, &n, &n.Version); err != nil {
+	if set.Noted, err = s.readJSON(&set, noteFile, &n, &n.Version); err != nil {
 		return set, false, err
 	}
 	var p asideProgress
-	if _, err = s.readJSON(set.Path+"/"+progressFile, &p, &p.Version); err != nil {
+	if begun, err := s.readJSON(&set, progressFile, &p, &p.Version); err != nil {
 		return set, false, err
+	} else if begun {
+		set.Published, set.last, set.Target = p.Messages, p.Last, p.Target
 	}
-	set.Published, set.last, set.Target = p.Messages, p.Last, p.Target
 	if set.Noted {
 		set.Label, set.Messages, set.Bytes = Label{n.VHost, n.Name, n.Why}, n.Messages, n.Bytes
 		if whole, growing := s.growingSets.Load(name); growing {
@@ -134,22 +136,27 @@ func (s *Store) asideSet(name string) (set AsideSet, ok bool, err error) {
 	return set, err == nil, err
 }
 
-// readJSON reads a file of a set; there: it exists.
-func (s *Store) readJSON(path string, v any, version *int) (there bool, err error) {
-	b, err := vfs.ReadFile(s.fs, path)
+// readJSON decodes the NOTE or PROGRESS of a set into v, whose version field is given, too. usable is false if the file is missing or
+// damaged. Damage is recorded in set.ignored and is no error, because the messages can be read without either file.
+func (s *Store) readJSON(set *AsideSet, name string, v any, version *int) (usable bool, err error) {
+	path := set.Path + "/" + name
+	b, err := vfs.ReadAround(s.fs, path, nil)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(b, v)
-	}
-	if err == nil && *version != asideVersion {
-		err = fmt.Errorf("version %d: %w", *version, record.ErrFormat)
-	}
-	if err != nil {
+	} else if err != nil {
 		return false, fmt.Errorf("read %s: %w", path, err)
 	}
-	return true, nil
+	err = json.Unmarshal(b, v)
+	if *version > asideVersion {
+		return false, fmt.Errorf("read %s: version %d: %w", path, *version, record.ErrFormat)
+	}
+	if err == nil && *version != asideVersion {
+		err = errors.New("it has no valid version")
+	}
+	if err != nil {
+		set.ignored = errors.Join(set.ignored, fmt.Errorf("%s: %w", path, err))
+	}
+	return err == nil, nil
 }
 
 // asidePlace is where a message of a set is.

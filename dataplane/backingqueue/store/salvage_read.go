@@ -71,6 +71,9 @@ func (s *Store) openAside(name string) (*Aside, error) {
 	} else if err != nil {
 		return nil, err
 	}
+	if set.ignored != nil {
+		s.log.Warn("ignoring a damaged file that describes set-aside messages; some of them may be published twice", "error", set.ignored)
+	}
 	a := &Aside{Set: set, s: s}
 	if a.places, a.Damage, err = s.scanAside(set.Path); errors.Is(err, fs.ErrNotExist) {
 		return nil, backingqueue.ErrNotFound

@@ -1,0 +1,44 @@
+package store
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/vfs"
+)
+
+// setOf sets the messages 1 to count aside, and returns the description of their set.
+func (r *rig) setOf(count uint64, size int) AsideSet {
+	r.t.Helper()
+	_, err := r.s.SetPartAside(7, Label{"/", "q", "why"}, func(yield func(backingqueue.Entry, error) bool) {
+		for seq := uint64(1); seq <= count && yield(testEntry(seq, size), nil); seq++ {
+		}
+	})
+	r.must(err)
+	sets, err := r.s.Asides()
+	r.must(err)
+	return sets[len(sets)-1]
+}
+
+// A damaged NOTE or PROGRESS hides neither the messages of its own set nor the other sets.
+func TestAsideWithADamagedDescription(t *testing.T) {
+	for _, file := range []string{noteFile, progressFile} {
+		for _, content := range []string{"", `{"version":1,"mess`, `{"vdrsion":1,"last":5,"messages":5}`, `{"version":1,"last":5,"messages":"5"}`} {
+			r := newRig(t, Options{})
+			set := r.setOf(10, 60)
+			r.must(vfs.ReplaceFile(r.fs, set.Path+"/"+file, []byte(content)))
+			sets, err := r.s.Asides()
+			if err != nil || len(sets) != 1 || sets[0].Messages != 10 || sets[0].Published != 0 {
+				t.Fatalf("%s holds %q, and the sets are %+v, %v", file, content, sets, err)
+			}
+			if got := seqsOf(t, r.aside(set.Name)); !slices.Equal(got, run(1, 10)) {
+				t.Errorf("%s holds %q, and the set has %v", file, content, got)
+			}
+			if !strings.Contains(r.log.String(), set.Path+"/"+file) {
+				t.Errorf("the log does not name the damaged %s: %s", file, r.log)
+			}
+		}
+	}
+}

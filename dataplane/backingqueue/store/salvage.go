@@ -180,7 +180,7 @@ func (s *Store) scanAside(dir string) (places []asidePlace, damage []string, err
 		if err != nil || !isSegment {
 			continue
 		}
-		content, err := vfs.ReadFile(s.fs, dir+"/"+name)
+		content, err := vfs.ReadAround(s.fs, dir+"/"+name, nil)
 		if err != nil {
 			return nil, nil, err
 		}

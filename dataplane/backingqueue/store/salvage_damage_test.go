@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/vfs"
 )
@@ -40,5 +42,23 @@ func TestAsideWithADamagedDescription(t *testing.T) {
 				t.Errorf("the log does not name the damaged %s: %s", file, r.log)
 			}
 		}
+	}
+}
+
+// A sector that the disk cannot read costs a set only the messages in that sector.
+func TestAsideWithAnUnreadableSector(t *testing.T) {
+	const sector = 4096
+	r := newRig(t, Options{})
+	set := r.setOf(100, 1000)
+	r.fs.Fault(func(op vfs.Op) error {
+		touchesSector := op.Off < 6*sector && op.Off+int64(op.Size) > 5*sector
+		if op.Kind == vfs.OpRead && strings.HasSuffix(op.Path, ".segment") && touchesSector {
+			return unix.EIO
+		}
+		return nil
+	})
+	a := r.aside(set.Name)
+	if got := seqsOf(t, a); len(got) < 94 || len(got) > 96 || len(a.Damage) != 1 {
+		t.Errorf("%d of 100 messages can be read, and the damage is %q", len(got), a.Damage)
 	}
 }

@@ -62,3 +62,14 @@ func TestAsideWithAnUnreadableSector(t *testing.T) {
 		t.Errorf("%d of 100 messages can be read, and the damage is %q", len(got), a.Damage)
 	}
 }
+
+// A set that has lost a whole file reports damage. Otherwise it would be deleted after its salvage as if it had been complete.
+func TestAsideWithAMissingSegment(t *testing.T) {
+	r := newRig(t, Options{JournalFileSize: 2000})
+	set := r.setOf(100, 60)
+	r.must(r.fs.Remove(set.Path + "/0000000002.segment"))
+	a := r.aside(set.Name)
+	if got := seqsOf(t, a); len(got) == 100 || len(a.Damage) != 1 {
+		t.Errorf("%d of 100 messages can be read, and the damage is %q", len(got), a.Damage)
+	}
+}

@@ -78,6 +78,9 @@ func (s *Store) openAside(name string) (*Aside, error) {
 	if a.places, a.Damage, err = s.scanAside(set.Path); errors.Is(err, fs.ErrNotExist) {
 		return nil, backingqueue.ErrNotFound
 	}
+	if missing := set.Messages - len(a.places); missing > 0 && len(a.Damage) == 0 { // a file is gone, or was cut between two records
+		a.Damage = []string{fmt.Sprintf("%d of the set's %d messages are not in its files", missing, set.Messages)}
+	}
 	return a, err
 }
 

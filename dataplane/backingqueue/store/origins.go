@@ -86,24 +86,27 @@ func (o *origins) remove(p, q int) {
 	}
 }
 
-// find is the bit of a message that is there.
-func (o *origins) find(present *bitmap, ref, number uint64) (bit int, ok bool) {
+// find returns the lowest bit, from the bit from on, whose message is the publish with that number of the origin ref.
+func (o *origins) find(present *bitmap, from int, ref, number uint64) (bit int, ok bool) {
 	if o.of == nil {
 		at := number - o.base
 		if o.apart {
 			at = ref - o.ref
 		}
-		return int(at), at < chunkSpan && o.implied(int(at)) == originLine{ref, number} && present.has(int(at))
+		inRange := uint64(from) <= at && at < chunkSpan
+		return int(at), inRange && o.implied(int(at)) == originLine{ref, number} && present.has(int(at))
 	}
+	skipped := present.rank(from)
+	codes := o.of[skipped:]
 	for i, l := range o.lines {
 		if l.ref != ref || number-l.base >= 1<<lineShift {
 			continue
 		}
-		if p := slices.Index(o.of, uint32(i)<<lineShift|uint32(number-l.base)); p >= 0 {
-			return present.at(p), true
+		if p := slices.Index(codes, uint32(i)<<lineShift|uint32(number-l.base)); p >= 0 {
+			bit, ok, codes = present.at(skipped+p), true, codes[:p] // another line may have the publish at a lower bit
 		}
 	}
-	return 0, false
+	return bit, ok
 }
 
 // at is the p-th set bit.
@@ -131,7 +134,7 @@ func (x *index) find(from, ref, number uint64) (seq uint64, ok bool) {
 			}
 			o.of = p.codes()
 		}
-		if bit, ok := o.find(&r.c.present, ref, number); ok && r.base+uint64(bit) >= from {
+		if bit, ok := o.find(&r.c.present, int(max(from, r.base)-r.base), ref, number); ok {
 			return r.base + uint64(bit), true
 		}
 	}

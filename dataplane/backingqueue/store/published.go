@@ -38,7 +38,7 @@ func (c *chunk) publishedBy(ref uint64) (own bitmap) {
 		if !o.apart && o.ref == ref {
 			return c.present
 		}
-		if bit, ok := o.find(&c.present, ref, o.base); ok {
+		if bit, ok := o.find(&c.present, 0, ref, o.base); ok {
 			own.put(bit, true)
 		}
 		return own

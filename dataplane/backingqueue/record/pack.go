@@ -46,6 +46,7 @@ func (r *reader) manifest() *Manifest {
 	m.Packs = make([]Pack, r.count(uint64(len(Key{}))))
 	for i := range m.Packs {
 		m.Packs[i] = r.pack()
+		r.bad = r.bad || m.Packs[i].Size <= 0 // every pack has a header
 	}
 	return m
 }
@@ -162,11 +163,14 @@ func IsIndexOf(payload []byte, p Pack) bool {
 // DecodeIndex checks a TypeIndex payload and returns its locations, which alias the payload.
 func DecodeIndex(payload []byte) (*Locations, error) {
 	r := reader{b: payload}
-	_, _ = r.byte(), r.pack()
+	_, of := r.byte(), r.pack()
 	locations := &Locations{count: r.count(1)}
 	locations.encoded = r.b
 	c := locations.Cursor()
 	for c.Next() {
+		if c.End() > of.Size || c.Body > c.Size {
+			return nil, fmt.Errorf("index lists a message that does not fit into its pack: %w", backingqueue.ErrDamaged)
+		}
 		locations.last = c.Location
 	}
 	if r.bad || c.rest.bad {

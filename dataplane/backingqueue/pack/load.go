@@ -84,12 +84,12 @@ func (s *Set) eachUnlisted(dir, suffix string, visit func(id uint32) error) erro
 }
 
 func (s *Set) loadSome(packs []Info, to Loader) error {
-	faults, indexes := make([]string, len(packs)), make([][]byte, len(packs))
+	verdicts, indexes := make([]verdict, len(packs)), make([][]byte, len(packs))
 	var reading errgroup.Group
 	for i, p := range packs {
 		reading.Go(func() (err error) {
 			indexes[i] = s.readIndex(p.Pack, indexSuffixes[0])
-			faults[i], err = s.Inspect(p.Pack)
+			verdicts[i], err = s.inspect(p.Pack)
 			return err
 		})
 	}
@@ -97,7 +97,7 @@ func (s *Set) loadSome(packs []Info, to Loader) error {
 		return err
 	}
 	for i, p := range packs {
-		if err := s.load(p.Pack, faults[i], indexes[i], to); err != nil {
+		if err := s.load(p.Pack, verdicts[i], indexes[i], to); err != nil {
 			return err
 		}
 	}
@@ -105,8 +105,9 @@ func (s *Set) loadSome(packs []Info, to Loader) error {
 }
 
 // load reads the messages themselves only if something is wrong with the pack.
-func (s *Set) load(p record.Pack, fault string, index []byte, to Loader) error {
-	if fault == replaced {
+func (s *Set) load(p record.Pack, v verdict, index []byte, to Loader) error {
+	fault := v.fault
+	if v.foreign {
 		if err := to.Foreign(s.Path(p.ID)); err != nil {
 			return err
 		}

@@ -110,22 +110,31 @@ func (s *Set) identify(id uint32) (p record.Pack, err error) {
 	return p, err
 }
 
-const replaced = "was replaced by a different file"
-
 // Inspect compares a pack's size and header with what they should be. fault ends a sentence for the log, and is empty if they agree.
 func (s *Set) Inspect(p record.Pack) (fault string, err error) {
+	v, err := s.inspect(p)
+	return v.fault, err
+}
+
+// verdict is the result of inspecting a pack. The zero value stands for a pack whose size and header are right.
+type verdict struct {
+	fault   string // ends a sentence for the log
+	foreign bool   // another file has the pack's name
+}
+
+func (s *Set) inspect(p record.Pack) (verdict, error) {
 	found, err := s.identify(p.ID)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return "is missing", nil
+		return verdict{fault: "is missing"}, nil
 	case errors.Is(err, backingqueue.ErrDamaged):
-		return "has no readable header", nil
+		return verdict{fault: "has no readable header"}, nil
 	case err != nil:
-		return "", fmt.Errorf("%s: %w", s.Path(p.ID), err)
+		return verdict{}, fmt.Errorf("%s: %w", s.Path(p.ID), err)
 	case found.Key != p.Key || found.Header != p.Header:
-		return replaced, nil
+		return verdict{fault: "was replaced by a different file", foreign: true}, nil
 	case found.Size < p.Size:
-		return fmt.Sprintf("is damaged from %d to %d", found.Size, p.Size), nil
+		return verdict{fault: fmt.Sprintf("is damaged from %d to %d", found.Size, p.Size)}, nil
 	}
-	return "", nil
+	return verdict{}, nil
 }

@@ -1,4 +1,3 @@
-// Package backingqueue is the storage contract of one queue's copy on one node, and its memory model.
 package backingqueue
 
 import "warren/dataplane/message"

@@ -103,6 +103,8 @@ func (m *Memory) SyncPending() []ID {
 	return ids
 }
 
+// flush makes each queue durable up to the LSN that upTo returns for it, and calls OnDurable after releasing the lock. It reports whether
+// any watermark has moved.
 func (m *Memory) flush(upTo func(*memQueue) LSN) bool {
 	type call struct {
 		f func(LSN)
@@ -264,7 +266,7 @@ func (m *Memory) IDs() []ID {
 	defer m.mu.Unlock()
 	ids := []ID{}
 	for _, q := range m.sorted() {
-		if q.exists || q.open != nil && q.opts.Durable {
+		if q.exists || (q.open != nil && q.opts.Durable) {
 			ids = append(ids, q.id)
 		}
 	}
@@ -323,7 +325,8 @@ func (q *memQueue) flushTo(l LSN) bool {
 	return true
 }
 
-// recover leaves what a restart finds; false if that is nothing.
+// recover resets the queue to what a restart would find: its durable state without transient messages. It returns false for a transient
+// queue, of which nothing is left.
 func (q *memQueue) recover() bool {
 	if !q.opts.Durable {
 		return false
@@ -335,6 +338,7 @@ func (q *memQueue) recover() bool {
 	return true
 }
 
+// close makes all changes durable, ends the open handle, and leaves what a restart would find.
 func (q *memQueue) close() {
 	q.flushTo(q.last())
 	q.open.closed, q.open = true, nil

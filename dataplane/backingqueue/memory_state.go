@@ -58,6 +58,7 @@ func (s *memState) clone() *memState {
 	}
 }
 
+// check returns the error with which the contract refuses a change, or nil.
 func (s *memState) check(c change) error {
 	switch c.kind {
 	case changeAppend:
@@ -121,6 +122,7 @@ func (s *memState) apply(c change) {
 	}
 }
 
+// count adds an entry to the totals if sign is 1, and subtracts it if sign is -1.
 func (s *memState) count(e Entry, sign int) {
 	n := int64(sign * len(e.Message.Body))
 	s.total.Messages += sign
@@ -132,7 +134,7 @@ func (s *memState) count(e Entry, sign int) {
 	}
 }
 
-// lose is what a damaged disk does.
+// lose simulates damage to the disk: the messages in the range are dropped, and their positions count as lost.
 func (s *memState) lose(r Range) {
 	for i, _ := slices.BinarySearch(s.seqs, r.First); i < len(s.seqs) && s.seqs[i] <= r.Last; i++ {
 		s.lost[s.seqs[i]] = true
@@ -140,6 +142,7 @@ func (s *memState) lose(r Range) {
 	s.drop(r)
 }
 
+// found takes the positions in the range off the list of lost positions.
 func (s *memState) found(r Range) {
 	maps.DeleteFunc(s.lost, func(seq uint64, _ bool) bool { return r.First <= seq && seq <= r.Last })
 }

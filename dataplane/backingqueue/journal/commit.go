@@ -10,7 +10,8 @@ import (
 	"warren/dataplane/vfs"
 )
 
-// commits is the committer's life; it ends after Close or a failure.
+// commits is the loop of the committer goroutine. Each round takes the batch that has gathered, makes it durable, tells its streams, and
+// then writes one step of the oldest lane. The loop ends after Close or a failure.
 func (j *Journal) commits() {
 	defer close(j.done)
 	for {
@@ -58,7 +59,8 @@ func (j *Journal) commits() {
 	}
 }
 
-// announce tells the streams that a batch is durable.
+// announce publishes the batch with the number gen, which has just become durable. It writes the batch's digest, raises the watermarks of
+// the streams, returns the buffers, and wakes the callers of Flush.
 func (j *Journal) announce(gen uint64, chunks []chunk, streams []*Stream, news []news) {
 	j.tell(news) // first, or the loss of a confirmed batch could look like a write that a crash has cut off
 	for _, s := range streams {
@@ -76,7 +78,8 @@ func (j *Journal) announce(gen uint64, chunks []chunk, streams []*Stream, news [
 	j.mu.Unlock()
 }
 
-// write makes a batch durable: each file is synced, a new one with its name, before the next one is begun.
+// write makes a batch durable. Each file is synced, and a new file's name too, before the next file is begun. After a full disk, write may
+// be repeated with the same batch.
 func (j *Journal) write(chunks []chunk) error {
 	rotated := false
 	for rest := chunks; len(rest) > 0; {
@@ -161,10 +164,11 @@ func padded(b []byte) []byte {
 	return whole
 }
 
+// keep reports whether the next write should stay in the page cache, because its messages will soon be read.
 func (j *Journal) keep() bool { return j.o.Keep != nil && j.o.Keep() }
 
-// trim gives back what was allocated and not used, once nothing more is written to the file: only the newest file of a
-// journal ends in zeroes.
+// trim cuts a file that takes no more records to the size that was written, which frees the space that was allocated ahead. So only the
+// newest file of a journal ends in zeroes.
 func (j *Journal) trim(file *File) error {
 	if file == nil || file.allocated == 0 {
 		return nil
@@ -177,7 +181,7 @@ func (j *Journal) trim(file *File) error {
 	return nil
 }
 
-// create begins a file, after the one before it has got its end.
+// create trims the file that was written last, and then creates the given file on disk.
 func (j *Journal) create(file *File) error {
 	if file.f != nil {
 		return nil // an earlier attempt made it, and found no room
@@ -196,7 +200,8 @@ func (j *Journal) create(file *File) error {
 	return nil
 }
 
-// finish ends the last file with a mark, so that damage in its last batch can be told from a torn end.
+// finish is the committer's last action at Close. It ends the last file with a mark, so that damage in the last batch can be told from a
+// torn write, and wakes the callers of Flush.
 func (j *Journal) finish() {
 	if j.cur != nil && j.cur.f != nil {
 		if err := j.end(j.cur); err != nil {
@@ -209,6 +214,7 @@ func (j *Journal) finish() {
 	j.mu.Unlock()
 }
 
+// end durably appends a mark to a file, records the new end in the digest, and trims the file.
 func (j *Journal) end(file *File) error {
 	off, lead := file.size.Load(), len(j.tail)
 	buf := file.frames.AppendMark(append(vfs.Buffer(0), j.tail...), off)
@@ -221,8 +227,8 @@ func (j *Journal) end(file *File) error {
 	return j.trim(file)
 }
 
-// Fail ends the journal because of err, its own or that of something that must not go on without it: what was put and is
-// not durable is lost, and every later call returns the error, which wraps backingqueue.ErrFatal.
+// Fail ends the journal because of err, which is a failure of the journal itself or of other work of the store. Records that are not
+// durable yet are lost. Every later call returns the error, which wraps backingqueue.ErrFatal.
 func (j *Journal) Fail(err error) {
 	err = fmt.Errorf("%w: %w", backingqueue.ErrFatal, err)
 	j.mu.Lock()

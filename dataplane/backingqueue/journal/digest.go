@@ -21,25 +21,25 @@ var digestSuffixes = [...]string{".digest", ".digest2"}
 // digestBit tells the header of a digest from that of its journal file, whose number and key it has.
 const digestBit = 1 << 62
 
-// digest is the one that is being written.
+// digest is the digest that is being written, with both of its copies.
 type digest struct {
 	mu     vfs.DiskLock
-	of     uint32     // 0: none
-	copies []vfs.File // that are still written
+	of     uint32     // the ID of the journal file that it describes; 0 if there is none yet
+	copies []vfs.File // the copies that are open and have had no write error
 	frames record.Frames
 	off    int64 // where the next record goes
-	told   int64 // end of what was written last
+	told   int64 // the offset in the journal file up to which the digest describes it
 	buf    []byte
 }
 
-// news is what one batch says about one file, up to end.
+// news holds the digest items for the records that one batch adds to one journal file. The records end at the offset end.
 type news struct {
 	file  *File
 	end   int64
 	items []byte
 }
 
-// news takes what the digesters have gathered for a batch; j.mu is held.
+// news returns the digest items of a batch, for each file that the batch writes to. The caller holds j.mu.
 func (j *Journal) news(chunks []chunk) []news {
 	if j.o.Digests == "" {
 		return nil
@@ -62,7 +62,8 @@ func (j *Journal) digestPaths(id uint32) (paths []string) {
 	return paths
 }
 
-// tell adds what a batch says, which is on disk now. A digest that cannot be written ends where it is.
+// tell appends the items of a durable batch to the digests, and begins a new digest for each new file. Errors are only logged, and a digest
+// that cannot be written stays incomplete.
 func (j *Journal) tell(all []news) {
 	if len(all) == 0 {
 		return
@@ -84,7 +85,7 @@ func (j *Journal) tell(all []news) {
 	}
 }
 
-// tellWhole writes the digest of a complete file that has none.
+// tellWhole writes the whole digest of a finished lane's file at once.
 func (j *Journal) tellWhole(file *File, end int64, items []byte) {
 	if j.o.Digests == "" {
 		return
@@ -96,7 +97,8 @@ func (j *Journal) tellWhole(file *File, end int64, items []byte) {
 	}
 }
 
-// retell replaces the digest of a file that Load has found whole. Else damage that comes later would have no name.
+// retell writes both copies of a file's digest anew from the file's records, after Load has found the file whole and a copy incomplete.
+// Without a digest, later damage to the file could not be traced to particular messages.
 func (j *Journal) retell(file *File, content []byte, whole []place) {
 	if j.o.Digests == "" || len(whole) == 0 {
 		return
@@ -116,16 +118,21 @@ func (j *Journal) retell(file *File, content []byte, whole []place) {
 	}
 }
 
+// digestFrames returns the framing for the digest of a journal file. The digest has the file's key, and the file's number with digestBit
+// set.
 func digestFrames(of *File) record.Frames {
 	return record.KeyedFrames(uint64(of.ID)|digestBit, of.frames.Key())
 }
 
+// noteDigest logs an error in writing the current digest, if there was one. The journal goes on without the digest.
 func (j *Journal) noteDigest(err error) {
 	if err != nil {
 		j.o.Log.Warn("could not write the journal's digest", "file", j.path(j.digest.of), "error", err)
 	}
 }
 
+// begin creates the copies of a journal file's digest. The header stays in the buffer until the first write. A copy that cannot be created
+// is left out, and its error is returned.
 func (d *digest) begin(fsys vfs.FS, paths []string, of *File) (err error) {
 	d.of, d.off, d.told = of.ID, 0, 0
 	for _, path := range paths {
@@ -141,7 +148,8 @@ func (d *digest) begin(fsys vfs.FS, paths []string, of *File) (err error) {
 	return err
 }
 
-// write adds what the journal file holds up to end. A copy for which that fails ends there.
+// write appends one record to each copy, with the items that describe the journal file up to the offset end. A copy whose write fails is
+// closed and gets no further records.
 func (d *digest) write(end int64, items []byte) (err error) {
 	if len(d.copies) == 0 || end == 0 {
 		return nil
@@ -168,7 +176,8 @@ func (d *digest) close() (err error) {
 	return err
 }
 
-// endDigest closes the last one with a second record of the same end: nothing follows.
+// endDigest closes the current digest at Close. It repeats the last end offset in an empty record, which tells the next Load that the
+// digest is complete. After a failure of the journal, that record is left out.
 func (j *Journal) endDigest() {
 	d := &j.digest
 	d.mu.Lock()
@@ -180,7 +189,7 @@ func (j *Journal) endDigest() {
 	j.noteDigest(errors.Join(err, d.close()))
 }
 
-// Forget removes what is left of a file that was lost: the next Load does not miss it any more.
+// Forget removes the digest of a journal file, so that the next Load does not report the file as missing.
 func (j *Journal) Forget(id uint32) error {
 	if err := j.removeDigest(id); err != nil {
 		return fmt.Errorf("remove the digest of journal file %d: %w", id, err)
@@ -188,8 +197,8 @@ func (j *Journal) Forget(id uint32) error {
 	return nil
 }
 
-// removeDigest removes a digest durably. That there is none is no error. If the file has been taken out of the journal, none is begun
-// for it afterwards.
+// removeDigest durably removes both copies of a file's digest. A missing digest is no error. If the file has already left the journal, the
+// committer begins no new digest for it.
 func (j *Journal) removeDigest(id uint32) (err error) {
 	if j.o.Digests == "" {
 		return nil
@@ -209,7 +218,8 @@ func (j *Journal) removeDigest(id uint32) (err error) {
 // largeDigest is from which size on a digest is worth a sync. Dead letters make it grow fastest: each has two records of its origin.
 const largeDigest = 256 << 10
 
-// writeOut syncs a large digest that is complete. The kernel would write those of half a minute at once, and hold up every sync meanwhile.
+// writeOut syncs a complete digest if it is large. Otherwise the kernel would write back the digests of half a minute at once, and delay
+// every sync of the journal meanwhile.
 func (d *digest) writeOut() (err error) {
 	if d.off < largeDigest {
 		return nil

@@ -1,4 +1,4 @@
-// Package journal is the log that all queues of a node share: a row of files of bounded size, written by group commit.
+// Package journal is the write-ahead log that all queues of a node share: a sequence of files of bounded size, written by group commit.
 //
 // A queue writes through a Stream. Put copies a record into the batch that is being gathered and returns at once with the
 // record's place; Sync wakes the committer, a goroutine that writes what has gathered with one write and one fdatasync,
@@ -13,6 +13,16 @@
 // caller has moved what is still alive in them elsewhere, renamed to NAME.dropped and given back to the
 // file system in steps. Load reads the files at start, and removes what is left of dropped ones. A file that
 // becomes a pack leaves by HandOver instead.
+//
+// # Terms
+//
+//   - An entry is a record that holds a message. It is live, or wanted, until the caller calls Free for it.
+//   - A batch is what one commit writes, and a chunk is one buffer of a batch. A mark is the empty record that begins a batch, and
+//     proves that everything before it was durable.
+//   - A lane is the separate file of a large entry, and a step is the part of a lane that one commit writes.
+//   - A record is whole if its checksums match. A hole is a part of a file that had been durable and holds no whole record. A torn end is
+//     what a crash left of a batch that never became durable.
+//   - To tell is to write to a digest, or to show its content to a Visitor. News are the digest items of one batch.
 //
 // # Large entries
 //

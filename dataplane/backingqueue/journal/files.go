@@ -17,7 +17,7 @@ const suffix = ".journal"
 
 func (j *Journal) path(id uint32) string { return fmt.Sprintf("%s/%010d%s", j.o.Dir, id, suffix) }
 
-// Path of a file, for a log line.
+// Path returns the path of the journal file with the given ID.
 func (j *Journal) Path(id uint32) string { return j.path(id) }
 
 // Start starts the committer; Put may be called from now on.
@@ -36,15 +36,15 @@ type FileInfo struct {
 	Live   int64 // entries in it that were not freed
 	Wanted int64 // bytes of those entries
 
-	unfinished bool
+	unfinished bool // the file is the empty placeholder of a lane that is still being written
 }
 
 // worthwhile is the size from which on a file is worth giving back early, in bytes.
 const worthwhile = 1 << 20
 
-// Wasteful says whether nobody wants half of the oldest file, or of some oldest files together. They go in order, so one that has nothing
-// to give back may stand in front of a lane that has much. again is how many bytes besides entries may have to be put again
-// when files go: twice as much must come back. If enough bytes come back, their share does not matter.
+// Wasteful reports whether dropping some of the oldest files would free enough space to be worth the work. Files leave oldest first, so
+// every prefix of the files is considered. A prefix qualifies if half of it is dead, or if at least enough bytes are dead. The dead bytes
+// must also be at least twice again, which is how many bytes the caller would have to log once more.
 func (j *Journal) Wasteful(again, enough int64) bool {
 	var size, wanted int64
 	for _, f := range j.Files() {
@@ -70,7 +70,7 @@ func (j *Journal) Files() []FileInfo {
 	return is
 }
 
-// Hold says that n more entries, of so many bytes, were found in the file that are wanted. An unknown file is ignored.
+// Hold counts n more live entries, with so many bytes in all, in a file. An unknown file is ignored.
 func (j *Journal) Hold(id uint32, n int, bytes int64) {
 	if f := j.file(id); f != nil {
 		f.live.Add(int64(n))
@@ -84,18 +84,19 @@ func (j *Journal) Free(id uint32, n int, bytes int64) { j.Hold(id, -n, -bytes) }
 // Started says whether the journal has a file on disk.
 func (j *Journal) Started() bool { return j.committed.Load() > 1<<32 }
 
-// Written says whether the record at the place is on disk.
+// Written reports whether the record at the offset off of the file id is durable.
 func (j *Journal) Written(id, off uint32) bool {
 	return uint64(id)<<32|uint64(off) < j.committed.Load() && !j.unfinished(id)
 }
 
+// unfinished reports whether a file is the placeholder of a lane that is still being written.
 func (j *Journal) unfinished(id uint32) bool {
 	f := j.file(id)
 	return f != nil && f.unfinished.Load()
 }
 
-// ReadAt fills b from a file, and gives what tells its records. fs.ErrNotExist or fs.ErrClosed if it was dropped meanwhile: look the
-// entry up again.
+// ReadAt fills b from a file, and returns the framing that checks the file's records. The error is fs.ErrNotExist or fs.ErrClosed if the
+// file was dropped meanwhile. The caller should then look up the entry's place again.
 func (j *Journal) ReadAt(id uint32, b []byte, off int64) (int, record.Frames, error) {
 	j.files.RLock()
 	file := j.files.m[id]
@@ -111,7 +112,8 @@ func (j *Journal) ReadAt(id uint32, b []byte, off int64) (int, record.Frames, er
 	return n, file.frames, err
 }
 
-// Complete are the files that nothing more is written to, oldest first: those before the one that was written last, and before all lanes.
+// Complete returns the files that take no more records, oldest first. The list ends before the file that was written last, and before the
+// first unfinished lane.
 func (j *Journal) Complete() []FileInfo {
 	current := uint32(j.committed.Load() >> 32)
 	files := j.Files()
@@ -126,7 +128,7 @@ func (j *Journal) Complete() []FileInfo {
 // Has says whether a file is in the journal.
 func (j *Journal) Has(id uint32) bool { return j.file(id) != nil }
 
-// Missing says whether somebody else has removed a file.
+// Missing reports whether a file is absent from the directory, for example because another program has removed it.
 func (j *Journal) Missing(id uint32) bool {
 	f, err := j.o.FS.Open(j.path(id))
 	if err == nil {
@@ -147,8 +149,9 @@ func (j *Journal) After(id uint32) uint32 {
 	return j.nextFile
 }
 
-// oldest returns the oldest file, which is about to leave. Digests of lost files before it go first: replayed without the files
-// between, their States would remove what those have added.
+// oldest prepares the removal of the file id and returns the file, or ErrOrder if it is not the oldest. The digests of older files that
+// were lost are removed first. A start would otherwise replay their States without the files in between, and remove messages that those
+// files had added.
 func (j *Journal) oldest(id uint32) (*File, error) {
 	file := j.file(id)
 	if file == nil || j.After(0) != id {
@@ -163,7 +166,7 @@ func (j *Journal) oldest(id uint32) (*File, error) {
 	return file, nil
 }
 
-// Drop removes the oldest file, which must have this id and be one of Complete. hurry: its space is wanted at once.
+// Drop deletes the oldest file, which must have this ID and be one of Complete. With hurry, the space is freed at once instead of in steps.
 func (j *Journal) Drop(id uint32, hurry bool) error {
 	file, err := j.oldest(id)
 	if err != nil {
@@ -177,8 +180,8 @@ func (j *Journal) Drop(id uint32, hurry bool) error {
 	return nil
 }
 
-// HandOver is Drop after a Flush, for a file that lives on: take gives it another name durably. It can be read here until take has
-// returned, and stays in the journal if that fails.
+// HandOver takes the oldest file out of the journal without deleting it, so that it can become a pack. The caller has called Flush, and
+// take must rename the file durably. The file can be read through the journal until take returns, and stays in the journal if take fails.
 func (j *Journal) HandOver(id uint32, take func(path string, frames record.Frames, damaged bool) error) error {
 	file, err := j.oldest(id)
 	if err != nil {
@@ -207,7 +210,8 @@ const (
 	shrinkPause   = 10 * time.Millisecond
 )
 
-// Discard removes a file of that size from the journal's directory; its name is gone durably before anything of it is.
+// Discard deletes a file of the given size from the journal's directory. A large file is first renamed durably and then truncated in steps,
+// unless hurry is set.
 func (j *Journal) Discard(path string, size int64, hurry bool) error {
 	if size <= shrinkStep || hurry || j.o.FS.Rename(path, path+droppedSuffix) != nil { // it may be gone, or the disk too full for a new name
 		return errors.Join(vfs.Forget(j.o.FS, path), j.o.FS.SyncDir(j.o.Dir))

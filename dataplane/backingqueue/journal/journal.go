@@ -59,10 +59,10 @@ type Stream struct {
 	onDurable func(uint64)
 	durable   atomic.Uint64
 	// Guarded by Journal.mu.
-	logged  uint64 // the newest change put
-	commit  uint64 // what the batch being written brings
-	batched bool   // is in the batch being gathered
-	lane    *lane  // takes its records; nil: the batch does
+	logged  uint64 // the LSN of the newest change that was put into a batch
+	commit  uint64 // the LSN that is durable once the batch that is being written is
+	batched bool   // the stream is listed in the batch that is being gathered
+	lane    *lane  // the lane that takes the stream's records; nil if the batch takes them
 }
 
 // NewStream returns a stream; onDurable may be nil. It is called from the committer and must not block.
@@ -71,7 +71,7 @@ func NewStream(onDurable func(uint64)) *Stream { return &Stream{onDurable: onDur
 // Durable is the newest change that is on disk with everything before it.
 func (s *Stream) Durable() uint64 { return s.durable.Load() }
 
-// reach tells the stream that a change is durable.
+// reach raises the stream's durable watermark to lsn, and calls onDurable if the watermark has moved.
 func (s *Stream) reach(lsn uint64) {
 	if lsn > s.durable.Load() {
 		s.durable.Store(lsn)
@@ -88,7 +88,7 @@ type Pos struct{ File, Off, Size uint32 }
 type File struct {
 	ID     uint32
 	frames record.Frames
-	size   atomic.Int64 // as put
+	size   atomic.Int64 // includes the records that are not written yet
 	live   atomic.Int64 // entries that some queue still has here
 	// wanted is how many bytes the live entries take.
 	wanted atomic.Int64
@@ -96,7 +96,7 @@ type File struct {
 	unfinished atomic.Bool
 	f          vfs.File // nil until the committer made it; guarded by Journal.files
 
-	damaged bool // Load found it so
+	damaged bool // Load found damage in the file
 
 	digester record.Digester // guarded by Journal.mu
 
@@ -106,8 +106,8 @@ type File struct {
 	prepared  int64 // up to here its blocks have been written, with records or with zeroes
 }
 
-// chunk is a part of a batch: a piece of one file. It begins with a whole block (vfs.Block), of which the first bytes may have been
-// written already.
+// chunk is one buffer of a batch, which holds a contiguous piece of one file. Writes are aligned to blocks (vfs.Block), so the buffer
+// begins at a block boundary, and its first bytes may repeat the end of the previous chunk.
 type chunk struct {
 	file *File
 	off  int64
@@ -123,7 +123,7 @@ func (c *chunk) end() int64 { return c.off + int64(len(c.buf)) }
 // begins says whether the chunk is the first one of its file.
 func (c *chunk) begins() bool { return c.off == 0 && c.lead == 0 }
 
-// rest is what the chunk has in an incomplete block, with which the next one begins.
+// rest returns the chunk's bytes in its last, incomplete block. The next chunk of the file begins with a copy of them.
 func (c *chunk) rest() []byte { return c.buf[len(c.buf)&^(vfs.Block-1):] }
 
 // Metrics counts since Load.
@@ -151,31 +151,31 @@ type Journal struct {
 	nextFile uint32
 	gen      uint64 // number of the batch being gathered
 	doneGen  uint64 // of the last batch that is durable
-	kicked   bool
-	rotate   bool // the next record begins a file
-	soon     bool // the batch being gathered waits for timer
+	kicked   bool   // a commit has been requested
+	rotate   bool   // the next record begins a file
+	soon     bool   // SyncSoon has started the timer for the batch that is being gathered
 	timer    *time.Timer
 	closing  bool
-	err      error
+	err      error // the failure that has ended the journal
 	full     error // why the batch that is being written waits for room; nil: it does not
 
-	spareNews []byte // memory for a digester
+	spareNews []byte // a used buffer of digest items, for reuse
 
 	// Of Load and Replay.
 	damages   []Damage
 	lost      []uint32 // files of which only digests are left, ascending; afterwards of the caller of Drop
 	unvouched []uint32 // see Unvouched
-	content   []byte
-	whole     []place
+	content   []byte   // the buffer for the file that is being read
+	whole     []place  // the whole records of that file
 
 	// Of the committer.
-	latest     []news // of the batch that it has
-	writing    *File  // what it wrote last
+	latest     []news // the digest items of the batch that is being written
+	writing    *File  // the file that was created last
 	digest     digest
 	coalescing company.Predictor
 	history    writeHistory
 	zeroes     []byte        // see zeroBuffer
-	retry      chan struct{} // has room for one: there may be room on the disk again
+	retry      chan struct{} // a signal that the disk may have room again
 
 	files struct {
 		sync.RWMutex
@@ -204,9 +204,9 @@ func newJournal(o Options) *Journal {
 	return j
 }
 
-// Put adds a record, made of head and body, as part of the stream's change lsn. The body must not change afterwards. entry says
-// that the record is one that Free will be called for; while the disk is full it is refused with backingqueue.ErrFull. It never
-// waits for the disk.
+// Put adds a record, made of head and body, as part of the stream's change lsn, and returns the record's place. It never waits for the
+// disk. The body must not change afterwards. entry says that the record holds a message, which counts as live until Free is called. While
+// the disk is full, such a record is refused with backingqueue.ErrFull.
 func (j *Journal) Put(s *Stream, lsn uint64, head, body []byte, entry bool) (Pos, error) {
 	sum := record.Checksum(head, body)
 	length := len(head) + len(body)
@@ -218,7 +218,9 @@ func (j *Journal) Put(s *Stream, lsn uint64, head, body []byte, entry bool) (Pos
 	if entry && j.full != nil {
 		return Pos{}, j.full
 	}
-	if entry && length >= j.o.Large || s.lane != nil && s.lane.size > s.lane.limit {
+	largeEntry := entry && length >= j.o.Large
+	laneFull := s.lane != nil && s.lane.size > s.lane.limit
+	if largeEntry || laneFull {
 		j.beginLane(s, length)
 	}
 	var pos Pos
@@ -267,6 +269,7 @@ func (j *Journal) Touch(s *Stream, lsn uint64) error {
 	return nil
 }
 
+// usable returns the reason why the journal takes no more changes, or nil. The caller holds j.mu.
 func (j *Journal) usable() error {
 	if j.err != nil {
 		return j.err
@@ -277,6 +280,8 @@ func (j *Journal) usable() error {
 	return nil
 }
 
+// touch records that the stream's change lsn becomes durable with the stream's lane, or else with the batch that is being gathered. The
+// caller holds j.mu.
 func (j *Journal) touch(s *Stream, lsn uint64) {
 	if s.lane != nil {
 		s.lane.logged = lsn
@@ -289,6 +294,7 @@ func (j *Journal) touch(s *Stream, lsn uint64) {
 	}
 }
 
+// kick asks the committer for a commit. The caller holds j.mu.
 func (j *Journal) kick() {
 	if !j.kicked {
 		j.kicked = true
@@ -296,10 +302,13 @@ func (j *Journal) kick() {
 	}
 }
 
-// room returns the chunk for the frame of a record of that size, beginning a batch, a file or a buffer as needed.
+// room returns the chunk to which the frame of the next record is appended. It begins a new file if a record of that size does not fit into
+// the current one, and a new chunk if the last one has no room for a frame. A new file starts with its header, and every batch and file
+// with a mark. The caller holds j.mu.
 func (j *Journal) room(size int) *chunk {
-	rotate := j.cur == nil || j.rotate || j.cur.size.Load() > j.cur.frames.HeaderSize()+record.MaxOverhead &&
-		j.cur.size.Load()+int64(size) > j.o.FileSize
+	hasRecords := j.cur != nil && j.cur.size.Load() > j.cur.frames.HeaderSize()+record.MaxOverhead
+	overflows := hasRecords && j.cur.size.Load()+int64(size) > j.o.FileSize
+	rotate := j.cur == nil || j.rotate || overflows
 	if rotate {
 		j.cur = &File{ID: j.nextFile, frames: record.NewFrames(j.o.Version, uint64(j.nextFile)).Owned(j.o.By.Owner)}
 		j.rotate = false
@@ -329,7 +338,8 @@ func (j *Journal) room(size int) *chunk {
 	return &j.chunks[len(j.chunks)-1]
 }
 
-// gather adds p to the end of the batch. If p does not change afterwards, the buffers that p fills completely are left to the committer.
+// gather appends p to the batch, and adds chunks as they fill up. unchanging promises that p stays as it is. Buffers that p fills
+// completely are then copied later by the committer, outside the lock.
 func (j *Journal) gather(p []byte, unchanging bool) {
 	for {
 		c := &j.chunks[len(j.chunks)-1]
@@ -361,7 +371,7 @@ func (j *Journal) Sync() {
 	j.mu.Unlock()
 }
 
-// SyncSoon asks for the same within soonWithin.
+// SyncSoon asks for a commit of everything put so far within soonWithin, so that it can share another caller's sync.
 func (j *Journal) SyncSoon() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -372,7 +382,7 @@ func (j *Journal) SyncSoon() {
 	j.timer = startTimer(j.timer, soonWithin, j.soonOver)
 }
 
-// startTimer has f called after a while, with the timer of the last time, if there was one.
+// startTimer arranges for f to be called after the given time. It reuses t, which must have been made for the same f, unless t is nil.
 func startTimer(t *time.Timer, after time.Duration, f func()) *time.Timer {
 	if t == nil {
 		return time.AfterFunc(after, f)
@@ -381,7 +391,7 @@ func startTimer(t *time.Timer, after time.Duration, f func()) *time.Timer {
 	return t
 }
 
-// soonOver commits what no other sync has taken along.
+// soonOver is called by the timer of SyncSoon. It requests a commit unless another commit has taken the batch meanwhile.
 func (j *Journal) soonOver() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -400,7 +410,7 @@ func (j *Journal) Rotate(version int) {
 	}
 }
 
-// Turn begins a new file and does a Flush: the files that there were are Complete then.
+// Turn begins a new file and calls Flush, so that all earlier files are Complete afterwards.
 func (j *Journal) Turn() error {
 	j.mu.Lock()
 	err := cmp.Or(j.usable(), j.full)
@@ -463,7 +473,7 @@ func (j *Journal) Err() error {
 	return j.err
 }
 
-// Metrics so far.
+// Metrics returns the counters since Load.
 func (j *Journal) Metrics() Metrics {
 	return Metrics{
 		Batches: j.metrics.batches.Load(), Syncs: j.metrics.syncs.Load(), Bytes: j.metrics.bytes.Load(),

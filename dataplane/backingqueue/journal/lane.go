@@ -19,14 +19,14 @@ type lane struct {
 	// Guarded by Journal.mu until the last step is taken.
 	stream   *Stream
 	logged   uint64   // the stream's newest change in it
-	parts    [][]byte // not taken yet
-	size     int64    // as put
+	parts    [][]byte // the bytes that no step has taken yet
+	size     int64    // the file's size with all that was put
 	limit    int64    // size at which the stream needs another lane
-	taken    int64
-	written  int64
+	taken    int64    // how many bytes have been handed to steps
+	written  int64    // how many bytes are synced
 	digester record.Digester
 
-	f vfs.File // of the committer
+	f vfs.File // the file under its temporary name; only the committer uses it
 }
 
 // step is the part of a lane that one commit writes.
@@ -37,7 +37,8 @@ type step struct {
 	last bool
 }
 
-// beginLane gives a stream a new lane for a record of that length; j.mu is held.
+// beginLane gives a stream a new lane for a record of the given length. It adds two files to the batch: the lane's empty placeholder, and
+// the file in which all other streams go on. The caller holds j.mu.
 func (j *Journal) beginLane(s *Stream, length int) {
 	file := j.beginFile()
 	j.beginFile() // the others go on behind it
@@ -49,6 +50,7 @@ func (j *Journal) beginLane(s *Stream, length int) {
 	j.kick()
 }
 
+// add appends p to the bytes that the lane has yet to write, without copying them.
 func (l *lane) add(p []byte) {
 	l.parts = append(l.parts, p)
 	l.size += int64(len(p))
@@ -87,7 +89,8 @@ func (j *Journal) takeStep() step {
 	return st
 }
 
-// commitStep writes a step, and after the last one tells the stream.
+// commitStep writes one step of a lane, if there is one. After the last step it puts the lane's file in place and removes the lane from the
+// list.
 func (j *Journal) commitStep(st step) error {
 	l := st.lane
 	if l == nil {
@@ -111,6 +114,7 @@ func (j *Journal) commitStep(st step) error {
 	return nil
 }
 
+// writeStep writes and syncs one step. The lane's file has a temporary name, which makes Load delete it after a crash.
 func (j *Journal) writeStep(st step) (err error) {
 	l := st.lane
 	if l.f == nil {
@@ -126,7 +130,8 @@ func (j *Journal) writeStep(st step) (err error) {
 	return nil
 }
 
-// endLane puts a complete lane in the place of its empty file.
+// endLane renames a completely written lane over its empty placeholder, writes its digest, and tells its stream that its changes are
+// durable.
 func (j *Journal) endLane(l *lane) error {
 	file, path := l.file, j.path(l.file.ID)
 	for _, do := range []func() error{
@@ -164,8 +169,9 @@ func (j *Journal) closeLanes() (err error) {
 	return err
 }
 
-// Continue returns a stream that takes the place of an old one, and counts its changes anew. What it puts comes after all that the old one
-// has put. The old one must not be used again. For onDurable see NewStream.
+// Continue returns a stream that replaces old, for a queue that is opened again. The new stream numbers its changes from the start, and
+// inherits an unfinished lane, so its records follow all records of old. The old stream must not be used again. For onDurable see
+// NewStream.
 func (j *Journal) Continue(old *Stream, onDurable func(uint64)) *Stream {
 	s := NewStream(onDurable)
 	j.mu.Lock()

@@ -14,7 +14,7 @@ import (
 	"warren/dataplane/vfs"
 )
 
-// endless is the end of a hole that nobody knows the end of.
+// endless stands for the end of a hole whose real end is unknown.
 const endless = 1 << 62
 
 // Damage says what is wrong with one file of the journal.
@@ -24,8 +24,8 @@ type Damage struct {
 	// Foreign: the file there is not the one that was written here. It is no part of the journal and may be moved away.
 	Foreign bool
 
-	told    *told   // tells of what is lost; nil: nothing
-	unknown []int64 // offsets at which something is missing of which told does not tell
+	told    *told   // the digest that says what the file held; nil if none can be used
+	unknown []int64 // the offsets of the holes that the digest does not cover, ascending
 }
 
 // Visitor is shown what the journal holds, in the order in which it was written.
@@ -63,9 +63,10 @@ func Load(o Options, to Visitor) (*Journal, []Damage, error) {
 // Version is that of the format of new files: as Options say, or newer if there is a newer file. For use before Start.
 func (j *Journal) Version() int { return j.o.Version }
 
-// Unvouched are the files of which Load could not tell whether they are as long as they were.
+// Unvouched returns the files for which Load could not rule out that they have lost records at their end.
 func (j *Journal) Unvouched() []uint32 { return j.unvouched }
 
+// openFiles opens the journal files in the directory, oldest first, and deletes what is left of dropped files and unfinished lanes.
 func (j *Journal) openFiles() error {
 	names, err := ownNames(j.o.FS, j.o.Dir)
 	if err != nil {
@@ -93,8 +94,8 @@ func (j *Journal) openFiles() error {
 	return j.settleNewest()
 }
 
-// settleNewest has the newest file read as it is on disk. After a sync that failed, the system's memory has what the disk lacks, and takes it
-// for written; after a crash of the process it has what was not synced, which may be the name of a file or of a lane.
+// settleNewest makes sure that the newest file is read as it is on the disk. After a failed sync, the page cache may hold data that the
+// disk lacks, so the cache is dropped. After a crash of the process, data and names may not be durable yet, so they are synced.
 func (j *Journal) settleNewest() error {
 	if len(j.files.order) == 0 {
 		return nil
@@ -118,7 +119,8 @@ func (j *Journal) closeFiles() (err error) {
 	return err
 }
 
-// inspect reads every file once.
+// inspect goes through the files that exist and the files that are missing, in the order of their IDs, and shows the visitor what each of
+// them held.
 func (j *Journal) inspect(digests map[uint32]*digests, to Visitor) error {
 	there := slices.Clone(j.files.order)
 	missing, err := j.missing(there, digests)
@@ -144,6 +146,7 @@ func (j *Journal) inspect(digests map[uint32]*digests, to Visitor) error {
 	return nil
 }
 
+// inspectMissing records that a file is gone, and shows the visitor what the file's digest says of it.
 func (j *Journal) inspectMissing(id uint32, all *digests, to Visitor) error {
 	d := Damage{File: id, What: "is missing"}
 	_, t := all.pick(j.o.By, id, nil)
@@ -151,7 +154,8 @@ func (j *Journal) inspectMissing(id uint32, all *digests, to Visitor) error {
 	return j.damaged(d, telling{}, to)
 }
 
-// damaged notes a damage and shows what the file held.
+// damaged records the damage d, marks its file as damaged or lost, and shows the visitor what the file held. w has the file's whole
+// records, if there are any.
 func (j *Journal) damaged(d Damage, w telling, to Visitor) error {
 	j.damages = append(j.damages, d)
 	if file := j.file(d.File); file != nil {
@@ -162,6 +166,7 @@ func (j *Journal) damaged(d Damage, w telling, to Visitor) error {
 	return j.tellOf(&d, w, to)
 }
 
+// tellOf shows the visitor the whole records in w, merged with what the digest in d says of the lost records.
 func (j *Journal) tellOf(d *Damage, w telling, to Visitor) error {
 	w.to, w.file, w.unknown = to, d.File, d.unknown
 	if err := w.all(d.told); err != nil {
@@ -170,8 +175,9 @@ func (j *Journal) tellOf(d *Damage, w telling, to Visitor) error {
 	return nil
 }
 
-// missing are the files that are gone: those between others, and those that have left a digest, which a file that is dropped does
-// not. A build that knows of no digests leaves them behind when it drops files; then there are newer files without one.
+// missing returns the IDs of the files that were lost, ascending. A file is lost if its number lies between those of existing files, or if
+// only its digest is left, since dropping a file removes the digest first. An older build that knows no digests leaves them behind when it
+// drops files. That case shows in newer files without a digest, and such stale digests are removed.
 func (j *Journal) missing(there []*File, digests map[uint32]*digests) (ids []uint32, err error) {
 	gone := map[uint32]bool{}
 	for i := 1; i < len(there); i++ {
@@ -195,20 +201,23 @@ func (j *Journal) missing(there []*File, digests map[uint32]*digests) (ids []uin
 	return slices.Sorted(maps.Keys(gone)), nil
 }
 
-// ask notes what the digest can say of holes, which ascend. The last one may reach beyond what anybody knows of.
+// ask decides how far the digest t, which may be nil, explains the ascending holes of a file. It keeps t if t can be used, and records the
+// offsets of the holes that reach beyond t. A hole without a known end counts as explained if the digest is complete.
 func (d *Damage) ask(t *told, holes []record.Hole) {
 	end := int64(0) // told up to here
 	if t != nil && !t.holed {
 		d.told, end = t, t.end
 	}
 	for _, h := range holes {
-		if h.To > end && (h.To < endless || d.told == nil || t.open) {
+		endsWithDigest := h.To >= endless && d.told != nil && !t.open
+		if h.To > end && !endsWithDigest {
 			d.unknown = append(d.unknown, max(h.From, end))
 		}
 	}
 }
 
-// inspectFile reads one file, shows what it holds, and cuts its end if that is torn.
+// inspectFile reads one file, shows the visitor what it holds, and cuts a torn end. The file and its digests vote on the file's key, so a
+// damaged header is survived and a file from another store is recognised. last says that the file is the newest one.
 func (j *Journal) inspectFile(file *File, all *digests, last bool, to Visitor) (err error) {
 	content, err := j.contentInto(file.ID, j.content)
 	if err != nil {
@@ -248,6 +257,9 @@ func (j *Journal) inspectFile(file *File, all *digests, last bool, to Visitor) (
 	return err
 }
 
+// inspectContent scans the records of a file whose key is known. It tells holes in what had been durable from a torn end, shows the visitor
+// the records and the losses, and cuts the torn end. header says whether the file's own header was readable, t is the file's best digest or
+// nil, and last says that the file is the newest one.
 func (j *Journal) inspectContent(file *File, content []byte, header bool, t *told, last bool, to Visitor) error {
 	size, synced := int64(len(content)), int64(0)
 	if !last {
@@ -267,7 +279,9 @@ func (j *Journal) inspectContent(file *File, content []byte, header bool, t *tol
 	// A torn write is followed by the zeroes that were allocated ahead; a file that was cut short has none.
 	// What was written after an open digest may have been confirmed, and nothing says where that ended.
 	ahead := last && t != nil && t.open && max(end, size-int64(zeroes(content))) > t.end
-	if t == nil || t.holed || t.end == 0 || end < size && zeroes(content) == 0 || ahead {
+	noDigest := t == nil || t.holed || t.end == 0
+	cutShort := end < size && zeroes(content) == 0
+	if noDigest || cutShort || ahead {
 		j.unvouched = append(j.unvouched, file.ID)
 	}
 	if t != nil && end < t.end {
@@ -292,7 +306,7 @@ func (j *Journal) inspectContent(file *File, content []byte, header bool, t *tol
 	return err
 }
 
-// places finds the whole records of a file.
+// places scans a file's content, and stores the places of its whole records in j.whole. For synced and the results see record.Frames.Scan.
 func (j *Journal) places(file *File, content []byte, synced int64) (holes []record.Hole, end int64, err error) {
 	j.whole = j.whole[:0]
 	return file.frames.Scan(content, synced, func(off int64, size int, _ []byte) error {
@@ -301,7 +315,7 @@ func (j *Journal) places(file *File, content []byte, synced int64) (holes []reco
 	})
 }
 
-// forget takes a file out of the journal, and leaves it where it is.
+// forget takes a file out of the journal's list and closes it. The file stays on the disk.
 func (j *Journal) forget(file *File) error {
 	j.files.Lock()
 	delete(j.files.m, file.ID)
@@ -322,7 +336,7 @@ func (j *Journal) remove(file *File) error {
 	return nil
 }
 
-// cut ends the newest file before a torn batch, or before what was allocated ahead and not written.
+// cut durably truncates a file at end. zeroes says that only space that was allocated ahead is cut, which needs no warning.
 func (j *Journal) cut(file *File, end int64, zeroes bool) error {
 	if !zeroes {
 		j.o.Log.Warn("truncating the journal's torn end", "file", j.path(file.ID), "at", end)
@@ -363,6 +377,7 @@ func (j *Journal) Replay(to Visitor) error {
 	return nil
 }
 
+// replayFile reads the file d.File again, and shows the visitor its records and the losses that Load has recorded in d.
 func (j *Journal) replayFile(d *Damage, to Visitor) (err error) {
 	file := j.file(d.File)
 	if j.content, err = j.contentInto(d.File, j.content); err != nil {
@@ -396,6 +411,7 @@ func (j *Journal) Scan(id uint32, visit func(pos Pos, payload []byte) error) ([]
 	})
 }
 
+// contentInto reads a whole file, into b if b is large enough. Sectors that cannot be read come back as zeroes.
 func (j *Journal) contentInto(id uint32, b []byte) ([]byte, error) {
 	b, err := vfs.ReadAround(j.o.FS, j.path(id), b)
 	if err != nil {

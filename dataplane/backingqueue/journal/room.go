@@ -11,8 +11,8 @@ import (
 // retryFull is how long a write that found no room waits before it is tried again, unless Retry is called.
 const retryFull = 100 * time.Millisecond
 
-// persist repeats a write until it is done. While the disk is full it waits for room: the batch is in memory and complete, so nothing is
-// lost, and nobody is told that it is on disk.
+// persist calls write, and repeats it for as long as it fails for lack of disk space. The batch stays in memory meanwhile, and nobody is
+// told that it is durable. Any other error is returned, and so is a lack of space once the journal is closing.
 func (j *Journal) persist(write func() error) error {
 	for {
 		err := write()
@@ -33,7 +33,8 @@ func (j *Journal) persist(write func() error) error {
 	}
 }
 
-// setFull notes why the batch waits, and reports whether it may go on doing so.
+// setFull records why the current write waits for disk space, or with nil that it does not, and logs each change of that state. It reports
+// whether the write may go on waiting, which it may not once the journal is closing.
 func (j *Journal) setFull(err error) (mayWait bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

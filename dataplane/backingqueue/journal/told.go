@@ -12,23 +12,24 @@ import (
 	"warren/dataplane/vfs"
 )
 
-// told is what a digest says, as read at start.
+// told is one copy of a digest, as Load has read it.
 type told struct {
 	frames  record.Frames
 	content []byte
 	end     int64 // the journal file had been on disk up to here
-	holed   bool  // something is missing before the end: it says nothing but end
-	cut     bool  // something is missing at its own end
-	open    bool  // there may have been more: it was cut, or the process was killed before it wrote that
+	holed   bool  // the digest is damaged before its last record, so only end can be used
+	cut     bool  // the digest has a hole, perhaps only at its end
+	open    bool  // the journal file may have been longer: the digest is cut, or was never closed
 }
 
-// digests are those of one journal file. A file that is there and cannot be read has no told, but proves that there was a journal file.
+// digests are the copies of one journal file's digest. A copy that cannot be read counts in found only, and still proves that the journal
+// file existed.
 type digests struct {
 	found int
 	told  []*told
 }
 
-// readDigests reads the digests that there are.
+// readDigests reads all digests, by the ID of their journal file, and removes those that a crash left half replaced.
 func (j *Journal) readDigests() (map[uint32]*digests, error) {
 	all := map[uint32]*digests{}
 	if j.o.Digests == "" {
@@ -48,7 +49,7 @@ func (j *Journal) readDigests() (map[uint32]*digests, error) {
 		}
 		base, suffix, _ := strings.Cut(name, ".")
 		id, err := strconv.ParseUint(base, 10, 32)
-		if err != nil || "."+suffix != digestSuffixes[0] && "."+suffix != digestSuffixes[1] {
+		if err != nil || !slices.Contains(digestSuffixes[:], "."+suffix) {
 			j.o.Log.Warn("unknown file among the journal's digests", "file", path)
 			continue
 		}
@@ -68,13 +69,15 @@ func (j *Journal) readDigests() (map[uint32]*digests, error) {
 	}
 	for id, d := range all {
 		for _, t := range d.told {
-			t.open = t.cut || t.open && all[id+1] == nil // the next file's digest is begun after this one is complete
+			unclosed := t.open && all[id+1] == nil // the next file's digest is begun after this one is complete
+			t.open = t.cut || unclosed
 		}
 	}
 	return all, nil
 }
 
-// readDigest returns nil if the file says nothing: it was begun at a crash, or is damaged.
+// readDigest reads one copy of the digest of the file id. It returns nil if the copy has no valid header, which a crash or damage can
+// cause.
 func (j *Journal) readDigest(path string, id uint64) (*told, error) {
 	content, err := vfs.ReadAround(j.o.FS, path, nil)
 	if err != nil {
@@ -97,7 +100,8 @@ func (j *Journal) readDigest(path string, id uint64) (*told, error) {
 	return t, err
 }
 
-// each calls f for all that a digest says, with the offset in the journal file that the record ends before.
+// each calls f for each item of the digest, in order. The records that an item describes stand before the offset before in the journal
+// file.
 func (t *told) each(f func(before int64, op record.Op) error) error {
 	_, _, err := t.frames.Scan(t.content, int64(len(t.content)), func(_ int64, _ int, payload []byte) error {
 		before, err := record.Digested(payload, nil)
@@ -115,8 +119,9 @@ func (t *told) each(f func(before int64, op record.Op) error) error {
 	return err
 }
 
-// pick finds out which key a journal file was written with, and returns the best digest that has it. own is the key that the file itself
-// has, nil if it has none. Of files that do not name their store, the majority counts.
+// pick decides which key the journal file id was written with, and returns the best copy of the digest with that key. own is the key in the
+// file's header, or nil. The header and each copy have one vote, and keys of another store have none. key is nil if there is no vote. d may
+// be nil.
 func (d *digests) pick(by Ownership, id uint32, own *record.Key) (key *record.Key, best *told) {
 	votes := map[record.Key]int{}
 	vote := func(k record.Key) {
@@ -138,14 +143,26 @@ func (d *digests) pick(by Ownership, id uint32, own *record.Key) (key *record.Ke
 		vote(t.frames.Key())
 	}
 	for _, t := range d.told {
-		if key != nil && t.frames.Key() == *key && (best == nil || best.holed && !t.holed || best.holed == t.holed && t.end > best.end) {
+		if key != nil && t.frames.Key() == *key && t.betterThan(best) {
 			best = t
 		}
 	}
 	return key, best
 }
 
-// complete says whether each copy tells of all that a file holds.
+// betterThan reports whether this copy of a digest says more than the other, which may be nil. A copy that is not holed wins, and
+// otherwise the one that reaches further.
+func (t *told) betterThan(other *told) bool {
+	if other == nil {
+		return true
+	}
+	if t.holed != other.holed {
+		return other.holed
+	}
+	return t.end > other.end
+}
+
+// complete reports whether both copies exist and describe the whole file.
 func (d *digests) complete(file *File) bool {
 	return d != nil && len(d.told) == len(digestSuffixes) && !slices.ContainsFunc(d.told, func(t *told) bool {
 		return t.holed || t.end < file.size.Load() || t.frames.Key() != file.frames.Key()
@@ -162,7 +179,8 @@ func (p place) payload(frames record.Frames, content []byte) []byte {
 	return content[p.off+int64(frames.FrameSize()) : p.off+int64(p.size)]
 }
 
-// telling goes through what a file held, in the order in which it was written: what is whole, and what its digest says of the rest.
+// telling merges the whole records of a file with what the file's digest says of the lost ones, and shows both to a Visitor in the order in
+// which they were written.
 type telling struct {
 	to      Visitor
 	file    uint32
@@ -172,6 +190,7 @@ type telling struct {
 	unknown []int64 // where something is missing of which no digest tells, ascending
 }
 
+// payload returns the payload of the next whole record.
 func (w *telling) payload() []byte { return w.whole[0].payload(w.frames, w.content) }
 
 // visit visits the next whole record.
@@ -183,7 +202,7 @@ func (w *telling) visit() error {
 	return w.to.Record(Pos{File: w.file, Off: uint32(p.off), Size: uint32(p.size)}, payload)
 }
 
-// gaps tells of what is missing and unknown in front of the offset.
+// gaps calls Visitor.Unknown for each unexplained hole that begins at or before off.
 func (w *telling) gaps(off int64) {
 	for len(w.unknown) > 0 && w.unknown[0] <= off {
 		w.to.Unknown(w.file)
@@ -191,7 +210,8 @@ func (w *telling) gaps(off int64) {
 	}
 }
 
-// all goes through the file. t is nil if no digest is wanted or can be used.
+// all shows the visitor everything that the file held. t is the digest to compare with, or nil if the file is whole or has no usable
+// digest.
 func (w *telling) all(t *told) error {
 	if t != nil {
 		if err := t.each(w.op); err != nil {
@@ -207,7 +227,8 @@ func (w *telling) all(t *told) error {
 	return nil
 }
 
-// op compares what the digest says with what is there.
+// op handles one item of the digest, whose records stand before the given offset. Records that are whole in the file are visited there. A
+// lost record without a message is shown from the digest's copy, and each run of lost messages is reported to Visitor.Lost.
 func (w *telling) op(before int64, op record.Op) error {
 	if op.Payload != nil {
 		if len(w.whole) > 0 && w.whole[0].off < before && bytes.Equal(w.payload(), op.Payload) {
@@ -243,15 +264,16 @@ func (w *telling) op(before int64, op record.Op) error {
 	return nil
 }
 
-// Ownership says whose the files of a journal are: those from the number From on name the owner in their keys, if From is not 0.
+// Ownership says which store the files of a journal belong to. The keys of the files numbered From and above contain Owner. If From is 0,
+// the owner is unknown.
 type Ownership struct {
 	Owner record.Owner
 	From  uint32
 }
 
-// FindOwner finds out whose the files of the journal in dir are, by what most of them and of the digests say. said is what is written down
-// elsewhere, which may be damaged or another store's: it counts as one more file, and decides a tie. If it is not confirmed, From is above
-// all files that there are.
+// FindOwner finds out which store the journal in dir belongs to, by a vote among the keys of its files and digests. said is the ownership
+// that is recorded elsewhere, which may be damaged or another store's. It has one vote and wins a tie. If the vote does not confirm said,
+// the result's From lies above all existing files.
 func FindOwner(fsys vfs.FS, dir, digests string, said Ownership) (Ownership, error) {
 	votes, next := map[record.Owner]int{}, uint32(1)
 	if said.From != 0 {
@@ -290,6 +312,7 @@ func FindOwner(fsys vfs.FS, dir, digests string, said Ownership) (Ownership, err
 	return Ownership{Owner: found, From: next}, nil
 }
 
+// ownerOf returns the owner in the key of a file whose header has the number id. It returns the zero Owner if the header cannot be read.
 func ownerOf(fsys vfs.FS, path string, id uint64) (none record.Owner) {
 	f, err := fsys.Open(path)
 	if err != nil {

@@ -39,13 +39,15 @@ type entry struct {
 // large says whether the record is read in pieces, and never kept in memory.
 func (e *entry) large() bool { return e.Size > readStep }
 
+// batch reads as many messages as fit into its memory at a time. It reads them in the order of their files, and visits them by queue and
+// position.
 type batch struct {
 	set      *Set
 	sources  []Source
 	entries  []entry
-	byOffset []*entry
-	payloads []byte // nil if the batch only checks
-	kept     int    // bytes of payloads that belong to entries
+	byOffset []*entry // scratch space for sorting the entries in the order of their files
+	payloads []byte   // nil if the batch only checks
+	kept     int      // bytes of payloads that belong to entries
 	readBuf  []byte
 }
 
@@ -75,6 +77,7 @@ func (s *Set) newBatch(sources []Source, keepsPayloads bool) *batch {
 	return b
 }
 
+// memory returns how many bytes the batch and the lists of its sources take.
 func (b *batch) memory() int64 {
 	bytes := int64(cap(b.entries)*entryCost + len(b.payloads) + len(b.readBuf))
 	for _, source := range b.sources {
@@ -83,7 +86,7 @@ func (b *batch) memory() int64 {
 	return bytes
 }
 
-// count adds memory to the pool until release is called. The pool has one user at a time, so nobody has to wait for it.
+// count charges bytes to the memory pool until release is called. The pool has one user at a time, so nobody has to wait for it.
 func (s *Set) count(bytes int64) (release func()) {
 	s.o.Pool.Add(bytes)
 	return func() { s.o.Pool.Give(bytes) }
@@ -123,6 +126,7 @@ func (b *batch) flush(visit func(e *entry) error) error {
 	return nil
 }
 
+// read reads and checks the records of the batch's entries, pack by pack and in the order of their offsets.
 func (b *batch) read() error {
 	rest := b.byOffset[:0]
 	for i := range b.entries {
@@ -144,6 +148,7 @@ func (b *batch) read() error {
 
 func (b *batch) readerOf(e *entry) reader { return b.set.reader(b.sources[e.source].Pack, b.readBuf) }
 
+// keep copies the payload of a whole record to the entry's place in the batch, unless the batch only checks.
 func (b *batch) keep(e *entry, payload []byte) {
 	if b.payloads != nil {
 		copy(b.payloads[e.at:], payload)

@@ -1,4 +1,4 @@
-// Package pack keeps the messages that outlive the journal, in files that all queues share and that never change.
+// Package pack stores the messages that outlive the journal, in immutable files that all queues share.
 //
 // A pack is a journal file that was renamed ([Set.Adopt]), or the survivors of other files, sorted by queue ([Set.Create]). It gets its
 // name only when it is complete and synced, so no crash can tear it. Its index, in two copies, says which messages are where. A start
@@ -9,6 +9,9 @@
 //
 // The journal also has the manifest, which lists the packs with their sizes and keys. A pack is listed after it has got its name, and
 // is deleted after a manifest without it is durable.
+//
+// A message is alive, or wanted, while its queue holds it in this pack, and dead afterwards. A record is whole if its checksums match.
+// A pack is scattered if reading one queue's messages takes many seeks.
 //
 // [Plan] decides which packs are worth writing again.
 package pack

@@ -13,6 +13,7 @@ import (
 // indexBit tells the header of an index from that of its pack, whose key it has. One record follows the header.
 const indexBit = 1 << 61
 
+// indexFrames returns the framing of a pack's index files.
 func indexFrames(of record.Pack) record.Frames {
 	return record.KeyedFrames(uint64(of.ID)|indexBit, of.Key)
 }
@@ -47,7 +48,8 @@ func (s *Set) readIndex(of record.Pack, suffix string) []byte {
 	return payload
 }
 
-// repairIndex reads both copies, and restores a bad one from the other. It returns nil if both are bad.
+// repairIndex returns the payload of a pack's index, or nil if both copies are unusable. If only one copy is unusable, it is rewritten from
+// the other.
 func (s *Set) repairIndex(of record.Pack) (payload []byte) {
 	var bad []string
 	for _, suffix := range indexSuffixes {
@@ -66,6 +68,7 @@ func (s *Set) repairIndex(of record.Pack) (payload []byte) {
 	return payload
 }
 
+// indexSize returns about how many bytes both copies of an index with this payload take on disk.
 func indexSize(payload []byte) int64 {
 	return int64(len(indexSuffixes) * (record.MaxHeader + record.MaxOverhead + len(payload)))
 }
@@ -94,7 +97,8 @@ func (s *Set) locations(p record.Pack, index []byte) (locations *record.Location
 	return locations, true, nil
 }
 
-// scan reads a whole pack. Of two messages at one position, the later one stays behind the other.
+// scan lists a pack's messages by reading the whole pack, for a pack without a usable index. The list is sorted by queue and position, and
+// of two messages at one position the later one comes last. complete is false if parts of the pack are damaged.
 func (s *Set) scan(p record.Pack) (locations *record.Locations, complete bool, err error) {
 	content, err := vfs.ReadAround(s.o.FS, s.Path(p.ID), nil)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

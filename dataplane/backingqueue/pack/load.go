@@ -83,6 +83,7 @@ func (s *Set) eachUnlisted(dir, suffix string, visit func(id uint32) error) erro
 	return nil
 }
 
+// loadSome reads the headers and indexes of some packs concurrently, and then reports their messages to the Loader, oldest pack first.
 func (s *Set) loadSome(packs []Info, to Loader) error {
 	verdicts, indexes := make([]verdict, len(packs)), make([][]byte, len(packs))
 	var reading errgroup.Group
@@ -104,7 +105,8 @@ func (s *Set) loadSome(packs []Info, to Loader) error {
 	return nil
 }
 
-// load reads the messages themselves only if something is wrong with the pack.
+// load reports the messages of one pack to the Loader. v is the result of inspecting the pack, and index is the first copy of its index, or
+// nil. The messages themselves are read and checked only if something is wrong with the pack.
 func (s *Set) load(p record.Pack, v verdict, index []byte, to Loader) error {
 	fault := v.fault
 	if v.foreign {

@@ -71,10 +71,11 @@ func Plan(packs []Info, policy Policy) []Info {
 		sparse := p.Garbage() > p.Live
 		needed := policy.Tight || s.freed < excess
 		fits := s.copied == 0 || s.copied+p.Live <= policy.Most
-		return (unblocks || sparse && needed) && fits
+		return (unblocks || (sparse && needed)) && fits
 	})
 	rest = s.take(rest, func(p Info) bool {
-		return s.copied == 0 && (p.Damaged || p.Scattered && p.ID < policy.SortBelow && !policy.Tight)
+		needsSorting := p.Scattered && p.ID < policy.SortBelow && !policy.Tight
+		return s.copied == 0 && (p.Damaged || needsSorting)
 	})
 	// Small packs come along, or each step would leave one more. Each grows by half at least, so it is copied only a few times.
 	slices.SortStableFunc(rest, func(a, b Info) int { return cmp.Compare(a.Live, b.Live) })

@@ -91,7 +91,8 @@ func (r reader) readLarge(l record.Location, begin func(sum uint32), piece func(
 	return sum == want, nil
 }
 
-// identify reads what a file says of itself. It returns backingqueue.ErrDamaged, and the size, if the header cannot be read.
+// identify reads the size of a pack's file, and the number and key in its header. If the header is not valid, it returns the size together
+// with backingqueue.ErrDamaged.
 func (s *Set) identify(id uint32) (p record.Pack, err error) {
 	f, err := s.o.FS.Open(s.Path(id))
 	if err != nil {
@@ -122,6 +123,7 @@ type verdict struct {
 	foreign bool   // another file has the pack's name
 }
 
+// inspect compares the file of a pack with the size, number and key that the manifest has for it.
 func (s *Set) inspect(p record.Pack) (verdict, error) {
 	found, err := s.identify(p.ID)
 	switch {

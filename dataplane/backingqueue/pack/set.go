@@ -116,6 +116,7 @@ func (s *Set) Info(id uint32) (p Info, ok bool) {
 // Has says whether a pack is in the Set.
 func (s *Set) Has(id uint32) bool { return s.file(id) != nil }
 
+// update applies a change to a pack's Info under the lock. An unknown pack is ignored.
 func (s *Set) update(id uint32, change func(*Info)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

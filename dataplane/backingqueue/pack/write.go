@@ -72,6 +72,7 @@ func (w *Writer) begin(l record.Location, length int, sum uint32) {
 	w.locations.Add(l)
 }
 
+// add appends bytes to the pack, and flushes the buffer whenever it holds writeStep bytes.
 func (w *Writer) add(p []byte) {
 	for len(p) > 0 {
 		if len(w.buf) >= writeStep {
@@ -83,6 +84,7 @@ func (w *Writer) add(p []byte) {
 	}
 }
 
+// flush writes and syncs the buffer, and creates the file at the first call. After an error it only discards the buffer.
 func (w *Writer) flush() {
 	if w.err == nil && w.file == nil {
 		w.file, w.err = w.set.o.FS.Create(w.path)

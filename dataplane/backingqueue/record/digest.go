@@ -34,7 +34,8 @@ type Digester struct {
 	run   Op // entries that are not in items yet; Count 0: none
 }
 
-// Add takes the next record's payload; an entry's may end behind its sequence number.
+// Add adds the next record of the journal file to the digest. Of a record with a message, the payload is needed only up to the sequence
+// number. Consecutive messages of one queue share one item.
 func (d *Digester) Add(payload []byte) {
 	r := reader{b: payload}
 	if t := Type(r.byte()); t != TypeAppend && t != TypeInsert {
@@ -51,6 +52,7 @@ func (d *Digester) Add(payload []byte) {
 	d.run = Op{Queue: queue, Number: number, Count: 1, Seq: seq}
 }
 
+// endRun writes the current run of consecutive messages as one item, if there is a run.
 func (d *Digester) endRun() {
 	g := d.run
 	d.run = (Op{})
@@ -63,17 +65,19 @@ func (d *Digester) endRun() {
 	d.items = binary.AppendUvarint(d.items, g.Count)
 }
 
-// Take gives the items of all that was added since the last Take, and goes on with the memory of spare.
+// Take returns the items for all records that were added since the last Take. The Digester reuses the memory of spare for further items.
 func (d *Digester) Take(spare []byte) (items []byte) {
 	d.endRun()
 	items, d.items = d.items, spare[:0]
 	return items
 }
 
-// DigestHead is the payload of a digest, up to its items. The records that it tells of end at end in the journal file.
+// DigestHead returns the beginning of a digest's payload, which the items follow. The records that the items describe end at the offset end
+// of the journal file.
 func DigestHead(end int64) []byte { return binary.AppendUvarint([]byte{byte(TypeDigest)}, uint64(end)) }
 
-// Digested takes a TypeDigest payload apart; the payloads alias it. ops nil: only end is wanted.
+// Digested decodes a TypeDigest payload. It calls ops for each item, unless ops is nil, and returns the offset in the journal file at which
+// the described records end. The payloads in the items alias the input.
 func Digested(payload []byte, ops func(Op)) (end int64, err error) {
 	r := reader{b: payload}
 	if t := Type(r.byte()); t != TypeDigest {

@@ -1,4 +1,8 @@
-// Package record is the format of the store's files: the journal and its digests, packs and their indexes, and segments.
+// Package record encodes and decodes the files of the message store: the journal and its digests, packs and their indexes, and segments.
+//
+// [Frames] writes and checks the headers and records of one file, and [Decode] turns a record's payload into a [Record]. An entry is a
+// message with its position in a queue. A record is whole if its checksums match, and a [Hole] is a part of a file that had been
+// durable and holds no whole record.
 //
 // # Version 2
 //

@@ -43,7 +43,7 @@ type Owner [8]byte
 // Owner is whose file the key belongs to; a random value if an earlier build drew the key.
 func (k Key) Owner() Owner { return Owner(k[8:]) }
 
-// Frames frames the records of one file, and tells them from everything else in it. It is a value; methods may be called from any goroutine.
+// Frames writes and checks the header and the record frames of one file. It is a value, and its methods may be called from any goroutine.
 type Frames struct {
 	version uint32
 	file    uint64
@@ -59,7 +59,7 @@ func NewFrames(version int, file uint64) Frames {
 	return f
 }
 
-// Owned are the frames of a new file of that owner.
+// Owned returns the framing of a new file with the owner in the second half of its key. Version 1 has no key, and stays as it is.
 func (f Frames) Owned(by Owner) Frames {
 	if f.version >= Version2 && by != (Owner{}) {
 		copy(f.key[8:], by[:])
@@ -172,8 +172,9 @@ func (f Frames) AppendMark(b []byte, off int64) []byte {
 	return f.Append(b, off, []byte{byte(TypeMark)}, nil)
 }
 
-// check is what a version 2 frame ends with: proof that length and sum were written by who knows the key, for this offset. It is the
-// CRC-32C of lengthAndSum and of off in little endian, whose bytes it takes one by one: a buffer for them would be allocated each time.
+// check computes the last field of a version 2 frame, which proves that the length and the checksum were written for this offset by
+// somebody who knows the key. It is a CRC-32C, seeded with the key, of lengthAndSum and of off in little endian. The bytes of off are added
+// one by one, because a buffer for them would be allocated on each call.
 func (f Frames) check(lengthAndSum []byte, off int64) uint32 {
 	crc := ^crc32.Update(binary.LittleEndian.Uint32(f.key[:]), castagnoli, lengthAndSum)
 	for range 8 {
@@ -188,7 +189,8 @@ func Checksum(head, body []byte) uint32 {
 	return AddToSum(AddToSum(0, head), body)
 }
 
-// AddToSum continues a Checksum with more bytes. It goes piece by piece: a sum can no more be interrupted than a copy.
+// AddToSum continues a Checksum with more bytes. It works in pieces, because the runtime cannot preempt a goroutine during one long
+// checksum.
 func AddToSum(sum uint32, b []byte) uint32 {
 	for ; len(b) > large.Piece; b = b[large.Piece:] {
 		sum = crc32.Update(sum, castagnoli, b[:large.Piece])
@@ -221,7 +223,8 @@ func (f Frames) PayloadSum(frame []byte, off, size int64) (sum uint32, ok bool) 
 	return sum ^ binary.LittleEndian.Uint32(f.key[4:]), f.check(frame[:8], off) == binary.LittleEndian.Uint32(frame[8:])
 }
 
-// framed says how long the record at the beginning of b is, if there is the frame of one that fits.
+// framed returns the size of the record at the start of b, which was read from the offset off. ok is false if the frame is not valid or the
+// record does not fit into b. The payload is not checked.
 func (f Frames) framed(b []byte, off int64) (size int, ok bool) {
 	frame := f.FrameSize()
 	if len(b) <= frame {
@@ -237,7 +240,7 @@ func (f Frames) framed(b []byte, off int64) (size int, ok bool) {
 	return frame + int(n), true
 }
 
-// sound checks the payload of a record.
+// sound reports whether the payload of a complete record matches the checksum in its frame.
 func (f Frames) sound(rec []byte) bool {
 	sum := binary.LittleEndian.Uint32(rec[4:])
 	if f.version >= Version2 {

@@ -71,10 +71,13 @@ func (l Location) End() int64 { return int64(l.Off) + int64(l.Size) }
 // stored as a byte with a bit for each field that differs from the prediction, and those differences as varints.
 type locationFields [7]uint64
 
+// fields returns the values that an index stores. The size is stored without the body, because that part rarely changes between messages.
 func (l Location) fields() locationFields {
 	return locationFields{uint64(l.Queue), l.Seq, l.Ref, l.Number, uint64(l.Off), uint64(l.Size - l.Body), uint64(l.Body)}
 }
 
+// predictNext returns the fields of the most likely successor: the queue's next message, of the same origin and size, right behind this
+// one.
 func (l Location) predictNext() locationFields {
 	l.Seq++
 	l.Number++

@@ -173,7 +173,8 @@ func AppendState(b []byte, s State) []byte {
 	return binary.AppendUvarint(AppendRanges(append(b, 1), s.Delivered), uint64(s.FirstPack))
 }
 
-// reader takes a payload apart; bad is sticky.
+// reader decodes a payload from its start. A read beyond the end returns zero values and sets bad, which stays set, so callers check only
+// once at the end.
 type reader struct {
 	b   []byte
 	bad bool
@@ -209,8 +210,10 @@ func (r *reader) byte() byte {
 	return v
 }
 
+// bytes reads a length and then that many bytes, which alias the payload.
 func (r *reader) bytes() []byte { return r.take(r.uvarint()) }
 
+// take reads the next n bytes, which alias the payload.
 func (r *reader) take(n uint64) []byte {
 	if n > uint64(len(r.b)) {
 		r.bad, r.b = true, nil
@@ -221,7 +224,8 @@ func (r *reader) take(n uint64) []byte {
 	return v
 }
 
-// count reads a length of a list whose elements have at least size bytes each.
+// count reads the length of a list whose elements take at least size bytes each. It refuses a length that the rest of the payload cannot
+// hold, which bounds the caller's allocation.
 func (r *reader) count(size uint64) int {
 	n := r.uvarint()
 	if n > uint64(len(r.b))/size {
@@ -267,9 +271,14 @@ func Decode(p []byte) (Record, error) {
 // Names remembers the strings of the last entry decoded, as the next one mostly has the same.
 type Names struct{ exchange, key string }
 
+// isEntry reports whether a payload has one of the types that hold a message.
+func isEntry(p []byte) bool {
+	return len(p) > 0 && (Type(p[0]) == TypeAppend || Type(p[0]) == TypeInsert)
+}
+
 // DecodeEntry is Decode for an entry, with names to save allocations.
 func DecodeEntry(p []byte, names *Names) (Record, error) {
-	if len(p) == 0 || Type(p[0]) != TypeAppend && Type(p[0]) != TypeInsert {
+	if !isEntry(p) {
 		return Record{}, fmt.Errorf("record is not an entry: %w", backingqueue.ErrDamaged)
 	}
 	r := reader{b: p[1:]}
@@ -281,9 +290,10 @@ func DecodeEntry(p []byte, names *Names) (Record, error) {
 	return rec, nil
 }
 
-// DecodeSlim is Decode for the index: an entry's message has only Persistent and the body, no strings are made.
+// DecodeSlim is Decode for callers that only build an index. An entry's message gets only Persistent, Hops and the body, so no strings are
+// allocated.
 func DecodeSlim(p []byte) (Record, error) {
-	if len(p) == 0 || Type(p[0]) != TypeAppend && Type(p[0]) != TypeInsert {
+	if !isEntry(p) {
 		return Decode(p)
 	}
 	r := reader{b: p[1:]}
@@ -295,7 +305,8 @@ func DecodeSlim(p []byte) (Record, error) {
 	return rec, nil
 }
 
-// entry reads an entry; names nil: without what only a consumer wants.
+// entry reads an entry, whose body is the rest of the payload. If names is nil, the routing, the properties, the priority and the expiry
+// are left out.
 func (r *reader) entry(names *Names) (e backingqueue.Entry) {
 	e.Seq, e.Ref, e.Number = r.uvarint(), r.uvarint(), r.uvarint()
 	flags := r.byte()
@@ -342,6 +353,7 @@ func (r *reader) origin() (o backingqueue.Origin) {
 	return o
 }
 
+// state reads a State. Later releases have appended fields to the encoding, so the payload may end before each group of them.
 func (r *reader) state() (s State) {
 	s.NextSeq, s.NextSegment = r.uvarint(), uint32(r.uvarint())
 	s.Segments = make([]Segment, r.count(2))

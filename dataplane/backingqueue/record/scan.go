@@ -58,8 +58,9 @@ func (f Frames) ScanAll(content []byte, end int64, visit func(off int64, size in
 // sector is the least that a write leaves out if it fails, or if its process is killed.
 const sector = 512
 
-// Unfinished says whether what stands at off can be a record of such a write: the file ends within it, or its part in some sector still has the zeroes
-// that were allocated ahead. If not, and there was no power failure, the bad record there had been written.
+// Unfinished reports whether the bad record at off can be the result of a write that failed or whose process was killed. That is so if the
+// file ends within the record, or if the record's part of some sector still holds the zeroes that were allocated ahead. Otherwise, unless
+// the power has failed, the record had been written completely and was damaged later.
 func (f Frames) Unfinished(content []byte, off int64) bool {
 	size, end := int64(len(content)), off+int64(f.FrameSize())
 	if b := content[off:]; end <= size && (f.version < Version2 || f.check(b[:8], off) == binary.LittleEndian.Uint32(b[8:])) {

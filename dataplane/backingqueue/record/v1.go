@@ -30,12 +30,14 @@ func AppendMark(b []byte, file uint64, off int64) []byte {
 	return append(AppendFrame(b, uint32(len(p)), Checksum(p, nil)), p...)
 }
 
+// isMark1 reports whether a payload is the version 1 mark for this file and offset.
 func isMark1(payload []byte, file uint64, off int64) bool {
 	return len(payload) >= markSize1-frameSize1 && string(payload[1:9]) == markMagic &&
 		binary.LittleEndian.Uint64(payload[9:]) == file && binary.LittleEndian.Uint64(payload[17:]) == uint64(off)
 }
 
-// Marked says whether a file of version 1 whose header cannot be read had been written to.
+// Marked reports whether content has a version 1 mark of the given file. That shows that records had been written to a file whose header
+// cannot be read.
 func Marked(content []byte, file uint64) bool { return lastMark1(content, file, 0) >= 0 }
 
 // lastMark1 is the offset of the last whole mark at or after off, or -1. A body can hold one; all it can bring about is that a torn

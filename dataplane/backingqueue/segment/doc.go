@@ -1,5 +1,5 @@
-// Package segment keeps one queue's row of files, written in sequence. They hold what was set aside and, until a store uses package
-// pack, what outlives the journal.
+// Package segment stores the messages of one queue in a sequence of append-only files. These segments hold messages that were set
+// aside and, until a store uses package pack, messages that outlive the journal.
 //
 // A Set is the files of one queue. When a journal file is about to be dropped, the store copies into the queue's Set the
 // entries that are still alive there, and with them the removals and delivered marks that concern what the Set holds, in
@@ -8,5 +8,8 @@
 //
 // The same type, volatile, is where transient messages go under memory pressure: other names, no syncs, gone at Load.
 //
-// Ids of files have the bit Bit set (VolatileBit for volatile ones), so that they differ from those of the journal.
+// The active file is the one that takes the next record. An entry is a record with a message, and is live while the queue still needs it.
+// A control record is a removal or a delivered mark. A mark without that adjective is the record that begins each batch (package record).
+//
+// IDs of files have the bit Bit set (VolatileBit for volatile ones), so that they differ from those of the journal.
 package segment

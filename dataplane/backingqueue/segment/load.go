@@ -66,7 +66,8 @@ func (s *Set) Load(state record.State, stated bool, to Loader) error {
 	return nil
 }
 
-// classify reads a name; ok is false for what is to be deleted.
+// classify returns the ID of the segment with a file name. ok is false if the file is to be deleted: it is no segment, or the queue's
+// State, if there is one (stated), does not list it although its number is below next.
 func classify(name string, known map[uint32]record.Segment, next uint32, stated bool) (id uint32, ok bool) {
 	n, err := strconv.ParseUint(strings.TrimSuffix(name, suffix), 10, 30)
 	if err != nil || !strings.HasSuffix(name, suffix) {
@@ -84,7 +85,8 @@ type loading struct {
 	buf []byte
 }
 
-// file opens one file. known is what the journal says of it, with size 0 if that is nothing.
+// file opens one segment, checks its header against the journal's key, and reads it. known is what the journal says of the file, with the
+// size 0 if the journal says nothing. last says that it is the queue's newest segment.
 func (l *loading) file(known record.Segment, last bool) error {
 	s, path := l.s, l.s.path(known.File)
 	h, err := s.o.FS.Open(path)
@@ -106,13 +108,14 @@ func (l *loading) file(known record.Segment, last bool) error {
 		return fmt.Errorf("%s: %w", path, err)
 	case err != nil && keyed:
 		f.frames = record.KeyedFrames(uint64(f.ID), known.Key) // the rest may be whole
-	case err != nil || keyed && known.Key != f.frames.Key():
+	case err != nil, keyed && known.Key != f.frames.Key():
 		return l.reject(f, known)
 	}
 	return l.read(f, known, err != nil, last)
 }
 
-// reject leaves a file out that cannot be read as the one that was written here.
+// reject takes a file out of the Set whose header is unreadable or has the wrong key. A file that a crash left just after its creation is
+// deleted. Any other is reported as damaged and moved away.
 func (l *loading) reject(f *file, known record.Segment) error {
 	s, path := l.s, l.s.path(f.ID)
 	s.files = s.files[:len(s.files)-1]
@@ -129,7 +132,8 @@ func (l *loading) reject(f *file, known record.Segment) error {
 	return l.to.Foreign(path)
 }
 
-// read visits the records of a file and cuts its torn end.
+// read passes the records of a file to the Loader, cuts a torn end, and reports damage. headless says that the file's header is damaged. If
+// the file is the last one and whole, it becomes the active file.
 func (l *loading) read(f *file, known record.Segment, headless, last bool) error {
 	s, size, strange := l.s, int64(len(l.buf)), false
 	synced := size

@@ -52,7 +52,7 @@ type file struct {
 	min, max uint64 // of the entries' seqs, alive or not
 }
 
-// note counts an entry.
+// note counts an entry that was written to the file, and widens the file's range of positions.
 func (f *file) note(seq uint64) {
 	if f.Entries == 0 || seq < f.min {
 		f.min = seq
@@ -73,9 +73,9 @@ type Set struct {
 
 	// Of the writer alone.
 	buf     []byte
-	bufOff  int64
-	synced  bool // nothing was written since the last sync: the next record is preceded by a mark
-	newName bool
+	bufOff  int64 // the offset in the active file at which buf belongs
+	synced  bool  // nothing was written since the last sync: the next record is preceded by a mark
+	newName bool  // the active file's name has not been synced yet
 	before  *file // the active file as it was at the last Commit; nil: it has been begun since, or nothing was added
 }
 
@@ -85,6 +85,7 @@ func New(o Options) *Set { return &Set{o: o, next: 1, synced: true} }
 // NewAfter is New for files that continue those of another Set, whose last one had that number.
 func NewAfter(o Options, number uint32) *Set { return &Set{o: o, next: number + 1, synced: true} }
 
+// bit returns the bit that is set in the IDs of this Set's files.
 func (s *Set) bit() uint32 {
 	if s.o.Volatile {
 		return VolatileBit
@@ -127,6 +128,8 @@ func (s *Set) Control(payload []byte) error {
 	return nil
 }
 
+// put adds a record to the buffer, and returns its file and offset. A large record is written out in pieces, so that the buffer stays
+// small.
 func (s *Set) put(head, body []byte) (f *file, off int64, err error) {
 	if f, err = s.room(len(head) + len(body) + record.MaxOverhead); err != nil {
 		return nil, 0, err
@@ -145,7 +148,8 @@ func (s *Set) put(head, body []byte) (f *file, off int64, err error) {
 	return f, off, nil
 }
 
-// room makes room for size bytes in the active file, or begins another.
+// room returns the file for the next record of the given size. It commits and seals the active file if the record does not fit, begins a
+// file if none is active, and puts a mark before the first record after a sync.
 func (s *Set) room(size int) (*file, error) {
 	s.mu.RLock()
 	var f *file
@@ -251,6 +255,7 @@ func (s *Set) begin() (*file, error) {
 	return f, nil
 }
 
+// write writes the buffer to the file without a sync, and empties the buffer.
 func (s *Set) write(f *file) error {
 	if _, err := f.f.WriteAt(s.buf, s.bufOff); err != nil {
 		return fmt.Errorf("write %s: %w", s.path(f.ID), err)
@@ -260,8 +265,8 @@ func (s *Set) write(f *file) error {
 	return nil
 }
 
-// flush writes what was gathered before a Commit is due. It is given to the disk now: much at once at the Commit would hold up
-// whoever waits for a sync of the journal meanwhile.
+// flush writes a full buffer before the Commit and, unless the Set is volatile, syncs it. One large sync at the Commit would delay the
+// journal's syncs.
 func (s *Set) flush(f *file) error {
 	if err := s.write(f); err != nil || s.o.Volatile {
 		return err
@@ -314,11 +319,10 @@ func (s *Set) Seal() {
 	s.buf, s.bufOff = s.buf[:0], 0
 }
 
-// Hold says that n more entries of the file are wanted, Free that n fewer are. Free reports whether the file has become
-// one that is worth tidying: with nothing wanted, or little of much.
+// Hold counts n more live entries in a file.
 func (s *Set) Hold(id uint32, n int) { s.Free(id, -n) }
 
-// Free is the opposite of Hold.
+// Free counts n fewer live entries in a file. It reports whether the file has just become worth tidying, because it is dead or Sparse.
 func (s *Set) Free(id uint32, n int) (tidy bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -328,7 +332,9 @@ func (s *Set) Free(id uint32, n int) (tidy bool) {
 	}
 	before := f.Live
 	f.Live -= n
-	return before > 0 && f.Live <= 0 || !Sparse(before, f.Entries) && Sparse(f.Live, f.Entries)
+	becameDead := before > 0 && f.Live <= 0
+	becameSparse := !Sparse(before, f.Entries) && Sparse(f.Live, f.Entries)
+	return becameDead || becameSparse
 }
 
 // Sparse says whether so little of a file is wanted that the rest is worth giving back by writing that little again.
@@ -343,8 +349,8 @@ func (s *Set) find(id uint32) *file {
 	return nil
 }
 
-// ReadAt fills b from a file, and gives what tells its records. fs.ErrNotExist if it was dropped meanwhile: look the entry up
-// again.
+// ReadAt fills b from a file, and returns the framing that checks the file's records. The error is fs.ErrNotExist if the file was dropped
+// meanwhile. The caller should then look up the entry's place again.
 func (s *Set) ReadAt(id uint32, b []byte, off int64) (int, record.Frames, error) {
 	s.mu.RLock()
 	f := s.find(id)
@@ -395,7 +401,8 @@ func (s *Set) State() (next uint32, segments []record.Segment) {
 	return s.next, segments
 }
 
-// Spans are the seqs, from lowest to highest, of each file older than before (0: of all files) that has entries.
+// Spans returns the lowest and highest position ever written to each file that has entries. If before is not 0, only files with a lower ID
+// count.
 func (s *Set) Spans(before uint32) []backingqueue.Range {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

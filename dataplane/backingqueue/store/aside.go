@@ -18,7 +18,7 @@ import (
 // asideFor is how long what was set aside is kept (design/storage.md).
 const asideFor = 7 * 24 * time.Hour
 
-// asidePath is a new name in the directory of what was set aside; it begins with the time, for sweepAside.
+// asidePath returns a new path in aside/. The name begins with the current time, from which sweepAside tells its age.
 func (s *Store) asidePath(name string) string {
 	return s.dir("aside", strconv.FormatInt(time.Now().UnixNano(), 10)+"-"+name)
 }
@@ -59,9 +59,9 @@ func (s *Store) sweepAside(now time.Time) {
 // SetAside implements backingqueue.Store; what is known of the queue is its id.
 func (s *Store) SetAside(id backingqueue.ID) (string, error) { return s.SetAsideAs(id, Label{}) }
 
-// SetAsideAs is SetAside of a queue about which more is known: what it has is moved to the directory aside/, as segment files, a
-// file STATE (one record of that type) and a NOTE (salvage.go), and the store forgets the queue. It waits for the disk. Errors:
-// backingqueue.ErrOpen, ErrNotFound.
+// SetAsideAs is SetAside with a label for the set. It moves the queue's messages to a directory in aside/, as segment files with a STATE
+// (one record of that type) and a NOTE (salvage.go), and the store forgets the queue. It waits for the disk. The errors include
+// backingqueue.ErrOpen and ErrNotFound.
 func (s *Store) SetAsideAs(id backingqueue.ID, l Label) (string, error) {
 	return s.SetAsideContext(context.Background(), id, l)
 }
@@ -95,6 +95,8 @@ func (s *Store) SetDeletedAside(ctx context.Context, id backingqueue.ID, l Label
 	return s.setAside(ctx, id, &asideMover{s: s, label: l, ofDeleted: true})
 }
 
+// setAside moves a whole queue into a set, and returns the set's path. For a deleted queue it keeps trying while the disk has no room,
+// until ctx ends or the store closes.
 func (s *Store) setAside(ctx context.Context, id backingqueue.ID, m *asideMover) (to string, err error) {
 	if m.q, err = s.claimQueue(id); err != nil {
 		return "", fmt.Errorf("set queue %d aside: %w", id, err)
@@ -160,8 +162,9 @@ func (s *Store) trySetAside(ctx context.Context, m *asideMover) (to string, err 
 	return to, s.forget(m.q)
 }
 
-// carryOff puts all of a queue into its directory and gives that another name. The name goes before the journal forgets
-// the queue: whatever happens between, nothing is lost.
+// carryOff sets a queue aside in a store without packs. It copies the queue's messages from the journal to its segments, and renames the
+// queue's directory into aside/. The rename happens before the journal records the deletion, so a crash in between loses nothing. The
+// caller holds Store.work.
 func (s *Store) carryOff(q *queue, l Label) (string, error) {
 	if err := s.j.Flush(); err != nil {
 		return "", err
@@ -228,8 +231,8 @@ func (s *Store) renameAside(from, to string) error {
 	return nil
 }
 
-// gather copies the entries that are in the journal to the queue's segments, marks what was delivered, and says what of all that
-// the segments hold is not the queue's any more: the journal, which said it, does not come along.
+// gather makes the queue's segments complete by themselves, because the journal does not go into the set. It copies the messages that are
+// in the journal to the segments, followed by the removals and the delivered marks.
 func (q *queue) gather() error {
 	g := &moving{q: q}
 	err := q.copyJournal(g)
@@ -243,7 +246,7 @@ func (q *queue) gather() error {
 	return nil
 }
 
-// payload reads a record of the journal.
+// payload reads and checks the journal record in a slot, and returns its payload.
 func (q *queue) payload(at slot) ([]byte, error) {
 	rec := make([]byte, at.size)
 	_, frames, err := q.st.j.ReadAt(at.file, rec, int64(at.off))

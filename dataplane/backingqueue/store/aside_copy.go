@@ -14,12 +14,13 @@ import (
 // unfinishedAside begins the name of a set that is being copied. Its queue still has all of it, so a start removes it.
 const unfinishedAside = "unfinished-"
 
+// unfinishedPath returns the directory in which a queue's segments are written before they belong to a set.
 func (s *Store) unfinishedPath(id backingqueue.ID) string {
 	return s.dir("aside", unfinishedAside+strconv.FormatUint(uint64(id), 10))
 }
 
-// copyOff takes a queue out of the files that it shares with others. It copies the queue at once if the disk has room to spare for
-// that, and moves it in steps otherwise. The janitor goes on meanwhile.
+// copyOff sets a queue aside in a store with packs, where the queue shares its files with others. It copies the queue at once if the disk
+// has room to spare, and moves it in steps otherwise. The janitor goes on meanwhile.
 func (s *Store) copyOff(ctx context.Context, m *asideMover) (to string, err error) {
 	if err := cmp.Or(ctx.Err(), s.j.Flush()); err != nil {
 		return "", err

@@ -77,6 +77,7 @@ func (m *asideMover) unlessDeleted(err error) (string, error) {
 	return m.path, err
 }
 
+// setIsGone reports whether an operator has deleted the set that is being filled, which shows in its missing NOTE.
 func (m *asideMover) setIsGone() bool {
 	if m.path == "" {
 		return false
@@ -116,7 +117,7 @@ func (m *asideMover) ensureSet() error {
 	return nil
 }
 
-// end leaves the set to its readers, or removes it if it has got no message.
+// end releases the set, so that others can read it, or removes the set if it has no segment. The mover then has no set.
 func (m *asideMover) end() {
 	if m.path == "" {
 		return
@@ -129,7 +130,7 @@ func (m *asideMover) end() {
 	m.path, m.count, m.segments = "", asideCount{}, 0
 }
 
-// move moves entries of the queue into the set.
+// move writes the entries to the set in steps. After each step the queue gives up the step's messages, and their old files are deleted.
 func (m *asideMover) move(entries iter.Seq2[backingqueue.Entry, error]) (err error) {
 	defer func() {
 		m.endStep()
@@ -164,8 +165,9 @@ func (m *asideMover) fileOf(seq uint64) uint32 {
 	return 0
 }
 
-// stepEndsBefore says whether a message comes from another file than those of a step that has enough. A step with few messages takes
-// further files, in case the queue's positions alternate between them.
+// stepEndsBefore reports whether the current step should be committed before the message at seq is added. A step ends where the messages go
+// on in another file, once it is large enough or has stepSources files. A small step takes further files, in case the queue's positions
+// alternate between them. Messages without a durable file end a step by its size alone.
 func (m *asideMover) stepEndsBefore(seq uint64) bool {
 	if m.step == nil {
 		return false
@@ -178,6 +180,7 @@ func (m *asideMover) stepEndsBefore(seq uint64) bool {
 	return hasEnough && !slices.Contains(m.step.sources, file)
 }
 
+// beginStep starts a step in an empty directory. It takes Store.work, which endStep releases.
 func (m *asideMover) beginStep() error {
 	if m.ofDeleted && m.setIsGone() {
 		return errSetDeleted
@@ -215,7 +218,8 @@ func (m *asideMover) add(e *backingqueue.Entry) error {
 	return nil
 }
 
-// addSourceOf takes room for all that is alive in a message's file, unless the step has done so. A journal file becomes a pack first.
+// addSourceOf adds the file of the message at seq to the step's sources, unless it is one already, and reserves disk space for copying all
+// that is alive in that file. A journal file is turned into a pack first.
 func (m *asideMover) addSourceOf(seq uint64) error {
 	s, file := m.s, m.fileOf(seq)
 	if file != 0 && file&segmentBits == 0 {
@@ -283,6 +287,7 @@ func (m *asideMover) commitStep() error {
 	return nil
 }
 
+// addStepToSet makes the step's segments durable, renames them into the set's directory, and updates the counts in the set's NOTE.
 func (m *asideMover) addStepToSet() error {
 	s, step := m.s, m.step
 	if err := step.segments.Commit(); err != nil {

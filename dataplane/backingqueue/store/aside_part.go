@@ -20,6 +20,8 @@ func (s *Store) SetPartAside(id backingqueue.ID, l Label, entries iter.Seq2[back
 	return path, nil
 }
 
+// setPartAside copies the entries at once if the disk has room to spare, or if the store has no packs or does not have the queue. Otherwise
+// it moves them in steps.
 func (s *Store) setPartAside(id backingqueue.ID, l Label, entries iter.Seq2[backingqueue.Entry, error]) (to string, err error) {
 	q := s.lookup(id)
 	if q == nil || !s.packing.Load() {
@@ -56,6 +58,7 @@ func (s *Store) isSmall(entries iter.Seq2[backingqueue.Entry, error]) bool {
 	return true
 }
 
+// copyPart writes the entries and a NOTE to a new set, and returns its path. The set is removed if writing them fails.
 func (s *Store) copyPart(id backingqueue.ID, l Label, entries iter.Seq2[backingqueue.Entry, error]) (string, error) {
 	to := s.newSetPath(id)
 	messages, bytes, err := s.writeEntries(to, id, entries)

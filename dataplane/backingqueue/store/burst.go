@@ -17,22 +17,25 @@ const (
 	burstRoom = 4
 )
 
-// burst is when the journal last began a file.
+// burst tracks whether the journal is growing fast.
 type burst struct {
-	turned atomic.Pointer[time.Time]
-	over   *time.Timer // wakes the janitor; inside Store.work
+	turned atomic.Pointer[time.Time] // when the journal last began a file
+	over   *time.Timer               // wakes the janitor; inside Store.work
 }
 
+// turn records that the journal has just begun a file.
 func (b *burst) turn() { b.turned.Store(new(time.Now())) }
 
-// waitsForBurst says whether the oldest journal file stays because of a burst, in a store without packs.
+// waitsForBurst reports whether a store without packs postpones retiring its oldest journal file. It does so during a burst, if retiring
+// would free little, the journal is within Options.Burst, and the disk has ample room.
 func (s *Store) waitsForBurst() bool {
 	var size, wanted int64
 	files := s.j.Files()
 	for _, f := range files {
 		size, wanted = size+f.Size, wanted+f.Wanted
 	}
-	frees := len(files) > 0 && files[0].Live == 0 || wanted <= size/2
+	oldestIsDead := len(files) > 0 && files[0].Live == 0
+	frees := oldestIsDead || wanted <= size/2
 	return !frees && size <= s.o.Burst && s.space.free.Load()-s.space.alarm() >= burstRoom*size && s.inBurst()
 }
 

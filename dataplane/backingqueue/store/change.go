@@ -9,7 +9,8 @@ import (
 	"warren/dataplane/backingqueue/record"
 )
 
-// do makes one change under the queue's lock.
+// do applies the change f under the queue's lock, unless the handle is closed, and returns the change's LSN. what names the operation in
+// errors.
 func (h *handle) do(what string, f func(q *queue) error) (backingqueue.LSN, error) {
 	q := h.q
 	q.mu.Lock()
@@ -32,8 +33,9 @@ func (h *handle) Admit(e backingqueue.Entry) error {
 	return h.secure(cost(&e), 0)
 }
 
-// secure takes what is missing of room for n bytes, of which so many may come from the floor. Now and then, and for
-// every large message, it also extends the cover. Both may wait for the disk, so the queue's lock is not held.
+// secure makes sure that the handle has n bytes of admitted disk space, and asks the store for what is missing. Up to fromFloor bytes may
+// come from the floor. After every coverEvery bytes it also extends the cover. Both may wait for the disk, so the caller must not hold the
+// queue's lock.
 func (h *handle) secure(n, fromFloor int64) error {
 	missing := h.missingRoom(n)
 	if missing <= 0 {
@@ -58,7 +60,8 @@ func (h *handle) missingRoom(n int64) int64 {
 	return n - h.admitted
 }
 
-// addRoom keeps n bytes that the store has admitted, unless the queue was closed meanwhile.
+// addRoom credits the handle with n bytes that the store has admitted, or returns them if the queue was closed meanwhile. It reports
+// whether the cover is due to be checked.
 func (h *handle) addRoom(n int64) (coverDue bool) {
 	h.q.mu.Lock()
 	defer h.q.mu.Unlock()
@@ -75,7 +78,8 @@ func (h *handle) addRoom(n int64) (coverDue bool) {
 	return true
 }
 
-// giveBackRoom gives up what was admitted and not used; the queue's lock is held.
+// giveBackRoom returns the admitted disk space that the handle has not used, and ends its claim on the cover. The caller holds the queue's
+// lock.
 func (h *handle) giveBackRoom() {
 	h.q.st.space.left.Add(h.admitted)
 	h.admitted = 0
@@ -128,7 +132,8 @@ func (h *handle) Insert(e backingqueue.Entry) (backingqueue.LSN, error) {
 	return backingqueue.LSN(q.lsn), nil
 }
 
-// prepare takes room on the disk for an entry that is to be stored, unless Admit has. So many bytes may come from the floor.
+// prepare checks the size of an entry and, if the entry goes to the journal, takes disk space for it unless Admit has done so. Up to
+// fromFloor bytes may come from the floor.
 func (h *handle) prepare(e *backingqueue.Entry, fromFloor int64) error {
 	if len(e.Message.Body) > backingqueue.MaxMessage {
 		return fmt.Errorf("body of %d bytes: %w", len(e.Message.Body), backingqueue.ErrTooLarge)
@@ -139,7 +144,8 @@ func (h *handle) prepare(e *backingqueue.Entry, fromFloor int64) error {
 	return h.secure(cost(e), fromFloor)
 }
 
-// store logs and holds an entry. Of a transient one only the number is logged.
+// store logs an appended or inserted entry, and adds it to the index. Of a transient message, an append logs only the position and the
+// publish number, and an insert logs nothing. The caller holds the queue's lock.
 func (q *queue) store(e *backingqueue.Entry, t record.Type) error {
 	var s slot
 	var err error

@@ -10,7 +10,8 @@ import (
 	"warren/dataplane/backingqueue/pack"
 )
 
-// tendPacks gives each job one turn. One that finds no room does not stop the others, which may make some.
+// tendPacks runs each of the janitor's jobs once, in a store with packs, and reports whether any made progress. A job that finds no disk
+// space does not stop the others, which may free some. Its error is returned only if no job made progress.
 func (s *Store) tendPacks() (worked bool, short error) {
 	defer s.endMove()
 	for _, job := range []func() (bool, error){s.retireDue, s.dropDead, s.compact, s.dropDead, s.convert} {
@@ -22,7 +23,7 @@ func (s *Store) tendPacks() (worked bool, short error) {
 		if err != nil && !noRoom(err) {
 			return false, err
 		}
-		worked = worked || did && err == nil
+		worked = worked || (did && err == nil)
 		short = cmp.Or(short, err)
 	}
 	if worked {
@@ -79,6 +80,7 @@ func (s *Store) measureIfTight() error {
 	return s.measure()
 }
 
+// policy returns the settings for pack.Plan that follow from the store's options and the state of the disk.
 func (s *Store) policy() pack.Policy {
 	p := pack.Policy{
 		Most: s.o.JournalFileSize, Slack: int64(s.o.JournalFiles-s.keptFiles()) * s.o.JournalFileSize,
@@ -134,7 +136,8 @@ func (s *Store) plan(packs []pack.Info, policy pack.Policy) ([]pack.Info, error)
 	return sources, nil
 }
 
-// promisePack takes room for a new pack. Only one that gains room may use the floor and the reserve.
+// promisePack reserves disk space for a new pack of the given size. gains says that the copy will free space, and only such a copy may use
+// the floor and borrow the reserve.
 func (s *Store) promisePack(size int64, gains bool) error {
 	if err := s.j.Full(); err != nil {
 		return err // its sources could not be deleted
@@ -171,7 +174,8 @@ func (s *Store) copyPacks(packs []pack.Info) error {
 	return s.condemnAll(found)
 }
 
-// writePack makes a pack of the messages that fill adds, and tells the queues that those have left their old files.
+// writePack writes a new pack with the messages that fill adds. It then points the queues' indexes to the new pack, for each message that
+// is still in a file for which isOld is true.
 func (s *Store) writePack(fill func(*pack.Writer) error, isOld func(q *queue, file uint32) bool) (err error) {
 	var written int64
 	defer func() {

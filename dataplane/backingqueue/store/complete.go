@@ -32,11 +32,13 @@ type completeness struct {
 	stored  atomic.Uint64 // last, as this process has made it durable
 }
 
+// completeText returns the content of COMPLETE, with its checksum line.
 func completeText(since, last uint64, written bool) []byte {
 	b := fmt.Appendf(nil, completeLine, since, last, written)
 	return fmt.Appendf(b, sumLine, record.Checksum(b, nil))
 }
 
+// parseComplete reads the content of COMPLETE. whole is false if the content is damaged, and the other results then mean nothing.
 func parseComplete(b []byte) (since, last uint64, written, whole bool) {
 	_, _ = fmt.Sscanf(string(b), completeLine, &since, &last, &written) // the comparison finds whatever is wrong with the file
 	return since, last, written, string(b) == string(completeText(since, last, written))
@@ -51,10 +53,11 @@ func LastBegun(files vfs.FS, dir string) uint64 {
 	return 0
 }
 
-// Begun is the least that LastBegun can say of this store from now on, unless it says 0.
+// Begun returns the newest incarnation that this process has durably recorded in COMPLETE, or 0. From now on, LastBegun returns either 0 or
+// at least that value.
 func (s *Store) Begun() uint64 { return s.complete.stored.Load() }
 
-// checkComplete reads the file, and removes it if the journal may have lost whole queues.
+// checkComplete loads COMPLETE at a start. It removes the file if the file is damaged, or if the journal may have lost whole queues.
 func (r *recovery) checkComplete() error {
 	s, c := r.s, &r.s.complete
 	b, err := vfs.ReadFile(s.fs, s.dir(completeFile))
@@ -95,6 +98,7 @@ func (s *Store) WasSetAside(id backingqueue.ID) bool {
 	return was
 }
 
+// removeComplete durably removes COMPLETE, so that a queue which the store does not hold counts as possibly lost.
 func (s *Store) removeComplete() error {
 	err := s.fs.Remove(s.dir(completeFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -106,8 +110,9 @@ func (s *Store) removeComplete() error {
 	return nil
 }
 
-// Begin tells the store the node's incarnation, before that is given any queue, and the last one that was up before. If the store was not
-// told of that one, it ran an older version, which repairs a journal without removing the file. Incarnations must grow.
+// Begin tells the store the node's incarnation, before that incarnation opens any queue. before is the node's previous incarnation that was
+// up. If the store was never told of that one, it ran an older version, which repairs a journal without removing COMPLETE, so the store
+// counts as complete only from now on. Incarnations must grow.
 func (s *Store) Begin(incarnation, before uint64) {
 	c := &s.complete
 	c.mu.Lock()
@@ -126,7 +131,8 @@ func (s *Store) CompleteSince(incarnation uint64) bool {
 	return since != 0 && since <= incarnation
 }
 
-// noteJournal adds to the file that the journal has been written, once that is so.
+// noteJournal records in COMPLETE that the journal has a file, as soon as it has one. An empty journal at a later start then means that
+// files were lost.
 func (s *Store) noteJournal() {
 	c := &s.complete
 	c.mu.Lock()
@@ -136,7 +142,8 @@ func (s *Store) noteJournal() {
 	}
 }
 
-// writeComplete may fail: without the file, the next start takes every missing queue for lost.
+// writeComplete replaces COMPLETE with the current state. A failure is only logged: without the file, the next start takes every missing
+// queue for lost. The caller holds complete.mu.
 func (s *Store) writeComplete(written bool) {
 	if err := vfs.ReplaceFile(s.fs, s.dir(completeFile), completeText(s.complete.since.Load(), s.complete.last, written)); err != nil {
 		s.log.Debug("could not record that the store is complete", "error", err)
@@ -146,8 +153,8 @@ func (s *Store) writeComplete(written bool) {
 	s.complete.stored.Store(s.complete.last)
 }
 
-// Unvouched names the journal files that may have been cut short before the store was opened, without a trace in
-// their digests. A node has its peers to compare with; who reads a disk alone cannot know what is missing.
+// Unvouched returns the names of the journal files that may have been cut short before the store was opened, without a trace in their
+// digests. A node can compare with its peers, but a tool that reads one disk cannot know what is missing.
 func (s *Store) Unvouched() (names []string) {
 	for _, id := range s.j.Unvouched() {
 		names = append(names, path.Base(s.j.Path(id)))

@@ -43,7 +43,8 @@ func (s *Store) convert() (worked bool, err error) {
 	return true, s.dropSegments(batch)
 }
 
-// nextSegments chooses dead segments if there are any, since they need no room.
+// nextSegments chooses the segments for the next step of the conversion. It returns only dead segments if there are any, since they need no
+// room. Otherwise it returns live segments that fit into one pack, and at least one.
 func (s *Store) nextSegments(queues []*queue) []oldSegment {
 	var dead, alive []oldSegment
 	room := s.policy().Most
@@ -52,7 +53,7 @@ func (s *Store) nextSegments(queues []*queue) []oldSegment {
 			switch {
 			case f.Live == 0 && len(dead) < convertAtOnce:
 				dead = append(dead, oldSegment{f, q})
-			case len(alive) == 0 || f.Size <= room && len(alive) < convertAtOnce:
+			case len(alive) == 0, f.Size <= room && len(alive) < convertAtOnce:
 				alive = append(alive, oldSegment{f, q})
 				room -= f.Size
 			}
@@ -64,6 +65,7 @@ func (s *Store) nextSegments(queues []*queue) []oldSegment {
 	return alive
 }
 
+// packSegments copies the live messages of some segments to a new pack, and lists the pack in the manifest.
 func (s *Store) packSegments(batch []oldSegment) error {
 	var estimate, total int64
 	for _, g := range batch {
@@ -113,7 +115,8 @@ func (s *Store) copySegment(w *pack.Writer, g oldSegment) error {
 	return s.condemnIn(g.ID, holes, []*queue{g.q})
 }
 
-// dropSegments deletes segments whose messages are gone or in packs.
+// dropSegments deletes segments whose messages are removed or in packs. Each queue first logs a State without its segments, so that a start
+// does not miss the files.
 func (s *Store) dropSegments(batch []oldSegment) (err error) {
 	var unlinks []func() error
 	for i, g := range batch {

@@ -20,7 +20,7 @@ const (
 	coverStep = 2 << 20
 )
 
-// cover is that file. It changes under space.mu.
+// cover is the file that holds disk space for accepted messages which the journal has yet to write. It changes under space.mu.
 type cover struct {
 	file   vfs.File     // nil: there is none
 	size   atomic.Int64 // allocated
@@ -59,7 +59,8 @@ func (h *handle) unclaim() {
 	}
 }
 
-// growCover fails only if the disk has no room. Where the file system cannot allocate there is no cover.
+// growCover enlarges the cover to the size that is needed now. It fails only if the disk has no room. A file system that cannot allocate
+// gets no cover.
 func (s *Store) growCover() (err error) {
 	c, need := &s.cover, s.coverNeeded()
 	if need == 0 {
@@ -107,7 +108,7 @@ func (s *Store) shrinkCover(size int64) {
 	}
 }
 
-// trimCoverIfShort follows the journal's progress if the disk has no room for both the cover and what the journal writes.
+// trimCoverIfShort shrinks the cover to what is still needed after a commit, if the disk has less room left than the cover takes.
 func (s *Store) trimCoverIfShort() {
 	if size := s.cover.size.Load(); size > 0 && s.space.left.Load() < size {
 		s.space.mu.Lock()
@@ -125,6 +126,7 @@ func (s *Store) releaseCover() bool {
 	return size > 0
 }
 
+// dropCover deletes the cover when the store is closed.
 func (s *Store) dropCover() {
 	s.space.mu.Lock()
 	defer s.space.mu.Unlock()

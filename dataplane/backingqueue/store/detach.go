@@ -12,9 +12,9 @@ import (
 // sparseBelow is how many messages of a chunk are few.
 const sparseBelow = chunkSpan / 8
 
-// detach gives messages memory of their own that are left over where others were removed: they came in a frame that they would keep as a
-// whole. A queue that is consumed in order empties a chunk before the next one is touched, so nothing is copied there. The chunks of dir
-// from position i to j have just been touched.
+// detach frees network buffers that a few leftover messages keep alive. A message in memory shares the buffer in which it arrived, so the
+// messages of a chunk that has become sparse are copied. The chunks x.dir[i:j] have just had a removal. They are only remembered now, and
+// are copied when a later removal touches other chunks. So a queue that is consumed in order copies nothing.
 func (x *index) detach(i, j int) {
 	waiting := x.sparse
 	x.sparse = nil
@@ -24,7 +24,8 @@ func (x *index) detach(i, j int) {
 		}
 	}
 	for _, r := range waiting {
-		if r.c.own || r.c.inRAM == 0 || i < j && r.base >= x.dir[i].base && r.base <= x.dir[j-1].base {
+		touchedAgain := i < j && r.base >= x.dir[i].base && r.base <= x.dir[j-1].base
+		if r.c.own || r.c.inRAM == 0 || touchedAgain {
 			continue
 		}
 		x.bytes -= r.c.mem()
@@ -33,7 +34,7 @@ func (x *index) detach(i, j int) {
 	}
 }
 
-// detach gives up the memory that the chunk had for other messages, and shares with them.
+// detach copies the chunk's slices and its messages in memory, so that they keep no memory of removed messages alive.
 func (c *chunk) detach() {
 	c.own = true
 	c.slots, c.ram, c.origins.of = slices.Clone(c.slots), slices.Clone(c.ram), slices.Clone(c.origins.of)

@@ -1,4 +1,27 @@
-// Package store keeps a node's queues on disk: backingqueue.Store as design/storage.md lays it out. Start with Open.
+// Package store keeps the messages of all queues of a node on disk, and recovers them at a start. It implements backingqueue.Store
+// as design/storage.md lays it out. Start with Open.
+//
+// A Store has one queue for each ID, and a handle is a queue while it is open. A queue's index maps each position (seq) to a slot, which
+// is the place of the message's record, in chunks of 256 positions.
+//
+// # Terms
+//
+//   - A record is alive, or wanted, while a queue's index points to it, and dead afterwards. A hole is a damaged part of a file.
+//   - To condemn a message is to drop it because it cannot be read, and to record its position as lost.
+//   - A State is the record that describes a queue without its messages, and to restate is to log it again. An exact State lists all
+//     held and delivered positions, so it supersedes earlier removals.
+//   - The janitor is the goroutine that frees disk space. To retire a journal file is to take it out of the journal and keep its live messages.
+//   - The pager is the goroutine that frees memory. It writes transient messages to spill files. A flood is when it cannot keep up.
+//   - The scrubber is the goroutine that reads all files regularly to find damage.
+//   - A set is a directory in aside/ with messages of one queue, which an operator can publish again. Users call this quarantine.
+//
+// These terms concern disk space:
+//
+//   - The floor is the free space below which messages are refused. The disk is tight when it is near the alarm that blocks publishers.
+//   - To admit is to take space for a message, and to promise is to take space for a copy that the janitor makes (space.go).
+//   - The reserve is a file whose space is released when another program has filled the disk (reserve.go).
+//   - The workspace is a file that holds space for the janitor's copies (workspace.go). A loan is the janitor's use of the workspace or the reserve.
+//   - The cover is a file that holds space for accepted messages which the journal has yet to write (cover.go).
 //
 // # What happens to a message
 //
@@ -15,8 +38,9 @@
 //
 // # Who runs
 //
-// The callers, the journal's committer, the janitor, the pager, the scrubber. Each queue has a lock, under which nobody waits for the
-// disk; Store.mu guards the map of queues and is taken before a queue's lock; Store.work is held by who moves records.
+// Besides the callers, four goroutines run: the journal's committer, the janitor, the pager and the scrubber. Each queue has a lock, under
+// which nobody waits for the disk. Store.mu guards the map of queues, and is taken before a queue's lock. Whoever moves records between
+// files holds Store.work.
 //
 // # On disk
 //

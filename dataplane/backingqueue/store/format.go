@@ -24,6 +24,7 @@ const (
 	sumLine    = "sum %08x\n"
 )
 
+// formatFile returns the content of FORMAT.
 func formatFile(version int, by journal.Ownership) []byte {
 	b := fmt.Appendf(nil, formatLine+ownerLine, version, by.Owner[:], by.From)
 	return fmt.Appendf(b, sumLine, record.Checksum(b, nil))
@@ -48,8 +49,9 @@ func parseFormat(b []byte) (version int, by journal.Ownership, ok bool) {
 	return version, by, true
 }
 
-// checkFormat reads which version the directory has, and whose it is. The journal's files must confirm that, and say it if FORMAT cannot be
-// read.
+// checkFormat reads the layout's version and the store's owner from FORMAT, and refuses a newer layout. The keys of the journal files must
+// confirm the owner, and supply it if FORMAT is damaged. FORMAT is rewritten if it is missing, damaged, without an owner, or another
+// store's.
 func (s *Store) checkFormat() error {
 	b, err := vfs.ReadAround(s.fs, s.dir("FORMAT"), nil)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -61,7 +63,7 @@ func (s *Store) checkFormat() error {
 	}
 	s.layout = max(version, layoutSegments)
 	s.packing.Store(s.layout == layoutPacks)
-	if s.owner, err = journal.FindOwner(s.fs, s.dir("journal"), s.dir("digests"), by); err != nil || by.From != 0 && s.owner == by {
+	if s.owner, err = journal.FindOwner(s.fs, s.dir("journal"), s.dir("digests"), by); err != nil || (by.From != 0 && s.owner == by) {
 		return err
 	}
 	if len(b) > 0 && (!ok || by.From != 0) {
@@ -73,9 +75,11 @@ func (s *Store) checkFormat() error {
 	return vfs.ReplaceFile(s.fs, s.dir("FORMAT"), formatFile(s.layout, s.owner))
 }
 
-// raiseLayout begins to use packs if that is allowed. FORMAT says so first, so that an older build refuses the store untouched.
+// raiseLayout switches the store to packs once UsePacks has allowed them, or a start has found some. FORMAT is rewritten first, so that an
+// older build refuses the store without touching it.
 func (s *Store) raiseLayout() error {
-	if s.layout == layoutPacks || !s.mayPack.Load() && !s.packing.Load() {
+	allowed := s.mayPack.Load() || s.packing.Load()
+	if s.layout == layoutPacks || !allowed {
 		return nil
 	}
 	err := vfs.ReplaceFile(s.fs, s.dir("FORMAT"), formatFile(layoutPacks, s.owner))

@@ -11,7 +11,8 @@ import (
 // chunkSpan is how many sequence numbers a chunk of the index covers.
 const chunkSpan = 256
 
-// slot is where one message is: 16 bytes. file 0: nowhere on disk, and size is that of the entry. body is the body's length.
+// slot is the place of one message on disk, in 16 bytes: the file's ID, the record's offset and size, and the length of the body. If file
+// is 0, the message is only in memory, and size is the entry's size.
 type slot struct{ file, off, size, body uint32 }
 
 // bitmap has a bit per sequence number of a chunk.
@@ -95,6 +96,7 @@ type index struct {
 	sparse []chunkRef // whose messages may soon be alone in the memory that they share (detach.go)
 }
 
+// mem returns how many bytes of memory the chunk takes, without the messages themselves.
 func (c *chunk) mem() int64 {
 	return int64(unsafe.Sizeof(*c)) + int64(unsafe.Sizeof(chunkRef{})) + c.packed.mem() +
 		int64(cap(c.slots))*int64(unsafe.Sizeof(slot{})) + int64(cap(c.ram))*8 +
@@ -149,6 +151,7 @@ type item struct {
 // cached tells whether the message is in memory although the disk has it, or will have it with the next commit.
 func (it *item) cached() bool { return it.ram != nil && it.file != 0 }
 
+// item returns what the chunk knows of the message at a bit, which must be present.
 func (c *chunk) item(bit int) item {
 	it := item{persistent: c.persistent.has(bit), delivered: c.delivered.has(bit)}
 	if c.packed != nil {
@@ -172,7 +175,7 @@ func (x *index) get(seq uint64) (item, bool) {
 	return c.item(bit), true
 }
 
-// add puts a message, number of origin ref, at seq, which must be free.
+// add puts a message at seq, which must be free. ref and number identify its origin and its publish.
 func (x *index) add(seq uint64, it item, ref, number uint64) {
 	i := x.locate(seq)
 	bit := int(seq & (chunkSpan - 1))
@@ -288,6 +291,8 @@ func (x *index) sweep(i, j int) {
 	x.dir = slices.Delete(x.dir, keep, j)
 }
 
+// remove drops the messages from the bit lo to the bit hi, calls f for each, and returns their count. base is the position of the chunk's
+// bit 0.
 func (c *chunk) remove(base uint64, lo, hi int, f func(uint64, item)) int {
 	p, q := c.present.rank(lo), c.present.rank(hi)
 	if c.present.has(hi) {
@@ -343,7 +348,8 @@ func maskFromTo(w, lo, hi int) uint64 {
 	return ^uint64(0) << lo & (^uint64(0) >> (63 - hi))
 }
 
-// markDelivered marks what is held from first to last; it reports whether something changed.
+// markDelivered marks the messages from first to last as delivered, and calls f for each that was not marked before. It reports whether
+// there was any.
 func (x *index) markDelivered(first, last uint64, f func(item)) bool {
 	changed := false
 	for i := x.locate(first); i < len(x.dir) && x.dir[i].base <= last && first <= last; i++ {
@@ -431,12 +437,13 @@ func (x *index) bounds() (first, last uint64) {
 	return first, first
 }
 
-// fromEnd calls f for the inRAM messages that are in memory, from the highest seq down, until f says false. f may evict
-// what it is called for. With cached, chunks are left out of which the disk has nothing.
+// fromEnd calls f for each message that is in memory, from the highest position down, until f returns false. inRAM is the number of such
+// messages, which lets the walk end early. f may evict the message that it is called for. With cached, chunks are skipped in which no
+// message is both in memory and on disk.
 func (x *index) fromEnd(inRAM int, cached bool, f func(seq uint64, it item) bool) {
 	for i := len(x.dir) - 1; i >= 0 && inRAM > 0; i-- {
 		r := x.dir[i]
-		if r.c.inRAM == 0 || cached && r.c.cached == 0 {
+		if r.c.inRAM == 0 || (cached && r.c.cached == 0) {
 			inRAM -= r.c.inRAM
 			continue
 		}

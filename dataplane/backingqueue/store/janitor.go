@@ -21,6 +21,7 @@ type chores struct {
 	uncleared map[backingqueue.ID]int // of each queue: how many deletions are not cleared yet
 }
 
+// untidy asks the janitor to look for dead or sparse files among the queue's segments and spill files.
 func (s *Store) untidy(q *queue) {
 	s.chores.mu.Lock()
 	if s.chores.untidy == nil {
@@ -31,6 +32,7 @@ func (s *Store) untidy(q *queue) {
 	s.kick(s.tendC)
 }
 
+// discard asks the janitor to free the memory and the files of a deleted queue.
 func (s *Store) discard(q *queue) {
 	s.chores.mu.Lock()
 	s.chores.deleted = append(s.chores.deleted, q)
@@ -42,7 +44,7 @@ func (s *Store) discard(q *queue) {
 	s.kick(s.tendC)
 }
 
-// cleared notes that a deleted queue left nothing.
+// cleared records that the janitor has freed everything of one deleted queue with this ID.
 func (c *chores) cleared(id backingqueue.ID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -52,7 +54,7 @@ func (c *chores) cleared(id backingqueue.ID) {
 	}
 }
 
-// inherited says whether an earlier life of a queue still has files.
+// inherited reports whether a deleted queue with this ID has not been cleared yet, so that it may still have files.
 func (c *chores) inherited(id backingqueue.ID) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -72,8 +74,8 @@ func (c *chores) takeDeleted(id backingqueue.ID) (mine []*queue) {
 	return mine
 }
 
-// makeRoom clears what earlier lives of a queue left, before a new one begins: it uses the same directory, and the journal must
-// say that the old one ended.
+// makeRoom clears the deleted queues with this ID before a queue with the same ID is opened. The new queue uses the same directory, and the
+// deletion must be durable before the old files go.
 func (s *Store) makeRoom(id backingqueue.ID) error {
 	if !s.chores.inherited(id) {
 		return nil
@@ -83,7 +85,8 @@ func (s *Store) makeRoom(id backingqueue.ID) error {
 	return s.clearAll(s.chores.takeDeleted(id))
 }
 
-// clearAll clears deleted queues; work is held.
+// clearAll makes the deletion of some queues durable, and then frees their memory and files. After an error, the rest goes back on the list
+// of chores. The caller holds Store.work.
 func (s *Store) clearAll(deleted []*queue) error {
 	if len(deleted) == 0 {
 		return nil
@@ -138,8 +141,8 @@ func (s *Store) startHelpers() {
 	s.help(s.pageC, s.page)
 }
 
-// help runs work whenever it is asked for. What finds no room on the disk is tried again when it is asked for again, which Usage does
-// while there is little, or something is undone.
+// help starts a goroutine that calls work once for each signal on asked. A lack of disk space is logged once, and the work is repeated at
+// the next signal, which Usage sends while work is left. Any other error ends the store.
 func (s *Store) help(asked <-chan struct{}, work func() error) {
 	s.helpers.Go(func() {
 		short := false
@@ -163,6 +166,7 @@ func (s *Store) help(asked <-chan struct{}, work func() error) {
 	})
 }
 
+// stop ends the janitor, the pager and the scrubber, and waits for them.
 func (s *Store) stop() {
 	s.stopping.Store(true)
 	close(s.end)
@@ -174,8 +178,9 @@ func (s *Store) stop() {
 	}
 }
 
-// tend does what has to be done now. What was deleted goes first: its directory must be gone before the journal forgets
-// that it was deleted. A queue that finds no room to be tidied waits for the next time: the rest of the work may make some.
+// tend is the janitor's work, and loops until nothing is left to do. Deleted queues are cleared first, because a queue's directory must be
+// gone before the journal drops the record of its deletion. A queue that finds no disk space for tidying stays on the list, since the other
+// work may free some.
 func (s *Store) tend() error {
 	s.work.Lock()
 	defer s.work.Unlock()
@@ -212,7 +217,8 @@ func (s *Store) tend() error {
 	}
 }
 
-// wasteful says whether it makes room to retire the oldest journal files.
+// wasteful reports whether retiring the oldest journal files would free enough disk space to be worth it. Less is enough during a disk
+// alarm.
 func (s *Store) wasteful() bool {
 	enough := int64(math.MaxInt64)
 	if s.space.told.Load() { // publishers wait
@@ -245,7 +251,7 @@ func (s *Store) clear(q *queue) error {
 	return nil
 }
 
-// tidy gives back what the queue's own files waste.
+// tidy deletes a queue's dead spill files. In a store without packs it also deletes or rewrites the queue's dead and sparse segments.
 func (s *Store) tidy(q *queue) error {
 	for _, f := range q.spill.Files() {
 		if f.Live == 0 {
@@ -275,7 +281,7 @@ func (q *queue) dropSpill(id uint32) error {
 	return unlink()
 }
 
-// forget drops a queue that is not open for good; s.mu is held.
+// forget deletes a queue that is not open. It logs the deletion, and leaves the memory and the files to the janitor. The caller holds s.mu.
 func (s *Store) forget(q *queue) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -300,6 +306,7 @@ func (s *Store) lookup(id backingqueue.ID) *queue {
 	return s.queues[id]
 }
 
+// all returns all queues of the store, open or not, in no particular order.
 func (s *Store) all() []*queue {
 	s.mu.Lock()
 	defer s.mu.Unlock()

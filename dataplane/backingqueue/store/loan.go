@@ -19,10 +19,11 @@ func (d *space) unspentLoan() int64 { return max(0, d.lent-d.moved.Load()) }
 // janitorsFloor is how much of the floor a move may use that frees more than it takes.
 func (d *space) janitorsFloor() int64 { return d.floor / 16 * 15 }
 
-// aboveFloor says that the floor is free, so that no other program can have filled the disk.
+// aboveFloor reports whether at least the floor is free, which shows that no other program has filled the disk.
 func (d *space) aboveFloor() bool { return d.free.Load() >= d.floor }
 
-// leeway is how much more than messages the janitor may take for such a move, with all that it may borrow now; work is held.
+// leeway returns how many bytes beyond the room for messages the janitor may use for a copy that frees space: most of the floor, its
+// unspent loan, and what it may borrow by now. The caller holds Store.work.
 func (s *Store) leeway() int64 {
 	d := &s.space
 	d.mu.Lock()
@@ -34,11 +35,13 @@ func (s *Store) leeway() int64 {
 	return leeway
 }
 
+// waitedForRoom reports whether the janitor has been without room for loanDelay, after which it may borrow the reserve.
 func (s *Store) waitedForRoom() bool {
 	return !s.stuckAt.IsZero() && time.Since(s.stuckAt) >= loanDelay
 }
 
-// promiseGain is promise for such a move. It prefers the workspace to the floor, so that messages are not refused meanwhile.
+// promiseGain reserves n bytes for a copy that frees more than it takes. It tries the ordinary room first, then the workspace and the
+// floor, and after loanDelay also the reserve. The workspace comes before the floor, so that messages are not refused meanwhile.
 func (s *Store) promiseGain(n int64) error {
 	d := &s.space
 	err := s.promise(n, 0)
@@ -57,6 +60,7 @@ func (s *Store) promiseGain(n int64) error {
 	return s.promise(n, d.janitorsFloor())
 }
 
+// borrowWorkspace deletes the workspace file, and counts its bytes as lent to the janitor.
 func (s *Store) borrowWorkspace() {
 	d := &s.space
 	d.mu.Lock()
@@ -64,6 +68,7 @@ func (s *Store) borrowWorkspace() {
 	d.lent += s.releaseWorkspace()
 }
 
+// borrowReserve deletes the reserve's file, and counts its bytes as lent to the janitor.
 func (s *Store) borrowReserve() {
 	d := &s.space
 	d.mu.Lock()
@@ -76,7 +81,8 @@ func (s *Store) borrowReserve() {
 	}
 }
 
-// returnReserve ends a loan. If there is no room for the file now, measure makes it later.
+// returnReserve ends the janitor's loan by allocating the workspace and the reserve again. If the disk has no room for them now, measure
+// does it later.
 func (s *Store) returnReserve() {
 	d := &s.space
 	d.mu.Lock()

@@ -11,8 +11,8 @@ import (
 	"warren/dataplane/backingqueue/record"
 )
 
-// lose notes that the disk does not have the messages at these positions any more. Those that are held stay: another copy of
-// them was found.
+// lose records the positions in the ranges as lost. Positions that the queue holds are left out, because another record of those messages
+// was found.
 func (q *queue) lose(rs []backingqueue.Range) {
 	for _, r := range rs {
 		at := r.First
@@ -26,8 +26,8 @@ func (q *queue) lose(rs []backingqueue.Range) {
 	}
 }
 
-// holdOnly takes note that the queue held just the messages at these positions: those that were not found are lost, and no others;
-// those that were removed are gone, whatever a damaged file does not say any more.
+// holdOnly applies a State's list of held positions during recovery. Messages outside the list are dropped, even if the record of their
+// removal is lost. Listed positions whose messages were not found become the queue's lost positions.
 func (q *queue) holdOnly(held []backingqueue.Range) {
 	q.lost = nil
 	at := uint64(0)
@@ -52,8 +52,8 @@ func (q *queue) addLost(first, end uint64) {
 	q.lost.AddRange(first, end)
 }
 
-// found says that what stood from first to last is lost no longer: it is there again, or was removed. It reports whether some of
-// it was lost.
+// found takes the positions from first to last off the list of lost positions, because their messages were inserted again or removed. It
+// reports whether any of them was lost.
 func (q *queue) found(first, last uint64) bool {
 	if q.lost == nil || last < first {
 		return false
@@ -90,7 +90,7 @@ func (q *queue) lostCount() uint64 {
 // mostNamed is how many runs of positions a log line names.
 const mostNamed = 20
 
-// losses are what a log line says of lost messages.
+// losses returns the attributes for a log line about the queue's lost messages.
 func (q *queue) losses() []any {
 	rs := q.lostRanges()
 	named := make([]string, 0, mostNamed+1)
@@ -130,7 +130,8 @@ func (h *handle) Lost() []backingqueue.Range {
 	return h.q.lostRanges()
 }
 
-// condemnIn drops the messages of all queues that stand in holes of a file. Those that are in memory are written again instead.
+// condemnIn handles the holes of a file for each of the queues. Messages whose records touch a hole are dropped as lost, except that those
+// which are still in memory are written to the journal again.
 func (s *Store) condemnIn(file uint32, holes []record.Hole, queues []*queue) error {
 	if len(holes) == 0 {
 		return nil
@@ -143,6 +144,7 @@ func (s *Store) condemnIn(file uint32, holes []record.Hole, queues []*queue) err
 	return nil
 }
 
+// condemnIn is Store.condemnIn for one queue. It takes the queue's lock.
 func (q *queue) condemnIn(file uint32, holes []record.Hole) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -169,7 +171,8 @@ func (q *queue) condemnIn(file uint32, holes []record.Hole) error {
 	return err
 }
 
-// again logs a message that is in memory once more.
+// again writes a message from memory to the journal once more, because its record on disk is damaged, and points the index to the new
+// record. The caller holds the queue's lock.
 func (q *queue) again(seq uint64, it item) error {
 	e := *it.ram
 	e.Delivered = it.delivered

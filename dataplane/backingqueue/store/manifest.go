@@ -8,7 +8,7 @@ import (
 	"warren/dataplane/backingqueue/record"
 )
 
-// manifest is the store's own place in the journal, where it says which files there must be. Store.work guards it.
+// manifest is the store's own stream in the journal, whose records say which packs and journal files must exist. Store.work guards it.
 type manifest struct {
 	stream journal.Stream
 	at     journal.Pos // of the newest list of packs
@@ -25,14 +25,15 @@ func (s *Store) putManifest(without []pack.Info) error {
 	return err
 }
 
-// putOldest logs that the journal needs all its files after this one. Without that, nobody would miss the oldest.
+// putOldest logs the ID of the first journal file above after, as the oldest file that is still needed. Without that record, a start could
+// not tell that the oldest files are lost.
 func (s *Store) putOldest(after uint32) error {
 	payload := binary.AppendUvarint(record.Head(nil, record.TypeOldest, 0, 0), uint64(s.j.After(after)))
 	_, err := s.j.Put(&s.manifest.stream, 0, payload, nil, false)
 	return err
 }
 
-// commitManifest is putManifest, and waits for the disk.
+// commitManifest logs the oldest journal file and the list of packs, leaving out the packs in without, and waits until both are durable.
 func (s *Store) commitManifest(without []pack.Info) error {
 	if err := s.putOldest(0); err != nil {
 		return err

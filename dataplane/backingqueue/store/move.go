@@ -11,8 +11,8 @@ import (
 	"warren/dataplane/large"
 )
 
-// mover copies what is still wanted of one file, of the journal or of a segment, to the segments of its queues: first it
-// picks, then it writes.
+// mover copies the live records of one journal file or segment to the segments of their queues. It first picks the records (pickJournal or
+// pickSegment), and then writes them.
 type mover struct {
 	s      *Store
 	known  map[backingqueue.ID]*queue
@@ -45,6 +45,7 @@ func newMover(s *Store) *mover {
 	return &mover{s: s, known: map[backingqueue.ID]*queue{}, byID: map[*queue]*moving{}}
 }
 
+// queue returns the queue with an ID, or nil if there is none. It caches the answer, to spare the store's lock.
 func (m *mover) queue(id backingqueue.ID) *queue {
 	q, ok := m.known[id]
 	if !ok {
@@ -54,6 +55,7 @@ func (m *mover) queue(id backingqueue.ID) *queue {
 	return q
 }
 
+// add adds a record to those that will be written to the segments of q.
 func (m *mover) add(q *queue, it moved) {
 	g := m.byID[q]
 	if g == nil {
@@ -64,6 +66,7 @@ func (m *mover) add(q *queue, it moved) {
 	g.add(it)
 }
 
+// add appends a record to the list, which grows in slices of settleStep records.
 func (g *moving) add(it moved) {
 	if len(g.items) == 0 {
 		g.items = append(g.items, nil)
@@ -84,7 +87,8 @@ func (g *moving) all(yield func(*moved) bool) {
 	}
 }
 
-// pickJournal picks from a journal file, and returns what of it is damaged.
+// pickJournal picks the live messages of a journal file, and the removals and delivered marks of queues that still exist. It returns the
+// file's holes.
 func (m *mover) pickJournal(id uint32) ([]record.Hole, error) {
 	holes, err := m.s.j.Scan(id, func(pos journal.Pos, p []byte) error {
 		rec, err := record.DecodeSlim(p)
@@ -113,7 +117,8 @@ func (m *mover) pickJournal(id uint32) ([]record.Hole, error) {
 	return holes, nil
 }
 
-// wants says whether the queue has seq at this place.
+// wants reports whether the queue still holds the message seq in the record at this file and offset. It also returns the message's slot and
+// delivered mark.
 func (q *queue) wants(seq uint64, file, off uint32) (s slot, delivered, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -157,7 +162,8 @@ func (m *mover) pickSegment(q *queue, id uint32) ([]record.Hole, error) {
 	return holes, nil
 }
 
-// restate adds what the segments of a queue hold and the queue does not: a damaged file may have said so.
+// restate adds a removal of all positions that the queue's segments span and the queue does not hold. It replaces removals that a damaged
+// file may have lost.
 func (m *mover) restate(q *queue) {
 	q.mu.Lock()
 	rs := q.stillSo(record.TypeRemove, backingqueue.JoinRanges(nil, q.segs.Spans(0)...))
@@ -193,7 +199,8 @@ func clip(rs, spans []backingqueue.Range) []backingqueue.Range {
 	return out
 }
 
-// stillSo leaves of the ranges of an old removal what is not held now, of an old mark what is held and delivered now.
+// stillSo returns the part of an old record's ranges that is still true. For a removal, that is the positions which the queue does not
+// hold. For a delivered mark, it is the positions which are held and marked. The caller holds the queue's lock.
 func (q *queue) stillSo(t record.Type, rs []backingqueue.Range) []backingqueue.Range {
 	var out []backingqueue.Range
 	for _, r := range rs {
@@ -217,8 +224,8 @@ func (q *queue) stillSo(t record.Type, rs []backingqueue.Range) []backingqueue.R
 	return out
 }
 
-// write writes what was picked, makes it durable, and lets the queues know the new places. What failed is taken back. gains says that it frees
-// more than it takes: then it may use nearly all of the floor, and the reserve.
+// write writes the picked records to each queue's segments, makes them durable, and points the queue's index to the new places. A failed
+// write is undone. gains says that the move frees more than it takes, so that it may use nearly all of the floor, and the reserve.
 func (m *mover) write(gains bool) error {
 	size, promise := m.size(), func(n int64) error { return m.s.promise(n, 0) }
 	if gains {
@@ -256,7 +263,8 @@ func (m *mover) size() (n int64) {
 	return n
 }
 
-// write tells appended of the size of each entry, when those before it are written but for segment.Buffered bytes.
+// write appends one queue's picked records to its segments, joins consecutive removals, and commits. It calls appended with the size of
+// each entry. At that time, all earlier entries are on disk except for segment.Buffered bytes.
 func (g *moving) write(appended func(bytes int)) error {
 	for it := range g.all {
 		if it.control != nil && it.control.kind == record.TypeRemove {
@@ -285,6 +293,7 @@ func (g *moving) write(appended func(bytes int)) error {
 	return g.q.segs.Commit()
 }
 
+// flushRemoved writes the removals that have been gathered, if there are any.
 func (g *moving) flushRemoved() error {
 	rs := g.removed
 	if len(rs) == 0 {
@@ -294,7 +303,8 @@ func (g *moving) flushRemoved() error {
 	return g.control(record.TypeRemove, rs)
 }
 
-// control writes the part of the ranges that concerns what the segments hold, if there is any.
+// control writes a removal or a delivered mark to the queue's segments. It leaves out positions that the segments have never held, and
+// splits a long list into several records.
 func (g *moving) control(t record.Type, rs []backingqueue.Range) error {
 	const most = 4096 // ranges of one record
 	rs = clip(rs, backingqueue.JoinRanges(nil, g.q.segs.Spans(0)...))
@@ -318,6 +328,8 @@ func (g *moving) relocate() {
 	}
 }
 
+// settleSome points the queue's index to the new places of some moved entries, under the queue's lock. An entry that was removed or
+// replaced meanwhile is skipped.
 func (g *moving) settleSome(items []moved) {
 	q := g.q
 	q.mu.Lock()

@@ -5,8 +5,9 @@ import (
 	"slices"
 )
 
-// origins say who published the messages of a chunk. While each message is the next one of the same origin, or each is of the next
-// origin, as dead letters and moved messages are, the chunk needs no lines.
+// origins records the origin and the publish number of each message of a chunk. Two common patterns need no memory for each message:
+// consecutive numbers of one origin, and one number of consecutive origins, as with dead letters and moved messages. Otherwise each message
+// has a code, which names a line and the distance of its number from the line's base.
 type origins struct {
 	ref, base uint64 // of the bit i: number base+i of ref, if of is nil
 	apart     bool   // instead: number base of ref+i
@@ -14,12 +15,14 @@ type origins struct {
 	of        []uint32 // parallel to the slots: line<<lineShift, and the number above the line's
 }
 
+// originLine is an origin's Ref with a publish number, from which the codes of that line count.
 type originLine struct{ ref, base uint64 }
 
 // A chunk has at most chunkSpan lines.
 const lineShift = 24
 
-// add notes who published the message of a bit, which becomes the p-th. present is without it.
+// add records the publish of the message at a bit, which becomes the chunk's p-th message. present does not have the bit yet. If the
+// publish fits neither pattern, all messages get codes.
 func (o *origins) add(present *bitmap, bit, p int, ref, number uint64) {
 	first := present.next(0)
 	if first == chunkSpan {
@@ -51,7 +54,7 @@ func (o *origins) implied(bit int) originLine {
 	return originLine{o.ref, o.base + uint64(bit)}
 }
 
-// code finds or adds the line for a publish.
+// code returns the code for a publish, and adds a line if no existing line can express it.
 func (o *origins) code(ref, number uint64) uint32 {
 	for i, l := range o.lines {
 		if l.ref == ref && number-l.base < 1<<lineShift {
@@ -80,6 +83,7 @@ func (o *origins) compact() {
 	}
 }
 
+// remove drops the codes of the chunk's messages from the p-th up to, but not including, the q-th.
 func (o *origins) remove(p, q int) {
 	if o.of != nil {
 		o.of = slices.Delete(o.of, p, q)
@@ -124,7 +128,7 @@ func (b *bitmap) at(p int) int {
 	return chunkSpan
 }
 
-// find is the lowest position from from on that holds number of ref.
+// find returns the lowest position, not below from, that holds the publish with that number of the origin ref.
 func (x *index) find(from, ref, number uint64) (seq uint64, ok bool) {
 	for _, r := range x.dir[x.locate(from):] {
 		o := r.c.origins

@@ -25,7 +25,8 @@ type pace struct {
 	allowed uint64 // what the journal may have written since it was opened
 }
 
-// notePace decides whether the janitor is behind, before each copy.
+// notePace decides before each copy whether the janitor is behind. It is behind if both the size of the packs and their excess have grown
+// by behindFiles files since the packs left their bound.
 func (s *Store) notePace(packs []pack.Info, slack int64) {
 	p := &s.pace
 	var size int64

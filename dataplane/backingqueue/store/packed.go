@@ -31,6 +31,7 @@ type column struct {
 	width      uint8
 }
 
+// value decodes the value in one row of a column.
 func (p *packed) value(column, row int) uint32 {
 	c := &p.columns[column]
 	var rest uint32
@@ -40,6 +41,8 @@ func (p *packed) value(column, row int) uint32 {
 	return c.base + uint32(row)*c.step + rest
 }
 
+// put encodes the column with the given index. It subtracts row*step and a common base from each value, and stores the rests in as few
+// bytes as the largest one needs.
 func (p *packed) put(index, rows int, step uint32, value func(row int) uint32) {
 	rest := func(row int) uint32 { return value(row) - uint32(row)*step }
 	low, high := int64(math.MaxInt32), int64(math.MinInt32)
@@ -59,6 +62,7 @@ func (p *packed) put(index, rows int, step uint32, value func(row int) uint32) {
 	p.columns[index] = c
 }
 
+// slot decodes the slot of the message in a row.
 func (p *packed) slot(row int) slot {
 	off := p.value(offsetColumn, row)
 	size := p.value(offsetColumn, row+1) - off - p.value(gapColumn, row)
@@ -112,6 +116,7 @@ func (c *chunk) pack() {
 	c.packed, c.slots, c.origins.of = p, nil, nil
 }
 
+// unpack turns a packed chunk back into slots and codes, so that it can be changed. Any other chunk stays as it is.
 func (c *chunk) unpack() {
 	p := c.packed
 	if p == nil {

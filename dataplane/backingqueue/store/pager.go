@@ -27,8 +27,9 @@ func (s *Store) SetBudget(bytes int64) {
 	}
 }
 
-// page makes the store's messages in memory fit the budget again, as far as they are on disk or may go there, and those that are on disk
-// fit the cache. It starts with the queue that has most in memory, and in a queue with the end, which will be wanted last.
+// page is the pager's work. It drops messages from memory until those that are also on disk fit into the cache, and all fit into the
+// budget. Transient messages are written to spill files first. It starts with the queue that has most in memory, and within a queue at the
+// tail, which is needed last.
 func (s *Store) page() error {
 	s.paging.Lock()
 	defer s.paging.Unlock()
@@ -61,8 +62,9 @@ func (s *Store) page() error {
 	}
 }
 
-// willRead says whether the commit that begins has messages that will be read from the disk: memory has no room for them, and some are a
-// master's. Mirrors do not read, and the page cache would only cost them a copy and new memory.
+// willRead reports whether the messages of the commit that begins should stay in the page cache. That is so if the store's own cache is
+// full and a master has published since the last commit. Mirrors do not read their messages, so the page cache would only cost them a copy
+// and new memory.
 func (s *Store) willRead() bool { return s.published.Swap(false) && s.cached.Load() > s.o.Cache }
 
 // shrinkCache forgets messages that the disk has, so that a long backlog does not take the memory that others need.
@@ -107,7 +109,9 @@ func (s *Store) byMemory() []*queue {
 	return out
 }
 
-// pageOut gives back up to want bytes or a little more, and says how many; with cached, only of messages that the disk has.
+// pageOut frees about want bytes of the queue's messages in memory, from the tail, and returns how many it has freed. Messages that are
+// only in memory are written to spill files, unless cached is set, which leaves them alone. Messages that the journal has not written yet
+// stay.
 func (q *queue) pageOut(want int64, cached bool) (int64, error) {
 	q.mu.Lock()
 	if q.gone {
@@ -138,6 +142,7 @@ func (q *queue) pageOut(want int64, cached bool) (int64, error) {
 	return freed + n, err
 }
 
+// evict drops the copy in memory of a message, and updates the counts of memory. The caller holds the queue's lock.
 func (q *queue) evict(seq uint64, it item) {
 	q.idx.evict(seq)
 	q.inRAM--
@@ -176,7 +181,8 @@ func (q *queue) spillOut(out []*backingqueue.Entry) (freed int64, err error) {
 	return freed, nil
 }
 
-// unspill gives back what a failed spill took of the disk. That the queue was deleted meanwhile is no failure.
+// unspill undoes a write to the spill files that has failed with err, and returns the error. It returns nil if the cause is that the queue
+// was deleted meanwhile.
 func (q *queue) unspill(err error) error {
 	if errors.Is(err, backingqueue.ErrClosed) {
 		return nil
@@ -206,7 +212,8 @@ func (s *Store) Calm() <-chan struct{} {
 	return nil
 }
 
-// added notes that bodies take ram bytes after so many were added.
+// added reacts to messages in memory having grown by bytes, to ram bytes in all. Above the budget it wakes the pager, above five quarters
+// of it it holds the publishers, and on crossing twice the budget it calls OnFlood.
 func (s *Store) added(ram, bytes int64) {
 	budget := s.budget.Load()
 	if ram <= budget {
@@ -223,7 +230,7 @@ func (s *Store) added(ram, bytes int64) {
 	}
 }
 
-// subside ends a flood once the budget holds.
+// subside releases the publishers that a flood has held, once the messages in memory fit into the budget again.
 func (s *Store) subside() {
 	c := s.calm.Load()
 	if c != nil && s.ram.Load() <= s.budget.Load() && s.calm.CompareAndSwap(c, nil) {

@@ -25,10 +25,10 @@ type queue struct {
 	mu       sync.Mutex
 	durable  bool
 	stream   *journal.Stream
-	h        *handle // nil: not open; guarded by st.mu as well
-	damaged  string  // what Recovery will say, until the owner's next SetMeta
-	more     bool    // of that: it is not known what all was lost
-	lost     *roaring64.Bitmap
+	h        *handle           // nil: not open; guarded by st.mu as well
+	damaged  string            // what Recovery will say, until the owner's next SetMeta
+	more     bool              // the damage may have cost messages that lost does not list
+	lost     *roaring64.Bitmap // the positions whose messages the disk has lost; nil if there are none
 	onDamage func()
 	busy     bool // being set aside; guarded by st.mu
 	gone     bool // deleted or set aside: nothing of it is worth moving
@@ -39,7 +39,7 @@ type queue struct {
 	stateSize  uint32 // its bytes
 	stateExact bool   // it is record.State.Exact
 	firstPack  uint32 // see record.State
-	spans      []span
+	spans      []span // the positions that the queue has put into each journal file
 
 	lsn     uint64 // of the newest change
 	number  uint64 // of the newest record
@@ -53,10 +53,10 @@ type queue struct {
 	persistent, inRAM             int
 
 	freed   freed
-	scratch []byte
+	scratch []byte // the buffer for the head of the next record
 }
 
-// freed gathers what letGo will be told, run by run of equal files.
+// freed sums up the records that the queue has just freed in one file, so that the file's owner is told once for each run of records.
 type freed struct {
 	file  uint32
 	n     int
@@ -87,6 +87,8 @@ func newQueue(s *Store, id backingqueue.ID) *queue {
 // cost is what a message in memory takes, its entry and allocations included.
 func cost(e *backingqueue.Entry) int64 { return 256 + e.Size() }
 
+// open makes a new handle for the queue, whose LSNs start again at 0. fresh says that the queue has nothing on disk yet, so a durable queue
+// logs its first State.
 func (q *queue) open(o backingqueue.Options, fresh bool) (*handle, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -109,7 +111,7 @@ func (q *queue) open(o backingqueue.Options, fresh bool) (*handle, error) {
 // mostStated is how many runs of positions a State names that is not exact. Messages that are consumed in order are one.
 const mostStated = 256
 
-// putState logs all of the queue but its entries.
+// putState logs the queue's State, which is all of the queue but its entries. The caller holds the queue's lock.
 func (q *queue) putState() error {
 	state := q.state()
 	head := record.AppendState(q.begin(record.TypeState), state)
@@ -121,6 +123,8 @@ func (q *queue) putState() error {
 	return err
 }
 
+// state builds the queue's State. In a store with packs the State is exact. Otherwise it lists the held positions only if they form at most
+// mostStated runs.
 func (q *queue) state() record.State {
 	st := record.State{
 		NextSeq: q.nextSeq, Origins: q.originList(), Meta: q.meta, Damaged: q.damaged, Lost: q.lostRanges(), More: q.more,
@@ -143,12 +147,13 @@ func (q *queue) originList() []backingqueue.Origin {
 	return os
 }
 
-// begin starts a record of the next change.
+// begin returns the head of the queue's next record, in the queue's scratch buffer.
 func (q *queue) begin(t record.Type) []byte {
 	return record.Head(q.scratch[:0], t, q.id, q.number+1)
 }
 
-// put logs a change, or only counts it if the queue keeps nothing on disk.
+// put logs the record of the next change and returns its place. A transient queue only counts the change, and gets an empty slot. entry
+// says that the record holds a message. The caller holds the queue's lock.
 func (q *queue) put(head, body []byte, entry bool) (slot, error) {
 	q.scratch = head[:0]
 	if !q.durable {
@@ -172,7 +177,8 @@ func (q *queue) touch() error {
 	return nil
 }
 
-// hold puts a message into the index.
+// hold adds a message to the index and to the queue's counts. s is its record on disk, or empty if it has none. ram says whether the entry
+// also stays in memory.
 func (q *queue) hold(e *backingqueue.Entry, s slot, ram bool) {
 	s.body = uint32(len(e.Message.Body))
 	if s.file == 0 {
@@ -214,7 +220,8 @@ func (q *queue) move(seq uint64, to slot) {
 	q.stored += int64(to.size) - int64(q.idx.move(seq, to).size)
 }
 
-// release drops what is held from first to last, and reports whether the disk has some of it.
+// release drops the messages from first to last from the index, and frees their memory and their records. It logs nothing, and reports
+// whether any of them would survive a restart, so that the removal has to be logged.
 func (q *queue) release(first, last uint64) (onDisk bool) {
 	var ram, cached int64
 	q.idx.remove(first, last, func(_ uint64, it item) {
@@ -243,6 +250,7 @@ func (q *queue) release(first, last uint64) (onDisk bool) {
 	return onDisk
 }
 
+// free notes that the record in a slot is dead. The caller must call freeRest after the last record.
 func (q *queue) free(s slot) {
 	if s.file == 0 {
 		return
@@ -255,6 +263,7 @@ func (q *queue) free(s slot) {
 	q.freed.bytes += int64(s.size)
 }
 
+// freeRest reports the records that free has gathered to the owner of their file.
 func (q *queue) freeRest() {
 	if q.freed.n > 0 {
 		q.letGo(q.freed.file, q.freed.n, q.freed.bytes)
@@ -262,7 +271,8 @@ func (q *queue) freeRest() {
 	q.freed = freed{}
 }
 
-// letGo says that n messages of a file, of so many bytes, are no longer wanted.
+// letGo tells the pack, segment, spill file or journal file with that ID that n of its records, with so many bytes, are dead. It wakes the
+// janitor if a pack or a file of the queue has become worth tidying.
 func (q *queue) letGo(file uint32, n int, bytes int64) {
 	switch {
 	case pack.Is(file):
@@ -282,6 +292,7 @@ func (q *queue) letGo(file uint32, n int, bytes int64) {
 	}
 }
 
+// raise raises the highest publish number of the origin ref to number. An unknown origin is ignored.
 func (q *queue) raise(ref, number uint64) {
 	if o, ok := q.origins[ref]; ok && o.Number < number {
 		o.Number = number
@@ -298,7 +309,8 @@ func (q *queue) stats() backingqueue.Stats {
 	return st
 }
 
-// shut ends use of an open queue after what it did is durable or cannot become so.
+// shut closes the queue's handle, if it has one, and returns the disk space that the handle has not used. The caller has waited for the
+// queue's changes, or does so afterwards.
 func (q *queue) shut() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -309,7 +321,7 @@ func (q *queue) shut() {
 	}
 }
 
-// reset forgets everything.
+// reset empties a transient queue when it is closed.
 func (q *queue) reset() {
 	q.release(0, ^uint64(0))
 	q.nextSeq, q.meta, q.lost = 0, nil, nil
@@ -325,6 +337,7 @@ func (q *queue) dropTransient() {
 	}
 }
 
+// check returns ErrClosed, with the name of the operation, if the handle is closed. The caller holds the queue's lock.
 func (h *handle) check(what string) error {
 	if h.closed {
 		return fmt.Errorf("%s queue %d: %w", what, h.q.id, backingqueue.ErrClosed)

@@ -49,7 +49,8 @@ func (s *Store) NoteNoRoom(bytes int64) {
 	}
 }
 
-// noteIfNoRoom leaves out the journal's error, which was noted when the write failed and may be out of date.
+// noteIfNoRoom calls NoteNoRoom if err is the file system's refusal of a write. It ignores ErrFull, because the journal's failed write was
+// noted when it happened, and that error may be out of date.
 func (s *Store) noteIfNoRoom(err error) {
 	if vfs.NoRoom(err) && !errors.Is(err, backingqueue.ErrFull) {
 		s.NoteNoRoom(0)
@@ -76,6 +77,7 @@ func (s *Store) withinQuota(reported int64) int64 {
 	return min(reported, room)
 }
 
+// ampleRoom returns how many bytes must be usable for the store to stop assuming a quota.
 func (s *Store) ampleRoom() int64 {
 	d := &s.space
 	return ampleFloors*d.floor + d.wanted.Load()

@@ -26,14 +26,14 @@ type window struct {
 	file, off uint32
 	frames    record.Frames
 	buffer    *buffer
-	ahead     int
+	ahead     int    // how many bytes the next read takes; it grows while the reader goes on in order
 	end       uint32 // where the last record read ended
 	// large stands in for buffer if the window is one record above windowMax, and is left to the garbage collector. The
 	// head of a queue may well be read again soon, for its expiry.
 	large weak.Pointer[[]byte]
 }
 
-// bytes is nil if the window has lost them.
+// bytes returns the window's content, or nil if the pool or the garbage collector has taken it.
 func (w *window) bytes() []byte {
 	if w.buffer != nil {
 		return w.buffer.get()
@@ -44,6 +44,8 @@ func (w *window) bytes() []byte {
 	return nil
 }
 
+// keep makes b the window's content. Up to windowMax bytes count against the pool for reading ahead, and a larger record is only referenced
+// weakly.
 func (w *window) keep(in *readAhead, b []byte) {
 	if len(b) <= windowMax {
 		w.buffer = in.replace(w.buffer, b)
@@ -53,6 +55,7 @@ func (w *window) keep(in *readAhead, b []byte) {
 	w.buffer, w.large = nil, weak.Make(new(b))
 }
 
+// reset empties the window, and returns its buffer to the pool.
 func (w *window) reset(in *readAhead) {
 	in.drop(w.buffer)
 	*w = window{}
@@ -90,11 +93,14 @@ func (h *handle) Get(seq uint64) (e backingqueue.Entry, ok bool, err error) {
 	return e, ok, err
 }
 
+// get is fetch for ordinary readers: a message that cannot be read is dropped as lost.
 func (h *handle) get(by *reading, seq uint64, most int64) (_ backingqueue.Entry, beyond int64, ok bool, _ error) {
 	return h.fetch(by, seq, most, h.unreadable)
 }
 
-// fetch is get for a caller who decides what becomes of a message that cannot be read.
+// fetch returns the entry at seq from memory, or reads it from disk through the reader's window. A body of more than most bytes is not
+// read, and its length is returned as beyond. A failed read is repeated, since the janitor may have moved the record. If the same place
+// fails twice, unreadable decides: its error is returned, and nil means another attempt.
 func (h *handle) fetch(
 	by *reading, seq uint64, most int64, unreadable func(uint64, slot, error) error,
 ) (_ backingqueue.Entry, beyond int64, ok bool, _ error) {
@@ -139,7 +145,8 @@ func (h *handle) fetch(
 	}
 }
 
-// unreadable drops a message that the disk has lost, and says so. nil: the janitor has moved or dropped it meanwhile; look again.
+// unreadable drops a message whose record in the slot at cannot be read, records it as lost, and returns ErrDamaged. It returns nil if the
+// message was moved or removed meanwhile, so that the caller looks again.
 func (h *handle) unreadable(seq uint64, at slot, why error) error {
 	q := h.q
 	q.mu.Lock()
@@ -152,7 +159,8 @@ func (h *handle) unreadable(seq uint64, at slot, why error) error {
 	return errors.Join(err, q.condemn([]uint64{seq}))
 }
 
-// load reads an entry from its place on disk.
+// load reads and checks the entry seq in the slot s. It uses the reader's window if that has the record, and refills the window otherwise.
+// The amount that is read ahead doubles while records follow each other closely.
 func (h *handle) load(by *reading, seq uint64, s slot) (backingqueue.Entry, error) {
 	w := &by.read
 	b := w.bytes()
@@ -203,6 +211,7 @@ func (q *queue) readWindow(s slot, n int) ([]byte, record.Frames, error) {
 	return b[:got], frames, err
 }
 
+// readAt reads from the pack, segment, spill file or journal file that the ID names.
 func (q *queue) readAt(file uint32, b []byte, off int64) (int, record.Frames, error) {
 	switch {
 	case pack.Is(file):
@@ -215,6 +224,7 @@ func (q *queue) readAt(file uint32, b []byte, off int64) (int, record.Frames, er
 	return q.st.j.ReadAt(file, b, off)
 }
 
+// path returns the path of the pack, segment, spill file or journal file that the ID names.
 func (q *queue) path(file uint32) string {
 	switch {
 	case pack.Is(file):

@@ -23,7 +23,7 @@ type buffer struct {
 	place *list.Element          // under readAhead.mu
 }
 
-// get is nil if k is nil or was dropped.
+// get returns the buffer's bytes, or nil if k is nil or was dropped.
 func (k *buffer) get() []byte {
 	if k != nil {
 		if b := k.bytes.Load(); b != nil {
@@ -33,7 +33,8 @@ func (k *buffer) get() []byte {
 	return nil
 }
 
-// replace keeps b instead of old, which may be nil.
+// replace drops the buffer old, which may be nil, and returns a new buffer that holds b. While the pool is full, it drops the oldest
+// buffers of other readers first.
 func (r *readAhead) replace(old *buffer, b []byte) *buffer {
 	k := &buffer{}
 	k.bytes.Store(&b)
@@ -64,7 +65,7 @@ func (r *readAhead) dropAll() {
 	}
 }
 
-// remove needs the lock.
+// remove drops a buffer and returns its bytes to the pool, unless k is nil or already dropped. The caller holds r.mu.
 func (r *readAhead) remove(k *buffer) {
 	if b := k.get(); b != nil {
 		r.buffers.Remove(k.place)

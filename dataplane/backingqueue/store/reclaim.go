@@ -20,7 +20,8 @@ func (s *Store) reclaimable() int64 {
 	return dead
 }
 
-// deadInJournal is 0 if retiring the journal's files would not be worth logging the States again.
+// deadInJournal returns how many bytes retiring all journal files would free, less the States that would be logged again. It returns 0 if
+// that is too little to be worth it.
 func (s *Store) deadInJournal() (dead int64) {
 	for _, f := range s.j.Files() {
 		dead += f.Size - f.Wanted
@@ -32,7 +33,8 @@ func (s *Store) deadInJournal() (dead int64) {
 	return dead - restated
 }
 
-// reclaims says whether the janitor copies files with little that is dead.
+// reclaims reports whether the janitor copies even files with few dead bytes. It does so during a disk alarm, if enough is dead in all
+// files together.
 func (s *Store) reclaims() bool {
 	missing := s.space.missing.Load()
 	return missing > 0 && s.packing.Load() && s.reclaimable() >= min(missing, leastReclaimed)

@@ -24,14 +24,14 @@ type recovery struct {
 	newest  uint32                  // journal file at start
 	damages []journal.Damage
 	unknown bool   // the journal lacks something, and does not know what
-	gap     string // what nobody knows the content of: the last such place that the journal's reader has passed
+	gap     string // the path of the last journal file so far that has lost unknown records
 
 	manifest   record.Manifest // the newest in the journal
 	oldest     uint32          // the journal file that must be the first at the latest; 0: not known
 	packDamage string          // of the last pack that is damaged
 
 	mu      sync.Mutex
-	damaged bool // something was, besides damages
+	damaged bool // a segment or a pack is damaged, or files are missing that damages does not list
 }
 
 // recovering is one queue while it is rebuilt.
@@ -39,7 +39,7 @@ type recovering struct {
 	r      *recovery
 	q      *queue
 	state  record.State // the newest in the journal
-	stated bool         // there is one
+	stated bool         // the journal has a State of the queue
 	dir    bool         // has a directory
 	what   string       // what is damaged, for the log; empty: nothing
 	more   bool         // it is not known what all was lost
@@ -84,14 +84,15 @@ func (s *Store) start() error {
 // bootFile says during which boot of the machine the store was last opened.
 const bootFile = "BOOT"
 
-// kept says whether the machine has not failed since the store was last opened.
+// kept reports whether the machine has not restarted since the store was last opened. If so, no power failure can have torn a write.
 func (s *Store) kept() bool {
 	boot := vfs.BootOf(s.fs)
 	was, err := vfs.ReadFile(s.fs, s.dir(bootFile))
 	return err == nil && boot != "" && string(was) == boot
 }
 
-// noteBoot is called when nothing is left on disk that a power failure has torn. If it fails, the next start is more careful.
+// noteBoot records the machine's boot ID, after recovery has cut whatever a power failure had torn. A failure is only logged: the next
+// start then assumes that the power may have failed.
 func (s *Store) noteBoot() {
 	if s.kept() {
 		return
@@ -101,7 +102,8 @@ func (s *Store) noteBoot() {
 	}
 }
 
-// committed is the journal's OnCommit.
+// committed is called by the journal after each commit. It wakes the janitor if a new file was begun, and the pager if memory holds too
+// much, and trims the cover.
 func (s *Store) committed(rotated bool) {
 	if rotated {
 		s.burst.turn()
@@ -113,8 +115,8 @@ func (s *Store) committed(rotated bool) {
 	s.trimCoverIfShort()
 }
 
-// run loads the segments and packs, which the journal's first reading (survey) said there must be, and then the journal again for
-// all that it says.
+// run rebuilds the queues after the journal's first reading (survey). It loads the segments and the packs, replays the journal on top of
+// them, and hands the queues to the store.
 func (r *recovery) run() error {
 	for _, d := range r.damages {
 		r.s.log.Error("a journal file "+d.What, "file", r.s.j.Path(d.File))
@@ -156,8 +158,8 @@ func (r *recovery) closeFiles() error {
 	return err
 }
 
-// finish brings the disk into a state that the next recovery reads without meeting this one's damage again. Where there is no room
-// for that, it will: then it finds the same once more.
+// finish runs once the journal can be written. It deletes expired sets and, if recovery has met damage, retires the old journal files so
+// that the next start does not meet the damage again. On a full disk that is left to the next start.
 func (r *recovery) finish() error {
 	s := r.s
 	s.work.Lock()
@@ -177,6 +179,8 @@ func (r *recovery) finish() error {
 	return err
 }
 
+// moveOn leaves damaged files behind. It logs every queue's State, with its losses, and the manifest. It then retires all journal files
+// that the start has found, and removes the digests of the lost ones.
 func (r *recovery) moveOn() error {
 	s := r.s
 	for _, rq := range r.queues {
@@ -211,7 +215,7 @@ func (r *recovery) moveOn() error {
 	return nil
 }
 
-// get is the queue being rebuilt.
+// get returns the queue that is being rebuilt under an ID, and creates it at the first call.
 func (r *recovery) get(id backingqueue.ID) *recovering {
 	rq := r.queues[id]
 	if rq == nil {
@@ -260,8 +264,8 @@ func (v survey) Lost(uint32, record.Op) error { return nil }
 // Unknown implements journal.Visitor.
 func (v survey) Unknown(uint32) { v.r.unknown = true }
 
-// dead says whether a queue was deleted and not begun anew. Where it was, its directory has nothing of the old one: Open
-// saw to that first.
+// dead reports whether the journal ends with the queue deleted. If the queue was created again instead, its directory has nothing of the
+// deleted one, because Open clears that first.
 func (r *recovery) dead(id backingqueue.ID) bool {
 	return r.deleted[id] > 0 && r.queues[id] == nil
 }

@@ -19,7 +19,8 @@ func (r *recovery) checkOldest() {
 	}
 }
 
-// loadPacks gives the queues all that the indexes list. The journal's States then take away what was removed.
+// loadPacks adds all messages that the packs' indexes list to their queues. Replaying the journal afterwards takes away the messages that
+// were removed.
 func (r *recovery) loadPacks() error {
 	s := r.s
 	if err := s.packs.Load(r.manifest, packLoader{r}); err != nil {
@@ -38,13 +39,15 @@ func (r *recovery) loadPacks() error {
 
 type packLoader struct{ r *recovery }
 
-// Message implements pack.Loader.
+// Message implements pack.Loader. It adds a message to its queue, in place of one at the same position from an older file. Messages of a
+// deleted queue, and of an earlier queue with the same ID, are skipped. If the queue's State is lost, the message counts as delivered.
 func (p packLoader) Message(pack uint32, l record.Location, lost bool) {
 	r := p.r
 	rq := r.queues[l.Queue]
 	if rq == nil {
 		// A whole journal knows every queue, so this one was deleted. A damaged one may have lost it.
-		if r.dead(l.Queue) || r.oldest != 0 && !r.unknown {
+		journalIsWhole := r.oldest != 0 && !r.unknown
+		if r.dead(l.Queue) || journalIsWhole {
 			return
 		}
 		rq, r.damaged = r.get(l.Queue), true

@@ -8,7 +8,8 @@ import (
 	"warren/dataplane/backingqueue/record"
 )
 
-// Record implements segment.Loader.
+// Record implements segment.Loader. It applies one record of a segment to the queue. A message replaces an earlier one at the same
+// position.
 func (rq *recovering) Record(id uint32, off int64, size int, payload []byte) error {
 	rec, err := record.DecodeSlim(payload)
 	if err != nil {
@@ -44,7 +45,7 @@ func (rq *recovering) Foreign(path string) error {
 	return rq.r.s.moveAside(path)
 }
 
-// note adds to what is wrong with the queue.
+// note adds a sentence to the description of the queue's damage. more says that messages may be lost which cannot be named.
 func (rq *recovering) note(what string, more bool) {
 	if rq.what != "" {
 		rq.what += "; "
@@ -53,7 +54,8 @@ func (rq *recovering) note(what string, more bool) {
 	rq.more = rq.more || more
 }
 
-// life is the queue of a record or entry, or nil if it was deleted later.
+// life returns the queue to which the current record with that ID belongs, or nil if a deletion of the queue is still to come in the
+// journal. A queue that has had no record yet inherits the last gap, which may have held its records.
 func (r *recovery) life(id backingqueue.ID) *recovering {
 	if r.deleted[id] > 0 {
 		return nil
@@ -65,7 +67,7 @@ func (r *recovery) life(id backingqueue.ID) *recovering {
 	return rq
 }
 
-// Record implements journal.Visitor.
+// Record implements journal.Visitor for the second reading. It checks the record's number, and applies the record to its queue.
 func (r *recovery) Record(pos journal.Pos, payload []byte) error {
 	if ofStore(record.Type(payload[0])) {
 		return nil
@@ -90,7 +92,7 @@ func (r *recovery) Record(pos journal.Pos, payload []byte) error {
 	return nil
 }
 
-// Lost implements journal.Visitor.
+// Lost implements journal.Visitor. It records a run of messages as lost, which the digest names and the journal file lacks.
 func (r *recovery) Lost(file uint32, op record.Op) error {
 	rq := r.life(op.Queue)
 	if rq == nil {
@@ -101,7 +103,8 @@ func (r *recovery) Lost(file uint32, op record.Op) error {
 		rq.note("messages were in "+r.s.j.Path(file), false)
 	}
 	for seq := op.Seq; seq < op.Seq+op.Count; seq++ {
-		// Packs are older than the journal, so this is a message that had the position before. So it is with segments once they get no removals.
+		// Packs are older than the journal, so a message found there is an earlier one at the same position. The same holds for
+		// segments once the store uses packs, because segments then get no more removals.
 		if it, ok := rq.q.idx.get(seq); ok && it.file&segmentBits != 0 && r.s.packing.Load() {
 			rq.q.release(seq, seq)
 		}
@@ -111,7 +114,8 @@ func (r *recovery) Lost(file uint32, op record.Op) error {
 	return nil
 }
 
-// Unknown implements journal.Visitor.
+// Unknown implements journal.Visitor. It puts every queue in doubt, until the number of the queue's next record shows whether it has lost
+// any.
 func (r *recovery) Unknown(file uint32) {
 	r.gap = r.s.j.Path(file)
 	for _, rq := range r.queues {
@@ -119,11 +123,12 @@ func (r *recovery) Unknown(file uint32) {
 	}
 }
 
-// follow notes that the queue's next records are those from number on. If none is missing before them, the queue lost nothing in a gap.
+// follow checks that the next count records of the queue, numbered from number on, continue its earlier records. If they do, the queue lost
+// nothing in a gap of the journal. Otherwise the damage is noted.
 func (rq *recovering) follow(number, count uint64) {
 	q := rq.q
 	switch {
-	case number == 1 || rq.begun && number == q.number+1:
+	case number == 1, rq.begun && number == q.number+1:
 	case rq.begun && number <= q.number:
 		rq.note(fmt.Sprintf("record %d follows record %d", number, q.number), true)
 	case rq.begun:
@@ -134,7 +139,8 @@ func (rq *recovering) follow(number, count uint64) {
 	rq.begun, rq.gap, q.number = true, "", number+count-1
 }
 
-// end is called after the last record of the journal.
+// end decides after the journal's last record whether the queue reports damage. It does if messages are known to be lost, or if unknown
+// records may be.
 func (rq *recovering) end() {
 	if !rq.stated {
 		rq.note("the journal does not hold the queue's state any more", true)
@@ -145,8 +151,9 @@ func (rq *recovering) end() {
 	if rq.q.lost != nil && rq.r.packDamage != "" {
 		rq.note(rq.r.packDamage, rq.q.more)
 	}
-	if q := rq.q; rq.more || rq.what != "" && q.lost != nil {
-		q.damaged, q.more = rq.what, rq.more
+	lostMessages := rq.what != "" && rq.q.lost != nil
+	if rq.more || lostMessages {
+		rq.q.damaged, rq.q.more = rq.what, rq.more
 	}
 }
 

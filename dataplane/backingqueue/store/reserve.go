@@ -22,6 +22,7 @@ const (
 	startFile    = "RESERVED.start"
 )
 
+// reserveOf returns the size of the reserve, which is also the floor, for a disk of total bytes.
 func reserveOf(total uint64) int64 {
 	return min(max(int64(total/reserveShare), reserveLeast), reserveMost)
 }
@@ -54,7 +55,7 @@ func UsingReserve(files vfs.FS, dir string) vfs.FS {
 	})
 }
 
-// sizeOf is 0 for a file that cannot be used.
+// sizeOf returns the size of a file, or 0 if the file cannot be opened.
 func sizeOf(files vfs.FS, name string) int64 {
 	f, err := files.Open(name)
 	if err != nil {
@@ -119,6 +120,7 @@ func (s *Store) reserve(name string, size int64) (taken int64, done bool) {
 	return 0, false
 }
 
+// noteUnreserved records that the file system cannot allocate space ahead, and warns once.
 func (s *Store) noteUnreserved(why error) {
 	if !s.space.unreserved {
 		s.space.unreserved = true
@@ -127,7 +129,8 @@ func (s *Store) noteUnreserved(why error) {
 	}
 }
 
-// keepReserves fills both files up if there is room, and returns how many bytes that took; space.mu is held.
+// keepReserves refills the reserve and the reserve for a start, as far as the free bytes allow, and returns how many bytes that took. The
+// caller holds space.mu.
 func (s *Store) keepReserves(free int64) int64 {
 	d := &s.space
 	if free < d.floor { // UsingReserve may take from them
@@ -153,7 +156,7 @@ func (s *Store) releaseReserve() bool {
 	defer d.mu.Unlock()
 	d.reserved = false
 	step := d.floor / reserveSteps
-	released := shrink(s.fs, s.dir(reserveFile), step) || d.startedFull && shrink(s.fs, s.dir(startFile), step)
+	released := shrink(s.fs, s.dir(reserveFile), step) || (d.startedFull && shrink(s.fs, s.dir(startFile), step))
 	if released && !d.releasing {
 		d.releasing = true
 		s.log.Warn("disk full: releasing the reserved space, so that messages can still be removed", "bytes", d.floor)

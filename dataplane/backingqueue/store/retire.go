@@ -112,8 +112,9 @@ func (s *Store) retire(f journal.FileInfo) error {
 	return s.commitManifest(nil)
 }
 
-// supersede makes sure that later files durably say all that the oldest journal file does, apart from its messages. That includes
-// the removals because of which a message was not found alive just before.
+// supersede makes the oldest journal file dispensable, apart from its messages. It logs again the States and the manifest whose newest
+// records are in that file, and waits until they are durable. The wait also covers the removals of the messages that the caller has just
+// found dead.
 func (s *Store) supersede(file uint32, queues []*queue) error {
 	if err := s.restate(queues, file); err != nil {
 		return err
@@ -129,7 +130,7 @@ func (s *Store) supersede(file uint32, queues []*queue) error {
 	return s.j.Flush()
 }
 
-// restate logs the State of the queues that have no exact one behind a journal file.
+// restate logs a new State for each durable queue whose newest State is not exact, or stands in the given journal file or an older one.
 func (s *Store) restate(queues []*queue, file uint32) (err error) {
 	for _, q := range queues {
 		q.mu.Lock()
@@ -150,7 +151,8 @@ type span struct {
 	first, last uint64
 }
 
-// noteJournaled extends the spans. A queue's records go to ever newer files.
+// noteJournaled records that the message seq is in a journal file, so that retiring the file has to search only a range of the index. A
+// queue's records go to ever newer files. Spans of files that have left the journal are dropped.
 func (q *queue) noteJournaled(file uint32, seq uint64) {
 	if n := len(q.spans); n > 0 && q.spans[n-1].file == file {
 		s := &q.spans[n-1]
@@ -186,7 +188,8 @@ func (q *queue) addAlive(alive *record.Locations, file uint32) {
 	}
 }
 
-// eachLocked visits the locations of the queues that exist, each under its queue's lock.
+// eachLocked calls visit for each location whose queue still exists, under that queue's lock. The lock is released after every settleStep
+// locations, and the records that visit has freed are reported then.
 func (s *Store) eachLocked(locations *record.Locations, visit func(q *queue, l record.Location)) {
 	c := locations.Cursor()
 	for more := c.Next(); more; {

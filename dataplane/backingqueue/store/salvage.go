@@ -17,7 +17,7 @@ import (
 	"warren/dataplane/vfs"
 )
 
-// Label says of what is set aside what the store does not know.
+// Label describes a set with what only the store's caller knows: the queue's name, and why its messages were set aside.
 type Label struct {
 	VHost, Name string // of the queue; empty: not known
 	Why         string
@@ -66,6 +66,7 @@ type AsideSet struct {
 	ignored   error  // why the set's NOTE or PROGRESS is treated as missing; nil if neither is damaged
 }
 
+// writeNote durably writes or replaces the NOTE of the set in dir.
 func writeNote(files vfs.FS, dir string, id backingqueue.ID, l Label, messages int, bytes int64) error {
 	b, err := json.Marshal(asideNote{asideVersion, uint64(id), l.VHost, l.Name, l.Why, messages, bytes})
 	if err != nil {
@@ -105,7 +106,8 @@ func parseAsideName(name string) (when time.Time, queue backingqueue.ID, ok bool
 	return time.Unix(0, ns), backingqueue.ID(number), err == nil && err2 == nil && isQueue
 }
 
-// asideSet describes one set; ok is false for what is something else, such as a damaged file.
+// asideSet describes the set with a name in aside/. ok is false if the name is not that of a set, as with a damaged file that was moved
+// there. A set without a usable NOTE is read completely, to count its messages.
 func (s *Store) asideSet(name string) (set AsideSet, ok bool, err error) {
 	when, queue, ok := parseAsideName(name)
 	if !ok {
@@ -207,7 +209,8 @@ func (s *Store) scanAside(dir string) (places []asidePlace, damage []string, err
 	return places, damage, nil
 }
 
-// holdAside applies one record of a set's segments.
+// holdAside applies one record of a set's segments to held, which maps positions to places. An entry is added, and a removal deletes its
+// positions by walking the range or the map, whichever is smaller.
 func holdAside(held map[uint64]asidePlace, file uint32, off int64, size int, p []byte) error {
 	rec, err := record.Decode(p)
 	if err != nil {

@@ -64,9 +64,11 @@ func (s *Store) endAside(name string) {
 	delete(s.asideUsed, name)
 }
 
+// openAside reads the description of a set, finds its messages, and lists what is damaged or missing. The caller has claimed the set with
+// beginAside.
 func (s *Store) openAside(name string) (*Aside, error) {
 	set, ok, err := s.asideSet(name)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && !ok {
+	if errors.Is(err, fs.ErrNotExist) || (err == nil && !ok) {
 		return nil, backingqueue.ErrNotFound
 	} else if err != nil {
 		return nil, err
@@ -87,7 +89,7 @@ func (s *Store) openAside(name string) (*Aside, error) {
 // Restart forgets what was published again: Messages begins with the first. It is durable with the next Mark.
 func (a *Aside) Restart() { a.Set.last, a.Set.Published = 0, 0 }
 
-// Messages are the messages that Mark has not told of, in order.
+// Messages yields the messages that Mark has not recorded as published, in order. It ends after the first error.
 func (a *Aside) Messages() iter.Seq2[backingqueue.Entry, error] {
 	return func(yield func(backingqueue.Entry, error) bool) {
 		i := 0
@@ -103,6 +105,7 @@ func (a *Aside) Messages() iter.Seq2[backingqueue.Entry, error] {
 	}
 }
 
+// read reads and checks the message at a place. It keeps the segment open for the next call.
 func (a *Aside) read(p asidePlace) (backingqueue.Entry, error) {
 	path := fmt.Sprintf("%s/%010d.segment", a.Set.Path, p.file&^segment.Bit)
 	if a.file == nil || a.opened != p.file {

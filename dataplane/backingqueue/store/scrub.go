@@ -31,7 +31,8 @@ const (
 	scrubDelay = time.Minute
 )
 
-// scrubProgress reads the file. Without it, the packs that there are have never been checked.
+// scrubProgress reads SCRUB, and returns the pack at which the scrubber goes on and how long it waits first. Without a valid file, all
+// packs are checked after scrubDelay.
 func (s *Store) scrubProgress() (from uint32, wait time.Duration) {
 	if len(s.packs.Files()) == 0 { // the start has read everything
 		return 0, s.o.ScrubEvery
@@ -44,6 +45,7 @@ func (s *Store) scrubProgress() (from uint32, wait time.Duration) {
 	return from, min(max(time.Until(time.Unix(due, 0)), scrubDelay), s.o.ScrubEvery)
 }
 
+// noteScrub records in SCRUB that the scrubber goes on at the pack from, after wait. A failure is only logged.
 func (s *Store) noteScrub(from uint32, wait time.Duration) {
 	if err := vfs.ReplaceFile(s.fs, s.dir(scrubProgressFile), fmt.Appendf(nil, scrubLine, from, time.Now().Add(wait).Unix())); err != nil {
 		s.log.Debug("could not record how far the files are checked", "error", err)
@@ -62,7 +64,7 @@ func (s *Store) scrub() {
 	}
 }
 
-// sleep reports false if the store is being closed.
+// sleep waits for d, and returns false at once if the store is being closed.
 func (s *Store) sleep(d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -91,6 +93,7 @@ func (s *Store) scrubFrom(pack uint32) (err error) {
 	return errors.Join(err, s.scrubPacks(pack))
 }
 
+// scrubPacks checks the packs from the ID from on, and records its progress after each, so that a restart goes on there.
 func (s *Store) scrubPacks(from uint32) (err error) {
 	packs := s.packs.Files()
 	for _, p := range packs {
@@ -136,7 +139,8 @@ func (s *Store) checkPack(p record.Pack) error {
 	return errors.Join(err, s.condemnAll(found))
 }
 
-// scrubFile reads a file slowly from the disk, checks what was read, and drops what it has lost of the queues.
+// scrubFile checks one file. It first reads the file slowly into the page cache, without a lock. Then it calls scan under Store.work, and
+// drops the messages of the queues that lie in the holes. A file that was deleted meanwhile is no error.
 func (s *Store) scrubFile(path string, id uint32, queues []*queue, scan func() ([]record.Hole, error)) error {
 	err := s.fetch(path)
 	if (err == nil || errors.Is(err, fs.ErrNotExist)) && !s.stopping.Load() {
@@ -156,7 +160,8 @@ func (s *Store) scrubFile(path string, id uint32, queues []*queue, scan func() (
 	return nil
 }
 
-// fetch has the system read a file from the disk again, slowly.
+// fetch drops a file from the page cache and reads it from the disk again, with a pause after each step. The check that follows then sees
+// what the disk holds.
 func (s *Store) fetch(path string) error {
 	f, err := s.fs.Open(path)
 	if err != nil {

@@ -24,7 +24,8 @@ func (s *Store) tendSegments() (worked bool, err error) {
 // wasteful, the current one included.
 func (s *Store) oldest() (f journal.FileInfo, ok bool, err error) {
 	complete, tight := len(s.j.Complete()), s.space.tight.Load()
-	if complete <= s.o.JournalFiles && !(tight && s.wasteful()) || !tight && s.waitsForBurst() {
+	due := complete > s.o.JournalFiles || (tight && s.wasteful())
+	if !due || (!tight && s.waitsForBurst()) {
 		return f, false, nil
 	}
 	if complete == 0 {
@@ -36,7 +37,8 @@ func (s *Store) oldest() (f journal.FileInfo, ok bool, err error) {
 	return f, !tight || !s.stillStuck(f), nil
 }
 
-// stillStuck says whether a file that found no room need not be tried again: most of it is still alive, and that does not fit.
+// stillStuck reports whether another attempt to retire a journal file is pointless: the last attempt found no disk space, more than three
+// quarters of the entries of that time are still alive, and their size still does not fit.
 func (s *Store) stillStuck(f journal.FileInfo) bool {
 	if s.stuck.ID != f.ID || f.Live <= s.stuck.Live/4*3 {
 		return false
@@ -64,7 +66,8 @@ func (s *Store) tidySegments(q *queue) error {
 	}
 }
 
-// wasteful picks the oldest segment file that should go: a dead one, or, with sparse, a sparse one that is no longer written.
+// wasteful returns the oldest segment that should be deleted or rewritten. A dead segment qualifies, but the active one only if no older
+// segment is left. If sparse is set, a sparse segment that takes no more records qualifies too.
 func (q *queue) wasteful(sparse bool) (segment.Info, bool) {
 	q.mu.Lock()
 	gone := q.gone
@@ -74,7 +77,9 @@ func (q *queue) wasteful(sparse bool) (segment.Info, bool) {
 	}
 	files := q.segs.Files()
 	for i, f := range files {
-		if f.Live == 0 && (!f.Active || i == 0) || sparse && !f.Active && segment.Sparse(f.Live, f.Entries) {
+		droppable := f.Live == 0 && (!f.Active || i == 0)
+		rewritable := sparse && !f.Active && segment.Sparse(f.Live, f.Entries)
+		if droppable || rewritable {
 			return f, true
 		}
 	}
@@ -87,7 +92,8 @@ func (s *Store) rewrite(q *queue, f segment.Info) error {
 		return err // the file could be detached, but not deleted
 	}
 	m := newMover(s)
-	if f.Live > 0 || f.Controls && len(q.segs.Spans(f.ID)) > 0 {
+	concernsOlderFiles := f.Controls && len(q.segs.Spans(f.ID)) > 0
+	if f.Live > 0 || concernsOlderFiles {
 		holes, err := m.pickSegment(q, f.ID)
 		if err != nil {
 			return err
@@ -169,13 +175,14 @@ func (s *Store) retireToSegments(f journal.FileInfo) error {
 	return s.j.Drop(f.ID, s.space.tight.Load())
 }
 
-// concern is whom the end of a journal file concerns.
+// concern lists the queues that retiring a journal file affects.
 type concern struct {
 	all       []*queue
 	stated    map[*queue]bool // their State is in the file
 	segmented []*queue        // they have segments, so removals may matter
 }
 
+// concerned returns the queues that retiring the given journal file affects.
 func (s *Store) concerned(file uint32) concern {
 	c := concern{stated: map[*queue]bool{}}
 	s.mu.Lock()

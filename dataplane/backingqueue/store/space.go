@@ -24,7 +24,7 @@ type space struct {
 	moving atomic.Int64 // what the janitor was promised and may not have written yet
 	moved  atomic.Int64 // what the janitor has written of messages whose old files it has yet to delete
 	low    atomic.Int64 // Options.OnLow is called when less is free
-	told   atomic.Bool  // OnLow was called since free was last above that
+	told   atomic.Bool  // the disk is known to be below the alarm's limit, so admit need not call OnLow again
 	wanted atomic.Int64 // size of the largest message that was refused since the last look
 
 	missing     atomic.Int64 // how much more must be free to end the disk alarm; 0: there is none
@@ -40,7 +40,7 @@ type space struct {
 	startedFull bool         // the disk has had no room since the start, whose reserve may therefore be used
 	workspace   int64        // size of that file
 	lent        int64        // bytes that the janitor has borrowed; see promiseGain
-	tight       atomic.Bool  // what can be given back is wanted
+	tight       atomic.Bool  // the disk is near its alarm, so the janitor frees space eagerly
 }
 
 // fileSize is the default size of a journal file: the files that are kept must leave most of a small disk to the messages.
@@ -60,7 +60,8 @@ func (s *Store) openSpace() error {
 	return s.measure()
 }
 
-// measure looks how much is free, and keeps the reserve.
+// measure asks the file system for its free space, and recomputes from it the room for messages, the alarm, and whether the disk is tight.
+// It also refills the reserve and the workspace, and shrinks a cover that has not been needed since the last call.
 func (s *Store) measure() error {
 	d := &s.space
 	d.mu.Lock()
@@ -98,8 +99,8 @@ func (s *Store) measure() error {
 	return nil
 }
 
-// unwritten is what the journal will take from the disk beyond what it has allocated already; negative if it has allocated more. While
-// a batch is being written it counts as both, so that this is too much rather than too little.
+// unwritten returns how many bytes the journal will take from the disk beyond what it has allocated. The result is negative if more is
+// allocated than waits. A batch that is being written may count although the disk has it, so the result errs on the high side.
 func (s *Store) unwritten() int64 {
 	if s.j == nil {
 		return 0
@@ -107,10 +108,12 @@ func (s *Store) unwritten() int64 {
 	return s.j.Pending() - s.j.Ahead()
 }
 
-// alarm is how much must be free lest publishers are blocked. Their node needs some time for that, so it is more than the floor.
+// alarm returns the free space below which publishers are blocked. It is at least twice the floor, because blocking takes the node some
+// time.
 func (d *space) alarm() int64 { return max(d.low.Load(), 2*d.floor) }
 
-// admit takes room on the disk for n bytes of a message, or refuses it. Up to fromFloor bytes of the floor may be used.
+// admit takes n bytes of disk space for a message, of which up to fromFloor may come from the floor. Before it refuses with ErrFull, it
+// measures the disk again. A message that could never fit gets ErrTooLarge. Options.OnLow is called when space runs low.
 func (s *Store) admit(n, fromFloor int64) error {
 	d := &s.space
 	if total := d.total.Load(); n > total-4*d.floor && total > 0 {

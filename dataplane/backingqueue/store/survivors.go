@@ -42,7 +42,7 @@ func gapsBetween(records *record.Locations, fileSize int64) (gaps []record.Hole)
 	return append(gaps, record.Hole{From: end, To: fileSize})
 }
 
-// damage has the records that could not be read, for each pack.
+// damage collects the records that could not be read, by the ID of their pack.
 type damage map[uint32]*packDamage
 
 type packDamage struct {
@@ -50,6 +50,7 @@ type packDamage struct {
 	owners map[backingqueue.ID]bool
 }
 
+// add notes a damaged record of a pack as a hole, together with the queue that owns it.
 func (d damage) add(pack uint32, l record.Location) {
 	if d[pack] == nil {
 		d[pack] = &packDamage{owners: map[backingqueue.ID]bool{}}

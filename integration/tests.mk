@@ -1,7 +1,7 @@
 # The slower tests and the simulation. The Makefile includes this file.
 
 ##@ More tests
-.PHONY: ci-test console-test upgrade-test flakes race race-broker soak life-test
+.PHONY: ci-test console-test upgrade-test flakes fuzz race race-broker soak life-test
 
 ci-test: build ## run the slower tests, of real processes and of the simulation (build tag ci)
 	.ci/need /usr/sbin/slapd=slapd stomp=python3-stomp mosquitto_sub=mosquitto-clients promtool=prometheus /usr/sbin/haproxy=haproxy
@@ -25,6 +25,10 @@ flakes: RUNS ?= 10
 flakes: LOAD ?= $(shell getconf _NPROCESSORS_ONLN)
 flakes: build ## repeat the fast tests on a busy machine, and list those that fail (RUNS=, PACKAGES=, LOAD=, UNDER=)
 	RUNS=$(RUNS) LOAD=$(LOAD) JOBS=$(JOBS) .ci/flakes $(PACKAGES)
+
+fuzz: FUZZTIME ?= 1m
+fuzz: ## fuzz each parser for FUZZTIME= (one minute); PACKAGES= and TARGETS= select some
+	FUZZTIME='$(FUZZTIME)' TARGETS='$(TARGETS)' .ci/fuzz $(PACKAGES)
 
 # The detector makes every process wait a second when it exits, and tests time the command line tools.
 race race-broker: export GORACE = atexit_sleep_ms=0

@@ -19,38 +19,31 @@ func publishSteadily(t *testing.T, c *Cluster, through *Node) {
 	})
 }
 
-// The losses are random. In about one run of thirty, TCP loses the same packet so often that a link is silent for seconds, and then the
-// node is rightly taken out. So one of three attempts must keep the node, and the queue must be quick again after each of them.
+// No packet is lost twice here. TCP doubles its pause with each loss of a packet, so a link would sometimes be silent for seconds, and the
+// node would rightly be taken out. TestStagedLossyMasterIsReplacedInTime has such losses.
 func TestStagedMasterLeavesALossyNodeThatKeepsItsClients(t *testing.T) {
 	for _, busy := range []bool{false, true} {
-		kept := false
-		for attempt := 0; attempt < 3 && !kept; attempt++ {
-			kept = mastersNodeSurvivesLoss(t, busy)
-		}
-		if !kept {
-			t.Errorf("with busy links %v, the master's node was declared down three times instead of handing its master over", busy)
-		}
+		inThree(t, withDetours, shortQueue, func(t *testing.T, c *Cluster, _, master, other *Node) {
+			master.seesInSync(2)
+			ch := other.channel()
+			if busy {
+				publishSteadily(t, c, other)
+			}
+			c.paths(master.touches, func(p *Path, _ bool) { p.Loss, p.MaxLosses = 0.12, 1 })
+			for began := time.Now(); time.Since(began) < 20*time.Second; time.Sleep(50 * time.Millisecond) {
+				confirmTime(t, ch)
+			}
+			if !strings.Contains(c.log.text(), mastersLeave) {
+				t.Fatal("the master has not been moved")
+			}
+			if took := confirmTime(t, ch); took > 150*time.Millisecond {
+				t.Errorf("a confirm still takes %v", took)
+			}
+			if strings.Contains(c.log.text(), "declaring nodes down") {
+				t.Error("the node was declared down although its master has left")
+			}
+		})
 	}
-}
-
-// mastersNodeSurvivesLoss reports whether a node that loses a tenth of its packets hands its master over and stays up.
-func mastersNodeSurvivesLoss(t *testing.T, busy bool) (kept bool) {
-	inThree(t, withDetours, shortQueue, func(t *testing.T, c *Cluster, _, master, other *Node) {
-		master.seesInSync(2)
-		ch := other.channel()
-		if busy {
-			publishSteadily(t, c, other)
-		}
-		master.losePackets(0.1)
-		for began := time.Now(); time.Since(began) < 20*time.Second; time.Sleep(50 * time.Millisecond) {
-			confirmTime(t, ch)
-		}
-		if took := confirmTime(t, ch); took > 150*time.Millisecond {
-			t.Errorf("a confirm still takes %v", took)
-		}
-		kept = strings.Contains(c.log.text(), mastersLeave) && !strings.Contains(c.log.text(), "declaring nodes down")
-	})
-	return kept
 }
 
 func TestStagedMastersStayWhenAllNodesHaveTheSameTrouble(t *testing.T) {

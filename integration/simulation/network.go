@@ -20,6 +20,7 @@ type Path struct {
 	Jitter    time.Duration // at most this is added
 	Bandwidth float64       // bytes per second, 0: no limit
 	Loss      float64       // probability that a packet is lost, and sent again by TCP
+	MaxLosses uint32        // how often Loss may hit the same packet, 0: no limit
 	Cut       bool          // nothing arrives
 	Refuse    bool          // a firewall answers: it resets connections and refuses new ones
 	RefuseNew bool          // a firewall refuses new connections only
@@ -132,6 +133,9 @@ func (n *network) arrival(p *path, size int) (at time.Time, lost uint32) {
 	if p.Loss > 0 {
 		for pause := resendAfter; n.rng.Float64() < p.Loss && pause < time.Minute; pause *= 2 {
 			at, lost = at.Add(pause), lost+1
+			if lost == p.MaxLosses {
+				break
+			}
 		}
 	}
 	return at, lost

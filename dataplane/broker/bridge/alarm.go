@@ -8,14 +8,14 @@ import (
 	"warren/dataplane/amqp/outbound"
 )
 
-// alarmEvery is how often a run looks whether its destination blocks publishers, beside each of its own steps.
+// alarmEvery is the interval at which a run checks in the background whether it is blocked.
 const alarmEvery = time.Second
 
 // confirmStallLimit is how long a destination may answer no publish before the run counts as held up.
 const confirmStallLimit = 30 * time.Second
 
-// alarmWatch reports an alarm that holds the run up. It has a goroutine, because the run itself then waits in a
-// write to the socket.
+// alarmWatch finds out why a run is blocked although both ends are open, and reports the reason through refused. It has its
+// own goroutine, because a blocked run may be waiting in a write to the socket.
 type alarmWatch struct {
 	refused func(error)
 	source  *outbound.Window
@@ -27,6 +27,7 @@ type alarmWatch struct {
 	noCredit    time.Time // since when a message waits for credit; zero: none does
 }
 
+// lacksCredit notes whether the next message waits for credit from a destination of AMQP 1.0.
 func (w *alarmWatch) lacksCredit(lacks bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -56,6 +57,7 @@ func (w *alarmWatch) answered(more bool) {
 	}
 }
 
+// follow switches the watch to the connection of a newly opened destination.
 func (w *alarmWatch) follow(destination *outbound.Conn) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -86,7 +88,7 @@ func (w *alarmWatch) start() (stop func()) {
 	}
 }
 
-// report needs the lock.
+// report reports whether the run is blocked, and passes the reason to refused if it is new. The caller holds mu.
 func (w *alarmWatch) report() (blocked bool) {
 	var alarm string
 	if reason := w.destination.Blocked(); reason != "" {
@@ -105,7 +107,7 @@ func (w *alarmWatch) report() (blocked bool) {
 	return alarm != ""
 }
 
-// ended reports a new alarm, and returns true once for each that is over.
+// ended checks for an alarm as report does. It returns true once when the alarm that was reported last has gone.
 func (w *alarmWatch) ended() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -87,7 +87,7 @@ func (l *link10) Close() {
 	l.cutter.release()
 }
 
-// cut ends the connection at once. The first cause stays.
+// cut closes the socket at once. If the link has ended already, Err keeps the earlier cause.
 func (l *link10) cut(cause error) {
 	l.mu.Lock()
 	l.endConnection(cause)
@@ -95,7 +95,8 @@ func (l *link10) cut(cause error) {
 	_ = l.socket.Close() // the cause is known
 }
 
-// endSession is called with mu held, as are the three methods below.
+// endSession ends the link with cause, and queues the frame "end". No later frame of the session is sent. The caller holds
+// mu.
 func (l *link10) endSession(cause error) {
 	l.End(cause)
 	l.send(&wire.End{})
@@ -103,6 +104,7 @@ func (l *link10) endSession(cause error) {
 	l.changed.Broadcast()
 }
 
+// endConnection ends the link with cause, and queues the frame "close" without a preceding "end". The caller holds mu.
 func (l *link10) endConnection(cause error) {
 	l.endSent = true
 	l.endSession(cause)
@@ -112,6 +114,7 @@ func (l *link10) endConnection(cause error) {
 	}
 }
 
+// send queues a frame for the writer, unless the session has ended. The caller holds mu.
 func (l *link10) send(p wire.Performative) {
 	if !l.endSent {
 		l.out = wire.AppendFrame(l.out, 0, p, 0)
@@ -119,6 +122,7 @@ func (l *link10) send(p wire.Performative) {
 	}
 }
 
+// sendFlow queues a frame "flow" with the session's windows and the link's delivery count and credit. The caller holds mu.
 func (l *link10) sendFlow(count, credit uint32, drain bool, available wire.Optional[uint32]) {
 	l.send(&wire.Flow{
 		NextIncomingID: l.nextIncoming, IncomingWindow: sessionWindow,
@@ -135,8 +139,9 @@ func wake(c chan<- struct{}) {
 	}
 }
 
-// write ends with the close. A write has no timeout, since a broker with an alarm may not read for hours. The run
-// reports that, and the socket is cut when the run ends or the broker falls silent.
+// write is the writer's goroutine. It sends the queued frames, the flow frames that are due, and empty frames as
+// heartbeats, and returns after the frame "close". A write has no timeout, since a broker with an alarm may not read for
+// hours. The socket is cut when the run ends or the broker falls silent.
 func (l *link10) write() {
 	var batch []byte
 	var report <-chan time.Time
@@ -200,20 +205,21 @@ func (s watchedSocket) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// frame10 is valid until the next one is read.
+// frame10 is a decoded frame of AMQP 1.0. Its payload is valid until the next frame is read.
 type frame10 struct {
 	wire.Performative
 	channel uint16
 	payload []byte
 }
 
+// take reads the next n bytes from the socket into a buffer that the next call overwrites.
 func (l *link10) take(n int) ([]byte, error) {
 	l.frame = slices.Grow(l.frame[:0], n)[:n]
 	_, err := io.ReadFull(l.in, l.frame)
 	return l.frame, err
 }
 
-// next passes over empty frames.
+// next reads and decodes the broker's next frame. It skips empty frames, which are heartbeats.
 func (l *link10) next() (f frame10, _ error) {
 	for f.Performative == nil {
 		b, err := l.take(wire.FrameHeadSize)
@@ -235,7 +241,7 @@ func (l *link10) next() (f frame10, _ error) {
 	return f, nil
 }
 
-// read returns nil after the broker's close.
+// read is the reader's loop. It dispatches frames until one fails, and returns nil after the broker's frame "close".
 func (l *link10) read() error {
 	for {
 		f, err := l.next()
@@ -261,6 +267,8 @@ func closeReason(p wire.Performative) error {
 	return nil
 }
 
+// dispatch handles one frame. It answers a detach, end or close by shutting down, ignores all frames once the session has
+// ended, and passes the others to handOver.
 func (l *link10) dispatch(f frame10) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -37,6 +37,8 @@ func (l *link10) open(ctx context.Context, d Dialer, name string, r role, a *wir
 	return nil
 }
 
+// handshake starts the writer, logs in, attaches the link a, and starts the reader. After a failure the connection is
+// closed.
 func (l *link10) handshake(ctx context.Context, d Dialer, name string, a *wire.Attach) error {
 	o := l.URI.Options()
 	l.in = bufio.NewReader(watchedSocket{l.socket, o.IdleTimeout})
@@ -59,7 +61,7 @@ func (l *link10) handshake(ctx context.Context, d Dialer, name string, a *wire.A
 	return err
 }
 
-// step gives a part of the handshake so much time.
+// step runs one part of the handshake, and cuts the connection if the part fails or exceeds the time limit.
 func (l *link10) step(what string, limit time.Duration, do func() error) error {
 	defer time.AfterFunc(limit, func() { l.cut(fmt.Errorf("the broker has not answered within %v", limit)) }).Stop()
 	if err := outbound.RecoverPanic(do); err != nil {
@@ -71,6 +73,7 @@ func (l *link10) step(what string, limit time.Duration, do func() error) error {
 	return nil
 }
 
+// say is send for a caller that does not hold mu.
 func (l *link10) say(p wire.Performative) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -86,6 +89,7 @@ func (l *link10) expect(kind wire.Kind) (frame10, error) {
 	return f, err
 }
 
+// exchangeHeaders sends a protocol header, and fails with a remedy unless the broker answers with the same header.
 func (l *link10) exchangeHeaders(header string) error {
 	l.mu.Lock()
 	l.out = append(l.out, header...)
@@ -116,6 +120,7 @@ func (l *link10) expectSASL(kind wire.Kind) (any, error) {
 	return fields[0], nil
 }
 
+// authenticate performs the SASL exchange that the URI's option sasl chooses. With sasl=none it does nothing.
 func (l *link10) authenticate() error {
 	user, password := l.URI.Credentials()
 	init := map[string]*wire.SASLInit{
@@ -148,9 +153,10 @@ func (l *link10) authenticate() error {
 	}
 }
 
-// uniqueName is for containers and links, since some brokers refuse a name that a lost connection still has.
+// uniqueName returns a random name for a container or link. Some brokers refuse a name that a lost connection still has.
 func uniqueName() string { return fmt.Sprintf("warren-%016x", rand.Uint64()) }
 
+// logIn authenticates, exchanges the frames "open", and notes the broker's frame size and idle timeout.
 func (l *link10) logIn(d Dialer, name string) error {
 	if err := l.authenticate(); err != nil {
 		return err
@@ -190,7 +196,8 @@ func (l *link10) logIn(d Dialer, name string) error {
 	return nil
 }
 
-// attach returns nil, too, if the broker refuses in order. Err has its reason then.
+// attach begins the session and attaches the link. If the broker refuses the link with a detach, attach returns nil, and
+// Err has the broker's reason.
 func (l *link10) attach(a *wire.Attach) error {
 	l.say(&wire.Begin{IncomingWindow: sessionWindow, OutgoingWindow: sessionWindow, HandleMax: 1<<32 - 1})
 	f, err := l.expect(wire.KindBegin)

@@ -54,6 +54,7 @@ func (d Dialer) Receive(ctx context.Context, from parameter.URI, address, name s
 	})
 }
 
+// attached implements role. It refuses a broker that settles on sending if the run is to acknowledge only after confirms.
 func (r *Receiver) attached(a *wire.Attach) error {
 	r.count = a.InitialDeliveryCount
 	if a.SendMode == wire.SendSettled && r.mode == transfer.OnConfirm {
@@ -63,11 +64,13 @@ func (r *Receiver) attached(a *wire.Attach) error {
 	return nil
 }
 
+// credit is how many more messages the broker may send. The caller holds mu.
 func (r *Receiver) credit() uint32 { return uint32(r.granted - min(r.granted, r.begun)) }
 
 func (r *Receiver) report() { r.sendFlow(r.count, r.credit(), r.draining, wire.Optional[uint32]{}) }
 
-// flow notes the credit that the broker gives up. Unless that answers a drain, it is granted again.
+// flow implements role. It notes the credit that the broker has given up by advancing its delivery count. Unless the
+// receiver has asked for that with a drain, the credit is granted again.
 func (r *Receiver) flow(f *wire.Flow) {
 	if f.LinkCredit.Value > 0 {
 		return
@@ -85,6 +88,8 @@ func (r *Receiver) flow(f *wire.Flow) {
 // disposition has nothing to learn, because the receiver settles first.
 func (r *Receiver) disposition(*wire.Disposition) error { return nil }
 
+// transfer implements role. It adds a frame to the arriving message, and delivers the message after its last frame. A
+// message that is too large or of an unknown format is delivered as unreadable.
 func (r *Receiver) transfer(t *wire.Transfer, payload []byte) error {
 	switch {
 	case r.arriving != nil && t.DeliveryID.Or(r.arriving.id) != r.arriving.id:
@@ -119,7 +124,8 @@ func (r *Receiver) transfer(t *wire.Transfer, payload []byte) error {
 	return nil
 }
 
-// deliver gives up mu while it waits for room in the window.
+// deliver converts a complete message and hands it to the run. It releases mu meanwhile, because it may wait for room in
+// the window.
 func (r *Receiver) deliver(d outbound.Received, encoded []byte) {
 	r.mu.Unlock()
 	defer r.mu.Lock()
@@ -129,6 +135,7 @@ func (r *Receiver) deliver(d outbound.Received, encoded []byte) {
 	r.Deliver(d)
 }
 
+// contentOf converts a message of AMQP 1.0 to the form in which Warren stores messages.
 func contentOf(encoded []byte) (c outbound.Content, _ error) {
 	m, err := wire.ParseMessage(encoded)
 	if err != nil {

@@ -40,12 +40,13 @@ func (d Dialer) Send(ctx context.Context, to parameter.URI, address, name string
 	})
 }
 
-// attached takes any settle mode, since that of a receiver is only a wish.
+// attached implements role. It accepts any settle mode, since the mode that a receiver names is only a wish.
 func (s *Sender) attached(a *wire.Attach) error {
 	s.maxSize = a.MaxMessageSize
 	return nil
 }
 
+// flow implements role. It takes the credit that the broker grants, and schedules the answer to a drain.
 func (s *Sender) flow(f *wire.Flow) {
 	if f.LinkCredit.Set {
 		s.credit = wire.Remaining(f.LinkCredit.Value, s.count-f.DeliveryCount.Value)
@@ -56,6 +57,7 @@ func (s *Sender) flow(f *wire.Flow) {
 	}
 }
 
+// report implements role. During a drain it first gives up the unused credit.
 func (s *Sender) report() {
 	if s.drain {
 		s.count, s.credit = s.count+s.credit, 0
@@ -65,7 +67,8 @@ func (s *Sender) report() {
 
 func (s *Sender) transfer(*wire.Transfer, []byte) error { return errNoCredit }
 
-// lacksCredit reports whether Publish would wait for the broker's leave. News tells when that may have changed.
+// lacksCredit reports whether Publish would have to wait for link credit or for the session's window. News signals when
+// that may have changed.
 func (s *Sender) lacksCredit() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -106,6 +109,8 @@ func (s *Sender) Publish(c outbound.Content, _ bool) error {
 	return nil
 }
 
+// encode converts a stored message to AMQP 1.0. A message that Edit refuses or that is too large fails with
+// field.ErrUnsendable.
 func (s *Sender) encode(c outbound.Content) ([]byte, error) {
 	if err := s.checkSize(c.BodySize()); err != nil { // before a spooled body takes memory
 		return nil, err
@@ -134,8 +139,8 @@ func (s *Sender) checkSize(size int) error {
 	return nil
 }
 
-// verdictOf takes only accepted for an arrival. It returns 0 while the outcome is open, and the reason of a refusal if
-// there is one.
+// verdictOf translates the broker's disposition to a verdict; only the outcome accepted counts as a confirm. It returns 0
+// while the outcome is open. The error is the broker's reason for a refusal, if it has given one.
 func verdictOf(d *wire.Disposition) (outbound.Verdict, error) {
 	switch {
 	case d.State == wire.KindAccepted:
@@ -154,6 +159,8 @@ func verdictOf(d *wire.Disposition) (outbound.Verdict, error) {
 	return 0, nil
 }
 
+// disposition implements role. It records the verdict for a range of deliveries, and passes verdicts on to the run in the
+// order of the publishes.
 func (s *Sender) disposition(d *wire.Disposition) error {
 	verdict, reason := verdictOf(d)
 	if !d.Receiver || verdict == 0 {
@@ -182,6 +189,7 @@ func (s *Sender) disposition(d *wire.Disposition) error {
 	return nil
 }
 
+// lastReason is the broker's reason for its latest refusal, or nil.
 func (s *Sender) lastReason() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

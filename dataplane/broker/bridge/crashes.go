@@ -23,7 +23,8 @@ const (
 	forever = 1 << 62
 )
 
-// Note has the cluster remember how a job fares.
+// Note records in the cluster's metadata that a job has begun or runs steadily, so that the deaths of its nodes can be
+// counted.
 type Note func(context.Context, *state.NoteProgress) error
 
 // NoteOf is a note, still empty, from the runner that a parameter names.
@@ -31,8 +32,9 @@ func NoteOf(p *state.Parameter) *state.NoteProgress {
 	return &state.NoteProgress{Vhost: p.Vhost, Component: p.Component, Name: p.Name, Version: p.Version, Term: p.Term}
 }
 
-// After returns the job as it has to be run after the parameter's earlier runners. One that was declared down may still
-// be at work for the time doubt.
+// After returns the job with what the metadata know of the nodes that ran it before. If the last of them was declared down
+// and may still be at work, the job first waits for the duration doubt. If nodes have died while they ran it, admit delays
+// it.
 func (j Job) After(p *state.Parameter, doubt time.Duration, note Note) Job {
 	if p.Doubt {
 		j.Wait = doubt
@@ -46,7 +48,8 @@ func (j Job) After(p *state.Parameter, doubt time.Duration, note Note) Job {
 	return j
 }
 
-// admit holds a job back whose nodes have died, and says whether it is still wanted.
+// admit delays a job under which several nodes in a row have died, because the job may be the cause. It then records that
+// the job begins, and after steadyAfter that it is steady. It returns false if ctx has ended.
 func (r *Runner) admit(ctx context.Context, now *running) bool {
 	if now.crashes == 0 {
 		return true

@@ -93,7 +93,8 @@ type cutter struct {
 	timer *time.Timer
 }
 
-// cutAfter keeps an end that hangs from holding up its owner.
+// cutAfter closes the socket some seconds after ctx has ended, so that a broker that hangs cannot hold up the connection's
+// owner.
 func (c *cutter) cutAfter(ctx context.Context, nc net.Conn) {
 	c.stop = context.AfterFunc(ctx, func() {
 		c.mu.Lock()
@@ -102,6 +103,7 @@ func (c *cutter) cutAfter(ctx context.Context, nc net.Conn) {
 	})
 }
 
+// open connects to this node or to another broker, and performs the handshake of AMQP 0-9-1.
 func (c *Connection) open(ctx context.Context, d Dialer, name string) (err error) {
 	o := c.URI.Options()
 	login := outbound.Login{
@@ -130,6 +132,7 @@ func (c *Connection) open(ctx context.Context, d Dialer, name string) (err error
 	return err
 }
 
+// release cancels cutAfter.
 func (c *cutter) release() {
 	if c.stop != nil {
 		c.stop()
@@ -147,7 +150,8 @@ func (c *Connection) Close() {
 	c.release()
 }
 
-// Share is how many bytes each of so many runs can hold at once, if it wants most.
+// Share is how many bytes each of several concurrent runs may hold: an equal part of the node's budget, but no more than
+// most.
 func (c *Connection) Share(runs, most int) int {
 	if c.budget == nil {
 		return most
@@ -164,6 +168,7 @@ func (c *Connection) Cluster() string {
 // shortWord matches a secret that ordinary words may contain. The gaps in them would give it away.
 var shortWord = regexp.MustCompile(`^\w{1,7}$`)
 
+// hide replaces a secret in a text with an ellipsis. A short secret is replaced only where it is a whole word.
 func hide(text, secret string) string {
 	switch {
 	case secret == "":

@@ -27,7 +27,8 @@ var (
 	errDropUnanswered = errors.New("the destination did not answer")
 )
 
-// readWatched counts the answers to publishes that the source has forgotten.
+// readWatched counts the destination's answers to watched publishes, which are those that the source was told to forget
+// without waiting for a confirm. Confirmed ones count as moved, and nacked or returned ones as dropped.
 func (r *run) readWatched() {
 	refused, lastRefused := 0, false
 	for ; r.watched > 0; r.watched-- {
@@ -68,7 +69,7 @@ func (r *run) awaitWatched(ctx context.Context) {
 	}
 }
 
-// abandonWatched counts the publishes that will get no answer.
+// abandonWatched counts as dropped the watched publishes that still have no answer when the run ends.
 func (r *run) abandonWatched() {
 	cause := closed("destination", r.to.Err())
 	if cause == nil {
@@ -86,6 +87,7 @@ type drops struct {
 	mended bool      // the destination has taken a later message
 }
 
+// shown reports whether the drops are recent enough to make the job's status blocked.
 func (d drops) shown() bool {
 	since := time.Since(d.last)
 	return since < dropsShownAtLeast || !d.mended && since < dropsShownAtMost
@@ -96,6 +98,7 @@ func (d drops) reason() string {
 		d.count, d.cause)
 }
 
+// dropped counts n lost messages, and logs a warning when a period of drops begins.
 func (p *Progress) dropped(n int, cause error) {
 	if n == 0 {
 		return
@@ -110,7 +113,7 @@ func (p *Progress) dropped(n int, cause error) {
 	}
 }
 
-// arrived counts messages as moved. newest says that none was dropped behind them.
+// arrived counts n messages as moved. newest says that no message was dropped after them.
 func (p *Progress) arrived(n int, newest bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -124,6 +127,7 @@ func (p *Progress) readDrops() drops {
 	return p.drops
 }
 
+// dismissDrops takes the drops out of the job's state after an operator's restart. Their count stays.
 func (p *Progress) dismissDrops() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

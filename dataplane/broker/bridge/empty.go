@@ -32,8 +32,9 @@ type Backlog struct {
 	got    []outbound.Received // taken on Source already
 }
 
-// Retire empties a queue that gets no more messages, and deletes it. move is called until there is none. If it wants no
-// more, the queue stays. So it does, with ErrAwaitsCopy, while lost messages may still come back to it.
+// Retire empties a queue that gets no more messages, and deletes it. It calls move for as long as the queue has messages.
+// If move returns false, the queue stays. The queue also stays, with ErrAwaitsCopy, while a mirror may still bring lost
+// messages back.
 func (c *Connection) Retire(name string, move func(Backlog) (more bool, err error)) error {
 	for more := true; more; {
 		q, err := c.Inspect(name)
@@ -97,8 +98,9 @@ func straggler(in *outbound.Channel, queue string) ([]outbound.Received, error) 
 	return nil, err
 }
 
-// Empty is Run for a backlog. The consumer stays until its messages have arrived: without it the queue could expire, or
-// look empty to the next node, while this run holds them.
+// Empty runs the flow until the backlog has been moved, or the queue has delivered nothing for a second. The consumer stays
+// until its messages have arrived: without it the queue could expire, or look empty to the next node, while this run holds
+// them.
 func (f *Flow) Empty(ctx context.Context, left Backlog) error {
 	ready := left.Ready
 	f.Got = left.got

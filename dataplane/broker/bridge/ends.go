@@ -36,6 +36,7 @@ type destination interface {
 	TakeReturns() int
 }
 
+// inspectSource returns the length and the number of consumers of the source queue.
 func (f *Flow) inspectSource() (door.QueueInfo, error) {
 	if ch, ok := f.Source.(*outbound.Channel); ok {
 		return ch.QueueDeclare(door.QueueDeclare{Name: f.Queue, Passive: true})
@@ -43,7 +44,7 @@ func (f *Flow) inspectSource() (door.QueueInfo, error) {
 	return door.QueueInfo{}, errors.New("AMQP 1.0 cannot tell the length of a queue")
 }
 
-// openDestination returns one that answers each publish.
+// openDestination opens a channel or link to the destination that answers each publish with a verdict.
 func (f *Flow) openDestination() (destination, error) {
 	if f.Attach != nil {
 		return f.Attach()
@@ -69,7 +70,7 @@ func (r refusal) Error() string { return "the destination refused it: " + string
 
 func (r refusal) Unwrap() error { return ErrNacked }
 
-// refusalOr is why the destination has last refused a message. Only AMQP 1.0 can tell that.
+// refusalOr returns the destination's own reason for its last refusal, which only AMQP 1.0 gives, or else usual.
 func (r *run) refusalOr(usual error) error {
 	if s, ok := r.to.(*Sender); ok {
 		return cmp.Or(s.lastReason(), usual)
@@ -77,7 +78,8 @@ func (r *run) refusalOr(usual error) error {
 	return usual
 }
 
-// hasCredit keeps the run from waiting in a publish, where it would not acknowledge what has arrived.
+// hasCredit reports whether the destination takes a publish now, which is always so with AMQP 0-9-1. A run must not wait
+// within a publish, because it could not acknowledge the confirmed messages meanwhile.
 func (r *run) hasCredit() bool {
 	s, ok := r.to.(*Sender)
 	if !ok {

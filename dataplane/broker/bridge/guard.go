@@ -7,8 +7,8 @@ import (
 
 var errRedefined = errors.New("the shovel or link has been defined anew")
 
-// Guard lets a connection that cleans up remove something only while the definition is not edited. Since the decision to clean up, the source
-// may have been slow or this node silent, and another node may use the queue again.
+// Guard makes MayRemove and DeleteQueue on c fail once the job's definition was edited. A clean-up can be delayed by a slow
+// source or a silent node, and by then a new definition may use the queue again on another node.
 func (d Dialer) Guard(ctx context.Context, c *Connection, edited func() bool) {
 	c.guard = func() error {
 		if d.CatchUp != nil {
@@ -23,7 +23,8 @@ func (d Dialer) Guard(ctx context.Context, c *Connection, edited func() bool) {
 	}
 }
 
-// MayRemove asks the guard. It comes just before an unbinding; DeleteQueue calls it by itself.
+// MayRemove returns an error if the check that Dialer.Guard has installed forbids removals. Call it just before an
+// unbinding; DeleteQueue calls it by itself.
 func (c *Connection) MayRemove() error {
 	if c.guard == nil {
 		return nil

@@ -8,7 +8,7 @@ import (
 	"warren/retry"
 )
 
-// hold is the present value of Job.Held.
+// hold carries the current value of Job.Held, the reason why a job must not run, to the job's goroutine.
 type hold struct {
 	changed chan struct{} // has room for one
 	mu      sync.Mutex
@@ -18,6 +18,7 @@ type hold struct {
 
 func newHold(reason string) *hold { return &hold{changed: make(chan struct{}, 1), reason: reason} }
 
+// set changes the reason, and signals changed if it differs. An empty reason releases the job.
 func (h *hold) set(reason string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -31,7 +32,7 @@ func (h *hold) set(reason string) {
 	}
 }
 
-// take returns the reason. Afterwards, changed tells only of later ones.
+// take returns the current reason and clears the signal changed, so that the next signal means a later change.
 func (h *hold) take() string {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -39,8 +39,9 @@ func (d Dialer) LeadsTo(ctx context.Context, all []parameter.URI, vhost string, 
 	return same, err
 }
 
-// locksOut reports whether an exclusive queue of c is in the way of another connection. Its name begins like that of a queue which
-// the users may declare.
+// locksOut reports whether two connections lead to the same virtual host of the same cluster. It declares an exclusive
+// queue through c, and looks whether other is locked out of it. The probe's name begins with that of queue, so that the
+// users' permissions cover it.
 func (c *Connection) locksOut(other *Connection, queue string) (bool, error) {
 	name := FitName(fmt.Sprintf("%s (probe %s)", queue, rand.Text()))
 	probe := door.QueueDeclare{Name: name, Exclusive: true, Arguments: door.Table{state.ArgQueueType: "classic"}}
@@ -63,7 +64,8 @@ func (c *Connection) locksOut(other *Connection, queue string) (bool, error) {
 	return false, nil
 }
 
-// looksLike reports whether another connection sees a cluster of the same name, or a queue with the same figures.
+// looksLike guesses whether two connections lead to the same queue, where locksOut is not permitted. They do if their
+// clusters have the same name, or if the figures that other sees lie between two readings through c.
 func (c *Connection) looksLike(other *Connection, queue string) (_ bool, err error) {
 	if other.Cluster() == c.Cluster() {
 		return true, nil

@@ -23,7 +23,8 @@ type keeper struct {
 	dialled   time.Time
 }
 
-// touch uses the queue if the run does not. The next run reports what fails here.
+// touch declares the source queue passively if the run has no working consumer, which restarts the queue's x-expires.
+// Failures are ignored: the next run reports them.
 func (k *keeper) touch(ctx context.Context) {
 	if _, declares := k.flow.Source.(*outbound.Channel); !declares {
 		return
@@ -46,7 +47,7 @@ func (k *keeper) touch(ctx context.Context) {
 	}
 }
 
-// redial reports whether there is a spare connection.
+// redial opens a spare connection to the source unless it has tried recently, and reports whether there is one.
 func (k *keeper) redial(ctx context.Context) bool {
 	if k.spare != nil && k.spare.Err() != nil {
 		k.close()
@@ -65,7 +66,7 @@ func (k *keeper) close() {
 	}
 }
 
-// start keeps the queue until the result is called.
+// start calls touch every second, until stop is called.
 func (k *keeper) start(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // a run that is to end may still wait in a write
 	done := make(chan struct{})

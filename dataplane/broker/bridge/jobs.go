@@ -26,22 +26,23 @@ const (
 	Terminated = "terminated"
 )
 
-// Job is something that this node does for the cluster until it is done, or is another node's.
+// Job is a shovel, link or adoption that this node runs for the cluster, until it is done, edited, or given to another
+// node.
 type Job struct {
 	Key Key
 	// Version tells a job from an earlier one of the same key, which it replaces.
 	Version string
-	// About is for who reads the statuses.
+	// About is passed on unchanged in the job's Status.
 	About any
 	// Held, if not empty, is why the job makes no attempt for now. It stays the same job, and keeps what it knows.
 	Held string
-	// Wait is for how long another node may still be at work on it.
+	// Wait delays the first attempt, because another node may still be at work on the job.
 	Wait time.Duration
 	// Retry is the wait after a failure; 0: the first failure ends the job.
 	Retry time.Duration
 	// Run is one attempt. It returns nil when there is nothing left to do, for ever.
 	Run func(ctx context.Context, p *Progress) error
-	// Done is called after that; it is repeated until it succeeds.
+	// Done is called after Run has returned nil, and is repeated until it succeeds.
 	Done func(ctx context.Context) error
 	// Clean, if not nil, is called when the job has been replaced or taken from this node. It finds out whether what the job has declared at
 	// a broker is still needed, and removes it otherwise. It is repeated for a while if it fails.
@@ -120,6 +121,7 @@ func (p *Progress) Moved(n int) {
 	p.status.Moved += uint64(n)
 }
 
+// change edits the status under the lock, and notes the time.
 func (p *Progress) change(f func(*Status)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -127,6 +129,8 @@ func (p *Progress) change(f func(*Status)) {
 	p.status.Changed = time.Now()
 }
 
+// read returns the status as operators see it. A running job shows as blocked if it lacks a binding, shares its queue, or
+// drops messages.
 func (p *Progress) read() Status {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -159,6 +163,7 @@ type Runner struct {
 	stop context.CancelFunc
 }
 
+// running is a job that this node has started, with its state.
 type running struct {
 	Job
 	progress Progress
@@ -218,14 +223,16 @@ func (r *Runner) newRunning(j Job, cancel context.CancelFunc) *running {
 	return now
 }
 
-// queueUp is called with mu held. It returns what the next job of a key waits for, or nil, and what ends its own turn.
+// queueUp puts a job in line behind the last one of its key. It returns the channel that is closed when the predecessor has
+// ended, or nil, and the function that lets the successor begin. The caller holds mu.
 func (r *Runner) queueUp(key Key) (before chan struct{}, end func()) {
 	before, ended := r.last[key], make(chan struct{})
 	r.last[key] = ended
 	return before, sync.OnceFunc(func() { r.ended(key, ended) })
 }
 
-// start is called with mu held. The job begins when the one before it has ended.
+// start launches the goroutine of a job. It waits for the predecessor of the same key, runs the attempts, and calls the
+// job's Clean once the job is cancelled. The caller holds mu.
 func (r *Runner) start(j Job) {
 	ctx, cancel := context.WithCancel(context.Background())
 	now := r.newRunning(j, cancel)
@@ -249,6 +256,7 @@ func (r *Runner) start(j Job) {
 	})
 }
 
+// ended lets the next job of the key begin, and forgets the key if none waits.
 func (r *Runner) ended(key Key, ended chan struct{}) {
 	close(ended)
 	r.mu.Lock()
@@ -258,6 +266,8 @@ func (r *Runner) ended(key Key, ended chan struct{}) {
 	}
 }
 
+// work makes attempts until one completes the job or ctx ends. After a failure it waits for Job.Retry. A restart by an
+// operator, or a change of the hold, cancels the current attempt.
 func (r *Runner) work(ctx context.Context, now *running) {
 	log, last := now.progress.log, ""
 	for now.awaitRelease(ctx) {
@@ -302,6 +312,8 @@ func (r *Runner) work(ctx context.Context, now *running) {
 	}
 }
 
+// finish ends a job that has nothing left to do. It waits until the queues of its earlier definitions are emptied, and then
+// calls Job.Done until that succeeds.
 func (r *Runner) finish(ctx context.Context, now *running, log *slog.Logger) {
 	if !r.awaitLeftovers(ctx, now) {
 		return

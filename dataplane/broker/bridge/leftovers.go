@@ -10,7 +10,8 @@ import (
 	"warren/retry"
 )
 
-// leftover is what a replaced job has at its source, for as long as its Clean goes on. The next job of the key answers for it.
+// leftover is the queue that a replaced job still has at its source, for as long as its Clean goes on. Its troubles show in
+// the status of the next job of the key.
 type leftover struct {
 	// progress is that of moving its messages, and Blocked while they do not move.
 	progress *Progress
@@ -36,7 +37,8 @@ func (r *Runner) track(key Key) (l leftover, forget func()) {
 	}
 }
 
-// withLeftovers is the status of a job, which is not well while the messages of its predecessors are stuck. It is called with mu held.
+// withLeftovers returns a job's status, changed to Blocked while messages are stuck in the queue of an earlier definition.
+// The caller holds mu.
 func (r *Runner) withLeftovers(s Status) Status {
 	for _, l := range r.leftovers[s.Key] {
 		if old := l.progress.read(); old.State == Blocked && (s.State == Running || s.Reason == endsAfterLeftovers) {
@@ -48,7 +50,8 @@ func (r *Runner) withLeftovers(s Status) Status {
 
 const endsAfterLeftovers = "the shovel ends when the queue at its earlier source has been reached and emptied"
 
-// awaitLeftovers comes before a job removes itself, which would give their messages up. It says whether ctx goes on.
+// awaitLeftovers waits until the job's leftovers are gone. A finished job removes its definition, which would give up their
+// messages. It returns false if ctx has ended.
 func (r *Runner) awaitLeftovers(ctx context.Context, now *running) bool {
 	r.mu.Lock()
 	all := slices.Clone(r.leftovers[now.Key])
@@ -71,7 +74,9 @@ const (
 	longestEmptyingPause = 30 * time.Second
 )
 
-// clean calls ended after the first attempt, so that this cannot remove what the next job of the key declares.
+// clean calls the Clean of a job that has ended until it succeeds. While the queue has messages or is down, it tries for as
+// long as the node runs; other failures are retried cleanAttempts times. It calls ended only after the first attempt, so
+// that this attempt cannot remove what the next job of the key declares.
 func (r *Runner) clean(now *running, ended func()) {
 	defer r.releaseSource(now)
 	defer ended()
@@ -113,6 +118,7 @@ func (r *Runner) clean(now *running, ended func()) {
 	}
 }
 
+// cleanOnce calls Clean once: with a time limit, or without one if Clean is to move messages.
 func (r *Runner) cleanOnce(now *running, emptying *Progress) error {
 	if emptying != nil {
 		return now.Clean(r.life, emptying)

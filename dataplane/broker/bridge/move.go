@@ -84,7 +84,7 @@ type Flow struct {
 	// Pause, when it is closed, ends the run without an error as soon as all that was delivered has been moved.
 	Pause <-chan struct{}
 
-	// Address makes of a delivery what is published. Prepare, if not nil, is called before each publish.
+	// Address turns a delivery into the letter that is published. Prepare, if not nil, is called before each publish.
 	Address func(*outbound.Received) Letter
 	Prepare func(*outbound.Channel, *Letter) error
 	// Started, if not nil, is called when both ends are open.
@@ -152,6 +152,8 @@ func (f *Flow) Run(ctx context.Context) error {
 	return ctx.Err()
 }
 
+// run is the state of one call of Flow.Run. transfer keeps the letters in order and knows which may be acknowledged, held
+// is the window that bounds their bytes, and to is the destination. Only the goroutine of Run uses it.
 type run struct {
 	*Flow
 	retries
@@ -180,6 +182,7 @@ type run struct {
 	storedApart                    bool // the last letter
 }
 
+// open opens the destination, and forgets what was published on the previous channel.
 func (r *run) open() error {
 	ch, err := r.openDestination()
 	if err != nil {
@@ -190,8 +193,8 @@ func (r *run) open() error {
 	return nil
 }
 
-// subscribe starts a consumer that is given no more than is left to take. It replaces the one before: an auto-delete queue must not be
-// without one.
+// subscribe starts a consumer whose prefetch is at most the number of messages that are left to take. It cancels the
+// previous consumer only afterwards, because an auto-delete queue must never be without one.
 func (r *run) subscribe() error {
 	left := r.transfer.Left()
 	if left == 0 || r.overflowed {
@@ -232,6 +235,7 @@ func (r *run) awaitOwed() {
 	}
 }
 
+// unsubscribe cancels the run's consumer, if it has one.
 func (r *run) unsubscribe() error {
 	if r.consumer == "" {
 		return nil
@@ -241,6 +245,7 @@ func (r *run) unsubscribe() error {
 	return closed("source", err)
 }
 
+// closed wraps an error of the source's or the destination's channel. It returns nil for nil.
 func closed(end string, err error) error {
 	if err == nil {
 		return nil
@@ -248,6 +253,8 @@ func closed(end string, err error) error {
 	return fmt.Errorf("the %s closed the channel: %w", end, err)
 }
 
+// loop alternates between advance and waiting, for news or for the retry of a refused message. It returns nil when the
+// consumer is gone and nothing is under way.
 func (r *run) loop(ctx context.Context) error {
 	for ctx.Err() == nil {
 		if err := r.advance(); err != nil {
@@ -275,7 +282,8 @@ func (r *run) loop(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// advance does all that needs no waiting.
+// advance does all that needs no waiting: it reads verdicts, takes new deliveries, adjusts the consumer, acknowledges and
+// publishes. It returns an error if the run cannot go on.
 func (r *run) advance() error {
 	before := r.transfer.Unanswered() + r.watched
 	r.readVerdicts()
@@ -320,7 +328,8 @@ func (r *run) advance() error {
 	return r.acknowledge()
 }
 
-// take adds deliveries to the transfer. held: the window has counted them.
+// take turns deliveries into letters and adds them to the transfer. held says that the window has counted them, which it
+// has not for Flow.Got.
 func (r *run) take(deliveries []outbound.Received, held bool) {
 	if r.abandoned {
 		return
@@ -352,6 +361,8 @@ func (r *run) take(deliveries []outbound.Received, held bool) {
 	}
 }
 
+// await waits for news from either end. If none comes, it ends an idle run, or replaces the consumer so that withheld
+// acknowledgements can be sent. It also obeys Flow.Pause and Flow.Recount.
 func (r *run) await(ctx context.Context) error {
 	var quiet <-chan time.Time
 	pause, then := r.Pause, r.unsubscribe
@@ -383,7 +394,8 @@ func (r *run) await(ctx context.Context) error {
 	return nil
 }
 
-// endIfEmpty tells a source that has run dry from one that is slow. That one would take back what it is about to deliver, and count it.
+// endIfEmpty cancels the consumer of an idle run, unless the source is only slow. A slow source would take back what it is
+// about to deliver, and count that against its delivery limit.
 func (r *run) endIfEmpty() error {
 	if r.Drained != nil {
 		if drained, err := r.Drained(); !drained {
@@ -398,7 +410,8 @@ func (r *run) endIfEmpty() error {
 	return r.unsubscribe()
 }
 
-// endIfCaughtUp takes no more from a queue that is empty. It asks only while the run waits for the source.
+// endIfCaughtUp stops consuming if the source queue has no ready messages. It asks the source only while the run has room
+// for more deliveries.
 func (r *run) endIfCaughtUp() error {
 	if r.consumer == "" || r.transfer.UnderWay() >= r.prefetch || r.held.Congested() {
 		return nil
@@ -416,6 +429,8 @@ func (r *run) endIfCaughtUp() error {
 	return nil
 }
 
+// publish sends the waiting letters in order, until one has to wait: for earlier confirms, for credit, for memory, or for
+// the retry after a refusal.
 func (r *run) publish() error {
 	queueFound := false
 	for r.refusal == nil && r.watched < maxWatched && !r.queueGone {
@@ -466,7 +481,8 @@ func (r *run) hidesMissingQueue(l Letter) bool {
 	return copied
 }
 
-// findQueue asks for the destination queue. If that is gone, it is opened again when all publishes have their answers.
+// findQueue reports whether the destination queue may still exist. If it is gone and all publishes have their answers,
+// findQueue marks the destination as broken, so that the retry opens it again.
 func (r *run) findQueue() bool {
 	if _, err := r.Depth(); !outbound.Refused(err, door.NotFound) {
 		return true // the publish meets any other failure, too
@@ -484,10 +500,12 @@ func (r *run) novel(l Letter) bool {
 		len(r.kinds) < maxKinds && !r.kinds[kindOf(l)]
 }
 
+// kindOf returns a letter's exchange and user_id. A broker may close the channel for either of them.
 func kindOf(l Letter) [2]string {
 	return [2]string{l.Exchange, property.Edit(l.Properties).Text(property.UserID)}
 }
 
+// send publishes one letter, and records its size and kind for novel.
 func (r *run) send(l *Letter) error {
 	if l.Err != nil {
 		return fmt.Errorf("%w: %w", field.ErrUnsendable, l.Err)
@@ -510,8 +528,9 @@ func (r *run) send(l *Letter) error {
 	return nil
 }
 
-// acknowledge holds back the acknowledgements that would make the source deliver beyond the count. A stream takes nothing back, and would
-// begin at its offset again for a new consumer.
+// acknowledge acknowledges the deliveries that are ready for it, and counts them as moved. In a run with a Count it
+// withholds the last acknowledgements, which would make the source deliver beyond the count. It does not for a stream,
+// which takes nothing back and would begin at its offset again for a new consumer.
 func (r *run) acknowledge() error {
 	most := int64(math.MaxInt32)
 	if r.Count >= 0 && r.consumer != "" && !r.fromStream() {

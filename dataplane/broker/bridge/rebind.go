@@ -67,6 +67,7 @@ func (r *Rebinder) Rebind(ctx context.Context, bind func(*outbound.Channel) erro
 // Bound notes that no binding is missing.
 func (r *Rebinder) Bound() { r.show(nil) }
 
+// show puts the reason for a missing binding into the job's status, or with nil takes it out.
 func (r *Rebinder) show(missing error) {
 	if r.unbound != (missing != nil) {
 		r.unbound = missing != nil
@@ -74,8 +75,8 @@ func (r *Rebinder) show(missing error) {
 	}
 }
 
-// Renew keeps queues from expiring that have no consumer while an older one is emptied. Whoever comes to one of them
-// reports what is wrong with it.
+// Renew inspects queues from time to time, so that they do not expire while they wait without a consumer for an older queue
+// to be emptied. Failures are ignored: the run that consumes a queue reports them.
 func (r *Rebinder) Renew(ctx context.Context, queues []string) {
 	if len(queues) == 0 || time.Since(r.renewed) < renewEvery {
 		return
@@ -98,7 +99,8 @@ func (r *Rebinder) KeepRenewing(ctx context.Context, queues []string) {
 	}
 }
 
-// connection is the second one while messages are held: waiting for an answer behind them could overflow the window.
+// connection returns the connection for a request. While the node holds messages of transfers, that is a second connection:
+// on the first one, the answer would come behind deliveries, and reading those could overflow the window.
 func (r *Rebinder) connection(ctx context.Context) (c *Connection, err error) {
 	if r.aside != nil && r.aside.Err() != nil {
 		r.closeAside()

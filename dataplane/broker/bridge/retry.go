@@ -42,6 +42,7 @@ func (s *Stuck) Error() string {
 // Unwrap returns the cause.
 func (s *Stuck) Unwrap() error { return s.Cause }
 
+// stuck describes a letter that the destination does not take, so that an operator can find the message.
 func (r *run) stuck(l Letter, cause error) *Stuck {
 	about := fmt.Sprintf("%d bytes, routing key %q", l.BodySize(), l.RoutingKey)
 	if id := property.Edit(l.Properties).Text(property.MessageID); id != "" {
@@ -57,7 +58,8 @@ type retries struct {
 	failures int   // since the last confirm
 }
 
-// readVerdicts notes the answers that have come.
+// readVerdicts applies the destination's verdicts to the transfer. A confirmed letter gives up its room in the window. Any
+// other is to be published again, also one whose channel has ended without a verdict.
 func (r *run) readVerdicts() {
 	for r.transfer.Unanswered() > 0 {
 		ended := r.to.Err() // first, so that no verdict is missed that came before the end
@@ -84,7 +86,8 @@ func (r *run) readVerdicts() {
 	}
 }
 
-// unsent notes that the newest publish has not left. Others are unanswered only if the channel has ended: see novel.
+// unsent handles a publish that failed before it was sent. If it is the only unanswered one and the channel still works,
+// its letter is to be tried again. Otherwise the channel is closed, and all unanswered letters are tried again.
 func (r *run) unsent(cause error) {
 	if r.to.Err() == nil && r.transfer.Unanswered() == 1 {
 		r.held.TakeBack(r.transfer.Refused().Spooled)
@@ -95,7 +98,8 @@ func (r *run) unsent(cause error) {
 	r.readVerdicts()
 }
 
-// retry waits until the oldest message may be published again.
+// retry waits until the oldest refused letter may be published again, and reopens a broken destination. It returns a *Stuck
+// if the flow has a limit of attempts and may make no further one.
 func (r *run) retry(ctx context.Context) error {
 	l, _ := r.transfer.Peek()
 	stuck := r.stuck(l, r.refusal)

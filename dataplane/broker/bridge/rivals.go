@@ -38,6 +38,7 @@ func (r *Rebinder) FindRivals(ctx context.Context, queue string, own int) {
 	}
 }
 
+// forgetRivals takes the warning about other consumers out of the job's status.
 func (r *Rebinder) forgetRivals() {
 	if r.rivalsSeen >= 2 {
 		r.Progress.change(func(*Status) { r.Progress.shared = nil })

@@ -7,9 +7,9 @@ import (
 	"warren/metadata/state"
 )
 
-// Site is what stands for this cluster in the names of a job's queues. Without the feature flag that records it, it
-// changes with the cluster's name. Only the job that runs then knows its earlier queue, so it has to replace that at once.
-// Its methods may be called from any goroutine.
+// Site is the name that stands for this cluster in the names of the queues that a job declares at other brokers. The
+// metadata record it with the job. Without the feature flag for that, it changes with the cluster's name; only the running
+// job then knows its earlier queue, and has to replace that queue at once. Its methods may be called from any goroutine.
 type Site struct {
 	record *state.Parameter
 	mu     sync.Mutex
@@ -43,7 +43,8 @@ func (s *Site) Outdated(st *state.State) bool {
 	return s.in(st) != s.name
 }
 
-// in is called with mu held. A site that was recorded when the job began does not change.
+// in returns the site according to the metadata st. A site that was recorded when the job began does not change. The caller
+// holds mu.
 func (s *Site) in(st *state.State) string {
 	if p, ok := st.Parameter(s.record.Vhost, s.record.Component, s.record.Name); ok && s.record.Site == "" {
 		return cmp.Or(st.SiteOf(p), s.name)

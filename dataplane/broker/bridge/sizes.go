@@ -20,6 +20,7 @@ var errOverflow = errors.New("the source has sent more large messages than may b
 // first time, a run asks for no more than its window holds.
 type Sizes struct{ mean int64 }
 
+// note adds the size of a message to the moving average. A nil Sizes ignores it.
 func (s *Sizes) note(size int64) {
 	if s == nil {
 		return
@@ -30,12 +31,13 @@ func (s *Sizes) note(size int64) {
 	s.mean += (size - s.mean) / 16
 }
 
+// fromStream reports whether the run reads a stream, which it knows by the consumer's offset argument.
 func (r *run) fromStream() bool {
 	_, named := r.Arguments[stream.OffsetHeader]
 	return named
 }
 
-// fitting is how many messages the run asks its source for.
+// fitting is the prefetch to ask for: as many messages of the average size as the window holds, between 1 and Flow.Window.
 func (r *run) fitting() int {
 	if r.Sizes == nil || r.Sizes.mean == 0 || r.fromStream() {
 		return r.Window
@@ -43,7 +45,7 @@ func (r *run) fitting() int {
 	return int(max(1, min(int64(r.Window), r.held.Size()/r.Sizes.mean)))
 }
 
-// widen asks for more messages at a time when they have become much smaller.
+// widen replaces the consumer with one of a higher prefetch when the messages have become much smaller.
 func (r *run) widen() error {
 	if r.consumer == "" || r.Count >= 0 || r.prefetch == r.Window || r.fitting() < min(4*r.prefetch, r.Window) {
 		return nil
@@ -56,8 +58,9 @@ const turnStallLimit = 10 * time.Second
 
 var errNoTurn = errors.New("a large message waits for memory, which other shovels and links of this node hold")
 
-// prepareSource is called before the first consumer. A source on this node reads its first message before the window
-// can count it, so the run waits for others that begin. The result is called when a message has come.
+// prepareSource lets the window spool large bodies, before the first consumer starts. A source on this node reads its first
+// message into memory before the window can count it, so the run first waits for its turn among the runs that are starting.
+// Calling answered, when a message has come, ends the turn.
 func (r *run) prepareSource(ctx context.Context) (answered func()) {
 	source := r.Source.Connection()
 	if r.Sizes == nil {
@@ -74,7 +77,8 @@ func (r *run) prepareSource(ctx context.Context) (answered func()) {
 	return source.Budget().Ask(ctx)
 }
 
-// consumerArguments keep a Warren from reading messages that the window would leave with it.
+// consumerArguments returns the arguments of the run's consumer. For a Warren it adds a prefetch in bytes, so that the
+// source does not read messages for which the window has no room.
 func (r *run) consumerArguments() door.Table {
 	source := r.Source.Connection()
 	holdsAcksBack := r.Count >= 0 && r.Idle > 0 && r.Drained == nil // until the source has delivered all
@@ -86,8 +90,8 @@ func (r *run) consumerArguments() door.Table {
 	return args
 }
 
-// hasMemory reports whether a letter may be published now. A spooled one takes memory if it goes to this node, or
-// to a Sender.
+// hasMemory reports whether a letter may be published now. A spooled body must be read into memory if it goes to this node
+// or to a Sender, and borrows that memory from the budget. After turnStallLimit the wait shows in the job's status.
 func (r *run) hasMemory(l Letter) bool {
 	waited := !r.turnWanted.IsZero() && time.Since(r.turnWanted) > turnStallLimit && r.failures == 0
 	if l.Spooled == nil || !r.to.Connection().Local() && r.Attach == nil || r.held.Lend(l.Spooled) {

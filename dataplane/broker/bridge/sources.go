@@ -22,8 +22,8 @@ type Sources struct {
 // sourceCheck is how often a job looks whether its source is noted: it may have begun before the feature flag was enabled.
 const sourceCheck = 30 * time.Second
 
-// Record returns a job that notes its source before it runs, and takes the note back when it has been cleaned and is
-// not inUse any more.
+// Record returns the job extended so that it records its source in the metadata before it runs. The record is removed when
+// the job has been cleaned, unless inUse says that the current definition still uses that source.
 func (s Sources) Record(j Job, p *state.Parameter, source state.JobSource, inUse func(*state.State) bool) Job {
 	if j.Clean == nil || s.Propose == nil {
 		return j
@@ -67,8 +67,8 @@ type sourceKey struct {
 	source state.JobSource
 }
 
-// Inherit cleans up after jobs of Record that have ended, unless this node is at that already. It comes before the Set
-// with their successors.
+// Inherit runs the Clean of jobs that have ended but whose sources are still recorded, for instance because their node has
+// died. It skips the sources that this node is cleaning already. Call it before the Set that starts the jobs' successors.
 func (r *Runner) Inherit(ended []Job) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -92,8 +92,8 @@ func (r *Runner) Inherit(ended []Job) {
 	}
 }
 
-// claimSource comes before a job waits for its predecessor. That one may leave its queue to the job and be forgotten, and
-// another edit may end the job before it has run.
+// claimSource records a job's source before the job waits for its predecessor. The predecessor may leave its queue to this
+// job and drop its own record, and another edit may end this job before it has run.
 func (r *Runner) claimSource(now *running) {
 	if now.noteSource != nil {
 		ctx, cancel := context.WithTimeout(r.life, cleanTimeout)
@@ -102,7 +102,7 @@ func (r *Runner) claimSource(now *running) {
 	}
 }
 
-// releaseSource follows a job's Clean.
+// releaseSource removes the record of a job's source after its Clean has ended.
 func (r *Runner) releaseSource(now *running) {
 	if now.noteSource != nil && r.life.Err() == nil {
 		ctx, cancel := context.WithTimeout(r.life, cleanTimeout)

@@ -52,8 +52,8 @@ func (c *Connection) hasStreams() bool {
 	return outbound.TakesResends(c.Server) || c.Server["product"] == "RabbitMQ" && recent
 }
 
-// StreamEnd returns the offset behind a stream's last message. RabbitMQ's count of messages may be old, so a stream
-// that it calls empty has the time doubt to deliver one.
+// StreamEnd returns the offset after a stream's last message. RabbitMQ's count of messages may be old, so even a stream
+// that it calls empty gets the duration doubt to deliver a message.
 func (c *Connection) StreamEnd(ctx context.Context, name string, doubt time.Duration) (end int64, err error) {
 	q, err := c.Inspect(name)
 	if err != nil || q.Messages == 0 && outbound.TakesResends(c.Server) {

@@ -48,7 +48,8 @@ func (c *Connection) Inspect(name string) (door.QueueInfo, error) {
 var ErrAwaitsCopy = errors.New("it may get lost messages back from a copy that is away or not synchronised: " +
 	"start that copy's node, or give the copy up")
 
-// InspectWhole is Inspect for those who take a queue's length for all that it will deliver. It may return ErrAwaitsCopy.
+// InspectWhole is Inspect for callers that rely on the length being all that the queue will deliver. It returns
+// ErrAwaitsCopy if a mirror may still bring lost messages back.
 func (c *Connection) InspectWhole(name string) (door.QueueInfo, error) {
 	q, err := c.Inspect(name) // this waits for a master
 	if err != nil || !outbound.TakesResends(c.Server) {
@@ -122,6 +123,7 @@ func Table(object map[string]any) door.Table {
 	return t
 }
 
+// fieldOf converts a decoded JSON value to the value of an AMQP field.
 func fieldOf(v any) any {
 	switch v := v.(type) {
 	case json.Number:

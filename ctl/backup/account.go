@@ -49,7 +49,8 @@ func (r *restoration) account() {
 	}
 }
 
-// line is the queue's account. A crash can have a removal counted twice, so the counts are cut to what the backup has.
+// line is the queue's row in the result; in a dry run it is a forecast. A crash can have a removal counted twice, so the
+// counts are capped at what the backup has.
 func (q *destination) line(dryRun bool) RestoredQueue {
 	line := RestoredQueue{Name: q.Name, InBackup: q.source.Messages()}
 	switch {

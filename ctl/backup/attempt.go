@@ -25,8 +25,8 @@ type attempt struct {
 	out       Restored
 }
 
-// read returns the records of one of a queue's blocks with the target's times, in buffer if they fit.
-// It returns none for a block that it has noted as damaged.
+// read returns the records of one of a queue's blocks, translated to the target cluster's time, in buffer if they fit. If
+// the block is damaged and Reread cannot replace it, read notes that in q.damaged and returns nil without an error.
 func (a *attempt) read(ctx context.Context, q *destination, block int, buffer []byte) ([]byte, error) {
 	data, damage := a.dir.Read(q.source.Blocks[block], buffer)
 	if damage != nil && a.Reread != nil {
@@ -44,6 +44,7 @@ func (a *attempt) read(ctx context.Context, q *destination, block int, buffer []
 	return data, nil
 }
 
+// note adds a line to the result's Notes.
 func (a *attempt) note(format string, args ...any) {
 	a.noting.Lock()
 	defer a.noting.Unlock()
@@ -57,13 +58,13 @@ func (a *attempt) tell(format string, args ...any) {
 	}
 }
 
-// refuse leaves a queue as it is.
+// refuse takes a queue out of the restore, and tells the operator why.
 func (a *attempt) refuse(q *destination, format string, args ...any) {
 	q.skipped, q.refusal = true, fmt.Sprintf("%s is left as it is: ", q.Name)+fmt.Sprintf(format, args...)
 	a.announce(q.refusal)
 }
 
-// choice is IfNotEmpty as it holds for a queue.
+// choice is what to do with the messages that a queue has. It is IfNotEmpty, except that a spared queue is appended to.
 func (a *attempt) choice(q *destination) IfNotEmpty {
 	if q.spared {
 		return Append
@@ -71,11 +72,13 @@ func (a *attempt) choice(q *destination) IfNotEmpty {
 	return a.IfNotEmpty
 }
 
-// purges reports whether the restore is going to drop the messages that a queue has. A repeat drops none unseen.
+// purges reports whether the restore is going to drop the messages that a queue has. A resumed restore purges no queue that
+// has failed to say whether it has messages.
 func (a *attempt) purges(q *destination) bool {
 	return a.choice(q) == Replace && (q.occupied > 0 || q.unknown && !a.out.Resumed)
 }
 
+// announce tells the operator of an obstacle, once for each text.
 func (a *attempt) announce(obstacle string) {
 	if a.Obstacle != nil && !a.announced[obstacle] {
 		a.announced[obstacle] = true
@@ -83,6 +86,7 @@ func (a *attempt) announce(obstacle string) {
 	}
 }
 
+// announceReport announces each line of the cluster's report about definitions.
 func (a *attempt) announceReport(report admin.ImportReport) {
 	for _, line := range report.Lines {
 		a.out.TooFewCopies = a.out.TooFewCopies || line.Cure == admin.CureTooFewCopies
@@ -97,14 +101,15 @@ func (a *attempt) announceReport(report admin.ImportReport) {
 	}
 }
 
-// lose names at once what the restore will not give back.
+// lose announces something that the restore will not give back, and adds it to the result's Losses.
 func (a *attempt) lose(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	a.announce(text)
 	a.out.Losses = append(a.out.Losses, text)
 }
 
-// holdBack leaves a restore that has begun in the queue unfinished, so that it can go on later.
+// holdBack gives a queue no messages in this attempt. If an earlier attempt has begun in the queue or it is spared, the
+// restore stays unfinished so that it can go on later. Otherwise the queue is taken out of the restore.
 func (a *attempt) holdBack(q *destination, reason string) {
 	if !q.earlier.Begun && !q.spared {
 		a.refuse(q, "%s", reason)

@@ -14,8 +14,8 @@ import (
 // smallestBatch crosses a line of a few kilobytes a second within callTimeout.
 const smallestBatch = 16 << 10
 
-// batchSize is how much one request reads or writes. A slow line cannot carry a whole block before the request counts as unanswered. The zero value
-// reads whole blocks.
+// batchSize adapts the size of requests to the speed of the network. A slow line cannot carry a whole block within
+// callTimeout. The zero value asks for whole blocks.
 type batchSize struct {
 	mu    sync.Mutex
 	bytes uint64
@@ -25,7 +25,7 @@ func timedOut(err error) bool {
 	return errors.Is(err, context.DeadlineExceeded) || admin.CodeOf(err) == admin.CodeTimeout
 }
 
-// first returns the positions to ask for next, of messages of a size.
+// first returns the leading positions that fit into one request, if each message has size bytes.
 func (s *batchSize) first(positions snapshot.Set, size uint64) snapshot.Set {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -35,7 +35,8 @@ func (s *batchSize) first(positions snapshot.Set, size uint64) snapshot.Set {
 	return positions.Split(s.bytes/size + 1)[0]
 }
 
-// adapt takes the outcome of a request.
+// adapt learns from a request's duration and size. A timeout drops the limit to smallestBatch, a slow answer lowers it in
+// proportion, and a fast one doubles it.
 func (s *batchSize) adapt(took time.Duration, bytes int, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -73,8 +73,8 @@ func connect(ctx context.Context, dial Dial) (*cluster, error) {
 	}, nil
 }
 
-// awaitMembers describes the cluster once it has a node. A new one answers before its first node has registered, and
-// there would be nobody to send requests to. It also sits out an election.
+// awaitMembers describes the cluster once it has a node. A new cluster answers before its first node has registered, and
+// there would be nobody to send requests to. Temporary refusals, as during an election, are retried for callTimeout.
 func awaitMembers(ctx context.Context, n admin.Node) (admin.BackupClusterInfo, error) {
 	for began := time.Now(); ; {
 		info, err := admin.BackupCluster.Ask(ctx, n, admin.None{})
@@ -91,6 +91,7 @@ func awaitMembers(ctx context.Context, n admin.Node) (admin.BackupClusterInfo, e
 // ErrConnection marks an error that is not a node's answer.
 var ErrConnection = errors.New("the cluster does not answer")
 
+// unanswered wraps an error in ErrConnection unless it is a node's answer.
 func unanswered(err error) error {
 	if err == nil || errors.As(err, new(*admin.Error)) {
 		return err
@@ -150,7 +151,8 @@ func (c *cluster) dialMember(ctx context.Context, node string) (Connection, erro
 	return c.dialAs(ctx, node, node, c.info.Addresses[node])
 }
 
-// dialAs makes sure who answers: from this machine, an address may lead to another node or another cluster.
+// dialAs dials, and makes sure that the expected node of this cluster answers. From the tool's machine, an address may lead
+// to another node or another cluster.
 func (c *cluster) dialAs(ctx context.Context, node, name, address string) (Connection, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
@@ -169,7 +171,7 @@ func (c *cluster) dialAs(ctx context.Context, node, name, address string) (Conne
 	return conn, nil
 }
 
-// direct runs a request on a connection to a node.
+// direct runs a request on a connection to a node. If a reused connection turns out to be closed, it tries another.
 func (c *cluster) direct(ctx context.Context, node string, timeout time.Duration, r request) error {
 	defer c.delays.await(node)()
 	for {
@@ -194,7 +196,8 @@ func (c *cluster) direct(ctx context.Context, node string, timeout time.Duration
 	}
 }
 
-// through runs a request on the first node that can be reached, and asks another first next time if it fails.
+// through runs a request on the first node that can be reached, beginning with the one that answered last. If the request
+// fails there, the next call begins with the following node.
 func (c *cluster) through(ctx context.Context, timeout time.Duration, r request) (err error) {
 	defer func() { c.delays.note(err) }()
 	nodes := slices.Sorted(maps.Keys(c.info.Addresses))
@@ -303,6 +306,7 @@ func each[T any](ctx context.Context, atOnce int, items []T, f func(context.Cont
 	return ctx.Err()
 }
 
+// globals lists the cluster's global parameters, among which are the records of unfinished restores.
 func (c *cluster) globals(ctx context.Context) (all []info.Parameter, err error) {
 	err = c.anywhere(ctx, func(ctx context.Context, n admin.Node) (err error) {
 		all, err = admin.ListGlobalParameters.All(ctx, n, admin.None{})

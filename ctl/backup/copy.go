@@ -56,7 +56,9 @@ type source struct {
 	damaged snapshot.Set
 }
 
-// assign takes the queue's record and chooses the copy to read: a mirror if there is one, on the node near if possible.
+// assign stores the queue's current metadata and chooses the copy to read. It prefers a mirror, if possible on the node
+// near, and takes another copy after each fault. The master is read if there is no mirror, after repeated faults, and for a
+// standby.
 func (q *source) assign(record admin.BackupQueue, near string) {
 	q.BackupQueue = record
 	copies := slices.Clone(record.Mirrors)
@@ -83,14 +85,15 @@ func (q *source) missing() string {
 	return ""
 }
 
+// fail records the queue's first fault in this pass. A nil error changes nothing.
 func (q *source) fail(err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.fault = cmp.Or(q.fault, err)
 }
 
-// meet notes damage in the copy that is read. The node begins the repair, and the next pass reads from another copy, or
-// finds that the messages are given up.
+// meet records that the copy being read has damaged messages at these positions, which is a fault. The node begins the
+// repair, and the next pass reads from another copy, or finds that the messages are given up.
 func (q *source) meet(damaged snapshot.Set) {
 	if len(damaged) == 0 {
 		return
@@ -121,6 +124,7 @@ func (q *source) failed() bool {
 	return q.fault != nil
 }
 
+// target names the copy that is read, for a request to its node.
 func (q *source) target() snapshot.Target {
 	return snapshot.Target{Queue: q.ID, JoinIndex: q.reader.JoinIndex, From: q.from, Moves: q.Moves}
 }
@@ -132,7 +136,8 @@ func targets(queues []*source) (all []snapshot.Target) {
 	return all
 }
 
-// byNode asks the node of each queue's reader about its queues, in batches. A request that fails is a fault of all that are left there.
+// byNode groups queues by the node whose copy is read, and calls ask with batches of each node's queues. A failed request
+// becomes the fault of the queues in its batch and in the node's later batches.
 func (c *creation) byNode(ctx context.Context, queues []*source, ask func(context.Context, admin.Node, snapshot.Address, []*source) error) error {
 	on := map[string][]*source{}
 	for _, q := range queues {
@@ -154,7 +159,8 @@ func (c *creation) byNode(ctx context.Context, queues []*source, ask func(contex
 	})
 }
 
-// survey asks what the queues hold.
+// survey asks which messages the queues hold, and drops the blocks that are no longer needed. With watch, the nodes begin
+// to keep the messages that are removed before the tool has read them.
 func (c *creation) survey(ctx context.Context, queues []*source, watch bool) error {
 	return c.byNode(ctx, queues, func(ctx context.Context, n admin.Node, at snapshot.Address, batch []*source) error {
 		all, err := admin.BackupSurvey.All(ctx, n, snapshot.SurveyRequest{Address: at, Targets: targets(batch), Watch: watch})
@@ -224,7 +230,8 @@ type part struct {
 	positions snapshot.Set
 }
 
-// copy reads what the directory lacks of the queues that were surveyed, and returns about how many bytes that were.
+// copy reads the messages of the surveyed queues that the directory lacks, after reusing the blocks of earlier backups. It
+// returns about how many bytes were to be read. A queue's failure is recorded as its fault; an error ends the backup.
 func (c *creation) copy(ctx context.Context, queues []*source, throttled bool) (bytes int64, _ error) {
 	queues = slices.DeleteFunc(slices.Clone(queues), (*source).failed)
 	reuse := func(ctx context.Context, q *source) error { return c.reuse(ctx, q, throttled) }
@@ -287,7 +294,8 @@ func (c *creation) copyPart(ctx context.Context, p part, throttled bool) (fault,
 	return nil, nil
 }
 
-// store writes the first block of a part, and returns the positions after it.
+// store writes a block that was read for a part, and returns the part's remaining positions. It notes if wanted messages
+// had left the queue before they were read.
 func (c *creation) store(ctx context.Context, p part, block snapshot.Block, throttled bool) (left snapshot.Set, err error) {
 	q := p.of
 	var stored []archive.Block

@@ -123,6 +123,7 @@ func Create(ctx context.Context, dir *archive.Dir, o CreateOptions) (*Created, e
 	return &Created{Backup: b, Copied: c.meter.done, Written: written, Notes: c.notes}, nil
 }
 
+// newCreation begins a manifest with a new ID, and finds the blocks of earlier backups that it may reuse.
 func newCreation(cluster *cluster, dir *archive.Dir, o CreateOptions) (c *creation, b *archive.Backup, err error) {
 	b = &archive.Backup{
 		Version: o.Version, Cluster: cluster.info.ID, ClusterName: cluster.info.Name, VHosts: o.VHosts,
@@ -152,6 +153,7 @@ func hasVHosts(b *archive.Backup) error {
 	return err
 }
 
+// caveats names the messages that a backup lacks because the cluster is in the middle of a restore or an adoption.
 func caveats(b *archive.Backup, of admin.BackupClusterInfo) (all []string) {
 	for _, id := range of.Unfinished {
 		all = append(all, fmt.Sprintf("the restore of backup %q into this cluster is not finished, so this backup "+
@@ -165,8 +167,9 @@ func caveats(b *archive.Backup, of admin.BackupClusterInfo) (all []string) {
 	return all
 }
 
-// run copies until little is left, and then takes the cut. After a fault it does so again, with the blocks that it has.
-// Its limits are those of the whole backup: where queues come and go, no single one would ever reach a limit.
+// run copies until little is left, and then takes the cut. If a queue has a fault, it does both again with the blocks that
+// it has, up to maxCuts times. That limit is for the whole backup: where queues come and go, none would reach a limit of
+// its own.
 func (c *creation) run(ctx context.Context, b *archive.Backup) error {
 	for attempt := 1; ; attempt++ {
 		if err := c.catchUp(ctx, b); err != nil {
@@ -182,7 +185,8 @@ func (c *creation) run(ctx context.Context, b *archive.Backup) error {
 	}
 }
 
-// catchUp makes passes while they gain on the publishers, and for a limited time while queues fail that still exist.
+// catchUp makes passes before a cut. It goes on while each pass copies more than smallTail and less than half of the one
+// before, and for a limited time while queues that still exist have faults.
 func (c *creation) catchUp(ctx context.Context, b *archive.Backup) error {
 	hopeless := func(q *source) bool { return final(q.fault) || time.Since(q.failing) > failureTimeout }
 	var failing time.Time
@@ -269,8 +273,8 @@ func (c *creation) readable() (queues []*source) {
 	return queues
 }
 
-// takeFaults ends a pass or a cut. Of the queues that have failed it gives up the hopeless ones, and returns the
-// others.
+// takeFaults clears the faults after a pass or a cut. It gives up the failed queues for which hopeless holds, and returns
+// the other failed ones, which are to be read again.
 func (c *creation) takeFaults(hopeless func(*source) bool) (again []*source) {
 	for _, q := range c.queues {
 		if q.fault == nil || errors.Is(q.fault, errDamaged) { // a copy reports each damaged message once, so that ends
@@ -319,7 +323,8 @@ func (c *creation) describe(b *archive.Backup) {
 	}
 }
 
-// noteExpired tells prune which queues nobody has deleted or lost. Without an answer, prune keeps more.
+// noteExpired records in the manifest which queues have ended by their own x-expires or the like, so that prune need not
+// keep older backups for them. If the cluster does not say, prune keeps those backups.
 func (c *creation) noteExpired(ctx context.Context, b *archive.Backup) error {
 	var ids []uint64
 	err := c.cluster.anywhere(ctx, func(ctx context.Context, n admin.Node) (err error) {

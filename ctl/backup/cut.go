@@ -31,8 +31,9 @@ var (
 	errKeepComing = errors.New("queues that pass messages on are declared faster than they can be watched")
 )
 
-// cut leaves each queue with the blocks of the backup, or at least one queue with a fault. The last one is completed
-// for all queues without a fault.
+// cut watches and marks all queues, reads what is still lacking, and saves the definitions. Afterwards either each queue
+// has the blocks of the backup, or some queue has a fault and the cut must be repeated. With last, it is completed for the
+// other queues despite faults.
 func (c *creation) cut(ctx context.Context, b *archive.Backup, last bool) error {
 	earlier, _, err := catalogIfAny(ctx, c.cluster)
 	if err != nil {
@@ -64,8 +65,8 @@ func (c *creation) faulty() bool {
 	return slices.ContainsFunc(c.readable(), func(q *source) bool { return q.fault != nil })
 }
 
-// watch has all queues watched. Its last listing is the moment of the cut: it finds no new queue, or at least none that passes
-// messages on.
+// watch has the nodes watch all queues, and lists the queues again until it finds no new one. That last listing is the
+// moment of the cut. After maxListings, only a new queue that passes messages on is a fault.
 func (c *creation) watch(ctx context.Context, b *archive.Backup) error {
 	added := c.readable()
 	for listings := 0; ; listings++ {
@@ -143,8 +144,9 @@ func (c *creation) confirm(ctx context.Context, b *archive.Backup, queues []*sou
 	return nil
 }
 
-// judgeDeleted decides on a queue that was deleted during the cut. Its messages may have gone to a queue that is too new
-// for the cut, or had been marked already.
+// judgeDeleted handles a queue that was deleted during the cut. An idle queue is just left out. The messages of any other
+// may have moved to a queue that the cut does not cover, so the cut is repeated. After cutsForDeletions cuts, a queue that
+// is not known to pass messages on only gets a caveat.
 func (c *creation) judgeDeleted(q *source) {
 	switch {
 	case q.idle:

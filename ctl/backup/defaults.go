@@ -44,6 +44,8 @@ func (s *objectSet) clearDefaults(ctx context.Context) error {
 	return nil
 }
 
+// defaultsOf lists the objects that the cluster has only from its configuration. Older nodes have sent them with their
+// description.
 func defaultsOf(ctx context.Context, c *cluster) (all []catalog.Object, err error) {
 	err = c.anywhere(ctx, func(ctx context.Context, n admin.Node) (err error) {
 		all, err = admin.BackupDefaults.All(ctx, n, admin.None{})
@@ -55,7 +57,8 @@ func defaultsOf(ctx context.Context, c *cluster) (all []catalog.Object, err erro
 	return all, err
 }
 
-// overrules reports whether the wanted part of a backup, all, decides on a default. A user whom it does not know stays.
+// overrules reports whether the backup decides on a default object o, so that o must go. all are the backup's objects, and
+// wanted those that are restored. A user whom the backup does not have stays, with the permissions.
 func overrules(all, wanted []catalog.Object, o catalog.Object) bool {
 	isUser := func(of catalog.Object) bool { return of.Kind == catalog.User && of.Name == o.Name }
 	isVHost := func(of catalog.Object) bool { return of.Kind == catalog.VHost && of.VHost == o.VHost }
@@ -65,6 +68,7 @@ func overrules(all, wanted []catalog.Object, o catalog.Object) bool {
 	return slices.ContainsFunc(wanted, isVHost) && (o.Kind != catalog.Permission || slices.ContainsFunc(all, isUser))
 }
 
+// clearDefault removes one default object. A user is overwritten with the backup's instead, if the node can do that.
 func clearDefault(ctx context.Context, n admin.Node, o catalog.Object, wanted []catalog.Object) error {
 	switch o.Kind {
 	case catalog.User: // a deletion would take its permissions in virtual hosts that are not restored now

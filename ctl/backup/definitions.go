@@ -73,6 +73,7 @@ func encodeObjects(objects []object, version string) ([]byte, error) {
 	return text.Bytes(), err
 }
 
+// ofVHosts keeps the definitions of some virtual hosts and of the users with permissions there; all if vhosts is empty.
 func ofVHosts(objects []object, vhosts []string) []object {
 	if len(vhosts) == 0 {
 		return objects

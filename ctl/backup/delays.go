@@ -40,6 +40,7 @@ type awaited struct {
 	since    time.Time
 }
 
+// await notes that a request to a node is under way, until ended is called.
 func (d *delays) await(node string) (ended func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -61,13 +62,14 @@ func (d *delays) await(node string) (ended func()) {
 	}
 }
 
+// note records the outcome of the last request that any node could have answered; nil means success.
 func (d *delays) note(failure error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.failure = failure
 }
 
-// repeat takes a queue with a fault.
+// repeat records that a queue has to be read again because of its fault. Of several, the one with the lowest ID is named.
 func (d *delays) repeat(q *source) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -76,6 +78,7 @@ func (d *delays) repeat(q *source) {
 	}
 }
 
+// reason is the most pressing explanation of why the round takes long.
 func (d *delays) reason() string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -96,7 +99,8 @@ func (d *delays) reason() string {
 	return Copying
 }
 
-// explain tells each new reason of a round that begins now. No call of tell outlasts stop.
+// explain is called when a round begins. Once the round has lasted explainAfter, it calls tell with each new reason for the
+// delay. No call of tell outlasts stop.
 func (d *delays) explain(ctx context.Context, tell func(reason string)) (stop func()) {
 	d.mu.Lock()
 	d.failure, d.fault = nil, ""

@@ -43,8 +43,9 @@ func (f *filler) fill(ctx context.Context) error {
 	}
 }
 
-// fillRound claims the queues first, since a running shovel or a consumer's rejection moves messages from one to another.
-// For the same reason it fills those last that pass messages on, and only when no queue is left to be purged.
+// fillRound tries each unfilled queue once. It claims all queues before it fills any, since a running shovel or a
+// consumer's rejection moves messages from one to another. For the same reason it fills the queues that pass messages on
+// last, and only when no queue is left to be purged.
 func (f *filler) fillRound(ctx context.Context) error {
 	unclaimed := filter(f.queues.unfilled(), func(q *destination) bool { return !q.claimed })
 	unclaimed, err := f.queues.round(ctx, queuesAtOnce, unclaimed, failureTimeout, f.claim)
@@ -70,8 +71,9 @@ func (f *filler) fillRound(ctx context.Context) error {
 	return nil
 }
 
-// claim begins the restore in a queue, or finds out how far it has come there. What has arrived in a queue since the
-// plan found it empty, such as events, stays in front, unless another restore has brought it.
+// claim begins the run in a queue, or finds out how far an earlier attempt has come there. Depending on the plan, the
+// master appends, purges or rewinds. Messages that have arrived since the plan found the queue empty, such as events, stay
+// in front; if another restore has brought them, the claim fails.
 func (f *filler) claim(ctx context.Context, q *destination) error {
 	step := snapshot.StepAppend
 	switch {
@@ -111,8 +113,8 @@ func (f *filler) claim(ctx context.Context, q *destination) error {
 	return nil
 }
 
-// fillQueue returns when all copies have the queue's messages on disk. After a failover the new master may lack the last
-// of them.
+// fillQueue writes the queue's blocks, and returns when all its copies have them on disk. It writes again if the queue
+// reports fewer, as a new master may after a failover.
 func (f *filler) fillQueue(ctx context.Context, q *destination) error {
 	for !q.filled {
 		last, err := f.writeBlocks(ctx, q)
@@ -127,8 +129,9 @@ func (f *filler) fillQueue(ctx context.Context, q *destination) error {
 	return nil
 }
 
-// writeBlocks sends what the queue lacks, and returns the number that the queue is to reach. Blocks that an earlier call
-// has restored are read as well, so that the last call names all damage.
+// writeBlocks sends the blocks that the queue lacks. A restore numbers a queue's messages from 1, and last is the number
+// that the queue has to reach. Blocks that an earlier attempt has restored are read once as well, so that the result names
+// all damage.
 func (f *filler) writeBlocks(ctx context.Context, q *destination) (last uint64, _ error) {
 	var buffer []byte
 	next := uint64(1)
@@ -160,6 +163,8 @@ func (f *filler) writeBlocks(ctx context.Context, q *destination) (last uint64, 
 	return last, nil
 }
 
+// write sends one block to the queue's master. first is the number of its first message, and after that of the last message
+// before it, which is lower than first-1 if damaged blocks lie between.
 func (f *filler) write(ctx context.Context, q *destination, b archive.Block, data []byte, after, first uint64) error {
 	b.Dues = f.times.dues(b.Dues)
 	if q.redelivered {
@@ -176,6 +181,7 @@ func (f *filler) write(ctx context.Context, q *destination, b archive.Block, dat
 	return f.meter.throttle(ctx, b.Size)
 }
 
+// fillAndCount fills the queues, waits for their mirrors and counts their messages, until no queue has to be filled anew.
 func (f *filler) fillAndCount(ctx context.Context) error {
 	for len(f.queues.unfilled()) > 0 {
 		if err := f.fill(ctx); err != nil {
@@ -192,7 +198,7 @@ func (f *filler) fillAndCount(ctx context.Context) error {
 	return nil
 }
 
-// release has the queues forget a restore that has ended. One that does not hear of it keeps a few bytes.
+// release tells the queues to forget the run, which has ended. Failures are ignored: such a queue only keeps a few bytes.
 func (f *filler) release(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, failureTimeout)
 	defer cancel()
@@ -238,7 +244,7 @@ func (f *filler) count(ctx context.Context, q *destination) error {
 	return nil
 }
 
-// rewind has a queue that was counted filled anew.
+// rewind marks a queue to be filled again from the start. If consumers may have had its messages, they come as redelivered.
 func (q *destination) rewind() {
 	q.rewinds++
 	q.claimed, q.filled = false, false

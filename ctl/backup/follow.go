@@ -61,6 +61,8 @@ func (s *Site) Round(ctx context.Context, dir *archive.Dir, o CreateOptions, com
 	return &Round{Backup: b, Moment: c.moment, Notes: append(c.notes, c.damageNotes()...), Outdated: outdated}, nil
 }
 
+// commitRound compacts the directory if asked to, and writes the round's manifest. If nothing has changed since the
+// previous backup, it returns that one instead.
 func (c *creation) commitRound(ctx context.Context, b *archive.Backup, compactor *archive.Compactor) (*archive.Backup, error) {
 	if compactor != nil {
 		// Without room for it, the cut is still good, and may free some.
@@ -81,8 +83,8 @@ func (c *creation) commitRound(ctx context.Context, b *archive.Backup, compactor
 
 func isFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
-// dropUseless keeps rounds that fail again and again from filling the disk. The files stay on which the next round can build, unless
-// the disk is full.
+// dropUseless removes the data files of a failed round on which the next round cannot build, or all of them if the disk is
+// full. Rounds that fail again and again would otherwise fill the disk.
 func (c *creation) dropUseless(cause error) error {
 	if len(c.queues) == 0 && !isFull(cause) {
 		return nil
@@ -100,7 +102,9 @@ func (c *creation) dropUseless(cause error) error {
 	return c.dir.DropUnfinished(useful)
 }
 
-// continues reports, once, whether the first cut can do without a pass. The nodes then need not keep what the previous round has read.
+// continues reports whether a follower's round can take its first cut without a pass, because the previous round is recent
+// and no master has changed. It then tells each queue from which position the nodes have to keep messages. It returns true
+// at most once.
 func (c *creation) continues() bool {
 	if !c.closely || c.previous == nil {
 		return false

@@ -21,6 +21,7 @@ type contents struct {
 	waiting           uint64 // of the expired ones: their retries are not due, and a queue that delays retries keeps them until then
 }
 
+// add counts a message. due is the time of its delayed retry, or 0.
 func (c *contents) add(m *message.Message, due, now clock.Even) {
 	c.bytes += int64(len(m.Body))
 	switch {
@@ -49,6 +50,7 @@ func (a *attempt) scan(ctx context.Context, q *destination, visit func(m *messag
 	})
 }
 
+// scanBlocks calls visit for each readable message of a queue in the backup, and notes the damaged blocks.
 func (a *attempt) scanBlocks(ctx context.Context, q *destination, visit func(b *archive.Block, position uint64, m *message.Message)) error {
 	var buffer []byte
 	for i, b := range q.source.Blocks {
@@ -70,7 +72,7 @@ func (a *attempt) scanBlocks(ctx context.Context, q *destination, visit func(b *
 	return nil
 }
 
-// readAhead fills in q.contents, once.
+// readAhead reads a queue's messages in the backup to fill in q.contents, unless that was done before.
 func (a *attempt) readAhead(ctx context.Context, q *destination) error {
 	if q.contents != nil {
 		return nil
@@ -80,7 +82,8 @@ func (a *attempt) readAhead(ctx context.Context, q *destination) error {
 	return a.scan(ctx, q, func(m *message.Message, due clock.Even) { c.add(m, due, now) })
 }
 
-// announceDrops names the queues whose rules drop messages of the backup.
+// announceDrops gives each queue the rules that it has under the restored definitions, and warns of the messages that those
+// rules will drop. It may hold a queue back.
 func (c *limitCheck) announceDrops(ctx context.Context, survey admin.BackupDefined) error {
 	rules := map[archive.Name]admin.BackupQueue{}
 	for _, q := range survey.Moving {
@@ -105,8 +108,9 @@ func (c *limitCheck) announceDrops(ctx context.Context, survey admin.BackupDefin
 	return nil
 }
 
-// judgeExcess is about a limit that drops the oldest n messages. It holds the queue back if a lower limit would be the cause of their
-// loss. A take-over has made that decision before.
+// judgeExcess handles a limit that would drop the oldest n messages of the backup. If the limit is lower than the original
+// queue's and so causes a loss, the queue is held back, unless the operator has accepted that. Otherwise the drop is only
+// announced.
 func (c *limitCheck) judgeExcess(ctx context.Context, q *destination, key string, limit int64, n uint64) error {
 	if isStream(q.source.Type) && n > 0 && n == q.readable() {
 		n-- // a stream keeps its newest message
@@ -131,6 +135,7 @@ func (c *limitCheck) judgeExcess(ctx context.Context, q *destination, key string
 	return nil
 }
 
+// foreseeLength finds how many of the backup's messages exceed the queue's max-length.
 func (c *limitCheck) foreseeLength(ctx context.Context, q *destination, rules admin.BackupQueue) error {
 	if most := rules.MaxLength; most != nil && !q.exempt {
 		return c.judgeExcess(ctx, q, "max-length", *most, q.readable()-min(q.readable(), uint64(*most)))
@@ -138,6 +143,7 @@ func (c *limitCheck) foreseeLength(ctx context.Context, q *destination, rules ad
 	return nil
 }
 
+// foreseeBytes finds how many of the backup's oldest messages exceed the queue's max-length-bytes.
 func (c *limitCheck) foreseeBytes(ctx context.Context, q *destination, rules admin.BackupQueue) error {
 	overhead := overheadOf(q.source.Type)
 	atMost := overhead * int64(q.source.Messages())
@@ -167,6 +173,7 @@ func (c *limitCheck) foreseeBytes(ctx context.Context, q *destination, rules adm
 	return c.judgeExcess(ctx, q, "max-length-bytes", *rules.MaxBytes, n)
 }
 
+// foreseeAge finds how many of the backup's messages are older than a stream's max-age.
 func (c *limitCheck) foreseeAge(ctx context.Context, q *destination, rules admin.BackupQueue) error {
 	if rules.MaxAge == nil {
 		return nil
@@ -190,7 +197,9 @@ func (a *attempt) keepsExpiry(q *destination, rules admin.BackupQueue) bool {
 	return a.cluster.info.KeepsSurplus && !a.ResetExpiry && q.source.TTL != nil && noLower(rules.TTL, q.source.TTL)
 }
 
-// foreseeExpiry finds messages with an expiration of their own only in a queue that is read ahead for another reason.
+// foreseeExpiry warns of messages that have expired since the backup, and of those to which the queue's message-ttl gives
+// an expiry. To save time, a queue without a message-ttl is examined only if it was read ahead anyway, or is restored under
+// another name.
 func (c *limitCheck) foreseeExpiry(ctx context.Context, q *destination, rules admin.BackupQueue) error {
 	if isStream(q.source.Type) || state.IsHoldingQueue(q.Name.Name) || rules.TTL == nil && q.contents == nil && c.ToQueue == "" {
 		return nil

@@ -35,7 +35,7 @@ func gapsOf(wanted, present []catalog.Object) gaps {
 	return g
 }
 
-// in names the first gaps of the first of some virtual hosts that has any; empty: none has.
+// in describes the gaps of the first of these virtual hosts that has any. It returns "" if none has.
 func (g gaps) in(vhosts ...string) (text string) {
 	i := slices.IndexFunc(vhosts, func(vhost string) bool { return len(g[vhost]) > 0 })
 	if i < 0 {
@@ -128,7 +128,8 @@ func (f *forwarder) foreseeGaps(ctx context.Context, refused []string) error {
 	return err
 }
 
-// holdBackShovelled gives no message to a queue from which a shovel that is not held would pour it into a gap.
+// holdBackShovelled postpones each queue that a running shovel would empty into a gap. That can happen only in the restore
+// of a single queue, which holds no shovels.
 func (f *forwarder) holdBackShovelled() {
 	if f.Queue == "" {
 		return
@@ -144,7 +145,8 @@ func (f *forwarder) holdBackShovelled() {
 	}
 }
 
-// holdBackExpiring gives no message to a queue that would drop it for want of the policy with its dead letter exchange.
+// holdBackExpiring postpones each queue that had a dead letter exchange in the backup and lacks it now because a policy is
+// missing, if some of its messages would expire or overflow.
 func (f *forwarder) holdBackExpiring(ctx context.Context) error {
 	for _, q := range f.queues.active() {
 		i := slices.IndexFunc(f.gaps[q.VHost], catalog.IsPolicy)
@@ -225,7 +227,8 @@ func (f *forwarder) findGaps(ctx context.Context) error {
 	return nil
 }
 
-// forward lets the messages move on if the restore is whole, and counts where they go. Queues may be unfilled afterwards.
+// forward lets the queues send their letters if the restore is complete and no gap is in the way, and waits for those to
+// leave. The counts that it takes may find that queues have to be filled anew.
 func (f *forwarder) forward(ctx context.Context) (err error) {
 	if err := f.findGaps(ctx); err != nil {
 		return err
@@ -261,6 +264,7 @@ func (f *forwarder) saveCounts(ctx context.Context, q *destination) error {
 	return err
 }
 
+// releaseLetters tells the queues to send the letters that they have held, except those of other unfinished restores.
 func (f *forwarder) releaseLetters(ctx context.Context, queues []*destination) error {
 	others, err := f.run.otherRuns(ctx)
 	if err != nil {
@@ -316,7 +320,8 @@ func (f *forwarder) waitsForGap(o catalog.Object) bool {
 	return ok && !f.ForwardAnyway && f.gaps.in(t.VHosts...) != ""
 }
 
-// withholds reports whether an object is a shovel that reads a queue of an unfinished restore.
+// withholds reports whether an object is a shovel that must not be created yet, because it reads a queue of this restore,
+// which is unfinished. With ForwardAnyway only the failed queues count.
 func (f *forwarder) withholds(o catalog.Object) bool {
 	t, ok := catalog.TransferOf(o)
 	if !ok || !f.unfinished() {
@@ -370,6 +375,8 @@ func (f *forwarder) accountForGaps() {
 	f.out.Losses = append(f.out.Losses, texts...)
 }
 
+// unfinished reports whether the restore has to be run again: something waits for a gap, or a queue has failed, is not
+// filled, or has a mirror that is behind.
 func (f *forwarder) unfinished() bool {
 	return len(f.waits) > 0 || slices.ContainsFunc(f.queues.all, func(q *destination) bool {
 		return !q.skipped && (q.failure != nil || q.behind || !q.filled)

@@ -37,7 +37,8 @@ func holdsOn[Q any](queues []Q, nameOf func(Q) (vhost, name string)) map[string]
 	return holds
 }
 
-// hold makes the holds of the record. A restore of one queue has none: it brings no routes that could be missing.
+// hold chooses the holds for the run's record: the shovels that read these queues, and the shovels and upstreams among
+// movers, must not run. A restore of one queue has no holds, since it brings no routes that could be missing.
 func (r *run) hold(queues []*destination, movers []catalog.Object) {
 	if r.Queue != "" {
 		return
@@ -56,7 +57,8 @@ func (s *queueSet) toBeFilled() []*destination {
 	return filter(s.all, func(q *destination) bool { return !q.skipped })
 }
 
-// loosen lets the shovels and links run that have nothing to wait for. waiting are those that were not set.
+// loosen rewrites the record so that it holds only the shovels and links that still have to wait. waiting are those that
+// have not been created yet.
 func (r *restoration) loosen(ctx context.Context, waiting []catalog.Object) error {
 	held := len(r.run.holds) > 0
 	queues := filter(r.queues.toBeFilled(), func(q *destination) bool {
@@ -72,7 +74,8 @@ func (r *restoration) loosen(ctx context.Context, waiting []catalog.Object) erro
 	return nil
 }
 
-// owes reports whether an earlier attempt has held a shovel or upstream, and has not got to set it.
+// owes reports whether an earlier attempt has held a shovel or upstream and ended before setting it, so that this attempt
+// has to.
 func (r *run) owes(o catalog.Object) bool {
 	return slices.ContainsFunc(r.earlier, func(e parameter.Restore) bool {
 		return e.HoldsMover(o.VHost, o.Detail, o.Name)
@@ -85,6 +88,7 @@ func (f *forwarder) readers(present []catalog.Object) []catalog.Transfer {
 	return slices.DeleteFunc(all, func(t catalog.Transfer) bool { return len(readBy(t, f.queues.toBeFilled())) == 0 })
 }
 
+// tellOfHolds tells the operator which of the cluster's shovels will stand still during the restore.
 func (f *forwarder) tellOfHolds() {
 	if f.Queue != "" {
 		return
@@ -107,7 +111,7 @@ func (r *run) noteOtherRestores() {
 	}
 }
 
-// options choose the backup and the queues of the run.
+// options are the command line options that select this run's backup and queues again.
 func (r *run) options() []string {
 	options := []string{"--id", r.Backup}
 	for _, vhost := range r.VHosts {

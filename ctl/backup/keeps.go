@@ -10,7 +10,8 @@ import (
 // What a restore has created must be there when it ends. The nodes let no queue expire that its record lists, and the
 // restore looks for everything once more before it ends.
 
-// planKeeps lists the queues of the selection that can expire.
+// planKeeps lists the selected queues that can expire, so that the record keeps them from doing so. A resumed restore also
+// takes all wanted objects that are present for created.
 func (r *restoration) planKeeps() {
 	expiring := catalog.Expiring(r.objects.wanted, r.objects.present)
 	r.run.keeps = holdsOn(expiring, func(q catalog.Object) (string, string) { return q.VHost, q.Name })

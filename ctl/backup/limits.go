@@ -70,7 +70,8 @@ func (c *limitCheck) checkRoom(ctx context.Context) error {
 	return nil
 }
 
-// lacksRoom leaves a queue as it is. A spared one keeps the restore unfinished: a new restore would purge it.
+// lacksRoom stops a queue whose own messages the backup's would push over a limit. A spared queue keeps the restore
+// unfinished, because a new restore would purge it; any other is taken out of the restore.
 func (c *limitCheck) lacksRoom(q *destination, key string, limit int64) {
 	reason := fmt.Sprintf("the backup's %d messages would push its own %d out, since its %s is %d",
 		q.readable(), q.occupied, key, limit)

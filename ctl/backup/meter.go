@@ -16,7 +16,7 @@ type Meter struct {
 	Progress func(done, total uint64)
 }
 
-// meter is a Meter at work.
+// meter is a Meter with the counters of one backup or restore.
 type meter struct {
 	Meter
 
@@ -30,7 +30,7 @@ const catchUp = 100 * time.Millisecond
 
 func (m Meter) start() *meter { return &meter{Meter: m, paidAt: time.Now()} }
 
-// throttle waits until the limit has made up for so many bytes.
+// throttle sleeps for as long as these bytes need to keep the rate below BytesPerSecond.
 func (m *meter) throttle(ctx context.Context, bytes int) error {
 	if m.BytesPerSecond == 0 {
 		return nil

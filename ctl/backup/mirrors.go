@@ -25,8 +25,8 @@ func (s *queueSet) syncMirrors(ctx context.Context, queues []*destination) {
 	})
 }
 
-// synchronise returns when every copy of the restored queues whose node is up has all messages, or no queue has got
-// there for waitTimeout.
+// synchronise waits until all running mirrors of the restored queues have all messages. It gives up when no further queue
+// has got there for waitTimeout, and leaves behind set for the rest.
 func (s *queueSet) synchronise(ctx context.Context) error {
 	fewest := len(s.all)
 	for since := time.Now(); ; {

@@ -24,12 +24,15 @@ type objectSet struct {
 	revokes bool
 }
 
+// askToDefine has the cluster create objects, or with dryRun only check them. With survey, the answer also has the limits
+// that the queues then have.
 func (s *objectSet) askToDefine(
 	ctx context.Context, objects []catalog.Object, dryRun, survey bool,
 ) (admin.BackupDefined, error) {
 	return s.send(ctx, objects, s.definitions(dryRun, survey))
 }
 
+// definitions is a request to define objects with the restore's options, still without the objects.
 func (s *objectSet) definitions(dryRun, survey bool) admin.BackupDefinitions {
 	return admin.BackupDefinitions{
 		DryRun: dryRun, MapNodes: s.MapNodes, Survey: survey, VHosts: s.VHosts, Queue: cmp.Or(s.ToQueue, s.Queue),

@@ -6,7 +6,8 @@ import "fmt"
 
 const movedOffsets = "an offset that a reader or a shovel has stored means another message now"
 
-// foreseeOffsets names the streams that have passed the offset of the next message that they are to get.
+// foreseeOffsets warns of the streams that have already used the offset of the next message to be restored, so that the
+// backup's messages get other offsets.
 func (r *restoration) foreseeOffsets() {
 	for _, q := range r.queues.active() {
 		remaining := q.remaining()

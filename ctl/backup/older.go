@@ -14,6 +14,7 @@ import (
 
 // What nodes before version 0.3, and the backups that they have made, need. Those have no catalog.
 
+// checkVersion refuses a cluster whose nodes cannot restore messages, or cannot count them.
 func checkVersion(c admin.BackupClusterInfo) error {
 	switch {
 	case !c.Restores:
@@ -76,7 +77,8 @@ func presentObjects(ctx context.Context, c *cluster, b *archive.Backup) ([]catal
 	return objects, err
 }
 
-// findTwins needs the sites and positions of the cluster's shovels, which are lacking in what compares with JSON.
+// findTwins finds the shovels and upstreams that both the backup and the cluster have. For a backup without a catalog it
+// lists the cluster's objects again, because the form that compares with JSON lacks sites and positions.
 func (k *takeover) findTwins(ctx context.Context) (err error) {
 	present := k.objects.present
 	if k.out.Backup.Catalog == nil && slices.ContainsFunc(present, catalog.Transfers) {

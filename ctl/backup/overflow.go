@@ -18,7 +18,8 @@ import (
 const overflowRemedy = "the backup still has its own (raise the limit, and restore only that queue again, with --queue and " +
 	"--if-not-empty append, which repeats what it still has)"
 
-// accountForOverflows comes after account.
+// accountForOverflows adds to the result the messages that length limits have cost in the restored queues and their
+// targets, or would in a dry run. It needs the rows that account has added.
 func (r *restoration) accountForOverflows(ctx context.Context) error {
 	if r.AllowOverflow {
 		return nil
@@ -56,7 +57,8 @@ func (r *restoration) accountForOverflows(ctx context.Context) error {
 	return nil
 }
 
-// overLimit is how many of the messages that a queue drops had neither expired nor left the original.
+// overLimit is how many of a queue's dropped messages its length limit is to blame for. It subtracts those that have
+// expired, and those that had left the original queue by the end of the backup.
 func (a *attempt) overLimit(ctx context.Context, q *destination, rules admin.BackupQueue, dropped uint64) (uint64, error) {
 	if dropped == 0 || cmp.Or(rules.MaxLength, rules.MaxBytes) == nil || state.IsHoldingQueue(q.Name.Name) {
 		return 0, nil

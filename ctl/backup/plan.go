@@ -119,6 +119,7 @@ func (r *restoration) checkNewName() error {
 	return nil
 }
 
+// selectQueues makes a destination for each selected queue that has messages in the backup.
 func (r *restoration) selectQueues(sh *shelf) {
 	b, total := r.out.Backup, uint64(0)
 	for i := range b.Queues {
@@ -218,8 +219,9 @@ func (r *restoration) checkEmpty(ctx context.Context) error {
 	return nil
 }
 
-// spare reports whether a repeat with replace must keep the messages of a queue that does not know the run. They may
-// have been published since the first attempt.
+// spare handles a queue that has messages and does not know the run, when a restore with replace is resumed. Those messages
+// may have been published since the first attempt. It reports whether they must not be purged: the queue is then appended
+// to, or fails.
 func (r *restoration) spare(q *destination) bool {
 	renewed := q.id > r.run.Newest || r.queues.records[q.Name].LossEpoch > 0
 	switch {

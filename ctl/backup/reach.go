@@ -29,7 +29,8 @@ func (c *limitCheck) checkReach(ctx context.Context) error {
 	return c.holdBackQueues(ctx)
 }
 
-// askForReach leaves the queues out that will have nothing but messages of the backup.
+// askForReach asks the cluster which queues with a length limit the messages of the origins can reach. It leaves out the
+// queues that will have nothing but messages of the backup.
 func (c *limitCheck) askForReach(
 	ctx context.Context, origins []catalog.Object,
 ) (defined admin.BackupDefined, err error) {
@@ -54,7 +55,8 @@ func (c *limitCheck) askForReach(
 
 func nameOf(q admin.BackupQueue) archive.Name { return archive.Name{VHost: q.VHost, Name: q.Name} }
 
-// holdBackFeeders is about shovels and the like, of which nobody knows how much they bring.
+// holdBackFeeders leaves out the shovels, upstreams and other objects that publish by themselves, if they can reach a queue
+// with messages and a length limit. Nobody knows how much they will bring.
 func (c *limitCheck) holdBackFeeders(ctx context.Context) error {
 	feeders := slices.DeleteFunc(slices.Concat(c.objects.early, c.objects.late), func(o catalog.Object) bool {
 		return !catalog.Feeds(o)
@@ -75,6 +77,7 @@ func (c *limitCheck) holdBackFeeders(ctx context.Context) error {
 	return nil
 }
 
+// endangered describes the messages of a queue that could be pushed out, as a part of a sentence.
 func endangered(to admin.BackupReached) string {
 	if !to.Known {
 		return fmt.Sprintf("those of %s, which has a length limit and does not answer", nameOf(to.Queue))
@@ -114,7 +117,8 @@ func (q *destination) outstanding() uint64 {
 	return q.remaining()
 }
 
-// holdBackQueues adds up, for each queue with a limit, what all restored queues can pass on to it.
+// holdBackQueues adds up, for each queue with messages and a length limit, what all restored queues can pass on to it. If
+// that does not fit, it holds the senders back.
 func (c *limitCheck) holdBackQueues(ctx context.Context) error {
 	queues := filter(c.queues.active(), func(q *destination) bool { return q.outstanding() > 0 })
 	origins, byName := make([]catalog.Object, len(queues)), map[archive.Name]*destination{}

@@ -34,7 +34,8 @@ func Rehearse(ctx context.Context, dir *archive.Dir, o RehearseOptions) (*Restor
 	return r.perform(ctx, sh)
 }
 
-// compare reads the metadata back from the cluster of a rehearsal.
+// compare reads the definitions back from the cluster of a rehearsal, and adds those that are missing or differ to the
+// Losses.
 func (s *objectSet) compare(ctx context.Context) error {
 	present, err := presentObjects(ctx, s.cluster, s.out.Backup)
 	if err != nil {

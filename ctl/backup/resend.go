@@ -19,7 +19,7 @@ const (
 	anyMessages
 )
 
-// noteLoss is for a queue whose count has fallen short.
+// noteLoss records that a queue of a virtual host has lost restored messages, for resendPassedOn.
 func (f *filler) noteLoss(q *destination) {
 	f.losing.Lock()
 	defer f.losing.Unlock()
@@ -30,7 +30,8 @@ func (f *filler) noteLoss(q *destination) {
 	f.emptied[q.VHost] = max(f.emptied[q.VHost], lost)
 }
 
-// planResend is about the queues that have gone since an earlier attempt, or are going to be purged.
+// planResend prepares a resumed restore whose earlier attempt has passed messages on. If a queue of their virtual host has
+// been deleted since or is going to be purged, their senders are filled anew.
 func (f *filler) planResend(ctx context.Context) error {
 	if !slices.ContainsFunc(f.queues.active(), func(q *destination) bool {
 		return q.earlier.Account.PassedOn+q.earlier.Account.Consumed > 0

@@ -160,6 +160,7 @@ func Restore(ctx context.Context, dir *archive.Dir, o RestoreOptions) (*Restored
 	return newRestoration(&attempt{RestoreOptions: o, dir: dir}).perform(ctx, sh)
 }
 
+// perform connects, plans the restore, carries it out unless it is a dry run, and makes the result.
 func (r *restoration) perform(ctx context.Context, sh *shelf) (_ *Restored, err error) {
 	if r.cluster, err = connect(ctx, r.Dial); err != nil {
 		return nil, err
@@ -218,7 +219,8 @@ func (r *restoration) nothingToResume() bool {
 	})
 }
 
-// carryOut is a restore after its plan. The record of the run goes last, so that every interruption leaves it.
+// carryOut does what the plan has found. It records the run, creates the early objects, fills and counts the queues,
+// creates the late objects, and counts once more. If that count finds a loss, it fills again.
 func (r *restoration) carryOut(ctx context.Context) error {
 	if err := r.begin(ctx); err != nil {
 		return err
@@ -275,8 +277,8 @@ func (r *restoration) carryOut(ctx context.Context) error {
 	}
 }
 
-// finish ends a restore whose queues are counted, unless something that it has created has gone. The record then gets
-// its earlier Counted back, so that a repeat goes on as after any other failure.
+// finish ends a restore whose queues are counted, unless an object that it has created has gone. The record then gets
+// counted back as its Counted, so that a repeat goes on as after any other failure.
 func (r *restoration) finish(ctx context.Context, counted uint64) (err error) {
 	if r.forwarder.waits, err = r.objects.findGone(ctx); err != nil {
 		return err

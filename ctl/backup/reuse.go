@@ -132,7 +132,8 @@ func (c *creation) unchanged(ctx context.Context, q *source, blocks []archive.Bl
 	return same, nil
 }
 
-// digests asks the node what the queue holds at the positions of blocks, so that no message crosses the line again.
+// digests has the node compute a digest of the queue's messages at the positions of each block, so that no message has to
+// be transferred for the comparison.
 func (c *creation) digests(ctx context.Context, q *source, blocks []archive.Block, throttled bool) (sums [][]byte, err error) {
 	r, size := snapshot.ReadRequests{Address: snapshot.Address{Node: q.reader.Node, Session: c.session}}, 0
 	for _, b := range blocks {
@@ -153,7 +154,7 @@ func (c *creation) digests(ctx context.Context, q *source, blocks []archive.Bloc
 	return sums, err
 }
 
-// digestsOfOlder reads the messages from a node before version 0.5.
+// digestsOfOlder is digests for a node before version 0.5. It reads the messages, and computes the digests here.
 func (c *creation) digestsOfOlder(ctx context.Context, q *source, blocks []archive.Block, throttled bool) (sums [][]byte, _ error) {
 	for _, b := range blocks {
 		digest := snapshot.NewDigest()

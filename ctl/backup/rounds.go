@@ -141,6 +141,8 @@ func (s *queueSet) round(
 	return filter(queues, func(q *destination) bool { return q.failure == nil && q.stall.attempts > 0 }), err
 }
 
+// putOff handles a queue's failure in a round. The queue is given up if the error is final, or if it has made no progress
+// for limit and in minAttempts. A queue that waits, as for an alarm, mostly gets waitTimeout instead.
 func (s *queueSet) putOff(ctx context.Context, q *destination, limit time.Duration, err error) {
 	q.stall.attempts++
 	if q.stall.since.IsZero() {
@@ -172,7 +174,7 @@ func (s *queueSet) sayWaiting(q *destination, reason string) {
 	}
 }
 
-// insist does work on queues, round after round, until it has succeeded on each or that is given up.
+// insist repeats work on the queues, round after round, until each has succeeded or was given up.
 func (s *queueSet) insist(ctx context.Context, queues []*destination, limit time.Duration, w work) error {
 	for {
 		left, err := s.round(ctx, queuesAtOnce, queues, limit, w)
@@ -218,7 +220,8 @@ func (s *queueSet) current(q *destination) admin.BackupQueue {
 	return s.records[q.Name]
 }
 
-// relist is list within a round, in which many queues may fail at once: one of them lists.
+// relist refreshes the queues' metadata after a failure within a round. Many queues may fail at once, so only one goroutine
+// lists, and at most once a second.
 func (s *queueSet) relist(ctx context.Context) {
 	if !s.listing.TryLock() {
 		return

@@ -57,8 +57,10 @@ func digest(text string) string {
 	return fmt.Sprintf("%x", sum[:8])
 }
 
+// text identifies the selected virtual hosts and queue, for a digest.
 func (s *Selection) text() string { return fmt.Sprintf("%q %q %q", s.VHosts, s.Queue, s.ToQueue) }
 
+// recordName is the name of the global parameter that records a restore of this selection from b.
 func (s *Selection) recordName(b *archive.Backup) string {
 	return admin.RestoreParameters + digest(b.Cluster+" "+b.ID+" "+s.text())
 }
@@ -146,7 +148,8 @@ func (r *restoration) checkAlone(ctx context.Context) error {
 		"cannot count them; see that one's report; "+rivalCure)
 }
 
-// consider looks at the record of an unfinished restore.
+// consider sorts in the record of an unfinished restore. A record of another selection is only noted. One of this selection
+// is resumed, or is given up if --id names another backup. It fails if the backup to resume cannot be read.
 func (r *run) consider(p info.Parameter) error {
 	var record runRecord
 	if err := json.Unmarshal([]byte(p.Value), &record); err != nil {
@@ -177,11 +180,13 @@ func (r *run) consider(p info.Parameter) error {
 	return nil
 }
 
+// record writes the run's record, with its holds, to the cluster.
 func (r *run) record(ctx context.Context) error {
 	return r.cluster.setGlobal(ctx, r.recordName(r.out.Backup), storedRun{r.runRecord, r.options(), r.holds, r.keeps, r.targets})
 }
 
-// begin clears the records that it gives up last, so that no shovel is free in between.
+// begin writes the run's record, and then clears the records of the restores that this one gives up. In that order no held
+// shovel can run in between.
 func (r *restoration) begin(ctx context.Context) error {
 	r.run.Replaced = r.run.Replaced || r.IfNotEmpty == Replace
 	r.run.hold(r.queues.toBeFilled(), r.objects.late)

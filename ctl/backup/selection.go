@@ -49,7 +49,7 @@ func (s *Selection) Normalise() error {
 	return nil
 }
 
-// shelf is what a directory offers for a selection.
+// shelf is the result of searching a directory for the backups that match a selection.
 type shelf struct {
 	dir *archive.Dir
 	ids []string
@@ -112,8 +112,8 @@ func (s *Selection) look(dir *archive.Dir) (*shelf, error) {
 	return nil, lacks
 }
 
-// offer takes a backup that is older than those so far. If everything is asked for, a backup of all virtual hosts goes
-// before a newer one of some.
+// offer considers a matching backup that is older than those seen so far. It is taken if it is the first of its cluster. If
+// everything is asked for, a backup of all virtual hosts also replaces a newer one of only some.
 func (sh *shelf) offer(b *archive.Backup, damaged []error, everything bool) {
 	i := slices.IndexFunc(sh.newest, func(other *archive.Backup) bool { return other.Cluster == b.Cluster })
 	switch {
@@ -162,7 +162,8 @@ func (sh *shelf) choose(anyCluster bool) (*archive.Backup, error) {
 	return b, nil
 }
 
-// succeeds reports whether b's cluster has got the backup id, or a later one, of a predecessor whose entry has a prefix.
+// succeeds reports whether the backup id, or a later one, was restored completely into b's cluster. Only those of b's
+// Predecessors count that begin with prefix, which is a cluster's ID and a slash, or empty.
 func succeeds(b *archive.Backup, prefix, id string) bool {
 	return slices.ContainsFunc(b.Predecessors, func(entry string) bool {
 		_, restored, isBackup := strings.Cut(entry, "/")
@@ -228,6 +229,7 @@ func (s *Selection) elsewhere(b *archive.Backup) string {
 	return fmt.Sprintf("it has a queue of that name in the vhosts %q, which --vhost chooses", vhosts)
 }
 
+// lackedBy returns an error that names the selected queue or virtual host that a backup lacks, or nil.
 func (s *Selection) lackedBy(b *archive.Backup) error {
 	if s.Queue != "" {
 		name := archive.Name{VHost: s.VHosts[0], Name: s.Queue}

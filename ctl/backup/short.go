@@ -15,7 +15,7 @@ import (
 // distantReaders is readers for a follower.
 const distantReaders = 4
 
-// atOnce is how many requests are under way at a time.
+// atOnce is how many requests may be under way at a time: ofFollower for a follower, and otherwise readers.
 func (c *creation) atOnce(ofFollower int) int {
 	if c.following {
 		return ofFollower
@@ -72,6 +72,7 @@ func batchParts(parts []part, most uint64) (batches [][]part, long []part) {
 	return batches, long
 }
 
+// readMany reads the first block of each part in one request to a node.
 func (c *creation) readMany(ctx context.Context, node string, batch []part) (blocks []snapshot.Block, err error) {
 	r := snapshot.ReadRequests{Address: snapshot.Address{Node: node, Session: c.session}}
 	for _, p := range batch {

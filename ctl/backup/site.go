@@ -81,7 +81,7 @@ func Reach(ctx context.Context, dial Dial, id string, others map[string]string) 
 	return s, nil
 }
 
-// through has the answers on all connections condensed.
+// through wraps a Dial so that long lists cross the network only as their differences from earlier answers.
 func (s *Site) through(dial Dial) Dial {
 	return func(ctx context.Context, node, address string) (Connection, error) {
 		conn, err := dial(ctx, node, address)
@@ -89,6 +89,7 @@ func (s *Site) through(dial Dial) Dial {
 	}
 }
 
+// condensing is a connection whose calls go through an admin.Condenser where the request allows it.
 type condensing struct {
 	Connection
 	condenser *admin.Condenser
@@ -157,7 +158,8 @@ func (s *Site) Objects(ctx context.Context) ([]catalog.Object, error) {
 	return exportCatalog(ctx, s.cluster)
 }
 
-// Reread is a RestoreOptions.Reread for a cluster that has served nobody since the cut. It may be called from any goroutine.
+// Reread implements RestoreOptions.Reread: it reads a block's messages from the queue's master again. The cluster must have
+// served nobody since the cut. It returns nil if the queue no longer has all of them. It may be called from any goroutine.
 func (s *Site) Reread(ctx context.Context, of *archive.Queue, b archive.Block) (data []byte, _ error) {
 	all, err := s.cluster.queues(ctx)
 	i := slices.IndexFunc(all, func(q admin.BackupQueue) bool { return q.ID == of.ID })

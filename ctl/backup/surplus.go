@@ -11,8 +11,9 @@ import (
 	"warren/metadata/state"
 )
 
-// planSurplus decides whether a queue's length limit is raised for the backup's messages. It is if the original had them under the same
-// limit, or if those that consumers had got explain the excess. A sealed cluster also keeps the room that those had left.
+// planSurplus sets q.exempt if a queue is to keep all messages of the backup although they exceed its length limit. That is
+// so if the original had them under a limit that was no higher, or if the excess are messages that consumers held. In a
+// sealed cluster it is always so, and also for a queue below its limit whose consumers held some.
 func (a *attempt) planSurplus(ctx context.Context, q *destination, rules admin.BackupQueue) error {
 	if !a.cluster.info.KeepsSurplus || cmp.Or(rules.MaxLength, rules.MaxBytes) == nil || isStream(q.source.Type) ||
 		state.IsHoldingQueue(q.Name.Name) || q.occupied > 0 && !a.purges(q) {
@@ -36,14 +37,14 @@ func (a *attempt) planSurplus(ctx context.Context, q *destination, rules admin.B
 	return nil
 }
 
-// hasOriginalRoom reports whether no length limit of a queue is lower than in the backup. One from before 0.6 does not say, and gets
-// the benefit of the doubt unless the operator accepts drops.
+// hasOriginalRoom reports whether none of a queue's length limits is lower than at the time of the backup. A backup from
+// before 0.6 does not say; the answer is then yes, unless the operator accepts drops.
 func (a *attempt) hasOriginalRoom(q *destination, rules admin.BackupQueue) bool {
 	unknown := a.out.Backup.Clocks == nil && !a.AllowOverflow && !isStream(q.source.Type)
 	return unknown || noLower(rules.MaxLength, q.source.MaxLength) && noLower(rules.MaxBytes, q.source.MaxBytes)
 }
 
-// noLower compares two limits, of which nil is none.
+// noLower reports whether the limit now is at least as generous as was. nil means no limit.
 func noLower(now, was *int64) bool { return now == nil || was != nil && *now >= *was }
 
 func limitsOf(rules admin.BackupQueue) loss.Limits {

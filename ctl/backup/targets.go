@@ -46,6 +46,7 @@ type reading struct {
 	info.Figures
 }
 
+// rulesOf lists a queue's limits in words; "" if it has none.
 func rulesOf(q admin.BackupQueue) string {
 	var rules []string
 	add := func(key string, limit *int64) {
@@ -132,7 +133,7 @@ func (w *targetWatch) shelters(q admin.BackupQueue) bool {
 		cmp.Or(q.MaxLength, q.MaxBytes, q.FullLength, q.FullBytes) != nil
 }
 
-// read leaves out the targets that do not answer. The account names those.
+// read returns the current counters of the targets. It leaves out those that do not answer, which count reports as unknown.
 func (w *targetWatch) read(ctx context.Context) map[archive.Name]reading {
 	readings := map[archive.Name]reading{}
 	var names []admin.QueueName
@@ -157,7 +158,8 @@ func (w *targetWatch) read(ctx context.Context) map[archive.Name]reading {
 	return readings
 }
 
-// start takes the first reading, unless an earlier attempt has let messages go, whose fate is not known.
+// start takes the targets' counters before letters are released, once. If an earlier attempt has released some already, it
+// takes none, so that the drops count as unknown.
 func (w *targetWatch) start(ctx context.Context) {
 	switch {
 	case w.before != nil:

@@ -80,6 +80,7 @@ func (t translation) timeOf(q *archive.Queue, at clock.Even) clock.Even {
 	return kept
 }
 
+// dues translates the times at which delayed retries are due.
 func (t translation) dues(of snapshot.Dues) (shifted snapshot.Dues) {
 	for _, pair := range of {
 		shifted = append(shifted, [2]uint64{pair[0], uint64(t.deadline(clock.Even(pair[1])))})
@@ -104,7 +105,7 @@ func (t translation) block(q *archive.Queue, b archive.Block, data []byte) ([]by
 	return translated, nil
 }
 
-// planTime comes before any message is read.
+// planTime sets up the translation of the backup's times to the cluster's. It must come before any message is read.
 func (a *attempt) planTime(ctx context.Context) (err error) {
 	from := a.out.Backup.Clocks
 	if from == nil {

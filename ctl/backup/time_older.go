@@ -32,7 +32,9 @@ type traces struct {
 	before      clock.Even // the earliest end of a message that was first in line
 }
 
-// estimateClocks takes the latest arrival for the moment of the backup, if the time was off. So no message expires early.
+// estimateClocks guesses the clocks of a backup that has not recorded them, from the times in its messages. If those show
+// that the cluster's time was off, the latest arrival is taken for the moment of the backup, so that no message expires
+// early.
 func (a *attempt) estimateClocks(ctx context.Context) (*archive.Clocks, error) {
 	b := a.out.Backup
 	if b.FromData {
@@ -70,7 +72,8 @@ func (a *attempt) estimateClocks(ctx context.Context) (*archive.Clocks, error) {
 	return &archive.Clocks{Calendar: clock.Calendar{{Offset: offset}}}, ctx.Err()
 }
 
-// addQueue reads the first block and the last. The restore names those that are damaged.
+// addQueue adds the evidence of the messages in a queue's first and last block. It skips damaged blocks, which the restore
+// reports later.
 func (t *traces) addQueue(dir *archive.Dir, q *archive.Queue, rules admin.BackupQueue) {
 	if len(q.Blocks) == 0 || state.IsHoldingQueue(q.Name.Name) && !holdsDelayed(q.Name.Name) {
 		return
@@ -97,7 +100,7 @@ func (t *traces) addQueue(dir *archive.Dir, q *archive.Queue, rules admin.Backup
 	}
 }
 
-// lifeOf is when a message has arrived and when its queue drops it, each 0 if nothing tells.
+// lifeOf estimates when a message arrived and when its queue drops it. Each is 0 if nothing tells.
 func lifeOf(m *message.Message, q *archive.Queue, rules admin.BackupQueue) (arrival, end clock.Even) {
 	if isStream(q.Type) {
 		if rules.MaxAge != nil && q.Messages() > 1 { // the newest message stays

@@ -8,8 +8,9 @@ import (
 	"warren/metadata/state"
 )
 
-// Shovels and upstreams that the cluster has already, for instance from load_definitions. Their definitions say neither
-// which queues they had, nor how far they had come in a stream. So the restore holds them, and sets them again.
+// A twin is a shovel or upstream of the backup that the cluster has already, for instance from load_definitions. Its
+// definition lacks the site, which is the cluster's name in the names of its queues, and its position in a source stream.
+// So the restore holds it, and sets it again with those of the backup.
 
 const twinCure = "remove it with rabbitmqctl clear_parameter, and restore again with --if-not-empty skip"
 
@@ -29,7 +30,8 @@ func (k *takeover) continueTwin(t catalog.Twin, positioned bool) error {
 	return err
 }
 
-// tellOfRivals warns those who restore a copy beside a cluster that still runs.
+// tellOfRivals warns that restored shovels and links would share their queues at other brokers with those of the original
+// cluster, if that still runs.
 func (k *takeover) tellOfRivals() {
 	if !k.rehearsal && k.out.Backup.Cluster != k.cluster.info.ID &&
 		slices.ContainsFunc(k.objects.late, catalog.ReachesOut) {
@@ -38,8 +40,9 @@ func (k *takeover) tellOfRivals() {
 	}
 }
 
-// planSites gives the twins their queues back. A shovel or link empties and deletes the queue that is named after its
-// cluster's present name, and would leave any other behind.
+// planSites gives each twin the site that it had in the backup, so that it reads its old queues again. Where that is
+// impossible, it reports the loss: the twin would use queues named after the present cluster, and leave the old ones
+// behind.
 func (k *takeover) planSites() error {
 	own := k.cluster.info
 	renames := slices.ContainsFunc(k.objects.early, func(o catalog.Object) bool {
@@ -95,6 +98,8 @@ func (k *takeover) planPositions() error {
 	return nil
 }
 
+// takesPosition reports whether a twin is to be set again with its stream position from the backup. If the twin needs that
+// position and cannot take it, takesPosition refuses the stream or reports a loss.
 func (k *takeover) takesPosition(t catalog.Twin) bool {
 	if k.run.owes(t.Object) {
 		return true

@@ -1,6 +1,11 @@
-// Package analysis finds out what a restore would do to a cluster: which policies of the backup endanger messages that
-// are there, and which queues restored messages can reach (backup.md, Restore). It runs on a node, on a copy of the
-// metadata, and changes nothing.
+// Package analysis predicts what a restore would do to a cluster: which policies of the backup endanger messages that are
+// there, and which queues restored messages can reach (backup.md, Restore). It runs on a node, on a copy of the metadata,
+// and changes nothing.
+//
+// [Cluster.Analyse] answers the tool's request. A policyTrial compares the metadata before and after the restore; a harm is
+// a way in which a new policy could cost messages, and such a policy is held back. routes follows dead letter exchanges,
+// bindings and shovels from an origin, which is a restored queue or an object that publishes by itself. Letters are dead
+// letters. A queue whose master does not answer is assumed to have messages.
 package analysis
 
 import (

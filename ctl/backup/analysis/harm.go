@@ -84,4 +84,5 @@ func dropsOf(was, q *state.Queue, f info.Figures) string {
 	return ""
 }
 
+// tighter reports whether the limit now is new, or lower than was.
 func tighter(was, now queue.Limit) bool { return now.Set && (!was.Set || now.Value < was.Value) }

@@ -69,6 +69,7 @@ type policyTrial struct {
 	harms map[int]string
 }
 
+// begin starts a trial of these objects: it indexes their policies, and forgets the harms of the last trial.
 func (t *policyTrial) begin(objects []catalog.Object) {
 	t.policies, t.harms = map[[3]string]int{}, map[int]string{}
 	for i, o := range objects {
@@ -131,7 +132,7 @@ func (t *policyTrial) findUncovered() {
 	}
 }
 
-// blame holds back the new policies that a queue has got.
+// blame records a harm for each new policy or operator policy that applies to q and did not apply to was.
 func (t *policyTrial) blame(was, q *state.Queue, harm string) {
 	for kind, names := range map[string][2]string{
 		catalog.Policy: {was.Policy, q.Policy}, catalog.OperatorPolicy: {was.OperatorPolicy, q.OperatorPolicy},

@@ -33,6 +33,7 @@ func Queues(queues []*state.Queue, parameters []*state.Parameter) (all []admin.B
 	return all
 }
 
+// backupQueue describes a queue for the tool: its limits, its master, and its synchronised mirrors.
 func backupQueue(q *state.Queue) admin.BackupQueue {
 	b := admin.BackupQueue{
 		ID: q.ID, VHost: q.Vhost, Name: q.Name, Type: q.DeclaredType().String(),

@@ -93,6 +93,7 @@ type routes struct {
 	shared map[string]map[loss.Name]int
 }
 
+// newRoutes indexes the shovels of the metadata by the queues that they read.
 func newRoutes(s *state.State) *routes {
 	r := &routes{s: s, shovels: map[loss.Name][]loss.Address{}, reaches: map[loss.Address]map[string]bool{}}
 	r.shared = map[string]map[loss.Name]int{}
@@ -150,6 +151,8 @@ func (r *routes) predict(origin loss.Name, first []loss.Address) map[loss.Name]i
 	return copies
 }
 
+// reach returns the queues to which an address can route, and caches the answer. The default exchange without a known key
+// can reach every queue of its virtual host.
 func (r *routes) reach(to loss.Address) map[string]bool {
 	if r.reaches[to] == nil {
 		r.reaches[to] = routing.Reach(r.s, to)
@@ -265,6 +268,7 @@ func (r *routes) targets(senders []admin.QueueName) (targets []admin.BackupQueue
 	return targets
 }
 
+// lettersOf returns the address to which a queue sends its dead letters, if it has one.
 func lettersOf(q *state.Queue) []loss.Address {
 	to := deadletter.Facts(q.Vhost, settingsOf(q)).DeadLetters
 	if to == nil || q.Name == state.RetainedTable { // unlike a will, a retained message is never published again

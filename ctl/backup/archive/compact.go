@@ -28,6 +28,7 @@ type Compactor struct {
 	files map[string]map[int64]living // by offset
 }
 
+// living counts the messages of a block that the backup still needs, and their bytes.
 type living struct {
 	messages uint64
 	bytes    int64
@@ -39,8 +40,8 @@ type usage struct {
 	size, live, blocks int64
 }
 
-// Compact has a backup that is not committed yet do without the files that waste the most. w is its closed Writer. After an error the
-// backup is as it was.
+// Compact copies the needed messages out of the data files that waste the most space, and changes b to refer to the copies.
+// b is not committed yet, and w is its closed Writer. After an error b is unchanged.
 func (c *Compactor) Compact(ctx context.Context, w *Writer, b *Backup) (err error) {
 	files, err := c.measure(w.dir, b)
 	if err != nil {
@@ -61,7 +62,7 @@ func (c *Compactor) Compact(ctx context.Context, w *Writer, b *Backup) (err erro
 	return nil
 }
 
-// measure returns the files of a backup, oldest first.
+// measure returns, for each data file of a backup, its size and how much of it the backup needs, oldest file first.
 func (c *Compactor) measure(d *Dir, b *Backup) (files []usage, _ error) {
 	sizes, err := d.DataFiles()
 	if err != nil {
@@ -82,7 +83,8 @@ func (c *Compactor) measure(d *Dir, b *Backup) (files []usage, _ error) {
 	return slices.SortedFunc(maps.Values(used), func(a, b usage) int { return cmp.Compare(a.name, b.name) }), nil
 }
 
-// liveBytes reads a block only if it has lost messages since the last call. Their number says nothing about their size.
+// liveBytes is the size of those messages in a block that the backup still needs, plus the block's entry in the index. It
+// reads the block only if their number has changed since the last call.
 func (c *Compactor) liveBytes(d *Dir, b Block) (int64, error) {
 	if c.files == nil {
 		c.files = map[string]map[int64]living{}
@@ -110,6 +112,7 @@ func (c *Compactor) liveBytes(d *Dir, b Block) (int64, error) {
 // indexBytes is about what a block takes in the index of its file. No compaction would save that.
 func indexBytes(b Block) int64 { return 200 + 8*int64(len(b.Positions)) }
 
+// appendLiving reads a block, and appends the records of the messages at its Positions.
 func (d *Dir) appendLiving(to []byte, b Block) ([]byte, error) {
 	data, err := d.Read(b, nil)
 	if err == nil {
@@ -135,8 +138,8 @@ func wasteful(files []usage) (chosen []usage) {
 	return chosen
 }
 
-// splintered chooses the newest files with short blocks. None has more than half of their bytes, so a message is written again only
-// when its file doubles.
+// splintered chooses the newest small files with short blocks for a merge. No chosen file has more than half of their
+// bytes, so a message is written again only when its file at least doubles.
 func splintered(files []usage) (chosen []usage) {
 	var run []usage
 	var sum, largest int64
@@ -156,7 +159,8 @@ func splintered(files []usage) (chosen []usage) {
 	return chosen
 }
 
-// rewrite returns the blocks of a queue without some files. Neighbours among the new ones are joined.
+// rewrite copies the queue's blocks out of the files in leave, and returns its new list of blocks. It joins neighbouring
+// blocks of one epoch.
 func (w *Writer) rewrite(ctx context.Context, q *Queue, leave map[string]bool) (blocks []Block, err error) {
 	for rest := q.Blocks; len(rest) > 0 && ctx.Err() == nil; {
 		if !leave[rest[0].File] {

@@ -97,6 +97,7 @@ func (w *Writer) Add(queue uint64, term string, b snapshot.Block) (Block, error)
 	return stored, nil
 }
 
+// open begins the next data file in the temporary directory. A failure is kept in w.err. The caller holds mu.
 func (w *Writer) open() {
 	w.files++
 	w.name, w.began, w.size, w.blocks = fmt.Sprintf("%s-%06d%s", w.id, w.files, dataSuffix), time.Now(), 0, nil
@@ -105,7 +106,8 @@ func (w *Writer) open() {
 	w.write(fmt.Appendf(nil, dataHeader, Format))
 }
 
-// write goes at the disk's pace. Whatever waited for the disk would hold up the confirms of a node that shares it.
+// write appends to the open file, and waits for the disk after each writebackBytes. A large backlog of unwritten pages
+// would delay the confirms of a node on the same disk. A failure is kept in w.err. The caller holds mu.
 func (w *Writer) write(b []byte) {
 	for len(b) > 0 && w.err == nil {
 		n := min(int64(len(b)), writebackBytes-w.size%writebackBytes)
@@ -228,6 +230,7 @@ func (d *Dir) ReadIndex(name string) (index Index, err error) {
 	return index, nil
 }
 
+// readIndex checks a data file's header, and reads the index whose length and checksum are in the file's last bytes.
 func readIndex(f *os.File) (index Index, _ error) {
 	info, err := f.Stat()
 	if err != nil {

@@ -1,7 +1,16 @@
-// Package archive reads and writes a directory of backups. The format is specified in docs/design/backup.md.
+// Package archive reads, writes, verifies and prunes a directory of backups. The format is specified in
+// docs/design/backup.md.
 //
-// A [Backup] is a manifest: definitions, and for each queue the blocks that hold its messages. The blocks are in data files, which
-// backups share. A file gets its name when it is complete and on disk, and never changes afterwards.
+// A [Dir] is an open directory. A [Backup] is a manifest: definitions, and for each queue the blocks that hold its
+// messages. A [Block] is about a megabyte of one queue's messages, which are known by their positions in the queue. A
+// [Writer] puts blocks into data files, which later backups share. The messages of a block that a backup still needs are
+// called living.
+//
+// A file gets its name when it is complete and on disk, and never changes afterwards. A backup exists once its manifest
+// does, so the manifest is written last and removed first. A [Stamp] says when a data file was last known to be whole.
+//
+// A standby's directory is kept by a follower (warren standby follow), which adds a backup, called a cut, every few
+// seconds. A backup "from data" was made from the data directories of stopped nodes.
 package archive
 
 import (
@@ -104,7 +113,8 @@ func (d *Dir) unused() bool {
 	return err == nil
 }
 
-// prepare writes FORMAT first: without it, a directory that has anything else is taken for somebody else's.
+// prepare creates the file FORMAT and the subdirectories, and removes old temporary files. FORMAT comes first, because a
+// directory with other contents and without that file is refused as somebody else's.
 func (d *Dir) prepare() error {
 	if _, ok := d.format(); !ok {
 		f, err := os.CreateTemp(d.path, "."+formatFile)
@@ -151,6 +161,7 @@ func (d *Dir) checkFormat() error {
 	return nil
 }
 
+// lock takes a file lock, shared or exclusive, that lasts until Close. It fails with vfs.ErrLocked instead of waiting.
 func (d *Dir) lock(name string, flag, how int) error {
 	f, err := os.OpenFile(d.join(name), flag, 0o600)
 	if err != nil {

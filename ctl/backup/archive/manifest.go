@@ -106,6 +106,7 @@ func rawOf(n Name) RawName {
 	return RawName{[]byte(n.VHost), []byte(n.Name)}
 }
 
+// or returns the name that r holds, or n if r holds none.
 func (r RawName) or(n Name) Name {
 	if len(r) != 2 {
 		return n
@@ -170,7 +171,8 @@ type Queue struct {
 	Blocks []Block `json:"blocks,omitempty"` // in the order of the queue
 }
 
-// epoch is one that the queue had reached at the time of the backup. A term begins with it.
+// epoch is an epoch that the queue had reached at the time of the backup: the first number in its Term, or its LossEpoch if
+// that is higher.
 func (q *Queue) epoch() uint64 {
 	first, _, _ := strings.Cut(q.Term, " ")
 	epoch, _ := strconv.ParseUint(first, 10, 64) // a backup from data directories has no term
@@ -265,6 +267,7 @@ func (d *Dir) Load(id string) (b *Backup, damaged []error, err error) {
 	return nil, nil, fmt.Errorf("backup %s cannot be read: %w; %w", id, damaged[0], damaged[1])
 }
 
+// loadFile reads one of a backup's two manifest files, and checks its format, its checksum and its blocks.
 func (d *Dir) loadFile(id, file string) (*Backup, error) {
 	var e envelope
 	var b Backup
@@ -290,6 +293,7 @@ func (d *Dir) loadFile(id, file string) (*Backup, error) {
 	return &b, nil
 }
 
+// check refuses a manifest with another ID than its file's, or with a block that no Writer can have stored.
 func (b *Backup) check(id string) error {
 	if b.ID != id {
 		return fmt.Errorf("it holds backup %q", b.ID)

@@ -113,8 +113,9 @@ type series struct {
 	later map[uint64]*Queue
 }
 
-// passLoss takes a queue for another if it has lost messages since q: later backups cannot stand in for q. A
-// queue whose positions have gone back was started from an older disk.
+// passLoss is called with each queue of each backup, from the newest backup to the oldest. If the queue has lost messages
+// after the backup of q, the series forgets that later backups have the queue, because they cannot replace this one.
+// Positions that have gone back are a loss too: the queue was started from an older disk.
 func (s *series) passLoss(q *Queue) {
 	later := s.later[q.ID]
 	s.later[q.ID] = q
@@ -126,8 +127,8 @@ func (s *series) passLoss(q *Queue) {
 	s.lost[q.ID] = max(s.lost[q.ID], q.LossEpoch)
 }
 
-// passExpired lets the older backups of queues go that had expired before b. One that had lost messages before it
-// expired is still found by passLoss.
+// passExpired marks the queues that had expired before b as needing no older backup. passLoss still finds a queue that had
+// lost messages before it expired.
 func (s *series) passExpired(b *Backup) {
 	for _, id := range b.Expired {
 		if s.later[id] == nil {
@@ -212,7 +213,9 @@ func (d *Dir) choose(r Retention, p *Pruned) (needed map[string]bool, _ error) {
 	return needed, nil
 }
 
-// stays decides on a backup that is older than those of its series so far.
+// stays reports whether prune keeps b, which is older than the backups that s has seen. b stays if fewer than r.Keep
+// complete backups are newer, or if it is the last one with the messages of some queue. stays adds b's queues to s, and its
+// findings to p.
 func (d *Dir) stays(b *Backup, s *series, r Retention, p *Pruned) bool {
 	d.Learn(b)
 	defer s.passExpired(b)

@@ -15,8 +15,10 @@ type watch struct {
 	changed bool
 }
 
+// note remembers the file's state after a write of its owner.
 func (w *watch) note(now fs.FileInfo, err error) { w.last, w.changed = now, w.changed || err != nil }
 
+// compare sets changed if the file's size or modification time differs from the noted state, or cannot be read.
 func (w *watch) compare(now fs.FileInfo, err error) {
 	w.changed = w.changed || err != nil || w.last != nil && (now.Size() != w.last.Size() || !now.ModTime().Equal(w.last.ModTime()))
 }

@@ -64,7 +64,7 @@ func (b *Backup) SameAs(other *Backup) bool {
 	return err == nil && otherErr == nil && bytes.Equal(one, two) && b.Clocks.agree(other.Clocks)
 }
 
-// Outdates is the size of the blocks that an earlier backup, which may be nil, has written, and that b does without.
+// Outdates returns how many bytes of the blocks that the backup earlier has written are not used by b. earlier may be nil.
 func (b *Backup) Outdates(earlier *Backup) (bytes int64) {
 	if earlier == nil {
 		return 0

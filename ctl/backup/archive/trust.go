@@ -89,7 +89,8 @@ func (d *Dir) Check(b Block, maxAge time.Duration) error {
 	return t.damaged[b.File]
 }
 
-// checkFile is called under the lock of the trust.
+// checkFile returns nil if a data file is whole. It trusts a stamp that is younger than maxAge if the file has not changed,
+// and otherwise reads the file and stamps it. The caller holds d.trust.mu.
 func (d *Dir) checkFile(file string, maxAge time.Duration) error {
 	t := &d.trust
 	if err := t.damaged[file]; err != nil {
@@ -113,6 +114,7 @@ func (d *Dir) checkFile(file string, maxAge time.Duration) error {
 	return nil
 }
 
+// readWhole checks every block of a data file, and remembers which blocks the file has. The caller holds d.trust.mu.
 func (d *Dir) readWhole(file string) error {
 	index, err := d.ReadIndex(file)
 	var buffer []byte
@@ -154,7 +156,7 @@ func (d *Dir) stampsOf(b *Backup) map[string]Stamp {
 	return stamps
 }
 
-// forget is for a file that was removed.
+// forget drops all that is known of a data file that was removed.
 func (t *trust) forget(file string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

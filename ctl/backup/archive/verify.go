@@ -44,6 +44,7 @@ type blockKey struct {
 	crc    uint32
 }
 
+// verifier is the state of one call of Verify.
 type verifier struct {
 	dir     *Dir
 	whole   map[blockKey]bool
@@ -106,6 +107,8 @@ func (d *Dir) Verify(ctx context.Context, progress func(done, total int64)) (fou
 	return found, nil
 }
 
+// backup checks both manifests of a backup and all its blocks, and returns the messages that damage has cost. It fails only
+// for a backup in a newer format.
 func (v *verifier) backup(id string) (losses []Loss, _ error) {
 	var b *Backup
 	var newer error
@@ -155,6 +158,7 @@ func (v *verifier) check(b Block) bool {
 	return whole
 }
 
+// note records the first *DamageError of each file, and ignores other errors.
 func (v *verifier) note(err error) {
 	if damage := (*DamageError)(nil); errors.As(err, &damage) && v.damaged[damage.File] == nil {
 		v.damaged[damage.File] = damage

@@ -1,6 +1,14 @@
-// Package catalog is the metadata of a backup (docs/design/backup.md, The catalog): what a cluster holds for its
-// applications, as a list of objects. Each object is the commands of package state that create it, so it keeps every
-// byte of its names and arguments. The package does no I/O.
+// Package catalog stores and compares the definitions in a backup: users, virtual hosts, policies, exchanges, queues,
+// bindings and parameters (docs/design/backup.md, The catalog). It does no I/O.
+//
+// A catalog is a list of [Object]. Each object is the commands of package state that create it, so it keeps every byte of
+// its names and arguments. Its kind, virtual host, name and detail identify it. [Export] lists a cluster's objects, and
+// [Pack] compresses them.
+//
+// In a restore, wanted objects are those of the backup that were selected, present objects are the cluster's, and absent
+// ones are wanted but not present. A transfer is a shovel or a federation upstream. Its buffer is the queue that it
+// declares for itself, its site is the cluster's name within that queue's name, and its position is its offset in a source
+// stream.
 package catalog
 
 import (

@@ -105,6 +105,7 @@ func dropDeadLettering(q *state.DeclareQueue) error {
 	return err
 }
 
+// keyOf is what identifies an object in a catalog.
 func keyOf(o Object) [4]string { return [4]string{o.Kind, o.VHost, o.Name, o.Detail} }
 
 // Compare returns those of the wanted objects that are not present, and those that are present in another form. With
@@ -127,8 +128,8 @@ func Compare(wanted, present []Object, overDefaults bool) (absent, differing []O
 	return absent, differing
 }
 
-// AroundLimits returns absent objects between the removal and the return of their virtual hosts' limits, where an
-// earlier attempt has restored those. A cluster can have more queues than a limit that was set later.
+// AroundLimits wraps the absent objects in objects that lift their virtual hosts' limits and then set them again, where an
+// earlier attempt has restored those limits. A cluster can have more queues than a limit that was set later allows.
 func AroundLimits(absent, wanted, present []Object) ([]Object, error) {
 	declares := map[string]bool{}
 	for _, o := range absent {
@@ -150,7 +151,8 @@ func AroundLimits(absent, wanted, present []Object) ([]Object, error) {
 	return slices.Concat(lifted, absent, limits), nil
 }
 
-// same compares two forms of an object. A parameter is its value: how far its shovel has come is no difference.
+// same reports whether two forms of an object are equal. Parameters are compared by their values alone, without a shovel's
+// position.
 func same(a, b Object) bool {
 	if a.Kind != Parameter {
 		return slices.EqualFunc(a.Commands, b.Commands, bytes.Equal)

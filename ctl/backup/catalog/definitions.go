@@ -22,6 +22,7 @@ type converter struct {
 	lost  []string
 }
 
+// newConverter makes empty metadata with one node and all feature flags.
 func newConverter(clusterName string) (*converter, error) {
 	c := &converter{trial: state.NewTrial(state.New().Image()), node: declare.Node{Name: "rabbit@backup"}}
 	for _, cmd := range []state.Command{
@@ -75,6 +76,7 @@ func FromDefinitions(all []admin.Definition, clusterName string) (objects []Obje
 	return objects, c.lost, err
 }
 
+// importAll applies definitions as an import would, and notes in lost what is refused.
 func (c *converter) importAll(all []admin.Definition) {
 	r := check.File(all, c.trial.State().Image(), check.Options{
 		Node: c.node, Skip: true,
@@ -125,6 +127,7 @@ func (c *converter) declare(d admin.Definition) error {
 	return c.do(cmd)
 }
 
+// declareExchange adds an exchange, with the queue that holds its messages if its type has one.
 func (c *converter) declareExchange(x info.Exchange) error {
 	cmd, err := declare.Exchange(x.VHost, door.ExchangeDeclare{
 		Name: x.Name, Type: x.Type, Durable: x.Durable, AutoDelete: x.AutoDelete, Internal: x.Internal,

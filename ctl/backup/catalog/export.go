@@ -55,6 +55,7 @@ func (e *exporter) all() ([]Object, error) {
 	return e.objects, e.err
 }
 
+// access adds the users, the virtual hosts, and their limits and permissions, except the limits of virtual hosts.
 func (e *exporter) access() {
 	for _, u := range e.s.Users() {
 		user := *u
@@ -77,6 +78,7 @@ func (e *exporter) access() {
 	}
 }
 
+// global adds a global parameter, unless it is one of those that backups and restores keep for themselves.
 func (e *exporter) global(g *state.Global) {
 	if strings.HasPrefix(g.Name, admin.BackupParameters) {
 		return
@@ -125,7 +127,8 @@ func predeclared(exchange string) bool {
 	return false
 }
 
-// declarationOf leaves out HadConsumers: an auto-delete queue would delete itself before its consumers are back.
+// declarationOf is the command that declares a queue again. It leaves out HadConsumers: an auto-delete queue would delete
+// itself before its consumers are back.
 func (e *exporter) declarationOf(q *state.Queue) *state.DeclareQueue {
 	cmd := &state.DeclareQueue{
 		Vhost: q.Vhost, Name: q.Name, Durable: q.Durable, AutoDelete: q.AutoDelete, Arguments: q.Arguments,
@@ -168,6 +171,7 @@ func (e *exporter) bindings(v *state.Vhost) {
 	}
 }
 
+// settings adds a virtual host's limits, protection, tracing and runtime parameters, except the record of an adoption.
 func (e *exporter) settings(v *state.Vhost) {
 	if l := e.s.VhostLimits(v.Name); l != nil {
 		e.add(Object{Kind: VHostLimits, VHost: v.Name}, &state.SetVhostLimits{Vhost: v.Name, Limits: l.Limits})

@@ -52,13 +52,15 @@ func Grants(absent, present []Object, related, resumed bool) (sentences []string
 	return sentences
 }
 
-// onlySaltDiffers takes the default user, and the one that replaces it.
+// onlySaltDiffers reports whether the backup's user is the default user with the same tags as the present one, so that
+// replacing it changes nothing.
 func onlySaltDiffers(present, wanted Object) bool {
 	was, wasUser := command[*state.PutUser](present)
 	is, isUser := command[*state.PutUser](wanted)
 	return wasUser && isUser && isDefault(wanted) && slices.Equal(was.User.Tags, is.User.Tags)
 }
 
+// userGrant says what the restore does to a user; "" for a user without tags in an untouched cluster.
 func userGrant(o Object, exists, related, untouched bool) string {
 	put, ok := command[*state.PutUser](o)
 	switch {
@@ -74,6 +76,7 @@ func userGrant(o Object, exists, related, untouched bool) string {
 	return ""
 }
 
+// permissionGrant says which permissions or topic permissions an object gives.
 func permissionGrant(o Object) string {
 	if set, ok := command[*state.SetPermission](o); ok {
 		p := set.Permission

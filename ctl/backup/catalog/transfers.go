@@ -31,7 +31,7 @@ func SourceOf(o Object) (exchange string, ok bool) {
 	return b.Source, ok
 }
 
-// Without returns the objects that are not among others.
+// Without returns the objects that are not among others. It reuses the memory of objects.
 func Without(objects, others []Object) []Object {
 	gone := map[[4]string]bool{}
 	for _, o := range others {

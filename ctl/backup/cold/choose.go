@@ -29,9 +29,9 @@ type piece struct {
 	positions snapshot.Set
 }
 
-// choose sorts the copies, newest first, and says which messages are taken from which, in the order of the queue. The newest copy decides
-// wherever it knows. Older ones fill its gaps, and bring what the queue has lost since their time; they may also bring back messages
-// that were consumed. doubt are the positions about which no copy knows.
+// choose sorts the copies, newest first, and says which messages are taken from which copy, in the order of the queue. The
+// newest copy decides wherever it has no gap. Older copies fill its gaps, and bring what the queue has lost since their
+// time; they may also bring back messages that were consumed. doubt are the positions about which no copy knows.
 func choose(copies []*queueCopy) (pieces []piece, doubt snapshot.Set) {
 	slices.SortStableFunc(copies, func(a, b *queueCopy) int {
 		return cmp.Or(cmp.Compare(b.Epochs.Newest(), a.Epochs.Newest()), cmp.Compare(b.Next, a.Next), cmp.Compare(len(a.gaps), len(b.gaps)),

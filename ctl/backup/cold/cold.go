@@ -1,5 +1,11 @@
-// Package cold makes a backup out of the data directories of nodes that do not run. The directories may be read-only and from
+// Package cold makes a backup from the data directories of nodes that do not run. The directories may be read-only and from
 // different times; they are not changed (docs/design/backup.md, From data directories).
+//
+// [Create] opens each dataDir through a copy-on-write overlay, and takes the definitions from the one with the newest
+// metadata. For each queue, choose combines the directories' copies. A message is known by its position in the queue and
+// its epoch, which changes with the master. The evidence of the metadata decides whether some copy had all confirmed
+// messages; a queue for which that is not proven is named as missing in the backup. If all metadata are damaged, they are
+// rescued from their remains, and stored queues that they do not know are called orphans.
 package cold
 
 import (
@@ -151,6 +157,8 @@ func describe(s *state.State, o Options) (b *archive.Backup, err error) {
 	return b, err
 }
 
+// copyQueues adds the messages of all selected queues to the backup, and lists what is missing. nodes are sorted newest
+// first.
 func copyQueues(ctx context.Context, w *archive.Writer, nodes []*dataDir, out *backup.Created, progress func(done, total uint64)) error {
 	s := nodes[0].metadata
 	queues := slices.DeleteFunc(analysis.Queues(s.Queues(), s.AllParameters()), func(q admin.BackupQueue) bool {
@@ -232,7 +240,8 @@ func nameless(nodes []*dataDir) (missing []archive.Missing) {
 	return missing
 }
 
-// copyQueue stores the messages of a queue from its best copies, and says why it may lack some.
+// copyQueue stores the messages of a queue from its best copies, and says why it may lack some. unknown means that the
+// queue's type is lost with the metadata, so its messages are stored without an expiry.
 func copyQueue(ctx context.Context, w *archive.Writer, proof *evidence, q *archive.Queue, unknown bool) (lacks string, err error) {
 	var copies []*queueCopy
 	defer func() {

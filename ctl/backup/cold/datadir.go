@@ -47,7 +47,8 @@ func IsDataDir(path string) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
-// openDataDir can do without the identity of the only directory, since no other has to be compared with it.
+// openDataDir opens a stopped node's directory, with its temporary files in scratch. If it is the only directory, a damaged
+// identity is tolerated, since no other has to be compared with it.
 func openDataDir(path, scratch string, only bool) (d *dataDir, err error) {
 	d = &dataDir{path: path, queues: map[backingqueue.ID]bool{}}
 	d.identity, err = datadir.ReadIdentity(path)
@@ -81,7 +82,7 @@ func openDataDir(path, scratch string, only bool) (d *dataDir, err error) {
 	return d, nil
 }
 
-// readMetadata recovers a copy of the metadata, which it makes in raft.
+// readMetadata copies the node's Raft directory to the path raft, and recovers the metadata from that copy.
 func (d *dataDir) readMetadata(raft string) (err error) {
 	const address = "localhost:0"
 	if err := os.CopyFS(raft, os.DirFS(filepath.Join(d.path, "raft"))); err != nil {

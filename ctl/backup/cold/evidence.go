@@ -65,6 +65,7 @@ func overtaken(c *queueCopy, copies []*queueCopy) bool {
 	})
 }
 
+// unheardMajority names the voters for which no directory has readable metadata, if they are a majority; otherwise nil.
 func unheardMajority(dirs []*dataDir) (unheard []string) {
 	voters := 0
 	for _, m := range dirs[0].members {
@@ -87,7 +88,7 @@ func (e *evidence) wentOn() string {
 		strings.Join(e.unheard, ", "))
 }
 
-// unheardOf stands for the queues that a majority may have declared without the directories.
+// unheardOf returns an entry for the backup's Missing if a majority may have declared queues that no directory knows.
 func (e *evidence) unheardOf() []archive.Missing {
 	if len(e.unheard) == 0 {
 		return nil
@@ -170,6 +171,7 @@ func (e *evidence) stoppedLast(q *state.Queue, c *queueCopy, copies []*queueCopy
 	})
 }
 
+// everyMemberHas reports whether there is a copy from each member of the queue.
 func everyMemberHas(q *state.Queue, copies []*queueCopy) bool {
 	return !slices.ContainsFunc(q.Members, func(m state.Member) bool {
 		return !slices.ContainsFunc(copies, func(c *queueCopy) bool { return c.dir.identity.Node == m.Node })

@@ -104,6 +104,7 @@ func (f *linkedFile) change(do func(vfs.File) error) (err error) {
 	return do(f.copy)
 }
 
+// replaceLink replaces the symbolic link with a private copy of the original file.
 func (f *linkedFile) replaceLink() error {
 	if err := os.Remove(f.path); err != nil {
 		return err

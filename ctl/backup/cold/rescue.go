@@ -27,7 +27,8 @@ type rescued struct {
 	refused map[uint64]*state.DeclareQueue
 }
 
-// rescueMetadata returns a note for the operator.
+// rescueMetadata gives the directory the metadata that can be put together from its damaged Raft files, and returns a note
+// for the operator.
 func (d *dataDir) rescueMetadata() string {
 	remains := raftstore.ReadRemains(filepath.Join(d.path, "raft"))
 	d.metadata, d.term = remains.Base, remains.Term
@@ -70,6 +71,7 @@ func (d *dataDir) replay(e raftstore.RemainingEntry) {
 	}
 }
 
+// prepareAgain encodes a command anew against the state s, as the leader does before it proposes one.
 func prepareAgain(cmd state.Command, request state.Request, s *state.State) (_ []byte, err error) {
 	p := state.Gather(cmd, s)
 	if p == nil {
@@ -134,7 +136,8 @@ func rescueOrphans(ctx context.Context, w *archive.Writer, proof *evidence, out 
 	return err
 }
 
-// declarationOf returns that of an orphan, or makes one up if it is lost or its name is taken.
+// declarationOf returns the declaration of the orphan with an ID. If that is lost or its name is taken, it makes one up in
+// the virtual host "rescued", and named is false.
 func (d *dataDir) declarationOf(id uint64, b *archive.Backup) (_ *state.DeclareQueue, named bool) {
 	if c := d.rescued.refused[id]; c != nil && !state.IsHoldingQueue(c.Name) {
 		_, taken := d.metadata.Queue(c.Vhost, c.Name)

@@ -140,6 +140,7 @@ func sweep(parent string) {
 	}
 }
 
+// await waits until the node answers, for at most startTimeout.
 func (n *Node) await(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()

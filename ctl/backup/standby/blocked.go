@@ -18,7 +18,8 @@ const blockedFor = 30 * time.Second
 
 var errBlocked = errors.New("the switch cannot be finished")
 
-// watchAlarms stops a fill that has stood still under an alarm for blockedFor.
+// watchAlarms calls stop if the restore has made no progress for blockedFor while the target has an alarm. It wraps the
+// meter's Progress to see progress, and watches until end is called.
 func (p *promotion) watchAlarms(ctx context.Context, meter *backup.Meter, stop func(error)) (end func()) {
 	var advanced atomic.Bool
 	show := meter.Progress
@@ -43,7 +44,8 @@ func (p *promotion) watchAlarms(ctx context.Context, meter *backup.Meter, stop f
 	return func() { cancel(); watching.Wait() }
 }
 
-// giveUp lets the primary serve again. The target has some of its messages, and so stays sealed.
+// giveUp abandons a planned switch during the restore, and unseals the primary. The target has some of the messages, and so
+// stays sealed.
 func (p *promotion) giveUp(ctx context.Context, cause error) error {
 	if err := swap(ctx, p.primary, p.seal(state.SealLeaving), state.Seal{}); err != nil {
 		return errors.Join(cause, fmt.Errorf("unseal the primary: %w", err))

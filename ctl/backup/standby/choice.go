@@ -22,7 +22,7 @@ type rivalry struct {
 	redefined bool
 }
 
-// compareCuts is for a record that has both.
+// compareCuts counts the messages that only the complete or only the partial cut has. The record must have both.
 func compareCuts(dir *archive.Dir, r *Record) (v rivalry, _ error) {
 	complete, _, err := dir.Load(r.Complete.Backup)
 	partial, _, errOfPartial := dir.Load(r.Partial.Backup)
@@ -95,6 +95,7 @@ func forcedCut(dir *archive.Dir, r *Record) (*Cut, error) {
 	return v.better()
 }
 
+// needsPartial is the refusal to take over with a cut that lacks queues.
 func (r *Record) needsPartial() error {
 	return refuse("%s\nBring those queues back, or take over without their messages with --partial", lines(r.Problems))
 }
@@ -121,7 +122,7 @@ func (p *promotion) choose() (*Cut, error) {
 	return forcedCut(p.dir, p.Record)
 }
 
-// tooLateFor refuses another cut than the one that the target has got.
+// tooLateFor is the refusal of an option that names another cut than the one which the target has got already.
 func (p *promotion) tooLateFor(cut *Cut) error {
 	return refuse("the take-over has used the other cut, of %s, and that cannot be changed. To add a queue's messages from this one "+
 		"once it is finished, with repeats, run:\n  warren backup restore %s -n %s --id %s --vhost VHOST --queue QUEUE --if-not-empty append",

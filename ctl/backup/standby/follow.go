@@ -96,6 +96,7 @@ func checkUnused(path string) error {
 	return err
 }
 
+// follower is the state of Follow.
 type follower struct {
 	keeper
 	o            FollowOptions
@@ -105,7 +106,8 @@ type follower struct {
 	failures     int // in a row
 }
 
-// turn works until ctx ends, which it does when a take-over needs the directory.
+// turn opens the directory and makes rounds until ctx ends, which it does when a take-over needs the directory. Once a
+// take-over has begun, it calls attend instead.
 func (f *follower) turn(ctx context.Context, path string) (err error) {
 	f.options = f.o.CreateOptions
 	if f.dir, err = archive.OpenForWriting(path, true); err != nil {
@@ -135,7 +137,8 @@ func (f *follower) turn(ctx context.Context, path string) (err error) {
 	return nil
 }
 
-// begin tries the operator's options before it stores them. Those that have worked before need not work now.
+// begin connects to the primary with the operator's options, and stores them if they work. Options that have worked before
+// are accepted even while the primary cannot be reached.
 func (f *follower) begin(ctx context.Context) (err error) {
 	if f.o.MapNodes != nil {
 		f.MapNodes = f.o.MapNodes
@@ -195,13 +198,15 @@ func (f *follower) follow(ctx context.Context) time.Duration {
 	return min(time.Duration(f.failures)*interval, longestPause)
 }
 
-// pauseAfter follows a round that has succeeded. Where a backlog turns over between two cuts, each round copies all of it, however soon it
-// begins. Rounds without a break would then slow the primary when it is busiest, and a pause adds nothing to the next one's work.
+// pauseAfter is the pause after a successful round: the rest of the interval, and at least a tenth of it. It is longer, up
+// to an interval, if the round found many bytes of the one before outdated. Where a backlog turns over between two cuts,
+// each round copies all of it however soon it begins, and rounds without a break would only slow the primary.
 func pauseAfter(took, interval time.Duration, outdated int64) time.Duration {
 	rest := time.Duration(float64(outdated) / outdatedPerSecond * float64(time.Second))
 	return max(interval-took, interval/10, min(rest, interval))
 }
 
+// report tells the primary the age of the last complete cut and the most pressing trouble, for its monitoring.
 func (f *follower) report(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
@@ -212,6 +217,7 @@ func (f *follower) report(ctx context.Context) error {
 	})
 }
 
+// sayState tells the operator the standby's warnings and notes, or that it is up to date.
 func (f *follower) sayState(unreported error) {
 	var lines []string
 	for _, text := range f.troubles() {
@@ -229,7 +235,7 @@ func (f *follower) sayState(unreported error) {
 	f.sayNew(lines...)
 }
 
-// sayDelay has the end of the round say whether the standby is up to date again.
+// sayDelay warns of a slow round. It forgets that "up to date" was said, so that the end of the round says so again.
 func (f *follower) sayDelay(text string) {
 	f.sayNew(append(slices.DeleteFunc(slices.Clone(f.said), func(line string) bool { return line == upToDate }), "Warning: "+text)...)
 }
@@ -237,7 +243,7 @@ func (f *follower) sayDelay(text string) {
 // ownPort is the part of a network error that differs at each attempt.
 var ownPort = regexp.MustCompile(`:\d+->`)
 
-// sayNew leaves out what the last call had, too.
+// sayNew says those lines that the previous call did not have.
 func (f *follower) sayNew(lines ...string) {
 	for _, line := range lines {
 		same := func(old string) bool { return ownPort.ReplaceAllString(old, "") == ownPort.ReplaceAllString(line, "") }
@@ -248,7 +254,9 @@ func (f *follower) sayNew(lines ...string) {
 	f.said = lines
 }
 
-// attend takes the place of a round once a take-over has begun. It never carries that on: only an operator promotes.
+// attend takes the place of a round once a take-over has begun. It seals the old cluster after a forced take-over, follows
+// again if the switch was given up, and otherwise reports the state. It never continues the take-over: only an operator
+// does.
 func (f *follower) attend(ctx context.Context) {
 	defer f.disconnect()
 	switch t := f.Takeover; {

@@ -144,7 +144,8 @@ func Look(path string) (*Status, error) {
 	return s, nil
 }
 
-// checkFiles reads only the files that have changed, or were not read for long.
+// checkFiles fails if a data file of a backup is damaged or missing. It reads only the files that have changed, or were not
+// read for long.
 func checkFiles(dir *archive.Dir, id string) error {
 	b, _, err := dir.Load(id)
 	if err != nil {

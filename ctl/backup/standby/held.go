@@ -14,7 +14,8 @@ import (
 	"warren/metadata/state"
 )
 
-// heldAtRisk names the queues of a cut for which checkHeld may refuse. Only the primary knows whether it will.
+// heldAtRisk returns a note for each queue of a cut whose unacknowledged messages a switch could lose, by a time to live or
+// a length limit. Only the primary knows whether checkHeld will refuse for them.
 func heldAtRisk(b *archive.Backup, primary admin.BackupClusterInfo, pause time.Duration) (notes []string) {
 	for _, q := range b.Queues {
 		if q.Moves || !slices.ContainsFunc(q.Blocks, func(b archive.Block) bool { return len(b.Redelivered) > 0 }) {
@@ -33,7 +34,8 @@ func heldAtRisk(b *archive.Backup, primary admin.BackupClusterInfo, pause time.D
 	return notes
 }
 
-// checkHeld refuses a planned switch whose seal would cost messages by closing the consumers. It returns how many of the cut's are given up.
+// checkHeld refuses a planned switch if closing the consumers would cost messages that they hold, unless the options accept
+// that loss. It returns how many of the cut's messages are then given up.
 func (p *promotion) checkHeld(ctx context.Context, cut *Cut) (lost uint64, _ error) {
 	plan := disconnect.Plan{Nodes: slices.Collect(maps.Keys(p.primary.Info().Addresses)), Sheltered: p.primary.Info().KeepsSurplus, Pause: cut.Duration()}
 	var losses disconnect.Losses

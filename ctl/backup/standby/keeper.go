@@ -12,7 +12,7 @@ import (
 	"warren/metadata/state"
 )
 
-// keeper has a standby's directory open for writing. It is a follower or a take-over.
+// keeper has a standby's directory open for writing. It is the part that a follower and a take-over share.
 type keeper struct {
 	*Record
 	dir     *archive.Dir
@@ -25,6 +25,7 @@ type keeper struct {
 	outdated int64
 }
 
+// save writes the record to the directory.
 func (k *keeper) save() error {
 	text, err := json.MarshalIndent(k.Record, "", " ")
 	if err != nil {
@@ -52,6 +53,7 @@ func (k *keeper) close() {
 	_ = k.dir.Close() // it only holds locks
 }
 
+// delayed records and says why the current round is slow.
 func (k *keeper) delayed(reason string) {
 	k.Delay = reason
 	_ = k.save()                                       // the round's own writes report a disk that fails
@@ -60,7 +62,7 @@ func (k *keeper) delayed(reason string) {
 	}
 }
 
-// round takes a cut. The older ones go when the record no longer names them.
+// round takes a cut and stores it in the record. It then removes the older cuts, except the last complete one.
 func (k *keeper) round(ctx context.Context, compactor *archive.Compactor) error {
 	r, err := k.primary.Round(ctx, k.dir, k.options, compactor, k.delayed)
 	k.Delay = ""
@@ -103,7 +105,8 @@ func (k *keeper) round(ctx context.Context, compactor *archive.Compactor) error 
 	return err
 }
 
-// fence seals the old cluster for good. After a planned switch it must still have the seal under which the cut was taken.
+// fence seals the old cluster as superseded, and records that. After a planned switch the cluster must still have the seal
+// under which the cut was taken.
 func (k *keeper) fence(ctx context.Context) error {
 	if err := k.connect(ctx); err != nil {
 		return err

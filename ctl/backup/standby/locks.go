@@ -22,7 +22,8 @@ const (
 	lookEvery    = 100 * time.Millisecond
 )
 
-// lock waits a moment, because locked takes the file for an instant. Error: vfs.ErrLocked.
+// lock locks one of the lock files until the result is closed. It tries a few times, because the function locked takes the
+// lock for an instant. Error: vfs.ErrLocked.
 func lock(ctx context.Context, dir, name string) (*os.File, error) {
 	if err := checkOwner(dir, os.Geteuid()); err != nil {
 		return nil, err
@@ -61,6 +62,7 @@ func checkOwner(dir string, user int) error {
 		dir, theirs.Uid)
 }
 
+// locked reports whether a process holds one of the lock files.
 func locked(dir, name string) bool {
 	f, err := os.Open(filepath.Join(dir, name))
 	if err != nil {
@@ -70,7 +72,7 @@ func locked(dir, name string) bool {
 	return errors.Is(unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB), unix.EWOULDBLOCK)
 }
 
-// awaitPromotion returns when a take-over runs, or when none does. It reports whether ctx goes on.
+// awaitPromotion waits until a take-over runs or, if running is false, until none does. It returns false if ctx has ended.
 func awaitPromotion(ctx context.Context, dir string, running bool) bool {
 	for locked(dir, promoteLock) != running && retry.Sleep(ctx, lookEvery) {
 	}

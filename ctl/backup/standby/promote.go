@@ -53,6 +53,7 @@ func (e *UnfinishedError) Error() string { return e.Err.Error() }
 // Unwrap returns the cause.
 func (e *UnfinishedError) Unwrap() error { return e.Err }
 
+// promotion is the state of one call of Promote.
 type promotion struct {
 	keeper
 	o      PromoteOptions
@@ -92,6 +93,7 @@ func Promote(ctx context.Context, path string, o PromoteOptions) (*Takeover, err
 	return t, err
 }
 
+// takeFromFollower opens the directory for writing, and waits for a running follower to close it.
 func takeFromFollower(ctx context.Context, path string) (*archive.Dir, error) {
 	for began := time.Now(); ; {
 		dir, err := archive.OpenForWriting(path, false)
@@ -125,6 +127,8 @@ func (p *promotion) accept(losses []string, remedy string) error {
 	return nil
 }
 
+// run begins a take-over or resumes the recorded one. It refuses if the target or the options do not fit the record, or if
+// the primary is silent and Force is not set.
 func (p *promotion) run(ctx context.Context) (*Takeover, error) {
 	if p.o.Restore.MapNodes != nil {
 		if kept := p.MapNodes; p.o.DryRun {
@@ -165,6 +169,7 @@ func (p *promotion) run(ctx context.Context) (*Takeover, error) {
 	return p.Takeover, p.finish(ctx)
 }
 
+// needsForce is the refusal of a take-over without Force while the primary does not answer. It says what Force would do.
 func (p *promotion) needsForce() error {
 	cut, err := p.choose()
 	if err != nil {
@@ -210,6 +215,7 @@ func (p *promotion) prepare(ctx context.Context) (*Cut, error) {
 	return &expected, err
 }
 
+// catchUp checks that the primary is fit for a planned switch, and takes a fresh cut while it still serves.
 func (p *promotion) catchUp(ctx context.Context) error {
 	if err := checkSeal(p.primary, p.ID); err != nil {
 		return err
@@ -234,7 +240,8 @@ func (p *promotion) catchUp(ctx context.Context) error {
 	return p.round(ctx, nil)
 }
 
-// begin seals the clusters and fixes the cut. If that fails, both are as before.
+// begin records the take-over, seals the clusters, and records the cut that the target is to get. If sealing or the cut
+// fails, it tries to remove the seals again.
 func (p *promotion) begin(ctx context.Context) error {
 	p.Takeover = &Takeover{Target: clusterOf(p.target)}
 	if err := p.save(); err != nil {
@@ -248,6 +255,7 @@ func (p *promotion) begin(ctx context.Context) error {
 	return p.save()
 }
 
+// sealAndCut seals the target and, if it answers, the primary. It then takes the last cut, and returns the cut to restore.
 func (p *promotion) sealAndCut(ctx context.Context) (*Cut, error) {
 	if err := shut(ctx, p.target, p.seal(state.SealFilling)); err != nil {
 		return nil, fmt.Errorf("seal the cluster of %s: %w", p.target.Info().Node, err)
@@ -276,7 +284,8 @@ func (p *promotion) sealAndCut(ctx context.Context) (*Cut, error) {
 	return p.choose()
 }
 
-// undo removes the seals, also after an interruption.
+// undo removes the seals of a switch that has failed, even if ctx has ended, and returns cause. If a seal cannot be
+// removed, the take-over stays in the record.
 func (p *promotion) undo(ctx context.Context, cause error) error {
 	open := func(s *backup.Site, role string) error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
@@ -296,7 +305,8 @@ func (p *promotion) undo(ctx context.Context, cause error) error {
 	return errors.Join(cause, p.save())
 }
 
-// finish fills the target, and opens it once the primary can no longer be opened by a switch that is given up.
+// finish restores the cut into the target, seals the primary as superseded, and only then unseals the target. Each step is
+// recorded, so that a repeat goes on behind it.
 func (p *promotion) finish(ctx context.Context) error {
 	t := p.Takeover
 	if !t.Done {
@@ -344,7 +354,7 @@ func (p *promotion) finish(ctx context.Context) error {
 	return p.save()
 }
 
-// watch says text once a cluster does not answer, since neither site serves meanwhile.
+// watch says text once if a cluster stops answering, since neither site serves meanwhile. It watches until stop is called.
 func (p *promotion) watch(ctx context.Context, s *backup.Site, text string) (stop func()) {
 	var watching sync.WaitGroup
 	ctx, cancel := context.WithCancel(ctx)

@@ -1,5 +1,14 @@
-// Package standby keeps a continuous backup of a cluster at a second site, and has another cluster take over with it
-// (docs/design/standby.md).
+// Package standby keeps a continuous backup of a cluster at a second site, and lets another cluster take over from that
+// backup (docs/design/standby.md).
+//
+// [Follow] is the follower. In each round it adds a backup of the primary cluster, called a [Cut], to its directory. A cut
+// is partial if it lacks queues. [Promote] is the take-over: it restores a cut into an empty cluster, the target. A
+// take-over is a planned switch if the primary answers, and forced if it does not. The directory's [Record] has the cuts
+// and the steps of a take-over.
+//
+// A seal keeps a cluster from serving clients. The target is sealed as "filling"; the primary as "leaving" before the last
+// cut, and as "superseded" after the restore. In a planned switch the two clusters never serve at the same time. Blocks of
+// different cuts are never mixed, and the follower closes the directory while a take-over runs.
 package standby
 
 import (
@@ -50,7 +59,7 @@ type Record struct {
 	Takeover *Takeover `json:"takeover,omitempty"`
 }
 
-// Cluster is one of the two.
+// Cluster identifies the primary or the cluster that takes over, and has the addresses of its nodes.
 type Cluster struct {
 	ID        string            `json:"id"`
 	Node      string            `json:"node"`
@@ -95,7 +104,7 @@ type Takeover struct {
 	Done     bool `json:"done,omitempty"`
 }
 
-// seal is the one that the take-over gives a cluster.
+// seal is the seal with this role that the take-over gives a cluster. It names the other cluster as the partner.
 func (r *Record) seal(role string) state.Seal {
 	partner := r.Takeover.Target
 	if role == state.SealFilling {

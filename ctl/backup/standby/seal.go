@@ -13,6 +13,7 @@ func refuse(format string, args ...any) error {
 	return admin.Errorf(admin.CodeRefused, format, args...)
 }
 
+// checkFlag refuses a cluster that lacks the feature flag for seals.
 func checkFlag(s *backup.Site) error {
 	if !s.Info().Seals {
 		return refuse("a standby needs the feature flag %s in the cluster of %s: upgrade all its nodes, and run rabbitmqctl enable_feature_flag all",
@@ -21,6 +22,7 @@ func checkFlag(s *backup.Site) error {
 	return nil
 }
 
+// swap changes a cluster's seal, if that is still was. The zero Seal means none.
 func swap(ctx context.Context, s *backup.Site, was, now state.Seal) error {
 	return s.Ask(ctx, func(ctx context.Context, n admin.Node) error {
 		return admin.SwapSeal.Do(ctx, n, admin.SealChange{Was: was, Now: now, Name: cmp.Or(now.Role, "unsealed")})
@@ -41,6 +43,7 @@ func shut(ctx context.Context, s *backup.Site, seal state.Seal) error {
 	})
 }
 
+// checkSeal refuses a cluster that has the seal of another standby than the one with this ID.
 func checkSeal(s *backup.Site, standby string) error {
 	if seal := s.Info().Seal; seal.Set() && seal.Standby != standby {
 		return refuse("the cluster of %s was sealed by another standby: %s. If that no longer holds, run warren standby unseal there",

@@ -54,6 +54,7 @@ func (p *promotion) checkAlarms(ctx context.Context) error {
 	return p.accept(alarms, "Nothing was changed; make room there, and run the command again")
 }
 
+// alarms has a sentence for each alarm of the target.
 func (p *promotion) alarms(ctx context.Context) (all []string, _ error) {
 	var status admin.Cluster
 	err := p.target.Ask(ctx, func(ctx context.Context, n admin.Node) (err error) {
@@ -136,8 +137,8 @@ func lacks(r *backup.Restored) []string {
 	})
 }
 
-// reread takes from the sealed primary what the directory has lost since the cut. Its first failure ends the fill: each other queue would
-// wait as long for the same.
+// reread returns a RestoreOptions.Reread that takes a damaged block's messages from the sealed primary. Its first failure
+// calls stop, which ends the restore: each other queue would wait as long for the same failure.
 func (p *promotion) reread(stop func(error)) func(context.Context, *archive.Queue, archive.Block) ([]byte, error) {
 	return func(ctx context.Context, q *archive.Queue, b archive.Block) ([]byte, error) {
 		p.warn(fmt.Sprintf("the data file %s is damaged or missing; reading its messages from the primary again", b.File))

@@ -34,7 +34,8 @@ const (
 // moverSuffix is the rest of the name of an inlet or a probe.
 var moverSuffix = regexp.MustCompile(`^([0-9a-f]{24}(\.federated)?|probe\.[A-Z2-7]{26,})$`)
 
-// ofMover reports whether a mover has declared an exchange. An application may use the prefix, too.
+// ofMover reports whether an exchange is an inlet or a probe that a mover has declared. The prefix alone does not tell,
+// since an application may use it too.
 func ofMover(exchange string) bool {
 	suffix, has := strings.CutPrefix(exchange, inletPrefix)
 	return has && moverSuffix.MatchString(suffix)
@@ -59,7 +60,8 @@ func (c *carrier) addresser(name string) *addresser {
 	return a
 }
 
-// noteExpiry takes the expiration of a message that is about to be published; it may be empty.
+// noteExpiry counts a message that is about to be published by the time from which it can expire, so that a later count
+// does not take it for lost. expiration is its property, and may be empty.
 func (a *addresser) noteExpiry(expiration string) {
 	life := a.life
 	if expiration != "" {
@@ -92,12 +94,15 @@ func (a *addresser) open() (*outbound.Channel, error) {
 	return l.ch, nil
 }
 
+// close deletes the inlets that were declared in the old cluster.
 func (a *addresser) close() {
 	for _, name := range slices.Sorted(maps.Keys(a.inlets)) {
 		_ = a.to.Do(func(ch *outbound.Channel) error { return ch.ExchangeDelete(door.ExchangeDelete{Name: name}) }) // or the next attempt does
 	}
 }
 
+// address turns a delivery into the message that is published in the other cluster. It removes the headers that the source
+// or an earlier way back has added, and chooses the route.
 func (a *addresser) address(d *outbound.Received) bridge.Letter {
 	l := bridge.Letter{Content: d.Content, Mandatory: true}
 	p := property.Edit(d.Properties)
@@ -126,8 +131,9 @@ func (a *addresser) address(d *outbound.Received) bridge.Letter {
 // foreignHeader ends the name of an inlet whose messages had the header originalExchange before, from federation. It stays as it is.
 const foreignHeader = ".federated"
 
-// backward addresses a message to one queue of the old cluster, or to the hash exchange that chooses it, and keeps its routing key. Its own
-// exchange might lead to other queues, too.
+// backward routes a message on the way back so that it reaches only its queue, or the hash exchange that chooses the queue,
+// and keeps its routing key. Its own exchange might lead to other queues too, so it mostly goes through an inlet. backward
+// also changes the properties that RabbitMQ would refuse.
 func (a *addresser) backward(l *bridge.Letter, p *property.Editor) {
 	_, cc := p.Header("CC")
 	_, bcc := p.Header("BCC")
@@ -175,7 +181,9 @@ func dateIfExpiring(properties []byte, p *property.Editor, now time.Time) {
 	}
 }
 
-// prepare sets Warren's channel to a letter's hash exchange, or declares its inlet in the old cluster.
+// prepare readies the destination's channel for a letter. In the old cluster it declares and binds the letter's inlet.
+// Warren routes a mover's messages to the queue or hash exchange that its channel has declared last, so there it declares
+// that one.
 func (a *addresser) prepare(ch *outbound.Channel, l *bridge.Letter) (err error) {
 	switch {
 	case !a.to.URI.Local && ofMover(l.Exchange) && !a.inlets[l.Exchange]:

@@ -69,7 +69,8 @@ func alignDuringMove(ctx context.Context, home, other side) (topology, error) {
 	return align(ctx, home, other)
 }
 
-// compared is the part of the home that the other side's exchange types allow, with what only the other side has.
+// compared returns the part of the home's topology, whole, that the other side's exchange types allow. have is the other
+// side's topology. The result also has the other side's objects that keep their bindings, and the notes for the operator.
 func compared(ctx context.Context, home side, whole, have topology, types []string) (want topology, err error) {
 	want = whole.within(types)
 	want.there, want.ofOld, want.diverting = have.Queues, whole.ofOld, have.feedsStaying
@@ -100,8 +101,9 @@ func compared(ctx context.Context, home side, whole, have topology, types []stri
 	return want, nil
 }
 
-// rebind removes stale bindings and declares what is lacking. Removals come first, because a hash exchange ignores a second binding of a
-// queue. But a fragile binding goes only when its exchange has another.
+// rebind changes a side's topology from have to want: it removes stale bindings and declares what is lacking. Removals come
+// first, because a hash exchange ignores a second binding of a queue. But a binding whose removal could make its
+// auto-delete exchange vanish goes last, and only if that exchange gets another.
 func rebind(ctx context.Context, of side, have, want topology, own stakes) (err error) {
 	stale := have.stale(want)
 	if first := except(stale, own.fragile); len(first) > 0 {

@@ -39,7 +39,8 @@ func (e *estate) compareAlternates(ctx context.Context, home, other side, r reco
 	return nil
 }
 
-// alternates says which alternate exchanges an exchange may get; "" stands for none. anyOfEqual is as for apply.
+// alternates returns a function that lists the alternate exchanges which an exchange may get from its argument or these
+// policies; "" stands for none. With anyOfEqual, any of the policies with the highest priority may apply, as in RabbitMQ.
 func (p policies) alternates(anyOfEqual bool) func(info.Exchange) []string {
 	choose := ranked(p.user, anyOfEqual)
 	fits := func(l listedPolicy) bool { return cmp.Or(l.ApplyTo, policy.ApplyToAll).Covers(policy.ApplyToExchanges) }

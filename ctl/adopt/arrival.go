@@ -15,7 +15,7 @@ import (
 
 const deadLetterKey, deadLetterRoutingKey = "dead-letter-exchange", "dead-letter-routing-key"
 
-// passage is a queue in the cluster that its messages leave, and in the one where they arrive.
+// passage pairs a queue at the source with the queue of the same name at the destination.
 type passage struct{ from, to queue }
 
 // load is what a queue holds.
@@ -38,8 +38,9 @@ func (q queue) maxAge() (millis int64, text string) {
 	return millis, text
 }
 
-// threats names the destination's settings by which it can drop messages that the source would have kept. A length
-// that is tighter than the source's is held against most, and any other against now.
+// threats names the destination's settings by which it can drop messages that the source would have kept. now is the
+// queue's expected load, and most its largest. A length limit that the source has too is compared with now, and any other
+// with most.
 func (p passage) threats(now, most load) (all []string) {
 	name := func(key string) {
 		n, _ := p.to.limit(key)
@@ -112,7 +113,8 @@ func passages(from, there []queue) (all []passage) {
 	return all
 }
 
-// foresee returns the home's queues as the other cluster will have them, with the messages that it holds now.
+// foresee returns the home's queues with the policies that they will have in the other cluster, and with the numbers of
+// messages that they hold there now.
 func foresee(ctx context.Context, home, other side, queues []queue, r record) ([]queue, error) {
 	existing, err := other.queues(ctx, true)
 	if err != nil {
@@ -172,9 +174,9 @@ func (e estate) threatened(sharded []string, shared load) (all []string) {
 // unknownSize is more than any limit, and can still be doubled.
 const unknownSize = 1 << 62
 
-// checkArrivals notes what the destination's limits have done to the messages that were moved since the last check.
-// It may have changed its policies since the move began, and a forced move has not looked at them. there are its queues;
-// nil if they have to be listed.
+// checkArrivals notes what the destination's limits have done to the messages that were moved since the last check. The
+// destination may have changed its policies since the move began, and a forced move has not looked at them. there are the
+// destination's queues; nil if they have to be listed.
 func (c *carrier) checkArrivals(ctx context.Context, from, to side, source, there []queue) error {
 	source = except(source, func(q queue) bool {
 		t := c.ledger.tally(q.Name)
@@ -212,6 +214,8 @@ func (c *carrier) inherits(queue string) (may bool) {
 	return may
 }
 
+// checkArrival checks one queue whose destination has stricter settings than its source. It records in the ledger how many
+// of the moved messages are missing there, if that can be counted, and which settings can have dropped them.
 func (c *carrier) checkArrival(p passage) {
 	t := c.ledger.tally(p.from.Name)
 	sent := t.moved - t.checked

@@ -17,7 +17,8 @@ import (
 // quorum queue every five seconds.
 const auditTimeout = 2 * statisticsLag
 
-// audit notes the messages that are left in the source although no round finds them.
+// audit records in the ledger the messages that are left in the source although no round finds them: unacknowledged and
+// delayed ones, waiting dead letters, those of absent copies, and those of streams that the other cluster lacks.
 func (c *carrier) audit(ctx context.Context, from side) error {
 	delayed, err := from.delays(ctx) // first: a message that becomes due meanwhile is then found in its queue
 	if err != nil {
@@ -89,7 +90,8 @@ func (c *carrier) auditCopies(ctx context.Context, queues []string) error {
 	})
 }
 
-// whole may return bridge.ErrAwaitsCopy. Only Warren gets messages back from a copy.
+// whole returns bridge.ErrAwaitsCopy if a queue may still get lost messages back from a mirror. Only Warren does that, so
+// RabbitMQ is not asked.
 func whole(conn *bridge.Connection, name string) (err error) {
 	if outbound.TakesResends(conn.Server) {
 		_, err = conn.InspectWhole(name)

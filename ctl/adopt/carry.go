@@ -113,8 +113,8 @@ func (c *carrier) carry(ctx context.Context, source *outbound.Channel, name stri
 	return nil
 }
 
-// awaitConfirms holds the mover back from a queue that counts its deliveries while the destination would not confirm them. A restart of the
-// mover would give them back, and its successor knows nothing of earlier attempts.
+// awaitConfirms waits while a queue with a delivery limit has a destination that lacks the copies for a confirm. Messages
+// that the mover took now would be given back if it restarted, and each return counts against that limit.
 func (c *carrier) awaitConfirms(ctx context.Context, t tally) error {
 	if c.stalls == nil || !t.has("delivery-limit") || !c.stalls(t.Name) {
 		return nil
@@ -140,8 +140,9 @@ func (c *carrier) noteFull(t tally, err error) {
 	}
 }
 
-// makeRoom lets a queue of the old cluster take more than its limit, which counts only ready messages: a consumer holds the excess, and gives
-// it back at the end. It returns the largest window. Warren needs none of this: it exempts its own mover from limits.
+// makeRoom lets a queue of the old cluster that rejects publishes take more than its length limit. The limit counts only
+// ready messages, so a consumer holds the excess until release is called. most is the largest window that the move may use.
+// Warren needs none of this: it exempts its own mover from limits.
 func (c *carrier) makeRoom(t tally, count int) (most int, release func(), err error) {
 	if c.to.URI.Local || c.sweeping || !t.rejects() {
 		return window, func() {}, nil

@@ -113,7 +113,8 @@ func (c client) belongsTo(links []link) bool {
 	})
 }
 
-// outgoing asks all nodes for their connections to old clusters. Those of a node that does not answer count as clients.
+// outgoing returns the kinds of all Warren's connections to old clusters, by their local addresses. Those of a node that
+// does not answer are missing, and so count as clients.
 func (s *Service) outgoing(ctx context.Context) map[string]string {
 	var nodes []*state.Node
 	s.View(func(st *state.State) { nodes = st.Nodes() })
@@ -127,7 +128,7 @@ func (s *Service) outgoing(ctx context.Context) map[string]string {
 	return all
 }
 
-// consumer is one as the HTTP API lists it.
+// consumer is a consumer as the HTTP API lists it.
 type consumer struct {
 	Queue   struct{ Name string }
 	Acks    bool           `json:"ack_required"`

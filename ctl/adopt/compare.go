@@ -14,7 +14,7 @@ const (
 	mostUnmatched = 1 << 17
 )
 
-// mark stands for a message of a stream.
+// mark stands for a message of a stream in a comparison: its offset, and a hash of its body and message_id.
 type mark struct {
 	offset      int64
 	fingerprint uint64
@@ -38,8 +38,10 @@ func (r *markReader) at(offset int64) (marks []mark) {
 	return marks
 }
 
+// seek makes pop go on at an offset.
 func (r *markReader) seek(offset int64) { r.next, r.batch, r.ended = offset, nil, false }
 
+// pop returns the next mark; ok is false at the stream's end.
 func (r *markReader) pop() (m mark, ok bool) {
 	if len(r.batch) == 0 && !r.ended && r.err == nil {
 		r.batch, r.err = r.read(r.next, batchLength)
@@ -53,8 +55,9 @@ func (r *markReader) pop() (m mark, ok bool) {
 	return m, true
 }
 
-// locate finds the head of the other stream. At another offset than its own, a head with equal messages proves nothing.
-// With whole, neither does a part of it.
+// locate finds the offset at which this stream has head, the oldest messages of the other stream. It first looks at their
+// own offset. Elsewhere a match counts only if the messages of head all differ; with whole, all of them must match there,
+// and not just the first.
 func (r *markReader) locate(head []mark, whole bool) (offset int64, found bool) {
 	if there := r.at(head[0].offset); agree(there, head) && there[0].offset == head[0].offset {
 		return head[0].offset, true
@@ -131,7 +134,8 @@ func (d difference) before(end int64) (n int64) {
 	return n
 }
 
-// lacks is asked with rising offsets, and forgets the spans that they have passed.
+// lacks reports whether the destination lacks the message at an offset. Offsets must rise from call to call, since it drops
+// the spans below them.
 func (d *difference) lacks(offset int64) bool {
 	for d.lacking[0].end <= offset {
 		d.lacking = d.lacking[1:]
@@ -170,8 +174,9 @@ func compare(source, destination *markReader) difference {
 	return lacksFrom(first)
 }
 
-// subtract lets each message of the destination stand for one equal message of the source. While the streams agree, it
-// reads them side by side and remembers nothing.
+// subtract compares source from the offset from on with destination from start on, and returns the offsets that the
+// destination lacks. Each message of the destination stands for one equal message of the source. While the streams agree,
+// it reads them side by side and remembers nothing.
 func subtract(source *markReader, from int64, destination *markReader, start int64) (d difference) {
 	source.seek(from)
 	destination.seek(start)

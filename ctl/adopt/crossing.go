@@ -20,7 +20,8 @@ func (l link) otherVHosts(own string) []string {
 	return pick(uris, func(u parameter.URI) (string, bool) { return u.VHost, u.Local && u.HasVHost && u.VHost != own })
 }
 
-// awaitedBy names the virtual hosts that have to go back before a link does.
+// awaitedBy names the other virtual hosts that a link uses and that Warren still serves. They have to go back before the
+// link does.
 func (s *Service) awaitedBy(l link, own string) []string {
 	return except(l.otherVHosts(own), func(vhost string) bool {
 		r, err := s.record(vhost)
@@ -50,7 +51,7 @@ func (s *Service) knowsVHost(name string) (exists bool) {
 	return exists
 }
 
-// usedBy names the other virtual hosts that the links of one use.
+// usedBy names the other virtual hosts that the links of the virtual host own use.
 func (s *Service) usedBy(own string) (all []string) {
 	for _, l := range s.links(own) {
 		all = append(all, l.otherVHosts(own)...)
@@ -69,8 +70,8 @@ func (o old) visitors(ctx context.Context, moved []string) (all []string, _ erro
 	return all, err
 }
 
-// noVisitorsApart refuses to finish a virtual host while a link uses it whose own one is in the other cluster, or moving. Without the
-// record, that link would take the abandoned namesake for the real one.
+// noVisitorsApart refuses to finish a virtual host while a link of another virtual host uses it, and that one has its home
+// in the other cluster or is moving. Without the record, the link would use the abandoned copy of this virtual host.
 func (s *Service) noVisitorsApart(r record) error {
 	var vhosts []*state.Vhost
 	s.View(func(st *state.State) { vhosts = st.Vhosts() })

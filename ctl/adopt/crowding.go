@@ -15,7 +15,8 @@ func (t *tally) sparingWindow(count int) int {
 	return most
 }
 
-// crowds says whether a destination that holds so many messages has outgrown the source, and drops its oldest for that.
+// crowds reports whether a destination that holds so many messages has more than the source had at first, and must drop its
+// oldest for its length limit.
 func (t *tally) crowds(held uint64, inWarren bool) bool {
 	if held <= t.firstLength || t.taken.messages == 0 {
 		return false

@@ -16,7 +16,8 @@ import (
 // plugin keeps them on the node that received them, and the HTTP API counts only those of the node that answers.
 type delays map[string]uint64
 
-// delays asks every address of the HTTP API. Several may lead to one node, so the counts cannot be added.
+// delays asks every address of the HTTP API for the delayed messages, and takes the highest count of each exchange. Several
+// addresses may lead to one node, so the counts cannot be added. It fails only if no address answers.
 func (o old) delays(ctx context.Context) (delays, error) {
 	found := delays{}
 	var failure error

@@ -16,7 +16,8 @@ import (
 // A virtual host that the old cluster has deleted takes its record along, and with that the knowledge of which users were imported for it.
 // So those users are brought up to date first, and the records of the other virtual hosts follow them from then on.
 
-// standingBeside are the records of the virtual hosts whose home is the old cluster at one of these addresses.
+// standingBeside returns the records of the virtual hosts whose home is the old cluster at one of these addresses. living
+// are those that its settings still have, and deleted the settled ones that they lack.
 func (s *Service) standingBeside(settings []entry, uris []string) (living, deleted []*record) {
 	var vhosts []*state.Vhost
 	s.View(func(st *state.State) { vhosts = st.Vhosts() })
@@ -36,7 +37,8 @@ func (s *Service) standingBeside(settings []entry, uris []string) (living, delet
 	return living, deleted
 }
 
-// planDeleted adds deleted virtual hosts and their users to a plan, and lists the users that remain in the records of the heirs.
+// planDeleted adds to a plan the deletion of virtual hosts that the old cluster has deleted, and the changes of their
+// users. heirs are the records of the remaining virtual hosts, which list those users from then on.
 func (s *Service) planDeleted(ctx context.Context, p *plan, settings []entry, deleted, heirs []*record) error {
 	for _, r := range deleted {
 		r.settingsOnly = true
@@ -63,6 +65,7 @@ func (s *Service) planDeleted(ctx context.Context, p *plan, settings []entry, de
 	return nil
 }
 
+// inheritUsers adds the users that were imported for another record to this record's list.
 func (r *record) inheritUsers(from *record) {
 	for key, digest := range from.Imported {
 		if _, known := r.Imported[key]; !known && r.Imported != nil && withdrawalOf("", key).kind == admin.SectionUsers {

@@ -26,6 +26,7 @@ type deliveryCounts struct {
 	counts []int64
 }
 
+// deliveryCounts starts the counts for a run on a queue, with the delivery limit that applies to the mover at its source.
 func (c *carrier) deliveryCounts(q queue) *deliveryCounts {
 	version, _ := c.from.Server["version"].(string)
 	limit, limited := release(version).deliveryLimit(q)
@@ -35,6 +36,7 @@ func (c *carrier) deliveryCounts(q queue) *deliveryCounts {
 	return &deliveryCounts{limit: int64(limit)}
 }
 
+// take records how often the source had got a delivery back before.
 func (d *deliveryCounts) take(r *outbound.Received) {
 	if d.limit < 0 {
 		return
@@ -47,7 +49,8 @@ func (d *deliveryCounts) take(r *outbound.Received) {
 	d.counts = append(d.counts, count)
 }
 
-// giveBack notes in t what it costs that all but the first moved messages return to the source.
+// giveBack notes in t what it costs that the run's deliveries return to the source, except the first ones, which were
+// moved. A message beyond the limit is dropped, and one near it stops further attempts.
 func (d *deliveryCounts) giveBack(t *tally, moved int) {
 	t.lastDeliveries = d.limit > 0 && slices.ContainsFunc(d.counts, func(count int64) bool { return count >= d.limit })
 	for _, count := range d.counts[min(moved, len(d.counts)):] {
@@ -70,13 +73,14 @@ func (d *deliveryCounts) giveBackUnread(t *tally) {
 	t.nearLimit = t.nearLimit || t.attempts >= len(attemptPauses)
 }
 
-// sparesAtOnce says whether the mover's own further attempts are off, too. Below lowDeliveryLimit the operator has accepted them.
+// sparesAtOnce reports whether the mover must make no further attempt, because a message is near its delivery limit. With a
+// limit below lowDeliveryLimit, the operator has accepted that risk.
 func (t *tally) sparesAtOnce() bool {
 	limit, given := t.limit("delivery-limit")
 	return t.nearLimit && (!given || limit >= lowDeliveryLimit)
 }
 
-// obstacle says why a queue does not move. It must have a problem.
+// obstacle says why a queue does not move. t.problem must not be nil.
 func (t *retries) obstacle() string {
 	if t.nearLimit && t.halted {
 		return fmt.Sprintf("%v; it is not tried again, because the source could soon drop a message at its delivery limit: "+
@@ -90,8 +94,9 @@ var errInherited = errors.New("this worker does not know how often those before 
 // takeOver notes the record in which a mover has found the work of another one.
 func (l *Ledger) takeOver(a parameter.Adoption) { l.locked(func() { l.inherited = &a }) }
 
-// inherit is a mover's first look at a queue that counts returns, if it has taken the work over. The source has got back what
-// the mover before it held, and nothing tells what it has dropped of that. After the cut, what is left may well have been spared.
+// inherit updates the tally of a queue with a delivery limit when a mover that has taken the work over first looks at it.
+// The source has got back what the previous mover held, and may have dropped some of it. A queue that still has messages
+// after the cut is halted: the previous mover may have left them to spare their last deliveries.
 func (c *carrier) inherit(t tally) tally {
 	var found *parameter.Adoption
 	c.ledger.locked(func() { found = c.ledger.inherited })
@@ -108,7 +113,7 @@ func (c *carrier) inherit(t tally) tally {
 	})
 }
 
-// lossByDeliveries is the part of loss that the risk "delivery-limit" stands for.
+// lossByDeliveries says why a queue's result needs the risk "delivery-limit"; "" if it does not.
 func (t *sourceLosses) lossByDeliveries() string {
 	switch {
 	case t.spent > 0:

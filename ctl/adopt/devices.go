@@ -34,6 +34,7 @@ func (q queue) passesThrough() bool {
 	return q.Type == "MQTT QoS 0" || q.Type == "rabbit_mqtt_qos0_queue"
 }
 
+// subscribes reports whether a binding is the subscription of an MQTT session.
 func (b binding) subscribes() bool {
 	return b.DestinationKind == string(state.KindQueue) && state.IsSessionQueue(b.Destination)
 }
@@ -87,6 +88,7 @@ type search struct {
 	qos uint32
 }
 
+// optionsOf is optionsIn with a cache.
 func (s *searches) optionsOf(b binding) options {
 	asked := search{key: b.Key}
 	if strings.HasSuffix(b.Destination, "qos1") {
@@ -127,8 +129,9 @@ func (s *searches) translate(ctx context.Context, all []binding) error {
 	return nil
 }
 
-// fitting is t with subscriptions that the other cluster can take. RabbitMQ fails to resume a session that has a binding with
-// arguments, but without its own record. So a subscription that it does not have as it is goes there without options.
+// fitting returns t with MQTT subscriptions that the other cluster can take. RabbitMQ fails to resume a session whose
+// binding has arguments but not its own Erlang record. So a subscription that it lacks goes there without options, and a
+// shared one not at all.
 func (t topology) fitting(other topology) topology {
 	if !other.ofOld {
 		return t
@@ -155,7 +158,7 @@ func (v overview) mqttPorts() []string {
 	})
 }
 
-// deviceFindings are those about MQTT.
+// deviceFindings adds the findings about MQTT clients, sessions, wills and retained messages.
 func (e estate) deviceFindings(add func(risk, text string, about []string)) {
 	sessions := names(e.queues, func(q queue) bool { return q.moves() && state.IsSessionQueue(q.Name) })
 	clients := e.speaking("MQTT")

@@ -22,6 +22,7 @@ const (
 	longestMove = 24 * time.Hour
 )
 
+// expiresWithin reports whether a queue that moves has an x-expires below d.
 func (q queue) expiresWithin(d time.Duration) bool {
 	millis, set := q.limit("expires")
 	return set && q.moves() && int64(millis) < d.Milliseconds()
@@ -43,8 +44,9 @@ func (e estate) expiryFindings(add func(risk, text string, about []string), s sh
 		names(e.queues, func(q queue) bool { return q.Type == quorum && q.expiresWithin(longestMove) }))
 }
 
-// keep uses the queues that expire until ctx ends: during a move those of the old cluster, and afterwards those whose messages
-// have still to follow. It has a connection of its own, since an alarm blocks one that publishes.
+// keep declares queues with x-expires passively until ctx ends, so that they do not expire. During a move it does so for
+// those of the old cluster, and otherwise for those whose messages have still to follow. It has a connection of its own,
+// since an alarm blocks one that publishes.
 func (j *job) keep(ctx context.Context, r record) {
 	_, in := j.sides(r)
 	if r.Split() {
@@ -90,8 +92,9 @@ func (l *Ledger) dueForUse(emptyToo bool) (due []string) {
 	return due
 }
 
-// noteMissing enters into the account that a cluster has lost queues with their messages. t has just been aligned.
-// A mover that has taken over knows only which queues were withheld.
+// noteMissing records in the ledger the queues that have vanished with their messages during the move: withheld ones that
+// the source no longer has, and ones that the destination lacked when t was aligned. A mover that has taken over knows only
+// which queues were withheld.
 func (l *Ledger) noteMissing(t topology, withheld []string) {
 	has := t.objects()
 	for _, name := range except(withheld, func(name string) bool { return has[object{kindQueue, name}] }) {

@@ -23,6 +23,7 @@ func (s *Service) Finish(ctx context.Context, c admin.AdoptionChange) error {
 	return repeatIfStale(func() error { return s.finish(ctx, c) })
 }
 
+// finish removes the record, and with it the adoption. Without Force, nothing may depend on the other cluster any more.
 func (s *Service) finish(ctx context.Context, c admin.AdoptionChange) error {
 	r, err := s.record(c.VHost)
 	if err == nil && !c.Force {
@@ -147,6 +148,7 @@ func queuesEmpty(ctx context.Context, other side, all []queue, ignoreClients boo
 	})
 }
 
+// streamsCopied fails if streams of the cluster being retired have messages that the home lacks.
 func (s *Service) streamsCopied(ctx context.Context, vhost string, streams []string) error {
 	left, err := s.leftInStreams(ctx, vhost, streams)
 	if len(left) > 0 {

@@ -65,8 +65,9 @@ func (j *job) followSettings(ctx context.Context, r *record) error {
 // outdated is the digest of a user whom the next import takes, however the old cluster has the user then.
 const outdated = "outdated"
 
-// resumeFollowing lists, on the way back, what the old cluster has got since the switch. A careful operator has done the same in Warren,
-// and from now on takes rights away in the old cluster.
+// resumeFollowing updates the record's list of imported definitions on the way back, to include what the old cluster has
+// got since the switch. Later imports then also follow the removal of those rights. Users that have changed are marked as
+// outdated.
 func (s *Service) resumeFollowing(r *record, settings []entry) {
 	if r.Imported == nil { // an earlier release has written it
 		return
@@ -82,9 +83,9 @@ func (s *Service) resumeFollowing(r *record, settings []entry) {
 	}
 }
 
-// shareUsers notes what a plan does to users in the records of the other virtual hosts that have them, and returns all records to write. Otherwise
-// a later import would take a change back to an older digest for no change, a new user for one who was never imported, and a user whom the plan has
-// deleted for one whom an operator has.
+// shareUsers notes what a plan does to users in the records of the other virtual hosts that have those users, and returns
+// all records to write. Users belong to no virtual host. With outdated records, a later import would miss a change back to
+// an older digest, take a new user for one who was never imported, and take a deletion by this plan for an operator's.
 func (s *Service) shareUsers(p plan, records []*record) []*record {
 	var vhosts []*state.Vhost
 	s.View(func(st *state.State) { vhosts = st.Vhosts() })
@@ -106,7 +107,7 @@ func (s *Service) shareUsers(p plan, records []*record) []*record {
 	return records
 }
 
-// noteUsers is shareUsers for one record. It reports whether that has changed.
+// noteUsers does the work of shareUsers for one record, and reports whether it has changed the record.
 func (s *Service) noteUsers(p plan, r *record) (changed bool) {
 	if r.Imported == nil { // an earlier release has written it
 		return false

@@ -74,7 +74,7 @@ func (h here) stalls(name string) (stalls bool) {
 	return stalls
 }
 
-// tablesWith names the tables of which count is not 0, or that cannot be counted.
+// tablesWith names the internal queues that hold MQTT's tables, if count is not 0 for them or they cannot be counted.
 func (h here) tablesWith(ctx context.Context, count func(info.Queue) uint64) (filled []string, err error) {
 	err = admin.ListQueues.Each(ctx, h.Node(h.Self), admin.QueueQuery{VHost: h.vhost, Figures: true}, func(q info.Queue) error {
 		if state.IsTable(q.Name) && (count(q) > 0 || q.State == "down" || q.State == "unknown") {
@@ -85,7 +85,8 @@ func (h here) tablesWith(ctx context.Context, count func(info.Queue) uint64) (fi
 	return filled, err
 }
 
-// mayHold reports whether a queue, or with "" any, may have messages. Those count that are not acknowledged: the mover may have taken them all.
+// mayHold reports whether the queue of this name, or with "" any queue, may have messages. Unacknowledged messages count,
+// since the mover may have taken them all.
 func (h here) mayHold(ctx context.Context, name string) bool {
 	all, err := h.named(ctx, name, true)
 	return err != nil || slices.ContainsFunc(all, queue.mayHold)
@@ -146,7 +147,8 @@ func (t topology) entries() ([]admin.Definition, error) {
 	return definitions.Parse(text)
 }
 
-// cannotHave tries an import, and halves what is refused until it knows the objects.
+// cannotHave returns the exchanges and queues of t that Warren would refuse. It tries an import as a dry run, and bisects
+// what is refused.
 func (h here) cannotHave(ctx context.Context, t topology) (map[object]bool, error) {
 	all, err := t.entries()
 	if err != nil || len(all) == 0 {
@@ -166,6 +168,7 @@ func (h here) cannotHave(ctx context.Context, t topology) (map[object]bool, erro
 	return refused, cmp.Or(errFirst, errRest)
 }
 
+// declare imports the objects of t into Warren.
 func (h here) declare(ctx context.Context, t topology) error {
 	all, err := t.entries()
 	if err != nil {

@@ -28,6 +28,7 @@ const probeWait = 3 * time.Second
 
 var errStranger = errors.New("belongs to another cluster than the one that is being adopted")
 
+// ofAnotherCluster reports whether the record was made for another old cluster than the given adoption.
 func (r record) ofAnotherCluster(than parameter.Adoption) bool {
 	return r.Cluster != "" && r.Cluster != than.Cluster
 }
@@ -60,7 +61,8 @@ func (o old) checkID(ctx context.Context) error {
 	return err
 }
 
-// recognise makes sure that a connection leads to the cluster of which the HTTP API speaks, at all addresses that answer soon.
+// recognise makes sure that a connection leads to the cluster that the HTTP API describes. With several addresses it
+// declares a probe, an exchange with a random name, which each address that answers must list.
 func (o old) recognise(ctx context.Context, conn *bridge.Connection) error {
 	if len(o.record.URIs) == 1 && len(o.record.Management) == 1 {
 		return o.checkID(ctx)

@@ -25,6 +25,7 @@ const (
 const inexactBindings = "these bindings have a key or a header's value that may not arrive as it is, and may then match nothing; " +
 	"bind them again by AMQP after the move"
 
+// bindingFindings adds the findings about bindings and server-named queues that do not arrive as they are.
 func (e estate) bindingFindings(add func(risk, text string, about []string)) {
 	add("binding-values", inexactBindings, e.topology.inexact())
 	add("temporary-queues", "RabbitMQ cannot declare these server-named queues, so they stay behind, and what is published for them is lost",
@@ -78,7 +79,8 @@ func (t topology) exact(b binding) bool {
 	return true
 }
 
-// survives judges a value of Warren's, or with listed one that the old cluster's HTTP API has written.
+// survives reports whether an argument's value matches the same headers after a trip through JSON. listed says that the
+// value comes from the old cluster's HTTP API, which writes some values as special strings.
 func survives(value any, listed bool) bool {
 	switch v := value.(type) {
 	case nil, door.Table, []any: // within lists and tables, the types must be equal, too
@@ -123,6 +125,7 @@ func (t topology) declarable(other topology) topology {
 	return t
 }
 
+// hasVoid reports whether an argument is void, or contains a void value at any depth.
 func hasVoid(a info.Argument) bool {
 	return a.Value.Kind == info.KindVoid || slices.ContainsFunc(a.Value.Table, hasVoid) ||
 		slices.ContainsFunc(a.Value.List, func(v info.Value) bool { return hasVoid(info.Argument{Value: v}) })

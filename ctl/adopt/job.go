@@ -68,6 +68,7 @@ func (s *Service) Job(p *state.Parameter, ledgers *Ledgers) bridge.Job {
 	}
 }
 
+// run is one attempt of the job. It carries out one version of the record after the other, until a step fails or ctx ends.
 func (j *job) run(ctx context.Context, progress *bridge.Progress) error {
 	j.progress = progress
 	for ctx.Err() == nil {
@@ -91,7 +92,8 @@ var (
 	errNewResults = errors.New("the record lacks results of the move")
 )
 
-// step does what a version of the record asks for, until there is another version.
+// step carries out the phase of one version of the record, and writes the next phase. A change of the record cancels it. If
+// a cut keeps failing, it goes back to copying; if a move that was called off stalls, it drops the move.
 func (j *job) step(ctx context.Context, r record) error {
 	repeats := r.version == j.version
 	if !repeats {
@@ -155,7 +157,8 @@ func (j *job) save(ctx context.Context, r record) error {
 	return nil
 }
 
-// stalls says whether a move comes no nearer to its end. One that cannot import goes on copying.
+// stalls reports whether a move has come no nearer to its end for stallTimeout: nothing was moved or counted, or the import
+// before the cut keeps failing.
 func (j *job) stalls() bool {
 	return j.ledger.idleFor() > stallTimeout || !j.refused.IsZero() && time.Since(j.refused) > stallTimeout
 }
@@ -269,7 +272,7 @@ func (j *job) advance(ctx context.Context, c *carrier, r record, t topology) (ne
 	return prepare(ctx, c, from, queues, r.Adoption)
 }
 
-// weigh lists the source's queues with their sizes and policies.
+// weigh lists the source's queues with their sizes and policies, and enters them into the ledger.
 func (c *carrier) weigh(ctx context.Context, from side) ([]queue, error) {
 	all, err := from.queues(ctx, true)
 	if err == nil {
@@ -278,6 +281,7 @@ func (c *carrier) weigh(ctx context.Context, from side) ([]queue, error) {
 	return all, err
 }
 
+// connect opens a connection to each side, and returns the carrier between them.
 func (j *job) connect(ctx context.Context, from, to side) (c *carrier, err error) {
 	c = &carrier{ledger: j.ledger, moved: j.progress.Moved, refused: j.progress.Refused, now: j.Now}
 	if o, back := to.(old); back {
@@ -306,7 +310,7 @@ func (c *carrier) toOld(from side) *bridge.Connection {
 	return c.to
 }
 
-// obeyed waits until no node that is up has a client that an earlier version of the record let in on other terms.
+// obeyed waits until every running node has closed the client connections that this version of the record no longer allows.
 func (j *job) obeyed(ctx context.Context, r record) error {
 	ctx, cancel := context.WithTimeout(ctx, obeyLimit)
 	defer cancel()
@@ -329,8 +333,9 @@ func (j *job) obeyed(ctx context.Context, r record) error {
 	return nil
 }
 
-// sweep brings home what arrives in the other cluster, such as delayed messages, and what the move has left there. It returns nil only when it
-// has handed the links over.
+// sweep keeps bringing home what arrives in the other cluster, such as delayed messages, and what the move has left there.
+// When the account waits for it, sweep also audits the source. It returns nil only when it has handed the links over, and
+// errNewResults when the record has to be saved.
 func (j *job) sweep(ctx context.Context, c *carrier, from, to side, r record) error {
 	c.sweeping = true
 	for waiting := []string(nil); ; {
@@ -374,6 +379,8 @@ func (j *job) sweep(ctx context.Context, c *carrier, from, to side, r record) er
 	}
 }
 
+// sweepOnce makes one round over the queues of the cluster that is not the home, and returns how many messages it found.
+// thorough also refreshes the topology and the figures, and verifies that quorum queues are empty.
 func (j *job) sweepOnce(ctx context.Context, c *carrier, from, to side, thorough bool) (int64, error) {
 	if thorough || c.shards.hashes == nil {
 		t, err := here{Service: j.Service, vhost: j.vhost}.topology(ctx)
@@ -396,8 +403,8 @@ func (j *job) sweepOnce(ctx context.Context, c *carrier, from, to side, thorough
 	return c.round(ctx, names(all, queue.moves), thorough)
 }
 
-// prepare finds what would make a cut fail, before any client notices, and chooses the queues that are copied ahead. Others may have
-// grown when that is done.
+// prepare counts the queues in both clusters, which finds what would make a cut fail before any client notices. It returns
+// the next phase: copying if further queues are long enough to be withheld, and otherwise cutting.
 func prepare(ctx context.Context, c *carrier, home side, queues []string, a parameter.Adoption) (parameter.Adoption, error) {
 	all, err := c.weigh(ctx, home)
 	if err == nil {

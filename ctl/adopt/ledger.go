@@ -92,8 +92,8 @@ func (l *Ledger) locked(f func()) {
 	f()
 }
 
-// begin starts a new account for a new move, or when messages flow the other way. A new worker continues the record's
-// report.
+// begin is called for each new version of the record. It resets the ledger for a new move, or when messages begin to flow
+// the other way. On its first call it takes over the results in the record's report.
 func (l *Ledger) begin(a parameter.Adoption) {
 	newMove, sweeping := a.Phase == parameter.Preparing, a.Phase == parameter.Settled
 	toWarren := a.Here == sweeping
@@ -115,7 +115,8 @@ func (l *Ledger) begun() (begun bool) {
 	return begun
 }
 
-// list notes which queues the source has. Without figures it keeps what it knows of each.
+// list notes which queues the source has, and forgets or empties the tallies of those that are gone. Without figures it
+// keeps the sizes and policies that it knows.
 func (l *Ledger) list(all []queue, figures bool) {
 	l.locked(func() {
 		gone := maps.Clone(l.queues)
@@ -156,6 +157,7 @@ func (l *Ledger) update(name string, f func(*tally)) (t tally) {
 	return t
 }
 
+// tally returns a copy of a queue's tally, and creates the tally if there is none.
 func (l *Ledger) tally(name string) tally { return l.update(name, func(*tally) {}) }
 
 // queuesListed are the source's queues, as they were listed last.
@@ -168,6 +170,7 @@ func (l *Ledger) queuesListed() (all []queue) {
 	return all
 }
 
+// counted notes that a queue has n ready messages at the source, and returns its tally.
 func (l *Ledger) counted(name string, n uint32) tally {
 	return l.update(name, func(t *tally) {
 		if t.nearLimit && uint64(n) < t.left { // somebody has taken the oldest message
@@ -177,6 +180,7 @@ func (l *Ledger) counted(name string, n uint32) tally {
 	})
 }
 
+// moved notes that n messages of a queue have arrived, which also clears its failures.
 func (l *Ledger) moved(name string, n int) {
 	l.update(name, func(t *tally) {
 		t.moved, t.left, t.attempts = t.moved+uint64(n), t.left-min(t.left, uint64(n)), 0
@@ -245,12 +249,14 @@ func (l *Ledger) split() (all []string, ok bool) {
 	return all, ok
 }
 
+// idleFor is the time since a message was last moved, a queue counted, or a phase begun.
 func (l *Ledger) idleFor() (d time.Duration) {
 	l.locked(func() { d = time.Since(l.progress) })
 	return d
 }
 
-// open begins a pass over all queues, and returns whether the account still waits for one. done ends the pass.
+// open begins a sweep over all queues. awaited says that the account is not yet complete for this version of the record.
+// done marks it as complete, unless messages are left or an operator has asked for a retry meanwhile.
 func (l *Ledger) open(version uint64) (awaited bool, done func()) {
 	var retries int
 	l.locked(func() { awaited, retries = l.complete != version, l.retries })
@@ -278,8 +284,8 @@ func (l *Ledger) drained() bool {
 	return true
 }
 
-// row is a queue's line in the account. risk is that by which an operator gives up the messages of a queue that
-// stays, or those that the destination drops.
+// row is a queue's line in the account. risk names the risk that the operator has to accept for its messages: for those
+// that stay behind, or that were dropped.
 func (t *tally) row() (row info.QueueAccount, risk string) {
 	if !t.movesOrIsCopied() {
 		row = info.QueueAccount{Queue: t.Name, Found: t.Messages, Left: t.Messages, Stays: true}

@@ -17,6 +17,7 @@ type tenure struct {
 	term  uint64
 }
 
+// of returns the ledger for the parameter's virtual host and term, and creates it if need be.
 func (l *Ledgers) of(p *state.Parameter) *Ledger {
 	ledger, _ := l.byTenure.LoadOrStore(tenure{p.Vhost, p.Term}, newLedger())
 	return ledger.(*Ledger)

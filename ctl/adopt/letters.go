@@ -28,6 +28,7 @@ func (q queue) amount(messages uint64) loss.Amount {
 	return loss.Amount{Messages: int64(messages), Bytes: int64(min(messages, loss.Unbounded/size) * size)}
 }
 
+// limits returns the queue's length limits for a prediction of losses.
 func (q queue) limits() (l loss.Limits) {
 	if n, set := q.limit("max-length"); set {
 		l.MaxLength = new(int64(n))
@@ -38,7 +39,8 @@ func (q queue) limits() (l loss.Limits) {
 	return l
 }
 
-// predict says what becomes of the arrivals among some queues. adjust completes the facts of each.
+// predict follows the arrivals through the dead letter exchanges of the queues among, and says where they end up or are
+// lost. adjust completes the description of each queue.
 func (e estate) predict(among []queue, arrivals []loss.Arrival, adjust func(queue, *loss.Queue)) loss.Outcome {
 	facts := map[string]*loss.Queue{}
 	for _, q := range among {
@@ -58,6 +60,7 @@ func (e estate) predict(among []queue, arrivals []loss.Arrival, adjust func(queu
 	return reach.Topology(facts, e.topology.Exchanges, bindings, e.alternates).Predict(arrivals...)
 }
 
+// dying describes so many of the queue's messages as being dead-lettered, for predict.
 func (q queue) dying(messages uint64) loss.Arrival {
 	return loss.Arrival{Queue: loss.Name{Name: q.Name}, Amount: q.amount(messages), Dying: true}
 }

@@ -65,7 +65,8 @@ func (l link) same(other link) bool {
 	return l.sameName(other) && json.Unmarshal(l.Value, &a) == nil && json.Unmarshal(other.Value, &b) == nil && reflect.DeepEqual(a, b)
 }
 
-// relieve prepares Warren's shovels during a move to Warren, and stops the old cluster's links before messages leave it.
+// relieve does the part of a move to Warren that concerns links. It marks the positions of Warren's shovels as unknown, and
+// clears the old cluster's links once messages are to leave it.
 func (j *job) relieve(ctx context.Context, r record) error {
 	if r.Here {
 		return nil

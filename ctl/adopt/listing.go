@@ -21,6 +21,7 @@ type total struct {
 	OperatorPolicy string  `json:"operator_policy"`
 }
 
+// queues lists the old cluster's queues. With figures it joins the totals, the statistics and the policies.
 func (o old) queues(ctx context.Context, figures bool) (all []queue, err error) {
 	path := "queues/" + url.PathEscape(o.vhost)
 	if !figures {
@@ -52,7 +53,9 @@ func (o old) queues(ctx context.Context, figures bool) (all []queue, err error) 
 	return except(all, queue.passesThrough), nil
 }
 
-// absentees are the queues that the totals leave out. While all nodes run, a temporary one has just come or gone.
+// absentees returns the queues that the totals leave out, without figures. others are those of the statistics. While a node
+// is down it also finds queues by their default bindings. While all nodes run, a temporary queue that is missing has just
+// come or gone, and is left out.
 func (o old) absentees(ctx context.Context, totals []total, others []queue, nodeIsDown bool) (absent []total, _ error) {
 	if nodeIsDown { // with management.enable_queue_totals, each listing of queues is that of the totals
 		var bindings []struct{ Source, Destination string }

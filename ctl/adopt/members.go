@@ -11,6 +11,7 @@ import (
 // What RabbitMQ does not list passes for deleted. But once its other nodes have restarted, it has the queues of a node that is down only
 // among the totals, and their bindings nowhere. When that node starts, it counts as running first; its queues follow, and then their bindings.
 
+// member is a node of the old cluster, as the HTTP API lists it.
 type member struct {
 	Name    string
 	Running bool
@@ -27,7 +28,8 @@ func (o old) downNodes(ctx context.Context) ([]string, error) {
 	return pick(all, func(n member) (string, bool) { return n.Name, !n.Running }), err
 }
 
-// unreadyNodes are those, sorted, on which the virtual host does not run. It fails while one starts.
+// unreadyNodes names the nodes, sorted, on which the virtual host does not run. It fails while a node is starting or
+// stopping.
 func (o old) unreadyNodes(ctx context.Context) (unready []string, _ error) {
 	var vhost struct {
 		States any `json:"cluster_state"` // an empty object is written as a list

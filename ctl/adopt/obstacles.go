@@ -26,8 +26,8 @@ func (s *Service) CheckMove(ctx context.Context, c admin.AdoptionChange) error {
 	return err
 }
 
-// obstacles surveys a virtual host, and returns all that stands in the way of its move in one error. next says
-// that the move begins at once.
+// obstacles surveys a virtual host, and returns all that stands in the way of its move in one error. next says that the
+// move begins at once, so its own import will report unsupported definitions.
 func (s *Service) obstacles(ctx context.Context, r record, c admin.AdoptionChange, settings []entry, next bool) (e estate, err error) {
 	if err := s.old(r).oneCluster(ctx); err != nil {
 		return e, err

@@ -158,6 +158,7 @@ func (o old) request(ctx context.Context, method, path string, body []byte, answ
 	})
 }
 
+// readAnswer decodes a successful answer of the HTTP API into answer, which may be nil, and explains a refusal.
 func readAnswer(r *http.Response, answer any) error {
 	switch {
 	case r.StatusCode == http.StatusUnauthorized:
@@ -176,7 +177,8 @@ func readAnswer(r *http.Response, answer any) error {
 	return json.NewDecoder(io.LimitReader(r.Body, admin.MaxDefinitions)).Decode(answer)
 }
 
-// get believes only a node of the cluster that is being adopted.
+// get reads a path of the HTTP API into answer. It accepts the answer only from a node that has the cluster ID of the
+// record.
 func (o old) get(ctx context.Context, path string, answer any) error {
 	return anyOf(o.record.Management, &o.last.http, func(address string) error {
 		one := o.at(address)
@@ -194,7 +196,7 @@ func (o old) get(ctx context.Context, path string, answer any) error {
 	})
 }
 
-// at asks one address of the HTTP API only.
+// at returns a copy of o that uses only this address of the HTTP API.
 func (o old) at(address string) old {
 	o.record.Management, o.last = []string{address}, new(answered)
 	return o
@@ -236,6 +238,7 @@ func (o old) exchangeTypes(ctx context.Context) (all []string, err error) {
 	return all, err
 }
 
+// cannotHave returns the exchanges of t whose types the old cluster lacks.
 func (o old) cannotHave(ctx context.Context, t topology) (map[object]bool, error) {
 	if len(t.Exchanges) == 0 {
 		return map[object]bool{}, nil
@@ -244,7 +247,8 @@ func (o old) cannotHave(ctx context.Context, t topology) (map[object]bool, error
 	return topology{Exchanges: except(t.Exchanges, func(x info.Exchange) bool { return slices.Contains(types, x.Type) })}.objects(), err
 }
 
-// topology does not use the export of definitions, which leaves out internal exchanges.
+// topology lists the exchanges, queues and bindings that move. It does not use the export of definitions, which leaves out
+// internal exchanges.
 func (o old) topology(ctx context.Context) (t topology, err error) {
 	unready, err := o.unreadyNodes(ctx)
 	if err != nil {
@@ -269,6 +273,7 @@ func (o old) topology(ctx context.Context) (t topology, err error) {
 	return t, err
 }
 
+// declare imports the objects of t into the old cluster, and waits until its nodes have written new durable queues to disk.
 func (o old) declare(ctx context.Context, t topology) error {
 	var err error
 	if t.Queues, err = o.withoutExtensions(ctx, t.Queues); err != nil {

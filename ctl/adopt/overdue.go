@@ -60,7 +60,7 @@ func (q queue) expiresByPolicy() bool {
 	return q.expires() && slices.ContainsFunc(q.Policy, func(a info.Argument) bool { return a.Name == "message-ttl" })
 }
 
-// outlived allows for ages that are known within a second or 2 %.
+// outlived reports whether a message's age is surely above a time to live. The age is known only within a second or 2 %.
 func outlived(ageSeconds int64, ttlMillis int) bool { return (ageSeconds-1)*980 > int64(ttlMillis) }
 
 // earlier is how many of the held messages were delivered before the oldest sample, at least.

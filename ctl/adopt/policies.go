@@ -52,7 +52,8 @@ func (h here) policies(ctx context.Context) (p policies, err error) {
 	return p, err
 }
 
-// refreshed are Warren's policies as they will be when those of the old cluster have been imported again.
+// refreshed returns Warren's policies as they will be when theirs, the old cluster's, have been imported again. imported
+// lists what the last import brought.
 func (p policies) refreshed(theirs policies, imported map[string]string) policies {
 	join := func(kind string, ours, theirs []listedPolicy) []listedPolicy {
 		return slices.Concat(theirs, except(ours, func(l listedPolicy) bool {
@@ -74,7 +75,8 @@ func (p policies) apply(all []queue, anyOfEqual bool) []queue {
 	return all
 }
 
-// ranked returns a function that finds the policies of which an object gets one.
+// ranked returns a function that finds the matching policy with the highest priority for an object's name. With anyOfEqual,
+// it finds all that share this priority.
 func ranked(all []listedPolicy, anyOfEqual bool) func(name string, fits func(listedPolicy) bool) []listedPolicy {
 	all = slices.SortedFunc(slices.Values(all), func(a, b listedPolicy) int {
 		return cmp.Or(cmp.Compare(b.Priority, a.Priority), cmp.Compare(a.Name, b.Name))
@@ -96,6 +98,8 @@ func ranked(all []listedPolicy, anyOfEqual bool) func(name string, fits func(lis
 	}
 }
 
+// chooser returns a function that gives the definition which a queue gets from these policies. If several may apply, it
+// assumes the worst.
 func chooser(all []listedPolicy, anyOfEqual bool) func(queue) info.Arguments {
 	choose := ranked(all, anyOfEqual)
 	return func(q queue) (definition info.Arguments) {
@@ -124,7 +128,8 @@ func worstOf(definitions info.Arguments, q queue) info.Arguments {
 	return worst
 }
 
-// matches says yes in doubt: a limit that is overlooked loses messages.
+// matches reports whether a policy's pattern matches a name. It says yes if the pattern cannot be evaluated, since an
+// overlooked limit loses messages.
 func matches(m *policy.Matcher, name string) bool {
 	if m == nil {
 		return true

@@ -58,6 +58,7 @@ func streamShovels(ctx context.Context, home side, links []link) []string {
 	return slices.DeleteFunc(found, func(name string) bool { return name == "" })
 }
 
+// readsStream reports whether a shovel's source queue is a stream. It asks the home, or the broker that the shovel names.
 func readsStream(ctx context.Context, home side, s parameter.Shovel) (bool, error) {
 	if _, named := s.ConsumerArgs[stream.OffsetHeader]; named {
 		return true, nil
@@ -161,8 +162,9 @@ func (s *Service) sameOffsets(ctx context.Context, r record, settings parameter.
 	return marks[0] == marks[1]
 }
 
-// markShovels comes before Warren runs the shovels that it has from the old cluster. One from a stream then begins at
-// the stream's first message instead of its end. A position from an earlier time in Warren may be of another source.
+// markShovels sets the positions of the imported shovels to unknown, before Warren runs them. A shovel from a stream then
+// begins at the stream's first message instead of its end, and skips nothing. A position from an earlier time in Warren may
+// be of another source.
 func (s *Service) markShovels(ctx context.Context, r record) error {
 	var marks []*state.ReplaceParameter
 	s.View(func(st *state.State) {

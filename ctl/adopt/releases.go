@@ -18,6 +18,7 @@ const defaultDeliveryLimit = 20
 // release is a version of RabbitMQ, such as "4.2.5". One that cannot be read is before all others.
 type release string
 
+// since reports whether the release is this version or a later one.
 func (r release) since(major, minor int) bool {
 	var has [2]int
 	_, _ = fmt.Sscanf(string(r), "%d.%d", &has[0], &has[1])
@@ -37,6 +38,7 @@ func (r release) deliveryLimit(q queue) (n int, limited bool) {
 	return q.limit("delivery-limit")
 }
 
+// releaseFindings adds the findings about behaviour in which the old cluster's release differs from Warren.
 func (e estate) releaseFindings(add func(risk, text string, about []string)) {
 	if !e.release.since(4, 2) {
 		add("", "RabbitMQ's shovels to AMQP 1.0 send the routing key, the exchange and x- headers as application properties, and Warren's "+

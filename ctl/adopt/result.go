@@ -46,6 +46,7 @@ func (t *tally) followLosses() {
 	t.lostBefore, t.damaged = &before, t.lost-before
 }
 
+// result is the outcome of the move for this queue. verified means that nothing is missing or in doubt.
 func (t *tally) result() (r result, verified bool) {
 	r = result{Queue: t.Name, Short: t.missing + t.spent + t.damaged, Reason: t.lossByLimits()}
 	if r.Reason != "" {
@@ -82,7 +83,8 @@ func (t *tally) lossByLimits() string {
 	return ""
 }
 
-// ownResults are those of this worker in this move. The caller holds l.mu.
+// ownResults are the results of the queues that this worker has not verified in this move, or that were moving when it took
+// over. The caller holds l.mu.
 func (l *Ledger) ownResults() []result {
 	return pick(slices.Sorted(maps.Keys(l.queues)), func(name string) (result, bool) {
 		r, verified := l.queues[name].result()
@@ -95,7 +97,8 @@ func (l *Ledger) interrupted(name string) bool {
 	return l.inherited != nil && (l.inherited.Phase == parameter.Cutting || slices.Contains(l.inherited.Withheld, name))
 }
 
-// pastResults are all others. The caller holds l.mu.
+// pastResults are the results of earlier workers, and of earlier moves whose reports nobody has seen. The caller holds
+// l.mu.
 func (l *Ledger) pastResults() (all []result) {
 	if l.former != nil {
 		l.former.locked(func() { all = asFormer(l.former.ownResults()) })
@@ -103,6 +106,7 @@ func (l *Ledger) pastResults() (all []result) {
 	return slices.Concat(l.earlier, all)
 }
 
+// asFormer returns copies of results, marked as belonging to an earlier move.
 func asFormer(all []result) []result {
 	return pick(all, func(r result) (result, bool) { r.Former = true; return r, true })
 }
@@ -146,8 +150,8 @@ func bounded(all []result) []result {
 	return append(all[:storedResults-1], sum)
 }
 
-// report is what the record is to have, and whether it has something else. Reasons do not count for that: they change
-// with each message that moves.
+// report returns the results as the record is to have them, and whether they differ from the stored ones. Reasons are not
+// compared: they change with each message that moves.
 func (l *Ledger) report(stored parameter.MoveReport) (now parameter.MoveReport, differs bool) {
 	l.locked(func() {
 		if all := bounded(append(l.pastResults(), l.ownResults()...)); len(all) > 0 {

@@ -70,6 +70,7 @@ type estate struct {
 	back  bool
 }
 
+// survey lists the topology, consumers and links of the home, in addition to the queues and clients in has.
 func survey(ctx context.Context, home side, has stock) (e estate, err error) {
 	e.stock = has
 	if e.topology, err = home.topology(ctx); err == nil {
@@ -93,7 +94,7 @@ func survey(ctx context.Context, home side, has stock) (e estate, err error) {
 	return e, err
 }
 
-// findings are those that apply to the estate.
+// findings lists all that a move would not carry over as it is, each with the queues, clients or links concerned.
 func (e estate) findings() (all []finding) {
 	add := func(risk, text string, about []string) {
 		if len(about) > 0 {
@@ -171,6 +172,7 @@ func (e estate) findings() (all []finding) {
 	return all
 }
 
+// streamFindings adds the findings about the offsets and the retention of streams.
 func (e estate) streamFindings(add func(risk, text string, about []string)) {
 	if e.back {
 		add("streams", "the offsets of streams change if retention has removed messages that the old cluster lacks, if the move is interrupted, "+
@@ -183,6 +185,7 @@ func (e estate) streamFindings(add func(risk, text string, about []string)) {
 	add("limits", "retention can remove messages that these streams have only in the other cluster; copy them with a shovel", e.displaced)
 }
 
+// linkFindings adds the findings about shovels and federation links.
 func (e estate) linkFindings(add func(risk, text string, about []string)) {
 	add("links", "shovels from an exchange and federated exchanges lose what waits for them, and what is published until they run again",
 		pick(e.links, func(l link) (string, bool) { return l.Name, e.fromExchange(l) }))
@@ -208,6 +211,8 @@ func (e estate) speaking(protocols ...string) []string {
 	return pick(e.clients, func(c client) (string, bool) { return c.label() + " (" + c.Protocol + ")", c.speaks(protocols...) })
 }
 
+// fateOfClients says what a move means for the clients of a protocol that Warren cannot pass through. kept names what they
+// find afterwards.
 func (e estate) fateOfClients(protocol, kept string) string {
 	if e.back {
 		return protocol + " clients are closed and cannot be passed through; point them to the old cluster afterwards"
@@ -230,6 +235,7 @@ func (e estate) fateOfStreamShovels() string {
 	return "shovels from a stream lose their offset, and copy the whole stream again so that they skip nothing" + cure
 }
 
+// pick maps all with f, and keeps the results for which f returns true.
 func pick[T, U any](all []T, f func(T) (U, bool)) (out []U) {
 	for _, one := range all {
 		if name, ok := f(one); ok {
@@ -239,6 +245,7 @@ func pick[T, U any](all []T, f func(T) (U, bool)) (out []U) {
 	return out
 }
 
+// exchanges names the exchanges for whose name and type f holds.
 func (e estate) exchanges(f func(name, kind string) bool) (out []string) {
 	for _, x := range e.topology.Exchanges {
 		if f(x.Name, x.Type) {

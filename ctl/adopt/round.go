@@ -78,7 +78,9 @@ func (l *looker) close() {
 	}
 }
 
-// each is eachQueue for the queues that have not been given up. It keeps the ledger of failures.
+// each calls f for the queues, several at once, and records their failures in the ledger. It skips the queues that were
+// given up, except in a sweep, and those whose next attempt is not due. A failure counts in the result until its queue is
+// given up.
 func (c *carrier) each(ctx context.Context, conn *bridge.Connection, queues []string, f func(l *looker, name string) error) error {
 	return eachQueue(ctx, conn, queues, func(l *looker, name string) error {
 		t := c.ledger.tally(name)
@@ -113,6 +115,8 @@ func (c *carrier) round(ctx context.Context, queues []string, verify bool) (int6
 	return found.Load(), err
 }
 
+// visit counts one queue at the source and moves its ready messages, as far as allowance permits. It returns how many it
+// set out to move, and fails while the queue has another consumer.
 func (c *carrier) visit(ctx context.Context, l *looker, name string, verify bool) (found int, err error) {
 	q, err := l.look(name)
 	for err == nil && q.Consumers > 0 && time.Since(c.ledger.tally(name).carried) < lingering &&
@@ -150,7 +154,8 @@ func (c *carrier) visit(ctx context.Context, l *looker, name string, verify bool
 	return found, err
 }
 
-// allowance is how many of a queue's messages may be taken now without having to give them back.
+// allowance is how many of a queue's messages may be taken now without having to give them back. That is all of them
+// normally, none for a halted queue, and only as many as fit if the destination was found full.
 func (c *carrier) allowance(t tally) (int, error) {
 	switch {
 	case !t.halted && (t.capacity == 0 || t.attempts > 0):

@@ -57,6 +57,7 @@ func (s *Service) parameter(vhost string) (p *state.Parameter) {
 	return p
 }
 
+// record reads the adoption of a virtual host from the metadata. Error: errNotAdopted.
 func (s *Service) record(vhost string) (record, error) {
 	p := s.parameter(vhost)
 	if p == nil {
@@ -66,7 +67,8 @@ func (s *Service) record(vhost string) (record, error) {
 	return record{Adoption: a, vhost: vhost, version: p.Version, term: p.Term}, err
 }
 
-// update writes the record, unless somebody has changed it since it was read.
+// update returns the command that writes the record. It fails with state.ErrStale if somebody has changed the record since
+// it was read.
 func (r record) update() state.Command {
 	return &state.ReplaceParameter{
 		Set:     state.SetParameter{Vhost: r.vhost, Component: state.ComponentAdoption, Name: state.AdoptionName, Value: r.JSON()},
@@ -81,6 +83,7 @@ func (r record) home() string {
 	return info.HomeOld
 }
 
+// dialer makes connections that both clusters recognise as a mover's.
 func (s *Service) dialer() bridge.Dialer {
 	d := s.Dialer
 	d.Properties = map[string]any{door.ViaProperty: door.ViaMover}
@@ -133,6 +136,8 @@ func Describe(p *state.Parameter, a parameter.Adoption, mover admin.NodeAdoption
 	}
 }
 
+// status describes one adoption, with the progress that its mover reports. With census it also counts the clients and
+// messages of both clusters.
 func (s *Service) status(ctx context.Context, p *state.Parameter, census bool) (info.Adoption, error) {
 	a, err := parameter.ParseAdoption(p.Value)
 	if err != nil {
@@ -165,6 +170,8 @@ func (s *Service) Account(ctx context.Context, vhost string) (admin.NodeAdoption
 	return account, err
 }
 
+// askMover sends a request to the node that moves a virtual host. A node that does not answer is a Problem in the answer,
+// and no error.
 func (s *Service) askMover(ctx context.Context, v admin.AdoptionVersion) (admin.NodeAdoption, error) {
 	p := s.parameter(v.VHost)
 	if p == nil {
@@ -184,6 +191,7 @@ func (s *Service) askMover(ctx context.Context, v admin.AdoptionVersion) (admin.
 // with the same users, has changed the record meanwhile.
 const changeAttempts = 10
 
+// repeatIfStale calls change again while it fails with state.ErrStale, up to changeAttempts times.
 func repeatIfStale(change func() error) error {
 	for attempt := 1; ; attempt++ {
 		if err := change(); !errors.Is(err, state.ErrStale) || attempt == changeAttempts {
@@ -198,6 +206,8 @@ func (s *Service) Move(ctx context.Context, c admin.AdoptionChange) (report admi
 	return report, err
 }
 
+// move handles a request to switch or to go back. Depending on the record, it begins a move, forces the home to change,
+// calls off a move in the other direction, or has the mover retry its stuck queues if the home is right already.
 func (s *Service) move(ctx context.Context, c admin.AdoptionChange) (report admin.ImportReport, err error) {
 	for _, name := range c.Accept {
 		if !slices.Contains(risks, name) {

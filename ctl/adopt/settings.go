@@ -17,7 +17,7 @@ func (q queue) policyFirst(key string) bool {
 	return q.isStream() || q.Type == quorum && (key == "overflow" || key == "expires")
 }
 
-// values are those that count for a key, with the argument's first.
+// values are the argument and the policy entries that count for a key such as "max-length", the argument first.
 func (q queue) values(key string) (all info.Arguments) {
 	all = except(q.Policy, func(a info.Argument) bool { return a.Name != key })
 	if len(all) > 0 && q.policyFirst(key) {
@@ -26,6 +26,7 @@ func (q queue) values(key string) (all info.Arguments) {
 	return append(except(q.Arguments, func(a info.Argument) bool { return a.Name != "x-"+key }), all...)
 }
 
+// setting is the text of the value that counts for a key; "" if there is none.
 func (q queue) setting(key string) string {
 	if all := q.values(key); len(all) > 0 {
 		return all[0].Value.Text
@@ -63,6 +64,7 @@ func (q queue) limit(key string) (n int, ok bool) {
 	return n, ok
 }
 
+// textOf is the text of the argument with this name; "" if there is none.
 func textOf(args info.Arguments, name string) string {
 	for _, a := range args {
 		if a.Name == name {

@@ -19,6 +19,7 @@ type shards struct {
 	feeders  map[object][]string // the exchanges that lead to a queue or an exchange
 }
 
+// shards indexes the hash exchanges of a topology, and the exchanges that lead to each queue and exchange.
 func (t topology) shards() shards {
 	s := shards{topology: t, hashes: map[string]bool{}, internal: map[string]bool{}, feeders: map[object][]string{}}
 	feed := func(from string, to object) {
@@ -66,7 +67,7 @@ func (t topology) towards(ctx context.Context, destination side) (topology, erro
 	return t, err
 }
 
-// origins are the exchanges from which a message can reach one, itself included.
+// origins are the exchanges from which a message can reach the named exchange, itself included.
 func (s shards) origins(name string) map[string]bool {
 	all := map[string]bool{name: true}
 	for pending := []string{name}; len(pending) > 0; pending = pending[1:] {
@@ -99,7 +100,8 @@ func (s shards) hashesOf(queue string) (byOrigin map[string]string, unclear []st
 	return byOrigin, unclear
 }
 
-// withSiblings adds to some queues those candidates that can get their messages in the other cluster, and sorts them.
+// withSiblings returns the queues, sorted, together with those candidates that share a hash exchange with one of them, and
+// so can get its messages in the other cluster.
 func (s shards) withSiblings(queues, candidates []string) []string {
 	used := map[string]bool{}
 	for _, name := range queues {

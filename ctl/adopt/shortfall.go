@@ -33,8 +33,9 @@ func (c *carrier) noteSharded(queues []string) {
 	}
 }
 
-// noteShortfall names the queues that hold less at the destination than was sent to them. That fails the move, unless the messages
-// may have expired or met a limit, as they would have at the source. Queues behind hash exchanges are counted together.
+// noteShortfall counts the queues at the destination, and records in the ledger which hold less than was sent to them. That
+// fails the move, unless the messages may have expired or met a limit, as they would have at the source. Queues behind hash
+// exchanges are counted together.
 func (c *carrier) noteShortfall(ctx context.Context, queues []string) {
 	alone := except(queues, func(name string) bool { t := c.ledger.tally(name); return t.sharded || t.moved == 0 })
 	sharded := names(c.ledger.queuesListed(), func(q queue) bool { return c.ledger.tally(q.Name).sharded })
@@ -80,7 +81,9 @@ func (c *carrier) countArrived(ctx context.Context, queues []string) map[string]
 	return held
 }
 
-// compareArrived charges what some queues lack together to those of them that hold less than they had.
+// compareArrived compares what was moved of a group of queues with what they hold at the destination. A surplus in one
+// makes up for a lack in another. The rest is each queue's shortfall, which counts as missing unless expiry or a length
+// limit explains it.
 func (c *carrier) compareArrived(held map[string]uint64, together ...string) {
 	var surplus uint64
 	for _, name := range together {
@@ -121,7 +124,8 @@ const endlessLife = math.MaxInt32
 // expiries count messages by the Unix second from which they can expire. The ledger's lock guards them, also in a copy of a tally.
 type expiries map[int64]uint64
 
-// with adds a message. Far times are rounded down by up to a tenth of the life, so that there are few of them.
+// with counts one more message with this time to live, and returns the map. Far times are rounded down by up to a tenth of
+// the life, so that the map stays small.
 func (e expiries) with(life time.Duration) expiries {
 	if e == nil {
 		e = expiries{}

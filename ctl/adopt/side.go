@@ -38,6 +38,7 @@ type side interface {
 // mostNamed is how many clients or queues a report names.
 const mostNamed = 10
 
+// some joins names for a message, and only counts those beyond mostNamed.
 func some(all []string) string {
 	if len(all) > mostNamed {
 		return fmt.Sprintf("%s and %d more", strings.Join(all[:mostNamed], ", "), len(all)-mostNamed)
@@ -45,7 +46,7 @@ func some(all []string) string {
 	return strings.Join(all, ", ")
 }
 
-// stock is what a side has at one moment.
+// stock is a side's queues and clients at one moment, with their totals.
 type stock struct {
 	info.Census
 	queues  []queue
@@ -58,6 +59,7 @@ func (s stock) uncounted() []string {
 	return names(s.queues, func(q queue) bool { return q.uncounted })
 }
 
+// takeStock lists and counts a side's queues and clients. Movers and the old cluster's own links are no clients.
 func takeStock(ctx context.Context, of side) (s stock, err error) {
 	if s.queues, err = of.queues(ctx, true); err != nil {
 		return s, err

@@ -10,7 +10,7 @@ import (
 // What only one cluster has cannot be copied again, and its messages may be on their way: a delayed exchange that the other lacks
 // holds some. So nothing is deleted that would take such an object or its binding along.
 
-// stakes finds those objects in a topology.
+// stakes finds the objects that a deletion would harm. An object is "own" if only this cluster has it.
 type stakes struct {
 	own        func(object) bool
 	autoDelete map[object]bool
@@ -18,8 +18,8 @@ type stakes struct {
 	neighbours map[object][]object
 }
 
-// stakes takes whether only that cluster has an object. An auto-delete exchange that delays messages counts as one, since its messages are
-// in one cluster only.
+// stakes indexes the bindings of t. own says whether only t's cluster has an object. An auto-delete exchange that delays
+// messages always counts as own, since its messages are in one cluster only.
 func (t topology) stakes(own func(object) bool) stakes {
 	s := stakes{autoDelete: map[object]bool{}, sources: map[object][]object{}, neighbours: map[object][]object{}}
 	delays := map[object]bool{}
@@ -61,7 +61,8 @@ func (s stakes) fragile(b binding) bool {
 	return s.autoDelete[source] && (s.own(source) || s.of(source) != object{})
 }
 
-// findStakes notes in the withdrawals of a plan what they would harm.
+// findStakes notes for each queue and exchange that a plan deletes whether that would remove a binding of an object which
+// only Warren has.
 func (s *Service) findStakes(ctx context.Context, p plan) error {
 	found := map[string]stakes{}
 	for i, w := range p.withdrawn {

@@ -26,6 +26,7 @@ type entry struct {
 	Name, VHost, User, Component, Exchange string
 }
 
+// key names the definition in the record's list of what is imported.
 func (e entry) key() string {
 	if e.definition.Section == admin.SectionTopicPermissions {
 		return keyOf(e.definition.Section, e.User, e.Exchange)
@@ -33,7 +34,7 @@ func (e entry) key() string {
 	return keyOf(cmp.Or(e.Component, e.definition.Section), cmp.Or(e.User, e.Name))
 }
 
-// digest changes with the definition of a user.
+// digest is a hash of a user's definition, by which a later import notices a change. It is empty for other definitions.
 func (e entry) digest() string {
 	if e.definition.Section != admin.SectionUsers {
 		return ""
@@ -133,8 +134,10 @@ func (s *Service) objects(ctx context.Context, r record) ([]admin.Definition, ma
 	return all, t.keys(), err
 }
 
-// choose marks the settings that a virtual host needs imported, and adds all that it has from the old cluster to now. A user is imported again
-// only after a change in the old cluster: another virtual host may have switched, and the user been changed or deleted in Warren since.
+// choose sets take[i] for each of the settings that the virtual host needs imported, and lists in now the keys of all that
+// it has from the old cluster. With shared, that includes all users and the global parameters. A user is imported again
+// only after a change in the old cluster: another virtual host may have switched, and the user been changed or deleted in
+// Warren since.
 func (s *Service) choose(r record, settings []entry, shared bool, take []bool, now map[string]string) {
 	users := map[string]bool{}
 	for _, e := range settings {
@@ -158,8 +161,9 @@ func (s *Service) choose(r record, settings []entry, shared bool, take []bool, n
 	}
 }
 
-// apply deletes and imports, and writes records with the import. It does nothing if the import would be refused. What the old cluster has
-// declared anew with other properties is replaced; differing names what Warren has with other properties for another reason.
+// apply carries out a plan: it deletes what is withdrawn, and then imports the definitions and writes the records as one
+// change. It does nothing if the import would be refused. What the old cluster has declared anew with other properties is
+// replaced. The second result names what Warren still has with other properties.
 func (s *Service) apply(ctx context.Context, p plan, dryRun bool, o check.Options, records []*record) (admin.ImportReport, []string, error) {
 	o.Adopted = true
 	trial, err := s.Import(ctx, p.definitions, true, o)
@@ -209,6 +213,8 @@ func (s *Service) Start(ctx context.Context, q admin.AdoptionStart) (report admi
 	return report, err
 }
 
+// start examines the selected virtual hosts of the old cluster, imports their definitions, and writes their records. It
+// imports nothing if one of them is refused.
 func (s *Service) start(ctx context.Context, q admin.AdoptionStart) (report admin.AdoptionReport, err error) {
 	if err := s.notSealed(); err != nil {
 		return report, err
@@ -272,7 +278,8 @@ func (s *Service) start(ctx context.Context, q admin.AdoptionStart) (report admi
 	return report, err
 }
 
-// look adds a virtual host to the report, and returns its record with the addresses and options of a.
+// look examines one virtual host in both clusters, and adds its figures and findings to the report. It returns the record
+// with the addresses and options of a. It refuses a new adoption of a virtual host that is in use in Warren.
 func (s *Service) look(ctx context.Context, vhost string, a parameter.Adoption, settings []entry, report *admin.AdoptionReport) (record, error) {
 	r, err := s.record(vhost)
 	fresh := errors.Is(err, errNotAdopted)

@@ -27,7 +27,8 @@ var (
 	fingerprintSeed = maphash.MakeSeed()
 )
 
-// markOf leaves out the headers and the exchange, which change on the way back.
+// markOf returns a delivery's offset and fingerprint. The fingerprint leaves out the headers and the exchange, which change
+// on the way back.
 func markOf(d *outbound.Received) mark {
 	offset, _ := bridge.Offset(d)
 	id := property.Edit(d.Properties).Text(property.MessageID)
@@ -105,8 +106,8 @@ func (c *carrier) examineStream(ctx context.Context, name string) (p *streamPair
 	return p, p.compare(ctx)
 }
 
-// holds reports whether the streams are still those of a checkpoint. Once the destination serves, its clients may do
-// with theirs what they like.
+// holds reports whether a checkpoint is still valid: the source has the same message at its offset, and the destination has
+// not become shorter. Once the destination serves clients, its length does not matter.
 func (p *streamPair) holds(ctx context.Context, at checkpoint) (bool, error) {
 	if p.sourceEnd <= at.last.offset || p.destinationEnd < at.destinationEnd && !p.sweeping {
 		return false, nil
@@ -155,7 +156,8 @@ func (p *streamPair) reader(ctx context.Context, c *bridge.Connection, end int64
 	}}
 }
 
-// follow runs a flow from an offset of the stream until address has had enough. What is under way then is still handled.
+// follow runs a flow that reads the stream from an offset on, until address reports that it has had enough. The deliveries
+// that are under way then are still handled. It fails if the stream stops delivering before that.
 func (p *streamPair) follow(
 	ctx context.Context, c *bridge.Connection, from int64, flow bridge.Flow,
 	address func(*outbound.Received) (l bridge.Letter, enough bool),

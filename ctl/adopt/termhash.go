@@ -32,16 +32,16 @@ func (h termHash) with(value, kind uint32) termHash {
 	return termHash(c)
 }
 
-// number takes one below 2^27.
+// number adds an integer, which must be below 2^27.
 func (h termHash) number(n uint32) termHash { return h.with(n, golden) }
 
-// tuple begins one; its elements follow.
+// tuple adds the beginning of a tuple of this size; its elements follow.
 func (h termHash) tuple(size uint32) termHash { return h.with(size, forTuple) }
 
 // end ends a list, whose beginning leaves no trace.
 func (h termHash) end() termHash { return h.with(tagOfEnd, forEnd) }
 
-// atom takes one of ASCII that does not begin the term.
+// atom adds an atom. It must be ASCII, and not the first part of the term.
 func (h termHash) atom(name string) termHash {
 	var value uint32
 	for i := range len(name) {
@@ -52,6 +52,7 @@ func (h termHash) atom(name string) termHash {
 	return h.with(value, forAtom)
 }
 
+// binary adds a binary with the bytes of text.
 func (h termHash) binary(text string) termHash {
 	a, b, c := uint32(golden), uint32(golden), uint32(h)+forBinary
 	if text == "" {

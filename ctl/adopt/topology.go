@@ -55,6 +55,7 @@ func (q queue) movesOrIsCopied() bool { return q.moves() || q.isStream() }
 // reserved reports whether RabbitMQ refuses to declare a queue of this name, and skips it in an import.
 func (q queue) reserved() bool { return strings.HasPrefix(q.Name, "amq.") }
 
+// mayHold reports whether the queue has messages, or could not be counted.
 func (q queue) mayHold() bool { return q.Messages > 0 || q.uncounted }
 
 // names are those of the queues for which f holds, sorted.
@@ -97,7 +98,7 @@ func long(all []queue) []string {
 	})
 }
 
-// binding has the key by which the HTTP API deletes it.
+// binding is a binding of either cluster. Key is the name by which RabbitMQ's HTTP API deletes it.
 type binding struct {
 	info.Binding
 	Key string `json:"properties_key,omitempty"`
@@ -112,6 +113,7 @@ func identity(b info.Binding) string {
 	return canonical(b.Arguments, b.Source, b.DestinationKind, b.Destination, b.RoutingKey)
 }
 
+// canonical encodes properties and arguments as JSON with sorted keys, so that equal objects give equal text.
 func canonical(arguments info.Arguments, properties ...any) string {
 	var args any
 	text, _ := json.Marshal(arguments) // what JSON cannot hold counts as no arguments, on both sides
@@ -120,7 +122,7 @@ func canonical(arguments info.Arguments, properties ...any) string {
 	return string(text)
 }
 
-// topology is a virtual host's, in the form of a file of definitions.
+// topology is the exchanges, queues and bindings of a virtual host, in the form of a file of definitions.
 type topology struct {
 	Exchanges []info.Exchange `json:"exchanges,omitempty"`
 	Queues    []queue         `json:"queues,omitempty"`
@@ -139,6 +141,7 @@ type topology struct {
 	ofOld bool
 }
 
+// object identifies an exchange, a queue or a binding within a virtual host. A binding's name is its identity.
 type object struct{ kind, name string }
 
 func (t topology) objects() map[object]bool {
@@ -155,9 +158,11 @@ func (t topology) objects() map[object]bool {
 	return all
 }
 
+// except returns a copy of all without the elements for which f holds.
 func except[T any](all []T, f func(T) bool) []T { return slices.DeleteFunc(slices.Clone(all), f) }
 
-// moving is the part that moves with the virtual host.
+// moving returns the part of t that moves with the virtual host. It leaves out temporary queues, what links and movers have
+// declared for themselves, and the bindings of those.
 func (t topology) moving() (out topology) {
 	out.Queues = except(t.Queues, func(q queue) bool { return !q.movesOrIsCopied() })
 	out.Exchanges = except(t.Exchanges, func(x info.Exchange) bool {
@@ -237,7 +242,7 @@ func (t topology) unlike() []string {
 	return names(t.Queues, func(q queue) bool { was, exists := there[q.Name]; return exists && was != properties(q) })
 }
 
-// within is the part whose exchanges are of the given types.
+// within returns the moving part of t without the exchanges of other types than these. An empty list allows all types.
 func (t topology) within(types []string) topology {
 	if len(types) > 0 {
 		t.Exchanges = except(t.Exchanges, func(x info.Exchange) bool { return !slices.Contains(types, x.Type) })

@@ -69,7 +69,8 @@ func (w withdrawal) String() string {
 	return fmt.Sprintf("%s '%s' in vhost '%s'", w.kind, w.name, w.vhost)
 }
 
-// withdraw deletes the definitions of a plan in Warren, or with dryRun only says so, and adds a line for each to the report.
+// withdraw deletes the withdrawn definitions of a plan in Warren, except those that have to stay, and adds a line for each
+// to the report. With dryRun it only reports.
 func (s *Service) withdraw(ctx context.Context, p plan, dryRun bool, report *admin.ImportReport) error {
 	for _, w := range p.withdrawn {
 		cause, effect := "it was deleted in the old cluster", "so is here"
@@ -134,6 +135,7 @@ func (s *Service) stays(ctx context.Context, of plan, w withdrawal) (why string)
 	return why
 }
 
+// servedHere reports whether Warren is the home of a virtual host, which it also is for one that is not being adopted.
 func servedHere(st *state.State, vhost string) bool {
 	p := st.Adoption(vhost)
 	if p == nil {
@@ -143,6 +145,7 @@ func servedHere(st *state.State, vhost string) bool {
 	return err != nil || a.Here
 }
 
+// remove deletes one definition in Warren. It is no error if the definition is gone already.
 func (s *Service) remove(ctx context.Context, w withdrawal) (err error) {
 	self, named := s.Node(s.Self), admin.Named{VHost: w.vhost, Name: w.name}
 	switch w.kind {
@@ -188,6 +191,7 @@ func (r record) withdrawn(has map[string]string) (all []withdrawal) {
 	return all
 }
 
+// appendSurplus adds notes about the permissions, policies and users with tags that only Warren has.
 func (s *Service) appendSurplus(notes []string, r record, settings []entry) []string {
 	s.View(func(st *state.State) {
 		notes = append(notes, surplus(r, settings, st.Permissions(r.vhost), st.Policies(r.vhost, false), st.Policies(r.vhost, true))...)

@@ -76,7 +76,7 @@ func (a *addresser) noteExpiry(expiration string) {
 
 // open returns a channel for the queue's messages. The declaration also tells Warren which queue they are for.
 func (a *addresser) open() (*outbound.Channel, error) {
-	l := looker{conn: a.to}
+	l := queueInspector{conn: a.to}
 	_, err := l.look(a.queue.Name)
 	if outbound.Missing(err) && a.queue.reserved() && !a.to.URI.Local {
 		return nil, fmt.Errorf("RabbitMQ cannot declare queues whose names begin with 'amq.'; %s: %w", cureForReserved, err)

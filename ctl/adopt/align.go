@@ -28,7 +28,7 @@ func align(ctx context.Context, home, other side) (want topology, err error) {
 		return want, err
 	}
 	atHome := want.objects()
-	own := have.stakes(func(o object) bool { return o.kind == kindExchange && !atHome[o] })
+	own := have.dependents(func(o object) bool { return o.kind == kindExchange && !atHome[o] })
 	// A delayed exchange would take its messages along, and not all of those can be counted.
 	precious := func(x info.Exchange) bool {
 		return x.Type == exchange.Delayed || own.of(object{kindExchange, x.Name}) != object{}
@@ -104,7 +104,7 @@ func compared(ctx context.Context, home side, whole, have topology, types []stri
 // rebind changes a side's topology from have to want: it removes stale bindings and declares what is lacking. Removals come
 // first, because a hash exchange ignores a second binding of a queue. But a binding whose removal could make its
 // auto-delete exchange vanish goes last, and only if that exchange gets another.
-func rebind(ctx context.Context, of side, have, want topology, own stakes) (err error) {
+func rebind(ctx context.Context, of side, have, want topology, own dependents) (err error) {
 	stale := have.stale(want)
 	if first := except(stale, own.fragile); len(first) > 0 {
 		if err = of.unbind(ctx, first); err == nil {

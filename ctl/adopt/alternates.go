@@ -15,7 +15,7 @@ import (
 const alternateKey = "alternate-exchange"
 
 // compareAlternates finds the alternate exchanges, and the exchanges that will have none or another in the other cluster.
-func (e *estate) compareAlternates(ctx context.Context, home, other side, r record) error {
+func (e *inventory) compareAlternates(ctx context.Context, home, other side, r record) error {
 	now, err := home.policies(ctx)
 	if err != nil {
 		return err

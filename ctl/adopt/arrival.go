@@ -15,14 +15,14 @@ import (
 
 const deadLetterKey, deadLetterRoutingKey = "dead-letter-exchange", "dead-letter-routing-key"
 
-// passage pairs a queue at the source with the queue of the same name at the destination.
-type passage struct{ from, to queue }
+// queuePair pairs a queue at the source with the queue of the same name at the destination.
+type queuePair struct{ from, to queue }
 
 // load is what a queue holds.
 type load struct{ messages, bytes uint64 }
 
 // tighter reports whether the destination has a limit that the source lacks, or a lower one.
-func (p passage) tighter(key string) bool {
+func (p queuePair) tighter(key string) bool {
 	there, limited := p.to.limit(key)
 	was, wasLimited := p.from.limit(key)
 	return limited && (!wasLimited || there < was)
@@ -41,7 +41,7 @@ func (q queue) maxAge() (millis int64, text string) {
 // threats names the destination's settings by which it can drop messages that the source would have kept. now is the
 // queue's expected load, and most its largest. A length limit that the source has too is compared with now, and any other
 // with most.
-func (p passage) threats(now, most load) (all []string) {
+func (p queuePair) threats(now, most load) (all []string) {
 	name := func(key string) {
 		n, _ := p.to.limit(key)
 		all = append(all, fmt.Sprint(key, " ", n))
@@ -81,7 +81,7 @@ func (p passage) threats(now, most load) (all []string) {
 }
 
 // threatsToLetters names the destination's settings by which dead letters take another way, which may lead nowhere.
-func (p passage) threatsToLetters() (all []string) {
+func (p queuePair) threatsToLetters() (all []string) {
 	if !p.from.has(deadLetterKey) {
 		return nil
 	}
@@ -99,15 +99,15 @@ func (p passage) threatsToLetters() (all []string) {
 	return all
 }
 
-// passages pairs the queues that move with their namesakes among there.
-func passages(from, there []queue) (all []passage) {
+// queuePairs pairs the queues that move with their namesakes among there.
+func queuePairs(from, there []queue) (all []queuePair) {
 	byName := map[string]queue{}
 	for _, q := range there {
 		byName[q.Name] = q
 	}
 	for _, q := range from {
 		if to, ok := byName[q.Name]; ok && q.movesOrIsCopied() {
-			all = append(all, passage{q, to})
+			all = append(all, queuePair{q, to})
 		}
 	}
 	return all
@@ -150,8 +150,8 @@ func foresee(ctx context.Context, home, other side, queues []queue, r record) ([
 // threatened names the queues whose destination can drop what arrives. The source's figures are seconds old, and its
 // publishers go on until the cut, so a tighter limit must leave a margin. shared is the load of all queues behind hash
 // exchanges, which any of them may get.
-func (e estate) threatened(sharded []string, shared load) (all []string) {
-	for _, p := range passages(e.queues, e.there) {
+func (e inventory) threatened(sharded []string, shared load) (all []string) {
+	for _, p := range queuePairs(e.queues, e.there) {
 		now := load{p.from.Messages + p.to.Messages, p.from.Bytes + p.to.Bytes}
 		most := now
 		if slices.Contains(sharded, p.from.Name) {
@@ -201,7 +201,7 @@ func (c *carrier) checkArrivals(ctx context.Context, from, to side, source, ther
 		known[q.Name] = true
 	}
 	there = slices.Concat(there, except(source, func(q queue) bool { return known[q.Name] })) // declared since, as in the source
-	for _, p := range passages(ours.apply(source, false), theirs.apply(there, false)) {
+	for _, p := range queuePairs(ours.apply(source, false), theirs.apply(there, false)) {
 		p.from.inOld, p.to.inOld = c.to.URI.Local, !c.to.URI.Local
 		c.checkArrival(p)
 	}
@@ -216,7 +216,7 @@ func (c *carrier) inherits(queue string) (may bool) {
 
 // checkArrival checks one queue whose destination has stricter settings than its source. It records in the ledger how many
 // of the moved messages are missing there, if that can be counted, and which settings can have dropped them.
-func (c *carrier) checkArrival(p passage) {
+func (c *carrier) checkArrival(p queuePair) {
 	t := c.ledger.tally(p.from.Name)
 	sent := t.moved - t.checked
 	defer c.ledger.update(t.Name, func(u *tally) { u.checked = t.moved })
@@ -252,9 +252,9 @@ func (c *carrier) checkArrival(p passage) {
 
 // displaced names those of a destination's streams whose retention can remove messages that only they have, to make room for the copy.
 // With retention in the source, the next move would take those for messages that it has removed.
-func (s *Service) displaced(ctx context.Context, vhost string, all []passage) []string {
+func (s *Service) displaced(ctx context.Context, vhost string, all []queuePair) []string {
 	retains := func(q queue) bool { _, age := q.maxAge(); return age != "" || q.has("max-length-bytes") }
-	limited := pick(all, func(p passage) (string, bool) {
+	limited := pick(all, func(p queuePair) (string, bool) {
 		return p.to.Name, p.to.isStream() && !p.to.absent && (retains(p.from) || retains(p.to))
 	})
 	if len(limited) == 0 {

@@ -55,7 +55,7 @@ func TestLimitsOfTheDestinationAreForeseen(t *testing.T) {
 			user, `[]`, "max-length-bytes 5, max-age 1h"},
 		{stream, user, one(`"max-length-bytes":200,"max-age":"1h"`), "max-length-bytes 200, max-age 1h"},
 	} {
-		var e estate
+		var e inventory
 		bt.Check(t, json.Unmarshal([]byte("["+c.home+"]"), &e.queues))
 		var back record
 		back.Here = true

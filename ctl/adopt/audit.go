@@ -24,13 +24,13 @@ func (c *carrier) audit(ctx context.Context, from side) error {
 	if err != nil {
 		return err
 	}
-	all, err := c.weigh(ctx, from)
+	all, err := c.listWithFigures(ctx, from)
 	if err != nil {
 		return err
 	}
 	// The figures of such a queue may not show yet what was dead-lettered just before the cut.
 	if slices.ContainsFunc(all, queue.keepsDeadLetters) && !c.from.URI.Local && retry.Sleep(ctx, statisticsLag) {
-		if all, err = c.weigh(ctx, from); err != nil {
+		if all, err = c.listWithFigures(ctx, from); err != nil {
 			return err
 		}
 	}
@@ -54,7 +54,7 @@ func (c *carrier) audit(ctx context.Context, from side) error {
 		if _, err := c.round(ctx, suspects, false); err != nil { // they may have just arrived
 			return err
 		}
-		if all, err = c.weigh(ctx, from); err != nil {
+		if all, err = c.listWithFigures(ctx, from); err != nil {
 			return err
 		}
 		still := names(all, holds)
@@ -72,12 +72,12 @@ func (c *carrier) audit(ctx context.Context, from side) error {
 	if err := c.auditCopies(ctx, names(all, func(q queue) bool { return !q.Exclusive && !q.isStream() })); err != nil {
 		return err
 	}
-	return eachQueue(ctx, c.from, streams, func(_ *looker, name string) error { return c.auditStream(ctx, name) })
+	return eachQueue(ctx, c.from, streams, func(_ *queueInspector, name string) error { return c.auditStream(ctx, name) })
 }
 
 // auditCopies finds the queues whose damaged messages may come back from a copy that is away. No count includes those.
 func (c *carrier) auditCopies(ctx context.Context, queues []string) error {
-	return eachQueue(ctx, c.from, queues, func(_ *looker, name string) error {
+	return eachQueue(ctx, c.from, queues, func(_ *queueInspector, name string) error {
 		if c.ledger.tally(name).skipped {
 			return nil
 		}

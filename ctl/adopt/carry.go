@@ -87,9 +87,12 @@ func (c *carrier) carry(ctx context.Context, source *outbound.Channel, name stri
 		err := flow.Run(ctx)
 		asked := min(int(flow.Count), moved+flow.Window)
 		orderly := !started || errors.Is(err, ctx.Err()) // a run that is told to end reads what it has asked for
-		unread := err != nil && deliveries.limit >= 0 && (source.Err() != nil || !orderly && len(deliveries.counts) < asked)
+		leftSome := !orderly && len(deliveries.counts) < asked
+		// unread: deliveries whose counts nobody has seen may have gone back to the source.
+		unread := err != nil && deliveries.limit >= 0 && (source.Err() != nil || leftSome)
 		// A delivery that crosses the cancel of a short run goes back, too. It is fresh, so only a limit of 0 drops it.
-		unread = unread || err == nil && moved < int(flow.Count) && deliveries.limit == 0
+		endedShort := err == nil && moved < int(flow.Count)
+		unread = unread || (endedShort && deliveries.limit == 0)
 		c.ledger.update(name, func(t *tally) {
 			t.size, t.taken = max(largest, t.size/2), taken
 			deliveries.giveBack(t, moved)

@@ -77,7 +77,9 @@ func (s *Service) noVisitorsApart(r record) error {
 	s.View(func(st *state.State) { vhosts = st.Vhosts() })
 	apart := pick(vhosts, func(v *state.Vhost) (string, bool) {
 		other, err := s.record(v.Name)
-		together := err != nil && r.Here || err == nil && other.Here == r.Here && other.Phase == parameter.Settled
+		bothInWarren := err != nil && r.Here
+		sameHome := err == nil && other.Here == r.Here && other.Phase == parameter.Settled
+		together := bothInWarren || sameHome
 		return v.Name, !together && slices.Contains(s.usedBy(v.Name), r.vhost)
 	})
 	if len(apart) > 0 {

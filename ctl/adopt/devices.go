@@ -159,7 +159,7 @@ func (v overview) mqttPorts() []string {
 }
 
 // deviceFindings adds the findings about MQTT clients, sessions, wills and retained messages.
-func (e estate) deviceFindings(add func(risk, text string, about []string)) {
+func (e inventory) deviceFindings(add func(risk, text string, about []string)) {
 	sessions := names(e.queues, func(q queue) bool { return q.moves() && state.IsSessionQueue(q.Name) })
 	clients := e.speaking("MQTT")
 	if e.back {

@@ -41,7 +41,7 @@ func TestOptionsOfSubscriptionsAreRead(t *testing.T) {
 	if got := subscriptionsOf(t, theirs); err != nil || !slices.Equal(got, want) || len(theirs.Queues) != 2 {
 		t.Fatalf("%v: %d queues, and the subscriptions %q", err, len(theirs.Queues), got)
 	}
-	found := estate{topology: theirs}.findings()
+	found := inventory{topology: theirs}.findings()
 	if len(found) != 1 || !slices.Equal(found[0].about, []string{"far of mqtt-subscription-aqos1"}) {
 		t.Errorf("the findings are %v", found)
 	}
@@ -70,7 +70,7 @@ func TestNewSubscriptionsGoBackWithoutOptions(t *testing.T) {
 
 func TestWayBackAsksBeforeItLeavesMQTTBehind(t *testing.T) {
 	session, group := queue{Name: "mqtt-subscription-aqos1"}, queue{Name: "mqtt-subscription-$share/g/a"}
-	for about, e := range map[string]estate{
+	for about, e := range map[string]inventory{
 		"":                  {stock: stock{queues: []queue{session}}},
 		group.Name:          {stock: stock{queues: []queue{session, group}}},
 		"amq.mqtt.sessions": {tables: []string{"amq.mqtt.sessions"}},

@@ -29,7 +29,7 @@ func (q queue) expiresWithin(d time.Duration) bool {
 }
 
 // expiryFindings adds the queues that the mover may fail to keep. ahead are those that are copied before the cut.
-func (e estate) expiryFindings(add func(risk, text string, about []string), s shards, ahead []string) {
+func (e inventory) expiryFindings(add func(risk, text string, about []string), s shards, ahead []string) {
 	add("limits", "consumers hold messages of these queues beyond their time to live, which are dropped when they reconnect; let them "+
 		"finish, or route the dead letters to a queue with room", e.overdueLosses())
 	add("limits", "messages of these queues are older than their message-ttl policy, and would get that time to live by moving; "+
@@ -65,7 +65,7 @@ func (j *job) keep(ctx context.Context, r record) {
 		if conn == nil {
 			continue
 		}
-		_ = eachQueue(ctx, conn, queues, func(l *looker, name string) error { // a round reports failures
+		_ = eachQueue(ctx, conn, queues, func(l *queueInspector, name string) error { // a round reports failures
 			_, err := l.look(name)
 			if err == nil || outbound.Refused(err, door.NotFound) {
 				j.ledger.update(name, func(t *tally) { t.used = time.Now() })

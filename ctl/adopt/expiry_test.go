@@ -47,6 +47,6 @@ func TestQueueThatHasExpiredAtItsSourceIsInTheAccount(t *testing.T) {
 }
 
 func TestQuorumQueueThatExpiresIsARisk(t *testing.T) {
-	e := estate{stock: stock{queues: []queue{{Name: "q", Type: quorum, Arguments: door.Table{"x-expires": int64(3_600_000)}.Describe()}}}}
+	e := inventory{stock: stock{queues: []queue{{Name: "q", Type: quorum, Arguments: door.Table{"x-expires": int64(3_600_000)}.Describe()}}}}
 	bt.Says(t, e.accepted(nil), "lets these quorum queues expire")
 }

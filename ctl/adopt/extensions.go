@@ -74,7 +74,7 @@ func (o old) withoutExtensions(ctx context.Context, all []queue) ([]queue, error
 }
 
 // extensionFindings adds the findings about paused queues, delayed retries and arguments that only Warren has.
-func (e estate) extensionFindings(add func(risk, text string, about []string)) {
+func (e inventory) extensionFindings(add func(risk, text string, about []string)) {
 	if !e.back {
 		add("paused", "these queues are paused in Warren, so their consumers get nothing after the switch; run rabbitmqctl resume_queue",
 			names(e.there, func(q queue) bool { return q.paused }))

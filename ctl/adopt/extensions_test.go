@@ -32,7 +32,7 @@ func TestArgumentsThatRabbitMQRefuses(t *testing.T) {
 
 func TestWayBackNamesQueuesThatOnlyRetriesKeep(t *testing.T) {
 	expires := info.Arguments{{Name: "x-expires", Value: info.Value{Int: 4000}}}
-	e := estate{back: true}
+	e := inventory{back: true}
 	e.queues = []queue{{Name: "kept", Arguments: expires, delayed: true}, {Name: "used", Arguments: expires}, {Name: "lasting", delayed: true}}
 	var got []string
 	e.extensionFindings(func(risk, _ string, about []string) {

@@ -122,7 +122,8 @@ func (s *Service) noClientsLeft(ctx context.Context, r record, ignore bool) erro
 func queuesEmpty(ctx context.Context, other side, all []queue, ignoreClients bool) error {
 	// A passive declaration does not count what a client holds. And it calls a quorum queue empty whose leader is slow or away.
 	held := func(q queue) bool {
-		return q.moves() && (q.Type == quorum && q.Messages > 0 || q.letters || ignoreClients && q.Unacknowledged > 0)
+		inQuorumQueue, withClients := q.Type == quorum && q.Messages > 0, ignoreClients && q.Unacknowledged > 0
+		return q.moves() && (inQuorumQueue || q.letters || withClients)
 	}
 	if left := names(all, held); len(left) > 0 {
 		return fmt.Errorf("messages are left in the cluster being retired, in the queues %s", some(left))
@@ -133,7 +134,7 @@ func queuesEmpty(ctx context.Context, other side, all []queue, ignoreClients boo
 	}
 	defer conn.Close()
 	replicated := names(all, func(q queue) bool { return q.Type == quorum })
-	return eachQueue(ctx, conn, names(all, func(q queue) bool { return !q.Exclusive && !q.isStream() }), func(l *looker, name string) error {
+	return eachQueue(ctx, conn, names(all, func(q queue) bool { return !q.Exclusive && !q.isStream() }), func(l *queueInspector, name string) error {
 		q, err := l.look(name)
 		if _, doubtful := slices.BinarySearch(replicated, name); err == nil && doubtful && q.Messages+q.Consumers == 0 {
 			q, _, err = l.verify(name)

@@ -26,7 +26,7 @@ const inexactBindings = "these bindings have a key or a header's value that may 
 	"bind them again by AMQP after the move"
 
 // bindingFindings adds the findings about bindings and server-named queues that do not arrive as they are.
-func (e estate) bindingFindings(add func(risk, text string, about []string)) {
+func (e inventory) bindingFindings(add func(risk, text string, about []string)) {
 	add("binding-values", inexactBindings, e.topology.inexact())
 	add("temporary-queues", "RabbitMQ cannot declare these server-named queues, so they stay behind, and what is published for them is lost",
 		names(e.there, func(q queue) bool { return e.back && q.absent && q.reserved() && q.moves() }))

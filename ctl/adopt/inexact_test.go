@@ -64,7 +64,7 @@ func TestWhatRabbitMQWouldRefuseStaysBehind(t *testing.T) {
 
 func TestNumbersInBindingsAreNoted(t *testing.T) {
 	ours := topology{Bindings: []binding{boundBy("h", "numbered", door.Table{"a": int8(1)}), boundBy("h", "named", door.Table{"a": "b", "c": true})}}
-	if got := (estate{topology: ours}).findings(); len(got) != 1 || got[0].risk != "" || !slices.Equal(got[0].about, []string{"from 'h' to 'numbered'"}) {
+	if got := (inventory{topology: ours}).findings(); len(got) != 1 || got[0].risk != "" || !slices.Equal(got[0].about, []string{"from 'h' to 'numbered'"}) {
 		t.Errorf("findings: %v", got)
 	}
 }

@@ -195,14 +195,14 @@ func (j *job) work(ctx context.Context, r record) (next parameter.Adoption, err 
 			return next, err
 		}
 	}
-	if err := j.obeyed(ctx, r); err != nil {
+	if err := j.awaitClosedClients(ctx, r); err != nil {
 		return next, err
 	}
 	if r.Phase == parameter.Settled {
 		r.Handover, err = false, j.sweep(ctx, c, from, to, r)
 		return r.Adoption, err
 	}
-	if err := j.relieve(ctx, r); err != nil {
+	if err := j.prepareLinks(ctx, r); err != nil {
 		return next, err
 	}
 	t, err := alignDuringMove(ctx, from, to)
@@ -230,7 +230,7 @@ func (j *job) advance(ctx context.Context, c *carrier, r record, t topology) (ne
 	c.noteSharded(queues)
 	firstRead := r.Here && r.Phase == parameter.Preparing // it can find damage, so Warren's losses are noted before it
 	if _, whole := j.ledger.split(); r.Phase == parameter.Copying || !whole || firstRead {
-		if _, err := c.weigh(ctx, from); err != nil {
+		if _, err := c.listWithFigures(ctx, from); err != nil {
 			return next, err
 		}
 	}
@@ -272,8 +272,8 @@ func (j *job) advance(ctx context.Context, c *carrier, r record, t topology) (ne
 	return prepare(ctx, c, from, queues, r.Adoption)
 }
 
-// weigh lists the source's queues with their sizes and policies, and enters them into the ledger.
-func (c *carrier) weigh(ctx context.Context, from side) ([]queue, error) {
+// listWithFigures lists the source's queues with their sizes and policies, and enters them into the ledger.
+func (c *carrier) listWithFigures(ctx context.Context, from side) ([]queue, error) {
 	all, err := from.queues(ctx, true)
 	if err == nil {
 		c.ledger.list(all, true)
@@ -310,8 +310,8 @@ func (c *carrier) toOld(from side) *bridge.Connection {
 	return c.to
 }
 
-// obeyed waits until every running node has closed the client connections that this version of the record no longer allows.
-func (j *job) obeyed(ctx context.Context, r record) error {
+// awaitClosedClients waits until every running node has closed the client connections that this version of the record no longer allows.
+func (j *job) awaitClosedClients(ctx context.Context, r record) error {
 	ctx, cancel := context.WithTimeout(ctx, obeyLimit)
 	defer cancel()
 	var nodes []*state.Node
@@ -406,7 +406,7 @@ func (j *job) sweepOnce(ctx context.Context, c *carrier, from, to side, thorough
 // prepare counts the queues in both clusters, which finds what would make a cut fail before any client notices. It returns
 // the next phase: copying if further queues are long enough to be withheld, and otherwise cutting.
 func prepare(ctx context.Context, c *carrier, home side, queues []string, a parameter.Adoption) (parameter.Adoption, error) {
-	all, err := c.weigh(ctx, home)
+	all, err := c.listWithFigures(ctx, home)
 	if err == nil {
 		err = c.count(ctx, queues)
 	}

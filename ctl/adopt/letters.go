@@ -17,7 +17,7 @@ const (
 )
 
 // expiresSoon says whether a queue's message-ttl can pass during the move.
-func (e estate) expiresSoon(q queue) bool {
+func (e inventory) expiresSoon(q queue) bool {
 	ttl, set := q.limit("message-ttl")
 	return set && uint64(ttl) < leastMoveMillis+millisPerMessage*(e.Messages+e.Bytes/messageBytes)
 }
@@ -41,7 +41,7 @@ func (q queue) limits() (l loss.Limits) {
 
 // predict follows the arrivals through the dead letter exchanges of the queues among, and says where they end up or are
 // lost. adjust completes the description of each queue.
-func (e estate) predict(among []queue, arrivals []loss.Arrival, adjust func(queue, *loss.Queue)) loss.Outcome {
+func (e inventory) predict(among []queue, arrivals []loss.Arrival, adjust func(queue, *loss.Queue)) loss.Outcome {
 	facts := map[string]*loss.Queue{}
 	for _, q := range among {
 		f := &loss.Queue{Refuses: q.rejects(), Holds: q.amount(q.Messages), KeepsLetters: q.has(deadLetterKey) && q.keepsDeadLetters()}
@@ -66,7 +66,7 @@ func (q queue) dying(messages uint64) loss.Arrival {
 }
 
 // overdueLosses names the queues whose overdue messages reach no other queue, or one that has no room for them.
-func (e estate) overdueLosses() []string {
+func (e inventory) overdueLosses() []string {
 	overdue := pick(e.queues, func(q queue) (loss.Arrival, bool) { return q.dying(q.overdue), q.moves() && q.overdue > 0 })
 	risks := e.predict(e.queues, overdue, func(queue, *loss.Queue) {}).Risks()
 	return pick(overdue, func(a loss.Arrival) (string, bool) {
@@ -75,7 +75,7 @@ func (e estate) overdueLosses() []string {
 }
 
 // floodedTargets names the queues that have no room for all that waits in the delay queues before them.
-func (e estate) floodedTargets() []string {
+func (e inventory) floodedTargets() []string {
 	consumed := map[string]bool{}
 	for _, c := range e.consumers {
 		consumed[c.Queue.Name] = true
@@ -93,12 +93,12 @@ func (e estate) floodedTargets() []string {
 
 // waitingLosses names the queues that lose the messages which expire in those that are copied ahead, while their consumers wait. These
 // may double meanwhile. Without a message-ttl, any message may have an expiration of its own, which no listing shows.
-func (e estate) waitingLosses(ahead []string) []string {
+func (e inventory) waitingLosses(ahead []string) []string {
 	soon, passing := names(e.queues, e.expiresSoon), names(e.queues, func(q queue) bool { return q.has(deadLetterKey) })
 	expiring := pick(e.queues, func(q queue) (loss.Arrival, bool) {
 		return q.dying(2 * q.Messages), slices.Contains(ahead, q.Name) && (e.expiresSoon(q) || !q.has("message-ttl"))
 	})
-	there := pick(passages(e.queues, e.there), func(p passage) (queue, bool) { // the limits of both clusters apply
+	there := pick(queuePairs(e.queues, e.there), func(p queuePair) (queue, bool) { // the limits of both clusters apply
 		p.to.Messages, p.to.Bytes = p.to.Messages+p.from.Messages, p.to.Bytes+p.from.Bytes
 		return p.to, true
 	})

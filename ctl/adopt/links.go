@@ -65,9 +65,9 @@ func (l link) same(other link) bool {
 	return l.sameName(other) && json.Unmarshal(l.Value, &a) == nil && json.Unmarshal(other.Value, &b) == nil && reflect.DeepEqual(a, b)
 }
 
-// relieve does the part of a move to Warren that concerns links. It marks the positions of Warren's shovels as unknown, and
+// prepareLinks does the part of a move to Warren that concerns links. It marks the positions of Warren's shovels as unknown, and
 // clears the old cluster's links once messages are to leave it.
-func (j *job) relieve(ctx context.Context, r record) error {
+func (j *job) prepareLinks(ctx context.Context, r record) error {
 	if r.Here {
 		return nil
 	}

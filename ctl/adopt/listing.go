@@ -44,7 +44,7 @@ func (o old) queues(ctx context.Context, figures bool) (all []queue, err error) 
 	if err := g.Wait(); err != nil {
 		return nil, err
 	}
-	absent, err := o.absentees(ctx, totals, statistics, len(down) > 0)
+	absent, err := o.omittedFromTotals(ctx, totals, statistics, len(down) > 0)
 	if err != nil {
 		return nil, err
 	}
@@ -53,10 +53,10 @@ func (o old) queues(ctx context.Context, figures bool) (all []queue, err error) 
 	return except(all, queue.passesThrough), nil
 }
 
-// absentees returns the queues that the totals leave out, without figures. others are those of the statistics. While a node
+// omittedFromTotals returns the queues that the totals leave out, without figures. others are those of the statistics. While a node
 // is down it also finds queues by their default bindings. While all nodes run, a temporary queue that is missing has just
 // come or gone, and is left out.
-func (o old) absentees(ctx context.Context, totals []total, others []queue, nodeIsDown bool) (absent []total, _ error) {
+func (o old) omittedFromTotals(ctx context.Context, totals []total, others []queue, nodeIsDown bool) (absent []total, _ error) {
 	if nodeIsDown { // with management.enable_queue_totals, each listing of queues is that of the totals
 		var bindings []struct{ Source, Destination string }
 		if err := o.get(ctx, "bindings/"+url.PathEscape(o.vhost)+"?columns=source,destination", &bindings); err != nil {
@@ -108,7 +108,11 @@ func measure(totals []total, statistics []queue, rules policies) (all []queue) {
 			q.Policy = append(q.Policy, userPolicy(q)...)
 		}
 		for i, p := range slices.Concat(rules.operator, rules.user) {
-			if i < len(rules.operator) && p.Name == t.OperatorPolicy || i >= len(rules.operator) && p.Name == t.PolicyName {
+			applied := t.PolicyName
+			if i < len(rules.operator) {
+				applied = t.OperatorPolicy
+			}
+			if p.Name == applied {
 				q.Policy = append(q.Policy, p.Definition...)
 			}
 		}

@@ -55,7 +55,7 @@ func TestDeletionOfAnExchangeIsNoSetting(t *testing.T) {
 }
 
 func TestQueueDoesNotGoBackIntoAStream(t *testing.T) {
-	var e estate
+	var e inventory
 	e.queues, e.there = []queue{{Name: "q"}}, []queue{{Name: "q", Type: "stream"}}
 	bt.Check(t, e.streamsFit())
 	e.back = true

@@ -28,7 +28,7 @@ func (s *Service) CheckMove(ctx context.Context, c admin.AdoptionChange) error {
 
 // obstacles surveys a virtual host, and returns all that stands in the way of its move in one error. next says that the
 // move begins at once, so its own import will report unsupported definitions.
-func (s *Service) obstacles(ctx context.Context, r record, c admin.AdoptionChange, settings []entry, next bool) (e estate, err error) {
+func (s *Service) obstacles(ctx context.Context, r record, c admin.AdoptionChange, settings []entry, next bool) (e inventory, err error) {
 	if err := s.old(r).oneCluster(ctx); err != nil {
 		return e, err
 	}
@@ -66,7 +66,7 @@ func (s *Service) obstacles(ctx context.Context, r record, c admin.AdoptionChang
 	}
 	if err == nil && !slices.Contains(c.Accept, "limits") {
 		err = e.compareAlternates(ctx, home, other, r)
-		e.displaced = s.displaced(ctx, r.vhost, passages(e.queues, e.there))
+		e.displaced = s.displaced(ctx, r.vhost, queuePairs(e.queues, e.there))
 	}
 	if err != nil {
 		return e, errors.Join(clientsLeft, err)

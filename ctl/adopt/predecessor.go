@@ -22,7 +22,8 @@ var errPredecessor = errors.New("the previous worker fell silent, and the old cl
 // predecessorGone refuses while a mover that was declared down may hold messages of the source.
 func (j *job) predecessorGone(ctx context.Context, r record, from side) error {
 	source, isOld := from.(old)
-	if j.takenOver.IsZero() || !isOld || r.Phase != parameter.Copying && r.Phase != parameter.Cutting {
+	takesMessages := r.Phase == parameter.Copying || r.Phase == parameter.Cutting
+	if j.takenOver.IsZero() || !isOld || !takesMessages {
 		return nil
 	}
 	lost := bridge.LostConnection{At: j.takenOver, Grace: lastWork}
@@ -47,6 +48,7 @@ func (o old) hasMover(ctx context.Context) (bool, error) {
 		if address, _, _ := strings.Cut(c.Name, " -> "); own[address] != "" {
 			return false
 		}
-		return textOf(c.Properties, "connection_name") == moverName || len(c.Properties) == 0 && c.via == "" && c.User == user
+		unnamedOfSameUser := len(c.Properties) == 0 && c.via == "" && c.User == user
+		return textOf(c.Properties, "connection_name") == moverName || unnamedOfSameUser
 	}), err
 }

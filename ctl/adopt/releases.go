@@ -39,7 +39,7 @@ func (r release) deliveryLimit(q queue) (n int, limited bool) {
 }
 
 // releaseFindings adds the findings about behaviour in which the old cluster's release differs from Warren.
-func (e estate) releaseFindings(add func(risk, text string, about []string)) {
+func (e inventory) releaseFindings(add func(risk, text string, about []string)) {
 	if !e.release.since(4, 2) {
 		add("", "RabbitMQ's shovels to AMQP 1.0 send the routing key, the exchange and x- headers as application properties, and Warren's "+
 			"do not; check that the receivers do without them", pick(e.links, func(l link) (string, bool) { return l.Name, l.convertsToAMQP10() }))

@@ -10,7 +10,7 @@ import (
 )
 
 func TestWhatAReleaseImpliesIsNamed(t *testing.T) {
-	var e estate
+	var e inventory
 	bt.Check(t, json.Unmarshal([]byte(`[
 		{"name":"plain","type":"quorum"},
 		{"name":"endless","type":"quorum","arguments":{"x-delivery-limit":-1,"x-single-active-consumer":true}},

@@ -35,8 +35,8 @@ func (f finding) String() string {
 	return fmt.Sprintf("%s: %s (--accept %s)", f.text, some(f.about), f.risk)
 }
 
-// estate is what the home of a virtual host has before a move.
-type estate struct {
+// inventory is what the home of a virtual host has before a move.
+type inventory struct {
 	stock
 	topology  topology
 	consumers []consumer
@@ -71,7 +71,7 @@ type estate struct {
 }
 
 // survey lists the topology, consumers and links of the home, in addition to the queues and clients in has.
-func survey(ctx context.Context, home side, has stock) (e estate, err error) {
+func survey(ctx context.Context, home side, has stock) (e inventory, err error) {
 	e.stock = has
 	if e.topology, err = home.topology(ctx); err == nil {
 		e.consumers, _, err = home.consumers(ctx)
@@ -95,7 +95,7 @@ func survey(ctx context.Context, home side, has stock) (e estate, err error) {
 }
 
 // findings lists all that a move would not carry over as it is, each with the queues, clients or links concerned.
-func (e estate) findings() (all []finding) {
+func (e inventory) findings() (all []finding) {
 	add := func(risk, text string, about []string) {
 		if len(about) > 0 {
 			all = append(all, finding{risk, text, slices.Compact(slices.Sorted(slices.Values(about)))})
@@ -173,7 +173,7 @@ func (e estate) findings() (all []finding) {
 }
 
 // streamFindings adds the findings about the offsets and the retention of streams.
-func (e estate) streamFindings(add func(risk, text string, about []string)) {
+func (e inventory) streamFindings(add func(risk, text string, about []string)) {
 	if e.back {
 		add("streams", "the offsets of streams change if retention has removed messages that the old cluster lacks, if the move is interrupted, "+
 			"and where RabbitMQ begins a segment",
@@ -186,7 +186,7 @@ func (e estate) streamFindings(add func(risk, text string, about []string)) {
 }
 
 // linkFindings adds the findings about shovels and federation links.
-func (e estate) linkFindings(add func(risk, text string, about []string)) {
+func (e inventory) linkFindings(add func(risk, text string, about []string)) {
 	add("links", "shovels from an exchange and federated exchanges lose what waits for them, and what is published until they run again",
 		pick(e.links, func(l link) (string, bool) { return l.Name, e.fromExchange(l) }))
 	add("links", "these queues do not move, so the shovels and federation links that read them, wherever those run, lose what is published "+
@@ -207,13 +207,13 @@ func (e estate) linkFindings(add func(risk, text string, about []string)) {
 }
 
 // speaking names the clients of some protocols.
-func (e estate) speaking(protocols ...string) []string {
+func (e inventory) speaking(protocols ...string) []string {
 	return pick(e.clients, func(c client) (string, bool) { return c.label() + " (" + c.Protocol + ")", c.speaks(protocols...) })
 }
 
 // fateOfClients says what a move means for the clients of a protocol that Warren cannot pass through. kept names what they
 // find afterwards.
-func (e estate) fateOfClients(protocol, kept string) string {
+func (e inventory) fateOfClients(protocol, kept string) string {
 	if e.back {
 		return protocol + " clients are closed and cannot be passed through; point them to the old cluster afterwards"
 	}
@@ -221,7 +221,7 @@ func (e estate) fateOfClients(protocol, kept string) string {
 		"and they find their " + kept + " at Warren's " + protocol + " port afterwards"
 }
 
-func (e estate) fateOfStreamShovels() string {
+func (e inventory) fateOfStreamShovels() string {
 	const cure = "; with a recent number as x-stream-offset they begin there"
 	switch {
 	case e.back && e.forgetful:
@@ -246,7 +246,7 @@ func pick[T, U any](all []T, f func(T) (U, bool)) (out []U) {
 }
 
 // exchanges names the exchanges for whose name and type f holds.
-func (e estate) exchanges(f func(name, kind string) bool) (out []string) {
+func (e inventory) exchanges(f func(name, kind string) bool) (out []string) {
 	for _, x := range e.topology.Exchanges {
 		if f(x.Name, x.Type) {
 			out = append(out, x.Name)
@@ -256,7 +256,7 @@ func (e estate) exchanges(f func(name, kind string) bool) (out []string) {
 }
 
 // fromExchange reports whether a link may have its messages wait in a queue of its own, which goes with it.
-func (e estate) fromExchange(l link) bool {
+func (e inventory) fromExchange(l link) bool {
 	var settings map[string]any
 	_ = json.Unmarshal(l.Value, &settings) // a set of upstreams is no object, and runs nothing
 	if l.Component == parameter.ComponentUpstream {
@@ -266,7 +266,7 @@ func (e estate) fromExchange(l link) bool {
 }
 
 // accepted refuses a move whose risks the operator has not named.
-func (e estate) accepted(accept []string) error {
+func (e inventory) accepted(accept []string) error {
 	var lines, missing []string
 	for _, f := range e.findings() {
 		if f.risk != "" && !slices.Contains(accept, f.risk) {
@@ -282,7 +282,7 @@ func (e estate) accepted(accept []string) error {
 
 // streamsFit refuses a move of a stream whose name the other cluster has given to another type of queue. It could never
 // be compared with that, so the move would not end.
-func (e estate) streamsFit() error {
+func (e inventory) streamsFit() error {
 	emptied := names(e.queues, queue.moves)
 	if unfit := names(e.there, func(q queue) bool { return e.back && q.isStream() && slices.Contains(emptied, q.Name) }); len(unfit) > 0 {
 		return fmt.Errorf("these queues are streams in the old cluster; delete them there: %s", some(unfit))
@@ -299,7 +299,7 @@ func (e estate) streamsFit() error {
 const cureForReserved = "consume their messages in Warren, or move them to a queue with another name"
 
 // namesFit refuses a way back on which messages would find no queue, because the old cluster cannot declare its name.
-func (e estate) namesFit() error {
+func (e inventory) namesFit() error {
 	holding := names(e.queues, func(q queue) bool { return q.movesOrIsCopied() && q.mayHold() })
 	unfit := names(e.there, func(q queue) bool { return q.absent && q.reserved() && slices.Contains(holding, q.Name) })
 	if !e.back || len(unfit) == 0 {

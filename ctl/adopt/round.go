@@ -25,13 +25,13 @@ const (
 var errConsumers = errors.New("it still has consumers in the source cluster: point them to Warren")
 
 // eachQueue calls f for queues, several at once. A failure does not keep the others from their turn; the first is returned.
-func eachQueue(ctx context.Context, c *bridge.Connection, queues []string, f func(l *looker, name string) error) error {
+func eachQueue(ctx context.Context, c *bridge.Connection, queues []string, f func(l *queueInspector, name string) error) error {
 	var next atomic.Int64
 	var wg sync.WaitGroup
 	failures := make([]error, len(queues))
 	for range min(lanes, len(queues)) {
 		wg.Go(func() {
-			l := &looker{conn: c}
+			l := &queueInspector{conn: c}
 			defer l.close()
 			for i := int(next.Add(1)) - 1; i < len(queues) && ctx.Err() == nil; i = int(next.Add(1)) - 1 {
 				if err := f(l, queues[i]); err != nil {
@@ -44,13 +44,13 @@ func eachQueue(ctx context.Context, c *bridge.Connection, queues []string, f fun
 	return cmp.Or(ctx.Err(), cmp.Or(failures...))
 }
 
-// looker asks for the sizes of queues on a channel that it opens again after a refusal.
-type looker struct {
+// queueInspector asks for the sizes of queues on a channel that it opens again after a refusal.
+type queueInspector struct {
 	conn *bridge.Connection
 	ch   *outbound.Channel
 }
 
-func (l *looker) look(name string) (q door.QueueInfo, err error) {
+func (l *queueInspector) look(name string) (q door.QueueInfo, err error) {
 	if l.ch == nil || l.ch.Err() != nil {
 		if l.ch, err = l.conn.Channel(); err != nil {
 			return q, err
@@ -60,8 +60,8 @@ func (l *looker) look(name string) (q door.QueueInfo, err error) {
 }
 
 // verify finds out whether a quorum queue is as empty as it is said to be: RabbitMQ says that, too, when the leader is slow or away. Only the
-// leader can answer a get. A message that it gives is on the looker's channel.
-func (l *looker) verify(name string) (q door.QueueInfo, got []outbound.Received, err error) {
+// leader can answer a get. A message that it gives is on the queueInspector's channel.
+func (l *queueInspector) verify(name string) (q door.QueueInfo, got []outbound.Received, err error) {
 	d, ok, err := l.ch.Get(name)
 	switch {
 	case outbound.Refused(err, door.ResourceLocked): // the leader has answered that it has a single active consumer
@@ -72,7 +72,7 @@ func (l *looker) verify(name string) (q door.QueueInfo, got []outbound.Received,
 	return q, got, err
 }
 
-func (l *looker) close() {
+func (l *queueInspector) close() {
 	if l.ch != nil {
 		l.ch.Close()
 	}
@@ -81,8 +81,8 @@ func (l *looker) close() {
 // each calls f for the queues, several at once, and records their failures in the ledger. It skips the queues that were
 // given up, except in a sweep, and those whose next attempt is not due. A failure counts in the result until its queue is
 // given up.
-func (c *carrier) each(ctx context.Context, conn *bridge.Connection, queues []string, f func(l *looker, name string) error) error {
-	return eachQueue(ctx, conn, queues, func(l *looker, name string) error {
+func (c *carrier) each(ctx context.Context, conn *bridge.Connection, queues []string, f func(l *queueInspector, name string) error) error {
+	return eachQueue(ctx, conn, queues, func(l *queueInspector, name string) error {
 		t := c.ledger.tally(name)
 		if t.skipped && !c.sweeping {
 			return nil
@@ -107,7 +107,7 @@ func (c *carrier) each(ctx context.Context, conn *bridge.Connection, queues []st
 // quorum queue's word for being empty.
 func (c *carrier) round(ctx context.Context, queues []string, verify bool) (int64, error) {
 	var found atomic.Int64
-	err := c.each(ctx, c.from, queues, func(l *looker, name string) error {
+	err := c.each(ctx, c.from, queues, func(l *queueInspector, name string) error {
 		n, err := c.visit(ctx, l, name, verify)
 		found.Add(int64(n))
 		return err
@@ -117,7 +117,7 @@ func (c *carrier) round(ctx context.Context, queues []string, verify bool) (int6
 
 // visit counts one queue at the source and moves its ready messages, as far as allowance permits. It returns how many it
 // set out to move, and fails while the queue has another consumer.
-func (c *carrier) visit(ctx context.Context, l *looker, name string, verify bool) (found int, err error) {
+func (c *carrier) visit(ctx context.Context, l *queueInspector, name string, verify bool) (found int, err error) {
 	q, err := l.look(name)
 	for err == nil && q.Consumers > 0 && time.Since(c.ledger.tally(name).carried) < lingering &&
 		retry.Sleep(ctx, pollInterval/5) {
@@ -169,7 +169,7 @@ func (c *carrier) allowance(t tally) (int, error) {
 
 // count notes the lengths of queues, and makes sure that each answers in both clusters.
 func (c *carrier) count(ctx context.Context, queues []string) error {
-	errSource := c.each(ctx, c.from, queues, func(l *looker, name string) error {
+	errSource := c.each(ctx, c.from, queues, func(l *queueInspector, name string) error {
 		q, err := l.look(name)
 		if t := c.ledger.tally(name); err == nil && t.Type == quorum && t.uncounted && q.Messages+q.Consumers == 0 {
 			q, _, err = l.verify(name) // without a leader, each cut would close the clients and then fail at this
@@ -180,7 +180,7 @@ func (c *carrier) count(ctx context.Context, queues []string) error {
 		}
 		return err
 	})
-	return cmp.Or(errSource, c.each(ctx, c.to, queues, func(l *looker, name string) error {
+	return cmp.Or(errSource, c.each(ctx, c.to, queues, func(l *queueInspector, name string) error {
 		_, err := l.look(name)
 		if t := c.ledger.tally(name); outbound.Refused(err, door.NotFound) && t.reserved() && t.left == 0 && !c.to.URI.Local {
 			return nil // it stays behind, and nothing is to be moved
@@ -191,7 +191,7 @@ func (c *carrier) count(ctx context.Context, queues []string) error {
 
 // nothingArrived reports whether the destination is known to hold no message of the queues.
 func (c *carrier) nothingArrived(ctx context.Context, queues []string) bool {
-	return eachQueue(ctx, c.to, queues, func(l *looker, name string) error {
+	return eachQueue(ctx, c.to, queues, func(l *queueInspector, name string) error {
 		q, err := l.look(name)
 		if q.Messages > 0 {
 			return errors.New("it has messages")

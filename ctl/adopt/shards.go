@@ -171,7 +171,7 @@ func (s shards) weakerSiblings(queues []queue) []string {
 	return names(queues, func(to queue) bool {
 		stronger := func(from queue) bool {
 			lessReplicated := to.Type != quorum && (from.Type == quorum || from.has("ha-mode") && !to.has("ha-mode"))
-			return lessReplicated || len(passage{from, to}.threats(load{}, load{})) > 0 // lengths have a finding of their own
+			return lessReplicated || len(queuePair{from, to}.threats(load{}, load{})) > 0 // lengths have a finding of their own
 		}
 		return slices.ContainsFunc(s.feeders[object{kindQueue, to.Name}], func(x string) bool { return slices.ContainsFunc(holding[x], stronger) })
 	})

@@ -50,7 +50,7 @@ func (c *carrier) noteShortfall(ctx context.Context, queues []string) {
 
 // noteLetters marks the queues whose length proves nothing, because the dead letters of others may stand in for their own messages.
 func (c *carrier) noteLetters(held map[string]uint64) {
-	e := estate{stock: stock{queues: c.ledger.queuesListed()}, topology: c.shards.topology}
+	e := inventory{stock: stock{queues: c.ledger.queuesListed()}, topology: c.shards.topology}
 	died := pick(e.queues, func(q queue) (loss.Arrival, bool) {
 		moved := c.ledger.tally(q.Name).moved
 		return q.dying(moved - min(moved, held[q.Name])), true
@@ -69,7 +69,7 @@ func (c *carrier) noteLetters(held map[string]uint64) {
 func (c *carrier) countArrived(ctx context.Context, queues []string) map[string]uint64 {
 	var mu sync.Mutex
 	held := map[string]uint64{}
-	_ = eachQueue(ctx, c.to, queues, func(l *looker, name string) error { // the account names what does not answer
+	_ = eachQueue(ctx, c.to, queues, func(l *queueInspector, name string) error { // the account names what does not answer
 		q, err := l.look(name)
 		if err == nil && q.Consumers == 0 {
 			mu.Lock()
@@ -104,8 +104,8 @@ func (c *carrier) compareArrived(held map[string]uint64, together ...string) {
 			uncounted := t.Type == quorum && held[name] == 0 && !c.to.URI.Local // RabbitMQ says so while the leader is away
 			expired := t.expiries.due()
 			missing := t.shortfall - min(t.shortfall, expired)
-			if !t.metLimit(held[name]+expired) && !uncounted &&
-				(!t.unverifiable && expired == 0 || missing > t.missing) {
+			exact := !t.unverifiable && expired == 0 // only an exact count may lower an earlier one
+			if !t.metLimit(held[name]+expired) && !uncounted && (exact || missing > t.missing) {
 				t.missing = missing
 			}
 		})

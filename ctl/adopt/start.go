@@ -147,7 +147,10 @@ func (s *Service) choose(r record, settings []entry, shared bool, take []bool, n
 	for i, e := range settings { // users come first
 		before, known := r.Imported[e.key()]
 		user := e.definition.Section == admin.SectionUsers
-		if e.VHost != r.vhost && (e.VHost != "" || !shared && !known && !(user && users[e.Name])) || r.settingsOnly && !followsDuringMove(e.key()) {
+		hasPermissions := user && users[e.Name]
+		neededGlobal := e.VHost == "" && (shared || known || hasPermissions)
+		leftToMover := r.settingsOnly && !followsDuringMove(e.key())
+		if (e.VHost != r.vhost && !neededGlobal) || leftToMover {
 			continue
 		}
 		now[e.key()] = e.digest()
@@ -178,7 +181,7 @@ func (s *Service) apply(ctx context.Context, p plan, dryRun bool, o check.Option
 			}
 		}
 	}
-	if err := s.findStakes(ctx, p); err != nil {
+	if err := s.findDependents(ctx, p); err != nil {
 		return trial.Report, nil, err
 	}
 	if dryRun {

@@ -124,7 +124,7 @@ func TestRisks(t *testing.T) {
 // A server-named durable queue that a client has declared in Warren cannot be declared in RabbitMQ.
 func TestWayBackRefusesQueuesWithReservedNames(t *testing.T) {
 	other := listing(t, map[string]string{"/api/queues/v?totals": `[{"name":"amq.gen-both"}]`, "/api/queues/v": `[{"name":"amq.gen-both"}]`})
-	e := estate{back: true}
+	e := inventory{back: true}
 	e.queues = []queue{
 		{Name: "amq.gen-both", Messages: 1}, {Name: "amq.gen-empty"}, {Name: "amq.gen-exclusive", Exclusive: true, Messages: 1},
 		{Name: "amq.gen-new", Messages: 1}, {Name: "plain", Messages: 1},

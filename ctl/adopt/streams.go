@@ -53,7 +53,7 @@ type streamPair struct {
 // copyStreams brings the destination's streams up to date, in rounds until one finds at most so many messages. Unlike a
 // queue, a stream is never given up: new messages would take the offsets of those that are missing.
 func (c *carrier) copyStreams(ctx context.Context, streams []string, most int64) error {
-	return eachQueue(ctx, c.from, streams, func(_ *looker, name string) error {
+	return eachQueue(ctx, c.from, streams, func(_ *queueInspector, name string) error {
 		for range copyRounds {
 			if found, err := c.copyStream(ctx, name); err != nil || found <= most {
 				return err

@@ -42,8 +42,8 @@ func (t topology) keys() map[string]string {
 type withdrawal struct {
 	vhost, kind, name, exchange string
 	differs                     bool
-	// atStake is an exchange or a queue that only Warren has, and that the deletion would harm.
-	atStake object
+	// dependent is an exchange or a queue that only Warren has, and that the deletion would harm.
+	dependent object
 }
 
 func withdrawalOf(vhost, key string) withdrawal {
@@ -112,8 +112,8 @@ func (s *Service) stays(ctx context.Context, of plan, w withdrawal) (why string)
 				}
 			}
 		})
-	case w.atStake != object{}:
-		why = fmt.Sprintf("that could take a binding of %s '%s' along, which cannot be imported again as it is", w.atStake.kind, w.atStake.name)
+	case w.dependent != object{}:
+		why = fmt.Sprintf("that could take a binding of %s '%s' along, which cannot be imported again as it is", w.dependent.kind, w.dependent.name)
 	case w.kind == kindQueue, w.kind == admin.SectionVHosts:
 		if (here{Service: s, vhost: w.vhost}).mayHold(ctx, w.name) {
 			why = "it may hold messages here"

@@ -103,7 +103,7 @@ func (q *destination) damage() (sentences []string) {
 }
 
 // noteMissing names the selected queues that the backup lacks, and the earlier backups that have them.
-func (r *restoration) noteMissing(sh *shelf) {
+func (r *restoration) noteMissing(sh *candidates) {
 	missing := slices.DeleteFunc(slices.Clone(r.out.Backup.Missing), func(m archive.Missing) bool { return !r.includes(m.Name) })
 	if len(missing) == 0 {
 		return

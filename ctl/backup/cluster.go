@@ -79,7 +79,8 @@ func awaitMembers(ctx context.Context, n admin.Node) (admin.BackupClusterInfo, e
 	for began := time.Now(); ; {
 		info, err := admin.BackupCluster.Ask(ctx, n, admin.None{})
 		mayPass := errors.As(err, new(*admin.Error)) && !final(err) && time.Since(began) < callTimeout
-		if err != nil && !mayPass || len(info.Addresses) > 0 {
+		failed := err != nil && !mayPass
+		if failed || len(info.Addresses) > 0 {
 			return info, err
 		}
 		if !retry.Sleep(ctx, retryPause) {

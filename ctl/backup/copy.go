@@ -92,9 +92,9 @@ func (q *source) fail(err error) {
 	q.fault = cmp.Or(q.fault, err)
 }
 
-// meet records that the copy being read has damaged messages at these positions, which is a fault. The node begins the
+// noteDamage records that the copy being read has damaged messages at these positions, which is a fault. The node begins the
 // repair, and the next pass reads from another copy, or finds that the messages are given up.
-func (q *source) meet(damaged snapshot.Set) {
+func (q *source) noteDamage(damaged snapshot.Set) {
 	if len(damaged) == 0 {
 		return
 	}
@@ -345,7 +345,7 @@ func (c *creation) read(ctx context.Context, q *source, positions snapshot.Set) 
 		}
 		r.Offset = len(block.Data)
 		if r.Offset >= block.Size {
-			q.meet(block.Damaged)
+			q.noteDamage(block.Damaged)
 			return block, nil
 		}
 	}

@@ -190,7 +190,7 @@ func (f *filler) fillAndCount(ctx context.Context) error {
 		if err := f.queues.synchronise(ctx); err != nil {
 			return err
 		}
-		if err := f.queues.insist(ctx, f.queues.active(), failureTimeout, f.count); err != nil {
+		if err := f.queues.repeatRounds(ctx, f.queues.active(), failureTimeout, f.count); err != nil {
 			return err
 		}
 		f.resendPassedOn()

@@ -201,7 +201,8 @@ func (a *attempt) keepsExpiry(q *destination, rules admin.BackupQueue) bool {
 // an expiry. To save time, a queue without a message-ttl is examined only if it was read ahead anyway, or is restored under
 // another name.
 func (c *limitCheck) foreseeExpiry(ctx context.Context, q *destination, rules admin.BackupQueue) error {
-	if isStream(q.source.Type) || state.IsHoldingQueue(q.Name.Name) || rules.TTL == nil && q.contents == nil && c.ToQueue == "" {
+	worthReading := rules.TTL != nil || q.contents != nil || c.ToQueue != ""
+	if isStream(q.source.Type) || state.IsHoldingQueue(q.Name.Name) || !worthReading {
 		return nil
 	}
 	if err := c.readAhead(ctx, q); err != nil {

@@ -254,7 +254,7 @@ func (f *forwarder) forward(ctx context.Context) (err error) {
 		return err
 	}
 	sent := filter(f.queues.active(), func(q *destination) bool { return q.filled && q.account.PassedOn > 0 })
-	return f.queues.insist(ctx, sent, failureTimeout, f.saveCounts)
+	return f.queues.repeatRounds(ctx, sent, failureTimeout, f.saveCounts)
 }
 
 // saveCounts returns when the queue's counts are on disk. Nothing else hurries them there if the messages were transient,
@@ -270,7 +270,7 @@ func (f *forwarder) releaseLetters(ctx context.Context, queues []*destination) e
 	if err != nil {
 		return err
 	}
-	return f.queues.insist(ctx, queues, failureTimeout, func(ctx context.Context, q *destination) error {
+	return f.queues.repeatRounds(ctx, queues, failureTimeout, func(ctx context.Context, q *destination) error {
 		p, err := f.queues.ask(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepForward, Unfinished: others})
 		if q.skipped {
 			return nil // it holds up no restore, and its own line says that it was left
@@ -300,7 +300,7 @@ func (f *forwarder) awaitLetters(ctx context.Context) error {
 		if !retry.Sleep(ctx, retryPause) {
 			return ctx.Err()
 		}
-		if err := f.queues.insist(ctx, sending, failureTimeout, f.filler.count); err != nil {
+		if err := f.queues.repeatRounds(ctx, sending, failureTimeout, f.filler.count); err != nil {
 			return err
 		}
 		var sum uint64

@@ -57,9 +57,9 @@ func (s *queueSet) toBeFilled() []*destination {
 	return filter(s.all, func(q *destination) bool { return !q.skipped })
 }
 
-// loosen rewrites the record so that it holds only the shovels and links that still have to wait. waiting are those that
+// releaseHolds rewrites the record so that it holds only the shovels and links that still have to wait. waiting are those that
 // have not been created yet.
-func (r *restoration) loosen(ctx context.Context, waiting []catalog.Object) error {
+func (r *restoration) releaseHolds(ctx context.Context, waiting []catalog.Object) error {
 	held := len(r.run.holds) > 0
 	queues := filter(r.queues.toBeFilled(), func(q *destination) bool {
 		return r.forwarder.unfinished() && (!r.ForwardAnyway || q.failure != nil)

@@ -79,7 +79,7 @@ func presentObjects(ctx context.Context, c *cluster, b *archive.Backup) ([]catal
 
 // findTwins finds the shovels and upstreams that both the backup and the cluster have. For a backup without a catalog it
 // lists the cluster's objects again, because the form that compares with JSON lacks sites and positions.
-func (k *takeover) findTwins(ctx context.Context) (err error) {
+func (k *twinPlanner) findTwins(ctx context.Context) (err error) {
 	present := k.objects.present
 	if k.out.Backup.Catalog == nil && slices.ContainsFunc(present, catalog.Transfers) {
 		if present, err = exportCatalog(ctx, k.cluster); err != nil {

@@ -21,7 +21,7 @@ import (
 const lookTimeout = 10 * time.Second
 
 // plan finds out what is to be done. It changes nothing but the defaults of the configuration.
-func (r *restoration) plan(ctx context.Context, sh *shelf) error {
+func (r *restoration) plan(ctx context.Context, sh *candidates) error {
 	if err := r.queues.list(ctx); err != nil {
 		return err
 	}
@@ -64,13 +64,13 @@ func (r *restoration) plan(ctx context.Context, sh *shelf) error {
 	if err := r.limits.checkRoom(ctx); err != nil {
 		return err
 	}
-	if err := r.takeover.planSites(); err != nil {
+	if err := r.twinPlanner.planSites(); err != nil {
 		return err
 	}
 	if err := r.limits.checkReach(ctx); err != nil {
 		return err
 	}
-	if err := r.takeover.planPositions(); err != nil {
+	if err := r.twinPlanner.planPositions(); err != nil {
 		return err
 	}
 	if err := r.targets.foresee(ctx); err != nil {
@@ -79,7 +79,7 @@ func (r *restoration) plan(ctx context.Context, sh *shelf) error {
 	r.planKeeps()
 	r.run.targets = holdsOn(r.targets.sheltered, func(q admin.BackupQueue) (string, string) { return q.VHost, q.Name })
 	r.forwarder.tellOfHolds()
-	r.takeover.tellOfRivals()
+	r.twinPlanner.tellOfRivals()
 	r.run.noteOtherRestores()
 	r.foreseeOffsets()
 	return nil
@@ -120,7 +120,7 @@ func (r *restoration) checkNewName() error {
 }
 
 // selectQueues makes a destination for each selected queue that has messages in the backup.
-func (r *restoration) selectQueues(sh *shelf) {
+func (r *restoration) selectQueues(sh *candidates) {
 	b, total := r.out.Backup, uint64(0)
 	for i := range b.Queues {
 		if q := &b.Queues[i]; r.includes(q.Name) && len(q.Blocks) > 0 {
@@ -172,7 +172,7 @@ func isStream(queueType string) bool { return queueType == state.Stream.String()
 // checkEmpty applies IfNotEmpty to the queues that have messages of others than this restore.
 func (r *restoration) checkEmpty(ctx context.Context) error {
 	existing := filter(r.queues.active(), func(q *destination) bool { _, ok := r.queues.records[q.Name]; return ok })
-	err := r.queues.insist(ctx, existing, lookTimeout, func(ctx context.Context, q *destination) error {
+	err := r.queues.repeatRounds(ctx, existing, lookTimeout, func(ctx context.Context, q *destination) error {
 		p, err := r.queues.ask(ctx, q, snapshot.RestoreRequest{Step: snapshot.StepLook})
 		if err == nil && !p.Begun {
 			q.occupied, q.bytes = uint64(p.Messages), p.Bytes
@@ -297,7 +297,7 @@ func (r *restoration) planObjects(ctx context.Context) error {
 	}
 	r.checkTransient(present)
 	r.checkBound(slices.Concat(present, absent))
-	if err := r.takeover.findTwins(ctx); err != nil {
+	if err := r.twinPlanner.findTwins(ctx); err != nil {
 		return err
 	}
 	r.objects.planRights(all, present, absent)

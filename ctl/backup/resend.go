@@ -73,7 +73,8 @@ func (f *filler) resendPassedOn() {
 	}
 	for _, q := range f.queues.active() {
 		rewinding := q.rewinds > 0 && !q.claimed
-		if !rewinding && (shovelled[q] || f.emptied[q.VHost] == anyMessages && q.account.PassedOn > 0) {
+		lettersMayBeLost := f.emptied[q.VHost] == anyMessages && q.account.PassedOn > 0
+		if !rewinding && (shovelled[q] || lettersMayBeLost) {
 			q.rewind()
 			f.note("%s is restored anew, since what it had passed on may have been in a queue that has lost messages; "+
 				"some may come twice", q.Name)

@@ -117,15 +117,15 @@ func (e *NotEmptyError) Error() string {
 // restoration is one call of Restore: it makes the plan, and has its parts carry that out in order.
 type restoration struct {
 	*attempt
-	run       *run
-	queues    *queueSet
-	objects   *objectSet
-	filler    *filler
-	targets   *targetWatch
-	limits    *limitCheck
-	takeover  *takeover
-	forwarder *forwarder
-	endIsDue  bool // the restore is complete, and its record waits for Report
+	run         *run
+	queues      *queueSet
+	objects     *objectSet
+	filler      *filler
+	targets     *targetWatch
+	limits      *limitCheck
+	twinPlanner *twinPlanner
+	forwarder   *forwarder
+	endIsDue    bool // the restore is complete, and its record waits for Report
 }
 
 func newRestoration(a *attempt) *restoration {
@@ -136,7 +136,7 @@ func newRestoration(a *attempt) *restoration {
 	r.filler = &filler{attempt: a, queues: r.queues, objects: r.objects, emptied: map[string]shortfall{}}
 	r.targets = &targetWatch{attempt: a, queues: r.queues, objects: r.objects}
 	r.limits = &limitCheck{attempt: a, queues: r.queues, objects: r.objects}
-	r.takeover = &takeover{attempt: a, run: r.run, queues: r.queues, objects: r.objects}
+	r.twinPlanner = &twinPlanner{attempt: a, run: r.run, queues: r.queues, objects: r.objects}
 	r.forwarder = &forwarder{
 		attempt: a, run: r.run, queues: r.queues, objects: r.objects, filler: r.filler, targets: r.targets,
 	}
@@ -161,7 +161,7 @@ func Restore(ctx context.Context, dir *archive.Dir, o RestoreOptions) (*Restored
 }
 
 // perform connects, plans the restore, carries it out unless it is a dry run, and makes the result.
-func (r *restoration) perform(ctx context.Context, sh *shelf) (_ *Restored, err error) {
+func (r *restoration) perform(ctx context.Context, sh *candidates) (_ *Restored, err error) {
 	if r.cluster, err = connect(ctx, r.Dial); err != nil {
 		return nil, err
 	}
@@ -261,7 +261,7 @@ func (r *restoration) carryOut(ctx context.Context) error {
 			return err
 		}
 		// A node may have crashed while the metadata were changed.
-		if err := r.queues.insist(ctx, r.queues.active(), failureTimeout, r.filler.count); err != nil {
+		if err := r.queues.repeatRounds(ctx, r.queues.active(), failureTimeout, r.filler.count); err != nil {
 			return err
 		}
 		if !r.forwarder.unfinished() {
@@ -334,7 +334,7 @@ func (r *restoration) defineLate(ctx context.Context) error {
 	if err := r.define(ctx, now, defineMode{count: true}); err != nil {
 		return err
 	}
-	if err := r.loosen(ctx, waiting); err != nil {
+	if err := r.releaseHolds(ctx, waiting); err != nil {
 		return err
 	}
 	return r.define(ctx, tried, defineMode{dryRun: true, count: true})

@@ -162,7 +162,8 @@ func (s *queueSet) putOff(ctx context.Context, q *destination, limit time.Durati
 	if reason != "" && reason != snapshot.WaitingForSync && reason != snapshot.WaitingForRoom {
 		limit = waitTimeout
 	}
-	if final(err) || time.Since(q.stall.since) > limit && q.stall.attempts >= minAttempts {
+	stalled := time.Since(q.stall.since) > limit && q.stall.attempts >= minAttempts
+	if final(err) || stalled {
 		q.failure = err
 	}
 }
@@ -174,8 +175,8 @@ func (s *queueSet) sayWaiting(q *destination, reason string) {
 	}
 }
 
-// insist repeats work on the queues, round after round, until each has succeeded or was given up.
-func (s *queueSet) insist(ctx context.Context, queues []*destination, limit time.Duration, w work) error {
+// repeatRounds repeats work on the queues, round after round, until each has succeeded or was given up.
+func (s *queueSet) repeatRounds(ctx context.Context, queues []*destination, limit time.Duration, w work) error {
 	for {
 		left, err := s.round(ctx, queuesAtOnce, queues, limit, w)
 		if err != nil || len(left) == 0 {

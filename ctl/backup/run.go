@@ -66,7 +66,7 @@ func (s *Selection) recordName(b *archive.Backup) string {
 }
 
 // find chooses the backup: that of an unfinished restore of the same selection, unless --id names another.
-func (r *run) find(ctx context.Context, sh *shelf) error {
+func (r *run) find(ctx context.Context, sh *candidates) error {
 	all, err := r.cluster.globals(ctx)
 	if err != nil {
 		return err
@@ -102,7 +102,7 @@ func (r *run) find(ctx context.Context, sh *shelf) error {
 
 // checkSurpassed has the operator choose if an earlier backup is ahead of the newest. Each may have messages that the
 // other lacks.
-func (r *run) checkSurpassed(sh *shelf) error {
+func (r *run) checkSurpassed(sh *candidates) error {
 	s := r.dir.Surpassing(r.out.Backup, r.includes)
 	switch {
 	case s == nil:

@@ -49,8 +49,8 @@ func (s *Selection) Normalise() error {
 	return nil
 }
 
-// shelf is the result of searching a directory for the backups that match a selection.
-type shelf struct {
+// candidates is the result of searching a directory for the backups that match a selection.
+type candidates struct {
 	dir *archive.Dir
 	ids []string
 	// newest has, of each cluster, the newest backup with what is asked for; the newest of all comes first.
@@ -65,7 +65,7 @@ type shelf struct {
 }
 
 // look finds the backups that may be meant. It never passes over a newer backup that it cannot read.
-func (s *Selection) look(dir *archive.Dir) (*shelf, error) {
+func (s *Selection) look(dir *archive.Dir) (*candidates, error) {
 	ids, err := dir.IDs()
 	switch {
 	case err != nil:
@@ -75,7 +75,7 @@ func (s *Selection) look(dir *archive.Dir) (*shelf, error) {
 	case s.ID != "" && !slices.Contains(ids, s.ID):
 		return nil, noSuch("%s has no backup %q; warren backup list shows which it has", dir.Path(), s.ID)
 	}
-	sh := &shelf{dir: dir, ids: ids}
+	sh := &candidates{dir: dir, ids: ids}
 	if s.ID != "" {
 		ids = []string{s.ID}
 	}
@@ -114,7 +114,7 @@ func (s *Selection) look(dir *archive.Dir) (*shelf, error) {
 
 // offer considers a matching backup that is older than those seen so far. It is taken if it is the first of its cluster. If
 // everything is asked for, a backup of all virtual hosts also replaces a newer one of only some.
-func (sh *shelf) offer(b *archive.Backup, damaged []error, everything bool) {
+func (sh *candidates) offer(b *archive.Backup, damaged []error, everything bool) {
 	i := slices.IndexFunc(sh.newest, func(other *archive.Backup) bool { return other.Cluster == b.Cluster })
 	switch {
 	case i < 0:
@@ -137,7 +137,7 @@ func (sh *shelf) offer(b *archive.Backup, damaged []error, everything bool) {
 
 // choose returns the newest backup. Those of other clusters make it refuse, unless they were restored completely into
 // the newest one's cluster, or anyCluster is set.
-func (sh *shelf) choose(anyCluster bool) (*archive.Backup, error) {
+func (sh *candidates) choose(anyCluster bool) (*archive.Backup, error) {
 	b := sh.newest[0]
 	unrelated := func(other *archive.Backup) bool { return !succeeds(b, other.Cluster+"/", other.ID) }
 	for _, id := range sh.unreadable {
@@ -172,7 +172,7 @@ func succeeds(b *archive.Backup, prefix, id string) bool {
 }
 
 // lastWith returns the ID of the newest backup of b's cluster before b that has each queue in full.
-func (sh *shelf) lastWith(b *archive.Backup) map[archive.Name]string {
+func (sh *candidates) lastWith(b *archive.Backup) map[archive.Name]string {
 	last := map[archive.Name]string{}
 	for _, id := range sh.ids {
 		if id >= b.ID {
@@ -192,7 +192,7 @@ func (sh *shelf) lastWith(b *archive.Backup) map[archive.Name]string {
 }
 
 // earlierMessages says which is the newest backup before b that has messages of a queue.
-func (sh *shelf) earlierMessages(b *archive.Backup, name archive.Name) string {
+func (sh *candidates) earlierMessages(b *archive.Backup, name archive.Name) string {
 	for _, id := range slices.Backward(sh.ids) {
 		if id >= b.ID {
 			continue

@@ -40,7 +40,7 @@ func (c *creation) copyShort(ctx context.Context, parts []part, throttled bool) 
 			}
 		}
 		for i, block := range blocks[:min(len(blocks), len(batch))] {
-			batch[i].of.meet(block.Damaged)
+			batch[i].of.noteDamage(block.Damaged)
 			if batch[i].positions, err = c.store(ctx, batch[i], block, throttled); err != nil {
 				return err
 			}

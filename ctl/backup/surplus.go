@@ -15,8 +15,9 @@ import (
 // so if the original had them under a limit that was no higher, or if the excess are messages that consumers held. In a
 // sealed cluster it is always so, and also for a queue below its limit whose consumers held some.
 func (a *attempt) planSurplus(ctx context.Context, q *destination, rules admin.BackupQueue) error {
+	keepsOthers := q.occupied > 0 && !a.purges(q)
 	if !a.cluster.info.KeepsSurplus || cmp.Or(rules.MaxLength, rules.MaxBytes) == nil || isStream(q.source.Type) ||
-		state.IsHoldingQueue(q.Name.Name) || q.occupied > 0 && !a.purges(q) {
+		state.IsHoldingQueue(q.Name.Name) || keepsOthers {
 		return nil
 	}
 	all, waiting, err := a.weigh(ctx, q, rules)

@@ -14,8 +14,8 @@ import (
 
 const twinCure = "remove it with rabbitmqctl clear_parameter, and restore again with --if-not-empty skip"
 
-// takeover plans how the cluster's own shovels and upstreams continue the work of their duplicates in the backup.
-type takeover struct {
+// twinPlanner plans how the cluster's own shovels and upstreams continue the work of their duplicates in the backup.
+type twinPlanner struct {
 	*attempt
 	run     *run
 	queues  *queueSet
@@ -24,7 +24,7 @@ type takeover struct {
 }
 
 // continueTwin has a twin set again when the restore is whole, with the backup's site and, if wanted, its position.
-func (k *takeover) continueTwin(t catalog.Twin, positioned bool) error {
+func (k *twinPlanner) continueTwin(t catalog.Twin, positioned bool) error {
 	o, err := t.Continued(positioned)
 	k.objects.late = append(catalog.Without(k.objects.late, []catalog.Object{o}), o)
 	return err
@@ -32,7 +32,7 @@ func (k *takeover) continueTwin(t catalog.Twin, positioned bool) error {
 
 // tellOfRivals warns that restored shovels and links would share their queues at other brokers with those of the original
 // cluster, if that still runs.
-func (k *takeover) tellOfRivals() {
+func (k *twinPlanner) tellOfRivals() {
 	if !k.rehearsal && k.out.Backup.Cluster != k.cluster.info.ID &&
 		slices.ContainsFunc(k.objects.late, catalog.ReachesOut) {
 		k.tell("the restored shovels and federation links use the same queues at other brokers as those of cluster "+
@@ -43,7 +43,7 @@ func (k *takeover) tellOfRivals() {
 // planSites gives each twin the site that it had in the backup, so that it reads its old queues again. Where that is
 // impossible, it reports the loss: the twin would use queues named after the present cluster, and leave the old ones
 // behind.
-func (k *takeover) planSites() error {
+func (k *twinPlanner) planSites() error {
 	own := k.cluster.info
 	renames := slices.ContainsFunc(k.objects.early, func(o catalog.Object) bool {
 		return o.Kind == catalog.Global && o.Name == state.ClusterNameParameter
@@ -81,7 +81,7 @@ func (k *takeover) planSites() error {
 }
 
 // planPositions gives the twins their positions back. Any that is not taken over is named.
-func (k *takeover) planPositions() error {
+func (k *twinPlanner) planPositions() error {
 	for _, t := range k.twins {
 		if k.takesPosition(t) {
 			if err := k.continueTwin(t, true); err != nil {
@@ -100,7 +100,7 @@ func (k *takeover) planPositions() error {
 
 // takesPosition reports whether a twin is to be set again with its stream position from the backup. If the twin needs that
 // position and cannot take it, takesPosition refuses the stream or reports a loss.
-func (k *takeover) takesPosition(t catalog.Twin) bool {
+func (k *twinPlanner) takesPosition(t catalog.Twin) bool {
 	if k.run.owes(t.Object) {
 		return true
 	}
@@ -112,8 +112,10 @@ func (k *takeover) takesPosition(t catalog.Twin) bool {
 	streams := filter(k.queues.active(), func(q *destination) bool {
 		return q.Name == archive.Name{VHost: vhost, Name: name} && isStream(q.source.Type) && q.occupied == 0 && !q.earlier.Begun
 	})
-	carriesOn := k.out.Backup.Cluster == own.ID || slices.Contains(own.Predecessors, k.out.Backup.Cluster) ||
-		t.There.Site == t.Saved.Site && (t.There.Site != own.Name || k.out.Resumed)
+	// carriesOn: the twin continues the work of the backup's shovel already, so its own position is at least as good.
+	related := k.out.Backup.Cluster == own.ID || slices.Contains(own.Predecessors, k.out.Backup.Cluster)
+	hasSavedSite := t.There.Site == t.Saved.Site && (t.There.Site != own.Name || k.out.Resumed)
+	carriesOn := related || hasSavedSite
 	if *t.Saved.Position == state.UnknownPosition(name) {
 		return len(streams) > 0 && local || !local && !carriesOn
 	}

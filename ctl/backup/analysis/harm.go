@@ -44,8 +44,9 @@ func asSafe(before, now policy.HA, nodes int) bool {
 	copies := map[string]int{"all": nodes, "exactly": min(before.Count, nodes),
 		"nodes": min(len(before.Nodes), nodes)}[before.Mode]
 	leftOut := func(node string) bool { return !slices.Contains(now.Nodes, node) }
-	keepsCopies := now.Mode == "all" || now.Mode == "exactly" && now.Count >= copies ||
-		now.Mode == "nodes" && before.Mode == "nodes" && !slices.ContainsFunc(before.Nodes, leftOut)
+	asMany := now.Mode == "exactly" && now.Count >= copies
+	sameNodes := now.Mode == "nodes" && before.Mode == "nodes" && !slices.ContainsFunc(before.Nodes, leftOut)
+	keepsCopies := now.Mode == "all" || asMany || sameNodes
 	keeps := func(was, is, safe string) bool { return was != safe || is == safe }
 	return keepsCopies && now.MinInSync >= before.MinInSync && keeps(before.SyncMode, now.SyncMode, "automatic") &&
 		keeps(before.PromoteOnFailure, now.PromoteOnFailure, "when-synced") &&

@@ -48,7 +48,7 @@ func (c *Compactor) Compact(ctx context.Context, w *Writer, b *Backup) (err erro
 		return err
 	}
 	leave := map[string]bool{}
-	for _, f := range slices.Concat(wasteful(files), splintered(files)) {
+	for _, f := range slices.Concat(wasteful(files), fragmented(files)) {
 		leave[f.name] = true
 	}
 	queues := slices.Clone(b.Queues)
@@ -138,9 +138,9 @@ func wasteful(files []usage) (chosen []usage) {
 	return chosen
 }
 
-// splintered chooses the newest small files with short blocks for a merge. No chosen file has more than half of their
+// fragmented chooses the newest small files with short blocks for a merge. No chosen file has more than half of their
 // bytes, so a message is written again only when its file at least doubles.
-func splintered(files []usage) (chosen []usage) {
+func fragmented(files []usage) (chosen []usage) {
 	var run []usage
 	var sum, largest int64
 	for _, f := range slices.Backward(files) {

@@ -119,7 +119,9 @@ type series struct {
 func (s *series) passLoss(q *Queue) {
 	later := s.later[q.ID]
 	s.later[q.ID] = q
-	if s.lost[q.ID] > q.epoch() || later != nil && (later.Lost > q.Lost || later.Next < q.Next) {
+	promotedWithLoss := s.lost[q.ID] > q.epoch()
+	damagedOrSetBack := later != nil && (later.Lost > q.Lost || later.Next < q.Next)
+	if promotedWithLoss || damagedOrSetBack {
 		delete(s.whole, q.ID)
 		delete(s.partly, q.ID)
 		delete(s.lost, q.ID)

@@ -19,7 +19,9 @@ func Gaps(wanted, present []Object) (gaps []Object) {
 	}
 	for _, o := range wanted {
 		now, exists := has[keyOf(o)]
-		if exists && !same(o, now) && !standsIn(now, o) || !exists && routes(o) && !succeeded(o, present) {
+		unfit := exists && !same(o, now) && !standsIn(now, o)
+		missing := !exists && routes(o) && !succeeded(o, present)
+		if unfit || missing {
 			gaps = append(gaps, o)
 		}
 	}

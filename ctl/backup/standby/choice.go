@@ -12,8 +12,8 @@ import (
 	"warren/dataplane/snapshot"
 )
 
-// rivalry compares the last complete cut with a newer one that lacks queues. The two cannot be mixed.
-type rivalry struct {
+// cutComparison compares the last complete cut with a newer one that lacks queues. The two cannot be mixed.
+type cutComparison struct {
 	complete, partial *Cut
 	missing           []string
 	// onlyPartial and onlyComplete count the messages that the other cut lacks. inMissing are those of onlyComplete in the missing queues.
@@ -23,13 +23,13 @@ type rivalry struct {
 }
 
 // compareCuts counts the messages that only the complete or only the partial cut has. The record must have both.
-func compareCuts(dir *archive.Dir, r *Record) (v rivalry, _ error) {
+func compareCuts(dir *archive.Dir, r *Record) (v cutComparison, _ error) {
 	complete, _, err := dir.Load(r.Complete.Backup)
 	partial, _, errOfPartial := dir.Load(r.Partial.Backup)
 	if err = cmp.Or(err, errOfPartial); err != nil {
 		return v, refuse("the two cuts cannot be compared: %v\nChoose one with --partial or --complete", err)
 	}
-	v = rivalry{complete: r.Complete, partial: r.Partial, redefined: !bytes.Equal(complete.Catalog, partial.Catalog)}
+	v = cutComparison{complete: r.Complete, partial: r.Partial, redefined: !bytes.Equal(complete.Catalog, partial.Catalog)}
 	_, v.onlyPartial = onlyIn(partial, complete)
 	byQueue, all := onlyIn(complete, partial)
 	v.onlyComplete = all
@@ -61,7 +61,7 @@ func onlyIn(b, other *archive.Backup) (byQueue map[archive.Name]uint64, all uint
 }
 
 // better is the cut that has all messages of the other. If there is none, the operator has to choose.
-func (v rivalry) better() (*Cut, error) {
+func (v cutComparison) better() (*Cut, error) {
 	switch {
 	case v.onlyPartial == 0 && !v.redefined:
 		return v.complete, nil

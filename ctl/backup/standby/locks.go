@@ -55,7 +55,9 @@ func checkOwner(dir string, user int) error {
 	if err == nil {
 		err = errors.Join(unix.Fstat(int(probe.Fd()), &own), probe.Close(), os.Remove(probe.Name()))
 	}
-	if err == nil && own.Uid == theirs.Uid || err != nil && !errors.Is(err, fs.ErrPermission) { // a full disk must not stop a take-over
+	sameOwner := err == nil && own.Uid == theirs.Uid
+	undecided := err != nil && !errors.Is(err, fs.ErrPermission) // a full disk must not stop a take-over
+	if sameOwner || undecided {
 		return nil
 	}
 	return refuse("the follower of %s runs as another user, and could not read what this one writes; run the command with sudo -u '#%d'",

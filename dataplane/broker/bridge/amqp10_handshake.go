@@ -213,7 +213,8 @@ func (l *link10) attach(a *wire.Attach) error {
 			return err
 		}
 		if answer, ok := f.Performative.(*wire.Attach); ok {
-			attached = a.Receiver && answer.Source != nil || !a.Receiver && answer.Target != nil
+			hasSource, hasTarget := a.Receiver && answer.Source != nil, !a.Receiver && answer.Target != nil
+			attached = hasSource || hasTarget
 			if !attached {
 				l.handle = wire.Some(answer.Handle)
 				continue // a detach follows with the reason

@@ -90,7 +90,8 @@ func (r *Runner) clean(now *running, ended func()) {
 		}
 		ended()
 		down := outbound.QueueDown(err) // it may hold messages, so it is awaited like one that does
-		if errors.Is(err, ErrEmptying) || down && emptying == nil {
+		firstDown := down && emptying == nil
+		if errors.Is(err, ErrEmptying) || firstDown {
 			if emptying == nil {
 				now.progress.log.Warn(leftoverWaits, "error", err)
 			}

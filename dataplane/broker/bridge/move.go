@@ -404,7 +404,8 @@ func (r *run) endIfEmpty() error {
 		return r.unsubscribe()
 	}
 	q, err := r.inspectSource()
-	if err != nil || q.Messages > 0 && q.Consumers == 1 {
+	onlySlow := q.Messages > 0 && q.Consumers == 1
+	if err != nil || onlySlow {
 		return closed("source", err)
 	}
 	return r.unsubscribe()
@@ -435,7 +436,8 @@ func (r *run) publish() error {
 	queueFound := false
 	for r.refusal == nil && r.watched < maxWatched && !r.queueGone {
 		l, ok := r.transfer.Peek()
-		if !ok || (r.novel(l) || l.StoredApart != r.storedApart) && r.transfer.Unanswered() > 0 {
+		awaitsConfirms := ok && (r.novel(l) || l.StoredApart != r.storedApart) && r.transfer.Unanswered() > 0
+		if !ok || awaitsConfirms {
 			return nil
 		}
 		if !r.hasCredit() || !r.hasMemory(l) {

@@ -94,7 +94,8 @@ func (r *run) consumerArguments() door.Table {
 // or to a Sender, and borrows that memory from the budget. After turnStallLimit the wait shows in the job's status.
 func (r *run) hasMemory(l Letter) bool {
 	waited := !r.turnWanted.IsZero() && time.Since(r.turnWanted) > turnStallLimit && r.failures == 0
-	if l.Spooled == nil || !r.to.Connection().Local() && r.Attach == nil || r.held.Lend(l.Spooled) {
+	needsMemory := l.Spooled != nil && (r.to.Connection().Local() || r.Attach != nil)
+	if !needsMemory || r.held.Lend(l.Spooled) {
 		if waited {
 			r.Refused(nil)
 		}

@@ -32,7 +32,15 @@ func (s Sources) Record(j Job, p *state.Parameter, source state.JobSource, inUse
 		due := false
 		s.View(func(st *state.State) {
 			now, exists := st.Parameter(p.Vhost, p.Component, p.Name)
-			due = exists && st.FeatureEnabled(state.FeatureRelease5) && slices.Contains(now.Sources, source) == cleaned && !(cleaned && inUse(st))
+			if !exists || !st.FeatureEnabled(state.FeatureRelease5) {
+				return
+			}
+			recorded := slices.Contains(now.Sources, source)
+			if cleaned {
+				due = recorded && !inUse(st)
+			} else {
+				due = !recorded
+			}
 		})
 		if due {
 			_, err = s.Propose(ctx, &state.NoteSource{Vhost: p.Vhost, Component: p.Component, Name: p.Name, Source: source, Cleaned: cleaned})

@@ -10,18 +10,18 @@ import (
 // What only one cluster has cannot be copied again, and its messages may be on their way: a delayed exchange that the other lacks
 // holds some. So nothing is deleted that would take such an object or its binding along.
 
-// stakes finds the objects that a deletion would harm. An object is "own" if only this cluster has it.
-type stakes struct {
+// dependents finds the objects that a deletion would harm. An object is "own" if only this cluster has it.
+type dependents struct {
 	own        func(object) bool
 	autoDelete map[object]bool
 	sources    map[object][]object // by destination
 	neighbours map[object][]object
 }
 
-// stakes indexes the bindings of t. own says whether only t's cluster has an object. An auto-delete exchange that delays
+// dependents indexes the bindings of t. own says whether only t's cluster has an object. An auto-delete exchange that delays
 // messages always counts as own, since its messages are in one cluster only.
-func (t topology) stakes(own func(object) bool) stakes {
-	s := stakes{autoDelete: map[object]bool{}, sources: map[object][]object{}, neighbours: map[object][]object{}}
+func (t topology) dependents(own func(object) bool) dependents {
+	s := dependents{autoDelete: map[object]bool{}, sources: map[object][]object{}, neighbours: map[object][]object{}}
 	delays := map[object]bool{}
 	for _, x := range t.Exchanges {
 		o := object{kindExchange, x.Name}
@@ -38,7 +38,7 @@ func (t topology) stakes(own func(object) bool) stakes {
 
 // of returns an own object that is bound to o, or to an auto-delete exchange that may go with o; none is the zero value. It does
 // not ask whether such an exchange has other bindings, since those may go as well.
-func (s stakes) of(o object) object {
+func (s dependents) of(o object) object {
 	seen := map[object]bool{o: true}
 	for going := []object{o}; len(going) > 0; going = going[1:] {
 		for _, neighbour := range s.neighbours[going[0]] {
@@ -56,15 +56,15 @@ func (s stakes) of(o object) object {
 }
 
 // fragile reports whether the removal of a binding may have its exchange delete itself, and harm an own object.
-func (s stakes) fragile(b binding) bool {
+func (s dependents) fragile(b binding) bool {
 	source := object{kindExchange, b.Source}
 	return s.autoDelete[source] && (s.own(source) || s.of(source) != object{})
 }
 
-// findStakes notes for each queue and exchange that a plan deletes whether that would remove a binding of an object which
+// findDependents notes for each queue and exchange that a plan deletes whether that would remove a binding of an object which
 // only Warren has.
-func (s *Service) findStakes(ctx context.Context, p plan) error {
-	found := map[string]stakes{}
+func (s *Service) findDependents(ctx context.Context, p plan) error {
+	found := map[string]dependents{}
 	for i, w := range p.withdrawn {
 		if w.kind != kindQueue && w.kind != kindExchange {
 			continue
@@ -74,9 +74,9 @@ func (s *Service) findStakes(ctx context.Context, p plan) error {
 			if err != nil {
 				return err
 			}
-			found[w.vhost] = t.stakes(func(o object) bool { _, shared := p.known[w.vhost][keyOf(o.kind, o.name)]; return !shared })
+			found[w.vhost] = t.dependents(func(o object) bool { _, shared := p.known[w.vhost][keyOf(o.kind, o.name)]; return !shared })
 		}
-		p.withdrawn[i].atStake = found[w.vhost].of(object{w.kind, w.name})
+		p.withdrawn[i].dependent = found[w.vhost].of(object{w.kind, w.name})
 	}
 	return nil
 }

@@ -1,7 +1,6 @@
 package adopt
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -67,7 +66,7 @@ func readsStream(ctx context.Context, home side, s parameter.Shovel) (bool, erro
 		return false, nil
 	}
 	if uri := s.Source.URIs[0]; uri.Local {
-		all, err := home.in(cmp.Or(uri.VHost, "/")).queues(ctx, false)
+		all, err := home.in(uri.ShovelVHost()).queues(ctx, false)
 		return slices.Contains(names(all, queue.isStream), *s.Source.Queue), err
 	}
 	c, err := home.outward().DialAny(ctx, s.Source.URIs, 0, "/", moverName)
@@ -148,7 +147,7 @@ func (s *Service) sameOffsets(ctx context.Context, r record, settings parameter.
 	}
 	var marks []mark
 	for _, cluster := range []side{s.here(r), s.old(r)} {
-		c, err := cluster.in(cmp.Or(settings.Source.URIs[0].VHost, "/")).dial(ctx)
+		c, err := cluster.in(settings.Source.URIs[0].ShovelVHost()).dial(ctx)
 		if err != nil {
 			return false
 		}

@@ -63,8 +63,11 @@ func (hs Holds) HasQueue(vhost string, matches func(queue string) bool) bool {
 	return h != nil && (h.AllQueues || slices.ContainsFunc(h.Queues, matches))
 }
 
-// VHostOr is the virtual host to which an address leads. own is that of the shovel, and remote the one that an address
-// with a host and without a path means.
+// ShovelVHost is the virtual host to which a shovel's address leads. Without a path that is "/", wherever the shovel is defined.
+func (u URI) ShovelVHost() string { return u.VHostOr("/", "/") }
+
+// VHostOr is the virtual host to which an address leads. Without a path, an address without a host means own, and any
+// other means remote.
 func (u URI) VHostOr(own, remote string) string {
 	switch {
 	case u.HasVHost && u.VHost != "":

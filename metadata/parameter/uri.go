@@ -17,7 +17,7 @@ type URI struct {
 	// User is the name in it, "" if there is none.
 	User     string
 	password string
-	// VHost is the virtual host. HasVHost is false where the URI leaves it out, which means "/" elsewhere, and the parameter's own here.
+	// VHost is the virtual host. HasVHost is false where the URI leaves it out, which means "/" for a shovel, and its own for an upstream.
 	VHost    string
 	HasVHost bool
 	// Host and Port are the broker's, unless the URI is local. Secure: the scheme is amqps.

@@ -115,3 +115,13 @@ func TestRoutesOfRestoredMessages(t *testing.T) {
 		}
 	}
 }
+
+func TestShovelOfAnotherVHostLeadsToTheDefaultOne(t *testing.T) {
+	s := metadata(t, &state.PutVhost{Name: "v"}, &state.SetParameter{
+		Vhost: "v", Component: parameter.ComponentShovel, Name: "s",
+		Value: `{"src-uri":"amqp://","src-queue":"from","dest-uri":"amqp://","dest-queue":"to"}`,
+	})
+	if out := analyse(t, s, info.Figures{Known: true}); len(out.Targets) != 1 || out.Targets[0].Name != "to" {
+		t.Errorf("restored messages reach %+v", out.Targets)
+	}
+}

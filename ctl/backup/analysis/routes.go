@@ -105,7 +105,7 @@ func newRoutes(s *state.State) *routes {
 		if err != nil {
 			continue // it does not run
 		}
-		for _, vhost := range r.vhostsOf(settings.Source, p.Vhost) {
+		for _, vhost := range r.vhostsOf(settings.Source) {
 			for _, name := range r.sourcesOf(p, settings.Source, vhost) {
 				source := queueNode(vhost, name)
 				r.shovels[source] = append(r.shovels[source], r.destinationsOf(p)...)
@@ -179,14 +179,11 @@ func (r *routes) sourcesOf(p *state.Parameter, source parameter.End, vhost strin
 }
 
 // vhostsOf returns the virtual hosts of this cluster that an end of a shovel may be in.
-func (r *routes) vhostsOf(end parameter.End, own string) (vhosts []string) {
+func (r *routes) vhostsOf(end parameter.End) (vhosts []string) {
 	for _, u := range end.URIs {
 		onHost := func(n *state.Node) bool { return strings.HasSuffix(n.Name, "@"+u.Host) }
-		switch {
-		case u.Local && !u.HasVHost:
-			vhosts = append(vhosts, own)
-		case u.Local, u.Host == "localhost", net.ParseIP(u.Host).IsLoopback(), slices.ContainsFunc(r.s.Nodes(), onHost):
-			vhosts = append(vhosts, cmp.Or(u.VHost, "/"))
+		if u.Local || u.Host == "localhost" || net.ParseIP(u.Host).IsLoopback() || slices.ContainsFunc(r.s.Nodes(), onHost) {
+			vhosts = append(vhosts, u.ShovelVHost())
 		}
 	}
 	return vhosts
@@ -207,7 +204,7 @@ func (r *routes) destinationsOf(p *state.Parameter) (addresses []loss.Address) {
 		return nil // it does not run
 	}
 	to := settings.Destination
-	for _, vhost := range r.vhostsOf(to, p.Vhost) {
+	for _, vhost := range r.vhostsOf(to) {
 		switch {
 		case to.Queue != nil:
 			addresses = append(addresses, toQueue(vhost, *to.Queue))

@@ -107,19 +107,19 @@ func TransferOf(o Object) (t Transfer, ok bool) {
 	if err != nil {
 		return t, false
 	}
-	t.sourceVHosts, t.sourceQueue = vhostsOf(s.Source, o.VHost), s.Source.Queue
-	t.VHosts = slices.Concat(t.VHosts, t.sourceVHosts, vhostsOf(s.Destination, o.VHost))
+	t.sourceVHosts, t.sourceQueue = vhostsOf(s.Source), s.Source.Queue
+	t.VHosts = slices.Concat(t.VHosts, t.sourceVHosts, vhostsOf(s.Destination))
 	near := slices.DeleteFunc(slices.Concat(s.Source.URIs, s.Destination.URIs), func(u parameter.URI) bool {
 		return !u.Local && u.Host != "localhost" && !net.ParseIP(u.Host).IsLoopback()
 	})
-	t.Near = append(t.Near, vhostsOf(parameter.End{URIs: near}, o.VHost)...)
+	t.Near = append(t.Near, vhostsOf(parameter.End{URIs: near})...)
 	t.Local = s.Source.Queue != nil && !slices.ContainsFunc(s.Source.URIs, func(u parameter.URI) bool { return !u.Local })
 	return t, true
 }
 
-func vhostsOf(end parameter.End, own string) (vhosts []string) {
+func vhostsOf(end parameter.End) (vhosts []string) {
 	for _, u := range end.URIs {
-		vhosts = append(vhosts, u.VHostOr(own, "/"))
+		vhosts = append(vhosts, u.ShovelVHost())
 	}
 	return vhosts
 }

@@ -132,7 +132,7 @@ func exchangeVHost(p *state.SetParameter) string {
 	if err != nil || s.Source.Exchange == nil || len(s.Source.URIs) == 0 || !s.Source.URIs[0].Local {
 		return ""
 	}
-	return s.Source.URIs[0].VHostOr(p.Vhost, "/")
+	return s.Source.URIs[0].ShovelVHost()
 }
 
 // ReadsAsSaved reports whether the cluster's twin would find a queue that the backup's had in its own cluster.

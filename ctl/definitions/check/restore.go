@@ -139,7 +139,7 @@ func ShovelSource(p *state.SetParameter) (vhost, name string, local bool) {
 		return "", "", false
 	}
 	local = !slices.ContainsFunc(s.Source.URIs, func(u parameter.URI) bool { return !u.Local })
-	return s.Source.URIs[0].VHostOr(p.Vhost, "/"), *s.Source.Queue, local
+	return s.Source.URIs[0].ShovelVHost(), *s.Source.Queue, local
 }
 
 // mapNodes is checker.nodes for a definition, which it changes.

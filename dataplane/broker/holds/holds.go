@@ -162,7 +162,7 @@ func (h hold) stops(j bridge.Job) bool {
 		}
 		return h.closed.HasMover(j.Key.VHost, parameter.ComponentShovel, j.Key.Name) ||
 			slices.ContainsFunc(about.Source.URIs, func(u parameter.URI) bool {
-				return h.closed.HasQueue(u.VHostOr(j.Key.VHost, "/"), reads)
+				return h.closed.HasQueue(u.ShovelVHost(), reads)
 			})
 	case federation.Link:
 		reads := func(queue string) bool {

@@ -57,7 +57,10 @@ func TestShovelsWaitIfTheyAreNamedOrReadAHeldQueue(t *testing.T) {
 	for _, c := range []struct {
 		vhost, name, source string
 		waits               bool
-	}{{"/", "s", "q", true}, {"/", "named", "p", true}, {"/", "s", "p", false}, {"v", "named", "q", false}} {
+	}{
+		{"/", "s", "q", true}, {"/", "named", "p", true}, {"/", "s", "p", false}, {"v", "named", "p", false},
+		{"v", "s", "q", true}, // an address without a path leads to "/", wherever the shovel is defined
+	} {
 		var d shovel.Definition
 		d.Source.Queue, d.Source.URIs = &c.source, []parameter.URI{{Local: true}}
 		jobs := []bridge.Job{{Key: bridge.Key{VHost: c.vhost, Name: c.name}, About: d}}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
 
@@ -50,7 +51,11 @@ func Retires(o Object) bool {
 		return ok && (state.IsBuffer(b.Destination) || state.IsBuffer(b.Source))
 	case Parameter:
 		set, ok := command[*state.SetParameter](o)
-		return ok && Transfers(o) && strings.Contains(set.Value, "delete-after")
+		if !ok || set.Component != parameter.ComponentShovel {
+			return false
+		}
+		shovel, err := parameter.ParseShovel(set.Value)
+		return err == nil && (shovel.WholeQueue || shovel.Count >= 0)
 	}
 	return false
 }

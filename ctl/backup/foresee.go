@@ -82,15 +82,40 @@ func (a *attempt) readAhead(ctx context.Context, q *destination) error {
 	return a.scan(ctx, q, func(m *message.Message, due clock.Even) { c.add(m, due, now) })
 }
 
-// announceDrops gives each queue the rules that it has under the restored definitions, and warns of the messages that those
-// rules will drop. It may hold a queue back.
-func (c *limitCheck) announceDrops(ctx context.Context, survey admin.BackupDefined) error {
+// rulesAfter returns the queues' rules under the restored definitions. A survey lists the limits of only so many queues.
+// Beyond that, the rules are read from the queues themselves, which a dry run has not created.
+func (c *limitCheck) rulesAfter(ctx context.Context, survey admin.BackupDefined) (map[archive.Name]admin.BackupQueue, error) {
 	rules := map[archive.Name]admin.BackupQueue{}
 	for _, q := range survey.Moving {
 		rules[archive.Name{VHost: q.VHost, Name: q.Name}] = admin.BackupQueue{Moves: true}
 	}
-	for _, l := range survey.Limited {
-		rules[archive.Name{VHost: l.VHost, Name: l.Name}] = l
+	if len(survey.Limited) >= admin.MaxImportLines {
+		c.announce(fmt.Sprintf("%d or more queues have limits, and the plan has checked only so many for messages that they would "+
+			"drop (--vhost restores less at a time)", admin.MaxImportLines))
+		if !c.DryRun {
+			existing, err := c.cluster.queues(ctx)
+			if err != nil {
+				return nil, err
+			}
+			// A queue's own Moves also counts shovels, which those of a survey do not.
+			for _, q := range existing {
+				q.Moves = rules[nameOf(q)].Moves
+				rules[nameOf(q)] = q
+			}
+		}
+	}
+	for _, q := range survey.Limited {
+		rules[nameOf(q)] = q
+	}
+	return rules, nil
+}
+
+// announceDrops gives each queue the rules that it has under the restored definitions, and warns of the messages that those
+// rules will drop. It may hold a queue back.
+func (c *limitCheck) announceDrops(ctx context.Context, survey admin.BackupDefined) error {
+	rules, err := c.rulesAfter(ctx, survey)
+	if err != nil {
+		return err
 	}
 	for _, q := range c.queues.active() {
 		q.rules = rules[q.Name]

@@ -27,7 +27,11 @@ func (j *job) predecessorGone(ctx context.Context, r record, from side) error {
 		return nil
 	}
 	lost := bridge.LostConnection{At: j.takenOver, Grace: lastWork}
-	if time.Now().Before(lost.ClosedBy(source.firstURI())) {
+	addresses := pick(source.record.URIs, func(text string) (parameter.URI, bool) { // it may have used any of them
+		u, err := parameter.ParseURI(text)
+		return u, err == nil
+	})
+	if time.Now().Before(lost.ClosedBy(addresses...)) {
 		if connected, err := source.hasMover(ctx); err != nil {
 			return err
 		} else if connected {

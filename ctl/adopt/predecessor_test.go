@@ -29,3 +29,17 @@ func TestMoverWaitsForTheConnectionOfItsSilentPredecessor(t *testing.T) {
 		}
 	}
 }
+
+// The silent mover may have used any address, so the longest heartbeat counts.
+func TestMoverWaitsForTheLongestHeartbeatOfAllAddresses(t *testing.T) {
+	source := listing(t, map[string]string{
+		"/api/connections": `[{"name":"a -> b","vhost":"v","user":"guest","client_properties":{"connection_name":"warren adopt"}}]`,
+	})
+	source.record.URIs = append(source.record.URIs, "amqp://127.0.0.1:2?heartbeat=60")
+	j := &job{takenOver: time.Now().Add(-time.Minute)}
+	var r record
+	r.Phase = parameter.Copying
+	if err := j.predecessorGone(t.Context(), r, source); !errors.Is(err, errPredecessor) {
+		t.Errorf("the mover goes on while the old cluster has its predecessor's connection: %v", err)
+	}
+}

@@ -174,9 +174,16 @@ func (d *Dir) Read(b Block, buffer []byte) ([]byte, error) {
 }
 
 func readBlock(f *os.File, b Block, buffer []byte) ([]byte, error) {
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	if b.Offset > info.Size()-int64(b.Size) { // before a wrong size takes memory
+		return nil, errCutShort
+	}
 	buffer = slices.Grow(buffer[:0], b.Size)[:b.Size]
 	if _, err := f.ReadAt(buffer, b.Offset); errors.Is(err, io.EOF) {
-		return nil, errors.New("it is cut short")
+		return nil, errCutShort
 	} else if err != nil {
 		return nil, err
 	}

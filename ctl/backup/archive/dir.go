@@ -239,4 +239,7 @@ func (e *DamageError) Error() string {
 // Unwrap returns the cause.
 func (e *DamageError) Unwrap() error { return e.Err }
 
-var errChecksum = errors.New("the checksum does not match")
+var (
+	errChecksum = errors.New("the checksum does not match")
+	errCutShort = errors.New("it is cut short")
+)

@@ -175,7 +175,7 @@ func (b *Backup) Lacks(sizes map[string]int64) error {
 			case !exists:
 				return &DamageError{path.Join(dataDir, block.File), fs.ErrNotExist}
 			case size < block.Offset+int64(block.Size):
-				return &DamageError{path.Join(dataDir, block.File), errors.New("it is cut short")}
+				return &DamageError{path.Join(dataDir, block.File), errCutShort}
 			}
 		}
 	}

@@ -36,10 +36,14 @@ func (c client) speaks(names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return strings.Contains(c.Protocol, name) })
 }
 
-// label names a client for people: a device by its client identifier, and others by their addresses.
+// label names a client for people: a device by its client identifier, and others by their addresses, after the
+// names that they have given their connections.
 func (c client) label() string {
 	if id := textOf(c.Properties, "client_id"); id != "" && c.speaks("MQTT") {
 		return fmt.Sprintf("device %q", id)
+	}
+	if name := textOf(c.Properties, "connection_name"); name != "" {
+		return fmt.Sprintf("%q at %s", name, c.Name)
 	}
 	return c.Name
 }

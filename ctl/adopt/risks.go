@@ -162,7 +162,7 @@ func (e inventory) findings() (all []finding) {
 		e.exchanges(func(name, _ string) bool { return shards.hashes[name] }))
 	add("", "the history of exchanges starts empty", e.exchanges(func(_, kind string) bool { return kind == exchange.History }))
 	add("", "logins by certificate cannot be passed through; stop these clients for the switch",
-		pick(e.clients, func(c client) (string, bool) { return c.Name, c.Mechanism == "EXTERNAL" }))
+		pick(e.clients, func(c client) (string, bool) { return c.label(), c.Mechanism == "EXTERNAL" }))
 	add("", e.fateOfClients("STOMP", "queues and durable subscriptions"), e.speaking("STOMP"))
 	add("", e.fateOfClients("AMQP 1.0", "queues"), e.speaking("AMQP 1"))
 	add("", "Warren does not speak the protocol of these clients, so they cannot follow the switch", e.speaking("stream"))

@@ -11,6 +11,7 @@ import (
 
 	bt "warren/dataplane/broker/bridge/bridgetest"
 	"warren/dataplane/door"
+	"warren/dataplane/info"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
 )
@@ -148,4 +149,11 @@ func TestAnAdministratorWhomOnlyWarrenHasIsNoted(t *testing.T) {
 		t.Fatalf("%q, %v", got, err)
 	}
 	bt.Says(t, got[0], "user 'left', with the tags administrator")
+}
+
+func TestClientIsLabelledWithItsName(t *testing.T) {
+	named := info.Arguments{{Name: "connection_name", Value: info.Value{Kind: info.KindLongStr, Text: "billing\n1"}}}
+	if got, want := (client{Name: "app:1 -> old:5672", Properties: named}).label(), `"billing\n1" at app:1 -> old:5672`; got != want {
+		t.Errorf("the label is %s, want %s", got, want)
+	}
 }

@@ -8,6 +8,9 @@ type Backlog struct {
 	Text    string `msgpack:"text" json:"text"`
 	// Stuck counts the consumers that are, as far as the master has named them.
 	Stuck int `msgpack:"stuck" json:"-"`
+	// HasRoom: the stuck consumers could take further messages, and none is ready. So they hold up only what they have,
+	// as do consumers that wait for a batch to fill, or for the time of a scheduled task.
+	HasRoom bool `msgpack:"has_room,omitempty" json:"-"`
 	// Waiting is for how many seconds messages have been ready without a break.
 	Waiting int64 `msgpack:"waiting" json:"-"`
 }
@@ -39,5 +42,6 @@ const (
 	TroubleLoad      = "load"
 	TroubleRejecting = "rejecting"
 	TroubleDropped   = "dead_letters_dropped"
+	TroubleExpiring  = "expiring"
 	TroubleFull      = "full"
 )

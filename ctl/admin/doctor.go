@@ -6,6 +6,8 @@ import "time"
 const (
 	// Examine lists what is wrong or risky in the cluster, worst first. It works without a majority.
 	Examine Query[Scope, Diagnosis] = "examine"
+	// ExamineQueues lists the findings that mark some queues. A queue without any has a row, too, unless it does not exist.
+	ExamineQueues List[[]QueueName, QueueDiagnosis] = "examine_queues"
 	// Certificates lists the certificates of this node's listeners.
 	Certificates List[None, Certificate] = "certificates"
 	// BundleFiles lists what a bug report needs of a node, which Name names: its status, configuration, log and profiles,
@@ -17,6 +19,8 @@ const (
 type Scope struct {
 	Limited bool     `msgpack:"limited"`
 	VHosts  []string `msgpack:"vhosts"`
+	// Production adds the items of the checklist for production. A node before 0.7.0 passes over it; see Diagnosis.
+	Production bool `msgpack:"production,omitempty"`
 }
 
 // Diagnosis is what one node has found. It is Healthy if no finding is worse than a note.
@@ -25,7 +29,31 @@ type Diagnosis struct {
 	Cluster  string    `msgpack:"cluster" json:"cluster_name"`
 	Healthy  bool      `msgpack:"healthy" json:"healthy"`
 	Findings []Finding `msgpack:"findings" json:"findings"`
+	// Production: the checklist for production was checked, too.
+	Production bool `msgpack:"production,omitempty" json:"production,omitempty"`
 }
+
+// QueueDiagnosis has the findings that mark a queue, worst first.
+type QueueDiagnosis struct {
+	Queue    QueueName      `msgpack:"queue"`
+	Findings []QueueFinding `msgpack:"findings"`
+}
+
+// QueueFinding is a Finding as one of its queues shows it. Label is a few words for a list, and Detail is the Subject's.
+type QueueFinding struct {
+	Kind     string `msgpack:"kind" json:"kind"`
+	Severity string `msgpack:"severity" json:"severity"`
+	Mark     string `msgpack:"mark" json:"mark"`
+	Label    string `msgpack:"label" json:"label"`
+	Detail   string `msgpack:"detail" json:"detail"`
+}
+
+// Marks say how the console colours a finding. Unlike severities, they have no part in the doctor's exit status.
+const (
+	MarkBroken    = "bad"  // red: something does not work
+	MarkAttention = "warn" // amber: it works, and somebody should look
+	MarkNeutral   = "off"  // grey: a fact that may well be intended
+)
 
 // Severities of findings.
 const (
@@ -38,6 +66,7 @@ const (
 type Finding struct {
 	Kind     string `msgpack:"kind" json:"kind"`
 	Severity string `msgpack:"severity" json:"severity"`
+	Mark     string `msgpack:"mark,omitempty" json:"mark"`
 	Summary  string `msgpack:"summary" json:"summary"` // without a full stop
 	Cause    string `msgpack:"cause" json:"cause"`
 	Cure     string `msgpack:"cure" json:"cure"`

@@ -148,6 +148,10 @@ type RingInfo struct {
 	Backlog *Backlog `msgpack:"backlog,omitempty" json:"backlog,omitempty"`
 	// Troubles are slow confirms, and work that fails.
 	Troubles []Trouble `msgpack:"troubles,omitempty" json:"troubles,omitempty"`
+	// Findings are those of the doctor that mark the queue. A node before 0.7.0 sends none.
+	Findings []QueueFinding `msgpack:"findings,omitempty" json:"findings,omitempty"`
+	// Exclusive: the queue belongs to a connection, and is never mirrored.
+	Exclusive bool `msgpack:"exclusive,omitempty" json:"-"`
 	// Ineffective has a sentence for each argument, policy key and policy that has no effect on the queue.
 	Ineffective []string `msgpack:"ineffective" json:"-"`
 	// Surplus, Delayed, NextRetry and LastRetry are as in info.Figures.

@@ -25,12 +25,13 @@ func doctorCommand() command {
 	return command{
 		name: "doctor", tools: []string{toolCtl, toolDiagnostics}, group: groupMonitoring,
 		summary: "Lists what is wrong or risky in the cluster, worst first, each with its cause and fix",
-		usage:   "[--bundle <file>] [--ignore <kind>,...] [--timeout <timeout>]",
+		usage:   "[--production] [--bundle <file>] [--ignore <kind>,...] [--timeout <timeout>]",
 		details: []string{
+			"--production", "also check the checklist for production, whose open items are warnings",
 			"--bundle <file>", "also write a .tar.gz archive for a bug report, without secrets or message bodies",
 			"--ignore <kind>,...", "count these kinds of findings as notes, which do not change the exit status",
 		},
-		flags: []flag{{"bundle", 0, flagText}, {"ignore", 0, flagText}},
+		flags: []flag{{"production", 0, flagBool}, {"bundle", 0, flagText}, {"ignore", 0, flagText}},
 		limit: 2 * time.Minute,
 		check: checkDoctor,
 		run:   runDoctor,
@@ -63,7 +64,9 @@ func runDoctor(ctx context.Context, c *call) error {
 			diagnosis.Findings[i].Severity = admin.SeverityNote
 		}
 	}
+	production := diagnosis.Production
 	diagnosis = doctor.Conclude(diagnosis.Node, diagnosis.Cluster, diagnosis.Findings)
+	diagnosis.Production = production
 	if c.format == format.FormatJSON {
 		err = c.document(diagnosis)
 	} else {
@@ -93,7 +96,12 @@ func examine(ctx context.Context, c *call) (diagnosis admin.Diagnosis, node Clie
 	if err != nil {
 		return diagnosis, nil, err
 	}
-	diagnosis, err = admin.Examine.Ask(ctx, node, admin.Scope{})
+	diagnosis, err = admin.Examine.Ask(ctx, node, admin.Scope{Production: c.set["production"]})
+	examined := err == nil && diagnosis.Cluster != "" // a node whose application is stopped says only that
+	if examined && c.set["production"] && !diagnosis.Production {
+		return diagnosis, nil, errorf(exitUnavailable, "%s runs an earlier version, which cannot check the checklist for production. "+
+			"Ask a node that is upgraded with --node, or leave out --production", c.node)
+	}
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) {
 		return doctor.Unavailable(c.node, "It closed the connection before it answered, so it has stopped or is restarting.",
 			"Read in its log why, or ask another node with --node.", "journalctl --unit warren"), nil, nil

@@ -49,6 +49,9 @@ func (f *fakeNode) node() admin.Node {
 		admin.HandleQuery(admin.Status, f.nodeStatus),
 		admin.HandleQuery(admin.ClusterStatus, f.clusterStatus),
 		admin.HandleList(admin.ListListeners, f.listListeners),
+		admin.HandleQuery(admin.Examine, func(context.Context, admin.Scope) (admin.Diagnosis, error) { // as before 0.7.0
+			return admin.Diagnosis{Node: "rmq1@localhost", Cluster: "shop", Healthy: true}, nil
+		}),
 		admin.HandleAction(admin.Stop, f.stop),
 		admin.HandleAction(admin.StopApp, f.stopApp),
 		admin.HandleAction(admin.StartApp, f.startApp),
@@ -210,6 +213,9 @@ func (f *fakeNode) purgeQueue(_ context.Context, t admin.Named) (uint64, error) 
 	}
 	for i := range f.queues {
 		if q := &f.queues[i]; q.VHost == t.VHost && q.Name == t.Name {
+			if q.State == "down" {
+				return 0, admin.Errorf(admin.CodeNotFound, "its node is away")
+			}
 			q.Messages, q.MessagesReady = 0, 0
 		}
 	}

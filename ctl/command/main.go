@@ -130,6 +130,8 @@ func newApp(name string, env Env, server launch.Run) *cli.App {
 		}},
 		shortcut(name, env, "adopt", "take over from a running RabbitMQ cluster"),
 		shortcut(name, env, "doctor", "list what is wrong or risky in the cluster, with causes and fixes"),
+		shortcut(name, env, "status", "show the state of a node"),
+		shortcut(name, env, "why", "explain a queue: its copies, its backlog, and what is wrong with it"),
 		&cli.Command{Name: "version", Usage: "print the version", Action: func(*cli.Context) error {
 			print(env.Stdout, versionText()+"\n")
 			return nil
@@ -193,10 +195,29 @@ func refuseUnknown(cc *cli.Context) error {
 		t.commands = append(t.commands, command{name: n})
 	}
 	typed := cc.Args().First()
+	atTop := slices.Contains(names, "ctl")
+	if sub := toolWith(typed); sub != "" && atTop {
+		return &cliUsageError{fmt.Sprintf("%q is a command of %s; run \"%[2]s %[1]s\" or \"%[3]s %[4]s %[1]s\"", typed, toolNames()[sub], cc.App.Name, sub)}
+	}
 	if near := t.nearest(typed); near != "" {
 		return &cliUsageError{fmt.Sprintf("unknown command %q; did you mean %q?", typed, near)}
 	}
 	return &cliUsageError{fmt.Sprintf("unknown command %q; use one of %s", typed, strings.Join(names, ", "))}
+}
+
+// toolWith returns warren's name for the first tool that has a command, such as ctl; "" if none has it.
+func toolWith(command string) string {
+	for _, tool := range allTools() {
+		if newTool(tool, tool).find(command) == nil {
+			continue
+		}
+		for sub, name := range toolNames() {
+			if name == tool {
+				return sub
+			}
+		}
+	}
+	return ""
 }
 
 // flagsFirst puts the flags of a command before its arguments, where the library looks for them.

@@ -112,6 +112,9 @@ func whyText(queue admin.Named, r admin.RingInfo) string {
 		}
 		b.WriteString(format.Escape(reason.Text) + "\n")
 	}
+	for _, f := range r.Findings {
+		fmt.Fprintf(&b, "%s: %s (%s)\n", strings.ToUpper(f.Severity), format.Escape(f.Label), format.Escape(f.Kind))
+	}
 	for _, trouble := range r.Troubles {
 		b.WriteString(format.Escape(trouble.Text) + "\n")
 	}

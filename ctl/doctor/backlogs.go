@@ -13,7 +13,7 @@ import (
 
 // backlogs are notes: the broker is well, whatever its applications do.
 func (e *examination) backlogs() {
-	var stuck, blocked, returning, growing, paused subjects
+	var stuck, holding, blocked, returning, growing, paused subjects
 	byCause := map[string]*subjects{
 		admin.BacklogStuck: &stuck, admin.BacklogReturning: &returning, admin.BacklogPaused: &paused,
 		admin.BacklogNoConsumer: &growing, admin.BacklogBusy: &growing, admin.BacklogBlocked: &blocked,
@@ -21,15 +21,26 @@ func (e *examination) backlogs() {
 	noted := func(q *state.Queue) bool { b := e.Backlogs[q.ID]; return b != nil && (b.Trouble || q.Paused) }
 	for _, q := range e.largest(noted, e.bytesOf) {
 		b := e.Backlogs[q.ID]
-		byCause[b.Cause].add(q.Vhost, q.Name, strings.ToLower(b.Text[:1])+strings.TrimSuffix(b.Text[1:], "."))
+		to := byCause[b.Cause]
+		if b.HasRoom {
+			to = &holding
+		}
+		to.add(q.Vhost, q.Name, strings.ToLower(b.Text[:1])+strings.TrimSuffix(b.Text[1:], "."))
 	}
-	e.addAbout(stuck, "queue has a stuck consumer", "queues have stuck consumers", admin.Finding{
-		Kind: "consumers_stuck", Severity: admin.SeverityNote,
-		Cause: "A consumer holds messages for far longer than is usual in its queue, and settles none.",
-		Cure:  "Restart that application or close its connection. Its messages then go to other consumers.",
-	}, func(s admin.Subject) string {
+	const one, many = "queue has a consumer that settles nothing", "queues have consumers that settle nothing"
+	listConsumers := func(s admin.Subject) string {
 		return e.ctl("list_consumers", "-p", s.VHost, "queue_name", "connection_name", "messages_unacknowledged", "oldest_unacknowledged_age")
-	})
+	}
+	e.addAbout(stuck, one, many, admin.Finding{
+		Kind: "consumers_stuck", Severity: admin.SeverityNote,
+		Cause: "A consumer holds messages for far longer than is usual in its queue, and takes no further ones.",
+		Cure:  "Find out what that application is doing. If it hangs, close its connection, and its messages go to other consumers.",
+	}, listConsumers)
+	e.addAbout(holding, one, many, admin.Finding{
+		Kind: "consumers_stuck", Severity: admin.SeverityNote, Mark: admin.MarkNeutral,
+		Cause: "A consumer holds messages for far longer than is usual in its queue. It has room for more, and no message is ready.",
+		Cure:  "Nothing is to be done if it acknowledges in batches, or holds scheduled tasks. Otherwise find out whether it hangs.",
+	}, listConsumers)
 	e.addAbout(blocked, "queue has a consumer that may wait to publish", "queues have consumers that may wait to publish", admin.Finding{
 		Kind: "consumers_blocked", Severity: admin.SeverityNote,
 		Cause: "An alarm or a quota blocks publishers, so a worker that publishes its results cannot finish a message.",

@@ -3,7 +3,10 @@ package doctor
 import (
 	"strings"
 	"testing"
+	"time"
 
+	"warren/ctl/admin"
+	"warren/dataplane/vitals"
 	"warren/metadata/policy"
 )
 
@@ -24,6 +27,22 @@ func TestOnlyMissingNodesAreToBeStarted(t *testing.T) {
 		}
 		if !strings.HasPrefix(cure, want) {
 			t.Errorf("the cure is %q, want %q", cure, want)
+		}
+	}
+}
+
+func TestMastersAreToLeaveASlowDiskIfAnotherIsQuick(t *testing.T) {
+	slow := vitals.Reading{Took: time.Second, Periods: 100}
+	for nodes, moves := range map[string]bool{"b": true, "a b c": false} {
+		f := healthy()
+		for node := range strings.FieldsSeq(nodes) {
+			r := f.Reports[node]
+			r.Sections = map[admin.ReportSection]admin.Outcome{admin.ReportVitals: {State: admin.OutcomeFine}}
+			r.Vitals.Disk, r.Vitals.DiskLatency = slow, slow
+			f.Reports[node] = r
+		}
+		if found := Examine(f).Findings[0]; found.Kind != "disk_slow" || strings.Contains(found.Cure, "rabbitmq-upgrade -n b drain") != moves {
+			t.Errorf("with slow disks on %s, the finding is %+v", nodes, found)
 		}
 	}
 }

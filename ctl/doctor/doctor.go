@@ -67,6 +67,10 @@ type Facts struct {
 	Policymakers []string
 	// QueueCount counts the queues of all virtual hosts, but for the SessionQueues of MQTT, which have their own limit.
 	QueueCount, SessionQueues int
+	// Traffic is what the clients of the nodes that have answered did with each exchange, a row for each node.
+	Traffic []info.Traffic
+	// Checklist is nil unless the checklist for production is to be checked.
+	Checklist *ChecklistFacts
 	// Limited: only the nodes, and the queues and clients of VHosts, are examined.
 	Limited bool
 	VHosts  []string
@@ -86,9 +90,10 @@ var Kinds = []string{
 	"queues_one_disk", "queues_short_of_copies", "dead_letters_stuck", "delayed_messages_stuck", "restore_unfinished",
 	"mqtt_messages_stuck", "mqtt_messages_dropped", "shovels_failing", "links_failing", "link_queues_unread",
 	"standby_behind", "standby_unfit", "certificate", "next_start", "key_files", "log_file", "stray_data",
-	"consumers_stuck", "consumers_blocked", "messages_returning", "queues_growing", "queues_paused", "confirms_slow",
+	"consumers_stuck", "consumers_blocked", "messages_returning", "messages_expiring", "messages_unroutable",
+	"queues_growing", "queues_paused", "confirms_slow",
 	"backup_old", "mixed_versions", "flags_disabled", "queues_recovered", "queues_without_spare", "queues_unmirrored", "no_backup",
-	"standby",
+	"standby", "few_nodes", "low_disk_limit", "guest_user", "no_tls", "weak_mirroring", "checklist_unchecked",
 }
 
 // PartOf has the kinds that an earlier release counted under another. Whoever ignores that one ignores them, too.
@@ -117,25 +122,16 @@ func Examine(f Facts) admin.Diagnosis {
 	e.queueLimit()
 	e.vhostQueueLimits()
 	e.quotas()
-	e.queues()
-	e.stalledSyncs()
-	e.doubts()
+	e.eachQueue()
 	e.unconfirmedEnds()
-	e.slowness()
 	e.clocks()
-	if e.acts() { // otherwise no queue passes anything on, whatever its targets
-		e.deadLetters()
-		e.delayedMessages()
-		e.backlogs()
-		e.failingWork()
-	}
+	e.unroutable()
 	e.letterCycles()
 	e.mqtt()
 	if !f.Limited {
 		e.policies()
 		e.shovels()
 		e.links()
-		e.linkQueues()
 		e.fullUsers()
 		e.certificates()
 		e.tlsFaults()
@@ -148,8 +144,30 @@ func Examine(f Facts) admin.Diagnosis {
 		e.standbys()
 		e.versions()
 	}
+	if f.Checklist != nil {
+		e.checklist()
+	}
 	e.fold()
-	return Conclude(f.Cluster.Node, f.Cluster.ClusterName, e.found)
+	d := Conclude(f.Cluster.Node, f.Cluster.ClusterName, e.found)
+	d.Production = f.Checklist != nil
+	return d
+}
+
+// eachQueue makes the findings that judge every queue by itself.
+func (e *examination) eachQueue() {
+	e.queues()
+	e.stalledSyncs()
+	e.doubts()
+	e.slowness()
+	if e.acts() { // otherwise no queue passes anything on, whatever its targets
+		e.deadLetters()
+		e.delayedMessages()
+		e.backlogs()
+		e.failingWork()
+	}
+	if !e.Limited {
+		e.linkQueues()
+	}
 }
 
 // Conclude sorts findings and gives the verdict.
@@ -159,7 +177,9 @@ func Conclude(node, cluster string, findings []admin.Finding) admin.Diagnosis {
 		return slices.Index(severities, f.Severity)*len(Kinds) + slices.Index(Kinds, f.Kind)
 	}
 	slices.SortStableFunc(d.Findings, func(a, b admin.Finding) int { return rank(a) - rank(b) })
-	for i, f := range d.Findings { // none hides behind a milder one, such as one that is ignored
+	for i, f := range d.Findings {
+		d.Findings[i].Mark = markOf(f)
+		// None hides behind a milder one, such as one that is ignored.
 		cause := slices.IndexFunc(d.Findings, func(c admin.Finding) bool { return c.Kind == f.Follows && c.Follows == "" })
 		if cause < 0 || slices.Index(severities, d.Findings[cause].Severity) > slices.Index(severities, f.Severity) {
 			d.Findings[i].Follows = ""

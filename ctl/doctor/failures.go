@@ -14,7 +14,7 @@ import (
 
 // failingWork finds the queues that stay short because their messages are rejected or destroyed.
 func (e *examination) failingWork() {
-	var rejecting, dropping subjects
+	var rejecting, dropping, expiring subjects
 	for _, q := range e.Outlook.Queues {
 		f := e.Figures[q.ID]
 		if f.Rejections != nil {
@@ -23,7 +23,15 @@ func (e *examination) failingWork() {
 		if f.DroppedLetters != nil {
 			dropping.add(q.Vhost, q.Name, "its dead letters "+why.Dropping(f.DroppedLetters, e.Now))
 		}
+		if text := why.Expiring(q, f, e.Now); text != "" {
+			expiring.add(q.Vhost, q.Name, text)
+		}
 	}
+	e.addAbout(expiring, "queue lets its messages expire unread", "queues let their messages expire unread", admin.Finding{
+		Kind: "messages_expiring", Severity: admin.SeverityNote,
+		Cause: "Nobody has consumed from the queue since its master began, and what expires there is destroyed.",
+		Cure:  "If the messages are needed, start a consumer, or give the queue a dead letter exchange.",
+	}, e.explain)
 	e.addAbout(rejecting, "queue gets no work done", "queues get no work done", admin.Finding{
 		Kind: "consumers_failing", Severity: admin.SeverityWarning,
 		Cause: "The consumers reject at least nine messages in ten, as after a bad release, or while a service that they need is down.",

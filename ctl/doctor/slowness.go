@@ -99,6 +99,11 @@ func (s *slowness) slowDisks() {
 	if len(nodes) > 1 {
 		f.Summary = "The disks of " + why.Listed(nodes) + " are slow"
 	}
+	hasQuickDisk := func(n info.Node) bool { return s.serves(n) && !slices.Contains(nodes, n.Name) }
+	if len(s.nodesThat(hasQuickDisk)) > 0 {
+		f.Cure = "The quick cure is to move the masters away, since a queue can leave a slow mirror out, but not its master: '" +
+			Command("rabbitmq-upgrade", nodes[0], "drain") + "' moves all masters and clients of the node, and 'rabbitmqctl transfer' one master. " + f.Cure
+	}
 	s.addSlow(f, admin.TroubleDisk, nodes)
 }
 

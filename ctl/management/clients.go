@@ -66,7 +66,7 @@ func (r *request) owns(user string) bool { return user == r.user.Name || has(r.u
 
 func (r *request) connections(keep func(info.Connection) bool) (all []connection, err error) {
 	err = partial(admin.ListConnections.Each(r.Context(), r.node(), admin.None{}, func(c info.Connection) error {
-		if r.owns(c.User) && keep(c) {
+		if r.owns(c.User) && keep(c) && !r.hidesLive(c) {
 			all = append(all, describeConnection(c))
 			return r.keepRow()
 		}
@@ -204,6 +204,7 @@ type channel struct {
 	State             string            `json:"state"`
 	CreatedBy         string            `json:"user_who_performed_action"`
 	ConnectionDetails connectionDetails `json:"connection_details"`
+	ConnectionState   string            `json:"warren_connection_state,omitempty"`
 	PendingRaft       int               `json:"pending_raft_commands"`
 	process
 	MessageStats *info.Messages `json:"message_stats,omitempty"`
@@ -223,6 +224,7 @@ type connectionDetails struct {
 func describeChannel(c info.Channel) channel {
 	return channel{
 		Channel: c, Name: c.Name(), Node: c.PID.Node, User: c.Connection.User, VHost: c.Connection.VHost, State: "running", CreatedBy: c.Connection.User,
+		ConnectionState:   c.Connection.State,
 		ConnectionDetails: connectionDetails{c.Connection.Name(), c.Connection.PeerHost, c.Connection.PeerPort}, MessageStats: statsOf(c.MessageStats), IdleSince: idleSince(c.MessageStats),
 	}
 }

@@ -16,3 +16,17 @@ func (r *request) listFindings() (any, error) {
 	}
 	return admin.Examine.Ask(r.Context(), r.node(), scope)
 }
+
+// addFindings gives queues the doctor's findings that mark them.
+func (r *request) addFindings(all []*queue) error {
+	names := make([]admin.QueueName, len(all))
+	byName := make(map[admin.QueueName]*queue, len(all))
+	for i, q := range all {
+		names[i] = admin.QueueName{VHost: q.VHost, Name: q.Name}
+		byName[names[i]] = q
+	}
+	return partial(admin.ExamineQueues.Each(r.Context(), r.node(), names, func(d admin.QueueDiagnosis) error {
+		byName[d.Queue].Findings = append([]admin.QueueFinding{}, d.Findings...)
+		return nil
+	}))
+}

@@ -16,6 +16,9 @@ type list[T any] struct {
 	// that it fills in. known are the fields that it does not fill in.
 	complete func([]T) error
 	known    []string
+	// extend, if not nil, fills in the field named extension, for the rows of the answer and only if columns names it.
+	extend    func([]T) error
+	extension string
 	// sample, if not nil, returns the rows with samples, or nothing if the request asks for none.
 	sample func([]T) ([]any, error)
 	// missing says in a sentence which rows the list may lack; "" if none.
@@ -75,6 +78,11 @@ func (l *list[T]) choose(ctx context.Context, q url.Values) ([]T, *page, error) 
 
 // items returns rows as they are answered: a list that is never null.
 func (l *list[T]) items(rows []T, columns [][]string) (any, error) {
+	if l.extend != nil && slices.ContainsFunc(columns, func(path []string) bool { return path[0] == l.extension }) {
+		if err := l.extend(rows); err != nil {
+			return nil, err
+		}
+	}
 	var sampled []any
 	if l.sample != nil {
 		var err error

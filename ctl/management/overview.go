@@ -154,7 +154,8 @@ func (r *request) count(ctx context.Context, o *overview) error {
 		o.ObjectTotals.Exchanges += len(exchanges)
 	}
 	return partial(admin.ListConnections.Each(ctx, r.node(), admin.None{}, func(c info.Connection) error {
-		if (all || c.User == r.user.Name) && (r.sees(c.VHost) || !r.URL.Query().Has("warren_vhost")) {
+		visible, chosen := all || c.User == r.user.Name, r.sees(c.VHost) || !r.URL.Query().Has("warren_vhost")
+		if visible && chosen && !r.hidesLive(c) {
 			o.ObjectTotals.Connections++
 			o.ObjectTotals.Channels += int(c.Channels)
 		}

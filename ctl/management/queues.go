@@ -37,6 +37,8 @@ type queue struct {
 	*counts
 	FiguresKnown    bool `json:"warren_figures_known"`
 	NeedsNoConsumer bool `json:"warren_needs_no_consumer,omitempty"`
+	// Findings are in a list only if its columns name them. They are null if they are unknown.
+	Findings []admin.QueueFinding `json:"warren_findings,omitzero"`
 
 	IdleSince    *string        `json:"idle_since,omitempty"`
 	Owner        any            `json:"owner_pid_details,omitempty"`
@@ -157,6 +159,7 @@ func (r *request) listQueues() (any, error) {
 	l := list[*queue]{ // a row has more than a kilobyte, too much to be copied while the list grows and is sorted
 		name: func(q **queue) string { return (*q).Name }, known: knownOfQueues(),
 		sample: sampleRows(r, func(q **queue) subject { return (*q).subject() }),
+		extend: r.addFindings, extension: "warren_findings",
 	}
 	if r.brief { // only a master knows that its queue is syncing, which is not worth asking them all
 		l.known = append(l.known, "state")

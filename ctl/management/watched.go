@@ -71,6 +71,9 @@ func (e watched) describe(r *http.Request) info.Connection {
 		Mechanism: "HTTP", ConnectedAt: time.Now().UnixMilli(),
 		Properties: door.Table{"connection_name": r.Method + " " + r.URL.EscapedPath()}.Describe(),
 	}
+	if _, isLive := e.stream.(live); isLive {
+		c.Details = door.Table{liveDetail: true}.Describe()
+	}
 	c.PeerHost, c.PeerPort = hostAndPort(r.RemoteAddr)
 	if local, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr); ok {
 		c.Host, c.Port = hostAndPort(local.String())
@@ -79,6 +82,15 @@ func (e watched) describe(r *http.Request) info.Connection {
 		c.TLS = clienttls.Describe(r.TLS)
 	}
 	return c
+}
+
+// liveDetail marks the connection of a request to /api/live, with which a page of the console keeps itself up to date.
+const liveDetail = "live"
+
+// hidesLive reports whether the request has asked to leave a connection out. The node sets both the protocol and the
+// detail, so no client can hide itself.
+func (r *request) hidesLive(c info.Connection) bool {
+	return c.Protocol == info.ProtocolHTTP && c.Details.Get(liveDetail).Bool && r.asks("warren_hide_live")
 }
 
 func hostAndPort(address string) (string, uint16) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"warren/ctl/admin"
@@ -11,6 +12,7 @@ import (
 	"warren/ctl/health/probe"
 	"warren/ctl/node/startup"
 	"warren/dataplane/broker"
+	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/deadletter"
 	"warren/dataplane/broker/rights"
 	"warren/dataplane/info"
@@ -22,6 +24,8 @@ import (
 const (
 	// figuresTimeout is how long all masters may take for their figures.
 	figuresTimeout = 20 * time.Second
+	// trafficTimeout is how long a node may take to tell what its clients have done.
+	trafficTimeout = 3 * time.Second
 	// lettersGrace is how long a queue may pass no dead letter on.
 	lettersGrace = time.Second
 )
@@ -30,7 +34,10 @@ const (
 type examiner struct{ *adapter }
 
 func (a examiner) handlers() []admin.Handler {
-	return []admin.Handler{admin.HandleQuery(admin.Examine, a.examine), admin.HandleList(admin.BundleFiles, a.bundleFiles)}
+	return []admin.Handler{
+		admin.HandleQuery(admin.Examine, a.examine), admin.HandleList(admin.ExamineQueues, a.examineQueues),
+		admin.HandleList(admin.BundleFiles, a.bundleFiles),
+	}
 }
 
 // reports asks all members, whatever the metadata say of them. One that does not tell its status is left out.
@@ -81,6 +88,10 @@ func (a examiner) examine(ctx context.Context, scope admin.Scope) (admin.Diagnos
 	a.n.View(func(s *state.State) { f.NoUsers = len(s.Users()) == 0 && startup.OnlyOwnUsers(a.cfg.Config) })
 	f.LetterCycles = a.letterCycles(f.Outlook.Queues)
 	f.Reports = a.reports(ctx, slices.Sorted(maps.Keys(f.Quiet)))
+	f.Traffic = a.traffic(ctx, slices.Sorted(maps.Keys(f.Reports)))
+	if scope.Production {
+		f.Checklist = a.checklistFacts()
+	}
 	unheard := a.n.UnheardMembers(ctx)
 	f.Apart, f.Unlinked, f.Rivals = unheard.Apart, unheard.Unlinked, a.n.Rivals()
 	if cluster.Knowledge.Stale { // with a majority, an empty node is about to join
@@ -100,6 +111,63 @@ func (a examiner) examine(ctx context.Context, scope admin.Scope) (admin.Diagnos
 	})
 	f.Backlogs, f.Quotas = a.backlogs(ctx, f.Outlook.Queues, f.Figures), a.n.Quotas.All()
 	return doctor.Examine(f), err
+}
+
+// traffic gathers what the clients of some nodes have done. A node that does not answer has a finding of its own.
+func (a examiner) traffic(ctx context.Context, nodes []string) []info.Traffic {
+	ctx, cancel := context.WithTimeout(ctx, trafficTimeout)
+	defer cancel()
+	var asking sync.WaitGroup
+	answers := make([][]info.Traffic, len(nodes))
+	for i, node := range nodes {
+		asking.Go(func() {
+			if activity, err := admin.Activity.Ask(ctx, a.peer(node), admin.None{}); err == nil {
+				answers[i] = activity.Traffic
+			}
+		})
+	}
+	asking.Wait()
+	return slices.Concat(answers...)
+}
+
+func (a examiner) checklistFacts() *doctor.ChecklistFacts {
+	var guest *state.User
+	a.n.View(func(s *state.State) { guest, _ = s.User("guest") })
+	return &doctor.ChecklistFacts{
+		DefaultGuest: guest != nil && guest.CheckPassword("guest"), DefaultDiskLimit: config.Default().DiskFree.Absolute,
+	}
+}
+
+// examineQueues gathers only the facts that mark some queues, so that a page of a long list costs little.
+func (a examiner) examineQueues(ctx context.Context, names []admin.QueueName) ([]admin.QueueDiagnosis, error) {
+	f := doctor.Facts{Outlook: a.n.Masters.OutlookOf(a.queuesNamed(names)...), Figures: map[uint64]info.Figures{}}
+	measuring, cancel := context.WithTimeout(ctx, figuresTimeout)
+	defer cancel()
+	if err := measureQueues(measuring, a.n, &f); err != nil {
+		return nil, err
+	}
+	f.Reports = a.reportsAbout(ctx, f.Outlook.Queues...)
+	f.Backlogs = a.backlogs(ctx, f.Outlook.Queues, f.Figures)
+	return a.markQueues(ctx, f)
+}
+
+// markQueues completes the facts about some queues with those about the cluster, and judges them.
+func (a *adapter) markQueues(ctx context.Context, f doctor.Facts) (_ []admin.QueueDiagnosis, err error) {
+	f.Now = a.n.Now()
+	if f.Cluster, err = admin.ClusterStatus.Ask(ctx, a.self, admin.None{}); err != nil {
+		return nil, err
+	}
+	return doctor.ExamineQueues(f), nil
+}
+
+// reportsAbout asks all nodes for what explains some queues, since any node may have their publishers, or their
+// messages in quarantine.
+func (a *adapter) reportsAbout(ctx context.Context, queues ...*state.Queue) map[string]admin.NodeReport {
+	sections := []admin.ReportSection{admin.ReportStatus, admin.ReportVitals}
+	if slices.ContainsFunc(queues, func(q *state.Queue) bool { return q.LateMessages() > 0 }) {
+		sections = append(sections, admin.ReportQuarantine) // it reads the disk
+	}
+	return a.prober.Gather(ctx, a.prober.Members(), sections...)
 }
 
 // measureQueues asks the masters for their figures. A master that is moving has none for a moment, which is no

@@ -115,7 +115,11 @@ func (a queueAdmin) listQueueNames(_ context.Context, vhosts []string) (names []
 }
 
 func (a queueAdmin) describeQueues(ctx context.Context, names []admin.QueueName, row func(info.Queue) error) error {
-	var queues []*state.Queue
+	return a.measure(ctx, a.queuesNamed(names), row)
+}
+
+// queuesNamed returns those of the named queues that exist.
+func (a *adapter) queuesNamed(names []admin.QueueName) (queues []*state.Queue) {
 	a.n.View(func(s *state.State) {
 		for _, name := range names {
 			if q, ok := s.Queue(name.VHost, name.Name); ok {
@@ -123,7 +127,7 @@ func (a queueAdmin) describeQueues(ctx context.Context, names []admin.QueueName,
 			}
 		}
 	})
-	return a.measure(ctx, queues, row)
+	return queues
 }
 
 // measure describes queues with their figures.

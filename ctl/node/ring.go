@@ -8,6 +8,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
+	"warren/ctl/doctor"
 	"warren/ctl/why"
 	"warren/dataplane/broker/declare"
 	"warren/dataplane/info"
@@ -31,7 +32,7 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.Named) (admin.RingInfo, 
 	ha, knowledge := q.Effective.HA(), a.prober.Knowledge()
 	ring := admin.RingInfo{
 		Policy: q.Policy, Mode: ha.Mode, Count: ha.Count, Nodes: ha.Nodes, ByHand: ha.SyncMode != "automatic", Status: statusAsKnown(q, knowledge), Master: q.Master,
-		Epoch: q.Epoch, View: q.ViewVersion, Doubt: knowledge.Doubt(),
+		Epoch: q.Epoch, View: q.ViewVersion, Doubt: knowledge.Doubt(), Exclusive: q.Exclusive,
 	}
 	a.n.View(func(s *state.State) { ring.OwnMode = q.IsTable() || !policySetsMode(s, q) })
 	args, _ := declare.Arguments(q.Arguments) // those that cannot be read are reported elsewhere
@@ -67,8 +68,10 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.Named) (admin.RingInfo, 
 			return ring, refusal(err)
 		}
 	}
-	ring.Backlog = a.backlogs(ctx, []*state.Queue{q}, figures)[q.ID]
-	vitals := a.addTroubles(ctx, &ring, q, figures[q.ID])
+	vitals, err := a.addTroubles(ctx, &ring, q, figures)
+	if err != nil {
+		return ring, err
+	}
 	a.addForecasts(ctx, &ring, q)
 	marks := a.n.Masters.Watermarks(ctx, q)
 	a.n.View(func(s *state.State) {
@@ -92,20 +95,19 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.Named) (admin.RingInfo, 
 	return ring, nil
 }
 
-// addTroubles asks all nodes, since any may have publishers of the queue, or messages of it in quarantine.
-func (a replicaAdmin) addTroubles(ctx context.Context, ring *admin.RingInfo, q *state.Queue, f info.Figures) why.Vitals {
-	reports := a.prober.Gather(ctx, a.prober.Members(), sectionsAbout(q)...)
-	vitals := why.VitalsOf(reports)
-	ring.Troubles, ring.Salvage = why.Troubles(q, f, vitals, a.n.Now()), why.SalvageCommand(q, reports)
-	return vitals
-}
-
-// sectionsAbout are the parts of the nodes' reports that explain a queue.
-func sectionsAbout(q *state.Queue) []admin.ReportSection {
-	if q.LateMessages() > 0 { // it reads the disk
-		return []admin.ReportSection{admin.ReportVitals, admin.ReportQuarantine}
+// addTroubles adds what is wrong with the queue's work, and the doctor's findings about the queue.
+func (a replicaAdmin) addTroubles(ctx context.Context, ring *admin.RingInfo, q *state.Queue, figures map[uint64]info.Figures) (why.Vitals, error) {
+	f := doctor.Facts{
+		Outlook: a.n.Masters.OutlookOf(q), Figures: figures, Backlogs: a.backlogs(ctx, []*state.Queue{q}, figures), Reports: a.reportsAbout(ctx, q),
 	}
-	return []admin.ReportSection{admin.ReportVitals}
+	vitals := why.VitalsOf(f.Reports)
+	ring.Backlog, ring.Troubles, ring.Salvage = f.Backlogs[q.ID], why.Troubles(q, figures[q.ID], vitals, a.n.Now()), why.SalvageCommand(q, f.Reports)
+	marked, err := a.markQueues(ctx, f)
+	if err != nil {
+		return nil, err
+	}
+	ring.Findings = marked[0].Findings
+	return vitals, nil
 }
 
 // policiesPassedOver names the policies that would apply to a queue if it were of another type.

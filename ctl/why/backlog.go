@@ -3,6 +3,7 @@ package why
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"warren/ctl/admin"
@@ -186,7 +187,8 @@ func (q *Queue) stuck(clients Clients) *admin.Backlog {
 		contrast += fmt.Sprintf("; %d consumers are stuck", stuck)
 	}
 	b := verdict(admin.BacklogStuck, true, "%s, %s.", holds, contrast)
-	b.Stuck = stuck
+	isFull := func(h info.Holder) bool { return h.Prefetch > 0 && h.Messages >= int64(h.Prefetch) }
+	b.Stuck, b.HasRoom = stuck, q.MessagesReady == 0 && !slices.ContainsFunc(w.Quiet[:stuck], isFull)
 	return b
 }
 

@@ -72,3 +72,19 @@ func TestPausedQueueTellsOfHeldMessages(t *testing.T) {
 	q := Queue{Paused: true, Figures: info.Figures{Known: true, Messages: 5, MessagesUnacknowledged: 5}}
 	judged(t, "held", q, admin.BacklogPaused, false, "no message is ready. Consumers still hold 5 messages.")
 }
+
+func TestQuietConsumerWithRoomHoldsUpNothingElse(t *testing.T) {
+	for name, tc := range map[string]struct {
+		prefetch uint32
+		ready    uint64
+		hasRoom  bool
+	}{
+		"a batch is filling": {100, 0, true}, "no prefetch": {0, 0, true}, "its prefetch is used up": {5, 0, false}, "messages wait": {100, 1, false},
+	} {
+		work := &info.Work{Now: now, Usual: 20, Quiet: []info.Holder{{Messages: 5, Prefetch: tc.prefetch, Since: now - 300_000}}}
+		q := Queue{Figures: info.Figures{Messages: 5 + tc.ready, MessagesReady: tc.ready, Consumers: 1, Work: work}}
+		if b := Backlog(q, func(info.PID) Client { return Client{} }); b.Cause != admin.BacklogStuck || b.HasRoom != tc.hasRoom {
+			t.Errorf("%s: the verdict is %+v", name, b)
+		}
+	}
+}

@@ -24,6 +24,9 @@ func Troubles(q *state.Queue, f info.Figures, v Vitals, now time.Time) (all []ad
 		text := fmt.Sprintf("The dead letters of '%s' %s.", q.Name, Dropping(f.DroppedLetters, now))
 		all = append(all, admin.Trouble{Cause: admin.TroubleDropped, Text: text})
 	}
+	if expiring := Expiring(q, f, now); expiring != "" {
+		all = append(all, admin.Trouble{Cause: admin.TroubleExpiring, Text: fmt.Sprintf("Queue '%s' %s.", q.Name, expiring)})
+	}
 	if f.Overflow != nil {
 		all = append(all, admin.Trouble{Cause: admin.TroubleFull, Text: overflowing(*f.Overflow, f.Discarded)})
 	}
@@ -40,6 +43,23 @@ func Rejecting(r *info.Rejections, now time.Time) string {
 		text += fmt.Sprintf("; it has no dead letter exchange, so %s dropped", were(r.Discarded))
 	}
 	return text
+}
+
+// expiryMemory is for how long after its last use an empty queue is still said to let messages expire.
+const expiryMemory = time.Hour
+
+// Expiring is the rest of a sentence that begins with the queue, if its messages expire into nothing and no client has
+// ever consumed one; otherwise "". Devices may sleep, and a queue of dead letters has its time to live to clear them away.
+func Expiring(q *state.Queue, f info.Figures, now time.Time) string {
+	consumed := f.Consumers > 0 || f.MessageStats.Count(info.Acked, info.DeliveredNoAck, info.GotNoAck) > 0
+	destroys := f.Discarded.Expired > 0 && f.Discarded.DeadLettered == 0
+	inUse := f.Messages > 0 || now.Sub(f.MessageStats.Since.Time()) < expiryMemory
+	parks := f.Work != nil && f.Work.Parks()
+	ownUse := state.IsHoldingQueue(q.Name) || state.IsSessionQueue(q.Name) || state.IsBuffer(q.Name)
+	if consumed || !destroys || !inUse || parks || ownUse {
+		return ""
+	}
+	return fmt.Sprintf("has no consumer and no dead letter exchange: %s expired, and none was consumed", counted(f.Discarded.Expired, "message"))
 }
 
 // Dropping is the rest of a sentence that begins with a queue's dead letters.

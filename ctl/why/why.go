@@ -82,6 +82,9 @@ func Explain(queue admin.Named, r admin.RingInfo) []Reason {
 	if r.Status != "running" {
 		return append(all, Reason{Kind: Bad, Cure: &Cure{Promote, ctl("promote", queue)}, Text: downPhrase(r)})
 	}
+	if r.Exclusive { // its client is connected to the master's node, and ends with it
+		return all
+	}
 	all = append(all, zones(queue, r)...)
 	all = append(all,
 		Reason{Kind: kindOf(r.OnFailure), Text: fmt.Sprintf("If %s fails: %s.", r.Master, successorPhrase(r, r.OnFailure, "ha-promote-on-failure"))},
@@ -92,6 +95,9 @@ func Explain(queue admin.Named, r admin.RingInfo) []Reason {
 // mirroring says how many copies the queue should have, and why.
 func mirroring(queue admin.Named, r admin.RingInfo) []Reason {
 	say := func(f string, args ...any) []Reason { return []Reason{{Kind: OK, Text: fmt.Sprintf(f, args...)}} }
+	if r.Exclusive {
+		return say("Queue '%s' is exclusive: it ends with its connection, so no policy mirrors it.", queue.Name)
+	}
 	if r.Type == "quorum" || r.Type == "stream" {
 		return group(queue, r)
 	}

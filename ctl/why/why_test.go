@@ -132,3 +132,15 @@ func TestCopiesByArgumentNameNoPolicy(t *testing.T) {
 		}
 	}
 }
+
+func TestExclusiveQueueNeedsNoMirror(t *testing.T) {
+	ring := admin.RingInfo{
+		Exclusive: true, Policy: "ha", Mode: "exactly", Count: 2, Status: "running", Master: "a",
+		Members: []admin.RingMember{{Node: "a", State: "up", Synchronised: true}},
+	}
+	for _, reason := range Explain(admin.Named{VHost: "/", Name: "replies"}, ring) {
+		if reason.Kind != OK {
+			t.Errorf("%s: %s", reason.Kind, reason.Text)
+		}
+	}
+}

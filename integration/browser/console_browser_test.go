@@ -167,6 +167,7 @@ func TestConsole(t *testing.T) {
 	b.clean("signing in")
 
 	t.Run("Screens", func(t *testing.T) { consoleShowsAll(t, c, b) })
+	t.Run("Accessibility", func(t *testing.T) { consoleIsAccessible(t, b) })
 	if dir := os.Getenv("PICTURES"); dir != "" {
 		t.Run("Pictures", func(t *testing.T) { takePictures(t, c, b, dir) })
 	}

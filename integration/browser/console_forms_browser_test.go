@@ -237,7 +237,8 @@ func consoleReportsGrowth(t *testing.T, c *cluster.Cluster, b *browser) {
 	b.open("vhosts/%2F")
 	b.wait("the virtual host's charts have figures", `!/No traffic|begins with the next/.test(document.querySelector('main').innerText)`)
 	b.open("")
-	b.sees("forgotten grows and has no consumer")
+	b.wait("the queue is said to grow", `document.querySelector('[aria-label="Queues that grow"]').innerText.includes('forgotten')`)
+	b.wait("its backlog is marked", `!!document.querySelector('.troubles li:has(.mark.warn) a[href$="/forgotten"]')`)
 	if text, _ := b.eval(`document.querySelector('[aria-label="Queues that grow"]').innerText`); strings.Contains(fmt.Sprint(text), "retry") {
 		t.Errorf("the retry queue is said to grow:\n%s", text)
 	}

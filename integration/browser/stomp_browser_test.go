@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -17,15 +16,11 @@ import (
 
 // TestSTOMPFromABrowser runs the page of docs/applications/stomp.md with stomp.js.
 func TestSTOMPFromABrowser(t *testing.T) {
-	dir, port := t.TempDir(), harness.FreePort(t)
-	install := exec.CommandContext(t.Context(), "npm", "install", "--prefix", dir, "--ignore-scripts", "--no-audit", "@stomp/stompjs@7.2.1")
-	if out, err := install.CombinedOutput(); err != nil {
-		t.Fatalf("install stomp.js: %v\n%s", err, out)
-	}
+	dir, port := installPackage(t, "@stomp/stompjs", "7.2.1"), harness.FreePort(t)
 	script := harness.STOMPExample(t, 3, port)
 	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/stomp.js" {
-			http.ServeFile(w, r, filepath.Join(dir, "node_modules/@stomp/stompjs/bundles/stomp.umd.js"))
+			http.ServeFile(w, r, filepath.Join(dir, "bundles/stomp.umd.js"))
 			return
 		}
 		fmt.Fprintf(w, `<!doctype html><body><script src="/stomp.js"></script><script>%s</script>`, script)

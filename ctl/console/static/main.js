@@ -14,6 +14,9 @@ const logo = () => h('svg', { viewBox: '0 0 24 24', fill: 'none', stroke: 'curre
   h('circle', { cx: 12, cy: 13, r: 7.5 }), h('circle', { cx: 12, cy: 5.5, r: 3.2, fill: 'currentColor' }),
   h('circle', { cx: 5.5, cy: 16.8, r: 3, fill: 'var(--surface)' }), h('circle', { cx: 18.5, cy: 16.8, r: 3, fill: 'var(--surface)' }));
 
+// skipLink takes a keyboard past the sidebar. It moves the focus itself, since the address's fragment names the screen.
+const skipLink = () => h('a', { key: 'skip', class: 'skip', href: '#main', onclick: (event) => { event.preventDefault(); document.getElementById('main').focus(); } }, 'Skip to the content');
+
 // What the API's short reasons mean to somebody who signs in.
 const refusals = {
   'Login failed': 'The name or the password is wrong. If both are right, the node’s log says why it refuses them.',
@@ -77,7 +80,7 @@ class App extends HTMLElement {
       this.shown = at;
       this.where = { path, query, user: this.user };
     }
-    draw(this, this.side(screen), h('main', { key: 'main', id: 'main' },
+    draw(this, skipLink(), this.side(screen), h('main', { key: 'main', id: 'main', tabindex: -1 },
       this.knowledge?.doubt && h('div', { key: 'doubt', class: 'doubt' }, notice(this.knowledge.stale ? 'bad' : 'warn', this.knowledge.doubt)),
       h(screen.element, { key: path.join('\n'), at: this.where })));
   }

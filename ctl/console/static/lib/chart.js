@@ -3,7 +3,7 @@
 
 import { range, ranges } from './choices.js';
 import { draw, h } from './dom.js';
-import { bytes, compact, count, duration, known, plural, time } from './format.js';
+import { bytes, compact, count, duration, plural, time } from './format.js';
 import { inside, panel } from './parts.js';
 import { amend } from './view.js';
 
@@ -36,6 +36,7 @@ function runs(points, has) {
   return all;
 }
 const measured = (p) => p[1] !== null;
+const sampleText = (point, write, none) => (point && measured(point) ? write(point[1]) : none);
 
 // steps are round values for an axis from 0 to most; of bytes they are round in KiB, MiB and so on.
 function steps(most, isBytes, isCount) {
@@ -75,7 +76,7 @@ class Chart extends HTMLElement {
     const write = this.write ?? compact;
     const nearest = (points) => this.#at === null ? points.at(-1) : points.reduce((a, b) => (Math.abs(b[0] - this.#at) < Math.abs(a[0] - this.#at) ? b : a), points[0]);
     const legend = this.given.map(({ name, points }, i) =>
-      h('li', {}, h('i', { class: `series-${i + 1}` }), name, h('b', {}, points.length > 0 ? known(nearest(points)[1], write) : '–')));
+      h('li', {}, h('i', { class: `series-${i + 1}` }), name, h('b', {}, sampleText(nearest(points), write, '–'))));
     const lacks = this.lacking?.length > 0 && nearest(this.lacking)[1];
     const shaded = this.lacking?.some((p) => p[1] > 0) && h('li', {}, h('i', { class: 'partial' }), lacks ? `Without ${plural('queue', lacks)}` : 'Some queues unknown');
     draw(this, h('ul', { class: 'legend' }, legend, shaded), this.plot());
@@ -132,7 +133,7 @@ class Chart extends HTMLElement {
   }
 
   summary() {
-    return this.given.map((s) => `${s.name}: ${s.points.length > 0 ? known(s.points.at(-1)[1], this.write ?? compact) : 'no figures'}`).join(', ');
+    return this.given.map((s) => `${s.name}: ${sampleText(s.points.at(-1), this.write ?? compact, 'no figures')}`).join(', ');
   }
 }
 customElements.define('warren-chart', Chart);

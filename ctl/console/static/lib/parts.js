@@ -76,7 +76,7 @@ export function tabs(names, current, href) {
 export const meter = (part, kind = '') =>
   h('span', { class: `meter ${kind}` }, h('i', { style: { width: `${Math.min(100, Math.max(0, 100 * part))}%` } }));
 
-// table draws rows. A column has a head, a cell for a row, and perhaps: number (right-aligned), from (s, m or l: the least width of the
+// table draws rows. A column has a head, a cell for a row, and perhaps: number (right-aligned), from (s, m, l or xl: the least width of the
 // page that it is shown at), sort (the field that the server sorts by), tight.
 export function table(columns, rows, { key, sorted, onSort, label } = {}) {
   const classes = (c, more) => [c.number && 'number', c.from && `wide-${c.from}`, c.tight && 'tight', more].filter(Boolean).join(' ') || undefined;
@@ -85,7 +85,7 @@ export function table(columns, rows, { key, sorted, onSort, label } = {}) {
     return h('th', { class: classes(c), scope: 'col', 'aria-sort': now, title: c.title },
       c.sort && onSort ? h('button', { type: 'button', onclick: () => onSort(c.sort, now ? !sorted.down : !!c.number) }, c.head) : c.head);
   };
-  return h('div', { class: `scroll ${columns.length > 12 ? 'wide' : ''}` }, h('table', { 'aria-label': label },
+  return h('div', { class: `scroll ${columns.filter((c) => c.from !== 'xl').length > 12 ? 'wide' : ''}` }, h('table', { 'aria-label': label },
     h('thead', {}, h('tr', {}, columns.map(header))),
     h('tbody', {}, rows.map((row) => h('tr', { key: key?.(row) }, columns.map((c) => h('td', { class: classes(c, c.class) }, c.cell(row))))))));
 }

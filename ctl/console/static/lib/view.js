@@ -8,7 +8,7 @@ import { empty, head, link, notice, panel, waiting } from './parts.js';
 
 // What the page's frame asks for. A screen that needs some of it asks for the same path, which costs nothing.
 const totals = ['queues', 'exchanges', 'connections', 'channels'].map((name) => `object_totals.${name}`); // for consumers, every queue is asked
-export const summary = `overview?columns=${totals},cluster_name,node,warren_version,rabbitmq_version`;
+export const summary = `overview?columns=${totals},cluster_name,node,warren_version,rabbitmq_version&warren_hide_live=true`;
 export const summarySeconds = 30;
 
 // What the node does not know. The frame says it above every screen.

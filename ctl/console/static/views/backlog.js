@@ -11,18 +11,23 @@ import { close } from './clients.js';
 /**
  * @typedef {Record<string, any>} Queue
  * @typedef {Record<string, any>} Consumer
+ * @typedef {{cause: string, text: string}} Sentence
  * @typedef {{where: any, refresh: () => void, act: (what: () => Promise<unknown>, done: string) => unknown}} Page
  */
 
-/**
- * @param {Queue} q
- * @param {{cause: string, trouble: boolean, text: string}} [backlog]
- */
-export const backlogOf = (q, backlog) => backlog && notice(backlog.trouble || q.paused ? 'warn' : '', backlog.text,
-  backlog.cause === 'stuck_consumer' && [' ', link(to(['queues', q.vhost, q.name], { tab: 'consumers' }), 'See the consumers')]);
+/** The kinds of findings that a sentence explains, by the sentence's cause. @type {Record<string, string>} */
+const findingOfCause = {
+  paused: 'queues_paused', stuck_consumer: 'consumers_stuck', blocked_consumer: 'consumers_blocked', returning: 'messages_returning',
+  no_consumer: 'queues_growing', busy: 'queues_growing', rejecting: 'consumers_failing', dead_letters_dropped: 'dead_letters_dropped',
+  expiring: 'messages_expiring', disk: 'disk_slow', link: 'link_slow', processor: 'processor_throttled',
+};
 
-/** @param {{cause: string, text: string}[]} [troubles] */
-export const troublesOf = (troubles = []) => troubles.map((t) => notice(t.cause === 'full' || t.cause === 'load' ? '' : 'warn', t.text));
+/**
+ * The sentences of `rabbitmqctl why` about a queue's work, each with the mark of the finding that it explains.
+ * @param {{troubles?: Sentence[], backlog?: Sentence, findings?: {kind: string, mark: string}[]}} ring
+ */
+export const explanations = ({ troubles = [], backlog, findings = [] }) => [...troubles, ...backlog ? [backlog] : []]
+  .map(({ cause, text }) => notice(findings.find((f) => f.kind === findingOfCause[cause])?.mark ?? '', text));
 
 /**
  * @param {Page} page
@@ -44,8 +49,9 @@ const heldFor = (c) => (c.messages_unacknowledged === 0 ? '' : (c.oldest_unackno
 /**
  * @param {Page} page
  * @param {Queue} q
+ * @param {number} [most] how many consumers are shown
  */
-export function consumers(page, q) {
+export function consumers(page, q, most = Infinity) {
   if (q.consumer_details.length === 0) {
     return panel(null, {}, !q.warren_figures_known ? empty('The consumers are unknown', 'The queue’s master does not answer.')
       : empty('Nobody consumes from this queue', q.messages_ready > 0 ? `Waiting: ${plural('message', q.messages_ready)}.` : null));
@@ -65,5 +71,6 @@ export function consumers(page, q) {
     { head: 'Acknowledges', from: 's', cell: (c) => (c.ack_required ? known(c.ack_rate, rate) : 'no'), number: true },
     { head: 'Connection', from: 's', cell: closing },
   ];
-  return panel(null, {}, table(columns, q.consumer_details, { key: (/** @type {Consumer} */ c) => c.channel_details.name + c.consumer_tag, label: 'Consumers' }));
+  const more = q.consumer_details.length > most && link(to(page.where.path, { tab: 'consumers' }), `All ${plural('consumer', q.consumer_details.length)}`);
+  return panel('Consumers', { actions: more }, table(columns, q.consumer_details.slice(0, most), { key: (/** @type {Consumer} */ c) => c.channel_details.name + c.consumer_tag, label: 'Consumers' }));
 }

@@ -18,14 +18,16 @@ const clientName = (c) => [link(to(['connections', c.name]), c.user_provided_nam
 class Connections extends ListView {
   title = 'Connections';
   word = 'connection';
-  fields = ['name', 'user_provided_name', 'user', 'vhost', 'node', 'state', 'channels', 'protocol', 'ssl', 'recv_oct_details', 'send_oct_details', 'connected_at'];
+  fields = ['name', 'user_provided_name', 'user', 'vhost', 'node', 'state', 'channels', 'protocol', 'ssl', 'recv_oct_details', 'send_oct_details', 'connected_at', 'timeout', 'auth_mechanism', 'client_properties.product'];
   from = () => (chosen('vhost') ? api.path`vhosts/${chosen('vhost')}/connections` : 'connections');
-  more = ({ query }) => ({ match_provided_name: !!query.name });
+  more = ({ query }) => ({ match_provided_name: !!query.name, warren_hide_live: true });
+  choosable = true;
   key = (c) => c.name;
   nothing = () => empty('No client is connected', 'Connections are here as soon as a client has logged in.');
 
   columns = () => [
     { head: 'Client', sort: 'name', cell: clientName, class: 'name' },
+    { head: 'Virtual host', sort: 'vhost', from: 's', cell: (c) => c.vhost, class: 'name' },
     { head: 'User', sort: 'user', cell: (c) => c.user },
     { head: 'State', sort: 'state', from: 's', cell: (c) => status(stateKinds[c.state] ?? 'off', c.state) },
     { head: 'Node', sort: 'node', from: 'm', cell: (c) => c.node },
@@ -34,6 +36,10 @@ class Connections extends ListView {
     { head: 'Channels', sort: 'channels', number: true, cell: (c) => figure(c.channels) },
     { head: 'From client', sort: 'recv_oct_details.rate', number: true, from: 'm', cell: (c) => bytes(c.recv_oct_details.rate) + '/s' },
     { head: 'To client', sort: 'send_oct_details.rate', number: true, from: 'm', cell: (c) => bytes(c.send_oct_details.rate) + '/s' },
+    { head: 'Library', optional: true, cell: (c) => c.client_properties?.product },
+    { head: 'Login', sort: 'auth_mechanism', optional: true, cell: (c) => c.auth_mechanism },
+    { head: 'Heartbeat', sort: 'timeout', number: true, optional: true, cell: (c) => (c.timeout ? `${c.timeout} s` : 'off') },
+    { head: 'Connected for', sort: 'connected_at', number: true, optional: true, cell: (c) => duration((Date.now() - c.connected_at) / 1000) },
   ];
 }
 customElements.define('view-connections', Connections);
@@ -80,14 +86,23 @@ export const close = (c, at, closed = () => { location.hash = '#/connections'; }
   },
 });
 
+// channelState is that of the channel's connection if that is blocked or closing. RabbitMQ calls a channel without traffic idle.
+function channelState({ warren_connection_state: ofConnection = 'running', idle_since: idle }) {
+  if (ofConnection !== 'running') return status(stateKinds[ofConnection] ?? 'off', ofConnection);
+  return idle ? status('off', 'idle') : status('ok', 'running');
+}
+
 const channelColumns = () => [
   { head: 'Channel', sort: 'name', cell: (c) => link(to(['channels', c.name]), `${c.connection_details.peer_host}:${c.connection_details.peer_port} (${c.number})`), class: 'name' },
-  { head: 'Mode', from: 'm', cell: (c) => [c.confirm && badge('', 'confirms'), c.transactional && badge('', 'transactions')] },
-  { head: 'Consumers', sort: 'consumer_count', number: true, cell: (c) => figure(c.consumer_count) },
+  { head: 'State', from: 's', cell: channelState },
+  { head: 'Mode', from: 'l', cell: (c) => [c.confirm && badge('', 'confirms'), c.transactional && badge('', 'transactions')] },
+  { head: 'Consumers', sort: 'consumer_count', number: true, from: 's', cell: (c) => figure(c.consumer_count) },
+  { head: 'Unconfirmed', sort: 'messages_unconfirmed', number: true, cell: (c) => figure(c.messages_unconfirmed) },
   { head: 'Unacked', sort: 'messages_unacknowledged', number: true, cell: (c) => figure(c.messages_unacknowledged) },
-  { head: 'Prefetch', sort: 'prefetch_count', number: true, from: 's', cell: (c) => c.prefetch_count || c.global_prefetch_count || h('span', { class: 'zero' }, 'no limit') },
+  { head: 'Prefetch', sort: 'prefetch_count', number: true, from: 'm', cell: (c) => c.prefetch_count || c.global_prefetch_count || h('span', { class: 'zero' }, 'no limit') },
   { head: 'Publishes', sort: 'message_stats.publish_details.rate', number: true, from: 's', cell: (c) => speed(c.message_stats?.publish_details) },
-  { head: 'Deliveries', sort: 'message_stats.deliver_get_details.rate', number: true, from: 's', cell: (c) => speed(c.message_stats?.deliver_get_details) },
+  { head: 'Deliveries', sort: 'message_stats.deliver_get_details.rate', number: true, from: 'm', cell: (c) => speed(c.message_stats?.deliver_get_details) },
+  { head: 'Acks', sort: 'message_stats.ack_details.rate', number: true, from: 's', cell: (c) => speed(c.message_stats?.ack_details) },
   { head: 'User', sort: 'user', from: 'l', cell: (c) => c.user },
 ];
 
@@ -97,6 +112,7 @@ class Channels extends ListView {
   from = () => (chosen('vhost') ? api.path`vhosts/${chosen('vhost')}/channels` : 'channels');
   key = (c) => c.name;
   columns = channelColumns;
+  choosable = true;
   nothing = () => empty('No channel is open', 'Clients open channels on their connections to publish and consume.');
 }
 customElements.define('view-channels', Channels);

@@ -78,7 +78,7 @@ class Copies extends ListView {
         const role = roleOf(q, q.copies[n.name]);
         const fate = beside && fateOf(beside, q);
         if (fate?.to === n.name) return copy('master', { title: `${n.name}: takes over`, size: 18, alone: fate.kind === 'lose' });
-        return copy(role, { title: `${n.name}: ${words[role]}`, size: 18, alone: role === 'master' && q.mirrored && q.risk === 2 });
+        return copy(role, { title: `${n.name}: ${words[role]}`, size: 18, alone: role === 'master' && q.copies_wanted > 1 && q.risk === 2 });
       },
     });
     return [
@@ -86,7 +86,7 @@ class Copies extends ListView {
       ...nodes.map(column),
       beside
         ? { head: `Without ${beside.zone || shortNode(beside.node, names)}`, cell: (q) => fateWords(fateOf(beside, q), names), from: 's' }
-        : { head: 'Spare', sort: this.where.query.sort && this.where.query.sort !== 'risk' && 'risk', cell: (q) => (q.state !== 'running' ? badge('bad', q.state) : q.mirrored ? badge(...riskOf(q, resting)) : badge('', 'not mirrored', 'Without its master’s node the queue stops')), from: 's' },
+        : { head: 'Spare', sort: this.where.query.sort && this.where.query.sort !== 'risk' && 'risk', cell: (q) => (q.state !== 'running' ? badge('bad', q.state) : q.copies_wanted > 1 ? badge(...riskOf(q, resting)) : badge('', 'not mirrored', 'Without its master’s node the queue stops')), from: 's' },
       { head: 'Policy', from: 'l', cell: (q) => q.policy && h('span', { class: 'second' }, q.policy) },
       { head: 'Messages', sort: 'messages', number: true, from: 's', cell: (q) => measured(q.messages) },
     ];

@@ -7,17 +7,18 @@ import { to } from '../lib/view.js';
 
 /** @typedef {{ vhost: string, name: string, detail: string }} Subject */
 /**
- * @typedef {{ kind: string, severity: string, node?: string, summary: string, cause: string, cure: string, command: string,
+ * @typedef {{ kind: string, severity: string, mark: string, node?: string, summary: string, cause: string, cure: string, command: string,
  *   count: number, subjects?: Subject[], follows?: string }} Finding
  */
 
-/** @type {Record<string, string>} */
-const marks = { critical: 'bad', warning: 'warn', note: 'off' };
 /** @type {Record<string, string[]>} */
-const screens = { shovels_failing: ['shovels'], links_failing: ['federation'], policy_unmet: ['policies'], flags_disabled: ['feature-flags'], mixed_versions: ['nodes'] };
+const screens = { messages_unroutable: ['exchanges'], queues_growing: ['queues'], queues_paused: ['queues'], shovels_failing: ['shovels'], links_failing: ['federation'], policy_unmet: ['policies'], flags_disabled: ['feature-flags'], mixed_versions: ['nodes'] };
 const named = 12;
 // The subjects of these kinds are queues, each with a sentence that has to be seen.
-const explained = ['disk_slow', 'link_slow', 'processor_throttled', 'confirms_slow', 'consumers_failing', 'dead_letters_dropped', 'messages_in_doubt'];
+const explained = [
+  'disk_slow', 'link_slow', 'processor_throttled', 'confirms_slow', 'consumers_failing', 'dead_letters_dropped', 'messages_in_doubt',
+  'messages_expiring', 'messages_returning', 'consumers_stuck', 'consumers_blocked', 'dead_letters_stuck', 'sync_stalled',
+];
 
 /** @param {Finding} f */
 const aboutQueues = (f) => f.kind.startsWith('queues_') || f.kind === 'messages_lost';
@@ -43,11 +44,11 @@ function subjects(f) {
 export function finding(f, mayMonitor, all = []) {
   const followers = all.find((other) => other.kind === f.kind && !other.follows) === f ? all.filter((other) => other.follows === f.kind) : [];
   const where = screens[f.kind] ?? (aboutQueues(f) ? ['copies'] : mayMonitor && f.node && ['nodes', f.node]);
-  return h('li', { key: `${f.kind}\n${f.node}\n${f.subjects ? '' : f.summary}` }, mark(marks[f.severity]),
+  return h('li', { key: `${f.kind}\n${f.node}\n${f.subjects ? '' : f.summary}` }, mark(f.mark),
     h('div', {},
       h('strong', {}, f.summary), h('span', { class: 'second' }, ' · ', f.cause),
       f.subjects && subjects(f),
-      f.severity !== 'note' && [h('p', {}, f.cure), command(f.command)],
+      (f.mark !== 'off' || f.kind === 'consumers_stuck') && [h('p', {}, f.cure), command(f.command)],
       followers.map((other) => [h('p', { class: 'second' }, 'Also: ', other.summary), other.subjects && subjects(other)])),
     where && link(to(where), 'Look'));
 }

@@ -6,7 +6,7 @@ import { inVHost, narrowed, sampled } from '../lib/choices.js';
 import { h } from '../lib/dom.js';
 import { count, duration, plural, rate } from '../lib/format.js';
 import { keepsAll } from '../lib/mqtt.js';
-import { badge, empty, head, link, mark, notice, panel, table } from '../lib/parts.js';
+import { empty, head, link, mark, notice, panel, table } from '../lib/parts.js';
 import { View, to } from '../lib/view.js';
 import { finding } from './findings.js';
 import { nodeColumns } from './nodes.js';
@@ -20,10 +20,10 @@ const topSeconds = 15; // the node measures all queues for them
 class Overview extends View {
   asks({ user }) {
     const first = (sort, more) => ['queues' + api.query({
-      page: 1, page_size: 5 * topQueues, sort, sort_reverse: 'true', columns: 'name,vhost,messages,messages_details,consumers,state,type,warren_needs_no_consumer,message_stats.publish_details.rate', ...narrowed(), ...more,
+      page: 1, page_size: 5 * topQueues, sort, sort_reverse: 'true', columns: 'name,vhost,messages,messages_details,consumers,state,type,message_stats.publish_details.rate', ...narrowed(), ...more,
     }), topSeconds];
     return {
-      overview: 'overview' + api.query({ ...sampled('lengths', 'msg_rates'), ...narrowed() }), nodes: api.may(user, 'monitoring') && 'nodes', diagnosis: 'findings',
+      overview: 'overview' + api.query({ ...sampled('lengths', 'msg_rates'), ...narrowed(), warren_hide_live: true }), nodes: api.may(user, 'monitoring') && 'nodes', diagnosis: 'findings',
       times: api.may(user, 'monitoring') && 'nodes' + api.query({ ...sampled('node_stats'), columns: 'warren_vitals' }),
       growing: first('messages_details.rate', { lengths_age: 60, lengths_incr: 5 }), longest: first('messages'),
     };
@@ -42,8 +42,9 @@ class Overview extends View {
           overview.warren_last_backup ? ` · last backup ${duration(backupAge(overview))} ago` : ' · no backup yet',
           overview.warren_standby_age ? ` · standby ${duration(Math.ceil(overview.warren_standby_age))} behind` : ''],
       }),
-      troubles(overview, { ...diagnosis, healthy: diagnosis.healthy && !this.failure }, growing, !!nodes),
-      h('div', { class: 'columns pairs' },
+      troubles(overview, { ...diagnosis, healthy: diagnosis.healthy && !this.failure }, !!nodes),
+      nodes && panel('Nodes', {}, table(nodeColumns(nodes), nodes, { key: (n) => n.name, label: 'Nodes' })),
+      h('div', { key: 'charts', class: 'columns pairs' },
         chart('Messages a second', [
           { name: 'Published', points: rates(stats.publish_details), shape: 'area' },
           { name: 'Delivered', points: rates(stats.deliver_get_details), shape: 'line' },
@@ -62,7 +63,6 @@ class Overview extends View {
         ], { format: rate }),
         churn(overview.churn_rates),
         times && timeCharts(times.map((n) => n.warren_vitals ?? {}), 'Mean of the slowest node, in milliseconds')),
-      nodes && panel('Nodes', {}, table(nodeColumns(nodes), nodes, { key: (n) => n.name, label: 'Nodes' })),
       h('div', { class: 'columns' },
         panel('Queues that grow', { about: 'More messages come than go' }, growing.length > 0
           ? queues(growing, 'Growth', (q) => '+' + rate(q.messages_details.rate))
@@ -96,7 +96,7 @@ function grows(q) {
 
 const queues = (rows, title, figure) => table([
   { head: 'Queue', cell: queueName, class: 'name' },
-  { head: 'Consumers', cell: (q) => (q.consumers > 0 || q.warren_needs_no_consumer ? count(q.consumers) : badge('warn', 'none')), number: true },
+  { head: 'Consumers', cell: (q) => count(q.consumers), number: true },
   { head: title, cell: figure, number: true },
 ], rows, { key: (q) => q.vhost + '\n' + q.name, label: title });
 
@@ -105,22 +105,17 @@ const unconsumed = (n) => (n > 0 ? `${plural('queue', n)} ${n === 1 ? 'holds' : 
 
 const backupAge = (overview) => Date.now() / 1000 - overview.warren_last_backup;
 
-// troubles are what an operator should know first: the findings of warren doctor, and what the traffic of the last minute shows.
-function troubles(overview, diagnosis, growing, mayMonitor) {
+// troubles are what an operator should know first: the findings of warren doctor, and what it does not examine.
+function troubles(overview, diagnosis, mayMonitor) {
   const all = [];
   for (const vhost of overview.warren_refusing_vhosts ?? []) all.push(['bad', `Clients of ${vhost} are refused`, 'The old cluster cannot be reached.', ['adoption']]);
-  const deserted = growing.filter((q) => q.consumers === 0 && !q.warren_needs_no_consumer);
-  if (deserted.length === 1) all.push(['warn', `${deserted[0].name} grows and has no consumer`, null, ['queues', deserted[0].vhost, deserted[0].name]]);
-  if (deserted.length > 1) all.push(['warn', `${plural('queue', deserted.length)} grow and have no consumer`, deserted.map((q) => q.name).join(', '), ['queues'], { sort: 'messages_details.rate', down: 'true' }]);
-  const unroutable = (overview.message_stats.drop_unroutable_details?.rate ?? 0) + (overview.message_stats.return_unroutable_details?.rate ?? 0);
-  if (unroutable >= 0.1) all.push(['warn', `${rate(unroutable)} messages reach no queue`, 'No binding matches them.', ['exchanges']]);
   const opened = overview.churn_rates.connection_created_details?.rate ?? 0;
   if (opened >= hastyClients) all.push(['warn', `${rate(opened)} connections are opened`, 'Clients that keep theirs cost much less.', ['connections'], { sort: 'connected_at', down: 'true' }]);
   const findings = diagnosis.findings.filter((f) => !f.follows && f.kind !== 'no_backup'); // the line under the cluster's name says that
   const rows = (some) => some.map((f) => finding(f, mayMonitor, diagnosis.findings));
-  const notes = findings.filter((f) => f.severity === 'note');
+  const notes = findings.filter((f) => f.mark === 'off');
   return [
-    diagnosis.healthy && all.length === 0 && notice('ok', `No alarms, all nodes run, and no queue${inVHost()} grows without a consumer.`),
+    diagnosis.healthy && all.length === 0 && notes.length === findings.length && notice('ok', 'No alarms, all nodes run, and no queue needs attention.'),
     findings.length + all.length > 0 && panel(null, {}, h('ul', { class: 'troubles', 'aria-label': 'What is wrong' },
       rows(findings.filter((f) => !notes.includes(f))),
       all.map(([kind, what, more, where, query]) =>

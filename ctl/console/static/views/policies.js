@@ -9,6 +9,7 @@ import { parse } from '../lib/json.js';
 import { badge, button, ctl, empty, head, notice, panel, shell, table } from '../lib/parts.js';
 import { searchPanel } from '../lib/search.js';
 import { View, amend } from '../lib/view.js';
+import { keyFields, readKeys, withoutFields } from './keys.js';
 import { readObject } from './queues.js';
 
 // What a policy's form offers by name. Other keys are written as JSON.
@@ -20,7 +21,7 @@ const targets = [
   ['all', 'queues and exchanges'],
 ];
 
-const kinds = { policies: { one: 'policy', set: 'set_policy', clear: 'clear_policy' }, 'operator-policies': { one: 'operator policy', set: 'set_operator_policy', clear: 'clear_operator_policy' } };
+const kinds = { policies: { form: 'policy', one: 'policy', set: 'set_policy', clear: 'clear_policy' }, 'operator-policies': { form: 'operator', one: 'operator policy', set: 'set_operator_policy', clear: 'clear_operator_policy' } };
 
 class Policies extends View {
   asks = () => ({ policies: 'policies' + api.query(narrowed()), operator: 'operator-policies' + api.query(narrowed()), vhosts: 'vhosts?columns=name' });
@@ -70,7 +71,8 @@ class Policies extends View {
     const old = policy?.name !== undefined;
     const d = policy?.definition ?? {};
     const operator = kind === 'operator-policies';
-    const others = Object.fromEntries(Object.entries(d).filter(([k]) => operator || !d['ha-mode'] || !own.includes(k)));
+    const { form } = kinds[kind];
+    const others = withoutFields(form, Object.fromEntries(Object.entries(d).filter(([k]) => operator || !d['ha-mode'] || !own.includes(k))));
     const sync = d['ha-sync-mode'] ?? (old && d['ha-mode'] ? '' : 'automatic'); // a policy without the key stays without
     const all = operator ? this.data.operator : this.data.policies;
     const replaces = (v) => !old && all.some((p) => p.vhost === v.vhost && p.name === v.name);
@@ -86,12 +88,13 @@ class Policies extends View {
         !operator && v.mode === 'exactly' && field('How many, with the master', 'count', { type: 'number', min: 1, value: Number(d['ha-params']) || 2 }, 'ha-params'),
         !operator && v.mode === 'nodes' && field('Nodes, separated by commas', 'nodes', { required: true, value: Array.isArray(d['ha-params']) ? d['ha-params'].join(', ') : '' }, 'ha-params'),
         !operator && v.mode && field('New mirrors get old messages', 'sync', { value: sync, options: sync ? syncModes : [['', 'by default: when someone synchronises'], ...syncModes] }, `ha-sync-mode: ${(v.sync ?? sync) || 'not set'}`),
-        field('Other keys, as JSON', 'others', { text: true, whole: true, value: Object.keys(others).length > 0 ? JSON.stringify(others, null, 2) : '', placeholder: '{"max-length": 100000}' },
-          'max-length, max-length-bytes, overflow, message-ttl, expires, dead-letter-exchange, dead-letter-routing-key, delayed-retry-type, delayed-retry-min, delayed-retry-max, delayed-retry-multiplier, delivery-limit, alternate-exchange, federation-upstream')),
+        h('fieldset', { key: 'keys', class: 'fields whole' }, h('legend', {}, 'Usual keys'), keyFields(form, d)),
+        h('div', { key: 'others', class: 'whole' }, field('Other keys, as JSON', 'others', { text: true, whole: true, value: Object.keys(others).length > 0 ? JSON.stringify(others, null, 2) : '', placeholder: '{"delayed-retry-type": "all"}' },
+          'delayed-retry-type, delayed-retry-min, delayed-retry-max, delayed-retry-multiplier, federation-upstream, or any of the above'))),
       preview: (v) => foresee(kind, v, replaces(v)),
-      commandOf: (v) => [ctl(set, v.vhost), v.priority !== '0' && `--priority ${v.priority}`, `--apply-to ${v['apply-to']}`, shell(v.name || 'NAME'), shell(v.pattern || 'PATTERN'), shell(JSON.stringify(tryDefinition(v)))].filter(Boolean).join(' '),
+      commandOf: (v) => [ctl(set, v.vhost), v.priority !== '0' && `--priority ${v.priority}`, `--apply-to ${v['apply-to']}`, shell(v.name || 'NAME'), shell(v.pattern || 'PATTERN'), shell(JSON.stringify(tryDefinition(kind, v)))].filter(Boolean).join(' '),
       run: async (v) => {
-        await api.put(api.path`${kind}/${v.vhost}/${v.name}`, bodyOf(v));
+        await api.put(api.path`${kind}/${v.vhost}/${v.name}`, bodyOf(kind, v));
         this.refresh();
       },
     });
@@ -114,7 +117,7 @@ async function foresee(kind, v, replaces) {
   const of = kind === 'policies' ? 'policy' : 'operator-policy';
   let outcome;
   try {
-    outcome = await api.post(api.path`what-if/${of}/${v.vhost}/${v.name || 'new'}`, bodyOf(v));
+    outcome = await api.post(api.path`what-if/${of}/${v.vhost}/${v.name || 'new'}`, bodyOf(kind, v));
   } catch (error) {
     if (!replaced) throw error;
     return notice('warn', replaced, '. ', error.message);
@@ -132,18 +135,19 @@ async function foresee(kind, v, replaces) {
     matches.count > 0 && h('small', { class: 'quiet block' }, `A queue has one ${kinds[kind].one} at a time, and loses all keys of the one before.`));
 }
 
-const bodyOf = (v) => ({ pattern: v.pattern, priority: /^-?[1-9]\d*$/.test(v.priority) ? parse(v.priority) : Number(v.priority), 'apply-to': v['apply-to'], definition: definitionOf(v) });
+const bodyOf = (kind, v) => ({ pattern: v.pattern, priority: /^-?[1-9]\d*$/.test(v.priority) ? parse(v.priority) : Number(v.priority), 'apply-to': v['apply-to'], definition: definitionOf(kind, v) });
 
-function definitionOf({ mode, count, nodes, sync, others }) {
+function definitionOf(kind, values) {
+  const { mode, count, nodes, sync, others } = values;
   return {
     ...(mode && { 'ha-mode': mode }), ...(mode === 'exactly' && { 'ha-params': Number(count ?? 2) }),
-    ...(mode === 'nodes' && { 'ha-params': (nodes ?? '').split(',').map((n) => n.trim()).filter(Boolean) }), ...(mode && sync !== '' && { 'ha-sync-mode': sync ?? 'automatic' }), ...readObject(others),
+    ...(mode === 'nodes' && { 'ha-params': (nodes ?? '').split(',').map((n) => n.trim()).filter(Boolean) }), ...(mode && sync !== '' && { 'ha-sync-mode': sync ?? 'automatic' }), ...readKeys(kinds[kind].form, values, readObject(others)),
   };
 }
 
-function tryDefinition(values) {
+function tryDefinition(kind, values) {
   try {
-    return definitionOf(values);
+    return definitionOf(kind, values);
   } catch {
     return {}; // while it is typed; the server is asked only for what can be read
   }

@@ -1,4 +1,4 @@
-// One queue: its ring, its figures, its consumers, its bindings and its messages.
+// One queue: its figures, its consumers, its arguments, its ring, its bindings and its messages.
 
 import * as api from '../lib/api.js';
 import { chart, levels, rates } from '../lib/chart.js';
@@ -6,16 +6,19 @@ import { sampled } from '../lib/choices.js';
 import { check, dialog, field } from '../lib/dialog.js';
 import { h } from '../lib/dom.js';
 import { bytes, count, duration, known, plural, rate } from '../lib/format.js';
+import { asText } from '../lib/json.js';
 import { isBrokersOwn } from '../lib/mqtt.js';
 import { button, command, ctl, empty, facts, head, inside, link, mark, meter, panel, tabs } from '../lib/parts.js';
 import '../lib/ring.js';
 import { View, to } from '../lib/view.js';
-import { backlogOf, consumers, pauseButton, troublesOf } from './backlog.js';
+import { consumers, explanations, pauseButton } from './backlog.js';
 import { bindingsTo } from './bindings.js';
 import { discards } from './discards.js';
 import { eventList, markOf } from './events.js';
 import { messagesOf, publish } from './messages.js';
-import { stateOf } from './queues.js';
+import { failureRate, healthOf, measured, speed } from './queues.js';
+
+const firstConsumers = 5; // that the first tab shows
 
 class Queue extends View {
   seconds = 2;
@@ -30,21 +33,24 @@ class Queue extends View {
 
   read = (answers, { path: [, vhost, name] }) => ({ ...answers, at: api.path`queues/${vhost}/${name}` });
 
-  show(data, { query: { tab = 'ring' } }) {
+  show(data, { query: { tab: asked } }) {
     const { queue: q, ring } = data;
-    const sections = [['ring', 'Copies'], ['consumers', 'Consumers', known(q.consumers)], ['bindings', 'Bindings'], ['messages', 'Messages', known(q.messages)], ['history', 'History'], ['about', 'Settings']]
+    const sections = [['summary', 'Summary'], ['consumers', 'Consumers', known(q.consumers)], ['ring', 'Copies'], ['bindings', 'Bindings'], ['messages', 'Messages', known(q.messages)], ['history', 'History'], ['about', 'Settings']]
       .filter(([id]) => !isBrokersOwn(q) || (id !== 'messages' && id !== 'bindings'));
-    const content = { ring: () => this.copies(data), consumers: () => consumers(this, q), bindings: () => bindingsTo('q', q, data.bindings, () => this.refresh()), messages: () => messagesOf(this, data), history: () => past(data.events), about: () => about(this, data) }[
-      sections.some(([id]) => id === tab) ? tab : 'ring'];
+    const tab = sections.some(([id]) => id === asked) ? asked : 'summary';
+    const ringFirst = tab === 'summary' && lacksCopy(q, ring);
+    const summary = () => [consumers(this, q, firstConsumers), argumentsOf(q), !ringFirst && this.copies(data)];
+    const content = { summary, ring: () => this.copies(data), consumers: () => consumers(this, q), bindings: () => bindingsTo('q', q, data.bindings, () => this.refresh()), messages: () => messagesOf(this, data), history: () => past(data.events), about: () => about(this, data) }[tab];
     return [
       head(q.name, {
         where: [link('#/queues', 'Queues'), ' in ', q.vhost === '/' ? 'the virtual host /' : q.vhost],
-        about: [stateOf(q), q.messages_delayed > 0 && ` · ${plural('message', q.messages_delayed)} waiting for a retry`, q.messages_dlx > 0 && ` · ${plural('message', q.messages_dlx)} waiting for another queue`, ' · master on ', api.may(this.where.user, 'monitoring') ? link(to(['nodes', q.node]), q.node) : q.node, q.policy && [' · policy ', link('#/policies', q.policy)]],
+        about: [healthOf(q, ring.findings ?? []), q.messages_delayed > 0 && ` · ${plural('message', q.messages_delayed)} waiting for a retry`, q.messages_dlx > 0 && ` · ${plural('message', q.messages_dlx)} waiting for another queue`, ' · master on ', api.may(this.where.user, 'monitoring') ? link(to(['nodes', q.node]), q.node) : q.node, q.policy && [' · policy ', link('#/policies', q.policy)]],
         actions: !isBrokersOwn(q) && [button('Publish', () => publish(data, () => this.refresh())), pauseButton(this, data), q.type !== 'stream' && button('Purge', () => this.purge(data), 'danger'), button('Delete', () => this.delete(data), 'danger')],
       }),
-      troublesOf(ring.troubles),
-      backlogOf(q, ring.backlog),
-      h('div', { class: 'columns charts' },
+      figures(q),
+      explanations(ring),
+      ringFirst && this.copies(data),
+      h('div', { key: 'charts', class: 'columns charts' },
         chart('Messages', [
           { name: 'Ready', points: levels(q.messages_ready_details), shape: 'area' },
           { name: 'Unacknowledged', points: levels(q.messages_unacknowledged_details), shape: 'line' },
@@ -60,8 +66,8 @@ class Queue extends View {
           { name: q.oldest_message_age_at_least ? 'At least' : 'Age', points: levels(q.oldest_message_age_details), shape: 'area' },
         ], { format: duration, marks: data.events.map(markOf) })),
       discards(q.messages_discarded),
-      tabs(sections, tab, (id) => to(this.where.path, { tab: id === 'ring' ? '' : id })),
-      content(),
+      tabs(sections, tab, (id) => to(this.where.path, { tab: id === 'summary' ? '' : id })),
+      h('div', { key: 'tab', class: 'tab' }, content()),
     ];
   }
 
@@ -127,6 +133,29 @@ class Queue extends View {
   }
 }
 customElements.define('view-queue', Queue);
+
+const lacksCopy = (q, { status, members }) =>
+  status !== 'running' || members.length < q.copies_wanted || members.some((m) => m.state !== 'up' || !m.synchronised);
+
+// figures are a queue's length and rates at this moment.
+function figures(q) {
+  const rateOf = (deed) => (q.warren_figures_known ? speed(q.message_stats?.[`${deed}_details`]) : measured(null));
+  return h('dl', { class: 'panel figures' }, [
+    ['Ready', measured(q.messages_ready)], ['Unacked', measured(q.messages_unacknowledged)], ['Total', measured(q.messages)], ['Consumers', measured(q.consumers)],
+    ['In', rateOf('publish')], ['Out', rateOf('deliver_get')], ['Acks', rateOf('ack')], ['Rejects', failureRate(q, 'rejected')], ['Drops', failureRate(q, 'dropped')],
+  ].map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', {}, value))));
+}
+
+// argumentsOf lists what the queue was declared with, and what policies give it.
+function argumentsOf(q) {
+  const shown = (value) => h('code', {}, value === '' ? '""' : asText(value));
+  const kind = [q.type, q.durable ? 'durable' : 'transient', q.exclusive && 'exclusive', q.auto_delete && 'deletes itself'].filter(Boolean).join(', ');
+  return panel('Arguments', { about: kind }, inside(facts([
+    ...Object.entries(q.arguments).map(([key, value]) => [key, shown(value)]),
+    ['Arguments', Object.keys(q.arguments).length === 0 && 'none'],
+    ...Object.entries(q.effective_policy_definition).map(([key, value]) => [key, [shown(value), h('span', { class: 'quiet' }, ' by a policy')]]),
+  ])));
+}
 
 // syncing shows how far a synchronisation is.
 function syncing(q, cancel) {

@@ -10,6 +10,7 @@ import { asText, parse } from '../lib/json.js';
 import { ListView } from '../lib/list.js';
 import { badge, button, empty, link, status } from '../lib/parts.js';
 import { summary, summarySeconds, to } from '../lib/view.js';
+import { keyFields, readKeys } from './keys.js';
 
 export const queueName = (q) => [link(to(['queues', q.vhost, q.name]), q.name), q.vhost !== '/' && h('small', { class: 'beside' }, q.vhost)];
 
@@ -18,6 +19,14 @@ export function stateOf(q) {
   const kinds = { running: 'ok', down: 'bad', stopped: 'bad', crashed: 'bad', syncing: 'busy', unknown: 'warn', minority: 'bad' };
   if (q.paused && q.state === 'running') return status('warn', 'paused');
   return status(kinds[q.state] ?? 'off', q.state);
+}
+
+// healthOf marks a queue with the doctor's findings about it, the worst first. Only a queue that is known to have none is green.
+export function healthOf(q, findings) {
+  if (!findings) return q.state === 'running' ? status('off', 'running, not examined') : stateOf(q);
+  const marks = findings.map((f) => h('span', { title: f.detail }, status(f.mark, f.label)));
+  const stateSaysMore = q.state !== 'running' && !findings.some((f) => f.label === q.state);
+  return h('span', { class: 'health' }, (findings.length === 0 || stateSaysMore) && stateOf(q), marks);
 }
 
 export const figure = (n) => h('span', { class: n > 0 ? '' : 'zero' }, count(n));
@@ -46,19 +55,17 @@ const rateOf = (head, deed, more) => ({
   cell: (q) => (q.warren_figures_known === false ? measured(null) : speed(q.message_stats?.[`${deed}_details`])),
 });
 
-// isMirrored says whether a policy wants more copies than the master.
-function isMirrored(policy) {
-  const { 'ha-mode': mode, 'ha-params': params } = policy ?? {};
-  return mode === 'all' || (mode === 'exactly' && params > 1) || (mode === 'nodes' && params.length > 1);
-}
+// failureRate is how many messages a second are rejected or dropped. A master of an earlier version does not tell.
+export const failureRate = (q, name) => (q.warren_failure_rates ? speed({ rate: q.warren_failure_rates[name] }) : h('span', { class: 'zero', title: 'Unknown: the master does not tell' }, '?'));
+const failuresOf = (head, name, title) => ({ head, title, sort: `warren_failure_rates.${name}`, number: true, from: 'm', cell: (q) => failureRate(q, name) });
 
 class Queues extends ListView {
   title = 'Queues';
   word = 'queue';
   fields = [
     'name', 'vhost', 'node', 'state', 'policy', 'messages', 'messages_ready', 'messages_delayed', 'messages_unacknowledged', 'consumers', 'message_stats',
-    'slave_nodes', 'synchronised_slave_nodes', 'exclusive', 'durable', 'auto_delete', 'effective_policy_definition', 'type', 'members',
-    'arguments', 'message_bytes', 'paused', 'warren_figures_known', 'warren_needs_no_consumer',
+    'slave_nodes', 'synchronised_slave_nodes', 'exclusive', 'durable', 'auto_delete', 'effective_policy_definition', 'type',
+    'arguments', 'message_bytes', 'paused', 'warren_figures_known', 'copies_wanted', 'warren_failure_rates', 'warren_findings',
   ];
 
   from = () => (chosen('vhost') ? api.path`queues/${chosen('vhost')}` : 'queues');
@@ -70,21 +77,26 @@ class Queues extends ListView {
   read = ({ rows, vhosts, nodes, summary: { node } }) => ({ ...rows, beside: { node, vhosts: vhosts.map((v) => v.name), nodes: (nodes ?? []).map((n) => n.name) } });
 
   columns({ beside }) {
-    const alone = (q) => (q.members?.length > 1 || isMirrored(q.effective_policy_definition)) && !q.synchronised_slave_nodes?.length;
+    const alone = (q) => q.copies_wanted > 1 && !q.synchronised_slave_nodes?.length;
+    const health = (q) => healthOf(q, q.warren_findings);
+    const isWell = (q) => q.state === 'running' && q.warren_findings?.length === 0;
     const places = (q) => beside.nodes.length > 1 && copiesOf(q, beside.nodes).map((role, i) => copy(role, { title: `${beside.nodes[i]}: ${role}`, alone: role === 'master' && alone(q) }));
     return [
-      { head: 'Name', sort: 'name', cell: (q) => [queueName(q), ' ', traits(q), h('span', { class: 'only-s' }, places(q), ' ', q.state !== 'running' && stateOf(q))], class: 'name' },
+      { head: 'Name', sort: 'name', cell: (q) => [queueName(q), ' ', traits(q), h('span', { class: 'only-s' }, places(q)), !isWell(q) && h('span', { class: 'only-m' }, health(q))], class: 'name' },
       beside.nodes.length > 1 && { head: 'Copies', from: 's', cell: places, tight: true },
-      { head: 'State', sort: 'state', from: 'm', cell: stateOf },
+      { head: 'State', sort: 'state', from: 'm', cell: health },
       { head: 'Node', sort: 'node', optional: true, cell: (q) => q.node },
       { head: 'Features', from: 'l', cell: featuresOf },
-      { head: 'Policy', sort: 'policy', from: 'l', cell: (q) => q.policy && h('span', { class: 'second' }, q.policy) },
+      { head: 'Policy', sort: 'policy', from: 'xl', cell: (q) => q.policy && h('span', { class: 'second' }, q.policy) },
       { head: 'Ready', sort: 'messages_ready', number: true, cell: (q) => [measured(q.messages_ready), q.messages_delayed > 0 && ` + ${known(q.messages_delayed)} delayed`] },
       { head: 'Unacked', sort: 'messages_unacknowledged', number: true, from: 's', cell: (q) => measured(q.messages_unacknowledged) },
       { head: 'Total', sort: 'messages', number: true, optional: true, cell: (q) => measured(q.messages) },
       { head: 'Size', sort: 'message_bytes', number: true, optional: true, cell: (q) => known(q.message_bytes, bytes) },
-      rateOf('In', 'publish'), rateOf('Out', 'deliver_get'), rateOf('Acks', 'ack', { optional: true }), rateOf('Redeliveries', 'redeliver', { optional: true }),
-      { head: 'Consumers', sort: 'consumers', number: true, cell: (q) => (q.consumers === 0 && q.messages_ready > 0 && !q.warren_needs_no_consumer ? badge('warn', 'none') : measured(q.consumers)) },
+      rateOf('In', 'publish'), rateOf('Out', 'deliver_get'), rateOf('Acks', 'ack'),
+      failuresOf('Rejects', 'rejected', 'Rejected or nacked by consumers, with or without requeueing'),
+      failuresOf('Drops', 'dropped', 'Expired, rejected or pushed out, and kept by no other queue'),
+      rateOf('Redeliveries', 'redeliver', { optional: true }),
+      { head: 'Consumers', sort: 'consumers', number: true, cell: (q) => measured(q.consumers) },
     ].filter(Boolean);
   }
 
@@ -102,9 +114,11 @@ function declare({ vhosts, nodes, node }) {
       field('Type', 'type', { options: [['', 'default of the virtual host'], ['classic', 'classic'], ['quorum', 'quorum'], ['stream', 'stream']] }),
       nodes.length > 1 && field('Master on', 'node', { options: [['', node], ...nodes.filter((n) => n !== node).map((n) => [n, n])] }),
       h('div', { class: 'whole' }, check('Durable: it outlives a restart', 'durable', { checked: true })),
-      field('Arguments, as JSON', 'arguments', { text: true, whole: true, placeholder: '{"x-message-ttl": 60000}' }, 'x-message-ttl, x-expires, x-max-length, x-max-length-bytes, x-overflow, x-dead-letter-exchange, x-dead-letter-routing-key, x-max-priority, x-single-active-consumer')),
-    run: async ({ name, vhost, node, type, durable, arguments: args }) => {
-      const typed = { ...readObject(args), ...(type && { 'x-queue-type': type }) };
+      h('fieldset', { class: 'fields whole' }, h('legend', {}, 'Usual arguments'), keyFields('queue')),
+      field('Other arguments, as JSON', 'arguments', { text: true, whole: true, placeholder: '{"x-max-age": "7D"}' })),
+    run: async (values) => {
+      const { name, vhost, node, type, durable } = values;
+      const typed = { ...readKeys('queue', values, readObject(values.arguments)), ...(type && { 'x-queue-type': type }) };
       await api.put(api.path`queues/${vhost}/${name}`, { durable: durable === 'on', node: node || undefined, arguments: typed });
       location.hash = to(['queues', vhost, name]);
     },

@@ -34,11 +34,17 @@ func (e *examination) unroutable() {
 		m := sums[name]
 		rate, all := m.Rate(info.Dropped, info.Returned), m.Count(info.Dropped, info.Returned)
 		routesNothing := all > 0 && m.Count(info.Routed) == 0 && e.Now.Sub(m.Since.Time()) < unroutableMemory
-		if rate > 0 || routesNothing {
-			exchanges.add(name.VHost, cmp.Or(name.Name, "amq.default"), fmt.Sprintf(
-				"%.1f a second; so far %d of %d messages, of which %d were returned to their publishers",
-				rate, all, m.Count(info.PublishedIn), m.Count(info.Returned)))
+		if rate == 0 && !routesNothing {
+			continue
 		}
+		detail := fmt.Sprintf("%d of %d messages so far", all, m.Count(info.PublishedIn))
+		if rate > 0 {
+			detail += fmt.Sprintf(", and %.1f a second at present", rate)
+		}
+		if returned := m.Count(info.Returned); returned > 0 {
+			detail += fmt.Sprintf("; their publishers got %d back", returned)
+		}
+		exchanges.add(name.VHost, cmp.Or(name.Name, "amq.default"), detail)
 	}
 	e.addAbout(exchanges, "exchange gets messages that reach no queue", "exchanges get messages that reach no queue", admin.Finding{
 		Kind: "messages_unroutable", Severity: admin.SeverityNote, Mark: admin.MarkAttention,

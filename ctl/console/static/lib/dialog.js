@@ -42,6 +42,7 @@ export function dialog({ title, text, action, danger = false, warns, fields, com
       failure = error.message;
       busy = false;
       paint();
+      box.querySelector('footer').scrollIntoView({ block: 'nearest' }); // the reason stands above it, and a long form may hide both
     }
   };
   const now = () => (box.querySelector('form') ? values() : {});

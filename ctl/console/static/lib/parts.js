@@ -85,7 +85,7 @@ export function table(columns, rows, { key, sorted, onSort, label } = {}) {
     return h('th', { class: classes(c), scope: 'col', 'aria-sort': now, title: c.title },
       c.sort && onSort ? h('button', { type: 'button', onclick: () => onSort(c.sort, now ? !sorted.down : !!c.number) }, c.head) : c.head);
   };
-  return h('div', { class: `scroll ${columns.filter((c) => c.from !== 'xl').length > 12 ? 'wide' : ''}` }, h('table', { 'aria-label': label },
+  return h('div', { class: `scroll ${columns.length > 12 ? 'wide' : ''} ${columns.length > 9 ? 'dense' : ''}` }, h('table', { 'aria-label': label },
     h('thead', {}, h('tr', {}, columns.map(header))),
     h('tbody', {}, rows.map((row) => h('tr', { key: key?.(row) }, columns.map((c) => h('td', { class: classes(c, c.class) }, c.cell(row))))))));
 }

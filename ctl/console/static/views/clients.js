@@ -27,11 +27,11 @@ class Connections extends ListView {
 
   columns = () => [
     { head: 'Client', sort: 'name', cell: clientName, class: 'name' },
-    { head: 'Virtual host', sort: 'vhost', from: 's', cell: (c) => c.vhost, class: 'name' },
+    { head: 'Virtual host', sort: 'vhost', from: 's', cell: (c) => c.vhost, class: 'any' },
     { head: 'User', sort: 'user', cell: (c) => c.user },
     { head: 'State', sort: 'state', from: 's', cell: (c) => status(stateKinds[c.state] ?? 'off', c.state) },
     { head: 'Node', sort: 'node', from: 'm', cell: (c) => c.node },
-    { head: 'Protocol', sort: 'protocol', from: 'l', cell: (c) => c.protocol },
+    { head: 'Protocol', sort: 'protocol', from: 'l', cell: (c) => c.protocol, tight: true },
     { head: 'TLS', sort: 'ssl', from: 'l', cell: (c) => (c.ssl ? 'yes' : h('span', { class: 'zero' }, 'no')) },
     { head: 'Channels', sort: 'channels', number: true, cell: (c) => figure(c.channels) },
     { head: 'From client', sort: 'recv_oct_details.rate', number: true, from: 'm', cell: (c) => bytes(c.recv_oct_details.rate) + '/s' },
@@ -94,10 +94,10 @@ function channelState({ warren_connection_state: ofConnection = 'running', idle_
 
 const channelColumns = () => [
   { head: 'Channel', sort: 'name', cell: (c) => link(to(['channels', c.name]), `${c.connection_details.peer_host}:${c.connection_details.peer_port} (${c.number})`), class: 'name' },
-  { head: 'State', from: 's', cell: channelState },
+  { head: 'State', cell: channelState },
   { head: 'Mode', from: 'l', cell: (c) => [c.confirm && badge('', 'confirms'), c.transactional && badge('', 'transactions')] },
   { head: 'Consumers', sort: 'consumer_count', number: true, from: 's', cell: (c) => figure(c.consumer_count) },
-  { head: 'Unconfirmed', sort: 'messages_unconfirmed', number: true, cell: (c) => figure(c.messages_unconfirmed) },
+  { head: 'Unconfirmed', sort: 'messages_unconfirmed', number: true, from: 's', cell: (c) => figure(c.messages_unconfirmed) },
   { head: 'Unacked', sort: 'messages_unacknowledged', number: true, cell: (c) => figure(c.messages_unacknowledged) },
   { head: 'Prefetch', sort: 'prefetch_count', number: true, from: 'm', cell: (c) => c.prefetch_count || c.global_prefetch_count || h('span', { class: 'zero' }, 'no limit') },
   { head: 'Publishes', sort: 'message_stats.publish_details.rate', number: true, from: 's', cell: (c) => speed(c.message_stats?.publish_details) },

@@ -39,7 +39,7 @@ class Queue extends View {
       .filter(([id]) => !isBrokersOwn(q) || (id !== 'messages' && id !== 'bindings'));
     const tab = sections.some(([id]) => id === asked) ? asked : 'summary';
     const ringFirst = tab === 'summary' && lacksCopy(q, ring);
-    const summary = () => [consumers(this, q, firstConsumers), argumentsOf(q), !ringFirst && this.copies(data)];
+    const summary = () => [consumers(this, q, firstConsumers), argumentsOf(q), discards(q.messages_discarded), !ringFirst && this.copies(data)];
     const content = { summary, ring: () => this.copies(data), consumers: () => consumers(this, q), bindings: () => bindingsTo('q', q, data.bindings, () => this.refresh()), messages: () => messagesOf(this, data), history: () => past(data.events), about: () => about(this, data) }[tab];
     return [
       head(q.name, {
@@ -65,7 +65,6 @@ class Queue extends View {
         q.oldest_message_age_details && chart('Oldest message', [
           { name: q.oldest_message_age_at_least ? 'At least' : 'Age', points: levels(q.oldest_message_age_details), shape: 'area' },
         ], { format: duration, marks: data.events.map(markOf) })),
-      discards(q.messages_discarded),
       tabs(sections, tab, (id) => to(this.where.path, { tab: id === 'summary' ? '' : id })),
       h('div', { key: 'tab', class: 'tab' }, content()),
     ];
@@ -150,9 +149,8 @@ function figures(q) {
 function argumentsOf(q) {
   const shown = (value) => h('code', {}, value === '' ? '""' : asText(value));
   const kind = [q.type, q.durable ? 'durable' : 'transient', q.exclusive && 'exclusive', q.auto_delete && 'deletes itself'].filter(Boolean).join(', ');
-  return panel('Arguments', { about: kind }, inside(facts([
+  return panel('Arguments', { about: Object.keys(q.arguments).length > 0 ? kind : `${kind}; declared without arguments` }, inside(facts([
     ...Object.entries(q.arguments).map(([key, value]) => [key, shown(value)]),
-    ['Arguments', Object.keys(q.arguments).length === 0 && 'none'],
     ...Object.entries(q.effective_policy_definition).map(([key, value]) => [key, [shown(value), h('span', { class: 'quiet' }, ' by a policy')]]),
   ])));
 }

@@ -149,6 +149,7 @@ func TestConsoleMarksWhatIsBroken(t *testing.T) {
 	b.sees("1 queue lets its messages expire unread", "1 exchange gets messages that reach no queue", "amq.direct")
 	b.open("queues")
 	b.marks(amberMarks, "unread")
+	b.hasRate("unread", "Drops")
 	if dir := os.Getenv("PICTURES"); dir != "" {
 		b.still()
 		b.picture(filepath.Join(dir, "queues.webp"), 1280, 700)

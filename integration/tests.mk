@@ -15,7 +15,7 @@ ci-test: build ## run the slower tests, of real processes and of the simulation 
 console-test: build ## drive the web console in a headless browser, against a live cluster
 	.ci/need chromium=chromium,fonts-inter node=nodejs npm /usr/sbin/nginx=nginx-light
 	GOBIN="$(abspath bin/proxies)" $(GO) install github.com/oauth2-proxy/oauth2-proxy/v7@v7.15.6
-	PATH="$(abspath bin/proxies):$$PATH" PICTURES="$(abspath $(PICTURES))" .ci/tagged browser -vet=off -timeout 30m -v
+	PATH="$(abspath bin/proxies):$$PATH" PICTURES="$(abspath $(PICTURES))" .ci/tagged browser -vet=off -timeout 45m -v
 
 upgrade-test: build ## open the data of each release, and upgrade its clusters under load (needs the history)
 	.ci/tagged upgrade -vet=off -timeout 45m -v

@@ -51,6 +51,7 @@ type addresser struct {
 	inlets map[string]bool   // that have been declared in the old cluster
 }
 
+// addresser prepares the addressing of one queue's messages.
 func (c *carrier) addresser(name string) *addresser {
 	hashes, _ := c.shards.hashesOf(name)
 	a := &addresser{carrier: c, queue: c.ledger.tally(name).queue, hashes: hashes, inlets: map[string]bool{}, life: endlessLife}

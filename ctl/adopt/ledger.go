@@ -110,6 +110,7 @@ func (l *Ledger) begin(a parameter.Adoption) {
 	})
 }
 
+// begun reports whether begin was called, so that this mover has worked on the adoption before.
 func (l *Ledger) begun() (begun bool) {
 	l.locked(func() { begun = !l.progress.IsZero() })
 	return begun

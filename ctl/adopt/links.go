@@ -60,6 +60,7 @@ func (l link) sameName(other link) bool {
 	return l.Component == other.Component && l.Name == other.Name
 }
 
+// same reports whether two links have the same kind, name and settings.
 func (l link) same(other link) bool {
 	var a, b any
 	return l.sameName(other) && json.Unmarshal(l.Value, &a) == nil && json.Unmarshal(other.Value, &b) == nil && reflect.DeepEqual(a, b)

@@ -100,6 +100,7 @@ func (s *Service) old(r record) old {
 
 func (s *Service) here(r record) here { return here{s, r.vhost, r.Skip} }
 
+// sides returns the side that serves the clients according to the record, and the other one.
 func (s *Service) sides(r record) (home, other side) {
 	if r.Here {
 		return s.here(r), s.old(r)

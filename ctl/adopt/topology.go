@@ -144,6 +144,7 @@ type topology struct {
 // object identifies an exchange, a queue or a binding within a virtual host. A binding's name is its identity.
 type object struct{ kind, name string }
 
+// objects is the set of t's exchanges, queues and bindings.
 func (t topology) objects() map[object]bool {
 	all := map[object]bool{}
 	for _, x := range t.Exchanges {

@@ -256,6 +256,7 @@ func (c *creation) listQueues(ctx context.Context, b *archive.Backup) (map[uint6
 	return byID, err
 }
 
+// add begins to back up a queue that the cluster has listed.
 func (c *creation) add(record admin.BackupQueue) *source {
 	q := &source{earlier: c.earlier[record.ID], masterFirst: c.following}
 	q.assign(record, c.cluster.info.Node)

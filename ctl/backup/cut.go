@@ -61,6 +61,7 @@ func (c *creation) cut(ctx context.Context, b *archive.Backup, last bool) error 
 	return c.confirm(ctx, b, queues)
 }
 
+// faulty reports whether a queue that is not given up has a fault.
 func (c *creation) faulty() bool {
 	return slices.ContainsFunc(c.readable(), func(q *source) bool { return q.fault != nil })
 }

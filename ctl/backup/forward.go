@@ -64,6 +64,7 @@ func routesOf(all, wanted []catalog.Object, vhosts []string) []catalog.Object {
 	return slices.Concat(wanted, catalog.OfVHosts(all, others))
 }
 
+// transfersOf describes the shovels and upstreams among objects.
 func transfersOf(objects []catalog.Object) (transfers []catalog.Transfer) {
 	for _, o := range objects {
 		if t, ok := catalog.TransferOf(o); ok {

@@ -40,6 +40,7 @@ func (s *objectSet) definitions(dryRun, survey bool) admin.BackupDefinitions {
 	}
 }
 
+// send packs objects into a request to define them, and has any node answer it.
 func (s *objectSet) send(
 	ctx context.Context, objects []catalog.Object, request admin.BackupDefinitions,
 ) (defined admin.BackupDefined, err error) {

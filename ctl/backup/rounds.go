@@ -168,6 +168,7 @@ func (s *queueSet) putOff(ctx context.Context, q *destination, limit time.Durati
 	}
 }
 
+// sayWaiting tells the operator why a queue waits, unless that reason was the last one told.
 func (s *queueSet) sayWaiting(q *destination, reason string) {
 	if reason != q.waiting && s.Waiting != nil {
 		q.waiting = reason

@@ -173,6 +173,7 @@ func (d *Dir) Read(b Block, buffer []byte) ([]byte, error) {
 	return buffer, nil
 }
 
+// readBlock reads a block of an open data file, in buffer if it fits, and checks its checksum.
 func readBlock(f *os.File, b Block, buffer []byte) ([]byte, error) {
 	info, err := f.Stat()
 	if err != nil {

@@ -308,10 +308,13 @@ func (b *Backup) check(id string) error {
 	return nil
 }
 
+// plausible reports whether a Writer can have stored the block: it lies behind the header, is within the size limit, and
+// has messages.
 func (b *Block) plausible() bool {
 	return b.Offset > 0 && b.Size > 0 && b.Size <= snapshot.MaxBlock && len(b.Positions) > 0
 }
 
+// isDataFile reports whether a name is that of a data file, and leads into no other directory.
 func isDataFile(name string) bool {
 	_, ok := idOf(name)
 	return ok && strings.HasSuffix(name, dataSuffix) && !strings.ContainsAny(name, `/\`)

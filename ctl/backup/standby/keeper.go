@@ -34,6 +34,7 @@ func (k *keeper) save() error {
 	return k.dir.WriteStandby(append(text, '\n'), k.Takeover != nil)
 }
 
+// connect reaches the primary through any of its known nodes, unless it is connected already.
 func (k *keeper) connect(ctx context.Context) (err error) {
 	if k.primary == nil {
 		k.primary, err = backup.Reach(ctx, k.options.Dial, k.Primary.ID, k.Primary.Addresses)

@@ -108,6 +108,7 @@ func takeFromFollower(ctx context.Context, path string) (*archive.Dir, error) {
 
 func (p *promotion) say(format string, args ...any) { p.o.Say(fmt.Sprintf(format, args...)) }
 
+// sayOnce says a text unless it has been said before.
 func (p *promotion) sayOnce(text string) {
 	if _, again := p.said.LoadOrStore(text, true); !again {
 		p.o.Say(text)

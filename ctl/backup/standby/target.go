@@ -97,6 +97,7 @@ func (p *promotion) clearUsers(ctx context.Context) error {
 	return nil
 }
 
+// restoreOptions are the options for restoring a cut into the sealed target.
 func (p *promotion) restoreOptions(cut *Cut) backup.RestoreOptions {
 	o := p.o.Restore
 	o.Dial, o.ID, o.MapNodes = p.target.Dial, cut.Backup, p.MapNodes

@@ -132,6 +132,7 @@ func (l *link10) sendFlow(count, credit uint32, drain bool, available wire.Optio
 	})
 }
 
+// wake signals a channel with room for one, without waiting.
 func wake(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:

@@ -67,6 +67,7 @@ func (r *Receiver) attached(a *wire.Attach) error {
 // credit is how many more messages the broker may send. The caller holds mu.
 func (r *Receiver) credit() uint32 { return uint32(r.granted - min(r.granted, r.begun)) }
 
+// report implements role. It tells the broker how much credit it has.
 func (r *Receiver) report() { r.sendFlow(r.count, r.credit(), r.draining, wire.Optional[uint32]{}) }
 
 // flow implements role. It notes the credit that the broker has given up by advancing its delivery count. Unless the

@@ -65,6 +65,7 @@ func (s *Sender) report() {
 	s.sendFlow(s.count, s.credit, s.drain, wire.Some[uint32](0))
 }
 
+// transfer implements role. A broker must send no message on a link that receives ours.
 func (s *Sender) transfer(*wire.Transfer, []byte) error { return errNoCredit }
 
 // lacksCredit reports whether Publish would have to wait for link credit or for the session's window. News signals when
@@ -132,6 +133,7 @@ func (s *Sender) encode(c outbound.Content) ([]byte, error) {
 	return encoded, s.checkSize(len(encoded))
 }
 
+// checkSize refuses a message above the broker's max-message-size.
 func (s *Sender) checkSize(size int) error {
 	if s.maxSize > 0 && uint64(size) > s.maxSize {
 		return fmt.Errorf("%w: it exceeds the destination's max-message-size of %d bytes", field.ErrUnsendable, s.maxSize)

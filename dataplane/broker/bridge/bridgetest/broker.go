@@ -48,7 +48,7 @@ const MaxMessageSize = 1 << 20
 // New starts a cluster of that name.
 func New(t *testing.T, name string) *Broker { return start(t, name, door.Resends) }
 
-// NewForeign starts one that, like RabbitMQ, does nothing special for publishers that repeat what is refused.
+// NewForeign starts a cluster that, like RabbitMQ, does nothing special for publishers that repeat what is refused.
 func NewForeign(t *testing.T, name string) *Broker { return start(t, name) }
 
 func start(t *testing.T, name string, capabilities ...string) *Broker {

@@ -42,7 +42,7 @@ func Full(n int) amqp.Table {
 	return amqp.Table{"x-max-length": int64(n), "x-overflow": "reject-publish"}
 }
 
-// Limited are those of a queue that drops a message which it gets back more than n times.
+// Limited are the arguments of a queue that drops a message which it gets back more than n times.
 func Limited(n int) amqp.Table {
 	return amqp.Table{"x-queue-type": "quorum", "x-delivery-limit": int64(n)}
 }
@@ -111,7 +111,7 @@ func (b *Broker) Get(queue string) (d amqp.Delivery) {
 	return d
 }
 
-// ID is that of a queue; 0 if there is none.
+// ID is the ID of a queue; 0 if there is none.
 func (b *Broker) ID(queue string) (id uint64) {
 	b.Meta.View(func(s *state.State) {
 		if q, ok := s.Queue("/", queue); ok {

@@ -1,4 +1,4 @@
-// Package console is the page that every node serves beside its HTTP API, at http://host:15672/.
+// Package console is the web console, which every node serves beside its HTTP API at http://host:15672/.
 //
 // The page is in the folder static: ES modules, custom elements and style sheets, which browsers run as they are. Start with screens.js, the
 // list of all screens, and lib/view.js, what they have in common. All figures come from the HTTP API, with the rights of the user who is

@@ -1,5 +1,5 @@
-// Package health judges what nodes report, so that rabbitmq-diagnostics, the HTTP API and the forecast give the same
-// answer, each in its own words. Package probe makes and gathers the reports.
+// Package health has the health checks: it judges what nodes report, so that rabbitmq-diagnostics, the HTTP API and the forecast give the
+// same answer. Package probe makes and gathers the reports.
 package health
 
 import (

@@ -1,4 +1,4 @@
-// Package history keeps what happened to nodes, queues and policies, for operators who ask "what happened at 03:12".
+// Package history keeps the log of what has happened to nodes, queues and policies, so that an operator can look it up later.
 //
 // Most of it follows from the metadata's changes (Of), so that every node has the same events, and a node that restarts finds those again
 // that are in its Raft log. What only one node knows, such as its alarms, is added by it (Log.Add) and copied by the others (Log.News).

@@ -1,5 +1,5 @@
-// Package kubernetes has the little that a pod of the Helm chart asks of its cluster. That is too little for the official
-// client library, which is larger than the broker.
+// Package kubernetes is a minimal client of Kubernetes' API, with which the first pod of the Helm chart stores the secrets that it has
+// generated, and a pod that stops notices an uninstall. The official client library is larger than the broker.
 package kubernetes
 
 import (

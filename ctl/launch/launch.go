@@ -1,5 +1,5 @@
-// Package launch is what the command line hands to the node that it starts. It stands between the two so that neither imports the
-// other.
+// Package launch defines the settings that the command line hands to the node that it starts. It stands between the two so that neither
+// imports the other.
 package launch
 
 import (

@@ -1,5 +1,5 @@
-// Package past keeps a node's copy of the cluster's past, which is the samples of its charts and its events. It fetches
-// what the other nodes have recorded, and stores it all in the data directory. docs/design/history.md has the reasons.
+// Package past stores a node's copy of the samples for the console's charts, and of the cluster's events. It fetches what the other nodes
+// have recorded, and stores it all in the data directory. docs/design/history.md has the reasons.
 package past
 
 import (

@@ -1,4 +1,5 @@
-// Package reach makes the topology for a prediction of losses out of what a cluster lists, be it Warren or RabbitMQ.
+// Package reach turns the exchanges, bindings and queues that a cluster lists, be it Warren or RabbitMQ, into the topology from which
+// package loss predicts losses.
 package reach
 
 import (

@@ -1,4 +1,4 @@
-// Package series keeps the course of figures over time: what charts of queues, connections and nodes are drawn from.
+// Package series stores the time series from which the charts of queues, connections and nodes are drawn.
 //
 // What one run of one node has measured is a part. A node writes its own part, a round every few seconds, and keeps
 // copies of the other parts, among them those of its own earlier runs. So the past outlives any node. Read adds the

@@ -1,4 +1,3 @@
-// Package why explains a queue's copies in sentences: why each is where it is, what happens if the master fails, and what cures what is
-// wrong. It also says why a queue grows, why its confirms are slow, and which of its work fails.
-// rabbitmqctl prints them, and the console shows them.
+// Package why explains the state of a queue in sentences, for rabbitmqctl why and the console: why each copy is where it is, why the queue
+// grows or is slow, and what to do. It also says what happens if the master fails, and which of the queue's work fails.
 package why

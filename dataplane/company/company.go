@@ -1,4 +1,5 @@
-// Package company decides whether a writer yields before a write, so that the writes of others coalesce with it.
+// Package company batches writes: it decides whether a writer yields for a moment, so that the writes of other goroutines are coalesced
+// with its own.
 //
 // Go runs a goroutine that was just woken before all others. On a busy node a writer does better to let those run first, since they add to
 // its write. On a quiet one nobody does, and yielding only wakes another thread. A Predictor learns which of the two holds.

@@ -1,5 +1,6 @@
-// Package gm is the pure core of the guaranteed multicast on a ring: agreement, sender order, causal order, stability and
-// view synchrony for the members of one mirrored queue, in views that the metadata Raft group decides.
+// Package gm is the pure core of the ring, the guaranteed multicast that carries a mirrored queue's operations to all its copies in the
+// same order. It provides agreement, sender order, causal order, stability and view synchrony for the members of one mirrored queue, in
+// views that the metadata Raft group decides.
 //
 // The specification is design/gm.md; R1 to R11 and I1 to I7 in comments and test names are its rules and invariants.
 //

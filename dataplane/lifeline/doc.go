@@ -1,4 +1,5 @@
-// Package lifeline tells the end of a node's process from trouble on the way to it.
+// Package lifeline proves that a peer's process has ended, by an idle TCP connection that its kernel closes, and so tells a crash from a
+// network fault.
 //
 // A link that breaks and a port that refuses connections look like a dead process. A firewall that answers in the place of a
 // living one produces both, by TCP resets. So each pair of nodes keeps one more connection, a lifeline, on which nothing is said.

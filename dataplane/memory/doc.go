@@ -1,3 +1,3 @@
-// Package memory has the one type of pool from which everything takes room that brings message bodies into a node's
-// memory (docs/design/memory.md). Package alarms sizes the pools.
+// Package memory has the pools that limit how much of a node's memory message bodies may take (docs/design/memory.md). Package alarms sizes
+// the pools.
 package memory

@@ -1,2 +1,2 @@
-// Package traffic counts what is done with messages, and how much of it a second.
+// Package traffic counts publishes, deliveries and acknowledgements, and computes their rates.
 package traffic

@@ -1,5 +1,5 @@
-// Package alarms has publishers blocked on every node while one of them is short of memory or disk space, as RabbitMQ does. Consumers
-// continue, so that what is short can come back.
+// Package alarms raises memory and disk alarms, which block publishers on every node while one node is short of either, as in RabbitMQ.
+// Consumers continue, so that what is short can come back.
 package alarms
 
 import (

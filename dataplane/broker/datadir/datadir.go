@@ -1,5 +1,5 @@
-// Package datadir is what a node remembers of itself in its data directory: who it is, and whom it knew. The metadata and the messages are
-// beside it, in files of their own packages.
+// Package datadir stores a node's identity and the addresses of its peers in its data directory. The metadata and the messages are beside
+// it, in files of their own packages.
 package datadir
 
 import (

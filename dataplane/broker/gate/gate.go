@@ -1,5 +1,6 @@
-// Package gate decides where a node's clients are served while their virtual host moves between clusters: here, by the old cluster, or not
-// before the move has ended (adoption.md, Phases). When that changes, it revokes the tickets of the connections that it let in before.
+// Package gate routes a node's clients while warren adopt migrates their virtual host: it serves them here, proxies them to the old
+// cluster, or holds them until the switch has ended (adoption.md, Phases). When that changes, it revokes the tickets of the connections
+// that it let in before.
 package gate
 
 import (

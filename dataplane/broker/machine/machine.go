@@ -1,4 +1,5 @@
-// Package machine is what a node takes from the computer that it runs on: files, connections, a clock and memory.
+// Package machine is the interface to the computer on which a node runs, so that tests can simulate its files, connections, clock and
+// memory.
 //
 // Real is the computer itself. Tests that run a whole cluster in one process give each node a machine of its own, whose disk
 // fails and whose network breaks when the test wants it.

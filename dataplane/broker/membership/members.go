@@ -1,5 +1,5 @@
-// Package membership is a node's part in who belongs to its cluster, beside the metadata: where the other nodes are, which of them are
-// stopping, whether the cluster still wants this node, and whether its disk is as new as the cluster remembers.
+// Package membership tracks a node's membership of its cluster: where the other nodes are, which of them are stopping, whether the cluster
+// has removed this node, and whether its disk is as new as the cluster remembers.
 package membership
 
 import (

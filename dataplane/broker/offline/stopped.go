@@ -1,5 +1,5 @@
-// Package offline is what an operator does with a node that takes no part in its cluster: it leaves the cluster, joins another, is
-// reset, or becomes a cluster of its own because the others are lost.
+// Package offline carries out operators' commands on a node that takes no part in its cluster: it leaves the cluster, joins another one, is
+// reset, or recovers from a lost majority as a cluster of its own.
 package offline
 
 import (

@@ -1,4 +1,4 @@
-// Package salvage publishes messages again that copies of queues on this node had to set aside.
+// Package salvage publishes quarantined messages again, which are those that copies of queues on this node had to set aside.
 package salvage
 
 import (

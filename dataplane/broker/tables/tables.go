@@ -1,4 +1,5 @@
-// Package tables says what the messages in MQTT's two tables mean (docs/design/mqtt.md, Tables). It is pure.
+// Package tables encodes the entries of MQTT's two replicated tables, for retained messages and for sessions (docs/design/mqtt.md, Tables).
+// It is pure.
 //
 // A message in the table of retained messages is stored as it was published. One in the table of sessions has one more header,
 // whose bytes are the format's version, the queue.Change, flags, and the key.

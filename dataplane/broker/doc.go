@@ -1,4 +1,5 @@
-// Package broker puts a node together, from both planes. It decides nothing that one of its parts could decide.
+// Package broker assembles a node from the metadata plane and the data plane, and runs it. It decides nothing that one of its parts could
+// decide.
 //
 // A Node lives as long as its process. It owns the data directory, the inter-node listener (dataplane/link), the metadata
 // (metadata/raftstore), the failure detector (metadata/detector), the store of messages and the host of the rings.
@@ -8,5 +9,5 @@
 // (queueproxy). After an incarnation that was declared down, clients' connections are closed with 320, and the next one begins
 // (metadata.md, failure detection).
 //
-// Start reading at [Start] and [Node.Run]. The parts are the packages below this one; CONTRIBUTING.md lists them.
+// Start reading at [Start] and [Node.Run]. The parts are the packages below this one; docs/design/packages.md lists them.
 package broker

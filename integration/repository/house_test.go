@@ -20,16 +20,17 @@ import (
 
 const maxFileLines = 600
 
-// listedPackage is the part of `go list -json` that the import rules need.
+// listedPackage is the part of `go list -json` that the import rules and the map of packages need.
 type listedPackage struct {
 	ImportPath string
 	Imports    []string
 	GoFiles    []string
+	Doc        string // the first sentence of its comment
 }
 
 func listPackages(t *testing.T) []listedPackage {
 	t.Helper()
-	cmd := exec.Command("go", "list", "-json=ImportPath,Imports,GoFiles", "./...")
+	cmd := exec.Command("go", "list", "-json=ImportPath,Imports,GoFiles,Doc", "./...")
 	cmd.Dir = "../.."
 	out, err := cmd.Output()
 	if err != nil {

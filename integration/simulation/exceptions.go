@@ -44,13 +44,13 @@ var (
 			"node or a link failed, or for more than a second when the master moved.")
 	untoldAttempt = except("untoldAttempt",
 		"a delivery count is too low when the message has gone to another consumer",
-		"design/mirroring.md", "| reached its consumer, but the mirrors did not hear of it | one too low |")
+		"design/mirroring.md", "| It reached its consumer, but the mirrors did not hear of it. | one too low |")
 	earlyRetry = except("earlyRetry",
 		"as many retries in a row come early as one consumer can have given back at once",
 		"applications/retries.md", "After a crash or a broken link, a message may come early.")
 	sharedTime = except("sharedTime",
 		"messages expire, or are due, up to skew from their time",
-		"design/time.md", "A heartbeat sets it back only if its own delay cannot explain the difference.")
+		"design/time.md", "a heartbeat sets a node's time back only if its delay cannot explain the difference.")
 	delayedOrder = except("delayedOrder",
 		"delayed messages overtake each other",
 		"applications/delayed.md", "Messages that have waited so can arrive in any order.")
@@ -62,14 +62,14 @@ var (
 		"reference/rules/shovels.md", "It is then `terminated` for a minute, and four times as long after each further death.")
 	reserveLetter = except("reserveLetter",
 		"a quorum queue gets a dead letter twice after it has continued from a copy that was being synchronised",
-		"design/mirroring.md", "Only if the target has continued from a copy whose synchronisation was cut short, and the "+
-			"letter is consumed, is the repeat nacked; an at-least-once source then sends it anew.")
+		"design/mirroring.md", "In one case the target nacks such a repeat: it has continued from a copy whose synchronisation was "+
+			"interrupted, and the letter has been consumed since.")
 	rottenCopy = except("rottenCopy",
 		"a node whose disk rots reports lost messages, which the clients must get all the same",
 		"reference/rules/failures.md", "continues, whatever the policy says, and asks returning mirrors for what it lost.")
 	lateEnd = except("lateEnd",
 		"what a copy brings back too late is reported as in doubt; if a disk was bad, confirmed messages are among it, in quarantine",
-		"design/recovery.md", "The rest is quarantined.")
+		"design/recovery.md", "quarantines the rest on disk for the operator.")
 	unwritableDisk = except("unwritableDisk",
 		"a node's start fails with EIO or ENOSPC",
 		"known-limits.md", "a node does not start while its disk takes no write")

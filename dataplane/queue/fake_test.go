@@ -38,6 +38,10 @@ type fake struct {
 	returns   map[uint64]int
 	markedAt  map[uint64]int // the length of log when a count was set; only death marks reach the next master
 	dues      map[uint64]clock.Even
+
+	consumerStats queue.ConsumerStats // as the master has stored them last
+	logPersisted  func(end uint64)    // tells a stream how far all copies have it on disk
+	safeEnd       uint64              // the position before which a stream's consumers may read
 }
 
 type fakeKey struct {
@@ -76,7 +80,7 @@ func newFake(epoch uint64, window int) *fake {
 // promote makes the master of epoch from the first n operations of f, of which those that f knew to be persisted are.
 func (f *fake) promote(epoch uint64, n int) *fake {
 	g := newFake(0, f.window)
-	g.log, g.epochs = nil, nil
+	g.log, g.epochs, g.consumerStats = nil, nil, f.consumerStats
 	for _, op := range f.log[:n] {
 		g.append(op)
 	}

@@ -7,6 +7,7 @@ import (
 	"warren/dataplane/message"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue"
+	"warren/dataplane/queue/protocol"
 )
 
 var letterID = backingqueue.OriginID{Incarnation: 77, Connection: 3, Channel: 9}
@@ -119,4 +120,49 @@ func TestDoubtfulLetters(t *testing.T) {
 	r.run()
 	r.consume("c", 1, origin.Consume{Tag: "t "})
 	r.want("c1 t sent before again", "c1 t new")
+}
+
+func TestParkedLetterCanBeReadAgainAndIsForgottenOnlyWhenItsRemovalIsStable(t *testing.T) {
+	r := rejectedLetter(t)
+	sent := r.letters[0]
+	r.proc.LettersParked(positions(sent))
+	again, ok := r.proc.LetterAt(sent.Position)
+	wantEqual(t, "the letter is there", ok, true)
+	sent.Again = true
+	wantEqual(t, "letter", again, sent)
+
+	ofAnotherTerm := protocol.Position{Epoch: 9, Seq: sent.Position.Seq}
+	wantForgotten := func(when string, answers bool, want ...protocol.Position) {
+		t.Helper()
+		got, ok := r.proc.Forgotten([]protocol.Position{sent.Position, ofAnotherTerm})
+		wantEqual(t, "the source answers "+when, ok, answers)
+		wantEqual(t, "forgotten "+when, got, want)
+	}
+	r.stable()
+	wantForgotten("while the letter waits", true, ofAnotherTerm)
+	r.done(0)
+	wantForgotten("while the removal is unstable", false)
+	r.stable()
+	wantForgotten("in the end", true, sent.Position, ofAnotherTerm)
+	_, ok = r.proc.LetterAt(sent.Position)
+	wantEqual(t, "the letter is there in the end", ok, false)
+}
+
+// rejectedLetter is a queue that has sent the dead letter of its first message, and has a second one.
+func rejectedLetter(t *testing.T) *rig {
+	r := newRig(t, queue.Options{})
+	r.set(queue.Settings{DeadLetter: true})
+	r.fill("a b")
+	r.get("c", 1)
+	r.reject("c", 1, "a")
+	r.stable()
+	return r
+}
+
+func TestLetterWhoseMessageIsLostIsGivenUp(t *testing.T) {
+	r := rejectedLetter(t)
+	r.b.drop(1)
+	_, ok := r.proc.LetterAt(r.letters[0].Position)
+	wantEqual(t, "the letter is there", ok, false)
+	wantEqual(t, "waiting letters", r.proc.Counters().DeadLetters, 0)
 }

@@ -15,7 +15,9 @@ type spelled struct{}
 
 func (spelled) Of(m *message.Message) (string, queue.Change) {
 	words := strings.Fields(string(m.Body))
-	changes := map[string]queue.Change{"put": queue.Put, "hold": queue.Hold, "release": queue.Release, "end": queue.End, "send": queue.Send}
+	changes := map[string]queue.Change{
+		"put": queue.Put, "hold": queue.Hold, "delete": queue.Delete, "release": queue.Release, "end": queue.End, "send": queue.Send,
+	}
 	return strings.ReplaceAll(words[1], "/", queue.KeySeparator), changes[words[0]]
 }
 
@@ -26,7 +28,7 @@ func (spelled) AsSend(m message.Message) (message.Message, error) {
 func (f *fake) PublishedBy(ref uint64, within backingqueue.Range) (runs []backingqueue.Range) {
 	for _, op := range f.log {
 		seq := op.entry.Seq
-		if _, held := f.entries[seq]; held && op.origin == f.refs[ref] && within.First <= seq && seq <= within.Last {
+		if _, held := f.entries[seq]; held && op.entry.Ref == ref && within.First <= seq && seq <= within.Last {
 			runs = append(runs, backingqueue.Range{First: seq, Last: seq})
 		}
 	}

@@ -2,6 +2,7 @@ package queue_test
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -287,6 +288,36 @@ func (r *rig) pub(n string, c uint64, bodies ...string) {
 		}
 	}
 	r.run()
+}
+
+// fill publishes the words of bodies through node b, makes each stable, and forgets what was seen so far.
+func (r *rig) fill(bodies string) {
+	r.t.Helper()
+	for b := range strings.FieldsSeq(bodies) {
+		r.pub("b", 1, b)
+		r.stable()
+	}
+	r.seen = nil
+}
+
+// called takes the result of a call to an attachment, and carries messages until nothing moves.
+func (r *rig) called(_ uint64, err error) {
+	r.t.Helper()
+	r.must(err)
+	r.run()
+}
+
+func (r *rig) reject(n string, c uint64, bodies ...string) {
+	r.atts[n].Reject(ch(c), r.idsOf(n, bodies))
+	r.run()
+}
+
+// wantEqual compares two values, and follows their pointers.
+func wantEqual[T any](t *testing.T, what string, got, want T) {
+	t.Helper()
+	if !reflect.DeepEqual(got, want) {
+		t.Fatalf("%s: got %+v, want %+v", what, got, want)
+	}
 }
 
 func (r *rig) consume(n string, c uint64, args origin.Consume) {

@@ -402,3 +402,19 @@ func TestFlushBudget(t *testing.T) {
 		t.Errorf("%d of %d delivered, %d seen", c.Unacked, n, len(r.seen))
 	}
 }
+
+func TestDeliveriesTravelInBoundedBatches(t *testing.T) {
+	for _, limits := range []queue.Limits{{BatchItems: 2}, {BatchBytes: 2 * (1 + protocol.Overhead)}} {
+		r := newRig(t, queue.Options{Limits: limits})
+		r.fill("a b c d e")
+		r.slow("c")
+		r.consume("c", 1, origin.Consume{})
+		var sizes []int
+		for _, m := range r.underWay["c"] {
+			if d, ok := m.(*protocol.Deliver); ok {
+				sizes = append(sizes, len(d.Items))
+			}
+		}
+		wantEqual(t, "sizes of the batches", sizes, []int{2, 2, 1})
+	}
+}

@@ -112,7 +112,11 @@ func decodeSync(b []byte, head func(*syncMessage) (bool, error), entry func(*bac
 	case syncOffer:
 		m.returner, m.from, m.to = r.Bool(), r.Uint(), r.Uint()
 		m.held = roaring64.New()
-		if err := m.held.UnmarshalBinary(r.Bytes()); err != nil {
+		err := m.held.UnmarshalBinary(r.Bytes())
+		if err == nil {
+			err = m.held.Validate() // UnmarshalBinary accepts positions that are out of order, which Contains would not find
+		}
+		if err != nil {
 			return fmt.Errorf("%w: read a mirror's offer: %w", ErrDefect, err)
 		}
 		m.gives = n > 8 && r.Bool()

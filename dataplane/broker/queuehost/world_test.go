@@ -65,10 +65,11 @@ type node struct {
 	queues  map[backingqueue.ID]*attachment
 }
 
-// disk is a node's disk, which may hang.
+// disk is a node's disk, which may be slow or hang.
 type disk struct {
 	*vfs.Mem
-	hangs atomic.Pointer[chan struct{}] // until it is closed
+	syncTime atomic.Int64                  // a time.Duration
+	hangs    atomic.Pointer[chan struct{}] // until it is closed
 }
 
 type file struct {
@@ -90,6 +91,7 @@ func (f *file) Sync() error {
 	if gate := f.on.hangs.Load(); gate != nil {
 		<-*gate
 	}
+	time.Sleep(time.Duration(f.on.syncTime.Load()))
 	return f.File.Sync()
 }
 

@@ -1,0 +1,61 @@
+package queuehost
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+)
+
+// unanswered are links on which calls of one method fail.
+type unanswered struct {
+	Peers
+	method string
+}
+
+func (p unanswered) Call(ctx context.Context, node, method string, body []byte) ([]byte, error) {
+	if method == p.method {
+		return nil, errors.New("no answer")
+	}
+	return p.Peers.Call(ctx, node, method, body)
+}
+
+// A copy has lost its place while its node was away. Its messages are set aside unless the queue is known to be whole.
+func TestStaleCopyIsDropped(t *testing.T) {
+	for name, c := range map[string]struct {
+		meanwhile func(*world)
+		within    time.Duration
+		setAside  int
+	}{
+		"the queue is whole": {func(*world) {}, 2 * stalePause, 0},
+		"the queue is down":  {func(w *world) { w.kill(w.nodes[0]) }, 2 * stalePause, 7},
+		"the queue has lost a message": {func(w *world) {
+			w.kill(w.nodes[0])
+			w.nodes[0].rot()
+			w.restart(0)
+			time.Sleep(5 * time.Second)
+		}, 2 * stalePause, 7},
+		"the master does not answer": {func(w *world) {
+			w.configure = append(w.configure, func(c *Config) { c.Peers = unanswered{c.Peers, callQueues} })
+		}, (staleAttempts + 1) * stalePause, 7},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, 2, func(t *testing.T, w *world) {
+				a := w.nodes[0]
+				w.SetPolicy("^q$", mirrored)
+				q := w.declare(a, "q")
+				w.synced(q, 2)
+				w.withRottenMessage(a, q)
+				w.kill(w.nodes[1])
+				w.SetPolicy("^q$", `{"max-length":100}`)
+				time.Sleep(5 * time.Second)
+				c.meanwhile(w)
+				b := w.restart(1)
+				time.Sleep(c.within)
+				if left := b.store.IDs(); len(left) > 0 || b.quarantined() != c.setAside {
+					t.Errorf("b keeps the copies %v, and has set %d messages aside, want %d", left, b.quarantined(), c.setAside)
+				}
+			})
+		})
+	}
+}

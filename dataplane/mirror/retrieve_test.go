@@ -5,6 +5,9 @@ import (
 	"testing"
 
 	"warren/dataplane/backingqueue"
+	"warren/dataplane/gm"
+	"warren/dataplane/queue"
+	"warren/metadata/state"
 )
 
 func askingMaster(t *testing.T, positions ...uint64) *rig {
@@ -33,5 +36,61 @@ func TestRetrievalEndsWhenItsMirrorLeaves(t *testing.T) {
 	g.assign(3, 1, mA, 1, mA)
 	if !began || g.rep.Retrieving() {
 		t.Errorf("retrieving before: %t, after: %t", began, g.rep.Retrieving())
+	}
+}
+
+// foundSecond is a mirror's answer that brings back the message at position 2.
+func foundSecond(epoch uint64) []byte {
+	found := syncMessage{kind: syncFound, epoch: epoch, to: 2, count: 1}
+	return appendEntry(found.encode(), &backingqueue.Entry{Seq: 2, Ref: 1, Number: 2, Message: msgOf("m2")})
+}
+
+// askingForSecond is a master that has lost the second of three messages, as its synchronised mirror mB has, and asks mC for it.
+func askingForSecond(t *testing.T) *rig {
+	g := alone(t, 3).a
+	g.meetDamage(2)
+	g.assign(2, 1, mA, 2, mA, mB, mC)
+	g.rep.retrieve(mC, []backingqueue.Range{{First: 2, Last: 2}})
+	return g
+}
+
+func TestLostMessageIsTakenOnlyFromTheMirrorThatWasAsked(t *testing.T) {
+	g := askingForSecond(t)
+	g.must(g.rep.SyncMessage(mB.Node, mC.Incarnation, foundSecond(1)))
+	g.must(g.rep.SyncMessage(mC.Node, mC.Incarnation+1, foundSecond(1)))
+	g.must(g.rep.SyncMessage(mC.Node, mC.Incarnation, foundSecond(2)))
+	g.holds("after the answers of another node, incarnation and epoch", 1, 3)
+	if n := g.rep.Wanted(); n != 1 {
+		t.Errorf("%d messages are wanted", n)
+	}
+	g.must(g.rep.SyncMessage(mC.Node, mC.Incarnation, foundSecond(1)))
+	g.holds("after the answer", 1, 2, 3)
+}
+
+func TestOtherMirrorsStopCountingWhenALostMessageReturns(t *testing.T) {
+	g := askingForSecond(t)
+	g.proposed = nil
+	g.must(g.rep.SyncMessage(mC.Node, mC.Incarnation, foundSecond(1)))
+	for m, want := range map[gm.Member]bool{mA: false, mB: true, mC: false} {
+		if got := slices.ContainsFunc(g.proposed, func(c state.Command) bool { return unsynchronised(c, m) }); got != want {
+			t.Errorf("%s is reported as unsynchronised: %t", m.Node, got)
+		}
+	}
+}
+
+// A mirror's offer covers the positions below its baseline. For a later position it needs a new baseline.
+func TestJoinerBeginsAnewOnlyForALossThatItsOfferWouldMiss(t *testing.T) {
+	for lost, want := range map[uint64]bool{3: false, 4: true} {
+		p := newPair(t, 3, SyncPolicy{}, nil)
+		p.a.publish(4, queue.TakenNew)
+		p.a.meetDamage(lost)
+		p.a.flush()
+		anew := false
+		for _, m := range p.a.sent[p.heard:] {
+			anew = anew || slices.ContainsFunc(m.ops, func(o op) bool { return o.code == opPosition && slices.Contains(o.members, p.self) })
+		}
+		if anew != want {
+			t.Errorf("position %d is lost, and the mirror gets a new baseline: %t", lost, anew)
+		}
 	}
 }

@@ -93,3 +93,19 @@ func countsOf(r *Replica) map[uint64]int {
 	r.Attempts(func(position uint64, count int, _ clock.Even) { counts[position] = count })
 	return counts
 }
+
+func TestNewMasterFindsRetriesAndDeadLetters(t *testing.T) {
+	g := newRig(t, mB, nil)
+	g.mirror(5)
+	dead := queue.DeathMark + int(queue.ReasonRejected)
+	g.hear(mA, encodeReturns([]returnCount{{1, 1, 0}, {2, 2, 7000}, {3, dead, 0}, {4, queue.DeathMark, 0}, {5, dead, 0}}))
+	g.succeed(0)
+	b := g.rep.Backing()
+	b.SetDue(1, 9000)
+	if got := maps.Collect(b.Dues()); !maps.Equal(got, map[uint64]clock.Even{1: 9000, 2: 7000}) || b.Due(2) != 7000 || b.Returns(1) != 1 {
+		t.Errorf("retries are due at %v, and the first message has come back %d times", got, b.Returns(1))
+	}
+	if got := slices.Collect(b.DeathMarks()); !slices.Equal(got, []uint64{3, 5}) {
+		t.Errorf("dead letters are at %v", got)
+	}
+}

@@ -67,24 +67,28 @@ var (
 )
 
 // newRig opens the copy of node self over store; nil makes an empty one.
-func newRig(t *testing.T, self gm.Member, store *backingqueue.Memory) *rig {
+func newRig(t *testing.T, self gm.Member, store *backingqueue.Memory, configure ...func(*Config)) *rig {
 	t.Helper()
 	if store == nil {
 		store = backingqueue.NewMemory()
 	}
 	g := &rig{t: t, store: store, persisted: map[gm.Member]uint64{}, leases: true, down: map[string]bool{}, from: map[gm.Member]uint64{}}
-	g.open(self, false)
+	g.open(self, false, configure...)
 	return g
 }
 
-func (g *rig) open(self gm.Member, damaged bool) {
+func (g *rig) open(self gm.Member, damaged bool, configure ...func(*Config)) {
 	g.t.Helper()
 	q, rec, err := g.store.Open(simQueue, backingqueue.Options{Durable: true})
 	g.must(err)
 	rec.Damaged, rec.More = rec.Damaged || damaged, damaged
-	g.rep, err = New(Config{
+	cfg := Config{
 		Queue: simQueue, Name: "q", VHost: "/", Node: self.Node, Incarnation: self.Incarnation, Durable: true, Store: q, Recovery: rec, Env: g,
-	})
+	}
+	for _, change := range configure {
+		change(&cfg)
+	}
+	g.rep, err = New(cfg)
 	g.must(err)
 }
 

@@ -20,11 +20,11 @@ func (g *rig) meetDamage(seq uint64) {
 }
 
 // reopen is the copy after a restart of its node.
-func (g *rig) reopen(self gm.Member) *rig {
+func (g *rig) reopen(self gm.Member, configure ...func(*Config)) *rig {
 	g.t.Helper()
 	g.sync()
 	g.must(g.rep.Close())
-	return newRig(g.t, self, g.store)
+	return newRig(g.t, self, g.store, configure...)
 }
 
 // The queue went down while this copy waited for a baseline. An operator who promotes it was told how much it holds.

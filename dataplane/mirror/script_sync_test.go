@@ -46,10 +46,10 @@ func alone(t *testing.T, n uint64) *pair {
 	return p
 }
 
-func (p *pair) join(policy SyncPolicy, store *backingqueue.Memory) {
+func (p *pair) join(policy SyncPolicy, store *backingqueue.Memory, configure ...func(*Config)) {
 	p.t.Helper()
 	p.heard = len(p.a.sent)
-	p.b = newRig(p.t, p.self, store)
+	p.b = newRig(p.t, p.self, store, configure...)
 	p.a.must(p.a.rep.Assign(p.record(policy)))
 	p.b.must(p.b.rep.Assign(p.record(policy)))
 	p.b.must(p.b.rep.Output(gm.Output{Kind: gm.Joined, Baselines: []gm.Baseline{{Sender: mA}, {Sender: p.self}}}))

@@ -287,7 +287,7 @@ func TestMasterChangesDuringAMove(t *testing.T) {
 		q, target := w.declare(a, "q"), w.declare(a, "target")
 		w.synced(q, 2)
 		w.fill(a, q, 1)
-		w.store(a, target, "old")
+		w.store(b, target, "old")
 		arrive := a.attachment(target).slowDown()
 		done := inBackground(func() {
 			if got, err := a.settle(move(q, target)); err == nil {
@@ -299,8 +299,8 @@ func TestMasterChangesDuringAMove(t *testing.T) {
 		<-done
 		w.until("b is master", func() bool { return w.acting(q) == b })
 		a.attachment(target).do(func(core *origin.Attachment) {
-			if kept, _, _ := core.Kept(); kept > 0 {
-				t.Errorf("the old master's node keeps %d messages to send", kept)
+			if !core.Idle() {
+				t.Error("the old master's node goes on sending the message")
 			}
 		})
 		arrive()

@@ -149,7 +149,7 @@ type RingInfo struct {
 	// Troubles are slow confirms, and work that fails.
 	Troubles []Trouble `msgpack:"troubles,omitempty" json:"troubles,omitempty"`
 	// Findings are those of the doctor that mark the queue. A node before 0.7.0 sends none.
-	Findings []QueueFinding `msgpack:"findings,omitempty" json:"findings,omitempty"`
+	Findings []QueueFinding `msgpack:"findings,omitempty" json:"findings,omitzero"`
 	// Exclusive: the queue belongs to a connection, and is never mirrored.
 	Exclusive bool `msgpack:"exclusive,omitempty" json:"-"`
 	// Ineffective has a sentence for each argument, policy key and policy that has no effect on the queue.

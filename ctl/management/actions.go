@@ -120,6 +120,8 @@ func (r *request) getRing() (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	// An empty list says that the queue was examined. A node before 0.7.0 answers without the list.
+	found.Findings = append([]admin.QueueFinding{}, found.Findings...)
 	return ring{found, why.Explain(queue, found)}, nil
 }
 

@@ -31,6 +31,16 @@ func TestOnlyThePageIsExaminedAndOnlyIfAsked(t *testing.T) {
 	}
 }
 
+func TestRingOfHealthyQueueHasEmptyFindings(t *testing.T) {
+	a := newAPI(t, nil, append(queueHandlers(named("a", 0)),
+		admin.HandleQuery(admin.Ring, func(context.Context, admin.Named) (admin.RingInfo, error) {
+			return admin.RingInfo{Status: "running"}, nil
+		}))...)
+	if w := ask(a, http.MethodGet, "/api/queues/%2F/a/ring", "administrator", ""); !strings.Contains(w.Body.String(), `"findings":[]`) {
+		t.Errorf("the answer does not say that the queue was examined: %d %s", w.Code, w.Body)
+	}
+}
+
 func TestOnlyLiveRequestsCanBeHidden(t *testing.T) {
 	isLive := door.Table{liveDetail: true}.Describe()
 	a := newAPI(t, nil, admin.HandleList(admin.ListConnections, func(context.Context, admin.None) ([]info.Connection, error) {

@@ -228,3 +228,43 @@ func consoleHasFieldsForKeys(t *testing.T, c *cluster.Cluster, b *browser) {
 	b.click("Cancel")
 	b.clean("forms")
 }
+
+// TestConsoleShowsNoHealthThatANodeDoesNotTell covers an upgrade behind a load balancer, where a page can get its
+// answers from a node before 0.7.0.
+func TestConsoleShowsNoHealthThatANodeDoesNotTell(t *testing.T) {
+	c := cluster.Start(t, 1)
+	if _, err := clientChannel(t, c, 1, "shop").QueueDeclare("orders", true, false, false, false, nil); err != nil {
+		t.Fatal(err)
+	}
+	b := startBrowser(t, c.HTTPAddress(1)+"/")
+	b.look("light", 1280)
+	b.signIn("guest", "guest")
+	b.ready()
+	const channelState = `document.querySelector('view-channels tbody tr').cells[1].textContent.trim()`
+	b.open("channels")
+	b.wait("the channel has a state", `['idle', 'running'].includes(`+channelState+`)`)
+	b.open("queues/%2F/orders")
+	b.wait("the examined queue is green", `!!document.querySelector('main .health .mark.ok')`)
+
+	b.open("policies")
+	b.wait("the answers lack the fields of 0.7.0", `(() => {
+		const real = window.fetch;
+		window.fetch = async (url, options) => {
+			const got = await real(url, options);
+			if (!url.pathname.endsWith('/live')) return got;
+			let unfinished = '';
+			const older = new TransformStream({ transform(text, out) {
+				const lines = (unfinished + text).split('\n');
+				unfinished = lines.pop();
+				for (const line of lines) out.enqueue(line.replace(/"(findings|warren_connection_state)":/g, '"absent":') + '\n');
+			} });
+			return new Response(got.body.pipeThrough(new TextDecoderStream()).pipeThrough(older).pipeThrough(new TextEncoderStream()), got);
+		};
+		return true;
+	})()`)
+	b.open("channels")
+	b.wait("the channel's state is unknown", channelState+` === 'unknown'`)
+	b.open("queues/%2F/orders")
+	b.sees("running, not examined")
+	b.wait("the queue is not green", `!document.querySelector('main .health .mark.ok')`)
+}

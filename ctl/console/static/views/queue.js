@@ -44,7 +44,7 @@ class Queue extends View {
     return [
       head(q.name, {
         where: [link('#/queues', 'Queues'), ' in ', q.vhost === '/' ? 'the virtual host /' : q.vhost],
-        about: [healthOf(q, ring.findings ?? []), q.messages_delayed > 0 && ` · ${plural('message', q.messages_delayed)} waiting for a retry`, q.messages_dlx > 0 && ` · ${plural('message', q.messages_dlx)} waiting for another queue`, ' · master on ', api.may(this.where.user, 'monitoring') ? link(to(['nodes', q.node]), q.node) : q.node, q.policy && [' · policy ', link('#/policies', q.policy)]],
+        about: [healthOf(q, ring.findings), q.messages_delayed > 0 && ` · ${plural('message', q.messages_delayed)} waiting for a retry`, q.messages_dlx > 0 && ` · ${plural('message', q.messages_dlx)} waiting for another queue`, ' · master on ', api.may(this.where.user, 'monitoring') ? link(to(['nodes', q.node]), q.node) : q.node, q.policy && [' · policy ', link('#/policies', q.policy)]],
         actions: !isBrokersOwn(q) && [button('Publish', () => publish(data, () => this.refresh())), pauseButton(this, data), q.type !== 'stream' && button('Purge', () => this.purge(data), 'danger'), button('Delete', () => this.delete(data), 'danger')],
       }),
       figures(q),

@@ -68,7 +68,8 @@ func (p *Process) attachConsumer(n *node, c *protocol.Consumer) {
 }
 
 // attachOrigin binds an origin to the short reference that the node uses for it in this session. The node will not send
-// numbers below a.Lowest again, so missing messages with such numbers are forgotten.
+// numbers below a.Lowest again, so missing messages with such numbers are forgotten. Tried is the highest number that was sent to
+// any master. Kept says that a dead letter's source keeps it after a refusal, and Spares that it must not push another message out.
 func (p *Process) attachOrigin(n *node, a protocol.AttachOrigin) {
 	if a.Lowest == 0 {
 		p.stats.defects++

@@ -1,4 +1,4 @@
-// Package deadletter routes the dead letters of a queue, and delivers them to their target queues through failures and
+// Package deadletter routes a queue's dead letters and due delayed messages, and delivers them to their target queues through failures and
 // failovers. Each letter is sent at least once, and a target recognises a repeat (docs/design/mirroring.md, Dead
 // letters). Delayed messages that are due, and MQTT's wills and messages with QoS 2, travel in the same way.
 //

@@ -100,7 +100,7 @@ type DownNode struct {
 
 // NodesDown closes all incarnations that were found gone together (metadata.md, Commands): for all queues at once their
 // members become away, promotions are decided, views and epochs raised; exclusive queues owned through them and
-// transient queues without a living copy are deleted. Entries that are not up with that incarnation are ignored; if none is,
+// transient queues that are left without a master are deleted. Entries that are not up with that incarnation are ignored; if none is,
 // the command is refused with CodeStale.
 type NodesDown struct {
 	Nodes []DownNode `msgpack:"n"`

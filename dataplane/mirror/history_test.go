@@ -173,3 +173,11 @@ func TestCopyInTheReserveIsPartialAndAStreamEndsAtItsGap(t *testing.T) {
 		}
 	}
 }
+
+// The copy has a floor from a promotion that the master's history does not contain. The master's table has forgotten the first epoch.
+func TestOnlyTheMastersFloorLimitsWhatACopyKeeps(t *testing.T) {
+	g := newRig(t, mB2, earlier(t, 5))
+	g.rep.meta.epochs, g.rep.meta.floor = []epochStart{{1, 1}, {2, 3}, {3, 6}}, floor{epoch: 3}
+	g.rejoin(Assignment{}, nil, op{epoch: 4, seq: 6, oldest: 1, count: 5, epochs: []epochStart{{2, 3}, {4, 6}}})
+	g.holds("the copy", 1, 2, 3, 4, 5)
+}

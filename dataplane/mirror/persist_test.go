@@ -106,3 +106,19 @@ func TestUnmirroredWhileSomethingWaits(t *testing.T) {
 	g.flush()
 	g.wants("unmirrored", "confirm 1", fmt.Sprintf("stable %d", op))
 }
+
+func TestTransientMessageOfAnUnmirroredQueueCostsNoSync(t *testing.T) {
+	g := newRig(t, mA, nil)
+	g.must(g.rep.Assign(Assignment{
+		Status: Running, View: gm.View{Version: 1, Members: []gm.Member{mA}}, Synchronised: []bool{true}, Master: mA, Epoch: 1,
+	}))
+	g.must(g.rep.GrantsClear(1))
+	g.attach(1)
+	c := g.countSyncs()
+	_, seq, err := g.rep.Backing().Publish(chX, backingqueue.Entry{Number: 1, Message: message.Message{Body: []byte("transient")}})
+	g.must(err)
+	_, err = g.rep.Backing().Remove([]backingqueue.Range{{First: seq, Last: seq}}, queue.ReasonAcked)
+	g.must(err)
+	g.flush()
+	c.wants(t, "a transient message and its removal", "")
+}

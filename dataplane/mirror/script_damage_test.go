@@ -172,3 +172,23 @@ func TestLateRecordDoesNotMakeADamagedMirrorWhole(t *testing.T) {
 		t.Errorf("it proposes %T", g.proposed[0])
 	}
 }
+
+// The report lets the metadata keep this copy as the last resort, in case the other copy is not whole either.
+func TestRestartedCopyThatIsNamedMasterReportsThatItKnowsItsDamage(t *testing.T) {
+	g := newRig(t, mB, nil)
+	g.mirror(3)
+	g.meetDamage(2)
+	g = g.reopen(mB2)
+	g.must(g.rep.Assign(Assignment{
+		Mirrored: true, Status: Running, View: gm.View{Version: 12, Members: []gm.Member{mB2}},
+		Synchronised: []bool{true}, Master: mB2, Epoch: 2, Recovering: true,
+	}))
+	g.must(g.rep.GrantsClear(12))
+	g.role(Promoting)
+	if len(g.proposed) != 1 {
+		t.Fatalf("the copy proposes %+v", g.proposed)
+	}
+	if report, ok := g.proposed[0].(*state.MirrorUnsynchronised); !ok || !report.UnlessLast {
+		t.Errorf("the copy proposes %+v", g.proposed[0])
+	}
+}

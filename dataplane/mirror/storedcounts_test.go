@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"errors"
 	"testing"
 
 	"warren/dataplane/backingqueue"
@@ -54,5 +55,44 @@ func TestPagesReplaceSingleCounts(t *testing.T) {
 	g.must(restarted.storeReturns())
 	if lines := restarted.q.Origins(); len(lines) != 1 || restarted.returns.disk.bytes != 0 {
 		t.Errorf("%d lines of %d bytes are left, want the doubt line", len(lines), restarted.returns.disk.bytes)
+	}
+}
+
+func TestRewritingAPageOfCountsUsesUpNoRoom(t *testing.T) {
+	limits := defaultLimits
+	limits.CountBytes = 20
+	g := newRig(t, mB, nil, func(cfg *Config) {
+		cfg.Pages, cfg.Limits = func() bool { return true }, &limits
+	})
+	for count := range 20 {
+		g.rep.returns.set(returnCount{seq: 1, count: count + 1})
+		g.must(g.rep.storeReturns())
+	}
+	g.rep.returns.set(returnCount{seq: 2 * pageSize, count: 7})
+	g.must(g.rep.storeReturns())
+
+	restarted, err := New(g.rep.cfg)
+	g.must(err)
+	if counts := countsOf(restarted); counts[1] != 20 || counts[2*pageSize] != 7 {
+		t.Errorf("the store has the counts %v", counts)
+	}
+}
+
+// refusedRecords is a store that cannot write the records of counts.
+type refusedRecords struct{ backingqueue.Queue }
+
+func (refusedRecords) SetOrigin(backingqueue.Origin) (backingqueue.LSN, error) {
+	return 0, backingqueue.ErrFull
+}
+
+func TestCopyFailsIfADeathMarkCannotBeStored(t *testing.T) {
+	g := alone(t, 2).a
+	g.rep.a.StoreReturns = true
+	g.sync()
+	g.rep.q = refusedRecords{g.rep.q}
+	g.rep.Backing().SetReturns(1, queue.DeathMark+int(queue.ReasonRejected))
+	g.rep.Backing().SetReturns(2, 1)
+	if err := g.rep.Flush(); !errors.Is(err, backingqueue.ErrFull) {
+		t.Errorf("the error is %v", err)
 	}
 }

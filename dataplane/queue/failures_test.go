@@ -213,3 +213,13 @@ func TestFullQueueIsReportedOnceItsLimitHasCostAMessage(t *testing.T) {
 		wantEqual(t, "a minute later", w.proc.Overflow(), nil)
 	}
 }
+
+func TestQueueWithRoomForAnAverageMessageIsNotFull(t *testing.T) {
+	w := newWorkshop(t)
+	w.set(queue.Settings{MaxBytes: limit(10)})
+	w.fill("aa bb cc dd ee ff")
+	w.at(morning + 60_000)
+	wantEqual(t, "without room", w.proc.Overflow(), &info.Overflow{})
+	w.get("c", 1)
+	wantEqual(t, "with room for one message", w.proc.Overflow(), nil)
+}

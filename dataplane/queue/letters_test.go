@@ -166,3 +166,24 @@ func TestLetterWhoseMessageIsLostIsGivenUp(t *testing.T) {
 	wantEqual(t, "the letter is there", ok, false)
 	wantEqual(t, "waiting letters", r.proc.Counters().DeadLetters, 0)
 }
+
+func TestConfirmThatBecomesPossibleAfterAFlushAsksForTheNext(t *testing.T) {
+	r := newRig(t, queue.Options{})
+	r.pub("a", 1, "m")
+	wantEqual(t, "due before the message is stable", r.proc.Due(), false)
+	r.b.advance(1 << 20)
+	wantEqual(t, "due once the message is stable", r.proc.Due(), true)
+	r.want("a1 confirmed 1-1")
+	wantEqual(t, "due after the confirm", r.proc.Due(), false)
+}
+
+// Before the feature flag, only the masters of quorum queues with at-least-once dead-lettering all read death marks. For any other
+// queue the node must keep its rejection.
+func TestDeathMarkReplacesARejectionOnlyIfEveryMasterReadsIt(t *testing.T) {
+	for _, atLeastOnce := range []bool{false, true} {
+		r := rejectOne(t, queue.Options{}, queue.Settings{DeadLetter: true, Majority: true, KeepLetters: atLeastOnce})
+		r.proc.LettersParked(positions(r.letters[0]))
+		r.stable()
+		r.wantKeptAcks("b", map[bool]int{false: 1, true: 0}[atLeastOnce])
+	}
+}

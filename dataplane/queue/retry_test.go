@@ -154,3 +154,17 @@ func TestRestoredMessagesWaitUnderTheQueuesOwnRules(t *testing.T) {
 	r.at(1250) // the maximum
 	r.wantDelayed(0, 3)
 }
+
+func TestReturnThatMissedItsMasterIsDelayedOnlyIfThePolicySaysSo(t *testing.T) {
+	r, s := newRig(t, queue.Options{}), retrying()
+	s.Retry.Returned = false
+	r.set(s)
+	r.fill("m")
+	r.get("c", 1)
+	r.cut["c"] = true
+	r.atts["c"].Return(ch(1), r.idsOf("c", []string{"m-0"}), origin.Return{Asked: true, Cause: protocol.Returned})
+	r.run()
+	r.cut["c"] = false
+	r.failover("b", len(r.b.log), true)
+	r.wantDelayed(0, 1)
+}

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"warren/dataplane/info"
+	"warren/dataplane/message"
 	"warren/dataplane/origin"
 	"warren/dataplane/queue"
 )
@@ -117,4 +118,31 @@ func TestShelterEndsWhenConsumersHaveEmptiedTheQueue(t *testing.T) {
 	r.letter("b", 4, "d")
 	r.letter("b", 5, "refused")
 	r.wantHeld("c d")
+}
+
+func TestShelterOfAnEmptyQueueLastsUntilAConsumerComes(t *testing.T) {
+	r, s := newRig(t, queue.Options{}), queue.Settings{MaxLength: limit(1), Overflow: queue.RejectPublish, Held: queue.HeldBySeal}
+	r.set(s)
+	s.Held = queue.NotHeld
+	r.set(s)
+	r.letter("b", 1, "a")
+	r.letter("b", 2, "b")
+	r.wantHeld("a b")
+}
+
+// One Flush makes only so many dead letters. The count leaves out what the queue is about to drop, and nothing of the surplus.
+func TestCountOfAnOverflowingQueueIncludesItsSurplus(t *testing.T) {
+	r := newRig(t, queue.Options{Limits: queue.Limits{FlushDiscards: 1, CallDelay: 1}})
+	r.set(queue.Settings{MaxLength: limit(2), DeadLetter: true})
+	restore := r.beginRestore(false)
+	restore.Exempt()
+	r.restore(1, backup("a b c d")...)
+	r.must(restore.End())
+	r.run()
+	for range 8 {
+		_, err := r.atts["c"].Publish(ch(1), message.Message{Body: body("m")})
+		r.must(err)
+	}
+	r.called(r.atts["c"].Depth(ch(2)))
+	wantEqual(t, "messages", r.call.Messages, 6)
 }

@@ -236,3 +236,18 @@ func TestTaskTimesAreStoredOnlyWhenTheyHaveChangedMuch(t *testing.T) {
 	w.failover("b", len(w.b.log), true)
 	w.wantTaskTimes(usual, 20_001)
 }
+
+func TestMessageIsNotBlamedForAReturnThatNoClientCaused(t *testing.T) {
+	for name, excuse := range map[string]func(w *workshop){
+		"the client has not seen it": func(w *workshop) { w.atts["c"].MarkUnseen(ch(1), w.idsOf("c", []string{"1"})) },
+		"without penalty":            func(w *workshop) { w.atts["c"].RequeueWithoutPenalty(ch(1)) },
+	} {
+		w := newWorkshop(t)
+		w.publish(1)
+		w.consume("c", 1, origin.Consume{})
+		excuse(w)
+		w.atts["c"].CloseChannel(ch(1))
+		w.run()
+		wantEqual(t, name, w.proc.Work().Poison, info.Returns{})
+	}
+}

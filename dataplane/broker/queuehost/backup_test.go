@@ -183,3 +183,19 @@ func TestRequestsOfABackupNameALimitedNumberOfQueues(t *testing.T) {
 		}
 	})
 }
+
+func TestBackupOfACopyThatAwaitsItsRepairFails(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		b := w.nodes[1]
+		w.SetPolicy("^q$", mirrored)
+		q := w.declare(w.nodes[0], "q")
+		w.synced(q, 2)
+		w.holdBack(everyCommand)
+		b.breakCopy(q)
+		synctest.Wait()
+		surveys, err := b.backups().Survey(t.Context(), snapshot.SurveyRequest{Targets: []snapshot.Target{b.target(q)}})
+		if err != nil || surveys[0].Fault == "" {
+			t.Errorf("survey: %+v, %v", surveys, err)
+		}
+	})
+}

@@ -310,3 +310,42 @@ func TestMasterChangesDuringAMove(t *testing.T) {
 		w.wantBodies(target, "old", "0")
 	})
 }
+
+func TestMoveHasOnlySoManyBytesUnderWay(t *testing.T) {
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		a := w.nodes[0]
+		q, target := w.declare(a, "q"), w.declare(a, "target")
+		const fit = selection.StepBytes / batchBytes
+		for range fit + 1 {
+			w.store(a, q, strings.Repeat("x", batchBytes))
+		}
+		a.attachment(target).slowDown()
+		a.wantFates(move(q, slices.Repeat([]backingqueue.ID{target}, fit+1)...), slices.Repeat([]selection.Fate{selection.Unanswered}, fit)...)
+	})
+}
+
+func TestMovesStopAtTheirLimitWhileACopyIsAway(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		a := w.nodes[0]
+		w.SetPolicy("^q$", `{"ha-mode":"all","ha-sync-mode":"automatic","ha-min-in-sync":2}`)
+		q, target := w.declare(a, "q"), w.declare(a, "target")
+		w.synced(q, 2)
+		w.fill(a, q, 3)
+		w.kill(w.nodes[1])
+		time.Sleep(5 * time.Second)
+		moveOne := func(position uint64) *selection.Batch {
+			b := move(q, target)
+			b.Seqs[0] = position
+			return b
+		}
+		a.wantFates(moveOne(1), selection.Removed)
+		c := a.host.copy(q)
+		c.do(func() error { // as if many more had been moved
+			c.letters.unconfirmed.messages += mostUnconfirmed - 2
+			return nil
+		})
+		a.wantFates(moveOne(2), selection.Removed)
+		a.wantLater(moveOne(3), errCopiesAway)
+		a.wantFates(deletion(q, 3), selection.Removed)
+	})
+}

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/backingqueue/store"
 	"warren/dataplane/link"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
@@ -132,4 +134,25 @@ func TestSynchronisationBeginsAgainWhenItsLinkHasEnded(t *testing.T) {
 			t.Errorf("the mirror was synchronised after %v", took)
 		}
 	}, func(c *Config) { c.Peers = swallowedSync{c.Peers, &swallowed} })
+}
+
+func TestRestartedCopyThatCannotNameItsDamageStopsVouching(t *testing.T) {
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		a := w.nodes[0]
+		w.SetPolicy("^q$", `{"ha-mode":"all","ha-promote-on-failure":"when-synced"}`)
+		q := w.declare(a, "q")
+		w.fill(a, q, 2)
+		w.kill(a)
+		stopped, err := store.Open(store.Options{Dir: "/data", FS: a.disk, Budget: 64 << 20, Log: a.host.cfg.Log})
+		w.must(err)
+		content, _, err := stopped.Open(q, backingqueue.Options{Durable: true})
+		w.must(err)
+		_, err = content.SetMeta([]byte("unreadable"))
+		w.must(errors.Join(err, content.Close(), stopped.Close()))
+		w.restart(0)
+		time.Sleep(10 * time.Second)
+		if record := w.record(q); record.Status != state.QueueDown || record.Vouches(a.id.Name) {
+			t.Errorf("the queue is %v, and the copy vouches for it: %t", record.Status, record.Vouches(a.id.Name))
+		}
+	})
 }

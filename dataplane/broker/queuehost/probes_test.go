@@ -210,3 +210,25 @@ func TestMirrorWhoseLeaseIsMissingIsDroppedAfterItsTimeout(t *testing.T) {
 		}
 	})
 }
+
+// The quiet nodes are those of all queues on this node, in any order.
+func TestSilentMirrorIsLeftOutWhateverOtherNodesAreQuiet(t *testing.T) {
+	var tr troubles
+	judgedByTheTest := func(c *Config) { c.ReplaceLeader = nil }
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		a := w.nodes[0]
+		w.SetPolicy("^q$", patientlyMirrored)
+		q := w.declare(a, "q")
+		w.synced(q, 3)
+		defer w.nodes[2].disk.hang()()
+		tr.silent.Store(true)
+		a.publish(q, "1")
+		time.Sleep(300 * time.Millisecond)
+		w.wantLeftOut(q, "")
+		a.host.probes.mu.Lock()
+		a.host.probes.judgeSilence(a.host.age(), a.host.copy(q), []string{"no member", "b", "c"})
+		a.host.probes.mu.Unlock()
+		time.Sleep(100 * time.Millisecond)
+		w.wantLeftOut(q, mastership.CauseSilent)
+	}, tr.configure, judgedByTheTest)
+}

@@ -2,11 +2,14 @@ package queuehost
 
 import (
 	"bytes"
+	"context"
 	"log/slog"
 	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"warren/metadata/state"
 )
 
 // vacancies counts the lines of a log that report a master who waits for leases.
@@ -60,4 +63,34 @@ func TestClientsStillWaitIfALeaseEndsWhileTheRingStands(t *testing.T) {
 			t.Errorf("after the confirm, clients wait for %v", got)
 		}
 	})
+}
+
+// watermarkCalls are links that note when a master asks its mirrors how far they are.
+type watermarkCalls struct {
+	Peers
+	asked *atomic.Bool
+}
+
+func (p watermarkCalls) Call(ctx context.Context, node, method string, body []byte) ([]byte, error) {
+	if method == callWatermarks {
+		p.asked.Store(true)
+	}
+	return p.Peers.Call(ctx, node, method, body)
+}
+
+// The failure detector begins to advise against dropping mirrors while the master waits for their answers.
+func TestMirrorStaysIfTheFaultTurnsOutToLieElsewhere(t *testing.T) {
+	var asked atomic.Bool
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		a := w.nodes[0]
+		w.SetPolicy("^q$", `{"ha-mode":"all","ha-sync-mode":"automatic","ha-mirror-timeout":3000}`)
+		q := w.declare(a, "q")
+		w.synced(q, 2)
+		defer w.nodes[1].disk.hang()()
+		a.publish(q, "1")
+		time.Sleep(10 * time.Second)
+		if dropped := proposed[*state.DropMirror](w); !asked.Load() || dropped > 0 {
+			t.Errorf("the mirror was asked: %t, and dropped %d times", asked.Load(), dropped)
+		}
+	}, func(c *Config) { c.Peers, c.KeepsMirrors = watermarkCalls{c.Peers, &asked}, asked.Load })
 }

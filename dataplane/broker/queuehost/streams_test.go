@@ -243,3 +243,30 @@ func TestReadersPassALostMessageThatNoCopyHas(t *testing.T) {
 		}
 	})
 }
+
+func TestReadersWaitAtALostMessageWhileTheOldestCopyIsNotSynchronised(t *testing.T) {
+	inWorld(t, 3, func(t *testing.T, w *world) {
+		s := w.declareStream(3)
+		w.store(w.nodes[0], s, "damaged here")
+		w.store(w.nodes[0], s, "whole")
+		w.kill(w.nodes...)
+		for i, n := range w.all() {
+			n.rot()
+			w.restart(i)
+		}
+		w.synced(s, 3)
+		record := w.record(s)
+		if oldest := record.Members[0].Node; record.Master == oldest {
+			w.must(Remote{Caller: w.nodes[0].links}.Move(t.Context(), oldest, uint64(s), record.Members[1].Node))
+			w.until("the master has moved", func() bool { return w.record(s).Master != oldest })
+			w.synced(s, 3)
+		}
+		w.holdBack(everyCommand)
+		w.Must(damageReport(record, record.Members[0]))
+		reader := w.acting(s).readStream(s, stream.Start{Kind: stream.AtOffset, AwaitCopies: true})
+		w.wantRecords(reader)
+		w.holdBack(nil)
+		w.synced(s, 3)
+		w.wantRecords(reader, "whole")
+	})
+}

@@ -156,6 +156,7 @@ func TestRewriteWithoutRoom(t *testing.T) {
 			if free := r.tended(); free < 2<<20 {
 				t.Errorf("in segments: %v; %d bytes are free", inSegments, free)
 			}
+			synctest.Wait() // until its round ends, the store's own janitor keeps the queue off the list of chores
 			r.tended()
 			if f := r.s.lookup(1).segs.Files()[0]; f.Live < f.Entries {
 				t.Errorf("the sparse file is still there: %+v", f)

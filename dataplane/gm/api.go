@@ -61,7 +61,7 @@ type Output struct {
 	To        Member   // Send, ResetLink
 	Frame     []byte   // Send: encoded, immutable, as is Rest
 	Rest      [][]byte // Send: what follows Frame within the same frame: large bodies, which are not copied, and what stands between them
-	Lazy      bool     // Send: nobody waits for it; it may stay until the next frame to the same member, a few milliseconds at most
+	Lazy      bool     // Send: nobody waits for it; it may stay until the next frame to the same member, for a short time
 	Sender    Member   // Deliver, SenderClosed, BaselineRaised
 	Number    uint64   // Deliver, SenderClosed, BaselineRaised
 	From      uint64   // BaselineRaised

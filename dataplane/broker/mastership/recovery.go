@@ -85,8 +85,8 @@ func (r *Recovery) Decide(now time.Duration, heard map[string]Candidacy, linked 
 }
 
 // yieldsTo reports whether the rival on a node goes before this candidate. The longer history wins. Of equal histories the last
-// master's goes first, and then the order of LastSynchronised. A copy in the reserve ranks like the master; if both propose, the
-// first command wins.
+// master's goes first, and then the order of LastSynchronised. A copy in the reserve is not in that list until the metadata
+// append it there. Meanwhile it ranks like the master; if both propose, the first command wins.
 func (r *Recovery) yieldsTo(node string, theirs mirror.History) bool {
 	if order := theirs.Compare(r.Own.History); order != 0 {
 		return order > 0

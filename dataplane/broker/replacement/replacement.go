@@ -1,4 +1,4 @@
-// Package replacement gives a queue with ha-mode exactly a new mirror when one of its nodes stays down (docs/design/metadata.md, State).
+// Package replacement gives a queue with ha-mode exactly a new mirror when one of its nodes stays down (docs/design/metadata.md, Placement).
 // Every node counts the time, so that a new leader need not start again; only the leader proposes.
 package replacement
 

@@ -12,6 +12,9 @@ func (l *life) audit() {
 		l.t.Errorf("the cluster reports a loss: %v", err)
 	}
 	for _, f := range l.load.flows {
+		if f == l.load.purged {
+			continue
+		}
 		l.eachQueue(f, "the last consumer of ", f.drain)
 		l.closeLedger(f)
 	}

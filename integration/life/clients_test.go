@@ -14,7 +14,6 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"warren/integration/cluster"
-	"warren/integration/harness"
 )
 
 // clients runs the applications, and judges what they suffer.
@@ -75,9 +74,20 @@ func (w *clients) stay(name string, node int, do work) {
 	})
 }
 
+// stayBusy is like stay, for a client that reads its socket only now and then.
+func (w *clients) stayBusy(name string, node int, do work) {
+	w.repeat(name, time.Second, func(served func()) {
+		w.sessionOver(w.ctx, dialBusy, name, node, "", func(ch *amqp.Channel) error { return do(ch, served) })
+	})
+}
+
 // session lends a channel of a new connection, and reports whether all went well. The end of the context cuts the connection.
 func (w *clients) session(ctx context.Context, name string, node int, vhost string, use func(*amqp.Channel) error) bool {
-	socket, err := net.DialTimeout("tcp", w.c.Address(node), harness.Hang)
+	return w.sessionOver(ctx, dialPlain, name, node, vhost, use)
+}
+
+func (w *clients) sessionOver(ctx context.Context, dial dialer, name string, node int, vhost string, use func(*amqp.Channel) error) bool {
+	socket, err := dial(w.c.Address(node))
 	if err != nil {
 		w.suffer(name, node, refused, err)
 		return false

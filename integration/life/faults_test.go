@@ -28,6 +28,7 @@ var faults = []fault{
 	{"all links lose 1 % of their packets", nil, func(l *life, _ int) { l.drop(cluster.AtRandom(1), allPaths) }},
 	{"one volume stalls", node(1), func(l *life, v int) { l.stall(v) }},
 	{"one link has a wrong MTU", nil, func(l *life, _ int) { l.drop(cluster.LargerThan(1400), cluster.Paths{2: {3}, 3: {2}}) }},
+	{"all disks fill up, and a backlog is purged", nil, (*life).fillAndPurge},
 	{"a crash", node(2), (*life).crash},
 }
 

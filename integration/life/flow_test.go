@@ -90,10 +90,13 @@ func persistent(body []byte) amqp.Publishing {
 	return amqp.Publishing{DeliveryMode: amqp.Persistent, Body: body}
 }
 
+// noPrefetch lets the broker send a consumer as many messages as it can.
+const noPrefetch = 0
+
 // consumer takes that long for each message.
-func (f *flow) consumer(each time.Duration) work {
+func (f *flow) consumer(prefetch int, each time.Duration) work {
 	return func(ch *amqp.Channel, served func()) error {
-		return f.take(ch, f.name, 3, math.MaxInt, func() {
+		return f.take(ch, f.name, prefetch, math.MaxInt, func() {
 			served()
 			pause(f.w.ctx, each)
 		})

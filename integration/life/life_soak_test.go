@@ -58,9 +58,10 @@ func TestLife(t *testing.T) {
 	l.roll(l.current)
 	l.roll(l.previous)
 	l.roll(l.current)
-	l.play(fault{"the feature flag, and a kill during the conversion", node(2), (*life).killWhileConverting})
+	l.play(fault{"the feature flag, and a crash", node(2), (*life).crashAfterFlag})
 	l.play(fault{"the clock is corrected", nil, (*life).correctClock})
 	l.t.Logf("the upgrade is complete")
+	l.startBusyWorker()
 
 	if left := l.length/2 - time.Since(began); left > 0 {
 		l.round("the rest of the first half", left)

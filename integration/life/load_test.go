@@ -28,6 +28,7 @@ type load struct {
 	flows           []*flow
 	latest          *flow // drops its oldest messages, and turns the journal over
 	full            *flow // refuses new ones
+	kept, purged    *flow // fill the disks together, and are empty otherwise
 	visits, tenants atomic.Int64
 }
 
@@ -42,7 +43,7 @@ func (l *life) startLoad() {
 	l.fill(l.declare(old), oldMessages*l.oldQueues, 1000)
 
 	backlog := l.declare(&flow{name: "backlog", size: 1024})
-	l.fill(backlog, deepBacklog, 4000) // below the rate limit, at which the previous release declares nodes down
+	l.fill(backlog, deepBacklog, 4000) // below the rate limit
 	l.feed(backlog, 1, 1)              // leaves a few survivors in every journal file
 
 	l.load.latest = l.declare(&flow{name: "latest", size: 256 << 10, args: amqp.Table{"x-max-length": bound}})
@@ -50,15 +51,26 @@ func (l *life) startLoad() {
 
 	l.load.full = l.declare(&flow{name: "full", size: 2000, args: amqp.Table{"x-max-length": bound, "x-overflow": "reject-publish"}})
 	l.feed(l.load.full, 3, 3)
-	l.clients.stay("the consumer of full", 1, l.load.full.consumer(time.Second/2))
+	l.clients.stay("the consumer of full", 1, l.load.full.consumer(3, time.Second/2))
 
 	for i, kind := range []string{"classic", "classic", "quorum"} {
 		f := l.declare(&flow{name: fmt.Sprint(kind, nodes[i]), size: 2000, args: amqp.Table{"x-queue-type": kind}})
 		l.feed(f, nodes[i], 5)
-		l.clients.stay("the consumer of "+f.name, next(nodes[i]), f.consumer(0))
+		l.clients.stay("the consumer of "+f.name, next(nodes[i]), f.consumer(3, 0))
+		l.clients.stay("the consumer without a prefetch of "+f.name, next(next(nodes[i])), f.consumer(noPrefetch, 0))
 	}
+	l.load.kept = l.declare(&flow{name: "kept", size: 4 << 10})
+	l.load.purged = l.declare(&flow{name: "purged", size: 16 << 10})
 	l.clients.comeAndGo("a visitor", time.Second, &l.load.visits, l.clients.visit)
 	l.clients.comeAndGo("a tenant", 4*time.Second, &l.load.tenants, l.clients.rent)
+}
+
+// startBusyWorker adds a consumer without a prefetch that is behind with reading most of the time. The previous release closes such a
+// consumer when its queue's master moves, so it begins after the upgrade.
+func (l *life) startBusyWorker() {
+	f := l.declare(&flow{name: "jobs", size: 8 << 10})
+	l.feed(f, 1, 20)
+	l.clients.stayBusy("the busy worker of jobs", 3, f.consumer(noPrefetch, 0))
 }
 
 // declare opens a flow's ledger, and declares its queues. By default it has one, of its own name.

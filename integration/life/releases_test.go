@@ -4,8 +4,6 @@ package life
 
 import (
 	"fmt"
-	"syscall"
-	"time"
 
 	"warren/integration/cluster"
 	"warren/integration/repository"
@@ -13,9 +11,12 @@ import (
 
 const (
 	program = "./ctl/warren"
-	// The previous release is the last whose store has to be converted.
-	previousCommit = "cc555e88"
-	featureFlag    = "warren_0_6"
+	// The life begins on the previous release, and enables the feature flag of this one.
+	previousName   = "0.6.0"
+	previousCommit = "5b0809c8"
+	featureFlag    = "warren_0_7"
+	// newMetric is a metric that the previous release lacks.
+	newMetric = "warren_protocol_defects_total"
 )
 
 // release has a binary for the node with the wrong clock, and one for the others.
@@ -30,7 +31,7 @@ func (r release) binary(node int) string {
 
 func (l *life) buildReleases() {
 	old := cluster.SourcesOf(l.t, previousCommit)
-	l.previous = release{"0.5.0", cluster.Build(l.t, old, program), l.clock.build(old)}
+	l.previous = release{previousName, cluster.Build(l.t, old, program), l.clock.build(old)}
 	l.current = release{"this build", cluster.Binary(l.t), l.clock.build(repository.Path(l.t))}
 }
 
@@ -44,7 +45,7 @@ func (l *life) beginOnPreviousRelease() {
 	}
 	l.checkWrongClock()
 	l.startLoad()
-	l.awaitSegments("the old messages have left the journal", func(segments int) bool { return segments >= l.oldQueues })
+	l.awaitPacks()
 	l.settle()
 	l.sample()
 }
@@ -59,41 +60,26 @@ func (l *life) roll(to release) {
 	l.sample()
 }
 
-// checkRelease tells the releases apart by a metric that the previous one lacks.
+// checkRelease makes sure that a node runs the release that the test has installed.
 func (l *life) checkRelease(node int, want release) {
 	m, err := l.scrape("/metrics", node)
-	if _, current := m.sums["warren_metadata_elections_total"]; err != nil || current != (want == l.current) {
+	if _, current := m.sums[newMetric]; err != nil || current != (want == l.current) {
 		l.t.Errorf("node %d does not run %s (error: %v)", node, want.name, err)
 	}
 }
 
-func (l *life) killWhileConverting(victim int) {
-	v, began := l.volumes[victim], time.Now()
-	before := v.segments()
-	if v.packs() > 0 {
-		l.t.Errorf("node %d has packs before the feature flag", victim)
-	}
+// crashAfterFlag kills a node as soon as the cluster has begun to use the new formats.
+func (l *life) crashAfterFlag(victim int) {
 	l.tool("rabbitmqctl", victim, "enable_feature_flag", featureFlag)
-	for (v.packs() == 0 || v.segments() > before*4/5) && time.Since(began) < patience {
-		l.sleep(20 * time.Millisecond)
-	}
-	l.c.Signal(victim, syscall.SIGSTOP) // acts sooner than the command that kills
-	l.c.Kill(victim)
-	left, packs := v.segments(), v.packs()
-	l.t.figure("node %d was killed with %d of %d segments left, and %d packs", victim, left, before, packs)
-	if left == 0 || left >= before || packs == 0 {
-		l.t.Errorf("the kill has missed the conversion")
-	}
-	l.start(victim)
-	l.awaitSegments("the stores are converted", func(segments int) bool { return segments == 0 })
-	l.t.figure("all stores were converted within %.0f s of the flag", time.Since(began).Seconds())
+	l.crash(victim)
 }
 
-func (l *life) awaitSegments(what string, right func(segments int) bool) {
-	l.await(what, func() error {
+// awaitPacks waits until each node has moved old messages out of its journal, so that the upgrade meets both kinds of files.
+func (l *life) awaitPacks() {
+	l.await("old messages have left the journal", func() error {
 		for _, i := range nodes {
-			if n := l.volumes[i].segments(); !right(n) {
-				return fmt.Errorf("node %d has %d segments", i, n)
+			if l.volumes[i].packs() == 0 {
+				return fmt.Errorf("node %d has no pack", i)
 			}
 		}
 		return nil

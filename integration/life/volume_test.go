@@ -77,11 +77,22 @@ func (v *volume) used() (bytes float64, err error) {
 	return float64(s.Blocks-s.Bfree) * float64(s.Bsize), err
 }
 
-// segments counts the files of old messages in the previous format, and packs those in the present one.
-func (v *volume) segments() int { return v.count("queues/queues/*/*.segment") }
-func (v *volume) packs() int    { return v.count("queues/journal/*.pack") }
+// leave occupies all but so many bytes of the volume with a file that is not the node's. The function that it returns deletes the file.
+func (v *volume) leave(free int64) (release func() error, err error) {
+	var s syscall.Statfs_t
+	if err := syscall.Statfs(v.dir, &s); err != nil {
+		return nil, err
+	}
+	f, err := os.Create(filepath.Join(v.dir, "ballast"))
+	if err != nil {
+		return nil, err
+	}
+	err = syscall.Fallocate(int(f.Fd()), 0, 0, int64(s.Bavail)*s.Bsize-free)
+	return func() error { return os.Remove(f.Name()) }, errors.Join(err, f.Close())
+}
 
-func (v *volume) count(pattern string) int {
-	found, _ := fs.Glob(os.DirFS(v.data()), pattern) // the pattern is well formed
+// packs counts the files that hold old messages.
+func (v *volume) packs() int {
+	found, _ := fs.Glob(os.DirFS(v.data()), "queues/journal/*.pack") // the pattern is well formed
 	return len(found)
 }

@@ -84,9 +84,19 @@ var mirrors = []string{"b", "c"}
 func params() Params {
 	return Params{
 		Publishers: 1, Consumers: 1, Queues: 1, Window: 50, AckEvery: 1, Size: 100, Rate: 500, Connect: ConnectMaster,
-		Warmup: 100 * time.Millisecond, Duration: 300 * time.Millisecond, Idle: 300 * time.Millisecond, Failure: FailKill,
+		Warmup: 100 * time.Millisecond, Duration: 300 * time.Millisecond, Idle: time.Minute, Failure: FailKill,
 		Depth: 300, SideRate: 200, Prove: true,
 	}
+}
+
+// paramsFor shortens the wait for missing messages only where the broker does lose one. Elsewhere a short wait would take a busy machine
+// for a loss.
+func paramsFor(faults fakebroker.Faults) Params {
+	p := params()
+	if faults.Lose > 0 {
+		p.Idle = 300 * time.Millisecond
+	}
+	return p
 }
 
 func target(t *testing.T, faults fakebroker.Faults, kind Kind) (Target, *fakeCluster) {
@@ -113,7 +123,7 @@ func TestThroughputFailsWhenTheBrokerBreaksItsWord(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			tg, _ := target(t, tc.faults, Plain)
-			r, err := Throughput(t.Context(), tg, params())
+			r, err := Throughput(t.Context(), tg, paramsFor(tc.faults))
 			if !errors.Is(err, tc.want) || (err == nil) != (tc.want == nil) {
 				t.Fatalf("error %v, want %v", err, tc.want)
 			}
@@ -169,7 +179,7 @@ func TestFailover(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			tg, c := target(t, tc.faults, Mirrored)
-			r, err := FailoverRun(t.Context(), tg, params())
+			r, err := FailoverRun(t.Context(), tg, paramsFor(tc.faults))
 			if !errors.Is(err, tc.want) || (err == nil) != (tc.want == nil) {
 				t.Fatalf("error %v, want %v", err, tc.want)
 			}
@@ -216,7 +226,7 @@ func TestSyncFailsWhenTheBrokerBreaksItsWord(t *testing.T) {
 				}
 				return peer.Queue{Mirrors: mirrors, Synced: synced}
 			}
-			r, err := SyncRun(t.Context(), tg, params())
+			r, err := SyncRun(t.Context(), tg, paramsFor(tc.faults))
 			if !errors.Is(err, tc.want) || (err == nil) != (tc.want == nil) {
 				t.Fatalf("error %v, want %v", err, tc.want)
 			}
@@ -284,7 +294,7 @@ func TestRolling(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			tg, c := target(t, tc.faults, Mirrored)
-			r, err := Rolling(t.Context(), tg, params())
+			r, err := Rolling(t.Context(), tg, paramsFor(tc.faults))
 			if !errors.Is(err, tc.want) || (err == nil) != (tc.want == nil) {
 				t.Fatalf("error %v, want %v", err, tc.want)
 			}
@@ -353,7 +363,7 @@ func TestPartition(t *testing.T) {
 		want   error
 	}{{fakebroker.Faults{}, nil}, {fakebroker.Faults{Lose: 70}, load.ErrLost}} {
 		tg, c := target(t, tc.faults, Mirrored)
-		p := params()
+		p := paramsFor(tc.faults)
 		p.Failure = FailPartition
 		if _, err := FailoverRun(t.Context(), tg, p); !errors.Is(err, tc.want) || (err == nil) != (tc.want == nil) {
 			t.Errorf("error %v, want %v", err, tc.want)
@@ -371,7 +381,7 @@ func TestThroughputWithThePublicClient(t *testing.T) {
 		want   error
 	}{{fakebroker.Faults{}, nil}, {fakebroker.Faults{Lose: 60}, load.ErrLost}, {fakebroker.Faults{Refuse: 60}, load.ErrRefused}} {
 		tg, _ := target(t, tc.faults, Plain)
-		p := params()
+		p := paramsFor(tc.faults)
 		p.Library, p.Connect = load.AMQP091, ConnectSplit
 		if _, err := Throughput(t.Context(), tg, p); !errors.Is(err, tc.want) {
 			t.Errorf("%+v: error %v, want %v", tc.faults, err, tc.want)

@@ -39,10 +39,8 @@ func TestRetireNodes(t *testing.T) {
 	harness.HTTPAPI(t, c, 1, "DELETE", "queues/%2F/subscriber", "")
 	harness.HTTPAPI(t, c, 3, "PUT", "queues/%2F/passing", `{"durable":false}`)
 	harness.PublishBodies(t, c, 3, "passing", 1, 7, 0)
-	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, append(retire, "--dry-run")...), 0, "")
 	c.Ctl(1, "set_operator_policy", "own", "^passing", `{"max-length":100}`)
-	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, append(retire, "--dry-run")...), 69, "it would delete the messages (7, and those still to come)")
-	retire = append(retire, "--discard-transient")
+	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, append(retire, "--dry-run")...), 0, "")
 	harness.HTTPAPI(t, c, 1, "PUT", "queues/%2F/full", `{"durable":true,"arguments":{"x-max-length":2,"x-dead-letter-exchange":"amq.fanout"}}`)
 	harness.PublishBodies(t, c, 1, "full", 1, 2, 0)
 	_, worker := harness.DialChannel(t, c, 3)
@@ -90,7 +88,10 @@ func TestRetireNodes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, retire...), 0, "queue 'passing' in vhost '/' is transient and not mirrored, so it is deleted")
+	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, retire...), 0, "")
+	if queues := c.Ctl(1, "-s", "list_queues", "name", "messages", "operator_policy"); !strings.Contains(queues, "passing\t7\town") {
+		t.Errorf("the transient queue has not kept its messages and its operator policy:\n%s", queues)
+	}
 	cluster.Eventually(t, harness.Hang, "one node is left", func() bool {
 		_, nodes := harness.HTTPAPI(t, c, 1, "GET", "nodes?columns=name", "")
 		return nodes == `[{"name":"`+c.Name(1)+`"}]`
@@ -101,4 +102,35 @@ func TestRetireNodes(t *testing.T) {
 	if got := harness.TakeReady(t, c, 1, "orders", 0); !slices.Equal(harness.Clipped(got), harness.Numbers(1, 100)) {
 		t.Errorf("the queue has %v", got)
 	}
+}
+
+// A drain leaves a master in place if its move would delete the queue. A retirement has to move that master all the same.
+func TestRetirementEndsAQueueThatCannotSurviveItsMove(t *testing.T) {
+	t.Parallel()
+	c := cluster.Start(t, 3)
+	c.Ctl(1, "set_policy", "all", "^replies", `{"ha-mode":"all","ha-sync-mode":"automatic"}`)
+	harness.HTTPAPI(t, c, 3, "PUT", "queues/%2F/replies", `{"durable":true,"auto_delete":true}`)
+	harness.PublishBodies(t, c, 3, "replies", 1, 4, 0)
+	_, subscriber := harness.DialChannel(t, c, 1)
+	if err := subscriber.Qos(1, 0, false); err != nil {
+		t.Fatal(err)
+	}
+	deliveries, err := subscriber.Consume("replies", "", false, false, false, false, map[string]any{"x-cancel-on-ha-failover": true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	retire := []string{"retire_nodes", c.Name(3), "--timeout", "60"}
+	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, retire...), 69, "up to 4 messages are dropped because auto-delete queues")
+	if status, text := harness.HTTPAPI(t, c, 3, "GET", "health/checks/is-in-service", ""); status != 200 {
+		t.Errorf("after the refusal: %s", text)
+	}
+
+	for range 4 {
+		if err := (<-deliveries).Ack(false); err != nil {
+			t.Fatal(err)
+		}
+	}
+	cluster.Eventually(t, harness.Hang, "the queue is empty", func() bool { return c.Tool("rabbitmqctl", 1, append(retire, "--dry-run")...).Code == 0 })
+	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, retire...), 0, "will be deleted, such as 'replies'")
+	cluster.Eventually(t, harness.Hang, "the queue is deleted", func() bool { return !strings.Contains(c.Ctl(1, "-s", "list_queues"), "replies") })
 }

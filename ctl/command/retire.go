@@ -62,6 +62,9 @@ func (r retirement) run(ctx context.Context) error {
 		}
 		r.leaving = append(r.leaving, n.Name)
 	}
+	if err := r.warnOfEndingQueues(ctx); err != nil {
+		return err
+	}
 	if err := r.checkConsumers(ctx); err != nil {
 		return err
 	}
@@ -270,7 +273,10 @@ func (r retirement) moveMasters(ctx context.Context, there *call, node Client) e
 		}
 		left = queues
 		for _, q := range left {
-			if len(q.Mirrors) > 0 && len(q.InSync) == 0 {
+			switch {
+			case len(q.InSync) > 0:
+				err = errors.Join(err, r.moveIfItEnds(ctx, q))
+			case len(q.Mirrors) > 0:
 				err = errors.Join(err, admin.SyncQueue.Do(ctx, r.staying, admin.Named{VHost: q.VHost, Name: q.Name}))
 			}
 		}

@@ -3,9 +3,12 @@ package command
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
+	"warren/ctl/admin"
 	"warren/ctl/disconnect"
+	"warren/dataplane/info"
 )
 
 // checkConsumers refuses to disconnect consumers if that costs messages.
@@ -15,6 +18,35 @@ func (r retirement) checkConsumers(ctx context.Context) error {
 		return err
 	}
 	return acceptLosses(r.env, "retire "+strings.Join(r.leaving, " and "), losses, func(option string) bool { return r.set[option] })
+}
+
+// warnOfEndingQueues names the mirrored queues that are deleted because their moves cancel all their consumers.
+func (r retirement) warnOfEndingQueues(ctx context.Context) error {
+	queues, err := r.queues(ctx, true)
+	ending := slices.DeleteFunc(queues, func(q info.Queue) bool { return !q.EndsWithMove || !q.Mirrored || !slices.Contains(r.leaving, q.Node) })
+	if len(ending) > 0 {
+		r.warn(fmt.Sprintf("%d of the queues that have to move will be deleted, such as '%s' in vhost '%s': %s",
+			len(ending), ending[0].Name, ending[0].VHost, info.EndsWithMoveText))
+	}
+	return err
+}
+
+// moveIfItEnds moves a master that a drain leaves in place because the move deletes its queue. checkConsumers has allowed that loss.
+func (r retirement) moveIfItEnds(ctx context.Context, q info.Queue) error {
+	stillWaits := func() bool {
+		now := describedQueue(ctx, r.staying, q.VHost, q.Name)
+		return now.EndsWithMove && now.Node == q.Node
+	}
+	if !q.AutoDelete || !stillWaits() {
+		return nil
+	}
+	// A mirror on a node that stays is preferred, but one on a node that leaves later will do.
+	target := max(0, slices.IndexFunc(q.InSync, func(mirror info.PID) bool { return slices.Contains(r.homes, mirror.Node) }))
+	err := admin.TransferQueue.Do(ctx, r.staying, admin.QueueOnNode{VHost: q.VHost, Name: q.Name, Node: q.InSync[target].Node})
+	if err != nil && stillWaits() { // the transfer also reports the queue's deletion as an error
+		return err
+	}
+	return nil
 }
 
 // acceptLosses warns of the losses that the given options allow, and refuses all others at once.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -79,13 +80,35 @@ func TestAcceptedLossGivesUpAMoveThatHangs(t *testing.T) {
 
 func TestRefusalCountsAllTransientQueuesThatCannotMove(t *testing.T) {
 	r, f, _ := retiring("", nil)
-	f.queues[0].OperatorPolicy = "limits"
+	f.queues[0].EndsWithMove = true
 	f.queues = append(f.queues, f.queues[0])
 	f.queues[1].Name, f.queues[1].Messages = "more news", 1000
 	const want = "(1005, and those still to come) of transient queues that cannot move (2), such as 'news' in vhost '/', " +
-		"because the move needs an operator policy, and the queue has 'limits' already"
+		"because a move would cancel its consumers, which deletes the queue"
 	if err := r.checkTransient(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("the refusal is %v", err)
+	}
+}
+
+func TestMovedQueuesKeepTheirOwnOperatorLimits(t *testing.T) {
+	const move = `{"ha-mode":"nodes","ha-params":["staying"],"ha-sync-mode":"automatic"`
+	var used []string
+	r, f, _ := retiring("", func(f *fakeNode) {
+		moving := f.operators[len(f.operators)-1]
+		for i, q := range f.queues {
+			if moving.Name == movingPolicy && q.Node == "leaving" && strings.Contains(moving.Pattern, q.Name) {
+				f.queues[i].Node = "staying"
+				used = append(used, q.Name+" "+string(moving.Definition))
+			}
+		}
+	})
+	f.operators = []info.Policy{{VHost: "/", Name: "limits", Definition: `{"max-length":9007199254740993}`}}
+	f.queues = append(f.queues, info.Queue{Name: "capped", VHost: "/", Node: "leaving", OperatorPolicy: "limits", Figures: f.queues[0].Figures})
+	if err := errors.Join(r.checkTransient(t.Context()), r.moveTransient(t.Context(), &call{node: "leaving"}, nil)); err != nil {
+		t.Fatal(err)
+	}
+	if want := []string{"news " + move + "}", "capped " + move + `,"max-length":9007199254740993}`}; !slices.Equal(used, want) {
+		t.Errorf("the queues moved with %q, want %q", used, want)
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 )
 
 // A transient queue without a mirror would end with its node. An operator policy that names another node moves it there, and is
-// cleared afterwards. The user's policy stays in effect meanwhile.
+// cleared afterwards. The user's policy stays in effect meanwhile, and so do the keys of the queue's own operator policy.
 const (
 	movingPolicy = "retire_nodes"
 	// movedAtOnce keeps the policy's pattern short. Each such group of queues goes to the next node that stays.
@@ -47,8 +47,6 @@ func (r retirement) transient(ctx context.Context, nodes ...string) (moved, dele
 // whyUnmovable says why a transient queue without a mirror cannot be moved, or is empty if the queue can be.
 func (r retirement) whyUnmovable(q info.Queue) string {
 	switch {
-	case q.OperatorPolicy != "" && q.OperatorPolicy != movingPolicy:
-		return fmt.Sprintf("the move needs an operator policy, and the queue has '%s' already", q.OperatorPolicy)
 	case q.EndsWithMove:
 		return "a move would cancel its consumers, which deletes the queue"
 	case len(r.homes) == 0:
@@ -101,7 +99,7 @@ func (r retirement) moveTransient(ctx context.Context, there *call, _ Client) (e
 			return err
 		}
 		left, first := len(queues), queues[0]
-		queues = slices.DeleteFunc(queues, func(q info.Queue) bool { return q.VHost != first.VHost })
+		queues = slices.DeleteFunc(queues, func(q info.Queue) bool { return q.VHost != first.VHost || q.OperatorPolicy != first.OperatorPolicy })
 		err = r.moveByPolicy(ctx, queues[:min(len(queues), movedAtOnce)], r.homes[turn%len(r.homes)])
 		switch {
 		case err == nil:
@@ -118,19 +116,41 @@ func (r retirement) moveTransient(ctx context.Context, there *call, _ Client) (e
 	}
 }
 
-// moveByPolicy moves queues of one virtual host and node.
-func (r retirement) moveByPolicy(ctx context.Context, queues []info.Queue, to string) error {
-	vhost, from := queues[0].VHost, queues[0].Node
+// policyThatMoves returns the operator policy that moves queues to a node. The queues have the same virtual host and operator
+// policy. A queue obeys only one operator policy, so the new one repeats the keys of the one that it displaces.
+func (r retirement) policyThatMoves(ctx context.Context, queues []info.Queue, to string) (info.Policy, error) {
 	var names []string
 	for _, q := range queues {
 		names = append(names, regexp.QuoteMeta(q.Name))
 	}
-	definition, _ := json.Marshal(map[string]any{"ha-mode": "nodes", "ha-params": []string{to}, "ha-sync-mode": "automatic"})
-	err := admin.SetOperatorPolicy.Do(ctx, r.staying, info.Policy{
-		VHost: vhost, Name: movingPolicy, Pattern: "^(" + strings.Join(names, "|") + ")$", ApplyTo: "queues",
-		Definition: info.JSON(definition), Priority: math.MaxInt32,
+	moving := info.Policy{
+		VHost: queues[0].VHost, Name: movingPolicy, Pattern: "^(" + strings.Join(names, "|") + ")$", ApplyTo: "queues", Priority: math.MaxInt32,
+	}
+	keys := map[string]json.RawMessage{}
+	err := admin.ListOperatorPolicies.Each(ctx, r.staying, admin.Named{VHost: moving.VHost}, func(displaced info.Policy) error {
+		if displaced.Name != queues[0].OperatorPolicy {
+			return nil
+		}
+		return displaced.Definition.Read(&keys)
 	})
 	if err != nil {
+		return moving, err
+	}
+	keys["ha-mode"], keys["ha-sync-mode"] = json.RawMessage(`"nodes"`), json.RawMessage(`"automatic"`)
+	keys["ha-params"], _ = json.Marshal([]string{to})
+	definition, err := json.Marshal(keys)
+	moving.Definition = info.JSON(definition)
+	return moving, err
+}
+
+// moveByPolicy moves queues that have the same virtual host, node and operator policy.
+func (r retirement) moveByPolicy(ctx context.Context, queues []info.Queue, to string) error {
+	vhost, from := queues[0].VHost, queues[0].Node
+	moving, err := r.policyThatMoves(ctx, queues, to)
+	if err != nil {
+		return err
+	}
+	if err := admin.SetOperatorPolicy.Do(ctx, r.staying, moving); err != nil {
 		return err
 	}
 	began := time.Now()
@@ -139,7 +159,9 @@ func (r retirement) moveByPolicy(ctx context.Context, queues []info.Queue, to st
 			return false, fmt.Errorf("the move to %s has taken more than %s", to, admin.Span(discardAfter))
 		}
 		now, err := admin.ListQueues.All(ctx, r.staying, admin.QueueQuery{VHost: vhost})
-		waits := func(q info.Queue) bool { return q.Node == from && slices.Contains(names, regexp.QuoteMeta(q.Name)) }
+		waits := func(q info.Queue) bool {
+			return q.Node == from && slices.ContainsFunc(queues, func(moved info.Queue) bool { return moved.Name == q.Name })
+		}
 		return !slices.ContainsFunc(now, waits), err
 	})
 }

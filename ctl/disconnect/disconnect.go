@@ -118,7 +118,9 @@ func (p Plan) judge(ctx context.Context, n admin.Node, q *info.Queue, all *Losse
 	consumers = slices.DeleteFunc(consumers, func(c info.Consumer) bool { return c.Queue != q.Name })
 	closed := func(c info.Consumer) bool { return slices.Contains(p.Nodes, c.Channel.Node) }
 	stays := func(c info.Consumer) bool { return !closed(c) }
-	switch deleted := q.AutoDelete && len(consumers) > 0 && !slices.ContainsFunc(consumers, stays); {
+	allClosed := q.AutoDelete && len(consumers) > 0 && !slices.ContainsFunc(consumers, stays)
+	allCancelledByMove := q.EndsWithMove && q.Mirrored && slices.Contains(p.Nodes, q.Node)
+	switch deleted := allClosed || allCancelledByMove; {
 	case deleted && q.Durable:
 		all.Deletion.add(q, q.Messages)
 	case deleted && q.MessagesReady > 0: // a subscriber that keeps up always holds a few

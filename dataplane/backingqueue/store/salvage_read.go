@@ -1,12 +1,15 @@
 package store
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"iter"
+	"slices"
 	"sort"
+	"strings"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/backingqueue/record"
@@ -80,24 +83,37 @@ func (s *Store) openAside(name string) (*Aside, error) {
 	if a.places, a.Damage, err = s.scanAside(set.Path); errors.Is(err, fs.ErrNotExist) {
 		return nil, backingqueue.ErrNotFound
 	}
-	if missing := set.Messages - len(a.places); missing > 0 && len(a.Damage) == 0 { // a file is gone, or was cut between two records
-		a.Damage = []string{fmt.Sprintf("%d of the set's %d messages are not in its files", missing, set.Messages)}
-	}
+	a.noteMissing()
 	return a, err
 }
 
+// noteMissing reports as damage the unpublished messages that are in no file, because a file is gone or was cut between two records.
+func (a *Aside) noteMissing() {
+	if missing := a.Set.Messages - a.Set.Published - len(a.unpublished()); missing > 0 && len(a.Damage) == 0 {
+		a.Damage = []string{fmt.Sprintf("%d of the set's %d messages are not in its files", missing, a.Set.Messages)}
+	}
+}
+
+// unpublished returns the places of the messages that Mark has not recorded as published, in order.
+func (a *Aside) unpublished() []asidePlace {
+	if a.Set.Published == 0 {
+		return a.places
+	}
+	return a.places[sort.Search(len(a.places), func(i int) bool { return a.places[i].seq > a.Set.last }):]
+}
+
 // Restart forgets what was published again: Messages begins with the first. It is durable with the next Mark.
-func (a *Aside) Restart() { a.Set.last, a.Set.Published = 0, 0 }
+// The messages that FreePublished has deleted then count as damage.
+func (a *Aside) Restart() {
+	a.Set.last, a.Set.Published = 0, 0
+	a.noteMissing()
+}
 
 // Messages yields the messages that Mark has not recorded as published, in order. It ends after the first error.
 func (a *Aside) Messages() iter.Seq2[backingqueue.Entry, error] {
 	return func(yield func(backingqueue.Entry, error) bool) {
-		i := 0
-		if a.Set.Published > 0 {
-			i = sort.Search(len(a.places), func(i int) bool { return a.places[i].seq > a.Set.last })
-		}
-		for ; i < len(a.places); i++ {
-			e, err := a.read(a.places[i])
+		for _, place := range a.unpublished() {
+			e, err := a.read(place)
 			if !yield(e, err) || err != nil {
 				return
 			}
@@ -105,9 +121,13 @@ func (a *Aside) Messages() iter.Seq2[backingqueue.Entry, error] {
 	}
 }
 
+func (a *Aside) segmentPath(file uint32) string {
+	return fmt.Sprintf("%s/%010d.segment", a.Set.Path, file&^segment.Bit)
+}
+
 // read reads and checks the message at a place. It keeps the segment open for the next call.
 func (a *Aside) read(p asidePlace) (backingqueue.Entry, error) {
-	path := fmt.Sprintf("%s/%010d.segment", a.Set.Path, p.file&^segment.Bit)
+	path := a.segmentPath(p.file)
 	if a.file == nil || a.opened != p.file {
 		if err := a.closeFile(); err != nil {
 			return backingqueue.Entry{}, err
@@ -160,6 +180,28 @@ func (a *Aside) Mark(last uint64, n int) error {
 	}
 	if err != nil {
 		return fmt.Errorf("record the salvage progress of %s: %w", a.Set.Path, err)
+	}
+	return nil
+}
+
+// FreePublished deletes the set's first segments if all their messages are published, and if the disk is near its alarm. The messages
+// then do not need room both in the set and in their new queue. Later segments stay, since they may record removals from earlier ones.
+func (a *Aside) FreePublished() error {
+	rest := a.unpublished()
+	if !a.s.space.tight.Load() || len(a.Damage) > 0 || len(rest) == 0 {
+		return nil
+	}
+	firstNeeded := a.segmentPath(slices.MinFunc(rest, func(p, q asidePlace) int { return cmp.Compare(p.file, q.file) }).file)
+	names, err := a.s.fs.ReadDir(a.Set.Path)
+	err = errors.Join(err, a.closeFile())
+	slices.Sort(names)
+	for _, name := range names {
+		if path := a.Set.Path + "/" + name; err == nil && strings.HasSuffix(name, ".segment") && path < firstNeeded {
+			err = cmp.Or(a.s.fs.Remove(path), a.s.fs.SyncDir(a.Set.Path))
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("delete the published part of %s: %w", a.Set.Path, err)
 	}
 	return nil
 }

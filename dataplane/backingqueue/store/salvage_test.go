@@ -134,3 +134,33 @@ func TestAsideGoesOnWhereItWas(t *testing.T) {
 		t.Error("its files are still there")
 	}
 }
+
+func TestFreePublishedDeletesOnlyWhatIsPublishedOnATightDisk(t *testing.T) {
+	r := newRig(t, Options{JournalFileSize: 2000})
+	set := r.setOf(100, 60)
+	files := func() int {
+		names, err := r.fs.ReadDir(set.Path)
+		r.must(err)
+		return len(names)
+	}
+	a := r.aside(set.Name)
+	r.must(a.Mark(60, 60))
+	before := files()
+	r.must(a.FreePublished())
+	if files() != before {
+		t.Errorf("a disk with room has %d of the set's %d files left", files(), before)
+	}
+
+	r.fs.Limit(1)
+	r.must(r.s.measure())
+	r.must(a.FreePublished())
+	r.fs.Limit(1 << 40)
+	r.must(a.Close())
+	a = r.aside(set.Name)
+	if got := seqsOf(t, a); files() >= before || !slices.Equal(got, run(61, 100)) || len(a.Damage) > 0 {
+		t.Errorf("%d of %d files are left, with the messages %v and the damage %q", files(), before, got, a.Damage)
+	}
+	if a.Restart(); len(a.Damage) != 1 {
+		t.Errorf("a restart cannot repeat the deleted messages, but the damage is %q", a.Damage)
+	}
+}

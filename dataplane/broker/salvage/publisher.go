@@ -85,12 +85,26 @@ func (p *publisher) run(ctx context.Context) error {
 	return p.mark(ctx)
 }
 
-// publish waits while a node is short of something, as a client would have to.
+// awaitEndOfAlarms waits while a node is short of something, as a client would have to. The salvage itself may have filled this
+// node's disk, so it first gives back the space of the published messages, unless the set is to be kept.
+func (p *publisher) awaitEndOfAlarms(ctx context.Context) error {
+	if !p.cfg.Blocked() {
+		return nil
+	}
+	err := p.mark(ctx)
+	if err == nil && !p.to.Keep {
+		err = p.aside.FreePublished()
+	}
+	for err == nil && p.cfg.Blocked() {
+		err = p.wait(ctx, nil, alarmPause)
+	}
+	return err
+}
+
+// publish sends one message of the set to the target, without waiting for its confirm.
 func (p *publisher) publish(ctx context.Context, e *backingqueue.Entry) error {
-	for p.cfg.Blocked() {
-		if err := p.wait(ctx, nil, alarmPause); err != nil {
-			return err
-		}
+	if err := p.awaitEndOfAlarms(ctx); err != nil {
+		return err
 	}
 	set := &p.aside.Set
 	key, exchange := p.to.RoutingKey, p.to.Exchange

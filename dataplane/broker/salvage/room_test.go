@@ -32,3 +32,38 @@ func TestPublishStopsAtAFullQueue(t *testing.T) {
 		}
 	})
 }
+
+// A salvage can fill the disk that holds its set. The space of the published messages then comes back, unless the set is to be kept.
+func TestAlarmFreesThePublishedPartOfASet(t *testing.T) {
+	for _, keep := range []bool{false, true} {
+		brokertest.Run(t, func(t *testing.T) {
+			r := newRigOf(t, 1<<20)
+			r.declare("orders")
+			name := r.setAsideOf(77, ofOrders, 50, 100_000)
+			files := func() int {
+				names, _ := r.disk.ReadDir("/data/aside/" + name)
+				return len(names)
+			}
+			space, err := r.disk.Space("/data")
+			r.must(err)
+			r.disk.Limit(int64(space.Total-space.Free) + 1<<20)
+			_, err = r.store.Usage() // the store measures its disk
+			r.must(err)
+			before, during, calls := files(), 0, 0
+			r.before = func() {
+				calls++
+				r.blocked.Store(calls == 40)
+				if calls == 41 {
+					during = files()
+				}
+			}
+			out, err := r.Publish(t.Context(), Request{Set: name, Keep: keep})
+			if err != nil || out.Published != 50 || out.Kept != keep {
+				t.Errorf("keep %v: the result is %+v, %v", keep, out, err)
+			}
+			if freed := during < before; freed == keep {
+				t.Errorf("keep %v: the set had %d files before the alarm, and %d during it", keep, before, during)
+			}
+		})
+	}
+}

@@ -127,14 +127,14 @@ func (s *Salvager) Publish(ctx context.Context, r Request) (out Result, err erro
 	}
 	defer func() { err = errors.Join(err, aside.Close()) }()
 	out.Kept = true
-	for _, d := range aside.Damage {
-		out.Damage += d + "\n"
-	}
 	s.name(&aside.Set)
 	if out.Target, err = r.complete(&aside.Set, up.Routes); err != nil {
 		return out, err
 	}
 	r.begin(aside, out.Target, up.NotesTargets)
+	for _, d := range aside.Damage {
+		out.Damage += d + "\n"
+	}
 	out.VHost, out.Before = r.VHost, aside.Set.Published
 	p := newPublisher(&s.cfg, up, aside, r, out.Target)
 	defer p.close()

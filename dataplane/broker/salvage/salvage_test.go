@@ -42,13 +42,18 @@ type rig struct {
 	before  func() // called before each message; may be nil
 }
 
-func newRig(t *testing.T) *rig {
+func newRig(t *testing.T) *rig { return newRigOf(t, 0) }
+
+// newRigOf is newRig with a size for the store's files; 0 is the default size.
+func newRigOf(t *testing.T, fileSize int64) *rig {
 	r := &rig{t: t, meta: brokertest.NewMetadata(t), disk: vfs.NewMem()}
 	self := protocol.NodeID{Name: brokertest.Self, Incarnation: 1}
 	r.queues = brokertest.NewQueues(r.meta, func(from protocol.NodeID, id backingqueue.ID, m protocol.Message) { r.up.Proxies.Receive(from, id, m) })
 	log := slog.New(slog.DiscardHandler)
 	var err error
-	r.store, err = store.Open(store.Options{Dir: "/data", FS: r.disk, Budget: 1 << 20, Log: log, OnFatal: func(err error) { t.Error(err) }})
+	r.store, err = store.Open(store.Options{
+		Dir: "/data", FS: r.disk, Budget: 1 << 20, JournalFileSize: fileSize, Log: log, OnFatal: func(err error) { t.Error(err) },
+	})
 	r.must(err)
 	t.Cleanup(func() { r.must(r.store.Close()) })
 	r.up.Context, r.end = context.WithCancel(context.Background())

@@ -49,6 +49,8 @@ type retirement struct {
 	leaving []string
 	// homes are the nodes that stay and can take queues.
 	homes []string
+	// syncPaused says that a memory alarm pauses all synchronisations, so that a queue with messages cannot get a new copy.
+	syncPaused bool
 }
 
 func (r retirement) run(ctx context.Context) error {
@@ -78,6 +80,9 @@ func (r retirement) run(ctx context.Context) error {
 	if err := r.checkTransient(ctx); err != nil {
 		return err
 	}
+	if !r.discardsTransient() {
+		r.syncPaused = false // a queue that gets messages from now on waits for the end of the alarm, and is not deleted
+	}
 	for i, n := range nodes {
 		if r.set["dry-run"] {
 			err = r.message("Node " + n.Name + " can be taken out of the cluster. Nothing was changed")
@@ -104,12 +109,13 @@ func (r retirement) accept(nodes string, costs []string) error {
 		nodes, clauses(costs))
 }
 
-// members are those of the named nodes that are in the cluster. It notes the homes among the others.
+// members are those of the named nodes that are in the cluster. It notes the homes among the others, and any memory alarm.
 func (r *retirement) members(ctx context.Context) (nodes []info.Node, err error) {
 	cluster, err := admin.ClusterStatus.Ask(ctx, r.staying, admin.None{})
 	if err != nil {
 		return nil, err
 	}
+	r.syncPaused = slices.ContainsFunc(cluster.Alarms, func(a info.Alarm) bool { return a.Resource == info.ResourceMemory })
 	for _, arg := range r.args {
 		name, err := locate.NodeName(arg, r.env.Hostname)
 		if err != nil {

@@ -71,11 +71,27 @@ func TestAcceptedLossSparesTheQueuesThatCanMove(t *testing.T) {
 func TestAcceptedLossGivesUpAMoveThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, f, stderr := retiring("discard-transient", func(*fakeNode) {})
-		err := r.moveTransient(t.Context(), &call{node: "leaving"}, nil)
+		ctx, cancel := context.WithTimeout(t.Context(), discardAfter/3)
+		defer cancel()
+		err := r.moveTransient(ctx, &call{node: "leaving"}, nil)
 		if err != nil || len(f.operators) > 0 || !strings.Contains(stderr.String(), "such as 'news' in vhost '/', are deleted") {
 			t.Errorf("error %v, operator policies %v, warnings %q", err, f.operators, stderr)
 		}
 	})
+}
+
+func TestMemoryAlarmKeepsATransientBacklogFromMoving(t *testing.T) {
+	r, _, _ := retiring("", nil)
+	r.syncPaused = true
+	if err := r.checkTransient(t.Context()); err == nil || !strings.Contains(err.Error(), "because a memory alarm") {
+		t.Errorf("the refusal is %v", err)
+	}
+	r, _, stderr := retiring("discard-transient", func(*fakeNode) { t.Fatal("the command waits for a move") })
+	r.syncPaused = true
+	err := errors.Join(r.checkTransient(t.Context()), r.moveTransient(t.Context(), &call{node: "leaving"}, nil))
+	if err != nil || !strings.Contains(stderr.String(), "so it is deleted") {
+		t.Errorf("error %v, warnings %q", err, stderr)
+	}
 }
 
 func TestRefusalCountsAllTransientQueuesThatCannotMove(t *testing.T) {

@@ -24,7 +24,8 @@ const (
 	movedAtOnce = 50
 	// clearingLimit is how long clearing the policy may take, also when the command's time is up.
 	clearingLimit = 10 * time.Second
-	// discardAfter is how long a group of queues may take to move if the operator has accepted their loss.
+	// discardAfter is how long a group of queues may take to move if the operator has accepted their loss. It is never more than
+	// half of the command's remaining time.
 	discardAfter = time.Minute
 )
 
@@ -49,6 +50,8 @@ func (r retirement) whyUnmovable(q info.Queue) string {
 	switch {
 	case q.EndsWithMove:
 		return "a move would cancel its consumers, which deletes the queue"
+	case r.syncPaused && q.Messages > 0:
+		return "a memory alarm keeps its messages from being copied"
 	case len(r.homes) == 0:
 		return "no node that stays can take queues"
 	}
@@ -153,10 +156,13 @@ func (r retirement) moveByPolicy(ctx context.Context, queues []info.Queue, to st
 	if err := admin.SetOperatorPolicy.Do(ctx, r.staying, moving); err != nil {
 		return err
 	}
-	began := time.Now()
+	began, patience := time.Now(), discardAfter
+	if deadline, limited := ctx.Deadline(); limited {
+		patience = min(patience, time.Until(deadline)/2)
+	}
 	return waitFor(ctx, func() (bool, error) {
-		if r.discardsTransient() && time.Since(began) > discardAfter {
-			return false, fmt.Errorf("the move to %s has taken more than %s", to, admin.Span(discardAfter))
+		if r.discardsTransient() && time.Since(began) > patience {
+			return false, fmt.Errorf("the move to %s has taken more than %s", to, admin.Span(patience))
 		}
 		now, err := admin.ListQueues.All(ctx, r.staying, admin.QueueQuery{VHost: vhost})
 		waits := func(q info.Queue) bool {

@@ -129,7 +129,7 @@ func (e inventory) findings() (all []finding) {
 	add("limits", "the other cluster's policies take the alternate exchange from these exchanges, which can then drop what no binding matches; "+
 		"change them there", e.losingAlternate)
 	add("limits", "these queues can drop, by length or age, what expires in long queues while their consumers wait; let the long queues get short, "+
-		"or raise the limits in both clusters, unless no message expires during the move", e.waitingLosses(ahead))
+		"or raise the limits and route the dead letters to a queue that keeps them, in both clusters, unless no message expires during the move", e.waitingLosses(ahead))
 	add("limits", "the messages of delay queues begin their time to live anew and fall due together, which overflows these queues; "+
 		"raise their limits, or let the delay queues get shorter", e.floodedTargets())
 	e.expiryFindings(add, shards, ahead)

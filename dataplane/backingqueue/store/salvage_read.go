@@ -26,6 +26,7 @@ type Aside struct {
 
 	s      *Store
 	places []asidePlace
+	freed  int // how many of places FreePublished has deleted
 	file   vfs.File
 	frames record.Frames // of file
 	opened uint32
@@ -83,15 +84,10 @@ func (s *Store) openAside(name string) (*Aside, error) {
 	if a.places, a.Damage, err = s.scanAside(set.Path); errors.Is(err, fs.ErrNotExist) {
 		return nil, backingqueue.ErrNotFound
 	}
-	a.noteMissing()
-	return a, err
-}
-
-// noteMissing reports as damage the unpublished messages that are in no file, because a file is gone or was cut between two records.
-func (a *Aside) noteMissing() {
-	if missing := a.Set.Messages - a.Set.Published - len(a.unpublished()); missing > 0 && len(a.Damage) == 0 {
-		a.Damage = []string{fmt.Sprintf("%d of the set's %d messages are not in its files", missing, a.Set.Messages)}
+	if missing := set.Messages - len(a.places); missing > 0 && len(a.Damage) == 0 { // a file is gone, or was cut between two records
+		a.Damage = []string{fmt.Sprintf("%d of the set's %d messages are not in its files", missing, set.Messages)}
 	}
+	return a, err
 }
 
 // unpublished returns the places of the messages that Mark has not recorded as published, in order.
@@ -103,11 +99,7 @@ func (a *Aside) unpublished() []asidePlace {
 }
 
 // Restart forgets what was published again: Messages begins with the first. It is durable with the next Mark.
-// The messages that FreePublished has deleted then count as damage.
-func (a *Aside) Restart() {
-	a.Set.last, a.Set.Published = 0, 0
-	a.noteMissing()
-}
+func (a *Aside) Restart() { a.Set.last, a.Set.Published = 0, 0 }
 
 // Messages yields the messages that Mark has not recorded as published, in order. It ends after the first error.
 func (a *Aside) Messages() iter.Seq2[backingqueue.Entry, error] {
@@ -164,7 +156,7 @@ func (a *Aside) read(p asidePlace) (backingqueue.Entry, error) {
 // Mark says that n more messages, up to position last, have been published again; it returns when that is durable.
 func (a *Aside) Mark(last uint64, n int) error {
 	a.Set.last, a.Set.Published = last, a.Set.Published+n
-	b, err := json.Marshal(asideProgress{asideVersion, a.Set.last, a.Set.Published, a.Set.Target})
+	b, err := json.Marshal(asideProgress{asideVersion, a.Set.last, a.Set.Published - a.freed, a.Set.Target})
 	if err != nil {
 		return fmt.Errorf("record the salvage progress: %w", err)
 	}
@@ -186,24 +178,49 @@ func (a *Aside) Mark(last uint64, n int) error {
 
 // FreePublished deletes the set's first segments if all their messages are published, and if the disk is near its alarm. The messages
 // then do not need room both in the set and in their new queue. Later segments stay, since they may record removals from earlier ones.
+//
+// On disk, the set becomes a smaller one, while Set goes on counting the deleted messages. The NOTE changes before the segments go, and
+// the PROGRESS afterwards, so that a crash makes no message seem missing or unpublished.
 func (a *Aside) FreePublished() error {
 	rest := a.unpublished()
 	if !a.s.space.tight.Load() || len(a.Damage) > 0 || len(rest) == 0 {
 		return nil
 	}
-	firstNeeded := a.segmentPath(slices.MinFunc(rest, func(p, q asidePlace) int { return cmp.Compare(p.file, q.file) }).file)
-	names, err := a.s.fs.ReadDir(a.Set.Path)
-	err = errors.Join(err, a.closeFile())
-	slices.Sort(names)
-	for _, name := range names {
-		if path := a.Set.Path + "/" + name; err == nil && strings.HasSuffix(name, ".segment") && path < firstNeeded {
-			err = cmp.Or(a.s.fs.Remove(path), a.s.fs.SyncDir(a.Set.Path))
+	firstNeeded := slices.MinFunc(rest, func(p, q asidePlace) int { return cmp.Compare(p.file, q.file) }).file
+	var left asideCount
+	for _, p := range a.places {
+		if p.file >= firstNeeded {
+			left.messages, left.bytes = left.messages+1, left.bytes+p.body
 		}
+	}
+	freed := len(a.places) - left.messages
+	if freed == a.freed {
+		return nil
+	}
+	err := a.closeFile()
+	if err == nil && a.Set.Noted {
+		err = writeNote(a.s.fs, a.Set.Path, a.Set.Queue, a.Set.Label, left.messages, left.bytes)
+	}
+	if err == nil {
+		err = a.removeSegmentsBefore(firstNeeded)
 	}
 	if err != nil {
 		return fmt.Errorf("delete the published part of %s: %w", a.Set.Path, err)
 	}
-	return nil
+	a.freed = freed
+	return a.Mark(a.Set.last, 0)
+}
+
+// removeSegmentsBefore durably deletes the segments with lower numbers than file, the oldest first.
+func (a *Aside) removeSegmentsBefore(file uint32) error {
+	names, err := a.s.fs.ReadDir(a.Set.Path)
+	slices.Sort(names)
+	for _, name := range names {
+		if path := a.Set.Path + "/" + name; err == nil && strings.HasSuffix(name, ".segment") && path < a.segmentPath(file) {
+			err = cmp.Or(a.s.fs.Remove(path), a.s.fs.SyncDir(a.Set.Path))
+		}
+	}
+	return err
 }
 
 // Remove deletes the set; Close follows all the same.

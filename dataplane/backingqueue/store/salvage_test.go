@@ -151,16 +151,16 @@ func TestFreePublishedDeletesOnlyWhatIsPublishedOnATightDisk(t *testing.T) {
 		t.Errorf("a disk with room has %d of the set's %d files left", files(), before)
 	}
 
-	r.fs.Limit(1)
-	r.must(r.s.measure())
+	r.s.space.tight.Store(true)
 	r.must(a.FreePublished())
-	r.fs.Limit(1 << 40)
 	r.must(a.Close())
 	a = r.aside(set.Name)
 	if got := seqsOf(t, a); files() >= before || !slices.Equal(got, run(61, 100)) || len(a.Damage) > 0 {
 		t.Errorf("%d of %d files are left, with the messages %v and the damage %q", files(), before, got, a.Damage)
 	}
-	if a.Restart(); len(a.Damage) != 1 {
-		t.Errorf("a restart cannot repeat the deleted messages, but the damage is %q", a.Damage)
+	counts := a.Set
+	a.Restart()
+	if got := seqsOf(t, a); len(got) != counts.Messages || counts.Messages-counts.Published != 40 || counts.Messages == 100 {
+		t.Errorf("the set counts %d messages, of which %d are published, and has %v", counts.Messages, counts.Published, got)
 	}
 }

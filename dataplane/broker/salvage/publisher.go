@@ -17,6 +17,7 @@ import (
 	"warren/dataplane/exchange"
 	"warren/dataplane/message"
 	"warren/dataplane/message/property"
+	"warren/dataplane/mirror"
 	"warren/dataplane/origin"
 	"warren/dataplane/selection"
 	"warren/metadata/state"
@@ -92,7 +93,8 @@ func (p *publisher) awaitEndOfAlarms(ctx context.Context) error {
 		return nil
 	}
 	err := p.mark(ctx)
-	if err == nil && !p.to.Keep {
+	// A set of late messages ends its queue's doubts with its whole count, so it must not get smaller.
+	if err == nil && !p.to.Keep && p.aside.Set.Why != mirror.WhyLate {
 		err = p.aside.FreePublished()
 	}
 	for err == nil && p.cfg.Blocked() {

@@ -119,12 +119,23 @@ func TestRetirementEndsAQueueThatCannotSurviveItsMove(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// The drain would close this consumer, and leave the queue only the one that the move cancels.
+	_, closed := harness.DialChannel(t, c, 3)
+	if err := closed.Qos(1, 0, false); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := closed.Consume("replies", "", false, false, false, false, nil); err != nil {
+		t.Fatal(err)
+	}
 	retire := []string{"retire_nodes", c.Name(3), "--timeout", "60"}
 	harness.RefusedWith(t, c.Tool("rabbitmqctl", 1, retire...), 69, "up to 4 messages are dropped because auto-delete queues")
 	if status, text := harness.HTTPAPI(t, c, 3, "GET", "health/checks/is-in-service", ""); status != 200 {
 		t.Errorf("after the refusal: %s", text)
 	}
 
+	if err := closed.Close(); err != nil {
+		t.Fatal(err)
+	}
 	for range 4 {
 		if err := (<-deliveries).Ack(false); err != nil {
 			t.Fatal(err)

@@ -80,9 +80,7 @@ func (r retirement) run(ctx context.Context) error {
 	if err := r.checkTransient(ctx); err != nil {
 		return err
 	}
-	if !r.discardsTransient() {
-		r.syncPaused = false // a queue that gets messages from now on waits for the end of the alarm, and is not deleted
-	}
+	r.syncPaused = false // the alarm may end before a queue's turn, so each move is tried
 	for i, n := range nodes {
 		if r.set["dry-run"] {
 			err = r.message("Node " + n.Name + " can be taken out of the cluster. Nothing was changed")
@@ -115,7 +113,7 @@ func (r *retirement) members(ctx context.Context) (nodes []info.Node, err error)
 	if err != nil {
 		return nil, err
 	}
-	r.syncPaused = slices.ContainsFunc(cluster.Alarms, func(a info.Alarm) bool { return a.Resource == info.ResourceMemory })
+	r.syncPaused = slices.ContainsFunc(cluster.Alarms, pausesSync)
 	for _, arg := range r.args {
 		name, err := locate.NodeName(arg, r.env.Hostname)
 		if err != nil {
@@ -264,7 +262,7 @@ func (r retirement) retire(ctx context.Context, n info.Node, left []string) erro
 
 // moveMasters returns when the node is in maintenance and has no masters. Mirrors that wait for an operator are synchronised.
 func (r retirement) moveMasters(ctx context.Context, there *call, node Client) error {
-	var left []info.Queue
+	var left, backlogs []info.Queue
 	err := waitFor(ctx, func() (bool, error) {
 		if err := admin.Drain.Do(ctx, node, admin.None{}); err != nil {
 			return false, err
@@ -278,16 +276,27 @@ func (r retirement) moveMasters(ctx context.Context, there *call, node Client) e
 			return false, err
 		}
 		left = queues
+		var kept []info.Queue
 		for _, q := range left {
 			switch {
 			case len(q.InSync) > 0:
-				err = errors.Join(err, r.moveIfItEnds(ctx, q))
+				keepsBacklog, moving := r.moveIfItEnds(ctx, node, q)
+				if err = errors.Join(err, moving); keepsBacklog {
+					kept = append(kept, q)
+				}
 			case len(q.Mirrors) > 0:
 				err = errors.Join(err, admin.SyncQueue.Do(ctx, r.staying, admin.Named{VHost: q.VHost, Name: q.Name}))
 			}
 		}
+		if ctx.Err() == nil { // the last look may have been cut short
+			backlogs = kept
+		}
 		return len(left) == 0, err
 	})
+	if errors.Is(err, context.DeadlineExceeded) && len(backlogs) > 0 {
+		return errorf(exitUnavailable, "time is up, and queue '%s' in vhost '%s' still has messages: %s. Let the queue get empty, or accept "+
+			"the loss with --force", backlogs[0].Name, backlogs[0].VHost, info.EndsWithMoveText)
+	}
 	if errors.Is(err, context.DeadlineExceeded) && len(left) > 0 && len(left[0].InSync) == 0 {
 		return errorf(exitUnavailable, "time is up, and queue '%s' in vhost '%s' has no synchronised mirror that could take over from %s; "+
 			"'rabbitmqctl why' says where its policy allows one", left[0].Name, left[0].VHost, there.node)

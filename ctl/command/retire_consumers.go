@@ -31,22 +31,35 @@ func (r retirement) warnOfEndingQueues(ctx context.Context) error {
 	return err
 }
 
-// moveIfItEnds moves a master that a drain leaves in place because the move deletes its queue. checkConsumers has allowed that loss.
-func (r retirement) moveIfItEnds(ctx context.Context, q info.Queue) error {
-	stillWaits := func() bool {
-		now := describedQueue(ctx, r.staying, q.VHost, q.Name)
-		return now.EndsWithMove && now.Node == q.Node
+// moveIfItEnds moves a master that a drain leaves in place because the move deletes its queue. A queue that has got a backlog since
+// checkConsumers stays until its consumers have taken that backlog, unless the operator has accepted the loss. leaving is the
+// connection to the master's node, since an older node does not pass on that a move would delete the queue.
+func (r retirement) moveIfItEnds(ctx context.Context, leaving Client, listed info.Queue) (keepsBacklog bool, err error) {
+	waiting := func() (info.Queue, bool) {
+		q := describedQueue(ctx, leaving, listed.VHost, listed.Name)
+		return q, q.EndsWithMove && q.Node == listed.Node && len(q.InSync) > 0
 	}
-	if !q.AutoDelete || !stillWaits() {
-		return nil
+	if !listed.AutoDelete {
+		return false, nil
+	}
+	q, waits := waiting()
+	if !waits {
+		return false, nil
+	}
+	if disconnect.HasBacklog(&q) {
+		acceptedAsTransient := !q.Durable && r.discardsTransient()
+		if !r.set["force"] && !acceptedAsTransient {
+			return true, nil
+		}
+		r.warn(fmt.Sprintf("queue '%s' in vhost '%s' is deleted with %d messages", q.Name, q.VHost, q.Messages))
 	}
 	// A mirror on a node that stays is preferred, but one on a node that leaves later will do.
 	target := max(0, slices.IndexFunc(q.InSync, func(mirror info.PID) bool { return slices.Contains(r.homes, mirror.Node) }))
-	err := admin.TransferQueue.Do(ctx, r.staying, admin.QueueOnNode{VHost: q.VHost, Name: q.Name, Node: q.InSync[target].Node})
-	if err != nil && stillWaits() { // the transfer also reports the queue's deletion as an error
-		return err
+	err = admin.TransferQueue.Do(ctx, leaving, admin.QueueOnNode{VHost: q.VHost, Name: q.Name, Node: q.InSync[target].Node})
+	if _, stillWaits := waiting(); !stillWaits { // the transfer also reports the queue's deletion as an error
+		return false, nil
 	}
-	return nil
+	return false, err
 }
 
 // acceptLosses warns of the losses that the given options allow, and refuses all others at once.

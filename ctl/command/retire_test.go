@@ -86,11 +86,31 @@ func TestMemoryAlarmKeepsATransientBacklogFromMoving(t *testing.T) {
 	if err := r.checkTransient(t.Context()); err == nil || !strings.Contains(err.Error(), "because a memory alarm") {
 		t.Errorf("the refusal is %v", err)
 	}
-	r, _, stderr := retiring("discard-transient", func(*fakeNode) { t.Fatal("the command waits for a move") })
-	r.syncPaused = true
-	err := errors.Join(r.checkTransient(t.Context()), r.moveTransient(t.Context(), &call{node: "leaving"}, nil))
-	if err != nil || !strings.Contains(stderr.String(), "so it is deleted") {
+	r, f, stderr := retiring("discard-transient", func(*fakeNode) { t.Fatal("the command waits for a move") })
+	f.cluster.Alarms = []info.Alarm{{Node: "leaving", Resource: info.ResourceMemory}}
+	if err := r.moveTransient(t.Context(), &call{node: "leaving"}, nil); err != nil || !strings.Contains(stderr.String(), pausedByAlarm) {
 		t.Errorf("error %v, warnings %q", err, stderr)
+	}
+}
+
+// The backlog has come after the checks, so only an option of the operator lets the move delete it.
+func TestMoveThatDeletesABacklogNeedsAnOption(t *testing.T) {
+	for _, c := range []struct {
+		option         string
+		durable, moves bool
+	}{
+		{"", true, false}, {"discard-transient", true, false}, {"force", true, true},
+		{"", false, false}, {"discard-transient", false, true},
+	} {
+		r, f, stderr := retiring(c.option, nil)
+		q := &f.queues[0]
+		q.Durable, q.AutoDelete, q.Mirrored, q.EndsWithMove, q.MessagesReady = c.durable, true, true, true, 5
+		q.InSync = []info.PID{{Node: "staying"}}
+		kept, err := r.moveIfItEnds(t.Context(), r.staying, *q)
+		moved, warned := f.transferred.Node == "staying", strings.Contains(stderr.String(), "is deleted with 5 messages")
+		if err != nil || kept == c.moves || moved != c.moves || warned != c.moves {
+			t.Errorf("%+v: kept %v, moved %v, error %v, warnings %q", c, kept, moved, err, stderr)
+		}
 	}
 }
 

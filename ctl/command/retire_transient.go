@@ -27,7 +27,12 @@ const (
 	// discardAfter is how long a group of queues may take to move if the operator has accepted their loss. It is never more than
 	// half of the command's remaining time.
 	discardAfter = time.Minute
+	// pausedByAlarm is why a queue with messages cannot move at present.
+	pausedByAlarm = "a memory alarm keeps messages from being copied"
 )
+
+// pausesSync says whether an alarm pauses all synchronisations.
+func pausesSync(a info.Alarm) bool { return a.Resource == info.ResourceMemory }
 
 // transient are the queues without a mirror that would end with some nodes: those that the command moves, and those that it deletes.
 func (r retirement) transient(ctx context.Context, nodes ...string) (moved, deleted []info.Queue, err error) {
@@ -51,7 +56,7 @@ func (r retirement) whyUnmovable(q info.Queue) string {
 	case q.EndsWithMove:
 		return "a move would cancel its consumers, which deletes the queue"
 	case r.syncPaused && q.Messages > 0:
-		return "a memory alarm keeps its messages from being copied"
+		return pausedByAlarm
 	case len(r.homes) == 0:
 		return "no node that stays can take queues"
 	}
@@ -79,7 +84,7 @@ func (r retirement) checkTransient(ctx context.Context) error {
 	}
 	if len(inUse) > 0 {
 		return errorf(exitUnavailable, "cannot retire %s: it would delete the messages (%d, and those still to come) of transient queues that "+
-			"cannot move (%d), such as '%s' in vhost '%s', because %s. Mirror those by a policy, stop their clients, or accept the loss with "+
+			"cannot move (%d), such as '%s' in vhost '%s', because %s. Remove that cause, let the queues get empty, or accept the loss with "+
 			"--discard-transient", inUse[0].Node, messages, len(inUse), inUse[0].Name, inUse[0].VHost, r.whyUnmovable(inUse[0]))
 	}
 	for _, q := range deleted[:min(len(deleted), shownSubjects)] {
@@ -149,6 +154,12 @@ func (r retirement) policyThatMoves(ctx context.Context, queues []info.Queue, to
 // moveByPolicy moves queues that have the same virtual host, node and operator policy.
 func (r retirement) moveByPolicy(ctx context.Context, queues []info.Queue, to string) error {
 	vhost, from := queues[0].VHost, queues[0].Node
+	if r.discardsTransient() && slices.ContainsFunc(queues, func(q info.Queue) bool { return q.Messages > 0 }) {
+		// If the cluster cannot be asked, the move is tried.
+		if cluster, _ := admin.ClusterStatus.Ask(ctx, r.staying, admin.None{}); slices.ContainsFunc(cluster.Alarms, pausesSync) {
+			return errors.New(pausedByAlarm)
+		}
+	}
 	moving, err := r.policyThatMoves(ctx, queues, to)
 	if err != nil {
 		return err

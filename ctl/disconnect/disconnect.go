@@ -9,6 +9,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/dataplane/info"
+	"warren/dataplane/message/field"
 )
 
 // Loss is what some queues lose for one cause.
@@ -36,6 +37,31 @@ func (l Loss) String() string {
 
 // Losses has a Loss for each cause.
 type Losses struct{ Deletion, Transient, Exclusive, Restart, Overflow, Expiry, Pause, Stranded, LastAttempt Loss }
+
+// addDeleted counts the backlog of an auto-delete queue that loses its last consumer. byMove says that the move of its master cancels
+// that consumer.
+func (all *Losses) addDeleted(q *info.Queue, byMove bool) {
+	loss := &all.Deletion
+	if !q.Durable {
+		loss = &all.Transient
+	}
+	if !HasBacklog(q) {
+		return
+	}
+	loss.add(q, q.Messages)
+	if byMove {
+		loss.Remedy = "Let them get empty, consume without x-cancel-on-ha-failover at a node that stays up"
+	}
+}
+
+// HasBacklog says whether the deletion of an auto-delete queue counts as a loss. A subscriber of a transient queue that keeps up always
+// holds a few messages, and those do not count.
+func HasBacklog(q *info.Queue) bool {
+	if q.Durable {
+		return q.Messages > 0
+	}
+	return q.MessagesReady > 0
+}
 
 // Plan says whose consumers are closed. Closing one node after the other saves nothing, since the consumers gather on the remaining ones.
 type Plan struct {
@@ -117,14 +143,13 @@ func (p Plan) judge(ctx context.Context, n admin.Node, q *info.Queue, all *Losse
 	}
 	consumers = slices.DeleteFunc(consumers, func(c info.Consumer) bool { return c.Queue != q.Name })
 	closed := func(c info.Consumer) bool { return slices.Contains(p.Nodes, c.Channel.Node) }
-	stays := func(c info.Consumer) bool { return !closed(c) }
-	allClosed := q.AutoDelete && len(consumers) > 0 && !slices.ContainsFunc(consumers, stays)
-	allCancelledByMove := q.EndsWithMove && q.Mirrored && slices.Contains(p.Nodes, q.Node)
-	switch deleted := allClosed || allCancelledByMove; {
-	case deleted && q.Durable:
-		all.Deletion.add(q, q.Messages)
-	case deleted && q.MessagesReady > 0: // a subscriber that keeps up always holds a few
-		all.Transient.add(q, q.Messages)
+	masterMoves := q.Mirrored && slices.Contains(p.Nodes, q.Node)
+	cancelled := func(c info.Consumer) bool {
+		return masterMoves && !closed(c) && field.TableOf(c.Arguments)["x-cancel-on-ha-failover"] == true
+	}
+	stays := func(c info.Consumer) bool { return !closed(c) && !cancelled(c) }
+	if q.AutoDelete && len(consumers) > 0 && !slices.ContainsFunc(consumers, stays) {
+		all.addDeleted(q, slices.ContainsFunc(consumers, cancelled))
 	}
 	// Without a consumer, the messages were taken by basic.get, at any node.
 	if len(consumers) == 0 || slices.ContainsFunc(consumers, func(c info.Consumer) bool { return c.Ack && closed(c) }) {

@@ -91,7 +91,7 @@ func (o old) clients(ctx context.Context) (all []client, err error) {
 	if !slices.ContainsFunc(all, func(c client) bool { return c.via == "" }) {
 		return all, nil
 	}
-	links, err := o.links(ctx)
+	links, err := o.clearedLinks(ctx)
 	own := o.outgoing(ctx)
 	for i, c := range all {
 		address, _, _ := strings.Cut(c.Name, " -> ")

@@ -70,6 +70,17 @@ func (o old) visitors(ctx context.Context, moved []string) (all []string, _ erro
 	return all, err
 }
 
+// clearedLinks returns the links whose connections to this virtual host end with the switch: its own links, and those of the virtual
+// hosts that move first.
+func (o old) clearedLinks(ctx context.Context) ([]link, error) {
+	byVHost, err := o.linksByVHost(ctx)
+	links := byVHost[o.vhost]
+	for _, vhost := range o.movedFirst {
+		links = append(links, except(byVHost[vhost], func(l link) bool { return !slices.Contains(l.otherVHosts(vhost), o.vhost) })...)
+	}
+	return links, err
+}
+
 // noVisitorsApart refuses to finish a virtual host while a link of another virtual host uses it, and that one has its home
 // in the other cluster or is moving. Without the record, the link would use the abandoned copy of this virtual host.
 func (s *Service) noVisitorsApart(r record) error {

@@ -107,9 +107,9 @@ func (s *Service) noClientsLeft(ctx context.Context, r record, ignore bool) erro
 	if err := s.old(r).allRun(ctx); err != nil {
 		return err
 	}
-	theirs, err := s.noClients(ctx, r, ignore)
+	theirs, err := s.old(r).noClients(ctx, ignore)
 	if err == nil && !ignore && theirs.Passed > 0 && retry.Sleep(ctx, statisticsLag) { // the switch may have only just closed them
-		theirs, err = s.noClients(ctx, r, ignore)
+		theirs, err = s.old(r).noClients(ctx, ignore)
 	}
 	if err == nil && !ignore && theirs.Passed > 0 {
 		err = fmt.Errorf("clients that a node of Warren still passes through, because it has missed the switch: %d. Bring that node back, "+

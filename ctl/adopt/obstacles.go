@@ -32,7 +32,9 @@ func (s *Service) obstacles(ctx context.Context, r record, c admin.AdoptionChang
 	if err := s.old(r).oneCluster(ctx); err != nil {
 		return e, err
 	}
-	has, clientsLeft := s.noClients(ctx, r, c.IgnoreClients)
+	from := s.old(r)
+	from.movedFirst = c.Earlier
+	has, clientsLeft := from.noClients(ctx, c.IgnoreClients)
 	if !has.Known { // the old cluster has not answered
 		return e, clientsLeft
 	}

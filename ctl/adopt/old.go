@@ -50,6 +50,8 @@ type old struct {
 	outgoing func(context.Context) map[string]string
 	// takesLinks: a switch clears the cluster's shovels and upstreams.
 	takesLinks bool
+	// movedFirst are the virtual hosts that the same command switches before this one. Their links will be gone by then.
+	movedFirst []string
 }
 
 // answered are the addresses that worked last, and are tried first.

@@ -311,16 +311,16 @@ func (s *Service) begin(ctx context.Context, r record, c admin.AdoptionChange) (
 const statisticsLag = 6 * time.Second
 
 // noClients refuses while clients use the old cluster directly; with ignore, only while they consume from a queue that moves.
-func (s *Service) noClients(ctx context.Context, r record, ignore bool) (stock, error) {
-	theirs, err := takeStock(ctx, s.old(r))
+func (o old) noClients(ctx context.Context, ignore bool) (stock, error) {
+	theirs, err := takeStock(ctx, o)
 	if err == nil && ignore {
-		return theirs, s.old(r).noConsumers(ctx, theirs)
+		return theirs, o.noConsumers(ctx, theirs)
 	}
 	// Behind address translation, a connection that Warren has just opened is recognised only when the statistics have it.
 	unnamed := func(c client) bool { return c.via == "" && len(c.Properties) == 0 }
 	named := func(c client) bool { return c.via == "" && !unnamed(c) }
 	if err == nil && slices.ContainsFunc(theirs.clients, unnamed) && !slices.ContainsFunc(theirs.clients, named) && retry.Sleep(ctx, statisticsLag) {
-		theirs, err = takeStock(ctx, s.old(r))
+		theirs, err = takeStock(ctx, o)
 	}
 	if err == nil && theirs.Clients > 0 {
 		err = fmt.Errorf("clients left on the old cluster: %d (%s). Point them to Warren, or leave them behind with --ignore-clients",

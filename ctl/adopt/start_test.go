@@ -72,6 +72,20 @@ func TestCensusWithoutStatistics(t *testing.T) {
 	bt.Says(t, fmt.Sprint(got.Named, got.Passed, got.Messages, names(got.queues, queue.mayHold)), "[u (app:1 -> old:5672)] 1 3 [counted silent]")
 }
 
+func TestShovelOfAVirtualHostThatMovesFirstIsNoClient(t *testing.T) {
+	from := listing(t, map[string]string{
+		"/api/vhosts/v/connections": `[{"name":"<rabbit@old.1.2.0>","user":"none","client_properties":{"connection_name":"Shovel s"}}]`,
+		"/api/parameters": `[{"vhost":"a","component":"shovel","name":"s",
+			"value":{"src-uri":"amqp:///a","src-queue":"in","dest-uri":"amqp:///v","dest-queue":"out"}}]`,
+	})
+	for movedFirst, clients := range map[string]int{"a": 0, "b": 1} {
+		from.movedFirst = []string{movedFirst}
+		if got, err := takeStock(t.Context(), from); err != nil || got.Clients != clients {
+			t.Errorf("if %s moves first, %d clients are left, want %d; %v", movedFirst, got.Clients, clients, err)
+		}
+	}
+}
+
 func TestRefusedLoginsAreToldApart(t *testing.T) {
 	for reason, want := range map[string]string{
 		"Not_Authorized": "password is wrong", "Login failed": "password is wrong", "Not administrator user": "the tag administrator",

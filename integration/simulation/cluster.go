@@ -91,6 +91,8 @@ type Node struct {
 
 	features []string // the feature flags of the version that is installed; nil: all
 	cookie   string   // if it is not that of the cluster
+	// killed has a channel for each process that was killed, which is closed when the goroutines of that process have ended.
+	killed []chan struct{}
 }
 
 // run is a process of a node.
@@ -239,6 +241,7 @@ func (n *Node) end(kill func(*run)) {
 	n.run = nil
 	kill(r)
 	r.stop()
+	n.killed = append(n.killed, r.done)
 }
 
 // PowerOff cuts the machine's power: what its disk had not synced may be gone.

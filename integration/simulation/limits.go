@@ -51,7 +51,13 @@ func (c *Cluster) usesAtMost(limit Use) {
 // weigh kills all nodes and returns what one of them used. They share the test's process, in which no other test may run; so memory and
 // goroutines are the mean of what their end sets free. The disk is the fullest one, without what is set aside for operators.
 func (c *Cluster) weigh() (u Use) {
-	heap, goroutines, nodes := liveHeap(), runtime.NumGoroutine(), slices.Concat(c.Nodes, c.witnesses)
+	nodes := slices.Concat(c.Nodes, c.witnesses)
+	for _, n := range nodes {
+		for _, ended := range n.killed { // a real process takes its goroutines with it, but a simulated one shuts down unseen
+			<-ended
+		}
+	}
+	heap, goroutines := liveHeap(), runtime.NumGoroutine()
 	for _, n := range nodes {
 		n.Kill()
 		u.Disk = max(u.Disk, n.disk.used())

@@ -415,13 +415,14 @@ func (s *Set) Spans(before uint32) []backingqueue.Range {
 	return rs
 }
 
-// Detach takes a file out of the Set; unlink then deletes it. If it was the active one, the next record begins another.
-func (s *Set) Detach(id uint32) (unlink func() error) {
+// Detach takes a file out of the Set. If it was the active one, the next record begins another. The caller must call release, which
+// closes the file, and deletes it if unlink is true.
+func (s *Set) Detach(id uint32) (release func(unlink bool) error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f := s.find(id)
 	if f == nil {
-		return func() error { return nil }
+		return func(bool) error { return nil }
 	}
 	files := make([]*file, 0, len(s.files)-1)
 	for _, g := range s.files {
@@ -433,8 +434,12 @@ func (s *Set) Detach(id uint32) (unlink func() error) {
 	if f.Active {
 		s.buf, s.bufOff, s.synced = s.buf[:0], 0, true
 	}
-	return func() error {
-		if err := errors.Join(f.f.Close(), vfs.Forget(s.o.FS, s.path(id))); err != nil {
+	return func(unlink bool) error {
+		err := f.f.Close()
+		if unlink {
+			err = errors.Join(err, vfs.Forget(s.o.FS, s.path(id)))
+		}
+		if err != nil {
 			return fmt.Errorf("drop segment: %w", err)
 		}
 		return nil

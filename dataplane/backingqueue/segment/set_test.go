@@ -96,7 +96,7 @@ func TestLoad(t *testing.T) {
 	if got := fmt.Sprint(s.Spans(first.ID + 1)); got != fmt.Sprintf("[{1 %d}]", first.Entries) {
 		t.Errorf("span of the first file: %s", got)
 	}
-	if err := s.Detach(first.ID)(); err != nil {
+	if err := s.Detach(first.ID)(true); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Close(); err != nil {

@@ -118,20 +118,19 @@ func (s *Store) copySegment(w *pack.Writer, g oldSegment) error {
 // dropSegments deletes segments whose messages are removed or in packs. Each queue first logs a State without its segments, so that a start
 // does not miss the files.
 func (s *Store) dropSegments(batch []oldSegment) (err error) {
-	var unlinks []func() error
+	var releases []func(unlink bool) error
 	for i, g := range batch {
 		g.q.mu.Lock()
-		unlinks = append(unlinks, g.q.segs.Detach(g.ID))
+		releases = append(releases, g.q.segs.Detach(g.ID))
 		if last := i+1 == len(batch) || batch[i+1].q != g.q; last && !g.q.gone {
 			err = errors.Join(err, g.q.putState())
 		}
 		g.q.mu.Unlock()
 	}
-	if err := errors.Join(err, s.j.Flush()); err != nil {
-		return err // the next start deletes the files
-	}
-	for _, unlink := range unlinks {
-		err = errors.Join(err, unlink())
+	err = errors.Join(err, s.j.Flush())
+	logged := err == nil // otherwise the next start deletes the files
+	for _, release := range releases {
+		err = errors.Join(err, release(logged))
 	}
 	return err
 }

@@ -271,14 +271,14 @@ func (q *queue) dropSpill(id uint32) error {
 	q.st.paging.Lock()
 	defer q.st.paging.Unlock()
 	q.mu.Lock()
-	unlink := func() error { return nil }
+	release := func(bool) error { return nil }
 	for _, f := range q.spill.Files() {
 		if f.ID == id && f.Live == 0 {
-			unlink = q.spill.Detach(id)
+			release = q.spill.Detach(id)
 		}
 	}
 	q.mu.Unlock()
-	return unlink()
+	return release(true)
 }
 
 // forget deletes a queue that is not open. It logs the deletion, and leaves the memory and the files to the janitor. The caller holds s.mu.

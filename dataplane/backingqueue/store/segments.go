@@ -2,6 +2,7 @@ package store
 
 import (
 	"cmp"
+	"errors"
 	"time"
 
 	"warren/dataplane/backingqueue/journal"
@@ -117,16 +118,13 @@ func (s *Store) rewrite(q *queue, f segment.Info) error {
 		q.mu.Unlock()
 		return nil
 	}
-	unlink := q.segs.Detach(f.ID)
+	release := q.segs.Detach(f.ID)
 	err := q.putState()
 	q.mu.Unlock()
-	if err != nil {
-		return err
+	if err == nil {
+		err = s.j.Flush()
 	}
-	if err := s.j.Flush(); err != nil {
-		return err
-	}
-	return unlink()
+	return errors.Join(err, release(err == nil))
 }
 
 // retireToSegments moves what is alive in the oldest journal file, logs again what else only that file says, and

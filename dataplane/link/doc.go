@@ -90,7 +90,7 @@
 // ([Transport.Queue]); package fair shares the link among the queues, and tells a flow that is full to wait. Nothing is dropped. What the
 // kernel has taken cannot be overtaken, so it gets no more than the link carries in a few milliseconds (TCP_NOTSENT_LOWAT and
 // writes of a size that follows the measured rate). Nor can what waits in the network's buffers, so only urgent frames are written while
-// more is on its way than the link carries in a quarter of a second.
+// more is on its way than the link carries in a quarter of a second, or in a tenth of that time while the link drops packets.
 //
 // A link's writer is a goroutine. While it is idle, a sender may write a few bytes itself ([Transport.FlushNow]); what the kernel does not
 // take of them is the first that the writer sends. Frames that nobody waits for stay until the next write ([Transport.FlushSoon]).

@@ -90,9 +90,11 @@ func (r *roundTrips) answered(s *session) {
 	r.median.Store(int64(sorted[(len(sorted)-1)/2]))
 }
 
-// Measure takes the next sample of the round trip to a node, and has a detour sought if its link is broken. It does not wait.
+// Measure takes the next sample of the round trip to a node, and looks after its link: it undoes a needless slowdown of TCP, and has a detour sought
+// if the link is broken. It does not wait.
 func (t *Transport) Measure(node string) {
 	if p := t.peer(node); p != nil {
+		p.freePacing()
 		p.watchRoute()
 	}
 }

@@ -1,6 +1,7 @@
 package link
 
 import (
+	"errors"
 	"net"
 
 	"golang.org/x/sys/unix"
@@ -53,8 +54,30 @@ func tcpStats(c *net.TCPConn) (s fair.TCPStats, known bool) {
 		}
 		s = fair.TCPStats{RoundTrip: int64(min(info.Min_rtt, info.Rtt)) * 1e3, Segment: int(info.Snd_mss)}
 		s.Packets, s.Lost, s.Arrived = info.Data_segs_out, info.Total_retrans-info.Dsack_dups, info.Bytes_acked
+		s.PacingRate = info.Pacing_rate
 		s.Unacknowledged, err = unix.IoctlGetInt(int(fd), unix.SIOCOUTQ)
 		known = err == nil
 	})
 	return s, known && err == nil
+}
+
+// restartBBR makes a connection's congestion control forget its measurements if it is BBR, and leaves any other algorithm alone. The kernel
+// does that when the algorithm changes, and every process may choose Reno and the system's default.
+func restartBBR(c *net.TCPConn) error {
+	raw, err := c.SyscallConn()
+	if err != nil {
+		return err
+	}
+	var failed error
+	err = raw.Control(func(fd uintptr) {
+		var algorithm string
+		if algorithm, failed = unix.GetsockoptString(int(fd), unix.IPPROTO_TCP, unix.TCP_CONGESTION); algorithm != "bbr" {
+			return
+		}
+		failed = errors.Join(
+			unix.SetsockoptString(int(fd), unix.IPPROTO_TCP, unix.TCP_CONGESTION, "reno"),
+			unix.SetsockoptString(int(fd), unix.IPPROTO_TCP, unix.TCP_CONGESTION, algorithm),
+		)
+	})
+	return errors.Join(err, failed)
 }

@@ -16,3 +16,6 @@ func deliveryRate(*net.TCPConn) uint64 { return 0 }
 
 // tcpStats knows nothing here; the write buffer limits what is on its way.
 func tcpStats(*net.TCPConn) (s fair.TCPStats, known bool) { return s, false }
+
+// restartBBR does nothing, because only Linux tells how fast TCP paces a connection.
+func restartBBR(*net.TCPConn) error { return nil }

@@ -3,6 +3,15 @@ package fair
 // flightTime is how many nanoseconds data may wait in the network's buffers, beyond the time that the way takes.
 const flightTime = 250e6
 
+// While a link drops packets, TCP may slow down to a trickle at any moment, and heartbeats then wait for all bytes that the kernel has. So the
+// data may wait only for lossyFlightTime. That holds from a period in which lossyShare of the packets and at least lossyPackets were lost,
+// until none has been lost for lossMemory.
+const (
+	lossyFlightTime = flightTime / 10
+	lossyPackets    = 4
+	lossMemory      = 5e9
+)
+
 // leastFlight lets two of the smallest writes be on their way.
 const leastFlight = 2 * LeastWrite
 
@@ -14,6 +23,14 @@ type TCPStats struct {
 	// Packets are those with data since the connection began, and Lost those that had to be sent again. Arrived is in bytes.
 	Packets, Lost uint32
 	Arrived       uint64
+	// PacingRate is how many bytes a second TCP allows itself to send; 0 if that is unknown.
+	PacingRate uint64
+}
+
+// PacedTooSlowly reports whether TCP's own pacing would take more than twice the time that a Flight allows to send the bytes that wait.
+func (s TCPStats) PacedTooSlowly() bool {
+	seconds := float64(2*(flightTime+2*s.RoundTrip)) / 1e9
+	return s.PacingRate > 0 && float64(s.Unacknowledged) > float64(s.PacingRate)*seconds
 }
 
 // Flight limits the bytes on their way to what the link carries in flightTime. TCP alone fills every buffer of a narrow link, and
@@ -24,6 +41,12 @@ type Flight struct {
 	written, arrived int64
 	// The present period of measurement began at this time and with these counts.
 	began, writtenThen, arrivedThen int64
+	packetsThen, lostThen           uint32
+	// lossyUntil is the time at which the link no longer counts as dropping packets, and lost is TCP's count at the last sample.
+	lossyUntil int64
+	lost       uint32
+	// share is the part of limit that may be in flight while the link drops packets; 0 while it does not.
+	share float64
 }
 
 // Wrote counts bytes that the kernel has taken.
@@ -33,7 +56,13 @@ func (f *Flight) Wrote(bytes int) { f.written += int64(bytes) }
 func (f *Flight) Arrived() int64 { return f.arrived }
 
 // allowed is how many bytes may be in flight.
-func (f *Flight) allowed() int64 { return max(f.limit, f.least, leastFlight) }
+func (f *Flight) allowed() int64 {
+	limit := f.limit
+	if f.share > 0 {
+		limit = int64(float64(limit) * f.share)
+	}
+	return max(limit, f.least, leastFlight)
+}
 
 // Full reports whether, for all that is known, only urgent frames may be written.
 func (f *Flight) Full() bool { return f.written-f.arrived >= f.allowed() }
@@ -56,6 +85,7 @@ func (f *Flight) Write() int {
 func (f *Flight) Observe(now int64, s TCPStats) {
 	f.least = 2 * int64(s.Segment) // the other computer delays its acknowledgement of a single packet
 	f.arrived = max(f.arrived, f.written-int64(s.Unacknowledged))
+	f.noteLosses(now, s)
 	carried, took, period := f.arrived-f.arrivedThen, now-f.began, flightTime+2*s.RoundTrip
 	if took < period {
 		f.limit = max(f.limit, carried)
@@ -66,4 +96,19 @@ func (f *Flight) Observe(now int64, s TCPStats) {
 		f.limit = carried
 	}
 	f.began, f.writtenThen, f.arrivedThen = now, f.written, f.arrived
+	f.packetsThen, f.lostThen = s.Packets, s.Lost
+}
+
+// noteLosses sets the share of the limit that may be in flight. The bytes that a long way holds are not reduced.
+func (f *Flight) noteLosses(now int64, s TCPStats) {
+	packets, lost := int32(s.Packets-f.packetsThen), int32(s.Lost-f.lostThen)
+	begins := lost >= lossyPackets && float64(lost) >= lossyShare*float64(packets)
+	continues := now < f.lossyUntil && s.Lost != f.lost
+	if begins || continues {
+		f.lossyUntil = now + lossMemory
+	}
+	f.lost, f.share = s.Lost, 0
+	if now < f.lossyUntil {
+		f.share = float64(lossyFlightTime+2*s.RoundTrip) / float64(flightTime+2*s.RoundTrip)
+	}
 }

@@ -1,0 +1,26 @@
+package link
+
+import "net"
+
+// Linux's congestion control BBR takes heavy losses for a rate limit. It then sends only at the rate that it has just measured, for 48 round
+// trips. If another link of the node was using the limit up at that moment, the measured rate is a few kilobytes a second. The link then stays
+// that slow for many seconds although the line is free, and its heartbeats are too late (docs/design/network.md, Rate limits).
+
+// freePacing has TCP measure the link anew if the link loses packets and TCP's own pacing holds its bytes back for too long. The link's writer
+// cannot do that, because it may be blocked in a write.
+func (p *peer) freePacing() {
+	s, err := p.t.live(p.node)
+	if err != nil {
+		return
+	}
+	tcp, isTCP := bare(s.conn).(*net.TCPConn)
+	if sound, _ := p.t.Quality(p.node); sound || !isTCP {
+		return
+	}
+	if now, known := tcpStats(tcp); !known || !now.PacedTooSlowly() {
+		return
+	}
+	if err := restartBBR(tcp); err != nil {
+		p.t.log.Debug("cannot restart the congestion control of a link that TCP has slowed down", "peer", p.node, "error", err)
+	}
+}

@@ -1,0 +1,119 @@
+package link
+
+import (
+	"bytes"
+	"net"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"warren/dataplane/link/fair"
+)
+
+// onSocket calls f with the descriptor of the socket below a session.
+func onSocket(t *testing.T, s *session, f func(fd int) error) {
+	t.Helper()
+	raw, err := bare(s.conn).(*net.TCPConn).SyscallConn()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var failed error
+	if err := raw.Control(func(fd uintptr) { failed = f(int(fd)) }); err != nil || failed != nil {
+		t.Fatal(err, failed)
+	}
+}
+
+// slowedDownLink returns a link whose congestion control has measured its bandwidth, and now holds back a backlog of bytes.
+func slowedDownLink(t *testing.T, algorithm string) *session {
+	t.Helper()
+	a, b := pair(t, nil)
+	s, err := a.live("b@h")
+	if err != nil {
+		t.Fatal(err)
+	}
+	onSocket(t, s, func(fd int) error {
+		if err := unix.SetsockoptString(fd, unix.IPPROTO_TCP, unix.TCP_CONGESTION, algorithm); err != nil {
+			t.Skipf("the kernel does not offer %s: %v", algorithm, err)
+		}
+		return nil
+	})
+	send := func(body []byte) {
+		if err := a.Send("b@h", testKind, body); err != nil {
+			t.Fatal(err)
+		}
+		b.waitFrame(t, body)
+	}
+	for i := range byte(20) { // the kernel does not pace the first ten packets
+		send(bytes.Repeat([]byte{i}, 1000))
+	}
+	onSocket(t, s, func(fd int) error { return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MAX_PACING_RATE, 10) })
+	// At ten bytes a second, the first packets of this frame are the last ones for the rest of the test.
+	if err := a.Send("b@h", testKind, make([]byte, 1<<20)); err != nil {
+		t.Fatal(err)
+	}
+	var before fair.TCPStats
+	for deadline := time.Now().Add(10 * time.Second); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
+		now, _ := tcpStats(bare(s.conn).(*net.TCPConn))
+		if now.Unacknowledged > 0 && now == before {
+			return s
+		}
+		before = now
+	}
+	t.Fatalf("the kernel holds no bytes back: %+v", before)
+	return nil
+}
+
+func (l *losses) pretend(stats fair.TCPStats) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.loss.Observe(stats)
+}
+
+var heavyLosses = fair.TCPStats{Packets: 600, Lost: 200, Arrived: 560_000}
+
+func TestBBRMeasuresAnewOnlyOnALinkThatLosesPackets(t *testing.T) {
+	t.Parallel()
+	s := slowedDownLink(t, "bbr")
+	bandwidth := func() (measured uint32) {
+		s.t.Measure("b@h")
+		onSocket(t, s, func(fd int) error {
+			info, err := unix.GetsockoptTCPCCBBRInfo(fd, unix.IPPROTO_TCP, unix.TCP_CC_INFO)
+			if err == nil {
+				measured = info.Bw_lo | info.Bw_hi
+			}
+			return err
+		})
+		return measured
+	}
+	if bandwidth() == 0 {
+		t.Fatal("BBR was restarted on a sound link")
+	}
+	s.p.losses.pretend(heavyLosses)
+	// A probe of the kernel may give BBR a new measurement right after a restart, but not after two restarts in a row.
+	if measured := min(bandwidth(), bandwidth()); measured != 0 {
+		t.Errorf("BBR still relies on its measurement of %d bytes a second", measured)
+	}
+	if got := algorithmOf(t, s); got != "bbr" {
+		t.Errorf("the link now uses %s", got)
+	}
+}
+
+func TestOtherCongestionControlsAreKept(t *testing.T) {
+	t.Parallel()
+	s := slowedDownLink(t, "cubic")
+	s.p.losses.pretend(heavyLosses)
+	s.t.Measure("b@h")
+	if got := algorithmOf(t, s); got != "cubic" {
+		t.Errorf("the link now uses %s", got)
+	}
+}
+
+func algorithmOf(t *testing.T, s *session) (algorithm string) {
+	t.Helper()
+	onSocket(t, s, func(fd int) (err error) {
+		algorithm, err = unix.GetsockoptString(fd, unix.IPPROTO_TCP, unix.TCP_CONGESTION)
+		return err
+	})
+	return algorithm
+}

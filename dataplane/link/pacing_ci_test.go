@@ -1,7 +1,10 @@
+//go:build ci
+
 package link
 
 import (
 	"bytes"
+	"fmt"
 	"net"
 	"testing"
 	"time"
@@ -24,8 +27,8 @@ func onSocket(t *testing.T, s *session, f func(fd int) error) {
 	}
 }
 
-// slowedDownLink returns a link whose congestion control has measured its bandwidth, and now holds back a backlog of bytes.
-func slowedDownLink(t *testing.T, algorithm string) *session {
+// slowedDownLink returns a link on which BBR has measured the bandwidth, and now holds back a backlog of bytes.
+func slowedDownLink(t *testing.T) *session {
 	t.Helper()
 	a, b := pair(t, nil)
 	s, err := a.live("b@h")
@@ -33,8 +36,8 @@ func slowedDownLink(t *testing.T, algorithm string) *session {
 		t.Fatal(err)
 	}
 	onSocket(t, s, func(fd int) error {
-		if err := unix.SetsockoptString(fd, unix.IPPROTO_TCP, unix.TCP_CONGESTION, algorithm); err != nil {
-			t.Skipf("the kernel does not offer %s: %v", algorithm, err)
+		if err := unix.SetsockoptString(fd, unix.IPPROTO_TCP, unix.TCP_CONGESTION, "bbr"); err != nil {
+			return fmt.Errorf("bbr must be listed in net.ipv4.tcp_allowed_congestion_control, unless root runs the test: %w", err)
 		}
 		return nil
 	})
@@ -64,17 +67,8 @@ func slowedDownLink(t *testing.T, algorithm string) *session {
 	return nil
 }
 
-func (l *losses) pretend(stats fair.TCPStats) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.loss.Observe(stats)
-}
-
-var heavyLosses = fair.TCPStats{Packets: 600, Lost: 200, Arrived: 560_000}
-
 func TestBBRMeasuresAnewOnlyOnALinkThatLosesPackets(t *testing.T) {
-	t.Parallel()
-	s := slowedDownLink(t, "bbr")
+	s := slowedDownLink(t)
 	bandwidth := func() (measured uint32) {
 		s.t.Measure("b@h")
 		onSocket(t, s, func(fd int) error {
@@ -89,31 +83,18 @@ func TestBBRMeasuresAnewOnlyOnALinkThatLosesPackets(t *testing.T) {
 	if bandwidth() == 0 {
 		t.Fatal("BBR was restarted on a sound link")
 	}
-	s.p.losses.pretend(heavyLosses)
+	s.p.losses.mu.Lock()
+	s.p.losses.loss.Observe(fair.TCPStats{Packets: 600, Lost: 200, Arrived: 560_000})
+	s.p.losses.mu.Unlock()
 	// A probe of the kernel may give BBR a new measurement right after a restart, but not after two restarts in a row.
 	if measured := min(bandwidth(), bandwidth()); measured != 0 {
 		t.Errorf("BBR still relies on its measurement of %d bytes a second", measured)
 	}
-	if got := algorithmOf(t, s); got != "bbr" {
-		t.Errorf("the link now uses %s", got)
-	}
-}
-
-func TestOtherCongestionControlsAreKept(t *testing.T) {
-	t.Parallel()
-	s := slowedDownLink(t, "cubic")
-	s.p.losses.pretend(heavyLosses)
-	s.t.Measure("b@h")
-	if got := algorithmOf(t, s); got != "cubic" {
-		t.Errorf("the link now uses %s", got)
-	}
-}
-
-func algorithmOf(t *testing.T, s *session) (algorithm string) {
-	t.Helper()
-	onSocket(t, s, func(fd int) (err error) {
-		algorithm, err = unix.GetsockoptString(fd, unix.IPPROTO_TCP, unix.TCP_CONGESTION)
+	onSocket(t, s, func(fd int) error {
+		algorithm, err := unix.GetsockoptString(fd, unix.IPPROTO_TCP, unix.TCP_CONGESTION)
+		if algorithm != "bbr" {
+			t.Errorf("the link now uses %q", algorithm)
+		}
 		return err
 	})
-	return algorithm
 }

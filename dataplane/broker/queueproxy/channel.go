@@ -42,15 +42,14 @@ type Channel struct {
 	stamped int // publishes that have it
 
 	noPenalty atomic.Bool
-	retrying  sync.Mutex // one retryHeld at a time
 
 	mu   sync.Mutex
 	uses map[*Proxy]*use // until the queue is deleted
 	// votes are the publishes that are mandatory or went to more than one queue, by sequence number.
 	votes   map[uint64]*vote
 	resends *resends // nil unless ExpectResends was called
-	// held are publishes, once for each queue whose proxy could not take them yet.
-	held  []heldPublish
+	// held are the publishes that each proxy could not take yet.
+	held  map[*Proxy][]heldPublish
 	rooms map[uint64]*room // by heldPublish.number
 }
 
@@ -65,23 +64,6 @@ const maxCorked = 32
 
 // fenceTimeout bounds how long the close of a channel waits for masters; one that is just being replaced is not waited for.
 const fenceTimeout = time.Second
-
-// room tracks a publish that was held. missing counts the queues that have not taken it yet, and closed is closed when
-// none is left.
-type room struct {
-	missing int
-	closed  chan struct{}
-}
-
-// heldPublish is a publish for one queue. number is its place among the channel's publishes, and seq its number for the
-// confirm, or 0.
-type heldPublish struct {
-	to     *Proxy
-	number uint64
-	seq    uint64
-	m      message.Message
-	came   time.Duration // see arrival
-}
 
 // NewChannel makes a channel. The key must never be used twice in an incarnation of the node.
 func (t *Table) NewChannel(key origin.Channel, to Receiver) *Channel {
@@ -123,8 +105,8 @@ func (t *Table) NewInternalChannel(to Receiver) *Channel {
 }
 
 // Publish hands a message to all targets. If seq is not 0, one Receiver.Confirm follows, perhaps before Publish
-// returns. If wait is not nil, some target has no room yet. The channel holds the message for it, and a message that
-// must not overtake this one may be published only after wait is closed.
+// returns. If wait is not nil, some target has no room yet. The channel holds the message for that target, and
+// later messages for it, too. The caller should wait until wait is closed, because nothing else limits what is held.
 func (c *Channel) Publish(targets []*Proxy, seq uint64, m message.Message) (wait <-chan struct{}) {
 	if seq != 0 && (len(targets) > 1 || c.resends != nil) {
 		targets = c.openVote(targets, seq, m)
@@ -154,7 +136,7 @@ func (c *Channel) handOver(targets []*Proxy, seq uint64, m message.Message) (wai
 	c.published++
 	came := c.arrival(seq)
 	for _, p := range targets {
-		c.publishTo(&heldPublish{p, c.published, seq, m, came})
+		c.publishTo(p, &heldPublish{c.published, seq, m, came})
 		c.cork(p)
 	}
 	if len(c.corked) > maxCorked {
@@ -166,53 +148,6 @@ func (c *Channel) handOver(targets []*Proxy, seq uint64, m message.Message) (wai
 		return r.closed
 	}
 	return nil
-}
-
-// publishTo hands a message to one proxy, which has the channel hold it if there is no room. A queue that was deleted
-// since the message was routed counts as having answered.
-func (c *Channel) publishTo(h *heldPublish) {
-	if err := h.to.publish(c, h); err != nil && h.seq != 0 {
-		c.skipped(h.seq)
-	}
-}
-
-// hold keeps a publish that a proxy could not take; called under the proxy's lock.
-func (c *Channel) hold(h *heldPublish) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.held = append(c.held, *h)
-	if c.rooms == nil {
-		c.rooms = map[uint64]*room{}
-	}
-	if c.rooms[h.number] == nil {
-		c.rooms[h.number] = &room{closed: make(chan struct{})}
-	}
-	c.rooms[h.number].missing++
-}
-
-// retryHeld offers the held publishes to their proxies again. It ends the wait of each publish that all its queues have
-// taken now; the others are held again.
-func (c *Channel) retryHeld() {
-	c.retrying.Lock()
-	defer c.retrying.Unlock()
-	c.mu.Lock()
-	held := c.held
-	c.held = nil
-	c.mu.Unlock()
-	for _, h := range held {
-		c.publishTo(&h)
-		h.to.flush()
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, h := range held {
-		r := c.rooms[h.number]
-		r.missing--
-		if r.missing == 0 {
-			close(r.closed)
-			delete(c.rooms, h.number)
-		}
-	}
 }
 
 // Settle acknowledges or rejects deliveries of one queue; ids are origin.Delivery.ID. The master hears of it by the
@@ -294,7 +229,7 @@ func (c *Channel) output(p *Proxy, o *origin.Output) {
 		c.requeueWithheld(p, o.Tag)
 		c.to.ConsumerCancelled(o.Tag, o.Code == protocol.ErrDown)
 	case origin.Unblocked:
-		c.table.cfg.Go(c.retryHeld)
+		c.table.cfg.Go(func() { c.retryHeld(p) })
 	}
 }
 

@@ -2,7 +2,6 @@ package queueproxy
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -67,25 +66,6 @@ func (p *Proxy) admit(c *Channel) {
 		p.channels[c.key] = c
 		c.begin(p)
 	}
-}
-
-// publish gives a message of c to the core; the outputs wait until flush. If there is no room, c holds the message, and
-// tries again when the core says Unblocked. c.hold runs under the lock, so that Unblocked cannot be missed. The error
-// says that the queue was deleted.
-func (p *Proxy) publish(c *Channel, h *heldPublish) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.admit(c)
-	_, err := p.core.Publish(c.key, h.m)
-	switch {
-	case errors.Is(err, origin.ErrBlocked):
-		c.hold(h)
-	case err != nil:
-		return fmt.Errorf("publish to queue %d: %w", p.id, err)
-	default:
-		c.notePublished(p, h)
-	}
-	return nil
 }
 
 // settle gives a channel's acknowledgements or rejections to the core. The outputs wait until flush.

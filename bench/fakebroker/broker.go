@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -33,9 +34,16 @@ type Broker struct {
 
 	mu        sync.Mutex
 	published int
-	queue     [][]byte
+	queue     []stored
 	consumers map[*client]bool
 	open      map[net.Conn]bool
+}
+
+// stored is a message. again is true if a consumer has had it before, and tag is that of its latest delivery.
+type stored struct {
+	body  []byte
+	again bool
+	tag   uint64
 }
 
 type client struct {
@@ -46,6 +54,10 @@ type client struct {
 	sent uint64 // the newest delivery
 
 	mu sync.Mutex // writes
+
+	noAck     bool
+	settling  sync.Mutex
+	unsettled []stored
 }
 
 // Start starts a broker. It stops when the test ends.
@@ -87,6 +99,9 @@ func (b *Broker) accept() {
 			b.mu.Lock()
 			delete(b.consumers, c)
 			delete(b.open, conn)
+			for _, m := range c.unsettled { // a consumer that stops may have deliveries on their way
+				b.put(stored{body: m.body, again: true})
+			}
 			b.mu.Unlock()
 			_ = conn.Close()
 		})
@@ -166,12 +181,17 @@ func (c *client) onMethod(channel, class, id uint16, args []byte) bool {
 		n := int(args[2])
 		c.method(channel, 50, 11, append(append([]byte{byte(n)}, args[3:3+n]...), make([]byte, 8)...)...)
 	case [2]uint16{50, 40}:
+		c.b.dropUnsettled()
 		c.method(channel, 50, 41, 0, 0, 0, 0)
 	case [2]uint16{60, 10}:
 		c.method(channel, 60, 11)
 	case [2]uint16{60, 20}:
 		c.method(channel, 60, 21, append([]byte{5}, "bench"...)...)
+		queueEnd := 3 + int(args[2])
+		c.noAck = args[queueEnd+1+int(args[queueEnd])]&2 != 0
 		c.b.consume(c)
+	case [2]uint16{60, 80}:
+		c.acknowledge(binary.BigEndian.Uint64(args), args[8]&1 != 0)
 	case [2]uint16{85, 10}:
 		c.method(channel, 85, 11)
 	}
@@ -182,18 +202,52 @@ func (b *Broker) consume(c *client) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.consumers[c] = true
-	for _, body := range b.queue {
-		c.deliver(body)
+	for _, m := range b.queue {
+		c.deliver(m)
 	}
 	b.queue = nil
 }
 
-func (c *client) deliver(body []byte) {
+// dropUnsettled answers the deletion of a queue. It drops what consumers have left unsettled, so that the next measurement does not get it. The
+// other messages stay, because all names stand for the one queue, and a measurement may have filled it under another name.
+func (b *Broker) dropUnsettled() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.queue = slices.DeleteFunc(b.queue, func(m stored) bool { return m.again })
+	for c := range b.consumers {
+		c.settling.Lock()
+		c.unsettled = nil
+		c.settling.Unlock()
+	}
+}
+
+func (c *client) acknowledge(tag uint64, multiple bool) {
+	c.settling.Lock()
+	defer c.settling.Unlock()
+	for len(c.unsettled) > 0 && multiple && c.unsettled[0].tag < tag {
+		c.unsettled = c.unsettled[1:]
+	}
+	if len(c.unsettled) > 0 && c.unsettled[0].tag == tag { // the measurements acknowledge in order
+		c.unsettled = c.unsettled[1:]
+	}
+}
+
+func (c *client) deliver(m stored) {
 	c.sent++
+	m.tag = c.sent
+	if !c.noAck {
+		c.settling.Lock()
+		c.unsettled = append(c.unsettled, m)
+		c.settling.Unlock()
+	}
+	var redelivered byte
+	if m.again {
+		redelivered = 1
+	}
 	args := append(append([]byte{5}, "bench"...), longlong(c.sent)...)
-	c.method(1, 60, 60, append(args, 0, 0, 0)...)
-	c.frame(2, 1, append(append([]byte{0, 60, 0, 0}, longlong(uint64(len(body)))...), 0, 0))
-	c.frame(3, 1, body)
+	c.method(1, 60, 60, append(args, redelivered, 0, 0)...)
+	c.frame(2, 1, append(append([]byte{0, 60, 0, 0}, longlong(uint64(len(m.body)))...), 0, 0))
+	c.frame(3, 1, m.body)
 }
 
 // onPublish takes a message; false ends the connection.
@@ -211,10 +265,10 @@ func (c *client) onPublish(body []byte) bool {
 		<-time.After(f.PauseFor)
 	}
 	if n != f.Lose && n != f.Refuse {
-		b.put(body)
+		b.put(stored{body: body})
 	}
 	if n == f.Double {
-		b.put(body)
+		b.put(stored{body: body})
 	}
 	switch {
 	case f.Silent != 0 && n >= f.Silent:
@@ -240,10 +294,10 @@ func (b *Broker) Published() int {
 	return b.published
 }
 
-func (b *Broker) put(body []byte) {
+func (b *Broker) put(m stored) {
 	for c := range b.consumers {
-		c.deliver(body)
+		c.deliver(m)
 		return
 	}
-	b.queue = append(b.queue, body)
+	b.queue = append(b.queue, m)
 }

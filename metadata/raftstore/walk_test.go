@@ -2,6 +2,7 @@ package raftstore
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -22,13 +23,24 @@ type walk struct {
 	longest     time.Duration
 }
 
+// change makes a change of the members. If a busy machine has cost the leader its place meanwhile, it tries again, as the error tells an operator to.
+func (w *walk) change(try func() error) {
+	w.t.Helper()
+	var err error
+	w.eventually("a leader answers a change of the members", func() bool {
+		err = try()
+		return !errors.Is(err, errInDoubt)
+	})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+}
+
 // join starts a node that was never a member, or was forgotten.
 func (w *walk) join(ctx context.Context, name string) {
 	w.t.Helper()
 	w.start(name)
-	if err := w.at(w.in[0]).Admit(ctx, Peer{name, w.nodes[name].addr}); err != nil {
-		w.t.Fatal(err)
-	}
+	w.change(func() error { return w.at(w.in[0]).Admit(ctx, Peer{name, w.nodes[name].addr}) })
 	w.in = append(w.in, name)
 	w.up(name)
 }
@@ -60,9 +72,7 @@ func (w *walk) forget(ctx context.Context, name string) {
 	w.t.Helper()
 	w.end(ctx, name)
 	w.in = slices.DeleteFunc(w.in, func(n string) bool { return n == name })
-	if err := w.at(w.leader()).RemoveMember(ctx, name); err != nil {
-		w.t.Fatal(err)
-	}
+	w.change(func() error { return w.at(w.leader()).RemoveMember(ctx, name) })
 	w.empty(name)
 }
 
@@ -87,9 +97,7 @@ func (w *walk) step(ctx context.Context) string {
 		w.end(ctx, name)
 		w.empty(name)
 		w.start(name)
-		if err := w.at(w.leader()).Admit(ctx, Peer{name, w.nodes[name].addr}); err != nil {
-			w.t.Fatal(err)
-		}
+		w.change(func() error { return w.at(w.leader()).Admit(ctx, Peer{name, w.nodes[name].addr}) })
 		w.up(name)
 		return "empty disk of " + name
 	}

@@ -597,3 +597,29 @@ func TestPublishDoesNotOvertakeAHeldOne(t *testing.T) {
 		}
 	})
 }
+
+// A channel that stops waiting for room may close after the queue has made room, and before the held publish is tried again.
+func TestLateRetryLeavesAClosedChannelClosed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		slow, q := r.queue("q")
+		retries := make(chan func(), 10)
+		r.table.cfg.Go = func(retry func()) { retries <- retry }
+		r.queues.Hold(slow)
+		ch := r.table.NewChannel(origin.Channel{Connection: 1, Channel: 1}, newClient())
+		for ch.Publish([]*Proxy{q}, 0, message.Message{Body: make([]byte, 1<<20)}) == nil {
+			ch.Flush()
+		}
+		r.queues.Release(slow)
+		retry := <-retries
+		ended, cancel := context.WithCancel(t.Context())
+		cancel()
+		ch.Close(ended)
+		retry()
+		q.do(func(*origin.Attachment) {
+			if len(q.channels) > 0 {
+				t.Error("the proxy keeps the closed channel")
+			}
+		})
+	})
+}

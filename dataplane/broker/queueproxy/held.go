@@ -86,8 +86,8 @@ func (c *Channel) retryHeld(p *Proxy) {
 	c.release(p, taken)
 }
 
-// release removes the first publishes from the line of a proxy, and ends the wait of each that all its queues have taken now. It is called under
-// the proxy's lock.
+// release removes the first publishes from the line of a proxy, and ends the wait of each that is now in no line. It is called under the proxy's
+// lock.
 func (c *Channel) release(p *Proxy, count int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

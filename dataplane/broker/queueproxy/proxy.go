@@ -122,10 +122,11 @@ func (p *Proxy) call(ctx context.Context, c *Channel, start func(core *origin.At
 }
 
 // closeChannel forgets c. The deliveries that c has not settled go back to the queue, and those that its client never
-// saw lose no attempt.
+// saw lose no attempt. Publishes that c still holds are given up, so that a late retryHeld cannot register c again.
 func (p *Proxy) closeChannel(c *Channel) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	c.release(p, len(c.heldFor(p)))
 	c.reclaim(p, "")
 	if c.noPenalty.Load() {
 		p.core.RequeueWithoutPenalty(c.key)

@@ -1,6 +1,9 @@
 package link
 
-import "net"
+import (
+	"errors"
+	"net"
+)
 
 // Linux's congestion control BBR takes heavy losses for a rate limit. It then sends only at the rate that it has just measured, for 48 round
 // trips. If another link of the node was using the limit up at that moment, the measured rate is a few kilobytes a second. The link then stays
@@ -21,6 +24,18 @@ func (p *peer) freePacing() {
 		return
 	}
 	if err := restartBBR(tcp); err != nil {
-		p.t.log.Debug("cannot restart the congestion control of a link that TCP has slowed down", "peer", p.node, "error", err)
+		s.reportFailedRestart(err)
 	}
+}
+
+// reportFailedRestart tells the operator that the kernel has refused to restart BBR. It warns once for each connection, because freePacing tries
+// again twice a second.
+func (s *session) reportFailedRestart(err error) {
+	if errors.Is(err, net.ErrClosed) {
+		return
+	}
+	s.restartWarning.Do(func() {
+		s.t.log.Warn("cannot restart the congestion control BBR, which holds a lossy link back; add bbr to "+
+			"net.ipv4.tcp_allowed_congestion_control, and do not lock the route's congctl", "peer", s.id.Node, "error", err)
+	})
 }

@@ -39,6 +39,8 @@ type session struct {
 	awaited  time.Time // since when the reader waits for bytes
 	maxFrame int       // largest body that the peer takes
 
+	restartWarning sync.Once // see reportFailedRestart
+
 	// turn is held by whoever writes: the writer, or a sender that has found it idle (writeNow).
 	turn       sync.Mutex
 	onTheWay   *flight

@@ -62,7 +62,8 @@ func tcpStats(c *net.TCPConn) (s fair.TCPStats, known bool) {
 }
 
 // restartBBR makes a connection's congestion control forget its measurements if it is BBR, and leaves any other algorithm alone. The kernel
-// does that when the algorithm changes, and every process may choose Reno and the system's default.
+// does that when the algorithm changes, and every process may choose Reno and the system's default. If the process may not choose BBR, the
+// connection keeps Reno.
 func restartBBR(c *net.TCPConn) error {
 	raw, err := c.SyscallConn()
 	if err != nil {
@@ -74,10 +75,9 @@ func restartBBR(c *net.TCPConn) error {
 		if algorithm, failed = unix.GetsockoptString(int(fd), unix.IPPROTO_TCP, unix.TCP_CONGESTION); algorithm != "bbr" {
 			return
 		}
-		failed = errors.Join(
-			unix.SetsockoptString(int(fd), unix.IPPROTO_TCP, unix.TCP_CONGESTION, "reno"),
-			unix.SetsockoptString(int(fd), unix.IPPROTO_TCP, unix.TCP_CONGESTION, algorithm),
-		)
+		if failed = unix.SetsockoptString(int(fd), unix.IPPROTO_TCP, unix.TCP_CONGESTION, "reno"); failed == nil {
+			failed = unix.SetsockoptString(int(fd), unix.IPPROTO_TCP, unix.TCP_CONGESTION, algorithm)
+		}
 	})
 	return errors.Join(err, failed)
 }

@@ -9,14 +9,19 @@ import (
 	"warren/dataplane/origin"
 )
 
+// postponeRetries hands each retry of held publishes to the test, which decides when the retry runs.
+func (r *rig) postponeRetries() <-chan func() {
+	retries := make(chan func(), 10)
+	r.table.cfg.Go = func(retry func()) { retries <- retry }
+	return retries
+}
+
 // A connection that has ended still publishes what it has read, and no longer waits for room in between.
 func TestPublishDoesNotOvertakeAHeldOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		slow, q := r.queue("q")
-		// The retry of the held publish is kept from running until the next publish has come.
-		retries := make(chan func(), 10)
-		r.table.cfg.Go = func(retry func()) { retries <- retry }
+		retries := r.postponeRetries()
 		r.queues.Hold(slow)
 		ch := r.table.NewChannel(origin.Channel{Connection: 1, Channel: 1}, newClient())
 		published := 0
@@ -55,8 +60,7 @@ func TestLateRetryLeavesAClosedChannelClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		slow, q := r.queue("q")
-		retries := make(chan func(), 10)
-		r.table.cfg.Go = func(retry func()) { retries <- retry }
+		retries := r.postponeRetries()
 		r.queues.Hold(slow)
 		ch := r.table.NewChannel(origin.Channel{Connection: 1, Channel: 1}, newClient())
 		for ch.Publish([]*Proxy{q}, 0, message.Message{Body: make([]byte, 1<<20)}) == nil {

@@ -23,6 +23,10 @@ func TestLargeMessageGoesToFewQueuesAtATime(t *testing.T) {
 					q := fmt.Sprint("wide", i)
 					check(t, c.declare(q, nil).QueueBind(q, "", "amq.fanout", false, nil))
 					n[0].awaitMirrors(q, 1)
+					// A new queue's mirror counts as synchronised before it has answered its master. Until that answer the master holds
+					// publishes, and the queue's figures do not count them. A confirm proves that the answer has come.
+					c.publish(q, "first")
+					c.empties(q, "first")
 				}
 				reached := func() (count int) {
 					for i := range queues {

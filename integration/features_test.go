@@ -142,7 +142,7 @@ func expiry(t *testing.T, c *cluster.Cluster, ch *amqp.Channel) {
 	}
 	c.Ctl(2, "clear_policy", "ttl")
 	put(t, ch, "", "ttl-policy", append(text("stays"), amqp.Publishing{Body: []byte("behind"), Expiration: "1"})...)
-	time.Sleep(10 * time.Millisecond) // the time to live must have passed, and a confirm and two gets can take less than that
+	time.Sleep(10 * time.Millisecond) // a confirm and two gets can take less than the time to live of one millisecond
 	if got := bodiesOf(t, ch, "ttl-policy"); got != "stays" {
 		t.Errorf("the queue held %q", got)
 	}

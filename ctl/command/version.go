@@ -10,7 +10,7 @@ import (
 // Version is the version of this build of Warren, and Commit what it was built from. The number is kept here and nowhere
 // else: the Makefile reads it from this file. A build may set both, to say how far it is from the release's tag.
 var (
-	Version = "0.7.0"
+	Version = "0.8.0"
 	Commit  = ""
 )
 

@@ -108,6 +108,9 @@ func ownFlags() map[string]ownFlag {
 		state.FeatureRelease7: {
 			"0.7.0", "Everything that version 0.7 stores or sends and older versions cannot read",
 		},
+		state.FeatureRelease8: {
+			"0.8.0", "Backlogs that return after a promotion, confirms on two disks, and all else that version 0.8 stores or sends",
+		},
 	}
 }
 

@@ -56,6 +56,8 @@ const (
 	FeatureRelease6 = "warren_0_6"
 	// FeatureRelease7: everything that version 0.7 adds to disk and wire.
 	FeatureRelease7 = "warren_0_7"
+	// FeatureRelease8: everything that version 0.8 adds to disk and wire.
+	FeatureRelease8 = "warren_0_8"
 )
 
 // SupportedFeatures are the flags that this version knows, sorted. A node names them in NodeUp.
@@ -66,6 +68,7 @@ func SupportedFeatures() []string {
 		FeatureRelease5,
 		FeatureRelease6,
 		FeatureRelease7,
+		FeatureRelease8,
 		FeatureAdoption,
 		FeatureBackup,
 		FeatureBatches,

@@ -7,7 +7,7 @@ metadata:
   labels:
     app.kubernetes.io/name: warren
     app.kubernetes.io/instance: warren
-    app.kubernetes.io/version: "0.7.0"
+    app.kubernetes.io/version: "0.8.0"
 spec:
   maxUnavailable: 1
   selector:
@@ -23,7 +23,7 @@ metadata:
   labels:
     app.kubernetes.io/name: warren
     app.kubernetes.io/instance: warren
-    app.kubernetes.io/version: "0.7.0"
+    app.kubernetes.io/version: "0.8.0"
 data:
   warren.conf: |
     # The names of the nodes follow from those of the pods. Pods that are added later are let in by the others.
@@ -41,7 +41,7 @@ metadata:
   labels:
     app.kubernetes.io/name: warren
     app.kubernetes.io/instance: warren
-    app.kubernetes.io/version: "0.7.0"
+    app.kubernetes.io/version: "0.8.0"
 spec:
   type: ClusterIP
   selector:
@@ -70,7 +70,7 @@ metadata:
   labels:
     app.kubernetes.io/name: warren
     app.kubernetes.io/instance: warren
-    app.kubernetes.io/version: "0.7.0"
+    app.kubernetes.io/version: "0.8.0"
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -90,7 +90,7 @@ metadata:
   labels:
     app.kubernetes.io/name: warren
     app.kubernetes.io/instance: warren
-    app.kubernetes.io/version: "0.7.0"
+    app.kubernetes.io/version: "0.8.0"
 spec:
   replicas: 3
   serviceName: warren-nodes
@@ -105,7 +105,7 @@ spec:
       labels:
         app.kubernetes.io/name: warren
         app.kubernetes.io/instance: warren
-        app.kubernetes.io/version: "0.7.0"
+        app.kubernetes.io/version: "0.8.0"
       annotations:
         kubectl.kubernetes.io/default-container: warren
         warren/config: "9312bca25cdff150"
@@ -140,7 +140,7 @@ spec:
               app.kubernetes.io/instance: warren
       containers:
         - name: warren
-          image: "warren:0.7.0"
+          image: "warren:0.8.0"
           imagePullPolicy: IfNotPresent
           env:
             - name: POD_NAME

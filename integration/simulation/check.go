@@ -303,6 +303,18 @@ func Unserved(events []Event, publishers []string) []string {
 	return slices.DeleteFunc(slices.Clone(publishers), func(p string) bool { return served[p] })
 }
 
+// withoutConfirm returns those of the publishers that have got no confirm after the given time.
+func withoutConfirm(events []Event, publishers []string, after time.Duration) []string {
+	confirmed := map[string]bool{}
+	for _, e := range events {
+		if e.Kind == Confirmed && e.At > after {
+			name, _, _ := strings.Cut(e.Message.Publisher, ".")
+			confirmed[name] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(publishers), func(p string) bool { return confirmed[p] })
+}
+
 // Confessions are the lines of a log in which nodes admit a defect or a loss.
 func Confessions(log string, rot bool) (lines []string) {
 	for line := range strings.Lines(log) {

@@ -148,6 +148,10 @@ func TestChecksBesideDeliveries(t *testing.T) {
 	if got := Unserved(f.sound[2:], []string{"p0", "p1", "p6"}); !slices.Equal(got, []string{"p0", "p6"}) {
 		t.Errorf("not served: %v", got)
 	}
+	slow := []Event{{At: time.Second, Kind: Confirmed, Message: Message{"p0.1", 0}}, {At: time.Minute, Kind: Confirmed, Message: Message{"p1.1", 0}}}
+	if got := withoutConfirm(slow, []string{"p0", "p1", "p2"}, 2*time.Second); !slices.Equal(got, []string{"p0", "p2"}) {
+		t.Errorf("without a recent confirm: %v", got)
+	}
 	const log = "node is up\nprotocol invariant violated\nmessages_lost=3\n"
 	if len(Confessions(log, false)) != 2 || len(Confessions(log, true)) != 1 {
 		t.Error("the log is read wrongly")

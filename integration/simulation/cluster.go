@@ -325,10 +325,16 @@ func (c *Cluster) await(limit time.Duration, what string, lacks func() error) {
 			return
 		}
 		if time.Since(began) > limit {
-			_ = pprof.Lookup("goroutine").WriteTo(c.log.live, 1)
-			c.t.Fatalf("not within %s: %s: %v", limit, what, err)
+			c.timedOut(limit, what, err)
 		}
 	}
+}
+
+// timedOut ends the test because a condition has not come true within its time limit.
+func (c *Cluster) timedOut(limit time.Duration, what string, lacking error) {
+	c.t.Helper()
+	_ = pprof.Lookup("goroutine").WriteTo(c.log.live, 1)
+	c.t.Fatalf("not within %s: %s: %v", limit, what, lacking)
 }
 
 // voice is the log of a process: one that was killed is silent.

@@ -29,11 +29,14 @@ func mostHeld(prefetch int) int {
 	return prefetch
 }
 
+// longestBurst is the most messages that a publisher sends before it waits for their confirms.
+const longestBurst = 44
+
 // ordinaryBatch is how many messages a publisher sends before it waits for their confirms. Some batches are bursts that fill
 // small windows.
 func ordinaryBatch(rng *rand.Rand) int {
 	if rng.IntN(25) == 0 {
-		return 15 + rng.IntN(30)
+		return 15 + rng.IntN(longestBurst-14)
 	}
 	return 1 + rng.IntN(5)
 }

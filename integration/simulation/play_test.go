@@ -268,15 +268,23 @@ func (n *Node) staysShort(span time.Duration) bool {
 	return true
 }
 
-// serving waits until the publishers have confirms for new messages.
+// serving waits until the publishers have confirms for new messages. A publisher sends no new message before its last
+// burst is confirmed, which can take minutes with a tiny window and a distant node. So the time limit starts again
+// with each confirm that the publisher gets.
 func (s *stage) serving(when string, publishers []string) {
 	began, from := time.Now(), len(s.h.Events())
 	s.pace.rush(0)
-	s.c.await(recovery, "every publisher gets confirms "+when, func() error {
-		if waiting := Unserved(s.h.Events()[from:], publishers); len(waiting) > 0 {
-			return fmt.Errorf("%v wait, the first for %v", waiting, s.t.route(waiting[0]).Queues)
+	s.c.await(longestBurst*recovery, "every publisher gets confirms for new messages "+when, func() error {
+		events := s.h.Events()[from:]
+		waiting := Unserved(events, publishers)
+		if len(waiting) == 0 {
+			return nil
 		}
-		return nil
+		stalled := withoutConfirm(events, waiting, time.Since(s.h.began)-recovery)
+		if len(stalled) > 0 && time.Since(began) > recovery {
+			s.c.timedOut(recovery, "every publisher gets confirms "+when, fmt.Errorf("%v wait, the first for %v", stalled, s.t.route(stalled[0]).Queues))
+		}
+		return fmt.Errorf("%v wait", waiting)
 	})
 	recording.add(trace.Served, "", time.Since(began).String())
 }

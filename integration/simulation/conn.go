@@ -294,6 +294,7 @@ func (c *conn) Write(b []byte) (written int, err error) {
 		case err != nil:
 			return written, c.wrap("write", err)
 		case ok:
+			recording.carry(len(part))
 			written, b = written+len(part), b[len(part):]
 			continue
 		}
@@ -311,6 +312,7 @@ func (c *conn) TryWrite(b []byte) int {
 	if ok, err := c.out.send(append([]byte(nil), part...), nil); !ok || err != nil {
 		return 0
 	}
+	recording.carry(len(part))
 	return len(part)
 }
 

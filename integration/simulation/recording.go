@@ -28,6 +28,14 @@ type recorder struct {
 	// would otherwise keep the history going for ever.
 	idleLimit time.Duration
 	happened  atomic.Int64 // the time of the last line that is not of the log
+	carried   atomic.Int64 // the bytes that were written to all connections
+}
+
+// carry counts bytes that were written to a connection.
+func (r *recorder) carry(bytes int) {
+	if r != nil {
+		r.carried.Add(int64(bytes))
+	}
 }
 
 func (r *recorder) add(kind trace.Kind, subject, text string) {

@@ -34,6 +34,7 @@ func playHere(t *testing.T, dir string) {
 	file, err := os.Create(filepath.Join(dir, "trace.txt"))
 	must(t, err)
 	defer file.Close()
+	must(t, fixOpenFilesLimit())
 	cryptotest.SetGlobalRandom(t, sc.Seed)
 	var steps func() uint64
 	if startReplay != nil {
@@ -45,10 +46,23 @@ func playHere(t *testing.T, dir string) {
 			recording.idleLimit = time.Hour
 		}
 		players[sc.Kind](t, sc)
-		if steps != nil { // with it, the hash covers what leaves no other line
-			recording.add(trace.Note, "", fmt.Sprintf("the scheduler has taken %d steps", steps()))
+		if steps != nil { // with these totals, the hash also covers differences that leave no other line
+			totals := fmt.Sprintf("the scheduler has taken %d steps, and the network has carried %d bytes", steps(), recording.carried.Load())
+			recording.add(trace.Note, "", totals)
 		}
 	})
+}
+
+// fixOpenFilesLimit gives the process the same ulimit -n on every machine that allows it. Nodes derive their limits of
+// connections from that value, and report those limits to each other.
+func fixOpenFilesLimit() error {
+	const openFiles = 4096 // the lowest hard limit that Linux sets by default
+	var limit syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
+		return fmt.Errorf("read the limit of open files: %w", err)
+	}
+	limit.Cur = min(openFiles, limit.Max)
+	return syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit)
 }
 
 func readScenario(t *testing.T, path string) *Scenario {
@@ -113,12 +127,19 @@ func playApart(sc *Scenario) (*played, error) {
 	return p, nil
 }
 
+// inheritedVariables are the only environment variables that a history's process gets from its parent.
+var inheritedVariables = []string{"PLANTED", "STRICT", "LOG", "GOCOVERDIR", "GORACE"}
+
+// historyCommand returns the command that plays the scenario in dir. The process has a fixed name and environment,
+// because a history must depend on nothing but its scenario. The AMQP client, for example, puts the program's name
+// into each consumer tag, and the length of a tag decides when a slow link has carried it.
 func historyCommand(ctx context.Context, dir string) (*exec.Cmd, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
 	cmd := exec.CommandContext(ctx, self, "-test.run=^TestScenarios$")
+	cmd.Args[0] = "history"
 	if covered := flag.Lookup("test.gocoverdir").Value.String(); covered != "" {
 		cmd.Args = append(cmd.Args, "-test.gocoverdir="+covered)
 	}
@@ -127,7 +148,12 @@ func historyCommand(ctx context.Context, dir string) (*exec.Cmd, error) {
 		collector = "GOGC=off"
 	}
 	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), historyDir+"=.", "TMPDIR=.", "GOMAXPROCS=1", "GOMEMLIMIT=off", collector)
+	cmd.Env = []string{historyDir + "=.", "TMPDIR=.", "TZ=UTC", "GOMAXPROCS=1", "GOMEMLIMIT=off", collector}
+	for _, name := range inheritedVariables {
+		if value, set := os.LookupEnv(name); set {
+			cmd.Env = append(cmd.Env, name+"="+value)
+		}
+	}
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGQUIT) } // it prints the stacks
 	return cmd, nil
 }

@@ -1,7 +1,6 @@
 package catalog
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -105,14 +104,14 @@ func (c *converter) do(cmds ...state.Command) error {
 // what federation links have declared.
 func (c *converter) declare(d admin.Definition) error {
 	if d.Section == admin.SectionExchanges {
-		var x info.Exchange
-		if err := json.Unmarshal([]byte(d.JSON), &x); err != nil {
+		x, err := check.ReadExchange(d)
+		if err != nil {
 			return err
 		}
 		return c.declareExchange(x)
 	}
-	var q check.QueueJSON
-	if err := json.Unmarshal([]byte(d.JSON), &q); err != nil {
+	q, err := check.ReadQueue(d)
+	if err != nil {
 		return err
 	}
 	declaration := door.QueueDeclare{Name: q.Name, Durable: q.Durable, AutoDelete: q.AutoDelete, Arguments: field.TableOf(q.Arguments)}

@@ -302,7 +302,12 @@ func (c *checker) housed(d admin.Definition) (admin.Definition, error) {
 
 // read decodes an entry.
 func read[T any](d admin.Definition) (T, error) {
-	var v T
+	var zero T
+	return readWithDefaults(d, zero)
+}
+
+// readWithDefaults decodes an entry into v, whose fields keep their values where the entry omits a key or has null.
+func readWithDefaults[T any](d admin.Definition, v T) (T, error) {
 	if err := json.Unmarshal([]byte(d.JSON), &v); err != nil {
 		return v, admin.Errorf(admin.CodeValidation, "%v", admin.PlainJSON(err))
 	}

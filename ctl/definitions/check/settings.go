@@ -68,8 +68,12 @@ func (c *checker) parameter(d admin.Definition) error {
 		}
 		return c.replace(&state.SetVhostLimits{Vhost: p.VHost, Limits: all}, subject(d), was != nil, different(!same, "limits"))
 	case ComponentOperator:
-		value, err := read[PolicyJSON](admin.Definition{Section: d.Section, JSON: string(p.Value)})
+		entry := admin.Definition{Section: d.Section, JSON: string(p.Value)}
+		value, err := read[PolicyJSON](entry)
 		if err != nil {
+			return err
+		}
+		if err := requirePattern(entry); err != nil {
 			return err
 		}
 		return c.setPolicy(fmt.Sprintf("operator policy '%s' in vhost '%s'", p.Name, p.VHost), info.Policy{
@@ -236,7 +240,20 @@ func (c *checker) policy(d admin.Definition) error {
 	if err != nil {
 		return err
 	}
+	if err := requirePattern(d); err != nil {
+		return err
+	}
 	return c.setPolicy(subject(d), p, false)
+}
+
+// requirePattern refuses a policy without the key "pattern", as RabbitMQ does. An empty pattern matches every name, so a forgotten key
+// would apply the policy's limits to all queues.
+func requirePattern(policy admin.Definition) error {
+	p, err := read[struct{ Pattern *string }](policy)
+	if err == nil && p.Pattern == nil {
+		return admin.Errorf(admin.CodeValidation, `it has no pattern; add "pattern": ".*" if it should apply to every name`)
+	}
+	return err
 }
 
 func (c *checker) setPolicy(subject string, p info.Policy, operator bool) error {

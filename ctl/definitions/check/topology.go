@@ -29,11 +29,22 @@ type QueueJSON struct {
 	VHost      string         `json:"vhost"`
 }
 
+// ReadQueue decodes a queue of a file. A queue without the key "durable" is durable, as in RabbitMQ.
+func ReadQueue(d admin.Definition) (QueueJSON, error) {
+	return readWithDefaults(d, QueueJSON{Durable: true})
+}
+
+// ReadExchange decodes an exchange of a file. An exchange without the key "durable" is durable, like a queue. RabbitMQ has no default
+// for that key, and refuses the file.
+func ReadExchange(d admin.Definition) (info.Exchange, error) {
+	return readWithDefaults(d, info.Exchange{Durable: true})
+}
+
 // federated says whether a link of federation created an object at its upstream: RabbitMQ calls these so.
 func federated(name string) bool { return strings.HasPrefix(name, "federation: ") }
 
 func (c *checker) exchange(d admin.Definition) error {
-	x, err := read[info.Exchange](d)
+	x, err := ReadExchange(d)
 	if err != nil {
 		return err
 	}
@@ -94,7 +105,7 @@ func (c *checker) lacking(o object, err error) error {
 }
 
 func (c *checker) queue(d admin.Definition) error {
-	q, err := read[QueueJSON](d)
+	q, err := ReadQueue(d)
 	if err != nil {
 		return err
 	}

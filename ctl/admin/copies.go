@@ -19,6 +19,9 @@ const (
 	PolicyWarnings Query[PolicyTrial, []string] = "policy_warnings"
 	// ClearingWarnings says what queues would lose without a policy, of which only the name and the virtual host count.
 	ClearingWarnings Query[PolicyTrial, []string] = "policy_warnings_on_clear"
+	// PolicySingleCopies counts the messages that still have only one copy in the queues of a policy that is set. Only the name and the
+	// virtual host of the policy count.
+	PolicySingleCopies Query[PolicyTrial, SingleCopies] = "policy_single_copies"
 )
 
 // QueueCopies are the places of a queue. Wanted is how many its policy asks for, as far as the cluster has nodes.
@@ -83,6 +86,20 @@ type PolicyOutcome struct {
 	PassedOver []string `msgpack:"passed_over" json:"passed_over,omitempty"`
 	// Warnings say which queues would have fewer copies or a weaker guarantee, and whose dead letters would have no route.
 	Warnings []string `msgpack:"warnings" json:"warnings,omitempty"`
+	// SingleCopies are the messages that would keep only one copy until an operator synchronises their queues.
+	SingleCopies SingleCopies `msgpack:"single_copies" json:"single_copies"`
+}
+
+// SingleCopies counts the messages of queues whose mirrors all wait for sync_queue.
+type SingleCopies struct {
+	// Messages is an upper bound, because it includes the messages that were published after a mirror had joined.
+	Messages uint64 `msgpack:"messages" json:"messages"`
+	// Queues is the number of queues that hold Messages.
+	Queues int `msgpack:"queues" json:"queues"`
+	// Uncounted is the number of further queues, whose masters are down or did not answer in time.
+	Uncounted int `msgpack:"uncounted" json:"uncounted"`
+	// Names are the first few of all those queues: the longest ones, and then the uncounted ones.
+	Names []string `msgpack:"names" json:"names"`
 }
 
 // CopiesMoved are the nodes that a queue would get copies on, and lose copies from.

@@ -15,6 +15,8 @@ import (
 
 // fakeNode is a node with the state that a recorded session was made in.
 type fakeNode struct {
+	singleCopies func(context.Context) (admin.SingleCopies, error) // nil: there are none
+
 	status    admin.NodeStatus
 	cluster   admin.Cluster
 	vhosts    []string
@@ -68,6 +70,7 @@ func (f *fakeNode) node() admin.Node {
 		admin.HandleQuery(admin.QuorumCritical, f.quorumCritical),
 	}, []admin.Handler{
 		admin.HandleAction(admin.SetPolicy, f.setPolicy),
+		admin.HandleQuery(admin.PolicySingleCopies, f.policySingleCopies),
 		admin.HandleAction(admin.ClearPolicy, f.clearPolicy),
 		admin.HandleList(admin.ListPolicies, f.listPolicies),
 		admin.HandleAction(admin.SetOperatorPolicy, f.setOperatorPolicy),

@@ -103,6 +103,7 @@ func setPolicy(ctx context.Context, c *call, node Client, w policyWords) error {
 	for _, sentence := range append(passed, warnings...) {
 		print(c.env.Stderr, fmt.Sprintf("Warning: policy '%s' is set, but %s\n", p.Name, format.Escape(sentence)))
 	}
+	warnOfSingleCopies(ctx, c, node, trial)
 	return c.done()
 }
 

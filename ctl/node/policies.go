@@ -34,6 +34,7 @@ func (a policyAdmin) handlers() []admin.Handler {
 		admin.HandleQuery(admin.PolicyWarnings, a.policyWarnings),
 		admin.HandleQuery(admin.ClearingWarnings, a.clearingWarnings),
 		admin.HandleQuery(admin.PolicyPassedOver, a.policyPassedOver),
+		admin.HandleQuery(admin.PolicySingleCopies, a.policySingleCopies),
 		admin.HandleAction(admin.SetPolicy, set(false)),
 		admin.HandleAction(admin.ClearPolicy, clear(false)),
 		admin.HandleList(admin.ListPolicies, list(false)),

@@ -57,10 +57,12 @@ func (a policyAdmin) tryPolicy(ctx context.Context, t admin.PolicyTrial) (admin.
 		return out, refusal(err)
 	}
 	out.PassedOver, out.Warnings = a.passedOver(&set.Policy), warningsOf(ctx, set, changes, after)
-	for _, q := range after.VhostQueues(t.Policy.VHost) {
-		if t.Operator && q.HasOperator && q.OperatorPolicy == t.Policy.Name || !t.Operator && q.HasPolicy && q.Policy == t.Policy.Name {
-			fate(&out.Matches, q, "")
-		}
+	matches := withPolicy(after.VhostQueues(t.Policy.VHost), t)
+	for _, q := range matches {
+		fate(&out.Matches, q, "")
+	}
+	if out.SingleCopies, err = countSingleCopies(ctx, matches, a.n.Masters.Figures); err != nil {
+		return out, err
 	}
 	added := map[uint64]uint64{}
 	var grown []*state.Queue
@@ -91,6 +93,16 @@ func (a policyAdmin) tryPolicy(ctx context.Context, t admin.PolicyTrial) (admin.
 		return nil
 	})
 	return out, err
+}
+
+// withPolicy keeps the queues to which the policy applies.
+func withPolicy(queues []*state.Queue, t admin.PolicyTrial) (matches []*state.Queue) {
+	for _, q := range queues {
+		if t.Operator && q.HasOperator && q.OperatorPolicy == t.Policy.Name || !t.Operator && q.HasPolicy && q.Policy == t.Policy.Name {
+			matches = append(matches, q)
+		}
+	}
+	return matches
 }
 
 // missingFrom are the nodes that have a place in a queue, but none in another version of it.

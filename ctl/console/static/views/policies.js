@@ -124,7 +124,7 @@ async function foresee(kind, v, replaces) {
   }
   const { matches, changes, added, dropped, unmirrored, messages, bytes: size } = outcome;
   const bare = unmirrored > 0 && `${plural('queue', unmirrored)} ${unmirrored === 1 ? 'loses its' : 'lose their'} spare`;
-  const warnings = [...outcome.passed_over ?? [], ...outcome.warnings ?? []].map((text) => h('p', {}, h('strong', {}, `${text[0].toUpperCase()}${text.slice(1)}.`)));
+  const warnings = [...outcome.passed_over ?? [], ...outcome.warnings ?? [], ...singleCopies(outcome.single_copies)].map((text) => h('p', {}, h('strong', {}, `${text[0].toUpperCase()}${text.slice(1)}.`)));
   const first = (replaced || bare) && h('p', {}, replaced, replaced && bare && '; ', bare && h('strong', {}, bare), '.');
   const mirrors = [added > 0 && `${plural('mirror', added)} would come`, dropped > 0 && `${plural('mirror', dropped)} would go`].filter(Boolean).join(', ');
   const copying = messages > 0 && ` ${plural('message', messages)} (${bytes(size)}) would be copied.`;
@@ -133,6 +133,15 @@ async function foresee(kind, v, replaces) {
     matches.count === 0 ? 'No queue would have this policy now.' : h('strong', {}, `${plural('queue', matches.count)} would have this policy.`), ' ',
     changes > 0 ? `${mirrors}.` : matches.count > 0 && 'No copy moves.', copying, h('small', { class: 'quiet block' }, some, matches.count > 8 && ' …'),
     matches.count > 0 && h('small', { class: 'quiet block' }, `A queue has one ${kinds[kind].one} at a time, and loses all keys of the one before.`));
+}
+
+// singleCopies words the messages that would wait for a manual synchronisation, as a list of at most one warning.
+function singleCopies({ messages, queues, uncounted } = {}) {
+  const parts = [
+    queues > 0 && `up to ${plural('message', messages)} in ${plural('queue', queues)}`,
+    uncounted > 0 && `an unknown number of messages in ${plural('queue', uncounted)}`,
+  ].filter(Boolean);
+  return parts.length === 0 ? [] : [`${parts.join(' and ')} would have only one copy until you synchronise each queue, on its page or with rabbitmqctl sync_queue`];
 }
 
 const bodyOf = (kind, v) => ({ pattern: v.pattern, priority: /^-?[1-9]\d*$/.test(v.priority) ? parse(v.priority) : Number(v.priority), 'apply-to': v['apply-to'], definition: definitionOf(kind, v) });

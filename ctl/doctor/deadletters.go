@@ -42,23 +42,11 @@ func (e *examination) deadLetters() {
 	}, e.explain)
 }
 
-// letterCycles names the queues that dead-letter into each other so that messages multiply. A cycle whose messages are
-// consumed before they expire or overflow does no harm, and gets only a note.
+// letterCycles names the queues that dead-letter into each other. That is only a note, because the repeats are dropped.
 func (e *examination) letterCycles() {
-	passedOn := map[admin.QueueName]bool{}
-	for _, q := range e.Outlook.Queues {
-		if left := e.Figures[q.ID].Discarded; left.Expired+left.OverLength > 0 {
-			passedOn[admin.QueueName{VHost: q.Vhost, Name: q.Name}] = true
-		}
-	}
 	var cycles subjects
-	severity := admin.SeverityNote
 	for _, vhost := range slices.Sorted(maps.Keys(e.LetterCycles)) {
 		for _, queues := range e.LetterCycles[vhost] {
-			active := slices.DeleteFunc(slices.Clone(queues), func(name string) bool { return !passedOn[admin.QueueName{VHost: vhost, Name: name}] })
-			if len(active) >= leastToMultiply {
-				severity = admin.SeverityWarning
-			}
 			others := queues[1:]
 			detail := "with " + strings.Join(others[:min(len(others), namedInCycle)], ", ")
 			if len(others) > namedInCycle {
@@ -67,20 +55,16 @@ func (e *examination) letterCycles() {
 			cycles.add(vhost, queues[0], detail)
 		}
 	}
-	e.addAbout(cycles, "cycle of dead letters can multiply messages", "cycles of dead letters can multiply messages", admin.Finding{
-		Kind: "dead_letters_multiply", Severity: severity,
+	e.addAbout(cycles, "group of queues dead-letters into itself", "groups of queues dead-letter into themselves", admin.Finding{
+		Kind: "dead_letters_multiply", Severity: admin.SeverityNote,
 		Cause: "These queues get each other's dead letters, and pass them on when they expire or overflow. " +
-			"Each round makes more copies, and no alarm holds that back.",
+			"Warren drops the letters that would only repeat a message there, but other queues behind the exchange get a letter from each of them.",
 		Cure: "Unbind the queues from their dead letter exchange, or give them one that leads only to queues without a dead letter exchange.",
 	}, func(s admin.Subject) string { return e.ctl("list_bindings", "-p", s.VHost) })
 }
 
-const (
-	// namedInCycle is how many further queues of a cycle a finding names.
-	namedInCycle = 5
-	// leastToMultiply is how many queues of a cycle must pass messages on, so that one message becomes many.
-	leastToMultiply = 3
-)
+// namedInCycle is how many further queues of a cycle a finding names.
+const namedInCycle = 5
 
 // delayedMessages finds the messages of x-delayed-message exchanges that are due, and that a queue does not take.
 func (e *examination) delayedMessages() {

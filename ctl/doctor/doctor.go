@@ -43,7 +43,7 @@ type Facts struct {
 	// Earlier are the figures of a moment before, of the queues that kept dead letters then.
 	Earlier  map[uint64]info.Figures
 	Policies []*state.Policy
-	// LetterCycles are, by virtual host, the groups of queues whose dead letters go round and multiply.
+	// LetterCycles are, by virtual host, the groups of queues whose dead letters go round.
 	LetterCycles map[string][][]string
 	// Upstreams are the parameters of federation.
 	Upstreams []*state.Parameter

@@ -66,22 +66,8 @@ func keptLetters(before, after, died uint64) func(*Facts) {
 	}
 }
 
-// letterCycle adds a cycle of three queues, in some of which messages have expired.
-func letterCycle(expiring int) func(*Facts) {
-	return func(f *Facts) {
-		names := []string{"x", "y", "z"}
-		f.LetterCycles = map[string][][]string{"/": {names}}
-		for i, name := range names {
-			q := *f.Outlook.Queues[0]
-			q.ID, q.Name = uint64(2+i), name
-			figures := info.Figures{Known: true}
-			if i < expiring {
-				figures.Discarded.Expired = 1
-			}
-			f.Outlook.Queues, f.Figures[q.ID] = append(f.Outlook.Queues, &q), figures
-		}
-	}
-}
+// letterCycle adds three queues that dead-letter into each other.
+func letterCycle(f *Facts) { f.LetterCycles = map[string][][]string{"/": {{"x", "y", "z"}}} }
 
 func TestEmptyNodeIsNotTakenForAnElection(t *testing.T) {
 	f := healthy()
@@ -166,8 +152,7 @@ func TestFindings(t *testing.T) {
 			f.QueueCount = 10
 			reporting(func(r *admin.NodeReport) { r.Status.QueueLimit = 10 })(f)
 		}, "critical queue_limit"},
-		{letterCycle(3), "warning dead_letters_multiply"},
-		{letterCycle(2), "note dead_letters_multiply"},
+		{letterCycle, "note dead_letters_multiply"},
 		{keptLetters(3, 3, 0), "warning dead_letters_stuck"},
 		{keptLetters(3, 5, 2), "warning dead_letters_stuck"},
 		{keptLetters(3, 5, 100), ""},

@@ -12,6 +12,7 @@ import (
 	"warren/dataplane/broker/proposer"
 	"warren/dataplane/broker/queuehost"
 	"warren/dataplane/broker/queueproxy"
+	"warren/dataplane/broker/routing"
 	"warren/dataplane/broker/session"
 	"warren/dataplane/door"
 	"warren/dataplane/exchange"
@@ -96,6 +97,11 @@ func (c clientSide) Route(vhost string, m *message.Message, s *exchange.Scratch,
 // Queue implements deadletter.Targets.
 func (c clientSide) Queue(vhost, name string) (*state.Queue, bool) {
 	return c.inc.routes.Queue(vhost, name)
+}
+
+// BindingTimes implements deadletter.Targets.
+func (c clientSide) BindingTimes(vhost, queue string) routing.BindingTimes {
+	return c.inc.routes.BindingTimes(vhost, queue)
 }
 
 // MayRelease implements deadletter.Targets.

@@ -80,7 +80,7 @@ func newIncarnation(n *Node, again bool) *incarnation {
 	n.meta.LimitQueues(n.cfg.Replication.MaxQueues())
 	n.meta.LimitSessions(n.cfg.MQTT.SessionLimit)
 	inc.routes = routing.New(inc.log)
-	inc.routes.Node = inc.self.Name
+	inc.routes.Node, inc.routes.Now = inc.self.Name, n.Time
 	host := inc.hostConfig(again)
 	if n.cfg.Replication.KeepSlowMirrors {
 		host.ReplaceLeader = nil

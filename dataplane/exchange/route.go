@@ -17,7 +17,14 @@ type Scratch struct {
 	matcher matcher
 
 	remembered []string // exchanges
+	picked     bool
 }
+
+// Picked reports whether the message that was routed last has passed an exchange that picks one of its bindings, by chance or by a hash.
+func (s *Scratch) Picked() bool { return s.picked }
+
+// Indirect reports whether the message that was routed last has passed more than one exchange.
+func (s *Scratch) Indirect() bool { return len(s.visited) > 1 }
 
 // smallSet is up to how many queues a linear search for duplicates is quicker than a map.
 const smallSet = 16
@@ -56,7 +63,7 @@ func (t *Table) Route(s *Scratch, m Message) ([]string, error) {
 func (s *Scratch) reset() {
 	s.queues, s.visited, s.pending, s.held = s.queues[:0], s.visited[:0], s.pending[:0], s.held[:0]
 	clear(s.seen)
-	s.headers, s.asked, s.remembered = nil, false, s.remembered[:0]
+	s.headers, s.asked, s.remembered, s.picked = nil, false, s.remembered[:0], false
 }
 
 // visit has an exchange gone through, unless it was already.
@@ -119,13 +126,16 @@ func (e *entry) route(s *Scratch, m *Message) bool {
 		s.remember(e, m)
 		return s.addTargets(&e.all)
 	case Random:
+		s.picked = true
 		if n := e.all.len(); n > 0 {
 			s.addTarget(e.all.list[s.Pick%uint64(n)].target)
 		}
 		return e.all.len() > 0
 	case LocalRandom:
+		s.picked = true
 		return e.routeLocally(s, m)
 	case ConsistentHash, ModulusHash:
+		s.picked = true
 		return e.routeHash(s, m)
 	case Headers:
 		return e.routeHeaders(s, m)

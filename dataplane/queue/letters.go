@@ -7,6 +7,7 @@ import (
 	"warren/dataplane/queue/deque"
 	"warren/dataplane/queue/protocol"
 	"warren/dataplane/traffic"
+	"warren/metadata/clock"
 )
 
 // Dead letters. A message that dies while there is a dead letter exchange stays where it is, neither ready nor
@@ -28,6 +29,8 @@ type Letter struct {
 	// Restored: the message is of a restore that has not ended. Its targets are to keep it on disk, also if it is
 	// transient.
 	Restored bool
+	// Arrived is the earliest time at which the message may have come to the queue, or 0 if that is unknown. The owner sets it.
+	Arrived clock.Even
 }
 
 // ID is the origin under which a letter of the queue is published.

@@ -10,9 +10,9 @@ import (
 	rabbit "github.com/rabbitmq/amqp091-go"
 )
 
-// The sink gets the message, and a letter for each way through the other queues.
+// The sink gets the message, and one letter from each of the other queues.
 func TestStagedDeadLettersMultiplyOnlySoFar(t *testing.T) {
-	for queues, want := range map[int]int{3: 1 + 3 + 6 + 6, 12: 1 + 12 + 12*11} {
+	for queues, want := range map[int]int{3: 1 + 3, 12: 1 + 12} {
 		stageOn(t, 1, func(t *testing.T, c *Cluster) {
 			ch := c.Nodes[0].channel()
 			declareQueue(t, ch, "sink", nil)

@@ -1,8 +1,6 @@
 package deadletter
 
 import (
-	"slices"
-
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/routing"
 	"warren/dataplane/broker/tables"
@@ -43,8 +41,8 @@ func (o *Outbox) address(l *queue.Letter, died clock.Reading) addressed {
 }
 
 // route makes the message of a letter, with its x-death header, and routes it through the dead letter exchange. It
-// leaves out the queues with which the letter would close a cycle, and in a storm (storm.go) all that dead-letter
-// themselves. Delayed and released messages have routes of their own.
+// leaves out the queues with which the letter would close a cycle, and those that would only pass a repeat
+// round (repeats.go). Delayed and released messages have routes of their own.
 func (o *Outbox) route(l *queue.Letter, died clock.Reading) addressed {
 	q, to := o.q, o.to
 	if !to.On {
@@ -74,7 +72,7 @@ func (o *Outbox) route(l *queue.Letter, died clock.Reading) addressed {
 		m.Hops = hops
 	}
 	a := addressed{message: m}
-	var passed []string
+	passed := 0
 	var all []*state.Queue
 	err = o.targets.Route(q.Vhost, &m, o.scratch, func(t *state.Queue) {
 		if m.Exchange == "" && routing.IsBridgeQueue(t.Name) { // no user is there whose rights could be asked
@@ -82,18 +80,14 @@ func (o *Outbox) route(l *queue.Letter, died clock.Reading) addressed {
 		}
 		if property.Cycles(headers, hops, t.Name) {
 			a.misses = append(a.misses, o.losses.cycle.miss("dead letter dropped: "+o.cycleCause(), "reason", reason, "target", t.Name))
-			passed = append(passed, t.Name)
+			passed++
 			return
 		}
 		all = append(all, t)
 	})
-	if len(passed) > 0 {
-		sinks := slices.DeleteFunc(slices.Clone(all), deadLetters)
-		if storms(headers, m.Exchange, passed, len(all)-len(sinks)) {
-			all, a.misses = sinks, append(a.misses, o.losses.cycle.miss("dead letter dropped: many queues that are bound to their own "+
-				"dead letter exchange multiply it; give them another one", "exchange", m.Exchange))
-		}
-	}
+	search := repeatSearch{Outbox: o, letter: l, died: died, message: &m, headers: headers, hops: hops}
+	all, repeats := search.withoutRepeats(all, passed)
+	a.misses = append(a.misses, repeats...)
 	for _, t := range all {
 		a.targets = append(a.targets, backingqueue.ID(t.ID))
 		if to.Keep && state.IsHistoryQueue(t.Name) {

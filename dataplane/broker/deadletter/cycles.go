@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 
-	"warren/dataplane/broker/declare"
 	"warren/dataplane/broker/routing"
 	"warren/dataplane/loss"
 	"warren/metadata/state"
@@ -19,19 +18,15 @@ const (
 )
 
 // MultiplyingCycles finds the groups of queues in a virtual host that pass dead letters round by themselves, through a time to live or a
-// length limit, so that one message reaches a queue several times. Each group is sorted. view is held only for single lookups.
+// length limit, so that one message is routed to a queue several times. Each group is sorted. view is held only for single lookups.
 func MultiplyingCycles(view func(func(*state.State)), vhost string) (cycles [][]string) {
 	c := cycleSearch{view: view, vhost: vhost, passing: map[string]*loss.Queue{}, reached: map[loss.Address]map[string]bool{}}
 	var queues []*state.Queue
 	view(func(s *state.State) { queues = s.VhostQueues(vhost) })
 	for _, q := range queues {
-		args, _ := declare.Arguments(q.Arguments) // arguments that cannot be read have no effect
-		set := declare.SettingsOf(q, args)
-		facts := Facts(vhost, set)
-		overflows := facts.Limits != (loss.Limits{}) && !facts.Refuses
-		if facts.DeadLetters != nil && (overflows || set.TTL.OrNil() != nil) {
+		if set := settingsOf(q); forwardsByItself(set) {
 			// A full queue passes on one message for each that arrives, as if that one had expired.
-			c.passing[q.Name] = &loss.Queue{Expires: true, DeadLetters: facts.DeadLetters}
+			c.passing[q.Name] = &loss.Queue{Expires: true, DeadLetters: Facts(vhost, set).DeadLetters}
 		}
 	}
 	named, trials := map[string]bool{}, 0

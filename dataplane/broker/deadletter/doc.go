@@ -14,6 +14,7 @@
 //   - A letter is parked once it waits. The outbox keeps no message, and reads it from the source for each further
 //     attempt.
 //   - A queue keeps its letters if they must not be dropped: they wait for a route and for room.
+//   - A loop is a group of queues that pass letters to each other without a consumer, by a time to live or a length limit.
 //   - A miss is a reason why a letter does not reach a queue.
 //   - An interval is the time between two calls of Outbox.Retry, and the outbox's unit of time.
 package deadletter

@@ -23,6 +23,7 @@ const (
 type dropping struct {
 	count       int64
 	first, last clock.Even
+	offset      int64 // of real time, at last
 	// unrouted is the latest dropped letter without its body. It is nil if that letter had a route and was refused.
 	unrouted *queue.Letter
 }
@@ -34,18 +35,18 @@ func (d *dropping) over(now clock.Even) bool {
 
 // drop notes for Dropping that a letter has reached no queue. unrouted is the letter if it had no route, and nil if its
 // targets refused it.
-func (o *Outbox) drop(now clock.Even, unrouted *queue.Letter) {
+func (o *Outbox) drop(now clock.Reading, unrouted *queue.Letter) {
 	if o.to.Due { // such a message is like any other publish that nobody has asked for
 		return
 	}
 	d := &o.dropping
-	if d.over(now) {
-		*d = dropping{first: now}
+	if d.over(now.Even) {
+		*d = dropping{first: now.Even}
 	}
 	d.count++
-	d.last, d.unrouted = now, nil
+	d.last, d.offset, d.unrouted = now.Even, now.Offset(), nil
 	if unrouted != nil {
-		d.unrouted = &queue.Letter{Position: unrouted.Position, Reason: unrouted.Reason}
+		d.unrouted = &queue.Letter{Position: unrouted.Position, Reason: unrouted.Reason, Arrived: unrouted.Arrived}
 		from, to := &unrouted.Message, &d.unrouted.Message
 		*to = *from
 		to.Body, to.Properties = nil, bytes.Clone(from.Properties)
@@ -68,7 +69,7 @@ func (o *Outbox) Dropping(q *state.Queue, to declare.DeadLetters, now clock.Even
 		return found
 	}
 	trial := Outbox{targets: o.targets, scratch: o.scratch, q: q, to: to}
-	a := trial.route(d.unrouted, clock.Reading{Even: now})
+	a := trial.route(d.unrouted, clock.Reading{Even: now, Real: clock.Real(int64(now) + d.offset)})
 	if len(a.targets) > 0 {
 		*d = dropping{}
 		return nil

@@ -21,6 +21,19 @@ func Facts(vhost string, set declare.Settings) *loss.Queue {
 	return q
 }
 
+// settingsOf returns what a queue's arguments and policies say.
+func settingsOf(q *state.Queue) declare.Settings {
+	args, _ := declare.Arguments(q.Arguments) // arguments that cannot be read have no effect
+	return declare.SettingsOf(q, args)
+}
+
+// forwardsByItself reports whether a queue passes on the dead letters that it gets, without a consumer: by its time to live or its
+// length limit. A dead letter has no expiration of its own.
+func forwardsByItself(set declare.Settings) bool {
+	overflows := (set.MaxLength.Set || set.MaxBytes.Set) && set.Overflow != queue.RejectPublish
+	return set.DeadLetters.On && (overflows || set.TTL.Set)
+}
+
 // Prospect reports whether the dead letters of a queue may reach another queue, and names the targets that have a
 // length limit.
 func Prospect(s *state.State, source *state.Queue) (routed bool, bounded []string) {
@@ -30,8 +43,7 @@ func Prospect(s *state.State, source *state.Queue) (routed bool, bounded []strin
 		if !exists || state.IsHistoryQueue(q.Name) {
 			return nil
 		}
-		args, _ := declare.Arguments(q.Arguments) // arguments that cannot be read have no effect
-		facts := Facts(q.Vhost, declare.SettingsOf(q, args))
+		facts := Facts(q.Vhost, settingsOf(q))
 		if q.ID != source.ID {
 			if facts.Limits != (loss.Limits{}) {
 				bounded = append(bounded, q.Name)

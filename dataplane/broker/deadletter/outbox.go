@@ -6,6 +6,7 @@ import (
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/declare"
+	"warren/dataplane/broker/routing"
 	"warren/dataplane/exchange"
 	"warren/dataplane/message"
 	"warren/dataplane/queue"
@@ -21,6 +22,8 @@ type Targets interface {
 	Route(vhost string, m *message.Message, s *exchange.Scratch, each func(*state.Queue)) error
 	// Queue finds a queue by its name.
 	Queue(vhost, name string) (*state.Queue, bool)
+	// BindingTimes says when a queue was bound.
+	BindingTimes(vhost, queue string) routing.BindingTimes
 	// MayRelease returns why a message in a table of sessions must not be published any more.
 	MayRelease(vhost string, stored *message.Message) error
 	// Publish sends a letter to a queue, and again to each new master of it, until Confirm or Forget. again: it may have been sent before.
@@ -50,6 +53,8 @@ type Outbox struct {
 	underway map[backingqueue.OriginID]*letter
 	losses   losses
 	dropping dropping
+	// forwardings caches forwardingOf by the queue's ID.
+	forwardings map[uint64]forwarding
 	// flights holds the interval in which each flight began.
 	flights map[flight]uint64
 	lines   map[backingqueue.ID]*line
@@ -63,9 +68,10 @@ type Outbox struct {
 type letter struct {
 	at     protocol.Position
 	died   clock.Reading
-	size   int64  // body
-	weight int64  // the whole message
-	order  uint64 // in lines
+	came   clock.Even // queue.Letter.Arrived
+	size   int64      // body
+	weight int64      // the whole message
+	order  uint64     // in lines
 	// targets are the queues that the letter is addressed to, and missing those for which it still waits.
 	targets []backingqueue.ID
 	missing map[backingqueue.ID]bool
@@ -90,13 +96,13 @@ func (o *Outbox) Send(q *state.Queue, to declare.DeadLetters, l *queue.Letter, n
 	o.lose(now.Even, a.misses...)
 	if len(a.targets) == 0 && !to.Keep {
 		o.source.LetterLost(l.Position)
-		o.drop(now.Even, l)
+		o.drop(now, l)
 		return false
 	}
 	if o.underway == nil {
 		o.underway, o.flights, o.lines = map[backingqueue.OriginID]*letter{}, map[flight]uint64{}, map[backingqueue.ID]*line{}
 	}
-	sent := &letter{at: l.Position, died: now, size: int64(len(l.Message.Body)), order: o.nextOrder(), missing: map[backingqueue.ID]bool{}}
+	sent := &letter{at: l.Position, died: now, came: l.Arrived, size: int64(len(l.Message.Body)), order: o.nextOrder(), missing: map[backingqueue.ID]bool{}}
 	sent.weight = int64(message.Size(&l.Message))
 	o.underway[l.ID(o.queue)] = sent
 	o.dispatch(sent, a, l.Again)
@@ -241,7 +247,7 @@ func (o *Outbox) Answered(target backingqueue.ID, id backingqueue.OriginID, code
 	if !l.arrived {
 		o.source.LetterLost(l.at)
 		if code == protocol.ErrRefused {
-			o.drop(l.died.Even, nil)
+			o.drop(l.died, nil)
 		}
 	}
 	return Delivered, l.at

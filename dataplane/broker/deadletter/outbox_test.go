@@ -10,6 +10,7 @@ import (
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/declare"
+	"warren/dataplane/broker/routing"
 	"warren/dataplane/door"
 	"warren/dataplane/exchange"
 	"warren/dataplane/message"
@@ -58,6 +59,10 @@ func (f *fakeTargets) Confirm(target backingqueue.ID, letter backingqueue.Origin
 	f.note("confirm", target, letter)
 }
 func (f *fakeTargets) Queue(string, string) (*state.Queue, bool) { return nil, false }
+
+func (f *fakeTargets) BindingTimes(string, string) routing.BindingTimes {
+	return routing.BindingTimes{}
+}
 
 func (f *fakeTargets) MayRelease(string, *message.Message) error { return nil }
 

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 
 	"warren/dataplane/backingqueue"
+	"warren/dataplane/broker/routing"
 	"warren/dataplane/exchange"
 	"warren/dataplane/message"
 	"warren/dataplane/origin"
@@ -111,6 +112,9 @@ func (n *node) DeleteUnused(ctx context.Context, q *state.Queue) error {
 	_, err := n.w.Propose(ctx, &state.DeleteQueue{Vhost: q.Vhost, Name: q.Name, ID: q.ID})
 	return err
 }
+
+// BindingTimes implements deadletter.Targets.
+func (n *node) BindingTimes(string, string) routing.BindingTimes { return routing.BindingTimes{} }
 
 // Route implements deadletter.Targets: the routing key names the queues, one letter each.
 func (n *node) Route(_ string, m *message.Message, _ *exchange.Scratch, each func(*state.Queue)) error {

@@ -38,6 +38,7 @@ func (l *letters) send(letter *queue.Letter) {
 			l.c.process.FailedBefore()
 		}
 	}
+	letter.Arrived = l.c.replica.Arrivals().Of(letter.Position.Seq, l.c.now).From
 	if !l.out.Send(l.c.q, l.to, letter, clock.Read(l.c.host.cfg.Clock)) {
 		l.nowhere = append(l.nowhere, letter.Position)
 	}

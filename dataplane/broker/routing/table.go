@@ -14,6 +14,7 @@ import (
 	"warren/dataplane/exchange"
 	"warren/dataplane/message"
 	"warren/dataplane/message/property"
+	"warren/metadata/clock"
 	"warren/metadata/policy"
 	"warren/metadata/state"
 )
@@ -23,7 +24,9 @@ import (
 type Table struct {
 	// Node is the name of the node that routes. It is set before the first use.
 	Node string
-	log  *slog.Logger
+	// Now reads the cluster's time. It is set before the first use; without it, all BindingTimes are 0.
+	Now func() clock.Even
+	log *slog.Logger
 
 	mu     sync.RWMutex
 	vhosts map[string]*vhost
@@ -38,6 +41,9 @@ type vhost struct {
 	exchanges map[string]Exchange
 	queues    map[string]*state.Queue
 	taps
+
+	times          map[string]queueTimes // of the queues that were declared or bound since the table was loaded
+	exchangesBound clock.Even
 }
 
 // Exchange has the attributes of an exchange that decide what clients may do with it.
@@ -88,6 +94,7 @@ func (t *Table) Reload(s *state.State) {
 func (t *Table) Apply(c state.Change) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.noteTime(c)
 	switch c.Kind {
 	case state.QueueCreated, state.QueueChanged:
 		t.vhost(c.Queue.Vhost).queues[c.Queue.Name] = c.Queue
@@ -96,6 +103,7 @@ func (t *Table) Apply(c state.Change) {
 		queues := t.vhost(c.OldQueue.Vhost).queues
 		if now := queues[c.OldQueue.Name]; now != nil && now.ID == c.OldQueue.ID {
 			delete(queues, c.OldQueue.Name)
+			delete(t.vhost(c.OldQueue.Vhost).times, c.OldQueue.Name)
 		}
 		if name, own := c.OldQueue.HoldsFor(); own && t.vhost(c.OldQueue.Vhost).exchanges[name] != (Exchange{}) {
 			t.tellOwnQueueGone()
@@ -126,7 +134,9 @@ func (t *Table) Apply(c state.Change) {
 func (t *Table) vhost(name string) *vhost {
 	v := t.vhosts[name]
 	if v == nil {
-		v = &vhost{table: exchange.NewTable(), exchanges: map[string]Exchange{}, queues: map[string]*state.Queue{}}
+		v = &vhost{
+			table: exchange.NewTable(), exchanges: map[string]Exchange{}, queues: map[string]*state.Queue{}, times: map[string]queueTimes{},
+		}
 		t.vhosts[name] = v
 	}
 	return v

@@ -161,13 +161,34 @@ func DiedIn(headers field.Table, queue string) bool {
 	})
 }
 
-// CameBy tells whether a message had come through an exchange when it died in a queue.
-func CameBy(headers field.Table, queue, exchange string) bool {
+// Stay is how a message came to a queue in which it has died.
+type Stay struct {
+	Queue, Exchange, Key string
+	// After is a time that is not later than the message's arrival, or 0 if x-death has none.
+	After field.Timestamp
+}
+
+// Path returns the queues in which a message has died since a client last published or rejected it, the newest first. hops is as in Cycles.
+func Path(headers field.Table, hops uint8) (path []Stay) {
 	deaths, _ := headers["x-death"].([]any)
-	return slices.ContainsFunc(deaths, func(e any) bool {
-		t, _ := e.(field.Table)
-		return t["queue"] == queue && t["exchange"] == exchange
-	})
+	for i, e := range deaths {
+		death, _ := e.(field.Table)
+		keys, _ := death["routing-keys"].([]any)
+		if hops < message.MaxHops && i == int(hops) || death["reason"] == "rejected" || len(keys) == 0 {
+			break
+		}
+		var stay Stay
+		stay.Queue, _ = death["queue"].(string)
+		stay.Exchange, _ = death["exchange"].(string)
+		stay.Key, _ = keys[0].(string)
+		// An entry that counts several deaths describes the first one, which the next entry may have followed.
+		if count, _ := field.Integer(death["count"]); count == 1 && i+1 < len(deaths) {
+			previous, _ := deaths[i+1].(field.Table)
+			stay.After, _ = previous["time"].(field.Timestamp)
+		}
+		path = append(path, stay)
+	}
+	return path
 }
 
 // WithDeliveryCount is the message with the header x-delivery-count, as RabbitMQ's quorum queues send it: how often the message was given

@@ -82,6 +82,7 @@ func runServer(cc *cli.Context, env Env, run launch.Run) error {
 	if err != nil {
 		return err
 	}
+	recordVolumes(s, env)
 	removePIDFile, err := writePIDFile(pidFile(env), env.Getenv)
 	if err != nil {
 		s.Log.Warn("process id not written; rabbitmqctl wait will not find it", "node", s.Node, "error", err)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 
 	"warren/ctl/launch"
 	"warren/ctl/locate"
@@ -65,6 +66,9 @@ func dataDir(flag, node string, env Env) (string, error) {
 func checkData(s *launch.Config, flag string, env Env) error {
 	layout, inImage := volume.Of(env.Getenv)
 	node, dir := s.Node, s.DataDir
+	if err := volume.NewGuard(dir, env.Getenv).Check(); err != nil {
+		return err // no error of the configuration, so a service manager tries again until the volume is mounted
+	}
 	if !inImage || flag != "" {
 		if volume.IsRabbitMQ(dir) {
 			s.DataNotes = []string{volume.RabbitMQNote(dir)}
@@ -81,6 +85,19 @@ func checkData(s *launch.Config, flag string, env Env) error {
 		return configError(err)
 	}
 	return nil
+}
+
+// recordVolumes notes which volumes hold the node's data, so that checkData refuses a later start without them.
+func recordVolumes(s launch.Config, env Env) {
+	guard := volume.NewGuard(s.DataDir, env.Getenv)
+	replaced, err := guard.Record()
+	for _, point := range replaced {
+		s.Log.Warn("the volume lacks the data that the node had there, so the node takes it for a new disk", "node", s.Node, "path", point)
+	}
+	if err != nil && !(guard.InContainer && errors.Is(err, syscall.EROFS)) { // a read-only container has no place for a note
+		s.Log.Warn("the node may not notice at a later start that its volume is missing; let it write to "+volume.NotesDir,
+			"node", s.Node, "error", err)
+	}
 }
 
 func logDataNotes(s launch.Config) {

@@ -1,6 +1,8 @@
-// Package volume finds a node's data in a container, whose volume may be in any of the places that RabbitMQ's image
-// uses. Data go where the volume is, and a node never starts empty in silence beside data that look like its own.
-// The package only reads, so that a node and its tools come to the same answers.
+// Package volume finds a node's data on a container's volume, and keeps any node from starting while its volume is missing.
+//
+// A container's volume may be in any of the places that RabbitMQ's image uses. Data go where the volume is, and a node never starts
+// empty in silence beside data that look like its own. A [Layout] only reads, so that a node and its tools come to the same answers.
+// A [Guard] notes outside each volume that the node's data are on it.
 package volume
 
 import (

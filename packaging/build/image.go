@@ -123,7 +123,7 @@ func (r release) layer(binary string, docs []item, sh shell, work string) (v1.La
 	// Any user may run the node, as in RabbitMQ's image. A new volume gets the mode of the directory that it covers.
 	for _, dir := range []string{
 		"var/lib/rabbitmq", "var/lib/rabbitmq/mnesia", "var/log/rabbitmq", "etc/rabbitmq", "etc/rabbitmq/conf.d", "etc/warren",
-		"opt/rabbitmq/plugins",
+		"opt/rabbitmq/plugins", "var/lib/warren-volumes",
 	} {
 		items = append(items, item{path: dir, mode: 0o777 | os.ModeSticky, uid: user})
 	}

@@ -8,7 +8,7 @@ fi
 # Messages, configuration and logs stay until the package is purged.
 if [ "$1" = purge ]; then
 	deb-systemd-helper purge warren.service >/dev/null 2>&1 || :
-	rm -rf /var/lib/warren /var/log/warren /etc/warren
+	rm -rf /var/lib/warren /var/lib/warren-volumes /var/log/warren /etc/warren
 	if getent passwd warren >/dev/null; then
 		userdel warren
 	fi

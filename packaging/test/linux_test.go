@@ -83,7 +83,7 @@ func TestDebian(t *testing.T) {
 	}
 	h.logsAndSettings()
 	h.run("apt-get purge -y warren")
-	if left := h.run("for f in /var/lib/warren /var/log/warren /etc/warren /usr/bin/warren; do [ ! -e $f ] || echo $f; done; getent passwd warren || :"); left != "" {
+	if left := h.run("for f in /var/lib/warren /var/lib/warren-volumes /var/log/warren /etc/warren /usr/bin/warren; do [ ! -e $f ] || echo $f; done; getent passwd warren || :"); left != "" {
 		t.Errorf("the purge left %s", left)
 	}
 }

@@ -23,6 +23,8 @@ type NodeActivity struct {
 	Deaths  []info.Deaths  `json:"deaths"`
 	// AbandonedLetters is how many dead letters were deleted with their queues.
 	AbandonedLetters uint64 `json:"abandoned_letters,omitempty"`
+	// ExpiredWithQueues is how many messages were deleted because their queues expired.
+	ExpiredWithQueues uint64 `json:"expired_with_queues,omitempty"`
 	// Defects is how often a queue or its ring has seen something that its protocol excludes.
 	Defects uint64 `json:"defects,omitempty"`
 	// Protocols is Traffic by the protocols of the clients.

@@ -64,6 +64,8 @@ func (c *collector) global(f figures) {
 	}
 	c.sendAs("warren_dead_letters_abandoned_total", "Dead letters that were deleted with their queue before their targets had them",
 		float64(f.AbandonedLetters), label())
+	c.sendAs("warren_messages_expired_with_queue_total", "Messages that were deleted because their unused queue or MQTT session expired",
+		float64(f.ExpiredWithQueues), label())
 	c.sendAs("warren_protocol_defects_total", "Times that a queue or its ring saw something that its protocol excludes, which shows a bug",
 		float64(f.Defects), label())
 	// Dead letters are never lost here, but alerts select those of classic queues by at_most_once.

@@ -233,6 +233,7 @@ func (a runtimeAdmin) environment(context.Context, admin.None) (out []admin.Sett
 func (a runtimeAdmin) activity(context.Context, admin.None) (admin.NodeActivity, error) {
 	out := admin.NodeActivity{Churn: a.n.Traffic.Messages(a.n.Traffic.Node), Traffic: a.n.Traffic.Sums(), Sizes: a.n.Traffic.Sizes()}
 	out.AbandonedLetters = a.n.Traffic.Deaths.Abandoned()
+	out.ExpiredWithQueues = a.n.Traffic.Deaths.ExpiredWithQueues()
 	out.Defects = a.n.Traffic.Defects.Load()
 	out.Deaths, out.Protocols = a.n.Traffic.Deaths.All(), a.n.Traffic.Protocols()
 	out.QueueTypes, out.Streams = a.n.Traffic.QueueTypes(), a.n.Traffic.Streams.All()

@@ -25,9 +25,13 @@ func (c clientSide) DeleteUnused(ctx context.Context, q *state.Queue) error {
 	if q.Protected || c.inc.node.mayBeAwaited(ctx, q) {
 		return queuehost.ErrKept
 	}
-	err := c.inc.sessions.DeleteExpired(ctx, q)
+	messages, err := c.inc.sessions.DeleteExpired(ctx, q)
 	if errors.Is(err, protocol.ErrInUse) {
 		return queuehost.ErrKept
+	}
+	if err == nil && messages > 0 {
+		c.inc.node.Traffic.Deaths.ExpireWithQueue(messages)
+		c.inc.log.Warn("unused queue has expired, and its messages are deleted with it", "vhost", q.Vhost, "queue", q.Name, "messages", messages)
 	}
 	return err
 }

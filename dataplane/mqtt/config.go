@@ -23,7 +23,8 @@ type Config struct {
 	LoginTimeout                 time.Duration
 
 	Prefetch         uint16 // messages with QoS 1 or 2 that a client may leave unanswered; at least 1
-	MaxSessionExpiry uint32 // seconds, or Forever
+	SessionExpiry    uint32 // of a persistent session before MQTT 5; seconds, or Forever
+	MaxSessionExpiry uint32 // the most that a client of MQTT 5 gets; seconds, or Forever
 	MaxKeepAlive     uint16 // seconds, for clients of MQTT 5; 0: no limit
 	Quorum           bool   // the queue of a persistent session is a quorum queue
 	MailboxLimit     int    // messages with QoS 0 that wait for a client that does not read; 0: only the hard limit holds

@@ -100,7 +100,7 @@ func (c *conn) identify(p *packet.Packet) error {
 	case c.version == packet.V5:
 		c.session.expiry = min(p.Properties.Number(packet.SessionExpiry, 0), c.cfg.MaxSessionExpiry)
 	case !l.Clean:
-		c.session.expiry = c.cfg.MaxSessionExpiry
+		c.session.expiry = c.cfg.SessionExpiry
 	}
 	return nil
 }

@@ -21,6 +21,7 @@ const (
 type Deaths struct {
 	classic, quorum [info.Causes][fates]atomic.Uint64
 	abandoned       atomic.Uint64
+	withQueue       atomic.Uint64
 }
 
 // Abandon adds n dead letters that were deleted with their queue before their targets had them. It may be called on nil.
@@ -32,6 +33,12 @@ func (d *Deaths) Abandon(n uint64) {
 
 // Abandoned returns their count.
 func (d *Deaths) Abandoned() uint64 { return d.abandoned.Load() }
+
+// ExpireWithQueue adds n messages that were deleted because their queue has expired.
+func (d *Deaths) ExpireWithQueue(n uint64) { d.withQueue.Add(n) }
+
+// ExpiredWithQueues returns their count.
+func (d *Deaths) ExpiredWithQueues() uint64 { return d.withQueue.Load() }
 
 // Count adds n messages of a classic or a quorum queue. It may be called on nil.
 func (d *Deaths) Count(cause info.Cause, quorum bool, fate Fate, n uint64) {

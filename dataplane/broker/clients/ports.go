@@ -124,7 +124,7 @@ func (s *Server) mqttConfig() *mqtt.Config {
 	return &mqtt.Config{
 		Anonymous: c.Anonymous, DefaultUser: c.DefaultUser, DefaultPassword: string(c.DefaultPassword),
 		CertLogin: c.CertLogin, IgnoreColons: c.IgnoreColons, VHost: c.VHost, Exchange: c.Exchange, Sparkplug: c.Sparkplug,
-		LoginTimeout: c.LoginTimeout, Prefetch: c.Prefetch, MaxSessionExpiry: c.MaxSessionExpiry,
+		LoginTimeout: c.LoginTimeout, Prefetch: c.Prefetch, SessionExpiry: c.SessionExpiry, MaxSessionExpiry: c.MaxSessionExpiry,
 		MaxKeepAlive: c.MaxKeepAlive, Quorum: c.Quorum, MailboxLimit: c.MailboxLimit, TopicAliases: c.TopicAliases,
 		RetainsNothing: c.RetainedLimit == 0 || c.RetainedBytes == 0,
 		MaxConnect:     c.MaxConnect, MaxPacket: c.MaxPacket, Mapping: s.mappedVHost, Stalls: s.cfg.Stalls,

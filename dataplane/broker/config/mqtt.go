@@ -20,14 +20,17 @@ type MQTT struct {
 	Exchange     string
 	Sparkplug    bool
 
-	Prefetch         uint16
-	MaxSessionExpiry uint32 // seconds; math.MaxUint32: no limit
-	MaxKeepAlive     uint16 // seconds; 0: no limit
-	Quorum           bool   // the queue of a persistent session is a quorum queue
-	MailboxLimit     int
-	TopicAliases     uint16
-	MaxConnect       int // bytes of a CONNECT
-	MaxPacket        int // bytes of any later packet
+	// SessionExpiry is the lifetime of a persistent session whose client cannot ask for one, and MaxSessionExpiry is the most that a client
+	// of MQTT 5 gets. Both are seconds, and math.MaxUint32 means for ever. One key sets both.
+	SessionExpiry, MaxSessionExpiry uint32
+
+	Prefetch     uint16
+	MaxKeepAlive uint16 // seconds; 0: no limit
+	Quorum       bool   // the queue of a persistent session is a quorum queue
+	MailboxLimit int
+	TopicAliases uint16
+	MaxConnect   int // bytes of a CONNECT
+	MaxPacket    int // bytes of any later packet
 
 	// SessionLimit bounds the queues of sessions in the cluster, which do not count against cluster_queue_limit.
 	SessionLimit int
@@ -41,12 +44,15 @@ const (
 	maxMQTTPacket   = 1<<28 - 1 // what the protocol's length can say
 	maxMQTTPrefetch = 1024
 	noopStore       = "rabbit_mqtt_retained_msg_store_noop"
+	// defaultSessionExpiry outlasts a long outage of a device, and still keeps abandoned sessions from filling the disks.
+	defaultSessionExpiry = 30 * 24 * 60 * 60
 )
 
 func defaultMQTT() MQTT {
 	m := MQTT{
 		Serving: defaultServing(), Anonymous: true, VHost: "/", Exchange: "amq.topic", Prefetch: 10,
-		MaxSessionExpiry: 86400, MailboxLimit: 200, TopicAliases: 16, MaxConnect: 65536, MaxPacket: maxMQTTPacket,
+		SessionExpiry: defaultSessionExpiry, MaxSessionExpiry: math.MaxUint32,
+		MailboxLimit: 200, TopicAliases: 16, MaxConnect: 65536, MaxPacket: maxMQTTPacket,
 		SessionLimit: 200_000, RetainedLimit: 100_000, RetainedBytes: 256 << 20, WillGrace: 10 * time.Second,
 	}
 	m.Web.Binary, m.Web.Compress = true, true
@@ -69,7 +75,7 @@ func mqttFamily() family {
 }
 
 func mqttKeys() []key {
-	expiry, packet := func(c *Config) *uint32 { return &c.MQTT.MaxSessionExpiry }, number(1, maxMQTTPacket)
+	packet := number(1, maxMQTTPacket)
 	return append(mqttFamily().keys(),
 		value("mqtt.allow_anonymous", func(c *Config) *bool { return &c.MQTT.Anonymous }, flag()),
 		value("mqtt.ignore_colons_in_username", func(c *Config) *bool { return &c.MQTT.IgnoreColons }, flag()),
@@ -77,8 +83,8 @@ func mqttKeys() []key {
 		value("mqtt.exchange", func(c *Config) *string { return &c.MQTT.Exchange }, text()),
 		value("mqtt.sparkplug", func(c *Config) *bool { return &c.MQTT.Sparkplug }, flag()),
 		prefetchKey(),
-		value("mqtt.max_session_expiry_interval_seconds", expiry, sessionExpiry(1, "seconds")),
-		again("mqtt.subscription_ttl", value("", expiry, sessionExpiry(1000, "milliseconds"))),
+		sessionExpiryKey("mqtt.max_session_expiry_interval_seconds", sessionExpiry(1, "seconds")),
+		again("mqtt.subscription_ttl", sessionExpiryKey("", sessionExpiry(1000, "milliseconds"))),
 		value("mqtt.durable_queue_type", func(c *Config) *bool { return &c.MQTT.Quorum }, either("classic", "quorum")),
 		value("mqtt.mailbox_soft_limit", func(c *Config) *int { return &c.MQTT.MailboxLimit }, number(0, 1<<30)),
 		value("mqtt.topic_alias_maximum", func(c *Config) *uint16 { return &c.MQTT.TopicAliases }, number[uint16](0, 65535)),
@@ -101,6 +107,23 @@ func prefetchKey() key {
 		}
 		return k.set(p, wild, text)
 	}, k.show}
+}
+
+// sessionExpiryKey sets the lifetime of all sessions. It is shown only if it is set, because no value has the effect of the default.
+func sessionExpiryKey(name string, f form[uint32]) key {
+	k := value(name, func(c *Config) *uint32 { return &c.MQTT.SessionExpiry }, f)
+	set := func(p *parser, wild, text string) error {
+		if err := k.set(p, wild, text); err != nil {
+			return err
+		}
+		p.c.MQTT.MaxSessionExpiry = p.c.MQTT.SessionExpiry
+		return nil
+	}
+	return key{name, set, func(s *settings, c *Config) {
+		if c.MQTT.SessionExpiry == c.MQTT.MaxSessionExpiry {
+			k.show(s, c)
+		}
+	}}
 }
 
 // sessionExpiry is written in seconds, and read in a unit of which a second has perSecond. It rounds up, so that no

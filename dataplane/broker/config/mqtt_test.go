@@ -42,15 +42,17 @@ func TestMQTTPorts(t *testing.T) {
 
 func TestMQTTSessionExpiry(t *testing.T) {
 	for line, want := range map[string]uint32{
-		"":                                  86400,
-		"mqtt.subscription_ttl = 1800001":   1801,
-		"mqtt.subscription_ttl = undefined": math.MaxUint32,
+		"mqtt.subscription_ttl = 1800001":                       1801,
+		"mqtt.subscription_ttl = undefined":                     math.MaxUint32,
 		"mqtt.max_session_expiry_interval_seconds = 0":          0,
 		"mqtt.max_session_expiry_interval_seconds = 9999999999": math.MaxUint32,
 	} {
-		if got := mustParse(t, line).MQTT.MaxSessionExpiry; got != want {
-			t.Errorf("%q: %d, want %d", line, got, want)
+		if got := mustParse(t, line).MQTT; got.SessionExpiry != want || got.MaxSessionExpiry != want {
+			t.Errorf("%q: %d and at most %d, want %d", line, got.SessionExpiry, got.MaxSessionExpiry, want)
 		}
+	}
+	if got := mustParse(t, "").MQTT; got.SessionExpiry != 30*86400 || got.MaxSessionExpiry != math.MaxUint32 {
+		t.Errorf("by default: %d and at most %d, want 30 days and no limit", got.SessionExpiry, got.MaxSessionExpiry)
 	}
 	refused(t, "mqtt.max_session_expiry_interval_seconds = -1", "neither a number of seconds nor infinity")
 	refused(t, "warren.mqtt_max_keep_alive = 1500ms", "whole seconds")

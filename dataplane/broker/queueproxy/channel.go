@@ -340,9 +340,12 @@ func (c *Channel) PrepareDelete(ctx context.Context, p *Proxy, ifUnused, ifEmpty
 }
 
 // PrepareExpiry is PrepareDelete for a queue that has expired. Error: protocol.ErrInUse if it has been used since.
-func (c *Channel) PrepareExpiry(ctx context.Context, p *Proxy) error {
-	_, err := p.call(ctx, c, func(core *origin.Attachment) (uint64, error) { return core.PrepareExpiry(c.key) })
-	return err
+func (c *Channel) PrepareExpiry(ctx context.Context, p *Proxy) (messages uint64, err error) {
+	r, err := p.call(ctx, c, func(core *origin.Attachment) (uint64, error) { return core.PrepareExpiry(c.key) })
+	if err != nil {
+		return 0, err
+	}
+	return r.Messages, nil
 }
 
 // AbortDelete lets a queue go on after PrepareDelete.

@@ -190,14 +190,15 @@ func (s *Service) deleteQueue(
 	return messages, prepared, s.proposeDeletion(ctx, c, q, state.DeleteQueue{Owner: owner}, prepared)
 }
 
-// DeleteExpired deletes a queue whose master has found it unused. Error: protocol.ErrInUse if it has been used since.
-func (s *Service) DeleteExpired(ctx context.Context, q *state.Queue) error {
+// DeleteExpired deletes a queue whose master has found it unused, and returns how many messages the queue held.
+// Error: protocol.ErrInUse if it has been used since.
+func (s *Service) DeleteExpired(ctx context.Context, q *state.Queue) (messages uint64, err error) {
 	c := s.cfg.Queues.NewInternalChannel(nil)
 	defer c.Close(ctx)
-	if err := c.PrepareExpiry(ctx, s.proxy(q)); err != nil {
-		return err
+	if messages, err = c.PrepareExpiry(ctx, s.proxy(q)); err != nil {
+		return 0, err
 	}
-	return s.proposeDeletion(ctx, c, q, state.DeleteQueue{Expired: true}, true)
+	return messages, s.proposeDeletion(ctx, c, q, state.DeleteQueue{Expired: true}, true)
 }
 
 // proposeDeletion removes q from the metadata. If that fails and the master was prepared for the deletion, the master is told to

@@ -143,6 +143,9 @@ func (j *job) returnLinks(ctx context.Context, r record) (faults []string, err e
 			j.ledger.note(fmt.Sprintf("shovel '%s' has x-stream-offset %v in the old cluster, so that it skips nothing. "+
 				"RabbitMQ begins there at each of its starts", l.Name, start))
 		}
+		if l.Component == parameter.ComponentShovel {
+			l.Value = parameter.ShovelForRabbitMQ(l.Value)
+		}
 		if slices.ContainsFunc(theirs, l.same) {
 			continue
 		}

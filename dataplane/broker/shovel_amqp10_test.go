@@ -103,7 +103,7 @@ func TestShovel10KeepsWhatIsNotAccepted(t *testing.T) {
 		n[0].do(n[0].checkedShovel(from10 + strings.Replace(to10, "/queues/q", "/exchanges/amq.fanout", 1)))
 		says("amqp:not-found")
 		c.declare("from", nil).publish("from", "1", "2")
-		says("queue does not exist") // released
+		says("cannot route") // released
 		check(t, c.QueueBind("q", "", "amq.fanout", false, nil))
 		says("the destination refused it") // rejected
 		stopAll(n...)

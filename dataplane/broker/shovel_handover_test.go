@@ -232,6 +232,32 @@ func TestShovelMovesWhatItHoldsOfADeletedStream(t *testing.T) {
 	})
 }
 
+func TestShovelReadsAnUnroutableMessageOfAStreamAgainAfterARestart(t *testing.T) {
+	inCluster(t, 1, "", func(t *testing.T, n []*member) {
+		c := n[0].client().declare("events", streamArgs(nil)).declare("ha.to", nil).declare("ha.late", nil)
+		check(t, c.QueueBind("events", "#", "amq.topic", false, nil))
+		check(t, c.QueueBind("ha.to", "good", "amq.direct", false, nil))
+		for _, key := range []string{"late", "late", "late", "good"} {
+			check(t, c.Publish("amq.topic", key, false, false, rabbit.Publishing{Body: []byte(key)}))
+		}
+		n[0].do(&state.SetParameter{
+			Vhost: "/", Component: parameter.ComponentShovel, Name: "s",
+			Value: `{"src-uri":"amqp://","src-queue":"events","src-consumer-args":{"x-stream-offset":"first"},"src-prefetch-count":1,` +
+				`"dest-uri":"amqp://","dest-exchange":"amq.direct"}`,
+		})
+		time.Sleep(10 * time.Second)
+		c.empties("ha.to", "good")
+		n[0].Jobs().Restart(awaitBlockedShovel(n).shovelStatus().Key)
+		time.Sleep(10 * time.Second)
+		check(t, c.QueueBind("ha.late", "late", "amq.direct", false, nil))
+		time.Sleep(10 * time.Second)
+		c.empties("ha.late", "late", "late", "late")
+		if at := n[0].shovelRecord().Position; at.Next != 4 {
+			t.Errorf("the shovel is at %+v, want offset 4", at)
+		}
+	})
+}
+
 func TestShovelRefusesAQueueThatWasDeclaredInItsPlace(t *testing.T) {
 	inCluster(t, 1, "", func(t *testing.T, n []*member) {
 		const buffer = "shovel: s -> (local):/"

@@ -66,6 +66,12 @@ func (e End) Protocol() string {
 	return "amqp091"
 }
 
+// IsQueue reports whether the end names a queue, by its name or by one of RabbitMQ's addresses for queues.
+func (e End) IsQueue() bool {
+	begins := func(prefix string) bool { return strings.HasPrefix(e.Address, prefix) }
+	return e.Queue != nil || begins("/queues/") || begins("/queue/") || begins("/amq/queue/")
+}
+
 // MayAddress reports whether the end's address may be that of a queue.
 func (e End) MayAddress(queue string) bool {
 	plain, _ := url.PathUnescape(e.Address) // older addresses are not encoded

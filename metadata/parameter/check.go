@@ -120,7 +120,7 @@ func shovelFields(object map[string]any) []field {
 	shared := []field{
 		{"internal", false, boolean}, {"internal_owner", false, anything},
 		{"reconnect-delay", false, number}, {"ack-mode", false, oneOf("no-ack", "on-publish", "on-confirm")},
-		{"src-protocol", false, protocol}, {"dest-protocol", false, protocol},
+		{"src-protocol", false, protocol}, {"dest-protocol", false, protocol}, {"dest-unroutable", false, oneOf("keep", "drop")},
 	}
 	source := []field{
 		{"src-uri", true, uris}, {"src-exchange", false, short}, {"src-exchange-key", false, short}, {"src-queue", false, short},
@@ -162,6 +162,9 @@ func checkShovel(name string, v any) (faults []string) {
 	}
 	if _, counted := after.(json.Number); counted && object["ack-mode"] == "no-ack" {
 		faults = append(faults, "Cannot specify 'no-ack' and numerical 'delete-after'")
+	}
+	if object["dest-unroutable"] == "keep" && (object["ack-mode"] == "no-ack" || object["ack-mode"] == "on-publish") {
+		faults = append(faults, "Only the 'ack-mode' 'on-confirm' can keep unroutable messages")
 	}
 	return append(faults, checkObject(name, v, shovelFields(object))...)
 }

@@ -28,6 +28,11 @@ func TestCheckTexts(t *testing.T) {
 				"\"amqp://b\" not a valid URI: option sasl must be one of plain, anon, external, none\n" +
 				"src-delete-after should be a number greater than or equal to 0 or \"never\", actually was <<\"queue-length\">>\n" +
 				"Key \"src-address\" not found in n\n\"amqp://\" not a valid URI: amqp10 needs a host; use amqp091 for this cluster"},
+		{"shovel", `{"src-uri":"amqp://","dest-uri":"amqp://","src-queue":"q","dest-unroutable":"drop","ack-mode":"no-ack"}`, ""},
+		{"shovel", `{"src-uri":"amqp://","dest-uri":"amqp://","src-queue":"q","dest-unroutable":"keep","ack-mode":"no-ack"}`,
+			"Only the 'ack-mode' 'on-confirm' can keep unroutable messages"},
+		{"shovel", `{"src-uri":"amqp://","dest-uri":"amqp://","src-queue":"q","dest-unroutable":true}`,
+			"dest-unroutable should be one of [<<\"keep\">>,<<\"drop\">>], actually was true"},
 		{"federation-upstream", `{}`, "Key \"uri\" not found in n"},
 		{"federation-upstream", `{"uri":"x","prefetch-count":"a","trust-user-id":4,"bogus":4}`,
 			"Unrecognised terms [{<<\"bogus\">>,4}] in n\ntrust-user-id should be boolean, actually was 4\n" +
@@ -44,6 +49,13 @@ func TestCheckTexts(t *testing.T) {
 		if got != c.want {
 			t.Errorf("%s %s\n got %s\nwant %s", c.component, c.value, got, c.want)
 		}
+	}
+}
+
+func TestShovelForRabbitMQLacksOnlyWarrensKey(t *testing.T) {
+	got := ShovelForRabbitMQ([]byte(`{"dest-unroutable":"drop","src-delete-after":9007199254740993}`))
+	if want := `{"src-delete-after":9007199254740993}`; string(got) != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }
 

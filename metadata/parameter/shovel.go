@@ -21,6 +21,8 @@ type Shovel struct {
 	ConsumerArgs map[string]any
 	// AckMode is on-confirm, on-publish or no-ack.
 	AckMode string
+	// DropUnroutable: a message that the destination cannot route is dropped, as in RabbitMQ, instead of being kept at the source.
+	DropUnroutable bool
 	// ReconnectDelay is the wait after a failure; 0: the shovel ends with the first one.
 	ReconnectDelay time.Duration
 	// Count is after how many messages the shovel is done; negative: never. WholeQueue: after those that are in the queue at the start.
@@ -76,6 +78,7 @@ type shovelJSON struct {
 	DestExchange    *string         `json:"dest-exchange"`
 	DestKey         *string         `json:"dest-exchange-key"`
 	DestPredeclared bool            `json:"dest-predeclared"`
+	DestUnroutable  string          `json:"dest-unroutable"`
 
 	SrcAddress  string `json:"src-address"`
 	DestAddress string `json:"dest-address"`
@@ -122,6 +125,7 @@ func ParseShovel(value string) (Shovel, error) {
 		ConsumerArgs: j.ConsumerArgs, AckMode: j.AckMode, ReconnectDelay: delay(j.ReconnectDelay),
 		Prefetch: prefetch(or(j.Prefetch, j.OldPrefetch)), AddForwardHeaders: *or(j.ForwardHeaders, &j.OldForward),
 		AddTimestamp: *or(j.TimestampHeader, &j.OldTimestamp), Properties: j.Properties, Count: -1, Sections: j.Sections,
+		DropUnroutable: j.DestUnroutable == "drop",
 	}
 	if s.Properties == nil {
 		s.Properties = j.OldProperties
@@ -152,6 +156,18 @@ func ParseShovel(value string) (Shovel, error) {
 	s.Source.attachTo(j.SrcAddress)
 	s.Destination.attachTo(j.DestAddress)
 	return s, nil
+}
+
+// ShovelForRabbitMQ returns a shovel's value without dest-unroutable, which RabbitMQ would refuse. Its shovels always drop
+// unroutable messages.
+func ShovelForRabbitMQ(value []byte) []byte {
+	var keys map[string]json.RawMessage
+	if json.Unmarshal(value, &keys) != nil || keys["dest-unroutable"] == nil {
+		return value
+	}
+	delete(keys, "dest-unroutable")
+	shorter, _ := json.Marshal(keys) // all values are JSON already
+	return shorter
 }
 
 func or[T any](first, second *T) *T {

@@ -35,6 +35,10 @@ type Receiver struct {
 	arriving              *arrival
 	// unacked are the broker's IDs of the deliveries from the tag acked+1 on. One that it has settled itself has none.
 	unacked deque.Deque[wire.Optional[uint32]]
+	// kept are the IDs of the deliveries that passOver has left unsettled, by their tags, which acked includes.
+	kept map[uint64]wire.Optional[uint32]
+	// withheld is how many deliveries were passed over since the last Consume. As in AMQP 0-9-1, they use up the prefetch.
+	withheld uint64
 }
 
 // arrival is a message whose frames have begun to come.
@@ -154,7 +158,7 @@ func (r *Receiver) Consume(_, _ string, prefetch int, _ door.Table) (string, err
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.consumers++
-	r.prefetch, r.draining = uint64(prefetch), false
+	r.prefetch, r.draining, r.withheld = uint64(prefetch), false, 0
 	r.granted = max(r.granted, r.acked+r.prefetch)
 	r.report()
 	return strconv.Itoa(r.consumers), r.Err()
@@ -187,10 +191,32 @@ func (r *Receiver) Cancel(tag string) error {
 	return r.Err()
 }
 
-// Ack implements Source. It accepts all deliveries up to tag, since a run acknowledges in order.
+// passOver leaves the oldest delivery, which has this tag, unsettled until Ack names it.
+func (r *Receiver) passOver(tag uint64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.kept == nil {
+		r.kept = map[uint64]wire.Optional[uint32]{}
+	}
+	r.kept[tag] = r.unacked.Pop()
+	r.acked++
+	r.withheld++
+}
+
+// accept settles a range of deliveries. The caller holds mu.
+func (r *Receiver) accept(first, last uint32) {
+	r.send(&wire.Disposition{Receiver: true, First: first, Last: last, Settled: true, Outcome: wire.Outcome{State: wire.KindAccepted}})
+}
+
+// Ack implements Source. It accepts one delivery that was passed over, or else all others up to tag, since a run acknowledges
+// those in order.
 func (r *Receiver) Ack(tag uint64, _ bool) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if id := r.kept[tag]; id.Set {
+		r.accept(id.Value, id.Value)
+	}
+	delete(r.kept, tag)
 	for r.acked < tag {
 		first := r.unacked.Pop()
 		r.acked++
@@ -202,12 +228,10 @@ func (r *Receiver) Ack(tag uint64, _ bool) error {
 		for ; r.acked < tag && last+1 != 0 && *r.unacked.At(0) == wire.Some(last+1); r.acked++ {
 			last = r.unacked.Pop().Value
 		}
-		r.send(&wire.Disposition{
-			Receiver: true, First: first.Value, Last: last, Settled: true, Outcome: wire.Outcome{State: wire.KindAccepted},
-		})
+		r.accept(first.Value, last)
 	}
-	if r.acked+r.prefetch > r.granted {
-		r.granted = r.acked + r.prefetch
+	if due := r.acked - r.withheld + r.prefetch; due > r.granted {
+		r.granted = due
 		r.report()
 	}
 	return r.Err()

@@ -79,7 +79,8 @@ type Progress struct {
 	drops  drops
 	// unbound is why the source exchange sends the job nothing; nil if it does.
 	unbound error
-	shared  error // not nil while somebody else reads the job's queue
+	shared  error               // not nil while somebody else reads the job's queue
+	kept    map[*run]keptStatus // of the runs that keep unroutable messages
 }
 
 // Unwatched is the progress of work that has no status and no log.
@@ -129,8 +130,8 @@ func (p *Progress) change(f func(*Status)) {
 	p.status.Changed = time.Now()
 }
 
-// read returns the status as operators see it. A running job shows as blocked if it lacks a binding, shares its queue, or
-// drops messages.
+// read returns the status as operators see it. A running job shows as blocked if it lacks a binding, shares its queue,
+// keeps unroutable messages, or drops messages.
 func (p *Progress) read() Status {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -141,6 +142,8 @@ func (p *Progress) read() Status {
 		s.State, s.Reason = Blocked, "the source exchange is gone, or its queue cannot be bound: "+p.unbound.Error()
 	case p.shared != nil:
 		s.State, s.Reason = Blocked, "only a part of the messages arrives: "+p.shared.Error()
+	case len(p.kept) > 0:
+		s.State, s.Reason = Blocked, p.keptReason()
 	case p.drops.shown():
 		s.State, s.Reason = Blocked, p.drops.reason()
 	}

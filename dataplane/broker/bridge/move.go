@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"time"
 	"unicode/utf8"
 
@@ -38,8 +37,17 @@ type Letter struct {
 	Via string
 	// Err is why the message cannot be published.
 	Err error
+	// Resume is for Flow.Passed: the position from which a stream delivers this message again.
+	Resume StreamPosition
 
-	size int64 // of its delivery in the run's window
+	size int64        // of its delivery in the run's window
+	kept *keptMessage // not nil if the letter is a kept message that is published again
+}
+
+// StreamPosition is the offset of the next message to read, and a fingerprint of the message before it, or 0 if that is unknown.
+type StreamPosition struct {
+	Next int64
+	Last uint64
 }
 
 // Flow is a run from a queue to a destination.
@@ -68,6 +76,8 @@ type Flow struct {
 	Attempts int
 	// Depth, if not nil, counts the ready messages of the queue that the destination is.
 	Depth func() (int, error)
+	// Unroutable must be AwaitQueue unless Mode is OnConfirm. Kept messages count towards Count, and Idle does not end their run.
+	Unroutable Unroutable
 
 	Mode  transfer.Mode
 	Count int64 // messages to move; negative: no limit
@@ -81,7 +91,7 @@ type Flow struct {
 	// CancelReorders: the source puts the deliveries that cross a cancel behind all others. A run that ends by Recount
 	// then leaves its consumer to the closing of the channel, which returns them in order.
 	CancelReorders bool
-	// Pause, when it is closed, ends the run without an error as soon as all that was delivered has been moved.
+	// Pause, when it is closed, ends the run without an error as soon as all that was delivered has been moved or kept.
 	Pause <-chan struct{}
 
 	// Address turns a delivery into the letter that is published. Prepare, if not nil, is called before each publish.
@@ -91,11 +101,18 @@ type Flow struct {
 	Started func()
 	// Moved is called with how many more messages the source has been told to forget.
 	Moved func(int)
+	// Passed, if not nil, is called before Moved with how many more deliveries have been moved or kept, in the order of their
+	// delivery. oldestKept is the Letter.Resume of the oldest message that the run still keeps, or nil.
+	Passed func(n int, oldestKept *StreamPosition)
+	// Kept, if not nil, is called when the run begins to keep unroutable messages.
+	Kept func()
 	// Progress, if not nil, counts the messages that have arrived, and those that were dropped.
 	Progress *Progress
 	// Refused is called with the reason whenever messages wait for the destination, and with nil when they move again.
 	// Two goroutines may call it at once.
 	Refused func(error)
+
+	mostKept int // replaces maxKept if it is not 0; only tests set it
 }
 
 var (
@@ -123,7 +140,9 @@ func (f *Flow) Run(ctx context.Context) error {
 	defer r.abandonWatched()
 	r.held = f.Source.OpenWindow()
 	defer r.held.Close()
-	r.alarm.source = r.held
+	r.kept.shelf = r.held.NewShelf()
+	defer r.forgetKept()
+	r.alarm.source, r.keeper = r.held, keep
 	keep.consuming.Store(r.held) // from now on, a call on its connection would let deliveries past the window
 	defer keep.consuming.Store(nil)
 	r.take(f.Got, false)
@@ -162,7 +181,11 @@ type run struct {
 	to         destination
 	consumer   string // its tag; "" when there is none any more
 	prefetch   int
-	acked      int64
+	passed     int64 // deliveries that were acknowledged in their turn, or kept
+	kept       keptMessages
+	shownKept  keptStatus
+	keeper     *keeper
+	paused     bool   // Flow.Pause has ended the consumer
 	lastRepeat uint64 // the tag of the last redelivery, until that is acknowledged; see sendAcks
 	ending     bool
 	recount    <-chan time.Time
@@ -208,6 +231,7 @@ func (r *run) subscribe() error {
 	if r.consumer == tag {
 		tag = ""
 	}
+	r.kept.sinceSubscribe, r.kept.allowedBytes = 0, r.kept.shelvedBytes
 	tag, err := r.Source.Consume(r.Queue, tag, r.prefetch, r.consumerArguments())
 	if err != nil {
 		return fmt.Errorf("consume queue '%s' at the source: %w", r.Queue, err)
@@ -254,7 +278,7 @@ func closed(end string, err error) error {
 }
 
 // loop alternates between advance and waiting, for news or for the retry of a refused message. It returns nil when the
-// consumer is gone and nothing is under way.
+// consumer is gone, nothing is under way, and no kept message waits for a route.
 func (r *run) loop(ctx context.Context) error {
 	for ctx.Err() == nil {
 		if err := r.advance(); err != nil {
@@ -262,7 +286,7 @@ func (r *run) loop(ctx context.Context) error {
 		}
 		var err error
 		switch {
-		case r.consumer == "" && r.transfer.UnderWay() == 0:
+		case r.consumer == "" && r.transfer.UnderWay() == 0 && !r.awaitsRoutes():
 			r.awaitWatched(ctx)
 			if r.held.Overflowed() { // a later acknowledgement on the channel would include what was thrown away
 				return errOverflow
@@ -295,7 +319,11 @@ func (r *run) advance() error {
 		r.alarm.answered(left > 0)
 	}
 	r.overflowed = r.held.Overflowed()
-	deliveries, cancelled := r.Source.Deliveries()
+	var deliveries []outbound.Received
+	var cancelled bool
+	if !r.fromStream() || !r.keepsEnough() { // kept messages use up the prefetch of a queue, but not that of a stream
+		deliveries, cancelled = r.Source.Deliveries()
+	}
 	r.take(deliveries, true)
 	adjust := r.widen
 	if r.transfer.Left() == 0 || r.overflowed {
@@ -316,11 +344,19 @@ func (r *run) advance() error {
 	if cancelled && !onlyCopy && r.failures == 0 && r.refusal == nil && r.transfer.Unanswered() == 0 {
 		return errCancelled
 	}
-	if err := r.to.Err(); err != nil && !r.broken && (r.Mode != transfer.OnConfirm || r.transfer.UnderWay() == 0) {
+	if err := r.to.Err(); err != nil && !r.broken && (r.Mode != transfer.OnConfirm || r.transfer.UnderWay()+r.kept.count == 0) {
 		return closed("destination", err)
 	}
 	if r.alarm.ended() && r.failures == 0 {
 		r.Refused(nil)
+	}
+	if r.needsNewConsumer() {
+		if err := r.subscribe(); err != nil {
+			return err
+		}
+	}
+	if err := r.repeatKept(); err != nil {
+		return err
 	}
 	if err := r.publish(); err != nil {
 		return err
@@ -372,9 +408,13 @@ func (r *run) await(ctx context.Context) error {
 	}
 	switch {
 	case r.consumer == "":
-		pause = nil
+		if !r.awaitsRoutes() {
+			pause = nil
+		} else if r.transfer.UnderWay() == 0 {
+			r.keeper.consuming.Store(nil) // the queue must not expire with the kept messages
+		}
 	case r.transfer.Unanswered() > 0 || turn != nil:
-	case r.Idle > 0 && (r.Drained == nil || !r.transfer.Acknowledgeable()):
+	case r.Idle > 0 && r.kept.count == 0 && (r.Drained == nil || !r.transfer.Acknowledgeable()):
 		quiet, then = time.After(r.Idle), r.endIfEmpty
 	case r.transfer.Acknowledgeable():
 		quiet, then = time.After(ackDelay), r.subscribe
@@ -383,11 +423,13 @@ func (r *run) await(ctx context.Context) error {
 	case <-r.Source.News():
 	case <-r.to.News():
 	case <-turn:
+	case <-r.roundDue():
 	case <-quiet:
 		return then()
 	case <-r.recount:
 		return r.endIfCaughtUp()
 	case <-pause:
+		r.paused = true
 		return r.unsubscribe()
 	case <-ctx.Done():
 	}
@@ -518,8 +560,7 @@ func (r *run) send(l *Letter) error {
 		}
 	}
 	r.alarm.published()
-	// What goes to a queue by its name must find it. An exchange may well have nobody for a message.
-	if err := r.to.Publish(l.Content, l.Mandatory || l.Exchange == ""); err != nil {
+	if err := r.to.Publish(l.Content, r.mandatory(l)); err != nil {
 		return err
 	}
 	r.largestBody, r.largestProperties = max(r.largestBody, l.BodySize()), max(r.largestProperties, len(l.Properties))
@@ -528,47 +569,4 @@ func (r *run) send(l *Letter) error {
 		r.kinds[kindOf(*l)] = true
 	}
 	return nil
-}
-
-// acknowledge acknowledges the deliveries that are ready for it, and counts them as moved. In a run with a Count it
-// withholds the last acknowledgements, which would make the source deliver beyond the count. It does not for a stream,
-// which takes nothing back and would begin at its offset again for a new consumer.
-func (r *run) acknowledge() error {
-	most := int64(math.MaxInt32)
-	if r.Count >= 0 && r.consumer != "" && !r.fromStream() {
-		most = min(most, r.Count-int64(r.prefetch)-r.acked)
-	}
-	n, err := r.sendAcks(int(most))
-	if n > 0 {
-		r.acked += int64(n)
-		if r.Mode == transfer.OnConfirm {
-			r.Progress.Moved(n)
-		}
-		r.Moved(n)
-	}
-	return closed("source", err)
-}
-
-// sendAcks acknowledges at most so many deliveries, and returns how many those were. Up to the last one that RabbitMQ has
-// redelivered, it goes one by one. The new master of a mirrored queue stops counting a multiple acknowledgement at the first
-// message that it does not know, such as one of the old master, and would keep the consumer's window full for ever.
-func (r *run) sendAcks(most int) (sent int, _ error) {
-	for sent < most {
-		step := most - sent
-		if r.lastRepeat > 0 {
-			step = 1
-		}
-		tag, n := r.transfer.Acknowledge(step)
-		if n == 0 {
-			break
-		}
-		if err := r.Source.Ack(tag, true); err != nil {
-			return sent, err
-		}
-		sent += n
-		if tag >= r.lastRepeat {
-			r.lastRepeat = 0
-		}
-	}
-	return sent, nil
 }

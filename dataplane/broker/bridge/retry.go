@@ -58,8 +58,8 @@ type retries struct {
 	failures int   // since the last confirm
 }
 
-// readVerdicts applies the destination's verdicts to the transfer. A confirmed letter gives up its room in the window. Any
-// other is to be published again, also one whose channel has ended without a verdict.
+// readVerdicts applies the destination's verdicts to the transfer. A confirmed letter gives up its room in the window, and
+// Flow.Unroutable decides about a returned one. Any other is to be published again, also one whose channel has ended without a verdict.
 func (r *run) readVerdicts() {
 	for r.transfer.Unanswered() > 0 {
 		ended := r.to.Err() // first, so that no verdict is missed that came before the end
@@ -70,8 +70,8 @@ func (r *run) readVerdicts() {
 		case !ok:
 			r.held.TakeBack(r.transfer.Refused().Spooled)
 			r.refusal, r.broken = closed("destination", ended), true
-		case v == outbound.Confirmed:
-			r.release(r.transfer.Confirmed())
+		case v == outbound.Confirmed, v == outbound.Returned && r.Unroutable != AwaitQueue:
+			r.noteVerdict(v)
 			if r.failures > 0 {
 				r.failures = 0
 				r.Refused(nil)

@@ -80,14 +80,19 @@ func (r *run) prepareSource(ctx context.Context) (answered func()) {
 // consumerArguments returns the arguments of the run's consumer. For a Warren it adds a prefetch in bytes, so that the
 // source does not read messages for which the window has no room.
 func (r *run) consumerArguments() door.Table {
-	source := r.Source.Connection()
-	holdsAcksBack := r.Count >= 0 && r.Idle > 0 && r.Drained == nil // until the source has delivered all
-	if r.Sizes == nil || source.Budget() == nil || !outbound.TakesResends(source.Server) || holdsAcksBack {
+	if !r.limitsBytes() {
 		return r.Arguments
 	}
-	args := door.Table{door.PrefetchBytes: r.held.Size() / 2}
+	args := door.Table{door.PrefetchBytes: r.held.Size()/2 + r.kept.allowedBytes}
 	maps.Copy(args, r.Arguments)
 	return args
+}
+
+// limitsBytes reports whether the run's consumers have a prefetch in bytes.
+func (r *run) limitsBytes() bool {
+	source := r.Source.Connection()
+	holdsAcksBack := r.Count >= 0 && r.Idle > 0 && r.Drained == nil // until the source has delivered all
+	return r.Sizes != nil && source.Budget() != nil && outbound.TakesResends(source.Server) && !holdsAcksBack
 }
 
 // hasMemory reports whether a letter may be published now. A spooled body must be read into memory if it goes to this node

@@ -29,7 +29,7 @@ var shovelKeys = map[string]map[string]string{
 	"destination": {
 		"protocol": "dest-protocol", "uris": "dest-uri", "broker": "dest-uri", "brokers": "dest-uri", "publish_properties": "dest-publish-properties",
 		"add_forward_headers": "dest-add-forward-headers", "add_timestamp_header": "dest-add-timestamp-header",
-		"target_address": "dest-address", "properties": "dest-properties",
+		"target_address": "dest-address", "properties": "dest-properties", "unroutable": "dest-unroutable",
 		"application_properties": "dest-application-properties", "message_annotations": "dest-message-annotations",
 	},
 	"publish_fields": {"exchange": "dest-exchange", "routing_key": "dest-exchange-key"},

@@ -39,6 +39,13 @@ func TestStaticShovels(t *testing.T) {
 	}
 }
 
+func TestStaticShovelMayDropUnroutableMessages(t *testing.T) {
+	c, err := parseShovel(`{source, [{uris, ["amqp://"]}, {queue, <<"q">>}]}, {destination, [{uris, ["amqp://"]}, {unroutable, drop}]}`)
+	if err != nil || len(c.Shovels) != 1 || !c.Shovels[0].DropUnroutable {
+		t.Errorf("got %+v (%v)", c.Shovels, err)
+	}
+}
+
 func TestBadStaticShovelsAreReported(t *testing.T) {
 	const to = `, {destination, [{uris, ["amqp://"]}]}`
 	for settings, want := range map[string]string{

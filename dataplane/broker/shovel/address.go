@@ -3,6 +3,7 @@ package shovel
 import (
 	"warren/dataplane/amqp/outbound"
 	"warren/dataplane/broker/bridge"
+	"warren/dataplane/broker/transfer"
 	"warren/dataplane/door"
 	"warren/dataplane/message/property"
 	"warren/metadata/parameter"
@@ -36,6 +37,17 @@ func (s *shovel) address(d *outbound.Received) bridge.Letter {
 	}
 	l.Properties, l.Err = p.Bytes()
 	return l
+}
+
+// unroutable says what becomes of a message that reaches no queue at the destination.
+func (s *shovel) unroutable() bridge.Unroutable {
+	switch {
+	case transfer.ModeOf(s.AckMode) != transfer.OnConfirm || s.Destination.IsQueue():
+		return bridge.AwaitQueue
+	case s.DropUnroutable:
+		return bridge.DropUnroutable
+	}
+	return bridge.KeepUnroutable
 }
 
 // entry is what the header x-shovelled says of this shovel.

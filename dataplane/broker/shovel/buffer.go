@@ -3,6 +3,7 @@ package shovel
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -70,12 +71,27 @@ func (s *shovel) followExchange(ctx context.Context) error {
 	if err == nil && !b.exclusive {
 		err = s.unbindFormer(ctx, b.name)
 	}
-	for err == nil {
-		if err := s.retireEarlier(ctx, b); err != nil || s.count.reached() {
+	if err != nil {
+		return s.atSource(err)
+	}
+	ctx, stop := context.WithCancelCause(ctx)
+	background := &retirements{fail: stop}
+	err = s.followBuffers(ctx, b, &chosen, background)
+	if errors.Is(err, context.Canceled) {
+		err = context.Cause(ctx)
+	}
+	stop(nil)
+	background.running.Wait()
+	return err
+}
+
+// followBuffers moves the messages of a buffer's predecessors, of the buffer itself, and of its successors.
+func (s *shovel) followBuffers(ctx context.Context, b buffer, chosen *terms, background *retirements) error {
+	for {
+		if err := s.retireEarlier(ctx, b, background); err != nil || s.count.reached() {
 			return err
 		}
-		var next *buffer
-		next, err = s.moveBuffer(ctx, b, &chosen)
+		next, err := s.moveBuffer(ctx, b, chosen)
 		if err != nil {
 			return err
 		}
@@ -84,7 +100,6 @@ func (s *shovel) followExchange(ctx context.Context) error {
 		}
 		b = *next
 	}
-	return s.atSource(err)
 }
 
 // moveBuffer moves the messages of a buffer until the shovel ends, or other terms have brought it a successor.
@@ -312,46 +327,4 @@ func (s *shovel) localBuffers(st *state.State, name string) (found []string) {
 		}
 	}
 	return found
-}
-
-// retireEarlier retires the queues that a buffer has replaced. That lasts for as long as the destination refuses, so
-// meanwhile it keeps the buffer bound, and the waiting queues from expiring.
-func (s *shovel) retireEarlier(ctx context.Context, b buffer) error {
-	for i, name := range b.earlier {
-		waiting := append([]string{b.name}, b.earlier[i+1:]...)
-		keep := func(ctx context.Context) error {
-			again := s.rebinder()
-			defer again.Close()
-			for {
-				if !retry.Sleep(ctx, termsEvery) {
-					return nil
-				}
-				again.Renew(ctx, waiting)
-				s.keepBound(ctx, b, again)
-			}
-		}
-		err := bridge.Beside(ctx, keep, func(ctx context.Context) error { return s.retire(ctx, name) })
-		if err != nil || s.count.reached() {
-			return err
-		}
-	}
-	return nil
-}
-
-// retire moves the messages of an earlier buffer, and deletes it.
-func (s *shovel) retire(ctx context.Context, name string) error {
-	return s.from.RetireWhole(ctx, name, s.progress, s.emptier(ctx, name))
-}
-
-// emptier moves the backlog of an earlier buffer.
-func (s *shovel) emptier(ctx context.Context, name string) func(bridge.Backlog) (bool, error) {
-	return func(left bridge.Backlog) (more bool, err error) {
-		s.progress.Warn("shovel empties a queue that it has replaced", fmt.Errorf("queue '%s' has %d messages", name, left.Ready))
-		flow := s.flow(ctx, left.Source, name)
-		if !s.count.known {
-			flow.Count = -1
-		}
-		err = flow.Empty(ctx, left)
-		return !s.count.reached(), err
-	}
 }

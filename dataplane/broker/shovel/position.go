@@ -1,6 +1,7 @@
 package shovel
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -221,13 +222,10 @@ type streamCursor struct {
 	name     string
 	due      int64 // the offset that should come next; 0: any
 	caughtUp bool  // it began at the stream's end
-	underWay []streamMark
-}
-
-// streamMark is a message of a stream.
-type streamMark struct {
-	offset      int64
-	fingerprint uint64
+	// received is the position behind the last delivery, and passed is that behind the last one that was moved or kept.
+	// underWay are the positions behind the deliveries in between.
+	received, passed bridge.StreamPosition
+	underWay         []bridge.StreamPosition
 }
 
 // fingerprint is never 0. It leaves out the headers, which a broker may encode differently each time.
@@ -354,7 +352,7 @@ func (s *shovel) enterStream(ctx context.Context, queue string) (door.Table, err
 	}
 	s.position.change(func(p *state.Position) { p.Source, p.Next, p.Last = s.cursor.name, at.Next, at.Last })
 	args[stream.OffsetHeader], s.cursor.due = at.Next, at.Next
-	s.cursor.caughtUp = at.Next >= end
+	s.cursor.caughtUp, s.cursor.received = at.Next >= end, bridge.StreamPosition{Next: at.Next, Last: at.Last}
 	return args, s.replicate(ctx)
 }
 
@@ -379,18 +377,24 @@ func (s *shovel) streamDrained(ctx context.Context, queue string) (bool, error) 
 	return err == nil && (end == 0 || at.Source == s.cursor.name && at.Next >= end), err
 }
 
-// delivered notes the offset of a message from a stream.
-func (s *shovel) delivered(ctx context.Context, d *outbound.Received) {
+// delivered notes the offset of a message from a stream, and returns the position just before that message.
+func (s *shovel) delivered(ctx context.Context, d *outbound.Received) (before bridge.StreamPosition) {
 	if s.cursor == nil {
-		return
+		return before
 	}
 	offset, _ := bridge.Offset(d)
 	s.noteGap(offset)
-	s.cursor.underWay = append(s.cursor.underWay, streamMark{offset, fingerprint(d)})
+	before.Next = offset
+	if s.cursor.received.Next == offset {
+		before = s.cursor.received
+	}
+	s.cursor.received = bridge.StreamPosition{Next: offset + 1, Last: fingerprint(d)}
+	s.cursor.underWay = append(s.cursor.underWay, s.cursor.received)
 	if s.position.read().Source != s.cursor.name {
 		s.position.change(func(p *state.Position) { p.Source, p.Next, p.Last = s.cursor.name, offset, 0 })
 		_ = s.replicate(ctx) // keepReplicated repeats it
 	}
+	return before
 }
 
 // noteGap logs the offsets that the stream has passed over. RabbitMQ uses single offsets for records of its own.
@@ -405,19 +409,21 @@ func (s *shovel) noteGap(offset int64) {
 		fmt.Errorf("the stream has removed or lost the offsets %d to %d: check its retention and messages_lost", due, offset-1))
 }
 
-// moved advances the position by messages that have arrived.
+// passed advances the position in the stream by n deliveries, but not beyond an unroutable message that the shovel keeps.
+func (s *shovel) passed(n int, oldestKept *bridge.StreamPosition) {
+	if n > 0 {
+		s.cursor.passed, s.cursor.underWay = s.cursor.underWay[n-1], s.cursor.underWay[n:]
+	}
+	at := cmp.Or(oldestKept, &s.cursor.passed)
+	s.position.change(func(p *state.Position) { p.Next, p.Last = at.Next, at.Last })
+}
+
+// moved counts messages that have arrived.
 func (s *shovel) moved(n int) {
 	if s.count.left > 0 {
 		s.count.left -= int64(n)
 	}
-	s.position.change(func(p *state.Position) {
-		if s.countsMessages() {
-			p.Moved = s.Count - s.count.left
-		}
-		if s.cursor != nil {
-			last := s.cursor.underWay[n-1]
-			p.Next, p.Last = last.offset+1, last.fingerprint
-			s.cursor.underWay = s.cursor.underWay[n:]
-		}
-	})
+	if s.countsMessages() {
+		s.position.change(func(p *state.Position) { p.Moved = s.Count - s.count.left })
+	}
 }

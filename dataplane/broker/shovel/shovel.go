@@ -214,6 +214,7 @@ type shovel struct {
 	receiver   *bridge.Receiver // in the place of from, with AMQP 1.0
 	sender     *bridge.Sender   // in that of to
 	properties property.List    // that replace those of the messages
+	kept       func()           // see bridge.Flow.Kept; it may be nil
 }
 
 func (s *shovel) run(ctx context.Context) (err error) {
@@ -327,9 +328,14 @@ func (s *shovel) flow(ctx context.Context, in bridge.Source, queue string) *brid
 			s.progress.Connected(s.uris())
 		},
 		Address: func(d *outbound.Received) bridge.Letter {
-			s.delivered(ctx, d)
-			return s.address(d)
+			l := s.address(d)
+			l.Resume = s.delivered(ctx, d)
+			return l
 		},
+		Unroutable: s.unroutable(), Kept: s.kept,
+	}
+	if s.cursor != nil {
+		flow.Passed = s.passed
 	}
 	if s.WholeQueue && s.cursor == nil { // counted messages may expire, be lost, or go to another consumer
 		flow.Idle = drainedAfter

@@ -18,7 +18,7 @@ const (
 func ModeOf(word string) Mode { return map[string]Mode{"on-publish": OnPublish, "no-ack": NoAck}[word] }
 
 // Transfer is one run, from the opening of both ends to the loss of one. Messages of type M are published and acknowledged in the order in
-// which they were delivered. What the destination refuses is kept and published again.
+// which they were delivered. What the destination refuses is kept and published again, unless the caller sets it aside.
 type Transfer[M any] struct {
 	mode   Mode
 	window int
@@ -33,7 +33,9 @@ type Transfer[M any] struct {
 type message[M any] struct {
 	tag     uint64
 	content M
-	safe    bool
+	safe    bool // it is not published any more
+	aside   bool // it is not acknowledged in its turn, but handed back by TakeAside
+	repeat  bool // it stands for no delivery; see Repeat
 }
 
 // New makes a run that moves so many messages, or with a negative limit goes on for ever. After a refusal, window messages go one at a time.
@@ -60,6 +62,12 @@ func (t *Transfer[M]) Skip(tag uint64) {
 	var none M
 	t.Take(tag, none)
 	t.under[len(t.under)-1].safe = true
+}
+
+// Repeat adds a message that was set aside, to be published again. It does not count towards the limit, and is not acknowledged: it
+// leaves the transfer when Confirmed is called for it.
+func (t *Transfer[M]) Repeat(content M) {
+	t.under = append(t.under, &message[M]{content: content, repeat: true})
 }
 
 // Left is how many messages may still be taken; negative: no limit.
@@ -93,12 +101,42 @@ func (t *Transfer[M]) Next() (content M, ok bool) {
 	return m.content, true
 }
 
+// Awaited returns the oldest publish that the destination has not answered.
+func (t *Transfer[M]) Awaited() M { return t.sent[0].content }
+
 // Confirmed notes that the destination is responsible for the oldest publish that it had not answered, and returns that.
 func (t *Transfer[M]) Confirmed() (content M) {
 	content = t.sent[0].content
-	*t.sent[0] = message[M]{tag: t.sent[0].tag, safe: true}
+	*t.sent[0] = message[M]{tag: t.sent[0].tag, safe: true, repeat: t.sent[0].repeat}
 	t.sent, t.careful = t.sent[1:], max(t.careful-1, 0)
+	t.remove(0)
 	return content
+}
+
+// SetAside notes that the destination has not taken that publish, and that later messages are to go on without it.
+func (t *Transfer[M]) SetAside() {
+	t.sent[0].safe, t.sent[0].aside = true, true
+	t.sent, t.careful = t.sent[1:], max(t.careful-1, 0)
+}
+
+// TakeAside removes and returns the oldest message if that was set aside. From then on, an acknowledgement of several deliveries
+// would include it.
+func (t *Transfer[M]) TakeAside() (tag uint64, content M, ok bool) {
+	if len(t.under) == 0 || !t.under[0].aside {
+		return 0, content, false
+	}
+	m := t.under[0]
+	t.remove(1)
+	return m.tag, m.content, true
+}
+
+// remove forgets the n oldest messages, and the answered repeats that follow them.
+func (t *Transfer[M]) remove(n int) {
+	for n < len(t.under) && t.under[n].repeat && t.under[n].safe {
+		n++
+	}
+	clear(t.under[:n])
+	t.under, t.next = t.under[n:], max(t.next-n, 0)
 }
 
 // Refused notes that the destination has not taken that publish, or will never say, and returns it.
@@ -109,16 +147,17 @@ func (t *Transfer[M]) Refused() (content M) {
 }
 
 // Acknowledge returns the delivery tag up to which the source may forget its messages, and how many more these are: at most most.
+// It stops before a message that was set aside.
 func (t *Transfer[M]) Acknowledge(most int) (tag uint64, n int) {
-	for n < min(most, len(t.under)) && t.under[n].safe {
-		tag, t.under[n] = t.under[n].tag, nil
+	for n < min(most, len(t.under)) && t.under[n].safe && !t.under[n].aside && !t.under[n].repeat {
+		tag = t.under[n].tag
 		n++
 	}
-	t.under, t.next = t.under[n:], max(t.next-n, 0)
+	t.remove(n)
 	return tag, n
 }
 
-// Acknowledgeable says whether Acknowledge has anything to return.
+// Acknowledgeable says whether Acknowledge or TakeAside has anything to return.
 func (t *Transfer[M]) Acknowledgeable() bool { return len(t.under) > 0 && t.under[0].safe }
 
 // UnderWay is how many messages were taken and are not acknowledged.

@@ -18,7 +18,7 @@ import { figure } from './queues.js';
 /** @type {import('./parameters.js').Component} */
 const component = {
   name: 'shovel', word: 'shovel', removal: 'It stops. Messages that it has not moved stay in their queue.',
-  hint: 'src-delete-after, src-prefetch-count, reconnect-delay, dest-add-forward-headers, src-queue-args, dest-queue-args',
+  hint: 'src-delete-after, src-prefetch-count, reconnect-delay, dest-unroutable, dest-add-forward-headers, src-queue-args, dest-queue-args',
   keys: [
     { key: 'src-uri', label: 'Source', whole: true, placeholder: 'amqp://user:password@host/vhost, or amqp:// for this cluster' },
     { key: 'src-queue', label: 'From the queue', whole: true },

@@ -1,0 +1,107 @@
+package outbound
+
+import (
+	"errors"
+	"hash/crc32"
+	"io"
+)
+
+// Shelf keeps the properties and bodies of messages in temporary files for as long as they have to wait. Unlike a spooled body,
+// a message on a shelf takes no room in a Window. One goroutine uses a shelf, and closes it.
+type Shelf struct {
+	disk    Spool // nil: the shelf takes nothing
+	current *spoolFile
+	files   map[*spoolFile]struct{}
+}
+
+// Shelved is the place of a message on a Shelf. The properties come first, and the body follows them.
+type Shelved struct {
+	file                   *spoolFile
+	at, properties, body   int64
+	propertiesSum, bodySum uint32 // CRC-32
+}
+
+// NewShelf returns an empty shelf on the disk of the window's budget.
+func (w *Window) NewShelf() *Shelf {
+	return &Shelf{disk: w.budget.Spool, files: map[*spoolFile]struct{}{}}
+}
+
+// Put copies a message to disk. It reports false if the disk has no room or cannot be written.
+func (s *Shelf) Put(c Content) (Shelved, bool) {
+	m := Shelved{
+		properties: int64(len(c.Properties)), body: int64(c.BodySize()),
+		propertiesSum: crc32.ChecksumIEEE(c.Properties), bodySum: c.BodySum(),
+	}
+	if s.disk == nil || !s.disk.HasRoom(m.properties+m.body) {
+		return Shelved{}, false
+	}
+	if s.current == nil || s.current.end >= MaxWindow {
+		f, err := s.disk.Create()
+		if err != nil {
+			return Shelved{}, false
+		}
+		s.current = &spoolFile{SpoolFile: f}
+		s.files[s.current] = struct{}{}
+	}
+	m.file, m.at = s.current, s.current.end
+	m.file.bodies++
+	if err := writeContent(io.NewOffsetWriter(m.file, m.at), c); err != nil {
+		s.Remove(m)
+		return Shelved{}, false
+	}
+	m.file.end += m.properties + m.body
+	return m, true
+}
+
+// writeContent writes the properties and the body of a message. A spooled body is copied piece by piece.
+func writeContent(w io.Writer, c Content) error {
+	if _, err := w.Write(c.Properties); err != nil {
+		return err
+	}
+	if body := c.Spooled; body != nil {
+		_, err := io.CopyN(w, io.NewSectionReader(body.file, body.at, body.size), body.size)
+		return err
+	}
+	_, err := w.Write(c.Body)
+	return err
+}
+
+// Read returns the properties and the body of a message. A large body stays on disk as Content.Spooled, and Window.TakeBack ends
+// a loan of memory for that body. The error is ErrSpool.
+func (m Shelved) Read() (c Content, _ error) {
+	c.Properties = make([]byte, m.properties)
+	if _, err := m.file.ReadAt(c.Properties, m.at); err != nil || crc32.ChecksumIEEE(c.Properties) != m.propertiesSum {
+		return Content{}, errors.Join(ErrSpool, err)
+	}
+	if m.body == 0 {
+		return c, nil
+	}
+	c.Spooled = &Spooled{file: m.file, at: m.at + m.properties, size: m.body, sum: m.bodySum}
+	if m.body >= minWindow {
+		return c, nil
+	}
+	body, err := c.ReadBody()
+	return Content{Properties: c.Properties, Body: body}, err
+}
+
+// Remove forgets a message, and deletes its file if that holds no other message.
+func (s *Shelf) Remove(m Shelved) {
+	m.file.bodies--
+	if m.file.bodies > 0 {
+		return
+	}
+	_ = m.file.Close() // nothing in the file is needed
+	delete(s.files, m.file)
+	if s.current == m.file {
+		s.current = nil
+	}
+}
+
+// Close deletes all files of the shelf.
+func (s *Shelf) Close() {
+	for f := range s.files {
+		_ = f.Close() // the source still has the messages
+	}
+	clear(s.files)
+	s.current = nil
+}

@@ -1,0 +1,69 @@
+package bridge
+
+import (
+	"math"
+
+	"warren/dataplane/broker/transfer"
+)
+
+// acknowledge acknowledges the deliveries that are ready for it, and counts them as moved. In a run with a Count it
+// withholds the last acknowledgements, which would make the source deliver beyond the count. It does not for a stream,
+// which takes nothing back and would begin at its offset again for a new consumer.
+func (r *run) acknowledge() error {
+	most := int64(math.MaxInt32)
+	if r.Count >= 0 && r.consumer != "" && !r.fromStream() {
+		most = min(most, r.Count-int64(r.prefetch)-r.passed)
+	}
+	moved, err := r.acknowledgeKept()
+	var acked, kept int
+	if err == nil {
+		acked, kept, err = r.sendAcks(int(most))
+	}
+	moved += acked
+	r.passed += int64(acked + kept)
+	if moved+kept > 0 && r.Passed != nil {
+		r.Passed(acked+kept, r.oldestKept())
+	}
+	if moved > 0 {
+		if r.Mode == transfer.OnConfirm {
+			r.Progress.Moved(moved)
+		}
+		r.Moved(moved)
+	}
+	r.showKept()
+	return closed("source", err)
+}
+
+// sendAcks deals with at most so many deliveries in their order. It acknowledges those that have arrived, keeps those that the
+// destination has returned, and counts both kinds.
+//
+// It goes one by one while the run keeps a message, which a multiple acknowledgement would include. It also does so up to the
+// last delivery that RabbitMQ has redelivered. The new master of a mirrored queue stops counting a multiple acknowledgement at the
+// first message that it does not know, such as one of the old master, and would keep the consumer's window full for ever.
+func (r *run) sendAcks(most int) (acked, kept int, _ error) {
+	for acked+kept < most {
+		if tag, l, returned := r.transfer.TakeAside(); returned {
+			kept++
+			if err := r.keep(tag, l); err != nil {
+				return acked, kept, err
+			}
+			continue
+		}
+		step, multiple := most-acked-kept, r.kept.count == 0 || r.fromStream()
+		if r.lastRepeat > 0 || !multiple {
+			step = 1
+		}
+		tag, n := r.transfer.Acknowledge(step)
+		if n == 0 {
+			break
+		}
+		if err := r.Source.Ack(tag, multiple); err != nil {
+			return acked, kept, err
+		}
+		acked += n
+		if tag >= r.lastRepeat {
+			r.lastRepeat = 0
+		}
+	}
+	return acked, kept, nil
+}

@@ -89,7 +89,7 @@ func (e *examination) linkQueues() {
 	e.addAbout(unread, "queue of a shovel or link has messages and no consumer",
 		"queues of shovels or links have messages and no consumer", admin.Finding{
 			Kind: "link_queues_unread", Severity: admin.SeverityWarning,
-			Cause: "The shovel or link is not connected, or uses another queue now. A shovel's queue expires after a week.",
+			Cause: "The shovel or link is not connected, or uses another queue now. A shovel's queue expires, by default after 30 days.",
 			Cure:  "Look at it in the cluster that the queue's name gives. If it runs, empty this queue with a shovel and delete it.",
 		}, func(s admin.Subject) string {
 			return Command("rabbitmqctl", e.Cluster.Node, "list_queues", "-p", s.VHost, "name", "messages", "consumers")

@@ -19,6 +19,13 @@ import (
 // copiesEvery is how often a job that waits for a copy of its queue asks again.
 const copiesEvery = 2 * time.Second
 
+// QueueExpiry is the x-expires of a queue that a job declares for itself. It outlasts a long outage, and still removes the queue of
+// a job that was cleared while its source could not be reached.
+const QueueExpiry = 30 * 24 * time.Hour
+
+// MayMirror reports whether the broker is a Warren, where the argument state.ArgMirrored gives a classic queue a mirror on every node.
+func (c *Connection) MayMirror() bool { return outbound.TakesResends(c.Server) }
+
 // Do runs f on a channel of its own, which a refusal may close.
 func (c *Connection) Do(f func(*outbound.Channel) error) error {
 	ch, err := c.Channel()

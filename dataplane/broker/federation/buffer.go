@@ -3,6 +3,7 @@ package federation
 import (
 	"context"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -91,7 +92,7 @@ func (l *link) openBuffer(ctx context.Context, control *outbound.Channel) (*buff
 // arguments cannot be changed.
 func (l *link) chooseBuffer(ctx context.Context, names []string) (*buffer, error) {
 	for i, name := range names {
-		_, err := l.up.Declare(door.QueueDeclare{Name: name, Durable: true, Arguments: l.Upstream.QueueArgs})
+		err := l.declareBuffer(name)
 		if err == nil {
 			return &buffer{name: name, interim: i > 0}, l.refuseStream(name)
 		}
@@ -111,6 +112,24 @@ func (l *link) chooseBuffer(ctx context.Context, names []string) (*buffer, error
 	l.progress.Warn("link keeps earlier settings until its messages have arrived",
 		fmt.Errorf("queue '%s' and %d others with other settings are still to be emptied", last, interims))
 	return &buffer{name: last, interim: true}, nil
+}
+
+// declareBuffer declares a queue with the arguments of the settings. At a Warren, a new classic queue also gets mirrors. That is
+// refused for a queue of another type, and for an existing queue without mirrors, which the link then uses as it is.
+func (l *link) declareBuffer(name string) error {
+	d := door.QueueDeclare{Name: name, Durable: true, Arguments: l.Upstream.QueueArgs}
+	var mirrors bool // a node of an earlier release would replace such a queue when it takes the link over
+	l.View(func(s *state.State) { mirrors = s.FeatureEnabled(state.FeatureRelease8) })
+	if mirrors && l.up.MayMirror() && d.Arguments[state.ArgQueueType] != "quorum" {
+		mirrored := d
+		mirrored.Arguments = maps.Clone(d.Arguments)
+		mirrored.Arguments[state.ArgMirrored] = true
+		if _, err := l.up.Declare(mirrored); !outbound.Refused(err, door.PreconditionFailed) {
+			return err
+		}
+	}
+	_, err := l.up.Declare(d)
+	return err
 }
 
 // refuseStream fails if the upstream's default type has made a stream of a buffer. The link would read it from its end

@@ -142,3 +142,37 @@ func TestNewQueueAtARabbitMQIsReadBeforeItExpires(t *testing.T) {
 		arrives(t, here, up, "ab")
 	})
 }
+
+func TestNewQueueAtAWarrenIsMirrored(t *testing.T) {
+	for name, c := range map[string]struct {
+		upstream       func(*testing.T, string) *bt.Broker
+		settings       string
+		exists, mirror bool
+	}{
+		"a new queue":       {upstream: bt.New, mirror: true},
+		"an existing queue": {upstream: bt.New, exists: true},
+		"a quorum queue":    {upstream: bt.New, settings: `,"queue-type":"quorum"`},
+		"at a RabbitMQ":     {upstream: bt.NewForeign},
+	} {
+		brokertest.Run(t, func(t *testing.T) {
+			a, b := bt.New(t, "here"), c.upstream(t, "up")
+			here, up := newSite(t, "here", a, b), newSite(t, "up", b, a)
+			here.Bind("q", "x", "#")
+			if c.exists {
+				up.waiting(bufferName, "")
+			} else {
+				here.federate("x", c.settings)
+			}
+			id := up.ID(bufferName)
+			here.federate("x", c.settings+`,"max-hops":2`)
+			up.Publish("x", "k", "a")
+			here.Holds("q", "a")
+			if up.ID(bufferName) != id {
+				t.Fatalf("%s: the link has replaced the queue", name)
+			}
+			if mirrored := strings.Contains(string(up.Meta.Queue(id).Arguments), state.ArgMirrored); mirrored != c.mirror {
+				t.Errorf("%s: mirrored is %t", name, mirrored)
+			}
+		})
+	}
+}

@@ -25,8 +25,8 @@ const BufferPrefix = "shovel: "
 const (
 	// localSite stands for the cluster in the name of a buffer that is in the shovel's own cluster.
 	localSite = "(local)"
-	// bufferExpiry removes the buffer of a shovel that was cleared while its source could not be reached.
-	bufferExpiry = 7 * 24 * time.Hour
+	// earlierExpiry is the x-expires of the buffers that releases before 0.8 have declared.
+	earlierExpiry = 7 * 24 * time.Hour
 	// termsEvery is how often a shovel looks whether it needs another buffer.
 	termsEvery = time.Second
 )
@@ -225,11 +225,12 @@ func (s *shovel) declareBuffer(present buffer) (buffer, error) {
 	return buffer{name: q.Name, exclusive: true}, err
 }
 
-// declareDurable makes a queue that, in this cluster, outlasts the shovel's own node. It is mirrored, because a quorum
-// queue without a majority would hold up all publishers of the exchange; nodes of the release before know only that.
+// declareDurable makes a queue that, in this cluster or in another Warren, outlasts any single node. It is mirrored, because a
+// quorum queue without a majority would hold up all publishers of the exchange. Nodes of a release before 0.3 know only quorum
+// queues. An existing queue is used with the arguments that it has.
 func (s *shovel) declareDurable() (door.QueueInfo, error) {
 	ensure := func(site string, defaults map[string]any) (door.QueueInfo, error) {
-		args := map[string]any{"x-expires": bufferExpiry.Milliseconds()}
+		args := map[string]any{"x-expires": bridge.QueueExpiry.Milliseconds()}
 		maps.Copy(args, defaults)
 		maps.Copy(args, s.Source.QueueArgs)
 		if err := s.checkUnused(s.bufferName(site), bridge.Table(args)); err != nil {
@@ -238,6 +239,12 @@ func (s *shovel) declareDurable() (door.QueueInfo, error) {
 		return s.from.EnsureQueue(s.bufferName(site), false, args)
 	}
 	if !s.from.URI.Local {
+		if s.from.MayMirror() {
+			q, err := ensure(s.site.Name(), map[string]any{state.ArgMirrored: true})
+			if !outbound.Refused(err, door.PreconditionFailed) { // a queue of another type has copies of its own
+				return q, err
+			}
+		}
 		return ensure(s.site.Name(), nil)
 	}
 	if s.enabled(state.FeatureRelease3) {
@@ -268,6 +275,9 @@ func (s *shovel) checkUnused(name string, want door.Table) (err error) {
 			return
 		}
 		args, _ := field.DecodeTable(q.Arguments) // they were checked at the declaration
+		if ms, _ := field.Integer(args["x-expires"]); ms == earlierExpiry.Milliseconds() {
+			delete(args, "x-expires")
+		}
 		for _, key := range slices.Sorted(maps.Keys(args)) {
 			if key != state.ArgQueueType && key != state.ArgMirrored && fmt.Sprint(args[key]) != fmt.Sprint(want[key]) {
 				err = fmt.Errorf("queue '%s' exists with another %s than the shovel's; delete it, or put that into src-queue-args", name, key)

@@ -10,7 +10,7 @@ import (
 	"warren/metadata/state"
 )
 
-func TestBufferTakesItsArgumentsAndExpiresAfterAWeek(t *testing.T) {
+func TestBufferTakesItsArgumentsAndExpiresAfter30Days(t *testing.T) {
 	withSite(t, func(t *testing.T, s *site) {
 		s.start(fromTopic + `"eu","src-queue-args":{"x-max-length":5}`)
 		var q *state.Queue
@@ -21,10 +21,54 @@ func TestBufferTakesItsArgumentsAndExpiresAfterAWeek(t *testing.T) {
 		args, err := field.DecodeTable(q.Arguments)
 		bt.Check(t, err)
 		expires, _ := field.Integer(args["x-expires"])
-		if length, _ := field.Integer(args["x-max-length"]); !q.Durable || expires != 7*24*3600*1000 || length != 5 {
+		if length, _ := field.Integer(args["x-max-length"]); !q.Durable || expires != 30*24*3600*1000 || length != 5 {
 			t.Errorf("durable: %t, arguments %v", q.Durable, args)
 		}
 	})
+}
+
+// queueArguments are those of a queue at the source.
+func (s *site) queueArguments(name string) field.Table {
+	s.t.Helper()
+	if s.old.ID(name) == 0 {
+		s.t.Fatalf("there is no queue %q", name)
+	}
+	args, err := field.DecodeTable(s.old.Meta.Queue(s.old.ID(name)).Arguments)
+	bt.Check(s.t, err)
+	return args
+}
+
+const fromRemoteTopic = `"src-uri":"amqp://guest:` + bt.Password + `@old","src-exchange":"amq.topic","src-exchange-key":"#",` +
+	`"dest-uri":"amqp://","dest-queue":"q"`
+
+func TestBufferWithTheExpiryOfAnEarlierReleaseIsReused(t *testing.T) {
+	for buffer, settings := range map[string]string{"shovel: s -> (local):/": fromTopic + `"#"`, "shovel: s -> here:/": fromRemoteTopic} {
+		withSite(t, func(t *testing.T, s *site) {
+			s.old.Declare(buffer, rabbit.Table{"x-expires": int64(7 * 24 * 3600 * 1000)})
+			s.old.Publish("", buffer, "x")
+			id := s.old.ID(buffer)
+			s.overNetwork()
+			s.start(settings)
+			s.old.Publish("amq.topic", "k", "y")
+			s.here.Holds("q", "xy")
+			if s.old.ID(buffer) != id {
+				t.Errorf("%s was replaced", buffer)
+			}
+		})
+	}
+}
+
+func TestBufferAtAnotherWarrenIsMirrored(t *testing.T) {
+	for settings, mirrored := range map[string]any{"": true, `,"src-queue-args":{"x-queue-type":"quorum"}`: nil} {
+		withSite(t, func(t *testing.T, s *site) {
+			s.overNetwork()
+			s.start(fromRemoteTopic + settings)
+			args := s.queueArguments("shovel: s -> here:/")
+			if expires, _ := field.Integer(args["x-expires"]); args[state.ArgMirrored] != mirrored || expires != 30*24*3600*1000 {
+				t.Errorf("with %q the arguments are %v", settings, args)
+			}
+		})
+	}
 }
 
 // The shovel's next job does not wait for the messages of its earlier source.

@@ -30,6 +30,12 @@ func (k *twinPlanner) continueTwin(t catalog.Twin, positioned bool) error {
 	return err
 }
 
+// hasOwnSite reports whether the cluster's twin still has a site that stands for that cluster, and not one from an earlier restore.
+func (k *twinPlanner) hasOwnSite(t catalog.Twin) bool {
+	own := k.cluster.info
+	return t.There.Site == own.Name || t.There.Site == state.TaggedSite(own.Name, own.ID)
+}
+
 // tellOfRivals warns that restored shovels and links would share their queues at other brokers with those of the original
 // cluster, if that still runs.
 func (k *twinPlanner) tellOfRivals() {
@@ -65,7 +71,7 @@ func (k *twinPlanner) planSites() error {
 			k.tell("%s is in the cluster already, and takes over its queue %q", subject, buffer)
 		case !t.Orphans() || k.out.Backup.Cluster == own.ID:
 			continue
-		case (renames || t.There.Site != own.Name) && !k.run.owes(t.Object), !own.Sites && !renames:
+		case (renames || !k.hasOwnSite(t)) && !k.run.owes(t.Object), !own.Sites && !renames:
 			k.lose("%s is in the cluster already, and does not use its queues at other brokers, "+
 				"which are named after %q; %s", subject, t.Saved.Site, twinCure)
 			continue
@@ -114,7 +120,7 @@ func (k *twinPlanner) takesPosition(t catalog.Twin) bool {
 	})
 	// carriesOn: the twin continues the work of the backup's shovel already, so its own position is at least as good.
 	related := k.out.Backup.Cluster == own.ID || slices.Contains(own.Predecessors, k.out.Backup.Cluster)
-	hasSavedSite := t.There.Site == t.Saved.Site && (t.There.Site != own.Name || k.out.Resumed)
+	hasSavedSite := t.There.Site == t.Saved.Site && (!k.hasOwnSite(t) || k.out.Resumed)
 	carriesOn := related || hasSavedSite
 	if *t.Saved.Position == state.UnknownPosition(name) {
 		return len(streams) > 0 && local || !local && !carriesOn

@@ -170,6 +170,9 @@ func (c *conn) serverProperties() door.Table {
 	if cfg.ClusterName != nil {
 		p["cluster_name"] = cfg.ClusterName()
 	}
+	if cfg.Site != nil && cfg.Site() != p["cluster_name"] {
+		p[door.SiteProperty] = cfg.Site()
+	}
 	return p
 }
 

@@ -39,6 +39,7 @@ type Config struct {
 	Version          string        // of Warren; server-properties: platform
 	Product          Product       // server-properties: product and version
 	ClusterName      func() string // server-properties: cluster_name; may be nil
+	Site             func() string // server-properties: door.SiteProperty, unless that equals the cluster's name; may be nil
 	Capabilities     []string      // server-properties: capabilities that the backend adds, such as consumer_priorities
 	Logger           *slog.Logger  // slog.Default()
 	Memory           door.MemoryPlan

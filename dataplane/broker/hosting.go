@@ -265,6 +265,10 @@ func (inc *incarnation) clientsConfig() clients.Config {
 		n.meta.View(func(s *state.State) { name = s.ClusterName() })
 		return name
 	}
+	server.Site = func() (site string) {
+		n.meta.View(func(s *state.State) { site = s.OwnSite() })
+		return site
+	}
 	server.WindowMessages, server.WindowBytes = int(n.consumerWindow().Count), n.consumerWindow().Bytes
 	return clients.Config{
 		Self: inc.self, Log: inc.log, AMQP: server, Listeners: n.listeners, Sessions: inc.sessions, Cluster: n.Clients, Node: clientNode{inc},

@@ -72,7 +72,7 @@ func TestOldQueueOfALinkIsEmptiedAfterARestart(t *testing.T) {
 func TestShovelWaitsForAnOldQueueThatIsDown(t *testing.T) {
 	inCluster(t, 3, "", func(t *testing.T, n []*member) {
 		c := n[0].client().declare("ha.to", roomForOne).declare("ha.other", nil)
-		setShovel(n, `"src-uri":["amqp://guest:guest@a","amqp://guest:guest@b"]`+fromFanout)
+		setShovel(n, `"src-uri":["amqp://guest:guest@a","amqp://guest:guest@b"],"src-queue-args":{"x-warren-mirrored":false}`+fromFanout)
 		c.broadcast("1", "2", "3")
 		setShovel(n, sourceHere+`,"src-queue":"ha.other"`)
 		home := byRole(n, n[0].queuesNamed(state.ShovelBuffer)[0])[0]

@@ -48,6 +48,7 @@ func (inc *incarnation) assigned(s *state.State) (all, ended []bridge.Job) {
 	cfg := shovel.Config{
 		Dialer: dialerAfter(inc.node, s.Index()), Cluster: s.ClusterName(), Remove: inc.removeParameter, Doubt: inc.node.cfg.Timing.Lease + endOfJobs,
 		Find: inc.shovel, View: inc.node.meta.View, Note: inc.noteProgress, Memory: &inc.node.positions, Clock: inc.node,
+		OwnSite:   s.OwnSite(),
 		Sources:   bridge.Sources{View: inc.node.meta.View, Propose: inc.node.Propose},
 		Bookmarks: &shovel.Bookmarks{Files: inc.node.machine.Files(), Dir: inc.node.cfg.DataDir},
 	}
@@ -65,7 +66,7 @@ func (inc *incarnation) assigned(s *state.State) (all, ended []bridge.Job) {
 		inc.log.Warn("federation upstream skipped", "error", err)
 	}
 	fed := federation.Config{
-		Dialer: cfg.Dialer, Cluster: cfg.Cluster, Doubt: cfg.Doubt, View: cfg.View, Note: cfg.Note, Sources: cfg.Sources,
+		Dialer: cfg.Dialer, Cluster: cfg.Cluster, OwnSite: cfg.OwnSite, Doubt: cfg.Doubt, View: cfg.View, Note: cfg.Note, Sources: cfg.Sources,
 		Demand: inc.queues.Demand, RabbitNames: s.FeatureEnabled(state.FeatureBridges),
 	}
 	for _, l := range links {

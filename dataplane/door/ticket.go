@@ -105,6 +105,10 @@ func (c *Client) awaitChannels() {
 	}
 }
 
+// SiteProperty is a server property of AMQP 0-9-1. It tells apart the clusters that have the same name by default, and only those
+// announce it.
+const SiteProperty = "warren_site"
+
 // PrefetchBytes is an argument of a consumer. A Warren stops delivering on the channel soon after so many bytes are
 // unacknowledged, so that it holds no message that the client has no room for.
 const PrefetchBytes = "x-prefetch-bytes"

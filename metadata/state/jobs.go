@@ -2,6 +2,8 @@ package state
 
 import (
 	"cmp"
+	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -80,6 +82,31 @@ func (s *State) noteProgress(c *NoteProgress) Result {
 
 // SiteOf is what stands for this cluster in the names of the queues that a parameter's job has at other brokers.
 func (s *State) SiteOf(p *Parameter) string { return cmp.Or(p.Site, s.clusterName) }
+
+// TaggedSite is the site of a cluster that has the name of its first node. Clusters that were set up from the same files have the
+// same such name, so the beginning of the cluster's ID is added as a tag.
+func TaggedSite(name, id string) string { return fmt.Sprintf("%s~%.8s", name, id) }
+
+var taggedSite = regexp.MustCompile(`^(.*@.*)~[0-9a-f]{8}$`)
+
+// PlainSite returns the cluster's name in a TaggedSite; ok is false for any other site.
+func PlainSite(site string) (name string, ok bool) {
+	parts := taggedSite.FindStringSubmatch(site)
+	if parts == nil {
+		return "", false
+	}
+	return parts[1], true
+}
+
+// OwnSite tells this cluster from others: it is the name that an operator has given the cluster, or else a TaggedSite. With
+// FeatureRelease8, it is the site of each new shovel and upstream. The metadata do not record whether the first name came from the
+// configuration, so any first name counts as a node's that has the form of one.
+func (s *State) OwnSite() string {
+	if _, renamed := tableGet(&s.globals, ClusterNameParameter); renamed || !strings.Contains(s.clusterName, "@") {
+		return s.clusterName
+	}
+	return TaggedSite(s.clusterName, s.clusterID)
+}
 
 // Recreation is the command that makes a parameter again in another cluster, with its queues and its position.
 func (s *State) Recreation(p *Parameter) *SetParameter {

@@ -1,6 +1,9 @@
 package state
 
-import "testing"
+import (
+	"slices"
+	"testing"
+)
 
 func withShovel(t *testing.T, nodes ...string) (*machine, func() *Parameter) {
 	m := newMachine(t, nodes...)
@@ -32,6 +35,29 @@ func TestSiteAndPositionOutlastTheClustersName(t *testing.T) {
 	m.ok(&SetParameter{Vhost: "/", Component: "shovel", Name: "s", Value: "edited"})
 	if p := shovel(); m.s.SiteOf(p) != first || *p.Position != (Position{Source: "x", Next: 7, Last: 9}) {
 		t.Errorf("after an edit: site %q, position %+v", m.s.SiteOf(p), p.Position)
+	}
+}
+
+func TestNewJobsOfAClusterWithADefaultNameGetATaggedSite(t *testing.T) {
+	m := newMachine(t, "a")
+	m.s.clusterName, m.s.clusterID = "rabbit@branch", "0123abcd4567"
+	m.s.features = []string{FeatureRelease3}
+	site := func(component, name string) string {
+		m.ok(&SetParameter{Vhost: "/", Component: component, Name: name})
+		p, _ := m.s.Parameter("/", component, name)
+		return m.s.SiteOf(p)
+	}
+	site("shovel", "old")
+	m.s.addFeatures([]string{FeatureRelease8})
+	got := []string{site("shovel", "old"), site("shovel", "new"), site("federation-upstream", "new")}
+	m.ok(&SetGlobalParameter{Name: ClusterNameParameter, Text: "rabbit@named"})
+	got = append(got, site("shovel", "old"), site("shovel", "new"), site("shovel", "later"))
+	const tagged = "rabbit@branch~0123abcd"
+	if want := []string{"rabbit@branch", tagged, tagged, "rabbit@branch", tagged, "rabbit@named"}; !slices.Equal(got, want) {
+		t.Errorf("the sites are %q, want %q", got, want)
+	}
+	if plain, ok := PlainSite(tagged); !ok || plain != "rabbit@branch" {
+		t.Errorf("the plain site is %q", plain)
 	}
 }
 

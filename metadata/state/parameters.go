@@ -27,7 +27,8 @@ type Parameter struct {
 	Term uint64 `msgpack:"t"`
 	// Doubt: the runner before may still run, until its leases have ended.
 	Doubt bool `msgpack:"d,omitempty"`
-	// Site is the name that the cluster had when the parameter was first set; "": it still has that name. See SiteOf.
+	// Site is the name that the cluster had when the parameter was first set, or its TaggedSite (FeatureRelease8). "": the site is
+	// the cluster's present name. See SiteOf.
 	Site string `msgpack:"s,omitempty"`
 	// Position is nil until a runner has noted one.
 	Position *Position `msgpack:"p,omitempty"`
@@ -105,6 +106,10 @@ func (s *State) setParameter(index uint64, c *SetParameter) Result {
 	was, existed := s.Parameter(c.Vhost, c.Component, c.Name)
 	if existed {
 		now = *was
+	}
+	declaresQueues := c.Component == "shovel" || c.Component == "federation-upstream"
+	if !existed && declaresQueues && s.FeatureEnabled(FeatureRelease8) && s.OwnSite() != s.clusterName {
+		now.Site = s.OwnSite()
 	}
 	if c.Component == "shovel" && s.FeatureEnabled(FeatureRelease3) {
 		now.Former = formerBindings(&now, c)

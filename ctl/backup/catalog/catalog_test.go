@@ -81,6 +81,18 @@ func TestWhatAClusterCannotHoldIsNamedWithTheCure(t *testing.T) {
 	}
 }
 
+func TestShovelOfOldDefinitionsKeepsThePlainSite(t *testing.T) {
+	objects, _, err := FromDefinitions([]admin.Definition{
+		{Section: admin.SectionVHosts, JSON: `{"name":"v"}`},
+		{Section: admin.SectionParameters, JSON: `{"vhost":"v","component":"shovel","name":"s",` +
+			`"value":{"src-uri":"amqp://far","src-exchange":"x","dest-uri":"amqp://"}}`},
+	}, "rabbit@old")
+	must(t, err)
+	if set, ok := command[*state.SetParameter](objects[len(objects)-1]); !ok || set.Site != "rabbit@old" {
+		t.Errorf("got %+v", set)
+	}
+}
+
 func TestDefinitionsBeyondTheirLimitAreConverted(t *testing.T) {
 	objects, lost, err := FromDefinitions([]admin.Definition{
 		{Section: admin.SectionVHosts, JSON: `{"name":"v"}`},

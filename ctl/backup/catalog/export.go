@@ -193,6 +193,9 @@ func (e *exporter) settings(v *state.Vhost) {
 // Without a position, the shovel would begin at the end of the stream.
 func (e *exporter) recreationOf(p *state.Parameter) *state.SetParameter {
 	set := e.s.Recreation(p)
+	if e.fromJSON { // the releases whose backups have only definitions had no tagged sites
+		set.Site = e.s.ClusterName()
+	}
 	if set.Position != nil || !e.fromJSON && e.s.FeatureEnabled(state.FeatureRelease3) {
 		return set
 	}

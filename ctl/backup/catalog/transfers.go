@@ -146,11 +146,12 @@ func (t Twin) LocalBuffer(objects []Object) (queue string, named bool) {
 		return "", false
 	}
 	prefix := state.ShovelBuffer + t.Saved.Name + " -> "
+	plain, tagged := state.PlainSite(t.Saved.Site) // a user's permissions may allow only the plain name
 	for _, o := range objects {
 		site, is := strings.CutPrefix(o.Name, prefix)
 		switch {
 		case !is || o.Kind != Queue || o.VHost != vhost:
-		case strings.HasPrefix(site, t.Saved.Site+":"):
+		case strings.HasPrefix(site, t.Saved.Site+":"), tagged && strings.HasPrefix(site, plain+":"):
 			return o.Name, true
 		case strings.HasPrefix(site, "(local):"):
 			queue = o.Name

@@ -165,6 +165,12 @@ func (c *Connection) Cluster() string {
 	return name
 }
 
+// Site is the state.OwnSite of a Warren whose cluster has the name of its first node; "" for any other broker.
+func (c *Connection) Site() string {
+	site, _ := c.Server[door.SiteProperty].(string)
+	return site
+}
+
 // shortWord matches a secret that ordinary words may contain. The gaps in them would give it away.
 var shortWord = regexp.MustCompile(`^\w{1,7}$`)
 

@@ -8,8 +8,8 @@ import (
 	"warren/retry"
 )
 
-// A job's queue at another broker is named after its cluster. So a cluster of the same name, or a restored copy of this one, reads the
-// same queue, and each gets only a part of the messages.
+// A job's queue at another broker is named after its cluster. So a cluster of the same site (see Site), or a restored copy of this one,
+// reads the same queue, and each gets only a part of the messages.
 
 // leavingTime is how long a broker may still count a consumer whose connection has closed.
 const leavingTime = time.Second
@@ -48,13 +48,23 @@ func (r *Rebinder) forgetRivals() {
 
 // DeleteUnshared is DeleteQueue for a job that has ended. It fails while somebody else reads the queue at another broker.
 func (c *Connection) DeleteUnshared(ctx context.Context, queue string) error {
-	for end := time.Now().Add(leavingTime); !c.URI.Local; {
-		if q, err := c.Inspect(queue); err != nil || q.Consumers == 0 { // one that is down can still be deleted
-			break
+	if !c.URI.Local {
+		if err := c.AwaitUnused(ctx, queue); err != nil {
+			return err
+		}
+	}
+	return c.DeleteQueue(queue)
+}
+
+// AwaitUnused gives the consumers of a queue a moment to leave, and fails if one stays. A queue that cannot be inspected, such as
+// one that is down, has none.
+func (c *Connection) AwaitUnused(ctx context.Context, queue string) error {
+	for end := time.Now().Add(leavingTime); ; {
+		if q, err := c.Inspect(queue); err != nil || q.Consumers == 0 {
+			return nil
 		}
 		if time.Now().After(end) || !retry.Sleep(ctx, leavingTime/10) {
 			return sharedError(queue)
 		}
 	}
-	return c.DeleteQueue(queue)
 }

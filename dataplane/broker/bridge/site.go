@@ -2,8 +2,11 @@ package bridge
 
 import (
 	"cmp"
+	"slices"
 	"sync"
 
+	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/door"
 	"warren/metadata/state"
 )
 
@@ -26,6 +29,41 @@ func (s *Site) Name() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.name
+}
+
+// Plain returns the site without its tag; ok is false if the site has no tag. See state.TaggedSite.
+func (s *Site) Plain() (name string, ok bool) { return state.PlainSite(s.Name()) }
+
+// Declare calls declare with the site, to declare the job's queue at another broker. The user's permissions there may spell out the
+// cluster's name. So if a tagged site is refused and the plain name is not, the job uses the plain name from then on.
+func (s *Site) Declare(p *Progress, declare func(site string) error) error {
+	refusal := declare(s.Name())
+	plain, tagged := s.Plain()
+	if !tagged || !outbound.Refused(refusal, door.AccessRefused) {
+		return refusal
+	}
+	err := declare(plain)
+	if outbound.Refused(err, door.AccessRefused) {
+		return refusal
+	}
+	if err == nil {
+		p.Warn("shovel or link names its queue after the cluster alone, and would share it with a cluster of the same name", refusal)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.name = plain
+	}
+	return err
+}
+
+// Others returns the other sites under which the job may have a queue, given the cluster's present name and its state.OwnSite. The
+// cluster may have been renamed, or a restore may have given the job another site. The plain form of the job's own site is not
+// among them; see Connection.ClaimPlainQueue.
+func (s *Site) Others(cluster, own string) []string {
+	name := s.Name()
+	plain, _ := state.PlainSite(name)
+	return slices.DeleteFunc(slices.Compact([]string{cluster, own}), func(other string) bool {
+		return other == "" || other == name || other == plain
+	})
 }
 
 // Follow takes the site from the metadata, and returns it.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -49,6 +50,22 @@ func (c *Connection) Inspect(name string) (door.QueueInfo, error) {
 		return q, fmt.Errorf("inspect queue '%s': %w", name, err)
 	}
 	return q, nil
+}
+
+// Existing returns those of some queues that the broker has, each once. A queue that the user may not see was never declared.
+func (c *Connection) Existing(names ...string) (found []string, err error) {
+	for _, name := range names {
+		if slices.Contains(found, name) {
+			continue
+		}
+		switch _, err := c.Inspect(name); {
+		case err == nil:
+			found = append(found, name)
+		case !outbound.Missing(err) && !outbound.Refused(err, door.AccessRefused):
+			return nil, err
+		}
+	}
+	return found, nil
 }
 
 // ErrAwaitsCopy means that a queue is not known to be empty, whatever its length is.

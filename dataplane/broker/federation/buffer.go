@@ -32,6 +32,8 @@ type buffer struct {
 	rival string
 	// earlier are the queues that it has replaced. They are unbound, and their messages come first.
 	earlier []string
+	// takesOverFor is the name for bridge.Connection.EndTakeover if earlier includes claimed queues, and otherwise "".
+	takesOverFor string
 }
 
 // presentSite stands for this cluster in the name that the buffer should have now.
@@ -61,18 +63,31 @@ func (l *link) bufferNames(site, upstreamVHost string) (names []string, legacy s
 func (l *link) openBuffer(ctx context.Context, control *outbound.Channel) (*buffer, error) {
 	before := l.site.Name()
 	names, legacy := l.bufferNames(l.presentSite(), l.up.VHost)
-	b, err := l.chooseBuffer(ctx, names)
+	claimed, err := l.claimPlainQueues(ctx, names)
+	if err != nil {
+		return nil, err
+	}
+	var b *buffer
+	marked := names[0]
+	err = l.site.Declare(l.progress, func(site string) (err error) {
+		names, legacy = l.bufferNames(site, l.up.VHost)
+		b, err = l.chooseBuffer(ctx, names)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
 	b.control = control
+	if claimed != nil {
+		b.takesOverFor = marked
+	}
 	if err := l.bind(b, l.bindings()); err != nil {
 		return nil, err
 	}
 	l.dropInlets(b.name)
-	candidates := append([]string{legacy}, names...)
+	candidates := slices.Concat(claimed, []string{legacy}, names)
 	// The cluster may have been renamed since the link began, or have taken the name of one that it replaces.
-	for _, site := range slices.Compact([]string{l.Cluster, before}) {
+	for _, site := range slices.Compact(append(l.site.Others(l.Cluster, l.OwnSite), before)) {
 		renamed, _ := l.bufferNames(site, l.up.VHost)
 		if renamed[0] == names[0] {
 			continue
@@ -82,10 +97,24 @@ func (l *link) openBuffer(ctx context.Context, control *outbound.Channel) (*buff
 		}
 	}
 	candidates = slices.DeleteFunc(candidates, func(name string) bool { return name == b.name })
-	if b.earlier, err = l.existing(candidates); err != nil {
+	if b.earlier, err = l.up.Existing(candidates...); err != nil {
 		return nil, err
 	}
 	return b, l.unbind(b.earlier, control)
+}
+
+// claimPlainQueues returns the queues with the cluster's plain name that a link with a tagged site takes over. own are the names
+// of the link's own queues.
+func (l *link) claimPlainQueues(ctx context.Context, own []string) ([]string, error) {
+	site, tagged := l.site.Plain()
+	if !tagged {
+		return nil, nil
+	}
+	plain, _ := l.bufferNames(site, l.up.VHost)
+	if claimed, err := l.up.ClaimPlainQueue(ctx, plain[0], own...); !claimed {
+		return nil, err
+	}
+	return plain, nil
 }
 
 // chooseBuffer declares the first of the names that is free or has the arguments of the settings, since a queue's
@@ -173,22 +202,6 @@ func inequivalent(err error) bool {
 	return outbound.Refused(err, door.PreconditionFailed) && strings.Contains(err.Error(), "inequivalent")
 }
 
-// existing are those of some queues that the upstream has, each once. A queue that the user may not see was never declared.
-func (l *link) existing(names []string) (found []string, err error) {
-	for _, name := range names {
-		if slices.Contains(found, name) {
-			continue
-		}
-		switch _, err := l.up.Inspect(name); {
-		case err == nil:
-			found = append(found, name)
-		case !outbound.Missing(err) && !outbound.Refused(err, door.AccessRefused):
-			return nil, err
-		}
-	}
-	return found, nil
-}
-
 // unbind ends the supply of queues that are to be retired.
 func (l *link) unbind(queues []string, control *outbound.Channel) error {
 	for _, name := range queues {
@@ -220,6 +233,9 @@ func (l *link) retireEarlier(ctx context.Context, b *buffer) error {
 		if err := bridge.Beside(ctx, keep, func(ctx context.Context) error { return l.retire(ctx, name) }); err != nil {
 			return err
 		}
+	}
+	if b.takesOverFor != "" {
+		l.up.EndTakeover(b.takesOverFor)
 	}
 	return nil
 }

@@ -28,6 +28,8 @@ type outlook struct {
 	heirs [][]parameter.URI
 	// wanted: its messages are still to arrive, because neither its upstream nor the exchange's federation was removed.
 	wanted bool
+	// otherSite: the exchange has a link from the same source under another site, which does not use this link's queue.
+	otherSite bool
 }
 
 func (l *cleaner) outlook() (o outlook) {
@@ -36,8 +38,11 @@ func (l *cleaner) outlook() (o outlook) {
 		_, defined := s.Parameter(l.VHost, parameter.ComponentUpstream, l.Upstream.Name)
 		o.wanted = defined && len(links) > 0
 		for _, h := range links {
-			setAnew := l.Record.Site != "" && cmp.Or(h.Record.Site, l.Cluster) != l.Record.Site
-			if h.Source() == l.Source() && !setAnew {
+			switch {
+			case h.Source() != l.Source():
+			case cmp.Or(h.Record.Site, l.Cluster) != cmp.Or(l.Record.Site, l.Cluster):
+				o.otherSite = true
+			default:
 				o.heirs = append(o.heirs, h.Upstream.URIs)
 			}
 		}
@@ -66,12 +71,17 @@ func (l *cleaner) clean(ctx context.Context, emptying *bridge.Progress) (err err
 	edited := func() bool { return !reflect.DeepEqual(l.outlook(), now) }
 	l.Dialer.Guard(ctx, l.up, edited)
 	names, legacy := l.bufferNames(l.site.Name(), l.up.VHost)
-	queues, err := l.existing(append([]string{legacy}, names...))
+	queues, err := l.up.Existing(append([]string{legacy}, names...)...)
 	if err != nil || len(queues) == 0 {
 		return err
 	}
 	if used, err := l.inherited(ctx, now.heirs, queues[len(queues)-1]); used || err != nil {
 		return err
+	}
+	if now.otherSite {
+		if err := l.up.AwaitUnused(ctx, queues[0]); err != nil { // unbinding it would cost a cluster of the same name its messages
+			return err
+		}
 	}
 	if !now.wanted {
 		return l.delete(ctx, queues)

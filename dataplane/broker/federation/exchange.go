@@ -63,12 +63,18 @@ func (l *link) forward(d *outbound.Received) bridge.Letter {
 	visits, _ := header.([]any)
 	returns := slices.ContainsFunc(visits, func(v any) bool {
 		visit, _ := v.(door.Table)
-		return visit["cluster-name"] == l.Cluster && visit["vhost"] == l.VHost && visit["exchange"] == l.Name
+		site, named := visit[door.SiteProperty]
+		sameCluster := visit["cluster-name"] == l.Cluster && (!named || site == l.OwnSite)
+		return sameCluster && visit["vhost"] == l.VHost && visit["exchange"] == l.Name
 	})
 	if returns || len(visits) >= l.Upstream.MaxHops {
 		return bridge.Letter{Drop: true}
 	}
-	return l.letter(d, p, l.Name, d.RoutingKey, door.Table{"exchange": l.Source(), "cluster-name": l.up.Cluster(), "vhost": l.up.VHost})
+	visit := door.Table{"exchange": l.Source(), "cluster-name": l.up.Cluster(), "vhost": l.up.VHost}
+	if site := l.up.Site(); site != "" {
+		visit[door.SiteProperty] = site
+	}
+	return l.letter(d, p, l.Name, d.RoutingKey, visit)
 }
 
 // ensureExchange declares an exchange like the one here unless there is one.

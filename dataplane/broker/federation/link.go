@@ -27,6 +27,8 @@ type Config struct {
 	Dialer bridge.Dialer
 	// Cluster is the cluster's name, which upstreams see.
 	Cluster string
+	// OwnSite is the cluster's state.OwnSite.
+	OwnSite string
 	// Doubt is for how long a node that was declared down may still be at work.
 	Doubt time.Duration
 	// View reads the metadata.

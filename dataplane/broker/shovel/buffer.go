@@ -37,6 +37,8 @@ type buffer struct {
 	exclusive bool
 	// earlier are the queues that it has replaced. They are unbound, and their messages come first.
 	earlier []string
+	// claimed is the one of those that has the cluster's plain name, or ""; see bridge.Connection.ClaimPlainQueue.
+	claimed string
 }
 
 func (s *shovel) bufferName(site string) string {
@@ -67,7 +69,7 @@ func (s *shovel) terms() (t terms) {
 // followExchange moves what is published to the source exchange.
 func (s *shovel) followExchange(ctx context.Context) error {
 	chosen := s.terms()
-	b, err := s.bindBuffer(buffer{})
+	b, err := s.bindBuffer(ctx, buffer{})
 	if err == nil && !b.exclusive {
 		err = s.unbindFormer(ctx, b.name)
 	}
@@ -145,7 +147,7 @@ func (s *shovel) awaitSuccessor(ctx context.Context, b buffer, chosen *terms) (*
 		}
 		if now := s.terms(); now != *chosen {
 			*chosen = now
-			if next, err := s.bindBuffer(b); err != nil || next.name != b.name {
+			if next, err := s.bindBuffer(ctx, b); err != nil || next.name != b.name {
 				return &next, err
 			}
 		}
@@ -185,12 +187,19 @@ func (s *shovel) mayLack(want door.Binding, again *bridge.Rebinder) (lacks bool)
 
 // bindBuffer binds the best buffer that the shovel can have to the source exchange, and unbinds those before it. present
 // is the one in use, if there is one.
-func (s *shovel) bindBuffer(present buffer) (b buffer, err error) {
+func (s *shovel) bindBuffer(ctx context.Context, present buffer) (b buffer, err error) {
+	claimed, err := s.claimPlainQueue(ctx)
+	if err != nil {
+		return b, err
+	}
 	if b, err = s.declareBuffer(present); err != nil {
 		return b, err
 	}
 	if !b.exclusive {
 		b.earlier = s.predecessors(b.name)
+	}
+	if !b.exclusive && claimed != "" && claimed != b.name {
+		b.claimed, b.earlier = claimed, append([]string{claimed}, b.earlier...)
 	}
 	if present.name != "" && present.name != b.name && !slices.Contains(b.earlier, present.name) {
 		b.earlier = append(b.earlier, present.name)
@@ -208,11 +217,29 @@ func (s *shovel) bindBuffer(present buffer) (b buffer, err error) {
 	})
 }
 
+// claimPlainQueue returns the queue with the cluster's plain name that a shovel with a tagged site takes over at another broker,
+// or "".
+func (s *shovel) claimPlainQueue(ctx context.Context) (string, error) {
+	site, tagged := s.site.Plain()
+	if !tagged || s.from.URI.Local || !s.enabled(state.FeatureBridges) {
+		return "", nil
+	}
+	plain := s.bufferName(site)
+	if claimed, err := s.from.ClaimPlainQueue(ctx, plain, s.bufferName(s.site.Name())); !claimed {
+		return "", err
+	}
+	return plain, nil
+}
+
 // declareBuffer gives a user who may declare only queues that the broker names an exclusive one, as RabbitMQ's shovels
 // have. So it does before the feature flag for durable ones, which earlier releases would not find.
 func (s *shovel) declareBuffer(present buffer) (buffer, error) {
 	if s.enabled(state.FeatureBridges) {
-		q, err := s.declareDurable()
+		var q door.QueueInfo
+		err := s.site.Declare(s.progress, func(site string) (err error) {
+			q, err = s.declareDurable(site)
+			return err
+		})
 		if !outbound.Refused(err, door.AccessRefused) {
 			return buffer{name: q.Name}, err
 		}
@@ -228,7 +255,7 @@ func (s *shovel) declareBuffer(present buffer) (buffer, error) {
 // declareDurable makes a queue that, in this cluster or in another Warren, outlasts any single node. It is mirrored, because a
 // quorum queue without a majority would hold up all publishers of the exchange. Nodes of a release before 0.3 know only quorum
 // queues. An existing queue is used with the arguments that it has.
-func (s *shovel) declareDurable() (door.QueueInfo, error) {
+func (s *shovel) declareDurable(clusterSite string) (door.QueueInfo, error) {
 	ensure := func(site string, defaults map[string]any) (door.QueueInfo, error) {
 		args := map[string]any{"x-expires": bridge.QueueExpiry.Milliseconds()}
 		maps.Copy(args, defaults)
@@ -240,12 +267,12 @@ func (s *shovel) declareDurable() (door.QueueInfo, error) {
 	}
 	if !s.from.URI.Local {
 		if s.from.MayMirror() {
-			q, err := ensure(s.site.Name(), map[string]any{state.ArgMirrored: true})
+			q, err := ensure(clusterSite, map[string]any{state.ArgMirrored: true})
 			if !outbound.Refused(err, door.PreconditionFailed) { // a queue of another type has copies of its own
 				return q, err
 			}
 		}
-		return ensure(s.site.Name(), nil)
+		return ensure(clusterSite, nil)
 	}
 	if s.enabled(state.FeatureRelease3) {
 		q, err := ensure(localSite, map[string]any{state.ArgQueueType: "classic", state.ArgMirrored: true})
@@ -256,9 +283,9 @@ func (s *shovel) declareDurable() (door.QueueInfo, error) {
 			return q, err
 		}
 	}
-	q, err := ensure(s.site.Name(), map[string]any{state.ArgQueueType: "quorum"})
+	q, err := ensure(clusterSite, map[string]any{state.ArgQueueType: "quorum"})
 	if outbound.Refused(err, door.PreconditionFailed) { // quorum queues are switched off
-		return ensure(s.site.Name(), nil)
+		return ensure(clusterSite, nil)
 	}
 	return q, err
 }
@@ -292,8 +319,10 @@ func (s *shovel) checkUnused(name string, want door.Table) (err error) {
 func (s *shovel) predecessors(name string) (found []string) {
 	if s.from.URI.Local {
 		s.View(func(st *state.State) { found = s.localBuffers(st, name) })
-	} else if renamed := s.bufferName(s.Cluster); renamed != name {
-		found = []string{renamed}
+	} else {
+		for _, site := range s.site.Others(s.Cluster, s.OwnSite) {
+			found = append(found, s.bufferName(site))
+		}
 	}
 	if !s.from.URI.Local && s.hasLocalBuffer(s.from) {
 		found = append(found, s.bufferName(localSite))
@@ -313,7 +342,7 @@ func (s *shovel) predecessors(name string) (found []string) {
 func (s *shovel) hasLocalBuffer(c *bridge.Connection) (has bool) {
 	s.View(func(st *state.State) {
 		_, has = st.Queue(c.VHost, s.bufferName(localSite))
-		has = has && c.Cluster() == st.ClusterName()
+		has = has && c.Cluster() == st.ClusterName() && cmp.Or(c.Site(), st.OwnSite()) == st.OwnSite()
 	})
 	return has
 }

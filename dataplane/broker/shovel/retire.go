@@ -33,9 +33,9 @@ func (s *shovel) retireEarlier(ctx context.Context, b buffer, background *retire
 		}
 		err := bridge.Beside(ctx, keep, func(waiting context.Context) error {
 			if s.WholeQueue || s.countsMessages() || s.unroutable() != bridge.KeepUnroutable {
-				return s.retire(waiting, name)
+				return s.retire(waiting, b, name)
 			}
-			return s.retireUntilKept(ctx, name, background)
+			return s.retireUntilKept(ctx, b, name, background)
 		})
 		if err != nil || s.count.reached() {
 			return err
@@ -46,7 +46,7 @@ func (s *shovel) retireEarlier(ctx context.Context, b buffer, background *retire
 
 // retireUntilKept is retire for a shovel without a count. It returns early if the earlier buffer has an unroutable message, so that
 // this message does not hold up the newer buffers. The retirement then goes on in the background, with its own connection to the destination.
-func (s *shovel) retireUntilKept(ctx context.Context, name string, background *retirements) error {
+func (s *shovel) retireUntilKept(ctx context.Context, b buffer, name string, background *retirements) error {
 	proceed := make(chan struct{})
 	own := *s
 	own.to, own.sender, own.sizes, own.position = nil, nil, &bridge.Sizes{}, &position{}
@@ -54,7 +54,7 @@ func (s *shovel) retireUntilKept(ctx context.Context, name string, background *r
 	background.running.Go(func() {
 		defer own.kept()
 		defer own.closeDestination()
-		if err := own.retire(ctx, name); err != nil {
+		if err := own.retire(ctx, b, name); err != nil {
 			background.fail(err)
 		}
 	})
@@ -62,9 +62,13 @@ func (s *shovel) retireUntilKept(ctx context.Context, name string, background *r
 	return ctx.Err()
 }
 
-// retire moves the messages of an earlier buffer, and deletes it.
-func (s *shovel) retire(ctx context.Context, name string) error {
-	return s.from.RetireWhole(ctx, name, s.progress, s.emptier(ctx, name))
+// retire moves the messages of one of a buffer's predecessors, and deletes that queue.
+func (s *shovel) retire(ctx context.Context, b buffer, name string) error {
+	err := s.from.RetireWhole(ctx, name, s.progress, s.emptier(ctx, name))
+	if err == nil && name == b.claimed && !s.count.reached() { // at its count, the shovel may have left messages there
+		s.from.EndTakeover(b.name)
+	}
+	return err
 }
 
 // emptier moves the backlog of an earlier buffer.

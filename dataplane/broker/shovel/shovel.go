@@ -24,6 +24,8 @@ type Config struct {
 	Dialer bridge.Dialer
 	// Cluster is the cluster's name, for the header x-shovelled.
 	Cluster string
+	// OwnSite is the cluster's state.OwnSite.
+	OwnSite string
 	// Remove takes a shovel that is done out of the parameters.
 	Remove func(context.Context, *state.Parameter) error
 	// Doubt is for how long a node that was declared down may still be at work.

@@ -1,6 +1,7 @@
 package shovel
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync/atomic"
@@ -26,6 +27,7 @@ type site struct {
 	old, here *bt.Broker
 	jobs      *bridge.Runner
 	network   bridge.Network
+	cluster   string // "": here
 	record    state.Parameter
 	removed   atomic.Bool
 	present   atomic.Pointer[state.Parameter]
@@ -51,7 +53,7 @@ func (s *site) start(settings string) {
 	record := s.record
 	s.present.Store(&record)
 	cfg := Config{
-		Dialer: bridge.Dialer{Local: bt.Local(s.here, s.old), Network: s.network}, Doubt: time.Minute, Cluster: "here", View: s.old.Meta.View,
+		Dialer: bridge.Dialer{Local: bt.Local(s.here, s.old), Network: s.network}, Doubt: time.Minute, Cluster: cmp.Or(s.cluster, "here"), View: s.old.Meta.View,
 		Note:   func(context.Context, *state.NoteProgress) error { return nil },
 		Find:   func(string, string) *state.Parameter { return s.present.Load() },
 		Remove: func(context.Context, *state.Parameter) error { s.removed.Store(true); return nil },

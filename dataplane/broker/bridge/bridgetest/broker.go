@@ -3,6 +3,7 @@
 package bridgetest
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net"
@@ -33,6 +34,8 @@ type Broker struct {
 	Queues *brokertest.Queues
 	// Away has Local refuse connections.
 	Away atomic.Bool
+	// Site, if set, is what the broker announces as door.SiteProperty.
+	Site atomic.Pointer[string]
 
 	t    *testing.T
 	name string
@@ -79,7 +82,7 @@ func start(t *testing.T, name string, capabilities ...string) *Broker {
 	b.Server = amqp.NewServer(amqp.Config{
 		Logger: slog.New(slog.NewTextHandler(&b.log, nil)), TakeOver: amqp10Config(name).TakeOver,
 		RefusalDelay: time.Millisecond, ClusterName: func() string { return name }, Capabilities: capabilities,
-		MaxMessageSize: MaxMessageSize,
+		MaxMessageSize: MaxMessageSize, Site: func() string { return *cmp.Or(b.Site.Load(), &name) },
 	}, backend{sessions, capabilities == nil})
 	t.Cleanup(func() {
 		Check(t, b.Shutdown(ctx, "the test is over"))

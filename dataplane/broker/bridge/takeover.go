@@ -1,0 +1,54 @@
+package bridge
+
+import (
+	"context"
+	"fmt"
+
+	"warren/dataplane/amqp/outbound"
+	"warren/dataplane/door"
+	"warren/metadata/state"
+)
+
+// A job whose site has a tag (state.TaggedSite) may find a queue with the plain name of its cluster at its source. That queue may
+// be left by a cluster that this one replaces, and its messages are then this job's. But it may also belong to a running cluster of
+// the same name, which is without a consumer whenever that cluster reconnects. So a job decides only once, before it declares its
+// own queue. An empty queue at the source, the marker, records the decision until the plain queue has been emptied and deleted.
+
+func markerOf(own string) string { return FitName(own + " (takeover)") }
+
+// ClaimPlainQueue reports whether a job has to empty and delete the queue plain. own are the names that the job's own queue may have,
+// the usual one first. The caller has not declared that queue yet on this connection, and calls EndTakeover when plain is deleted.
+func (c *Connection) ClaimPlainQueue(ctx context.Context, plain string, own ...string) (bool, error) {
+	marker := markerOf(own[0])
+	marked, err := c.Existing(marker)
+	if err != nil {
+		return false, err
+	}
+	found, err := c.Existing(plain)
+	switch {
+	case err != nil:
+		return false, err
+	case found == nil && marked != nil:
+		c.EndTakeover(own[0])
+		return false, nil
+	case found == nil:
+		return false, nil
+	case marked != nil:
+		return c.AwaitUnused(ctx, plain) == nil, nil
+	}
+	if declared, err := c.Existing(own...); err != nil || declared != nil {
+		return false, err
+	}
+	if c.AwaitUnused(ctx, plain) != nil {
+		return false, ctx.Err()
+	}
+	args := door.Table{state.ArgQueueType: "classic", "x-expires": QueueExpiry.Milliseconds()}
+	_, err = c.Declare(door.QueueDeclare{Name: marker, Durable: true, Arguments: args})
+	if err != nil && !outbound.Refused(err, door.AccessRefused) && !outbound.Refused(err, door.PreconditionFailed) {
+		return false, fmt.Errorf("declare queue '%s': %w", marker, err)
+	}
+	return true, nil // if a permission or a limit has refused the marker, only this attempt knows of the decision
+}
+
+// EndTakeover deletes the marker of the job whose own queue has this name. If that fails, the next ClaimPlainQueue repeats it.
+func (c *Connection) EndTakeover(own string) { _ = c.DeleteQueue(markerOf(own)) }

@@ -269,14 +269,20 @@ func (r *run) countVotes() {
 	r.NoMajority = len(up) > 0 && !r.Votes.Majority()
 }
 
-// destroyCopies notes the queues whose last complete copies are on nodes that are down and will not bring them back.
+// destroyCopies notes the queues whose last complete copies, or whose holders, are on nodes that are down and will not bring them back.
 func (r *run) destroyCopies(nodes ...string) {
 	r.destroyed = append(r.destroyed, nodes...)
 	survives := func(p state.Place) bool { return !slices.Contains(r.destroyed, p.Node) }
 	for i, f := range r.Queues {
 		q := r.Queue(f.Before.ID)
-		if q == nil || q.Status == state.QueueRunning {
-			continue // a master that runs has everything, or its promotion has counted the loss
+		if q == nil {
+			continue
+		}
+		if slices.ContainsFunc(f.Before.Holders(), func(holder string) bool { return slices.Contains(nodes, holder) }) {
+			r.Queues[i].Loses = true
+		}
+		if q.Status == state.QueueRunning {
+			continue // a master that runs has everything else, or its promotion has counted the loss
 		}
 		complete := slices.DeleteFunc(slices.Clone(q.LastSynchronised), func(p state.Place) bool { return !q.Vouches(p.Node) })
 		if len(complete) > 0 && !slices.ContainsFunc(complete, survives) {

@@ -264,3 +264,17 @@ func TestLastNodeOfAClusterThatStops(t *testing.T) {
 		}
 	}
 }
+
+func TestRemovalOfAHolderLosesMessages(t *testing.T) {
+	c := newCluster(t)
+	q := c.Declare("all-behind", a, "b", "c")
+	for _, node := range []string{"b", "c"} {
+		m, _ := q.Member(node)
+		c.Must(&state.MirrorUnsynchronised{Queue: q.ID, Node: m.Node, Incarnation: m.Incarnation, JoinIndex: m.JoinIndex})
+	}
+	c.down(state.ReasonFailure, a)
+	harmed := func(f forecast.Fate) bool { return f.Before.ID == q.ID && f.Harmed() && !f.FailsOver() }
+	if got := names(forecast.Of(c.outlook(), forecast.Remove(a)), harmed); got != "all-behind" {
+		t.Errorf("the removal harms %q", got)
+	}
+}

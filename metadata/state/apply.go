@@ -82,6 +82,14 @@ func (s *State) execute(index uint64, cmd Command) Result {
 		return s.moveMirror(index, c)
 	case *ReplaceMirror:
 		return s.replaceMirror(index, c)
+	case *AddStandIn:
+		return s.addStandIn(index, c)
+	case *ReadmitCopy:
+		return s.readmitCopy(index, c)
+	case *NotePurge:
+		return s.notePurge(c)
+	case *GiveBack:
+		return s.giveBack(c)
 	case *PromoteMirror:
 		return s.promoteMirror(index, c)
 	case *AddMember:

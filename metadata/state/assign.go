@@ -21,7 +21,7 @@ func (q *Queue) copies() []placement.Copy {
 	out := make([]placement.Copy, len(q.Members))
 	for i, m := range q.Members {
 		out[i] = placement.Copy{Node: m.Node, InView: m.State == MemberUp, Away: m.State == MemberAway,
-			Synchronised: m.Synchronised, JoinIndex: m.JoinIndex, StandInFor: m.Replaces, Filled: m.Filled, Leaving: m.Leaving}
+			Synchronised: m.Synchronised, JoinIndex: m.JoinIndex, StandInFor: m.Replaces, Filled: m.Filled, Leaving: m.Leaving || m.Temporary}
 	}
 	return out
 }
@@ -69,7 +69,12 @@ func (s *State) assign(q *Queue) {
 			q.Members[i].Leaving = false
 		}
 	}
+	release8 := s.FeatureEnabled(FeatureRelease8)
+	if release8 {
+		q.reviewStandIns()
+	}
 	add, drop := placement.Adjust(rule, q.Master, q.copies(), s.placementNodes())
+	drop = slices.DeleteFunc(drop, func(node string) bool { return q.member(node).Holder })
 	if release7 && len(q.LastSynchronised) > 0 {
 		drop = nil // a revived master that has not acted may yet turn out to be damaged
 		add = slices.DeleteFunc(add, func(node string) bool { return q.member(node) != nil })
@@ -84,7 +89,7 @@ func (s *State) assign(q *Queue) {
 			q.Members[i].Leaving = false
 		}
 		if m.Replaces != "" && !slices.ContainsFunc(q.Members, func(o Member) bool { return o.Node == m.Replaces }) {
-			q.Members[i].Replaces, q.Members[i].Filled = "", false // it has inherited the place
+			q.Members[i].Replaces, q.Members[i].Filled = "", m.Filled && release8 // it has inherited the place
 		}
 	}
 }
@@ -117,7 +122,7 @@ func (s *State) publish(index uint64, q *Queue, damaged ...string) {
 		return
 	}
 	if ok {
-		s.noteFilled(q)
+		s.noteMembers(index, q, was)
 		s.limitVoters(q)
 		s.keepReserve(q, was, damaged)
 		s.forgetLate(q)
@@ -129,11 +134,22 @@ func (s *State) publish(index uint64, q *Queue, damaged ...string) {
 	s.putQueue(q)
 }
 
-// noteFilled remembers which stand-ins have been synchronised.
-func (s *State) noteFilled(q *Queue) {
-	for i, m := range q.Members {
-		if m.Replaces != "" && m.Synchronised && s.FeatureEnabled(FeatureRelease7) {
-			q.Members[i].Filled = true
+// noteMembers updates what the record remembers of each member's past: whether it has been synchronised, and when it left the view. was is the
+// record before the change.
+func (s *State) noteMembers(index uint64, q, was *Queue) {
+	release7, release8 := s.FeatureEnabled(FeatureRelease7), s.FeatureEnabled(FeatureRelease8)
+	for i := range q.Members {
+		m := &q.Members[i]
+		if !release8 {
+			m.Filled = m.Filled || (release7 && m.Replaces != "" && m.Synchronised)
+			continue
+		}
+		before, _ := was.Member(m.Node)
+		m.Filled = m.Filled || m.Synchronised || before.Synchronised
+		if m.State == MemberUp {
+			m.LeftIndex = 0
+		} else if before.State == MemberUp {
+			m.LeftIndex = index
 		}
 	}
 }
@@ -225,7 +241,8 @@ func (q *Queue) promote(node string, loss bool) {
 	q.Fallbacks, q.MasterForgotten = nil, false
 	q.Epoch++
 	m := q.member(node)
-	m.Synchronised, m.Leaving = true, false // the master is what the others are measured by
+	m.Synchronised = true // the master is what the others are measured by
+	m.Leaving, m.Temporary, m.Holder = false, false, false
 	if loss {
 		q.LastLossEpoch = q.Epoch
 	}

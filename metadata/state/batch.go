@@ -56,6 +56,12 @@ func BatchQueue(cmd Command) (id uint64, ok bool) {
 		return c.Queue, true
 	case *ReplaceMirror:
 		return c.Queue, true
+	case *AddStandIn:
+		return c.Queue, true
+	case *ReadmitCopy:
+		return c.Queue, true
+	case *NotePurge:
+		return c.Queue, true
 	}
 	return 0, false
 }

@@ -38,6 +38,10 @@ var laterFields = map[string]bool{
 
 // laterCommands have a file of their own, so that the file of a release never changes.
 var laterCommands = map[string]string{
+	"*state.AddStandIn":     "commands-warren_0_8.txt",
+	"*state.ReadmitCopy":    "commands-warren_0_8.txt",
+	"*state.NotePurge":      "commands-warren_0_8.txt",
+	"*state.GiveBack":       "commands-warren_0_8.txt",
 	"*state.BeginEra":       "commands-warren_0_6.txt",
 	"*state.DismissReserve": "commands-warren_0_6.txt",
 	"*state.CountLateEnd":   "commands-warren_0_5.txt",

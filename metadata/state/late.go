@@ -40,12 +40,12 @@ type LateEnd struct {
 type CountLateEnd struct {
 	Queue uint64  `msgpack:"q"`
 	End   LateEnd `msgpack:"e"`
-	// Salvaged, if it is not 0, stands in place of End: an operator has published so many of those messages again.
+	// Salvaged, if it is not 0, stands in place of End: so many of those messages were published again.
 	Salvaged uint64 `msgpack:"s"`
 }
 
-// ClaimSalvage makes a node the only one of Queue.Missed, before it gives its messages back: the others have the same
-// ones. CodeStale if it is not among them.
+// ClaimSalvage makes a node the only one of Queue.Missed. Only nodes of 0.7.0 and older propose it, and their logs must
+// still replay. CodeStale if the node is not among them.
 type ClaimSalvage struct {
 	Queue uint64 `msgpack:"q"`
 	Node  string `msgpack:"n"`
@@ -82,6 +82,11 @@ func (q *Queue) LateMessages() (n uint64) {
 	return n - q.LateSalvaged
 }
 
+// HasCounted reports whether CountLateEnd would add nothing for that end.
+func (q *Queue) HasCounted(end LateEnd) bool {
+	return slices.ContainsFunc(q.LateEnds, func(e LateEnd) bool { return e.Epoch == end.Epoch && e.Messages >= end.Messages })
+}
+
 // continueFromDisk revives a queue that is down: the member c.Node, which vouches for it, enters the view and becomes master without a loss. The
 // copies that were not compared are recorded as late.
 func (s *State) continueFromDisk(index uint64, q *Queue, c *RecoverQueue) {
@@ -95,12 +100,13 @@ func (s *State) continueFromDisk(index uint64, q *Queue, c *RecoverQueue) {
 
 // continueWithLoss revives a queue that is down with a member that does not vouch for it, and records the loss.
 func (s *State) continueWithLoss(index uint64, q *Queue, node string) {
-	if s.FeatureEnabled(FeatureRelease5) {
+	if s.FeatureEnabled(FeatureRelease5) && !s.FeatureEnabled(FeatureRelease8) {
 		q.Missed = q.Empty
 	}
 	m := q.member(node)
 	m.State, m.JoinIndex = MemberUp, index
 	q.promote(node, true)
+	s.noteHolders(q)
 }
 
 // noteLate adds to q.Late the members whose copies were not compared when c revived the queue, since they may hold more messages. Unsynchronised

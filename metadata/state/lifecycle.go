@@ -39,7 +39,10 @@ func (*ForgetNode) number() uint16    { return numForgetNode }
 func (*EnableFeature) number() uint16 { return numEnableFeature }
 
 func lifecycleCommands() []Command {
-	return []Command{&SetDraining{}, &ForgetNode{}, &EnableFeature{}, &AddMember{}, &DeleteMember{}, &MarkDeparting{}, &CountLateEnd{}, &ClaimSalvage{}}
+	return []Command{
+		&SetDraining{}, &ForgetNode{}, &EnableFeature{}, &AddMember{}, &DeleteMember{}, &MarkDeparting{}, &CountLateEnd{}, &ClaimSalvage{},
+		&AddStandIn{}, &ReadmitCopy{}, &NotePurge{}, &GiveBack{},
+	}
 }
 
 // addFeatures enables feature flags, and keeps the list sorted and without duplicates.
@@ -148,6 +151,9 @@ func (s *State) forgetInQueue(index uint64, was *Queue, node string) {
 		s.reviveUnvouched(index, q)
 	}
 	s.assign(q)
+	if forgotten, _ := was.Member(node); forgotten.Filled && s.FeatureEnabled(FeatureRelease8) {
+		q.fillSuccessors(was)
+	}
 	s.publish(index, q)
 }
 

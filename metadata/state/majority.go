@@ -68,10 +68,10 @@ func hasPlace(places []Place, node string) bool {
 	return slices.ContainsFunc(places, func(p Place) bool { return p.Node == node })
 }
 
-// seats counts the queue's members, without those that are leaving and without the stand-ins for members that still have their places.
+// seats counts the queue's members, without those that are leaving or temporary, and without the stand-ins for members that still have their places.
 func (q *Queue) seats() (n int) {
 	for _, m := range q.Members {
-		if !m.Leaving && (m.Replaces == "" || q.member(m.Replaces) == nil) {
+		if !m.Leaving && !m.Temporary && (m.Replaces == "" || q.member(m.Replaces) == nil) {
 			n++
 		}
 	}

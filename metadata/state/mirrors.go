@@ -57,7 +57,10 @@ func (s *State) mirrorSynchronised(index uint64, c *MirrorSynchronised) Result {
 	if m.Synchronised {
 		return r
 	}
-	m.Synchronised = true
+	m.Synchronised, m.Holder = true, false
+	if s.FeatureEnabled(FeatureRelease8) {
+		s.forgetLate(q) // before the copy can lose its place, or it would ask for one again
+	}
 	s.assign(q) // surplus copies may go now
 	q.admitVoters()
 	s.publish(index, q)
@@ -253,27 +256,6 @@ func synchronisedUp(q *Queue) (n int) {
 	return n
 }
 
-func (s *State) replaceMirror(index uint64, c *ReplaceMirror) Result {
-	q, r, ok := s.onQueue(c.Queue)
-	if !ok {
-		return r
-	}
-	m := q.member(c.Node)
-	if q.Status != QueueRunning || q.rule().Mode != placement.ModeExactly || m == nil || m.State != MemberAway || m.Leaving ||
-		slices.ContainsFunc(q.Members, func(o Member) bool { return o.Replaces == c.Node }) {
-		return unfit(q, "%s is not away without a stand-in", c.Node)
-	}
-	name, ok := placement.StandIn(q.copies(), s.placementNodes())
-	if !ok {
-		return Result{Queue: q.ID, Err: &Error{Code: CodeNoNode, Kind: KindQueue, Vhost: q.Vhost, Name: q.Name,
-			Detail: "no node is left for a replacement of " + c.Node}}
-	}
-	n, _ := tableGet(&s.nodes, name)
-	q.Members = append(q.Members, Member{Node: name, Incarnation: n.Incarnation, State: MemberJoining, Replaces: c.Node})
-	s.publish(index, q)
-	return r
-}
-
 func (s *State) moveMirror(index uint64, c *MoveMirror) Result {
 	q, r, ok := s.onQueue(c.Queue)
 	if !ok {
@@ -286,8 +268,7 @@ func (s *State) moveMirror(index uint64, c *MoveMirror) Result {
 	}
 	n, known := tableGet(&s.nodes, c.To)
 	if !known || n.Status != NodeRunning || n.Witness || q.member(c.To) != nil {
-		return Result{Queue: q.ID, Err: &Error{Code: CodeNoNode, Kind: KindQueue, Vhost: q.Vhost, Name: q.Name,
-			Detail: c.To + " has a copy already, or cannot get one"}}
+		return noNode(q, c.To+" has a copy already, or cannot get one")
 	}
 	m.Leaving = true
 	q.Members = append(q.Members, Member{Node: c.To, Incarnation: n.Incarnation, State: MemberJoining})

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 
 	"warren/metadata/placement"
@@ -109,7 +110,8 @@ func (s *State) closeInQueue(index uint64, was *Queue, down []DownNode) {
 	for _, m := range q.Members {
 		d := closed(down, m.Node, m.Incarnation)
 		if d != nil && m.State != MemberAway {
-			unfilled := m.Replaces != "" && !m.Synchronised && !m.Filled
+			// With FeatureRelease8, a stand-in that was in the view may have the only second copy of confirmed messages.
+			unfilled := m.Replaces != "" && !m.Synchronised && !m.Filled && !s.FeatureEnabled(FeatureRelease8)
 			if m.Node == q.Master && q.Status == QueueRunning {
 				masterGone = d
 			} else if m.JoinIndex == 0 || unfilled {
@@ -144,6 +146,9 @@ func (s *State) succeed(q *Queue, always bool, vouching func() []Place) {
 	node, loss, ok := placement.Promote(candidates(q.byAge(MemberUp)), always)
 	if ok {
 		q.promote(node, loss)
+		if loss {
+			s.noteHolders(q)
+		}
 		q.LastSynchronised = nil
 		return
 	}
@@ -184,14 +189,16 @@ func (s *State) forgetFormerVouchers(q *Queue) {
 	}
 }
 
-// reviveUnvouched revives a queue that is down and for which no member vouches any more, if its policy accepts a loss. The oldest member whose node
-// is up continues with what it has. A member that is known to be empty continues only if no other member, up or away, may have messages.
+// reviveUnvouched revives a queue that is down and for which no member vouches any more, if its policy accepts a loss. Of the members whose nodes
+// are up, the one that was in the view last continues with what it has, and among equals the oldest. A member that is known to be empty continues only if no other member, up or away, may have messages.
 func (s *State) reviveUnvouched(index uint64, q *Queue) {
 	if q.Status != QueueDown || len(q.LastSynchronised) > 0 || !q.always(ReasonFailure) || len(q.Awaited()) > 0 {
 		return
 	}
+	members := q.byAge(MemberJoining)
+	slices.SortStableFunc(members, func(a, b Member) int { return cmp.Compare(b.LeftIndex, a.LeftIndex) })
 	for _, takeEmpty := range []bool{false, true} {
-		for _, m := range q.byAge(MemberJoining) {
+		for _, m := range members {
 			if m.JoinIndex == 0 || slices.Contains(q.Empty, m.Node) != takeEmpty {
 				continue
 			}

@@ -68,6 +68,8 @@ func FeatureOf(cmd Command) string {
 		return FeatureRelease5
 	case n == numBeginEra, n == numDismissReserve:
 		return FeatureRelease6
+	case n == numAddStandIn, n == numReadmitCopy, n == numNotePurge, n == numGiveBack:
+		return FeatureRelease8
 	case n == numSetZone:
 		return FeatureZones
 	case n == numMoveMirror:

@@ -211,8 +211,17 @@ type Member struct {
 	State        MemberState `msgpack:"s"`
 	// Replaces names the away member that this one stands in for (ReplaceMirror).
 	Replaces string `msgpack:"r"`
-	// Filled (FeatureRelease7): this stand-in has been synchronised. It keeps its place when it is away or behind.
+	// Filled: the member has been synchronised, or has taken the place of one that had. The master synchronises such a member
+	// without being asked. Before FeatureRelease8 only stand-ins have this flag, which lets them keep their places.
 	Filled bool `msgpack:"f,omitempty"`
+	// Temporary (FeatureRelease8): the member is a copy beyond those that the policy asks for. It is not filled with the backlog,
+	// and it leaves when the other members are synchronised (standin.go).
+	Temporary bool `msgpack:"tm,omitempty"`
+	// Holder (FeatureRelease8): the copy may hold confirmed messages that its queue lacks. It keeps its place until it is
+	// synchronised, since the master has fetched those messages by then (holders.go).
+	Holder bool `msgpack:"h,omitempty"`
+	// LeftIndex (FeatureRelease8) is the Raft index at which the member left the view; 0: it is in the view, or that is not known.
+	LeftIndex uint64 `msgpack:"lf,omitempty"`
 	// Leaving: the mirror gives its place up once enough others are synchronised (MoveMirror).
 	Leaving bool `msgpack:"l,omitempty"`
 }
@@ -288,8 +297,14 @@ type Queue struct {
 	Late         []LateCopy `msgpack:"late,omitempty"`
 	LateEnds     []LateEnd  `msgpack:"ends,omitempty"`
 	LateSalvaged uint64     `msgpack:"salv,omitempty"`
-	// Missed (FeatureRelease5) are the nodes that were in Empty when it last continued with a loss. Their stores may return.
+	// Missed is read only by nodes of 0.7.0 and older. It has the nodes that were in Empty when the queue last continued with a loss.
 	Missed []string `msgpack:"miss,omitempty"`
+	// GivenBack (FeatureRelease8) are the quarantined messages that have returned to the queue since its last loss, and Giver is the
+	// node that is returning some now (giveback.go).
+	GivenBack []Span `msgpack:"gb,omitempty"`
+	Giver     *Place `msgpack:"gv,omitempty"`
+	// Purge (FeatureRelease8) is the last purge that an absent copy may have missed.
+	Purge *Purge `msgpack:"pg,omitempty"`
 	// Fallbacks (FeatureRelease6) are the unsynchronised mirrors, oldest first, whose promotion waits for a complete copy.
 	Fallbacks []string `msgpack:"fall,omitempty"`
 	// MasterForgotten (FeatureRelease7): the last master of this queue, which is down, was removed from the cluster.

@@ -9,7 +9,6 @@ import (
 	"maps"
 	"time"
 
-	"warren/metadata/placement"
 	"warren/metadata/state"
 )
 
@@ -127,18 +126,11 @@ func (a *absences) look(now time.Time, nodes map[string]*state.Node) map[string]
 // replace returns the node of a member of q that is to be replaced now, or "". That is a member on a late node that has no
 // replacement yet, in a running queue with ha-mode exactly.
 func (a *absences) replace(now time.Time, q *state.Queue, late map[string]bool) string {
-	if q.Status != state.QueueRunning || q.Exclusive || now.Before(a.next[q.ID]) {
+	if now.Before(a.next[q.ID]) {
 		return ""
 	}
-	if mode, _, _ := q.Effective.Placement(); mode != placement.ModeExactly {
-		return ""
-	}
-	replaced := map[string]bool{}
 	for _, m := range q.Members {
-		replaced[m.Replaces] = true
-	}
-	for _, m := range q.Members {
-		if m.State == state.MemberAway && late[m.Node] && !replaced[m.Node] && !m.Leaving {
+		if late[m.Node] && q.NeedsReplacement(m) && !q.HasAllCopiesUp() {
 			return m.Node
 		}
 	}

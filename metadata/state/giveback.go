@@ -1,0 +1,136 @@
+package state
+
+import (
+	"math"
+	"slices"
+)
+
+// A copy whose history has diverged from its queue's quarantines the messages that the queue may lack, and its node then publishes them again
+// (docs/design/recovery.md, Diverged copies). The queue's record says which of those messages must not come: the ones that another node has given
+// back, and the ones that were purged.
+
+// Numbers of the commands; see command.go.
+const (
+	numNotePurge = 252
+	numGiveBack  = 253
+)
+
+// MaxSpans is how many spans Queue.GivenBack keeps. The oldest are forgotten, so their messages may come twice.
+const MaxSpans = 1000
+
+// Span names the messages to which the master of one epoch gave the positions from First to Last. Diverged copies have different messages at the
+// same position, but never at the same epoch and position.
+type Span struct {
+	Epoch uint64 `msgpack:"e"`
+	First uint64 `msgpack:"f"`
+	Last  uint64 `msgpack:"l"`
+}
+
+// Contains reports whether the span has the message of that epoch and position.
+func (s Span) Contains(epoch, position uint64) bool {
+	return s.Epoch == epoch && s.First <= position && position <= s.Last
+}
+
+// JoinSpans appends spans to a list, which it may change. A span that continues the last one extends that one.
+func JoinSpans(list []Span, more ...Span) []Span {
+	for _, s := range more {
+		if n := len(list); n > 0 && list[n-1].Epoch == s.Epoch && list[n-1].Last+1 == s.First {
+			list[n-1].Last = s.Last
+		} else {
+			list = append(list, s)
+		}
+	}
+	return list
+}
+
+// Purge says which messages a purge has removed: all that were published before the position Next of Epoch, except those in Spared.
+type Purge struct {
+	Epoch uint64 `msgpack:"e"`
+	Next  uint64 `msgpack:"n"`
+	// Spared has at most one span for each epoch. It covers the messages that were left, such as those that consumers held.
+	Spared []Span `msgpack:"s,omitempty"`
+}
+
+// Removed returns the messages of an epoch that the purge has removed. p may be nil.
+func (p *Purge) Removed(epoch uint64) []Span {
+	if p == nil || epoch > p.Epoch {
+		return nil
+	}
+	all := Span{Epoch: epoch, First: 1, Last: math.MaxUint64}
+	if epoch == p.Epoch {
+		all.Last = p.Next - 1
+	}
+	parts := []Span{all}
+	if i := slices.IndexFunc(p.Spared, func(s Span) bool { return s.Epoch == epoch }); i >= 0 {
+		parts = []Span{{epoch, all.First, p.Spared[i].First - 1}, {epoch, p.Spared[i].Last + 1, all.Last}}
+	}
+	return slices.DeleteFunc(parts, func(s Span) bool { return s.First > s.Last })
+}
+
+// NotePurge (FeatureRelease8) records a purge that an absent copy has missed. The master proposes it before it answers the purge. A purge that is
+// older than the recorded one changes nothing.
+type NotePurge struct {
+	Queue uint64 `msgpack:"q"`
+	Purge Purge  `msgpack:"p"`
+}
+
+// GiveBack (FeatureRelease8) makes a node the one that returns quarantined messages to a queue, and adds Spans to the messages that have returned.
+// With Done, another node may follow. CodeInUse while another node that is up returns messages.
+type GiveBack struct {
+	Queue uint64 `msgpack:"q"`
+	Giver Place  `msgpack:"g"`
+	Spans []Span `msgpack:"s,omitempty"`
+	Done  bool   `msgpack:"d,omitempty"`
+}
+
+func (*NotePurge) number() uint16 { return numNotePurge }
+func (*GiveBack) number() uint16  { return numGiveBack }
+
+// MayGetMessagesBack reports whether a copy outside the view may hold messages that could return to the queue, so that a purge must be recorded.
+// After a loss that is so for good, since the messages may be on a volume that no node has mounted.
+func (q *Queue) MayGetMessagesBack() bool {
+	absent := slices.ContainsFunc(q.Members, func(m Member) bool { return m.JoinIndex > 0 && m.State != MemberUp })
+	return q.Durable && (absent || q.LastLossEpoch > 0 || len(q.Late) > 0 || q.LateMessages() > 0)
+}
+
+// Settled reports whether a quarantined message must not return to the queue, because it has returned already or was purged.
+func (q *Queue) Settled(epoch, position uint64) bool {
+	if epoch == 0 { // the copy has forgotten which epoch gave the position out, so the message may be any
+		return false
+	}
+	has := func(s Span) bool { return s.Contains(epoch, position) }
+	return slices.ContainsFunc(q.GivenBack, has) || slices.ContainsFunc(q.Purge.Removed(epoch), has)
+}
+
+func (s *State) notePurge(c *NotePurge) Result {
+	q, r, ok := s.onQueue(c.Queue)
+	if !ok {
+		return r
+	}
+	if was := q.Purge; was != nil && slices.Compare([]uint64{c.Purge.Epoch, c.Purge.Next}, []uint64{was.Epoch, was.Next}) < 0 {
+		return r
+	}
+	q.Purge = &c.Purge
+	s.putQueue(q)
+	return r
+}
+
+func (s *State) giveBack(c *GiveBack) Result {
+	q, r, ok := s.onQueue(c.Queue)
+	if !ok {
+		return r
+	}
+	if other := q.Giver; other != nil && *other != c.Giver {
+		if n, known := tableGet(&s.nodes, other.Node); known && n.Status.Up() && n.Incarnation == other.Incarnation {
+			return Result{Queue: q.ID, Err: &Error{Code: CodeInUse, Kind: KindQueue, Vhost: q.Vhost, Name: q.Name,
+				Detail: "node " + other.Node + " is giving messages back"}}
+		}
+	}
+	spans := JoinSpans(slices.Clone(q.GivenBack), c.Spans...)
+	q.GivenBack, q.Giver = spans[max(0, len(spans)-MaxSpans):], &c.Giver
+	if c.Done {
+		q.Giver = nil
+	}
+	s.putQueue(q)
+	return r
+}

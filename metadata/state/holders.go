@@ -1,0 +1,67 @@
+package state
+
+import "slices"
+
+// A holder is a member whose copy may hold confirmed messages that its queue lacks (docs/design/recovery.md, Messages that return). Placement
+// deletes no holder. A holder becomes an ordinary member when it is synchronised, because the master has fetched its messages by then.
+
+// numReadmitCopy is the number of ReadmitCopy; see command.go.
+const numReadmitCopy = 251
+
+// ReadmitCopy (FeatureRelease8) makes a copy that has lost its place a holder. The copy's node proposes it instead of deleting the copy, if the
+// queue may lack messages. CodeStale if the node is a member, is not up with that incarnation, or if the queue keeps no holders.
+type ReadmitCopy struct {
+	Queue       uint64 `msgpack:"q"`
+	Node        string `msgpack:"n"`
+	Incarnation uint64 `msgpack:"i"`
+}
+
+func (*ReadmitCopy) number() uint16 { return numReadmitCopy }
+
+// KeepsHolders reports whether the queue can have holders. The members of a quorum queue or stream are voters, so it can have no others.
+func (q *Queue) KeepsHolders() bool { return q.Durable && !q.Exclusive && !q.Type.ByMajority() }
+
+// Holders returns the nodes whose copies may hold confirmed messages that the queue lacks.
+func (q *Queue) Holders() (nodes []string) {
+	for _, m := range q.Members {
+		if m.Holder {
+			nodes = append(nodes, m.Node)
+		}
+	}
+	return nodes
+}
+
+// HasRing reports whether the queue's copies form a ring. A queue that no policy mirrors has one for as long as it has a holder.
+func (q *Queue) HasRing() bool {
+	return q.Mirrored() || slices.ContainsFunc(q.Members, func(m Member) bool { return m.Holder })
+}
+
+// noteHolders is called when q has got a master that may lack confirmed messages. Every other member that was ever in the view may have them.
+func (s *State) noteHolders(q *Queue) {
+	q.GivenBack = nil // the new master may lack those messages, too
+	if !s.FeatureEnabled(FeatureRelease8) || !q.KeepsHolders() {
+		return
+	}
+	for i, m := range q.Members {
+		q.Members[i].Holder = m.Node != q.Master && m.JoinIndex > 0
+	}
+}
+
+func (s *State) readmitCopy(index uint64, c *ReadmitCopy) Result {
+	q, r, ok := s.onQueue(c.Queue)
+	if !ok {
+		return r
+	}
+	n, known := tableGet(&s.nodes, c.Node)
+	if !known || !n.Status.Up() || n.Incarnation != c.Incarnation || q.member(c.Node) != nil || !q.KeepsHolders() {
+		return unfit(q, "%s/%d cannot become a holder", c.Node, c.Incarnation)
+	}
+	// Nobody knows any more when the copy was in the view, so it counts from the queue's creation.
+	q.Members = append(q.Members, Member{
+		Node: c.Node, Incarnation: c.Incarnation, JoinIndex: q.ID, State: MemberJoining, Temporary: true, Holder: true,
+	})
+	s.reviveUnvouched(index, q)
+	s.assign(q)
+	s.publish(index, q)
+	return r
+}

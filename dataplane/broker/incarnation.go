@@ -114,9 +114,7 @@ func (inc *incarnation) run(ctx context.Context) error {
 	inc.startPlacement(ctx)
 	inc.tasks.Go(func() { inc.sessions.DeleteOrphans(inc.ctx) })
 	inc.tasks.Go(inc.runTap)
-	if inc.node.data.Identity().OutdatedBefore > 0 {
-		inc.tasks.Go(func() { inc.node.Salvage.GiveBack(inc.ctx) })
-	}
+	inc.tasks.Go(func() { inc.node.Salvage.Run(inc.ctx) })
 	inc.tasks.Go(inc.devices.Run)
 	if !inc.node.cfg.Witness {
 		inc.tasks.Go(func() { inc.node.Accounts.Watch(inc.ctx) })

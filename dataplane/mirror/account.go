@@ -1,8 +1,6 @@
 package mirror
 
 import (
-	"slices"
-
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/message/wire"
 )
@@ -103,11 +101,7 @@ func (l *lostMessages) wantsBetween(from, to uint64) bool {
 // run then covers all further runs and the gaps between them, so no copy drops a lost message. A consumed message in such a gap
 // may be taken for a found one, so the count is marked as unknown.
 func (l lostMessages) coarse(runs int) lostMessages {
-	if len(l.wanted) <= runs {
-		return l
-	}
-	end := l.wanted[len(l.wanted)-1].Last
-	l.wanted = slices.Clone(l.wanted[:runs])
-	l.wanted[runs-1].Last, l.more = end, true
+	l.more = l.more || len(l.wanted) > runs
+	l.wanted = coarse(l.wanted, runs)
 	return l
 }

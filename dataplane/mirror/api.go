@@ -48,10 +48,10 @@ type Env interface {
 	IncarnationUp(node string, incarnation uint64) bool
 	// SetAside closes the queue's store after a final sync, keeps what it holds where an operator can find it, and
 	// opens an empty one in its place.
-	SetAside(why string) (backingqueue.Queue, error)
+	SetAside(Quarantine) (backingqueue.Queue, error)
 	// SetAsidePart keeps those entries, which the copy is about to drop, where an operator can find them; it returns when
 	// they are on disk.
-	SetAsidePart(why string, entries iter.Seq2[backingqueue.Entry, error]) error
+	SetAsidePart(label Quarantine, entries iter.Seq2[backingqueue.Entry, error]) error
 	// SendSync sends a message, head and then rest, to another member, beside the ring and in order. Head is kept; rest, which
 	// may go to several, is changed once the receiver has answered. The Replica there gets it with SyncMessage as one piece. False: there is no way
 	// to it now. What is lost with a link is told with LinkDown.
@@ -94,12 +94,16 @@ type Assignment struct {
 	Recovering bool
 	// Absent: this node is not known to have followed the master of the epoch before until the queue went down.
 	Absent bool
-	// Late is this node's entry in state.Queue.Late, if it has one. Missed: it is among state.Queue.Missed.
-	Late   state.LateCopy
-	Missed bool
-	Sync   SyncPolicy
-	// Returning are the nodes whose mirrors are synchronised without being asked, also where Sync is not Automatic.
-	Returning []string
+	// Late is this node's entry in state.Queue.Late, if it has one.
+	Late state.LateCopy
+	// Purge is the last purge that an absent copy may have missed, or nil.
+	Purge *state.Purge
+	Sync  SyncPolicy
+	// Repaired are the nodes whose mirrors are synchronised without being asked, also where Sync is not Automatic. The mirrors of
+	// the nodes in Temporary are not synchronised just because Sync is Automatic.
+	Repaired, Temporary []string
+	// TwoDisks: a persistent message is confirmed only when a mirror has it, too, unless Replica.ConfirmAlone says otherwise.
+	TwoDisks bool
 	// StoreReturns: how often messages were given back is kept on disk, also without Config.Pages.
 	StoreReturns bool
 }
@@ -199,8 +203,6 @@ const (
 	Found
 	// WasExpelled: the copy stopped because the view does not hold it any more.
 	WasExpelled
-	// ReturnedLate: this copy has set Messages aside that may have been confirmed before the queue continued in Epoch.
-	ReturnedLate
 )
 
 // Event is told to Env.Report.
@@ -250,6 +252,8 @@ type Config struct {
 	Pages func() bool
 	// Release7, if not nil, reports whether warren_0_7 is enabled, which records of lost positions need (storedwanted.go).
 	Release7 func() bool
+	// Release8, if not nil, reports whether warren_0_8 is enabled, which lists of held and lacking positions need (lacking.go).
+	Release8 func() bool
 	// Calendar may be nil: the copy then notes no ages.
 	Calendar Calendar
 	// Limits has every field set (Limits.WithDefaults), and may be shared between copies. nil: the defaults.

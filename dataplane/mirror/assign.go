@@ -46,6 +46,12 @@ func (r *Replica) Assign(a Assignment) error {
 		return err
 	}
 	r.appoint(prev)
+	if r.role == Master && (a.View.Version != prev.View.Version || a.TwoDisks != prev.TwoDisks) {
+		if err := r.sendPosition(); err != nil {
+			return err
+		}
+		r.reviewSecondCopies()
+	}
 	return r.settle()
 }
 
@@ -99,7 +105,7 @@ func (r *Replica) reconcile() {
 		}
 	}
 	empty := r.role == Idle && !r.cfg.Recovery.Found && r.a.Epoch > 1 && r.a.Master == r.self
-	r.lacked.more = r.lacked.more || empty // the disk should not be
+	r.unlisted.more = r.unlisted.more || empty // the disk should not be
 	if !r.recorded(r.self) || r.lossy() {
 		r.contested = false
 		return

@@ -89,9 +89,13 @@ func (r *Replica) windowOpen() error {
 			r.joiners[m] = j
 		}
 	}
-	if r.role == Master {
-		t.events.WindowOpen()
+	if r.role != Master {
+		return nil
 	}
+	if err := r.backfill(); err != nil { // ahead of new publishes, whose confirms wait behind it
+		return err
+	}
+	t.events.WindowOpen()
 	return nil
 }
 

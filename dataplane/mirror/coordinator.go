@@ -3,6 +3,7 @@ package mirror
 import (
 	"fmt"
 
+	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
 	"warren/metadata/state"
 )
@@ -22,6 +23,12 @@ func (r *Replica) sendPosition() error {
 	}
 	if len(to) == 0 {
 		return nil
+	}
+	var held []backingqueue.Range
+	if r.release8() {
+		held = r.allHeld()
+		r.limits.Hit("HeldRanges", len(held) > r.limits.HeldRanges)
+		held = coarse(held, r.limits.HeldRanges)
 	}
 	st := r.q.Stats()
 	// A message that the store has just dropped is missing from st, so the Position must have it in the account of losses.
@@ -45,7 +52,7 @@ func (r *Replica) sendPosition() error {
 	}
 	p := &op{
 		epoch: r.term.Epoch, seq: r.next, oldest: st.FirstSeq, count: st.Messages, ref: r.meta.nextRef, members: to,
-		epochs: r.meta.epochs, floor: r.meta.floor, lost: r.meta.lost,
+		epochs: r.meta.epochs, floor: r.meta.floor, lost: r.meta.lost, held: held,
 	}
 	if err := r.cast(gm.Barrier, encodePosition(p), needNow); err != nil {
 		return err
@@ -74,7 +81,8 @@ func (r *Replica) beginAnew(m gm.Member) {
 }
 
 // proposeSynchronised proposes MirrorSynchronised for each joiner that has everything that the master holds below its baseline, once all disks
-// have stored that fact. So a mirror that the record counts as synchronised finds itself reconciled after a power failure, too.
+// have stored that fact. So a mirror that the record counts as synchronised finds itself reconciled after a power failure, too. A joiner from which
+// lost messages are being fetched has to wait, since placement may delete a synchronised copy.
 func (r *Replica) proposeSynchronised() error {
 	if err := r.tellLoss(); err != nil {
 		return err
@@ -87,7 +95,7 @@ func (r *Replica) proposeSynchronised() error {
 	}
 	for _, m := range r.a.View.Members {
 		j, ok := r.joiners[m]
-		if ok && j.whole && !j.proposed && j.number <= r.term.persisted {
+		if ok && j.whole && !j.proposed && j.number <= r.term.persisted && r.retrievals[m] == nil {
 			j.proposed = true
 			r.joiners[m] = j
 			r.env.Propose(&state.MirrorSynchronised{
@@ -114,7 +122,7 @@ func (r *Replica) endDrained() error {
 		if err != nil {
 			return err
 		}
-		holdsNothing := j.declined && drained(r.q.Stats(), j.baseline)
+		holdsNothing := j.declined && r.retrievals[m] == nil && drained(r.q.Stats(), j.baseline)
 		if removed || holdsNothing {
 			done = append(done, m)
 		}

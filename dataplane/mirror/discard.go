@@ -2,9 +2,7 @@ package mirror
 
 import (
 	"errors"
-	"fmt"
 	"iter"
-	"math"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/mirror/standing"
@@ -100,72 +98,76 @@ func commonEnd(a []epochStart, nextA uint64, b []epochStart, nextB uint64) uint6
 // isCut tells whether an epoch table has dropped its oldest lines (Limits.Epochs).
 func isCut(epochs []epochStart) bool { return len(epochs) > 0 && epochs[0].first > 1 }
 
-// keepShared is called when a copy gets a new baseline. It keeps the messages in the history that it shares with the master, and
-// returns their number. It sets the others aside if the queue may have lost them or if the histories cannot be compared, and
-// otherwise deletes them. If the master is empty, only the messages that it wants back are kept.
+// keepShared is called when a copy gets a new baseline, and returns how many messages the copy keeps. Of the history that it shares
+// with the master, it keeps the messages that the master holds or wants back, and deletes the others, which the queue has removed.
 func (r *Replica) keepShared(p *op, lines []originLine) (kept int, err error) {
-	st := r.q.Stats()
-	held := st.Messages
-	if held == 0 {
+	wasSynchronised := len(r.meta.epochs) > 0 && !r.meta.baselineKnown && r.meta.baseline == wholeHistory
+	mine := r.allHeld()
+	r.returner = r.returner || wasSynchronised || len(mine) > 0
+	if len(mine) == 0 {
 		return 0, nil
 	}
-	r.returner = true
 	lo, hi := r.shared(p)
-	var other []backingqueue.Range
-	if lo > 0 {
-		other = append(other, backingqueue.Range{First: 0, Last: lo - 1})
+	theirs, exact := p.mayHold()
+	needed := backingqueue.Union(theirs, p.lost.wanted)
+	removed := subtract(intersect(mine, span(lo, hi)), needed)
+	unshared := subtract(mine, span(lo, hi))
+	if exact { // below a floor, only the absence of a message proves nothing
+		unshared = subtract(unshared, intersect(needed, span(0, hi)))
 	}
-	other = append(other, backingqueue.Range{First: hi, Last: max(hi, st.LastSeq)})
-	n := r.count(other)
-	unseenFloor := p.floor.epoch > 0 && p.floor != r.meta.floor
-	loss := r.a.LastLossEpoch > r.meta.lastEpoch() || unseenFloor
-	foreign := r.standing.Content() == standing.Foreign
-	forgotten := hi == 0 && (isCut(p.epochs) || isCut(r.meta.epochs))
-	switch {
-	case n == 0:
-	case !loss && (foreign || forgotten):
-		return 0, r.setAside(n, "the history of this copy cannot be compared with the master's")
-	case loss && n == held && r.missed(p, hi):
-		return 0, r.setAside(n, WhyMissed)
-	case loss && n == held:
-		why := fmt.Sprintf("a loss was counted in epoch %d, this copy ends with epoch %d", r.a.LastLossEpoch, r.meta.lastEpoch())
-		if r.a.LastLossEpoch <= r.meta.lastEpoch() {
-			why = fmt.Sprintf("a loss was counted in epoch %d: consumed messages cannot be distinguished from lost ones", r.a.LastLossEpoch)
-		}
-		return 0, r.setAside(n, why)
-	case loss:
-		why := fmt.Sprintf("a loss was counted in epoch %d; of this copy only positions %d to %d are shared", r.a.LastLossEpoch, lo, hi)
-		if err := r.setAsidePart(other, n, why); err != nil {
-			return 0, err
-		}
-	default:
-		if err := r.keepLateEnd(other, lines); err != nil {
-			return 0, err
-		}
-		if dropped, _, err := r.drop(other); err != nil {
-			return 0, err
-		} else if dropped > 0 {
-			r.env.Report(r.event(Discarded, r.self, dropped, "content of an earlier membership; the master's content replaces it"))
-		}
-	}
-	if p.count > 0 {
-		return held - n, nil
-	}
-	if held > n {
-		removed, _ := p.lost.sort([]backingqueue.Range{{First: 0, Last: math.MaxUint64}})
+	if len(removed) > 0 {
 		if _, _, err := r.drop(removed); err != nil {
 			return 0, err
 		}
 	}
-	return r.q.Stats().Messages, nil
+	if len(unshared) > 0 {
+		err = r.leaveUnshared(p, lines, unshared, hi)
+	}
+	return r.q.Stats().Messages, err
+}
+
+// leaveUnshared takes the messages out of this copy of which the master's history says nothing. It quarantines them if the queue
+// may have lost them or if the histories cannot be compared, and otherwise deletes them. common is where the common history ends.
+func (r *Replica) leaveUnshared(p *op, lines []originLine, unshared []backingqueue.Range, common uint64) error {
+	unseenFloor := p.floor.epoch > 0 && p.floor != r.meta.floor
+	forgotten := common == 0 && (isCut(p.epochs) || isCut(r.meta.epochs))
+	incomparable := forgotten || r.standing.Content() == standing.Foreign
+	mayLack := p.lost.missing() > 0 || p.lost.more || r.a.Late.Concerns(r.meta.lastEpoch())
+	switch {
+	case r.a.LastLossEpoch > r.meta.lastEpoch() || unseenFloor:
+		return r.quarantine(unshared, r.owedBack(WhyDiverged))
+	case incomparable && mayLack:
+		return r.quarantine(unshared, r.owedBack(WhyDiverged))
+	case incomparable:
+		return r.quarantine(unshared, Quarantine{Why: WhyIncomparable})
+	}
+	if err := r.keepLateEnd(unshared, lines); err != nil {
+		return err
+	}
+	dropped, _, err := r.drop(unshared)
+	if dropped > 0 {
+		r.env.Report(r.event(Discarded, r.self, dropped, "content of an earlier membership; the master's content replaces it"))
+	}
+	return err
+}
+
+// quarantine sets the messages in the ranges aside, and removes them from this copy. If they are all that the copy holds, the store
+// itself is set aside.
+func (r *Replica) quarantine(rs []backingqueue.Range, label Quarantine) error {
+	n := r.count(rs)
+	if n == r.q.Stats().Messages {
+		return r.setAside(n, label)
+	}
+	return r.setAsidePart(rs, n, label)
 }
 
 // setAsidePart quarantines the n messages in the ranges, and then removes them from this copy.
-func (r *Replica) setAsidePart(rs []backingqueue.Range, n int, why string) error {
-	if err := r.env.SetAsidePart(why, r.entries(rs)); err != nil {
+func (r *Replica) setAsidePart(rs []backingqueue.Range, n int, label Quarantine) error {
+	label.Messages = n
+	if err := r.env.SetAsidePart(label, r.entries(rs)); err != nil {
 		return r.failed("set part of the content aside", err)
 	}
-	r.env.Report(r.event(SetAside, r.self, n, why))
+	r.env.Report(r.event(SetAside, r.self, n, label.Why))
 	_, _, err := r.drop(rs)
 	return err
 }

@@ -11,10 +11,10 @@
 //     short number of an origin.
 //   - A joiner is a mirror that the record does not count as synchronised. Its baseline is the position from which it follows the
 //     stream. A copy is unreconciled from when it joins until it has all that the master holds below that baseline.
-//   - The floor is the position below which a copy that was promoted with a loss cannot tell lost messages from consumed ones.
+//   - The floor is the position below which a promoted copy that cannot name what it lacks cannot tell lost messages from consumed ones.
 //   - The account (lostMessages) counts the queue's lost messages. Wanted positions are those of lost messages that another copy may
 //     still have. A wanted message is owed to a mirror once the master has it back and the mirror does not.
-//   - To set messages aside is to quarantine them on disk, where an operator can salvage them.
+//   - To set messages aside is to quarantine them on disk, from where the node gives them back or an operator salvages them.
 //   - A delivery mark says that a message was delivered. Returns are counts of delivery attempts. The doubt line is the position below
 //     which a mark stands for no attempt, and a death mark is a special count that says why a message waits to be dead-lettered.
 //   - An LSN numbers a change of the local store. The outbox holds broadcasts for which the ring has no room yet.
@@ -56,7 +56,8 @@
 // slave.go (applying the stream), master.go
 // (the queue process's operations, and what becomes stable when), promote.go (who may act, and what a term begins with),
 // coordinator.go (mirrors that are not synchronised, planned moves), sync.go, sync_master.go, sync_mirror.go, discard.go (what
-// a returning copy may delete), account.go, lost.go, owed.go and retrieve.go (lost messages), origins.go, persist.go, meta.go, ops.go.
+// a returning copy may delete), account.go, lost.go, lacking.go and retrieve.go (lost messages), backfill.go (confirms on two disks),
+// origins.go, persist.go, meta.go, ops.go.
 // The states of a copy are in the package standing, and the windows and caps in limits.go.
 //
 // # A mirror's part of the queue
@@ -78,7 +79,7 @@
 // before what other queues want there. When the last is answered SyncEnd names the mirror: at that point
 // of the stream it has exactly what the master has. Where consumers have drained all that is below the baseline, SyncEnd says so
 // without any of this. Whatever breaks a synchronisation, the next one finds by the offer what has arrived. A mirror that has
-// nothing to offer and whose queue is not synchronised automatically is left alone until SyncQueue.
+// nothing to offer is left alone until SyncQueue, unless the policy or Assignment.Repaired says otherwise.
 //
 // Offers are made to each master anew: what one master removed, or sent, another may not have heard of.
 //
@@ -98,7 +99,8 @@
 //	 1   NewMaster     Barrier  epoch, firstSeq, flags (1: lossy); if the queue has lost messages: how many are known of, whether more
 //	 2   MasterEnds    Control  epoch
 //	 3   Position      Barrier  epoch, nextSeq, oldestSeq, messages held, next ref, [[node, incarnation, joinIndex]…] whom it
-//	                            concerns, [epoch, firstSeq, …], [floor epoch, floor seq, known]; as NewMaster: what was lost
+//	                            concerns, [epoch, firstSeq, …], [floor epoch, floor seq, known]; as NewMaster: what was lost;
+//	                            with warren_0_8: the ranges of the messages held
 //	 4   Publish       Bulk     seq, ref, number, message (package message)
 //	 5   Refused       Bulk     ref, number
 //	 6   Remove        Barrier  reason, how many messages the master dropped, ranges (Control if nothing of it is to be durable)
@@ -114,11 +116,12 @@
 //	15   Skip          Control  position at which an empty stream goes on
 //	16   Arrivals      Control  [position, from, to, …]: when the messages before a Position came
 //	17   ConsumerStats Control  served, usual, longest: see queue.ConsumerStats
+//	18   Backfill      Bulk     as Publish, for a position below a joiner's baseline
 //
 // Publish costs 40 bytes at most beside the body and the names.
 //
 // What a copy keeps in backingqueue's Meta is in meta.go: the epoch table, the floor, the mark "unreconciled" with the
-// baseline, the next ref, the losses and the refusals. Its consumer statistics, arrival marks and delivery counts are in records.go.
+// baseline and the lacking positions, the next ref, the losses and the refusals. Its consumer statistics, arrival marks and delivery counts are in records.go.
 //
 // # Losses
 //

@@ -40,25 +40,8 @@ func (h History) Compare(other History) int {
 	return 1
 }
 
-// Reasons with which messages are set aside. They are stored, and salvaging acts on them, so their words must stay.
-const (
-	// WhyMissed: the messages are to go back to their queue.
-	WhyMissed = "the queue continued without these messages while this node ran without its store"
-	// WhyLate: the messages count as in doubt until they are salvaged.
-	WhyLate = "the queue continued from a shorter copy after an outage; these messages may have been confirmed"
-	// WhyUnconfirmed: other copies show that the messages were never confirmed.
-	WhyUnconfirmed = "the queue continued from a shorter copy; these messages were not confirmed, unless a disk was set back"
-)
-
 // outdated reports whether the node has run on another store since this copy was written.
 func (r *Replica) outdated() bool { return r.standing.Extent() == standing.Outdated }
-
-// missed reports whether the queue has gone on without all of this copy's messages, because the node ran without this store
-// meanwhile. p is the master's Position, and common is where the common history ends.
-func (r *Replica) missed(p *op, common uint64) bool {
-	st := r.q.Stats()
-	return r.outdated() && r.a.Missed && (st.FirstSeq >= common || p.lost.messages >= uint64(st.Messages))
-}
 
 // KeepEnd is called before a copy is deleted that has returned after its queue continued from a shorter copy. It sets aside the
 // messages beyond the position from which the queue continued, since they may have been confirmed.
@@ -72,7 +55,7 @@ func (r *Replica) KeepEnd(late state.LateCopy) error {
 
 // keepLateEnd sets aside this copy's messages in the ranges, which lie beyond the master's history, if the queue has continued
 // from a disk without comparing it with this copy. It skips the publishes that lines, the master's table of origins, show as
-// settled. Messages that may have been confirmed are also reported as ReturnedLate.
+// settled. Messages that may have been confirmed are owed back to the queue.
 func (r *Replica) keepLateEnd(end []backingqueue.Range, lines []originLine) error {
 	late := r.a.Late.Concerns(r.meta.lastEpoch())
 	if !late && !r.outdated() {
@@ -95,15 +78,10 @@ func (r *Replica) keepLateEnd(end []backingqueue.Range, lines []originLine) erro
 	if n == 0 {
 		return nil
 	}
-	comparedAndProven := r.a.Late.Proven && !r.a.Late.Alone
-	if !late || comparedAndProven {
-		return r.setAsidePart(unknown, n, WhyUnconfirmed)
+	if comparedAndProven := late && r.a.Late.Proven && !r.a.Late.Alone; comparedAndProven {
+		return r.setAsidePart(unknown, n, Quarantine{Why: WhyUnconfirmed})
 	}
-	if err := r.setAsidePart(unknown, n, WhyLate); err != nil {
-		return err
-	}
-	r.env.Report(Event{Kind: ReturnedLate, Epoch: r.a.Late.Epoch, Member: r.self, Messages: n})
-	return nil
+	return r.setAsidePart(unknown, n, r.owedBack(WhyLate))
 }
 
 // settles reports whether a line of the master's table of origins, which may be nil, shows a publish as taken or refused. A
@@ -120,6 +98,3 @@ func (l *originLine) settles(number uint64, proven bool) bool {
 	}
 	return proven || queue.IsLetter(l.origin.ID)
 }
-
-// WhyDeleted is the reason for setting aside the copy of a queue that was deleted while its node was away.
-const WhyDeleted = "the queue does not exist any more"

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"cmp"
+	"reflect"
 	"slices"
 	"testing"
 
@@ -76,8 +77,8 @@ func TestEndOfALateCopyIsSetAsideBeforeTheCopyIsDeleted(t *testing.T) {
 		if why := g.reported(SetAside).Detail; why != c.why || !slices.Equal(g.aside, aside) {
 			t.Errorf("%s: %v are set aside, because %q", name, g.aside, why)
 		}
-		if doubted := g.reported(ReturnedLate); (doubted.Messages == 2 && doubted.Epoch == 2) != (c.why == WhyLate) {
-			t.Errorf("%s: reported as in doubt: %+v", name, doubted)
+		if owed := g.label.Owed; (owed != nil && owed.Since == 2 && g.label.Messages == 2) != (c.why == WhyLate) {
+			t.Errorf("%s: owed to the queue: %+v", name, owed)
 		}
 	}
 }
@@ -94,7 +95,7 @@ func TestLateMirrorSetsAsideWhatTheMasterCannotAccountFor(t *testing.T) {
 		"an ordinary failover":      {},
 		"a disk may have forgotten": {late: state.LateCopy{Epoch: 2}, aside: []uint64{4, 5}, why: WhyLate},
 		"no disk has forgotten":     {late: state.LateCopy{Epoch: 2, Proven: true}, aside: []uint64{5}, why: WhyUnconfirmed},
-		"the store was away":        {outdated: true, aside: []uint64{4, 5}, why: WhyUnconfirmed},
+		"the store was away":        {outdated: true, aside: []uint64{4, 5}, why: WhyLate},
 	} {
 		g := newRig(t, mB2, earlier(t, 5), func(cfg *Config) { cfg.Outdated = c.outdated })
 		g.rejoin(Assignment{Late: c.late}, lines, op{epoch: 2, seq: 3, count: 2, epochs: []epochStart{{1, 1}, {2, 3}}})
@@ -105,15 +106,31 @@ func TestLateMirrorSetsAsideWhatTheMasterCannotAccountFor(t *testing.T) {
 	}
 }
 
-// Messages go back to their queue by themselves only if it is certain that the queue has gone on without them.
-func TestMessagesAreMissedOnlyIfTheNodeRanWithoutItsStore(t *testing.T) {
-	for _, outdated := range []bool{true, false} {
-		for _, missed := range []bool{true, false} {
-			g := newRig(t, mB2, earlier(t, 3), func(cfg *Config) { cfg.Outdated = outdated })
-			g.rejoin(Assignment{LastLossEpoch: 2, Missed: missed}, nil, op{epoch: 2, seq: 1, epochs: []epochStart{{2, 1}}})
-			if e := g.reported(SetAside); e.Messages != 3 || (e.Detail == WhyMissed) != (outdated && missed) {
-				t.Errorf("outdated: %t, missed: %t: %+v", outdated, missed, e)
-			}
+func TestDivergedMessagesAreOwedWithTheirEpochs(t *testing.T) {
+	g := newRig(t, mB2, earlier(t, 5))
+	g.rep.meta.epochs = []epochStart{{1, 1}, {2, 4}}
+	g.rejoin(Assignment{LastLossEpoch: 3}, nil, op{epoch: 4, seq: 1, epochs: []epochStart{{4, 1}}})
+	want := Quarantine{Why: WhyDiverged, Messages: 5, Owed: &Owed{Since: 3, Epochs: []state.Span{{Epoch: 1, First: 1, Last: 3}, {Epoch: 2, First: 4, Last: 5}}}}
+	if !reflect.DeepEqual(g.label, want) {
+		t.Errorf("the set is described as %+v, %+v", g.label, g.label.Owed)
+	}
+}
+
+// The master cannot name what it lacks, so the absence of a message does not prove its removal.
+func TestBelowAFloorOnlyWhatTheMasterLacksIsQuarantined(t *testing.T) {
+	for name, c := range map[string]struct {
+		held  []backingqueue.Range
+		aside []uint64
+	}{
+		"the master names its messages": {[]backingqueue.Range{{First: 1, Last: 2}, {First: 4, Last: 5}}, []uint64{3}},
+		"the master's list is coarse":   {[]backingqueue.Range{{First: 1, Last: 5}}, nil},
+	} {
+		g := newRig(t, mB2, earlier(t, 5))
+		g.rejoin(Assignment{LastLossEpoch: 2}, nil, op{
+			epoch: 2, seq: 6, oldest: 1, count: 4, held: c.held, epochs: []epochStart{{1, 1}, {2, 6}}, floor: floor{epoch: 2},
+		})
+		if kept := g.rep.q.Stats().Messages; !slices.Equal(g.aside, c.aside) || kept+g.label.Messages != 5 || g.label.Owed == nil {
+			t.Errorf("%s: %d messages are kept, and %v are set aside as %+v", name, kept, g.aside, g.label)
 		}
 	}
 }

@@ -37,6 +37,9 @@ type Limits struct {
 
 	// RangesPerMessage is how many runs of positions one message names. Further runs go in further messages.
 	RangesPerMessage int
+	// HeldRanges is how many runs a Position has to say which messages the master holds. Further runs are joined, with the same
+	// consequence as beyond LackingRanges.
+	HeldRanges int
 	// OriginsPerMessage is how many lines of the table of origins one ring message carries.
 	OriginsPerMessage int
 	// CountsPerMessage is how many delivery counts one ring message carries. Counts that are not urgent go in whole
@@ -48,7 +51,7 @@ type Limits struct {
 	// more, the copy fails and is repaired.
 	OutboxOperations int
 
-	// The next four keep a copy's meta below backingqueue.MaxMeta, so none may be larger than its default.
+	// The next five keep a copy's meta below backingqueue.MaxMeta, so none may be larger than its default.
 
 	// Epochs is how many lines the epoch table keeps. It must be more than the number of terms for which a consumer
 	// may hold a delivery, or the acknowledgement may not find its message. A copy that returns from an older epoch than
@@ -63,6 +66,9 @@ type Limits struct {
 	// WantedRanges is how many runs of lost positions the meta names. Further runs go into records of their own. Before
 	// warren_0_7 they are joined instead, and consumed messages between them may come back after a restart.
 	WantedRanges int
+	// LackingRanges is how many runs of lacking positions the meta of an unsynchronised mirror names. Further runs are joined. If
+	// such a copy continues the queue after a restart, consumed messages between them may come back.
+	LackingRanges int
 
 	// CountRecords and CountBytes limit the delivery counts on disk, because the store rewrites all of them now and then.
 	// Further counts are in memory alone, and begin anew after a restart of all copies.
@@ -92,6 +98,7 @@ func (l Limits) WithDefaults() Limits {
 		NodeAheadBytes:    cmp.Or(l.NodeAheadBytes, 1<<20),
 		NodeUnstoredBytes: cmp.Or(l.NodeUnstoredBytes, 4<<20),
 		RangesPerMessage:  cmp.Or(l.RangesPerMessage, 1024),
+		HeldRanges:        cmp.Or(l.HeldRanges, 1<<16),
 		OriginsPerMessage: cmp.Or(l.OriginsPerMessage, 256),
 		CountsPerMessage:  cmp.Or(l.CountsPerMessage, 1024),
 		GatherBytes:       cmp.Or(l.GatherBytes, 16<<10),
@@ -100,6 +107,7 @@ func (l Limits) WithDefaults() Limits {
 		LossOrigins:       cmp.Or(l.LossOrigins, 2500),
 		RefusedRanges:     cmp.Or(l.RefusedRanges, 1000),
 		WantedRanges:      cmp.Or(l.WantedRanges, 500),
+		LackingRanges:     cmp.Or(l.LackingRanges, 100),
 		CountRecords:      cmp.Or(l.CountRecords, 100_000),
 		CountBytes:        cmp.Or(l.CountBytes, 16<<20),
 		Reached:           l.Reached,

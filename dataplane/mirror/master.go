@@ -26,6 +26,7 @@ type term struct {
 
 	move   move
 	untold untoldMarks
+	second secondCopies
 	// lossUntold: the queue's losses have changed since the mirrors last heard of them.
 	lossUntold bool
 	// syncSteps counts the answers of mirrors that have advanced a synchronisation or a retrieval.
@@ -45,6 +46,7 @@ type waiting struct {
 	lsn     backingqueue.LSN
 	persist bool
 	unsent  bool
+	single  bool // no mirror may have the message; see backfill.go
 }
 
 // makeLocal is called when the queue stops being mirrored. Pending operations then wait only for the local disk. It returns the
@@ -88,7 +90,7 @@ func (t *term) replaced() {
 // stable reports whether every member has received w or, if w must be persisted, has it on disk.
 func (r *Replica) stable(w *waiting) bool {
 	switch {
-	case w.unsent:
+	case w.unsent, r.term.second.holdsBack(w):
 		return false
 	case w.number == 0:
 		return !w.persist || w.lsn <= r.q.Durable()
@@ -224,6 +226,7 @@ func (b backing) Publish(id backingqueue.OriginID, e backingqueue.Entry) (queue.
 	r.next++
 	s.Number = e.Number
 	r.track(w)
+	w.single = r.term.second.isSingle(&w)
 	r.term.pending = append(r.term.pending, w)
 	return queue.TakenNew, e.Seq, nil
 }
@@ -259,6 +262,7 @@ func (r *Replica) known(s *originState, number uint64) (taken queue.Taken, seq u
 	}
 	// All that was broadcast before it came, NewMaster included, must be persisted by all.
 	w := r.wait(waiting{origin: s, n: number, persist: r.cfg.Durable}, needNow)
+	w.single = r.term.second.isSingle(&w)
 	r.term.pending = append(r.term.pending, w)
 	return queue.TakenRepeat, seq
 }

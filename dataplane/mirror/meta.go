@@ -11,13 +11,14 @@ import (
 
 const metaVersion = 1
 
-// metaFields is how many fields this version writes; the first had 9, the next 13.
+// metaFields is how many fields every meta has that this version writes; the first version had 9, the next 13. The list of lacking
+// positions is one more.
 const metaFields = 15
 
 // epochStart is one line of the epoch table: epoch gave positions from first on.
 type epochStart struct{ epoch, first uint64 }
 
-// floor is what an unsynchronised promotion left behind (mirroring.md, delta): below seq, nothing of epochs before epoch is
+// floor is what the promotion of a copy that cannot name its losses has left behind (mirroring.md, delta): below seq, nothing of epochs before epoch is
 // shared history; if seq is not known, nothing of them at all.
 type floor struct {
 	epoch, seq uint64
@@ -42,6 +43,8 @@ type meta struct {
 	// may lack without end.
 	lacks shortfall
 	lost  lostMessages
+	// lacking (warren_0_8) covers the positions of those messages. It is nil if no list is stored, and empty if the copy lacks none.
+	lacking []backingqueue.Range
 }
 
 // shortfall is a number of missing messages. more says that an unknown number of others is missing, too.
@@ -175,6 +178,11 @@ func (m *meta) settle(ref, number uint64) {
 func (r *Replica) saveMeta() error {
 	r.meta.lacks = r.lacks()
 	stored := r.meta
+	stored.lacking = nil
+	if stored.unreconciled && r.release8() {
+		r.limits.Hit("LackingRanges", len(r.lacking.positions) > r.limits.LackingRanges)
+		stored.lacking = append([]backingqueue.Range{}, coarse(r.lacking.positions, r.limits.LackingRanges)...)
+	}
 	// The more a write costs, or the more dead letters are under way, the more origins open without one.
 	stored.nextRef += uint64(len(stored.losses) + len(stored.refused) + len(r.origin.byRef)/2)
 	err := r.storedWanted.replace(r.records(), r.exactRecords(), func() error {
@@ -190,7 +198,11 @@ func (r *Replica) saveMeta() error {
 
 // encode returns the stored form of the meta. It cuts the lists of losses, refusals and wanted positions to their limits.
 func (m *meta) encode(l *Limits) []byte {
-	b := wire.AppendArray(make([]byte, 0, 128), metaFields)
+	fields := metaFields
+	if m.lacking != nil {
+		fields++
+	}
+	b := wire.AppendArray(make([]byte, 0, 128), fields)
 	b = appendFloor(appendEpochs(wire.AppendUint(b, metaVersion), m.epochs), m.floor)
 	b = wire.AppendBool(wire.AppendUint(wire.AppendBool(b, m.unreconciled), m.baseline), m.baselineKnown)
 	b = wire.AppendUint(b, m.nextRef)
@@ -209,7 +221,11 @@ func (m *meta) encode(l *Limits) []byte {
 		b = appendRanges(wire.AppendUint(b, ref), m.refused[ref])
 	}
 	lost := m.lost.coarse(l.WantedRanges)
-	return lost.append(appendShortfall(b, m.lacks), 4)
+	b = lost.append(appendShortfall(b, m.lacks), 4)
+	if m.lacking != nil {
+		b = appendRanges(b, m.lacking)
+	}
+	return b
 }
 
 // decodeMeta reads the stored meta of this or an earlier version. No bytes give the meta of a new copy.
@@ -242,6 +258,10 @@ func decodeMeta(b []byte) (meta, error) {
 		rest = n - 11 - known
 	} else {
 		m.lacks.more = m.unreconciled // an earlier version did not say
+	}
+	if n > metaFields {
+		m.lacking = append([]backingqueue.Range{}, backingqueue.Union(readRanges(&r))...)
+		rest--
 	}
 	r.SkipN(rest)
 	if err := r.Err(); err != nil {

@@ -40,6 +40,8 @@ const (
 	// With state.FeatureRelease5:
 	opArrivals
 	opConsumerStats
+	// With state.FeatureRelease8:
+	opBackfill
 )
 
 // op is one decoded operation; which fields mean something depends on code (see doc.go for the formats).
@@ -67,7 +69,8 @@ type op struct {
 	members []gm.Member // Position, SyncStart, SyncEnd: whom it concerns
 	epochs  []epochStart
 	floor   floor
-	lines   []originLine // Origins
+	held    []backingqueue.Range // Position: covers the master's messages; nil: not sent
+	lines   []originLine         // Origins
 }
 
 // originLine is one line of the table of origins as it goes over the ring.
@@ -119,9 +122,12 @@ func encodePositionOp(code opCode, seq uint64) []byte {
 }
 
 // publishParts encodes a publish. A body that is not small is not copied: it is the second part.
-func publishParts(e *backingqueue.Entry) (first, body []byte) {
+func publishParts(e *backingqueue.Entry) (first, body []byte) { return entryParts(opPublish, e) }
+
+// entryParts encodes an operation that carries a message: Publish or Backfill.
+func entryParts(code opCode, e *backingqueue.Entry) (first, body []byte) {
 	body, size := message.Split(&e.Message)
-	b := head(start(size), 4, opPublish)
+	b := head(start(size), 4, code)
 	b = wire.AppendUint(wire.AppendUint(wire.AppendUint(b, e.Seq), e.Ref), e.Number)
 	if body == nil {
 		return message.Append(b, &e.Message), nil
@@ -214,14 +220,35 @@ func encodeOrigins(first bool, lines []originLine) []byte {
 	return b
 }
 
+// positionFields is how many fields a Position has ahead of the master's positions: eight, and a whole account of losses.
+const positionFields = 12
+
 func encodePosition(o *op) []byte {
 	more := o.lost.fields()
-	b := head(start(256+16*len(o.epochs)), 8+more, opPosition)
+	fields := 8 + more
+	if o.held != nil {
+		more, fields = 4, positionFields+1
+	}
+	b := head(start(256+16*len(o.epochs)), fields, opPosition)
 	for _, v := range []uint64{o.epoch, o.seq, o.oldest, uint64(o.count), o.ref} {
 		b = wire.AppendUint(b, v)
 	}
 	b = appendFloor(appendEpochs(appendMembers(b, o.members), o.epochs), o.floor)
-	return o.lost.append(b, more)
+	b = o.lost.append(b, more)
+	if o.held != nil {
+		b = appendRanges(b, o.held)
+	}
+	return b
+}
+
+// mayHold returns positions that cover all messages of the master who sent this Position. exact is false if they cover others, too.
+func (o *op) mayHold() (positions []backingqueue.Range, exact bool) {
+	positions = o.held
+	if positions == nil && o.count > 0 {
+		positions = span(max(1, o.oldest), o.seq)
+	}
+	positions = subtract(positions, o.lost.wanted)
+	return positions, positionsIn(positions) == o.count
 }
 
 // Flags of SyncEnd.
@@ -338,8 +365,12 @@ func (o *op) decode(r *wire.Reader, n int) (fields int, err error) {
 			return 8, err
 		}
 		o.lost, fields = readLost(r, n-8)
+		if n > positionFields {
+			o.held = backingqueue.Union(readRanges(r))
+			fields++
+		}
 		return 8 + fields, nil
-	case opPublish:
+	case opPublish, opBackfill:
 		o.seq, o.ref, o.number = r.Uint(), r.Uint(), r.Uint()
 		o.msg, err = message.Decode(r)
 		return 4, err

@@ -111,11 +111,12 @@ func TestMeta(t *testing.T) {
 	}
 	m.floor, m.unreconciled, m.baseline, m.baselineKnown, m.nextRef = floor{3, 4, true}, true, 99, true, 1234
 	m.lacks, m.lost = shortfall{17, true}, lostMessages{shortfall{1 << 40, false}, 3, []backingqueue.Range{{First: 4, Last: 5}}}
+	m.lacking = []backingqueue.Range{{First: 7, Last: 9}}
 	b := m.encode(&defaultLimits)
 	if len(b) > backingqueue.MaxMeta {
 		t.Fatalf("%d bytes", len(b))
 	}
-	b = append(wire.AppendArray(nil, metaFields+1), b[1:]...)
+	b = append(wire.AppendArray(nil, metaFields+2), b[len(wire.AppendArray(nil, metaFields+1)):]...)
 	got, err := decodeMeta(wire.AppendInt(b, -1))
 	if err != nil {
 		t.Fatal(err)

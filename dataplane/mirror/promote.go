@@ -128,14 +128,16 @@ func (r *Replica) act() error {
 	}
 	damaged, lostBefore := r.q.Lost(), r.meta.lost.messages
 	loss := shortfall{messages: r.meta.lost.uncounted(damaged)}
+	missing := damaged
 	if lossy {
 		var err error
-		if loss, err = r.acceptLoss(damaged); err != nil {
+		if loss, missing, err = r.acceptLoss(); err != nil {
 			return err
 		}
 		flags |= flagLossy
 	}
-	r.meta.lost.add(loss, damaged)
+	r.meta.lost.add(loss, missing)
+	r.lacking = lacking{}
 	r.meta.lost.regain(r.held(r.meta.lost.wanted)) // what the master before had lost, and this copy holds, is not lost
 	r.returns.forgetIf(func(seq uint64) bool { held, _ := r.q.Next(seq); return held != seq })
 	r.term.FirstSeq = r.next
@@ -170,27 +172,38 @@ func (r *Replica) act() error {
 	if err := r.sendPosition(); err != nil {
 		return err
 	}
+	r.reviewSecondCopies()
 	r.announce(int(r.meta.lost.messages - lostBefore))
 	return nil
 }
 
-// acceptLoss is for a copy that begins a term without being synchronised. It returns what the queue loses by that. The
-// number is never too low, unless it is marked as unknown (mirroring.md, Counting losses).
-func (r *Replica) acceptLoss(damaged []backingqueue.Range) (shortfall, error) {
-	loss := r.lacksWith(damaged)
-	loss.more = loss.more || r.leftBehind()
-	quarantined, err := r.settleContent()
-	if err != nil {
-		return loss, err
+// acceptLoss is for a copy that begins a term without being synchronised. It returns what the queue loses by that, and the
+// positions to ask the other copies for. The number is never too low, unless it is marked as unknown (mirroring.md, Counting losses).
+func (r *Replica) acceptLoss() (loss shortfall, missing []backingqueue.Range, err error) {
+	if err := r.applyMissedPurge(); err != nil {
+		return loss, nil, err
 	}
-	loss.messages += uint64(quarantined)
+	damaged := r.q.Lost()
+	loss = r.lacksWith(damaged)
+	loss.more = loss.more || r.leftBehind()
+	missing = backingqueue.Union(damaged, r.lacking.positions)
+	if !r.standing.NamesItsHoles() {
+		// The other copies must not take what this one lacks for removed.
+		r.meta.floor, loss.more = floor{epoch: r.a.Epoch}, true
+	}
+	if held := r.q.Stats().Messages; held > 0 && r.standing.Content() == standing.Foreign {
+		loss.messages += uint64(held)
+		if err := r.setAside(held, r.owedBack(WhyForeign)); err != nil {
+			return loss, nil, err
+		}
+	}
 	r.term.Lost = int(loss.messages)
 	if loss.more {
 		r.term.Lost = -1
 	}
 	clear(r.joiners) // they may hold what this copy lacks: each begins anew, and tells
 	r.markLoss()
-	return loss, nil
+	return loss, missing, nil
 }
 
 // leftBehind tells, at a promotion with loss, whether this copy has heard nothing since it left the view. It cannot know
@@ -221,38 +234,6 @@ func (r *Replica) announce(lost int) {
 		r.env.Report(r.event(Promoted, r.self, held, ""))
 	}
 	r.term.events = r.env.Acting(r.term.Term)
-}
-
-// settleContent decides which messages of an unsynchronised copy that is promoted belong to the queue (mirroring.md, Synchronised
-// or not). It sets aside those that may have been consumed in the copy's absence, and records the floor. It returns how many of
-// the messages that it has set aside count as lost. A copy that continues a queue which was down keeps all that it holds.
-func (r *Replica) settleContent() (quarantined int, err error) {
-	keepsFloor := r.keepsFloor()
-	held := r.q.Stats().Messages
-	switch {
-	case r.standing.Follows() && r.lacks().more:
-		unseen := []backingqueue.Range{{First: r.verified, Last: r.meta.baseline - 1}}
-		err = r.setAsidePart(unseen, r.count(unseen), "promoted before it was known which of these messages were removed in its absence")
-	case r.standing.Link() == standing.Waiting && held > 0:
-		quarantined = held
-		err = r.setAside(held, "promoted without being synchronised, and these messages date from an earlier membership")
-	}
-	if !keepsFloor {
-		r.meta.floor = floor{epoch: r.a.Epoch, seq: r.meta.baseline, known: r.meta.baselineKnown && r.standing.Content() != standing.Unsure}
-	}
-	return quarantined, err
-}
-
-// keepsFloor tells whether this unsynchronised copy can name every earlier message that it lacks. Then the other copies
-// keep their content, and are asked for those messages. Otherwise they must not take what it lacks for removed.
-func (r *Replica) keepsFloor() bool {
-	if r.missedLoss() || r.standing.Link() == standing.Waiting || r.standing.Content() == standing.Unsure {
-		return false
-	}
-	harmed := r.standing.Content() != standing.Sound || r.outdated()
-	damaged := harmed && r.namesItsLosses()
-	awaitedBaseline := r.meta.unreconciled && !r.meta.baselineKnown && r.meta.baseline == wholeHistory
-	return damaged || awaitedBaseline || r.hasHistory()
 }
 
 // Losses is how many messages the queue is known to have lost in its life, through disks and promotions of unsynchronised copies; more:

@@ -7,7 +7,7 @@ import (
 	"warren/dataplane/backingqueue"
 )
 
-// Sets of positions, as ascending runs that do not overlap. No function here changes its arguments, except extend.
+// Sets of positions, as ascending runs that do not overlap. No function here changes its arguments, except extend and cut.
 
 // extend adds a position that is above all in rs.
 func extend(rs []backingqueue.Range, seq uint64) []backingqueue.Range {
@@ -76,3 +76,60 @@ func (r *Replica) held(rs []backingqueue.Range) (held []backingqueue.Range) {
 
 // count is how many messages this copy holds in the ranges.
 func (r *Replica) count(rs []backingqueue.Range) int { return positionsIn(r.held(rs)) }
+
+// span returns the positions from first up to, but not including, end.
+func span(first, end uint64) []backingqueue.Range {
+	if first >= end {
+		return nil
+	}
+	return []backingqueue.Range{{First: first, Last: end - 1}}
+}
+
+// cut removes the positions of g from rs in place. Unlike subtract, it allocates nothing, and is fast for the first positions of a
+// long list.
+func cut(rs []backingqueue.Range, g backingqueue.Range) []backingqueue.Range {
+	from := len(rs) - len(reaching(rs, g.First))
+	to := from
+	for to < len(rs) && rs[to].First <= g.Last {
+		to++
+	}
+	if from == to {
+		return rs
+	}
+	left := make([]backingqueue.Range, 0, 2)
+	if first := rs[from].First; first < g.First {
+		left = append(left, backingqueue.Range{First: first, Last: g.First - 1})
+	}
+	if last := rs[to-1].Last; last > g.Last {
+		left = append(left, backingqueue.Range{First: g.Last + 1, Last: last})
+	}
+	if from == 0 && len(left) == 0 {
+		return rs[to:]
+	}
+	return slices.Replace(rs, from, to, left...)
+}
+
+// coarse returns at most the given number of runs that cover rs. The last run then includes all further runs and the gaps between them.
+func coarse(rs []backingqueue.Range, runs int) []backingqueue.Range {
+	if len(rs) <= runs {
+		return rs
+	}
+	covering := slices.Clone(rs[:runs])
+	covering[runs-1].Last = rs[len(rs)-1].Last
+	return covering
+}
+
+// allHeld returns the positions of all messages of this copy, or more if the store drops a damaged message meanwhile. It stops
+// walking at the last gap, which in most queues is near the head.
+func (r *Replica) allHeld() (held []backingqueue.Range) {
+	st := r.q.Stats()
+	left := uint64(st.Messages)
+	for seq, ok := r.q.Next(0); ok; seq, ok = r.q.Next(seq + 1) {
+		if left == st.LastSeq-seq+1 {
+			return backingqueue.JoinRanges(held, backingqueue.Range{First: seq, Last: st.LastSeq})
+		}
+		held = extend(held, seq)
+		left--
+	}
+	return held
+}

@@ -38,7 +38,8 @@ type Replica struct {
 
 	stream   stream
 	standing standing.Standing
-	lacked   shortfall // what lacks said when this copy last followed the stream
+	lacking  lacking
+	unlisted shortfall // what a copy that does not follow the stream lacks besides: messages whose positions it does not know
 	// lines collects the master's table of origins from Origins operations, until the Position that follows them.
 	lines []originLine
 	// table says that lines began with the first chunk, and so is complete when the Position comes.
@@ -105,11 +106,12 @@ func New(c Config) (*Replica, error) {
 		joiners:  map[gm.Member]joiner{}, departed: map[gm.Member]bool{},
 	}
 	unnamed := c.Recovery.Lost - min(c.Recovery.Lost, uint64(positionsIn(r.q.Lost())))
-	r.lacked = shortfall{m.lacks.messages + unnamed, m.lacks.more || c.Recovery.More || c.Outdated}
+	r.unlisted = shortfall{unnamed, m.lacks.more || c.Recovery.More || c.Outdated}
 	r.next = max(1, r.q.Stats().NextSeq)
 	if err := r.loadRecords(); err != nil {
 		return nil, fmt.Errorf("open copy of queue %q in vhost %q: %w", c.Name, c.VHost, err)
 	}
+	r.loadLacking()
 	r.assumeUnstoredLosses()
 	r.forgetClosed()
 	r.storedRef = m.nextRef
@@ -132,6 +134,9 @@ func (r *Replica) loadRecords() error {
 	}
 	return r.returns.load(stored.counts)
 }
+
+// release8 reports whether warren_0_8 is enabled.
+func (r *Replica) release8() bool { return r.cfg.Release8 != nil && r.cfg.Release8() }
 
 // Role is what this copy is at present.
 func (r *Replica) Role() Role { return r.role }
@@ -156,6 +161,9 @@ func (r *Replica) settle() error {
 		return r.tryAct()
 	case Master:
 		if err := r.sendPosition(); err != nil {
+			return err
+		}
+		if err := r.backfill(); err != nil {
 			return err
 		}
 		r.resumeRetrievals()

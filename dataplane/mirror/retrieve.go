@@ -3,7 +3,6 @@ package mirror
 import (
 	"errors"
 	"maps"
-	"math"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
@@ -11,7 +10,7 @@ import (
 	"warren/metadata/state"
 )
 
-// A master may lack messages that are not known to have been removed: a disk lost them when no other copy was there (lostMessages.wanted).
+// A master may lack messages that are not known to have been removed: it was promoted without them, or a disk lost them (lostMessages.wanted).
 // If a mirror offers one of them it is not told to drop it, but asked for it:
 //
 //	Want    the master names positions
@@ -27,7 +26,11 @@ type retrieval struct {
 	asked  bool                 // a Want is under way
 	paused bool                 // until the next tick, because the link is down or this disk is full
 	batch  []backingqueue.Range // what was stored of the Found that is being read
-	got    []backingqueue.Range // what has come, and the queue and the other mirrors do not know of yet
+	got    []backingqueue.Range // what has come, and the other mirrors do not know of yet
+
+	// unstored is how many bytes have come since the last sync was asked for. That sync reaches up to the change storing.
+	unstored int
+	storing  backingqueue.LSN
 }
 
 // retrieve asks a mirror for wanted messages that it may hold.
@@ -81,10 +84,10 @@ func (r *Replica) resumeRetrievals() {
 	}
 }
 
-// askBack sends a mirror the next Want, unless one is under way, the retrieval is paused, or the mirror may not know this master
-// yet.
+// askBack sends a mirror the next Want, unless one is under way, the retrieval is paused, the mirror may not know this master
+// yet, or this disk has yet to store what has come.
 func (r *Replica) askBack(m gm.Member, v *retrieval) {
-	if v.asked || v.paused || v.after > r.term.persisted {
+	if v.asked || v.paused || v.after > r.term.persisted || v.storing > r.q.Durable() {
 		return
 	}
 	if len(v.rest) == 0 {
@@ -171,30 +174,54 @@ func (r *Replica) takeFound(v *retrieval, e *backingqueue.Entry) error {
 		return r.failed("store a message that was lost", err)
 	default:
 		v.batch = extend(v.batch, e.Seq)
+		v.unstored += len(e.Message.Body) + len(e.Message.Properties)
 	}
 	return nil
 }
 
-// endFound is called after the last message of a Found, which answers all positions up to to. It takes the stored messages off the
-// account, and asks for the rest. When no further Want is under way, it announces what was found.
+// endFound is called after the last message of a Found, which answers all positions up to to. It hands the stored messages to the
+// queue process, and asks for the rest. When the retrieval has ended or is paused, it tells the mirrors what was found.
 func (r *Replica) endFound(from gm.Member, v *retrieval, to uint64) error {
 	v.asked = false
-	r.meta.lost.regain(v.batch)
-	v.got, v.batch = backingqueue.Union(v.got, v.batch), nil
+	if err := r.regainBatch(v); err != nil || r.role != Master {
+		return err
+	}
 	if v.paused {
 		return r.tellFinds(from, v)
 	}
 	r.term.syncSteps++
-	v.rest = intersect(v.rest, []backingqueue.Range{{First: to + 1, Last: math.MaxUint64}})
+	v.rest = cut(v.rest, backingqueue.Range{Last: to})
 	if len(v.rest)+len(v.later) == 0 {
 		delete(r.retrievals, from)
-	} else {
-		r.askBack(from, v)
+		return r.tellFinds(from, v)
 	}
-	if v.asked {
+	r.askBack(from, v)
+	if v.paused {
+		return r.tellFinds(from, v)
+	}
+	return nil
+}
+
+// regainBatch takes the messages of one Found off the account, and makes them ready. A large backlog thus serves its consumers
+// while the rest is on its way, and no more of it waits in memory than the disk takes in one sync.
+func (r *Replica) regainBatch(v *retrieval) error {
+	batch := v.batch
+	v.batch = nil
+	if !r.meta.lost.regain(batch) {
 		return nil
 	}
-	return r.tellFinds(from, v)
+	v.got = backingqueue.Union(v.got, batch)
+	if err := r.saveMeta(); err != nil {
+		return err
+	}
+	if r.limits.Hit("UnstoredBytes", v.unstored >= r.limits.UnstoredBytes) {
+		v.unstored, v.storing = 0, r.q.Last()
+		r.q.Sync()
+	} else {
+		r.q.SyncSoon()
+	}
+	r.term.events.Restored(batch)
+	return nil
 }
 
 // findsUntold tells whether this master holds found messages of which its mirrors know nothing. No mirror may be told
@@ -208,8 +235,8 @@ func (r *Replica) findsUntold() bool {
 	return false
 }
 
-// tellFinds announces the lost messages that have come back from one mirror. It stores the account, has all other mirrors
-// synchronised again since they lack those messages, and gives the messages to the queue process.
+// tellFinds announces the lost messages that have come back from one mirror. It has all other mirrors synchronised again, since
+// they lack those messages.
 func (r *Replica) tellFinds(from gm.Member, v *retrieval) error {
 	got := v.got
 	v.got = nil
@@ -217,7 +244,7 @@ func (r *Replica) tellFinds(from gm.Member, v *retrieval) error {
 		return nil
 	}
 	r.term.lossUntold = true
-	if err := r.saveMeta(); err != nil {
+	if err := r.tellLoss(); err != nil { // at once, so that the giver counts as synchronised only when this disk has the messages
 		return err
 	}
 	r.env.Report(r.event(Found, from, positionsIn(got), ""))
@@ -228,11 +255,6 @@ func (r *Replica) tellFinds(from gm.Member, v *retrieval) error {
 			r.proposeBehind(m)
 		default:
 			r.beginAnew(m)
-		}
-	}
-	for _, g := range r.held(got) {
-		for seq := g.First; seq <= g.Last; seq++ {
-			r.term.events.Restored(seq)
 		}
 	}
 	return nil

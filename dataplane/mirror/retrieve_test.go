@@ -94,3 +94,37 @@ func TestJoinerBeginsAnewOnlyForALossThatItsOfferWouldMiss(t *testing.T) {
 		}
 	}
 }
+
+// A backlog returns faster than the disk takes it, so the master asks for more only when it has stored what has come.
+func TestRetrievalWaitsForTheMastersDisk(t *testing.T) {
+	g := alone(t, 3).a
+	limits := Limits{UnstoredBytes: 1}.WithDefaults()
+	g.rep.limits = &limits
+	g.meetDamage(2)
+	g.meetDamage(3)
+	g.assign(2, 1, mA, 1, mA, mC)
+	g.rep.retrieve(mC, []backingqueue.Range{{First: 2, Last: 3}})
+	g.synced = nil
+	g.must(g.rep.SyncMessage(mC.Node, mC.Incarnation, foundSecond(1)))
+	early := len(g.synced)
+	g.sync()
+	if early != 0 || len(g.synced) != 1 {
+		t.Errorf("the master has asked %d times before its sync, and %d times in all", early, len(g.synced))
+	}
+}
+
+func TestGiverIsNotSynchronisedWhileItHasLostMessages(t *testing.T) {
+	g := askingForSecond(t)
+	g.must(g.rep.endRun([]gm.Member{mC}, flagOver))
+	proposed := func() bool {
+		g.settled()
+		return slices.ContainsFunc(g.proposed, func(c state.Command) bool { _, is := c.(*state.MirrorSynchronised); return is })
+	}
+	if proposed() {
+		t.Error("the mirror is proposed as synchronised, and could be deleted with the message")
+	}
+	g.must(g.rep.SyncMessage(mC.Node, mC.Incarnation, foundSecond(1)))
+	if !proposed() {
+		t.Error("the mirror is not proposed after it has given the message back")
+	}
+}

@@ -33,6 +33,7 @@ type rig struct {
 	events    []string
 	from      map[gm.Member]uint64 // last number delivered of a sender
 	aside     []uint64
+	label     Quarantine // of the last set
 	cut       bool
 	lazy      []uint64
 	synced    []sentSync
@@ -139,7 +140,8 @@ func (g *rig) Broadcast(c gm.Class, p []byte) (uint64, error) {
 	return g.number, nil
 }
 
-func (g *rig) SetAside(string) (backingqueue.Queue, error) {
+func (g *rig) SetAside(label Quarantine) (backingqueue.Queue, error) {
+	g.label = label
 	g.must(g.rep.q.Close())
 	_, err := g.store.SetAside(simQueue)
 	g.must(err)
@@ -147,7 +149,8 @@ func (g *rig) SetAside(string) (backingqueue.Queue, error) {
 	return q, err
 }
 
-func (g *rig) SetAsidePart(_ string, entries iter.Seq2[backingqueue.Entry, error]) error {
+func (g *rig) SetAsidePart(label Quarantine, entries iter.Seq2[backingqueue.Entry, error]) error {
+	g.label = label
 	for e, err := range entries {
 		g.must(err)
 		g.aside = append(g.aside, e.Seq)
@@ -173,7 +176,13 @@ func (g *rig) Confirmable(_ backingqueue.OriginID, n uint64) {
 }
 func (g *rig) OpStable(o queue.Op) { g.events = append(g.events, fmt.Sprintf("stable %d", o)) }
 func (g *rig) WindowOpen()         { g.events = append(g.events, "open") }
-func (g *rig) Restored(seq uint64) { g.events = append(g.events, fmt.Sprintf("restored %d", seq)) }
+func (g *rig) Restored(rs []backingqueue.Range) {
+	for _, r := range rs {
+		for seq := r.First; seq <= r.Last; seq++ {
+			g.events = append(g.events, fmt.Sprintf("restored %d", seq))
+		}
+	}
+}
 
 // assign gives the record: a view of ms, of which the first synced are synchronised.
 func (g *rig) assign(version, epoch uint64, master gm.Member, synced int, ms ...gm.Member) Assignment {

@@ -142,9 +142,10 @@ func TestQueueLearnsOfMessagesFromAnInterruptedRetrieval(t *testing.T) {
 	g.rep.retrieve(giver, []backingqueue.Range{{First: 1, Last: 2}})
 	found := syncMessage{kind: syncFound, epoch: 2, to: 1, count: 1}
 	g.must(g.rep.SyncMessage(giver.Node, giver.Incarnation, appendEntry(found.encode(), &first)))
-	g.events, g.synced = nil, nil
+	g.wants("the first batch has come", "restored 1")
+	g.synced = nil
 	g.must(g.rep.LinkDown(giver.Node, giver.Incarnation))
-	g.wants("the link has ended", "restored 1")
+	g.wants("the link has ended")
 	if g.rep.Wants(1, 2) || !g.rep.Wants(2, 3) {
 		t.Errorf("it wants %q", g.rep.LostPositions())
 	}

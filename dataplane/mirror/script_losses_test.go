@@ -44,7 +44,7 @@ func TestConsumedMessagesDoNotHideALoss(t *testing.T) {
 		}
 		p.b.promoteWithLoss(p.self)
 		lost, unknown := p.b.rep.Losses()
-		if compared && (lost != 2 || unknown) || !compared && !unknown {
+		if want := map[bool]uint64{false: 4, true: 2}[compared]; lost != want || unknown {
 			t.Errorf("%s: %d messages count as lost (unknown: %t)", name, lost, unknown)
 		}
 	}
@@ -66,25 +66,37 @@ func TestMirrorKeepsWhatTheScrubberHasJustDropped(t *testing.T) {
 }
 
 // A master that cannot name its damage must not pass for one that has the whole history, also after a restart.
-func TestUnsureMasterSharesNoHistory(t *testing.T) {
+func TestUnsureMasterHasNoMessageDeleted(t *testing.T) {
 	b2 := member3("b", 2, 9)
 	for name, rejoins := range map[string]bool{"at once": false, "after it has waited for a baseline": true} {
 		g := newRig(t, mB, nil)
 		g.mirror(3)
+		_, err := g.rep.q.Remove(second) // the disk loses the message without knowing
+		g.must(err)
 		g.must(g.rep.Close())
-		g.open(b2, true)
+		g.open(b2, true, release8(Limits{}))
 		if rejoins {
 			g.assign(9, 1, mA, 1, mA, b2)
 			g.must(g.rep.Output(gm.Output{Kind: gm.Joined, Baselines: []gm.Baseline{{Sender: mA}, {Sender: b2}}}))
 			g = g.reopen(b2)
 		}
 		g.promoteWithLoss(b2)
-		whole := newRig(t, mB, nil)
-		whole.mirror(3)
-		if lo, hi := whole.rep.shared(&op{seq: 4, epochs: g.rep.meta.epochs, floor: g.rep.meta.floor}); lo != hi {
-			t.Errorf("%s: a whole copy takes the positions from %d to %d for shared", name, lo, hi)
+		if deleted := g.deletedByAWholeCopy(3); deleted > 0 {
+			t.Errorf("%s: a whole copy deletes %d messages", name, deleted)
 		}
 	}
+}
+
+// deletedByAWholeCopy returns how many of its messages 1 to n a copy neither keeps nor quarantines when it joins this master.
+func (g *rig) deletedByAWholeCopy(n uint64) int {
+	g.t.Helper()
+	whole, r := newRig(g.t, mB, nil), g.rep
+	whole.mirror(n)
+	whole.rep.a.LastLossEpoch = r.a.LastLossEpoch
+	position := op{seq: r.next, count: r.q.Stats().Messages, held: r.allHeld(), epochs: r.meta.epochs, floor: r.meta.floor, lost: r.meta.lost}
+	kept, err := whole.rep.keepShared(&position, nil)
+	g.must(err)
+	return int(n) - kept - whole.label.Messages
 }
 
 func TestCopyFromAForgottenEpochIsQuarantined(t *testing.T) {
@@ -115,10 +127,8 @@ func TestCrashAtABaselineLeavesNoHoleInAWholeHistory(t *testing.T) {
 	g.hear(mA, encodePosition(&op{epoch: 1, seq: 7, count: 6, members: []gm.Member{b2}, epochs: []epochStart{{1, 1}}}))
 	g.crashes(b2, func(h *rig) {
 		h.promoteWithLoss(b2)
-		whole := newRig(t, mB, nil)
-		whole.mirror(6)
-		if lo, hi := whole.rep.shared(&op{seq: h.rep.next, epochs: h.rep.meta.epochs, floor: h.rep.meta.floor}); lo < hi && hi > 4 {
-			t.Errorf("a whole copy takes the positions from %d to %d for shared, and would drop 4 to 6", lo, hi)
+		if deleted := h.deletedByAWholeCopy(6); deleted > 0 {
+			t.Errorf("a whole copy deletes %d messages", deleted)
 		}
 	})
 }

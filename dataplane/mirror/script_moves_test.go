@@ -32,8 +32,8 @@ func TestLossyPromotion(t *testing.T) {
 	if n, more := g.rep.Losses(); n != 2 || more {
 		t.Fatalf("losses %d, %v", n, more)
 	}
-	if f := g.rep.meta.floor; f != (floor{2, 3, true}) {
-		t.Fatalf("floor %+v", f)
+	if wanted := g.rep.LostPositions(); wanted != "1-2" || g.rep.meta.floor != (floor{}) {
+		t.Fatalf("it wants %s, and has the floor %+v", wanted, g.rep.meta.floor)
 	}
 	g.attach(1)
 	g.publish(1, queue.TakenLost)
@@ -378,14 +378,12 @@ func (g *rig) publishUnknown() {
 	}
 }
 
-// If all the elders of a view died, the queue is what the joiner has. What it held before it joined is not part of the queue
-// once it has delivered anything of the new stream; if it has not, it goes on from that content.
+// If all the elders of a view died before the joiner had its baseline, the queue goes on with what the joiner held when it joined.
 func TestEldersDied(t *testing.T) {
 	for name, c := range map[string]struct {
 		joined    bool
 		priorLoss uint64
-		held      int
-	}{"joined": {true, 0, 0}, "never joined": {false, 0, 3}, "a loss in its absence": {false, 2, 3}} {
+	}{"joined": {true, 0}, "never joined": {false, 0}, "a loss in its absence": {false, 2}} {
 		g := newRig(t, mB, nil)
 		g.mirror(3)
 		g.sync()
@@ -406,12 +404,7 @@ func TestEldersDied(t *testing.T) {
 		h.closed(mC)
 		h.must(h.rep.GrantsClear(10))
 		h.role(Master)
-		if n := h.rep.Store().Stats().Messages; n != c.held {
-			t.Fatalf("%s: goes on with %d messages, want %d", name, n, c.held)
-		}
-		if aside := h.reports[0].Kind == SetAside; aside != (c.held == 0) {
-			t.Fatalf("%s: reports %+v", name, h.reports)
-		}
+		h.holds(name, 1, 2, 3)
 		if o := h.lastOf(opNewMaster); o.seq != 4 || o.flags != flagLossy {
 			t.Fatalf("%s: NewMaster %+v", name, o)
 		}

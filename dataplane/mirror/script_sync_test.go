@@ -285,13 +285,12 @@ func TestNextMasterComparesAnew(t *testing.T) {
 	}, nil))
 }
 
-// A returner that is promoted before it was compared sets aside what may have been removed in its absence, and keeps what it
-// heard itself; one that was compared keeps all.
+// A returner that is promoted during its synchronisation keeps what the master held at its baseline, and asks for the rest.
 func TestReturnerPromoted(t *testing.T) {
 	for _, compared := range []bool{false, true} {
-		p := newPair(t, 4, SyncPolicy{}, earlier(t, 3))
+		p := alone(t, 4)
 		p.remove(1)
-		p.heard = len(p.a.sent) // lost: b must not learn of it from the stream
+		p.join(SyncPolicy{}, earlier(t, 3))
 		if compared {
 			p.offers()
 			p.take(steps(p.a))
@@ -305,16 +304,16 @@ func TestReturnerPromoted(t *testing.T) {
 		p.b.closed(mA)
 		p.b.must(p.b.rep.GrantsClear(10))
 		p.b.role(Master)
-		if o := p.b.lastOf(opPosition); !slices.Equal(o.members, []gm.Member{younger}) || o.floor.epoch != 2 {
+		if o := p.b.lastOf(opPosition); !slices.Equal(o.members, []gm.Member{younger}) || o.floor.epoch != 0 {
 			t.Fatalf("position %+v", o)
 		}
 		if compared {
 			p.b.holds("compared", 2, 3, 4, 5)
 			continue
 		}
-		p.b.holds("not compared", 5)
-		if !slices.Equal(p.b.aside, []uint64{1, 2, 3}) {
-			t.Fatalf("set aside %v", p.b.aside)
+		p.b.holds("not compared", 2, 3, 5)
+		if wanted := p.b.rep.LostPositions(); wanted != "4" || len(p.b.aside) > 0 {
+			t.Fatalf("it wants %s, and has set %v aside", wanted, p.b.aside)
 		}
 	}
 }

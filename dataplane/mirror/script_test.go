@@ -207,7 +207,7 @@ func TestReturner(t *testing.T) {
 			t.Fatal("unreconciled content counts as synchronised")
 		}
 		h.hear(mC, encodeOrigins(true, []originLine{{origin: backingqueue.Origin{Ref: 1, ID: chX, Number: 7}}}))
-		h.hear(mC, encodePosition(&op{epoch: 3, seq: 12, oldest: 11, count: 1, ref: 2, members: []gm.Member{b2}, epochs: []epochStart{{1, 1}, {3, c.first}}, floor: c.floor}))
+		h.hear(mC, encodePosition(&op{epoch: 3, seq: 12, oldest: 1, count: 4, ref: 2, members: []gm.Member{b2}, epochs: []epochStart{{1, 1}, {3, c.first}}, floor: c.floor}))
 		h.hear(mC, pubOp(12, 8, "m8"))
 		if st := h.rep.Store().Stats(); st.Messages != c.kept+1 || st.LastSeq != 12 {
 			t.Fatalf("%s: holds %+v", name, st)

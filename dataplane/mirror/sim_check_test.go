@@ -18,11 +18,12 @@ type truth struct {
 	confirmed map[uint64]uint64      // id → index of the metadata at that time
 	acked     map[uint64]incarnation // id → whose consumer acknowledged it
 	refused   map[uint64]bool
-	lastLossy uint64            // ids up to it may be lost, or come back
+	lastLossy uint64            // ids up to it may come back, and transient ones may be lost
 	lastStale uint64            // ids up to it may come back, because the queue has continued from its reserve
 	placed    map[uint64]uint64 // id → the epoch that stored it last
 	promised  map[uint64]bool   // ids that a master has called confirmable, whether or not their publishers have heard it
 	ruined    map[uint64]bool   // ids that a disk has lost, perhaps as the only one
+	owed      map[uint64]bool   // ids that a copy has quarantined, for its node to give them back
 	taken     map[transition]int
 	lostTrans uint64 // transient ids up to it may be lost
 	server    uint64 // the highest epoch that served
@@ -62,7 +63,7 @@ func newTruth() truth {
 	return truth{
 		published: map[uint64]pubKey{}, confirmed: map[uint64]uint64{}, acked: map[uint64]incarnation{},
 		refused: map[uint64]bool{}, placed: map[uint64]uint64{}, promised: map[uint64]bool{}, ruined: map[uint64]bool{},
-		taken: map[transition]int{},
+		owed: map[uint64]bool{}, taken: map[transition]int{},
 	}
 }
 
@@ -197,6 +198,11 @@ func (s *sim) checkContent(master *Replica) {
 		if master.joiners[s.gmMember(m)].cancelled { // what this mirror holds comes back with its next synchronisation
 			maps.Copy(seen, s.nodes[m.node].rep.ids())
 		}
+		if !s.rec().mirrored && !m.up { // the real metadata keep a ring for such a holder
+			for e := range s.nodes[m.node].store.OnDisk(simQueue) {
+				seen[decodeID(e.Message.Body)] = true
+			}
+		}
 	}
 	ids := make([]uint64, 0, len(s.confirmed))
 	for id := range s.confirmed {
@@ -205,8 +211,8 @@ func (s *sim) checkContent(master *Replica) {
 	slices.Sort(ids)
 	for _, id := range ids {
 		_, acked := s.acked[id]
-		forgotten := !s.published[id].persistent && id <= s.lostTrans
-		excused := id <= s.lastLossy || forgotten || s.ruined[id]
+		forgotten := !s.published[id].persistent && id <= max(s.lostTrans, s.lastLossy)
+		excused := forgotten || s.ruined[id] || s.owed[id]
 		if !seen[id] && !acked && !excused {
 			s.fail("id %d was confirmed and is lost", id)
 		}

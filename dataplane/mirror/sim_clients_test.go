@@ -103,6 +103,7 @@ func (t *simTerm) Confirmable(o backingqueue.OriginID, number uint64) {
 	if number <= t.confirmed[o] {
 		s.fail("%s epoch %d: origin %v confirmed up to %d twice", t.n.name, t.epoch, o, number)
 	}
+	s.checkTwoDisks(t.n, o, t.confirmed[o], number)
 	t.confirmed[o] = number
 	t.withheld = append(t.withheld, downMessage{origin: o, number: number})
 	t.confirm()

@@ -8,7 +8,7 @@ import (
 )
 
 // Restored implements queue.Events.
-func (t *simTerm) Restored(uint64) {}
+func (t *simTerm) Restored([]backingqueue.Range) {}
 
 // damage takes messages from the disk of a node that is down, and only such as another copy has that the record vouches for. So nothing
 // of it may be lost.

@@ -341,11 +341,15 @@ func (s *sim) gmMember(m member) gm.Member {
 	return gm.Member{Node: s.nodes[m.node].name, Incarnation: m.inc, JoinIndex: m.join}
 }
 
+// twoDisks tells whether a confirm needs a second copy. The masters of this simulation wait for one without a time limit.
+func (s *sim) twoDisks(r *record) bool { return s.mode.release8 && r.mirrored && !s.mode.reserve }
+
 func (s *sim) assignment(r *record) Assignment {
 	v, synced := s.view(r)
 	return Assignment{
 		Mirrored: r.mirrored, Status: r.status, View: v, Synchronised: synced, Master: s.gmMember(*r.member(r.master)), Epoch: r.epoch,
 		LastLossEpoch: r.lastLoss, Recovering: r.recovering, Sync: SyncPolicy{Automatic: r.auto, Batch: s.mode.batch},
+		TwoDisks: s.twoDisks(r),
 	}
 }
 
@@ -402,6 +406,7 @@ func (n *simNode) open() {
 		Queue: simQueue, Name: "q", VHost: "/", Node: n.name, Incarnation: n.inc, Durable: true, Store: watchedStore{q, n}, Recovery: rec, Env: n,
 		Limits: &n.s.limits, Outdated: rec.Found && n.s.rec().member(n.id).join < n.outdatedBefore,
 		Pages: func() bool { return true }, Release7: func() bool { return n.s.mode.release7 },
+		Release8: func() bool { return n.s.mode.release8 },
 	})
 	if err != nil {
 		n.s.fail("%s: new: %v", n.name, err)

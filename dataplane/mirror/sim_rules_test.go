@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"maps"
 	"slices"
 
 	"warren/dataplane/backingqueue"
@@ -127,5 +128,25 @@ func (s *sim) checkState(n *simNode, r *Replica, before copyState) {
 		s.fail("%s is %v", n.name, now)
 	case r.role == Master && (link != "following" || content != "sound"):
 		s.fail("%s acts and is %v", n.name, now)
+	}
+}
+
+// checkTwoDisks: when a master calls an origin's publishes after from, up to to, confirmable, another node has them on its disk.
+func (s *sim) checkTwoDisks(master *simNode, origin backingqueue.OriginID, from, to uint64) {
+	if !master.rep.a.TwoDisks || s.mode.ruin || s.mode.damage {
+		return
+	}
+	elsewhere := maps.Clone(s.owed)
+	for _, n := range s.nodes {
+		for e := range n.store.OnDisk(simQueue) {
+			elsewhere[decodeID(e.Message.Body)] = elsewhere[decodeID(e.Message.Body)] || n != master
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(master.rep.ids())) {
+		k := s.published[id]
+		_, acked := s.acked[id]
+		if k.origin == origin && k.number > from && k.number <= to && k.persistent && !s.promised[id] && !acked && !elsewhere[id] {
+			s.fail("%s confirms id %d on one disk", master.name, id)
+		}
 	}
 }

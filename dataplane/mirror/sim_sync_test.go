@@ -65,8 +65,8 @@ func (s *sim) tick() (did bool) {
 }
 
 // SetAsidePart implements Env.
-func (n *simNode) SetAsidePart(why string, entries iter.Seq2[backingqueue.Entry, error]) error {
-	n.s.tracef("%s sets part aside: %s", n.name, why)
+func (n *simNode) SetAsidePart(label Quarantine, entries iter.Seq2[backingqueue.Entry, error]) error {
+	n.s.tracef("%s sets part aside: %s", n.name, label.Why)
 	for e, err := range entries {
 		if err != nil {
 			return err
@@ -74,6 +74,7 @@ func (n *simNode) SetAsidePart(why string, entries iter.Seq2[backingqueue.Entry,
 		n.s.tracef("%s sets id %d aside", n.name, decodeID(e.Message.Body))
 		n.s.Aside++
 		n.aside[decodeID(e.Message.Body)] = true
+		n.s.owed[decodeID(e.Message.Body)] = label.Owed != nil || n.s.owed[decodeID(e.Message.Body)]
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package mirror
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -54,6 +55,7 @@ type simMode struct {
 	ruin      bool // disks lose any messages, also while they run, without knowing which, or by being replaced
 	reserve   bool // ha-min-in-sync: 2
 	release7  bool // warren_0_7 is enabled
+	release8  bool // warren_0_8 is enabled
 }
 
 type simLink struct {
@@ -107,6 +109,7 @@ func newSim(seed uint64) *sim {
 	s.mode.ruin = s.chance(40)
 	s.mode.reserve = !s.mode.policies && s.chance(35)
 	s.mode.release7 = s.chance(80)
+	s.mode.release8 = s.mode.release7 && seed%4 != 0
 	s.limits = smallLimits(seed)
 	for i := range s.mode.nodes {
 		n := &simNode{s: s, id: i, name: fmt.Sprintf("n%d", i), store: backingqueue.NewMemory()}
@@ -128,7 +131,7 @@ func smallLimits(seed uint64) Limits {
 	l := Limits{OfferMessages: 3, WalkMessages: 5}
 	for _, limit := range []*int{
 		&l.OfferMessages, &l.WalkMessages, &l.BatchBytes, &l.AheadBytes, &l.AheadBatches, &l.UnstoredBytes, &l.StoreBytes, &l.StoreBatches,
-		&l.RangesPerMessage, &l.OriginsPerMessage, &l.GatherBytes, &l.WantedRanges,
+		&l.RangesPerMessage, &l.OriginsPerMessage, &l.GatherBytes, &l.WantedRanges, &l.HeldRanges, &l.LackingRanges,
 	} {
 		if rng.IntN(4) == 0 {
 			*limit = 1 + rng.IntN(2)
@@ -348,8 +351,11 @@ func (n *simNode) IncarnationUp(node string, inc uint64) bool {
 }
 
 // SetAside implements Env.
-func (n *simNode) SetAside(why string) (backingqueue.Queue, error) {
-	n.s.tracef("%s sets aside: %s", n.name, why)
+func (n *simNode) SetAside(label Quarantine) (backingqueue.Queue, error) {
+	n.s.tracef("%s sets aside: %s", n.name, label.Why)
+	if label.Owed != nil {
+		maps.Copy(n.s.owed, n.rep.ids())
+	}
 	if err := n.rep.q.Close(); err != nil {
 		return nil, err
 	}

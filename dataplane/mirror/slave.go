@@ -72,6 +72,8 @@ func (r *Replica) apply(sender gm.Member, p *op) (need, error) {
 	switch p.code {
 	case opPublish:
 		return needFor(p.msg.Persistent, needNow), r.applyPublish(p)
+	case opBackfill:
+		return needNow, r.applyBackfill(p)
 	case opRemove:
 		return r.applyRemove(p)
 	case opDelivered:
@@ -127,7 +129,7 @@ func (r *Replica) applyNewMaster(sender gm.Member, p *op) error {
 		return r.lose(why)
 	}
 	r.meta.begin(p.epoch, p.seq, r.limits)
-	r.hearLoss(p.lost, r.hasHistory())
+	r.hearLoss(p.lost)
 	if p.flags&flagLossy != 0 {
 		r.markLoss()
 	}
@@ -149,7 +151,6 @@ func (r *Replica) applyPublish(p *op) error {
 		return r.failed("store a publish", err)
 	}
 	r.next++
-	r.expected++
 	if s != nil {
 		s.Number = max(s.Number, p.number)
 	}
@@ -159,8 +160,11 @@ func (r *Replica) applyPublish(p *op) error {
 // applyRemove removes messages with their counts. During a synchronisation it remembers the positions, so that a batch that is
 // under way does not bring the messages back.
 func (r *Replica) applyRemove(p *op) (need, error) {
-	if err := r.unwantRemoved(p); err != nil {
-		return needNothing, err
+	unwanted := r.unwantRemoved(p)
+	if unwanted {
+		if err := r.saveMeta(); err != nil {
+			return needNothing, err
+		}
 	}
 	_, persistent, err := r.drop(p.ranges)
 	if err != nil {
@@ -170,8 +174,10 @@ func (r *Replica) applyRemove(p *op) (need, error) {
 	if r.incoming != nil {
 		r.noteBelow(r.incoming.removed, p.ranges)
 	}
-	r.expected -= p.count
-	return needFor(persistent > 0, removalNeed(queue.Reason(p.reason))), nil
+	if len(r.lacking.positions) > 0 {
+		r.lacking.remove(p.ranges...)
+	}
+	return needFor(persistent > 0 || unwanted, removalNeed(queue.Reason(p.reason))), nil
 }
 
 // drop removes the ranges from the store. It returns how many messages it has removed, and how many of them were persistent.
@@ -206,7 +212,7 @@ func (r *Replica) applyPosition(sender gm.Member, p *op) error {
 		return r.defect(fmt.Sprintf("the master is at %d, this copy is at %d", p.seq, r.next))
 	}
 	if r.standing.Follows() && len(p.members) == 0 { // see tellLoss
-		r.hearLoss(p.lost, r.hasHistory())
+		r.hearLoss(p.lost)
 		return r.saveMeta()
 	}
 	return nil
@@ -216,13 +222,13 @@ func (r *Replica) applyPosition(sender gm.Member, p *op) error {
 // messages that belong to the history it shares with the master, and adopts the master's epochs, floor, losses and table of
 // origins (lines). It stays unreconciled unless neither copy holds anything below the baseline.
 func (r *Replica) adoptBaseline(sender gm.Member, p *op, lines []originLine) error {
-	r.unbroken = r.hasHistory() && p.seq == r.next && p.floor == r.meta.floor
 	kept, err := r.keepShared(p, lines)
 	if err != nil {
 		return err
 	}
 	if p.seq > r.next { // after a crash before the last write below, the disk must not claim the skipped positions as its history
 		r.meta.baseline = 0
+		r.suspect(span(r.next, p.seq))
 		if err := r.noteUnreconciled(); err != nil {
 			return err
 		}
@@ -233,12 +239,17 @@ func (r *Replica) adoptBaseline(sender gm.Member, p *op, lines []originLine) err
 	if _, err := r.q.SkipTo(p.seq); err != nil {
 		return r.failed("set the position", err)
 	}
-	r.next, r.expected = p.seq, p.count+int(p.lost.missing())
+	r.next = p.seq
+	theirs, _ := p.mayHold()
+	r.lacking = lacking{
+		positions: subtract(theirs, r.allHeld()),
+		surplus:   max(0, positionsIn(theirs)-p.count),
+	}
 	r.setSafe(0)
-	r.incoming, r.from, r.verified = nil, 0, 0
+	r.incoming, r.from, r.owed = nil, 0, nil
 	r.returns.forgetIf(func(uint64) bool { return true }) // the master tells them again
 	r.meta.epochs, r.meta.floor, r.meta.nextRef = p.epochs, p.floor, p.ref
-	r.hearLoss(p.lost, r.unbroken && p.count > 0)
+	r.meta.lost.adopt(p.lost, nil)
 	r.meta.unreconciled, r.meta.baseline, r.meta.baselineKnown = p.count > 0 || kept > 0, p.seq, true
 	if err := r.replaceOrigins(lines); err != nil {
 		return err
@@ -261,8 +272,9 @@ func (r *Replica) adoptBaseline(sender gm.Member, p *op, lines []originLine) err
 }
 
 // setAside quarantines all n messages of this copy, and continues with an empty store at the same position.
-func (r *Replica) setAside(n int, why string) error {
-	q, err := r.env.SetAside(why)
+func (r *Replica) setAside(n int, label Quarantine) error {
+	label.Messages = n
+	q, err := r.env.SetAside(label)
 	if err != nil {
 		return r.failed("set content aside", err)
 	}
@@ -271,7 +283,7 @@ func (r *Replica) setAside(n int, why string) error {
 	r.term.replaced()
 	r.returns.disk = storedReturns{}
 	r.arrivals, r.storedWanted = arrivals{}, wantedRecords{}
-	r.env.Report(r.event(SetAside, r.self, n, why))
+	r.env.Report(r.event(SetAside, r.self, n, label.Why))
 	if _, err := r.q.SkipTo(r.next); err != nil {
 		return r.failed("set the position", err)
 	}
@@ -291,7 +303,7 @@ func (r *Replica) lose(why string) error {
 
 // stopFollowing takes a transition out of the state "following", and asks the master for a new baseline.
 func (r *Replica) stopFollowing(transition func(*standing.Standing), why string) error {
-	r.lacked = r.lacks()
+	r.unlisted = shortfall{}
 	transition(&r.standing)
 	r.incoming = nil
 	r.setSafe(0)
@@ -311,6 +323,7 @@ func (r *Replica) awaitBaseline() error {
 	switch {
 	case !r.standing.NamesItsHoles():
 		r.meta.baseline = 0
+		r.suspect(span(1, r.next))
 	case !r.meta.unreconciled:
 		r.meta.baseline = wholeHistory
 	}
@@ -319,7 +332,7 @@ func (r *Replica) awaitBaseline() error {
 
 // noteUnreconciled stores that this copy is not the queue, has no baseline, and lacks an unknown number of messages.
 func (r *Replica) noteUnreconciled() error {
-	r.meta.unreconciled, r.meta.baselineKnown, r.lacked.more = true, false, true
+	r.meta.unreconciled, r.meta.baselineKnown, r.unlisted.more = true, false, true
 	return r.saveMeta()
 }
 

@@ -132,7 +132,8 @@ func (r *Replica) needsRun(m gm.Member, j joiner) bool {
 
 // copiesTo tells whether a mirror is filled even if it holds nothing.
 func (r *Replica) copiesTo(m gm.Member, j joiner) bool {
-	return j.requested || r.a.Sync.Automatic || slices.Contains(r.a.Returning, m.Node)
+	automatic := r.a.Sync.Automatic && !slices.Contains(r.a.Temporary, m.Node)
+	return j.requested || automatic || slices.Contains(r.a.Repaired, m.Node)
 }
 
 // asks reports whether a joiner needs a run only so that its offer shows the master's lost messages. The master holds nothing
@@ -240,7 +241,7 @@ func (r *Replica) takeOffer(node string, incarnation uint64, m *syncMessage) {
 	}
 	if !t.decided {
 		j := r.joiners[g]
-		if !r.copiesTo(g, j) && !m.returner && m.from == 0 && m.held.IsEmpty() {
+		if !r.copiesTo(g, j) && !m.returner && m.from == 0 && r.onlyBackfilled(m.held) {
 			j.declined = true
 			r.joiners[g] = j
 			delete(r.run.targets, g)

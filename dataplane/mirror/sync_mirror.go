@@ -39,20 +39,13 @@ type storing struct {
 // catchUp is how far a mirror's content below its baseline is known to be the master's.
 type catchUp struct {
 	incoming *incoming
-	returner bool // came with content of an earlier membership
+	returner bool // came with content of an earlier membership, or was synchronised then
 	// from is the position below which the present master has compared and repaired this copy. The next offer begins there.
 	from uint64
 	// unsent are the positions that the disk had lost when the baseline came, and that the master has not sent since.
 	unsent *roaring64.Bitmap
-	// verified is the position below which this copy holds only messages that a master has had since the copy joined.
-	verified uint64
-	// unbroken: it was synchronised when its baseline came, and has missed no operation. It lacks only what is owed.
-	unbroken bool
 	// owed are the positions that it lacks and has as lost, and that a master has since stopped asking for.
 	owed []backingqueue.Range
-	// expected is how many messages the queue would have if none were lost: what the master held and missed at the
-	// baseline, with the publishes and removals since. Losses and finds do not change it.
-	expected int
 }
 
 // applySyncStart begins a synchronisation if SyncStart names this mirror. SyncStep then sends the offers.
@@ -89,7 +82,7 @@ func (r *Replica) applySyncEnd(p *op) (need, error) {
 			return needNothing, err
 		}
 	}
-	r.from, r.verified = r.meta.baseline, r.meta.baseline
+	r.from, r.lacking = r.meta.baseline, lacking{}
 	r.meta.unreconciled = false
 	return needNow, r.saveMeta()
 }
@@ -149,6 +142,11 @@ func (r *Replica) takeEntry(e *backingqueue.Entry) error {
 		return nil
 	}
 	e.Delivered = e.Delivered || r.incoming.delivered.Contains(e.Seq)
+	return r.insert(e)
+}
+
+// insert stores a message below the baseline that the master has sent. Error: errNoRoom.
+func (r *Replica) insert(e *backingqueue.Entry) error {
 	if _, err := r.q.Insert(r.stored(*e)); errors.Is(err, backingqueue.ErrExists) {
 		return nil
 	} else if errors.Is(err, backingqueue.ErrFull) {
@@ -159,6 +157,7 @@ func (r *Replica) takeEntry(e *backingqueue.Entry) error {
 	if r.unsent != nil {
 		r.unsent.Remove(e.Seq)
 	}
+	r.lacking.remove(backingqueue.Range{First: e.Seq, Last: e.Seq})
 	return nil
 }
 
@@ -197,7 +196,7 @@ func (r *Replica) endBatch(bytes int) {
 	if in == nil || in.to == 0 {
 		return
 	}
-	r.from, r.verified = max(r.from, in.to), max(r.verified, in.to)
+	r.from = max(r.from, in.to)
 	in.to = 0
 	in.storing = append(in.storing, storing{in.batch, r.q.Last()})
 	in.bytes += bytes

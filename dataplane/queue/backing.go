@@ -46,6 +46,8 @@ type Backing interface {
 	Remove(rs []backingqueue.Range, reason Reason) (Op, error)
 	// Consumed says that a consumer has acknowledged a message. If a disk has lost it since its delivery, it is not missed.
 	Consumed(seq uint64) error
+	// PurgeLost gives up the lost messages that another copy might still bring back. The Op is that of Remove, or 0 if there are none.
+	PurgeLost() (Op, error)
 	// Delivered marks messages as delivered, lazily. If the queue counts attempts, the other copies are told at once.
 	Delivered(rs []backingqueue.Range, counted bool) error
 	// Marked reports whether a message is marked as delivered. It reads nothing from the disk.
@@ -96,8 +98,8 @@ type Events interface {
 	// OpStable: every Remove up to op is persisted by all of the view.
 	OpStable(op Op)
 	WindowOpen()
-	// Restored: a message is there again that had been lost. It may have been delivered before.
-	Restored(seq uint64)
+	// Restored: messages that had been lost are there again, in their old positions. They may have been delivered before.
+	Restored(rs []backingqueue.Range)
 }
 
 // OriginTable is an optional interface of a Backing that gives access to the table of origins. Without it,

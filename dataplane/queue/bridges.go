@@ -9,5 +9,10 @@ const IfWhole = "x-if-whole"
 // marked reports whether the origin has a flag such as protocol.AdoptMark. The origin of a dead letter has no flags.
 func (o *originState) marked(mark uint64) bool { return o.id.Channel&mark != 0 && !IsLetter(o.id) }
 
+// givesBack reports whether the origin returns quarantined messages to their queue.
+func (o *originState) givesBack() bool {
+	return o.id.Connection == 0 && o.marked(protocol.GiveBackMark)
+}
+
 // carries reports whether a consumer, or the caller of a get, is a shovel, a link or a mover.
 func carries(c *protocol.Consumer) bool { return c.Channel&protocol.ResendMark != 0 }

@@ -71,10 +71,12 @@ func (d *delayLine) stored(seq uint64, m *message.Message) {
 	}
 }
 
-// regained schedules a message that the disk had lost and another copy has given back.
-func (d *delayLine) regained(seq uint64) {
-	if d.loaded || seq < d.cursor { // else load finds it
-		d.schedule(seq)
+// regained schedules messages that had been lost, and that another copy has given back.
+func (d *delayLine) regained(rs []backingqueue.Range) {
+	for _, g := range rs {
+		for seq := g.First; seq <= g.Last && (d.loaded || seq < d.cursor); seq++ { // load finds the others
+			d.schedule(seq)
+		}
 	}
 }
 

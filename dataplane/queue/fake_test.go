@@ -24,20 +24,21 @@ type fake struct {
 	epochs    []fakeEpoch
 	repeats   []fakeRepeat
 
-	seqs      []uint64 // held, ascending
-	entries   map[uint64]backingqueue.Entry
-	nextSeq   uint64
-	table     map[backingqueue.OriginID]*backingqueue.Origin
-	refs      map[uint64]backingqueue.OriginID
-	nextRef   uint64
-	refused   map[fakeKey]bool
-	lossyUpTo map[backingqueue.OriginID]uint64 // promoted without being synchronised: what its table had
-	publishes int                              // unpersisted
-	closed    int
-	read      func() // called by Get; nil: nothing
-	returns   map[uint64]int
-	markedAt  map[uint64]int // the length of log when a count was set; only death marks reach the next master
-	dues      map[uint64]clock.Even
+	seqs         []uint64 // held, ascending
+	entries      map[uint64]backingqueue.Entry
+	nextSeq      uint64
+	table        map[backingqueue.OriginID]*backingqueue.Origin
+	refs         map[uint64]backingqueue.OriginID
+	nextRef      uint64
+	refused      map[fakeKey]bool
+	lossyUpTo    map[backingqueue.OriginID]uint64 // promoted without being synchronised: what its table had
+	publishes    int                              // unpersisted
+	closed       int
+	purgesOfLost int
+	read         func() // called by Get; nil: nothing
+	returns      map[uint64]int
+	markedAt     map[uint64]int // the length of log when a count was set; only death marks reach the next master
+	dues         map[uint64]clock.Even
 
 	consumerStats queue.ConsumerStats // as the master has stored them last
 	logPersisted  func(end uint64)    // tells a stream how far all copies have it on disk
@@ -267,6 +268,11 @@ func (f *fake) Remove(rs []backingqueue.Range, reason queue.Reason) (queue.Op, e
 }
 
 func (f *fake) Consumed(uint64) error { return nil }
+
+func (f *fake) PurgeLost() (queue.Op, error) {
+	f.purgesOfLost++
+	return 0, nil
+}
 
 func (f *fake) Marked(seq uint64) bool { return f.entries[seq].Delivered }
 

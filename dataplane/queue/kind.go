@@ -16,9 +16,9 @@ type kind interface {
 	// stamp prepares a publish for the store, and stampRestored a message of a backup.
 	stamp(m *message.Message)
 	stampRestored(restore backingqueue.OriginID, m *Restoring) error
-	// stored takes a new message, and regained one that the disk had lost.
+	// stored takes a new message, and regained messages that had been lost.
 	stored(seq uint64, m *message.Message)
-	regained(seq uint64)
+	regained(rs []backingqueue.Range)
 	// expire does what is due, and returns when the next thing will be; 0: never.
 	expire() (next clock.Even)
 	// overdue are the messages that a purge spares. purged follows the purge.
@@ -48,13 +48,26 @@ func (p *Process) chooseKind() {
 	p.ready.closed = p.kind != &p.plain
 }
 
-// Restored implements Events. It takes back a message that this disk had lost, and marks it as possibly delivered.
-func (p *Process) Restored(seq uint64) {
+// Restored implements Events. It takes back messages that had been lost, and marks them as possibly delivered.
+func (p *Process) Restored(rs []backingqueue.Range) {
 	if p.active() {
-		if p.opt.Log == nil { // only the copy that lost the message knew of its latest deliveries
-			p.attempts.markInDoubt([]backingqueue.Range{{First: seq, Last: seq}})
+		if p.opt.Log == nil { // only the copy that lost the messages knew of their latest deliveries
+			p.attempts.markInDoubt(rs)
 		}
-		p.kind.regained(seq)
+		p.kind.regained(rs)
+	}
+}
+
+// takeGivenBack finishes the publish of a message that a diverged copy has given back. The message may have been delivered before,
+// so it has had its chance, and dies at once if its time to live has run out.
+func (p *Process) takeGivenBack(seq uint64, m *message.Message) {
+	if p.ready.closed {
+		return
+	}
+	p.attempts.markInDoubt([]backingqueue.Range{{First: seq, Last: seq}})
+	if m.Expiry != 0 && m.Expiry <= p.now {
+		e := backingqueue.Entry{Seq: seq, Delivered: true, Message: *m}
+		p.remove(p.plain.discard(nil, &e, ReasonExpired), ReasonExpired)
 	}
 }
 
@@ -65,6 +78,6 @@ func (defaults) load() bool                                   { return false }
 func (defaults) admit(*originState, *message.Message) verdict { return accept }
 func (defaults) stamp(*message.Message)                       {}
 func (defaults) stored(uint64, *message.Message)              {}
-func (defaults) regained(uint64)                              {}
+func (defaults) regained([]backingqueue.Range)                {}
 func (defaults) overdue() []uint64                            { return nil }
 func (defaults) purged()                                      {}

@@ -26,12 +26,10 @@ func (q *plain) load() (more bool) { return q.ready.scan() }
 // stored makes a new message ready.
 func (q *plain) stored(seq uint64, m *message.Message) { q.ready.published(seq, m.Priority) }
 
-// regained makes a message ready again that the disk had lost, unless it waits for a retry.
-func (q *plain) regained(seq uint64) {
-	if !q.retries.has(seq) {
-		q.ready.giveBack(seq)
-	}
-	q.expiring = true // it may have a time to live; expire finds out
+// regained makes messages ready again that had been lost.
+func (q *plain) regained(rs []backingqueue.Range) {
+	q.ready.regain(rs)
+	q.expiring = true // they may have a time to live; expire finds out
 }
 
 // stampRestored gives a message from a backup the queue's time to live, unless it is to keep its expiry.

@@ -70,6 +70,17 @@ func (r *ready) giveBackLevel(seq uint64) {
 	}
 }
 
+// regainLevels is regain for a priority queue. It reads each message to learn its level, unless the scan has yet to reach it.
+func (r *ready) regainLevels(rs []backingqueue.Range) {
+	for _, g := range rs {
+		for seq := g.First; seq <= g.Last && (r.scanned || seq < r.cursor); seq++ {
+			if e, ok := r.read(seq); ok {
+				heap.Push(&r.levels[r.levelOf(e.Message.Priority)].returned, seq)
+			}
+		}
+	}
+}
+
 // headOfLevel is headOf for a priority queue: the lower of the first returned message and the first message in the line
 // of level l. It forgets the positions on the way whose messages are gone or not ready.
 func (r *ready) headOfLevel(l int) (seq uint64, again, ok bool) {

@@ -27,8 +27,9 @@ type Options struct {
 	Delays Delays
 	// Keys is not nil if the queue is a table (table.go).
 	Keys Keys
-	// Copies and Permits may be nil.
+	// Copies, Purges and Permits may be nil.
 	Copies  Copies
+	Purges  PurgeRecorder
 	Permits Permits
 	// Log is not nil if the queue is a stream (stream.go). Its Backing is a LogBacking then.
 	Log Log

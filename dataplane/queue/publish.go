@@ -152,7 +152,9 @@ func (p *Process) take(n *node, o *originState, item *protocol.PublishItem) upta
 			p.stats.discards.Refused++
 		}
 	} else {
-		p.kind.stamp(&item.Message)
+		if keepsDueTime := p.opt.Delays != nil && o.givesBack(); !keepsDueTime {
+			p.kind.stamp(&item.Message)
+		}
 		taken, seq, err = p.b.Publish(o.id, backingqueue.Entry{Number: item.Number, Message: item.Message})
 	}
 	if err != nil {
@@ -174,6 +176,9 @@ func (p *Process) take(n *node, o *originState, item *protocol.PublishItem) upta
 			p.attempts.markInDoubt([]backingqueue.Range{{First: seq, Last: seq}})
 		}
 		p.kind.stored(seq, &item.Message)
+		if o.givesBack() {
+			p.takeGivenBack(seq, &item.Message)
+		}
 		if ruling == deadLetter {
 			p.letters.add(seq, pendingLetter{reason: ReasonDropped, size: int64(len(item.Message.Body))})
 			if !IsLetter(o.id) { // an older node does not say that it keeps its letters, and each attempt would die here once more

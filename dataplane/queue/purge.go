@@ -12,13 +12,36 @@ type purgeAnswer struct {
 	session, id uint64
 	messages    int
 	op          Op
+	// unrecorded is the purge's number while the queue's record has to note it first, and otherwise 0.
+	unrecorded uint64
+}
+
+// PurgeRecorder notes purges for the copies that are away, so that those bring no purged message back.
+type PurgeRecorder interface {
+	// RecordPurge is called right after a purge. If the purge has to be recorded, it returns a number above 0, and the purge is
+	// answered only after Process.PurgeRecorded. The numbers grow.
+	RecordPurge() (number uint64)
 }
 
 // servePurge purges the queue for the call id of a node. The answer waits until the removal is on the disks.
 func (p *Process) servePurge(n *node, id uint64) {
 	messages := p.purge(p.kind.overdue()...)
+	var unrecorded uint64
+	if p.opt.Purges != nil && p.active() {
+		unrecorded = p.opt.Purges.RecordPurge()
+	}
 	// A purge that finds nothing waits, too: it may repeat one that is not on the disks yet.
-	p.purges = append(p.purges, purgeAnswer{n, n.session, id, messages, p.lastOp})
+	p.purges = append(p.purges, purgeAnswer{n, n.session, id, messages, p.lastOp, unrecorded})
+	p.answerPurges()
+}
+
+// PurgeRecorded says that the queue's record has the purge with that number, which includes all earlier ones.
+func (p *Process) PurgeRecorded(number uint64) {
+	for i := range p.purges {
+		if p.purges[i].unrecorded <= number {
+			p.purges[i].unrecorded = 0
+		}
+	}
 	p.answerPurges()
 }
 
@@ -31,7 +54,7 @@ func (p *Process) PurgeStored() bool {
 // back, it waits until the owner has dismissed them (Settings.Dismissible). It does not wait for their return, since a
 // purge is also the remedy for a full disk that keeps them out.
 func (p *Process) answerPurges() {
-	for p.PurgeStored() && !p.set.Dismissible {
+	for p.PurgeStored() && !p.set.Dismissible && p.purges[0].unrecorded == 0 {
 		a := p.purges[0]
 		p.purges = p.purges[1:]
 		if a.node.open && a.node.session == a.session {
@@ -41,8 +64,11 @@ func (p *Process) answerPurges() {
 }
 
 // purge removes the messages that are ready or wait for a retry, except those at the positions spared, and also the
-// dead letters that restores hold back. It returns how many it removed.
+// dead letters that restores hold back. It returns how many it removed. Lost messages do not return after a purge.
 func (p *Process) purge(spared ...uint64) int {
+	op, err := p.b.PurgeLost()
+	p.fail("purge lost messages", err)
+	p.lastOp = max(p.lastOp, op)
 	letters := p.letters.purgeHeld(func(*openRestore) bool { return true })
 	return letters + p.purgeReady(spared)
 }

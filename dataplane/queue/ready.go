@@ -3,6 +3,7 @@ package queue
 import (
 	"container/heap"
 	"math"
+	"slices"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/queue/deque"
@@ -75,6 +76,23 @@ func (r *ready) giveBack(seq uint64) {
 	default:
 		r.redelivered[seq] = struct{}{}
 	}
+}
+
+// regain makes lost messages ready that have returned to their old positions. A whole backlog may return, so a queue without
+// priorities only moves its cursor back. The cursor then passes the messages again that were given back, so they leave the heap.
+func (r *ready) regain(rs []backingqueue.Range) {
+	if r.levels != nil {
+		r.regainLevels(rs)
+		return
+	}
+	r.cursor = min(r.cursor, rs[0].First)
+	r.returned = slices.DeleteFunc(r.returned, func(seq uint64) bool {
+		if seq >= r.cursor {
+			r.redelivered[seq] = struct{}{}
+		}
+		return seq >= r.cursor
+	})
+	heap.Init(&r.returned)
 }
 
 // giveBackBehind makes a message ready again, behind all that are there now. Only this master knows that order.

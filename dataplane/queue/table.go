@@ -159,8 +159,8 @@ type table struct {
 
 // regained has the table read again from its beginning if a lost message has come back among those that were read
 // already.
-func (t *table) regained(seq uint64) {
-	if seq < t.cursor {
+func (t *table) regained(rs []backingqueue.Range) {
+	if rs[0].First < t.cursor {
 		t.purged()
 	}
 }

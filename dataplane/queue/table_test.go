@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"warren/dataplane/backingqueue"
 	"warren/dataplane/message"
 	"warren/dataplane/queue"
 	"warren/metadata/clock"
@@ -209,7 +210,7 @@ func (r *rig) regain(seq uint64) {
 		}
 	}
 	r.b.seqs = slices.Sorted(maps.Keys(r.b.entries))
-	r.proc.Restored(seq)
+	r.proc.Restored([]backingqueue.Range{{First: seq, Last: seq}})
 	r.run()
 }
 

@@ -84,7 +84,7 @@ var realLimits = map[string]string{
 
 	"Mirror.OutboxOperations": failsBeyond, "Mirror.Epochs": forgetsBeyond, "Mirror.LossOrigins": forgetsBeyond,
 	"Mirror.RefusedRanges": forgetsBeyond, "Mirror.WantedRanges": forgetsBeyond, "Mirror.CountRecords": forgetsBeyond,
-	"Mirror.CountBytes": forgetsBeyond,
+	"Mirror.CountBytes": forgetsBeyond, "Mirror.HeldRanges": forgetsBeyond, "Mirror.LackingRanges": forgetsBeyond,
 
 	"Ring.KeepAside": failsBeyond, "Ring.MaxMessage": failsBeyond, "Ring.MaxFrame": failsBeyond,
 	"Ring.WaitingFrames": failsBeyond, "Ring.Views": failsBeyond,

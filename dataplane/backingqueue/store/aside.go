@@ -15,10 +15,10 @@ import (
 	"warren/retry"
 )
 
-// asideFor is how long what was set aside is kept (design/storage.md).
+// asideFor is how long what was set aside is kept at least (design/storage.md).
 const asideFor = 7 * 24 * time.Hour
 
-// asidePath returns a new path in aside/. The name begins with the current time, from which sweepAside tells its age.
+// asidePath returns a new path in aside/. The name begins with the current time, from which ExpireAsides tells its age.
 func (s *Store) asidePath(name string) string {
 	return s.dir("aside", strconv.FormatInt(time.Now().UnixNano(), 10)+"-"+name)
 }
@@ -33,17 +33,31 @@ func (s *Store) moveAside(file string) error {
 	return nil
 }
 
-// sweepAside deletes what was set aside seven days before now, or earlier. A failure is logged only: nothing depends on it.
-func (s *Store) sweepAside(now time.Time) {
+// sweepAside deletes the old files in aside/ that belong to no known queue. Only the store's owner can tell whether a queue still
+// needs a set, so the other sets are left to ExpireAsides.
+func (s *Store) sweepAside() {
+	s.ExpireAsides(func(set *AsideSet) bool { return set.Noted && set.Label.Name == "" })
+}
+
+// ExpireAsides deletes what was set aside at least seven days ago: the sets for which expires is true, and all files that are no
+// sets. A failure is logged only: nothing depends on it.
+func (s *Store) ExpireAsides(expires func(*AsideSet) bool) {
 	names, err := s.fs.ReadDir(s.dir("aside"))
 	if err != nil {
 		s.log.Warn("cannot list set-aside messages", "error", err)
 		return
 	}
+	// The earlier of two clocks counts, so that setting the machine's clock deletes nothing early.
+	now := time.Unix(0, min(time.Now().UnixNano(), s.opened.Add(time.Since(s.opened)).UnixNano()))
 	for _, name := range names {
 		stamp, _, _ := strings.Cut(name, "-")
 		ns, err := strconv.ParseInt(stamp, 10, 64)
-		if err != nil || now.Sub(time.Unix(0, ns)) < asideFor || !s.beginAside(name) {
+		if err != nil || now.Sub(time.Unix(0, ns)) < asideFor {
+			continue
+		}
+		set, isSet, err := s.asideSet(name)
+		kept := err != nil || (isSet && !expires(&set))
+		if kept || !s.beginAside(name) {
 			continue
 		}
 		err = s.fs.RemoveAll(s.dir("aside", name))

@@ -92,7 +92,7 @@ func (s *Store) listAside() error {
 	return nil
 }
 
-// WasSetAside says whether messages of the queue were set aside in the last seven days: if it is missing, that may be why.
+// WasSetAside says whether messages of the queue were set aside, in this run or in a set that is still there: if it is missing, that may be why.
 func (s *Store) WasSetAside(id backingqueue.ID) bool {
 	_, was := s.complete.aside.Load(id)
 	return was

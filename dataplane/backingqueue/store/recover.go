@@ -6,7 +6,6 @@ import (
 	"runtime"
 	"strconv"
 	"sync"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -164,7 +163,7 @@ func (r *recovery) finish() error {
 	s := r.s
 	s.work.Lock()
 	defer s.work.Unlock()
-	s.sweepAside(time.Now())
+	s.sweepAside()
 	if err := s.raiseLayout(); err != nil {
 		return err
 	}

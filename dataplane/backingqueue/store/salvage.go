@@ -21,6 +21,34 @@ import (
 type Label struct {
 	VHost, Name string // of the queue; empty: not known
 	Why         string
+	// Owed is not nil if the messages are to go back to their queue without an operator.
+	Owed *Owed
+}
+
+// Owed describes messages that their queue may lack.
+type Owed struct {
+	// Since is the epoch with which the queue continued without the messages.
+	Since uint64 `json:"since"`
+	// Messages is how many there were when they were set aside. The set gets smaller if it is published on a full disk.
+	Messages int `json:"messages"`
+	// Epochs says which epoch gave out which positions, in ascending order.
+	Epochs []EpochStart `json:"epochs"`
+}
+
+// EpochStart says that an epoch gave out the positions from First on.
+type EpochStart struct {
+	Epoch uint64 `json:"epoch"`
+	First uint64 `json:"first"`
+}
+
+// EpochOf returns the epoch that gave out a position, or 0 if that is not known.
+func (o *Owed) EpochOf(position uint64) (epoch uint64) {
+	for _, e := range o.Epochs {
+		if e.First <= position {
+			epoch = e.Epoch
+		}
+	}
+	return epoch
 }
 
 // Files of a set besides its segments. Both are JSON with a field version, which is 1.
@@ -40,6 +68,7 @@ type asideNote struct {
 	Why      string `json:"why,omitempty"`
 	Messages int    `json:"messages"`
 	Bytes    int64  `json:"bytes"`
+	Owed     *Owed  `json:"owed,omitempty"`
 }
 
 // asideProgress is the content of a PROGRESS: all up to position Last has been published again.
@@ -68,7 +97,7 @@ type AsideSet struct {
 
 // writeNote durably writes or replaces the NOTE of the set in dir.
 func writeNote(files vfs.FS, dir string, id backingqueue.ID, l Label, messages int, bytes int64) error {
-	b, err := json.Marshal(asideNote{asideVersion, uint64(id), l.VHost, l.Name, l.Why, messages, bytes})
+	b, err := json.Marshal(asideNote{asideVersion, uint64(id), l.VHost, l.Name, l.Why, messages, bytes, l.Owed})
 	if err != nil {
 		return fmt.Errorf("record set-aside messages: %w", err)
 	}
@@ -125,7 +154,7 @@ func (s *Store) asideSet(name string) (set AsideSet, ok bool, err error) {
 		set.Published, set.last, set.Target = p.Messages, p.Last, p.Target
 	}
 	if set.Noted {
-		set.Label, set.Messages, set.Bytes = Label{n.VHost, n.Name, n.Why}, n.Messages, n.Bytes
+		set.Label, set.Messages, set.Bytes = Label{n.VHost, n.Name, n.Why, n.Owed}, n.Messages, n.Bytes
 		if whole, growing := s.growingSets.Load(name); growing {
 			set.Messages, set.Bytes = whole.(asideCount).messages, whole.(asideCount).bytes
 		}

@@ -14,7 +14,7 @@ import (
 // setOf sets the messages 1 to count aside, and returns the description of their set.
 func (r *rig) setOf(count uint64, size int) AsideSet {
 	r.t.Helper()
-	_, err := r.s.SetPartAside(7, Label{"/", "q", "why"}, func(yield func(backingqueue.Entry, error) bool) {
+	_, err := r.s.SetPartAside(7, Label{VHost: "/", Name: "q", Why: "why"}, func(yield func(backingqueue.Entry, error) bool) {
 		for seq := uint64(1); seq <= count && yield(testEntry(seq, size), nil); seq++ {
 		}
 	})

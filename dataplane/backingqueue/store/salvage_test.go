@@ -48,7 +48,7 @@ func TestAsideHoldsWhatTheQueueHeld(t *testing.T) {
 	if err := q.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := r.s.SetAsideAs(1, Label{"v", "orders", "because"}); err != nil {
+	if _, err := r.s.SetAsideAs(1, Label{VHost: "v", Name: "orders", Why: "because"}); err != nil {
 		t.Fatal(err)
 	}
 	sets, err := r.s.Asides()
@@ -56,7 +56,7 @@ func TestAsideHoldsWhatTheQueueHeld(t *testing.T) {
 		t.Fatalf("sets: %+v, %v", sets, err)
 	}
 	set := sets[0]
-	if set.Label != (Label{"v", "orders", "because"}) || !set.Noted || set.Queue != 1 || set.Messages != len(want) || set.Bytes != 60*int64(len(want)) {
+	if set.Label != (Label{VHost: "v", Name: "orders", Why: "because"}) || !set.Noted || set.Queue != 1 || set.Messages != len(want) || set.Bytes != 60*int64(len(want)) {
 		t.Errorf("it is described as %+v", set)
 	}
 	a := r.aside(set.Name)
@@ -89,7 +89,7 @@ func TestAsideGoesOnWhereItWas(t *testing.T) {
 		for seq := uint64(1); seq <= 100 && yield(testEntry(seq, 60), nil); seq++ {
 		}
 	})
-	path, err := r.s.SetPartAside(7, Label{"/", "q", "why"}, entries)
+	path, err := r.s.SetPartAside(7, Label{VHost: "/", Name: "q", Why: "why"}, entries)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -55,9 +55,8 @@ func (s *Store) noteScrub(from uint32, wait time.Duration) {
 // scrub is the scrubber. It also deletes what was set aside long enough ago.
 func (s *Store) scrub() {
 	from, wait := s.scrubProgress()
-	for began := time.Now(); s.sleep(wait); from, wait = 0, s.o.ScrubEvery {
-		// The earlier of two clocks counts, so that setting the machine's clock deletes nothing early.
-		s.sweepAside(time.Unix(0, min(time.Now().UnixNano(), began.Add(time.Since(began)).UnixNano())))
+	for ; s.sleep(wait); from, wait = 0, s.o.ScrubEvery {
+		s.sweepAside()
 		if err := s.scrubFrom(from); err != nil && !s.stopping.Load() {
 			s.log.Warn("could not check all files of the message store", "error", err)
 		}

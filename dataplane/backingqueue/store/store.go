@@ -70,12 +70,13 @@ var ErrFormat = errors.New("data directory has a newer format")
 
 // Store keeps a node's queues in a directory. Make one with Open. Its methods may be called from any goroutine.
 type Store struct {
-	o     Options
-	fs    *vfs.Descriptors
-	log   *slog.Logger
-	lock  io.Closer
-	j     *journal.Journal
-	packs *pack.Set
+	o      Options
+	fs     *vfs.Descriptors
+	log    *slog.Logger
+	lock   io.Closer
+	j      *journal.Journal
+	packs  *pack.Set
+	opened time.Time
 
 	mu     sync.Mutex
 	queues map[backingqueue.ID]*queue
@@ -143,7 +144,7 @@ func Open(o Options) (*Store, error) {
 	if newest {
 		o.Format = record.Version2
 	}
-	s := &Store{
+	s := &Store{opened: time.Now(),
 		o: o, log: o.Log, queues: map[backingqueue.ID]*queue{},
 		tendC: make(chan struct{}, 1), pageC: make(chan struct{}, 1), end: make(chan struct{}),
 		ahead: readAhead{pool: o.Pools.ReadAhead},

@@ -172,3 +172,6 @@ func (s *store) Stats() backingqueue.Stats {
 
 // Consumed implements queue.Backing.
 func (s *store) Consumed(uint64) error { return nil }
+
+// PurgeLost implements queue.Backing.
+func (s *store) PurgeLost() (queue.Op, error) { return 0, nil }

@@ -30,7 +30,7 @@ func RingMember(m state.Member) gm.Member {
 // Assignment is what the replica needs of the queue's record.
 func Assignment(q *state.Queue) mirror.Assignment {
 	a := mirror.Assignment{
-		Mirrored: q.Mirrored(), Status: mirror.Running, Epoch: q.Epoch, LastLossEpoch: q.LastLossEpoch,
+		Mirrored: q.HasRing(), Status: mirror.Running, Epoch: q.Epoch, LastLossEpoch: q.LastLossEpoch, Purge: q.Purge,
 		Recovering: len(q.LastSynchronised) > 0, View: gm.View{Version: q.ViewVersion}, StoreReturns: q.Type == state.Quorum,
 	}
 	if q.Status == state.QueueDown {
@@ -44,6 +44,13 @@ func Assignment(q *state.Queue) mirror.Assignment {
 		a.Synchronised = append(a.Synchronised, m.Synchronised)
 		if m.Node == q.Master {
 			a.Master = RingMember(m)
+		}
+		switch {
+		case m.Synchronised:
+		case m.Holder, m.Filled && !m.Temporary:
+			a.Repaired = append(a.Repaired, m.Node)
+		case m.Temporary:
+			a.Temporary = append(a.Temporary, m.Node)
 		}
 	}
 	return a

@@ -97,7 +97,7 @@ type Config struct {
 	PowerLost uint64
 	// OutdatedBefore is datadir.Identity.OutdatedBefore. It may be nil.
 	OutdatedBefore func() uint64
-	// GiveBack is called when messages were set aside with mirror.WhyMissed. It must not wait, and may be nil.
+	// GiveBack is called when messages were set aside that are owed to their queue. It must not wait, and may be nil.
 	GiveBack func()
 	// Event tells operators of something that only this node knows; fields are names and values in turn.
 	Event func(name string, fields ...any)

@@ -153,6 +153,7 @@ func TestCopiesStayUntilARevivedMasterActs(t *testing.T) {
 		w.restart(0)
 		w.restart(1)
 		w.intact(q, 7)
+		time.Sleep(10 * time.Second) // the late copies are compared before they leave
 		if members := w.record(q).Members; len(members) != 1 {
 			t.Errorf("the unmirrored queue keeps the members %+v", members)
 		}

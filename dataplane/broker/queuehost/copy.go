@@ -82,7 +82,7 @@ type queueCopy struct {
 	found bool
 	// unwritten says that the store had nothing of this queue, and shows no sign of having lost anything.
 	unwritten  bool
-	salvage    bool           // its messages are set aside before it leaves
+	salvage    bool           // the queue may lack some of its messages; see leave
 	ring       *driver.Member // of the replica, once it has joined
 	process    *queue.Process
 	scan       *scan      // see mentions
@@ -101,6 +101,8 @@ type queueCopy struct {
 	asked       bool
 	failures    traffic.Failures
 	restored    []queue.Barrier // behind the steps of a restore that are under way
+	purges      uint64          // how many RecordPurge has numbered
+	second      *secondCopy     // nil until a confirm has waited for a mirror
 	restoreTurn uint64          // see snapshot.Progress.Turn
 
 	damage  damage
@@ -133,7 +135,7 @@ func (c *queueCopy) prepare() {
 	c.unseen = mastership.Unseen{Self: h.cfg.Self.Name, Crashed: h.cfg.Crashed}
 	options := declare.OptionsOf(q, c.args)
 	options.Limits, options.Deaths = h.cfg.QueueLimits, h.cfg.Deaths
-	options.Copies, options.Permits = c, &c.permits
+	options.Copies, options.Purges, options.Permits = c, c, &c.permits
 	c.process = queue.New(options)
 	c.leases.init(c)
 	c.failure.c, c.entry.c, c.moves.c, c.stall.c, c.syncing.c, c.letters.c = c, c, c, c, c, c
@@ -213,6 +215,7 @@ func (c *queueCopy) HandleEvent(ev any) {
 	case evSettings:
 		c.configure()
 	case evRevived:
+		c.reconsiderSecondCopy()
 		c.moves.review()
 	case evDeleted:
 		err = c.deleted()
@@ -273,6 +276,7 @@ func (c *queueCopy) EndBatch() {
 		defer c.leases.endBatch()
 	}
 	_ = c.moves.advance() // a move that is given up is logged, and shown in the figures
+	c.seekSecondCopy()
 	if !c.check(c.replica.Flush()) {
 		return
 	}

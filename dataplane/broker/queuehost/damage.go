@@ -76,7 +76,7 @@ func (c *queueCopy) MayRegain() bool {
 	return c.replica.Retrieving() || mayBeElsewhere
 }
 
-// regainable is how many messages that disks have lost may still return to the queue.
+// regainable is how many lost messages may still return to the queue.
 func (c *queueCopy) regainable() int {
 	if !c.MayRegain() {
 		return 0

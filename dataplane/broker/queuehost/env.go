@@ -98,19 +98,18 @@ func (e env) SendSync(to gm.Member, head, rest []byte) bool {
 }
 
 // SetAside implements mirror.Env.
-func (e env) SetAside(why string) (backingqueue.Queue, error) {
+func (e env) SetAside(about mirror.Quarantine) (backingqueue.Queue, error) {
 	c := e.c
 	if err := c.store.Close(); err != nil {
 		return nil, fmt.Errorf("close a copy to set it aside: %w", err)
 	}
-	path, err := c.host.cfg.Store.SetAsideAs(c.id, e.label(why))
+	label := e.label(about)
+	path, err := c.host.cfg.Store.SetAsideAs(c.id, label)
 	if err != nil {
 		return nil, fmt.Errorf("set a copy aside: %w", err)
 	}
-	c.log.Warn("content of this copy set aside", "reason", why, "path", path)
-	if why == mirror.WhyMissed && c.host.cfg.GiveBack != nil {
-		c.host.cfg.GiveBack()
-	}
+	c.log.Warn("content of this copy set aside", "reason", about.Why, "path", path)
+	e.giveBack(label)
 	if _, err := c.openStore(); err != nil {
 		return nil, err
 	}
@@ -118,18 +117,41 @@ func (e env) SetAside(why string) (backingqueue.Queue, error) {
 }
 
 // SetAsidePart implements mirror.Env.
-func (e env) SetAsidePart(why string, entries iter.Seq2[backingqueue.Entry, error]) error {
-	path, err := e.c.host.cfg.Store.SetPartAside(e.c.id, e.label(why), entries)
+func (e env) SetAsidePart(about mirror.Quarantine, entries iter.Seq2[backingqueue.Entry, error]) error {
+	label := e.label(about)
+	path, err := e.c.host.cfg.Store.SetPartAside(e.c.id, label, entries)
 	if err != nil {
 		return err
 	}
-	e.c.log.Warn("part of this copy set aside", "reason", why, "path", path)
+	e.c.log.Warn("part of this copy set aside", "reason", about.Why, "path", path)
+	e.giveBack(label)
 	return nil
 }
 
 // label is what is written beside what a copy sets aside.
-func (e env) label(why string) store.Label {
-	return store.Label{VHost: e.c.q.Vhost, Name: e.c.q.Name, Why: why}
+func (e env) label(about mirror.Quarantine) store.Label {
+	label := store.Label{VHost: e.c.q.Vhost, Name: e.c.q.Name, Why: about.Why}
+	if about.Owed != nil {
+		label.Owed = &store.Owed{Since: about.Owed.Since, Messages: about.Messages}
+		for _, s := range about.Owed.Epochs {
+			label.Owed.Epochs = append(label.Owed.Epochs, store.EpochStart{Epoch: s.Epoch, First: s.First})
+		}
+	}
+	return label
+}
+
+// giveBack tells operators of a new set that is owed to its queue, and has the node give the set back.
+func (e env) giveBack(label store.Label) {
+	cfg := &e.c.host.cfg
+	if label.Owed == nil {
+		return
+	}
+	if cfg.Event != nil {
+		cfg.Event("queue.messages.doubted", "name", label.Name, "vhost", label.VHost, "node", cfg.Self.Name, "messages", int64(label.Owed.Messages))
+	}
+	if cfg.GiveBack != nil {
+		cfg.GiveBack()
+	}
 }
 
 // Acting implements mirror.Env. It starts the queue process as master, and has it flag messages as redelivered if an earlier
@@ -191,10 +213,6 @@ func (e env) Report(ev mirror.Event) {
 	case mirror.Lost:
 		log.Error("messages lost: this node's disk cannot read them, and no other copy has them", "messages_lost", ev.Messages, "detail", ev.Detail)
 		e.lost(ev)
-	case mirror.ReturnedLate:
-		log.Warn("this copy has returned too late with messages that its queue lacks, and that were possibly confirmed; "+
-			"'rabbitmqctl salvage' publishes them again", "messages", ev.Messages)
-		e.c.countLateEnd(ev)
 	case mirror.Found:
 		log.Info("lost messages found in another copy", "peer", ev.Member.Node, "messages", ev.Messages)
 	case mirror.WasExpelled:

@@ -49,6 +49,7 @@ type Host struct {
 	release5   atomic.Bool // see FollowFlags
 	release6   atomic.Bool
 	release7   atomic.Bool
+	release8   atomic.Bool
 
 	mu     sync.RWMutex
 	ended  bool // no copy is made any more
@@ -205,6 +206,9 @@ func (h *Host) FollowFlags(s *state.State) {
 	}
 	if s.FeatureEnabled(state.FeatureRelease7) && !h.release7.Swap(true) {
 		h.cfg.Rings.Announce(evSettings{})
+	}
+	if s.FeatureEnabled(state.FeatureRelease8) && !h.release8.Swap(true) && h.cfg.GiveBack != nil {
+		h.cfg.GiveBack() // sets from before the flag have waited for it
 	}
 }
 

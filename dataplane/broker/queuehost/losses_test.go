@@ -61,34 +61,6 @@ func TestDiskLosesAMessage(t *testing.T) {
 	}
 }
 
-// An unsynchronised mirror is promoted because the policy wants the queue to go on. What the old master alone had is kept on its disk when it
-// comes back.
-func TestMessagesOfALostMasterAreSetAside(t *testing.T) {
-	inWorld(t, 2, func(t *testing.T, w *world) {
-		a, b := w.nodes[0], w.nodes[1]
-		q := w.declare(a, "q")
-		w.fill(a, q, 7)
-		w.SetPolicy("^q$", `{"ha-mode":"all"}`) // b is not synchronised
-		w.until("b follows", func() bool { return len(w.record(q).View()) == 2 })
-		w.fill(a, q, 2)
-		w.kill(a)
-		w.until("b continues", func() bool { return w.acting(q) == b })
-		if w.record(q).LastLossEpoch == 0 {
-			t.Error("the loss is not recorded")
-		}
-		a = w.restart(0)
-		w.until("a follows b", func() bool { return len(w.record(q).View()) == 2 })
-		sets, err := a.store.Asides()
-		w.must(err)
-		if len(sets) != 1 || sets[0].Messages != 7 || sets[0].Label.Name != "q" {
-			t.Errorf("set aside: %+v", sets)
-		}
-		if got := w.bodies(q); len(got) != 2 {
-			t.Errorf("the queue holds %q", got)
-		}
-	})
-}
-
 // A node whose link is full gets nothing more until it has room, and then everything.
 func TestLinkOfAConsumerIsFull(t *testing.T) {
 	inWorld(t, 2, func(t *testing.T, w *world) {

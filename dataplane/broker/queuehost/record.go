@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/broker/declare"
@@ -54,7 +53,6 @@ func (c *queueCopy) configure() {
 // starts to wait for the grants.
 func (c *queueCopy) assign(q *state.Queue) error {
 	c.unseen.Note(c.q, q)
-	c.syncing.returning.Note(c.q, q)
 	if c.q.Status == state.QueueRunning && q.Status == state.QueueDown && c.replica != nil && c.replica.Follows() {
 		c.sawEnd = c.q.Epoch
 	}
@@ -71,6 +69,7 @@ func (c *queueCopy) assign(q *state.Queue) error {
 	if !ok {
 		return c.leave()
 	}
+	c.salvage = false // a copy with a place is compared with the master's
 	if m.Incarnation != self.Incarnation || m.State == state.MemberAway {
 		return nil // the record is of an earlier or a later incarnation
 	}
@@ -95,9 +94,9 @@ func (c *queueCopy) assign(q *state.Queue) error {
 	}
 	a := mastership.Assignment(q)
 	a.Sync, a.Absent = c.syncing.policy(q), c.sawEnd+1 != q.Epoch
-	a.Returning = slices.Clone(c.syncing.returning)
+	a.TwoDisks = q.ConfirmsOnTwoDisks() && c.host.release8.Load()
 	a.Late, _ = q.LateCopy(self.Name)
-	a.Missed = slices.Contains(q.Missed, self.Name) && !state.IsHoldingQueue(q.Name)
+	c.reconsiderSecondCopy()
 	if err := c.replica.Assign(a); err != nil {
 		return err
 	}
@@ -117,6 +116,7 @@ func (c *queueCopy) nodesChanged(ev evNodes) error {
 	if err := c.process.SetNodes(ev.up); err != nil {
 		return err
 	}
+	c.reconsiderSecondCopy()
 	c.leases.need.Dismiss(ev.gone)
 	c.stall.ring.Forget(ev.gone)
 	if c.replica != nil && ev.gone.Name != "" {
@@ -125,9 +125,15 @@ func (c *queueCopy) nodesChanged(ev evNodes) error {
 	return nil
 }
 
-// leave deletes this node's copy, because the record has no place for it. Messages that the queue may lack are set aside first.
+// leave deletes this node's copy, because the record has no place for it. If the queue may lack some of its messages, the copy asks
+// for a place as a holder instead. Where the queue keeps no holders, those messages are set aside first.
 func (c *queueCopy) leave() error {
 	late, isLate := c.q.LateCopy(c.host.cfg.Self.Name)
+	if (c.salvage || isLate) && c.q.KeepsHolders() && c.host.release8.Load() {
+		if asked, err := c.askForReadmission(); asked || err != nil {
+			return err
+		}
+	}
 	if late.Next > 0 {
 		if err := c.open(); err != nil {
 			return err
@@ -209,7 +215,7 @@ func (c *queueCopy) open() error {
 	// The messages may be whole, but not what tells where they belong, nor the account of earlier losses.
 	recovery = backingqueue.Recovery{Found: true, Damaged: true, More: true, Lost: uint64(c.store.Stats().Messages)}
 	c.log.Error("this node's copy of the queue cannot be read; it is set aside, and begins empty", "messages", recovery.Lost, "error", err)
-	if c.store, err = (env{c}).SetAside("its state cannot be read: " + err.Error()); err != nil {
+	if c.store, err = (env{c}).SetAside(mirror.Quarantine{Why: "its state cannot be read: " + err.Error()}); err != nil {
 		return err
 	}
 	c.replica, err = c.newReplica(recovery)
@@ -223,8 +229,14 @@ func (c *queueCopy) newReplica(r backingqueue.Recovery) (*mirror.Replica, error)
 		Queue:    c.id, VHost: c.q.Vhost, Name: c.q.Name, Node: self.Name, Incarnation: self.Incarnation,
 		Durable: c.q.Durable, StoreAll: c.q.StoresAll(), Log: c.q.Type == state.Stream,
 		Store: c.store, Recovery: r, Outdated: r.Found && c.outdated(), Env: env{c},
-		Pages: c.host.release5.Load, Release7: c.host.hasRelease7, Limits: &c.host.cfg.MirrorLimits,
+		Pages: c.host.release5.Load, Release7: c.host.hasRelease7, Release8: c.host.release8.Load, Limits: &c.host.cfg.MirrorLimits,
 	})
+}
+
+// outdated says whether the node has run on another store since this copy was last in its queue's view.
+func (c *queueCopy) outdated() bool {
+	m, _ := c.q.Member(c.host.cfg.Self.Name)
+	return c.host.cfg.OutdatedBefore != nil && m.JoinIndex < c.host.cfg.OutdatedBefore()
 }
 
 // openStore opens the copy's store, and sets found and unwritten. An unwritten copy is reported to the replica as found, since it

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"warren/dataplane/backingqueue"
+	"warren/dataplane/mirror"
 	"warren/metadata/state"
 	"warren/retry"
 )
@@ -16,7 +17,7 @@ const (
 )
 
 // dropStaleCopies removes the copies on disk that lost their places while the node was away. No change of a record concerns them any more.
-// Such a copy may have the only whole form of a message that was damaged since, so it is set aside unless its queue is known to be whole.
+// Such a copy may have the only whole form of a message that was lost since, so it is not deleted unless its queue is known to be whole (leave).
 func (h *Host) dropStaleCopies() {
 	var stale []*state.Queue
 	for _, id := range h.cfg.Store.IDs() {
@@ -105,6 +106,37 @@ func (h *Host) dropStale(q *state.Queue, salvage bool) {
 	h.assign(q)
 }
 
+// askForReadmission proposes ReadmitCopy for a copy without a place, unless the copy is empty.
+func (c *queueCopy) askForReadmission() (asked bool, err error) {
+	if err := c.closeStore(); err != nil {
+		return false, err
+	}
+	if err := c.open(); err != nil || c.store.Stats().Messages == 0 {
+		return false, err
+	}
+	c.proposeReadmission(c.q)
+	return true, nil
+}
+
+// proposeReadmission proposes ReadmitCopy again and again while the queue's record is q.
+func (c *queueCopy) proposeReadmission(q *state.Queue) {
+	self := c.host.cfg.Self
+	c.submit(&state.ReadmitCopy{Queue: q.ID, Node: self.Name, Incarnation: self.Incarnation}, func(err error) {
+		if err == nil {
+			c.log.Info("this node's old copy joins its queue once more, since the queue may lack some of its messages")
+			return
+		}
+		time.AfterFunc(stalePause, func() {
+			c.do(func() error {
+				if c.q == q {
+					c.proposeReadmission(q)
+				}
+				return nil
+			})
+		})
+	})
+}
+
 // keepForSalvage sets the messages of a stale copy aside: the queue may have lost them.
 func (c *queueCopy) keepForSalvage() error {
 	if err := c.closeStore(); err != nil {
@@ -114,7 +146,8 @@ func (c *queueCopy) keepForSalvage() error {
 		return err
 	}
 	if c.store.Stats().Messages > 0 {
-		if _, err := (env{c}).SetAside("this copy lost its place while its node was away, and the queue has lost messages, is down or does not answer"); err != nil {
+		const why = "this copy lost its place while its node was away, and the queue has lost messages, is down or does not answer"
+		if _, err := (env{c}).SetAside(mirror.Quarantine{Why: why}); err != nil {
 			return err
 		}
 	}

@@ -20,7 +20,7 @@ func (p unanswered) Call(ctx context.Context, node, method string, body []byte) 
 	return p.Peers.Call(ctx, node, method, body)
 }
 
-// A copy has lost its place while its node was away. Its messages are set aside unless the queue is known to be whole.
+// A copy has lost its place while its node was away. Before warren_0_8, its messages are set aside unless the queue is known to be whole.
 func TestStaleCopyIsDropped(t *testing.T) {
 	for name, c := range map[string]struct {
 		meanwhile func(*world)
@@ -50,6 +50,7 @@ func TestStaleCopyIsDropped(t *testing.T) {
 				w.SetPolicy("^q$", `{"max-length":100}`)
 				time.Sleep(5 * time.Second)
 				c.meanwhile(w)
+				w.before8 = true
 				b := w.restart(1)
 				time.Sleep(c.within)
 				if left := b.store.IDs(); len(left) > 0 || b.quarantined() != c.setAside {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"time"
 
-	"warren/dataplane/broker/mastership"
 	"warren/dataplane/broker/throttle"
 	"warren/dataplane/gm"
 	"warren/dataplane/info"
@@ -36,8 +35,7 @@ type syncing struct {
 	share throttle.Share
 	waits bool // it has found no room, and is to look again
 	// full are the nodes whose link takes no more of this queue's synchronisation now (Host.SyncRoom).
-	full      map[protocol.NodeID]bool
-	returning mastership.Returning
+	full map[protocol.NodeID]bool
 	// steps is mirror.SyncState.Steps at the last tick, and since is when that last changed; zero: nothing is to be done.
 	steps uint64
 	since time.Time

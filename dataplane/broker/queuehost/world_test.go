@@ -31,6 +31,7 @@ type world struct {
 	*brokertest.Metadata
 	t         *testing.T
 	net       brokertest.Network
+	before8   bool            // the nodes that start from now on do not know that warren_0_8 is enabled
 	configure []func(*Config) // of the nodes that start from now on
 
 	mu      sync.RWMutex
@@ -199,6 +200,7 @@ func (w *world) newNode(id protocol.NodeID, disk *disk) *node {
 		change(&cfg)
 	}
 	n.host = New(ctx, cfg)
+	n.host.release8.Store(!w.before8)
 	Server{Links: links, Leases: n, Log: log, Host: func() *Host { return n.host }}.Register()
 	links.Watch(watcher{n})
 	var known []state.Change

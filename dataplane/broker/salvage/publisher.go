@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -50,14 +51,19 @@ type allowance struct {
 	selection.Patience
 }
 
-// pending is a publish that is not marked in the set yet.
+// pending is a message that is not marked in the set yet. seq is the number of its publish, or 0 if the message was passed over.
 type pending struct{ seq, position uint64 }
 
 func newPublisher(cfg *Config, up Incarnation, aside *store.Aside, to Request, target string) *publisher {
 	p := &publisher{cfg: cfg, up: up, aside: aside, to: to, target: target, answers: map[uint64]bool{}, told: make(chan struct{}, 1)}
 	// An exchange may have a history, which is meant to drop its head.
 	spare := up.Spares && !to.AllowOverflow && to.Exchange == ""
-	p.ch, p.rooms = up.Proxies.NewOperatorChannel(p, spare), map[uint64]*allowance{}
+	p.rooms = map[uint64]*allowance{}
+	if to.owedTo != 0 {
+		p.ch = up.Proxies.NewGiveBackChannel(p)
+	} else {
+		p.ch = up.Proxies.NewOperatorChannel(p, spare)
+	}
 	return p
 }
 
@@ -93,8 +99,9 @@ func (p *publisher) awaitEndOfAlarms(ctx context.Context) error {
 		return nil
 	}
 	err := p.mark(ctx)
-	// A set of late messages ends its queue's doubts with its whole count, so it must not get smaller.
-	if err == nil && !p.to.Keep && p.aside.Set.Why != mirror.WhyLate {
+	// A set of late messages from before 0.8.0 ends its queue's doubts with its whole count, so it must not get smaller.
+	counted := p.aside.Set.Why == mirror.WhyLate && p.aside.Set.Owed == nil
+	if err == nil && !p.to.Keep && !counted {
 		err = p.aside.FreePublished()
 	}
 	for err == nil && p.cfg.Blocked() {
@@ -108,21 +115,15 @@ func (p *publisher) publish(ctx context.Context, e *backingqueue.Entry) error {
 	if err := p.awaitEndOfAlarms(ctx); err != nil {
 		return err
 	}
-	set := &p.aside.Set
-	key, exchange := p.to.RoutingKey, p.to.Exchange
-	if exchange == "" {
-		key = p.to.Queue
-	} else if key == "" {
-		key = e.Message.RoutingKey
+	prepare := p.salvaged
+	if p.to.owedTo != 0 {
+		prepare = p.givenBack
 	}
-	m, err := property.Salvaged(&e.Message, property.Salvage{
-		Node: p.cfg.Self, VHost: set.VHost, Queue: set.Label.Name, Set: set.Name, Reason: set.Why, Position: e.Seq,
-		Time: door.Timestamp(set.When.Unix()),
-	}, exchange, key)
-	if err != nil {
-		return err
+	m, queues, err := prepare(e)
+	if err == nil && len(queues) == 0 {
+		p.pending = append(p.pending, pending{position: e.Seq})
+		return nil
 	}
-	queues, err := p.route(&m)
 	if err != nil {
 		return err
 	}
@@ -133,9 +134,6 @@ func (p *publisher) publish(ctx context.Context, e *backingqueue.Entry) error {
 		}
 		targets = append(targets, p.up.Proxies.Proxy(backingqueue.ID(q.ID)))
 	}
-	if p.to.keepsRoute {
-		m.Exchange, m.RoutingKey = e.Message.Exchange, e.Message.RoutingKey
-	}
 	p.seq++
 	p.pending, p.bytes = append(p.pending, pending{p.seq, e.Seq}), p.bytes+len(m.Body)+len(m.Properties)
 	wait := p.ch.Publish(targets, p.seq, m)
@@ -144,6 +142,29 @@ func (p *publisher) publish(ctx context.Context, e *backingqueue.Entry) error {
 		return nil
 	}
 	return p.wait(ctx, wait, 0)
+}
+
+// salvaged returns a message as an operator's salvage publishes it, and its queues.
+func (p *publisher) salvaged(e *backingqueue.Entry) (m message.Message, queues []*state.Queue, err error) {
+	key, exchange := p.to.RoutingKey, p.to.Exchange
+	if exchange == "" {
+		key = p.to.Queue
+	} else if key == "" {
+		key = e.Message.RoutingKey
+	}
+	if m, err = property.Salvaged(&e.Message, p.source(e), exchange, key); err == nil {
+		queues, err = p.route(&m)
+	}
+	return m, queues, err
+}
+
+// source is what the header x-salvaged says of a message.
+func (p *publisher) source(e *backingqueue.Entry) property.Salvage {
+	set := &p.aside.Set
+	return property.Salvage{
+		Node: p.cfg.Self, VHost: set.VHost, Queue: set.Label.Name, Set: set.Name, Reason: set.Why, Position: e.Seq,
+		Time: door.Timestamp(set.When.Unix()),
+	}
 }
 
 // fullError names a queue that has no room for the next message.
@@ -232,13 +253,16 @@ func (p *publisher) mark(ctx context.Context) error {
 	}
 	p.mu.Lock()
 	n := 0
-	for n < len(batch) && p.answers[batch[n].seq] {
+	for n < len(batch) && (batch[n].seq == 0 || p.answers[batch[n].seq]) {
 		n++
 	}
 	clear(p.answers)
 	p.mu.Unlock()
 	if n > 0 {
 		if err := p.aside.Mark(batch[n-1].position, n); err != nil {
+			return errors.Join(waiting, err)
+		}
+		if err := p.noteGivenBack(ctx, batch[:n]); err != nil {
 			return errors.Join(waiting, err)
 		}
 	}
@@ -251,7 +275,10 @@ func (p *publisher) mark(ctx context.Context) error {
 func (p *publisher) answered(batch []pending) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return len(p.answers) >= len(batch)
+	return !slices.ContainsFunc(batch, func(one pending) bool {
+		_, answered := p.answers[one.seq]
+		return one.seq != 0 && !answered
+	})
 }
 
 // Confirm implements queueproxy.Receiver.

@@ -36,7 +36,9 @@ type Request struct {
 	Keep                               bool // do not remove the set when all is published
 	AllowOverflow                      bool // the messages may push others out of a full queue
 
-	keepsRoute bool // consumers see the exchange and the routing key that each message had
+	// owedTo is the queue to which the node gives the set back, or 0 if an operator salvages the set. Messages that are given back keep
+	// their exchange, routing key and expiry.
+	owedTo backingqueue.ID
 }
 
 // Result says what came of a Request.
@@ -52,18 +54,22 @@ type Result struct {
 // Incarnation is what messages are published through while the node is up.
 type Incarnation struct {
 	Context context.Context
+	Number  uint64
 	Routes  *routing.Table
 	Proxies *queueproxy.Table
 	// NotesTargets: the feature flag is enabled with which a set remembers where it was published.
 	NotesTargets bool
 	// Spares: the feature flag is enabled with which a master refuses what would push others out.
 	Spares bool
+	// GivesBack: the feature flag is enabled with which owed sets return to their queues.
+	GivesBack bool
 }
 
 // Store has the sets; see store.Store.
 type Store interface {
 	Asides() ([]store.AsideSet, error)
 	OpenAside(name string) (*store.Aside, error)
+	ExpireAsides(expires func(*store.AsideSet) bool)
 }
 
 // Config of a Salvager.
@@ -83,14 +89,18 @@ type Config struct {
 	Present func() (Incarnation, bool)
 }
 
-// Salvager serves operators. Its methods may be called from any goroutine.
+// Salvager publishes sets for operators, and gives owed sets back by itself. Its methods may be called from any goroutine.
 type Salvager struct {
 	cfg  Config
 	wake chan struct{}
+	// damaged has the owed sets of which Run has given back all that can be read. Only Run uses it.
+	damaged map[string]bool
 }
 
 // New makes a Salvager.
-func New(cfg Config) *Salvager { return &Salvager{cfg: cfg, wake: make(chan struct{}, 1)} }
+func New(cfg Config) *Salvager {
+	return &Salvager{cfg: cfg, wake: make(chan struct{}, 1), damaged: map[string]bool{}}
+}
 
 // Sets are the sets of messages that copies on this node had to set aside, oldest first.
 func (s *Salvager) Sets() ([]store.AsideSet, error) {
@@ -155,10 +165,10 @@ func (s *Salvager) Publish(ctx context.Context, r Request) (out Result, err erro
 			"at most the %d after them may be duplicated): %w", r.Set, out.Target, aside.Set.Published, aside.Set.Messages, batchCount, err)
 	}
 	log.Info("salvage complete", "kept", r.Keep || out.Damage != "")
-	if r.Keep || out.Damage != "" {
+	if r.Keep || (out.Damage != "" && r.owedTo == 0) {
 		return out, nil
 	}
-	if err := s.uncount(ctx, &aside.Set); err != nil {
+	if err := s.uncount(ctx, &aside.Set); err != nil || out.Damage != "" {
 		return out, err
 	}
 	out.Kept = false
@@ -174,10 +184,17 @@ func (s *Salvager) queueOf(set *store.AsideSet) (*state.Queue, bool) {
 // uncount takes messages that had returned too late off their queue's doubts.
 func (s *Salvager) uncount(ctx context.Context, set *store.AsideSet) error {
 	q, exists := s.queueOf(set)
-	if !exists || set.Why != mirror.WhyLate || q.LateMessages() == 0 {
+	doubted := 0
+	switch {
+	case set.Owed != nil:
+		doubted = set.Owed.Messages
+	case set.Why == mirror.WhyLate: // of a release before 0.8.0
+		doubted = set.Messages
+	}
+	if !exists || doubted == 0 || q.LateMessages() == 0 {
 		return nil
 	}
-	if _, err := s.cfg.Propose(ctx, &state.CountLateEnd{Queue: q.ID, Salvaged: uint64(set.Messages)}); err != nil {
+	if _, err := s.cfg.Propose(ctx, &state.CountLateEnd{Queue: q.ID, Salvaged: uint64(doubted)}); err != nil {
 		return fmt.Errorf("all messages of %s are published, but still count as in doubt; run the command again: %w", set.Name, err)
 	}
 	return nil
@@ -213,9 +230,14 @@ func (r *Request) complete(set *store.AsideSet, routes *routing.Table) (target s
 	if r.Queue == "" {
 		return "", door.Errorf(door.PreconditionFailed, "the original queue of %s is unknown: name a queue or an exchange", r.Set)
 	}
-	target = fmt.Sprintf("queue '%s' in vhost '%s'", r.Queue, r.VHost)
+	target = queueTarget(r.Queue, r.VHost)
 	if _, ok := routes.Queue(r.VHost, r.Queue); !ok {
 		return "", door.Errorf(door.NotFound, "no %s", target)
 	}
 	return target, nil
+}
+
+// queueTarget describes a queue as the target of a salvage.
+func queueTarget(name, vhost string) string {
+	return fmt.Sprintf("queue '%s' in vhost '%s'", name, vhost)
 }

@@ -75,7 +75,7 @@ func newRigOf(t *testing.T, fileSize int64) *rig {
 		}
 	})
 	r.Salvager = New(Config{
-		Self: brokertest.Self, Log: log, Store: r.store, Queue: r.queues.Queue, Blocked: r.isBlocked,
+		Self: brokertest.Self, Log: log, Store: r.store, Queue: r.queues.Queue, Blocked: r.isBlocked, Propose: r.meta.Propose,
 		Present: func() (Incarnation, bool) { return r.up, !r.away },
 	})
 	return r

@@ -262,6 +262,9 @@ func (s *Storage) SetLow(diskFree uint64) { s.Store().SetLow(diskFree) }
 // Asides implements salvage.Store.
 func (s *Storage) Asides() ([]store.AsideSet, error) { return s.Store().Asides() }
 
+// ExpireAsides implements salvage.Store.
+func (s *Storage) ExpireAsides(expires func(*store.AsideSet) bool) { s.Store().ExpireAsides(expires) }
+
 // OpenAside implements salvage.Store.
 func (s *Storage) OpenAside(name string) (*store.Aside, error) { return s.Store().OpenAside(name) }
 

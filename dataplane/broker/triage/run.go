@@ -48,7 +48,7 @@ func (r *run) asPublish() bool { return r.order.Destination != nil && r.order.De
 func (r *run) carryOut(ctx context.Context) error {
 	err, t := r.walk(ctx), &r.status
 	if r.regainable > 0 {
-		t.Explain(r.regainable, "not examined: a disk has lost them, and another copy may still bring them back")
+		t.Explain(r.regainable, "not examined: the queue lacks them, and another copy may still bring them back")
 	}
 	note := ""
 	switch refusal, refused := errors.AsType[*door.Error](err); {

@@ -18,6 +18,23 @@ type Salvage struct {
 // (set and position together are one message's, for consumers that must not take it twice), it does not expire by itself any more,
 // and no other routing key of its publisher counts.
 func Salvaged(m *message.Message, s Salvage, exchange, key string) (message.Message, error) {
+	out, err := withSource(m, s, func(p *List) {
+		delete(p.Headers, "CC")
+		delete(p.Headers, "BCC")
+		p.Present &^= Expiration
+	})
+	out.Exchange, out.RoutingKey, out.Expiry, out.Hops = exchange, key, 0, 0
+	return out, err
+}
+
+// GivenBack is a quarantined message as it returns to its own queue. It gets the header x-salvaged, and keeps everything else, its
+// expiry included.
+func GivenBack(m *message.Message, s Salvage) (message.Message, error) {
+	return withSource(m, s, func(*List) {})
+}
+
+// withSource returns a message with the header x-salvaged. edit may change its other properties.
+func withSource(m *message.Message, s Salvage, edit func(*List)) (message.Message, error) {
 	var p List
 	if len(m.Properties) > 0 {
 		var err error
@@ -36,14 +53,13 @@ func Salvaged(m *message.Message, s Salvage, exchange, key string) (message.Mess
 		from["original-expiration"] = p.Expiration
 	}
 	p.Headers["x-salvaged"] = from
-	delete(p.Headers, "CC")
-	delete(p.Headers, "BCC")
-	p.Present = p.Present&^Expiration | Headers
+	p.Present |= Headers
+	edit(&p)
 	b, err := Append(nil, p)
 	if err != nil {
 		return message.Message{}, fmt.Errorf("prepare a salvaged message: %w", err)
 	}
 	out := *m
-	out.Exchange, out.RoutingKey, out.Expiry, out.Hops, out.Properties = exchange, key, 0, 0, b
+	out.Properties = b
 	return out, nil
 }

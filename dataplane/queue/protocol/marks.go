@@ -21,6 +21,10 @@ const (
 	HoldMark = 1 << 57
 )
 
+// GiveBackMark (warren_0_8) flags a channel of the node itself, whose connection number is 0 and whose channel number is a small count.
+// The channel returns quarantined messages to their queue.
+const GiveBackMark = 1 << 55
+
 // RestoreMarks are the flags of a restore's further origins.
 var RestoreMarks = [...]uint64{HoldMark, PurgedMark, PassedOnMark, UnroutedMark, ConsumedMark, DroppedMark}
 

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"slices"
 	"testing"
 
 	"warren/dataplane/backingqueue"
@@ -81,15 +82,80 @@ func TestMasterFailsWhileItPassesOnAFoundMessage(t *testing.T) {
 	}
 }
 
-// A copy that has missed operations cannot tell consumed messages from lost ones, though it was synchronised before.
-func TestMirrorWithAGapStillSetsAFloor(t *testing.T) {
+// A new baseline tells a copy that has missed operations exactly what it lacks.
+func TestMirrorWithAGapAsksForWhatItLacks(t *testing.T) {
 	g := lackingSecond(t)
 	g.assign(3, 1, mA, 1, mA, mB, mC)
 	g.must(g.rep.Output(gm.Output{Kind: gm.BaselineRaised, Sender: mA}))
 	g.hearPosition(3, secondBack, mB)
 	g.succeed(2)
-	if f := g.lastOf(opPosition).floor; f.epoch != 2 {
-		t.Errorf("the floor is %+v", f)
+	if p := g.lastOf(opPosition); p.floor.epoch != 0 || !slices.Equal(p.lost.wanted, second) {
+		t.Errorf("the floor is %+v, and %v are wanted", p.floor, p.lost.wanted)
+	}
+}
+
+// joinedLate is a mirror that has joined a queue whose master holds the messages 1 to 3, 6 and 8 to 9.
+func joinedLate(t *testing.T, limits Limits) *rig {
+	g := newRig(t, mB2, nil, release8(limits))
+	g.rejoin(Assignment{}, nil, op{
+		epoch: 1, seq: 10, oldest: 1, count: 6, epochs: []epochStart{{1, 1}},
+		held: []backingqueue.Range{{First: 1, Last: 3}, {First: 6, Last: 6}, {First: 8, Last: 9}},
+	})
+	return g
+}
+
+func release8(limits Limits) func(*Config) {
+	limits = limits.WithDefaults()
+	return func(c *Config) { c.Release8, c.Limits = func() bool { return true }, &limits }
+}
+
+func TestPromotedMirrorAsksForExactlyWhatItLacks(t *testing.T) {
+	for name, c := range map[string]struct {
+		restart bool
+		limits  Limits
+		wanted  string
+		unknown bool
+	}{
+		"at once":                         {false, Limits{}, "1, 3, 6, 8-9", false},
+		"after a restart":                 {true, Limits{}, "1, 3, 6, 8-9", false},
+		"after a restart, with many gaps": {true, Limits{LackingRanges: 2}, "1, 3-9", true},
+	} {
+		g := joinedLate(t, c.limits)
+		g.hear(mA, encodeRemove(second, 0, 1))
+		if c.restart {
+			g = g.reopen(mB2, release8(c.limits))
+		}
+		g.promoteWithLoss(mB2)
+		lost, unknown := g.rep.Losses()
+		if got := g.rep.LostPositions(); got != c.wanted || lost != 5 || unknown != c.unknown {
+			t.Errorf("%s: it wants %s, and has lost %d messages (unknown: %t)", name, got, lost, unknown)
+		}
+	}
+}
+
+func TestPositionNamesTheMastersMessages(t *testing.T) {
+	for runs, want := range map[int]string{10: "1, 3, 5-7", 2: "1, 3-7"} {
+		p := alone(t, 7)
+		release8(Limits{HeldRanges: runs})(&p.a.rep.cfg)
+		p.a.rep.limits = p.a.rep.cfg.Limits
+		p.remove(2, 4)
+		p.join(SyncPolicy{}, earlier(t, 2))
+		if got := describe(p.a.lastOf(opPosition).held); got != want {
+			t.Errorf("with %d runs, the Position names %s", runs, got)
+		}
+		p.b.holds("the mirror has dropped what was consumed", 1)
+	}
+}
+
+func TestCutTakesPositionsOutOfAList(t *testing.T) {
+	list := []backingqueue.Range{{First: 2, Last: 4}, {First: 6, Last: 6}, {First: 8, Last: 11}}
+	for first := uint64(0); first < 13; first++ {
+		for last := first; last < 13; last++ {
+			g := backingqueue.Range{First: first, Last: last}
+			if got, want := cut(slices.Clone(list), g), subtract(list, []backingqueue.Range{g}); !slices.Equal(got, want) {
+				t.Errorf("without %v: %v, want %v", g, got, want)
+			}
+		}
 	}
 }
 
@@ -110,7 +176,8 @@ func TestFoundMessageThatWasRemovedIsNotLost(t *testing.T) {
 	}
 }
 
-func TestPurgeDoesNotHideALoss(t *testing.T) {
+// A removal of a range of positions says nothing about the lost messages in that range. Only PurgeLost gives those up.
+func TestRemovalOfARangeDoesNotHideALoss(t *testing.T) {
 	g := lackingSecond(t)
 	g.hear(mA, encodeRemove([]backingqueue.Range{{First: 1, Last: 3}}, 0, 2))
 	g.succeed(0)

@@ -1,0 +1,42 @@
+package queuehost
+
+import (
+	"errors"
+	"time"
+
+	"warren/metadata/state"
+)
+
+// RecordPurge implements queue.PurgeRecorder. If an absent copy may bring messages back, it has the purge noted in the queue's record.
+func (c *queueCopy) RecordPurge() (number uint64) {
+	if !c.host.release8.Load() || !c.q.MayGetMessagesBack() {
+		return 0
+	}
+	c.purges++
+	c.notePurge(c.purges, &state.NotePurge{Queue: c.q.ID, Purge: c.replica.Purged()})
+	return c.purges
+}
+
+// notePurge proposes a purge's note until it is committed, or until a later purge has taken its place.
+func (c *queueCopy) notePurge(number uint64, cmd *state.NotePurge) {
+	c.submit(cmd, func(err error) {
+		if err == nil || errors.Is(err, state.ErrNotFound) {
+			c.do(func() error {
+				c.process.PurgeRecorded(number)
+				return nil
+			})
+			return
+		}
+		if unlessStale(err) != nil {
+			c.log.Warn("could not record a purge for the copies that are away; trying again", "error", err)
+		}
+		time.AfterFunc(retryPause, func() {
+			c.do(func() error {
+				if c.purges == number {
+					c.notePurge(number, cmd)
+				}
+				return nil
+			})
+		})
+	})
+}

@@ -1,0 +1,144 @@
+package mirror
+
+import (
+	"errors"
+	"math"
+
+	"github.com/RoaringBitmap/roaring/v2/roaring64"
+
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/gm"
+)
+
+// A confirm means two disks wherever a second one is to be had (mirroring.md, Confirms). A mirror gets nothing through the ring
+// that lies below its baseline. So if no mirror in the view has a message whose confirm is due, the publish is single: its confirm
+// waits until a mirror has joined and the master has broadcast the message again, in a Backfill.
+
+// secondCopies is what a master knows of its single publishes.
+type secondCopies struct {
+	// from is the lowest position from which on some mirror in the view has the master's messages; math.MaxUint64: there is no mirror.
+	from uint64
+	// open says that a pending publish may be single.
+	open bool
+	// alone says that no mirror is to be expected, so single publishes are confirmed.
+	alone bool
+	// lowest is the lowest position that was sent in a Backfill, 0 if none was.
+	lowest uint64
+}
+
+// reviewSecondCopies finds the single publishes. It is called in each new view, once all mirrors have their baselines.
+func (r *Replica) reviewSecondCopies() {
+	s := &r.term.second
+	s.from = 0
+	if r.a.TwoDisks {
+		s.from = math.MaxUint64
+	}
+	for _, m := range r.a.View.Members {
+		if m != r.self {
+			s.from = min(s.from, r.joiners[m].baseline) // a synchronised mirror is no joiner, and has everything
+		}
+	}
+	for i := range r.term.pending {
+		r.term.pending[i].single = s.isSingle(&r.term.pending[i])
+	}
+}
+
+// isSingle reports whether a publish may be on no mirror's disk, and notes that. The position of a repeat is looked up only when
+// its message is sent.
+func (s *secondCopies) isSingle(w *waiting) bool {
+	single := s.from > 0 && w.persist && w.origin != nil && w.end <= s.from
+	s.open = s.open || single
+	return single
+}
+
+// AwaitsMirror reports whether this master holds a confirm back because it is alone in its view.
+func (r *Replica) AwaitsMirror() bool {
+	s := &r.term.second
+	if r.role != Master || !s.open || s.alone || s.from != math.MaxUint64 {
+		return false
+	}
+	for i := range r.term.pending {
+		if r.term.pending[i].single {
+			return true
+		}
+	}
+	return false
+}
+
+// ConfirmAlone says whether a master that is alone in its view confirms publishes, or waits for a mirror. Each term begins with waiting.
+func (r *Replica) ConfirmAlone(alone bool) { r.term.second.alone = alone }
+
+// holdsBack reports whether the confirm of a publish has to wait for a second copy.
+func (s *secondCopies) holdsBack(w *waiting) bool {
+	return w.single && !(s.alone && s.from == math.MaxUint64)
+}
+
+// backfill broadcasts the messages of the single publishes, as far as the ring has room. Their confirms then wait for that broadcast.
+func (r *Replica) backfill() error {
+	s := &r.term.second
+	if !s.open || s.from == math.MaxUint64 || r.ring == nil {
+		return nil
+	}
+	for i := range r.term.pending {
+		w := &r.term.pending[i]
+		if !w.single {
+			continue
+		}
+		if r.ring.Full() {
+			return nil
+		}
+		if err := r.sendBackfill(w); errors.Is(err, gm.ErrWindowFull) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		w.single = false
+	}
+	s.open = false
+	return nil
+}
+
+// sendBackfill broadcasts the message of a single publish, unless it has left the queue or a mirror has it. Error: gm.ErrWindowFull.
+func (r *Replica) sendBackfill(w *waiting) error {
+	s := &r.term.second
+	seq, held := w.end-1, true
+	if w.end == 0 {
+		seq, held = r.q.Find(0, w.origin.Ref, w.n)
+	}
+	if !held || seq >= s.from {
+		return nil
+	}
+	e, held, err := r.read(seq)
+	if err != nil || !held {
+		return err
+	}
+	number, err := r.bulk(entryParts(opBackfill, &e))
+	if err != nil {
+		return err
+	}
+	w.number, w.unsent = number, false
+	r.track(*w)
+	if s.lowest == 0 || seq < s.lowest {
+		s.lowest = seq
+	}
+	return nil
+}
+
+// applyBackfill stores a message below this mirror's baseline. If the disk has no room for it, the mirror goes on lacking it.
+func (r *Replica) applyBackfill(p *op) error {
+	if p.seq >= r.next {
+		return r.defect("a backfill names a position that was not given out")
+	}
+	err := r.insert(&backingqueue.Entry{Seq: p.seq, Ref: p.ref, Number: p.number, Message: p.msg})
+	if errors.Is(err, errNoRoom) {
+		return nil
+	}
+	return err
+}
+
+// onlyBackfilled reports whether a mirror's offer names no message, or only such as this master has sent in a Backfill. Those are
+// no reason to copy the backlog.
+func (r *Replica) onlyBackfilled(offered *roaring64.Bitmap) bool {
+	lowest := r.term.second.lowest
+	return offered.IsEmpty() || (lowest > 0 && offered.Minimum() >= lowest)
+}

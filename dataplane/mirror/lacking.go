@@ -1,0 +1,108 @@
+package mirror
+
+import (
+	"cmp"
+
+	"warren/dataplane/backingqueue"
+)
+
+// This file keeps a mirror's list of what it lacks true at every moment, since the master may fail at any of them. A promotion
+// turns the list into wanted positions, which the other copies are asked for (retrieve.go).
+
+// lacking has the positions below a mirror's baseline at which the master holds a message and the mirror does not.
+type lacking struct {
+	positions []backingqueue.Range
+	// surplus is how many of the positions may stand for no message. It is 0 unless the list was too long to be sent or stored
+	// exactly, or the master has sent no list (before warren_0_8).
+	surplus int
+}
+
+// remove takes positions off the list, because their messages have arrived or have left the queue.
+func (l *lacking) remove(rs ...backingqueue.Range) {
+	for _, g := range rs {
+		l.positions = cut(l.positions, g)
+	}
+}
+
+// count returns how many messages the list stands for.
+func (l *lacking) count() shortfall {
+	n := positionsIn(l.positions)
+	return shortfall{messages: uint64(max(0, n-l.surplus)), more: n > 0 && l.surplus > 0}
+}
+
+// suspect adds positions to the list at which this copy may lack a message. It leaves out those that the copy holds or has as lost.
+func (r *Replica) suspect(positions []backingqueue.Range) {
+	l := &r.lacking
+	unknown := subtract(positions, backingqueue.Union(r.allHeld(), r.meta.lost.wanted, l.positions))
+	l.positions, l.surplus = backingqueue.Union(l.positions, unknown), l.surplus+positionsIn(unknown)
+}
+
+// loadLacking restores the list when a copy is opened. If none is stored, the copy may lack any message below its baseline.
+func (r *Replica) loadLacking() {
+	m := &r.meta
+	if !m.unreconciled {
+		return
+	}
+	stored := m.lacking
+	if stored == nil {
+		stored = span(1, cmp.Or(m.baseline, r.next))
+	}
+	r.suspect(intersect(stored, span(1, r.next)))
+	r.lacking.surplus = max(0, r.lacking.surplus-int(m.lacks.messages))
+}
+
+// lacks is how many messages the master holds and this copy does not, without those that its account has as lost. The
+// number is exact or too high, unless it is marked as unknown.
+func (r *Replica) lacks() shortfall {
+	lacks := r.lacking.count()
+	if !r.standing.Follows() {
+		lacks.messages += r.unlisted.messages
+		lacks.more = lacks.more || r.unlisted.more
+	}
+	return lacks
+}
+
+// lacksWith returns lacks, including the damaged positions that neither the list nor the account has yet.
+func (r *Replica) lacksWith(damaged []backingqueue.Range) shortfall {
+	lacks := r.lacks()
+	lacks.messages += r.meta.lost.uncounted(subtract(damaged, r.lacking.positions))
+	return lacks
+}
+
+// Lacks returns how many of the master's messages this copy does not have, for operators. more says that it may lack others.
+func (r *Replica) Lacks() (messages int, more bool) {
+	lacks := r.lacksWith(r.q.Lost())
+	return int(lacks.messages) + positionsIn(r.owed), lacks.more
+}
+
+// hearLoss adopts the master's account of lost messages. A master that gets a lost message back (retrieve.go) is ahead of its
+// mirrors until they are synchronised again. So the mirror keeps such a message in its own account as owed, also on disk.
+func (r *Replica) hearLoss(of lostMessages) {
+	found := subtract(r.meta.lost.wanted, of.wanted)
+	r.owed = subtract(found, r.held(found))
+	r.meta.lost.adopt(of, r.owed)
+	r.lacking.remove(of.wanted...) // the master does not hold them any more, and has counted them
+}
+
+// settleOwed is called when a synchronisation has ended, so that nothing is owed any more. It reports whether the account has
+// changed.
+func (r *Replica) settleOwed() bool {
+	owed := r.owed
+	r.owed = nil
+	return r.meta.lost.regain(owed)
+}
+
+// unwantRemoved takes the positions of a Remove off the list of lost messages, before the Remove is applied, and reports whether
+// the account has changed. A message that leaves the queue in the ordinary way was not lost: the master had it back, or this copy
+// holds it.
+func (r *Replica) unwantRemoved(p *op) (changed bool) {
+	removed := backingqueue.Union(intersect(r.meta.lost.wanted, p.ranges))
+	if len(removed) == 0 {
+		return false
+	}
+	if masterHeldAll := p.count == positionsIn(p.ranges); !masterHeldAll {
+		removed = backingqueue.Union(r.held(removed), intersect(r.owed, removed))
+	}
+	r.owed = subtract(r.owed, removed)
+	return r.meta.lost.regain(removed)
+}

@@ -1,0 +1,66 @@
+package mirror
+
+import (
+	"fmt"
+
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/queue"
+	"warren/metadata/state"
+)
+
+// A purge also applies to the messages that only absent copies hold (recovery.md, Messages that return).
+
+// PurgeLost implements queue.Backing. The master and its mirrors stop asking for lost messages, and count them as removed.
+func (b backing) PurgeLost() (queue.Op, error) {
+	r := b.r
+	if r.role != Master {
+		return 0, fmt.Errorf("purge queue %q, epoch %d: %w", r.cfg.Name, r.a.Epoch, ErrNotActing)
+	}
+	r.term.lossUntold = r.term.lossUntold || r.findsUntold()
+	if err := r.tellLoss(); err != nil { // the mirrors must know which lost messages are back, since the purge removes those, too
+		return 0, err
+	}
+	wanted := r.meta.lost.wanted
+	if !r.meta.lost.regain(wanted) {
+		return 0, nil
+	}
+	if err := r.saveMeta(); err != nil {
+		return 0, err
+	}
+	r.term.ops++
+	for len(wanted) > 0 {
+		part := r.limits.rangesInMessage(wanted)
+		wanted = wanted[len(part):]
+		if err := r.removed(r.term.ops, part, queue.ReasonPurged, positionsIn(part), r.cfg.Durable); err != nil {
+			return 0, err
+		}
+	}
+	return r.term.ops, nil
+}
+
+// Purged describes a purge that this master has just carried out, for the queue's record.
+func (r *Replica) Purged() state.Purge {
+	purge := state.Purge{Epoch: r.term.Epoch, Next: r.next}
+	if st := r.q.Stats(); st.Messages > 0 {
+		purge.Spared = r.spans(st.FirstSeq, st.LastSeq+1)
+	}
+	return purge
+}
+
+// applyMissedPurge is for a copy that continues its queue with a loss. It drops the messages that were purged in its absence, and
+// does not ask for those that it lacks.
+func (r *Replica) applyMissedPurge() error {
+	var purged []backingqueue.Range
+	for _, own := range r.spans(1, r.next) {
+		for _, s := range r.a.Purge.Removed(own.Epoch) {
+			purged = append(purged, span(max(s.First, own.First), min(s.Last, own.Last)+1)...)
+		}
+	}
+	if len(purged) == 0 {
+		return nil
+	}
+	r.lacking.remove(purged...)
+	r.meta.lost.regain(purged)
+	_, _, err := r.drop(purged)
+	return err
+}

@@ -1,0 +1,60 @@
+package mirror
+
+import "warren/metadata/state"
+
+// Reasons with which messages are quarantined. They are stored, and tools act on them, so their words must stay.
+const (
+	// WhyDiverged: another copy has continued the queue with a loss, and has given the same positions to other messages.
+	WhyDiverged = "the queue continued from an incomplete copy; these messages may have been confirmed"
+	// WhyLate: the queue has continued from disk without comparing this copy.
+	WhyLate = "the queue continued from a shorter copy after an outage; these messages may have been confirmed"
+	// WhyForeign: this copy has become master after an operation that broke the protocol.
+	WhyForeign = "this copy was promoted although the positions of its messages cannot be trusted"
+	// WhyUnconfirmed: other copies show that the messages were never confirmed.
+	WhyUnconfirmed = "the queue continued from a shorter copy; these messages were not confirmed, unless a disk was set back"
+	// WhyIncomparable: the queue has lost nothing, so it holds or has delivered these messages.
+	WhyIncomparable = "the history of this copy cannot be compared with the master's, and the queue has lost nothing"
+	// WhyDeleted: the queue was deleted while this node was away.
+	WhyDeleted = "the queue does not exist any more"
+)
+
+// Quarantine describes messages that a copy sets aside.
+type Quarantine struct {
+	Why string
+	// Messages is how many there are.
+	Messages int
+	// Owed is nil unless the queue may lack the messages. The node then gives them back (recovery.md, Diverged copies).
+	Owed *Owed
+}
+
+// Owed is what a node needs to give quarantined messages back to their queue.
+type Owed struct {
+	// Since is the epoch with which the queue continued without the messages.
+	Since uint64
+	// Epochs says which epoch gave out which of the copy's positions.
+	Epochs []state.Span
+}
+
+// owedBack describes messages of this copy that its queue may lack. It must be called before the copy adopts the master's epochs.
+func (r *Replica) owedBack(why string) Quarantine {
+	since := max(r.a.LastLossEpoch, r.a.Late.Epoch)
+	if since <= r.meta.lastEpoch() {
+		since = r.a.Epoch
+	}
+	return Quarantine{Why: why, Owed: &Owed{Since: since, Epochs: r.spans(1, r.next)}}
+}
+
+// spans divides the positions from first up to end by the epochs that gave them out. Positions whose epoch this copy has forgotten
+// are left out.
+func (r *Replica) spans(first, end uint64) (spans []state.Span) {
+	for i, e := range r.meta.epochs {
+		to := end
+		if i+1 < len(r.meta.epochs) {
+			to = min(end, r.meta.epochs[i+1].first)
+		}
+		if from := max(first, e.first); from < to {
+			spans = append(spans, state.Span{Epoch: e.epoch, First: from, Last: to - 1})
+		}
+	}
+	return spans
+}

@@ -1,0 +1,81 @@
+package queue_test
+
+import (
+	"testing"
+
+	"warren/dataplane/message"
+	"warren/dataplane/origin"
+	"warren/dataplane/queue"
+	"warren/dataplane/queue/protocol"
+)
+
+// lose takes messages from the Backing without a removal, as the promotion of an unsynchronised mirror does.
+func (r *rig) lose(seqs ...uint64) {
+	for _, seq := range seqs {
+		delete(r.b.entries, seq)
+	}
+	r.b.seqs = r.b.seqs[len(seqs):]
+}
+
+func TestRegainedMessagesComeAheadOfNewerOnes(t *testing.T) {
+	for _, priorities := range []int{0, 2} {
+		r := newRig(t, queue.Options{Priorities: priorities})
+		r.fill("a b c d e")
+		r.lose(1, 2)
+		r.get("c", 1)
+		r.get("c", 1)
+		r.want("c1 c", "c1 d")
+		r.requeue("c", 1, "d")
+		r.regain(2)
+		r.regain(1)
+		r.consume("c", 2, origin.Consume{})
+		r.want("c2 a again", "c2 b again", "c2 d again", "c2 e")
+	}
+}
+
+func TestLengthLimitDropsRegainedMessagesFirst(t *testing.T) {
+	r := newRig(t, queue.Options{})
+	r.fill("a b c d")
+	r.lose(1, 2)
+	r.set(queue.Settings{MaxLength: queue.Limit{Set: true, Value: 3}})
+	r.regain(1)
+	r.regain(2)
+	r.wantHeld("b c d")
+}
+
+func TestGivenBackMessageIsRedeliveredOrExpired(t *testing.T) {
+	r := newRig(t, queue.Options{})
+	r.at(1000)
+	r.consume("c", 1, origin.Consume{})
+	giver := origin.Channel{Channel: 1 | protocol.ResendMark | protocol.GiveBackMark}
+	for _, m := range []message.Message{{Body: []byte("expired"), Expiry: 999}, {Body: []byte("alive"), Expiry: 1001}} {
+		_, err := r.atts["b"].Publish(giver, m)
+		r.must(err)
+	}
+	r.want("c1 alive again")
+	r.wantHeld("alive")
+	if e, _, _ := r.b.Get(2); e.Message.Expiry != 1001 || e.Message.Body == nil {
+		t.Errorf("the message is %+v", e)
+	}
+}
+
+// recorder numbers each purge.
+type recorder struct{ purges uint64 }
+
+func (c *recorder) RecordPurge() uint64 {
+	c.purges++
+	return c.purges
+}
+
+func TestPurgeGivesLostMessagesUpAndWaitsForItsRecord(t *testing.T) {
+	r := newRig(t, queue.Options{Purges: &recorder{purges: 6}})
+	r.called(r.atts["c"].Purge(ch(1)))
+	r.stable()
+	wantEqual(t, "purges of lost messages in an empty queue", r.b.purgesOfLost, 1)
+	r.proc.PurgeRecorded(6)
+	r.run()
+	wantEqual(t, "answer before the purge is recorded", r.call, nil)
+	r.proc.PurgeRecorded(7)
+	r.run()
+	wantEqual(t, "answered", r.call != nil, true)
+}

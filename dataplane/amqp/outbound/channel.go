@@ -1,7 +1,6 @@
 package outbound
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -50,6 +49,7 @@ const (
 // unconfirmed is a publish whose verdict has not been read.
 type unconfirmed struct {
 	content  Content // of a mandatory publish, by which its return is recognised
+	headers  uint64  // the headersDigest of content; 0: not computed yet
 	returned bool
 	verdict  Verdict
 }
@@ -373,38 +373,6 @@ func (ch *Channel) receiveContent(p codec.Packet) error {
 		ch.noteReturn(d.Content)
 	}
 	return nil
-}
-
-// noteReturn marks the publish that the broker has returned. A return does not name its publish, and comes before the confirm. So
-// every mandatory publish without a verdict is marked that equals the returned message. If none does, the broker has changed the
-// properties, and the routing key and the body decide. At worst, a message is published twice.
-func (ch *Channel) noteReturn(c Content) {
-	if ch.observing {
-		ch.returns++
-		return
-	}
-	var alike []*unconfirmed
-	found := false
-	for i := ch.decided; i < len(ch.sent); i++ {
-		s := &ch.sent[i]
-		if s.content.Properties == nil || s.content.RoutingKey != c.RoutingKey || s.content.BodySize() != len(c.Body) {
-			continue
-		}
-		sameSpooledBody := s.content.Spooled != nil && s.content.BodySum() == c.BodySum()
-		switch {
-		case !sameSpooledBody && !bytes.Equal(s.content.Body, c.Body):
-		case s.content.Exchange == c.Exchange && bytes.Equal(s.content.Properties, c.Properties):
-			s.returned, found = true, true
-		case !found:
-			alike = append(alike, s)
-		}
-	}
-	if found {
-		return
-	}
-	for _, s := range alike {
-		s.returned = true
-	}
 }
 
 // decide records the broker's verdict on the publish seq and, with multiple, on all earlier publishes that have none. The confirm

@@ -48,6 +48,7 @@ type keptMessage struct {
 	tag           uint64
 	size          int64  // of the delivery, as the source counts it
 	route         uint64 // see routeOf
+	bodySum       uint32
 	exchange, key string
 	resume        StreamPosition
 	shelved       outbound.Shelved
@@ -134,7 +135,7 @@ func (r *run) noteVerdict(v outbound.Verdict) {
 // keep takes charge of a returned letter when all deliveries before it have been acknowledged or kept.
 func (r *run) keep(tag uint64, l Letter) error {
 	k := &r.kept
-	m := &keptMessage{tag: tag, size: l.size, route: routeOf(l), exchange: l.Exchange, key: l.RoutingKey, resume: l.Resume}
+	m := &keptMessage{tag: tag, size: l.size, route: routeOf(l), bodySum: l.BodySum(), exchange: l.Exchange, key: l.RoutingKey, resume: l.Resume}
 	if l.Spooled != nil {
 		m.size += int64(l.BodySize())
 	}
@@ -201,6 +202,9 @@ func (r *run) repeatKept() error {
 	}
 	for len(now.left) > 0 && len(now.underWay) < min(now.answered+1, r.Window) && now.underWayBytes < maxRepeatedBytes && r.awaitsRoutes() {
 		m := now.left[0]
+		if r.Attach == nil && !now.returned[m.route] && now.mayConfuse(m) {
+			break
+		}
 		now.left = now.left[1:]
 		if now.returned[m.route] {
 			continue
@@ -217,6 +221,17 @@ func (r *run) repeatKept() error {
 		k.endRound()
 	}
 	return nil
+}
+
+// mayConfuse reports whether a message under way has the routing key and the body of m, but another route. A return of one of them
+// may be taken for both, and the other one would then arrive again in every round.
+func (now *round) mayConfuse(m *keptMessage) bool {
+	for other := range now.underWay {
+		if other.bodySum == m.bodySum && other.key == m.key && other.route != m.route {
+			return true
+		}
+	}
+	return false
 }
 
 // letter returns a kept message as it is published again.

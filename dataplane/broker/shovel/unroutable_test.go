@@ -210,6 +210,29 @@ func TestMessagesThatDifferOnlyInTheirHeadersArriveOnce(t *testing.T) {
 	})
 }
 
+// Headers that begin with x- cannot tell returns apart. A routable message may then arrive twice, but not once in every round.
+func TestMessageThatWasTakenForAReturnedOneDoesNotStay(t *testing.T) {
+	withSite(t, func(t *testing.T, s *site) {
+		s.old.Declare("source", nil)
+		s.here.Declare("q", nil)
+		s.here.Do(func(ch *rabbit.Channel) error {
+			return ch.QueueBind("q", "", "amq.headers", false, rabbit.Table{"x-match": "all-with-x", "x-kind": "a"})
+		})
+		s.old.Do(func(ch *rabbit.Channel) error {
+			for _, kind := range "bcadaeaf" {
+				bt.Check(t, ch.Publish("", "source", false, false, rabbit.Publishing{Body: []byte("m"), Headers: rabbit.Table{"x-kind": string(kind)}}))
+			}
+			return nil
+		})
+		s.start(uris + `,"src-queue":"source","dest-exchange":"amq.headers"`)
+		bt.Pass(time.Minute)
+		s.old.Holds("source", "mmmmm")
+		if n := s.here.Queues.Len(s.here.ID("q")); n < 3 || n > 6 {
+			t.Errorf("3 routable messages have arrived %d times", n)
+		}
+	})
+}
+
 func TestReleasedMessageHoldsNothingUp(t *testing.T) {
 	for settings, stays := range map[string]string{"": "a", `,"dest-unroutable":"drop"`: ""} {
 		withSite(t, func(t *testing.T, s *site) {

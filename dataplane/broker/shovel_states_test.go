@@ -1,11 +1,16 @@
 package broker
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	rabbit "github.com/rabbitmq/amqp091-go"
+
 	"warren/dataplane/broker/bridge"
+	"warren/metadata/parameter"
+	"warren/metadata/state"
 )
 
 func awaitStatus(t *testing.T, read func() bridge.Status, want, reason string, moved uint64) {
@@ -67,5 +72,29 @@ func TestShovelIsBlockedWhileItsOldQueueIs(t *testing.T) {
 		awaitStatus(t, n[0].shovelStatus, bridge.Blocked, "at an earlier source", 0)
 		c.empties("ha.to", "1", "2")
 		awaitStatus(t, n[0].shovelStatus, bridge.Running, "", 0)
+	})
+}
+
+func TestShovelPassesItsUnroutableMessagesAfterItsSourceHasChangedMaster(t *testing.T) {
+	inCluster(t, 3, "", func(t *testing.T, n []*member) {
+		c := n[0].client().declare("ha.to", nil)
+		check(t, c.QueueBind("ha.to", "good", "amq.direct", false, nil))
+		n[0].do(&state.SetParameter{
+			Vhost: "/", Component: parameter.ComponentShovel, Name: "s",
+			Value: `{"src-uri":"amqp://","src-queue":"ha.from","src-predeclared":true,"src-prefetch-count":2,` +
+				`"dest-uri":"amqp://","dest-exchange":"amq.direct"}`,
+		})
+		runner := n[slices.IndexFunc(n, func(m *member) bool { return m.config.Node == n[0].shovelRecord().Runner.Node })]
+		master := without(n, runner)[0]
+		master.client().declare("ha.from", rabbit.Table{"x-single-active-consumer": true})
+		c = runner.client()
+		check(t, c.QueueBind("ha.from", "#", "amq.topic", false, nil))
+		c.publish("ha.from", "1", "2", "3")
+		awaitStatus(t, runner.shovelStatus, bridge.Blocked, "cannot route 3", 0)
+		stopAll(master)
+		time.Sleep(10 * time.Second)
+		check(t, c.Publish("amq.topic", "good", false, false, rabbit.Publishing{Body: []byte("4")}))
+		time.Sleep(10 * time.Second)
+		c.empties("ha.to", "4")
 	})
 }

@@ -95,7 +95,7 @@ func (p *Process) attachOutstanding(n *node, d *protocol.Outstanding) {
 	n.sent.answers = true
 	c := n.consumers[d.Consumer]
 	if d.Consumer != 0 && p.opt.SingleActive {
-		c = p.turns.holder(c)
+		c = p.turns.holder(c, n, d.Carried)
 	}
 	seq, ok := p.locate(&d.Named)
 	if !ok {

@@ -28,6 +28,8 @@ type consumer struct {
 	// idle is set in a queue with a single active consumer until this consumer's turn begins.
 	idle bool
 	at   int // in turns.waiting, unless it is active
+	// carrierNode is set in a stand-in for the ended consumers of shovels and links; see turns.formerConsumer.
+	carrierNode *node
 
 	overdrawn bool // see taker
 

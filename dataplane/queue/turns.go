@@ -89,10 +89,13 @@ func (t *turns) resume() {
 // holder returns the consumer to which an outstanding message is charged when a node names it while attaching. c is nil
 // if its consumer has ended, and a stand-in is returned then. The active consumer has to wait for any other holder. A
 // waiting consumer holds messages if a master of an older version has served several, or if its node has missed the
-// answer to its cancel and has named it again.
-func (t *turns) holder(c *consumer) *consumer {
+// answer to its cancel and has named it again. carried says that n has given the message to a shovel or link.
+func (t *turns) holder(c *consumer, n *node, carried bool) *consumer {
+	if c == nil && carried {
+		return t.formerConsumer(n)
+	}
 	if c == nil {
-		return t.formerConsumer()
+		return t.formerConsumer(nil)
 	}
 	if c != t.sole && !slices.Contains(t.former, c) {
 		t.former = append(t.former, c)
@@ -101,9 +104,10 @@ func (t *turns) holder(c *consumer) *consumer {
 }
 
 // formerConsumer returns a stand-in, which has no node, for consumers that have ended and still hold messages.
-func (t *turns) formerConsumer() *consumer {
-	if n := len(t.former); n == 0 || t.former[n-1].node != nil {
-		t.former = append(t.former, &consumer{gone: true})
+// carrierNode is their node if they belong to a shovel or link, and otherwise nil.
+func (t *turns) formerConsumer(carrierNode *node) *consumer {
+	if n := len(t.former); n == 0 || t.former[n-1].node != nil || t.former[n-1].carrierNode != carrierNode {
+		t.former = append(t.former, &consumer{gone: true, carrierNode: carrierNode})
 	}
 	return t.former[len(t.former)-1]
 }
@@ -115,12 +119,19 @@ func (t *turns) begin() (began bool) {
 		return false
 	}
 	t.former = slices.DeleteFunc(t.former, func(c *consumer) bool { return c.unacked == 0 || c == t.sole })
-	if len(t.former) > 0 {
+	if slices.ContainsFunc(t.former, func(c *consumer) bool { return !t.sole.continues(c) }) {
 		return false
 	}
 	t.sole.idle = false
 	t.sole.activate()
 	return true
+}
+
+// continues reports whether c is the consumer with which a shovel or link has replaced former. A shovel does that to get the
+// messages behind those that it cannot route, so c must not wait for these. Of a stand-in, only the node is known.
+func (c *consumer) continues(former *consumer) bool {
+	sameChannel := former.node == c.node && former.args.Connection == c.args.Connection && former.args.Channel == c.args.Channel
+	return carries(&c.args) && (sameChannel || former.carrierNode == c.node)
 }
 
 // waiting is a heap of the consumers that are not active. On top is the one that has waited longest among those of the

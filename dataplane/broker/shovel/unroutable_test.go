@@ -82,6 +82,17 @@ func TestUnroutableMessagesWaitWhileOthersMove(t *testing.T) {
 	}
 }
 
+func TestUnroutableMessagesOfASingleActiveConsumerHoldNothingUp(t *testing.T) {
+	withRoutes(t, func(t *testing.T, s *site) {
+		s.old.Declare("single", rabbit.Table{"x-single-active-consumer": true})
+		s.old.Bind("single", "amq.topic", "#")
+		s.old.Publish("amq.topic", "late", "uuuuu")
+		s.old.Publish("amq.topic", "good", "x")
+		s.start(`"src-uri":"amqp://old@","src-queue":"single","src-prefetch-count":2,` + toTopic)
+		s.here.Holds("q", "x")
+	})
+}
+
 func TestUnroutableMessagesStayWhenTheShovelIsCleared(t *testing.T) {
 	withRoutes(t, func(t *testing.T, s *site) {
 		s.old.Publish("amq.topic", "good", "x")

@@ -106,6 +106,19 @@ func TestGivenBackSpansAreLimitedAndEndWithALoss(t *testing.T) {
 	}
 }
 
+func TestGivenBackSpansEndWhenTheQueueContinuesFromDisk(t *testing.T) {
+	m := newMachine8(t, "a", "b")
+	m.policy("ha", "^", haTwo)
+	id := m.declare("q", "a").ID
+	m.ok(&GiveBack{Queue: id, Giver: Place{"b", 1}, Spans: []Span{{1, 3, 6}}, Done: true})
+	m.down(ReasonFailure, "a", "b")
+	m.up8("a", 2)
+	m.ok(&RecoverQueue{Queue: id, Epoch: 1, Node: "a", Incarnation: 2, Next: 5})
+	if m.queue(id).Settled(1, 3) {
+		t.Error("a message counts as given back, although the new master's disk may have lost it")
+	}
+}
+
 func TestPurgeSettlesAllEarlierMessagesButTheSpared(t *testing.T) {
 	m, id := afterLoss(t)
 	m.ok(&NotePurge{Queue: id, Purge: Purge{Epoch: 3, Next: 20, Spared: []Span{{3, 12, 14}}}})

@@ -96,6 +96,7 @@ func (s *State) continueFromDisk(index uint64, q *Queue, c *RecoverQueue) {
 	m := q.member(c.Node)
 	m.State, m.JoinIndex = MemberUp, index
 	q.promote(c.Node, false)
+	q.GivenBack = nil // the disk may have forgotten or damaged those messages, and another node may still have them
 }
 
 // continueWithLoss revives a queue that is down with a member that does not vouch for it, and records the loss.

@@ -140,6 +140,13 @@ func (q *Queue) reviewStandIns() {
 	for m := q.temporaryUp(); m != nil && q.seats() < rule.Count; m = q.temporaryUp() {
 		m.Temporary = false
 	}
+	// A member that is owed the backlog takes a free place even while it is away. Otherwise placement would give that place to a new mirror,
+	// which waits for sync_queue.
+	for i, m := range q.Members {
+		if m.Temporary && m.Filled && q.seats() < rule.Count {
+			q.Members[i].Temporary = false
+		}
+	}
 }
 
 // fillSuccessors has the members synchronised that have just taken the place of a synchronised copy whose node was removed. was is the record before

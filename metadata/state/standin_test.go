@@ -96,6 +96,20 @@ func TestUnsynchronisedReplacementIsNotDeletedEarly(t *testing.T) {
 	}
 }
 
+func TestFilledReplacementKeepsAFreePlaceWhileItIsAway(t *testing.T) {
+	m, id := withStandIn(t, "a", "b", "c")
+	m.ok(&ReplaceMirror{Queue: id, Node: "b"})
+	q := m.queue(id).clone()
+	q.Members = []Member{
+		{Node: "b", State: MemberUp, Synchronised: true, Filled: true},
+		{Node: "c", State: MemberAway, Filled: true, Replaces: "b"},
+	}
+	q.reviewStandIns()
+	if c := q.member("c"); c.Temporary || c.Replaces != "" {
+		t.Errorf("the queue's only other copy is %+v", *c)
+	}
+}
+
 func TestStandInNeedsAFreeNodeAndThePolicyExactly(t *testing.T) {
 	for _, definition := range []string{haAll, `{"ha-mode":"nodes","ha-params":["a","b"]}`, haTwo} {
 		m := newMachine8(t, "a", "b", "c")

@@ -64,6 +64,12 @@ func (p *Process) takeGivenBack(seq uint64, m *message.Message) {
 	if p.ready.closed {
 		return
 	}
+	// The message is from an earlier term, so a purge in this term applies to it. Its node may have sent it before it knew of that purge.
+	if p.purgedEpoch == p.epoch {
+		p.remove([]backingqueue.Range{{First: seq, Last: seq}}, ReasonPurged)
+		p.stats.discards.Purged++
+		return
+	}
 	p.attempts.markInDoubt([]backingqueue.Range{{First: seq, Last: seq}})
 	if m.Expiry != 0 && m.Expiry <= p.now {
 		e := backingqueue.Entry{Seq: seq, Delivered: true, Message: *m}

@@ -117,6 +117,8 @@ type Process struct {
 
 	calls  []pendingCall
 	purges []purgeAnswer
+	// purgedEpoch is the epoch of the last term in which this master purged the queue, or 0.
+	purgedEpoch uint64
 	// delayed counts the Flushes in a row that left calls waiting because there was more to deliver.
 	delayed int
 	// frozenBy is the node whose PrepareDelete has stopped the queue, or nil.

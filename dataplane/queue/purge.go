@@ -66,6 +66,7 @@ func (p *Process) answerPurges() {
 // purge removes the messages that are ready or wait for a retry, except those at the positions spared, and also the
 // dead letters that restores hold back. It returns how many it removed. Lost messages do not return after a purge.
 func (p *Process) purge(spared ...uint64) int {
+	p.purgedEpoch = p.epoch
 	op, err := p.b.PurgeLost()
 	p.fail("purge lost messages", err)
 	p.lastOp = max(p.lastOp, op)

@@ -59,6 +59,17 @@ func TestGivenBackMessageIsRedeliveredOrExpired(t *testing.T) {
 	}
 }
 
+func TestPurgeAppliesToMessagesThatAreBeingGivenBack(t *testing.T) {
+	r := newRig(t, queue.Options{})
+	r.called(r.atts["c"].Purge(ch(1)))
+	r.stable()
+	giver := origin.Channel{Channel: 1 | protocol.ResendMark | protocol.GiveBackMark}
+	_, err := r.atts["b"].Publish(giver, message.Message{Body: []byte("old")})
+	r.must(err)
+	r.fill("new")
+	r.wantHeld("new")
+}
+
 // recorder numbers each purge.
 type recorder struct{ purges uint64 }
 

@@ -126,8 +126,8 @@ func (o *options) set(stderr io.Writer) *flag.FlagSet {
 	fs.BoolVar(&o.chain, "chain", false, "throughput, latency: the bare chain takes its turn, too")
 	fs.Float64Var(&o.idle, "idle", 15, "seconds without a delivery after which a message counts as lost")
 	fs.StringVar(&p.Failure, "failure", measure.FailKill,
-		"failover: kill, stop or partition (SIGSTOP) of the master's node; or, for -z seconds, silent-mirror (SIGSTOP of a mirror's node) "+
-			"or broken-link (between the master's node and the clients'; needs root)")
+		"failover: kill, stop or partition (SIGSTOP) of the master's node; only-mirror (SIGKILL of the mirror's node under exactly 2); "+
+			"or, for -z seconds, silent-mirror (SIGSTOP of a mirror's node) or broken-link (between the master's node and the clients'; needs root)")
 	fs.Var(&o.victims, "victim", "failover: the role of the failing node in Warren's Raft group, a list of leader and follower")
 	fs.Var(&o.sizes, "sizes", "growth: the sizes of each curve, an ascending list (default: the curve's own)")
 	fs.Var(&o.depths, "depth", "sync: messages in the queue, a list (default 100k)")
@@ -221,7 +221,7 @@ func parse(measurement string, args []string, stderr io.Writer) (*options, error
 // Valid values of lists.
 var (
 	connects   = []string{measure.ConnectMaster, measure.ConnectOther, measure.ConnectSplit}
-	failures   = []string{measure.FailKill, measure.FailStop, measure.FailPartition, measure.FailSilentMirror, measure.FailLink}
+	failures   = []string{measure.FailKill, measure.FailStop, measure.FailPartition, measure.FailSilentMirror, measure.FailOnlyMirror, measure.FailLink}
 	victims    = []string{measure.VictimAny, measure.VictimLeader, measure.VictimFollower}
 	strategies = []string{measure.StrategyDefault, measure.StrategyOnline, measure.StrategyBlocking, measure.StrategyDelta}
 )
@@ -245,7 +245,7 @@ func (o *options) check() error {
 		{p.Queues >= 1 && p.Queues <= 1000, "--queues must be from 1 to 1000"},
 		{o.flag == "persistent" || o.flag == "transient", "-f must be persistent or transient"},
 		{slices.Contains(connects, p.Connect), "--connect must be master, other or split"},
-		{slices.Contains(failures, p.Failure), "--failure must be kill, stop, partition, silent-mirror or broken-link"},
+		{slices.Contains(failures, p.Failure), "--failure must be kill, stop, partition, silent-mirror, only-mirror or broken-link"},
 		{o.client == ownClient || p.Library == load.AMQP091, "--client must be own or amqp091"},
 		{!o.chain || (o.measurement == "throughput" || o.measurement == "latency") && p.Queues == 1 && p.Publishers == 1,
 			"--chain applies only to throughput and latency, with one queue and one producer"},

@@ -48,6 +48,7 @@ var shortSet = []string{
 	"sync --depth 10k --strategy online,blocking,delta --fill-once" + ordinary,
 	"sync --depth 300k --strategy online,blocking,delta --fill-once --no-peer" + ordinary, // minutes for each run of RabbitMQ's
 	"failover --failure partition -z 1 --no-peer" + ordinary,
+	"failover --failure only-mirror --victim follower,leader --rate 500 -z 1 --no-peer" + ordinary, // RabbitMQ confirms on one disk
 }
 
 // fullSet adds measurements that take long, and those with the benchmark's own client.

@@ -23,7 +23,7 @@ func Mirror(ctx context.Context, t Target) error {
 	if !t.Kind.hasMirrors() {
 		return nil
 	}
-	return t.Cluster.SetPolicy(ctx, policyName, `^bench\.mirrored\.`, automaticMirrors)
+	return t.Cluster.SetPolicy(ctx, policyName, mirroredQueues, automaticMirrors)
 }
 
 // Prepared is a load whose queues and clients stand ready on a target, for any number of runs.

@@ -19,6 +19,8 @@ const (
 	FailPartition = "partition"
 	// FailSilentMirror suspends the node of a mirror, which no client uses, for the duration of the measurement.
 	FailSilentMirror = "silent-mirror"
+	// FailOnlyMirror kills the node of the only mirror of a queue with two copies. No client uses that node.
+	FailOnlyMirror = "only-mirror"
 	// FailLink drops all packets between the master's node and that of the clients, for the duration of the measurement.
 	FailLink = "broken-link"
 )
@@ -55,13 +57,19 @@ func FailoverRun(ctx context.Context, t Target, p Params) (_ *Result, err error)
 		return nil, err
 	}
 	nodes, silent := len(t.Cluster.Nodes()), p.Failure == FailSilentMirror
-	if silent {
+	ofMirror := silent || p.Failure == FailOnlyMirror
+	if ofMirror {
 		if nodes < 3 {
-			return nil, fmt.Errorf("a silent mirror needs three nodes")
+			return nil, fmt.Errorf("the failure of a mirror needs three nodes")
 		}
 		home = (home + 1) % nodes
 	}
-	queues, err := prepareFrom(ctx, t, "failover", 1, home)
+	var queues []queue
+	if p.Failure == FailOnlyMirror {
+		queues, err = preparePair(ctx, t, home, (home+nodes-1)%nodes)
+	} else {
+		queues, err = prepareFrom(ctx, t, "failover", 1, home)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +81,7 @@ func FailoverRun(ctx context.Context, t Target, p Params) (_ *Result, err error)
 	queues[0].node = master
 	failing := master
 	p.Connect = ConnectOther
-	if silent {
+	if ofMirror {
 		failing, p.Connect = (master+nodes-1)%nodes, ConnectSplit
 	}
 	r := &Result{
@@ -92,7 +100,7 @@ func FailoverRun(ctx context.Context, t Target, p Params) (_ *Result, err error)
 			restore = func() error { return forgetDetour(ctx, t, master) }
 			return breakLink(ctx, t, g, p, master)
 		}
-		if restore, err = fail(ctx, t, g, f, master); err != nil {
+		if restore, err = fail(ctx, t, g, f, failing); err != nil {
 			return err
 		}
 		return g.Run(ctx, p.Duration)
@@ -235,9 +243,9 @@ func leads(ctx context.Context, t Target, which string, node int) (bool, error) 
 // ErrMoved: what was to be measured changed while it was prepared.
 var ErrMoved = errors.New("the leader has changed")
 
-// fail takes the master's node away as f.Failure says, and waits for a confirm and a delivery after that. restore brings the node back.
-func fail(ctx context.Context, t Target, g *load.Group, f *Failover, master int) (restore func() error, err error) {
-	restore = func() error { return t.Cluster.StartNode(ctx, master) }
+// fail takes a node away as f.Failure says, and waits for a confirm and a delivery after that. restore brings the node back.
+func fail(ctx context.Context, t Target, g *load.Group, f *Failover, node int) (restore func() error, err error) {
+	restore = func() error { return t.Cluster.StartNode(ctx, node) }
 	nothing := func() error { return nil }
 	mark := func(at time.Time) {
 		for _, p := range g.Publishers {
@@ -249,19 +257,19 @@ func fail(ctx context.Context, t Target, g *load.Group, f *Failover, master int)
 	}
 	var at time.Time
 	switch f.Failure {
-	case FailKill:
+	case FailKill, FailOnlyMirror:
 		// The mark may be set a moment after the kill: confirms of messages due after it take longer than that.
-		if at, err = t.Cluster.Kill(ctx, master); err == nil {
+		if at, err = t.Cluster.Kill(ctx, node); err == nil {
 			mark(at)
 		}
 	case FailStop:
 		mark(time.Now()) // the stop takes its time; the stall falls somewhere into it
-		_, err = t.Cluster.StopNode(ctx, master)
+		_, err = t.Cluster.StopNode(ctx, node)
 	case FailPartition:
-		if at, err = t.Cluster.Pause(ctx, master); err == nil {
+		if at, err = t.Cluster.Pause(ctx, node); err == nil {
 			mark(at)
 		}
-		restore = func() error { return t.Cluster.Resume(ctx, master) }
+		restore = func() error { return t.Cluster.Resume(ctx, node) }
 	default:
 		return nothing, fmt.Errorf("unknown failure %q", f.Failure)
 	}

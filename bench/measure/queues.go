@@ -18,6 +18,7 @@ const (
 	readyLimit = 60 * time.Second // for a queue's mirrors to come up
 	readyPoll  = 250 * time.Millisecond
 
+	mirroredQueues   = `^bench\.mirrored\.`
 	automaticMirrors = `{"ha-mode":"all","ha-sync-mode":"automatic"}`
 )
 
@@ -102,6 +103,27 @@ func prepareFrom(ctx context.Context, t Target, what string, n, first int) ([]qu
 		return out, nil
 	}
 	return out, awaitCopies(ctx, t, out, len(nodes)-1)
+}
+
+// preparePair declares a queue under the plain policy for two copies, with its master and its mirror on the given nodes.
+func preparePair(ctx context.Context, t Target, master, mirror int) ([]queue, error) {
+	if !t.Kind.hasMirrors() {
+		return nil, fmt.Errorf("only a mirrored queue has a single mirror: %w", peer.ErrUnsupported)
+	}
+	nodes := t.Cluster.Nodes()
+	queues := []queue{{name: fmt.Sprintf("%s%s.pair", namePrefix, t.Kind), node: master}}
+	// The first policy chooses the nodes, and the second keeps the copies where they are.
+	placed := fmt.Sprintf(`{"ha-mode":"nodes","ha-params":[%q,%q]}`, nodes[master].Name, nodes[mirror].Name)
+	if err := t.Cluster.SetPolicy(ctx, policyName, mirroredQueues, placed); err != nil {
+		return nil, err
+	}
+	if err := declare(nodes[master].URI, queues[0].name, t.Kind); err != nil {
+		return nil, err
+	}
+	if err := awaitCopies(ctx, t, queues, 1); err != nil {
+		return nil, err
+	}
+	return queues, t.Cluster.SetPolicy(ctx, policyName, mirroredQueues, `{"ha-mode":"exactly","ha-params":2}`)
 }
 
 // awaitCopies waits until each queue has so many mirrors, all synchronised.

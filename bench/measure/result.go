@@ -79,7 +79,7 @@ type Params struct {
 
 	Load string `json:"load,omitempty"` // everyday
 
-	Failure string `json:"failure,omitempty"` // failover: kill, stop, partition, silent-mirror or broken-link
+	Failure string `json:"failure,omitempty"` // failover: kill, stop, partition, silent-mirror, only-mirror or broken-link
 	Victim  string `json:"victim,omitempty"`  // failover: leader or follower of the metadata's Raft group; empty: any
 
 	Depth     int     `json:"depth,omitempty"`      // sync

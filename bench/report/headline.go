@@ -140,6 +140,8 @@ var loadRows = []row{
 	{"master suspended: time to the next confirm, ms", 0, failing(measure.FailPartition, measure.VictimAny), firstConfirm},
 	{"mirror suspended for 2 s: longest wait for a confirm, ms", 0, failing(measure.FailSilentMirror, measure.VictimFollower), longestConfirm},
 	{"… if its node led the Raft group", 0, failing(measure.FailSilentMirror, measure.VictimLeader), longestConfirm},
+	{"only mirror killed under exactly 2: longest wait for a confirm, ms", 0, failing(measure.FailOnlyMirror, measure.VictimFollower), longestConfirm},
+	{"… if its node led the Raft group", 0, failing(measure.FailOnlyMirror, measure.VictimLeader), longestConfirm},
 	{"link between two nodes broken for 12 s: longest wait for a confirm, ms", 0, failing(measure.FailLink, measure.VictimFollower), longestConfirm},
 }
 

@@ -58,7 +58,9 @@ func (o Outcome) Costs() []string {
 	}{
 		{func(f Fate) bool { return f.Homeless && f.Deleted() }, "would be deleted, since its policy allows no other node"},
 		{Fate.Deleted, "would be deleted"},
-		{func(f Fate) bool { return f.Loses }, "would lose confirmed messages"},
+		{func(f Fate) bool { return f.LosesHolder }, "would not get back the confirmed messages that are missing since a promotion"},
+		{func(f Fate) bool { return f.Loses && !f.Returns }, "would lose confirmed messages"},
+		{func(f Fate) bool { return f.Returns }, "would lack confirmed messages until a node with a complete copy is back"},
 		{Fate.Stops, "would be down"},
 		{func(f Fate) bool { return f.TooFewNodes }, "would have fewer nodes than ha-min-in-sync demands, and refuse every publish"},
 		{Fate.Refuses, "would have too few synchronised copies to confirm a publish"},

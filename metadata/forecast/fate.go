@@ -11,8 +11,12 @@ import (
 type Fate struct {
 	Before *state.Queue
 	After  *state.Queue // nil: it is deleted
-	// Loses: messages that were confirmed are gone for good.
+	// Loses: the queue continues without confirmed messages, or their last copy is destroyed.
 	Loses bool
+	// Returns: those messages are only missing until a node is back, since a complete copy survives as a holder.
+	Returns bool
+	// LosesHolder: a copy is destroyed that may have messages which the queue lacks already. It implies Loses.
+	LosesHolder bool
 	// Replicated: the queue is meant to have several copies, and the cluster has the nodes for that.
 	Replicated bool
 	// TooFewNodes: even when all nodes that remain are up, the queue has fewer copies than a confirm needs.
@@ -23,9 +27,9 @@ type Fate struct {
 	masterFailed bool // the node of its last master is down without having stopped in good order
 }
 
-func (f *Fate) conclude(after *state.Queue, nodesBefore, nodesAfter []*state.Node) {
+func (f *Fate) conclude(after *state.Queue, nodesBefore, nodesAfter []*state.Node, destroyed []string) {
 	f.After = after
-	f.Replicated = len(f.Before.Members) > 1 || f.Before.CopiesWanted(nodesBefore) > 1
+	f.Replicated = len(f.Before.Members)-len(f.Before.Holders()) > 1 || f.Before.CopiesWanted(nodesBefore) > 1
 	if mode, _, listed := f.Before.Effective.Placement(); mode == placement.ModeNodes {
 		allowed := func(n *state.Node) bool { return slices.Contains(listed, n.Name) }
 		f.Homeless = slices.ContainsFunc(nodesBefore, allowed) && !slices.ContainsFunc(nodesAfter, allowed)
@@ -37,6 +41,10 @@ func (f *Fate) conclude(after *state.Queue, nodesBefore, nodesAfter []*state.Nod
 		f.Loses = f.Before.Durable && !f.Before.Exclusive
 		return
 	}
+	f.Returns = !f.Loses && after.LastLossEpoch > f.Before.LastLossEpoch && slices.ContainsFunc(after.Holders(), func(node string) bool {
+		was, _ := f.Before.Member(node)
+		return (was.Synchronised || f.Before.Vouches(node)) && !slices.Contains(destroyed, node)
+	})
 	f.Loses = f.Loses || after.LastLossEpoch > f.Before.LastLossEpoch
 	if len(nodesAfter) < len(nodesBefore) {
 		f.TooFewNodes = Unconfirmable(after, nodesAfter) && !Unconfirmable(f.Before, nodesBefore)

@@ -174,7 +174,7 @@ func Of(c Cluster, steps ...Step) Outcome {
 	}
 	nodes := r.Nodes()
 	for i := range r.Queues {
-		r.Queues[i].conclude(r.Queue(r.Queues[i].Before.ID), c.Nodes, nodes)
+		r.Queues[i].conclude(r.Queue(r.Queues[i].Before.ID), c.Nodes, nodes, r.destroyed)
 	}
 	return r.Outcome
 }
@@ -279,7 +279,7 @@ func (r *run) destroyCopies(nodes ...string) {
 			continue
 		}
 		if slices.ContainsFunc(f.Before.Holders(), func(holder string) bool { return slices.Contains(nodes, holder) }) {
-			r.Queues[i].Loses = true
+			r.Queues[i].Loses, r.Queues[i].LosesHolder = true, true
 		}
 		if q.Status == state.QueueRunning {
 			continue // a master that runs has everything else, or its promotion has counted the loss

@@ -278,3 +278,26 @@ func TestRemovalOfAHolderLosesMessages(t *testing.T) {
 		t.Errorf("the removal harms %q", got)
 	}
 }
+
+func TestBacklogReturnsUnlessItsDiskIsLost(t *testing.T) {
+	c := cluster{brokertest.NewMetadata(t, "b", "c")}
+	c.SetPolicy("^q", `{"ha-mode":"exactly","ha-params":2}`)
+	q := c.Declare("q", a, "b")
+	m, _ := q.Member("b")
+	c.Must(&state.MirrorUnsynchronised{Queue: q.ID, Node: m.Node, Incarnation: m.Incarnation, JoinIndex: m.JoinIndex})
+	costs := func(step forecast.Step, want string) {
+		t.Helper()
+		if got := strings.Join(forecast.Of(c.outlook(), step).Costs(), "; "); !strings.Contains(got, want) {
+			t.Errorf("the costs are %q, want %q", got, want)
+		}
+	}
+	costs(forecast.Fail(a), "would lack confirmed messages until a node with a complete copy is back")
+	costs(forecast.LoseDisks(a), "would lose confirmed messages")
+	c.down(state.ReasonFailure, a)
+	costs(forecast.Remove(a), "would not get back the confirmed messages")
+
+	c.SetPolicy("^q", `{"max-length":10}`)
+	if got := names(forecast.Of(c.outlook(), forecast.Stop("b")), forecast.Fate.Harmed); got != "" {
+		t.Errorf("an absent holder makes a queue without mirrors hold up a stop: %q", got)
+	}
+}

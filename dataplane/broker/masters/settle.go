@@ -67,10 +67,14 @@ func (s spread) crowded(q *state.Queue) bool {
 	return i >= 0 && s.nodes[i].Masters > s.share
 }
 
-// unready finds an unsynchronised mirror of q on a node below its share, if the master of q is on a node above its share.
+// unready finds an unsynchronised mirror of q on a node below its share, if the master of q is on a node above its share. A temporary
+// stand-in does not count, since nothing synchronises it.
 func (s spread) unready(q *state.Queue) (mirror state.Member, found bool) {
 	for _, m := range q.Members {
-		if i := s.at(m.Node); i >= 0 && s.nodes[i].Masters < s.share && !m.Synchronised && s.crowded(q) {
+		if m.Synchronised || m.StandsInTemporarily() {
+			continue
+		}
+		if i := s.at(m.Node); i >= 0 && s.nodes[i].Masters < s.share && s.crowded(q) {
 			return m, true
 		}
 	}

@@ -170,6 +170,7 @@ func (s *spread) at(node string) int {
 }
 
 // newHome is the node without a copy of q where its master should go, and the mirror that gives its place to it; "" if it should stay.
+// A temporary member has no place to give.
 func (s spread) newHome(q *state.Queue) (from, to string) {
 	mode, _, _ := q.Effective.Placement()
 	if mode != placement.ModeExactly || q.Status != state.QueueRunning || !s.crowded(q) {
@@ -181,7 +182,7 @@ func (s spread) newHome(q *state.Queue) (from, to string) {
 			continue
 		}
 		for _, m := range q.Members {
-			if m.State == state.MemberUp && m.Node != q.Master && q.KeepsZones(m.Node, n.Node, s.zones) {
+			if m.State == state.MemberUp && m.Node != q.Master && !m.Temporary && q.KeepsZones(m.Node, n.Node, s.zones) {
 				from, to, fewest = m.Node, n.Node, n.Masters
 			}
 		}

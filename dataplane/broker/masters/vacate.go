@@ -88,12 +88,12 @@ func (m *Masters) checkSuccessors(q *state.Queue, node string, leaving []string)
 }
 
 // successor chooses the node that is to take the place of the queue's mirror on node. ok is false if the policy is not ha-mode
-// exactly, if node has no mirror in the view, if a mirror is being moved already, or if no node is free.
+// exactly, if node has no mirror in the view or only a temporary one, if a mirror is being moved already, or if no node is free.
 func (m *Masters) successor(q *state.Queue, node string, leaving []string) (to string, ok bool) {
 	mode, _, _ := q.Effective.Placement()
 	member, has := q.Member(node)
 	moving := slices.ContainsFunc(q.Members, func(m state.Member) bool { return m.Leaving })
-	if mode != placement.ModeExactly || !has || member.State != state.MemberUp || q.Master == node || moving {
+	if mode != placement.ModeExactly || !has || member.State != state.MemberUp || q.Master == node || member.Temporary || moving {
 		return "", false
 	}
 	nodes := m.nodes()

@@ -1,0 +1,18 @@
+package brokertest
+
+import "warren/metadata/state"
+
+// StandIn lets the node of a queue's only mirror fail, and has a temporary stand-in join without the backlog. It returns the record.
+func (m *Metadata) StandIn(queue uint64) *state.Queue {
+	m.t.Helper()
+	mirrors, _ := m.Queue(queue).Mirrors()
+	mirror, _ := m.Queue(queue).Member(mirrors[0])
+	m.Must(&state.NodesDown{Nodes: []state.DownNode{{Node: mirror.Node, Incarnation: mirror.Incarnation, Reason: state.ReasonFailure}}})
+	m.Must(&state.AddStandIn{Queue: queue, View: m.Queue(queue).ViewVersion})
+	for _, member := range m.Queue(queue).Members {
+		if member.Temporary {
+			m.Must(&state.MirrorReady{Queue: queue, Node: member.Node, Incarnation: member.Incarnation})
+		}
+	}
+	return m.Queue(queue)
+}

@@ -117,7 +117,7 @@ func expectTable(t *testing.T, c *cluster.Cluster, prefix string, lossy, down []
 		if cols := harness.QueueColumns(c, 3, name, "messages_lost", "messages_lost_unknown"); len(cols) != 2 || cols[0] != "20" || cols[1] != "false" {
 			t.Errorf("%s: list_queues says of the loss %q", name, cols)
 		}
-		if said := c.Ctl(2, "-q", "why", name); !strings.Contains(said, "20 messages were lost when a mirror was promoted that was not synchronised") {
+		if said := c.Ctl(2, "-q", "why", name); !strings.Contains(said, "20 messages went missing when a mirror was promoted that was not synchronised") {
 			t.Errorf("%s: why says\n%s", name, said)
 		}
 	}

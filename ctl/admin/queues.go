@@ -123,6 +123,8 @@ type PromotionPlan struct {
 	ID          uint64 `msgpack:"id"`
 	Epoch       uint64 `msgpack:"epoch"`
 	Incarnation uint64 `msgpack:"incarnation"`
+	// Returns: the messages that only other copies hold go back into the queue without an operator.
+	Returns bool `msgpack:"returns,omitempty"`
 }
 
 // Rebalancing chooses queues by regular expressions; "" is every name.
@@ -184,6 +186,10 @@ type RingInfo struct {
 	Late uint64 `msgpack:"late,omitempty" json:"late,omitempty"`
 	// Salvage is the command that publishes those again; "" if no node that answers has them.
 	Salvage string `msgpack:"salvage,omitempty" json:"-"`
+	// Owing is a clause about the nodes that give those back without an operator; "" if no node that answers does.
+	Owing string `msgpack:"owing,omitempty" json:"-"`
+	// FreeNode is the node that gets a temporary stand-in as soon as a confirm waits for a second disk; "" if there is none.
+	FreeNode string `msgpack:"free_node,omitempty" json:"-"`
 	// LossEpoch is the term that began with the last promotion that cost messages, 0: none did. Lost, LostMore and LostPositions as in
 	// info.Queue, if LossKnown: the master answered.
 	LossEpoch uint64 `msgpack:"loss_epoch" json:"loss_epoch"`
@@ -230,6 +236,12 @@ type RingMember struct {
 	Empty bool `msgpack:"empty" json:"empty,omitempty"`
 	// LeftOut says in a clause why the master has taken it out of the ring.
 	LeftOut string `msgpack:"left_out,omitempty" json:"left_out,omitempty"`
+	// Temporary: the member is a temporary stand-in, which takes new messages and no backlog.
+	Temporary bool `msgpack:"temporary,omitempty" json:"temporary,omitempty"`
+	// Holder: the copy may have confirmed messages that the queue lacks.
+	Holder bool `msgpack:"holder,omitempty" json:"holder,omitempty"`
+	// Filled: the master synchronises the member without an operator.
+	Filled bool `msgpack:"filled,omitempty" json:"-"`
 }
 
 // Successor is who would be promoted: nobody if Node is empty. Loss: it is not synchronised. Refuse: the queue would have too few
@@ -237,6 +249,8 @@ type RingMember struct {
 type Successor struct {
 	Node string `msgpack:"node" json:"node"`
 	Loss bool   `msgpack:"loss" json:"loss"`
+	// Returns: the messages that Node lacks come back with a complete copy.
+	Returns bool `msgpack:"returns,omitempty" json:"returns,omitempty"`
 
 	Refuse     bool `msgpack:"refuse" json:"refuse"`
 	Deleted    bool `msgpack:"deleted" json:"deleted"`
@@ -257,6 +271,8 @@ type AsideSet struct {
 	Bytes     int64  `msgpack:"bytes"` // of bodies
 	Published int    `msgpack:"published"`
 	Path      string `msgpack:"path"`
+	// Owed: the node gives the set back to its queue without an operator, once the feature flag warren_0_8 is enabled.
+	Owed bool `msgpack:"owed,omitempty"`
 }
 
 // Salvage says what to publish again, and where: Queue, or Exchange with RoutingKey ("": each message's own), or else the queue that

@@ -15,6 +15,7 @@ type ZoneFate struct {
 	Zone       string `msgpack:"zone" json:"zone"`
 	Master     string `msgpack:"master" json:"master"`
 	Loss       bool   `msgpack:"loss" json:"loss"`
+	Returns    bool   `msgpack:"returns,omitempty" json:"returns,omitempty"`
 	Deleted    bool   `msgpack:"deleted" json:"deleted"`
 	Refuse     bool   `msgpack:"refuse" json:"refuse"`
 	NoMajority bool   `msgpack:"no_majority" json:"no_majority"`

@@ -10,6 +10,7 @@ import (
 
 	"warren/ctl/admin"
 	"warren/ctl/localcluster"
+	"warren/dataplane/info"
 	"warren/metadata/state"
 )
 
@@ -44,5 +45,15 @@ func TestUpgradeSkipsOnlyWhatTheVersionLacks(t *testing.T) {
 		if err := lacking(r, localcluster.Node{}, "drain", admin.Errorf(admin.CodeRefused, "%s", text)); (err == nil) != skipped {
 			t.Errorf("%s: %v", text, err)
 		}
+	}
+}
+
+func TestUpgradeDoesNotWaitForAStandIn(t *testing.T) {
+	f := &fakeNode{vhosts: []string{"/"}}
+	mirrors := []info.PID{{Node: "rabbit@c"}}
+	f.queues = []info.Queue{{Name: "behind", VHost: "/", Mirrors: mirrors}, {Name: "busy", VHost: "/", Mirrors: mirrors, StandIns: []string{"rabbit@c"}}}
+	lacking, err := lackingMirrors(t.Context(), &scriptedClient{Node: f.node(), before: func(string) {}}, "rabbit@c")
+	if err != nil || len(lacking) != 1 || lacking[0].Name != "behind" {
+		t.Errorf("the upgrade waits for %v: %v", lacking, err)
 	}
 }

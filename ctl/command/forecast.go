@@ -101,12 +101,12 @@ func checkReset(ctx context.Context, c *call, node Client, joins string) error {
 	return late // without a member that answers, the reset itself is refused
 }
 
-// reportFailovers names the queues that go on from a copy that was not synchronised when a node was forgotten.
+// reportFailovers names the queues that may lack messages of a node that was forgotten.
 func (c *call) reportFailovers(lose admin.Fates, node string) {
 	for _, q := range lose.Queues {
 		if q.To != "" {
-			c.warn(fmt.Sprintf("queue '%s' in vhost '%s' goes on from its copy on %s, which may lack messages that %s had confirmed. "+
-				"If a node that is away has them, it quarantines them for 'rabbitmqctl salvage' when it returns", q.Name, q.VHost, q.To, node))
+			c.warn(fmt.Sprintf("queue '%s' in vhost '%s' continues with its copy on %s, which may lack confirmed messages that %s had. "+
+				"If another node that is away has those messages, start it; 'rabbitmqctl why' says whether the queue expects any", q.Name, q.VHost, q.To, node))
 		}
 	}
 	if more := lose.Count - len(lose.Queues); more > 0 {

@@ -115,9 +115,12 @@ func explainPlan(p admin.PromotionPlan) string {
 	if p.LastMaster == p.Node { // the record names an heir once the last master has been removed
 		example = ""
 	}
+	later := "When such a copy is back, check 'rabbitmqctl why', and 'rabbitmqctl salvage' on its node for messages that have not returned."
+	if p.Returns {
+		later = "They return by themselves when such a copy is back, and are lost if no such copy comes back."
+	}
 	return fmt.Sprintf("The copy on %s %s and was NOT synchronised when the queue went down.\n"+
-		"Messages that only other copies hold%s are lost to the queue; when such a copy\n"+
-		"comes back it is quarantined on its node's disk and not merged.\n", p.Node, held, example)
+		"Messages that only other copies hold%s will be missing from the queue.\n%s\n", p.Node, held, example, later)
 }
 
 // noQueue is the answer about a queue that does not exist.

@@ -31,10 +31,10 @@ func TestTransferWarnsOfADeletion(t *testing.T) {
 
 func TestPromoteTellsFirst(t *testing.T) {
 	s := newSession(t)
-	s.node.plan = admin.PromotionPlan{Name: "plain", Node: "rmq2@localhost", LastMaster: "rmq1@localhost", Messages: 7, ID: 5, Epoch: 2}
+	s.node.plan = admin.PromotionPlan{Name: "plain", Node: "rmq2@localhost", LastMaster: "rmq1@localhost", Messages: 7, ID: 5, Epoch: 2, Returns: true}
 	told := "The copy on rmq2@localhost holds 7 messages and was NOT synchronised when the queue went down.\n" +
-		"Messages that only other copies hold, such as that of its last master rmq1@localhost, are lost to the queue; when such a copy\n" +
-		"comes back it is quarantined on its node's disk and not merged.\n"
+		"Messages that only other copies hold, such as that of its last master rmq1@localhost, will be missing from the queue.\n" +
+		"They return by themselves when such a copy is back, and are lost if no such copy comes back.\n"
 	s.run("rabbitmqctl", "-q", "promote", "plain").want(t, exitUnavailable, told, "nothing was changed")
 	if s.node.promoted != (admin.PromotionPlan{}) {
 		t.Error("it was promoted without --yes")

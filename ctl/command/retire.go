@@ -231,6 +231,10 @@ func (r retirement) howToMirror(q info.Queue) string {
 // checkLeftovers refuses to go on while a node has quarantined messages, which do not move. They can arrive while others are moved.
 func (r retirement) checkLeftovers(ctx context.Context, there *call, node Client) error {
 	sets, err := admin.ListSalvage.All(ctx, node, admin.None{})
+	if len(sets) > 0 && sets[0].Owed {
+		return errorf(exitUnavailable, "cannot retire %s: it has yet to give quarantined messages back to their queue; this says what they wait for: %s",
+			there.node, doctor.Command("rabbitmqctl", there.node, "why", "-p", sets[0].VHost, sets[0].Queue))
+	}
 	if len(sets) > 0 {
 		return errorf(exitUnavailable, "cannot retire %s: it has quarantined messages; publish them again with: %s", there.node,
 			doctor.Command("rabbitmqctl", there.node, "salvage", sets[0].Name))

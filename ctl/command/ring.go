@@ -62,6 +62,17 @@ func window(m admin.RingMember) string {
 	return fmt.Sprintf(", window %d%% full (%d of %d bytes)", min(100, 100*m.Window/m.WindowLimit), m.Window, m.WindowLimit)
 }
 
+// purpose says, after a comma, that a member is a temporary stand-in or a holder. It is empty for other members.
+func purpose(m admin.RingMember) string {
+	switch {
+	case m.Holder:
+		return ", holder of messages that the queue may lack"
+	case m.Temporary:
+		return ", temporary stand-in"
+	}
+	return ""
+}
+
 func ringText(queue admin.Named, r admin.RingInfo) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s: %s, epoch %d, view %d\n\n", format.Escape(queue.Name), r.Status, r.Epoch, r.View)
@@ -74,7 +85,7 @@ func ringText(queue admin.Named, r admin.RingInfo) string {
 		}
 	}
 	for i, m := range inside {
-		role := "mirror"
+		role := "mirror" + purpose(m)
 		if m.Node == r.Master && r.Status == "running" {
 			role = "master"
 		}
@@ -98,7 +109,7 @@ func ringText(queue admin.Named, r admin.RingInfo) string {
 		b.WriteString(" +------+\n")
 	}
 	for _, m := range outside {
-		fmt.Fprintf(&b, "  ... %s  %s (node %s)\n", m.Node, m.State, m.NodeStatus)
+		fmt.Fprintf(&b, "  ... %s  %s (node %s)%s\n", m.Node, m.State, m.NodeStatus, purpose(m))
 	}
 	return b.String()
 }

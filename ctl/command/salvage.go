@@ -23,6 +23,7 @@ func asideColumns() []column[admin.AsideSet] {
 		fixed("set_aside", func(a a) any { return time.Unix(a.Time, 0).UTC().Format(time.RFC3339) }),
 		fixed("reason", func(a a) any { return a.Reason }),
 		fixed("path", func(a a) any { return a.Path }),
+		fixed("returns_by_itself", func(a a) any { return a.Owed }),
 	}
 }
 
@@ -33,7 +34,8 @@ func salvageCommand() command {
 		summary: "Lists quarantined messages on a node, or publishes them again",
 		usage:   "[<set>] [--vhost <vhost>] [--to-queue <queue> | --exchange <exchange> [--routing-key <key>]] [--keep] [--restart] [--allow-overflow]",
 		details: []string{
-			"<set>", "name of a set, as the command lists it without this argument",
+			"<set>", "name of a set, as the command lists it without this argument. A set with returns_by_itself needs no command: " +
+				"its node publishes it when the queue has room and the feature flag warren_0_8 is enabled",
 			"--vhost <vhost>", "virtual host to publish to; default: the vhost of the set's queue",
 			"--to-queue <queue>", "queue to publish to; default: the original queue",
 			"--exchange <exchange>", "exchange to publish to",

@@ -11,11 +11,11 @@ func TestSalvage(t *testing.T) {
 	s.run("rabbitmqctl", "-q", "salvage", "--formatter", "json").want(t, exitOK, "[]\n", "")
 	s.node.aside = []admin.AsideSet{{
 		Name: "17-queue-9", VHost: "/", Queue: "orders", ID: 9, Time: 1700000000, Reason: "why", Messages: 20, Bytes: 300, Published: 5,
-		Path: "/data/aside/17-queue-9",
+		Path: "/data/aside/17-queue-9", Owed: true,
 	}}
 	s.run("rabbitmqctl", "-q", "salvage").want(t, exitOK,
-		"set\tvhost\tqueue\tmessages\tmessage_bytes\tpublished\tset_aside\treason\tpath\n"+
-			"17-queue-9\t/\torders\t20\t300\t5\t2023-11-14T22:13:20Z\twhy\t/data/aside/17-queue-9\n", "")
+		"set\tvhost\tqueue\tmessages\tmessage_bytes\tpublished\tset_aside\treason\tpath\treturns_by_itself\n"+
+			"17-queue-9\t/\torders\t20\t300\t5\t2023-11-14T22:13:20Z\twhy\t/data/aside/17-queue-9\ttrue\n", "")
 	s.run("rabbitmqctl", "-q", "salvage", "17-queue-9").want(t, exitOK,
 		"15 messages are published to queue 'orders' in vhost '/' and confirmed; 5 were published earlier. The set is removed\n", "")
 	if want := (admin.Salvage{Set: "17-queue-9"}); s.node.salvage != want {

@@ -9,6 +9,7 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/why"
 	"warren/dataplane/info"
+	"warren/metadata/state"
 )
 
 // ChecklistFacts are the facts that only the checklist for production needs (docs/start/production.md).
@@ -124,8 +125,12 @@ func (e *examination) plainPorts() {
 	})
 }
 
-// weakMirroring goes by the queues, since a queue's keys may come from a policy and an operator policy together.
+// weakMirroring finds the queues that need further keys because the feature flag warren_0_8 is not enabled yet. It goes by the queues,
+// since a queue's keys may come from a policy and an operator policy together.
 func (e *examination) weakMirroring() {
+	if slices.Contains(e.Outlook.Features, state.FeatureRelease8) {
+		return
+	}
 	var weak subjects
 	for _, q := range e.Outlook.Queues {
 		ha := q.Effective.HA()
@@ -145,7 +150,8 @@ func (e *examination) weakMirroring() {
 	}
 	e.addAbout(weak, "mirrored queue can come to rest on one disk", "mirrored queues can come to rest on one disk", admin.Finding{
 		Kind: "weak_mirroring", Severity: admin.SeverityWarning,
-		Cause: "Without these keys, a new mirror stays incomplete until somebody synchronises it, and a master confirms even without a mirror.",
-		Cure:  "Set the policy again with both keys.",
-	}, func(s admin.Subject) string { return e.ctl("list_policies", "-p", s.VHost) })
+		Cause: "Without these keys and without the feature flag " + state.FeatureRelease8 + ", a mirror that returns empty stays " +
+			"incomplete until somebody synchronises it, and a master confirms without a mirror although another node could take one.",
+		Cure: "Finish the upgrade, and enable that flag. Until then, set the policy with both keys.",
+	}, func(admin.Subject) string { return e.ctl("list_feature_flags") })
 }

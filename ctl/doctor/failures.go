@@ -45,9 +45,9 @@ func (e *examination) failingWork() {
 	}, e.explain)
 }
 
-// doubts finds the messages that copies have brought back too late. They are no loss: most were never confirmed.
+// doubts finds the quarantined messages that their queues may lack. They are no loss, since they are on disk, and many were never confirmed.
 func (e *examination) doubts() {
-	var kept, gone subjects
+	var owed, kept, gone subjects
 	var first string
 	untold := e.nodesThat(func(n info.Node) bool { return !e.Reports[n.Name].Fine(admin.ReportQuarantine) })
 	for _, q := range e.Outlook.Queues {
@@ -55,10 +55,12 @@ func (e *examination) doubts() {
 			continue
 		}
 		detail, command := fmt.Sprintf("%d possibly confirmed", q.LateMessages()), why.SalvageCommand(q, e.Reports)
-		switch {
+		switch owing := why.Owing(q, e.Reports, e.Outlook.Features); {
 		case command != "":
 			first = cmp.Or(first, command)
 			kept.add(q.Vhost, q.Name, detail+"; "+command)
+		case owing != "":
+			owed.add(q.Vhost, q.Name, detail+"; "+owing)
 		case len(untold) > 0:
 			kept.add(q.Vhost, q.Name, detail+"; the quarantine of "+why.Listed(untold)+" is unknown")
 		default:
@@ -69,11 +71,14 @@ func (e *examination) doubts() {
 		first = Command("rabbitmqctl", untold[0], "salvage")
 	}
 	const one, many = "queue lacks messages that were possibly confirmed", "queues lack messages that were possibly confirmed"
-	const cause = "After an outage, a copy returned with messages that its queue had gone on without. " +
-		"They were never confirmed, unless another disk was set back or forgot its last writes."
+	const cause = "A copy has returned with messages that its queue had continued without, and its node has quarantined them."
+	e.addAbout(owed, one, many, admin.Finding{
+		Kind: "messages_in_doubt", Severity: admin.SeverityWarning, Cause: cause,
+		Cure: "The node gives them back by itself, so only end what it waits for. Consumers may then get some messages twice.",
+	}, e.explain)
 	e.addAbout(kept, one, many, admin.Finding{
 		Kind: "messages_in_doubt", Severity: admin.SeverityWarning, Cause: cause,
-		Cure: "They stay in quarantine for seven days. Publish them again; consumers may then get some twice.",
+		Cure: "Publish them again, unless their node is away and has yet to give them back. Consumers may then get some twice.",
 	}, func(admin.Subject) string { return first })
 	e.addAbout(gone, one, many, admin.Finding{
 		Kind: "messages_in_doubt", Severity: admin.SeverityNote, Cause: cause,

@@ -44,7 +44,9 @@ func (e *examination) absentNodes() []string {
 // lacksOnlyAbsentNodes says whether the nodes that are away account for a queue's trouble and its missing copies.
 func (e *examination) lacksOnlyAbsentNodes(q *state.Queue, missing int) bool {
 	absent := e.absentNodes()
-	behind := func(m state.Member) bool { return !m.Synchronised && !slices.Contains(absent, m.Node) }
+	behind := func(m state.Member) bool {
+		return !m.Synchronised && !m.StandsInTemporarily() && !slices.Contains(absent, m.Node)
+	}
 	away := missing > 0 || slices.ContainsFunc(q.Members, func(m state.Member) bool { return slices.Contains(absent, m.Node) })
 	return slices.Contains(absent, q.Master) || away && missing <= len(absent) && !slices.ContainsFunc(q.Members, behind)
 }

@@ -139,6 +139,10 @@ func TestChecklistForProduction(t *testing.T) {
 		{withPolicy(t, `{"ha-mode":"all","ha-sync-mode":"automatic","ha-min-in-sync":2}`), ""},
 		{withPolicy(t, `{"ha-mode":"all","ha-sync-mode":"automatic"}`), "weak_mirroring"},
 		{withPolicy(t, `{"ha-mode":"all","ha-min-in-sync":2}`), "weak_mirroring"},
+		{func(f *Facts) {
+			withPolicy(t, `{"ha-mode":"all"}`)(f)
+			f.Outlook.Features = []string{state.FeatureRelease8}
+		}, ""},
 	} {
 		f := healthy()
 		f.Checklist = &ChecklistFacts{DefaultDiskLimit: 50e6}

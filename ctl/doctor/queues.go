@@ -8,23 +8,47 @@ import (
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
 	"warren/ctl/health"
+	"warren/ctl/why"
 	"warren/dataplane/info"
 	"warren/metadata/state"
 )
 
 // queueTroubles are the queues by what is wrong with them.
-type queueTroubles struct{ down, refusing, heldUp, lost, recovered, unknown, oneDisk, short, unmirrored, noSpare subjects }
+type queueTroubles struct {
+	down, refusing, heldUp, lost, held, recovered, unknown, oneDisk, short, unmirrored, noSpare subjects
+	// absentHolders are the nodes to start, so that the queues in held get their messages back.
+	absentHolders []string
+	// needsSyncQueue: a mirror on a running node waits for an operator.
+	needsSyncQueue bool
+}
+
+// addLoss notes a queue that lacks messages. They are not gone while a holder is left.
+func (t *queueTroubles) addLoss(q *state.Queue, number string, absent []string) {
+	holders := q.Holders()
+	if len(holders) == 0 {
+		t.lost.add(q.Vhost, q.Name, number)
+		return
+	}
+	t.held.add(q.Vhost, q.Name, number+"; expected from "+why.Listed(holders))
+	for _, node := range holders {
+		if slices.Contains(absent, node) && !slices.Contains(t.absentHolders, node) {
+			t.absentHolders = append(t.absentHolders, node)
+		}
+	}
+}
 
 func (e *examination) queues() {
 	var t queueTroubles
 	several := len(e.nodesThat(func(n info.Node) bool { return !n.Witness })) > 1
-	known := e.knowledgeOfNodes()
+	known, absent := e.knowledgeOfNodes(), e.absentNodes()
 	for _, q := range e.Outlook.Queues {
 		figures := e.Figures[q.ID]
 		figures.Lost -= min(figures.Lost, max(figures.InDoubt, q.LateMessages())) // an older master does not tell them apart
 		if figures.Lost > 0 || figures.LostMore {
-			t.lost.add(q.Vhost, q.Name, lossOf(figures))
+			t.addLoss(q, lossOf(figures), absent)
 		}
+		waits := func(m state.Member) bool { return q.WaitsForSyncQueue(m) && !slices.Contains(absent, m.Node) }
+		t.needsSyncQueue = t.needsSyncQueue || q.Status == state.QueueRunning && slices.ContainsFunc(q.Members, waits)
 		if q.Recovered {
 			t.recovered.add(q.Vhost, q.Name, "an unknown number")
 		}
@@ -45,7 +69,7 @@ func (e *examination) queues() {
 		case copies < q.MinCopies():
 			add(&t.refusing, fmt.Sprintf("%d of the %d copies that a confirm needs", copies, q.MinCopies()))
 		case copies == 1 && wanted > 1:
-			add(&t.oneDisk, "on "+q.Master)
+			add(&t.oneDisk, "on "+q.Master+standIn(q))
 		case copies < wanted:
 			add(&t.short, fmt.Sprintf("%d of %d copies", copies, wanted))
 		case copies == 1 && several && q.Durable && !q.Exclusive:
@@ -56,6 +80,16 @@ func (e *examination) queues() {
 	}
 	e.reportOutages(t)
 	e.reportRisks(t)
+}
+
+// standIn names, after a semicolon, the temporary stand-in in a queue's ring. It returns "" if there is none.
+func standIn(q *state.Queue) string {
+	for _, m := range q.Members {
+		if m.State == state.MemberUp && m.StandsInTemporarily() {
+			return "; new messages also go to a temporary stand-in on " + m.Node
+		}
+	}
+	return ""
 }
 
 // knowledgeOfNodes is what the nodes that answer know of each other.
@@ -138,10 +172,12 @@ func (e *examination) reportOutages(t queueTroubles) {
 		Cause: "The master's node is paused, or two nodes with copies cannot reach each other, so publishers wait.",
 		Cure:  "Fix the findings about nodes first.",
 	}, e.explain)
+	e.reportHeld(t)
 	e.addAbout(t.lost, "queue has lost messages", "queues have lost messages", admin.Finding{
 		Kind: "messages_lost", Severity: admin.SeverityCritical,
-		Cause: "A disk was damaged, or a mirror was promoted that was not synchronised. A queue keeps this count until it is deleted.",
-		Cure:  "'rabbitmqctl salvage' on each node lists messages that can be published again. Afterwards use --ignore messages_lost.",
+		Cause: "A disk was damaged, or a mirror was promoted that was not synchronised, and no other copy has brought the messages back.",
+		Cure: "Start any node that is away, and check 'rabbitmqctl salvage' on each node. If the messages stay lost, restore a backup. " +
+			"A queue keeps this count until it is deleted, so afterwards use --ignore messages_lost.",
 	}, e.explain)
 	e.addAbout(t.recovered, "queue may lack messages since a recovery", "queues may lack messages since a recovery", admin.Finding{
 		Kind: "queues_recovered", Severity: admin.SeverityNote,
@@ -155,15 +191,32 @@ func (e *examination) reportOutages(t queueTroubles) {
 	}, e.explain)
 }
 
+// reportHeld reports the queues whose missing messages may still come back from a holder.
+func (e *examination) reportHeld(t queueTroubles) {
+	cure, command := "The master is fetching them, so nothing is to be done.", e.explain
+	if len(t.absentHolders) > 0 {
+		cure = "Start " + why.Listed(t.absentHolders) + " with the old data. The messages that are on disk there then return by themselves."
+		command = func(admin.Subject) string { return e.start(t.absentHolders...) }
+	}
+	e.addAbout(t.held, "queue waits for missing messages", "queues wait for missing messages", admin.Finding{
+		Kind: "messages_lost", Severity: admin.SeverityCritical, Cure: cure,
+		Cause: "The queue has continued from a copy that lacks confirmed messages, and another copy may still have them.",
+	}, command)
+}
+
 func (e *examination) reportRisks(t queueTroubles) {
 	fill := "Start the missing nodes. "
 	if len(e.absentNodes()) == 0 {
 		fill = "All nodes run. A mirror that was left out as slow or silent returns by itself. "
 	}
-	fill += "Under ha-sync-mode manual, a mirror is filled by 'rabbitmqctl sync_queue'."
+	if t.needsSyncQueue {
+		fill += "Under ha-sync-mode manual, a new mirror is filled by 'rabbitmqctl sync_queue'."
+	} else {
+		fill += "A mirror that was synchronised before is filled again by itself."
+	}
 	e.addAbout(t.oneDisk, "replicated queue is complete on one disk only", "replicated queues are complete on one disk only", admin.Finding{
 		Kind: "queues_one_disk", Severity: admin.SeverityWarning, Cure: fill,
-		Cause: "No mirror is synchronised, so one more fault stops the queue or costs messages.",
+		Cause: "No mirror is synchronised, so one more fault stops the queue or takes its backlog away, for good if the disk is lost.",
 	}, e.explain)
 	e.addAbout(t.short, "queue has fewer copies than it should", "queues have fewer copies than they should", admin.Finding{
 		Kind: "queues_short_of_copies", Severity: admin.SeverityWarning, Cure: fill,

@@ -116,7 +116,10 @@ func (w *writer) queue(old, now *state.Queue) {
 			w.events[len(w.events)-1].Reason = ByPolicy
 		}
 	}
-	if lost {
+	if holders := now.Holders(); lost && len(holders) > 0 {
+		add(Loss, now.Master, "queue '%s' continues from a copy on %s that was not synchronised: messages may be missing until they return from %s",
+			now.Name, now.Master, strings.Join(holders, " or "))
+	} else if lost {
 		add(Loss, now.Master, "queue '%s' continues from a copy on %s that was not synchronised: messages may be lost", now.Name, now.Master)
 	}
 	for _, m := range now.Members {

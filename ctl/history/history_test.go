@@ -3,6 +3,7 @@ package history
 import (
 	"fmt"
 	"reflect"
+	"strings"
 	"testing"
 
 	"warren/metadata/state"
@@ -142,5 +143,15 @@ func TestACopyGetsEachEventOnce(t *testing.T) {
 	}
 	if want := []int64{7, 6, 5, 2}; !reflect.DeepEqual(times, want) {
 		t.Errorf("the copy has events at %v, want %v", times, want)
+	}
+}
+
+func TestLossNamesTheHolders(t *testing.T) {
+	now := queueOf("q", "b", up("b", true), state.Member{Node: "a", State: state.MemberAway, Holder: true})
+	now.LastLossEpoch = 2
+	var w writer
+	w.queue(queueOf("q", "a", up("a", true), up("b", false)), now)
+	if text := fmt.Sprint(w.events); !strings.Contains(text, "messages may be missing until they return from a") {
+		t.Errorf("the events are %s", text)
 	}
 }

@@ -150,7 +150,7 @@ var ofChannel = []metric[info.Channel]{
 // ofMirrors are the metrics of mirrored queues, summed up.
 var ofMirrors = []metric[info.Queue]{
 	{"queue_mirrors", "queues_mirrored", "Mirrored queues whose master is on this node", func(q *info.Queue) float64 { return is(q.Mirrored) }},
-	{"queue_mirrors", "queues_at_risk", "Mirrored queues that would lose messages if this node went down now", func(q *info.Queue) float64 {
+	{"queue_mirrors", "queues_at_risk", "Mirrored queues whose backlog would be missing if this node went down now", func(q *info.Queue) float64 {
 		return is(q.Mirrored && q.State != "down" && len(q.InSync) == 0)
 	}},
 	{"queue_mirrors", "queues_short_of_copies", "Mirrored queues with fewer synchronised copies than their policies ask for", func(q *info.Queue) float64 {
@@ -168,9 +168,10 @@ var ofMirrors = []metric[info.Queue]{
 	{"queue_mirrors", "queue_mirrors_synchronised", "Mirrors that are synchronised", func(q *info.Queue) float64 { return float64(len(q.InSync)) }},
 	{"queue_mirrors", "syncs_running", "Queues that synchronise their mirrors", func(q *info.Queue) float64 { return is(q.Syncing) }},
 	{"queue_mirrors", "sync_remaining_bytes", "Backlog that synchronisations have yet to copy", func(q *info.Queue) float64 { return float64(q.SyncBytesToGo) }},
-	{"queue_mirrors", "queue_messages_lost", "Messages lost to disk faults and promotions of unsynchronised mirrors; a loss of unknown size counts at least as one",
+	{"queue_mirrors", "queue_messages_lost", "Messages that a queue lacks after disk faults and promotions of unsynchronised mirrors, until another copy brings them back; " +
+		"a loss of unknown size counts at least as one",
 		func(q *info.Queue) float64 { return max(float64(q.KnownLost()), is(q.LostMore)) }},
-	{"queue_mirrors", "queue_messages_in_doubt", "Possibly confirmed messages that a copy has brought back too late, until they are salvaged",
+	{"queue_mirrors", "queue_messages_in_doubt", "Possibly confirmed messages in quarantine, until their node has given them back or they are salvaged",
 		func(q *info.Queue) float64 { return float64(q.InDoubt) }},
 }
 

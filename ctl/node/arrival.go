@@ -58,5 +58,5 @@ func (a *arrival) awaitedCopies(context.Context, admin.None) (awaited []admin.Qu
 // owesCopy says whether a queue's master is going to fill the copy on a node without an operator's help.
 func owesCopy(q *state.Queue, node string) bool {
 	m, isMember := q.Member(node)
-	return isMember && !m.Synchronised && q.Status == state.QueueRunning && q.Effective.HA().SyncMode == "automatic"
+	return isMember && !m.Synchronised && q.Status == state.QueueRunning && q.FillsUnasked(m)
 }

@@ -44,30 +44,37 @@ func (a replicaAdmin) listCopies(_ context.Context, t admin.Named) (out []admin.
 }
 
 func (a replicaAdmin) listSynchronisations(ctx context.Context, _ admin.None) (out []admin.Synchronisation, _ error) {
-	mirrors := map[uint64][]string{}
 	var queues []*state.Queue
 	a.n.View(func(s *state.State) {
 		for _, q := range s.Queues() {
-			if q.Status != state.QueueRunning {
-				continue
-			}
-			for _, m := range q.Members {
-				if m.State == state.MemberUp && !m.Synchronised {
-					mirrors[q.ID] = append(mirrors[q.ID], m.Node)
-				}
-			}
-			if mirrors[q.ID] != nil {
+			if mirrors, _ := mirrorsBehind(q, true); len(mirrors) > 0 {
 				queues = append(queues, q)
 			}
 		}
 	})
 	d := a.describer(ctx, queues)
 	complete, err := a.n.Masters.Figures(ctx, queues, func(q *state.Queue, f info.Figures) error {
-		out = append(out, admin.Synchronisation{Queue: d.queueInfo(q, f), Mirrors: mirrors[q.ID], Manual: q.Effective.HA().SyncMode != "automatic"})
+		if mirrors, manual := mirrorsBehind(q, f.Syncing); len(mirrors) > 0 {
+			out = append(out, admin.Synchronisation{Queue: d.queueInfo(q, f), Mirrors: mirrors, Manual: manual})
+		}
 		return nil
 	})
 	if err == nil && !complete {
 		err = admin.Errorf(admin.CodeTimeout, "some queues did not answer")
 	}
 	return out, err
+}
+
+// mirrorsBehind returns the unsynchronised mirrors in the ring of a running queue, and whether any of them waits for sync_queue. Temporary
+// stand-ins count only during a synchronisation, since an operator may have asked for it.
+func mirrorsBehind(q *state.Queue, syncing bool) (nodes []string, manual bool) {
+	if q.Status != state.QueueRunning {
+		return nil, false
+	}
+	for _, m := range q.Members {
+		if m.State == state.MemberUp && !m.Synchronised && (syncing || !m.StandsInTemporarily()) {
+			nodes, manual = append(nodes, m.Node), manual || q.WaitsForSyncQueue(m)
+		}
+	}
+	return nodes, manual
 }

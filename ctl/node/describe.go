@@ -71,6 +71,11 @@ func (d *describer) queueInfo(q *state.Queue, f info.Figures) info.Queue {
 	for _, node := range synchronised {
 		out.InSync = append(out.InSync, pid(node))
 	}
+	for _, m := range q.Members {
+		if m.StandsInTemporarily() {
+			out.StandIns = append(out.StandIns, m.Node)
+		}
+	}
 	markUnknown(&out, d.knowledge)
 	if out.State != admin.StateUnknown && health.HeldUp(q, d.masters) != "" {
 		out.Confirms = info.ConfirmsWaiting

@@ -121,8 +121,11 @@ func stopOutcome(o forecast.Outcome, gone []string) admin.StopOutcome {
 
 // lossesOfReplicated says which messages would be lost although their queues are meant to have several copies,
 // and although no policy accepts that. A queue counts even if earlier removals have left it nodes for one copy only.
+// No policy accepts the loss of a holder.
 func lossesOfReplicated(o forecast.Outcome) []string {
-	unaccepted := func(f forecast.Fate) bool { return (f.Replicated || f.Before.Mirrored()) && f.Loses && !f.FailsOver() }
+	unaccepted := func(f forecast.Fate) bool {
+		return f.LosesHolder || (f.Replicated || f.Before.Mirrored()) && f.Loses && !f.FailsOver()
+	}
 	return forecast.Outcome{Queues: o.Where(unaccepted)}.Costs()
 }
 

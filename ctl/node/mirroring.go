@@ -49,9 +49,11 @@ func (a replicaAdmin) planPromotion(ctx context.Context, t admin.QueueOnNode) (a
 		return admin.PromotionPlan{}, err
 	}
 	p, err := a.n.Masters.PlanPromotion(ctx, q, t.Node)
+	var flagged bool
+	a.n.View(func(s *state.State) { flagged = s.FeatureEnabled(state.FeatureRelease8) })
 	return admin.PromotionPlan{
 		VHost: t.VHost, Name: t.Name, Node: p.Node, LastMaster: p.LastMaster, Vouched: p.Vouched, Messages: p.Messages,
-		ID: p.Queue, Epoch: p.Epoch, Incarnation: p.Incarnation,
+		ID: p.Queue, Epoch: p.Epoch, Incarnation: p.Incarnation, Returns: flagged && q.KeepsHolders(),
 	}, byHand(err)
 }
 

@@ -75,10 +75,14 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.Named) (admin.RingInfo, 
 	a.addForecasts(ctx, &ring, q)
 	marks := a.n.Masters.Watermarks(ctx, q)
 	a.n.View(func(s *state.State) {
+		if s.FeatureEnabled(state.FeatureRelease8) && q.ConfirmsOnTwoDisks() {
+			ring.FreeNode, _ = s.FreeNode(q)
+		}
 		for _, m := range q.Members {
 			m = memberAsKnown(m, knowledge)
 			out := admin.RingMember{
 				Node: m.Node, NodeStatus: "unknown", State: m.State.String(), Synchronised: m.Synchronised, Age: m.JoinIndex, Replaces: m.Replaces,
+				Temporary: m.StandsInTemporarily(), Holder: m.Holder, Filled: q.FillsUnasked(m),
 			}
 			if n, ok := s.Node(m.Node); ok {
 				out.NodeStatus, out.Zone = a.statusOf(n, knowledge), n.Zone
@@ -102,6 +106,7 @@ func (a replicaAdmin) addTroubles(ctx context.Context, ring *admin.RingInfo, q *
 	}
 	vitals := why.VitalsOf(f.Reports)
 	ring.Backlog, ring.Troubles, ring.Salvage = f.Backlogs[q.ID], why.Troubles(q, figures[q.ID], vitals, a.n.Now()), why.SalvageCommand(q, f.Reports)
+	ring.Owing = why.Owing(q, f.Reports, f.Outlook.Features)
 	marked, err := a.markQueues(ctx, f)
 	if err != nil {
 		return nil, err
@@ -151,18 +156,18 @@ func (a replicaAdmin) addForecasts(ctx context.Context, ring *admin.RingInfo, q 
 	for _, zone := range zones {
 		s := successor(q, forecast.Of(outlook, forecast.Fail(outlook.Zone(zone)...)))
 		ring.Zones = append(ring.Zones, admin.ZoneFate{
-			Zone: zone, Master: s.Node, Loss: s.Loss, Deleted: s.Deleted, Refuse: s.Refuse, NoMajority: s.NoMajority,
+			Zone: zone, Master: s.Node, Loss: s.Loss, Returns: s.Returns, Deleted: s.Deleted, Refuse: s.Refuse, NoMajority: s.NoMajority,
 		})
 	}
 }
 
 // successor is what an outcome says of its only queue.
 func successor(q *state.Queue, o forecast.Outcome) admin.Successor {
-	after := q
+	after, returns := q, false
 	if len(o.Queues) > 0 {
-		after = o.Queues[0].After
+		after, returns = o.Queues[0].After, o.Queues[0].Returns
 	}
-	s := admin.Successor{NoMajority: o.NoMajority, NoService: o.NoService, Deleted: after == nil}
+	s := admin.Successor{Returns: returns, NoMajority: o.NoMajority, NoService: o.NoService, Deleted: after == nil}
 	if after != nil && after.Status == state.QueueRunning {
 		s.Node, s.Loss, s.Refuse = after.Master, after.LastLossEpoch > q.LastLossEpoch, !after.HasMinCopies()
 	}

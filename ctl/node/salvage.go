@@ -14,7 +14,7 @@ func (a replicaAdmin) listSalvage(context.Context, admin.None) (out []admin.Asid
 	for _, s := range sets {
 		set := admin.AsideSet{
 			Name: s.Name, VHost: s.VHost, Queue: s.Label.Name, ID: uint64(s.Queue), Time: s.When.Unix(), Reason: s.Why,
-			Messages: s.Messages, Bytes: s.Bytes, Published: s.Published, Path: s.Path,
+			Messages: s.Messages, Bytes: s.Bytes, Published: s.Published, Path: s.Path, Owed: a.n.Salvage.GoesBack(&s),
 		}
 		if !s.Noted {
 			set.Reason = "not recorded; the queue may still have these messages"

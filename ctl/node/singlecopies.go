@@ -71,10 +71,10 @@ func waitsForSyncQueue(q *state.Queue) bool {
 		if m.Node == q.Master {
 			continue
 		}
-		if m.Synchronised || m.Filled { // a copy that was once synchronised is filled again without an operator
+		if m.Synchronised || q.FillsUnasked(m) {
 			return false
 		}
-		hasMirror = true
+		hasMirror = hasMirror || q.WaitsForSyncQueue(m)
 	}
 	if q.Status == state.QueueDown { // the queue may get its mirrors only when it returns
 		return len(q.LastSynchronised) < 2

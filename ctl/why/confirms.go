@@ -41,8 +41,11 @@ func confirms(r admin.RingInfo) []Reason {
 	case synchronised < r.MinCopies:
 		return []Reason{{Kind: Bad, Text: fmt.Sprintf("Publishes are refused: ha-min-in-sync demands %d synchronised copies, and the queue has %d.",
 			r.MinCopies, synchronised)}}
+	case inRing == 1 && r.FreeNode != "":
+		return []Reason{{Kind: OK, Text: fmt.Sprintf("The next persistent message gets a second disk before its confirm: %s takes a temporary stand-in.",
+			r.FreeNode)}}
 	case inRing == 1 && r.Voters == 0 && (len(r.Members) > 1 || r.Count > 1):
-		return []Reason{{Kind: Warn, Text: fmt.Sprintf("A confirm rests on one disk, that of %s. To refuse publishes instead, set ha-min-in-sync to 2 in %s.",
+		return []Reason{{Kind: Warn, Text: fmt.Sprintf("A confirm rests on one disk, that of %s, until a mirror joins. To refuse publishes instead, set ha-min-in-sync to 2 in %s.",
 			r.Master, policyPhrase(r, "a policy", "policy '%s'"))}}
 	}
 	return nil

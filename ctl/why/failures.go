@@ -113,13 +113,37 @@ func since(r info.Run, now time.Time) string {
 	return text
 }
 
-// SalvageCommand publishes the messages of a queue that are in doubt; "" if no report has them. Several copies may
+// inDoubt reports whether a set has messages that count as in doubt for the queue.
+func inDoubt(q *state.Queue, set admin.AsideSet) bool {
+	return set.Reason != mirror.WhyUnconfirmed && set.ID == q.ID && set.VHost == q.Vhost && set.Queue == q.Name
+}
+
+// Owing says which nodes give the messages in doubt back to a queue without an operator, and what they wait for. It returns "" if no
+// report has such messages. features are the enabled feature flags.
+func Owing(q *state.Queue, reports map[string]admin.NodeReport, features []string) string {
+	var nodes []string
+	for _, node := range slices.Sorted(maps.Keys(reports)) {
+		if slices.ContainsFunc(reports[node].Quarantine, func(set admin.AsideSet) bool { return set.Owed && inDoubt(q, set) }) {
+			nodes = append(nodes, node)
+		}
+	}
+	if len(nodes) == 0 {
+		return ""
+	}
+	when := "as soon as the queue runs and has room, and no alarm is on"
+	if !slices.Contains(features, state.FeatureRelease8) {
+		when = "once the feature flag " + state.FeatureRelease8 + " is enabled"
+	}
+	return "they return from " + Listed(nodes) + " by themselves " + when
+}
+
+// SalvageCommand publishes those messages in doubt of a queue that need an operator; "" if no report has any. Several copies may
 // have the same end, so it takes the longest.
 func SalvageCommand(q *state.Queue, reports map[string]admin.NodeReport) (command string) {
 	most := 0
 	for _, node := range slices.Sorted(maps.Keys(reports)) {
 		for _, set := range reports[node].Quarantine {
-			if set.Reason != mirror.WhyUnconfirmed && set.ID == q.ID && set.VHost == q.Vhost && set.Queue == q.Name && set.Messages > most {
+			if !set.Owed && inDoubt(q, set) && set.Messages > most {
 				most, command = set.Messages, "rabbitmqctl -n "+Quote(node)+" salvage "+Quote(set.Name)
 			}
 		}
@@ -127,9 +151,13 @@ func SalvageCommand(q *state.Queue, reports map[string]admin.NodeReport) (comman
 	return command
 }
 
-// doubt tells of messages that have returned too late.
+// doubt tells of quarantined messages that the queue may lack.
 func doubt(r admin.RingInfo) Reason {
-	text := fmt.Sprintf("After an outage, a copy returned late with %s that the queue lacks, possibly confirmed.", counted(r.Late, "message"))
+	text := fmt.Sprintf("A copy has returned with %s that the queue lacks, possibly confirmed", counted(r.Late, "message"))
+	if r.Salvage == "" && r.Owing != "" {
+		return Reason{Kind: Warn, Text: text + "; " + r.Owing + "."}
+	}
+	text += "."
 	if r.Salvage == "" {
 		return Reason{Kind: Warn, Text: text + " 'rabbitmqctl salvage' on its node lists what is still in quarantine."}
 	}

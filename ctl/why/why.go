@@ -57,7 +57,7 @@ func Explain(queue admin.Named, r admin.RingInfo) []Reason {
 		if m.State != "up" || !m.Synchronised {
 			reason.Kind = Warn
 		}
-		if m.State == "up" && !m.Synchronised && !Compared(m) && !behind && r.Status == "running" {
+		if m.State == "up" && !m.Synchronised && !m.Temporary && !m.Holder && !Compared(m) && !behind && r.Status == "running" {
 			reason.Cure, behind = &Cure{Synchronise, ctl("sync_queue", queue)}, true
 		}
 		all = append(all, reason)
@@ -71,7 +71,7 @@ func Explain(queue admin.Named, r admin.RingInfo) []Reason {
 		if r.LossKnown && r.Lost == 0 && !r.LostMore {
 			kind = OK
 		}
-		all = append(all, Reason{Kind: kind, Text: lossPhrase(r)})
+		all = append(all, Reason{Kind: kind, Text: lossPhrase(r) + returnPhrase(r)})
 	}
 	if r.Recovered {
 		all = append(all, Reason{Kind: Warn, Text: "The cluster was recovered: what only the lost nodes had confirmed is missing."})
@@ -169,17 +169,46 @@ func lossPhrase(r admin.RingInfo) string {
 	if r.LostPositions != "" {
 		positions = " They stood at positions " + r.LostPositions + "."
 	}
+	verb := "were lost "
+	if awaitsHolders(r) {
+		verb = "went missing "
+	}
 	switch {
 	case r.LossEpoch == 0 && r.Lost == 0:
 		return "Messages may have been lost: a file was damaged, and it is not known what it held."
 	case !r.LossKnown || r.LostMore && r.Lost == 0:
-		return "Messages were lost " + when + "; their number is unknown."
+		return "Messages " + verb + when + "; their number is unknown."
 	case r.LostMore:
-		return fmt.Sprintf("At least %d messages were lost %s.%s", r.Lost, when, positions)
+		return fmt.Sprintf("At least %d messages %s.%s", r.Lost, verb+when, positions)
 	case r.Lost == 0:
 		return "No message is known to have been lost " + when + "."
 	}
-	return fmt.Sprintf("%d messages were lost %s.%s", r.Lost, when, positions)
+	return fmt.Sprintf("%d messages %s.%s", r.Lost, verb+when, positions)
+}
+
+// awaitsHolders reports whether the queue lacks messages, or may, and a holder can still bring them back.
+func awaitsHolders(r admin.RingInfo) bool {
+	lacks := !r.LossKnown || r.Lost > 0 || r.LostMore
+	return lacks && slices.ContainsFunc(r.Members, func(m admin.RingMember) bool { return m.Holder })
+}
+
+// returnPhrase is a sentence, with a space before it, on how the missing messages come back. It is "" if no holder is left.
+func returnPhrase(r admin.RingInfo) string {
+	if !awaitsHolders(r) {
+		return ""
+	}
+	var absent, present []string
+	for _, m := range r.Members {
+		if m.Holder && m.State == "away" {
+			absent = append(absent, m.Node)
+		} else if m.Holder {
+			present = append(present, m.Node)
+		}
+	}
+	if len(absent) > 0 {
+		return " Start " + Listed(absent) + ": the messages that are on disk there then return by themselves."
+	}
+	return " The master is fetching those that are on " + Listed(present) + "."
 }
 
 func policyPhrase(r admin.RingInfo, none, some string) string {
@@ -194,7 +223,12 @@ func memberPhrase(r admin.RingInfo, m admin.RingMember) string {
 	if m.Replaces != "" {
 		stands = "; it stands in for " + m.Replaces
 	}
+	if m.Holder {
+		stands += "; it is a holder: its copy may have confirmed messages that the queue lacks, and stays until the master has fetched them"
+	}
 	switch {
+	case m.Temporary:
+		return standInPhrase(m)
 	case m.State == "away":
 		if r.Mode == "exactly" && !slices.ContainsFunc(r.Members, func(o admin.RingMember) bool { return o.Replaces == m.Node }) {
 			stands += "; after warren.mirror_replacement_delay a node without a copy takes its place, if there is one"
@@ -216,10 +250,27 @@ func memberPhrase(r admin.RingInfo, m admin.RingMember) string {
 		return "is a mirror that is being compared with the master" + stands
 	}
 	cause := ""
-	if r.ByHand {
+	switch {
+	case m.Filled:
+		cause = "; the master copies them without being asked"
+	case r.ByHand:
 		cause = "; they are copied when someone asks for it, because ha-sync-mode is manual"
 	}
 	return "is a mirror that is not synchronised: it lacks" + Lacks(m, " %s") + " messages from before it joined" + stands + cause
+}
+
+// standInPhrase describes a temporary stand-in.
+func standInPhrase(m admin.RingMember) string {
+	const leaves = "; it leaves when the other mirrors are synchronised"
+	switch {
+	case m.State == "away":
+		return "is a temporary stand-in, but is away: the node is " + m.NodeStatus + leaves
+	case m.State == "joining":
+		return "is a temporary stand-in outside the ring" + leaves
+	case m.Synchronised:
+		return "is a temporary stand-in that has all messages" + leaves
+	}
+	return "is a temporary stand-in: it gives new messages a second disk, and gets no older ones" + leaves
 }
 
 // Compared tells whether a mirror that is not synchronised lacks nothing that is known: the master is still comparing what both have.
@@ -249,7 +300,7 @@ func successorPhrase(r admin.RingInfo, s admin.Successor, key string) string {
 		return "nobody is promoted, and the queue is down until a node that held everything is back (no synchronised mirror, and " + key +
 			" does not allow another)"
 	case s.Loss:
-		return s.Node + ", the oldest mirror, is promoted though it is not synchronised, and the messages that it lacks are lost (" + key + " is always)"
+		return s.Node + ", the oldest mirror, is promoted though it is not synchronised, and " + lackPhrase(s.Returns) + " (" + key + " is always)"
 	}
 	promoted := s.Node + ", the oldest synchronised mirror, is promoted; nothing confirmed is lost"
 	switch {
@@ -259,6 +310,14 @@ func successorPhrase(r admin.RingInfo, s admin.Successor, key string) string {
 		return promoted + ", but too few synchronised copies are left to confirm a publish"
 	}
 	return promoted
+}
+
+// lackPhrase says what becomes of the messages that a promoted mirror lacks.
+func lackPhrase(returns bool) string {
+	if returns {
+		return "the messages that it lacks are missing until a complete copy is back"
+	}
+	return "the messages that it lacks are lost"
 }
 
 // ctl is a call of rabbitmqctl about a queue or another thing in a virtual host.

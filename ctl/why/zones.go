@@ -34,7 +34,7 @@ func zonePhrase(r admin.RingInfo, f admin.ZoneFate) (kind, text string) {
 	case f.Master == "":
 		return Warn, "the queue is down until the zone is back"
 	case f.Loss:
-		return Warn, f.Master + " is promoted though it is not synchronised, and the messages that it lacks are lost"
+		return Warn, f.Master + " is promoted though it is not synchronised, and " + lackPhrase(f.Returns)
 	case f.Refuse:
 		return Warn, "the queue has too few copies to confirm publishes until the zone is back or its copies are replaced"
 	case f.Master == r.Master:

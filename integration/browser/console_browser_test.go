@@ -385,7 +385,7 @@ func consoleTakesNodeOut(t *testing.T, c *cluster.Cluster, b *browser) {
 	b.t = t
 	b.open("copies")
 	b.click("What if rabbit2@localhost stops?")
-	b.sees("1 queue would lose messages. The mirror that takes over is not synchronised. audit.log")
+	b.sees("1 queue would lack messages. The mirror that takes over is not synchronised. A durable queue gets them back when a complete copy returns. audit.log")
 
 	b.click("audit.log")
 	b.sees("is a mirror that is not synchronised: it lacks 5000 messages", "rabbitmqctl sync_queue audit.log")

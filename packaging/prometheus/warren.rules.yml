@@ -135,15 +135,15 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Messages were lost on {{ $labels.instance }}, or may be, with a disk or when a mirror that was not synchronised became master
-          todo: '"rabbitmqctl list_queues name messages_lost messages_lost_unknown" names the queues; "warren ctl salvage" on the old master finds what it had set aside.'
+          todo: '"rabbitmqctl list_queues name messages_lost messages_lost_unknown" names the queues. Start the old master''s node, and the messages on its disk return by themselves; "warren doctor" names it.'
           runbook_url: docs/troubleshooting.md#messages_lost
       - alert: WarrenQueuesAtRisk
         expr: warren_queues_at_risk > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} mirrored queues would lose messages if {{ $labels.instance }} went down now"
-          todo: Do not stop this node. Start the nodes of the mirrors, or have them synchronised with "rabbitmqctl sync_queue QUEUE".
+          summary: "{{ $value }} mirrored queues would lack their backlog if {{ $labels.instance }} went down now"
+          todo: Do not stop this node. Start the nodes of the mirrors, or have new mirrors synchronised with "rabbitmqctl sync_queue QUEUE".
           runbook_url: docs/troubleshooting.md#queues_one_disk
       - alert: WarrenConfirmsOnOneDisk
         expr: warren_queues_on_one_disk > 0
@@ -151,7 +151,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} mirrored queues confirm messages that only the disk of {{ $labels.instance }} has"
-          todo: Start the nodes of the mirrors. To refuse publishes in this state, set ha-min-in-sync to 2 in the queues' policy.
+          todo: Start the nodes of the mirrors, which then copy those messages by themselves.
           runbook_url: docs/troubleshooting.md#queues_one_disk
       - alert: WarrenQueuesNotConfirming
         expr: warren_queues_not_confirming > 0
@@ -169,7 +169,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} queues of {{ $labels.rabbitmq_cluster }} have fewer synchronised copies than their policies ask for, and nothing is being copied"
-          todo: Start the nodes that are down. "rabbitmqctl sync_queue QUEUE" copies what mirrors lack; ha-sync-mode automatic does it always.
+          todo: Start the nodes that are down. Their mirrors are filled again by themselves, but a new mirror waits for "rabbitmqctl sync_queue QUEUE".
           runbook_url: docs/troubleshooting.md#queues_short_of_copies
       - alert: WarrenSlowMirror
         expr: warren_mirror_window_ratio > 0.8
@@ -269,7 +269,7 @@ groups:
           todo: Run "rabbitmqctl why QUEUE", which names the exchange or queue that is missing.
           runbook_url: docs/troubleshooting.md#dead_letters_dropped
 
-      # The count stays when the quarantine ends after seven days, but nothing can be done about it then.
+      # The count stays for good if a quarantined set was deleted, so the alert ends after seven days. "warren doctor" goes on reporting it.
       - alert: WarrenMessagesInDoubt
         expr: >-
           warren_queue_messages_in_doubt > 0
@@ -278,7 +278,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Queues on {{ $labels.instance }} lack {{ $value }} messages that were possibly confirmed, and are in quarantine"
-          todo: Run "warren doctor", which has the command that publishes them again.
+          todo: Run "warren doctor", which says what their node waits for before it gives them back, or has the command that publishes them.
           runbook_url: docs/troubleshooting.md#messages_in_doubt
 
       - alert: WarrenMastersLopsided

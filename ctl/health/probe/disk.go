@@ -134,13 +134,14 @@ func withoutPaths(err error) string {
 	return "a write has failed"
 }
 
-// quarantine lists the sets of messages that a queue went on without after an outage, and those of deleted queues.
+// quarantine lists the sets of messages that a queue has continued without, and those of deleted queues.
 func (p *Prober) quarantine(context.Context, admin.None) (all []admin.AsideSet, _ error) {
 	sets, err := p.n.Salvage.Sets()
 	for _, s := range sets {
-		if s.Why == mirror.WhyLate || s.Why == mirror.WhyUnconfirmed || s.Why == mirror.WhyDeleted {
+		if s.Owed != nil || s.Why == mirror.WhyLate || s.Why == mirror.WhyUnconfirmed || s.Why == mirror.WhyDeleted {
 			all = append(all, admin.AsideSet{
 				Name: s.Name, VHost: s.VHost, Queue: s.Label.Name, ID: uint64(s.Queue), Messages: s.Messages, Bytes: s.Bytes, Reason: s.Why,
+				Owed: p.n.Salvage.GoesBack(&s),
 			})
 		}
 	}

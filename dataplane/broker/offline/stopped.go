@@ -140,7 +140,8 @@ func (s *Stopped) Reset(ctx context.Context, force bool) error {
 
 func (s *Stopped) wipe() error {
 	if path, kept := s.data.Quarantine(); kept {
-		s.cfg.Log.Warn("quarantined messages stay on this node until their seven days are over; 'rabbitmqctl salvage' lists them", "path", path)
+		s.cfg.Log.Warn("quarantined messages stay on this node, and are deleted seven days after their quarantine began unless their queue exists; "+
+			"'rabbitmqctl salvage' lists them", "path", path)
 	}
 	return s.data.Wipe()
 }

@@ -65,6 +65,17 @@ func (s *Salvager) expires(set *store.AsideSet) bool {
 	return !exists || set.Why == mirror.WhyUnconfirmed || set.Why == mirror.WhyIncomparable
 }
 
+// GoesBack reports whether the node gives a set back without an operator, now or as soon as the feature flag is enabled.
+func (s *Salvager) GoesBack(set *store.AsideSet) bool {
+	q, exists := s.queueOf(set)
+	if set.Owed == nil || !exists {
+		return false
+	}
+	// An operator may have published the whole set to its queue, and kept it.
+	finished := set.Target == queueTarget(set.Label.Name, set.VHost) && set.Published >= set.Messages
+	return q.Type != state.Stream && !q.IsTable() && !finished
+}
+
 // giveAllBack makes one attempt for each owed set, and reports whether any set is left that needs another.
 func (s *Salvager) giveAllBack(ctx context.Context) (again bool) {
 	sets, err := s.Sets()
@@ -98,9 +109,7 @@ func (s *Salvager) giveBack(ctx context.Context, set *store.AsideSet) error {
 			return err
 		}
 	}
-	// An operator may have published the whole set to its queue, and kept it.
-	finished := set.Target == queueTarget(set.Label.Name, set.VHost) && set.Published >= set.Messages
-	if !up.GivesBack || q.Type == state.Stream || q.IsTable() || finished || s.damaged[set.Name] {
+	if !up.GivesBack || !s.GoesBack(set) || s.damaged[set.Name] {
 		return nil
 	}
 	if err := s.awaitQueue(ctx, q); err != nil {

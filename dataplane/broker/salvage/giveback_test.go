@@ -134,3 +134,18 @@ func TestOnlySetsThatNoQueueNeedsExpire(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyOwedSetsOfExistingQueuesGoBack(t *testing.T) {
+	brokertest.Run(t, func(t *testing.T) {
+		r := newRig(t)
+		id := r.declare("orders")
+		r.owe(id, 1, 2)
+		sets, err := r.Sets()
+		r.must(err)
+		owed, older, orphan := sets[0], sets[0], sets[0]
+		older.Owed, orphan.Queue = nil, owed.Queue+100
+		if got := []bool{r.GoesBack(&owed), r.GoesBack(&older), r.GoesBack(&orphan)}; !slices.Equal(got, []bool{true, false, false}) {
+			t.Errorf("an owed set, one of an older release, and one without a queue go back: %v", got)
+		}
+	})
+}

@@ -14,7 +14,9 @@ export const roleOf = (ring, m) =>
 
 function words(ring, m) {
   if (m.state === 'joining') return ['about to join'];
-  if (m.state !== 'up') return [`node ${m.node_status}`];
+  if (m.state !== 'up') return [`node ${m.node_status}`, m.holder ? 'may hold messages' : ''];
+  if (m.holder) return ['returns messages'];
+  if (m.temporary) return ['temporary stand-in', m.synchronised ? 'in step' : 'new messages only'];
   const role = roleOf(ring, m);
   const first = { master: 'master', mirror: 'in step', behind: 'not synchronised' }[role];
   if (role === 'behind') return [first, m.missing > 0 ? `lacks ${m.more ? 'at least ' : ''}${count(m.missing)}` : ''];

@@ -19,7 +19,7 @@ const roleOf = (queue, place) => {
 
 const risks = [
   ['ok', 'safe', 'Two synchronised mirrors or more'], ['ok', 'one spare', 'One synchronised mirror: one node may fail'],
-  ['bad', 'none', 'No synchronised mirror: without its master’s node the queue stops, or loses messages'],
+  ['bad', 'none', 'No synchronised mirror: without its master’s node the queue stops, or lacks messages'],
 ];
 
 const rests = (n) => n.status === 'draining';
@@ -40,7 +40,7 @@ class Copies extends ListView {
   more = ({ query }) => ({ ...narrowed(), ...(query.sort === 'messages' && { sort_reverse: query.down !== 'true' }) }); // the API's order begins with the longest
   actions = () => api.may(this.where.user, 'administrator') && button('Spread the masters', spread);
 
-  about = () => 'Where the queues are, those at risk first. Choose a node to see which queues would stop or lose messages without it.';
+  about = () => 'Where the queues are, those at risk first. Choose a node to see which queues would stop or lack messages without it.';
   nothing = () => empty('There are no queues yet', 'Each queue has a row here, and each node a column. You see only the virtual hosts in which you have permissions.');
 
   // Without a node or a zone: what would become of the queues.
@@ -97,5 +97,5 @@ customElements.define('view-copies', Copies);
 function fateWords(fate, names, brief = false) {
   if (!fate) return h('span', { class: 'zero' }, 'stays');
   const where = fate.to && shortNode(fate.to, names);
-  return { move: () => badge('ok', where ? `${brief ? '' : 'moves '}to ${where}` : 'moves'), lose: () => badge('bad', brief ? 'loses' : 'loses messages'), stop: () => badge('warn', 'stops'), delete: () => badge('bad', 'is deleted') }[fate.kind]();
+  return { move: () => badge('ok', where ? `${brief ? '' : 'moves '}to ${where}` : 'moves'), lose: () => badge('bad', brief ? 'lacks' : 'lacks messages'), stop: () => badge('warn', 'stops'), delete: () => badge('bad', 'is deleted') }[fate.kind]();
 }

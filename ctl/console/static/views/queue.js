@@ -110,7 +110,7 @@ class Queue extends View {
   promote(q, at) {
     dialog({
       title: `Go on from a mirror of ${q.name}?`, action: 'Promote it', danger: true, done: 'The queue runs again',
-      text: 'The copy that loses least becomes the master. If the node that had the master may still come back with its disk, wait for it instead.',
+      text: 'The copy that loses least becomes the master. If the node that had the master may still come back with its disk, wait for it instead: until then, the messages that only that node has would be missing.',
       fields: () => check('Do it even if messages are lost', 'accept'), commandOf: ({ accept }) => ctl('promote', q.vhost, q.name) + (accept ? ' --yes' : ''),
       run: async ({ accept }) => { await api.post(at + '/actions', { action: 'promote', accept_loss: accept === 'on' }); this.refresh(); },
     });
@@ -164,7 +164,7 @@ function syncing(q, cancel) {
 
 const past = (events) => events && panel(null, {}, events.length > 0 ? eventList(events) : empty('Nothing happened to this queue', 'Its master has not moved, and no mirror came or went, as far back as the nodes remember.'));
 
-function about(view, { queue: q, at }) {
+function about(view, { queue: q, ring, at }) {
   const yes = (b) => (b ? 'yes' : 'no');
   const json = (o) => Object.keys(o).length > 0 && h('code', {}, JSON.stringify(o));
   const protect = (on) => () => view.act(() => (on ? api.post : api.remove)(at + '/deletion/protection', on ? {} : undefined), on ? 'Nobody can delete the queue now' : 'The queue can be deleted');
@@ -177,6 +177,6 @@ function about(view, { queue: q, at }) {
     ['Bodies', q.warren_figures_known && `${bytes(q.message_bytes)}, of which ${bytes(q.message_bytes_ram)} in memory`], ['Persistent', q.warren_figures_known && plural('message', q.messages_persistent)],
     ['Memory', q.warren_figures_known && bytes(q.memory)], ['Idle since', q.idle_since && new Date(q.idle_since).toLocaleString('en-GB')],
     ['In doubt', q.messages_in_doubt > 0 && `${plural('message', q.messages_in_doubt)}, possibly confirmed`],
-    ['Lost', (q.messages_lost > 0 || q.messages_lost_unknown) && `${q.messages_lost_unknown ? 'at least ' : ''}${count(q.messages_lost)} messages, by disks or promotions`],
+    ['Lost', (q.messages_lost > 0 || q.messages_lost_unknown) && `${q.messages_lost_unknown ? 'at least ' : ''}${count(q.messages_lost)} messages, by disks or promotions${ring.members.some((m) => m.holder) ? '; they may still return from another copy' : ''}`],
   ])));
 }

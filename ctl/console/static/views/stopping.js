@@ -19,7 +19,7 @@ export function fateOf({ node, outcome }, q) {
 }
 
 const sentences = {
-  lose: (n) => [`${plural('queue', n)} would lose messages`, 'The mirror that takes over is not synchronised.'],
+  lose: (n) => [`${plural('queue', n)} would lack messages`, 'The mirror that takes over is not synchronised. A durable queue gets them back when a complete copy returns.'],
   stop: (n) => [`${plural('queue', n)} would stop`, 'Their messages are safe on the node’s disk, but nobody can use them until it is back.'],
   delete: (n) => [`${plural('queue', n)} would be deleted`, 'They are not durable and have no mirror.'],
   refuse: (n) => [`${plural('queue', n)} would refuse publishes`, 'Too few copies would be left to confirm them.'],
@@ -154,7 +154,7 @@ function before(view, { node: n, trial, failure, behind }) {
     (!idle || !safe || o.alone?.count > 0) && verdict(trial),
     unchecked(o),
     failure.no_majority && !o.no_majority && notice('warn', 'If it failed instead, the cluster would lose its majority, and all nodes would pause.'),
-    failure.lose.count > 0 && notice('bad', `If it failed instead, ${plural('queue', failure.lose.count)} would lose messages: ${failure.lose.queues.slice(0, named).map((q) => q.name).join(', ')}${failure.lose.count > named ? ' …' : ''}. `,
+    failure.lose.count > 0 && notice('bad', `If it failed instead, ${plural('queue', failure.lose.count)} would lack messages while it is away: ${failure.lose.queues.slice(0, named).map((q) => q.name).join(', ')}${failure.lose.count > named ? ' …' : ''}. `,
       link(to(['copies'], { without: n.name }), 'Look')),
     admin && !safe && cures(view, behind, o.stop.queues),
     admin && h('div', { class: 'actions' }, button('Put it into maintenance', () => drain(view, n, trial), safe ? 'primary' : '')),

@@ -199,7 +199,7 @@ func TestExamplesOfThePages(t *testing.T) {
 	e.shell(e.take("operating/teams.md", 0))
 	e.lists(e.here, "search\t10000000000", "list_vhosts", "name", "quota_bytes")
 	e.shell(e.take("reference/limits.md", 0), "Memory")
-	e.shell(e.take("applications/queues.md", 0, 1)+"rabbitmqctl list_policies", "ha-min-in-sync", "message-ttl")
+	e.shell(e.take("applications/queues.md", 0, 1)+"rabbitmqctl list_policies", "ha-params", "message-ttl")
 	e.changeOfType()
 	e.shell(e.take("migrating/by-hand.md", 0), "definitions.json")
 	e.shell(e.take("applications/mqtt.md", 3))

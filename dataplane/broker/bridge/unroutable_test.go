@@ -80,15 +80,16 @@ func TestKeptMessagesTakeNoRoomInTheWindow(t *testing.T) {
 		budget, disk, _ := m.keepUnroutable()
 		m.Window = 1000
 		large := m.sendLarge(40)
-		m.start("g")
-		m.to.Holds("q", "g")
+		routable := strings.Repeat("g", 2000) // more than a consumer gets beyond its prefetch in bytes
+		m.start(routable)
+		m.to.Holds("q", routable)
 		if used := budget.Used(); used != 0 {
 			t.Errorf("the kept messages take %d bytes of the budget", used)
 		}
 		m.to.Bind("q", "amq.topic", "u")
 		bt.Pass(lastRetry)
 		m.from.Holds("q", "")
-		if m.arrived() != "g"+large || budget.Used() != 0 || disk.open.Load() != 0 {
+		if m.arrived() != routable+large || budget.Used() != 0 || disk.open.Load() != 0 {
 			t.Errorf("%d bytes have arrived, %d are in memory, and %d files are open", len(m.arrived()), budget.Used(), disk.open.Load())
 		}
 	})

@@ -22,6 +22,7 @@ import (
 	"warren/dataplane/broker/session"
 	"warren/dataplane/door"
 	"warren/dataplane/message"
+	"warren/dataplane/queue"
 	"warren/dataplane/queue/protocol"
 	"warren/dataplane/traffic"
 	"warren/metadata/state"
@@ -82,6 +83,7 @@ func start(t *testing.T, name string, capabilities ...string) *Broker {
 	b.Server = amqp.NewServer(amqp.Config{
 		Logger: slog.New(slog.NewTextHandler(&b.log, nil)), TakeOver: amqp10Config(name).TakeOver,
 		RefusalDelay: time.Millisecond, ClusterName: func() string { return name }, Capabilities: capabilities,
+		WindowMessages: new(queue.Limits).WithDefaults().ConsumerCount,
 		MaxMessageSize: MaxMessageSize, Site: func() string { return *cmp.Or(b.Site.Load(), &name) },
 	}, backend{sessions, capabilities == nil})
 	t.Cleanup(func() {

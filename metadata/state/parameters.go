@@ -108,7 +108,8 @@ func (s *State) setParameter(index uint64, c *SetParameter) Result {
 		now = *was
 	}
 	declaresQueues := c.Component == "shovel" || c.Component == "federation-upstream"
-	if !existed && declaresQueues && s.FeatureEnabled(FeatureRelease8) && s.OwnSite() != s.clusterName {
+	tagsSites := s.FeatureEnabled(FeatureRelease3) && s.FeatureEnabled(FeatureRelease8) // the former lets a parameter have a Site
+	if !existed && declaresQueues && tagsSites && s.OwnSite() != s.clusterName {
 		now.Site = s.OwnSite()
 	}
 	if c.Component == "shovel" && s.FeatureEnabled(FeatureRelease3) {

@@ -62,7 +62,7 @@ life-test: ## take three nodes on slow volumes through upgrades and faults, as r
 	LIFE_DIR="$(abspath $(LIFE_DIR))" $(GO) test -C integration/life -exec 'unshare --mount' -tags soak -vet=off -timeout 0 -count=1 -v
 
 ##@ The simulation
-.PHONY: simulate replay shrink simulate-scenarios simulate-limits simulate-processes simulate-fixed simulate-coverage
+.PHONY: simulate replay shrink simulate-scenarios simulate-limits simulate-copies simulate-processes simulate-fixed simulate-coverage
 
 # SEED= is the first history, HISTORIES= how many, FAULTS= how many faults each has, MINUTES= over how much virtual time, NODES= how
 # large the cluster is (three and five in turn). PLANTED= switches a deliberate fault on, STRICT= an exception of the checks off.
@@ -89,11 +89,15 @@ simulate-scenarios: ## play the scenarios in integration/simulation/testdata, ea
 simulate-limits: ## play histories in which half of all limits are small, and fail unless they reach every limit
 	@$(SIMULATION) -v -run 'TestHistoriesReachEveryLimit$$'
 
+simulate-copies: ## play histories in which backlogs meet unsynchronised promotions, late copies and lost disks (FAULTS= episodes each)
+	@export SEEDS=$(HISTORIES); $(SIMULATION) -v -run 'TestCopyHistories$$'
+
 simulate-processes: ## play one history from programs with different paths and environments, and compare the hashes
 	@$(SIMULATION) -v -run 'TestHistoryIsTheSameInEveryProcess$$'
 
 simulate-fixed: ## play the histories that CI plays, and some of them twice
 	$(MAKE) simulate SEED=1 HISTORIES=12 SIMULATE_TIMEOUT=20m
+	$(MAKE) simulate-copies SEED=1 HISTORIES=12 SIMULATE_TIMEOUT=20m
 	$(MAKE) simulate-limits SEED=101 SIMULATE_TIMEOUT=20m
 	$(MAKE) simulate-processes SEED=1711100 FAULTS=20 SIMULATE_TIMEOUT=20m
 	$(MAKE) replay SEED=21 HISTORIES=3 FAULTS=20 SIMULATE_TIMEOUT=20m

@@ -19,6 +19,7 @@ type place struct {
 // may be lost, even if somebody saw it.
 func (t *Topology) Missing(events []Event) (missing []string) {
 	done, confirmed := map[place]bool{}, map[Message]bool{}
+	acked := map[place]bool{}
 	last, published := map[place]int{}, map[Message]int{}
 	healed, lost := 0, map[string]int{} // the last events of these kinds; lost by the queue of the consumer
 	for i, e := range events {
@@ -27,6 +28,9 @@ func (t *Topology) Missing(events []Event) (missing []string) {
 		switch e.Kind {
 		case Acked, Rejected, AutoAcked:
 			done[place{e.Queue, e.Message}] = true
+			if e.Kind == Acked {
+				acked[place{e.Queue, e.Message}] = true
+			}
 		case Published:
 			published[e.Message] = i
 		case Healed:
@@ -52,6 +56,9 @@ func (t *Topology) Missing(events []Event) (missing []string) {
 			}
 		case Rejected:
 			if !confirmed[e.Message] || lostConsumer.allows(last[place{e.Queue, e.Message}] != i) {
+				continue
+			}
+			if returnedTwice.allows(t.queue(e.Queue).Regains && acked[place{e.Queue, e.Message}]) { // the other delivery was acknowledged
 				continue
 			}
 			for _, q := range t.queue(e.Queue).Letters {
@@ -195,7 +202,7 @@ func (j *judge) prefetch(e *Event) {
 	if e.Count <= 1 {
 		delete(j.unsafe, e.Session)
 	}
-	if e.Count-j.unsafe[e.Session] > e.Limit {
+	if e.Count-j.unsafe[e.Session] > e.Limit && !heldWhileAbsent.allows(j.t.queue(e.Queue).Regains) {
 		j.complain(e, fmt.Sprintf("the consumer has %d deliveries, and wants %d", e.Count, e.Limit))
 	}
 	if uncountedDelivery.allows(!j.safe[e.Message]) {
@@ -220,6 +227,10 @@ func (j *judge) once(e *Event, at place) {
 		return
 	}
 	j.repeated[at] = e.Redelivered
+	if returnedTwice.allows(e.Redelivered && j.t.queue(e.Queue).Regains) {
+		j.held[at] = e.Session
+		return
+	}
 	if by, ok := j.acked[at]; ok && !lostConsumer.allows(!j.connected(by, e)) {
 		j.complain(e, fmt.Sprintf("delivered again, though consumer %d has acknowledged it and is still connected", by))
 	}

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -79,7 +80,9 @@ type Cluster struct {
 	far    *Cluster       // another one on the same network; nil: there is none
 	older  bool           // it has begun with an older version
 
-	witness witness
+	began      time.Time
+	witness    witness
+	situations situations
 }
 
 // Node is a machine of the cluster and its present process.
@@ -88,6 +91,8 @@ type Node struct {
 	c    *Cluster
 	conf *config.Config
 	run  *run // nil: the process was stopped or killed
+	// latest is the process that was started last, even if it has ended. Any goroutine may read it.
+	latest atomic.Pointer[run]
 
 	features []string // the feature flags of the version that is installed; nil: all
 	cookie   string   // if it is not that of the cluster
@@ -97,10 +102,12 @@ type Node struct {
 
 // run is a process of a node.
 type run struct {
-	p    *process
-	stop context.CancelFunc
-	done chan struct{}
-	err  error // once done is closed
+	p       *process
+	started time.Time
+	ctx     context.Context // ends when the process is told to stop
+	stop    context.CancelFunc
+	done    chan struct{}
+	err     error // once done is closed
 }
 
 // New makes the machines of a cluster; no node runs yet. The test must be in a bubble. What runs at its end is killed.
@@ -134,6 +141,7 @@ func (c *Cluster) addFar(nodes int) *Cluster {
 // build makes the machines, whose names have a prefix and a number.
 func (c *Cluster) build(prefix string, rng *rand.Rand) {
 	o := c.o
+	c.began, c.witness.situations = time.Now(), &c.situations
 	var peers []config.Peer
 	for i := range o.Nodes {
 		peers = append(peers, config.Peer{Node: fmt.Sprintf("rabbit@%s%d", prefix, i+1), Address: fmt.Sprintf("%s%d:25672", prefix, i+1)})
@@ -174,6 +182,9 @@ func (c *Cluster) close() {
 	}
 }
 
+// age returns how long after the cluster's creation a moment is. The trace gives its times in the same way.
+func (c *Cluster) age(moment time.Time) time.Duration { return moment.Sub(c.began) }
+
 // side is this cluster, or the far one.
 func (c *Cluster) side(far bool) *Cluster {
 	if far {
@@ -191,8 +202,9 @@ func (n *Node) Start() {
 		n.c.t.Fatalf("%s runs already", n.Name())
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	r := &run{p: n.Machine.start(), stop: cancel, done: make(chan struct{})}
+	r := &run{p: n.Machine.start(), started: time.Now(), ctx: ctx, stop: cancel, done: make(chan struct{})}
 	n.run = r
+	n.latest.Store(r)
 	tail := logtail.New(voice{r.p, n.Name(), n.c.log})
 	level := new(slog.LevelVar)
 	cfg := launch.Config{

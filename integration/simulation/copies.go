@@ -67,6 +67,7 @@ func (c *Cluster) whole(t *Topology) {
 		queues, err := c.agreed()
 		for _, q := range queues {
 			if t.expects(q.Name) && q.Name != "alone" && len(q.InSync) < max(1, len(q.Mirrors), len(q.Replicas)-1) {
+				c.syncNewMirrors(q.Name)
 				return lacking(&q)
 			}
 		}
@@ -88,6 +89,7 @@ func (c *Cluster) settled(t *Topology) {
 		queues, err := c.agreed()
 		for _, q := range queues {
 			if !t.expects(q.Name) || q.Name != "alone" && len(q.InSync) != t.queue(q.Name).mirrors(len(c.Nodes)) {
+				c.syncNewMirrors(q.Name)
 				return lacking(&q)
 			}
 		}

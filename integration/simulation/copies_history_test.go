@@ -17,20 +17,28 @@ import (
 	"warren/dataplane/info"
 )
 
-// A history of copies interrupts synchronisations, moves mirrors and damages disks, under policies that allow a loss. So it
-// cannot demand every message. It demands these rules instead (docs/design/mirroring.md):
+// A history of copies lets backlogs grow, and then fails the nodes and disks that hold them. Half of these histories have
+// only the plain policies, and no operator helps their queues. Once all faults are mended, these rules must hold:
 //
-//  1. Every synchronisation ends once the faults have, and the doctor reports one that stands still.
-//  2. No synchronised copy is deleted while the policy's number of others is missing (placements).
-//  3. A confirmed message that a member's disk held is delivered or quarantined (copyLedger).
-//  4. A queue's count of lost messages is not too low, unless it is marked as unknown (copyLedger).
+//  1. Every confirmed message that has survived on any disk is delivered, unless it was purged or has expired. Purged and
+//     expired messages are not delivered, and a message that comes again has the redelivered flag (copyLedger).
+//  2. Each confirm has had two disks if the policy and the running nodes allowed a second one (secondDiskCheck).
+//  3. Every copy that was once synchronised is filled again (refills).
+//  4. Every synchronisation ends, and the doctor reports one that stands still.
+//  5. No synchronised copy is deleted while the policy's number of others is missing (placements).
+//  6. A queue's count of lost messages is not too low, unless it is marked as unknown.
 
 var copiedQueues = []string{"qa", "qb", "qc"}
 
 // copyHistory is such a history while it is played. One goroutine does all steps, so it knows what was confirmed.
 type copyHistory struct {
 	copyLedger
-	rng *rand.Rand
+	rng         *rand.Rand
+	plain       bool
+	secondDisks *secondDiskCheck
+	unmounted   map[*Node]holding // what the volumes hold that nodes run without
+	cancelled   map[string]bool   // the queues whose synchronisation an operator has cancelled
+	throttled   bool              // synchronisations are slowed down
 }
 
 func playCopies(t *testing.T, sc *Scenario) {
@@ -41,11 +49,15 @@ func playCopies(t *testing.T, sc *Scenario) {
 		DiskSize: 64 << 20, Flow: limits, JournalFileSize: 16 << 10 << (sc.Seed % 4),
 		Configure: func(c *config.Config) { c.DiskFree = config.Limit{Absolute: 4 << 20} },
 	})
-	h := &copyHistory{copyLedger{c: c, owed: map[string]bool{}, holders: map[string]map[*Node]int{}}, seeded(sc.Seed)}
+	h := &copyHistory{
+		copyLedger: copyLedger{c: c, messages: map[string]*ledgerEntry{}, unanswered: map[string]int{}},
+		rng:        seeded(sc.Seed), plain: sc.Plain, secondDisks: c.checkSecondDisks(),
+		unmounted: map[*Node]holding{}, cancelled: map[string]bool{},
+	}
 	for _, n := range c.Nodes {
 		n.Start()
 	}
-	h.heal()
+	h.awaitNodes()
 	for _, queue := range copiedQueues {
 		c.witness.follow(queue)
 		h.setPolicy(queue)
@@ -53,9 +65,13 @@ func playCopies(t *testing.T, sc *Scenario) {
 		h.publish(queue)
 	}
 	for range sc.Episodes {
-		episode := oneOf(h.rng, h.mirrorReturns, h.mirrorReturns, h.mirrorMoves, h.mirrorMoves, h.masterIsDamaged, h.nodeIsDrained)
-		episode(oneOf(h.rng, copiedQueues...))
+		episode, queue := oneOf(h.rng, copyEpisodes...), oneOf(h.rng, copiedQueues...)
+		c.Note(fmt.Sprintf("episode for %s: %s", queue, episode.name))
+		episode.play(h, queue)
 		h.heal()
+		if h.rng.IntN(2) == 0 {
+			h.awaitRefills()
+		}
 	}
 	h.finish()
 }
@@ -70,6 +86,26 @@ func (h *copyHistory) describe(queue string) info.Queue {
 	return (&damaged{}).queue(h.running(), queue)
 }
 
+// master returns the node of a queue's master, or nil while the queue is down.
+func (h *copyHistory) master(queue string) *Node {
+	q, _ := h.c.witness.record(queue)
+	if i := slices.IndexFunc(h.c.Nodes, func(n *Node) bool { return n.Name() == masterOf(q) }); i >= 0 {
+		return h.c.Nodes[i]
+	}
+	return nil
+}
+
+// members returns the nodes that have a place in a queue, in random order.
+func (h *copyHistory) members(queue string) (nodes []*Node) {
+	q, _ := h.c.witness.record(queue)
+	for _, i := range h.rng.Perm(len(h.c.Nodes)) {
+		if _, member := q.Member(h.c.Nodes[i].Name()); member {
+			nodes = append(nodes, h.c.Nodes[i])
+		}
+	}
+	return nodes
+}
+
 // copiesOf returns the nodes of a queue's master and of one of its mirrors. Either is any other node if there is none.
 func (h *copyHistory) copiesOf(queue string) (master, mirror *Node) {
 	q := h.describe(queue)
@@ -81,18 +117,27 @@ func (h *copyHistory) copiesOf(queue string) (master, mirror *Node) {
 	return master, h.c.Nodes[slices.IndexFunc(h.c.Nodes, func(n *Node) bool { return n.Name() == name })]
 }
 
-// setPolicy gives the queue a random policy. Without a key for them, synchronisation is manual and a promotion may lose messages.
-func (h *copyHistory) setPolicy(queue string) {
+// setPolicy gives the queue a random policy. The cluster must have a majority.
+func (h *copyHistory) setPolicy(queue string) { h.define(queue, h.randomPolicy()) }
+
+func (h *copyHistory) randomPolicy() string {
+	if h.plain {
+		return oneOf(h.rng, plainAll, plainTwo)
+	}
 	first := oneOf(h.rng, h.c.Nodes...)
 	listed := fmt.Sprintf(`"ha-mode":"nodes","ha-params":[%q,%q]`, first.Name(), first.other(h.rng).Name())
-	h.define(queue, "{"+oneOf(h.rng, listed, listed, listed, `"ha-mode":"exactly","ha-params":2`, `"ha-mode":"all"`)+
-		oneOf(h.rng, "", `,"ha-sync-mode":"automatic"`, `,"ha-sync-mode":"automatic"`)+
-		oneOf(h.rng, "", "", "", `,"ha-sync-strategy":"blocking"`)+
-		oneOf(h.rng, "", "", "", `,"ha-promote-on-failure":"when-synced"`)+"}")
+	return "{" + oneOf(h.rng, listed, listed, listed, `"ha-mode":"exactly","ha-params":2`, `"ha-mode":"all"`) +
+		oneOf(h.rng, "", `,"ha-sync-mode":"automatic"`, `,"ha-sync-mode":"automatic"`) +
+		oneOf(h.rng, "", "", "", `,"ha-sync-strategy":"blocking"`) +
+		oneOf(h.rng, "", "", "", `,"ha-promote-on-failure":"when-synced"`) + "}"
 }
 
 func (h *copyHistory) define(queue, definition string) {
-	insist(h.running(), admin.SetPolicy, info.Policy{VHost: "/", Name: queue, Pattern: "^" + queue + "$", ApplyTo: "queues", Definition: info.JSON(definition)})
+	insist(h.running(), admin.SetPolicy, policyOf(queue, definition))
+}
+
+func policyOf(queue, definition string) info.Policy {
+	return info.Policy{VHost: "/", Name: queue, Pattern: "^" + queue + "$", ApplyTo: "queues", Definition: info.JSON(definition)}
 }
 
 // client works on a connection that ends after some seconds, since the queue may be down. It says whether the work was done.
@@ -108,52 +153,75 @@ func (h *copyHistory) client(work func(*rabbit.Channel) error) bool {
 	return err == nil && work(ch) == nil
 }
 
+// publish sends a batch of persistent messages. In some batches, every other message has a time to live.
 func (h *copyHistory) publish(queue string) {
+	ttls := []time.Duration{0, oneOf(h.rng, 0, 0, 15*time.Second, time.Minute)}
+	confirmed := 0
 	h.client(func(ch *rabbit.Channel) error {
 		err := ch.Confirm(false)
 		var names []string
 		var confirms []*rabbit.DeferredConfirmation
 		for left := 10 + h.rng.IntN(40); left > 0 && err == nil; left-- {
-			name := h.nextName(queue)
-			body := name + strings.Repeat(".", h.rng.IntN(400))
+			ttl := ttls[left%2]
+			name := h.add(queue, ttl)
+			p := rabbit.Publishing{DeliveryMode: rabbit.Persistent, Body: []byte(name + strings.Repeat(".", h.rng.IntN(400)))}
+			if ttl > 0 {
+				p.Expiration = fmt.Sprint(ttl.Milliseconds())
+			}
+			h.secondDisks.publishing(strings.TrimSuffix(name, ";"))
 			var d *rabbit.DeferredConfirmation
-			d, err = ch.PublishWithDeferredConfirm("", queue, false, false, rabbit.Publishing{DeliveryMode: rabbit.Persistent, Body: []byte(body)})
-			if err == nil {
+			if d, err = ch.PublishWithDeferredConfirm("", queue, false, false, p); err == nil {
 				names, confirms = append(names, name), append(confirms, d)
 			}
 		}
 		for i, d := range confirms {
 			if d.Wait() {
-				h.owed[names[i]] = true
+				h.confirm(names[i])
+				h.secondDisks.confirmed(strings.TrimSuffix(names[i], ";"), queue)
+				confirmed++
 			}
 		}
 		return err
 	})
+	h.c.Note(fmt.Sprintf("%s confirms %d messages, up to number %d", queue, confirmed, len(h.names)))
 }
 
-// consume takes at most so many messages, and says whether that has worked.
-func (h *copyHistory) consume(queue string, most int) bool {
-	return h.client(func(ch *rabbit.Channel) error {
+// consume takes and acknowledges at most so many messages, and returns them.
+func (h *copyHistory) consume(queue string, most int) (taken []rabbit.Delivery) {
+	var names []string
+	h.client(func(ch *rabbit.Channel) error {
 		for range most {
+			asked := time.Now()
 			d, ok, err := ch.Get(queue, false)
+			if err != nil {
+				h.unanswered[queue]++
+			}
 			if !ok {
 				return err
 			}
-			delete(h.owed, nameIn(d.Body))
+			h.deliver(queue, &d, asked)
+			taken, names = append(taken, d), append(names, nameIn(d.Body))
 			if err := d.Ack(false); err != nil {
 				return err
 			}
 		}
 		return nil
 	})
+	if len(names) > 0 {
+		h.c.Note(fmt.Sprintf("a client takes %v", names))
+	}
+	return taken
 }
 
 func (h *copyHistory) purge(queue string) {
-	for _, name := range h.owedBy(queue) {
-		delete(h.owed, name)
-	}
+	absent := h.absentBacklog(queue)
 	h.client(func(ch *rabbit.Channel) error {
 		_, err := ch.QueuePurge(queue, false)
+		h.c.Note(fmt.Sprintf("a client purges %s: %v", queue, err))
+		h.copyLedger.purge(queue, err == nil)
+		if err == nil && len(absent) > 0 {
+			h.c.situations.reach(purgeWhileAway)
+		}
 		return err
 	})
 }
@@ -167,11 +235,15 @@ func (h *copyHistory) command(action admin.Action[admin.Named], queue string) {
 }
 
 // end ends a node in one of three ways.
-func (h *copyHistory) end(n *Node) {
+func (h *copyHistory) end(n *Node) { h.endBy(oneOf(h.rng, "stop", "kill", "kill", "power failure"), n) }
+
+// crash ends a node without a clean stop, so that an unsynchronised mirror may take over.
+func (h *copyHistory) crash(n *Node) { h.endBy(oneOf(h.rng, "kill", "power failure"), n) }
+
+func (h *copyHistory) endBy(how string, n *Node) {
 	if n.run == nil {
 		return
 	}
-	how := oneOf(h.rng, "stop", "kill", "kill", "power failure")
 	h.c.Note(fmt.Sprintf("%s of %s", how, n.Name()))
 	switch how {
 	case "stop":
@@ -181,13 +253,20 @@ func (h *copyHistory) end(n *Node) {
 	default:
 		n.PowerOff()
 	}
-	h.noteDisk(n)
 }
 
-// heal starts all nodes, and promotes a copy of each queue that waits for an operator.
-func (h *copyHistory) heal() {
-	for _, n := range h.c.Nodes {
+// start has a node run.
+func (h *copyHistory) start(n *Node) {
+	if !n.runs() {
+		h.c.Note("start of " + n.Name())
 		n.ensure()
+	}
+}
+
+// awaitNodes starts all nodes, and waits until they serve clients.
+func (h *copyHistory) awaitNodes() {
+	for _, n := range h.c.Nodes {
+		h.start(n)
 	}
 	for _, n := range h.c.Nodes {
 		h.c.await(mending, n.Name()+" serves clients", func() error {
@@ -198,10 +277,43 @@ func (h *copyHistory) heal() {
 			return conn.Close()
 		})
 	}
-	for _, q := range h.c.Nodes[0].metadataNow().Queues() {
-		if masterOf(q) == "" && len(q.LastSynchronised) == 0 {
-			h.promote(q.Name)
+}
+
+// awaitVoters waits until every node votes. Before that, the loss of one disk may cost the metadata their majority.
+func (h *copyHistory) awaitVoters() {
+	h.c.await(mending, "every node votes", func() error {
+		status, err := answer(h.running(), time.Second, admin.ClusterStatus, admin.None{})
+		if i := slices.IndexFunc(status.Nodes, func(n info.Node) bool { return !n.Voter }); i >= 0 {
+			return fmt.Errorf("%s does not", status.Nodes[i].Name)
 		}
+		return err
+	})
+}
+
+// throttle slows all synchronisations down to so many bytes a second, until the faults are mended.
+func (h *copyHistory) throttle(bytesPerSecond int) {
+	h.running().limitSync(bytesPerSecond)
+	h.throttled = true
+}
+
+// heal mends all faults, and waits until all queues run. An operator promotes a copy only where the policy asks for that.
+func (h *copyHistory) heal() {
+	h.awaitNodes()
+	if h.throttled {
+		h.running().limitSync(0)
+		h.throttled = false
+	}
+	for _, queue := range copiedQueues {
+		h.c.await(mending, "every queue runs once all nodes do", func() error {
+			q, _ := h.c.witness.record(queue)
+			if masterOf(q) != "" {
+				return nil
+			}
+			if q.Effective.HA().PromoteOnFailure == "when-synced" && len(q.LastSynchronised) == 0 {
+				h.promote(queue)
+			}
+			return fmt.Errorf("%s is down: %+v", queue, *q)
+		})
 	}
 }
 
@@ -216,104 +328,61 @@ func (h *copyHistory) promote(queue string) {
 	h.c.Note(fmt.Sprintf("an operator promotes a copy of %s: %v", queue, err))
 }
 
-// mirrorReturns has a mirror miss publishes and removals.
-func (h *copyHistory) mirrorReturns(queue string) {
-	_, mirror := h.copiesOf(queue)
-	h.end(mirror)
-	h.consume(queue, h.rng.IntN(60))
-	h.publish(queue)
-	h.publish(oneOf(h.rng, copiedQueues...))
-	mirror.ensure()
-	h.interrupt(queue)
-}
-
-func (h *copyHistory) mirrorMoves(queue string) {
-	h.publish(queue)
-	h.setPolicy(queue)
-	if h.rng.IntN(3) == 0 {
-		h.command(admin.SyncQueue, queue)
-	}
-	h.interrupt(queue)
-}
-
-// masterIsDamaged has the master's disk lose messages while a mirror that has them is away.
-func (h *copyHistory) masterIsDamaged(queue string) {
-	master, mirror := h.copiesOf(queue)
-	h.end(mirror)
-	earlier := h.owedBy(queue)
-	h.publish(queue)
-	h.end(master)
-	// After a power failure, a damaged last write looks like an unfinished one. So only messages before a later write are damaged.
-	if len(h.owedBy(queue)) > len(earlier) {
-		h.spoil(master, slices.DeleteFunc(earlier, func(string) bool { return h.rng.IntN(4) > 0 }))
-	}
-	master.ensure()
-	time.Sleep(upTo(h.rng, 15*time.Second))
-	h.consume(queue, h.rng.IntN(30))
-	mirror.ensure()
-	h.interrupt(queue)
-}
-
-func (h *copyHistory) nodeIsDrained(queue string) {
-	mend := drain(oneOf(h.rng, h.c.Nodes...), h.rng)
-	time.Sleep(upTo(h.rng, time.Second))
-	h.setPolicy(queue)
-	time.Sleep(upTo(h.rng, 3*time.Second))
-	mend()
-}
-
-// interrupt waits a moment for a synchronisation of the queue, and then does something to it.
-func (h *copyHistory) interrupt(queue string) {
-	for began := time.Now(); time.Since(began) < 3*time.Second && !h.describe(queue).Syncing; {
-		time.Sleep(20 * time.Millisecond)
-	}
-	master, mirror := h.copiesOf(queue)
-	switch h.rng.IntN(10) {
-	case 0, 1, 2:
-		h.end(master)
-		time.Sleep(upTo(h.rng, 15*time.Second))
-	case 3, 4:
-		h.end(mirror)
-		time.Sleep(upTo(h.rng, 5*time.Second))
-	case 5:
-		h.consume(queue, 1000)
-	case 6:
-		h.purge(queue)
-	case 7:
-		h.command(admin.CancelSyncQueue, queue)
-	case 8:
-		h.starve(queue, master)
-	}
-	time.Sleep(upTo(h.rng, 2*time.Second))
-}
-
-// starve has a memory alarm halt the synchronisation, which the doctor must report.
-func (h *copyHistory) starve(queue string, master *Node) {
-	limit := func(bytesPerSecond string) {
-		insist(master, admin.SetGlobalParameter, info.Parameter{Name: admin.SyncThroughput, Value: info.JSON(bytesPerSecond)})
-	}
-	limit("100") // or it ends before the alarm is noticed
-	master.ballast.Store(memoryLimit)
-	time.Sleep(40 * time.Second)
-	if h.describe(queue).Syncing {
-		d, err := master.diagnose()
-		must(h.c.t, err)
-		reported := func(f admin.Finding) bool {
-			return f.Kind == "sync_stalled" && strings.Contains(fmt.Sprint(f.Subjects), "short of memory")
-		}
-		if !slices.ContainsFunc(d.Findings, reported) {
-			h.c.t.Errorf("the doctor does not report that the synchronisation of %s stands still: %+v", queue, d.Findings)
-		}
-		h.c.Note("the doctor was asked about a synchronisation that stands still")
-	}
-	master.ballast.Store(0)
-	limit("0")
-}
-
-// finish has every queue synchronised to all nodes, takes all messages, and judges.
-func (h *copyHistory) finish() {
+// awaitRefills checks promise 3 for all queues. It first undoes an operator's cancellation, which suspends that promise.
+func (h *copyHistory) awaitRefills() {
 	for _, queue := range copiedQueues {
-		h.define(queue, `{"ha-mode":"all","ha-sync-mode":"automatic","ha-sync-batch-size":77}`) // a new policy, which undoes a cancellation
+		if h.cancelled[queue] {
+			insist(h.running(), admin.SyncQueue, admin.Named{VHost: "/", Name: queue})
+			h.cancelled[queue] = false
+		}
+		h.c.awaitRefills(queue)
+	}
+}
+
+// awaitBacklog checks promise 1: the queue delivers all that it owes, without any help from an operator.
+func (h *copyHistory) awaitBacklog(queue string) {
+	for began := time.Now(); time.Since(began) < mending; time.Sleep(time.Second) {
+		h.consume(queue, len(h.names))
+		if len(h.owedBy(queue)) == 0 {
+			return
+		}
+	}
+	lost, where := h.owedBy(queue), ""
+	for _, n := range h.c.Nodes {
+		if position, holds := n.readDisk()[lost[0]]; holds {
+			where += fmt.Sprintf("\n%s has the first one at position %d (0: in quarantine)", n.Name(), position)
+		}
+	}
+	h.c.t.Errorf("confirmed messages that have survived on a disk are not delivered\n%s lacks the %d messages %v%s", queue, len(lost), lost, where)
+}
+
+// checkOrder takes all messages from a queue that is at rest. Those that have kept or regained their positions must come
+// in the order of their confirms. Only the messages of a diverged copy, which are marked as salvaged, come at the tail.
+func (h *copyHistory) checkOrder(queue string) {
+	last := 0
+	for _, d := range h.consume(queue, len(h.names)) {
+		m := h.messages[nameIn(d.Body)]
+		if _, salvaged := d.Headers["x-salvaged"]; salvaged || m.confirmed.IsZero() {
+			continue
+		}
+		if m.number < last {
+			h.c.t.Errorf("a backlog is not in its old order\n%s comes after number %d", nameIn(d.Body), last)
+			return
+		}
+		last = m.number
+	}
+}
+
+// finish takes all messages under the policies that the queues have. It then has every queue synchronised to all nodes.
+func (h *copyHistory) finish() {
+	h.awaitRefills()
+	time.Sleep(10 * time.Second) // backlogs return
+	for _, queue := range copiedQueues {
+		h.checkOrder(queue)
+		h.awaitBacklog(queue)
+	}
+	for _, queue := range copiedQueues {
+		h.define(queue, `{"ha-mode":"all","ha-sync-mode":"automatic","ha-sync-batch-size":77}`)
 	}
 	for _, queue := range copiedQueues {
 		var q info.Queue
@@ -327,9 +396,10 @@ func (h *copyHistory) finish() {
 			}
 			return nil
 		})
-		h.judge(q)
+		h.judgeCount(q)
 	}
-	for _, wrong := range slices.Concat(h.c.witness.placements.complaints(), Confessions(h.c.log.text(), true)) {
+	confirms := h.secondDisks.complaints()
+	for _, wrong := range slices.Concat(h.c.witness.placements.complaints(), confirms[:min(len(confirms), 1)], Confessions(h.c.log.text(), true)) {
 		h.c.t.Errorf("%s", wrong)
 	}
 }

@@ -3,31 +3,50 @@ package simulation
 import (
 	"bytes"
 	"fmt"
-	"maps"
-	"path/filepath"
-	"slices"
 	"strings"
+	"time"
 
-	"warren/dataplane/backingqueue"
-	"warren/dataplane/backingqueue/store"
+	rabbit "github.com/rabbitmq/amqp091-go"
+
 	"warren/dataplane/info"
-	"warren/dataplane/vfs"
 )
 
-// copyLedger knows what the queues of a history of copies owe their clients, and which disks have been seen to hold it.
+// copyLedger knows what the queues of a history of copies owe their clients, and what they must not deliver.
 type copyLedger struct {
-	c    *Cluster
-	last int
-	// owed are the names of the messages that were confirmed, and neither delivered nor purged.
-	owed map[string]bool
-	// holders has for each message the nodes whose disks held it, each with its tenure of a place in the queue.
-	holders map[string]map[*Node]int
+	c        *Cluster
+	names    []string // in the order of publishing
+	messages map[string]*ledgerEntry
+	// unanswered counts, by queue, the requests for a message that got no answer. Each may have left a message
+	// unacknowledged for a while, and a purge does not remove such a message.
+	unanswered map[string]int
 }
 
-// nextName names a new message. No name is the beginning of another.
-func (l *copyLedger) nextName(queue string) string {
-	l.last++
-	return fmt.Sprintf("%s/%d;", queue, l.last)
+// ledgerEntry is what has become of one message.
+type ledgerEntry struct {
+	number               int
+	ttl                  time.Duration // 0: it does not expire
+	published, confirmed time.Time     // confirmed is zero without a confirm
+	delivered            bool
+	// owed says that the message was confirmed, and that no delivery, purge or destroyed disk has released the queue from it.
+	owed bool
+	// purged says that the queue has answered a purge while it owed the message.
+	purged bool
+	// counted says that the message was destroyed in a way that the queue can notice, so messages_lost must include it.
+	counted bool
+}
+
+// mayHaveExpired says whether the message's time to live may be over.
+func (m *ledgerEntry) mayHaveExpired() bool {
+	return m.ttl > 0 && time.Since(m.published) > m.ttl-sharedTime.grants(skew)
+}
+
+// add enters a message that is about to be published, and returns its name. No name is the beginning of another.
+func (l *copyLedger) add(queue string, ttl time.Duration) string {
+	number := len(l.names) + 1
+	name := fmt.Sprintf("%s/%d;", queue, number)
+	l.names = append(l.names, name)
+	l.messages[name] = &ledgerEntry{number: number, ttl: ttl, published: time.Now()}
+	return name
 }
 
 func nameIn(body []byte) string { return string(body[:bytes.IndexByte(body, ';')+1]) }
@@ -37,84 +56,67 @@ func queueOfName(name string) string {
 	return queue
 }
 
-func (l *copyLedger) owedBy(queue string) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(l.owed)), func(name string) bool { return queueOfName(name) != queue })
-}
-
-// readable names the messages that a node which does not run can read. It opens a copy of the disk, since opening repairs.
-func (l *copyLedger) readable(n *Node) (names []string) {
-	t, files := l.c.t, vfs.NewMem()
-	for _, p := range below(n.disk.mem, storeDir) {
-		content, err := vfs.ReadFile(n.disk.mem, p)
-		must(t, err)
-		must(t, files.MkdirAll(filepath.Dir(p)))
-		must(t, vfs.WriteFile(files, p, content))
-	}
-	s, err := store.Open(store.Options{Dir: storeDir, FS: files, Passive: true, Budget: 16 << 20})
-	must(t, err)
-	defer s.Close()
-	for _, id := range s.IDs() {
-		q, _, err := s.Open(id, backingqueue.Options{Durable: true})
-		must(t, err)
-		for seq, ok := q.Next(0); ok; seq, ok = q.Next(seq + 1) {
-			if e, held, _ := q.Get(seq); held { // a damaged message is not held
-				names = append(names, nameIn(e.Message.Body))
-			}
+// where returns the names of a queue's messages for which a condition holds, in the order of publishing.
+func (l *copyLedger) where(queue string, condition func(*ledgerEntry) bool) (names []string) {
+	for _, name := range l.names {
+		if queueOfName(name) == queue && condition(l.messages[name]) {
+			names = append(names, name)
 		}
 	}
 	return names
 }
 
-// noteDisk notes what a node holds that has just ended.
-func (l *copyLedger) noteDisk(n *Node) {
-	for _, name := range l.readable(n) {
-		if l.holders[name] == nil {
-			l.holders[name] = map[*Node]int{}
-		}
-		if tenure := l.c.witness.placements.tenure(queueOfName(name), n.Name()); tenure > 0 {
-			l.holders[name][n] = tenure
-		}
+// owedBy returns the messages that a queue must still deliver.
+func (l *copyLedger) owedBy(queue string) []string {
+	return l.where(queue, func(m *ledgerEntry) bool { return m.owed && !m.mayHaveExpired() })
+}
+
+func (l *copyLedger) confirm(name string) {
+	m := l.messages[name]
+	m.confirmed, m.owed = time.Now(), true
+}
+
+// purge releases a queue from all messages. If the purge was answered, those messages must never be delivered.
+func (l *copyLedger) purge(queue string, answered bool) {
+	for _, name := range l.where(queue, func(*ledgerEntry) bool { return true }) {
+		m := l.messages[name]
+		m.purged = m.purged || answered && !m.confirmed.IsZero() && !m.delivered
+		m.owed, m.counted = false, false
 	}
 }
 
-// spoil flips a bit in each stored instance of the messages, on a node that does not run.
-func (l *copyLedger) spoil(n *Node, names []string) {
-	l.c.Note(fmt.Sprintf("the disk of %s damages %v", n.Name(), names))
-	before := l.readable(n)
-	for _, p := range below(n.disk.mem, storeDir) {
-		if !holdsMessages(p) || strings.Contains(p, "/aside/") {
-			continue
-		}
-		content, err := vfs.ReadFile(n.disk.mem, p)
-		must(l.c.t, err)
-		for _, name := range names {
-			if at := bytes.LastIndex(content, []byte(name)); at >= 0 {
-				must(l.c.t, n.disk.mem.FlipBit(p, int64(at), 0))
-			}
-		}
-	}
-	after := l.readable(n)
-	for _, name := range before {
-		if !slices.Contains(after, name) || slices.Contains(names, name) {
-			delete(l.holders[name], n)
-		}
+func (l *copyLedger) expectCounted(names []string) {
+	for _, name := range names {
+		l.messages[name].counted = true
 	}
 }
 
-// judge is for a queue that has delivered all that it holds. What it still owes is lost.
-func (l *copyLedger) judge(q info.Queue) {
-	lost := l.owedBy(q.Name)
+// deliver checks a message that a client has asked a queue for at the given time.
+func (l *copyLedger) deliver(queue string, d *rabbit.Delivery, asked time.Time) {
+	name := nameIn(d.Body)
+	m := l.messages[name]
+	if m == nil || queueOfName(name) != queue {
+		l.c.t.Fatalf("a message is delivered that nobody has published: %s has %.40q", queue, d.Body)
+	}
+	if m.delivered && !d.Redelivered {
+		l.c.t.Errorf("a message is delivered again without the redelivered flag\n%s", name)
+	}
+	if m.ttl > 0 && !m.confirmed.IsZero() && asked.Sub(m.confirmed) > m.ttl+sharedTime.grants(skew) {
+		l.c.t.Errorf("an expired message is delivered\n%s was confirmed at %s with a time to live of %s", name, l.c.age(m.confirmed), m.ttl)
+	}
+	if m.purged && d.Redelivered && l.unanswered[queue] > 0 {
+		l.unanswered[queue]--
+	} else if m.purged {
+		l.c.t.Errorf("a purged message is delivered\n%s", name)
+	}
+	m.delivered, m.owed, m.purged, m.counted = true, false, false, false
+}
+
+// judgeCount checks the count of lost messages of a queue that has delivered all that it holds.
+func (l *copyLedger) judgeCount(q info.Queue) {
+	lost := l.where(q.Name, func(m *ledgerEntry) bool { return m.counted && m.ttl == 0 })
 	l.c.Note(fmt.Sprintf("%s has lost %d messages, and counts %d (unknown: %t)", q.Name, len(lost), q.Lost, q.LostMore))
 	if len(lost) > int(q.Lost) && !q.LostMore {
-		l.c.t.Errorf("a loss is counted too low: %s counts %d messages, and lacks the %d confirmed ones %v", q.Name, q.Lost, len(lost), lost)
-	}
-	for _, name := range lost {
-		for _, n := range l.c.Nodes {
-			tenure, held := l.holders[name][n]
-			if held && tenure == l.c.witness.placements.tenure(q.Name, n.Name()) && !l.c.quarantines(name) {
-				l.c.t.Errorf("a good copy is discarded: %s held the confirmed message %s, which is neither delivered nor quarantined", n.Name(), name)
-				return
-			}
-		}
+		l.c.t.Errorf("a loss is counted too low\n%s counts %d messages, and lacks the %d confirmed ones %v", q.Name, q.Lost, len(lost), lost)
 	}
 }

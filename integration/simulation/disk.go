@@ -26,6 +26,8 @@ type Disk struct {
 	syncs   atomic.Int64 // so far
 	// astray, if set, says where the next write of messages lands instead.
 	astray atomic.Pointer[func(path string, off int64, size int) int64]
+	// flushes, unless it is nil, hears of every write and sync. It is set before the machine starts.
+	flushes *flushLog
 
 	mu       sync.Mutex
 	rng      *rand.Rand
@@ -261,7 +263,9 @@ func (f file) WriteAt(b []byte, off int64) (int, error) {
 			off = (*to)(f.path, off, len(b))
 		}
 	}
-	return f.File.WriteAt(b, off)
+	n, err := f.File.WriteAt(b, off)
+	f.of.d.flushes.written(diskFile{f.of.d, f.path}, off, b[:n])
+	return n, err
 }
 
 // Sync implements vfs.File.
@@ -269,7 +273,11 @@ func (f file) Sync() error {
 	if err := f.of.d.sync(f.of.p); err != nil {
 		return err
 	}
-	return f.File.Sync()
+	if err := f.File.Sync(); err != nil {
+		return err
+	}
+	f.of.d.flushes.synced(diskFile{f.of.d, f.path})
+	return nil
 }
 
 // Truncate implements vfs.File.

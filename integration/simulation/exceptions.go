@@ -67,9 +67,18 @@ var (
 	rottenCopy = except("rottenCopy",
 		"a node whose disk rots reports lost messages, which the clients must get all the same",
 		"reference/rules/failures.md", "continues, whatever the policy says, and asks returning mirrors for what it lost.")
-	lateEnd = except("lateEnd",
-		"what a copy brings back too late is reported as in doubt; if a disk was bad, confirmed messages are among it, in quarantine",
-		"design/recovery.md", "quarantines the rest on disk for the operator.")
+	delayedBacklog = except("delayedBacklog",
+		"a queue that has continued without some messages delivers them after newer ones, with the redelivered flag",
+		"design/recovery.md", "They keep their order, come ahead of newer messages, and have `redelivered`. Newer ones may have been delivered meanwhile.")
+	heldWhileAbsent = except("heldWhileAbsent",
+		"such a queue gives a consumer more than its prefetch",
+		"design/recovery.md", "Its first delivery no longer counts against the prefetch.")
+	returnedTwice = except("returnedTwice",
+		"such a queue repeats a message that a connected consumer holds or has settled, with the flag, and dead-letters it twice",
+		"design/recovery.md", "Messages that the queue still holds are not in the set, but consumed ones may be, and come twice.")
+	streamEnd = except("streamEnd",
+		"what a stream's copy brings back too late stays in quarantine, and is reported as in doubt",
+		"design/recovery.md", "**The operator keeps** the sets of streams")
 	unwritableDisk = except("unwritableDisk",
 		"a node's start fails with EIO or ENOSPC",
 		"known-limits.md", "a node does not start while its disk takes no write")

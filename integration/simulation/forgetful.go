@@ -71,18 +71,3 @@ func badBlackout(n *Node, rng *rand.Rand) (mend func()) {
 	harm()
 	return mend
 }
-
-// quarantines says whether a node has set a message with that text aside.
-func (c *Cluster) quarantines(text string) bool {
-	for _, n := range c.Nodes {
-		for _, p := range below(n.disk.mem, storeDir+"/aside") {
-			if b, _ := vfs.ReadFile(n.disk.mem, p); bytes.Contains(b, []byte(text)) {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-// returnedLate says whether a copy has quarantined its end after a power failure.
-func (c *Cluster) returnedLate() bool { return strings.Contains(c.log.text(), "has returned too late") }

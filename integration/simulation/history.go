@@ -127,6 +127,8 @@ type History struct {
 	changes    []Change
 	complaints []string
 	last       int // session
+	// observe, unless it is nil, is called for each event. It is set before the first one.
+	observe func(Event)
 }
 
 func (h *History) add(e Event) {
@@ -134,6 +136,9 @@ func (h *History) add(e Event) {
 	defer h.mu.Unlock()
 	e.At = time.Since(h.began)
 	h.events = append(h.events, e)
+	if h.observe != nil {
+		h.observe(e)
+	}
 	if recording != nil {
 		recording.add(trace.Client, e.subject(), e.String())
 	}

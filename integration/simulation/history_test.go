@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -60,11 +61,16 @@ type figures struct {
 	histories, faults, messages int
 	virtual, stall, cpu         time.Duration
 	reached                     map[string]int // by limit, in how many histories
+	situations                  map[string]int // the same, by situation
+	plain                       int            // how many histories had the plain policies
 }
 
 func (f *figures) add(p *played) {
 	f.histories++
 	f.cpu += p.cpu
+	if p.scenario.Plain {
+		f.plain++
+	}
 	for i, l := range p.trace {
 		switch {
 		case l.Kind == trace.Fault:
@@ -73,6 +79,8 @@ func (f *figures) add(p *played) {
 			f.messages++
 		case l.Kind == trace.Note && l.Text == limitReached:
 			f.reached[l.Subject]++
+		case l.Kind == trace.Note && l.Text == situationReached:
+			f.situations[l.Subject]++
 		case l.Kind == trace.Served:
 			stall, _ := time.ParseDuration(l.Text) // stage.serving has written it
 			f.stall = max(f.stall, stall)
@@ -86,7 +94,7 @@ func (f *figures) add(p *played) {
 // playSeeds plays a plot with several seeds, and sums them up.
 func playSeeds(t *testing.T, p plot, seeds int) figures {
 	var mu sync.Mutex
-	sum := figures{reached: map[string]int{}}
+	sum := figures{reached: map[string]int{}, situations: map[string]int{}}
 	eachSeed(t, seeds, func(t *testing.T, seed int) {
 		history := judged(t, p.asked(seed).scenario(), p.asked(seed).name())
 		mu.Lock()
@@ -100,6 +108,13 @@ func playSeeds(t *testing.T, p plot, seeds int) figures {
 	}
 	if len(sum.reached) > 0 {
 		t.Logf("limits reached, and in how many histories: %v\nnot reached: %v", sum.reached, sum.unreached())
+	}
+	if len(sum.situations) > 0 {
+		text := fmt.Sprintf("%d histories had the plain policies; situations, and how many histories reached them:", sum.plain)
+		for _, situation := range slices.Sorted(maps.Keys(sum.situations)) {
+			text += fmt.Sprintf("\n%5d  %s", sum.situations[situation], situation)
+		}
+		t.Log(text)
 	}
 	return sum
 }

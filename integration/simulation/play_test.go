@@ -20,16 +20,18 @@ import (
 // stage is a history while it is played.
 type stage struct {
 	*clients
-	rng       *rand.Rand // each storm and each fault has its own, so that the others stay the same without it
-	policies  []string
-	rots      bool    // a fault alters what a disk holds
-	older     []*Node // those that are still to be upgraded
-	operators sync.WaitGroup
-	errands   sync.WaitGroup
-	imports   []*imported
-	weather   weather
-	operated  int // how often an operator has begun to change policies or masters
-	awaited   int // how many of those have ended for certain
+	rng         *rand.Rand       // each storm and each fault has its own, so that the others stay the same without it
+	policies    []string         // those among which operators choose; the first one gives every node a copy
+	secondDisks *secondDiskCheck // nil: the history does not check its confirms
+	plain       bool             // the policies allow the promotion of an unsynchronised mirror
+	rots        bool             // a fault alters what a disk holds
+	older       []*Node          // those that are still to be upgraded
+	operators   sync.WaitGroup
+	errands     sync.WaitGroup
+	imports     []*imported
+	weather     weather
+	operated    int // how often an operator has begun to change policies or masters
+	awaited     int // how many of those have ended for certain
 }
 
 // emptyStage makes the machines of a scenario.
@@ -48,16 +50,26 @@ func emptyStage(t *testing.T, sc *Scenario) *stage {
 	})
 	s := &stage{
 		clients: &clients{c: c, t: everyRoute().labelled(sc.Routes), h: &History{began: time.Now()}, ordinary: sc.Ordinary},
-		rng:     seeded(sc.Seed), policies: []string{mirrored, blocking, fewer}, rots: sc.has(Corrupting),
+		rng:     seeded(sc.Seed), policies: []string{mirrored, blocking, fewer}, plain: sc.Plain, rots: sc.has(Corrupting),
 	}
 	c.net.agreement = &agreement{complain: s.h.complain, entries: map[entryOf]*raft.Log{}}
 	for _, q := range s.t.Queues {
 		c.witness.follow(q.Name)
 	}
-	// Where disks rot, fewer might remove the last copy that is whole. Among five nodes, both its copies can fail while a majority is left to
-	// promote the one whose disk is lost: then the queue waits for an operator (TestStagedPromotedMirrorHasLostItsDisk).
-	if s.rots || sc.Nodes > 3 && sc.has(Destructive) {
+	// Where disks rot, a policy with two copies might remove the last copy that is whole. Among five nodes, both copies can
+	// fail while a majority is left to promote the one whose disk is lost. Under when-synced, the queue then waits for an
+	// operator (TestStagedPromotedMirrorHasLostItsDisk).
+	switch {
+	case sc.Plain && s.rots:
+		s.policies = []string{plainAll}
+	case sc.Plain:
+		s.policies = []string{plainAll, plainTwo}
+	case s.rots || sc.Nodes > 3 && sc.has(Destructive):
 		s.policies = s.policies[:2]
+	}
+	if sc.Kind == queuesKind && !sc.Older { // only these histories tell the check about every fault
+		s.secondDisks = c.checkSecondDisks()
+		s.h.observe = func(e Event) { s.secondDisks.follow(s.t, e) }
 	}
 	return s
 }
@@ -83,6 +95,9 @@ func newStage(t *testing.T, sc *Scenario) *stage {
 		c.Nodes, c.witnesses = c.Nodes[:sc.Nodes-1], c.Nodes[sc.Nodes-1:]
 	}
 	c.await(10*time.Second, "the topology is declared", func() error { return s.t.declare(c) })
+	if sc.Plain {
+		must(t, setPolicy(c.Nodes[0], oneOf(seeded(sc.Seed+6), s.policies...)))
+	}
 	return s
 }
 
@@ -130,7 +145,7 @@ func play(t *testing.T, sc *Scenario) {
 	s.h.add(Event{Kind: Healed})
 	s.awaitOperators()
 	s.c.Eventually(recovery, "all feature flags can be enabled", func() bool { return enableFeatures(s.c.Nodes[0]) == nil })
-	s.c.Eventually(recovery, "the policy can be set", func() bool { return setPolicy(s.c.Nodes[0], mirrored) == nil })
+	s.c.Eventually(recovery, "the policy can be set", func() bool { return setPolicy(s.c.Nodes[0], s.policies[0]) == nil })
 	stop()
 	s.finish(&s.senders)
 	s.errands.Wait()
@@ -138,7 +153,7 @@ func play(t *testing.T, sc *Scenario) {
 		s.tidyErrands(s.rng)
 	}
 	if sc.Sorting {
-		sorted.judge(s.rots)
+		sorted.judge()
 	}
 	if sc.Tenant {
 		flooding.judge()
@@ -151,24 +166,21 @@ func play(t *testing.T, sc *Scenario) {
 
 // drainAndJudge gives the consumers the time to get what is missing, ends them, and judges the history.
 func (s *stage) drainAndJudge(end func()) {
-	missing := s.t.Missing(s.h.Events())
+	missing := s.missing()
 	// A shovel is held back only when its last runner has certainly ended, which may be during this wait.
 	patient := func(waited time.Duration) bool {
 		return waited < recovery || waited < recovery+longestHold && suspectedBridge.allows(s.c.holdsABridgeBack())
 	}
-	for began := time.Now(); len(missing) > 0 && patient(time.Since(began)); missing = s.t.Missing(s.h.Events()) {
+	for began := time.Now(); len(missing) > 0 && patient(time.Since(began)); missing = s.missing() {
 		time.Sleep(time.Second)
 	}
 	end()
 	s.finish(&s.all)
-	if lateEnd.allows(s.rots && s.c.returnedLate()) {
-		missing = slices.DeleteFunc(missing, func(what string) bool {
-			name, _, _ := strings.Cut(what, " in ")
-			return s.c.quarantines(name + " ")
-		})
-	}
 	s.judge(missing)
 }
+
+// missing lists the messages that the consumers have yet to settle.
+func (s *stage) missing() []string { return s.c.witness.amend(s.t).Missing(s.h.Events()) }
 
 // holdsABridgeBack says whether so many nodes have died under a shovel or a link that it pauses.
 func (c *Cluster) holdsABridgeBack() bool {
@@ -190,7 +202,7 @@ func (s *stage) finish(clients *sync.WaitGroup) {
 // inspect looks at what a history has left.
 func (s *stage) inspect(sc *Scenario) {
 	// A change of the policy whose answer was lost in the last fault may have come after the one that was meant to be the last.
-	s.c.Eventually(recovery, "the policy can be set", func() bool { return setPolicy(s.c.Nodes[0], mirrored) == nil })
+	s.c.Eventually(recovery, "the policy can be set", func() bool { return setPolicy(s.c.Nodes[0], s.policies[0]) == nil })
 	s.inspectInstants()
 	s.tidy()
 	for _, im := range s.imports {
@@ -201,7 +213,7 @@ func (s *stage) inspect(sc *Scenario) {
 	if rottenCopy.allows(s.rots) { // in any other history, a finding of loss is a false alarm or a defect
 		tolerated = append(tolerated, "messages_lost")
 	}
-	if lateEnd.allows(s.c.returnedLate()) {
+	if streamEnd.allows(s.c.witness.doubtsOnlyStreams()) {
 		tolerated = append(tolerated, "messages_in_doubt")
 	}
 	s.c.reportedHealthy(tolerated...)
@@ -298,7 +310,10 @@ func (s *stage) judge(missing []string) {
 	for i := range missing {
 		missing[i] = "no consumer has settled " + missing[i]
 	}
-	for _, wrong := range [][]string{missing, s.c.witness.amend(s.t).Judge(events), s.h.Complaints(), Unordered(s.h.Changes()), Confessions(log, s.rots)} {
+	for _, wrong := range [][]string{
+		missing, s.c.witness.amend(s.t).Judge(events), s.secondDisks.complaints(), s.h.Complaints(), Unordered(s.h.Changes()),
+		Confessions(log, s.rots || s.plain),
+	} {
 		for _, w := range wrong[:min(len(wrong), 5)] {
 			s.c.t.Errorf("%s\n%s", w, wayOf(events, w))
 		}

@@ -115,6 +115,12 @@ func (a *author) chooseLoad(p plot) {
 	if rng.IntN(3) == 0 {
 		a.Routes = append(a.Routes, automatic.labels()...)
 	}
+	// An older version may lose messages under plain policies. A quarter of the histories begin with one, so two thirds
+	// of the others make half of all.
+	a.Plain = !a.Older && rng.IntN(3) > 0
+	if a.Plain {
+		a.faults = append(a.faults, crashesInTurn, crashesInTurn)
+	}
 }
 
 // chooseAdopted chooses what moves: plain, fanned out, rejected and transactional messages, and a quorum queue.
@@ -168,7 +174,7 @@ func (p plot) copiesScenario() *Scenario {
 		limits[budget] = 1
 	}
 	return &Scenario{
-		Kind: p.kind, Seed: p.seed, Nodes: p.nodes, Limits: limits, Episodes: p.faults,
+		Kind: p.kind, Seed: p.seed, Nodes: p.nodes, Limits: limits, Episodes: p.faults, Plain: p.seed%2 == 0,
 		Latency: Span(oneOf(rng, time.Millisecond, 5*time.Millisecond)), Sync: Span(oneOf(rng, time.Millisecond, 8*time.Millisecond)),
 	}
 }

@@ -37,6 +37,7 @@ type Scenario struct {
 	Snapshots uint64 `json:",omitempty"` // after how many entries of the metadata
 	Older     bool   `json:",omitempty"` // the nodes begin with an older version
 	Witness   bool   `json:",omitempty"` // the last node is one
+	Plain     bool   `json:",omitempty"` // the queues have only the policies plainAll and plainTwo
 
 	// Limits are those that are made small, by their names in smallLimits.
 	Limits map[string]int `json:",omitempty"`
@@ -94,7 +95,7 @@ func everyRoute() *Topology {
 
 // fault is the zero value if there is none of that name.
 func (s Strike) fault() Fault {
-	for _, f := range append(slices.Clip(Faults), farFault) {
+	for _, f := range append(slices.Clip(Faults), farFault, crashesInTurn) {
 		if f.Name == s.Fault {
 			return f
 		}
@@ -166,7 +167,7 @@ func (sc *Scenario) check() error {
 		unknown("kind", []string{sc.Kind}, []string{queuesKind, devicesKind, livenessKind, harmlessKind, adoptionKind, copiesKind, restoreKind}),
 		unknown("route", sc.Routes, everyRoute().labels()), unknown("bystander", sc.Bystanders, allBystanders()),
 		unknown("limit", slices.Collect(maps.Keys(sc.Limits)), smallLimitNames()),
-		unknown("fault", struck, append(faults, farFault.Name)))
+		unknown("fault", struck, append(faults, farFault.Name, crashesInTurn.Name)))
 	switch {
 	case err != nil || sc.Kind == restoreKind:
 		return err
@@ -197,6 +198,9 @@ func (sc *Scenario) cast() string {
 	fmt.Fprintf(&b, "%d nodes are %v apart, and their disks sync in %v.", sc.Nodes, time.Duration(sc.Latency), time.Duration(sc.Sync))
 	if sc.Older {
 		b.WriteString(" They begin with an older version.")
+	}
+	if sc.Plain {
+		b.WriteString(" Their policies are plain.")
 	}
 	if sc.FarNodes > 0 {
 		fmt.Fprintf(&b, " A far cluster has %d.", sc.FarNodes)

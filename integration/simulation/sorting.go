@@ -224,9 +224,8 @@ func (s *sorting) places() (places map[string][]string) {
 }
 
 // judge checks that exactly the selected messages were affected, and deletes the queues.
-func (s *sorting) judge(rots bool) {
+func (s *sorting) judge() {
 	places, left := s.places(), map[string]int{}
-	late := lateEnd.allows(rots && s.c.returnedLate())
 	for _, body := range slices.Sorted(maps.Keys(s.messages)) {
 		m, in := s.messages[body], places[body]
 		selected := m.picked || s.ordered[fmt.Sprint(m.kind, 0)] || s.ordered[fmt.Sprint(m.kind, m.lot)]
@@ -240,15 +239,15 @@ func (s *sorting) judge(rots bool) {
 		switch {
 		case len(in) > 1, len(in) == 1 && (!selected || in[0] != target):
 			s.h.complain("%q, %+v, is in %q", body, *m, places[body])
-		case stayed && m.cleared && m.confirmed && !m.consumed && !late:
+		case stayed && m.cleared && m.confirmed && !m.consumed:
 			s.h.complain("%q, %+v, has stayed, although a task has reported otherwise", body, *m)
-		case stayed, len(in) == 1, !m.confirmed, m.consumed, selected && target == "", late && s.c.quarantines(body):
+		case stayed, len(in) == 1, !m.confirmed, m.consumed, selected && target == "":
 		default:
 			s.h.complain("%q, %+v, is lost", body, *m)
 		}
 	}
 	for _, kind := range slices.Sorted(maps.Keys(s.done)) {
-		if s.done[kind] > left[kind] && !late {
+		if s.done[kind] > left[kind] {
 			s.h.complain("tasks have counted %d messages of the kind %q, and %d have left", s.done[kind], kind, left[kind])
 		}
 	}

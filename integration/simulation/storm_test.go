@@ -67,8 +67,13 @@ func (s *stage) strike(strike Strike) (mend func()) {
 	s.rng = seeded(strike.Seed)
 	s.foresee(strike, n)
 	n.noteFault(trace.Fault, f.Name)
+	disturbed := s.c.Nodes // a fault that the cluster need not bear may disturb any node
+	if f.Traits&Bearable != 0 {
+		disturbed = []*Node{n}
+	}
+	mended := s.secondDisks.disturb(disturbed...)
 	undo := f.Do(n, seeded(strike.Seed+1)) // foresee draws as often as the nodes log
-	if f.Traits&Destructive != 0 && slices.Contains(s.policies, fewer) {
+	if f.Traits&Destructive != 0 && (slices.Contains(s.policies, fewer) || slices.Contains(s.policies, plainTwo)) {
 		time.Sleep(time.Second) // if the other copy left before its promotion, the queue would wait for an operator
 		s.awaitMissed(n)
 	}
@@ -76,6 +81,7 @@ func (s *stage) strike(strike Strike) (mend func()) {
 	return func() {
 		n.noteFault(trace.Mend, f.Name)
 		undo()
+		mended()
 	}
 }
 

@@ -72,6 +72,10 @@ type Queue struct {
 	Repeats bool
 	// FromReserve: it has continued from a copy whose synchronisation was cut short, and gets dead letters.
 	FromReserve bool
+	// Regains: it has continued without some messages, which other copies may bring back later.
+	Regains bool
+	// LettersRepeat: it gets the dead letters of a queue that Regains.
+	LettersRepeat bool
 	// InOrder: with Repeats, the first copies of a publisher's messages keep their order.
 	InOrder bool
 	// Crossings is through how many different federation links a message may have come, if it is not 0.
@@ -117,7 +121,7 @@ func (q *Queue) mirrors(nodes int) int {
 }
 
 func (q *Queue) mayRepeat() bool {
-	return republished.allows(q.Repeats) || reserveLetter.allows(q.FromReserve)
+	return republished.allows(q.Repeats) || reserveLetter.allows(q.FromReserve) || returnedTwice.allows(q.LettersRepeat)
 }
 
 func (q *Queue) polled() bool { return q.Limit > 0 || q.TTL > 0 }
@@ -269,6 +273,13 @@ const blocking = `{"ha-mode":"all","ha-sync-mode":"automatic","ha-sync-strategy"
 
 // fewer is mirrored with two copies.
 const fewer = `{"ha-mode":"exactly","ha-params":2,"ha-sync-mode":"automatic","ha-promote-on-failure":"when-synced","ha-promote-on-shutdown":"when-synced"}`
+
+// The plain policies set nothing but the number of copies. Under them, synchronisation is manual, and an unsynchronised
+// mirror takes over after a crash.
+const (
+	plainAll = `{"ha-mode":"all"}`
+	plainTwo = `{"ha-mode":"exactly","ha-params":2}`
+)
 
 // setPolicy mirrors all queues but the one that is alone.
 func setPolicy(n *Node, definition string) error {

@@ -210,7 +210,11 @@ func (t *turnJudge) sequence(e *Event, open []int) {
 		if number >= e.Message.Number {
 			return
 		}
-		if !t.got[receipt{e.Session, Message{e.Message.Publisher, number}}] {
+		earlier := Message{e.Message.Publisher, number}
+		if delayedBacklog.allows(t.t.queue(e.Queue).Regains && t.marked[place{e.Queue, earlier}]) {
+			continue
+		}
+		if !t.got[receipt{e.Session, earlier}] {
 			t.complain(e, fmt.Sprintf("consumer %d got it before number %d", e.Session, number))
 			return
 		}

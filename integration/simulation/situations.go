@@ -1,0 +1,34 @@
+package simulation
+
+import (
+	"sync"
+
+	"warren/integration/simulation/trace"
+)
+
+// The situations in which confirmed messages are at risk. A run counts the histories that reach each of them, because a
+// check that passes proves nothing about a situation that never arose.
+const (
+	unsynchronisedPromotion = "an unsynchronised copy is promoted"
+	backlogAway             = "a queue runs without messages that an absent copy holds"
+	divergedCopy            = "an absent copy has diverged"
+	severalDivergedCopies   = "several absent copies have diverged"
+	purgeWhileAway          = "a queue is purged while messages are absent"
+	expiryWhileAway         = "an absent message expires"
+	lastDiskDestroyed       = "the last disk with a message is destroyed"
+	manualRefill            = "a copy is filled again under manual synchronisation"
+	twoDisksDuringFault     = "a confirm has two disks while a node is unfit"
+	confirmOnOneDisk        = "a confirm has one disk"
+)
+
+// situationReached is the text of a line of the trace whose subject is a situation.
+const situationReached = "the situation is reached"
+
+// situations records the first time that a history reaches each situation.
+type situations struct{ seen sync.Map }
+
+func (s *situations) reach(situation string) {
+	if _, before := s.seen.LoadOrStore(situation, true); !before {
+		recording.add(trace.Note, situation, situationReached)
+	}
+}

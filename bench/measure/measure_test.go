@@ -21,7 +21,8 @@ type fakeCluster struct {
 	queue  func(name string) peer.Queue
 	onSync func()
 	killed int
-	victim int // the node that was killed last
+	victim int    // the node that was killed last
+	policy string // the definition that was set last
 
 	startedAgain    int
 	paused, resumed int
@@ -36,10 +37,13 @@ func (c *fakeCluster) Nodes() []peer.Node {
 	}
 	return out
 }
-func (c *fakeCluster) PIDs() ([]int, error)                                    { return []int{os.Getpid()}, nil }
-func (c *fakeCluster) SetPolicy(context.Context, string, string, string) error { return nil }
-func (c *fakeCluster) ClearPolicy(context.Context, string) error               { return nil }
-func (c *fakeCluster) AddVhosts(context.Context, []string) error               { return nil }
+func (c *fakeCluster) PIDs() ([]int, error) { return []int{os.Getpid()}, nil }
+func (c *fakeCluster) SetPolicy(_ context.Context, _, _, definition string) error {
+	c.policy = definition
+	return nil
+}
+func (c *fakeCluster) ClearPolicy(context.Context, string) error { return nil }
+func (c *fakeCluster) AddVhosts(context.Context, []string) error { return nil }
 func (c *fakeCluster) Queue(_ context.Context, name string) (peer.Queue, error) {
 	return c.queue(name), nil
 }
@@ -354,6 +358,24 @@ func TestVictim(t *testing.T) {
 	p.Victim = VictimLeader
 	if _, err := FailoverRun(t.Context(), tg, p); !errors.Is(err, peer.ErrUnsupported) {
 		t.Errorf("without a Raft group: %v", err)
+	}
+}
+
+// The node that dies is the mirror's, and the queue is under the policy for two copies by then.
+func TestOnlyMirror(t *testing.T) {
+	tg, c := target(t, fakebroker.Faults{}, Mirrored)
+	c.queue = func(string) peer.Queue { return peer.Queue{Mirrors: mirrors[:1], Synced: mirrors[:1]} }
+	p := params()
+	p.Failure = FailOnlyMirror
+	if _, err := FailoverRun(t.Context(), tg, p); err != nil {
+		t.Fatal(err)
+	}
+	if c.killed != 1 || c.victim != 0 || c.startedAgain != 1 || c.policy != `{"ha-mode":"exactly","ha-params":2}` {
+		t.Errorf("%d kills, the last of node %d; %d starts; the policy is %s", c.killed, c.victim, c.startedAgain, c.policy)
+	}
+	tg.Kind = Quorum
+	if _, err := FailoverRun(t.Context(), tg, p); !errors.Is(err, peer.ErrUnsupported) {
+		t.Errorf("a quorum queue: %v", err)
 	}
 }
 

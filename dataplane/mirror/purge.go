@@ -41,8 +41,8 @@ func (b backing) PurgeLost() (queue.Op, error) {
 // Purged describes a purge that this master has just carried out, for the queue's record.
 func (r *Replica) Purged() state.Purge {
 	purge := state.Purge{Epoch: r.term.Epoch, Next: r.next}
-	if st := r.q.Stats(); st.Messages > 0 {
-		purge.Spared = r.spans(st.FirstSeq, st.LastSeq+1)
+	for _, held := range coarse(r.allHeld(), state.MaxSpans) {
+		purge.Spared = append(purge.Spared, r.spans(held.First, held.Last+1)...)
 	}
 	return purge
 }

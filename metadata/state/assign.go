@@ -71,6 +71,7 @@ func (s *State) assign(q *Queue) {
 	}
 	release8 := s.FeatureEnabled(FeatureRelease8)
 	if release8 {
+		defer s.reviewFilling(q, slices.Clone(q.Members))
 		q.reviewStandIns()
 	}
 	add, drop := placement.Adjust(rule, q.Master, q.copies(), s.placementNodes())

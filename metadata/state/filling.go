@@ -1,5 +1,15 @@
 package state
 
+import (
+	"slices"
+
+	"warren/metadata/placement"
+)
+
+// Under manual synchronisation, only a mirror that a new policy or a new node adds waits for an operator. Any other copy is owed the backlog:
+// one that was synchronised, the successor of such a copy, one whose node was down when the queue was declared, and one in whose absence
+// the master has confirmed on a single disk. Member.Filled marks such a member, and Queue.Vacancies counts such places while they have none.
+
 // FillsUnasked reports whether the master copies the queue's backlog to a member without an operator's request.
 func (q *Queue) FillsUnasked(m Member) bool {
 	return m.Holder || !m.Temporary && (m.Filled || q.Effective.HA().SyncMode == "automatic")
@@ -14,3 +24,49 @@ func (q *Queue) WaitsForSyncQueue(m Member) bool {
 // StandsInTemporarily reports whether the member only gives new messages a second disk while another member is missing. A readmitted holder is
 // temporary too, but is synchronised before it leaves.
 func (m Member) StandsInTemporarily() bool { return m.Temporary && !m.Holder }
+
+// noteVacancies counts the places that the policy asks for, and that are empty only because nodes are down or drained.
+func (s *State) noteVacancies(q *Queue) {
+	if q.Mirrored() && !q.Type.ByMajority() && q.seats() < len(s.nodes.vals) && s.FeatureEnabled(FeatureRelease8) {
+		q.Vacancies = max(q.Vacancies, q.CopiesWanted(s.nodes.vals)-q.seats())
+	}
+}
+
+// vacate notes that a member has lost its place with its node. Its successor is owed what the member was owed.
+func (s *State) vacate(q *Queue, m Member) {
+	if m.Filled && !m.Temporary && !q.Type.ByMajority() && s.FeatureEnabled(FeatureRelease8) {
+		q.Vacancies++
+	}
+}
+
+// reviewFilling decides which members of q, an unpublished clone, are owed the backlog. before are the members before placement has changed them.
+func (s *State) reviewFilling(q *Queue, before []Member) {
+	for i, m := range q.Members {
+		seated := func(o Member) bool { return o.Node == m.Node && !o.Temporary }
+		if q.Vacancies > 0 && !m.Temporary && !slices.ContainsFunc(before, seated) {
+			q.Members[i].Filled = true
+			q.Vacancies--
+		}
+	}
+	if rule := q.rule(); rule.Mode == placement.ModeExactly {
+		q.Vacancies = min(q.Vacancies, max(0, rule.Count-q.seats()))
+	} else if !q.Mirrored() {
+		q.Vacancies = 0
+	}
+	if !s.confirmsAlone(q) {
+		return
+	}
+	s.noteVacancies(q)
+	for i, m := range q.Members {
+		q.Members[i].Filled = m.Filled || !m.Temporary
+	}
+}
+
+// confirmsAlone reports whether a queue that should confirm on two disks has no running node for the second.
+func (s *State) confirmsAlone(q *Queue) bool {
+	if !q.ConfirmsOnTwoDisks() || slices.ContainsFunc(q.Members, func(m Member) bool { return m.Node != q.Master && m.State != MemberAway }) {
+		return false
+	}
+	_, free := s.FreeNode(q)
+	return !free
+}

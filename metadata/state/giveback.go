@@ -15,7 +15,8 @@ const (
 	numGiveBack  = 253
 )
 
-// MaxSpans is how many spans Queue.GivenBack keeps. The oldest are forgotten, so their messages may come twice.
+// MaxSpans is how many spans Queue.GivenBack keeps. The oldest are forgotten, so their messages may come twice. It also limits
+// the runs of positions in Purge.Spared.
 const MaxSpans = 1000
 
 // Span names the messages to which the master of one epoch gave the positions from First to Last. Diverged copies have different messages at the
@@ -47,7 +48,7 @@ func JoinSpans(list []Span, more ...Span) []Span {
 type Purge struct {
 	Epoch uint64 `msgpack:"e"`
 	Next  uint64 `msgpack:"n"`
-	// Spared has at most one span for each epoch. It covers the messages that were left, such as those that consumers held.
+	// Spared is in ascending order. It covers the messages that were left, such as those that consumers held.
 	Spared []Span `msgpack:"s,omitempty"`
 }
 
@@ -61,8 +62,11 @@ func (p *Purge) Removed(epoch uint64) []Span {
 		all.Last = p.Next - 1
 	}
 	parts := []Span{all}
-	if i := slices.IndexFunc(p.Spared, func(s Span) bool { return s.Epoch == epoch }); i >= 0 {
-		parts = []Span{{epoch, all.First, p.Spared[i].First - 1}, {epoch, p.Spared[i].Last + 1, all.Last}}
+	for _, s := range p.Spared {
+		if s.Epoch == epoch {
+			parts[len(parts)-1].Last = s.First - 1
+			parts = append(parts, Span{epoch, s.Last + 1, all.Last})
+		}
 	}
 	return slices.DeleteFunc(parts, func(s Span) bool { return s.First > s.Last })
 }

@@ -137,6 +137,8 @@ func (s *State) forgetInQueue(index uint64, was *Queue, node string) {
 	q := was.clone()
 	q.Members = slices.DeleteFunc(q.Members, func(m Member) bool { return m.Node == node })
 	q.LastSynchronised = slices.DeleteFunc(q.LastSynchronised, func(p Place) bool { return p.Node == node })
+	forgotten, _ := was.Member(node)
+	s.vacate(q, forgotten)
 	q.recallTorn()
 	if q.Status == QueueDown && q.member(q.Master) == nil && !s.inherit(index, q) {
 		heir, ok := q.heir()
@@ -151,9 +153,6 @@ func (s *State) forgetInQueue(index uint64, was *Queue, node string) {
 		s.reviveUnvouched(index, q)
 	}
 	s.assign(q)
-	if forgotten, _ := was.Member(node); forgotten.Filled && s.FeatureEnabled(FeatureRelease8) {
-		q.fillSuccessors(was)
-	}
 	s.publish(index, q)
 }
 

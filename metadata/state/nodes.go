@@ -115,6 +115,7 @@ func (s *State) closeInQueue(index uint64, was *Queue, down []DownNode) {
 			if m.Node == q.Master && q.Status == QueueRunning {
 				masterGone = d
 			} else if m.JoinIndex == 0 || unfilled {
+				s.vacate(q, m)
 				continue // it has nothing that would be worth keeping its place for
 			}
 			m.State, m.Synchronised = MemberAway, false

@@ -78,6 +78,7 @@ func (s *State) placeQueue(index uint64, q *Queue, c *DeclareQueue) *Error {
 		q.Members = append(q.Members, Member{Node: name, Incarnation: n.Incarnation, JoinIndex: index, Synchronised: true, State: MemberUp})
 	}
 	s.orderByZone(q)
+	s.noteVacancies(q)
 	return nil
 }
 

@@ -148,13 +148,3 @@ func (q *Queue) reviewStandIns() {
 		}
 	}
 }
-
-// fillSuccessors has the members synchronised that have just taken the place of a synchronised copy whose node was removed. was is the record before
-// the removal.
-func (q *Queue) fillSuccessors(was *Queue) {
-	for i, m := range q.Members {
-		if before, wasMember := was.Member(m.Node); !m.Temporary && (!wasMember || before.Temporary) {
-			q.Members[i].Filled = true
-		}
-	}
-}

@@ -211,7 +211,7 @@ type Member struct {
 	State        MemberState `msgpack:"s"`
 	// Replaces names the away member that this one stands in for (ReplaceMirror).
 	Replaces string `msgpack:"r"`
-	// Filled: the member has been synchronised, or has taken the place of one that had. The master synchronises such a member
+	// Filled: the member has been synchronised, or is owed the backlog (filling.go). The master synchronises such a member
 	// without being asked. Before FeatureRelease8 only stand-ins have this flag, which lets them keep their places.
 	Filled bool `msgpack:"f,omitempty"`
 	// Temporary (FeatureRelease8): the member is a copy beyond those that the policy asks for. It is not filled with the backlog,
@@ -303,6 +303,8 @@ type Queue struct {
 	// node that is returning some now (giveback.go).
 	GivenBack []Span `msgpack:"gb,omitempty"`
 	Giver     *Place `msgpack:"gv,omitempty"`
+	// Vacancies (FeatureRelease8) counts the places without a member whose next members are filled unasked (filling.go).
+	Vacancies int `msgpack:"vac,omitempty"`
 	// Purge (FeatureRelease8) is the last purge that an absent copy may have missed.
 	Purge *Purge `msgpack:"pg,omitempty"`
 	// Fallbacks (FeatureRelease6) are the unsynchronised mirrors, oldest first, whose promotion waits for a complete copy.

@@ -103,7 +103,7 @@ func (r *Replica) sendBackfill(w *waiting) error {
 	s := &r.term.second
 	seq, held := w.end-1, true
 	if w.end == 0 {
-		seq, held = r.q.Find(0, w.origin.Ref, w.n)
+		seq, held = r.findRecent(w.origin.Ref, w.n)
 	}
 	if !held || seq >= s.from {
 		return nil
@@ -124,7 +124,23 @@ func (r *Replica) sendBackfill(w *waiting) error {
 	return nil
 }
 
+// recentPositions is how far from the tail findRecent looks first.
+const recentPositions = 1 << 12
+
+// findRecent returns the position of a publish that was not confirmed yet. Such a message lies near the tail, so the search widens
+// from there, and does not cost a walk through a large backlog for each repeat.
+func (r *Replica) findRecent(ref, number uint64) (seq uint64, held bool) {
+	head := r.q.Stats().FirstSeq
+	for back := uint64(recentPositions); ; back *= 8 {
+		from := r.next - min(back, r.next)
+		if seq, held = r.q.Find(from, ref, number); held || from <= head {
+			return seq, held
+		}
+	}
+}
+
 // applyBackfill stores a message below this mirror's baseline. If the disk has no room for it, the mirror goes on lacking it.
+// A mirror that failed instead would join again at once, and so hold the confirm back for as long as its disk stays full.
 func (r *Replica) applyBackfill(p *op) error {
 	if p.seq >= r.next {
 		return r.defect("a backfill names a position that was not given out")

@@ -134,3 +134,28 @@ func TestTransientMessageNeedsNoSecondCopy(t *testing.T) {
 	g.settled()
 	g.wants("alone", "confirm 1")
 }
+
+// searchCounter is a store that notes where each search for a publish begins.
+type searchCounter struct {
+	backingqueue.Queue
+	from []uint64
+}
+
+func (s *searchCounter) Find(from, ref, number uint64) (uint64, bool) {
+	s.from = append(s.from, from)
+	return s.Queue.Find(from, ref, number)
+}
+
+func TestRepeatIsSearchedFromTheTail(t *testing.T) {
+	const n = 2 * recentPositions
+	g := alone(t, n).a
+	searches := &searchCounter{Queue: g.rep.q}
+	g.rep.q = searches
+	ref := g.rep.origin.find(chX).Ref
+	if seq, held := g.rep.findRecent(ref, n); !held || seq != n || len(searches.from) != 1 || searches.from[0] < recentPositions {
+		t.Errorf("the newest message is at %d (held: %t), after searches from %v", seq, held, searches.from)
+	}
+	if seq, held := g.rep.findRecent(ref, 1); !held || seq != 1 {
+		t.Errorf("the oldest message is at %d (held: %t)", seq, held)
+	}
+}

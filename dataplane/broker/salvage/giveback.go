@@ -61,13 +61,20 @@ func (s *Salvager) Run(ctx context.Context) {
 // lacks never is.
 func (s *Salvager) expires(set *store.AsideSet) bool {
 	s.name(set)
-	_, exists := s.queueOf(set)
+	_, exists := s.queueThatMayLack(set)
 	return !exists || set.Why == mirror.WhyUnconfirmed || set.Why == mirror.WhyIncomparable
+}
+
+// queueThatMayLack returns the queue of a set. The history of an exchange lacks nothing, since it only repeats the newest messages of
+// other queues.
+func (s *Salvager) queueThatMayLack(set *store.AsideSet) (*state.Queue, bool) {
+	q, exists := s.queueOf(set)
+	return q, exists && !state.IsHistoryQueue(q.Name)
 }
 
 // GoesBack reports whether the node gives a set back without an operator, now or as soon as the feature flag is enabled.
 func (s *Salvager) GoesBack(set *store.AsideSet) bool {
-	q, exists := s.queueOf(set)
+	q, exists := s.queueThatMayLack(set)
 	if set.Owed == nil || !exists {
 		return false
 	}
@@ -95,7 +102,7 @@ func (s *Salvager) giveAllBack(ctx context.Context) (again bool) {
 // giveBack counts an owed set as in doubt, and publishes it to its queue. Streams and MQTT's tables take no old messages at their
 // ends, so their sets stay with the operator. Error: errWaits.
 func (s *Salvager) giveBack(ctx context.Context, set *store.AsideSet) error {
-	q, exists := s.queueOf(set)
+	q, exists := s.queueThatMayLack(set)
 	if set.Owed == nil || !exists {
 		return nil
 	}

@@ -149,3 +149,19 @@ func TestOnlyOwedSetsOfExistingQueuesGoBack(t *testing.T) {
 		}
 	})
 }
+
+func TestSetOfAHistoryIsNotOwed(t *testing.T) {
+	brokertest.Run(t, func(t *testing.T) {
+		r := newRig(t)
+		r.up.GivesBack = true
+		label := ofOrders
+		label.Name, label.Owed = state.HistoryQueue("news"), &store.Owed{Since: 9, Messages: 2}
+		id := r.declare(label.Name)
+		r.setAside(id, label, 2)
+		r.run()
+		r.wantLeft(id, 1, 0)
+		if got := r.queues.Bodies(id); len(got) > 0 {
+			t.Errorf("the history has got %v", got)
+		}
+	})
+}

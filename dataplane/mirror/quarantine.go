@@ -37,7 +37,7 @@ type Owed struct {
 
 // owedBack describes messages of this copy that its queue may lack. It must be called before the copy adopts the master's epochs.
 func (r *Replica) owedBack(why string) Quarantine {
-	since := max(r.a.LastLossEpoch, r.a.Late.Epoch)
+	since := max(r.a.LastLossEpoch, r.a.Late.Epoch, r.a.Late.Again)
 	if since <= r.meta.lastEpoch() {
 		since = r.a.Epoch
 	}

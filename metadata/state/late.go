@@ -21,12 +21,18 @@ type LateCopy struct {
 	Alone  bool `msgpack:"a,omitempty"`
 	// Behind: it was not synchronised.
 	Behind bool `msgpack:"b,omitempty"`
+	// Again (FeatureRelease8) is the epoch of the newest further recovery that the copy has missed, or 0. The copy may have followed
+	// the queue in between, without becoming synchronised.
+	Again uint64 `msgpack:"g,omitempty"`
 }
 
 // Concerns reports whether a copy whose last epoch is epoch may hold confirmed messages beyond the point from which the queue has continued. An
 // unsynchronised copy that was behind by more than one epoch has only the leftovers of an ordinary failover.
 func (l LateCopy) Concerns(epoch uint64) bool {
-	return epoch < l.Epoch && (!l.Behind || epoch+1 == l.Epoch)
+	if epoch >= l.Epoch {
+		return epoch < l.Again
+	}
+	return !l.Behind || epoch+1 == l.Epoch
 }
 
 // LateEnd is how many messages a late copy had beyond the end from which its queue continued in an epoch.
@@ -91,7 +97,7 @@ func (q *Queue) HasCounted(end LateEnd) bool {
 // copies that were not compared are recorded as late.
 func (s *State) continueFromDisk(index uint64, q *Queue, c *RecoverQueue) {
 	if s.FeatureEnabled(FeatureRelease5) {
-		q.noteLate(c)
+		q.noteLate(c, s.FeatureEnabled(FeatureRelease8))
 	}
 	m := q.member(c.Node)
 	m.State, m.JoinIndex = MemberUp, index
@@ -112,7 +118,7 @@ func (s *State) continueWithLoss(index uint64, q *Queue, node string) {
 
 // noteLate adds to q.Late the members whose copies were not compared when c revived the queue, since they may hold more messages. Unsynchronised
 // copies are added only if c says where the queue continues. A copy that has missed an earlier recovery keeps its entry.
-func (q *Queue) noteLate(c *RecoverQueue) {
+func (q *Queue) noteLate(c *RecoverQueue, release8 bool) {
 	for _, m := range q.Members {
 		vouched := hasPlace(q.LastSynchronised, m.Node) || slices.Contains(q.Torn, m.Node)
 		compared := m.Node == c.Node || slices.Contains(c.Compared, m.Node)
@@ -123,8 +129,12 @@ func (q *Queue) noteLate(c *RecoverQueue) {
 		late := LateCopy{Node: m.Node, Epoch: q.Epoch + 1, Next: c.Next, Proven: c.Proven, Alone: len(c.Compared) == 0, Behind: !vouched}
 		if i < 0 {
 			q.Late = append(q.Late, late)
-		} else {
-			q.Late[i].Proven = q.Late[i].Proven && c.Proven
+			continue
+		}
+		earlier := &q.Late[i]
+		earlier.Proven = earlier.Proven && c.Proven
+		if release8 {
+			earlier.Again, earlier.Next, earlier.Alone = late.Epoch, min(earlier.Next, late.Next), earlier.Alone || late.Alone
 		}
 	}
 }

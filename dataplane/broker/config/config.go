@@ -64,7 +64,9 @@ type Config struct {
 	DefinitionsSkip  bool   // what is refused of them is left out; else the node does not start
 	DefinitionsNodes string // names of nodes in them, and in this cluster: see ParseNodeMap
 	// DefinitionsOnce: they are not imported again until they change.
-	DefinitionsOnce   bool
+	DefinitionsOnce bool
+	// DefinitionsAlways: even their users and permissions are imported at each start. By default, those wait for a change.
+	DefinitionsAlways bool
 	DefinitionsServer DefinitionsServer
 	VHostDefaults     VHostDefaults
 	Stamps            Stamps
@@ -72,7 +74,10 @@ type Config struct {
 	Auth Auth
 	// LoopbackUsers may only connect through the loopback interface. Sorted.
 	LoopbackUsers []string
-	Passwords     Passwords
+	// PrivateGuest lifts that rule for guest, who may then connect from private addresses with the password guest, and from
+	// anywhere with another password.
+	PrivateGuest bool
+	Passwords    Passwords
 	// RevocationLists are used by each group of TLS keys that has crl_check.
 	RevocationLists RevocationLists
 	Quotas          state.Quotas
@@ -387,6 +392,8 @@ type Prometheus struct {
 	HTTP
 	PerObject      bool // the usual path has a series for each queue, connection and channel
 	Authentication bool // only users with the tag monitoring may read them
+	// Unrequested: neither a key nor the plugin has asked for the metrics, so they are served on the loopback interface only.
+	Unrequested bool
 }
 
 func defaultManagement() Management {

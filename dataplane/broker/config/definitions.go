@@ -40,9 +40,27 @@ func definitionsKeys() []key {
 	all := []key{
 		file, again("management.load_definitions", file), again("definitions.local.path", file), server,
 		{name: backend, set: (*parser).setDefinitionsBackend},
-		value("definitions.skip_if_unchanged", func(c *Config) *bool { return &c.DefinitionsOnce }, optional(flag())),
+		skipIfUnchangedKey(),
 	}
 	return append(all, serviceTLSKeys("definitions.tls", func(c *Config) *ServiceTLS { return &c.DefinitionsServer.TLS })...)
+}
+
+// skipIfUnchangedKey has three meanings: true, false, and the default between them.
+func skipIfUnchangedKey() key {
+	const name = "definitions.skip_if_unchanged"
+	return key{
+		name: name,
+		set: func(p *parser, _, text string) error {
+			skip, err := parseBool(text)
+			p.c.DefinitionsOnce, p.c.DefinitionsAlways = skip, !skip
+			return err
+		},
+		show: func(s *settings, c *Config) {
+			if c.DefinitionsOnce || c.DefinitionsAlways {
+				s.add(name, fmt.Sprint(c.DefinitionsOnce))
+			}
+		},
+	}
 }
 
 func (p *parser) setDefinitionsBackend(_, value string) error {

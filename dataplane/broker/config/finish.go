@@ -23,6 +23,7 @@ func (p *parser) finish() {
 	p.finishMQTT()
 	p.finishLog()
 	p.finishAuth()
+	p.finishLoopback()
 	p.finishDefinitions()
 	p.warnOfUnusedLists()
 	p.finishRestrictions()

@@ -66,3 +66,21 @@ func TestParseHTTP(t *testing.T) {
 		}
 	}
 }
+
+func TestMetricsAreOnLoopbackUntilAKeyAsksForThem(t *testing.T) {
+	for text, want := range map[string]string{
+		"management.tcp.port = 80":                          "127.0.0.1",
+		"prometheus.tcp.port = 15692":                       "",
+		"prometheus.return_per_object_metrics = false":      "",
+		"prometheus.tcp.ip = ::1\nprometheus.path = /stats": "::1",
+		"[{rabbitmq_prometheus, [{path, \"/stats\"}]}].":    "",
+	} {
+		c, _, err := Read(Sources{Files: []File{{"f", []byte(text)}}, WithoutMetricsPlugin: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if c.Prometheus.TCP.Host != want {
+			t.Errorf("with %q, the metrics are on %q, want %q", text, c.Prometheus.TCP.Host, want)
+		}
+	}
+}

@@ -10,7 +10,7 @@ import (
 // keys is the table of all keys that are understood; lookup is by name. It is a function so that it is no global state.
 func keys() []key {
 	return slices.Concat(restrictionKeys(), certificateKeys(), ldapKeys(),
-		clientKeys(), tcpKeys("tcp_listen_options", func(c *Config) *TCP { return &c.TCP }), socketKeys(),
+		clientKeys(), loopbackKeys(), tcpKeys("tcp_listen_options", func(c *Config) *TCP { return &c.TCP }), socketKeys(),
 		stompKeys(), mqttKeys(), amqp10Keys(), definitionsKeys(), defaultsKeys(), stampKeys(),
 		queueTypeKeys(), sslKeys(), clusterKeys(), httpKeys(), authKeys(), oauth2Keys(), signOnKeys(), logKeys(), warrenKeys())
 }
@@ -47,8 +47,6 @@ func clientKeys() []key {
 		value("default_permissions.read", func(c *Config) *string { return &c.DefaultPermissions.Read }, pattern()),
 		value("default_vhost", func(c *Config) *string { return &c.DefaultVHost }, text()),
 		value("event_exchange.vhost", func(c *Config) *string { return &c.EventVhost }, optional(text())),
-		none("loopback_users", "; one user is set by loopback_users.NAME", func(p *parser) { p.c.LoopbackUsers = nil }, never),
-		set("loopback_users.*", func(c *Config) *[]string { return &c.LoopbackUsers }, func(*parser) {}),
 	}
 }
 

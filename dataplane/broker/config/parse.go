@@ -45,6 +45,7 @@ type parser struct {
 	noListeners   bool
 	noLogFile     bool
 	tagsSet       bool
+	guestPlaced   bool // loopback_users says from where guest may log in
 	noSSL         bool
 	fetches       bool // definitions.import_backend is https
 	listeners     []entry[Listener]

@@ -19,6 +19,9 @@ type Sources struct {
 	Open func(pattern string) ([]File, error)
 	// Node is the name of the node. Peers that are found by numbered names are derived from it.
 	Node string
+	// WithoutMetricsPlugin: no list of enabled plugins has rabbitmq_prometheus. The metrics then stay on the loopback interface, unless
+	// a key of the group prometheus is given.
+	WithoutMetricsPlugin bool
 }
 
 // variables are the environment variables that stand above the files, as in RabbitMQ.
@@ -103,6 +106,9 @@ func Read(from Sources) (*Config, []Warning, error) {
 		}
 	}
 	p.listenerVariables(from.Getenv)
+	if from.WithoutMetricsPlugin && !slices.ContainsFunc(lines, func(l line) bool { return strings.HasPrefix(l.Key, "prometheus.") }) {
+		p.c.Prometheus.TCP.Host, p.c.Prometheus.Unrequested = "127.0.0.1", true
+	}
 	p.finish()
 	if len(p.errs) > 0 {
 		return nil, nil, errors.Join(p.errs...)

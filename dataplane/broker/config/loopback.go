@@ -1,0 +1,36 @@
+package config
+
+import "slices"
+
+// guest is the user whose name and password everybody knows.
+const guest = "guest"
+
+// loopbackKeys are the keys that say from where a user may log in.
+func loopbackKeys() []key {
+	users := set("loopback_users.*", func(c *Config) *[]string { return &c.LoopbackUsers }, func(*parser) {})
+	return []key{
+		none("loopback_users", "; one user is set by loopback_users.NAME", func(p *parser) {
+			p.c.LoopbackUsers, p.guestPlaced = nil, true
+		}, never),
+		{
+			name: users.name,
+			set: func(p *parser, name, text string) error {
+				p.guestPlaced = p.guestPlaced || name == guest
+				return users.set(p, name, text)
+			},
+			show: func(s *settings, c *Config) {
+				users.show(s, c)
+				*s = slices.DeleteFunc(*s, func(shown Setting) bool { return c.PrivateGuest && shown.Key == "loopback_users."+guest })
+			},
+		},
+		value("warren.guest_from_private_networks", func(c *Config) *bool { return &c.PrivateGuest }, optional(flag())),
+	}
+}
+
+// finishLoopback applies warren.guest_from_private_networks only to a first user guest about whom loopback_users says nothing. The
+// container image sets that key, and the operator's own settings must win wherever they stand.
+func (p *parser) finishLoopback() {
+	if p.guestPlaced || p.c.DefaultUser != guest {
+		p.c.PrivateGuest = false
+	}
+}

@@ -86,8 +86,9 @@ func (a accessAdmin) checkLogin(ctx context.Context, l admin.Login) (*rights.Pri
 	if account == nil {
 		return nil, admin.Errorf(admin.CodeDenied, "user '%s' - invalid credentials", l.Name)
 	}
-	if !rights.MayLogInFrom(a.cfg.Config.LoopbackUsers, account.HasName, l.Address) {
-		return nil, admin.Errorf(admin.CodeDenied, "user '%s' can only log in via localhost", account.Name)
+	loopback := rights.Loopback{Users: a.cfg.Config.LoopbackUsers, PrivateGuest: a.cfg.Config.PrivateGuest}
+	if err := loopback.Check(rights.Login{IsUser: account.HasName, Password: l.Password, Address: l.Address}); err != nil {
+		return nil, admin.Errorf(admin.CodeDenied, "%v", err)
 	}
 	user := account.User()
 	user.Address = l.Address

@@ -35,6 +35,11 @@ type Credentials struct {
 	Username  string
 	Password  string // not with EXTERNAL: the client's certificate proves who it is
 	Remote    net.Addr
+	// Proxy is the load balancer that has named Remote in a PROXY header; nil: there is none.
+	Proxy net.Addr
+	// ForeignOrigin is the origin of the page that has opened the client's WebSocket, if the page belongs to another site. OriginsKey
+	// is the group of configuration keys that would list the origin as trusted.
+	ForeignOrigin, OriginsKey string
 	// ClientID is known at the login only in MQTT, and VHost also in STOMP.
 	ClientID, VHost string
 }

@@ -113,7 +113,10 @@ func (c *Client) Read(b []byte) (int, error) {
 }
 
 // upgrader is a connection that begins with the request for a WebSocket.
-type upgrader interface{ Upgrade() error }
+type upgrader interface {
+	Upgrade() error
+	ForeignOrigin() (origin, originsKey string)
+}
 
 // Handshake runs the handshakes below the protocol, as far as the listener has them: that of TLS, and that of a WebSocket.
 func (c *Client) Handshake() error {
@@ -182,6 +185,10 @@ func (c *Client) LogIn(cred Credentials) (err error) {
 	if c.Local != nil {
 		c.Info.User = *c.Local
 		return nil
+	}
+	cred.Proxy = proxyOf(c.Socket.Conn)
+	if web, ok := c.Socket.Conn.(upgrader); ok {
+		cred.ForeignOrigin, cred.OriginsKey = web.ForeignOrigin()
 	}
 	c.Info.User, err = c.door.backend.Authenticate(c.Context, cred)
 	if errors.Is(err, ErrSealed) { // Open refuses it: client libraries take any end of the login for a wrong password, and may give up

@@ -165,12 +165,25 @@ func (m *Meter) ResetOnClose() {
 // layer is a connection on top of another one, such as TLS or a WebSocket.
 type layer interface{ NetConn() net.Conn }
 
-// control calls f with the connection's file descriptor, unless it has none or is closed.
-func control(nc net.Conn, f func(fd int)) {
+// lowest returns the connection below all layers.
+func lowest(nc net.Conn) net.Conn {
 	for upper, ok := nc.(layer); ok; upper, ok = nc.(layer) {
 		nc = upper.NetConn()
 	}
-	sc, ok := nc.(syscall.Conn)
+	return nc
+}
+
+// proxyOf returns the address from which a connection's PROXY header has come, or nil if the connection had none.
+func proxyOf(nc net.Conn) net.Addr {
+	if proxied, ok := lowest(nc).(interface{ ProxyAddr() net.Addr }); ok {
+		return proxied.ProxyAddr()
+	}
+	return nil
+}
+
+// control calls f with the connection's file descriptor, unless it has none or is closed.
+func control(nc net.Conn, f func(fd int)) {
+	sc, ok := lowest(nc).(syscall.Conn)
 	if !ok {
 		return
 	}

@@ -55,6 +55,9 @@ func (c *Conn) Upgrade() error {
 	}
 	c.socket.SetReadLimit(cmp.Or(c.options.MaxMessage, -1))
 	c.authorization = request.Header.Get("Authorization")
+	if c.options.isForeign(request) {
+		c.foreignOrigin = originOf(request)
+	}
 	return nil
 }
 
@@ -73,11 +76,6 @@ func (o *Options) serves(asked string) bool {
 		}
 	}
 	return len(have) == len(wanted)
-}
-
-// originOf also knows the header of the drafts 7 and 8.
-func originOf(r *http.Request) string {
-	return cmp.Or(r.Header.Get("Origin"), r.Header.Get("Sec-WebSocket-Origin"))
 }
 
 // conform rewrites what RabbitMQ takes and the library would refuse: any method, a key of any form, and the drafts 7 and 8, whose
@@ -102,13 +100,6 @@ func (o *Options) agrees(offers []string) bool {
 		}
 	}
 	return false
-}
-
-func (o *Options) allows(origin string) bool {
-	return origin == "" || len(o.Origins) == 0 || slices.ContainsFunc(o.Origins, func(pattern string) bool {
-		matches, _ := path.Match(strings.ToLower(pattern), strings.ToLower(origin)) // a bad pattern matches nothing
-		return matches || pattern == "*" || strings.EqualFold(pattern, origin)
-	})
 }
 
 // response is the one answer of a connection, for a library that expects an HTTP server.

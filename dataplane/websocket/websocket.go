@@ -27,6 +27,8 @@ type Options struct {
 	// Origins are the pages that may connect, such as https://*.example.com; empty: all. Clients that are not
 	// browsers name no origin, and are always let in.
 	Origins []string
+	// OriginsKey is the group of configuration keys that sets Origins, for the texts of refusals.
+	OriginsKey string
 	// Binary sends every message as binary. Otherwise only those are that are not UTF-8.
 	Binary   bool
 	Compress bool
@@ -60,6 +62,7 @@ type Conn struct {
 	net.Conn
 	options       *Options
 	authorization string
+	foreignOrigin string
 	socket        *library.Conn
 	message       io.Reader     // that is being read
 	writing       chan struct{} // full while a message or a pong is being written

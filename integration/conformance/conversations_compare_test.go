@@ -78,7 +78,8 @@ func startSites(t *testing.T) (rabbit, warren site) {
 	t.Setenv("PLUGINS", "rabbitmq_management rabbitmq_web_mqtt rabbitmq_web_stomp")
 	rabbit.Broker = startRabbitMQ(t)
 	warren, conf = siteAt(5672 + porttest.Offset(t))
-	c := cluster.StartConfigured(t, 1, conf)
+	// RabbitMQ admits guest from every page.
+	c := cluster.StartConfigured(t, 1, conf+"web_mqtt.allow_origins.1 = *\nweb_stomp.allow_origins.1 = *\n")
 	warren.Broker = Broker{AMQP: c.Address(1), HTTP: c.HTTPAddress(1)}
 	return rabbit, warren
 }

@@ -45,13 +45,23 @@ func (b backend) authenticate(ctx context.Context, c door.Credentials) (door.Use
 		return door.User{}, door.Errorf(door.AccessRefused, "user '%s' is not known or the password is wrong", c.Username)
 	}
 	login := user.User()
-	if tcp, ok := c.Remote.(*net.TCPAddr); ok {
-		login.Address = tcp.IP.String()
-	}
-	if !rights.MayLogInFrom(b.s.cfg.LoopbackUsers, user.HasName, login.Address) {
-		return door.User{}, door.Errorf(door.AccessRefused, "user '%s' can only connect via localhost", user.Name)
+	login.Address = ipOf(c.Remote)
+	err := rights.Loopback{Users: b.s.cfg.LoopbackUsers, PrivateGuest: b.s.cfg.PrivateGuest}.Check(rights.Login{
+		IsUser: user.HasName, Password: c.Password, Address: login.Address, Proxy: ipOf(c.Proxy),
+		ForeignOrigin: c.ForeignOrigin, OriginsKey: c.OriginsKey,
+	})
+	if err != nil {
+		return door.User{}, door.Errorf(door.AccessRefused, "%v", err)
 	}
 	return login, nil
+}
+
+// ipOf is empty for an address that is not one of TCP.
+func ipOf(a net.Addr) string {
+	if tcp, ok := a.(*net.TCPAddr); ok {
+		return tcp.IP.String()
+	}
+	return ""
 }
 
 func addressText(a net.Addr) string {

@@ -62,8 +62,8 @@ func (l *Listeners) openPort(p config.Port) (net.Listener, error) {
 	}
 	if p.Web {
 		options := websocket.Options{
-			Path: s.Web.Path, Subprotocols: stomp.Subprotocols(), Origins: s.Web.Origins, Binary: s.Web.Binary,
-			Compress: s.Web.Compress, MaxMessage: s.Web.MaxMessage,
+			Path: s.Web.Path, Subprotocols: stomp.Subprotocols(), Origins: s.Web.Origins, OriginsKey: p.Group() + ".allow_origins",
+			Binary: s.Web.Binary, Compress: s.Web.Compress, MaxMessage: s.Web.MaxMessage,
 		}
 		if p.MQTT {
 			options.Subprotocols, options.NeedSubprotocol, options.RefuseText = mqtt.Subprotocols(), true, true

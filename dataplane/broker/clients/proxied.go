@@ -121,6 +121,9 @@ func (c *proxiedConn) RemoteAddr() net.Addr {
 	return c.raw.RemoteAddr()
 }
 
+// ProxyAddr is where the header has come from.
+func (c *proxiedConn) ProxyAddr() net.Addr { return c.raw.RemoteAddr() }
+
 // SyscallConn implements syscall.Conn, for the server's look at the socket.
 func (c *proxiedConn) SyscallConn() (syscall.RawConn, error) {
 	if sc, ok := c.raw.(syscall.Conn); ok {

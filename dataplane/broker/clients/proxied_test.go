@@ -50,6 +50,9 @@ func TestProxiedListener(t *testing.T) {
 		if got := nc.RemoteAddr().String(); !strings.HasPrefix(got, want) || got == "127.0.0.1:4000" {
 			t.Errorf("%q: the client is at %s, want %s", header, got, want)
 		}
+		if proxy := nc.(*proxiedConn).ProxyAddr().String(); proxy != sender.LocalAddr().String() {
+			t.Errorf("%q: the proxy is at %s", header, proxy)
+		}
 		text := make([]byte, 4)
 		if _, err := io.ReadFull(nc, text); err != nil || string(text) != "AMQP" {
 			t.Errorf("after the header: %q, %v", text, err)

@@ -51,6 +51,8 @@ type Config struct {
 	Accounts *accounts.Checker
 	// LoopbackUsers may only connect from this machine.
 	LoopbackUsers []string
+	// PrivateGuest is config.Config.PrivateGuest.
+	PrivateGuest bool
 	// SpareJobs, if not nil, is asked during an alarm; see door.Door.BlockAllButJobs.
 	SpareJobs func() bool
 	// BlockedVHosts, if not nil, is the argument of door.Door.BlockVHosts.

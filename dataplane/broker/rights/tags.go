@@ -1,9 +1,6 @@
 package rights
 
-import (
-	"net"
-	"slices"
-)
+import "slices"
 
 // Tag is a user tag that grants something.
 type Tag string
@@ -16,6 +13,9 @@ const (
 	Administrator Tag = "administrator"
 )
 
+// Protected is the tag of users whom the HTTP API neither changes nor deletes. The tag grants nothing.
+const Protected = "protected"
+
 // Has reports whether the principal has a tag, or one that includes it.
 func (p *Principal) Has(need Tag) bool { return need.In(p.tags) }
 
@@ -25,10 +25,4 @@ func (need Tag) In(tags []string) bool {
 		t := Tag(text)
 		return t == need || t == Administrator || need == Management && (t == Policymaker || t == Monitoring)
 	})
-}
-
-// MayLogInFrom applies loopback_users to a client's address, which has no port. isUser says whether a name
-// means the user.
-func MayLogInFrom(loopbackUsers []string, isUser func(name string) bool, address string) bool {
-	return !slices.ContainsFunc(loopbackUsers, isUser) || net.ParseIP(address).IsLoopback()
 }

@@ -56,13 +56,13 @@ func clusterEndpoints() []endpoint {
 		{"federation-links/vhost/{vhost}/{id}/{node}/restart", []method{remove(policyInVHost, "reconnect a link now", (*request).restartLink)}},
 		{"rebalance/queues", []method{post(admins, "spread masters over the nodes", (*request).rebalance)}},
 		{"definitions", []method{
-			get(admins, "export all definitions", (*request).getDefinitions), post(admins, "import a file as a whole, or nothing of it (400 with a report). `?dry_run=true` answers with the report alone, `?skip_unsupported=true` leaves out what is refused, `?map_nodes=old=new,…` maps the nodes that policies name", (*request).postDefinitions),
+			get(admins|secret, "export all definitions", (*request).getDefinitions), post(admins, "import a file as a whole, or nothing of it (400 with a report). `?dry_run=true` answers with the report alone, `?skip_unsupported=true` leaves out what is refused, `?map_nodes=old=new,…` maps the nodes that policies name", (*request).postDefinitions),
 		}},
 		{"definitions/{vhost}", []method{
-			get(admins, "export the definitions of a virtual host", (*request).getDefinitions), post(admins, "import a file into it, in the same ways", (*request).postDefinitions),
+			get(admins|secret, "export the definitions of a virtual host", (*request).getDefinitions), post(admins, "import a file into it, in the same ways", (*request).postDefinitions),
 		}},
 		{"all-configuration", []method{
-			get(admins, "old name of definitions", (*request).getDefinitions), post(admins, "", (*request).postDefinitions),
+			get(admins|secret, "old name of definitions", (*request).getDefinitions), post(admins, "", (*request).postDefinitions),
 		}},
 	}
 }
@@ -128,11 +128,11 @@ func vhostEndpoints() []endpoint {
 
 func userEndpoints() []endpoint {
 	return []endpoint{
-		{"users", []method{get(admins, "users", (*request).listUsers)}},
-		{"users/without-permissions", []method{get(admins, "users without permissions", (*request).listUsersWithoutPermissions)}},
+		{"users", []method{get(admins|secret, "users", (*request).listUsers)}},
+		{"users/without-permissions", []method{get(admins|secret, "users without permissions", (*request).listUsersWithoutPermissions)}},
 		{"users/bulk-delete", []method{post(admins, "delete users", (*request).deleteUsers)}},
 		{"users/{user}", []method{
-			get(admins, "one user", (*request).getUser), put(admins, "create or replace a user", (*request).putUser),
+			get(admins|secret, "one user", (*request).getUser), put(admins, "create or replace a user", (*request).putUser),
 			remove(admins, "delete a user", (*request).deleteUser),
 		}},
 		{"users/{user}/permissions", []method{get(admins, "a user's permissions", (*request).listPermissions)}},
@@ -250,11 +250,11 @@ func policyEndpoints() []endpoint {
 		{"operator-policies/{vhost}/{name}", []method{
 			get(policyInVHost, "one operator policy", operators.get), put(admins, "set it", operators.put), remove(admins, "remove it", operators.remove),
 		}},
-		{"parameters", []method{get(policies, "runtime parameters", (*request).listParameters)}},
-		{"parameters/{component}", []method{get(policies, "those of a component", (*request).listParameters)}},
-		{"parameters/{component}/{vhost}", []method{get(policyInVHost, "those in a virtual host", (*request).listParameters)}},
+		{"parameters", []method{get(policies|secret, "runtime parameters", (*request).listParameters)}},
+		{"parameters/{component}", []method{get(policies|secret, "those of a component", (*request).listParameters)}},
+		{"parameters/{component}/{vhost}", []method{get(policyInVHost|secret, "those in a virtual host", (*request).listParameters)}},
 		{"parameters/{component}/{vhost}/{name}", []method{
-			get(policyInVHost, "one parameter", (*request).getParameter), put(policyInVHost, "set it", (*request).putParameter),
+			get(policyInVHost|secret, "one parameter", (*request).getParameter), put(policyInVHost, "set it", (*request).putParameter),
 			remove(policyInVHost, "remove it", (*request).deleteParameter),
 		}},
 		{"global-parameters", []method{get(policies, "global parameters", (*request).listGlobalParameters)}},

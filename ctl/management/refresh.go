@@ -15,10 +15,13 @@ const (
 
 func (r *request) onlyReads() bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
 
-// refreshRights keeps a node that was stalled from going by users and rights that are gone. A request that only reads is
-// answered without a leader too, since operators need it most then.
+// needsLeader reports whether the request changes something or reads a secret.
+func (r *request) needsLeader() bool { return !r.onlyReads() || r.right&secret != 0 }
+
+// refreshRights keeps a node that was stalled from going by users and rights that are gone. A request that only reads, and reads
+// no secret, is answered without a leader too, since operators need it most then.
 func (r *request) refreshRights() error {
-	if !r.onlyReads() {
+	if r.needsLeader() {
 		return r.api.node.RefreshRights(r.Context())
 	}
 	if missed := r.api.leaderMissed.Load(); missed != nil && time.Since(*missed) < askLeaderAgain {

@@ -4,11 +4,13 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
+	"strings"
 	"testing"
 
 	"warren/ctl/admin"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/rights"
+	"warren/dataplane/info"
 )
 
 // stalledNode learns that all its users are deleted when it reaches the leader.
@@ -57,5 +59,34 @@ func TestNoRouteGoesByStaleRights(t *testing.T) {
 	*node = stalledNode{cutOff: true}
 	if got := ask(a, http.MethodGet, "/api/whoami", "administrator", "").Code; got != http.StatusOK {
 		t.Errorf("a read without a leader: %d", got)
+	}
+}
+
+// cutOffNode has no leader, and holds a password hash and the password of an upstream.
+func cutOffNode() *stalledNode {
+	const upstream = `{"uri":"amqp://mover:hidden@far"}`
+	return &stalledNode{cutOff: true, fakeNode: fakeNode{[]admin.Handler{
+		admin.HandleList(admin.ListUsers, func(context.Context, admin.None) ([]info.User, error) {
+			return []info.User{{Name: "user", PasswordHash: "hidden"}, {Name: "without permissions", PasswordHash: "hidden"}}, nil
+		}),
+		admin.HandleList(admin.ListParameters, func(context.Context, admin.AccessQuery) ([]info.Parameter, error) {
+			return []info.Parameter{{VHost: "/", Component: "component", Name: "name", Value: upstream}}, nil
+		}),
+		admin.HandleList(admin.ExportDefinitions, func(context.Context, admin.None) ([]admin.Definition, error) {
+			return []admin.Definition{{Section: admin.SectionParameters, JSON: `{"vhost":"/","value":` + upstream + `}`}}, nil
+		}),
+	}}}
+}
+
+func TestNodeWithoutALeaderTellsNoSecrets(t *testing.T) {
+	a := New(cutOffNode(), Config{Management: config.Default().Management}, slog.New(slog.DiscardHandler))
+	defer a.Close()
+	for _, e := range a.endpoints() {
+		if w := ask(a, http.MethodGet, examplePath(e), "administrator", ""); strings.Contains(w.Body.String(), "hidden") {
+			t.Errorf("%s: %d %s", e.path, w.Code, w.Body)
+		}
+	}
+	if w := ask(a, http.MethodGet, "/api/definitions", "administrator", ""); w.Code != http.StatusServiceUnavailable {
+		t.Errorf("an export: %d %s", w.Code, w.Body)
 	}
 }

@@ -7,10 +7,15 @@ import (
 	"strings"
 )
 
-// right is what a user must have for a request: a tag, and with ofVHost permissions in the virtual host of the path too.
+// right is what a user must have for a request: a tag, and what the flags below add.
 type right uint8
 
-const ofVHost right = 1 << 7
+const (
+	// ofVHost also requires permissions in the virtual host of the path.
+	ofVHost right = 1 << 7
+	// secret marks an answer with passwords or their hashes. The node gives it only after the leader has confirmed the user's rights.
+	secret right = 1 << 6
+)
 
 // Rights that endpoints have.
 const (
@@ -24,7 +29,7 @@ const (
 	admins         = right(administrator)
 )
 
-func (r right) tag() tag { return tag(r &^ ofVHost) }
+func (r right) tag() tag { return tag(r &^ (ofVHost | secret)) }
 
 func (r right) vhost() bool { return r&ofVHost != 0 }
 

@@ -138,6 +138,9 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, path string, held *h
 		w.Header().Set("Allow", e.allow())
 		return status(http.StatusMethodNotAllowed)
 	}
+	if err := a.checkOrigin(r, e); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
 	req := &request{Request: r.WithContext(ctx), api: a, path: values, held: held, right: m.right}
@@ -291,23 +294,5 @@ func (a *API) write(w http.ResponseWriter, r *http.Request, code int, text []byt
 	w.WriteHeader(code)
 	if r.Method != http.MethodHead {
 		_, _ = deadlineWriter{w}.Write(text)
-	}
-}
-
-// crossOrigin lets scripts of the configured origins use the API.
-func (a *API) crossOrigin(w http.ResponseWriter, r *http.Request) {
-	origin := r.Header.Get("Origin")
-	if origin == "" || !slices.Contains(a.cfg.Origins, origin) && !slices.Contains(a.cfg.Origins, "*") {
-		return
-	}
-	h := w.Header()
-	h.Set("Access-Control-Allow-Origin", origin)
-	h.Set("Access-Control-Allow-Credentials", "true")
-	if r.Method == http.MethodOptions {
-		h.Set("Access-Control-Max-Age", strconv.Itoa(int(a.cfg.OriginMaxAge/time.Second)))
-		h.Set("Access-Control-Allow-Methods", "GET, HEAD, PUT, POST, DELETE, OPTIONS")
-		if headers := r.Header.Get("Access-Control-Request-Headers"); headers != "" {
-			h.Set("Access-Control-Allow-Headers", headers)
-		}
 	}
 }

@@ -84,7 +84,7 @@ func (r *request) bearerToken() (token string, given bool) {
 
 // challenge asks for a password. The console has a form of its own, over which the browser must not put another.
 func (r *request) challenge(w http.ResponseWriter) {
-	if r.Header.Get("X-Requested-With") != "warren-console" {
+	if !fromConsole(r.Request) {
 		w.Header().Set("WWW-Authenticate", `Basic realm="RabbitMQ Management"`)
 	}
 }
@@ -99,7 +99,7 @@ func (r *request) reauthorise() error {
 	if r.principal == nil { // the route needs no login
 		return nil
 	}
-	if !r.onlyReads() {
+	if r.needsLeader() {
 		if err := r.refreshRights(); err != nil {
 			return err
 		}

@@ -59,6 +59,7 @@ func startBrowser(t testing.TB, home string) *browser {
 	profile := t.TempDir()
 	cmd := exec.Command("chromium", "--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--hide-scrollbars", "--no-first-run",
 		"--disable-background-networking", "--disable-component-update", "--disable-sync", "--disable-quic",
+		"--host-resolver-rules=MAP *.test 127.0.0.1", "--proxy-bypass-list=*.test", // see siteNamed
 		"--remote-debugging-pipe", "--user-data-dir="+profile, "about:blank")
 	cmd.ExtraFiles = []*os.File{fromTest, toTest}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -77,6 +78,12 @@ func startBrowser(t testing.TB, home string) *browser {
 	})
 	b.attach()
 	return b
+}
+
+// siteNamed gives the URL of a server on 127.0.0.1 a host name that ends in .test. The browser takes that host for another site, and
+// for no secure context, so it sends no Sec-Fetch-Site there.
+func siteNamed(name, address string) string {
+	return strings.Replace(address, "127.0.0.1", name+".test", 1)
 }
 
 func (b *browser) attach() {

@@ -17,7 +17,7 @@ import (
 	"warren/integration/harness"
 )
 
-// worksBehindProxy looks at a queue in the virtual host /, whose name a proxy may spoil, and sees it change.
+// worksBehindProxy looks at a queue in the virtual host /, whose name a proxy may spoil, sees it change, and deletes it.
 func worksBehindProxy(t *testing.T, b *browser, c *cluster.Cluster, queue string) {
 	t.Helper()
 	b.open("queues")
@@ -27,6 +27,8 @@ func worksBehindProxy(t *testing.T, b *browser, c *cluster.Cluster, queue string
 		.then((api) => api.get(api.path`+"`queues/${'/'}/${"+quoted(queue)+"}`"+`)).then((q) => q.vhost === '/')`)
 	b.call("Page.reload", nil, nil)
 	b.sees(queue, "Sign out")
+	b.wait("the queue is deleted", `import('./lib/api.js')
+		.then((api) => api.remove(api.path`+"`queues/${'/'}/${"+quoted(queue)+"}`"+`)).then(() => true)`)
 }
 
 func signInAsGuest(b *browser) {
@@ -47,11 +49,13 @@ func TestConsoleBehindNginx(t *testing.T) {
 	}
 	settings += "server { listen " + address + ";\n" + harness.ProxyExample(t, 1, "http://host1:15672", c.HTTPAddress(1)) + "} }"
 	harness.StartProxy(t, address, settings, "/usr/sbin/nginx", "-e", "stderr", "-p", ".", "-c")
-	b := startBrowser(t, "http://"+address+"/warren/")
-	b.look("light", 1280)
-	b.call("Page.navigate", map[string]any{"url": strings.TrimSuffix(b.home, "/")}, nil)
-	signInAsGuest(b)
-	worksBehindProxy(t, b, c, "orders")
+	for _, site := range []string{"http://" + address, siteNamed("proxy", "http://"+address)} { // nginx replaces the header Host
+		b := startBrowser(t, site+"/warren/")
+		b.look("light", 1280)
+		b.call("Page.navigate", map[string]any{"url": strings.TrimSuffix(b.home, "/")}, nil)
+		signInAsGuest(b)
+		worksBehindProxy(t, b, c, "orders")
+	}
 }
 
 // newOpenProvider is an OpenID provider that signs everybody in at once, as ada.

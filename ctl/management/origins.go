@@ -1,0 +1,66 @@
+package management
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+
+	"warren/metadata/bounds"
+)
+
+// actingReads are the endpoints whose GET declares a queue and takes messages from it.
+var actingReads = []string{"aliveness-test/{vhost}", "trace/{vhost}"}
+
+// checkOrigin refuses a change that a browser sends for a page of another origin. Such a page can use the password of guest, and
+// whatever the browser adds by itself: a remembered login, a client certificate, or the cookie of a proxy.
+func (a *API) checkOrigin(r *http.Request, e *endpoint) error {
+	origin := r.Header.Get("Origin")
+	if a.trusts(origin) {
+		return nil
+	}
+	// Over plain HTTP browsers omit Sec-Fetch-Site, and a proxy may replace Host, so the console's origin would look foreign. The
+	// console's header is proof enough: a browser lets a foreign page set a header only if crossOrigin has allowed that.
+	if r.Header.Get("Sec-Fetch-Site") == "" && fromConsole(r) {
+		return nil
+	}
+	judged := *r
+	if slices.Contains(actingReads, e.path) {
+		judged.Method = http.MethodPost
+	}
+	if new(http.CrossOriginProtection).Check(&judged) == nil {
+		return nil
+	}
+	if origin == "" || origin == "null" {
+		origin = "ORIGIN"
+	}
+	return &fault{status: http.StatusForbidden, kind: "not_authorised", reason: fmt.Sprintf(
+		"A web page of another origin has sent this request. To trust that page, set management.cors.allow_origins.1 = %s",
+		bounds.Clip(origin, bounds.Name))}
+}
+
+func fromConsole(r *http.Request) bool { return r.Header.Get("X-Requested-With") == "warren-console" }
+
+// trusts reports whether the configuration lets the pages of an origin use the API.
+func (a *API) trusts(origin string) bool {
+	return origin != "" && (slices.Contains(a.cfg.Origins, origin) || slices.Contains(a.cfg.Origins, "*"))
+}
+
+// crossOrigin lets scripts of the configured origins use the API.
+func (a *API) crossOrigin(w http.ResponseWriter, r *http.Request) {
+	origin := r.Header.Get("Origin")
+	if !a.trusts(origin) {
+		return
+	}
+	h := w.Header()
+	h.Set("Access-Control-Allow-Origin", origin)
+	h.Set("Access-Control-Allow-Credentials", "true")
+	if r.Method == http.MethodOptions {
+		h.Set("Access-Control-Max-Age", strconv.Itoa(int(a.cfg.OriginMaxAge/time.Second)))
+		h.Set("Access-Control-Allow-Methods", "GET, HEAD, PUT, POST, DELETE, OPTIONS")
+		if headers := r.Header.Get("Access-Control-Request-Headers"); headers != "" {
+			h.Set("Access-Control-Allow-Headers", headers)
+		}
+	}
+}

@@ -73,6 +73,26 @@ func TestDeploymentTools(t *testing.T) {
 	closesCleanly(t, c)
 }
 
+func TestRestartRevivesQueuesButNoUsers(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "definitions.json")
+	const text = `{"vhosts":[{"name":"/"}],"users":[{"name":"leaver","password":"x","tags":""}],"queues":[{"vhost":"/","name":"orders"}]}`
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c := cluster.StartConfigured(t, 1, "load_definitions = "+file)
+	c.Ctl(1, "delete_user", "leaver")
+	c.Ctl(1, "delete_queue", "orders")
+	c.StopNode(1)
+	c.StartNode(1)
+	if users, queues := c.Ctl(1, "list_users"), c.Ctl(1, "list_queues"); strings.Contains(users, "leaver") || !strings.Contains(queues, "orders") {
+		t.Errorf("after the restart:\n%s%s", users, queues)
+	}
+	if listed := c.Ctl(1, "list_global_parameters"); strings.Contains(listed, "warren_imported") {
+		t.Errorf("the hash is listed: %s", listed)
+	}
+}
+
 func TestUnchangedDefinitionsAreNotImportedAgain(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "definitions.json")

@@ -142,12 +142,17 @@ func (r *ImportReport) Summary() string {
 	return strings.Join(parts, ", ")
 }
 
-// ImportedParameter is the global parameter with the hash of the definitions that were imported last under
-// definitions.skip_if_unchanged. It is set in the same change as they are.
+// ImportedParameter is the global parameter with the hash of the definitions that a starting node has imported last. It is set in
+// the same change as they are. With a colon and a node's name appended, it has the hash of the definitions of that node's last start.
 const ImportedParameter = "warren_imported_definitions"
+
+// IsImportMark says whether a global parameter is ImportedParameter, for the cluster or for a node.
+func IsImportMark(name string) bool {
+	return name == ImportedParameter || strings.HasPrefix(name, ImportedParameter+":")
+}
 
 // OwnRecord says whether a global parameter is something that the cluster has noted about itself. No export has it,
 // and no import sets it. A node of an earlier version exports it all the same.
 func OwnRecord(name string) bool {
-	return name == ImportedParameter || strings.HasPrefix(name, BackupParameters)
+	return IsImportMark(name) || strings.HasPrefix(name, BackupParameters)
 }

@@ -45,20 +45,23 @@ func (a definitionAdmin) loadDefinitions(ctx context.Context, all []admin.Defini
 		if !a.n.Joined() {
 			continue
 		}
-		r, err := a.applyChanged(ctx, all, options)
+		pending, r, err := a.applyPending(ctx, all, options)
 		var refused *admin.Error
 		var missing *state.Error
 		switch {
 		case errors.Is(err, errNotNew):
 			return nil
-		case errors.Is(err, errUnchanged):
+		case errors.Is(err, errImportedMeanwhile):
+			continue
+		case err == nil && pending.Unchanged && a.cfg.Config.DefinitionsOnce:
 			a.cfg.Log.Info("definitions not imported: they are those of the last import", "node", a.cfg.Node)
 			return nil
 		case err == nil && !r.Report.Imported:
 			return configured.Refused(&r.Report)
 		case err == nil:
 			a.logImport(&r.Report)
-			a.cfg.Log.Info("definitions imported", "node", a.cfg.Node, "objects", len(all))
+			a.cfg.Log.Info("definitions imported", "node", a.cfg.Node, "objects", len(pending.Definitions),
+				"users_and_permissions", !pending.Unchanged)
 			return nil
 		case errors.As(err, &missing) && missing.Code == state.CodeFeature:
 			pause = time.Minute // an upgrade is under way, which needs this node to serve
@@ -76,33 +79,30 @@ func (a definitionAdmin) loadDefinitions(ctx context.Context, all []admin.Defini
 	}
 }
 
-var errUnchanged = errors.New("the definitions have not changed")
+var errImportedMeanwhile = errors.New("another node has imported the same definitions meanwhile")
 
-// applyChanged is apply, but heeds definitions.skip_if_unchanged.
-func (a definitionAdmin) applyChanged(ctx context.Context, all []admin.Definition, o check.Options) (check.Result, error) {
-	cfg := a.cfg.Config
-	if cfg.ImportsFirstData() {
+// applyPending is apply for the part of the definitions that this start has to import.
+func (a definitionAdmin) applyPending(ctx context.Context, all []admin.Definition, o check.Options) (configured.Pending, check.Result, error) {
+	if a.cfg.Config.ImportsFirstData() {
 		o.Interrupted = a.requireEmpty
+		r, err := a.apply(ctx, all, false, o)
+		return configured.Pending{Definitions: all}, r, err
 	}
-	if !cfg.DefinitionsOnce || cfg.ImportsFirstData() {
-		return a.apply(ctx, all, false, o)
+	file := configured.NewFile(all, a.cfg.Config, a.cfg.Node)
+	var pending configured.Pending
+	a.n.View(func(s *state.State) { pending = file.Pending(s) })
+	if !pending.Unchanged {
+		o.Interrupted = func() (err error) {
+			a.n.View(func(s *state.State) {
+				if file.Unchanged(s) {
+					err = errImportedMeanwhile
+				}
+			})
+			return err
+		}
 	}
-	// Nodes that start together all import. The first one serves clients at once, whose changes the others must not undo.
-	mark := configured.ImportMark(all, cfg)
-	var unchanged error
-	o.Interrupted = func() error {
-		a.n.View(func(s *state.State) {
-			mark.Once = s.FeatureEnabled(state.FeatureRelease3)
-			if configured.HasMark(s, mark) {
-				unchanged = errUnchanged
-			}
-		})
-		return unchanged
-	}
-	if err := o.Interrupted(); err != nil {
-		return check.Result{}, err
-	}
-	return a.apply(ctx, all, false, o, mark)
+	r, err := a.apply(ctx, pending.Definitions, false, o, pending.Marks...)
+	return pending, r, err
 }
 
 var errNotNew = errors.New("the cluster has users or virtual hosts")

@@ -4,11 +4,9 @@ package configured
 
 import (
 	"context"
-	"crypto/sha256"
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"warren/ctl/admin"
@@ -92,21 +90,4 @@ func Refused(r *admin.ImportReport) error {
 	}
 	return fmt.Errorf("import the definitions that load_definitions names: nothing was imported, since %d are refused "+
 		"(warren.load_definitions.skip_unsupported leaves them out):%s", r.Refused, b.String())
-}
-
-// ImportMark sets admin.ImportedParameter for definitions.
-func ImportMark(all []admin.Definition, cfg *config.Config) *state.SetGlobalParameter {
-	h := sha256.New()
-	_, _ = fmt.Fprintf(h, "%q", cfg.DefinitionsNodes) // hashes take everything
-	for _, d := range all {
-		_, _ = fmt.Fprintf(h, "%q%q", d.Section, d.JSON)
-	}
-	return &state.SetGlobalParameter{Name: admin.ImportedParameter, Value: fmt.Sprintf(`"%x"`, h.Sum(nil))}
-}
-
-// HasMark says whether the last import has left that mark.
-func HasMark(s *state.State, mark *state.SetGlobalParameter) bool {
-	return slices.ContainsFunc(s.Globals(), func(g *state.Global) bool {
-		return g.Name == mark.Name && g.Value == mark.Value
-	})
 }

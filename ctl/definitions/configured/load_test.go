@@ -24,7 +24,7 @@ func TestDirectoryIsLoadedInOrderAndMarked(t *testing.T) {
 	if err != nil || len(one) != 1 || len(two) != 2 || !strings.Contains(two[0].JSON, "first") {
 		t.Fatalf("%v, and then %v, %v", one, two, err)
 	}
-	if ImportMark(one, cfg).Value == ImportMark(two, cfg).Value {
+	if NewFile(one, cfg, "n").hash == NewFile(two, cfg, "n").hash {
 		t.Error("other definitions have the same mark")
 	}
 	if _, err := load("c.json", "{"); err == nil || !strings.Contains(err.Error(), "c.json") {

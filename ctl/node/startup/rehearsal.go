@@ -112,9 +112,7 @@ func rehearseStart(
 	if err != nil || settings.Witness {
 		return err
 	}
-	if settings.DefinitionsOnce && configured.HasMark(s, configured.ImportMark(definitions, settings.Config)) {
-		definitions = nil
-	}
+	definitions = configured.NewFile(definitions, settings.Config, settings.Node).Pending(s).Definitions
 	if len(definitions) > 0 {
 		err = rehearseImport(settings, func(read func(*state.State)) { read(s) }, definitions, tolerated)
 	}

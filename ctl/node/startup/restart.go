@@ -136,9 +136,9 @@ func (r *RestartCheck) tryDefinitions(ctx context.Context, settings broker.Confi
 	if err != nil || len(definitions) == 0 || settings.Witness {
 		return err
 	}
-	mark, imported := configured.ImportMark(definitions, settings.Config), false
-	r.n.View(func(s *state.State) { imported = settings.DefinitionsOnce && configured.HasMark(s, mark) })
-	if imported {
+	file := configured.NewFile(definitions, settings.Config, settings.Node)
+	r.n.View(func(s *state.State) { definitions = file.Pending(s).Definitions })
+	if len(definitions) == 0 {
 		return nil
 	}
 	return rehearseImport(settings, r.n.View, definitions, toleratedAtStart)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"warren/ctl/admin"
+	"warren/dataplane/broker/rights"
 	"warren/dataplane/info"
 )
 
@@ -45,6 +46,11 @@ func (r *request) getUser() (any, error) {
 	return u, err
 }
 
+// errProtected begins with RabbitMQ's text.
+var errProtected error = badRequest("Protected users cannot be modified via the HTTP API; use rabbitmqctl, which can also remove the tag protected")
+
+func isProtected(u info.User) bool { return slices.Contains(u.Tags, rights.Protected) }
+
 func (r *request) putUser() (any, error) {
 	b, err := r.body()
 	if err != nil {
@@ -60,15 +66,25 @@ func (r *request) putUser() (any, error) {
 	if _, err := base64.StdEncoding.DecodeString(hash); err != nil {
 		return nil, badRequest("password_hash is not base64: %s", hash)
 	}
-	_, existed, err := r.findUser(r.path["user"])
+	u, existed, err := r.findUser(r.path["user"])
 	if err != nil {
 		return nil, err
+	}
+	if isProtected(u) {
+		return nil, errProtected
 	}
 	return changed(existed), r.define(admin.SectionUsers, b, map[string]any{"name": r.path["user"]})
 }
 
 func (r *request) deleteUser() (any, error) {
-	err := admin.DeleteUser.Do(r.Context(), r.node(), admin.Named{Name: r.path["user"]})
+	u, _, err := r.findUser(r.path["user"])
+	if err != nil {
+		return nil, err
+	}
+	if isProtected(u) {
+		return nil, errProtected
+	}
+	err = admin.DeleteUser.Do(r.Context(), r.node(), admin.Named{Name: r.path["user"]})
 	if admin.CodeOf(err) == admin.CodeNoSuchUser {
 		return nil, notFound()
 	}
@@ -87,7 +103,16 @@ func (r *request) deleteUsers() (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	all, err := r.users()
+	if err != nil {
+		return nil, err
+	}
+	protected := slices.DeleteFunc(all, func(u info.User) bool { return !isProtected(u) })
 	for _, name := range names {
+		if slices.ContainsFunc(protected, func(u info.User) bool { return u.Name == name }) { // as in RabbitMQ, the others are deleted
+			r.api.log.Warn("a bulk deletion has left out a user with the tag protected; delete the user with rabbitmqctl", "user", name)
+			continue
+		}
 		err := admin.DeleteUser.Do(r.Context(), r.node(), admin.Named{Name: name})
 		if err != nil && admin.CodeOf(err) != admin.CodeNoSuchUser { // such a user is as it was asked for
 			return nil, err

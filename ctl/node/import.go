@@ -62,14 +62,10 @@ func (a definitionAdmin) applyEverywhere(ctx context.Context, all []admin.Defini
 	if err != nil || !r.Report.Imported {
 		return r, err
 	}
-	if err = a.n.AwaitRoutes(ctx); err == nil && slices.ContainsFunc(all, setsRights) {
+	if err = a.n.AwaitRoutes(ctx); err == nil && slices.ContainsFunc(all, configured.SetsRights) {
 		err = a.n.AwaitRevocations(ctx)
 	}
 	return r, err
-}
-
-func setsRights(d admin.Definition) bool {
-	return d.Section == admin.SectionUsers || d.Section == admin.SectionPermissions || d.Section == admin.SectionTopicPermissions
 }
 
 // apply checks definitions and has them executed as one change with more commands, unless something is refused. Error: the cluster could not do it.
@@ -79,6 +75,7 @@ func (a definitionAdmin) apply(ctx context.Context, all []admin.Definition, dryR
 		return check.Result{}, err
 	}
 	o.Node, o.Hash, o.Defaults = sessions.DeclareNode(), configured.Hasher(a.cfg.Config), configured.Defaults(a.cfg.Config)
+	o.KeepProtected = rights.FromContext(ctx) != nil
 	for attempt := 1; ; attempt++ {
 		var now *state.Image
 		var vhosts []*state.Vhost

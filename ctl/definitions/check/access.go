@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"warren/ctl/admin"
+	"warren/dataplane/broker/rights"
 	"warren/dataplane/info"
 	"warren/metadata/bounds"
 	"warren/metadata/policy"
@@ -62,6 +63,10 @@ func (c *checker) user(d admin.Definition) error {
 	}
 	if exists && !slices.Equal(was.Tags, now.Tags) {
 		differs = append(differs, "tags")
+	}
+	if c.o.KeepProtected && len(differs) > 0 && slices.Contains(was.Tags, rights.Protected) {
+		return admin.Errorf(admin.CodeValidation, "the user has the tag protected, so only rabbitmqctl can change the user's %s",
+			strings.Join(differs, " and "))
 	}
 	limits.All = c.o.Adopted && c.hasOtherLimits(limits)
 	if limits.All { // the old cluster has lifted them

@@ -31,6 +31,8 @@ type Options struct {
 	Single bool
 	// Adopted: the entries are those of an adoption, whose shovels wait for the switch, and whose users have no other limits.
 	Adopted bool
+	// KeepProtected refuses changes to users with the tag protected, as the HTTP API must.
+	KeepProtected bool
 	// Alone: the metadata are not known yet. Only what is wrong whatever they hold is refused.
 	Alone bool
 	// Tolerated are the refusals by the metadata that do not count, since the cluster may differ from them in that respect.

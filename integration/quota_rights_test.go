@@ -10,20 +10,21 @@ import (
 	"warren/integration/harness"
 )
 
-func TestPolicymakerCannotLiftTheQuota(t *testing.T) {
+func TestPolicymakerCannotLiftTheLimits(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, 1)
-	c.Ctl(1, "set_vhost_limits", `{"max-bytes":1000}`)
-	c.Ctl(1, "set_user_tags", "guest", "policymaker")
+	c.Ctl(1, "set_vhost_limits", `{"max-bytes":1000,"max-queues":1}`)
 	for _, tc := range []struct {
-		verb, body string
-		refused    bool
+		tag, verb, body string
+		refused         bool
 	}{
-		{http.MethodPut, `{"value":{"max-bytes":2000}}`, true},
-		{http.MethodPut, `{"value":{"max-queues":5}}`, true},
-		{http.MethodDelete, "", true},
-		{http.MethodPut, `{"value":{"max-queues":5,"max-bytes":1000}}`, false},
+		{"policymaker", http.MethodPut, `{"value":{"max-queues":1,"max-bytes":2000}}`, true},
+		{"policymaker", http.MethodPut, `{"value":{"max-queues":5,"max-bytes":1000}}`, true},
+		{"policymaker", http.MethodDelete, "", true},
+		{"administrator", http.MethodPut, `{"value":{"max-queues":5}}`, false},
+		{"administrator", http.MethodDelete, "", false},
 	} {
+		c.Ctl(1, "set_user_tags", "guest", tc.tag)
 		status, text := harness.HTTPAPI(t, c, 1, tc.verb, "parameters/vhost-limits/%2F/limits", tc.body)
 		if tc.refused != (status >= 300) || tc.refused != strings.Contains(text, "only an administrator") {
 			t.Errorf("%+v: %d %s", tc, status, text)

@@ -36,32 +36,25 @@ func limits(text, what string, known ...string) ([]state.Limit, error) {
 	return all, refusal(err)
 }
 
+// setVHostLimits checks the user's tag itself, because a policymaker reaches it through the runtime parameters.
 func (a parameterAdmin) setVHostLimits(ctx context.Context, l admin.Limits) error {
+	if by := rights.FromContext(ctx); by != nil && !by.Has(rights.Administrator) {
+		return admin.Errorf(admin.CodeValidation,
+			"only an administrator may change the limits of a virtual host; ask one, or give user '%s' the tag administrator", by.User().Name)
+	}
 	if l.Definition == "" {
 		var now *state.Limits
 		a.n.View(func(s *state.State) { now = s.VhostLimits(l.Owner) })
 		if now == nil {
 			return admin.Errorf(admin.CodeNotFound, "limits of vhost %s", l.Owner)
 		}
-		return a.replaceVHostLimits(ctx, &state.SetVhostLimits{Vhost: l.Owner})
+		return a.propose(ctx, &state.SetVhostLimits{Vhost: l.Owner})
 	}
 	all, err := limits(l.Definition, "limits", state.LimitConnections, state.LimitQueues, state.LimitBytes)
 	if err != nil {
 		return err
 	}
-	return a.replaceVHostLimits(ctx, &state.SetVhostLimits{Vhost: l.Owner, Limits: all})
-}
-
-// replaceVHostLimits keeps a tenant from lifting its own quota. As in RabbitMQ, a policymaker may set the other limits as a parameter.
-func (a parameterAdmin) replaceVHostLimits(ctx context.Context, c *state.SetVhostLimits) error {
-	var now *state.Limits
-	a.n.View(func(s *state.State) { now = s.VhostLimits(c.Vhost) })
-	was, had := now.Get(state.LimitBytes)
-	next, has := (&state.Limits{Limits: c.Limits}).Get(state.LimitBytes)
-	if by := rights.FromContext(ctx); by != nil && !by.Has(rights.Administrator) && (was != next || had != has) {
-		return admin.Errorf(admin.CodeValidation, "only an administrator may change %s; leave it as it is, or ask one", state.LimitBytes)
-	}
-	return a.propose(ctx, c)
+	return a.propose(ctx, &state.SetVhostLimits{Vhost: l.Owner, Limits: all})
 }
 
 func (a parameterAdmin) setUserLimits(ctx context.Context, l admin.Limits) error {
@@ -147,7 +140,9 @@ func (a parameterAdmin) setGlobalParameter(ctx context.Context, p info.Parameter
 func (a parameterAdmin) listGlobalParameters(context.Context, admin.None) (out []info.Parameter, _ error) {
 	a.n.View(func(s *state.State) {
 		for _, g := range s.Globals() {
-			out = append(out, info.Parameter{Name: g.Name, Value: info.JSON(g.Value)})
+			if !admin.IsImportMark(g.Name) { // a tool that removes unknown parameters would cause a new import
+				out = append(out, info.Parameter{Name: g.Name, Value: info.JSON(g.Value)})
+			}
 		}
 		out = append(out, info.Parameter{Name: "internal_cluster_id", Value: info.JSON(fmt.Sprintf("%q", "warren-cluster-id-"+s.ClusterID()))})
 	})

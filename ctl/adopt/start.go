@@ -276,6 +276,7 @@ func (s *Service) start(ctx context.Context, q admin.AdoptionStart) (report admi
 		if err := s.planDeleted(ctx, &p, settings, deleted, imported); err != nil {
 			return report, err
 		}
+		s.withdrawInitialGuest(&p, settings)
 	}
 	report.Import, _, err = s.apply(ctx, p, q.DryRun, check.Options{MapNodes: a.MapNodes, Skip: a.Skip}, all)
 	return report, err

@@ -42,6 +42,8 @@ func (t topology) keys() map[string]string {
 type withdrawal struct {
 	vhost, kind, name, exchange string
 	differs                     bool
+	// initial: the definition is the user guest that a new cluster begins with. The old cluster lacks that user.
+	initial bool
 	// dependent is an exchange or a queue that only Warren has, and that the deletion would harm.
 	dependent object
 }
@@ -77,6 +79,9 @@ func (s *Service) withdraw(ctx context.Context, p plan, dryRun bool, report *adm
 		if w.differs {
 			cause, effect = "it has other properties in the old cluster", "is declared anew here with those"
 		}
+		if w.initial {
+			cause, effect = "the old cluster has no such user", "the one that this cluster began with is deleted"
+		}
 		line := admin.ImportLine{Outcome: admin.ImportChanged, Subject: w.String(), Reason: cause + ", and " + effect}
 		if why := s.stays(ctx, p, w); why != "" {
 			line.Outcome, line.Reason, line.Cure = admin.ImportIgnored, cause+", but "+why, "delete it in Warren if it should go"
@@ -107,7 +112,8 @@ func (s *Service) stays(ctx context.Context, of plan, w withdrawal) (why string)
 	case w.kind == admin.SectionUsers:
 		s.View(func(st *state.State) {
 			for _, p := range st.AllPermissions() {
-				if _, adopted := of.imported[p.Vhost]; p.User == w.name && !adopted && servedHere(st, p.Vhost) {
+				_, adopted := of.imported[p.Vhost]
+				if p.User == w.name && !adopted && servedHere(st, p.Vhost) && !(w.initial && len(st.VhostQueues(p.Vhost)) == 0) {
 					why = fmt.Sprintf("it has permissions in vhost '%s', which Warren serves", p.Vhost)
 				}
 			}
@@ -189,6 +195,22 @@ func (r record) withdrawn(has map[string]string) (all []withdrawal) {
 		}
 	}
 	return all
+}
+
+// withdrawInitialGuest adds the user guest to a plan's deletions, if the old cluster lacks that user and nobody has changed the user
+// in Warren. Otherwise the migration would end with an administrator whose password everybody knows.
+func (s *Service) withdrawInitialGuest(p *plan, settings []entry) {
+	const guest = "guest"
+	w := withdrawal{kind: admin.SectionUsers, name: guest, initial: true}
+	if slices.ContainsFunc(settings, func(e entry) bool { return e.key() == keyOf(w.kind, guest) }) ||
+		slices.ContainsFunc(p.withdrawn, func(other withdrawal) bool { return other.String() == w.String() }) {
+		return
+	}
+	s.View(func(st *state.State) {
+		if u, exists := st.User(guest); exists && u.CheckPassword(guest) && slices.Contains(u.Tags, "administrator") {
+			p.withdrawn = append(p.withdrawn, w)
+		}
+	})
 }
 
 // appendSurplus adds notes about the permissions, policies and users with tags that only Warren has.

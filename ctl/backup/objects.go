@@ -22,6 +22,8 @@ type objectSet struct {
 	routes []catalog.Object
 	// revokes: guest is to lose the permission that a new cluster gives it.
 	revokes bool
+	// deletesGuest: the user guest that a new cluster begins with is to be deleted, because the backup has no such user.
+	deletesGuest bool
 }
 
 // askToDefine has the cluster create objects, or with dryRun only check them. With survey, the answer also has the limits

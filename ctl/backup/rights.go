@@ -39,8 +39,12 @@ func (s *objectSet) planRights(all, present, absent []catalog.Object) {
 	if s.revokes && !s.rehearsal {
 		s.tell("guest has no permissions in vhost '/' in the backup, so it loses those that this cluster began with")
 	}
+	// In the backup's own cluster, somebody has added guest since the backup.
+	s.deletesGuest = whole && b.Cluster != own.ID && catalog.KeepsDefaultUser(s.wanted, present) && catalog.HasDefaultAdministrator(present)
 	switch {
 	case s.rehearsal:
+	case s.deletesGuest:
+		s.tell("the backup has no user guest, so the guest that this cluster began with is deleted")
 	case whole && catalog.KeepsDefaultUser(s.wanted, present):
 		s.note("this cluster has the user guest with its default password, and the backup has no such user; " +
 			"rabbitmqctl delete_user guest removes it")
@@ -81,8 +85,11 @@ func (s *objectSet) leaveOutSuperseded(present []catalog.Object) {
 	s.wanted = catalog.Without(slices.Clone(s.wanted), superseded)
 }
 
-// revoke takes away the default permission that the backup does not have. It comes before the first message.
+// revoke takes away the default user or permission that the backup does not have. It comes before the first message.
 func (s *objectSet) revoke(ctx context.Context) error {
+	if s.deletesGuest {
+		return s.deleteGuest(ctx)
+	}
 	if !s.revokes {
 		return nil
 	}
@@ -91,6 +98,20 @@ func (s *objectSet) revoke(ctx context.Context) error {
 	})
 	if err != nil {
 		return fmt.Errorf("clear the permissions of guest in vhost '/': %w", err)
+	}
+	return nil
+}
+
+func (s *objectSet) deleteGuest(ctx context.Context) error {
+	err := s.cluster.anywhere(ctx, func(ctx context.Context, n admin.Node) error {
+		err := admin.DeleteUser.Do(ctx, n, admin.Named{Name: "guest"})
+		if admin.CodeOf(err) == admin.CodeNoSuchUser { // an earlier attempt has succeeded
+			return nil
+		}
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("delete the user guest, whom the backup lacks: %w", err)
 	}
 	return nil
 }

@@ -38,6 +38,7 @@ func checkConfigCommand(env Env, run launch.Run) *cli.Command {
 			if err := errors.Join(ofCookie, run(cc.Context, s)); err != nil {
 				return configError(err)
 			}
+			logSafeDefaults(s.Log, s.Config)
 			files := cmp.Or(strings.Join(s.ConfigFiles, ", "), "none, so the defaults apply")
 			print(env.Stdout, fmt.Sprintf("The configuration of %s is valid. Files read: %s\n", s.Node, files))
 			if s.Config.LoadsDefinitions() {

@@ -49,8 +49,8 @@ func TestServerSettings(t *testing.T) {
 		"RABBITMQ_CONFIG_FILE": strings.TrimSuffix(conf, ".conf"),
 	}
 	r := terminal(t, environment, server, "server")
-	if lines := strings.Split(r.stderr, "\n"); r.status != exitOK || r.stdout != "" || len(lines) != 3 ||
-		!strings.Contains(lines[0], "config="+conf) || !strings.Contains(lines[1], "node has stopped") {
+	if lines := strings.Split(r.stderr, "\n"); r.status != exitOK || r.stdout != "" || len(lines) != 4 ||
+		!strings.Contains(lines[0], "config="+conf) || !strings.Contains(lines[1], "set prometheus.tcp.ip") || !strings.Contains(lines[2], "node has stopped") {
 		t.Errorf("got %+v", r)
 	}
 	if got.Node != "bunny@box" || got.DataDir != filepath.Join(dir, "base", "bunny@box") || got.ConfigFile != conf || len(got.Cookie) < 32 {

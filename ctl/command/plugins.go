@@ -215,6 +215,10 @@ func (c *call) notePlugins(ctx context.Context, enabled bool) error {
 			text = "Plugin configuration unchanged: " + unsaved.Error()
 		}
 	}
+	if unsaved == nil && slices.Contains(now, metricsPlugin) && !slices.Contains(before, metricsPlugin) {
+		text = "The list of explicitly enabled plugins has changed. " +
+			"If the node serves the metrics on its loopback interface only, restart the node to apply the change of " + metricsPlugin + "."
+	}
 	for _, name := range stampPlugins() {
 		switch changed := slices.Contains(now, name) != slices.Contains(before, name); {
 		case changed && unsaved != nil:

@@ -20,6 +20,9 @@ import (
 // eventPlugin is the one built-in function that is off until it is enabled: its events tell of all virtual hosts.
 const eventPlugin = "rabbitmq_event_exchange"
 
+// metricsPlugin opens the port of the metrics to other hosts. A node reads the plugin when its process starts.
+const metricsPlugin = "rabbitmq_prometheus"
+
 // trustStorePlugin has every TLS client show a certificate. The keys of trust_store turn that on here.
 const trustStorePlugin = "rabbitmq_trust_store"
 
@@ -88,7 +91,12 @@ var httpPlugins = []struct {
 	{"rabbitmq_management", "management", "the HTTP API and the console", []string{
 		"rabbitmq_federation_management", "rabbitmq_shovel_management", "rabbitmq_stream_management", "rabbitmq_top", "rabbitmq_tracing",
 	}, func(c *config.Config) config.HTTP { return c.Management.HTTP }},
-	{"rabbitmq_prometheus", "prometheus", "the metrics", nil, func(c *config.Config) config.HTTP { return c.Prometheus.HTTP }},
+	{metricsPlugin, "prometheus", "the metrics", nil, func(c *config.Config) config.HTTP {
+		if c.Prometheus.Unrequested { // other hosts cannot reach the port
+			return config.HTTP{}
+		}
+		return c.Prometheus.HTTP
+	}},
 }
 
 // portsWithoutPlugin says which ports are open although RabbitMQ would not open them with these plugins, and how to close each.
@@ -134,7 +142,9 @@ func whyNoPlugin(name string) string {
 
 // usualPlugins are those that count as explicitly enabled until rabbitmq-plugins changes the list.
 func usualPlugins() []string {
-	return slices.DeleteFunc(info.Plugins(), func(name string) bool { return name == eventPlugin || name == info.PluginAMQP10 })
+	return slices.DeleteFunc(info.Plugins(), func(name string) bool {
+		return name == eventPlugin || name == metricsPlugin || name == info.PluginAMQP10
+	})
 }
 
 // switchEventExchange creates or deletes the event exchange through the node. If that does not run, the list of plugins is enough.

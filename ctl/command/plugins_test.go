@@ -30,7 +30,7 @@ func TestPlugins(t *testing.T) {
 		status         int
 		stdout, stderr string
 	}{
-		{[]string{"list", "prometheus"}, exitOK, "[E*] rabbitmq_prometheus " + Version + "\n", ""},
+		{[]string{"list", "prometheus"}, exitOK, "[e*] rabbitmq_prometheus " + Version + "\n", ""},
 		{[]string{"list", "("}, exitUsage, "", "not a regular expression"},
 		{[]string{"is_enabled", "rabbitmq_management"}, exitOK, "Plugin rabbitmq_management is enabled on node rmq1@localhost\n", ""},
 		{[]string{"is_enabled", "rabbitmq_management", "rabbitmq_stream"}, exitUnavailable, "", "plugin rabbitmq_stream is not enabled"},
@@ -45,10 +45,10 @@ func TestPlugins(t *testing.T) {
 		s.run(append([]string{"rabbitmq-plugins", "-q"}, c.args...)...).want(t, c.status, c.stdout, c.stderr)
 	}
 	const list = "Listing plugins with pattern \"prometheus\" ...\n Configured: E = explicitly enabled; e = implicitly enabled\n | Status: "
-	s.run("rabbitmq-plugins", "list", "prometheus").want(t, exitOK, list+"* = running on rmq1@localhost\n |/\n[E*] rabbitmq_prometheus "+Version+"\n", "")
+	s.run("rabbitmq-plugins", "list", "prometheus").want(t, exitOK, list+"* = running on rmq1@localhost\n |/\n[e*] rabbitmq_prometheus "+Version+"\n", "")
 	s.dialErr = errors.New("nothing listens there")
 	s.run("rabbitmq-plugins", "list", "prometheus").want(t, exitOK,
-		list+"[failed to contact rmq1@localhost - status not shown]\n |/\n[E ] rabbitmq_prometheus "+Version+"\n", "")
+		list+"[failed to contact rmq1@localhost - status not shown]\n |/\n[e ] rabbitmq_prometheus "+Version+"\n", "")
 	s.run("rabbitmq-plugins", "-q", "is_enabled", "rabbitmq_management").want(t, exitUnavailable, "", "nothing listens there")
 	s.run("rabbitmq-plugins", "-q", "is_enabled", "rabbitmq_management", "--offline").want(t, exitOK, "Plugin rabbitmq_management is enabled on node rmq1@localhost\n", "")
 }
@@ -92,8 +92,9 @@ func TestPortsWithoutTheirPluginsAreReported(t *testing.T) {
 		want          []string
 	}{
 		{"", "", nil},
-		{"[].", "", []string{api, metrics}},
-		{"[rabbitmq_shovel_management].", "", []string{metrics}},
+		{"[].", "", []string{api}},
+		{"[].", "prometheus.path = /m", []string{api, metrics}},
+		{"[rabbitmq_shovel_management].", "", nil},
 		{"[rabbitmq_prometheus].", "", []string{api}},
 		{"[].", "management.tcp = none\nprometheus.tcp = none", nil},
 		{"[rabbitmq_prometheus].", "management.ssl.port = 1\nmanagement.ssl.certfile = c\nmanagement.ssl.keyfile = k", []string{"remove management.ssl"}},

@@ -66,6 +66,7 @@ func runServer(cc *cli.Context, env Env, run launch.Run) error {
 		"config", cmp.Or(strings.Join(s.ConfigFiles, ", "), "none"))
 	logMessageOfTheDay(s.Log, s.Config.MessageOfTheDay)
 	logWarnings(s, warnings, env)
+	logSafeDefaults(s.Log, s.Config)
 	logDataNotes(s)
 	warnOfOverriddenBase(s, cc.String("data"), env)
 	if named, _ := defaultNode(env); cc.String("node") == "" && named != s.Node {

@@ -29,7 +29,10 @@ func readConfig(s *launch.Config, flag string, env Env) ([]config.Warning, error
 	if err != nil {
 		return nil, configError(err)
 	}
-	sources := config.Sources{Getenv: getenv, Node: s.Node, Open: config.OpenFiles}
+	sources := config.Sources{
+		Getenv: getenv, Node: s.Node, Open: config.OpenFiles,
+		WithoutMetricsPlugin: !slices.Contains(listedNames(s.ConfigFile, env), metricsPlugin),
+	}
 	for _, name := range s.ConfigFiles {
 		content, err := textfile.Read(name)
 		if err != nil {

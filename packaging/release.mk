@@ -41,7 +41,7 @@ $(OLD_DIST)/SHA256SUMS:
 
 # Needs root on Debian, and the history. RUN= selects tests. OPERATOR= is the full path of a command that installs RabbitMQ's Cluster
 # Operator in the test's cluster; with it, that is tested too.
-CLUSTER_TOOLS = containerd runc containernetworking-plugins nftables iproute2 openssl jq gcc libc6-dev
+CLUSTER_TOOLS = containerd runc containernetworking-plugins nftables iproute2 openssl curl jq gcc libc6-dev
 kubernetes-test: PLATFORMS = linux/amd64
 kubernetes-test: packages $(CLUSTER_PROGRAMS)/bin/kubelet $(OLD_DIST)/SHA256SUMS ## take the chart through its life on a real Kubernetes
 	dpkg -s $(CLUSTER_TOOLS) >/dev/null 2>&1 || { apt-get update -q && apt-get install -yq --no-install-recommends $(CLUSTER_TOOLS); }

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -25,9 +26,14 @@ import (
 const user = 999
 
 // defaults is a configuration file of the image. In a container every client comes from outside.
-const defaults = `# The user guest may log in from everywhere, as in RabbitMQ's image. Set RABBITMQ_DEFAULT_USER and RABBITMQ_DEFAULT_PASS.
-loopback_users.guest = false
+const defaults = `# While guest is the first user, other containers and private networks may log in as guest with the password guest.
+# For production, set RABBITMQ_DEFAULT_USER and RABBITMQ_DEFAULT_PASS.
+warren.guest_from_private_networks = true
 `
+
+// enabledPlugins is the list of RabbitMQ's image with the console. The list opens the port of the metrics. A prometheus key in defaults
+// would do that too, but would replace the same key of a user's rabbitmq.conf.
+const enabledPlugins = "[rabbitmq_management,rabbitmq_prometheus].\n"
 
 // variant is one of the image's tags. They have the same files.
 type variant struct {
@@ -144,6 +150,7 @@ func (r release) layer(binary string, docs []item, sh shell, work string) (v1.La
 		"etc/passwd":                           fmt.Sprintf("root:x:0:0:root:/root:/bin/sh\nrabbitmq:x:%[1]d:%[1]d:Warren:/var/lib/rabbitmq:/bin/sh\n", user),
 		"etc/group":                            fmt.Sprintf("root:x:0:\nrabbitmq:x:%d:\n", user),
 		"etc/rabbitmq/conf.d/10-defaults.conf": defaults,
+		"etc/rabbitmq/enabled_plugins":         enabledPlugins,
 		"etc/ssl/certs/ca-certificates.crt":    authorities(),
 	} {
 		file := filepath.Join(work, "root", path)
@@ -151,7 +158,7 @@ func (r release) layer(binary string, docs []item, sh shell, work string) (v1.La
 			return nil, err
 		}
 		made := item{path: path, source: file, mode: 0o644}
-		if text == defaults { // Dockerfiles add lines to it
+		if strings.HasPrefix(path, "etc/rabbitmq/") { // Dockerfiles change these files
 			made.uid = user
 		}
 		items = append(items, made)

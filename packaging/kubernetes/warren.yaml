@@ -16,21 +16,24 @@ spec:
       app.kubernetes.io/instance: warren
 ---
 # Source: warren/templates/config.yaml
+# The configuration is a Secret, because it can hold passwords.
 apiVersion: v1
-kind: ConfigMap
+kind: Secret
 metadata:
-  name: warren
+  name: warren-config
   labels:
     app.kubernetes.io/name: warren
     app.kubernetes.io/instance: warren
     app.kubernetes.io/version: "0.8.0"
-data:
+stringData:
   warren.conf: |
     # The names of the nodes follow from those of the pods. Pods that are added later are let in by the others.
     cluster_formation.peer_discovery_backend = k8s
     cluster_formation.target_cluster_size_hint = 3
     node_tags.zone = $(NODE_ZONE)
     warren.auto_rebalance = true
+    prometheus.tcp.ip = 0.0.0.0
+    loopback_users.guest = true
 ---
 # Source: warren/templates/services.yaml
 # For clients.
@@ -240,8 +243,8 @@ spec:
               mountPath: /tmp
       volumes:
         - name: config
-          configMap:
-            name: warren
+          secret:
+            secretName: warren-config
         - name: tmp
           emptyDir: {}
   volumeClaimTemplates:

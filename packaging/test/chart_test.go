@@ -62,6 +62,7 @@ func TestChart(t *testing.T) {
 	for _, settings := range []string{
 		"replicas=3",
 		"stomp.enabled=true,webStomp.enabled=true,webStomp.allowOrigins={https://a.example},tls.secret=t",
+		"tls.secret=t,tls.only=true,service.type=LoadBalancer",
 		"mqtt.enabled=true,webMqtt.enabled=true,webMqtt.allowOrigins={https://a.example},tls.secret=t",
 		"backup.enabled=true,backup.rehearse=true,backup.dropLostQueues=true,backup.maxRate=50MB,backup.storageClass=slow,nodeSelector.a=b",
 		"tls.secret=t,tls.only=true,config=heartbeat = 5,auth.existingSecret=mine,image.pullSecrets[0].name=x,nodeSelector.a=b," +

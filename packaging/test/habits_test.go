@@ -13,6 +13,8 @@ func TestHabits(t *testing.T) {
 	if err != nil || len(scripts) == 0 {
 		t.Fatalf("there are no scripts: %v", err)
 	}
+	// One script builds release 0.4.0, and the scripts' network has no way out.
+	do(t, "sh", "-ec", `git -C ../.. archive c6012b35 go.mod go.sum | tar -x -C "$0"; go -C "$0" mod download`, t.TempDir())
 	sh, dir := newNetwork(t).containers()
 	image := loadImages(sh)
 	for _, script := range scripts {

@@ -78,10 +78,10 @@ func (k *kubelet) write(name, content string) {
 func (k *kubelet) start(pods ...int) {
 	k.t.Helper()
 	k.spec = k.template("statefulset/warren")
-	var config struct{ Data map[string]string }
-	k.get("configmap/warren", &config)
+	var config struct{ Data map[string][]byte }
+	k.get("secret/warren-config", &config)
 	for name, content := range config.Data {
-		k.write("config/"+name, content)
+		k.write("config/"+name, string(content))
 	}
 	for _, i := range pods {
 		k.started++

@@ -19,7 +19,7 @@ auth:
   # A secret of your own with the keys username, password, cookie and, while that is replaced, nextCookie, instead of the above.
   existingSecret: ""
 
-# Lines for the nodes' configuration, as in rabbitmq.conf. Pods restart one after the other when it changes.
+# Lines for the nodes' configuration, as in rabbitmq.conf. They are kept in a Secret. Pods restart one after the other when they change.
 config: ""
 
 # The cluster spreads masters and copies over its nodes by itself, also after pods were restarted.
@@ -31,7 +31,7 @@ zoneLabel: topology.kubernetes.io/zone
 tls:
   # A secret with tls.crt, tls.key and ca.crt. Clients can then use port 5671.
   secret: ""
-  # Clients must use TLS.
+  # Clients must use TLS. The ports of the HTTP API and the metrics move to the service NAME-internal.
   only: false
 
 # STOMP on port 61613, and with tls.secret on 61614.
@@ -41,7 +41,7 @@ stomp:
 # STOMP over WebSocket on port 15674, and with tls.secret on 15673.
 webStomp:
   enabled: false
-  # The pages that may connect, such as https://shop.example.com. Without any, all may.
+  # The pages that may connect, such as https://shop.example.com. Without any, all may, but not as guest.
   allowOrigins: []
 
 # MQTT on port 1883, and with tls.secret on 8883.
@@ -51,7 +51,7 @@ mqtt:
 # MQTT over WebSocket on port 15675, and with tls.secret on 15676.
 webMqtt:
   enabled: false
-  # The pages that may connect, such as https://shop.example.com. Without any, all may.
+  # The pages that may connect, such as https://shop.example.com. Without any, all may, but not as guest.
   allowOrigins: []
 
 persistence:
@@ -72,8 +72,11 @@ synchronisationTimeout: 600
 retireOptions: []
 
 service:
+  # With another type, the port of the metrics moves to the service NAME-internal, because the metrics need no login.
   type: ClusterIP
   annotations: {}
+  # Keep the ports of the HTTP API and the metrics on this service in every case, without TLS.
+  exposeHTTP: false
 
 serviceMonitor:
   # For the Prometheus operator.

@@ -98,6 +98,26 @@ web-mqtt-tls: 15676
 {{- end }}
 {{- end }}
 
+{{/* Not empty if guest may log in only within a pod. The exception is a guest who is the first user and has a password of its own. */}}
+{{- define "warren.confinesGuest" -}}
+{{- $auth := .Values.auth }}
+{{- if or $auth.existingSecret (ne (toString $auth.username) "guest") (eq (toString $auth.password) "guest") }}yes{{ end }}
+{{- end }}
+
+{{/*
+The HTTP ports that the clients' service must not offer, as a map of their names. Neither port has TLS, and the metrics need no login.
+*/}}
+{{- define "warren.internalPorts" -}}
+{{- if not .Values.service.exposeHTTP }}
+{{- if .Values.tls.only }}
+management: 15672
+{{- end }}
+{{- if or .Values.tls.only (ne .Values.service.type "ClusterIP") }}
+prometheus: 15692
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{/*
 The security contexts as YAML. helm upgrade --reuse-values keeps the values of an older chart, which have neither the contexts nor
 valuesVersion. Such a release keeps its contexts, whereas a value that was set to null omits one.

@@ -1,10 +1,11 @@
+# The configuration is a Secret, because it can hold passwords.
 apiVersion: v1
-kind: ConfigMap
+kind: Secret
 metadata:
-  name: {{ include "warren.name" . }}
+  name: {{ include "warren.name" . }}-config
   labels:
     {{- include "warren.labels" . | nindent 4 }}
-data:
+stringData:
   warren.conf: |
     # The names of the nodes follow from those of the pods. Pods that are added later are let in by the others.
     cluster_formation.peer_discovery_backend = k8s
@@ -13,6 +14,10 @@ data:
     node_tags.zone = $(NODE_ZONE)
     {{- end }}
     warren.auto_rebalance = {{ .Values.autoRebalance }}
+    prometheus.tcp.ip = 0.0.0.0
+    {{- if include "warren.confinesGuest" . }}
+    loopback_users.guest = true
+    {{- end }}
     {{- if .Values.tls.secret }}
     listeners.ssl.default = 5671
     ssl_options.cacertfile = /etc/warren-tls/ca.crt

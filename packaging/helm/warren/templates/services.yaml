@@ -1,3 +1,4 @@
+{{- $internal := include "warren.internalPorts" . | fromYaml -}}
 # For clients.
 apiVersion: v1
 kind: Service
@@ -31,14 +32,35 @@ spec:
       port: {{ $port }}
       targetPort: {{ $name }}
     {{- end }}
-    - name: management
-      port: 15672
-      targetPort: management
+    {{- range $name, $port := dict "management" 15672 "prometheus" 15692 }}
+    {{- if not (hasKey $internal $name) }}
+    - name: {{ $name }}
+      port: {{ $port }}
+      targetPort: {{ $name }}
       appProtocol: http
-    - name: prometheus
-      port: 15692
-      targetPort: prometheus
+    {{- end }}
+    {{- end }}
+{{- if $internal }}
+---
+# The HTTP ports that stay within Kubernetes.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "warren.name" . }}-internal
+  labels:
+    {{- include "warren.labels" . | nindent 4 }}
+spec:
+  type: ClusterIP
+  selector:
+    {{- include "warren.selector" . | nindent 4 }}
+  ports:
+    {{- range $name, $port := $internal }}
+    - name: {{ $name }}
+      port: {{ $port }}
+      targetPort: {{ $name }}
       appProtocol: http
+    {{- end }}
+{{- end }}
 ---
 # The nodes' names. Nodes find each other before they are ready.
 apiVersion: v1

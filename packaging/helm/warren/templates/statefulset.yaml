@@ -3,6 +3,9 @@
 {{- if regexMatch `^0\.[1-5]\.\d+(-root)?$` (toString .Values.image.tag) }}
 {{- fail "the image of image.tag lacks the commands of this chart's probes: clear image.tag, or use the chart of that release" }}
 {{- end }}
+{{- if and .Values.tls.only (not .Values.tls.secret) }}
+{{- fail "tls.only leaves clients no port without a certificate: name one in tls.secret" }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -207,8 +210,8 @@ spec:
             {{- end }}
       volumes:
         - name: config
-          configMap:
-            name: {{ $name }}
+          secret:
+            secretName: {{ $name }}-config
         - name: tmp
           emptyDir: {}
         {{- if $fillsSecret }}

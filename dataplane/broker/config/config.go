@@ -336,6 +336,8 @@ type OAuth2 struct {
 	TLS       ServiceTLS
 	CAFile    string // stands for TLS.CACertFile where that is empty
 	Endpoints OAuth2Endpoints
+	// AdditionalIssuers are the values that a token's claim iss may have besides Issuer, with spaces in between, or AnyIssuer.
+	AdditionalIssuers string
 
 	SigningKeys map[string]string // files with public keys, by the keys' names
 	DefaultKey  string            // of tokens that name none

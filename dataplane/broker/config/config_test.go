@@ -135,6 +135,7 @@ func TestParseAccepts(t *testing.T) {
 		},
 		{
 			"access tokens", "auth_backends.1 = rabbit_auth_backend_oauth2\nauth_backends.2 = internal\nauth_oauth2.resource_server_id = rabbitmq\n" +
+				"warren.oauth2.additional_issuers = urn:a urn:b\n" +
 				"auth_oauth2.jwks_url = https://a/keys\nauth_oauth2.preferred_username_claims.1 = email\nauth_oauth2.algorithms.1 = RS256\n" +
 				"auth_oauth2.signing_keys.k1 = /k1.pem\nauth_oauth2.scope_aliases.admins = rabbitmq.tag:administrator rabbitmq.read:*/*\n" +
 				"auth_oauth2.scope_aliases.1.alias = api://x.y\nauth_oauth2.scope_aliases.1.scope = rabbitmq.write:*/*",
@@ -142,7 +143,7 @@ func TestParseAccepts(t *testing.T) {
 				c.Auth.Backends = []AuthBackend{{BackendOAuth2, BackendOAuth2}, {BackendInternal, BackendInternal}}
 				o := &c.Auth.OAuth2
 				o.ResourceServer, o.ScopePrefix, o.JWKS, o.UsernameClaims = "rabbitmq", "rabbitmq.", "https://a/keys", []string{"email"}
-				o.Algorithms, o.SigningKeys = []string{"RS256"}, map[string]string{"k1": "/k1.pem"}
+				o.Algorithms, o.SigningKeys, o.AdditionalIssuers = []string{"RS256"}, map[string]string{"k1": "/k1.pem"}, "urn:a urn:b"
 				o.ScopeAliases = map[string][]string{"admins": {"rabbitmq.tag:administrator", "rabbitmq.read:*/*"}, "api://x.y": {"rabbitmq.write:*/*"}}
 			},
 		},

@@ -90,7 +90,7 @@ var deployments = []struct {
 		h.UserPath, h.VHostPath, h.ResourcePath, h.TopicPath = "https://auth/user", "https://auth/vhost", "https://auth/resource", "https://auth/topic"
 		h.Post = true
 	}},
-	{"oauth2", []string{"auth_oauth2.https.peer_verification"}, func(c *Config) {
+	{"oauth2", []string{"auth_oauth2.https.peer_verification", "auth_oauth2.issuer"}, func(c *Config) {
 		o := &c.Auth.OAuth2
 		c.Auth.Backends = []AuthBackend{{BackendOAuth2, BackendOAuth2}}
 		o.ResourceServer, o.ScopePrefix, o.AdditionalScopes = "mq", "mq.", "roles"

@@ -18,7 +18,6 @@ func TestEveryLineOfASetUpIsNeeded(t *testing.T) {
 		"auth_backends.1.authn = http; auth_backends.1.authz = internal; auth_http.user_path = http://a",
 		"auth_backends.1 = cache; auth_cache.cached_backend.authn = internal; auth_cache.cached_backend.authz = internal",
 		tokens + "auth_oauth2.issuer = https://a",
-		tokens + "auth_oauth2.jwks_uri = https://a",
 		tokens + "auth_oauth2.signing_keys.k = f",
 		"#; auth_oauth2.scope_aliases.1.alias = a; auth_oauth2.scope_aliases.1.scope = s",
 		"#; warren.internode.tls.cacertfile = a; warren.internode.tls.certfile = c; warren.internode.tls.keyfile = k",

@@ -7,6 +7,20 @@ import (
 	"strings"
 )
 
+const (
+	// AdditionalIssuersKey sets OAuth2.AdditionalIssuers, and ProviderIssuersKey does so for the resource servers that name a provider.
+	AdditionalIssuersKey = "warren.oauth2.additional_issuers"
+	ProviderIssuersKey   = "warren.oauth2.providers.*.additional_issuers"
+	// AnyIssuer among the additional issuers turns the check of a token's issuer off.
+	AnyIssuer = "any"
+)
+
+// ChecksIssuer reports whether tokens must name a known issuer. They need not if the configuration only says where the keys are.
+func (o OAuth2) ChecksIssuer() bool {
+	additional := strings.Fields(o.AdditionalIssuers)
+	return (o.Issuer != "" || len(additional) > 0) && !slices.Contains(additional, AnyIssuer)
+}
+
 func oauth2Keys() []key {
 	o := func(c *Config) *OAuth2 { return &c.Auth.OAuth2 }
 	jwks := value("auth_oauth2.jwks_uri", func(c *Config) *string { return &o(c).JWKS }, optional(httpsURL()))
@@ -39,6 +53,7 @@ func oauth2Keys() []key {
 		list("auth_oauth2.preferred_username_claims.*", func(p *parser) *[]entry[string] { return &p.usernames }, text().read,
 			func(c *Config) []string { return o(c).UsernameClaims }),
 		value("auth_oauth2.issuer", func(c *Config) *string { return &o(c).Issuer }, optional(httpsURL())),
+		value(AdditionalIssuersKey, func(c *Config) *string { return &o(c).AdditionalIssuers }, optional(text())),
 		value("auth_oauth2.discovery_endpoint_path", func(c *Config) *string { return &o(c).Discovery }, text()),
 		jwks,
 		again("auth_oauth2.jwks_url", jwks),

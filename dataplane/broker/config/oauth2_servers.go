@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // oauth2Servers collects the keys of further resource servers, and of the providers that issue their tokens.
@@ -21,6 +22,7 @@ type resourceServer struct {
 
 type oauthProvider struct {
 	issuer, jwks, caFile string
+	additionalIssuers    string
 	endpoints            OAuth2Endpoints
 }
 
@@ -45,6 +47,7 @@ func oauth2ServerKeys() []key {
 		provider("issuer", httpsURL(), func(o *oauthProvider) *string { return &o.issuer }),
 		provider("jwks_uri", httpsURL(), func(o *oauthProvider) *string { return &o.jwks }),
 		provider("https.cacertfile", text(), func(o *oauthProvider) *string { return &o.caFile }),
+		{name: ProviderIssuersKey, set: provider("", text(), func(o *oauthProvider) *string { return &o.additionalIssuers }).set},
 		{name: "auth_oauth2.default_oauth_provider", set: func(p *parser, _, value string) error {
 			p.oauth2.defaultProvider = value
 			return nil
@@ -55,7 +58,16 @@ func oauth2ServerKeys() []key {
 // finishResourceServers gives each further resource server the settings of the first, as far as it has none of its own.
 func (p *parser) finishResourceServers() {
 	root := &p.c.Auth.OAuth2
+	general := root.AdditionalIssuers
 	p.useProvider(root, "auth_oauth2.default_oauth_provider", p.oauth2.defaultProvider)
+	if p.oauth2.defaultProvider != "" { // both keys name issuers of the default provider
+		root.AdditionalIssuers = strings.TrimSpace(general + " " + root.AdditionalIssuers)
+	}
+	for _, e := range p.oauth2.providers {
+		if e.value == (oauthProvider{additionalIssuers: e.value.additionalIssuers}) && e.value.additionalIssuers != "" {
+			p.fail(fmt.Errorf("warren.oauth2.providers.%s: auth_oauth2.oauth_providers has no provider of that name", clip(e.name)))
+		}
+	}
 	sortEntries(p.oauth2.servers)
 	var others []OAuth2
 	for _, e := range p.oauth2.servers {
@@ -68,7 +80,9 @@ func (p *parser) finishResourceServers() {
 		case !p.prefixGiven:
 			o.ScopePrefix = o.ResourceServer + "."
 		}
-		p.useProvider(&o, "auth_oauth2.resource_servers."+clip(e.name)+".oauth_provider_id", e.value.provider)
+		if e.value.provider != p.oauth2.defaultProvider {
+			p.useProvider(&o, "auth_oauth2.resource_servers."+clip(e.name)+".oauth_provider_id", e.value.provider)
+		}
 		if o.ResourceServer == root.ResourceServer || slices.ContainsFunc(others, func(x OAuth2) bool { return x.ResourceServer == o.ResourceServer }) {
 			p.fail(fmt.Errorf("auth_oauth2.resource_servers.%s: another resource server has the id %q", clip(e.name), clip(o.ResourceServer)))
 		}
@@ -90,7 +104,7 @@ func (p *parser) useProvider(o *OAuth2, setting, name string) {
 	}
 	from := p.oauth2.providers[i].value
 	o.Issuer, o.JWKS, o.TLS.CACertFile, o.SigningKeys = from.issuer, from.jwks, from.caFile, nil
-	o.Endpoints = from.endpoints
+	o.Endpoints, o.AdditionalIssuers = from.endpoints, from.additionalIssuers
 }
 
 // ResourceServers are all that tokens may be for.
@@ -109,11 +123,12 @@ func showResourceServers(s *settings, c *Config) {
 		s.add(server+"scope_prefix", o.ScopePrefix)
 		optional := []Setting{{server + "additional_scopes_key", o.AdditionalScopes}}
 		if o.Issuer != root.Issuer || o.JWKS != root.JWKS || o.TLS.CACertFile != root.TLS.CACertFile || len(o.SigningKeys) != len(root.SigningKeys) ||
-			o.Endpoints != root.Endpoints {
+			o.Endpoints != root.Endpoints || o.AdditionalIssuers != root.AdditionalIssuers {
 			optional = append(optional, Setting{server + "oauth_provider_id", fmt.Sprint(i + 1)},
 				Setting{provider + "issuer", o.Issuer}, Setting{provider + "jwks_uri", o.JWKS}, Setting{provider + "https.cacertfile", o.TLS.CACertFile},
 				Setting{provider + "authorization_endpoint", o.Endpoints.Authorization}, Setting{provider + "token_endpoint", o.Endpoints.Token},
-				Setting{provider + "end_session_endpoint", o.Endpoints.EndSession})
+				Setting{provider + "end_session_endpoint", o.Endpoints.EndSession},
+				Setting{strings.Replace(ProviderIssuersKey, "*", fmt.Sprint(i+1), 1), o.AdditionalIssuers})
 		}
 		*s = append(*s, slices.DeleteFunc(optional, func(one Setting) bool { return one.Value == "" })...)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"warren/dataplane/broker/config"
 	"warren/dataplane/door"
+	"warren/metadata/bounds"
 )
 
 const (
@@ -158,4 +159,4 @@ func words(v any) (out []string) {
 }
 
 // clip shortens what a client sent, for logs.
-func clip(s string) string { return s[:min(len(s), 100)] }
+func clip(s string) string { return bounds.Clip(s, bounds.ShortName) }

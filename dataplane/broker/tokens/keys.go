@@ -3,18 +3,14 @@ package tokens
 import (
 	"context"
 	"crypto/x509"
-	"encoding/json"
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net/http"
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/go-jose/go-jose/v4"
 
 	"warren/dataplane/broker/clienttls"
 	"warren/dataplane/broker/config"
@@ -44,7 +40,7 @@ type keys struct {
 	asking chan struct{}  // held by who asks the issuer
 
 	mu      sync.Mutex
-	issued  map[string]any
+	issued  publication
 	got     time.Time // issued
 	asked   time.Time // the last attempt
 	failure error     // of the last attempt
@@ -87,7 +83,7 @@ func publicKey(text []byte) (any, error) {
 	case "CERTIFICATE":
 		cert, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("%w; a file with the public key alone will do (openssl x509 -pubkey -noout)", err)
 		}
 		return cert.PublicKey, nil
 	case "RSA PUBLIC KEY":
@@ -135,13 +131,23 @@ func (k *keys) find(ctx context.Context, id string) (any, error) {
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", ErrKeys, err)
 	}
+	if why := k.published().unreadable[id]; why != nil {
+		return nil, fmt.Errorf("the issuer's key %q, with which the token is signed, cannot be read: %w", clip(id), why)
+	}
 	return nil, fmt.Errorf("the issuer has no key %q, with which the token is signed", clip(id))
 }
 
 func (k *keys) look(id string) (key any, current bool, failure error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.issued[id], time.Since(k.got) < keysLast, k.failure
+	return k.issued.keys[id], time.Since(k.got) < keysLast, k.failure
+}
+
+// published returns the issuer's last answer.
+func (k *keys) published() publication {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.issued
 }
 
 // refresh asks the issuer, unless that was done a moment ago. Keys that are known stay if it does not answer. The caller holds asking.
@@ -164,57 +170,4 @@ func (k *keys) refresh(ctx context.Context) {
 	if err == nil {
 		k.issued, k.got = issued, k.asked
 	}
-}
-
-func (k *keys) fetch(ctx context.Context) (map[string]any, error) {
-	from := k.cfg.JWKS
-	if from == "" {
-		var about struct {
-			Keys string `json:"jwks_uri"`
-		}
-		at := strings.TrimSuffix(k.cfg.Issuer, "/") + "/" + strings.TrimPrefix(k.cfg.Discovery, "/")
-		if err := k.get(ctx, at, &about); err != nil {
-			return nil, err
-		}
-		from = about.Keys
-		if !strings.HasPrefix(from, "https://") {
-			return nil, fmt.Errorf("%s names no jwks_uri with https; set auth_oauth2.jwks_uri", at)
-		}
-	}
-	var set struct {
-		Keys []json.RawMessage `json:"keys"`
-	}
-	if err := k.get(ctx, from, &set); err != nil {
-		return nil, err
-	}
-	if len(set.Keys) > maxKeys {
-		return nil, fmt.Errorf("%s has more than %d keys", from, maxKeys)
-	}
-	out := map[string]any{}
-	for _, text := range set.Keys {
-		var key jose.JSONWebKey
-		if json.Unmarshal(text, &key) == nil && key.Use != "enc" { // keys of kinds that nobody here uses do no harm
-			out[key.KeyID] = key.Key
-		}
-	}
-	return out, nil
-}
-
-func (k *keys) get(ctx context.Context, from string, to any) error {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, from, nil)
-	if err != nil {
-		return err
-	}
-	answer, err := k.client.Do(request)
-	if err != nil {
-		return err
-	}
-	defer answer.Body.Close()
-	if answer.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s answered with status %d", from, answer.StatusCode)
-	}
-	if err := json.NewDecoder(io.LimitReader(answer.Body, maxDocument)).Decode(to); err != nil {
-		return fmt.Errorf("read the answer of %s: %w", from, err)
-	}
-	return nil
 }

@@ -143,7 +143,7 @@ func asking(s site) *Verifier {
 }
 
 func offer(w http.ResponseWriter, keys ...jose.JSONWebKey) {
-	_ = json.NewEncoder(w).Encode(jose.JSONWebKeySet{Keys: keys})
+	_ = json.NewEncoder(w).Encode(jose.JSONWebKeySet{Keys: append([]jose.JSONWebKey{}, keys...)})
 }
 
 func TestWithdrawnKeyEndsWithinAnHour(t *testing.T) {

@@ -37,7 +37,7 @@ func (k *keys) probe(ctx context.Context) (known bool, err error) {
 	if err == nil && !k.got.After(began) { // otherwise a login has brought newer keys meanwhile
 		k.issued, k.got, k.failure = issued, time.Now(), nil
 	}
-	known = len(k.own)+len(k.issued) > 0
+	known = len(k.own)+len(k.issued.keys) > 0
 	if !known && err == nil {
 		err = errors.New("the issuer offers no key for signatures")
 	}

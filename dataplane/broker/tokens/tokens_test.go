@@ -127,11 +127,17 @@ func newKey(t *testing.T) *ecdsa.PrivateKey {
 
 func sign(t *testing.T, key any, algorithm jose.SignatureAlgorithm, id string) string {
 	t.Helper()
+	return signAs(t, "https://issuer", key, algorithm, id)
+}
+
+func signAs(t *testing.T, issuer, key any, algorithm jose.SignatureAlgorithm, id string) string {
+	t.Helper()
 	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: algorithm, Key: jose.JSONWebKey{Key: key, KeyID: id}}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	token, err := jwt.Signed(signer).Claims(map[string]any{"aud": "rabbitmq", "sub": "a", "exp": time.Now().Add(time.Hour).Unix()}).Serialize()
+	claims := map[string]any{"iss": issuer, "aud": "rabbitmq", "sub": "a", "exp": time.Now().Add(time.Hour).Unix()}
+	token, err := jwt.Signed(signer).Claims(claims).Serialize()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -151,7 +157,7 @@ func TestIssuer(t *testing.T) {
 			return
 		}
 		if r.URL.Path == "/realm/.well-known/openid-configuration" {
-			_, _ = w.Write([]byte(`{"jwks_uri":"` + server.URL + `/keys"}`))
+			_, _ = w.Write([]byte(`{"issuer":"https://issuer","jwks_uri":"` + server.URL + `/keys"}`))
 			return
 		}
 		keys := []any{map[string]any{"kty": "unheard of"}, jose.JSONWebKey{Key: first.Public(), KeyID: "1"}}

@@ -19,6 +19,7 @@ type Verifier struct {
 	cfg        config.OAuth2
 	algorithms []jose.SignatureAlgorithm
 	keys       *keys
+	issuersKey string      // the configuration key of cfg.AdditionalIssuers, for errors
 	others     []*Verifier // of cfg.Others
 }
 
@@ -28,7 +29,7 @@ func New(cfg config.OAuth2, log *slog.Logger) (*Verifier, error) {
 	if err != nil {
 		return nil, err
 	}
-	v := &Verifier{cfg: cfg, keys: k}
+	v := &Verifier{cfg: cfg, keys: k, issuersKey: config.AdditionalIssuersKey}
 	for _, name := range cfg.Algorithms {
 		v.algorithms = append(v.algorithms, jose.SignatureAlgorithm(name))
 	}
@@ -36,6 +37,9 @@ func New(cfg config.OAuth2, log *slog.Logger) (*Verifier, error) {
 		server, err := New(other, log)
 		if err != nil {
 			return nil, fmt.Errorf("resource server %s: %w", other.ResourceServer, err)
+		}
+		if other.Issuer != cfg.Issuer || other.JWKS != cfg.JWKS { // it has an oauth_provider_id
+			server.issuersKey = strings.Replace(config.ProviderIssuersKey, "*", "PROVIDER", 1)
 		}
 		v.others = append(v.others, server)
 	}
@@ -72,6 +76,9 @@ func (v *Verifier) verify(ctx context.Context, signed *jwt.JSONWebToken) (*Token
 	var claims map[string]any
 	if err := signed.Claims(key, &claims); err != nil {
 		return nil, fmt.Errorf("check the token's signature with the key %q: %w", clip(id), err)
+	}
+	if err := v.checkIssuer(ctx, claims); err != nil {
+		return nil, err
 	}
 	return read(&v.cfg, claims, time.Now())
 }

@@ -194,7 +194,8 @@ func TestOpenLDAPThatAnswersAndLetsNobodyIn(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := cluster.PrepareHosts(t, 1)
-			h.SetConfig(1, "auth_backends.1 = ldap\nauth_ldap.servers.1 = 127.0.0.1\nauth_ldap.port = "+port+"\n"+keys)
+			h.SetConfig(1, "auth_backends.1 = ldap\nauth_ldap.servers.1 = 127.0.0.1\nauth_ldap.port = "+port+"\n"+keys+
+				"auth_ldap.queries.vhost_access = {constant, true}\n")
 			h.Launch(1)
 			cluster.Eventually(t, harness.Hang, "the node is up", func() bool { return h.Command(1, "rabbitmqctl await_startup").Run() == nil })
 			harness.HTTPAPI(t, h.Cluster, 1, "GET", "whoami", "")

@@ -90,7 +90,7 @@ func (p *parser) checkAuth() {
 	}
 	all := slices.Concat(authn, authz)
 	h, o := p.c.Auth.HTTP, p.c.Auth.OAuth2
-	p.finishLDAP(slices.Contains(all, BackendLDAP))
+	p.finishLDAP(slices.Contains(all, BackendLDAP), slices.Contains(authz, BackendLDAP))
 	p.finishServiceTLS("auth_http.ssl_options", &p.c.Auth.HTTPTLS)
 	if slices.Contains(all, BackendHTTP) && h.UserPath == "" {
 		p.fail(errors.New("auth_backends: http needs auth_http.user_path"))

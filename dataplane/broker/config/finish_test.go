@@ -15,6 +15,7 @@ func TestEveryLineOfASetUpIsNeeded(t *testing.T) {
 	const tokens = "auth_backends.1 = oauth2; auth_oauth2.resource_server_id = r; "
 	for _, setUp := range []string{
 		"auth_backends.1.authn = ldap; auth_backends.1.authz = internal; auth_ldap.servers.1 = a",
+		"auth_backends.1 = ldap; auth_ldap.servers.1 = a; auth_ldap.queries.vhost_access = {constant, true}",
 		"auth_backends.1.authn = http; auth_backends.1.authz = internal; auth_http.user_path = http://a",
 		"auth_backends.1 = cache; auth_cache.cached_backend.authn = internal; auth_cache.cached_backend.authz = internal",
 		tokens + "auth_oauth2.issuer = https://a",

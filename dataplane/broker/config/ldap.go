@@ -31,6 +31,7 @@ type LDAP struct {
 	// GroupBase is where nested groups are searched; empty: LookupBase.
 	GroupBase string
 
+	// VHostQuery has no default. Its Kind is empty if it is not set, which is allowed only if the directory does not authorise.
 	VHostQuery, ResourceQuery, TopicQuery LDAPQuery
 	TagQueries                            []LDAPTagQuery
 }
@@ -49,7 +50,7 @@ func defaultLDAP() LDAP {
 	always := LDAPQuery{Kind: QueryConstant, Texts: []string{"true"}}
 	return LDAP{
 		Port: 389, Timeout: 5 * time.Second, TLS: defaultServiceTLS(), DNPattern: "${username}",
-		VHostQuery: always, ResourceQuery: always, TopicQuery: always,
+		ResourceQuery: always, TopicQuery: always,
 	}
 }
 
@@ -59,7 +60,8 @@ func ldapKeys() []key {
 		return value("auth_ldap."+name, func(c *Config) *string { return field(ldap(c)) }, optional(f))
 	}
 	query := func(name string, field func(*LDAP) *LDAPQuery) key {
-		return value("auth_ldap.queries."+name, func(c *Config) *LDAPQuery { return field(ldap(c)) }, form[LDAPQuery]{readQuery, always[LDAPQuery]})
+		write := func(q LDAPQuery) (string, bool) { return q.String(), q.Kind != "" }
+		return value("auth_ldap.queries."+name, func(c *Config) *LDAPQuery { return field(ldap(c)) }, form[LDAPQuery]{readQuery, write})
 	}
 	return slices.Concat([]key{
 		list("auth_ldap.servers.*", func(p *parser) *[]entry[string] { return &p.ldapServers }, text().read,
@@ -115,7 +117,7 @@ func bindKeys(group string, of func(*Config) *LDAPBind) []key {
 }
 
 // finishLDAP checks what the keys of a directory that is in use say together.
-func (p *parser) finishLDAP(used bool) {
+func (p *parser) finishLDAP(used, authorises bool) {
 	l := &p.c.Auth.LDAP
 	l.Servers = inOrder(p.ldapServers)
 	p.finishServiceTLS("auth_ldap.ssl_options", &l.TLS)
@@ -127,6 +129,11 @@ func (p *parser) finishLDAP(used bool) {
 	}
 	if len(l.Servers) == 0 {
 		p.fail(errors.New("auth_backends: ldap needs auth_ldap.servers.1"))
+	}
+	if authorises && l.VHostQuery.Kind == "" {
+		p.fail(errors.New("auth_backends: ldap gives permissions, so it needs a query that says who may use a virtual host, such as " +
+			`auth_ldap.queries.vhost_access = {in_group, "cn=mq-${vhost},ou=groups,dc=example,dc=com"}; ` +
+			"to admit every user of the directory to every virtual host, add the line auth_ldap.queries.vhost_access = {constant, true}"))
 	}
 	if l.LookupAttribute != "" && l.LookupBase == "" {
 		p.fail(errors.New("auth_ldap.dn_lookup_attribute needs auth_ldap.dn_lookup_base"))

@@ -169,6 +169,9 @@ func (c *termConverter) accessTerm(key string, t term) bool {
 	switch {
 	case strings.HasPrefix(key, "auth_ldap.queries.") && t.kind != scalarTerm:
 		c.add(key, t, t.String())
+	case strings.HasPrefix(key, "auth_ldap.") && strings.Contains(key, "_quer"): // without a misspelt query, users could do more
+		c.fail(t.line, fmt.Errorf("%s is unknown; the queries are vhost_access_query, resource_access_query, topic_access_query and tag_queries",
+			clip(key)))
 	case (key == "auth_ldap.dn_lookup_bind" || key == "auth_ldap.other_bind") && isPair && first != "encrypted":
 		c.replace(key)
 		c.add(key+".user_dn", t, first)

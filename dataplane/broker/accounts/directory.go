@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync/atomic"
 	"time"
 
@@ -102,19 +103,37 @@ func (d *directory) identify(s *ldapSession, name string) (string, error) {
 	return d.lookUp(s, as, userVariables(name, ""))
 }
 
-// lookUp finds a user's distinguished name. As in RabbitMQ, the filled pattern stands for it unless exactly one entry is found.
+// lookUp finds a user's distinguished name. With a lookup attribute, exactly one entry must match, or the error is errWrongPassword.
+// Otherwise a client could give the name of an entry outside of the base, or a second name of a user whom loopback_users restricts.
 func (d *directory) lookUp(s *ldapSession, as config.LDAPBind, vars variables) (string, error) {
-	if d.cfg.LookupAttribute != "" {
-		filter := equality(d.cfg.LookupAttribute, vars.fill(d.cfg.DNPattern))
-		entries, err := s.search(as, d.cfg.LookupBase, ldap.ScopeWholeSubtree, filter, noAttributes)
-		if err != nil {
-			return "", fmt.Errorf("look the user up below auth_ldap.dn_lookup_base: %w", err)
-		}
-		if len(entries) == 1 {
-			return entries[0].DN, nil
-		}
+	if d.cfg.LookupAttribute == "" {
+		return vars.fillDN(d.cfg.DNPattern), nil
 	}
-	return vars.fillDN(d.cfg.DNPattern), nil
+	entries, err := s.entriesOfUser(as, vars)
+	switch {
+	case err != nil:
+		return "", err
+	case len(entries) == 1:
+		return entries[0].DN, nil
+	}
+	level := slog.LevelWarn
+	if len(entries) == 0 && s.userBind.DN == "" { // no password was accepted, and the user may belong to another back end
+		level = slog.LevelDebug
+	}
+	d.asked.log.Log(s.ctx, level, "login refused: the LDAP lookup must find exactly one entry", "user", clip(vars["username"]),
+		"entries", len(entries), "remedy", "log in with the value of auth_ldap.dn_lookup_attribute, widen auth_ldap.dn_lookup_base, "+
+			"or set auth_ldap.dn_lookup_attribute = none to bind with the typed name")
+	return "", errWrongPassword
+}
+
+// entriesOfUser searches below the lookup's base for the entries that have the user's name.
+func (s *ldapSession) entriesOfUser(as config.LDAPBind, vars variables) ([]*ldap.Entry, error) {
+	filter := equality(s.cfg.LookupAttribute, vars.fill(s.cfg.DNPattern))
+	entries, err := s.search(as, s.cfg.LookupBase, ldap.ScopeWholeSubtree, filter, noAttributes)
+	if err != nil {
+		return nil, fmt.Errorf("look the user up below auth_ldap.dn_lookup_base: %w", err)
+	}
+	return entries, nil
 }
 
 func (d *directory) rights(user directoryUser) *serviceRights {

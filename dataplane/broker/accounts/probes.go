@@ -86,7 +86,7 @@ func (d *directory) probe(ctx context.Context, clients history) (Reach, error) {
 
 // lookUpOnTrial fails if no user can be looked up. Some directories answer a search for a stranger with an error, so the base decides.
 func (s *ldapSession) lookUpOnTrial() error {
-	_, err := s.lookUp(s, s.cfg.LookupBind, userVariables(probeUser, ""))
+	_, err := s.entriesOfUser(s.cfg.LookupBind, userVariables(probeUser, ""))
 	if err == nil {
 		return nil
 	}

@@ -1,9 +1,11 @@
 package accounts
 
 import (
+	"slices"
 	"strings"
 	"unicode"
 
+	"github.com/go-ldap/ldap/v3"
 	"golang.org/x/text/cases"
 	"golang.org/x/text/unicode/norm"
 
@@ -19,11 +21,32 @@ func ignoresSpelling(b config.AuthBackend) bool {
 
 // directoryName is the same for all spellings of a name that LDAP takes as equal (RFC 4518, caseIgnoreMatch).
 func directoryName(name string) string {
-	name = strings.Map(significant, name)
+	name = strings.Map(significant, plainDN(name))
 	// OpenLDAP maps case letter by letter, and so takes U+0130 for i. Folding alone does not.
 	name = strings.ToLower(norm.NFKC.String(name))
 	name = norm.NFKC.String(cases.Fold().String(name))
 	return strings.Join(strings.Fields(name), " ")
+}
+
+// plainDN writes a distinguished name without what may differ between its spellings: escapes, spaces around separators, the order within
+// a part, and the names of attributes, which have aliases. It returns any other name unchanged.
+func plainDN(name string) string {
+	if !strings.Contains(name, "=") {
+		return name
+	}
+	dn, err := ldap.ParseDN(name)
+	if err != nil {
+		return name
+	}
+	var values []string
+	for _, part := range dn.RDNs {
+		first := len(values)
+		for _, attribute := range part.Attributes {
+			values = append(values, "="+strings.ToLower(strings.TrimSpace(attribute.Value)))
+		}
+		slices.Sort(values[first:])
+	}
+	return strings.Join(values, ",")
 }
 
 // significant is for strings.Map: it drops the characters that LDAP passes over in a comparison.

@@ -43,6 +43,7 @@ type admission struct {
 	imports places.Shares // of definitions; each may take as much memory as the watermark
 	fetches places.Shares // of more messages than bounds.Document
 	live    places.Shares // clients that follow live answers
+	signOns places.Shares // steps of single sign-ons, by resource server instead of by user
 }
 
 func newAdmission(maxBody int64) *admission {
@@ -52,6 +53,7 @@ func newAdmission(maxBody int64) *admission {
 		memory:  places.Shares{Total: 2 * perUser, PerUser: perUser},
 		imports: places.Shares{Total: 1, PerUser: 1},
 		fetches: places.Shares{Total: 2, PerUser: 1},
+		signOns: places.Shares{Total: requestsAtOnce, PerUser: requestsPerUser, Guaranteed: requestsGuaranteed},
 		live:    places.Shares{Total: livePages, PerUser: livePages, Guaranteed: requestsGuaranteed},
 	}
 }
@@ -76,12 +78,22 @@ func (r *request) admit(w http.ResponseWriter, e *endpoint) error {
 			return err
 		}
 	}
+	// All requests without a login share one user's turns. A step of a sign-on waits for its provider, and would keep the health checks
+	// from theirs, so signOnStep takes a turn of that provider instead.
+	if strings.HasPrefix(e.path, signOnPath) {
+		return nil
+	}
 	return r.take(&r.api.admission.running, 1)
 }
 
 // take waits for the user's share of a resource, and holds it until the answer is sent.
 func (r *request) take(from *places.Shares, amount int64) error {
-	release, err := from.Take(r.Context(), r.user.Name, amount)
+	return r.takeFor(r.user.Name, from, amount)
+}
+
+// takeFor is take for the share of another holder than the request's user.
+func (r *request) takeFor(holder string, from *places.Shares, amount int64) error {
+	release, err := from.Take(r.Context(), holder, amount)
 	if err != nil {
 		return &fault{status: http.StatusServiceUnavailable, kind: "timeout",
 			reason: "the request did not get its turn in time; send fewer or smaller requests at once"}

@@ -17,12 +17,15 @@ import (
 // callbackPath is where providers send browsers back to. It is RabbitMQ's, so that a client that was registered for it stays as it is.
 const callbackPath = "js/oidc-oauth/login-callback.html"
 
+// signOnPath is what the paths of the steps of a sign-on begin with.
+const signOnPath = "auth/sign-on/"
+
 func signOnEndpoints() []endpoint {
 	return []endpoint{
 		{"auth", []method{get(anybody, "the ways to sign in to the console", (*request).authSettings)}},
-		{"auth/sign-on/begin", []method{post(anybody, "where the console signs in at an OAuth 2 provider", (*request).beginSignOn)}},
-		{"auth/sign-on/tokens", []method{post(anybody, "trades the provider's code or refresh token for tokens", (*request).signOnTokens)}},
-		{"auth/sign-on/end", []method{post(anybody, "revokes the refresh token, and says where to sign out", (*request).endSignOn)}},
+		{signOnPath + "begin", []method{post(anybody, "where the console signs in at an OAuth 2 provider", (*request).beginSignOn)}},
+		{signOnPath + "tokens", []method{post(anybody, "trades the provider's code or refresh token for tokens", (*request).signOnTokens)}},
+		{signOnPath + "end", []method{post(anybody, "revokes the refresh token, and says where to sign out", (*request).endSignOn)}},
 	}
 }
 
@@ -83,6 +86,7 @@ type signOnStep struct {
 	signon.Tokens
 }
 
+// signOnStep reads the step and finds its provider. It then waits for a turn to ask that provider.
 func (r *request) signOnStep() (*signon.Provider, signOnStep, error) {
 	var step signOnStep
 	if err := json.Unmarshal(r.raw, &step); err != nil {
@@ -98,7 +102,7 @@ func (r *request) signOnStep() (*signon.Provider, signOnStep, error) {
 	if home, err := url.Parse(step.Home); err != nil || home.Host == "" {
 		return nil, step, badRequest("home must be the console's address, such as https://broker.example.com/")
 	}
-	return r.api.cfg.Providers[i], step, nil
+	return r.api.cfg.Providers[i], step, r.takeFor(step.Resource, &r.api.admission.signOns, 1)
 }
 
 func (r *request) beginSignOn() (any, error) {

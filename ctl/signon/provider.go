@@ -94,8 +94,12 @@ func (p *Provider) Begin(ctx context.Context, callback string) (Beginning, error
 		return Beginning{}, err
 	}
 	b := Beginning{State: rand.Text(), Verifier: oauth2.GenerateVerifier()}
-	b.URL = flow.AuthCodeURL(b.State, oauth2.S256ChallengeOption(b.Verifier),
-		oauth2.SetAuthURLParam("resource", p.cfg.Resource), oauth2.SetAuthURLParam("audience", p.cfg.Resource))
+	// Auth0 issues a JWT only for an audience, and other providers ignore that parameter.
+	options := []oauth2.AuthCodeOption{oauth2.S256ChallengeOption(b.Verifier), oauth2.SetAuthURLParam("audience", p.cfg.Resource)}
+	if p.cfg.ResourceParameter != "" {
+		options = append(options, oauth2.SetAuthURLParam("resource", p.cfg.ResourceParameter))
+	}
+	b.URL = flow.AuthCodeURL(b.State, options...)
 	return b, nil
 }
 

@@ -24,6 +24,8 @@ type SignOnClient struct {
 	Secret      Secret
 	Scopes      string // with spaces in between
 	Logon       string // who begins a sign-in: sp_initiated for the console, idp_initiated for the provider
+	// ResourceParameter is sent as the parameter resource (RFC 8707) unless it is empty. Some providers need it, and others refuse it.
+	ResourceParameter string
 }
 
 // SignOnServer has the settings for one resource server.
@@ -68,6 +70,7 @@ func signOnKeys() []key {
 		signOnClientKeys("oauth_client_id", text(), func(c *SignOnClient) *string { return &c.ID }),
 		signOnClientKeys("oauth_client_secret", secret(), func(c *SignOnClient) *Secret { return &c.Secret }),
 		signOnClientKeys("oauth_scopes", text(), func(c *SignOnClient) *string { return &c.Scopes }),
+		signOnClientKeys("oauth_authorization_endpoint_params.resource", text(), func(c *SignOnClient) *string { return &c.ResourceParameter }),
 		signOnClientKeys("oauth_initiated_logon_type", word("sp_initiated", "idp_initiated"),
 			func(c *SignOnClient) *string { return &c.Logon }),
 		endpointKeys("authorization_endpoint", func(e *OAuth2Endpoints) *string { return &e.Authorization }),
@@ -194,6 +197,7 @@ func (on SignOn) provider(o OAuth2) SignOnProvider {
 	p.MetadataURL = cmp.Or(p.MetadataURL, strings.TrimSuffix(p.ProviderURL, "/")+"/"+strings.TrimPrefix(o.Discovery, "/"))
 	p.Label = cmp.Or(p.Label, p.Resource)
 	p.Scopes = cmp.Or(p.Scopes, on.Scopes, "openid profile")
+	p.ResourceParameter = cmp.Or(p.ResourceParameter, on.ResourceParameter)
 	p.Logon = cmp.Or(p.Logon, on.Logon)
 	return p
 }

@@ -12,16 +12,18 @@ func TestSignOnOfSeveralResourceServers(t *testing.T) {
 		"auth_oauth2.resource_servers.1.id = own", "auth_oauth2.resource_servers.1.oauth_provider_id = p", "auth_oauth2.resource_servers.2.id = off",
 		"auth_oauth2.oauth_providers.p.issuer = https://p.example.com", "auth_oauth2.oauth_providers.p.token_endpoint = https://p.example.com/t",
 		"management.oauth_resource_servers.own.label = Own", "management.oauth_resource_servers.own.oauth_client_id = other",
+		"management.oauth_authorization_endpoint_params.resource = urn:all",
+		"management.oauth_resource_servers.own.oauth_authorization_endpoint_params.resource = urn:own",
 		"management.oauth_resource_servers.2.id = off", "management.oauth_resource_servers.2.disabled = true")
 	all := c.SignOnProviders()
 	if len(all) != 2 {
 		t.Fatalf("providers: %+v", all)
 	}
-	want := SignOnClient{"https://sso.example.com/", "https://sso.example.com/.well-known/openid-configuration", "all", "s", "openid profile", ""}
+	want := SignOnClient{"https://sso.example.com/", "https://sso.example.com/.well-known/openid-configuration", "all", "s", "openid profile", "", "urn:all"}
 	if all[0].SignOnClient != want || all[0].Label != "main" {
 		t.Errorf("the first: %+v", all[0])
 	}
-	want = SignOnClient{"https://p.example.com", "https://p.example.com/.well-known/openid-configuration", "other", "", "openid profile", ""}
+	want = SignOnClient{"https://p.example.com", "https://p.example.com/.well-known/openid-configuration", "other", "", "openid profile", "", "urn:own"}
 	if all[1].SignOnClient != want || all[1].Label != "Own" || all[1].Endpoints.Token != "https://p.example.com/t" {
 		t.Errorf("the one with a client of its own: %+v", all[1])
 	}

@@ -8,6 +8,7 @@ import (
 	"warren/ctl/definitions/configured"
 	"warren/dataplane/broker/rights"
 	"warren/dataplane/info"
+	"warren/metadata/bounds"
 	"warren/metadata/state"
 )
 
@@ -75,7 +76,7 @@ func (a accessAdmin) logIn(ctx context.Context, l admin.Login) (info.User, error
 func (a accessAdmin) principal(ctx context.Context, l admin.Login) (*rights.Principal, error) {
 	p, err := a.checkLogin(ctx, l)
 	if err != nil {
-		a.cfg.Log.Warn("login refused", "node", a.cfg.Node, "user", l.Name, "peer", l.Address, "error", err)
+		a.cfg.Log.Warn("login refused", "node", a.cfg.Node, "user", bounds.LoginName(l.Name), "peer", l.Address, "error", err)
 		a.failures.wait(ctx, l.Address)
 	}
 	return p, err
@@ -84,7 +85,7 @@ func (a accessAdmin) principal(ctx context.Context, l admin.Login) (*rights.Prin
 func (a accessAdmin) checkLogin(ctx context.Context, l admin.Login) (*rights.Principal, error) {
 	account := a.n.Accounts.LogIn(ctx, l.Name, l.Password)
 	if account == nil {
-		return nil, admin.Errorf(admin.CodeDenied, "user '%s' - invalid credentials", l.Name)
+		return nil, admin.Errorf(admin.CodeDenied, "user '%s' - invalid credentials", bounds.LoginName(l.Name))
 	}
 	loopback := rights.Loopback{Users: a.cfg.Config.LoopbackUsers, PrivateGuest: a.cfg.Config.PrivateGuest}
 	if err := loopback.Check(rights.Login{IsUser: account.HasName, Password: l.Password, Address: l.Address}); err != nil {

@@ -5,9 +5,15 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+
+	"warren/metadata/bounds"
 )
 
-// Attr hides the secrets in the message or in an attribute of a log record. It is a slog.HandlerOptions.ReplaceAttr.
+// longestValue bounds each value in a line of the log, in bytes. Names and errors quote what clients have sent, often before any login.
+const longestValue = 2048
+
+// Attr is a slog.HandlerOptions.ReplaceAttr that hides the secrets in a value, and then clips the value. In the other order, a clipped
+// secret might not be recognised. The value of the key "stack" is the node's own, and stays whole.
 func Attr(_ []string, a slog.Attr) slog.Attr {
 	var text string
 	switch a.Value.Kind() {
@@ -18,7 +24,11 @@ func Attr(_ []string, a slog.Attr) slog.Attr {
 	default:
 		return a
 	}
-	if shown := Setting(a.Key, text); shown != text {
+	shown := Setting(a.Key, text)
+	if a.Key != "stack" {
+		shown = bounds.ClipForLog(shown, longestValue)
+	}
+	if shown != text {
 		return slog.String(a.Key, shown)
 	}
 	return a

@@ -13,6 +13,7 @@ import (
 	"warren/dataplane/amqp/codec"
 	"warren/dataplane/door"
 	"warren/dataplane/message/field"
+	"warren/metadata/bounds"
 )
 
 // errQuiet marks a handshake failure that ends the connection without connection.close, because the client would not understand
@@ -196,7 +197,7 @@ func (c *conn) authenticate() error {
 		return nil
 	}
 	c.refused = true
-	c.log.Warn("login refused", "user", cred.Username, "mechanism", ok.Mechanism, "error", err)
+	c.log.Warn("login refused", "user", bounds.LoginName(cred.Username), "mechanism", ok.Mechanism, "error", err)
 	if e, internal := door.AsError(err); internal || e.Code != door.AccessRefused {
 		return e
 	}

@@ -11,6 +11,7 @@ import (
 	"warren/dataplane/amqp10/convert"
 	"warren/dataplane/amqp10/wire"
 	"warren/dataplane/door"
+	"warren/metadata/bounds"
 )
 
 // announcedVersion is the release of RabbitMQ that these connections behave like. Its clients choose features by it.
@@ -86,7 +87,7 @@ func (c *conn) negotiate() error {
 	}
 	outcome := wire.SASLOK
 	if err != nil {
-		c.client.Log.Warn("login refused", "user", fmt.Sprintf("%.255s", cred.Username), "mechanism", cred.Mechanism,
+		c.client.Log.Warn("login refused", "user", bounds.LoginName(cred.Username), "mechanism", cred.Mechanism,
 			"error", err)
 		outcome = wire.SASLRefused
 		if endsConnection(err) {

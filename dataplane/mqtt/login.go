@@ -3,7 +3,6 @@ package mqtt
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"math"
 	"net"
@@ -15,6 +14,7 @@ import (
 	"warren/dataplane/info"
 	"warren/dataplane/mqtt/packet"
 	"warren/dataplane/websocket"
+	"warren/metadata/bounds"
 	"warren/retry"
 )
 
@@ -115,7 +115,7 @@ func (c *conn) logIn(l *packet.Login) error {
 		c.client.Info.VHost = cred.VHost
 		return nil
 	}
-	c.client.Log.Warn("login refused", "user", fmt.Sprintf("%.255s", cred.Username), "mechanism", cred.Mechanism, "error", err)
+	c.client.Log.Warn("login refused", "user", bounds.LoginName(cred.Username), "mechanism", cred.Mechanism, "error", err)
 	retry.Sleep(c.ctx, c.client.Limits().RefusalDelay)
 	return packet.Errorf(packet.BadCredentials, "the login was refused; the broker's log says why")
 }

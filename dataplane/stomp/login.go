@@ -9,6 +9,7 @@ import (
 
 	"warren/dataplane/door"
 	"warren/dataplane/info"
+	"warren/metadata/bounds"
 )
 
 const supportedVersions = "1.0,1.1,1.2"
@@ -124,7 +125,7 @@ func (c *conn) authenticate(f *frame, vhost string) (source string, err error) {
 		err = c.client.LogIn(cred)
 	}
 	if err != nil {
-		c.client.Log.Warn("login refused", "user", fmt.Sprintf("%.255s", cred.Username), "mechanism", cred.Mechanism, "error", err)
+		c.client.Log.Warn("login refused", "user", bounds.LoginName(cred.Username), "mechanism", cred.Mechanism, "error", err)
 		return "", complain("Bad CONNECT", "Access refused for user '%.255s'", cred.Username)
 	}
 	return source, nil

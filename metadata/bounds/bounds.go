@@ -6,7 +6,9 @@ package bounds
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
+	"unicode/utf8"
 )
 
 // Sizes in bytes, and counts.
@@ -60,3 +62,27 @@ func Clip(text string, most int) string {
 	}
 	return fmt.Sprintf("%s… (%d more bytes)", strings.ToValidUTF8(text[:most], ""), len(text)-most)
 }
+
+// ClipForLog is Clip for text that a log will quote. A byte that may need an escape counts with the length of the longest one, so that
+// the result takes about most bytes in the log, whatever characters a client has chosen.
+func ClipForLog(text string, most int) string {
+	const longestEscape = len(`\u0000`)
+	size := 0
+	for at, r := range text {
+		switch {
+		case r == '"' || r == '\\' || r == '\n':
+			size += 2
+		case r == utf8.RuneError || !strconv.IsPrint(r):
+			size += max(longestEscape, 3*utf8.RuneLen(r))
+		default:
+			size += utf8.RuneLen(r)
+		}
+		if size > most {
+			return Clip(text, at)
+		}
+	}
+	return text
+}
+
+// LoginName shortens the name that a client has given in a login, for logs and errors. Anybody can send one.
+func LoginName(name string) string { return ClipForLog(name, ShortName) }

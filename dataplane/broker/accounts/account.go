@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"warren/dataplane/door"
-	"warren/metadata/bounds"
 )
 
 const (
@@ -46,6 +45,3 @@ type service interface {
 	// probe tries the service without a client. One call runs at a time.
 	probe(ctx context.Context, clients history) (Reach, error)
 }
-
-// clip shortens the name of a client that has not logged in, for the log.
-func clip(name string) string { return bounds.Clip(name, bounds.ShortName) }

@@ -8,6 +8,7 @@ import (
 
 	"warren/dataplane/broker/config"
 	"warren/dataplane/broker/tokens"
+	"warren/metadata/bounds"
 )
 
 // asked is a service that others than this process run: it may be slow, or down, and holds up nobody who does not need it.
@@ -39,7 +40,7 @@ func (a *asked) logIn(ctx context.Context, name, password string, from Device) *
 	}
 	done, ok := a.turn(ctx)
 	if !ok {
-		a.log.Warn("login refused: too many requests are waiting for the authentication service", "service", a.name, "user", name)
+		a.log.Warn("login refused: too many requests are waiting for the authentication service", "service", a.name, "user", bounds.LoginName(name))
 		return nil
 	}
 	defer done()
@@ -47,7 +48,7 @@ func (a *asked) logIn(ctx context.Context, name, password string, from Device) *
 	who, err := a.service.logIn(ctx, name, password, from)
 	a.note(began, err)
 	if err != nil {
-		a.log.Warn("login refused by the authentication service", "service", a.name, "user", name, "error", err)
+		a.log.Warn("login refused by the authentication service", "service", a.name, "user", bounds.LoginName(name), "error", err)
 		return nil
 	}
 	if who != nil && who.Pass == nil { // what expires is checked each time, which asks nobody

@@ -14,6 +14,7 @@ import (
 	"warren/dataplane/broker/clienttls"
 	"warren/dataplane/broker/config"
 	"warren/dataplane/door"
+	"warren/metadata/bounds"
 )
 
 // directory logs users in at an LDAP server, and evaluates the queries that say what they may do.
@@ -120,7 +121,7 @@ func (d *directory) lookUp(s *ldapSession, as config.LDAPBind, vars variables) (
 	if len(entries) == 0 && s.userBind.DN == "" { // no password was accepted, and the user may belong to another back end
 		level = slog.LevelDebug
 	}
-	d.asked.log.Log(s.ctx, level, "login refused: the LDAP lookup must find exactly one entry", "user", clip(vars["username"]),
+	d.asked.log.Log(s.ctx, level, "login refused: the LDAP lookup must find exactly one entry", "user", bounds.LoginName(vars["username"]),
 		"entries", len(entries), "remedy", "log in with the value of auth_ldap.dn_lookup_attribute, widen auth_ldap.dn_lookup_base, "+
 			"or set auth_ldap.dn_lookup_attribute = none to bind with the typed name")
 	return "", errWrongPassword

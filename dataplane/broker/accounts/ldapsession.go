@@ -14,6 +14,7 @@ import (
 
 	"warren/dataplane/broker/config"
 	"warren/dataplane/reissue"
+	"warren/metadata/bounds"
 )
 
 // noAttributes asks for the names of entries only (RFC 4511, 4.5.1.8).
@@ -118,7 +119,7 @@ func (s *ldapSession) authenticateAs(as config.LDAPBind) (err error) {
 	}
 	if err != nil {
 		s.bound = config.LDAPBind{}
-		return fmt.Errorf("bind as %q: %w", as.DN, err)
+		return fmt.Errorf("bind as %q: %w", bounds.LoginName(as.DN), err)
 	}
 	return nil
 }

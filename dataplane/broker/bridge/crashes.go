@@ -86,7 +86,7 @@ func (now *running) attempt(ctx context.Context) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
 			err = fmt.Errorf("internal error: %v", cause)
-			now.progress.log.Error("shovel, link or adoption failed", "error", fmt.Sprintf("%v\n%s", cause, debug.Stack()))
+			now.progress.log.Error("shovel, link or adoption failed", "error", fmt.Sprint(cause), "stack", string(debug.Stack()))
 		}
 	}()
 	return now.Run(ctx, &now.progress)

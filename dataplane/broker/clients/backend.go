@@ -13,6 +13,7 @@ import (
 	"warren/dataplane/broker/session"
 	"warren/dataplane/door"
 	"warren/dataplane/info"
+	"warren/metadata/bounds"
 )
 
 // backend is what the AMQP server serves.
@@ -30,7 +31,7 @@ func (b backend) Authenticate(ctx context.Context, c door.Credentials) (door.Use
 	if err != nil {
 		name = "user.authentication.failure"
 	}
-	b.s.cfg.Node.Event(name, "name", c.Username, "peer", addressText(c.Remote))
+	b.s.cfg.Node.Event(name, "name", bounds.ClipForLog(c.Username, bounds.Name), "peer", addressText(c.Remote))
 	return user, err
 }
 
@@ -42,7 +43,7 @@ func (b backend) authenticate(ctx context.Context, c door.Credentials) (door.Use
 		user = b.s.cfg.Accounts.LogInFrom(ctx, c.Username, c.Password, accounts.Device{ClientID: c.ClientID, VHost: c.VHost})
 	}
 	if user == nil {
-		return door.User{}, door.Errorf(door.AccessRefused, "user '%s' is not known or the password is wrong", c.Username)
+		return door.User{}, door.Errorf(door.AccessRefused, "user '%s' is not known or the password is wrong", bounds.LoginName(c.Username))
 	}
 	login := user.User()
 	login.Address = ipOf(c.Remote)

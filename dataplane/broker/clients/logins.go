@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"warren/dataplane/door"
+	"warren/metadata/bounds"
 )
 
 // LoginCount counts clients' attempts to log in. Source and User are empty in the sum over all.
@@ -49,7 +50,7 @@ func (l *Logins) source(c door.Credentials) *LoginCount {
 	if l.bySource == nil {
 		return nil
 	}
-	key := source{user: c.Username}
+	key := source{user: bounds.Clip(c.Username, bounds.Name)}
 	if tcp, ok := c.Remote.(*net.TCPAddr); ok {
 		key.address = tcp.IP.String()
 	}

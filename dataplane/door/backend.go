@@ -103,12 +103,17 @@ type Question struct {
 	ClientID   string // see User
 }
 
-// FillsClientID reports whether the client identifier may stand for its variable in a pattern of a permission. A permission to read sees
-// a binding key, in which an identifier with the word * or # would be a wildcard, and so stand for the topics of all clients.
-func (q Question) FillsClientID() bool {
-	wildcard := slices.ContainsFunc(strings.Split(q.ClientID, "."), func(word string) bool { return word == "*" || word == "#" })
-	return q.ClientID != "" && !(wildcard && q.Kind == KindTopic && q.Permission == "read")
+// Fills reports whether a value, such as the user's name, may stand for its variable in a pattern of a permission. A permission to read
+// sees a binding key, in which a value with the word * or # would be a wildcard, and so stand for the topics of all clients.
+func (q Question) Fills(value string) bool {
+	if q.Kind != KindTopic || q.Permission != "read" {
+		return true
+	}
+	return !slices.ContainsFunc(strings.Split(value, "."), func(word string) bool { return word == "*" || word == "#" })
 }
+
+// FillsClientID reports whether there is a client identifier that may stand for its variable.
+func (q Question) FillsClientID() bool { return q.ClientID != "" && q.Fills(q.ClientID) }
 
 // Kinds of questions.
 const (

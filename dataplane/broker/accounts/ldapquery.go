@@ -4,14 +4,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/go-ldap/ldap/v3"
 
 	"warren/dataplane/broker/config"
+	"warren/metadata/pcre"
 	"warren/metadata/policy"
 )
 
@@ -39,15 +38,13 @@ func (v variables) fillDN(pattern string) string {
 	return v.replace(pattern, strings.Contains(pattern, "="))
 }
 
-// forPattern quotes the client identifier: the client chooses it, so it must not be a pattern.
-func (v variables) forPattern() variables {
-	out := maps.Clone(v)
+// fillPattern fills a regular expression, in which each value matches only itself.
+func (v variables) fillPattern(pattern string) string {
+	values := make(map[string]string, len(v))
 	for name, value := range v {
-		if strings.HasSuffix(name, "client_id") {
-			out[name] = regexp.QuoteMeta(value)
-		}
+		values["${"+name+"}"] = value
 	}
-	return out
+	return pcre.Fill(pattern, values)
 }
 
 func (v variables) replace(pattern string, escape bool) string {
@@ -173,7 +170,8 @@ func (e evaluation) compare(q config.LDAPQuery) (bool, error) {
 	var sides [2][]string
 	for i, part := range q.Parts {
 		if q.Kind == config.QueryMatch && i == 1 && part.Kind == config.QueryString {
-			e.vars = e.vars.forPattern()
+			sides[i] = []string{e.vars.fillPattern(part.Texts[0])}
+			continue
 		}
 		var err error
 		if sides[i], err = e.texts(part); err != nil && !errors.Is(err, errNoValue) {

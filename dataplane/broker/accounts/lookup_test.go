@@ -40,3 +40,14 @@ func TestSpellingsOfADistinguishedName(t *testing.T) {
 		}
 	}
 }
+
+func TestValuesInAnLDAPPatternMatchOnlyThemselves(t *testing.T) {
+	text := func(s string) config.LDAPQuery { return config.LDAPQuery{Kind: config.QueryString, Texts: []string{s}} }
+	query := config.LDAPQuery{Kind: config.QueryMatch, Parts: []config.LDAPQuery{text("${name}"), text("^${username}/${vhost}/.")}}
+	for name, want := range map[string]bool{"ann.lee/a+/q": true, "ann-lee/a+/q": false, "ann.lee/aa/q": false} {
+		got, err := evaluate(nil, directoryUser{}, variables{"username": "ann.lee", "vhost": "a+", "name": name}, query)
+		if got != want || err != nil {
+			t.Errorf("%s: %t, %v", name, got, err)
+		}
+	}
+}

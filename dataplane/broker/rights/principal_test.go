@@ -81,3 +81,24 @@ func TestTags(t *testing.T) {
 		}
 	}
 }
+
+func TestValuesInTopicPermissionsMatchOnlyThemselves(t *testing.T) {
+	m := brokertest.NewMetadata(t)
+	m.Must(&state.AddVhost{Name: "a.b"})
+	const pattern = `^{username}\.{vhost}$`
+	for _, tc := range []struct {
+		user, permission, key string
+		want                  bool
+	}{
+		{"ann.lee", Write, "ann.lee.a.b", true}, {"ann.lee", Read, "ann.lee.a.b", true},
+		{"ann.lee", Write, "ann-lee.a.b", false}, {"ann.lee", Read, "ann.lee.a-b", false},
+		{"#", Write, "#.a.b", true}, {"#", Read, "#.a.b", false},
+	} {
+		m.Must(&state.PutUser{User: state.User{Name: tc.user}})
+		m.Must(&state.SetTopicPermission{Permission: state.TopicPermission{User: tc.user, Vhost: "a.b", Exchange: "x", Write: pattern, Read: pattern}})
+		q := door.Question{Kind: door.KindTopic, VHost: "a.b", Permission: tc.permission, Name: "x", RoutingKey: tc.key}
+		if err := New(door.User{Name: tc.user}, nil, Metadata{View: m.View}).Check(q); (err == nil) != tc.want {
+			t.Errorf("%+v: %v", tc, err)
+		}
+	}
+}

@@ -2,10 +2,10 @@ package rights
 
 import (
 	"cmp"
-	"regexp"
-	"strings"
+	"maps"
 
 	"warren/dataplane/door"
+	"warren/metadata/pcre"
 	"warren/metadata/policy"
 	"warren/metadata/state"
 )
@@ -52,20 +52,18 @@ func loadPermissions(meta Metadata, login door.User, vhost string, version uint6
 		s.topics = map[string]patterns{}
 		read, write := variables(login, vhost, Read), variables(login, vhost, Write)
 		for _, t := range topics {
-			s.topics[t.Exchange] = patterns{Write: {text: write.Replace(t.Write)}, Read: {text: read.Replace(t.Read)}}
+			s.topics[t.Exchange] = patterns{Write: {text: pcre.Fill(t.Write, write)}, Read: {text: pcre.Fill(t.Read, read)}}
 		}
 	}
 	return s
 }
 
-// variables fills those of a topic permission.
-func variables(login door.User, vhost, permission string) *strings.Replacer {
-	pairs := []string{"{username}", login.Name, "{vhost}", vhost}
-	q := door.Question{Kind: door.KindTopic, Permission: permission, ClientID: login.ClientID}
-	if q.FillsClientID() { // the client chooses it, so it must not be a pattern
-		pairs = append(pairs, "{client_id}", regexp.QuoteMeta(login.ClientID))
-	}
-	return strings.NewReplacer(pairs...)
+// variables returns the values of the placeholders in a topic permission.
+func variables(login door.User, vhost, permission string) map[string]string {
+	values := map[string]string{"{username}": login.Name, "{vhost}": vhost, "{client_id}": login.ClientID}
+	q := door.Question{Kind: door.KindTopic, Permission: permission}
+	maps.DeleteFunc(values, func(_, value string) bool { return value == "" || !q.Fills(value) })
+	return values
 }
 
 func (s *storedPermissions) allows(q door.Question) bool {

@@ -68,7 +68,7 @@ func parseScope(text string) (s scope, ok bool) {
 // allows answers a question. Topics need a scope that names routing keys, and only for them are variables replaced, as in RabbitMQ.
 func (s scope) allows(q door.Question, claims map[string]string) bool {
 	if q.Kind == door.KindTopic {
-		matches := func(p pattern, text string) bool { return p.expand(q.VHost, claims).match(text) }
+		matches := func(p pattern, text string) bool { return p.expand(q, claims).match(text) }
 		return s.hasKey && s.permission == q.Permission && matches(s.vhost, q.VHost) && matches(s.name, q.Name) && matches(s.key, q.RoutingKey)
 	}
 	return s.vhost.match(q.VHost) && (q.Kind == door.KindVHost || s.permission == q.Permission && s.name.match(q.Name))
@@ -77,18 +77,23 @@ func (s scope) allows(q door.Question, claims map[string]string) bool {
 var variable = regexp.MustCompile(`\{[^{}.*]+\}`)
 
 // expand replaces {vhost}, and {NAME} by that claim or, if the token has no such text, by NAME. An asterisk in a claim is no wildcard.
-func (p pattern) expand(vhost string, claims map[string]string) pattern {
+// A variable stays as it is if its value would be a wildcard in a binding key.
+func (p pattern) expand(q door.Question, claims map[string]string) pattern {
 	out := make(pattern, len(p))
 	for i, part := range p {
 		out[i] = variable.ReplaceAllStringFunc(part, func(braced string) string {
 			name := braced[1 : len(braced)-1]
+			value, known := claims[name]
 			if name == "vhost" {
-				return vhost
+				value, known = q.VHost, true
 			}
-			if value, ok := claims[name]; ok {
-				return value
+			switch {
+			case !known:
+				return name
+			case !q.Fills(value):
+				return braced
 			}
-			return name
+			return value
 		})
 	}
 	return out

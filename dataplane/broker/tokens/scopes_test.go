@@ -29,3 +29,13 @@ func TestVariablesInTopicScopes(t *testing.T) {
 		}
 	}
 }
+
+func TestClaimIsNoWildcardInABindingKey(t *testing.T) {
+	s, _ := parseScope("read:*/x/user.{sub}")
+	for sub, want := range map[string]bool{"ada": true, "#": false, "*": false} {
+		q := door.Question{Kind: door.KindTopic, VHost: "v", Permission: "read", Name: "x", RoutingKey: "user." + sub}
+		if got := s.allows(q, map[string]string{"sub": sub}); got != want {
+			t.Errorf("%s may bind with %s: %t", sub, q.RoutingKey, got)
+		}
+	}
+}

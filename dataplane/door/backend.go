@@ -101,6 +101,7 @@ type Question struct {
 	RoutingKey string // KindTopic
 	Address    string // KindVHost: the client's, without its port
 	ClientID   string // see User
+	Delayed    bool   // KindTopic: the exchange is a delayed one that routes by topic
 }
 
 // Fills reports whether a value, such as the user's name, may stand for its variable in a pattern of a permission. A permission to read
@@ -120,7 +121,7 @@ const (
 	KindVHost    = "vhost" // whether the virtual host may be used at all
 	KindQueue    = "queue"
 	KindExchange = "exchange"
-	KindTopic    = "topic" // a routing key with an exchange of type topic
+	KindTopic    = "topic" // a routing key with an exchange that routes by topic
 )
 
 // Pass is a credential that expires, such as a token. Its methods may be called from any goroutine.

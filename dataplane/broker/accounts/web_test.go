@@ -89,7 +89,11 @@ func TestAnswersAreNotMixedUp(t *testing.T) {
 	}
 	for i := range reflect.TypeFor[door.Question]().NumField() {
 		q := reading("q")
-		reflect.ValueOf(&q).Elem().Field(i).SetString("other")
+		field := reflect.ValueOf(&q).Elem().Field(i)
+		if field.Kind() != reflect.String { // Delayed, of which no service is told
+			continue
+		}
+		field.SetString("other")
 		if a.Rights.Allows(q) {
 			t.Errorf("an answer counts for %+v", q)
 		}

@@ -133,3 +133,13 @@ func matchFault(args door.Table) string {
 	}
 	return fmt.Sprintf("Invalid x-match field value %s; expected all, any, all-with-x, or any-with-x", erlangBinary(match))
 }
+
+// RoutesByTopic reports whether an exchange is a topic exchange, or a delayed one that routes like a topic exchange. Topic permissions
+// apply to both.
+func RoutesByTopic(x *state.Exchange) bool {
+	if x.Type != exchange.Delayed {
+		return x.Type == exchange.Topic
+	}
+	args, _ := Arguments(x.Arguments) // an exchange whose arguments cannot be read routes nothing
+	return args["x-delayed-type"] == exchange.Topic
+}

@@ -3,7 +3,9 @@ package rights
 import (
 	"strings"
 
+	"warren/dataplane/broker/declare"
 	"warren/dataplane/door"
+	"warren/dataplane/exchange"
 	"warren/metadata/state"
 )
 
@@ -47,9 +49,10 @@ func (p *Principal) checkBoundKeys(vhost, queue string) error {
 	var questions []door.Question
 	p.meta.View(func(s *state.State) {
 		for _, b := range s.BindingsTo(vhost, state.KindQueue, queue) {
-			if x, ok := s.Exchange(vhost, b.Source); ok && x.Type == "topic" {
+			if x, ok := s.Exchange(vhost, b.Source); ok && declare.RoutesByTopic(x) {
 				questions = append(questions, door.Question{
 					Kind: door.KindTopic, VHost: vhost, Permission: Read, Name: b.Source, RoutingKey: b.RoutingKey,
+					Delayed: x.Type == exchange.Delayed,
 				})
 			}
 		}

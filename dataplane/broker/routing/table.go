@@ -50,6 +50,7 @@ type vhost struct {
 type Exchange struct {
 	Type     string
 	Internal bool // clients may not publish to it
+	ByTopic  bool // topic permissions apply to it
 }
 
 // New makes an empty table.
@@ -156,7 +157,7 @@ func (t *Table) declare(x *state.Exchange) {
 		t.log.Error("exchange cannot be used for routing", "vhost", x.Vhost, "exchange", x.Name, "error", err)
 		return
 	}
-	v.exchanges[x.Name] = Exchange{Type: x.Type, Internal: x.Internal}
+	v.exchanges[x.Name] = Exchange{Type: x.Type, Internal: x.Internal, ByTopic: declare.RoutesByTopic(x)}
 }
 
 // withPolicy returns an exchange's arguments with the alternate exchange of its policy added, unless the arguments name one

@@ -95,10 +95,11 @@ func (a *access) buffer(m *message.Message) error {
 
 // topics checks the topic permissions for all routing keys of a message: its own, and those in the headers CC and BCC.
 func (a *access) topics(m *message.Message) error {
-	if !a.restricted(m.Exchange) {
+	q, restricted := a.topicQuestion(rights.Write, m.Exchange, m.RoutingKey)
+	if !restricted {
 		return nil
 	}
-	if err := a.routingKey(rights.Write, m.Exchange, m.RoutingKey); err != nil {
+	if err := a.principal.Check(q); err != nil {
 		return err
 	}
 	cc, bcc, err := door.ExtraKeys(m.Properties)
@@ -106,7 +107,8 @@ func (a *access) topics(m *message.Message) error {
 		return err
 	}
 	for _, key := range append(cc, bcc...) {
-		if err := a.routingKey(rights.Write, m.Exchange, key); err != nil {
+		q.RoutingKey = key
+		if err := a.principal.Check(q); err != nil {
 			return err
 		}
 	}
@@ -116,25 +118,23 @@ func (a *access) topics(m *message.Message) error {
 // topic checks the topic permission for a routing key, if the exchange has such permissions. act is write for a publish, and read
 // for a binding.
 func (a *access) topic(act, name, key string) error {
-	if !a.restricted(name) {
+	q, restricted := a.topicQuestion(act, name, key)
+	if !restricted {
 		return nil
 	}
-	return a.routingKey(act, name, key)
+	return a.principal.Check(q)
 }
 
-// restricted reports whether topic permissions may limit the user's routing keys on an exchange. Only topic exchanges have such
-// limits.
-func (a *access) restricted(name string) bool {
+// topicQuestion returns the question about a routing key, if topic permissions may limit the user's keys on the exchange. Only
+// exchanges that route by topic have such limits.
+func (a *access) topicQuestion(act, name, key string) (_ door.Question, restricted bool) {
 	if name == "" || !a.principal.RestrictsTopics(a.vhost, name) {
-		return false
+		return door.Question{}, false
 	}
 	x, _ := a.service.cfg.Routes.Exchange(a.vhost, name)
-	return x.Type == exchange.Topic
-}
-
-// routingKey checks the topic permission for one routing key on the exchange name.
-func (a *access) routingKey(act, name, key string) error {
-	return a.principal.Check(door.Question{Kind: door.KindTopic, VHost: a.vhost, Permission: act, Name: name, RoutingKey: key})
+	return door.Question{
+		Kind: door.KindTopic, VHost: a.vhost, Permission: act, Name: name, RoutingKey: key, Delayed: x.Type == exchange.Delayed,
+	}, x.ByTopic
 }
 
 // CheckConsumers closes the channels that consume from a queue which the user may no longer read, and gives up the

@@ -219,3 +219,33 @@ func TestTopicPermissions(t *testing.T) {
 		refused(t, "bind", err, door.AccessRefused, "read access to topic 'u.#'")
 	})
 }
+
+func TestTopicPermissionsOfDelayedExchanges(t *testing.T) {
+	brokertest.Run(t, func(t *testing.T) {
+		r := newRig(t)
+		r.user("u", ".*", ".*", ".*")
+		c, ctx := r.open(r.connect("u")), context.Background()
+		c.declare("q", nil)
+		for _, routing := range []string{"topic", "direct"} {
+			d := door.ExchangeDeclare{Name: routing, Type: "x-delayed-message", Durable: true, Arguments: door.Table{"x-delayed-type": routing}}
+			if err := c.ExchangeDeclare(ctx, d); err != nil {
+				t.Fatal(err)
+			}
+			r.meta.Must(&state.SetTopicPermission{Permission: state.TopicPermission{User: "u", Vhost: "/", Exchange: routing, Write: "^own", Read: "^own"}})
+			for _, key := range []string{"own", "other"} {
+				noProperties := []byte{0, 0}
+				_, published := c.Publish(door.Publish{Message: message.Message{Exchange: routing, RoutingKey: key, Properties: noProperties}})
+				bound := c.QueueBind(ctx, door.Binding{Source: routing, Destination: "q", RoutingKey: key})
+				if want := key == "own" || routing == "direct"; (published == nil) != want || (bound == nil) != want {
+					t.Errorf("key %s, routed by %s: publish %v, bind %v", key, routing, published, bound)
+				}
+			}
+		}
+		r.client().declare("shovel: s", nil)
+		if err := r.client().QueueBind(ctx, door.Binding{Source: "topic", Destination: "shovel: s", RoutingKey: "other"}); err != nil {
+			t.Fatal(err)
+		}
+		_, _, err := c.Get(ctx, "shovel: s", true)
+		refused(t, "read a shovel's queue", err, door.AccessRefused, "read access to topic 'other'")
+	})
+}

@@ -33,6 +33,10 @@ type Token struct {
 
 // Allows says whether the token's scopes permit something.
 func (t *Token) Allows(q door.Question) bool {
+	// A token needs no scope with routing keys for a delayed exchange, as in RabbitMQ. But if it has such scopes, they apply.
+	if q.Delayed && !slices.ContainsFunc(t.scopes, func(s scope) bool { return s.namesKeysOf(q, t.claims) }) {
+		q.Kind = door.KindExchange
+	}
 	return slices.ContainsFunc(t.scopes, func(s scope) bool { return s.allows(q, t.claims) })
 }
 

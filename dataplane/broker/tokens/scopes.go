@@ -68,10 +68,14 @@ func parseScope(text string) (s scope, ok bool) {
 // allows answers a question. Topics need a scope that names routing keys, and only for them are variables replaced, as in RabbitMQ.
 func (s scope) allows(q door.Question, claims map[string]string) bool {
 	if q.Kind == door.KindTopic {
-		matches := func(p pattern, text string) bool { return p.expand(q, claims).match(text) }
-		return s.hasKey && s.permission == q.Permission && matches(s.vhost, q.VHost) && matches(s.name, q.Name) && matches(s.key, q.RoutingKey)
+		return s.namesKeysOf(q, claims) && s.key.expand(q, claims).match(q.RoutingKey)
 	}
 	return s.vhost.match(q.VHost) && (q.Kind == door.KindVHost || s.permission == q.Permission && s.name.match(q.Name))
+}
+
+// namesKeysOf reports whether the scope has routing keys for the exchange and the permission of a question.
+func (s scope) namesKeysOf(q door.Question, claims map[string]string) bool {
+	return s.hasKey && s.permission == q.Permission && s.vhost.expand(q, claims).match(q.VHost) && s.name.expand(q, claims).match(q.Name)
 }
 
 var variable = regexp.MustCompile(`\{[^{}.*]+\}`)

@@ -38,6 +38,25 @@ func (a *access) configure(name string) error {
 // read checks the permission to take messages from a queue.
 func (a *access) read(name string) error { return a.check(rights.Read, state.KindQueue, name) }
 
+// anyPermission checks that the user may configure, write to or read a queue.
+func (a *access) anyPermission(name string) error {
+	if a.configure(name) == nil || a.check(rights.Write, state.KindQueue, name) == nil {
+		return nil
+	}
+	return a.read(name)
+}
+
+// binding checks the permissions to add, remove or look up a binding whose destination is of the given kind.
+func (a *access) binding(b door.Binding, kind state.Kind) error {
+	if err := a.check(rights.Write, kind, b.Destination); err != nil {
+		return err
+	}
+	if err := a.exchange(rights.Read, b.Source); err != nil {
+		return err
+	}
+	return a.topic(rights.Read, b.Source, b.RoutingKey)
+}
+
 // exchange checks a permission on an exchange; act is configure, write or read.
 func (a *access) exchange(act, name string) error { return a.check(act, state.KindExchange, name) }
 

@@ -249,3 +249,27 @@ func TestTopicPermissionsOfDelayedExchanges(t *testing.T) {
 		refused(t, "read a shovel's queue", err, door.AccessRefused, "read access to topic 'other'")
 	})
 }
+
+// These are the questions of the management link of AMQP 1.0.
+func TestPermissionsOfLookups(t *testing.T) {
+	brokertest.Run(t, func(t *testing.T) {
+		r := newRig(t)
+		r.user("u", "^c", "^w", "^r")
+		links, ctx := r.open(r.connect("u")), context.Background()
+		for name, want := range map[string]bool{"c": true, "w": true, "r": true, "other": false} {
+			r.client().declare(name, nil)
+			if _, err := links.FindQueue(ctx, name, true); (err == nil) != want {
+				t.Errorf("describe the queue %s: %v", name, err)
+			}
+		}
+		_, err := links.FindQueue(ctx, "missing", true)
+		refused(t, "describe a missing queue", err, door.AccessRefused, "access to queue 'missing'")
+		for ends, want := range map[[2]string]bool{{"r", "w"}: true, {"r", "r"}: false, {"w", "w"}: false} {
+			for _, toExchange := range []bool{false, true} {
+				if _, err := links.BindingArguments(ctx, door.Binding{Source: ends[0], Destination: ends[1]}, toExchange); (err == nil) != want {
+					t.Errorf("list the bindings from %s to %s: %v", ends[0], ends[1], err)
+				}
+			}
+		}
+	})
+}

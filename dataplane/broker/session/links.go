@@ -36,13 +36,18 @@ func (c *topology) notInternal(exchange string) error {
 }
 
 // FindQueue implements door.LinkBackend. It describes a queue from the metadata, and with count asks the master for the numbers of
-// messages and consumers. The name of a waiting consumer of direct replies is described as a volatile queue.
+// messages and consumers, for which the user needs a permission on the queue. The name of a waiting consumer of direct replies is described as a volatile queue.
 func (c *topology) FindQueue(ctx context.Context, name string, count bool) (d door.QueueDetails, err error) {
 	if err := c.access.enter(); err != nil {
 		return d, err
 	}
 	if isReplyName(name) && reachableFrom(c.vhost, name) && c.service.awaitsReplies(ctx, name) {
 		return door.QueueDetails{Type: "rabbit_volatile_queue", Exclusive: true, AutoDelete: true, Consumers: 1}, nil
+	}
+	if count && !isReplyName(name) { // before the search, so that a refusal does not tell whether the queue exists
+		if err := c.access.anyPermission(name); err != nil {
+			return d, err
+		}
 	}
 	q, exists := c.service.cfg.Routes.Queue(c.vhost, name)
 	if !exists { // it may have been declared through another node
@@ -68,17 +73,17 @@ func (c *topology) FindQueue(ctx context.Context, name string, count bool) (d do
 }
 
 // BindingArguments implements door.LinkBackend. It returns the arguments of each binding with b's source, destination and routing
-// key, from up-to-date metadata.
+// key, from up-to-date metadata. The user needs the permissions to make such a binding.
 func (c *topology) BindingArguments(ctx context.Context, b door.Binding, toExchange bool) (all []door.Table, _ error) {
-	if err := c.access.enter(); err != nil {
-		return nil, err
+	kind := state.KindQueue
+	if toExchange {
+		kind = state.KindExchange
 	}
 	if err := c.service.cfg.Node.CatchUp(ctx); err != nil {
 		return nil, refusalOr(ctx, err)
 	}
-	kind := state.KindQueue
-	if toExchange {
-		kind = state.KindExchange
+	if err := c.access.binding(b, kind); err != nil {
+		return nil, err
 	}
 	c.service.cfg.Node.View(func(s *state.State) {
 		for _, stored := range s.BindingsTo(c.vhost, kind, b.Destination) {

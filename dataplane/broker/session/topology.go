@@ -197,14 +197,7 @@ func (c *topology) unbind(ctx context.Context, b door.Binding, kind state.Kind) 
 // checkedBinding checks the permissions to add or remove a binding, and returns the binding in the form in which the metadata
 // store it.
 func (c *topology) checkedBinding(b door.Binding, kind state.Kind) (state.Binding, error) {
-	a := c.access
-	if err := a.check("write", kind, b.Destination); err != nil {
-		return state.Binding{}, err
-	}
-	if err := a.exchange("read", b.Source); err != nil {
-		return state.Binding{}, err
-	}
-	if err := a.topic("read", b.Source, b.RoutingKey); err != nil {
+	if err := c.access.binding(b, kind); err != nil {
 		return state.Binding{}, err
 	}
 	binding, err := declare.Binding(c.vhost, b, kind)

@@ -20,7 +20,8 @@ type Device interface {
 	// Claim ends the other connections of the client in the cluster, and returns when they can change nothing any more.
 	// If only silent nodes are left, isNew is true and the memory has nothing of the client, it returns before that, with
 	// complete false. The caller must then call AwaitClaim before it uses the session's queues or memory.
-	Claim(ctx context.Context, isNew func() bool) (complete bool, err error)
+	// Another user's connection is ended only if seize returns nil, and the claim fails otherwise. Any goroutine may call seize.
+	Claim(ctx context.Context, isNew func() bool, seize func() error) (complete bool, err error)
 	AwaitClaim(ctx context.Context) error
 	// Claimed reports whether all nodes that AwaitClaim would wait for have answered.
 	Claimed() bool

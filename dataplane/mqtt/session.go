@@ -56,7 +56,7 @@ func (c *conn) beginSession(clean, hasWill bool) (present bool, err error) {
 	if err := c.maySeize(clean); err != nil {
 		return false, err
 	}
-	complete, err := c.device.Claim(c.ctx, func() bool { return !hasWill && !c.hasStoredQueues() })
+	complete, err := c.device.Claim(c.ctx, func() bool { return !hasWill && !c.hasStoredQueues() }, c.mayInherit)
 	if err != nil {
 		return false, err
 	}
@@ -199,7 +199,8 @@ func (c *conn) markPair(qos byte, paired bool) error {
 	return c.device.Mark(c.ctx, b, paired)
 }
 
-// mayInherit refuses a user who may not take a session without queues from another user. It becomes his own, and he can then end it.
+// mayInherit refuses a user who may not take a connection, or a session without queues, from another user. The session becomes the new
+// user's own, who can then end it.
 func (c *conn) mayInherit() error {
 	name := SessionQueue(c.id, 1)
 	return cmp.Or(c.mayQueue("read", name), c.mayQueue("configure", name))

@@ -43,8 +43,9 @@ type eviction struct {
 }
 
 // Claim implements door.Device.
-func (d *Device) Claim(ctx context.Context, isNew func() bool) (complete bool, err error) {
+func (d *Device) Claim(ctx context.Context, isNew func() bool, seize func() error) (complete bool, err error) {
 	s := d.service
+	d.seize = seize
 	s.note(d)
 	d.claim.evictions = map[protocol.NodeID]*eviction{}
 	if !s.enabled(state.FeatureRelease4) {
@@ -68,6 +69,7 @@ func (d *Device) AwaitClaim(ctx context.Context) error {
 	if _, err := d.awaitEvictions(ctx, false); err != nil {
 		return err
 	}
+	d.admitted.Store(true)
 	d.claim = claim{blank: d.readStillHolds()}
 	return nil
 }
@@ -116,11 +118,32 @@ func (d *Device) beginEvictions(ctx context.Context) (begun bool, err error) {
 	return begun, nil
 }
 
-// evictAt waits for a silent node until it is declared down, which ends all its connections.
+// evictAt ends the older connections at one node. The permission to end those of another user is checked only if there are any, because
+// the check may have to ask a login service.
 func (d *Device) evictAt(node protocol.NodeID) (lastEnded time.Time, err error) {
+	q := claimQuestion{Identity: d.id, Stamp: d.stamp}
+	if d.service.enabled(state.FeatureRelease8) {
+		q.User = d.user
+	}
+	lastEnded, foreign, err := d.askUntilEnded(node, q)
+	if err != nil || !foreign {
+		return lastEnded, err
+	}
+	if err := d.seize(); err != nil {
+		return lastEnded, door.Errorf(door.AccessRefused, "another user is connected with the client identifier '%s'; "+
+			"choose another identifier, or grant the permission to take this one over: %v", d.id.ClientID, err)
+	}
+	q.Displaces = true
+	lastEnded, _, err = d.askUntilEnded(node, q)
+	return lastEnded, err
+}
+
+// askUntilEnded repeats a question until the node has no older connection, or answers that one belongs to another user. It waits for a
+// silent node until that is declared down, which ends all its connections.
+func (d *Device) askUntilEnded(node protocol.NodeID, q claimQuestion) (lastEnded time.Time, foreign bool, err error) {
 	s := d.service
 	err = retry.While(s.ctx, func() bool { return s.cfg.Node.Up(node) }, func(ctx context.Context) error {
-		q := claimQuestion{Identity: d.id, Stamp: d.stamp, Applied: s.cfg.Node.Applied()}
+		q.Applied = s.cfg.Node.Applied()
 		a, err := link.Ask[claimAnswer](ctx, s.cfg.Links, node.Name, callClaim, q)
 		if err != nil {
 			return err
@@ -131,21 +154,20 @@ func (d *Device) evictAt(node protocol.NodeID) (lastEnded time.Time, err error) 
 			d.yield()
 		case a.Ending:
 			return errStillEnding
+		case a.Foreign:
+			foreign = true
 		}
 		lastEnded = time.Now().Add(-a.Idle)
 		return nil
 	})
-	return lastEnded, err
+	return lastEnded, foreign, err
 }
 
 var errStillEnding = errors.New("the client's last connection has not ended yet")
 
 // yield ends the connection, because a newer one has its identity.
 func (d *Device) yield() {
-	d.mu.Lock()
-	closed := d.closed
-	d.mu.Unlock()
-	if !closed {
+	if !d.isClosed() {
 		d.sink.TakenOver()
 	}
 }

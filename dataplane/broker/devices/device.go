@@ -2,6 +2,7 @@ package devices
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"warren/dataplane/broker/queueproxy"
@@ -19,6 +20,9 @@ type Device struct {
 	user    string
 	gone    chan struct{} // closed when it can change nothing any more
 	stamp   stamp         // set by Claim
+	// seize is set by Claim, and refuses a user who may not end another user's connection.
+	seize    func() error
+	admitted atomic.Bool // all nodes have accepted the claim
 
 	// Of the connection's goroutine.
 	claim  claim
@@ -109,6 +113,13 @@ func (d *Device) Close() {
 	d.leaveMemory()
 	d.closed = true
 	d.endIfDone()
+}
+
+// isClosed reports whether the connection has ended. Its claim stays until its last changes are stored.
+func (d *Device) isClosed() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.closed
 }
 
 // endIfDone gives up the claim once the device can change nothing any more. The caller holds mu.

@@ -34,11 +34,16 @@ type claimQuestion struct {
 	Identity identity `msgpack:"i"`
 	Stamp    stamp    `msgpack:"s"`
 	Applied  uint64   `msgpack:"a"` // by the node that asks
+	// User (state.FeatureRelease8) is the ownerName of the new connection's user. If it is set, the question ends no connection of another
+	// user, unless Displaces says that the user has the permissions for that.
+	User      string `msgpack:"u,omitempty"`
+	Displaces bool   `msgpack:"d,omitempty"`
 }
 
 type claimAnswer struct {
-	Newer   bool   `msgpack:"n"` // a newer connection is here
-	Ending  bool   `msgpack:"e"` // an older one has not ended yet
+	Newer   bool   `msgpack:"n"`           // a newer connection is here
+	Ending  bool   `msgpack:"e"`           // an older one has not ended yet
+	Foreign bool   `msgpack:"f,omitempty"` // an older one belongs to another user, so none was ended
 	Clock   int64  `msgpack:"t"`
 	Applied uint64 `msgpack:"a"`
 	// Idle is for how long, at least, no connection of the identity has ended here.
@@ -83,8 +88,11 @@ func Register(handle func(method string, h link.CallHandler), present func() *Se
 func (s *Service) answerClaim(ctx context.Context, q claimQuestion) (a claimAnswer) {
 	s.hear(q.Stamp.Clock, q.Applied)
 	older, newer := s.rivals(q.Identity, q.Stamp)
-	a.Newer = newer
-	if !newer && len(older) > 0 {
+	isForeign := func(d *Device) bool { return q.User != "" && d.user != q.User }
+	// Another user's newer claim may yet be refused. If it is not, its own question ends the connection that asks here.
+	a.Newer = slices.ContainsFunc(newer, func(d *Device) bool { return !isForeign(d) || d.admitted.Load() })
+	a.Foreign = !q.Displaces && slices.ContainsFunc(older, func(d *Device) bool { return isForeign(d) && !d.isClosed() })
+	if !a.Newer && !a.Foreign && len(older) > 0 {
 		ctx, cancel := context.WithTimeout(ctx, endingWait)
 		defer cancel()
 		a.Ending = evict(ctx, older) != nil
@@ -96,15 +104,15 @@ func (s *Service) answerClaim(ctx context.Context, q claimQuestion) (a claimAnsw
 	return a
 }
 
-// rivals are this node's connections of an identity that are older than a stamp, and whether there is a newer one.
-func (s *Service) rivals(id identity, than stamp) (older []*Device, newer bool) {
+// rivals are this node's connections of an identity that are older than a stamp, and those that are newer.
+func (s *Service) rivals(id identity, than stamp) (older, newer []*Device) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, d := range s.claims.of[id] {
 		if order := d.stamp.compare(than); order < 0 {
 			older = append(older, d)
 		} else if order > 0 {
-			newer = true
+			newer = append(newer, d)
 		}
 	}
 	return older, newer

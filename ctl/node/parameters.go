@@ -1,13 +1,16 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 
 	"warren/ctl/admin"
 	"warren/ctl/definitions/check"
+	"warren/dataplane/broker/accounts"
 	"warren/dataplane/broker/rights"
+	"warren/dataplane/broker/tokens"
 	"warren/dataplane/info"
 	"warren/metadata/parameter"
 	"warren/metadata/state"
@@ -44,7 +47,7 @@ func (a parameterAdmin) setParameter(ctx context.Context, p admin.ParameterChang
 		return refusal(err)
 	}
 	if by := rights.FromContext(ctx); by != nil {
-		if err := a.mayUse(by, set); err != nil {
+		if err := a.mayUse(ctx, by, set); err != nil {
 			return err
 		}
 	}
@@ -52,8 +55,8 @@ func (a parameterAdmin) setParameter(ctx context.Context, p admin.ParameterChang
 }
 
 // mayUse refuses a parameter with an address in this cluster whose virtual host the user may not enter: this cluster's own shovels log in
-// without a password. It also applies warren.key_files.
-func (a parameterAdmin) mayUse(by *rights.Principal, p *state.SetParameter) error {
+// without a password. Unless the user is an administrator, it also refuses an address that borrows a login from the node.
+func (a parameterAdmin) mayUse(ctx context.Context, by *rights.Principal, p *state.SetParameter) error {
 	addresses, err := parameter.Addresses(p.Component, p.Value)
 	if err != nil {
 		return fmt.Errorf("addresses of %s '%s': %w", p.Component, p.Name, err)
@@ -62,17 +65,44 @@ func (a parameterAdmin) mayUse(by *rights.Principal, p *state.SetParameter) erro
 		vhost := p.Vhost // of an upstream that names none
 		switch {
 		case u.HasVHost:
-			vhost = u.VHost
+			vhost = cmp.Or(u.VHost, "/")
 		case p.Component == parameter.ComponentShovel:
 			vhost = "/"
 		}
 		if u.Local && !by.MayEnter(vhost) {
 			return admin.Errorf(admin.CodeValidation, `user "%s" may not connect to vhost "%s"`, by.User().Name, vhost)
 		}
-		if a.cfg.Config.Auth.GuardKeyFiles && u.Options().KeyFile != "" && !by.Has(rights.Administrator) {
-			return admin.Errorf(admin.CodeValidation,
-				`user "%s" may not name a certfile or keyfile (warren.key_files); ask an administrator to set this %s`, by.User().Name, p.Component)
+	}
+	if by.Has(rights.Administrator) || a.isSet(p) {
+		return nil
+	}
+	for _, u := range addresses {
+		if err := a.checkBorrowed(ctx, u); err != nil {
+			return admin.Errorf(admin.CodeValidation, `only an administrator may set a %s with the address %s, and user "%s" is none: %v`,
+				p.Component, u.Redacted(), by.User().Name, err)
 		}
+	}
+	return nil
+}
+
+// isSet reports whether the parameter has this value already. Tools that apply their whole configuration again gain nothing by it.
+func (a parameterAdmin) isSet(p *state.SetParameter) (same bool) {
+	a.n.View(func(s *state.State) {
+		old, exists := s.Parameter(p.Vhost, p.Component, p.Name)
+		same = exists && old.Value == p.Value
+	})
+	return same
+}
+
+// checkBorrowed is accounts.CheckBorrowed, and also covers the user whom an access token in the address names.
+func (a parameterAdmin) checkBorrowed(ctx context.Context, u parameter.URI) error {
+	err := accounts.CheckBorrowed(a.cfg.Config, u)
+	user, password := u.Login("")
+	if err != nil || !tokens.IsToken(password) {
+		return err
+	}
+	if account := a.n.Accounts.LogIn(ctx, user, password); account != nil {
+		return accounts.CheckBorrowedUser(a.cfg.Config, account.Name, password)
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 )
 
@@ -86,6 +87,20 @@ func (u URI) Credentials() (user, password string) {
 	return u.User, password
 }
 
+// Login returns the name and the password that another broker is given, with anonymous as the name if a connection of AMQP 1.0 gives
+// none. The name is empty for an address in this cluster, and for a login by certificate.
+func (u URI) Login(anonymous string) (user, password string) {
+	o := u.Options()
+	sendsPassword := slices.ContainsFunc(o.Mechanisms, func(m string) bool { return m != "EXTERNAL" })
+	switch {
+	case u.Local || o.SASL == "external" || !sendsPassword:
+		return "", ""
+	case o.SASL == "anon" || o.SASL == "none":
+		return anonymous, ""
+	}
+	return u.Credentials()
+}
+
 // Redacted is the address without user, password and options, as statuses and logs show it.
 func (u URI) Redacted() string { return Redact(u.text) }
 
@@ -118,7 +133,12 @@ func Addresses(component, value string) (out []URI, err error) {
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, some...)
+		var protocol string
+		_ = json.Unmarshal(object[strings.TrimSuffix(key, "uri")+"protocol"], &protocol) // most parameters name none
+		for _, u := range some {
+			u.amqp10 = protocol == amqp10
+			out = append(out, u)
+		}
 	}
 	return out, nil
 }

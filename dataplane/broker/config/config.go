@@ -317,7 +317,7 @@ func defaultAuth() Auth {
 	return Auth{
 		Backends: []AuthBackend{{BackendInternal, BackendInternal}}, CacheTTL: 15 * time.Second, LDAP: defaultLDAP(),
 		HTTP: AuthHTTP{Timeout: 5 * time.Second, ConnectTimeout: 5 * time.Second}, OAuth2: defaultOAuth2(),
-		HTTPTLS: defaultServiceTLS(), OutageGrace: 15 * time.Minute,
+		HTTPTLS: defaultServiceTLS(), OutageGrace: 15 * time.Minute, GuardKeyFiles: true,
 	}
 }
 

@@ -58,7 +58,7 @@ func TestEveryKeyHasItsOwnField(t *testing.T) {
 		"4999", "7", "2000000", "0.25", "true", "false", "7s", "127.0.0.1:7", "127.0.0.1", "/a", "https://a/${username}", "a=b", "json", "post",
 		"debug", "random", "verify_peer", "common_name", "email", "verify_none", "anon", "{constant, false}", "[{a, {constant, true}}]",
 		"rabbit_password_hashing_md5", ValidatorPattern, "quorum", "always",
-		"administrator", "9000", "$D0", "tcp", "rfc5424", "local0", "binary", "idp_initiated",
+		"policymaker", "9000", "$D0", "tcp", "rfc5424", "local0", "binary", "idp_initiated",
 	}
 	follows := map[string]string{"auth_oauth2.resource_server_id": "auth_oauth2.scope_prefix", "definitions.https.url": "definitions.import_backend"}
 	exempt := []string{"default_pass", "auth_oauth2.scope_prefix", "cluster_partition_handling"} // hidden; shown with another; fixed

@@ -104,6 +104,7 @@ func rehearseStart(
 		settings.Log.Warn("unless the node gets its cookie from another --cookie-file or from RABBITMQ_ERLANG_COOKIE, "+
 			"it will be locked out", "error", err)
 	}
+	warnOfAccessChanges(settings.Log, settings.Config, stored)
 	tolerated := slices.Clone(toleratedAtStart)
 	if stored == nil && (unread != nil || len(settings.Peers) > 1) { // it may join a cluster that has more
 		tolerated = append(tolerated, state.CodeNotFound)

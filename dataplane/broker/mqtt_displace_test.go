@@ -1,7 +1,9 @@
 package broker
 
 import (
+	"sync"
 	"testing"
+	"time"
 
 	"warren/dataplane/mqtt/packet"
 	"warren/metadata/state"
@@ -22,7 +24,11 @@ func TestMQTTClientIsDisplacedOnlyByItsUserOrWithPermission(t *testing.T) {
 		first.put(note("a", "undisturbed", 1))
 		watcher.gets("undisturbed")
 
+		var hammering sync.WaitGroup
+		hammering.Go(func() { _, _ = n[2].tryDevice(as("stranger")) })
+		time.Sleep(100 * time.Millisecond) // the stranger's claim waits, and must not keep the owner out
 		second := n[1].device(as("owner"))
+		hammering.Wait()
 		refusedWith(t, first.ended(), packet.TakenOver)
 		third := n[2].device(as("successor"))
 		refusedWith(t, second.ended(), packet.TakenOver)

@@ -53,10 +53,15 @@ func (c *conn) mayQueue(permission, name string) error {
 // beginSession takes the client's session from any other connection, and resumes or ends it.
 // A client without a will of which nothing is stored does not wait for silent nodes; see completeClaim.
 func (c *conn) beginSession(clean, hasWill bool) (present bool, err error) {
-	if err := c.maySeize(clean); err != nil {
+	hasQueues, err := c.maySeize(clean)
+	if err != nil {
 		return false, err
 	}
-	complete, err := c.device.Claim(c.ctx, func() bool { return !hasWill && !c.hasStoredQueues() }, c.mayInherit)
+	mayDisplace := c.mayInherit
+	if hasQueues { // their permissions have decided already
+		mayDisplace = func() error { return nil }
+	}
+	complete, err := c.device.Claim(c.ctx, func() bool { return !hasWill && !c.hasStoredQueues() }, mayDisplace)
 	if err != nil {
 		return false, err
 	}
@@ -97,7 +102,7 @@ func (c *conn) completeClaim(p *packet.Packet) error {
 
 // takeSession resumes or ends what other connections have left.
 func (c *conn) takeSession(clean bool) (present bool, err error) {
-	if err := c.maySeize(clean); err != nil { // again: now this node knows all queues
+	if _, err := c.maySeize(clean); err != nil { // again: now this node knows all queues
 		return false, err
 	}
 	if err := c.device.Discard(c.ctx, WillPrefix+c.id); err != nil { // the client is back in time
@@ -199,33 +204,35 @@ func (c *conn) markPair(qos byte, paired bool) error {
 	return c.device.Mark(c.ctx, b, paired)
 }
 
-// mayInherit refuses a user who may not take a connection, or a session without queues, from another user. The session becomes the new
+// mayInherit refuses a user who may not take a connection or a session without queues from another user. The session becomes the new
 // user's own, who can then end it.
 func (c *conn) mayInherit() error {
 	name := SessionQueue(c.id, 1)
 	return cmp.Or(c.mayQueue("read", name), c.mayQueue("configure", name))
 }
 
-// maySeize refuses a user who may not resume or end the session, before its connection is disturbed.
-func (c *conn) maySeize(clean bool) error {
+// maySeize refuses a user who may not resume or end the session, before its connection is disturbed. It reports whether the
+// session has queues, without which there is nothing to check.
+func (c *conn) maySeize(clean bool) (hasQueues bool, _ error) {
 	for qos := range byte(2) {
 		name := SessionQueue(c.id, qos)
 		q, exists := c.device.SessionQueue(name)
 		if !exists {
 			continue
 		}
+		hasQueues = true
 		if !clean {
 			if err := c.mayQueue("read", name); err != nil {
-				return err
+				return true, err
 			}
 		}
 		if clean || q.Exclusive || q.Outlasts(c.session.queueExpiry()) || c.session.expiry == 0 {
 			if err := c.mayQueue("configure", name); err != nil {
-				return err
+				return true, err
 			}
 		}
 	}
-	return nil
+	return hasQueues, nil
 }
 
 // resumeQueue takes up the subscriptions that are the bindings of a queue.

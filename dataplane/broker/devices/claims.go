@@ -129,14 +129,24 @@ func (d *Device) evictAt(node protocol.NodeID) (lastEnded time.Time, err error) 
 	if err != nil || !foreign {
 		return lastEnded, err
 	}
-	if err := d.seize(); err != nil {
-		return lastEnded, door.Errorf(door.AccessRefused, "another user is connected with the client identifier '%s'; "+
-			"choose another identifier, or grant the permission to take this one over: %v", d.id.ClientID, err)
+	denied := d.seize()
+	q.Displaces = denied == nil
+	if denied != nil {
+		d.denied.Store(true)
+		retry.Sleep(d.service.ctx, handOverWait)
 	}
-	q.Displaces = true
-	lastEnded, _, err = d.askUntilEnded(node, q)
+	lastEnded, foreign, err = d.askUntilEnded(node, q)
+	if foreign {
+		return lastEnded, door.Errorf(door.AccessRefused, "another user is connected with the client identifier '%s'; "+
+			"choose another identifier, or grant the permission to take this one over: %v", d.id.ClientID, denied)
+	}
+	d.denied.Store(false)
 	return lastEnded, err
 }
+
+// handOverWait is how long a connection waits for another user's connection, which it may not end, to end by itself. That client may
+// have disconnected a moment ago.
+const handOverWait = 250 * time.Millisecond
 
 // askUntilEnded repeats a question until the node has no older connection, or answers that one belongs to another user. It waits for a
 // silent node until that is declared down, which ends all its connections.

@@ -23,6 +23,7 @@ type Device struct {
 	// seize is set by Claim, and refuses a user who may not end another user's connection.
 	seize    func() error
 	admitted atomic.Bool // all nodes have accepted the claim
+	denied   atomic.Bool // seize has refused, so the claim keeps no other user out
 
 	// Of the connection's goroutine.
 	claim  claim

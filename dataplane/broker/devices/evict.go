@@ -91,7 +91,7 @@ func (s *Service) answerClaim(ctx context.Context, q claimQuestion) (a claimAnsw
 	isForeign := func(d *Device) bool { return q.User != "" && d.user != q.User }
 	// Another user's newer claim may yet be refused. If it is not, its own question ends the connection that asks here.
 	a.Newer = slices.ContainsFunc(newer, func(d *Device) bool { return !isForeign(d) || d.admitted.Load() })
-	a.Foreign = !q.Displaces && slices.ContainsFunc(older, func(d *Device) bool { return isForeign(d) && !d.isClosed() })
+	a.Foreign = !q.Displaces && slices.ContainsFunc(older, func(d *Device) bool { return isForeign(d) && !d.denied.Load() && !d.isClosed() })
 	if !a.Newer && !a.Foreign && len(older) > 0 {
 		ctx, cancel := context.WithTimeout(ctx, endingWait)
 		defer cancel()

@@ -107,6 +107,7 @@ func foreign() []foreignKey {
 		{"auth_ldap.servers", ownRights, nil},
 		{"auth_ldap.ssl_options", ownRights, nil},
 		{"auth_ldap.ssl_options.**", ownRights, nil},
+		{"auth_http.authorization_failure_disclosure", ownRights, nil},
 		{"auth_http.ssl_options", ownRights, nil},
 		{"auth_http.ssl_options.**", ownRights, nil},
 		{"auth_oauth2.https.verify", "the issuer's certificate is always checked; auth_oauth2.https.cacertfile names its authority", []string{"verify_peer"}},

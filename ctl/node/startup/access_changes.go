@@ -3,7 +3,9 @@ package startup
 import (
 	"fmt"
 	"log/slog"
+	"regexp"
 	"slices"
+	"strings"
 
 	"warren/dataplane/broker/accounts"
 	"warren/dataplane/broker/config"
@@ -24,7 +26,8 @@ func warnOfAccessChanges(log *slog.Logger, cfg *config.Config, stored *state.Sta
 	}
 	changes := changesOfLogins(cfg)
 	if stored != nil {
-		changes = slices.Concat(changes, changesOfParameters(cfg, stored), changesOfTopics(stored))
+		changes = slices.Concat(changes, changesOfUsers(stored), changesOfLimits(cfg, stored), changesOfParameters(cfg, stored),
+			changesOfTopics(stored), changesOfVariables(stored))
 	}
 	for _, c := range changes {
 		log.Warn("check before you upgrade: "+c.effect, "remedy", c.remedy)
@@ -53,6 +56,12 @@ func changesOfLogins(cfg *config.Config) (all []accessChange) {
 			"if clients log in under other names, set auth_ldap.dn_lookup_attribute = none",
 		})
 	}
+	if uses(config.BackendLDAP) && cfg.Auth.LDAP.HasVariableInPattern() {
+		all = append(all, accessChange{
+			"in the pattern of an LDAP query, the value of a variable matches only itself",
+			"if such a value is meant as a pattern, write the pattern in place of the variable",
+		})
+	}
 	for _, p := range cfg.SignOnProviders() {
 		if p.ResourceParameter == "" && !p.BeginsAtProvider() {
 			all = append(all, accessChange{
@@ -64,15 +73,49 @@ func changesOfLogins(cfg *config.Config) (all []accessChange) {
 	return all
 }
 
+// changesOfUsers finds the users whose tag protected had no effect.
+func changesOfUsers(s *state.State) (all []accessChange) {
+	for _, u := range s.Users() {
+		if slices.Contains(u.Tags, rights.Protected) {
+			all = append(all, accessChange{
+				fmt.Sprintf("the HTTP API no longer changes or deletes user '%s', who has the tag protected", u.Name),
+				"to allow such changes, remove the tag with rabbitmqctl set_user_tags",
+			})
+		}
+	}
+	return all
+}
+
+// mayHavePolicymaker reports whether a policymaker who is no administrator may use a virtual host. The tags of a login service's users
+// are not known here.
+func mayHavePolicymaker(cfg *config.Config, s *state.State, vhost string) bool {
+	return !OnlyOwnUsers(cfg) || slices.ContainsFunc(s.Permissions(vhost), func(p *state.Permission) bool {
+		user, exists := s.User(p.User)
+		return exists && rights.Policymaker.In(user.Tags) && !rights.Administrator.In(user.Tags)
+	})
+}
+
+// changesOfLimits finds the limits of virtual hosts that a policymaker may have set, and can no longer change.
+func changesOfLimits(cfg *config.Config, s *state.State) (all []accessChange) {
+	for _, l := range s.AllVhostLimits() {
+		if mayHavePolicymaker(cfg, s, l.Owner) {
+			all = append(all, accessChange{
+				fmt.Sprintf("only an administrator can change the limits of vhost '%s'", l.Owner),
+				"if a policymaker sets the parameter vhost-limits, use a user with the tag administrator for that",
+			})
+		}
+	}
+	return all
+}
+
 // changesOfParameters finds the shovels and upstreams that a policymaker may have set, and can no longer change.
 func changesOfParameters(cfg *config.Config, s *state.State) (all []accessChange) {
 	for _, v := range s.Vhosts() {
-		hasPolicymaker := !OnlyOwnUsers(cfg) || slices.ContainsFunc(s.Permissions(v.Name), func(p *state.Permission) bool {
-			user, exists := s.User(p.User)
-			return exists && rights.Policymaker.In(user.Tags) && !rights.Administrator.In(user.Tags)
-		})
+		if !mayHavePolicymaker(cfg, s, v.Name) {
+			continue
+		}
 		for _, p := range s.Parameters(v.Name) {
-			if !hasPolicymaker || p.Component == state.ComponentAdoption {
+			if p.Component == state.ComponentAdoption {
 				continue
 			}
 			addresses, _ := parameter.Addresses(p.Component, p.Value) // a parameter that cannot be read says so when it runs
@@ -95,6 +138,23 @@ func changesOfTopics(s *state.State) (all []accessChange) {
 				fmt.Sprintf("the topic permission of user '%s' for the delayed exchange '%s' in vhost '%s' takes effect", t.User, t.Exchange, t.Vhost),
 				fmt.Sprintf("to allow all routing keys, run rabbitmqctl clear_topic_permissions -p %q %q %q", t.Vhost, t.User, t.Exchange),
 			})
+		}
+	}
+	return all
+}
+
+// changesOfVariables finds the topic permissions in which the name of the user or the virtual host was read as a pattern.
+func changesOfVariables(s *state.State) (all []accessChange) {
+	for _, t := range s.TopicPermissions() {
+		for _, v := range []struct{ variable, value string }{{"{username}", t.User}, {"{vhost}", t.Vhost}} {
+			used := strings.Contains(t.Write, v.variable) || strings.Contains(t.Read, v.variable)
+			if used && regexp.QuoteMeta(v.value) != v.value {
+				all = append(all, accessChange{
+					fmt.Sprintf("in the topic permission of user '%s' for the exchange '%s' in vhost '%s', %s matches only the text '%s'",
+						t.User, t.Exchange, t.Vhost, v.variable, v.value),
+					"if that name is meant as a pattern, write the pattern in place of the variable with rabbitmqctl set_topic_permissions",
+				})
+			}
 		}
 	}
 	return all

@@ -2,6 +2,7 @@ package startup
 
 import (
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,8 +20,10 @@ func TestChangesOfLoginsAreNamedUntilTheUpgradeEnds(t *testing.T) {
 	for text, remedy := range map[string]string{
 		"": "", trusting: "", directory: "",
 		tokens: "warren.oauth2.additional_issuers = NAME",
-		directory + "auth_ldap.dn_lookup_attribute = uid\nauth_ldap.dn_lookup_base = dc=a": "auth_ldap.dn_lookup_attribute = none",
-		trusting + "management.oauth_enabled = true\nmanagement.oauth_client_id = c":       "endpoint_params.resource = mq",
+		directory + "auth_ldap.dn_lookup_attribute = uid\nauth_ldap.dn_lookup_base = dc=a":                "auth_ldap.dn_lookup_attribute = none",
+		directory + `auth_ldap.queries.topic_access = {match, "${routing_key}", "^logs"}`:                 "",
+		directory + `auth_ldap.queries.topic_access = {'not', {match, "${routing_key}", "^${username}"}}`: "in place of the variable",
+		trusting + "management.oauth_enabled = true\nmanagement.oauth_client_id = c":                      "endpoint_params.resource = mq",
 	} {
 		cfg, _, err := config.Parse("f", []byte(text))
 		if err != nil {
@@ -61,4 +64,27 @@ func TestStoredObjectsThatMeetStricterRules(t *testing.T) {
 		m.Must(&state.SetTopicPermission{Permission: state.TopicPermission{User: "app", Vhost: "/", Exchange: name}})
 	}
 	expect(1, 1)
+}
+
+func TestStoredUsersLimitsAndVariablesThatMeetStricterRules(t *testing.T) {
+	m, cfg := brokertest.NewMetadata(t), config.Default()
+	expect := func(want ...string) {
+		t.Helper()
+		m.View(func(s *state.State) {
+			got := slices.Concat(changesOfUsers(s), changesOfLimits(cfg, s), changesOfVariables(s))
+			if !slices.EqualFunc(got, want, func(c accessChange, text string) bool { return strings.Contains(c.effect, text) }) {
+				t.Errorf("got %v, want %q", got, want)
+			}
+		})
+	}
+	m.Must(&state.SetVhostLimits{Vhost: "/", Limits: []state.Limit{{Name: state.LimitQueues, Value: 5}}})
+	for name, pattern := range map[string]string{"ann": "^{username}$", "ann.lee": "^logs$"} {
+		m.Must(&state.PutUser{User: state.User{Name: name}})
+		m.Must(&state.SetPermission{Permission: state.Permission{User: name, Vhost: "/"}})
+		m.Must(&state.SetTopicPermission{Permission: state.TopicPermission{User: name, Vhost: "/", Exchange: "amq.topic", Write: pattern}})
+	}
+	expect()
+	m.Must(&state.PutUser{User: state.User{Name: "ann", Tags: []string{"policymaker", "protected"}}})
+	m.Must(&state.SetTopicPermission{Permission: state.TopicPermission{User: "ann.lee", Vhost: "/", Exchange: "amq.topic", Read: "^{username}$"}})
+	expect("user 'ann', who has the tag protected", "limits of vhost '/'", "{username} matches only the text 'ann.lee'")
 }

@@ -143,11 +143,19 @@ func (p *parser) finishLDAP(used, authorises bool) {
 			p.fail(fmt.Errorf("auth_ldap.%s.user_dn and .password must be set together", []string{"dn_lookup_bind", "other_bind"}[i]))
 		}
 	}
+	if l.allQueries().has(QueryInNestedGroup) && l.GroupBase == "" && l.LookupBase == "" {
+		p.fail(errors.New("auth_ldap: in_group_nested needs auth_ldap.group_lookup_base"))
+	}
+}
+
+// allQueries returns a query without a kind whose parts are all queries of the directory.
+func (l LDAP) allQueries() LDAPQuery {
 	all := LDAPQuery{Parts: []LDAPQuery{l.VHostQuery, l.ResourceQuery, l.TopicQuery}}
 	for _, t := range l.TagQueries {
 		all.Parts = append(all.Parts, t.Query)
 	}
-	if all.has(QueryInNestedGroup) && l.GroupBase == "" && l.LookupBase == "" {
-		p.fail(errors.New("auth_ldap: in_group_nested needs auth_ldap.group_lookup_base"))
-	}
+	return all
 }
+
+// HasVariableInPattern reports whether a query fills a variable into a regular expression.
+func (l LDAP) HasVariableInPattern() bool { return l.allQueries().hasVariableInPattern() }

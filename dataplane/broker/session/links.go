@@ -36,7 +36,8 @@ func (c *topology) notInternal(exchange string) error {
 }
 
 // FindQueue implements door.LinkBackend. It describes a queue from the metadata, and with count asks the master for the numbers of
-// messages and consumers, for which the user needs a permission on the queue. The name of a waiting consumer of direct replies is described as a volatile queue.
+// messages and consumers, for which the user needs a permission on the queue. The name of a waiting consumer of direct replies is
+// described as a volatile queue.
 func (c *topology) FindQueue(ctx context.Context, name string, count bool) (d door.QueueDetails, err error) {
 	if err := c.access.enter(); err != nil {
 		return d, err

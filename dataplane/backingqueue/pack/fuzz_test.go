@@ -65,7 +65,7 @@ func loadAndCopy(t *testing.T, s *Set, m record.Manifest, inputSize int) {
 				t.Fatalf("a pack of %d bytes lists %+v", p.Size, l)
 			}
 		}
-		s.Free(p.ID, 0)
+		s.Free(p.ID, 0, AtOnce)
 		w, damaged := s.Create(func(int64) {}), 0
 		if err := s.Copy(w, []Source{{p.Pack, listOf(found[p.ID]...)}}, func(uint32, record.Location) { damaged++ }); err != nil {
 			t.Fatal(err)

@@ -3,6 +3,7 @@ package pack
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"warren/dataplane/backingqueue/record"
 )
@@ -29,18 +30,18 @@ func scattered(locations *record.Locations, size int64) bool {
 	return seeks > size/seekCost
 }
 
-// Garbage is how many bytes writing the pack again would give back.
-func (p Info) Garbage() int64 { return p.Size - record.MaxHeader - p.Live }
-
 // Policy is what Plan has to know of the store.
 type Policy struct {
 	// Most is how many bytes one step may copy, unless a single pack has more.
 	Most int64
 	// Slack is how many bytes the packs may take beyond twice what is alive.
 	Slack int64
-	// Tight: the disk has little room, so every pack goes that is half dead. Blocked: publishers wait, so every pack goes that has
-	// anything dead.
-	Tight, Blocked bool
+	// Tight says that the disk has little room, so that every pack is copied that is half dead.
+	Tight bool
+	// Blocked says that publishers wait for a disk alarm which copying can end, so that every pack is copied that has a Gain.
+	Blocked bool
+	// Now is the time at which the packs' Gain is judged.
+	Now time.Time
 	// SortBelow is the ID below which scattered packs are sorted.
 	SortBelow uint32
 }
@@ -67,7 +68,7 @@ func Plan(packs []Info, policy Policy) []Info {
 	var s step
 	slices.SortStableFunc(rest, func(a, b Info) int { return cmp.Compare(a.Live*b.Size, b.Live*a.Size) })
 	rest = s.take(rest, func(p Info) bool {
-		unblocks := policy.Blocked && p.Garbage() > 0
+		unblocks := policy.Blocked && p.Gain(policy.Now) > 0
 		sparse := p.Garbage() > p.Live
 		needed := policy.Tight || s.freed < excess
 		fits := s.copied == 0 || s.copied+p.Live <= policy.Most

@@ -9,6 +9,7 @@ import (
 	"path"
 	"slices"
 	"sync"
+	"time"
 
 	"warren/dataplane/backingqueue/record"
 	"warren/dataplane/memory"
@@ -50,6 +51,10 @@ type Info struct {
 	IndexSize int64 // of both copies
 	Scattered bool  // reading one queue's messages takes many seeks
 	Damaged   bool
+
+	Removed    int64     // bytes of the messages that have been removed since the pack was made
+	Consumed   int64     // the part of Removed that Gradual removals have freed since the store was opened
+	ConsumedAt time.Time // the time of the last Gradual removal
 }
 
 type file struct {
@@ -141,13 +146,23 @@ func (s *Set) Files() []Info {
 func (s *Set) Hold(id uint32, bytes int64) { s.update(id, func(p *Info) { p.Live += bytes }) }
 
 // Free is the opposite of Hold. It reports whether Plan is worth asking again: the pack is dead, or has lost another eighth.
-func (s *Set) Free(id uint32, bytes int64) (replan bool) {
+func (s *Set) Free(id uint32, bytes int64, how Removal) (replan bool) {
 	s.update(id, func(p *Info) {
 		before := p.Live
 		p.Live -= bytes
+		p.Removed += bytes
+		if how == Gradual {
+			p.Consumed += bytes
+			p.ConsumedAt = time.Now()
+		}
 		replan = p.Live == 0 || 8*before/p.Size != 8*p.Live/p.Size
 	})
 	return replan
+}
+
+// CountGarbageAsRemoved treats all dead bytes of a pack as messages that were removed at once, so that they justify a copy.
+func (s *Set) CountGarbageAsRemoved(id uint32) {
+	s.update(id, func(p *Info) { p.Removed = max(p.Removed, p.Garbage()) })
 }
 
 // MarkDamaged has Plan choose the pack, so that its damage is not met again.

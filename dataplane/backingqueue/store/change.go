@@ -175,9 +175,11 @@ func (h *handle) Remove(rs []backingqueue.Range) (backingqueue.LSN, error) {
 		if err := q.st.j.Err(); err != nil {
 			return err
 		}
+		first, last := q.idx.bounds()
+		how := removalKind(rs, first, last)
 		onDisk := false
 		for _, r := range rs {
-			onDisk = q.release(r.First, r.Last) || onDisk
+			onDisk = q.releaseAs(how, r.First, r.Last) || onDisk
 			onDisk = q.found(r.First, r.Last) || onDisk
 		}
 		if !onDisk {

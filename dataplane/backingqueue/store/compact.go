@@ -82,9 +82,10 @@ func (s *Store) measureIfTight() error {
 
 // policy returns the settings for pack.Plan that follow from the store's options and the state of the disk.
 func (s *Store) policy() pack.Policy {
+	now := time.Now()
 	p := pack.Policy{
 		Most: s.o.JournalFileSize, Slack: int64(s.o.JournalFiles-s.keptFiles()) * s.o.JournalFileSize,
-		Tight: s.space.tight.Load(), Blocked: s.reclaims(),
+		Tight: s.space.tight.Load(), Blocked: s.reclaims(now), Now: now,
 	}
 	if p.Blocked {
 		p.Most = min(p.Most, s.space.floor/2)
@@ -129,8 +130,7 @@ func (s *Store) plan(packs []pack.Info, policy pack.Policy) ([]pack.Info, error)
 		garbage += p.Garbage()
 	}
 	gainsMuch := 3*garbage > size
-	gains := gainsMuch || (policy.Blocked && s.worthALoan())
-	if err := s.promisePack(size, gains); err != nil {
+	if err := s.promisePack(size, gainsMuch || policy.Blocked); err != nil {
 		return nil, err
 	}
 	return sources, nil

@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"time"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/backingqueue/record"
@@ -225,7 +226,7 @@ func (s *Store) wasteful() bool {
 		enough = s.space.floor
 	}
 	restated := s.restatedSize()
-	if s.reclaims() {
+	if s.reclaims(time.Now()) {
 		enough = leastFromJournal
 	}
 	return s.j.Wasteful(restated, enough)

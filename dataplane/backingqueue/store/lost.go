@@ -8,6 +8,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2/roaring64"
 
 	"warren/dataplane/backingqueue"
+	"warren/dataplane/backingqueue/pack"
 	"warren/dataplane/backingqueue/record"
 )
 
@@ -183,7 +184,7 @@ func (q *queue) again(seq uint64, it item) error {
 	to.body = it.body
 	q.noteJournaled(to.file, seq)
 	q.move(seq, to)
-	q.free(it.slot)
+	q.free(it.slot, pack.AtOnce)
 	q.freeRest()
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/backingqueue/journal"
+	"warren/dataplane/backingqueue/pack"
 	"warren/dataplane/backingqueue/record"
 	"warren/dataplane/backingqueue/segment"
 	"warren/dataplane/large"
@@ -342,7 +343,7 @@ func (g *moving) settleSome(items []moved) {
 		if ok && now.file == it.from.file && now.off == it.from.off {
 			q.move(it.seq, it.to)
 			q.segs.Hold(it.to.file, 1)
-			q.free(now.slot)
+			q.free(now.slot, pack.AtOnce)
 		}
 	}
 	q.freeRest()

@@ -245,9 +245,11 @@ type Usage struct {
 	Pending int64  // memory of what waits for the journal
 	Free    uint64 // on the disk, less Pending
 	Total   uint64 // of the file system that holds the directory
-	Least   uint64 // publishers must be blocked while less than this is free: soon messages are refused, one waits for room, or a quota is near
-	// Reclaimable is how many bytes of removed messages have yet to come back. It is 0 unless the janitor is freeing them to end
-	// a disk alarm (reclaim.go).
+	// Least is the free space below which publishers must be blocked: messages will soon be refused, a message waits for room, a quota is
+	// near, or an alarm has not ended yet (alarm.go).
+	Least uint64
+	// Reclaimable is how many bytes of removed messages the janitor can give back by copying files (reclaim.go). It is 0 without a disk
+	// alarm.
 	Reclaimable uint64
 }
 
@@ -263,11 +265,13 @@ func (s *Store) Usage() (Usage, error) {
 		s.kick(s.pageC)
 	}
 	sp, err2 := s.fs.Space(s.o.Dir)
-	u.Free, u.Total, u.Least = uint64(s.space.free.Load()), sp.Total, uint64(s.space.floor+max(s.space.floor, s.space.wanted.Load()))
-	if s.reclaims() {
+	free, toEnd := s.judgeAlarm()
+	forMessages := s.space.floor + max(s.space.floor, s.space.wanted.Load())
+	u.Free, u.Total, u.Least = uint64(free), sp.Total, uint64(max(forMessages, toEnd))
+	if toEnd > 0 && s.packing.Load() {
 		u.Reclaimable = uint64(s.reclaimable())
 	}
-	if u.Free >= u.Least {
+	if free >= forMessages {
 		s.space.wanted.Store(0) // it may come again
 	}
 	if hidden := uint64(s.space.quota.hidden.Load()); hidden > 0 { // Free is what the file system reports, so the limit moves instead

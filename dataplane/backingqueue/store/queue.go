@@ -61,6 +61,7 @@ type freed struct {
 	file  uint32
 	n     int
 	bytes int64
+	how   pack.Removal
 }
 
 // handle is an open queue. It dies with Close and Delete; the queue may be opened again.
@@ -223,6 +224,11 @@ func (q *queue) move(seq uint64, to slot) {
 // release drops the messages from first to last from the index, and frees their memory and their records. It logs nothing, and reports
 // whether any of them would survive a restart, so that the removal has to be logged.
 func (q *queue) release(first, last uint64) (onDisk bool) {
+	return q.releaseAs(pack.AtOnce, first, last)
+}
+
+// releaseAs is release for a removal of the given kind.
+func (q *queue) releaseAs(how pack.Removal, first, last uint64) (onDisk bool) {
 	var ram, cached int64
 	q.idx.remove(first, last, func(_ uint64, it item) {
 		n := int64(it.body)
@@ -241,7 +247,7 @@ func (q *queue) release(first, last uint64) (onDisk bool) {
 		if it.cached() {
 			cached += cost(it.ram)
 		}
-		q.free(it.slot)
+		q.free(it.slot, how)
 	})
 	q.st.ram.Add(-ram)
 	q.st.cached.Add(-cached)
@@ -251,13 +257,13 @@ func (q *queue) release(first, last uint64) (onDisk bool) {
 }
 
 // free notes that the record in a slot is dead. The caller must call freeRest after the last record.
-func (q *queue) free(s slot) {
+func (q *queue) free(s slot, how pack.Removal) {
 	if s.file == 0 {
 		return
 	}
 	if s.file != q.freed.file {
 		q.freeRest()
-		q.freed.file = s.file
+		q.freed.file, q.freed.how = s.file, how
 	}
 	q.freed.n++
 	q.freed.bytes += int64(s.size)
@@ -266,17 +272,18 @@ func (q *queue) free(s slot) {
 // freeRest reports the records that free has gathered to the owner of their file.
 func (q *queue) freeRest() {
 	if q.freed.n > 0 {
-		q.letGo(q.freed.file, q.freed.n, q.freed.bytes)
+		q.letGo(q.freed)
 	}
 	q.freed = freed{}
 }
 
-// letGo tells the pack, segment, spill file or journal file with that ID that n of its records, with so many bytes, are dead. It wakes the
-// janitor if a pack or a file of the queue has become worth tidying.
-func (q *queue) letGo(file uint32, n int, bytes int64) {
+// letGo tells a pack, segment, spill file or journal file that some of its records are dead. It wakes the janitor if a pack or a file of
+// the queue has become worth tidying.
+func (q *queue) letGo(f freed) {
+	file, n, bytes := f.file, f.n, f.bytes
 	switch {
 	case pack.Is(file):
-		if q.st.packs.Free(file, bytes) {
+		if q.st.packs.Free(file, bytes, f.how) {
 			q.st.kick(q.st.tendC)
 		}
 	case file&segment.Bit != 0:

@@ -1,21 +1,25 @@
 package store
 
-// While a disk alarm lasts, the space of removed messages has to come back whatever share of their files they have. So the janitor
-// then copies every pack that has anything dead, the emptiest first, until the alarm ends.
+import (
+	"time"
 
-const (
-	// leastReclaimed is how many bytes must be dead in all files together for that, unless fewer would end the alarm. Without such a
-	// limit, a pack would be copied again after each acknowledgement.
-	leastReclaimed = 1 << 20
-	// leastFromJournal is how many bytes must be dead in the journal for its current file to be retired early.
-	leastFromJournal = 64 << 10
+	"warren/dataplane/backingqueue"
+	"warren/dataplane/backingqueue/pack"
 )
 
-// reclaimable is how many bytes the janitor can give back by copying or deleting packs and journal files. It does not wait for the disk.
+// During a disk alarm, the janitor also copies packs that are mostly alive, because the purge of one queue may leave only a small part of
+// each pack dead. Such a copy writes much more than it frees. So the janitor makes it only if the copies together can end the alarm,
+// and pack.Info.Gain decides which dead bytes count for that.
+
+// leastFromJournal is how many bytes must be dead in the journal for its current file to be retired early.
+const leastFromJournal = 64 << 10
+
+// reclaimable returns how many bytes of removed messages the janitor could give back by copying or deleting packs and journal files,
+// including the packs that consumers still work on. It does not wait for the disk.
 func (s *Store) reclaimable() int64 {
 	dead := s.deadInJournal()
 	for _, p := range s.packs.Files() {
-		dead += max(0, p.Garbage())
+		dead += p.Reclaimable()
 	}
 	return dead
 }
@@ -33,15 +37,30 @@ func (s *Store) deadInJournal() (dead int64) {
 	return dead - restated
 }
 
-// reclaims reports whether the janitor copies even files with few dead bytes. It does so during a disk alarm, if enough is dead in all
-// files together.
-func (s *Store) reclaims() bool {
+// reclaims reports whether there is a disk alarm that the janitor can end now by copying files that are mostly alive.
+func (s *Store) reclaims(now time.Time) bool {
 	missing := s.space.missing.Load()
-	return missing > 0 && s.packing.Load() && s.reclaimable() >= min(missing, leastReclaimed)
+	if missing == 0 || !s.packing.Load() {
+		return false
+	}
+	gain := s.deadInJournal()
+	for _, p := range s.packs.Files() {
+		gain += p.Gain(now)
+	}
+	return gain >= missing
 }
 
-// worthALoan says whether a copy that gains little may use the floor and what the janitor can borrow. Another program that fills the
-// disk could take those meanwhile. That risk is run only for the end of the alarm.
-func (s *Store) worthALoan() bool {
-	return s.space.aboveFloor() || s.reclaimable() >= s.space.missing.Load()
+// removalKind tells a purge from the work of consumers, for a queue that holds messages from the position first to the position last. The
+// store is not told why messages are removed, so a removal counts as a purge if it covers more than half of those positions.
+func removalKind(removed []backingqueue.Range, first, last uint64) pack.Removal {
+	var covered uint64
+	for _, r := range removed {
+		if from, to := max(r.First, first), min(r.Last, last); from <= to {
+			covered += to - from + 1
+		}
+	}
+	if covered > (last-first+1)/2 {
+		return pack.AtOnce
+	}
+	return pack.Gradual
 }

@@ -88,10 +88,12 @@ func TestPurgeOfOneAmongManyBacklogsEndsTheAlarm(t *testing.T) {
 		}
 		before := r.s.packs.Next()
 		r.s.work.Unlock()
-		if !r.alarmEnds(time.Second) {
+		if r.tended() < uint64(r.s.space.low.Load()) {
+			t.Fatalf("the free space stays below the limit; %s", r.log)
+		}
+		if !r.alarmEnds(alarmSettleTime) { // the purge is too small for the margin
 			t.Fatalf("the alarm lasts; %s", r.log)
 		}
-		r.tended()
 		if copied := r.s.packs.Next() - before; copied > 6 { // each gives about 25 kB back
 			t.Errorf("%d packs were written", copied)
 		}

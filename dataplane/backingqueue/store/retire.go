@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"warren/dataplane/backingqueue/journal"
+	"warren/dataplane/backingqueue/pack"
 	"warren/dataplane/backingqueue/record"
 )
 
@@ -102,6 +103,10 @@ func (s *Store) retire(f journal.FileInfo) error {
 			s.packs.MarkDamaged(id)
 		}
 		s.relocate(id, alive, func(_ *queue, file uint32) bool { return file == f.ID })
+		// A purge that is meant to end a disk alarm may have removed messages from this file.
+		if s.space.missing.Load() > 0 && f.Size-f.Wanted >= leastFromJournal {
+			s.packs.CountGarbageAsRemoved(id)
+		}
 		return nil
 	})
 	if errors.Is(err, fs.ErrNotExist) && s.j.Missing(f.ID) { // the next attempt finds nothing alive
@@ -213,12 +218,12 @@ func (s *Store) eachLocked(locations *record.Locations, visit func(q *queue, l r
 
 // relocate tells the queues that their messages are in a new pack, but for those that have left their old files meanwhile. The old
 // files take no more records, so a message that a queue still has in one of them is the message that was listed.
-func (s *Store) relocate(pack uint32, locations *record.Locations, isOld func(q *queue, file uint32) bool) {
+func (s *Store) relocate(newPack uint32, locations *record.Locations, isOld func(q *queue, file uint32) bool) {
 	s.eachLocked(locations, func(q *queue, l record.Location) {
 		if it, ok := q.idx.get(l.Seq); ok && isOld(q, it.file) {
-			s.packs.Hold(pack, int64(l.Size))
-			q.move(l.Seq, slot{file: pack, off: l.Off, size: l.Size, body: l.Body})
-			q.free(it.slot)
+			s.packs.Hold(newPack, int64(l.Size))
+			q.move(l.Seq, slot{file: newPack, off: l.Off, size: l.Size, body: l.Body})
+			q.free(it.slot, pack.AtOnce)
 		}
 	})
 }

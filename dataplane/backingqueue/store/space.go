@@ -33,6 +33,7 @@ type space struct {
 	quota       quota
 
 	mu          vfs.DiskLock // one measurement at a time
+	alarmState  diskAlarm    // as Usage has last reported it
 	reserved    bool         // the file of reserved space is known to be whole
 	forStart    bool         // so is the one for the next start
 	unreserved  bool         // the file system cannot reserve space, and the log says so
@@ -93,9 +94,8 @@ func (s *Store) measure() error {
 	d.free.Store(max(0, free-max(0, pending)))
 	d.quota.hidden.Store(hidden)
 	d.told.Store(d.free.Load() < d.alarm())
-	needed := max(d.alarm(), d.floor+d.wanted.Load())
-	d.missing.Store(max(0, needed-d.free.Load()))
-	d.tight.Store(free < needed+int64(s.o.JournalFiles+1)*s.o.JournalFileSize)
+	s.noteMissing()
+	d.tight.Store(free < d.needed()+int64(s.o.JournalFiles+1)*s.o.JournalFileSize)
 	return nil
 }
 

@@ -1,0 +1,69 @@
+package store
+
+import "time"
+
+// The free space of a full disk moves around the limit with every write and every deleted file. If the disk alarm followed each of these
+// moves, it would block and unblock all publishers many times a second.
+
+// alarmSettleTime is how long the free space must stay above the limit to end a disk alarm, if the free space does not reach the margin.
+const alarmSettleTime = 3 * time.Second
+
+// diskAlarm is the state of the disk alarm. The zero value says that there is no alarm.
+type diskAlarm struct {
+	on         bool
+	aboveSince time.Time // since when the free space has been above the limit; zero while it is below the limit
+}
+
+// after returns the state after a measurement at the time now. The alarm begins when less than limit is free. It ends when the free space
+// exceeds the limit by margin, or has stayed above the limit for alarmSettleTime.
+func (a diskAlarm) after(free, limit, margin int64, now time.Time) diskAlarm {
+	switch {
+	case free < limit:
+		return diskAlarm{on: true}
+	case !a.on || free-limit >= margin:
+		return diskAlarm{}
+	case a.aboveSince.IsZero():
+		return diskAlarm{on: true, aboveSince: now}
+	case now.Sub(a.aboveSince) >= alarmSettleTime:
+		return diskAlarm{}
+	}
+	return a
+}
+
+// alarmMargin returns how many bytes beyond the limit end a disk alarm at once.
+func (d *space) alarmMargin() int64 { return d.floor / 2 }
+
+// needed returns the free space below which the disk alarm begins. A refused message raises that limit until the message fits.
+func (d *space) needed() int64 { return max(d.alarm(), d.floor+d.wanted.Load()) }
+
+// noteMissing computes how many more bytes must become free to end the disk alarm. Above the limit, an alarm that is still on lacks its
+// margin, so that a purge ends the alarm without the wait for alarmSettleTime. The caller holds space.mu.
+func (s *Store) noteMissing() {
+	d := &s.space
+	free, goal := d.free.Load(), d.needed()
+	if d.alarmState.on && free >= goal {
+		goal += d.alarmMargin()
+	}
+	// The store stops assuming a quota once ample room is free below the quota. From then on, the space that the quota hides counts too.
+	belowQuota := min(goal, s.ampleRoom()) - free
+	onDisk := goal - free - d.quota.hidden.Load()
+	d.missing.Store(max(0, belowQuota, onDisk))
+}
+
+// judgeAlarm updates the disk alarm from the last measurement. It returns the free space, and the free space that is needed to end
+// the alarm, which is 0 if there is no alarm.
+func (s *Store) judgeAlarm() (free, toEnd int64) {
+	d := &s.space
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	free, limit := d.free.Load(), d.needed()
+	d.alarmState = d.alarmState.after(free, limit, d.alarmMargin(), time.Now())
+	s.noteMissing()
+	switch {
+	case !d.alarmState.on:
+		return free, 0
+	case free < limit:
+		return free, limit
+	}
+	return free, limit + d.alarmMargin()
+}

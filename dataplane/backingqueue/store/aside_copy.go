@@ -36,7 +36,7 @@ func (s *Store) copyOff(ctx context.Context, m *asideMover) (to string, err erro
 			return to, err
 		}
 	}
-	return m.moveQueue(h.readable(ctx))
+	return m.moveQueue(ctx, h.readable(ctx))
 }
 
 // smallCopy is the size up to which a copy is made at once even during an alarm. Moving it would mean copying a whole pack.

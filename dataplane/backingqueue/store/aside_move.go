@@ -2,11 +2,11 @@ package store
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"io/fs"
 	"iter"
 	"path"
-	"slices"
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/backingqueue/pack"
@@ -14,14 +14,10 @@ import (
 	"warren/dataplane/vfs"
 )
 
-// Where the disk has no room for a copy of a queue, its messages are moved into their set in steps. A step copies the queue's
-// messages of about one pack, takes them from the queue, copies the pack's other messages to a new one, and deletes it. So it needs
-// the room that the janitor needs to copy that pack, gets it in the same way, and gives all of it back.
+// Where the disk has no room for a copy of a queue, the queue's messages are moved into their set in steps, one in each round
+// (aside_round.go).
 //
 // The set has a step's messages durably before the queue loses them. After a crash they may be in both, and the rest of the queue becomes another set.
-
-// stepSources is how many files a step takes messages from at most. It holds up the janitor's other jobs.
-const stepSources = 4
 
 // errSetDeleted ends the move of a deleted queue.
 var errSetDeleted = errors.New("an operator has deleted the set")
@@ -43,26 +39,37 @@ type asideMover struct {
 	path     string // of the set; empty: there is none yet
 	count    asideCount
 	segments uint32     // the number of the set's last segment
-	step     *asideStep // nil between two steps. Store.work is held during a step
+	step     *asideStep // nil between two rounds
+	progress moveProgress
+}
+
+// moveProgress is the state of one attempt of a mover. While the mover is in a moveGroup, only the goroutine that has the group's turn may
+// use the mover.
+type moveProgress struct {
+	ctx      context.Context
+	next     func() (backingqueue.Entry, error, bool)
+	entry    backingqueue.Entry // the next entry, which is in no step yet
+	hasEntry bool               // false after the last entry, and after an error
+	err      error
+	ended    chan struct{} // closed when the mover leaves its group
 }
 
 // asideStep is a step in the making. Its segments are in the queue's unfinished directory.
 type asideStep struct {
 	segments  *segment.Set
-	sources   []uint32 // the packs and segments that its messages come from
 	positions []backingqueue.Range
 	count     asideCount
 	size      int64 // of the records that are in no set
 }
 
 // moveQueue moves all messages of a queue that is not open, and returns the path of their set.
-func (m *asideMover) moveQueue(entries iter.Seq2[backingqueue.Entry, error]) (string, error) {
+func (m *asideMover) moveQueue(ctx context.Context, entries iter.Seq2[backingqueue.Entry, error]) (string, error) {
 	if m.ofDeleted { // the operator can delete the set even while there is no room for a step
 		if err := m.ensureSet(); err != nil {
 			return m.unlessDeleted(err)
 		}
 	}
-	if err := m.move(entries); err != nil {
+	if err := m.move(ctx, entries); err != nil {
 		return m.unlessDeleted(err)
 	}
 	return m.unlessDeleted(m.s.writeState(m.path, m.q))
@@ -131,160 +138,105 @@ func (m *asideMover) end() {
 }
 
 // move writes the entries to the set in steps. After each step the queue gives up the step's messages, and their old files are deleted.
-func (m *asideMover) move(entries iter.Seq2[backingqueue.Entry, error]) (err error) {
-	defer func() {
-		m.endStep()
-		m.s.noteIfNoRoom(err)
-	}()
-	for e, err := range entries {
-		if err != nil {
-			return err
-		}
-		if m.stepEndsBefore(e.Seq) {
-			if err := m.commitStep(); err != nil {
-				return err
-			}
-		}
-		if err := m.add(&e); err != nil {
-			return err
-		}
+// Only deleted queues share their rounds, because somebody waits for every other move.
+func (m *asideMover) move(ctx context.Context, entries iter.Seq2[backingqueue.Entry, error]) error {
+	next, stop := iter.Pull2(entries)
+	defer stop()
+	m.progress = moveProgress{ctx: ctx, next: next, ended: make(chan struct{})}
+	m.advance()
+	var err error
+	switch {
+	case m.progress.err != nil:
+		err = m.progress.err
+	case !m.progress.hasEntry:
+		err = m.ensureSet()
+	case m.ofDeleted:
+		err = m.s.deletedMoves.run(m)
+	default:
+		err = newMoveGroup().run(m)
 	}
-	if m.step == nil {
-		return m.ensureSet()
-	}
-	return m.commitStep()
+	m.s.noteIfNoRoom(err)
+	return err
 }
 
-// fileOf is the file in which a message outlasts a restart; 0: there is none.
-func (m *asideMover) fileOf(seq uint64) uint32 {
+// advance reads the next entry.
+func (m *asideMover) advance() {
+	var err error
+	m.progress.entry, err, m.progress.hasEntry = m.progress.next()
+	if err != nil {
+		m.fail(err)
+	}
+}
+
+// fail ends the attempt with an error, and discards the current step.
+func (m *asideMover) fail(err error) {
+	m.progress.hasEntry, m.progress.err = false, cmp.Or(m.progress.err, err)
+	m.endStep()
+}
+
+// failIfAbandoned ends the attempt if its context has ended, or if an operator has deleted the set of a deleted queue.
+func (m *asideMover) failIfAbandoned() {
+	if err := m.progress.ctx.Err(); err != nil {
+		m.fail(err)
+	} else if m.ofDeleted && m.setIsGone() {
+		m.fail(errSetDeleted)
+	}
+}
+
+// nextSource returns the file in which the next entry outlasts a restart.
+func (m *asideMover) nextSource() moveSource {
 	m.q.mu.Lock()
 	defer m.q.mu.Unlock()
-	if it, held := m.q.idx.get(seq); held && it.persistent && m.q.durable {
-		return it.file
+	it, held := m.q.idx.get(m.progress.entry.Seq)
+	switch {
+	case !held || !it.persistent || !m.q.durable:
+		return moveSource{}
+	case pack.Is(it.file):
+		return moveSource{file: it.file}
 	}
-	return 0
+	return moveSource{file: it.file, queue: m.q.id}
 }
 
-// stepEndsBefore reports whether the current step should be committed before the message at seq is added. A step ends where the messages go
-// on in another file, once it is large enough or has stepSources files. A small step takes further files, in case the queue's positions
-// alternate between them. Messages without a durable file end a step by its size alone.
-func (m *asideMover) stepEndsBefore(seq uint64) bool {
-	if m.step == nil {
-		return false
+// addNextEntry writes the next entry to the step, and advances. It returns the size of the entry's record, or 0 after an error.
+func (m *asideMover) addNextEntry() int64 {
+	size, err := m.add(&m.progress.entry)
+	if err != nil {
+		m.fail(err)
+		return 0
 	}
-	file := m.fileOf(seq)
-	if file == 0 {
-		return m.step.size >= m.s.o.JournalFileSize
-	}
-	hasEnough := m.step.size >= min(m.s.space.floor, m.s.o.JournalFileSize)/4 || len(m.step.sources) == stepSources
-	return hasEnough && !slices.Contains(m.step.sources, file)
+	m.advance()
+	return size
 }
 
-// beginStep starts a step in an empty directory. It takes Store.work, which endStep releases.
-func (m *asideMover) beginStep() error {
-	if m.ofDeleted && m.setIsGone() {
-		return errSetDeleted
-	}
-	dir := m.s.unfinishedPath(m.q.id)
-	if err := m.s.fs.RemoveAll(dir); err != nil {
-		return err
-	}
-	m.s.work.Lock()
-	m.step = &asideStep{segments: segment.NewAfter(m.s.asideOptions(dir, m.q.id), m.segments)}
-	return nil
-}
-
-// add writes a message to the step, and begins one if need be.
-func (m *asideMover) add(e *backingqueue.Entry) error {
+// add writes a message to the step, and begins a step in an empty directory if there is none.
+func (m *asideMover) add(e *backingqueue.Entry) (int64, error) {
 	s := m.s
 	if m.step == nil {
-		if err := m.beginStep(); err != nil {
-			return err
+		dir := s.unfinishedPath(m.q.id)
+		if err := s.fs.RemoveAll(dir); err != nil {
+			return 0, err
 		}
-	}
-	if err := m.addSourceOf(e.Seq); err != nil {
-		return err
+		m.step = &asideStep{segments: segment.NewAfter(s.asideOptions(dir, m.q.id), m.segments)}
 	}
 	step := m.step
 	_, _, size, err := step.segments.Append(entryHead(m.q.id, e), e.Message.Body, e.Seq)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	s.wrote(int64(size))
 	step.size += int64(size)
 	step.count.messages++
 	step.count.bytes += int64(len(e.Message.Body))
 	step.positions = backingqueue.JoinRanges(step.positions, backingqueue.Range{First: e.Seq, Last: e.Seq})
-	return nil
+	return int64(size), nil
 }
 
-// addSourceOf adds the file of the message at seq to the step's sources, unless it is one already, and reserves disk space for copying all
-// that is alive in that file. A journal file is turned into a pack first.
-func (m *asideMover) addSourceOf(seq uint64) error {
-	s, file := m.s, m.fileOf(seq)
-	if file != 0 && file&segmentBits == 0 {
-		if err := s.failUnlessNoRoom(s.retireThrough(file)); err != nil {
-			return err
-		}
-		file = m.fileOf(seq)
-	}
-	if file == 0 || slices.Contains(m.step.sources, file) {
-		return nil
-	}
-	m.step.sources = append(m.step.sources, file)
-	if p, ok := s.packs.Info(file); ok {
-		return s.promisePack(copySize(p), true)
-	}
-	for _, g := range m.q.segs.Files() { // the conversion has not reached it yet
-		if g.ID == file {
-			return s.promisePack(g.Size, true)
-		}
-	}
-	return nil
-}
-
-// retireThrough retires a journal file, and those before it; work is held.
-func (s *Store) retireThrough(file uint32) error {
-	if complete := s.j.Complete(); len(complete) == 0 || complete[len(complete)-1].ID < file {
-		if err := s.j.Turn(); err != nil {
-			return err
-		}
-	}
-	for _, f := range s.j.Complete() {
-		if f.ID > file {
-			break
-		}
-		if err := s.retire(f); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// failUnlessNoRoom ends the store after an error of the janitor's work, as the janitor would. It returns the error.
-func (s *Store) failUnlessNoRoom(err error) error {
-	if err != nil && !noRoom(err) && !s.stopping.Load() {
-		s.j.Fail(err)
-	}
-	return err
-}
-
-// commitStep gives the step's messages to the set, takes them from the queue, and gives their old room back.
+// commitStep gives the step's messages to the set, and takes them from the queue.
 func (m *asideMover) commitStep() error {
-	defer m.endStep()
 	if err := m.addStepToSet(); err != nil {
 		return err
 	}
-	if err := m.q.giveUp(m.step.positions); err != nil {
-		return err
-	}
-	if err := m.s.j.Flush(); err != nil {
-		return err
-	}
-	if err := m.s.failUnlessNoRoom(m.deleteSources()); !noRoom(err) { // what finds no room is left to the janitor
-		return err
-	}
-	return nil
+	return m.q.giveUp(m.step.positions)
 }
 
 // addStepToSet makes the step's segments durable, renames them into the set's directory, and updates the counts in the set's NOTE.
@@ -328,38 +280,7 @@ func (q *queue) giveUp(positions []backingqueue.Range) error {
 	return q.putState()
 }
 
-// deleteSources deletes the files that the step has taken its messages from. While the disk has room, only the dead ones go.
-func (m *asideMover) deleteSources() error {
-	s := m.s
-	if _, err := s.dropDead(); err != nil {
-		return err
-	}
-	var packs []pack.Info
-	for _, file := range m.step.sources {
-		if p, ok := s.packs.Info(file); ok {
-			packs = append(packs, p)
-		}
-	}
-	slices.SortFunc(packs, func(a, b pack.Info) int { return cmp.Compare(a.Live, b.Live) })
-	for _, p := range packs {
-		if !s.space.tight.Load() && !m.refused {
-			break
-		}
-		if err := s.promisePack(copySize(p), true); err != nil {
-			return err
-		}
-		if err := s.copyPacks([]pack.Info{p}); err != nil {
-			return err
-		}
-		if _, err := s.dropDead(); err != nil {
-			return err
-		}
-	}
-	_, err := s.convert() // it deletes dead segments first
-	return err
-}
-
-// endStep removes what the set has not got, and lets the janitor go on.
+// endStep ends the current step, if there is one, and removes what the set has not got.
 func (m *asideMover) endStep() {
 	s, step := m.s, m.step
 	if step == nil {
@@ -368,8 +289,6 @@ func (m *asideMover) endStep() {
 	_ = step.segments.Close()                    // what counts was synced
 	_ = s.fs.RemoveAll(s.unfinishedPath(m.q.id)) // or the next step or start does
 	s.space.quota.unlisted.Add(-step.size)
-	s.endMove()
-	s.returnReserve()
+	s.space.moved.Add(-step.size)
 	m.step = nil
-	s.work.Unlock()
 }

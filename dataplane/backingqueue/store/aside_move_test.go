@@ -115,6 +115,37 @@ func TestDeletedQueueWaitsForRoomInItsSet(t *testing.T) {
 	}
 }
 
+// Ten backlogs share every pack of a nearly full disk. Nine of the queues are deleted.
+func TestDeletedQueuesShareTheCopiesOfTheirPacks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newFullDisk(t, 10, 2000, 0)
+		d.s.SetLow(d.free() - 100_000)
+		live, _, _ := d.s.Size()
+		deleted := d.queues[1:]
+		done := make(chan error, len(deleted))
+		d.s.work.Lock() // the moves wait for the lock, so that they are under way together
+		for i, q := range deleted {
+			d.must(q.Close())
+			go func() {
+				_, err := d.s.SetDeletedAside(t.Context(), backingqueue.ID(i+2), Label{})
+				done <- err
+			}()
+		}
+		synctest.Wait()
+		d.s.work.Unlock()
+		for range deleted {
+			d.must(<-done)
+		}
+		if copied := d.copied.Load(); copied > live/2 {
+			t.Errorf("%d bytes were copied to new packs, and all queues together had %d", copied, live)
+		}
+		if got, want := d.quarantined(), slices.Repeat(run(1, d.last), len(deleted)); !slices.Equal(got, want) {
+			t.Errorf("the sets have %d messages, want %d", len(got), len(want))
+		}
+		d.check(d.queues[0], 1, d.last)
+	})
+}
+
 // beforeSyncs is a disk that calls a function before the syncs of the directories that a move changes.
 type beforeSyncs struct {
 	vfs.FS

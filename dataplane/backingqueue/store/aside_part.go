@@ -1,6 +1,7 @@
 package store
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"iter"
@@ -40,7 +41,7 @@ func (s *Store) setPartAside(id backingqueue.ID, l Label, entries iter.Seq2[back
 	if copied || err != nil {
 		return to, err
 	}
-	if err := m.move(entries); err != nil {
+	if err := m.move(context.Background(), entries); err != nil {
 		return "", err
 	}
 	return m.path, nil

@@ -114,9 +114,10 @@ type Store struct {
 	end       chan struct{}  // closed when stopping is set
 	helpers   sync.WaitGroup // janitor, pager and scrubber
 
-	growingSets sync.Map // by name, the asideCount that a set will have when all messages of its deleted queue are in it
-	asideMu     sync.Mutex
-	asideUsed   map[string]bool // sets that are being read (salvage.go) or filled (aside_move.go)
+	deletedMoves *moveGroup // the deleted queues that are being moved into quarantine
+	growingSets  sync.Map   // by name, the asideCount that a set will have when all messages of its deleted queue are in it
+	asideMu      sync.Mutex
+	asideUsed    map[string]bool // sets that are being read (salvage.go) or filled (aside_move.go)
 }
 
 // Open opens the store in o.Dir and recovers every queue in it. vfs.ErrLocked if another process has it open, ErrFormat if
@@ -147,7 +148,7 @@ func Open(o Options) (*Store, error) {
 	s := &Store{opened: time.Now(),
 		o: o, log: o.Log, queues: map[backingqueue.ID]*queue{},
 		tendC: make(chan struct{}, 1), pageC: make(chan struct{}, 1), end: make(chan struct{}),
-		ahead: readAhead{pool: o.Pools.ReadAhead},
+		ahead: readAhead{pool: o.Pools.ReadAhead}, deletedMoves: newMoveGroup(),
 	}
 	s.fs = vfs.NewDescriptors(o.FS, cachedFiles, func(err error) {
 		s.log.Warn("the message store waits for a file descriptor; raise the limit of open files", "error", err)

@@ -11,8 +11,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
-	"go.etcd.io/bbolt"
 )
 
 // Disk keeps a node's part of the group: its log, its votes and its snapshots. Everything is durable when a method returns.
@@ -47,8 +45,7 @@ func OpenFiles(dir string, log hclog.Logger) (Disk, error) {
 	}
 	_, err := os.Stat(path)
 	created := errors.Is(err, fs.ErrNotExist)
-	bolt, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &bbolt.Options{Timeout: time.Second,
-		NoFreelistSync: true, FreelistType: bbolt.FreelistMapType}})
+	bolt, err := openBolt(path)
 	if err != nil {
 		return nil, fmt.Errorf("open metadata log %s: %w", path, err)
 	}

@@ -10,13 +10,12 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
 // logFiles is the Raft log of a real node. A commit of bbolt syncs twice and writes several pages, so the newest entries go to the file
 // "recent" with one write, and from there to bbolt in bulk.
 type logFiles struct {
-	*raftboltdb.BoltStore
+	*prefetchingBolt
 	path string // of recent
 	// enabled is true once Upgrade has allowed the file "recent".
 	enabled atomic.Bool
@@ -35,12 +34,12 @@ var keyRecent = []byte("Recent")
 
 // openLog combines bbolt with the entries in the file "recent" at path. If bolt was only just created, that file belongs to another log and is
 // removed; otherwise openLog writes nothing. A file that should be there and is missing or cut short is a *DamageError.
-func openLog(bolt *raftboltdb.BoltStore, path string, created bool) (*logFiles, error) {
+func openLog(bolt *prefetchingBolt, path string, created bool) (*logFiles, error) {
 	file, err := os.Stat(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	l := &logFiles{BoltStore: bolt, path: path, onDisk: err == nil}
+	l := &logFiles{prefetchingBolt: bolt, path: path, onDisk: err == nil}
 	l.pending.Store(new([]*raft.Log))
 	if created {
 		return l, l.retire()
@@ -65,14 +64,14 @@ func (l *logFiles) LastIndex() (uint64, error) {
 	if pending := *l.pending.Load(); len(pending) > 0 {
 		return pending[len(pending)-1].Index, nil
 	}
-	return l.BoltStore.LastIndex()
+	return l.prefetchingBolt.LastIndex()
 }
 
 // GetLog implements raft.LogStore.
 func (l *logFiles) GetLog(index uint64, to *raft.Log) error {
 	pending := *l.pending.Load()
 	if len(pending) == 0 || index < pending[0].Index || index > pending[len(pending)-1].Index {
-		return l.BoltStore.GetLog(index, to)
+		return l.prefetchingBolt.GetLog(index, to)
 	}
 	*to = *pending[index-pending[0].Index]
 	to.Data, to.Extensions = bytes.Clone(to.Data), bytes.Clone(to.Extensions) // bbolt decodes the next entry into the same memory
@@ -130,7 +129,7 @@ func (l *logFiles) begin(entries []*raft.Log) error {
 // bbolt has.
 func (l *logFiles) move(more []*raft.Log) error {
 	if all := slices.Concat(*l.pending.Load(), more); len(all) > 0 {
-		if err := l.BoltStore.StoreLogs(all); err != nil {
+		if err := l.prefetchingBolt.StoreLogs(all); err != nil {
 			return err
 		}
 	}
@@ -164,14 +163,14 @@ func (l *logFiles) closeRecent() {
 func (l *logFiles) DeleteRange(from, to uint64) error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
-	last, err := l.BoltStore.LastIndex()
+	last, err := l.prefetchingBolt.LastIndex()
 	if err == nil && to >= last {
 		err = l.retire()
 	}
 	if err != nil {
 		return err
 	}
-	return l.BoltStore.DeleteRange(from, to)
+	return l.prefetchingBolt.DeleteRange(from, to)
 }
 
 // Close implements io.Closer. After an orderly stop, bbolt has the whole log.
@@ -180,5 +179,5 @@ func (l *logFiles) Close() error {
 	defer l.writing.Unlock()
 	_ = l.retire() // if the disk refuses, the next start reads the file as it does after a crash
 	l.closeRecent()
-	return l.BoltStore.Close()
+	return l.prefetchingBolt.Close()
 }

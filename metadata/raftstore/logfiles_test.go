@@ -26,7 +26,7 @@ func upgradedFiles(t *testing.T, dir string) files {
 // crash leaves the files as they are.
 func (l *logFiles) crash() error {
 	l.closeRecent()
-	return l.BoltStore.Close()
+	return l.prefetchingBolt.Close()
 }
 
 func TestLogSurvivesCrashesBetweenAppendsAndDeletions(t *testing.T) {

@@ -21,6 +21,38 @@ const (
 	bucketHeader = 16 // root page (8), sequence (8); if the root is 0, the bucket's only page follows
 )
 
+// metaPage is what one of the file's first two pages says. bbolt uses the one with the higher transaction.
+type metaPage struct {
+	pageSize    uint64
+	root        uint64 // the page that lists the buckets
+	transaction uint64
+}
+
+// readMeta reads the meta page at a byte offset. It does not compare the page's checksum, and only refuses an impossible page size.
+func readMeta(file io.ReaderAt, offset uint64) (metaPage, error) {
+	const pageSizeAt, rootAt, transactionAt = pageHeader + 8, pageHeader + 16, pageHeader + 48
+	const smallestPage, largestPage = 1 << 10, 1 << 20
+	b := make([]byte, transactionAt+8)
+	if _, err := file.ReadAt(b, int64(offset)); err != nil {
+		return metaPage{}, err
+	}
+	m := metaPage{
+		pageSize:    uint64(binary.NativeEndian.Uint32(b[pageSizeAt:])),
+		root:        binary.NativeEndian.Uint64(b[rootAt:]),
+		transaction: binary.NativeEndian.Uint64(b[transactionAt:]),
+	}
+	if m.pageSize < smallestPage || m.pageSize > largestPage {
+		return metaPage{}, errDamaged
+	}
+	return m, nil
+}
+
+// pageKind returns the flags of a page, such as branchPage or leafPage.
+func pageKind(page []byte) uint16 { return binary.NativeEndian.Uint16(page[8:]) }
+
+// overflowPages returns how many further pages belong to a page.
+func overflowPages(page []byte) uint64 { return uint64(binary.NativeEndian.Uint32(page[12:])) }
+
 // pageTree checks the pages of a bbolt file. seen detects a page that is reached twice, as in a cycle.
 type pageTree struct {
 	file     io.ReaderAt
@@ -41,7 +73,7 @@ func (t *pageTree) read(id uint64) ([]byte, error) {
 			return nil, fmt.Errorf("%w: page %d: %w", errDamaged, at, err)
 		}
 		content = append(content, page...)
-		last = id + uint64(binary.NativeEndian.Uint32(content[12:]))
+		last = id + overflowPages(content)
 	}
 	return content, nil
 }
@@ -94,7 +126,7 @@ func readElements(page []byte) (all []element, ok bool) {
 	if len(page) < pageHeader {
 		return nil, false
 	}
-	kind, count := binary.NativeEndian.Uint16(page[8:]), uint64(binary.NativeEndian.Uint16(page[10:]))
+	kind, count := pageKind(page), uint64(binary.NativeEndian.Uint16(page[10:]))
 	next := pageHeader + count*elementSize
 	validKind := kind == leafPage || (kind == branchPage && count > 0)
 	if !validKind || next > uint64(len(page)) {

@@ -184,7 +184,7 @@ func Open(cfg Config) (*Store, error) {
 // unless Config.Join is set.
 func (s *Store) start(hlog hclog.Logger) error {
 	var err error
-	if s.logs, err = raft.NewLogCache(512, &cachedEnds{LogStore: s.disk}); err != nil {
+	if s.logs, err = raft.NewLogCache(512, s.disk); err != nil {
 		return fmt.Errorf("open metadata log: %w", err)
 	}
 	rc := raft.DefaultConfig()

@@ -168,12 +168,20 @@ func TestBackupFromDataTellsOfMessagesThatWereSetAside(t *testing.T) {
 	p, c := &backupPage{t: t, root: t.TempDir()}, cluster.Start(t, 3)
 	harness.DeclareQueue(t, c, 1, "orders")
 	publishOrders(t, c, 1, 0, 20)
-	c.Ctl(1, "set_policy", "ha", "^", `{"ha-mode":"all"}`)
-	cluster.Eventually(t, harness.Hang, "the queue has mirrors", func() bool {
-		return strings.Count(c.Tool("rabbitmqctl", 1, "-q", "list_queues", "mirror_pids").Stdout, "@") == 2
-	})
+	// The queue continues on an empty disk and fills up, so the messages of the old disk have to wait when that disk returns.
+	c.StopNode(1)
+	oldDisk := c.DataDir(1) + ".old"
+	if err := os.Rename(c.DataDir(1), oldDisk); err != nil {
+		t.Fatal(err)
+	}
+	c.StartNode(1)
+	c.Ctl(1, "set_policy", "full", "^", `{"ha-mode":"all","ha-sync-mode":"automatic","max-length":30}`)
+	awaitCopies(t, c, "orders", "three copies", harness.InSync(2))
 	publishOrders(t, c, 1, 20, 50)
-	c.Kill(1)
+	c.StopNode(1)
+	if err := harness.FirstOf(os.RemoveAll(c.DataDir(1)), os.Rename(oldDisk, c.DataDir(1))); err != nil {
+		t.Fatal(err)
+	}
 	c.StartNode(1)
 	cluster.Eventually(t, harness.Hang, "the old master has set its messages aside", func() bool {
 		return strings.Contains(c.Tool("rabbitmqctl", 1, "salvage").Stdout, "orders")

@@ -23,10 +23,10 @@ func TestMirrorIsSuspended(t *testing.T) {
 // that only restarts keeps its place (B35).
 func TestStandIn(t *testing.T) {
 	t.Parallel()
-	c := cluster.StartConfigured(t, 3, "warren.mirror_replacement_delay = 1s")
+	c := cluster.StartConfigured(t, 3, "warren.mirror_replacement_delay = 1s\nmirroring_sync_max_throughput = 1\nmirroring_sync_batch_size = 2")
 	c.Ctl(1, "set_policy", "two", "^", `{"ha-mode":"exactly","ha-params":2}`)
 	harness.DeclareQueue(t, c, 1, "orders")
-	publishTo(t, c, 1, "orders", 10) // so that a stand-in does not synchronise
+	publishTo(t, c, 1, "orders", 10) // at one byte a second, the stand-in does not get them all
 	mirror := awaitCopies(t, c, "orders", "two copies", harness.InSync(1)).Mirrors[0]
 	third := others(c, mirror)[len(others(c, mirror))-1]
 	c.Kill(mirror)

@@ -36,10 +36,12 @@ func TestReadyWithItsCopies(t *testing.T) {
 	c.StartNode(3)
 	check := func(name string) cluster.Result { return c.Tool("rabbitmq-diagnostics", 3, name) }
 	cluster.Eventually(t, time.Minute, "the node serves", func() bool { return check("check_in_service").Code == 0 })
-	harness.RefusedWith(t, check("check_ready"), 69, "still copying queues (1), such as 'orders'")
+	harness.RefusedWith(t, check("check_ready"), 69, "still copying queues (2), such as 'orders'")
 	harness.RefusedWith(t, c.Tool("rabbitmq-upgrade", 2, "await_safe_stop", "-t", "3"), 69, "still needs the node")
 
 	c.Ctl(1, "delete_queue", "orders")
+	harness.RefusedWith(t, check("check_ready"), 69, "still copying queues (1), such as 'manual'")
+	c.Ctl(1, "purge_queue", "manual")
 	cluster.Eventually(t, time.Minute, "the node is ready", func() bool { return check("check_ready").Code == 0 })
 	harness.RefusedWith(t, c.Tool("rabbitmq-upgrade", 2, "await_safe_stop"), 0, "")
 	c.Ctl(3, "set_policy", "manual", "^manual", `{"ha-mode":"all","ha-sync-mode":"automatic"}`)

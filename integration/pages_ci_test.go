@@ -153,6 +153,14 @@ func (e *examples) sites() {
 	e.publish(e.here, "amq.topic", "order.new")
 	e.lists(e.there, "orders\t2", "list_queues", "name", "messages")
 	e.here.Ctl(1, "delete_shovel", "orders-to-b")
+	if err := harness.ChannelOf(e.t, harness.Dial(e.t, e.there.URI(1))).ExchangeDeclare("eu", "topic", true, false, false, false, nil); err != nil {
+		e.t.Fatal(err)
+	}
+	e.publish(e.here, "", "orders")
+	e.lists(e.here, "orders\t1", "list_queues", "name", "messages")
+	e.shell(e.take("migrating/shovels.md", 2))
+	e.lists(e.here, "orders\t0", "list_queues", "name", "messages") // no binding takes the message
+	e.here.Ctl(1, "delete_shovel", "eu-orders")
 	e.shell(e.take("migrating/by-hand.md", 3))
 	e.lists(e.here, "orders\t2", "list_queues", "name", "messages")
 

@@ -82,8 +82,7 @@ func TestPromotionOnShutdown(t *testing.T) {
 	if q, ok := listAll(c, 1)["deleted"]; ok {
 		t.Errorf("a deleted queue is back: %+v", q)
 	}
-	harness.Salvage(t, c, 1, "plain")
-	if n := logged(c, "level=WARN", "queue=plain", "set aside"); n == 0 {
-		t.Error("that what the old master of a queue held was set aside was not logged")
-	}
+	harness.Holds(t, c, "plain", harness.TableMessages)
+	harness.Holds(t, c, "always", harness.TableMessages)
+	harness.Salvage(t, c, 1, "deleted")
 }

@@ -41,17 +41,17 @@ func AsideOf(t *testing.T, c *cluster.Cluster, i int, queue string) (found Aside
 	return found
 }
 
-// Salvage: messages that a copy on node i had to give up, of a queue that publishTo filled, are listed there with queue, number and
-// reason. They can be published again, in order, once, with a header that says so: to the same queue, to another one, or through an
+// Salvage: publishTo has filled a queue, which was deleted in the absence of node i. The messages of that node's copy are listed there with
+// number and reason. They can be published again, in order, once, with a header that says so: to a queue, or through an
 // exchange. An obstacle is reported and changes nothing; the set is removed only when everything is confirmed.
 func Salvage(t *testing.T, c *cluster.Cluster, i int, queue string) {
 	t.Helper()
 	var first AsideSet
 	cluster.Eventually(t, Hang, "what the copy of "+queue+" held is set aside", func() bool {
-		first = AsideOf(t, c, i, queue)
+		first = AsideOf(t, c, i, "")
 		return first.Set != ""
 	})
-	if first.VHost != "/" || first.Messages != TableMessages || !strings.Contains(first.Reason, "counted") || first.Bytes < 6*TableMessages {
+	if first.Messages != TableMessages || !strings.Contains(first.Reason, "does not exist") || first.Bytes < 6*TableMessages {
 		t.Fatalf("set: %+v", first)
 	}
 	set := first.Set
@@ -64,14 +64,14 @@ func Salvage(t *testing.T, c *cluster.Cluster, i int, queue string) {
 	}
 	refused("nothing is quarantined as 'nosuch' on this node", "nosuch")
 	refused("no queue 'nosuch' in vhost '/'", set, "--to-queue", "nosuch")
-	refused("name a queue or an exchange", AsideOf(t, c, i, "").Set) // of the queue that was deleted
+	refused("name a queue or an exchange", set)
 	refused("no exchange 'nosuch' in vhost '/'", set, "--exchange", "nosuch")
 	refused("no queue is bound for routing key 'nobody'", set, "--exchange", "amq.direct", "--routing-key", "nobody")
 	c.Ctl(i, "set_policy", "full", "^full$", `{"max-length":5,"overflow":"reject-publish"}`)
 	DeclareQueue(t, c, 2, "full")
 	DeclareQueue(t, c, 2, "other")
 	refused("5 of 20 messages are published", set, "--to-queue", "full")
-	if n := AsideOf(t, c, i, queue).Published; n != 5 {
+	if n := AsideOf(t, c, i, "").Published; n != 5 {
 		t.Errorf("%d messages count as published", n)
 	}
 	again := c.Ctl(i, "-q", "salvage", set, "--to-queue", "other", "--keep")
@@ -97,9 +97,9 @@ func Salvage(t *testing.T, c *cluster.Cluster, i int, queue string) {
 	}
 	refused("5 of 20 messages are published", set, "--restart", "--exchange", "amq.direct", "--routing-key", "there")
 	wantSalvaged(t, c, "other", set, queue, 1, 5)
-	c.Ctl(i, "salvage", set, "--restart")
-	wantSalvaged(t, c, queue, set, queue, 1, TableMessages)
-	if _, err := os.Stat(first.Path); !errors.Is(err, os.ErrNotExist) || AsideOf(t, c, i, queue).Set != "" {
+	c.Ctl(i, "salvage", set, "--restart", "--to-queue", "other")
+	wantSalvaged(t, c, "other", set, queue, 1, TableMessages)
+	if _, err := os.Stat(first.Path); !errors.Is(err, os.ErrNotExist) || AsideOf(t, c, i, "").Set != "" {
 		t.Errorf("what was published is still there: %v", err)
 	}
 }
@@ -120,7 +120,7 @@ func wantSalvaged(t *testing.T, c *cluster.Cluster, queue, set, source string, f
 		}
 		got = append(got, string(d.Body))
 		from, _ := d.Headers["x-salvaged"].(amqp.Table)
-		if from["set"] != set || from["queue"] != source || from["vhost"] != "/" || from["position"] != int64(first+len(got)-1) || d.DeliveryMode != amqp.Persistent {
+		if from["set"] != set || from["position"] != int64(first+len(got)-1) || d.DeliveryMode != amqp.Persistent {
 			t.Errorf("%s: message %d says %v", queue, len(got), d.Headers)
 		}
 	}

@@ -89,8 +89,10 @@ func (s *State) assign(q *Queue) {
 		if rule.Mode != placement.ModeExactly {
 			q.Members[i].Leaving = false
 		}
-		if m.Replaces != "" && !slices.ContainsFunc(q.Members, func(o Member) bool { return o.Node == m.Replaces }) {
-			q.Members[i].Replaces, q.Members[i].Filled = "", m.Filled && release8 // it has inherited the place
+		// A stand-in inherits the place of its original, or that of another member if the original has returned first.
+		original := q.member(m.Replaces)
+		if m.Replaces != "" && (original == nil || release8 && original.State != MemberAway && q.seats() < rule.Count) {
+			q.Members[i].Replaces, q.Members[i].Filled = "", m.Filled && release8
 		}
 	}
 }

@@ -137,3 +137,23 @@ func TestMemberOfTheLastViewContinuesAfterTheLossOfTheMastersDisk(t *testing.T) 
 	m.ok(&MirrorUnsynchronised{Queue: id, Node: "a", Incarnation: 2, JoinIndex: a.JoinIndex})
 	m.expect(id, "running c e2: c+ a. b. loss:2")
 }
+
+// The original returns while another member is away, so the stand-in stays, and is an ordinary member from then on.
+func TestStandInInheritsThePlaceOfAnotherMember(t *testing.T) {
+	m := newMachine8(t, "a", "b", "c", "d")
+	m.ok(&SetDraining{Node: "d", On: true})
+	m.policy("ha", "^", `{"ha-mode":"exactly","ha-params":3}`)
+	id := m.declare("q", "a").ID
+	m.ok(&SetDraining{Node: "d"})
+	m.down(ReasonFailure, "b", "c")
+	m.ok(&ReplaceMirror{Queue: id, Node: "b"})
+	m.ready(id, "d")
+	m.synchronised(id, "d")
+	m.up8("b", 2)
+	m.ready(id, "b")
+	m.synchronised(id, "b")
+	m.up8("c", 2)
+	if q := m.queue(id); len(q.Members) != 3 || q.seats() != 3 {
+		t.Errorf("%d members hold %d places: %+v", len(q.Members), q.seats(), q.Members)
+	}
+}

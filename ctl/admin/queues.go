@@ -161,6 +161,8 @@ type RingInfo struct {
 	Delayed   uint64       `msgpack:"delayed,omitempty" json:"-"`
 	NextRetry int64        `msgpack:"next_retry,omitempty" json:"-"`
 	LastRetry int64        `msgpack:"last_retry,omitempty" json:"-"`
+	// SyncWaitsFor is as in info.Figures.
+	SyncWaitsFor string `msgpack:"sync_waits_for,omitempty" json:"sync_waits_for,omitempty"`
 	// OwnMode: Mode comes from the queue's arguments, although a policy may apply to it.
 	OwnMode bool `msgpack:"own_mode,omitempty" json:"-"`
 

@@ -168,6 +168,7 @@ func queueColumns() []column[info.Queue] {
 		figure("sync_bytes_to_go", syncing(func(q q) any { return q.SyncBytesToGo })),
 		figure("sync_messages_rate", syncing(func(q q) any { return q.SyncRate })),
 		figure("sync_time_to_go", syncing(func(q q) any { return q.SyncTimeToGo })),
+		figure("sync_waits_for", func(q q) any { return q.SyncWaitsFor }),
 	}
 }
 

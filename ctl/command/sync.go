@@ -83,6 +83,9 @@ func (c *call) showSync(ctx context.Context) (done func()) {
 
 // syncBar is the line for a queue that is being synchronised, by its master's own figures.
 func syncBar(q info.Queue) string {
+	if q.SyncMessages == 0 && q.SyncWaitsFor != "" {
+		return "waiting for " + q.SyncWaitsFor
+	}
 	left := time.Duration(q.SyncTimeToGo * float64(time.Second))
 	return bar("messages", q.SyncMessages, q.SyncMessages+q.SyncToGo, q.SyncRate, left)
 }

@@ -180,8 +180,8 @@ func (r *request) countMessages(all []copiesOf) error {
 	return err
 }
 
-// synchronisation is a queue with mirrors that are not synchronised. WaitsFor says what has to happen before the copying begins; it is
-// empty while it runs.
+// synchronisation is a queue with mirrors that are not synchronised. WaitsFor says what has to happen before the copying begins or goes
+// on. It is empty while nothing holds the copying back.
 type synchronisation struct {
 	VHost         string   `json:"vhost"`
 	Queue         string   `json:"queue"`
@@ -205,7 +205,8 @@ func describeSynchronisation(s admin.Synchronisation) synchronisation {
 		Bytes: q.SyncBytes, BytesToGo: q.SyncBytesToGo, Rate: q.SyncRate, SecondsToGo: q.SyncTimeToGo, QueueMessages: q.Messages,
 	}
 	switch {
-	case q.Syncing:
+	case q.Syncing || q.SyncWaitsFor != "":
+		out.WaitsFor = q.SyncWaitsFor
 	case !q.Known:
 		out.WaitsFor = "an answer of " + q.Node
 	case s.Manual:

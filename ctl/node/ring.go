@@ -60,7 +60,7 @@ func (a replicaAdmin) ring(ctx context.Context, t admin.Named) (admin.RingInfo, 
 		_, err = a.n.Masters.Figures(ctx, []*state.Queue{q}, func(_ *state.Queue, f info.Figures) error {
 			ring.LossKnown, ring.Lost, ring.LostMore, ring.LostPositions = f.Known, f.Lost, f.LostMore, f.LostPositions
 			figures[q.ID] = f
-			ring.Surplus = f.Surplus
+			ring.Surplus, ring.SyncWaitsFor = f.Surplus, f.SyncWaitsFor
 			ring.Delayed, ring.NextRetry, ring.LastRetry = f.MessagesDelayed, a.deadline(f.NextRetry), a.deadline(f.LastRetry)
 			return nil
 		})

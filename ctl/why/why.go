@@ -51,7 +51,7 @@ func Explain(queue admin.Named, r admin.RingInfo) []Reason {
 	}
 	all = append(all, retries(r)...)
 	all = append(all, raisedLimits(r.Surplus)...)
-	behind := false // one cure is for all mirrors
+	behind := r.SyncWaitsFor != "" // one cure is for all mirrors, and none is needed for a synchronisation that has been started
 	for _, m := range r.Members {
 		reason := Reason{Kind: OK, Node: m.Node, Text: m.Node + " " + memberPhrase(r, m)}
 		if m.State != "up" || !m.Synchronised {
@@ -61,6 +61,9 @@ func Explain(queue admin.Named, r admin.RingInfo) []Reason {
 			reason.Cure, behind = &Cure{Synchronise, ctl("sync_queue", queue)}, true
 		}
 		all = append(all, reason)
+	}
+	if r.SyncWaitsFor != "" {
+		all = append(all, Reason{Kind: Warn, Text: "The synchronisation waits for " + r.SyncWaitsFor})
 	}
 	if r.Late > 0 {
 		r.Lost -= min(r.Lost, r.Late)

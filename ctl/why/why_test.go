@@ -144,3 +144,18 @@ func TestExclusiveQueueNeedsNoMirror(t *testing.T) {
 		}
 	}
 }
+
+func TestWaitingSynchronisationIsExplained(t *testing.T) {
+	ring := ringOfThree()
+	ring.SyncWaitsFor = "room on the disk of c@h"
+	said := false
+	for _, reason := range Explain(admin.Named{VHost: "/", Name: "orders"}, ring) {
+		said = said || reason.Text == "The synchronisation waits for room on the disk of c@h"
+		if reason.Cure != nil {
+			t.Errorf("%q is advised although the synchronisation has been started", reason.Cure.Command)
+		}
+	}
+	if !said {
+		t.Error("the wait is not mentioned")
+	}
+}

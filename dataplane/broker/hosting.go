@@ -42,7 +42,6 @@ func (inc *incarnation) hostConfig(again bool) queuehost.Config {
 		Clients: clientSide{inc}, Leaving: n.members.Leaving, Crashed: n.data.Crashed() || again, Fail: inc.cancel, Event: n.Events.Publish,
 		PowerLost: n.data.Identity().PowerLost, GiveBack: n.Salvage.Wake,
 		OutdatedBefore: func() uint64 { return n.data.Identity().OutdatedBefore },
-		LowOnMemory:    func() bool { return n.Alarms.All()&alarms.Memory != 0 },
 		Block:          n.block,
 		ReplaceLeader:  n.replaceLeader(),
 		Pools:          n.Alarms.Pools,

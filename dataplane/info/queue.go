@@ -161,6 +161,10 @@ type Figures struct {
 	// MirrorLagSeconds is for how long the slowest mirror is behind; less than a quarter of a second counts as 0.
 	MirrorLagSeconds float64 `json:"mirror_lag_seconds"`
 
+	// SyncWaitsFor names what holds a synchronisation back, such as its turn or room on a mirror's disk. It is empty if nothing does, and
+	// with a master before 0.8.0.
+	SyncWaitsFor string `json:"sync_waits_for" msgpack:"sync_waits_for,omitempty"`
+
 	// The fields from here on describe the synchronisation that is in progress, if Syncing. What is left to do is estimated.
 	Syncing       bool    `json:"-" msgpack:"is_syncing"`
 	SyncMessages  uint64  `json:"sync_messages" msgpack:"syncing"` // done

@@ -23,7 +23,7 @@ type Pools struct {
 	Histories *Pool
 	// Firehose has the traced messages and events that wait to be published.
 	Firehose *Pool
-	// Sync has the pieces that are being read for mirrors.
+	// Sync has the large messages that are on their way to mirrors that are being synchronised.
 	Sync *Pool
 	// Backups has the messages that left their queues before a backup had read them.
 	Backups *Pool

@@ -52,8 +52,8 @@ type Env interface {
 	// SetAsidePart keeps those entries, which the copy is about to drop, where an operator can find them; it returns when
 	// they are on disk.
 	SetAsidePart(label Quarantine, entries iter.Seq2[backingqueue.Entry, error]) error
-	// SendSync sends a message, head and then rest, to another member, beside the ring and in order. Head is kept; rest, which
-	// may go to several, is changed once the receiver has answered. The Replica there gets it with SyncMessage as one piece. False: there is no way
+	// SendSync sends a message, head and then rest, to another member, beside the ring and in order. Head is kept; rest
+	// is changed once the receiver has answered. The Replica there gets it with SyncMessage as one piece. False: there is no way
 	// to it now. What is lost with a link is told with LinkDown.
 	SendSync(to gm.Member, head, rest []byte) bool
 	// Acting: this node's copy is the master from here on; Backing may be used, and events go to what it returns.
@@ -188,14 +188,14 @@ const (
 	BaselineKnown
 	// Defect: something that the rules exclude was seen; the copy protects itself. Detail says what.
 	Defect
-	// SyncStarted: this master brings Member, and perhaps others, up to date; Messages: what it holds below its baseline
+	// SyncStarted: this master brings Member up to date; Messages: what it holds below its baseline
 	// (an estimate).
 	SyncStarted
 	// SyncDone: Member has all; Messages: how many were sent in all.
 	SyncDone
 	// SyncCancelled: somebody asked that it end.
 	SyncCancelled
-	// SyncInterrupted: it goes on without Member, which is tried again later. Detail says why.
+	// SyncInterrupted: the synchronisation of Member has ended early, and is tried again later. Detail says why.
 	SyncInterrupted
 	// Lost: the disk of this master has lost Messages that no other copy is known to have. Detail says where they stood.
 	Lost
@@ -248,6 +248,8 @@ type Config struct {
 	// Outdated: the node has run on another store since this copy was written, so it may lack anything that came later.
 	Outdated bool
 	Env      Env
+	// Gate decides when this copy, as master, may copy messages to or from a mirror. nil: at any time.
+	Gate Gate
 	// Pages, if not nil, reports whether warren_0_5 is enabled, which counts with times (storedcounts.go) and consumer statistics need.
 	Pages func() bool
 	// Release7, if not nil, reports whether warren_0_7 is enabled, which records of lost positions need (storedwanted.go).

@@ -70,7 +70,8 @@ func (r *Replica) connect() error {
 		r.ring, r.view, r.fresh = nil, gm.View{}, false
 		r.persist.want(r.term.makeLocal(), needNow)
 		r.persist.reset()
-		r.run, r.incoming = nil, nil
+		r.incoming = nil
+		r.dropRuns()
 		clear(r.joiners)
 		clear(r.departed)
 	}
@@ -159,6 +160,7 @@ func (r *Replica) depose() {
 		r.env.Resigned(Deposed)
 		r.env.Report(r.event(MasterStopped, r.a.Master, 0, "another member is master"))
 	}
-	r.run, r.retrievals = nil, nil
+	r.retrievals = nil
+	r.dropRuns()
 	r.term = term{received: r.term.received, persisted: r.term.persisted, last: r.term.last, Term: Term{Epoch: r.term.Epoch}}
 }

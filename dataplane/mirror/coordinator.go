@@ -72,12 +72,10 @@ func (r *Replica) sendPosition() error {
 	return nil
 }
 
-// beginAnew forgets a joiner and its part in the present synchronisation, so that the next sendPosition gives it a new baseline.
+// beginAnew forgets a joiner and its synchronisation, so that the next sendPosition gives it a new baseline.
 func (r *Replica) beginAnew(m gm.Member) {
 	delete(r.joiners, m)
-	if r.run != nil {
-		delete(r.run.targets, m)
-	}
+	r.dropRun(m)
 }
 
 // proposeSynchronised proposes MirrorSynchronised for each joiner that has everything that the master holds below its baseline, once all disks
@@ -130,10 +128,7 @@ func (r *Replica) endDrained() error {
 	if len(done) == 0 {
 		return nil
 	}
-	if err := r.endRun(done, flagDrained); err != nil {
-		return err
-	}
-	return r.settleRun()
+	return r.declareComplete(done, flagDrained)
 }
 
 // move is the state of a planned move in the old master, from its MasterEnds on (mirroring.md, Planned moves).
@@ -161,7 +156,8 @@ func (r *Replica) HandOver(to gm.Member) error {
 	if err := r.tellUntoldMarks(); err != nil {
 		return err
 	}
-	r.role, r.run, r.retrievals = Ending, nil, nil
+	r.role, r.retrievals = Ending, nil
+	r.dropRuns()
 	r.stream.ended = true
 	r.env.Resigned(Suspended)
 	if err := r.tell(encodeMasterEnds(r.term.Epoch)); err != nil {

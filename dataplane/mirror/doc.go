@@ -40,6 +40,7 @@
 //	NodeDown(node, incarnation) error      its channels are gone
 //	SyncMessage(node, incarnation, payload) error   what a member sent with Env.SendSync
 //	SyncStep() (more bool, error)          the next piece of a synchronisation; again, between other inputs, while more
+//	Transfers()                            after each batch of inputs: which transfers still need their places (Config.Gate)
 //	SyncTick() error                       each second while SyncPending
 //	LinkDown(node, incarnation) error      what was under way there is lost
 //	SyncQueue(), CancelSync(), Syncing()   an operator's wishes; Blocked() tells whether the queue must stand still
@@ -55,7 +56,7 @@
 // Reading order: api.go (what it asks and tells), replica.go (inputs), assign.go (records and roles),
 // slave.go (applying the stream), master.go
 // (the queue process's operations, and what becomes stable when), promote.go (who may act, and what a term begins with),
-// coordinator.go (mirrors that are not synchronised, planned moves), sync.go, sync_master.go, sync_mirror.go, discard.go (what
+// coordinator.go (mirrors that are not synchronised, planned moves), sync.go, sync_master.go, sync_walk.go, sync_mirror.go, gate.go, discard.go (what
 // a returning copy may delete), account.go, lost.go, lacking.go and retrieve.go (lost messages), backfill.go (confirms on two disks),
 // origins.go, persist.go, meta.go, ops.go.
 // The states of a copy are in the package standing, and the windows and caps in limits.go.
@@ -74,7 +75,7 @@
 //
 // For each mirror that is not synchronised the master broadcasts SyncStart. The mirror offers, in parts, the positions that it
 // holds below its baseline, and remembers until SyncEnd what the stream removes. The master compares each part with what it
-// holds itself, and sends in batches what the mirror lacks and which positions it must drop; several mirrors share one walk.
+// holds itself, and sends in batches what the mirror lacks and which positions it must drop. Before it reads a batch, it asks the Gate.
 // The mirror answers each batch, and says how far its disk has come, so that neither the link nor the disk holds much of it
 // before what other queues want there. When the last is answered SyncEnd names the mirror: at that point
 // of the stream it has exactly what the master has. Where consumers have drained all that is below the baseline, SyncEnd says so
@@ -88,6 +89,8 @@
 //	1 Offer  came with content of an earlier life, from, to, the positions held as a roaring64 bitmap
 //	2 Batch  number, to (all below is the same then), ranges to drop, entries [seq, ref, number, delivered, message]…
 //	3 Ack    number of the newest that was taken, number of the newest that is on disk with all before it
+//	4 Want, 5 Found: see retrieve.go
+//	6 NoRoom the mirror's disk is full (with warren_0_8)
 //
 // # Operations on the ring
 //

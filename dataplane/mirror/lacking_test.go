@@ -198,7 +198,7 @@ func masterWithoutSecond(t *testing.T) *rig {
 // A mirror that is like its master keeps the floor if it is promoted, so it must know by then what to ask others for.
 func TestLossIsToldBeforeASynchronisationEnds(t *testing.T) {
 	g := masterWithoutSecond(t)
-	g.must(g.rep.endRun([]gm.Member{mC}, flagOver))
+	g.must(g.rep.declareComplete([]gm.Member{mC}, 0))
 	if told := g.lastOf(opPosition).lost; !told.wants(2) {
 		t.Errorf("the mirror was told of the losses %+v", told)
 	}
@@ -208,7 +208,7 @@ func TestLossIsToldBeforeASynchronisationEnds(t *testing.T) {
 func TestSynchronisedMirrorsHearThatALostMessageWasConsumed(t *testing.T) {
 	g := masterWithoutSecond(t)
 	g.flush()
-	g.must(g.rep.endRun([]gm.Member{mC}, flagOver))
+	g.must(g.rep.declareComplete([]gm.Member{mC}, 0))
 	g.assign(9, 2, mB, 2, mB, mC)
 	g.must(g.rep.Backing().Consumed(2))
 	g.flush()

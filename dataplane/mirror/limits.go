@@ -31,9 +31,9 @@ type Limits struct {
 	// StoreBytes and StoreBatches say after how much a mirror asks its disk for a sync at once. For less it asks for a
 	// sync soon.
 	StoreBytes, StoreBatches int
-	// NodeAheadBytes and NodeUnstoredBytes are the node's budget of synchronisation: they are AheadBytes and
-	// UnstoredBytes for all queues together that synchronise to one other node. The host of the copies enforces them.
-	NodeAheadBytes, NodeUnstoredBytes int
+	// SmallTransferBytes is the size up to which a transfer may use the place that the node's scheduler keeps for small ones.
+	// LargeTransfers is how many others run at a time with one other node.
+	SmallTransferBytes, LargeTransfers int
 
 	// RangesPerMessage is how many runs of positions one message names. Further runs go in further messages.
 	RangesPerMessage int
@@ -85,32 +85,32 @@ func DefaultLimits() Limits { return Limits{}.WithDefaults() }
 // WithDefaults returns l with the default value in each field that is zero.
 func (l Limits) WithDefaults() Limits {
 	return Limits{
-		OfferMessages:     cmp.Or(l.OfferMessages, 1<<14),
-		WalkMessages:      cmp.Or(l.WalkMessages, 1<<13),
-		BatchBytes:        cmp.Or(l.BatchBytes, 128<<10),
-		BatchMessages:     cmp.Or(l.BatchMessages, 4096),
-		FrameBytes:        cmp.Or(l.FrameBytes, 256<<10),
-		AheadBytes:        cmp.Or(l.AheadBytes, 512<<10),
-		AheadBatches:      cmp.Or(l.AheadBatches, 64),
-		UnstoredBytes:     cmp.Or(l.UnstoredBytes, 2<<20),
-		StoreBytes:        cmp.Or(l.StoreBytes, 512<<10),
-		StoreBatches:      cmp.Or(l.StoreBatches, 32),
-		NodeAheadBytes:    cmp.Or(l.NodeAheadBytes, 1<<20),
-		NodeUnstoredBytes: cmp.Or(l.NodeUnstoredBytes, 4<<20),
-		RangesPerMessage:  cmp.Or(l.RangesPerMessage, 1024),
-		HeldRanges:        cmp.Or(l.HeldRanges, 1<<16),
-		OriginsPerMessage: cmp.Or(l.OriginsPerMessage, 256),
-		CountsPerMessage:  cmp.Or(l.CountsPerMessage, 1024),
-		GatherBytes:       cmp.Or(l.GatherBytes, 16<<10),
-		OutboxOperations:  cmp.Or(l.OutboxOperations, 1<<16),
-		Epochs:            cmp.Or(l.Epochs, 256),
-		LossOrigins:       cmp.Or(l.LossOrigins, 2500),
-		RefusedRanges:     cmp.Or(l.RefusedRanges, 1000),
-		WantedRanges:      cmp.Or(l.WantedRanges, 500),
-		LackingRanges:     cmp.Or(l.LackingRanges, 100),
-		CountRecords:      cmp.Or(l.CountRecords, 100_000),
-		CountBytes:        cmp.Or(l.CountBytes, 16<<20),
-		Reached:           l.Reached,
+		OfferMessages:      cmp.Or(l.OfferMessages, 1<<14),
+		WalkMessages:       cmp.Or(l.WalkMessages, 1<<13),
+		BatchBytes:         cmp.Or(l.BatchBytes, 128<<10),
+		BatchMessages:      cmp.Or(l.BatchMessages, 4096),
+		FrameBytes:         cmp.Or(l.FrameBytes, 256<<10),
+		AheadBytes:         cmp.Or(l.AheadBytes, 512<<10),
+		AheadBatches:       cmp.Or(l.AheadBatches, 64),
+		UnstoredBytes:      cmp.Or(l.UnstoredBytes, 2<<20),
+		StoreBytes:         cmp.Or(l.StoreBytes, 512<<10),
+		StoreBatches:       cmp.Or(l.StoreBatches, 32),
+		SmallTransferBytes: cmp.Or(l.SmallTransferBytes, 16<<20),
+		LargeTransfers:     cmp.Or(l.LargeTransfers, 2),
+		RangesPerMessage:   cmp.Or(l.RangesPerMessage, 1024),
+		HeldRanges:         cmp.Or(l.HeldRanges, 1<<16),
+		OriginsPerMessage:  cmp.Or(l.OriginsPerMessage, 256),
+		CountsPerMessage:   cmp.Or(l.CountsPerMessage, 1024),
+		GatherBytes:        cmp.Or(l.GatherBytes, 16<<10),
+		OutboxOperations:   cmp.Or(l.OutboxOperations, 1<<16),
+		Epochs:             cmp.Or(l.Epochs, 256),
+		LossOrigins:        cmp.Or(l.LossOrigins, 2500),
+		RefusedRanges:      cmp.Or(l.RefusedRanges, 1000),
+		WantedRanges:       cmp.Or(l.WantedRanges, 500),
+		LackingRanges:      cmp.Or(l.LackingRanges, 100),
+		CountRecords:       cmp.Or(l.CountRecords, 100_000),
+		CountBytes:         cmp.Or(l.CountBytes, 16<<20),
+		Reached:            l.Reached,
 	}
 }
 

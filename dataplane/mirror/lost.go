@@ -30,13 +30,18 @@ func (b backing) Consumed(seq uint64) error {
 // that the mirror takes over and repairs it. Without such a mirror the message is counted as lost, and ok is false.
 func (r *Replica) read(seq uint64) (e backingqueue.Entry, ok bool, err error) {
 	e, ok, err = r.q.Get(seq)
-	switch {
-	case err == nil:
-		return e, ok, nil
-	case !errors.Is(err, backingqueue.ErrDamaged) || r.role == Expelled || r.backedUp():
-		return e, false, r.failed("read a message", err)
+	if err != nil {
+		return e, false, r.unreadable(err)
 	}
-	return e, false, r.giveUp()
+	return e, ok, nil
+}
+
+// unreadable handles the error of a read. It returns nil if the message now counts as lost, and this copy goes on.
+func (r *Replica) unreadable(err error) error {
+	if !errors.Is(err, backingqueue.ErrDamaged) || r.role == Expelled || r.backedUp() {
+		return r.failed("read a message", err)
+	}
+	return r.giveUp()
 }
 
 // backedUp reports whether the record counts another member of the view as synchronised.

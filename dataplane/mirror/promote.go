@@ -144,7 +144,8 @@ func (r *Replica) act() error {
 	r.meta.begin(r.a.Epoch, r.next, r.limits)
 	r.meta.unreconciled = false
 	r.standing.Follow()
-	r.lines, r.run, r.catchUp, r.retrievals = nil, nil, catchUp{}, nil
+	r.lines, r.catchUp, r.retrievals = nil, catchUp{}, nil
+	r.dropRuns()
 	if err := r.forgetLost(damaged); err != nil {
 		return err
 	}

@@ -58,10 +58,10 @@ type Replica struct {
 	storedRef     uint64 // meta.nextRef as the disk has it, which may be ahead
 
 	catchUp
-	run        *syncRun
+	gate       Gate
+	runs       map[gm.Member]*syncRun   // under way, of a master
 	retrievals map[gm.Member]*retrieval // under way, of a master
-	// runs counts the synchronisations that this copy has begun as master, and gives each its number.
-	runs uint64
+	lastRun    uint64                   // the number of the newest run
 
 	term    term
 	starved bool  // a publish found no room on the disk
@@ -101,7 +101,7 @@ func New(c Config) (*Replica, error) {
 		return nil, fmt.Errorf("open copy of queue %q in vhost %q: %w", c.Name, c.VHost, err)
 	}
 	r := &Replica{
-		cfg: c, limits: cmp.Or(c.Limits, &defaultLimits), env: c.Env, q: c.Store, meta: m,
+		cfg: c, limits: cmp.Or(c.Limits, &defaultLimits), env: c.Env, gate: cmp.Or[Gate](c.Gate, openGate{}), q: c.Store, meta: m,
 		standing: standing.Open(standing.Disk{Damaged: c.Recovery.Damaged, Unnamed: c.Recovery.More, Outdated: c.Outdated}),
 		joiners:  map[gm.Member]joiner{}, departed: map[gm.Member]bool{},
 	}
@@ -167,10 +167,10 @@ func (r *Replica) settle() error {
 			return err
 		}
 		r.resumeRetrievals()
-		if err := r.settleRun(); err != nil {
+		if err := r.settleRuns(); err != nil {
 			return err
 		}
-		return r.startRun()
+		return r.startRuns()
 	case Ending:
 		r.tryTransfer()
 	case Slave:
@@ -381,6 +381,7 @@ func (r *Replica) stop(why string, expelled bool) {
 		r.ring = nil
 	}
 	r.role = Expelled
+	r.dropRuns()
 	r.setSafe(0)
 	if expelled {
 		r.env.Report(r.event(WasExpelled, r.self, 0, why))

@@ -25,9 +25,11 @@ type retrieval struct {
 	after  uint64               // the ring message that the mirror must have persisted before it is asked
 	asked  bool                 // a Want is under way
 	paused bool                 // until the next tick, because the link is down or this disk is full
+	queued bool                 // the next Want awaits its turn
 	batch  []backingqueue.Range // what was stored of the Found that is being read
 	got    []backingqueue.Range // what has come, and the other mirrors do not know of yet
 
+	fetched uint64 // bytes that have come
 	// unstored is how many bytes have come since the last sync was asked for. That sync reaches up to the change storing.
 	unstored int
 	storing  backingqueue.LSN
@@ -85,9 +87,12 @@ func (r *Replica) resumeRetrievals() {
 }
 
 // askBack sends a mirror the next Want, unless one is under way, the retrieval is paused, the mirror may not know this master
-// yet, or this disk has yet to store what has come.
+// yet, this disk has yet to store what has come, or other transfers come first.
 func (r *Replica) askBack(m gm.Member, v *retrieval) {
 	if v.asked || v.paused || v.after > r.term.persisted || v.storing > r.q.Durable() {
+		return
+	}
+	if v.queued = r.gate.Admit(r.transferFrom(m, v), 0) != Proceed; v.queued {
 		return
 	}
 	if len(v.rest) == 0 {
@@ -174,7 +179,8 @@ func (r *Replica) takeFound(v *retrieval, e *backingqueue.Entry) error {
 		return r.failed("store a message that was lost", err)
 	default:
 		v.batch = extend(v.batch, e.Seq)
-		v.unstored += len(e.Message.Body) + len(e.Message.Properties)
+		size := len(e.Message.Body) + len(e.Message.Properties)
+		v.unstored, v.fetched = v.unstored+size, v.fetched+uint64(size)
 	}
 	return nil
 }

@@ -115,7 +115,7 @@ func TestRetrievalWaitsForTheMastersDisk(t *testing.T) {
 
 func TestGiverIsNotSynchronisedWhileItHasLostMessages(t *testing.T) {
 	g := askingForSecond(t)
-	g.must(g.rep.endRun([]gm.Member{mC}, flagOver))
+	g.must(g.rep.declareComplete([]gm.Member{mC}, 0))
 	proposed := func() bool {
 		g.settled()
 		return slices.ContainsFunc(g.proposed, func(c state.Command) bool { _, is := c.(*state.MirrorSynchronised); return is })

@@ -90,56 +90,11 @@ func TestAckOfTheVersionBefore(t *testing.T) {
 	}
 }
 
-// What two mirrors lack is encoded once, and each gets what it lacks.
-func TestPieces(t *testing.T) {
-	buffer := []byte("abcdef")
-	var all, some pieces
-	all.add(0, 2)
-	all.add(2, 6)
-	some.add(0, 2)
-	some.add(4, 6)
-	if got := all.of(buffer); string(got) != "abcdef" || &got[0] != &buffer[0] {
-		t.Errorf("%q, or it was copied", got)
-	}
-	if got := some.of(buffer); string(got) != "abef" {
-		t.Errorf("%q", got)
-	}
-	if got := (pieces)(nil).of(buffer); got != nil {
-		t.Errorf("%q", got)
-	}
-}
-
-// The memory of a batch is used again once all mirrors that were sent it have answered, and not before.
-func TestBatchMemoryIsUsedAgain(t *testing.T) {
-	n := &syncRun{limits: &defaultLimits}
-	a, b := &target{}, &target{}
-	s := &shared{b: n.buffer(), users: 1}
-	a.sending(10, s)
-	b.sending(10, s)
-	n.release(s) // sent
-	n.took(a, 1, 0)
-	if len(n.spare) != 0 {
-		t.Fatal("used again before the second mirror has it")
-	}
-	n.took(b, 1, 0)
-	if len(n.spare) != 1 || a.ahead != 0 || a.unstored != 10 {
-		t.Fatalf("%d buffers are spare; %d bytes ahead, %d unstored", len(n.spare), a.ahead, a.unstored)
-	}
-	if got := n.buffer(); len(got) != 0 || cap(got) != cap(s.b) || len(n.spare) != 0 {
-		t.Errorf("a buffer of %d bytes, %d left", cap(got), len(n.spare))
-	}
-	n.took(b, 1, 1)
-	if b.unstored != 0 || len(b.sizes) != 0 {
-		t.Errorf("%d bytes unstored, %v", b.unstored, b.sizes)
-	}
-}
-
-// However little a mirror was sent, it comes to say that its disk has it: all queues of a node share what may be unstored, and
-// each waits for what the others have there.
+// However little a mirror was sent, it comes to say that its disk has it, or the master would take it for silent.
 func TestLittleIsStoredToo(t *testing.T) {
 	p := largePair(t, 80, 100<<10)
 	p.offers()
-	_, err := p.a.rep.SyncStep() // and no further: others have filled what is shared
+	_, err := p.a.rep.SyncStep() // and no further: other transfers come first
 	p.a.must(err)
 	batches := p.a.synced
 	p.a.synced = nil
@@ -150,9 +105,7 @@ func TestLittleIsStoredToo(t *testing.T) {
 	p.b.store.FlushSynced()
 	p.b.rep.DurableMoved()
 	p.take(nil) // what b has to say
-	p.a.rep.SyncAhead(func(_ gm.Member, ahead, unstored int) {
-		if ahead != 0 || unstored != 0 {
-			t.Errorf("%d bytes are not taken, %d not stored", ahead, unstored)
-		}
-	})
+	if run := p.a.rep.runs[p.self]; run.ahead != 0 || run.unstored != 0 {
+		t.Errorf("%d bytes are not taken, %d not stored", run.ahead, run.unstored)
+	}
 }

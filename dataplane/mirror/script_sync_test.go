@@ -251,7 +251,7 @@ func TestDelta(t *testing.T) {
 	p.b.holds("the stream goes on", 1, 3, 4)
 	p.offers()
 	batches := steps(p.a)
-	pr := p.a.rep.run.progress
+	pr := p.a.rep.runs[p.self].progress
 	p.take(batches)
 	p.b.holds("compared", 1, 3, 4, 5, 6)
 	if pr.Sent != 2 {
@@ -352,8 +352,8 @@ func TestManualAndCancel(t *testing.T) {
 	p.offers()
 	for batches := steps(p.a); len(batches) > 0; batches = steps(p.a) {
 		p.take(batches)
-		if p.a.rep.run != nil && p.a.rep.run.progress.Sent > 4 {
-			t.Fatalf("sends again what was copied: %+v", p.a.rep.run.progress)
+		if p.a.rep.runs[p.self] != nil && p.a.rep.runs[p.self].progress.Sent > 4 {
+			t.Fatalf("sends again what was copied: %+v", p.a.rep.runs[p.self].progress)
 		}
 	}
 	p.ring()
@@ -373,11 +373,11 @@ func TestCancelledStaysSo(t *testing.T) {
 	}
 	p.a.must(p.a.rep.SyncTick())
 	p.a.flush()
-	if p.a.rep.run != nil {
+	if p.a.rep.runs[p.self] != nil {
 		t.Fatal("begins again by itself")
 	}
 	p.a.must(p.a.rep.Assign(p.record(SyncPolicy{Automatic: true, Batch: 3})))
-	if p.a.rep.run == nil {
+	if p.a.rep.runs[p.self] == nil {
 		t.Fatal("a change of the policy does not begin it again")
 	}
 }
@@ -387,20 +387,20 @@ func TestSilentMirror(t *testing.T) {
 	p := newPair(t, 2, SyncPolicy{Automatic: true}, nil)
 	p.a.must(p.a.rep.LinkDown(p.self.Node, p.self.Incarnation))
 	steps(p.a)
-	if p.a.rep.run != nil {
+	if p.a.rep.runs[p.self] != nil {
 		t.Fatal("waits for a mirror that cannot be reached")
 	}
 	for range pausedFor {
 		p.a.must(p.a.rep.SyncTick())
 	}
-	if p.a.rep.run == nil {
+	if p.a.rep.runs[p.self] == nil {
 		t.Fatal("is not tried again")
 	}
 	for range stalledAfter + 1 {
 		p.a.must(p.a.rep.SyncTick())
 	}
 	steps(p.a)
-	if p.a.rep.run != nil {
+	if p.a.rep.runs[p.self] != nil {
 		t.Fatal("waits for ever")
 	}
 }

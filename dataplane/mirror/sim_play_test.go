@@ -361,7 +361,7 @@ func (s *sim) rest() {
 		}
 		if rounds > 20000 {
 			m := s.nodes[s.rec().master].rep
-			s.fail("does not come to rest: joiners %+v, run %+v", m.joiners, m.run)
+			s.fail("does not come to rest: joiners %+v, runs %+v", m.joiners, m.runs)
 			for _, n := range s.nodes {
 				s.tracef("%s: role %v standing %v meta %+v incoming %+v, ring %+v", n.name, n.rep.role, stateOf(n.rep), n.rep.meta, n.rep.incoming, n.group.Stats())
 			}

@@ -56,7 +56,7 @@ func (s *sim) hurried() bool { return !s.mode.backlog || s.resting || s.chance(3
 // tick lets a second pass for masters that synchronise.
 func (s *sim) tick() (did bool) {
 	for _, n := range s.nodes {
-		if n.rep != nil && n.rep.SyncPending() && (n.rep.run != nil || n.rep.paused() || n.rep.Retrieving()) {
+		if n.rep != nil && n.rep.SyncPending() && (len(n.rep.runs) > 0 || n.rep.paused() || n.rep.Retrieving()) {
 			n.do("tick", func(r *Replica) error { return r.SyncTick() })
 			did = true
 		}

@@ -11,10 +11,12 @@ import (
 	"warren/dataplane/message/wire"
 )
 
-// stalledAfter is how many ticks a mirror may leave the walk waiting before it is left out, for pausedFor ticks.
+// stalledAfter is how many ticks a mirror may leave the walk waiting before it is left out, for pausedFor ticks. A mirror whose
+// disk has no room is asked again after noRoomFor ticks.
 const (
 	stalledAfter = 10
 	pausedFor    = 2
+	noRoomFor    = 5
 )
 
 // SyncPolicy is what the queue's policy says of synchronisation.
@@ -29,10 +31,9 @@ type SyncPolicy struct {
 
 // Progress of a synchronisation. ToGo and the bytes to go are estimates.
 type Progress struct {
-	Mirrors    int    // that take part
 	Done       uint64 // messages that the walk has passed
 	ToGo       uint64
-	Sent       uint64 // messages that were sent, to each mirror
+	Sent       uint64 // messages that were sent
 	Bytes      uint64 // their bytes
 	Discarded  uint64 // messages that mirrors were told to drop, because they were removed in their absence
 	BytesAhead uint64 // estimate of what is still to be sent
@@ -48,6 +49,8 @@ const (
 	// syncWant and syncFound: see retrieve.go. A mirror that answers the first says so in its offers.
 	syncWant
 	syncFound
+	// syncNoRoom says that the mirror's disk is full. It is sent only with warren_0_8.
+	syncNoRoom
 )
 
 const syncVersion = 1
@@ -73,7 +76,7 @@ type syncMessage struct {
 // encode gives all of the message but a batch's entries, which follow it.
 func (m *syncMessage) encode() []byte {
 	b := make([]byte, 0, 64+20*len(m.gone))
-	fields := map[syncKind]int{syncOffer: 9, syncBatch: 7 + m.count, syncAck: 6, syncWant: 5, syncFound: 5 + m.count}[m.kind]
+	fields := map[syncKind]int{syncOffer: 9, syncBatch: 7 + m.count, syncAck: 6, syncWant: 5, syncFound: 5 + m.count, syncNoRoom: 4}[m.kind]
 	b = wire.AppendUint(wire.AppendArray(b, fields), syncVersion)
 	b = wire.AppendUint(wire.AppendUint(wire.AppendUint(b, uint64(m.kind)), m.epoch), m.id)
 	switch m.kind {
@@ -89,6 +92,8 @@ func (m *syncMessage) encode() []byte {
 		return appendRanges(wire.AppendUint(wire.AppendUint(b, m.number), m.to), m.gone)
 	case syncWant, syncFound:
 		return m.encodeRetrieval(b)
+	case syncNoRoom:
+		return b
 	}
 	return wire.AppendUint(wire.AppendUint(b, m.number), m.stored)
 }
@@ -104,7 +109,7 @@ func appendEntry(b []byte, e *backingqueue.Entry) []byte {
 func decodeSync(b []byte, head func(*syncMessage) (bool, error), entry func(*backingqueue.Entry) error) error {
 	r := wire.NewReader(b)
 	n := r.Array()
-	if v := r.Uint(); r.Err() == nil && (v != syncVersion || n < 5) {
+	if v := r.Uint(); r.Err() == nil && (v != syncVersion || n < 4) {
 		return fmt.Errorf("%w: synchronisation message of version %d with %d fields", ErrDefect, v, n)
 	}
 	m := &syncMessage{kind: syncKind(r.Uint()), epoch: r.Uint(), id: r.Uint()}
@@ -133,6 +138,7 @@ func decodeSync(b []byte, head func(*syncMessage) (bool, error), entry func(*bac
 		m.gone = readRanges(&r)
 	case syncFound:
 		m.to, m.count = r.Uint(), n-5
+	case syncNoRoom:
 	default:
 		return fmt.Errorf("%w: message %d of a synchronisation", ErrDefect, m.kind)
 	}
@@ -164,15 +170,23 @@ func decodeSync(b []byte, head func(*syncMessage) (bool, error), entry func(*bac
 // SyncStep does the next piece of a synchronisation, as master or as mirror; more: there is another one to do at once. The
 // owner calls it again and again between other inputs, so that a synchronisation yields to them.
 func (r *Replica) SyncStep() (more bool, err error) {
-	switch {
-	case r.role == Expelled:
-		return false, nil
-	case r.run != nil:
-		return r.walk()
-	case r.incoming != nil:
-		return r.offerStep(), nil
+	if r.role != Master {
+		return r.role != Expelled && r.incoming != nil && r.offerStep(), nil
 	}
-	return false, nil
+	r.resumeRetrievals()
+	if len(r.runs) == 0 {
+		return false, nil
+	}
+	for _, m := range r.a.View.Members {
+		if run := r.runs[m]; run != nil {
+			again, err := r.walk(run)
+			if err != nil {
+				return false, err
+			}
+			more = more || again
+		}
+	}
+	return more, nil
 }
 
 // SyncMessage takes a message that a member sent with Env.SendSync. What belongs to no synchronisation that is under way is
@@ -184,10 +198,8 @@ func (r *Replica) SyncMessage(node string, incarnation uint64, payload []byte) e
 	take, end := r.takeEntry, func() error { r.endBatch(len(payload)); return nil }
 	err := decodeSync(payload, func(m *syncMessage) (bool, error) {
 		switch m.kind {
-		case syncOffer:
-			r.takeOffer(node, incarnation, m)
-		case syncAck:
-			r.takeAck(node, incarnation, m)
+		case syncOffer, syncAck, syncNoRoom:
+			return false, r.takeAnswer(r.runOf(node, incarnation, m), m)
 		case syncBatch:
 			return r.beginBatch(node, incarnation, m)
 		case syncWant:
@@ -207,7 +219,8 @@ func (r *Replica) SyncMessage(node string, incarnation uint64, payload []byte) e
 		err = end()
 	}
 	if errors.Is(err, errNoRoom) {
-		r.incoming, err = nil, nil
+		r.refuseForRoom()
+		err = nil
 	}
 	if err == nil {
 		return r.settle()
@@ -218,18 +231,29 @@ func (r *Replica) SyncMessage(node string, incarnation uint64, payload []byte) e
 	return r.failed(fmt.Sprintf("receive synchronisation data from %s", node), err)
 }
 
+// takeAnswer applies a mirror's message to its run, which is nil if it has ended.
+func (r *Replica) takeAnswer(run *syncRun, m *syncMessage) error {
+	switch {
+	case run == nil:
+	case m.kind == syncOffer:
+		return r.takeOffer(run, m)
+	case m.kind == syncNoRoom:
+		return r.leaveOut(run, whyNoRoom, noRoomFor)
+	default:
+		r.takeAck(run, m)
+	}
+	return nil
+}
+
 // SyncPending tells whether SyncTick is needed: this master has mirrors that are not synchronised, or asks for lost messages.
 func (r *Replica) SyncPending() bool { return r.role == Master && len(r.joiners)+len(r.retrievals) > 0 }
 
 // SyncSending says that the link to a node is still busy with what was sent to it. The mirror there is then not blamed for its
 // silence.
 func (r *Replica) SyncSending(node string, incarnation uint64) {
-	if r.run == nil {
-		return
-	}
-	for m, t := range r.run.targets {
+	for m, run := range r.runs {
 		if m.Node == node && m.Incarnation == incarnation {
-			t.ticks = 0
+			run.ticks = 0
 		}
 	}
 }
@@ -249,13 +273,14 @@ func (r *Replica) SyncTick() error {
 	for _, v := range r.retrievals {
 		v.paused = false
 	}
-	if r.run != nil {
-		for m, t := range r.run.targets {
-			if t.waits(r.run.cursor) {
-				t.ticks++
-			}
-			if t.ticks > stalledAfter {
-				r.leaveOut(m, "it does not answer")
+	for _, m := range r.a.View.Members {
+		run := r.runs[m]
+		if run == nil || !run.waits() {
+			continue
+		}
+		if run.ticks++; run.ticks > stalledAfter {
+			if err := r.leaveOut(run, "it does not answer", pausedFor); err != nil {
+				return err
 			}
 		}
 	}
@@ -267,12 +292,14 @@ func (r *Replica) LinkDown(node string, incarnation uint64) error {
 	if err := r.pauseRetrievals(node, incarnation); err != nil {
 		return err
 	}
-	if r.run == nil {
+	if len(r.runs) == 0 || r.role != Master {
 		return nil
 	}
-	for m := range r.run.targets {
-		if m.Node == node && m.Incarnation == incarnation {
-			r.leaveOut(m, "the link to it ended")
+	for _, m := range r.a.View.Members {
+		if run := r.runs[m]; run != nil && m.Node == node && m.Incarnation == incarnation {
+			if err := r.leaveOut(run, "the link to it ended", pausedFor); err != nil {
+				return err
+			}
 		}
 	}
 	return r.settle()

@@ -8,6 +8,7 @@ import (
 
 	"warren/dataplane/backingqueue"
 	"warren/dataplane/gm"
+	"warren/dataplane/message"
 )
 
 // incoming is a synchronisation as a mirror sees it, from SyncStart to SyncEnd.
@@ -40,6 +41,7 @@ type storing struct {
 type catchUp struct {
 	incoming *incoming
 	returner bool // came with content of an earlier membership, or was synchronised then
+	refused  bool // the last synchronisation has ended because the disk was full
 	// from is the position below which the present master has compared and repaired this copy. The next offer begins there.
 	from uint64
 	// unsent are the positions that the disk had lost when the baseline came, and that the master has not sent since.
@@ -60,8 +62,8 @@ func (r *Replica) applySyncStart(sender gm.Member, p *op) {
 }
 
 // applySyncEnd handles a SyncEnd. A mirror that it names has all that the master holds below the baseline, and stores that it is
-// reconciled. With flagDrained the master holds nothing there, so the mirror drops what it has there. Other mirrors only end their
-// part if the run is over.
+// reconciled. With flagDrained the master holds nothing there, so the mirror drops what it has there. With flagOver, the SyncEnd ends
+// the run with its number, whose mirror is not complete.
 func (r *Replica) applySyncEnd(p *op) (need, error) {
 	if !named(p.members, r.self) {
 		if p.flags&flagOver != 0 && r.incoming != nil && r.incoming.id == p.number {
@@ -93,6 +95,11 @@ func (r *Replica) offerStep() (more bool) {
 	if in.ended {
 		return false
 	}
+	if r.refused && r.release8() && !r.hasRoom() {
+		r.refuseForRoom()
+		return false
+	}
+	r.refused = false
 	m := syncMessage{
 		kind: syncOffer, epoch: in.epoch, id: in.id, returner: r.returner, from: in.offered, to: r.meta.baseline, held: roaring64.New(), gives: true,
 	}
@@ -132,6 +139,26 @@ func (r *Replica) beginBatch(node string, incarnation uint64, m *syncMessage) (w
 // errNoRoom ends a synchronisation for which this copy's disk has no room. The copy goes on with the stream, whose removals make some; the
 // master begins another synchronisation after a while.
 var errNoRoom = errors.New("no room for a synchronisation")
+
+// refuseForRoom ends the synchronisation for which the disk has no room, and tells the master. Before warren_0_8 the master has to
+// notice the mirror's silence.
+func (r *Replica) refuseForRoom() {
+	in := r.incoming
+	r.incoming, r.refused = nil, true
+	if r.release8() {
+		m := syncMessage{kind: syncNoRoom, epoch: in.epoch, id: in.id}
+		r.env.SendSync(in.master, m.encode(), nil)
+	}
+}
+
+// probeBody stands for a batch when the disk is asked for room. It is never written.
+var probeBody [128 << 10]byte
+
+// hasRoom reports whether the disk would take a batch, so that a mirror that stays full is sent nothing.
+func (r *Replica) hasRoom() bool {
+	probe := backingqueue.Entry{Message: message.Message{Persistent: true, Body: probeBody[:min(len(probeBody), r.limits.BatchBytes)]}}
+	return !errors.Is(r.q.Admit(probe), backingqueue.ErrFull)
+}
 
 // takeEntry stores an entry of a batch, unless it was removed since it was read.
 func (r *Replica) takeEntry(e *backingqueue.Entry) error {

@@ -10,6 +10,8 @@ type SyncState struct {
 	Node string
 	// Cause says in a clause what is expected of a mirror; "": the next step is the master's.
 	Cause string
+	// NoRoom is the node of a mirror whose synchronisation waits for room on its disk; "": there is none.
+	NoRoom string
 }
 
 // SyncState is for operators, who want to know why a synchronisation makes no progress.
@@ -18,6 +20,7 @@ func (r *Replica) SyncState() SyncState {
 	if !r.SyncPending() {
 		return s
 	}
+	s.NoRoom = r.mirrorWithoutRoom()
 	for _, m := range r.a.View.Members {
 		cause, active := r.awaitedOf(m)
 		if active && s.Cause == "" {
@@ -27,17 +30,27 @@ func (r *Replica) SyncState() SyncState {
 	return s
 }
 
+// mirrorWithoutRoom returns the node of a mirror that is to be synchronised and has said that its disk is full, or "".
+func (r *Replica) mirrorWithoutRoom() string {
+	for _, m := range r.a.View.Members {
+		if j, ok := r.joiners[m]; ok && j.interrupted == whyNoRoom && r.needsRun(m, j) {
+			return m.Node
+		}
+	}
+	return ""
+}
+
 // awaitedOf says in a clause what this master waits for before the member is synchronised, or has handed back lost messages. cause
-// is empty if the next step is the master's. active is false if the master has nothing to finish with that member.
+// is empty if the next step is the master's. active is false if the master has nothing to finish with that member, or if other
+// transfers come first.
 func (r *Replica) awaitedOf(m gm.Member) (cause string, active bool) {
 	j, joins := r.joiners[m]
-	var t *target
-	if r.run != nil {
-		t = r.run.targets[m]
-	}
+	t := r.runs[m]
 	switch v := r.retrievals[m]; {
 	case v != nil && v.paused:
 		return "lost messages cannot be fetched from the mirror, because the link is down or the master's disk is full", true
+	case v != nil && v.queued:
+		return "", false
 	case v != nil:
 		return "the mirror does not send the lost messages that it was asked for", true
 	case !joins:
@@ -46,14 +59,14 @@ func (r *Replica) awaitedOf(m gm.Member) (cause string, active bool) {
 		return "the metadata have not recorded the mirror as synchronised", true
 	case j.whole:
 		return "a disk has not stored the end of the synchronisation, or the master lacks a lease", true
-	case t == nil:
+	case t == nil, j.interrupted == whyNoRoom:
 		return "the mirror was left out, because " + j.interrupted, r.needsRun(m, j)
 	case t.acked < t.sent:
 		return "the mirror does not take what it is sent", true
 	case t.stored < t.sent:
 		return "the mirror's disk does not store what it is sent", true
-	case t.waits(r.run.cursor):
+	case t.waits():
 		return "the mirror does not say which messages it holds", true
 	}
-	return "", true
+	return "", t.verdict != AwaitTurn
 }

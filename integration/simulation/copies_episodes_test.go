@@ -282,21 +282,22 @@ func (h *copyHistory) interrupt(queue string) {
 	time.Sleep(upTo(h.rng, 2*time.Second))
 }
 
-// starve has a memory alarm halt the synchronisation, which the doctor must report.
+// starve has a tiny throughput halt the synchronisations, which the doctor must report.
 func (h *copyHistory) starve(queue string, master *Node) {
-	h.throttle(100) // or it ends before the alarm is noticed
-	master.ballast.Store(memoryLimit)
+	h.throttle(1)
+	time.Sleep(2 * time.Second)
+	before := h.describe(queue)
 	time.Sleep(40 * time.Second)
-	if h.describe(queue).Syncing {
+	if q := h.describe(queue); q.Syncing && q.SyncBytes == before.SyncBytes && strings.Contains(q.SyncWaitsFor, "set_sync_throughput") {
 		d, err := master.diagnose()
 		must(h.c.t, err)
 		reported := func(f admin.Finding) bool {
-			return f.Kind == "sync_stalled" && strings.Contains(fmt.Sprint(f.Subjects), "short of memory")
+			return f.Kind == "sync_stalled" && strings.Contains(fmt.Sprint(f.Subjects), "set_sync_throughput")
 		}
 		if !slices.ContainsFunc(d.Findings, reported) {
 			h.c.t.Errorf("the doctor does not report that the synchronisation of %s stands still: %+v", queue, d.Findings)
 		}
 		h.c.Note("the doctor was asked about a synchronisation that stands still")
 	}
-	master.ballast.Store(0)
+	h.throttle(100)
 }

@@ -166,12 +166,12 @@ func (a *author) storm() Storm {
 	return storm
 }
 
-// copiesScenario has a tiny budget of synchronisation in most seeds, and batches so small that faults meet them.
+// copiesScenario has a single place for synchronisations in most seeds, and batches so small that faults meet them.
 func (p plot) copiesScenario() *Scenario {
 	rng := rand.New(rand.NewPCG(p.seed, 6))
 	limits := map[string]int{"Mirror.BatchBytes": oneOf(rng, 1, 500), "Mirror.AheadBatches": oneOf(rng, 1, 2)}
-	if budget := oneOf(rng, "Mirror.NodeAheadBytes", "Mirror.NodeUnstoredBytes", ""); budget != "" {
-		limits[budget] = 1
+	if small := oneOf(rng, 1, 2000, 0); small > 0 {
+		limits["Mirror.SmallTransferBytes"], limits["Mirror.LargeTransfers"] = small, 1
 	}
 	return &Scenario{
 		Kind: p.kind, Seed: p.seed, Nodes: p.nodes, Limits: limits, Episodes: p.faults, Plain: p.seed%2 == 0,

@@ -87,8 +87,6 @@ type Config struct {
 	PauseEnded func() clock.Even
 	// Leaving says whether an incarnation of a node has said that it stops.
 	Leaving func(node string, incarnation uint64) bool
-	// LowOnMemory says whether a node of the cluster is short of memory: no mirror is filled then.
-	LowOnMemory func() bool
 	// Block says why the publishers of a virtual host wait, and since when; "" if they do not. It may be nil.
 	Block func(vhost string) (reason string, since time.Time)
 	// Crashed: this node's last process crashed, and what it noted of deliveries may be missing.

@@ -223,7 +223,7 @@ func TestPartialCopyIsKnownAfterARestart(t *testing.T) {
 		}
 		w.until("a has stored them", func() bool { return a.messages(q) == 10 })
 		w.kill(w.nodes[2])
-		a.set(func(n *node) { n.low = true }) // so it synchronises nobody
+		a.muted.Store(true) // so it synchronises nobody
 		w.restart(2)
 		w.until("c follows", func() bool { return len(w.record(q).View()) == 3 })
 		time.Sleep(time.Second)

@@ -105,23 +105,24 @@ type queueCopy struct {
 	second      *secondCopy     // nil until a confirm has waited for a mirror
 	restoreTurn uint64          // see snapshot.Progress.Turn
 
-	damage  damage
-	defects defects
-	failure failure
-	leases  leases
-	entry   entry
-	moves   moves
-	stall   stall
-	syncing syncing
-	letters letters
-	permits permits
-	oldest  oldest
+	damage    damage
+	defects   defects
+	failure   failure
+	leases    leases
+	entry     entry
+	moves     moves
+	stall     stall
+	syncing   syncing
+	transfers transfers
+	letters   letters
+	permits   permits
+	oldest    oldest
 }
 
 // newCopy makes a copy with its actor. It is called while the metadata wait, so it leaves the rest of the work to prepare.
 func newCopy(h *Host, q *state.Queue) *queueCopy {
 	c := &queueCopy{host: h, id: backingqueue.ID(q.ID), q: q}
-	c.permits.c = c
+	c.permits.c, c.transfers.c = c, c
 	c.record.Store(q)
 	c.actor = h.cfg.Rings.NewActor(c)
 	return c
@@ -263,7 +264,7 @@ func (c *queueCopy) EndBatch() {
 	defer c.permits.endBatch()
 	defer c.countUsage()
 	c.reportNewDefects()
-	defer c.syncing.count() // whatever has ended a synchronisation in this batch
+	defer c.transfers.reconcile() // whatever has ended a synchronisation in this batch
 	if c.replica == nil || c.failed {
 		return
 	}

@@ -90,7 +90,7 @@ func (e env) SendSync(to gm.Member, head, rest []byte) bool {
 			return false
 		}
 		if room <= 0 {
-			e.c.syncing.filled(protocol.NodeID{Name: to.Node, Incarnation: to.Incarnation})
+			e.c.transfers.filled(protocol.NodeID{Name: to.Node, Incarnation: to.Incarnation})
 		}
 	}
 	peers.Flush(info.ID)
@@ -209,7 +209,7 @@ func (e env) Report(ev mirror.Event) {
 	case mirror.SyncCancelled:
 		log.Warn("synchronisation cancelled", "messages_sent", ev.Messages)
 	case mirror.SyncInterrupted:
-		log.Warn("synchronisation continues without a mirror, which is tried again later", "peer", ev.Member.Node, "detail", ev.Detail)
+		log.Warn("synchronisation interrupted; the mirror is tried again later", "peer", ev.Member.Node, "detail", ev.Detail)
 	case mirror.Lost:
 		log.Error("messages lost: this node's disk cannot read them, and no other copy has them", "messages_lost", ev.Messages, "detail", ev.Detail)
 		e.lost(ev)

@@ -39,7 +39,7 @@ func (c *queueCopy) rememberFigures() {
 	if f.DroppedLetters != nil || losingReturns { // neither a new binding nor time wakes the queue
 		return
 	}
-	if f.Known && c.process.Counters().Steady && c.failures.Still() && f.Work.Still() && !f.Syncing && f.MirrorLag == 0 && f.MirrorWindow == 0 {
+	if f.Known && c.process.Counters().Steady && c.failures.Still() && f.Work.Still() && !f.Syncing && f.SyncWaitsFor == "" && f.MirrorLag == 0 && f.MirrorWindow == 0 {
 		c.idle.Store(&idleFigures{f, time.Now()})
 	}
 }

@@ -15,8 +15,8 @@ import (
 	"warren/dataplane/broker/events"
 	"warren/dataplane/broker/holds"
 	"warren/dataplane/broker/replacement"
+	"warren/dataplane/broker/scheduler"
 	"warren/dataplane/broker/tasks"
-	"warren/dataplane/broker/throttle"
 	"warren/dataplane/logcategory"
 	"warren/dataplane/queue/protocol"
 	"warren/metadata/state"
@@ -30,7 +30,7 @@ type Host struct {
 	tasks      tasks.Group
 	grants     *grants
 	wakes      *tasks.Schedule[*queueCopy]
-	budget     throttle.Budget
+	scheduler  *scheduler.Scheduler
 	syncParts  syncParts
 	expired    expiredLeases
 	watch      watch
@@ -64,7 +64,7 @@ func New(ctx context.Context, cfg Config) *Host {
 	h := &Host{ctx: ctx, cfg: cfg, copies: map[backingqueue.ID]*queueCopy{}, nodes: map[string]*state.Node{}}
 	h.cfg.Log, h.made = events.Summarised(cfg.Log), time.Now()
 	h.cfg.MirrorLimits = cfg.MirrorLimits.WithDefaults()
-	h.budget.Limits = &h.cfg.MirrorLimits
+	h.scheduler = scheduler.New(&h.cfg.MirrorLimits)
 	h.watch.init()
 	h.probes.init(h)
 	h.lanes.init(ctx, cfg.Metadata, &h.tasks)
@@ -321,7 +321,7 @@ func (h *Host) LinkRoom(node protocol.NodeID, queue backingqueue.ID, room int64)
 func (h *Host) SyncRoom(node protocol.NodeID, queue backingqueue.ID) {
 	if c := h.copy(queue); c != nil {
 		c.do(func() error {
-			delete(c.syncing.full, node)
+			delete(c.transfers.full, node)
 			return nil
 		})
 	}

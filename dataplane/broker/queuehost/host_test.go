@@ -132,19 +132,19 @@ func TestSynchronisation(t *testing.T) {
 		if _, err := remote.Sync(t.Context(), "b", uint64(q), SyncBegin); err == nil {
 			t.Error("a mirror took the wish for a synchronisation")
 		}
-		a.set(func(a *node) { a.low = true })
+		a.muted.Store(true)
 		if s, err := remote.Sync(t.Context(), brokertest.Self, uint64(q), SyncBegin); err != nil || s.Waiting != 1 {
 			t.Errorf("%d mirrors wait for their synchronisation: %v", s.Waiting, err)
 		}
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		if n := b.messages(q); n != 0 {
-			t.Errorf("%d messages were copied to a cluster that is short of memory", n)
+			t.Errorf("%d messages were copied although all batches were lost", n)
 		}
 		if s, err := remote.Sync(t.Context(), brokertest.Self, uint64(q), SyncCancel); err != nil || !s.Was {
 			t.Errorf("cancelled %v: %v", s.Was, err)
 		}
-		a.set(func(a *node) { a.low = false })
+		a.muted.Store(false)
 		_, err := remote.Sync(t.Context(), brokertest.Self, uint64(q), SyncBegin)
 		w.must(err)
 		w.synced(q, 2)

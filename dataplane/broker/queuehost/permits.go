@@ -18,6 +18,7 @@ const (
 	forLarge
 	forForwarded
 	forHoards
+	forSync
 	purposes
 )
 
@@ -48,7 +49,7 @@ type forwarded struct {
 func (p *permits) pool(purpose int) *memory.Pool {
 	pools := &p.c.host.cfg.Pools
 	return [...]*memory.Pool{
-		forSmall: pools.Small, forLarge: pools.Large, forForwarded: pools.Forwarded, forHoards: pools.Brake.Pool,
+		forSmall: pools.Small, forLarge: pools.Large, forForwarded: pools.Forwarded, forHoards: pools.Brake.Pool, forSync: pools.Sync,
 	}[purpose]
 }
 

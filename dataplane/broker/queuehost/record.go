@@ -182,7 +182,7 @@ func (c *queueCopy) end(err error) error {
 	c.master.Store(false)
 	c.replica = nil
 	c.countUsage()
-	c.syncing.count()
+	c.transfers.reconcile()
 	c.permits.close()
 	c.host.forget(c)
 	c.actor.Close()
@@ -228,7 +228,7 @@ func (c *queueCopy) newReplica(r backingqueue.Recovery) (*mirror.Replica, error)
 		Calendar: env{c},
 		Queue:    c.id, VHost: c.q.Vhost, Name: c.q.Name, Node: self.Name, Incarnation: self.Incarnation,
 		Durable: c.q.Durable, StoreAll: c.q.StoresAll(), Log: c.q.Type == state.Stream,
-		Store: c.store, Recovery: r, Outdated: r.Found && c.outdated(), Env: env{c},
+		Store: c.store, Recovery: r, Outdated: r.Found && c.outdated(), Env: env{c}, Gate: &c.transfers,
 		Pages: c.host.release5.Load, Release7: c.host.hasRelease7, Release8: c.host.release8.Load, Limits: &c.host.cfg.MirrorLimits,
 	})
 }
@@ -267,7 +267,7 @@ func (c *queueCopy) closeStore() error {
 	r := c.replica
 	c.replica = nil
 	c.leases.granted = 0 // the answer is gone with the replica, and the next one may be master of the same view
-	c.syncing.count()
+	c.transfers.reconcile()
 	if r == nil {
 		return nil
 	}

@@ -11,13 +11,14 @@ import (
 	"warren/metadata/state"
 )
 
-// tinyBudget lets one batch fill the node's budget of synchronisation.
-func tinyBudget(cfg *Config) {
-	cfg.MirrorLimits.NodeUnstoredBytes, cfg.MirrorLimits.BatchBytes = 1, 1
+// onePlace lets one synchronisation with each node run at a time, and one of its messages be on the way to the mirror's disk.
+func onePlace(cfg *Config) {
+	l := &cfg.MirrorLimits
+	l.LargeTransfers, l.SmallTransferBytes, l.BatchBytes, l.UnstoredBytes = 1, 1, 1, 1
 }
 
-// A synchronisation fills the node's budget, since the mirror's disk hangs, and then ends. The next queue must get its turn.
-func TestEndedSynchronisationReturnsItsShare(t *testing.T) {
+// A synchronisation keeps the only place, since the mirror's disk hangs, and then ends. The next queue must get its turn.
+func TestEndedSynchronisationReturnsItsPlace(t *testing.T) {
 	for name, end := range map[string]func(w *world, q backingqueue.ID){
 		"it completes":         func(*world, backingqueue.ID) {},
 		"consumers drain it":   func(w *world, q backingqueue.ID) { w.nodes[0].consume(q, origin.Consume{Tag: "t", NoAck: true}) },
@@ -42,7 +43,7 @@ func TestEndedSynchronisationReturnsItsShare(t *testing.T) {
 				if took := time.Since(began); took > time.Second {
 					t.Errorf("the second queue took %v", took)
 				}
-			}, tinyBudget)
+			}, onePlace)
 		})
 	}
 }
@@ -57,8 +58,9 @@ func TestStalledSynchronisationIsReported(t *testing.T) {
 		if stall := w.figures(q).SyncStall; stall != nil {
 			t.Errorf("nobody has asked for a synchronisation, and yet: %+v", stall)
 		}
-		for cause, short := range map[string]*node{"short of memory": a, "mirror": b} {
-			short.set(func(n *node) { n.low = true })
+		for _, muted := range []*node{a, b} {
+			const cause = "the mirror"
+			muted.muted.Store(true)
 			w.SetPolicy("^q$", mirrored)
 			time.Sleep(syncStalledAfter / 2)
 			if stall := w.figures(q).SyncStall; stall != nil {
@@ -68,7 +70,7 @@ func TestStalledSynchronisationIsReported(t *testing.T) {
 			if stall := w.figures(q).SyncStall; stall == nil || stall.Node != "b" || !strings.Contains(stall.Cause, cause) {
 				t.Errorf("want the cause %q, got %+v", cause, stall)
 			}
-			short.set(func(n *node) { n.low = false })
+			muted.muted.Store(false)
 			w.synced(q, 2)
 			if stall := w.figures(q).SyncStall; stall != nil {
 				t.Errorf("still reported: %+v", stall)

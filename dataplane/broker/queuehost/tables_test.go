@@ -133,7 +133,7 @@ func TestSynchronisedMirrorKnowsWhichClientsHaveRows(t *testing.T) {
 
 		w.kill(w.nodes[1])
 		w.changeRow(table, queue.Put, "bell", "row")
-		w.nodes[0].set(func(a *node) { a.low = true }) // no mirror is filled
+		w.nodes[0].muted.Store(true) // no mirror is filled
 		w.restart(1)
 		time.Sleep(5 * time.Second)
 		if got, err := mentions("bell"); err == nil {

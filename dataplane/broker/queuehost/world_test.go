@@ -52,13 +52,13 @@ type node struct {
 	host  *Host
 	end   context.CancelFunc
 	fails chan error
+	muted atomic.Bool // what the node sends for synchronisations is lost
 
 	mu      sync.Mutex
 	expired map[string]bool // leases that this node does not hold
 	look    func() bool     // says at each look at a lease whether it is held; nil: expired does
 	sent    func()          // called with each message to clients; may be nil
 	full    bool            // the way to clients takes no more
-	low     bool            // on memory
 	granted time.Time       // when the last lease ends that this node granted to a dead one
 	leader  bool            // of the metadata
 	closed  bool
@@ -191,8 +191,8 @@ func (w *world) newNode(id protocol.NodeID, disk *disk) *node {
 	ctx, cancel := context.WithCancel(context.Background())
 	n.end = cancel
 	cfg := Config{
-		Self: n.id, Log: log, Store: n.store, Rings: n.rings, Metadata: metadata{w, n}, Leases: n, Clock: clock.Lone(time.Now), Peers: links, Clients: n,
-		Leaving: func(string, uint64) bool { return false }, LowOnMemory: n.lowOnMemory, Fail: func(err error) { n.fails <- err },
+		Self: n.id, Log: log, Store: n.store, Rings: n.rings, Metadata: metadata{w, n}, Leases: n, Clock: clock.Lone(time.Now), Peers: mutable{links, n}, Clients: n,
+		Leaving: func(string, uint64) bool { return false }, Fail: func(err error) { n.fails <- err },
 		QueueLimits: queue.Limits{ConsumerCount: 100, ConsumerBytes: 1 << 20}, Lease: time.Second, RecoveryWait: time.Minute, ReplaceAfter: time.Minute,
 		SyncBatch: 100,
 	}
@@ -437,8 +437,15 @@ func (n *node) lease(of *node, held bool) {
 	n.expired[of.id.Name] = !held
 }
 
-func (n *node) lowOnMemory() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.low
+// mutable is a node's transport, which drops the frames of synchronisations while the node is muted.
+type mutable struct {
+	*link.Transport
+	n *node
+}
+
+func (m mutable) Queue(to link.PeerID, f link.Flow, kind link.FrameKind, parts ...[]byte) (room int, err error) {
+	if kind == FrameSync && m.n.muted.Load() {
+		return 1, nil
+	}
+	return m.Transport.Queue(to, f, kind, parts...)
 }

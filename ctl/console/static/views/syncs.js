@@ -70,5 +70,6 @@ function throttle(limit, changed) {
 export function progress(s) {
   if (!s.running) return [badge('warn', 'not synchronised'), h('small', { class: 'quiet block' }, `${plural('message', s.queue_messages)} in the queue. Waits for ${s.waits_for}.`)];
   const all = s.messages + s.messages_to_go;
-  return [meter(s.messages / Math.max(1, all)), h('small', { class: 'quiet block' }, `${count(s.messages)} of ${count(all)} messages, ${bytes(s.bytes)}`)];
+  return [meter(s.messages / Math.max(1, all)), h('small', { class: 'quiet block' }, `${count(s.messages)} of ${count(all)} messages, ${bytes(s.bytes)}`),
+    s.waits_for && h('small', { class: 'quiet block' }, `Waits for ${s.waits_for}.`)];
 }

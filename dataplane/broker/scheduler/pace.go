@@ -1,0 +1,40 @@
+package scheduler
+
+import "time"
+
+// Pace keeps senders below a throughput in bytes per second, which may change at any time; 0 is no limit. A sender books its
+// bytes, and may send them once the throughput has paid for all earlier bookings. Idle time pays for nothing. A Pace has no clock
+// and no lock.
+type Pace struct {
+	booked, paid float64
+	at           time.Time // when paid was right
+}
+
+// Turn is the sum of the bookings that come before a sender's.
+type Turn float64
+
+func (p *Pace) advance(now time.Time, throughput uint64) {
+	p.paid = min(p.booked, p.paid+now.Sub(p.at).Seconds()*float64(throughput))
+	if throughput == 0 {
+		p.paid = p.booked
+	}
+	p.at = now
+}
+
+// Book adds bytes, and returns their turn. A negative number takes back a part of an earlier booking.
+func (p *Pace) Book(now time.Time, throughput uint64, bytes int64) Turn {
+	p.advance(now, throughput)
+	turn := Turn(p.booked)
+	p.booked += float64(bytes)
+	return turn
+}
+
+// Wait returns how long it takes until a turn has come, or 0. It returns a second at most, since the throughput may change.
+func (p *Pace) Wait(now time.Time, throughput uint64, turn Turn) time.Duration {
+	p.advance(now, throughput)
+	unpaid := min(float64(turn), p.booked) - p.paid
+	if unpaid < 1 {
+		return 0
+	}
+	return time.Duration(min(1, unpaid/float64(throughput))*float64(time.Second)) + 1
+}

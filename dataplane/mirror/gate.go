@@ -1,0 +1,96 @@
+package mirror
+
+import (
+	"iter"
+
+	"warren/dataplane/gm"
+)
+
+// Transfer is the copying of messages between a master and one mirror: a synchronisation, or the retrieval of lost messages.
+type Transfer struct {
+	Mirror gm.Member
+	// Run numbers the synchronisations of this copy. It is 0 for a retrieval.
+	Run uint64
+	// Bytes estimates the size of the whole transfer, and Sent is what the master has sent so far.
+	Bytes, Sent uint64
+	// Unanswered says that batches are on their way. Large is the size of those that are one message above Limits.BatchBytes.
+	Unanswered bool
+	Large      int
+}
+
+// Verdict is a Gate's answer to a transfer that has a batch to copy.
+type Verdict uint8
+
+const (
+	// Proceed lets the transfer copy its next batch.
+	Proceed Verdict = iota
+	// Pause holds a running transfer back for a moment, as a limit on the throughput does.
+	Pause
+	// AwaitTurn says that other transfers come first. The transfer does not block its queue meanwhile.
+	AwaitTurn
+)
+
+// Gate is the node's scheduler as one master sees it. Its methods must not call the Replica.
+type Gate interface {
+	// Admit is asked before each batch, whose size is estimated. Only a single large message makes that size exceed
+	// Limits.BatchBytes. After any verdict but Proceed, the owner calls SyncStep when the answer may have changed.
+	Admit(t Transfer, batchBytes int) Verdict
+	// Buffer returns an empty buffer for a batch, and Recycle takes back one that the link has no use for any more.
+	Buffer() []byte
+	Recycle(buffer []byte)
+}
+
+// openGate is the Gate of a Config that has none.
+type openGate struct{}
+
+func (openGate) Admit(Transfer, int) Verdict { return Proceed }
+func (openGate) Buffer() []byte              { return nil }
+func (openGate) Recycle([]byte)              {}
+
+// Transfers returns the transfers that have something left to copy. A transfer can end in many ways, so the owner compares this
+// list with its own after each batch of inputs, and returns the places of the missing ones to the scheduler.
+func (r *Replica) Transfers() iter.Seq[Transfer] {
+	return func(yield func(Transfer) bool) {
+		if r.role != Master {
+			return
+		}
+		for _, m := range r.a.View.Members {
+			if run := r.runs[m]; run != nil && !run.answered() && !yield(r.transferOf(run)) {
+				return
+			}
+			if v := r.retrievals[m]; v != nil && !v.paused && !yield(r.transferFrom(m, v)) {
+				return
+			}
+		}
+	}
+}
+
+func (r *Replica) transferOf(run *syncRun) Transfer {
+	t := Transfer{Mirror: run.mirror, Run: run.id, Sent: run.progress.Bytes, Unanswered: len(run.unanswered) > 0}
+	t.Bytes = t.Sent + uint64(r.stillLacked(run))*r.averageSize()
+	for _, b := range run.unanswered {
+		if b.large {
+			t.Large += len(b.entries)
+		}
+	}
+	return t
+}
+
+// transferFrom describes a retrieval. The master does not know the sizes of the messages that it lacks, so it expects one more batch.
+func (r *Replica) transferFrom(m gm.Member, v *retrieval) Transfer {
+	return Transfer{Mirror: m, Bytes: v.fetched + uint64(r.limits.BatchBytes), Unanswered: v.asked}
+}
+
+// stillLacked estimates how many messages a run has yet to send.
+func (r *Replica) stillLacked(run *syncRun) int {
+	return max(1, r.below(run.baseline)-int(run.progress.Done)-run.uncompared)
+}
+
+// entryOverhead is about what a message takes in a batch beside its body.
+const entryOverhead = 40
+
+// averageSize estimates the size of a message in a batch.
+func (r *Replica) averageSize() uint64 {
+	st := r.q.Stats()
+	return entryOverhead + uint64(st.Bytes)/uint64(max(1, st.Messages))
+}

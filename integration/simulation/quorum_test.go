@@ -99,19 +99,21 @@ func TestStagedStreamCopyIsIncomplete(t *testing.T) {
 		_, err := ch.QueueDeclare("q", true, false, false, false, rabbit.Table{"x-queue-type": "stream"})
 		must(t, err)
 		must(t, late.Stop())
-		publish(t, ch, "q", 0, 3)
-		leader.ballast.Store(memoryLimit) // no mirror is filled during an alarm
-		time.Sleep(alarmDelay)
+		for i := range 3 { // each fills a batch, and only the first batch is sent
+			must(t, ch.Publish("", "q", false, false, rabbit.Publishing{Body: fmt.Append(make([]byte, 200<<10), i)}))
+		}
+		leader.limitSync(1)
+		time.Sleep(time.Second)
 		late.Start()
 		reader := late.channel()
-		time.Sleep(alarmDelay)
+		time.Sleep(time.Second)
 		leader.seesInSync(1)
 		must(t, reader.Qos(10, 0, false))
 		in, err := reader.Consume("q", "", false, false, false, false, rabbit.Table{"x-stream-offset": 0})
 		must(t, err)
 		for i := range 3 {
-			if d := nextDelivery(t, in); string(d.Body) != fmt.Sprint(i) {
-				t.Fatalf("offset %d has message %s", i, d.Body)
+			if number := string(nextDelivery(t, in).Body[200<<10:]); number != fmt.Sprint(i) {
+				t.Fatalf("offset %d has message %s", i, number)
 			}
 		}
 	})

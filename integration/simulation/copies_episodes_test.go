@@ -288,7 +288,9 @@ func (h *copyHistory) starve(queue string, master *Node) {
 	time.Sleep(2 * time.Second)
 	before := h.describe(queue)
 	time.Sleep(40 * time.Second)
-	if q := h.describe(queue); q.Syncing && q.SyncBytes == before.SyncBytes && strings.Contains(q.SyncWaitsFor, "set_sync_throughput") {
+	q := h.describe(queue)
+	alone := len(q.Mirrors) == len(q.InSync)+1 // the figures show one mirror, and progress of another would end the stall
+	if alone && q.Syncing && q.SyncBytes == before.SyncBytes && strings.Contains(q.SyncWaitsFor, "set_sync_throughput") {
 		d, err := master.diagnose()
 		must(h.c.t, err)
 		reported := func(f admin.Finding) bool {

@@ -83,8 +83,9 @@ func newOpenProvider(t *testing.T, issuer *harness.TokenIssuer) (address string)
 			"iss": server.URL, "aud": "warren-console", "sub": "ada", "email": "ada@example.com", "email_verified": true,
 			"exp": time.Now().Add(time.Hour).Unix(), "nonce": strings.TrimPrefix(r.FormValue("code"), "nonce "),
 		}).Serialize()
+		scopes := signOnScopes["operator"] + " rabbitmq.configure:*/*" // worksBehindProxy deletes a queue
 		answer(w, map[string]any{
-			"access_token": issuer.Token("ada", time.Hour, signOnScopes["operator"]), "id_token": id, "token_type": "Bearer", "expires_in": 3600,
+			"access_token": issuer.Token("ada", time.Hour, scopes), "id_token": id, "token_type": "Bearer", "expires_in": 3600,
 		})
 	})
 	return server.URL

@@ -4,7 +4,10 @@ CGO_ENABLED=0 go build -trimpath -o old ./ctl/warren
 install -d -o 999 -g 999 -m 750 data
 echo ACOOKIETHATWASIGNORED >data/.erlang.cookie
 set -- -h mq -v ./data:/var/lib/rabbitmq
-READY='serving AMQP' up "$@" -v ./old:/usr/local/bin/warren -e RABBITMQ_MNESIA_BASE=/var/lib/rabbitmq/warren "$IMAGE"
+# The old program does not know the keys in the configuration of today's image.
+mkdir -m 755 no-defaults
+READY='serving AMQP' up "$@" -v ./old:/usr/local/bin/warren -v ./no-defaults:/etc/rabbitmq/conf.d \
+  -e RABBITMQ_MNESIA_BASE=/var/lib/rabbitmq/warren "$IMAGE"
 unset READY
 publish
 publish

@@ -105,6 +105,7 @@ func (c *channel) ConsumerCancelled(tag string, down bool) {
 }
 
 // Deliver implements queueproxy.Receiver: it hands deliveries to the client, as far as the channel's global prefetch allows.
+// A delivery that needs no acknowledgement never waits, because its queue has removed the message and could not take it back.
 func (c *channel) Deliver(from *queueproxy.Proxy, ds []origin.Delivery) {
 	out := make([]door.Delivery, 0, len(ds))
 	c.meters.delivered(from, ds)
@@ -121,7 +122,7 @@ func (c *channel) Deliver(from *queueproxy.Proxy, ds []origin.Delivery) {
 		delivery := door.Delivery{
 			ConsumerTag: d.Tag, Token: door.Token{Ref: from, Pos: d.ID}, Redelivered: d.Redelivered, Message: d.Message,
 		}
-		if c.global.admit(delivery, d.NoAck || u.ack != 0) {
+		if d.NoAck || c.global.admit(delivery, u.ack != 0) {
 			out = append(out, delivery)
 		}
 	}

@@ -14,7 +14,8 @@ import (
 // that a channel with one consumer takes nothing that another could have.
 //
 // A consumer without acknowledgements gets nothing while the bound is reached, and does not count towards it. So that what it does not get
-// stays in its queue, the node acknowledges for it what the client has read (see channel.Drained).
+// stays in its queue, the node acknowledges for it what the client has read (see channel.Drained). Such a consumer that was
+// started before the bound was set is not held back at all: its queue removes each message as it sends it.
 type globalPrefetch struct {
 	limit     int                 // 0: none
 	unsettled map[door.Token]bool // the deliveries that count towards limit

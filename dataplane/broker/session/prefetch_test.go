@@ -173,3 +173,20 @@ func TestGlobalPrefetchKeepsTheOrderOfABatch(t *testing.T) {
 		}
 	})
 }
+
+// The queue removes a message when it sends the message to a consumer without acknowledgements. A channel that held such a delivery
+// back would lose the message when the consumer ends.
+func TestLateGlobalPrefetchHoldsNoRemovedMessage(t *testing.T) {
+	withQueue(t, func(t *testing.T, _ *rig, c *client) {
+		c.declare("notices", nil)
+		c.must(c.Consume(t.Context(), door.Consume{Queue: "notices", Tag: "n", NoAck: true}))
+		c.must(c.Qos(t.Context(), 1))
+		c.consume("q", "jobs", 0)
+		c.publish(0, "", "q", "job")
+		c.Flush()
+		c.expect("jobs: job")
+		c.publish(0, "", "notices", "notice")
+		c.Flush()
+		c.expect("n: notice")
+	})
+}

@@ -98,6 +98,12 @@ func (c clientSide) Queue(vhost, name string) (*state.Queue, bool) {
 	return c.inc.routes.Queue(vhost, name)
 }
 
+// QueueByID implements deadletter.Targets.
+func (c clientSide) QueueByID(id backingqueue.ID) (q *state.Queue, exists bool) {
+	c.inc.node.meta.View(func(s *state.State) { q, exists = s.QueueByID(uint64(id)) })
+	return q, exists
+}
+
 // BindingTimes implements deadletter.Targets.
 func (c clientSide) BindingTimes(vhost, queue string) routing.BindingTimes {
 	return c.inc.routes.BindingTimes(vhost, queue)

@@ -22,6 +22,8 @@ type Targets interface {
 	Route(vhost string, m *message.Message, s *exchange.Scratch, each func(*state.Queue)) error
 	// Queue finds a queue by its name.
 	Queue(vhost, name string) (*state.Queue, bool)
+	// QueueByID finds a queue by its ID.
+	QueueByID(backingqueue.ID) (*state.Queue, bool)
 	// BindingTimes says when a queue was bound.
 	BindingTimes(vhost, queue string) routing.BindingTimes
 	// MayRelease returns why a message in a table of sessions must not be published any more.
@@ -71,14 +73,15 @@ type letter struct {
 	came   clock.Even // queue.Letter.Arrived
 	size   int64      // body
 	weight int64      // the whole message
-	order  uint64     // in lines
+	order  uint64     // its place in a line, unless the target has refused it
 	// targets are the queues that the letter is addressed to, and missing those for which it still waits.
 	targets []backingqueue.ID
 	missing map[backingqueue.ID]bool
 	arrived bool // at some target
 	parked  bool
-	// refusals counts the attempts that failed because a target refused the letter or was down.
-	refusals int
+	failed  bool // some target has refused the letter or was down
+	// refusals counts, by target, how often the letter was refused while much smaller letters waited.
+	refusals map[backingqueue.ID]int
 	// histories are as in addressed.
 	histories []backingqueue.ID
 }
@@ -127,7 +130,7 @@ func (o *Outbox) dispatch(l *letter, a addressed, again bool) {
 			l.histories = append(l.histories, t)
 		}
 		if o.lines[t] != nil {
-			o.wait(l, t)
+			o.wait(l, t, l.order)
 		} else {
 			o.publish(l, t, a.message.For(len(a.targets)), again)
 		}
@@ -150,7 +153,7 @@ func (o *Outbox) keepIfLost(l *letter, misses ...miss) {
 		o.log.Warn("dead letters wait in their queue: the dead letter exchange is missing, or routes them to no queue", "exchange", o.to.Exchange)
 	}
 	l.targets, l.missing[unrouted] = nil, true
-	o.wait(l, unrouted)
+	o.wait(l, unrouted, l.order)
 }
 
 // publish sends a letter to one target, and records the flight, also in the target's line if it has one.
@@ -220,7 +223,7 @@ func (o *Outbox) Answered(target backingqueue.ID, id backingqueue.OriginID, code
 		if refused { // the target would refuse a repeat for as long as it remembers the letter
 			o.targets.Confirm(target, id)
 		}
-		o.again(l, target)
+		o.again(l, target, refused)
 		return Retry, at
 	}
 	delete(l.missing, target)

@@ -60,6 +60,15 @@ func (f *fakeTargets) Confirm(target backingqueue.ID, letter backingqueue.Origin
 }
 func (f *fakeTargets) Queue(string, string) (*state.Queue, bool) { return nil, false }
 
+func (f *fakeTargets) QueueByID(id backingqueue.ID) (*state.Queue, bool) {
+	for _, queues := range f.routes {
+		if i := slices.IndexFunc(queues, func(q *state.Queue) bool { return q.ID == uint64(id) }); i >= 0 {
+			return queues[i], true
+		}
+	}
+	return nil, false
+}
+
 func (f *fakeTargets) BindingTimes(string, string) routing.BindingTimes {
 	return routing.BindingTimes{}
 }

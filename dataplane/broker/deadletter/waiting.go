@@ -52,17 +52,26 @@ type flight struct {
 	target backingqueue.ID
 }
 
-// letterHeap is a heap of waiting letters with the lowest order on top.
-type letterHeap []*letter
+// waiter is a letter in one line. A letter with several targets can have a different place in each of their lines.
+type waiter struct {
+	letter *letter
+	place  uint64
+}
+
+// behindAll is added to the place of a letter that is sent only when no other letter waits in its line.
+const behindAll = 1 << 63
+
+// letterHeap is a heap of waiting letters with the lowest place on top.
+type letterHeap []waiter
 
 func (h letterHeap) Len() int           { return len(h) }
-func (h letterHeap) Less(i, j int) bool { return h[i].order < h[j].order }
+func (h letterHeap) Less(i, j int) bool { return h[i].place < h[j].place }
 func (h letterHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
-func (h *letterHeap) Push(x any)        { *h = append(*h, x.(*letter)) }
+func (h *letterHeap) Push(x any)        { *h = append(*h, x.(waiter)) }
 func (h *letterHeap) Pop() any {
 	old := *h
-	l := old[len(old)-1]
-	old[len(old)-1], *h = nil, old[:len(old)-1]
+	l := old[len(old)-1].letter
+	old[len(old)-1], *h = waiter{}, old[:len(old)-1]
 	return l
 }
 
@@ -83,28 +92,52 @@ func (o *Outbox) lineOf(target backingqueue.ID) *line {
 	return ln
 }
 
-// wait parks a letter in the line of a target, and returns that line.
-func (o *Outbox) wait(l *letter, target backingqueue.ID) *line {
+// wait parks a letter at a place in the line of a target, and returns that line.
+func (o *Outbox) wait(l *letter, target backingqueue.ID, place uint64) *line {
 	ln := o.lineOf(target)
-	heap.Push(&ln.waiting, l)
+	heap.Push(&ln.waiting, waiter{l, place})
 	ln.smallest = min(ln.smallest, l.size)
 	o.park(l)
 	return ln
 }
 
 // again puts a letter that its target did not take into the target's line, and closes the line's window until the next
-// probe. The pause between probes doubles up to maxPause. A large letter that keeps failing goes to the end of the
-// line.
-func (o *Outbox) again(l *letter, target backingqueue.ID) {
-	// A letter that is larger than the target's limit of bytes would hold up the line for ever.
-	l.refusals++
-	if l.refusals >= refusedEnough && len(l.missing) == 1 && l.size/2 > o.lineOf(target).smallest {
-		l.refusals, l.order = 0, o.nextOrder()
+// probe. The pause between probes doubles up to maxPause. refused is false if the target is down or deleted. That says nothing
+// about the letter, which therefore keeps its place.
+func (o *Outbox) again(l *letter, target backingqueue.ID, refused bool) {
+	l.failed = true
+	place := l.order
+	if refused {
+		place = o.placeAfterRefusal(l, target)
 	}
-	if ln := o.wait(l, target); ln.window > 0 {
+	if ln := o.wait(l, target, place); ln.window > 0 {
 		ln.window, ln.probeAt = 0, o.intervals+uint64(ln.pause)
 		ln.pause = min(2*ln.pause, maxPause)
 	}
+}
+
+// placeAfterRefusal counts a refusal, and returns the letter's new place in the line of the target that has refused it.
+//
+// A letter that exceeds the target's whole limit of bytes would hold up the line until somebody raises the limit, so all other
+// letters go first. A large letter that would fit into an empty target may still never find enough room. After several refusals it
+// goes to the present end of the line, unless it is a message of MQTT, which promises the order of messages.
+func (o *Outbox) placeAfterRefusal(l *letter, target backingqueue.ID) uint64 {
+	if q, exists := o.targets.QueueByID(target); exists {
+		if limit := settingsOf(q).MaxBytes; limit.Set && l.size > limit.Value {
+			return behindAll + o.nextOrder()
+		}
+	}
+	if o.to.Released || l.size/2 <= o.lineOf(target).smallest {
+		return l.order
+	}
+	if l.refusals == nil {
+		l.refusals = map[backingqueue.ID]int{}
+	}
+	l.refusals[target]++
+	if l.refusals[target] < refusedEnough {
+		return l.order
+	}
+	return o.nextOrder()
 }
 
 // park notes, once for each letter, that it waits. Take reports that to the owner, so that the letter leaves its
@@ -125,7 +158,7 @@ func (o *Outbox) AwaitsSilentTarget() bool {
 		return false
 	}
 	for f := range o.flights {
-		if f.letter.parked && f.letter.refusals == 0 {
+		if f.letter.parked && !f.letter.failed {
 			return true
 		}
 	}

@@ -143,6 +143,8 @@ func (n *node) Confirm(target backingqueue.ID, letter backingqueue.OriginID) {
 
 func (n *node) Queue(string, string) (*state.Queue, bool) { return nil, false }
 
+func (n *node) QueueByID(backingqueue.ID) (*state.Queue, bool) { return nil, false }
+
 func (n *node) MayRelease(string, *message.Message) error { return nil }
 
 func (n *node) Forget(target backingqueue.ID, letter backingqueue.OriginID) {
